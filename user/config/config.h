@@ -53,6 +53,7 @@ struct conf_node {
 	uint64_t data_memory; /* bytes */
 	uint64_t scrub_rate;  /* bytes per second */
 	uint32_t scrub_hours;
+	uint64_t defrag_rate; /* bytes per second */
 	uint64_t table_cache; /* bytes */
 	char pin_dir[CONF_PATH_MAX];
 };
@@ -150,6 +151,10 @@ struct xbd_conf {
 	  "bytes per second that are read to find damage before it matters; 0 = none")             \
 	X("node", "scrub_hours", node.scrub_hours, NUMBER, "168", 0, 8760, NULL,                   \
 	  "from the start of one such pass through the store to the next, hours")                  \
+	X("node", "defrag_rate", node.defrag_rate, SIZE, "8M", 0, 68719476736, NULL,               \
+	  "bytes per second that are written again in order where reads found them scattered; 0 "  \
+	  "= "                                                                                     \
+	  "none")                                                                                  \
 	X("node", "table_cache", node.table_cache, SIZE, "256M", 1048576, 1099511627776, NULL,     \
 	  "memory for the store's block tables; what does not fit is read when it is needed")      \
 	X("node", "pin_dir", node.pin_dir, PATH, "", 0, 0, NULL,                                   \

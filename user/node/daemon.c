@@ -267,6 +267,7 @@ static int stop_all(struct node_daemon *d)
 	replica_free(d->replica);
 	store_free(d->store);
 	scrub_free(&d->scrub);
+	defrag_free(&d->defrag);
 	io_disk_close(d->disk);
 	daemon_free(&d->daemon);
 	return err;

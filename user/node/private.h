@@ -10,6 +10,7 @@
 #include "net/net.h"
 #include "node/node.h"
 #include "replica/replica.h"
+#include "store/defrag.h"
 #include "store/scrub.h"
 
 #define STORE_RUNS 1 /* node_daemon.store_err: the store is being opened or closed */
@@ -21,6 +22,7 @@ struct node_daemon {
 	struct io_disk *disk;
 	struct store *store;
 	struct scrub scrub;
+	struct defrag defrag;
 	struct replica *replica;
 	struct net *net;
 	struct admin *admin;
@@ -54,8 +56,10 @@ void node_log_opening(struct node_daemon *d);
 int node_store_opened(struct node_daemon *d, uint64_t took_ns);
 /* One line on what the store is. */
 void node_log_store(const struct node_daemon *d);
-/* Called in each turn: logs findings and lets the scrub go on. Returns when to call it next. */
-uint64_t node_tend_store(struct node_daemon *d);
+/* Called in each turn: logs findings, lets the scrub and defragmentation go on. */
+void node_tend_store(struct node_daemon *d);
+/* When that is wanted next. */
+uint64_t node_store_deadline(const struct node_daemon *d);
 
 /* The path of the control socket, which may be too long; then the socket. An error is logged. */
 int node_plan_admin(struct node_daemon *d);

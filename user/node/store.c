@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What the daemon does with its store besides the operations of volumes: it logs what the store has
- * found, and has all data read and checked now and then (scrub). */
+ * found, has all data read and checked now and then (scrub), and scattered data put in order. */
+#include <errno.h>
+
 #include "io/log.h"
 #include "node/private.h"
 
@@ -68,6 +70,15 @@ void node_log_store(const struct node_daemon *d)
 		 disk.direct ? "" : "; its file system refuses direct I/O: the page cache is used");
 }
 
+/* A sparse file would grow by it, and the file system has an order of its own there. */
+static uint64_t choose_defrag_rate(const struct node_daemon *d)
+{
+	struct io_disk_info info;
+
+	io_disk_info(d->disk, &info);
+	return io_disk_get(d->disk)->thin && !info.block_device ? 0 : d->conf->node.defrag_rate;
+}
+
 int node_store_opened(struct node_daemon *d, uint64_t took_ns)
 {
 	const struct conf_node *n = &d->conf->node;
@@ -82,7 +93,9 @@ int node_store_opened(struct node_daemon *d, uint64_t took_ns)
 	log_findings(d);
 	if (!n->scrub_rate)
 		cfg.first_ns = UINT64_MAX;
-	return scrub_init(&d->scrub, d->store, &cfg);
+	if (scrub_init(&d->scrub, d->store, &cfg))
+		return -ENOMEM;
+	return defrag_init(&d->defrag, d->store, choose_defrag_rate(d));
 }
 
 static void log_space(struct node_daemon *d)
@@ -106,13 +119,22 @@ static void log_failure(struct node_daemon *d)
 	log_warn("%s: %s", d->conf->node.store, store_error_text(d->store));
 }
 
-uint64_t node_tend_store(struct node_daemon *d)
+void node_tend_store(struct node_daemon *d)
 {
 	log_findings(d);
 	log_failure(d);
 	log_space(d);
 	if (d->daemon.stopping)
-		return UINT64_MAX;
+		return;
 	scrub_tick(&d->scrub, node_now(d));
-	return scrub_deadline(&d->scrub);
+	defrag_tick(&d->defrag, node_now(d));
+}
+
+uint64_t node_store_deadline(const struct node_daemon *d)
+{
+	uint64_t scrub = scrub_deadline(&d->scrub), defrag = defrag_deadline(&d->defrag);
+
+	if (d->daemon.stopping)
+		return UINT64_MAX;
+	return scrub < defrag ? scrub : defrag;
 }

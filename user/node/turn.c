@@ -114,19 +114,18 @@ static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64
 const struct replica_ops node_replica_ops = {send_message, fence_shard, log_event};
 
 /* When the next turn has to begin at the latest. */
-static uint64_t next_deadline(struct node_daemon *d, uint64_t scrub_ns)
+static uint64_t next_deadline(struct node_daemon *d)
 {
 	uint64_t at = d->replica_deadline_ns = replica_deadline(d->replica);
-	uint64_t kick = node_now(d) + IDLE_KICK_NS;
+	uint64_t kick = node_now(d) + IDLE_KICK_NS, store = node_store_deadline(d);
 
-	at = scrub_ns < at ? scrub_ns : at;
+	at = store < at ? store : at;
 	return store_wants_kicks(d->store) && kick < at ? kick : at;
 }
 
 int node_turn(struct daemon *daemon, bool may_sleep)
 {
 	struct node_daemon *d = container_of(daemon, struct node_daemon, daemon);
-	uint64_t scrub_ns;
 	int err;
 
 	/* Receive: messages of exporting hosts and completions of the disk go to the replica. */
@@ -136,12 +135,12 @@ int node_turn(struct daemon *daemon, bool may_sleep)
 	 * completes at once, which gives the replica more to do. */
 	if (d->replica_deadline_ns <= node_now(d))
 		replica_tick(d->replica, node_now(d));
-	scrub_ns = node_tend_store(d);
+	node_tend_store(d);
 	do
 		replica_flush(d->replica, node_now(d));
 	while (io_disk_run(d->disk));
 	/* Reply. */
 	net_flush(d->net);
-	daemon_wake_at(daemon, next_deadline(d, scrub_ns));
+	daemon_wake_at(daemon, next_deadline(d));
 	return err;
 }

@@ -80,7 +80,8 @@ void st_finish_op(struct store *st, struct store_op *op, int res)
 		st->counters.zeroes += op->kind == STORE_ZERO;
 		if (op->kind == STORE_REPAIR) {
 			op->expect = op->ver;
-			st->counters.repairs++;
+			st->counters.blocks_moved += !!(op->flags & STORE_F_DEFRAG);
+			st->counters.repairs += !(op->flags & STORE_F_DEFRAG);
 		}
 	}
 	op_queue_add(&st->finished, op);

@@ -21,6 +21,7 @@
 #include "store/parity.h"
 #include "store/recover.h"
 #include "store/rules.h"
+#include "store/scatter.h"
 #include "store/shard.h"
 #include "store/slots.h"
 #include "store/store.h"
@@ -110,6 +111,7 @@ struct store {
 	struct tables *tables;
 	struct table_cache table_cache;
 	struct slots slots;
+	struct scatter scatter;
 	struct discards discards;
 	struct thin thin;
 	struct checkpoint checkpoint;

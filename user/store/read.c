@@ -231,6 +231,7 @@ static void go_on_with_txn(struct store *st, struct table_wait *w);
 static void look_up_blocks(struct store *st, struct txn *t)
 {
 	struct store_op *op = t->op;
+	uint32_t runs = 0;
 
 	for (; t->looked_up < op->count; t->looked_up++) {
 		uint32_t i = t->looked_up;
@@ -248,8 +249,10 @@ static void look_up_blocks(struct store *st, struct txn *t)
 			add_to_runs(st, t, i, slot);
 	}
 	txn_reserve_runs(st, t, 0);
-	for (struct run *r = t->runs; r; r = r->next)
+	for (struct run *r = t->runs; r; r = r->next, runs++)
 		submit_read(st, r, 0, r->slot, r->count);
+	if (!(op->flags & STORE_F_DEFRAG))
+		scatter_note_read(&st->scatter, op->shard, op->block, op->count, runs);
 	if (!t->ios)
 		end_read(st, t);
 }

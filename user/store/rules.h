@@ -19,6 +19,7 @@
 	X(DURABLE_DATA, "a journal block calls records durable only if their data is, too")        \
 	X(TAIL_VERIFY, "records that nothing calls durable count only if their data verifies")     \
 	X(REPAIR_LATE, "a repair is applied when all records before it are durable")               \
+	X(DEFRAG_EXPECT, "a block is moved only if it still has the version that was read")        \
 	X(PAGE_LSN, "a page names the last record that is durable, not the last one written")      \
 	X(CKPT_COPIES, "second copies of pages are written when the first are durable")            \
 	X(CKPT_PAGES, "the superblock is written when all pages are durable")                      \

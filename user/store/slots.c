@@ -118,11 +118,18 @@ static void take_slot(struct slots *s, uint64_t at)
 	s->nfree--;
 }
 
-bool slots_claim(struct store *st, uint64_t slot)
+bool slots_take_if_free(struct store *st, uint64_t slot)
 {
 	if (!slots_is_free(st, slot))
 		return false;
 	take_slot(&st->slots, place_of(st, slot));
+	return true;
+}
+
+bool slots_claim(struct store *st, uint64_t slot)
+{
+	if (!slots_take_if_free(st, slot))
+		return false;
 	slots_set_provisioned(st, slot, 1, true);
 	return true;
 }

@@ -62,6 +62,8 @@ void slots_set_all_free(struct store *st);
 bool slots_exists(const struct store *st, uint64_t slot);
 bool slots_is_free(const struct store *st, uint64_t slot);
 /* Takes this one. False = it was taken already. */
+bool slots_take_if_free(struct store *st, uint64_t slot);
+/* The same for a slot that holds data already. */
 bool slots_claim(struct store *st, uint64_t slot);
 /* Takes 1..want neighbours; returns how many. At least one must be free. */
 uint32_t slots_take(struct store *st, uint32_t want, uint64_t *slot);

@@ -95,13 +95,17 @@ static void start_waiting(struct store *st)
 
 static void start_all(struct store *st)
 {
+	bool all_started;
+
 	do {
 		st_deliver(st);
 		start_waiting(st);
-		if (list_is_empty(&st->txns.startable))
+		all_started = list_is_empty(&st->txns.startable);
+		if (all_started)
 			start_queued(st, &st->changes);
 		start_queued(st, &st->reads);
-	} while (st->finished.head);
+		/* REPAIRs from the queue are startable now, and would hold up all other changes */
+	} while (st->finished.head || (all_started && !list_is_empty(&st->txns.startable)));
 }
 
 static void end_close(struct store *st, int err)

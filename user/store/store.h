@@ -14,6 +14,7 @@
  * list, or in the same line from left to right:
  *
  *   scrub, table_check             read everything now and then, to find damage in time
+ *   defrag                         puts scattered blocks in order
  *   store                          public calls: submit, kick, close
  *   summary_save                   what spares the next opening the tables (summary.h)
  *   write, read, query             the operations on blocks
@@ -27,6 +28,7 @@
  *   apply                          what a durable operation changes
  *   extent, table_disk, table      where the data of each block is (table.h)
  *   shard, discard, slots          what is held, what is free (shard.h, slots.h)
+ *   scatter                        where reads have met scattered blocks (scatter.h)
  *   pace                           changes are not faster than checkpoints (pace.h)
  *   completion, resources          ends of operations; memory and disk operations
  *
@@ -59,9 +61,10 @@ enum store_kind {
 	STORE_DROP,  /* drop the shard's blocks; state becomes the one given (a tombstone) */
 };
 
-#define STORE_F_TRIM 0x01 /* ZERO, REPAIR: space is given back, flag kept in the table */
-#define STORE_F_ZERO 0x02 /* REPAIR: content is zeroes, no buf */
-#define STORE_F_DATA 0x04 /* REGIONS: those with data, whatever their versions */
+#define STORE_F_TRIM   0x01 /* ZERO, REPAIR: space is given back, flag kept in the table */
+#define STORE_F_ZERO   0x02 /* REPAIR: content is zeroes, no buf */
+#define STORE_F_DATA   0x04 /* REGIONS: those with data, whatever their versions */
+#define STORE_F_DEFRAG 0x08 /* READ, REPAIR: the store's own, which moves a block (defrag.h) */
 
 /* Outcome of one block of a STORE_READ. */
 struct store_block {
@@ -83,6 +86,7 @@ struct store_op {
 	uint32_t block;	 /* first block (REGIONS: first region) */
 	uint64_t ver;	 /* version (REGIONS: since) */
 	uint64_t expect; /* REPAIR: version that must be held; out: version held afterwards */
+	uint64_t slot;	 /* REPAIR with STORE_F_DEFRAG: the slot to take if it is free */
 	uint8_t *buf;	 /* WRITE, READ, REPAIR: count * XBD_BLOCK_SIZE bytes, 4096-aligned */
 	union {
 		const uint32_t *crc;	       /* WRITE, REPAIR: checksum of each block, verified by
@@ -133,6 +137,7 @@ struct store_info {
 	X(blocks_read, "blocks read and verified")                                                 \
 	X(blocks_bad, "blocks whose checksum did not match")                                       \
 	X(repairs, "blocks repaired")                                                              \
+	X(blocks_moved, "blocks written again so that they lie in order")                          \
 	X(zeroes, "zero and trim operations completed")                                            \
 	X(disk_reads, "disk reads issued")                                                         \
 	X(disk_writes, "disk writes issued")                                                       \

@@ -160,6 +160,13 @@ static bool find_same_slot(const struct store *st, const struct txn *t, uint32_t
 	return true;
 }
 
+/* The slot that a move asks for, unless another operation has taken it. */
+static bool take_wanted_slot(struct store *st, const struct store_op *op, uint64_t *slot)
+{
+	*slot = op->slot;
+	return op->flags & STORE_F_DEFRAG && slots_take_if_free(st, op->slot);
+}
+
 /* Slots for all blocks, in as few runs as the free space allows. */
 static void take_slots(struct store *st, struct txn *t)
 {
@@ -169,7 +176,8 @@ static void take_slots(struct store *st, struct txn *t)
 		uint32_t n = 1;
 
 		XBD_ASSERT(run);
-		if (!find_same_slot(st, t, at, &run->slot))
+		if (!find_same_slot(st, t, at, &run->slot) &&
+		    !take_wanted_slot(st, t->op, &run->slot))
 			n = slots_take(st, t->op->count - at, &run->slot);
 		run->first = at;
 		run->count = (uint16_t)n;
@@ -325,7 +333,8 @@ static bool find_expected(struct store *st, struct txn *t)
 		table_wait(st, t->sh, op->block, &t->wait);
 		return false;
 	}
-	t->is_expected = e.ver == op->expect;
+	t->is_expected =
+		e.ver == op->expect || (op->flags & STORE_F_DEFRAG && !STORE_RULE(DEFRAG_EXPECT));
 	if (!t->is_expected) {
 		op->expect = e.ver;
 		txn_finish(st, t, -ESTALE);

@@ -9,11 +9,11 @@ stores = {'all': executable('test_store', 'test_store.c', dependencies: [store_r
 test('store', stores['all'], suite: 'unit')
 test('store parity', executable('test_store_parity', 'test_parity.c', dependencies: [store, dep_cmocka]),
     suite: 'unit')
-lib_trial = static_library('xbd_store_trial', 'audit.c', 'model.c', 'trial.c', 'trial_cache.c',
+lib_trial = static_library('xbd_store_trial', 'audit.c', 'model.c', 'trial.c', 'trial_setup.c',
     'trial_restart.c', dependencies: store_rig)
 store_trial = declare_dependency(link_with: lib_trial, dependencies: store_rig)
-foreach name : ['cache', 'crash', 'damage', 'faults', 'long', 'order', 'pace', 'places', 'scrub', 'speed',
-    'summary', 'tail', 'thin']
+foreach name : ['cache', 'crash', 'damage', 'defrag', 'faults', 'long', 'order', 'pace', 'places', 'scrub',
+    'speed', 'summary', 'tail', 'thin']
     stores += {name: executable('test_store_' + name, 'test_store_' + name + '.c',
         dependencies: [store_trial, dep_cmocka])}
     # Meson has the C library fill memory that is taken: a store of 64 TiB uses little of its own.
@@ -21,7 +21,7 @@ foreach name : ['cache', 'crash', 'damage', 'faults', 'long', 'order', 'pace', '
         env: name == 'long' ? ['MALLOC_PERTURB_=0'] : [])
 endforeach
 # The same with slot numbers as a disk of 16 TiB has them: both their parts change among the first.
-foreach name : ['all', 'cache', 'order', 'scrub', 'summary']
+foreach name : ['all', 'cache', 'defrag', 'order', 'scrub', 'summary']
     test('store ' + name + ' long', stores[name], env: ['SLOTS_BEFORE=4294967270'], suite: 'unit')
 endforeach
 
@@ -31,7 +31,7 @@ lib_ablated = static_library('xbd_store_ablated', store_src, 'rig.c', c_args: ['
 ablated = declare_dependency(link_with: lib_ablated, compile_args: '-DSTORE_ABLATE',
     dependencies: [fakedisk, dep_cmocka])
 points = executable('test_store_points', 'test_store_points.c', 'trial_cut.c', 'audit.c', 'model.c',
-    'trial.c', 'trial_cache.c', 'trial_restart.c', c_args: '-O2', include_directories: inc, dependencies: ablated)
+    'trial.c', 'trial_setup.c', 'trial_restart.c', c_args: '-O2', include_directories: inc, dependencies: ablated)
 order = executable('test_store_order_ablated', 'test_store_order.c', include_directories: inc,
     dependencies: ablated)
 test('store points', points, suite: 'unit', timeout: 120)

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "rig.h"
+#include "store/defrag.h"
 #include "store/internal.h"
 
 static const struct rig_opts small = {
@@ -417,6 +418,29 @@ static void a_format_cut_short_leaves_no_store(void **state)
 	assert_int_equal(rig->st->super->uuid.b[0], 9);
 }
 
+static void a_block_written_while_it_is_being_moved_keeps_what_was_written(void **state)
+{
+	struct rig *rig = *state;
+	struct store_block b;
+	struct defrag d;
+
+	for (uint32_t i = CHUNK_BLOCKS; i-- > 0;)
+		assert_int_equal(rig_write(rig, 5, i, 1, 30), 0);
+	assert_int_equal(defrag_init(&d, rig->st, 1), 0);
+	scatter_note_read(&rig->st->scatter, 5, 0, CHUNK_BLOCKS, CHUNK_BLOCKS);
+	defrag_tick(&d, 0);
+	rig_settle(rig);
+	assert_true(d.is_read);
+	assert_int_equal(rig_write(rig, 5, 7, 1, 31), 0);
+	defrag_tick(&d, 0);
+	rig_settle(rig);
+	assert_int_equal(rig->st->counters.blocks_moved, CHUNK_BLOCKS - 1);
+	rig_crash(rig);
+	assert_int_equal(rig_read(rig, 5, 7, &b), 0);
+	assert_int_equal(b.ver, 31);
+	defrag_free(&d);
+}
+
 #ifdef STORE_ABLATE
 uint32_t store_rules_off;
 
@@ -440,6 +464,7 @@ int main(int argc, char **argv)
 		T(a_write_waits_for_its_data_alone),
 		T(a_repair_waits_until_all_before_it_is_durable),
 		T(a_repair_waits_for_the_block_and_later_writes_wait_for_it),
+		T(a_block_written_while_it_is_being_moved_keeps_what_was_written),
 		T(a_drop_waits_for_everything_in_its_shard),
 		T(the_journal_is_not_reused_before_the_superblock_is_durable),
 		T(the_superblock_waits_for_both_copies),

@@ -231,12 +231,6 @@ static void make_state(struct trial *r, struct slot *s, uint8_t kind)
 		model_submit(&r->block[s->op.shard][i], &s->m);
 }
 
-static void slot_buf(struct slot *s)
-{
-	s->buf = aligned_alloc(4096, XBD_OP_BLOCKS * XBD_BLOCK_SIZE);
-	XBD_ASSERT(s->buf);
-}
-
 static struct slot *free_slot(struct trial *r)
 {
 	struct slot *s = r->ops;
@@ -244,7 +238,7 @@ static struct slot *free_slot(struct trial *r)
 	if (r->once) {
 		s = calloc(1, sizeof(*s));
 		XBD_ASSERT(s);
-		slot_buf(s);
+		trial_alloc_buf(s);
 		s->next = r->used;
 		r->used = s;
 		return s;
@@ -373,12 +367,14 @@ void trial_cut(struct trial *r)
 	store_counters(r->rig.st, &n);
 	total.checkpoints += n.checkpoints;
 	total.table_reads += n.table_reads;
+	total.moved += n.blocks_moved;
 	fakedisk_crash(r->rig.fd);
 	store_free(r->rig.st);
 	r->rig.st = NULL;
 	for (unsigned i = 0; i < OPS; i++)
 		r->ops[i].busy = false;
-	r->busy = 0;
+	r->busy = r->defrag.busy = 0;
+	r->defrag.is_read = false;
 	total.crashes++;
 }
 
@@ -421,6 +417,7 @@ void trial_work(struct trial *r, unsigned turns)
 
 		if (r->busy < limit && trial_rand(r, 3))
 			submit_one(r);
+		trial_defrag(r);
 		if (trial_rand(r, 2))
 			store_kick(r->rig.st);
 		if (r->point)
@@ -433,68 +430,4 @@ void trial_work(struct trial *r, unsigned turns)
 		else if (trial_rand(r, 400) == 0)
 			(r->faults || trial_rand(r, 2) ? trial_settle : trial_restart)(r);
 	}
-}
-
-static void set_up(struct trial *r)
-{
-	for (unsigned i = 0; i < OPS; i++)
-		slot_buf(&r->ops[i]);
-	for (uint32_t s = 0; s < MODEL_SHARDS; s++) {
-		trial_check(r, rig_state(&r->rig, s, 1) == 0, "no state");
-		r->prom_acked[s] = r->prom_sent[s] = 1;
-		for (unsigned i = 0; i < MODEL_BLOCKS; i++)
-			r->block[s][i].may.n = 1;
-	}
-}
-
-struct trial *trial_new_on(uint64_t seed, bool thin)
-{
-	struct trial *r = calloc(1, sizeof(*r));
-	struct rig_opts o = {.format = {.shards_max = 4, .seed = seed}};
-
-	XBD_ASSERT(r);
-	r->seed = r->rng = seed;
-	o.format.journal_bytes = (16 + trial_rand(r, 40)) * 4096;
-	o.disk = (struct fakedisk_opts){
-		.size = 6200 * 1024 + o.format.journal_bytes +
-			trial_rand(r, 2) * trial_rand(r, 2048) * 1024 +
-			(thin && seed % 3 == 0 ? 80u << 20 : 0), /* parts that are never touched */
-		.seed = seed,
-		.volatile_cache = trial_rand(r, 2),
-		.discard = trial_rand(r, 2),
-		.order = (uint8_t)trial_rand(r, 3),
-		.thin = thin,
-		.discard_unit = thin ? 16384 : 0,
-		.discard_phase = thin ? 4096 : 0,
-	};
-	/* Every other store has long slot numbers: their parts change among the first slots. */
-	if (seed % 2)
-		o.format.slots_before = (seed / 2 % 40 + 1) * FMT_SLOT_LOWS - seed / 80 % 50;
-	memcpy(o.format.uuid.b, &seed, sizeof(seed));
-	r->crashes = 2 + (unsigned)trial_rand(r, 20);
-	r->repairs = trial_rand(r, 2) ? 0 : 10 + (unsigned)trial_rand(r, 200);
-	r->ckpt_crashes = r->crashes * (trial_rand(r, 2) ? 1 : 6);
-	r->pace = trial_rand(r, 2) ? 2 : 4;
-	r->states = trial_rand(r, 4) ? 15 : 100;
-	r->drops = trial_rand(r, 4) ? 2 : 30;
-	trial_set_cache(r);
-	rig_init(&r->rig, &o);
-	set_up(r);
-	total.runs++;
-	return r;
-}
-
-void trial_free(struct trial *r)
-{
-	for (unsigned i = 0; i < OPS; i++)
-		free(r->ops[i].buf);
-	while (r->used) {
-		struct slot *s = r->used;
-
-		r->used = s->next;
-		free(s->buf);
-		free(s);
-	}
-	rig_free(&r->rig);
-	free(r);
 }

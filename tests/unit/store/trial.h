@@ -8,6 +8,7 @@
 
 #include "model.h"
 #include "rig.h"
+#include "store/defrag.h"
 
 #define OPS 48u /* in flight */
 
@@ -30,6 +31,7 @@ struct trial {
 	uint64_t seed, rng;
 	struct rig rig;
 	struct slot ops[OPS];
+	struct defrag defrag; /* changes nothing that the model knows of */
 	unsigned busy;
 	struct model_block block[MODEL_SHARDS][MODEL_BLOCKS];
 	uint32_t prom_acked[MODEL_SHARDS], prom_sent[MODEL_SHARDS];
@@ -47,7 +49,7 @@ struct trial {
 
 struct trial_total {
 	uint64_t crashes, in_recovery, ops, acked, reads, runs, failed, bad, blocks;
-	uint64_t checkpoints, table_reads;
+	uint64_t checkpoints, table_reads, moved;
 	uint64_t by_summary; /* opened without reading the tables */
 };
 
@@ -60,6 +62,7 @@ static inline struct trial *trial_new(uint64_t seed)
 	return trial_new_on(seed, false);
 }
 void trial_free(struct trial *r);
+void trial_alloc_buf(struct slot *s);
 uint64_t trial_rand(struct trial *r, uint64_t n);
 void trial_check(struct trial *r, bool ok, const char *what);
 /* `turns` of submitting, kicking and disk progress; crashes and checks by its parameters. */
@@ -68,6 +71,8 @@ void trial_work(struct trial *r, unsigned turns);
 bool trial_is_paged(uint64_t seed);
 /* From the seed: memory for table pages. */
 void trial_set_cache(struct trial *r);
+/* Half of the stores put scattered blocks in order meanwhile. */
+void trial_defrag(struct trial *r);
 /* Until nothing is in flight. */
 void trial_settle(struct trial *r);
 /* Closed in order and opened again, check of everything. */

@@ -4,8 +4,8 @@
  *
  *	fio --name=test --ioengine=external:/usr/lib/xbd/xbd-fio.so --volume=vol0 --rw=randread
  *
- * Each job opens a volume of its own. `commit` sends what was queued, so iodepth_batch says how
- *many requests leave together.
+ * Each job opens a volume of its own. As in a program with an event loop, requests leave together:
+ * those that fio starts for each request that has ended, once it has seen all of these.
  */
 #include <fio.h>
 #include <optgroup.h>
@@ -236,7 +236,7 @@ static enum fio_q_status queue_request(struct thread_data *td, struct io_u *io)
 static int send_requests(struct thread_data *td)
 {
 	struct job *j = td->io_ops_data;
-	int n = xbd_run(j->volume, 0);
+	int n = j->n > j->told ? 0 : xbd_run(j->volume, 0);
 
 	return n < 0 ? -errno_of(n) : 0;
 }
@@ -245,16 +245,19 @@ static int wait_for_ends(struct thread_data *td, unsigned min, unsigned max,
 			 const struct timespec *t)
 {
 	struct job *j = td->io_ops_data;
-	int n, timeout = t ? (int)(t->tv_sec * 1000 + t->tv_nsec / 1000000) : -1;
+	int timeout = t ? (int)(t->tv_sec * 1000 + t->tv_nsec / 1000000) : -1;
 
 	j->n -= j->told;
 	memmove(j->ended, j->ended + j->told, j->n * sizeof(*j->ended));
 	j->told = 0;
-	do {
-		n = xbd_run(j->volume, j->n < min ? timeout : 0);
+	while (!j->n || j->n < min) {
+		int n = xbd_run(j->volume, min ? timeout : 0);
+
 		if (n < 0)
 			return -errno_of(n);
-	} while (n && j->n < min);
+		if (!n)
+			break;
+	}
 	j->told = j->n < max ? j->n : max;
 	return (int)j->told;
 }
@@ -269,6 +272,12 @@ static struct io_u *get_ended(struct thread_data *td, int i)
 static char *explain_error(struct io_u *io)
 {
 	return strdup(xbd_strerror(io->error == ESHUTDOWN ? XBD_EFENCED : (int)io->error));
+}
+
+/* The same as newer versions of fio call it. */
+static char *explain_error_of_job(struct thread_data *td, struct io_u *io)
+{
+	return explain_error(io);
 }
 
 static int do_nothing(struct thread_data *td, struct fio_file *f)
@@ -289,7 +298,9 @@ struct ioengine_ops ioengine = {
 	.commit = send_requests,
 	.getevents = wait_for_ends,
 	.event = get_ended,
-	.errdetails = explain_error,
+	.errdetails = _Generic(ioengine.errdetails, char *(*)(struct io_u *)
+			       : explain_error, default
+			       : explain_error_of_job),
 	.open_file = do_nothing,
 	.close_file = do_nothing,
 	.invalidate = do_nothing,

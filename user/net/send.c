@@ -9,29 +9,21 @@
 #include "net/peer/frag_len.h"
 
 #define PEERS_PER_SEND 16u
-/*
- * Data of that many packets leaves by the UDP socket: there the kernel or the network card cuts one
- * large send (GSO) into packets, which takes less time than AF_XDP in copy mode needs to send them
- * one by one. Measured on veth: equal at 2 packets, 1.8 times the rate at 4, 6 times at 128.
- */
-#define BULK_PACKETS 4u
 
 /* What is to be sent: type, flags << 8, shard << 16, block << 32; version; body and its length. */
 XBD_PROBE_DEFINE(net_send);
 
-static bool is_bulk(const struct net *n, const struct xbd_send *s, uint32_t frag_len)
-{
-	return s->crc && s->body_len / frag_len >= BULK_PACKETS && !n->zerocopy;
-}
-
-/* True = the message leaves by AF_XDP. The peer's own packets must come that way. */
+/*
+ * True = the message leaves by AF_XDP. The peer's own packets must come that way. Data leaves so
+ * only without copies. Else it goes by the UDP socket, where all data of a turn for one peer is one
+ * large send (GSO): on veth that takes as long as AF_XDP in copy mode for 2 packets, and a sixth of
+ * that for 128.
+ */
 static bool send_by_xdp(struct net *n, const struct peer *to, const struct xbd_send *s)
 {
-	uint32_t frag_len = frag_len_for(&n->frag, &to, 1);
-
-	if (!n->xdp || !to->link.known || is_bulk(n, s, frag_len))
+	if (!n->xdp || !to->link.known || (s->crc && !n->zerocopy))
 		return false;
-	return xdp_ports_send(n->xdp, to, s, &n->kr, frag_len);
+	return xdp_ports_send(n->xdp, to, s, &n->kr, frag_len_for(&n->frag, &to, 1));
 }
 
 /*

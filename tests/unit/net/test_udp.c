@@ -8,6 +8,7 @@
 
 #define STORE_PORT  27117
 #define CLIENT_PORT 27118
+#define OTHER_PORT  27116
 
 struct fixture {
 	struct loop loop;
@@ -166,6 +167,35 @@ static void many_messages_of_one_turn_leave_in_few_calls(void **state)
 	stop(&f);
 }
 
+/* On the loopback interface a GSO send stays one datagram. */
+static void small_writes_of_one_turn_are_one_send_to_each_peer(void **state)
+{
+	static struct end other;
+	struct xbd_send s = write_request(1), ask = info_request();
+	struct net_counters c;
+	struct fixture f;
+	uint32_t to[2];
+	char why[256];
+
+	assert_true(start(&f, AF_INET, 4096));
+	assert_int_equal(end_open(&other, &f.loop, XBD_SIDE_STORE, AF_INET, OTHER_PORT, 4096, why),
+			 0);
+	to[0] = f.to_store;
+	to[1] = net_peer_add(f.client.net, (void *)&other.addr, sizeof(other.addr));
+	for (unsigned i = 0; i < 12; i++)
+		net_send(f.client.net, to, 2, &s);
+	net_send(f.client.net, &to[1], 1, &ask);
+	net_send(f.client.net, &to[1], 1, &s); /* not for the first peer, nor behind a question */
+	run_until(&f.loop, &other, 14);
+	run_until(&f.loop, &f.store, 12);
+	assert_memory_equal(f.store.data, data, s.body_len);
+	assert_memory_equal(other.data, data, s.body_len);
+	net_get_counters(f.store.net, &c);
+	assert_int_equal(c.wakeups, 1);
+	net_close(other.net);
+	stop(&f);
+}
+
 static void refused_packets_are_counted_by_reason(void **state)
 {
 	uint8_t junk[64] = {XBD_MAGIC, XBD_VERSION + 1};
@@ -258,6 +288,7 @@ int main(void)
 		cmocka_unit_test(operations_of_all_sizes_arrive_whole),
 		cmocka_unit_test(fragments_that_are_there_already_are_not_sent),
 		cmocka_unit_test(many_messages_of_one_turn_leave_in_few_calls),
+		cmocka_unit_test(small_writes_of_one_turn_are_one_send_to_each_peer),
 		cmocka_unit_test(refused_packets_are_counted_by_reason),
 		cmocka_unit_test(datagrams_that_come_all_at_once_are_all_received),
 		cmocka_unit_test(another_key_is_refused),

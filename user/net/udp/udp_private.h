@@ -30,6 +30,7 @@ struct bundle {
 	uint32_t packet_len;
 	uint64_t slots; /* that it is for, if it leaves once for several */
 	uint32_t shard;
+	bool is_data; /* of blocks */
 };
 
 struct udp_tx {

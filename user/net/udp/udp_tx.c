@@ -214,6 +214,11 @@ static void add_control(struct msghdr *m, int level, int type, const void *value
 	m->msg_controllen += CMSG_SPACE(len);
 }
 
+static void add_segment_len(struct msghdr *m, const struct bundle *b)
+{
+	add_control(m, SOL_UDP, UDP_SEGMENT, &(uint16_t){(uint16_t)b->packet_len}, 2);
+}
+
 /* Queue packets [at, at + n) of a bundle to one peer. */
 static void queue_packets(struct udp *u, const struct peer *to, const struct bundle *b, unsigned at,
 			  unsigned n)
@@ -236,7 +241,7 @@ static void queue_packets(struct udp *u, const struct peer *to, const struct bun
 	 * the data apart from the headers, and copies share it.
 	 */
 	if (n > 1 || (b->slots && tx->gso))
-		add_control(m, SOL_UDP, UDP_SEGMENT, &(uint16_t){(uint16_t)b->packet_len}, 2);
+		add_segment_len(m, b);
 	if (b->slots && tx->mark)
 		add_control(m, SOL_SOCKET, SO_MARK, &tx->mark, sizeof(tx->mark));
 	if (!m->msg_controllen)
@@ -253,23 +258,40 @@ static unsigned packets_per_send(const struct udp_tx *tx, const struct bundle *b
 	return n > UDP_GSO_SEGMENTS ? UDP_GSO_SEGMENTS : n;
 }
 
-/*
- * Writes to one shard that leave one after the other, for the same replicas, are one GSO send: the
- * kernel goes through its stack once for all of them.
- */
-static bool append_to_last(struct udp_tx *tx, const struct bundle *b)
+/* Are the packets of both of one kind and length, and are copies made of both alike? */
+static bool is_like(const struct bundle *a, const struct bundle *b)
 {
-	const struct bundle *l = &tx->last;
-	struct msghdr *m;
+	return a->is_data && b->is_data && a->packet_len == b->packet_len && a->slots == b->slots &&
+	       (!a->slots || a->shard == b->shard);
+}
 
-	if (!b->slots || !tx->gso || !tx->nmsgs || l->slots != b->slots || l->shard != b->shard ||
-	    l->packet_len != b->packet_len || l->step != b->step || b->step != 2)
+/*
+ * Data that leaves one after the other for the same peers is one GSO send to each of them: the
+ * kernel goes through its stack once for all of it.
+ */
+static bool append_to_last(struct udp_tx *tx, const struct peer *const *to, unsigned count,
+			   const struct bundle *b)
+{
+	unsigned first = tx->nmsgs - count;
+
+	if (!tx->gso || tx->nmsgs < count || !is_like(&tx->last, b))
 		return false;
-	m = &tx->msg[tx->nmsgs - 1].msg_hdr;
-	if (m->msg_iov + m->msg_iovlen != &tx->iov[b->first] ||
-	    count_packets(m) + b->n > packets_per_send(tx, b))
-		return false;
-	m->msg_iovlen += b->n * b->step;
+	for (unsigned i = 0; i < count; i++) {
+		const struct msghdr *m = &tx->msg[first + i].msg_hdr;
+
+		if (m->msg_name != &to[i]->sa || m->msg_iov + m->msg_iovlen != &tx->iov[b->first] ||
+		    count_packets(m) + b->n > packets_per_send(tx, b))
+			return false;
+	}
+	for (unsigned i = first; i < tx->nmsgs; i++) {
+		struct msghdr *m = &tx->msg[i].msg_hdr;
+
+		if (!m->msg_control) {
+			m->msg_control = &tx->control[i];
+			add_segment_len(m, b);
+		}
+		m->msg_iovlen += b->n * b->step;
+	}
 	return true;
 }
 
@@ -290,8 +312,9 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 		u->count->data_bytes += (uint64_t)count * b.n * u->tx.hdr[u->tx.nhdrs - 1].len;
 	b.slots = s->type == XBD_T_WRITE ? s->ver2 : 0;
 	b.shard = s->shard;
+	b.is_data = s->crc && b.step == 2;
 	per = packets_per_send(tx, &b);
-	if (append_to_last(tx, &b))
+	if (append_to_last(tx, to, count, &b))
 		count = 0;
 	else
 		tx->last = b;

@@ -195,8 +195,7 @@ static void write_guards(struct fmt_journal *b, const struct guarded *g, uint32_
 	for (uint32_t i = 0; i < n; i++, to += sizeof(struct fmt_guard) + piece) {
 		struct fmt_guard *out = (struct fmt_guard *)to;
 
-		parity_add(out->parity, piece, g[i].data, FMT_PAGE);
-		out->sum = parity_sum(0, g[i].data, FMT_PAGE);
+		out->sum = parity_add_and_sum(out->parity, piece, g[i].data, FMT_PAGE);
 	}
 }
 

@@ -47,6 +47,14 @@ static uint64_t mix_sums(uint64_t sum, uint64_t a, uint64_t b)
 	return (sum ^ a ^ b << 32 ^ b >> 32) * 0x9e3779b97f4a7c15ull;
 }
 
+/* Four lanes of words: their sums, and the sums of these. */
+static uint64_t mix_lanes(uint64_t sum, const uint64_t a[4], const uint64_t b[4])
+{
+	for (unsigned i = 0; i < 4; i++)
+		sum = mix_sums(sum, a[i], b[i]);
+	return sum ^ sum >> 32;
+}
+
 /* Sums of sums, in four lanes so that the processor can work on them at the same time. */
 uint64_t parity_sum(uint64_t sum, const void *buf, size_t len)
 {
@@ -62,9 +70,44 @@ uint64_t parity_sum(uint64_t sum, const void *buf, size_t len)
 	}
 	for (size_t i = len / 32 * 4; i < len / 8; i++)
 		b[0] += a[0] += w[i];
-	sum = mix_sums(mix_sums(sum, a[0], b[0]), a[1], b[1]);
-	sum = mix_sums(mix_sums(sum, a2[0], b2[0]), a2[1], b2[1]);
-	return sum ^ sum >> 32;
+	return mix_lanes(sum, (uint64_t[]){a[0], a[1], a2[0], a2[1]},
+			 (uint64_t[]){b[0], b[1], b2[0], b2[1]});
+}
+
+#ifdef __x86_64__
+typedef uint64_t quad __attribute__((vector_size(32), aligned(8), may_alias));
+
+/* Both in one pass over the buffer. */
+__attribute__((target("avx2"))) static uint64_t add_and_sum_avx2(uint8_t *parity, size_t piece,
+								 const void *buf, size_t len)
+{
+	const quad *from = buf;
+	quad a = {0, UINT64_MAX, 0, 0}, b = {0}, longest[PARITY_MAX / sizeof(quad)] = {{0}};
+
+	for (size_t at = 0; at < len; at += PARITY_MAX) {
+#pragma GCC unroll 16
+		for (size_t i = 0; i < PARITY_MAX / sizeof(quad); i++, from++) {
+			longest[i] ^= *from;
+			b += a += *from;
+		}
+	}
+	for (size_t i = 0; i < PARITY_MAX / sizeof(quad); i++)
+		*(quad *)(parity + (i * sizeof(quad) & (piece - 1))) ^= longest[i];
+	return mix_lanes(0, (uint64_t[]){a[0], a[1], a[2], a[3]},
+			 (uint64_t[]){b[0], b[1], b[2], b[3]});
+}
+#endif
+
+uint64_t parity_add_and_sum(uint8_t *parity, size_t piece, const void *buf, size_t len)
+{
+	XBD_ASSERT(piece >= 32 && piece <= PARITY_MAX && !(piece & (piece - 1)));
+	XBD_ASSERT(len % PARITY_MAX == 0);
+#ifdef __x86_64__
+	if (__builtin_cpu_supports("avx2"))
+		return add_and_sum_avx2(parity, piece, buf, len);
+#endif
+	parity_add(parity, piece, buf, len);
+	return parity_sum(0, buf, len);
 }
 
 int parity_find(uint8_t *buf, size_t len, const uint8_t *diff, size_t piece, bool (*ok)(void *ctx),

@@ -24,6 +24,10 @@ void parity_add(uint8_t *parity, size_t piece, const void *buf, size_t len);
  */
 uint64_t parity_sum(uint64_t sum, const void *buf, size_t len);
 
+/* parity_add and parity_sum from 0, faster than one after the other. piece: a power of two from 32
+ * on; len: a multiple of PARITY_MAX. */
+uint64_t parity_add_and_sum(uint8_t *parity, size_t piece, const void *buf, size_t len);
+
 /*
  * Looks for the piece that makes ok(ctx) true when `diff` is XORed into it. Returns its number and
  * leaves it so, or -1 and the buffer as it was. diff all zeroes: nothing to find.

@@ -52,6 +52,21 @@ static void parity_is_the_xor_of_all_pieces(void **state)
 	}
 }
 
+static void both_at_once_are_the_same(void **state)
+{
+	fill();
+	for (size_t piece = 32; piece <= PARITY_MAX; piece *= 2) {
+		uint8_t want[PARITY_MAX] __attribute__((aligned(8)));
+		uint8_t got[PARITY_MAX] __attribute__((aligned(8)));
+
+		memset(want, 0x11, sizeof(want));
+		memset(got, 0x11, sizeof(got));
+		parity_add(want, piece, page, sizeof(page));
+		assert_int_equal(parity_add_and_sum(got, piece, page, sizeof(page)), SUM_PAGE);
+		assert_memory_equal(got, want, sizeof(got));
+	}
+}
+
 static bool is_whole(void *ctx)
 {
 	return parity_sum(0, page, sizeof(page)) == *(uint64_t *)ctx;
@@ -76,6 +91,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(sums_stay_what_they_are),
 		cmocka_unit_test(parity_is_the_xor_of_all_pieces),
+		cmocka_unit_test(both_at_once_are_the_same),
 		cmocka_unit_test(a_damaged_piece_is_found_and_mended),
 	};
 

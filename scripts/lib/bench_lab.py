@@ -9,6 +9,7 @@ from typing import Any, ClassVar
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("XBD_BUILD", os.path.join(TREE, "build"))
+ENGINE = os.path.join(BUILD, "user/fio/xbd-fio.so")
 AREA_MB = 256  # of the volume, written before anything is measured
 TICK_US = 1e6 / os.sysconf("SC_CLK_TCK")
 
@@ -68,6 +69,14 @@ class Lab(Target):
         """scripts/lab of the tree that the lab's programs are from."""
         build = BUILD if self.tree == TREE else os.path.join(self.tree, "build")
         return ["env", f"XBD_BUILD={build}", os.path.join(self.tree, "scripts", "lab"), "--name", self.name]
+
+    def library_words(self) -> list[str]:
+        """fio with the engine for libxbd, in the place of an export that was ended."""
+        if not os.path.exists(ENGINE):
+            sys.exit("bench: fio has no engine for xbd: scripts/fio-source build-fio; "
+                     "scripts/build -Dfio=$PWD/build-fio")
+        return ["nsenter", f"--net=/run/netns/xbdlab-{self.name}-export", "fio", f"--ioengine=external:{ENGINE}",
+                "--volume=vol0", f"--conf=/run/xbd-lab/{self.name}/xbd.conf"]
 
     def stats(self, host: str) -> dict[str, Any]:
         stats: dict[str, Any] = json.loads(self.run("stats", host, "--json"))

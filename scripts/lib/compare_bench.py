@@ -49,8 +49,14 @@ def print_workload(result: dict[str, Any]) -> None:
         v = {k: m["median"] for k, m in figures.items()}
         print(f"  {label:22}{v['iops']:12,.0f}{v['p50_us']:9,.0f}{v['p99_us']:9,.0f}{v['machine_us_op']:14.1f}")
     for label, ratios in result["ratios"].items():
-        print(f"  this tree by {label}: " + ", ".join(
+        print(f"  {label}: " + ", ".join(
             f"{RATIOS[k]} {r['median']:.2f} ({r['min']:.2f}..{r['max']:.2f})" for k, r in ratios.items()))
+
+
+def start_library(options: argparse.Namespace, transport: str, mtu: int) -> Target:
+    lab = Lab("lib", "libxbd", transport, mtu, options.nodes, options.backing)
+    lab.run("kill", "export")
+    return Target(lab.label, lab.library_words())
 
 
 def start_targets(options: argparse.Namespace) -> list[Target]:
@@ -66,7 +72,8 @@ def start_targets(options: argparse.Namespace) -> list[Target]:
             sys.exit("bench: --peer is a command line of fio that names the other product's volume, such as\n"
                      "  --peer 'fio --ioengine=nbd --uri=nbd://127.0.0.1/'")
         others.append(Target(f"peer {len(others) + 1 - len(options.against)}", words))
-    return [Lab("this", "this tree", transport, mtu, options.nodes, options.backing), *others]
+    library = [start_library(options, transport, mtu)] if options.library else []
+    return [*library, Lab("this", "this tree", transport, mtu, options.nodes, options.backing), *others]
 
 
 def compare(options: argparse.Namespace, measure: Measure) -> None:
@@ -75,6 +82,8 @@ def compare(options: argparse.Namespace, measure: Measure) -> None:
     targets = start_targets(options)
     for target in targets:
         fio(target, "write", "128k", 8)
+    labels = [t.label for t in targets]
+    pairs = [(a, b) for n, a in enumerate(labels[:1 + options.library]) for b in labels[n + 1:]]
     results = []
     rows: dict[str, dict[str, list[Row]]] = {w: {t.label: [] for t in targets} for w in options.workload}
     for n in range(options.rounds):
@@ -83,9 +92,8 @@ def compare(options: argparse.Namespace, measure: Measure) -> None:
             for target in targets[n % len(targets):] + targets[:n % len(targets)]:
                 row[target.label].append(measure(target, workload, options.seconds))
     for workload, row in rows.items():
-        ours = row[targets[0].label]
         results.append({"workload": workload, "figures": {label: summary(r) for label, r in row.items()},
-                        "ratios": {t.label: paired_ratios(ours, row[t.label]) for t in targets[1:]}})
+                        "ratios": {f"{a} by {b}": paired_ratios(row[a], row[b]) for a, b in pairs}})
     if options.json:
         print(json.dumps({"machine": machine_text(), "rounds": options.rounds, "seconds": options.seconds,
                           "nodes": options.nodes, "results": results}, indent=1))

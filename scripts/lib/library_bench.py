@@ -13,14 +13,12 @@ NBD, of xbd export, in microseconds for each request. "receive" is the kernel's 
 """
 import argparse
 import json
-import os
 import sys
 from typing import Any
 
-from bench_lab import AREA_MB, BUILD, Lab, Row, Summary, machine_text, summary
+from bench_lab import AREA_MB, Lab, Row, Summary, machine_text, run, summary
 from path_bench import Level
 
-ENGINE = os.path.join(BUILD, "user/fio/xbd-fio.so")
 LOADS = [("randwrite", 32), ("randread", 32), ("randwrite", 1), ("randread", 1)]
 WAYS = ("nbd", "library")
 
@@ -42,12 +40,10 @@ class Host(Level):
             self.run("kill", "export")
 
     def measure(self, way: str, rw: str, depth: int, seconds: int) -> Row:
-        engine = ["fio", f"--ioengine=external:{ENGINE}", "--volume=vol0", f"--conf=/run/xbd-lab/{self.name}/xbd.conf"]
-        if way == "nbd":
-            engine = self.fio_words
+        engine = self.fio_words if way == "nbd" else self.library_words()
         receive = self.receive_us()
         export = self.process_us(self.pids["export"]) if way == "nbd" else 0.0
-        text = self.run("enter", "export", *engine, "--name=bench", f"--rw={rw}", "--bs=4k",
+        text = run(*engine, "--name=bench", f"--rw={rw}", "--bs=4k",
                    f"--iodepth={depth}", f"--size={AREA_MB}M", "--time_based", f"--runtime={seconds}",
                    "--output-format=json")
         export = self.process_us(self.pids["export"]) - export if way == "nbd" else 0.0
@@ -84,8 +80,6 @@ def main(arguments: list[str]) -> None:
     if options.help:
         print((__doc__ or "").strip())
         return
-    if not os.path.exists(ENGINE):
-        sys.exit("bench: fio has no engine for xbd: scripts/fio-source build-fio; scripts/build -Dfio=$PWD/build-fio")
     host = Host()
     host.measure("nbd", "randwrite", 32, options.seconds)  # the first write to a block costs more
     rows: dict[str, list[Row]] = {}

@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: BSD-2-Clause
+"""scripts/bench order: large reads after small writes, before and after defragmentation.
+
+Usage: scripts/bench order [--rounds N] [--seconds S] [--json]      (needs root)
+
+  --rounds N     of each measurement; figures are medians (5)
+  --seconds S    of each round (2)
+  --json         print JSON instead of a table
+
+Two labs take turns with 128 KiB reads at depth 8. The volume of one was written in order, that of the other was then
+overwritten three times in pieces of 4 KiB. Its nodes put in order what these reads find scattered: it is measured while
+they begin with that, and when they are done.
+"""
+import argparse
+import json
+import time
+
+from bench_lab import Lab, Row, Summary, fio, machine_text, summary
+
+ROUNDS_MAX = 20  # of reading, until nothing moves any more
+
+
+def count(lab: Lab, counter: str) -> int:
+    return sum(lab.stats(host)["store"][counter] for host in lab.pids if host != "export")
+
+
+def wait_for_order(lab: Lab) -> None:
+    for _ in range(ROUNDS_MAX):
+        first = moved = count(lab, "blocks_moved")
+        fio(lab, "read", "128k", 8, 1)
+        while (now := count(lab, "blocks_moved")) != moved:
+            moved = now
+            time.sleep(1)
+        if moved == first:
+            return
+
+
+def compare(fresh: Lab, used: Lab, rounds: int, seconds: int) -> Summary:
+    rows: list[Row] = []
+    for _ in range(rounds):
+        base = fio(fresh, "read", "128k", 8, seconds)["bw_bytes"]
+        reads = count(used, "disk_reads")
+        result = fio(used, "read", "128k", 8, seconds)
+        rows.append({"fresh_mib_s": base / 2**20, "mib_s": result["bw_bytes"] / 2**20, "ratio": result["bw_bytes"] / base,
+                     "disk_reads": (count(used, "disk_reads") - reads) / result["total_ios"]})
+    return summary(rows)
+
+
+def main(arguments: list[str]) -> None:
+    p = argparse.ArgumentParser(prog="scripts/bench order", usage=(__doc__ or "").split("\n\n", 1)[1], add_help=False)
+    p.add_argument("-h", "--help", action="store_true")
+    p.add_argument("--rounds", type=int, default=5)
+    p.add_argument("--seconds", type=int, default=2)
+    p.add_argument("--json", action="store_true")
+    options = p.parse_args(arguments)
+    if options.help:
+        print((__doc__ or "").strip())
+        return
+    fresh, used = (Lab(name, name, "auto", 9000) for name in ("fresh", "used"))
+    for lab in fresh, used:
+        fio(lab, "write", "128k", 8)
+    for _ in range(3):
+        fio(used, "randwrite", "4k", 32)
+    figures = {"scattered": compare(fresh, used, 1, options.seconds)}
+    wait_for_order(used)
+    figures["in order"] = compare(fresh, used, options.rounds, options.seconds)
+    moved = count(used, "blocks_moved") / (len(used.pids) - 1) / 256
+    if options.json:
+        print(json.dumps({"machine": machine_text(), "figures": figures, "moved_mib": moved}, indent=1))
+        return
+    print(f"{machine_text()}; each node has moved {moved:.0f} MiB")
+    print(f"{'':12}{'MiB/s':>8}{'fresh':>8}{'disk reads each':>17}  of a fresh volume")
+    for name, f in figures.items():
+        print(f"{name:12}{f['mib_s']['median']:8.0f}{f['fresh_mib_s']['median']:8.0f}{f['disk_reads']['median']:17.1f}  "
+              f"{f['ratio']['median']:.2f} ({f['ratio']['min']:.2f}..{f['ratio']['max']:.2f})")

@@ -23,6 +23,8 @@ dep_xdp = dependency('libxdp', version: '>=1.3')
 dep_elf = dependency('libelf')
 dep_isal = dependency('libisal')
 dep_jansson = dependency('jansson')
+# Only its headers: it is loaded when records are in etcd (user/meta/http.h).
+dep_curl = dependency('libcurl', version: '>=7.66').partial_dependency(compile_args: true)
 dep_blkid = dependency('blkid')
 dep_config = dependency('libconfig')
 dep_crypto = dependency('libcrypto', version: '>=3.0')

@@ -84,6 +84,7 @@ cmd_wipe() {
 	[[ $1 != export* ]] || usage_error "an exporting host has no disk"
 	lock
 	! proc_pid "$1" >/dev/null || die "its daemon runs: \`kill $1\` first"
+	[[ $1 != etcd* ]] || usage_error "etcd does not take back a member that has lost its disk"
 	store=$disks/$(name_of "$1").store
 	rm -f "$store"
 	[ "$1" = witness ] || setup node init "$store" --size "$(store_bytes)"

@@ -3,8 +3,9 @@
 # The lab's network: a bridge in a network namespace of its own, and one namespace per host joined
 # to it by a veth pair. The namespaces of the machine itself are not touched.
 #
-# A host is `1`..`N`, `witness`, `export` or `export2`. In its namespace the interface is xbd0; the other end,
-# in the switch's namespace, is port-HOST. Faults are put on the port, as a switch would have them.
+# A host is `1`..`N`, `witness`, `etcd1`..`etcd3`, `export` or `export2`. In its namespace the
+# interface is xbd0; the other end, in the switch's namespace, is port-HOST.
+# Faults are put on the port, as a switch would have them.
 # HOST-2 is the second store of a host: it has the host's network, and a UDP port of its own.
 
 net_prefix4=198.18.0 # RFC 2544: for benchmarks, never routed
@@ -21,6 +22,7 @@ net_number() {
 	witness) printf 100 ;;
 	export) printf 101 ;;
 	export2) printf 102 ;;
+	etcd*) printf '11%s' "${1#etcd}" ;;
 	*) printf '%s' "${1%-*}" ;;
 	esac
 }
@@ -122,7 +124,7 @@ net_namespaces() {
 	for f in /run/netns/xbdlab-"$lab"-*; do
 		[ -e "$f" ] || continue
 		case ${f##*/xbdlab-"$lab"-} in
-		switch | witness | export | export2 | [1-9] | [1-9][0-9]) printf '%s\n' "${f##*/}" ;;
+		switch | witness | export | export2 | etcd[1-3] | [1-9] | [1-9][0-9]) printf '%s\n' "${f##*/}" ;;
 		esac
 	done
 }

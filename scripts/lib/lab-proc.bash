@@ -61,17 +61,23 @@ proc_failed() {
 	return 1
 }
 
-# Start a daemon in a host's network and wait for its line `ready ...`, at most 20 seconds.
-proc_start() {
-	local host=$1 log=$state/log/$1 seen pid i
+# Start a program in a host's network.
+proc_spawn() {
+	local host=$1 pid
 	shift
-	! proc_pid "$host" >/dev/null || return 0
-	touch "$log"
-	seen=$(stat -c %s "$log")
-	setsid nsenter --net="/run/netns/$(ns_of "$host")" -- "$@" </dev/null >>"$log" 2>&1 9>&- &
+	setsid nsenter --net="/run/netns/$(ns_of "$host")" -- "$@" </dev/null >>"$state/log/$host" 2>&1 9>&- &
 	pid=$!
 	disown # no word from the shell about its end
 	printf '%s %s\n' "$pid" "$(proc_start_time "$pid")" >"$state/pid/$host"
+}
+
+# Start a daemon and wait for its line `ready ...`, at most 20 seconds.
+proc_start() {
+	local host=$1 log=$state/log/$1 seen i
+	! proc_pid "$host" >/dev/null || return 0
+	touch "$log"
+	seen=$(stat -c %s "$log")
+	proc_spawn "$@"
 	for ((i = 0; i < 400; i++)); do
 		! tail -c +$((seen + 1)) "$log" | grep '^ready' >/dev/null || return 0
 		proc_pid "$host" >/dev/null || {

@@ -42,6 +42,8 @@ system_tests = [
     ['a_replica_moves_under_load', 'a_replica_moves_under_load', []],
     ['five_replicas_move_under_load', 'five_replicas_move_under_load', []],
     ['addresses_change_under_load', 'addresses_change_under_load', []],
+    ['etcd_keeps_records_of_any_size', 'etcd_keeps_records_of_any_size', []],
+    ['volumes_outlive_etcd', 'volumes_outlive_etcd', []],
     ['in_sync_mode_keeps_enough_copies', 'in_sync_mode_keeps_enough_copies', []],
     ['a_pair_with_witness_survives_any_one', 'a_pair_with_witness_survives_any_one', []],
     ['data_survives_a_terrible_network', 'data_survives_a_terrible_network', []],

@@ -176,8 +176,7 @@ int client_open(struct client *c, struct loop *loop, const struct client_config 
 		err = start_coordinator(c);
 	if (!err)
 		err = start_admin(c);
-	if (!err && cfg->read_nodes &&
-	    record_watch_start(&c->records, loop, cfg, client_report_node, c))
+	if (!err && record_watch_start(&c->records, loop, cfg, client_report_node, c))
 		client_warn(c,
 			    "no thread can be started: addresses of nodes that change on another "
 			    "host are not noticed");

@@ -38,7 +38,7 @@ struct client_node {
 
 /* Everything is borrowed until client_close. */
 struct client_config {
-	const struct xbd_conf *conf; /* run_dir, meta, key_file and the group `export` are used */
+	const struct xbd_conf *conf; /* all but the groups `node` and `metrics` is used */
 	const char *volume;	     /* name */
 	struct xbd_uuid uuid;	     /* of the volume */
 	uint64_t size;		     /* bytes, multiple of XBD_BLOCK_SIZE */
@@ -47,12 +47,6 @@ struct client_config {
 	uint32_t nnodes;		      /* 1..CO_NODES_MAX */
 	const struct co_shard_config *shards; /* node[]: index into nodes, XBD_SLOT_NONE = none */
 	uint32_t nshards;
-	/*
-	 * Reads again what the cluster's metadata say about these nodes: address and store. A node
-	 * that it does not find stays as it is. Called on a thread of its own, because it may hang.
-	 * NULL: changes are not noticed.
-	 */
-	int (*read_nodes)(const char *meta, struct client_node *nodes, uint32_t n);
 	bool read_only; /* said in the status; the user keeps to it */
 	/*
 	 * Open the volume for moves and repairs only: every other user goes first, which ends this

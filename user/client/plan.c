@@ -110,26 +110,6 @@ void client_plan_free(struct client_plan *p)
 	memset(p, 0, sizeof(*p));
 }
 
-/* Runs on a thread of its own, so it shares no data with the rest of this file. */
-static int read_nodes(const char *place, struct client_node *nodes, uint32_t count)
-{
-	struct meta *m;
-	struct meta_node n;
-	int err = meta_open(&m, place, false, NULL, 0);
-
-	if (err)
-		return err;
-	for (uint32_t i = 0; i < count; i++) {
-		struct client_node *e = &nodes[i];
-
-		if (!meta_node_get(m, e->name, &n) &&
-		    !text_addr(n.addr, XBD_PORT, &e->addr, &e->addr_len, NULL, 0))
-			e->store = n.store;
-	}
-	meta_close(m);
-	return 0;
-}
-
 struct client_config client_plan_config(const struct client_plan *p, const struct xbd_conf *conf)
 {
 	return (struct client_config){
@@ -142,6 +122,5 @@ struct client_config client_plan_config(const struct client_plan *p, const struc
 		.nnodes = p->nnodes,
 		.shards = p->shards,
 		.nshards = p->v.nshards,
-		.read_nodes = read_nodes,
 	};
 }

@@ -14,14 +14,17 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "coordinator/coordinator.h"
+#include "meta/meta.h"
 
-#define READ_EVERY_S 1
-#define REST_EVERY_S 60
-#define STACK_BYTES  (256u << 10)
+#define READ_EVERY_MS  1000u
+#define REST_EVERY_MS  60000u
+#define WATCH_PAUSE_MS 250u /* between two changes that a server tells of */
+#define END_MS	       1000u
+#define STACK_BYTES    (512u << 10)
 
 /*
- * Shared by the loop and the thread. The thread frees it, because it may hang in a file system
- * until long after the loop has ended.
+ * Shared by the loop and the thread. The one that ends last frees it: the thread may hang in a file
+ * system until long after the loop has ended.
  */
 struct shared {
 	pthread_mutex_t lock;
@@ -30,16 +33,18 @@ struct shared {
 	bool changed[CO_NODES_MAX];	       /* ... and the loop does not know it yet */
 	struct client_node now[CO_NODES_MAX];  /* the thread's: as it reads them */
 	uint32_t n;
-	bool rests, ended;
-	int fd; /* wakes the loop */
-	int (*read_nodes)(const char *meta, struct client_node *nodes, uint32_t n);
-	char meta[CONF_PATH_MAX];
+	bool rests, ended, thread_ended, abandoned;
+	int fd;	     /* wakes the loop */
+	int stop_fd; /* ends the thread's waiting for a server */
+	struct xbd_conf conf;
+	struct meta *meta; /* the thread's; NULL = not open */
 };
 
 struct record_watch {
 	struct loop_cb cb;
 	struct loop *l;
 	struct shared *s;
+	pthread_t thread;
 	uint64_t count; /* what is read from shared->fd; of no interest */
 	record_watch_fn *fn;
 	void *ctx;
@@ -68,61 +73,121 @@ static void note_changes(struct shared *s, const struct client_node *now, uint32
 		return; /* the counter is full: the loop has been woken already */
 }
 
-static void wait_for_next_read(struct shared *s)
+/* The lock is held. Ends sooner when the other side signals. */
+static int wait_for(struct shared *s, unsigned ms)
 {
 	struct timespec until;
+	long ns;
 
 	clock_gettime(CLOCK_REALTIME, &until);
-	until.tv_sec += s->rests ? REST_EVERY_S : READ_EVERY_S;
-	(void)pthread_cond_timedwait(&s->wake, &s->lock, &until);
+	ns = until.tv_nsec + ms % 1000 * 1000000L;
+	until.tv_sec += ms / 1000 + ns / 1000000000;
+	until.tv_nsec = ns % 1000000000;
+	return pthread_cond_timedwait(&s->wake, &s->lock, &until);
 }
 
 static void free_shared(struct shared *s)
 {
 	close(s->fd);
+	close(s->stop_fd);
 	pthread_mutex_destroy(&s->lock);
 	pthread_cond_destroy(&s->wake);
 	free(s);
 }
 
-static void *run_thread(void *arg)
+/* A node whose record is missing or damaged stays as it is. */
+static int read_nodes(struct meta *m, struct client_node *nodes, uint32_t count)
 {
-	struct shared *s = arg;
-	struct client_node *now = s->now;
+	struct meta_node n;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct client_node *e = &nodes[i];
+		int err = meta_node_get(m, e->name, &n);
+
+		if (err == META_EUNREACHABLE || err == -ECANCELED)
+			return err;
+		if (!err && !text_addr(n.addr, XBD_PORT, &e->addr, &e->addr_len, NULL, 0))
+			e->store = n.store;
+	}
+	return 0;
+}
+
+static int read_records(struct shared *s)
+{
 	uint32_t n;
 	int err;
 
 	pthread_mutex_lock(&s->lock);
-	while (!s->ended) {
-		wait_for_next_read(s);
-		if (s->ended)
-			break;
-		n = s->n;
-		memcpy(now, s->node, n * sizeof(*now));
-		pthread_mutex_unlock(&s->lock);
-		err = s->read_nodes(s->meta, now, n);
-		pthread_mutex_lock(&s->lock);
-		if (!err && !s->ended)
-			note_changes(s, now, n);
-	}
+	n = s->n;
+	memcpy(s->now, s->node, n * sizeof(*s->now));
 	pthread_mutex_unlock(&s->lock);
-	free_shared(s);
+	err = read_nodes(s->meta, s->now, n);
+	pthread_mutex_lock(&s->lock);
+	if (!err && !s->ended)
+		note_changes(s, s->now, n);
+	pthread_mutex_unlock(&s->lock);
+	return err;
+}
+
+/* Wait for a change, and read what it is. After a failure all is read in any case. */
+static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
+{
+	const struct meta_options o = {.etcd = &s->conf.etcd, .stop_fd = &s->stop_fd};
+	int err = s->meta ? 0 : meta_open_with(&s->meta, s->conf.meta, &o, NULL, 0);
+
+	if (!err)
+		err = meta_watch(s->meta, failed ? 0 : wait_ms);
+	return err > 0 || (!err && failed) ? read_records(s) : err;
+}
+
+/* A server that is gone is tried less and less often, by those that rest. */
+static unsigned choose_pause(const struct shared *s, unsigned failures)
+{
+	if (!failures && s->meta && meta_is_remote(s->meta))
+		return WATCH_PAUSE_MS;
+	if (!s->rests)
+		return READ_EVERY_MS;
+	return failures && failures < 6 ? READ_EVERY_MS << (failures - 1) : REST_EVERY_MS;
+}
+
+static void *run_thread(void *arg)
+{
+	struct shared *s = arg;
+	unsigned failures = 0;
+	bool last;
+
+	pthread_mutex_lock(&s->lock);
+	while (!s->ended) {
+		/* a member that hangs tells of nothing: that is found out when the wait is over */
+		unsigned wait_ms = s->rests ? REST_EVERY_MS : READ_EVERY_MS;
+
+		pthread_mutex_unlock(&s->lock);
+		failures = follow_records(s, wait_ms, failures) ? failures + 1 : 0;
+		pthread_mutex_lock(&s->lock);
+		if (!s->ended)
+			(void)wait_for(s, choose_pause(s, failures));
+	}
+	meta_close(s->meta);
+	s->thread_ended = true;
+	last = s->abandoned;
+	pthread_cond_signal(&s->wake);
+	pthread_mutex_unlock(&s->lock);
+	if (last)
+		free_shared(s);
 	return NULL;
 }
 
-static int start_thread(struct shared *s)
+static int start_thread(struct shared *s, pthread_t *id)
 {
 	sigset_t all, before;
 	pthread_attr_t attr;
-	pthread_t id;
 	int err;
 
 	sigfillset(&all);
 	pthread_attr_init(&attr);
-	pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
 	pthread_attr_setstacksize(&attr, STACK_BYTES);
 	pthread_sigmask(SIG_SETMASK, &all, &before); /* the loop gets the signals */
-	err = pthread_create(&id, &attr, run_thread, s);
+	err = pthread_create(id, &attr, run_thread, s);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	pthread_attr_destroy(&attr);
 	return -err;
@@ -163,30 +228,27 @@ int record_watch_start(struct record_watch **out, struct loop *l, const struct c
 {
 	struct record_watch *r = calloc(1, sizeof(*r));
 	struct shared *s = calloc(1, sizeof(*s));
-	int err = !r || !s ? -ENOMEM : 0;
+	int err;
 
-	if (!err) {
-		s->fd = eventfd(0, EFD_CLOEXEC);
-		err = s->fd < 0 ? -errno : 0;
-	}
-	if (err) {
+	if (!r || !s) {
 		free(r);
 		free(s);
-		return err;
+		return -ENOMEM;
 	}
+	*r = (struct record_watch){.cb.fn = handle_changes, .l = l, .s = s, .fn = fn, .ctx = ctx};
 	pthread_mutex_init(&s->lock, NULL);
 	pthread_cond_init(&s->wake, NULL);
-	s->read_nodes = args->read_nodes;
-	snprintf(s->meta, sizeof(s->meta), "%s", args->conf->meta);
+	s->fd = eventfd(0, EFD_CLOEXEC);
+	s->stop_fd = eventfd(0, EFD_CLOEXEC);
+	s->conf = *args->conf;
 	s->n = args->nnodes;
 	memcpy(s->node, args->nodes, s->n * sizeof(*s->node));
-	err = start_thread(s);
+	err = s->fd < 0 || s->stop_fd < 0 ? -EMFILE : start_thread(s, &r->thread);
 	if (err) {
 		free_shared(s);
 		free(r);
 		return err;
 	}
-	*r = (struct record_watch){.cb.fn = handle_changes, .l = l, .s = s, .fn = fn, .ctx = ctx};
 	wait_for_changes(r);
 	*out = r;
 	return 0;
@@ -217,6 +279,28 @@ void record_watch_set_rest(struct record_watch *r, bool rests)
 	pthread_mutex_unlock(&r->s->lock);
 }
 
+/* The thread is waited for, unless it hangs: libraries that it uses are torn down at exit. */
+static void end_thread(struct shared *s, pthread_t id)
+{
+	bool ended;
+
+	pthread_mutex_lock(&s->lock);
+	s->ended = true;
+	(void)eventfd_write(s->stop_fd, 1);
+	pthread_cond_signal(&s->wake);
+	while (!s->thread_ended && !wait_for(s, END_MS))
+		;
+	ended = s->thread_ended;
+	s->abandoned = !ended;
+	pthread_mutex_unlock(&s->lock);
+	if (!ended) {
+		pthread_detach(id);
+		return;
+	}
+	pthread_join(id, NULL);
+	free_shared(s);
+}
+
 /* Writing to the descriptor ends the read on it: the loop then uses none of this memory. */
 void record_watch_stop(struct record_watch *r)
 {
@@ -230,9 +314,6 @@ void record_watch_stop(struct record_watch *r)
 	if (r->reading && write(s->fd, &one, sizeof(one)) == sizeof(one))
 		while (r->reading && !loop_turn(r->l, true))
 			;
-	pthread_mutex_lock(&s->lock);
-	s->ended = true;
-	pthread_cond_signal(&s->wake);
-	pthread_mutex_unlock(&s->lock);
+	end_thread(s, r->thread);
 	free(r);
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Watches what the cluster's records say about the nodes of the volume: they may be changed by a
- * command here or on another host, or by a new copy of their directory. They are read once in a
- * second, and seldom while the volume rests, by a thread of its own: when their file system hangs,
- * the volume stays in use.
+ * command here or on another host, or by a new copy of their directory. A directory is read once in
+ * a second, and seldom while the volume rests; etcd tells of changes. A thread of its own does
+ * that: when their file system or server hangs, the volume stays in use.
  */
 #ifndef XBD_CLIENT_RECORD_WATCH_H
 #define XBD_CLIENT_RECORD_WATCH_H

@@ -10,9 +10,11 @@
 
 int cluster_open(struct cluster *cl, bool create)
 {
+	const struct meta_options o = {.etcd = &cl->conf->etcd, .create = create};
+
 	if (cl->meta)
 		return 0;
-	return meta_open(&cl->meta, cl->conf->meta, create, cl->why, sizeof(cl->why));
+	return meta_open_with(&cl->meta, cl->conf->meta, &o, cl->why, sizeof(cl->why));
 }
 
 void cluster_close(struct cluster *cl)

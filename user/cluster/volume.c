@@ -32,6 +32,8 @@ static int put_volume(struct cluster *cl, const struct nodes *nodes, struct meta
 	if (!err)
 		return 0;
 	cluster_fail_meta(cl, err);
+	if (err == META_EUNSURE) /* the record may name them */
+		return err;
 	memcpy(why, cl->why, sizeof(why)); /* the caller wants the first failure */
 	if (shards_retire(cl, nodes, v, first, true))
 		cluster_note(cl, "%s", cl->why);

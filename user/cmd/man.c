@@ -327,6 +327,8 @@ static void put_part(FILE *f, const struct page *p, const char *word)
 		put_settings(f, "export");
 	} else if (!strcmp(word, "metrics-settings")) {
 		put_settings(f, "metrics");
+	} else if (!strcmp(word, "etcd-settings")) {
+		put_settings(f, "etcd");
 	} else if (!strcmp(word, "exit-status")) {
 		put_exit_status(f, cmd_exits(CMD_ID_END));
 	} else {

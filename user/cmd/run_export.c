@@ -100,6 +100,7 @@ int cmd_export(struct cli *c)
 	err = load_plan(p, c, c->line.arg[0]);
 	if (!err)
 		err = mark_lost(c, p);
+	cluster_close(&c->cluster);
 	args.volume = client_plan_config(p, &c->conf);
 	args.volume.read_only = cmd_opt(&c->line, "read-only") != NULL;
 	if (!err)

@@ -39,7 +39,8 @@ const struct cmd_exit *cmd_exits(enum cmd_id id)
 const struct cmd_opt cmd_global_opts[] = {
 	{"config", "FILE", OPT_PATH, NULL,
 	 .text = "configuration file; without it /etc/xbd/xbd.conf is read if it exists"},
-	{"meta", "DIR", OPT_CONF, "meta", .text = "where the cluster's metadata is"},
+	{"meta", "DIR", OPT_CONF, "meta",
+	 .text = "where the cluster's metadata is: a directory, or etcd:URL,URL,URL"},
 	{"key-file", "FILE", OPT_CONF, "key_file", .text = "file with the keys of the cluster"},
 	{"run-dir", "DIR", OPT_CONF, "run_dir",
 	 .text = "directory of the daemons' control sockets"},

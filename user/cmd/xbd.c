@@ -84,6 +84,7 @@ static void offer_names(void *ctx, const char *kind)
 	if (conf_load(comp->config, &c.conf, NULL, 0) ||
 	    (comp->meta && conf_set(&c.conf, "meta", comp->meta, NULL, 0)))
 		return;
+	c.conf.etcd.timeout_ms = 1000; /* somebody waits at the keyboard */
 	if (!strcmp(kind, "interface"))
 		offer_interfaces(comp);
 	else if (!strcmp(kind, "daemon"))

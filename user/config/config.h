@@ -90,6 +90,14 @@ struct conf_metrics {
 	char listen[XBD_ADDR_TEXT];
 };
 
+struct conf_etcd {
+	char prefix[64];
+	char ca_file[CONF_PATH_MAX], cert_file[CONF_PATH_MAX], key_file[CONF_PATH_MAX];
+	char user[64];
+	char password_file[CONF_PATH_MAX];
+	uint32_t timeout_ms;
+};
+
 struct xbd_conf {
 	char run_dir[CONF_PATH_MAX];
 	char meta[CONF_PATH_MAX];
@@ -100,6 +108,7 @@ struct xbd_conf {
 	struct conf_node node;
 	struct conf_export export;
 	struct conf_metrics metrics;
+	struct conf_etcd etcd;
 };
 
 /*
@@ -110,7 +119,8 @@ struct xbd_conf {
 	X("", "run_dir", run_dir, PATH, "/run/xbd", 0, 0, NULL,                                    \
 	  "directory of the daemons' control sockets")                                             \
 	X("", "meta", meta, TEXT, "/var/lib/xbd/meta", 0, 0, NULL,                                 \
-	  "where the cluster's metadata is: a directory, as /path or file:/path")                  \
+	  "where the cluster's metadata is: a directory, as /path or file:/path, or the "          \
+	  "members of an etcd, as etcd:URL,URL,URL")                                               \
 	X("", "key_file", key_file, PATH, "", 0, 0, NULL,                                          \
 	  "file with the keys of the cluster, made by xbd key new; empty = /etc/xbd/key, "         \
 	  "if there is one")                                                                       \
@@ -216,7 +226,20 @@ struct xbd_conf {
 	  "none. Bits of it have a meaning to Kubernetes, Cilium, Calico and others")              \
 	X("metrics", "listen", metrics.listen, ADDR, "127.0.0.1:7117", 0, 0, NULL,                 \
 	  "address and TCP port on which xbd metrics serves them; the port is 7117 unless given. " \
-	  "Whoever reaches it can read them")
+	  "Whoever reaches it can read them")                                                      \
+	X("etcd", "prefix", etcd.prefix, TEXT, "/xbd/", 0, 0, NULL,                                \
+	  "what the keys of this cluster begin with; clusters that share an etcd need one each")   \
+	X("etcd", "ca_file", etcd.ca_file, PATH, "", 0, 0, NULL,                                   \
+	  "for https: certificate of the CA that signed the members'; empty = the system's CAs")   \
+	X("etcd", "cert_file", etcd.cert_file, PATH, "", 0, 0, NULL,                               \
+	  "certificate of this host, if etcd asks for one")                                        \
+	X("etcd", "key_file", etcd.key_file, PATH, "", 0, 0, NULL,                                 \
+	  "private key of that certificate; empty = it is in the same file")                       \
+	X("etcd", "user", etcd.user, TEXT, "", 0, 0, NULL, "user of etcd; empty = none")           \
+	X("etcd", "password_file", etcd.password_file, PATH, "", 0, 0, NULL,                       \
+	  "file whose first line is the password of that user")                                    \
+	X("etcd", "timeout_ms", etcd.timeout_ms, NUMBER, "10000", 100, 3600000, NULL,              \
+	  "how long a request waits for members that hang or have no leader, milliseconds")
 
 /* One row of the table. */
 struct conf_key {

@@ -74,7 +74,9 @@ static int load_plan(struct xbd_volume *v, const char *name, struct client_plan 
 		return err;
 	err = text_name(name, "volume name", why, sizeof(why));
 	if (!err)
-		err = meta_open(&m, v->conf.meta, false, why, sizeof(why));
+		err = meta_open_with(&m, v->conf.meta,
+				     &(struct meta_options){.etcd = &v->conf.etcd}, why,
+				     sizeof(why));
 	if (!err)
 		err = client_plan_load(p, m, name, why, sizeof(why));
 	meta_close(m);

@@ -9,15 +9,18 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 
 #include "base/name.h"
+#include "meta/meta.h"
 
 #define META_KEY_MAX	(sizeof("volume/") + XBD_NAME_MAX)
 #define META_RECORD_MAX (64u << 20) /* bytes of one record */
 
 struct meta_backend_ops {
 	/* place: what follows the scheme. On failure why gets one line. */
-	int (*open)(void **ctx, const char *place, int create, char *why, size_t why_size);
+	int (*open)(void **ctx, const char *place, const struct meta_options *o, char *why,
+		    size_t why_size);
 	void (*close)(void *ctx);
 	/* *text is NUL-terminated, freed by the caller. -XBD_ENOTFOUND, -XBD_ECORRUPT, ... */
 	int (*get)(void *ctx, const char *key, char **text, uint64_t *version, char *why,
@@ -30,8 +33,17 @@ struct meta_backend_ops {
 	/* Names below prefix ("node"), sorted; each and the array freed by the caller. */
 	int (*list)(void *ctx, const char *prefix, char ***names, size_t *count, char *why,
 		    size_t why_size);
+	/* As meta_watch. NULL = changes are only found by reading. */
+	int (*watch)(void *ctx, unsigned wait_ms, char *why, size_t why_size);
 };
 
-extern const struct meta_backend_ops meta_backend_file;
+extern const struct meta_backend_ops meta_backend_file, meta_backend_etcd;
+
+static inline void meta_free_names(char **names, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		free(names[i]);
+	free(names);
+}
 
 #endif

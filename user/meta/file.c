@@ -62,8 +62,10 @@ static void split_key(const char *key, char dir[META_KEY_MAX], const char **name
 	XBD_ASSERT(**name && **name != '.' && !strchr(*name, '/'));
 }
 
-static int file_open(void **ctx, const char *place, int create, char *why, size_t why_size)
+static int file_open(void **ctx, const char *place, const struct meta_options *o, char *why,
+		     size_t why_size)
 {
+	bool create = o->create;
 	static const char *const sub[] = {"node", "volume"};
 	struct file_meta *fm;
 	int err;

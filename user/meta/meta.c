@@ -10,66 +10,6 @@
 #include "meta/codec.h"
 #include "meta/private.h"
 
-/* X(scheme, backend) */
-#define BACKENDS(X) X("file", &meta_backend_file)
-
-static const struct meta_backend_ops *find_backend(const char *location, const char **place)
-{
-	const char *colon = strchr(location, ':');
-
-	*place = location;
-	if (*location == '/')
-		return &meta_backend_file;
-	if (!colon)
-		return NULL;
-	*place = colon + 1;
-#define X(scheme, backend)                                                                         \
-	if (!strncmp(location, scheme ":", sizeof(scheme)))                                        \
-		return backend;
-	BACKENDS(X)
-#undef X
-	return NULL;
-}
-
-int meta_open(struct meta **out, const char *location, bool create, char *why, size_t why_size)
-{
-	const char *place;
-	const struct meta_backend_ops *ops = find_backend(location, &place);
-	struct meta *m;
-	int err;
-
-	if (!ops || *place != '/')
-		return text_why(why, why_size, -EINVAL,
-				"metadata location \"%s\" is not understood: write /DIRECTORY or "
-				"file:/DIRECTORY",
-				location);
-	m = calloc(1, sizeof(*m));
-	if (!m)
-		return text_why(why, why_size, -ENOMEM, "out of memory");
-	m->ops = ops;
-	snprintf(m->place, sizeof(m->place), "%s", place);
-	err = ops->open(&m->ctx, place, create, why, why_size);
-	if (err) {
-		free(m);
-		return err;
-	}
-	*out = m;
-	return 0;
-}
-
-void meta_close(struct meta *m)
-{
-	if (!m)
-		return;
-	m->ops->close(m->ctx);
-	free(m);
-}
-
-const char *meta_why(const struct meta *m)
-{
-	return m->why;
-}
-
 /* Name checked, so that a key never leaves its directory. */
 static int make_key(struct meta *m, char key[META_KEY_MAX], const char *kind, const char *name)
 {
@@ -262,18 +202,18 @@ int meta_volume_delete(struct meta *m, const char *name, uint64_t version)
 	return remove_record(m, "volume", name, version);
 }
 
-static void free_names(char **names, size_t count)
+/* A record of a list may be deleted by another host before it is read. */
+static int count_found(int err, size_t *found)
 {
-	for (size_t i = 0; i < count; i++)
-		free(names[i]);
-	free(names);
+	*found += !err;
+	return err == -XBD_ENOTFOUND ? 0 : err;
 }
 
 int meta_node_list(struct meta *m, struct meta_node **out, size_t *count)
 {
 	struct meta_node *list;
 	char **names;
-	size_t n;
+	size_t n, found = 0;
 	int err = m->ops->list(m->ctx, "node", &names, &n, m->why, sizeof(m->why));
 
 	if (err)
@@ -282,14 +222,14 @@ int meta_node_list(struct meta *m, struct meta_node **out, size_t *count)
 	if (!list)
 		err = -ENOMEM;
 	for (size_t i = 0; i < n && !err; i++)
-		err = meta_node_get(m, names[i], &list[i]);
-	free_names(names, n);
+		err = count_found(meta_node_get(m, names[i], &list[found]), &found);
+	meta_free_names(names, n);
 	if (err) {
 		free(list);
 		return err;
 	}
 	*out = list;
-	*count = n;
+	*count = found;
 	return 0;
 }
 
@@ -297,7 +237,7 @@ int meta_volume_list(struct meta *m, struct meta_volume **out, size_t *count)
 {
 	struct meta_volume *list;
 	char **names;
-	size_t n;
+	size_t n, found = 0;
 	int err = m->ops->list(m->ctx, "volume", &names, &n, m->why, sizeof(m->why));
 
 	if (err)
@@ -306,14 +246,14 @@ int meta_volume_list(struct meta *m, struct meta_volume **out, size_t *count)
 	if (!list)
 		err = -ENOMEM;
 	for (size_t i = 0; i < n && !err; i++)
-		err = meta_volume_get(m, names[i], &list[i]);
-	free_names(names, n);
+		err = count_found(meta_volume_get(m, names[i], &list[found]), &found);
+	meta_free_names(names, n);
 	if (err) {
 		meta_volume_list_free(list, list ? n : 0);
 		return err;
 	}
 	*out = list;
-	*count = n;
+	*count = found;
 	return 0;
 }
 

@@ -11,15 +11,20 @@
 #ifndef XBD_META_H
 #define XBD_META_H
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+#include "config/config.h"
 #include "config/text.h"
 #include "config/uuid.h"
 
 #define META_WHY_MAX 512
 #define META_FORMAT  1
+
+#define META_EUNREACHABLE (-EHOSTUNREACH) /* no server serves the records; nothing was changed */
+#define META_EUNSURE	  (-EINPROGRESS)  /* a put or delete may have been done, or be done yet */
 
 struct meta;
 
@@ -80,10 +85,28 @@ struct meta_volume {
 	struct meta_shard *shards; /* owned by the struct: meta_volume_free */
 };
 
-/* "/path" or "file:/path". create: make the directory if it does not exist. why: META_WHY_MAX. */
+struct meta_options {
+	const struct conf_etcd *etcd; /* NULL = no settings: only a directory can be opened */
+	bool create;		      /* make the directory if it does not exist */
+	const int *stop_fd; /* waiting for a server ends by -ECANCELED when it is readable; NULL =
+			       none */
+};
+
+/* location: "/path", "file:/path" or "etcd:URL,URL". why: META_WHY_MAX. */
+int meta_open_with(struct meta **out, const char *location, const struct meta_options *o, char *why,
+		   size_t why_size);
+/* The same for a directory. */
 int meta_open(struct meta **out, const char *location, bool create, char *why, size_t why_size);
 void meta_close(struct meta *m);
 const char *meta_why(const struct meta *m);
+/* Are the records with a server, which tells of changes? */
+bool meta_is_remote(const struct meta *m);
+/*
+ * 1 = records may have changed since the last call, so read them again; 0 = none has. Where
+ * meta_is_remote, this waits for a change for up to wait_ms; a directory is opened anew, as another
+ * one may have taken its name, and the answer is 1 at once.
+ */
+int meta_watch(struct meta *m, unsigned wait_ms);
 
 /* -XBD_ENOTFOUND before the first meta_cluster_put. A put raises ->version on success. */
 int meta_cluster_get(struct meta *m, struct meta_cluster *c);

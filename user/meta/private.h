@@ -9,7 +9,7 @@
 struct meta {
 	const struct meta_backend_ops *ops;
 	void *ctx;
-	char place[256];
+	char place[CONF_PATH_MAX]; /* for messages */
 	char why[META_WHY_MAX];
 };
 

@@ -5,3 +5,5 @@ test('meta-names', executable('test_meta_names', 'test_names.c', include_directo
     dependencies: [meta, dep_cmocka]), suite: 'unit')
 test('meta-move', executable('test_meta_move', 'test_move.c', include_directories: inc,
     dependencies: [meta, dep_cmocka]), suite: 'unit')
+# Needs servers: tests/system/etcd_keeps_records_of_any_size runs it.
+executable('test_meta_etcd', 'test_etcd.c', include_directories: inc, dependencies: [meta, dep_cmocka])

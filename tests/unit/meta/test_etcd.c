@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The metadata in a real etcd: test_meta_etcd CONFIG LOCATION-THAT-LOSES-ANSWERS.
+ * tests/system/etcd_keeps_records_of_any_size starts the servers.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "base/error.h"
+#include "meta/meta.h"
+
+#define WRITERS 3
+#define TURNS	10
+
+static struct xbd_conf conf;
+static const char *lossy;
+
+static struct meta *open_at(const char *location)
+{
+	char why[META_WHY_MAX] = "";
+	struct meta *m = NULL;
+
+	if (meta_open_with(&m, location, &(struct meta_options){.etcd = &conf.etcd}, why,
+			   sizeof(why)))
+		fail_msg("%s", why);
+	return m;
+}
+
+static struct meta_volume make_volume(const char *name, uint32_t nshards)
+{
+	struct meta_volume v = {.shard_blocks = XBD_RANGE_BLOCKS,
+				.size = (uint64_t)nshards * XBD_RANGE_BLOCKS * XBD_BLOCK_SIZE,
+				.replicas = 3,
+				.nshards = nshards,
+				.shards = calloc(nshards, sizeof(*v.shards))};
+
+	snprintf(v.name, sizeof(v.name), "%s", name);
+	for (uint32_t i = 0; i < nshards; i++) {
+		v.shards[i].id = i;
+		for (unsigned k = 0; k < 3; k++)
+			snprintf(v.shards[i].member[k].node, XBD_NAME_MAX, "n%u", (i + k) % 7);
+	}
+	return v;
+}
+
+static void expect_stored(struct meta *m, const struct meta_volume *v)
+{
+	struct meta_volume got;
+
+	assert_int_equal(meta_volume_get(m, v->name, &got), 0);
+	assert_int_equal(got.version, v->version);
+	assert_int_equal(got.gen, v->gen);
+	assert_int_equal(got.nshards, v->nshards);
+	assert_memory_equal(got.shards, v->shards, v->nshards * sizeof(*v->shards));
+	meta_volume_free(&got);
+}
+
+static void change_only_what_was_read(uint32_t nshards)
+{
+	struct meta *m = open_at(conf.meta);
+	struct meta_volume v = make_volume("a", nshards), late = v;
+
+	assert_int_equal(meta_volume_get(m, "a", &late), -XBD_ENOTFOUND);
+	assert_int_equal(meta_volume_put(m, &v), 0);
+	assert_int_equal(meta_volume_put(m, &late), -XBD_EEXISTS);
+	late = v;
+	v.gen = 2;
+	assert_int_equal(meta_volume_put(m, &v), 0);
+	assert_int_equal(meta_volume_put(m, &late), -XBD_ESTALE);
+	assert_int_equal(meta_volume_delete(m, "a", late.version), -XBD_ESTALE);
+	expect_stored(m, &v);
+	assert_int_equal(meta_volume_delete(m, "a", v.version), 0);
+	assert_int_equal(meta_volume_put(m, &v), -XBD_ESTALE);
+	meta_volume_free(&v);
+	meta_close(m);
+}
+
+static void a_record_is_changed_only_by_who_read_it(void **state)
+{
+	change_only_what_was_read(1);
+}
+
+static void so_is_one_in_pieces(void **state)
+{
+	change_only_what_was_read(2500);
+}
+
+static void a_volume_with_all_shards_fits(void **state)
+{
+	struct meta *m = open_at(conf.meta);
+	struct meta_volume v = make_volume("all", XBD_SHARDS_MAX);
+
+	assert_int_equal(meta_volume_put(m, &v), 0);
+	expect_stored(m, &v);
+	assert_int_equal(meta_volume_delete(m, "all", v.version), 0);
+	meta_volume_free(&v);
+	meta_close(m);
+}
+
+/* The children inherit a connection, and have to leave it alone. */
+static void writers_at_once_get_different_numbers(void **state)
+{
+	struct meta *m = open_at(conf.meta);
+	uint32_t first, id;
+	int status;
+
+	assert_int_equal(meta_shard_ids(m, 1, &first), 0);
+	for (int i = 0; i < WRITERS; i++) {
+		if (fork())
+			continue;
+		for (int k = 0; k < TURNS; k++)
+			if (meta_shard_ids(m, 1, &id))
+				_exit(1);
+		_exit(0);
+	}
+	for (int i = 0; i < WRITERS; i++)
+		assert_true(wait(&status) > 0 && status == 0);
+	assert_int_equal(meta_shard_ids(m, 1, &id), 0);
+	assert_true(id > first + WRITERS * TURNS);
+	meta_close(m);
+}
+
+static void a_watch_tells_of_changes_only(void **state)
+{
+	struct meta *m = open_at(conf.meta), *other = open_at(conf.meta);
+	uint32_t id;
+
+	assert_int_equal(meta_watch(m, 0), 1);
+	assert_int_equal(meta_watch(m, 300), 0);
+	for (int i = 0; i < 2; i++) { /* while it watches, and between two watches */
+		assert_int_equal(meta_shard_ids(other, 1, &id), 0);
+		assert_int_equal(meta_watch(m, 3600 * 1000), 1);
+	}
+	meta_close(other);
+	meta_close(m);
+}
+
+/* The first member does each change and hangs up instead of answering. */
+static void a_change_whose_answer_is_lost_is_found_done(void **state)
+{
+	struct meta_volume v = make_volume("lost", 1);
+	char both[CONF_PATH_MAX * 2];
+	struct meta *m;
+
+	snprintf(both, sizeof(both), "%.200s,%.200s", lossy, conf.meta + strlen("etcd:"));
+	m = open_at(both);
+	assert_int_equal(meta_volume_put(m, &v), 0);
+	expect_stored(m, &v);
+	meta_close(m);
+	m = open_at(both);
+	assert_int_equal(meta_volume_delete(m, "lost", v.version), 0);
+	meta_volume_free(&v);
+	meta_close(m);
+}
+
+static void without_any_answer_it_is_not_called_undone(void **state)
+{
+	struct meta_volume v = make_volume("unsure", 1);
+	uint32_t timeout_ms = conf.etcd.timeout_ms;
+	struct meta *m = NULL;
+	int err = META_EUNREACHABLE;
+
+	/* On a busy machine the time may be over before anything was sent. */
+	for (conf.etcd.timeout_ms = 1000; err == META_EUNREACHABLE; conf.etcd.timeout_ms *= 2) {
+		meta_close(m);
+		m = NULL;
+		err = meta_open_with(&m, lossy, &(struct meta_options){.etcd = &conf.etcd}, NULL,
+				     0);
+		if (!err)
+			err = meta_volume_put(m, &v);
+	}
+	conf.etcd.timeout_ms = timeout_ms;
+	assert_int_equal(err, META_EUNSURE);
+	assert_non_null(strstr(meta_why(m), "may have been changed"));
+	meta_volume_free(&v);
+	meta_close(m);
+}
+
+int main(int argc, char **argv)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_record_is_changed_only_by_who_read_it),
+		cmocka_unit_test(so_is_one_in_pieces),
+		cmocka_unit_test(a_volume_with_all_shards_fits),
+		cmocka_unit_test(writers_at_once_get_different_numbers),
+		cmocka_unit_test(a_watch_tells_of_changes_only),
+		cmocka_unit_test(a_change_whose_answer_is_lost_is_found_done),
+		cmocka_unit_test(without_any_answer_it_is_not_called_undone),
+	};
+
+	conf_defaults(&conf);
+	if (argc != 3 || conf_load(argv[1], &conf, NULL, 0))
+		return 2;
+	lossy = argv[2];
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

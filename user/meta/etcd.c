@@ -1,0 +1,457 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Metadata in etcd, below etcd.prefix: cluster, node/NAME, volume/NAME. A value is
+ *
+ *   xbd-meta 1 write=ID crc32c=XXXXXXXX len=N\n
+ *   the text, if it is not longer than PART_BYTES
+ *
+ * and its version the revision that changed it last. ID is random for each put: by it a writer that
+ * had to ask a second member knows whether the first has done it.
+ *
+ * etcd takes no more than 1.5 MiB at once, so a longer text is put first, in pieces under
+ * part/KEY/ID/NUMBER. It counts from the transaction on that puts the first line and deletes all
+ * other pieces of this key. Every transaction also writes the key "changed": that is all that
+ * running exports watch.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/error.h"
+#include "meta/etcd_client.h"
+
+#define PART_BYTES    ((size_t)512 << 10)
+#define HEADER_FORMAT "xbd-meta 1 write=%016" PRIx64 " crc32c=%08x len=%zu\n"
+#define HEADER_MAX    80
+#define CHANGED	      "changed"
+
+struct etcd {
+	struct etcd_client *client;
+	char prefix[sizeof(((struct conf_etcd *)NULL)->prefix)];
+	uint64_t changed;  /* version of that key when it was read last */
+	uint64_t revision; /* of etcd then; 0 = it is not known how things are */
+	char *why;	   /* of the call under way */
+	size_t why_size;
+};
+
+struct header {
+	uint64_t id;
+	unsigned crc;
+	size_t len;
+};
+
+/* A key of etcd, without the prefix. */
+struct key {
+	char text[META_KEY_MAX + 48];
+};
+
+static struct etcd *begin_call(void *ctx, char *why, size_t why_size)
+{
+	struct etcd *e = ctx;
+
+	e->why = why;
+	e->why_size = why_size;
+	return e;
+}
+
+static json_t *pack_key(const struct etcd *e, const char *key, const char *tail)
+{
+	char text[sizeof(e->prefix) + sizeof(struct key) + 8];
+	int n = snprintf(text, sizeof(text), "%s%s%s", e->prefix, key, tail);
+
+	XBD_ASSERT(n < (int)sizeof(text));
+	return etcd_pack_bytes(text, (size_t)n);
+}
+
+/* What the keys of a record's pieces begin with: of all, of one put, and the key of one piece. */
+static struct key name_parts(const char *key)
+{
+	struct key k;
+
+	snprintf(k.text, sizeof(k.text), "part/%s", key);
+	return k;
+}
+
+static struct key name_parts_of(const char *key, uint64_t id)
+{
+	struct key k;
+
+	snprintf(k.text, sizeof(k.text), "part/%s/%016" PRIx64, key, id);
+	return k;
+}
+
+static struct key name_part(const char *key, uint64_t id, size_t offset)
+{
+	struct key k;
+
+	snprintf(k.text, sizeof(k.text), "part/%s/%016" PRIx64 "/%03zu", key, id,
+		 offset / PART_BYTES);
+	return k;
+}
+
+/* All keys below "KEY/": '0' is the character after '/'. */
+static json_t *pack_range(const struct etcd *e, const char *key)
+{
+	return json_pack("{s:o, s:o}", "key", pack_key(e, key, "/"), "range_end",
+			 pack_key(e, key, "0"));
+}
+
+static int call_etcd(struct etcd *e, const char *method, json_t *request, json_t **answer)
+{
+	struct etcd_call call = {.method = method, .request = request};
+	int err = etcd_client_call(e->client, &call, e->why, e->why_size);
+
+	if (answer)
+		*answer = call.answer;
+	else
+		json_decref(call.answer);
+	return err;
+}
+
+static json_t *first_pair(const json_t *range)
+{
+	return json_array_get(json_object_get(range, "kvs"), 0);
+}
+
+static uint64_t revision_of(const json_t *answer)
+{
+	return etcd_unpack_number(json_object_get(json_object_get(answer, "header"), "revision"));
+}
+
+static uint64_t version_of(const json_t *pair)
+{
+	return etcd_unpack_number(json_object_get(pair, "mod_revision"));
+}
+
+/* revision 0: the newest. */
+static int read_key(struct etcd *e, const char *key, uint64_t revision, json_t **answer)
+{
+	return call_etcd(e, "kv/range",
+			 json_pack("{s:o, s:o}", "key", pack_key(e, key, ""), "revision",
+				   etcd_pack_number(revision)),
+			 answer);
+}
+
+/* What follows the first line of a pair's value, for free(). NULL = it is no record. */
+static char *unpack_value(const json_t *pair, struct header *h)
+{
+	char want[HEADER_MAX];
+	size_t len, n;
+	char *value = etcd_unpack_bytes(json_object_get(pair, "value"), &len);
+
+	if (value && sscanf(value, "xbd-meta 1 write=%16" SCNx64 " crc32c=%8x len=%9zu", &h->id,
+			    &h->crc, &h->len) == 3) {
+		n = (size_t)snprintf(want, sizeof(want), HEADER_FORMAT, h->id, h->crc, h->len);
+		if (!strncmp(value, want, n) && h->len <= META_RECORD_MAX &&
+		    len == n + (h->len > PART_BYTES ? 0 : h->len))
+			return memmove(value, value + n, len - n + 1);
+	}
+	free(value);
+	return NULL;
+}
+
+static size_t part_length(const struct header *h, size_t offset)
+{
+	return h->len - offset < PART_BYTES ? h->len - offset : PART_BYTES;
+}
+
+/* As they were at `revision`: a writer may have replaced them since. One that is missing or of
+ * another length stays zeroes, which the checksum finds. */
+static int read_parts(struct etcd *e, const char *key, const struct header *h, uint64_t revision,
+		      char *text)
+{
+	for (size_t at = 0, len; at < h->len; at += PART_BYTES) {
+		json_t *answer;
+		char *part;
+		int err = read_key(e, name_part(key, h->id, at).text, revision, &answer);
+
+		if (err)
+			return err;
+		part = etcd_unpack_bytes(json_object_get(first_pair(answer), "value"), &len);
+		if (part && len == part_length(h, at))
+			memcpy(text + at, part, len);
+		free(part);
+		json_decref(answer);
+	}
+	return 0;
+}
+
+static int unpack_record(struct etcd *e, const char *key, const json_t *answer, char **out)
+{
+	struct header h;
+	char *text = unpack_value(first_pair(answer), &h);
+	int err = 0;
+
+	if (text && h.len > PART_BYTES) {
+		free(text);
+		text = calloc(1, h.len + 1);
+		err = text ? read_parts(e, key, &h, revision_of(answer), text) : -ENOMEM;
+	}
+	if (!err && (!text || strlen(text) != h.len || crc32c(0, text, h.len) != h.crc))
+		err = text_why(e->why, e->why_size, -XBD_ECORRUPT,
+			       "the key %s%s in etcd is damaged, or was not written by xbd; "
+			       "restore it from a backup",
+			       e->prefix, key);
+	if (err)
+		free(text);
+	else
+		*out = text;
+	return err;
+}
+
+static int etcd_get(void *ctx, const char *key, char **text, uint64_t *version, char *why,
+		    size_t why_size)
+{
+	struct etcd *e = begin_call(ctx, why, why_size);
+	json_t *answer;
+	int err = read_key(e, key, 0, &answer);
+
+	if (err)
+		return err;
+	if (first_pair(answer))
+		err = unpack_record(e, key, answer, text);
+	else
+		err = text_why(why, why_size, -XBD_ENOTFOUND, "no %s%s in etcd", e->prefix, key);
+	if (!err)
+		*version = version_of(first_pair(answer));
+	json_decref(answer);
+	return err;
+}
+
+static json_t *pack_put(const struct etcd *e, const char *key, const char *value, size_t len)
+{
+	return json_pack("{s:o, s:o}", "key", pack_key(e, key, ""), "value",
+			 etcd_pack_bytes(value, len));
+}
+
+static json_t *pack_compare(const struct etcd *e, const char *key, const char *result,
+			    uint64_t version)
+{
+	return json_pack("{s:o, s:s, s:s, s:o}", "key", pack_key(e, key, ""), "target", "MOD",
+			 "result", result, "mod_revision", etcd_pack_number(version));
+}
+
+static json_t *pack_record(const struct etcd *e, const char *key, const struct header *h,
+			   const char *text)
+{
+	char *value;
+	json_t *o;
+	int n = asprintf(&value, HEADER_FORMAT "%s", h->id, h->crc, h->len,
+			 h->len > PART_BYTES ? "" : text);
+
+	if (n < 0)
+		return NULL;
+	o = json_pack("{s:o}", "request_put", pack_put(e, key, value, (size_t)n));
+	free(value);
+	return o;
+}
+
+/*
+ * If the record has the expected version: put it, or delete it if text is NULL, and delete the
+ * pieces of all other puts. Else read it. Whoever deleted any of this put's pieces has deleted the
+ * first.
+ */
+static json_t *pack_change(const struct etcd *e, const char *key, const struct header *h,
+			   const char *text, uint64_t expected)
+{
+	struct key all = name_parts(key), own = name_parts_of(key, h->id);
+	json_t *whole = h->len > PART_BYTES
+				? pack_compare(e, name_part(key, h->id, 0).text, "GREATER", 0)
+				: pack_compare(e, name_part(key, h->id, 0).text, "EQUAL", 0);
+	json_t *change =
+		text ? pack_record(e, key, h, text)
+		     : json_pack("{s:{s:o}}", "request_delete_range", "key", pack_key(e, key, ""));
+
+	return json_pack("{s:[o, o], s:[o, {s:o}, {s:{s:o, s:o}}, {s:{s:o, s:o}}], s:[{s:{s:o}}]}",
+			 "compare", pack_compare(e, key, "EQUAL", expected), whole, "success",
+			 change, "request_put", pack_put(e, CHANGED, key, strlen(key)),
+			 "request_delete_range", "key", pack_key(e, all.text, "/"), "range_end",
+			 pack_key(e, own.text, "/"), "request_delete_range", "key",
+			 pack_key(e, own.text, "0"), "range_end", pack_key(e, all.text, "0"),
+			 "failure", "request_range", "key", pack_key(e, key, ""));
+}
+
+static json_t *pair_found(const json_t *answer, size_t index)
+{
+	return first_pair(json_object_get(
+		json_array_get(json_object_get(answer, "responses"), index), "response_range"));
+}
+
+/* The comparison has failed: because of an earlier try of this very change? */
+static bool is_done_already(const json_t *pair, const struct header *h, bool deletes)
+{
+	struct header found;
+	char *text = pair ? unpack_value(pair, &found) : NULL;
+	bool same = text && found.id == h->id;
+
+	free(text);
+	return deletes ? !pair : same;
+}
+
+static int explain_unsure(struct etcd *e, const char *key)
+{
+	return text_why(e->why, e->why_size, META_EUNSURE,
+			"etcd did not answer in time: %s may have been changed or not; look when a "
+			"majority of its members runs, and give the command again if need be",
+			key);
+}
+
+static int commit_change(struct etcd *e, const char *key, const struct header *h, const char *text,
+			 uint64_t *version)
+{
+	struct etcd_call call = {"kv/txn", pack_change(e, key, h, text, *version)};
+	int err = etcd_client_call(e->client, &call, e->why, e->why_size);
+	const json_t *found = pair_found(call.answer, 0);
+
+	if (err)
+		return call.repeated ? explain_unsure(e, key) : err;
+	/* libcurl repeats a request by itself on a connection that turns out to be dead */
+	if (json_is_true(json_object_get(call.answer, "succeeded")))
+		*version = revision_of(call.answer);
+	else if ((text || call.repeated) && is_done_already(found, h, !text))
+		*version = version_of(found);
+	else if (call.repeated)
+		err = explain_unsure(e, key);
+	else if (!*version && found)
+		err = text_why(e->why, e->why_size, -XBD_EEXISTS, "%s exists already in etcd", key);
+	else
+		err = text_why(e->why, e->why_size, -XBD_ESTALE,
+			       "%s was changed by somebody else in the meantime; try again", key);
+	json_decref(call.answer);
+	return err;
+}
+
+/* text NULL: delete. */
+static int change_record(struct etcd *e, const char *key, const char *text, uint64_t *version)
+{
+	struct header h = {.len = text ? strlen(text) : 0};
+	int err = xbd_random(&h.id, sizeof(h.id));
+
+	if (err)
+		return text_why(e->why, e->why_size, err, "no random numbers");
+	h.crc = text ? crc32c(0, text, h.len) : 0;
+	for (size_t at = 0; h.len > PART_BYTES && at < h.len && !err; at += PART_BYTES)
+		err = call_etcd(
+			e, "kv/put",
+			pack_put(e, name_part(key, h.id, at).text, text + at, part_length(&h, at)),
+			NULL);
+	if (!err)
+		err = commit_change(e, key, &h, text, version);
+	if (h.len > PART_BYTES && (err == -XBD_ESTALE || err == -XBD_EEXISTS))
+		(void)call_etcd(begin_call(e, NULL, 0), "kv/deleterange",
+				pack_range(e, name_parts_of(key, h.id).text), NULL);
+	return err;
+}
+
+static int etcd_put(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
+		    size_t why_size)
+{
+	if (strlen(text) > META_RECORD_MAX)
+		return text_why(why, why_size, -EFBIG, "%s is too large", key);
+	return change_record(begin_call(ctx, why, why_size), key, text, version);
+}
+
+static int etcd_del(void *ctx, const char *key, uint64_t version, char *why, size_t why_size)
+{
+	if (!version)
+		return text_why(why, why_size, -EINVAL, "%s: version 0 cannot be deleted", key);
+	return change_record(begin_call(ctx, why, why_size), key, NULL, &version);
+}
+
+static int unpack_names(const json_t *pairs, size_t skip, char ***names, size_t *count)
+{
+	size_t n = json_array_size(pairs), len;
+	char **list = calloc(n + 1, sizeof(*list));
+
+	for (size_t i = 0; list && i < n; i++) {
+		list[i] = etcd_unpack_bytes(json_object_get(json_array_get(pairs, i), "key"), &len);
+		if (!list[i] || len < skip) {
+			meta_free_names(list, i + 1);
+			return -ENOMEM;
+		}
+		memmove(list[i], list[i] + skip, len - skip + 1);
+	}
+	*names = list;
+	*count = n;
+	return list ? 0 : -ENOMEM;
+}
+
+static int etcd_list(void *ctx, const char *prefix, char ***names, size_t *count, char *why,
+		     size_t why_size)
+{
+	struct etcd *e = begin_call(ctx, why, why_size);
+	json_t *request = pack_range(e, prefix), *answer;
+	int err;
+
+	json_object_set_new(request, "keys_only", json_true());
+	err = call_etcd(e, "kv/range", request, &answer);
+	if (!err)
+		err = unpack_names(json_object_get(answer, "kvs"),
+				   strlen(e->prefix) + strlen(prefix) + 1, names, count);
+	json_decref(answer);
+	return err;
+}
+
+/* Versions are compared for being other, not higher: etcd may have been restored from a backup. */
+static int etcd_watch(void *ctx, unsigned wait_ms, char *why, size_t why_size)
+{
+	struct etcd *e = begin_call(ctx, why, why_size);
+	uint64_t before = e->changed;
+	bool known = e->revision;
+	char key[sizeof(e->prefix) + sizeof(CHANGED)];
+	json_t *answer;
+	int err;
+
+	snprintf(key, sizeof(key), "%s" CHANGED, e->prefix);
+	if (known)
+		etcd_client_watch(e->client, key, e->revision, wait_ms);
+	err = read_key(e, CHANGED, 0, &answer);
+	e->revision = revision_of(answer);
+	e->changed = version_of(first_pair(answer));
+	json_decref(answer);
+	return err ? err : !known || e->changed != before;
+}
+
+static int etcd_open(void **ctx, const char *place, const struct meta_options *o, char *why,
+		     size_t why_size)
+{
+	size_t len = strlen(o->etcd->prefix);
+	struct etcd *e;
+	int err;
+
+	if (!len || o->etcd->prefix[len - 1] != '/')
+		return text_why(why, why_size, -EINVAL,
+				"etcd.prefix has to end with a slash, as /xbd/ does");
+	e = calloc(1, sizeof(*e));
+	if (!e)
+		return text_why(why, why_size, -ENOMEM, "out of memory");
+	memcpy(e->prefix, o->etcd->prefix, len);
+	err = etcd_client_open(&e->client, place, o, why, why_size);
+	if (err)
+		free(e);
+	else
+		*ctx = e;
+	return err;
+}
+
+static void etcd_close(void *ctx)
+{
+	struct etcd *e = ctx;
+
+	etcd_client_close(e->client);
+	free(e);
+}
+
+const struct meta_backend_ops meta_backend_etcd = {
+	.open = etcd_open,
+	.close = etcd_close,
+	.get = etcd_get,
+	.put = etcd_put,
+	.del = etcd_del,
+	.list = etcd_list,
+	.watch = etcd_watch,
+};

@@ -99,7 +99,9 @@
 	X(PING, 32, 1, FILL, "does the daemon run? With a body: does this size get through?")      \
 	X(PONG, 33, 0, FILL, "how long ago the daemon ran; as long as its PING")                   \
 	X(LEASES, 34, 1, LEASES, "LEASE for many shards of a store")                               \
-	X(LEASES_R, 35, 0, LEASES_R, "LEASED for many shards")
+	X(LEASES_R, 35, 0, LEASES_R, "LEASED for many shards")                                     \
+	X(WANT, 38, 1, NONE, "clients wait at a standby: tell the owner")                          \
+	X(WANTED, 39, 0, NONE, "clients wait at a standby")
 
 enum xbd_type {
 #define X(name, value, to_store, body, text) XBD_T_##name = value,
@@ -107,6 +109,11 @@ enum xbd_type {
 #undef X
 		XBD_T_END
 };
+
+/* `commit` of WANT and WANTED. */
+#define XBD_WANT_HANDOVER                                                                          \
+	1u /* the owner shall close the volume, not only show that it is there                     \
+	    */
 
 /* Flags. */
 #define XBD_F_VOTER   0x01 /* ACK: the sender is synced in this epoch (A == E) */
@@ -372,9 +379,10 @@ struct xbd_info {
 	__u32 quiet_ms; /* 124 milliseconds since an owner was heard, or since the daemon's start */
 };
 #define XBD_INFO_WITNESS 1u
-#define XBD_INFO_FAILED	 2u /* out of service after a disk error */
-#define XBD_INFO_NOSPACE 4u /* the storage below the store is full */
-#define XBD_INFO_REUSES	 8u /* takes shard numbers that were used before */
+#define XBD_INFO_FAILED	 2u   /* out of service after a disk error */
+#define XBD_INFO_NOSPACE 4u   /* the storage below the store is full */
+#define XBD_INFO_REUSES	 8u   /* takes shard numbers that were used before */
+#define XBD_INFO_RELAYS	 512u /* passes WANT on */
 /* Of the shard that the question names; `ver2` of the header is then the epoch in which it was
  * synced last (as a version), `commit` its commit point. */
 #define XBD_INFO_SHARD	16u  /* the sender says how the shard is */

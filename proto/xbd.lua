@@ -45,6 +45,8 @@ local types = {
 	[33] = "PONG",
 	[34] = "LEASES",
 	[35] = "LEASES_R",
+	[38] = "WANT",
+	[39] = "WANTED",
 }
 
 local statuses = {

@@ -350,6 +350,10 @@ void clients_act(struct host *h)
 
 	if (!h->alive || h->inflight >= s->opt.depth || (!s->ops_left && !scanning))
 		return;
+	if (cohost_hands_over(h)) {
+		sim_after(s, MS, EV_CLIENT, h->id, h->gen, 0, NULL);
+		return;
+	}
 	q = take(s);
 	if (!q) {
 		plan_next(h);

@@ -63,6 +63,10 @@ static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot
 		lines_serving(h);
 	} else if (what == CO_EVENT_FENCED) {
 		s->total.fenced++;
+		if (s->scenario == SC_calm && s->opt.standby == 100 && s->opt.lease_ms >= 200 &&
+		    !s->liveness)
+			sim_fail(s, "co %u is fenced by a standby though nothing has failed",
+				 h->inst);
 	}
 }
 
@@ -139,15 +143,19 @@ static struct xbd_ackagg_op *fold_table(struct host *h)
 struct host *cohost_start(struct sim *s)
 {
 	struct host *h = free_address(s);
+	struct co_standby_config standby = {.rank = s->instances % 3, .may_ask = s->instances % 2};
+	/* nodes of an earlier version tell a standby nothing */
+	bool stands_by = s->opt.standby && prng_percent(&s->version, s->opt.standby) &&
+			 !(s->liveness && s->opt.old);
 
 	/* some are kept for the last phase */
 	if (!h || s->instances >= (s->liveness ? INSTANCES_MAX : INSTANCES_MAX / 2))
 		return NULL;
-	cohost_start_on(h);
+	cohost_start_on(h, stands_by ? &standby : NULL);
 	return h;
 }
 
-void cohost_start_on(struct host *h)
+void cohost_start_on(struct host *h, const struct co_standby_config *standby)
 {
 	struct sim *s = h->sim;
 	struct co_shard_config shards[SHARDS_MAX];
@@ -165,6 +173,7 @@ void cohost_start_on(struct host *h)
 	h->dying = false;
 	h->inflight = 0;
 	h->served_at = 0;
+	h->wrote = standby && standby->wrote_in;
 	startup_begin();
 	h->co = co_new(&cfg, &cohost_ops, h);
 	startup_end();
@@ -174,7 +183,10 @@ void cohost_start_on(struct host *h)
 	if (s->opt.nbd)
 		nbdc_start(h);
 	lines_start(h);
-	co_open(h->co, host_now(h));
+	if (standby)
+		co_stand_by(h->co, host_now(h), standby);
+	else
+		co_open(h->co, host_now(h));
 	clients_start(h);
 	host_touch(h);
 }
@@ -236,6 +248,31 @@ uint64_t cohost_deadline(const struct host *h)
 	return co_deadline(h->co);
 }
 
+bool cohost_hands_over(const struct host *h)
+{
+	return co_handover_state(h->co) == CO_HANDOVER_ASKED && !h->sim->liveness &&
+	       h->sim->instances < INSTANCES_MAX / 2;
+}
+
+/* As user/export does it. Random clients write on all hosts alike, so only scripts tell of that. */
+static void hand_over(struct host *h)
+{
+	struct co_standby_config standby = {.may_ask = true};
+	struct co_shard_status st;
+	struct co_counters n;
+
+	co_shard_status(h->co, 0, &st);
+	co_counters(h->co, &n);
+	standby.released = st.epoch;
+	standby.wrote_in = h->sim->play && (h->wrote || n.writes) ? st.epoch : 0;
+	h->sim->total.handovers++;
+	co_close(h->co, host_now(h));
+	if (h->dies)
+		return;
+	cohost_kill(h, "handed over");
+	cohost_start_on(h, &standby);
+}
+
 void cohost_turn(struct host *h)
 {
 	struct sim *s = h->sim;
@@ -243,6 +280,8 @@ void cohost_turn(struct host *h)
 	co_tick(h->co, host_now(h));
 	if (h->nbd)
 		nbdc_run(h);
+	if (!h->inflight && !h->dies && cohost_hands_over(h))
+		hand_over(h);
 	if (!co_is_fenced(h->co) || h->inflight)
 		return;
 	cohost_kill(h, "fenced");

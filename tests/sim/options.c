@@ -294,6 +294,13 @@ static void draw_rest(struct options *o, uint64_t seed)
 	o->idle_ms = prng_percent(&p, 50) ? PICK(&p, 1, 20, 50, 200) : 0;
 }
 
+static void draw_standbys(struct options *o, uint64_t seed)
+{
+	struct prng p = prng_make(seed, 15);
+
+	o->standby = prng_percent(&p, 15) ? PICK(&p, 50, 100) : 0;
+}
+
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 {
 	draw_scenario(o, seed, sc);
@@ -303,6 +310,7 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 	draw_more(o, seed);
 	draw_trims(o, seed);
 	draw_rest(o, seed);
+	draw_standbys(o, seed);
 }
 
 bool options_set(struct options *o, const char *text)

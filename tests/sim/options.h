@@ -55,6 +55,7 @@
 	X(node_pause_ms, "node pause")                                                             \
 	X(co_crash_ms, "coordinator crash")                                                        \
 	X(co_take_ms, "second coordinator takes over from a living one")                           \
+	X(standby, "coordinators that begin as standbys, of 100; half of them ask for handovers")  \
 	X(co_pause_ms, "coordinator pause")                                                        \
 	X(pause_ms, "... a pause lasts")                                                           \
 	X(part_ms, "partition of the network")                                                     \

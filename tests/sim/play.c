@@ -42,12 +42,27 @@ static void run_for(struct play *p, uint64_t ns)
 		play_step(p);
 }
 
-static void start(struct play *p)
+static void start_as(struct play *p, const struct co_standby_config *standby)
 {
 	if (the_co(p)->alive)
 		play_wrong(p, "it runs already");
 	else
-		cohost_start_on(the_co(p));
+		cohost_start_on(the_co(p), standby);
+}
+
+static void start(struct play *p)
+{
+	start_as(p, NULL);
+}
+
+static void stand_by(struct play *p)
+{
+	start_as(p, &(struct co_standby_config){.rank = p->a.number});
+}
+
+static void stand_by_named(struct play *p)
+{
+	start_as(p, &(struct co_standby_config){.may_ask = true});
 }
 
 static bool serves(struct play *p)
@@ -65,6 +80,19 @@ static void still_serves(struct play *p)
 {
 	if (!serves(p))
 		play_wrong(p, "it does not");
+}
+
+/* Unlike other expectations this one also counts while a rule is off. No data shows that a standby
+ * has taken a volume which it should have left alone. */
+static void has_volume(struct play *p)
+{
+	uint32_t highest = 0;
+
+	for (unsigned i = 0; i < p->s->opt.n; i++)
+		if (p->s->host[i].disk->shard[0].state.prom > highest)
+			highest = p->s->host[i].disk->shard[0].state.prom;
+	if (!serves(p) || the_co(p)->co->shards[0].epoch != highest)
+		sim_fail(p->s, "'%s': a standby has taken the volume", p->sc->line[p->line]);
 }
 
 static bool gone(struct play *p)
@@ -232,6 +260,9 @@ static void still_hold(struct play *p)
 #define SENTENCES(X)                                                                               \
 	X("CO open", start, serves, "starts and serves")                                           \
 	X("CO start", start, NULL, "does not wait until it serves")                                \
+	X("CO stand by with rank NUMBER", stand_by, NULL, "opens the volume when it is free")      \
+	X("CO stand by and may ask", stand_by_named, NULL, "for a handover, when it has requests") \
+	X("CO has the volume", has_volume, NULL, "no standby has taken it")                        \
 	X("CO serve", NULL, serves, "at last")                                                     \
 	X("CO still wait", still_waits, NULL, "has not opened the volume")                         \
 	X("CO still serve", still_serves, NULL, "is not fenced")                                   \

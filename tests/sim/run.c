@@ -267,7 +267,8 @@ static void safety(struct sim *s)
 	sim_create(s);
 	s->quiet_at = s->now + s->opt.safety_ms * MS;
 	faults_init(s);
-	cohost_start(s);
+	for (unsigned i = 0; i < (s->opt.standby ? 3u : 1u); i++)
+		cohost_start(s);
 	while (s->now < s->quiet_at && (s->ops_left || !clients_done(s)))
 		sim_next(s);
 }
@@ -283,7 +284,8 @@ void sim_liveness(struct sim *s)
 	faults_stop(s);
 	cohost_count(s, &h);
 	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
-		if (s->host[i].alive && (&s->host[i] != h || prng_percent(&s->fault, 50)))
+		if (s->host[i].alive && (&s->host[i] != h || prng_percent(&s->fault, 50) ||
+					 (s->opt.old && co_standby_state(h->co) != CO_STANDBY_OFF)))
 			cohost_kill(&s->host[i], "end of the first phase");
 	if (cohost_count(s, &h) == 0)
 		h = cohost_start(s);

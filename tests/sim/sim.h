@@ -17,7 +17,7 @@
 
 #include "arena.h"
 #include "checker.h"
-#include "coordinator/coordinator.h"
+#include "coordinator/standby.h"
 #include "event.h"
 #include "latency.h"
 #include "lines.h"
@@ -54,6 +54,7 @@ struct play;
 	X(corruptions, "corruptions")                                                              \
 	X(reads, "reads checked")                                                                  \
 	X(writes, "writes completed")                                                              \
+	X(handovers, "handovers")                                                                  \
 	X(fenced, "fenced")                                                                        \
 	X(nbd, "NBD commands")
 
@@ -94,6 +95,7 @@ struct host {
 	uint32_t inflight;
 	bool dying; /* fenced: goes away when its requests are answered */
 	uint64_t served_at;
+	bool wrote; /* its clients have, since it last started by itself */
 	struct xbd_ackagg_sender sender[HOSTS_MAX];
 };
 
@@ -216,8 +218,10 @@ bool is_node(uint8_t host);
 
 /* cohost.c */
 struct host *cohost_start(struct sim *s);
-/* ... on this host, which is free. */
-void cohost_start_on(struct host *h);
+/* ... on this host, which is free; as a standby unless that is NULL. */
+void cohost_start_on(struct host *h, const struct co_standby_config *standby);
+/* It is asked for the volume: its clients' next requests wait. */
+bool cohost_hands_over(const struct host *h);
 void cohost_kill(struct host *h, const char *why);
 void cohost_packet(struct host *h, uint8_t from, const struct xbd_msg *m);
 /* An acknowledgement that ends in shared memory. */

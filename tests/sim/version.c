@@ -27,5 +27,7 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 		m->commit &= ~(uint64_t)XBD_KNOWS_REST;
 	if (m->type == XBD_T_LEASE && h->earlier)
 		m->ver2 = 0;
-	return !h->earlier || (m->type != XBD_T_LEASES && m->type != XBD_T_LEASES_R);
+	if (m->type == XBD_T_INFO_R && sender_is_earlier)
+		return false; /* it says nothing of shards */
+	return !h->earlier || m->type < XBD_T_LEASES;
 }

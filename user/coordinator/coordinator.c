@@ -16,6 +16,8 @@
 #include "coordinator/recovery/turn.h"
 #include "coordinator/resync/resync.h"
 #include "coordinator/resync/scan.h"
+#include "coordinator/standby/handover.h"
+#include "coordinator/standby/watch.h"
 #include "coordinator/state/awake.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/operation.h"
@@ -141,7 +143,16 @@ static void receive_message(struct co *co, uint32_t node, const struct xbd_msg *
 
 	if (co->fenced || slot == XBD_SLOT_NONE)
 		return;
+	if (co_watches(co) || m->h.type == XBD_T_INFO_R) {
+		if (co_watches(co) && m->h.type == XBD_T_INFO_R && !sh->index)
+			co_watch_receive(co, slot, m);
+		return;
+	}
+	if (sh->phase == CO_DEAD) /* a standby has not come to it yet */
+		return;
 	if (m->h.type == XBD_T_STALE) {
+		if (co_watch_receive_stale(co, m))
+			return;
 		co_wake(sh);
 		if (co_promise_receive_stale(sh, slot, m))
 			fence_volume(sh, XBD_VER_EPOCH(m->h.ver));
@@ -149,6 +160,10 @@ static void receive_message(struct co *co, uint32_t node, const struct xbd_msg *
 	}
 	if (XBD_VER_EPOCH(m->h.ver) != sh->epoch) {
 		co->n.dups++;
+		return;
+	}
+	if (m->h.type == XBD_T_WANTED) {
+		co_handover_receive(co, m);
 		return;
 	}
 	if (!is_from(slot, &m->h)) {
@@ -247,7 +262,10 @@ void co_tick(struct co *co, uint64_t now_ns)
 {
 	XBD_ASSERT(now_ns >= co->now);
 	co->now = now_ns;
-	if (!co->fenced) {
+	if (!co->fenced)
+		co_watch_tick(co);
+	if (!co->fenced && !co_watches(co)) {
+		co_handover_tick(co);
 		renew_leases(co);
 		co_turn_tick(co);
 		tick_awake(co);
@@ -268,7 +286,10 @@ uint64_t co_deadline(const struct co *co)
 		return 0;
 	if (co->fenced)
 		return UINT64_MAX;
+	if (co_watches(co))
+		return co_watch_deadline(co);
 	at = min_u64(co_read_deadline(co), min_u64(co_lease_deadline(co), co_turn_deadline(co)));
+	at = min_u64(at, min_u64(co_watch_deadline(co), co_handover_deadline(co)));
 	LIST_FOR_EACH (struct co_shard, sh, &co->awake, awake)
 		at = min_u64(at, sh->due_at ? sh->due_at : find_deadline(sh));
 	return at;
@@ -289,14 +310,6 @@ void co_close(struct co *co, uint64_t now_ns)
 	for (uint32_t i = 0; i < co->cfg.nshards; i++)
 		if (co->shards[i].phase == CO_SERVING)
 			co_lease_release(&co->shards[i]);
-}
-
-bool co_is_serving(const struct co *co)
-{
-	for (uint32_t i = 0; i < co->cfg.nshards; i++)
-		if (co->shards[i].phase != CO_SERVING)
-			return false;
-	return true;
 }
 
 bool co_is_fenced(const struct co *co)

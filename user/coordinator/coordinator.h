@@ -14,6 +14,7 @@
  * The parts. Each calls only those below it, and tells those above by what it returns:
  *
  *	coordinator.c  what each message and each tick leads to; submit.c: requests of clients
+ *	standby/       waits until the volume is free; an owner is asked for it (standby.h)
  *	recovery/      a shard is opened in a new epoch: promises, records, control messages
  *	liveness/      leases; which replicas answer
  *	resync/        replicas that lack something are filled

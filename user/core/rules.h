@@ -50,6 +50,12 @@
 	X(E2_ORDER, "a trim leaves nothing out while older writes to its blocks go on")            \
 	X(E3_LEASE, "a trim of nothing ends only if a majority of leases is valid")                \
 	X(E4_SYNCED, "only a store that is synced says what is empty")                             \
+	X(S1_SILENT, "a standby takes over only from an owner that is silent for a lease")         \
+	X(S2_WATCHED, "silence counts only while the standby itself heard the store")              \
+	X(S3_REST, "an owner that may rest is silent only once it was called")                     \
+	X(S4_YIELDS, "a standby gives way to another host that has come first")                    \
+	X(S5_RELEASED, "a host that has handed over lets the one that asked come first")           \
+	X(S6_WRITTEN, "no handover to clients that wrote before others did")                       \
 	X(ANY_READ, "reads go only to stores known to hold the current version")                   \
 	X(VAL_CHECK, "the version of read data must be the current one")                           \
 	X(SYNC_UUID, "only the store that was filled can be synced, not one with a new UUID")      \

@@ -27,7 +27,7 @@ static void describe_shard(struct replica *r, uint32_t id, struct xbd_info *info
 	uint64_t quiet_ms = (r->now - since) / NS_MS;
 
 	XBD_ASSERT(r->now >= since);
-	info->flags |= XBD_INFO_SHARD;
+	info->flags |= XBD_INFO_SHARD | XBD_INFO_RELAYS;
 	if (!state || state->retired)
 		return;
 	info->flags |= XBD_INFO_HELD;

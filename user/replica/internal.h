@@ -254,6 +254,7 @@ void replica_end_state_change(struct replica *r, struct replica_shard *sh,
 
 /* --- lease.c --- */
 void replica_handle_lease(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
+void replica_handle_want(struct replica *r, const struct xbd_msg *m);
 void replica_handle_release(struct replica *r, const struct xbd_msg *m);
 
 /* --- write.c, read.c --- */

@@ -98,3 +98,22 @@ void replica_handle_release(struct replica *r, const struct xbd_msg *m)
 	replica_answer(r, m, m->from, XBD_T_RELEASED, XBD_S_OK);
 	replica_continue_promise(r, sh);
 }
+
+/* A standby does not know where the owner is. The store keeps nothing of it. */
+void replica_handle_want(struct replica *r, const struct xbd_msg *m)
+{
+	const struct replica_shard *sh = replica_find_shard(r, m->h.shard);
+	struct xbd_send s = {
+		.type = XBD_T_WANTED,
+		.sender = replica_get_slot(r, m->h.shard),
+		.shard = m->h.shard,
+		.ver = m->h.ver,
+		.ver2 = m->h.ver2,
+		.commit = m->h.commit,
+	};
+
+	XBD_ASSERT(m->h.type == XBD_T_WANT);
+	if (sh && sh->owner_peer != NO_PEER && !sh->closed &&
+	    XBD_VER_EPOCH(sh->owner_ver) == XBD_VER_EPOCH(m->h.ver))
+		replica_send(r, sh->owner_peer, &s);
+}

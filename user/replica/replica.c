@@ -152,6 +152,9 @@ static void handle_message(struct replica *r, const struct xbd_msg *m)
 	case XBD_T_RETIRE:
 		replica_handle_retire(r, m);
 		break;
+	case XBD_T_WANT:
+		replica_handle_want(r, m);
+		break;
 	case XBD_T_INFO:
 		replica_handle_info(r, m);
 		break;

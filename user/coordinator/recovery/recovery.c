@@ -80,6 +80,8 @@ static void step_opening(struct co_shard *sh)
 		return;
 	if (!co_resolve(sh))
 		return;
+	if (!sh->recovery.first_after)
+		sh->recovery.first_after = co_record_last_used(sh);
 	co_report(sh, CO_EVENT_OWNED, XBD_SLOT_NONE, co_record_last_used(sh));
 	sh->phase = CO_RESOLVING;
 	note_progress(sh);

@@ -148,3 +148,11 @@ bool co_has_new_witness(const struct co_shard *sh, const struct xbd_record *rec)
 	return r->node != XBD_SLOT_NONE && co_has_promised(r) &&
 	       !uuid_equal(&r->identity.promised.store, &rec->witness);
 }
+
+bool co_is_serving(const struct co *co)
+{
+	for (uint32_t i = 0; i < co->cfg.nshards; i++)
+		if (co->shards[i].phase != CO_SERVING)
+			return false;
+	return true;
+}

@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "base/uuid.h"
 #include "coordinator/coordinator.h"
+#include "coordinator/standby/state.h"
 #include "coordinator/state/limits.h"
 #include "coordinator/state/replica.h"
 #include "core/lease_list.h"
@@ -199,6 +200,8 @@ struct co_members {
 
 /* How the volume was opened. Owner: recovery/ */
 struct co_recovery {
+	uint32_t first_after;	/* the last epoch with clients before any of this coordinator; 0 =
+				   none */
 	struct xbd_record from; /* the members' record that was resolved from */
 	uint32_t lineage[XBD_LINEAGE_MAX], nlineage;
 	uint64_t commit_point; /* of all voters */
@@ -417,6 +420,8 @@ struct co {
 	uint64_t renew_at; /* leases of all shards; UINT64_MAX = none was served yet. Owner:
 			      liveness/lease.c */
 	struct co_rest rest;
+	struct co_standby standby;
+	struct co_asked asked;
 	struct co_batch batch[CO_NODES_MAX];
 	uint64_t batches; /* nodes (bits) that something is in there for. Owner: liveness/batch.c */
 	uint64_t random;  /* Owner: state/effects.c */

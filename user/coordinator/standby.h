@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * A coordinator that stands by: it watches the owner of the volume through the stores, and opens
+ * the volume when that has closed it or is silent. And the other side: an owner that is asked to
+ * hand the volume over. The rules are in proto/replication.md, "Standbys".
+ *
+ * A coordinator owns its volume once. A host that has handed it over closes the coordinator, and
+ * stands by with a new one.
+ */
+#ifndef XBD_CO_STANDBY_API_H
+#define XBD_CO_STANDBY_API_H
+
+#include "coordinator/coordinator.h"
+
+struct co_standby_config {
+	uint32_t rank;	   /* standbys with a lower one go first, unless clients wait here */
+	bool may_ask;	   /* a living owner is asked to hand over when clients wait */
+	uint32_t wrote_in; /* clients of this host have written: its last epoch; else 0 */
+	uint32_t released; /* the epoch that this host has just handed over; else 0 */
+};
+
+/* In place of co_open. Requests may be submitted: they wait, and count as clients that wait. */
+void co_stand_by(struct co *co, uint64_t now_ns, const struct co_standby_config *cfg);
+/* The same again with other settings; nothing happens unless it still stands by. */
+void co_standby_configure(struct co *co, const struct co_standby_config *cfg);
+/* Do clients wait whose requests the host holds back? */
+void co_standby_set_wanted(struct co *co, bool wanted);
+
+/* X(NAME, word, text) */
+#define CO_STANDBY_STATES(X)                                                                       \
+	X(OFF, "", "it does not stand by")                                                         \
+	X(BLIND, "blind", "too few nodes say who has the volume")                                  \
+	X(WATCHING, "watching", "another host has the volume")                                     \
+	X(ASKING, "asking", "the host that has the volume is asked to hand it over")               \
+	X(TAKING, "taking", "the volume is free: it is being opened")
+
+enum co_standby_state {
+#define X(name, word, text) CO_STANDBY_##name,
+	CO_STANDBY_STATES(X)
+#undef X
+};
+/* OFF from the moment when a majority has promised the first shard. */
+enum co_standby_state co_standby_state(const struct co *co);
+
+enum co_handover {
+	CO_HANDOVER_NONE,
+	CO_HANDOVER_ASKED,   /* take no new requests; when all have ended, co_close */
+	CO_HANDOVER_REFUSED, /* the clients of the host that asks would write over newer data */
+};
+/* Has a standby asked for the volume just now? A tick is due when that changes by itself. */
+enum co_handover co_handover_state(const struct co *co);
+
+#endif

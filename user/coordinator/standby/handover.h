@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* An owner hears, through the stores, that clients wait at a standby. */
+#ifndef XBD_CO_HANDOVER_H
+#define XBD_CO_HANDOVER_H
+
+#include "coordinator/state/state.h"
+
+/* WANTED, in the epoch of the first shard. */
+void co_handover_receive(struct co *co, const struct xbd_msg *m);
+void co_handover_tick(struct co *co);
+uint64_t co_handover_deadline(const struct co *co);
+
+#endif

@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "coordinator/standby/watch.h"
+
+#include <string.h>
+
+#include "coordinator/recovery/epoch.h"
+#include "coordinator/state/effects.h"
+#include "coordinator/state/slots.h"
+
+#define HURRY_NS (5 * NS_MS) /* between questions when clients have begun to wait */
+#define BOOT_MS	 100u	     /* an owner that was not heard later than that was never heard */
+
+/* A lease as the stores count it. All other times are parts or multiples of it. */
+static uint64_t grace_ns(const struct co *co)
+{
+	return co->lease_ns + co->lease_ns / 10;
+}
+
+/* Answers further apart than that leave room for a lease to have been lost on its way. */
+static uint64_t gap_ns(const struct co *co)
+{
+	return co->lease_ns * 3 / 4;
+}
+
+static bool is_wanted(const struct co *co)
+{
+	return co->standby.wanted || co->waiting.first;
+}
+
+/* How long others come first: those with clients, then those of a lower rank. */
+static uint64_t yield_ns(const struct co *co)
+{
+	const struct co_standby *w = &co->standby;
+
+	if (w->wanted_at)
+		return w->jitter_ns;
+	return w->jitter_ns + (w->cfg.rank + 1ull) * (co->lease_ns / 3);
+}
+
+static bool is_fresh(const struct co *co, const struct co_sighting *s)
+{
+	return s->at && co->now - s->at <= gap_ns(co);
+}
+
+static bool is_closed(const struct co *co, const struct co_sighting *s)
+{
+	const struct co_standby *w = &co->standby;
+
+	if (!s->closed_at || s->promised != w->highest)
+		return false;
+	/* the host that has asked for the volume comes first */
+	if (s->promised == w->cfg.released && co->now - w->released_at < grace_ns(co) &&
+	    XBD_RULE(S5_RELEASED))
+		return false;
+	return s->at - s->closed_at >= yield_ns(co);
+}
+
+static bool is_silent(const struct co *co, const struct co_sighting *s)
+{
+	uint64_t silent_ns = s->quiet_ns, enough_ns = grace_ns(co) + yield_ns(co);
+
+	if (XBD_RULE(S2_WATCHED))
+		silent_ns = min_u64(silent_ns, s->at - s->since);
+	if (silent_ns < enough_ns && XBD_RULE(S1_SILENT))
+		return false;
+	if (!s->may_rest || !XBD_RULE(S3_REST))
+		return true;
+	/* An owner that rests ends that when it hears that clients wait. */
+	return (s->poked_at && s->at >= s->poked_at + enough_ns) ||
+	       s->quiet_ns >= co->rest_every_ns + co->rest_every_ns / 5 + enough_ns;
+}
+
+static bool is_majority(const struct co_shard *sh, uint8_t slots)
+{
+	uint32_t all = 0, yes = 0;
+
+	FOR_SLOTS (sh, i) {
+		if (sh->members.joining >> i & 1)
+			continue;
+		all++;
+		yes += slots >> i & 1;
+	}
+	return 2 * yes > all;
+}
+
+static bool most_stores(const struct co *co,
+			bool (*say)(const struct co *co, const struct co_sighting *s))
+{
+	uint8_t slots = 0;
+
+	FOR_SLOTS (co->shards, i)
+		if (say(co, &co->standby.store[i]))
+			slots |= bit8(i);
+	return is_majority(co->shards, slots);
+}
+
+static bool is_free(const struct co *co, const struct co_sighting *s)
+{
+	return is_fresh(co, s) && (is_closed(co, s) || is_silent(co, s));
+}
+
+static bool sees_rest(const struct co *co, const struct co_sighting *s)
+{
+	return is_fresh(co, s) && s->may_rest && s->quiet_ns >= co->lease_ns &&
+	       s->quiet_ns < co->rest_every_ns - co->rest_every_ns / 5;
+}
+
+static uint64_t choose_pause(const struct co *co)
+{
+	const struct co_standby *w = &co->standby;
+
+	if (!w->wanted_at)
+		return most_stores(co, sees_rest) ? co->rest_every_ns / 5 : co->lease_ns / 3;
+	return co->now - w->wanted_at < 2 * grace_ns(co) ? min_u64(HURRY_NS, co->lease_ns / 3)
+							 : co->lease_ns / 12;
+}
+
+static void ask_store(struct co *co, uint8_t slot)
+{
+	struct co_standby *w = &co->standby;
+	struct co_sighting *s = &w->store[slot];
+	uint64_t node = 1ull << co->shards->replica[slot].node;
+	struct xbd_send m = {.type = XBD_T_INFO,
+			     .sender = XBD_SLOT_NONE,
+			     .shard = co->shards->id,
+			     .stamp = co->now & XBD_STAMP_MASK};
+
+	co->effects.send(co->ctx, node, &m);
+	if (!w->wanted_at || !s->relays || s->closed_at)
+		return;
+	m.type = XBD_T_WANT;
+	m.ver = XBD_VER(s->promised, 0);
+	m.ver2 = w->cfg.wrote_in;
+	m.commit = w->cfg.may_ask ? XBD_WANT_HANDOVER : 0;
+	co->effects.send(co->ctx, node, &m);
+	if (!s->poked_at)
+		s->poked_at = co->now;
+}
+
+/* A new owner, or one that tries: all that was seen is about the one before. */
+static void note_epoch(struct co *co, uint32_t promised)
+{
+	struct co_standby *w = &co->standby;
+
+	if (promised <= w->highest)
+		return;
+	w->highest = promised;
+	for (unsigned i = 0; i < XBD_SLOTS; i++) {
+		w->store[i].since = w->store[i].at;
+		w->store[i].poked_at = 0;
+	}
+}
+
+void co_watch_receive(struct co *co, uint8_t slot, const struct xbd_msg *m)
+{
+	uint64_t age_ns = (co->now - m->h.stamp) & XBD_STAMP_MASK;
+	struct co_sighting *s = &co->standby.store[slot];
+	struct xbd_info info;
+	bool unheard;
+
+	XBD_ASSERT(co_watches(co) && m->body_len == sizeof(info));
+	memcpy(&info, m->body, sizeof(info));
+	if (!(info.flags & XBD_INFO_HELD) || age_ns > gap_ns(co) || co->now - age_ns <= s->asked_at)
+		return;
+	note_epoch(co, info.promised);
+	if (!is_fresh(co, s) || s->promised != info.promised) {
+		s->since = co->now;
+		s->poked_at = s->closed_at = 0;
+	}
+	/* A store that has started does not know of an owner that rests, nor where to find it. */
+	unheard = info.quiet_ms + BOOT_MS >= info.alive_ms && info.promised > 1;
+	s->asked_at = co->now - age_ns;
+	s->at = co->now;
+	s->promised = info.promised;
+	s->quiet_ns = info.quiet_ms * NS_MS;
+	s->may_rest = info.flags & XBD_INFO_OWNED || unheard;
+	s->relays = info.flags & XBD_INFO_RELAYS && !unheard;
+	s->closed_at = !(info.flags & XBD_INFO_CLOSED) ? 0 : s->closed_at ? s->closed_at : co->now;
+}
+
+/*
+ * Only the first shard: of two standbys that come at once, the one that does not get it must not
+ * have fenced the other in any shard.
+ */
+static void take_volume(struct co *co)
+{
+	struct co_standby *w = &co->standby;
+
+	w->taking = true;
+	w->give_up_at = 0;
+	if (w->highest > co->shards->seen_epoch)
+		co->shards->seen_epoch = w->highest;
+	co_epoch_begin(co->shards);
+}
+
+static void give_way(struct co *co)
+{
+	struct co_standby *w = &co->standby;
+
+	XBD_ASSERT(co->shards->phase == CO_OPENING);
+	co->shards->phase = CO_DEAD;
+	if (list_is_linked(&co->shards->awake))
+		list_remove(&co->shards->awake);
+	memset(w->store, 0, sizeof(w->store));
+	w->taking = false;
+	w->ask_at = co->now;
+	w->jitter_ns = co_random(co) % (co->lease_ns / 3);
+}
+
+bool co_watch_receive_stale(struct co *co, const struct xbd_msg *m)
+{
+	struct co_standby *w = &co->standby;
+	uint32_t promised = XBD_VER_EPOCH(m->h.ver), epoch = co->shards->epoch;
+
+	if (!w->taking || co->shards->phase != CO_OPENING || !XBD_RULE(S4_YIELDS))
+		return false;
+	if (XBD_VER_EPOCH(m->h.ver2) != epoch || promised < epoch)
+		return true;
+	if (promised > epoch)
+		give_way(co);
+	else if (!w->give_up_at) /* one of the two may still get a majority */
+		w->give_up_at = co->now + co->lease_ns / 2;
+	return true;
+}
+
+/* The epochs of a volume's shards are mostly the same: guessing so saves a round. */
+static void open_other_shards(struct co *co)
+{
+	co->standby.on = co->standby.taking = false;
+	for (uint32_t i = 1; i < co->cfg.nshards; i++) {
+		struct co_shard *sh = &co->shards[i];
+
+		if (co->shards->epoch - 1 > sh->seen_epoch)
+			sh->seen_epoch = co->shards->epoch - 1;
+		co_epoch_begin(sh);
+	}
+}
+
+static void watch_stores(struct co *co)
+{
+	struct co_standby *w = &co->standby;
+
+	if (is_wanted(co) && !w->wanted_at)
+		w->wanted_at = w->ask_at = co->now;
+	if (!is_wanted(co) && w->wanted_at) {
+		w->wanted_at = 0;
+		for (unsigned i = 0; i < XBD_SLOTS; i++)
+			w->store[i].poked_at = 0;
+	}
+	if (most_stores(co, is_free)) {
+		take_volume(co);
+		return;
+	}
+	if (co->now < w->ask_at)
+		return;
+	FOR_SLOTS (co->shards, i)
+		ask_store(co, i);
+	w->ask_at = co->now + choose_pause(co);
+}
+
+void co_watch_tick(struct co *co)
+{
+	struct co_standby *w = &co->standby;
+
+	if (w->taking && co->shards->phase != CO_OPENING)
+		open_other_shards(co);
+	else if (w->taking && w->give_up_at && co->now >= w->give_up_at)
+		give_way(co);
+	if (co_watches(co))
+		watch_stores(co);
+}
+
+uint64_t co_watch_deadline(const struct co *co)
+{
+	const struct co_standby *w = &co->standby;
+
+	if (co_watches(co))
+		return is_wanted(co) == !w->wanted_at ? 0 : w->ask_at;
+	if (w->taking && co->shards->phase != CO_OPENING)
+		return 0;
+	return w->taking && w->give_up_at ? w->give_up_at : UINT64_MAX;
+}
+
+void co_stand_by(struct co *co, uint64_t now_ns, const struct co_standby_config *cfg)
+{
+	XBD_ASSERT(now_ns >= co->now && !co->shards->epoch && !co->cfg.yields);
+	co->now = now_ns;
+	co->standby = (struct co_standby){.cfg = *cfg, .on = true, .released_at = now_ns};
+}
+
+void co_standby_configure(struct co *co, const struct co_standby_config *cfg)
+{
+	co->standby.cfg = *cfg;
+}
+
+void co_standby_set_wanted(struct co *co, bool wanted)
+{
+	co->standby.wanted = wanted;
+}
+
+static bool has_answered(const struct co *co, const struct co_sighting *s)
+{
+	return s->at && co->now - s->at <= co->rest_every_ns / 5 + gap_ns(co);
+}
+
+enum co_standby_state co_standby_state(const struct co *co)
+{
+	const struct co_standby *w = &co->standby;
+
+	if (!co_watches(co))
+		return w->on ? CO_STANDBY_TAKING : CO_STANDBY_OFF;
+	if (!most_stores(co, has_answered))
+		return CO_STANDBY_BLIND;
+	return w->wanted_at && w->cfg.may_ask ? CO_STANDBY_ASKING : CO_STANDBY_WATCHING;
+}

@@ -149,6 +149,8 @@ XBD_INLINE int xbd_check_control(const struct xbd_hdr *h)
 		if (status == XBD_S_MOVED)
 			status = 0;
 		return XBD_BODY_IS(h->len == (status ? 0 : sizeof(struct xbd_state)));
+	case XBD_T_STATE_R:
+		return XBD_BODY_IS(h->len == (status ? 0 : sizeof(struct xbd_state)));
 	case XBD_T_REGIONS_R:
 		if (h->count > XBD_REGIONS_MAX)
 			return XBD_V_COUNT;

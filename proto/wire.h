@@ -99,7 +99,9 @@
 	X(PING, 32, 1, FILL, "does the daemon run? With a body: does this size get through?")      \
 	X(PONG, 33, 0, FILL, "how long ago the daemon ran; as long as its PING")                   \
 	X(LEASES, 34, 1, LEASES, "LEASE for many shards of a store")                               \
-	X(LEASES_R, 35, 0, LEASES_R, "LEASED for many shards")
+	X(LEASES_R, 35, 0, LEASES_R, "LEASED for many shards")                                     \
+	X(STATE, 36, 1, NONE, "which is your first shard from this number on")                     \
+	X(STATE_R, 37, 0, STATE, "its number and state")
 
 enum xbd_type {
 #define X(name, value, to_store, body, text) XBD_T_##name = value,
@@ -150,7 +152,8 @@ struct xbd_hdr {
 	__u8 flags;   /*  3 XBD_F_* */
 	__u32 shard;  /*  4 < XBD_SHARDS_MAX */
 	__u64 ver;    /*  8 version; requests without one: epoch << 40 | request number */
-	__u32 block;  /* 16 first block of the operation, in the shard (REGIONS: first region) */
+	__u32 block;  /* 16 first block of the operation, in the shard (REGIONS: first region;
+		       *    STATE_R: the shard; INFO_R: highest number of a shard ever held) */
 	__u8 frag;    /* 20 index of this fragment in the operation */
 	__u8 nfrag;   /* 21 fragments of the operation; 0 = no data */
 	__u16 len;    /* 22 bytes of body in this packet */
@@ -268,12 +271,17 @@ struct xbd_record {
 	__u32 blocks;		      /* 216 blocks of the shard when made; 0 = unknown */
 	struct xbd_uuid base_witness; /* 220 witness of the record it replaces; zero = the same */
 	__u8 min_copies; /* 236 in-sync mode: least members of D; 0 = 2, or 1 if n < 3 */
-	__u8 pad[3];	 /* 237 zero */
+	__u8 marks;	 /* 237 XBD_MARK_* */
+	__u16 place;	 /* 238 of the shard in its volume, from 1; 0 = not known */
 	/* If the volume was only open for maintenance in `epoch`, the same number again, and the
 	 * last epoch in which clients could write. */
 	__u32 idle_epoch, idle_since; /* 240, 244 */
-	__u8 pad2[8];		      /* 248 zero */
+	/* Blocks of the volume in this shard. They and `marks` count if `used_epoch` is `epoch`: an
+	 * older version copies them into records of its own, whatever the size is by then. */
+	__u32 used, used_epoch; /* 248, 252 */
 };
+#define XBD_MARK_MORE 1u /* the volume has shards behind this one */
+#define XBD_MARK_THIN 2u /* it may be larger than its stores */
 
 struct xbd_hist {
 	__u32 epoch; /* 0 an earlier value of A */
@@ -372,9 +380,10 @@ struct xbd_info {
 	__u32 quiet_ms; /* 124 milliseconds since an owner was heard, or since the daemon's start */
 };
 #define XBD_INFO_WITNESS 1u
-#define XBD_INFO_FAILED	 2u /* out of service after a disk error */
-#define XBD_INFO_NOSPACE 4u /* the storage below the store is full */
-#define XBD_INFO_REUSES	 8u /* takes shard numbers that were used before */
+#define XBD_INFO_FAILED	 2u   /* out of service after a disk error */
+#define XBD_INFO_NOSPACE 4u   /* the storage below the store is full */
+#define XBD_INFO_REUSES	 8u   /* takes shard numbers that were used before */
+#define XBD_INFO_STATES	 256u /* answers STATE */
 /* Of the shard that the question names; `ver2` of the header is then the epoch in which it was
  * synced last (as a version), `commit` its commit point. */
 #define XBD_INFO_SHARD	16u  /* the sender says how the shard is */
@@ -429,6 +438,7 @@ XBD_AT(struct xbd_record, volume, 200);
 XBD_AT(struct xbd_record, base_witness, 220);
 XBD_AT(struct xbd_record, min_copies, 236);
 XBD_AT(struct xbd_record, idle_epoch, 240);
+XBD_AT(struct xbd_record, used, 248);
 _Static_assert(sizeof(struct xbd_state) == 936, "state");
 XBD_AT(struct xbd_state, rec, 64);
 XBD_AT(struct xbd_state, lin, 320);

@@ -45,6 +45,8 @@ local types = {
 	[33] = "PONG",
 	[34] = "LEASES",
 	[35] = "LEASES_R",
+	[36] = "STATE",
+	[37] = "STATE_R",
 }
 
 local statuses = {

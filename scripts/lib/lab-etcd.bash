@@ -36,7 +36,7 @@ etcd_start_all() {
 	for h in $(etcd_hosts); do
 		etcd_start "$h"
 	done
-	until xbd_at export --meta "etcd:$(etcd_urls)" config check >>"$state/log/setup" 2>&1; do
+	until xbd_at export node list >>"$state/log/setup" 2>&1; do
 		[ $SECONDS -lt $end ] || proc_failed etcd1 "etcd does not serve after a minute" || return 1
 		sleep 0.1
 	done

@@ -267,6 +267,16 @@ void client_submit(struct client *c, struct co_req *req)
 	c->has_input = true;
 }
 
+bool client_is_outdated(struct client *c)
+{
+	if (c->up_to_date)
+		return false;
+	if (co_is_outdated(c->co))
+		return true;
+	c->up_to_date = co_is_serving(c->co);
+	return false;
+}
+
 bool client_is_serving(const struct client *c)
 {
 	struct co_shard_status s;

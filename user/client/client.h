@@ -95,6 +95,7 @@ struct client {
 
 	struct request_queue queue; /* on_no_quorum = io-error only */
 	bool has_queue;
+	bool up_to_date; /* the stores have agreed with the record */
 
 	/* What has happened since the coordinator's last step. */
 	bool has_input;	    /* requests or messages for it */
@@ -133,6 +134,10 @@ bool client_has_work(const struct client *c);
 
 /* As co_submit(). */
 void client_submit(struct client *c, struct co_req *req);
+/* The volume is not served yet, or only just, and its stores know more than its record said: close
+ * it, look it up and open it again. */
+bool client_is_outdated(struct client *c);
+#define CLIENT_WHY_OUTDATED "the stores know more of the volume than its record says"
 /* Every shard is open and has a majority of replicas. */
 bool client_is_serving(const struct client *c);
 

@@ -85,16 +85,14 @@ static int fill_shard(const struct reader *r, uint32_t i)
 	return 0;
 }
 
-int client_plan_load(struct client_plan *p, struct meta *m, const char *volume, char *why,
+int client_plan_load(struct client_plan *p, struct meta *m, const struct meta_volume *v, char *why,
 		     size_t why_size)
 {
 	const struct reader r = {.p = p, .m = m, .why = why, .why_size = why_size};
-	int err;
+	int err = 0;
 
 	memset(p, 0, sizeof(*p));
-	err = meta_volume_get(m, volume, &p->v);
-	if (err)
-		return fail_meta(&r, err);
+	p->v = *v;
 	p->shards = calloc(p->v.nshards, sizeof(*p->shards));
 	if (!p->shards)
 		return text_why(why, why_size, -ENOMEM, "out of memory");

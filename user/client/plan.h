@@ -13,9 +13,9 @@ struct client_plan {
 	struct co_shard_config *shards; /* v.nshards of them; may be changed */
 };
 
-/* 0 or negative errno and XBD_E*, with one line for people in `why`. *p needs client_plan_free
- * either way. */
-int client_plan_load(struct client_plan *p, struct meta *m, const char *volume, char *why,
+/* The plan takes over what v owns, and reads its nodes from m. 0 or negative errno and XBD_E*, with
+ * one line for people in `why`. *p needs client_plan_free either way. */
+int client_plan_load(struct client_plan *p, struct meta *m, const struct meta_volume *v, char *why,
 		     size_t why_size);
 void client_plan_free(struct client_plan *p);
 /* How to open it: the plan and `conf` have to stay. */

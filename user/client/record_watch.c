@@ -14,7 +14,7 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "coordinator/coordinator.h"
-#include "meta/meta.h"
+#include "meta/snapshot.h"
 
 #define READ_EVERY_MS  1000u
 #define REST_EVERY_MS  60000u
@@ -37,6 +37,7 @@ struct shared {
 	int fd;	     /* wakes the loop */
 	int stop_fd; /* ends the thread's waiting for a server */
 	struct xbd_conf conf;
+	char volume[XBD_NAME_MAX + 1];
 	struct meta *meta; /* the thread's; NULL = not open */
 };
 
@@ -114,14 +115,20 @@ static int read_nodes(struct meta *m, struct client_node *nodes, uint32_t count)
 
 static int read_records(struct shared *s)
 {
+	struct meta *snapshot = NULL;
+	int err = meta_is_remote(s->meta) ? meta_snapshot_take(s->meta, s->volume, &snapshot) : 0;
 	uint32_t n;
-	int err;
 
+	if (err == META_EUNREACHABLE || err == -ECANCELED)
+		return err;
+	if (snapshot) /* that this cannot be done was said when the volume was opened */
+		(void)meta_last_copy_save(snapshot, &s->conf, s->volume, NULL, 0);
 	pthread_mutex_lock(&s->lock);
 	n = s->n;
 	memcpy(s->now, s->node, n * sizeof(*s->now));
 	pthread_mutex_unlock(&s->lock);
-	err = read_nodes(s->meta, s->now, n);
+	err = read_nodes(snapshot ? snapshot : s->meta, s->now, n);
+	meta_close(snapshot);
 	pthread_mutex_lock(&s->lock);
 	if (!err && !s->ended)
 		note_changes(s, s->now, n);
@@ -241,6 +248,7 @@ int record_watch_start(struct record_watch **out, struct loop *l, const struct c
 	s->fd = eventfd(0, EFD_CLOEXEC);
 	s->stop_fd = eventfd(0, EFD_CLOEXEC);
 	s->conf = *args->conf;
+	snprintf(s->volume, sizeof(s->volume), "%s", args->volume);
 	s->n = args->nnodes;
 	memcpy(s->node, args->nodes, s->n * sizeof(*s->node));
 	err = s->fd < 0 || s->stop_fd < 0 ? -EMFILE : start_thread(s, &r->thread);

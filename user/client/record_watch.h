@@ -3,7 +3,8 @@
  * Watches what the cluster's records say about the nodes of the volume: they may be changed by a
  * command here or on another host, or by a new copy of their directory. A directory is read once in
  * a second, and seldom while the volume rests; etcd tells of changes. A thread of its own does
- * that: when their file system or server hangs, the volume stays in use.
+ * that: when their file system or server hangs, the volume stays in use. It also keeps this host's
+ * last copy of what is in etcd up to date.
  */
 #ifndef XBD_CLIENT_RECORD_WATCH_H
 #define XBD_CLIENT_RECORD_WATCH_H

@@ -53,5 +53,5 @@ void cluster_note(const struct cluster *cl, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	cl->note(text);
+	cl->note(cl->note_ctx, text);
 }

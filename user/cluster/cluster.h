@@ -10,6 +10,8 @@
  * From top to bottom, each file calls only those below it:
  *
  *   balance                           what should move in the whole cluster
+ *   rebuild, look_up                  records that are lost or old: all of them, one volume's
+ *   reconcile, holdings               ... against what the stores hold
  *   volume, move, node, key_rotation  what is done, a function for each purpose
  *   move_export                       the part of a move that the volume's export does
  *   copies                            what the nodes say of the copies of a volume
@@ -31,10 +33,12 @@
 #define CLUSTER_WHY_MAX 1024
 
 struct cluster {
-	const struct xbd_conf *conf;	/* borrowed: meta, key_file, run_dir and cluster are used */
-	void (*note)(const char *text); /* one line for people; NULL = nobody reads them */
-	struct meta *meta;		/* from cluster_open on */
-	char why[CLUSTER_WHY_MAX];	/* of the last failure */
+	const struct xbd_conf *conf; /* borrowed: meta, etcd, key_file, run_dir, cluster are used */
+	void (*note)(void *ctx,
+		     const char *text); /* one line for people; NULL = nobody reads them */
+	void *note_ctx;
+	struct meta *meta;		  /* from cluster_open on */
+	char why[CLUSTER_WHY_MAX];	  /* of the last failure */
 	char keys_why[CONF_WHY_MAX + 32]; /* why the key file cannot be used */
 };
 

@@ -39,6 +39,7 @@ static void take_answer(struct meta_node *n, struct node_live *live, const struc
 	if (!live->here)
 		return;
 	live->blocks = call->info.blocks;
+	live->highest = call->block < XBD_SHARDS_MAX ? call->block : 0;
 	live->free = call->info.blocks_free;
 	if (call->info.machine)
 		n->machine = call->info.machine;

@@ -11,6 +11,7 @@ struct node_live {
 	bool answers;
 	bool here;	       /* ... with the store that its record names */
 	uint64_t blocks, free; /* of its store */
+	uint32_t highest;      /* number of a shard that it ever held; 0 = not known */
 	struct xbd_info info;  /* if it answers */
 	char why[256];	       /* if it does not: to follow its name */
 };

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 #include "cluster/domains.h"
 #include "cluster/shards.h"
 #include "cluster/text.h"
@@ -163,12 +164,26 @@ static int reuse_numbers(struct cluster *cl, const struct nodes *nodes, struct m
 	return err;
 }
 
+/* Old records would give out numbers again that volumes have got since. */
+static int skip_numbers_in_use(struct cluster *cl, const struct nodes *nodes)
+{
+	uint32_t highest = 0;
+	int err;
+
+	for (size_t i = 0; nodes->live && i < nodes->n; i++)
+		highest = nodes->live[i].highest > highest ? nodes->live[i].highest : highest;
+	err = highest ? meta_shard_ids_skip(cl->meta, highest) : 0;
+	return err == -XBD_ENOTFOUND ? 0 : err;
+}
+
 static int number_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 			 uint32_t first)
 {
 	uint32_t id = 0;
-	int err = meta_shard_ids(cl->meta, v->nshards - first, &id);
+	int err = skip_numbers_in_use(cl, nodes);
 
+	if (!err)
+		err = meta_shard_ids(cl->meta, v->nshards - first, &id);
 	if (err == -ENOSPC)
 		return reuse_numbers(cl, nodes, v, first);
 	if (err)

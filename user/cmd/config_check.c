@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/error.h"
 #include "cmd/cli.h"
 #include "config/own_address.h"
 #include "export/client_access.h"
@@ -17,17 +16,13 @@
 /* A directory that is not there yet is made by the first command that writes. */
 static int check_meta(const struct xbd_conf *conf, char *why, size_t why_size)
 {
-	struct meta_cluster record;
 	struct meta *m;
 	int err = meta_open_with(&m, conf->meta, &(struct meta_options){.etcd = &conf->etcd}, why,
 				 why_size);
 
-	if (err)
-		return err == -ENOENT ? 0 : err;
-	err = meta_is_remote(m) ? meta_cluster_get(m, &record) : 0;
-	text_why(why, why_size, err, "%s", meta_why(m));
-	meta_close(m);
-	return err == -XBD_ENOTFOUND ? 0 : err;
+	if (!err)
+		meta_close(m);
+	return err == -ENOENT ? 0 : err;
 }
 
 /* That only root may read the keys is no mistake in the configuration. */

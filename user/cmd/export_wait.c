@@ -6,12 +6,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/crc32c.h"
 #include "cluster/copies.h"
+#include "cluster/look_up.h"
 #include "cmd/waiting.h"
 #include "export/line.h"
 #include "io/log.h"
 #include "io/service.h"
 
+#define NOTES_MAX    16u
 #define LOOK_EVERY_S 1u
 #define SILENCE_MS   5000u /* many times the longest lease */
 
@@ -49,33 +52,45 @@ static int look(struct cli *c, const struct meta_volume *v)
 	return err;
 }
 
-/* Everything is read anew each time: nodes may have got other addresses. */
-static int try_once(struct cli *c, const char *volume)
+/* What is said at each try is logged once. */
+static void log_note(void *ctx, const char *text)
 {
-	struct meta_volume v;
-	int err = cluster_open(&c->cluster, false);
+	uint32_t *said = ctx, sum = crc32c(0, text, strlen(text));
 
-	if (err)
-		return err;
-	err = meta_volume_get(c->cluster.meta, volume, &v);
-	if (err) {
-		cluster_fail_meta(&c->cluster, err);
-	} else {
-		err = look(c, &v);
-		meta_volume_free(&v);
+	for (unsigned i = 0; i < NOTES_MAX && said[i] != sum; i++) {
+		if (said[i])
+			continue;
+		said[i] = sum;
+		log_warn("%s", text);
+		return;
+	}
+}
+
+/* Everything is read anew each time: nodes may have got other addresses. */
+static int try_once(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v)
+{
+	int err = volume_look_up(&c->cluster, volume, timeout_ms, v);
+
+	if (!err) {
+		err = look(c, v);
+		if (err)
+			meta_volume_free(v);
 	}
 	if (err)
 		cluster_close(&c->cluster);
 	return err;
 }
 
-int export_wait(struct cli *c, const char *volume)
+int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v)
 {
+	static uint32_t notes[NOTES_MAX];
 	char said[CLUSTER_WHY_MAX] = "", status[CLUSTER_WHY_MAX + 8];
 	int err, fd = waiting_begin(c->conf.run_dir, volume);
 
 	log_open(LOG_EXPORT, volume, cmd_opt(&c->line, "quiet") != NULL);
-	while ((err = try_once(c, volume))) {
+	c->cluster.note = log_note;
+	c->cluster.note_ctx = notes;
+	while ((err = try_once(c, volume, timeout_ms, v))) {
 		if (strcmp(said, c->cluster.why)) {
 			memcpy(said, c->cluster.why, sizeof(said));
 			log_info("%s", said);

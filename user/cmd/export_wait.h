@@ -11,9 +11,9 @@
 /*
  * Returns 0 when the volume can be opened without taking it from a host that uses it: the last one
  * has closed it, or none was heard for 5 seconds, or it was this host. Waits for the cluster's
- * records and for a majority of the nodes, too, and logs what it waits for. The metadata is open
- * then.
+ * records and for a majority of the nodes, too, and logs what it waits for. The rest is as of
+ * volume_look_up.
  */
-int export_wait(struct cli *c, const char *volume);
+int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v);
 
 #endif

@@ -5,7 +5,7 @@ man_pages = ['xbd.1', 'xbd.conf.5', 'xbdd.8']
 # Each command has a text, and a page: xbd-volume-create.1. So has each group: xbd-volume.1.
 foreach name : [
     'bench', 'config-check', 'config-show', 'detach', 'doctor', 'export', 'help', 'host-apply', 'host-plan', 'host-undo', 'key-load', 'key-new', 'key-rotate',
-    'metrics', 'version', 'volume-list',
+    'meta-backup', 'meta-copy', 'meta-rebuild', 'meta-restore', 'metrics', 'version', 'volume-list',
     'key-status', 'map', 'node-add', 'node-drain', 'node-info', 'node-list', 'node-remove', 'node-run',
     'rebalance', 'stats', 'status', 'store-check',
     'store-format', 'store-info', 'trace', 'unmap', 'volume-create', 'volume-delete', 'volume-info', 'volume-move',
@@ -32,7 +32,7 @@ warn = declare_dependency(link_with: lib_warn, include_directories: inc, depende
 
 xbd = executable('xbd', 'balance.c', 'balance_run.c', 'bench.c', 'bench_load.c', 'bench_show.c', 'cli.c', 'cluster_warn.c', 'config_check.c', 'doctor.c', 'host.c', 'host_show.c', 'key.c', 'key_explain.c', 'key_rotate.c', 'map.c',
     'map_device.c', 'map_list.c', 'misc.c',
-    'status_notes.c', 'status_tables.c', 'survey.c', 'warn_show.c', 'metrics.c',
+    'status_notes.c', 'status_tables.c', 'survey.c', 'warn_show.c', 'meta.c', 'metrics.c',
     'node.c', 'offline.c', 'out.c', 'progress.c', 'run_export.c', 'stats.c', 'status.c', 'store_check.c',
     'store_format.c', 'store_info.c', 'trace.c', 'trace_show.c', 'tracer.c', 'unmap.c', 'volume.c', 'volume_change.c',
     'volume_create.c', 'volume_move.c', 'witness.c', 'xbd.c', bpf_skel['trace'],

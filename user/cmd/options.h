@@ -48,6 +48,26 @@ static const struct cmd_opt opts_config_show[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_meta_copy[] = {
+	{"keep", NULL, OPT_FLAG, .text = "only make a copy: the cluster goes on using FROM"},
+	{NULL},
+};
+
+static const struct cmd_opt opts_meta_restore[] = {
+	{"force", NULL, OPT_FLAG, .text = "replace the records that are there"},
+	{NULL},
+};
+
+static const struct cmd_opt opts_meta_rebuild[] = {
+	{"nodes", "ADDR,...", OPT_TEXT,
+	 .text = "addresses of all nodes and witnesses that the records lack"},
+	{"names", "OLD=NEW,...", OPT_TEXT,
+	 .text = "names for volumes; OLD is the present name or the UUID"},
+	{"force", NULL, OPT_FLAG,
+	 .text = "do without nodes that do not answer and stores that are not found"},
+	{NULL},
+};
+
 static const struct cmd_opt opts_host_apply[] = {
 	{"dry-run", NULL, OPT_FLAG, .text = "only show what would be done"},
 	{"undo", NULL, OPT_FLAG, .text = "the same as xbd host undo"},

@@ -9,7 +9,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "client/plan.h"
+#include "cluster/look_up.h"
 #include "cluster/nodes.h"
 #include "cmd/cli.h"
 #include "cmd/export_wait.h"
@@ -68,13 +70,12 @@ static int mark_lost(struct cli *c, struct client_plan *p)
 	return err;
 }
 
-static int load_plan(struct client_plan *p, struct cli *c, const char *volume)
+static int load_plan(struct client_plan *p, struct cli *c, const struct meta_volume *v)
 {
 	char why[CMD_WHY_MAX];
 
-	return client_plan_load(p, c->cluster.meta, volume, why, sizeof(why))
-		       ? cli_fail(c, "%s", why)
-		       : 0;
+	return client_plan_load(p, c->cluster.meta, v, why, sizeof(why)) ? cli_fail(c, "%s", why)
+									 : 0;
 }
 
 static void free_plan(struct client_plan *p)
@@ -83,30 +84,43 @@ static void free_plan(struct client_plan *p)
 	free(p);
 }
 
-int cmd_export(struct cli *c)
+/* 0, an error of export_run, or CMD_FAILED after a message. */
+static int export_once(struct cli *c, unsigned timeout_ms)
 {
 	struct export_args args = {
 		.export_name = cmd_opt(&c->line, "name"),
 		.quiet = cmd_opt(&c->line, "quiet") != NULL,
 	};
-	struct client_plan *p;
-	int err = cmd_opt(&c->line, "wait") ? export_wait(c, c->line.arg[0]) : cli_open(c);
+	struct client_plan *p = calloc(1, sizeof(*p));
+	struct meta_volume v;
+	int err;
 
-	if (err)
-		return err;
-	p = calloc(1, sizeof(*p));
 	if (!p)
 		return cli_fail(c, "out of memory");
-	err = load_plan(p, c, c->line.arg[0]);
+	if (cmd_opt(&c->line, "wait"))
+		err = export_wait(c, c->line.arg[0], timeout_ms, &v);
+	else
+		err = cli_result(c, volume_look_up(&c->cluster, c->line.arg[0], timeout_ms, &v));
+	if (!err)
+		err = load_plan(p, c, &v);
 	if (!err)
 		err = mark_lost(c, p);
 	cluster_close(&c->cluster);
 	args.volume = client_plan_config(p, &c->conf);
 	args.volume.read_only = cmd_opt(&c->line, "read-only") != NULL;
 	if (!err)
-		err = export_run(&args) ? CMD_FAILED : CMD_OK;
+		err = export_run(&args);
 	free_plan(p);
 	return err;
+}
+
+int cmd_export(struct cli *c)
+{
+	int err = export_once(c, LOOK_UP_QUICK_MS);
+
+	if (err == -XBD_ESTALE) /* no client was let in, and the nodes answer by now */
+		err = export_once(c, LOOK_UP_PATIENT_MS);
+	return err ? CMD_FAILED : CMD_OK;
 }
 
 /* No client waits for it: plain sockets are enough, and leave the programs of exports alone. */
@@ -114,10 +128,13 @@ static void maintain_volume(struct cli *c, const char *volume, const struct copi
 {
 	struct client_plan *p = calloc(1, sizeof(*p));
 	struct export_args args = {.quiet = true};
+	struct meta_volume v;
 
 	if (!p)
 		return;
-	if (!load_plan(p, c, volume)) {
+	if (meta_volume_get(c->cluster.meta, volume, &v)) {
+		cli_fail_meta(c);
+	} else if (!load_plan(p, c, &v)) {
 		for (uint32_t i = 0; i < p->v.nshards; i++)
 			p->shards[i].after = copies_epoch(copies, i);
 		c->conf.export.transport = NET_UDP;

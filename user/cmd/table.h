@@ -99,6 +99,10 @@ struct cmd_arg {
 	X(key_rotate)                                                                              \
 	X(key_load)                                                                                \
 	X(key_status)                                                                              \
+	X(meta_copy)                                                                               \
+	X(meta_backup)                                                                             \
+	X(meta_restore)                                                                            \
+	X(meta_rebuild)                                                                            \
 	X(host_plan)                                                                               \
 	X(host_apply)                                                                              \
 	X(host_undo)                                                                               \

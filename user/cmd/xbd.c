@@ -17,7 +17,7 @@ static int (*const commands[CMD_ID_END])(struct cli *c) = {
 #undef X
 };
 
-static void print_note(const char *text)
+static void print_note(void *ctx, const char *text)
 {
 	cli_note("%s", text);
 }

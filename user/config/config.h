@@ -96,6 +96,7 @@ struct conf_etcd {
 	char user[64];
 	char password_file[CONF_PATH_MAX];
 	uint32_t timeout_ms;
+	char copy_dir[CONF_PATH_MAX];
 };
 
 struct xbd_conf {
@@ -239,7 +240,9 @@ struct xbd_conf {
 	X("etcd", "password_file", etcd.password_file, PATH, "", 0, 0, NULL,                       \
 	  "file whose first line is the password of that user")                                    \
 	X("etcd", "timeout_ms", etcd.timeout_ms, NUMBER, "10000", 100, 3600000, NULL,              \
-	  "how long a request waits for members that hang or have no leader, milliseconds")
+	  "how long a request waits for members that hang or have no leader, milliseconds")        \
+	X("etcd", "copy_dir", etcd.copy_dir, PATH, "/var/cache/xbd", 0, 0, NULL,                   \
+	  "where exports keep a copy of their records, by which they start while etcd is down")
 
 /* One row of the table. */
 struct conf_key {

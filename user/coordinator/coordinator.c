@@ -12,6 +12,7 @@
 #include "coordinator/recovery/epoch.h"
 #include "coordinator/recovery/promise.h"
 #include "coordinator/recovery/recovery.h"
+#include "coordinator/recovery/resolve.h"
 #include "coordinator/recovery/restart.h"
 #include "coordinator/recovery/turn.h"
 #include "coordinator/resync/resync.h"
@@ -297,6 +298,21 @@ bool co_is_serving(const struct co *co)
 		if (co->shards[i].phase != CO_SERVING)
 			return false;
 	return true;
+}
+
+bool co_is_outdated(const struct co *co)
+{
+	for (uint32_t i = 0; i < co->cfg.nshards; i++) {
+		const struct co_shard *sh = &co->shards[i];
+
+		if (co_resolve_finds_larger(sh))
+			return true;
+		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++)
+			if (sh->replica[k].node == XBD_SLOT_NONE &&
+			    !uuid_zero(&sh->recovery.from.member[k]))
+				return true;
+	}
+	return false;
 }
 
 bool co_is_fenced(const struct co *co)

@@ -238,6 +238,11 @@ int co_move_cancel(struct co *co, uint64_t now_ns, uint32_t index, uint8_t to);
 void co_limit_moves(struct co *co, uint64_t now_ns, uint64_t bytes_per_s);
 /* True when every shard serves. */
 bool co_is_serving(const struct co *co);
+/*
+ * True when the stores know more than the configuration: a member for which it has no node, so that
+ * the volume is served with a copy less, or a larger size, so that it is not served at all.
+ */
+bool co_is_outdated(const struct co *co);
 /* True when a newer owner fenced this coordinator: every request fails with -XBD_EFENCED. */
 bool co_is_fenced(const struct co *co);
 

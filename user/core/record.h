@@ -38,6 +38,12 @@ static inline uint64_t rec_volume_tag(const struct xbd_uuid *volume)
 	return tag;
 }
 
+/* Do `used` and `marks` count? */
+static inline bool rec_knows_extent(const struct xbd_record *r)
+{
+	return r->used && r->used_epoch == r->epoch;
+}
+
 static inline bool rec_has_witness(const struct xbd_record *r)
 {
 	return !uuid_zero(&r->witness);

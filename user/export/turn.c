@@ -28,6 +28,11 @@ static void wait_for_volume(struct export *x)
 		stop_with_error(x, -XBD_EFENCED);
 		return;
 	}
+	if (client_is_outdated(&x->client)) {
+		log_warn(CLIENT_WHY_OUTDATED);
+		stop_with_error(x, -XBD_ESTALE);
+		return;
+	}
 	if (!co_is_serving(x->client.co) || x->args->volume.maintenance)
 		return;
 	err = export_admit_clients(x, why);

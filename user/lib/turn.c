@@ -25,6 +25,8 @@ static int run_turn(struct xbd_volume *v, bool may_sleep)
 	/* Step: what the nodes have answered ends requests, and gives buffers to those that wait.
 	 */
 	client_step(&v->client);
+	if (client_is_outdated(&v->client))
+		return lib_fail(v, -XBD_ESTALE, CLIENT_WHY_OUTDATED ": close it and open it again");
 	if (v->stalled.first)
 		lib_requests_go_on(v);
 	/* Tell the user, who may start new ones. */

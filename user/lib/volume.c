@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/error.h"
+#include "cluster/look_up.h"
 #include "lib/private.h"
 
 #define RING_ENTRIES 256u
@@ -63,24 +64,30 @@ void xbd_set_log(struct xbd_volume *v, xbd_log_fn *log, void *arg)
 	v->log_arg = arg;
 }
 
-/* What the cluster's records say of the volume. */
+static void log_note(void *ctx, const char *text)
+{
+	struct xbd_volume *v = ctx;
+
+	if (v->log)
+		v->log(v->log_arg, XBD_LOG_WARNING, text);
+}
+
+/* What the cluster's records and the stores say of the volume. */
 static int load_plan(struct xbd_volume *v, const char *name, struct client_plan *p)
 {
-	char why[META_WHY_MAX];
-	struct meta *m = NULL;
+	struct cluster cl = {.conf = &v->conf, .note = log_note, .note_ctx = v};
+	struct meta_volume record;
 	int err = v->has_conf ? 0 : load_conf(v, NULL);
 
 	if (err)
 		return err;
-	err = text_name(name, "volume name", why, sizeof(why));
+	err = text_name(name, "volume name", cl.why, sizeof(cl.why));
 	if (!err)
-		err = meta_open_with(&m, v->conf.meta,
-				     &(struct meta_options){.etcd = &v->conf.etcd}, why,
-				     sizeof(why));
+		err = volume_look_up(&cl, name, LOOK_UP_QUICK_MS, &record);
 	if (!err)
-		err = client_plan_load(p, m, name, why, sizeof(why));
-	meta_close(m);
-	return err ? lib_fail(v, err, "%s", why) : 0;
+		err = client_plan_load(p, cl.meta, &record, cl.why, sizeof(cl.why));
+	cluster_close(&cl);
+	return err ? lib_fail(v, err, "%s", cl.why) : 0;
 }
 
 int xbd_look_up(struct xbd_volume *v, const char *name, uint64_t *size)

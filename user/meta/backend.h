@@ -16,6 +16,12 @@
 
 #define META_KEY_MAX	(sizeof("volume/") + XBD_NAME_MAX)
 #define META_RECORD_MAX (64u << 20) /* bytes of one record */
+/* While a place has this key, put and del fail with -EROFS, unless it was opened as `this_place`.
+ */
+#define META_KEY_MOVED "moved"
+#define META_WHY_MOVED                                                                             \
+	"the cluster's records are moving to another place: give the command again; if "           \
+	"this stays, finish the move by the same \"xbd meta copy\""
 
 struct meta_backend_ops {
 	/* place: what follows the scheme. On failure why gets one line. */

@@ -103,6 +103,29 @@ int meta_again_decode(const char *text, uint32_t *next, char *why, size_t why_si
 	return err;
 }
 
+char *meta_forward_encode(const struct meta_forward *f)
+{
+	return dump_record(json_pack("{s:s, s:b}", "to", f->to, "done", f->done));
+}
+
+int meta_forward_decode(const char *text, struct meta_forward *f, char *why, size_t why_size)
+{
+	json_t *o = parse_record(text, why, why_size);
+	const char *to;
+	int done, err = 0;
+
+	if (!o)
+		return -XBD_EFORMAT;
+	if (json_unpack(o, "{s:s, s:b}", "to", &to, "done", &done) || strlen(to) >= sizeof(f->to)) {
+		err = refuse_record(why, why_size, "value out of range");
+	} else {
+		memcpy(f->to, to, strlen(to) + 1);
+		f->done = done;
+	}
+	json_decref(o);
+	return err;
+}
+
 /* Only what is there: versions that do not know a key refuse the record. */
 static void add_place(json_t *o, const struct meta_node *n)
 {

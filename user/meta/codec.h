@@ -5,6 +5,16 @@
 
 #include "meta/meta.h"
 
+/* The records of a place move to another. */
+struct meta_forward {
+	uint64_t version;
+	char to[CONF_PATH_MAX];
+	bool done; /* they are read there; until then here */
+};
+
+char *meta_forward_encode(const struct meta_forward *f);
+int meta_forward_decode(const char *text, struct meta_forward *f, char *why, size_t why_size);
+
 /* Text for free(), NULL = no memory. `version` is the backend's and not in the text. */
 char *meta_cluster_encode(const struct meta_cluster *c);
 /* The number at which the search for one to use again goes on. */

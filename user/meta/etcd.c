@@ -32,6 +32,7 @@
 struct etcd {
 	struct etcd_client *client;
 	char prefix[sizeof(((struct conf_etcd *)NULL)->prefix)];
+	bool this_place;
 	uint64_t changed;  /* version of that key when it was read last */
 	uint64_t revision; /* of etcd then; 0 = it is not known how things are */
 	char *why;	   /* of the call under way */
@@ -265,14 +266,24 @@ static json_t *pack_change(const struct etcd *e, const char *key, const struct h
 	json_t *change =
 		text ? pack_record(e, key, h, text)
 		     : json_pack("{s:{s:o}}", "request_delete_range", "key", pack_key(e, key, ""));
+	json_t *compare = json_pack("[o, o]", pack_compare(e, key, "EQUAL", expected), whole);
+	json_t *success =
+		json_pack("[o, {s:o}, {s:{s:o, s:o}}, {s:{s:o, s:o}}]", change, "request_put",
+			  pack_put(e, CHANGED, key, strlen(key)), "request_delete_range", "key",
+			  pack_key(e, all.text, "/"), "range_end", pack_key(e, own.text, "/"),
+			  "request_delete_range", "key", pack_key(e, own.text, "0"), "range_end",
+			  pack_key(e, all.text, "0"));
+	json_t *failure =
+		json_pack("[{s:{s:o}}, {s:{s:o}}]", "request_range", "key", pack_key(e, key, ""),
+			  "request_range", "key", pack_key(e, META_KEY_MOVED, ""));
 
-	return json_pack("{s:[o, o], s:[o, {s:o}, {s:{s:o, s:o}}, {s:{s:o, s:o}}], s:[{s:{s:o}}]}",
-			 "compare", pack_compare(e, key, "EQUAL", expected), whole, "success",
-			 change, "request_put", pack_put(e, CHANGED, key, strlen(key)),
-			 "request_delete_range", "key", pack_key(e, all.text, "/"), "range_end",
-			 pack_key(e, own.text, "/"), "request_delete_range", "key",
-			 pack_key(e, own.text, "0"), "range_end", pack_key(e, all.text, "0"),
-			 "failure", "request_range", "key", pack_key(e, key, ""));
+	if (!e->this_place &&
+	    json_array_append_new(compare, pack_compare(e, META_KEY_MOVED, "EQUAL", 0))) {
+		json_decref(compare);
+		compare = NULL;
+	}
+	return json_pack("{s:o, s:o, s:o}", "compare", compare, "success", success, "failure",
+			 failure);
 }
 
 static json_t *pair_found(const json_t *answer, size_t index)
@@ -316,6 +327,8 @@ static int commit_change(struct etcd *e, const char *key, const struct header *h
 		*version = version_of(found);
 	else if (call.repeated)
 		err = explain_unsure(e, key);
+	else if (!e->this_place && pair_found(call.answer, 1))
+		err = text_why(e->why, e->why_size, -EROFS, META_WHY_MOVED);
 	else if (!*version && found)
 		err = text_why(e->why, e->why_size, -XBD_EEXISTS, "%s exists already in etcd", key);
 	else
@@ -429,6 +442,7 @@ static int etcd_open(void **ctx, const char *place, const struct meta_options *o
 	e = calloc(1, sizeof(*e));
 	if (!e)
 		return text_why(why, why_size, -ENOMEM, "out of memory");
+	e->this_place = o->this_place;
 	memcpy(e->prefix, o->etcd->prefix, len);
 	err = etcd_client_open(&e->client, place, o, why, why_size);
 	if (err)

@@ -35,6 +35,7 @@
 
 struct file_meta {
 	int dir; /* fd */
+	bool this_place;
 	char place[256];
 };
 
@@ -76,6 +77,7 @@ static int file_open(void **ctx, const char *place, const struct meta_options *o
 	if (!fm)
 		return -ENOMEM;
 	snprintf(fm->place, sizeof(fm->place), "%s", place);
+	fm->this_place = o->this_place;
 	err = create ? path_make_dir(place) : 0;
 	if (err) {
 		errno = -err;
@@ -314,7 +316,10 @@ static int change_record(struct file_meta *fm, const char *key, const char *text
 
 	if (err)
 		return err;
-	err = check_version(fm, key, expected, why, why_size);
+	if (!fm->this_place && !faccessat(fm->dir, META_KEY_MOVED, F_OK, 0))
+		err = text_why(why, why_size, -EROFS, META_WHY_MOVED);
+	else
+		err = check_version(fm, key, expected, why, why_size);
 	if (!err) {
 		err = replace_file(fm, key, text, expected + 1);
 		if (err)

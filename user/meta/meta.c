@@ -58,6 +58,12 @@ int meta_put(struct meta *m, const char *key, char *text, uint64_t *version)
 	return explain_error(m, key, err);
 }
 
+int meta_delete(struct meta *m, const char *key, uint64_t version)
+{
+	m->why[0] = 0;
+	return m->ops->del(m->ctx, key, version, m->why, sizeof(m->why));
+}
+
 /* What a decoder said, with the record's place before it. */
 static int bad_record(struct meta *m, const char *key, int err)
 {
@@ -94,6 +100,20 @@ int meta_cluster_get(struct meta *m, struct meta_cluster *c)
 	return 0;
 }
 
+int meta_forward_get(struct meta *m, struct meta_forward *f)
+{
+	char *text;
+	int err = meta_get(m, META_KEY_MOVED, &text, &f->version);
+
+	if (err) {
+		*f = (struct meta_forward){0};
+		return err == -XBD_ENOTFOUND ? 0 : err;
+	}
+	err = meta_forward_decode(text, f, m->why, sizeof(m->why));
+	free(text);
+	return err ? bad_record(m, META_KEY_MOVED, err) : 0;
+}
+
 int meta_cluster_put(struct meta *m, struct meta_cluster *c)
 {
 	return meta_put(m, "cluster", meta_cluster_encode(c), &c->version);
@@ -122,6 +142,22 @@ int meta_shard_ids(struct meta *m, uint32_t count, uint32_t *first)
 			*first = c.next_shard - count;
 		if (err != -XBD_ESTALE && err != -XBD_EEXISTS)
 			return err;
+	}
+	return err;
+}
+
+int meta_shard_ids_skip(struct meta *m, uint32_t highest)
+{
+	struct meta_cluster c;
+	int err = -XBD_ESTALE;
+
+	XBD_ASSERT(highest < XBD_SHARDS_MAX);
+	for (int tries = 0; tries < 100 && err == -XBD_ESTALE; tries++) {
+		err = meta_cluster_get(m, &c);
+		if (err || c.next_shard > highest)
+			break;
+		c.next_shard = highest + 1;
+		err = meta_cluster_put(m, &c);
 	}
 	return err;
 }
@@ -159,7 +195,7 @@ static int remove_record(struct meta *m, const char *kind, const char *name, uin
 	char key[META_KEY_MAX];
 	int err = make_key(m, key, kind, name);
 
-	return err ? err : m->ops->del(m->ctx, key, version, m->why, sizeof(m->why));
+	return err ? err : meta_delete(m, key, version);
 }
 
 int meta_node_delete(struct meta *m, const char *name, uint64_t version)
@@ -295,6 +331,11 @@ void meta_shard_record(const struct meta_volume *v, uint32_t index, struct xbd_r
 		/* the whole shard: a volume that grows never has to change its records */
 		.blocks = v->shard_blocks,
 		.min_copies = v->min_copies,
+		.marks = (index + 1 < v->nshards ? XBD_MARK_MORE : 0) |
+			 (v->thin ? XBD_MARK_THIN : 0),
+		.place = (uint16_t)(index + 1),
+		.used = meta_shard_blocks(v, index),
+		.used_epoch = 1,
 	};
 	META_MEMBERS (s, i) {
 		if (s->joining >> i & 1)

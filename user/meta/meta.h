@@ -5,7 +5,8 @@
  * record has a version; a put or delete names the version it read and fails with -XBD_ESTALE if
  * somebody else was faster. Blocking calls.
  *
- * Errors: negative errno or -XBD_ENOTFOUND, -XBD_EEXISTS, -XBD_ESTALE, -XBD_ECORRUPT, -XBD_EFORMAT.
+ * Errors: negative errno or -XBD_ENOTFOUND, -XBD_EEXISTS, -XBD_ESTALE, -XBD_ECORRUPT, -XBD_EFORMAT;
+ * -EROFS from a place whose records move to another (copy.h).
  * meta_why() has one line about the last error, with the record's place in it.
  */
 #ifndef XBD_META_H
@@ -86,8 +87,11 @@ struct meta_volume {
 };
 
 struct meta_options {
-	const struct conf_etcd *etcd; /* NULL = no settings: only a directory can be opened */
-	bool create;		      /* make the directory if it does not exist */
+	const struct conf_etcd
+		*etcd;	    /* borrowed; NULL = no settings: only a directory can be opened */
+	bool this_place;    /* not the one that its records have moved to; it can be changed all the
+			       same */
+	bool create;	    /* make the directory if it does not exist */
 	const int *stop_fd; /* waiting for a server ends by -ECANCELED when it is readable; NULL =
 			       none */
 };
@@ -114,6 +118,8 @@ int meta_cluster_put(struct meta *m, struct meta_cluster *c);
 /* Give out `count` shard ids that were never used: *first. Retries by itself; -ENOSPC at the end of
  * the id space. Makes the cluster record, with a random UUID, if there is none. */
 int meta_shard_ids(struct meta *m, uint32_t count, uint32_t *first);
+/* Never give out the numbers up to this one: stores have them, whatever the records say. */
+int meta_shard_ids_skip(struct meta *m, uint32_t highest);
 /* When there are none left: `count` numbers of shards that no volume has any more, taken in turn.
  * Their stores have to be told that they are used again. -ENOSPC. */
 int meta_shard_ids_again(struct meta *m, uint32_t count, uint32_t *ids);

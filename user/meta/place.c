@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The place where the records are: from its location to its backend. */
+/* The place where the records are: from its location to its backend, and on where they moved. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "meta/private.h"
+
+#define MOVES_MAX 8
 
 /* NULL = the location is none. *place: what the backend needs of it. */
 static const struct meta_backend_ops *find_backend(const char *location, const char **place)
@@ -18,29 +20,73 @@ static const struct meta_backend_ops *find_backend(const char *location, const c
 	return *location == 'f' ? &meta_backend_file : &meta_backend_etcd;
 }
 
-int meta_open_with(struct meta **out, const char *location, const struct meta_options *o, char *why,
-		   size_t why_size)
+/* m gets the backend of this location. On failure it keeps the one that it has. */
+static int open_backend(struct meta *m, const char *location, bool create)
 {
+	struct meta_options o = m->options;
 	const char *place;
 	const struct meta_backend_ops *ops = find_backend(location, &place);
-	struct meta *m;
+	void *ctx;
 	int err;
 
-	if (!ops || (ops == &meta_backend_etcd && !o->etcd) || strlen(location) >= CONF_PATH_MAX)
-		return text_why(why, why_size, -EINVAL,
+	if (!ops || (ops == &meta_backend_etcd && !o.etcd) || strlen(location) >= CONF_PATH_MAX)
+		return text_why(m->why, sizeof(m->why), -EINVAL,
 				"metadata location \"%.200s\" is not understood: write /DIRECTORY, "
 				"file:/DIRECTORY or etcd:URL,URL,URL",
 				strchr(location, '@') ? "..." : location);
-	m = calloc(1, sizeof(*m));
+	o.create = create;
+	err = ops->open(&ctx, place, &o, m->why, sizeof(m->why));
+	if (err)
+		return err;
+	if (m->ops)
+		m->ops->close(m->ctx);
+	m->ops = ops;
+	m->ctx = ctx;
+	snprintf(m->place, sizeof(m->place), "%s", ops == &meta_backend_etcd ? "etcd" : place);
+	return 0;
+}
+
+static int follow_moves(struct meta *m)
+{
+	struct meta_forward f;
+	char why[META_WHY_MAX];
+
+	for (int moves = 0; moves < MOVES_MAX; moves++) {
+		int err = meta_forward_get(m, &f);
+
+		if (err || !f.done)
+			return err;
+		err = open_backend(m, f.to, false);
+		if (!err)
+			continue;
+		memcpy(why, m->why, sizeof(why));
+		/* not -ENOENT, which says that this host has no records and needs none */
+		return text_why(m->why, sizeof(m->why), err == -ENOENT ? -ENXIO : err,
+				"the records have moved from %.100s to %.150s: %.200s", m->place,
+				f.to, why);
+	}
+	return text_why(m->why, sizeof(m->why), -ELOOP,
+			"the records have moved again and again: set meta to where they are now");
+}
+
+int meta_open_with(struct meta **out, const char *location, const struct meta_options *o, char *why,
+		   size_t why_size)
+{
+	struct meta *m = calloc(1, sizeof(*m));
+	int err;
+
 	if (!m)
 		return text_why(why, why_size, -ENOMEM, "out of memory");
-	m->ops = ops;
-	snprintf(m->place, sizeof(m->place), "%s", ops == &meta_backend_etcd ? "etcd" : place);
-	err = ops->open(&m->ctx, place, o, why, why_size);
+	m->options = *o;
+	err = open_backend(m, location, o->create);
+	if (!err && !o->this_place)
+		err = follow_moves(m);
 	if (err) {
-		free(m);
+		text_why(why, why_size, err, "%s", *m->why ? m->why : "out of memory");
+		meta_close(m);
 		return err;
 	}
+	m->why[0] = 0;
 	*out = m;
 	return 0;
 }
@@ -55,7 +101,8 @@ void meta_close(struct meta *m)
 {
 	if (!m)
 		return;
-	m->ops->close(m->ctx);
+	if (m->ops)
+		m->ops->close(m->ctx);
 	free(m);
 }
 
@@ -71,15 +118,16 @@ bool meta_is_remote(const struct meta *m)
 
 int meta_watch(struct meta *m, unsigned wait_ms)
 {
-	void *anew;
+	char place[sizeof(m->place)];
 	int err;
 
+	memcpy(place, m->place, sizeof(place));
 	if (m->ops->watch)
-		return m->ops->watch(m->ctx, wait_ms, m->why, sizeof(m->why));
-	err = m->ops->open(&anew, m->place, &(struct meta_options){0}, m->why, sizeof(m->why));
-	if (err)
+		err = m->ops->watch(m->ctx, wait_ms, m->why, sizeof(m->why));
+	else
+		err = open_backend(m, place, false);
+	if (err < 0 || (!err && m->ops->watch))
 		return err;
-	m->ops->close(m->ctx);
-	m->ctx = anew;
-	return 1;
+	err = follow_moves(m);
+	return err ? err : 1;
 }

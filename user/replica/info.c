@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* INFO: what the store is, how full, and who has a shard of it. */
+/* INFO: what the store is, how full, and who has a shard of it. STATE: which shards it holds. */
 #include "replica/internal.h"
 
 /* The highest epoch of a shard that this store has given up. */
@@ -14,6 +14,15 @@ static uint32_t find_last_ended(const struct replica *r)
 			epoch = state->prom;
 	}
 	return epoch;
+}
+
+static uint32_t find_highest_shard(const struct replica *r)
+{
+	uint32_t id = store_forgotten(r->store).shard;
+
+	for (uint32_t i = 0; i < r->nshards; i++)
+		id = r->shards[i].id > id ? r->shards[i].id : id;
+	return id;
 }
 
 /* How the shard is that was asked for: so an administrator learns whether any host has it open, and
@@ -51,6 +60,7 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 		.type = XBD_T_INFO_R,
 		.sender = XBD_SLOT_NONE,
 		.shard = m->h.shard,
+		.block = find_highest_shard(r),
 		.ver = m->h.ver,
 		.stamp = m->h.stamp,
 		.body = &info,
@@ -62,11 +72,33 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 	info.cluster = now.cluster;
 	info.blocks = now.slots;
 	info.blocks_free = now.slots_free;
-	info.flags = XBD_INFO_REUSES | (r->cfg.witness ? XBD_INFO_WITNESS : 0) |
+	info.flags = XBD_INFO_REUSES | XBD_INFO_STATES | (r->cfg.witness ? XBD_INFO_WITNESS : 0) |
 		     (now.failed ? XBD_INFO_FAILED : 0) | (now.no_space ? XBD_INFO_NOSPACE : 0);
 	info.machine = r->cfg.machine;
 	info.alive_ms = (r->now - r->start_ns) / NS_MS;
 	info_set_name(&info, r->cfg.name);
 	describe_shard(r, m->h.shard, &info, &s);
+	replica_send(r, m->from, &s);
+}
+
+void replica_handle_state(struct replica *r, const struct xbd_msg *m)
+{
+	struct xbd_send s = {
+		.type = XBD_T_STATE_R,
+		.status = XBD_S_NOSHARD,
+		.sender = XBD_SLOT_NONE,
+		.shard = m->h.shard,
+		.ver = m->h.ver,
+		.stamp = m->h.stamp,
+	};
+
+	for (uint32_t id = m->h.shard; id < XBD_SHARDS_MAX && !s.body; id++) {
+		s.body = r->index[id] ? replica_get_state(r, id) : NULL;
+		if (!s.body)
+			continue;
+		s.status = XBD_S_OK;
+		s.block = id;
+		s.body_len = sizeof(struct xbd_state);
+	}
 	replica_send(r, m->from, &s);
 }

@@ -274,5 +274,6 @@ void replica_handle_accept(struct replica *r, struct replica_shard *sh, const st
 void replica_handle_create(struct replica *r, const struct xbd_msg *m);
 void replica_handle_retire(struct replica *r, const struct xbd_msg *m);
 void replica_handle_info(struct replica *r, const struct xbd_msg *m);
+void replica_handle_state(struct replica *r, const struct xbd_msg *m);
 
 #endif

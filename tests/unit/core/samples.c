@@ -51,6 +51,7 @@ static uint32_t control_len(uint8_t type)
 	case XBD_T_PROMISE:
 		return sizeof(struct xbd_promise);
 	case XBD_T_PROMISED:
+	case XBD_T_STATE_R:
 		return sizeof(struct xbd_state);
 	case XBD_T_REGIONS_R:
 		return 5 * 4;

@@ -223,6 +223,8 @@ static void good_control(void)
 		{XBD_T_KEYS_R, &keys, sizeof(keys), "keys by their fingerprints"},
 		{XBD_T_PING, NULL, 0, "the question whether a daemon runs"},
 		{XBD_T_PONG, NULL, 0, "how long ago a daemon ran"},
+		{XBD_T_STATE, NULL, 0, "the question for a store's next shard"},
+		{XBD_T_STATE_R, &state, sizeof(state), "the state of that shard"},
 	};
 	struct xbd_send s;
 

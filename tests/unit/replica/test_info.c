@@ -123,9 +123,32 @@ static void a_store_that_starts_again_is_no_longer_closed_to_a_new_owner(void **
 	rig_sent(g, XBD_T_PROMISED, BOB); /* no more time has passed */
 }
 
+static void a_store_names_its_next_shard_and_promises_nothing(void **state)
+{
+	struct rig *g = *state;
+	struct xbd_send s = rig_ask(g, XBD_T_STATE, 9);
+	struct xbd_state before = *rig_state(g);
+	const struct sent *a;
+
+	s.shard = 0;
+	rig_send(g, BOB, &s);
+	a = &g->sent[g->taken++];
+	assert_int_equal(a->s.type, XBD_T_STATE_R);
+	assert_int_equal(a->s.block, SHARD);
+	assert_memory_equal(a->body, &before, sizeof(before));
+	assert_memory_equal(rig_state(g), &before, sizeof(before));
+	s.shard = SHARD + 1;
+	rig_send(g, BOB, &s);
+	assert_int_equal(g->sent[g->taken++].s.status, XBD_S_NOSHARD);
+	ask_info(g, 0, &a);
+	assert_int_equal(a->s.block, SHARD);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_store_names_its_next_shard_and_promises_nothing,
+						rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(
 			a_store_that_starts_again_keeps_the_shard_of_an_owner_that_rests, rig_setup,
 			rig_teardown),

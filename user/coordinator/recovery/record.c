@@ -66,6 +66,15 @@ static void set_quorum(struct xbd_record *rec, uint8_t synced)
 	XBD_ASSERT(rec->w <= rec->n);
 }
 
+/* The stores keep the volume's extent, so that it is known without a catalogue. */
+static void set_extent(const struct co_shard *sh, struct xbd_record *rec)
+{
+	rec->marks = sh->catalogue.marks;
+	rec->place = sh->catalogue.place;
+	rec->used = sh->catalogue.used;
+	rec->used_epoch = rec->used ? rec->epoch : 0;
+}
+
 uint32_t co_record_last_used(const struct co_shard *sh)
 {
 	const struct xbd_record *from = &sh->recovery.from;
@@ -95,6 +104,7 @@ void co_record_make(struct co_shard *sh)
 	rec.table_no = sh->catalogue.table_no;
 	rec.mode = sh->catalogue.mode;
 	rec.min_copies = sh->catalogue.min_copies;
+	set_extent(sh, &rec);
 	rec.idle_epoch = sh->co->cfg.yields ? sh->epoch : 0;
 	rec.idle_since = sh->co->cfg.yields ? co_record_last_used(sh) : 0;
 	if (settled) {

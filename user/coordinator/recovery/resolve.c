@@ -223,13 +223,21 @@ static uint8_t name_voters(struct co_shard *sh, uint8_t here, uint32_t newest)
 	return voters;
 }
 
+bool co_resolve_finds_larger(const struct co_shard *sh)
+{
+	const struct xbd_record *from = &sh->recovery.from;
+
+	return rec_knows_extent(from) &&
+	       (from->used > sh->blocks || from->marks & ~sh->catalogue.marks & XBD_MARK_MORE);
+}
+
 bool co_resolve(struct co_shard *sh)
 {
 	struct co_recovery *rc = &sh->recovery;
 	uint8_t here = choose_promises(sh), voters;
 	uint32_t newest;
 
-	if (!choose_record(sh, here, &rc->from))
+	if (!choose_record(sh, here, &rc->from) || co_resolve_finds_larger(sh))
 		return false;
 	newest = find_newest_epoch(sh, &rc->from, here);
 	if ((newest < rc->from.epoch && !sh->members.lost) ||

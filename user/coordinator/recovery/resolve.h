@@ -16,5 +16,8 @@ bool co_resolve(struct co_shard *sh);
 /* Make a replica that does not vote a learner, unless it is no member any more. What it has in
  * common with the voters stays, and all else is compared. */
 void co_resolve_learner(struct co_shard *sh, uint8_t slot);
+/* Is the volume larger than the catalogue says? Then it is not resolved: a replica that lacks
+ * blocks beyond the end would be called synced. */
+bool co_resolve_finds_larger(const struct co_shard *sh);
 
 #endif

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* What the stores say that they hold, whatever the records say. Asking changes nothing. */
+#ifndef XBD_CLUSTER_HOLDINGS_H
+#define XBD_CLUSTER_HOLDINGS_H
+
+#include "cluster/nodes.h"
+
+/* One shard at one store, or its tombstone. */
+struct holding {
+	uint32_t node; /* index among the nodes */
+	uint32_t id;
+	uint32_t promised;
+	bool retired;
+	struct xbd_uuid name; /* by which membership records know this copy */
+	struct xbd_record rec;
+};
+
+struct holdings {
+	struct holding *all; /* sorted by volume, then by number */
+	size_t n, room;
+	bool *silent; /* by node: it was asked, and has not told all */
+};
+
+/*
+ * Ask the nodes of a volume for its shards; with v = NULL all nodes for all that they hold. Silent
+ * nodes are no error. holdings_free follows in any case.
+ */
+int holdings_ask(struct holdings *h, struct cluster *cl, const struct nodes *nodes,
+		 const struct meta_volume *v, unsigned timeout_ms);
+void holdings_free(struct holdings *h);
+
+#endif

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "cluster/look_up.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "cluster/reconcile.h"
+#include "cluster/text.h"
+#include "meta/snapshot.h"
+
+/* Go on with a snapshot of what the volume needs, and keep it for the day when etcd is gone. */
+static int keep_last_copy(struct cluster *cl, const char *name)
+{
+	char why[META_WHY_MAX];
+	struct meta *snapshot;
+	int err = meta_snapshot_take(cl->meta, name, &snapshot);
+
+	if (err) /* a damaged record need not be one of this volume */
+		return err == -XBD_ECORRUPT ? 0 : cluster_fail_meta(cl, err);
+	if (meta_last_copy_save(snapshot, cl->conf, name, why, sizeof(why)))
+		cluster_note(cl,
+			     "%s: volume %s cannot be opened here while etcd is down; set "
+			     "etcd.copy_dir to a directory that this user may write to",
+			     why, name);
+	cluster_close(cl);
+	cl->meta = snapshot;
+	return 0;
+}
+
+static int open_records(struct cluster *cl, const char *name)
+{
+	struct meta *copy;
+	int err = cluster_open(cl, false);
+
+	if (!err && meta_is_remote(cl->meta))
+		err = keep_last_copy(cl, name);
+	if (err != META_EUNREACHABLE || meta_last_copy_load(&copy, cl->conf, name))
+		return err;
+	cluster_note(cl, "%s", cl->why);
+	cluster_note(cl, "volume %s is opened by this host's last copy of its records", name);
+	cluster_close(cl);
+	cl->meta = copy;
+	return 0;
+}
+
+int volume_explain_outcome(struct cluster *cl, const char *name, int outcome,
+			   const struct reconcile_report *report)
+{
+	switch (outcome) {
+	case RECONCILE_DELETED:
+		return cluster_fail(cl, -XBD_ENOTFOUND,
+				    "volume %s was deleted, its stores say: \"xbd meta rebuild\" "
+				    "takes it out of the records",
+				    name);
+	case RECONCILE_UNKNOWN_STORE:
+		return cluster_fail(
+			cl, -XBD_ESTALE,
+			"volume %s is on store %s, too, which no node in the records "
+			"has: name its node by \"xbd meta rebuild --nodes ADDRESS\", or "
+			"add --force if it is gone for good",
+			name, UUID_TEXT(&report->unknown));
+	case RECONCILE_INCOMPLETE:
+		return cluster_fail(
+			cl, -XBD_ESTALE,
+			"volume %s has shards that neither the records nor any node that "
+			"answers know: start their nodes, and name them by \"xbd meta "
+			"rebuild --nodes ADDRESS,...\"",
+			name);
+	case RECONCILE_NO_MEMORY:
+		return cluster_fail(cl, -ENOMEM, "out of memory");
+	default:
+		return 0;
+	}
+}
+
+static int read_volume(struct cluster *cl, const char *name, struct meta_volume *v)
+{
+	int err = meta_volume_get(cl->meta, name, v);
+
+	return err ? cluster_fail_meta(cl, err) : 0;
+}
+
+/* What its own nodes say. If they cannot be asked, opening the volume fails and says why. */
+static bool looks_right(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+			unsigned timeout_ms)
+{
+	struct reconcile_report report;
+	struct holdings h;
+	bool right = holdings_ask(&h, cl, nodes, v, timeout_ms) ||
+		     (reconcile_volume(v, nodes, &h, &report) == RECONCILE_SAME && !report.doubt);
+
+	holdings_free(&h);
+	return right;
+}
+
+/* By what all nodes say. */
+static int correct_volume(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+			  unsigned timeout_ms)
+{
+	struct reconcile_report report;
+	enum reconcile_outcome outcome;
+	struct holdings h;
+	int err = holdings_ask(&h, cl, nodes, NULL, timeout_ms);
+
+	outcome = err ? RECONCILE_SAME : reconcile_volume(v, nodes, &h, &report);
+	holdings_free(&h);
+	if (outcome == RECONCILE_CORRECTED)
+		cluster_note(cl,
+			     "the record of volume %s is older than what its stores hold, and they "
+			     "count; \"xbd meta rebuild\" corrects the records",
+			     v->name);
+	return err ? err : volume_explain_outcome(cl, v->name, (int)outcome, &report);
+}
+
+int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, struct meta_volume *v)
+{
+	struct nodes nodes;
+	int err = open_records(cl, name);
+
+	if (!err)
+		err = read_volume(cl, name, v);
+	if (err || nodes_load(cl, &nodes)) /* the damaged record need not be one of its nodes' */
+		return err;
+	if (!looks_right(cl, &nodes, v, timeout_ms)) {
+		meta_volume_free(v);
+		err = read_volume(cl, name, v);
+		if (!err)
+			err = correct_volume(cl, &nodes, v, LOOK_UP_PATIENT_MS);
+		if (err)
+			meta_volume_free(v);
+	}
+	nodes_free(&nodes);
+	return err;
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The record by which a volume is opened, also when the cluster's records are gone or old. */
+#ifndef XBD_CLUSTER_LOOK_UP_H
+#define XBD_CLUSTER_LOOK_UP_H
+
+#include "cluster/cluster.h"
+
+/* How long a node may take to answer. Opening does not wait long for one that is down: if too few
+ * have answered, the coordinator finds out that the record is old (co_is_outdated). */
+#define LOOK_UP_QUICK_MS   200u
+#define LOOK_UP_PATIENT_MS 2000u
+
+/*
+ * Opens the metadata; if etcd cannot be reached, cl->meta is this host's last copy instead. *v is
+ * corrected by what the stores hold, with a note; the caller frees it on success. Fails if they
+ * know of copies or shards that cannot be found by these records.
+ */
+int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms,
+		   struct meta_volume *v);
+
+/* For the files of this library: cl->why says why reconcile_volume has failed. Returns the error.
+ */
+struct reconcile_report;
+int volume_explain_outcome(struct cluster *cl, const char *name, int outcome,
+			   const struct reconcile_report *report);
+
+#endif

@@ -1,0 +1,268 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Records must never be changed in two places: both would give out the same shard numbers. So a
+ * move goes by these steps, and after each of them at most one place takes changes:
+ *
+ *   1. TO leads to FROM
+ *   2. FROM is frozen: it can be read, but not changed
+ *   3. TO is filled
+ *   4. TO leads nowhere any more: it is the place now
+ *   5. FROM leads to TO
+ */
+#include "meta/copy.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "meta/codec.h"
+#include "meta/private.h"
+#include "meta/snapshot.h"
+
+struct place {
+	const char *location;
+	struct meta *m;
+	struct meta_forward forward;
+};
+
+struct transfer {
+	struct meta *from, *to;
+	bool replace;
+	char *why;
+	size_t why_size;
+};
+
+static int fail_at(const struct transfer *t, const struct meta *m, int err)
+{
+	return err ? text_why(t->why, t->why_size, err, "%s", *m->why ? m->why : "out of memory")
+		   : 0;
+}
+
+int meta_count_records(struct meta *m, struct meta_count *count)
+{
+	struct meta_cluster cluster;
+	struct meta_volume *volumes;
+	struct meta_node *nodes;
+	int err = meta_cluster_get(m, &cluster);
+
+	if (err == -XBD_ENOTFOUND)
+		return text_why(m->why, sizeof(m->why), err, "%s holds no records of a cluster",
+				m->place);
+	if (!err)
+		err = meta_node_list(m, &nodes, &count->nodes);
+	if (err)
+		return err;
+	free(nodes);
+	err = meta_volume_list(m, &volumes, &count->volumes);
+	if (!err)
+		meta_volume_list_free(volumes, count->volumes);
+	return err;
+}
+
+/* *text = NULL and *version = 0 if there is none. */
+static int get_if_there(const struct transfer *t, struct meta *m, const char *key, char **text,
+			uint64_t *version)
+{
+	int err = meta_get(m, key, text, version);
+
+	if (err) {
+		*text = NULL;
+		*version = 0;
+	}
+	return err == -XBD_ENOTFOUND ? 0 : fail_at(t, m, err);
+}
+
+/* Make a record of `to` what it is in `from`. Without `replace` only look whether that would lose
+ * something. */
+static int transfer_record(const struct transfer *t, const char *key)
+{
+	char *want, *have = NULL;
+	uint64_t version;
+	int err = get_if_there(t, t->from, key, &want, &version);
+
+	if (!err)
+		err = get_if_there(t, t->to, key, &have, &version);
+	if (err || (want && have ? !strcmp(want, have) : want == have))
+		goto out;
+	if (!t->replace && have)
+		err = text_why(t->why, t->why_size, -XBD_EEXISTS,
+			       "%s holds other records already (%s)", t->to->place, key);
+	else if (t->replace && want)
+		err = fail_at(t, t->to, meta_put(t->to, key, strdup(want), &version));
+	else if (t->replace)
+		err = fail_at(t, t->to, meta_delete(t->to, key, version));
+out:
+	free(want);
+	free(have);
+	return err;
+}
+
+static int transfer_listed(const struct transfer *t, struct meta *m, const char *kind)
+{
+	char key[META_KEY_MAX], **names;
+	size_t n;
+	int err = m->ops->list(m->ctx, kind, &names, &n, m->why, sizeof(m->why));
+
+	if (err)
+		return fail_at(t, m, err);
+	for (size_t i = 0; i < n && !err; i++) {
+		if (text_name(names[i], kind, NULL, 0))
+			continue;
+		snprintf(key, sizeof(key), "%s/%s", kind, names[i]);
+		err = transfer_record(t, key);
+	}
+	meta_free_names(names, n);
+	return err;
+}
+
+/* At any time the volumes that are there have their shard numbers and nodes. */
+static int transfer_all(const struct transfer *t)
+{
+	int err = transfer_record(t, "cluster");
+
+	if (!err)
+		err = transfer_record(t, "again");
+	if (!err && t->replace)
+		err = transfer_listed(t, t->from, "node");
+	if (!err && t->replace)
+		err = transfer_listed(t, t->from, "volume");
+	if (!err)
+		err = transfer_listed(t, t->to, "volume");
+	return err ? err : transfer_listed(t, t->to, "node");
+}
+
+int meta_restore(struct meta *m, struct meta *snapshot, bool replace, char *why, size_t why_size)
+{
+	struct transfer t = {.from = snapshot, .to = m, .why_size = why_size};
+	int err;
+
+	t.why = why;
+	err = replace ? 0 : transfer_all(&t);
+	t.replace = true;
+	return err ? err : transfer_all(&t);
+}
+
+/* to = NULL: nowhere. */
+static int set_forward(const struct transfer *t, struct place *p, const char *to, bool done)
+{
+	struct meta_forward *f = &p->forward;
+	int err;
+
+	if (!to)
+		return fail_at(t, p->m, meta_delete(p->m, META_KEY_MOVED, f->version));
+	snprintf(f->to, sizeof(f->to), "%s", to);
+	f->done = done;
+	err = meta_put(p->m, META_KEY_MOVED, meta_forward_encode(f), &f->version);
+	return fail_at(t, p->m, err);
+}
+
+static bool is_same_cluster(struct meta *a, struct meta *b)
+{
+	struct meta_cluster x, y;
+
+	return !meta_cluster_get(a, &x) && !meta_cluster_get(b, &y) && uuid_equal(&x.uuid, &y.uuid);
+}
+
+/* A place that the cluster has left may be used again; else nothing there may be lost. */
+static int check_target(struct transfer *t, const struct place *from, const struct place *to)
+{
+	bool left = to->forward.done && is_same_cluster(from->m, to->m);
+	char why[META_WHY_MAX];
+	int err;
+
+	if (to->forward.version && !to->forward.done)
+		return text_why(t->why, t->why_size, -XBD_EEXISTS,
+				"the records in %s are being moved to %s: finish that first",
+				to->location, to->forward.to);
+	err = left ? 0 : transfer_all(t);
+	if (err != -XBD_EEXISTS)
+		return err;
+	snprintf(why, sizeof(why), "%s", t->why);
+	return text_why(t->why, t->why_size, err,
+			"%.300s: name an empty directory, or set another etcd.prefix", why);
+}
+
+/* Steps 1 to 3. */
+static int fill_target(struct transfer *t, struct place *from, struct place *to, bool keep)
+{
+	struct meta_forward same;
+	int err = check_target(t, from, to);
+
+	if (!err)
+		err = set_forward(t, to, from->location, true);
+	if (!err)
+		err = fail_at(t, from->m, meta_forward_get(from->m, &same));
+	if (err)
+		return err;
+	if (same.done) { /* what was written to the one has come out at the other */
+		(void)set_forward(t, to, NULL, false);
+		return text_why(t->why, t->why_size, -EINVAL, "%s and %s are the same place",
+				from->location, to->location);
+	}
+	err = keep ? 0 : set_forward(t, from, to->location, false);
+	if (!err)
+		err = fail_at(t, from->m, meta_snapshot_take(from->m, NULL, &t->from));
+	if (!err) {
+		t->replace = true;
+		err = transfer_all(t);
+		meta_close(t->from);
+	}
+	if (err && from->forward.version) /* the cluster goes on where it was */
+		(void)set_forward(&(struct transfer){0}, from, NULL, false);
+	return err;
+}
+
+static int copy_places(struct transfer *t, struct place *from, struct place *to, bool keep)
+{
+	bool begun = from->forward.version;
+	int err = 0;
+
+	if (begun && (keep || strcmp(from->forward.to, to->location)))
+		return text_why(
+			t->why, t->why_size, -EROFS,
+			from->forward.done
+				? "the records in %s have moved to %s: copy them from there"
+				: "the records in %s are being moved to %s: finish that first",
+			from->location, from->forward.to);
+	if (from->forward.done)
+		return 0;
+	if (!begun || to->forward.version || !is_same_cluster(from->m, to->m)) {
+		err = fill_target(t, from, to, keep);
+		if (!err)
+			err = set_forward(t, to, NULL, false);
+	}
+	return err || keep ? err : set_forward(t, from, to->location, true);
+}
+
+static int open_place(const struct transfer *t, struct place *p, const struct conf_etcd *etcd,
+		      bool create)
+{
+	const struct meta_options o = {.etcd = etcd, .create = create, .this_place = true};
+	int err = meta_open_with(&p->m, p->location, &o, t->why, t->why_size);
+
+	return err ? err : fail_at(t, p->m, meta_forward_get(p->m, &p->forward));
+}
+
+int meta_copy(const char *from, const char *to, const struct conf_etcd *etcd, bool keep,
+	      struct meta_count *count, char *why, size_t why_size)
+{
+	struct place source = {.location = from}, target = {.location = to};
+	struct transfer t = {.why_size = why_size};
+	int err;
+
+	t.why = why;
+	err = open_place(&t, &source, etcd, false);
+	if (!err)
+		err = fail_at(&t, source.m, meta_count_records(source.m, count));
+	if (!err)
+		err = open_place(&t, &target, etcd, true);
+	t.from = source.m;
+	t.to = target.m;
+	if (!err)
+		err = copy_places(&t, &source, &target, keep);
+	if (!err)
+		err = fail_at(&t, target.m, meta_count_records(target.m, count));
+	meta_close(source.m);
+	meta_close(target.m);
+	return err;
+}

@@ -1,0 +1,311 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The file is JSON: {"xbd-records": 1, "records": {KEY: TEXT, ...}, "crc32c": N}, the checksum over
+ * all keys and texts in their order, each with its NUL.
+ */
+#include "meta/snapshot.h"
+
+#include <fcntl.h>
+#include <jansson.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/error.h"
+#include "config/paths.h"
+#include "meta/private.h"
+
+#define MAGIC "xbd-records"
+
+static void snapshot_close(void *ctx)
+{
+	json_decref(ctx);
+}
+
+static int snapshot_get(void *ctx, const char *key, char **text, uint64_t *version, char *why,
+			size_t why_size)
+{
+	const char *found = json_string_value(json_object_get(ctx, key));
+
+	if (!found)
+		return text_why(why, why_size, -XBD_ENOTFOUND, "no %s in this copy", key);
+	*text = strdup(found);
+	*version = 1;
+	return *text ? 0 : -ENOMEM;
+}
+
+static int snapshot_del(void *ctx, const char *key, uint64_t version, char *why, size_t why_size)
+{
+	return text_why(why, why_size, -EROFS, "a copy of the records cannot be changed");
+}
+
+static int snapshot_put(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
+			size_t why_size)
+{
+	*version = 0;
+	return snapshot_del(ctx, key, 0, why, why_size);
+}
+
+/* They were taken in order. */
+static int snapshot_list(void *ctx, const char *prefix, char ***names, size_t *count, char *why,
+			 size_t why_size)
+{
+	char **list = calloc(json_object_size(ctx) + 1, sizeof(*list));
+	size_t len = strlen(prefix), n = 0;
+	const char *key;
+	json_t *text;
+
+	if (!list)
+		return -ENOMEM;
+	json_object_foreach(ctx, key, text)
+	{
+		if (strncmp(key, prefix, len) || key[len] != '/')
+			continue;
+		list[n] = strdup(key + len + 1);
+		if (!list[n++]) {
+			meta_free_names(list, n);
+			return -ENOMEM;
+		}
+	}
+	*names = list;
+	*count = n;
+	return 0;
+}
+
+static const struct meta_backend_ops snapshot_ops = {
+	.close = snapshot_close,
+	.get = snapshot_get,
+	.put = snapshot_put,
+	.del = snapshot_del,
+	.list = snapshot_list,
+};
+
+bool meta_is_snapshot(const struct meta *m)
+{
+	return m->ops == &snapshot_ops;
+}
+
+/* Takes the reference. */
+static int wrap_records(struct meta **out, json_t *records, const char *place)
+{
+	struct meta *m = calloc(1, sizeof(*m));
+
+	if (!m) {
+		json_decref(records);
+		return -ENOMEM;
+	}
+	m->ops = &snapshot_ops;
+	m->ctx = records;
+	snprintf(m->place, sizeof(m->place), "%s", place);
+	*out = m;
+	return 0;
+}
+
+static int take_record(struct meta *m, const char *key, json_t *records)
+{
+	uint64_t version;
+	char *text;
+	int err = meta_get(m, key, &text, &version);
+
+	if (err)
+		return err == -XBD_ENOTFOUND ? 0 : err;
+	if (json_object_set_new(records, key, json_string(text)))
+		err = text_why(m->why, sizeof(m->why), -XBD_ECORRUPT, "%s/%s is no text", m->place,
+			       key);
+	free(text);
+	return err;
+}
+
+/* What has no name of a record is none: an editor's copy of one, say. */
+static int take_named(struct meta *m, const char *kind, const char *name, json_t *records)
+{
+	char key[META_KEY_MAX];
+
+	if (text_name(name, kind, NULL, 0))
+		return 0;
+	snprintf(key, sizeof(key), "%s/%s", kind, name);
+	return take_record(m, key, records);
+}
+
+static int take_all(struct meta *m, const char *kind, json_t *records)
+{
+	char **names;
+	size_t n;
+	int err = m->ops->list(m->ctx, kind, &names, &n, m->why, sizeof(m->why));
+
+	if (err)
+		return err;
+	for (size_t i = 0; i < n && !err; i++)
+		err = take_named(m, kind, names[i], records);
+	meta_free_names(names, n);
+	return err;
+}
+
+/* In this order, whatever is changed meanwhile, the nodes and shard numbers of all volumes are
+ * there. */
+int meta_snapshot_take(struct meta *m, const char *volume, struct meta **out)
+{
+	json_t *records = json_object();
+	int err =
+		volume ? take_named(m, "volume", volume, records) : take_all(m, "volume", records);
+
+	if (!err)
+		err = take_all(m, "node", records);
+	if (!err && !volume)
+		err = take_record(m, "again", records);
+	if (!err && !volume)
+		err = take_record(m, "cluster", records);
+	if (!err)
+		return wrap_records(out, records, m->place);
+	json_decref(records);
+	return err;
+}
+
+static uint32_t sum_records(json_t *records)
+{
+	uint32_t crc = 0;
+	const char *key;
+	json_t *text;
+
+	json_object_foreach(records, key, text)
+	{
+		crc = crc32c(crc, key, strlen(key) + 1);
+		if (json_is_string(text))
+			crc = crc32c(crc, json_string_value(text), json_string_length(text) + 1);
+	}
+	return crc;
+}
+
+static int read_file(const char *path, json_t **file)
+{
+	FILE *f = fopen(path, "re");
+
+	*file = NULL;
+	if (!f)
+		return -errno;
+	*file = json_loadf(f, JSON_REJECT_DUPLICATES, NULL);
+	fclose(f);
+	return json_integer_value(json_object_get(*file, MAGIC)) == 1 ? 0 : -XBD_EFORMAT;
+}
+
+int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t why_size)
+{
+	json_t *file;
+	int err = read_file(path, &file);
+	json_t *records = json_object_get(file, "records");
+
+	if (err == -XBD_EFORMAT)
+		text_why(why, why_size, err,
+			 "%s was not made by \"xbd meta backup\", or is not whole", path);
+	else if (err)
+		text_why(why, why_size, err, "cannot read %s: %s", path, strerror(-err));
+	else if (!json_is_object(records) ||
+		 json_integer_value(json_object_get(file, "crc32c")) != sum_records(records))
+		err = text_why(why, why_size, -XBD_ECORRUPT,
+			       "%s is damaged: checksum mismatch; take another backup", path);
+	else
+		err = wrap_records(out, json_incref(records), path);
+	json_decref(file);
+	return err;
+}
+
+static int sync_directory_of(const char *path)
+{
+	char copy[PATH_MAX];
+	int fd, err;
+
+	snprintf(copy, sizeof(copy), "%s", path);
+	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	err = fsync(fd) ? -errno : 0;
+	close(fd);
+	return err;
+}
+
+static int replace_file(const char *path, const json_t *file)
+{
+	char other[PATH_MAX];
+	int fd, err = 0;
+	FILE *f;
+
+	if (snprintf(other, sizeof(other), "%s.XXXXXX", path) >= (int)sizeof(other))
+		return -ENAMETOOLONG;
+	fd = mkostemp(other, O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	f = fdopen(fd, "w");
+	if (!f || json_dumpf(file, f, JSON_INDENT(1)) || fputc('\n', f) < 0 || fflush(f) ||
+	    fchmod(fd, 0644) || fsync(fd) || rename(other, path)) {
+		err = errno ? -errno : -EIO;
+		unlink(other);
+	}
+	if (f)
+		fclose(f);
+	else
+		close(fd);
+	return err ? err : sync_directory_of(path);
+}
+
+/* own: the name is xbd's, so whatever has it may go. */
+static int save_file(const struct meta *snapshot, const char *path, bool own, char *why,
+		     size_t why_size)
+{
+	json_t *old = NULL, *file = json_pack("{s:i, s:O, s:I}", MAGIC, 1, "records", snapshot->ctx,
+					      "crc32c", (json_int_t)sum_records(snapshot->ctx));
+	struct stat st = {0};
+	int err = 0;
+
+	XBD_ASSERT(meta_is_snapshot(snapshot));
+	if (!lstat(path, &st) && (!S_ISREG(st.st_mode) || (st.st_size && read_file(path, &old))) &&
+	    !own)
+		err = text_why(why, why_size, -EEXIST,
+			       "%s exists and is no backup of records: name another file", path);
+	else if (!json_equal(old, file) && (err = file ? replace_file(path, file) : -ENOMEM))
+		text_why(why, why_size, err, "cannot write %s: %s", path, strerror(-err));
+	json_decref(old);
+	json_decref(file);
+	return err;
+}
+
+int meta_snapshot_save(const struct meta *snapshot, const char *path, char *why, size_t why_size)
+{
+	return save_file(snapshot, path, false, why, why_size);
+}
+
+/* Clusters that are used on one host may have volumes of the same name. */
+static void name_last_copy(const struct xbd_conf *conf, const char *volume, char path[PATH_MAX])
+{
+	uint32_t cluster = crc32c(crc32c(0, conf->meta, strlen(conf->meta) + 1), conf->etcd.prefix,
+				  strlen(conf->etcd.prefix));
+
+	snprintf(path, PATH_MAX, "%s/%s.%08x.records", conf->etcd.copy_dir, volume, cluster);
+}
+
+int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, const char *volume,
+			char *why, size_t why_size)
+{
+	char path[PATH_MAX], key[META_KEY_MAX];
+
+	snprintf(key, sizeof(key), "volume/%s", volume);
+	if (!json_object_get(snapshot->ctx, key))
+		return 0;
+	name_last_copy(conf, volume, path);
+	(void)path_make_dir(conf->etcd.copy_dir); /* else the file says what is wrong */
+	return save_file(snapshot, path, true, why, why_size);
+}
+
+int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const char *volume)
+{
+	char path[PATH_MAX];
+
+	if (text_name(volume, "volume", NULL, 0))
+		return -EINVAL;
+	name_last_copy(conf, volume, path);
+	return meta_snapshot_load(out, path, NULL, 0);
+}

@@ -12,6 +12,7 @@
 #include "coordinator/recovery/epoch.h"
 #include "coordinator/recovery/promise.h"
 #include "coordinator/recovery/recovery.h"
+#include "coordinator/recovery/resolve.h"
 #include "coordinator/recovery/restart.h"
 #include "coordinator/recovery/turn.h"
 #include "coordinator/resync/resync.h"
@@ -310,6 +311,21 @@ void co_close(struct co *co, uint64_t now_ns)
 	for (uint32_t i = 0; i < co->cfg.nshards; i++)
 		if (co->shards[i].phase == CO_SERVING)
 			co_lease_release(&co->shards[i]);
+}
+
+bool co_is_outdated(const struct co *co)
+{
+	for (uint32_t i = 0; i < co->cfg.nshards; i++) {
+		const struct co_shard *sh = &co->shards[i];
+
+		if (co_resolve_finds_larger(sh))
+			return true;
+		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++)
+			if (sh->replica[k].node == XBD_SLOT_NONE &&
+			    !uuid_zero(&sh->recovery.from.member[k]))
+				return true;
+	}
+	return false;
 }
 
 bool co_is_fenced(const struct co *co)

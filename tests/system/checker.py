@@ -69,7 +69,8 @@ class Checker:
 
     def offset(self, block):
         cluster, index = divmod(block, BLOCKS // 4)
-        return self.client.size // BLOCK // 4 * cluster * BLOCK + index * BLOCK
+        size = int(os.environ.get("CHECKER_BYTES", self.client.size))  # of a volume that grows: its first size
+        return size // BLOCK // 4 * cluster * BLOCK + index * BLOCK
 
     # -- the rule --
 

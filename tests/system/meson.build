@@ -45,6 +45,7 @@ system_tests = [
     ['etcd_keeps_records_of_any_size', 'etcd_keeps_records_of_any_size', []],
     ['volumes_outlive_etcd', 'volumes_outlive_etcd', []],
     ['the_stores_know_better_than_old_records', 'the_stores_know_better_than_old_records', []],
+    ['a_volume_grows_under_load', 'a_volume_grows_under_load', []],
     ['in_sync_mode_keeps_enough_copies', 'in_sync_mode_keeps_enough_copies', []],
     ['a_pair_with_witness_survives_any_one', 'a_pair_with_witness_survives_any_one', []],
     ['data_survives_a_terrible_network', 'data_survives_a_terrible_network', []],

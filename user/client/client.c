@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -12,6 +13,7 @@
 #include "keys/keys.h"
 
 #define QUEUE_REQUESTS 8192u /* more than an NBD server or the library has buffers */
+#define SHARDS_SPARE   256u  /* by which a volume may grow while it is open */
 #define WHY	       512
 
 /* One line "what: why" for c->why; without a why, the text of err. Returns err. */
@@ -86,6 +88,11 @@ static int start_net(struct client *c)
 	return err;
 }
 
+static bool can_grow(const struct client *c)
+{
+	return c->ops->grown && !c->cfg->maintenance;
+}
+
 static int start_coordinator(struct client *c)
 {
 	const struct client_config *a = c->cfg;
@@ -94,6 +101,7 @@ static int start_coordinator(struct client *c)
 		.size = a->size,
 		.shard_blocks = a->shard_blocks,
 		.nshards = a->nshards,
+		.shards_spare = can_grow(c) ? SHARDS_SPARE : 0,
 		.nnodes = a->nnodes,
 		.shards = a->shards,
 		.ops_max = conf->ops_max,
@@ -161,14 +169,17 @@ static int start_admin(struct client *c)
 int client_open(struct client *c, struct loop *loop, const struct client_config *cfg,
 		const struct client_ops *ops, void *ctx)
 {
+	struct record_watch_ops watch = {.node = client_report_node};
 	int err;
 
 	XBD_ASSERT(!c->co && ops->log);
-	c->cfg = cfg;
+	c->config = *cfg;
+	c->cfg = &c->config;
 	c->ops = ops;
 	c->ctx = ctx;
 	c->loop = loop;
 	c->start_ns = loop_now(loop);
+	watch.grown = can_grow(c) ? client_report_growth : NULL;
 	err = plan_admin(c);
 	if (!err)
 		err = start_net(c);
@@ -176,7 +187,7 @@ int client_open(struct client *c, struct loop *loop, const struct client_config 
 		err = start_coordinator(c);
 	if (!err)
 		err = start_admin(c);
-	if (!err && record_watch_start(&c->records, loop, cfg, client_report_node, c))
+	if (!err && record_watch_start(&c->records, loop, cfg, &watch, c))
 		client_warn(c,
 			    "no thread can be started: addresses of nodes that change on another "
 			    "host are not noticed");
@@ -202,6 +213,8 @@ void client_close(struct client *c)
 {
 	XBD_ASSERT(!c->co && !c->admin);
 	request_queue_free(&c->queue);
+	free(c->grown_shards);
+	c->grown_shards = NULL;
 	net_close(c->net);
 	c->net = NULL;
 }
@@ -213,10 +226,12 @@ void client_receive(struct client *c)
 
 void client_step(struct client *c)
 {
-	if (!c->has_input && co_deadline(c->co) > client_now(c))
-		return;
-	c->has_input = false;
-	co_tick(c->co, client_now(c));
+	if (c->has_input || co_deadline(c->co) <= client_now(c)) {
+		c->has_input = false;
+		co_tick(c->co, client_now(c));
+	}
+	if (c->wanted_size && c->up_to_date)
+		client_grow(c);
 }
 
 /* End requests that need not wait any longer for a majority of replicas. Returns when to look

@@ -12,6 +12,7 @@
  *   transport       messages of the coordinator to the nodes and back
  *   nodes           the storage nodes; node_address: where each of them is; record_watch: changes
  *                   of the records while the volume is in use
+ *   growth          the volume grows while it is in use
  *   moves           replicas that move to other nodes
  *   event_log       what the coordinator reports, as lines for people
  *   status          answers on the control socket
@@ -64,6 +65,8 @@ struct client_ops {
 	/* No other owner can have this epoch of a shard any more; `before` is the last one in which
 	 * a store was synced. Comes before any store is changed. May be NULL. */
 	void (*owned)(void *ctx, uint32_t shard, uint32_t before);
+	/* The volume has this size from now on. NULL = it keeps the one that it was opened with. */
+	void (*grown)(void *ctx, uint64_t size);
 	/* Add to the answers "status" and "stats" of the control socket. */
 	void (*add_status)(void *ctx, json_t *answer);
 	void (*add_stats)(void *ctx, json_t *answer);
@@ -72,7 +75,10 @@ struct client_ops {
 struct record_watch;
 
 struct client {
-	const struct client_config *cfg;
+	const struct client_config *cfg;      /* points to the next */
+	struct client_config config;	      /* size and shards as they are now */
+	struct co_shard_config *grown_shards; /* of `config`, once it has grown */
+	uint64_t wanted_size;		      /* it grows to that; 0 = it does not */
 	const struct client_ops *ops;
 	void *ctx;
 	struct loop *loop;

@@ -187,22 +187,26 @@ static int parse_node(const json_t *o, struct client_node *n, const char **why)
 	return 0;
 }
 
+int client_find_or_add(struct client *c, const struct client_node *n, const char **why)
+{
+	int at = node_address_find(&c->addresses, n->name);
+
+	if (at >= 0) {
+		client_report_node(c, n);
+		return at;
+	}
+	at = client_add_node(c, n, why);
+	if (at >= 0)
+		record_watch_add(c->records, n);
+	return at;
+}
+
 int client_find_or_add_node(struct client *c, const json_t *o, const char **why)
 {
 	struct client_node n;
-	int at = parse_node(o, &n, why);
+	int err = parse_node(o, &n, why);
 
-	if (at)
-		return at;
-	at = node_address_find(&c->addresses, n.name);
-	if (at >= 0) {
-		client_report_node(c, &n);
-		return at;
-	}
-	at = client_add_node(c, &n, why);
-	if (at >= 0)
-		record_watch_add(c->records, &n);
-	return at;
+	return err ? err : client_find_or_add(c, &n, why);
 }
 
 /* {"cmd":"node","name","addr","store"}: where a node is now. */

@@ -32,11 +32,18 @@ void client_report_node(void *ctx, const struct client_node *n);
 uint64_t client_ask_nodes(struct client *c);
 /* An answer to that. */
 void client_take_node_info(struct client *c, const struct xbd_msg *m);
+/* The index of the node of this name, which may be a new one. */
+int client_find_or_add(struct client *c, const struct client_node *n, const char **why);
 /* The index of the node that a request names: name, address and maybe store. It may be a new one.
  */
 int client_find_or_add_node(struct client *c, const json_t *o, const char **why);
 /* Commands on the control socket. */
 json_t *client_handle_node(void *ctx, const json_t *req);
+
+/* growth.c */
+void client_report_growth(void *ctx, const struct client_plan *p, bool numbers_reused);
+/* The next step towards wanted_size. */
+void client_grow(struct client *c);
 
 /* moves.c: commands on the control socket */
 json_t *client_handle_move(void *ctx, const json_t *req);

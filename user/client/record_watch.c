@@ -33,12 +33,19 @@ struct shared {
 	bool changed[CO_NODES_MAX];	       /* ... and the loop does not know it yet */
 	struct client_node now[CO_NODES_MAX];  /* the thread's: as it reads them */
 	uint32_t n;
-	bool rests, ended, thread_ended, abandoned;
+	struct client_plan *grown; /* that the loop does not know yet */
+	bool numbers_reused;	   /* ... with it */
+	bool rests, woken, ended, thread_ended, abandoned;
 	int fd;	     /* wakes the loop */
 	int stop_fd; /* ends the thread's waiting for a server */
 	struct xbd_conf conf;
 	char volume[XBD_NAME_MAX + 1];
-	struct meta *meta; /* the thread's; NULL = not open */
+	struct xbd_uuid uuid;
+	bool grows;
+
+	/* The thread's. */
+	struct meta *meta;	/* NULL = not open */
+	uint64_t size, version; /* of the volume and its record, as last read */
 };
 
 struct record_watch {
@@ -47,7 +54,7 @@ struct record_watch {
 	struct shared *s;
 	pthread_t thread;
 	uint64_t count; /* what is read from shared->fd; of no interest */
-	record_watch_fn *fn;
+	struct record_watch_ops ops;
 	void *ctx;
 	bool reading, closing, rests;
 };
@@ -87,8 +94,16 @@ static int wait_for(struct shared *s, unsigned ms)
 	return pthread_cond_timedwait(&s->wake, &s->lock, &until);
 }
 
+static void free_plan(struct client_plan *p)
+{
+	if (p)
+		client_plan_free(p);
+	free(p);
+}
+
 static void free_shared(struct shared *s)
 {
+	free_plan(s->grown);
 	close(s->fd);
 	close(s->stop_fd);
 	pthread_mutex_destroy(&s->lock);
@@ -113,6 +128,49 @@ static int read_nodes(struct meta *m, struct client_node *nodes, uint32_t count)
 	return 0;
 }
 
+/* The plan of the volume if it has grown. A record that cannot be used is read again next time. */
+static struct client_plan *read_growth(struct shared *s, struct meta *m)
+{
+	struct client_plan *p;
+	struct meta_volume v;
+	uint64_t version;
+
+	if (meta_volume_version(m, s->volume, &version) ||
+	    (version == s->version && !meta_is_snapshot(m)) || meta_volume_get(m, s->volume, &v))
+		return NULL;
+	if (!uuid_equal(&v.uuid, &s->uuid) || v.size <= s->size) {
+		s->version = v.version;
+		meta_volume_free(&v);
+		return NULL;
+	}
+	p = malloc(sizeof(*p));
+	if (!p)
+		meta_volume_free(&v);
+	else if (!client_plan_load(p, m, &v, NULL, 0))
+		return p;
+	free_plan(p);
+	return NULL;
+}
+
+static int follow_growth(struct shared *s, struct meta *m)
+{
+	struct client_plan *p = s->grows ? read_growth(s, m) : NULL;
+	int reused = p ? meta_shard_ids_are_reused(s->meta) : 0;
+
+	if (!p || reused < 0) {
+		free_plan(p);
+		return reused;
+	}
+	s->size = p->v.size;
+	pthread_mutex_lock(&s->lock);
+	free_plan(s->grown);
+	s->grown = p;
+	s->numbers_reused = reused;
+	(void)eventfd_write(s->fd, 1);
+	pthread_mutex_unlock(&s->lock);
+	return 0;
+}
+
 static int read_records(struct shared *s)
 {
 	struct meta *snapshot = NULL;
@@ -128,6 +186,8 @@ static int read_records(struct shared *s)
 	memcpy(s->now, s->node, n * sizeof(*s->now));
 	pthread_mutex_unlock(&s->lock);
 	err = read_nodes(snapshot ? snapshot : s->meta, s->now, n);
+	if (!err)
+		err = follow_growth(s, snapshot ? snapshot : s->meta);
 	meta_close(snapshot);
 	pthread_mutex_lock(&s->lock);
 	if (!err && !s->ended)
@@ -168,10 +228,11 @@ static void *run_thread(void *arg)
 		/* a member that hangs tells of nothing: that is found out when the wait is over */
 		unsigned wait_ms = s->rests ? REST_EVERY_MS : READ_EVERY_MS;
 
+		s->woken = false;
 		pthread_mutex_unlock(&s->lock);
 		failures = follow_records(s, wait_ms, failures) ? failures + 1 : 0;
 		pthread_mutex_lock(&s->lock);
-		if (!s->ended)
+		if (!s->ended && !s->woken)
 			(void)wait_for(s, choose_pause(s, failures));
 	}
 	meta_close(s->meta);
@@ -213,6 +274,8 @@ static void handle_changes(struct loop_cb *cb, int res, unsigned flags)
 	struct record_watch *r = container_of(cb, struct record_watch, cb);
 	struct shared *s = r->s;
 	struct client_node node[CO_NODES_MAX];
+	struct client_plan *grown;
+	bool numbers_reused;
 	uint32_t n = 0;
 
 	r->reading = false;
@@ -224,14 +287,20 @@ static void handle_changes(struct loop_cb *cb, int res, unsigned flags)
 			node[n++] = s->node[i];
 		s->changed[i] = false;
 	}
+	grown = s->grown;
+	numbers_reused = s->numbers_reused;
+	s->grown = NULL;
 	pthread_mutex_unlock(&s->lock);
 	for (uint32_t i = 0; i < n; i++)
-		r->fn(r->ctx, &node[i]);
+		r->ops.node(r->ctx, &node[i]);
+	if (grown)
+		r->ops.grown(r->ctx, grown, numbers_reused);
+	free_plan(grown);
 	wait_for_changes(r);
 }
 
 int record_watch_start(struct record_watch **out, struct loop *l, const struct client_config *args,
-		       record_watch_fn *fn, void *ctx)
+		       const struct record_watch_ops *ops, void *ctx)
 {
 	struct record_watch *r = calloc(1, sizeof(*r));
 	struct shared *s = calloc(1, sizeof(*s));
@@ -242,12 +311,16 @@ int record_watch_start(struct record_watch **out, struct loop *l, const struct c
 		free(s);
 		return -ENOMEM;
 	}
-	*r = (struct record_watch){.cb.fn = handle_changes, .l = l, .s = s, .fn = fn, .ctx = ctx};
+	*r = (struct record_watch){
+		.cb.fn = handle_changes, .l = l, .s = s, .ops = *ops, .ctx = ctx};
 	pthread_mutex_init(&s->lock, NULL);
 	pthread_cond_init(&s->wake, NULL);
 	s->fd = eventfd(0, EFD_CLOEXEC);
 	s->stop_fd = eventfd(0, EFD_CLOEXEC);
 	s->conf = *args->conf;
+	s->uuid = args->uuid;
+	s->size = args->size;
+	s->grows = ops->grown;
 	snprintf(s->volume, sizeof(s->volume), "%s", args->volume);
 	s->n = args->nnodes;
 	memcpy(s->node, args->nodes, s->n * sizeof(*s->node));
@@ -284,6 +357,16 @@ void record_watch_set_rest(struct record_watch *r, bool rests)
 	r->s->rests = rests;
 	if (!rests) /* changes of this time may not have been read yet */
 		pthread_cond_signal(&r->s->wake);
+	pthread_mutex_unlock(&r->s->lock);
+}
+
+void record_watch_wake(struct record_watch *r)
+{
+	if (!r)
+		return;
+	pthread_mutex_lock(&r->s->lock);
+	r->s->woken = true;
+	pthread_cond_signal(&r->s->wake);
 	pthread_mutex_unlock(&r->s->lock);
 }
 

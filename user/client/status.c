@@ -169,6 +169,15 @@ static json_t *handle_load_keys(void *ctx, const json_t *req)
 	return admin_load_keys(c->cfg->conf, c->net);
 }
 
+/* A directory of records is read seldom while the volume rests. */
+static json_t *handle_read_records(void *ctx, const json_t *req)
+{
+	struct client *c = ctx;
+
+	record_watch_wake(c->records);
+	return json_pack("{s:b}", "grows", c->records && c->ops->grown);
+}
+
 const struct admin_handler client_handlers[] = {
 	{"status", handle_status},
 	{"stats", handle_stats},
@@ -176,6 +185,7 @@ const struct admin_handler client_handlers[] = {
 	{"move", client_handle_move},
 	{"pause_moves", client_handle_pause},
 	{"cancel_moves", client_handle_cancel},
+	{"read_records", handle_read_records},
 	{"node", client_handle_node},
 	{NULL, NULL},
 };

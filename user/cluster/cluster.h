@@ -10,9 +10,9 @@
  * From top to bottom, each file calls only those below it:
  *
  *   balance                           what should move in the whole cluster
- *   rebuild, look_up                  records that are lost or old: all of them, one volume's
- *   reconcile, holdings               ... against what the stores hold
+ *   rebuild                           records that are lost or old are made anew
  *   volume, move, node, key_rotation  what is done, a function for each purpose
+ *   look_up, reconcile, holdings      a volume's record against what the stores hold
  *   move_export                       the part of a move that the volume's export does
  *   copies                            what the nodes say of the copies of a volume
  *   plan                              which nodes get the shards of a volume

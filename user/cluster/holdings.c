@@ -85,7 +85,8 @@ static void ask_member(struct batch *b, const struct meta_member *m, uint32_t id
 {
 	const struct meta_node *n = nodes_find(b->nodes, m->node);
 
-	if (!n || b->h->silent[n - b->nodes->node])
+	if (!n || b->h->silent[n - b->nodes->node] ||
+	    (b->nodes->live && !b->nodes->live[n - b->nodes->node].answers))
 		return;
 	add_question(b, (uint32_t)(n - b->nodes->node), id);
 	if (b->n < WIRE_CALLS_MAX)

@@ -93,7 +93,7 @@ static bool looks_right(struct cluster *cl, const struct nodes *nodes, struct me
 	return right;
 }
 
-/* By what all nodes say. */
+/* By what all nodes say. 1 = it was corrected. */
 static int correct_volume(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 			  unsigned timeout_ms)
 {
@@ -105,11 +105,43 @@ static int correct_volume(struct cluster *cl, const struct nodes *nodes, struct 
 	outcome = err ? RECONCILE_SAME : reconcile_volume(v, nodes, &h, &report);
 	holdings_free(&h);
 	if (outcome == RECONCILE_CORRECTED)
-		cluster_note(cl,
-			     "the record of volume %s is older than what its stores hold, and they "
-			     "count; \"xbd meta rebuild\" corrects the records",
-			     v->name);
+		return 1;
 	return err ? err : volume_explain_outcome(cl, v->name, (int)outcome, &report);
+}
+
+/* v is as it was read, and is freed on failure. 1 = it was corrected. */
+static int compare_with_stores(struct cluster *cl, const struct nodes *nodes, const char *name,
+			       unsigned timeout_ms, struct meta_volume *v)
+{
+	int err;
+
+	if (looks_right(cl, nodes, v, timeout_ms))
+		return 0;
+	meta_volume_free(v);
+	err = read_volume(cl, name, v);
+	if (!err)
+		err = correct_volume(cl, nodes, v, LOOK_UP_PATIENT_MS);
+	if (err < 0)
+		meta_volume_free(v);
+	return err;
+}
+
+int volume_check_record(struct cluster *cl, const struct nodes *nodes, const char *name)
+{
+	struct meta_volume v;
+	int err = read_volume(cl, name, &v);
+
+	if (!err)
+		err = compare_with_stores(cl, nodes, name, LOOK_UP_PATIENT_MS, &v);
+	if (err < 0)
+		return err;
+	meta_volume_free(&v);
+	return err ? cluster_fail(
+			     cl, -XBD_ESTALE,
+			     "the record of volume %s is older than what its stores hold: call "
+			     "\"xbd meta rebuild\" first",
+			     name)
+		   : 0;
 }
 
 int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, struct meta_volume *v)
@@ -121,14 +153,12 @@ int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, st
 		err = read_volume(cl, name, v);
 	if (err || nodes_load(cl, &nodes)) /* the damaged record need not be one of its nodes' */
 		return err;
-	if (!looks_right(cl, &nodes, v, timeout_ms)) {
-		meta_volume_free(v);
-		err = read_volume(cl, name, v);
-		if (!err)
-			err = correct_volume(cl, &nodes, v, LOOK_UP_PATIENT_MS);
-		if (err)
-			meta_volume_free(v);
-	}
+	err = compare_with_stores(cl, &nodes, name, timeout_ms, v);
 	nodes_free(&nodes);
-	return err;
+	if (err > 0)
+		cluster_note(cl,
+			     "the record of volume %s is older than what its stores hold, and they "
+			     "count; \"xbd meta rebuild\" corrects the records",
+			     name);
+	return err < 0 ? err : 0;
 }

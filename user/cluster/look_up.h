@@ -3,7 +3,7 @@
 #ifndef XBD_CLUSTER_LOOK_UP_H
 #define XBD_CLUSTER_LOOK_UP_H
 
-#include "cluster/cluster.h"
+#include "cluster/nodes.h"
 
 /* How long a node may take to answer. Opening does not wait long for one that is down: if too few
  * have answered, the coordinator finds out that the record is old (co_is_outdated). */
@@ -17,6 +17,9 @@
  */
 int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms,
 		   struct meta_volume *v);
+
+/* Fails if the stores know more of the volume than its record says. */
+int volume_check_record(struct cluster *cl, const struct nodes *nodes, const char *name);
 
 /* For the files of this library: cl->why says why reconcile_volume has failed. Returns the error.
  */

@@ -112,7 +112,8 @@ static bool is_successor(const struct work *w, const struct group *g, const stru
 
 	if (other && other->retired)
 		other = NULL;
-	if (ours && !ours->retired && is_named(g->rec, &ours->name)) /* it has another slot by now */
+	if (ours && !ours->retired &&
+	    is_named(g->rec, &ours->name)) /* it has another slot by now */
 		return false;
 	if (ours && !ours->retired && ours->promised >= g->rec->bal &&
 	    (!other || ours->promised >= other->promised))

@@ -3,13 +3,18 @@
 
 #include <errno.h>
 #include <string.h>
+#include <time.h>
 
 #include "admin/admin.h"
 #include "base/assert.h"
 #include "base/error.h"
 #include "cluster/copies.h"
+#include "cluster/look_up.h"
 #include "cluster/plan.h"
 #include "cluster/shards.h"
+
+#define LOOK_EVERY_MS 50
+#define GROWTH_MS     5000
 
 bool volume_is_exported(const struct cluster *cl, const char *name)
 {
@@ -63,9 +68,47 @@ int volume_create(struct cluster *cl, const struct nodes *nodes, struct meta_vol
 
 int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v, uint64_t size)
 {
+	/* by an old record, empty shards would take the place of those added since */
+	int err = volume_check_record(cl, nodes, v->name);
+
 	XBD_ASSERT(size >= v->size);
+	if (err)
+		return err;
 	v->size = size;
 	return add_shards(cl, nodes, v, NULL);
+}
+
+/* 0 = the export does not say, or serves nothing any more. */
+static uint64_t ask_size(const char *path)
+{
+	char why[ADMIN_WHY_MAX];
+	json_t *status = NULL;
+	json_int_t size = 0;
+	int dead = 0;
+
+	if (!admin_call(path, "status", &status, why, sizeof(why)))
+		(void)json_unpack(status, "{s:{s:I}, s:b}", "volume", "size", &size, "dead", &dead);
+	json_decref(status);
+	return dead ? 0 : (uint64_t)size;
+}
+
+uint64_t volume_await_growth(const struct cluster *cl, const struct meta_volume *v)
+{
+	const struct timespec pause = {.tv_nsec = LOOK_EVERY_MS * 1000000L};
+	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX];
+	json_t *answer = NULL;
+	uint64_t size;
+	bool grows;
+
+	if (admin_path(path, sizeof(path), cl->conf->run_dir, "export", v->name))
+		return 0;
+	grows = !admin_call(path, "read_records", &answer, why, sizeof(why)) &&
+		json_is_true(json_object_get(answer, "grows"));
+	json_decref(answer);
+	for (int ms = 0; (size = ask_size(path)) && size < v->size && grows && ms < GROWTH_MS;
+	     ms += LOOK_EVERY_MS)
+		nanosleep(&pause, NULL);
+	return size;
 }
 
 /* Nodes that were started a moment ago may not know of a host that uses the volume. So all are

@@ -11,9 +11,12 @@
  */
 int volume_create(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		  const char *among);
-/* Give it `size` bytes, which are not fewer than it has. Exports that run keep the old size. */
+/* Give it `size` bytes, which are not fewer than it has. */
 int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		uint64_t size);
+/* Wait some seconds until the export on this host serves the size of v. Returns the size that it
+ * serves, 0 if there is none. */
+uint64_t volume_await_growth(const struct cluster *cl, const struct meta_volume *v);
 /*
  * Delete it with its data. force: nodes that do not answer are noted and passed over.
  * -XBD_EINUSE: it is exported on this host; -EBUSY: on another one. After other errors it stays in

@@ -25,7 +25,7 @@ static int load_volume(struct cli *c, struct meta_volume *v, struct nodes *nodes
 
 static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)
 {
-	uint64_t size = cmd_opt_size(&c->line, "size", 0), old = v->size;
+	uint64_t size = cmd_opt_size(&c->line, "size", 0), old = v->size, served;
 	int err;
 
 	if (!size || size % XBD_BLOCK_SIZE || size > INT64_MAX) {
@@ -42,6 +42,7 @@ static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_v
 	err = size == old ? 0 : cli_result(c, volume_grow(&c->cluster, nodes, v, size));
 	if (err)
 		return err;
+	served = size == old ? 0 : volume_await_growth(&c->cluster, v);
 	if (c->line.json)
 		return cli_json(json_pack("{s:s, s:I, s:I, s:I}", "name", v->name, "size",
 					  (json_int_t)size, "old_size", (json_int_t)old, "shards",
@@ -49,11 +50,10 @@ static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_v
 	if (size == old)
 		printf("volume %s: is %s large already\n", v->name, cli_size(size));
 	else
-		printf("volume %s: %s, was %s; %s serves the old size until it is started again\n",
-		       v->name, cli_size(size), cli_size(old),
-		       volume_is_exported(&c->cluster, v->name)
-			       ? "the export that runs on this host"
-			       : "an export that runs on any host");
+		printf("volume %s: %s, was %s; %s\n", v->name, cli_size(size), cli_size(old),
+		       served && served < size ? "the export on this host still serves the old "
+						 "size: see its log, or start it again"
+					       : "clients see the new size when they connect");
 	return CMD_OK;
 }
 

@@ -2,10 +2,10 @@
 /*
  * The coordinator of one open volume: opens its shards, orders and replicates writes, reads from
  * replicas that are known to be current, and repairs replicas that lack something. It is a pure
- * state machine: no system calls, no clock, no allocation after co_new(). Its caller reports every
- * event, with the time, by one of the functions below; co_deadline() says when co_tick() is due.
- * Time is nanoseconds of one monotonic clock that also counts suspend. The rules, and the
- * invariants that they keep, are in proto/replication.md.
+ * state machine: no system calls, no clock, no allocation but in co_new() and co_grow(). Its caller
+ * reports every event, with the time, by one of the functions below; co_deadline() says when
+ *co_tick() is due. Time is nanoseconds of one monotonic clock that also counts suspend. The rules,
+ *and the invariants that they keep, are in proto/replication.md.
  *
  * What the coordinator wants done leaves by the callbacks in struct co_effects, at once: there is
  * no list of effects that could overflow. A callback does little work (queue a packet, mark a
@@ -104,6 +104,7 @@ struct co_config {
 	uint32_t shard_blocks; /* blocks per shard (all but the last), multiple of XBD_RANGE_BLOCKS
 				*/
 	uint32_t nshards;
+	uint32_t shards_spare;		      /* so many more may come by co_grow */
 	uint32_t nnodes;		      /* <= CO_NODES_MAX; more may come by co_move */
 	const struct co_shard_config *shards; /* copied */
 	struct xbd_uuid owner;		      /* random per start */
@@ -232,6 +233,14 @@ int co_move(struct co *co, uint64_t now_ns, uint32_t index, uint8_t from, uint8_
  * opens; -EINVAL; -XBD_EFENCED.
  */
 int co_move_cancel(struct co *co, uint64_t now_ns, uint32_t index, uint8_t to);
+/*
+ * The volume shall have this size and these shards: those that it has, of which the last may be
+ * longer, and new ones that no owner has opened yet. -EINPROGRESS: call again after the next
+ * co_tick. 0: the new size is served. -E2BIG: more than shards_spare allows; -EINVAL; -ENOMEM;
+ * -XBD_EFENCED.
+ */
+int co_grow(struct co *co, uint64_t now_ns, uint64_t size, const struct co_shard_config *shards,
+	    uint32_t nshards);
 /* How fast new stores are filled, bytes per second in all. */
 #define CO_MOVES_UNLIMITED 0ull
 #define CO_MOVES_PAUSED	   UINT64_MAX

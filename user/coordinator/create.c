@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* All memory of a coordinator is taken here, and given back. */
-#include <stdlib.h>
+#include "coordinator/create.h"
 
-#include "coordinator/state/state.h"
+#include <stdlib.h>
 
 /* One area for all that grows with the shard's size. Fresh memory is zero and takes no room until
  * something is written to it: so a shard that is not used costs next to nothing. */
@@ -19,19 +19,54 @@ static void *take(struct area *a, size_t n, size_t each)
 	return p;
 }
 
-static void divide_area(struct co_shard *sh, struct area *a)
+static uint32_t count_regions(uint32_t blocks)
+{
+	return (blocks + XBD_REGION_BLOCKS - 1) / XBD_REGION_BLOCKS;
+}
+
+static void divide_tables(struct co_shard *sh, struct area *a)
 {
 	size_t words = (sh->nregions + 63) / 64;
 
-	sh->resync.buffers = take(a, JOBS_MAX, XBD_BLOCK_SIZE); /* first: they are aligned */
-	sh->resync.jobs = take(a, JOBS_MAX, sizeof(struct co_job));
 	sh->content.written = take(a, words, 8);
 	sh->content.known = take(a, words, 8);
 	sh->content.empty = take(a, words, 8);
 	for (unsigned i = 0; i < XBD_SLOTS; i++)
 		sh->replica[i].dirty.map = take(a, words, 8);
-	sh->writes.by_seq = take(a, sh->co->ring_size, sizeof(struct co_op *));
 	sh->content.version = take(a, sh->blocks, 8);
+}
+
+static void divide_area(struct co_shard *sh, struct area *a)
+{
+	sh->resync.buffers = take(a, JOBS_MAX, XBD_BLOCK_SIZE); /* first: they are aligned */
+	sh->resync.jobs = take(a, JOBS_MAX, sizeof(struct co_job));
+	sh->writes.by_seq = take(a, sh->co->ring_size, sizeof(struct co_op *));
+	divide_tables(sh, a);
+}
+
+static size_t measure_tables(uint32_t blocks)
+{
+	struct co_shard sh = {.blocks = blocks, .nregions = count_regions(blocks)};
+	struct area a = {0};
+
+	divide_tables(&sh, &a);
+	return a.bytes;
+}
+
+uint8_t *co_tables_new(uint32_t blocks)
+{
+	return calloc(1, measure_tables(blocks));
+}
+
+void co_tables_replace(struct co_shard *sh, uint8_t *tables, uint32_t blocks)
+{
+	XBD_ASSERT(!sh->content.used && !sh->resync.njobs && blocks > sh->blocks);
+	sh->co->mem_bytes += measure_tables(blocks) - (sh->tables ? measure_tables(sh->blocks) : 0);
+	free(sh->tables);
+	sh->tables = tables;
+	sh->blocks = blocks;
+	sh->nregions = count_regions(blocks);
+	divide_tables(sh, &(struct area){.at = tables});
 }
 
 static int create_area(struct co_shard *sh)
@@ -49,7 +84,7 @@ static int create_area(struct co_shard *sh)
 	return 0;
 }
 
-static int create_shard(struct co *co, uint32_t index, const struct co_shard_config *cfg)
+int co_create_shard(struct co *co, uint32_t index, const struct co_shard_config *cfg)
 {
 	struct co_shard *sh = &co->shards[index];
 
@@ -65,7 +100,7 @@ static int create_shard(struct co *co, uint32_t index, const struct co_shard_con
 		sh->seen_epoch = cfg->after;
 	sh->leases.renew_at = UINT64_MAX;
 	sh->recovery.gather_ns = GATHER_NS;
-	sh->nregions = (cfg->blocks + XBD_REGION_BLOCKS - 1) / XBD_REGION_BLOCKS;
+	sh->nregions = count_regions(cfg->blocks);
 	list_init(&sh->writes.list);
 	list_init(&sh->trims.looking);
 	for (unsigned i = 0; i < XBD_SLOTS; i++) {
@@ -85,7 +120,7 @@ static bool is_shard_valid(const struct co_config *cfg, const struct co_shard_co
 	return true;
 }
 
-static bool is_config_valid(const struct co_config *cfg)
+bool co_config_is_valid(const struct co_config *cfg)
 {
 	uint64_t blocks = cfg->size >> XBD_BLOCK_SHIFT;
 
@@ -141,14 +176,15 @@ static int create_tables(struct co *co)
 		;
 	list_init(&co->awake);
 	list_init(&co->turns.waiting);
-	co->shards = calloc(cfg->nshards, sizeof(*co->shards));
+	co->shards_room = cfg->nshards + cfg->shards_spare;
+	co->shards = calloc(co->shards_room, sizeof(*co->shards));
 	co->index = calloc(XBD_SHARDS_MAX, sizeof(*co->index));
 	if (!co->shards || !co->index || create_operations(co) || create_reads(co))
 		return -ENOMEM;
 	co->mem_bytes =
 		cfg->nshards * sizeof(*co->shards) + cfg->ops_max * sizeof(*co->operations.all);
 	for (uint32_t i = 0; i < cfg->nshards; i++) {
-		int err = create_shard(co, i, &cfg->shards[i]);
+		int err = co_create_shard(co, i, &cfg->shards[i]);
 
 		if (err)
 			return err;
@@ -181,7 +217,7 @@ struct co *co_new(const struct co_config *cfg, const struct co_effects *effects,
 {
 	struct co *co;
 
-	if (!is_config_valid(cfg))
+	if (!co_config_is_valid(cfg))
 		return NULL;
 	co = calloc(1, sizeof(*co));
 	if (!co)
@@ -204,8 +240,10 @@ void co_free(struct co *co)
 {
 	if (!co)
 		return;
-	for (uint32_t i = 0; co->shards && i < co->cfg.nshards; i++)
+	for (uint32_t i = 0; co->shards && i < co->cfg.nshards; i++) {
 		free(co->shards[i].area);
+		free(co->shards[i].tables);
+	}
 	free(co->shards);
 	free(co->index);
 	free(co->operations.all);

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 coordinator_src = files(
-    'coordinator.c', 'create.c', 'status.c', 'submit.c',
+    'coordinator.c', 'create.c', 'grow.c', 'status.c', 'submit.c',
     'liveness/alive.c', 'liveness/batch.c', 'liveness/lease.c', 'liveness/rest.c', 'liveness/silence.c',
     'read/data.c', 'read/extents.c', 'read/read.c', 'read/source.c', 'read/trim.c',
     'recovery/control.c', 'recovery/epoch.c', 'recovery/members.c', 'recovery/move.c',

@@ -27,9 +27,18 @@ static void log_line(void *ctx, bool warning, const struct log_subject *about, c
 	log_about(NULL);
 }
 
+static void resize_server(void *ctx, uint64_t size)
+{
+	struct export *x = ctx;
+
+	if (x->nbd)
+		nbd_server_resize(x->nbd, size);
+}
+
 static const struct client_ops client_callbacks = {
 	.log = log_line,
 	.owned = export_own_epoch,
+	.grown = resize_server,
 	.add_status = export_add_status,
 	.add_stats = export_add_stats,
 };

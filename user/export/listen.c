@@ -65,7 +65,7 @@ static void set_port(struct sockaddr_storage *a, uint16_t port)
 
 int export_admit_clients(struct export *x, char *why)
 {
-	const struct client_config *a = &x->args->volume;
+	const struct client_config *a = x->client.cfg;
 	const struct conf_export *c = &a->conf->export;
 	const struct nbd_backend backend = {
 		.ctx = x, .submit = submit_request, .admit = is_allowed, .report = log_report};

@@ -81,3 +81,12 @@ int meta_shard_ids_again(struct meta *m, uint32_t count, uint32_t *ids)
 	}
 	return err;
 }
+
+int meta_shard_ids_are_reused(struct meta *m)
+{
+	uint64_t version;
+	uint32_t next;
+	int err = load_next(m, &next, &version);
+
+	return err ? err : version != 0;
+}

@@ -225,6 +225,18 @@ int meta_volume_get(struct meta *m, const char *name, struct meta_volume *v)
 	return err;
 }
 
+int meta_volume_version(struct meta *m, const char *name, uint64_t *version)
+{
+	char key[META_KEY_MAX], *text;
+	int err = make_key(m, key, "volume", name);
+
+	if (!err)
+		err = meta_get(m, key, &text, version);
+	if (!err)
+		free(text);
+	return err;
+}
+
 int meta_volume_put(struct meta *m, struct meta_volume *v)
 {
 	char key[META_KEY_MAX];

@@ -123,6 +123,8 @@ int meta_shard_ids_skip(struct meta *m, uint32_t highest);
 /* When there are none left: `count` numbers of shards that no volume has any more, taken in turn.
  * Their stores have to be told that they are used again. -ENOSPC. */
 int meta_shard_ids_again(struct meta *m, uint32_t count, uint32_t *ids);
+/* 1 = that has been done in this cluster, 0 = never, or an error. */
+int meta_shard_ids_are_reused(struct meta *m);
 
 int meta_node_get(struct meta *m, const char *name, struct meta_node *n);
 /* version 0 = must not exist yet (-XBD_EEXISTS). */
@@ -133,6 +135,8 @@ int meta_node_list(struct meta *m, struct meta_node **out, size_t *count);
 
 /* The caller calls meta_volume_free on success. */
 int meta_volume_get(struct meta *m, const char *name, struct meta_volume *v);
+/* Only the version of its record, which is cheaper. */
+int meta_volume_version(struct meta *m, const char *name, uint64_t *version);
 int meta_volume_put(struct meta *m, struct meta_volume *v);
 int meta_volume_delete(struct meta *m, const char *name, uint64_t version);
 /* Sorted by name; free by meta_volume_list_free. */

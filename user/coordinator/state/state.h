@@ -229,7 +229,8 @@ struct co_shard {
 	struct list_node turn;	     /* ... or waits for that. The same */
 	bool new_epoch_wanted;	     /* co_want_new_epoch(). The same */
 	struct co_replica replica[XBD_SLOTS];
-	uint8_t *area; /* memory of the arrays below. Owner: create.c */
+	uint8_t *area;	 /* memory of the arrays below. Owner: create.c */
+	uint8_t *tables; /* ... of those that depend on `blocks`, once it has grown. The same */
 	struct co_members members;
 	struct co_recovery recovery;
 	struct co_content content;
@@ -398,6 +399,7 @@ struct co {
 	struct co_effects effects;
 	void *ctx;
 	uint64_t now;
+	uint32_t shards_room; /* elements of `shards`, which never move */
 	uint64_t lease_ns, lease_every_ns, rest_after_ns, rest_every_ns, rto_min_ns, lag_ns;
 	uint32_t ring_size; /* of co_writes.by_seq and co_reads.by_number: a power of two */
 	struct co_counters n;

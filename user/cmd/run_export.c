@@ -116,10 +116,15 @@ static int export_once(struct cli *c, unsigned timeout_ms)
 
 int cmd_export(struct cli *c)
 {
-	int err = export_once(c, LOOK_UP_QUICK_MS);
+	sigset_t signals;
+	int err;
 
-	if (err == -XBD_ESTALE) /* no client was let in, and the nodes answer by now */
+	sigprocmask(SIG_SETMASK, NULL, &signals);
+	err = export_once(c, LOOK_UP_QUICK_MS);
+	if (err == -XBD_ESTALE) { /* no client was let in, and the nodes answer by now */
+		sigprocmask(SIG_SETMASK, &signals, NULL); /* no loop takes them while it waits */
 		err = export_once(c, LOOK_UP_PATIENT_MS);
+	}
 	return err ? CMD_FAILED : CMD_OK;
 }
 

@@ -110,10 +110,10 @@ static int parse_members(struct etcd_client *c, const char *urls, char *why, siz
 			url[strlen(url) - 1] = 0;
 		if (!is_url(url) || c->nmembers == MEMBERS_MAX)
 			return text_why(why, why_size, -EINVAL,
-					"\"%s\" is not understood as a member of etcd: write "
+					"metadata location \"etcd:%s\" is not understood: write "
 					"etcd:http://HOST:2379,http://HOST:2379 or the same with "
 					"https, with up to %u members",
-					url, MEMBERS_MAX);
+					urls, MEMBERS_MAX);
 		c->member[c->nmembers++] = url;
 	}
 	return 0;

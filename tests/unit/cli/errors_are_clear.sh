@@ -154,7 +154,7 @@ checked() {
 	fi
 }
 checked 0 'typed.conf: ok' "meta = $dir/meta"
-checked 1 'write /DIRECTORY or' 'meta = "etcd://h:1"'
+checked 1 'write etcd:http://HOST:2379' 'meta = "etcd://h:1"'
 checked 1 'cannot read the keys' "meta = $dir/meta; key_file = $dir/none"
 checked 1 'no network interface "nix0"' "meta = $dir/meta; node { interface = nix0 }"
 checked 1 'no interface of this host has the address 203.0.113.9' "meta = $dir/meta; node { listen = 203.0.113.9 }"

@@ -217,6 +217,30 @@ static bool correct_members(struct work *w, const struct group *g, struct meta_s
 	return true;
 }
 
+/* A later record needs a majority of this one's members: without one it may be a laggard's. */
+static bool is_current(const struct group *g)
+{
+	unsigned heard = 0;
+
+	FOR_HOLDINGS (g, h)
+		heard += is_named(g->rec, &h->name);
+	return heard > (g->rec->n + (unsigned)rec_has_witness(g->rec)) / 2;
+}
+
+/* The same for a shard that the record has: it stays unless the stores are sure. */
+static bool check_members(struct work *w, const struct group *g, struct meta_shard *s)
+{
+	struct meta_shard copy = *s;
+	struct work trial = *w;
+
+	if (is_current(g))
+		return correct_members(w, g, s);
+	trial.changed = false;
+	if (!correct_members(&trial, g, &copy) || trial.changed)
+		w->report->doubt = true;
+	return true;
+}
+
 static bool is_listed(const struct meta_volume *v, const struct group *g)
 {
 	if (g->rec->place)
@@ -329,7 +353,7 @@ static enum reconcile_outcome correct_volume(struct work *w, const struct group 
 		g = find_group(w, v->shards[i].id);
 		if (g && is_deleted(g))
 			deleted++;
-		else if (g && !correct_members(w, g, &v->shards[i]))
+		else if (g && !check_members(w, g, &v->shards[i]))
 			return RECONCILE_UNKNOWN_STORE;
 		else
 			alive += g != NULL;
@@ -350,17 +374,17 @@ static enum reconcile_outcome correct_volume(struct work *w, const struct group 
 enum reconcile_outcome reconcile_volume(struct meta_volume *v, const struct nodes *nodes,
 					const struct holdings *h, struct reconcile_report *report)
 {
-	struct work w = {.v = v, .nodes = nodes, .report = report};
+	struct group *groups = calloc(h->n + 1, sizeof(*groups));
+	struct work w = {.v = v, .nodes = nodes, .report = report, .group = groups};
 	const struct group **at = calloc(XBD_SHARDS_MAX + h->n + 1, sizeof(const struct group *));
 	enum reconcile_outcome outcome = RECONCILE_NO_MEMORY;
 
 	*report = (struct reconcile_report){0};
-	w.group = calloc(h->n + 1, sizeof(*w.group));
-	if (at && w.group) {
+	if (at && groups) {
 		find_groups(&w, h);
 		outcome = correct_volume(&w, at);
 	}
-	free(w.group);
+	free(groups);
 	free(at);
 	return outcome;
 }

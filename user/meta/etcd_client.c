@@ -63,7 +63,7 @@ char *etcd_unpack_bytes(const json_t *o, size_t *len)
 		free(bytes);
 		return NULL;
 	}
-	for (size_t i = 1; i <= 2 && n && text[have - i] == '='; i++)
+	for (size_t i = 1; i <= 2 && i <= have && n && text[have - i] == '='; i++)
 		n--;
 	bytes[n] = 0;
 	*len = (size_t)n;

@@ -110,12 +110,20 @@ static void a_replica_that_moved_is_followed(void **state)
 {
 	record_has("abc");
 	stores_hold("c", 1, make_record(2, "abc")); /* away since */
-	stores_hold("a", 1, make_record(5, "ab-d"));
+	stores_hold("ab", 1, make_record(5, "ab-d"));
 	expect(RECONCILE_CORRECTED, "ab-d");
 	expect(RECONCILE_SAME, "ab-d");
 }
 
-static void so_are_all_of_them_in_each_others_slots(void **state)
+static void a_store_that_missed_a_move_does_not_undo_it(void **state)
+{
+	record_has("ab-d");
+	stores_hold("b", 1, make_record(2, "abz"));
+	expect(RECONCILE_SAME, "ab-d");
+	assert_true(report.doubt);
+}
+
+static void replicas_are_followed_into_each_others_slots(void **state)
 {
 	record_has("abc");
 	stores_hold("B", 1, make_record(4, "a-cd"));
@@ -257,7 +265,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_record_that_is_right_stays),
 		TEST(a_replica_that_moved_is_followed),
-		TEST(so_are_all_of_them_in_each_others_slots),
+		TEST(a_store_that_missed_a_move_does_not_undo_it),
+		TEST(replicas_are_followed_into_each_others_slots),
 		TEST(a_change_that_is_not_agreed_yet_is_a_move_under_way),
 		TEST(a_move_that_the_stores_have_not_begun_stays),
 		TEST(so_does_the_successor_of_one_of_five),

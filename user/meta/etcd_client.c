@@ -63,7 +63,7 @@ char *etcd_unpack_bytes(const json_t *o, size_t *len)
 		free(bytes);
 		return NULL;
 	}
-	for (size_t i = 1; i <= 2 && n && text[have - i] == '='; i++)
+	for (size_t i = 1; i <= 2 && i <= have && n && text[have - i] == '='; i++)
 		n--;
 	bytes[n] = 0;
 	*len = (size_t)n;
@@ -110,10 +110,10 @@ static int parse_members(struct etcd_client *c, const char *urls, char *why, siz
 			url[strlen(url) - 1] = 0;
 		if (!is_url(url) || c->nmembers == MEMBERS_MAX)
 			return text_why(why, why_size, -EINVAL,
-					"\"%s\" is not understood as a member of etcd: write "
+					"metadata location \"etcd:%s\" is not understood: write "
 					"etcd:http://HOST:2379,http://HOST:2379 or the same with "
 					"https, with up to %u members",
-					url, MEMBERS_MAX);
+					urls, MEMBERS_MAX);
 		c->member[c->nmembers++] = url;
 	}
 	return 0;

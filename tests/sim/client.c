@@ -170,6 +170,8 @@ static void on_done(struct co_req *r)
 		s->total.writes++;
 		if (!r->res)
 			lines_written(q->host, q->since);
+		if (!r->res && r->kind == CO_WRITE && !q->host->nbd)
+			lines_completed(q->host, r->shard);
 		checker_write_done(&s->chk, q->w, r->res == 0);
 	} else if (r->res == 0 && r->kind == CO_READ) {
 		check_read(s, q);

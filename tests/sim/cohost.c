@@ -60,7 +60,7 @@ static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot
 		h->served_at = s->now;
 		invariants_serving(s, (unsigned)i, (uint32_t)arg);
 		checker_serving(&s->chk, h->inst, (unsigned)i, (uint32_t)arg);
-		lines_serving(h);
+		lines_serving(h, (unsigned)i, (uint32_t)arg);
 	} else if (what == CO_EVENT_FENCED) {
 		s->total.fenced++;
 		if (s->scenario == SC_calm && s->opt.standby == 100 && s->opt.lease_ms >= 200 &&

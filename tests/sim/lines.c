@@ -8,6 +8,7 @@ _Static_assert(LINES_MAX == COS_MAX, "a line for each host with coordinators");
 void lines_start(struct host *h)
 {
 	h->sim->lines.at[h->id - HOST_CO0].open_at = 0;
+	memset(h->sim->lines.at[h->id - HOST_CO0].first_epoch, 0, sizeof(uint32_t[CHECKER_SHARDS]));
 }
 
 /* As in user/export, one shard speaks for all. */
@@ -23,11 +24,27 @@ void lines_owned(struct host *h, unsigned shard, uint32_t before)
 		l->at[self].connected_at = l->at[self].open_at = 0;
 }
 
-void lines_serving(struct host *h)
+void lines_completed(struct host *h, unsigned shard)
+{
+	uint32_t *in = &h->sim->lines.written_in[shard];
+	struct co_shard_status st;
+
+	if (co_shard_status(h->co, shard, &st) && st.served_epoch > *in)
+		*in = st.served_epoch;
+}
+
+void lines_serving(struct host *h, unsigned shard, uint32_t epoch)
 {
 	struct lines *l = &h->sim->lines;
 	unsigned self = h->id - HOST_CO0;
 
+	if (!l->at[self].first_epoch[shard] && l->written_in[shard] < epoch &&
+	    l->written_in[shard] > co_last_written(h->co, shard))
+		sim_fail(h->sim,
+			 "co %u takes epoch %u for the last with writes to shard %u: it is %u",
+			 h->inst, co_last_written(h->co, shard), shard, l->written_in[shard]);
+	if (!l->at[self].first_epoch[shard])
+		l->at[self].first_epoch[shard] = epoch;
 	if (!co_is_serving(h->co))
 		return;
 	if (!l->at[self].open_at)

@@ -3,10 +3,12 @@
  * The block device of a host outlives the coordinator that it writes through, and holds data that
  * it has not written yet. It goes on with the next coordinator on its host if export/line.h says
  * that both are of one line. This checks that it never writes again after another host has written.
+ * Clients of a standby go on by co_last_written(), which is checked here, too.
  */
 #ifndef SIM_LINES_H
 #define SIM_LINES_H
 
+#include "checker.h"
 #include "export/line.h"
 
 #define LINES_MAX 6u /* hosts with coordinators */
@@ -19,7 +21,9 @@ struct lines {
 		uint64_t connected_at; /* the host has a device of this line since; 0 = none */
 		uint64_t open_at;      /* its coordinator serves all shards since; 0 = not yet */
 		uint64_t written_at;   /* when its newest acknowledged write was issued */
+		uint32_t first_epoch[CHECKER_SHARDS]; /* of its coordinator; 0 = not served yet */
 	} at[LINES_MAX];
+	uint32_t written_in[CHECKER_SHARDS]; /* last epoch in which a write was completed */
 };
 
 /* A coordinator starts on the host. */
@@ -27,7 +31,9 @@ void lines_start(struct host *h);
 /* It owns the shard; `before` is the last epoch in which a store was synced. */
 void lines_owned(struct host *h, unsigned shard, uint32_t before);
 /* It serves one more shard. */
-void lines_serving(struct host *h);
+void lines_serving(struct host *h, unsigned shard, uint32_t epoch);
+/* It has completed a write to the shard. */
+void lines_completed(struct host *h, unsigned shard);
 /* A write that a client issued at this time was acknowledged. */
 void lines_written(struct host *h, uint64_t issued_at);
 

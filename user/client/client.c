@@ -12,9 +12,10 @@
 #include "io/patience.h"
 #include "keys/keys.h"
 
-#define QUEUE_REQUESTS 8192u /* more than an NBD server or the library has buffers */
-#define SHARDS_SPARE   256u  /* by which a volume may grow while it is open */
-#define WHY	       512
+#define QUEUE_REQUESTS	8192u /* more than an NBD server or the library has buffers */
+#define SHARDS_SPARE	256u  /* by which a volume may grow while it is open */
+#define RENAME_AGAIN_NS 200000000u
+#define WHY		512
 
 /* One line "what: why" for c->why; without a why, the text of err. Returns err. */
 static int fail(struct client *c, int err, const char *what, const char *why)
@@ -93,7 +94,7 @@ static bool can_grow(const struct client *c)
 	return c->ops->grown && !c->cfg->maintenance;
 }
 
-static int start_coordinator(struct client *c)
+int client_make_coordinator(struct client *c)
 {
 	const struct client_config *a = c->cfg;
 	const struct conf_export *conf = &a->conf->export;
@@ -102,7 +103,7 @@ static int start_coordinator(struct client *c)
 		.shard_blocks = a->shard_blocks,
 		.nshards = a->nshards,
 		.shards_spare = can_grow(c) ? SHARDS_SPARE : 0,
-		.nnodes = a->nnodes,
+		.nnodes = c->nnodes,
 		.shards = a->shards,
 		.ops_max = conf->ops_max,
 		.lease_ms = conf->lease_ms,
@@ -130,21 +131,38 @@ static int start_coordinator(struct client *c)
 		if (err)
 			return fail(c, err, a->volume, NULL);
 	}
-	c->move_rate = conf->move_rate;
 	co_limit_moves(c->co, client_now(c), c->move_rate);
-	co_open(c->co, client_now(c));
-	c->has_input = true;
 	return 0;
 }
 
-/* Before anything else: a client that cannot start must not have fenced another. */
+void client_take_volume(struct client *c)
+{
+	co_open(c->co, client_now(c));
+	c->has_input = true;
+}
+
 static int plan_admin(struct client *c)
 {
 	const char *dir = c->cfg->conf->run_dir;
-	const char *kind = c->cfg->maintenance ? "maintenance" : "export";
+	const char *kind = c->cfg->maintenance ? "maintenance"
+			   : c->cfg->stands_by ? "standby"
+					       : "export";
 	int err = admin_path(c->admin_path, sizeof(c->admin_path), dir, kind, c->cfg->volume);
 
 	return err ? fail(c, err, dir, ADMIN_PATH_LONG) : 0;
+}
+
+/* The process before this one may have been killed in the other role. */
+static void remove_dead_socket(struct client *c)
+{
+	const char *kind = c->cfg->stands_by ? "export" : "standby";
+	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX];
+	struct admin *a;
+
+	if (!admin_path(path, sizeof(path), c->cfg->conf->run_dir, kind, c->cfg->volume) &&
+	    admin_pid(path) == -ECONNREFUSED &&
+	    !admin_open(&a, c->loop, path, client_handlers, c, why, sizeof(why)))
+		admin_close(a);
 }
 
 static int start_admin(struct client *c)
@@ -153,6 +171,7 @@ static int start_admin(struct client *c)
 	char why[ADMIN_WHY_MAX] = "";
 	int err;
 
+	remove_dead_socket(c);
 	do
 		err = admin_open(&c->admin, c->loop, c->admin_path, client_handlers, c, why,
 				 sizeof(why));
@@ -164,6 +183,26 @@ static int start_admin(struct client *c)
 		    "run_dir to a directory that it may write to",
 		    why);
 	return 0;
+}
+
+/* An export with the same run_dir may still have the name. Returns when to try again. */
+static uint64_t rename_admin(struct client *c)
+{
+	char why[ADMIN_WHY_MAX];
+
+	if (!c->admin_at || client_now(c) < c->admin_at)
+		return c->admin_at ? c->admin_at : UINT64_MAX;
+	net_flush(c->net);
+	admin_close(c->admin);
+	c->admin = NULL;
+	c->admin_at = 0;
+	if (plan_admin(c))
+		client_warn(c, "%s", c->why);
+	else if (admin_open(&c->admin, c->loop, c->admin_path, client_handlers, c, why,
+			    sizeof(why)))
+		c->admin_at = client_now(c) + RENAME_AGAIN_NS;
+	c->has_input = true; /* the loop has turned meanwhile */
+	return c->admin_at ? c->admin_at : UINT64_MAX;
 }
 
 int client_open(struct client *c, struct loop *loop, const struct client_config *cfg,
@@ -179,12 +218,13 @@ int client_open(struct client *c, struct loop *loop, const struct client_config 
 	c->ctx = ctx;
 	c->loop = loop;
 	c->start_ns = loop_now(loop);
+	c->move_rate = cfg->conf->export.move_rate;
 	watch.grown = can_grow(c) ? client_report_growth : NULL;
 	err = plan_admin(c);
 	if (!err)
 		err = start_net(c);
 	if (!err)
-		err = start_coordinator(c);
+		err = client_make_coordinator(c);
 	if (!err)
 		err = start_admin(c);
 	if (!err && record_watch_start(&c->records, loop, cfg, &watch, c))
@@ -244,7 +284,8 @@ static uint64_t run_request_queue(struct client *c)
 		return UINT64_MAX;
 	if (c->phase_changed)
 		request_queue_set_serving(&c->queue, client_now(c),
-					  client_is_serving(c) || co_is_fenced(c->co));
+					  client_is_serving(c) || co_is_fenced(c->co) ||
+						  c->cfg->stands_by);
 	c->phase_changed = false;
 	request_queue_run(&c->queue, client_now(c));
 	if (c->queue.failing && !failing)
@@ -263,6 +304,7 @@ uint64_t client_send(struct client *c)
 {
 	uint64_t deadline = earlier_of(run_request_queue(c), client_ask_nodes(c));
 
+	deadline = earlier_of(deadline, rename_admin(c));
 	record_watch_set_rest(c->records, co_is_resting(c->co));
 	net_flush(c->net);
 	return earlier_of(deadline, co_deadline(c->co));

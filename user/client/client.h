@@ -13,6 +13,7 @@
  *   nodes           the storage nodes; node_address: where each of them is; record_watch: changes
  *                   of the records while the volume is in use
  *   growth          the volume grows while it is in use
+ *   standby         the volume is left to another host, or taken from one
  *   moves           replicas that move to other nodes
  *   event_log       what the coordinator reports, as lines for people
  *   status          answers on the control socket
@@ -24,11 +25,12 @@
 #include "client/node_address.h"
 #include "client/request_queue.h"
 #include "config/config.h"
-#include "coordinator/coordinator.h"
+#include "coordinator/standby.h"
 #include "io/log.h"
 #include "net/net.h"
 
-#define CLIENT_WHY_MAX 1024
+#define CLIENT_WHY_MAX	 1024
+#define CLIENT_SUMMON_MS 10000u /* how long a standby tries to get the volume when told to */
 
 struct client_node {
 	char name[XBD_NAME_MAX + 1];
@@ -56,6 +58,10 @@ struct client_config {
 	bool maintenance;
 	/* Whoever may not make the control socket does without: no error. */
 	bool admin_optional;
+	bool stands_by;	       /* its control socket is of the kind "standby" */
+	bool standby_named;    /* the record names this host */
+	uint32_t standby_rank; /* its place there, or the one behind all that are named */
+	uint32_t digest;       /* of the record, as by meta_volume_digest() */
 };
 
 /* What the client tells its user. Callbacks must not call the client. */
@@ -86,6 +92,9 @@ struct client {
 	struct net *net;
 	struct admin *admin;
 	char admin_path[ADMIN_PATH_MAX];
+	uint64_t admin_at;	 /* when the control socket is to get its new name; 0 = it has it */
+	uint64_t summoned_until; /* a command has told the standby to get the volume */
+	bool returns;		 /* set by the user: it stands by after it was fenced */
 	uint64_t start_ns;
 	uint64_t move_rate;	  /* as in co_limit_moves() */
 	char why[CLIENT_WHY_MAX]; /* client_open has failed: one line */
@@ -119,11 +128,22 @@ struct client {
 };
 
 /*
- * Open the volume; *c is zeroed. Requests may be submitted from now on: they wait until it is
- * served. An error leaves one line in c->why; client_close comes after it, too.
+ * Make all ready that can fail; *c is zeroed. No other host is disturbed yet. An error leaves one
+ * line in c->why; client_close comes after it, too.
  */
 int client_open(struct client *c, struct loop *loop, const struct client_config *cfg,
 		const struct client_ops *ops, void *ctx);
+/* Open the volume. Requests may be submitted from now on: they wait until it is served. */
+void client_take_volume(struct client *c);
+/* In its place: open it when it is free. client_end_standby follows once it is served. */
+void client_stand_by(struct client *c, const struct co_standby_config *cfg);
+void client_end_standby(struct client *c);
+/* No request is unfinished: close the volume, or forget it if this host was fenced. Then it is as
+ * after client_open, and so are errors. */
+int client_leave(struct client *c, bool hands_over);
+bool client_is_summoned(const struct client *c);
+/* Of the volume's record as it was last read; 0 = it has not been read. */
+uint32_t client_record_digest(const struct client *c);
 /* The end in two steps: what calls from outside need, then the rest. `finished`: no request is
  * unfinished, so that the leases can be given back. */
 void client_stop(struct client *c, bool finished);

@@ -214,10 +214,10 @@ void client_log_event(struct client *c, enum co_event what, uint32_t shard, uint
 			break;
 		}
 		client_warn(
-			c,
-			"fenced: a newer writer has opened volume %s (shard %u, epoch %llu); every "
-			"request fails from now on",
-			c->cfg->volume, shard, n);
+			c, "fenced: a newer writer has opened volume %s (shard %u, epoch %llu); %s",
+			c->cfg->volume, shard, n,
+			c->returns ? "requests wait until it is back"
+				   : "every request fails from now on");
 		break;
 	case CO_EVENT_OWNED:
 		if (c->ops->owned)

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -108,9 +109,23 @@ void client_plan_free(struct client_plan *p)
 	memset(p, 0, sizeof(*p));
 }
 
+int client_plan_find_standby(const struct meta_volume *v, const struct xbd_conf *conf)
+{
+	char host[256] = "";
+
+	(void)gethostname(host, sizeof(host) - 1);
+	host[strcspn(host, ".")] = 0;
+	return meta_standby_find(&v->standbys, conf->export.host[0] ? conf->export.host : host);
+}
+
 struct client_config client_plan_config(const struct client_plan *p, const struct xbd_conf *conf)
 {
+	int place = client_plan_find_standby(&p->v, conf);
+
 	return (struct client_config){
+		.standby_named = place >= 0,
+		.standby_rank = place >= 0 ? (uint32_t)place : p->v.standbys.n,
+		.digest = meta_volume_digest(&p->v),
 		.conf = conf,
 		.volume = p->v.name,
 		.uuid = p->v.uuid,

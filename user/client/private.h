@@ -17,6 +17,12 @@ __attribute__((format(printf, 2, 3))) void client_info(const struct client *c, c
 __attribute__((format(printf, 2, 3))) void client_warn(const struct client *c, const char *fmt,
 						       ...);
 
+/* client.c */
+int client_make_coordinator(struct client *c);
+
+/* standby.c */
+json_t *client_handle_take(void *ctx, const json_t *req);
+
 /* transport.c: messages between the coordinator and the nodes */
 extern const struct co_effects client_co_ops;
 extern const struct net_ops client_net_ops;

@@ -35,6 +35,7 @@ struct shared {
 	uint32_t n;
 	struct client_plan *grown; /* that the loop does not know yet */
 	bool numbers_reused;	   /* ... with it */
+	uint32_t digest;	   /* of the volume's record; atomic */
 	bool rests, woken, ended, thread_ended, abandoned;
 	int fd;	     /* wakes the loop */
 	int stop_fd; /* ends the thread's waiting for a server */
@@ -134,10 +135,14 @@ static struct client_plan *read_growth(struct shared *s, struct meta *m)
 	struct client_plan *p;
 	struct meta_volume v;
 	uint64_t version;
+	uint32_t digest;
 
 	if (meta_volume_version(m, s->volume, &version) ||
 	    (version == s->version && !meta_is_snapshot(m)) || meta_volume_get(m, s->volume, &v))
 		return NULL;
+	digest = meta_volume_digest(&v);
+	if (__atomic_exchange_n(&s->digest, digest, __ATOMIC_RELAXED) != digest)
+		(void)eventfd_write(s->fd, 1);
 	if (!uuid_equal(&v.uuid, &s->uuid) || v.size <= s->size) {
 		s->version = v.version;
 		meta_volume_free(&v);
@@ -358,6 +363,11 @@ void record_watch_set_rest(struct record_watch *r, bool rests)
 	if (!rests) /* changes of this time may not have been read yet */
 		pthread_cond_signal(&r->s->wake);
 	pthread_mutex_unlock(&r->s->lock);
+}
+
+uint32_t record_watch_digest(const struct record_watch *r)
+{
+	return r ? __atomic_load_n(&r->s->digest, __ATOMIC_RELAXED) : 0;
 }
 
 void record_watch_wake(struct record_watch *r)

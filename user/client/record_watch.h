@@ -29,6 +29,8 @@ int record_watch_start(struct record_watch **out, struct loop *l, const struct c
 /* One more node to watch. w may be NULL, here and below. */
 void record_watch_add(struct record_watch *w, const struct client_node *node);
 void record_watch_set_rest(struct record_watch *w, bool rests);
+/* As by meta_volume_digest(), if ops->grown is set; 0 = not read yet. A change wakes the loop. */
+uint32_t record_watch_digest(const struct record_watch *w);
 /* Read a directory now. */
 void record_watch_wake(struct record_watch *w);
 void record_watch_stop(struct record_watch *w);

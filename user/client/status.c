@@ -186,6 +186,7 @@ const struct admin_handler client_handlers[] = {
 	{"pause_moves", client_handle_pause},
 	{"cancel_moves", client_handle_cancel},
 	{"read_records", handle_read_records},
+	{"take", client_handle_take},
 	{"node", client_handle_node},
 	{NULL, NULL},
 };

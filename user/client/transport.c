@@ -52,7 +52,9 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 
 	if (m->h.type == XBD_T_INFO_R) {
 		client_take_node_info(c, m);
-		return;
+		if (!c->cfg->stands_by)
+			return;
+		node = m->from < NET_PEERS_MAX ? c->node_of_peer[m->from] : UINT8_MAX;
 	}
 	if (node == UINT8_MAX || !c->co) {
 		c->strangers++;

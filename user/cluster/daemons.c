@@ -25,7 +25,7 @@ static bool split_name(const char *file, char kind[16], char name[XBD_NAME_MAX +
 	snprintf(kind, 16, "%.*s", (int)(k < 15 ? k : 15), file);
 	memcpy(name, file + k + 1, n);
 	name[n] = 0;
-	return !strcmp(kind, "node") || !strcmp(kind, "export");
+	return !strcmp(kind, "node") || !strcmp(kind, "export") || !strcmp(kind, "standby");
 }
 
 static int is_socket(const struct dirent *e)
@@ -33,6 +33,12 @@ static int is_socket(const struct dirent *e)
 	char kind[16], name[XBD_NAME_MAX + 1];
 
 	return split_name(e->d_name, kind, name);
+}
+
+/* A standby knows nothing of its volume's state: cmd/waiting.h has what there is to say of it. */
+static bool is_asked(const char *kind, const char *cmd)
+{
+	return strcmp(kind, "standby") || !strcmp(cmd, "load_keys");
 }
 
 /* One question to one daemon. */
@@ -96,7 +102,7 @@ json_t *daemons_ask_all(const char *run_dir, const char *const *cmds, const char
 			struct question *one = &q[n];
 
 			if (!split_name(e[i]->d_name, one->kind, one->name) ||
-			    (only && strcmp(only, one->name)))
+			    (only && strcmp(only, one->name)) || !is_asked(one->kind, cmds[k]))
 				continue;
 			one->cmd = cmds[k];
 			one->too_long = admin_path(one->path, sizeof(one->path), run_dir, one->kind,
@@ -140,7 +146,7 @@ unsigned exports_tell(const char *run_dir, const json_t *req, unsigned *older)
 	for (int i = 0; i < n; i++) {
 		json_t *answer = NULL;
 
-		if (split_name(e[i]->d_name, kind, name) && !strcmp(kind, "export") &&
+		if (split_name(e[i]->d_name, kind, name) && strcmp(kind, "node") &&
 		    !admin_path(path, sizeof(path), run_dir, kind, name)) {
 			int err = admin_request(path, req, &answer, why, sizeof(why));
 

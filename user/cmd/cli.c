@@ -89,3 +89,23 @@ const char *cli_cell(uint64_t bytes)
 		memmove(blank, blank + 1, strlen(blank));
 	return text;
 }
+
+const char *cli_standbys(const struct meta_standbys *s)
+{
+	static char text[sizeof(s->host) + 1];
+	size_t at = 0;
+
+	for (uint32_t i = 0; i < s->n; i++)
+		at += (size_t)snprintf(text + at, sizeof(text) - at, "%s%s", i ? "," : "",
+				       s->host[i]);
+	return s->n ? text : "-";
+}
+
+json_t *cli_standbys_json(const struct meta_standbys *s)
+{
+	json_t *list = json_array();
+
+	for (uint32_t i = 0; i < s->n; i++)
+		json_array_append_new(list, json_string(s->host[i]));
+	return list;
+}

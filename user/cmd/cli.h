@@ -49,7 +49,10 @@ int cli_json(json_t *o);
 
 /* Text of a UUID that lives until the fourth call from now. */
 const char *cli_uuid(const struct xbd_uuid *u);
-/* Size for humans, likewise. */
+/* "a,b" or "-"; lives until the next call. */
+const char *cli_standbys(const struct meta_standbys *s);
+json_t *cli_standbys_json(const struct meta_standbys *s);
+/* Size for humans, as cli_uuid. */
 const char *cli_size(uint64_t bytes);
 /* The same for a cell of a table, which programs may cut at blanks: "1.5GiB". */
 const char *cli_cell(uint64_t bytes);

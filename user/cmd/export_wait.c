@@ -71,7 +71,7 @@ static int try_once(struct cli *c, const char *volume, unsigned timeout_ms, stru
 {
 	int err = volume_look_up(&c->cluster, volume, timeout_ms, v);
 
-	if (!err) {
+	if (!err && !cmd_opt(&c->line, "standby")) {
 		err = look(c, v);
 		if (err)
 			meta_volume_free(v);
@@ -104,4 +104,28 @@ int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct m
 	if (*said)
 		service_tell("STATUS=");
 	return 0;
+}
+
+int export_check_free(struct cli *c, const struct meta_volume *v)
+{
+	const unsigned lease_us = (c->conf.export.lease_ms + c->conf.export.lease_ms / 4) * 1000;
+	bool said = false;
+	int err;
+
+	while ((err = look(c, v)) == -ENOTCONN) { /* it could not be opened now either */
+		if (!said)
+			cli_note("%s: waiting", c->cluster.why);
+		said = true;
+		sleep(LOOK_EVERY_S);
+	}
+	if (err == -EBUSY) { /* the lease of a host that has just died */
+		usleep(lease_us < 1000000 ? lease_us : 999999);
+		err = look(c, v);
+	}
+	if (err == -EBUSY)
+		return cli_fail(c,
+				"another host serves volume %s: add --standby to follow it, or "
+				"--take-over to end its writing",
+				v->name);
+	return err == -EAGAIN ? 0 : cli_result(c, err);
 }

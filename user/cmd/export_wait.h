@@ -15,5 +15,7 @@
  * volume_look_up.
  */
 int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v);
+/* 0, or CMD_FAILED after a message if another host serves the volume. */
+int export_check_free(struct cli *c, const struct meta_volume *v);
 
 #endif

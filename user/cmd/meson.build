@@ -9,7 +9,7 @@ foreach name : [
     'key-status', 'map', 'node-add', 'node-drain', 'node-info', 'node-list', 'node-remove', 'node-run',
     'rebalance', 'stats', 'status', 'store-check',
     'store-format', 'store-info', 'trace', 'unmap', 'volume-create', 'volume-delete', 'volume-info', 'volume-move',
-    'volume-resize', 'witness-run',
+    'volume-handover', 'volume-resize', 'volume-standby', 'witness-run',
     'node-join']
     man_texts += files('man/commands' / name + '.txt')
     man_pages += 'xbd-' + name + '.1'
@@ -36,7 +36,7 @@ xbd = executable('xbd', 'balance.c', 'balance_run.c', 'bench.c', 'bench_load.c',
     'node.c', 'offline.c', 'out.c', 'progress.c', 'run_export.c', 'stats.c', 'status.c', 'store_check.c',
     'store_format.c', 'store_info.c', 'trace.c', 'trace_show.c', 'tracer.c', 'unmap.c', 'volume.c', 'volume_change.c',
     'volume_create.c', 'volume_move.c', 'witness.c', 'xbd.c', bpf_skel['trace'],
-    'export_wait.c', 'node_join.c', 'unit.c', 'waiting.c',
+    'export_wait.c', 'node_join.c', 'standby.c', 'unit.c', 'waiting.c',
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
     dependencies: [cli, warn, metrics, cluster, host, store, io, export, library_static, trace, dep_bpf],

@@ -164,6 +164,11 @@ static const struct cmd_opt opts_volume_move[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_volume_standby[] = {
+	{"none", NULL, OPT_FLAG, .text = "name no host"},
+	{NULL},
+};
+
 static const struct cmd_opt opts_volume_delete[] = {
 	{"force", NULL, OPT_FLAG,
 	 .text = "go on when nodes do not answer; what they hold of the volume stays on their "
@@ -176,6 +181,11 @@ static const struct cmd_opt opts_export[] = {
 	 .text = "take the volume from no host that uses it: wait until that closes it or is "
 		 "silent "
 		 "for 5 seconds"},
+	{"standby", NULL, OPT_FLAG,
+	 .text = "let clients in at once, and take the volume when the host that has it ends"},
+	{"take-over", NULL, OPT_FLAG,
+	 .text = "take the volume from a host that serves it, whatever export.take_over says"},
+	{"host", "NAME", OPT_CONF, "export.host", .text = "name of this host among the standbys"},
 	{"unix", "PATH", OPT_CONF, "export.unix", .text = "Unix socket for NBD clients"},
 	{"unix-group", "GROUP", OPT_CONF, "export.unix_group",
 	 .text = "group whose members may connect to it"},

@@ -16,7 +16,9 @@
 #include "cmd/cli.h"
 #include "cmd/export_wait.h"
 #include "cmd/maintenance.h"
+#include "cmd/waiting.h"
 #include "export/export.h"
+#include "io/log.h"
 
 /* Slots of shard `i` that are on this node. */
 static uint8_t slots_on(const struct client_plan *p, uint32_t i, const char *node)
@@ -84,13 +86,94 @@ static void free_plan(struct client_plan *p)
 	free(p);
 }
 
+/* What an export calls back for while it stands by. */
+struct standby {
+	struct cli *c;
+	struct client_plan plan[2]; /* the one in use, and the one before or after it */
+	unsigned next;
+	int waiting_fd;
+};
+
+static struct client_config make_config(struct cli *c, const struct client_plan *p)
+{
+	struct client_config cfg = client_plan_config(p, &c->conf);
+
+	cfg.read_only = cmd_opt(&c->line, "read-only") != NULL;
+	cfg.stands_by = cmd_opt(&c->line, "standby") != NULL;
+	return cfg;
+}
+
+static int look_up_again(void *ctx, struct client_config *volume)
+{
+	struct standby *s = ctx;
+	struct cluster *cl = &s->c->cluster;
+	struct client_plan *p = &s->plan[s->next];
+	struct meta_volume v;
+	int err = volume_look_up(cl, s->c->line.arg[0], LOOK_UP_QUICK_MS, &v);
+
+	client_plan_free(p);
+	if (!err)
+		err = client_plan_load(p, cl->meta, &v, cl->why, sizeof(cl->why));
+	cluster_close(cl);
+	if (err)
+		return log_failed(err, "the record of the volume has changed", cl->why);
+	*volume = make_config(s->c, p);
+	s->next ^= 1;
+	return 0;
+}
+
+static void tell_waiting(void *ctx, bool well, const char *text)
+{
+	struct standby *s = ctx;
+	const char *run_dir = s->c->conf.run_dir, *volume = s->c->line.arg[0];
+
+	if (!text) {
+		waiting_end(s->waiting_fd, run_dir, volume);
+		s->waiting_fd = -1;
+		return;
+	}
+	if (s->waiting_fd < 0)
+		s->waiting_fd = waiting_begin(run_dir, volume);
+	waiting_tell(s->waiting_fd, well, text);
+}
+
+static int run_export(struct cli *c, const struct client_plan *p)
+{
+	struct standby *s = calloc(1, sizeof(*s));
+	struct export_args args = {
+		.volume = make_config(c, p),
+		.export_name = cmd_opt(&c->line, "name"),
+		.quiet = cmd_opt(&c->line, "quiet") != NULL,
+		.ctx = s,
+		.look_up = look_up_again,
+		.tell = tell_waiting,
+	};
+	int err;
+
+	if (!s)
+		return cli_fail(c, "out of memory");
+	s->c = c;
+	s->waiting_fd = -1;
+	if (cmd_opt(&c->line, "lost")) /* holds once: a standby looks the volume up again */
+		args.volume.digest = 0;
+	err = export_run(&args);
+	tell_waiting(s, true, NULL);
+	client_plan_free(&s->plan[0]);
+	client_plan_free(&s->plan[1]);
+	free(s);
+	return err;
+}
+
+static bool needs_free_volume(struct cli *c, const struct meta_volume *v)
+{
+	return c->conf.export.take_over == CONF_TAKE_IF_FREE && !cmd_opt(&c->line, "take-over") &&
+	       !cmd_opt(&c->line, "standby") && !cmd_opt(&c->line, "wait") &&
+	       !cmd_opt(&c->line, "lost") && client_plan_find_standby(v, &c->conf) < 0;
+}
+
 /* 0, an error of export_run, or CMD_FAILED after a message. */
 static int export_once(struct cli *c, unsigned timeout_ms)
 {
-	struct export_args args = {
-		.export_name = cmd_opt(&c->line, "name"),
-		.quiet = cmd_opt(&c->line, "quiet") != NULL,
-	};
 	struct client_plan *p = calloc(1, sizeof(*p));
 	struct meta_volume v;
 	int err;
@@ -105,13 +188,24 @@ static int export_once(struct cli *c, unsigned timeout_ms)
 		err = load_plan(p, c, &v);
 	if (!err)
 		err = mark_lost(c, p);
+	if (!err && needs_free_volume(c, &p->v))
+		err = export_check_free(c, &p->v);
 	cluster_close(&c->cluster);
-	args.volume = client_plan_config(p, &c->conf);
-	args.volume.read_only = cmd_opt(&c->line, "read-only") != NULL;
 	if (!err)
-		err = export_run(&args);
+		err = run_export(c, p);
 	free_plan(p);
 	return err;
+}
+
+static bool are_options_at_odds(struct cli *c)
+{
+	static const char *const pairs[][2] = {
+		{"standby", "take-over"}, {"standby", "lost"}, {"wait", "take-over"}};
+
+	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++)
+		if (cmd_opt(&c->line, pairs[i][0]) && cmd_opt(&c->line, pairs[i][1]))
+			return cli_fail(c, "give --%s or --%s, not both", pairs[i][0], pairs[i][1]);
+	return false;
 }
 
 int cmd_export(struct cli *c)
@@ -119,9 +213,11 @@ int cmd_export(struct cli *c)
 	sigset_t signals;
 	int err;
 
+	if (are_options_at_odds(c))
+		return CMD_USAGE;
 	sigprocmask(SIG_SETMASK, NULL, &signals);
 	err = export_once(c, LOOK_UP_QUICK_MS);
-	if (err == -XBD_ESTALE) { /* no client was let in, and the nodes answer by now */
+	if (err == -XBD_ESTALE) { /* no request has run, and the nodes answer by now */
 		sigprocmask(SIG_SETMASK, &signals, NULL); /* no loop takes them while it waits */
 		err = export_once(c, LOOK_UP_PATIENT_MS);
 	}

@@ -126,7 +126,8 @@ static int take_look(struct cli *c, const json_t *before, struct look *l)
 	json_t *first = NULL;
 
 	*l = (struct look){.daemons = daemons_ask(c->conf.run_dir, "status", name, &problem)};
-	if (problem || (name && !json_array_size(l->daemons))) {
+	l->waiting = waiting_list(c->conf.run_dir, name);
+	if (problem || (name && !json_array_size(l->daemons) && !json_array_size(l->waiting))) {
 		release_look(l);
 		if (problem)
 			return cli_fail(c, "cannot read %s: %s", c->conf.run_dir, problem);
@@ -149,7 +150,6 @@ static int take_look(struct cli *c, const json_t *before, struct look *l)
 	json_decref(first);
 	if (!name)
 		l->cluster = survey_cluster(c, l->daemons, l->warnings);
-	l->waiting = name ? json_array() : waiting_list(c->conf.run_dir);
 	warn_of_waiting(l);
 	if (!json_array_size(l->daemons) && !json_array_size(l->waiting))
 		warn_of_nothing(c, l);

@@ -82,6 +82,8 @@ struct cmd_arg {
 	X(volume_info)                                                                             \
 	X(volume_resize)                                                                           \
 	X(volume_move)                                                                             \
+	X(volume_standby)                                                                          \
+	X(volume_handover)                                                                         \
 	X(volume_delete)                                                                           \
 	X(export)                                                                                  \
 	X(map)                                                                                     \

@@ -76,7 +76,7 @@ static bool read_line(const char *run_dir, const char *volume, char line[LINE_BY
 	return n > 0;
 }
 
-json_t *waiting_list(const char *run_dir)
+json_t *waiting_list(const char *run_dir, const char *volume)
 {
 	struct tree_names names = tree_list("%s", run_dir);
 	const size_t prefix = strlen(PREFIX), suffix = strlen(SUFFIX);
@@ -92,7 +92,8 @@ json_t *waiting_list(const char *run_dir)
 		    strcmp(name + len - suffix, SUFFIX))
 			continue;
 		name[len - suffix] = 0;
-		if (!read_line(run_dir, name + prefix, line))
+		if ((volume && strcmp(volume, name + prefix)) ||
+		    !read_line(run_dir, name + prefix, line))
 			continue;
 		standby = !strncmp(line, STANDBY, strlen(STANDBY));
 		json_array_append_new(list, json_pack("{s:s, s:s, s:b}", "name", name + prefix,

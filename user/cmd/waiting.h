@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Exports that wait for their turn. They have no control socket yet, so each leaves a file beside
- * those, locked as long as it waits, with one line: why.
+ * Exports that wait for their turn. Each leaves a file beside the control sockets,
+ * locked as long as it waits, with one line: why.
  */
 #ifndef XBD_CMD_WAITING_H
 #define XBD_CMD_WAITING_H
@@ -15,7 +15,7 @@ int waiting_begin(const char *run_dir, const char *volume);
 void waiting_tell(int fd, bool standby, const char *why);
 void waiting_end(int fd, const char *run_dir, const char *volume);
 
-/* [{"name","why","standby"}] of this host. */
-json_t *waiting_list(const char *run_dir);
+/* [{"name","why","standby"}] of this host; volume: NULL = of all. */
+json_t *waiting_list(const char *run_dir, const char *volume);
 
 #endif

@@ -36,6 +36,7 @@ enum conf_kind {
 };
 
 enum conf_tls { CONF_TLS_AUTO, CONF_TLS_OFF, CONF_TLS_ON, CONF_TLS_REQUIRE };
+enum conf_take_over { CONF_TAKE_ALWAYS, CONF_TAKE_IF_FREE };
 enum conf_on_no_quorum { CONF_SUSPEND, CONF_IO_ERROR };
 
 struct conf_node {
@@ -71,6 +72,8 @@ struct conf_export {
 	bool tcp_without_tls;
 	uint32_t connections_max;
 	uint32_t handshake_ms;
+	uint32_t take_over; /* enum conf_take_over */
+	char host[XBD_NAME_MAX + 1];
 	char listen[XBD_ADDR_TEXT];
 	char interface[16];
 	uint32_t transport; /* enum net_transport */
@@ -198,6 +201,12 @@ struct xbd_conf {
 	  "connections of NBD clients at once")                                                    \
 	X("export", "handshake_ms", export.handshake_ms, NUMBER, "10000", 100, 600000, NULL,       \
 	  "a client that has not finished the handshake by then is dropped, milliseconds")         \
+	X("export", "take_over", export.take_over, CHOICE, "always", 0, 0, "always|if-free",       \
+	  "xbd export of a volume that another host serves: take it, or refuse unless this host "  \
+	  "is a named standby or --take-over is given")                                            \
+	X("export", "host", export.host, NAME, "", 0, 0, NULL,                                     \
+	  "name of this host among the standbys of volumes; empty = the first part of its host "   \
+	  "name")                                                                                  \
 	X("export", "listen", export.listen, ADDR, "", 0, 0, NULL,                                 \
 	  "own address for talking to storage nodes; empty = whichever this host has, also later") \
 	X("export", "interface", export.interface, TEXT, "", 0, 0, NULL,                           \

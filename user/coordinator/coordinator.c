@@ -313,6 +313,12 @@ void co_close(struct co *co, uint64_t now_ns)
 			co_lease_release(&co->shards[i]);
 }
 
+void co_leave(struct co *co)
+{
+	co->fenced = true;
+	fail_requests(co);
+}
+
 bool co_is_outdated(const struct co *co)
 {
 	for (uint32_t i = 0; i < co->cfg.nshards; i++) {

@@ -202,6 +202,7 @@ struct co_replica_status {
 
 struct co_shard_status {
 	uint32_t id, epoch;
+	uint32_t served_epoch; /* the last one in which it served; 0 = none */
 	enum co_shard_phase phase;
 	uint8_t n, w;
 	uint64_t inflight;

@@ -49,5 +49,10 @@ enum co_handover {
 };
 /* Has a standby asked for the volume just now? A tick is due when that changes by itself. */
 enum co_handover co_handover_state(const struct co *co);
+/* After co_close: gives back the buffers that slow replicas still needed. Only co_free follows. */
+void co_leave(struct co *co);
+
+/* Of a shard that serves: no other owner has completed a write to it in a later epoch than this. */
+uint32_t co_last_written(const struct co *co, uint32_t index);
 
 #endif

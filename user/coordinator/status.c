@@ -60,6 +60,7 @@ bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status
 	*out = (struct co_shard_status){
 		.id = sh->id,
 		.epoch = sh->epoch,
+		.served_epoch = sh->recovery.served_epoch,
 		.phase = sh->phase == CO_SERVING && sh->leases.suspended ? CO_SUSPENDED : sh->phase,
 		.n = sh->record.n ? sh->record.n : sh->catalogue.n,
 		.w = sh->record.w ? sh->record.w : sh->catalogue.w,

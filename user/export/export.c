@@ -17,32 +17,7 @@
 #define STOP_MS 5000u /* how long requests may take to end when asked to stop */
 #define WHY	512
 
-static void log_line(void *ctx, bool warning, const struct log_subject *about, const char *text)
-{
-	log_about(about);
-	if (warning)
-		log_warn("%s", text);
-	else
-		log_info("%s", text);
-	log_about(NULL);
-}
-
-static void resize_server(void *ctx, uint64_t size)
-{
-	struct export *x = ctx;
-
-	if (x->nbd)
-		nbd_server_resize(x->nbd, size);
-}
-
-static const struct client_ops client_callbacks = {
-	.log = log_line,
-	.owned = export_own_epoch,
-	.grown = resize_server,
-	.add_status = export_add_status,
-	.add_stats = export_add_stats,
-};
-
+/* The volume is opened last: an export that cannot start must not have fenced another. */
 static int start_all(struct export *x)
 {
 	char why[WHY] = "";
@@ -51,7 +26,6 @@ static int start_all(struct export *x)
 
 	if (err)
 		return err;
-	/* Before anything else: an export that cannot start must not have fenced another. */
 	err = export_plan_line(x);
 	if (err)
 		return log_failed(err, volume->conf->run_dir, ADMIN_PATH_LONG);
@@ -59,10 +33,22 @@ static int start_all(struct export *x)
 		err = export_plan_clients(x, why, sizeof(why));
 	if (err)
 		return log_failed(err, "NBD socket", why);
-	err = client_open(&x->client, &x->daemon.loop, volume, &client_callbacks, x);
-	if (err)
+	err = export_open_client(x, volume);
+	if (err) {
 		log_warn("%s", x->client.why);
-	return err;
+		return err;
+	}
+	err = volume->maintenance ? 0 : export_listen(x, why);
+	if (err)
+		return log_failed(err, "cannot listen for NBD clients", why);
+	x->standby.digest = volume->digest;
+	if (volume->stands_by) {
+		export_stand_by(x);
+		export_admit_clients(x);
+	} else {
+		client_take_volume(&x->client);
+	}
+	return 0;
 }
 
 static void handle_nbd_end(void *ctx)
@@ -82,7 +68,7 @@ static int finish_requests(struct export *x)
 {
 	int err;
 
-	if (!x->nbd || co_is_fenced(x->client.co)) {
+	if (x->standby.role == EXPORT_OPENS || co_is_fenced(x->client.co)) {
 		x->nbd_ended = true;
 		return 0;
 	}
@@ -126,6 +112,7 @@ int export_run(const struct export_args *args)
 	stop_err = stop_all(x);
 	if (x->line.id)
 		export_leave_device(x, err == -XBD_EFENCED);
+	free(x->standby.epoch);
 	free(x);
 	err = err ? err : stop_err;
 	if (!err)

@@ -6,8 +6,10 @@
  * The files of this directory:
  *   export          start and end of the process
  *   turn            what it does in each turn of the loop, in order
+ *   volume          what the client of the volume tells it
  *   listen          the NBD server; client_access: which clients it lets in
  *   mapped          the block device that `xbd map` made; line: whether it may go on
+ *   standby         the volume is taken from another host, or left to one
  *   status          what it adds to the answers on the control socket
  */
 #ifndef XBD_EXPORT_H
@@ -20,13 +22,20 @@ struct export_args {
 	struct client_config volume; /* for maintenance: no NBD client is let in */
 	const char *export_name;     /* that NBD clients ask for; NULL = volume */
 	bool quiet;		     /* no log lines about what is normal */
+	/* For a standby, which every export but one for maintenance can become. */
+	void *ctx;
+	/* Look the volume up again. What *volume points to stays until the second success from now.
+	 * 0, or an error that has been logged. */
+	int (*look_up)(void *ctx, struct client_config *volume);
+	/* What it waits for, and whether all is well; NULL = it has the volume. */
+	void (*tell)(void *ctx, bool well, const char *text);
 };
 
 /*
- * Serve until SIGTERM or SIGINT. Logs to standard error; when clients can connect, prints one line
- * on standard output: "ready URI". 0 = stopped as asked, all requests finished; else negative, and
- * a line has been logged: why it could not start, -XBD_EFENCED (a newer writer took the volume),
- * -ETIMEDOUT (stopped with requests unfinished).
+ * Serve until SIGTERM or SIGINT. Logs to standard error; when clients can connect, which with
+ * volume.stands_by is at once, prints one line on standard output: "ready URI". 0 = stopped as
+ * asked, all requests finished; else negative, and a line has been logged: why it could not start,
+ * -XBD_EFENCED (a newer writer took the volume), -ETIMEDOUT (stopped with requests unfinished).
  */
 int export_run(const struct export_args *args);
 

@@ -63,7 +63,7 @@ static void set_port(struct sockaddr_storage *a, uint16_t port)
 		((struct sockaddr_in *)a)->sin_port = htons(port);
 }
 
-int export_admit_clients(struct export *x, char *why)
+int export_listen(struct export *x, char *why)
 {
 	const struct client_config *a = x->client.cfg;
 	const struct conf_export *c = &a->conf->export;
@@ -79,6 +79,7 @@ int export_admit_clients(struct export *x, char *why)
 		.tcp_insecure = c->tcp_without_tls,
 		.conns_max = c->connections_max,
 		.handshake_ms = c->handshake_ms,
+		.accepts_later = true,
 	};
 	unsigned tries = 0;
 	int err;
@@ -112,7 +113,8 @@ static size_t append_escaped(char *buf, size_t size, size_t at, const char *text
 	return at;
 }
 
-void export_format_uri(const struct export *x, char *buf, size_t size)
+/* The URI of the first address. */
+static void format_uri(const struct export *x, char *buf, size_t size)
 {
 	size_t at;
 
@@ -126,4 +128,13 @@ void export_format_uri(const struct export *x, char *buf, size_t size)
 				      x->tcp_text);
 		append_escaped(buf, size, at, x->name);
 	}
+}
+
+void export_admit_clients(struct export *x)
+{
+	char uri[EXPORT_URI_MAX];
+
+	nbd_server_accept(x->nbd);
+	format_uri(x, uri, sizeof(uri));
+	log_ready(uri);
 }

@@ -13,13 +13,31 @@
 
 #define EXPORT_URI_MAX 1024
 
+enum export_role { EXPORT_OPENS, EXPORT_SERVES, EXPORT_LEAVES, EXPORT_STANDS_BY };
+
+struct export_standby {
+	enum export_role role;
+	bool returns;	     /* it stands by after it was fenced */
+	uint32_t *epoch;     /* by shard: in which this host had the volume last */
+	uint32_t nepochs;    /* 0 = it never had it */
+	uint32_t released;   /* as in struct co_standby_config */
+	uint64_t since_ns;   /* it stands by since then */
+	uint32_t digest;     /* of the record that the client was opened by */
+	uint64_t look_at_ns; /* the record is not looked up again before */
+	bool looked_again;   /* ... because the stores knew more */
+	enum co_handover last_asked;
+	bool refused;	  /* the volume is a block device here */
+	const char *told; /* what it waits for */
+};
+
 struct export
 {
 	struct daemon daemon;
 	const struct export_args *args;
 	struct client client;	/* of the volume */
 	const char *name;	/* for NBD clients */
-	struct nbd_server *nbd; /* NULL = the volume has not been served yet */
+	struct nbd_server *nbd; /* NULL = for maintenance */
+	struct export_standby standby;
 	char line_path[ADMIN_PATH_MAX];
 	struct line line; /* of exports of this host */
 	int err;	  /* why the process ends */
@@ -32,16 +50,26 @@ struct export
 	bool nbd_ended; /* the server has shut down, and all requests are finished */
 };
 
+/* volume.c */
+/* As client_open(). */
+int export_open_client(struct export *x, const struct client_config *cfg);
+
+/* standby.c */
+/* Hold the requests of clients until the volume is free. */
+void export_stand_by(struct export *x);
+/* In each turn, once clients are let in. */
+void export_run_standby(struct export *x);
+
 /* turn.c */
 int export_turn(struct daemon *d, bool may_sleep);
 
 /* listen.c: where NBD clients connect */
 /* Finds what is wrong with the settings, before anything else is started. */
 int export_plan_clients(struct export *x, char *why, size_t why_size);
-/* Start the NBD server. */
-int export_admit_clients(struct export *x, char *why);
-/* The URI of the first address. */
-void export_format_uri(const struct export *x, char *buf, size_t size);
+/* Open the sockets of the NBD server. */
+int export_listen(struct export *x, char *why);
+/* Let clients in, and say so. */
+void export_admit_clients(struct export *x);
 
 /* mapped.c */
 int export_plan_line(struct export *x);

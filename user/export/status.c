@@ -18,7 +18,7 @@ static json_t *access_json(const struct export *x)
 	int days = client_access_days_left(&x->clients);
 	json_t *j = json_array();
 
-	if (!x->nbd)
+	if (x->standby.role == EXPORT_OPENS)
 		return j;
 	if (x->unix_path[0]) {
 		snprintf(address, sizeof(address), "unix:%s", x->unix_path);
@@ -41,7 +41,7 @@ static json_t *listen_json(const struct export *x)
 	char text[sizeof(x->unix_path) + 16];
 	json_t *j = json_array();
 
-	if (!x->nbd)
+	if (x->standby.role == EXPORT_OPENS)
 		return j;
 	if (x->unix_path[0]) {
 		snprintf(text, sizeof(text), "unix:%s", x->unix_path);

@@ -21,9 +21,6 @@ static void stop_with_error(struct export *x, int err)
 /* Let clients in once the volume is served; give up if another host has taken it over before. */
 static void wait_for_volume(struct export *x)
 {
-	char why[NBD_WHY] = "", uri[EXPORT_URI_MAX];
-	int err;
-
 	if (co_is_fenced(x->client.co)) {
 		stop_with_error(x, -XBD_EFENCED);
 		return;
@@ -35,13 +32,8 @@ static void wait_for_volume(struct export *x)
 	}
 	if (!co_is_serving(x->client.co) || x->args->volume.maintenance)
 		return;
-	err = export_admit_clients(x, why);
-	if (err) {
-		stop_with_error(x, log_failed(err, "cannot listen for NBD clients", why));
-		return;
-	}
-	export_format_uri(x, uri, sizeof(uri));
-	log_ready(uri);
+	x->standby.role = EXPORT_SERVES;
+	export_admit_clients(x);
 	export_resume_device(x);
 }
 
@@ -61,9 +53,13 @@ int export_turn(struct daemon *d, bool may_sleep)
 		nbd_server_run(x->nbd);
 		client_step(&x->client);
 	}
+	if (x->standby.role != EXPORT_OPENS && !d->stopping)
+		export_run_standby(x);
+	if (!x->client.co) /* a standby could not go on */
+		return err;
 	/* Send what all of these have for the nodes. */
 	daemon_wake_at(d, client_send(&x->client));
-	if (!x->nbd && !d->stopping)
+	if (x->standby.role == EXPORT_OPENS && !d->stopping)
 		wait_for_volume(x);
 	return err;
 }

@@ -195,7 +195,10 @@ static int start_volume(struct xbd_volume *v, const char *name)
 	v->config.read_only = v->read_only;
 	v->config.admin_optional = true;
 	err = client_open(&v->client, &v->loop, &v->config, &client_callbacks, v);
-	return err ? lib_fail(v, err, "%s", v->client.why) : 0;
+	if (err)
+		return lib_fail(v, err, "%s", v->client.why);
+	client_take_volume(&v->client);
+	return 0;
 }
 
 int xbd_open(struct xbd_volume *v, const char *name, unsigned flags)

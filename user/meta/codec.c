@@ -238,6 +238,11 @@ static json_t *add_mode(json_t *o, const struct meta_volume *v)
 		json_object_set_new(o, "min_copies", json_integer(v->min_copies));
 	if (v->thin)
 		json_object_set_new(o, "thin", json_true());
+	if (v->standbys.n)
+		json_object_set_new(o, "standbys", json_array());
+	for (uint32_t i = 0; i < v->standbys.n; i++)
+		json_array_append_new(json_object_get(o, "standbys"),
+				      json_string(v->standbys.host[i]));
 	return o;
 }
 
@@ -321,11 +326,25 @@ static const char *shard_decode(json_t *o, struct meta_shard *s)
 struct volume_fields {
 	const char *name, *uuid, *gen;
 	json_int_t size, shard_blocks, replicas, table_no, created;
-	json_t *witness, *shards;
+	json_t *witness, *shards, *standbys;
 	const char *mode; /* NULL = majority */
 	json_int_t min_copies;
 	int thin;
 };
+
+static const char *standbys_decode(const json_t *list, struct meta_standbys *s)
+{
+	*s = (struct meta_standbys){.n = (uint32_t)json_array_size(list)};
+	if (list && (!s->n || s->n > META_STANDBYS_MAX))
+		return "standbys is no list of 1 to 16 hosts";
+	for (uint32_t i = 0; i < s->n; i++) {
+		const char *host = json_string_value(json_array_get(list, i));
+
+		if (!host || !copy_name(s->host[i], host))
+			return "the name of a standby is not valid";
+	}
+	return NULL;
+}
 
 static const char *mode_check(const struct volume_fields *f, struct meta_volume *v)
 {
@@ -336,7 +355,7 @@ static const char *mode_check(const struct volume_fields *f, struct meta_volume 
 	v->mode = f->mode ? XBD_MODE_IN_SYNC : XBD_MODE_MAJORITY;
 	v->min_copies = (uint8_t)f->min_copies;
 	v->thin = f->thin;
-	return NULL;
+	return standbys_decode(f->standbys, &v->standbys);
 }
 
 static const char *volume_check(const struct volume_fields *f, struct meta_volume *v)
@@ -373,12 +392,12 @@ static const char *volume_parse(json_t *o, struct meta_volume *v)
 	uint64_t want;
 
 	if (json_unpack_ex(o, NULL, JSON_STRICT,
-			   "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s?s, s?I, s?b}",
+			   "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s?s, s?I, s?b, s?o}",
 			   "name", &f.name, "uuid", &f.uuid, "gen", &f.gen, "size", &f.size,
 			   "shard_blocks", &f.shard_blocks, "replicas", &f.replicas, "table_no",
 			   &f.table_no, "created", &f.created, "witness", &f.witness, "shards",
-			   &f.shards, "mode", &f.mode, "min_copies", &f.min_copies, "thin",
-			   &f.thin))
+			   &f.shards, "mode", &f.mode, "min_copies", &f.min_copies, "thin", &f.thin,
+			   "standbys", &f.standbys))
 		return "keys are missing, unknown or of the wrong type";
 	bad = volume_check(&f, v);
 	if (bad)

@@ -67,6 +67,14 @@ struct meta_shard {
 	for (uint32_t i = 0; i < XBD_REPLICAS_MAX; i++)                                            \
 		if ((s)->member[i].node[0])
 
+#define META_STANDBYS_MAX 16u
+
+/* Hosts to which a volume follows its clients, in the order in which they take over. */
+struct meta_standbys {
+	uint32_t n;
+	char host[META_STANDBYS_MAX][XBD_NAME_MAX + 1];
+};
+
 struct meta_volume {
 	uint64_t version;
 	char name[XBD_NAME_MAX + 1];
@@ -82,6 +90,7 @@ struct meta_volume {
 	uint64_t created; /* seconds since 1970 */
 	uint32_t since;	  /* not stored: the numbers of new shards were used before, see wire.h */
 	struct meta_member witness; /* node[0] == 0: none */
+	struct meta_standbys standbys;
 	uint32_t nshards;
 	struct meta_shard *shards; /* owned by the struct: meta_volume_free */
 };
@@ -135,6 +144,10 @@ int meta_node_list(struct meta *m, struct meta_node **out, size_t *count);
 
 /* The caller calls meta_volume_free on success. */
 int meta_volume_get(struct meta *m, const char *name, struct meta_volume *v);
+/* The place of a host among the standbys; -1 = it is not named. */
+int meta_standby_find(const struct meta_standbys *s, const char *host);
+/* Differs if the size, the members or the standbys do. Never 0. */
+uint32_t meta_volume_digest(const struct meta_volume *v);
 /* Only the version of its record, which is cheaper. */
 int meta_volume_version(struct meta *m, const char *name, uint64_t *version);
 int meta_volume_put(struct meta *m, struct meta_volume *v);

@@ -65,6 +65,8 @@ static void finish_io(struct co_req *req)
 	struct nbd_conn *c = cmd->conn;
 
 	XBD_ASSERT(cmd->active && cmd->outstanding > 0 && c->outstanding > 0);
+	if (req->res == -XBD_EFENCED && c->env->take_back && c->env->take_back(c->env, io))
+		return;
 	XBD_PROBE(nbd_outcome, req, req->kind == CO_READ ? &io->reply : &cmd->reply,
 		  req->kind | (req->res < 0) << 8 | req->shard << 16 | (uint64_t)req->block << 32);
 	if (io->begin_ns)

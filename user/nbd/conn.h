@@ -71,6 +71,9 @@ struct nbd_env {
 	/* May the first command of a connection be executed? False: not yet; nbd_conn_run asks
 	 * again. NULL: always. */
 	bool (*may_begin)(struct nbd_env *env, struct nbd_conn *c);
+	/* The backend was fenced before it could finish a request. True: the request is kept, and
+	 * given to it again later. May be NULL. */
+	bool (*take_back)(struct nbd_env *env, struct nbd_io *io);
 	/* The client did something for which its connection gets no further. May be NULL. */
 	void (*refused)(struct nbd_env *env, struct nbd_conn *c, const char *cause);
 };

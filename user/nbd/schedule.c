@@ -26,6 +26,6 @@ void nbd_server_retry_now(struct nbd_server *s)
 {
 	s->retry = s->pool.refused = false;
 	for (unsigned i = 0; i < s->sessions_max; i++)
-		if (s->sessions[i].fd >= 0 && s->sessions[i].conn.stalled)
+		if (s->sessions[i].fd >= 0 && (s->sessions[i].conn.stalled || s->sessions[i].held))
 			nbd_session_schedule(&s->sessions[i]);
 }

@@ -28,10 +28,10 @@ static void wake_session(struct nbd_env *env, struct nbd_conn *c)
 
 static void submit_request(void *backend, struct co_req *req)
 {
-	struct nbd_server *s = backend;
+	struct nbd_io *io = container_of(req, struct nbd_io, req);
 
-	XBD_PROBE(nbd_request, req, container_of(req, struct nbd_io, req)->command->conn);
-	s->backend.submit(s->backend.ctx, req);
+	XBD_PROBE(nbd_request, req, io->command->conn);
+	nbd_hold_submit(io);
 }
 
 static void note_freed_buffer(struct nbd_pool *p)
@@ -190,6 +190,7 @@ static void set_environment(struct nbd_server *s, const struct nbd_export *e)
 	s->env.owner = s;
 	s->env.wake = wake_session;
 	s->env.may_begin = nbd_session_may_begin;
+	s->env.take_back = nbd_hold_take_back;
 	s->env.refused = log_refusal;
 	s->pool.freed = note_freed_buffer;
 	s->pool.owner = s;
@@ -263,10 +264,16 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, const struct nbd_se
 		return err;
 	}
 	set_environment(s, &cfg->export);
-	nbd_listener_start(&s->listeners[0]);
-	nbd_listener_start(&s->listeners[1]);
+	if (!cfg->accepts_later)
+		nbd_server_accept(s);
 	*out = s;
 	return 0;
+}
+
+void nbd_server_accept(struct nbd_server *s)
+{
+	nbd_listener_start(&s->listeners[0]);
+	nbd_listener_start(&s->listeners[1]);
 }
 
 static void stop_accepting(struct nbd_server *s)
@@ -300,6 +307,7 @@ void nbd_server_shutdown(struct nbd_server *s, void (*fn)(void *ctx), void *ctx)
 		if (s->sessions[i].lingers)
 			nbd_session_kill(&s->sessions[i]);
 	}
+	nbd_server_retry_now(s);
 	nbd_server_check_later(s);
 }
 

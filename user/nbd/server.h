@@ -23,6 +23,7 @@
  *     reply        replies made of the outcomes
  *     output       the bytes for the client
  *     inflight     the commands in progress; close: how a connection ends
+ *   hold         requests that wait while another host has the volume; peer: is their client there?
  *   pool         requests with their buffers, shared fairly by all connections
  *   schedule, supervise, refusal    which session runs next, time limits, lines for the log
  *   credentials  certificates or pre-shared keys (psk) for TLS; tls_file reads their files
@@ -82,6 +83,7 @@ struct nbd_server_config {
 	unsigned conns_max; /* 0 = 64, at most 1024 */
 	size_t mem_bytes;   /* request buffers take at most; 0 = 96 MiB or more; at least 4 MiB */
 	unsigned handshake_ms; /* a client that takes longer is closed; 0 = 10000 */
+	bool accepts_later;    /* clients that connect wait for nbd_server_accept */
 };
 
 struct nbd_server;
@@ -95,10 +97,26 @@ struct nbd_server;
 int nbd_server_open(struct nbd_server **out, struct loop *l, const struct nbd_server_config *cfg,
 		    const struct nbd_backend *be, char *why);
 
+void nbd_server_accept(struct nbd_server *s);
+
 /* The server's part of a turn of the loop: sessions go on, replies are sent. */
 void nbd_server_run(struct nbd_server *s);
 /* Something has come since nbd_server_run: call it again before the loop sleeps. */
 bool nbd_server_has_work(const struct nbd_server *s);
+
+/* From now on requests are held back: the backend gets none. A FLUSH is answered. */
+void nbd_server_hold(struct nbd_server *s);
+/* A request that ends with -XBD_EFENCED does not fail, but is held, as are all after it. */
+void nbd_server_hold_when_fenced(struct nbd_server *s, bool holds);
+struct nbd_holding {
+	unsigned held, at_backend; /* requests */
+	bool writer_waits;	   /* some are of a connection that has written here before */
+};
+struct nbd_holding nbd_server_holding(const struct nbd_server *s);
+/* Connections that have written get errors for as long as they last. Returns how many more. */
+unsigned nbd_server_fence_writers(struct nbd_server *s);
+/* The backend gets what was held, in nbd_server_run, unless the client has left. */
+void nbd_server_resume(struct nbd_server *s);
 
 /*
  * Stop accepting and reading, let the backend finish what it was given, send those replies, close

@@ -14,7 +14,8 @@
 #include "nbd/socket.h"
 #include "nbd/tls.h"
 
-#define NBD_SEND_IOV 256u
+#define NBD_SEND_IOV	256u
+#define NBD_KEEPALIVE_S 60
 
 struct nbd_session {
 	struct nbd_server *server;
@@ -28,9 +29,13 @@ struct nbd_session {
 	bool receiving, sending;    /* I/O that is under way */
 	bool running, stopping;
 	bool tcp;
-	bool listens; /* its client took replies after it had ended its side */
-	bool refused; /* the log was told why it gets no further */
-	bool lingers; /* it is closed only when the client has ended its side, too */
+	bool listens;  /* its client took replies after it had ended its side */
+	bool refused;  /* the log was told why it gets no further */
+	bool lingers;  /* it is closed only when the client has ended its side, too */
+	bool wrote;    /* the backend was given a request of it that changes the volume */
+	bool outdated; /* another host has written since: all its requests fail */
+	struct nbd_io *held, **held_tail; /* requests that the backend was not given yet */
+	uint32_t nheld;
 	struct sockaddr_storage peer;
 	struct nbd_tls tls;
 	struct msghdr recv_msg, send_msg;
@@ -75,6 +80,7 @@ struct nbd_server {
 	uint16_t port;
 	bool freed; /* a buffer has come back for which a session waits */
 	bool draining;
+	bool holds, holds_when_fenced;
 	bool retry; /* a session waits until another one's client has got all its replies */
 	void (*drained)(void *ctx);
 	void *drained_ctx;
@@ -85,7 +91,7 @@ struct nbd_server {
 void nbd_session_schedule(struct nbd_session *ss);
 /* Look at all sessions in a while: one may take too long. */
 void nbd_server_check_later(struct nbd_server *s);
-/* The same, and run those again that are stalled. */
+/* The same, and run those again that are stalled or hold requests. */
 void nbd_server_retry_later(struct nbd_server *s);
 /* Run them again before the turn ends. */
 void nbd_server_retry_now(struct nbd_server *s);
@@ -107,14 +113,27 @@ bool nbd_tls_session_has_output(const struct nbd_session *ss);
 /* Send the last record, which tells the client that nothing more comes. */
 void nbd_tls_session_end(struct nbd_session *ss);
 
+/* peer.c */
+/* What the client has closed. One system call. */
+enum nbd_peer { NBD_PEER_SENDS, NBD_PEER_SENT_ALL, NBD_PEER_GONE };
+enum nbd_peer nbd_session_peer_state(const struct nbd_session *ss);
+/* Has the client's host been heard just now? If not, it is asked: when an address has moved to
+ * another host, nothing else tells this one that the client has left. */
+bool nbd_session_hears_peer(const struct nbd_session *ss);
+
+/* hold.c */
+/* A request goes to the backend, or is held. */
+void nbd_hold_submit(struct nbd_io *io);
+/* See struct nbd_env. */
+bool nbd_hold_take_back(struct nbd_env *env, struct nbd_io *io);
+/* Pass on, end or keep what the session holds. True: some have ended. */
+bool nbd_hold_run(struct nbd_session *ss);
+
 /* session.c */
 /* A connection from `peer` was accepted. False: no slot is free. */
 bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer);
 /* Parse on, start what I/O can be started, or bring the connection to its end. */
 void nbd_session_run(struct nbd_session *ss);
-/* What the client has closed. One system call. */
-enum nbd_peer { NBD_PEER_SENDS, NBD_PEER_SENT_ALL, NBD_PEER_GONE };
-enum nbd_peer nbd_session_peer_state(const struct nbd_session *ss);
 /* End it at once, without waiting for the client. */
 void nbd_session_kill(struct nbd_session *ss);
 

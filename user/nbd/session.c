@@ -4,7 +4,6 @@
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <poll.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -15,15 +14,6 @@
 
 /* Callback, connection, whether the data goes on with a request that has begun. */
 XBD_PROBE_DEFINE(nbd_received);
-
-enum nbd_peer nbd_session_peer_state(const struct nbd_session *ss)
-{
-	struct pollfd p = {.fd = ss->fd, .events = POLLRDHUP};
-
-	if (poll(&p, 1, 0) <= 0)
-		return NBD_PEER_SENDS;
-	return p.revents & (POLLHUP | POLLERR | POLLNVAL) ? NBD_PEER_GONE : NBD_PEER_SENT_ALL;
-}
 
 /*
  * May commands that waited for buffers still run? A client that lost patience closes the
@@ -207,6 +197,8 @@ void nbd_session_run(struct nbd_session *ss)
 		nbd_tls_session_start(ss);
 	if (ss->tls.ssl && !ss->stopping)
 		more = nbd_tls_session_run(ss);
+	if (ss->held)
+		more |= nbd_hold_run(ss);
 	if (ss->server->retry && ss->conn.state >= NBD_CLOSING)
 		nbd_server_retry_now(ss->server);
 	if (ss->stopping || (nbd_conn_is_finished(&ss->conn) && !nbd_tls_session_has_output(ss))) {
@@ -229,8 +221,10 @@ static void set_tcp_options(int fd)
 	static const struct {
 		int level, name, value;
 	} options[] = {
-		{IPPROTO_TCP, TCP_NODELAY, 1},	 {SOL_SOCKET, SO_KEEPALIVE, 1},
-		{IPPROTO_TCP, TCP_KEEPIDLE, 60}, {IPPROTO_TCP, TCP_KEEPINTVL, 10},
+		{IPPROTO_TCP, TCP_NODELAY, 1},
+		{SOL_SOCKET, SO_KEEPALIVE, 1},
+		{IPPROTO_TCP, TCP_KEEPIDLE, NBD_KEEPALIVE_S},
+		{IPPROTO_TCP, TCP_KEEPINTVL, 10},
 		{IPPROTO_TCP, TCP_KEEPCNT, 6},
 	};
 
@@ -251,6 +245,7 @@ bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_sto
 	ss->server = s;
 	ss->fd = fd;
 	ss->stopping = ss->listens = ss->refused = ss->lingers = false;
+	ss->wrote = ss->outdated = false;
 	ss->peer = *peer;
 	ss->opened_ns = loop_now(s->loop);
 	ss->number = s->count.connections;

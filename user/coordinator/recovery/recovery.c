@@ -37,7 +37,11 @@ static void begin_to_serve(struct co_shard *sh)
 	sh->phase = CO_SERVING;
 	co_turn_end(sh);
 	rc->gather_ns = GATHER_NS;
+	if (!rc->served) /* the lineage begins with this epoch and the newest before it */
+		rc->last_written =
+			rc->newest_written || rc->nlineage < 3 ? rc->newest : rc->lineage[2];
 	rc->served = true;
+	rc->served_epoch = sh->epoch;
 	/* Old and new members have agreed: from the next epoch on the new ones are enough. */
 	rc->agreed = sh->record.bal;
 	co_member_note_served(sh);

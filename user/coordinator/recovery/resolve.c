@@ -208,6 +208,7 @@ static uint8_t name_voters(struct co_shard *sh, uint8_t here, uint32_t newest)
 
 	rc->newest = newest;
 	rc->commit_point = UINT64_MAX;
+	rc->newest_written = false;
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
 		const struct xbd_state *promised = &sh->replica[i].identity.promised;
 
@@ -217,6 +218,7 @@ static uint8_t name_voters(struct co_shard *sh, uint8_t here, uint32_t newest)
 		co_replica_advance(sh, i, REPLICA_IS_TO_VOTE);
 		voters |= bit8(i);
 		rc->commit_point = min_u64(rc->commit_point, promised->comp);
+		rc->newest_written |= promised->comp != XBD_VER(newest, 0);
 		if (promised->synced == newest)
 			set_lineage(sh, promised);
 	}

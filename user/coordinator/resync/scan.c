@@ -131,6 +131,8 @@ static void take_answer(struct co_shard *sh, struct co_scan *sc, const struct xb
 			if (sc->mark >> i & 1)
 				co_dirty_mark(sh, i, region * XBD_REGION_BLOCKS, 1);
 	}
+	if (m->h.count && co_is_voter(&sh->replica[sc->ask]) && sc->mark >> sc->ask & 1)
+		sh->recovery.newest_written = true;
 	sh->resync.progress_at = sh->co->now;
 	sc->request_number = 0;
 	sc->backoff_ns = 0;

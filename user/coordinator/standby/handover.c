@@ -39,3 +39,8 @@ enum co_handover co_handover_state(const struct co *co)
 		return CO_HANDOVER_REFUSED;
 	return CO_HANDOVER_ASKED;
 }
+
+uint32_t co_last_written(const struct co *co, uint32_t index)
+{
+	return index < co->cfg.nshards ? co->shards[index].recovery.last_written : UINT32_MAX;
+}

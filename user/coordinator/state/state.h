@@ -202,6 +202,9 @@ struct co_members {
 struct co_recovery {
 	uint32_t first_after;	/* the last epoch with clients before any of this coordinator; 0 =
 				   none */
+	uint32_t served_epoch;	/* the last one */
+	uint32_t last_written;	/* as in co_last_written */
+	bool newest_written;	/* the voters hold writes of their epoch */
 	struct xbd_record from; /* the members' record that was resolved from */
 	uint32_t lineage[XBD_LINEAGE_MAX], nlineage;
 	uint64_t commit_point; /* of all voters */

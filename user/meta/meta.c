@@ -148,7 +148,7 @@ int meta_shard_ids(struct meta *m, uint32_t count, uint32_t *first)
 
 int meta_shard_ids_skip(struct meta *m, uint32_t highest)
 {
-	struct meta_cluster c;
+	struct meta_cluster c = {0};
 	int err = -XBD_ESTALE;
 
 	XBD_ASSERT(highest < XBD_SHARDS_MAX);

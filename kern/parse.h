@@ -156,6 +156,9 @@ XBD_INLINE int xbd_parse(struct xbd_cursor *c, struct xbd_frame *f)
 {
 	int v = XBD_V_NOT_OURS;
 
+	/* clang 19 saves fields that have no value yet from a register that has none either, which
+	 * the verifier refuses. */
+	__builtin_memset(f, 0, sizeof(*f));
 	switch (xbd_parse_eth(c, f)) {
 	case ETH_P_IP:
 		v = xbd_parse_ip4(c, f);

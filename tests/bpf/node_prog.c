@@ -84,7 +84,7 @@ bool node_load(void)
 	must(skel ? 0 : -errno, "cannot open xdp_node");
 	share_counters(skel->maps.stats);
 	if (xdp_node__load(skel)) {
-		if (errno != EPERM && errno != EACCES)
+		if (errno != EPERM) /* EACCES is the verifier's word */
 			must(-errno, "cannot load xdp_node");
 		printf("skipped: no permission to load BPF programs\n");
 		return false;

@@ -142,6 +142,29 @@ static void print_certificates(FILE *f, const json_t *daemons)
 	}
 }
 
+static void print_keys(FILE *f, const json_t *daemons)
+{
+	const json_t *d, *key;
+	struct labels l, one;
+	struct family m;
+	char id[24];
+	size_t i, k;
+
+	family_begin(&m, f, "gauge", "key_in_use",
+		     "1: the daemon signs its packets with this key; 0: it only accepts the key");
+	json_array_foreach(daemons, i, d)
+	{
+		labels_of_daemon(&l, d);
+		json_array_foreach(find_value(d, "status.net.keys"), k, key)
+		{
+			snprintf(id, sizeof(id), "%u", (unsigned)daemon_number(key, "id"));
+			labels_add(&one, &l, "key", id);
+			labels_add(&one, &one, "level", daemon_text(key, "level"));
+			family_sample(&m, "", &one, daemon_true(key, "signs"));
+		}
+	}
+}
+
 void metrics_print_state(FILE *f, const json_t *daemons)
 {
 	print_up(f, daemons);
@@ -149,4 +172,5 @@ void metrics_print_state(FILE *f, const json_t *daemons)
 	for (const struct gauge *g = gauges; g->name; g++)
 		print_gauge(f, daemons, g);
 	print_certificates(f, daemons);
+	print_keys(f, daemons);
 }

@@ -94,6 +94,15 @@ static void a_silent_daemon_hides_no_other(void **state)
 	say("[]", "xbd_daemons 0", NULL);
 }
 
+static void a_change_of_keys_can_be_followed(void **state)
+{
+	say("[{\"kind\":\"node\",\"name\":\"a\",\"status\":{\"net\":{\"keys\":["
+	    "{\"id\":1,\"level\":\"mac\",\"signs\":false},"
+	    "{\"id\":5,\"level\":\"aead\",\"signs\":true}]}}}," SILENT "]",
+	    "xbd_key_in_use{node=\"a\",key=\"1\",level=\"mac\"} 0",
+	    "xbd_key_in_use{node=\"a\",key=\"5\",level=\"aead\"} 1", NULL);
+}
+
 /* Prometheus refuses a text in which a family comes twice. */
 static void each_family_comes_once(void **state)
 {
@@ -127,6 +136,7 @@ int main(void)
 		cmocka_unit_test(copies_are_counted_by_state),
 		cmocka_unit_test(histograms_add_up),
 		cmocka_unit_test(a_silent_daemon_hides_no_other),
+		cmocka_unit_test(a_change_of_keys_can_be_followed),
 		cmocka_unit_test(each_family_comes_once),
 		cmocka_unit_test(labels_are_escaped),
 	};

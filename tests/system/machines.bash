@@ -90,6 +90,12 @@ machine_is_up() {
 	machine_run "$1" systemctl is-active --quiet basic.target >/dev/null 2>&1
 }
 
+# All replicas of what a machine exports are synced?
+machine_is_synced() {
+	machine_run "$1" xbd status --json |
+		jq -e '[.. | .replicas? | arrays | .[].state?] | length > 0 and all(. == "synced")' >/dev/null
+}
+
 # machines_kill MACHINE...: they are gone at once, with all that ran in them. machines_bury them before they boot
 # again: on a busy machine it takes a while until the last process has ended.
 machines_kill() {
@@ -115,8 +121,14 @@ machines_cut_power() {
 
 # To be called when the test ends, with its exit status.
 machines_end() {
-	local dir
+	local dir m
 	set +e
+	if [ "$1" != 0 ] && [ "$1" != 77 ]; then
+		for m in "${!booted[@]}"; do
+			note "journal of machine $m:"
+			machine_run "$m" journalctl --boot --no-pager --lines=25 --unit='xbd*'
+		done
+	fi
 	[ ${#booted[@]} = 0 ] || machines_cut_power "${!booted[@]}"
 	for dir in "$machines"/*/; do
 		! mountpoint -q "$dir/root" || umount "$dir/root"

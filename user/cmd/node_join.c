@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* node join: from a disk to a running node that comes back whenever the machine starts */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -102,10 +103,8 @@ static int start_daemon(struct cli *c, const struct host_seat *seat)
 		seat->name, seat->listen, seat->name);
 }
 
-int cmd_node_join(struct cli *c)
+static int join(struct cli *c, const char *path, struct host_seat *seat)
 {
-	struct host_seat seat = {.alone = true};
-	const char *path = c->line.arg[0];
 	int err = check_daemon(c);
 
 	if (!err)
@@ -115,15 +114,45 @@ int cmd_node_join(struct cli *c)
 	else if (!err)
 		err = cmd_store_format(c);
 	if (!err)
-		err = host_seat_store(c, path, &seat);
-	if (!err && !seat.alone)
+		err = host_seat_store(c, path, seat);
+	if (!err && !seat->alone)
 		err = unit_let_share(c);
 	if (!err)
 		err = unit_enable(c, "xbd-host", NULL);
 	if (!err)
-		err = start_daemon(c, &seat);
-	if (!err)
-		printf("node %s serves %s at %s, now and whenever this machine starts\n", seat.name,
-		       path, seat.listen);
+		err = start_daemon(c, seat);
 	return err;
+}
+
+/* Standard output is kept for the JSON: what the steps tell goes to standard error. */
+static int join_aside(struct cli *c, const char *path, struct host_seat *seat)
+{
+	int out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0), err;
+
+	if (out < 0)
+		return cli_fail(c, "standard output: %s", strerror(errno));
+	dup2(STDERR_FILENO, STDOUT_FILENO);
+	c->line.json = false;
+	err = join(c, path, seat);
+	c->line.json = true;
+	fflush(stdout);
+	dup2(out, STDOUT_FILENO);
+	close(out);
+	return err;
+}
+
+int cmd_node_join(struct cli *c)
+{
+	struct host_seat seat = {.alone = true};
+	const char *path = c->line.arg[0];
+	int err = c->line.json ? join_aside(c, path, &seat) : join(c, path, &seat);
+
+	if (err)
+		return err;
+	if (c->line.json)
+		return cli_json(json_pack("{s:s, s:s, s:s, s:s}", "name", seat.name, "path", path,
+					  "listen", seat.listen, "store", cli_uuid(&seat.store)));
+	printf("node %s serves %s at %s, now and whenever this machine starts\n", seat.name, path,
+	       seat.listen);
+	return CMD_OK;
 }

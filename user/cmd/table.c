@@ -79,7 +79,7 @@ const struct cmd cmd_table[CMD_ID_END] = {
 	 .alias = true},
 	{"node join",
 	 CMD_node_join,
-	 false,
+	 true,
 	 {{"PATH", false, COMPLETE_FILE}},
 	 opts_node_join,
 	 "make a disk of this machine a node that starts with it"},

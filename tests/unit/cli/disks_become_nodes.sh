@@ -74,6 +74,10 @@ says 'node n1 serves' node join "$dir/store"
 [ "$(uuid)" = "$before" ] || { echo "FAIL: the same command again changed the store"; bad=1; }
 ! grep -q restart "$dir/calls" || { echo "FAIL: a daemon that was right has been restarted"; bad=1; }
 
+timeout 60 "$xbd" --config "$dir/conf" node join "$dir/store" --json 2>"$dir/out" |
+	python3 -c 'import json, sys; sys.exit(json.load(sys.stdin)["store"] != sys.argv[1])' "$before" ||
+	{ echo "FAIL: --json prints something else than the node as JSON"; bad=1; }
+
 # The disk is replaced, and the daemon has the old one open still.
 rm "$dir/store"
 says 'node n1 serves' node join "$dir/store" --size 256M

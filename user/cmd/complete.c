@@ -17,8 +17,10 @@ struct before {
 
 void complete_offer(const struct completion *c, const char *word, size_t len)
 {
-	if (!strncmp(word, c->begun, strlen(c->begun)) && strlen(c->begun) <= len)
-		fprintf(c->f, "%.*s\n", (int)len, word);
+	const char *begun = c->begun + c->settled;
+
+	if (!strncmp(word, begun, strlen(begun)) && strlen(begun) <= len)
+		fprintf(c->f, "%.*s%.*s\n", (int)c->settled, c->begun, (int)len, word);
 }
 
 static void offer_options(const struct completion *c, const struct cmd_opt *o)
@@ -171,6 +173,10 @@ void complete_line(struct completion *c, int nwords, char **words)
 		take(c, &b, words[i]);
 	c->begun = nwords && strcmp(words[nwords - 1], "=") ? words[nwords - 1] : "";
 	if (b.of) {
+		const char *comma = strrchr(c->begun, ',');
+
+		if (comma && strstr(b.of->arg, ",..."))
+			c->settled = (size_t)(comma + 1 - c->begun);
 		offer_value(c, b.of);
 		return;
 	}

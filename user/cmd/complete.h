@@ -14,6 +14,7 @@ typedef void complete_names_fn(void *ctx, const char *kind);
 struct completion {
 	FILE *f;
 	const char *begun;	   /* the word to complete, as far as it is there */
+	size_t settled;		   /* bytes of it: in a list, what is before the last name */
 	const char *config, *meta; /* if the line says where these are */
 	complete_names_fn *names;
 	void *ctx;

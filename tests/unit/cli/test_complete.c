@@ -75,6 +75,24 @@ static void values_are_those_of_the_option(void **state)
 	offers("volume create --thin v --si", "--size\n", NULL); /* a flag takes no value */
 }
 
+static void offer_two_nodes(void *ctx, const char *kind)
+{
+	complete_offer(&comp, "north", 5);
+	complete_offer(&comp, "south", 5);
+}
+
+static void the_last_name_of_a_list_is_completed(void **state)
+{
+	char *words[] = {"volume", "create", "v", "--nodes", "north,s"}, *text;
+	size_t len;
+
+	comp = (struct completion){.f = open_memstream(&text, &len), .names = offer_two_nodes};
+	complete_line(&comp, 5, words);
+	fclose(comp.f);
+	assert_string_equal(text, "north,south\n");
+	free(text);
+}
+
 static void the_line_says_where_the_records_are(void **state)
 {
 	offers("--config /a --meta=/b volume info ", "<volume>\n", NULL);
@@ -89,6 +107,7 @@ int main(void)
 		cmocka_unit_test(words_follow_each_other),
 		cmocka_unit_test(arguments_are_what_the_command_takes),
 		cmocka_unit_test(values_are_those_of_the_option),
+		cmocka_unit_test(the_last_name_of_a_list_is_completed),
 		cmocka_unit_test(the_line_says_where_the_records_are),
 	};
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "config/text.h"
+#include "io/log.h"
 #include "keys/keys.h"
 
 static const char *address_text(const struct xbd_address *a, char text[INET6_ADDRSTRLEN])
@@ -37,6 +38,14 @@ json_t *admin_json_keys(const struct net_info *info)
 	return list;
 }
 
+static void log_keys(const struct net_info *info)
+{
+	for (int id = 0; id < (int)XBD_KEYS; id++)
+		if (info->key[id].known)
+			log_info("keys loaded: key %d (%s) is %s", id, keys_level((uint8_t)id),
+				 info->key[id].signs ? "in use" : "accepted");
+}
+
 json_t *admin_load_keys(const struct xbd_conf *conf, struct net *n)
 {
 	char why[CONF_WHY_MAX];
@@ -47,5 +56,6 @@ json_t *admin_load_keys(const struct xbd_conf *conf, struct net *n)
 		return json_pack("{s:s}", "error", why);
 	net_set_keyring(n, &kr);
 	net_get_info(n, &info);
+	log_keys(&info);
 	return json_pack("{s:o}", "keys", admin_json_keys(&info));
 }

@@ -64,9 +64,11 @@ system_tests = [
     ['a_thin_volume_takes_no_space_for_what_is_empty', 'a_thin_volume_takes_no_space_for_what_is_empty', []],
     ['idle_costs_little', 'idle_costs_little', []],
     ['what_was_released_keeps_working', 'what_was_released_keeps_working', []],
+    ['years_of_operation_do_no_harm', 'years_of_operation_do_no_harm', []],
     ['down_leaves_nothing', 'down_leaves_nothing', []],
     ['packages_leave_data_alone', 'packages_leave_data_alone', []],
     ['machines_come_back_after_a_power_cut', 'machines_come_back_after_a_power_cut', []],
+    ['packages_are_upgraded_under_load', 'packages_are_upgraded_under_load', []],
 ]
 
 foreach t : system_tests

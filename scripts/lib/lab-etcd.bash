@@ -41,3 +41,26 @@ etcd_start_all() {
 		sleep 0.1
 	done
 }
+
+# Members that share a few cores with everything else may be slow.
+etcd_settings() {
+	printf 'etcd = { copy_dir = "%s/copies"; timeout_ms = 30000; };' "$state"
+}
+
+cmd_to_etcd() {
+	local h
+	lock
+	[ "$records" = file ] || die "the records of lab $lab are in etcd already"
+	command -v etcd >/dev/null || die "no etcd: run scripts/deps"
+	records=etcd
+	save
+	for h in $(etcd_hosts); do
+		net_add_host "$h"
+	done
+	printf '%s\n' "$(etcd_settings)" >>"$state/xbd.conf"
+	proc_stop export
+	start_export export
+	sed -i "s|^meta = .*|meta = \"etcd:$(etcd_urls)\";|" "$state/xbd.conf"
+	etcd_start_all
+	setup meta copy "$state/meta" "etcd:$(etcd_urls)"
+}

@@ -96,6 +96,6 @@ cmd_takeover() {
 	if [ ! -e "/run/netns/$(ns_of export2)" ]; then
 		net_add_host export2
 	fi
-	start_export export2
+	start_export export2 "$@"
 	print_uri export2
 }

@@ -67,6 +67,9 @@ foreach name, faults : {
             suite: 'sim', timeout: 300)
     endif
 endforeach
+test('simulator, standbys disturb nobody', sim,
+    args: ['--scenario', 'calm', '--seeds', '200', '--jobs', '2', '--set', 'standby=100'],
+    suite: 'sim', timeout: 300)
 test('simulator, acknowledgements folded', sim,
     args: ['--seed-start', '100001', '--seeds', few ? '300' : '1500', '--jobs', '2', '--set', 'fold=900'],
     suite: 'sim', timeout: 600)

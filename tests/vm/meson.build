@@ -28,6 +28,8 @@ vm_tests = [
 vm_tests += [
     ['system', 'a_file_system_outlives_node_and_export', '6.1', 'none', ['ext4']],
     ['system_matrix', 'a_file_system_outlives_node_and_export', '6.12', 'none', ['xfs']],
+    ['system_matrix', 'the_kernels_client_follows_a_standby', '6.1', 'none', []],
+    ['system_matrix', 'the_kernels_client_follows_a_standby', '6.12', 'none', []],
     ['system_matrix', 'an_old_device_never_writes_again', '6.12', 'none', []],
 ]
 vm_tests += [

@@ -84,6 +84,7 @@ struct client {
 	const struct client_config *cfg;      /* points to the next */
 	struct client_config config;	      /* size and shards as they are now */
 	struct co_shard_config *grown_shards; /* of `config`, once it has grown */
+	uint64_t grown_size;		      /* that these shards make up */
 	uint64_t wanted_size;		      /* it grows to that; 0 = it does not */
 	const struct client_ops *ops;
 	void *ctx;

@@ -74,7 +74,7 @@ void client_report_growth(void *ctx, const struct client_plan *p, bool numbers_r
 	free(c->grown_shards);
 	c->config.shards = c->grown_shards = shards;
 	c->config.nshards = p->v.nshards;
-	c->wanted_size = p->v.size;
+	c->wanted_size = c->grown_size = p->v.size;
 	client_set_places(c);
 }
 

@@ -36,8 +36,8 @@ int client_leave(struct client *c, bool hands_over)
 	co_free(c->co);
 	c->co = NULL;
 	request_queue_free(&c->queue);
-	if (c->wanted_size) { /* its shards are those of that size already */
-		c->config.size = c->wanted_size;
+	if (c->grown_size > c->config.size) { /* its shards are those of that size already */
+		c->config.size = c->grown_size;
 		c->wanted_size = 0;
 		c->ops->grown(c->ctx, c->config.size);
 	}

@@ -317,6 +317,7 @@ void co_leave(struct co *co)
 {
 	co->fenced = true;
 	fail_requests(co);
+	co_deliver_outcomes(co);
 }
 
 bool co_is_outdated(const struct co *co)

@@ -26,8 +26,8 @@ struct export_standby {
 	uint64_t look_at_ns; /* the record is not looked up again before */
 	bool looked_again;   /* ... because the stores knew more */
 	enum co_handover last_asked;
-	bool refused;	  /* the volume is a block device here */
-	const char *told; /* what it waits for */
+	uint64_t mapped_until_ns; /* the volume counts as a block device of this host */
+	const char *told;	  /* what it waits for */
 };
 
 struct export

@@ -8,6 +8,7 @@
  *	LEAVES    -> STANDS_BY	the coordinator has no request any more
  *	LEAVES    -> SERVES	nobody asks any more
  */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,7 @@
 #include "io/log.h"
 #include "io/service.h"
 
+#define MAPPED_NS     250000000u
 #define LOOK_AGAIN_NS 5000000000ull
 
 static void stop_with(struct export *x, int err, const char *why)
@@ -183,7 +185,7 @@ static void run_standby(struct export *x)
 		stand_by_again(x, false);
 	} else if (client_is_outdated(&x->client)) {
 		if (s->looked_again || !look_up_again(x))
-			stop_with(x, -XBD_ESTALE, CLIENT_WHY_OUTDATED);
+			stop_with(x, -EIO, CLIENT_WHY_OUTDATED);
 		s->looked_again = true;
 	} else if (co_is_serving(x->client.co)) {
 		begin_to_serve(x);
@@ -207,16 +209,18 @@ static bool is_mapped(const struct export *x)
 static void consider_handover(struct export *x, enum co_handover asked)
 {
 	struct export_standby *s = &x->standby;
+	bool still_mapped = daemon_now(&x->daemon) < s->mapped_until_ns;
 	const char *why = NULL;
 
 	if (asked == CO_HANDOVER_REFUSED)
 		why = "its clients wrote before this host did, and would destroy newer data";
-	else if (asked == CO_HANDOVER_ASKED && (s->refused || is_mapped(x)))
+	else if (asked == CO_HANDOVER_ASKED && (still_mapped || is_mapped(x)))
 		why = "it is a block device here: call xbd unmap first";
 	if (why && s->last_asked != asked)
 		log_warn("a standby asks for the volume, and does not get it: %s", why);
 	s->last_asked = asked;
-	s->refused = why && asked == CO_HANDOVER_ASKED;
+	if (why && asked == CO_HANDOVER_ASKED && !still_mapped)
+		s->mapped_until_ns = daemon_now(&x->daemon) + MAPPED_NS;
 	if (why || asked == CO_HANDOVER_NONE)
 		return;
 	nbd_server_hold(x->nbd);
@@ -265,6 +269,7 @@ static void run_leaver(struct export *x)
 	if (nbd_server_holding(x->nbd).at_backend)
 		return;
 	remember_epochs(x);
+	nbd_server_note_writers(x->nbd);
 	s->released = !fenced && s->nepochs ? s->epoch[0] : 0;
 	stand_by_again(x, !fenced);
 	if (!fenced)

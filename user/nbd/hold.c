@@ -9,6 +9,9 @@
 #include "base/error.h"
 #include "nbd/server_private.h"
 
+#define SILENT_NS 500000000u /* a client that does not answer a probe for that long does not wait  \
+			      */
+
 static void append_request(struct nbd_session *ss, struct nbd_io *io)
 {
 	io->next = NULL;
@@ -72,7 +75,11 @@ bool nbd_hold_run(struct nbd_session *ss)
 
 	if (!ss->outdated && (s->draining || has_client_left(ss)))
 		nbd_conn_kill(&ss->conn);
-	passes = !s->holds && nbd_session_hears_peer(ss);
+	if (nbd_session_hears_peer(ss))
+		ss->unheard_ns = 0;
+	else if (!ss->unheard_ns)
+		ss->unheard_ns = loop_now(s->loop);
+	passes = !s->holds && !ss->unheard_ns;
 	ss->held = NULL;
 	ss->nheld = 0;
 	for (; io; io = next) {
@@ -115,10 +122,22 @@ struct nbd_holding nbd_server_holding(const struct nbd_server *s)
 		if (ss->fd < 0)
 			continue;
 		h.at_backend += ss->conn.outstanding - ss->nheld;
+		if (ss->unheard_ns && loop_now(s->loop) - ss->unheard_ns > SILENT_NS)
+			continue;
 		h.held += ss->nheld;
 		h.writer_waits |= ss->held && ss->wrote && !ss->outdated;
 	}
 	return h;
+}
+
+void nbd_server_note_writers(struct nbd_server *s)
+{
+	bool any = false;
+
+	for (unsigned i = 0; i < s->sessions_max; i++)
+		any |= s->sessions[i].fd >= 0 && s->sessions[i].wrote && !s->sessions[i].outdated;
+	for (unsigned i = 0; i < s->sessions_max; i++)
+		s->sessions[i].wrote |= any;
 }
 
 unsigned nbd_server_fence_writers(struct nbd_server *s)

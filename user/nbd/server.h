@@ -113,6 +113,8 @@ struct nbd_holding {
 	bool writer_waits;	   /* some are of a connection that has written here before */
 };
 struct nbd_holding nbd_server_holding(const struct nbd_server *s);
+/* If one connection has written, all that are open count so: a client may have several. */
+void nbd_server_note_writers(struct nbd_server *s);
 /* Connections that have written get errors for as long as they last. Returns how many more. */
 unsigned nbd_server_fence_writers(struct nbd_server *s);
 /* The backend gets what was held, in nbd_server_run, unless the client has left. */

@@ -36,6 +36,7 @@ struct nbd_session {
 	bool outdated; /* another host has written since: all its requests fail */
 	struct nbd_io *held, **held_tail; /* requests that the backend was not given yet */
 	uint32_t nheld;
+	uint64_t unheard_ns; /* since when its client was asked in vain; 0 = it was heard */
 	struct sockaddr_storage peer;
 	struct nbd_tls tls;
 	struct msghdr recv_msg, send_msg;

@@ -199,7 +199,7 @@ void nbd_session_run(struct nbd_session *ss)
 		more = nbd_tls_session_run(ss);
 	if (ss->held)
 		more |= nbd_hold_run(ss);
-	if (ss->server->retry && ss->conn.state >= NBD_CLOSING)
+	if (ss->server->retry && ss->conn.state >= NBD_CLOSING && !ss->held)
 		nbd_server_retry_now(ss->server);
 	if (ss->stopping || (nbd_conn_is_finished(&ss->conn) && !nbd_tls_session_has_output(ss))) {
 		close_session(ss);
@@ -246,6 +246,7 @@ bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_sto
 	ss->fd = fd;
 	ss->stopping = ss->listens = ss->refused = ss->lingers = false;
 	ss->wrote = ss->outdated = false;
+	ss->unheard_ns = 0;
 	ss->peer = *peer;
 	ss->opened_ns = loop_now(s->loop);
 	ss->number = s->count.connections;

@@ -4,10 +4,20 @@ systemd_dir = get_option('prefix') / 'lib/systemd/system'
 helper_dir = get_option('prefix') / 'lib/xbd'
 unit_paths = {'bindir': get_option('prefix') / get_option('bindir'), 'helperdir': helper_dir}
 
-foreach unit : ['xbdd@.service', 'xbd-export@.service', 'xbd-host.service', 'xbd-map@.service', 'xbd-metrics.service',
+foreach unit : ['xbdd@.service', 'xbd-host.service', 'xbd-map@.service', 'xbd-metrics.service',
     'xbd-witness@.service']
     configure_file(input: unit + '.in', output: unit, configuration: unit_paths, install: true,
         install_dir: systemd_dir)
+endforeach
+# An export and a standby differ in little.
+foreach role, words : {
+    'export': {'options': '--wait', 'other_unit': 'xbd-standby@%i.service',
+        'after_start': '# A block device of the volume has waited for the new export.\n' +
+            'ExecStartPost=-+' + unit_paths['bindir'] + '/xbd map --again %i'},
+    'standby': {'options': '--wait --standby', 'other_unit': 'xbd-export@%i.service',
+        'after_start': '# It is ready when clients can connect, whichever host has the volume.'}}
+    configure_file(input: 'xbd-export@.service.in', output: 'xbd-' + role + '@.service',
+        configuration: unit_paths + words + {'role': role}, install: true, install_dir: systemd_dir)
 endforeach
 configure_file(input: 'prepare.in', output: 'prepare', configuration: unit_paths, install: true,
     install_dir: helper_dir, install_mode: 'rwxr-xr-x')

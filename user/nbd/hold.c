@@ -9,8 +9,9 @@
 #include "base/error.h"
 #include "nbd/server_private.h"
 
-#define SILENT_NS 500000000u /* a client that does not answer a probe for that long does not wait  \
-			      */
+#define SILENT_NS                                                                                  \
+	500000000u /* a client that does not answer a probe for that long does not wait            \
+		    */
 
 static void append_request(struct nbd_session *ss, struct nbd_io *io)
 {

@@ -225,6 +225,8 @@ static void good_control(void)
 		{XBD_T_PONG, NULL, 0, "how long ago a daemon ran"},
 		{XBD_T_STATE, NULL, 0, "the question for a store's next shard"},
 		{XBD_T_STATE_R, &state, sizeof(state), "the state of that shard"},
+		{XBD_T_WANT, NULL, 0, "clients wait at a standby"},
+		{XBD_T_WANTED, NULL, 0, "the same, passed on to the owner"},
 	};
 	struct xbd_send s;
 

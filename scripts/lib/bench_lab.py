@@ -10,6 +10,8 @@ from typing import Any, ClassVar
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("XBD_BUILD", os.path.join(TREE, "build"))
 ENGINE = os.path.join(BUILD, "user/fio/xbd-fio.so")
+# An engine may do most of its work while it submits a request, which fio leaves out unless it is told.
+WHOLE_LATENCY = "--lat_percentiles=1"
 AREA_MB = 256  # of the volume, written before anything is measured
 TICK_US = 1e6 / os.sysconf("SC_CLK_TCK")
 
@@ -119,7 +121,7 @@ def machine_busy_us() -> float:
 def fio(target: Target, rw: str, bs: str, depth: int, seconds: int | None = None) -> dict[str, Any]:
     """Run a load; what fio says of it."""
     command = [*target.fio_words, "--name=bench", f"--rw={rw}", f"--bs={bs}", f"--iodepth={depth}",
-               f"--size={AREA_MB}M", "--output-format=json"]
+               f"--size={AREA_MB}M", "--output-format=json", WHOLE_LATENCY]
     if seconds:
         command += ["--time_based", f"--runtime={seconds}"]
     text = run(*command)  # fio may put a remark in front of its JSON

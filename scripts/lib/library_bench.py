@@ -16,7 +16,7 @@ import json
 import sys
 from typing import Any
 
-from bench_lab import AREA_MB, Lab, Row, Summary, machine_text, run, summary
+from bench_lab import WHOLE_LATENCY, AREA_MB, Lab, Row, Summary, machine_text, run, summary
 from path_bench import Level
 
 LOADS = [("randwrite", 32), ("randread", 32), ("randwrite", 1), ("randread", 1)]
@@ -45,7 +45,7 @@ class Host(Level):
         export = self.process_us(self.pids["export"]) if way == "nbd" else 0.0
         text = run(*engine, "--name=bench", f"--rw={rw}", "--bs=4k",
                    f"--iodepth={depth}", f"--size={AREA_MB}M", "--time_based", f"--runtime={seconds}",
-                   "--output-format=json")
+                   "--output-format=json", WHOLE_LATENCY)
         export = self.process_us(self.pids["export"]) - export if way == "nbd" else 0.0
         job: dict[str, Any] = json.loads(text[text.index("{"):])["jobs"][0]
         if job["error"]:
@@ -53,8 +53,8 @@ class Host(Level):
         result = job["write" if rw == "randwrite" else "read"]
         ops = max(result["total_ios"], 1)
         fio_us = (job["usr_cpu"] + job["sys_cpu"]) / 100 * job["job_runtime"] * 1000
-        return {"per_second": result["iops"], "p50_us": result["clat_ns"]["percentile"]["50.000000"] / 1000,
-                "p99_us": result["clat_ns"]["percentile"]["99.000000"] / 1000, "fio_us": fio_us / ops,
+        return {"per_second": result["iops"], "p50_us": result["lat_ns"]["percentile"]["50.000000"] / 1000,
+                "p99_us": result["lat_ns"]["percentile"]["99.000000"] / 1000, "fio_us": fio_us / ops,
                 "export_us": export / ops, "cpu_us": (fio_us + export) / ops,
                 "receive_us": (self.receive_us() - receive) / ops}
 

@@ -77,8 +77,11 @@ def run_clang_tidy(build: str, files: list[str]) -> list[Finding]:
     kinds = [f for f in names if f.startswith("tests/")], [f for f in names if not f.startswith("tests/")]
     batches = [kind[i:i + 4] for kind in kinds for i in range(0, len(kind), 4)]
 
+    # By default the analyzer follows paths through a function for seconds, which adds up to most of an hour.
+    budget = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000")]
+
     def run(batch: list[str]) -> list[Finding]:
-        return run_tool("clang-tidy", ["clang-tidy", "-p", build, "--quiet", *batch],
+        return run_tool("clang-tidy", ["clang-tidy", "-p", build, "--quiet", *budget, *batch],
                         r"^([^:\n]+):(\d+):\d+: (?:error|warning): (.*)$")
 
     def find_in_tree(finding: Finding) -> Finding:

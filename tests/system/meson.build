@@ -36,6 +36,7 @@ system_tests = [
     ['shards_spread_over_five_nodes', 'shards_spread_over_five_nodes', []],
     ['old_writer_is_fenced', 'old_writer_is_fenced', []],
     ['another_host_takes_over_at_once', 'another_host_takes_over_at_once', []],
+    ['replicas_are_moved_from_another_host', 'replicas_are_moved_from_another_host', []],
     ['a_standby_takes_over', 'a_standby_takes_over', []],
     ['a_machine_migrates_while_it_writes', 'a_machine_migrates_while_it_writes', []],
     ['clients_follow_a_floating_address', 'clients_follow_a_floating_address', []],

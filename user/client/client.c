@@ -208,7 +208,7 @@ static uint64_t rename_admin(struct client *c)
 int client_open(struct client *c, struct loop *loop, const struct client_config *cfg,
 		const struct client_ops *ops, void *ctx)
 {
-	struct record_watch_ops watch = {.node = client_report_node};
+	struct record_watch_ops watch = {.node = client_report_node, .moves = client_report_moves};
 	int err;
 
 	XBD_ASSERT(!c->co && ops->log);

@@ -51,7 +51,9 @@ void client_report_growth(void *ctx, const struct client_plan *p, bool numbers_r
 /* The next step towards wanted_size. */
 void client_grow(struct client *c);
 
-/* moves.c: commands on the control socket */
+/* moves.c */
+void client_report_moves(void *ctx, const struct client_plan *p);
+/* Commands on the control socket. */
 json_t *client_handle_move(void *ctx, const json_t *req);
 json_t *client_handle_pause(void *ctx, const json_t *req);
 json_t *client_handle_cancel(void *ctx, const json_t *req);

@@ -33,9 +33,9 @@ struct shared {
 	bool changed[CO_NODES_MAX];	       /* ... and the loop does not know it yet */
 	struct client_node now[CO_NODES_MAX];  /* the thread's: as it reads them */
 	uint32_t n;
-	struct client_plan *grown; /* that the loop does not know yet */
-	bool numbers_reused;	   /* ... with it */
-	uint32_t digest;	   /* of the volume's record; atomic */
+	struct client_plan *grown;   /* that the loop does not know yet */
+	bool numbers_reused, remote; /* ... with it */
+	uint32_t digest;	     /* of the volume's record; atomic */
 	bool rests, woken, ended, thread_ended, abandoned;
 	int fd;	     /* wakes the loop */
 	int stop_fd; /* ends the thread's waiting for a server */
@@ -46,6 +46,7 @@ struct shared {
 
 	/* The thread's. */
 	struct meta *meta;	/* NULL = not open */
+	uint32_t followed;	/* digest of the last record that the loop needs no news of */
 	uint64_t size, version; /* of the volume and its record, as last read */
 };
 
@@ -54,6 +55,7 @@ struct record_watch {
 	struct loop *l;
 	struct shared *s;
 	pthread_t thread;
+	uint64_t size;	/* of the volume, as last told */
 	uint64_t count; /* what is read from shared->fd; of no interest */
 	struct record_watch_ops ops;
 	void *ctx;
@@ -129,13 +131,23 @@ static int read_nodes(struct meta *m, struct client_node *nodes, uint32_t count)
 	return 0;
 }
 
-/* The plan of the volume if it has grown. A record that cannot be used is read again next time. */
+static bool has_moves(const struct meta_volume *v)
+{
+	for (uint32_t i = 0; i < v->nshards; i++)
+		if (v->shards[i].joining)
+			return true;
+	return false;
+}
+
+/* The plan of the volume if it has grown, or has new moves. A record that cannot be used is read
+ * again next time. */
 static struct client_plan *read_growth(struct shared *s, struct meta *m)
 {
 	struct client_plan *p;
 	struct meta_volume v;
 	uint64_t version;
 	uint32_t digest;
+	bool moves;
 
 	if (meta_volume_version(m, s->volume, &version) ||
 	    (version == s->version && !meta_is_snapshot(m)) || meta_volume_get(m, s->volume, &v))
@@ -143,7 +155,9 @@ static struct client_plan *read_growth(struct shared *s, struct meta *m)
 	digest = meta_volume_digest(&v);
 	if (__atomic_exchange_n(&s->digest, digest, __ATOMIC_RELAXED) != digest)
 		(void)eventfd_write(s->fd, 1);
-	if (!uuid_equal(&v.uuid, &s->uuid) || v.size <= s->size) {
+	moves = meta_is_remote(s->meta) && digest != s->followed && has_moves(&v);
+	if (!uuid_equal(&v.uuid, &s->uuid) || (v.size <= s->size && !moves)) {
+		s->followed = digest;
 		s->version = v.version;
 		meta_volume_free(&v);
 		return NULL;
@@ -166,11 +180,13 @@ static int follow_growth(struct shared *s, struct meta *m)
 		free_plan(p);
 		return reused;
 	}
-	s->size = p->v.size;
+	s->size = p->v.size > s->size ? p->v.size : s->size;
+	s->followed = meta_volume_digest(&p->v);
 	pthread_mutex_lock(&s->lock);
 	free_plan(s->grown);
 	s->grown = p;
 	s->numbers_reused = reused;
+	s->remote = meta_is_remote(s->meta);
 	(void)eventfd_write(s->fd, 1);
 	pthread_mutex_unlock(&s->lock);
 	return 0;
@@ -280,7 +296,7 @@ static void handle_changes(struct loop_cb *cb, int res, unsigned flags)
 	struct shared *s = r->s;
 	struct client_node node[CO_NODES_MAX];
 	struct client_plan *grown;
-	bool numbers_reused;
+	bool numbers_reused, remote;
 	uint32_t n = 0;
 
 	r->reading = false;
@@ -294,12 +310,17 @@ static void handle_changes(struct loop_cb *cb, int res, unsigned flags)
 	}
 	grown = s->grown;
 	numbers_reused = s->numbers_reused;
+	remote = s->remote;
 	s->grown = NULL;
 	pthread_mutex_unlock(&s->lock);
 	for (uint32_t i = 0; i < n; i++)
 		r->ops.node(r->ctx, &node[i]);
-	if (grown)
+	if (grown && grown->v.size > r->size) {
+		r->size = grown->v.size;
 		r->ops.grown(r->ctx, grown, numbers_reused);
+	}
+	if (grown && remote)
+		r->ops.moves(r->ctx, grown);
 	free_plan(grown);
 	wait_for_changes(r);
 }
@@ -316,8 +337,12 @@ int record_watch_start(struct record_watch **out, struct loop *l, const struct c
 		free(s);
 		return -ENOMEM;
 	}
-	*r = (struct record_watch){
-		.cb.fn = handle_changes, .l = l, .s = s, .ops = *ops, .ctx = ctx};
+	*r = (struct record_watch){.cb.fn = handle_changes,
+				   .l = l,
+				   .s = s,
+				   .size = args->size,
+				   .ops = *ops,
+				   .ctx = ctx};
 	pthread_mutex_init(&s->lock, NULL);
 	pthread_cond_init(&s->wake, NULL);
 	s->fd = eventfd(0, EFD_CLOEXEC);

@@ -21,6 +21,8 @@ struct record_watch_ops {
 	/* The volume is larger than before. numbers_reused: the cluster gives out numbers of shards
 	 * for the second time. NULL = of no interest. */
 	void (*grown)(void *ctx, const struct client_plan *plan, bool numbers_reused);
+	/* With `grown`: a record in etcd has changed, and names replicas that are to move. */
+	void (*moves)(void *ctx, const struct client_plan *plan);
 };
 
 /* Changes are counted from args->nodes on. 0 or negative errno. */

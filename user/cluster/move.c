@@ -158,7 +158,9 @@ static int start_move(struct move *m, bool *exported)
 		err = check_target(m);
 	if (!err && fresh && !m->replaced)
 		err = put_volume(m);
-	if (err || !m->count || !*exported)
+	if (!err && m->count && !*exported)
+		*exported = m->remote = move_is_remote(m->cl, m->nodes, &m->v);
+	if (err || !m->count || !*exported || m->remote)
 		return err;
 	return m->replaced ? move_replace_tell(m) : move_export_tell(m);
 }
@@ -168,7 +170,7 @@ int move_begin(struct move *m, struct cluster *cl, const struct nodes *nodes, co
 {
 	int err;
 
-	*m = (struct move){.cl = cl, .only = only};
+	*m = (struct move){.cl = cl, .nodes = nodes, .only = only};
 	err = meta_volume_get(cl->meta, volume, &m->v);
 	if (err)
 		return cluster_fail_meta(cl, err);
@@ -248,7 +250,7 @@ static bool observe_export(const struct move *m, const json_t *status, struct ob
 	return true;
 }
 
-int move_finish(struct move *m, move_progress_fn *fn, void *ctx)
+static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 {
 	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000l};
 	struct observation o = {.looks_left = LOOKS};
@@ -282,6 +284,15 @@ int move_finish(struct move *m, move_progress_fn *fn, void *ctx)
 		if (err)
 			return err;
 	}
+	return 0;
+}
+
+int move_finish(struct move *m, move_progress_fn *fn, void *ctx)
+{
+	int err = m->remote ? move_remote_wait(m, fn, ctx) : wait_for_export(m, fn, ctx);
+
+	if (err)
+		return err;
 	move_drop_replaced(m);
 	return end_move(m);
 }

@@ -14,6 +14,8 @@
 
 struct move {
 	struct cluster *cl;
+	const struct nodes *nodes;	   /* borrowed */
+	bool remote;			   /* the export on another host does it */
 	struct meta_volume v;		   /* with the move begun */
 	const struct meta_node *from, *to; /* borrowed */
 	const bool *only;		   /* by shard, borrowed: which to begin; NULL = all */
@@ -37,7 +39,7 @@ struct move_progress {
 typedef bool move_progress_fn(void *ctx, const struct move_progress *p);
 
 /*
- * Begin the move, or find it begun. *exported: an export on this host has been told to do it; else
+ * Begin the move, or find it begun. *exported: an export has been told to do it; else
  * the next one does it. m->count = 0: nothing of the volume is on `from`. move_free follows in any
  * case.
  */
@@ -68,6 +70,13 @@ int move_find_replaced(struct move *m, const json_t *status);
 int move_replace_tell(struct move *m);
 /* All is moved: the old node drops its copies, if it answers. */
 void move_drop_replaced(const struct move *m);
+
+/* move_remote.c: with the records in etcd, an export on another host does what they say. */
+
+/* Are they there, and has a host the volume? */
+bool move_is_remote(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v);
+/* Until the stores say that all has moved. As move_finish. */
+int move_remote_wait(struct move *m, move_progress_fn *fn, void *ctx);
 
 /* move_export.c: the export of the volume that runs on this host. */
 

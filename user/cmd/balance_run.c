@@ -202,6 +202,8 @@ static int explain_end(struct balance_run *run, struct move *m)
 				    "volume %s was opened by another host, which goes on with the "
 				    "move: give this command there to finish it",
 				    m->v.name);
+	if (m->remote)
+		cli_note("the host that has volume %s goes on with this move", m->v.name);
 	if (!move_export_find(m, &status) && status)
 		(void)move_export_pause(m);
 	json_decref(status);
@@ -241,6 +243,8 @@ static int do_step(struct balance_run *run, const struct balance_step *s)
 	run->step = s;
 	progress_begin_step(&run->progress, s->bytes);
 	err = open_volume(run, s->volume);
+	if (err == -EBUSY && s->from && move_is_remote(&run->c->cluster, run->nodes, s->volume))
+		err = 0;
 	if (!err && s->from)
 		err = move_copies(run, s);
 	else if (!err)

@@ -99,7 +99,7 @@ static void fill_config(struct sim *s, struct co_config *cfg, struct co_shard_co
 
 		*sh = (struct co_shard_config){
 			.id = s->shard_id[i], .blocks = s->shard_blocks[i], .rec = s->rec};
-		sh->rec.blocks = s->shard_blocks[i];
+		sh->rec.blocks = sh->rec.used = s->shard_blocks[i];
 		moves_config(s, sh);
 		if (s->opt.witness)
 			sh->node[XBD_SLOT_WITNESS] = (uint8_t)s->opt.n;

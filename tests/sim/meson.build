@@ -42,7 +42,7 @@ latency_args = []
 foreach o : ['n=3', 'witness=0', 'insync=0', 'real_store=0', 'shards=1', 'blocks=64', 'depth=4',
         'max_blocks=4', 'delay_us=200', 'store_us=100', 'lease_ms=100', 'lag_ms=200', 'rto_us=2000',
         'loss=0', 'straggle=0', 'late_us=0', 'cut=0', 'part_ms=0', 'slow_ms=0', 'fail_ms=0',
-        'full_ms=0', 'fold=0', 'replay=0', 'node_pause_ms=0', 'co_pause_ms=0', 'node_crash_ms=0',
+        'full_ms=0', 'standby=0', 'fold=0', 'replay=0', 'node_pause_ms=0', 'co_pause_ms=0', 'node_crash_ms=0',
         'co_take_ms=0', 'co_crash_ms=0', 'jump_ms=0', 'node_down_ms=200', 'pause_ms=200', 'heal_ms=200', 'safety_ms=2000']
     latency_args += ['--set', o]
 endforeach

@@ -3,6 +3,7 @@
  * Read leases, and what travels with them: the commit point to the replica, damaged blocks and free
  * space to the owner.
  */
+#include "core/record.h"
 #include "replica/internal.h"
 
 #define STATE_EVERY_NS (1000 * NS_MS) /* commit points are made durable that often */
@@ -34,6 +35,16 @@ static void take_commit_point(struct replica *r, struct replica_shard *sh, const
 }
 
 /* Names one damaged block each time, in turn: the owner has it repaired from the other replicas. */
+/* A lost page of the block table makes blocks bad that the volume does not have, and that no owner
+ * repairs. Naming each of them in turn would hold up the others for hours. */
+static bool is_behind_volume(const struct replica *r, const struct replica_shard *sh,
+			     uint32_t block)
+{
+	const struct xbd_state *st = store_state(r->store, sh->id);
+
+	return st && rec_knows_extent(&st->rec) && block >= st->rec.used;
+}
+
 static void answer_lease(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m,
 			 uint8_t status)
 {
@@ -52,7 +63,7 @@ static void answer_lease(struct replica *r, struct replica_shard *sh, const stru
 	XBD_ASSERT(m->h.shard == sh->id);
 	if (status == XBD_S_OK && store_find_bad_block(r->store, sh->id, &s.block, &s.ver2)) {
 		s.flags = XBD_F_BAD;
-		sh->next_bad = s.block + 1;
+		sh->next_bad = is_behind_volume(r, sh, s.block) ? 0 : s.block + 1;
 	} else {
 		sh->next_bad = s.block; /* the store may not know yet whether this one is */
 		s.block = 0;

@@ -70,12 +70,12 @@ static bool is_silent(const struct co *co, const struct co_sighting *s)
 	       s->quiet_ns >= co->rest_every_ns + co->rest_every_ns / 5 + enough_ns;
 }
 
-static bool is_majority(const struct co_shard *sh, uint8_t slots)
+static bool is_majority(const struct co_shard *sh, uint8_t slots, uint8_t without)
 {
 	uint32_t all = 0, yes = 0;
 
 	FOR_SLOTS (sh, i) {
-		if (sh->members.joining >> i & 1)
+		if (without >> i & 1)
 			continue;
 		all++;
 		yes += slots >> i & 1;
@@ -91,7 +91,9 @@ static bool most_stores(const struct co *co,
 	FOR_SLOTS (co->shards, i)
 		if (say(co, &co->standby.store[i]))
 			slots |= bit8(i);
-	return is_majority(co->shards, slots);
+	/* A move that the catalogue names may be done already. */
+	return is_majority(co->shards, slots, co->shards->members.joining) ||
+	       is_majority(co->shards, slots, co->shards->members.leaving);
 }
 
 static bool is_free(const struct co *co, const struct co_sighting *s)

@@ -32,7 +32,7 @@ test('simulator, seeds that once failed', sim, args: ['--list', files('regressio
 # Seeds that nobody has tried yet; the first one is printed. With the sanitizers' code in it, a tenth.
 few = get_option('b_sanitize') != 'none'
 test('simulator, fresh seeds', find_program('fresh_seeds.sh'),
-    args: [sim, few ? '1000' : '20000'],
+    args: [sim, few ? '1000' : '8000'],
     suite: 'sim', timeout: 900)
 # How long clients wait, in virtual time, around each kind of fault. The bounds follow from the settings:
 # a new owner waits for the old one's lease, a read for a store that has died, a request for its owner

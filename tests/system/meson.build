@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# Whole clusters in network namespaces. One at a time: they share the machine's cores.
+# Whole clusters in network namespaces. Most run one at a time: they share the machine's cores.
 
 system_env = ['XBD_BUILD=' + meson.project_build_root()]
 
@@ -79,12 +79,18 @@ system_tests = [
     ['packages_are_upgraded_under_load', 'packages_are_upgraded_under_load', []],
 ]
 
+# These mostly wait: they run side by side, before the others.
+waiting_tests = ['idle_costs_little', 'a_volume_that_nobody_exports_is_moved', 'a_dead_daemon_is_told_from_a_dead_host',
+    'a_drain_keeps_to_its_limit_and_can_be_given_up', 'keys_change_under_load', 'prometheus_knows_the_cluster',
+    'a_new_disk_is_filled_though_nobody_exports_the_volume', 'status_names_what_is_wrong']
+
 foreach t : system_tests
     test(t[0], find_program(t[1]),
         args: t[2],
         env: system_env,
         suite: 'system',
-        is_parallel: false,
+        is_parallel: t[0] in waiting_tests,
+        priority: t[0] in waiting_tests ? 1 : 0,
         timeout: 300)
 endforeach
 

@@ -16,7 +16,7 @@ cards = {
 vm_tests = [
     ['system', 'xdp_carries_the_data', '6.1', 'virtio', []],
     ['system', 'xdp_carries_the_data', '6.12', 'virtio', []],
-    ['system', 'data_passes_whatever_has_the_address', '6.1', 'virtio', []],
+    ['system_matrix', 'data_passes_whatever_has_the_address', '6.1', 'virtio', []],
     ['system', 'data_passes_whatever_has_the_address', '6.12', 'virtio', []],
     ['system', 'stores_share_a_dispatcher', '6.1', 'none', []],
     ['system', 'a_daemon_with_few_rights_uses_xdp', '6.1', 'virtio', []],

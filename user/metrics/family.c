@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "metrics/family.h"
 
-#include <math.h>
 #include <string.h>
 
 void family_begin(struct family *m, FILE *f, const char *type, const char *name, const char *help)
@@ -15,7 +14,7 @@ void family_begin(struct family *m, FILE *f, const char *type, const char *name,
 
 static void print_value(FILE *f, double value)
 {
-	if (value == floor(value) && fabs(value) <= COUNTER_EXACT)
+	if (value >= -COUNTER_EXACT && value <= COUNTER_EXACT && value == (double)(long long)value)
 		fprintf(f, "%.0f\n", value);
 	else
 		fprintf(f, "%.9g\n", value);

@@ -7,7 +7,7 @@
 #include "../unit/store/small.h"
 #undef SCRATCH_BYTES
 #undef CHECKPOINT_PAGES
-#define SCRATCH_BYTES	 (FMT_EXT_BYTES / 2)
+#define SCRATCH_BYTES	 FMT_EXT_BYTES
 #define CHECKPOINT_PAGES (SCRATCH_BYTES / FMT_PAGE / CHECKPOINT_BUFS)
 
 #endif

@@ -92,7 +92,7 @@ static struct host *free_address(struct sim *s)
 	return NULL;
 }
 
-static void fill_config(struct sim *s, struct co_config *cfg, struct co_shard_config *shards)
+void cohost_fill_config(struct sim *s, struct co_config *cfg, struct co_shard_config *shards)
 {
 	for (unsigned i = 0; i < s->opt.shards; i++) {
 		struct co_shard_config *sh = &shards[i];
@@ -162,7 +162,7 @@ void cohost_start_on(struct host *h, const struct co_standby_config *standby)
 	struct co_config cfg = {0};
 
 	XBD_ASSERT(!h->alive);
-	fill_config(s, &cfg, shards);
+	cohost_fill_config(s, &cfg, shards);
 	cfg.ackagg = fold_table(h);
 	h->inst = s->instances++;
 	memset(cfg.owner.b, 0xc0, sizeof(cfg.owner.b));

@@ -8,11 +8,6 @@
 #include "mstore.h"
 #include "player.h"
 
-static struct host *the_co(struct play *p)
-{
-	return &p->s->host[__builtin_ctz(p->a.hosts[0])];
-}
-
 void play_wrong(struct play *p, const char *fmt, ...)
 {
 	char text[200];
@@ -32,7 +27,7 @@ void play_step(struct play *p)
 	play_watch(p);
 }
 
-static void run_for(struct play *p, uint64_t ns)
+void play_run_for(struct play *p, uint64_t ns)
 {
 	uint64_t end = p->s->now + ns;
 
@@ -104,7 +99,7 @@ static void close_volume(struct play *p)
 {
 	if (the_co(p)->alive)
 		co_close(the_co(p)->co, host_now(the_co(p)));
-	run_for(p, 5 * MS);
+	play_run_for(p, 5 * MS);
 	cohost_kill(the_co(p), "closed");
 }
 
@@ -200,7 +195,7 @@ static bool has_left(struct play *p)
 
 static void run_ms(struct play *p)
 {
-	run_for(p, p->a.number * MS);
+	play_run_for(p, p->a.number * MS);
 }
 
 static bool stores_synced(struct play *p)
@@ -260,6 +255,10 @@ static void still_hold(struct play *p)
 #define SENTENCES(X)                                                                               \
 	X("CO open", start, serves, "starts and serves")                                           \
 	X("CO start", start, NULL, "does not wait until it serves")                                \
+	X("CO open by a catalogue of NUMBER blocks", play_open_shorter, serves, "an old one")      \
+	X("CO open by a catalogue without NODES", play_open_without, serves, "an old one")         \
+	X("CO use NODES", play_check_uses, NULL, "as a replica")                                   \
+	X("CO grow to NUMBER blocks", play_grow, NULL, "the volume, while it serves")              \
 	X("CO stand by with rank NUMBER", stand_by, NULL, "opens the volume when it is free")      \
 	X("CO stand by and may ask", stand_by_named, NULL, "for a handover, when it has requests") \
 	X("CO has the volume", has_volume, NULL, "no standby has taken it")                        \
@@ -355,7 +354,7 @@ static void wait_until(struct play *p, bool (*until)(struct play *p))
 
 	while (!until(p) && p->s->now < end)
 		play_step(p);
-	run_for(p, 1); /* all that happens at this moment, in whatever order */
+	play_run_for(p, 1); /* all that happens at this moment, in whatever order */
 	if (!until(p))
 		play_wrong(p, "not within %llu ms", PLAY_PATIENCE / MS);
 }

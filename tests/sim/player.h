@@ -134,6 +134,7 @@ bool play_script(struct play *p, struct script *sc);
 void play_help(FILE *f);
 /* One event of the simulator. */
 void play_step(struct play *p);
+void play_run_for(struct play *p, uint64_t ns);
 /* The script is not kept. */
 void play_wrong(struct play *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
@@ -196,5 +197,17 @@ void play_block_effect(struct play *p, uint32_t host, const char *what, uint32_t
 /* What has changed on the disks since the last call. */
 void play_watch(struct play *p);
 void play_effects_out(struct play *p);
+
+/* play_catalogue.c */
+void play_open_shorter(struct play *p);
+void play_open_without(struct play *p);
+void play_check_uses(struct play *p);
+void play_grow(struct play *p);
+
+/* The coordinator that the sentence begins with. */
+static inline struct host *the_co(struct play *p)
+{
+	return &p->s->host[__builtin_ctz(p->a.hosts[0])];
+}
 
 #endif

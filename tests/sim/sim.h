@@ -217,6 +217,8 @@ void node_event(struct host *h, bool turn);
 bool is_node(uint8_t host);
 
 /* cohost.c */
+/* What the catalogue and the options say now. */
+void cohost_fill_config(struct sim *s, struct co_config *cfg, struct co_shard_config *shards);
 struct host *cohost_start(struct sim *s);
 /* ... on this host, which is free; as a standby unless that is NULL. */
 void cohost_start_on(struct host *h, const struct co_standby_config *standby);

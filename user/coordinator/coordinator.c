@@ -329,7 +329,7 @@ bool co_is_outdated(const struct co *co)
 			return true;
 		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++)
 			if (sh->replica[k].node == XBD_SLOT_NONE &&
-			    !uuid_zero(&sh->recovery.from.member[k]))
+			    !uuid_zero(&sh->recovery.from.member[k]) && XBD_RULE(R2_MEMBERS))
 				return true;
 	}
 	return false;

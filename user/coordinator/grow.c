@@ -14,7 +14,8 @@ static int extend_shard(struct co_shard *sh, const struct co_shard_config *cfg)
 	co_epoch_begin(sh); /* empties the tables */
 	if (tables)
 		co_tables_replace(sh, tables, cfg->blocks);
-	sh->catalogue.used = cfg->rec.used;
+	if (XBD_RULE(R3_GROWN))
+		sh->catalogue.used = cfg->rec.used;
 	sh->catalogue.marks = cfg->rec.marks;
 	return -EINPROGRESS;
 }

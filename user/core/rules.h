@@ -56,6 +56,10 @@
 	X(S4_YIELDS, "a standby gives way to another host that has come first")                    \
 	X(S5_RELEASED, "a host that has handed over lets the one that asked come first")           \
 	X(S6_WRITTEN, "no handover to clients that wrote before others did")                       \
+	X(R1_LONGER,                                                                               \
+	  "a shard that the stores know to be longer than the catalogue says is not opened")       \
+	X(R2_MEMBERS, "a member for which the catalogue has no node is noticed")                   \
+	X(R3_GROWN, "an owner tells the stores that its shard has grown")                          \
 	X(ANY_READ, "reads go only to stores known to hold the current version")                   \
 	X(VAL_CHECK, "the version of read data must be the current one")                           \
 	X(SYNC_UUID, "only the store that was filled can be synced, not one with a new UUID")      \

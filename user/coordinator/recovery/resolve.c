@@ -229,7 +229,7 @@ bool co_resolve_finds_larger(const struct co_shard *sh)
 {
 	const struct xbd_record *from = &sh->recovery.from;
 
-	return rec_knows_extent(from) &&
+	return XBD_RULE(R1_LONGER) && rec_knows_extent(from) &&
 	       (from->used > sh->blocks || from->marks & ~sh->catalogue.marks & XBD_MARK_MORE);
 }
 

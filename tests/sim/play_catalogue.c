@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Catalogues that are old, and volumes that grow while they are served. */
+#include <errno.h>
+
+#include "coordinator/state/state.h"
+#include "player.h"
+#include "startup.h"
+
+/* As user/export does: an owner that finds its catalogue old looks it up and begins anew. */
+static void look_up_if_outdated(struct play *p, struct host *h)
+{
+	uint64_t end = p->s->now + PLAY_PATIENCE;
+
+	while (h->alive && !co_is_serving(h->co) && !co_is_outdated(h->co) && p->s->now < end)
+		play_step(p);
+	if (!h->alive || !co_is_outdated(h->co))
+		return;
+	cohost_kill(h, "its catalogue is old");
+	cohost_start_on(h, NULL);
+}
+
+void play_open_shorter(struct play *p)
+{
+	uint32_t blocks = p->s->shard_blocks[0];
+
+	p->s->shard_blocks[0] = p->a.number;
+	cohost_start_on(the_co(p), NULL);
+	p->s->shard_blocks[0] = blocks;
+	look_up_if_outdated(p, the_co(p));
+}
+
+void play_open_without(struct play *p)
+{
+	unsigned slot = (unsigned)__builtin_ctz(p->a.hosts[1]);
+	uint8_t holder = p->s->holder[slot];
+
+	p->s->holder[slot] = XBD_SLOT_NONE;
+	cohost_start_on(the_co(p), NULL);
+	p->s->holder[slot] = holder;
+	look_up_if_outdated(p, the_co(p));
+}
+
+/* It counts while a rule is off, too: no data shows that a copy is left out. */
+void play_check_uses(struct play *p)
+{
+	const struct co_shard *sh = &the_co(p)->co->shards[0];
+
+	if (sh->replica[__builtin_ctz(p->a.hosts[1])].node == XBD_SLOT_NONE)
+		sim_fail(p->s, "'%s': the volume is served with a copy less", p->sc->line[p->line]);
+}
+
+void play_grow(struct play *p)
+{
+	struct co_shard_config shards[SHARDS_MAX];
+	uint64_t end = p->s->now + PLAY_PATIENCE;
+	struct host *h = the_co(p);
+	struct co_config cfg = {0};
+	int err = -EINPROGRESS;
+
+	p->s->shard_blocks[0] = p->a.number;
+	cohost_fill_config(p->s, &cfg, shards);
+	while (err == -EINPROGRESS && h->alive && p->s->now < end) {
+		startup_begin();
+		err = co_grow(h->co, host_now(h), cfg.size, shards, cfg.nshards);
+		startup_end();
+		host_touch(h);
+		play_run_for(p, MS);
+	}
+	if (err)
+		play_wrong(p, "refused: %d", err);
+}

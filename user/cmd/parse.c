@@ -56,14 +56,35 @@ static void prefer_nearer(const struct cmd_opt *o, const char *name, const char 
 	}
 }
 
-static const char *nearest_opt(const char *name)
+/* The command that the first words name; how many words that took. */
+static const struct cmd *match_command(const struct parse *p, unsigned *used)
+{
+	char two[64];
+	const struct cmd *cmd;
+
+	*used = 2;
+	if (p->nwords >= 2) {
+		snprintf(two, sizeof(two), "%s %s", p->word[0], p->word[1]);
+		cmd = cmd_find(two);
+		if (cmd)
+			return cmd;
+	}
+	*used = 1;
+	return strchr(p->word[0], ' ') ? NULL : cmd_find(p->word[0]);
+}
+
+/* Among the options of the command, if the words so far name one. */
+static const char *nearest_opt(const struct parse *p, const char *name)
 {
 	unsigned best = SUGGEST_MAX + 1;
 	const char *found = NULL;
+	unsigned used;
+	const struct cmd *cmd = p->nwords ? match_command(p, &used) : NULL;
 
 	prefer_nearer(cmd_global_opts, name, &found, &best);
 	for (unsigned i = 0; i < CMD_ID_END; i++)
-		prefer_nearer(cmd_table[i].opts, name, &found, &best);
+		if (!cmd || cmd == &cmd_table[i])
+			prefer_nearer(cmd_table[i].opts, name, &found, &best);
 	return found;
 }
 
@@ -170,7 +191,7 @@ static int take_option(struct parse *p, int argc, char **argv, int *i)
 		const char *near;
 
 		snprintf(copy, sizeof(copy), "%.*s", (int)len, name);
-		near = nearest_opt(copy);
+		near = nearest_opt(p, copy);
 		return text_why(p->why, p->why_size, -EINVAL,
 				near ? "no option \"--%s\"; did you mean \"--%s\"?"
 				     : "no option \"--%s\"",
@@ -212,23 +233,6 @@ static int split_line(struct parse *p, int argc, char **argv)
 		}
 	}
 	return 0;
-}
-
-/* The command that the first words name; how many words that took. */
-static const struct cmd *match_command(const struct parse *p, unsigned *used)
-{
-	char two[64];
-	const struct cmd *cmd;
-
-	*used = 2;
-	if (p->nwords >= 2) {
-		snprintf(two, sizeof(two), "%s %s", p->word[0], p->word[1]);
-		cmd = cmd_find(two);
-		if (cmd)
-			return cmd;
-	}
-	*used = 1;
-	return strchr(p->word[0], ' ') ? NULL : cmd_find(p->word[0]);
 }
 
 static int take_args(struct parse *p, unsigned used)

@@ -116,6 +116,7 @@ int cmd_unmap(struct cli *c)
 	const char *volume = c->line.arg[0];
 	char why[CMD_WHY_MAX];
 	struct nbd_device d;
+	int err;
 
 	if (text_name(volume, "volume name", why, sizeof(why)))
 		return cli_fail(c, "%s", why);
@@ -123,5 +124,8 @@ int cmd_unmap(struct cli *c)
 		map_unlink(volume);
 		return cli_fail(c, "volume %s is no block device of this host", volume);
 	}
-	return map_take_away(c, &d, cmd_opt(&c->line, "force"));
+	err = map_take_away(c, &d, cmd_opt(&c->line, "force"));
+	if (err || !c->line.json)
+		return err;
+	return cli_json(json_pack("{s:s, s:b}", "volume", volume, "mapped", false));
 }

@@ -91,6 +91,9 @@ static void test_bad(void **state)
 	refused("volume create v --size 12Q", "--size: \"12Q\" is not a size");
 	refused("volume create v --size 1G --replicas 6", "--replicas: 6 is out of range: 1 to 5");
 	refused("volume create v --size 1G --replicas x", "--replicas: \"x\" is not a number");
+	refused("export v --tlx", "did you mean \"--tls\"");
+	refused("volume delete v --tlx", "no option \"--tlx\"");
+	assert_null(strstr(why, "did you mean"));
 	refused("volume create v --sise 1G", "did you mean \"--size\"");
 	refused("volume create v --size 1G --frobnicate", "no option \"--frobnicate\"");
 	refused("volume create v --size 1G -s", "two dashes");

@@ -31,6 +31,7 @@ system_tests = [
     ['a_volume_that_nobody_exports_is_moved', 'a_volume_that_nobody_exports_is_moved', []],
     ['a_new_disk_is_filled_though_nobody_exports_the_volume', 'a_new_disk_is_filled_though_nobody_exports_the_volume', []],
     ['a_drain_keeps_to_its_limit_and_can_be_given_up', 'a_drain_keeps_to_its_limit_and_can_be_given_up', []],
+    ['a_drain_is_steered_from_another_host', 'a_drain_keeps_to_its_limit_and_can_be_given_up', ['afar']],
     ['a_card_without_flow_rules_is_left_alone', 'a_card_without_flow_rules_is_left_alone', []],
     ['copies_are_on_different_machines', 'copies_are_on_different_machines', []],
     ['shards_spread_over_five_nodes', 'shards_spread_over_five_nodes', []],
@@ -45,6 +46,7 @@ system_tests = [
     ['a_rolled_back_disk_is_not_believed', 'a_rolled_back_disk_is_not_believed', ['new']],
     ['a_replica_moves_under_load', 'a_replica_moves_under_load', []],
     ['five_replicas_move_under_load', 'five_replicas_move_under_load', []],
+    ['five_replicas_are_moved_from_another_host', 'five_replicas_move_under_load', ['afar']],
     ['addresses_change_under_load', 'addresses_change_under_load', []],
     ['etcd_keeps_records_of_any_size', 'etcd_keeps_records_of_any_size', []],
     ['volumes_outlive_etcd', 'volumes_outlive_etcd', []],
@@ -82,7 +84,7 @@ system_tests = [
 # These mostly wait: they run side by side, before the others.
 waiting_tests = ['idle_costs_little', 'a_volume_that_nobody_exports_is_moved', 'a_dead_daemon_is_told_from_a_dead_host',
     'a_drain_keeps_to_its_limit_and_can_be_given_up', 'keys_change_under_load', 'prometheus_knows_the_cluster',
-    'a_new_disk_is_filled_though_nobody_exports_the_volume', 'status_names_what_is_wrong']
+    'a_new_disk_is_filled_though_nobody_exports_the_volume', 'status_names_what_is_wrong', 'a_drain_is_steered_from_another_host']
 
 foreach t : system_tests
     test(t[0], find_program(t[1]),

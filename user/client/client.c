@@ -208,7 +208,8 @@ static uint64_t rename_admin(struct client *c)
 int client_open(struct client *c, struct loop *loop, const struct client_config *cfg,
 		const struct client_ops *ops, void *ctx)
 {
-	struct record_watch_ops watch = {.node = client_report_node, .moves = client_report_moves};
+	struct record_watch_ops watch = {.node = client_report_node,
+					 .request = client_handle_relayed};
 	int err;
 
 	XBD_ASSERT(!c->co && ops->log);
@@ -295,6 +296,20 @@ static uint64_t run_request_queue(struct client *c)
 	return request_queue_deadline(&c->queue);
 }
 
+/* Returns when to come again. */
+static uint64_t follow_keys(struct client *c)
+{
+	char text[KEY_NEWS_MAX];
+	enum key_news news = admin_follow_keys(&c->key_watch, client_now(c), c->cfg->conf, c->net,
+					       text, sizeof(text));
+
+	if (news == KEYS_TAKEN)
+		client_info(c, "%s", text);
+	else if (news == KEYS_REFUSED)
+		client_warn(c, "%s", text);
+	return admin_keys_deadline(&c->key_watch);
+}
+
 static uint64_t earlier_of(uint64_t a, uint64_t b)
 {
 	return a < b ? a : b;
@@ -307,6 +322,7 @@ uint64_t client_send(struct client *c)
 	deadline = earlier_of(deadline, rename_admin(c));
 	record_watch_set_rest(c->records, co_is_resting(c->co));
 	net_flush(c->net);
+	deadline = earlier_of(deadline, follow_keys(c));
 	return earlier_of(deadline, co_deadline(c->co));
 }
 

@@ -12,6 +12,7 @@
  *   transport       messages of the coordinator to the nodes and back
  *   nodes           the storage nodes; node_address: where each of them is; record_watch: changes
  *                   of the records while the volume is in use
+ *   relay           requests of commands on other hosts
  *   growth          the volume grows while it is in use
  *   standby         the volume is left to another host, or taken from one
  *   moves           replicas that move to other nodes
@@ -22,6 +23,7 @@
 #define XBD_CLIENT_H
 
 #include "admin/admin.h"
+#include "admin/keys.h"
 #include "client/node_address.h"
 #include "client/request_queue.h"
 #include "config/config.h"
@@ -91,6 +93,7 @@ struct client {
 	struct loop *loop;
 	struct co *co;
 	struct net *net;
+	struct key_watch key_watch;
 	struct admin *admin;
 	char admin_path[ADMIN_PATH_MAX];
 	uint64_t admin_at;	 /* when the control socket is to get its new name; 0 = it has it */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Replicas move to other nodes, as commands on the control socket or records in etcd ask for it. */
+/* Replicas move to other nodes, as commands ask for it. */
 #include <errno.h>
 
 #include "base/error.h"
@@ -109,44 +109,4 @@ json_t *client_handle_move(void *ctx, const json_t *req)
 		client_info(c, "moving %u replica%s to node %s", started, started == 1 ? "" : "s",
 			    c->node[at].name);
 	return json_pack("{s:I}", "moving", (json_int_t)i);
-}
-
-/* 1 = the move has begun now. */
-static unsigned follow_move(struct client *c, const struct client_plan *p, uint32_t index)
-{
-	const struct co_shard_config *s = &p->shards[index];
-	uint8_t from = (uint8_t)__builtin_ctz(s->leaving), to = (uint8_t)__builtin_ctz(s->joining);
-	const struct client_node *n = &p->node[s->node[to]];
-	const char *why;
-	int err, at = client_find_or_add(c, n, &why);
-
-	if (at >= 0 && is_known_move(c, index, to, (uint8_t)at))
-		return 0;
-	err = at < 0 ? at : co_move(c->co, client_now(c), index, from, to, (uint8_t)at);
-	if (err)
-		client_warn(c, "shard %u does not move to node %s, as its record says: %s", s->id,
-			    n->name, at < 0 ? why : explain_refusal(err));
-	return !err;
-}
-
-/* A command on another host has begun them. */
-void client_report_moves(void *ctx, const struct client_plan *p)
-{
-	struct client *c = ctx;
-	unsigned started = 0;
-
-	if (c->cfg->stands_by || co_is_fenced(c->co))
-		return;
-	for (uint32_t i = 0; i < p->v.nshards && i < c->cfg->nshards; i++)
-		if (p->shards[i].joining && p->shards[i].leaving &&
-		    p->shards[i].id == c->cfg->shards[i].id)
-			started += follow_move(c, p, i);
-	if (!started)
-		return;
-	if (c->move_rate == CO_MOVES_PAUSED)
-		c->move_rate = c->cfg->conf->export.move_rate;
-	co_limit_moves(c->co, client_now(c), c->move_rate);
-	c->has_input = true;
-	client_set_places(c);
-	client_info(c, "moving %u replica%s, as the records say", started, started == 1 ? "" : "s");
 }

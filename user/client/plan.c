@@ -137,3 +137,10 @@ struct client_config client_plan_config(const struct client_plan *p, const struc
 		.nshards = p->v.nshards,
 	};
 }
+
+void client_plan_delete(struct client_plan *p)
+{
+	if (p)
+		client_plan_free(p);
+	free(p);
+}

@@ -18,6 +18,8 @@ struct client_plan {
 int client_plan_load(struct client_plan *p, struct meta *m, const struct meta_volume *v, char *why,
 		     size_t why_size);
 void client_plan_free(struct client_plan *p);
+/* The same for a plan from malloc(), which is freed too. NULL is fine. */
+void client_plan_delete(struct client_plan *p);
 /* The place of this host among the standbys of the volume; -1 = it is not named. */
 int client_plan_find_standby(const struct meta_volume *v, const struct xbd_conf *conf);
 /* How to open it: the plan and `conf` have to stay. */

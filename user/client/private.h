@@ -52,7 +52,6 @@ void client_report_growth(void *ctx, const struct client_plan *p, bool numbers_r
 void client_grow(struct client *c);
 
 /* moves.c */
-void client_report_moves(void *ctx, const struct client_plan *p);
 /* Commands on the control socket. */
 json_t *client_handle_move(void *ctx, const json_t *req);
 json_t *client_handle_pause(void *ctx, const json_t *req);
@@ -66,5 +65,7 @@ void client_log_path(struct client *c, uint8_t node, uint32_t frag_len);
 
 /* status.c */
 extern const struct admin_handler client_handlers[];
+/* The same for a request from another host: a relay_fn. */
+json_t *client_handle_relayed(void *ctx, const json_t *req);
 
 #endif

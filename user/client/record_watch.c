@@ -33,9 +33,9 @@ struct shared {
 	bool changed[CO_NODES_MAX];	       /* ... and the loop does not know it yet */
 	struct client_node now[CO_NODES_MAX];  /* the thread's: as it reads them */
 	uint32_t n;
-	struct client_plan *grown;   /* that the loop does not know yet */
-	bool numbers_reused, remote; /* ... with it */
-	uint32_t digest;	     /* of the volume's record; atomic */
+	struct client_plan *grown; /* that the loop does not know yet */
+	bool numbers_reused;	   /* ... with it */
+	uint32_t digest;	   /* of the volume's record; atomic */
 	bool rests, woken, ended, thread_ended, abandoned;
 	int fd;	     /* wakes the loop */
 	int stop_fd; /* ends the thread's waiting for a server */
@@ -43,10 +43,10 @@ struct shared {
 	char volume[XBD_NAME_MAX + 1];
 	struct xbd_uuid uuid;
 	bool grows;
+	struct relay relay;
 
 	/* The thread's. */
 	struct meta *meta;	/* NULL = not open */
-	uint32_t followed;	/* digest of the last record that the loop needs no news of */
 	uint64_t size, version; /* of the volume and its record, as last read */
 };
 
@@ -55,7 +55,6 @@ struct record_watch {
 	struct loop *l;
 	struct shared *s;
 	pthread_t thread;
-	uint64_t size;	/* of the volume, as last told */
 	uint64_t count; /* what is read from shared->fd; of no interest */
 	struct record_watch_ops ops;
 	void *ctx;
@@ -97,16 +96,10 @@ static int wait_for(struct shared *s, unsigned ms)
 	return pthread_cond_timedwait(&s->wake, &s->lock, &until);
 }
 
-static void free_plan(struct client_plan *p)
-{
-	if (p)
-		client_plan_free(p);
-	free(p);
-}
-
 static void free_shared(struct shared *s)
 {
-	free_plan(s->grown);
+	client_plan_delete(s->grown);
+	relay_free(&s->relay);
 	close(s->fd);
 	close(s->stop_fd);
 	pthread_mutex_destroy(&s->lock);
@@ -131,23 +124,13 @@ static int read_nodes(struct meta *m, struct client_node *nodes, uint32_t count)
 	return 0;
 }
 
-static bool has_moves(const struct meta_volume *v)
-{
-	for (uint32_t i = 0; i < v->nshards; i++)
-		if (v->shards[i].joining)
-			return true;
-	return false;
-}
-
-/* The plan of the volume if it has grown, or has new moves. A record that cannot be used is read
- * again next time. */
+/* The plan of the volume if it has grown. A record that cannot be used is read again next time. */
 static struct client_plan *read_growth(struct shared *s, struct meta *m)
 {
 	struct client_plan *p;
 	struct meta_volume v;
 	uint64_t version;
 	uint32_t digest;
-	bool moves;
 
 	if (meta_volume_version(m, s->volume, &version) ||
 	    (version == s->version && !meta_is_snapshot(m)) || meta_volume_get(m, s->volume, &v))
@@ -155,9 +138,7 @@ static struct client_plan *read_growth(struct shared *s, struct meta *m)
 	digest = meta_volume_digest(&v);
 	if (__atomic_exchange_n(&s->digest, digest, __ATOMIC_RELAXED) != digest)
 		(void)eventfd_write(s->fd, 1);
-	moves = meta_is_remote(s->meta) && digest != s->followed && has_moves(&v);
-	if (!uuid_equal(&v.uuid, &s->uuid) || (v.size <= s->size && !moves)) {
-		s->followed = digest;
+	if (!uuid_equal(&v.uuid, &s->uuid) || v.size <= s->size) {
 		s->version = v.version;
 		meta_volume_free(&v);
 		return NULL;
@@ -167,7 +148,7 @@ static struct client_plan *read_growth(struct shared *s, struct meta *m)
 		meta_volume_free(&v);
 	else if (!client_plan_load(p, m, &v, NULL, 0))
 		return p;
-	free_plan(p);
+	client_plan_delete(p);
 	return NULL;
 }
 
@@ -177,16 +158,14 @@ static int follow_growth(struct shared *s, struct meta *m)
 	int reused = p ? meta_shard_ids_are_reused(s->meta) : 0;
 
 	if (!p || reused < 0) {
-		free_plan(p);
+		client_plan_delete(p);
 		return reused;
 	}
-	s->size = p->v.size > s->size ? p->v.size : s->size;
-	s->followed = meta_volume_digest(&p->v);
+	s->size = p->v.size;
 	pthread_mutex_lock(&s->lock);
-	free_plan(s->grown);
+	client_plan_delete(s->grown);
 	s->grown = p;
 	s->numbers_reused = reused;
-	s->remote = meta_is_remote(s->meta);
 	(void)eventfd_write(s->fd, 1);
 	pthread_mutex_unlock(&s->lock);
 	return 0;
@@ -222,10 +201,16 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 {
 	const struct meta_options o = {.etcd = &s->conf.etcd, .stop_fd = &s->stop_fd};
 	int err = s->meta ? 0 : meta_open_with(&s->meta, s->conf.meta, &o, NULL, 0);
+	int news = err ? err : meta_watch(s->meta, failed ? 0 : wait_ms);
 
-	if (!err)
-		err = meta_watch(s->meta, failed ? 0 : wait_ms);
-	return err > 0 || (!err && failed) ? read_records(s) : err;
+	if (news < 0)
+		return news;
+	if (failed || news & META_CHANGED)
+		err = read_records(s);
+	if (!err && meta_is_remote(s->meta) &&
+	    (failed || news & META_RELAYED || !s->relay.has_looked))
+		err = relay_serve(&s->relay, s->meta, s->volume, s->fd);
+	return err;
 }
 
 /* A server that is gone is tried less and less often, by those that rest. */
@@ -296,7 +281,7 @@ static void handle_changes(struct loop_cb *cb, int res, unsigned flags)
 	struct shared *s = r->s;
 	struct client_node node[CO_NODES_MAX];
 	struct client_plan *grown;
-	bool numbers_reused, remote;
+	bool numbers_reused;
 	uint32_t n = 0;
 
 	r->reading = false;
@@ -310,18 +295,14 @@ static void handle_changes(struct loop_cb *cb, int res, unsigned flags)
 	}
 	grown = s->grown;
 	numbers_reused = s->numbers_reused;
-	remote = s->remote;
 	s->grown = NULL;
 	pthread_mutex_unlock(&s->lock);
 	for (uint32_t i = 0; i < n; i++)
 		r->ops.node(r->ctx, &node[i]);
-	if (grown && grown->v.size > r->size) {
-		r->size = grown->v.size;
+	if (grown)
 		r->ops.grown(r->ctx, grown, numbers_reused);
-	}
-	if (grown && remote)
-		r->ops.moves(r->ctx, grown);
-	free_plan(grown);
+	relay_answer(&s->relay, r->ops.request, r->ctx);
+	client_plan_delete(grown);
 	wait_for_changes(r);
 }
 
@@ -337,14 +318,11 @@ int record_watch_start(struct record_watch **out, struct loop *l, const struct c
 		free(s);
 		return -ENOMEM;
 	}
-	*r = (struct record_watch){.cb.fn = handle_changes,
-				   .l = l,
-				   .s = s,
-				   .size = args->size,
-				   .ops = *ops,
-				   .ctx = ctx};
+	*r = (struct record_watch){
+		.cb.fn = handle_changes, .l = l, .s = s, .ops = *ops, .ctx = ctx};
 	pthread_mutex_init(&s->lock, NULL);
 	pthread_cond_init(&s->wake, NULL);
+	relay_init(&s->relay);
 	s->fd = eventfd(0, EFD_CLOEXEC);
 	s->stop_fd = eventfd(0, EFD_CLOEXEC);
 	s->conf = *args->conf;
@@ -440,6 +418,7 @@ void record_watch_stop(struct record_watch *r)
 	if (r->reading && write(s->fd, &one, sizeof(one)) == sizeof(one))
 		while (r->reading && !loop_turn(r->l, true))
 			;
+	relay_end(&s->relay);
 	end_thread(s, r->thread);
 	free(r);
 }

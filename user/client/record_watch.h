@@ -4,12 +4,13 @@
  * a command here or on another host, or by a new copy of their directory. A directory is read once
  * in a second, and seldom while the volume rests; etcd tells of changes. A thread of its own does
  * that: when their file system or server hangs, the volume stays in use. It also keeps this host's
- * last copy of what is in etcd up to date.
+ * last copy of what is in etcd up to date, and takes requests that come by etcd.
  */
 #ifndef XBD_CLIENT_RECORD_WATCH_H
 #define XBD_CLIENT_RECORD_WATCH_H
 
 #include "client/plan.h"
+#include "client/relay.h"
 #include "io/loop.h"
 
 struct record_watch;
@@ -21,8 +22,8 @@ struct record_watch_ops {
 	/* The volume is larger than before. numbers_reused: the cluster gives out numbers of shards
 	 * for the second time. NULL = of no interest. */
 	void (*grown)(void *ctx, const struct client_plan *plan, bool numbers_reused);
-	/* With `grown`: a record in etcd has changed, and names replicas that are to move. */
-	void (*moves)(void *ctx, const struct client_plan *plan);
+	/* A command on another host asks for something. */
+	relay_fn *request;
 };
 
 /* Changes are counted from args->nodes on. 0 or negative errno. */

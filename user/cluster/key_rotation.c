@@ -68,8 +68,8 @@ static int use_key(struct rotation *r, const struct key_survey *s)
 				"and shuts it out",
 				new.id, n->node->name, n->node->addr,
 				n->why ? n->why
-				       : "does not know it: copy the key file there and run "
-					 "\"xbd key load\"");
+				       : "does not know it: copy the key file there; "
+					 "\"xbd key load\" there says if it cannot be used");
 	}
 	r->f.line[0] = new;
 	r->f.line[1] = old;
@@ -126,8 +126,8 @@ static int explain_use(const struct rotation *r, const struct key_node *n, uint8
 				    "restart it, or run \"xbd key load\" with its --run-dir",
 				    old, key_user(n, old, user));
 	return cluster_fail(r->cl, -EBUSY,
-			    "key %u stays: %s still uses it; copy the key file there and run \"xbd "
-			    "key load\" (--force goes on, should this be somebody who sends "
+			    "key %u stays: %s still uses it; copy the key file there "
+			    "(--force goes on, should this be somebody who sends "
 			    "recorded packets again)",
 			    old, key_user(n, old, user));
 }

@@ -11,11 +11,13 @@
 #include "cluster/text.h"
 #include "meta/move.h"
 
-#define POLL_MS	  300
-#define TELL_S	  5  /* between two times that the export is told what to move */
-#define SILENCE_S 15 /* of an export that may be starting again */
-#define DROP_S	  60 /* for the old node to drop its data */
-#define PUT_TRIES 20
+#define POLL_MS		300
+#define REMOTE_POLL_MS	5000u
+#define REMOTE_SHARD_MS 10u
+#define TELL_S		5  /* between two times that the export is told what to move */
+#define SILENCE_S	15 /* of an export that may be starting again */
+#define DROP_S		60 /* for the old node to drop its data */
+#define PUT_TRIES	20
 /* How often in a row all replicas have to be seen as moved: an export that was asleep may not know
  * yet that another host has taken over. */
 #define LOOKS 2
@@ -143,12 +145,21 @@ static int put_volume(struct move *m)
 	return err ? cluster_fail_meta(m->cl, err) : 0;
 }
 
-/* Write the move into the metadata, and tell the export if one runs here. */
+/* As move_export_find, here or on another host. */
+static int locate_export(struct move *m, json_t **status)
+{
+	int err = move_export_find(m, status);
+
+	m->remote = !err && !*status && move_is_remote(m->cl, m->nodes, &m->v);
+	return m->remote ? move_export_find(m, status) : err;
+}
+
+/* Write the move into the metadata, and tell the export if one answers. */
 static int start_move(struct move *m, bool *exported)
 {
 	uint32_t fresh = 0;
 	json_t *status;
-	int err = move_export_find(m, &status);
+	int err = locate_export(m, &status);
 
 	if (!err)
 		err = mark_replicas(m, status, &fresh);
@@ -158,9 +169,7 @@ static int start_move(struct move *m, bool *exported)
 		err = check_target(m);
 	if (!err && fresh && !m->replaced)
 		err = put_volume(m);
-	if (!err && m->count && !*exported)
-		*exported = m->remote = move_is_remote(m->cl, m->nodes, &m->v);
-	if (err || !m->count || !*exported || m->remote)
+	if (err || !m->count || !*exported)
 		return err;
 	return m->replaced ? move_replace_tell(m) : move_export_tell(m);
 }
@@ -250,23 +259,34 @@ static bool observe_export(const struct move *m, const json_t *status, struct ob
 	return true;
 }
 
+/* Each answer from another host is a write to etcd, as large as the volume has shards: the longer a
+ * move takes, the less often it is asked for. */
+static void pause_between_looks(const struct move *m, time_t begun)
+{
+	unsigned ms = POLL_MS, most = REMOTE_POLL_MS + m->v.nshards * REMOTE_SHARD_MS;
+
+	if (m->remote)
+		ms += (unsigned)(now_s() - begun) * 100;
+	ms = ms < most ? ms : most;
+	nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000l}, NULL);
+}
+
 static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 {
-	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000l};
 	struct observation o = {.looks_left = LOOKS};
-	time_t answered = now_s(), told = answered;
+	time_t begun = now_s(), answered = begun, told = begun;
 	json_t *status;
 	bool go_on;
 	int err;
 
-	for (; o.looks_left; nanosleep(&pause, NULL)) {
+	for (; o.looks_left; pause_between_looks(m, begun)) {
 		err = move_export_find(m, &status);
 		if (err)
 			return err;
 		if (!status && now_s() - answered > SILENCE_S)
 			return cluster_fail(
 				m->cl, -ETIMEDOUT,
-				"the export on this host has ended, or another host has taken "
+				"the export has ended, or another host has taken "
 				"over: the next export goes on with the move; give this command "
 				"again then");
 		go_on = status ? observe_export(m, status, &o, fn, ctx) : fn(ctx, NULL);
@@ -289,7 +309,7 @@ static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 
 int move_finish(struct move *m, move_progress_fn *fn, void *ctx)
 {
-	int err = m->remote ? move_remote_wait(m, fn, ctx) : wait_for_export(m, fn, ctx);
+	int err = wait_for_export(m, fn, ctx);
 
 	if (err)
 		return err;

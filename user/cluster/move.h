@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * What a node holds of a volume moves to another node. First the metadata names the new node beside
- * the old one; then the export of the volume, if it runs on this host, is told and does it; when it
- * has, the old node is taken out of the metadata. Each step may be done again, so the same calls
- * continue what was interrupted.
+ * the old one; then the export of the volume, if it runs on this host or the records are in etcd,
+ * is told and does it; when it has, the old node is taken out of the metadata. Each step may be
+ * done again, so the same calls continue what was interrupted.
  */
 #ifndef XBD_CLUSTER_MOVE_H
 #define XBD_CLUSTER_MOVE_H
@@ -45,15 +45,16 @@ typedef bool move_progress_fn(void *ctx, const struct move_progress *p);
  */
 int move_begin(struct move *m, struct cluster *cl, const struct nodes *nodes, const char *volume,
 	       const char *from, const char *to, const bool *only, bool *exported);
-/* Wait until the export on this host has moved all replicas, then end the move in the metadata.
+/* Wait until the export has moved all replicas, then end the move in the metadata.
  * -ECANCELED: fn did not want to wait any longer. */
 int move_finish(struct move *m, move_progress_fn *fn, void *ctx);
 /*
  * Moves of the volume away from node `from` (NULL: all) that were begun shall not be made after
- * all: the new stores drop what they have got. An export on this host does that. *cancelled:
- * replicas; those that have moved already stay where they are.
+ * all: the new stores drop what they have got. Its export does that; remote: as in struct move.
+ * *cancelled: replicas; those that have moved already stay where they are.
  */
-int move_cancel(struct cluster *cl, const char *volume, const char *from, uint32_t *cancelled);
+int move_cancel(struct cluster *cl, const char *volume, const char *from, bool remote,
+		uint32_t *cancelled);
 void move_free(struct move *m);
 
 /*
@@ -71,15 +72,11 @@ int move_replace_tell(struct move *m);
 /* All is moved: the old node drops its copies, if it answers. */
 void move_drop_replaced(const struct move *m);
 
-/* move_remote.c: with the records in etcd, an export on another host does what they say. */
+/* move_export.c: the export of the volume that runs on this host, or with move.remote on another.
+ */
 
-/* Are they there, and has a host the volume? */
+/* Has some host the volume, and can it be reached by way of the records? */
 bool move_is_remote(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v);
-/* Until the stores say that all has moved. As move_finish. */
-int move_remote_wait(struct move *m, move_progress_fn *fn, void *ctx);
-
-/* move_export.c: the export of the volume that runs on this host. */
-
 /*
  * Its status, a new reference; *out = NULL: none runs here, or only one that another host has
  * fenced. Sets m->kind: "export", or "maintenance" for one that serves no clients. Fails if it does

@@ -87,7 +87,9 @@ static int forget_moves(struct move *m, const char *from, uint32_t *cancelled)
 			return cluster_fail_meta(m->cl, err);
 		err = move_export_find(m, &status);
 		if (err || !status)
-			return err ? err : -ENOTCONN;
+			return err ? err
+				   : cluster_fail(m->cl, -ENOTCONN,
+						  "the export of volume %s has ended", name);
 		if (!daemon_true(status, "serving")) {
 			/* what has moved already cannot be told from what has not */
 			json_decref(status);
@@ -110,10 +112,11 @@ static int forget_moves(struct move *m, const char *from, uint32_t *cancelled)
 	return err ? cluster_fail_meta(m->cl, err) : 0;
 }
 
-int move_cancel(struct cluster *cl, const char *volume, const char *from, uint32_t *cancelled)
+int move_cancel(struct cluster *cl, const char *volume, const char *from, bool remote,
+		uint32_t *cancelled)
 {
 	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000l};
-	struct move m = {.cl = cl};
+	struct move m = {.cl = cl, .remote = remote};
 	unsigned looks = LOOKS;
 	uint32_t going = 1;
 	int err = meta_volume_get(cl->meta, volume, &m.v);

@@ -6,18 +6,69 @@
 
 #include "admin/admin.h"
 #include "base/error.h"
+#include "cluster/copies.h"
 #include "cluster/daemons.h"
 #include "cluster/text.h"
 #include "meta/move.h"
+#include "meta/relay.h"
 
 #define BATCH_SHARDS 128 /* in one request, which is bounded: ADMIN_REQUEST_MAX */
+#define RELAY_MS     10000u
 
-static int find_socket(const struct move *m, const char *kind, char *path, size_t size)
+bool move_is_remote(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+{
+	struct copies copies = {0};
+	bool owned = meta_is_remote(cl->meta) && !copies_ask(&copies, cl, nodes, v) &&
+		     copies_are_owned(&copies);
+
+	copies_free(&copies);
+	return owned;
+}
+
+static int call_local(const struct move *m, const json_t *req, json_t **answer)
 {
 	const char *run_dir = m->cl->conf->run_dir;
-	int err = admin_path(path, size, run_dir, kind, m->v.name);
+	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX];
+	int err = admin_path(path, sizeof(path), run_dir, m->kind, m->v.name);
 
-	return err ? cluster_fail(m->cl, err, "%s: " ADMIN_PATH_LONG, run_dir) : 0;
+	if (err)
+		return cluster_fail(m->cl, err, "%s: " ADMIN_PATH_LONG, run_dir);
+	err = admin_request(path, req, answer, why, sizeof(why));
+	return err ? cluster_fail(m->cl, err, "%s", why) : 0;
+}
+
+static int call_remote(const struct move *m, const json_t *req, json_t **answer)
+{
+	int err = meta_relay_ask(m->cl->meta, m->v.name, req, RELAY_MS, answer);
+
+	if (err == -ETIME)
+		return cluster_fail(m->cl, err,
+				    "the host that has volume %s does not answer by way of etcd: "
+				    "give this command there",
+				    m->v.name);
+	if (err)
+		return cluster_fail_meta(m->cl, err);
+	if (!json_object_get(*answer, "error"))
+		return 0;
+	err = cluster_fail(m->cl, -EPROTO, "the host that has volume %s says: %s", m->v.name,
+			   daemon_text(*answer, "error"));
+	json_decref(*answer);
+	*answer = NULL;
+	return err;
+}
+
+/* Takes the request's reference. answer: NULL = of no interest. */
+static int call_export(const struct move *m, json_t *req, json_t **answer)
+{
+	json_t *got = NULL;
+	int err = m->remote ? call_remote(m, req, &got) : call_local(m, req, &got);
+
+	json_decref(req);
+	if (answer)
+		*answer = got;
+	else
+		json_decref(got);
+	return err;
 }
 
 /* An export that was started before the volume grew does not have all shards. */
@@ -26,32 +77,26 @@ static int check_export(const struct move *m, const json_t *status)
 	const json_t *volume = json_object_get(status, "volume");
 
 	if (strcmp(daemon_text(volume, "uuid"), UUID_TEXT(&m->v.uuid)))
-		return cluster_fail(
-			m->cl, -XBD_ESTALE,
-			"what is exported as %s on this host is another volume, which was "
-			"deleted since: stop that export",
-			m->v.name);
+		return cluster_fail(m->cl, -XBD_ESTALE,
+				    "what is exported as %s is another volume, which was "
+				    "deleted since: stop that export",
+				    m->v.name);
 	if (json_array_size(json_object_get(status, "shards")) != m->v.nshards)
 		return cluster_fail(m->cl, -XBD_ESTALE,
-				    "the export on this host serves the size that volume %s had "
+				    "the export serves the size that volume %s had "
 				    "before: start it again first",
 				    m->v.name);
 	return 0;
 }
 
-static int ask_export(const struct move *m, const char *kind, json_t **out)
+static int ask_export(const struct move *m, json_t **out)
 {
-	char path[256], why[ADMIN_WHY_MAX];
-	int err = find_socket(m, kind, path, sizeof(path));
+	int err = call_export(m, json_pack("{s:s}", "cmd", "status"), out);
 
-	*out = NULL;
-	if (err)
-		return err;
-	err = admin_call(path, "status", out, why, sizeof(why));
-	if (err == -ENOENT || err == -ECONNREFUSED)
+	if (m->remote ? err == -ETIME : err == -ENOENT || err == -ECONNREFUSED)
 		return 0;
 	if (err)
-		return cluster_fail(m->cl, err, "%s", why);
+		return err;
 	err = daemon_true(*out, "dead") ? 0 : check_export(m, *out);
 	if (err || daemon_true(*out, "dead")) {
 		json_decref(*out);
@@ -67,9 +112,9 @@ int move_export_find(struct move *m, json_t **out)
 	int err = 0;
 
 	*out = NULL;
-	for (unsigned i = 0; i < 2 && !*out && !err; i++) {
+	for (unsigned i = 0; i < (m->remote ? 1 : 2) && !*out && !err; i++) {
 		m->kind = kinds[i];
-		err = ask_export(m, kinds[i], out);
+		err = ask_export(m, out);
 	}
 	return err;
 }
@@ -96,19 +141,7 @@ uint8_t move_export_slots(const json_t *status, uint32_t index, const char *node
 	return mask;
 }
 
-/* Takes the request's reference. */
-static int send_request(const struct move *m, const char *path, json_t *req)
-{
-	char why[ADMIN_WHY_MAX];
-	json_t *answer = NULL;
-	int err = admin_request(path, req, &answer, why, sizeof(why));
-
-	json_decref(answer);
-	json_decref(req);
-	return err ? cluster_fail(m->cl, err, "%s", why) : 0;
-}
-
-static int send_batch(const struct move *m, const char *path, json_t *shards)
+static int send_batch(const struct move *m, json_t *shards)
 {
 	json_t *req = json_pack("{s:s, s:{s:s, s:s, s:s}, s:O}", "cmd", "move", "node", "name",
 				m->to->name, "addr", m->to->addr, "store", UUID_TEXT(&m->to->store),
@@ -117,27 +150,18 @@ static int send_batch(const struct move *m, const char *path, json_t *shards)
 	if (!m->told)
 		json_object_set_new(req, "limit",
 				    json_integer((json_int_t)m->cl->conf->export.move_rate));
-	return send_request(m, path, req);
+	return call_export(m, req, NULL);
 }
 
 int move_export_pause(const struct move *m)
 {
-	char path[256];
-	int err = find_socket(m, m->kind, path, sizeof(path));
-
-	return err ? err : send_request(m, path, json_pack("{s:s}", "cmd", "pause_moves"));
+	return call_export(m, json_pack("{s:s}", "cmd", "pause_moves"), NULL);
 }
 
 int move_export_cancel(const struct move *m, json_t *shards)
 {
-	char path[256];
-	int err = find_socket(m, m->kind, path, sizeof(path));
-
-	if (!err)
-		return send_request(
-			m, path, json_pack("{s:s, s:o}", "cmd", "cancel_moves", "shards", shards));
-	json_decref(shards);
-	return err;
+	return call_export(m, json_pack("{s:s, s:o}", "cmd", "cancel_moves", "shards", shards),
+			   NULL);
 }
 
 bool move_slots(const struct move *m, uint32_t index, uint8_t *from, uint8_t *to)
@@ -151,21 +175,20 @@ bool move_slots(const struct move *m, uint32_t index, uint8_t *from, uint8_t *to
 int move_export_tell(struct move *m)
 {
 	json_t *shards = json_array();
-	char path[256];
-	int err = find_socket(m, m->kind, path, sizeof(path));
 	uint8_t from, to;
+	int err = 0;
 
 	for (uint32_t i = 0; i < m->v.nshards && !err; i++) {
 		if (!move_slots(m, i, &from, &to))
 			continue;
 		json_array_append_new(shards, json_pack("[i,i,i]", (int)i, from, to));
-		if (json_array_size(shards) < BATCH_SHARDS)
+		if (m->remote || json_array_size(shards) < BATCH_SHARDS)
 			continue;
-		err = send_batch(m, path, shards);
+		err = send_batch(m, shards);
 		json_array_clear(shards);
 	}
 	if (!err && json_array_size(shards))
-		err = send_batch(m, path, shards);
+		err = send_batch(m, shards);
 	json_decref(shards);
 	m->told |= !err;
 	return err;

@@ -10,7 +10,8 @@
 struct balance_run {
 	struct cli *c;
 	const struct nodes *nodes;
-	struct maintenance open;	/* the volume that no host had open, and is moved now */
+	bool remote;		 /* the volume that was reached last is open on another host */
+	struct maintenance open; /* the volume that no host had open, and is moved now */
 	char (*left)[XBD_NAME_MAX + 1]; /* volumes that cannot be moved from here, as was said */
 	unsigned nleft;
 	struct progress progress;

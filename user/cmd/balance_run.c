@@ -181,6 +181,15 @@ static int open_volume(struct balance_run *run, const struct meta_volume *v)
 	return err;
 }
 
+/* The same, but a host that has the volume will do if it can be reached. */
+static int reach_volume(struct balance_run *run, const struct meta_volume *v)
+{
+	int err = open_volume(run, v);
+
+	run->remote = err == -EBUSY && move_is_remote(&run->c->cluster, run->nodes, v);
+	return run->remote ? 0 : err;
+}
+
 /* Another host may have opened a volume that was open for this command only. */
 static bool watch_move(void *ctx, const struct move_progress *p)
 {
@@ -188,7 +197,7 @@ static bool watch_move(void *ctx, const struct move_progress *p)
 
 	if (p)
 		show_progress(run, p->regions, p->bytes, p->trouble);
-	return !stopped && (p || maintenance_runs(&run->open));
+	return !stopped && (p || run->remote || maintenance_runs(&run->open));
 }
 
 /* An export that goes on serving must not go on copying. */
@@ -202,8 +211,6 @@ static int explain_end(struct balance_run *run, struct move *m)
 				    "volume %s was opened by another host, which goes on with the "
 				    "move: give this command there to finish it",
 				    m->v.name);
-	if (m->remote)
-		cli_note("the host that has volume %s goes on with this move", m->v.name);
 	if (!move_export_find(m, &status) && status)
 		(void)move_export_pause(m);
 	json_decref(status);
@@ -242,9 +249,7 @@ static int do_step(struct balance_run *run, const struct balance_step *s)
 
 	run->step = s;
 	progress_begin_step(&run->progress, s->bytes);
-	err = open_volume(run, s->volume);
-	if (err == -EBUSY && s->from && move_is_remote(&run->c->cluster, run->nodes, s->volume))
-		err = 0;
+	err = s->from ? reach_volume(run, s->volume) : open_volume(run, s->volume);
 	if (!err && s->from)
 		err = move_copies(run, s);
 	else if (!err)
@@ -307,10 +312,10 @@ static bool is_moving(const struct meta_volume *v, const char *node)
 static int undo_volume(struct balance_run *run, const struct meta_volume *v, const char *node)
 {
 	uint32_t cancelled = 0;
-	int err = open_volume(run, v);
+	int err = reach_volume(run, v);
 
 	if (!err)
-		err = move_cancel(&run->c->cluster, v->name, node, &cancelled);
+		err = move_cancel(&run->c->cluster, v->name, node, run->remote, &cancelled);
 	if (err)
 		return leave_volume(run, v->name);
 	if (!run->c->line.json)

@@ -11,20 +11,19 @@ static void print_step(const struct key_rotation *r, const char *path)
 	switch (r->step) {
 	case KEY_MADE:
 		printf("key %u is made, key %u stays in use\n"
-		       "next: copy %s to every machine of the cluster and run \"xbd key load\" "
-		       "there; then \"xbd key rotate\" here\n",
+		       "next: copy %s to every machine of the cluster; then \"xbd key rotate\" "
+		       "here\n",
 		       r->new_id, r->old_id, path);
 		break;
 	case KEY_USED:
 		printf("key %u is in use here, key %u is still accepted\n"
-		       "next: copy %s to every machine of the cluster and run \"xbd key load\" "
-		       "there; then \"xbd key rotate\" here\n",
+		       "next: copy %s to every machine of the cluster; then \"xbd key rotate\" "
+		       "here\n",
 		       r->new_id, r->old_id, path);
 		break;
 	case KEY_RETIRED:
 		printf("key %u is in use, key %u is refused here\n"
-		       "last: copy %s to every machine of the cluster and run \"xbd key load\" "
-		       "there\n",
+		       "last: copy %s to every machine of the cluster\n",
 		       r->new_id, r->old_id, path);
 		break;
 	}

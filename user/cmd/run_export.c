@@ -80,12 +80,6 @@ static int load_plan(struct client_plan *p, struct cli *c, const struct meta_vol
 									 : 0;
 }
 
-static void free_plan(struct client_plan *p)
-{
-	client_plan_free(p);
-	free(p);
-}
-
 /* What an export calls back for while it stands by. */
 struct standby {
 	struct cli *c;
@@ -193,7 +187,7 @@ static int export_once(struct cli *c, unsigned timeout_ms)
 	cluster_close(&c->cluster);
 	if (!err)
 		err = run_export(c, p);
-	free_plan(p);
+	client_plan_delete(p);
 	return err;
 }
 
@@ -245,7 +239,7 @@ static void maintain_volume(struct cli *c, const char *volume, const struct copi
 		args.volume.maintenance = true;
 		(void)export_run(&args);
 	}
-	free_plan(p);
+	client_plan_delete(p);
 }
 
 int maintenance_start(struct maintenance *m, struct cli *c, const struct copies *copies)

@@ -17,7 +17,6 @@ enum export_role { EXPORT_OPENS, EXPORT_SERVES, EXPORT_LEAVES, EXPORT_STANDS_BY 
 
 struct export_standby {
 	enum export_role role;
-	bool returns;	     /* it stands by after it was fenced */
 	uint32_t *epoch;     /* by shard: in which this host had the volume last */
 	uint32_t nepochs;    /* 0 = it never had it */
 	uint32_t released;   /* as in struct co_standby_config */
@@ -62,6 +61,8 @@ void export_run_standby(struct export *x);
 
 /* turn.c */
 int export_turn(struct daemon *d, bool may_sleep);
+/* End the process after this turn. why: NULL = the log has it already. */
+void export_fail(struct export *x, int err, const char *why);
 
 /* listen.c: where NBD clients connect */
 /* Finds what is wrong with the settings, before anything else is started. */

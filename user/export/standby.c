@@ -21,13 +21,6 @@
 #define MAPPED_NS     250000000u
 #define LOOK_AGAIN_NS 5000000000ull
 
-static void stop_with(struct export *x, int err, const char *why)
-{
-	log_warn("%s", why);
-	x->err = x->err ? x->err : err;
-	daemon_stop(&x->daemon);
-}
-
 /* For `xbd status` and the service manager. */
 static void tell_state(struct export *x, bool well, const char *text)
 {
@@ -88,7 +81,7 @@ void export_stand_by(struct export *x)
 
 	x->standby.role = EXPORT_STANDS_BY;
 	x->standby.since_ns = daemon_now(&x->daemon);
-	x->standby.returns = x->client.returns = true;
+	x->client.returns = true;
 	nbd_server_hold(x->nbd);
 	nbd_server_hold_when_fenced(x->nbd, true);
 	client_stand_by(&x->client, &cfg);
@@ -103,8 +96,8 @@ static bool look_up_again(struct export *x)
 	if (x->args->look_up(x->args->ctx, &cfg))
 		return false;
 	if (!uuid_equal(&cfg.uuid, &x->args->volume.uuid)) {
-		stop_with(x, -XBD_ENOTFOUND,
-			  "the volume was deleted, and another one has its name");
+		export_fail(x, -XBD_ENOTFOUND,
+			    "the volume was deleted, and another one has its name");
 		return true;
 	}
 	client_stop(&x->client, true);
@@ -113,7 +106,7 @@ static bool look_up_again(struct export *x)
 	cfg.stands_by = true;
 	err = export_open_client(x, &cfg);
 	if (err) {
-		stop_with(x, err, x->client.why);
+		export_fail(x, err, x->client.why);
 		return true;
 	}
 	nbd_server_resize(x->nbd, cfg.size);
@@ -169,7 +162,7 @@ static void stand_by_again(struct export *x, bool hands_over)
 	int err = client_leave(&x->client, hands_over);
 
 	if (err)
-		stop_with(x, err, x->client.why);
+		export_fail(x, err, x->client.why);
 	else
 		export_stand_by(x);
 }
@@ -185,7 +178,7 @@ static void run_standby(struct export *x)
 		stand_by_again(x, false);
 	} else if (client_is_outdated(&x->client)) {
 		if (s->looked_again || !look_up_again(x))
-			stop_with(x, -EIO, CLIENT_WHY_OUTDATED);
+			export_fail(x, -EIO, CLIENT_WHY_OUTDATED);
 		s->looked_again = true;
 	} else if (co_is_serving(x->client.co)) {
 		begin_to_serve(x);
@@ -233,12 +226,12 @@ static void run_owner(struct export *x)
 
 	if (!co_is_fenced(x->client.co)) {
 		consider_handover(x, co_handover_state(x->client.co));
-	} else if (s->returns && !is_mapped(x)) {
+	} else if (x->client.returns && !is_mapped(x)) {
 		nbd_server_hold(x->nbd);
 		s->role = EXPORT_LEAVES;
-	} else if (s->returns) {
+	} else if (x->client.returns) {
 		log_warn("the volume is a block device here: every request fails from now on");
-		s->returns = false;
+		x->client.returns = false;
 		nbd_server_hold_when_fenced(x->nbd, false);
 		nbd_server_resume(x->nbd);
 	}
@@ -261,7 +254,7 @@ static void run_leaver(struct export *x)
 	struct export_standby *s = &x->standby;
 	bool fenced = co_is_fenced(x->client.co);
 
-	if (fenced ? !s->returns : co_handover_state(x->client.co) != CO_HANDOVER_ASKED) {
+	if (fenced ? !x->client.returns : co_handover_state(x->client.co) != CO_HANDOVER_ASKED) {
 		nbd_server_resume(x->nbd);
 		s->role = EXPORT_SERVES;
 		return;

@@ -11,8 +11,10 @@ static bool has_work(const struct export *x)
 	return client_has_work(&x->client) || (x->nbd && nbd_server_has_work(x->nbd));
 }
 
-static void stop_with_error(struct export *x, int err)
+void export_fail(struct export *x, int err, const char *why)
 {
+	if (why)
+		log_warn("%s", why);
 	if (!x->err)
 		x->err = err;
 	daemon_stop(&x->daemon);
@@ -22,12 +24,11 @@ static void stop_with_error(struct export *x, int err)
 static void wait_for_volume(struct export *x)
 {
 	if (co_is_fenced(x->client.co)) {
-		stop_with_error(x, -XBD_EFENCED);
+		export_fail(x, -XBD_EFENCED, NULL);
 		return;
 	}
 	if (client_is_outdated(&x->client)) {
-		log_warn(CLIENT_WHY_OUTDATED);
-		stop_with_error(x, -XBD_ESTALE);
+		export_fail(x, -XBD_ESTALE, CLIENT_WHY_OUTDATED);
 		return;
 	}
 	if (!co_is_serving(x->client.co) || x->args->volume.maintenance)

@@ -19,6 +19,8 @@
 /* While a place has this key, put and del fail with -EROFS, unless it was opened as `this_place`.
  */
 #define META_KEY_MOVED "moved"
+/* Keys that begin so are no records: see relay.h. */
+#define META_KEY_RELAY "relay/"
 #define META_WHY_MOVED                                                                             \
 	"the cluster's records are moving to another place: give the command again; if "           \
 	"this stays, finish the move by the same \"xbd meta copy\""

@@ -10,8 +10,8 @@
  *
  * etcd takes no more than 1.5 MiB at once, so a longer text is put first, in pieces under
  * part/KEY/ID/NUMBER. It counts from the transaction on that puts the first line and deletes all
- * other pieces of this key. Every transaction also writes the key "changed": that is all that
- * running exports watch.
+ * other pieces of this key. Every transaction also writes the key "changed", or "changed/relay" if
+ * it is for relay/VOLUME: that is all that running exports watch.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -28,14 +28,15 @@
 #define HEADER_FORMAT "xbd-meta 1 write=%016" PRIx64 " crc32c=%08x len=%zu\n"
 #define HEADER_MAX    80
 #define CHANGED	      "changed"
+#define RELAYED	      CHANGED "/relay"
 
 struct etcd {
 	struct etcd_client *client;
 	char prefix[sizeof(((struct conf_etcd *)NULL)->prefix)];
 	bool this_place;
-	uint64_t changed;  /* version of that key when it was read last */
-	uint64_t revision; /* of etcd then; 0 = it is not known how things are */
-	char *why;	   /* of the call under way */
+	uint64_t changed, relayed; /* versions of these keys when they were read last */
+	uint64_t revision;	   /* of etcd then; 0 = it is not known how things are */
+	char *why;		   /* of the call under way */
 	size_t why_size;
 };
 
@@ -266,10 +267,11 @@ static json_t *pack_change(const struct etcd *e, const char *key, const struct h
 	json_t *change =
 		text ? pack_record(e, key, h, text)
 		     : json_pack("{s:{s:o}}", "request_delete_range", "key", pack_key(e, key, ""));
+	const char *news = strncmp(key, META_KEY_RELAY, strlen(META_KEY_RELAY)) ? CHANGED : RELAYED;
 	json_t *compare = json_pack("[o, o]", pack_compare(e, key, "EQUAL", expected), whole);
 	json_t *success =
 		json_pack("[o, {s:o}, {s:{s:o, s:o}}, {s:{s:o, s:o}}]", change, "request_put",
-			  pack_put(e, CHANGED, key, strlen(key)), "request_delete_range", "key",
+			  pack_put(e, news, key, strlen(key)), "request_delete_range", "key",
 			  pack_key(e, all.text, "/"), "range_end", pack_key(e, own.text, "/"),
 			  "request_delete_range", "key", pack_key(e, own.text, "0"), "range_end",
 			  pack_key(e, all.text, "0"));
@@ -413,20 +415,27 @@ static int etcd_list(void *ctx, const char *prefix, char ***names, size_t *count
 static int etcd_watch(void *ctx, unsigned wait_ms, char *why, size_t why_size)
 {
 	struct etcd *e = begin_call(ctx, why, why_size);
-	uint64_t before = e->changed;
-	bool known = e->revision;
-	char key[sizeof(e->prefix) + sizeof(CHANGED)];
-	json_t *answer;
-	int err;
+	uint64_t changed = 0, relayed = 0;
+	json_t *range = json_pack("{s:o, s:o}", "key", pack_key(e, CHANGED, ""), "range_end",
+				  pack_key(e, CHANGED, "0"));
+	json_t *name = pack_key(e, CHANGED, ""), *answer, *pair;
+	int err, news = e->revision ? 0 : META_CHANGED | META_RELAYED;
+	size_t i;
 
-	snprintf(key, sizeof(key), "%s" CHANGED, e->prefix);
-	if (known)
-		etcd_client_watch(e->client, key, e->revision, wait_ms);
-	err = read_key(e, CHANGED, 0, &answer);
+	if (e->revision)
+		etcd_client_watch(e->client, range, e->revision, wait_ms);
+	err = call_etcd(e, "kv/range", range, &answer);
+	json_array_foreach(json_object_get(answer, "kvs"), i, pair) *
+		(json_equal(json_object_get(pair, "key"), name) ? &changed : &relayed) =
+		version_of(pair);
+	news |= (changed != e->changed ? META_CHANGED : 0) |
+		(relayed != e->relayed ? META_RELAYED : 0);
 	e->revision = revision_of(answer);
-	e->changed = version_of(first_pair(answer));
+	e->changed = changed;
+	e->relayed = relayed;
 	json_decref(answer);
-	return err ? err : !known || e->changed != before;
+	json_decref(name);
+	return err ? err : news;
 }
 
 static int etcd_open(void **ctx, const char *place, const struct meta_options *o, char *why,

@@ -350,10 +350,11 @@ int etcd_client_call(struct etcd_client *c, struct etcd_call *call, char *why, s
 	return err ? text_why(why, why_size, err, "etcd at %s: %s", c->member[last], c->said) : 0;
 }
 
-static bool begin_watch(struct etcd_client *c, const char *key, uint64_t revision)
+static bool begin_watch(struct etcd_client *c, const json_t *range, uint64_t revision)
 {
-	json_t *o = json_pack("{s:{s:o, s:o}}", "create_request", "key",
-			      etcd_pack_bytes(key, strlen(key)), "start_revision",
+	json_t *o = json_pack("{s:{s:O, s:O, s:o}}", "create_request", "key",
+			      json_object_get(range, "key"), "range_end",
+			      json_object_get(range, "range_end"), "start_revision",
 			      etcd_pack_number(revision + 1));
 	char url[URL_MAX], *body = o ? json_dumps(o, JSON_COMPACT) : NULL;
 	struct http_request r = {url, body, c->token, 0};
@@ -375,12 +376,13 @@ static bool has_news(const char *body)
 	return (end && end[1]) || strstr(body, "\"canceled\"") || strstr(body, "\"error\"");
 }
 
-void etcd_client_watch(struct etcd_client *c, const char *key, uint64_t revision, unsigned wait_ms)
+void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revision,
+		       unsigned wait_ms)
 {
 	int64_t end = now_ms() + wait_ms, left;
 	struct http_answer a;
 
-	if ((!c->watching || c->watched != c->current) && !begin_watch(c, key, revision))
+	if ((!c->watching || c->watched != c->current) && !begin_watch(c, range, revision))
 		return;
 	while (c->watching && (left = end - now_ms()) > 0)
 		c->watching =

@@ -28,10 +28,12 @@ struct etcd_call {
 /* 0, META_EUNREACHABLE, -EACCES, -EIO if etcd refuses it, -ECANCELED or -ENOMEM. */
 int etcd_client_call(struct etcd_client *c, struct etcd_call *call, char *why, size_t why_size);
 /*
- * Wait until `key` changes after `revision`, or wait_ms are over, or the watch breaks: which of
- * them it was is found out by reading. A watch that saw nothing is kept for the next call.
+ * Wait until a key in `range` ("key" and "range_end") changes after `revision`, or wait_ms are
+ * over, or the watch breaks: which of them it was is found out by reading. A watch that saw nothing
+ * is kept for the next call.
  */
-void etcd_client_watch(struct etcd_client *c, const char *key, uint64_t revision, unsigned wait_ms);
+void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revision,
+		       unsigned wait_ms);
 
 /* Keys and values are base64 in JSON, numbers of 64 bits are strings, and zero is left out. */
 json_t *etcd_pack_bytes(const char *bytes, size_t len);

@@ -114,10 +114,13 @@ void meta_close(struct meta *m);
 const char *meta_why(const struct meta *m);
 /* Are the records with a server, which tells of changes? */
 bool meta_is_remote(const struct meta *m);
+/* What may have happened since the last call of meta_watch. */
+#define META_CHANGED 1 /* records have changed: read them again */
+#define META_RELAYED 2 /* a command has a request for some export: see relay.h */
 /*
- * 1 = records may have changed since the last call, so read them again; 0 = none has. Where
- * meta_is_remote, this waits for a change for up to wait_ms; a directory is opened anew, as another
- * one may have taken its name, and the answer is 1 at once.
+ * Returns these bits, or an error. Where meta_is_remote, this waits for one of them for up to
+ * wait_ms; a directory is opened anew, as another one may have taken its name, and the answer is
+ * META_CHANGED at once.
  */
 int meta_watch(struct meta *m, unsigned wait_ms);
 

@@ -119,15 +119,14 @@ bool meta_is_remote(const struct meta *m)
 int meta_watch(struct meta *m, unsigned wait_ms)
 {
 	char place[sizeof(m->place)];
-	int err;
+	int news = META_CHANGED, err = 0;
 
 	memcpy(place, m->place, sizeof(place));
 	if (m->ops->watch)
-		err = m->ops->watch(m->ctx, wait_ms, m->why, sizeof(m->why));
+		news = m->ops->watch(m->ctx, wait_ms, m->why, sizeof(m->why));
 	else
 		err = open_backend(m, place, false);
-	if (err < 0 || (!err && m->ops->watch))
-		return err;
-	err = follow_moves(m);
-	return err ? err : 1;
+	if (!err && news > 0 && news & META_CHANGED)
+		err = follow_moves(m);
+	return err ? err : news;
 }

@@ -4,6 +4,7 @@
 #define XBD_NODE_PRIVATE_H
 
 #include "admin/admin.h"
+#include "admin/keys.h"
 #include "config/config.h"
 #include "io/daemon.h"
 #include "io/disk.h"
@@ -28,6 +29,7 @@ struct node_daemon {
 	struct admin *admin;
 	char admin_path[ADMIN_PATH_MAX];
 	struct xbd_keyring keys; /* as they were at the start */
+	struct key_watch key_watch;
 	uint64_t replica_deadline_ns;
 	char net_said[512];	  /* the last line of node_log_net() */
 	uint64_t opening_said_ns; /* when the log last said how far the store is */

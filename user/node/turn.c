@@ -113,6 +113,18 @@ static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64
 
 const struct replica_ops node_replica_ops = {send_message, fence_shard, log_event};
 
+static void follow_keys(struct node_daemon *d)
+{
+	char text[KEY_NEWS_MAX];
+	enum key_news news =
+		admin_follow_keys(&d->key_watch, node_now(d), d->conf, d->net, text, sizeof(text));
+
+	if (news == KEYS_TAKEN)
+		log_info("%s", text);
+	else if (news == KEYS_REFUSED)
+		log_warn("%s", text);
+}
+
 /* When the next turn has to begin at the latest. */
 static uint64_t next_deadline(struct node_daemon *d)
 {
@@ -120,6 +132,7 @@ static uint64_t next_deadline(struct node_daemon *d)
 	uint64_t kick = node_now(d) + IDLE_KICK_NS, store = node_store_deadline(d);
 
 	at = store < at ? store : at;
+	at = d->key_watch.look_at_ns < at ? d->key_watch.look_at_ns : at;
 	return store_wants_kicks(d->store) && kick < at ? kick : at;
 }
 
@@ -141,6 +154,7 @@ int node_turn(struct daemon *daemon, bool may_sleep)
 	while (io_disk_run(d->disk));
 	/* Reply. */
 	net_flush(d->net);
+	follow_keys(d);
 	daemon_wake_at(daemon, next_deadline(d));
 	return err;
 }

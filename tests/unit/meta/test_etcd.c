@@ -16,6 +16,7 @@
 
 #include "base/error.h"
 #include "meta/meta.h"
+#include "meta/relay.h"
 
 #define WRITERS 3
 #define TURNS	10
@@ -133,13 +134,42 @@ static void a_watch_tells_of_changes_only(void **state)
 	struct meta *m = open_at(conf.meta), *other = open_at(conf.meta);
 	uint32_t id;
 
-	assert_int_equal(meta_watch(m, 0), 1);
+	assert_int_equal(meta_watch(m, 0), META_CHANGED | META_RELAYED);
 	assert_int_equal(meta_watch(m, 300), 0);
 	for (int i = 0; i < 2; i++) { /* while it watches, and between two watches */
 		assert_int_equal(meta_shard_ids(other, 1, &id), 0);
-		assert_int_equal(meta_watch(m, 3600 * 1000), 1);
+		assert_int_equal(meta_watch(m, 3600 * 1000), META_CHANGED);
 	}
 	meta_close(other);
+	meta_close(m);
+}
+
+/* A second process is the export: it echoes one request. */
+static void a_request_is_relayed_without_a_change_of_records(void **state)
+{
+	struct meta *m = open_at(conf.meta);
+	json_t *request = json_pack("{s:s}", "cmd", "status"), *answer;
+	struct meta_relayed q = {0};
+	int status;
+
+	assert_true(meta_watch(m, 0) > 0);
+	assert_int_equal(meta_relay_ask(m, "v", request, 200, &answer), -ETIME);
+	assert_int_equal(meta_watch(m, 0), META_RELAYED);
+	assert_int_equal(meta_relay_read(m, "v", &q), 0);
+	assert_null(q.request); /* nobody does it later */
+	if (!fork()) {
+		struct meta *export = open_at(conf.meta);
+
+		alarm(60);
+		while (!q.request && meta_watch(export, 1000) >= 0)
+			(void)meta_relay_read(export, "v", &q);
+		_exit(!q.request || meta_relay_answer(export, "v", &q, q.request));
+	}
+	assert_int_equal(meta_relay_ask(m, "v", request, 60000, &answer), 0);
+	assert_true(json_equal(answer, request));
+	assert_true(wait(&status) > 0 && status == 0);
+	json_decref(answer);
+	json_decref(request);
 	meta_close(m);
 }
 
@@ -192,6 +222,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_volume_with_all_shards_fits),
 		cmocka_unit_test(writers_at_once_get_different_numbers),
 		cmocka_unit_test(a_watch_tells_of_changes_only),
+		cmocka_unit_test(a_request_is_relayed_without_a_change_of_records),
 		cmocka_unit_test(a_change_whose_answer_is_lost_is_found_done),
 		cmocka_unit_test(without_any_answer_it_is_not_called_undone),
 	};

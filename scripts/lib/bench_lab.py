@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """What benchmarks of labs share: a lab, a load, processor time, medians."""
+import argparse
 import json
 import os
 import statistics
@@ -17,6 +18,23 @@ TICK_US = 1e6 / os.sysconf("SC_CLK_TCK")
 
 Row = dict[str, float]  # the figures of one run
 Summary = dict[str, Row]  # for each figure: median, min, max
+
+
+class Options(argparse.ArgumentParser):
+    """The command line of a benchmark; the text at the top of its file is its help."""
+
+    def __init__(self, text: str | None) -> None:
+        self.text = (text or "").strip()
+        super().__init__(prog="scripts/bench", usage=self.text.split("\n\n", 1)[1], add_help=False)
+        self.add_argument("-h", "--help", action="store_true")
+        self.add_argument("--json", action="store_true")
+
+    def read(self, arguments: list[str]) -> argparse.Namespace:
+        options = self.parse_args(arguments)
+        if options.help:
+            print(self.text)
+            sys.exit(0)
+        return options
 
 
 def run(*command: str) -> str:
@@ -48,11 +66,11 @@ class Lab(Target):
 
     def __init__(self, name: str, label: str, transport: str, mtu: int, nodes: int = 3,
                  backing: str | None = None, export_set: str = "", level: str = "mac",
-                 tree: str = TREE, disks: int = 1) -> None:
+                 tree: str = TREE, disks: int = 1, size_mb: int = AREA_MB) -> None:
         self.name = f"bench{os.getpid()}{name}"
         self.tree = tree
         Lab.running.append(self)
-        up = ["up", "--nodes", str(nodes), "--size", f"{AREA_MB}M", "--mtu", str(mtu),
+        up = ["up", "--nodes", str(nodes), "--size", f"{size_mb}M", "--mtu", str(mtu),
               "--transport", transport, "--export-set", export_set, "--level", level]
         if disks > 1:  # labs of other commits may not know it
             up += ["--disks", str(disks)]

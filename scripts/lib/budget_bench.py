@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """scripts/bench budget: where the processor time of a request goes, stage by stage.
 
-Usage: scripts/bench budget [--workload LIST] [--seconds S] [--svg FILE] [--json]      (needs root, perf)
+Usage: scripts/bench budget [--workload LIST] [--seconds S] [--library] [--svg FILE] [--json]      (needs root, perf)
 
 Samples the whole machine while a lab is under load, and says for each host and stage how many
 microseconds of processor time a request takes there, how much of that is copying bytes, and what a
 program needs that does only that: sends the same bytes by UDP, writes them to the same disk, or is an
 NBD server that only answers. System calls and sleeps are those of the daemons, per request. "others" is
-what else the machine did: with much of it, run it again.
+what else the machine did: with much of it, run it again. With --library fio uses libxbd in the place of NBD and
+xbd export, and counts as a part of the exporting host.
 """
-import argparse
 import glob
 import json
 import os
@@ -21,7 +21,7 @@ import tempfile
 from collections import Counter
 from typing import Any
 
-from bench_lab import BUILD, Lab, Target, choose_workloads, fio, machine_text, run
+from bench_lab import BUILD, Lab, Options, Target, choose_workloads, fio, machine_text, run
 from budget_picture import draw
 
 WORKLOADS = {
@@ -46,12 +46,12 @@ RECEIVING: list[tuple[str, Stage]] = [
 # What it does for a process.
 CALLED: dict[str, list[tuple[str, str]]] = {
     "exporting host": [(r"^unix_", "NBD socket"), (r"fan_out|tcf_|cls_bpf|clone_redirect", "copies in TC"),
-                       (r"^udp|sendmsg", "send"), (r"recvmsg", "receive")],
+                       (r"recvmsg", "receive"), (r"^udp|sendmsg", "send")],
     "nodes": [(r"^xsk_|sendmsg", "acknowledge"), (r"recvmsg", "receive"),
               (r"^vfs_|^io_write|^io_read$|_iter$|^blk|fallocate", "disk")],
 }
 # What a process does itself, by the directory of the source.
-OWN = {"nbd": "NBD server", "coordinator": "coordinator", "replica": "replica", "store": "store", "core": "messages",
+OWN = {"lib": "libxbd", "client": "coordinator", "nbd": "NBD server", "coordinator": "coordinator", "replica": "replica", "store": "store", "core": "messages",
        "proto": "messages", "keys": "messages", "net": "sockets", "io": "event loop", "base": "checksums, lists"}
 COPYING = re.compile(r"copy|memmove|rep_movs|memset|csum")
 
@@ -59,8 +59,8 @@ COPYING = re.compile(r"copy|memmove|rep_movs|memset|csum")
 def source_directories() -> dict[str, str]:
     """For each function of the daemons, the directory of its source below user/."""
     found = {}
-    for program in ("xbd", "xbdd"):
-        for line in run("nm", "-l", os.path.join(BUILD, "user/cmd", program)).splitlines():
+    for program in ("cmd/xbd", "cmd/xbdd", "lib/libxbd.so"):
+        for line in run("nm", "-l", os.path.join(BUILD, "user", program)).splitlines():
             m = re.match(r"\w+ [tTW] (\S+)\t.*/(?:user/|(?=proto/))(\w+)/", line)
             if m:
                 found[m[1]] = m[2]
@@ -82,10 +82,11 @@ def classify(host: str, kernel: list[str], own: str, directories: dict[str, str]
             if any(re.search(pattern, f) for f in kernel):
                 return host, name
         return host, "event loop"
-    return host, OWN.get(directories.get(own, ""), "libraries")
+    return host, OWN.get(directories.get(own, ""), "libraries, fio" if host == "exporting host" else "libraries")
 
 
-def read_samples(text: str, hosts: dict[int, str], directories: dict[str, str]) -> tuple[Counter[Stage], Counter[Stage]]:
+def read_samples(text: str, hosts: dict[int, str], fio_host: str,
+                 directories: dict[str, str]) -> tuple[Counter[Stage], Counter[Stage]]:
     """Samples of each stage, and how many of them copy bytes."""
     count: Counter[Stage] = Counter()
     copying: Counter[Stage] = Counter()
@@ -102,7 +103,7 @@ def read_samples(text: str, hosts: dict[int, str], directories: dict[str, str]) 
             elif f:
                 own = f[1]
                 break
-        host = hosts.get(int(m[2]), "client" if m[1].startswith("fio") else "others")
+        host = hosts.get(int(m[2]), fio_host if m[1].startswith("fio") else "others")
         stage = classify(host, kernel, own, directories)
         count[stage] += 1
         copying[stage] += bool(COPYING.search(kernel[0] if kernel else own))
@@ -129,7 +130,7 @@ def sample_workload(lab: Lab, workload: str, seconds: int, directories: dict[str
             perf.terminate()
         calls = {k: v - calls[k] for k, v in daemon_calls(lab).items()}
         text = run("perf", "script", "-i", data, "-F", "comm,pid,ip,sym,dso")
-    count, copying = read_samples(text, hosts, directories)
+    count, copying = read_samples(text, hosts, "client" if "export" in lab.pids else "exporting host", directories)
     ops = max(result["total_ios"], 1)
     us = 1e6 / SAMPLES_PER_SECOND / ops
     return {"workload": workload, "iops": result["iops"],
@@ -190,21 +191,21 @@ def print_table(result: dict[str, Any]) -> None:
 
 
 def main(arguments: list[str]) -> None:
-    p = argparse.ArgumentParser(prog="scripts/bench budget", usage=(__doc__ or "").split("\n\n", 1)[1], add_help=False)
-    p.add_argument("-h", "--help", action="store_true")
+    p = Options(__doc__)
     p.add_argument("--workload", default=",".join(WORKLOADS))
     p.add_argument("--seconds", type=int, default=5)
+    p.add_argument("--library", action="store_true")
     p.add_argument("--svg", metavar="FILE")
-    p.add_argument("--json", action="store_true")
-    options = p.parse_args(arguments)
-    if options.help:
-        print((__doc__ or "").strip())
-        return
+    options = p.read(arguments)
     workloads = choose_workloads(options.workload, WORKLOADS)
     if not shutil.which("perf"):
         sys.exit("bench: perf is missing: apt-get install linux-perf")
     lab = Lab("budget", "xbd", "auto", 9000)
     fio(lab, "write", "128k", 8)
+    if options.library:
+        lab.run("kill", "export")
+        del lab.pids["export"]
+        lab.fio_words = lab.library_words()
     directories = source_directories()
     results = []
     for workload in workloads:

@@ -21,7 +21,7 @@ import re
 import subprocess
 import time
 
-from bench_lab import BUILD, Lab, Row, Summary, machine_text, run, summary
+from bench_lab import BUILD, Lab, Options, Row, Summary, machine_text, run, summary
 from path_bench import Level
 
 VOLUME_MB = 32
@@ -78,6 +78,11 @@ class Host(Level):
                 raise SystemExit(f"bench: an export ended during its start:\n{text}")
             time.sleep(0.05)
 
+    def fill(self) -> None:
+        """The first write to a block costs more."""
+        for n in range(len(self.exports)):
+            run("qemu-io", "-f", "raw", "-c", f"write 0 {VOLUME_MB}M", f"nbd+unix:///v{n}?socket={self.socket(n)}")
+
     def cpu_us(self) -> float:
         """Of the exports so far."""
         return run_time_us([e.pid for e in self.exports])
@@ -125,10 +130,11 @@ class Host(Level):
                 "receive_us": (self.receive_us() - receive) / writes}
 
 
-def write_all(host: Host, depth: int, seconds: int) -> tuple[int, float]:
+def write_all(host: Host, depth: int, seconds: int, connections: int = 1) -> tuple[int, float]:
     """All exports write 4 KiB blocks at random: how many, and how many in a second."""
     command = ["fio", "--ioengine=nbd", "--rw=randwrite", "--bs=4k", f"--iodepth={depth}", f"--size={VOLUME_MB}M",
-               "--time_based", f"--runtime={seconds}", "--output-format=json", "--group_reporting"]
+               "--time_based", f"--runtime={seconds}", "--output-format=json", "--group_reporting",
+               "--thread", "--norandommap", f"--numjobs={connections}"]
     for n in range(len(host.exports)):
         command += [f"--name=v{n}", f"--uri=nbd+unix:///v{n}?socket={host.socket(n)}"]
     text = run(*command)  # fio may put a remark in front of its JSON
@@ -139,7 +145,7 @@ def write_all(host: Host, depth: int, seconds: int) -> tuple[int, float]:
 def measure_host(name: str, count: int, options: argparse.Namespace) -> Summary:
     host = Host(name, count)
     if name == "busy":
-        host.measure_writes(1)  # the first write to a block costs more
+        host.fill()
         rows = [host.measure_writes(options.seconds) for _ in range(options.rounds)]
     else:
         time.sleep(SETTLE_SECONDS)
@@ -164,17 +170,12 @@ def print_table(idle: dict[int, Summary], busy: Summary | None, count: int) -> N
 
 
 def main(arguments: list[str]) -> None:
-    p = argparse.ArgumentParser(prog="scripts/bench exports", usage=(__doc__ or "").split("\n\n", 1)[1], add_help=False)
-    p.add_argument("-h", "--help", action="store_true")
+    p = Options(__doc__)
     p.add_argument("--idle", default="1,10,100")
     p.add_argument("--busy", type=int, default=8)
     p.add_argument("--rounds", type=int, default=3)
     p.add_argument("--seconds", type=int, default=5)
-    p.add_argument("--json", action="store_true")
-    options = p.parse_args(arguments)
-    if options.help:
-        print((__doc__ or "").strip())
-        return
+    options = p.read(arguments)
     idle = {int(n): measure_host("idle", int(n), options) for n in options.idle.split(",") if n}
     busy = measure_host("busy", options.busy, options) if options.busy else None
     if options.json:

@@ -11,12 +11,11 @@ fio uses one volume in turn through its own NBD engine, with xbd export behind i
 to be built: scripts/fio-source build-fio; scripts/build -Dfio=$PWD/build-fio. Processor time is that of fio and, with
 NBD, of xbd export, in microseconds for each request. "receive" is the kernel's thread that receives for their host.
 """
-import argparse
 import json
 import sys
 from typing import Any
 
-from bench_lab import WHOLE_LATENCY, AREA_MB, Lab, Row, Summary, machine_text, run, summary
+from bench_lab import WHOLE_LATENCY, AREA_MB, Lab, Options, Row, Summary, machine_text, run, summary
 from path_bench import Level
 
 LOADS = [("randwrite", 32), ("randread", 32), ("randwrite", 1), ("randread", 1)]
@@ -71,15 +70,10 @@ def print_table(figures: dict[str, Summary]) -> None:
 
 
 def main(arguments: list[str]) -> None:
-    p = argparse.ArgumentParser(prog="scripts/bench library", usage=(__doc__ or "").split("\n\n", 1)[1], add_help=False)
-    p.add_argument("-h", "--help", action="store_true")
+    p = Options(__doc__)
     p.add_argument("--rounds", type=int, default=3)
     p.add_argument("--seconds", type=int, default=4)
-    p.add_argument("--json", action="store_true")
-    options = p.parse_args(arguments)
-    if options.help:
-        print((__doc__ or "").strip())
-        return
+    options = p.read(arguments)
     host = Host()
     host.measure("nbd", "randwrite", 32, options.seconds)  # the first write to a block costs more
     rows: dict[str, list[Row]] = {}

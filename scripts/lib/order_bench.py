@@ -11,11 +11,10 @@ Two labs take turns with 128 KiB reads at depth 8. The volume of one was written
 overwritten three times in pieces of 4 KiB. Its nodes put in order what these reads find scattered: it is measured while
 they begin with that, and when they are done.
 """
-import argparse
 import json
 import time
 
-from bench_lab import Lab, Row, Summary, fio, machine_text, summary
+from bench_lab import Lab, Options, Row, Summary, fio, machine_text, summary
 
 ROUNDS_MAX = 20  # of reading, until nothing moves any more
 
@@ -47,15 +46,10 @@ def compare(fresh: Lab, used: Lab, rounds: int, seconds: int) -> Summary:
 
 
 def main(arguments: list[str]) -> None:
-    p = argparse.ArgumentParser(prog="scripts/bench order", usage=(__doc__ or "").split("\n\n", 1)[1], add_help=False)
-    p.add_argument("-h", "--help", action="store_true")
+    p = Options(__doc__)
     p.add_argument("--rounds", type=int, default=5)
     p.add_argument("--seconds", type=int, default=2)
-    p.add_argument("--json", action="store_true")
-    options = p.parse_args(arguments)
-    if options.help:
-        print((__doc__ or "").strip())
-        return
+    options = p.read(arguments)
     fresh, used = (Lab(name, name, "auto", 9000) for name in ("fresh", "used"))
     for lab in fresh, used:
         fio(lab, "write", "128k", 8)

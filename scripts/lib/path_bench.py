@@ -20,14 +20,13 @@ JSON has, besides all figures: export_cpu_saved_4k_qd32 (fold against unicast), 
 (af-xdp against fold), auth_cost (time spent on the tags of packets, of all time of the hosts), aead_cost (more
 processor time of all hosts, aead against af-xdp): shares of 1.
 """
-import argparse
 import json
 import os
 import re
 import subprocess
 import sys
 
-from bench_lab import BUILD, Lab, Row, Summary, choose_workloads, fio, machine_text, summary
+from bench_lab import BUILD, Lab, Options, Row, Summary, choose_workloads, fio, machine_text, summary
 
 AGGREGATED = {"fold": True, "fold_xdp": True, "fan_out": True}
 LEVELS: dict[str, tuple[str, str, str, dict[str, bool]]] = {  # name: transport of the nodes, of the exporting host, its settings; what must be in use there
@@ -183,16 +182,11 @@ def print_table(figures: Figures) -> None:
 
 
 def main(arguments: list[str]) -> None:
-    p = argparse.ArgumentParser(prog="scripts/bench path", usage=(__doc__ or "").split("\n\n", 1)[1], add_help=False)
-    p.add_argument("-h", "--help", action="store_true")
+    p = Options(__doc__)
     p.add_argument("--rounds", type=int, default=5)
     p.add_argument("--seconds", type=int, default=3)
     p.add_argument("--workload", default=",".join(WORKLOADS))
-    p.add_argument("--json", action="store_true")
-    options = p.parse_args(arguments)
-    if options.help:
-        print((__doc__ or "").strip())
-        return
+    options = p.read(arguments)
     workloads = choose_workloads(options.workload, WORKLOADS)
     levels = [Level(name) for name in LEVELS]
     for level in levels:

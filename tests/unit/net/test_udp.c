@@ -196,6 +196,38 @@ static void small_writes_of_one_turn_are_one_send_to_each_peer(void **state)
 	stop(&f);
 }
 
+static void reads_of_one_turn_are_few_sends_to_each_peer(void **state)
+{
+	static struct end other;
+	struct xbd_send s = {.type = XBD_T_READ,
+			     .sender = XBD_SLOT_NONE,
+			     .shard = 3,
+			     .count = 1,
+			     .ver = XBD_VER(1, 1)};
+	struct net_counters c;
+	struct fixture f;
+	uint32_t to[2];
+	char why[256];
+
+	assert_true(start(&f, AF_INET, 4096));
+	assert_int_equal(end_open(&other, &f.loop, XBD_SIDE_STORE, AF_INET, OTHER_PORT, 4096, why),
+			 0);
+	to[0] = f.to_store;
+	to[1] = net_peer_add(f.client.net, (void *)&other.addr, sizeof(other.addr));
+	for (s.block = 0; s.block < 80; s.block++)
+		net_send(f.client.net, &to[s.block % 2], 1, &s);
+	run_until(&f.loop, &other, 40);
+	run_until(&f.loop, &f.store, 40);
+	assert_int_equal(f.store.last.h.block, 78);
+	assert_int_equal(other.last.h.block, 79);
+	net_get_counters(f.client.net, &c);
+	assert_int_equal(c.tx_packets, 80);
+	net_get_counters(f.store.net, &c);
+	assert_int_equal(c.wakeups, 2);
+	net_close(other.net);
+	stop(&f);
+}
+
 static void refused_packets_are_counted_by_reason(void **state)
 {
 	uint8_t junk[64] = {XBD_MAGIC, XBD_VERSION + 1};
@@ -289,6 +321,7 @@ int main(void)
 		cmocka_unit_test(fragments_that_are_there_already_are_not_sent),
 		cmocka_unit_test(many_messages_of_one_turn_leave_in_few_calls),
 		cmocka_unit_test(small_writes_of_one_turn_are_one_send_to_each_peer),
+		cmocka_unit_test(reads_of_one_turn_are_few_sends_to_each_peer),
 		cmocka_unit_test(refused_packets_are_counted_by_reason),
 		cmocka_unit_test(datagrams_that_come_all_at_once_are_all_received),
 		cmocka_unit_test(another_key_is_refused),

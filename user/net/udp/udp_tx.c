@@ -6,11 +6,16 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/container.h"
 #include "io/probe.h"
 #include "net/udp/udp_private.h"
 
-#define FRAGS_MAX XBD_OP_UNITS
+#define FRAGS_MAX      XBD_OP_UNITS
+#define READS_PER_SEND 32u
+#define READS_BYTES    (READS_PER_SEND * sizeof(struct xbd_hdr))
+#define LOOK_BACK      16u /* messages among which the READs for a peer are looked for */
 
+_Static_assert(READS_BYTES <= UDP_COPY_MAX, "they take the place of a body in the arena");
 _Static_assert(FRAGS_MAX <= UDP_HDRS, "one message always fits an empty queue");
 #define SEALED_MAX (XBD_OP_BLOCKS * XBD_BLOCK_SIZE + FRAGS_MAX * (uint32_t)sizeof(struct xbd_seal))
 _Static_assert(UDP_COPY_MAX <= UDP_ARENA && SEALED_MAX <= UDP_ARENA, "and so does its body");
@@ -35,10 +40,12 @@ bool udp_pending(const struct udp *u)
 	return u->tx.nmsgs != 0;
 }
 
-/* Packets of a queued message. Packets without bodies are never sent several at a time. */
+/* Packets of a queued message: a header and a body each, or one vector of headers alone. */
 static unsigned count_packets(const struct msghdr *m)
 {
-	return m->msg_iovlen <= 2 ? 1 : (unsigned)m->msg_iovlen / 2;
+	if (m->msg_iovlen == 1)
+		return (unsigned)(m->msg_iov->iov_len / sizeof(struct xbd_hdr));
+	return (unsigned)m->msg_iovlen / 2;
 }
 
 static void count_sent(struct udp *u, const struct mmsghdr *m)
@@ -47,14 +54,18 @@ static void count_sent(struct udp *u, const struct mmsghdr *m)
 	u->count->tx_bytes += m->msg_len;
 }
 
-/* Send the fragments of a message one by one, since the path or device cannot segment. */
+/* Send the packets of a message one by one, since the path or device cannot segment. */
 static void send_singly(struct udp *u, const struct msghdr *m)
 {
-	for (size_t i = 0; i < m->msg_iovlen; i += 2) {
+	bool bare = m->msg_iovlen == 1;
+
+	for (size_t i = 0; i < count_packets(m); i++) {
+		struct iovec header = {(struct xbd_hdr *)m->msg_iov->iov_base + (bare ? i : 0),
+				       sizeof(struct xbd_hdr)};
 		struct msghdr one = {.msg_name = m->msg_name,
 				     .msg_namelen = m->msg_namelen,
-				     .msg_iov = m->msg_iov + i,
-				     .msg_iovlen = 2};
+				     .msg_iov = bare ? &header : m->msg_iov + 2 * i,
+				     .msg_iovlen = bare ? 1 : 2};
 		ssize_t n = sendmsg(u->fd, &one, MSG_NOSIGNAL);
 
 		u->count->tx_calls++;
@@ -295,6 +306,42 @@ static bool append_to_last(struct udp_tx *tx, const struct peer *const *to, unsi
 	return true;
 }
 
+/* The message to this peer that holds the READs of this turn, if it has room for one more. */
+static struct msghdr *find_reads(struct udp_tx *tx, const struct peer *to)
+{
+	for (unsigned i = tx->nmsgs; i-- > 0 && tx->nmsgs - i <= LOOK_BACK;) {
+		struct msghdr *m = &tx->msg[i].msg_hdr;
+		const struct xbd_hdr *h = m->msg_iov->iov_base;
+
+		if (m->msg_name == &to->sa && m->msg_iovlen == 1 && h->type == XBD_T_READ)
+			return count_packets(m) < READS_PER_SEND ? m : NULL;
+	}
+	return NULL;
+}
+
+/* READs are only headers. Those for one peer are one GSO send, though others come in between. */
+static void queue_read(struct udp *u, const struct peer *to, const struct bundle *b)
+{
+	struct udp_tx *tx = &u->tx;
+	struct msghdr *m = find_reads(tx, to);
+	struct iovec *own = &tx->iov[b->first], *all;
+
+	if (!m) {
+		queue_packets(u, to, b, 0, 1);
+		return;
+	}
+	all = m->msg_iov;
+	if (count_packets(m) == 1) {
+		XBD_ASSERT(tx->used + READS_BYTES <= UDP_ARENA);
+		all->iov_base = memcpy(tx->arena + tx->used, all->iov_base, all->iov_len);
+		tx->used += READS_BYTES;
+		m->msg_control = &tx->control[container_of(m, struct mmsghdr, msg_hdr) - tx->msg];
+		add_segment_len(m, b);
+	}
+	memcpy((uint8_t *)all->iov_base + all->iov_len, own->iov_base, own->iov_len);
+	all->iov_len += own->iov_len;
+}
+
 void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const struct xbd_send *s,
 	      const struct xbd_keyring *kr, uint32_t frag_len)
 {
@@ -308,6 +355,11 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 	b = encode_message(u, s, kr, frag_len);
 	if (!b.n)
 		return;
+	if (s->type == XBD_T_READ && tx->gso && b.step == 1 && count == 1) {
+		tx->last = b;
+		queue_read(u, *to, &b);
+		return;
+	}
 	if (s->crc)
 		u->count->data_bytes += (uint64_t)count * b.n * u->tx.hdr[u->tx.nhdrs - 1].len;
 	b.slots = s->type == XBD_T_WRITE ? s->ver2 : 0;

@@ -24,7 +24,7 @@ import time
 from bench_lab import BUILD, Lab, Options, Row, Summary, machine_text, run, summary
 from path_bench import Level
 
-VOLUME_MB = 32
+VOLUME_MB = 16
 SETTLE_SECONDS = 25  # until exports have given back what their start took, and rest
 
 

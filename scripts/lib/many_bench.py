@@ -28,7 +28,8 @@ class Case(Host):
 
     def __init__(self, name: str) -> None:
         volumes, self.connections, disks = (int(n) for n in name.split("x"))
-        Lab.__init__(self, f"m{len(Lab.running)}", name, "auto", 9000, disks=disks, size_mb=volumes * VOLUME_MB + 256)
+        Lab.__init__(self, f"m{len(Lab.running)}", name, "auto", 9000, disks=disks,
+                     size_mb=-(-volumes // disks) * VOLUME_MB)
         self.start_exports([self.nodes_of(n % disks, disks) for n in range(volumes)])
 
     @staticmethod

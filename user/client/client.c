@@ -349,14 +349,3 @@ bool client_is_outdated(struct client *c)
 	c->up_to_date = co_is_serving(c->co);
 	return false;
 }
-
-bool client_is_serving(const struct client *c)
-{
-	struct co_shard_status s;
-
-	/* co_is_serving() does not look at the quorum of the moment. */
-	for (uint32_t i = 0; i < c->cfg->nshards; i++)
-		if (co_shard_status(c->co, i, &s) && s.phase != CO_SERVING)
-			return false;
-	return true;
-}

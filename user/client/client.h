@@ -169,6 +169,15 @@ void client_submit(struct client *c, struct co_req *req);
 bool client_is_outdated(struct client *c);
 #define CLIENT_WHY_OUTDATED "the stores know more of the volume than its record says"
 /* Every shard is open and has a majority of replicas. */
-bool client_is_serving(const struct client *c);
+static inline bool client_is_serving(const struct client *c)
+{
+	struct co_shard_status s;
+
+	/* co_is_serving() does not look at the quorum of the moment. */
+	for (uint32_t i = 0; i < c->cfg->nshards; i++)
+		if (co_shard_status(c->co, i, &s) && s.phase != CO_SERVING)
+			return false;
+	return true;
+}
 
 #endif

@@ -8,6 +8,7 @@
 #include "export/export.h"
 #include "export/line.h"
 #include "io/daemon.h"
+#include "io/log.h"
 #include "nbd/device.h"
 #include "nbd/server.h"
 
@@ -49,6 +50,16 @@ struct export
 	bool nbd_ended; /* the server has shut down, and all requests are finished */
 };
 
+/* End the process after this turn. why: NULL = the log has it already. */
+static inline void export_fail(struct export *x, int err, const char *why)
+{
+	if (why)
+		log_warn("%s", why);
+	if (!x->err)
+		x->err = err;
+	daemon_stop(&x->daemon);
+}
+
 /* volume.c */
 /* As client_open(). */
 int export_open_client(struct export *x, const struct client_config *cfg);
@@ -61,8 +72,6 @@ void export_run_standby(struct export *x);
 
 /* turn.c */
 int export_turn(struct daemon *d, bool may_sleep);
-/* End the process after this turn. why: NULL = the log has it already. */
-void export_fail(struct export *x, int err, const char *why);
 
 /* listen.c: where NBD clients connect */
 /* Finds what is wrong with the settings, before anything else is started. */

@@ -3,21 +3,11 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "export/private.h"
-#include "io/log.h"
 
 /* Something is ready to be done, so that the turn must not wait for an event. */
 static bool has_work(const struct export *x)
 {
 	return client_has_work(&x->client) || (x->nbd && nbd_server_has_work(x->nbd));
-}
-
-void export_fail(struct export *x, int err, const char *why)
-{
-	if (why)
-		log_warn("%s", why);
-	if (!x->err)
-		x->err = err;
-	daemon_stop(&x->daemon);
 }
 
 /* Let clients in once the volume is served; give up if another host has taken it over before. */

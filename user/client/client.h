@@ -13,6 +13,7 @@
  *   nodes           the storage nodes; node_address: where each of them is; record_watch: changes
  *                   of the records while the volume is in use
  *   relay           requests of commands on other hosts
+ *   serving         whether requests can be done now
  *   growth          the volume grows while it is in use
  *   standby         the volume is left to another host, or taken from one
  *   moves           replicas that move to other nodes
@@ -169,15 +170,6 @@ void client_submit(struct client *c, struct co_req *req);
 bool client_is_outdated(struct client *c);
 #define CLIENT_WHY_OUTDATED "the stores know more of the volume than its record says"
 /* Every shard is open and has a majority of replicas. */
-static inline bool client_is_serving(const struct client *c)
-{
-	struct co_shard_status s;
-
-	/* co_is_serving() does not look at the quorum of the moment. */
-	for (uint32_t i = 0; i < c->cfg->nshards; i++)
-		if (co_shard_status(c->co, i, &s) && s.phase != CO_SERVING)
-			return false;
-	return true;
-}
+bool client_is_serving(const struct client *c);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Replicas move to other nodes, as commands ask for it. */
 #include <errno.h>
+#include <string.h>
 
 #include "base/error.h"
 #include "client/private.h"
@@ -109,4 +110,17 @@ json_t *client_handle_move(void *ctx, const json_t *req)
 		client_info(c, "moving %u replica%s to node %s", started, started == 1 ? "" : "s",
 			    c->node[at].name);
 	return json_pack("{s:I}", "moving", (json_int_t)i);
+}
+
+json_t *client_handle_relayed(void *ctx, const json_t *req)
+{
+	const char *cmd = json_string_value(json_object_get(req, "cmd"));
+	const struct client *c = ctx;
+
+	if (!cmd || !c->co || c->cfg->stands_by || co_is_fenced(c->co))
+		return NULL;
+	for (const struct admin_handler *h = client_relay_handlers; h->cmd; h++)
+		if (!strcmp(h->cmd, cmd))
+			return h->fn(ctx, req);
+	return json_pack("{s:s}", "error", "the export does not know this command");
 }

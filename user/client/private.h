@@ -56,6 +56,8 @@ void client_grow(struct client *c);
 json_t *client_handle_move(void *ctx, const json_t *req);
 json_t *client_handle_pause(void *ctx, const json_t *req);
 json_t *client_handle_cancel(void *ctx, const json_t *req);
+/* One that has come by way of the records: a relay_fn. */
+json_t *client_handle_relayed(void *ctx, const json_t *req);
 
 /* event_log.c */
 void client_log_event(struct client *c, enum co_event what, uint32_t shard, uint8_t slot,
@@ -65,7 +67,7 @@ void client_log_path(struct client *c, uint8_t node, uint32_t frag_len);
 
 /* status.c */
 extern const struct admin_handler client_handlers[];
-/* The same for a request from another host: a relay_fn. */
-json_t *client_handle_relayed(void *ctx, const json_t *req);
+/* What commands on other hosts can ask for. */
+extern const struct admin_handler client_relay_handlers[];
 
 #endif

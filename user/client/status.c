@@ -191,21 +191,16 @@ const struct admin_handler client_handlers[] = {
 	{NULL, NULL},
 };
 
-/* Only moves are asked for from afar. */
-json_t *client_handle_relayed(void *ctx, const json_t *req)
+/* An answer by way of the records cannot wait for the nodes. */
+static json_t *handle_status_now(void *ctx, const json_t *req)
 {
-	const char *cmd = json_string_value(json_object_get(req, "cmd"));
-	struct client *c = ctx;
-
-	if (!cmd || !c->co || c->cfg->stands_by || co_is_fenced(c->co))
-		return NULL;
-	if (!strcmp(cmd, "status"))
-		return describe_client(c);
-	if (!strcmp(cmd, "move"))
-		return client_handle_move(c, req);
-	if (!strcmp(cmd, "pause_moves"))
-		return client_handle_pause(c, req);
-	if (!strcmp(cmd, "cancel_moves"))
-		return client_handle_cancel(c, req);
-	return json_pack("{s:s}", "error", "the export does not know this command");
+	return describe_client(ctx);
 }
+
+const struct admin_handler client_relay_handlers[] = {
+	{"status", handle_status_now},
+	{"move", client_handle_move},
+	{"pause_moves", client_handle_pause},
+	{"cancel_moves", client_handle_cancel},
+	{NULL, NULL},
+};

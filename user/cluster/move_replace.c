@@ -46,8 +46,8 @@ int move_replace(struct move *m, const json_t *status, uint32_t index)
 		return cluster_fail(
 			m->cl, -EOPNOTSUPP,
 			"volume %s has %u replicas, so the new one takes the place of "
-			"the old one at once: that needs an export that this command reaches; "
-			"start one here, or use \"xbd node drain\"",
+			"the old one at once: that needs an export on this host, or on "
+			"another with the records in etcd; start it, or use \"xbd node drain\"",
 			m->v.name, m->v.replicas);
 	slot = meta_move_replace(s, m->from->name, &to);
 	if (slot < 0)

@@ -137,7 +137,8 @@ ok 'no volumes' volume list
 # An export on another host, with a run directory of its own: its leases keep the volume alive.
 ok '2 replicas' volume create $claim --size 10M --replicas 2 --nodes n1,n2
 mkdir "$dir/run2"
-"$xbd" --meta "$dir/meta" --run-dir "$dir/run2" --key-file "$dir/key" export $claim --transport udp >"$dir/ready" 2>"$dir/log" &
+cp -p "$dir/key" "$dir/key2" # a file of its own, which misses the steps of a rotation
+"$xbd" --meta "$dir/meta" --run-dir "$dir/run2" --key-file "$dir/key2" export $claim --transport udp >"$dir/ready" 2>"$dir/log" &
 pid[export]=$!
 for _ in $(seq 100); do
 	! grep -q '^ready nbd+unix:' "$dir/ready" || break
@@ -155,6 +156,7 @@ kill -0 "${pid[export]}" || fail 'the export ended'
 ok 'key 2 is made' key rotate
 ok 'key 2 is in use here' key rotate
 refused 'a daemon of this machine (127.0.0.1) still uses it' key rotate
+cp -p "$dir/key" "$dir/key2"
 ok 'has read the keys' key load --run-dir "$dir/run2"
 ok 'key 1 is refused here' key rotate
 grep -q 'waiting up to' "$dir/out" || fail 'the wait is not explained'

@@ -425,9 +425,13 @@ static int etcd_watch(void *ctx, unsigned wait_ms, char *why, size_t why_size)
 	if (e->revision)
 		etcd_client_watch(e->client, range, e->revision, wait_ms);
 	err = call_etcd(e, "kv/range", range, &answer);
-	json_array_foreach(json_object_get(answer, "kvs"), i, pair) *
-		(json_equal(json_object_get(pair, "key"), name) ? &changed : &relayed) =
-		version_of(pair);
+	json_array_foreach(json_object_get(answer, "kvs"), i, pair)
+	{
+		if (json_equal(json_object_get(pair, "key"), name))
+			changed = version_of(pair);
+		else
+			relayed = version_of(pair);
+	}
 	news |= (changed != e->changed ? META_CHANGED : 0) |
 		(relayed != e->relayed ? META_RELAYED : 0);
 	e->revision = revision_of(answer);

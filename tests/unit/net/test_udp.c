@@ -167,6 +167,17 @@ static void many_messages_of_one_turn_leave_in_few_calls(void **state)
 	stop(&f);
 }
 
+static void start_two_stores(struct fixture *f, struct end *other, uint32_t to[2])
+{
+	char why[256];
+
+	assert_true(start(f, AF_INET, 4096));
+	assert_int_equal(end_open(other, &f->loop, XBD_SIDE_STORE, AF_INET, OTHER_PORT, 4096, why),
+			 0);
+	to[0] = f->to_store;
+	to[1] = net_peer_add(f->client.net, (void *)&other->addr, sizeof(other->addr));
+}
+
 /* On the loopback interface a GSO send stays one datagram. */
 static void small_writes_of_one_turn_are_one_send_to_each_peer(void **state)
 {
@@ -175,13 +186,8 @@ static void small_writes_of_one_turn_are_one_send_to_each_peer(void **state)
 	struct net_counters c;
 	struct fixture f;
 	uint32_t to[2];
-	char why[256];
 
-	assert_true(start(&f, AF_INET, 4096));
-	assert_int_equal(end_open(&other, &f.loop, XBD_SIDE_STORE, AF_INET, OTHER_PORT, 4096, why),
-			 0);
-	to[0] = f.to_store;
-	to[1] = net_peer_add(f.client.net, (void *)&other.addr, sizeof(other.addr));
+	start_two_stores(&f, &other, to);
 	for (unsigned i = 0; i < 12; i++)
 		net_send(f.client.net, to, 2, &s);
 	net_send(f.client.net, &to[1], 1, &ask);
@@ -207,13 +213,8 @@ static void reads_of_one_turn_are_few_sends_to_each_peer(void **state)
 	struct net_counters c;
 	struct fixture f;
 	uint32_t to[2];
-	char why[256];
 
-	assert_true(start(&f, AF_INET, 4096));
-	assert_int_equal(end_open(&other, &f.loop, XBD_SIDE_STORE, AF_INET, OTHER_PORT, 4096, why),
-			 0);
-	to[0] = f.to_store;
-	to[1] = net_peer_add(f.client.net, (void *)&other.addr, sizeof(other.addr));
+	start_two_stores(&f, &other, to);
 	for (s.block = 0; s.block < 80; s.block++)
 		net_send(f.client.net, &to[s.block % 2], 1, &s);
 	run_until(&f.loop, &other, 40);

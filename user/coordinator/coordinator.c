@@ -105,6 +105,9 @@ static void receive_answer(struct co_shard *sh, uint8_t slot, const struct xbd_m
 	case XBD_T_PROMISED:
 		co_promise_receive(sh, slot, m);
 		break;
+	case XBD_T_STATE_R:
+		co_promise_receive_state(sh, slot, m);
+		break;
 	default:
 		co_recovery_receive(sh, slot, m);
 		break;
@@ -127,14 +130,15 @@ static uint8_t find_slot(const struct co_shard *sh, uint32_t node)
 
 /*
  * Is it really from the replica at whose address it seems to come from? A store that does not hold
- * the shard, or left it, may have another slot or none; what it says then is checked in other ways.
+ * the shard, or left it, may have another slot or none, and STATE_R names none; what they say is
+ * checked in other ways.
  */
 static bool is_from(uint8_t slot, const struct xbd_hdr *h)
 {
 	uint8_t status = XBD_STATUS(h->stamp);
 
-	return h->sender == slot || h->type == XBD_T_CREATED || status == XBD_S_NOSHARD ||
-	       status == XBD_S_MOVED;
+	return h->sender == slot || h->type == XBD_T_CREATED || h->type == XBD_T_STATE_R ||
+	       status == XBD_S_NOSHARD || status == XBD_S_MOVED;
 }
 
 static void receive_message(struct co *co, uint32_t node, const struct xbd_msg *m)

@@ -57,7 +57,9 @@ static uint8_t choose_message(const struct co_shard *sh, uint8_t slot)
 		return r->state == REPLICA_BLANK || r->state == REPLICA_OTHER_VOLUME
 			       ? XBD_T_CREATE
 			       : XBD_T_PROMISE;
-	if (sh->phase == CO_OPENING || sh->phase == CO_DEAD)
+	if (sh->phase == CO_OPENING)
+		return sh->recovery.majority_at ? 0 : XBD_T_STATE;
+	if (sh->phase == CO_DEAD)
 		return 0;
 	if (slot == XBD_SLOT_WITNESS)
 		return sh->phase != CO_RESOLVING && !accepted ? XBD_T_ACCEPT : 0;
@@ -109,7 +111,10 @@ static void send_message(struct co_shard *sh, uint8_t slot, uint8_t type)
 		s.body = &accept;
 		s.body_len = sizeof(accept);
 	}
-	co_send_to(sh, bit8(slot), &s);
+	if (type == XBD_T_STATE) /* a store of the first release is not down if it ignores this */
+		sh->co->effects.send(sh->co->ctx, 1ull << sh->replica[slot].node, &s);
+	else
+		co_send_to(sh, bit8(slot), &s);
 }
 
 /* While the volume rests, a store that is down is asked as seldom as the others. */
@@ -120,6 +125,8 @@ static uint64_t longest_pause_ns(const struct co *co)
 
 static uint64_t find_due_time(const struct co *co, const struct co_control *c)
 {
+	if (c->type == XBD_T_STATE)
+		return c->at + UNRESOLVED_NS;
 	return c->at + min_u64(c->backoff_ns, longest_pause_ns(co));
 }
 

@@ -2,7 +2,8 @@
 /*
  * Control messages (PROMISE, CREATE, JOIN, SYNC, ACCEPT, RETIRE) lead a replica through the steps
  * of an epoch. At most one is on its way to each replica. What is known of the replica decides
- * which one comes next: choose_message() in control.c.
+ * which one comes next: choose_message() in control.c. STATE asks a replica that has promised long
+ * ago, while the opening still lacks a majority, whether the members have changed meanwhile.
  */
 #ifndef XBD_CO_CONTROL_H
 #define XBD_CO_CONTROL_H

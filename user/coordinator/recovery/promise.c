@@ -103,6 +103,26 @@ void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg 
 }
 
 /*
+ * Another owner may have changed the members since the store promised, and the stores for which the
+ * opening waits may be gone for good. If those that have promised are a majority now, the store is
+ * asked for its promise again, and refuses. Else it is left alone: a higher epoch would take the
+ * volume from an owner that reaches a majority.
+ */
+void co_promise_receive_state(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
+{
+	const struct xbd_state *then = &sh->replica[slot].identity.promised;
+	struct xbd_state now;
+
+	if (sh->phase != CO_OPENING || !co_has_promised(&sh->replica[slot]) ||
+	    XBD_STATUS(m->h.stamp) != XBD_S_OK || m->h.block != sh->id)
+		return;
+	memcpy(&now, m->body, sizeof(now));
+	if (uuid_equal(&now.store, &then->store) && now.prom > sh->epoch &&
+	    co_has_majority(sh, &now.rec, co_slots_promised(sh)))
+		co_epoch_forget_replica(sh, slot);
+}
+
+/*
  * Somebody has sent the answer of another store in this one's name, which means nothing; or has
  * sent this one the PROMISE for another, so that it takes itself for that: the next epoch's puts it
  * right.

@@ -6,6 +6,8 @@
 #include "coordinator/state/state.h"
 
 void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
+/* STATE_R: the record that a replica has now, long after its promise. */
+void co_promise_receive_state(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
 /* PROMISED or LEASED from the address of `slot`, but as another replica. */
 void co_promise_receive_misnamed(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
 /* The replica has promised this epoch or a newer one to another host. True = that host owns the

@@ -37,6 +37,10 @@ struct admin_handler {
 	json_t *(*fn)(void *ctx, const json_t *req);
 };
 
+/* The one of `handlers`, which end with {NULL}, for this command; NULL = there is none. */
+const struct admin_handler *admin_find_handler(const struct admin_handler *handlers,
+					       const char *cmd);
+
 /* RUN_DIR/KIND-NAME.sock into buf. -ENAMETOOLONG if it does not fit a socket address, which people
  * are told by ADMIN_PATH_LONG. */
 int admin_path(char *buf, size_t size, const char *run_dir, const char *kind, const char *name);

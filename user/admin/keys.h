@@ -38,7 +38,7 @@ enum key_news { KEYS_SAME, KEYS_TAKEN, KEYS_REFUSED };
  */
 enum key_news admin_follow_keys(struct key_watch *w, uint64_t now_ns, const struct xbd_conf *conf,
 				struct net *n, char *text, size_t size);
-/* When a turn is needed for that. An idle daemon is not woken just to look. */
+/* When a changed file is to be taken. An idle export is not woken just to look. */
 uint64_t admin_keys_deadline(const struct key_watch *w);
 
 #endif

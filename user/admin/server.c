@@ -101,17 +101,24 @@ static json_t *error_json(const char *text)
 	return json_pack("{s:s}", "error", text);
 }
 
+const struct admin_handler *admin_find_handler(const struct admin_handler *handlers,
+					       const char *cmd)
+{
+	for (const struct admin_handler *h = handlers; h->cmd; h++)
+		if (!strcmp(h->cmd, cmd))
+			return h;
+	return NULL;
+}
+
 static json_t *make_answer(struct admin *a, const char *request)
 {
 	json_t *req = json_loads(request, JSON_REJECT_DUPLICATES, NULL), *res = NULL;
 	const char *cmd = json_string_value(json_object_get(req, "cmd"));
-	const struct admin_handler *h = a->handlers;
+	const struct admin_handler *h = cmd ? admin_find_handler(a->handlers, cmd) : NULL;
 
-	while (cmd && h->cmd && strcmp(h->cmd, cmd))
-		h++;
 	if (!cmd)
 		res = error_json("the request is not a line of JSON with a \"cmd\"");
-	else if (!h->cmd)
+	else if (!h)
 		res = error_json("this daemon does not know this command");
 	else
 		res = h->fn(a->ctx, req);

@@ -116,11 +116,12 @@ json_t *client_handle_relayed(void *ctx, const json_t *req)
 {
 	const char *cmd = json_string_value(json_object_get(req, "cmd"));
 	const struct client *c = ctx;
+	const struct admin_handler *h;
 
 	if (!cmd || !c->co || c->cfg->stands_by || co_is_fenced(c->co))
 		return NULL;
-	for (const struct admin_handler *h = client_relay_handlers; h->cmd; h++)
-		if (!strcmp(h->cmd, cmd))
-			return h->fn(ctx, req);
+	h = admin_find_handler(client_relay_handlers, cmd);
+	if (h)
+		return h->fn(ctx, req);
 	return json_pack("{s:s}", "error", "the export does not know this command");
 }

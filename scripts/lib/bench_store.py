@@ -112,6 +112,11 @@ def print_steady(result: dict[str, Any]) -> None:
         print(f"{name.replace('_', ' '):10} {row['ops']:10.0f} {row['p50_us'] / 1000:8.2f} {row['p999_us'] / 1000:9.2f} "
               f"{row['worst_us'] / 1000:9.2f} {row['disk_writes']:12.2f} {row['disk_reads']:11.2f} "
               f"{row['resident_mib']:5} MiB")
+    if "cycles" in result:
+        row = result["cycles"]
+        print(f"from the first checkpoint's end to the last one's ({row['count']} more, {row['writes']} writes): "
+              f"{row['per_second']} a second, each with {row['disk_writes']:.2f} disk writes of "
+              f"{row['bytes_written']} bytes in all and {row['disk_reads']:.2f} disk reads")
     stop, crash = result["after_stop"], result["after_crash"]
     print(f"closed in {stop['close_seconds']:.2f} s, opened after that in {stop['seconds']:.2f} s "
           f"({stop['table_extents']} MiB of tables read)")

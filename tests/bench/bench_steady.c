@@ -14,7 +14,6 @@
 #include <fcntl.h>
 
 #include "load.h"
-#include "store/internal.h"
 
 static int file;
 static uint64_t tables_at, tables_end;
@@ -85,6 +84,37 @@ static void fold_tables(void)
 	d->submit = submit_folded;
 }
 
+/* When the first and the last checkpoint ended. */
+static struct mark {
+	struct store_counters counters;
+	double at;
+} first, last;
+
+static void note_checkpoint(struct loop_hook *h)
+{
+	if (st->counters.checkpoints == last.counters.checkpoints)
+		return;
+	last = (struct mark){st->counters, now()};
+	if (!first.at)
+		first = last;
+}
+
+/* What a write costs in the long run: with its part of a checkpoint, whenever these come. */
+static void print_cycles(void)
+{
+	const struct store_counters *a = &first.counters, *b = &last.counters;
+	double n = (double)(b->writes - a->writes);
+
+	if (a->checkpoints == b->checkpoints)
+		return;
+	printf(" \"cycles\": {\"count\": %llu, \"writes\": %.0f, \"per_second\": %.0f, "
+	       "\"disk_writes\": %.3f, \"disk_reads\": %.3f, \"bytes_written\": %.0f},\n",
+	       (unsigned long long)(b->checkpoints - a->checkpoints), n, n / (last.at - first.at),
+	       (double)(b->disk_writes - a->disk_writes) / n,
+	       (double)(b->disk_reads - a->disk_reads) / n,
+	       (double)(b->disk_write_bytes - a->disk_write_bytes) / n);
+}
+
 static void print_open(const char *name, double close_seconds, uint64_t cache)
 {
 	double took = open_store(cache);
@@ -111,6 +141,7 @@ static void crash(void)
 int main(int argc, char **argv)
 {
 	uint64_t blocks, writes, cache, keep;
+	struct loop_hook watch = {.fn = note_checkpoint};
 	unsigned parts;
 
 	if (argc != 8) {
@@ -132,17 +163,21 @@ int main(int argc, char **argv)
 	if (keep)
 		fold_tables();
 	printf("{\n");
+	last.counters = st->counters;
+	loop_hook_add(&loop, &watch);
 	for (unsigned i = 0; i < parts; i++) {
 		char name[32];
 
 		snprintf(name, sizeof(name), "part_%u", i + 1);
-		run(&(struct phase){name, true, blocks, writes / parts, i ? 0 : 1});
+		run(&(struct phase){name, true, blocks, writes / parts, i ? 0 : 1, false});
 		give_back(keep);
 	}
+	loop_hook_remove(&loop, &watch);
+	print_cycles();
 	if (!keep)
-		run(&(struct phase){"reads", false, blocks, writes / parts / 4 + 1, 1});
+		run(&(struct phase){"reads", false, blocks, writes / parts / 4 + 1, 1, false});
 	print_open("after_stop", close_store(), cache);
-	do_phase(&(struct phase){"more", true, blocks, writes / parts, 7});
+	do_phase(&(struct phase){"more", true, blocks, writes / parts, 7, false});
 	crash();
 	print_open("after_crash", 0, cache);
 	printf(" \"mem_bytes\": %llu\n}\n", (unsigned long long)st->mem_bytes);

@@ -32,12 +32,12 @@ int main(int argc, char **argv)
 		die("arguments", -EINVAL);
 	set_up(argv[1], blocks, blocks * XBD_BLOCK_SIZE / JOURNAL_PART, cache);
 	printf("{\n");
-	run(&(struct phase){"spread_writes", true, blocks, writes, 1});
-	run(&(struct phase){"more_writes", true, blocks, writes, 2});
-	run(&(struct phase){"spread_reads", false, blocks, writes / 4, 1});
-	run(&(struct phase){"hot_begin", true, hot, writes / 4, 3});
-	run(&(struct phase){"hot_writes", true, hot, writes / 2, 4});
-	run(&(struct phase){"hot_reads", false, hot, writes / 2, 4});
+	run(&(struct phase){"spread_writes", true, blocks, writes, 1, true});
+	run(&(struct phase){"more_writes", true, blocks, writes, 2, true});
+	run(&(struct phase){"spread_reads", false, blocks, writes / 4, 1, true});
+	run(&(struct phase){"hot_begin", true, hot, writes / 4, 3, true});
+	run(&(struct phase){"hot_writes", true, hot, writes / 2, 4, true});
+	run(&(struct phase){"hot_reads", false, hot, writes / 2, 4, true});
 	close_store();
 	took = open_store(cache);
 	store_info(st, &info);

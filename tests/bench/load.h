@@ -10,12 +10,13 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
+#include "store/internal.h"
 #include "trace/hist.h"
 #include "turn.h"
 
 #define QD	     32u
 #define SHARD_BLOCKS XBD_SHARD_BLOCKS_MAX
-#define JOURNAL_PART 32768u /* 8 TiB / 256 MiB */
+#define JOURNAL_PART 10240u /* 8 TiB / the 820 MiB of its journal that a checkpoint needs */
 
 struct job {
 	struct store_op op;
@@ -31,6 +32,7 @@ struct phase {
 	const char *name;
 	bool write;
 	uint64_t blocks, count, seed;
+	bool settles; /* a checkpoint that is under way at the end counts for this phase */
 };
 
 static struct job jobs[QD];
@@ -133,6 +135,8 @@ static inline void run(const struct phase *p)
 
 	store_counters(st, &a);
 	do_phase(p);
+	while (p->settles && st->checkpoint.running)
+		turn(true);
 	took = now() - began;
 	store_counters(st, &b);
 	printf(" \"%s\": {\"ops\": %.0f, \"disk_writes\": %.3f, \"disk_reads\": %.3f, "

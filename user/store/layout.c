@@ -39,6 +39,13 @@ static uint64_t plan_shards(const struct fmt_super *sb, uint64_t bytes)
 	return is_long(sb) ? clamp64(bytes / (8 * MIB * MIB / SHARDS_USUAL), n, XBD_SHARDS_MAX) : n;
 }
 
+/* The journal holds the changes between two checkpoints, and a large store needs many to make it
+ * worth writing its tables (table.c). */
+static uint64_t plan_journal(uint64_t bytes)
+{
+	return clamp64(bytes / 1024, clamp64(bytes / 64, MIB, 256 * MIB), 1024 * MIB);
+}
+
 /* Returns how many slots there is space for, 0 = it is too small. */
 static uint64_t plan_zones(struct fmt_super *sb, uint64_t bytes,
 			   const struct store_format_args *args)
@@ -47,7 +54,7 @@ static uint64_t plan_zones(struct fmt_super *sb, uint64_t bytes,
 
 	shards = args->shards_max ? args->shards_max : plan_shards(sb, bytes);
 	shards = clamp64(shards, 1, XBD_SHARDS_MAX);
-	journal = args->journal_bytes ? args->journal_bytes : clamp64(bytes / 64, MIB, 256 * MIB);
+	journal = args->journal_bytes ? args->journal_bytes : plan_journal(bytes);
 	journal = clamp64(journal / FMT_PAGE, JOURNAL_BLOCKS_MIN, 1u << 24);
 	sb->shards_at = at;
 	at += shards * 2 * FMT_PAGE;

@@ -178,7 +178,7 @@ bool store_read_label(const void *block, struct xbd_uuid *uuid);
  */
 struct store *store_new(struct disk *disk);
 /*
- * Before store_open: memory for pages of the block tables, bytes; as much again, at most 64 MiB,
+ * Before store_open: memory for pages of the block tables, bytes; 48 to 160 MiB more are
  * for changes of pages that are not in memory. `deltas`: so many such changes begin a checkpoint; 0
  * = a number that suits. The rest of a store's memory grows with the disk: up to 155 MiB per TiB.
  */

@@ -4,7 +4,6 @@
 
 #include "store/table_pages.h"
 
-#define DELTAS_MAX 2796202u /* 64 MiB */
 /* Deltas of a ZERO operation at most. */
 #define PER_ZERO (XBD_RANGE_BLOCKS / FMT_ENTRIES_LONG + 2)
 
@@ -25,10 +24,21 @@ static uint64_t *highest_of(const struct store *st, uint32_t ext)
 	return &st->tables->region_highest[(uint64_t)ext * FMT_EXT_REGIONS];
 }
 
+/* A checkpoint reads a page and writes it twice, however few of its entries have changed. So a
+ * larger store collects more changes for one. */
+static uint32_t plan_due(const struct store *st)
+{
+	uint64_t due = (uint64_t)st->super->extents * FMT_EXT_PAGES * DUE_PER_PAGE;
+
+	if (st->table_cache.deltas)
+		return st->table_cache.deltas;
+	return due < DUE_MIN ? DUE_MIN : due > DUE_MAX ? DUE_MAX : (uint32_t)due;
+}
+
 int table_alloc(struct store *st, void (*fail)(struct store *st, int err, const char *what))
 {
 	uint64_t n = st->super->extents;
-	uint32_t due = st->table_cache.deltas ? st->table_cache.deltas : DELTAS_MAX / 2;
+	uint32_t due = plan_due(st);
 	struct tables *t;
 
 	XBD_ASSERT(!st->tables && n);
@@ -259,6 +269,7 @@ static void change_page(struct store *st, uint32_t ext, uint32_t in, uint32_t co
 	struct fmt_table *t;
 
 	set_page_bit(st->tables->extents[ext].dirty, page);
+	st->tables->changes++;
 	if (!f) {
 		add_delta(st, ext, in, count, e, how);
 		return;
@@ -343,6 +354,9 @@ bool table_wants_checkpoint(const struct store *st)
 {
 	const struct deltas *d = &st->tables->deltas;
 
+	/* After a crash a change of a page that was in memory may need a delta, too. */
+	if (!st->tables->all_fit && st->tables->changes > DUE_MAX)
+		return true;
 	return d->busy > d->due || d->blocks > st->slots.nfree / 8;
 }
 

@@ -16,6 +16,7 @@ uint64_t table_start_checkpoint(struct store *st)
 {
 	uint64_t pages = 0;
 
+	st->tables->changes = 0;
 	for (uint32_t i = 0; i < st->tables->end; i++) {
 		struct extent *x = &st->tables->extents[i];
 

@@ -66,6 +66,11 @@ static inline void delta_set_entry(struct delta *d, const struct entry *e)
 	d->high = entry_pack(e, &d->packed);
 }
 
+/* So many deltas begin a checkpoint; there is space for half as many more: 48 to 160 MiB. */
+#define DUE_MIN	     1398101u
+#define DUE_MAX	     4660337u
+#define DUE_PER_PAGE 4u
+
 /* Deltas of all pages. */
 struct deltas {
 	struct delta *all;
@@ -108,6 +113,7 @@ struct tables {
 	uint32_t frames_max, frames_used, hand;
 	uint32_t released; /* list of frames that have no page any more: number + 1 */
 	bool all_fit;	   /* there is a frame for each page of the disk */
+	uint64_t changes;  /* of entries, since the last checkpoint began */
 	uint32_t changed, changed_max;
 	uint32_t batch, batch_max; /* frames that the checkpoint has taken besides changed ones */
 	uint32_t reading;	   /* frames whose pages are being read */

@@ -265,6 +265,25 @@ static void dropped_shards_give_their_slots_back(void **state)
 	assert_int_equal(count_free(rig), before + PAGES);
 }
 
+/* They take no deltas now, but would when the journal is replayed. */
+static void changes_of_a_page_in_memory_begin_a_checkpoint(void **state)
+{
+	struct rig *rig = *state;
+	uint64_t checkpoints = rig->st->counters.checkpoints;
+	struct store_block b;
+
+	assert_int_equal(rig_read(rig, 5, block_of(rig, 0), &b), 0);
+	rig->st->tables->changes = DUE_MAX - 1;
+	assert_int_equal(rig_write(rig, 5, block_of(rig, 0), 1, 101), 0);
+	rig_settle(rig);
+	assert_int_equal(rig->st->counters.checkpoints, checkpoints);
+	assert_int_equal(rig_write(rig, 5, block_of(rig, 0), 1, 102), 0);
+	assert_int_equal(rig_write(rig, 5, block_of(rig, 0), 1, 103), 0);
+	rig_settle(rig);
+	assert_int_equal(rig->st->tables->deltas.busy, 0);
+	assert_int_equal(rig->st->counters.checkpoints, checkpoints + 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -279,6 +298,7 @@ int main(void)
 		T(a_page_without_a_valid_copy_ends_the_service),
 		T(many_reads_wait_for_one_page),
 		T(dropped_shards_give_their_slots_back),
+		T(changes_of_a_page_in_memory_begin_a_checkpoint),
 #undef T
 	};
 

@@ -132,6 +132,20 @@ static void disks_up_to_128_tib_are_used_whole(void **state)
 	assert_int_equal(plan(200 * TIB).slots_long, FMT_SLOTS_MAX_LONG);
 }
 
+/* Up to 256 GiB it is what the first release made. */
+static void the_journal_grows_with_the_tables(void **state)
+{
+	const uint32_t mib = (1u << 20) / FMT_PAGE;
+
+	(void)state;
+	assert_int_equal(plan(TIB / 1024).journal_blocks, 16 * mib);
+	assert_int_equal(plan(TIB / 64).journal_blocks, 256 * mib);
+	assert_int_equal(plan(TIB / 4).journal_blocks, 256 * mib);
+	assert_int_equal(plan(TIB / 2).journal_blocks, 512 * mib);
+	assert_int_equal(plan(TIB).journal_blocks, 1024 * mib);
+	assert_int_equal(plan(64 * TIB).journal_blocks, 1024 * mib);
+}
+
 /* Older versions open what they could make; all else they refuse by its number. */
 static void only_disks_over_8_tib_get_the_new_format(void **state)
 {
@@ -402,6 +416,7 @@ int main(void)
 		cmocka_unit_test(a_record_keeps_every_slot_number),
 		cmocka_unit_test(an_unknown_format_is_named),
 		cmocka_unit_test(disks_up_to_128_tib_are_used_whole),
+		cmocka_unit_test(the_journal_grows_with_the_tables),
 		cmocka_unit_test(only_disks_over_8_tib_get_the_new_format),
 		cmocka_unit_test(each_slot_of_full_storage_is_tried_once),
 		cmocka_unit_test(the_last_free_slots_are_found_in_turn),

@@ -70,6 +70,8 @@ class Lab(Target):
         self.name = f"bench{os.getpid()}{name}"
         self.tree = tree
         Lab.running.append(self)
+        if transport == "tc":
+            transport, export_set = "udp", 'transport = "xdp"; ' + export_set
         up = ["up", "--nodes", str(nodes), "--size", f"{size_mb}M", "--mtu", str(mtu),
               "--transport", transport, "--export-set", export_set, "--level", level]
         if disks > 1:  # labs of other commits may not know it

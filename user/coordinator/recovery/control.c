@@ -111,10 +111,12 @@ static void send_message(struct co_shard *sh, uint8_t slot, uint8_t type)
 		s.body = &accept;
 		s.body_len = sizeof(accept);
 	}
-	if (type == XBD_T_STATE) /* a store of the first release is not down if it ignores this */
+	if (type == XBD_T_STATE) { /* a store of the first release is not down if it ignores this */
+		s.sender = slot;
 		sh->co->effects.send(sh->co->ctx, 1ull << sh->replica[slot].node, &s);
-	else
-		co_send_to(sh, bit8(slot), &s);
+		return;
+	}
+	co_send_to(sh, bit8(slot), &s);
 }
 
 /* While the volume rests, a store that is down is asked as seldom as the others. */

@@ -22,6 +22,15 @@ static const struct {
 	[LOG_EXPORT] = {"xbd-export", "XBD_VOLUME"},
 };
 
+#define KINDS_MAX 64u
+
+/* Lines of one event and priority in the running period. */
+struct kind {
+	char event[32];
+	int priority;
+	unsigned lines;
+};
+
 static struct {
 	enum log_speaker who;
 	char name[96];
@@ -29,7 +38,8 @@ static struct {
 	const struct log_subject *about;
 	bool quiet;
 	uint64_t period_ms; /* when the running period began */
-	unsigned lines, left_out;
+	struct kind kinds[KINDS_MAX];
+	unsigned nkinds, left_out;
 } lg;
 
 void log_open(enum log_speaker who, const char *name, bool quiet)
@@ -90,9 +100,25 @@ __attribute__((format(printf, 1, 2))) static void put_now(const char *fmt, ...)
 	va_end(ap);
 }
 
-static bool may_log(void)
+/* Kinds that find no place share the last one. */
+static struct kind *find_kind(int priority)
+{
+	struct kind kind = {.priority = priority};
+
+	if (lg.about && lg.about->event)
+		snprintf(kind.event, sizeof(kind.event), "%s", lg.about->event);
+	for (unsigned i = 0; i < lg.nkinds; i++)
+		if (lg.kinds[i].priority == priority && !strcmp(lg.kinds[i].event, kind.event))
+			return &lg.kinds[i];
+	if (lg.nkinds < KINDS_MAX)
+		lg.kinds[lg.nkinds++] = kind;
+	return &lg.kinds[lg.nkinds - 1];
+}
+
+static bool may_log(int priority)
 {
 	struct timespec ts;
+	struct kind *kind;
 	uint64_t ms;
 
 	clock_gettime(CLOCK_BOOTTIME, &ts);
@@ -101,10 +127,11 @@ static bool may_log(void)
 		if (lg.left_out)
 			put_now("%u lines were left out here", lg.left_out);
 		lg.period_ms = ms;
-		lg.lines = lg.left_out = 0;
+		lg.nkinds = lg.left_out = 0;
 	}
-	if (lg.lines < LOG_BURST) {
-		lg.lines++;
+	kind = find_kind(priority);
+	if (kind->lines < LOG_BURST) {
+		kind->lines++;
 		return true;
 	}
 	lg.left_out++;
@@ -115,7 +142,7 @@ void log_info(const char *fmt, ...)
 {
 	va_list ap;
 
-	if (lg.quiet || !may_log())
+	if (lg.quiet || !may_log(PRIORITY_INFO))
 		return;
 	va_start(ap, fmt);
 	write_line(PRIORITY_INFO, fmt, ap);
@@ -126,7 +153,7 @@ void log_warn(const char *fmt, ...)
 {
 	va_list ap;
 
-	if (!may_log())
+	if (!may_log(PRIORITY_WARNING))
 		return;
 	va_start(ap, fmt);
 	write_line(PRIORITY_WARNING, fmt, ap);

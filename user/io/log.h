@@ -3,7 +3,8 @@
  * Lines of a daemon on standard error, "xbdd[a]: text", and its word to whoever started it. Where
  * standard error is systemd's journal they are entries with a priority and fields. Used by daemons
  * only: libraries never log. A flood is cut: LOG_BURST lines in LOG_PERIOD_MS, then one line that
- * says how many were left out.
+ * says how many were left out. Each event and priority is counted by itself, so that the routine
+ * lines of many shards do not push out a rare one or a warning.
  */
 #ifndef XBD_IO_LOG_H
 #define XBD_IO_LOG_H

@@ -80,6 +80,22 @@ static void a_flood_is_cut(void **state)
 	assert_true(lines > LOG_BURST / 2 && lines <= LOG_BURST);
 }
 
+static void a_flood_does_not_hide_other_lines(void **state)
+{
+	const struct log_subject synced = {.event = "synced"}, moved = {.event = "moved"};
+
+	log_open(LOG_NODE, "a", false);
+	log_about(&synced);
+	for (unsigned i = 0; i < 10 * LOG_BURST; i++)
+		log_info("%u", i);
+	taken();
+	log_warn("a warning");
+	log_about(&moved);
+	log_info("another event");
+	log_about(NULL);
+	assert_non_null(strstr(taken(), "xbdd[a]: a warning\nxbdd[a]: another event\n"));
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -88,6 +104,7 @@ int main(void)
 		T(lines_say_who_speaks),
 		T(long_lines_are_cut_and_still_end),
 		T(a_flood_is_cut),
+		T(a_flood_does_not_hide_other_lines),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

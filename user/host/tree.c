@@ -28,10 +28,13 @@
 static bool read_line(char *buf, size_t size, const char *path)
 {
 	FILE *f = fopen(path, "re");
-	bool ok = f && fgets(buf, (int)size, f);
+	bool ok;
 
-	if (f)
-		fclose(f);
+	buf[0] = 0;
+	if (!f)
+		return false;
+	ok = fgets(buf, (int)size, f);
+	fclose(f);
 	buf[ok ? strcspn(buf, "\n") : 0] = 0;
 	return ok;
 }

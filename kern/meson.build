@@ -4,12 +4,13 @@
 clang = find_program('clang')
 bpftool = find_program('bpftool', '/usr/sbin/bpftool')
 multiarch = run_command(cc.cmd_array(), '-print-multiarch', check: false).stdout().strip()
+if multiarch == '' # clang 19 does not know the option
+    multiarch = host_machine.cpu_family() + '-linux-gnu'
+endif
 bpf_command = [clang, '-target', 'bpf', '-mcpu=v3', '-O2', '-g', '-Wall', '-Wextra', '-Wno-unused-parameter',
     '-Wno-missing-field-initializers', '-Wno-address-of-packed-member', '-Werror',
     '-I' + meson.project_source_root(), '-I' + meson.current_source_dir()]
-if multiarch != ''
-    bpf_command += '-I/usr/include/' + multiarch
-endif
+bpf_command += '-I/usr/include/' + multiarch
 # For programs that look into processes: how this machine's registers are called.
 bpf_arch = {'x86_64': 'x86', 'aarch64': 'arm64', 'riscv64': 'riscv'}.get(host_machine.cpu_family(), 'unknown')
 bpf_command += ['-D__TARGET_ARCH_' + bpf_arch]

@@ -17,6 +17,16 @@
 
 #define XBD_NTOHS(x) __builtin_bswap16(x)
 
+/* Behind 14 bytes of Ethernet an IP header is aligned to 2 only. The kernel allows for that in BPF
+ * programs; a compiler for user space has to be told. */
+#ifdef __bpf__
+#define XBD_IN_FRAME
+#else
+#define XBD_IN_FRAME __attribute__((aligned(2)))
+#endif
+typedef struct iphdr XBD_IN_FRAME xbd_iphdr;
+typedef struct ipv6hdr XBD_IN_FRAME xbd_ipv6hdr;
+
 /* Next headers; <linux/in.h> cannot be had together with the C library's <netinet/in.h>. */
 enum {
 	XBD_IP_UDP = 17,
@@ -75,7 +85,7 @@ XBD_INLINE void xbd_mapped(struct xbd_address *to, const void *ip4)
 
 XBD_INLINE int xbd_parse_ip4(struct xbd_cursor *c, struct xbd_frame *f)
 {
-	const struct iphdr *ip = XBD_TAKE(c, struct iphdr);
+	const xbd_iphdr *ip = XBD_TAKE(c, xbd_iphdr);
 
 	if (!ip || ip->version != 4 || ip->protocol != XBD_IP_UDP)
 		return XBD_V_NOT_OURS;
@@ -90,7 +100,7 @@ XBD_INLINE int xbd_parse_ip4(struct xbd_cursor *c, struct xbd_frame *f)
 
 XBD_INLINE int xbd_parse_ip6(struct xbd_cursor *c, struct xbd_frame *f)
 {
-	const struct ipv6hdr *ip = XBD_TAKE(c, struct ipv6hdr);
+	const xbd_ipv6hdr *ip = XBD_TAKE(c, xbd_ipv6hdr);
 
 	if (!ip || ip->version != 6)
 		return XBD_V_NOT_OURS;

@@ -32,14 +32,16 @@ static inline int open_tap(const char *dev)
 	return fd;
 }
 
+typedef struct xbd_hdr XBD_IN_FRAME hdr_in_frame;
+
 /* The xbd packet in a frame that came in; NULL = something else. */
-static inline const struct xbd_hdr *packet_in(const struct caught *c, struct xbd_frame *f)
+static inline const hdr_in_frame *packet_in(const struct caught *c, struct xbd_frame *f)
 {
 	struct xbd_cursor at = {c->b, c->b + c->len};
 
 	if (xbd_parse(&at, f) != XBD_V_ACCEPTED)
 		return NULL;
-	return XBD_TAKE(&at, struct xbd_hdr);
+	return XBD_TAKE(&at, hdr_in_frame);
 }
 
 static inline bool next_frame(struct caught *c)

@@ -284,7 +284,8 @@ int node_native(const struct frame *f)
 	len = xbd_datagram(&fr, f->len);
 	if (!len)
 		return XBD_V_SHORT;
-	if (xbd_body_is_merged(c.pos, len - sizeof(struct xbd_hdr)))
+	memcpy(&m.h, c.pos, sizeof(m.h)); /* in a frame it is not aligned */
+	if (xbd_body_is_merged(&m.h, len - sizeof(struct xbd_hdr)))
 		return XBD_V_MERGED;
 	v = codec_decode(&m, c.pos, len, &keyring, config.side);
 	if (v != XBD_V_ACCEPTED && v != XBD_V_BODY_CRC) /* XDP does not look at bodies */

@@ -19,7 +19,7 @@ static void catch_writes(struct pair *p, unsigned want)
 		assert_int_equal(loop_turn(&p->loop, false), 0);
 		nanosleep(&pause, NULL);
 		while (ncaught < 16 && next_frame(&caught[ncaught])) {
-			const struct xbd_hdr *h = packet_in(&caught[ncaught], &f);
+			const hdr_in_frame *h = packet_in(&caught[ncaught], &f);
 
 			ncaught += h && h->magic == XBD_MAGIC && h->type == XBD_T_WRITE;
 		}
@@ -45,7 +45,7 @@ static uint32_t sum16(uint32_t sum, const uint8_t *b, uint32_t len)
 static void normalise_headers(struct caught *c)
 {
 	struct xbd_frame f;
-	const struct xbd_hdr *first = packet_in(c, &f);
+	const hdr_in_frame *first = packet_in(c, &f);
 	uint32_t udp = f.head + f.ip_head, addresses = f.ip_head == 20 ? 8 : 32;
 	uint32_t step = (uint32_t)sizeof(*first) + first->len;
 
@@ -57,7 +57,7 @@ static void normalise_headers(struct caught *c)
 		memset(c->b + udp + 6, 0, 2);
 	}
 	for (uint32_t at = udp + 8; at + step <= c->len; at += step) {
-		struct xbd_hdr *h = (void *)(c->b + at);
+		hdr_in_frame *h = (void *)(c->b + at);
 
 		h->ver2 = h->stamp = h->tag = 0;
 	}

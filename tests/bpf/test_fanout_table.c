@@ -90,7 +90,7 @@ static void note_arrivals(void)
 	struct xbd_frame f;
 
 	while (next_frame(&caught[0])) {
-		const struct xbd_hdr *h = packet_in(&caught[0], &f);
+		const hdr_in_frame *h = packet_in(&caught[0], &f);
 		unsigned port;
 
 		if (!h || h->magic != XBD_MAGIC || !h->ver || h->ver >= WRITES)

@@ -8,11 +8,13 @@
 /* What XDP cannot tell from merged datagrams is left to the daemon, which refuses it. */
 static int xdp_verdict(const struct vector *v)
 {
+	struct xbd_hdr h;
+
 	if (v->len > XBD_PACKET_MAX)
 		return XBD_V_MERGED;
-	return v->verdict == XBD_V_LENGTH && xbd_body_is_merged((const void *)v->bytes, v->len - 64)
-		       ? XBD_V_MERGED
-		       : v->verdict;
+	memcpy(&h, v->bytes, sizeof(h));
+	return v->verdict == XBD_V_LENGTH && xbd_body_is_merged(&h, v->len - 64) ? XBD_V_MERGED
+										 : v->verdict;
 }
 
 static void golden_packets_meet_their_verdicts(void **state)

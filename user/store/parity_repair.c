@@ -16,7 +16,7 @@ struct repair {
 	uint32_t shard, block;
 	uint64_t slot, ver;
 	uint16_t at, len; /* the damaged piece, bytes */
-	uint8_t diff[FMT_GUARD_MAX];
+	uint8_t diff[FMT_GUARD_MAX] __attribute__((aligned(8)));
 };
 #define REPAIRS_MAX (SCRATCH_BYTES / sizeof(struct repair))
 

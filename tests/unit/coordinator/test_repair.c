@@ -334,7 +334,7 @@ static void what_a_store_was_asked_its_successor_does_not_answer(void **state)
 	w->store[asked].block[5].ver = 0;
 	w->store[asked].block[5].crc = 0;
 	world_hold(w, asked, XBD_T_SYNC);
-	w->store[asked].hold &= ~(1u << XBD_T_LIST);
+	w->store[asked].hold &= ~(1ull << XBD_T_LIST);
 	struct held *h = world_take(w, asked, XBD_T_LIST);
 
 	while (w->store[asked].got[XBD_T_PROMISE] < 2)

@@ -312,7 +312,7 @@ bool world_is(const struct want *q, uint8_t tag)
 
 void world_hold(struct world *w, uint32_t node, uint8_t type)
 {
-	w->store[node].hold |= 1u << type;
+	w->store[node].hold |= 1ull << type;
 }
 
 static struct held *take(struct world *w, uint32_t node, uint8_t type)
@@ -331,7 +331,7 @@ void world_let(struct world *w, uint32_t node, uint8_t type)
 {
 	struct held *h;
 
-	w->store[node].hold &= ~(1u << type);
+	w->store[node].hold &= ~(1ull << type);
 	while ((h = take(w, node, type)))
 		world_answer(w, h);
 	world_step(w);

@@ -45,7 +45,7 @@ struct pblock {
 struct pstore {
 	bool silent;	 /* hears nothing, says nothing */
 	bool old;	 /* does not know XBD_REGIONS_DATA */
-	uint32_t hold;	 /* bit per type: kept for the test */
+	uint64_t hold;	 /* bit per type: kept for the test */
 	bool shard;	 /* it holds the shard */
 	uint32_t before; /* epoch promised before it started the last time */
 	struct xbd_state st;

@@ -396,6 +396,7 @@ void faults_stop(struct sim *s)
 		struct host *h = &s->host[i];
 
 		h->slow = 1;
+		h->disk_least_ns = 0;
 		h->paused_until = 0;
 		if (is_node((uint8_t)i) && h->disk) {
 			mishap_room(s, h->disk);

@@ -30,7 +30,8 @@ static void on_submit(struct disk *disk, struct disk_op *op)
 	struct fdisk *fd = (struct fdisk *)disk;
 	struct sim *s = fd->sim;
 	struct fdop *f;
-	uint64_t t = 2 * US + prng_exp(&s->net, s->opt.store_us * US / 2) * s->host[fd->host].slow;
+	uint64_t t = 2 * US + prng_exp(&s->net, s->opt.store_us * US / 2) * s->host[fd->host].slow +
+		     s->host[fd->host].disk_least_ns;
 
 	XBD_ASSERT(op->kind == DISK_FLUSH ||
 		   (op->offset % FD_SECTOR == 0 && op->len % FD_SECTOR == 0 &&

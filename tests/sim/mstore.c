@@ -352,7 +352,8 @@ void mstore_submit(struct store *st, struct store_op *op)
 		d->head->prev = m;
 	d->head = m;
 	d->pending++;
-	at = s->now + 2 * US + prng_exp(&s->net, s->opt.store_us * US) * st->host->slow;
+	at = s->now + 2 * US + prng_exp(&s->net, s->opt.store_us * US) * st->host->slow +
+	     st->host->disk_least_ns;
 	if (op->kind == STORE_STATE || op->kind == STORE_DROP) {
 		XBD_ASSERT(i >= 0);
 		m->state = *op->state;

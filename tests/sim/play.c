@@ -289,7 +289,8 @@ static void still_hold(struct play *p)
 	X("disk of NODES is copied", play_copy_disk, NULL, "to be put in again later")             \
 	X("NODES get its old disk back", play_old_disk, NULL, "a lost or a copied one; boot them") \
 	X("disk of NODES fail", play_disk_fails, NULL, "until it boots again")                     \
-	X("disk of NODES take NUMBER ms", play_disk_takes, NULL, "for each operation from now on") \
+	X("disk of NODES take NUMBER ms", play_disk_takes, NULL, "for an operation, on average")   \
+	X("disk of NODES take at least NUMBER ms", play_disk_takes_at_least, NULL, "for each")     \
 	X("BLOCK rot on NODES", play_rot, NULL, "the disk does not know")                          \
 	X("CO write NAME to BLOCK", play_write, play_answered, "and it is complete")               \
 	X("CO begin to write NAME to BLOCK", play_write, NULL, "does not wait for the outcome")    \

@@ -156,6 +156,12 @@ void play_disk_takes(struct play *p)
 		h->slow = p->a.number * (p->s->opt.real_store ? 2000 : 1000) / p->s->opt.store_us;
 }
 
+void play_disk_takes_at_least(struct play *p)
+{
+	FOR_HOSTS (p, h)
+		h->disk_least_ns = p->a.number * MS;
+}
+
 void play_rot(struct play *p)
 {
 	FOR_HOSTS (p, h)

@@ -153,6 +153,7 @@ void play_copy_disk(struct play *p);
 void play_old_disk(struct play *p);
 void play_disk_fails(struct play *p);
 void play_disk_takes(struct play *p);
+void play_disk_takes_at_least(struct play *p);
 void play_rot(struct play *p);
 
 /* play_client.c */

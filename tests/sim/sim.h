@@ -84,7 +84,8 @@ struct host {
 	struct store *store;
 	struct mdisk *disk; /* survives crashes */
 	uint32_t fence[SHARDS_MAX];
-	uint32_t slow; /* factor of its disk's times */
+	uint32_t slow;		/* factor of its disk's times */
+	uint64_t disk_least_ns; /* ... and what is added to each */
 	uint64_t up_at;
 	struct mdisk *old; /* a copy of the disk, taken earlier */
 

@@ -100,6 +100,7 @@ int co_create_shard(struct co *co, uint32_t index, const struct co_shard_config 
 		sh->seen_epoch = cfg->after;
 	sh->leases.renew_at = UINT64_MAX;
 	sh->recovery.gather_ns = GATHER_NS;
+	sh->recovery.stuck_ns = STUCK_NS;
 	sh->nregions = count_regions(cfg->blocks);
 	list_init(&sh->writes.list);
 	list_init(&sh->trims.looking);

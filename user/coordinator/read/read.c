@@ -12,7 +12,8 @@
 #include "coordinator/write/space.h"
 #include "coordinator/write/write.h"
 
-#define PATIENCE_NS (5000 * NS_MS) /* with damaged copies while a replica is down */
+#define PATIENCE_NS   (5000 * NS_MS) /* with damaged copies while a replica is down */
+#define SLOW_TIMEOUTS 3u /* after so many the stores are slow, rather than packets lost */
 
 static struct co_op **find_entry(struct co *co, uint64_t request_number)
 {
@@ -161,6 +162,20 @@ static struct co_overlap find_overlap(const struct co_op *op)
 	return co_op_overlap(op->sh, op->block, op->count, op);
 }
 
+/* When all stores are slow the waits go on growing, from one to the next: else no answer would come
+ * in time, and the repetitions would keep the disks as slow as they are. */
+static void wait_longer(struct co_op *op, bool new_source)
+{
+	struct co_op_read *r = &op->read;
+	uint64_t first_ns = READ_FIRST_NS + 2 * op->sh->replica[r->from].link.rto_ns;
+
+	if (r->timeouts >= SLOW_TIMEOUTS)
+		r->backoff_ns = min_u64(r->backoff_ns * 2, READ_MAX_NS);
+	else
+		r->backoff_ns = new_source ? first_ns : min_u64(r->backoff_ns * 2, RTO_MAX_NS);
+	set_timer(op, r->backoff_ns);
+}
+
 static void ask_replica(struct co_op *op)
 {
 	struct co_shard *sh = op->sh;
@@ -181,8 +196,7 @@ static void ask_replica(struct co_op *op)
 	}
 	op->read.from = slot;
 	number_question(op);
-	op->read.backoff_ns = READ_FIRST_NS + 2 * sh->replica[slot].link.rto_ns;
-	set_timer(op, op->read.backoff_ns);
+	wait_longer(op, true);
 	send_question(op);
 }
 
@@ -190,7 +204,7 @@ static void ask_first(struct co_op *op, uint32_t todo)
 {
 	op->read.todo = todo;
 	op->read.tried = op->read.bad = 0;
-	op->read.tries = 0;
+	op->read.tries = op->read.timeouts = 0;
 	op->read.request_number = 0;
 	memset(op->read.version, 0, sizeof(op->read.version));
 	list_append(&op->sh->co->reads.list, &op->link);
@@ -279,6 +293,7 @@ static void expect_rest(struct co_op *op)
 
 static void use_answer(struct co_op *op, enum co_read_answer answer)
 {
+	op->read.timeouts = 0;
 	if (answer == READ_TOO_EARLY)
 		wait_for_writes(op);
 	else if (answer == READ_USELESS)
@@ -366,12 +381,15 @@ static void check_timer(struct co_op *op)
 		use_blocks(op);
 	} else if (!r->request_number) {
 		ask_replica(op);
-	} else if (!op->sh->replica[r->from].link.alive || ++r->tries % 3 == 0) {
+	} else if (!op->sh->replica[r->from].link.alive) {
+		r->timeouts = 0;
+		ask_another(op);
+	} else if (++r->tries % 3 == 0) {
+		r->timeouts++;
 		ask_another(op);
 	} else {
 		co->n.read_retries++;
-		r->backoff_ns = min_u64(r->backoff_ns * 2, RTO_MAX_NS);
-		set_timer(op, r->backoff_ns);
+		wait_longer(op, false);
 		send_question(op);
 	}
 }

@@ -121,7 +121,7 @@ static void ask(struct co_shard *sh)
 	t->from = s.block;
 	t->request_number = s.ver = co_new_request_number(sh);
 	least_ns = READ_FIRST_NS + 2 * sh->replica[t->ask].link.rto_ns;
-	t->backoff_ns = min_u64(t->backoff_ns * 2, RTO_MAX_NS);
+	t->backoff_ns = min_u64(t->backoff_ns * 2, READ_MAX_NS);
 	if (t->backoff_ns < least_ns) /* else no answer of a slow path would ever count */
 		t->backoff_ns = least_ns;
 	set_timer(sh, t->backoff_ns);

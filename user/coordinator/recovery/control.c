@@ -111,12 +111,10 @@ static void send_message(struct co_shard *sh, uint8_t slot, uint8_t type)
 		s.body = &accept;
 		s.body_len = sizeof(accept);
 	}
-	if (type == XBD_T_STATE) { /* a store of the first release is not down if it ignores this */
-		s.sender = slot;
-		sh->co->effects.send(sh->co->ctx, 1ull << sh->replica[slot].node, &s);
-		return;
-	}
-	co_send_to(sh, bit8(slot), &s);
+	if (type == XBD_T_STATE) /* a store of the first release is not down if it ignores this */
+		co_send_optional(sh, bit8(slot), &s);
+	else
+		co_send_to(sh, bit8(slot), &s);
 }
 
 /* While the volume rests, a store that is down is asked as seldom as the others. */
@@ -128,7 +126,8 @@ static uint64_t longest_pause_ns(const struct co *co)
 static uint64_t find_due_time(const struct co *co, const struct co_control *c)
 {
 	if (c->type == XBD_T_STATE)
-		return c->at + UNRESOLVED_NS;
+		return c->at + (longest_pause_ns(co) > UNRESOLVED_NS ? longest_pause_ns(co)
+								     : UNRESOLVED_NS);
 	return c->at + min_u64(c->backoff_ns, longest_pause_ns(co));
 }
 

@@ -37,6 +37,8 @@ static void begin_to_serve(struct co_shard *sh)
 	sh->phase = CO_SERVING;
 	co_turn_end(sh);
 	rc->gather_ns = GATHER_NS;
+	rc->stuck_ns = STUCK_NS;
+	rc->stuck_with = 0;
 	if (!rc->served) /* the lineage begins with this epoch and the newest before it */
 		rc->last_written =
 			rc->newest_written || rc->nlineage < 3 ? rc->newest : rc->lineage[2];
@@ -174,6 +176,17 @@ static bool has_late_voter(const struct co_shard *sh)
 	return false;
 }
 
+/* If the same stores were there the last time, none has gone away: they are slow. */
+static void start_over(struct co_shard *sh)
+{
+	struct co_recovery *rc = &sh->recovery;
+	uint8_t here = co_slots_promised(sh);
+
+	rc->stuck_ns = here == rc->stuck_with ? min_u64(rc->stuck_ns * 2, STUCK_MAX_NS) : STUCK_NS;
+	rc->stuck_with = here;
+	co_epoch_begin(sh);
+}
+
 /* Opening came to a halt though a majority was there: some store went away in the middle. */
 static void check_progress(struct co_shard *sh)
 {
@@ -192,8 +205,8 @@ static void check_progress(struct co_shard *sh)
 		co_epoch_begin(sh);
 	} else if (stuck && !co_slots_synced(sh)) {
 		note_progress(sh); /* waits for a store to come, not for an answer */
-	} else if (sh->co->now - last_progress_at(sh) >= STUCK_NS) {
-		co_epoch_begin(sh);
+	} else if (sh->co->now - last_progress_at(sh) >= rc->stuck_ns) {
+		start_over(sh);
 	}
 }
 
@@ -228,7 +241,7 @@ uint64_t co_recovery_deadline(const struct co_shard *sh)
 			at = rc->majority_at + UNRESOLVED_NS;
 	}
 	if (sh->phase == CO_RESOLVING || sh->phase == CO_ACCEPTING)
-		at = last_progress_at(sh) + STUCK_NS;
+		at = last_progress_at(sh) + rc->stuck_ns;
 	if (sh->phase == CO_RESOLVING && waits_for_voters(sh))
 		at = min_u64(at, rc->first_sync_at + VOTERS_WAIT_NS);
 	if (sh->phase == CO_RESOLVING && waits_for_newcomer(sh))

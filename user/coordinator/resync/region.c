@@ -9,21 +9,37 @@
 #include "coordinator/state/damaged.h"
 #include "coordinator/state/dirty.h"
 #include "coordinator/state/effects.h"
+#include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
 
 #define STUCK_RETRY_NS (500 * NS_MS)
 
 static bool go_through_blocks(struct co_shard *sh, struct co_job *j);
 
+uint8_t co_region_awaited_slots(const struct co_job *j)
+{
+	if (j->step == JOB_LIST)
+		return j->ask & (uint8_t)~j->have;
+	return bit8(j->step == JOB_READ ? j->source : j->target);
+}
+
 static void set_timer(struct co_shard *sh, struct co_job *j)
 {
-	j->backoff_ns = j->backoff_ns ? min_u64(j->backoff_ns * 2, CTL_MAX_NS) : CTL_FIRST_NS;
+	j->backoff_ns = co_link_next_wait_ns(sh, co_region_awaited_slots(j), j->backoff_ns);
 	j->at = sh->co->now + j->backoff_ns;
+}
+
+/* A question that is repeated keeps its number, so that the late answer of a slow disk counts. */
+static uint64_t number_question(struct co_shard *sh, struct co_job *j, uint8_t slot)
+{
+	if (!j->request_number[slot])
+		j->request_number[slot] = co_new_request_number(sh);
+	return j->request_number[slot];
 }
 
 static void send_lists(struct co_shard *sh, struct co_job *j)
 {
-	uint8_t want = j->ask & (uint8_t)~j->have;
+	uint8_t want = co_region_awaited_slots(j);
 
 	FOR_SLOTS (sh, i) {
 		struct xbd_send s = {
@@ -36,7 +52,7 @@ static void send_lists(struct co_shard *sh, struct co_job *j)
 
 		if (!(want >> i & 1))
 			continue;
-		s.ver = j->request_number[i] = co_new_request_number(sh);
+		s.ver = number_question(sh, j, i);
 		co_send_to(sh, bit8(i), &s);
 	}
 	set_timer(sh, j);
@@ -52,12 +68,10 @@ static void send_read(struct co_shard *sh, struct co_job *j)
 		.count = 1,
 		.shard = sh->id,
 		.block = co_job_block(j),
-		.ver = co_new_request_number(sh),
+		.ver = number_question(sh, j, j->source),
 		.stamp = sh->co->now & XBD_STAMP_MASK,
 	};
 
-	j->request_number[j->source] = s.ver;
-	j->units = (struct xbd_units){{0, 0}};
 	set_timer(sh, j);
 	co_send_to(sh, bit8(j->source), &s);
 }
@@ -73,7 +87,7 @@ static void send_repair(struct co_shard *sh, struct co_job *j)
 		.count = 1,
 		.shard = sh->id,
 		.block = co_job_block(j),
-		.ver = co_new_request_number(sh),
+		.ver = number_question(sh, j, j->target),
 		.ver2 = e->ver,
 		.commit = j->want,
 		.stamp = sh->co->now & XBD_STAMP_MASK,
@@ -86,7 +100,6 @@ static void send_repair(struct co_shard *sh, struct co_job *j)
 		s.body_len = XBD_BLOCK_SIZE;
 		s.crc = &j->data_crc;
 	}
-	j->request_number[j->target] = s.ver;
 	set_timer(sh, j);
 	co_send_to(sh, bit8(j->target), &s);
 }
@@ -101,22 +114,28 @@ void co_region_ask(struct co_shard *sh, struct co_job *j)
 		send_repair(sh, j);
 }
 
+static void begin_step(struct co_shard *sh, struct co_job *j, enum co_job_step step)
+{
+	j->step = step;
+	j->step_at = sh->co->now;
+	j->backoff_ns = 0;
+	j->units = (struct xbd_units){{0, 0}};
+	memset(j->request_number, 0, sizeof(j->request_number));
+	co_region_ask(sh, j);
+}
+
+void co_region_begin(struct co_shard *sh, struct co_job *j)
+{
+	j->have = 0;
+	begin_step(sh, j, JOB_LIST);
+}
+
 void co_region_ask_anew(struct co_shard *sh, struct co_job *j)
 {
 	XBD_ASSERT(j->step == JOB_STUCK);
 	co_damaged_remove_all(sh, co_job_block(j));
-	j->step = JOB_LIST;
 	j->ask = co_slots_voting(sh) | co_slots_usable(sh);
-	j->have = 0;
-	j->backoff_ns = 0;
-	co_region_ask(sh, j);
-}
-
-static void begin_step(struct co_job *j, enum co_job_step step)
-{
-	j->step = step;
-	j->backoff_ns = 0;
-	j->tries = 0;
+	co_region_begin(sh, j);
 }
 
 /* Next replica that has something else in the block; NONE = all equal. */
@@ -142,11 +161,8 @@ static uint8_t next_target(struct co_shard *sh, struct co_job *j)
 static bool repair_next(struct co_shard *sh, struct co_job *j)
 {
 	j->target = next_target(sh, j);
-	j->backoff_ns = 0;
-	j->tries = 0;
 	if (j->target != XBD_SLOT_NONE) {
-		j->step = JOB_REPAIR;
-		send_repair(sh, j);
+		begin_step(sh, j, JOB_REPAIR);
 		return false;
 	}
 	j->block++;
@@ -186,8 +202,7 @@ static bool go_through_blocks(struct co_shard *sh, struct co_job *j)
 			continue;
 		if (!needs_data(j))
 			return repair_next(sh, j);
-		begin_step(j, JOB_READ);
-		send_read(sh, j);
+		begin_step(sh, j, JOB_READ);
 		return false;
 	}
 	return true;
@@ -271,6 +286,7 @@ bool co_region_take_repaired(struct co_shard *sh, struct co_job *j, const struct
 		j->list[slot][j->block].flags = j->want_flags;
 		co_damaged_remove(sh, slot, m->h.block);
 		sh->co->n.repairs++;
+		sh->resync.progress_at = sh->co->now;
 		co_pace_count(sh, j);
 		co_dirty_count_repair(&sh->replica[slot].dirty);
 	} else {

@@ -15,8 +15,12 @@
 
 #include "coordinator/state/state.h"
 
-/* Send the question that the job's step needs, for the first time or again. */
+/* Ask the job's slots for their lists. */
+void co_region_begin(struct co_shard *sh, struct co_job *j);
+/* Send the question of the job's step again. */
 void co_region_ask(struct co_shard *sh, struct co_job *j);
+/* Slots whose answer the job's step needs. */
+uint8_t co_region_awaited_slots(const struct co_job *j);
 /* No good copy of a block was found: ask again, since another replica may have come. */
 void co_region_ask_anew(struct co_shard *sh, struct co_job *j);
 

@@ -10,9 +10,12 @@
 #include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
 
-#define TRIES_MAX      12u
-#define OPEN_TRIES_MAX 5u /* for one block, about 700 ms: before the opening starts over */
-#define PAUSE_NS       (20 * NS_MS) /* after a region that could not be finished */
+#define STEP_MAX_NS  (8000 * NS_MS) /* while the volume serves: then the region begins anew */
+#define LEAVE_OUT_NS (700 * NS_MS)  /* while it opens: then another replica is tried */
+#define PAUSE_NS     (20 * NS_MS)   /* after a region that could not be finished */
+
+_Static_assert(LEAVE_OUT_NS + CTL_FIRST_NS + RTO_MAX_NS < STUCK_NS,
+	       "a silent replica is left out before the opening starts over");
 
 /* The job's regions are equal now, unless something got in between. */
 static void end_job(struct co_shard *sh, struct co_job *j)
@@ -83,7 +86,7 @@ static bool begin_job(struct co_shard *sh, uint32_t region, uint8_t damaged)
 	rs->njobs++;
 	co_pace_begin(sh, j);
 	co_repairs_begin(sh, (unsigned)(j - rs->jobs), region);
-	co_region_ask(sh, j);
+	co_region_begin(sh, j);
 	return true;
 }
 
@@ -185,9 +188,11 @@ static bool leave_out_silent(struct co_shard *sh, struct co_job *j)
 {
 	bool failed = j->step == JOB_REPAIR && sh->replica[j->target].link.failed_at;
 
-	if (j->step == JOB_LIST || (++j->tries <= OPEN_TRIES_MAX && !failed))
+	if (j->step == JOB_LIST || (sh->co->now - j->step_at < LEAVE_OUT_NS && !failed))
 		return false;
 	if (j->step == JOB_READ) {
+		if (j->silent >> j->source & 1) /* chosen all the same: there is no better one */
+			return false;
 		if (co_region_skip_source(sh, j))
 			end_job(sh, j);
 		return true;
@@ -208,7 +213,7 @@ static void check_timer(struct co_shard *sh, struct co_job *j)
 		co_region_ask_anew(sh, j);
 		return;
 	}
-	if (sh->phase == CO_SERVING && (lost || ++j->tries > TRIES_MAX)) {
+	if (sh->phase == CO_SERVING && (lost || sh->co->now - j->step_at >= STEP_MAX_NS)) {
 		j->again = true;
 		end_job(sh, j);
 		return;
@@ -260,14 +265,6 @@ uint64_t co_resync_deadline(const struct co_shard *sh)
 	return at;
 }
 
-/* Slots whose answer the job's step needs. */
-static uint8_t awaited_slots(const struct co_job *j)
-{
-	if (j->step == JOB_LIST)
-		return j->ask & (uint8_t)~j->have;
-	return bit8(j->step == JOB_READ ? j->source : j->target);
-}
-
 /* The job that waits for this answer of the slot; NULL = none. */
 static struct co_job *find_job(struct co_shard *sh, enum co_job_step step, uint8_t slot,
 			       uint64_t request_number)
@@ -277,7 +274,7 @@ static struct co_job *find_job(struct co_shard *sh, enum co_job_step step, uint8
 	for (unsigned k = 0; k < JOBS_MAX && rs->njobs; k++) {
 		struct co_job *j = &rs->jobs[k];
 
-		if (j->used && j->step == step && (awaited_slots(j) >> slot & 1) &&
+		if (j->used && j->step == step && (co_region_awaited_slots(j) >> slot & 1) &&
 		    j->request_number[slot] == request_number)
 			return j;
 	}

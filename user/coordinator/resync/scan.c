@@ -5,6 +5,7 @@
 
 #include "coordinator/state/dirty.h"
 #include "coordinator/state/effects.h"
+#include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
 
 void co_scan_clear(struct co_replica *r)
@@ -51,6 +52,7 @@ static bool choose_voter(struct co_shard *sh, struct co_scan *sc)
 		return false;
 	sc->ask = (uint8_t)__builtin_ctz(able);
 	sc->next = 0;
+	sc->request_number = 0;
 	return true;
 }
 
@@ -76,8 +78,10 @@ static void send_question(struct co_shard *sh, struct co_scan *sc)
 		.stamp = sh->co->now & XBD_STAMP_MASK,
 	};
 
-	sc->request_number = s.ver = co_new_request_number(sh);
-	sc->backoff_ns = sc->backoff_ns ? min_u64(sc->backoff_ns * 2, CTL_MAX_NS) : CTL_FIRST_NS;
+	if (!sc->request_number) /* a repetition keeps it, so that a late answer counts */
+		sc->request_number = co_new_request_number(sh);
+	s.ver = sc->request_number;
+	sc->backoff_ns = co_link_next_wait_ns(sh, bit8(sc->ask), sc->backoff_ns);
 	sc->at = sh->co->now + sc->backoff_ns;
 	co_send_to(sh, bit8(sc->ask), &s);
 }

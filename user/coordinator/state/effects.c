@@ -8,14 +8,13 @@
  * Data is the same for all replicas. Everything else names the one it is for: addresses are not
  * signed, so anybody could send it to another.
  */
-void co_send_to(struct co_shard *sh, uint8_t slots, const struct xbd_send *s)
+void co_send_optional(struct co_shard *sh, uint8_t slots, const struct xbd_send *s)
 {
 	struct co *co = sh->co;
 	struct xbd_send one = *s;
 	uint64_t nodes = 0;
 
 	XBD_ASSERT(slots && s->shard == sh->id);
-	co_link_note_questions(sh, slots);
 	FOR_SLOTS (sh, i) {
 		if (!(slots >> i & 1))
 			continue;
@@ -29,6 +28,12 @@ void co_send_to(struct co_shard *sh, uint8_t slots, const struct xbd_send *s)
 	}
 	if (nodes)
 		co->effects.send(co->ctx, nodes, s);
+}
+
+void co_send_to(struct co_shard *sh, uint8_t slots, const struct xbd_send *s)
+{
+	co_link_note_questions(sh, slots);
+	co_send_optional(sh, slots, s);
 }
 
 void co_report(struct co_shard *sh, enum co_event what, uint8_t slot, uint64_t arg)

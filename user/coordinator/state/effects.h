@@ -8,6 +8,8 @@
 /* Send a message to each of these slots. Each has to answer it, or counts as silent after a while.
  */
 void co_send_to(struct co_shard *sh, uint8_t slots, const struct xbd_send *s);
+/* The same for a message that a store may ignore. */
+void co_send_optional(struct co_shard *sh, uint8_t slots, const struct xbd_send *s);
 /* Something worth a log line; slot = XBD_SLOT_NONE if it is about none. */
 void co_report(struct co_shard *sh, enum co_event what, uint8_t slot, uint64_t arg);
 /* The outcome of a request; its `done` is called at the end of the next co_tick. */

@@ -14,14 +14,16 @@
 #define VOTERS_WAIT_NS (200 * NS_MS)  /* ... and in in-sync mode for all voters to be synced */
 #define NEWCOMER_NS    (1000 * NS_MS) /* ... and for one that is to become a member */
 #define GATHER_MAX_NS  (1000 * NS_MS)
-#define LOST_WAIT_NS   (3000 * NS_MS) /* for a store that was given up */
-#define UNRESOLVED_NS  (5000 * NS_MS) /* a majority is there, but not the right one: ask again */
-#define STUCK_NS       (1500 * NS_MS) /* opening without progress: start over */
-#define DOWN_NS	       (500 * NS_MS)  /* silent that long although asked: down */
-#define FAILED_NS      (5000 * NS_MS) /* a failed store is tried again after that long */
-#define READ_FIRST_NS  (10 * NS_MS)   /* least patience with a read */
-#define JOBS_MAX       16u	      /* regions compared and repaired at a time */
-#define HASH_SIZE      4096u	      /* region hash, power of two */
+#define LOST_WAIT_NS   (3000 * NS_MS)  /* for a store that was given up */
+#define UNRESOLVED_NS  (5000 * NS_MS)  /* a majority is there, but not the right one: ask again */
+#define STUCK_NS       (1500 * NS_MS)  /* opening without progress: start over */
+#define STUCK_MAX_NS   (24000 * NS_MS) /* ... later and later, if the stores are only slow */
+#define DOWN_NS	       (500 * NS_MS)   /* silent that long although asked: down */
+#define FAILED_NS      (5000 * NS_MS)  /* a failed store is tried again after that long */
+#define READ_FIRST_NS  (10 * NS_MS)    /* least patience with a read */
+#define READ_MAX_NS    (4000 * NS_MS)  /* most, when all stores are slow */
+#define JOBS_MAX       16u	       /* regions compared and repaired at a time */
+#define HASH_SIZE      4096u	       /* region hash, power of two */
 #define DAMAGED_MAX    256u
 #define SCRATCH_MAX    64u /* read-modify-writes at a time */
 #define OPENINGS       32u /* the answers of so many shards fit a socket's buffer */

@@ -19,6 +19,19 @@ uint64_t co_link_silent_ns(const struct co *co, const struct co_link *l)
 	return l->asked_at ? co->now - l->asked_at : 0;
 }
 
+uint64_t co_link_next_wait_ns(const struct co_shard *sh, uint8_t slots, uint64_t last_ns)
+{
+	uint64_t wait_ns = min_u64(last_ns * 2, CTL_MAX_NS);
+
+	FOR_SLOTS (sh, i) {
+		uint64_t least_ns = CTL_FIRST_NS + sh->replica[i].link.rto_ns;
+
+		if ((slots >> i & 1) && wait_ns < least_ns)
+			wait_ns = least_ns;
+	}
+	return wait_ns;
+}
+
 void co_link_set_alive(struct co_link *l, bool alive)
 {
 	l->alive = alive;
@@ -42,7 +55,8 @@ void co_link_measure(struct co *co, struct co_link *l, const struct xbd_hdr *ans
 {
 	uint64_t rtt = co->now - co_stamp_time(co->now, answer->stamp & XBD_STAMP_MASK), dev;
 
-	if (answer->type != XBD_T_ACK && answer->type != XBD_T_LEASED && answer->type != XBD_T_DATA)
+	if (answer->type != XBD_T_ACK && answer->type != XBD_T_LEASED &&
+	    answer->type != XBD_T_DATA && answer->type != XBD_T_REPAIRED)
 		return;
 	if (rtt > 60000 * NS_MS)
 		return;

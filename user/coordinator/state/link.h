@@ -11,6 +11,9 @@ void co_link_clear(struct co_link *l);
 void co_link_note_questions(struct co_shard *sh, uint8_t slots);
 /* The time since the first question that it has not answered, 0 = it has answered all. */
 uint64_t co_link_silent_ns(const struct co *co, const struct co_link *l);
+/* When to repeat a question that makes the disks of these slots work: not before they usually
+ * answer, or the repetitions would make them slower still. last_ns = 0 the first time. */
+uint64_t co_link_next_wait_ns(const struct co_shard *sh, uint8_t slots, uint64_t last_ns);
 void co_link_set_alive(struct co_link *l, bool alive);
 /* The replica reported a disk error, or behaves as if it had one: do not use it for FAILED_NS. */
 void co_link_fail(struct co_shard *sh, uint8_t slot, uint8_t status);

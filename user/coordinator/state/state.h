@@ -162,9 +162,9 @@ struct co_job {
 	uint8_t block;		/* index in the region being worked on */
 	uint64_t want;		/* version all shall have of that block */
 	uint32_t want_flags;
-	uint64_t request_number[XBD_SLOTS]; /* of the question to each slot; 0 = none */
+	uint64_t request_number[XBD_SLOTS]; /* of the step's question to each slot; 0 = none */
+	uint64_t step_at;		    /* when the step began */
 	uint64_t at, backoff_ns;
-	uint32_t tries;
 	struct xbd_units units;
 	uint32_t data_crc;
 	uint8_t *buf;
@@ -217,6 +217,8 @@ struct co_recovery {
 	uint64_t reported[XBD_SLOTS];	      /* old copies, by their start */
 	uint64_t seen_request; /* answers to earlier ACCEPTs are about another table */
 	uint64_t gather_ns;
+	uint64_t stuck_ns;  /* how long an opening may be without progress */
+	uint8_t stuck_with; /* slots that had promised when the last one was; 0 = it served */
 	uint64_t majority_at, progress_at, retry_at;
 	uint64_t first_sync_at; /* when the first replica was synced in this epoch; 0 = none */
 };
@@ -292,7 +294,8 @@ struct co_op_read {
 	uint32_t looked_to;	  /* TRIM, ZERO: a store has answered up to this region */
 	uint8_t exact;		  /* EXTENTS: slots that lacked no zeroes when they were asked */
 	uint32_t tries;
-	uint32_t todo; /* bit per block still to come */
+	uint32_t timeouts; /* live replicas in a row that did not answer in time */
+	uint32_t todo;	   /* bit per block still to come */
 	uint64_t request_number, at, backoff_ns;
 	uint8_t *scratch; /* OP_LOOKS: first and last block as they are, two blocks */
 	struct xbd_units units;

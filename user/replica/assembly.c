@@ -27,10 +27,18 @@ struct replica_request *replica_find_request(struct replica *r, const struct xbd
 	return req;
 }
 
+void replica_insert_request(struct replica *r, struct replica_request *req)
+{
+	struct replica_request **b = bucket_of(r, req->shard, req->ver, req->block);
+
+	req->hash_next = *b;
+	*b = req;
+}
+
 struct replica_request *replica_add_request(struct replica *r, struct replica_shard *sh,
 					    const struct xbd_msg *m)
 {
-	struct replica_request *req = replica_get_request(r), **b;
+	struct replica_request *req = replica_get_request(r);
 
 	XBD_ASSERT(m->h.type == XBD_T_WRITE || m->h.type == XBD_T_REPAIR);
 	if (!req) {
@@ -53,9 +61,7 @@ struct replica_request *replica_add_request(struct replica *r, struct replica_sh
 	req->stamp = m->h.stamp;
 	req->peer = replica_get_owner_peer(sh, m);
 	req->gap_ns = GAP_NS;
-	b = bucket_of(r, req->shard, req->ver, req->block);
-	req->hash_next = *b;
-	*b = req;
+	replica_insert_request(r, req);
 	return req;
 }
 

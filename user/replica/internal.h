@@ -134,7 +134,7 @@ struct replica {
 
 	struct replica_request *requests, *free_requests;
 	uint32_t requests_max, requests_used;
-	struct replica_request **hash; /* of writes and repairs */
+	struct replica_request **hash; /* of writes, repairs and reads */
 	uint32_t hash_mask;
 	struct list assembly; /* requests that lack fragments, oldest activity first */
 	struct buf_pool pool[BUF_CLASSES];
@@ -225,10 +225,12 @@ void replica_write_state(struct replica *r, struct replica_shard *sh, struct rep
 /* --- assembly.c --- */
 /* The request that the message belongs to; NULL = none. */
 struct replica_request *replica_find_request(struct replica *r, const struct xbd_hdr *h);
+/* Puts a request into the table, where messages that come again find it. */
+void replica_insert_request(struct replica *r, struct replica_request *req);
 /* A new request for the message, with a buffer if it has data; NULL = none is free. */
 struct replica_request *replica_add_request(struct replica *r, struct replica_shard *sh,
 					    const struct xbd_msg *m);
-/* Takes a WRITE or REPAIR out of the table and frees it. */
+/* Takes a request out of the table and frees it. */
 void replica_remove_request(struct replica *r, struct replica_request *req);
 /* Takes a fragment. Returns its request when that is complete, else NULL. */
 struct replica_request *replica_assemble(struct replica *r, struct replica_shard *sh,

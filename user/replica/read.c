@@ -4,12 +4,19 @@
 
 #include "replica/internal.h"
 
+/* NULL = none is free, or the disk works on this question already: a busy disk that did each
+ * repetition would only get busier. */
 static struct replica_request *new_request(struct replica *r, struct replica_shard *sh,
 					   const struct xbd_msg *m)
 {
-	struct replica_request *req = replica_get_request(r);
+	struct replica_request *req = replica_find_request(r, &m->h);
 
 	XBD_ASSERT(m->h.shard == sh->id);
+	if (req && req->count >= m->h.count) {
+		r->counters.duplicates++;
+		return NULL;
+	}
+	req = replica_get_request(r);
 	if (!req) {
 		r->counters.no_buffer++;
 		return NULL;
@@ -24,6 +31,7 @@ static struct replica_request *new_request(struct replica *r, struct replica_sha
 	req->op.shard = req->shard;
 	req->op.block = req->block;
 	req->op.owner = r;
+	replica_insert_request(r, req);
 	return req;
 }
 
@@ -91,7 +99,7 @@ static void handle_read(struct store_op *op)
 	if (op->res) {
 		r->counters.disk_errors += s.status == XBD_S_IO;
 		replica_send(r, req->peer, &s);
-		replica_put_request(r, req);
+		replica_remove_request(r, req);
 		return;
 	}
 	r->counters.reads++;
@@ -107,7 +115,7 @@ static void handle_read(struct store_op *op)
 		s.skip = &skip;
 		replica_send(r, req->peer, &s);
 	}
-	replica_put_request(r, req);
+	replica_remove_request(r, req);
 }
 
 /* Answers the request itself if it needs a store that is synced, and this one is not. */
@@ -133,7 +141,7 @@ void replica_handle_read(struct replica *r, struct replica_shard *sh, const stru
 		return;
 	if (!replica_get_buffer(r, req, req->count)) {
 		r->counters.no_buffer++;
-		replica_put_request(r, req);
+		replica_remove_request(r, req);
 		return;
 	}
 	req->op.kind = STORE_READ;
@@ -155,7 +163,7 @@ static void handle_listed(struct store_op *op)
 		s.body_len = sizeof(req->u.list);
 	}
 	replica_send(r, req->peer, &s);
-	replica_put_request(r, req);
+	replica_remove_request(r, req);
 }
 
 void replica_handle_list(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
@@ -191,7 +199,7 @@ static void handle_regions_listed(struct store_op *op)
 		s.body_len = op->count * 4u;
 	}
 	replica_send(r, req->peer, &s);
-	replica_put_request(r, req);
+	replica_remove_request(r, req);
 }
 
 void replica_handle_regions(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)

@@ -58,6 +58,24 @@ static void blocks_come_with_their_versions_and_checksums(void **state)
 	rig_silent(g);
 }
 
+static void a_read_that_is_repeated_goes_to_the_disk_once(void **state)
+{
+	struct rig *g = *state;
+	struct xbd_send s = rig_ask(g, XBD_T_READ, 5);
+
+	s.block = 4;
+	s.count = 3;
+	rig_send(g, ALICE, &s);
+	rig_send(g, ALICE, &s);
+	assert_int_equal(g->st->nops, 1);
+	fake_end(g->st, 0);
+	assert_int_equal(rig_sent(g, XBD_T_DATA, ALICE)->s.count, 3);
+	rig_silent(g);
+	rig_send(g, ALICE, &s); /* the answer was lost */
+	fake_end(g->st, 0);
+	assert_int_equal(rig_sent(g, XBD_T_DATA, ALICE)->s.count, 3);
+}
+
 static void blocks_without_data_come_as_runs(void **state)
 {
 	struct rig *g = *state;
@@ -304,6 +322,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(blocks_come_with_their_versions_and_checksums),
+		TEST(a_read_that_is_repeated_goes_to_the_disk_once),
 		TEST(blocks_without_data_come_as_runs),
 		TEST(a_damaged_block_is_said_to_be_damaged),
 		TEST(read_is_refused_before_the_store_is_synced),

@@ -162,18 +162,31 @@ static struct co_overlap find_overlap(const struct co_op *op)
 	return co_op_overlap(op->sh, op->block, op->count, op);
 }
 
+/* Twice the time that reads take at the fastest store: to ask again sooner is of no use. */
+static uint64_t least_wait_ns(const struct co_shard *sh)
+{
+	uint8_t able = co_slots_counting(sh) & co_slots_usable(sh);
+	uint64_t wait_ns = READ_MAX_NS;
+
+	FOR_SLOTS (sh, i)
+		if (able >> i & 1)
+			wait_ns = min_u64(wait_ns, 2 * sh->replica[i].link.read_ns);
+	return able ? wait_ns : 0;
+}
+
 /* When all stores are slow the waits go on growing, from one to the next: else no answer would come
  * in time, and the repetitions would keep the disks as slow as they are. */
 static void wait_longer(struct co_op *op, bool new_source)
 {
 	struct co_op_read *r = &op->read;
 	uint64_t first_ns = READ_FIRST_NS + 2 * op->sh->replica[r->from].link.rto_ns;
+	uint64_t least_ns = least_wait_ns(op->sh);
 
 	if (r->timeouts >= SLOW_TIMEOUTS)
 		r->backoff_ns = min_u64(r->backoff_ns * 2, READ_MAX_NS);
 	else
 		r->backoff_ns = new_source ? first_ns : min_u64(r->backoff_ns * 2, RTO_MAX_NS);
-	set_timer(op, r->backoff_ns);
+	set_timer(op, r->backoff_ns > least_ns ? r->backoff_ns : least_ns);
 }
 
 static void ask_replica(struct co_op *op)

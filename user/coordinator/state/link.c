@@ -60,6 +60,8 @@ void co_link_measure(struct co *co, struct co_link *l, const struct xbd_hdr *ans
 		return;
 	if (rtt > 60000 * NS_MS)
 		return;
+	if (answer->type == XBD_T_DATA)
+		l->read_ns = (7 * l->read_ns + min_u64(rtt, READ_MAX_NS)) / 8;
 	/* RFC 6298: smoothed round trip and its variation */
 	if (!l->srtt_ns) {
 		l->srtt_ns = rtt;

@@ -27,6 +27,7 @@ struct co_link {
 	uint64_t failed_at;		     /* ... when; 0 = it has none */
 	uint64_t asked_at;		     /* first question without an answer; 0 = none */
 	uint64_t srtt_ns, rttvar_ns, rto_ns; /* RFC 6298 */
+	uint64_t read_ns; /* smoothed, of reads alone: leases do not wait for the disk */
 };
 
 /* Which regions of a replica may differ from what the volume holds. Owner: state/dirty.c */

@@ -111,9 +111,10 @@ start_daemon() {
 	: >"$log"
 	nsenter --net="/run/netns/$1" -- "${@:3}" >"$log" 2>&1 &
 	printf '%s' $! >"$run/pid/$2"
-	wait_until 40 grep -q '^ready' "$log" || {
+	# On a busy host the emulated kernel needs most of a minute to verify the XDP program.
+	wait_until 120 grep -q '^ready' "$log" || {
 		cat "$log"
-		fail "$2 is not ready after 40 s"
+		fail "$2 is not ready after 120 s"
 	}
 }
 

@@ -92,9 +92,12 @@ static struct mark {
 
 static void note_checkpoint(struct loop_hook *h)
 {
-	if (st->counters.checkpoints == last.counters.checkpoints)
+	struct store_counters counters;
+
+	store_counters(st, &counters);
+	if (counters.checkpoints == last.counters.checkpoints)
 		return;
-	last = (struct mark){st->counters, now()};
+	last = (struct mark){counters, now()};
 	if (!first.at)
 		first = last;
 }
@@ -163,7 +166,7 @@ int main(int argc, char **argv)
 	if (keep)
 		fold_tables();
 	printf("{\n");
-	last.counters = st->counters;
+	store_counters(st, &last.counters);
 	loop_hook_add(&loop, &watch);
 	for (unsigned i = 0; i < parts; i++) {
 		char name[32];

@@ -187,6 +187,12 @@ bool read_start(struct store *st, struct store_op *op);
 bool list_start(struct store *st, struct store_op *op);
 int query_regions(struct store *st, struct store_op *op);
 
+static inline uint64_t clamp64(uint64_t v, uint64_t lo, uint64_t hi)
+{
+	XBD_ASSERT(lo <= hi);
+	return v < lo ? lo : v > hi ? hi : v;
+}
+
 static inline bool op_has_data(const struct store_op *op)
 {
 	return op->kind == STORE_WRITE || (op->kind == STORE_REPAIR && op->ver &&

@@ -8,12 +8,6 @@
 #define SHARDS_USUAL 4096u		  /* of a store of format 2, unless it was asked for more */
 #define SPARE_MAX    (FMT_SLOTS_MAX / 32) /* slots */
 
-static uint64_t clamp64(uint64_t v, uint64_t lo, uint64_t hi)
-{
-	XBD_ASSERT(lo <= hi);
-	return v < lo ? lo : v > hi ? hi : v;
-}
-
 static bool is_long(const struct fmt_super *sb)
 {
 	return sb->version == FMT_VERSION_LONG;

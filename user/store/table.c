@@ -32,7 +32,7 @@ static uint32_t plan_due(const struct store *st)
 
 	if (st->table_cache.deltas)
 		return st->table_cache.deltas;
-	return due < DUE_MIN ? DUE_MIN : due > DUE_MAX ? DUE_MAX : (uint32_t)due;
+	return (uint32_t)clamp64(due, DUE_MIN, DUE_MAX);
 }
 
 int table_alloc(struct store *st, void (*fail)(struct store *st, int err, const char *what))

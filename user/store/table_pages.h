@@ -66,7 +66,8 @@ static inline void delta_set_entry(struct delta *d, const struct entry *e)
 	d->high = entry_pack(e, &d->packed);
 }
 
-/* So many deltas begin a checkpoint; there is space for half as many more: 48 to 160 MiB. */
+/* So many deltas begin a checkpoint; there is space for half as many more: 48 to 160 MiB. DUE_MAX
+ * changes begin one too, since after a crash each of them may need a delta. */
 #define DUE_MIN	     1398101u
 #define DUE_MAX	     4660337u
 #define DUE_PER_PAGE 4u

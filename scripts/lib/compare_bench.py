@@ -29,7 +29,7 @@ def build_commit(commit: str) -> str:
         os.makedirs(tree, exist_ok=True)
         archive = subprocess.run(["git", "-C", TREE, "archive", sha], capture_output=True, check=True).stdout
         subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
-        run(os.path.join(tree, "scripts", "build"), "--no-werror")
+        run(os.path.join(tree, "scripts", "build"), "--dir", os.path.join(tree, "build"), "--no-werror")
     return tree
 
 

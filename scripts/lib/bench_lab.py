@@ -14,6 +14,7 @@ ENGINE = os.path.join(BUILD, "user/fio/xbd-fio.so")
 # An engine may do most of its work while it submits a request, which fio leaves out unless it is told.
 WHOLE_LATENCY = "--lat_percentiles=1"
 AREA_MB = 256  # of the volume, written before anything is measured
+BRIDGE_FILTER = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 TICK_US = 1e6 / os.sysconf("SC_CLK_TCK")
 
 Row = dict[str, float]  # the figures of one run
@@ -79,6 +80,8 @@ class Lab(Target):
         if backing:
             up += ["--backing", backing]
         uri = self.run(*up).strip().split("\n")[-1].removeprefix("uri: ")
+        if tree != TREE and os.path.exists(BRIDGE_FILTER):  # the same switch as this tree's labs have
+            run("nsenter", f"--net=/run/netns/xbdlab-{self.name}-switch", "sh", "-c", f"echo 0 >{BRIDGE_FILTER}")
         super().__init__(label, ["fio", "--ioengine=nbd", f"--uri={uri}"])
         status = json.loads(self.run("status", "--json"))
         self.pids: dict[str, int] = {h["name"]: h["pid"] for h in status["hosts"]}

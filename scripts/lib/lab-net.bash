@@ -70,6 +70,9 @@ net_add_switch() {
 	net_add_namespace "$switch"
 	ip -n "$switch" link add br0 mtu "$mtu" type bridge mcast_snooping 0 forward_delay 0 stp_state 0
 	ip -n "$switch" link set br0 up
+	# Where br_netfilter is loaded, as Docker does it, a bridge shows each packet to the firewall. A switch does not.
+	nsenter --net="/run/netns/$switch" -- sh -c 'cd /proc/sys/net/bridge 2>/dev/null || exit 0
+		echo 0 >bridge-nf-call-iptables; echo 0 >bridge-nf-call-ip6tables'
 }
 
 # How many queues a host's link has: AF_XDP sockets are bound per queue, one for each store is enough.

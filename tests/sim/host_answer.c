@@ -14,7 +14,9 @@ void host_answer_request(struct host *h, uint8_t node)
 {
 	struct sim *s = h->sim;
 
-	if (s->play) /* a script leaves nothing to others */
+	/* A script leaves nothing to others. Only a daemon that waits for a slow disk says that it
+	 * runs. */
+	if (s->play && !(s->host[node].alive && s->host[node].disk_least_ns))
 		return;
 	sim_after(s, 10 * US + prng_exp(&s->host_answer, 2 * s->opt.delay_us * US), EV_HOST_ANSWER,
 		  h->id, h->gen, node, NULL);
@@ -36,7 +38,7 @@ void host_answer_arrive(struct sim *s, const struct event *ev)
 
 	if (!h->alive || h->gen != ev->gen || host_asleep(h, ev))
 		return;
-	if (!s->liveness && prng_percent(&s->host_answer, 20))
+	if (!s->liveness && !s->play && prng_percent(&s->host_answer, 20))
 		idle = lies[prng_below(&s->host_answer, 3)];
 	else if (s->blocked[h->id] >> node->id & 1 || s->blocked[node->id] >> h->id & 1 ||
 		 (!node->alive && prng_percent(&s->host_answer, 50))) /* the machine is down, too */

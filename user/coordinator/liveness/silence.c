@@ -68,6 +68,14 @@ bool co_silence_is_too_long(const struct co_shard *sh, uint8_t slot)
 	       (co_link_silent_ns(sh->co, &r->link) >= DOWN_NS || has_no_daemon(sh, slot));
 }
 
+bool co_silence_is_absent(const struct co_shard *sh, uint8_t slot, uint64_t for_ns)
+{
+	const struct co_host *h = &sh->co->host[sh->replica[slot].node];
+
+	return (has_no_daemon(sh, slot) && h->idle_ns >= for_ns) ||
+	       (h->late_since && sh->co->now - h->late_since >= for_ns);
+}
+
 enum co_silence co_silence_reason(const struct co_shard *sh, uint8_t slot, uint64_t *idle_ms)
 {
 	const struct co *co = sh->co;

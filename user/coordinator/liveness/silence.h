@@ -17,6 +17,9 @@ void co_silence_tick(struct co *co);
 /* Has the replica been silent for so long, or for such a reason, that it is to be taken for down?
  */
 bool co_silence_is_too_long(const struct co_shard *sh, uint8_t slot);
+/* Has the replica's daemon not run, or its host not answered, for so long? False for a slow disk.
+ */
+bool co_silence_is_absent(const struct co_shard *sh, uint8_t slot, uint64_t for_ns);
 enum co_silence co_silence_reason(const struct co_shard *sh, uint8_t slot, uint64_t *idle_ms);
 
 /* What the host says of its daemon, and whether data gets through. True = that has changed. */

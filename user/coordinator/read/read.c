@@ -6,6 +6,7 @@
 #include "coordinator/read/answer.h"
 #include "coordinator/read/source.h"
 #include "coordinator/state/effects.h"
+#include "coordinator/state/link.h"
 #include "coordinator/state/operation.h"
 #include "coordinator/state/slots.h"
 #include "coordinator/write/inflight.h"
@@ -170,7 +171,8 @@ static uint64_t least_wait_ns(const struct co_shard *sh)
 
 	FOR_SLOTS (sh, i)
 		if (able >> i & 1)
-			wait_ns = min_u64(wait_ns, 2 * sh->replica[i].link.read_ns);
+			wait_ns =
+				min_u64(wait_ns, 2 * co_link_read_ns(sh->co, &sh->replica[i].link));
 	return able ? wait_ns : 0;
 }
 
@@ -306,7 +308,8 @@ static void expect_rest(struct co_op *op)
 
 static void use_answer(struct co_op *op, enum co_read_answer answer)
 {
-	op->read.timeouts = 0;
+	if (answer == READ_TAKEN)
+		op->read.timeouts = 0;
 	if (answer == READ_TOO_EARLY)
 		wait_for_writes(op);
 	else if (answer == READ_USELESS)

@@ -2,6 +2,7 @@
 #include "coordinator/recovery/recovery.h"
 
 #include "coordinator/liveness/lease.h"
+#include "coordinator/liveness/silence.h"
 #include "coordinator/recovery/control.h"
 #include "coordinator/recovery/epoch.h"
 #include "coordinator/recovery/members.h"
@@ -176,6 +177,18 @@ static bool has_late_voter(const struct co_shard *sh)
 	return false;
 }
 
+/* The patience that slow stores have earned is not for one that has gone away since it promised.
+ * That needs no timer: it is looked at whenever a question to that store is repeated. */
+static bool has_waited_enough(const struct co_shard *sh)
+{
+	uint64_t waited_ns = sh->co->now - last_progress_at(sh);
+
+	FOR_SLOTS (sh, i)
+		if (co_has_promised(&sh->replica[i]) && co_silence_is_absent(sh, i, STUCK_NS))
+			return waited_ns >= STUCK_NS;
+	return waited_ns >= sh->recovery.stuck_ns;
+}
+
 /* If the same stores were there the last time, none has gone away: they are slow. */
 static void start_over(struct co_shard *sh)
 {
@@ -205,7 +218,7 @@ static void check_progress(struct co_shard *sh)
 		co_epoch_begin(sh);
 	} else if (stuck && !co_slots_synced(sh)) {
 		note_progress(sh); /* waits for a store to come, not for an answer */
-	} else if (sh->co->now - last_progress_at(sh) >= rc->stuck_ns) {
+	} else if (has_waited_enough(sh)) {
 		start_over(sh);
 	}
 }

@@ -51,6 +51,11 @@ void co_link_end_failure(struct co_link *l)
 	l->failed_at = 0;
 }
 
+uint64_t co_link_read_ns(const struct co *co, const struct co_link *l)
+{
+	return co->now - l->read_at < READ_MAX_NS ? l->read_ns : 0;
+}
+
 void co_link_measure(struct co *co, struct co_link *l, const struct xbd_hdr *answer)
 {
 	uint64_t rtt = co->now - co_stamp_time(co->now, answer->stamp & XBD_STAMP_MASK), dev;
@@ -60,8 +65,10 @@ void co_link_measure(struct co *co, struct co_link *l, const struct xbd_hdr *ans
 		return;
 	if (rtt > 60000 * NS_MS)
 		return;
-	if (answer->type == XBD_T_DATA)
-		l->read_ns = (7 * l->read_ns + min_u64(rtt, READ_MAX_NS)) / 8;
+	if (answer->type == XBD_T_DATA && XBD_STATUS(answer->stamp) == XBD_S_OK) {
+		l->read_ns = (7 * co_link_read_ns(co, l) + min_u64(rtt, READ_MAX_NS)) / 8;
+		l->read_at = co->now;
+	}
 	/* RFC 6298: smoothed round trip and its variation */
 	if (!l->srtt_ns) {
 		l->srtt_ns = rtt;

@@ -18,6 +18,8 @@ void co_link_set_alive(struct co_link *l, bool alive);
 /* The replica reported a disk error, or behaves as if it had one: do not use it for FAILED_NS. */
 void co_link_fail(struct co_shard *sh, uint8_t slot, uint8_t status);
 void co_link_end_failure(struct co_link *l);
+/* How long its reads take of late; 0 = there were none. */
+uint64_t co_link_read_ns(const struct co *co, const struct co_link *l);
 /* Learn the round-trip time from an answer. */
 void co_link_measure(struct co *co, struct co_link *l, const struct xbd_hdr *answer);
 /* When a question was sent, from the 56 bits of its stamp that the answer brings back. */

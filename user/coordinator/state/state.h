@@ -28,6 +28,7 @@ struct co_link {
 	uint64_t asked_at;		     /* first question without an answer; 0 = none */
 	uint64_t srtt_ns, rttvar_ns, rto_ns; /* RFC 6298 */
 	uint64_t read_ns; /* smoothed, of reads alone: leases do not wait for the disk */
+	uint64_t read_at; /* when the last one was measured */
 };
 
 /* Which regions of a replica may differ from what the volume holds. Owner: state/dirty.c */

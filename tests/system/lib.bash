@@ -101,6 +101,33 @@ else
 	tmp=$(mktemp -d /var/tmp/xbdtest.XXXXXX)
 fi
 
+# by_length SHORT LONG: print LONG under `scripts/test --full`, else SHORT.
+by_length() {
+	if [ "${XBD_TEST_FULL:-}" = 1 ]; then
+		printf '%s\n' "$2"
+	else
+		printf '%s\n' "$1"
+	fi
+}
+
+# Skip unless this machine runs XDP and TC programs and has AF_XDP. The probe uses nothing of xbd, so
+# after it a daemon that falls back to UDP is a failure.
+need_bpf() {
+	local why
+	clang -target bpf -O2 -x c -c -o "$tmp/probe.o" - <<-'END' || fail "clang cannot compile a BPF program"
+		__attribute__((section("xdp"))) int xdp_pass(void *packet) { return 2; }
+		__attribute__((section("tc"))) int tc_pass(void *packet) { return 0; }
+	END
+	why=$(unshare --net sh -es "$tmp/probe.o" 2>&1 <<-'END'
+		ip link add probe type veth peer name peer
+		ip link set probe xdpdrv object "$1" section xdp
+		tc qdisc add dev probe clsact
+		tc filter add dev probe ingress bpf direct-action object-file "$1" section tc
+		python3 -Sc 'import _socket; _socket.socket(44, _socket.SOCK_RAW)' # AF_XDP
+	END
+	) || skip "this machine lacks BPF or XDP: ${why##*$'\n'}"
+}
+
 # One number of a daemon's counters: counter NODE JQ-PATH.
 counter() {
 	lab stats "$1" --json | jq -e "$2 | numbers"

@@ -4,7 +4,7 @@
 # disks of the nodes.
 
 etcd_hosts() {
-	[ "$records" = file ] || seq -f 'etcd%g' 3
+	[ "$records" = file ] || printf 'etcd%s\n' 1 2 3
 }
 
 # etcd_url HOST PORT
@@ -19,7 +19,7 @@ etcd_urls() {
 # Does not wait: a member serves only once a second one runs.
 etcd_start() {
 	local h members=''
-	! proc_pid "$1" >/dev/null || return 0
+	! proc_lives "$1" || return 0
 	for h in $(etcd_hosts); do
 		members+=${members:+,}$h=$(etcd_url "$h" 2380)
 	done

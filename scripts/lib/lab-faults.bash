@@ -43,14 +43,14 @@ cmd_path_mtu() {
 	for host in $(hosts); do # the switch shall see real packets
 		net_enter "$host" ethtool -K xbd0 tx-udp-segmentation off
 	done
-	ip -n "$(ns_of switch)" -batch - <<<"$changes"
+	net_batch switch <<<"$changes"
 }
 
 # Those of a host's daemons that live; of a single one it is an error if it does not.
 signal_host() {
 	local d
 	for d in $(daemons_of "$1"); do
-		[ "$d" = "$1" ] || proc_pid "$d" >/dev/null || continue
+		[ "$d" = "$1" ] || proc_lives "$d" || continue
 		proc_signal "$d" "$2"
 	done
 }
@@ -63,7 +63,7 @@ on_host() {
 	kill)
 		signal_host "$2" KILL
 		for d in $(daemons_of "$2"); do
-			proc_wait_gone "$d" 50
+			proc_wait_gone "$d" 30
 		done
 		;;
 	start)
@@ -83,7 +83,7 @@ cmd_wipe() {
 	check_daemon "${1:-}"
 	[[ $1 != export* ]] || usage_error "an exporting host has no disk"
 	lock
-	! proc_pid "$1" >/dev/null || die "its daemon runs: \`kill $1\` first"
+	! proc_lives "$1" || die "its daemon runs: \`kill $1\` first"
 	[[ $1 != etcd* ]] || usage_error "etcd does not take back a member that has lost its disk"
 	store=$disks/$(name_of "$1").store
 	rm -f "$store"

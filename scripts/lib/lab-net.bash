@@ -29,28 +29,32 @@ net_number() {
 
 net_address() {
 	if [ "$ipv6" = 1 ]; then
-		printf '%s::%s' "$net_prefix6" "$(net_number "$1")"
+		printf '%s::' "$net_prefix6"
 	else
-		printf '%s.%s' "$net_prefix4" "$(net_number "$1")"
+		printf '%s.' "$net_prefix4"
 	fi
+	net_number "$1"
 }
 
 # Where a daemon listens: the first one of a host at the usual port, 7117.
 net_endpoint() {
-	local address
-	address=$(net_address "$1")
-	if [[ $1 = *-[2-9] ]]; then
-		[ "$ipv6" = 0 ] || address="[$address]"
-		address+=:$((7116 + ${1#*-}))
+	if [[ $1 != *-[2-9] ]]; then
+		net_address "$1"
+	elif [ "$ipv6" = 1 ]; then
+		printf '[%s]:%s' "$(net_address "$1")" $((7116 + ${1#*-}))
+	else
+		printf '%s:%s' "$(net_address "$1")" $((7116 + ${1#*-}))
 	fi
-	printf '%s' "$address"
 }
 
 # Run a command inside a host's network. `ip netns exec` would remount /sys and hide bpffs.
 net_enter() {
-	local host=$1
-	shift
-	nsenter --net="/run/netns/$(ns_of "$host")" -- "$@"
+	nsenter --net="/run/netns/xbdlab-$lab-${1%-*}" -- "${@:2}"
+}
+
+# Run the `ip` commands on standard input in a host's network. `ip -n` would copy the mount table each time.
+net_batch() {
+	net_enter "$1" ip -batch -
 }
 
 # IPv6 addresses are there at once and nothing is asked of routers that do not exist.
@@ -61,15 +65,17 @@ net_add_namespace() {
 		for c in all default; do
 			echo 0 >$c/accept_dad; echo 0 >$c/accept_ra; echo 0 >$c/router_solicitations
 		done'
-	ip -n "$1" link set lo up
 }
 
 net_add_switch() {
 	local switch
 	switch=$(ns_of switch)
 	net_add_namespace "$switch"
-	ip -n "$switch" link add br0 mtu "$mtu" type bridge mcast_snooping 0 forward_delay 0 stp_state 0
-	ip -n "$switch" link set br0 up
+	net_batch switch <<-END
+		link set lo up
+		link add br0 mtu $mtu type bridge mcast_snooping 0 forward_delay 0 stp_state 0
+		link set br0 up
+	END
 	# Where br_netfilter is loaded, as Docker does it, a bridge shows each packet to the firewall. A switch does not.
 	nsenter --net="/run/netns/$switch" -- sh -c 'cd /proc/sys/net/bridge 2>/dev/null || exit 0
 		echo 0 >bridge-nf-call-iptables; echo 0 >bridge-nf-call-ip6tables'
@@ -99,26 +105,34 @@ net_steer() {
 # With GRO on, the port takes what an XDP program sends back, as every real device does: answers to
 # PINGs.
 net_add_host() {
-	local host=$1 ns switch queues
+	local host=$1 ns link number
 	ns=$(ns_of "$host")
-	switch=$(ns_of switch)
-	queues=$(net_queues "$host")
+	number=$(net_number "$host")
+	link=$(net_queues "$host")
+	link="mtu $mtu numtxqueues $link numrxqueues $link"
 	net_add_namespace "$ns"
-	ip -n "$switch" link add "port-$host" mtu "$mtu" numtxqueues "$queues" numrxqueues "$queues" \
-		type veth \
-		peer name xbd0 netns "$ns" mtu "$mtu" numtxqueues "$queues" numrxqueues "$queues"
-	ip -n "$switch" link set "port-$host" master br0 up
-	nsenter --net="/run/netns/$switch" -- ethtool -K "port-$host" gro on
+	net_batch switch <<-END
+		link add port-$host $link type veth peer name xbd0 netns $ns $link
+		link set port-$host master br0 up
+	END
+	net_enter switch ethtool -K "port-$host" gro on
 	net_steer "$host"
-	ip -n "$ns" addr add "$net_prefix4.$(net_number "$host")/24" dev xbd0
-	ip -n "$ns" addr add "$net_prefix6::$(net_number "$host")/64" dev xbd0 nodad
-	ip -n "$ns" link set xbd0 up
+	net_batch "$host" <<-END
+		link set lo up
+		addr add $net_prefix4.$number/24 dev xbd0
+		addr add $net_prefix6::$number/64 dev xbd0 nodad
+		link set xbd0 up
+	END
 }
 
 # Port state 0 drops everything in both directions while the link stays up: a cable cut beyond the
 # next switch, which the host cannot see. 3 is forwarding.
 net_set_port() {
-	bridge -n "$(ns_of switch)" link set dev "port-${1%-*}" state "$2"
+	net_enter switch bridge link set dev "port-${1%-*}" state "$2"
+}
+
+net_ports() {
+	net_enter switch bridge link show
 }
 
 # All namespaces of this lab, whether or not the lab is whole.

@@ -3,53 +3,52 @@
 # The lab's processes. Each is known by a file pid/HOST that holds its process id and start time;
 # the second guards against a reused id, so that the lab ends only what it started.
 
-# Start time of a process in clock ticks since boot; fails if there is none.
-proc_start_time() {
-	local -a stat
-	stat=$(cat "/proc/$1/stat" 2>/dev/null) || return 1
+# Set $started to a process's start time in clock ticks since boot, and $run_state to its state letter.
+# Fails if the process has ended. These helpers set variables because tests poll them: no forks.
+proc_stat() {
+	local line fields
+	{ read -r line <"/proc/$1/stat"; } 2>/dev/null || return 1
 	# The name, in parentheses, may hold spaces: skip past it.
-	stat=${stat##*) }
-	read -ra stat <<<"$stat"
-	[ "${stat[0]}" != Z ] || return 1
-	printf '%s' "${stat[19]}"
+	read -ra fields <<<"${line##*) }"
+	run_state=${fields[0]} started=${fields[19]}
+	[ "$run_state" != Z ]
 }
 
-# Print the process id of a host's daemon, if it lives.
-proc_pid() {
-	local pid start
-	[ -f "$state/pid/$1" ] || return 1
-	read -r pid start <"$state/pid/$1" || return 1
-	[ "$(proc_start_time "$pid")" = "$start" ] || return 1
-	printf '%s' "$pid"
+# Succeed if a host's daemon lives, and set $pid and $run_state.
+proc_lives() {
+	local recorded started
+	[ -f "$state/pid/$1" ] && read -r pid recorded <"$state/pid/$1" && proc_stat "$pid" &&
+		[ "$started" = "$recorded" ]
 }
 
 proc_signal() {
-	local pid
-	pid=$(proc_pid "$1") || die "$1 is not running"
+	proc_lives "$1" || die "$1 is not running"
 	kill -s "$2" "$pid"
 }
 
-# Wait until a host's daemon is gone; $2 = tenths of a second.
+# proc_wait_gone HOST SECONDS
 proc_wait_gone() {
-	local i
-	for ((i = 0; i < $2; i++)); do
-		proc_pid "$1" >/dev/null || return 0
-		sleep 0.1
+	local end=$((SECONDS + $2))
+	while proc_lives "$1"; do
+		[ $SECONDS -le $end ] || return 1
+		sleep 0.02
 	done
-	return 1
 }
 
-# Ask it to end, then insist.
+# Ask the daemons of these hosts to end, all at once, then insist.
 proc_stop() {
-	local pid
-	pid=$(proc_pid "$1") || return 0
-	kill -s CONT "$pid" 2>/dev/null || true
-	kill -s TERM "$pid" 2>/dev/null || true
-	proc_wait_gone "$1" "${2:-50}" || {
-		say "$1 does not end: killed"
+	local host
+	for host; do
+		proc_lives "$host" || continue
+		kill -s CONT "$pid" 2>/dev/null || true
+		kill -s TERM "$pid" 2>/dev/null || true
+	done
+	for host; do
+		! proc_wait_gone "$host" 5 || continue
+		say "$host does not end: killed"
 		kill -s KILL "$pid" 2>/dev/null || true
-		proc_wait_gone "$1" 50 || say "$1 (process $pid) is still there"
-	}
+		proc_wait_gone "$host" 30 || say "$host (process $pid) is still there"
+	done
 }
 
 # Show why a daemon is not up: $1 = host, then words.
@@ -63,28 +62,28 @@ proc_failed() {
 
 # Start a program in a host's network.
 proc_spawn() {
-	local host=$1 pid
+	local host=$1 started=''
 	shift
-	setsid nsenter --net="/run/netns/$(ns_of "$host")" -- "$@" </dev/null >>"$state/log/$host" 2>&1 9>&- &
-	pid=$!
+	setsid nsenter --net="/run/netns/$(ns_of "$host")" -- "$@" </dev/null >>"$state/log/$host" 2>&1 8<&- 9>&- &
 	disown # no word from the shell about its end
-	printf '%s %s\n' "$pid" "$(proc_start_time "$pid")" >"$state/pid/$host"
+	proc_stat $! || true
+	printf '%s %s\n' $! "$started" >"$state/pid/$host"
 }
 
 # Start a daemon and wait for its line `ready ...`, at most 20 seconds.
 proc_start() {
-	local host=$1 log=$state/log/$1 seen i
-	! proc_pid "$host" >/dev/null || return 0
-	touch "$log"
-	seen=$(stat -c %s "$log")
-	proc_spawn "$@"
-	for ((i = 0; i < 400; i++)); do
-		! tail -c +$((seen + 1)) "$log" | grep '^ready' >/dev/null || return 0
-		proc_pid "$host" >/dev/null || {
-			proc_failed "$host" "ended during start"
-			return 1
-		}
-		sleep 0.05
-	done
-	proc_failed "$host" "not ready after 20 seconds"
+	local host=$1 news=$'\n' more end=$((SECONDS + 20))
+	! proc_lives "$host" || return 0
+	: >>"$state/log/$host"
+	{
+		mapfile -u 8 # skip what earlier runs wrote
+		proc_spawn "$@"
+		until [[ $news = *$'\n'ready* ]]; do
+			proc_lives "$host" || proc_failed "$host" "ended during start" || return 1
+			[ $SECONDS -le $end ] || proc_failed "$host" "not ready after 20 seconds" || return 1
+			sleep 0.03
+			IFS= read -rd '' -u 8 more || true
+			news+=$more
+		done
+	} 8<"$state/log/$host"
 }

@@ -2,34 +2,38 @@
 # shellcheck shell=bash
 # What is going on in a lab: state of its hosts and the answers of their daemons.
 
-host_state() {
-	local pid
-	if ! pid=$(proc_pid "$1"); then
-		printf dead
-	elif grep -q '^State:.T' "/proc/$pid/status"; then
-		printf paused
+# Set $condition to dead, paused or running, and $pid to the process id or nothing.
+inspect() {
+	if ! proc_lives "$1"; then
+		condition=dead pid=''
+	elif [ "$run_state" = T ]; then
+		condition=paused
 	else
-		printf running
+		condition=running
 	fi
 }
 
 # An exporting host that can be asked.
 answers() {
-	[ "$(host_state "$1")" = running ]
+	inspect "$1"
+	[ "$condition" = running ]
 }
 
+# port_is_cut HOST PORTS, with PORTS from net_ports
 port_is_cut() {
-	bridge -n "$(ns_of switch)" -j link show dev "port-${1%-*}" | grep '"state":"disabled"' >/dev/null
+	local pattern="port-${1%-*}[@:][^"$'\n'"]* state disabled"
+	[[ $2 =~ $pattern ]]
 }
 
 status_text() {
-	local h
+	local h ports
+	ports=$(net_ports)
 	printf 'lab %s: %s nodes%s, %s replicas, mtu %s, disks in %s\n\n' "$lab" "$nodes" \
 		"$([ "$stores" = 1 ] || printf ' of %s stores' "$stores")" "$replicas" "$mtu" "$disks"
 	for h in $(daemons); do
-		printf '%-8s %-16s %-8s %s%s\n' "$h" "$(net_endpoint "$h")" \
-			"$(proc_pid "$h" || printf -- -)" "$(host_state "$h")" \
-			"$(! port_is_cut "$h" || printf ', cut off')"
+		inspect "$h"
+		printf '%-8s %-16s %-8s %s%s\n' "$h" "$(net_endpoint "$h")" "${pid:--}" "$condition" \
+			"$(! port_is_cut "$h" "$ports" || printf ', cut off')"
 	done
 	for h in export export2; do
 		answers "$h" || continue
@@ -39,14 +43,17 @@ status_text() {
 }
 
 status_json() {
-	local h sep='' s
+	local h sep='' s ports cut
+	ports=$(net_ports)
 	printf '{"lab":"%s","nodes":%s,"replicas":%s,"mtu":%s,"size":%s,"transport":"%s",' \
 		"$lab" "$nodes" "$replicas" "$mtu" "$size" "$transport"
 	printf '"disks":"%s","hosts":[' "$disks"
 	for h in $(daemons); do
-		printf '%s{"name":"%s","address":"%s","pid":%s,"state":"%s","cut":%s}' "$sep" "$h" \
-			"$(net_endpoint "$h")" "$(proc_pid "$h" || printf null)" "$(host_state "$h")" \
-			"$(port_is_cut "$h" && printf true || printf false)"
+		inspect "$h"
+		port_is_cut "$h" "$ports" && cut=true || cut=false
+		printf '%s{"name":"%s","address":"' "$sep" "$h"
+		net_endpoint "$h"
+		printf '","pid":%s,"state":"%s","cut":%s}' "${pid:-null}" "$condition" "$cut"
 		sep=,
 	done
 	printf ']'

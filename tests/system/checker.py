@@ -10,6 +10,8 @@ one request per block is in flight, so nothing else is allowed.
 When a connection fails, the next socket is tried; how long it took from the last answer of one
 connection to the first of the next is kept, too. The knowledge is kept in STATE-FILE; with SECONDS 0
 all blocks are read and checked against it once. SIGTERM ends the load early, as SECONDS would.
+STATE-FILE.writes counts the acknowledged writes while the load runs. CHECKER_RATE limits the requests per
+second; they are then sent in bursts, so that several are still in flight together.
 """
 import json
 import os
@@ -25,6 +27,7 @@ BLOCK = 4096
 BLOCKS = 192  # few, so that each is often in doubt; in four clusters across the volume
 RUN_MAX = 8   # blocks per request
 DEPTH = int(os.environ.get("CHECKER_DEPTH", "16"))
+RATE = int(os.environ.get("CHECKER_RATE", "0"))
 STALL_MAX = 40  # seconds without any answer that are too many
 
 
@@ -60,6 +63,7 @@ class Checker:
         self.counts = {"writes": 0, "reads": 0, "errors": 0, "connections": 0, "settled": 0}
         self.longest_stall, self.last_answer = 0.0, time.monotonic()
         self.stopping = False
+        self.burst_at = 0.0
         self.broken, self.breaks = False, []  # no answer since a connection broke; seconds of each break
 
     def save(self):
@@ -160,15 +164,21 @@ class Checker:
         if error:
             raise OSError("an error reply")
 
+    def fill(self):
+        if RATE:
+            if self.in_flight:
+                return
+            time.sleep(max(0.0, self.burst_at - time.monotonic()))
+        for _ in range(DEPTH - len(self.in_flight)):
+            self.submit_any()
+        if RATE:
+            self.burst_at = time.monotonic() + len(self.in_flight) / RATE
+
     def step(self):
         try:
             if self.client is None:
                 self.connect()
-            while len(self.in_flight) < DEPTH:
-                before = len(self.in_flight)
-                self.submit_any()
-                if len(self.in_flight) == before:
-                    break
+            self.fill()
             if self.in_flight:
                 self.take_reply()
         except OSError:
@@ -182,8 +192,10 @@ class Checker:
     def run(self, seconds):
         signal.signal(signal.SIGTERM, self.stop)
         end = time.monotonic() + seconds
-        while time.monotonic() < end and not self.stopping:
-            self.step()
+        with open(self.state_file + ".writes", "wb", buffering=0) as progress:
+            while time.monotonic() < end and not (self.stopping and self.counts["writes"]):
+                os.pwrite(progress.fileno(), b"%-20d\n" % self.counts["writes"], 0)
+                self.step()
         while self.in_flight:
             try:
                 self.take_reply()

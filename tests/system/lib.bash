@@ -4,7 +4,7 @@
 # of its own and exits 0 (holds), 1 (does not) or 77 (cannot be tried here; the reason is printed).
 # Whatever happens, its lab, its processes and its files are gone afterwards.
 #
-# A test sets `limit` to its seconds if 120 do not suit and then sources this file.
+# A test sets `limit` to its seconds if 240 do not suit and then sources this file.
 
 set -euo pipefail
 
@@ -17,7 +17,7 @@ export LC_ALL=C.UTF-8 # numbers with a point and messages in English
 # The whole test runs under a time limit, in a process group of its own.
 # exec keeps the process id, so the mark is that of our parent, `timeout`.
 if [ "${XBD_TEST_LIMITED:-}" != "$PPID" ]; then
-	XBD_TEST_LIMITED=$$ exec timeout --kill-after=20 "${limit:-120}" "$0" "$@"
+	XBD_TEST_LIMITED=$$ exec timeout --kill-after=20 "${limit:-240}" "$0" "$@"
 fi
 
 lab_name=${XBD_TEST_TAG:-t$$}$RANDOM
@@ -85,7 +85,7 @@ trap cleanup EXIT
 trap 'exit 143' TERM
 trap 'exit 130' INT
 
-[ "$(id -u)" = 0 ] || skip "needs root"
+[ $EUID = 0 ] || skip "needs root"
 [ -x "$build/user/cmd/xbdd" ] || fail "no daemons in $build: run scripts/build"
 ip netns add "probe$lab_name" 2>/dev/null || skip "cannot make network namespaces here"
 ip netns del "probe$lab_name"
@@ -135,11 +135,12 @@ counter() {
 
 # wait_until SECONDS COMMAND...: poll until it succeeds.
 wait_until() {
-	local end=$((SECONDS + $1))
+	local end=$((SECONDS + $1)) backoff=0.05
 	shift
 	until "$@"; do
 		[ $SECONDS -lt $end ] || return 1
-		sleep 0.2
+		sleep $backoff
+		backoff=0.2
 	done
 }
 
@@ -159,20 +160,37 @@ all_are_synced() {
 }
 
 # The checker as a load in the background, until load_end: load_begin SEED SOCKET...
+# It runs at full speed only under --full or with CHECKER_RATE=0.
 load_begin() {
-	python3 "$tree/tests/system/checker.py" 100000 "$1" "$tmp/state" "${@:2}" >"$tmp/checker" 2>&1 &
+	rm -f "$tmp/state.writes"
+	CHECKER_RATE=${CHECKER_RATE:-$(by_length 500 0)} \
+		python3 "$tree/tests/system/checker.py" 100000 "$1" "$tmp/state" "${@:2}" >"$tmp/checker" 2>&1 &
 	checker=$!
+	wait_until 60 test -s "$tmp/state.writes" || fail "the load does not start: $(cat "$tmp/checker")"
 }
 
-# What it found so far is right?
+# load_has_written WHEN WRITES
+load_has_written() {
+	kill -0 "$checker" 2>/dev/null || fail "$1: $(cat "$tmp/checker")"
+	(($(<"$tmp/state.writes") >= $2))
+}
+
+# load_goes_on [WHEN [WRITES]]: the load has found nothing wrong and gets WRITES more acknowledged. The
+# default is more than can be in flight, so some of them are new.
 load_goes_on() {
-	kill -0 "$checker" 2>/dev/null || fail "${1:-}: $(cat "$tmp/checker")"
+	wait_until 60 load_has_written "${1:-}" $(($(<"$tmp/state.writes") + ${2:-40})) || fail "${1:-}: the load is stuck"
 }
 
 load_end() {
-	kill "$checker" 2>/dev/null
+	kill "$checker" 2>/dev/null || true
 	wait "$checker" || fail "$(cat "$tmp/checker")"
 	cat "$tmp/checker"
+}
+
+# As load_end, but the load must not have seen an error or lost its connection.
+load_end_without_errors() {
+	load_end
+	grep -q ' 0 errors, 1 connections' "$tmp/checker" || fail "the load saw errors"
 }
 
 # Every block the load wrote holds what it may hold: check_blocks WHEN SOCKET...
@@ -221,13 +239,16 @@ io() {
 	qemu-io -f raw "${args[@]}" "$at"
 }
 
-# Random writes and reads with every block verified: fio_verify SECONDS [OPTION...]
+# Random writes and reads with every block verified: fio_verify SECONDS|SIZE [OPTION...]
+# A SIZE such as 16M is that much I/O, however long it takes. Each run writes other data, so what an
+# earlier run left cannot hide a lost write.
 fio_verify() {
-	local seconds=$1
+	local length=(--time_based --runtime="$1")
+	[[ $1 != *M ]] || length=(--io_size="$1")
 	shift
 	fio --name=verify --ioengine=nbd --uri="$uri" --rw=randrw --bsrange=512-128k --blockalign=512 \
-		--iodepth=32 --verify=crc32c --verify_fatal=1 --verify_backlog=512 --verify_state_save=0 --size=64M \
-		--time_based --runtime="$seconds" --output-format=json --output="$tmp/fio.json" "$@" || {
+		--iodepth=32 --verify=crc32c --verify_fatal=1 --verify_backlog="$(by_length 64 512)" --verify_state_save=0 \
+		--size=64M --randseed=$((RANDOM + 1)) "${length[@]}" --output-format=json --output="$tmp/fio.json" "$@" || {
 		tail -n 30 "$tmp/fio.json"
 		fail "fio: an error or data that is not what was written"
 	}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# Whole clusters in network namespaces. Most run one at a time: they share the machine's cores.
+# Whole clusters in network namespaces. They run side by side; scripts/README.md explains the suites.
 
 system_env = ['XBD_BUILD=' + meson.project_build_root()]
 
@@ -81,18 +81,31 @@ system_tests = [
     ['packages_are_upgraded_under_load', 'packages_are_upgraded_under_load', []],
 ]
 
-# These mostly wait: they run side by side, before the others.
-waiting_tests = ['idle_costs_little', 'a_volume_that_nobody_exports_is_moved', 'a_dead_daemon_is_told_from_a_dead_host',
-    'a_drain_keeps_to_its_limit_and_can_be_given_up', 'keys_change_under_load', 'prometheus_knows_the_cluster',
-    'a_new_disk_is_filled_though_nobody_exports_the_volume', 'status_names_what_is_wrong', 'a_drain_is_steered_from_another_host']
+# These assert a latency or a CPU cost, so nothing else runs beside them.
+alone_tests = [
+    'a_standby_takes_over',
+    'another_host_takes_over_at_once',
+]
+
+# Further suites, with the names of their tests.
+system_suites = {
+    'full': [],
+    'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
+    'packages': ['packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
+    'releases': ['what_was_released_keeps_working', 'years_of_operation_do_no_harm', 'packages_are_upgraded_under_load'],
+}
 
 foreach t : system_tests
+    suites = ['system']
+    foreach suite, names : system_suites
+        suites += t[0] in names ? [suite] : []
+    endforeach
     test(t[0], find_program(t[1]),
         args: t[2],
         env: system_env,
-        suite: 'system',
-        is_parallel: t[0] in waiting_tests,
-        priority: t[0] in waiting_tests ? 1 : 0,
+        suite: suites,
+        is_parallel: t[0] not in alone_tests,
+        priority: 'packages' in suites ? 2 : 0, # the longest first
         timeout: 300)
 endforeach
 
@@ -103,4 +116,5 @@ test('lint', find_program('../../scripts/lint'),
 test('clang-tidy', find_program('../../scripts/lint'),
     args: ['--tidy', meson.project_build_root()],
     suite: 'tidy',
+    priority: 2,
     timeout: 1800)

@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: BSD-2-Clause
+"""What scripts/test builds and runs. Meson lists the tests; scripts/README.md explains their suites."""
+import argparse
+import fnmatch
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import traceback
+from typing import Any, NamedTuple
+
+from test_report import SKIPPED, Report, print_row
+from test_schedule import CPUS, TREE, Job, Lane, Scheduler
+
+BUILD = f"{TREE}/build"
+TIMEOUT_FACTOR = 5  # the timeouts in meson.build suit an idle machine
+FIRST = 1000  # priority of the jobs that others wait for
+# Tests on loopback cannot collide on a port if each has a network namespace.
+OWN_LOOPBACK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+
+# What the tests of a suite need besides the build. They would make it themselves, but while holding slots.
+PREREQUISITES = {
+    "packages": {"Debian packages": ["scripts/package"], "Debian root": ["tests/vm/get", "root"]},
+    "releases": {"released versions": ["scripts/build-release"]},
+}
+
+
+class Variant(NamedTuple):
+    """A build directory."""
+    name: str
+    directory: str
+    options: list[str]
+    env: dict[str, str]
+    label: str = ""
+
+
+MAIN = Variant("build", BUILD, ["--werror"], {})
+# Not --werror: with the sanitizers' code in it, gcc warns of what cannot be. Stack traces need only -g1.
+SANITIZED = Variant("sanitizer build", f"{BUILD}-asan",
+                    ["--no-werror", "-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=1",
+                     "-Ddebug=false", "-Dc_args=-g1"], {}, "sanitized ")
+FUZZING = Variant("fuzzer build", f"{BUILD}-fuzz", ["--no-werror", "-Dfuzz=true"], {"CC": "clang"})
+
+Test = dict[str, Any]
+
+
+def introspect(variant: Variant, what: str) -> Any:
+    with open(f"{variant.directory}/meson-info/intro-{what}.json", encoding="utf-8") as f:
+        return json.load(f)
+
+
+def suites_of(test: Test) -> set[str]:
+    return {suite.removeprefix("xbd:") for suite in test["suite"]}
+
+
+class Plan:
+    def __init__(self, args: argparse.Namespace, scheduler: Scheduler, report: Report) -> None:
+        self.args = args
+        self.scheduler = scheduler
+        self.report = report
+        self.prerequisites: dict[str, Job] = {}
+        self.can_unshare = subprocess.run([*OWN_LOOPBACK, "true"], capture_output=True, check=False).returncode == 0
+
+    def is_wanted(self, variant: Variant, test: Test) -> bool:
+        suites, mode = suites_of(test), self.args.mode
+        if self.args.only and not any(fnmatch.fnmatchcase(variant.label + test["name"], p) for p in self.args.only):
+            return False
+        if mode == "vm":
+            return "vm" in suites
+        if "matrix" in suites or ("full" in suites and mode != "full"):
+            return False
+        if variant is FUZZING:
+            return "fuzz" in suites
+        if variant is SANITIZED:
+            return not suites & {"system", "lint", "tidy"}
+        return mode != "quick" or not suites & {"system", "tidy"}
+
+    def begin(self) -> None:
+        if self.args.mode in ("quick", "vm") or self.args.list:
+            self.configure(MAIN, [])
+            return
+
+        def fetched(job: Job) -> None:
+            # Without the source, the test of fio's engine skips.
+            print_row("none" if job.status else "made", job, details=job.output().splitlines())
+            self.configure(MAIN, [] if job.status else [f"-Dfio={BUILD}-fio"])
+
+        self.scheduler.add(Job("source of fio", ["scripts/fio-source", f"{BUILD}-fio"], fetched, Lane.SHARED))
+
+    def build_job(self, name: str, variant: Variant, arguments: list[str], done: Any) -> None:
+        self.scheduler.add(Job(name, ["scripts/build", "--dir", variant.directory, *arguments], done,
+                               Lane.SHARED if variant is MAIN else Lane.IDLE, priority=FIRST, env=variant.env))
+
+    def configure(self, variant: Variant, options: list[str]) -> None:
+        def configured(job: Job) -> None:
+            if job.status != 0:
+                self.report.fail(job)
+                return
+            tests = [test for test in introspect(variant, "tests") if self.is_wanted(variant, test)]
+            if not self.args.list:
+                self.build(variant, tests)
+                return
+            for test in tests:
+                print(variant.label + test["name"])
+            self.configure_next(variant)
+
+        self.build_job(f"setup of the {variant.name}", variant, [*variant.options, *options, "build.ninja"], configured)
+
+    def configure_next(self, variant: Variant) -> None:
+        if variant is MAIN and self.args.mode in ("default", "full"):
+            if any(self.is_wanted(SANITIZED, test) for test in introspect(MAIN, "tests")):
+                self.configure(SANITIZED, [])
+            self.configure(FUZZING, [])
+
+    def build(self, variant: Variant, tests: list[Test]) -> None:
+        def built(job: Job) -> None:
+            if self.report.step(job):
+                self.configure_next(variant)
+                for test in tests:
+                    self.add_test(variant, test)
+
+        if variant is MAIN:
+            self.build_job(variant.name, variant, variant.options, built)
+        elif tests:
+            needed = {target for test in tests for target in test["depends"]}
+            files = [os.path.relpath(target["filename"][0], variant.directory)
+                     for target in introspect(variant, "targets") if target["id"] in needed]
+            self.build_job(variant.name, variant, ["--no-werror", *files], built)
+
+    def prerequisite(self, name: str, command: list[str]) -> Job:
+        def made(job: Job) -> None:
+            if job.status != SKIPPED:  # then its tests skip, with the reason
+                self.report.step(job)
+
+        if name not in self.prerequisites:
+            self.prerequisites[name] = self.scheduler.add(Job(name, command, made, priority=FIRST + 1))
+        return self.prerequisites[name]
+
+    def add_test(self, variant: Variant, test: Test) -> None:
+        suites = suites_of(test)
+        job = Job(variant.label + test["name"], test["cmd"], lambda j: self.report.test(j, "optional" in suites),
+                  priority=test["priority"], timeout=test["timeout"] * TIMEOUT_FACTOR,
+                  env={"MALLOC_PERTURB_": str(random.randint(1, 255)), **test["env"]},
+                  cwd=test["workdir"] or variant.directory)
+        if "unit" in suites and self.can_unshare:
+            job.command = OWN_LOOPBACK + job.command
+        job.after = [self.prerequisite(*item) for suite in sorted(suites) for item in PREREQUISITES.get(suite, {}).items()]
+        if not suites & {"sim", "lint", "tidy"}:
+            job.lane = Lane.SHARED if test["is_parallel"] else Lane.ALONE
+            # A slot is half a CPU: a lab test mostly waits. Two VMs never share two CPUs.
+            job.slots = 3 if "vm" in suites else 1 if "system" in suites and "packages" not in suites else 2
+            if variant is MAIN and "system" not in suites:
+                job.priority += FIRST // 2  # the quick tests report first
+        self.scheduler.add(job)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--mode", choices=["default", "quick", "full", "vm"], default="default")
+    parser.add_argument("--slots", type=int, default=2 * CPUS)
+    parser.add_argument("--elapsed", type=float, default=0)
+    parser.add_argument("--only", action="append")
+    parser.add_argument("--list", action="store_true")
+    args = parser.parse_args()
+
+    os.environ.pop("XBD_BUILD", None)
+    if args.mode == "full":
+        os.environ["XBD_TEST_FULL"] = "1"
+    # By default the sanitizer prints its finding and lets the test pass.
+    os.environ.setdefault("UBSAN_OPTIONS", "halt_on_error=1:print_stacktrace=1")
+    logs = f"{BUILD}/test-logs"
+    shutil.rmtree(logs, ignore_errors=True)
+    os.makedirs(logs)
+    # On a busy machine, a few selected tests would wait long for idle time.
+    scheduler = Scheduler(args.slots, logs, use_idle_priority=not (args.only or args.list))
+    report = Report(args.elapsed)
+    for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+        signal.signal(number, lambda *_: setattr(scheduler, "interrupted", True))
+    try:
+        Plan(args, scheduler, report).begin()
+        scheduler.run()
+    except BrokenPipeError:  # the reader of the output has gone
+        os._exit(1)
+    except Exception:  # pylint: disable=broad-except
+        traceback.print_exc()
+        report.failed.append("the test runner crashed")
+    if scheduler.interrupted:
+        report.failed.append("interrupted")
+    return 0 if args.list and not report.failed else report.close()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -44,6 +44,7 @@ test('programs-of-others', executable('test-others', 'test_others.c', bpf_skel['
 foreach t : [['xdp', 'xdp-rungs-and-traces'], ['vlan', 'xdp-vlan-tags'], ['ports', 'xdp-follows-its-ports'],
     ['sharing', 'xdp-stores-share-an-interface']]
     test(t[1], executable('test-' + t[0], 'test_' + t[0] + '.c', include_directories: inc,
+        link_args: t[0] == 'sharing' ? ['-Wl,--wrap=xskq_open'] : [],
         dependencies: [net, dep_cmocka, dep_bpf]), suite: 'net', is_parallel: false, timeout: 180)
 endforeach
 

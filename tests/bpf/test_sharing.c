@@ -9,6 +9,7 @@
 
 #include "xdp_pair.h"
 
+#include "net/af_xdp/xsk.h"
 #include "net/attach/programs.h"
 #include "net/attach/shared.h"
 
@@ -129,6 +130,39 @@ static void a_store_takes_the_queues_that_it_is_told_to(void **state)
 	close_both(&p);
 }
 
+/* If set, the second store starts while the next AF_XDP socket is being opened. */
+static struct pair *interrupted;
+
+int real_xskq_open(struct xskq **out, const struct xskq_config *cfg) __asm__("__real_xskq_open");
+int wrap_xskq_open(struct xskq **out, const struct xskq_config *cfg) __asm__("__wrap_xskq_open");
+
+int wrap_xskq_open(struct xskq **out, const struct xskq_config *cfg)
+{
+	struct pair *p = interrupted;
+
+	if (!p)
+		return real_xskq_open(out, cfg);
+	interrupted = NULL;
+	assert_int_equal(open_second(p, 3), 0);
+	return -EOPNOTSUPP; /* as veth does for zero-copy */
+}
+
+static void a_store_that_loses_all_queues_while_it_starts_uses_udp(void **state)
+{
+	struct pair p;
+	char why[256];
+
+	interrupted = &p;
+	assert_int_equal(open_store(&p, NET_AUTO, "10.77.0.2", NULL, why), 0);
+	assert_int_equal(info_of(&p.store).level, NET_LEVEL_UDP);
+	assert_non_null(strstr(info_of(&p.store).why, "belong to other stores"));
+	open_client(&p, "10.77.0.2");
+	assert_int_equal(ask(&p, &p.store, XBD_PORT, 300), 0);
+	assert_int_equal(ask(&p, &second, XBD_PORT + 1, 100), 0);
+	assert_int_equal(counters_of(&second).rx_xsk, 10);
+	close_both(&p);
+}
+
 /* The other store in a process of its own; returns when it has a queue. */
 static pid_t start_neighbour(struct pair *p)
 {
@@ -245,6 +279,7 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_first_store_gives_up_queues_without_losing_a_packet),
 		cmocka_unit_test(a_store_takes_the_queues_that_it_is_told_to),
+		cmocka_unit_test(a_store_that_loses_all_queues_while_it_starts_uses_udp),
 		cmocka_unit_test(a_killed_store_takes_nobody_along),
 		cmocka_unit_test(the_program_goes_on_without_the_store_that_attached_it),
 		cmocka_unit_test(another_version_is_put_in_place_under_load),

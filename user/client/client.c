@@ -67,6 +67,7 @@ static int start_net(struct client *c)
 		.nnodes = c->cfg->nnodes,
 	};
 	char why[WHY] = "";
+	unsigned tries = 0;
 	socklen_t len;
 	int err = keys_load(c->cfg->conf->key_file, &keys, why, sizeof(why));
 
@@ -78,8 +79,11 @@ static int start_net(struct client *c)
 		err = text_addr(conf->listen, 0, &cfg.listen, &len, why, sizeof(why));
 	for (uint32_t i = 0; i < cfg.nnodes; i++)
 		nodes[i] = c->cfg->nodes[i].addr;
-	if (!err)
-		err = net_open(&c->net, c->loop, &cfg, &client_net_ops, c, why);
+	if (!err) {
+		do /* a killed predecessor may still hold the port of export.listen */
+			err = net_open(&c->net, c->loop, &cfg, &client_net_ops, c, why);
+		while (patience(err, &tries));
+	}
 	if (err)
 		return fail(c, err, "network", why);
 	report_path(c, &cfg.listen);

@@ -46,6 +46,15 @@ static void a_process_that_was_asleep_has_no_stuck_queue(void **state)
 	assert_false(queue_is_stuck(&w, 9001 * MS, 500, 500));
 }
 
+static void a_counter_that_goes_back_is_not_a_stuck_queue(void **state)
+{
+	struct queue_watch w = {0};
+
+	assert_false(queue_is_stuck(&w, 100 * MS, 15, 10));
+	for (uint64_t i = 2; i < 10; i++)
+		assert_false(queue_is_stuck(&w, i * 100 * MS, 11, 10));
+}
+
 static void a_driver_that_hides_packets_is_noticed(void **state)
 {
 	struct port_watch w = {0};
@@ -98,6 +107,7 @@ int main(void)
 		cmocka_unit_test(an_idle_queue_is_not_stuck),
 		cmocka_unit_test(a_queue_that_swallows_leases_is_stuck_at_once),
 		cmocka_unit_test(a_process_that_was_asleep_has_no_stuck_queue),
+		cmocka_unit_test(a_counter_that_goes_back_is_not_a_stuck_queue),
 		cmocka_unit_test(a_driver_that_hides_packets_is_noticed),
 		cmocka_unit_test(packets_from_elsewhere_blame_no_driver),
 		cmocka_unit_test(a_driver_that_starts_to_count_anew_is_no_fault),

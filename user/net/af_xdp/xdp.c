@@ -85,14 +85,14 @@ static int join_program(struct xdp *x, const struct xdp_config *cfg, bool native
 }
 
 /* First nothing is steered to our sockets any more; then what they hold is taken; then they go. */
-static void leave_program(struct xdp *x)
+static void leave_program(struct xdp *x, bool waits)
 {
 	int lock;
 	bool last;
 
 	if (!x->prog)
 		return;
-	lock = shared_lock(LOCK_MS);
+	lock = shared_lock(waits ? LOCK_START_MS : LOCK_MS);
 	last = lock >= 0 && !store_entry_has_others(x->entry);
 	store_entry_leave(x->entry, loop_now(x->l));
 	xdp_receive(x);
@@ -148,13 +148,14 @@ static int bind_level(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	int err;
 
 	x->zerocopy = level == NET_LEVEL_XDP_ZEROCOPY;
-	if (!store_entry_share(x->entry)) {
-		xdp_explain_no_queue(x, info->level_why[level]);
-		return -EBUSY;
-	}
 	err = open_queues(x, true, cfg->waits);
 	if (err == -EINVAL || err == -EOPNOTSUPP)
 		err = open_queues(x, false, cfg->waits);
+	/* Checked last: another store may have joined and changed the shares meanwhile. */
+	if (!err && !x->nqueues) {
+		xdp_explain_no_queue(x, info->level_why[level]);
+		return -EBUSY;
+	}
 	if (err)
 		explain_refusal(x, err, info->level_why[level]);
 	return err;
@@ -193,7 +194,7 @@ static int try_levels(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 			break;
 	}
 	if (err)
-		leave_program(x);
+		leave_program(x, cfg->waits);
 	return err;
 }
 
@@ -283,18 +284,18 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	err = start_xdp(x, cfg, info);
 	if (err) {
 		info->level = NET_LEVEL_UDP;
-		xdp_close(x);
+		xdp_close(x, cfg->waits);
 		return err;
 	}
 	*out = x;
 	return 0;
 }
 
-void xdp_close(struct xdp *x)
+void xdp_close(struct xdp *x, bool waits)
 {
 	if (!x)
 		return;
-	leave_program(x);
+	leave_program(x, waits);
 	free(x);
 }
 

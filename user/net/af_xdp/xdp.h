@@ -56,7 +56,8 @@ struct xdp_ops {
 int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	     const struct xdp_ops *ops, void *ctx, struct net_counters *count,
 	     struct xdp_info *info);
-void xdp_close(struct xdp *x);
+/* waits: for the lock of the shared program, without which the last store cannot detach it. */
+void xdp_close(struct xdp *x, bool waits);
 
 /* Queue a message to a peer whose link is known. False: no room, nothing queued. */
 bool xdp_send(struct xdp *x, const struct peer *to, const struct xbd_send *s,

@@ -13,8 +13,9 @@
 bool queue_is_stuck(struct queue_watch *w, uint64_t now_ns, uint64_t given, uint64_t received)
 {
 	XBD_ASSERT(now_ns >= w->since_ns);
-	XBD_ASSERT(given >= w->given && received >= w->received);
-	if (received != w->received || given == w->given || !w->since_ns) {
+	XBD_ASSERT(received >= w->received);
+	/* `given` can go back: generic XDP counts for one queue on several CPUs, without a lock */
+	if (received != w->received || given <= w->given || !w->since_ns) {
 		*w = (struct queue_watch){given, received, now_ns, 0};
 		return false;
 	}

@@ -63,7 +63,7 @@ static void close_ports(struct xdp_ports *s)
 
 		if (port->xdp)
 			xdp_counters(port->xdp, s->closed);
-		xdp_close(port->xdp);
+		xdp_close(port->xdp, false);
 		memset(port, 0, sizeof(*port));
 		port->info.level = NET_LEVEL_UDP;
 	}
@@ -370,8 +370,9 @@ int xdp_ports_open(struct xdp_ports **out, struct loop *l, const struct xdp_port
 	memcpy(why, info.why, NET_WHY);
 	if (err)
 		plan_reopening(s, err);
+	/* Not called from here: it may run callbacks, and the caller does not have *out yet. */
 	s->timer.fn = on_timer;
-	on_timer(&s->timer);
+	loop_timer_set(l, &s->timer, loop_now(l));
 	*out = s;
 	return err;
 }
@@ -381,7 +382,8 @@ void xdp_ports_close(struct xdp_ports *s)
 	if (!s)
 		return;
 	loop_timer_cancel(s->l, &s->timer);
-	close_ports(s);
+	for (unsigned i = 0; i < PORTS_MAX; i++)
+		xdp_close(s->port[i].xdp, true);
 	free(s->epoch);
 	free(s);
 }

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "net/attach/programs.h"
 #include "net/attach/rights.h"
+#include "net/attach/shared.h"
 #include "net/peer/address.h"
 #include "net/peer/peers.h"
 
@@ -32,14 +33,17 @@ static int enter_shared(struct attachment *a, enum exports_hook hook, int prog_f
 	return err ? err : exports_enter(&a->entry, hook, prog_fd, &cfg->iface, &at);
 }
 
-/* Before Linux 6.6. */
+/* Before Linux 6.6. The lock keeps an export that stops from removing the qdisc meanwhile. */
 static int attach_filter(struct attachment *a, int prog_fd, const struct offload_config *cfg,
 			 enum tcx_side side)
 {
 	struct xbd_endpoint at;
-	int err = find_endpoint(cfg, &at);
+	int err = find_endpoint(cfg, &at), lock = shared_lock(SHARED_LOCK_SHORT_MS);
 
-	return err ? err : clsact_attach(&a->filter, prog_fd, cfg->iface.index, side, &at);
+	if (!err)
+		err = clsact_attach(&a->filter, prog_fd, cfg->iface.index, side, &at);
+	shared_unlock(lock);
+	return err;
 }
 
 int attach_tc(struct attachment *a, int prog_fd, const struct offload_config *cfg,
@@ -103,8 +107,12 @@ void attachment_close(struct attachment *a)
 		(void)bpf_link_detach(a->link_fd);
 		close(a->link_fd);
 	}
-	if (a->filter.ifindex)
+	if (a->filter.ifindex) {
+		int lock = shared_lock(SHARED_LOCK_SHORT_MS);
+
 		(void)clsact_detach(&a->filter);
+		shared_unlock(lock);
+	}
 	exports_leave(&a->entry);
 	*a = ATTACHMENT_NONE;
 }

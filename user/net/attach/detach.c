@@ -116,22 +116,26 @@ void net_detach_orphans(const struct sockaddr_storage *listen)
 	struct if_nameindex *list;
 	struct xbd_endpoint at;
 	struct peer_key key;
+	int lock;
 
 	if (peer_key_of(&key, (const struct sockaddr *)listen))
 		return;
 	at = peer_endpoint(&key);
 	bpf_be_silent();
+	lock = shared_lock(SHARED_LOCK_SHORT_MS);
 	list = if_nameindex();
 	for (struct if_nameindex *i = list; i && i->if_index; i++) {
 		uint32_t id = 0;
 
-		if (!bpf_xdp_query_id((int)i->if_index, 0, &id) && id)
+		/* Without the lock, a store may join the program between check and detach. */
+		if (lock >= 0 && !bpf_xdp_query_id((int)i->if_index, 0, &id) && id)
 			(void)detach_dispatched(i->if_index, &at);
 		for (enum tcx_side side = TCX_INGRESS; side <= TCX_EGRESS; side++)
 			(void)detach_filters(i->if_index, side, &at, NULL, NULL);
 	}
 	if (list)
 		if_freenameindex(list);
+	shared_unlock(lock);
 }
 
 int net_unpin_maps(const char *dir)

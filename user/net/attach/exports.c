@@ -16,7 +16,6 @@
 #include "net/attach/shared.h"
 
 #define PROGS_MAX 64u
-#define LOCK_MS	  300u
 
 static const struct {
 	const char *program;
@@ -192,7 +191,7 @@ int exports_enter(struct exports_entry *e, enum exports_hook hook, int prog,
 {
 	/* Without the lock two exports may attach a program each, which costs a little time for
 	 * each packet: so nobody waits for it for long. */
-	int lock = shared_lock(LOCK_MS), err = -ENOENT;
+	int lock = shared_lock(SHARED_LOCK_SHORT_MS), err = -ENOENT;
 
 	*e = EXPORTS_NO_ENTRY;
 	if (find_shared(e, hook, iface->index)) {

@@ -40,8 +40,10 @@ int shared_lock(unsigned ms)
 
 void shared_unlock(int lock)
 {
-	if (lock >= 0)
-		close(lock);
+	if (lock < 0)
+		return;
+	(void)flock(lock, LOCK_UN); /* a child that was forked meanwhile has the file open, too */
+	close(lock);
 }
 
 /* One byte for each number. */

@@ -20,6 +20,7 @@
  * -EBUSY or another negative errno.
  */
 int shared_lock(unsigned ms);
+#define SHARED_LOCK_SHORT_MS 300u /* for callers that can continue without the lock */
 void shared_unlock(int lock);
 
 /*

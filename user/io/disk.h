@@ -71,6 +71,8 @@ struct disk *io_disk_get(struct io_disk *d);
  */
 unsigned io_disk_run(struct io_disk *d);
 void io_disk_info(const struct io_disk *d, struct io_disk_info *out);
+/* The kernel's current setting, for display only: it can change at any time. */
+bool io_disk_has_write_cache(const struct io_disk *d);
 /* Each from the turn of the loop that submitted the operation to the one that ended it; a discard
  * counts as `trim`. */
 const struct latencies *io_disk_latencies(const struct io_disk *d);

@@ -92,6 +92,18 @@ static uint64_t number_attr(dev_t dev, const char *name)
 	return sysfs_attr(dev, name, attr, sizeof(attr)) ? 0 : strtoull(attr, NULL, 10);
 }
 
+bool io_disk_has_write_cache(const struct io_disk *d)
+{
+	char attr[64];
+	struct stat st;
+
+	if (!d->info.block_device)
+		return d->disk.volatile_cache;
+	return fstat(d->fd, &st) ||
+	       sysfs_attr(st.st_rdev, "queue/write_cache", attr, sizeof(attr)) ||
+	       strcmp(attr, "write through") != 0;
+}
+
 /* A partition may begin in the middle of a unit. */
 static void probe_discard_unit(struct disk_probe *p, dev_t dev)
 {
@@ -107,7 +119,6 @@ static void probe_discard_unit(struct disk_probe *p, dev_t dev)
 static int probe_block_device(struct open_ctx *c, int fd, dev_t dev)
 {
 	struct disk_probe *p = c->p;
-	char attr[64];
 	int ssz = 0;
 
 	p->block_device = true;
@@ -116,9 +127,9 @@ static int probe_block_device(struct open_ctx *c, int fd, dev_t dev)
 		return fail(c, -errno, "cannot read the device's size: %s", strerror(errno));
 	p->block_size = (uint32_t)ssz;
 	p->mem_align = p->block_size;
-	/* A cache is assumed unless the kernel says that there is none. */
-	p->volatile_cache = sysfs_attr(dev, "queue/write_cache", attr, sizeof(attr)) ||
-			    strcmp(attr, "write through") != 0;
+	/* A write cache can be enabled at any time, so always flush: the kernel drops flushes while
+	 * the device has none. */
+	p->volatile_cache = true;
 	p->discard = number_attr(dev, "queue/discard_max_bytes") > 0;
 	probe_discard_unit(p, dev);
 	return 0;

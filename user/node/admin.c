@@ -23,7 +23,7 @@ static json_t *disk_json(const struct node_daemon *d)
 		      info.block_device, "fixed_file", info.fixed_file, "fixed_buffers",
 		      info.fixed_buffers, "block_size",
 		      (json_int_t)io_disk_get(d->disk)->block_size, "volatile_cache",
-		      io_disk_get(d->disk)->volatile_cache);
+		      io_disk_has_write_cache(d->disk));
 	return j;
 }
 

@@ -290,6 +290,46 @@ static void a_device_gets_discards(void **state)
 	free(w);
 }
 
+static bool set_write_cache(const char *device, const char *mode)
+{
+	char attr[96];
+	bool done;
+	int fd;
+
+	snprintf(attr, sizeof(attr), "/sys/block%s/queue/write_cache", strrchr(device, '/'));
+	fd = open(attr, O_WRONLY | O_CLOEXEC);
+	done = fd >= 0 && write(fd, mode, strlen(mode)) > 0;
+	if (fd >= 0)
+		close(fd);
+	return done;
+}
+
+static void a_device_opened_without_a_write_cache_is_flushed(void **state)
+{
+	bool had_cache;
+	char name[32];
+	int held, err;
+
+	io_disk_close(disk);
+	disk = NULL;
+	if (!make_device(name, sizeof(name)) || !set_write_cache(name, "write through")) {
+		print_message("no loop device with a writable queue/write_cache\n");
+		skip();
+	}
+	held = open(name, O_RDONLY | O_CLOEXEC);
+	io_disk_close(disk);
+	disk = NULL;
+	err = io_disk_open(&disk, &loop, name, &(const char *){NULL});
+	had_cache = !err && io_disk_has_write_cache(disk);
+	/* Before any assertion: the setting outlives this use of the loop device. */
+	assert_true(set_write_cache(name, "write back"));
+	close(held);
+	assert_int_equal(err, 0);
+	assert_false(had_cache);
+	assert_true(io_disk_has_write_cache(disk));
+	assert_true(io_disk_get(disk)->volatile_cache);
+}
+
 static void a_file_that_shrank_is_an_io_error(void **state)
 {
 	uint8_t *r = buffer(8192, 0);
@@ -385,6 +425,7 @@ static int run_in(const char *where)
 		T(more_ops_than_slots_wait_their_turn),
 		T(a_discard_gives_space_back_and_reads_as_zeroes),
 		T(a_device_gets_discards),
+		T(a_device_opened_without_a_write_cache_is_flushed),
 		T(a_file_that_shrank_is_an_io_error),
 		T(a_disk_that_is_open_is_in_use),
 		T(a_disk_that_is_looked_at_is_waited_for),

@@ -27,6 +27,27 @@ bool volume_is_exported(const struct cluster *cl, const char *name)
 	return exported;
 }
 
+/*
+ * Is it certain that no record names the new shards, after the put of v failed with `err`? The
+ * record that won a conflict may name them: "xbd meta rebuild" adopts the shards that it finds.
+ */
+static bool shards_are_unreferenced(struct meta *m, const struct meta_volume *v, uint32_t first,
+				    int err)
+{
+	struct meta_volume stored;
+	bool named = false;
+
+	if (err != -XBD_ESTALE && err != -XBD_EEXISTS)
+		return err != META_EUNSURE;
+	err = meta_volume_get(m, v->name, &stored);
+	if (err)
+		return err == -XBD_ENOTFOUND;
+	for (uint32_t i = first; i < v->nshards && i < stored.nshards; i++)
+		named |= stored.shards[i].id == v->shards[i].id;
+	meta_volume_free(&stored);
+	return !named;
+}
+
 /* Write the record that names shards which exist from `first` on; else drop these again. */
 static int put_volume(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		      uint32_t first)
@@ -34,10 +55,12 @@ static int put_volume(struct cluster *cl, const struct nodes *nodes, struct meta
 	int err = meta_volume_put(cl->meta, v);
 	char why[CLUSTER_WHY_MAX];
 
+	if (!err && *meta_why(cl->meta))
+		cluster_note(cl, "%s", meta_why(cl->meta));
 	if (!err)
 		return 0;
 	cluster_fail_meta(cl, err);
-	if (err == META_EUNSURE) /* the record may name them */
+	if (!shards_are_unreferenced(cl->meta, v, first, err))
 		return err;
 	memcpy(why, cl->why, sizeof(why)); /* the caller wants the first failure */
 	if (shards_retire(cl, nodes, v, first, true))

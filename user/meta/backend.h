@@ -34,7 +34,8 @@ struct meta_backend_ops {
 	int (*get)(void *ctx, const char *key, char **text, uint64_t *version, char *why,
 		   size_t why_size);
 	/* *version: in the one expected (0 = must not exist), out the new one. -XBD_ESTALE,
-	 * -XBD_EEXISTS. Durable on return. */
+	 * -XBD_EEXISTS. Durable on return. META_EUNSURE for any failure that does not rule out
+	 * the change; so for del. */
 	int (*put)(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
 		   size_t why_size);
 	int (*del)(void *ctx, const char *key, uint64_t version, char *why, size_t why_size);

@@ -27,7 +27,7 @@ struct place {
 
 struct transfer {
 	struct meta *from, *to;
-	bool replace;
+	bool replace, same_cluster;
 	char *why;
 	size_t why_size;
 };
@@ -156,17 +156,23 @@ static int set_forward(const struct transfer *t, struct place *p, const char *to
 	return fail_at(t, p->m, err);
 }
 
-static bool is_same_cluster(struct meta *a, struct meta *b)
+/* A failed read is an error: taken for "no", it would let the target be overwritten. */
+static int compare_clusters(struct transfer *t)
 {
-	struct meta_cluster x, y;
+	struct meta_cluster from, to;
+	int err = meta_cluster_get(t->from, &from);
 
-	return !meta_cluster_get(a, &x) && !meta_cluster_get(b, &y) && uuid_equal(&x.uuid, &y.uuid);
+	if (err)
+		return fail_at(t, t->from, err);
+	err = meta_cluster_get(t->to, &to);
+	t->same_cluster = !err && uuid_equal(&from.uuid, &to.uuid);
+	return err == -XBD_ENOTFOUND ? 0 : fail_at(t, t->to, err);
 }
 
 /* A place that the cluster has left may be used again; else nothing there may be lost. */
-static int check_target(struct transfer *t, const struct place *from, const struct place *to)
+static int check_target(struct transfer *t, const struct place *to)
 {
-	bool left = to->forward.done && is_same_cluster(from->m, to->m);
+	bool left = to->forward.done && t->same_cluster;
 	char why[META_WHY_MAX];
 	int err;
 
@@ -186,7 +192,7 @@ static int check_target(struct transfer *t, const struct place *from, const stru
 static int fill_target(struct transfer *t, struct place *from, struct place *to, bool keep)
 {
 	struct meta_forward same;
-	int err = check_target(t, from, to);
+	int err = check_target(t, to);
 
 	if (!err)
 		err = set_forward(t, to, from->location, true);
@@ -215,7 +221,7 @@ static int fill_target(struct transfer *t, struct place *from, struct place *to,
 static int copy_places(struct transfer *t, struct place *from, struct place *to, bool keep)
 {
 	bool begun = from->forward.version;
-	int err = 0;
+	int err;
 
 	if (begun && (keep || strcmp(from->forward.to, to->location)))
 		return text_why(
@@ -226,7 +232,8 @@ static int copy_places(struct transfer *t, struct place *from, struct place *to,
 			from->location, from->forward.to);
 	if (from->forward.done)
 		return 0;
-	if (!begun || to->forward.version || !is_same_cluster(from->m, to->m)) {
+	err = compare_clusters(t);
+	if (!err && (!begun || to->forward.version || !t->same_cluster)) {
 		err = fill_target(t, from, to, keep);
 		if (!err)
 			err = set_forward(t, to, NULL, false);

@@ -294,7 +294,7 @@ static json_t *pair_found(const json_t *answer, size_t index)
 		json_array_get(json_object_get(answer, "responses"), index), "response_range"));
 }
 
-/* The comparison has failed: because of an earlier try of this very change? */
+/* Is the stored record the result of this very change? */
 static bool is_done_already(const json_t *pair, const struct header *h, bool deletes)
 {
 	struct header found;
@@ -305,30 +305,56 @@ static bool is_done_already(const json_t *pair, const struct header *h, bool del
 	return deletes ? !pair : same;
 }
 
-static int explain_unsure(struct etcd *e, const char *key)
+static int explain_unsure(struct etcd *e, const char *key, const char *cause)
 {
 	return text_why(e->why, e->why_size, META_EUNSURE,
-			"etcd did not answer in time: %s may have been changed or not; look when a "
-			"majority of its members runs, and give the command again if need be",
-			key);
+			"%s may have been changed or not; check, and repeat the command if needed: "
+			"%.350s",
+			key, cause);
+}
+
+/* The transaction failed with `err`, but may have been applied: read the record to find out. */
+static int resolve_failure(struct etcd *e, const char *key, const struct header *h, bool deletes,
+			   enum etcd_effect effect, int err, uint64_t *version)
+{
+	char cause[META_WHY_MAX];
+	json_t *answer;
+	const json_t *found;
+
+	snprintf(cause, sizeof(cause), "%s", e->why);
+	if (err == META_EUNREACHABLE || err == -ECANCELED || read_key(e, key, 0, &answer))
+		return explain_unsure(e, key, cause);
+	found = first_pair(answer);
+	if (is_done_already(found, h, deletes)) {
+		*version = version_of(found);
+		err = text_why(e->why, e->why_size, 0, "%s was changed despite an error: %.350s",
+			       key, cause);
+	} else if (effect == ETCD_IN_FLIGHT || version_of(found) != *version) {
+		/* it can still be applied, or another writer may have built on it */
+		err = explain_unsure(e, key, cause);
+	}
+	json_decref(answer);
+	return err;
 }
 
 static int commit_change(struct etcd *e, const char *key, const struct header *h, const char *text,
 			 uint64_t *version)
 {
-	struct etcd_call call = {"kv/txn", pack_change(e, key, h, text, *version)};
+	struct etcd_call call = {"kv/txn", pack_change(e, key, h, text, *version), .tracked = true};
 	int err = etcd_client_call(e->client, &call, e->why, e->why_size);
 	const json_t *found = pair_found(call.answer, 0);
+	bool in_doubt = call.failed != ETCD_NOT_APPLIED;
 
 	if (err)
-		return call.repeated ? explain_unsure(e, key) : err;
-	/* libcurl repeats a request by itself on a connection that turns out to be dead */
+		return in_doubt ? resolve_failure(e, key, h, !text, call.failed, err, version)
+				: err;
 	if (json_is_true(json_object_get(call.answer, "succeeded")))
 		*version = revision_of(call.answer);
-	else if ((text || call.repeated) && is_done_already(found, h, !text))
+	else if ((text || in_doubt) &&
+		 is_done_already(found, h, !text)) /* a proxy may retry, too */
 		*version = version_of(found);
-	else if (call.repeated)
-		err = explain_unsure(e, key);
+	else if (in_doubt)
+		err = explain_unsure(e, key, "a request to etcd failed, and its retry conflicted");
 	else if (!e->this_place && pair_found(call.answer, 1))
 		err = text_why(e->why, e->why_size, -EROFS, META_WHY_MOVED);
 	else if (!*version && found)
@@ -356,7 +382,8 @@ static int change_record(struct etcd *e, const char *key, const char *text, uint
 			NULL);
 	if (!err)
 		err = commit_change(e, key, &h, text, version);
-	if (h.len > PART_BYTES && (err == -XBD_ESTALE || err == -XBD_EEXISTS))
+	/* Only where etcd has refused; the next change of this key deletes other leftovers. */
+	if (h.len > PART_BYTES && (err == -XBD_ESTALE || err == -XBD_EEXISTS || err == -EIO))
 		(void)call_etcd(begin_call(e, NULL, 0), "kv/deleterange",
 				pack_range(e, name_parts_of(key, h.id).text), NULL);
 	return err;
@@ -377,24 +404,6 @@ static int etcd_del(void *ctx, const char *key, uint64_t version, char *why, siz
 	return change_record(begin_call(ctx, why, why_size), key, NULL, &version);
 }
 
-static int unpack_names(const json_t *pairs, size_t skip, char ***names, size_t *count)
-{
-	size_t n = json_array_size(pairs), len;
-	char **list = calloc(n + 1, sizeof(*list));
-
-	for (size_t i = 0; list && i < n; i++) {
-		list[i] = etcd_unpack_bytes(json_object_get(json_array_get(pairs, i), "key"), &len);
-		if (!list[i] || len < skip) {
-			meta_free_names(list, i + 1);
-			return -ENOMEM;
-		}
-		memmove(list[i], list[i] + skip, len - skip + 1);
-	}
-	*names = list;
-	*count = n;
-	return list ? 0 : -ENOMEM;
-}
-
 static int etcd_list(void *ctx, const char *prefix, char ***names, size_t *count, char *why,
 		     size_t why_size)
 {
@@ -405,8 +414,8 @@ static int etcd_list(void *ctx, const char *prefix, char ***names, size_t *count
 	json_object_set_new(request, "keys_only", json_true());
 	err = call_etcd(e, "kv/range", request, &answer);
 	if (!err)
-		err = unpack_names(json_object_get(answer, "kvs"),
-				   strlen(e->prefix) + strlen(prefix) + 1, names, count);
+		err = etcd_unpack_keys(json_object_get(answer, "kvs"),
+				       strlen(e->prefix) + strlen(prefix) + 1, names, count);
 	json_decref(answer);
 	return err;
 }

@@ -70,6 +70,24 @@ char *etcd_unpack_bytes(const json_t *o, size_t *len)
 	return bytes;
 }
 
+int etcd_unpack_keys(const json_t *pairs, size_t skip, char ***names, size_t *count)
+{
+	size_t n = json_array_size(pairs), len;
+	char **list = calloc(n + 1, sizeof(*list));
+
+	for (size_t i = 0; list && i < n; i++) {
+		list[i] = etcd_unpack_bytes(json_object_get(json_array_get(pairs, i), "key"), &len);
+		if (!list[i] || len < skip) {
+			meta_free_names(list, i + 1);
+			return -ENOMEM;
+		}
+		memmove(list[i], list[i] + skip, len - skip + 1);
+	}
+	*names = list;
+	*count = n;
+	return list ? 0 : -ENOMEM;
+}
+
 json_t *etcd_pack_number(uint64_t n)
 {
 	return json_sprintf("%" PRIu64, n);
@@ -172,57 +190,103 @@ void etcd_client_close(struct etcd_client *c)
 	free(c);
 }
 
-/* etcd has answered, but not with what was asked for. -ECONNRESET: another member may do better. */
-static int classify_refusal(struct etcd_client *c, const struct http_answer *a, const json_t *o)
+/*
+ * etcd's errors whose effect is known; after any other the request counts as in flight. They are
+ * matched by text, since their status codes differ between versions.
+ */
+static const struct {
+	const char *text;
+	int err;
+	enum etcd_effect effect;
+} known_errors[] = {
+	{"user name is empty", -EKEYEXPIRED, ETCD_NOT_APPLIED},
+	{"revision of auth store is old", -EKEYEXPIRED, ETCD_NOT_APPLIED},
+	{"authentication failed", -EACCES, ETCD_NOT_APPLIED},
+	{"no leader", -ETIMEDOUT, ETCD_NOT_APPLIED},
+	{"too many requests", -ETIMEDOUT, ETCD_NOT_APPLIED},
+	{"not supported for learner", -ECONNREFUSED, ETCD_NOT_APPLIED},
+	{"not capable", -ECONNREFUSED, ETCD_NOT_APPLIED},
+	{"request is too large", -EIO, ETCD_NOT_APPLIED},
+	{"larger than max", -EIO, ETCD_NOT_APPLIED},
+	{"too many operations", -EIO, ETCD_NOT_APPLIED},
+	/* also the reply to the transaction that crosses the quota, which is applied */
+	{"database space exceeded", -EIO, ETCD_FINISHED},
+};
+
+/* The reply is not etcd's: it comes from a proxy or another service. */
+static int classify_foreign_reply(struct etcd_client *c, const struct http_answer *a,
+				  enum etcd_effect *effect)
+{
+	if (a->status >= 300 && a->status <= 405)
+		*effect = ETCD_NOT_APPLIED;
+	if (strstr(a->body, "CommonName"))
+		return text_why(c->said, sizeof(c->said), -EACCES,
+				"where etcd has users, etcd.cert_file must not have a common name");
+	return text_why(c->said, sizeof(c->said), a->status >= 500 ? -ECONNRESET : -ECONNREFUSED,
+			"HTTP status %ld without an answer of etcd: is it its port for clients, "
+			"with the right scheme, and enable-grpc-gateway on?",
+			a->status);
+}
+
+/*
+ * The reply is an error. -ECONNRESET, -ETIMEDOUT: the member may serve soon; -ECONNREFUSED: it does
+ * not serve; -EKEYEXPIRED: log in again; -EACCES, -EIO: it refuses this request. *effect
+ * is set if it is known.
+ */
+static int classify_refusal(struct etcd_client *c, const struct http_answer *a, const json_t *o,
+			    enum etcd_effect *effect)
 {
 	const char *message = json_string_value(json_object_get(o, "message"));
 	json_int_t code = json_integer_value(json_object_get(o, "code"));
 
-	if (!message && strstr(a->body, "CommonName"))
-		return text_why(c->said, sizeof(c->said), -EACCES,
-				"where etcd has users, etcd.cert_file must not have a common name");
 	if (!message)
-		return text_why(c->said, sizeof(c->said),
-				a->status >= 500 ? -ECONNRESET : -ECONNREFUSED,
-				"HTTP status %ld without an answer of etcd: is it its port for "
-				"clients, with the right scheme, and enable-grpc-gateway on?",
-				a->status);
+		return classify_foreign_reply(c, a, effect);
 	snprintf(c->said, sizeof(c->said), "%s", message);
-	if (code == CODE_UNAUTHENTICATED || strstr(message, "user name is empty") ||
-	    strstr(message, "revision of auth store is old"))
-		return -EKEYEXPIRED;
-	if (code == CODE_DENIED || strstr(message, "authentication failed"))
-		return -EACCES;
-	if (strstr(message, "no leader")) /* it has not begun */
-		return -ETIMEDOUT;
-	return a->status >= 500 || a->status == 408 || strstr(message, "too many requests")
-		       ? -ECONNRESET
-		       : -EIO;
+	if (code == CODE_UNAUTHENTICATED || code == CODE_DENIED) {
+		*effect = ETCD_NOT_APPLIED;
+		return code == CODE_DENIED ? -EACCES : -EKEYEXPIRED;
+	}
+	for (size_t i = 0; i < sizeof(known_errors) / sizeof(known_errors[0]); i++)
+		if (strstr(message, known_errors[i].text)) {
+			*effect = known_errors[i].effect;
+			return known_errors[i].err;
+		}
+	/* 499: cancelled */
+	return a->status >= 499 || a->status == 408 ? -ECONNRESET : -EIO;
+}
+
+static void note_failure(struct etcd_call *call, enum etcd_effect effect)
+{
+	if (effect > call->failed)
+		call->failed = effect;
 }
 
 /* One request to the current member. Errors as of http_wait and classify_refusal. */
-static int post_request(struct etcd_client *c, const char *method, const json_t *request,
-			unsigned timeout_ms, json_t **answer)
+static int post_request(struct etcd_client *c, struct etcd_call *call, unsigned timeout_ms)
 {
-	char url[URL_MAX], *body = json_dumps(request, JSON_COMPACT);
-	struct http_request r = {url, body, c->token, timeout_ms};
+	char url[URL_MAX], *body = json_dumps(call->request, JSON_COMPACT);
+	struct http_request r = {url, body, c->token, timeout_ms, call->tracked};
 	struct http_answer a;
+	enum etcd_effect effect = ETCD_IN_FLIGHT;
 	json_t *o;
 	int err;
 
 	if (!body)
 		return text_why(c->said, sizeof(c->said), -ENOMEM, "out of memory");
-	snprintf(url, sizeof(url), "%s/v3/%s", c->member[c->current], method);
+	snprintf(url, sizeof(url), "%s/v3/%s", c->member[c->current], call->method);
 	err = http_post(c->calls, &r, &a);
 	free(body);
+	if (err == -ECONNRESET || err == -ECANCELED)
+		note_failure(call, ETCD_IN_FLIGHT);
 	if (err)
 		return text_why(c->said, sizeof(c->said), err, "%s", a.why);
 	o = json_loads(a.body, 0, NULL);
 	if (a.status == 200 && json_object_get(o, "header")) {
-		*answer = o;
+		call->answer = o;
 		return 0;
 	}
-	err = classify_refusal(c, &a, o);
+	err = classify_refusal(c, &a, o, &effect);
+	note_failure(call, effect);
 	json_decref(o);
 	return err;
 }
@@ -245,7 +309,7 @@ static int log_in(struct etcd_client *c, unsigned timeout_ms)
 {
 	json_t *request = json_pack("{s:s, s:o}", "name", c->conf.user, "password",
 				    read_password(c->conf.password_file));
-	json_t *answer = NULL;
+	struct etcd_call call = {.method = "auth/authenticate", .request = request};
 	const char *token;
 	int err;
 
@@ -254,16 +318,16 @@ static int log_in(struct etcd_client *c, unsigned timeout_ms)
 				"the first line of etcd.password_file is no password");
 	free(c->token);
 	c->token = NULL;
-	err = post_request(c, "auth/authenticate", request, timeout_ms, &answer);
+	err = post_request(c, &call, timeout_ms);
 	json_decref(request);
 	if (err == -EIO && strstr(c->said, "not enabled")) /* hosts are set up before etcd is */
 		err = 0;
-	token = json_string_value(json_object_get(answer, "token"));
+	token = json_string_value(json_object_get(call.answer, "token"));
 	if (token && !strpbrk(token, "\r\n"))
 		c->token = strdup(token);
-	json_decref(answer);
+	json_decref(call.answer);
 	c->logged_in = !err;
-	return err == -ECONNRESET ? -ETIMEDOUT : err; /* the call itself was not sent */
+	return err;
 }
 
 /* A token ends when it is not used for a while, and with the member that gave it. */
@@ -274,18 +338,11 @@ static int try_member(struct etcd_client *c, struct etcd_call *call, unsigned ti
 	for (int tries = 0; tries < 3 && err == -EKEYEXPIRED; tries++) {
 		err = c->conf.user[0] && !c->logged_in ? log_in(c, timeout_ms) : 0;
 		if (!err)
-			err = post_request(c, call->method, call->request, timeout_ms,
-					   &call->answer);
+			err = post_request(c, call, timeout_ms);
 		if (err == -EKEYEXPIRED)
 			c->logged_in = false;
 	}
-	call->repeated |= err == -ECONNRESET;
 	return err == -EKEYEXPIRED ? -EACCES : err;
-}
-
-static bool is_members_fault(int err)
-{
-	return err == -ECONNREFUSED || err == -ECONNRESET || err == -ETIMEDOUT;
 }
 
 /* How long one member may take in the first round; twice as long in each further one. */
@@ -296,58 +353,70 @@ static int64_t choose_patience(const struct etcd_client *c)
 	return c->conf.timeout_ms / 10 > FIRST_TRY_MS ? c->conf.timeout_ms / 10 : FIRST_TRY_MS;
 }
 
-/* Rounds go on while a member is there that may soon answer: electing a leader takes seconds. */
-static int try_members(struct etcd_client *c, struct etcd_call *call, unsigned *last)
+static int explain_failure(const struct etcd_client *c, int err, char *why, size_t why_size)
+{
+	const char *member = c->member[c->current];
+
+	if (err == META_EUNREACHABLE)
+		return text_why(why, why_size, err,
+				"the cluster's records cannot be reached: no member of etcd serves "
+				"them (%s: %s); a majority of the members has to run",
+				member, c->said);
+	if (err == -EACCES)
+		return text_why(why, why_size, err,
+				"etcd at %s does not let this host in (%s): etcd.user and "
+				"etcd.password_file must name a user that may read and write %s",
+				member, c->said, c->conf.prefix);
+	return text_why(why, why_size, err, "etcd at %s: %s", member, c->said);
+}
+
+/*
+ * Any failure may be specific to one member, so all are tried. Unless one of them refuses the
+ * request itself, rounds continue while a member may serve soon: electing a leader takes seconds.
+ */
+static int try_members(struct etcd_client *c, struct etcd_call *call, char *why, size_t why_size)
 {
 	int64_t end = now_ms() + c->conf.timeout_ms, left;
 	struct pollfd stop = {.fd = c->stop_fd, .events = POLLIN};
+	int result = explain_failure(c, META_EUNREACHABLE, why, why_size);
 
 	for (int64_t each = choose_patience(c);; each *= each < end - now_ms() ? 2 : 1) {
 		bool hope = false;
 
-		for (unsigned i = 0; i < c->nmembers; i++) {
-			int err;
+		for (unsigned i = 0; i < c->nmembers && (left = end - now_ms()) > 0; i++) {
+			int err = try_member(c, call, (unsigned)(each < left ? each : left));
 
-			left = end - now_ms();
-			if (left <= 0)
-				return META_EUNREACHABLE;
-			*last = c->current;
-			err = try_member(c, call, (unsigned)(each < left ? each : left));
-			if (!is_members_fault(err))
-				return err;
+			if (!err)
+				return 0;
+			if (err == -ECANCELED || err == -ENOMEM)
+				return explain_failure(c, err, why, why_size);
+			if (err == -EACCES || err == -EIO)
+				result = explain_failure(c, err, why, why_size);
+			else if (result == META_EUNREACHABLE)
+				explain_failure(c, result, why, why_size);
 			hope |= err != -ECONNREFUSED;
 			c->current = (c->current + 1) % c->nmembers;
 		}
-		if (!hope || end - now_ms() < 2L * PAUSE_MS)
-			return META_EUNREACHABLE;
+		if (result != META_EUNREACHABLE || !hope || end - now_ms() < 2L * PAUSE_MS)
+			return result;
 		if (poll(&stop, 1, PAUSE_MS) > 0)
-			return -ECANCELED;
+			return explain_failure(c, -ECANCELED, why, why_size);
 	}
 }
 
 int etcd_client_call(struct etcd_client *c, struct etcd_call *call, char *why, size_t why_size)
 {
-	unsigned last = c->current;
+	char failure[META_WHY_MAX];
 	int err;
 
 	call->answer = NULL;
-	call->repeated = false;
+	call->failed = ETCD_NOT_APPLIED;
 	if (!call->request)
 		return text_why(why, why_size, -ENOMEM, "out of memory");
-	err = try_members(c, call, &last);
+	err = try_members(c, call, failure, sizeof(failure));
 	json_decref(call->request);
 	call->request = NULL;
-	if (err == META_EUNREACHABLE)
-		return text_why(why, why_size, err,
-				"the cluster's records cannot be reached: no member of etcd serves "
-				"them (%s: %s); a majority of the members has to run",
-				c->member[last], c->said);
-	if (err == -EACCES)
-		return text_why(why, why_size, err,
-				"etcd at %s does not let this host in (%s): etcd.user and "
-				"etcd.password_file must name a user that may read and write %s",
-				c->member[last], c->said, c->conf.prefix);
-	return err ? text_why(why, why_size, err, "etcd at %s: %s", c->member[last], c->said) : 0;
+	return err ? text_why(why, why_size, err, "%s", failure) : 0;
 }
 
 static bool begin_watch(struct etcd_client *c, const json_t *range, uint64_t revision)
@@ -376,15 +445,23 @@ static bool has_news(const char *body)
 	return (end && end[1]) || strstr(body, "\"canceled\"") || strstr(body, "\"error\"");
 }
 
+/* Did a watch end for another reason than an event? */
+static bool has_failed(const char *body)
+{
+	return !strstr(body, "\"events\"");
+}
+
 void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revision,
 		       unsigned wait_ms)
 {
 	int64_t end = now_ms() + wait_ms, left;
-	struct http_answer a;
+	struct http_answer a = {.body = ""};
 
 	if ((!c->watching || c->watched != c->current) && !begin_watch(c, range, revision))
 		return;
 	while (c->watching && (left = end - now_ms()) > 0)
 		c->watching =
 			http_wait(c->watch, (unsigned)left, &a) == -EAGAIN && !has_news(a.body);
+	if (!c->watching && has_failed(a.body))
+		c->current = (c->current + 1) % c->nmembers;
 }

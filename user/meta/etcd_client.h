@@ -18,11 +18,19 @@ int etcd_client_open(struct etcd_client **out, const char *urls, const struct me
 		     char *why, size_t why_size);
 void etcd_client_close(struct etcd_client *c);
 
+/* What a failed attempt may have done; ordered by uncertainty. */
+enum etcd_effect {
+	ETCD_NOT_APPLIED, /* it was not sent, or rejected before it was proposed */
+	ETCD_FINISHED,	  /* it may have been applied, but cannot be from now on */
+	ETCD_IN_FLIGHT,	  /* it may have been applied, or be applied later */
+};
+
 struct etcd_call {
-	const char *method; /* "kv/range" */
-	json_t *request;    /* the reference is taken; NULL = no memory */
-	json_t *answer;	    /* out, on success: a new reference */
-	bool repeated;	    /* out: a member that did not answer may have done it, or may yet */
+	const char *method;	 /* "kv/range" */
+	json_t *request;	 /* the reference is taken; NULL = no memory */
+	bool tracked;		 /* `failed` has to account for every attempt */
+	json_t *answer;		 /* out, on success: a new reference */
+	enum etcd_effect failed; /* out, also on success: the most uncertain failed attempt */
 };
 
 /* 0, META_EUNREACHABLE, -EACCES, -EIO if etcd refuses it, -ECANCELED or -ENOMEM. */
@@ -30,7 +38,7 @@ int etcd_client_call(struct etcd_client *c, struct etcd_call *call, char *why, s
 /*
  * Wait until a key in `range` ("key" and "range_end") changes after `revision`, or wait_ms are
  * over, or the watch breaks: which of them it was is found out by reading. A watch that saw nothing
- * is kept for the next call.
+ * is kept for the next call; after a failed one the next member is used.
  */
 void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revision,
 		       unsigned wait_ms);
@@ -39,6 +47,8 @@ void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revi
 json_t *etcd_pack_bytes(const char *bytes, size_t len);
 /* NUL-terminated, for free(). NULL = no memory, or not base64. */
 char *etcd_unpack_bytes(const json_t *text, size_t *len);
+/* The keys of "kvs" without their first `skip` bytes, for meta_free_names. 0 or -ENOMEM. */
+int etcd_unpack_keys(const json_t *pairs, size_t skip, char ***names, size_t *count);
 json_t *etcd_pack_number(uint64_t n);
 uint64_t etcd_unpack_number(const json_t *text);
 

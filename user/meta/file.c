@@ -287,7 +287,15 @@ static int open_subdir(struct file_meta *fm, const char *dir)
 	return fd < 0 ? -errno : fd;
 }
 
-static int replace_file(struct file_meta *fm, const char *key, const char *text, uint64_t version)
+/* After other errors a rename or unlink may have taken effect: EIO, or a retransmit on NFS. */
+static bool is_refusal(int err)
+{
+	return err == -EACCES || err == -EPERM || err == -EROFS || err == -ENOSPC || err == -EDQUOT;
+}
+
+/* *visible: readers may see the change, even if this fails. */
+static int replace_file(struct file_meta *fm, const char *key, const char *text, uint64_t version,
+			bool *visible)
 {
 	char dir[META_KEY_MAX];
 	const char *name;
@@ -298,8 +306,11 @@ static int replace_file(struct file_meta *fm, const char *key, const char *text,
 	if (fd < 0)
 		return fd;
 	err = text ? write_new(fd, text, version) : 0;
-	if (!err && (text ? renameat(fd, ".new", fd, name) : unlinkat(fd, name, 0)))
-		err = -errno;
+	if (!err) {
+		if (text ? renameat(fd, ".new", fd, name) : unlinkat(fd, name, 0))
+			err = -errno;
+		*visible = !is_refusal(err);
+	}
 	if (!err && fsync(fd))
 		err = -errno;
 	if (err && text)
@@ -313,6 +324,7 @@ static int change_record(struct file_meta *fm, const char *key, const char *text
 			 char *why, size_t why_size)
 {
 	int err = lock_records(fm, why, why_size);
+	bool visible = false;
 
 	if (err)
 		return err;
@@ -321,8 +333,13 @@ static int change_record(struct file_meta *fm, const char *key, const char *text
 	else
 		err = check_version(fm, key, expected, why, why_size);
 	if (!err) {
-		err = replace_file(fm, key, text, expected + 1);
-		if (err)
+		err = replace_file(fm, key, text, expected + 1, &visible);
+		if (err && visible)
+			err = text_why(why, why_size, META_EUNSURE,
+				       "%s/%s may have been changed or not (%s): check its file "
+				       "system, then repeat the command if needed",
+				       fm->place, key, xbd_strerror(err));
+		else if (err)
 			text_why(why, why_size, err, "cannot %s %s/%s: %s",
 				 text ? "write" : "delete", fm->place, key, xbd_strerror(err));
 	}

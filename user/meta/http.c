@@ -204,6 +204,8 @@ int http_begin(struct http *h, const struct http_request *r)
 	if (set_headers(h, r->token) || curl.easy_setopt(h->easy, CURLOPT_URL, r->url) ||
 	    curl.easy_setopt(h->easy, CURLOPT_COPYPOSTFIELDS, r->body) ||
 	    curl.easy_setopt(h->easy, CURLOPT_TIMEOUT_MS, (long)r->timeout_ms) ||
+	    curl.easy_setopt(h->easy, CURLOPT_FRESH_CONNECT, (long)r->at_most_once) ||
+	    curl.easy_setopt(h->easy, CURLOPT_FORBID_REUSE, (long)r->at_most_once) ||
 	    curl.multi_add_handle(h->multi, h->easy))
 		return -ENOMEM;
 	h->busy = true;

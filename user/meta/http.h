@@ -15,6 +15,8 @@ struct http_request {
 	const char *url, *body; /* both are copied */
 	const char *token;	/* for the header Authorization; NULL = none */
 	unsigned timeout_ms;	/* 0 = none */
+	/* Use a new connection: libcurl silently resends a request if a reused one breaks. */
+	bool at_most_once;
 };
 
 /* What has come so far. Valid until the next request. */

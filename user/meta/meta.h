@@ -8,6 +8,10 @@
  * Errors: negative errno or -XBD_ENOTFOUND, -XBD_EEXISTS, -XBD_ESTALE, -XBD_ECORRUPT, -XBD_EFORMAT;
  * -EROFS from a place whose records move to another (copy.h).
  * meta_why() has one line about the last error, with the record's place in it.
+ *
+ * After a put or delete, every error but META_EUNSURE means that the change was not applied and
+ * never will be; only then may the caller undo what the change refers to. After a successful one,
+ * meta_why() is empty or has a warning.
  */
 #ifndef XBD_META_H
 #define XBD_META_H

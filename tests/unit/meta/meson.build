@@ -8,4 +8,7 @@ test('meta-move', executable('test_meta_move', 'test_move.c', include_directorie
 # Needs servers: tests/system/etcd_keeps_records_of_any_size runs it.
 executable('test_meta_etcd', 'test_etcd.c', include_directories: inc, dependencies: [meta, dep_cmocka])
 test('meta-copy', executable('test_meta_copy', 'test_copy.c', include_directories: inc,
-    dependencies: [meta, dep_cmocka]), suite: 'unit', timeout: 120)
+    link_args: '-Wl,--wrap=meta_cluster_get', dependencies: [meta, dep_cmocka]), suite: 'unit', timeout: 120)
+test('meta-failed-sync', executable('test_meta_failed_sync', 'test_failed_sync.c', include_directories: inc,
+    dependencies: [meta, dep_cmocka]), suite: 'unit')
+test('meta-uncertain-etcd', find_program('uncertain_etcd.py'), args: [xbd, xbdd], suite: 'unit', timeout: 120)

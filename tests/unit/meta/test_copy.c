@@ -159,6 +159,38 @@ static void one_that_was_interrupted_later_keeps_what_has_changed_since(void **s
 	assert_int_equal(count_nodes(a, false), 2);
 }
 
+static const char *unreadable; /* the cluster record of this location fails to be read once */
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+int __real_meta_cluster_get(struct meta *m, struct meta_cluster *c);
+int __wrap_meta_cluster_get(struct meta *m, struct meta_cluster *c);
+
+int __wrap_meta_cluster_get(struct meta *m, struct meta_cluster *c)
+{
+	if (!unreadable || strcmp(m->place, unreadable))
+		return __real_meta_cluster_get(m, c);
+	unreadable = NULL;
+	return -EIO;
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+static void a_read_error_does_not_refill_a_target_that_is_in_use(void **state)
+{
+	struct meta_node n;
+	struct meta *m;
+
+	assert_int_equal(copy(a, b, false), 0);
+	set_forward(a, b, false);
+	m = open_at(b, false);
+	assert_int_equal(meta_node_get(m, "n1", &n), 0);
+	assert_int_equal(meta_node_delete(m, "n1", n.version), 0);
+	meta_close(m);
+	unreadable = b;
+	assert_int_equal(copy(a, b, false), -EIO);
+	assert_int_equal(copy(a, b, false), 0);
+	assert_int_equal(count_nodes(a, false), 0);
+}
+
 static void save_backup(void)
 {
 	struct meta *m = open_at(a, false), *snapshot;
@@ -213,6 +245,7 @@ int main(void)
 		TEST(a_place_is_not_moved_to_itself),
 		TEST(a_move_that_was_interrupted_while_filling_is_finished),
 		TEST(one_that_was_interrupted_later_keeps_what_has_changed_since),
+		TEST(a_read_error_does_not_refill_a_target_that_is_in_use),
 		TEST(a_backup_replaces_other_records_only_when_told_to),
 		TEST(a_backup_with_any_byte_changed_is_refused),
 	};

@@ -132,3 +132,22 @@ groups:
         annotations:
           summary: 'The certificate for NBD clients of volume {{ $labels.volume }} ends in {{ $value | humanizeDuration }}'
           description: 'Put a new server-cert.pem in place on {{ $labels.instance }}; no restart is needed.'
+      - alert: XbdCaCertificateExpires
+        expr: xbd_volume_tls_file_seconds{file="ca-cert.pem"} < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: 'A CA certificate for NBD clients of volume {{ $labels.volume }} expires within 14 days, or has expired'
+          description: 'Renew it in ca-cert.pem on {{ $labels.instance }}, or remove it if unused; no restart is needed.'
+      - alert: XbdRevocationListExpired
+        expr: xbd_volume_tls_file_seconds{file="ca-crl.pem"} < 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'A certificate revocation list of volume {{ $labels.volume }} has expired'
+          description: 'It still applies, but may lack later revocations. Renew ca-crl.pem on {{ $labels.instance }}.'
+      - alert: XbdTlsFilesUnusable
+        expr: xbd_volume_tls_files_usable == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The TLS files of volume {{ $labels.volume }} are unreadable or invalid'
+          description: 'Older ones stay in use, but a restart would fail. "xbd status" on {{ $labels.instance }} names the file.'

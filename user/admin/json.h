@@ -13,6 +13,8 @@
  *                      "backend":"identifier of block devices that may be connected to it",
  *                      "access":[{"address":"tcp:A:P","access":"how it is protected",
  *                      "certificate_days":N}],"net":{...},
+ *                      "tls":{"usable":B,"error":"why the current files are not in use",
+ *                      "files":[{"file":"ca-crl.pem","seconds":until it expires,"renew":B}]},
  *                      "shards":[{"id","epoch","phase","n","w","inflight","replicas":[{"slot",
  *                      "node","state","store","lag_regions","rtt_us","inflight_bytes"}]}],
  *                      "moves":{"bytes":copied since the start,"repaired":all repairs,

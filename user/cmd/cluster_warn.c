@@ -5,11 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "cluster/balance.h"
 #include "cluster/copies.h"
 #include "cluster/volume.h"
+#include "nbd/credentials.h"
+#include "nbd/server.h"
 
 /* What a warning is about. */
 struct about {
@@ -111,6 +114,33 @@ void cluster_warn_records(json_t *warnings, const char *why)
 		    "not all of the cluster's records can be used, so that little is known of its "
 		    "volumes and nodes: %s",
 		    why);
+}
+
+static void warn_of_certificate(const struct about *a, const char *setting, const char *path)
+{
+	struct tls_expiry expiry;
+	int64_t now = time(NULL);
+	char why[NBD_WHY];
+
+	if (!*path)
+		return;
+	if (tls_certificates_expiry(path, &expiry, why))
+		add_warning(a, "%s cannot be used: %s", setting, why);
+	else if (now > expiry.at)
+		add_warning(a, "a certificate in %s (%s) has expired: renew it", path, setting);
+	else if (now >= expiry.renew_at)
+		add_warning(a, "a certificate in %s (%s) expires in %lld days: renew it", path,
+			    setting, (long long)(expiry.at - now) / 86400);
+}
+
+void cluster_warn_etcd_certificates(json_t *warnings, const struct conf_etcd *etcd)
+{
+	char host[64] = "";
+	const struct about a = {warnings, "host", host, NULL, HEALTH_DEGRADED};
+
+	(void)gethostname(host, sizeof(host) - 1);
+	warn_of_certificate(&a, "etcd.ca_file", etcd->ca_file);
+	warn_of_certificate(&a, "etcd.cert_file", etcd->cert_file);
 }
 
 /* The fullest of the stores that a volume lies on, in percent, and the names of all that are full.

@@ -16,6 +16,8 @@ void cluster_warn_copies(json_t *warnings, const struct nodes *nodes, const stru
 			 enum health level);
 /* The cluster's records cannot be used, wholly or in part; why: a sentence without its end. */
 void cluster_warn_records(json_t *warnings, const char *why);
+/* This host's certificates for etcd expire soon, have expired or are invalid. */
+void cluster_warn_etcd_certificates(json_t *warnings, const struct conf_etcd *etcd);
 void cluster_warn_unreachable(json_t *warnings, const struct meta_volume *v);
 /* Whether the stores of v are nearly full; the nodes were asked. */
 void cluster_warn_full(const struct cli *c, const struct nodes *nodes, const struct meta_volume *v,

@@ -217,6 +217,8 @@ json_t *survey_cluster(struct cli *c, const json_t *daemons, json_t *warnings)
 
 	if (err == -ENOENT) /* this host has no records, and needs none */
 		return NULL;
+	if (err ? !strncmp(c->conf.meta, "etcd:", 5) : meta_is_remote(c->cluster.meta))
+		cluster_warn_etcd_certificates(warnings, &c->conf.etcd);
 	if (!err)
 		err = nodes_load(&c->cluster, &nodes);
 	if (!err)

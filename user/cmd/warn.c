@@ -279,7 +279,45 @@ static void check_store(struct warn *w, const json_t *s)
 			100 - left * 100 / slots);
 }
 
-/* Clients refuse a server whose certificate has ended. */
+static void warn_of_expiry(struct warn *w, const char *file, long long seconds)
+{
+	const char *what = "its certificate for NBD clients";
+	const char *effect = ", so new connections fail";
+
+	if (!strcmp(file, "ca-cert.pem")) {
+		what = "a CA certificate for NBD clients";
+		effect = ", so the clients of that CA cannot connect";
+	} else if (!strcmp(file, "ca-crl.pem")) {
+		what = "a certificate revocation list for NBD clients";
+		effect = " and still applies, but may lack later revocations";
+	}
+	if (seconds < 0)
+		add_warning(w, "%s has expired%s: put a new %s in place, which takes no restart",
+			    what, effect, file);
+	else
+		add_warning(w,
+			    "%s ends in %lld days: put a new %s in place, which takes no restart",
+			    what, seconds / 86400, file);
+}
+
+static void check_tls(struct warn *w, const json_t *tls)
+{
+	const json_t *f;
+	size_t i;
+
+	if (!daemon_true(tls, "usable"))
+		add_warning(w,
+			    "its TLS files cannot be used: %s; the old ones stay in use, but the "
+			    "export would not start again",
+			    daemon_text(tls, "error"));
+	json_array_foreach(json_object_get(tls, "files"), i, f)
+	{
+		if (daemon_true(f, "renew"))
+			warn_of_expiry(w, daemon_text(f, "file"), daemon_number(f, "seconds"));
+	}
+}
+
+/* Older exports report only their own certificate. */
 static void check_certificates(struct warn *w, const json_t *answer)
 {
 	const json_t *a, *days;
@@ -289,10 +327,7 @@ static void check_certificates(struct warn *w, const json_t *answer)
 	{
 		days = json_object_get(a, "certificate_days");
 		if (days && json_integer_value(days) < CERTIFICATE_DAYS)
-			add_warning(w,
-				    "its certificate for NBD clients ends in %lld days: put a new "
-				    "server-cert.pem in place, which takes no restart",
-				    (long long)json_integer_value(days));
+			warn_of_expiry(w, "server-cert.pem", json_integer_value(days) * 86400);
 	}
 }
 
@@ -323,7 +358,10 @@ static void check_daemon(struct warn *w, const json_t *d)
 		return;
 	}
 	check_keys(w, answer);
-	check_certificates(w, answer);
+	if (json_object_get(answer, "tls"))
+		check_tls(w, json_object_get(answer, "tls"));
+	else
+		check_certificates(w, answer);
 	if (*version && strcmp(version, XBD_VERSION_TEXT))
 		add_warning(w, "runs version %s, this is %s: restart it to finish the update",
 			    version, XBD_VERSION_TEXT);

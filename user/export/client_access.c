@@ -152,9 +152,14 @@ static const char *proof_text(const struct conf_export *conf)
 	return conf->tls_verify_peer ? "by certificate" : "certificates of clients not asked for";
 }
 
+static int64_t certificate_expiry(const struct client_access *c)
+{
+	return c->credentials ? nbd_credentials_expiry(c->credentials, TLS_FILE_CERTIFICATE).at : 0;
+}
+
 void client_access_tcp_text(const struct client_access *c, char *buf, size_t size)
 {
-	int64_t until = c->credentials ? nbd_credentials_expiry(c->credentials) : 0;
+	int64_t until = certificate_expiry(c);
 	char day[48] = "";
 	struct tm tm;
 	time_t at = until;
@@ -171,8 +176,7 @@ void client_access_tcp_text(const struct client_access *c, char *buf, size_t siz
 
 int client_access_days_left(const struct client_access *c)
 {
-	int64_t until = c->credentials ? nbd_credentials_expiry(c->credentials) : 0,
-		now = time(NULL);
+	int64_t until = certificate_expiry(c), now = time(NULL);
 
 	if (!until)
 		return -1;

@@ -3,8 +3,10 @@
 #include "export/private.h"
 
 #include <stdio.h>
+#include <time.h>
 
 #include "admin/json.h"
+#include "io/log.h"
 
 static void add_address(json_t *list, const char *address, const char *access)
 {
@@ -36,6 +38,30 @@ static json_t *access_json(const struct export *x)
 	return j;
 }
 
+/* Reloads changed files first: a bad one has to show before the next client connects. */
+static json_t *tls_json(struct nbd_credentials *credentials)
+{
+	json_t *files = json_array();
+	int64_t now = time(NULL);
+	char text[NBD_WHY + 80];
+	const char *error;
+
+	if (nbd_credentials_renew(credentials, text, sizeof(text)))
+		log_warn("NBD: %s", text);
+	for (unsigned i = 0; i < TLS_FILES; i++) {
+		struct tls_expiry e = nbd_credentials_expiry(credentials, i);
+
+		if (e.at)
+			json_array_append_new(files, json_pack("{s:s, s:I, s:b}", "file",
+							       tls_file_names[i], "seconds",
+							       (json_int_t)(e.at - now), "renew",
+							       now >= e.renew_at));
+	}
+	error = nbd_credentials_error(credentials);
+	return json_pack("{s:b, s:o*, s:o}", "usable", !error, "error", json_string(error), "files",
+			 files);
+}
+
 static json_t *listen_json(const struct export *x)
 {
 	char text[sizeof(x->unix_path) + 16];
@@ -65,6 +91,8 @@ void export_add_status(void *ctx, json_t *answer)
 	json_object_set_new(answer, "listen", listen_json(x));
 	json_object_set_new(answer, "export_name", json_string(x->name));
 	json_object_set_new(answer, "backend", json_string(backend));
+	if (x->clients.credentials)
+		json_object_set_new(answer, "tls", tls_json(x->clients.credentials));
 	json_object_set_new(answer, "access", access_json(x));
 }
 

@@ -20,6 +20,8 @@ static const struct gauge gauges[] = {
 	{"volume_serving", "status.serving", 1, "1: the export serves requests; 0: they wait"},
 	{"volume_taken_over", "status.dead", 1, "1: another host has taken over the volume"},
 	{"volume_clients", "status.clients", 1, "connections of NBD clients"},
+	{"volume_tls_files_usable", "status.tls.usable", 1,
+	 "0: the current TLS files are unreadable or invalid, and older ones are in use"},
 	{"volume_moved_bytes_total", "status.moves.bytes", 1,
 	 "data copied by moves to other nodes since the start"},
 	{"volume_repaired_bytes_total", "status.moves.repaired", 1,
@@ -142,6 +144,26 @@ static void print_certificates(FILE *f, const json_t *daemons)
 	}
 }
 
+static void print_tls_files(FILE *f, const json_t *daemons)
+{
+	const json_t *d, *file;
+	struct labels l, one;
+	struct family m;
+	size_t i, k;
+
+	family_begin(&m, f, "gauge", "volume_tls_file_seconds",
+		     "time until the first certificate or CRL in a TLS file expires");
+	json_array_foreach(daemons, i, d)
+	{
+		labels_of_daemon(&l, d);
+		json_array_foreach(find_value(d, "status.tls.files"), k, file)
+		{
+			labels_add(&one, &l, "file", daemon_text(file, "file"));
+			family_sample(&m, "", &one, (double)daemon_number(file, "seconds"));
+		}
+	}
+}
+
 static void print_keys(FILE *f, const json_t *daemons)
 {
 	const json_t *d, *key;
@@ -172,5 +194,6 @@ void metrics_print_state(FILE *f, const json_t *daemons)
 	for (const struct gauge *g = gauges; g->name; g++)
 		print_gauge(f, daemons, g);
 	print_certificates(f, daemons);
+	print_tls_files(f, daemons);
 	print_keys(f, daemons);
 }

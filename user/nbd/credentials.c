@@ -12,9 +12,8 @@
 #include "nbd/credentials_private.h"
 #include "nbd/server.h"
 
-/* By enum tls_file. */
-static const char *const names[TLS_FILES] = {"server-cert.pem", "server-key.pem", "ca-cert.pem",
-					     "ca-crl.pem"};
+const char *const tls_file_names[TLS_FILES] = {"server-cert.pem", "server-key.pem", "ca-cert.pem",
+					       "ca-crl.pem"};
 
 /* By this a file is known to have changed since it was read. */
 struct file_stamp {
@@ -29,6 +28,8 @@ struct nbd_credentials {
 	char path[TLS_FILES][PATH_MAX];
 	bool by_psk, verify;
 	struct file_stamp stamp[TLS_FILES];
+	struct tls_expiry expiry[TLS_FILES];
+	char error[NBD_WHY]; /* of the last reload; "" = none */
 	SSL_CTX *ctx;
 	struct nbd_psk psk;
 };
@@ -39,7 +40,7 @@ static void take_stamps(const struct nbd_credentials *c, struct file_stamp *out)
 
 	memset(out, 0, TLS_FILES * sizeof(*out));
 	for (unsigned i = 0; i < TLS_FILES; i++) {
-		if (!c->path[i][0] || stat(c->path[i], &st))
+		if (!c->path[i][0] || (stat(c->path[i], &st) && lstat(c->path[i], &st)))
 			continue;
 		out[i].dev = st.st_dev;
 		out[i].ino = st.st_ino;
@@ -109,6 +110,7 @@ static SSL_CTX *new_context(struct nbd_credentials *c)
 static int load_files(struct nbd_credentials *c, char *why)
 {
 	SSL_CTX *ctx = new_context(c);
+	struct tls_expiry expiry[TLS_FILES] = {0};
 	struct nbd_psk psk = {0};
 	int err;
 
@@ -117,7 +119,7 @@ static int load_files(struct nbd_credentials *c, char *why)
 		return -ENOMEM;
 	}
 	err = c->by_psk ? load_psk(c, ctx, &psk, why)
-			: tls_load_certificates(c->path, c->verify, ctx, why);
+			: tls_load_certificates(c->path, c->verify, ctx, expiry, why);
 	if (err) {
 		SSL_CTX_free(ctx);
 		return err;
@@ -126,6 +128,7 @@ static int load_files(struct nbd_credentials *c, char *why)
 	nbd_psk_free(&c->psk);
 	c->ctx = ctx;
 	c->psk = psk;
+	memcpy(c->expiry, expiry, sizeof(expiry));
 	return 0;
 }
 
@@ -138,7 +141,7 @@ static int set_paths(struct nbd_credentials *c, const struct nbd_credentials_con
 	if (cfg->psk)
 		n = snprintf(c->path[0], PATH_MAX, "%s", cfg->psk);
 	for (unsigned i = 0; !cfg->psk && n < PATH_MAX && i < TLS_FILES; i++)
-		n = snprintf(c->path[i], PATH_MAX, "%s/%s", cfg->certificates, names[i]);
+		n = snprintf(c->path[i], PATH_MAX, "%s/%s", cfg->certificates, tls_file_names[i]);
 	if (n < PATH_MAX)
 		return 0;
 	snprintf(why, NBD_WHY, "the path of the TLS files is too long");
@@ -177,17 +180,31 @@ void nbd_credentials_close(struct nbd_credentials *c)
 	free(c);
 }
 
-int nbd_credentials_renew(struct nbd_credentials *c, char *why)
+bool nbd_credentials_renew(struct nbd_credentials *c, char *text, size_t size)
 {
 	struct file_stamp now[TLS_FILES];
-	int err;
+	char why[NBD_WHY];
 
 	take_stamps(c, now);
-	if (!memcmp(now, c->stamp, sizeof(now)))
-		return 0;
+	/* Unchanged files can become usable: a certificate that was not valid yet. */
+	if (!c->error[0] && !memcmp(now, c->stamp, sizeof(now)))
+		return false;
 	memcpy(c->stamp, now, sizeof(now));
-	err = load_files(c, why);
-	return err ? err : 1;
+	if (!load_files(c, why)) {
+		c->error[0] = 0;
+		snprintf(text, size, "new TLS files are in use");
+		return true;
+	}
+	if (!strcmp(why, c->error))
+		return false;
+	memcpy(c->error, why, sizeof(why));
+	snprintf(text, size, "new TLS files cannot be used, the old ones stay in use: %s", why);
+	return true;
+}
+
+const char *nbd_credentials_error(const struct nbd_credentials *c)
+{
+	return c->error[0] ? c->error : NULL;
 }
 
 struct ssl_ctx_st *nbd_credentials_context(const struct nbd_credentials *c)
@@ -195,9 +212,7 @@ struct ssl_ctx_st *nbd_credentials_context(const struct nbd_credentials *c)
 	return c->ctx;
 }
 
-int64_t nbd_credentials_expiry(const struct nbd_credentials *c)
+struct tls_expiry nbd_credentials_expiry(const struct nbd_credentials *c, enum tls_file file)
 {
-	const X509 *cert = SSL_CTX_get0_certificate(c->ctx);
-
-	return cert ? certificate_time(X509_get0_notAfter(cert)) : 0;
+	return c->expiry[file];
 }

@@ -8,10 +8,21 @@
 #define XBD_NBD_CREDENTIALS_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct nbd_credentials;
 struct ssl_ctx_st;
+
+enum tls_file { TLS_FILE_CERTIFICATE, TLS_FILE_KEY, TLS_FILE_CA, TLS_FILE_CRL, TLS_FILES };
+
+extern const char *const tls_file_names[TLS_FILES];
+
+/* Seconds since 1970; both are 0 for a file that is not used or does not expire. */
+struct tls_expiry {
+	int64_t at;	  /* its first certificate or CRL expires */
+	int64_t renew_at; /* from then on the administrator is warned */
+};
 
 struct nbd_credentials_config {
 	const char *certificates; /* directory, or NULL */
@@ -25,15 +36,18 @@ int nbd_credentials_open(struct nbd_credentials **out, const struct nbd_credenti
 void nbd_credentials_close(struct nbd_credentials *c);
 
 /*
- * Take in files that have changed: a few system calls if none has. 0 = nothing new, 1 = renewed,
- * negative errno: the new ones cannot be used, `why` says why, and the old ones stay in use. The
- * next calls return 0 until the files change again.
+ * Reload the files if they have changed: a few system calls if not. Unusable files leave the old
+ * ones in use, and are tried again by each call. True = `text` has a new line for the log.
  */
-int nbd_credentials_renew(struct nbd_credentials *c, char *why);
+bool nbd_credentials_renew(struct nbd_credentials *c, char *text, size_t size);
+/* Why the current files are not in use; NULL = they are. */
+const char *nbd_credentials_error(const struct nbd_credentials *c);
 
 /* OpenSSL's context for a new connection. */
 struct ssl_ctx_st *nbd_credentials_context(const struct nbd_credentials *c);
-/* When the server's certificate ends, seconds since 1970; 0 = there is none. */
-int64_t nbd_credentials_expiry(const struct nbd_credentials *c);
+/* Of the version of a file that is in use. */
+struct tls_expiry nbd_credentials_expiry(const struct nbd_credentials *c, enum tls_file file);
+/* The same for any file of PEM certificates. 0, or negative errno and `why`. */
+int tls_certificates_expiry(const char *path, struct tls_expiry *out, char *why);
 
 #endif

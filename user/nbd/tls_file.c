@@ -2,10 +2,13 @@
 /* Reads a file with certificates or keys. */
 #include <errno.h>
 #include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "nbd/credentials_private.h"
@@ -53,4 +56,51 @@ int tls_file_read(const char *path, bool secret, char **text, char *why)
 		*text = NULL;
 	}
 	return err;
+}
+
+int tls_file_refuse(char *why, const char *path, const char *what)
+{
+	snprintf(why, NBD_WHY, "%s %s", path, what);
+	return -EINVAL;
+}
+
+int tls_pem_open(const char *path, bool secret, BIO **b, char **text, char *why)
+{
+	int err = tls_file_read(path, secret, text, why);
+
+	if (err)
+		return err;
+	ERR_clear_error();
+	*b = BIO_new_mem_buf(*text, -1);
+	if (*b)
+		return 0;
+	free(*text);
+	snprintf(why, NBD_WHY, "out of memory");
+	return -ENOMEM;
+}
+
+bool tls_pem_close(BIO *b, char *text)
+{
+	bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+
+	BIO_free(b);
+	OPENSSL_cleanse(text, strlen(text));
+	free(text);
+	ERR_clear_error();
+	return at_end;
+}
+
+int64_t certificate_time(const ASN1_TIME *t)
+{
+	struct tm tm;
+
+	return t && ASN1_TIME_to_tm(t, &tm) ? (int64_t)timegm(&tm) : 0;
+}
+
+void tls_expiry_add(struct tls_expiry *e, int64_t at, int64_t notice_s)
+{
+	if (!e->at || at - notice_s < e->renew_at)
+		e->renew_at = at - notice_s;
+	if (!e->at || at < e->at)
+		e->at = at;
 }

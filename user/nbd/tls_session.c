@@ -14,17 +14,10 @@
 /* Take in certificates or keys that have changed, and tell the log. */
 static void renew_credentials(struct nbd_server *s)
 {
-	char why[NBD_WHY], text[NBD_WHY + 80];
-	int changed = nbd_credentials_renew(s->credentials, why);
+	char text[NBD_WHY + 80];
 
-	if (!changed || !s->backend.report)
-		return;
-	if (changed < 0)
-		snprintf(text, sizeof(text),
-			 "new TLS files cannot be used, the old ones stay in use: %s", why);
-	else
-		snprintf(text, sizeof(text), "new TLS files are in use");
-	s->backend.report(s->backend.ctx, text);
+	if (nbd_credentials_renew(s->credentials, text, sizeof(text)) && s->backend.report)
+		s->backend.report(s->backend.ctx, text);
 }
 
 void nbd_tls_session_start(struct nbd_session *ss)

@@ -7,6 +7,7 @@ foreach name : ['start_serve_stop', 'loopback', 'full_store', 'map_costs_what_th
     'status_tells_all']
     test('export-' + name, find_program(name), args: [xbd, xbdd], suite: 'unit', timeout: 120)
 endforeach
+test('export-tls_files', find_program('tls_files'), args: [xbd, xbdd], suite: 'unit', timeout: 120)
 test('export-thin_device', find_program('thin_store'), args: [xbd, xbdd, 'device'], suite: 'unit', timeout: 120)
 test('export-clients',
     executable('test_export_clients', 'test_clients.c', include_directories: inc,

@@ -72,6 +72,10 @@ static inline struct sockaddr_storage address(bool ip6, unsigned host, uint16_t 
 static inline bool fan_set_up(void)
 {
 	netns_enter_new();
+	if (sh("tc qdisc add dev lo clsact")) {
+		printf("skipped: this kernel has no clsact qdisc\n");
+		exit(SKIP);
+	}
 	if (!set_up() ||
 	    sh("ip link set s0 mtu 9000; for i in 3 4; do ip addr add 10.77.0.$i/24 dev s0; "
 	       "ip addr add fd77::$i/64 dev s0 nodad; done") ||

@@ -4,12 +4,15 @@
 #define XBD_TEST_NETNS_H
 
 #include <errno.h>
+#include <linux/bpf.h>
 #include <sched.h>
 #include <spawn.h>
 #include <stdarg.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -35,9 +38,34 @@ static inline int sh(const char *fmt, ...)
 	return status;
 }
 
-/* Into a fresh network namespace; exits with SKIP if that is not allowed. */
+/*
+ * Exits with SKIP unless the kernel loads a trivial XDP program. The probe uses nothing of xbd, so
+ * after it a program that does not load is a failure.
+ */
+static inline void need_bpf(void)
+{
+	const struct bpf_insn pass[] = {{.code = BPF_ALU64 | BPF_MOV | BPF_K, .imm = XDP_PASS},
+					{.code = BPF_JMP | BPF_EXIT}};
+	union bpf_attr attr;
+	long fd;
+
+	memset(&attr, 0, sizeof(attr));
+	attr.prog_type = BPF_PROG_TYPE_XDP;
+	attr.insns = (uintptr_t)pass;
+	attr.insn_cnt = 2;
+	attr.license = (uintptr_t) "GPL";
+	fd = syscall(SYS_bpf, BPF_PROG_LOAD, &attr, sizeof(attr));
+	if (fd < 0) {
+		printf("skipped: this machine loads no XDP program: %s\n", strerror(errno));
+		exit(SKIP);
+	}
+	close((int)fd);
+}
+
+/* Into a fresh network namespace; exits with SKIP if that or BPF is not allowed. */
 static inline void netns_enter_new(void)
 {
+	need_bpf();
 	if (unshare(CLONE_NEWNET)) {
 		printf("skipped: a network namespace cannot be made: %s\n", strerror(errno));
 		exit(SKIP);

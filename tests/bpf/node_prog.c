@@ -77,23 +77,17 @@ static void share_counters(struct bpf_map *map)
 	must(bpf_map__set_map_flags(map, BPF_F_MMAPABLE), "flags of the counters");
 }
 
-bool node_load(void)
+void node_load(void)
 {
 	libbpf_set_print(silent);
 	skel = xdp_node__open();
 	must(skel ? 0 : -errno, "cannot open xdp_node");
 	share_counters(skel->maps.stats);
-	if (xdp_node__load(skel)) {
-		if (errno != EPERM) /* EACCES is the verifier's word */
-			must(-errno, "cannot load xdp_node");
-		printf("skipped: no permission to load BPF programs\n");
-		return false;
-	}
+	must(xdp_node__load(skel), "cannot load xdp_node");
 	stats = mmap(NULL, STATS * sizeof(*stats), PROT_READ, MAP_SHARED,
 		     bpf_map__fd(skel->maps.stats), 0);
 	must(stats == MAP_FAILED ? -errno : 0, "counters");
 	node_choose_store(0);
-	return true;
 }
 
 uint16_t node_port(uint32_t number)

@@ -24,8 +24,8 @@ struct frame {
 	uint8_t b[FRAME_BYTES];
 };
 
-/* Returns false after printing why this host cannot run BPF programs. */
-bool node_load(void);
+/* Exits if the program does not load. */
+void node_load(void);
 void node_free(void);
 
 /* The functions below are about store number 0, until another is chosen. Store n listens on port

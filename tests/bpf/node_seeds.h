@@ -92,8 +92,7 @@ static inline void keep_seed(const struct vector *v, void *ctx)
 			return 2;                                                                  \
 		netns_enter_new();                                                                 \
 		vectors_each((argv)[1], keep_seed, NULL);                                          \
-		if (!node_load())                                                                  \
-			return SKIP;                                                               \
+		node_load();                                                                       \
 		failed = cmocka_run_group_tests_name(name, tests, NULL, NULL);                     \
 		node_free();                                                                       \
 		failed ? 1 : 0;                                                                    \

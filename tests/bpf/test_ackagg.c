@@ -437,13 +437,16 @@ int main(void)
 	};
 	int failed = cmocka_run_group_tests_name("fold", native, NULL, NULL);
 
+	if (failed)
+		return 1;
+	need_bpf();
 	libbpf_set_print(NULL);
 	if (!load()) {
-		printf("skipped: the programs cannot be loaded: %s\n", strerror(errno));
-		return failed ? 1 : SKIP;
+		printf("the programs cannot be loaded: %s\n", strerror(errno));
+		return 1;
 	}
 	fill_maps();
-	failed += cmocka_run_group_tests_name("fold-programs", programs, NULL, NULL);
+	failed = cmocka_run_group_tests_name("fold-programs", programs, NULL, NULL);
 	ackagg_bpf__destroy(skel);
 	return failed ? 1 : 0;
 }

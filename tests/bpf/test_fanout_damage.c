@@ -205,15 +205,15 @@ static void attach(void)
 	    getsockopt(raw, SOL_SOCKET, SO_COOKIE, (void *)&skel->rodata->our_socket, &len))
 		exit(1);
 	if (fanout_bpf__load(skel)) {
-		printf("skipped: the program cannot be loaded: %s\n", strerror(errno));
-		exit(SKIP);
+		printf("the program cannot be loaded: %s\n", strerror(errno));
+		exit(1);
 	}
 	/* Not by the program that exports share: that one asks whose socket sends, and here none
 	 * does. */
 	if (clsact_attach(&hook, bpf_program__fd(skel->progs.xbd_fan_out), iface.index, TCX_EGRESS,
 			  &at_any)) {
-		printf("skipped: no TC filters here (sch_ingress, cls_bpf)\n");
-		exit(SKIP);
+		printf("the program cannot be attached as a TC filter\n");
+		exit(1);
 	}
 	if (setns(store_ns, CLONE_NEWNET))
 		exit(1);

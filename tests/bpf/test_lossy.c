@@ -205,7 +205,7 @@ int main(int argc, char **argv)
 	}
 	close(go[1]);
 	if (read(go[0], &c, 1) != 1)
-		return SKIP;
+		return 1;
 	snprintf(path, sizeof(path), "/proc/%d/ns/net", (int)pid);
 	ns = open(path, O_RDONLY | O_CLOEXEC);
 	ok = !netns_join("s0", "c0", pid, 1) && !netns_up("s0", 2, 1500) &&

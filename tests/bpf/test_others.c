@@ -159,10 +159,8 @@ static void folding_says_where_it_is_done_and_why_not_better(void **state)
 
 	link = attach_foreign("xdp_node", "s0");
 	open_host(&p, NET_ACKAGG_XDP, &info);
-	if (!info.ackagg) {
-		print_message("not here: %s\n", info.ackagg_why);
-		skip();
-	}
+	if (!info.ackagg)
+		fail_msg("no ACK aggregation: %s", info.ackagg_why);
 	assert_false(info.ackagg_xdp);
 	assert_non_null(strstr(info.ackagg_xdp_why, "another XDP program (xdp_node, id "));
 	assert_string_equal(info.ackagg_why, "");

@@ -129,7 +129,7 @@ static inline void hold_namespace(void)
 	}
 	close(ready[1]); /* a failure above ends the read */
 	if (read(ready[0], &c, 1) != 1)
-		exit(SKIP);
+		exit(1);
 	close(ready[0]);
 }
 

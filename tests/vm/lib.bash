@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash
 # Shared by the tests in emulated machines. Each is a script named by the sentence it proves; it exits
-# with 0 (holds), 1 (does not) or 77 (cannot be tried on this kernel or card; the reason is printed).
+# with 0 (holds) or 1 (does not). None skips: meson.build names a kernel and NICs that have what it needs.
 # Hosts are network namespaces: storage nodes n1, n2 ... and the exporting host `ex`. Their cards are on
 # one switch. Nothing is taken down at the end: the machine is.
 
@@ -25,14 +25,9 @@ fail() {
 	exit 1
 }
 
-skip() {
-	note "SKIP: $*"
-	exit 77
-}
-
 show_state() {
 	local status=$? log
-	[ $status != 0 ] && [ $status != 77 ] || exit $status
+	[ $status != 0 ] || exit 0
 	set +e
 	admin status
 	admin doctor

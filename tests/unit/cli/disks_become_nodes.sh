@@ -6,7 +6,6 @@
 set -u
 if [ -z "${XBD_ALONE:-}" ]; then
 	[ "$(id -u)" = 0 ] || { echo "SKIP: needs root"; exit 77; }
-	"$1" version --json | grep -q '"io_uring": "yes"' || { echo "SKIP: no io_uring here"; exit 77; }
 	XBD_ALONE=yes exec unshare --mount --net --pid --fork --kill-child --mount-proc "$0" "$@"
 fi
 xbd=$1

@@ -81,10 +81,6 @@ shards_of() {
 		python3 -c 'import json, sys; print(sum(n["shards"] for n in json.load(sys.stdin)["nodes"]))'
 }
 
-"$xbd" version --json | grep -q '"io_uring": "yes"' || {
-	echo "SKIP: no io_uring here"
-	exit 77
-}
 ok 'key 1, fingerprint' key new
 refused 'exists already and is not overwritten' key new
 for i in 1 2 3; do

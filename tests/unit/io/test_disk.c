@@ -171,11 +171,13 @@ static void registered_buffers_carry_transfers(void **state)
 	struct iovec areas[2] = {{a, 1 << 20}, {b, 1 << 20}};
 	struct io_disk_info info;
 
-	if (io_disk_register(disk, areas, 2)) {
+	if (io_uring_register_buffers(&loop.ring, areas, 2)) {
 		free(a), free(b), free(c);
 		print_message("memory cannot be registered here\n");
 		skip();
 	}
+	assert_int_equal(io_uring_unregister_buffers(&loop.ring), 0);
+	assert_int_equal(io_disk_register(disk, areas, 2), 0);
 	assert_int_equal(run(DISK_WRITE, 0, 0, 4096, a + (1 << 20) - 4096), 0);
 	assert_int_equal(run(DISK_READ, 0, 0, 4096, b + 4096), 0);
 	assert_memory_equal(b + 4096, a + (1 << 20) - 4096, 4096);
@@ -224,11 +226,15 @@ static void a_discard_gives_space_back_and_reads_as_zeroes(void **state)
 {
 	uint8_t *w = buffer(1 << 20, 8), *r = buffer(1 << 20, 0), *zero;
 	struct stat before, after;
+	int fd = open(path, O_RDWR | O_CLOEXEC);
+	int no_holes = fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, 4096);
 
-	if (!io_disk_get(disk)->discard) {
+	close(fd);
+	if (no_holes) {
 		free(w), free(r);
 		skip();
 	}
+	assert_true(io_disk_get(disk)->discard);
 	zero = calloc(1, 1 << 20);
 	assert_int_equal(run(DISK_WRITE, DISK_FUA, 1 << 20, 1 << 20, w), 0);
 	assert_int_equal(stat(path, &before), 0);
@@ -249,16 +255,16 @@ static bool make_device(char *name, size_t size)
 
 	if (control < 0)
 		return false;
-	snprintf(name, size, "/dev/loop%d", ioctl(control, LOOP_CTL_GET_FREE));
-	close(control);
-	dev = open(name, O_RDWR | O_CLOEXEC);
-	if (dev < 0)
-		return false;
 	c.fd = (uint32_t)open(path, O_RDWR | O_CLOEXEC);
-	err = ioctl(dev, LOOP_CONFIGURE, &c);
+	do { /* another process may take the free device first */
+		snprintf(name, size, "/dev/loop%d", ioctl(control, LOOP_CTL_GET_FREE));
+		dev = open(name, O_RDWR | O_CLOEXEC);
+		err = dev < 0 || ioctl(dev, LOOP_CONFIGURE, &c) ? errno : 0;
+	} while (err == EBUSY && dev >= 0 && !close(dev));
+	close(control);
 	close((int)c.fd);
 	if (!err) /* it goes away when the last program closes it */
-		err = io_disk_open(&disk, &loop, name, &(const char *){NULL});
+		assert_int_equal(io_disk_open(&disk, &loop, name, &(const char *){NULL}), 0);
 	close(dev);
 	return !err;
 }

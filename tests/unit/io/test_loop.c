@@ -264,8 +264,7 @@ static void files_can_be_registered_until_the_table_is_full(void **state)
 {
 	int index[LOOP_FILES];
 
-	if (!loop.files)
-		skip();
+	assert_true(loop.files); /* every supported kernel has sparse file tables */
 	for (unsigned i = 0; i < LOOP_FILES; i++) {
 		index[i] = loop_file_add(&loop, 0);
 		assert_true(index[i] >= 0);

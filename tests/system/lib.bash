@@ -110,22 +110,15 @@ by_length() {
 	fi
 }
 
-# Skip unless this machine runs XDP and TC programs and has AF_XDP. The probe uses nothing of xbd, so
-# after it a daemon that falls back to UDP is a failure.
+# Whether this machine runs XDP and TC programs, found out without xbd; if not, $no_bpf says why.
+has_bpf() {
+	no_bpf=$("$tree/scripts/lib/probe-bpf") && return 0
+	[ $? = 77 ] || fail "the probe for BPF is broken"
+	return 1
+}
+
 need_bpf() {
-	local why
-	clang -target bpf -O2 -x c -c -o "$tmp/probe.o" - <<-'END' || fail "clang cannot compile a BPF program"
-		__attribute__((section("xdp"))) int xdp_pass(void *packet) { return 2; }
-		__attribute__((section("tc"))) int tc_pass(void *packet) { return 0; }
-	END
-	why=$(unshare --net sh -es "$tmp/probe.o" 2>&1 <<-'END'
-		ip link add probe type veth peer name peer
-		ip link set probe xdpdrv object "$1" section xdp
-		tc qdisc add dev probe clsact
-		tc filter add dev probe ingress bpf direct-action object-file "$1" section tc
-		python3 -Sc 'import _socket; _socket.socket(44, _socket.SOCK_RAW)' # AF_XDP
-	END
-	) || skip "this machine lacks BPF or XDP: ${why##*$'\n'}"
+	has_bpf || skip "$no_bpf"
 }
 
 # One number of a daemon's counters: counter NODE JQ-PATH.

@@ -73,7 +73,12 @@ system_tests = [
     ['data_finds_the_size_that_gets_through', 'data_finds_the_size_that_gets_through', []],
     ['a_thin_volume_takes_no_space_for_what_is_empty', 'a_thin_volume_takes_no_space_for_what_is_empty', []],
     ['idle_costs_little', 'idle_costs_little', []],
-    ['what_was_released_keeps_working', 'what_was_released_keeps_working', []],
+    ['what_was_released_keeps_working', 'what_was_released_keeps_working', ['59fb146']],
+    ['what_74a02f9_released_keeps_working', 'what_was_released_keeps_working', ['74a02f9']],
+    ['released_commands_and_files_remain', 'released_commands_and_files_remain', []],
+    ['released_stores_share_a_machine', 'released_stores_share_a_machine', []],
+    ['released_etcd_keys_and_backups_keep_working', 'released_etcd_keys_and_backups_keep_working', []],
+    ['programs_built_for_released_libxbd_still_run', 'programs_built_for_released_libxbd_still_run', []],
     ['years_of_operation_do_no_harm', 'years_of_operation_do_no_harm', []],
     ['down_leaves_nothing', 'down_leaves_nothing', []],
     ['packages_leave_data_alone', 'packages_leave_data_alone', []],
@@ -85,6 +90,7 @@ system_tests = [
 alone_tests = [
     'a_standby_takes_over',
     'another_host_takes_over_at_once',
+    'writes_get_by_where_copies_do_not',
 ]
 
 # Further suites, with the names of their tests.
@@ -92,7 +98,9 @@ system_suites = {
     'full': [],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
     'packages': ['packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
-    'releases': ['what_was_released_keeps_working', 'years_of_operation_do_no_harm', 'packages_are_upgraded_under_load'],
+    'releases': ['what_was_released_keeps_working', 'what_74a02f9_released_keeps_working', 'released_commands_and_files_remain',
+        'released_stores_share_a_machine', 'released_etcd_keys_and_backups_keep_working',
+        'programs_built_for_released_libxbd_still_run', 'years_of_operation_do_no_harm', 'packages_are_upgraded_under_load'],
 }
 
 foreach t : system_tests

@@ -12,3 +12,30 @@ use_release() {
 released_lab() {
 	XBD_BUILD=$released lab "$@"
 }
+
+# still_there WHAT OLD NEW: every line of the file OLD, which is not empty, is in NEW.
+still_there() {
+	local gone
+	[ -s "$2" ] || fail "found no $1 in the release"
+	gone=$(comm -23 <(sort -u "$2") <(sort -u "$3"))
+	[ -z "$gone" ] || fail "released $1 that are gone: $(tr '\n' ' ' <<<"$gone")"
+	note "$(sort -u "$2" | wc -l) $1 are still there"
+}
+
+# The path and type of each value in a JSON text, with all array indexes as 0.
+json_keys() {
+	jq -r '[paths as $p | ($p | map(if type == "number" then "0" else . end) | join(".")) +
+		":" + (getpath($p) | type)] | unique[]'
+}
+
+# Start one etcd member on the exporting host, at $etcd. Afterwards $! is its process.
+etcd=etcd:http://127.0.0.1:2379
+start_etcd() {
+	local conf=/run/xbd-lab/$lab_name/xbd.conf
+	command -v etcd >/dev/null || skip "no etcd: run scripts/deps"
+	nsenter --net="/run/netns/xbdlab-$lab_name-export" -- etcd --data-dir "$tmp/etcd" --heartbeat-interval 20 \
+		--election-timeout 200 --listen-client-urls "${etcd#*:}" --advertise-client-urls "${etcd#*:}" >"$tmp/etcd.log" 2>&1 &
+	grep -q 'etcd = ' "$conf" || printf 'etcd = { copy_dir = "%s"; timeout_ms = 60000; };\n' "$tmp/copies" >>"$conf"
+	wait_until 60 lab enter export etcdctl --endpoints "${etcd#*:}" endpoint health >/dev/null 2>&1 ||
+		fail "etcd does not start: $(tail -n 5 "$tmp/etcd.log")"
+}

@@ -5,3 +5,6 @@ test('lib-on_loopback', find_program('on_loopback'), args: [xbd, xbdd, test_libr
 # A checked load, for the system tests.
 executable('xbd-lib-load', 'load.c', include_directories: include_directories('../../../include'), link_with: libxbd)
 test('lib-bench', find_program('on_loopback'), args: [xbd, xbdd, files('bench')], suite: 'unit', timeout: 120)
+# The compatibility test compiles this with each release's header; here it is for warnings and clang-tidy.
+executable('xbd-lib-interface', 'interface.c', include_directories: include_directories('../../../include'),
+    link_with: libxbd)

@@ -17,6 +17,7 @@ import time
 HEADER, SEAL, KEEP, PAUSE = 64, 36, 200, 0.0005
 TO_STORE = {1, 3, 5, 8, 10, 12, 14, 16, 18, 20, 22, 24, 26, 28, 30, 32, 34}
 PORT = 7117
+SO_RCVBUFFORCE = 33  # a type that is sent only once must not be dropped on a busy machine
 
 
 class Tape:
@@ -81,7 +82,7 @@ def main():
     signal.signal(signal.SIGUSR1, lambda *_: state.update(sending=True))
     signal.signal(signal.SIGTERM, lambda *_: state.update(ended=True))
     hear = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3))
-    hear.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8 << 20)
+    hear.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 128 << 20)
     hear.bind((port, 3))
     hear.settimeout(PAUSE)
     say = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)

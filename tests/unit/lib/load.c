@@ -4,8 +4,10 @@
  * at most one request at a time, so that the program knows what a read has to return.
  *
  * Usage: load CONFIG VOLUME SECONDS [KEY=VALUE...]
- * Ends with one line: "checked N reads, M writes", or "fenced" when another host has the volume.
+ * SIGTERM ends it early. Ends with one line: "checked N reads, M writes", or "fenced" when
+ * another host has the volume.
  */
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -36,6 +38,7 @@ static unsigned long long reads, writes;
 static uint64_t random_state = 88172645463325252ull;
 static int error;
 static bool ending;
+static volatile sig_atomic_t terminated;
 
 static uint32_t next_random(uint32_t below)
 {
@@ -134,6 +137,11 @@ static void print_line(void *arg, enum xbd_log_level level, const char *text)
 	fprintf(stderr, "%s\n", text);
 }
 
+static void handle_term(int signal)
+{
+	terminated = 1;
+}
+
 int main(int argc, char **argv)
 {
 	struct timespec ts;
@@ -141,6 +149,7 @@ int main(int argc, char **argv)
 
 	if (argc < 4)
 		return 2;
+	signal(SIGTERM, handle_term);
 	volume = xbd_new();
 	xbd_set_log(volume, print_line, NULL);
 	if (xbd_configure(volume, argv[1]) || set_all(argv + 4) || xbd_open(volume, argv[2], 0)) {
@@ -160,7 +169,7 @@ int main(int argc, char **argv)
 		if (n < 0)
 			return 1;
 		clock_gettime(CLOCK_MONOTONIC, &ts);
-		ending = ts.tv_sec >= until;
+		ending = terminated || ts.tv_sec >= until;
 	}
 	xbd_close(volume);
 	if (error == -XBD_EFENCED)

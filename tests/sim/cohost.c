@@ -111,17 +111,23 @@ void cohost_fill_config(struct sim *s, struct co_config *cfg, struct co_shard_co
 	cfg->nshards = s->opt.shards;
 	cfg->shard_blocks = XBD_RANGE_BLOCKS;
 	cfg->nnodes = s->opt.n + s->opt.witness;
-	cfg->ops_max = s->opt.co_ops;
-	cfg->lease_ms = s->opt.lease_ms;
-	cfg->lease_every_ms = s->opt.lease_ms / 6 ? s->opt.lease_ms / 6 : 1;
-	cfg->rest_after_ms = s->opt.idle_ms;
-	cfg->rest_every_ms = 2 * s->opt.lease_ms;
-	cfg->rto_min_us = s->opt.rto_us;
-	cfg->lag_ms = s->opt.lag_ms;
-	cfg->window_bytes = s->opt.window;
-	cfg->behind = s->opt.behind;
-	cfg->openings = s->opt.openings;
+	cfg->lease_max_ms = s->opt.lease_ms;
 	cfg->prng_seed = prng_next(&s->fault);
+}
+
+static void fill_settings(const struct options *o, struct co_config *cfg)
+{
+	cfg->ops_max = o->co_ops;
+	cfg->lease_ms = o->lease_ms;
+	cfg->lease_every_ms = o->renew_ms ? o->renew_ms : o->lease_ms / 6;
+	cfg->lease_min_ms = LEASE_LEAST_MS;
+	cfg->rest_after_ms = o->idle_ms;
+	cfg->rest_every_ms = 2 * o->lease_ms;
+	cfg->rto_min_us = o->rto_us;
+	cfg->lag_ms = o->lag_ms;
+	cfg->window_bytes = o->window;
+	cfg->behind = o->behind;
+	cfg->openings = o->openings;
 }
 
 /* A table that no process uses any more has open slots in it: a new one starts with none. */
@@ -163,6 +169,8 @@ void cohost_start_on(struct host *h, const struct co_standby_config *standby)
 
 	XBD_ASSERT(!h->alive);
 	cohost_fill_config(s, &cfg, shards);
+	host_configure(h);
+	fill_settings(&h->opt, &cfg);
 	cfg.ackagg = fold_table(h);
 	h->inst = s->instances++;
 	memset(cfg.owner.b, 0xc0, sizeof(cfg.owner.b));
@@ -264,6 +272,7 @@ static void hand_over(struct host *h)
 	co_shard_status(h->co, 0, &st);
 	co_counters(h->co, &n);
 	standby.released = st.epoch;
+	standby.hold_ms = co_next_hold_ms(h->co);
 	standby.wrote_in = h->sim->play && (h->wrote || n.writes) ? st.epoch : 0;
 	h->sim->total.handovers++;
 	co_close(h->co, host_now(h));

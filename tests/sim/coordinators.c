@@ -93,7 +93,7 @@ static void check_holdings(const struct host *h, unsigned k, uint8_t slot)
 static void check_window(const struct host *h, const struct co_shard *sh, uint8_t slot)
 {
 	const struct co_flow *f = &sh->replica[slot].flow;
-	uint64_t wire = 0, most = h->sim->opt.window;
+	uint64_t wire = 0, most = h->opt.window;
 
 	FOR_WRITES (sh, op)
 		if ((co_inflight_missing(op) & ~op->write.waiting) >> slot & 1)
@@ -164,6 +164,39 @@ static void check_coordinator(const struct host *h)
 				check_holdings(h, k, i);
 		}
 	}
+}
+
+static bool counts_lease_of(const struct host *h, unsigned k, const struct xbd_state *store)
+{
+	const struct co_shard *sh = &h->co->shards[k];
+
+	if (sh->phase != CO_SERVING || sh->epoch >= store->prom)
+		return false;
+	FOR_SLOTS (sh, i) {
+		const struct co_replica *r = &sh->replica[i];
+
+		if (r->leased_at && r->leased_at + r->grant_ns > host_now(h) &&
+		    uuid_equal(&r->identity.promised.store, &store->store))
+			return true;
+	}
+	return false;
+}
+
+void coordinators_check_promise(const struct host *node, const struct xbd_send *promised)
+{
+	struct sim *s = node->sim;
+	unsigned k = (unsigned)sim_shard_index(s, promised->shard);
+
+	/* an old copy of a disk may not know that it ever had an owner */
+	if (s->blind || !atlas_whole(node->disk))
+		return;
+	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
+		if (s->host[i].alive && s->host[i].co &&
+		    counts_lease_of(&s->host[i], k, promised->body))
+			sim_fail(s,
+				 "invariant 11: node %u promises a newer epoch while co %u counts "
+				 "its lease",
+				 node->id, s->host[i].inst);
 }
 
 void coordinators_check(struct sim *s)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What all hosts have: a clock of their own, pauses, turns of an event loop, deadlines. */
 #include "base/assert.h"
+#include "core/rules.h"
 #include "play.h"
 
 #define FAR (1000000 * MS) /* no deadline is looked at earlier than that */
@@ -25,6 +26,8 @@ uint64_t host_now(const struct host *h)
 {
 	int64_t t = (int64_t)h->sim->now;
 
+	if (h->stalled_clock && !XBD_RULE(A9_CLOCK))
+		return h->stalled_clock;
 	return h->offset + (uint64_t)(t + t * h->ppm / 1000000);
 }
 
@@ -48,6 +51,33 @@ void host_init(struct sim *s, uint8_t id)
 	*h = (struct host){.sim = s, .id = id, .slow = 1, .tick_at = NEVER};
 	h->offset = 1000 * MS + (uint64_t)prng_below(&s->fault, s->opt.skew_ms + 1) * MS;
 	h->ppm = drift ? (int32_t)prng_below(&s->fault, 2 * drift + 1) - (int32_t)drift : 0;
+}
+
+void host_configure(struct host *h)
+{
+	struct sim *s = h->sim;
+
+	h->opt = s->opt;
+	if (s->opt.vary && prng_percent(&s->hosts, s->opt.vary))
+		options_vary(&h->opt, &s->hosts);
+	if (h->lease_ms)
+		h->opt.lease_ms = h->lease_ms;
+}
+
+void host_stall(struct host *h, uint64_t until)
+{
+	h->stalled_clock = host_now(h);
+	h->paused_until = until;
+	TRACE(h->sim, "host %u stalls until %lu", h->id, (unsigned long)until);
+}
+
+void host_may_stall(struct host *h)
+{
+	struct sim *s = h->sim;
+
+	if (s->faulty && s->opt.stall && h->paused_until <= s->now &&
+	    prng_below(&s->hosts, 100000) < s->opt.stall)
+		host_stall(h, s->now + prng_exp(&s->hosts, s->opt.lease_ms * MS));
 }
 
 bool is_node(uint8_t host)
@@ -84,7 +114,10 @@ void host_touch(struct host *h)
 {
 	struct sim *s = h->sim;
 
-	if (!h->alive || h->turn_set)
+	if (!h->alive)
+		return;
+	host_may_stall(h);
+	if (h->turn_set)
 		return;
 	h->turn_set = true;
 	if (s->opt.turn_us || s->play) /* in a script much happens at the same moment */
@@ -140,6 +173,8 @@ void host_turn(struct host *h, const struct event *ev)
 		node_event(h, true);
 	else
 		cohost_turn(h);
+	if (h->paused_until <= h->sim->now)
+		h->stalled_clock = 0;
 	if (h->alive)
 		set_tick(h);
 }
@@ -152,5 +187,5 @@ void host_stop(struct host *h)
 	h->tick_at = NEVER;
 	h->turn_set = h->dies = false;
 	h->sim->due &= ~(1u << h->id);
-	h->paused_until = 0;
+	h->paused_until = h->stalled_clock = 0;
 }

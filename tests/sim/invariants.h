@@ -29,5 +29,7 @@ bool invariants_holds(const struct mdisk *d, unsigned shard, uint32_t block, uin
 
 /* coordinators.c: what coordinators believe (13), and that their queues are bounded. */
 void coordinators_check(struct sim *s);
+/* A node answers PROMISE with this message: no older owner may still count on its lease. */
+void coordinators_check_promise(const struct host *node, const struct xbd_send *promised);
 
 #endif

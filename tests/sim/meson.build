@@ -43,7 +43,7 @@ foreach o : ['n=3', 'witness=0', 'insync=0', 'real_store=0', 'shards=1', 'blocks
         'max_blocks=4', 'delay_us=200', 'store_us=100', 'lease_ms=100', 'lag_ms=200', 'rto_us=2000',
         'loss=0', 'straggle=0', 'late_us=0', 'cut=0', 'part_ms=0', 'slow_ms=0', 'fail_ms=0',
         'full_ms=0', 'standby=0', 'fold=0', 'replay=0', 'node_pause_ms=0', 'co_pause_ms=0', 'node_crash_ms=0',
-        'co_take_ms=0', 'co_crash_ms=0', 'jump_ms=0', 'node_down_ms=200', 'pause_ms=200', 'heal_ms=200', 'safety_ms=2000']
+        'vary=0', 'stall=0', 'co_take_ms=0', 'co_crash_ms=0', 'jump_ms=0', 'node_down_ms=200', 'pause_ms=200', 'heal_ms=200', 'safety_ms=2000']
     latency_args += ['--set', o]
 endforeach
 foreach name, faults : {
@@ -90,6 +90,7 @@ if not few
             '--must-find', 'A10_OWNER', '--must-find', 'A12_UUID', '--must-find', 'A15_DATA',
             '--must-find', 'A16_SYNC_FIRST', '--must-find', 'B2_ORDER', '--must-find', 'B4_WHOLE',
             '--must-find', 'C12_SOURCE', '--must-find', 'D3_INFLIGHT', '--must-find', 'D4_COMPLETE',
-            '--must-find', 'E1_WRITTEN', '--must-find', 'LINE_ENDS'],
+            '--must-find', 'E1_WRITTEN', '--must-find', 'LINE_ENDS',
+            '--must-find', 'A9_WAIT', '--must-find', 'A9_GRANTED', '--must-find', 'A9_CLOCK', '--must-find', 'A9_RESTART'],
         suite: 'sim', timeout: 600)
 endif

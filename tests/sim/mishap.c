@@ -19,6 +19,7 @@ bool host_dies(struct host *h)
 		h->dies = true;
 		s->dying |= 1u << h->id;
 	}
+	host_may_stall(h);
 	return h->dies;
 }
 
@@ -92,11 +93,13 @@ void mishap_room(struct sim *s, struct mdisk *d)
 void mishap_jump(struct sim *s)
 {
 	struct host *h = &s->host[prng_below(&s->fault, HOSTS_MAX)];
-	uint64_t lease = s->opt.lease_ms * MS;
+	uint64_t lease = s->opt.lease_ms * MS, longest = s->opt.vary ? 4 * lease : lease;
 
+	if (s->opt.vary)
+		lease /= 4;	   /* the shortest */
 	if (s->opt.drift_pct >= 5) /* it takes up all of it */
 		return;
-	if (!h->alive || s->now < h->jumped_at + 2 * lease)
+	if (!h->alive || s->now < h->jumped_at + 2 * longest)
 		return;
 	h->jumped_at = s->now;
 	h->offset += lease * (90 - 22 * s->opt.drift_pct) / 1000;

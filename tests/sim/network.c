@@ -122,6 +122,14 @@ static struct packet *damage(struct sim *s, const struct packet *p)
 	return q;
 }
 
+/* What a step sends after its process has stalled leaves when that runs again. */
+static uint64_t leaves_at(const struct sim *s, const struct packet *p)
+{
+	const struct host *h = &s->host[p->from < HOSTS_MAX ? p->from : 0];
+
+	return h->stalled_clock && h->paused_until > s->now && !s->play ? h->paused_until : s->now;
+}
+
 static void launch(struct sim *s, struct packet *p, uint8_t to)
 {
 	if (s->opt.flip && prng_below(&s->net, 10000) < s->opt.flip)
@@ -129,7 +137,7 @@ static void launch(struct sim *s, struct packet *p, uint8_t to)
 	else
 		p->refs++;
 	s->flying++;
-	sim_after(s, delay(s), EV_PACKET, to, 0, 0, p);
+	sim_at(s, leaves_at(s, p) + delay(s), EV_PACKET, to, 0, 0, p);
 }
 
 void network_release(struct sim *s, struct packet *p, uint8_t to)

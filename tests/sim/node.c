@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "invariants.h"
 #include "startup.h"
 #include "mishap.h"
 
@@ -13,6 +14,8 @@ static void on_send(void *ctx, uint32_t to, const struct xbd_send *m)
 	XBD_ASSERT(to < HOSTS_MAX);
 	if (host_dies(h))
 		return;
+	if (m->type == XBD_T_PROMISED && m->status == XBD_S_OK)
+		coordinators_check_promise(h, m);
 	network_send(h->sim, h->id, 1ull << to, m);
 }
 
@@ -46,10 +49,11 @@ static void ready(struct host *h)
 	struct replica_config cfg = {
 		.store = h->store,
 		.blocks = 1u << 20,
-		.lease_ms = s->opt.lease_ms,
+		.lease_ms = h->opt.lease_ms,
+		.lease_max_ms = s->opt.lease_ms,
 		.drift_pct = 10,
-		.ops_max = s->opt.node_ops,
-		.data_bytes = (uint64_t)s->opt.node_kib << 10,
+		.ops_max = h->opt.node_ops,
+		.data_bytes = (uint64_t)h->opt.node_kib << 10,
 		.witness = h->id == HOST_WITNESS,
 		.start_id = (uint32_t)prng_next(&s->fault),
 	};
@@ -70,6 +74,7 @@ void node_boot(struct host *h)
 	h->alive = true;
 	h->gen++;
 	version_choose(h);
+	host_configure(h);
 	memset(h->fence, 0, sizeof(h->fence));
 	shim_boot(h, ready);
 }

@@ -82,6 +82,28 @@ static void draw_clients(struct options *o, struct prng *p)
 	o->hang_up = o->nbd ? maybe(p, 1, 100) : 0;
 }
 
+static void draw_settings(struct options *o, struct prng *p)
+{
+	o->lag_ms = PICK(p, 10, 50, 200, 1000);
+	o->rto_us = PICK(p, 500, 2000, 2000, 10000);
+	o->behind = PICK(p, 1, 1, 3, 10, 1024);
+	o->window = PICK(p, 131072, 262144, 1048576, 4194304);
+	o->co_ops = PICK(p, 16, 32, 64);
+	o->node_ops = PICK(p, 32, 64, 128);
+	o->node_kib = PICK(p, 1024, 2048);
+}
+
+void options_vary(struct options *o, struct prng *p)
+{
+	draw_settings(o, p);
+	o->lease_ms = o->lease_ms * PICK(p, 1, 2, 4, 8, 16) / 4;
+	if (o->lease_ms < LEASE_LEAST_MS)
+		o->lease_ms = LEASE_LEAST_MS;
+	o->renew_ms = o->lease_ms / PICK(p, 3, 6, 10);
+	o->idle_ms = PICK(p, 0, 1, 20, 200);
+	o->openings = PICK(p, 0, 1);
+}
+
 static void draw_base(struct options *o, struct prng *p)
 {
 	o->n = 3;
@@ -97,13 +119,7 @@ static void draw_base(struct options *o, struct prng *p)
 	o->node_down_ms = PICK(p, 5, 50, 200, 1000, 3000);
 	o->pause_ms = PICK(p, 5, 50, 200, 1000);
 	o->heal_ms = PICK(p, 5, 50, 200, 1000);
-	o->lag_ms = PICK(p, 10, 50, 200, 1000);
-	o->rto_us = PICK(p, 500, 2000, 2000, 10000);
-	o->behind = PICK(p, 1, 1, 3, 10, 1024);
-	o->window = PICK(p, 131072, 262144, 1048576, 4194304);
-	o->co_ops = PICK(p, 16, 32, 64);
-	o->node_ops = PICK(p, 32, 64, 128);
-	o->node_kib = PICK(p, 1024, 2048);
+	draw_settings(o, p);
 	o->fence = maybe(p, 500, 950);
 	o->skew_ms = maybe(p, 1, 100000);
 	o->drift_pct = maybe(p, 1, 4);
@@ -301,6 +317,14 @@ static void draw_standbys(struct options *o, uint64_t seed)
 	o->standby = prng_percent(&p, 15) ? PICK(&p, 50, 100) : 0;
 }
 
+static void draw_hosts(struct options *o, uint64_t seed, bool calm)
+{
+	struct prng p = prng_make(seed, 16);
+
+	o->vary = !calm && prng_percent(&p, 50) ? PICK(&p, 30, 100) : 0;
+	o->stall = !calm && prng_percent(&p, 50) ? PICK(&p, 30, 100, 300) : 0;
+}
+
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 {
 	draw_scenario(o, seed, sc);
@@ -311,6 +335,7 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 	draw_trims(o, seed);
 	draw_rest(o, seed);
 	draw_standbys(o, seed);
+	draw_hosts(o, seed, sc == SC_calm);
 }
 
 bool options_set(struct options *o, const char *text)

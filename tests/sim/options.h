@@ -72,9 +72,12 @@
 	X(roll_ms, "disk replaced by an old copy of itself")                                       \
 	X(jump_ms, "a clock jumps ahead")                                                          \
 	X(cut, "a process dies between two of its effects, of 100000")                             \
+	X(stall, "a process stalls between two of its steps or effects, of 100000")                \
+	X(vary, "hosts that start with settings of their own, of 100")                             \
 	X(skew_ms, "clocks differ by up to")                                                       \
 	X(drift_pct, "clocks run differently by up to")                                            \
 	X(lease_ms, "lease")                                                                       \
+	X(renew_ms, "leases are renewed that often; 0 = six times a lease")                        \
 	X(idle_ms, "a coordinator without requests rests after that long; 0 = its default")        \
 	X(lag_ms, "patience with a replica")                                                       \
 	X(rto_us, "shortest retransmission time")                                                  \
@@ -84,6 +87,8 @@
 	X(co_ops, "operations a coordinator has room for")                                         \
 	X(node_ops, "operations a replica has room for")                                           \
 	X(node_kib, "memory for data in a replica")
+
+#define LEASE_LEAST_MS 20u /* of any host */
 
 struct options {
 #define X(name, text) uint32_t name;
@@ -122,6 +127,9 @@ const char *scenario_name(enum scenario sc);
 
 /* Draw the options of a seed. */
 void options_draw(struct options *o, uint64_t seed, enum scenario sc);
+/* Draw the settings of one start of one host anew. */
+struct prng;
+void options_vary(struct options *o, struct prng *p);
 /* Set one by "name=value". False = no such option. */
 bool options_set(struct options *o, const char *text);
 void options_print(const struct options *o, FILE *f);

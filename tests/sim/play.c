@@ -117,6 +117,18 @@ static void skip_to_the_last(struct play *p)
 		the_co(p)->co->shards[0].writes.seq = XBD_SEQ_MAX - p->a.number;
 }
 
+static void skip_to_last_requests(struct play *p)
+{
+	if (serves(p))
+		the_co(p)->co->shards[0].request_number = XBD_SEQ_MAX - p->a.number;
+}
+
+static void skip_to_last_epochs(struct play *p)
+{
+	if (serves(p))
+		the_co(p)->co->shards[0].seen_epoch = XBD_EPOCH_MAX - p->a.number;
+}
+
 static void find(struct play *p, bool passes)
 {
 	for (uint32_t i = 0; i < NODES_MAX; i++)
@@ -269,11 +281,15 @@ static void still_hold(struct play *p)
 	X("CO close", close_volume, NULL, "gives the volume up")                                   \
 	X("CO skip NUMBER versions", skip_numbers, NULL, "as if it had written so often")          \
 	X("CO is left with NUMBER versions", skip_to_the_last, NULL, "in its epoch")               \
+	X("CO is left with NUMBER request numbers", skip_to_last_requests, NULL, "in its epoch")   \
+	X("CO is left with NUMBER epochs", skip_to_last_epochs, NULL, "for its next openings")     \
 	X("HOSTS crash", play_crash, NULL, "what is not durable is lost")                          \
 	X("power of NODES fail", play_power_fails, NULL,                                           \
 	  "any part of what is not durable survives")                                              \
 	X("volume has NUMBER blocks", play_volume_size, NULL, "for coordinators that start now")   \
 	X("HOSTS fall asleep", play_fall_asleep, NULL, "events wait")                              \
+	X("HOSTS stall", play_stall, NULL, "the same, just after it has read its clock")           \
+	X("HOSTS use leases of NUMBER ms", play_set_lease, NULL, "from the next start on")         \
 	X("HOSTS wake", play_wake, NULL, "... and come now")                                       \
 	X("NODES boot", play_boot, NULL, "after a crash")                                          \
 	X("NODES lose its disk", play_lose_disk, NULL, "and get a blank one; boot them")           \

@@ -9,6 +9,18 @@ void play_fall_asleep(struct play *p)
 		h->paused_until = NEVER;
 }
 
+void play_stall(struct play *p)
+{
+	FOR_HOSTS (p, h)
+		host_stall(h, NEVER);
+}
+
+void play_set_lease(struct play *p)
+{
+	FOR_HOSTS (p, h)
+		h->lease_ms = p->a.number;
+}
+
 void play_keep(struct play *p, const struct event *ev)
 {
 	if (p->nkept == PLAY_KEPT)

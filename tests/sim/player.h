@@ -140,6 +140,8 @@ void play_wrong(struct play *p, const char *fmt, ...) __attribute__((format(prin
 
 /* play_hosts.c */
 void play_fall_asleep(struct play *p);
+void play_stall(struct play *p);
+void play_set_lease(struct play *p);
 void play_wake(struct play *p);
 void play_crash(struct play *p);
 void play_power_fails(struct play *p);

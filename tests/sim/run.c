@@ -92,6 +92,7 @@ static void set_up(struct sim *s)
 	s->net = prng_make(s->seed, 2);
 	s->fault = prng_make(s->seed, 3);
 	s->work = prng_make(s->seed, 4);
+	s->hosts = prng_make(s->seed, 17);
 	s->net.still = s->fault.still = s->work.still = s->play != NULL;
 	arena_reset(&s->arena);
 	calendar_clear(&s->cal);

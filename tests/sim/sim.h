@@ -68,11 +68,14 @@ struct host {
 	struct sim *sim;
 	uint8_t id;
 	bool alive;
-	uint32_t gen;	       /* incarnation: raised by every start and stop */
-	uint64_t offset;       /* of its clock, ns */
-	int32_t ppm;	       /* its clock runs faster by */
-	uint64_t paused_until; /* virtual */
-	uint64_t tick_at;      /* virtual time of the calendar's valid EV_TICK; NEVER = none */
+	uint32_t gen;		/* incarnation: raised by every start and stop */
+	uint64_t offset;	/* of its clock, ns */
+	int32_t ppm;		/* its clock runs faster by */
+	uint64_t paused_until;	/* virtual */
+	uint64_t stalled_clock; /* as read before a stall in this turn; 0 = there was none */
+	struct options opt;	/* its settings in this start */
+	uint32_t lease_ms;	/* ... as a script has set it; 0 = as drawn */
+	uint64_t tick_at;	/* virtual time of the calendar's valid EV_TICK; NEVER = none */
 	uint32_t tick_gen;
 	bool turn_set;
 	bool dies;	    /* halfway through this step: see host_dies */
@@ -109,7 +112,7 @@ struct sim {
 	struct options opt;
 	uint64_t seed, now;
 	enum scenario scenario;
-	struct prng net, fault, work, host_answer, path, version;
+	struct prng net, fault, work, host_answer, path, version, hosts;
 	struct calendar cal;
 	uint32_t due; /* hosts whose turn comes before anything else */
 	struct arena arena;
@@ -199,6 +202,12 @@ void sim_after(struct sim *s, uint64_t delay, enum event_kind kind, uint8_t host
 	       uint32_t arg, void *ptr);
 uint64_t host_now(const struct host *h);
 void host_init(struct sim *s, uint8_t id);
+/* A process starts: which settings does it have? */
+void host_configure(struct host *h);
+/* It stands still in the middle of a turn, after it has read the clock. */
+void host_stall(struct host *h, uint64_t until);
+/* ... perhaps: asked between any two steps and effects. */
+void host_may_stall(struct host *h);
 /* An event was handled: the turn ends soon, the deadline may be another. */
 void host_touch(struct host *h);
 /* The turn of a host that does not gather events is due at once, as *ev. */

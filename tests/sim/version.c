@@ -25,6 +25,8 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 		m->count = 0;
 	if (m->type == XBD_T_LEASED && (h->earlier || sender_is_earlier))
 		m->commit &= ~(uint64_t)XBD_KNOWS_REST;
+	if (m->type == XBD_T_PROMISED && sender_is_earlier)
+		m->commit = 0;
 	if (m->type == XBD_T_LEASE && h->earlier)
 		m->ver2 = 0;
 	if (m->type == XBD_T_INFO_R && sender_is_earlier)

@@ -337,6 +337,8 @@ bool client_has_work(const struct client *c)
 
 void client_submit(struct client *c, struct co_req *req)
 {
+	/* After a stall, the time of this iteration would revive leases that have expired. */
+	loop_update_clock(c->loop);
 	if (c->has_queue)
 		request_queue_submit(&c->queue, client_now(c), req);
 	else

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "client/private.h"
+#include "core/epochs.h"
 
 static const char *const event_names[CO_EVENT_END] = {
 	[CO_EVENT_OPENING] = "opening",
@@ -191,6 +192,8 @@ void client_log_event(struct client *c, enum co_event what, uint32_t shard, uint
 	switch (what) {
 	case CO_EVENT_OPENING:
 		client_info(c, "shard %u: opening with epoch %llu", shard, n);
+		if (epoch_warning(arg))
+			client_warn(c, "shard %u: %s", shard, epoch_warning(arg));
 		break;
 	case CO_EVENT_SERVING:
 		client_info(c, "shard %u: serving in epoch %llu", shard, n);

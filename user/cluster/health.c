@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cluster/daemons.h"
+#include "core/epochs.h"
 
 const char *health_word(enum health h)
 {
@@ -98,6 +99,10 @@ static enum health health_of_export(const json_t *answer)
 
 		health_count_copies(shard, &n);
 		h = health_of_copies(&n);
+		if (daemon_number(shard, "epoch") >= EPOCH_READ_ONLY)
+			h = HEALTH_DOWN;
+		else if (daemon_number(shard, "epoch") >= EPOCH_WARN && h == HEALTH_GOOD)
+			h = HEALTH_DEGRADED;
 		worst = h > worst ? h : worst;
 	}
 	return worst;

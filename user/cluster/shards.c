@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "cluster/ask.h"
 #include "cluster/text.h"
+#include "core/epochs.h"
 #include "core/record.h"
 
 #define RETIRE_TIMEOUT_MS 10000 /* dropping many blocks takes a store longer */
@@ -268,7 +269,7 @@ static int raise_epoch(struct cluster *cl, const struct meta_node *n, const stru
 			call->err ? wire_call_error(call) : "runs an older version of xbd");
 	if (call->info.ended >= *epoch)
 		*epoch = call->info.ended + 1;
-	if (*epoch >= XBD_EPOCH_MAX)
+	if (*epoch >= EPOCH_READ_ONLY)
 		return cluster_fail(cl, -ENOSPC,
 				    "node %s (%s) held a shard that has used up all epochs",
 				    n->name, n->addr);

@@ -11,6 +11,7 @@
 #include "cluster/balance.h"
 #include "cluster/copies.h"
 #include "cluster/volume.h"
+#include "core/epochs.h"
 #include "nbd/credentials.h"
 #include "nbd/server.h"
 
@@ -85,6 +86,18 @@ static void warn_of_copies(const struct about *a, const char *node, const struct
 		json_object_set_new(json_array_get(a->warnings, i), "passes", json_true());
 }
 
+static void warn_of_epochs(struct about a, const struct copies *copies)
+{
+	uint32_t highest = 0;
+
+	for (uint32_t i = 0; i < copies->v->nshards; i++)
+		if (copies_epoch(copies, i) > highest)
+			highest = copies_epoch(copies, i);
+	a.level = highest >= EPOCH_READ_ONLY ? HEALTH_DOWN : HEALTH_DEGRADED;
+	if (epoch_warning(highest))
+		add_warning(&a, "%s", epoch_warning(highest));
+}
+
 void cluster_warn_copies(json_t *warnings, const struct nodes *nodes, const struct copies *copies,
 			 enum health level)
 {
@@ -92,6 +105,7 @@ void cluster_warn_copies(json_t *warnings, const struct nodes *nodes, const stru
 	struct about a = about_volume(warnings, copies->v);
 	bool owned = copies_are_owned(copies);
 
+	warn_of_epochs(a, copies);
 	if (level > a.level)
 		a.level = level;
 	if (t) {

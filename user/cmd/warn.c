@@ -8,6 +8,7 @@
 #include "cluster/daemons.h"
 #include "cluster/health.h"
 #include "cmd/cause.h"
+#include "core/epochs.h"
 #include "keys/keys.h"
 
 #define SPACE_LOW_PERCENT 10
@@ -94,6 +95,23 @@ static void check_phase(struct warn *w, const json_t *answer)
 			    "requests wait until the volume is open (%s): this needs a majority of "
 			    "the replicas of every shard",
 			    p);
+}
+
+/* True = none is left, which is then why requests wait. */
+static bool check_epochs(struct warn *w, const json_t *answer)
+{
+	const json_t *shard;
+	long long highest = 0;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, "shards"), i, shard)
+	{
+		if (daemon_number(shard, "epoch") > highest)
+			highest = daemon_number(shard, "epoch");
+	}
+	if (epoch_warning((uint64_t)highest))
+		add_warning(w, "%s", epoch_warning((uint64_t)highest));
+	return highest >= XBD_EPOCH_MAX && !strcmp(warn_phase(answer), "opening");
 }
 
 /* What is said about one node's replicas of all shards of an export. */
@@ -369,6 +387,8 @@ static void check_daemon(struct warn *w, const json_t *d)
 	if (!strcmp(w->kind, "export")) {
 		const char *gone = daemon_text(json_object_get(answer, "net"), "address_why");
 
+		if (check_epochs(w, answer))
+			return;
 		check_phase(w, answer);
 		if (*gone) /* the cause of all that replicas lack */
 			add_warning(w,

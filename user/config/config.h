@@ -151,7 +151,7 @@ struct xbd_conf {
 	X("node", "witness", node.witness, BOOL, "false", 0, 0, NULL,                              \
 	  "this node votes but never holds data")                                                  \
 	X("node", "lease_ms", node.lease_ms, NUMBER, "600", 50, 60000, NULL,                       \
-	  "longest read lease granted, milliseconds")                                              \
+	  "read lease granted, milliseconds; exports count at most 600 of them")                   \
 	X("node", "frames", node.frames, NUMBER, "4096", 256, 262144, NULL,                        \
 	  "packet buffers per AF_XDP queue")                                                       \
 	X("node", "queues", node.queues, QUEUES, "", 0, 0, NULL,                                   \
@@ -214,7 +214,8 @@ struct xbd_conf {
 	X("export", "transport", export.transport, CHOICE, "auto", 0, 0, "auto|xdp|udp",           \
 	  "how packets come in: auto takes XDP where it works, UDP else; xdp fails")               \
 	X("export", "lease_ms", export.lease_ms, NUMBER, "600", 50, 60000, NULL,                   \
-	  "read lease asked for, milliseconds: a host that died blocks the volume that long")      \
+	  "a volume is suspended after that many milliseconds without leases; standbys take over " \
+	  "then")                                                                                  \
 	X("export", "lease_every_ms", export.lease_every_ms, NUMBER, "100", 10, 20000, NULL,       \
 	  "how often leases are renewed, milliseconds; well below lease_ms")                       \
 	X("export", "lag_ms", export.lag_ms, NUMBER, "1000", 10, 600000, NULL,                     \

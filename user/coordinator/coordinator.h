@@ -112,6 +112,8 @@ struct co_config {
 	uint32_t ops_max;		      /* operations in flight; 0 = 4096 */
 	uint32_t lease_ms;		      /* 0 = 600 */
 	uint32_t lease_every_ms;	      /* 0 = 100 */
+	uint32_t lease_min_ms;		      /* that any store grants; 0 = XBD_LEASE_MIN_MS */
+	uint32_t lease_max_ms;	/* that all wait for after a start; 0 = XBD_LEASE_MAX_MS */
 	uint32_t rest_after_ms; /* no requests for that long: does without leases; 0 = 3000 */
 	uint32_t rest_every_ms; /* ... and asks whether the stores are there; 0 = 10000 */
 	uint32_t rto_min_us;	/* 0 = 2000 */
@@ -257,7 +259,8 @@ bool co_is_outdated(const struct co *co);
 /* True when a newer owner fenced this coordinator: every request fails with -XBD_EFENCED. */
 bool co_is_fenced(const struct co *co);
 
-/* Requests may be submitted at any time; they wait while the volume is opening or suspended. */
+/* Requests may be submitted at any time; they wait while the volume is opening or suspended. now_ns
+ * must be read after the client has made the request: it decides which leases count. */
 void co_submit(struct co *co, uint64_t now_ns, struct co_req *req);
 /* A decoded message (side CLIENT) from node index `node`. */
 void co_receive(struct co *co, uint64_t now_ns, uint32_t node, const struct xbd_msg *m);

@@ -205,6 +205,10 @@ static void set_defaults(struct co *co)
 		cfg->window_bytes = 32u << 20;
 	if (!cfg->openings)
 		cfg->openings = OPENINGS;
+	if (!cfg->lease_min_ms)
+		cfg->lease_min_ms = XBD_LEASE_MIN_MS;
+	if (!cfg->lease_max_ms)
+		cfg->lease_max_ms = XBD_LEASE_MAX_MS;
 	co->turns.most = cfg->openings;
 	co->lease_ns = (cfg->lease_ms ? cfg->lease_ms : LEASE_MS) * NS_MS;
 	co->lease_every_ns = (cfg->lease_every_ms ? cfg->lease_every_ms : LEASE_EVERY_MS) * NS_MS;

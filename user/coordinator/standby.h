@@ -17,6 +17,7 @@ struct co_standby_config {
 	bool may_ask;	   /* a living owner is asked to hand over when clients wait */
 	uint32_t wrote_in; /* clients of this host have written: its last epoch; else 0 */
 	uint32_t released; /* the epoch that this host has just handed over; else 0 */
+	uint32_t hold_ms;  /* co_next_hold_ms() of the coordinator that did; else 0 */
 };
 
 /* In place of co_open. Requests may be submitted: they wait, and count as clients that wait. */
@@ -49,6 +50,8 @@ enum co_handover {
 };
 /* Has a standby asked for the volume just now? A tick is due when that changes by itself. */
 enum co_handover co_handover_state(const struct co *co);
+/* How long this host keeps the volume when it gets it back after this handover. */
+uint32_t co_next_hold_ms(const struct co *co);
 /* After co_close: gives back the buffers that slow replicas still needed. Only co_free follows. */
 void co_leave(struct co *co);
 

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/submit.h"
 
+#include "coordinator/liveness/lease.h"
 #include "coordinator/read/read.h"
 #include "coordinator/read/trim.h"
 #include "coordinator/state/awake.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/operation.h"
 #include "coordinator/write/write.h"
+#include "core/epochs.h"
 
 static void start_operation(struct co_op *op)
 {
@@ -62,7 +64,12 @@ static void find_blocks(struct co *co, struct co_req *req)
 		req->count = co->cfg.shard_blocks - req->block;
 }
 
-/* True = the request has become an operation. */
+static bool is_change(const struct co_req *req)
+{
+	return req->kind == CO_WRITE || req->kind == CO_TRIM || req->kind == CO_ZERO;
+}
+
+/* True = the request has become an operation, or has ended. */
 static bool begin_operation(struct co *co, struct co_req *req)
 {
 	struct co_shard *sh = &co->shards[req->shard];
@@ -70,6 +77,10 @@ static bool begin_operation(struct co *co, struct co_req *req)
 
 	if (sh->phase != CO_SERVING)
 		return false;
+	if (sh->epoch >= EPOCH_READ_ONLY && is_change(req)) {
+		co_finish(co, req, -EROFS);
+		return true;
+	}
 	op = co_op_get(sh, req);
 	if (!op)
 		return false;
@@ -108,6 +119,7 @@ void co_submit(struct co *co, uint64_t now_ns, struct co_req *req)
 	} else {
 		co_disturb(co);
 		find_blocks(co, req);
+		co_lease_refresh(&co->shards[req->shard]);
 		if (co->waiting.first || co_op_has_unblocked(co) || !begin_operation(co, req))
 			co_requests_append(&co->waiting, req);
 	}

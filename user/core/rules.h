@@ -27,7 +27,11 @@
 	X(A9_CHECK, "a read is answered only if a majority of leases is still valid")              \
 	X(A9_ASKED, "an owner that rested has no lease before it asked for one again")             \
 	X(A9_WAIT, "a promise to another owner waits for the end of the lease")                    \
+	X(A9_GRANTED, "an owner counts the lease that a store grants, not the one it wants")       \
+	X(A9_RESTART, "a restarted store waits for the longest lease, whatever it grants now")     \
+	X(A9_CLOCK, "the clock is read after a message or request has arrived")                    \
 	X(A10_OWNER, "one epoch is promised to one owner")                                         \
+	X(A11_NUMBERS, "a new epoch begins before the numbers of requests wrap")                   \
 	X(A12_UUID, "quorums count store UUIDs: a blank store is no member")                       \
 	X(A13_JOINT, "a record needs majorities of both old and new members")                      \
 	X(A14_JOIN_RECORD, "JOIN replaces a record that is not in the lineage")                    \
@@ -56,6 +60,7 @@
 	X(S4_YIELDS, "a standby gives way to another host that has come first")                    \
 	X(S5_RELEASED, "a host that has handed over lets the one that asked come first")           \
 	X(S6_WRITTEN, "no handover to clients that wrote before others did")                       \
+	X(S7_HOLD, "an owner keeps a volume for a while if it goes back and forth")                \
 	X(R1_LONGER,                                                                               \
 	  "a shard that the stores know to be longer than the catalogue says is not opened")       \
 	X(R2_MEMBERS, "a member for which the catalogue has no node is noticed")                   \

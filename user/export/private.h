@@ -21,6 +21,7 @@ struct export_standby {
 	uint32_t *epoch;     /* by shard: in which this host had the volume last */
 	uint32_t nepochs;    /* 0 = it never had it */
 	uint32_t released;   /* as in struct co_standby_config */
+	uint32_t hold_ms;    /* likewise */
 	uint64_t since_ns;   /* it stands by since then */
 	uint32_t digest;     /* of the record that the client was opened by */
 	uint64_t look_at_ns; /* the record is not looked up again before */

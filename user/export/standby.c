@@ -72,6 +72,7 @@ static struct co_standby_config make_config(const struct export *x, bool writer_
 		.may_ask = cfg->standby_named || s->nepochs || summoned,
 		.wrote_in = writer_waits && !summoned && s->nepochs ? s->epoch[0] : 0,
 		.released = s->released,
+		.hold_ms = s->hold_ms,
 	};
 }
 
@@ -264,6 +265,7 @@ static void run_leaver(struct export *x)
 	remember_epochs(x);
 	nbd_server_note_writers(x->nbd);
 	s->released = !fenced && s->nepochs ? s->epoch[0] : 0;
+	s->hold_ms = fenced ? 0 : co_next_hold_ms(x->client.co);
 	stand_by_again(x, !fenced);
 	if (!fenced)
 		log_info("the volume is handed over to a standby that asked for it: standing by");

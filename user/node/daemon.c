@@ -200,6 +200,8 @@ static int start_replica(struct node_daemon *d)
 	cfg.blocks = info.slots;
 	snprintf(cfg.name, sizeof(cfg.name), "%s", n->name);
 	cfg.machine = machine_number(MACHINE_ID_FILE);
+	loop_update_clock(
+		&d->daemon.loop); /* leases of the last start are waited for from now on */
 	d->replica = replica_new(&cfg, &node_replica_ops, d, node_now(d));
 	if (!d->replica)
 		return log_failed(-ENOMEM, "operations (ops_max, data_memory)", NULL);

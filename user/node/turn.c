@@ -21,8 +21,11 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 {
 	struct node_daemon *d = ctx;
 
-	if (d->replica && !d->daemon.stopping)
-		replica_receive(d->replica, node_now(d), m);
+	if (!d->replica || d->daemon.stopping)
+		return;
+	/* The process may have stalled in this iteration: its old time would backdate a lease. */
+	loop_update_clock(&d->daemon.loop);
+	replica_receive(d->replica, node_now(d), m);
 }
 
 void node_log_net(struct node_daemon *d)

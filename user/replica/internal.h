@@ -122,7 +122,9 @@ struct replica {
 	struct store *store;
 	struct store_info info; /* as of start */
 	uint64_t boot;		/* XBD_BOOT of this start */
-	uint64_t now, start_ns, lease_ns, grace_ns;
+	uint64_t now, start_ns;
+	uint64_t grace_ns;	 /* a lease, and what clocks may drift meanwhile */
+	uint64_t start_grace_ns; /* ... of any lease that an earlier start may have granted */
 	struct replica_counters counters;
 
 	uint16_t index[XBD_SHARDS_MAX]; /* shard id -> place in `shards` + 1 */

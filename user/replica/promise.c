@@ -21,6 +21,7 @@ static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t
 		.sender = state.slot,
 		.shard = sh->id,
 		.ver = ver,
+		.commit = r->cfg.lease_ms,
 		.stamp = stamp,
 		.body = &state,
 		.body_len = sizeof(state),

@@ -276,13 +276,28 @@ static int load_shards(struct replica *r)
 		sh->commit_point = state->comp;
 		sh->promised_before = state->prom;
 		if (!uuid_zero(&state->owner)) {
-			sh->lease_until = r->now + r->grace_ns;
+			sh->lease_until = r->now + r->start_grace_ns;
 			sh->rests_until = r->now + XBD_HEARD_REST_MS * NS_MS;
 		}
 		r->ops.fence(r->ctx, ids[i], state->prom);
 	}
 	free(ids);
 	return 0;
+}
+
+/* The last start may have had another lease_ms. Owners count at most lease_max_ms of it. */
+static void set_lease(struct replica *r)
+{
+	struct replica_config *cfg = &r->cfg;
+	uint64_t ns_per_ms = NS_MS + NS_MS * (cfg->drift_pct ? cfg->drift_pct : 10) / 100;
+
+	if (!cfg->lease_max_ms)
+		cfg->lease_max_ms = XBD_LEASE_MAX_MS;
+	if (!cfg->lease_ms)
+		cfg->lease_ms = XBD_LEASE_MAX_MS;
+	r->grace_ns = r->start_grace_ns = cfg->lease_ms * ns_per_ms;
+	if (cfg->lease_ms < cfg->lease_max_ms && XBD_RULE(A9_RESTART))
+		r->start_grace_ns = cfg->lease_max_ms * ns_per_ms;
 }
 
 static void set_config(struct replica *r, const struct replica_config *cfg)
@@ -292,8 +307,7 @@ static void set_config(struct replica *r, const struct replica_config *cfg)
 	r->requests_max = cfg->ops_max ? cfg->ops_max : REQUESTS_MAX;
 	if (!r->cfg.data_bytes)
 		r->cfg.data_bytes = 64u << 20;
-	r->lease_ns = (cfg->lease_ms ? cfg->lease_ms : 600) * NS_MS;
-	r->grace_ns = r->lease_ns + r->lease_ns * (cfg->drift_pct ? cfg->drift_pct : 10) / 100;
+	set_lease(r);
 	for (r->hash_mask = 16; r->hash_mask < r->requests_max; r->hash_mask *= 2)
 		;
 	r->hash_mask--;

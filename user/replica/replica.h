@@ -52,14 +52,15 @@ struct replica_ops {
 };
 
 struct replica_config {
-	struct store *store; /* open; borrowed */
-	uint64_t blocks;     /* capacity, for INFO */
-	uint32_t lease_ms;   /* 0 = 600: longest lease granted */
-	uint32_t drift_pct;  /* 0 = 10: clocks may differ by that much */
-	uint32_t ops_max;    /* operations in assembly or on disk; 0 = 1024 */
-	uint64_t data_bytes; /* memory for data of operations; 0 = 64 MiB */
-	bool witness;	     /* epoch records only, never data */
-	uint32_t start_id;   /* random: tells this start from any other (XBD_BOOT) */
+	struct store *store;   /* open; borrowed */
+	uint64_t blocks;       /* capacity, for INFO */
+	uint32_t lease_ms;     /* 0 = 600: lease granted */
+	uint32_t lease_max_ms; /* 0 = XBD_LEASE_MAX_MS; the same in every start */
+	uint32_t drift_pct;    /* 0 = 10: clocks may differ by that much */
+	uint32_t ops_max;      /* operations in assembly or on disk; 0 = 1024 */
+	uint64_t data_bytes;   /* memory for data of operations; 0 = 64 MiB */
+	bool witness;	       /* epoch records only, never data */
+	uint32_t start_id;     /* random: tells this start from any other (XBD_BOOT) */
 	char name[XBD_NAME_MAX + 1];
 	uint64_t machine; /* for INFO: the same for all nodes of one; 0 = not known */
 };
@@ -97,6 +98,7 @@ void replica_free(struct replica *r);
 struct iovec;
 unsigned replica_list_buffers(struct replica *r, struct iovec *areas, unsigned max);
 
+/* now_ns must be read after the message has arrived: a lease runs from then on. */
 void replica_receive(struct replica *r, uint64_t now_ns, const struct xbd_msg *m);
 /* Deadlines that passed. */
 void replica_tick(struct replica *r, uint64_t now_ns);

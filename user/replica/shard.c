@@ -112,7 +112,7 @@ void replica_extend_lease(struct replica *r, struct replica_shard *sh, const str
 	uint64_t rest_ms = m->h.ver2 < XBD_REST_MAX_MS ? m->h.ver2 : XBD_REST_MAX_MS;
 
 	XBD_ASSERT(m->h.type == XBD_T_LEASE);
-	if (!rest_ms)
+	if (!rest_ms && sh->lease_until < r->now + r->grace_ns) /* the wait after a start stays */
 		sh->lease_until = r->now + r->grace_ns;
 	sh->rests_until = r->now + rest_ms * NS_MS;
 	sh->leased_at = sh->heard_at = r->now;

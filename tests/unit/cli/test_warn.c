@@ -130,6 +130,15 @@ static void test_phases(void **state)
 	warns("[" HEAD "\"x\":1}}]", "requests wait", NULL);
 }
 
+static void the_end_of_the_epochs_is_announced(void **state)
+{
+#define IN_EPOCH(phase, epoch) "{\"phase\":\"" phase "\",\"epoch\":" epoch ",\"replicas\":[]}"
+	warns(EXPORT(SERVING, IN_EPOCH("serving", "8388607")), NULL);
+	warns(EXPORT(SERVING, IN_EPOCH("serving", "8388608")), "over half of its epochs", NULL);
+	warns(EXPORT(SERVING, IN_EPOCH("serving", "16777000")), "it is read-only", NULL);
+	warns(EXPORT(WAITING, IN_EPOCH("opening", "16777215")), "cannot be opened again", NULL);
+}
+
 static void test_nodes(void **state)
 {
 	warns(NODE("\"slots\":100,\"slots_free\":5,\"failed\":false"), "95 % full", NULL);
@@ -213,6 +222,7 @@ int main(void)
 		cmocka_unit_test(what_a_node_says_of_itself_is_the_cause),
 		cmocka_unit_test(nobody_is_behind_before_the_volume_is_open),
 		cmocka_unit_test(test_phases),
+		cmocka_unit_test(the_end_of_the_epochs_is_announced),
 		cmocka_unit_test(test_nodes),
 		cmocka_unit_test(test_keys),
 		cmocka_unit_test(test_addresses),

@@ -63,6 +63,24 @@ static void what_is_not_served_is_down(void **state)
 }
 
 /* The copy on the new node is one more than wanted, and the one that has left lacks nothing. */
+static enum health health_in_epoch(int epoch)
+{
+	json_t *answer = json_pack("{s:b, s:[{s:s, s:i, s:i, s:i, s:[{s:s}]}]}", "serving", 1,
+				   "shards", "phase", "serving", "n", 1, "w", 1, "epoch", epoch,
+				   "replicas", "state", "synced");
+	enum health h = health_of_daemon(answer);
+
+	json_decref(answer);
+	return h;
+}
+
+static void a_volume_short_of_epochs_is_not_healthy(void **state)
+{
+	assert_int_equal(health_in_epoch(8000000), HEALTH_GOOD);
+	assert_int_equal(health_in_epoch(9000000), HEALTH_DEGRADED);
+	assert_int_equal(health_in_epoch(16000000), HEALTH_DOWN);
+}
+
 static void a_move_is_no_fault(void **state)
 {
 	check(HEALTH_GOOD, 3, 2, "serving", "synced synced synced learner");
@@ -75,6 +93,7 @@ int main(void)
 		cmocka_unit_test(one_failure_more_must_be_borne),
 		cmocka_unit_test(a_pair_lives_by_its_witness),
 		cmocka_unit_test(what_is_not_served_is_down),
+		cmocka_unit_test(a_volume_short_of_epochs_is_not_healthy),
 		cmocka_unit_test(a_move_is_no_fault),
 	};
 

@@ -57,6 +57,7 @@ static void answer(struct crowd *c, uint32_t node, const struct xbd_send *s)
 		st->prom = XBD_VER_EPOCH(s->ver);
 		st->slot = s->sender;
 		a.len = sizeof(*st);
+		a.commit = XBD_LEASE_MAX_MS;
 	} else if (s->type == XBD_T_SYNC) {
 		sync_shard(st, s);
 	} else if (s->type == XBD_T_ACCEPT) {

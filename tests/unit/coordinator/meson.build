@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 coordinator_world = static_library('coordinator_world', 'world.c', 'stores.c',
     dependencies: [coordinator, dep_cmocka])
-foreach name : ['ackagg', 'extents', 'flow', 'grow', 'members', 'open', 'read', 'repair', 'replica', 'rest', 'silence', 'space', 'trim',
+foreach name : ['ackagg', 'epochs', 'extents', 'flow', 'grants', 'grow', 'members', 'open', 'read', 'repair', 'replica', 'rest', 'silence', 'space', 'trim',
     'write']
     test('coordinator-' + name,
         executable('test_coordinator_' + name, 'test_' + name + '.c', link_with: coordinator_world,
@@ -12,3 +12,7 @@ test('coordinator-leases',
     executable('test_coordinator_leases', 'test_leases.c', 'crowd.c', dependencies: [coordinator, dep_cmocka]),
     # filling what is allocated would use the memory that a test counts
     env: {'MALLOC_PERTURB_': '0'}, suite: 'unit')
+test('coordinator-client-clock',
+    executable('test_coordinator_client_clock', 'test_client_clock.c', link_with: coordinator_world,
+        dependencies: [client, dep_cmocka]),
+    suite: 'unit')

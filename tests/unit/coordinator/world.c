@@ -201,12 +201,14 @@ static bool owes(const struct world *w)
 static void check_deadline(const struct world *w)
 {
 	uint64_t at = co_deadline(w->co);
+	struct co_shard_status status;
 
 	if (co_is_fenced(w->co)) {
 		XBD_ASSERT(at == UINT64_MAX);
 		return;
 	}
-	XBD_ASSERT(!owes(w) || at != UINT64_MAX);
+	XBD_ASSERT(co_shard_status(w->co, 0, &status));
+	XBD_ASSERT(!owes(w) || at != UINT64_MAX || status.epoch == XBD_EPOCH_MAX);
 }
 
 void world_step(struct world *w)

@@ -43,11 +43,12 @@ struct pblock {
 
 /* What a store is and has. */
 struct pstore {
-	bool silent;	 /* hears nothing, says nothing */
-	bool old;	 /* does not know XBD_REGIONS_DATA */
-	uint64_t hold;	 /* bit per type: kept for the test */
-	bool shard;	 /* it holds the shard */
-	uint32_t before; /* epoch promised before it started the last time */
+	bool silent;	   /* hears nothing, says nothing */
+	bool old;	   /* does not know XBD_REGIONS_DATA, and states no lease */
+	uint32_t lease_ms; /* that it grants; 0 = the default */
+	uint64_t hold;	   /* bit per type: kept for the test */
+	bool shard;	   /* it holds the shard */
+	uint32_t before;   /* epoch promised before it started the last time */
 	struct xbd_state st;
 	struct pblock *block;
 	uint8_t slot;		 /* that it has; 0 = its number */

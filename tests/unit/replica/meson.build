@@ -10,3 +10,10 @@ foreach name : ['promise', 'write', 'read', 'control', 'members', 'trouble', 'ag
             dependencies: [replica, dep_cmocka]),
         suite: 'unit')
 endforeach
+# Only the daemon's receive path is linked: the rest of its loop needs the real store.
+test('replica-daemon-clock',
+    executable('test_replica_daemon_clock', 'test_daemon_clock.c', meson.project_source_root() / 'user/node/turn.c',
+        include_directories: include_directories('..'), c_args: ['-ffunction-sections', '-fdata-sections'],
+        link_args: '-Wl,--gc-sections', link_with: [replica_rig, lib_replica, replica_rig, core_samples],
+        dependencies: [replica, net, io, admin, dep_cmocka]),
+    suite: 'unit')

@@ -14,8 +14,28 @@
 #include "coordinator/write/inflight.h"
 #include "coordinator/write/space.h"
 
-#define SEQ_SPARE	 (1ull << 32)  /* more writes than can be issued between two leases */
+#define SEQ_SPARE	 (1ull << 32)  /* more requests than can be issued between two leases */
 #define RECORD_CHANGE_NS (300 * NS_MS) /* it should say something else for that long */
+
+void co_lease_set_grant(struct co *co, struct co_replica *r, uint64_t grant_ms)
+{
+	uint64_t certain_ms =
+		min_u64(grant_ms ? grant_ms : co->cfg.lease_min_ms, co->cfg.lease_max_ms);
+
+	r->grant_ns =
+		XBD_RULE(A9_GRANTED) ? min_u64(co->lease_ns, certain_ms * NS_MS) : co->lease_ns;
+	/* A store whose lease lapses takes the volume for unused. */
+	co->lease_every_ns =
+		min_u64(co->lease_every_ns, (grant_ms ? grant_ms : LEASE_MS) * NS_MS / 3);
+}
+
+void co_lease_refresh(struct co_shard *sh)
+{
+	if (sh->phase != CO_SERVING || sh->co->now < sh->leases.aging_at)
+		return;
+	sh->leases.renew_at = sh->co->now;
+	co_wake(sh);
+}
 
 void co_lease_begin(struct co_shard *sh)
 {
@@ -62,6 +82,9 @@ static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 		s.ver2 = co_rest_tell(sh->co, sh->replica[slot].node);
 		if (co_rests(sh->co))
 			sh->leases.rested = s.ver;
+		else
+			sh->leases.aging_at = min_u64(sh->leases.aging_at,
+						      sh->co->now + sh->replica[slot].grant_ns / 2);
 		co_space_note_question(sh, slot, s.ver);
 		co_batch_add(sh, slot, &s);
 	} else {
@@ -72,7 +95,7 @@ static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 static void check_quorum(struct co_shard *sh)
 {
 	unsigned votes = popcount8(co_slots_counting(sh) & co_slots_usable(sh));
-	bool ok = votes >= sh->record.w && co_has_lease(sh);
+	bool ok = votes >= sh->record.w && co_is_majority_heard(sh);
 
 	if (co_rests(sh->co) || sh->co->now - sh->leases.begun_at < sh->co->lease_ns)
 		return; /* there are none, or the first ones are on their way */
@@ -144,6 +167,7 @@ bool co_lease_tick(struct co_shard *sh)
 	if (sh->phase != CO_SERVING || co->now < sh->leases.renew_at)
 		return false;
 	sh->leases.renew_at = co->renew_at;
+	sh->leases.aging_at = UINT64_MAX;
 	FOR_SLOTS (sh, i) {
 		if (co_has_promised(&sh->replica[i]))
 			send_lease(sh, i, XBD_T_LEASE);
@@ -151,7 +175,8 @@ bool co_lease_tick(struct co_shard *sh)
 	}
 	check_quorum(sh);
 	check_record(sh);
-	if (sh->writes.seq > XBD_SEQ_MAX - SEQ_SPARE)
+	if (sh->writes.seq > XBD_SEQ_MAX - SEQ_SPARE ||
+	    (sh->request_number > XBD_SEQ_MAX - SEQ_SPARE && XBD_RULE(A11_NUMBERS)))
 		co_want_new_epoch(sh); /* which starts from 0 */
 	return sh->new_epoch_wanted;
 }
@@ -201,13 +226,13 @@ uint64_t co_lease_deadline(const struct co *co)
 static void take_lease(struct co_shard *sh, uint8_t slot, uint64_t request, uint64_t sent)
 {
 	struct co_replica *r = &sh->replica[slot];
-	bool was_over = r->lease_until <= sh->co->now;
+	bool was_over = !r->leased_at || r->leased_at + r->grant_ns <= sh->co->now;
 
 	if (request <= sh->leases.rested && XBD_RULE(A9_ASKED))
 		return;
-	if (sent + sh->co->lease_ns > r->lease_until)
-		r->lease_until = sent + sh->co->lease_ns;
-	if (was_over && co_has_lease(sh))
+	if (sent > r->leased_at && sent <= sh->co->now) /* a stamp from the future wraps */
+		r->leased_at = sent;
+	if (was_over)
 		co_read_use_leases(sh);
 }
 
@@ -242,7 +267,7 @@ enum co_lease_answer co_lease_receive(struct co_shard *sh, uint8_t slot, const s
 
 void co_lease_forget(struct co_replica *r)
 {
-	r->lease_until = 0;
+	r->leased_at = 0;
 }
 
 void co_lease_release(struct co_shard *sh)

@@ -14,6 +14,10 @@
 
 #include "coordinator/state/state.h"
 
+/* A store has promised, and states how long its leases last; 0 = it is too old to. */
+void co_lease_set_grant(struct co *co, struct co_replica *r, uint64_t grant_ms);
+/* A request begins: renew leases that are too short to last until their regular renewal. */
+void co_lease_refresh(struct co_shard *sh);
 /* The shard serves from now on: renew leases. */
 void co_lease_begin(struct co_shard *sh);
 /* The shard is opened anew. */

@@ -55,7 +55,7 @@ static bool has_heard_all(const struct co_shard *sh)
 	FOR_SLOTS (sh, i) {
 		const struct co_replica *r = &sh->replica[i];
 
-		if (r->link.alive && co_has_promised(r) && r->lease_until <= sh->co->now)
+		if (r->link.alive && co_has_promised(r) && !co_is_heard(sh->co, r))
 			return false;
 	}
 	return true;

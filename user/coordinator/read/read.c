@@ -279,7 +279,7 @@ static void merge_write(struct co_op *op)
 static void use_blocks(struct co_op *op)
 {
 	forget_question(op);
-	if (!co_has_lease(op->sh)) { /* the answer waits for the leases */
+	if (!co_has_lease(op->sh, op->req->start_ns)) { /* the answer waits for the leases */
 		set_timer(op, READ_FIRST_NS);
 		return;
 	}

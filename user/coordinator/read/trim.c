@@ -65,9 +65,9 @@ static void end_without_change(struct co_op *op)
 }
 
 /* Like a read, it ends only while no other owner can have written. */
-static bool may_end(const struct co_shard *sh)
+static bool may_end(const struct co_op *op)
 {
-	return co_has_lease(sh) || !XBD_RULE(E3_LEASE);
+	return co_has_lease(op->sh, op->req->start_ns) || !XBD_RULE(E3_LEASE);
 }
 
 /* It is known where there is data. */
@@ -134,13 +134,13 @@ static void continue_all(struct co_shard *sh)
 	struct co_trims *t = &sh->trims;
 
 	t->request_number = 0;
-	if (!may_end(sh)) {
+	LIST_FOR_EACH_SAFE (struct co_op, op, &t->looking, link)
+		if (may_end(op) && (op->read.looked_to >= end_region(op) || is_known(op)))
+			continue_trim(op);
+	if (!list_is_empty(&t->looking) && !may_end(LIST_FIRST(struct co_op, &t->looking, link))) {
 		set_timer(sh, READ_FIRST_NS);
 		return;
 	}
-	LIST_FOR_EACH_SAFE (struct co_op, op, &t->looking, link)
-		if (op->read.looked_to >= end_region(op) || is_known(op))
-			continue_trim(op);
 	if (!list_is_empty(&t->looking))
 		ask(sh);
 }
@@ -167,7 +167,7 @@ bool co_trim_start(struct co_op *op)
 	known = is_known(op);
 	if (known ? narrow(op) : !covers_region(op))
 		return false;
-	if (known && may_end(sh)) {
+	if (known && may_end(op)) {
 		end_without_change(op);
 		return true;
 	}

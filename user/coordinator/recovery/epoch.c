@@ -16,6 +16,9 @@
 #include "coordinator/state/link.h"
 #include "coordinator/write/flow.h"
 #include "coordinator/write/inflight.h"
+#include "core/epochs.h"
+
+#define EPOCH_BURST 16u /* more than a change of members needs */
 
 void co_epoch_forget_replica(struct co_shard *sh, uint8_t slot)
 {
@@ -35,18 +38,34 @@ void co_epoch_forget_replica(struct co_shard *sh, uint8_t slot)
 	co_inflight_forget_repairs(r);
 }
 
+/* Whatever keeps opening the shard, it gets a burst of epochs at once and the others slowly. */
+static void take_next_epoch(struct co_shard *sh)
+{
+	struct co_recovery *rc = &sh->recovery;
+	uint64_t now = sh->co->now, each_ns = epoch_least_ns(sh->seen_epoch);
+
+	if (sh->seen_epoch == XBD_EPOCH_MAX) {
+		sh->epoch = XBD_EPOCH_MAX;
+		rc->not_before = UINT64_MAX;
+		return;
+	}
+	sh->epoch = ++sh->seen_epoch;
+	rc->paid_until = (rc->paid_until > now ? rc->paid_until : now) + each_ns;
+	rc->not_before = rc->paid_until - min_u64(rc->paid_until, EPOCH_BURST * each_ns);
+}
+
 void co_epoch_begin(struct co_shard *sh)
 {
 	struct co_recovery *rc = &sh->recovery;
 
-	XBD_ASSERT(sh->seen_epoch >= sh->epoch && sh->seen_epoch < XBD_EPOCH_MAX);
+	XBD_ASSERT(sh->seen_epoch >= sh->epoch && sh->seen_epoch <= XBD_EPOCH_MAX);
 	co_inflight_end_epoch(sh);
 	co_read_end_epoch(sh);
 	co_trim_end_epoch(sh);
 	co_resync_end_epoch(sh);
 	co_lease_end(sh);
 	co_content_clear(sh);
-	sh->epoch = ++sh->seen_epoch;
+	take_next_epoch(sh);
 	sh->phase = CO_OPENING;
 	co_turn_ask(sh);
 	sh->request_number = 0;

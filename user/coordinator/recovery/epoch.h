@@ -8,7 +8,8 @@
 
 #include "coordinator/state/state.h"
 
-/* Begin an epoch whose number is higher than all that this host has heard of. */
+/* Begin an epoch whose number is higher than all that this host has heard of. If none is left, the
+ * shard stays closed and its requests wait. */
 void co_epoch_begin(struct co_shard *sh);
 /* Another host owns the volume now: this one begins no more epochs. All operations must have
  * ended. */

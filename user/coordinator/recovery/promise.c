@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "coordinator/liveness/lease.h"
 #include "coordinator/recovery/epoch.h"
 #include "coordinator/recovery/members.h"
 #include "coordinator/recovery/resolve.h"
@@ -85,6 +86,7 @@ void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg 
 	if (!take_state(sh, slot, m))
 		return;
 	co_replica_advance(sh, slot, REPLICA_HAS_PROMISED);
+	co_lease_set_grant(sh->co, r, m->h.commit);
 	co_link_set_alive(&r->link, true); /* all are compared: co_data_path_changed() is about
 					    * what comes then */
 	co_starts_find_old_copies(sh);

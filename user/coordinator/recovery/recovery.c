@@ -43,6 +43,8 @@ static void begin_to_serve(struct co_shard *sh)
 	if (!rc->served) /* the lineage begins with this epoch and the newest before it */
 		rc->last_written =
 			rc->newest_written || rc->nlineage < 3 ? rc->newest : rc->lineage[2];
+	if (!rc->served)
+		sh->co->owned_at = sh->co->now;
 	rc->served = true;
 	rc->served_epoch = sh->epoch;
 	/* Old and new members have agreed: from the next epoch on the new ones are enough. */
@@ -225,7 +227,7 @@ static void check_progress(struct co_shard *sh)
 
 void co_recovery_tick(struct co_shard *sh)
 {
-	if (co_turn_is_awaited(sh))
+	if (co_turn_is_awaited(sh) || sh->co->now < sh->recovery.not_before)
 		return;
 	if (sh->recovery.retry_at) {
 		if (sh->co->now < sh->recovery.retry_at)
@@ -234,6 +236,8 @@ void co_recovery_tick(struct co_shard *sh)
 	}
 	step_phase(sh);
 	check_progress(sh);
+	if (sh->co->now < sh->recovery.not_before) /* another epoch has just begun */
+		return;
 	FOR_SLOTS (sh, i)
 		if (!co_control_is_done(sh, i))
 			co_control_tick(sh, i);
@@ -246,6 +250,8 @@ uint64_t co_recovery_deadline(const struct co_shard *sh)
 
 	if (sh->phase == CO_DEAD || co_turn_is_awaited(sh))
 		return at;
+	if (sh->co->now < rc->not_before)
+		return rc->not_before;
 	if (rc->retry_at)
 		return rc->retry_at;
 	if (sh->phase == CO_OPENING && rc->majority_at) {

@@ -36,6 +36,7 @@ struct co_standby {
 /* Owner: standby/handover.c */
 struct co_asked {
 	uint64_t until;	   /* a standby waits for the volume; 0 = none does */
+	uint64_t since;	   /* when it began to ask */
 	uint32_t wrote_in; /* what it said of its clients */
 };
 

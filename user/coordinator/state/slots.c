@@ -112,14 +112,32 @@ bool co_has_base_majority(const struct co_shard *sh, const struct xbd_record *re
 	return has_majority(sh, rec->base, witness, slots) || !XBD_RULE(A13_JOINT);
 }
 
-bool co_has_lease(const struct co_shard *sh)
+bool co_has_lease(const struct co_shard *sh, uint64_t since)
 {
 	uint8_t valid = 0;
 
-	FOR_SLOTS (sh, i)
-		if (sh->replica[i].lease_until > sh->co->now)
+	FOR_SLOTS (sh, i) {
+		const struct co_replica *r = &sh->replica[i];
+
+		if (r->leased_at && r->leased_at + r->grant_ns > since)
 			valid |= bit8(i);
+	}
 	return co_has_majority(sh, &sh->record, valid) || !XBD_RULE(A9_CHECK);
+}
+
+bool co_is_heard(const struct co *co, const struct co_replica *r)
+{
+	return r->leased_at && r->leased_at + co->lease_ns > co->now;
+}
+
+bool co_is_majority_heard(const struct co_shard *sh)
+{
+	uint8_t heard = 0;
+
+	FOR_SLOTS (sh, i)
+		if (co_is_heard(sh->co, &sh->replica[i]))
+			heard |= bit8(i);
+	return co_has_majority(sh, &sh->record, heard);
 }
 
 bool co_is_accepted(const struct co_shard *sh)

@@ -29,8 +29,12 @@ bool co_is_member(const struct co_shard *sh, const struct xbd_uuid *members,
 bool co_has_majority(const struct co_shard *sh, const struct xbd_record *rec, uint8_t slots);
 /* ... and a majority of those who were members before? */
 bool co_has_base_majority(const struct co_shard *sh, const struct xbd_record *rec, uint8_t slots);
-/* Are the leases of a majority running? */
-bool co_has_lease(const struct co_shard *sh);
+/* Did the leases of a majority last beyond `since`? Then no other owner had written by then, and a
+ * request that began then may be answered. */
+bool co_has_lease(const struct co_shard *sh, uint64_t since);
+/* Has the replica, or a majority, answered a request for a lease within lease_ms? */
+bool co_is_heard(const struct co *co, const struct co_replica *r);
+bool co_is_majority_heard(const struct co_shard *sh);
 /* Does a majority, of the old members too, have the record and the last starts as they are now? */
 bool co_is_accepted(const struct co_shard *sh);
 /* Is the store no member yet, but was filled and synced in the epoch that this one is resolved

@@ -90,7 +90,9 @@ struct co_replica {
 	uint8_t node;		     /* XBD_SLOT_NONE: slot not used. Owner: recovery/members.c */
 	enum co_replica_state state; /* Owner: state/replica.c */
 	uint64_t synced_at;	     /* when it said so. The same */
-	uint64_t lease_until;	     /* Owner: liveness/lease.c */
+	uint64_t leased_at;	     /* when its newest lease was requested; 0 = none. Owner:
+					liveness/lease.c */
+	uint64_t grant_ns;	     /* how long that lease protects reads. The same */
 	uint64_t repaired_by; /* writes up to this version stand for repairs that were left out.
 			       * Owner: write/inflight.c */
 	uint32_t reads;	      /* on their way. Owner: read/read.c */
@@ -186,6 +188,7 @@ struct co_resync {
  */
 struct co_leases {
 	uint64_t renew_at;
+	uint64_t aging_at;	   /* a request after that needs newer ones than were requested */
 	uint64_t begun_at;	   /* none was asked for before */
 	uint64_t rested;	   /* answers up to this request number grant none */
 	uint64_t record_change_at; /* the record should say something else since; 0 = no */
@@ -222,6 +225,8 @@ struct co_recovery {
 	uint64_t stuck_ns;  /* how long an opening may be without progress */
 	uint8_t stuck_with; /* slots that had promised when the last one was; 0 = it served */
 	uint64_t majority_at, progress_at, retry_at;
+	uint64_t paid_until;	/* the least lifetimes of its epochs so far add up to this time */
+	uint64_t not_before;	/* this epoch is opened; UINT64_MAX = never, none is left */
 	uint64_t first_sync_at; /* when the first replica was synced in this epoch; 0 = none */
 };
 
@@ -429,6 +434,7 @@ struct co {
 	uint64_t hosts_at; /* look for silent nodes not before. Owner: liveness/silence.c */
 	uint64_t renew_at; /* leases of all shards; UINT64_MAX = none was served yet. Owner:
 			      liveness/lease.c */
+	uint64_t owned_at; /* when the last shard first served. Owner: recovery/recovery.c */
 	struct co_rest rest;
 	struct co_standby standby;
 	struct co_asked asked;

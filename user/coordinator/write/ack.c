@@ -61,7 +61,7 @@ static bool has_enough_votes(const struct co_op *op)
 	const struct co_shard *sh = op->sh;
 
 	return popcount8(op->write.voted) >= sh->record.w &&
-	       (2u * sh->record.w > sh->record.n || co_has_lease(sh));
+	       (2u * sh->record.w > sh->record.n || co_is_majority_heard(sh));
 }
 
 /*

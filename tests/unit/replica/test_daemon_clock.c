@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The daemon gives the replica the time at which a message was taken, not that of its loop. */
+#include "rig.h"
+
+#include "node/private.h"
+
+static void a_stall_backdates_no_lease(void **state)
+{
+	static struct node_daemon d;
+	struct rig *g = *state;
+	struct xbd_msg lease = {
+		.h = {.type = XBD_T_LEASE,
+		      .shard = SHARD,
+		      .sender = XBD_SLOT_NONE,
+		      .ver = XBD_VER(5, 1000)},
+		.from = ALICE,
+	};
+	uint64_t arrived;
+
+	rig_own(g, ALICE, 5, true);
+	d.replica = g->r;
+	d.daemon.loop.now_ns = g->now; /* long ago */
+	arrived = loop_clock();
+	assert_true(arrived > g->now);
+	node_net_ops.rx(&d, &lease);
+	rig_sent(g, XBD_T_LEASED, ALICE);
+	assert_true(replica_lease_left(g->r, SHARD, arrived) >= GRACE);
+	g->now = loop_clock();
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_stall_backdates_no_lease, rig_setup,
+						rig_teardown),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -31,7 +31,9 @@
  *
  * Other users. One at a time: whoever opens the volume, by xbd_open or `xbd export`, takes it away.
  * Requests of the user before fail with -XBD_EFENCED from then on. On the same host it is the other
- * way round: as long as the first user lives, nobody else can open the volume there.
+ * way round: as long as the first user lives, nobody else can open the volume there. With
+ * export.take_over = "if-free", which the packages set, xbd_open fails with -XBD_EINUSE while
+ * another host serves the volume; xbd_set(v, "export.take_over", "always") overrides that.
  */
 #ifndef XBD_XBD_H
 #define XBD_XBD_H

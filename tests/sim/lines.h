@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The block device of a host outlives the coordinator that it writes through, and holds data that
- * it has not written yet. It goes on with the next coordinator on its host if export/line.h says
+ * it has not written yet. It goes on with the next coordinator on its host if admin/line.h says
  * that both are of one line. This checks that it never writes again after another host has written.
  * Clients of a standby go on by co_last_written(), which is checked here, too.
  */
@@ -9,7 +9,7 @@
 #define SIM_LINES_H
 
 #include "checker.h"
-#include "export/line.h"
+#include "admin/line.h"
 
 #define LINES_MAX 6u /* hosts with coordinators */
 

@@ -52,7 +52,7 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 
 	if (m->h.type == XBD_T_INFO_R) {
 		client_take_node_info(c, m);
-		if (!c->cfg->stands_by)
+		if (!c->co || co_standby_state(c->co) == CO_STANDBY_OFF)
 			return;
 		node = m->from < NET_PEERS_MAX ? c->node_of_peer[m->from] : UINT8_MAX;
 	}

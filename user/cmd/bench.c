@@ -106,6 +106,8 @@ static int set_up(struct bench *b)
 	for (unsigned i = 0; i < line->nvalues && !err; i++)
 		if (line->value[i].opt->conf)
 			err = xbd_set(b->v, line->value[i].opt->conf, line->value[i].text);
+	if (!err && cmd_opt(line, "force"))
+		err = xbd_set(b->v, "export.take_over", "always");
 	return err;
 }
 

@@ -7,50 +7,15 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
-#include "cluster/copies.h"
+#include "base/error.h"
 #include "cluster/look_up.h"
+#include "cluster/take_over.h"
 #include "cmd/waiting.h"
-#include "export/line.h"
 #include "io/log.h"
 #include "io/service.h"
 
 #define NOTES_MAX    16u
 #define LOOK_EVERY_S 1u
-#define SILENCE_MS   5000u /* many times the longest lease */
-
-/* The last owner was an export of this host, which is gone. */
-static bool was_here(const struct cli *c, const struct copies *copies)
-{
-	char path[CONF_PATH_MAX + XBD_NAME_MAX + 16];
-	struct line l = {.path = path, .volume = copies->v->uuid};
-
-	return !line_path(path, sizeof(path), c->conf.run_dir, copies->v->name) &&
-	       line_has_owned(&l, copies_epoch(copies, 0));
-}
-
-/* 0 = it is our turn; else cluster.why says what is missing. */
-static int look(struct cli *c, const struct meta_volume *v)
-{
-	struct cluster *cl = &c->cluster;
-	struct copies copies = {0};
-	struct nodes nodes;
-	int err = nodes_load(cl, &nodes);
-
-	if (err)
-		return err;
-	err = copies_ask(&copies, cl, &nodes, v);
-	copies.patience_ms = SILENCE_MS;
-	if (!err)
-		err = copies_check_free(&copies, cl);
-	if (err == -EBUSY && !was_here(c, &copies))
-		cluster_fail(cl, err, "another host uses volume %s: waiting until it ends",
-			     v->name);
-	else if (err == -EOPNOTSUPP || ((err == -EBUSY || err == -EAGAIN) && was_here(c, &copies)))
-		err = 0;
-	copies_free(&copies);
-	nodes_free(&nodes);
-	return err;
-}
 
 /* What is said at each try is logged once. */
 static void log_note(void *ctx, const char *text)
@@ -72,7 +37,11 @@ static int try_once(struct cli *c, const char *volume, unsigned timeout_ms, stru
 	int err = volume_look_up(&c->cluster, volume, timeout_ms, v);
 
 	if (!err && !cmd_opt(&c->line, "standby")) {
-		err = look(c, v);
+		err = take_over_query(&c->cluster, v);
+		if (err == -EBUSY || err == -XBD_EINUSE)
+			err = cluster_fail(&c->cluster, -EBUSY,
+					   "another %s uses volume %s: waiting until it ends",
+					   err == -EBUSY ? "host" : "process", v->name);
 		if (err)
 			meta_volume_free(v);
 	}
@@ -108,24 +77,20 @@ int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct m
 
 int export_check_free(struct cli *c, const struct meta_volume *v)
 {
-	const unsigned lease_us = (c->conf.export.lease_ms + c->conf.export.lease_ms / 4) * 1000;
 	bool said = false;
 	int err;
 
-	while ((err = look(c, v)) == -ENOTCONN) { /* it could not be opened now either */
+	/* without a majority it could not be opened now either */
+	while ((err = take_over_check(&c->cluster, v)) == -ENOTCONN) {
 		if (!said)
 			cli_note("%s: waiting", c->cluster.why);
 		said = true;
 		sleep(LOOK_EVERY_S);
-	}
-	if (err == -EBUSY) { /* the lease of a host that has just died */
-		usleep(lease_us < 1000000 ? lease_us : 999999);
-		err = look(c, v);
 	}
 	if (err == -EBUSY)
 		return cli_fail(c,
 				"another host serves volume %s: add --standby to follow it, or "
 				"--take-over to end its writing",
 				v->name);
-	return err == -EAGAIN ? 0 : cli_result(c, err);
+	return cli_result(c, err);
 }

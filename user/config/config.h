@@ -202,8 +202,8 @@ struct xbd_conf {
 	X("export", "handshake_ms", export.handshake_ms, NUMBER, "10000", 100, 600000, NULL,       \
 	  "a client that has not finished the handshake by then is dropped, milliseconds")         \
 	X("export", "take_over", export.take_over, CHOICE, "always", 0, 0, "always|if-free",       \
-	  "xbd export of a volume that another host serves: take it, or refuse unless this host "  \
-	  "is a named standby or --take-over is given")                                            \
+	  "xbd export or xbd_open of a volume that another host serves: take it, or refuse "       \
+	  "unless this host is a named standby or --take-over is given")                           \
 	X("export", "host", export.host, NAME, "", 0, 0, NULL,                                     \
 	  "name of this host among the standbys of volumes; empty = the first part of its host "   \
 	  "name")                                                                                  \

@@ -64,7 +64,7 @@ int export_plan_line(struct export *x)
 	x->line.path = x->line_path;
 	x->line.volume = x->args->volume.uuid;
 	return line_path(x->line_path, sizeof(x->line_path), x->args->volume.conf->run_dir,
-			 x->args->volume.volume);
+			 LINE_EXPORT, x->args->volume.volume);
 }
 
 void export_format_backend(const struct export *x, char *buf, size_t size)

@@ -3,10 +3,10 @@
 #ifndef XBD_EXPORT_PRIVATE_H
 #define XBD_EXPORT_PRIVATE_H
 
+#include "admin/line.h"
 #include "client/client.h"
 #include "export/client_access.h"
 #include "export/export.h"
-#include "export/line.h"
 #include "io/daemon.h"
 #include "io/log.h"
 #include "nbd/device.h"

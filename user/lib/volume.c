@@ -4,10 +4,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "admin/line.h"
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/error.h"
 #include "cluster/look_up.h"
+#include "cluster/take_over.h"
 #include "lib/private.h"
 
 #define RING_ENTRIES 256u
@@ -72,8 +74,29 @@ static void log_note(void *ctx, const char *text)
 		v->log(v->log_arg, XBD_LOG_WARNING, text);
 }
 
-/* What the cluster's records and the stores say of the volume. */
-static int load_plan(struct xbd_volume *v, const char *name, struct client_plan *p)
+/* Applies export.take_over. Sets *defer if too few nodes reply to tell whether there is an owner.
+ */
+static int check_take_over(struct cluster *cl, const struct meta_volume *record, bool *defer)
+{
+	int err;
+
+	if (cl->conf->export.take_over != CONF_TAKE_IF_FREE ||
+	    client_plan_find_standby(record, cl->conf) >= 0)
+		return 0;
+	err = take_over_check(cl, record);
+	if (err == -EBUSY)
+		return cluster_fail(cl, -XBD_EINUSE,
+				    "another host serves volume %s: stop it there, or set "
+				    "export.take_over to \"always\" to fence it",
+				    record->name);
+	*defer = err == -ENOTCONN;
+	if (*defer)
+		cluster_note(cl, "%s; requests wait until the nodes report it as free", cl->why);
+	return *defer ? 0 : err;
+}
+
+/* What the cluster's records and the stores say of the volume. defer is NULL for a look-up. */
+static int load_plan(struct xbd_volume *v, const char *name, struct client_plan *p, bool *defer)
 {
 	struct cluster cl = {.conf = &v->conf, .note = log_note, .note_ctx = v};
 	struct meta_volume record;
@@ -86,6 +109,8 @@ static int load_plan(struct xbd_volume *v, const char *name, struct client_plan 
 		err = volume_look_up(&cl, name, LOOK_UP_QUICK_MS, &record);
 	if (!err)
 		err = client_plan_load(p, cl.meta, &record, cl.why, sizeof(cl.why));
+	if (!err && defer)
+		err = check_take_over(&cl, &p->v, defer);
 	cluster_close(&cl);
 	return err ? lib_fail(v, err, "%s", cl.why) : 0;
 }
@@ -97,7 +122,7 @@ int xbd_look_up(struct xbd_volume *v, const char *name, uint64_t *size)
 
 	if (!p)
 		return lib_fail(v, -ENOMEM, "out of memory");
-	err = load_plan(v, name, p);
+	err = load_plan(v, name, p, NULL);
 	if (!err)
 		*size = p->v.size;
 	client_plan_free(p);
@@ -126,8 +151,23 @@ static void add_stats(void *ctx, json_t *answer)
 {
 }
 
+/* After a crash, the next user on this host finds out by this file that the owner is dead. Without
+ * the file it waits until the leases have expired. */
+static void record_epoch(void *ctx, uint32_t shard, uint32_t before)
+{
+	struct xbd_volume *v = ctx;
+	char path[ADMIN_PATH_MAX];
+	struct line line = {.path = path, .volume = v->config.uuid};
+	struct co_shard_status s;
+
+	if (!v->client.admin || !co_shard_status(v->client.co, 0, &s) || s.id != shard)
+		return;
+	if (!line_path(path, sizeof(path), v->conf.run_dir, LINE_PROGRAM, v->config.volume))
+		(void)line_own(&line, before, s.epoch);
+}
+
 static const struct client_ops client_callbacks = {
-	.log = log_line, .add_status = add_status, .add_stats = add_stats};
+	.log = log_line, .owned = record_epoch, .add_status = add_status, .add_stats = add_stats};
 
 /* The turn looks at what is due. */
 static void handle_timer(struct loop_timer *t)
@@ -182,7 +222,8 @@ static void close_volume(struct xbd_volume *v)
 
 static int start_volume(struct xbd_volume *v, const char *name)
 {
-	int err = load_plan(v, name, &v->plan);
+	bool defer = false;
+	int err = load_plan(v, name, &v->plan, &defer);
 
 	if (err)
 		return err;
@@ -197,7 +238,11 @@ static int start_volume(struct xbd_volume *v, const char *name)
 	err = client_open(&v->client, &v->loop, &v->config, &client_callbacks, v);
 	if (err)
 		return lib_fail(v, err, "%s", v->client.why);
-	client_take_volume(&v->client);
+	if (defer)
+		client_stand_by(&v->client,
+				&(struct co_standby_config){.rank = v->config.standby_rank});
+	else
+		client_take_volume(&v->client);
 	return 0;
 }
 

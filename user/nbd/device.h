@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Devices of the kernel's NBD client that belong to volumes, as /sys/block shows them. The kernel
- * keeps an identifier with each, "xbd:VOLUME:LINE" (export/line.h says what a line is). Nothing
+ * keeps an identifier with each, "xbd:VOLUME:LINE" (admin/line.h says what a line is). Nothing
  * else is remembered of a device.
  */
 #ifndef XBD_NBD_DEVICE_H

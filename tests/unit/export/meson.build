@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 test('export-line',
-    executable('test_export_line', 'test_line.c', meson.project_source_root() / 'user/export/line.c',
+    executable('test_export_line', 'test_line.c', meson.project_source_root() / 'user/admin/line.c',
         include_directories: inc, dependencies: [config, dep_cmocka]),
     suite: 'unit')
 foreach name : ['start_serve_stop', 'loopback', 'full_store', 'map_costs_what_there_is', 'replicas_move', 'thin_store', 'volumes_are_looked_after',

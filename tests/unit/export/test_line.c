@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "export/line.h"
+#include "admin/line.h"
 
 static char path[] = "/tmp/xbd-line.XXXXXX";
 

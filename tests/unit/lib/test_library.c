@@ -9,7 +9,10 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -366,6 +369,68 @@ static void a_user_on_another_host_fences_the_first(void **state)
 	xbd_close(second);
 }
 
+static struct xbd_volume *new_if_free(const char *run_dir)
+{
+	struct xbd_volume *v = xbd_new();
+
+	assert_int_equal(xbd_configure(v, getenv("XBD_CONF")), 0);
+	assert_int_equal(xbd_set(v, "export.take_over", "if-free"), 0);
+	if (run_dir)
+		assert_int_equal(xbd_set(v, "run_dir", run_dir), 0);
+	return v;
+}
+
+/* A process that serves volume v until it is killed. It has forked a worker, which lives until
+ * *worker is closed. */
+static pid_t start_owner(int *worker)
+{
+	uint8_t data[BLOCK] = {0};
+	int pair[2];
+	pid_t pid;
+
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
+	pid = fork();
+	if (!pid) {
+		struct xbd_volume *v = xbd_new();
+
+		close(pair[0]);
+		if (xbd_configure(v, getenv("XBD_CONF")) || xbd_open(v, "v", 0) ||
+		    write_now(v, data, BLOCK, 0))
+			_exit(1);
+		if (!fork())
+			_exit(write(pair[1], data, 1) != 1 || read(pair[1], data, 1));
+		close(pair[1]);
+		alarm(60);
+		while (!read_now(v, data, BLOCK, 0))
+			(void)xbd_run(v, 20);
+		_exit(1);
+	}
+	close(pair[1]);
+	assert_int_equal(read(pair[0], data, 1), 1);
+	*worker = pair[0];
+	return pid;
+}
+
+static void if_free_refuses_a_volume_that_another_host_serves(void **state)
+{
+	struct xbd_volume *v = new_if_free(getenv("XBD_OTHER_RUN"));
+	uint8_t data[BLOCK];
+	int worker, status;
+	pid_t owner = start_owner(&worker);
+
+	assert_int_equal(xbd_open(v, "v", XBD_READ_ONLY), -XBD_EINUSE);
+	assert_non_null(strstr(xbd_why(v), "export.take_over"));
+	assert_int_equal(waitpid(owner, NULL, WNOHANG), 0);
+
+	assert_int_equal(xbd_set(v, "export.take_over", "always"), 0);
+	assert_int_equal(xbd_open(v, "v", 0), 0);
+	assert_int_equal(read_now(v, data, BLOCK, 0), 0);
+	assert_int_equal(waitpid(owner, &status, 0), owner);
+	assert_true(WIFEXITED(status)); /* it was fenced */
+	close(worker);
+	xbd_close(v);
+}
+
 static void count_lines(void *arg, enum xbd_log_level level, const char *text)
 {
 	assert_null(strchr(text, '\n'));
@@ -408,6 +473,7 @@ int main(void)
 		cmocka_unit_test(mistakes_are_refused_with_a_reason),
 		cmocka_unit_test(a_second_user_on_this_host_is_refused),
 		cmocka_unit_test(a_user_on_another_host_fences_the_first),
+		cmocka_unit_test(if_free_refuses_a_volume_that_another_host_serves),
 		cmocka_unit_test(signals_and_output_stay_the_programs),
 	};
 

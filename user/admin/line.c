@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "export/line.h"
+#include "admin/line.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -55,9 +55,10 @@ static int write_file(const struct line *l)
 	return 0;
 }
 
-int line_path(char *buf, size_t size, const char *run_dir, const char *volume)
+int line_path(char *buf, size_t size, const char *run_dir, enum line_kind kind, const char *volume)
 {
-	int n = snprintf(buf, size, "%s/export-%s.line", run_dir, volume);
+	int n = snprintf(buf, size, "%s/%s-%s.line", run_dir,
+			 kind == LINE_EXPORT ? "export" : "program", volume);
 
 	return n < 0 || n >= (int)size ? -ENAMETOOLONG : 0;
 }

@@ -9,8 +9,8 @@
  * owned: if the last epoch in which a store of the volume was synced is one of them, nobody else
  * has written.
  */
-#ifndef XBD_EXPORT_LINE_H
-#define XBD_EXPORT_LINE_H
+#ifndef XBD_ADMIN_LINE_H
+#define XBD_ADMIN_LINE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -47,8 +47,11 @@ static inline bool line_follow(struct line *l, uint32_t before, uint32_t epoch)
 	return known;
 }
 
+/* Programs that link libxbd have a separate file: a mapped device must not outlive their writes. */
+enum line_kind { LINE_EXPORT, LINE_PROGRAM };
+
 /* The path of the file, in the directory of control sockets. 0 or -ENAMETOOLONG. */
-int line_path(char *buf, size_t size, const char *run_dir, const char *volume);
+int line_path(char *buf, size_t size, const char *run_dir, enum line_kind kind, const char *volume);
 /* Was it an export of this host that owned `epoch`? path and volume are set. */
 bool line_has_owned(struct line *l, uint32_t epoch);
 /*

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "cluster/take_over.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "admin/admin.h"
+#include "admin/line.h"
+#include "base/error.h"
+#include "cluster/copies.h"
+
+#define SILENCE_MS 5000u /* many times the longest lease */
+
+static bool was_last_owner(const struct cluster *cl, const struct copies *c, enum line_kind kind)
+{
+	char path[CONF_PATH_MAX + XBD_NAME_MAX + 16];
+	struct line l = {.path = path, .volume = c->v->uuid};
+
+	return !line_path(path, sizeof(path), cl->conf->run_dir, kind, c->v->name) &&
+	       line_has_owned(&l, copies_epoch(c, 0));
+}
+
+/* The nodes report an owner, now or lately (err). A dead process of this host does not count. */
+static int check_owner(struct cluster *cl, const struct copies *c, int err)
+{
+	bool program = was_last_owner(cl, c, LINE_PROGRAM);
+	const char *name = c->v->name;
+	char path[ADMIN_PATH_MAX];
+	int pid;
+
+	if (!program && !was_last_owner(cl, c, LINE_EXPORT)) {
+		if (err == -EBUSY)
+			cluster_fail(cl, err, "another host uses volume %s", name);
+		return err;
+	}
+	pid = admin_path(path, sizeof(path), cl->conf->run_dir, "export", name) ?: admin_pid(path);
+	if (pid == -ENOENT || pid == -ECONNREFUSED)
+		return 0;
+	/* A live export refuses the caller later, by its control socket. */
+	if (!program && pid != -EACCES)
+		return 0;
+	if (pid == -EACCES && err == -EAGAIN) /* another user's socket, and no lease is left */
+		return err;
+	return cluster_fail(cl, -XBD_EINUSE, "another process on this host uses volume %s", name);
+}
+
+int take_over_query(struct cluster *cl, const struct meta_volume *v)
+{
+	struct copies copies = {0};
+	struct nodes nodes;
+	int err = nodes_load(cl, &nodes);
+
+	if (err)
+		return err;
+	err = copies_ask(&copies, cl, &nodes, v);
+	copies.patience_ms = SILENCE_MS;
+	if (!err)
+		err = copies_check_free(&copies, cl);
+	if (err == -EBUSY || err == -EAGAIN)
+		err = check_owner(cl, &copies, err);
+	copies_free(&copies);
+	nodes_free(&nodes);
+	return err == -EOPNOTSUPP ? 0 : err;
+}
+
+int take_over_check(struct cluster *cl, const struct meta_volume *v)
+{
+	const unsigned lease_us =
+		(cl->conf->export.lease_ms + cl->conf->export.lease_ms / 4) * 1000;
+	int err = take_over_query(cl, v);
+
+	if (err == -EBUSY || err == -XBD_EINUSE) {
+		usleep(lease_us < 1000000 ? lease_us : 999999);
+		err = take_over_query(cl, v);
+	}
+	return err == -EAGAIN ? 0 : err;
+}

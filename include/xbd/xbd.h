@@ -18,6 +18,9 @@
  * Threads may have volumes of their own. Nothing is left to other threads on the way of a request;
  * all work is done inside xbd_run, by whoever calls it.
  *
+ * Processes. fork() closes the volume's descriptors in the child, that of xbd_fd included. There,
+ * requests fail with -XBD_ECLOSED, and xbd_close only frees the handle. The parent is not affected.
+ *
  * Time. Call xbd_run again and again, also while there are no requests: ten times a second is
  * enough, or whenever xbd_fd is readable. Who stays away for longer loses no data. His leases end:
  * the next request waits until they are renewed, and storage nodes may have to be asked again.
@@ -112,9 +115,9 @@ int xbd_write_zeroes(struct xbd_volume *v, uint64_t length, uint64_t offset, uns
  */
 int xbd_run(struct xbd_volume *v, int timeout_ms);
 /*
- * A descriptor for poll, epoll and the like, readable when xbd_run(v, 0) has something to do. Call
- * xbd_run(v, 0) once after this, and after starting requests: before you wait. It stays the
- * library's.
+ * A descriptor for poll, epoll and the like, readable when xbd_run(v, 0) has something to do, also
+ * after a request was started. Calling xbd_run(v, 0) right after starting requests saves a wait.
+ * Do not read or close the descriptor.
  */
 int xbd_fd(struct xbd_volume *v);
 

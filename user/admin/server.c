@@ -18,6 +18,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "config/text.h"
+#include "io/clofork.h"
 
 #define IDLE_NS	 5000000000ull /* a client that is silent or slow for that long is dropped */
 #define CHECK_NS 1000000000ull
@@ -73,7 +74,7 @@ static struct client *find_free_client(struct admin *a)
 static void close_client(struct client *c)
 {
 	XBD_ASSERT(c->fd >= 0);
-	close(c->fd);
+	clofork_close(c->fd);
 	free(c->answer);
 	c->answer = NULL;
 	c->fd = -1;
@@ -203,7 +204,7 @@ static void on_accept(struct loop_cb *cb, int res, unsigned cqe_flags)
 	if (res >= 0 && a->closing) {
 		close(res);
 	} else if (res >= 0) {
-		c->fd = res;
+		c->fd = clofork_set(res);
 		c->have = 0;
 		c->waits = false;
 		c->since_ns = loop_now(a->l);
@@ -328,7 +329,7 @@ int admin_open(struct admin **out, struct loop *l, const char *path,
 
 	if (!a)
 		return text_why(why, why_size, -ENOMEM, "out of memory");
-	a->fd = listen_at(path, why, why_size);
+	a->fd = clofork_set(listen_at(path, why, why_size));
 	if (a->fd < 0) {
 		int err = a->fd;
 
@@ -375,6 +376,6 @@ void admin_close(struct admin *a)
 	while (a->pending && loop_turn(a->l, true) >= 0)
 		;
 	XBD_ASSERT(a->pending == 0);
-	close(a->fd);
+	clofork_close(a->fd);
 	free(a);
 }

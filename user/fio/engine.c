@@ -290,7 +290,8 @@ extern struct ioengine_ops ioengine;
 struct ioengine_ops ioengine = {
 	.name = "xbd",
 	.version = FIO_IOOPS_VERSION,
-	.flags = FIO_DISKLESSIO | FIO_NOEXTEND | FIO_RAWIO | FIO_MEMALIGN,
+	/* no offload: only the thread that opened a volume may start requests */
+	.flags = FIO_DISKLESSIO | FIO_NOEXTEND | FIO_RAWIO | FIO_MEMALIGN | FIO_NO_OFFLOAD,
 	.setup = set_up,
 	.init = start_job,
 	.cleanup = end_job,

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "io/clofork.h"
 #include "io/loop_request.h"
 
 #define CQ_FACTOR 4u
@@ -60,6 +61,9 @@ int loop_init(struct loop *l, unsigned entries, unsigned timers_max)
 	err = ring_init(&l->ring, entries);
 	if (err)
 		return err;
+	/* Pending requests keep their sockets open for as long as any process has the ring. */
+	clofork_set(l->ring.ring_fd);
+	(void)io_uring_ring_dontfork(&l->ring);
 	l->stash_max = l->ring.cq.ring_entries;
 	l->stash = calloc(l->stash_max, sizeof(*l->stash));
 	l->heap_max = timers_max;
@@ -79,6 +83,7 @@ void loop_free(struct loop *l)
 {
 	if (!l->stash && !l->heap)
 		return;
+	clofork_clear(l->ring.ring_fd);
 	io_uring_queue_exit(&l->ring);
 	loop_request_free_closed(l);
 	free(l->stash);
@@ -304,7 +309,7 @@ int loop_submit(struct loop *l)
 
 bool loop_has_events(const struct loop *l)
 {
-	return io_uring_cq_ready(&l->ring) ||
+	return l->nstash || io_uring_cq_ready(&l->ring) ||
 	       ring_flags(l) & (IORING_SQ_CQ_OVERFLOW | IORING_SQ_TASKRUN);
 }
 

@@ -1,66 +1,60 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The descriptor to wait for is an eventfd that the ring signals when a request of the event loop
- * has completed. (The ring's own descriptor wakes nobody before its thread has called the kernel.)
- * The loop's timers are known to nobody but the loop, so the next one is put into the ring as a
- * timeout.
+ * The descriptor to wait for is an epoll set of three:
+ * - an eventfd, which the ring signals when it has work, and the library when a request is started;
+ * - the UDP socket, because from Linux 6.12 on the ring's signal for a socket can be about 16 ms
+ *   late. The ring reads the socket only inside xbd_run, so it stays readable until then;
+ * - a timerfd for the loop's next timer.
  */
 #include <errno.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
+#include <sys/timerfd.h>
 
-#include "base/container.h"
 #include "base/error.h"
 #include "lib/private.h"
 
-static void handle_timeout(struct loop_cb *cb, int res, unsigned flags)
-{
-	container_of(cb, struct poll_timer, cb)->at_ns = 0;
-}
-
 /*
  * One that is armed for an earlier time stays: deadlines move on with each packet, and one turn too
- * many now and then costs less than a change each time.
+ * many now and then costs less than a change each time. Arming also resets an expired timer.
  */
-static void arm_timeout(struct xbd_volume *v, uint64_t deadline_ns)
+static void arm_timer(struct lib_poll *p, uint64_t now_ns, uint64_t deadline_ns)
 {
-	struct poll_timer *t = &v->poll_timer;
-	struct io_uring_sqe *sqe;
+	struct itimerspec at = {.it_value = {.tv_sec = (time_t)(deadline_ns / 1000000000u),
+					     .tv_nsec = (long)(deadline_ns % 1000000000u)}};
 
-	if (deadline_ns == UINT64_MAX || (t->at_ns && t->at_ns <= deadline_ns))
+	if (p->timer_ns > now_ns && p->timer_ns <= deadline_ns)
 		return;
-	t->at.tv_sec = (long long)(deadline_ns / 1000000000u);
-	t->at.tv_nsec = (long long)(deadline_ns % 1000000000u);
-	t->cb.fn = handle_timeout;
-	if (t->at_ns) {
-		sqe = loop_sqe(&v->loop, NULL);
-		/* it keeps its clock: the kernel refuses an update that names one */
-		io_uring_prep_timeout_update(sqe, &t->at, (uintptr_t)&t->cb, IORING_TIMEOUT_ABS);
-		io_uring_sqe_set_data(sqe, NULL);
-	} else {
-		sqe = loop_sqe(&v->loop, &t->cb);
-		io_uring_prep_timeout(sqe, &t->at, 0, IORING_TIMEOUT_ABS | IORING_TIMEOUT_BOOTTIME);
-	}
-	t->at_ns = deadline_ns;
+	(void)timerfd_settime(p->timer, TFD_TIMER_ABSTIME, &at, NULL);
+	p->timer_ns = deadline_ns;
+}
+
+void lib_poll_signal(struct xbd_volume *v)
+{
+	if (!v->poll.open || v->poll.signalled)
+		return;
+	v->poll.signalled = true;
+	(void)eventfd_write(v->poll.event, 1);
 }
 
 void lib_poll_pause(struct xbd_volume *v)
 {
 	eventfd_t count;
 
-	if (v->poll_fd < 0)
+	if (!v->poll.open)
 		return;
 	(void)io_uring_cq_eventfd_toggle(&v->loop.ring, false);
-	(void)eventfd_read(v->poll_fd, &count);
+	(void)eventfd_read(v->poll.event, &count);
+	v->poll.signalled = false;
 }
 
 int lib_poll_resume(struct xbd_volume *v, uint64_t deadline_ns)
 {
 	int err;
 
-	if (v->poll_fd < 0)
+	if (!v->poll.open)
 		return 0;
-	arm_timeout(v, deadline_ns);
+	arm_timer(&v->poll, loop_now(&v->loop), deadline_ns);
 	err = loop_submit(&v->loop);
 	if (err)
 		return lib_fail(v, err, "event loop: %s", xbd_strerror(err));
@@ -68,25 +62,62 @@ int lib_poll_resume(struct xbd_volume *v, uint64_t deadline_ns)
 	/* What came during the pause has signalled nothing. */
 	__atomic_thread_fence(__ATOMIC_SEQ_CST);
 	if (loop_has_events(&v->loop))
-		(void)eventfd_write(v->poll_fd, 1);
+		lib_poll_signal(v);
 	return 0;
+}
+
+void lib_poll_close(struct xbd_volume *v)
+{
+	if (!v->poll.open)
+		return;
+	clofork_close(v->poll.epoll);
+	clofork_close(v->poll.event);
+	clofork_close(v->poll.timer);
+	v->poll = (struct lib_poll){0};
+}
+
+/* fd: -1 with errno set if it could not be created. */
+static int watch(const struct lib_poll *p, int fd)
+{
+	struct epoll_event e = {.events = EPOLLIN};
+
+	return fd < 0 || epoll_ctl(p->epoll, EPOLL_CTL_ADD, fd, &e) ? -errno : 0;
+}
+
+static int open_poll(struct xbd_volume *v)
+{
+	struct lib_poll *p = &v->poll;
+	int err;
+
+	*p = (struct lib_poll){.open = true, .event = -1, .timer = -1};
+	p->epoll = clofork_set(epoll_create1(EPOLL_CLOEXEC));
+	if (p->epoll < 0)
+		return -errno;
+	p->event = clofork_set(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+	err = watch(p, p->event);
+	if (err)
+		return err;
+	p->timer = clofork_set(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC));
+	err = watch(p, p->timer);
+	if (!err)
+		err = watch(p, net_fd(v->client.net));
+	return err ? err : io_uring_register_eventfd(&v->loop.ring, p->event);
 }
 
 int xbd_fd(struct xbd_volume *v)
 {
-	int fd, err;
+	int err;
 
-	if (!v->open)
-		return lib_fail(v, -XBD_ECLOSED, "the volume is not open");
-	if (v->poll_fd >= 0)
-		return v->poll_fd;
-	fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	err = fd < 0 ? -errno : io_uring_register_eventfd(&v->loop.ring, fd);
+	if (v->poll.open && !lib_is_inherited(v))
+		return v->poll.epoll;
+	err = lib_check_caller(v);
+	if (err)
+		return err;
+	err = open_poll(v);
 	if (err) {
-		if (fd >= 0)
-			close(fd);
+		lib_poll_close(v);
 		return lib_fail(v, err, "a descriptor to wait for: %s", xbd_strerror(err));
 	}
-	v->poll_fd = fd;
-	return fd;
+	lib_poll_signal(v); /* the first xbd_run arms the timer */
+	return v->poll.epoll;
 }

@@ -16,6 +16,7 @@
 #include <pthread.h>
 
 #include "client/plan.h"
+#include "io/clofork.h"
 #include "nbd/pool.h"
 #include "xbd/xbd.h"
 
@@ -41,11 +42,12 @@ struct request_list {
 	struct request *first, **last;
 };
 
-/* When the descriptor becomes readable though no packet comes. */
-struct poll_timer {
-	struct loop_cb cb;
-	struct __kernel_timespec at;
-	uint64_t at_ns; /* 0 = not armed */
+/* The descriptor of xbd_fd. */
+struct lib_poll {
+	bool open;	/* the user has asked for it */
+	bool signalled; /* `event` was written since the last xbd_run began */
+	int epoll, event, timer;
+	uint64_t timer_ns; /* when `timer` expires */
 };
 
 struct xbd_volume {
@@ -58,13 +60,13 @@ struct xbd_volume {
 	/* from xbd_open on */
 	bool open, has_loop, read_only, running, closing;
 	pthread_t thread;
+	unsigned generation; /* clofork_generation() of the process that opened it */
 	struct client_plan plan;
 	struct client_config config;
 	struct loop loop;
 	struct client client;
 	struct loop_timer wake_timer, patience_timer, trim_timer;
-	int poll_fd; /* -1 = the user has not asked for it */
-	struct poll_timer poll_timer;
+	struct lib_poll poll;
 
 	/* Requests and buffers for the coordinator. It is the pool of the NBD server, of which this
 	 * is the only user. */
@@ -78,9 +80,17 @@ struct xbd_volume {
 	struct request_list ended;   /* the user is to be told */
 };
 
+/* This is a forked child's copy of an open volume: its descriptors and threads are gone. */
+static inline bool lib_is_inherited(const struct xbd_volume *v)
+{
+	return v->open && v->generation != clofork_generation();
+}
+
 /* why.c: put one line into v->why and return err */
 __attribute__((format(printf, 3, 4))) int lib_fail(struct xbd_volume *v, int err, const char *fmt,
 						   ...);
+/* 0 if the volume is open and belongs to the calling thread; else as lib_fail. */
+int lib_check_caller(struct xbd_volume *v);
 
 /* request.c */
 int lib_requests_init(struct xbd_volume *v);
@@ -96,5 +106,8 @@ void lib_poll_pause(struct xbd_volume *v);
 /* ... and from now on it is readable at this time, or when something comes. 0 or an error of the
  * loop. */
 int lib_poll_resume(struct xbd_volume *v, uint64_t deadline_ns);
+/* Makes it readable now. */
+void lib_poll_signal(struct xbd_volume *v);
+void lib_poll_close(struct xbd_volume *v);
 
 #endif

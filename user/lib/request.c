@@ -190,10 +190,10 @@ void lib_requests_fail(struct xbd_volume *v, int err)
 
 static int check(struct xbd_volume *v, const struct request *r, uint64_t length)
 {
-	if (!v->open || v->closing)
-		return lib_fail(v, -XBD_ECLOSED, "the volume is not open");
-	if (!pthread_equal(v->thread, pthread_self()))
-		return lib_fail(v, -EPERM, "the volume was opened by another thread");
+	int err = lib_check_caller(v);
+
+	if (err)
+		return err;
 	if (r->offset > v->config.size || length > v->config.size - r->offset)
 		return lib_fail(v, -EINVAL,
 				"%llu bytes at %llu are beyond the end of the volume, %llu bytes",
@@ -238,6 +238,8 @@ static int start(struct xbd_volume *v, struct request *wanted, uint64_t length)
 		append(&v->stalled, r);
 	else
 		end_if_done(v, r);
+	if (!v->running)
+		lib_poll_signal(v);
 	return 0;
 }
 

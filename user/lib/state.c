@@ -52,6 +52,10 @@ void xbd_get_health(const struct xbd_volume *v, struct xbd_health *out)
 	memset(out, 0, sizeof(*out));
 	if (!c->co)
 		return;
+	if (lib_is_inherited(v)) {
+		out->phase = XBD_FENCED;
+		return;
+	}
 	out->phase = find_phase(c);
 	out->requests = v->used;
 	count_replicas(c, out);

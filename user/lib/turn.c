@@ -62,12 +62,10 @@ static int run_until_end(struct xbd_volume *v, int timeout_ms)
 
 int xbd_run(struct xbd_volume *v, int timeout_ms)
 {
-	int n, err = 0;
+	int n, err = lib_check_caller(v);
 
-	if (!v->open)
-		return lib_fail(v, -XBD_ECLOSED, "the volume is not open");
-	if (!pthread_equal(v->thread, pthread_self()))
-		return lib_fail(v, -EPERM, "the volume was opened by another thread");
+	if (err)
+		return err;
 	if (v->running)
 		return lib_fail(v, -EDEADLK, "xbd_run was called by a function that it has called");
 	lib_poll_pause(v);
@@ -75,7 +73,8 @@ int xbd_run(struct xbd_volume *v, int timeout_ms)
 	n = run_until_end(v, timeout_ms);
 	v->running = false;
 	if (n >= 0)
-		err = lib_poll_resume(v,
-				      has_work(v) ? loop_now(&v->loop) : loop_deadline(&v->loop));
+		err = lib_poll_resume(v, loop_deadline(&v->loop));
+	if (has_work(v))
+		lib_poll_signal(v);
 	return err ? err : n;
 }

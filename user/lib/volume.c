@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "admin/line.h"
 #include "base/assert.h"
@@ -24,7 +23,6 @@ struct xbd_volume *xbd_new(void)
 	if (!v)
 		return NULL;
 	conf_defaults(&v->conf);
-	v->poll_fd = -1;
 	return v;
 }
 
@@ -207,8 +205,7 @@ static void close_volume(struct xbd_volume *v)
 		client_close(&v->client);
 		loop_free(&v->loop);
 	}
-	if (v->poll_fd >= 0)
-		close(v->poll_fd);
+	lib_poll_close(v);
 	nbd_pool_free(&v->pool);
 	free(v->requests);
 	client_plan_free(&v->plan);
@@ -217,7 +214,6 @@ static void close_volume(struct xbd_volume *v)
 	v->wake_timer = v->patience_timer = v->trim_timer = (struct loop_timer){0};
 	v->requests = NULL;
 	v->open = v->has_loop = false;
-	v->poll_fd = -1;
 }
 
 static int start_volume(struct xbd_volume *v, const char *name)
@@ -255,6 +251,9 @@ int xbd_open(struct xbd_volume *v, const char *name, unsigned flags)
 		return lib_fail(v, -EBUSY, "a volume is open already");
 	if (flags & ~XBD_READ_ONLY)
 		return lib_fail(v, -EINVAL, "unknown flags: 0x%x", flags);
+	if (clofork_enable())
+		return lib_fail(v, -ENOMEM, "out of memory");
+	v->generation = clofork_generation();
 	v->thread = pthread_self();
 	v->read_only = flags & XBD_READ_ONLY;
 	err = start_volume(v, name);
@@ -273,6 +272,10 @@ void xbd_close(struct xbd_volume *v)
 {
 	if (!v)
 		return;
+	if (lib_is_inherited(v)) { /* leases, control socket and BPF programs are the parent's */
+		free(v);
+		return;
+	}
 	XBD_ASSERT(!v->running); /* not from within `done` */
 	v->closing = true;
 	if (v->open)

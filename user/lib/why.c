@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,4 +21,16 @@ int lib_fail(struct xbd_volume *v, int err, const char *fmt, ...)
 const char *xbd_why(const struct xbd_volume *v)
 {
 	return v->why;
+}
+
+int lib_check_caller(struct xbd_volume *v)
+{
+	if (!v->open || v->closing)
+		return lib_fail(v, -XBD_ECLOSED, "the volume is not open");
+	if (lib_is_inherited(v))
+		return lib_fail(v, -XBD_ECLOSED,
+				"the volume was opened before fork(), by the parent");
+	if (!pthread_equal(v->thread, pthread_self()))
+		return lib_fail(v, -EPERM, "the volume was opened by another thread");
+	return 0;
 }

@@ -203,6 +203,8 @@ void net_flush(struct net *n);
  */
 void net_receive(struct net *n);
 bool net_has_work(const struct net *n);
+/* The UDP socket, only to be polled: the event loop reads it. */
+int net_fd(const struct net *n);
 
 /* What keeps the fragments for a peer from being longer. X(NAME, text), with the route's MTU */
 #define NET_LIMITS(X)                                                                              \

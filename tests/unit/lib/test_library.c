@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -188,6 +189,44 @@ static void a_program_can_wait_for_the_descriptor(void **state)
 	assert_int_equal(s.replicas, 3);
 	assert_int_equal(s.replicas_down, 0);
 	xbd_close(v);
+}
+
+/* Waits for the descriptor before every xbd_run, even the first. Returns the number of slow reads.
+ */
+static unsigned count_slow_reads(bool edge_triggered)
+{
+	struct xbd_volume *v = open_volume("v", 0);
+	struct pollfd p = {.fd = xbd_fd(v), .events = POLLIN};
+	struct epoll_event event = {.events = EPOLLIN | EPOLLET};
+	int set = epoll_create1(0);
+	uint8_t data[BLOCK];
+	struct end e = {0};
+	unsigned slow = 0;
+
+	assert_int_equal(epoll_ctl(set, EPOLL_CTL_ADD, p.fd, &event), 0);
+	for (unsigned n = 1; n <= 200; n++) {
+		uint64_t start = now_ms(CLOCK_MONOTONIC);
+
+		assert_int_equal(xbd_read(v, data, BLOCK, 0, note_end, &e), 0);
+		assert_int_equal(poll(&p, 1, 0), 1);
+		while (e.ended < n) {
+			assert_int_equal(edge_triggered ? epoll_wait(set, &event, 1, 10000)
+							: poll(&p, 1, 10000),
+					 1);
+			assert_true(xbd_run(v, 0) >= 0);
+		}
+		slow += now_ms(CLOCK_MONOTONIC) - start > 5;
+	}
+	assert_int_equal(e.result, 0);
+	close(set);
+	xbd_close(v);
+	return slow;
+}
+
+static void the_descriptor_wakes_most_reads_within_5_ms(void **state)
+{
+	assert_in_range(count_slow_reads(false), 0, 99);
+	assert_in_range(count_slow_reads(true), 0, 99);
 }
 
 struct flush_after {
@@ -431,6 +470,83 @@ static void if_free_refuses_a_volume_that_another_host_serves(void **state)
 	xbd_close(v);
 }
 
+static void signal_nodes(int signo)
+{
+	char *pids = getenv("XBD_NODES");
+
+	assert_non_null(pids);
+	while (pids && *pids)
+		assert_int_equal(kill((pid_t)strtol(pids, &pids, 10), signo), 0);
+}
+
+static void if_free_waits_for_the_owner_if_no_node_replied_at_open(void **state)
+{
+	struct xbd_volume *v = new_if_free(getenv("XBD_OTHER_RUN"));
+	uint8_t data[BLOCK];
+	struct end e = {0};
+	int worker, err;
+	pid_t owner = start_owner(&worker);
+
+	signal_nodes(SIGSTOP);
+	err = xbd_open(v, "v", 0);
+	signal_nodes(SIGCONT);
+	assert_int_equal(err, 0);
+	assert_int_equal(xbd_read(v, data, BLOCK, 0, note_end, &e), 0);
+	assert_int_equal(xbd_run(v, 1500), 0); /* more than two leases */
+	assert_int_equal(waitpid(owner, NULL, WNOHANG), 0);
+
+	kill(owner, SIGKILL);
+	assert_int_equal(waitpid(owner, NULL, 0), owner);
+	assert_int_equal(wait_for(v, &e, 1), 0);
+	close(worker);
+	xbd_close(v);
+}
+
+/* Neither the worker nor the dead owner's lease is in the way. */
+static void a_killed_program_with_a_live_child_can_restart_at_once(void **state)
+{
+	struct xbd_volume *v = new_if_free(NULL);
+	uint8_t data[BLOCK];
+	int worker;
+	pid_t owner = start_owner(&worker);
+
+	assert_int_equal(xbd_open(v, "v", 0), -XBD_EINUSE);
+	kill(owner, SIGKILL);
+	assert_int_equal(waitpid(owner, NULL, 0), owner);
+	assert_int_equal(xbd_set(v, "export.lease_ms", "200"), 0); /* too short to outwait it */
+	assert_int_equal(xbd_set(v, "export.lease_every_ms", "20"), 0);
+	assert_int_equal(xbd_open(v, "v", 0), 0);
+	assert_int_equal(read_now(v, data, BLOCK, 0), 0);
+	close(worker);
+	xbd_close(v);
+}
+
+static void a_child_that_closes_the_handle_does_not_affect_the_parent(void **state)
+{
+	struct xbd_volume *v = open_volume("v", 0), *second = xbd_new();
+	uint8_t data[BLOCK] = {0};
+	int status;
+	pid_t pid;
+
+	assert_int_equal(write_now(v, data, BLOCK, 0), 0);
+	pid = fork();
+	if (!pid) {
+		bool refused = xbd_write(v, data, BLOCK, 0, NULL, NULL) == -XBD_ECLOSED &&
+			       xbd_run(v, 0) == -XBD_ECLOSED && xbd_fd(v) == -XBD_ECLOSED;
+
+		alarm(20);
+		xbd_close(v);
+		_exit(!refused);
+	}
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	assert_int_equal(status, 0);
+	assert_int_equal(xbd_configure(second, getenv("XBD_CONF")), 0);
+	assert_int_equal(xbd_open(second, "v", 0), -XBD_EINUSE);
+	assert_int_equal(write_now(v, data, BLOCK, 0), 0);
+	xbd_close(second);
+	xbd_close(v);
+}
+
 static void count_lines(void *arg, enum xbd_log_level level, const char *text)
 {
 	assert_null(strchr(text, '\n'));
@@ -466,6 +582,7 @@ int main(void)
 		cmocka_unit_test(trimmed_and_zeroed_ranges_read_as_zeroes),
 		cmocka_unit_test(more_requests_than_there_are_places_are_refused),
 		cmocka_unit_test(a_program_can_wait_for_the_descriptor),
+		cmocka_unit_test(the_descriptor_wakes_most_reads_within_5_ms),
 		cmocka_unit_test(the_descriptor_tells_of_a_flush_that_ends_at_once),
 		cmocka_unit_test(a_program_may_stay_away),
 		cmocka_unit_test(a_request_can_be_started_when_another_ends),
@@ -474,6 +591,9 @@ int main(void)
 		cmocka_unit_test(a_second_user_on_this_host_is_refused),
 		cmocka_unit_test(a_user_on_another_host_fences_the_first),
 		cmocka_unit_test(if_free_refuses_a_volume_that_another_host_serves),
+		cmocka_unit_test(if_free_waits_for_the_owner_if_no_node_replied_at_open),
+		cmocka_unit_test(a_killed_program_with_a_live_child_can_restart_at_once),
+		cmocka_unit_test(a_child_that_closes_the_handle_does_not_affect_the_parent),
 		cmocka_unit_test(signals_and_output_stay_the_programs),
 	};
 

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "io/clofork.h"
 #include "net/attach/attach.h"
 #include "net/attach/pins.h"
 #include "net/attach/programs.h"
@@ -280,8 +281,8 @@ void xdp_prog_leave(struct xdp_prog *x, bool last)
 		(void)detach_dispatched(x->iface.index, NULL);
 	if (last)
 		attachment_close(&x->hook);
-	else if (x->hook.link_fd >= 0)
-		close(x->hook.link_fd);
+	else
+		clofork_close(x->hook.link_fd);
 	node_maps_close(&x->maps);
 	free(x);
 }

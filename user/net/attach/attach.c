@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "io/clofork.h"
 #include "net/attach/programs.h"
 #include "net/attach/rights.h"
 #include "net/attach/shared.h"
@@ -54,8 +55,8 @@ int attach_tc(struct attachment *a, int prog_fd, const struct offload_config *cf
 	*a = ATTACHMENT_NONE;
 	if (!enter_shared(a, side == TCX_INGRESS ? EXPORTS_ACKS : EXPORTS_WRITES, prog_fd, cfg))
 		return 0;
-	a->link_fd =
-		bpf_link_create(prog_fd, (int)cfg->iface.index, (enum bpf_attach_type)side, NULL);
+	a->link_fd = clofork_set(
+		bpf_link_create(prog_fd, (int)cfg->iface.index, (enum bpf_attach_type)side, NULL));
 	err = a->link_fd < 0 ? a->link_fd : 0;
 	if (err)
 		a->link_fd = -1;
@@ -80,7 +81,7 @@ int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, boo
 
 	*a = ATTACHMENT_NONE;
 	if (fd >= 0) {
-		a->link_fd = fd;
+		a->link_fd = clofork_set(fd);
 		return 0;
 	}
 	snprintf(why, NET_WHY, "%s XDP on %s: %s", native ? "native" : "generic", iface->name,
@@ -105,7 +106,7 @@ void attachment_close(struct attachment *a)
 {
 	if (a->link_fd >= 0) {
 		(void)bpf_link_detach(a->link_fd);
-		close(a->link_fd);
+		clofork_close(a->link_fd);
 	}
 	if (a->filter.ifindex) {
 		int lock = shared_lock(SHARED_LOCK_SHORT_MS);

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "exports.skel.h"
+#include "io/clofork.h"
 #include "net/attach/clsact.h"
 #include "net/attach/programs.h"
 #include "net/attach/shared.h"
@@ -28,11 +29,9 @@ static const struct {
 
 static void close_entry(struct exports_entry *e)
 {
-	int fds[] = {e->link, e->by_port, e->exports};
-
-	for (unsigned i = 0; i < 3; i++)
-		if (fds[i] >= 0)
-			close(fds[i]);
+	clofork_close(e->link);
+	clofork_close(e->by_port);
+	clofork_close(e->exports);
 	*e = EXPORTS_NO_ENTRY;
 }
 
@@ -205,6 +204,9 @@ int exports_enter(struct exports_entry *e, enum exports_hook hook, int prog,
 		err = attach_shared(e, hook, iface->index) ?: add_port(e, prog, at);
 	if (err)
 		close_entry(e);
+	clofork_set(e->link);
+	clofork_set(e->by_port);
+	clofork_set(e->exports);
 	shared_unlock(lock);
 	return err;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "io/clofork.h"
 #include "io/loop_request.h"
 #include "net/netlink/netlink.h"
 
@@ -135,6 +136,7 @@ int netlink_watch_open(struct netlink_watch **out, struct loop *l)
 		free(n);
 		return err ? err : -ENOMEM;
 	}
+	clofork_set(n->fd);
 	n->poll->cb.fn = on_readable;
 	n->poll->owner = n;
 	start_poll(n);
@@ -149,7 +151,7 @@ void netlink_watch_close(struct netlink_watch *n)
 	XBD_ASSERT(list_is_empty(&n->watchers));
 	loop_timer_cancel(n->l, &n->timer);
 	loop_request_close(n->l, n->poll);
-	close(n->fd);
+	clofork_close(n->fd);
 	free(n);
 }
 

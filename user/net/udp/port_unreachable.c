@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "io/clofork.h"
 #include "io/loop_request.h"
 #include "kern/parse.h"
 
@@ -110,6 +111,7 @@ static int open_icmp_socket(struct port_unreachable *u, int family)
 		close(e->fd);
 		return err;
 	}
+	clofork_set(e->fd);
 	e->u = u;
 	e->family = family;
 	e->poll->cb.fn = on_readable;
@@ -148,7 +150,7 @@ void port_unreachable_close(struct port_unreachable *u)
 		struct icmp_socket *e = &u->socket[--u->n];
 
 		loop_request_close(u->l, e->poll);
-		close(e->fd);
+		clofork_close(e->fd);
 	}
 	free(u);
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "io/clofork.h"
 #include "net/peer/address.h"
 #include "net/udp/udp_private.h"
 
@@ -60,7 +61,7 @@ static int open_socket(struct udp *u, int family, const struct sockaddr *sa, soc
 		close(fd);
 		return err;
 	}
-	u->fd = fd;
+	u->fd = clofork_set(fd);
 	u->family = family;
 	return 0;
 }
@@ -140,8 +141,7 @@ void udp_close(struct udp *u)
 		return;
 	udp_rx_stop(u);
 	udp_tx_free(u);
-	if (u->fd >= 0)
-		close(u->fd);
+	clofork_close(u->fd);
 	free(u);
 }
 
@@ -168,6 +168,11 @@ void udp_address(const struct udp *u, struct sockaddr_storage *sa)
 
 	memset(sa, 0, sizeof(*sa));
 	(void)getsockname(u->fd, (struct sockaddr *)sa, &len);
+}
+
+int udp_fd(const struct udp *u)
+{
+	return u->fd;
 }
 
 uint64_t udp_cookie(const struct udp *u)

@@ -34,6 +34,7 @@ void udp_set_sealer(struct udp *u, struct sealer *s);
 int udp_family(const struct udp *u);
 /* Bound address. */
 void udp_address(const struct udp *u, struct sockaddr_storage *sa);
+int udp_fd(const struct udp *u);
 /* The number by which BPF programs know the socket; 0 = this kernel has none. */
 uint64_t udp_cookie(const struct udp *u);
 

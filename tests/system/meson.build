@@ -81,6 +81,7 @@ system_tests = [
     ['programs_built_for_released_libxbd_still_run', 'programs_built_for_released_libxbd_still_run', []],
     ['years_of_operation_do_no_harm', 'years_of_operation_do_no_harm', []],
     ['down_leaves_nothing', 'down_leaves_nothing', []],
+    ['exports_stop_before_local_stores', 'exports_stop_before_local_stores', []],
     ['packages_leave_data_alone', 'packages_leave_data_alone', []],
     ['machines_come_back_after_a_power_cut', 'machines_come_back_after_a_power_cut', []],
     ['packages_are_upgraded_under_load', 'packages_are_upgraded_under_load', []],

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/container.h"
+#include "base/error.h"
 #include "io/log.h"
 #include "io/service.h"
 
@@ -57,6 +58,9 @@ int daemon_start(struct daemon *d, unsigned spin_us)
 	XBD_ASSERT(d->turn);
 	if (err)
 		return log_failed(err, "cannot set up io_uring", loop_why(err));
+	/* A file system of this host may be on a volume: memory reclaim must not write to it on
+	 * behalf of this process. Set before any thread starts, since threads inherit the flag. */
+	d->flusher_err = prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0) ? -errno : 0;
 	d->loop.spin.max_ns = spin_us * 1000;
 	d->start_ns = loop_now(&d->loop);
 	d->wake_timer.fn = handle_wake_timer;
@@ -72,10 +76,13 @@ int daemon_run(struct daemon *d)
 	int err = 0;
 
 	/* Do not be swapped out. Memory that is not touched yet is not taken by this. */
-	(void)mlockall(MCL_CURRENT | MCL_ONFAULT);
-	/* A file system of this host may be on a volume. Memory that is short must not be had by
-	 * writing to it, for that would wait for this process. */
-	(void)prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
+	if (mlockall(MCL_CURRENT | MCL_ONFAULT))
+		log_info("memory is not locked and may be swapped out: %s; grant CAP_IPC_LOCK",
+			 xbd_strerror(errno));
+	if (d->flusher_err)
+		log_info("not an I/O flusher (%s): a volume mounted on this host can deadlock when "
+			 "memory is short; grant CAP_SYS_RESOURCE",
+			 xbd_strerror(d->flusher_err));
 	/* The first turn must not sleep: nobody has said yet when the next one is due. */
 	for (bool first = true; !d->stopping && !err; first = false)
 		err = d->turn(d, !first);

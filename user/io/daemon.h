@@ -23,7 +23,8 @@ struct daemon {
 	struct loop_timer wake_timer, stop_timer, watchdog_timer;
 	uint64_t watchdog_ns; /* how often the service manager hears of us; 0 = never */
 	bool signalled;
-	bool hurry; /* time is up, or a second signal came: end now */
+	bool hurry;	 /* time is up, or a second signal came: end now */
+	int flusher_err; /* of PR_SET_IO_FLUSHER */
 };
 
 /* d is zeroed except `turn`. The first thing to start: no other thread may run yet. An error is

@@ -5,7 +5,7 @@ helper_dir = get_option('prefix') / 'lib/xbd'
 unit_paths = {'bindir': get_option('prefix') / get_option('bindir'), 'helperdir': helper_dir}
 
 foreach unit : ['xbdd@.service', 'xbd-host.service', 'xbd-map@.service', 'xbd-metrics.service',
-    'xbd-witness@.service']
+    'xbd-stop-order@.service', 'xbd-witness@.service']
     configure_file(input: unit + '.in', output: unit, configuration: unit_paths, install: true,
         install_dir: systemd_dir)
 endforeach

@@ -5,7 +5,9 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -107,13 +109,31 @@ static void a_second_signal_ends_the_wait(void **state)
 	assert_true(daemon_now(&p.daemon) - began < 30000 * MS);
 }
 
+static void it_is_an_io_flusher_or_logs_that_it_is_not(void **state)
+{
+	bool flusher = prctl(PR_GET_IO_FLUSHER, 0, 0, 0, 0) == 1;
+	int saved = dup(STDERR_FILENO);
+	FILE *log = tmpfile();
+	char text[1024] = "";
+
+	assert_non_null(log);
+	dup2(fileno(log), STDERR_FILENO);
+	daemon_stop(&p.daemon);
+	assert_int_equal(daemon_run(&p.daemon), 0);
+	dup2(saved, STDERR_FILENO);
+	assert_true(pread(fileno(log), text, sizeof(text) - 1, 0) >= 0);
+	assert_int_equal(strstr(text, "CAP_SYS_RESOURCE") == NULL, flusher);
+	close(saved);
+	fclose(log);
+}
+
 int main(void)
 {
 #define T(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 	static const struct CMUnitTest tests[] = {
 		T(it_runs_until_a_signal_comes),  T(a_signal_before_the_run_leaves_no_turn),
 		T(what_was_begun_is_finished),	  T(finishing_takes_limited_time),
-		T(a_second_signal_ends_the_wait),
+		T(a_second_signal_ends_the_wait), T(it_is_an_io_flusher_or_logs_that_it_is_not),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL) != 0;

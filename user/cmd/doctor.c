@@ -56,8 +56,8 @@ static const struct {
 	const char *name, *text;
 } advice[] = {
 	{"xdp-native-zerocopy",
-	 "use a network card whose driver has AF_XDP zero-copy, such as mlx5, ice, i40e, ixgbe, "
-	 "igc; or virtio from Linux 6.11 on, with an MTU of at most 3500 and, in QEMU, "
+	 "use an MTU of at most 3046, and a NIC whose driver has AF_XDP zero-copy, such as mlx5, "
+	 "ice, i40e, ixgbe, igc; or virtio from Linux 6.11 on, in QEMU with "
 	 "iommu_platform=on,disable-legacy=on"},
 	{"xdp-native-copy", "needs a driver with XDP, LRO off (ethtool -K IF lro off), and an MTU "
 			    "that the driver takes with XDP"},

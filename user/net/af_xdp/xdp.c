@@ -132,7 +132,7 @@ static int open_queues(struct xdp *x, bool multibuf, bool waits)
 
 	x->multibuf = multibuf;
 	/* what does not fit one buffer goes to the UDP socket if need be */
-	store_entry_set_len_max(x->entry, multibuf ? UINT32_MAX : XSK_FIRST);
+	store_entry_set_len_max(x->entry, multibuf ? UINT32_MAX : xsk_buffer_len(x->zerocopy));
 	err = xdp_take_queues(x, waits);
 	if (err == -EBUSY && x->nqueues) /* the others are taken when they are free */
 		err = 0;
@@ -148,8 +148,15 @@ static int bind_level(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	int err;
 
 	x->zerocopy = level == NET_LEVEL_XDP_ZEROCOPY;
-	err = open_queues(x, true, cfg->waits);
-	if (err == -EINVAL || err == -EOPNOTSUPP)
+	if (x->zerocopy && x->port.mtu > xsk_zerocopy_mtu_max()) {
+		snprintf(info->level_why[level], NET_WHY,
+			 "no zero-copy AF_XDP above MTU %u, and %s has %u: some drivers corrupt "
+			 "packets that span buffers",
+			 xsk_zerocopy_mtu_max(), x->port.name, x->port.mtu);
+		return -EOPNOTSUPP;
+	}
+	err = open_queues(x, !x->zerocopy, cfg->waits);
+	if (!x->zerocopy && (err == -EINVAL || err == -EOPNOTSUPP))
 		err = open_queues(x, false, cfg->waits);
 	/* Checked last: another store may have joined and changed the shares meanwhile. */
 	if (!err && !x->nqueues) {

@@ -12,13 +12,13 @@
 #define BATCH	    64u
 #define SEND_BUFFER (4 << 20) /* in copy mode frames on their way count against it */
 
-static int make_umem(struct xskq *q)
+static int make_umem(struct xskq *q, bool zerocopy)
 {
 	struct xsk_umem_config cfg = {
 		.fill_size = q->frames, /* all receive frames at once */
 		.comp_size = q->frames / 4,
 		.frame_size = XSK_FRAME,
-		.frame_headroom = XSK_HEADROOM,
+		.frame_headroom = xsk_headroom(zerocopy),
 	};
 	void *p;
 
@@ -72,11 +72,12 @@ int xskq_open(struct xskq **out, const struct xskq_config *cfg)
 	int err;
 
 	XBD_ASSERT(cfg->frames >= 256 && (cfg->frames & (cfg->frames - 1)) == 0);
+	XBD_ASSERT(!cfg->zerocopy || !cfg->multibuf);
 	if (!q)
 		return -ENOMEM;
 	q->frames = cfg->frames;
 	q->multibuf = cfg->multibuf;
-	err = make_umem(q);
+	err = make_umem(q, cfg->zerocopy);
 	if (!err)
 		err = make_socket(q, cfg);
 	if (!err)

@@ -10,17 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "net/af_xdp/xsk_layout.h"
 #include "net/net.h"
 #include "net/peer/peers.h"
-
-#define XSK_FRAME 4096u
-/*
- * Room the kernel leaves in front of a frame besides its own 256 bytes, so that a fragment behind
- * Ethernet, IPv4, UDP and our header starts at a multiple of 512.
- */
-#define XSK_HEADROOM 150u
-/* Bytes of a received frame that fit its first buffer. */
-#define XSK_FIRST (XSK_FRAME - 256u - XSK_HEADROOM)
 
 struct xskq;
 

@@ -62,11 +62,31 @@ machine_add_disk() {
 	echo "L /dev/nvme0n1p4 - - - - ${device#/dev/}" >"$dir/root/etc/tmpfiles.d/disk.conf"
 }
 
+# The cgroups by which a machine's systemd tracks its processes, below those of this test. If machines shared
+# them, each would find the processes of the others in its units.
+machine_cgroups() {
+	local mount
+	mount=$(findmnt -nf -o TARGET -t cgroup2) && echo "$mount$(sed -n 's/^0:://p' /proc/$$/cgroup)/xbd-$lab_name-$1"
+	mount=$(findmnt -nf -o TARGET -t cgroup -O name=systemd) || return 0
+	echo "$mount$(sed -n 's/^[0-9]*:name=systemd://p' /proc/$$/cgroup)/xbd-$lab_name-$1"
+}
+
+# exec_in_cgroups MACHINE COMMAND...
+exec_in_cgroups() {
+	local cgroup
+	for cgroup in $(machine_cgroups "$1"); do
+		mkdir -p "$cgroup"
+		echo $BASHPID >"$cgroup/cgroup.procs"
+	done
+	exec "${@:2}"
+}
+
 machine_boot() {
 	local dir=$machines/$1 disk=()
 	[ ! -e "$dir/device" ] || disk=(--bind="$dir/device:$(cat "$dir/loop")")
-	systemd-nspawn --quiet --keep-unit --register=no --console=pipe --link-journal=no --resolv-conf=off --timezone=off \
-		--machine="host$1" --directory="$dir/root" --network-namespace-path="/run/netns/$(ns_of "$1")" \
+	exec_in_cgroups "$1" systemd-nspawn --quiet --keep-unit --register=no --console=pipe --link-journal=no \
+		--resolv-conf=off --timezone=off --machine="$lab_name-$1" --hostname="host$1" --directory="$dir/root" \
+		--network-namespace-path="/run/netns/$(ns_of "$1")" \
 		--capability=all --system-call-filter='bpf @aio perf_event_open' "${disk[@]}" --boot \
 		>>"$dir/console" 2>&1 </dev/null &
 	booted[$1]=$!
@@ -110,6 +130,7 @@ machines_bury() {
 	local m
 	for m in "$@"; do
 		wait "${booted[$m]}" || true
+		machine_cgroups "$m" | xargs -r -I {} find {} -depth -type d -delete || true
 		unset "booted[$m]"
 	done
 }

@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """The checks of scripts/lint that other programs make."""
+import json
 import os
 import re
 import shutil
 import subprocess
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
+LAST_RELEASE = "74a02f915d5cf36576465658fe3800cda4c237eb"  # all of its C has passed clang-tidy
 
 
 class Finding(NamedTuple):
@@ -68,11 +71,41 @@ def check_tools(files: list[str], texts: dict[str, str]) -> list[Finding]:
     return findings
 
 
+def changed_c_files(texts: dict[str, str]) -> list[str]:
+    """C files that differ from the last release, and one user of each header that does. If in doubt, all."""
+    every = [f for f in texts if f.endswith(".c")]
+    try:
+        changed = {f for command in (["diff", "--name-only", LAST_RELEASE], ["ls-files", "-o", "--exclude-standard"])
+                   for f in subprocess.run(["git", "-C", TREE, *command], capture_output=True, text=True,
+                                           check=True).stdout.splitlines()}
+    except (OSError, subprocess.CalledProcessError):
+        return every
+    if any(f.endswith(".clang-tidy") for f in changed):
+        return every
+    included_by: dict[str, set[str]] = {}
+    for path, text in texts.items():
+        for name in re.findall(r'^#include ["<](.+)[">]', text, re.M):
+            for directory in os.path.dirname(path), "", "user", "include":
+                included_by.setdefault(os.path.normpath(os.path.join(directory, name)), set()).add(path)
+    chosen = changed.intersection(every)
+    for header in sorted(f for f in changed if f.endswith(".h") and f in texts):
+        users, new = set[str](), {header}
+        while new:
+            users |= new
+            new = {user for f in new for user in included_by.get(f, ())} - users
+        # The product's files get more checks than those of tests, and BPF programs get none.
+        candidates = [f for f in every if f in users and not f.endswith(".bpf.c")]
+        chosen.update(sorted(candidates, key=lambda f: (f.startswith("tests/"), f not in chosen))[:1])
+    return sorted(chosen)
+
+
 def run_clang_tidy(build: str, files: list[str]) -> list[Finding]:
     """All C that the build compiles; which checks, and why not others, is in .clang-tidy."""
     with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
-        commands = f.read()
-    names = [f for f in files if f"/{f}\"" in commands]
+        # Tests compile parts of the product again. clang-tidy would check a file once for each command.
+        commands = {os.path.relpath(os.path.realpath(os.path.join(c["directory"], c["file"])), os.path.realpath(TREE)): c
+                    for c in reversed(json.load(f))}
+    names = [f for f in files if f in commands]
     # Tests have a configuration of their own, and one run of clang-tidy mixes them up.
     kinds = [f for f in names if f.startswith("tests/")], [f for f in names if not f.startswith("tests/")]
     batches = [kind[i:i + 4] for kind in kinds for i in range(0, len(kind), 4)]
@@ -81,7 +114,7 @@ def run_clang_tidy(build: str, files: list[str]) -> list[Finding]:
     budget = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000")]
 
     def run(batch: list[str]) -> list[Finding]:
-        return run_tool("clang-tidy", ["clang-tidy", "-p", build, "--quiet", *budget, *batch],
+        return run_tool("clang-tidy", ["clang-tidy", "-p", database, "--quiet", *budget, *batch],
                         r"^([^:\n]+):(\d+):\d+: (?:error|warning): (.*)$")
 
     def find_in_tree(finding: Finding) -> Finding:
@@ -89,6 +122,8 @@ def run_clang_tidy(build: str, files: list[str]) -> list[Finding]:
         path = os.path.normpath(os.path.join(build, finding.path))
         return finding._replace(path=os.path.relpath(path, TREE)) if os.path.exists(path) else finding
 
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
+    with tempfile.TemporaryDirectory() as database, ThreadPoolExecutor(os.cpu_count()) as pool:
+        with open(os.path.join(database, "compile_commands.json"), "w", encoding="utf-8") as f:
+            json.dump(list(commands.values()), f)
         found = {find_in_tree(finding) for batch in pool.map(run, batches) for finding in batch}
     return sorted(f for f in found if not f.path.endswith(".skel.h"))  # made by bpftool

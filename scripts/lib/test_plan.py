@@ -5,7 +5,6 @@ import fnmatch
 import json
 import os
 import random
-import shutil
 import signal
 import subprocess
 import sys
@@ -85,7 +84,7 @@ class Plan:
 
         def fetched(job: Job) -> None:
             # Without the source, the test of fio's engine skips.
-            print_row("none" if job.status else "made", job, details=job.output().splitlines())
+            print_row("none" if job.status else "made", job, details=job.output)
             self.configure(MAIN, [] if job.status else [f"-Dfio={BUILD}-fio"])
 
         self.scheduler.add(Job("source of fio", ["scripts/fio-source", f"{BUILD}-fio"], fetched, Lane.SHARED))
@@ -148,10 +147,14 @@ class Plan:
         if "unit" in suites and self.can_unshare:
             job.command = OWN_LOOPBACK + job.command
         job.after = [self.prerequisite(*item) for suite in sorted(suites) for item in PREREQUISITES.get(suite, {}).items()]
+        if "vm" in suites:
+            kernel = job.command[job.command.index("--kernel") + 1]
+            job.after.append(self.prerequisite(f"kernel {kernel}", ["tests/vm/get", kernel]))
         if not suites & {"sim", "lint", "tidy"}:
             job.lane = Lane.SHARED if test["is_parallel"] else Lane.ALONE
-            # A slot is half a CPU: a lab test mostly waits. Two VMs never share two CPUs.
-            job.slots = 3 if "vm" in suites else 1 if "system" in suites and "packages" not in suites else 2
+            # A slot is half a CPU: a lab test mostly waits. A VM misses its deadlines without a whole CPU.
+            is_lab = "system" in suites and "packages" not in suites
+            job.slots = self.args.slots if "vm" in suites else 1 if is_lab else 2
             if variant is MAIN and "system" not in suites:
                 job.priority += FIRST // 2  # the quick tests report first
         self.scheduler.add(job)
@@ -172,8 +175,7 @@ def main() -> int:
     # By default the sanitizer prints its finding and lets the test pass.
     os.environ.setdefault("UBSAN_OPTIONS", "halt_on_error=1:print_stacktrace=1")
     logs = f"{BUILD}/test-logs"
-    shutil.rmtree(logs, ignore_errors=True)
-    os.makedirs(logs)
+    os.makedirs(logs, exist_ok=True)
     # On a busy machine, a few selected tests would wait long for idle time.
     scheduler = Scheduler(args.slots, logs, use_idle_priority=not (args.only or args.list))
     report = Report(args.elapsed)

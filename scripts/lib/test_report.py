@@ -31,7 +31,7 @@ class Report:
     def fail(self, job: Job, reason: str = "") -> None:
         reason = reason or ("timed out" if job.timed_out else f"exit status {job.status}")
         self.failed.append(f"{job.name}: {reason}")
-        lines = job.output().splitlines()
+        lines = job.output
         # The cause is often followed by many lines of logs.
         causes = [line for line in lines[:-60] if re.search(r"FAIL|error:|ERROR|undefined reference", line)]
         print_row("FAIL", job, reason, causes[:20] + lines[-60:])
@@ -45,7 +45,7 @@ class Report:
         return True
 
     def test(self, job: Job, optional: bool) -> None:
-        lines = job.output().splitlines()
+        lines = job.output
         # cmocka exits with 0 when it has skipped some of its cases.
         cases = sorted(set(re.findall(r"^\[  SKIPPED \] (\w+)$", "\n".join(lines), re.M)))
         if job.timed_out or job.status not in (0, SKIPPED):

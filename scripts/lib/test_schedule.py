@@ -9,6 +9,7 @@ import subprocess
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import BinaryIO
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 CPUS = len(os.sched_getaffinity(0))
@@ -37,7 +38,6 @@ class Job:
     env: dict[str, str] = field(default_factory=dict)
     cwd: str = TREE
     # Set by the scheduler.
-    log: str = ""
     lab_prefix: str = ""
     started: float = 0
     deadline: float = 0
@@ -45,10 +45,7 @@ class Job:
     status: int | None = None
     seconds: float = 0
     cpu_seconds: float = 0  # without processes that it did not wait for, such as a lab's daemons
-
-    def output(self) -> str:
-        with open(self.log, encoding="utf-8", errors="replace") as f:
-            return f.read()
+    output: list[str] = field(default_factory=list)
 
 
 class Scheduler:
@@ -58,6 +55,7 @@ class Scheduler:
         self.logs = logs
         self.waiting: list[Job] = []
         self.running: dict[Job, subprocess.Popen[bytes]] = {}
+        self.open_logs: dict[Job, BinaryIO] = {}
         self.count = 0
         self.interrupted = False
 
@@ -71,7 +69,7 @@ class Scheduler:
         try:
             while (self.waiting or self.running) and not self.interrupted:
                 self._start_ready()
-                time.sleep(0.02)
+                time.sleep(0.05)
                 self._enforce_deadlines()
                 for job in self._reap():
                     job.done(job)
@@ -102,17 +100,19 @@ class Scheduler:
     def _start(self, job: Job) -> None:
         self.waiting.remove(job)
         self.count += 1
-        job.log = os.path.join(self.logs, job.name.replace("/", "_").replace(" ", "_") + ".log")
+        path = os.path.join(self.logs, job.name.replace("/", "_").replace(" ", "_") + ".log")
         job.lab_prefix = f"t{os.getpid()}x{self.count}x"
         job.started = time.monotonic()
         job.deadline = job.started + job.timeout
         yields = job.lane is Lane.IDLE and self.use_idle_priority
         # Through a shell in either case, so that a missing program is a failed job.
         wrapper = AT_IDLE_PRIORITY if yields else ["sh", "-c", 'exec "$@"', "sh"]
-        with open(job.log, "wb") as log:
-            self.running[job] = subprocess.Popen(
-                wrapper + job.command, cwd=job.cwd, env={**os.environ, **job.env, "XBD_TEST_TAG": job.lab_prefix},
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(path)  # another run may still write to it
+        log = self.open_logs[job] = open(path, "a+b")
+        self.running[job] = subprocess.Popen(
+            wrapper + job.command, cwd=job.cwd, env={**os.environ, **job.env, "XBD_TEST_TAG": job.lab_prefix},
+            stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
 
     def _enforce_deadlines(self) -> None:
         now = time.monotonic()
@@ -136,6 +136,9 @@ class Scheduler:
             job.seconds = time.monotonic() - job.started
             job.cpu_seconds = usage.ru_utime + usage.ru_stime
             del self.running[job]
+            with self.open_logs.pop(job) as log:
+                log.seek(0)
+                job.output = log.read().decode(errors="replace").splitlines()
             # A test that was killed leaves its lab behind.
             for lab in glob.glob(f"/run/xbd-lab/{job.lab_prefix}*"):
                 subprocess.run([f"{TREE}/scripts/lab", "--name", os.path.basename(lab), "down"], check=False)

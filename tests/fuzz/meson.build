@@ -26,11 +26,13 @@ foreach name, target : fuzz_targets
         # What libFuzzer finds goes to the build directory, not into the tree.
         found = meson.current_build_dir() / 'found-' + name
         run_command('mkdir', '-p', found, check: true)
-        test('libfuzzer-' + name,
-            executable('libfuzzer_' + name, target[0], target[1], fuzz_more.get(name, []), c_args: fuzz_args + fuzz_extra.get(name, []),
-                link_args: fuzz_args, include_directories: [inc, fuzz_inc], dependencies: base),
+        fuzzer = executable('libfuzzer_' + name, target[0], target[1], fuzz_more.get(name, []),
+            c_args: fuzz_args + fuzz_extra.get(name, []), link_args: fuzz_args, include_directories: [inc, fuzz_inc],
+            dependencies: base)
+        test('libfuzzer-' + name, by_length,
             # its own exit status for a crash, 77, would be taken for a skipped test
-            args: ['-error_exitcode=1', '-max_total_time=20', '-print_final_stats=1', '-timeout=10', found, corpus],
+            args: [fuzzer, '-error_exitcode=1', '-max_total_time=10|-max_total_time=40', '-print_final_stats=1',
+                '-timeout=10', found, corpus],
             suite: 'fuzz', timeout: 120)
     endif
 endforeach

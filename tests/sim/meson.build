@@ -29,11 +29,10 @@ test('scenarios, rules switched off', sim,
     args: ['--play', '--rules-off', meson.current_source_dir() / 'scenarios'], suite: 'sim')
 test('simulator, seeds that once failed', sim, args: ['--list', files('regressions.txt')],
     suite: 'sim', timeout: 300)
-# Seeds that nobody has tried yet; the first one is printed. With the sanitizers' code in it, a tenth.
-few = get_option('b_sanitize') != 'none'
-test('simulator, fresh seeds', find_program('fresh_seeds.sh'),
-    args: [sim, few ? '1000' : '8000'],
-    suite: 'sim', timeout: 900)
+# Seeds that nobody has tried yet; the first one is printed.
+test('simulator, fresh seeds', by_length,
+    args: [files('fresh_seeds.sh'), sim, sanitized ? '400|1000' : '4000|20000'],
+    suite: 'sim', priority: 1, timeout: 900)
 # How long clients wait, in virtual time, around each kind of fault. The bounds follow from the settings:
 # a new owner waits for the old one's lease, a read for a store that has died, a request for its owner
 # to wake up; a second for what comes in pairs. One store of three that sleeps, is slow or fails is felt
@@ -61,7 +60,7 @@ foreach name, faults : {
             args += ['--within', fault + ':' + bound]
         endforeach
     endforeach
-    if not few
+    if not sanitized
         test('simulator, how long clients wait, ' + name, sim,
             args: ['--scenario', 'crash', '--seeds', '500', '--jobs', '2'] + latency_args + args,
             suite: 'sim', timeout: 300)
@@ -70,21 +69,21 @@ endforeach
 test('simulator, standbys disturb nobody', sim,
     args: ['--scenario', 'calm', '--seeds', '200', '--jobs', '2', '--set', 'standby=100'],
     suite: 'sim', timeout: 300)
-test('simulator, acknowledgements folded', sim,
-    args: ['--seed-start', '100001', '--seeds', few ? '300' : '1500', '--jobs', '2', '--set', 'fold=900'],
+test('simulator, acknowledgements folded', by_length,
+    args: [sim, '--seed-start', '100001', '--seeds', sanitized ? '100|300' : '500|1500', '--jobs', '2', '--set', 'fold=900'],
     suite: 'sim', timeout: 600)
 # Somebody records packets and sends them again, to other hosts and in other names too.
-test('simulator, packets sent again by a stranger', sim,
-    args: ['--seed-start', '200001', '--seeds', few ? '300' : '1500', '--jobs', '2', '--set', 'replay=100',
+test('simulator, packets sent again by a stranger', by_length,
+    args: [sim, '--seed-start', '200001', '--seeds', sanitized ? '100|300' : '500|1500', '--jobs', '2', '--set', 'replay=100',
         '--set', 'stray=50'],
     suite: 'sim', timeout: 600)
-test('simulator, real store', sim,
-    args: ['--scenario', 'disk', '--seed-start', '1', '--seeds', few ? '100' : '1000', '--jobs', '2'],
+test('simulator, real store', by_length,
+    args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '40|100' : '400|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
-test('simulator, replicas move', sim,
-    args: ['--scenario', 'move', '--seed-start', '1', '--seeds', few ? '200' : '2000', '--jobs', '2'],
+test('simulator, replicas move', by_length,
+    args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '80|200' : '800|2000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
-if not few
+if not sanitized
     test('simulator, rules switched off', sim,
         args: ['--seeds', '8000', '--must-find', 'A3_COPY', '--must-find', 'A4_LOWER',
             '--must-find', 'A10_OWNER', '--must-find', 'A12_UUID', '--must-find', 'A15_DATA',

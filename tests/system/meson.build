@@ -96,7 +96,7 @@ alone_tests = [
 
 # Further suites, with the names of their tests.
 system_suites = {
-    'full': [],
+    'full': ['packages_are_upgraded_under_load'],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
     'packages': ['packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
     'releases': ['what_was_released_keeps_working', 'what_74a02f9_released_keeps_working', 'released_commands_and_files_remain',
@@ -122,8 +122,8 @@ test('lint', find_program('../../scripts/lint'),
     args: [meson.project_build_root()],
     suite: 'lint',
     timeout: 300)
-test('clang-tidy', find_program('../../scripts/lint'),
-    args: ['--tidy', meson.project_build_root()],
+test('clang-tidy', by_length,
+    args: [files('../../scripts/lint'), '--tidy-changed|--tidy', meson.project_build_root()],
     suite: 'tidy',
     priority: 2,
     timeout: 1800)

@@ -2,6 +2,6 @@
 test('placement', executable('test_placement', 'test_placement.c', include_directories: inc,
     dependencies: [placement, dep_cmocka]), suite: 'unit')
 test('placement-spread', executable('test_spread', 'test_spread.c', include_directories: inc,
-    dependencies: [placement, dep_cmocka]), suite: 'unit', timeout: 120)
+    dependencies: [placement, dep_cmocka]), suite: slow_unit, timeout: 120)
 test('placement-server', executable('test_server', 'test_server.c', include_directories: inc,
     dependencies: [placement, dep_cmocka]), suite: 'unit')

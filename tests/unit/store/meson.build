@@ -1,4 +1,14 @@
 # SPDX-License-Identifier: BSD-2-Clause
+# Counts instead of seconds, so that a busy machine tests as much as an idle one.
+store_rounds = {
+    'crash': sanitized ? '15|50' : '60|200',
+    'faults': sanitized ? '1' : '1|3',
+    'flips': sanitized ? '200|500' : '600|2000',
+    'places': sanitized ? '10|100' : '50|100',
+    'points': sanitized ? '300' : '400|1500',
+    'thin': sanitized ? '1' : '1|2',
+}
+
 lib_fakedisk = static_library('xbd_fakedisk', 'fakedisk.c', 'fakedisk_cut.c', 'fakedisk_thin.c', include_directories: inc)
 fakedisk = declare_dependency(link_with: lib_fakedisk, include_directories: include_directories('.'),
     dependencies: base)
@@ -17,7 +27,8 @@ foreach name : ['cache', 'crash', 'damage', 'defrag', 'faults', 'long', 'order',
     stores += {name: executable('test_store_' + name, 'test_store_' + name + '.c',
         dependencies: [store_trial, dep_cmocka])}
     # Meson has the C library fill memory that is taken: a store of 64 TiB uses little of its own.
-    test('store ' + name, stores[name], suite: 'unit', timeout: 120,
+    test('store ' + name, by_length, args: [stores[name], store_rounds.get(name, [])], timeout: 120,
+        suite: name in ['faults', 'speed', 'thin'] ? slow_unit : 'unit',
         env: name == 'long' ? ['MALLOC_PERTURB_=0'] : [])
 endforeach
 # The same with slot numbers as a disk of 16 TiB has them: both their parts change among the first.
@@ -34,13 +45,13 @@ points = executable('test_store_points', 'test_store_points.c', 'trial_cut.c', '
     'trial.c', 'trial_setup.c', 'trial_restart.c', c_args: '-O2', include_directories: inc, dependencies: ablated)
 order = executable('test_store_order_ablated', 'test_store_order.c', include_directories: inc,
     dependencies: ablated)
-test('store points', points, suite: 'unit', timeout: 120)
+test('store points', by_length, args: [points, '--states', store_rounds['points']], suite: 'unit', timeout: 120)
 # Some need thousands of power cuts: too many for the sanitizers' pace.
-if get_option('b_sanitize') == 'none'
-    test('store rules', points, args: ['--rules', order], suite: 'sim', timeout: 1800)
+if not sanitized
+    test('store rules', points, args: ['--rules', order], suite: 'sim', priority: 2, timeout: 1800)
 endif
-test('store flips', executable('test_store_flips', 'test_store_flips.c', 'trial_cut.c',
-        c_args: '-O2', dependencies: store_trial), suite: 'unit', timeout: 120)
+flips = executable('test_store_flips', 'test_store_flips.c', 'trial_cut.c', c_args: '-O2', dependencies: store_trial)
+test('store flips', by_length, args: [flips, store_rounds['flips']], suite: 'unit', timeout: 120)
 # The store once more, with the test's allocators.
 lib_failing = static_library('xbd_store_failing', store_src,
     c_args: ['-Dcalloc=failing_calloc', '-Daligned_alloc=failing_aligned_alloc'], include_directories: inc)

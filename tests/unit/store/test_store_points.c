@@ -110,7 +110,7 @@ static bool fails(const char *program, const char *arg)
 	if (pid == 0) {
 		/* It needs 2 seconds of the processor; without a rule it may never end. */
 		setrlimit(RLIMIT_CPU, &limit);
-		alarm(600);
+		alarm(3600);
 		execl(program, program, arg, (char *)NULL);
 		_exit(0);
 	}

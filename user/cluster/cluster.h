@@ -41,6 +41,9 @@ struct cluster {
 	struct meta *meta;		  /* from cluster_open on */
 	char why[CLUSTER_WHY_MAX];	  /* of the last failure */
 	char keys_why[CONF_WHY_MAX + 32]; /* why the key file cannot be used */
+	/* The export that was last sent export.move_rate. */
+	struct xbd_uuid limited_volume;
+	int64_t limited_pid;
 };
 
 /* Open the metadata, once; create: make the directory if there is none. */

@@ -142,6 +142,7 @@ static int put_volume(struct move *m)
 {
 	int err = meta_volume_put(m->cl->meta, &m->v);
 
+	m->conflict = err == -XBD_ESTALE;
 	return err ? cluster_fail_meta(m->cl, err) : 0;
 }
 
@@ -177,15 +178,20 @@ static int start_move(struct move *m, bool *exported)
 int move_begin(struct move *m, struct cluster *cl, const struct nodes *nodes, const char *volume,
 	       const char *from, const char *to, const bool *only, bool *exported)
 {
-	int err;
+	for (int tries = 0;; tries++) {
+		int err;
 
-	*m = (struct move){.cl = cl, .nodes = nodes, .only = only};
-	err = meta_volume_get(cl->meta, volume, &m->v);
-	if (err)
-		return cluster_fail_meta(cl, err);
-	m->from = find_node(cl, nodes, from);
-	m->to = m->from ? find_node(cl, nodes, to) : NULL;
-	return m->to ? start_move(m, exported) : -ENOENT;
+		*m = (struct move){.cl = cl, .nodes = nodes, .only = only};
+		err = meta_volume_get(cl->meta, volume, &m->v);
+		if (err)
+			return cluster_fail_meta(cl, err);
+		m->from = find_node(cl, nodes, from);
+		m->to = m->from ? find_node(cl, nodes, to) : NULL;
+		err = m->to ? start_move(m, exported) : -ENOENT;
+		if (!m->conflict || tries == PUT_TRIES)
+			return err;
+		move_free(m);
+	}
 }
 
 /* All is done: the old node is no member any more. */

@@ -21,7 +21,8 @@ struct move {
 	const bool *only;		   /* by shard, borrowed: which to begin; NULL = all */
 	uint8_t *replaced;		   /* by shard: see move_replace.c */
 	const char *kind;		   /* of the export that does it: see move_export_find */
-	bool told;			   /* ... and it knows the limit of this command */
+	int64_t export_pid;		   /* its process id */
+	bool conflict;			   /* another command changed the volume's record first */
 	uint32_t count;			   /* replicas that move */
 };
 

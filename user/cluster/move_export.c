@@ -116,6 +116,8 @@ int move_export_find(struct move *m, json_t **out)
 		m->kind = kinds[i];
 		err = ask_export(m, out);
 	}
+	if (*out)
+		m->export_pid = daemon_number(*out, "pid");
 	return err;
 }
 
@@ -147,7 +149,8 @@ static int send_batch(const struct move *m, json_t *shards)
 				m->to->name, "addr", m->to->addr, "store", UUID_TEXT(&m->to->store),
 				"shards", shards);
 
-	if (!m->told)
+	/* Once per export, not per move: another command may have changed the limit since. */
+	if (m->cl->limited_pid != m->export_pid || !uuid_equal(&m->cl->limited_volume, &m->v.uuid))
 		json_object_set_new(req, "limit",
 				    json_integer((json_int_t)m->cl->conf->export.move_rate));
 	return call_export(m, req, NULL);
@@ -190,7 +193,10 @@ int move_export_tell(struct move *m)
 	if (!err && json_array_size(shards))
 		err = send_batch(m, shards);
 	json_decref(shards);
-	m->told |= !err;
+	if (!err) {
+		m->cl->limited_volume = m->v.uuid;
+		m->cl->limited_pid = m->export_pid;
+	}
 	return err;
 }
 

@@ -147,10 +147,16 @@ net_namespaces() {
 }
 
 net_down() {
-	local ns
+	local ns pids i
 	for ns in $(net_namespaces); do
 		# Programs that were started by `enter` and still run would keep the namespace.
-		ip netns pids "$ns" | xargs -r kill -KILL 2>/dev/null || true
+		for ((i = 0; i < 100; i++)); do
+			pids=$(ip netns pids "$ns" 2>/dev/null) || break
+			[ -n "$pids" ] || break
+			# shellcheck disable=SC2086
+			kill -KILL $pids 2>/dev/null || true
+			sleep 0.05
+		done
 		ip netns del "$ns"
 	done
 }

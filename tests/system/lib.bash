@@ -20,7 +20,7 @@ if [ "${XBD_TEST_LIMITED:-}" != "$PPID" ]; then
 	XBD_TEST_LIMITED=$$ exec timeout --kill-after=20 "${limit:-240}" "$0" "$@"
 fi
 
-lab_name=${XBD_TEST_TAG:-t$$}$RANDOM
+lab_name=${XBD_TEST_TAG:-t${RANDOM}x}$$ # unique among tests that run side by side
 tmp=
 uri=
 
@@ -85,7 +85,7 @@ trap cleanup EXIT
 trap 'exit 143' TERM
 trap 'exit 130' INT
 
-[ $EUID = 0 ] || skip "needs root"
+[ "$EUID" = 0 ] || skip "needs root"
 [ -x "$build/user/cmd/xbdd" ] || fail "no daemons in $build: run scripts/build"
 ip netns add "probe$lab_name" 2>/dev/null || skip "cannot make network namespaces here"
 ip netns del "probe$lab_name"
@@ -152,6 +152,20 @@ all_are_synced() {
 	lab status --json | jq -e '.export | .serving and all(.shards[].replicas[]; .state == "synced")' >/dev/null
 }
 
+# ... and every replica, not only a majority, has acknowledged all writes.
+all_are_settled() {
+	lab status --json | jq -e '.export | .serving and
+		all(.shards[].replicas[]; .state == "synced" and .inflight_bytes == 0 and .lag_regions == 0)' >/dev/null
+}
+
+# After need_bpf: fail unless these nodes receive through AF_XDP.
+expect_xdp() {
+	local node
+	for node; do
+		[[ $(lab stats "$node" --json | jq -r .net.mode) = xdp* ]] || fail "node $node does not use XDP"
+	done
+}
+
 # The checker as a load in the background, until load_end: load_begin SEED SOCKET...
 # It runs at full speed only under --full or with CHECKER_RATE=0.
 load_begin() {
@@ -184,6 +198,15 @@ load_end() {
 load_end_without_errors() {
 	load_end
 	grep -q ' 0 errors, 1 connections' "$tmp/checker" || fail "the load saw errors"
+}
+
+# expect_breaks COUNT SECONDS: the load lost its connection COUNT times or more. The median time to the next reply
+# is below SECONDS, and the longest at most a second more. For tests that run alone.
+expect_breaks() {
+	note "from the death to the first reply: $(jq -r '.breaks | sort | map(. * 100 | round / 100) |
+		"\(length) times, median \(.[(length - 1) / 2 | floor]) s, longest \(.[-1]) s"' "$tmp/state")"
+	jq -e ".breaks | sort | length >= $1 and .[(length - 1) / 2 | floor] < $2 and max < $2 + 1" "$tmp/state" >/dev/null ||
+		fail "expected $1 takeovers within $2 s"
 }
 
 # Every block the load wrote holds what it may hold: check_blocks WHEN SOCKET...
@@ -236,12 +259,12 @@ io() {
 # A SIZE such as 16M is that much I/O, however long it takes. Each run writes other data, so what an
 # earlier run left cannot hide a lost write.
 fio_verify() {
-	local length=(--time_based --runtime="$1")
-	[[ $1 != *M ]] || length=(--io_size="$1")
+	local fio_length=(--time_based --runtime="$1")
+	[[ $1 != *M ]] || fio_length=(--io_size="$1")
 	shift
 	fio --name=verify --ioengine=nbd --uri="$uri" --rw=randrw --bsrange=512-128k --blockalign=512 \
 		--iodepth=32 --verify=crc32c --verify_fatal=1 --verify_backlog="$(by_length 64 512)" --verify_state_save=0 \
-		--size=64M --randseed=$((RANDOM + 1)) "${length[@]}" --output-format=json --output="$tmp/fio.json" "$@" || {
+		--size=64M --randseed=$((RANDOM + 1)) "${fio_length[@]}" --output-format=json --output="$tmp/fio.json" "$@" || {
 		tail -n 30 "$tmp/fio.json"
 		fail "fio: an error or data that is not what was written"
 	}

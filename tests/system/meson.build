@@ -39,11 +39,12 @@ system_tests = [
     ['another_host_takes_over_at_once', 'another_host_takes_over_at_once', []],
     ['replicas_are_moved_from_another_host', 'replicas_are_moved_from_another_host', []],
     ['a_standby_takes_over', 'a_standby_takes_over', []],
+    ['a_standby_keeps_old_writers_out', 'a_standby_keeps_old_writers_out', []],
     ['a_machine_migrates_while_it_writes', 'a_machine_migrates_while_it_writes', []],
     ['clients_follow_a_floating_address', 'clients_follow_a_floating_address', []],
     ['a_wiped_replica_is_filled_again', 'a_wiped_replica_is_filled_again', []],
     ['lost_disks_can_be_given_up', 'lost_disks_can_be_given_up', []],
-    ['a_rolled_back_disk_is_not_believed', 'a_rolled_back_disk_is_not_believed', ['new']],
+    ['a_rolled_back_disk_is_not_believed', 'a_rolled_back_disk_is_not_believed', []],
     ['a_replica_moves_under_load', 'a_replica_moves_under_load', []],
     ['five_replicas_move_under_load', 'five_replicas_move_under_load', []],
     ['five_replicas_are_moved_from_another_host', 'five_replicas_move_under_load', ['afar']],
@@ -90,8 +91,10 @@ system_tests = [
 # These assert a latency or a CPU cost, so nothing else runs beside them.
 alone_tests = [
     'a_standby_takes_over',
+    'addresses_change_under_load',
     'another_host_takes_over_at_once',
     'writes_get_by_where_copies_do_not',
+    'data_finds_the_size_that_gets_through',
 ]
 
 # Further suites, with the names of their tests.

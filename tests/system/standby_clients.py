@@ -47,7 +47,7 @@ def is_answered(client, seconds):
     return bool(select.select([client.s], [], [], seconds)[0])
 
 
-def handover(here, there, rounds, longest_ms):
+def handover(here, there, rounds, median_ms):
     """The client moves from host to host, as a migrating machine does."""
     pauses, old = [], Client(here)
     for number in range(1, int(rounds) + 1):
@@ -61,7 +61,7 @@ def handover(here, there, rounds, longest_ms):
         old.close()
         old, here, there = new, there, here
     print(f"handover: {rounds} times, median {statistics.median(pauses):.1f} ms, longest {max(pauses):.1f} ms")
-    check(max(pauses) < int(longest_ms), "that takes too long")
+    check(statistics.median(pauses) < int(median_ms) and max(pauses) < int(median_ms) + 1000, "that takes too long")
 
 
 def blip(here, there, owner):

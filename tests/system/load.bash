@@ -43,6 +43,11 @@ fio_end() {
 	note "$(jq -r '.jobs[0] | "fio: \(.read.total_ios) reads, \(.write.total_ios) writes"' "$tmp/fio.json")"
 }
 
+# The export has marked all replicas of a node down.
+is_down() {
+	[ "$(replica_states "$1" | sort -u)" = down ]
+}
+
 # None of these processes runs any more.
 all_gone() {
 	local pid

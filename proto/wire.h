@@ -392,6 +392,8 @@ struct xbd_info {
 #define XBD_INFO_REUSES	 8u   /* takes shard numbers that were used before */
 #define XBD_INFO_STATES	 256u /* answers STATE */
 #define XBD_INFO_RELAYS	 512u /* passes WANT on */
+/* The low 32 bits of `ver2` of INFO_R are the random part of the store's start (XBD_BOOT); older
+ * versions send 0. */
 /* Of the shard that the question names; `ver2` of the header is then the epoch in which it was
  * synced last (as a version), `commit` its commit point. */
 #define XBD_INFO_SHARD	16u  /* the sender says how the shard is */

@@ -302,6 +302,7 @@ static void still_hold(struct play *p)
 	X("CO replace NODES by NODES", replace, NULL, "at once, as no slot is free")               \
 	X("NODES drop the shard", drop_shard, has_left, "as an administrator tells it")            \
 	X("disk of NODES is given up", give_up, NULL, "for coordinators that start now")           \
+	X("no disk is given up", give_up, NULL, "for coordinators that start now")                 \
 	X("disk of NODES is copied", play_copy_disk, NULL, "to be put in again later")             \
 	X("NODES get its old disk back", play_old_disk, NULL, "a lost or a copied one; boot them") \
 	X("disk of NODES fail", play_disk_fails, NULL, "until it boots again")                     \

@@ -148,10 +148,14 @@ void play_old_disk(struct play *p)
 {
 	play_crash(p);
 	FOR_HOSTS (p, h) {
-		if (!p->old[h->id])
+		struct mdisk *other = p->old[h->id];
+
+		if (!other) {
 			play_wrong(p, "it has no other disk");
-		else
-			h->disk = p->old[h->id];
+			continue;
+		}
+		p->old[h->id] = h->disk; /* the same sentence swaps them back */
+		h->disk = other;
 		audit_forget(p->s, h->id);
 	}
 }

@@ -211,6 +211,8 @@ void play_note(const struct host *co, enum co_event what, uint8_t slot, uint64_t
 		play_effect(p, me, "has a quorum again");
 	else if (what == CO_EVENT_FENCED)
 		play_effect(p, me, "fenced by epoch %lu", (unsigned long)arg);
+	else if (what == CO_EVENT_WRITES_MISSING)
+		play_effect(p, me, "finds acknowledged writes missing");
 	else if (what == CO_EVENT_RESYNCED)
 		play_effect(p, it, "resynced");
 	else if (what == CO_EVENT_BAD_BLOCK)

@@ -267,6 +267,8 @@ json_t *admin_json_shard(const struct co_shard_status *s,
 	json_object_set_new(o, "phase", json_string(admin_phase_text(s->phase)));
 	add_number(o, "n", s->n);
 	add_number(o, "w", s->w);
+	add_number(o, "wanted", s->wanted);
+	json_object_set_new(o, "old_copy", json_boolean(s->old_copy));
 	add_number(o, "inflight", s->inflight);
 	for (unsigned i = 0; i < XBD_SLOTS; i++)
 		if (s->replica[i].state != CO_REPLICA_NONE)

@@ -24,10 +24,19 @@ static int fail(struct client *c, int err, const char *what, const char *why)
 	return err;
 }
 
+static int find_store(void *ctx, const struct xbd_uuid *store, char name[XBD_NAME_MAX + 1])
+{
+	const struct client *c = ctx;
+
+	return record_watch_find_store(c->records, store, name);
+}
+
 static int add_nodes(struct client *c)
 {
 	const char *why;
 
+	c->addresses.find_store = find_store;
+	c->addresses.ctx = c;
 	memset(c->node_of_peer, UINT8_MAX, sizeof(c->node_of_peer));
 	for (uint32_t i = 0; i < c->cfg->nnodes; i++) {
 		int at = client_add_node(c, &c->cfg->nodes[i], &why);

@@ -24,6 +24,7 @@ static const char *const event_names[CO_EVENT_END] = {
 	[CO_EVENT_GIVEN_UP] = "disk-given-up",
 	[CO_EVENT_MOVED] = "replica-moved",
 	[CO_EVENT_OWNED] = "owned",
+	[CO_EVENT_WRITES_MISSING] = "writes-missing",
 };
 
 /* The replica in a shard's slot; its node is XBD_SLOT_NONE if there is none. Moves change it. */
@@ -203,6 +204,13 @@ void client_log_event(struct client *c, enum co_event what, uint32_t shard, uint
 			    "shard %u: suspended: no leases of a majority (%llu synced replicas "
 			    "answer); requests wait",
 			    shard, n);
+		break;
+	case CO_EVENT_WRITES_MISSING:
+		client_warn(
+			c,
+			"shard %u: the stores that answer lack writes acknowledged up to epoch "
+			"%llu, so one is a clone or an old copy; requests wait for the original",
+			shard, n);
 		break;
 	case CO_EVENT_RESUMED:
 		client_info(c, "shard %u: resumed", shard);

@@ -12,6 +12,7 @@
 #define ASK_MAX_NS   1000000000ull
 #define VAIN_NS	     300000000ull
 #define CONFIRMED_NS 1000000000ull /* an answer holds for that long */
+#define CLONED_NS    5000000000ull /* a short outage of the original does not admit its clone */
 
 static void begin_asking(struct node_question *q, uint64_t now_ns)
 {
@@ -27,6 +28,17 @@ static void verify_current(struct node_address *n, uint64_t now_ns)
 {
 	if (n->current != NODE_ADDRESS_NONE && n->current_question.at == UINT64_MAX)
 		begin_asking(&n->current_question, now_ns);
+}
+
+static void set_reported(struct node_address *n, uint32_t peer, uint64_t now_ns)
+{
+	n->reported = peer;
+	n->pending_ns = 0;
+	n->cloned = false;
+	if (peer == NODE_ADDRESS_NONE)
+		stop_asking(&n->reported_question);
+	else
+		begin_asking(&n->reported_question, now_ns);
 }
 
 int node_address_add(struct node_addresses *a, const char *name, const struct xbd_uuid *store,
@@ -62,14 +74,12 @@ bool node_address_report(struct node_addresses *a, uint32_t node, const struct x
 	if (!uuid_zero(store))
 		n->store = *store;
 	if (peer == n->current) {
-		n->reported = NODE_ADDRESS_NONE;
-		stop_asking(&n->reported_question);
+		set_reported(n, NODE_ADDRESS_NONE, now_ns);
 		return false;
 	}
 	if (peer == n->reported)
 		return false;
-	n->reported = peer;
-	begin_asking(&n->reported_question, now_ns);
+	set_reported(n, peer, now_ns);
 	return true;
 }
 
@@ -141,8 +151,7 @@ static void lose_address(struct node_address *n, uint32_t left, uint64_t now_ns)
 	stop_asking(&n->current_question);
 	if (n->reported != NODE_ADDRESS_NONE || left == NODE_ADDRESS_NONE)
 		return;
-	n->reported = left;
-	begin_asking(&n->reported_question, now_ns);
+	set_reported(n, left, now_ns);
 }
 
 /* The node has answered at the reported address: that is the current one now. */
@@ -152,14 +161,40 @@ static void use_reported(struct node_addresses *a, struct node_address *n, uint6
 
 	XBD_ASSERT(n->reported != NODE_ADDRESS_NONE);
 	n->current = n->reported;
-	n->reported = NODE_ADDRESS_NONE;
-	n->confirmed_ns = now_ns;
+	n->current_start = n->reported_start;
+	n->confirmed_ns = n->current_ns = now_ns;
 	n->other[0] = 0;
-	stop_asking(&n->reported_question);
+	set_reported(n, NODE_ADDRESS_NONE, now_ns);
 	stop_asking(&n->current_question);
 	for (uint32_t i = 0; i < a->n; i++)
 		if (&a->node[i] != n && a->node[i].current == n->current)
 			lose_address(&a->node[i], left, now_ns);
+}
+
+/* The store has answered at the reported address. Is it the same daemon as at the current one, or
+ * has that one had time to answer? */
+static bool may_follow(struct node_address *n, const struct xbd_info *info, uint64_t now_ns)
+{
+	uint64_t since;
+
+	n->reported_start = info->boot;
+	n->reported_ns = now_ns;
+	if (n->current == NODE_ADDRESS_NONE || n->other[0] ||
+	    (n->current_ns && n->current_start == info->boot))
+		return true;
+	if (!n->pending_ns) {
+		n->pending_ns = now_ns;
+		begin_asking(&n->current_question, now_ns);
+		begin_asking(&n->reported_question, now_ns);
+	}
+	verify_current(n, now_ns);
+	since = n->current_ns > n->pending_ns ? n->current_ns : n->pending_ns;
+	return now_ns - since >= (n->cloned ? CLONED_NS : VAIN_NS);
+}
+
+bool node_address_is_cloned(const struct node_address *n, uint64_t now_ns)
+{
+	return n->cloned && now_ns - n->reported_ns < CLONED_NS;
 }
 
 /* The node that a store belongs to; NULL = none that is known. */
@@ -174,18 +209,31 @@ static struct node_address *find_owner(struct node_addresses *a, const struct xb
 /*
  * Something has answered at the current address: the node, or another one. A new disk has another
  * store, but the node keeps its name. When disks were swapped the name is the same, too, but the
- * store is another node's: then the store counts.
+ * store is another node's: then the store counts, also if this volume does not use that node.
  */
 static void take_answer(struct node_addresses *a, struct node_address *n,
 			const struct xbd_info *info, uint64_t now_ns)
 {
 	const struct node_address *owner = find_owner(a, &info->store);
 	bool same = owner ? owner == n : info_has_name(info, n->name);
+	char name[XBD_NAME_MAX + 1];
+	int known = !owner && a->find_store ? a->find_store(a->ctx, &info->store, name) : 0;
 
+	n->confirmed_ns = 0;
+	if (known < 0)
+		return; /* the query is retried */
+	same &= !known || !strcmp(name, n->name);
 	stop_asking(&n->current_question);
 	n->confirmed_ns = same ? now_ns : 0;
 	n->other[0] = 0;
-	if (owner && !same)
+	if (owner == n) {
+		n->current_start = info->boot;
+		n->current_ns = now_ns;
+		n->cloned = n->pending_ns && info->boot != n->reported_start;
+	}
+	if (known && !same)
+		memcpy(n->other, name, sizeof(n->other));
+	else if (owner && !same)
 		memcpy(n->other, owner->name, sizeof(n->other));
 	else if (!same)
 		info_name_text(info, n->other);
@@ -224,12 +272,17 @@ bool node_address_answered(struct node_addresses *a, uint32_t peer, uint64_t sta
 		if (uuid_zero(&n->store) ? !info_has_name(info, n->name)
 					 : !uuid_equal(&n->store, &info->store))
 			continue; /* not this node, or not yet: the address is asked again */
+		if (!may_follow(n, info, now_ns))
+			continue;
 		use_reported(a, n, now_ns);
 		moved = true;
 	}
 	if (!other || moved)
 		return moved;
-	other->reported = peer;
+	if (other->reported != peer)
+		set_reported(other, peer, now_ns);
+	if (!may_follow(other, info, now_ns))
+		return false;
 	use_reported(a, other, now_ns);
 	return true;
 }

@@ -4,7 +4,8 @@
  * use, and another node may get its old one. So a new address is used only when the node's store
  * has answered there, and a blank shard is given only to a node that answers with the right name.
  * A node whose store answers at the address of another node is found without being reported: it has
- * moved, or disks were swapped.
+ * moved, or disks were swapped. A node is not followed while another daemon with its store still
+ * answers at the current address: one of the two is a clone.
  *
  * Pure: an address is a handle of the network (net_peer_add), time comes in as an argument.
  */
@@ -35,11 +36,19 @@ struct node_address {
 	struct node_question current_question, reported_question; /* to these two */
 	uint64_t confirmed_ns;	      /* when it last answered at `current`; 0 = never */
 	char other[XBD_NAME_MAX + 1]; /* the node that answers at `current` instead; "" = none */
+	/* Starts (XBD_BOOT) of its store at the two addresses, and when it last answered there. */
+	uint64_t current_start, current_ns, reported_start, reported_ns;
+	uint64_t pending_ns; /* first answer at `reported`; 0 = none */
+	bool cloned;	     /* since then, another start has answered at `current` */
 };
 
 struct node_addresses {
 	struct node_address node[CO_NODES_MAX];
 	uint32_t n;
+	/* Which node of the whole cluster has this store? 1 and its name; 0 = none; -EAGAIN = not
+	 * known yet. May be NULL. */
+	int (*find_store)(void *ctx, const struct xbd_uuid *store, char name[XBD_NAME_MAX + 1]);
+	void *ctx;
 };
 
 /* One more node, which is asked at once who it is. Its index, or -ENOSPC. */
@@ -54,13 +63,16 @@ bool node_address_report(struct node_addresses *a, uint32_t node, const struct x
 void node_address_verify(struct node_addresses *a, uint32_t node, uint64_t now_ns);
 /* May the node be given a shard that it does not hold? If that is not known, it is asked. */
 bool node_address_may_fill(struct node_addresses *a, uint32_t node, uint64_t now_ns);
+/* Does a second store with its UUID answer at the reported address? */
+bool node_address_is_cloned(const struct node_address *n, uint64_t now_ns);
 
 /* The next question that is due: to which address, with which stamp, and whether it was asked in
  * vain for a while. False = none. */
 bool node_address_next_question(struct node_addresses *a, uint64_t now_ns, uint32_t *peer,
 				uint64_t *stamp, bool *in_vain);
 uint64_t node_address_deadline(const struct node_addresses *a);
-/* An answer. True = nodes have other addresses from now on. */
+/* An answer; info->boot is the whole start (XBD_BOOT). True = nodes have other addresses from now
+ * on. */
 bool node_address_answered(struct node_addresses *a, uint32_t peer, uint64_t stamp,
 			   const struct xbd_info *info, uint64_t now_ns);
 

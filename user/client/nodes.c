@@ -137,6 +137,7 @@ void client_take_node_info(struct client *c, const struct xbd_msg *m)
 	struct xbd_info info;
 
 	codec_copy_body(&info, m);
+	info.boot = XBD_BOOT(info.boot, m->h.ver2);
 	if (node_address_answered(&c->addresses, m->from, m->h.stamp & XBD_STAMP_MASK, &info,
 				  client_now(c)))
 		use_new_addresses(c);

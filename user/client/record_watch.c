@@ -33,6 +33,9 @@ struct shared {
 	bool changed[CO_NODES_MAX];	       /* ... and the loop does not know it yet */
 	struct client_node now[CO_NODES_MAX];  /* the thread's: as it reads them */
 	uint32_t n;
+	struct meta_node *all; /* nodes of the whole cluster */
+	size_t nall;
+	bool has_read;		   /* the first attempt to read them has ended */
 	struct client_plan *grown; /* that the loop does not know yet */
 	bool numbers_reused;	   /* ... with it */
 	uint32_t digest;	   /* of the volume's record; atomic */
@@ -99,6 +102,7 @@ static int wait_for(struct shared *s, unsigned ms)
 static void free_shared(struct shared *s)
 {
 	client_plan_delete(s->grown);
+	free(s->all);
 	relay_free(&s->relay);
 	close(s->fd);
 	close(s->stop_fd);
@@ -122,6 +126,21 @@ static int read_nodes(struct meta *m, struct client_node *nodes, uint32_t count)
 			e->store = n.store;
 	}
 	return 0;
+}
+
+/* After an error the last list stays. */
+static void read_all_nodes(struct shared *s, struct meta *m)
+{
+	struct meta_node *all;
+	size_t n;
+
+	if (meta_node_list(m, &all, &n))
+		return;
+	pthread_mutex_lock(&s->lock);
+	free(s->all);
+	s->all = all;
+	s->nall = n;
+	pthread_mutex_unlock(&s->lock);
 }
 
 /* The plan of the volume if it has grown. A record that cannot be used is read again next time. */
@@ -187,6 +206,8 @@ static int read_records(struct shared *s)
 	pthread_mutex_unlock(&s->lock);
 	err = read_nodes(snapshot ? snapshot : s->meta, s->now, n);
 	if (!err)
+		read_all_nodes(s, snapshot ? snapshot : s->meta);
+	if (!err)
 		err = follow_growth(s, snapshot ? snapshot : s->meta);
 	meta_close(snapshot);
 	pthread_mutex_lock(&s->lock);
@@ -233,11 +254,17 @@ static void *run_thread(void *arg)
 	while (!s->ended) {
 		/* a member that hangs tells of nothing: that is found out when the wait is over */
 		unsigned wait_ms = s->rests ? REST_EVERY_MS : READ_EVERY_MS;
+		struct meta *copy;
 
 		s->woken = false;
 		pthread_mutex_unlock(&s->lock);
 		failures = follow_records(s, wait_ms, failures) ? failures + 1 : 0;
+		if (!s->all && !meta_last_copy_load(&copy, &s->conf, s->volume)) {
+			read_all_nodes(s, copy);
+			meta_close(copy);
+		}
 		pthread_mutex_lock(&s->lock);
+		s->has_read = true;
 		if (!s->ended && !s->woken)
 			(void)wait_for(s, choose_pause(s, failures));
 	}
@@ -371,6 +398,26 @@ void record_watch_set_rest(struct record_watch *r, bool rests)
 uint32_t record_watch_digest(const struct record_watch *r)
 {
 	return r ? __atomic_load_n(&r->s->digest, __ATOMIC_RELAXED) : 0;
+}
+
+int record_watch_find_store(struct record_watch *r, const struct xbd_uuid *store,
+			    char name[XBD_NAME_MAX + 1])
+{
+	struct shared *s = r ? r->s : NULL;
+	int found;
+
+	if (!s)
+		return 0;
+	pthread_mutex_lock(&s->lock);
+	found = s->has_read ? 0 : -EAGAIN;
+	for (size_t i = 0; i < s->nall && found < 1; i++) {
+		if (!uuid_equal(&s->all[i].store, store))
+			continue;
+		memcpy(name, s->all[i].name, sizeof(s->all[i].name));
+		found = 1;
+	}
+	pthread_mutex_unlock(&s->lock);
+	return found;
 }
 
 void record_watch_wake(struct record_watch *r)

@@ -34,6 +34,9 @@ void record_watch_add(struct record_watch *w, const struct client_node *node);
 void record_watch_set_rest(struct record_watch *w, bool rests);
 /* As by meta_volume_digest(), if ops->grown is set; 0 = not read yet. A change wakes the loop. */
 uint32_t record_watch_digest(const struct record_watch *w);
+/* As node_addresses.find_store, by the metadata as it was last read. */
+int record_watch_find_store(struct record_watch *w, const struct xbd_uuid *store,
+			    char name[XBD_NAME_MAX + 1]);
 /* Read a directory now. */
 void record_watch_wake(struct record_watch *w);
 void record_watch_stop(struct record_watch *w);

@@ -49,6 +49,8 @@ static void add_new_address(json_t *o, const struct client *c, uint32_t node)
 		return;
 	text_addr_format((const struct sockaddr *)&sa, text, sizeof(text));
 	json_object_set_new(o, "said_at", json_string(text));
+	if (node_address_is_cloned(n, client_now(c)))
+		json_object_set_new(o, "cloned", json_true());
 }
 
 static json_t *nodes_json(const struct client *c)

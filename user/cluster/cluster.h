@@ -18,6 +18,7 @@
  *   copies                            what the nodes say of the copies of a volume
  *   plan                              which nodes get the shards of a volume
  *   shards                            making and dropping shards on their nodes
+ *   identity                          clones: two stores with one UUID
  *   key_survey                        which node knows which key
  *   nodes                             the nodes that the metadata knows
  *   ask                               questions to nodes, with the keys of this machine

@@ -13,10 +13,12 @@
 /* One question under way. */
 struct question {
 	const struct meta_node *node;
-	struct copy *copy;
+	uint32_t shard, slot;
 };
 
 struct batch {
+	struct copies *c;
+	const struct nodes *nodes;
 	struct cluster *cl;
 	struct wire_call call[WIRE_CALLS_MAX];
 	struct question q[WIRE_CALLS_MAX];
@@ -43,6 +45,8 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 		.held = info->flags & XBD_INFO_HELD,
 		.owned = info->flags & XBD_INFO_OWNED,
 		.closed = info->flags & XBD_INFO_CLOSED,
+		.has_state = info->flags & XBD_INFO_STATES,
+		.name = info->store,
 		.promised = info->promised,
 		.quiet_ms = info->quiet_ms,
 		.synced = XBD_VER_EPOCH(call->ver2),
@@ -50,32 +54,79 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 	};
 }
 
+static void take_state(struct copies *c, const struct question *q, const struct wire_call *call)
+{
+	const struct xbd_record *rec = &call->state.rec;
+
+	if (call->status != XBD_S_OK || call->block != call->send.shard ||
+	    !uuid_equal(&rec->volume, &c->v->uuid))
+		return;
+	c->of[q->shard][q->slot].name = call->state.store;
+	if (rec->bal > c->record[q->shard].bal)
+		c->record[q->shard] = *rec;
+}
+
 static void send_batch(struct batch *b)
 {
 	if (b->n)
 		ask_run(b->cl, b->call, b->n, ASK_TIMEOUT_MS);
 	for (unsigned i = 0; i < b->n; i++) {
-		if (!b->call[i].err)
-			take_answer(b->q[i].copy, &b->call[i]);
-		else if (b->nsilent < WIRE_CALLS_MAX && !is_silent(b, b->q[i].node))
-			b->silent[b->nsilent++] = b->q[i].node;
+		const struct question *q = &b->q[i];
+
+		if (!b->call[i].err && b->call[i].answer == XBD_T_STATE_R)
+			take_state(b->c, q, &b->call[i]);
+		else if (!b->call[i].err)
+			take_answer(&b->c->of[q->shard][q->slot], &b->call[i]);
+		else if (b->nsilent < WIRE_CALLS_MAX && !is_silent(b, q->node))
+			b->silent[b->nsilent++] = q->node;
 	}
 	b->n = 0;
 }
 
-static void add_question(struct batch *b, const struct nodes *nodes, const struct meta_member *m,
-			 uint32_t id, struct copy *copy)
+static const char *node_in(const struct meta_volume *v, uint32_t shard, uint32_t slot)
 {
-	const struct meta_node *n = nodes_find(nodes, m->node);
+	return slot == XBD_SLOT_WITNESS ? v->witness.node : v->shards[shard].member[slot].node;
+}
+
+static void add_question(struct batch *b, uint32_t shard, uint32_t slot, uint8_t type)
+{
+	const struct nodes *nodes = b->nodes;
+	const struct meta_node *n = nodes_find(nodes, node_in(b->c->v, shard, slot));
 
 	if (!n || is_silent(b, n) || (nodes->live && !nodes->live[n - nodes->node].answers))
 		return;
-	b->call[b->n] = (struct wire_call){.send = {.type = XBD_T_INFO, .shard = id},
-					   .answer = XBD_T_INFO_R};
+	b->call[b->n] =
+		(struct wire_call){.send = {.type = type, .shard = b->c->v->shards[shard].id},
+				   .answer = type == XBD_T_INFO ? XBD_T_INFO_R : XBD_T_STATE_R};
 	node_address(n, &b->call[b->n].addr);
-	b->q[b->n++] = (struct question){n, copy};
+	b->q[b->n++] = (struct question){n, shard, slot};
 	if (b->n == WIRE_CALLS_MAX)
 		send_batch(b);
+}
+
+/* A store that answers at the addresses of two nodes, or a store and its clone, count once. */
+static void drop_duplicates(struct copies *c, const struct nodes *nodes, uint32_t shard)
+{
+	struct copy *copy = c->of[shard];
+
+	for (uint32_t k = 0; k < XBD_SLOTS; k++) {
+		const struct meta_node *n = nodes_find(nodes, node_in(c->v, shard, k));
+
+		if (!n || uuid_equal(&n->store, &copy[k].name))
+			continue;
+		for (uint32_t other = 0; other < XBD_SLOTS; other++)
+			if (other != k && copy[other].here &&
+			    uuid_equal(&copy[other].name, &copy[k].name))
+				copy[k] = (struct copy){0};
+	}
+}
+
+static bool misses_replica(const struct copies *c, uint32_t shard)
+{
+	for (uint32_t k = 0; k < XBD_SLOTS; k++)
+		if (node_in(c->v, shard, k)[0] && !(c->of[shard][k].here && c->of[shard][k].held))
+			return true;
+	return false;
 }
 
 int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
@@ -83,19 +134,25 @@ int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
 {
 	struct batch *b = calloc(1, sizeof(*b));
 
-	*c = (struct copies){.v = v, .of = calloc(v->nshards, sizeof(*c->of))};
-	if (!b || !c->of) {
+	*c = (struct copies){.v = v,
+			     .of = calloc(v->nshards, sizeof(*c->of)),
+			     .record = calloc(v->nshards, sizeof(*c->record))};
+	if (!b || !c->of || !c->record) {
 		free(b);
 		return cluster_fail(cl, -ENOMEM, "out of memory");
 	}
+	b->c = c;
+	b->nodes = nodes;
 	b->cl = cl;
+	for (uint32_t i = 0; i < v->nshards; i++)
+		for (uint32_t k = 0; k < XBD_SLOTS; k++)
+			add_question(b, i, k, XBD_T_INFO);
+	send_batch(b);
 	for (uint32_t i = 0; i < v->nshards; i++) {
-		META_MEMBERS (&v->shards[i], k)
-			add_question(b, nodes, &v->shards[i].member[k], v->shards[i].id,
-				     &c->of[i][k]);
-		if (v->witness.node[0])
-			add_question(b, nodes, &v->witness, v->shards[i].id,
-				     &c->of[i][XBD_SLOT_WITNESS]);
+		drop_duplicates(c, nodes, i);
+		for (uint32_t k = 0; k < XBD_SLOTS; k++)
+			if (c->of[i][k].has_state && c->of[i][k].held && misses_replica(c, i))
+				add_question(b, i, k, XBD_T_STATE);
 	}
 	send_batch(b);
 	free(b);
@@ -105,12 +162,35 @@ int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
 void copies_free(struct copies *c)
 {
 	free(c->of);
+	free(c->record);
 	c->of = NULL;
+	c->record = NULL;
 }
 
-static const char *node_in(const struct meta_volume *v, uint32_t shard, uint32_t slot)
+static bool is_voter(const struct xbd_record *rec, const struct copy *copy)
 {
-	return slot == XBD_SLOT_WITNESS ? v->witness.node : v->shards[shard].member[slot].node;
+	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++)
+		if (uuid_equal(&rec->member[i], &copy->name))
+			return true;
+	return uuid_equal(&rec->witness, &copy->name);
+}
+
+unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slots)
+{
+	const struct xbd_record *rec = &c->record[shard];
+	unsigned listed = 0;
+
+	*slots = 0;
+	for (uint32_t k = 0; k < XBD_SLOTS; k++) {
+		const struct copy *copy = &c->of[shard][k];
+		/* a store that joins does not count yet */
+		bool member = node_in(c->v, shard, k)[0] && !(c->v->shards[shard].joining >> k & 1);
+
+		listed += member;
+		if (rec->n ? copy->held && is_voter(rec, copy) : member)
+			*slots |= (uint8_t)(1u << k);
+	}
+	return rec->n ? rec->n + (unsigned)rec_has_witness(rec) : listed;
 }
 
 static uint32_t patience_ms(const struct copies *c)
@@ -144,15 +224,14 @@ static int explain_silence(const struct copies *c, struct cluster *cl, uint32_t 
  * other majority. */
 static int check_majority(const struct copies *c, struct cluster *cl, uint32_t shard)
 {
-	unsigned votes = 0, here = 0, say = 0, free = 0;
+	uint8_t voters;
+	unsigned votes = copies_find_voters(c, shard, &voters), here = 0, say = 0, free = 0;
 
 	for (uint32_t k = 0; k < XBD_SLOTS; k++) {
 		const struct copy *copy = &c->of[shard][k];
 
-		/* a store that joins does not count yet */
-		if (!node_in(c->v, shard, k)[0] || (c->v->shards[shard].joining >> k & 1))
+		if (!(voters >> k & 1))
 			continue;
-		votes++;
 		here += copy->here;
 		say += copy->here && copy->says;
 		free += copy->here && copy->says && is_free(c, copy);

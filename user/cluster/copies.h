@@ -14,11 +14,13 @@
 
 /* One replica, or the witness. */
 struct copy {
-	bool here;   /* its node has answered ... */
-	bool says;   /* ... and knows this question; older versions do not */
-	bool held;   /* the store holds the shard */
-	bool owned;  /* a host has it open */
-	bool closed; /* the last host has closed it */
+	bool here;	      /* its node has answered ... */
+	bool says;	      /* ... and knows this question; older versions do not */
+	bool held;	      /* the store holds the shard */
+	bool owned;	      /* a host has it open */
+	bool closed;	      /* the last host has closed it */
+	bool has_state;	      /* its node answers STATE */
+	struct xbd_uuid name; /* by which membership records know the store that answered */
 	uint32_t promised, quiet_ms;
 	uint32_t synced; /* epoch */
 	uint64_t commit; /* up to this version it has everything */
@@ -28,6 +30,8 @@ struct copies {
 	const struct meta_volume *v;  /* borrowed */
 	struct copy (*of)[XBD_SLOTS]; /* by shard and slot */
 	uint32_t patience_ms;	      /* silence that frees the volume; 0 = COPIES_QUIET_MS */
+	/* By shard: the stores' newest record, read only if a replica is missing; n = 0 if not. */
+	struct xbd_record *record;
 };
 
 /* Ask them all. Nodes that do not answer are no error. copies_free follows in any case. */
@@ -35,6 +39,11 @@ int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
 	       const struct meta_volume *v);
 void copies_free(struct copies *c);
 
+/*
+ * Returns the number of votes of a shard; *slots: the replicas that have one. The stores' record
+ * decides, if it is known: the metadata also lists disks that were declared lost or are blank.
+ */
+unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slots);
 /*
  * Is the volume free, so that it can be opened without taking it from a host? 0, or with a reason:
  * -EBUSY: a host has it open; -EAGAIN: one had it until a moment ago and did not close it;

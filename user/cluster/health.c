@@ -70,6 +70,9 @@ void health_count_copies(const json_t *shard, struct copy_count *n)
 	n->room = at_most(n->room, n->wanted);
 	n->up = at_most(n->up, n->wanted) + witness_up;
 	n->votes = n->wanted + witness;
+	/* disks that were declared lost have no vote, but their replicas are missing */
+	if (daemon_number(shard, "wanted") > n->wanted)
+		n->wanted = (unsigned)daemon_number(shard, "wanted");
 }
 
 /* Requests need a majority of the votes, data needs a copy that is complete, and new data room. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "cluster/identity.h"
 #include "cluster/reconcile.h"
 #include "cluster/text.h"
 #include "meta/snapshot.h"
@@ -147,14 +148,19 @@ int volume_check_record(struct cluster *cl, const struct nodes *nodes, const cha
 int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, struct meta_volume *v)
 {
 	struct nodes nodes;
-	int err = open_records(cl, name);
+	int err = open_records(cl, name), cloned;
 
 	if (!err)
 		err = read_volume(cl, name, v);
 	if (err || nodes_load(cl, &nodes)) /* the damaged record need not be one of its nodes' */
 		return err;
 	err = compare_with_stores(cl, &nodes, name, timeout_ms, v);
+	cloned = err < 0 ? 0 : identity_check_volume(cl, &nodes, v);
 	nodes_free(&nodes);
+	if (cloned) {
+		meta_volume_free(v);
+		return cloned;
+	}
 	if (err > 0)
 		cluster_note(cl,
 			     "the record of volume %s is older than what its stores hold, and they "

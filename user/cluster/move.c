@@ -50,8 +50,10 @@ static int check_target(const struct move *m)
 	struct xbd_info info;
 	const char *wrong;
 	uint64_t blocks = 0;
-	int err;
+	int err = nodes_check_unique(m->cl, m->nodes, n);
 
+	if (err)
+		return err;
 	node_address(n, &addr);
 	err = ask_info(m->cl, &addr, &info, &wrong);
 	if (err)

@@ -7,7 +7,9 @@
 #include "base/error.h"
 #include "cluster/ask.h"
 #include "cluster/daemons.h"
+#include "cluster/identity.h"
 #include "cluster/text.h"
+#include "meta/addresses.h"
 
 /* The cluster's record, made if there is none yet. */
 static int load_cluster(struct cluster *cl, struct meta_cluster *record)
@@ -69,23 +71,26 @@ static int refuse_other_store(struct cluster *cl, const struct meta_node *known,
 			    n->name, known->addr, n->addr);
 }
 
+/* What may change in the record of a known node. */
+enum change { CHANGE_NOTHING, CHANGE_ADDRESS, CHANGE_STORE };
+
 /* Two names for one store would put two replicas on one disk. */
 static int check_store(struct cluster *cl, const struct nodes *nodes, const struct meta_node *n,
-		       bool replace)
+		       enum change allowed)
 {
-	for (size_t i = 0; i < nodes->n; i++) {
-		const struct meta_node *o = &nodes->node[i];
-		bool same_store = uuid_equal(&o->store, &n->store);
+	const struct meta_node *other = nodes_find_store(nodes, n, &n->store);
+	const struct meta_node *old = nodes_find(nodes, n->name);
 
-		if (strcmp(o->name, n->name)) {
-			if (same_store)
-				return cluster_fail(cl, -XBD_EEXISTS,
-						    "this store is known already, as node %s",
-						    o->name);
-		} else if (!same_store && !replace) {
-			return refuse_other_store(cl, o, n);
-		}
+	if (other) {
+		if (strcmp(other->addr, n->addr)) /* so that status reports a clone there */
+			(void)meta_addresses_add(cl->meta, &n->store, n->addr);
+		return cluster_fail(cl, -XBD_EEXISTS, "this store is known already, as node %s",
+				    other->name);
 	}
+	if (old && !uuid_equal(&old->store, &n->store) && allowed != CHANGE_STORE)
+		return refuse_other_store(cl, old, n);
+	if (old && strcmp(old->addr, n->addr))
+		return identity_check_move(cl, old, n, allowed != CHANGE_NOTHING);
 	return 0;
 }
 
@@ -147,7 +152,7 @@ static void keep_place(struct meta_node *n, const struct meta_node *old)
 	n->drained = old->drained;
 }
 
-static int store_node(struct cluster *cl, struct meta_node *n, bool replace)
+static int store_node(struct cluster *cl, struct meta_node *n, enum change allowed)
 {
 	const struct meta_node *old;
 	struct nodes nodes;
@@ -155,7 +160,7 @@ static int store_node(struct cluster *cl, struct meta_node *n, bool replace)
 
 	if (err)
 		return err;
-	err = check_store(cl, &nodes, n, replace);
+	err = check_store(cl, &nodes, n, allowed);
 	old = nodes_find(&nodes, n->name);
 	n->version = old ? old->version : 0;
 	if (old)
@@ -174,7 +179,7 @@ static int store_node(struct cluster *cl, struct meta_node *n, bool replace)
 	return err;
 }
 
-int node_add(struct cluster *cl, struct meta_node *n, bool replace)
+static int add_node(struct cluster *cl, struct meta_node *n, enum change allowed)
 {
 	struct sockaddr_storage addr;
 	struct xbd_info info;
@@ -194,11 +199,16 @@ int node_add(struct cluster *cl, struct meta_node *n, bool replace)
 	n->witness = info.flags & XBD_INFO_WITNESS;
 	n->blocks = info.blocks;
 	n->machine = info.machine;
-	return store_node(cl, n, replace);
+	return store_node(cl, n, allowed);
+}
+
+int node_add(struct cluster *cl, struct meta_node *n, bool replace)
+{
+	return add_node(cl, n, replace ? CHANGE_STORE : CHANGE_ADDRESS);
 }
 
 /* The node at n->addr, by the name that it says it has. */
-static int add_by_address(struct cluster *cl, struct meta_node *n)
+static int add_by_address(struct cluster *cl, struct meta_node *n, bool may_move)
 {
 	struct sockaddr_storage addr;
 	struct xbd_info info;
@@ -215,13 +225,13 @@ static int add_by_address(struct cluster *cl, struct meta_node *n)
 				    "the node at %s has too long a name to say it: \"xbd node add "
 				    "NAME %s\" makes it known",
 				    n->addr, n->addr);
-	err = node_add(cl, n, false);
+	err = add_node(cl, n, may_move ? CHANGE_ADDRESS : CHANGE_NOTHING);
 	if (!err)
 		cluster_note(cl, "node %s at %s is known now", n->name, n->addr);
 	return err;
 }
 
-static int add_unless_known(struct cluster *cl, const char *text)
+static int add_unless_known(struct cluster *cl, const char *text, bool may_move)
 {
 	struct meta_node n = {0};
 	struct nodes nodes;
@@ -236,10 +246,10 @@ static int add_unless_known(struct cluster *cl, const char *text)
 	for (size_t i = 0; i < nodes.n; i++)
 		known |= !strcmp(nodes.node[i].addr, n.addr) || !strcmp(nodes.node[i].name, text);
 	nodes_free(&nodes);
-	return known ? 0 : add_by_address(cl, &n);
+	return known ? 0 : add_by_address(cl, &n, may_move);
 }
 
-int node_add_listed(struct cluster *cl, const char *list)
+int node_add_listed(struct cluster *cl, const char *list, bool may_move)
 {
 	char text[XBD_ADDR_TEXT];
 	int err = 0;
@@ -248,7 +258,7 @@ int node_add_listed(struct cluster *cl, const char *list)
 		size_t len = strcspn(list, ",");
 
 		snprintf(text, sizeof(text), "%.*s", (int)len, list);
-		err = add_unless_known(cl, text);
+		err = add_unless_known(cl, text, may_move);
 		list += len + (list[len] == ',');
 	}
 	return err;

@@ -74,6 +74,29 @@ const struct meta_node *nodes_find(const struct nodes *nodes, const char *name)
 	return NULL;
 }
 
+const struct meta_node *nodes_find_store(const struct nodes *nodes, const struct meta_node *n,
+					 const struct xbd_uuid *store)
+{
+	for (size_t i = 0; i < nodes->n; i++)
+		if (strcmp(nodes->node[i].name, n->name) &&
+		    uuid_equal(&nodes->node[i].store, store))
+			return &nodes->node[i];
+	return NULL;
+}
+
+int nodes_check_unique(struct cluster *cl, const struct nodes *nodes, const struct meta_node *n)
+{
+	const struct meta_node *other = nodes_find_store(nodes, n, &n->store);
+
+	if (!other)
+		return 0;
+	return cluster_fail(
+		cl, -EEXIST,
+		"nodes %s and %s claim the identity of one store: remove the clone with "
+		"\"xbd node remove\"",
+		n->name, other->name);
+}
+
 bool nodes_parse_address(const char *text, char addr[XBD_ADDR_TEXT])
 {
 	struct sockaddr_storage ss;

@@ -9,11 +9,12 @@
 /* What a node says itself. */
 struct node_live {
 	bool answers;
-	bool here;	       /* ... with the store that its record names */
-	uint64_t blocks, free; /* of its store */
-	uint32_t highest;      /* number of a shard that it ever held; 0 = not known */
-	struct xbd_info info;  /* if it answers */
-	char why[256];	       /* if it does not: to follow its name */
+	bool here;		      /* ... with the store that its record names */
+	uint64_t blocks, free;	      /* of its store */
+	uint32_t highest;	      /* number of a shard that it ever held; 0 = not known */
+	struct xbd_info info;	      /* if it answers */
+	char clone_at[XBD_ADDR_TEXT]; /* of a second store with its UUID: identity_find_clones */
+	char why[256];		      /* if it does not: to follow its name */
 };
 
 struct nodes {
@@ -33,6 +34,11 @@ void nodes_free(struct nodes *nodes);
 int nodes_ask(struct cluster *cl, struct nodes *nodes);
 /* NULL = there is none of this name. */
 const struct meta_node *nodes_find(const struct nodes *nodes, const char *name);
+/* Another node than `n` whose record names this store; NULL = none. */
+const struct meta_node *nodes_find_store(const struct nodes *nodes, const struct meta_node *n,
+					 const struct xbd_uuid *store);
+/* Fails if another node has its store, which two concurrent "node add" can cause. */
+int nodes_check_unique(struct cluster *cl, const struct nodes *nodes, const struct meta_node *n);
 /* Is it an address? Then `addr` gets it as records have it. */
 bool nodes_parse_address(const char *text, char addr[XBD_ADDR_TEXT]);
 /*

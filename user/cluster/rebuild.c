@@ -308,7 +308,7 @@ int cluster_rebuild(struct cluster *cl, const struct rebuild_request *request)
 	if (!err && request->nodes)
 		err = restore_cluster(cl, request->nodes);
 	if (!err && request->nodes)
-		err = node_add_listed(cl, request->nodes);
+		err = node_add_listed(cl, request->nodes, true);
 	/* before the stores are asked: then a record that is changed meanwhile is not overwritten
 	 */
 	if (!err && (err = meta_volume_list(cl->meta, &r.known, &r.nknown)))

@@ -176,6 +176,20 @@ static void add_leaving(struct work *w, const struct group *g, struct meta_shard
 	}
 }
 
+/* The stores' record lacks disks that were declared lost; their slots still have to be filled. */
+static void keep_vacant(const struct group *g, const struct meta_shard *old, struct meta_shard *s,
+			uint32_t replicas)
+{
+	uint32_t n = g->rec->n;
+
+	META_MEMBERS (old, i) {
+		if (n >= replicas || s->member[i].node[0] || count_slots_on(s, old->member[i].node))
+			continue;
+		s->member[i] = old->member[i];
+		n++;
+	}
+}
+
 static bool note_unknown(struct work *w, const struct xbd_uuid *name, bool votes)
 {
 	w->report->unknown = *name;
@@ -211,6 +225,7 @@ static bool correct_members(struct work *w, const struct group *g, struct meta_s
 		    find_node(w, g, &g->rec->member[i]) !=
 			    nodes_find(w->nodes, theirs.member[i].node))
 			return note_unknown(w, &g->rec->member[i], false);
+	keep_vacant(g, s, &theirs, w->v->replicas);
 	add_leaving(w, g, &theirs);
 	*s = theirs;
 	w->changed = true;

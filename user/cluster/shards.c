@@ -220,7 +220,10 @@ int shards_create(struct cluster *cl, const struct nodes *nodes, const struct me
 
 	if (err)
 		return err;
-	err = send_requests(&r, false, false);
+	for (size_t i = 0; i < r.n && !err; i++)
+		err = nodes_check_unique(cl, nodes, r.request[i].node);
+	if (!err)
+		err = send_requests(&r, false, false);
 	if (err)
 		retire_created(&r);
 	free(r.request);
@@ -240,12 +243,44 @@ int shards_retire(struct cluster *cl, const struct nodes *nodes, const struct me
 	return err;
 }
 
+static int check_node(struct requests *r, const struct meta_node *n, const struct wire_call *call,
+		      bool force)
+{
+	if (force && is_unreachable(call)) {
+		cluster_note(r->cl,
+			     "node %s (%s) does not answer: what it holds of volume %s stays there",
+			     n->name, n->addr, r->v->name);
+		return 0;
+	}
+	if (call->err)
+		return explain_failure(r, n, call);
+	if (!uuid_equal(&call->info.store, &n->store))
+		return cluster_fail(r->cl, -XBD_ESTALE,
+				    "node %s (%s) has store %s now, the metadata says %s: was its "
+				    "disk replaced (\"xbd node add --replace\"), or the address "
+				    "given to another node?",
+				    n->name, n->addr, UUID_TEXT(&call->info.store),
+				    UUID_TEXT(&n->store));
+	if (call->info.flags & XBD_INFO_FAILED)
+		return cluster_fail(r->cl, -XBD_EFAILED,
+				    "node %s (%s) is out of service after a disk error", n->name,
+				    n->addr);
+	return 0;
+}
+
 int shards_drop(struct cluster *cl, const struct meta_volume *v, const struct meta_node *node,
 		const uint8_t *which)
 {
+	struct wire_call call = {.send.type = XBD_T_INFO, .answer = XBD_T_INFO_R};
 	struct requests r = {.cl = cl, .v = v};
 	int err;
 
+	/* a member of the shards may have this address by now */
+	node_address(node, &call.addr);
+	ask_run(cl, &call, 1, WIRE_TIMEOUT_MS);
+	err = check_node(&r, node, &call, false);
+	if (err)
+		return err;
 	r.request = calloc(v->nshards, sizeof(*r.request));
 	if (!r.request)
 		return cluster_fail(cl, -ENOMEM, "out of memory");
@@ -294,31 +329,6 @@ int shards_first_epoch(struct cluster *cl, const struct nodes *nodes, uint32_t *
 			err = raise_epoch(cl, &nodes->node[at + i], &calls[i], epoch);
 	}
 	return err;
-}
-
-static int check_node(struct requests *r, const struct meta_node *n, const struct wire_call *call,
-		      bool force)
-{
-	if (force && is_unreachable(call)) {
-		cluster_note(r->cl,
-			     "node %s (%s) does not answer: what it holds of volume %s stays there",
-			     n->name, n->addr, r->v->name);
-		return 0;
-	}
-	if (call->err)
-		return explain_failure(r, n, call);
-	if (!uuid_equal(&call->info.store, &n->store))
-		return cluster_fail(r->cl, -XBD_ESTALE,
-				    "node %s (%s) has store %s now, the metadata says %s: was its "
-				    "disk replaced (\"xbd node add --replace\"), or the address "
-				    "given to another node?",
-				    n->name, n->addr, UUID_TEXT(&call->info.store),
-				    UUID_TEXT(&n->store));
-	if (call->info.flags & XBD_INFO_FAILED)
-		return cluster_fail(r->cl, -XBD_EFAILED,
-				    "node %s (%s) is out of service after a disk error", n->name,
-				    n->addr);
-	return 0;
 }
 
 int shards_check_nodes(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,

@@ -250,6 +250,29 @@ static void warn_of_silence(const struct about *a, const struct meta_node *n, co
 			    n->addr, why, dot, n->name);
 }
 
+bool cluster_warn_identity(json_t *warnings, const struct nodes *nodes, size_t i)
+{
+	const struct meta_node *n = &nodes->node[i];
+	const struct node_live *live = &nodes->live[i];
+	const struct meta_node *owner =
+		live->answers ? nodes_find_store(nodes, n, &live->info.store) : NULL;
+	const struct about a = {warnings, "node", n->name, n->name, HEALTH_DEGRADED};
+
+	if (*live->clone_at)
+		add_warning(&a,
+			    "two stores claim its identity, at %s (in the metadata) and at %s: one "
+			    "is a clone. Stop the clone; if that is the one in the metadata, then "
+			    "run \"xbd node add %s %s\"",
+			    n->addr, live->clone_at, n->name, live->clone_at);
+	else if (owner)
+		add_warning(&a,
+			    "the store at its address %s has the identity of node %s, and is not "
+			    "filled as a new disk: put the right disk back, or correct the "
+			    "addresses with \"xbd node add\"",
+			    n->addr, owner->name);
+	return *live->clone_at || owner;
+}
+
 void cluster_warn_node(json_t *warnings, const struct meta_node *n, const char *state,
 		       const char *why, enum health level)
 {

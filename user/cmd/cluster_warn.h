@@ -27,5 +27,7 @@ void cluster_warn_step(json_t *warnings, const struct balance_step *s);
 /* state, why: as in cluster_node_json(). Nothing for a node that is well. */
 void cluster_warn_node(json_t *warnings, const struct meta_node *n, const char *state,
 		       const char *why, enum health level);
+/* Is the store of node i cloned, or is it another node's? True = a warning was added. */
+bool cluster_warn_identity(json_t *warnings, const struct nodes *nodes, size_t i);
 
 #endif

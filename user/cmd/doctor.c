@@ -10,6 +10,7 @@
 #include "cmd/host.h"
 #include "cmd/key.h"
 #include "cmd/status.h"
+#include "cmd/survey.h"
 #include "cmd/warn.h"
 #include "net/attach/detach.h"
 
@@ -194,6 +195,18 @@ static void add_host(const struct cli *c, const json_t *daemons, json_t *out)
 	json_decref(problems);
 }
 
+static void add_identities(struct cli *c, json_t *warnings, json_t *out)
+{
+	json_t *found = json_array();
+
+	survey_identities(c, found);
+	json_array_extend(warnings, found);
+	if (json_array_size(found))
+		json_array_append_new(out, json_pack("{s:s, s:s, s:O}", "kind", "cluster", "name",
+						     "", "warnings", found));
+	json_decref(found);
+}
+
 int cmd_doctor(struct cli *c)
 {
 	const char *problem = NULL, *name = c->line.nargs ? c->line.arg[0] : NULL;
@@ -230,6 +243,8 @@ int cmd_doctor(struct cli *c)
 	if (!name)
 		add_host(c, daemons, out);
 	warnings = warn_all(daemons);
+	if (!name)
+		add_identities(c, warnings, out);
 	if (!c->line.json)
 		status_print_warnings(warnings);
 	json_decref(warnings);

@@ -38,6 +38,8 @@ static int try_once(struct cli *c, const char *volume, unsigned timeout_ms, stru
 
 	if (!err && !cmd_opt(&c->line, "standby")) {
 		err = take_over_query(&c->cluster, v);
+		if (err == -ENOTCONN && cmd_opt(&c->line, "lost"))
+			err = 0; /* the coordinator waits for the disks that are not lost */
 		if (err == -EBUSY || err == -XBD_EINUSE)
 			err = cluster_fail(&c->cluster, -EBUSY,
 					   "another %s uses volume %s: waiting until it ends",

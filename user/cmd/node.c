@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "cluster/daemons.h"
+#include "cluster/identity.h"
 #include "cluster/node.h"
 #include "cmd/key.h"
 #include "cmd/node.h"
@@ -136,6 +137,8 @@ int cmd_node_list(struct cli *c)
 		return cli_fail_meta(c);
 	}
 	err = cli_result(c, nodes_ask(&c->cluster, &nodes));
+	if (!err && !c->line.json)
+		identity_find_clones(&c->cluster, &nodes);
 	if (!err)
 		err = c->line.json ? list_json(&nodes, v, nv) : list_text(&nodes, v, nv);
 	if (!err && !c->line.json)

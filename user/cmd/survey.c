@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cluster/daemons.h"
+#include "cluster/identity.h"
 #include "cluster/volume.h"
 #include "cmd/cluster_warn.h"
 
@@ -12,8 +13,12 @@
 static void count_shard(const struct copies *c, uint32_t shard, struct copy_count *n)
 {
 	const struct meta_shard *s = &c->v->shards[shard];
+	unsigned voting = 0;
+	uint8_t voters;
 
-	*n = (struct copy_count){0};
+	*n = (struct copy_count){.votes = copies_find_voters(c, shard, &voters)};
+	for (unsigned k = 0; k < XBD_SLOTS; k++)
+		voting += (voters >> k & 1) && c->of[shard][k].here;
 	META_MEMBERS (s, k) {
 		const struct copy *copy = &c->of[shard][k];
 
@@ -25,9 +30,8 @@ static void count_shard(const struct copies *c, uint32_t shard, struct copy_coun
 			copy->here && (copy->held || !copy->says) && !copies_lacks(c, shard, k);
 	}
 	n->room = n->wanted; /* cluster_warn_full() tells of those that have none */
-	n->votes = n->wanted + !!c->v->witness.node[0];
 	n->up += c->of[shard][XBD_SLOT_WITNESS].here;
-	n->served = n->up > n->votes / 2;
+	n->served = voting > n->votes / 2;
 }
 
 /* {"name","size","replicas","state","health","copies"}: copies of the shard that is worst off. */
@@ -179,7 +183,7 @@ void survey_warn_nodes(const struct nodes *nodes, const struct meta_volume *v,
 		const struct meta_node *n = &nodes->node[i];
 		json_t *o = survey_node(nodes, i);
 
-		if (!is_blamed(warnings, n->name))
+		if (!cluster_warn_identity(warnings, nodes, i) && !is_blamed(warnings, n->name))
 			cluster_warn_node(warnings, n, daemon_text(o, "state"),
 					  daemon_text(o, "why"), find_level(volumes, v, n->name));
 		json_decref(o);
@@ -209,6 +213,19 @@ static json_t *survey_all(struct cli *c, const struct nodes *nodes, const json_t
 	return json_pack("{s:o, s:o}", "nodes", list, "volumes", volumes);
 }
 
+void survey_identities(struct cli *c, json_t *warnings)
+{
+	struct nodes nodes = {0};
+
+	if (!cluster_open(&c->cluster, false) && !nodes_load(&c->cluster, &nodes) &&
+	    !nodes_ask(&c->cluster, &nodes)) {
+		identity_find_clones(&c->cluster, &nodes);
+		for (size_t i = 0; i < nodes.n; i++)
+			(void)cluster_warn_identity(warnings, &nodes, i);
+	}
+	nodes_free(&nodes);
+}
+
 json_t *survey_cluster(struct cli *c, const json_t *daemons, json_t *warnings)
 {
 	struct nodes nodes = {0};
@@ -223,6 +240,8 @@ json_t *survey_cluster(struct cli *c, const json_t *daemons, json_t *warnings)
 		err = nodes_load(&c->cluster, &nodes);
 	if (!err)
 		err = nodes_ask(&c->cluster, &nodes);
+	if (!err)
+		identity_find_clones(&c->cluster, &nodes);
 	if (err)
 		cluster_warn_records(warnings, c->cluster.why);
 	else

@@ -14,6 +14,8 @@
  * its exports say of their volumes and nodes counts more.
  */
 json_t *survey_cluster(struct cli *c, const json_t *daemons, json_t *warnings);
+/* Of these warnings, only those about clones and misplaced stores. */
+void survey_identities(struct cli *c, json_t *warnings);
 
 /* {"name","address","state","why","witness","drained","store","size","free","shards"} of a node;
  * all of them were asked. state: "running", "no answer", "failed", "other store", "no space". */

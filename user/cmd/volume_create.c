@@ -170,7 +170,7 @@ static int make_volume(struct cli *c, struct meta_volume *v)
 {
 	const char *among = cmd_opt(&c->line, "nodes");
 	struct nodes nodes;
-	int err = among ? cli_result(c, node_add_listed(&c->cluster, among)) : 0;
+	int err = among ? cli_result(c, node_add_listed(&c->cluster, among, false)) : 0;
 
 	if (!err)
 		err = cli_result(c, nodes_load(&c->cluster, &nodes));

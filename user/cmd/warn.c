@@ -78,6 +78,19 @@ int warn_badness(const char *state)
 	return find_rank(order, state);
 }
 
+static bool waits_for_original(const json_t *answer)
+{
+	const json_t *shard;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, "shards"), i, shard)
+	{
+		if (daemon_true(shard, "old_copy"))
+			return true;
+	}
+	return false;
+}
+
 static void check_phase(struct warn *w, const json_t *answer)
 {
 	const char *p = warn_phase(answer);
@@ -87,6 +100,11 @@ static void check_phase(struct warn *w, const json_t *answer)
 	if (!strcmp(p, "dead"))
 		add_warning(w, "another host has taken over this volume: this export serves "
 			       "nothing any more; stop it, or restart it to take the volume back");
+	else if (waits_for_original(answer))
+		add_warning(w, "requests wait: a store is a clone or an old copy, and lacks "
+			       "acknowledged writes. Stop it and bring back the original (\"xbd "
+			       "node add NAME ADDRESS\" if the address differs) or the other "
+			       "replicas; see \"Cloned disks\" in xbd(7)");
 	else if (!strcmp(p, "suspended"))
 		add_warning(w, "requests wait: no majority of the replicas can be reached and has "
 			       "room; bring the nodes that are down back");
@@ -207,6 +225,16 @@ static void check_node(struct warn *w, const json_t *answer, const char *node)
 	count_replicas(&t, answer);
 	if (late && !*t.silence)
 		t.silence = "busy";
+	if (daemon_true(known, "cloned"))
+		add_warning(w,
+			    "two stores claim the identity of node %s: the one at %s, which this "
+			    "export continues to use, and the one at %s. Stop the clone, and make "
+			    "sure that \"xbd node list\" shows the address of the original",
+			    node, daemon_text(known, "address"), daemon_text(known, "said_at"));
+	if (*daemon_text(known, "stranger")) { /* it answers, but nothing is filled there */
+		t.down += t.behind;
+		t.behind = 0;
+	}
 	if (t.down && !explain_address(w, known, node)) {
 		cause_text(&(struct cause){.node = node,
 					   .silence = t.silence,

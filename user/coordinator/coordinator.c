@@ -78,6 +78,16 @@ static void receive_leased(struct co_shard *sh, uint8_t slot, const struct xbd_m
 		co_epoch_begin(sh);
 }
 
+static void receive_promised(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
+{
+	uint32_t successor;
+
+	co_promise_receive(sh, slot, m);
+	successor = co_promise_find_successor(sh, slot);
+	if (successor)
+		fence_volume(sh, successor);
+}
+
 static void receive_answer(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
 	switch (m->h.type) {
@@ -103,7 +113,7 @@ static void receive_answer(struct co_shard *sh, uint8_t slot, const struct xbd_m
 		receive_leased(sh, slot, m);
 		break;
 	case XBD_T_PROMISED:
-		co_promise_receive(sh, slot, m);
+		receive_promised(sh, slot, m);
 		break;
 	case XBD_T_STATE_R:
 		co_promise_receive_state(sh, slot, m);
@@ -151,6 +161,8 @@ static void receive_message(struct co *co, uint32_t node, const struct xbd_msg *
 	if (co_watches(co) || m->h.type == XBD_T_INFO_R) {
 		if (co_watches(co) && m->h.type == XBD_T_INFO_R && !sh->index)
 			co_watch_receive(co, slot, m);
+		else if (m->h.type == XBD_T_STATE_R && !sh->index)
+			co_watch_receive_state(co, m);
 		return;
 	}
 	if (sh->phase == CO_DEAD) /* a standby has not come to it yet */

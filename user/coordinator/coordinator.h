@@ -74,6 +74,8 @@ enum co_event {
 	/* No other owner can have this epoch any more; arg: the last one before in which a store
 	 * was synced for clients. Comes before any store is changed in it. */
 	CO_EVENT_OWNED,
+	/* The stores that answer lack acknowledged writes: I/O waits; arg: the last served epoch */
+	CO_EVENT_WRITES_MISSING,
 	CO_EVENT_END
 };
 
@@ -207,6 +209,8 @@ struct co_shard_status {
 	uint32_t served_epoch; /* the last one in which it served; 0 = none */
 	enum co_shard_phase phase;
 	uint8_t n, w;
+	uint8_t wanted; /* replicas; more than n after disks were declared lost */
+	bool old_copy;	/* it cannot open because a store is a clone or an old copy */
 	uint64_t inflight;
 	struct co_replica_status replica[XBD_SLOTS];
 };

@@ -91,6 +91,7 @@ int co_create_shard(struct co *co, uint32_t index, const struct co_shard_config 
 	*sh = (struct co_shard){.co = co, .index = index, .id = cfg->id, .blocks = cfg->blocks};
 	co->index[cfg->id] = (uint16_t)(index + 1);
 	sh->catalogue = cfg->rec;
+	sh->members.wanted = rec_slots(&cfg->rec);
 	sh->members.joining = sh->members.planned = cfg->joining;
 	sh->members.leaving = cfg->leaving;
 	sh->members.lost = cfg->lost;

@@ -8,7 +8,7 @@ coordinator_src = files(
     'recovery/restart.c', 'recovery/starts.c', 'recovery/turn.c',
     'resync/pace.c', 'resync/region.c', 'resync/resync.c', 'resync/scan.c', 'resync/version.c',
     'standby/handover.c', 'standby/watch.c',
-    'state/content.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/link.c',
+    'state/acked.c', 'state/content.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/link.c',
     'state/operation.c', 'state/replica.c', 'state/slots.c',
     'write/ack.c', 'write/ackagg.c', 'write/flow.c', 'write/inflight.c', 'write/send.c',
     'write/space.c', 'write/write.c')

@@ -50,6 +50,14 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 	return s;
 }
 
+static bool waits_for_original(const struct co_shard *sh)
+{
+	FOR_SLOTS (sh, i)
+		if (sh->replica[i].identity.old_copy && sh->phase == CO_OPENING)
+			return true;
+	return sh->acked.missing && sh->phase != CO_DEAD;
+}
+
 bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status *out)
 {
 	const struct co_shard *sh;
@@ -64,6 +72,8 @@ bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status
 		.phase = sh->phase == CO_SERVING && sh->leases.suspended ? CO_SUSPENDED : sh->phase,
 		.n = sh->record.n ? sh->record.n : sh->catalogue.n,
 		.w = sh->record.w ? sh->record.w : sh->catalogue.w,
+		.wanted = sh->catalogue.n,
+		.old_copy = waits_for_original(sh),
 		.inflight = sh->writes.count,
 	};
 	for (uint8_t i = 0; i < XBD_SLOTS; i++)

@@ -41,6 +41,8 @@
 	X(A17_BOOT, "a store whose boot counter went back counts as blank")                        \
 	X(A17_START, "a store obeys no epoch that it promised before it started")                  \
 	X(A17_KNOWN, "a store counts once a majority remembers its last start")                    \
+	X(A17_ACKED, "an owner does not resolve from stores that lack a write it acknowledged")    \
+	X(A17_SUCCESSOR, "an owner is fenced by a store that a later owner has synced")            \
 	X(A18_FORGOTTEN, "a shard that was forgotten after its end is not created again")          \
 	X(A19_VOLUME, "a shard obeys no message for the volume that had its number before")        \
 	X(B2_ORDER, "a lower version never replaces a higher one")                                 \
@@ -61,6 +63,7 @@
 	X(S5_RELEASED, "a host that has handed over lets the one that asked come first")           \
 	X(S6_WRITTEN, "no handover to clients that wrote before others did")                       \
 	X(S7_HOLD, "an owner keeps a volume for a while if it goes back and forth")                \
+	X(S8_MEMBERS, "a standby counts its majority among the members of the stores' record")     \
 	X(R1_LONGER,                                                                               \
 	  "a shard that the stores know to be longer than the catalogue says is not opened")       \
 	X(R2_MEMBERS, "a member for which the catalogue has no node is noticed")                   \

@@ -18,6 +18,7 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "config/paths.h"
+#include "meta/addresses.h"
 #include "meta/private.h"
 
 #define MAGIC "xbd-records"
@@ -156,6 +157,8 @@ int meta_snapshot_take(struct meta *m, const char *volume, struct meta **out)
 
 	if (!err)
 		err = take_all(m, "node", records);
+	if (!err && volume)
+		err = take_record(m, META_KEY_ADDRESSES, records);
 	if (!err && !volume)
 		err = take_record(m, "again", records);
 	if (!err && !volume)

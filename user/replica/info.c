@@ -47,7 +47,7 @@ static void describe_shard(struct replica *r, uint32_t id, struct xbd_info *info
 		info->flags |= XBD_INFO_CLOSED;
 	info->promised = state->prom;
 	info->quiet_ms = quiet_ms < UINT32_MAX ? (uint32_t)quiet_ms : UINT32_MAX;
-	s->ver2 = XBD_VER(state->synced, 0);
+	s->ver2 |= XBD_VER(state->synced, 0);
 	s->commit = sh->commit_point;
 }
 
@@ -61,6 +61,7 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 		.sender = XBD_SLOT_NONE,
 		.shard = m->h.shard,
 		.block = find_highest_shard(r),
+		.ver2 = r->cfg.start_id,
 		.ver = m->h.ver,
 		.stamp = m->h.stamp,
 		.body = &info,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Nodes that change their addresses are followed, and never mistaken for one another. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,6 +17,7 @@ enum { A = 1, B, C, ELSEWHERE, PEERS };
 static struct node_addresses w;
 static uint64_t now;
 static bool in_vain;
+static uint64_t start_at[PEERS]; /* of the daemon at each address */
 
 static struct xbd_uuid store_of(uint8_t id)
 {
@@ -33,7 +35,8 @@ static bool answer_questions(const uint8_t *at)
 	for (unsigned i = 0;
 	     i < 100 && node_address_next_question(&w, now, &peer, &stamp, &in_vain); i++) {
 		struct xbd_info info = {.name = {'n', (char)('0' + at[peer])},
-					.store = store_of(at[peer])};
+					.store = store_of(at[peer]),
+					.boot = start_at[peer]};
 
 		now += MS;
 		moved |= at[peer] && node_address_answered(&w, peer, stamp, &info, now);
@@ -47,6 +50,7 @@ static int start(void **state)
 
 	w = (struct node_addresses){0};
 	now = 1000 * MS;
+	memset(start_at, 0, sizeof(start_at));
 	return node_address_add(&w, "n1", &one, A) != 0 ||
 	       node_address_add(&w, "n2", &two, B) != 1 ||
 	       node_address_add(&w, "n3", &unknown, C) != 2;
@@ -208,6 +212,70 @@ static void swapped_disks_are_found(void **state)
 	assert_false(node_address_may_fill(&w, 2, now));
 }
 
+static void answer_for(uint64_t ms, const uint8_t *at)
+{
+	for (uint64_t end = now + ms * MS; now < end; now += MS)
+		(void)answer_questions(at);
+}
+
+static void a_clone_is_not_followed_while_the_original_answers(void **state)
+{
+	const uint8_t both[PEERS] = {[A] = 1, [ELSEWHERE] = 1}, clone[PEERS] = {[ELSEWHERE] = 1};
+
+	start_at[ELSEWHERE] = XBD_BOOT(0, 7);
+	report_address(0, 1, ELSEWHERE);
+	answer_for(20000, both);
+	assert_true(node_address_is_cloned(&w.node[0], now));
+	answer_for(2000, clone);
+	assert_int_equal(w.node[0].current, A);
+	answer_for(6000, clone);
+	assert_int_equal(w.node[0].current, ELSEWHERE);
+	assert_false(node_address_is_cloned(&w.node[0], now));
+}
+
+static void a_store_restarted_at_a_new_address_is_followed(void **state)
+{
+	start_at[ELSEWHERE] = XBD_BOOT(1, 7);
+	report_address(0, 1, ELSEWHERE);
+	answer_for(400, (uint8_t[PEERS]){[ELSEWHERE] = 1});
+	assert_int_equal(w.node[0].current, ELSEWHERE);
+}
+
+static void a_clone_that_answers_first_at_another_nodes_address_is_not_followed(void **state)
+{
+	start_at[C] = XBD_BOOT(1, 7);
+	answer_for(100, (uint8_t[PEERS]){[B] = 2, [C] = 1});
+	answer_for(2000, (uint8_t[PEERS]){[A] = 1, [B] = 2, [C] = 1});
+	assert_int_equal(w.node[0].current, A);
+	assert_true(node_address_is_cloned(&w.node[0], now));
+}
+
+static int find_store(void *ctx, const struct xbd_uuid *store, char name[XBD_NAME_MAX + 1])
+{
+	memcpy(name, "n9", 3);
+	return *(int *)ctx;
+}
+
+/* The daemon of node 1 keeps its name, but runs on a store that the volume does not know. */
+static void the_store_of_another_node_of_the_cluster_is_not_filled(void **state)
+{
+	const uint8_t at[PEERS] = {[A] = 1};
+	int found = -EAGAIN;
+
+	w.node[0].store = store_of(8);
+	w.find_store = find_store;
+	w.ctx = &found;
+	answer_for(100, at);
+	assert_false(node_address_may_fill(&w, 0, now));
+	found = 1;
+	answer_for(500, at);
+	assert_false(node_address_may_fill(&w, 0, now));
+	assert_string_equal(w.node[0].other, "n9");
+	found = 0;
+	answer_for(100, at);
+	assert_true(node_address_may_fill(&w, 0, now));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -222,6 +290,13 @@ int main(void)
 		cmocka_unit_test_setup(long_names_that_begin_alike_are_not_mistaken, start),
 		cmocka_unit_test_setup(who_answers_in_place_of_another_is_found, start),
 		cmocka_unit_test_setup(swapped_disks_are_found, start_known),
+		cmocka_unit_test_setup(a_clone_is_not_followed_while_the_original_answers,
+				       start_known),
+		cmocka_unit_test_setup(a_store_restarted_at_a_new_address_is_followed, start_known),
+		cmocka_unit_test_setup(
+			a_clone_that_answers_first_at_another_nodes_address_is_not_followed, start),
+		cmocka_unit_test_setup(the_store_of_another_node_of_the_cluster_is_not_filled,
+				       start),
 	};
 
 	return cmocka_run_group_tests_name("export-node-address", tests, NULL, NULL);

@@ -15,7 +15,8 @@ static struct cluster cl;
 static struct meta_shard shard;
 static struct meta_volume v;
 static struct copy copy[1][XBD_SLOTS];
-static struct copies copies = {&v, copy};
+static struct xbd_record record;
+static struct copies copies = {.v = &v, .of = copy, .record = &record};
 
 /* Three copies of a volume that its host has closed in epoch 5. */
 static int setup(void **state)
@@ -23,12 +24,14 @@ static int setup(void **state)
 	shard = (struct meta_shard){.id = 7};
 	v = (struct meta_volume){.name = "v", .nshards = 1, .shards = &shard};
 	memset(copy, 0, sizeof(copy));
+	record = (struct xbd_record){0};
 	for (unsigned i = 0; i < 3; i++) {
 		snprintf(shard.member[i].node, sizeof(shard.member[i].node), "n%u", i);
 		copy[0][i] = (struct copy){.here = true,
 					   .says = true,
 					   .held = true,
 					   .closed = true,
+					   .name = {{(uint8_t)(i + 1)}},
 					   .promised = 5,
 					   .synced = 5,
 					   .commit = XBD_VER(5, 9)};
@@ -103,9 +106,28 @@ static void after_a_crash_of_the_host_other_commit_points_say_nothing(void **sta
 	assert_false(copies_lacks(&copies, 0, 0));
 }
 
+static void disks_declared_lost_have_no_vote(void **state)
+{
+	copy[0][1] = copy[0][2] = (struct copy){0};
+	assert_int_equal(copies_check_free(&copies, &cl), -ENOTCONN);
+	record = (struct xbd_record){.n = 1, .member = {copy[0][0].name}};
+	assert_int_equal(copies_check_free(&copies, &cl), 0);
+	copy[0][0].closed = false;
+	assert_int_equal(copies_check_free(&copies, &cl), -EAGAIN);
+}
+
+static void blank_disks_do_not_make_a_majority(void **state)
+{
+	record = (struct xbd_record){.n = 3, .member = {copy[0][0].name, {{8}}, {{9}}}};
+	copy[0][1].held = copy[0][2].held = false;
+	assert_int_equal(copies_check_free(&copies, &cl), -ENOTCONN);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup(disks_declared_lost_have_no_vote, setup),
+		cmocka_unit_test_setup(blank_disks_do_not_make_a_majority, setup),
 		cmocka_unit_test_setup(a_closed_volume_is_free, setup),
 		cmocka_unit_test_setup(a_volume_is_not_free_while_one_store_knows_an_owner, setup),
 		cmocka_unit_test_setup(a_host_that_did_not_close_may_come_back, setup),

@@ -57,6 +57,11 @@ static uint8_t choose_message(const struct co_shard *sh, uint8_t slot)
 		return r->state == REPLICA_BLANK || r->state == REPLICA_OTHER_VOLUME
 			       ? XBD_T_CREATE
 			       : XBD_T_PROMISE;
+	/* A standby would take an unresponsive owner for dead, and serve the clone that this one
+	 * refuses.
+	 */
+	if (sh->phase == CO_OPENING && sh->recovery.majority_at && sh->acked.missing)
+		return XBD_T_PROMISE;
 	if (sh->phase == CO_OPENING)
 		return sh->recovery.majority_at ? 0 : XBD_T_STATE;
 	if (sh->phase == CO_DEAD)
@@ -143,6 +148,8 @@ void co_control_tick(struct co_shard *sh, uint8_t slot)
 	c->backoff_ns =
 		c->backoff_ns ? min_u64(c->backoff_ns * 2, longest_pause_ns(sh->co)) : CTL_FIRST_NS;
 	c->at = sh->co->now;
+	if (type == XBD_T_SYNC)
+		sh->recovery.sync_epoch = sh->epoch;
 	send_message(sh, slot, type);
 }
 

@@ -19,12 +19,26 @@ bool co_member_can_be_named(const struct co_shard *sh, uint8_t slot)
 		return false;
 	return !(sh->members.joining >> slot & 1) ||
 	       (co_member_vacant_slots(sh, &sh->record) >> slot & 1) ||
-	       (sh->members.leaving & rec_slots(&sh->record));
+	       co_member_leaving_slots(sh, &sh->record);
+}
+
+uint8_t co_member_leaving_slots(const struct co_shard *sh, const struct xbd_record *rec)
+{
+	return sh->members.leaving & (rec_slots(rec) | co_member_vacant_slots(sh, rec));
+}
+
+/* Once a record names the target of a move, the source's slot needs no store any more. */
+static uint8_t find_wanted_slots(const struct co_shard *sh, const struct xbd_record *rec)
+{
+	const struct co_members *m = &sh->members;
+	uint8_t arrived = m->planned & rec_slots(rec);
+
+	return arrived ? (m->wanted & (uint8_t)~m->leaving) | arrived : m->wanted;
 }
 
 uint8_t co_member_vacant_slots(const struct co_shard *sh, const struct xbd_record *rec)
 {
-	uint8_t used = rec_slots(rec), all = rec_slots(&sh->catalogue);
+	uint8_t used = rec_slots(rec), all = find_wanted_slots(sh, rec);
 
 	return popcount8(used) < popcount8(all) ? all & (uint8_t)~used : 0;
 }
@@ -93,6 +107,7 @@ void co_member_note_resolved(struct co_shard *sh)
 
 void co_member_note_served(struct co_shard *sh)
 {
+	sh->members.wanted = find_wanted_slots(sh, &sh->record);
 	sh->members.lost = 0;					 /* the record names them no more */
 	sh->members.planned &= (uint8_t)~rec_slots(&sh->record); /* and these for good */
 }

@@ -19,6 +19,8 @@ bool co_member_has_left(const struct co_shard *sh, uint8_t slot);
 bool co_member_can_be_named(const struct co_shard *sh, uint8_t slot);
 /* Slots that the catalogue has, but whose stores were given up and not replaced yet. */
 uint8_t co_member_vacant_slots(const struct co_shard *sh, const struct xbd_record *rec);
+/* Slots that a move has yet to replace: those of members, and vacant ones. */
+uint8_t co_member_leaving_slots(const struct co_shard *sh, const struct xbd_record *rec);
 /* Take the stores that were given up out of a record, except those that answer after all. */
 void co_member_strike_lost(const struct co_shard *sh, struct xbd_record *rec);
 

@@ -104,6 +104,17 @@ void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg 
 		co_starts_update(sh); /* the others learn of this start before it counts */
 }
 
+uint32_t co_promise_find_successor(const struct co_shard *sh, uint8_t slot)
+{
+	const struct co_recovery *rc = &sh->recovery;
+	const struct xbd_state *st = &sh->replica[slot].identity.promised;
+
+	return rc->served_epoch && co_has_promised(&sh->replica[slot]) &&
+			       st->synced > rc->sync_epoch && XBD_RULE(A17_SUCCESSOR)
+		       ? st->synced
+		       : 0;
+}
+
 /*
  * Another owner may have changed the members since the store promised, and the stores for which the
  * opening waits may be gone for good. If those that have promised are a majority now, the store is

@@ -13,5 +13,10 @@ void co_promise_receive_misnamed(struct co_shard *sh, uint8_t slot, const struct
 /* The replica has promised this epoch or a newer one to another host. True = that host owns the
  * volume now. */
 bool co_promise_receive_stale(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
+/*
+ * The epoch in which a later owner synced this store; 0 = none did. STALE normally reports such an
+ * owner first, but the promises of a clone let this one pass over its epoch.
+ */
+uint32_t co_promise_find_successor(const struct co_shard *sh, uint8_t slot);
 
 #endif

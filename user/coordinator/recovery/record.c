@@ -18,7 +18,7 @@ static void change_members(struct co_shard *sh, struct xbd_record *rec, uint8_t 
 {
 	uint8_t here = rec_slots(rec) & synced;
 	uint8_t in = sh->members.joining & synced & (uint8_t)~rec_slots(rec);
-	uint8_t out = sh->members.leaving & rec_slots(rec);
+	uint8_t out = co_member_leaving_slots(sh, rec);
 	uint8_t back = in & co_member_vacant_slots(sh, rec);
 
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)

@@ -11,6 +11,7 @@
 #include "coordinator/recovery/starts.h"
 #include "coordinator/recovery/turn.h"
 #include "coordinator/resync/resync.h"
+#include "coordinator/state/acked.h"
 #include "coordinator/state/dirty.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/operation.h"
@@ -50,6 +51,7 @@ static void begin_to_serve(struct co_shard *sh)
 	/* Old and new members have agreed: from the next epoch on the new ones are enough. */
 	rc->agreed = sh->record.bal;
 	co_member_note_served(sh);
+	co_acked_note_served(sh);
 	co_lease_begin(sh);
 	co_write_begin_epoch(sh);
 	co_repairs_look_at(sh, sh->co->now);

@@ -5,6 +5,7 @@
 
 #include "coordinator/recovery/members.h"
 #include "coordinator/resync/scan.h"
+#include "coordinator/state/acked.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/slots.h"
 
@@ -245,10 +246,13 @@ bool co_resolve(struct co_shard *sh)
 	if ((newest < rc->from.epoch && !sh->members.lost) ||
 	    newest == 0) /* invariant 14: wait, never guess */
 		return false;
+	if (!co_acked_check_epoch(sh, newest))
+		return false;
 	if (sh->members.lost)
 		co_member_report_lost(sh);
 	voters = name_voters(sh, here, newest);
 	XBD_ASSERT(voters);
+	co_acked_mark_regions(sh, voters);
 	co_member_note_resolved(sh);
 	FOR_SLOTS (sh, i) {
 		if (!co_has_promised(&sh->replica[i]) || i == XBD_SLOT_WITNESS)

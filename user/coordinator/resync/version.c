@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/resync/version.h"
 
+#include "coordinator/state/acked.h"
 #include "coordinator/state/content.h"
 #include "coordinator/state/damaged.h"
 #include "coordinator/state/operation.h"
@@ -101,6 +102,14 @@ static uint64_t find_later_write(const struct co_shard *sh, const struct co_job 
 	return 0;
 }
 
+static bool has_damaged_copy(const struct co_shard *sh, const struct co_job *j, uint8_t mask)
+{
+	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
+		if ((mask >> i & 1) && co_version_is_damaged(sh, j, i))
+			return true;
+	return false;
+}
+
 /*
  * At open: the highest version among the voters was committed or may be; it is dropped only if a
  * damaged copy is all there is and enough stores never had it. False = wait for more stores.
@@ -125,7 +134,8 @@ static bool decide_version(struct co_shard *sh, struct co_job *j)
 		v = find_highest_below(j, voters, v);
 	}
 	j->want = v;
-	return true;
+	/* a store that lost the block's table entry cannot say which version it had */
+	return has_damaged_copy(sh, j, voters) || co_acked_check_block(sh, co_job_block(j), v);
 }
 
 /* A write to the block is under way. The newest one brings the replicas up to date itself, or marks

@@ -14,8 +14,9 @@ struct co_sighting {
 	uint64_t poked_at;  /* it was first told to pass on that clients wait */
 	uint64_t quiet_ns;  /* it had not heard the owner for that long */
 	uint32_t promised;
-	bool may_rest; /* the owner may be silent because it rests */
-	bool relays;   /* it knows WANT */
+	bool may_rest;	/* the owner may be silent because it rests */
+	bool relays;	/* it knows WANT */
+	bool has_state; /* it answers STATE */
 };
 
 /* Owner: standby/watch.c */
@@ -25,11 +26,14 @@ struct co_standby {
 	bool on;     /* the volume is not ours yet ... */
 	bool taking; /* ... but promises for its first shard are asked for */
 	bool wanted;
-	uint32_t highest;     /* epoch that any store has promised */
-	uint64_t wanted_at;   /* clients wait since then; 0 = none do */
-	uint64_t ask_at;      /* the stores, next */
-	uint64_t released_at; /* cfg.released */
-	uint64_t give_up_at;  /* another standby asks for the same epoch; 0 = none does */
+	/* The stores' record under the last owner, read only while a store is unresponsive. */
+	uint32_t ballot;       /* 0 = not known */
+	uint8_t members, base; /* slots, with the witness */
+	uint32_t highest;      /* epoch that any store has promised */
+	uint64_t wanted_at;    /* clients wait since then; 0 = none do */
+	uint64_t ask_at;       /* the stores, next */
+	uint64_t released_at;  /* cfg.released */
+	uint64_t give_up_at;   /* another standby asks for the same epoch; 0 = none does */
 	uint64_t jitter_ns;
 };
 

@@ -70,30 +70,39 @@ static bool is_silent(const struct co *co, const struct co_sighting *s)
 	       s->quiet_ns >= co->rest_every_ns + co->rest_every_ns / 5 + enough_ns;
 }
 
-static bool is_majority(const struct co_shard *sh, uint8_t slots, uint8_t without)
+static bool is_majority(uint8_t slots, uint8_t of)
 {
-	uint32_t all = 0, yes = 0;
-
-	FOR_SLOTS (sh, i) {
-		if (without >> i & 1)
-			continue;
-		all++;
-		yes += slots >> i & 1;
-	}
-	return 2 * yes > all;
+	return 2 * popcount8(slots & of) > popcount8(of);
 }
 
 static bool most_stores(const struct co *co,
 			bool (*say)(const struct co *co, const struct co_sighting *s))
 {
-	uint8_t slots = 0;
+	const struct co_standby *w = &co->standby;
+	const struct co_members *m = &co->shards->members;
+	uint8_t slots = 0, all = 0;
+
+	FOR_SLOTS (co->shards, i) {
+		all |= bit8(i);
+		if (say(co, &w->store[i]))
+			slots |= bit8(i);
+	}
+	/* Disks that were declared lost stay in the catalogue, but have no vote. */
+	if (w->ballot && XBD_RULE(S8_MEMBERS))
+		return is_majority(slots, w->members) && is_majority(slots, w->base);
+	/* A move that the catalogue names may be done already. */
+	return is_majority(slots, all & (uint8_t)~m->joining) ||
+	       is_majority(slots, all & (uint8_t)~m->leaving);
+}
+
+static bool needs_record(const struct co *co)
+{
+	const struct co_standby *w = &co->standby;
 
 	FOR_SLOTS (co->shards, i)
-		if (say(co, &co->standby.store[i]))
-			slots |= bit8(i);
-	/* A move that the catalogue names may be done already. */
-	return is_majority(co->shards, slots, co->shards->members.joining) ||
-	       is_majority(co->shards, slots, co->shards->members.leaving);
+		if (!is_fresh(co, &w->store[i]))
+			return w->ballot < w->highest;
+	return false;
 }
 
 static bool is_free(const struct co *co, const struct co_sighting *s)
@@ -128,6 +137,10 @@ static void ask_store(struct co *co, uint8_t slot)
 			     .stamp = co->now & XBD_STAMP_MASK};
 
 	co->effects.send(co->ctx, node, &m);
+	if (s->has_state && is_fresh(co, s) && needs_record(co)) {
+		m.type = XBD_T_STATE;
+		co->effects.send(co->ctx, node, &m);
+	}
 	if (!w->wanted_at || !s->relays || s->closed_at)
 		return;
 	m.type = XBD_T_WANT;
@@ -147,6 +160,7 @@ static void note_epoch(struct co *co, uint32_t promised)
 	if (promised <= w->highest)
 		return;
 	w->highest = promised;
+	w->ballot = 0;
 	for (unsigned i = 0; i < XBD_SLOTS; i++) {
 		w->store[i].since = w->store[i].at;
 		w->store[i].poked_at = 0;
@@ -176,8 +190,28 @@ void co_watch_receive(struct co *co, uint8_t slot, const struct xbd_msg *m)
 	s->promised = info.promised;
 	s->quiet_ns = info.quiet_ms * NS_MS;
 	s->may_rest = info.flags & XBD_INFO_OWNED || unheard;
+	s->has_state = info.flags & XBD_INFO_STATES;
 	s->relays = info.flags & XBD_INFO_RELAYS && !unheard;
 	s->closed_at = !(info.flags & XBD_INFO_CLOSED) ? 0 : s->closed_at ? s->closed_at : co->now;
+}
+
+void co_watch_receive_state(struct co *co, const struct xbd_msg *m)
+{
+	struct co_standby *w = &co->standby;
+	struct xbd_state st;
+	uint8_t witness;
+
+	if (XBD_STATUS(m->h.stamp) != XBD_S_OK || m->h.block != co->shards->id)
+		return;
+	memcpy(&st, m->body, sizeof(st));
+	/* A store that missed the last owner, or is still being filled, may have an old record. */
+	if (st.retired || st.prom != w->highest || st.rec.bal <= w->ballot ||
+	    !uuid_equal(&st.rec.volume, &co->shards->catalogue.volume))
+		return;
+	witness = rec_has_witness(&st.rec) ? bit8(XBD_SLOT_WITNESS) : 0;
+	w->ballot = st.rec.bal;
+	w->members = rec_slots(&st.rec) | witness;
+	w->base = rec_used(st.rec.base) | witness;
 }
 
 /*

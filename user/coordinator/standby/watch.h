@@ -17,5 +17,7 @@ void co_watch_receive(struct co *co, uint8_t slot, const struct xbd_msg *m);
 bool co_watch_receive_stale(struct co *co, const struct xbd_msg *m);
 void co_watch_tick(struct co *co);
 uint64_t co_watch_deadline(const struct co *co);
+/* STATE_R of the first shard: which stores are members? */
+void co_watch_receive_state(struct co *co, const struct xbd_msg *m);
 
 #endif

@@ -128,6 +128,17 @@ struct co_content {
 	bool used;	   /* something was noted in this epoch */
 };
 
+struct co_acked_write {
+	uint64_t version; /* 0 = none */
+	uint32_t block;
+};
+
+/* Acknowledged writes that the stores must still hold in later epochs. Owner: state/acked.c */
+struct co_acked {
+	struct co_acked_write write[2];
+	bool missing; /* an opening found that they do not; cleared when the shard serves */
+};
+
 /* Writes in flight. Owner: write/ */
 struct co_writes {
 	uint64_t seq;	       /* of the last write in this epoch */
@@ -197,6 +208,7 @@ struct co_leases {
 
 /* Which stores shall hold the shard, as sets of slots. Owner: recovery/members.c */
 struct co_members {
+	uint8_t wanted;		  /* the catalogue's, and what finished moves made of them */
 	uint8_t planned, leaving; /* a change that was asked for */
 	uint8_t joining; /* the record resolved from does not name them, but the next may */
 	uint8_t lost;	 /* their disks were given up */
@@ -208,6 +220,7 @@ struct co_recovery {
 	uint32_t first_after;	/* the last epoch with clients before any of this coordinator; 0 =
 				   none */
 	uint32_t served_epoch;	/* the last one */
+	uint32_t sync_epoch;	/* the last one in which SYNC was sent */
 	uint32_t last_written;	/* as in co_last_written */
 	bool newest_written;	/* the voters hold writes of their epoch */
 	struct xbd_record from; /* the members' record that was resolved from */
@@ -249,6 +262,7 @@ struct co_shard {
 	struct co_members members;
 	struct co_recovery recovery;
 	struct co_content content;
+	struct co_acked acked;
 	struct co_repairs repairs;
 	struct co_writes writes;
 	struct co_trims trims;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "coordinator/state/acked.h"
 #include "coordinator/state/content.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/link.h"
@@ -21,6 +22,7 @@ static void complete_write(struct co_op *op)
 
 	XBD_ASSERT(!(op->write.voted & ~op->write.acked));
 	co_content_note_complete(op);
+	co_acked_note_complete(op);
 	if (op->kind == CO_WRITE) {
 		co->n.writes++;
 		co->n.write_bytes += op->req->len;

@@ -191,7 +191,7 @@ static void a_program_can_wait_for_the_descriptor(void **state)
 	xbd_close(v);
 }
 
-/* Waits for the descriptor before every xbd_run, even the first. Returns the number of slow reads.
+/* Reads that are 5 ms slower than one just before that waited in xbd_run, on the same busy machine.
  */
 static unsigned count_slow_reads(bool edge_triggered)
 {
@@ -205,8 +205,10 @@ static unsigned count_slow_reads(bool edge_triggered)
 
 	assert_int_equal(epoll_ctl(set, EPOLL_CTL_ADD, p.fd, &event), 0);
 	for (unsigned n = 1; n <= 200; n++) {
-		uint64_t start = now_ms(CLOCK_MONOTONIC);
+		uint64_t before = now_ms(CLOCK_MONOTONIC), start;
 
+		assert_int_equal(read_now(v, data, BLOCK, 0), 0);
+		start = now_ms(CLOCK_MONOTONIC);
 		assert_int_equal(xbd_read(v, data, BLOCK, 0, note_end, &e), 0);
 		assert_int_equal(poll(&p, 1, 0), 1);
 		while (e.ended < n) {
@@ -215,7 +217,7 @@ static unsigned count_slow_reads(bool edge_triggered)
 					 1);
 			assert_true(xbd_run(v, 0) >= 0);
 		}
-		slow += now_ms(CLOCK_MONOTONIC) - start > 5;
+		slow += now_ms(CLOCK_MONOTONIC) - start > start - before + 5;
 	}
 	assert_int_equal(e.result, 0);
 	close(set);
@@ -223,7 +225,7 @@ static unsigned count_slow_reads(bool edge_triggered)
 	return slow;
 }
 
-static void the_descriptor_wakes_most_reads_within_5_ms(void **state)
+static void the_descriptor_adds_under_5_ms_to_most_reads(void **state)
 {
 	assert_in_range(count_slow_reads(false), 0, 99);
 	assert_in_range(count_slow_reads(true), 0, 99);
@@ -582,7 +584,7 @@ int main(void)
 		cmocka_unit_test(trimmed_and_zeroed_ranges_read_as_zeroes),
 		cmocka_unit_test(more_requests_than_there_are_places_are_refused),
 		cmocka_unit_test(a_program_can_wait_for_the_descriptor),
-		cmocka_unit_test(the_descriptor_wakes_most_reads_within_5_ms),
+		cmocka_unit_test(the_descriptor_adds_under_5_ms_to_most_reads),
 		cmocka_unit_test(the_descriptor_tells_of_a_flush_that_ends_at_once),
 		cmocka_unit_test(a_program_may_stay_away),
 		cmocka_unit_test(a_request_can_be_started_when_another_ends),

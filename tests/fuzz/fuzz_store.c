@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "store/audit.h"
-#include "store/internal.h"
 #include "store/rig.h"
+#include "store/table_pages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -21,24 +21,26 @@ _Static_assert((FIRST + BLOCKS / 2) % FMT_ENTRIES_LONG == 0, "so there, too");
 
 /* One change; `len` bytes follow. */
 struct change {
-	uint8_t zone; /* % 4: superblock, shard page, table page, journal */
-	uint8_t how;  /* enum how */
-	uint8_t page; /* in the zone */
-	uint8_t len;  /* of the bytes written */
-	uint16_t at;  /* where in the page, in units of 4 bytes */
-	uint8_t pad[2];
+	uint8_t zone;	   /* % 4: superblock, shard page, table page, journal */
+	uint8_t how;	   /* enum how */
+	uint8_t page;	   /* in the zone */
+	uint8_t len;	   /* of the bytes written */
+	uint16_t at;	   /* where in the page, in units of 4 bytes */
+	uint8_t mapped;	   /* % 2, of the first change: the image has mapped extents */
+	uint8_t directory; /* % 2: in that image the page directory, whatever the zone */
 };
 
 enum how { SEAL = 1, ALL_COPIES = 2 };
 
-/* Sound images: of a store with short slot numbers, and of one with long ones. */
+/* Sound images: of a store with short slot numbers, and of one with long ones; then both with
+ * mapped extents. */
 static struct image {
 	struct rig rig;
 	struct fmt_super super;
 	uint32_t journal_first;
-} images[2], *image;
+} images[4], *image;
 
-static void make_image(uint64_t slots_before)
+static void make_image(uint64_t slots_before, bool mapped)
 {
 	const struct rig_opts opts = {
 		.disk = {.size = (uint64_t)DISK_BYTES, .seed = 1, .order = FAKEDISK_IN_ORDER},
@@ -46,6 +48,7 @@ static void make_image(uint64_t slots_before)
 			   .shards_max = 4,
 			   .journal_bytes = 32ull * 4096,
 			   .seed = 7,
+			   .extents = mapped,
 			   .slots_before = slots_before},
 	};
 	struct rig *base = &image->rig;
@@ -55,6 +58,8 @@ static void make_image(uint64_t slots_before)
 		XBD_ASSERT(!rig_state(base, s, 5));
 		XBD_ASSERT(!rig_write(base, s, FIRST, BLOCKS / 2, 10));
 	}
+	if (mapped) /* a packed page */
+		XBD_ASSERT(!rig_zero(base, 1, FIRST + BLOCKS / 2, 5, 11, STORE_F_TRIM));
 	XBD_ASSERT(!rig_close(base) && !rig_open(base));
 	image->journal_first = (uint32_t)(base->st->journal.next_lsn % base->st->journal.ring);
 	XBD_ASSERT(!rig_write(base, 0, FIRST + 3, 30, 20));
@@ -62,6 +67,8 @@ static void make_image(uint64_t slots_before)
 	XBD_ASSERT(!rig_repair(base, 1, FIRST + 9, 10, 9, 0, NULL));
 	XBD_ASSERT(!rig_drop(base, 2, 1) || true);
 	XBD_ASSERT(!rig_state(base, 3, 6));
+	if (mapped)
+		XBD_ASSERT(!rig_write(base, 3, FIRST, 2, 22));
 	image->super = *base->st->super;
 }
 
@@ -70,8 +77,15 @@ static uint64_t place(const struct change *c, uint32_t *magic, uint64_t *next)
 {
 	uint32_t ext = shard_at(image->rig.st, c->page & 1)->page.ext[0];
 	const struct fmt_super *super = &image->super;
+	const struct store *st = image->rig.st;
+	uint32_t page = FIRST / fmt_entries(super) + (c->page >> 1) % 2;
 
 	*next = 0;
+	if (c->directory % 2 && super->dir.pages) {
+		*magic = FMT_DIR_MAGIC;
+		*next = slot_offset(st, super->dir.slot[1]) - slot_offset(st, super->dir.slot[0]);
+		return slot_offset(st, super->dir.slot[0]);
+	}
 	switch (c->zone % 4) {
 	case 0:
 		*magic = FMT_SUPER_MAGIC;
@@ -82,9 +96,9 @@ static uint64_t place(const struct change *c, uint32_t *magic, uint64_t *next)
 		return super->shards_at + c->page % super->shards_max * (uint64_t)FMT_PAGE;
 	case 2:
 		*magic = FMT_TABLE_MAGIC;
-		*next = FMT_EXT_BYTES / 2;
-		return super->table_at + (ext ? ext - 1 : 0) * (uint64_t)FMT_EXT_BYTES +
-		       (FIRST / fmt_entries(super) + (c->page >> 1) % 2) * (uint64_t)FMT_PAGE;
+		page -= !page_offset(st, ext - 1, page, 0); /* the packed one has no copies */
+		*next = page_offset(st, ext - 1, page, 1) - page_offset(st, ext - 1, page, 0);
+		return page_offset(st, ext - 1, page, 0);
 	default:
 		*magic = FMT_JOURNAL_MAGIC;
 		return super->journal_at + (image->journal_first + c->page % 8) %
@@ -177,11 +191,12 @@ static void peek(const struct disk *disk, uint64_t offset, void *buf)
 /* The image, and how much memory for tables its store has, follow from the size of the input. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+	bool mapped = size >= sizeof(struct change) && data[offsetof(struct change, mapped)] % 2;
 	struct rig rig = {0};
 
-	image = &images[size / 3 % 2];
+	image = &images[size / 3 % 2 + (mapped ? 2 : 0)];
 	if (!image->rig.fd)
-		make_image(image == images ? 0 : 2ull * FMT_SLOT_LOWS - 30);
+		make_image(size / 3 % 2 ? 2ull * FMT_SLOT_LOWS - 30 : 0, mapped);
 	audit_peek = peek;
 	rig_cache = (struct rig_cache){size % 3 ? 2 + (uint32_t)size % 7 : 0, 16};
 	rig.fd = fakedisk_after_cut(image->rig.fd, FAKEDISK_CUT_NONE, 1);

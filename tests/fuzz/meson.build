@@ -13,7 +13,8 @@ fuzz_inc = include_directories('../unit')
 fuzz_args = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']
 fuzz_extra = {'store': ['-fno-sanitize-coverage=trace-cmp', '-O2',
     '-include', meson.current_source_dir() / 'small_store.h',
-    '-Dcalloc=pool_calloc', '-Daligned_alloc=pool_aligned_alloc', '-Dfree=pool_free']}
+    '-Dcalloc=pool_calloc', '-Daligned_alloc=pool_aligned_alloc', '-Drealloc=pool_realloc',
+    '-Dfree=pool_free']}
 fuzz_more = {'store': files('pool.c')}
 
 foreach name, target : fuzz_targets

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * calloc, aligned_alloc and free for the store under the fuzzer. What is freed is kept, out of
- * bounds for everybody, for the next allocation of the same size: a run allocates the same
+ * calloc, aligned_alloc, realloc and free for the store under the fuzzer. What is freed is kept,
+ * out of bounds for everybody, for the next allocation of the same size: a run allocates the same
  * megabytes several times, and getting them from the kernel took more time than the run.
  */
 #undef calloc
 #undef aligned_alloc
+#undef realloc
 #undef free
 #include <sanitizer/asan_interface.h>
 #include <stdbool.h>
@@ -16,10 +17,12 @@
 /* stdlib.h has declared the names that the macros made of them. */
 void *calloc(size_t n, size_t size);
 void *aligned_alloc(size_t align, size_t size);
+void *realloc(void *p, size_t size);
 void free(void *p);
 
 void *pool_calloc(size_t n, size_t size);
 void *pool_aligned_alloc(size_t align, size_t size);
+void *pool_realloc(void *p, size_t size);
 void pool_free(void *p);
 
 static struct {
@@ -56,6 +59,14 @@ void *pool_calloc(size_t n, size_t size)
 	void *p = n * size < 32768 ? NULL : pool_aligned_alloc(64, (n * size + 63) / 64 * 64);
 
 	return p ? memset(p, 0, n * size) : calloc(n, size);
+}
+
+void *pool_realloc(void *p, size_t size)
+{
+	for (unsigned i = 0; p && i < KEPT; i++)
+		if (kept[i].p == p)
+			memset(&kept[i], 0, sizeof(kept[i]));
+	return realloc(p, size);
 }
 
 void pool_free(void *p)

@@ -80,6 +80,10 @@ test('simulator, packets sent again by a stranger', by_length,
 test('simulator, real store', by_length,
     args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '40|100' : '400|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
+test('simulator, real store with mapped extents', by_length,
+    args: [sim, '--scenario', 'disk', '--set', 'shards=2', '--seed-start', '1', '--seeds', sanitized ? '20|100' : '150|1000',
+        '--jobs', '2'],
+    suite: 'sim', timeout: 600)
 test('simulator, replicas move', by_length,
     args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '80|200' : '800|2000', '--jobs', '2'],
     suite: 'sim', timeout: 600)

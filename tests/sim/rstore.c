@@ -389,6 +389,9 @@ void rstore_boot(struct store *st, void (*ready)(struct host *h))
 		/* every other node has a store with long slot numbers, as on a large disk */
 		if ((s->seed + st->host->id) % 2)
 			args.slots_before = (1ull << 32) - 8 * (s->seed % 16);
+		/* shards beyond the first then have mapped extents */
+		if (s->opt.shards > 1 && (s->seed / 2 + st->host->id) % 2)
+			args.extents = 1;
 		d->fd = fdisk_new(s, d->host, DISK_BYTES, s->opt.cache);
 	}
 	if (d->formatted) {

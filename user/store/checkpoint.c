@@ -5,8 +5,8 @@
  * the start. Operations go on meanwhile: a page is copied at the moment it is written, and is
  * written again by the next checkpoint if it changes later.
  *
- * Table pages are written in batches: as many as are in memory or find space there. Shard pages go
- * with the last one.
+ * Table pages are written in batches: as many as are in memory or find space there. Shard pages and
+ * the page directory go with the last one.
  */
 #include <string.h>
 
@@ -14,14 +14,22 @@
 
 static void write_more(struct store *st);
 
+bool checkpoint_may_start(const struct store *st)
+{
+	return !st->checkpoint.running && !st->step.next && !st->read_only;
+}
+
 bool checkpoint_is_due(const struct store *st)
 {
 	const struct journal *j = &st->journal;
 	const struct checkpoint *c = &st->checkpoint;
 
-	return !c->running && j->durable > c->lsn &&
-	       (c->wanted || table_wants_checkpoint(st) ||
-		j->next_lsn + j->blocks - c->lsn > j->ring / 3 * 2);
+	if (!checkpoint_may_start(st))
+		return false;
+	if (c->wanted || table_wants_space_back(st))
+		return true;
+	return j->durable > c->lsn &&
+	       (table_wants_checkpoint(st) || j->next_lsn + j->blocks - c->lsn > j->ring / 3 * 2);
 }
 
 static void end_checkpoint(struct store *st, int err)
@@ -36,6 +44,7 @@ static void end_checkpoint(struct store *st, int err)
 		XBD_ASSERT(c->next_lsn >= c->lsn);
 		c->lsn = c->next_lsn;
 		st->counters.checkpoints++;
+		table_end_checkpoint(st);
 		thin_end_refused(st);
 	}
 	if (c->done)
@@ -70,6 +79,11 @@ static void start_batch(struct store *st, struct table_wait *w)
 	if (!table_gather_batch(st, &c->end, w))
 		return;
 	c->last = table_is_end(st, &c->end);
+	if (!table_settle_batch(st, &c->batch, &c->end) ||
+	    (c->last && !table_start_directory(st))) {
+		end_checkpoint(st, -ENOSPC);
+		return;
+	}
 	start_copy(st, 0);
 }
 
@@ -148,9 +162,12 @@ static void copy_shard(struct store *st, const struct shard *sh, struct fmt_shar
 {
 	XBD_ASSERT(sh->held || !sh->known);
 	memcpy(to, &sh->page, FMT_PAGE);
-	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++)
+	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++) {
 		if (to->ext[i] && !extent_is_live(st, to->ext[i] - 1) && STORE_RULE(EXTENT_LIVE))
 			to->ext[i] = 0;
+		else if (to->ext[i] && extent_is_mapped(st, to->ext[i] - 1))
+			to->ext[i] = FMT_EXT_MAPPED;
+	}
 	to->lsn = st->journal.durable;
 	page_seal(st->super, to, FMT_SHARD_MAGIC);
 }
@@ -183,6 +200,8 @@ static bool write_next(struct store *st, struct checkpoint_buf *b)
 
 	if (!n)
 		n = copy_next_shard(st, b->buf, &offset);
+	if (!n && c->last && c->copy == 1)
+		n = table_copy_directory(st, b->buf, &offset);
 	if (n)
 		submit_pages(st, b, offset, n);
 	return n;

@@ -32,6 +32,8 @@ struct checkpoint {
 	void (*done)(struct store *st, int err);
 };
 
+/* False while one is running or the superblock is being written, and in a read-only store. */
+bool checkpoint_may_start(const struct store *st);
 /* Is there so much to write that it shall begin? The rest of the journal lasts as long as it takes.
  */
 bool checkpoint_is_due(const struct store *st);

@@ -9,7 +9,8 @@
  *
  * What cannot be followed this way, such as damage or a shard that was dropped, ends the counting:
  * the tables are read again when they are complete (rebuild.c). The same holds for a store that is
- * only looked at, because it merges nothing, and for one that keeps all its tables in memory.
+ * only looked at, because it merges nothing, for one that keeps all its tables in memory, and
+ * for one with mapped extents, whose checkpoint needs to know the free slots.
  */
 #ifndef XBD_STORE_CLAIMS_H
 #define XBD_STORE_CLAIMS_H

@@ -59,17 +59,28 @@ static inline uint8_t entry_pack(const struct entry *e, struct fmt_entry *f)
 
 /* --- how the tables of a store are divided --- */
 
+static inline bool fmt_is_long(const struct fmt_super *sb)
+{
+	return sb->version == FMT_VERSION_LONG ||
+	       sb->version == FMT_VERSION_LONG + FMT_VERSION_MAPPED;
+}
+
+/* May the store have mapped extents? */
+static inline bool fmt_is_mapped(const struct fmt_super *sb)
+{
+	return sb->version > FMT_VERSION_LONG;
+}
+
 /* Entries of a table page. */
 static inline uint32_t fmt_entries(const struct fmt_super *sb)
 {
-	return sb->version == FMT_VERSION_LONG ? FMT_ENTRIES_LONG : FMT_ENTRIES_SHORT;
+	return fmt_is_long(sb) ? FMT_ENTRIES_LONG : FMT_ENTRIES_SHORT;
 }
 
 /* Number of the table page that has the block. (Divisions by constants are fast.) */
 static inline uint32_t fmt_page_of(const struct fmt_super *sb, uint32_t block)
 {
-	return sb->version == FMT_VERSION_LONG ? block / FMT_ENTRIES_LONG
-					       : block / FMT_ENTRIES_SHORT;
+	return fmt_is_long(sb) ? block / FMT_ENTRIES_LONG : block / FMT_ENTRIES_SHORT;
 }
 
 /* Blocks of an extent: 126 MiB in format 2, 118.5 MiB in format 3. */
@@ -85,7 +96,7 @@ static inline uint32_t fmt_ext_regions(const struct fmt_super *sb)
 
 static inline uint64_t fmt_slots(const struct fmt_super *sb)
 {
-	return sb->version == FMT_VERSION_LONG ? sb->slots_long : sb->slots;
+	return fmt_is_long(sb) ? sb->slots_long : sb->slots;
 }
 
 /* --- in a table page --- */
@@ -94,7 +105,7 @@ static inline struct entry entry_get(const struct fmt_super *sb, const struct fm
 				     uint32_t i)
 {
 	XBD_ASSERT(i < fmt_entries(sb));
-	return entry_unpack(&t->entry[i], sb->version == FMT_VERSION_LONG ? t->high[i] : 0);
+	return entry_unpack(&t->entry[i], fmt_is_long(sb) ? t->high[i] : 0);
 }
 
 static inline void entry_set(const struct fmt_super *sb, struct fmt_table *t, uint32_t i,
@@ -103,7 +114,7 @@ static inline void entry_set(const struct fmt_super *sb, struct fmt_table *t, ui
 	uint8_t high = entry_pack(e, &t->entry[i]);
 
 	XBD_ASSERT(i < fmt_entries(sb));
-	if (sb->version == FMT_VERSION_LONG)
+	if (fmt_is_long(sb))
 		t->high[i] = STORE_RULE(SLOT_PAGE) ? high : 0;
 	else
 		XBD_ASSERT(!high);

@@ -7,8 +7,9 @@
 
 #include "store/table_pages.h"
 
-#define EXTENTS_READY 4u  /* kept provisioned for shards that grow */
-#define SWEEP_AHEAD   16u /* table pages */
+#define EXTENTS_READY 4u   /* kept provisioned for shards that grow */
+#define SWEEP_AHEAD   16u  /* table pages */
+#define SWEEP_COST    256u /* of a page that names slots, in pages that name none */
 
 uint32_t table_count_missing(const struct store *st, const struct shard *sh, uint32_t block,
 			     uint32_t count)
@@ -21,9 +22,16 @@ uint32_t table_count_missing(const struct store *st, const struct shard *sh, uin
 	return n;
 }
 
+int extents_prepare(struct store *st, uint32_t count)
+{
+	int err = count > st->tables->nfree ? table_enable_map(st) : 0;
+
+	return err || count <= st->tables->nfree ? err : table_grow(st, count);
+}
+
 bool extents_are_free(struct store *st, uint32_t count)
 {
-	if (count > st->tables->nfree)
+	if (count > st->tables->nfree && (!fmt_is_mapped(st->super) || extents_lack_space(st)))
 		extents_sweep(st, UINT32_MAX);
 	return count <= st->tables->nfree;
 }
@@ -36,14 +44,15 @@ void extents_note_refusal(struct store *st, uint32_t count)
 
 bool extents_are_short(const struct store *st)
 {
-	return st->tables->refused > st->tables->nfree && !st->tables->dropped;
+	return st->tables->refused > st->tables->nfree && !st->tables->dropped &&
+	       extents_lack_space(st);
 }
 
 void extent_assign(struct store *st, uint32_t ext, struct shard *sh, uint32_t index)
 {
 	struct tables *t = st->tables;
 
-	XBD_ASSERT(ext < st->super->extents && index < FMT_SHARD_EXTS);
+	XBD_ASSERT(ext < t->count && index < FMT_SHARD_EXTS);
 	if (st->phase == PHASE_OPENING && t->extents[ext].shard)
 		claims_give_up(st); /* nobody looks at the slots that its pages named */
 	for (uint32_t page = 0; page < FMT_EXT_PAGES; page++)
@@ -59,6 +68,8 @@ void extent_assign(struct store *st, uint32_t ext, struct shard *sh, uint32_t in
 		.gen = sh->page.gen,
 		.empty = {~0ull, ~0ull},
 	};
+	if (extent_is_mapped(st, ext))
+		map_init_extent(st, ext);
 	sh->page.ext[index] = ext + 1;
 	if (ext >= t->end)
 		t->end = ext + 1;
@@ -73,33 +84,58 @@ static void free_extent(struct tables *t, uint32_t ext)
 	t->nfree++;
 }
 
+/* The extent is unused and its pages name no slots. */
+static void release_mapped(struct store *st, uint32_t ext)
+{
+	struct tables *t = st->tables;
+
+	map_clear_extent(st, ext);
+	t->extents[ext].next = t->map.free;
+	t->map.free = ext + 1;
+	t->map.nfree++;
+}
+
+static uint32_t pop_extent(const struct tables *t, uint32_t *list, uint32_t *count)
+{
+	uint32_t ext = *list - 1;
+
+	XBD_ASSERT(*count && *list && !t->extents[ext].shard);
+	*list = t->extents[ext].next;
+	--*count;
+	return ext;
+}
+
+uint32_t extent_take_number(struct store *st)
+{
+	return pop_extent(st->tables, &st->tables->map.free, &st->tables->map.nfree);
+}
+
 uint32_t extent_take(struct store *st, struct shard *sh, uint32_t index)
 {
 	struct tables *t = st->tables;
-	uint32_t ext = t->free - 1;
+	uint32_t ext = t->nfree ? pop_extent(t, &t->free, &t->nfree) : extent_take_number(st);
 
-	XBD_ASSERT(t->nfree && t->free && !sh->page.ext[index]);
-	XBD_ASSERT(!t->extents[ext].shard);
-	t->free = t->extents[ext].next;
-	t->nfree--;
+	XBD_ASSERT(!sh->page.ext[index]);
 	extent_assign(st, ext, sh, index);
 	return ext;
 }
 
-/* The next checkpoint writes all its pages, and the shard page that names it. */
+/* The next checkpoint writes all its pages if it lies in zone T, and the shard page that names it.
+ */
 void extent_set_live(struct store *st, uint32_t ext)
 {
 	struct extent *x = &st->tables->extents[ext];
 
 	XBD_ASSERT(x->shard && !x->live);
 	x->live = true;
-	x->dirty[0] = x->dirty[1] = ~0ull;
+	if (!extent_is_mapped(st, ext))
+		x->dirty[0] = x->dirty[1] = ~0ull;
 	shard_at(st, x->shard - 1)->dirty = true;
 }
 
 bool extent_is_live(const struct store *st, uint32_t ext)
 {
-	XBD_ASSERT(ext < st->super->extents);
+	XBD_ASSERT(ext < st->tables->count);
 	return st->tables->extents[ext].live;
 }
 
@@ -123,6 +159,7 @@ void extents_drop(struct store *st, struct shard *sh)
 		x->shard = x->swept = 0;
 		x->live = false;
 		memset(x->dirty, 0, sizeof(x->dirty));
+		t->map.dirty |= extent_is_mapped(st, ext - 1);
 		x->next = t->dropped;
 		t->dropped = ext;
 	}
@@ -187,13 +224,15 @@ static void read_ahead(struct store *st, uint32_t ext, uint32_t page)
 
 void extents_sweep(struct store *st, uint32_t pages)
 {
+	uint64_t budget = (uint64_t)pages * SWEEP_COST;
 	struct tables *t = st->tables;
 
-	while (t->dropped && pages--) {
+	while (t->dropped && budget >= SWEEP_COST) {
 		uint32_t ext = t->dropped - 1;
 		struct extent *x = &t->extents[ext];
 
 		XBD_ASSERT(!x->shard && x->swept < FMT_EXT_PAGES);
+		budget -= names_slots(st, ext, x->swept) ? SWEEP_COST : 1;
 		if (!sweep_page(st, ext, x->swept)) {
 			read_ahead(st, ext, x->swept + 1u);
 			return;
@@ -202,7 +241,10 @@ void extents_sweep(struct store *st, uint32_t pages)
 			continue;
 		t->dropped = x->next;
 		memset(x, 0, sizeof(*x));
-		free_extent(t, ext);
+		if (extent_is_mapped(st, ext))
+			release_mapped(st, ext);
+		else
+			free_extent(t, ext);
 	}
 }
 
@@ -254,6 +296,20 @@ void extent_forget(struct store *st, struct shard *sh, uint32_t index)
 	for (uint32_t page = 0; page < FMT_EXT_PAGES; page++)
 		cache_forget(st, ext - 1, page);
 	memset(&st->tables->extents[ext - 1], 0, sizeof(struct extent));
+	if (extent_is_mapped(st, ext - 1)) {
+		region_clear(st, ext - 1);
+		release_mapped(st, ext - 1);
+	}
+}
+
+bool extent_replay_mapped(struct store *st, struct shard *sh, uint32_t index)
+{
+	extent_forget(st, sh, index);
+	if (table_grow(st, 1))
+		return false;
+	extent_assign(st, extent_take_number(st), sh, index);
+	extent_set_live(st, sh->page.ext[index] - 1);
+	return true;
 }
 
 bool extents_find_free(struct store *st)
@@ -262,11 +318,13 @@ bool extents_find_free(struct store *st)
 	bool changed = false;
 
 	t->free = t->nfree = t->unprovisioned = 0;
-	for (uint32_t i = st->super->extents; i-- > 0;) {
+	for (uint32_t i = t->count; i-- > 0;) {
 		struct extent *x = &t->extents[i];
 
 		if (x->shard) {
 			changed |= (x->dirty[0] | x->dirty[1]) != 0;
+		} else if (extent_is_mapped(st, i)) {
+			continue;
 		} else if (st->disk->thin && !st->read_only) {
 			x->next = t->unprovisioned;
 			t->unprovisioned = i + 1;
@@ -274,5 +332,8 @@ bool extents_find_free(struct store *st)
 			free_extent(t, i);
 		}
 	}
-	return changed;
+	/* If this falls short, so may the checkpoint; usually it packs pages and needs less. */
+	if (!st->read_only)
+		(void)pool_fill(st, pool_count_missing(st, 0, 0));
+	return changed || t->map.dirty;
 }

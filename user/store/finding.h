@@ -26,6 +26,9 @@ enum finding_class {
 	X(TABLE_SLOT, 303, LOST, "block table: an entry names space that does not exist")          \
 	X(TABLE_TWICE, 304, LOST, "block table: two blocks claim the same space")                  \
 	X(TABLE_OWNER, 305, LOST, "block table: two shards claim the same part of it")             \
+	X(DIRECTORY_COPY, 306, REPAIRABLE,                                                         \
+	  "table directory: one of two copies of a page is damaged")                               \
+	X(DIRECTORY_LOST, 307, LOST, "table directory: both copies of a page are damaged")         \
 	X(JOURNAL_REPAIRED, 401, REPAIRABLE, "journal: a damaged sector, corrected by parity")     \
 	X(JOURNAL_LOST, 402, LOST, "journal: a block with acknowledged changes is damaged")        \
 	X(JOURNAL_ORPHAN, 403, LOST, "journal: a record does not fit what it is about")            \

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The bytes of a store on disk, formats 2 and 3. Little endian, everything in units of 4 KiB.
+ * The bytes of a store on disk, formats 2 to 5. Little endian, everything in units of 4 KiB.
  *
  *   zone S  superblock, 4 copies: at 0, 256 KiB, 512 KiB and in the last 4 KiB
  *   zone H  shard pages: shards_max pages, then all of them again (second copy)
@@ -11,6 +11,10 @@
  * Format 2 has 31 bits for the number of a slot: 8 TiB. Stores with more slots have format 3, which
  * differs in this alone: a slot number has a second part (FMT_SLOT_LOWS), and a table page fewer
  * entries, so that there is space for that. How many is asked by the functions of entry.h.
+ *
+ * Formats 4 and 5 are 2 and 3 with mapped extents: when zone T is used up, further table pages lie
+ * in data slots, and a page directory says where (table_map.h). A store has one of these numbers
+ * from its first mapped extent until a clean shutdown without any.
  *
  * A block of a shard lives in any slot; the table says in which, with what version and checksum.
  * Data is never overwritten in place: a write goes to a free slot and a journal record moves the
@@ -48,6 +52,11 @@
  * 11. A retired shard's page is given to a new shard only when a checkpoint covers its DROP. So the
  *     journal never holds records of both that are still replayed. The new page, and the record
  *     that makes it, say which shards were forgotten so far (store_forgotten).
+ * 12. The superblock has format 4 or 5 before a record or a shard page names a mapped extent.
+ * 13. The directory that the superblock names holds every page of a mapped extent that a record up
+ *     to ckpt_lsn has changed, unless the journal drops its shard. All other pages are empty.
+ * 14. A directory is written once. Its slots, and those that it names, are not free until a
+ *     superblock with another directory is durable.
  */
 #ifndef XBD_STORE_FORMAT_H
 #define XBD_STORE_FORMAT_H
@@ -57,13 +66,15 @@
 
 #include "proto/wire.h"
 
-#define FMT_VERSION	  2u
-#define FMT_VERSION_LONG  3u /* more slots than FMT_SLOTS_MAX */
-#define FMT_PAGE	  4096u
-#define FMT_SUPER_MAGIC	  0x31534258u /* "XBS1" */
-#define FMT_SHARD_MAGIC	  0x31484258u /* "XBH1" */
-#define FMT_TABLE_MAGIC	  0x31544258u /* "XBT1" */
-#define FMT_JOURNAL_MAGIC 0x314a4258u /* "XBJ1" */
+#define FMT_VERSION	   2u
+#define FMT_VERSION_LONG   3u /* more slots than FMT_SLOTS_MAX */
+#define FMT_VERSION_MAPPED 2u /* added to either: the store may have mapped extents */
+#define FMT_PAGE	   4096u
+#define FMT_SUPER_MAGIC	   0x31534258u /* "XBS1" */
+#define FMT_SHARD_MAGIC	   0x31484258u /* "XBH1" */
+#define FMT_TABLE_MAGIC	   0x31544258u /* "XBT1" */
+#define FMT_JOURNAL_MAGIC  0x314a4258u /* "XBJ1" */
+#define FMT_DIR_MAGIC	   0x31444258u /* "XBD1" */
 
 #define FMT_SUPER_COPIES 4u
 #define FMT_SUPER_STEP	 (256u * 1024)	/* distance of the first three copies, bytes */
@@ -75,8 +86,9 @@
 #define FMT_SLOTS_MAX	   0x7ffffffeu	/* 8 TiB */
 #define FMT_SLOTS_MAX_LONG (1ull << 35) /* 128 TiB */
 
-#define FMT_EXT_PAGES 128u			      /* table pages in an extent */
-#define FMT_EXT_BYTES (2u * FMT_EXT_PAGES * FMT_PAGE) /* both copies: 1 MiB */
+#define FMT_EXT_PAGES  128u			       /* table pages in an extent */
+#define FMT_EXT_BYTES  (2u * FMT_EXT_PAGES * FMT_PAGE) /* both copies: 1 MiB */
+#define FMT_EXT_MAPPED UINT32_MAX /* in a shard page or EXTENT record: not in zone T */
 /* At most, in both formats: regions of an extent; extents of a shard. */
 #define FMT_EXT_REGIONS (FMT_EXT_PAGES * FMT_ENTRIES_SHORT / XBD_REGION_BLOCKS)
 #define FMT_SHARD_EXTS	((XBD_SHARD_BLOCKS_MAX - 1) / (FMT_EXT_PAGES * FMT_ENTRIES_LONG) + 1)
@@ -89,6 +101,14 @@ struct fmt_page {
 	uint32_t magic; /* 0 */
 	uint32_t crc;	/* 4 */
 	uint64_t uuid8; /* 8 first 8 bytes of the store's UUID */
+};
+
+/* The page directory. All zeroes = it is empty. */
+struct fmt_dir_name {
+	uint64_t id;	  /* seq of the first superblock that named it */
+	uint64_t slot[2]; /* of both copies of its first page */
+	uint32_t pages;
+	uint32_t pad;
 };
 
 struct fmt_super {
@@ -117,7 +137,8 @@ struct fmt_super {
 	uint64_t slots_long;	 /* 256 format 3: how many slots there are; `slots` is 0 */
 	uint64_t slots_before;	 /* 264 format 3: the first slot has the number after this one; 0,
 				  *     but in tests, whose small disks have long numbers so */
-	uint8_t pad3[FMT_PAGE - 272];
+	struct fmt_dir_name dir; /* 272 formats 4 and 5 */
+	uint8_t pad3[FMT_PAGE - 304];
 };
 
 /* Table entry. entry.h has what it is in memory. */
@@ -149,6 +170,41 @@ struct fmt_table {
 	};
 };
 
+enum fmt_dir_kind {
+	FMT_DIR_ZERO,  /* a run of entries with FMT_LOW_NONE, */
+	FMT_DIR_TRIM,  /* ... FMT_LOW_TRIM, */
+	FMT_DIR_BAD,   /* ... FMT_LOW_BAD */
+	FMT_DIR_PLACE, /* the slots of the page */
+};
+
+struct fmt_dir_item {
+	uint64_t gen;	      /*  0 of the shard */
+	uint16_t shard;	      /*  8 */
+	uint16_t extent;      /* 10 in the shard */
+	uint8_t page;	      /* 12 in the extent */
+	uint8_t kind;	      /* 13 enum fmt_dir_kind */
+	uint8_t first, count; /* 14 a run: its entries */
+	union {
+		uint64_t slot[2]; /* 16 of both copies */
+		struct {
+			uint64_t ver; /* 16 a run: of its entries */
+			uint64_t lsn; /* 24 ... of the page */
+		};
+	};
+};
+#define FMT_DIR_ITEMS 126u
+
+struct fmt_dir {
+	uint32_t magic, crc;			 /*  0 */
+	uint64_t uuid8;				 /*  8 */
+	uint64_t id;				 /* 16 as in fmt_dir_name */
+	uint64_t next[2];			 /* 24 slots of the next page */
+	uint32_t index;				 /* 40 number of this page */
+	uint32_t items;				 /* 44 */
+	uint8_t pad[16];			 /* 48 zero */
+	struct fmt_dir_item item[FMT_DIR_ITEMS]; /* 64 */
+};
+
 struct fmt_shard {
 	uint32_t magic, crc;	      /*  0 */
 	uint64_t uuid8;		      /*  8 */
@@ -161,7 +217,7 @@ struct fmt_shard {
 	uint32_t gone_epoch;	      /* 48 and highest epoch of one, as of this page */
 	uint8_t pad[12];	      /* 52 zero */
 	struct xbd_state state;	      /*   64 */
-	uint32_t ext[FMT_SHARD_EXTS]; /* 1000 extent number + 1, 0 = none */
+	uint32_t ext[FMT_SHARD_EXTS]; /* 1000 extent number + 1, FMT_EXT_MAPPED, 0 = none */
 	uint8_t pad2[FMT_PAGE - 1000 - 4 * FMT_SHARD_EXTS];
 };
 
@@ -224,6 +280,8 @@ struct fmt_record {
 _Static_assert(sizeof(struct fmt_super) == FMT_PAGE, "superblock");
 XBD_AT(struct fmt_super, ckpt_lsn, 144);
 XBD_AT(struct fmt_super, slots_long, 256);
+XBD_AT(struct fmt_super, dir, 272);
+_Static_assert(sizeof(struct fmt_dir) == FMT_PAGE, "directory page");
 _Static_assert(sizeof(struct fmt_entry) == 16, "entry");
 _Static_assert(sizeof(struct fmt_table) == FMT_PAGE, "table page");
 XBD_AT(struct fmt_table, entry, 64);

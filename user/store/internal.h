@@ -128,7 +128,7 @@ struct store {
 };
 
 /* --- resources.c --- */
-void *st_alloc(struct store *st, uint64_t bytes); /* zeroed; only until the store is open */
+void *st_alloc(struct store *st, uint64_t bytes); /* zeroed */
 void *st_alloc_pages(struct store *st, uint64_t bytes);
 /* Every disk operation goes through here. When it has ended, its done counts st->ios down. */
 void st_submit_io(struct store *st, struct disk_op *io);

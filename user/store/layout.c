@@ -8,18 +8,13 @@
 #define SHARDS_USUAL 4096u		  /* of a store of format 2, unless it was asked for more */
 #define SPARE_MAX    (FMT_SLOTS_MAX / 32) /* slots */
 
-static bool is_long(const struct fmt_super *sb)
-{
-	return sb->version == FMT_VERSION_LONG;
-}
-
 /*
  * Table extents: enough for every slot, a quarter more because shards fill theirs unevenly, and
- * some for shards that hold little.
+ * some for shards that hold little. Sparse shards need more, and get mapped ones (table_map.h).
  */
 static uint64_t plan_extents(const struct fmt_super *sb, uint64_t bytes, uint64_t avail)
 {
-	const uint64_t most = (is_long(sb) ? FMT_SLOTS_MAX_LONG : FMT_SLOTS_MAX) * FMT_PAGE;
+	const uint64_t most = (fmt_is_long(sb) ? FMT_SLOTS_MAX_LONG : FMT_SLOTS_MAX) * FMT_PAGE;
 	uint64_t per = 4 * (uint64_t)fmt_ext_blocks(sb) * FMT_PAGE + 5 * (uint64_t)FMT_EXT_BYTES;
 
 	return clamp64(bytes / (32 * MIB), 4, 64) + (avail < most ? avail : most) * 5 / per;
@@ -30,7 +25,8 @@ static uint64_t plan_shards(const struct fmt_super *sb, uint64_t bytes)
 {
 	uint64_t n = clamp64(bytes / MIB, 64, SHARDS_USUAL);
 
-	return is_long(sb) ? clamp64(bytes / (8 * MIB * MIB / SHARDS_USUAL), n, XBD_SHARDS_MAX) : n;
+	return fmt_is_long(sb) ? clamp64(bytes / (8 * MIB * MIB / SHARDS_USUAL), n, XBD_SHARDS_MAX)
+			       : n;
 }
 
 /* The journal holds the changes between two checkpoints, and a large store needs many to make it
@@ -57,7 +53,7 @@ static uint64_t plan_zones(struct fmt_super *sb, uint64_t bytes,
 	sb->table_at = at;
 	if (at + 5 * FMT_EXT_BYTES > bytes)
 		return 0;
-	extents = plan_extents(sb, bytes, bytes - at);
+	extents = args->extents ? args->extents : plan_extents(sb, bytes, bytes - at);
 	at += extents * FMT_EXT_BYTES;
 	if (bytes > 64 * MIB)
 		at = (at + MIB - 1) / MIB * MIB;
@@ -76,13 +72,13 @@ int layout_plan(uint64_t bytes, const struct store_format_args *args, struct fmt
 	bytes -= bytes % FMT_PAGE;
 	sb->version = args->slots_before ? FMT_VERSION_LONG : FMT_VERSION;
 	slots = plan_zones(sb, bytes, args);
-	if (slots >= FMT_SLOTS_MAX && !is_long(sb)) {
+	if (slots >= FMT_SLOTS_MAX && !fmt_is_long(sb)) {
 		sb->version = FMT_VERSION_LONG;
 		slots = plan_zones(sb, bytes, args);
 	}
 	if (!slots)
 		return -XBD_ETOOSMALL;
-	if (is_long(sb))
+	if (fmt_is_long(sb))
 		sb->slots_long = slots = clamp64(slots, 0, FMT_SLOTS_MAX_LONG);
 	else
 		sb->slots = (uint32_t)slots;
@@ -102,7 +98,7 @@ static bool has_valid_slots(const struct fmt_super *sb)
 
 	if (!slots || sb->spare >= slots)
 		return false;
-	if (!is_long(sb))
+	if (!fmt_is_long(sb))
 		return slots < FMT_SLOTS_MAX && !sb->slots_before;
 	return slots <= FMT_SLOTS_MAX_LONG &&
 	       sb->slots_before <= FMT_SLOT_HIGHS * (uint64_t)FMT_SLOT_LOWS - 1 - slots;
@@ -110,7 +106,7 @@ static bool has_valid_slots(const struct fmt_super *sb)
 
 int layout_check(const struct fmt_super *sb, uint64_t disk_bytes)
 {
-	if (sb->version != FMT_VERSION && !is_long(sb))
+	if (sb->version < FMT_VERSION || sb->version > FMT_VERSION_LONG + FMT_VERSION_MAPPED)
 		return -XBD_EFORMAT;
 	if (sb->bytes > disk_bytes)
 		return -XBD_ETOOSMALL;

@@ -59,9 +59,11 @@ static void handle_summary(struct store *st, int err)
 		rebuild_from_summary(st, handle_rebuilt);
 }
 
-static void use_shards(struct store *st)
+static void use_shards(struct store *st, int err)
 {
-	if (st->recover->summary)
+	if (err)
+		st_fail_call(st, err, "tables");
+	else if (st->recover->summary)
 		summary_load(st, handle_summary);
 	else
 		load_tables(st, replay);
@@ -104,7 +106,9 @@ static void load_shard(struct store *st, uint32_t index, const struct fmt_shard 
 	sh->dirty = !ok_a || !ok_b || a->lsn != b->lsn;
 	sh->second_first = best == a;
 	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++) {
-		if (sh->page.ext[i] > st->super->extents)
+		bool mapped = sh->page.ext[i] == FMT_EXT_MAPPED && fmt_is_mapped(st->super);
+
+		if (sh->page.ext[i] > st->super->extents && !mapped)
 			sh->page.ext[i] = 0;
 	}
 }
@@ -144,7 +148,7 @@ static void load_shards(struct store *st)
 
 	XBD_ASSERT(r->shard <= st->super->shards_max);
 	if (r->shard == st->super->shards_max) {
-		use_shards(st);
+		table_load_directory(st, use_shards);
 		return;
 	}
 	recover_read(st, st->super->shards_at + (uint64_t)r->shard * FMT_PAGE,
@@ -233,8 +237,8 @@ static void refuse_super(struct store *st, int err)
 	st_fail_call(st, err, "superblock");
 	if (err == -XBD_EFORMAT && sb->magic == FMT_SUPER_MAGIC)
 		st_set_error_text(
-			st, "is a store of format %u; this version of xbd knows formats %u and %u",
-			sb->version, FMT_VERSION, FMT_VERSION_LONG);
+			st, "is a store of format %u; this version of xbd knows formats %u to %u",
+			sb->version, FMT_VERSION, FMT_VERSION_LONG + FMT_VERSION_MAPPED);
 	else if (err == -XBD_ETOOSMALL)
 		st_set_error_text(st,
 				  "the store was made with %llu bytes, but %llu are there: the "

@@ -109,7 +109,7 @@ void store_usage(const struct store *st, uint32_t shard, struct store_usage *out
 
 	*out = sh ? sh->usage : (struct store_usage){0};
 	for (uint32_t i = 0; sh && i < FMT_SHARD_EXTS; i++)
-		out->tables += sh->page.ext[i] ? FMT_EXT_BYTES : 0;
+		out->tables += sh->page.ext[i] ? extent_count_bytes(st, sh->page.ext[i] - 1) : 0;
 }
 
 enum search { FOUND, NOT_FOUND, UNREAD };

@@ -97,10 +97,7 @@ static bool walk_extent(struct store *st, uint32_t ext)
 	w->copy = find_copy(st, ext, w->copy);
 	if (w->copy == 2)
 		return true;
-	recover_read(st,
-		     st->super->table_at + (uint64_t)ext * FMT_EXT_BYTES +
-			     w->copy * (FMT_EXT_BYTES / 2),
-		     FMT_EXT_BYTES / 2, st->scratch[0], handle_copy);
+	load_copy(st, ext, w->copy, st->scratch[0], handle_copy);
 	return false;
 }
 
@@ -164,7 +161,7 @@ static void claim_slot(struct store *st, struct shard *sh, uint32_t ext, uint32_
 	}
 	if (slots_claim(st, slot) || is_named_twice(r, slot))
 		return;
-	if (r->ntwice < DOUBLE_SLOTS_MAX)
+	if (r->ntwice < DOUBLE_SLOTS_MAX && !map_has_slot(st, slot))
 		r->twice[r->ntwice++] = slot;
 	else
 		lose_block(st, sh, ext, in, e, FINDING_TABLE_TWICE);
@@ -406,6 +403,7 @@ static void check_tables(struct store *st)
 	st->recover->claims_count = false;
 	st->recover->extents += st->recover->extents_done;
 	slots_set_all_free(st);
+	map_claim_slots(st);
 	forget_sums(st);
 	start_walk(st, check_page, check_doubles);
 }
@@ -418,6 +416,10 @@ void rebuild_store(struct store *st, void (*next)(struct store *st, int err))
 	/* some damage can be lived with; a disk that cannot be read is not written to */
 	if (r->read.errors > READ_ERRORS_MAX) {
 		next(st, -EIO);
+		return;
+	}
+	if (r->no_memory) {
+		next(st, -ENOMEM);
 		return;
 	}
 	for (uint32_t i = 0; i < st->shards.end; i++)

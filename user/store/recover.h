@@ -3,6 +3,7 @@
  * Opening a store, step by step; open.c calls the others in this order.
  *
  *   open.c            superblock, shard pages
+ *   table_dir.c       the page directory
  *   summary_load.c    after a close in order: what the table pages would tell
  *   load.c            else the table pages
  *   claims.c          counts from then on which slots are in use
@@ -53,9 +54,23 @@ struct recover_read {
 struct extent_read {
 	struct disk_op io; /* first: its done finds it */
 	uint32_t shard, index;
-	bool busy, failed;
+	bool busy, alone; /* alone: it is still to be read, one copy after the other */
 };
 #define EXTENT_READS 2u /* at a time: one in each scratch buffer */
+
+/* One copy of a mapped extent that is being read. */
+struct page_reads {
+	struct disk_op io[FMT_EXT_PAGES];
+	uint32_t busy;
+	void (*next)(struct store *st);
+};
+
+/* How far the page directory is loaded. */
+struct dir_load {
+	uint32_t index;	  /* of its page */
+	uint64_t reached; /* the mapped page of the last item */
+	void (*next)(struct store *st, int err);
+};
 
 /* How far the replay of the journal has come. */
 struct replay {
@@ -83,6 +98,8 @@ struct recover {
 	uint32_t shard, ext;		/* where loading is */
 	uint32_t extents, extents_done; /* to be loaded and checked */
 	struct extent_read reads[EXTENT_READS];
+	struct page_reads page_reads;
+	struct dir_load dir;
 	void (*tables_loaded)(struct store *st);
 	struct recover_read read;
 	struct replay replay;
@@ -95,6 +112,7 @@ struct recover {
 	struct double_claim claims[DOUBLE_CLAIMS_MAX]; /* entries that do */
 	uint32_t nclaims;
 	struct claims slot_claims;
+	bool no_memory;	   /* a record could not be replayed */
 	bool claims_count; /* nothing else has told which slots are in use */
 	struct walk walk;
 	struct table_wait wait; /* for a table page */

@@ -204,18 +204,23 @@ static bool replay_change(struct store *st, const struct fmt_record *rec)
 static void replay_extent(struct store *st, const struct fmt_record *rec)
 {
 	struct shard *sh = shard_find(st, rec->shard);
+	bool mapped = rec->slot == FMT_EXT_MAPPED && fmt_is_mapped(st->super);
 	uint32_t old;
 
-	if (!sh || rec->block >= FMT_SHARD_EXTS || rec->slot >= st->super->extents) {
+	if (!sh || rec->block >= FMT_SHARD_EXTS || (rec->slot >= st->super->extents && !mapped)) {
 		drop_record(st, sh);
 		return;
 	}
 	if (st->recover->replay.lsn <= sh->page.gen)
 		return;
 	old = sh->page.ext[rec->block];
-	if (old && old != rec->slot + 1) {
+	if (old && (mapped ? !extent_is_mapped(st, old - 1) : old != rec->slot + 1)) {
 		drop_record(st, sh);
 		extent_forget(st, sh, rec->block);
+	}
+	if (mapped) {
+		st->recover->no_memory |= !extent_replay_mapped(st, sh, rec->block);
+		return;
 	}
 	extent_assign(st, rec->slot, sh, rec->block);
 	extent_set_live(st, rec->slot);

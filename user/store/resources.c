@@ -7,7 +7,6 @@
 
 void *st_alloc(struct store *st, uint64_t bytes)
 {
-	XBD_ASSERT(st->phase == PHASE_NEW || st->phase == PHASE_OPENING);
 	st->mem_bytes += bytes;
 	return calloc(1, bytes);
 }

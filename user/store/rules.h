@@ -31,6 +31,9 @@
 	X(FRAME_BUSY, "a table page stays in memory until both its copies are written")            \
 	X(COPY_NEWEST, "of a table page the copy is read that was written last")                   \
 	X(EXTENT_LIVE, "a shard page names a table extent only when its record is durable")        \
+	X(MAP_FORMAT, "the format number is durable before the first mapped extent is logged")     \
+	X(MAP_RESERVE, "a mapped page that is being changed keeps its slots or its reservation")   \
+	X(MAP_RETIRE, "slots of table pages are free when a directory without them is durable")    \
 	X(SUMMARY_ONCE, "what a close has saved of the tables counts only for the next opening")   \
 	X(SLOT_PAGE, "a table page has both parts of a long slot number")                          \
 	X(SLOT_RECORD, "... and so has a journal record")                                          \

@@ -72,11 +72,15 @@ static bool check_tables(struct scrub *s, const struct shard *sh, uint64_t now_n
 	if (s->extent != extent)
 		s->part = 0;
 	s->extent = extent;
-	if (s->part == TABLE_CHECK_PARTS)
-		return false;
-	begin_read(s, now_ns, TABLE_CHECK_PAGES);
-	table_check_start(s->st, sh, s->block, s->part++, &s->check);
-	return true;
+	while (s->part < TABLE_CHECK_PARTS) {
+		uint32_t pages = table_check_start(s->st, sh, s->block, s->part++, &s->check);
+
+		if (pages) {
+			begin_read(s, now_ns, pages);
+			return true;
+		}
+	}
+	return false;
 }
 
 /* Moves on to blocks that hold data. False = none in what was looked at, or tables are being read;
@@ -135,6 +139,8 @@ void scrub_tick(struct scrub *s, uint64_t now_ns)
 	if (!pass)
 		return;
 	s->counters.passes++;
+	table_refresh_directory(
+		s->st); /* rewritten instead of read: a damaged copy does not stay */
 	s->shard = s->block = s->extent = s->part = 0;
 	s->next_ns = now_ns > s->pass_ns + s->cfg.every_ns ? now_ns : s->pass_ns + s->cfg.every_ns;
 	s->pass_ns = s->next_ns;

@@ -376,6 +376,12 @@ void slots_release(struct store *st, uint64_t slot, uint32_t count)
 	slots_give(st, slot, count);
 }
 
+void slots_keep(struct store *st, uint32_t count)
+{
+	XBD_ASSERT(st->slots.held >= count);
+	st->slots.held -= count;
+}
+
 /* --- whole words --- */
 
 uint64_t slots_get_free(const struct store *st, uint64_t word)

@@ -81,6 +81,8 @@ bool slots_is_provisioned(const struct store *st, uint64_t slot);
 uint32_t slots_hold_aside(struct store *st, uint64_t *cursor, uint32_t max, uint64_t *slot);
 uint32_t slots_hold_last(struct store *st, uint64_t *cursor, uint32_t max, uint64_t *slot);
 void slots_release(struct store *st, uint64_t slot, uint32_t count);
+/* Held slots are in use from now on. */
+void slots_keep(struct store *st, uint32_t count);
 /* Of the 64 slots of a word of the bitmap: which are free, and which are in use? */
 uint64_t slots_get_free(const struct store *st, uint64_t word);
 uint64_t slots_get_used(const struct store *st, uint64_t word);

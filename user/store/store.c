@@ -127,10 +127,12 @@ static void mark_clean(struct store *st, int err)
 
 static void save_summary(struct store *st, int err)
 {
-	if (err)
+	if (err) {
 		end_close(st, err);
-	else
-		summary_save(st, mark_clean);
+		return;
+	}
+	table_end_close(st);
+	summary_save(st, mark_clean);
 }
 
 static bool is_quiet(const struct store *st)
@@ -186,6 +188,7 @@ void store_kick(struct store *st)
 		journal_kick(st);
 		if (st->disk->volatile_cache)
 			commit_flush(st);
+		table_count_kick(st);
 		/* operations may wait for it even while the store is being closed */
 		if (!st->closing && checkpoint_is_due(st))
 			checkpoint_start(st, NULL);
@@ -202,7 +205,7 @@ void store_kick(struct store *st)
 bool store_wants_kicks(const struct store *st)
 {
 	return st->phase == PHASE_OPEN && !st->failed &&
-	       (thin_wants_kicks(st) || extents_are_dropped(st) ||
+	       (thin_wants_kicks(st) || extents_are_dropped(st) || table_wants_kicks(st) ||
 		(!journal_is_busy(st) && journal_is_unsealed(st)));
 }
 

@@ -2,7 +2,8 @@
 /*
  * The store: versioned, checksummed 4 KiB blocks of many shards on one disk (see format.h).
  *
- * Pure logic over `struct disk`: no system calls, no clock, no allocation after store_open. All of
+ * Pure logic over `struct disk`: no system calls, no clock, and after store_open no allocation
+ * except for tables that grow into the data zone (table_map.h). All of
  * an op's memory belongs to its caller; the store uses it from store_submit until `done`, which is
  * called exactly once and never from inside store_submit. Completed changes are durable: they are
  * on stable storage. Ops on the same block are ordered by their versions, not by submission:
@@ -160,6 +161,7 @@ struct store_format_args {
 	uint64_t journal_bytes;	       /* 0 = default */
 	uint64_t seed;		       /* of the store's checksums, random */
 	uint64_t slots_before;	       /* 0; or for tests: as in format.h */
+	uint32_t extents;	       /* 0; or for tests: table extents in zone T */
 };
 
 /*
@@ -173,14 +175,15 @@ bool store_read_label(const void *block, struct xbd_uuid *uuid);
 /*
  * Formatting, opening and closing are state machines too: they submit disk ops and call
  * `done(ctx, err)` once. store_new allocates what formatting needs (NULL = no memory), store_open
- * all the rest, sized by the disk (-ENOMEM); nothing is allocated after that. After a failed open
+ * all the rest, sized by the disk (-ENOMEM). After a failed open
  * only store_free may follow. store_close wants store_kick to be called until it is done.
  */
 struct store *store_new(struct disk *disk);
 /*
  * Before store_open: memory for pages of the block tables, bytes; 48 to 160 MiB more are
  * for changes of pages that are not in memory. `deltas`: so many such changes begin a checkpoint; 0
- * = a number that suits. The rest of a store's memory grows with the disk: up to 155 MiB per TiB.
+ * = a number that suits. The rest of a store's memory grows with the disk: up to 155 MiB per TiB;
+ * and by 9 KiB with each mapped extent.
  */
 void store_set_table_cache(struct store *st, uint64_t bytes, uint32_t deltas);
 /* Before store_open: all block tables shall be read and checked, even after an orderly close. */

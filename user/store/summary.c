@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "store/summary.h"
 
-#include "store/internal.h"
+#include "store/table_pages.h"
 
 _Static_assert(SUMMARY_IOS / 2 * SUMMARY_RUN * FMT_PAGE <= SCRATCH_BYTES, "buffers of a summary");
 
@@ -11,9 +11,9 @@ uint32_t summary_count_pages(const struct store *st, uint32_t kind)
 	case SUMMARY_SLOTS:
 		return (uint32_t)((st->slots.words + SUMMARY_WORDS - 1) / SUMMARY_WORDS);
 	case SUMMARY_HIGHEST:
-		return st->super->extents;
+		return st->tables->count;
 	case SUMMARY_DATA:
-		return (st->super->extents + SUMMARY_EXTENTS - 1) / SUMMARY_EXTENTS;
+		return (st->tables->count + SUMMARY_EXTENTS - 1) / SUMMARY_EXTENTS;
 	}
 	return 0;
 }

@@ -41,7 +41,7 @@ static bool take_data(struct store *st, const struct summary_page *p)
 	for (uint32_t i = 0; i < SUMMARY_EXTENTS; i++) {
 		uint32_t ext = p->index * SUMMARY_EXTENTS + i;
 
-		if (ext >= st->super->extents || !st->tables->extents[ext].shard)
+		if (ext >= st->tables->count || !st->tables->extents[ext].shard)
 			continue;
 		for (uint32_t r = 0; r < FMT_EXT_REGIONS; r++) {
 			uint8_t data = p->data[i][r] & ~SUMMARY_BAD;
@@ -105,7 +105,8 @@ static void end_load(struct store *st, int err)
 		err = -XBD_ECORRUPT;
 	for (uint32_t i = 0; i < st->tables->end; i++) {
 		if (!err && st->tables->extents[i].shard) {
-			find_empty_pages(st, i);
+			if (!extent_is_mapped(st, i))
+				find_empty_pages(st, i);
 		} else if (err) { /* as if nothing had been */
 			region_clear(st, i);
 			memset(&st->tables->extents[i], 0, sizeof(struct extent));

@@ -30,14 +30,32 @@ static bool fill_slots(const struct store *st, uint32_t index, struct summary_pa
 	return any;
 }
 
-static bool fill_highest(const struct store *st, uint32_t ext, struct summary_page *p)
+/* The next opening numbers mapped extents in the order of shard pages and blocks. */
+static void number_extents(struct store *st)
+{
+	struct tables *t = st->tables;
+	uint32_t mapped = st->super->extents;
+
+	for (uint32_t i = 0; i < st->shards.end; i++) {
+		for (uint32_t k = 0; k < FMT_SHARD_EXTS; k++) {
+			uint32_t ext = shard_at(st, i)->page.ext[k];
+
+			if (ext)
+				t->extents[extent_is_mapped(st, ext - 1) ? mapped++ : ext - 1]
+					.saved = ext;
+		}
+	}
+}
+
+static bool fill_highest(const struct store *st, uint32_t index, struct summary_page *p)
 {
 	const struct tables *t = st->tables;
+	uint32_t ext = t->extents[index].saved;
 
-	if (t->extents[ext].shard)
-		memcpy(p->word, &t->region_highest[(uint64_t)ext * FMT_EXT_REGIONS],
+	if (ext)
+		memcpy(p->word, &t->region_highest[(ext - 1ull) * FMT_EXT_REGIONS],
 		       sizeof(p->word));
-	return t->extents[ext].shard;
+	return ext;
 }
 
 static bool fill_data(const struct store *st, uint32_t index, struct summary_page *p)
@@ -46,11 +64,13 @@ static bool fill_data(const struct store *st, uint32_t index, struct summary_pag
 	bool any = false;
 
 	for (uint32_t i = 0; i < SUMMARY_EXTENTS; i++) {
-		uint32_t ext = index * SUMMARY_EXTENTS + i;
-		const struct extent *x = &t->extents[ext];
+		uint32_t no = index * SUMMARY_EXTENTS + i, ext;
+		const struct extent *x;
 
-		if (ext >= st->super->extents || !x->shard)
+		if (no >= t->count || !t->extents[no].saved)
 			continue;
+		ext = t->extents[no].saved - 1;
+		x = &t->extents[ext];
 		any = true;
 		for (uint32_t r = 0; r < FMT_EXT_REGIONS; r++)
 			p->data[i][r] = t->region_data[(uint64_t)ext * FMT_EXT_REGIONS + r] |
@@ -221,7 +241,7 @@ static bool is_whole(const struct store *st)
 {
 	const struct tables *t = st->tables;
 
-	if (t->dropped || t->deltas.busy || st->slots.held)
+	if (t->dropped || t->deltas.busy || st->slots.held || t->map.retired.count)
 		return false;
 	for (uint32_t i = 0; i < st->tables->end; i++) {
 		const struct extent *x = &t->extents[i];
@@ -247,6 +267,7 @@ void summary_save(struct store *st, void (*next)(struct store *st, int err))
 	s->name.cursor = st->slots.cursor <= st->slots.count ? st->slots.cursor : 1;
 	for (uint32_t i = 0; i < st->tables->end; i++)
 		s->name.extents += st->tables->extents[i].shard != 0;
+	number_extents(st);
 	memset(summary_places(st), 0, FMT_PAGE);
 	write_more(st);
 }

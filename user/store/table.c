@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Entries of the block tables: what a block is now, and its changes. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "store/table_pages.h"
 
 /* Deltas of a ZERO operation at most. */
 #define PER_ZERO (XBD_RANGE_BLOCKS / FMT_ENTRIES_LONG + 2)
+
+#define GROW_MAX 256u /* mapped extents that get memory at a time */
 
 /* Where the block is: number of the extent + 1, 0 = the shard has none there; block in it. */
 static uint32_t extent_of(const struct store *st, const struct shard *sh, uint32_t block)
@@ -32,13 +35,20 @@ static uint32_t plan_due(const struct store *st)
 
 	if (st->table_cache.deltas)
 		return st->table_cache.deltas;
-	return (uint32_t)clamp64(due, DUE_MIN, DUE_MAX);
+	/* more deltas than slots are of no use: table_wants_checkpoint */
+	return (uint32_t)clamp64(due, clamp64(fmt_slots(st->super), 1, DUE_MIN), DUE_MAX);
+}
+
+static int alloc_deltas(struct store *st)
+{
+	uint32_t due = plan_due(st);
+
+	return delta_alloc(st, due + 8 * PER_ZERO + due / 2, due);
 }
 
 int table_alloc(struct store *st, void (*fail)(struct store *st, int err, const char *what))
 {
 	uint64_t n = st->super->extents;
-	uint32_t due = plan_due(st);
 	struct tables *t;
 
 	XBD_ASSERT(!st->tables && n);
@@ -46,6 +56,7 @@ int table_alloc(struct store *st, void (*fail)(struct store *st, int err, const 
 	if (!t)
 		return -ENOMEM;
 	t->fail = fail;
+	t->count = (uint32_t)n;
 	t->extents = st_alloc(st, n * sizeof(struct extent));
 	t->region_highest = st_alloc(st, n * FMT_EXT_REGIONS * sizeof(uint64_t));
 	t->region_data = st_alloc(st, n * FMT_EXT_REGIONS);
@@ -53,13 +64,77 @@ int table_alloc(struct store *st, void (*fail)(struct store *st, int err, const 
 	if (cache_alloc(st) || !t->extents || !t->region_highest || !t->region_data || !t->ahead)
 		return -ENOMEM;
 	t->nfree = (uint32_t)n;
-	return t->all_fit ? 0 : delta_alloc(st, due + 8 * PER_ZERO + due / 2, due);
+	return t->all_fit ? 0 : alloc_deltas(st);
+}
+
+int table_limit_cache(struct store *st)
+{
+	if (alloc_deltas(st))
+		return -ENOMEM;
+	st->tables->all_fit = false;
+	cache_set_limits(st);
+	return 0;
+}
+
+/* `array` has `size` bytes for each of `old` extents. After a failure it is as it was. */
+static void *grow_array(void *array, uint64_t size, uint32_t old, uint32_t more, bool *failed)
+{
+	uint8_t *grown = realloc(array, ((uint64_t)old + more) * size);
+
+	*failed |= !grown;
+	if (!grown)
+		return array;
+	memset(grown + old * size, 0, more * size);
+	return grown;
+}
+
+int table_grow(struct store *st, uint32_t count)
+{
+	const uint64_t of_pages = FMT_EXT_PAGES * sizeof(uint32_t);
+	const uint64_t of_regions = FMT_EXT_REGIONS * sizeof(uint64_t);
+	const uint64_t of_map = FMT_EXT_PAGES * sizeof(struct map_page);
+	struct tables *t = st->tables;
+	uint32_t n = t->count, mapped = n - st->super->extents;
+	uint32_t more = (uint32_t)clamp64(mapped / 4, count, GROW_MAX);
+	bool failed = false;
+
+	if (t->map.nfree >= count)
+		return 0;
+	t->extents = grow_array(t->extents, sizeof(struct extent), n, more, &failed);
+	t->region_highest = grow_array(t->region_highest, of_regions, n, more, &failed);
+	t->region_data = grow_array(t->region_data, FMT_EXT_REGIONS, n, more, &failed);
+	t->where = grow_array(t->where, of_pages, n, more, &failed);
+	t->map.pages = grow_array(t->map.pages, of_map, mapped, more, &failed);
+	if (t->ahead)
+		t->ahead = grow_array(t->ahead, of_pages, n, more, &failed);
+	if (failed)
+		return -ENOMEM;
+	st->mem_bytes +=
+		more * (sizeof(struct extent) + of_regions + FMT_EXT_REGIONS + of_pages + of_map);
+	t->count += more;
+	for (uint32_t ext = t->count; ext-- > n; t->map.nfree++) {
+		t->extents[ext].next = t->map.free;
+		t->map.free = ext + 1;
+	}
+	return 0;
+}
+
+static void free_map(struct store *st)
+{
+	struct tables *t = st->tables;
+
+	for (uint64_t i = 0; i < (uint64_t)(t->count - st->super->extents) * FMT_EXT_PAGES; i++)
+		if (t->map.pages[i].nruns)
+			free(t->map.pages[i].runs);
+	free(t->map.pages);
+	pool_free_memory(st);
 }
 
 void table_free(struct store *st)
 {
 	if (!st->tables)
 		return;
+	free_map(st);
 	cache_free_memory(st);
 	free(st->tables->deltas.all);
 	free(st->tables->extents);
@@ -95,6 +170,8 @@ static bool find_in_page(const struct store *st, uint32_t ext, uint32_t page, ui
 		return true;
 	}
 	*e = (struct entry){.slot = page_bit(x->lost, page) ? SLOT_BAD : SLOT_NONE};
+	if (page_bit(x->packed, page))
+		*e = map_get_entry(map_page(st, ext, page), i);
 	return page_is_known(x, page);
 }
 
@@ -269,6 +346,8 @@ static void change_page(struct store *st, uint32_t ext, uint32_t in, uint32_t co
 	struct fmt_table *t;
 
 	set_page_bit(st->tables->extents[ext].dirty, page);
+	if (st->phase == PHASE_OPENING)
+		map_reserve_page(st, ext, page);
 	st->tables->changes++;
 	if (!f) {
 		add_delta(st, ext, in, count, e, how);
@@ -370,7 +449,7 @@ struct table_region table_get_region(const struct store *st, const struct shard 
 	const struct tables *t = st->tables;
 	uint64_t at;
 
-	XBD_ASSERT(ext && ext <= st->super->extents);
+	XBD_ASSERT(ext && ext <= t->count);
 	at = (uint64_t)(ext - 1) * FMT_EXT_REGIONS + in;
 	return (struct table_region){
 		.highest = t->region_highest[at],

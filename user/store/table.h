@@ -12,6 +12,8 @@
  *   table_delta.c   changes of blocks whose pages are not
  *   table_region.c  what is known of each region of 64 blocks
  *
+ * Tables that have outgrown zone T lie in the data zone: see table_map.h.
+ *
  * A bounded number of pages is in memory (store_set_table_cache). Who needs an entry asks
  * table_find, and if it is not known waits by table_wait. Changes never wait.
  */
@@ -97,14 +99,22 @@ void table_recount_region(struct store *st, const struct shard *sh, uint32_t reg
 /* How many extents the shard lacks for these blocks. */
 uint32_t table_count_missing(const struct store *st, const struct shard *sh, uint32_t block,
 			     uint32_t count);
-/* Are `count` extents free? Finishes the work on dropped shards if that is needed for it. */
+/* Does the extent lie outside zone T (table_map.h)? */
+bool extent_is_mapped(const struct store *st, uint32_t ext);
+/* Space that its pages take on the disk. */
+uint64_t extent_count_bytes(const struct store *st, uint32_t ext);
+/* Are `count` extents of zone T free? Finishes the work on dropped shards if that is needed for it.
+ */
 bool extents_are_free(struct store *st, uint32_t count);
 /* An operation was refused because it needed `count` extents ... */
 void extents_note_refusal(struct store *st, uint32_t count);
 /* ... and that is still how things are. */
 bool extents_are_short(const struct store *st);
-/* Takes a free one for blocks from `index` * fmt_ext_blocks() on; there must be one. Returns
- * its number. The caller logs the EXTENT record. */
+/* Makes sure that `count` extents can be taken, mapped ones where zone T has none. 0, -ENOMEM, or
+ * -EAGAIN while the format is being changed for that. */
+int extents_prepare(struct store *st, uint32_t count);
+/* Takes a prepared one for blocks from `index` * fmt_ext_blocks() on. Returns its number. The
+ * caller logs the EXTENT record. */
 uint32_t extent_take(struct store *st, struct shard *sh, uint32_t index);
 /* Its EXTENT record is durable. */
 void extent_set_live(struct store *st, uint32_t ext);
@@ -125,6 +135,27 @@ bool extents_want_space(const struct store *st);
 uint64_t extent_next_offset(const struct store *st);
 void extent_set_provisioned(struct store *st);
 
+/* --- data slots for the pages of mapped extents --- */
+
+/* How many more the tables need before these blocks may change. */
+uint64_t table_count_slots(const struct store *st, const struct shard *sh, uint32_t block,
+			   uint32_t count);
+/* Takes that many free ones. 0, -ENOSPC, -ENOMEM, or -EAGAIN until they are provisioned. */
+int table_take_slots(struct store *st, uint64_t count);
+/* Thin storage: should the last free slots be provisioned for that? */
+bool table_wants_slots(const struct store *st);
+void table_note_provisioned(struct store *st);
+/* The operation has its extents and is logged (pin), or has ended. */
+void table_pin(struct store *st, const struct shard *sh, const struct store_op *op, bool pin);
+/* About how many the tables free with this checkpoint and the next one. */
+uint64_t table_count_gain(const struct store *st);
+/* Should a checkpoint begin for that? It does when the store has been idle for some kicks. */
+bool table_wants_space_back(const struct store *st);
+bool table_wants_kicks(const struct store *st);
+void table_count_kick(struct store *st);
+/* The last checkpoint has ended. A store without mapped extents gets its old format back. */
+void table_end_close(struct store *st);
+
 /* --- checkpoints --- */
 
 struct table_cursor {
@@ -140,6 +171,16 @@ uint64_t table_start_checkpoint(struct store *st);
  */
 bool table_gather_batch(struct store *st, struct table_cursor *end, struct table_wait *w);
 bool table_is_end(const struct store *st, const struct table_cursor *c);
+/* Decides where the mapped pages of the batch go. False = there is no space for them. */
+bool table_settle_batch(struct store *st, const struct table_cursor *first,
+			const struct table_cursor *end);
+/* After the last batch is settled: takes slots for a new page directory, if one is needed, and
+ * names it in st->super. False = there is no space for it. */
+bool table_start_directory(struct store *st);
+/* Copies its next page into `buf`. False = that was all. */
+bool table_copy_directory(struct store *st, uint8_t *buf, uint64_t *offset);
+/* The next checkpoint writes the directory even if it is unchanged. */
+void table_refresh_directory(struct store *st);
 /*
  * Copies the next of these pages, at most CHECKPOINT_PAGES neighbours in front of `end`, into
  * `buf`, ready to be written at *offset. `copy`: 0, then 1 with the cursor as it was. Returns how
@@ -149,9 +190,15 @@ uint32_t table_copy_changed(struct store *st, uint32_t copy, struct table_cursor
 			    const struct table_cursor *end, uint8_t *buf, uint64_t *offset);
 /* Both copies are written. */
 void table_end_batch(struct store *st);
+/* The superblock is durable: frees the slots that the tables no longer need. */
+void table_end_checkpoint(struct store *st);
 
 /* --- opening a store --- */
 
+/* The shard pages are loaded: numbers their mapped extents, and reads the page directory. */
+void table_load_directory(struct store *st, void (*next)(struct store *st, int err));
+/* Replays the EXTENT record of a mapped extent. False = no memory. */
+bool extent_replay_mapped(struct store *st, struct shard *sh, uint32_t index);
 /* Extent number `index` of the shard, from the first and the second copy of its pages. */
 void table_load_extent(struct store *st, struct shard *sh, uint32_t index, const uint8_t *first,
 		       const uint8_t *second);

@@ -11,17 +11,25 @@
 
 #define FRAMES_MIN 2u
 
+void cache_set_limits(struct store *st)
+{
+	struct tables *t = st->tables;
+
+	t->changed_max = t->all_fit ? t->frames_max : t->frames_max / 2;
+	t->batch_max = t->all_fit ? t->frames_max : t->frames_max < 4 ? 1 : t->frames_max / 4;
+}
+
 int cache_alloc(struct store *st)
 {
 	struct tables *t = st->tables;
 	uint64_t all = (uint64_t)st->super->extents * FMT_EXT_PAGES;
+	uint64_t mapped = fmt_is_mapped(st->super) ? fmt_slots(st->super) / 2 : 0;
 	uint64_t max = st->table_cache.bytes / FMT_PAGE;
 
 	max = max < FRAMES_MIN ? FRAMES_MIN : max;
-	t->all_fit = max >= all;
-	t->frames_max = (uint32_t)(t->all_fit ? all : max);
-	t->changed_max = t->all_fit ? t->frames_max : t->frames_max / 2;
-	t->batch_max = t->all_fit ? t->frames_max : t->frames_max < 4 ? 1 : t->frames_max / 4;
+	t->all_fit = max >= all && !fmt_is_mapped(st->super);
+	t->frames_max = (uint32_t)(max < all + mapped ? max : all + mapped);
+	cache_set_limits(st);
 	t->frames = st_alloc(st, (uint64_t)t->frames_max * sizeof(*t->frames));
 	/* not touched before a page is there, so that a small store takes little */
 	t->pages_memory = st_alloc(st, (t->frames_max + 1ull) * FMT_PAGE);
@@ -44,7 +52,7 @@ void cache_free_memory(struct store *st)
 
 static uint32_t *where_is(const struct store *st, uint32_t ext, uint32_t page)
 {
-	XBD_ASSERT(ext < st->super->extents && page < FMT_EXT_PAGES);
+	XBD_ASSERT(ext < st->tables->count && page < FMT_EXT_PAGES);
 	return &st->tables->where[(uint64_t)ext * FMT_EXT_PAGES + page];
 }
 
@@ -141,6 +149,8 @@ void page_make(const struct store *st, const struct extent *x, uint32_t page, st
 
 	XBD_ASSERT(page_is_known(x, page));
 	memset(t, 0, FMT_PAGE);
+	if (page_bit(x->packed, page))
+		map_unpack(st, map_page(st, (uint32_t)(x - st->tables->extents), page), t);
 	if (!page_bit(x->lost, page))
 		return;
 	for (uint32_t i = 0; i < fmt_entries(st->super); i++)
@@ -276,8 +286,7 @@ static void submit_read(struct store *st, struct frame *f)
 {
 	f->io = (struct disk_op){
 		.kind = DISK_READ,
-		.offset = st->super->table_at + (uint64_t)f->ext * FMT_EXT_BYTES +
-			  (uint64_t)(f->copy * FMT_EXT_PAGES + f->page) * FMT_PAGE,
+		.offset = page_offset(st, f->ext, f->page, f->copy),
 		.len = FMT_PAGE,
 		.buf = cache_page(st, f),
 		.done = handle_read,

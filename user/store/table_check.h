@@ -18,12 +18,13 @@ struct table_check {
 	void (*done)(struct table_check *c);
 	/* private */
 	struct disk_op io;
-	uint32_t ext, first; /* page, those of both copies counted */
+	uint32_t ext, first, end; /* pages, those of both copies counted */
 };
 
 /* Reads part number `part` of the table extent that has the block; there must be one. What is
- * damaged becomes a finding, and is written anew by the next checkpoint. */
-void table_check_start(struct store *st, const struct shard *sh, uint32_t block, uint32_t part,
-		       struct table_check *c);
+ * damaged becomes a finding, and is written anew by the next checkpoint. Returns how many pages
+ * are read; 0 = the part has none on the disk, and `done` is not called. */
+uint32_t table_check_start(struct store *st, const struct shard *sh, uint32_t block, uint32_t part,
+			   struct table_check *c);
 
 #endif

@@ -17,6 +17,8 @@ uint64_t table_start_checkpoint(struct store *st)
 	uint64_t pages = 0;
 
 	st->tables->changes = 0;
+	st->tables->map.gain_running = st->tables->map.gain;
+	st->tables->map.gain = st->tables->map.idle_kicks = 0;
 	for (uint32_t i = 0; i < st->tables->end; i++) {
 		struct extent *x = &st->tables->extents[i];
 
@@ -93,6 +95,20 @@ bool table_is_end(const struct store *st, const struct table_cursor *c)
 	return !find_next(st, &next);
 }
 
+static bool is_before(const struct table_cursor *c, const struct table_cursor *end)
+{
+	return c->ext < end->ext || (c->ext == end->ext && c->page < end->page);
+}
+
+bool table_settle_batch(struct store *st, const struct table_cursor *first,
+			const struct table_cursor *end)
+{
+	for (struct table_cursor c = *first; find_next(st, &c) && is_before(&c, end); c.page++)
+		if (extent_is_mapped(st, c.ext) && !map_settle_page(st, c.ext, c.page))
+			return false;
+	return true;
+}
+
 /* The page as it is now. Second copies are written last: from then on the disk has the page. */
 static void copy_contents(struct store *st, uint32_t ext, uint32_t page, uint32_t copy,
 			  struct fmt_table *to)
@@ -150,21 +166,22 @@ uint32_t table_copy_changed(struct store *st, uint32_t copy, struct table_cursor
 	uint32_t n = 0, first, which, last;
 
 	XBD_ASSERT(copy < 2);
-	if (!find_next(st, c) || c->ext > end->ext || (c->ext == end->ext && c->page >= end->page))
+	if (!find_next(st, c) || !is_before(c, end))
 		return 0;
 	x = &st->tables->extents[c->ext];
 	last = c->ext == end->ext ? end->page : FMT_EXT_PAGES;
 	first = c->page;
 	which = choose_copy(x, first, copy);
+	*offset = page_offset(st, c->ext, first, which);
+	XBD_ASSERT(*offset);
 	while (c->page < last && n < CHECKPOINT_PAGES && page_bit(x->checkpoint, c->page) &&
-	       choose_copy(x, c->page, copy) == which) {
+	       choose_copy(x, c->page, copy) == which &&
+	       page_offset(st, c->ext, c->page, which) == *offset + (uint64_t)n * FMT_PAGE) {
 		copy_page(st, c->ext, c->page, copy,
 			  (struct fmt_table *)(buf + (size_t)n * FMT_PAGE));
 		c->page++;
 		n++;
 	}
-	*offset = st->super->table_at + (uint64_t)c->ext * FMT_EXT_BYTES +
-		  (uint64_t)(which * FMT_EXT_PAGES + first) * FMT_PAGE;
 	return n;
 }
 
@@ -186,16 +203,22 @@ static bool is_empty_page(const struct store *st, const struct fmt_table *t)
 	return true;
 }
 
+static void note_lsn(struct store *st, uint32_t ext, uint32_t page, uint64_t lsn)
+{
+	uint64_t ckpt = st->super->ckpt_lsn;
+
+	if (lsn > ckpt)
+		st->tables->ahead[(uint64_t)ext * FMT_EXT_PAGES + page] =
+			lsn - ckpt < UINT32_MAX ? (uint32_t)(lsn - ckpt) : UINT32_MAX;
+}
+
 /* Keeps the page in memory while there is space. */
 static void keep_page(struct store *st, uint32_t ext, uint32_t page, const struct fmt_table *t)
 {
 	struct tables *all = st->tables;
-	uint64_t ckpt = st->super->ckpt_lsn;
 	struct frame *f;
 
-	if (t->lsn > ckpt)
-		all->ahead[(uint64_t)ext * FMT_EXT_PAGES + page] =
-			t->lsn - ckpt < UINT32_MAX ? (uint32_t)(t->lsn - ckpt) : UINT32_MAX;
+	note_lsn(st, ext, page, t->lsn);
 	if (is_empty_page(st, t)) {
 		set_page_bit(all->extents[ext].empty, page);
 		return;
@@ -252,17 +275,22 @@ void table_load_extent(struct store *st, struct shard *sh, uint32_t index, const
 {
 	uint32_t ext = sh->page.ext[index] - 1;
 
-	XBD_ASSERT(index < FMT_SHARD_EXTS && ext < st->super->extents);
+	XBD_ASSERT(index < FMT_SHARD_EXTS && ext < st->tables->count);
 	extent_assign(st, ext, sh, index);
-	memset(st->tables->extents[ext].empty, 0, sizeof(st->tables->extents[ext].empty));
 	st->tables->extents[ext].live = true;
 	for (uint32_t page = 0; page < FMT_EXT_PAGES; page++) {
+		const struct map_page *p = map_page(st, ext, page);
 		const struct fmt_table *copies[2] = {
 			(const struct fmt_table *)(first + (size_t)page * FMT_PAGE),
 			(const struct fmt_table *)(second + (size_t)page * FMT_PAGE),
 		};
 
-		load_page(st, ext, page, copies);
+		if (!p || p->placed) {
+			clear_page_bit(st->tables->extents[ext].empty, page);
+			load_page(st, ext, page, copies);
+		} else if (p->nruns) {
+			note_lsn(st, ext, page, p->lsn);
+		}
 	}
 }
 

@@ -25,6 +25,7 @@
 #define XBD_STORE_TABLE_PAGES_H
 
 #include "store/internal.h"
+#include "store/table_map.h"
 
 #define PAGE_BITS (FMT_EXT_PAGES / 64)
 
@@ -34,15 +35,17 @@ struct extent {
 	uint32_t next;	/* in a list of extents: number + 1 */
 	uint32_t id;	/* number of the shard, and its gen, as in the headers of the pages; */
 	uint64_t gen;	/* ... still known while a dropped shard's slots are freed */
+	uint32_t saved; /* closing: number + 1 of the extent that the next opening numbers so */
 	uint16_t swept; /* of a dropped shard: pages whose slots are freed */
 	bool live;	/* its EXTENT record is durable */
 	uint64_t dirty[PAGE_BITS], checkpoint[PAGE_BITS]; /* bit per page: changed; to be written by
 							   * this one */
 	uint64_t second_first[PAGE_BITS]; /* bit per page: its second copy is written first */
 	uint64_t uneven[PAGE_BITS];	  /* bit per page: only the copy written last counts */
-	uint64_t empty[PAGE_BITS]; /* bit per page: nothing was written there; it is not read */
-	uint64_t lost[PAGE_BITS];  /* bit per page: opening found no valid copy; it is not read */
-	uint64_t bad[8];	   /* bit per region: holds or held a bad block */
+	uint64_t empty[PAGE_BITS];  /* bit per page: nothing was written there; it is not read */
+	uint64_t lost[PAGE_BITS];   /* bit per page: opening found no valid copy; it is not read */
+	uint64_t packed[PAGE_BITS]; /* bit per page: it is made from its runs (table_map.h) */
+	uint64_t bad[8];	    /* bit per region: holds or held a bad block */
 };
 
 /* Blocks of a table page became an entry: delta_entry(). */
@@ -126,12 +129,14 @@ struct tables {
 
 	uint64_t *region_highest; /* at least that of any block */
 	uint8_t *region_data;	  /* slots named for its blocks */
-	uint32_t end;		  /* extents from here on were never used */
-	uint32_t free, nfree;	  /* lists of extents: number + 1 of the first */
-	uint32_t dropped;	  /* ... of dropped shards, not swept yet */
-	uint32_t unprovisioned;	  /* ... free, perhaps without space on thin storage */
-	uint32_t refused;	  /* an operation was refused that needed so many */
+	uint32_t count;		/* extents that there is memory for: of zone T, then mapped ones */
+	uint32_t end;		/* extents from here on were never used */
+	uint32_t free, nfree;	/* lists of extents: number + 1 of the first */
+	uint32_t dropped;	/* ... of dropped shards, not swept yet */
+	uint32_t unprovisioned; /* ... free, perhaps without space on thin storage */
+	uint32_t refused;	/* an operation was refused that needed so many */
 	uint32_t bad_regions;
+	struct table_map map;
 };
 
 #define FRAME_BIT 0x80000000u
@@ -150,6 +155,24 @@ static inline void clear_page_bit(uint64_t *bits, uint32_t page)
 {
 	bits[page / 64] &= ~(1ull << (page % 64));
 }
+
+/* --- table.c --- */
+/* Memory for `count` unused mapped extents. 0 or -ENOMEM. */
+int table_grow(struct store *st, uint32_t count);
+/* From now on not all pages fit into the cache. 0 or -ENOMEM. */
+int table_limit_cache(struct store *st);
+
+/* --- extent.c, table_format.c --- */
+/* The number of an unused mapped extent; table_grow has made sure that there is one. */
+uint32_t extent_take_number(struct store *st);
+/* Raises the format number so that extents may be mapped. As extents_prepare. */
+int table_enable_map(struct store *st);
+
+/* --- load.c --- */
+/* Reads one copy of the extent's pages. Those that cannot be read are zeroes. A mapped extent
+ * must have a placed page; the others are skipped. */
+void load_copy(struct store *st, uint32_t ext, uint32_t copy, uint8_t *buf,
+	       void (*next)(struct store *st));
 
 /* --- table_region.c: what is known of regions, and slots named in them; `in` = block in `ext` ---
  */
@@ -179,6 +202,8 @@ void delta_free_all(struct store *st, uint32_t *head);
 
 /* --- table_cache.c --- */
 int cache_alloc(struct store *st);
+/* Rule 4: sets the limits for a cache that does not hold all pages. */
+void cache_set_limits(struct store *st);
 void cache_free_memory(struct store *st);
 /* The frame of the page, which may be just being read; NULL = it has none. */
 struct frame *cache_find(const struct store *st, uint32_t ext, uint32_t page);
@@ -200,10 +225,10 @@ void cache_wait(struct store *st, uint32_t ext, uint32_t page, struct table_wait
 /* The frame belongs to the checkpoint's batch. */
 void cache_set_busy(struct store *st, struct frame *f);
 void cache_end_batch(struct store *st);
-/* Contents of a page without the disk: empty or lost ones. */
+/* Contents of a page without the disk: empty, lost or packed ones. */
 static inline bool page_is_known(const struct extent *x, uint32_t page)
 {
-	return page_bit(x->empty, page) || page_bit(x->lost, page);
+	return page_bit(x->empty, page) || page_bit(x->lost, page) || page_bit(x->packed, page);
 }
 void page_make(const struct store *st, const struct extent *x, uint32_t page, struct fmt_table *t);
 /* This copy is damaged, the other one is not: the next checkpoint writes both, this one first;

@@ -8,8 +8,8 @@
  *
  * Rules
  *  1. What must always be writable is provisioned, that is, written once, before the store relies
- *     on it: the journal and shard pages by format, a table extent before a shard gets it. None of
- *     it is ever discarded.
+ *     on it: the journal and shard pages by format, a table extent before a shard gets it, a
+ *     slot before it is reserved for a table page. None of it is discarded while it is relied on.
  *  2. An operation whose data found no space ends with -ENOSPC only when a checkpoint covers its
  *     record. Before that, a part of the operation could come back after a crash. Until then no
  *     change is started, and no journal block calls this record or a later one durable (format.h,

@@ -105,6 +105,15 @@ static void provision_more(struct store *st)
 		write_zeroes(st, extent_next_offset(st), FMT_EXT_BYTES);
 		return;
 	}
+	if (table_wants_slots(st)) {
+		uint64_t last = 0;
+
+		table_note_provisioned(st);
+		th->count = slots_hold_last(st, &last, SLOTS_AT_ONCE, &th->slot);
+		if (th->count)
+			provision_slots(st);
+		return;
+	}
 	if (!want)
 		return;
 	th->count = slots_hold_last(st, &th->cursor, want < SLOTS_AT_ONCE ? want : SLOTS_AT_ONCE,
@@ -119,7 +128,7 @@ void thin_kick(struct store *st)
 {
 	struct thin *th = &st->thin;
 
-	if (th->last && !st->checkpoint.running && st->journal.durable >= th->last)
+	if (th->last && checkpoint_may_start(st) && st->journal.durable >= th->last)
 		checkpoint_start(st, NULL);
 	if (st->phase != PHASE_OPEN)
 		thin_retry_stalled(st);
@@ -138,5 +147,6 @@ bool thin_is_searching(const struct store *st)
 
 bool thin_wants_kicks(const struct store *st)
 {
-	return st->thin.full || extents_want_space(st) || count_wanted_slots(st);
+	return st->thin.full || extents_want_space(st) || table_wants_slots(st) ||
+	       count_wanted_slots(st);
 }

@@ -161,6 +161,8 @@ static void end_change(struct store *st, struct txn *t)
 	st->txns.writers--;
 	st->commit.logged -= t->logged;
 	table_unreserve(st, t->deltas);
+	if (t->logged && !op_has_state(t->op))
+		table_pin(st, sh, t->op, false);
 	if (!st->failed)
 		release_waiting(st, t);
 }

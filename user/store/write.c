@@ -45,23 +45,27 @@ static enum growth {
 	return GROWTH_NONE;
 }
 
-/* There are few free slots: may the operation have some of the spare ones? */
-static enum space find_spare(struct store *st, struct shard *sh, struct store_op *op)
+/* There are few free slots: may the operation have `slots`, some of them spare ones? */
+static enum space find_spare(struct store *st, struct shard *sh, struct store_op *op,
+			     uint64_t slots)
 {
-	enum growth growth = find_growth(st, sh, op);
+	enum growth growth = op_has_data(op) ? find_growth(st, sh, op) : GROWTH_SOME;
 	uint32_t spare = growth == GROWTH_SOME ? st->super->spare : 0;
-	uint64_t held_back = table_count_held_back(st);
+	uint64_t held_back;
 	bool merge_helps;
 
 	if (growth == GROWTH_UNKNOWN)
 		return SPACE_WAIT;
 	if (op->kind == STORE_REPAIR) /* it makes up for a write that other stores had space for */
 		spare /= 2;
-	if (st->slots.nfree < op->count + (uint64_t)spare)
+	if (op->kind == STORE_ZERO) /* it frees space, and mostly its table pages are packed */
+		spare /= 8;
+	if (st->slots.nfree < slots + spare)
 		extents_sweep(st, UINT32_MAX);
-	if (st->slots.nfree >= op->count + (uint64_t)spare)
+	if (st->slots.nfree >= slots + spare)
 		return SPACE_OK;
-	merge_helps = held_back && st->slots.nfree + held_back >= op->count + spare;
+	held_back = table_count_held_back(st) + table_count_gain(st);
+	merge_helps = held_back && st->slots.nfree + held_back >= slots + spare;
 	if (merge_helps)
 		st->checkpoint.wanted = true;
 	return st->commit.logged || st->slots.held || thin_is_searching(st) || merge_helps ||
@@ -70,22 +74,37 @@ static enum space find_spare(struct store *st, struct shard *sh, struct store_op
 		       : SPACE_NONE;
 }
 
+static enum space space_of(int err)
+{
+	return !err ? SPACE_OK : err == -EAGAIN ? SPACE_WAIT : SPACE_NONE;
+}
+
+/* Extents are mapped only when zone T is used up, not when the storage below it is full. */
+static enum space find_extents(struct store *st, uint32_t missing)
+{
+	if (extents_are_free(st, missing))
+		return SPACE_OK;
+	if (!extents_lack_space(st))
+		return space_of(extents_prepare(st, missing));
+	if (st->commit.logged || extents_are_dropped(st) || !st->thin.full)
+		return SPACE_WAIT;
+	extents_note_refusal(st, missing);
+	return SPACE_NONE;
+}
+
 static enum space find_space(struct store *st, struct shard *sh, struct store_op *op)
 {
-	uint32_t slots = op_has_data(op) ? op->count : 0;
-	uint32_t missing = table_count_missing(st, sh, op->block, op->count);
+	enum space space = find_extents(st, table_count_missing(st, sh, op->block, op->count));
+	uint64_t for_table = table_count_slots(st, sh, op->block, op->count);
+	uint64_t slots = for_table + (op_has_data(op) ? op->count : 0);
 
 	XBD_ASSERT(op->count && op->block + op->count <= XBD_SHARD_BLOCKS_MAX);
-	if (missing && !extents_are_free(st, missing)) {
-		if (st->commit.logged || extents_are_dropped(st) ||
-		    (extents_lack_space(st) && !st->thin.full))
-			return SPACE_WAIT;
-		extents_note_refusal(st, missing);
-		return SPACE_NONE;
-	}
-	if (!slots || st->slots.nfree >= slots + (uint64_t)st->super->spare)
-		return SPACE_OK;
-	return find_spare(st, sh, op);
+	if (space == SPACE_OK && slots && st->slots.nfree < slots + st->super->spare)
+		space = find_spare(st, sh, op, slots);
+	/* a sweep for spare slots may have lowered what the tables need, never raised it */
+	if (space == SPACE_OK && for_table)
+		space = space_of(table_take_slots(st, for_table));
+	return space;
 }
 
 /* Journal bytes of an operation, at most: every block in a slot elsewhere, and new extents. */
@@ -107,14 +126,16 @@ static void log_extents(struct store *st, struct txn *t)
 
 	for (uint32_t i = op->block / per; i <= last; i++) {
 		struct fmt_record *r;
+		uint32_t ext;
 
 		if (table_exists(st, t->sh, i * per))
 			continue;
 		r = journal_add_record(st, REC_EXTENT, op->shard, sizeof(*r));
 		r->block = i;
-		r->slot = extent_take(st, t->sh, i);
+		ext = extent_take(st, t->sh, i);
+		r->slot = extent_is_mapped(st, ext) ? FMT_EXT_MAPPED : ext;
 		XBD_ASSERT(t->nextents < sizeof(t->extents) / sizeof(t->extents[0]));
-		t->extents[t->nextents++] = r->slot;
+		t->extents[t->nextents++] = ext;
 	}
 }
 
@@ -208,6 +229,7 @@ static void log_and_submit(struct store *st, struct txn *t)
 {
 	XBD_ASSERT(!t->runs && !t->logged);
 	log_extents(st, t);
+	table_pin(st, t->sh, t->op, true);
 	if (op_has_data(t->op)) {
 		take_slots(st, t);
 		for (struct run *run = t->runs; run; run = run->next)

@@ -48,11 +48,7 @@ static const char *get_page(const struct store *st, uint32_t ext, uint32_t page,
 		return NULL;
 	}
 	XBD_ASSERT(audit_peek);
-	audit_peek(st->disk,
-		   st->super->table_at + (uint64_t)ext * FMT_EXT_BYTES +
-			   (uint64_t)(!page_bit(x->second_first, page) * FMT_EXT_PAGES + page) *
-				   FMT_PAGE,
-		   t);
+	audit_peek(st->disk, page_offset(st, ext, page, !page_bit(x->second_first, page)), t);
 	return page_is_copy(st, ext, page, t) ? NULL : "a table page is damaged";
 }
 
@@ -123,6 +119,48 @@ static const char *audit_extent(const struct store *st, uint32_t ext, uint8_t *s
 	return NULL;
 }
 
+static const char *audit_table_slots(const struct store *st, const uint64_t *slot, uint64_t first,
+				     uint64_t end, uint8_t *seen)
+{
+	const char *why = NULL;
+
+	for (uint64_t i = first; i < end && !why; i++)
+		why = audit_entry(st, &(struct entry){slot[i], 1, 1}, seen);
+	return why;
+}
+
+/* The slots that mapped extents own, and rule 1 of table_map.h. */
+static const char *audit_map(const struct store *st, uint8_t *seen)
+{
+	const struct table_map *m = &st->tables->map;
+	const char *why = audit_table_slots(st, m->pool.slot, m->pool_first, m->pool.count, seen);
+	uint64_t items = 0, reserved = 0;
+
+	if (!why)
+		why = audit_table_slots(st, m->dir.slot, 0, m->dir.count, seen);
+	if (!why)
+		why = audit_table_slots(st, m->retired.slot, 0, m->retired.count, seen);
+	for (uint32_t ext = st->super->extents; ext < st->tables->count && !why; ext++) {
+		for (uint32_t page = 0; page < FMT_EXT_PAGES && !why; page++) {
+			const struct map_page *p = map_page(st, ext, page);
+
+			items += p->nruns + p->placed;
+			reserved += p->reserved;
+			if (p->placed)
+				why = audit_table_slots(st, p->slot, 0, 2, seen);
+			else if (page_bit(st->tables->extents[ext].dirty, page) && !p->reserved)
+				why = "a changed page has no space";
+			if (p->users)
+				why = "a page is still pinned";
+		}
+	}
+	if (!why && (items != m->items || reserved != m->reserved))
+		why = "mapped pages are counted wrong";
+	if (!why && !st->read_only && !st->checkpoint.running && pool_count_missing(st, 0, 0))
+		why = "the pool is short";
+	return why;
+}
+
 static bool is_aside(const struct slots *s, uint64_t at)
 {
 	if (!(s->touched[at / 4096 / 64] >> (at / 4096 % 64) & 1))
@@ -188,10 +226,12 @@ const char *audit(const struct store *st, enum audit_bad bad)
 		}
 	}
 	if (!why)
+		why = audit_map(st, seen);
+	if (!why)
 		why = audit_free(st, seen);
 	for (uint32_t e = t->unprovisioned; e; e = t->extents[e - 1].next)
 		extents++;
-	if (!why && !t->dropped && extents + t->nfree != st->super->extents)
+	if (!why && !t->dropped && extents + t->nfree + t->map.nfree != t->count)
 		why = "extents leaked";
 	if (!why && (st->tables->reading || !list_is_empty(&st->tables->starved) ||
 		     st->tables->deltas.reserved))

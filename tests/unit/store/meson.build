@@ -23,8 +23,9 @@ lib_trial = static_library('xbd_store_trial', 'audit.c', 'model.c', 'trial.c', '
     'trial_restart.c', dependencies: store_rig)
 store_trial = declare_dependency(link_with: lib_trial, dependencies: store_rig)
 foreach name : ['cache', 'crash', 'damage', 'defrag', 'faults', 'long', 'order', 'pace', 'places', 'scrub',
-    'speed', 'summary', 'tail', 'thin']
+    'sparse', 'speed', 'summary', 'tail', 'thin']
     stores += {name: executable('test_store_' + name, 'test_store_' + name + '.c',
+        name == 'order' ? ['order_mapped.c'] : [],
         dependencies: [store_trial, dep_cmocka])}
     # Meson has the C library fill memory that is taken: a store of 64 TiB uses little of its own.
     test('store ' + name, by_length, args: [stores[name], store_rounds.get(name, [])], timeout: 120,
@@ -32,7 +33,7 @@ foreach name : ['cache', 'crash', 'damage', 'defrag', 'faults', 'long', 'order',
         env: name == 'long' ? ['MALLOC_PERTURB_=0'] : [])
 endforeach
 # The same with slot numbers as a disk of 16 TiB has them: both their parts change among the first.
-foreach name : ['all', 'cache', 'defrag', 'order', 'scrub', 'summary']
+foreach name : ['all', 'cache', 'defrag', 'order', 'scrub', 'sparse', 'summary']
     test('store ' + name + ' long', stores[name], env: ['SLOTS_BEFORE=4294967270'], suite: 'unit')
 endforeach
 
@@ -43,7 +44,7 @@ ablated = declare_dependency(link_with: lib_ablated, compile_args: '-DSTORE_ABLA
     dependencies: [fakedisk, dep_cmocka])
 points = executable('test_store_points', 'test_store_points.c', 'trial_cut.c', 'audit.c', 'model.c',
     'trial.c', 'trial_setup.c', 'trial_restart.c', c_args: '-O2', include_directories: inc, dependencies: ablated)
-order = executable('test_store_order_ablated', 'test_store_order.c', include_directories: inc,
+order = executable('test_store_order_ablated', 'test_store_order.c', 'order_mapped.c', include_directories: inc,
     dependencies: ablated)
 test('store points', by_length, args: [points, '--states', store_rounds['points']], suite: 'unit', timeout: 120)
 # Some need thousands of power cuts: too many for the sanitizers' pace.

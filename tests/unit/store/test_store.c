@@ -336,18 +336,11 @@ static void a_full_store_refuses_growth_but_not_overwriting(void **state)
 	assert_int_equal(rig_write(rig, 5, n, 1, v++), -ENOSPC);
 	assert_int_equal(rig_zero(rig, 5, 0, 32, v++, STORE_F_TRIM), 0);
 	assert_int_equal(rig_write(rig, 5, n, 1, v++), 0);
-	/* table extents run out as well: nothing is accepted then */
-	for (uint32_t i = 1; i < 100; i++) {
-		int err = rig_zero(rig, 5, i * fmt_ext_blocks(rig->st->super), 1, v++, 0);
-
-		if (!err)
-			continue;
-		assert_int_equal(err, -ENOSPC);
-		rig_crash(rig);
-		expect_block(rig, i * fmt_ext_blocks(rig->st->super), 0, XBD_F_ZERO);
-		return;
-	}
-	fail();
+	/* zeroes need no slots, even where zone T has no table for them */
+	for (uint32_t i = 1; i < 100; i++)
+		assert_int_equal(rig_zero(rig, 5, i * fmt_ext_blocks(rig->st->super), 1, v, 0), 0);
+	rig_crash(rig);
+	expect_block(rig, 99 * fmt_ext_blocks(rig->st->super), v, XBD_F_ZERO);
 }
 
 static void ended(struct store_op *op)

@@ -88,7 +88,7 @@ static void an_unknown_format_is_named(void **state)
 	rig_init(&rig, &rig_small);
 	sb = *rig.st->super;
 	assert_int_equal(rig_close(&rig), 0);
-	sb.version = 4;
+	sb.version = 6;
 	page_seal(&sb, &sb, FMT_SUPER_MAGIC);
 	for (uint32_t i = 0; i < FMT_SUPER_COPIES; i++)
 		fakedisk_poke(rig.fd, super_offset(sb.bytes, i), &sb, sizeof(sb));
@@ -96,7 +96,7 @@ static void an_unknown_format_is_named(void **state)
 	store_open(st, ended, &err);
 	fakedisk_run(rig.fd);
 	assert_int_equal(err, -XBD_EFORMAT);
-	assert_non_null(strstr(store_error_text(st), "format 4; this version of xbd knows"));
+	assert_non_null(strstr(store_error_text(st), "format 6; this version of xbd knows"));
 	store_free(st);
 	fakedisk_free(rig.fd);
 }

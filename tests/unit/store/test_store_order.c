@@ -8,21 +8,13 @@
 
 #include <cmocka.h>
 
-#include "rig.h"
+#include "order.h"
 #include "store/defrag.h"
 #include "store/internal.h"
 
 static const struct rig_opts small = {
 	.disk = {.size = 16u << 20, .seed = 1},
 	.format = {.uuid = {{1, 2, 3}}, .shards_max = 8, .journal_bytes = 16 * 4096, .seed = 7},
-};
-
-struct job {
-	struct store_op op;
-	struct xbd_state state;
-	uint8_t *buf;
-	uint32_t crc;
-	bool done;
 };
 
 static int setup(void **state)
@@ -41,43 +33,6 @@ static int teardown(void **state)
 	rig_free(*state);
 	free(*state);
 	return 0;
-}
-
-static void job_done(struct store_op *op)
-{
-	((struct job *)op->owner)->done = true;
-}
-
-static struct job *submit(struct rig *rig, uint8_t kind, uint32_t block, uint64_t ver,
-			  uint64_t expect)
-{
-	struct job *j = calloc(1, sizeof(*j));
-
-	j->buf = aligned_alloc(4096, XBD_BLOCK_SIZE);
-	fill(j->buf, 5, block, ver);
-	j->crc = crc32c_block(5, block, ver, j->buf);
-	j->state.prom = (uint32_t)ver;
-	j->op = (struct store_op){.kind = kind,
-				  .shard = 5,
-				  .block = block,
-				  .count = 1,
-				  .ver = ver,
-				  .expect = expect,
-				  .buf = j->buf,
-				  .done = job_done,
-				  .owner = j};
-	if (kind == STORE_STATE || kind == STORE_DROP)
-		j->op.state = &j->state;
-	else
-		j->op.crc = &j->crc;
-	store_submit(rig->st, &j->op);
-	return j;
-}
-
-static void job_free(struct job *j)
-{
-	free(j->buf);
-	free(j);
 }
 
 static void hold_next_slot(struct rig *rig)
@@ -470,6 +425,9 @@ int main(int argc, char **argv)
 		T(the_superblock_waits_for_both_copies),
 		T(recovery_does_not_touch_the_only_good_copy),
 		T(a_cut_in_a_checkpoint_costs_nothing),
+		T(a_mapped_extent_waits_for_the_new_format_number),
+		T(slots_of_a_packed_page_wait_for_the_superblock),
+		T(a_page_packed_during_a_write_keeps_its_reservation),
 		T(a_store_that_lost_something_is_renamed_before_it_is_repaired),
 		T(the_numbers_of_torn_journal_blocks_are_not_used_again),
 		T(a_format_cut_short_leaves_no_store),

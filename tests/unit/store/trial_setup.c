@@ -86,6 +86,9 @@ struct trial *trial_new_on(uint64_t seed, bool thin)
 	/* Every other store has long slot numbers: their parts change among the first slots. */
 	if (seed % 2)
 		o.format.slots_before = (seed / 2 % 40 + 1) * FMT_SLOT_LOWS - seed / 80 % 50;
+	/* Two of five have room for one extent in zone T, and map the others. */
+	if (seed % 5 >= 3)
+		o.format.extents = 1;
 	memcpy(o.format.uuid.b, &seed, sizeof(seed));
 	r->crashes = 2 + (unsigned)trial_rand(r, 20);
 	r->repairs = trial_rand(r, 2) ? 0 : 10 + (unsigned)trial_rand(r, 200);

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The cases of test_store_order for mapped extents (store/table_map.h). */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "order.h"
+#include "store/table_pages.h"
+
+/* Returns the first block of the next extent, which will be a mapped one. */
+static uint32_t use_up_zone_t(struct rig *rig)
+{
+	const struct fmt_super *sb = rig->st->super;
+
+	for (uint32_t i = 1; i < sb->extents; i++)
+		assert_int_equal(rig_write(rig, 5, i * fmt_ext_blocks(sb), 1, 20), 0);
+	rig_settle(rig);
+	return sb->extents * fmt_ext_blocks(sb);
+}
+
+static void run_checkpoint(struct rig *rig)
+{
+	rig_settle(rig);
+	rig->st->checkpoint.wanted = true;
+	rig_settle(rig);
+}
+
+void a_mapped_extent_waits_for_the_new_format_number(void **state)
+{
+	struct rig *rig = *state;
+	uint32_t block = use_up_zone_t(rig);
+	struct job *j;
+
+	fakedisk_hold(rig->fd, 0, FMT_ZONES_AT);
+	j = submit(rig, STORE_WRITE, block, 21, 0);
+	rig_settle(rig);
+	assert_false(j->done);
+	fakedisk_hold(rig->fd, 0, 0);
+	rig_settle(rig);
+	assert_true(j->done && !j->op.res);
+	job_free(j);
+}
+
+void slots_of_a_packed_page_wait_for_the_superblock(void **state)
+{
+	struct rig *rig = *state;
+	uint32_t block = use_up_zone_t(rig);
+	const struct map_page *p;
+	uint64_t slot;
+
+	assert_int_equal(rig_write(rig, 5, block, 1, 21), 0);
+	run_checkpoint(rig);
+	p = map_page(rig->st, rig->st->super->extents, 0);
+	assert_true(p->placed);
+	slot = p->slot[0];
+	assert_int_equal(rig_zero(rig, 5, block, 1, 22, STORE_F_TRIM), 0);
+	fakedisk_hold(rig->fd, 0, FMT_ZONES_AT);
+	run_checkpoint(rig);
+	assert_false(p->placed);
+	assert_false(slots_is_free(rig->st, slot));
+}
+
+void a_page_packed_during_a_write_keeps_its_reservation(void **state)
+{
+	struct rig *rig = *state;
+	uint32_t block = use_up_zone_t(rig);
+	const struct fmt_super *sb = rig->st->super;
+	struct job *j;
+
+	assert_int_equal(rig_zero(rig, 5, block, 1, 21, STORE_F_TRIM), 0);
+	fakedisk_hold(rig->fd, sb->journal_at, (uint64_t)sb->journal_blocks * FMT_PAGE);
+	j = submit(rig, STORE_WRITE, block, 22, 0);
+	run_checkpoint(rig);
+	assert_true(!j->done && map_page(rig->st, sb->extents, 0)->nruns);
+	assert_true(map_page(rig->st, sb->extents, 0)->reserved);
+	fakedisk_hold(rig->fd, 0, 0);
+	rig_settle(rig);
+	assert_true(j->done && !j->op.res);
+	job_free(j);
+}

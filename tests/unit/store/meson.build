@@ -46,7 +46,7 @@ points = executable('test_store_points', 'test_store_points.c', 'trial_cut.c', '
     'trial.c', 'trial_setup.c', 'trial_restart.c', c_args: '-O2', include_directories: inc, dependencies: ablated)
 order = executable('test_store_order_ablated', 'test_store_order.c', 'order_mapped.c', include_directories: inc,
     dependencies: ablated)
-test('store points', by_length, args: [points, '--states', store_rounds['points']], suite: 'unit', timeout: 120)
+test('store points', by_length, args: [points, '--states', store_rounds['points']], suite: slow_unit, timeout: 120)
 # Some need thousands of power cuts: too many for the sanitizers' pace.
 if not sanitized
     test('store rules', points, args: ['--rules', order], suite: 'sim', priority: 2, timeout: 1800)

@@ -333,6 +333,7 @@ static int change_record(struct file_meta *fm, const char *key, const char *text
 	else
 		err = check_version(fm, key, expected, why, why_size);
 	if (!err) {
+		why[0] = 0; /* a record that is not there yet is no warning */
 		err = replace_file(fm, key, text, expected + 1, &visible);
 		if (err && visible)
 			err = text_why(why, why_size, META_EUNSURE,

@@ -48,6 +48,15 @@ static void failure_after_the_rename_or_unlink_is_uncertain(void **state)
 	assert_int_equal(meta_node_delete(m, "b", n.version), META_EUNSURE);
 }
 
+static void a_new_record_comes_without_a_warning(void **state)
+{
+	struct meta_node n = {.name = "c", .addr = "127.0.0.1:7117"};
+
+	failing_type = 0;
+	assert_int_equal(meta_node_put(m, &n), 0);
+	assert_string_equal(meta_why(m), "");
+}
+
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
 {
 	return remove(path);
@@ -58,6 +67,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(failure_before_the_rename_changes_nothing),
 		cmocka_unit_test(failure_after_the_rename_or_unlink_is_uncertain),
+		cmocka_unit_test(a_new_record_comes_without_a_warning),
 	};
 	int failed;
 

@@ -407,11 +407,9 @@ struct xbd_info {
 #define XBD_KNOWS_REST	 4u /* ... if the sender knows `ver2` of LEASE; a witness says only this */
 #define XBD_REST_MAX_MS	 30000u /* an owner that is not heard for longer does not rest */
 
-/* `commit` of PROMISED: milliseconds that a lease of this start of the store lasts, 0 = not stated.
- */
-#define XBD_LEASE_MIN_MS 50u  /* no store grants less, so this holds where nothing is stated */
-#define XBD_LEASE_MAX_MS 600u /* no owner counts more, and a store waits that long after a start   \
-			       */
+/* `commit` of PROMISED: how many ms the store's leases last, 0 = not stated. */
+#define XBD_LEASE_MIN_MS 50u  /* no store grants less: assumed if nothing is stated */
+#define XBD_LEASE_MAX_MS 600u /* no owner counts more; a store waits that long at its start */
 
 #define XBD_HEARD_MS	  3000u	 /* a key is in use if a packet had it within that time ... */
 #define XBD_HEARD_REST_MS 15000u /* ... or that of an owner that rests, and is heard every 10 s */

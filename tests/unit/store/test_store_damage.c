@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "store/internal.h"
+#include "store/table_pages.h"
 #include "trial.h"
 
 static int setup(void **state)
@@ -266,6 +266,16 @@ static uint64_t rot_journal(struct trial *r, const struct store *st)
 	return st->super->journal_at + lsn % st->journal.ring * FMT_PAGE;
 }
 
+/* The page of a mapped extent may have no place; then it is the first page of the directory. */
+static uint64_t rot_table(const struct store *st, uint32_t ext, uint32_t page, uint32_t copy)
+{
+	uint64_t offset = page_offset(st, ext, page, copy);
+
+	if (!offset && st->super->dir.pages)
+		return slot_offset(st, st->super->dir.slot[copy]);
+	return offset ? offset : page_offset(st, 0, page, copy);
+}
+
 /* twin: distance to the second copy of the page, 0 = there is none. */
 static uint64_t rot_place(struct trial *r, const struct store *st, uint64_t *twin)
 {
@@ -274,6 +284,7 @@ static uint64_t rot_place(struct trial *r, const struct store *st, uint64_t *twi
 	uint32_t i = (uint32_t)trial_rand(r, MODEL_BLOCKS);
 	uint32_t block = MODEL_FIRST + i;
 	uint32_t ext = sh->page.ext[block / fmt_ext_blocks(sb)];
+	uint32_t page = fmt_page_of(sb, block) % FMT_EXT_PAGES;
 	struct entry e;
 
 	*twin = 0;
@@ -286,9 +297,9 @@ static uint64_t rot_place(struct trial *r, const struct store *st, uint64_t *twi
 	case 2:
 		return rot_journal(r, st);
 	case 3:
-		*twin = FMT_EXT_BYTES / 2;
-		return sb->table_at + (ext ? ext - 1 : 0) * (uint64_t)FMT_EXT_BYTES +
-		       block % fmt_ext_blocks(sb) / fmt_entries(sb) * FMT_PAGE;
+		ext -= ext != 0;
+		*twin = rot_table(st, ext, page, 1) - rot_table(st, ext, page, 0);
+		return rot_table(st, ext, page, 0);
 	default:
 		return table_find(st, sh, block, &e) && slot_is_real(e.slot)
 			       ? slot_offset(st, e.slot & ~SLOT_BAD)

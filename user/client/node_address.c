@@ -91,12 +91,15 @@ void node_address_verify(struct node_addresses *a, uint32_t node, uint64_t now_n
 
 bool node_address_may_fill(struct node_addresses *a, uint32_t node, uint64_t now_ns)
 {
-	const struct node_address *n = &a->node[node];
+	struct node_address *n = &a->node[node];
 
 	XBD_ASSERT(node < a->n);
 	if (n->confirmed_ns && now_ns - n->confirmed_ns < CONFIRMED_NS)
 		return true;
-	node_address_verify(a, node, now_ns);
+	if (n->current != NODE_ADDRESS_NONE && !n->current_question.for_fill) {
+		begin_asking(&n->current_question, now_ns);
+		n->current_question.for_fill = true;
+	}
 	return false;
 }
 
@@ -162,7 +165,8 @@ static void use_reported(struct node_addresses *a, struct node_address *n, uint6
 	XBD_ASSERT(n->reported != NODE_ADDRESS_NONE);
 	n->current = n->reported;
 	n->current_start = n->reported_start;
-	n->confirmed_ns = n->current_ns = now_ns;
+	n->confirmed_ns = 0;
+	n->current_ns = now_ns;
 	n->other[0] = 0;
 	set_reported(n, NODE_ADDRESS_NONE, now_ns);
 	stop_asking(&n->current_question);
@@ -223,8 +227,8 @@ static void take_answer(struct node_addresses *a, struct node_address *n,
 	if (known < 0)
 		return; /* the query is retried */
 	same &= !known || !strcmp(name, n->name);
+	n->confirmed_ns = same && n->current_question.for_fill ? now_ns : 0;
 	stop_asking(&n->current_question);
-	n->confirmed_ns = same ? now_ns : 0;
 	n->other[0] = 0;
 	if (owner == n) {
 		n->current_start = info->boot;

@@ -26,6 +26,7 @@ struct node_question {
 	uint64_t stamp; /* of the last one; 0 = none is open */
 	uint64_t at;	/* when to send the next; UINT64_MAX = never */
 	uint64_t pause_ns;
+	bool for_fill; /* node_address_may_fill has begun it */
 };
 
 struct node_address {
@@ -61,7 +62,8 @@ bool node_address_report(struct node_addresses *a, uint32_t node, const struct x
 			 uint32_t peer, uint64_t now_ns);
 /* Ask which node answers at the current address. */
 void node_address_verify(struct node_addresses *a, uint32_t node, uint64_t now_ns);
-/* May the node be given a shard that it does not hold? If that is not known, it is asked. */
+/* May the node be given a shard that it does not hold? It is asked first: an earlier
+ * answer may be from the disk that it had before. */
 bool node_address_may_fill(struct node_addresses *a, uint32_t node, uint64_t now_ns);
 /* Does a second store with its UUID answer at the reported address? */
 bool node_address_is_cloned(const struct node_address *n, uint64_t now_ns);

@@ -177,19 +177,20 @@ void identity_find_clones(struct cluster *cl, struct nodes *nodes)
 	note_clones(cl, nodes, &p);
 }
 
-/* A commit point contains its epoch, so a later epoch is ahead, too. */
+/* A commit point contains its epoch, so a later epoch is ahead, too. It trails the writes, so equal
+ * ones do not show that the store in the metadata has everything. */
 static int check_pairs(struct cluster *cl, struct pairs *p, const struct meta_volume *v)
 {
 	run_pairs(cl, p);
 	for (size_t i = 0; i < p->n; i++)
-		if (is_cloned_pair(p, i) && p->call[2 * i + 1].commit > p->call[2 * i].commit)
+		if (is_cloned_pair(p, i) && p->call[2 * i + 1].commit >= p->call[2 * i].commit)
 			return cluster_fail(
 				cl, -XBD_EEXISTS,
-				"two stores claim the identity of node %s, and the one at %s has "
-				"newer data of volume %s than the one in the metadata: stop the "
-				"one at %s, then run \"xbd node add %s %s\"",
+				"two stores claim the identity of node %s, and the one at %s may "
+				"have newer data of volume %s than the one at %s: stop the clone, "
+				"then run \"xbd node add %s\" with the address of the original",
 				p->node[i]->name, p->other[i], v->name, p->node[i]->addr,
-				p->node[i]->name, p->other[i]);
+				p->node[i]->name);
 	p->n = 0;
 	return 0;
 }

@@ -147,6 +147,14 @@ static void only_who_has_the_name_is_filled(void **state)
 	assert_true(node_address_may_fill(&w, 0, now));
 }
 
+/* The disk may have been swapped a moment after it answered. */
+static void an_answer_from_before_the_wish_to_fill_does_not_count(void **state)
+{
+	assert_false(node_address_may_fill(&w, 0, now));
+	(void)answer_questions((uint8_t[PEERS]){[A] = 4});
+	assert_false(node_address_may_fill(&w, 0, now));
+}
+
 static void long_names_that_begin_alike_are_not_mistaken(void **state)
 {
 	static const char *const name[] = {"storage-a.rack12.dc3.compute.example-1",
@@ -159,7 +167,7 @@ static void long_names_that_begin_alike_are_not_mistaken(void **state)
 	w = (struct node_addresses){0};
 	assert_int_equal(node_address_add(&w, name[0], &unknown, A), 0);
 	for (int i = 1; i >= 0; i--) {
-		node_address_verify(&w, 0, now);
+		assert_false(node_address_may_fill(&w, 0, now));
 		assert_true(node_address_next_question(&w, now, &peer, &stamp, &in_vain));
 		info_set_name(&info, name[i]);
 		assert_false(node_address_answered(&w, peer, stamp, &info, now));
@@ -297,6 +305,8 @@ int main(void)
 			a_clone_that_answers_first_at_another_nodes_address_is_not_followed, start),
 		cmocka_unit_test_setup(the_store_of_another_node_of_the_cluster_is_not_filled,
 				       start),
+		cmocka_unit_test_setup(an_answer_from_before_the_wish_to_fill_does_not_count,
+				       start_known),
 	};
 
 	return cmocka_run_group_tests_name("export-node-address", tests, NULL, NULL);

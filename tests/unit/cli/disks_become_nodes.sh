@@ -33,6 +33,7 @@ show*) echo "a disk is slow" ;;
 	while [[ \$* = *restart* ]] && kill -0 \$(cat $dir/pid); do sleep 0.1; done
 	[ -e $dir/pid ] && kill -0 \$(cat $dir/pid) && exit
 	sleep 3
+	: >$dir/ready
 	$2 --config $dir/conf --name n1 --transport udp >$dir/ready 2>>$dir/log &
 	echo \$! >$dir/pid
 	until grep -q ready $dir/ready; do sleep 0.1; done

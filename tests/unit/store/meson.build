@@ -29,12 +29,12 @@ foreach name : ['cache', 'crash', 'damage', 'defrag', 'faults', 'long', 'order',
         dependencies: [store_trial, dep_cmocka])}
     # Meson has the C library fill memory that is taken: a store of 64 TiB uses little of its own.
     test('store ' + name, by_length, args: [stores[name], store_rounds.get(name, [])], timeout: 120,
-        suite: name in ['faults', 'speed', 'thin'] ? slow_unit : 'unit',
+        suite: name in ['faults', 'sparse', 'speed', 'thin'] ? slow_unit : 'unit',
         env: name == 'long' ? ['MALLOC_PERTURB_=0'] : [])
 endforeach
 # The same with slot numbers as a disk of 16 TiB has them: both their parts change among the first.
 foreach name : ['all', 'cache', 'defrag', 'order', 'scrub', 'sparse', 'summary']
-    test('store ' + name + ' long', stores[name], env: ['SLOTS_BEFORE=4294967270'], suite: 'unit')
+    test('store ' + name + ' long', stores[name], env: ['SLOTS_BEFORE=4294967270'], suite: slow_unit)
 endforeach
 
 # The store once more, with rules that can be switched off.
@@ -49,7 +49,7 @@ order = executable('test_store_order_ablated', 'test_store_order.c', 'order_mapp
 test('store points', by_length, args: [points, '--states', store_rounds['points']], suite: slow_unit, timeout: 120)
 # Some need thousands of power cuts: too many for the sanitizers' pace.
 if not sanitized
-    test('store rules', points, args: ['--rules', order], suite: 'sim', priority: 2, timeout: 1800)
+    test('store rules', points, args: ['--rules', order], suite: ['sim', 'full'], priority: 2, timeout: 1800)
 endif
 flips = executable('test_store_flips', 'test_store_flips.c', 'trial_cut.c', c_args: '-O2', dependencies: store_trial)
 test('store flips', by_length, args: [flips, store_rounds['flips']], suite: 'unit', timeout: 120)

@@ -101,6 +101,13 @@ static uint64_t flip_summary(struct trial *r)
 	return n;
 }
 
+#define FLIPS_FOR_ALL 1000u /* by then each zone must have had one */
+
+static bool hit_all(const uint64_t *n)
+{
+	return n[SUPER] && n[SHARD] && n[TABLE] && n[JOURNAL] && n[DATA] && n[SUMMARY];
+}
+
 int main(int argc, char **argv)
 {
 	uint64_t flips = argc > 1 ? strtoull(argv[1], NULL, 0) : 10000, n[ZONES] = {0}, all = 0;
@@ -129,10 +136,12 @@ int main(int argc, char **argv)
 		}
 		n[SUMMARY] += flip_summary(r);
 		trial_free(r);
+		if (all >= flips && all < FLIPS_FOR_ALL && !hit_all(n))
+			flips += 20; /* some trials have nothing in a zone */
 	}
 	printf("%llu bits flipped, none taken for contents; %llu times a block was told damaged\n",
 	       (ULL)all, (ULL)total.bad);
 	for (unsigned i = 0; i < ZONES; i++)
 		printf("  %6llu in the %s\n", (ULL)n[i], zone_name[i]);
-	return n[SUPER] && n[SHARD] && n[TABLE] && n[JOURNAL] && n[DATA] && n[SUMMARY] ? 0 : 1;
+	return hit_all(n) ? 0 : 1;
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 store_src = files('apply.c', 'checkpoint.c', 'claims.c', 'commit.c', 'completion.c', 'defrag.c', 'discard.c',
     'extent.c', 'failure.c', 'finding.c', 'finding_log.c', 'format.c', 'info.c', 'journal.c', 'layout.c', 'load.c', 'open.c', 'pace.c',
-    'parity.c', 'parity_repair.c', 'query.c', 'read.c', 'rebuild.c', 'recover_read.c', 'replay.c',
+    'parity.c', 'parity_repair.c', 'query.c', 'read.c', 'rebuild.c', 'recover_pool.c', 'recover_read.c', 'replay.c',
     'resources.c', 'scatter.c', 'scrub.c', 'shard.c', 'shard_change.c', 'slots.c', 'step.c', 'store.c', 'summary.c', 'summary_load.c',
     'summary_save.c', 'superblock.c',
     'table.c', 'table_check.c', 'table_cache.c', 'table_delta.c', 'table_dir.c', 'table_disk.c', 'table_format.c',

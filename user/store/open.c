@@ -15,13 +15,21 @@ static void end_open(struct store *st, int err)
 {
 	XBD_ASSERT(st->phase == PHASE_OPENING && !st->ios);
 	if (err && !is_no_space(err)) {
-		st_fail_call(st, err, "write of the journal");
+		st_fail_call(st, err, "write to a free place");
 		return;
 	}
 	table_end_open(st);
 	if (!st->read_only)
 		memset(st->scratch[1], 0, SCRATCH_BYTES); /* for thin_space.c */
 	st_end_call(st, PHASE_OPEN, 0);
+}
+
+static void provision_tables(struct store *st, int err)
+{
+	if (err)
+		end_open(st, err);
+	else
+		recover_provision_pool(st, end_open);
 }
 
 static void handle_rebuilt(struct store *st, int err)
@@ -35,7 +43,7 @@ static void handle_rebuilt(struct store *st, int err)
 	else if (st->read_only)
 		end_open(st, 0);
 	else
-		journal_provision(st, end_open);
+		journal_provision(st, provision_tables);
 }
 
 static void handle_replayed(struct store *st)
@@ -158,6 +166,14 @@ static void load_shards(struct store *st)
 
 /* --- superblock --- */
 
+static void handle_flushed(struct store *st, int err)
+{
+	if (err)
+		st_fail_call(st, err, "flush");
+	else
+		load_shards(st);
+}
+
 static void handle_super_written(struct store *st, int err)
 {
 	if (err) {
@@ -165,7 +181,12 @@ static void handle_super_written(struct store *st, int err)
 		return;
 	}
 	st->recover->shard = 0;
-	load_shards(st);
+	/* recovery frees and reuses slots on the strength of what it reads */
+	if (st->disk->volatile_cache && !st->recovery.clean && !st->read_only &&
+	    STORE_RULE(OPEN_FLUSH))
+		st_start_step(st, DISK_FLUSH, 0, NULL, 0, handle_flushed);
+	else
+		load_shards(st);
 }
 
 /* All is tried even if there is no memory for some of it: so it is known how much is needed. */

@@ -269,7 +269,7 @@ static uint64_t unseen_blocks(const struct store *st)
 	return STORE_RULE(OPEN_SKIP) ? st->super->journal_blocks : 0;
 }
 
-static void write_checkpoint(struct store *st, int err)
+static void start_checkpoint(struct store *st, int err)
 {
 	XBD_ASSERT(!st->read_only);
 	if (err) {
@@ -278,6 +278,14 @@ static void write_checkpoint(struct store *st, int err)
 	}
 	journal_start(st, st->recover->replay.last + unseen_blocks(st));
 	checkpoint_start(st, end_rebuild);
+}
+
+static void write_checkpoint(struct store *st, int err)
+{
+	if (err)
+		end_rebuild(st, err);
+	else
+		recover_provision_pool(st, start_checkpoint);
 }
 
 /* Shards that lost something are demoted. True = a shard page must be written. */

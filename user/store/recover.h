@@ -86,6 +86,13 @@ struct replay {
 };
 
 /* State of store_format and store_open. */
+struct pool_probe {
+	uint64_t at, cursor; /* index in the pool; where the next replacement is looked for */
+	uint32_t count;	     /* slots in the write */
+	uint32_t failures;
+	void (*next)(struct store *st, int err);
+};
+
 struct recover {
 	struct store_format_args format;
 	uint32_t supers; /* copies of the superblock read, or wiped by format */
@@ -115,6 +122,7 @@ struct recover {
 	bool no_memory;	   /* a record could not be replayed */
 	bool claims_count; /* nothing else has told which slots are in use */
 	struct walk walk;
+	struct pool_probe probe;
 	struct table_wait wait; /* for a table page */
 	void (*next)(struct store *st, int err);
 };
@@ -123,6 +131,10 @@ struct recover {
 /* On thin storage writes all of the journal once, if that was never done. Nothing in the journal
  * may be needed any more. */
 void journal_provision(struct store *st, void (*next)(struct store *st, int err));
+
+/* --- recover_pool.c --- */
+/* On thin storage provisions the slots that the tables took while opening, as far as it can. */
+void recover_provision_pool(struct store *st, void (*next)(struct store *st, int err));
 
 /* --- recover_read.c --- */
 /* Blocks that cannot be read are zeroes in `buf`, and bits in recover.read.unread. */

@@ -37,6 +37,7 @@
 	X(SUMMARY_ONCE, "what a close has saved of the tables counts only for the next opening")   \
 	X(SLOT_PAGE, "a table page has both parts of a long slot number")                          \
 	X(SLOT_RECORD, "... and so has a journal record")                                          \
+	X(OPEN_FLUSH, "what a killed daemon left in the cache is durable before it is read")       \
 	X(OPEN_CKPT, "opening ends with a checkpoint: what was dropped can never come back")       \
 	X(OPEN_SKIP, "no number of a journal block is used twice, even if it was torn")            \
 	X(OPEN_NAME, "a store that lost metadata has its new UUID before it is repaired")          \

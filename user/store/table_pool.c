@@ -58,9 +58,11 @@ uint64_t pool_count_missing(const struct store *st, uint64_t pages, uint64_t ite
 {
 	const struct table_map *m = &st->tables->map;
 	uint64_t needed = count_needed(m, pages, items);
+	/* Covered slots join the pool before the next checkpoint takes any. After a crash they are
+	 * in use again, and only those of the new directory are free in their place. */
+	uint64_t have = count_pool(m) + (m->covered < m->dir.count ? m->covered : m->dir.count);
 
-	/* covered slots join the pool before the next checkpoint takes any */
-	return needed > count_pool(m) + m->covered ? needed - count_pool(m) - m->covered : 0;
+	return needed > have ? needed - have : 0;
 }
 
 static int fill(struct store *st, uint64_t count, bool provisioned)
@@ -136,16 +138,29 @@ int pool_adopt_pair(struct store *st, const uint64_t slot[2])
 	return 0;
 }
 
+static int compare_descending(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x < y) - (x > y);
+}
+
+/* Recovery takes the last free slots, so on thin storage these stay provisioned. */
 void pool_trim(struct store *st, bool all)
 {
 	struct table_map *m = &st->tables->map;
 	uint64_t keep = all ? 0 : count_needed(m, 0, 0);
+	uint64_t undiscarded = st->disk->thin && !all ? keep + SLOTS_READY : 0;
 
+	if (undiscarded && count_pool(m) > keep)
+		qsort(m->pool.slot + m->pool_first, count_pool(m), sizeof(*m->pool.slot),
+		      compare_descending);
 	while (count_pool(m) > keep) {
 		uint64_t slot = m->pool.slot[--m->pool.count];
 
 		give_back(st, slot);
-		if (st->phase == PHASE_OPEN && slots_is_provisioned(st, slot))
+		if (st->phase == PHASE_OPEN && slots_is_provisioned(st, slot) &&
+		    count_pool(m) >= undiscarded)
 			discard_add(st, slot);
 	}
 }

@@ -32,6 +32,8 @@
 #include "base/list.h"
 #include "store/store.h"
 
+#define SLOTS_READY 1024u /* free slots that are provisioned after the start */
+
 struct txn;
 
 struct thin {

@@ -5,10 +5,9 @@
  */
 #include "store/internal.h"
 
-#define SLOTS_READY   1024u /* free slots that are provisioned after the start */
-#define SLOTS_AT_ONCE 256u  /* in one write */
-#define FOUND_ENOUGH  8u    /* writes in a row that found space: the storage is not full any more */
-#define WAIT_KICKS    64u   /* kicks between two tries */
+#define SLOTS_AT_ONCE 256u /* in one write */
+#define FOUND_ENOUGH  8u   /* writes in a row that found space: the storage is not full any more */
+#define WAIT_KICKS    64u  /* kicks between two tries */
 
 static void handle_written(struct disk_op *io)
 {

@@ -45,6 +45,27 @@ static enum growth {
 	return GROWTH_NONE;
 }
 
+/* May a block in the range hold data? */
+static bool covers_data(const struct store *st, const struct shard *sh, const struct store_op *op)
+{
+	uint32_t last = (op->block + op->count - 1) / XBD_REGION_BLOCKS;
+
+	for (uint32_t r = op->block / XBD_REGION_BLOCKS; r <= last; r++)
+		if (table_exists(st, sh, r * XBD_REGION_BLOCKS) && table_get_region(st, sh, r).data)
+			return true;
+	return false;
+}
+
+/* A ZERO needs few slots for good, as its pages are mostly packed. One that frees no data leaves
+ * some for those that do; full thin storage has only the provisioned ones to share. */
+static uint32_t count_zero_floor(const struct store *st, const struct shard *sh,
+				 const struct store_op *op)
+{
+	uint32_t floor = covers_data(st, sh, op) ? 0 : st->super->spare / 8;
+
+	return st->thin.full && floor > SLOTS_READY / 2 ? SLOTS_READY / 2 : floor;
+}
+
 /* There are few free slots: may the operation have `slots`, some of them spare ones? */
 static enum space find_spare(struct store *st, struct shard *sh, struct store_op *op,
 			     uint64_t slots)
@@ -58,8 +79,8 @@ static enum space find_spare(struct store *st, struct shard *sh, struct store_op
 		return SPACE_WAIT;
 	if (op->kind == STORE_REPAIR) /* it makes up for a write that other stores had space for */
 		spare /= 2;
-	if (op->kind == STORE_ZERO) /* it frees space, and mostly its table pages are packed */
-		spare /= 8;
+	if (op->kind == STORE_ZERO)
+		spare = count_zero_floor(st, sh, op);
 	if (st->slots.nfree < slots + spare)
 		extents_sweep(st, UINT32_MAX);
 	if (st->slots.nfree >= slots + spare)

@@ -56,5 +56,6 @@ static inline void job_free(struct job *j)
 void a_mapped_extent_waits_for_the_new_format_number(void **state);
 void slots_of_a_packed_page_wait_for_the_superblock(void **state);
 void a_page_packed_during_a_write_keeps_its_reservation(void **state);
+void recovery_flushes_what_a_killed_daemon_wrote(void **state);
 
 #endif

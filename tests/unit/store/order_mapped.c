@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "fakedisk_impl.h"
 #include "order.h"
 #include "store/table_pages.h"
 
@@ -80,4 +81,44 @@ void a_page_packed_during_a_write_keeps_its_reservation(void **state)
 	rig_settle(rig);
 	assert_true(j->done && !j->op.res);
 	job_free(j);
+}
+
+static void note_open(void *ctx, int err)
+{
+	((struct rig *)ctx)->err = err;
+}
+
+/* Its checkpoint may put a table page into the slot that a replayed write has freed. */
+void recovery_flushes_what_a_killed_daemon_wrote(void **state)
+{
+	struct rig_opts opts = rig_small;
+	struct rig rig, cut = {0};
+	struct store_block b;
+	struct job *j;
+
+	opts.disk.volatile_cache = true;
+	rig_init(&rig, &opts);
+	assert_int_equal(rig_state(&rig, 5, 9), 0);
+	assert_int_equal(rig_write(&rig, 5, 0, 1, 20), 0);
+	rig_settle(&rig);
+	j = submit(&rig, STORE_WRITE, 0, 21, 0);
+	do
+		store_kick(rig.st);
+	while (fakedisk_step_kind(rig.fd, DISK_WRITE));
+	assert_false(j->done);
+	rig.fd->inflight.n = 0; /* killed before the flush: the writes stay in the cache */
+	store_free(rig.st);
+	job_free(j);
+
+	rig.st = rig_new_store(rig.fd);
+	store_open(rig.st, note_open, &rig);
+	while (!rig.st->checkpoint.running)
+		assert_true(fakedisk_step(rig.fd));
+	cut.fd = fakedisk_after_cut(rig.fd, FAKEDISK_CUT_NONE, 1);
+	assert_int_equal(rig_open(&cut), 0);
+	assert_int_equal(rig_read(&cut, 5, 0, &b), 0);
+	assert_int_equal(b.ver, 21);
+	rig_free(&cut);
+	fakedisk_run(rig.fd);
+	rig_free(&rig);
 }

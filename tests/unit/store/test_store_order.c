@@ -428,6 +428,7 @@ int main(int argc, char **argv)
 		T(a_mapped_extent_waits_for_the_new_format_number),
 		T(slots_of_a_packed_page_wait_for_the_superblock),
 		T(a_page_packed_during_a_write_keeps_its_reservation),
+		T(recovery_flushes_what_a_killed_daemon_wrote),
 		T(a_store_that_lost_something_is_renamed_before_it_is_repaired),
 		T(the_numbers_of_torn_journal_blocks_are_not_used_again),
 		T(a_format_cut_short_leaves_no_store),

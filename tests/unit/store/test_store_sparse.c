@@ -8,7 +8,8 @@
 #include <cmocka.h>
 
 #include "audit.h"
-#include "rig.h"
+#include "fakedisk_impl.h"
+#include "order.h"
 #include "store/scrub.h"
 #include "store/table_pages.h"
 
@@ -26,7 +27,7 @@ static void start(uint64_t bytes, bool thin)
 	struct rig_opts opts = rig_small;
 
 	opts.disk.size = bytes;
-	opts.disk.thin = thin;
+	opts.disk.thin = opts.disk.discard = thin;
 	audit_peek = peek;
 	rig_init(&rig, &opts);
 	assert_int_equal(rig_state(&rig, 1, 1), 0);
@@ -239,6 +240,128 @@ static void full_thin_storage_stalls_no_checkpoint(void **state)
 	expect(2, 9 * RANGE, 2, 0);
 }
 
+static void writes_during_a_checkpoint_leave_room_for_recovery(void **state)
+{
+	enum { PAGES = 512 };
+	struct job *jobs[PAGES], trims[PAGES / 128];
+	uint32_t per, n = 0, acked = 0;
+	bool done[PAGES];
+
+	start(16u << 20, false);
+	per = fmt_entries(rig.st->super);
+	scatter(2, rig.st->super->extents, 0, 1);
+	assert_int_equal(rig_state(&rig, 5, 1), 0);
+	while (!rig_write(&rig, 1, n * per, 1, 1))
+		n++;
+	restart();
+	fakedisk_hold(rig.fd, 0, FMT_ZONES_AT);
+	for (uint32_t i = 0; i < PAGES / 128; i++) {
+		trims[i].op = (struct store_op){.kind = STORE_ZERO,
+						.shard = 1,
+						.block = i * 128 * per,
+						.count = (uint16_t)(128 * per),
+						.ver = 2,
+						.done = job_done,
+						.owner = &trims[i]};
+		store_submit(rig.st, &trims[i].op);
+	}
+	rig_settle(&rig);
+	assert_true(rig.st->tables->map.covered >= 2ull * PAGES);
+	for (uint32_t i = 0; i < PAGES; i++)
+		jobs[i] = submit(&rig, STORE_WRITE, i * per, 3, 0);
+	rig_settle(&rig);
+	for (uint32_t i = 0; i < PAGES; i++)
+		acked += done[i] = jobs[i]->done && !jobs[i]->op.res;
+	assert_true(acked > 10);
+	fakedisk_hold(rig.fd, 0, 0);
+	fakedisk_crash(rig.fd);
+	store_free(rig.st);
+	for (uint32_t i = 0; i < PAGES; i++)
+		job_free(jobs[i]);
+	assert_int_equal(rig_open(&rig), 0);
+	for (uint32_t i = 0; i < PAGES; i++)
+		if (done[i])
+			expect(5, i * per, 3, 0);
+	check(AUDIT_NO_BAD);
+}
+
+/* The store has far more spare slots than provisioned ones. */
+static void full_thin_storage_takes_trims_of_new_pages(void **state)
+{
+	start(2ull << 30, true);
+	scatter(1, rig.st->super->extents + 2, 0, 1);
+	wait_until_idle();
+	fakedisk_space(rig.fd, 0);
+	assert_int_equal(rig_write(&rig, 1, 1, 1, 1), -ENOSPC);
+	assert_int_equal(rig_zero(&rig, 1, (rig.st->super->extents + 1) * RANGE, XBD_RANGE_BLOCKS,
+				  2, STORE_F_TRIM),
+			 0);
+	assert_int_equal(rig_zero(&rig, 2, 0, 1000, 2, STORE_F_TRIM), 0);
+}
+
+static void trims_of_unwritten_ranges_do_not_block_those_of_data(void **state)
+{
+	uint32_t n, block = 0;
+
+	start(16u << 20, false);
+	n = fill_sparsely(1, 1);
+	while (!rig_zero(&rig, 2, block, 1, 2, STORE_F_TRIM))
+		block += fmt_entries(rig.st->super);
+	assert_int_equal(rig_zero(&rig, 1, (n - 1) * 4096, 256, 3, STORE_F_TRIM), 0);
+	rig_crash(&rig);
+	expect(1, (n - 1) * 4096, 3, XBD_F_ZERO | XBD_F_TRIM);
+}
+
+static void recovery_on_full_thin_storage_finds_provisioned_slots(void **state)
+{
+	start(32u << 20, true);
+	scatter(1, 200, 0, 1);
+	scatter(2, 20, 0, 1);
+	rig.st->checkpoint.wanted = true;
+	wait_until_idle();
+	assert_int_equal(rig_drop(&rig, 1, 2), 0);
+	wait_until_idle();
+	assert_int_equal(rig_zero(&rig, 2, 19 * RANGE, 1, 2, STORE_F_TRIM), 0);
+	fakedisk_space(rig.fd, 0);
+	fakedisk_crash(rig.fd);
+	store_free(rig.st);
+	assert_int_equal(rig_open(&rig), 0);
+	expect(2, 19 * RANGE, 2, XBD_F_ZERO | XBD_F_TRIM);
+}
+
+/* As if the last free slots had held data that was trimmed. */
+static void recovery_skips_slots_without_space(void **state)
+{
+	start(32u << 20, true);
+	scatter(1, 30, 0, 1);
+	thin_give(rig.fd, slot_offset(rig.st, rig.st->slots.before + rig.st->slots.count - 99),
+		  100ull * FMT_PAGE);
+	assert_int_equal(rig.st->tables->map.dir.count, 0);
+	fakedisk_space(rig.fd, 0);
+	rig_crash(&rig);
+	expect(1, 29 * RANGE, 1, 0);
+	check(AUDIT_NO_BAD);
+}
+
+static void opening_provisions_the_slots_of_the_next_directory(void **state)
+{
+	const struct slot_list *pool;
+
+	start(32u << 20, true);
+	scatter(1, 30, 0, 1);
+	restart();
+	pool = &rig.st->tables->map.pool;
+	for (uint64_t i = 0; i < pool->count; i++) /* as in a sparse copy of the store */
+		thin_give(rig.fd, slot_offset(rig.st, pool->slot[i]), FMT_PAGE);
+	restart();
+	wait_until_idle();
+	fakedisk_space(rig.fd, 0);
+	assert_int_equal(rig_zero(&rig, 1, 29 * RANGE, 1, 2, STORE_F_TRIM), 0);
+	rig.st->checkpoint.wanted = true;
+	rig_settle(&rig);
+	assert_false(rig.st->checkpoint.running);
+}
+
 static void a_summary_follows_the_new_numbers_of_extents(void **state)
 {
 	rig_cache.pages = 8;
@@ -327,6 +450,12 @@ int main(int argc, char **argv)
 		TEST(a_full_store_overwrites_trims_and_recovers),
 		TEST(tables_grow_into_single_free_slots),
 		TEST(full_thin_storage_stalls_no_checkpoint),
+		TEST(writes_during_a_checkpoint_leave_room_for_recovery),
+		TEST(full_thin_storage_takes_trims_of_new_pages),
+		TEST(trims_of_unwritten_ranges_do_not_block_those_of_data),
+		TEST(recovery_on_full_thin_storage_finds_provisioned_slots),
+		TEST(recovery_skips_slots_without_space),
+		TEST(opening_provisions_the_slots_of_the_next_directory),
 		TEST(a_summary_follows_the_new_numbers_of_extents),
 		TEST(a_lost_directory_page_makes_blocks_damaged_not_empty),
 		TEST(the_scrub_repairs_a_copy_of_a_placed_page),

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "store/internal.h"
+#include "store/table_pages.h"
 #include "trial.h"
 
 #define ULL unsigned long long
@@ -29,7 +29,9 @@ static uint64_t page_in(struct trial *r, enum zone zone)
 	const struct shard *sh = shard_at(st, (uint32_t)trial_rand(r, MODEL_SHARDS));
 	uint32_t block = MODEL_FIRST + (uint32_t)trial_rand(r, MODEL_BLOCKS);
 	uint32_t ext = sh->page.ext[block / fmt_ext_blocks(sb)];
+	uint32_t page = fmt_page_of(sb, block) % FMT_EXT_PAGES;
 	struct entry e;
+	uint64_t at;
 	uint64_t copy = trial_rand(r, 2), used = st->journal.next_lsn - 1 - st->checkpoint.lsn;
 
 	switch (zone) {
@@ -38,12 +40,8 @@ static uint64_t page_in(struct trial *r, enum zone zone)
 	case SHARD:
 		return sb->shards_at + (copy * sb->shards_max + sh->index) * FMT_PAGE + 1;
 	case TABLE:
-		return !ext ? 0
-			    : sb->table_at + (ext - 1) * (uint64_t)FMT_EXT_BYTES +
-				       (copy * FMT_EXT_PAGES +
-					block % fmt_ext_blocks(sb) / fmt_entries(sb)) *
-					       FMT_PAGE +
-				       1;
+		at = ext ? page_offset(st, ext - 1, page, (uint32_t)copy) : 0;
+		return at ? at + 1 : 0;
 	case JOURNAL:
 		return !used ? 0
 			     : sb->journal_at +

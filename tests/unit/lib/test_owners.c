@@ -26,7 +26,7 @@ static void a_second_user_on_this_host_is_refused(void **state)
 	xbd_close(second);
 }
 
-/* ... and one with a run directory of his own counts as another host. */
+/* ... and one with a run directory of its own counts as another host. */
 static void a_user_on_another_host_fences_the_first(void **state)
 {
 	struct xbd_volume *v = open_volume("v", 0), *second = xbd_new();

@@ -45,6 +45,7 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 		.held = info->flags & XBD_INFO_HELD,
 		.owned = info->flags & XBD_INFO_OWNED,
 		.closed = info->flags & XBD_INFO_CLOSED,
+		.unheard = info->promised > 1 && info->quiet_ms >= info->alive_ms,
 		.has_state = info->flags & XBD_INFO_STATES,
 		.name = info->store,
 		.promised = info->promised,
@@ -198,11 +199,25 @@ static uint32_t patience_ms(const struct copies *c)
 	return c->patience_ms ? c->patience_ms : COPIES_QUIET_MS;
 }
 
+static bool awaits_idle_owner(const struct copy *copy)
+{
+	return copy->unheard && !copy->closed && copy->quiet_ms < COPIES_REST_MS;
+}
+
+bool copies_may_have_idle_owner(const struct copies *c)
+{
+	for (uint32_t k = 0; k < XBD_SLOTS; k++)
+		if (awaits_idle_owner(&c->of[0][k]))
+			return true;
+	return false;
+}
+
 /* Who would still have the volume without being heard? Nobody, if it was closed or that long ago.
  */
 static bool is_free(const struct copies *c, const struct copy *copy)
 {
-	return !copy->held || copy->closed || copy->quiet_ms >= patience_ms(c);
+	return !copy->held || copy->closed ||
+	       (copy->quiet_ms >= patience_ms(c) && !awaits_idle_owner(copy));
 }
 
 static int explain_silence(const struct copies *c, struct cluster *cl, uint32_t shard,

@@ -19,6 +19,7 @@ struct copy {
 	bool held;	      /* the store holds the shard */
 	bool owned;	      /* a host has it open */
 	bool closed;	      /* the last host has closed it */
+	bool unheard;	      /* it had an owner once, and has heard none since the store started */
 	bool has_state;	      /* its node answers STATE */
 	struct xbd_uuid name; /* by which membership records know the store that answered */
 	uint32_t promised, quiet_ms;
@@ -50,6 +51,8 @@ unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slo
  * -ENOTCONN: too few nodes answer; -EOPNOTSUPP: too many run a version that cannot tell.
  */
 int copies_check_free(const struct copies *c, struct cluster *cl);
+/* May an idle host have it open that the stores have not heard since they started? */
+bool copies_may_have_idle_owner(const struct copies *c);
 /* Does any host have it open? One that does nothing is heard every ten seconds, so that one which
  * has died counts for a while. */
 bool copies_are_owned(const struct copies *c);

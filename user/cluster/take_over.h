@@ -8,7 +8,8 @@
 /*
  * 0 if the last owner closed the volume, has been unresponsive for 5 s, or ran on this host. Else,
  * with cl->why: -EBUSY: another host owns it; -XBD_EINUSE: a program on this host does; -EAGAIN:
- * the last owner may still return; -ENOTCONN: too few nodes reply; or a metadata error.
+ * the last owner may still return; -ENOTCONN: too few nodes reply, or they have just started; or a
+ * metadata error.
  */
 int take_over_query(struct cluster *cl, const struct meta_volume *v);
 /*

@@ -71,6 +71,21 @@ static void a_host_that_did_not_close_may_come_back(void **state)
 	copies.patience_ms = 0;
 }
 
+static void restarted_stores_wait_for_an_idle_owner(void **state)
+{
+	copies.patience_ms = 5000;
+	for (unsigned i = 0; i < 3; i++) {
+		copy[0][i].closed = false;
+		copy[0][i].unheard = true;
+		copy[0][i].quiet_ms = 9000;
+	}
+	assert_int_equal(copies_check_free(&copies, &cl), -EAGAIN);
+	assert_true(copies_may_have_idle_owner(&copies));
+	copy[0][0].quiet_ms = copy[0][1].quiet_ms = COPIES_REST_MS;
+	assert_int_equal(copies_check_free(&copies, &cl), 0);
+	copies.patience_ms = 0;
+}
+
 static void only_a_majority_can_say_that_a_volume_is_free(void **state)
 {
 	copy[0][0].says = copy[0][1].says = false;
@@ -129,6 +144,7 @@ int main(void)
 		cmocka_unit_test_setup(disks_declared_lost_have_no_vote, setup),
 		cmocka_unit_test_setup(blank_disks_do_not_make_a_majority, setup),
 		cmocka_unit_test_setup(a_closed_volume_is_free, setup),
+		cmocka_unit_test_setup(restarted_stores_wait_for_an_idle_owner, setup),
 		cmocka_unit_test_setup(a_volume_is_not_free_while_one_store_knows_an_owner, setup),
 		cmocka_unit_test_setup(a_host_that_did_not_close_may_come_back, setup),
 		cmocka_unit_test_setup(only_a_majority_can_say_that_a_volume_is_free, setup),

@@ -52,6 +52,7 @@ is_down() {
 all_gone() {
 	local pid
 	for pid; do
-		[ ! -e "/proc/$pid/exe" ] || return 1
+		# By its state, as the lab decides: a process loses its executable before it has ended.
+		! grep -qs '^State:[[:space:]]*[^Z[:space:]]' "/proc/$pid/status" || return 1
 	done
 }

@@ -58,12 +58,15 @@ static void take_refusal(struct co_shard *sh, uint8_t slot, uint8_t status)
 	}
 }
 
-/* False = it makes no sense, or is for another slot. */
+/* False = it makes no sense, or is for another slot or owner. */
 static bool take_state(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
 	struct xbd_state *st = &sh->replica[slot].identity.promised;
 
 	memcpy(st, m->body, sizeof(*st));
+	/* addresses are not signed: another owner's PROMISE may have been replayed from ours */
+	if (!uuid_equal(&st->owner, &sh->co->cfg.owner) && XBD_RULE(A10_OWNER))
+		return false;
 	return st->nlin <= XBD_LINEAGE_MAX && st->nhist <= XBD_HISTORY_MAX &&
 	       st->rec.n <= XBD_REPLICAS_MAX && !has_other_slot(sh, st, slot);
 }

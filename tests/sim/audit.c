@@ -276,8 +276,8 @@ const char *audit_converged(struct sim *s, struct host *h)
 		if (s->host[i].disk && !replica_idle(s->host[i].rep))
 			return "a replica has operations";
 	}
-	if (s->opt.n > 2 && damaged(s))
+	why = ondisk_audit(s); /* first: the search for damage may start to read a table page */
+	if (!why && s->opt.n > 2 && damaged(s))
 		return "a damaged block is not repaired";
-	why = ondisk_audit(s);
 	return why ? why : tables_equal(s);
 }

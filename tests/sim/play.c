@@ -169,6 +169,7 @@ void play_config(const struct play *p, struct co_shard_config *cfg)
 	cfg->joining = p->joining;
 	cfg->leaving = p->leaving;
 	cfg->lost = p->lost;
+	cfg->raises_gen = p->lost;
 }
 
 /* No slot is free for the new store. */
@@ -194,6 +195,7 @@ static void drop_shard(struct play *p)
 static void give_up(struct play *p)
 {
 	p->lost = (uint8_t)p->a.hosts[0];
+	p->s->rec.gen += p->lost != 0;
 }
 
 static bool has_left(struct play *p)

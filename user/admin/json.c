@@ -269,6 +269,7 @@ json_t *admin_json_shard(const struct co_shard_status *s,
 	add_number(o, "w", s->w);
 	add_number(o, "wanted", s->wanted);
 	json_object_set_new(o, "old_copy", json_boolean(s->old_copy));
+	json_object_set_new(o, "superseded", json_boolean(s->superseded));
 	add_number(o, "inflight", s->inflight);
 	for (unsigned i = 0; i < XBD_SLOTS; i++)
 		if (s->replica[i].state != CO_REPLICA_NONE)

@@ -25,6 +25,7 @@ static const char *const event_names[CO_EVENT_END] = {
 	[CO_EVENT_MOVED] = "replica-moved",
 	[CO_EVENT_OWNED] = "owned",
 	[CO_EVENT_WRITES_MISSING] = "writes-missing",
+	[CO_EVENT_SUPERSEDED] = "superseded",
 };
 
 /* The replica in a shard's slot; its node is XBD_SLOT_NONE if there is none. Moves change it. */
@@ -211,6 +212,12 @@ void client_log_event(struct client *c, enum co_event what, uint32_t shard, uint
 			"shard %u: the stores that answer lack writes acknowledged up to epoch "
 			"%llu, so one is a clone or an old copy; requests wait for the original",
 			shard, n);
+		break;
+	case CO_EVENT_SUPERSEDED:
+		client_warn(c,
+			    "shard %u: the disks that answer lack what was written since \"xbd "
+			    "export --lost\"; requests wait for the other nodes",
+			    shard);
 		break;
 	case CO_EVENT_RESUMED:
 		client_info(c, "shard %u: resumed", shard);

@@ -15,6 +15,7 @@
  *   look_up, reconcile, holdings      a volume's record against what the stores hold
  *   move_export                       the part of a move that the volume's export does
  *   take_over                         whether a volume can be opened without fencing its owner
+ *   lost                              disks that are declared lost
  *   copies                            what the nodes say of the copies of a volume
  *   plan                              which nodes get the shards of a volume
  *   shards                            making and dropping shards on their nodes

@@ -63,7 +63,7 @@ static void take_state(struct copies *c, const struct question *q, const struct 
 	    !uuid_equal(&rec->volume, &c->v->uuid))
 		return;
 	c->of[q->shard][q->slot].name = call->state.store;
-	if (rec->bal > c->record[q->shard].bal)
+	if (!c->record[q->shard].n || rec_is_newer(rec, &c->record[q->shard]))
 		c->record[q->shard] = *rec;
 }
 
@@ -176,6 +176,17 @@ static bool is_voter(const struct xbd_record *rec, const struct copy *copy)
 	return uuid_equal(&rec->witness, &copy->name);
 }
 
+bool copies_are_superseded(const struct copies *c, uint32_t shard)
+{
+	const struct xbd_record *rec = &c->record[shard];
+	unsigned here = 0;
+
+	for (uint32_t k = 0; k < XBD_SLOTS; k++)
+		here += c->of[shard][k].held && is_voter(rec, &c->of[shard][k]);
+	return rec_gen_is_older(rec->gen, c->v->gen) &&
+	       here < rec->n + (unsigned)rec_has_witness(rec);
+}
+
 unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slots)
 {
 	const struct xbd_record *rec = &c->record[shard];
@@ -251,6 +262,10 @@ static int check_majority(const struct copies *c, struct cluster *cl, uint32_t s
 		say += copy->here && copy->says;
 		free += copy->here && copy->says && is_free(c, copy);
 	}
+	if (copies_are_superseded(c, shard))
+		return cluster_fail(cl, -ENOTCONN,
+				    "volume %s cannot be opened: " COPIES_WHY_SUPERSEDED,
+				    c->v->name);
 	if (say <= votes / 2)
 		return explain_silence(c, cl, shard, here, votes);
 	if (free > votes / 2)

@@ -40,6 +40,11 @@ int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
 	       const struct meta_volume *v);
 void copies_free(struct copies *c);
 
+/* Disks were declared lost, and none of the stores that answer has been opened since. */
+bool copies_are_superseded(const struct copies *c, uint32_t shard);
+#define COPIES_WHY_SUPERSEDED                                                                      \
+	"the disks that answer lack what was written since \"xbd export --lost\". Bring back the " \
+	"other nodes, or declare those lost too; see \"A lost disk\" in xbd(7)"
 /*
  * Returns the number of votes of a shard; *slots: the replicas that have one. The stores' record
  * decides, if it is known: the metadata also lists disks that were declared lost or are blank.

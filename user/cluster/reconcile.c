@@ -39,7 +39,7 @@ static void find_groups(struct work *w, const struct holdings *all)
 			*g = (struct group){.first = h, .rec = &h->rec};
 		}
 		g->end = h + 1;
-		if (h->rec.bal > g->rec->bal)
+		if (rec_is_newer(&h->rec, g->rec))
 			g->rec = &h->rec;
 	}
 }

@@ -224,11 +224,16 @@ void cluster_warn_step(json_t *warnings, const struct balance_step *s)
 			    n, n == 1 ? "y" : "ies", s->from->name, s->to->name);
 }
 
-void cluster_warn_unreachable(json_t *warnings, const struct meta_volume *v)
+void cluster_warn_unreachable(json_t *warnings, const struct copies *copies)
 {
-	struct about a = about_volume(warnings, v);
+	struct about a = about_volume(warnings, copies->v);
 
 	a.level = HEALTH_DOWN;
+	for (uint32_t i = 0; i < copies->v->nshards; i++)
+		if (copies_are_superseded(copies, i)) {
+			add_warning(&a, "nobody can open it: " COPIES_WHY_SUPERSEDED);
+			return;
+		}
 	add_warning(&a,
 		    "no majority of its copies answers this host: requests wait, and nobody can "
 		    "open it, until more of its nodes are back");

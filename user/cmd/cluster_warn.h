@@ -18,7 +18,7 @@ void cluster_warn_copies(json_t *warnings, const struct nodes *nodes, const stru
 void cluster_warn_records(json_t *warnings, const char *why);
 /* This host's certificates for etcd expire soon, have expired or are invalid. */
 void cluster_warn_etcd_certificates(json_t *warnings, const struct conf_etcd *etcd);
-void cluster_warn_unreachable(json_t *warnings, const struct meta_volume *v);
+void cluster_warn_unreachable(json_t *warnings, const struct copies *copies);
 /* Whether the stores of v are nearly full; the nodes were asked. */
 void cluster_warn_full(const struct cli *c, const struct nodes *nodes, const struct meta_volume *v,
 		       json_t *warnings);

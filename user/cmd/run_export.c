@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "client/plan.h"
 #include "cluster/look_up.h"
+#include "cluster/lost.h"
 #include "cluster/nodes.h"
 #include "cmd/cli.h"
 #include "cmd/export_wait.h"
@@ -56,6 +57,23 @@ static int mark_nodes_lost(struct cli *c, struct client_plan *p, const struct no
 	return 0;
 }
 
+static int begin_generation(struct cli *c, struct client_plan *p, const struct nodes *nodes)
+{
+	struct copies copies;
+	uint64_t gen = 0;
+	int err = copies_ask(&copies, &c->cluster, nodes, &p->v);
+
+	if (!err)
+		err = lost_raise_generation(&c->cluster, &copies, &gen);
+	for (uint32_t i = 0; !err && i < p->v.nshards; i++) {
+		p->shards[i].rec.gen = gen;
+		p->shards[i].raises_gen = true;
+		p->shards[i].after = lost_choose_epoch(&copies, i, p->shards[i].lost);
+	}
+	copies_free(&copies);
+	return cli_result(c, err);
+}
+
 static int mark_lost(struct cli *c, struct client_plan *p)
 {
 	const char *list = cmd_opt(&c->line, "lost");
@@ -68,6 +86,8 @@ static int mark_lost(struct cli *c, struct client_plan *p)
 	if (err)
 		return err;
 	err = mark_nodes_lost(c, p, &nodes, list);
+	if (!err)
+		err = begin_generation(c, p, &nodes);
 	nodes_free(&nodes);
 	return err;
 }

@@ -31,7 +31,7 @@ static void count_shard(const struct copies *c, uint32_t shard, struct copy_coun
 	}
 	n->room = n->wanted; /* cluster_warn_full() tells of those that have none */
 	n->up += c->of[shard][XBD_SLOT_WITNESS].here;
-	n->served = voting > n->votes / 2;
+	n->served = voting > n->votes / 2 && !copies_are_superseded(c, shard);
 }
 
 /* {"name","size","replicas","state","health","copies"}: copies of the shard that is worst off. */
@@ -112,7 +112,7 @@ json_t *survey_volume(struct cli *c, const struct nodes *nodes, const struct met
 		cluster_warn_copies(warnings, nodes, &copies,
 				    health_find(daemon_text(o, "health")));
 		if (!strcmp(daemon_text(o, "state"), "unreachable"))
-			cluster_warn_unreachable(warnings, v);
+			cluster_warn_unreachable(warnings, &copies);
 	}
 	copies_free(&copies);
 	return o;

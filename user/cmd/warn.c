@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/copies.h"
 #include "cluster/daemons.h"
 #include "cluster/health.h"
 #include "cmd/cause.h"
@@ -78,14 +79,14 @@ int warn_badness(const char *state)
 	return find_rank(order, state);
 }
 
-static bool waits_for_original(const json_t *answer)
+static bool has_shard_with(const json_t *answer, const char *flag)
 {
 	const json_t *shard;
 	size_t i;
 
 	json_array_foreach(json_object_get(answer, "shards"), i, shard)
 	{
-		if (daemon_true(shard, "old_copy"))
+		if (daemon_true(shard, flag))
 			return true;
 	}
 	return false;
@@ -100,7 +101,9 @@ static void check_phase(struct warn *w, const json_t *answer)
 	if (!strcmp(p, "dead"))
 		add_warning(w, "another host has taken over this volume: this export serves "
 			       "nothing any more; stop it, or restart it to take the volume back");
-	else if (waits_for_original(answer))
+	else if (has_shard_with(answer, "superseded"))
+		add_warning(w, "requests wait: " COPIES_WHY_SUPERSEDED);
+	else if (has_shard_with(answer, "old_copy"))
 		add_warning(w, "requests wait: a store is a clone or an old copy, and lacks "
 			       "acknowledged writes. Stop it and bring back the original (\"xbd "
 			       "node add NAME ADDRESS\" if the address differs) or the other "

@@ -76,6 +76,8 @@ enum co_event {
 	CO_EVENT_OWNED,
 	/* The stores that answer lack acknowledged writes: I/O waits; arg: the last served epoch */
 	CO_EVENT_WRITES_MISSING,
+	/* Only disks from before a declaration of loss answer: I/O waits. */
+	CO_EVENT_SUPERSEDED,
 	CO_EVENT_END
 };
 
@@ -99,6 +101,7 @@ struct co_shard_config {
 	uint8_t leaving; /* slots of the members that they replace, as many */
 	uint8_t lost;	 /* slots whose disks are lost for good: open without them, though what only
 			  * they hold is lost, too */
+	bool raises_gen; /* rec.gen is new: the stores have the one before */
 	uint32_t after;	 /* highest epoch promised so far, if that is known; else 0 */
 };
 
@@ -209,8 +212,9 @@ struct co_shard_status {
 	uint32_t served_epoch; /* the last one in which it served; 0 = none */
 	enum co_shard_phase phase;
 	uint8_t n, w;
-	uint8_t wanted; /* replicas; more than n after disks were declared lost */
-	bool old_copy;	/* it cannot open because a store is a clone or an old copy */
+	uint8_t wanted;	 /* replicas; more than n after disks were declared lost */
+	bool old_copy;	 /* it cannot open because a store is a clone or an old copy */
+	bool superseded; /* ... or because only disks from before a declaration of loss answer */
 	uint64_t inflight;
 	struct co_replica_status replica[XBD_SLOTS];
 };

@@ -95,6 +95,7 @@ int co_create_shard(struct co *co, uint32_t index, const struct co_shard_config 
 	sh->members.joining = sh->members.planned = cfg->joining;
 	sh->members.leaving = cfg->leaving;
 	sh->members.lost = cfg->lost;
+	sh->recovery.least_gen = cfg->rec.gen - cfg->raises_gen;
 	sh->phase = CO_DEAD;
 	sh->seen_epoch = cfg->rec.epoch ? cfg->rec.epoch : 1;
 	if (cfg->after > sh->seen_epoch)

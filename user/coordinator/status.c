@@ -74,6 +74,7 @@ bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status
 		.w = sh->record.w ? sh->record.w : sh->catalogue.w,
 		.wanted = sh->catalogue.n,
 		.old_copy = waits_for_original(sh),
+		.superseded = sh->recovery.superseded && sh->phase == CO_OPENING,
 		.inflight = sh->writes.count,
 	};
 	for (uint8_t i = 0; i < XBD_SLOTS; i++)

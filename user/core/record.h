@@ -38,6 +38,18 @@ static inline uint64_t rec_volume_tag(const struct xbd_uuid *volume)
 	return tag;
 }
 
+/* A volume's generation starts at random, and counts how often disks were declared lost. */
+static inline bool rec_gen_is_older(uint64_t gen, uint64_t than)
+{
+	return than - gen - 1 < UINT32_MAX;
+}
+
+static inline bool rec_is_newer(const struct xbd_record *r, const struct xbd_record *than)
+{
+	return rec_gen_is_older(than->gen, r->gen) ||
+	       (!rec_gen_is_older(r->gen, than->gen) && r->bal > than->bal);
+}
+
 /* Do `used` and `marks` count? */
 static inline bool rec_knows_extent(const struct xbd_record *r)
 {

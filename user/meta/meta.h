@@ -83,7 +83,7 @@ struct meta_volume {
 	uint64_t version;
 	char name[XBD_NAME_MAX + 1];
 	struct xbd_uuid uuid;
-	uint64_t gen;	       /* random generation, same in all its shards' records */
+	uint64_t gen;	       /* generation: random, + 1 whenever disks are declared lost */
 	uint64_t size;	       /* bytes */
 	uint32_t shard_blocks; /* blocks per shard, all but the last */
 	uint32_t replicas;
@@ -153,7 +153,7 @@ int meta_node_list(struct meta *m, struct meta_node **out, size_t *count);
 int meta_volume_get(struct meta *m, const char *name, struct meta_volume *v);
 /* The place of a host among the standbys; -1 = it is not named. */
 int meta_standby_find(const struct meta_standbys *s, const char *host);
-/* Differs if the size, the members or the standbys do. Never 0. */
+/* Differs if the size, the generation, the members or the standbys do. Never 0. */
 uint32_t meta_volume_digest(const struct meta_volume *v);
 /* Only the version of its record, which is cheaper. */
 int meta_volume_version(struct meta *m, const char *name, uint64_t *version);

@@ -24,6 +24,7 @@ uint32_t meta_volume_digest(const struct meta_volume *v)
 	uint32_t sum = crc32c(0, &v->uuid, sizeof(v->uuid));
 
 	sum = add_member(crc32c(sum, &v->size, sizeof(v->size)), &v->witness);
+	sum = crc32c(sum, &v->gen, sizeof(v->gen));
 	for (uint32_t i = 0; i < v->standbys.n; i++)
 		sum = crc32c(sum, v->standbys.host[i], strlen(v->standbys.host[i]) + 1);
 	for (uint32_t i = 0; i < v->nshards; i++) {

@@ -4,7 +4,7 @@ test('export-line',
         include_directories: inc, dependencies: [config, dep_cmocka]),
     suite: 'unit')
 foreach name : ['start_serve_stop', 'loopback', 'full_store', 'map_costs_what_there_is', 'replicas_move', 'thin_store', 'volumes_are_looked_after',
-    'status_tells_all', 'clones_are_refused', 'lost_disks_have_no_vote']
+    'status_tells_all', 'clones_are_refused', 'lost_disks_have_no_vote', 'lost_disks_that_return_open_nothing']
     test('export-' + name, find_program(name), args: [xbd, xbdd], suite: 'unit', timeout: 120)
 endforeach
 test('export-tls_files', find_program('tls_files'), args: [xbd, xbdd], suite: 'unit', timeout: 120)

@@ -101,6 +101,8 @@ void co_record_make(struct co_shard *sh)
 
 	XBD_ASSERT(sh->phase == CO_RESOLVING);
 	rec.bal = rec.epoch = sh->epoch;
+	if (rec_gen_is_older(rec.gen, sh->catalogue.gen))
+		rec.gen = sh->catalogue.gen;
 	rec.table_no = sh->catalogue.table_no;
 	rec.mode = sh->catalogue.mode;
 	rec.min_copies = sh->catalogue.min_copies;

@@ -48,6 +48,7 @@ static void begin_to_serve(struct co_shard *sh)
 		sh->co->owned_at = sh->co->now;
 	rc->served = true;
 	rc->served_epoch = sh->epoch;
+	rc->least_gen = sh->record.gen;
 	/* Old and new members have agreed: from the next epoch on the new ones are enough. */
 	rc->agreed = sh->record.bal;
 	co_member_note_served(sh);

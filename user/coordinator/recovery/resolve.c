@@ -9,7 +9,7 @@
 #include "coordinator/state/effects.h"
 #include "coordinator/state/slots.h"
 
-/* The records in the promises, highest ballot first. */
+/* The records in the promises, newest first. */
 static unsigned sort_records(const struct co_shard *sh, uint8_t here, struct xbd_record *out)
 {
 	unsigned n = 0;
@@ -21,7 +21,7 @@ static unsigned sort_records(const struct co_shard *sh, uint8_t here, struct xbd
 
 		if (!(here >> i & 1) || id->old_copy || rec->n == 0)
 			continue;
-		for (at = n++; at > 0 && out[at - 1].bal < rec->bal; at--)
+		for (at = n++; at > 0 && rec_is_newer(rec, &out[at - 1]); at--)
 			out[at] = out[at - 1];
 		out[at] = *rec;
 		co_member_strike_lost(sh, &out[at]);
@@ -32,6 +32,31 @@ static unsigned sort_records(const struct co_shard *sh, uint8_t here, struct xbd
 static uint32_t synced_epoch(const struct co_shard *sh, uint8_t slot)
 {
 	return sh->replica[slot].identity.promised.synced;
+}
+
+/* Disks were declared lost after this record. A member that is missing may have served since. */
+static bool is_superseded(const struct co_shard *sh, const struct xbd_record *rec, uint8_t here)
+{
+	uint8_t members = rec_slots(rec) | (uint8_t)(rec_has_witness(rec) << XBD_SLOT_WITNESS);
+
+	if (!rec_gen_is_older(rec->gen, sh->recovery.least_gen) || !XBD_RULE(A20_GENERATION))
+		return false;
+	for (uint8_t i = 0; i < XBD_SLOTS; i++)
+		if ((members >> i & 1) &&
+		    (!(here >> i & 1) || !co_is_member(sh, rec->member, &rec->witness, i)))
+			return true;
+	return false;
+}
+
+static void note_superseded(struct co_shard *sh)
+{
+	struct xbd_record recs[XBD_SLOTS];
+	uint8_t here = co_slots_promised(sh);
+	bool is = sort_records(sh, here, recs) && is_superseded(sh, &recs[0], here);
+
+	if (is && !sh->recovery.superseded)
+		co_report(sh, CO_EVENT_SUPERSEDED, XBD_SLOT_NONE, 0);
+	sh->recovery.superseded = is;
 }
 
 /* The record to resolve from with these promises. False = wait for more. */
@@ -45,7 +70,8 @@ static bool choose_record(const struct co_shard *sh, uint8_t here, struct xbd_re
 		unsigned in_d = 0;
 		uint32_t newest = 0;
 
-		if (!co_has_majority(sh, q, here) || !co_has_base_majority(sh, q, here))
+		if (!co_has_majority(sh, q, here) || !co_has_base_majority(sh, q, here) ||
+		    is_superseded(sh, q, here))
 			return false;
 		for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
 			if (!((q->d_mask & here) >> i & 1) ||
@@ -240,6 +266,7 @@ bool co_resolve(struct co_shard *sh)
 	uint8_t here = choose_promises(sh), voters;
 	uint32_t newest;
 
+	note_superseded(sh);
 	if (!choose_record(sh, here, &rc->from) || co_resolve_finds_larger(sh))
 		return false;
 	newest = find_newest_epoch(sh, &rc->from, here);

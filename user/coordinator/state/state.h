@@ -229,8 +229,10 @@ struct co_recovery {
 	uint32_t newest;       /* highest synced epoch among those resolved from: voters have it */
 	uint32_t agreed; /* ballot of our last record that majorities of old and new members have */
 	bool served;	 /* at least once */
-	uint8_t accepted;  /* slots that have the record, and the starts as they are now */
-	uint8_t restarted; /* slots whose nodes started again since they promised this epoch */
+	bool superseded; /* the best record among the promises is older than `least_gen` */
+	uint64_t least_gen; /* a record of an older generation needs all its members */
+	uint8_t accepted;   /* slots that have the record, and the starts as they are now */
+	uint8_t restarted;  /* slots whose nodes started again since they promised this epoch */
 	struct xbd_seen seen[XBD_PEERS_SEEN]; /* last starts, which the members shall remember */
 	uint64_t reported[XBD_SLOTS];	      /* old copies, by their start */
 	uint64_t seen_request; /* answers to earlier ACCEPTs are about another table */

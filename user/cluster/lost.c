@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "cluster/lost.h"
+
+#include "base/error.h"
+#include "core/epochs.h"
+#include "core/record.h"
+
+/* The lost disks may have served epochs that no survivor saw. Their versions must not be reused. */
+#define EPOCHS_SKIPPED 4096u
+#define PUT_TRIES      5
+
+static int put_generation(struct cluster *cl, const struct meta_volume *volume, uint64_t gen)
+{
+	struct meta_volume v;
+	int err = meta_volume_get(cl->meta, volume->name, &v);
+
+	if (err)
+		return err;
+	if (uuid_equal(&v.uuid, &volume->uuid) && rec_gen_is_older(v.gen, gen)) {
+		v.gen = gen;
+		err = meta_volume_put(cl->meta, &v);
+	}
+	meta_volume_free(&v);
+	return err;
+}
+
+int lost_raise_generation(struct cluster *cl, const struct copies *copies, uint64_t *gen)
+{
+	const struct meta_volume *v = copies->v;
+	int err;
+
+	*gen = v->gen;
+	for (uint32_t i = 0; i < v->nshards; i++)
+		if (copies->record[i].n && rec_gen_is_older(*gen, copies->record[i].gen))
+			*gen = copies->record[i].gen;
+	++*gen;
+	cluster_close(cl); /* it may be a read-only snapshot */
+	err = cluster_open(cl, false);
+	for (int tries = 1; !err; tries++) {
+		err = put_generation(cl, v, *gen);
+		if (!err)
+			return 0;
+		if ((err == -XBD_ESTALE || err == META_EUNSURE) && tries < PUT_TRIES)
+			err = 0;
+		else
+			cluster_fail_meta(cl, err);
+	}
+	if (err != META_EUNREACHABLE && err != -EACCES && err != -EROFS)
+		return err;
+	cluster_note(cl,
+		     "%s: the metadata does not record the lost disks. Format them before they "
+		     "run again, or repeat --lost when the metadata can be written",
+		     cl->why);
+	return 0;
+}
+
+uint32_t lost_choose_epoch(const struct copies *copies, uint32_t shard, uint8_t slots)
+{
+	const struct xbd_record *rec = &copies->record[shard];
+	uint32_t after = copies_epoch(copies, shard) + EPOCHS_SKIPPED;
+
+	if (rec->n) /* a repeated --lost skips nothing */
+		slots &= rec_slots(rec) | (unsigned)rec_has_witness(rec) << XBD_SLOT_WITNESS;
+	for (unsigned k = 0; k < XBD_SLOTS; k++)
+		if ((slots >> k & 1) && !copies->of[shard][k].held && after < EPOCH_READ_ONLY)
+			return after;
+	return 0;
+}

@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Flows that always have data, on one simulated link with a rate, a buffer and a delay. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "core/congestion.h"
+
+#define US	1000ull
+#define MS	(1000 * US)
+#define KIB	1024u
+#define PACKET	1024u
+#define FLOWS	9u
+#define FLYING	(1u << 16)
+#define STEP_NS (20 * US)
+
+enum kind { NONE, XBD, BACKGROUND, RENO };
+
+struct flow {
+	enum kind kind;
+	uint64_t start_ns;
+	struct congestion c;
+	double reno_window; /* bytes */
+	uint64_t reno_in_flight, reno_cut_at;
+	uint64_t delivered;
+};
+
+struct packet {
+	uint64_t sent_at, known_at;
+	struct flow *flow;
+	bool lost;
+};
+
+struct link {
+	uint64_t mbit, buffer, rtt_ns, held_ns, seconds;
+	unsigned loss; /* of 1000 */
+	struct flow flow[FLOWS];
+	/* In the second half of the run: */
+	uint64_t packets, drops, longest_queue_ns;
+
+	uint64_t now, free_at, random;
+	struct packet *flying;
+	uint32_t first, end;
+};
+
+static bool is_measured(const struct link *l)
+{
+	return l->now >= l->seconds * 500 * MS;
+}
+
+static uint64_t wire_ns(const struct link *l, uint64_t bytes)
+{
+	return bytes * 8000 / l->mbit;
+}
+
+static uint32_t draw(struct link *l, uint32_t below)
+{
+	l->random = l->random * 6364136223846793005ull + 1442695040888963407ull;
+	return (uint32_t)(l->random >> 33) % below;
+}
+
+static uint64_t queue_now_ns(const struct link *l)
+{
+	return l->free_at > l->now ? l->free_at - l->now : 0;
+}
+
+static void send_packet(struct link *l, struct flow *f)
+{
+	uint64_t queue_ns = queue_now_ns(l);
+	bool dropped = queue_ns > wire_ns(l, l->buffer);
+
+	if (!dropped)
+		l->free_at = l->now + queue_ns + wire_ns(l, PACKET);
+	assert_true(l->end - l->first < FLYING);
+	l->flying[l->end++ % FLYING] = (struct packet){l->now, l->free_at + l->rtt_ns + l->held_ns,
+						       f, dropped || draw(l, 1000) < l->loss};
+	if (!is_measured(l))
+		return;
+	l->packets++;
+	l->drops += dropped;
+	if (queue_ns > l->longest_queue_ns)
+		l->longest_queue_ns = queue_ns;
+}
+
+static void send_data(struct link *l, struct flow *f)
+{
+	uint32_t burst;
+
+	if (f->kind == RENO) {
+		for (; (double)f->reno_in_flight < f->reno_window; f->reno_in_flight += PACKET)
+			send_packet(l, f);
+		return;
+	}
+	if (!f->c.rtt_ns) /* the first lease */
+		congestion_sample(&f->c, l->now, queue_now_ns(l) + l->rtt_ns, 0);
+	while (burst = congestion_burst(&f->c), congestion_send_at(&f->c, burst, 0) <= l->now) {
+		congestion_sent(&f->c, l->now, burst);
+		for (; burst; burst -= PACKET)
+			send_packet(l, f);
+	}
+}
+
+static void answer_reno(const struct link *l, struct flow *f, const struct packet *p)
+{
+	f->reno_in_flight -= PACKET;
+	if (!p->lost) {
+		f->reno_window += f->reno_cut_at ? 1460.0 * PACKET / f->reno_window : PACKET;
+	} else if (p->sent_at >= f->reno_cut_at) {
+		f->reno_window = f->reno_window / 2 + PACKET;
+		f->reno_cut_at = l->now;
+	}
+}
+
+static void answer(struct link *l, const struct packet *p)
+{
+	struct flow *f = p->flow;
+
+	if (!p->lost && is_measured(l))
+		f->delivered += PACKET;
+	if (f->kind == RENO) {
+		answer_reno(l, f, p);
+	} else if (p->lost) {
+		congestion_forget(&f->c, PACKET);
+		congestion_lost(&f->c, l->now, PACKET, p->sent_at);
+	} else {
+		congestion_sample(&f->c, l->now, l->now - p->sent_at, l->held_ns);
+		congestion_acked(&f->c, l->now, PACKET);
+	}
+}
+
+static void run(struct link *l)
+{
+	l->flying = calloc(FLYING, sizeof(*l->flying));
+	assert_non_null(l->flying);
+	for (struct flow *f = l->flow; f < l->flow + FLOWS; f++) {
+		congestion_init(&f->c, f->kind == BACKGROUND ? CONGESTION_BACKGROUND
+							     : CONGESTION_FOREGROUND);
+		f->reno_window = 10 * PACKET;
+	}
+	for (l->now = 1; l->now < l->seconds * 1000 * MS; l->now += STEP_NS) {
+		unsigned first = draw(l, FLOWS);
+
+		while (l->first != l->end && l->flying[l->first % FLYING].known_at <= l->now)
+			answer(l, &l->flying[l->first++ % FLYING]);
+		for (unsigned i = 0; i < FLOWS; i++) {
+			struct flow *f = &l->flow[(first + i) % FLOWS];
+
+			if (f->kind != NONE && l->now >= f->start_ns)
+				send_data(l, f);
+		}
+	}
+	free(l->flying);
+}
+
+/* Percent of the link. */
+static uint64_t share(const struct link *l, unsigned flow)
+{
+	return wire_ns(l, l->flow[flow].delivered) * 100 / (l->seconds * 500 * MS);
+}
+
+static uint64_t dropped_permille(const struct link *l)
+{
+	return l->drops * 1000 / l->packets;
+}
+
+static void one_flow_fills_any_link(void **state)
+{
+	const struct link links[] = {
+		{.mbit = 1000, .buffer = 512 * KIB, .rtt_ns = 200 * US, .seconds = 2},
+		{.mbit = 1000, .buffer = 48 * KIB, .rtt_ns = 200 * US, .seconds = 2},
+		{.mbit = 1000, .buffer = 512 * KIB, .rtt_ns = 200 * US, .seconds = 2, .loss = 1},
+		{.mbit = 1000, .buffer = 512 * KIB, .rtt_ns = 30 * MS, .seconds = 10},
+		{.mbit = 10, .buffer = 32 * KIB, .rtt_ns = 1 * MS, .seconds = 10},
+	};
+
+	for (size_t i = 0; i < sizeof(links) / sizeof(*links); i++) {
+		struct link l = links[i];
+
+		l.flow[0].kind = XBD;
+		run(&l);
+		assert_in_range(share(&l, 0), 85, 100);
+		assert_in_range(dropped_permille(&l), 0, 20);
+	}
+}
+
+static void a_slow_disk_is_not_a_full_link(void **state)
+{
+	struct link l = {.mbit = 1000,
+			 .buffer = 512 * KIB,
+			 .rtt_ns = 200 * US,
+			 .held_ns = 80 * MS,
+			 .seconds = 10,
+			 .flow = {{XBD}}};
+
+	run(&l);
+	assert_in_range(share(&l, 0), 75, 100);
+}
+
+static void a_deep_buffer_is_not_filled(void **state)
+{
+	struct link l = {.mbit = 10,
+			 .buffer = 1500 * KIB,
+			 .rtt_ns = 1 * MS,
+			 .seconds = 20,
+			 .flow = {{XBD}, {XBD, 1000 * MS}, {XBD, 2000 * MS}}};
+
+	run(&l);
+	assert_in_range(l.longest_queue_ns, 0, 250 * MS);
+}
+
+static void eight_flows_share_a_link(void **state)
+{
+	for (uint64_t buffer = 128 * KIB; buffer <= 2048 * KIB; buffer *= 4) {
+		struct link l = {.mbit = 1000, .buffer = buffer, .rtt_ns = 200 * US, .seconds = 8};
+		uint64_t sum = 0;
+
+		for (unsigned i = 0; i < 8; i++)
+			l.flow[i] = (struct flow){.kind = XBD, .start_ns = 100 * MS * i};
+		run(&l);
+		for (unsigned i = 0; i < 8; i++) {
+			assert_in_range(share(&l, i), 7, 25);
+			sum += share(&l, i);
+		}
+		assert_in_range(sum, 90, 100);
+	}
+}
+
+static void tcp_and_xbd_leave_each_other_room(void **state)
+{
+	/* The second buffer holds more than the delay target. */
+	for (uint64_t buffer = 256 * KIB; buffer <= 1024 * KIB; buffer *= 4)
+		for (unsigned late = 0; late < 2; late++) {
+			struct link l = {.mbit = 100,
+					 .buffer = buffer,
+					 .rtt_ns = 200 * US,
+					 .seconds = 60,
+					 .flow = {{XBD}, {RENO}}};
+
+			l.flow[late].start_ns = 2000 * MS;
+			run(&l);
+			assert_in_range(share(&l, 0), 10, 75);
+			assert_in_range(share(&l, 1), 25, 90);
+			assert_in_range(dropped_permille(&l), 0, 20);
+		}
+}
+
+static void background_takes_what_is_left(void **state)
+{
+	struct link alone = {.mbit = 1000,
+			     .buffer = 1024 * KIB,
+			     .rtt_ns = 30 * MS,
+			     .seconds = 10,
+			     .flow = {{BACKGROUND}}};
+	struct link shared = {.mbit = 1000,
+			      .buffer = 1024 * KIB,
+			      .rtt_ns = 200 * US,
+			      .seconds = 4,
+			      .flow = {{BACKGROUND}, {XBD, 500 * MS}}};
+
+	run(&alone);
+	assert_in_range(share(&alone, 0), 75, 100);
+	run(&shared);
+	assert_in_range(share(&shared, 0), 0, 10);
+	assert_true(shared.flow[0].delivered > 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(one_flow_fills_any_link),
+		cmocka_unit_test(a_slow_disk_is_not_a_full_link),
+		cmocka_unit_test(a_deep_buffer_is_not_filled),
+		cmocka_unit_test(eight_flows_share_a_link),
+		cmocka_unit_test(tcp_and_xbd_leave_each_other_room),
+		cmocka_unit_test(background_takes_what_is_left),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

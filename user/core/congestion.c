@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "core/congestion.h"
+
+#include "base/assert.h"
+#include "proto/wire.h"
+
+#define NS_MS	     1000000ull
+#define BLOCK	     ((uint64_t)XBD_BLOCK_SIZE)
+#define WINDOW_MIN   (2 * BLOCK)
+#define WINDOW_START (32 * BLOCK)
+#define WINDOW_MAX   (1ull << 30)
+#define STEP	     2048u	   /* increase per round trip: about TCP's share */
+#define QUEUE_NS     (2 * NS_MS)   /* shorter delays are scheduling noise */
+#define TARGET_NS    (50 * NS_MS)  /* above what switches buffer: there, loss decides */
+#define DELAY_MAX_NS (200 * NS_MS) /* well below the silence after which a node is down */
+#define ROUND_MIN_NS (1 * NS_MS)
+#define LOSS_ONE_IN  100u
+#define LOSS_BUDGET  (8 * BLOCK * LOSS_ONE_IN)
+
+static uint64_t lesser(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static uint64_t greater(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+static uint64_t default_target_ns(const struct congestion *c)
+{
+	return c->background ? QUEUE_NS : TARGET_NS;
+}
+
+void congestion_restart(struct congestion *c)
+{
+	*c = (struct congestion){
+		.window = WINDOW_START,
+		.in_flight = c->in_flight,
+		.progress_at = c->progress_at,
+		.loss_budget = LOSS_BUDGET,
+		.base_ns = UINT64_MAX,
+		.round_rtt_ns = UINT64_MAX,
+		.round_queue_ns = UINT64_MAX,
+		.target_ns = default_target_ns(c),
+		.background = c->background,
+	};
+}
+
+void congestion_init(struct congestion *c, enum congestion_class class)
+{
+	*c = (struct congestion){.background = class == CONGESTION_BACKGROUND};
+	congestion_restart(c);
+}
+
+uint32_t congestion_burst(const struct congestion *c)
+{
+	/* Bursts into a full buffer would lose more often than the smooth flows beside them. */
+	uint64_t blocks = c->window / (!c->cut_at ? 1 : congestion_has_queue(c) ? 16 : 4) / BLOCK;
+
+	return (uint32_t)(lesser(greater(blocks, 1), XBD_OP_BLOCKS) * BLOCK);
+}
+
+uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes, uint32_t extra)
+{
+	return c->in_flight && c->in_flight + bytes > c->window + extra ? UINT64_MAX : c->send_at;
+}
+
+void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes)
+{
+	if (!c->in_flight)
+		c->progress_at = now_ns;
+	c->in_flight += bytes;
+	c->peak = greater(c->peak, c->in_flight);
+	if (!c->cut_at)
+		return;
+	/* 5/4 of a window per round trip; a quarter of it may be caught up in one burst. */
+	c->send_at = greater(c->send_at, now_ns - lesser(now_ns, c->rtt_ns / 5)) +
+		     c->rtt_ns * bytes * 4 / (c->window * 5);
+}
+
+bool congestion_has_queue(const struct congestion *c)
+{
+	return c->queue_ns >= QUEUE_NS;
+}
+
+static uint64_t used_bytes(const struct congestion *c)
+{
+	return greater(c->peak, c->last_peak);
+}
+
+static void grow(struct congestion *c, uint32_t bytes)
+{
+	bool queued = congestion_has_queue(c);
+	uint64_t step = queued ? STEP : greater(STEP, c->window / 32);
+
+	/* A window that is not used is not proven. Some headroom keeps it out of the way. */
+	if (c->window >= lesser(used_bytes(c) * (queued && c->cut_at ? 2 : 4), WINDOW_MAX))
+		return;
+	if (!c->cut_at && c->queue_ns < c->target_ns / 2) {
+		c->window += bytes;
+		return;
+	}
+	c->growth += step * bytes;
+	step = c->growth / c->window;
+	c->growth %= c->window;
+	c->window += step;
+}
+
+void congestion_forget(struct congestion *c, uint32_t bytes)
+{
+	XBD_ASSERT(c->in_flight >= bytes);
+	c->in_flight -= bytes;
+}
+
+void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes)
+{
+	congestion_forget(c, bytes);
+	c->progress_at = now_ns;
+	c->loss_budget = lesser(c->loss_budget + bytes, LOSS_BUDGET);
+	grow(c, bytes);
+}
+
+static void cut(struct congestion *c, uint64_t now_ns)
+{
+	c->window = greater(lesser(c->window, used_bytes(c)) * 7 / 10, WINDOW_MIN);
+	c->growth = 0;
+	c->cut_at = now_ns;
+}
+
+bool congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns)
+{
+	uint64_t cost = (uint64_t)bytes * LOSS_ONE_IN;
+	bool congested = congestion_has_queue(c) || cost > c->loss_budget;
+
+	c->loss_budget -= lesser(cost, c->loss_budget);
+	if (congested && sent_ns >= c->cut_at)
+		cut(c, now_ns);
+	return congested;
+}
+
+/* If three cuts do not shorten the queue, others fill it. To go on cutting would only
+ * leave the link to them, so the target follows them until the queue is short again. */
+static void keep_delay_target(struct congestion *c, uint64_t now_ns)
+{
+	/* The base may include a queue that was there before us, so the limit is absolute. */
+	bool at_limit = c->base_ns + c->queue_ns > DELAY_MAX_NS && congestion_has_queue(c);
+
+	if (c->queue_ns < default_target_ns(c) || at_limit)
+		c->target_ns = default_target_ns(c);
+	if ((c->queue_ns <= c->target_ns && !at_limit) || !used_bytes(c)) {
+		c->delay_cuts = 0;
+		return;
+	}
+	if (c->round_at < c->cut_at + c->rtt_ns / 2 && c->cut_at)
+		return; /* the last cut has had no effect yet */
+	if (!c->delay_cuts++ || c->queue_ns < c->cut_queue_ns * 3 / 4) {
+		c->cut_queue_ns = c->queue_ns;
+		c->delay_cuts = 1;
+	}
+	if (c->delay_cuts > 3 && !c->background && !at_limit) {
+		c->target_ns = DELAY_MAX_NS;
+		c->delay_cuts = 0;
+		return;
+	}
+	cut(c, now_ns);
+}
+
+uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns, uint64_t held_ns)
+{
+	uint64_t network_ns = rtt_ns - lesser(held_ns, rtt_ns), queue_ns;
+
+	c->base_ns = lesser(c->base_ns, network_ns);
+	queue_ns = network_ns - c->base_ns;
+	c->round_rtt_ns = lesser(c->round_rtt_ns, rtt_ns);
+	c->round_queue_ns = lesser(c->round_queue_ns, queue_ns);
+	if (now_ns - c->round_at < greater(c->round_rtt_ns, ROUND_MIN_NS))
+		return queue_ns;
+	/* Minimums of a round: one late wakeup is not a queue. */
+	c->rtt_ns = c->round_rtt_ns;
+	c->queue_ns = c->round_queue_ns;
+	keep_delay_target(c, now_ns);
+	c->round_at = now_ns;
+	c->round_rtt_ns = c->round_queue_ns = UINT64_MAX;
+	c->last_peak = c->peak;
+	c->peak = c->in_flight;
+	return queue_ns;
+}
+
+uint64_t congestion_rate(const struct congestion *c, uint64_t now_ns)
+{
+	uint64_t rtt_ns = greater(c->rtt_ns, c->in_flight ? now_ns - c->progress_at : 0);
+
+	return c->window * 1000 * NS_MS / greater(rtt_ns, ROUND_MIN_NS);
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Congestion control for one direction of one path: a window in bytes, and a pacing rate. Pure.
+ *
+ * The window doubles per round trip at first, then grows additively, faster while the path has no
+ * queue. It shrinks by 30 %, at most once per round trip, when
+ *  - data is lost while there is a queue: that is how TCP sees a full link, so both share it;
+ *  - more than 1 % is lost without one: a shallow buffer. Less is taken for a lossy link;
+ *  - the queuing delay exceeds a target, so that deep buffers do not delay leases.
+ * The time that a peer holds a request is not part of the delay: a slow disk is not a full link.
+ */
+#ifndef XBD_CONGESTION_H
+#define XBD_CONGESTION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum congestion_class {
+	CONGESTION_FOREGROUND,
+	CONGESTION_BACKGROUND, /* low delay target: yields to all other traffic */
+};
+
+struct congestion {
+	uint64_t window, in_flight; /* bytes */
+	uint64_t peak, last_peak;   /* of in_flight, in this round and the one before */
+	uint64_t growth;	    /* remainder of the additive increase, times the window */
+	uint64_t loss_budget;	    /* bytes that may be lost without a cut, times 100 */
+	uint64_t send_at;	    /* pacing */
+	uint64_t cut_at;	    /* 0 = never: slow start */
+	uint64_t progress_at;	    /* last acknowledgment, or first send after idle */
+	uint64_t base_ns;	    /* least network round trip */
+	uint64_t rtt_ns, queue_ns;  /* minimums of the last round; rtt_ns 0 = no sample yet */
+	uint64_t round_at, round_rtt_ns, round_queue_ns;
+	uint64_t target_ns;    /* queuing delay that causes a cut */
+	uint64_t cut_queue_ns; /* queuing delay at the first of a series of such cuts */
+	uint8_t delay_cuts;    /* length of that series */
+	bool background;
+};
+
+void congestion_init(struct congestion *c, enum congestion_class class);
+/* The path may have changed: forgets all but the bytes in flight. */
+void congestion_restart(struct congestion *c);
+
+/* The most that should be sent at once: a multiple of XBD_BLOCK_SIZE, at most one operation. */
+uint32_t congestion_burst(const struct congestion *c);
+/*
+ * When `bytes` may be sent; UINT64_MAX = not before an acknowledgment. `extra` bytes may be in
+ * flight beyond the window: the part of a message that is acknowledged only with its last burst.
+ */
+uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes, uint32_t extra);
+void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes);
+
+/* Each byte that was sent leaves the flight by one of these two. */
+void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes);
+void congestion_forget(struct congestion *c, uint32_t bytes);
+/* Bytes sent at sent_ns are known to be lost. A timeout alone does not prove that. Returns whether
+ * the loss counts as congestion. */
+bool congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns);
+/* An answer took rtt_ns, of which the peer held it for held_ns. Returns its queuing delay. */
+uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns,
+			   uint64_t held_ns);
+
+/* Do packets wait in a queue on the path? */
+bool congestion_has_queue(const struct congestion *c);
+/* Bytes per second that the window allows; falls while acknowledgments are overdue. */
+uint64_t congestion_rate(const struct congestion *c, uint64_t now_ns);
+
+#endif

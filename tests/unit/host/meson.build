@@ -3,3 +3,5 @@ foreach name : ['inventory', 'steer', 'files']
     test('host-' + name, executable('test_host_' + name, 'test_' + name + '.c',
         include_directories: inc, dependencies: [host, dep_cmocka]), suite: 'unit')
 endforeach
+test('host-flow-rules', executable('test_host_flow_rules', 'test_flow_rules.c', link_args: '-Wl,--wrap=ioctl',
+    include_directories: inc, dependencies: [net, dep_cmocka]), suite: 'unit')

@@ -93,6 +93,21 @@ static struct ethtool_rxnfc *new_rules(uint32_t cmd, uint32_t count)
 	return r;
 }
 
+/* The type of a rule, without the flags of extensions that match everything: ixgbe sets FLOW_EXT in
+ * each rule that it reports. */
+static uint32_t plain_flow_type(const struct ethtool_rx_flow_spec *fs)
+{
+	static const uint8_t any_mac[ETH_ALEN];
+	const struct ethtool_flow_ext *mask = &fs->m_ext;
+	uint32_t type = fs->flow_type;
+
+	if (!mask->vlan_etype && !mask->vlan_tci && !mask->data[0] && !mask->data[1])
+		type &= ~(uint32_t)FLOW_EXT;
+	if (!memcmp(mask->h_dest, any_mac, ETH_ALEN))
+		type &= ~(uint32_t)FLOW_MAC_EXT;
+	return type;
+}
+
 /* Does the mask of a rule ask for the destination port and nothing else? */
 static bool is_port_only(const struct ethtool_rx_flow_spec *fs)
 {
@@ -115,6 +130,7 @@ static int read_rule(const char *card, uint32_t location, struct steering_rule *
 	if (err)
 		return err;
 	*out = (struct steering_rule){.location = location};
+	get.fs.flow_type = plain_flow_type(&get.fs);
 	if (is_port_only(&get.fs) && get.fs.ring_cookie <= UINT32_MAX) {
 		out->ipv6 = get.fs.flow_type == UDP_V6_FLOW;
 		out->port = ntohs(out->ipv6 ? get.fs.h_u.udp_ip6_spec.pdst

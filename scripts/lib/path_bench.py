@@ -33,8 +33,8 @@ LEVELS: dict[str, tuple[str, str, str, dict[str, bool]]] = {  # name: transport 
     "unicast": ("udp", "udp", "", {"fold": False, "fan_out": False}),
     "fan-out": ("udp", "auto", 'fold = "off";', {"fold": False, "fan_out": True}),
     "fold": ("udp", "auto", 'fold = "xdp";', AGGREGATED),
-    "af-xdp": ("auto", "auto", 'fold = "xdp";', AGGREGATED),
-    "aead": ("auto", "auto", 'fold = "xdp";', AGGREGATED),
+    "af-xdp": ("xdp", "auto", 'fold = "xdp";', AGGREGATED),
+    "aead": ("xdp", "auto", 'fold = "xdp";', AGGREGATED),
 }
 NODES = 3
 WORKLOADS = {"4k_qd1": ("randwrite", "4k", 1), "4k_qd32": ("randwrite", "4k", 32),

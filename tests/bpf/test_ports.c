@@ -22,8 +22,10 @@ static const struct net_ops store_ops = {.rx = rx, .level_changed = level_change
 
 static void open_both(struct pair *p, const char *dev)
 {
-	struct net_config cfg = {
-		.side = XBD_SIDE_STORE, .interface = dev, .listen = v4("10.77.0.2", XBD_PORT)};
+	struct net_config cfg = {.prefer_xdp = true,
+				 .side = XBD_SIDE_STORE,
+				 .interface = dev,
+				 .listen = v4("10.77.0.2", XBD_PORT)};
 	struct net_info info;
 	char why[256];
 

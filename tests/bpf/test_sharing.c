@@ -18,8 +18,10 @@ static bool dispatched; /* the program has to be in a dispatcher */
 
 static int open_second(struct pair *p, uint64_t queues)
 {
-	struct net_config cfg = {
-		.side = XBD_SIDE_STORE, .queues = queues, .listen = v4("10.77.0.2", XBD_PORT + 1)};
+	struct net_config cfg = {.prefer_xdp = true,
+				 .side = XBD_SIDE_STORE,
+				 .queues = queues,
+				 .listen = v4("10.77.0.2", XBD_PORT + 1)};
 	char why[256];
 
 	memset(&second, 0, sizeof(second));

@@ -147,6 +147,7 @@ static void queues_in_use_are_not_taken_away(void **state)
 	assert_int_equal(net_open(&second, &p.loop, &cfg, &ops, NULL, why), -EBUSY);
 	assert_non_null(strstr(why, "still belong to other stores"));
 	cfg.transport = NET_AUTO;
+	cfg.prefer_xdp = true;
 	assert_int_equal(net_open(&second, &p.loop, &cfg, &ops, NULL, why), 0);
 	net_get_info(second, &info);
 	assert_int_equal(info.level, NET_LEVEL_UDP);
@@ -199,6 +200,24 @@ static void the_loopback_interface_uses_udp(void **state)
 	close_pair(&p);
 	assert_true(open_store(&p, NET_XDP, "127.0.0.1", NULL, why) < 0);
 	loop_free(&p.loop);
+}
+
+static void auto_takes_udp_on_a_veth_and_says_why(void **state)
+{
+	struct net_config cfg = {.side = XBD_SIDE_STORE, .listen = v4("10.77.0.2", XBD_PORT)};
+	struct pair p = {0};
+	struct net_info info;
+	char why[256];
+
+	assert_int_equal(loop_init(&p.loop, 256, 8), 0);
+	assert_int_equal(net_open(&p.store.net, &p.loop, &cfg, &ops, &p.store, why), 0);
+	net_get_info(p.store.net, &info);
+	assert_int_equal(info.level, NET_LEVEL_UDP);
+	assert_non_null(strstr(info.why, "costs more CPU time than UDP on s0"));
+	assert_int_equal(attached("s0"), 0);
+	open_client(&p, "10.77.0.2");
+	expect_traffic(&p, false);
+	close_pair(&p);
 }
 
 static void a_small_mtu_is_refused(void **state)
@@ -349,6 +368,7 @@ int main(void)
 		cmocka_unit_test(queues_in_use_are_not_taken_away),
 		cmocka_unit_test(a_killed_process_leaves_nothing),
 		cmocka_unit_test(the_loopback_interface_uses_udp),
+		cmocka_unit_test(auto_takes_udp_on_a_veth_and_says_why),
 		cmocka_unit_test(a_small_mtu_is_refused),
 		cmocka_unit_test(without_capabilities_udp_works_and_says_why),
 		cmocka_unit_test(stale_packets_are_dropped_in_xdp_but_a_few),

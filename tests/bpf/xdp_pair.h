@@ -62,6 +62,7 @@ static inline int open_store(struct pair *p, enum net_transport t, const char *a
 			     const char *dev, char *why)
 {
 	struct net_config cfg = {.transport = t,
+				 .prefer_xdp = true,
 				 .side = XBD_SIDE_STORE,
 				 .interface = dev,
 				 .listen = v4(address, XBD_PORT)};

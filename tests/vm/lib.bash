@@ -97,6 +97,7 @@ answers_ping() {
 configure() {
 	mkdir -p "$run"/{meta,log,pid}
 	printf 'run_dir = "%s"; meta = "%s/meta"; key_file = "%s/key";\n' "$run" "$run" "$run" >"$config"
+	echo 'node = { prefer_xdp = true; };' >>"$config"
 	xbd --config "$config" key new >/dev/null
 }
 

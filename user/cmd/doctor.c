@@ -19,6 +19,8 @@ static const struct {
 	const char *words, *text;
 } remedy[] = {
 	{"asked for", "change the setting"},
+	{"costs more CPU time",
+	 "nothing: UDP is the better choice here. \"node.prefer_xdp = true\" takes XDP anyway"},
 	{"was detached", "restart the daemon"},
 	{"lacks CAP_", "run the daemon as root, or give it that: under systemd by "
 		       "AmbientCapabilities=, and LimitMEMLOCK=infinity for locked memory"},

@@ -59,8 +59,10 @@ const struct cmd_opt cmd_xbdd_opts[] = {
 	{"interface", "IF", OPT_CONF, "node.interface",
 	 .text = "network interface for XDP; without it the one that holds the address"},
 	{"transport", "auto|xdp|udp", OPT_CONF, "node.transport",
-	 .text = "how packets come in: auto takes XDP where it works and UDP sockets else, xdp "
-		 "fails instead"},
+	 .text = "how packets come in: auto takes XDP where it costs less CPU time than UDP; xdp "
+		 "takes any XDP mode, or fails"},
+	{"prefer-xdp", NULL, OPT_FLAG, "node.prefer_xdp",
+	 .text = "with auto: take any XDP mode that works, also one that costs more than UDP"},
 	{"queues", "N,...", OPT_CONF, "node.queues",
 	 .text = "receive queues of the network card that this store takes; without it all, or a "
 		 "fair share if other stores of this machine are there"},

@@ -45,6 +45,7 @@ struct conf_node {
 	char listen[XBD_ADDR_TEXT];
 	char interface[16];
 	uint32_t transport; /* enum net_transport */
+	bool prefer_xdp;
 	char cpu[8];
 	bool witness;
 	uint32_t lease_ms;
@@ -144,7 +145,10 @@ struct xbd_conf {
 	X("node", "interface", node.interface, TEXT, "", 0, 0, NULL,                               \
 	  "network interface for XDP; empty = the one that holds the address")                     \
 	X("node", "transport", node.transport, CHOICE, "auto", 0, 0, "auto|xdp|udp",               \
-	  "how packets come in: auto takes XDP where it works, UDP else; xdp fails")               \
+	  "how packets come in: auto takes XDP where it costs less CPU time than UDP; xdp takes "  \
+	  "any XDP mode, or fails")                                                                \
+	X("node", "prefer_xdp", node.prefer_xdp, BOOL, "false", 0, 0, NULL,                        \
+	  "with transport auto: take any XDP mode that works, also one that costs more than UDP")  \
 	X("node", "cpu", node.cpu, CPU, "", 0, 65535, NULL,                                        \
 	  "processor (CPU) that the daemon runs on, by its number; its memory is taken near it. "  \
 	  "Empty = any")                                                                           \

@@ -38,7 +38,7 @@
 
 struct net;
 
-/* AUTO: the best path there is. XDP: fail rather than fall back to UDP. */
+/* AUTO: the path that costs least. XDP: any mode of it; fail rather than fall back to UDP. */
 enum net_transport { NET_AUTO, NET_XDP, NET_UDP };
 
 /*
@@ -62,6 +62,7 @@ enum net_level {
 
 struct net_config {
 	enum net_transport transport;
+	bool prefer_xdp;       /* with AUTO: XDP also where it costs more than UDP */
 	enum xbd_side side;    /* which messages are received */
 	const char *interface; /* for XDP; NULL = the one that has the listen address */
 	/*

@@ -70,6 +70,7 @@ static int open_xdp(struct net *n, const struct net_config *cfg, const struct xd
 	struct xdp_ports_config xc = {
 		.interface = cfg->interface,
 		.port = {.side = cfg->side,
+			 .only_cheaper = cfg->transport == NET_AUTO && !cfg->prefer_xdp,
 			 .frames = cfg->frames,
 			 .pin_dir = cfg->pin_dir,
 			 .queues = cfg->queues,

@@ -141,6 +141,7 @@ static int start_net(struct node_daemon *d)
 	const struct conf_node *n = &d->conf->node;
 	struct net_config cfg = {
 		.transport = (enum net_transport)n->transport,
+		.prefer_xdp = n->prefer_xdp,
 		.side = XBD_SIDE_STORE,
 		.interface = n->interface[0] ? n->interface : NULL,
 		.frames = n->frames,

@@ -11,12 +11,15 @@
 #include "net/af_xdp/xdp_private.h"
 #include "net/attach/rights.h"
 #include "net/attach/shared.h"
+#include "net/netlink/link.h"
 #include "net/peer/address.h"
 
 #define FRAMES_DEFAULT 4096u
 /* How long others may take to attach, join or leave the XDP program: a card may start anew. */
 #define LOCK_START_MS 10000u
 #define LOCK_MS	      100u
+/* The lowest level at which no kind of request takes more instructions than by UDP, with a NIC. */
+#define LEVEL_CHEAPER_MIN NET_LEVEL_XDP_ZEROCOPY
 
 /* ---- the program, and our entry in its maps ---- */
 
@@ -148,13 +151,6 @@ static int bind_level(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	int err;
 
 	x->zerocopy = level == NET_LEVEL_XDP_ZEROCOPY;
-	if (x->zerocopy && x->port.mtu > xsk_zerocopy_mtu_max()) {
-		snprintf(info->level_why[level], NET_WHY,
-			 "no zero-copy AF_XDP above MTU %u, and %s has %u: some drivers corrupt "
-			 "packets that span buffers",
-			 xsk_zerocopy_mtu_max(), x->port.name, x->port.mtu);
-		return -EOPNOTSUPP;
-	}
 	err = open_queues(x, !x->zerocopy, cfg->waits);
 	if (!x->zerocopy && (err == -EINVAL || err == -EOPNOTSUPP))
 		err = open_queues(x, false, cfg->waits);
@@ -185,6 +181,11 @@ static int try_levels(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	bool native = last != NET_LEVEL_XDP_GENERIC;
 	int err;
 
+	if (level == NET_LEVEL_XDP_ZEROCOPY && x->port.mtu > xsk_zerocopy_mtu_max())
+		snprintf(info->level_why[level++], NET_WHY,
+			 "no zero-copy AF_XDP above MTU %u, and %s has %u: some drivers corrupt "
+			 "packets that span buffers",
+			 xsk_zerocopy_mtu_max(), x->port.name, x->port.mtu);
 	if (level > last)
 		return -EOPNOTSUPP;
 	err = join_program(x, cfg, native, info->level_why[level]);
@@ -205,11 +206,43 @@ static int try_levels(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	return err;
 }
 
+/* A virtual interface passes a large send to a socket whole; for XDP it must segment and copy it.
+ */
+static bool is_virtual(const struct xdp *x, struct xdp_info *info)
+{
+	struct link_info link;
+
+	if (link_read(x->port.index, &link) || !link.kind[0])
+		return false;
+	snprintf(info->why, NET_WHY,
+		 "XDP costs more CPU time than UDP on %s, a virtual interface (%s)", link.name,
+		 link.kind);
+	return true;
+}
+
+/* The levels below LEVEL_CHEAPER_MIN are left out on purpose. */
+static int decline_levels(struct xdp_info *info)
+{
+	for (int level = LEVEL_CHEAPER_MIN + 1; level < NET_LEVEL_UDP; level++)
+		snprintf(info->level_why[level], NET_WHY, "%s costs more CPU time than UDP",
+			 level == NET_LEVEL_XDP_COPY ? "for reads, copy mode" : "generic XDP");
+	snprintf(info->why, NET_WHY, "%.190s%sany other XDP mode costs more CPU time than UDP",
+		 info->level_why[LEVEL_CHEAPER_MIN],
+		 info->level_why[LEVEL_CHEAPER_MIN][0] ? "; " : "");
+	return XDP_COSTS_MORE;
+}
+
 /* The best level that works: zero-copy, else copied by the driver, else from the generic path. */
 static int choose_level(struct xdp *x, const struct xdp_config *cfg, struct xdp_info *info)
 {
-	int err = try_levels(x, cfg, NET_LEVEL_XDP_ZEROCOPY, NET_LEVEL_XDP_COPY, info);
+	int err;
 
+	if (cfg->only_cheaper && is_virtual(x, info))
+		return XDP_COSTS_MORE;
+	err = try_levels(x, cfg, NET_LEVEL_XDP_ZEROCOPY,
+			 cfg->only_cheaper ? LEVEL_CHEAPER_MIN : NET_LEVEL_XDP_COPY, info);
+	if (err && !is_final(err) && cfg->only_cheaper)
+		return decline_levels(info);
 	if (err && !is_final(err))
 		err = try_levels(x, cfg, NET_LEVEL_XDP_GENERIC, NET_LEVEL_XDP_GENERIC, info);
 	for (int level = NET_LEVEL_UDP; level-- > 0;)

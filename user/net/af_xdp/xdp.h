@@ -7,6 +7,8 @@
 #ifndef XBD_NET_XDP_H
 #define XBD_NET_XDP_H
 
+#include <errno.h>
+
 #include "keys/seal.h"
 #include "net/net.h"
 #include "net/netlink/iface.h"
@@ -24,6 +26,7 @@ struct xdp_config {
 	enum xbd_side side;
 	uint64_t queues;     /* receive queues to take, a bit each; 0 = a fair share */
 	enum net_level best; /* better levels are not tried */
+	bool only_cheaper;   /* levels that cost more CPU time than UDP are not tried */
 	uint32_t frames;     /* per queue; 0 = default */
 	bool waits;	     /* until the kernel has let go of sockets that were closed just now */
 	const char *pin_dir;
@@ -52,7 +55,11 @@ struct xdp_ops {
 		   const void *pkt, size_t len, size_t first, const void *rest);
 };
 
-/* info is filled in either case; on failure its mode is UDP, and `why` says what failed. */
+/*
+ * info is filled in either case; on failure its mode is UDP, and `why` says what failed.
+ * XDP_COSTS_MORE: only levels that cost more than UDP are left, so a retry is of no use.
+ */
+#define XDP_COSTS_MORE (-EMEDIUMTYPE)
 int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	     const struct xdp_ops *ops, void *ctx, struct net_counters *count,
 	     struct xdp_info *info);

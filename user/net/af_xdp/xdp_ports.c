@@ -128,7 +128,7 @@ static int open_ports(struct xdp_ports *s, bool waits)
 		return err;
 	for (unsigned i = 0; i < s->ports.n; i++) {
 		one = open_port(s, i, waits);
-		err = one ? one : err;
+		err = one && one != XDP_COSTS_MORE ? one : err;
 	}
 	return err;
 }

@@ -23,8 +23,8 @@ struct xdp_ports_config {
 };
 
 /*
- * 0 = packets come by AF_XDP. Negative errno: for now they do not, and why (256 bytes) gets one
- * line; unless *out is NULL this is tried again, where that can help.
+ * 0 = packets come by AF_XDP, or by UDP since that costs less. Negative errno: AF_XDP has failed,
+ * and why (256 bytes) gets one line; unless *out is NULL this is tried again, where that can help.
  */
 int xdp_ports_open(struct xdp_ports **out, struct loop *l, const struct xdp_ports_config *cfg,
 		   const struct xdp_ops *ops, void *ctx, struct net_counters *count, char *why);

@@ -89,6 +89,21 @@ XBD_INLINE __u32 xbd_seal_len(const struct xbd_hdr *h)
 	return h->len && h->key & XBD_KEY_SEALS ? sizeof(struct xbd_seal) : 0;
 }
 
+/* Fragments of this length in a block; 0 = no fragment has this length. */
+XBD_INLINE __u32 xbd_frags_per_block(__u32 len)
+{
+	switch (len) {
+	case 1024:
+		return 4;
+	case XBD_FRAG_THIRD:
+		return 3;
+	case 2048:
+		return 2;
+	default:
+		return len == 4096;
+	}
+}
+
 /* Length, fragment and count rules of messages that carry blocks. */
 XBD_INLINE int xbd_check_blocks(const struct xbd_hdr *h)
 {
@@ -107,9 +122,9 @@ XBD_INLINE int xbd_check_blocks(const struct xbd_hdr *h)
 		return h->len || h->nfrag || h->frag ? XBD_V_LENGTH : XBD_V_ACCEPTED;
 	if (empty)
 		return h->len || h->nfrag || h->frag ? XBD_V_LENGTH : XBD_V_ACCEPTED;
-	if (h->len != 1024 && h->len != 2048 && h->len != 4096)
+	if (!xbd_frags_per_block(h->len))
 		return XBD_V_LENGTH;
-	if (h->frag >= h->nfrag || (__u32)h->nfrag * h->len != count * XBD_BLOCK_SIZE)
+	if (h->frag >= h->nfrag || h->nfrag != count * xbd_frags_per_block(h->len))
 		return XBD_V_FRAGMENT;
 	return XBD_V_ACCEPTED;
 }
@@ -122,7 +137,7 @@ XBD_INLINE int xbd_is_probe(const struct xbd_hdr *h)
 
 XBD_INLINE int xbd_check_probe(const struct xbd_hdr *h)
 {
-	if (h->len != 1024 && h->len != 2048 && h->len != 4096)
+	if (!xbd_frags_per_block(h->len))
 		return XBD_V_LENGTH;
 	return h->nfrag == 1 && !h->frag ? XBD_V_ACCEPTED : XBD_V_FRAGMENT;
 }

@@ -7,8 +7,8 @@
  * below, and the golden vectors in proto/vectors hold examples. proto/wire.md is the text.
  *
  * An *operation* covers 1..XBD_OP_BLOCKS consecutive blocks of one shard and has one version.
- * Its data travels in fragments of equal power-of-two length; fragment k holds the operation's
- * bytes [k * len, (k + 1) * len), so each can be placed alone and in any order.
+ * Its data travels in fragments of equal length, one to four a block, each of which can be placed
+ * alone and in any order (user/core/fragments.h).
  */
 #ifndef XBD_WIRE_H
 #define XBD_WIRE_H
@@ -29,6 +29,7 @@
 #define XBD_RANGE_BLOCKS  32768u /* blocks in one TRIM or ZERO operation (128 MiB) */
 #define XBD_REGION_BLOCKS 64u	 /* blocks in one region: unit of dirty bitmaps and LIST */
 #define XBD_FRAG_MIN	  1024u
+#define XBD_FRAG_THIRD	  1368u /* three to a block; the last two overlap by 8 bytes */
 #define XBD_FRAG_MAX	  4096u
 #define XBD_UNIT	  1024u /* unit of the PARTIAL bitmap, bytes */
 #define XBD_OP_UNITS	  (XBD_OP_BLOCKS * XBD_BLOCK_SIZE / XBD_UNIT) /* 128 */
@@ -111,6 +112,9 @@ enum xbd_type {
 #undef X
 		XBD_T_END
 };
+
+/* `count` of PONG. */
+#define XBD_PONG_THIRDS 1u /* the sender takes and sends fragments of XBD_FRAG_THIRD bytes */
 
 /* `commit` of WANT and WANTED. */
 #define XBD_WANT_HANDOVER                                                                          \

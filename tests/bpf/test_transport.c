@@ -90,7 +90,7 @@ static void store_write(struct store *s, const struct xbd_msg *m)
 	uint8_t body[XBD_BODY_MAX];
 
 	codec_copy_body(body, m);
-	if (memcmp(body, pattern + (size_t)m->h.frag * m->h.len, m->body_len))
+	if (memcmp(body, pattern + frag_offset(&m->h), m->body_len))
 		s->report.bad++;
 	if (s->op[slot].ver != m->h.ver) {
 		s->op[slot].ver = m->h.ver;
@@ -202,7 +202,7 @@ static void client_rx(void *ctx, const struct xbd_msg *m)
 		return;
 	c->last_ns = loop_now(&c->loop);
 	if (m->h.type == XBD_T_DATA) {
-		c->bad += memcmp(m->body, pattern + (size_t)m->h.frag * m->h.len, m->body_len) != 0;
+		c->bad += memcmp(m->body, pattern + frag_offset(&m->h), m->body_len) != 0;
 		if (++c->op[slot].have < m->h.nfrag)
 			return;
 		c->reads++;

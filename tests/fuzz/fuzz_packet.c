@@ -45,6 +45,14 @@ static bool is_data(uint8_t type)
 	return type == XBD_T_WRITE || type == XBD_T_DATA || type == XBD_T_REPAIR;
 }
 
+static struct xbd_units units_of(const struct xbd_hdr *h)
+{
+	struct frag_set set = {0};
+
+	XBD_ASSERT(frag_set_add(&set, frag_locate(h->frag, h->len), h->len));
+	return frag_set_report(&set);
+}
+
 static void check_rules(const struct xbd_msg *m)
 {
 	const struct xbd_hdr *h = &m->h;
@@ -64,13 +72,15 @@ static void check_rules(const struct xbd_msg *m)
 	}
 	XBD_ASSERT(h->count >= 1 && h->block + h->count <= XBD_SHARD_BLOCKS_MAX);
 	if (h->nfrag) {
-		struct xbd_units u = codec_units(h);
+		struct xbd_units u = units_of(h);
 		uint32_t n = (uint32_t)(__builtin_popcountll(u.bits[0]) +
 					__builtin_popcountll(u.bits[1]));
 
 		XBD_ASSERT(h->count <= XBD_OP_BLOCKS);
-		XBD_ASSERT((h->frag + 1u) * h->len <= h->count * XBD_BLOCK_SIZE);
-		XBD_ASSERT(n * XBD_UNIT == h->len);
+		XBD_ASSERT(frag_offset(h) + h->len <= h->count * XBD_BLOCK_SIZE);
+		XBD_ASSERT(frag_offset(h) % XBD_BLOCK_SIZE + h->len <= XBD_BLOCK_SIZE);
+		XBD_ASSERT(h->len == XBD_FRAG_THIRD ? n == 1u + (h->frag % 3 == 1)
+						    : n * XBD_UNIT == h->len);
 	} else {
 		XBD_ASSERT(m->body_len == 0);
 	}
@@ -101,9 +111,9 @@ static struct xbd_send sent(const struct xbd_msg *m)
 	};
 
 	if (h->nfrag && !xbd_is_probe(h)) {
-		struct xbd_units u = codec_units(h);
+		struct xbd_units u = units_of(h);
 
-		memcpy(body + (size_t)h->frag * h->len, m->body, m->body_len);
+		memcpy(body + frag_offset(h), m->body, m->body_len);
 		for (unsigned i = 0; i < XBD_OP_BLOCKS; i++) {
 			crc[i] = h->crc;
 			vers[i] = h->ver2;

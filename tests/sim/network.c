@@ -60,6 +60,7 @@ void network_init(struct sim *s)
 {
 	s->free_small = s->free_big = NULL;
 	s->flying = s->taped = 0;
+	s->thirds = prng_make(s->seed, 27);
 	memset(s->blocked, 0, sizeof(s->blocked));
 	for (uint8_t i = 0; i < HOSTS_MAX; i++)
 		s->at[i] = i;
@@ -236,6 +237,8 @@ static void send_cut(struct sim *s, uint8_t from, uint64_t mask, uint32_t frag_l
 	const uint8_t *body;
 	uint32_t len;
 
+	if (frag_len == XBD_FRAG_MIN && prng_percent(&s->thirds, s->opt.thirds))
+		frag_len = XBD_FRAG_THIRD;
 	codec_begin(&it, m, &ring, frag_len);
 	while (codec_next(&it, &h, &body, &len)) {
 		struct packet *p = packet_get(s, (uint32_t)sizeof(h) + len);

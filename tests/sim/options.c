@@ -284,6 +284,7 @@ static void draw_path(struct options *o, uint64_t seed, bool calm)
 	struct prng p = prng_make(seed, 10);
 
 	o->narrow_ms = !calm && prng_percent(&p, 25) ? often(o, &p) : 0;
+	o->thirds = PICK(&p, 0, 50, 90, 100);
 }
 
 static void draw_more(struct options *o, uint64_t seed)

@@ -61,6 +61,7 @@
 	X(part_ms, "partition of the network")                                                     \
 	X(heal_ms, "... lasts")                                                                    \
 	X(narrow_ms, "long packets are lost, short ones get through")                              \
+	X(thirds, "messages on paths of the shortest fragments that go in thirds, of 100")         \
 	X(rot_ms, "blocks rot")                                                                    \
 	X(old, "hosts that start with an earlier version, of 100")                                 \
 	X(move_ms, "a replica moves: one of the n stores is none of them")                         \

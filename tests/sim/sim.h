@@ -133,6 +133,7 @@ struct sim {
 	uint64_t full_last; /* a disk had no room until then; 0 = none yet */
 	uint32_t dying;	    /* hosts that died in this step */
 	uint32_t frag_len[HOSTS_MAX][HOSTS_MAX];
+	struct prng thirds;
 	uint32_t flying; /* packets in the network */
 	struct packet *free_small, *free_big;
 	struct recorded tape[TAPE]; /* opt.replay: any of the packets so far */

@@ -72,6 +72,7 @@ system_tests = [
     ['keys_change_under_load', 'keys_change_under_load', []],
     ['a_wrong_key_is_named', 'a_wrong_key_is_named', []],
     ['data_finds_the_size_that_gets_through', 'data_finds_the_size_that_gets_through', []],
+    ['a_block_takes_three_packets', 'a_block_takes_three_packets', []],
     ['a_thin_volume_takes_no_space_for_what_is_empty', 'a_thin_volume_takes_no_space_for_what_is_empty', []],
     ['thin_volumes_fill_a_store_of_59fb146', 'thin_volumes_fill_a_store_only_with_their_bytes', ['59fb146']],
     ['thin_volumes_fill_a_store_of_74a02f9', 'thin_volumes_fill_a_store_only_with_their_bytes', ['74a02f9']],
@@ -106,7 +107,7 @@ system_suites = {
     'packages': ['packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
     'releases': ['what_was_released_keeps_working', 'what_74a02f9_released_keeps_working', 'released_commands_and_files_remain',
         'released_stores_share_a_machine', 'released_etcd_keys_and_backups_keep_working',
-        'thin_volumes_fill_a_store_of_59fb146', 'thin_volumes_fill_a_store_of_74a02f9',
+        'thin_volumes_fill_a_store_of_59fb146', 'thin_volumes_fill_a_store_of_74a02f9', 'a_block_takes_three_packets',
         'programs_built_for_released_libxbd_still_run', 'years_of_operation_do_no_harm', 'packages_are_upgraded_under_load'],
 }
 

@@ -43,26 +43,27 @@ static uint32_t count_separate_acks(const struct xbd_send *s, const struct xbd_k
 void codec_begin(struct codec_iter *it, const struct xbd_send *s, const struct xbd_keyring *kr,
 		 uint32_t frag_len)
 {
-	XBD_ASSERT(frag_len == 1024 || frag_len == 2048 || frag_len == 4096);
+	XBD_ASSERT(xbd_frags_per_block(frag_len));
 	XBD_ASSERT(!carries_data(s) || s->body_len == s->count * XBD_BLOCK_SIZE);
 	XBD_ASSERT(carries_data(s) ||
 		   s->body_len <= (is_probe(s) ? XBD_BODY_MAX : XBD_CONTROL_MAX));
 	*it = (struct codec_iter){.s = s, .kr = kr, .frag_len = frag_len};
-	it->nfrag = carries_data(s) ? s->body_len / frag_len : 1 + count_separate_acks(s, kr);
+	it->nfrag = carries_data(s) ? s->count * xbd_frags_per_block(frag_len)
+				    : 1 + count_separate_acks(s, kr);
 }
 
 /* Fragment k is sent unless the receiver has all of its units. */
 static bool is_wanted(const struct codec_iter *it, uint32_t k)
 {
 	const struct xbd_units *skip = it->s->skip;
-	uint32_t per = it->frag_len / XBD_UNIT;
+	struct frag_place at;
+	uint32_t first;
 
 	if (!skip)
 		return true;
-	for (uint32_t u = k * per; u < (k + 1) * per; u++)
-		if (!(skip->bits[u / 64] >> (u % 64) & 1))
-			return true;
-	return false;
+	at = frag_locate(k, it->frag_len);
+	first = at.block * FRAG_UNITS;
+	return (skip->bits[first / 64] >> first % 64 & at.units) != at.units;
 }
 
 static void fill_header(const struct codec_iter *it, struct xbd_hdr *h)
@@ -126,7 +127,8 @@ static bool next_control_packet(struct codec_iter *it, struct xbd_hdr *h, const 
 bool codec_next(struct codec_iter *it, struct xbd_hdr *h, const uint8_t **body, uint32_t *len)
 {
 	const struct xbd_send *s = it->s;
-	uint32_t k, blk;
+	struct frag_place at;
+	uint32_t k;
 
 	if (!carries_data(s))
 		return next_control_packet(it, h, body, len);
@@ -135,16 +137,16 @@ bool codec_next(struct codec_iter *it, struct xbd_hdr *h, const uint8_t **body, 
 	if (it->next == it->nfrag)
 		return false;
 	k = it->next++;
-	blk = k * it->frag_len / XBD_BLOCK_SIZE;
+	at = frag_locate(k, it->frag_len);
 	fill_header(it, h);
 	h->frag = (uint8_t)k;
 	h->nfrag = (uint8_t)it->nfrag;
 	h->len = (uint16_t)it->frag_len;
-	h->crc = s->crc[blk];
+	h->crc = s->crc[at.block];
 	if (s->vers)
-		h->ver2 = s->vers[blk];
+		h->ver2 = s->vers[at.block];
 	sign_header(it, h);
-	*body = (const uint8_t *)s->body + (size_t)k * it->frag_len;
+	*body = (const uint8_t *)s->body + (size_t)at.block * XBD_BLOCK_SIZE + at.offset;
 	*len = it->frag_len;
 	return true;
 }
@@ -189,13 +191,8 @@ uint32_t codec_frag_len(uint32_t mtu)
 	return mtu >= 2048 + OVERHEAD ? 2048 : XBD_FRAG_MIN;
 }
 
-struct xbd_units codec_units(const struct xbd_hdr *h)
+bool codec_thirds_fit(uint32_t mtu, bool ipv4, bool sealed)
 {
-	struct xbd_units u = {{0, 0}};
-	uint32_t per = h->len / XBD_UNIT, first = h->frag * per;
-
-	XBD_ASSERT(h->nfrag && first + per <= XBD_OP_UNITS);
-	for (uint32_t i = first; i < first + per; i++)
-		u.bits[i / 64] |= 1ull << (i % 64);
-	return u;
+	return mtu + (ipv4 ? 20 : 0) + (sealed ? 0 : sizeof(struct xbd_seal)) >=
+	       XBD_FRAG_THIRD + OVERHEAD;
 }

@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/fragments.h"
 #include "proto/check.h"
 
 /* What to send. All pointers are borrowed until the send callback returns. */
@@ -68,7 +69,7 @@ struct codec_iter {
 	uint32_t crc;	      /* of the last packet: goes into its seal, if it has one */
 };
 
-/* frag_len: 1024, 2048 or 4096. */
+/* frag_len: 1024, 1368, 2048 or 4096. */
 void codec_begin(struct codec_iter *it, const struct xbd_send *s, const struct xbd_keyring *kr,
 		 uint32_t frag_len);
 /*
@@ -88,10 +89,9 @@ int codec_decode(struct xbd_msg *m, const void *pkt, size_t len, const struct xb
 /* Copies the body of a message, which may lie in two pieces, to one place. */
 void codec_copy_body(void *to, const struct xbd_msg *m);
 
-/* Fragment size for a path MTU (IPv6 worst case assumed): 1024, 2048 or 4096. */
+/* Fragment size for a path MTU (sealed IPv6 assumed) that any peer takes: 1024, 2048 or 4096. */
 uint32_t codec_frag_len(uint32_t mtu);
-
-/* Units covered by the fragment of message m, as a bitmap. */
-struct xbd_units codec_units(const struct xbd_hdr *h);
+/* Does a fragment of XBD_FRAG_THIRD bytes fit? At 1500 it does, unless it is sealed and IPv6. */
+bool codec_thirds_fit(uint32_t mtu, bool ipv4, bool sealed);
 
 #endif

@@ -255,7 +255,7 @@ int net_open(struct net **out, struct loop *l, const struct net_config *cfg,
 
 	why[0] = 0;
 	if (cfg->frag_len && !frag_len_is_valid(cfg->frag_len)) {
-		snprintf(why, NET_WHY, "fragment size %u: 1024, 2048 or 4096 is possible",
+		snprintf(why, NET_WHY, "fragment size %u: 1024, 1368, 2048 or 4096 is possible",
 			 cfg->frag_len);
 		return -EINVAL;
 	}
@@ -361,6 +361,7 @@ void net_set_keyring(struct net *n, const struct xbd_keyring *kr)
 	XBD_ASSERT(kr->use < XBD_KEYS);
 	n->kr = *kr;
 	n->signs = kr->use;
+	pmtu_keys_changed(n);
 	xdp_ports_set_keys(n->xdp, kr);
 	if (n->ackagg)
 		(void)ackagg_set_keys(n->ackagg, kr);

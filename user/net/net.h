@@ -213,6 +213,8 @@ int net_fd(const struct net *n);
 	X(SET, "asked for")                                                                        \
 	X(UNHEARD, "the node has not answered yet")                                                \
 	X(OLD, "an older xbdd runs there, so the route's MTU of %u decides")                       \
+	X(NO_THIRDS, "the route's MTU is %u, which allows 1368 bytes, but the node has a smaller " \
+		     "MTU or an older xbdd")                                                       \
 	X(ROUTE, "the route's MTU is %u")                                                          \
 	X(LOST, "longer ones get lost, though this host's MTU is %u: a switch on the way or the "  \
 		"node takes less")                                                                 \

@@ -47,6 +47,7 @@ static void answer_ping(struct net *n, const struct xbd_msg *m)
 	struct xbd_send pong = {
 		.type = XBD_T_PONG,
 		.sender = XBD_SLOT_NONE,
+		.count = pmtu_offers_thirds(n, m) ? XBD_PONG_THIRDS : 0,
 		.ver = m->h.ver,
 		.commit = XBD_FRAG_MAX,
 		.stamp = m->h.stamp,

@@ -28,9 +28,16 @@ static void send_probe(struct net *n, uint32_t peer, uint8_t step)
 	send_message(n, &peer, 1, &s);
 }
 
-static uint8_t max_step(uint32_t mtu)
+static bool thirds_fit(const struct peer *p, uint32_t mtu, uint8_t key)
 {
-	return pmtu_step_of(codec_frag_len(mtu));
+	return codec_thirds_fit(mtu, IN6_IS_ADDR_V4MAPPED(&p->key.addr), key & XBD_KEY_SEALS);
+}
+
+static uint8_t max_step(const struct net *n, const struct peer *p)
+{
+	uint8_t step = pmtu_step_of(codec_frag_len(p->mtu));
+
+	return step == PMTU_1K && thirds_fit(p, p->mtu, n->signs) ? PMTU_THIRD : step;
 }
 
 /* If the length in use has changed, use it and report it. */
@@ -58,7 +65,7 @@ static void check_route(struct net *n, uint32_t i)
 	if (!mtu) /* no route just now */
 		return;
 	p->mtu = mtu;
-	pmtu_search_set_max(&p->pmtu, loop_now(n->l), max_step(mtu));
+	pmtu_search_set_max(&p->pmtu, loop_now(n->l), max_step(n, p));
 	apply_step(n, i, before);
 }
 
@@ -112,7 +119,7 @@ void pmtu_add_peer(struct net *n, uint32_t peer, uint32_t mtu)
 		return;
 	p->mtu = mtu ? mtu : n->iface.mtu;
 	p->mtu_at = loop_now(n->l);
-	pmtu_search_init(&p->pmtu, loop_now(n->l), max_step(p->mtu));
+	pmtu_search_init(&p->pmtu, loop_now(n->l), max_step(n, p));
 	p->frag_len = pmtu_step_bytes(p->pmtu.use);
 	schedule_search(n, &p->pmtu);
 }
@@ -120,6 +127,20 @@ void pmtu_add_peer(struct net *n, uint32_t peer, uint32_t mtu)
 static bool is_searched(const struct net *n, uint32_t peer)
 {
 	return peer < PEERS_MAX && n->peers.peer[peer].mtu_at;
+}
+
+void pmtu_keys_changed(struct net *n)
+{
+	for (uint32_t i = 1; i < n->peers.count; i++) {
+		struct peer *p = &n->peers.peer[i];
+		uint8_t before = p->pmtu.use;
+
+		if (!p->added || !is_searched(n, i))
+			continue;
+		pmtu_search_set_max(&p->pmtu, loop_now(n->l), max_step(n, p));
+		apply_step(n, i, before);
+		schedule_search(n, &p->pmtu);
+	}
 }
 
 static void note_data_sent(struct net *n, uint32_t peer, uint8_t type)
@@ -163,6 +184,13 @@ static uint64_t restore_time(uint64_t now, uint64_t stamp)
 	return t <= now ? t : t - XBD_STAMP_MASK - 1;
 }
 
+static enum pmtu_sizes sizes_of(const struct xbd_hdr *pong)
+{
+	if (pong->commit < XBD_FRAG_MIN)
+		return PMTU_SIZES_UNTESTED;
+	return pong->count & XBD_PONG_THIRDS ? PMTU_SIZES_ALL : PMTU_SIZES_NO_THIRDS;
+}
+
 bool pmtu_take_answer(struct net *n, const struct xbd_msg *m)
 {
 	struct peer *p = &n->peers.peer[m->from];
@@ -174,11 +202,16 @@ bool pmtu_take_answer(struct net *n, const struct xbd_msg *m)
 	if (!m->h.len && m->h.ver2 >= HUNG_NS)
 		return false;
 	if (!pmtu_search_take_answer(&p->pmtu, now, restore_time(now, m->h.stamp),
-				     pmtu_step_of(m->h.len), m->h.commit >= XBD_FRAG_MIN))
+				     pmtu_step_of(m->h.len), sizes_of(&m->h)))
 		return false;
 	apply_step(n, m->from, before);
 	schedule_search(n, &p->pmtu);
 	return true;
+}
+
+bool pmtu_offers_thirds(const struct net *n, const struct xbd_msg *m)
+{
+	return !n->iface.mtu || thirds_fit(&n->peers.peer[m->from], n->iface.mtu, m->h.key);
 }
 
 void pmtu_note_read(struct net *n, const struct xbd_msg *m)
@@ -199,7 +232,9 @@ static enum net_limit limit_of(const struct net *n, const struct peer *p)
 		return NET_LIMIT_UNHEARD;
 	if (p->pmtu.use == PMTU_4K)
 		return NET_LIMIT_NONE;
-	if (p->pmtu.use < p->pmtu.top)
+	if (p->pmtu.top == PMTU_THIRD && p->pmtu.kind == PMTU_SEARCHING && !p->pmtu.thirds)
+		return NET_LIMIT_NO_THIRDS;
+	if (p->pmtu.use < p->pmtu.top && p->pmtu.kind == PMTU_SEARCHING)
 		return NET_LIMIT_LOST;
 	return p->pmtu.kind == PMTU_UNSUPPORTED ? NET_LIMIT_OLD : NET_LIMIT_ROUTE;
 }
@@ -223,10 +258,12 @@ void net_get_pmtu(const struct net *n, uint32_t peer, struct net_pmtu *out)
 /* The length that fits all nodes: that of a write which goes to all of them. */
 void pmtu_info(const struct net *n, struct net_info *out)
 {
-	if (!n->pmtu_timer.fn || n->peers.count < 2)
-		return;
-	out->frag_len = XBD_FRAG_MAX;
+	const struct peer *nodes[PEERS_MAX];
+	unsigned count = 0;
+
 	for (uint32_t i = 1; i < n->peers.count; i++)
-		if (n->peers.peer[i].mtu_at && n->peers.peer[i].frag_len < out->frag_len)
-			out->frag_len = n->peers.peer[i].frag_len;
+		if (is_searched(n, i))
+			nodes[count++] = &n->peers.peer[i];
+	if (count)
+		out->frag_len = frag_len_for(&n->frag, nodes, count);
 }

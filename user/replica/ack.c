@@ -85,6 +85,7 @@ void replica_repeat_ack(struct replica *r, struct replica_shard *sh, const struc
 
 void replica_send_partial_ack(struct replica *r, struct replica_request *req)
 {
+	struct xbd_units have = frag_set_report(&req->have);
 	struct xbd_send s = {
 		.type = XBD_T_ACK,
 		.flags = XBD_F_PARTIAL,
@@ -95,8 +96,8 @@ void replica_send_partial_ack(struct replica *r, struct replica_request *req)
 		.ver = req->ver,
 		.ver2 = replica_get_window(r),
 		.stamp = req->stamp,
-		.body = &req->have,
-		.body_len = sizeof(req->have),
+		.body = &have,
+		.body_len = sizeof(have),
 	};
 
 	XBD_ASSERT(!req->on_disk);

@@ -81,36 +81,27 @@ void replica_remove_request(struct replica *r, struct replica_request *req)
 
 static bool has_all_fragments(const struct replica_request *req)
 {
-	uint32_t units = req->count * (XBD_BLOCK_SIZE / XBD_UNIT);
-	uint64_t lo = units >= 64 ? UINT64_MAX : (1ull << units) - 1;
-	uint64_t hi = units <= 64 ? 0 : units == 128 ? UINT64_MAX : (1ull << (units - 64)) - 1;
-
 	XBD_ASSERT(req->count && req->count <= XBD_OP_BLOCKS);
-	return req->have.bits[0] == lo && req->have.bits[1] == hi;
+	return req->have.complete == (1ull << req->count) - 1;
 }
 
 /* Copies one fragment. False = it does not fit the operation it names. */
 static bool copy_fragment(struct replica *r, struct replica_request *req, const struct xbd_msg *m)
 {
-	struct xbd_units u = codec_units(&m->h);
-	size_t at = (size_t)m->h.frag * m->h.len;
-	uint32_t block = (uint32_t)(at / XBD_BLOCK_SIZE);
+	struct frag_place at = frag_locate(m->h.frag, m->h.len);
 
 	if (m->h.count != req->count || req->class == BUF_CLASSES ||
 	    (req->type == XBD_T_REPAIR &&
 	     (m->h.commit != req->content || m->h.ver2 != req->expect)))
 		return false;
-	XBD_ASSERT(at + m->h.len <= (size_t)req->count * XBD_BLOCK_SIZE);
-	if ((req->have.bits[0] & u.bits[0]) == u.bits[0] &&
-	    (req->have.bits[1] & u.bits[1]) == u.bits[1]) {
+	XBD_ASSERT(at.block < req->count);
+	if (!frag_set_add(&req->have, at, m->h.len)) {
 		r->counters.duplicates++;
 		return true;
 	}
-	codec_copy_body(req->op.buf + at, m);
+	codec_copy_body(req->op.buf + (size_t)at.block * XBD_BLOCK_SIZE + at.offset, m);
 	r->counters.copied_bytes += m->h.len;
-	req->crc[block] = m->h.crc;
-	req->have.bits[0] |= u.bits[0];
-	req->have.bits[1] |= u.bits[1];
+	req->crc[at.block] = m->h.crc;
 	r->counters.fragments++;
 	return true;
 }
@@ -122,12 +113,11 @@ static bool verify_blocks(struct replica *r, struct replica_request *req)
 
 	for (uint32_t b = 0; b < req->count; b++) {
 		const uint8_t *data = req->op.buf + (size_t)b * XBD_BLOCK_SIZE;
-		uint32_t unit = b * (XBD_BLOCK_SIZE / XBD_UNIT);
 
 		if (crc32c_block(req->shard, req->block + b, req->content, data) == req->crc[b] ||
 		    !XBD_RULE(B4_WHOLE))
 			continue;
-		req->have.bits[unit / 64] &= ~(0xfull << (unit % 64));
+		frag_set_forget(&req->have, b);
 		r->counters.crc_errors++;
 		good = false;
 	}

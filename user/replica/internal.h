@@ -25,8 +25,6 @@ _Static_assert((DONE_SLOTS & (DONE_SLOTS - 1)) == 0, "versions are cut by a mask
 _Static_assert(DONE_SLOTS >= REQUESTS_MAX, "what was under way at a time is remembered together");
 _Static_assert(GAP_NS < GAP_MAX_NS && GAP_MAX_NS < EXPIRE_NS,
 	       "missing fragments are asked for before an operation is given up");
-_Static_assert(XBD_OP_BLOCKS *(XBD_BLOCK_SIZE / XBD_UNIT) <= 8 * sizeof(struct xbd_units),
-	       "replica_request.have has a bit for each unit of an operation");
 _Static_assert(XBD_SLOTS <= XBD_PEERS_SEEN, "last starts are known of all members");
 
 enum buf_class { BUF_1, BUF_8, BUF_32, BUF_CLASSES };
@@ -89,7 +87,7 @@ struct replica_request {
 	uint64_t ver, expect, content; /* request's ver; REPAIR: expected and content versions */
 	uint64_t stamp;
 	uint32_t peer;
-	struct xbd_units have; /* fragments present */
+	struct frag_set have; /* fragments present */
 	uint64_t active_at, gap_at, gap_ns;
 	struct list_node assembly; /* by activity */
 	struct replica_request *hash_next, *next_free;

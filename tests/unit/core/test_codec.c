@@ -9,7 +9,7 @@
 #include "base/crc32c.h"
 #include "samples.h"
 
-static const uint32_t frag_lens[] = {1024, 2048, 4096};
+static const uint32_t frag_lens[] = {1024, 2048, 4096, 1368};
 static struct packet pkts[XBD_OP_UNITS];
 
 static void check_header(const struct xbd_msg *m, const struct xbd_send *s)
@@ -54,15 +54,16 @@ static void every_control_message_arrives_as_it_was_sent(void **state)
 static void check_operation(const struct xbd_send *s, uint32_t frag_len)
 {
 	static uint8_t got[XBD_OP_BLOCKS * XBD_BLOCK_SIZE];
-	struct xbd_units all = {{0, 0}};
+	uint32_t per_block = (XBD_BLOCK_SIZE + frag_len - 1) / frag_len;
+	struct frag_set set = {0};
+	struct xbd_units all;
 	unsigned n = sample_packets(s, frag_len, pkts, XBD_OP_UNITS);
 
-	assert_int_equal(n, s->body_len / frag_len);
+	assert_int_equal(n, s->count * per_block);
 	memset(got, 0, sizeof(got));
 	for (unsigned k = 0; k < n; k++) {
-		struct xbd_units u;
 		struct xbd_msg m;
-		uint32_t blk = k * frag_len / XBD_BLOCK_SIZE;
+		uint32_t blk = k / per_block;
 
 		assert_int_equal(sample_decode(&m, &pkts[k], sample_side(s->type)), XBD_V_ACCEPTED);
 		check_header(&m, s);
@@ -70,13 +71,10 @@ static void check_operation(const struct xbd_send *s, uint32_t frag_len)
 		assert_int_equal(m.h.nfrag, n);
 		assert_int_equal(m.h.crc, s->crc[blk]);
 		assert_int_equal(m.h.ver2, s->vers ? s->vers[blk] : s->ver2);
-		memcpy(got + (size_t)m.h.frag * m.h.len, m.body, m.body_len);
-		u = codec_units(&m.h);
-		assert_int_equal(all.bits[0] & u.bits[0], 0);
-		assert_int_equal(all.bits[1] & u.bits[1], 0);
-		all.bits[0] |= u.bits[0];
-		all.bits[1] |= u.bits[1];
+		memcpy(got + frag_offset(&m.h), m.body, m.body_len);
+		assert_true(frag_set_add(&set, frag_locate(m.h.frag, m.h.len), m.h.len));
 	}
+	all = frag_set_report(&set);
 	assert_memory_equal(got, s->body, s->body_len);
 	assert_int_equal(__builtin_popcountll(all.bits[0]) + __builtin_popcountll(all.bits[1]),
 			 s->body_len / XBD_UNIT);
@@ -86,7 +84,7 @@ static void data_of_every_length_arrives_in_fragments_of_every_size(void **state
 {
 	static const uint16_t lens[] = {1, 2, 7, 15, 16, 17, 31, 32};
 
-	for (unsigned f = 0; f < 3; f++) {
+	for (unsigned f = 0; f < 4; f++) {
 		for (unsigned i = 0; i < sizeof(lens) / sizeof(lens[0]); i++) {
 			struct xbd_send w = sample(XBD_T_WRITE, lens[i]);
 
@@ -225,6 +223,65 @@ static void the_fragment_fits_the_path(void **state)
 	assert_int_equal(codec_frag_len(9000), 4096);
 }
 
+static void thirds_fit_1500_bytes_unless_sealed_over_ipv6(void **state)
+{
+	static const uint32_t least[2][2] = {{1480, 1516}, {1460, 1496}};
+
+	for (unsigned ipv4 = 0; ipv4 < 2; ipv4++)
+		for (unsigned sealed = 0; sealed < 2; sealed++) {
+			assert_true(codec_thirds_fit(least[ipv4][sealed], ipv4, sealed));
+			assert_false(codec_thirds_fit(least[ipv4][sealed] - 1, ipv4, sealed));
+		}
+}
+
+/* Receives the packets in `mask` of those that answer the set's report. Returns all of those. */
+static unsigned retransmit(struct frag_set *set, uint8_t *block, uint32_t frag_len, unsigned mask)
+{
+	struct xbd_units have = frag_set_report(set);
+	struct xbd_send s = sample(XBD_T_WRITE, 1);
+	unsigned n;
+
+	s.skip = &have;
+	n = sample_packets(&s, frag_len, pkts, XBD_OP_UNITS);
+	for (unsigned k = 0; k < n; k++) {
+		struct xbd_msg m;
+
+		assert_int_equal(sample_decode(&m, &pkts[k], XBD_SIDE_STORE), XBD_V_ACCEPTED);
+		if (mask >> k & 1 && frag_set_add(set, frag_locate(m.h.frag, m.h.len), m.h.len))
+			memcpy(block + frag_offset(&m.h), m.body, m.h.len);
+	}
+	return n;
+}
+
+static void only_a_lost_third_is_retransmitted(void **state)
+{
+	for (unsigned arrived = 0; arrived < 8; arrived++) {
+		uint8_t block[XBD_BLOCK_SIZE];
+		struct frag_set set = {0};
+
+		assert_int_equal(retransmit(&set, block, 1368, arrived), 3);
+		assert_int_equal(retransmit(&set, block, 1368, ~0u),
+				 3 - __builtin_popcount(arrived));
+		assert_int_equal(set.complete, 1);
+	}
+}
+
+static void a_block_is_completed_after_any_loss_and_change_of_length(void **state)
+{
+	for (unsigned i = 0; i < 4 * 4 * 16; i++) {
+		uint32_t before = frag_lens[i % 4], after = frag_lens[i / 4 % 4];
+		uint8_t block[XBD_BLOCK_SIZE] = {0};
+		struct frag_set set = {0};
+
+		retransmit(&set, block, before, i / 16);
+		for (unsigned round = 0; !set.complete; round++) {
+			assert_in_range(round, 0, 1);
+			retransmit(&set, block, after, ~0u);
+		}
+		assert_memory_equal(block, sample(XBD_T_WRITE, 1).body, sizeof(block));
+	}
+}
+
 static void a_key_is_accepted_only_while_it_is_live(void **state)
 {
 	struct xbd_send s = sample(XBD_T_INFO, 1);
@@ -260,6 +317,9 @@ int main(void)
 		cmocka_unit_test(only_missing_fragments_are_sent),
 		cmocka_unit_test(few_acknowledgements_need_no_seal),
 		cmocka_unit_test(the_fragment_fits_the_path),
+		cmocka_unit_test(thirds_fit_1500_bytes_unless_sealed_over_ipv6),
+		cmocka_unit_test(only_a_lost_third_is_retransmitted),
+		cmocka_unit_test(a_block_is_completed_after_any_loss_and_change_of_length),
 		cmocka_unit_test(a_key_is_accepted_only_while_it_is_live),
 	};
 

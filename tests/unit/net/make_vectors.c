@@ -126,6 +126,8 @@ static void good_operations(void)
 
 	good(&s, 1024, 0, "first of four fragments of a write of one block");
 	good(&s, 1024, 3, "last of four fragments of a write of one block");
+	good(&s, 1368, 1, "second third of a write of one block");
+	good(&s, 1368, 2, "last third of a write of one block");
 	good(&s, 2048, 1, "second half of a write of one block");
 	good(&s, 4096, 0, "a write of one block in one packet");
 	s.flags = XBD_F_RETRY;
@@ -143,6 +145,7 @@ static void good_operations(void)
 	s.count = XBD_OP_BLOCKS;
 	good(&s, 1024, 0, "the longest read");
 	s = with_data(XBD_T_DATA, 2);
+	good(&s, 1368, 3, "first third of the second block of data read");
 	good(&s, 2048, 2, "third of four fragments of data read");
 	s = message(XBD_T_DATA);
 	s.count = 1;
@@ -281,6 +284,9 @@ static void good_probes(void)
 	good(&s, 1024, 0, "a ping as long as the shortest fragment");
 	s.type = XBD_T_PONG;
 	good(&s, 1024, 0, "its answer");
+	s.body_len = 1368;
+	s.count = XBD_PONG_THIRDS;
+	good(&s, 1024, 0, "a pong as long as a third, from a node that takes thirds");
 }
 
 static void good_seals(void)
@@ -289,6 +295,7 @@ static void good_seals(void)
 
 	kr.use = 5;
 	good(&s, 4096, 0, "a sealed write");
+	good(&s, 1368, 2, "last third of a sealed write");
 	good(&s, 1024, 3, "last of four fragments of a sealed write");
 	s = message(XBD_T_LEASE);
 	good(&s, 1024, 0, "a question without a body, with a key that seals");
@@ -374,6 +381,12 @@ static void bad_lengths(void)
 	hdr()->len = 512;
 	p.len = 64 + 512;
 	refused(XBD_V_LENGTH, "a fragment of 512 bytes");
+	start_write();
+	hdr()->len = 1368;
+	hdr()->nfrag = 4;
+	p.len = 64 + 1368;
+	memset(p.bytes + 64, 0, 1368);
+	refused(XBD_V_FRAGMENT, "four thirds of a block");
 	s.flags = XBD_F_TRIM;
 	s.count = 1;
 	make(&s, 1024, 0);

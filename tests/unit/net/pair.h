@@ -34,7 +34,7 @@ static inline void end_rx(void *ctx, const struct xbd_msg *m)
 	e->packets++;
 	e->last = *m;
 	if (m->h.nfrag)
-		memcpy(e->data + (size_t)m->h.frag * m->h.len, m->body, m->body_len);
+		memcpy(e->data + frag_offset(&m->h), m->body, m->body_len);
 	else
 		memcpy(e->data, m->body, m->body_len);
 }

@@ -2,6 +2,8 @@
 /* Probes between two ends over loopback, whose MTU takes all sizes. */
 #include "pair.h"
 
+#include "net/peer/frag_len.h"
+
 #define STORE_PORT  27121
 #define CLIENT_PORT 27122
 
@@ -82,7 +84,7 @@ static void the_longest_fragments_are_found(void **state)
 static void a_read_says_what_its_answer_may_be_like(void **state)
 {
 	static const uint8_t data[XBD_BLOCK_SIZE];
-	static const uint32_t crc = 1, lens[] = {1024, 2048, 4096};
+	static const uint32_t crc = 1, lens[] = {1024, 1368, 2048, 4096};
 	struct xbd_send read = {
 		.type = XBD_T_READ, .sender = 1, .count = 1, .shard = 7, .ver = XBD_VER(3, 1)};
 	struct xbd_send answer = {.type = XBD_T_DATA,
@@ -98,7 +100,7 @@ static void a_read_says_what_its_answer_may_be_like(void **state)
 	net_send(f.client.net, &f.to_store, 1, &read);
 	run_until(&f.loop, &f.store, 1);
 	assert_int_equal(f.store.last.h.commit, 4096);
-	for (unsigned i = 0; i < 3; i++) {
+	for (unsigned i = 0; i < 4; i++) {
 		/* as if it had found that size */
 		struct net_config cfg = {.transport = NET_UDP, .side = XBD_SIDE_CLIENT};
 		struct end other = {0};
@@ -112,9 +114,26 @@ static void a_read_says_what_its_answer_may_be_like(void **state)
 		net_send(other.net, &to, 1, &read);
 		run_until(&f.loop, &f.store, 2 + i);
 		net_send(f.store.net, &f.store.last.from, 1, &answer);
-		run_until(&f.loop, &other, XBD_BLOCK_SIZE / lens[i]);
+		run_until(&f.loop, &other, xbd_frags_per_block(lens[i]));
 		assert_int_equal(other.last.h.len, lens[i]);
 		net_close(other.net);
+	}
+}
+
+static void a_packet_for_several_nodes_has_a_length_that_each_takes(void **state)
+{
+	static const uint32_t cases[][3] = {
+		{1368, 1368, 1368}, {1368, 1024, 1024}, {4096, 1368, 1024},
+		{1368, 0, 1024},    {4096, 2048, 2048},
+	};
+	struct frag_rule rule;
+
+	frag_rule_init(&rule, 0, 1500);
+	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct peer a = {.frag_len = cases[i][0]}, b = {.frag_len = cases[i][1]};
+
+		assert_int_equal(frag_len_for(&rule, (const struct peer *[]){&a, &b}, 2),
+				 cases[i][2]);
 	}
 }
 
@@ -124,6 +143,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(the_longest_fragments_are_found, start, stop),
 		cmocka_unit_test_setup_teardown(a_read_says_what_its_answer_may_be_like, start,
 						stop),
+		cmocka_unit_test(a_packet_for_several_nodes_has_a_length_that_each_takes),
 	};
 
 	return cmocka_run_group_tests_name("net-path", tests, NULL, NULL);

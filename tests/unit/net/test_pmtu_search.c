@@ -25,6 +25,8 @@ struct link {
 	uint8_t longest;     /* step that gets through */
 	unsigned loss;	     /* percent, each way */
 	bool cut, old, hung; /* hung: XDP answers, the daemon does not */
+	bool no_thirds;	     /* the daemon does not know them */
+	bool drops_thirds;   /* an older XDP program is in front of it */
 	bool data;	     /* clients are at work */
 	uint32_t probes, bytes;
 	unsigned seed;
@@ -49,9 +51,19 @@ static void send_probe(struct link *l, uint8_t step)
 {
 	l->probes++;
 	l->bytes += step ? pmtu_step_bytes(step) : 64;
+	assert_false(step == PMTU_THIRD && !l->p.thirds);
+	if (step == PMTU_THIRD && (l->no_thirds || l->drops_thirds))
+		return;
 	if (l->cut || step > l->longest || lost(l) || (step && (l->old || l->hung)))
 		return;
 	l->flight[l->next++ % FLIGHTS] = (struct flight){l->now + l->rtt, l->now, step};
+}
+
+static enum pmtu_sizes sizes(const struct link *l)
+{
+	if (l->old)
+		return PMTU_SIZES_UNTESTED;
+	return l->no_thirds ? PMTU_SIZES_NO_THIRDS : PMTU_SIZES_ALL;
 }
 
 static void step_ms(struct link *l)
@@ -68,7 +80,7 @@ static void step_ms(struct link *l)
 		/* the caller tells a hanging daemon from one that runs */
 		if (!l->hung)
 			assert_true(
-				pmtu_search_take_answer(&l->p, l->now, f.sent, f.step, !l->old));
+				pmtu_search_take_answer(&l->p, l->now, f.sent, f.step, sizes(l)));
 	}
 	if (l->data)
 		pmtu_search_note_data(&l->p, l->now);
@@ -241,6 +253,40 @@ static void towards_an_old_peer_the_route_decides(void **state)
 	assert_in_range(until(&l, PMTU_2K, 10000), 0, 1500);
 }
 
+static void thirds_are_used_only_while_the_peer_and_its_xdp_program_take_them(void **state)
+{
+	for (unsigned how = 0; how < 6; how++) {
+		struct link l;
+		bool *older = how % 3 == 0 ? &l.no_thirds : how % 3 == 1 ? &l.drops_thirds : &l.old;
+
+		start(&l, PMTU_THIRD, 0, 1);
+		if (how < 3 || older == &l.old) /* else a switch is the limit, not the route */
+			pmtu_search_set_max(&l.p, l.now, PMTU_THIRD);
+		l.data = *older = true;
+		assert_int_equal(until(&l, PMTU_THIRD, 10000), 10000);
+		assert_int_equal(l.p.use, PMTU_1K);
+		*older = false;
+		assert_in_range(until(&l, PMTU_THIRD, 10000), 0, 5100);
+		*older = true;
+		assert_in_range(until(&l, PMTU_1K, 10000), 0, 600);
+	}
+}
+
+static void a_shrinking_path_skips_thirds_for_a_peer_without_them(void **state)
+{
+	struct link l;
+
+	start(&l, PMTU_4K, 0, 1);
+	l.data = l.no_thirds = true;
+	run(&l, 2000);
+	l.longest = PMTU_THIRD;
+	for (unsigned ms = 0; l.p.use != PMTU_1K; ms++) {
+		assert_in_range(ms, 0, 500);
+		assert_int_not_equal(l.p.use, PMTU_THIRD);
+		step_ms(&l);
+	}
+}
+
 static void the_route_bounds_it(void **state)
 {
 	struct link l;
@@ -262,11 +308,11 @@ static void an_answer_counts_once_and_for_its_question(void **state)
 
 	pmtu_search_init(&p, now, PMTU_4K);
 	assert_int_equal(pmtu_search_next_probes(&p, now), 1);
-	assert_false(pmtu_search_take_answer(&p, now, 0, PMTU_NONE, true));
-	assert_false(pmtu_search_take_answer(&p, now, now - 1, PMTU_NONE, true));
-	assert_false(pmtu_search_take_answer(&p, now, now, PMTU_4K, true));
-	assert_true(pmtu_search_take_answer(&p, now, now, PMTU_NONE, true));
-	assert_false(pmtu_search_take_answer(&p, now, now, PMTU_NONE, true));
+	assert_false(pmtu_search_take_answer(&p, now, 0, PMTU_NONE, PMTU_SIZES_ALL));
+	assert_false(pmtu_search_take_answer(&p, now, now - 1, PMTU_NONE, PMTU_SIZES_ALL));
+	assert_false(pmtu_search_take_answer(&p, now, now, PMTU_4K, PMTU_SIZES_ALL));
+	assert_true(pmtu_search_take_answer(&p, now, now, PMTU_NONE, PMTU_SIZES_ALL));
+	assert_false(pmtu_search_take_answer(&p, now, now, PMTU_NONE, PMTU_SIZES_ALL));
 	assert_int_equal(p.use, PMTU_1K);
 }
 
@@ -281,6 +327,8 @@ int main(void)
 		cmocka_unit_test(that_no_data_gets_through_is_said_and_taken_back),
 		cmocka_unit_test(who_is_silent_has_no_small_path),
 		cmocka_unit_test(towards_an_old_peer_the_route_decides),
+		cmocka_unit_test(thirds_are_used_only_while_the_peer_and_its_xdp_program_take_them),
+		cmocka_unit_test(a_shrinking_path_skips_thirds_for_a_peer_without_them),
 		cmocka_unit_test(the_route_bounds_it),
 		cmocka_unit_test(an_answer_counts_once_and_for_its_question),
 	};

@@ -69,8 +69,9 @@ static void fragments_of_any_order_number_and_size_make_one_write(void **state)
 	struct rig *g = *state;
 
 	for (uint32_t seed = 1; seed <= 20; seed++) {
+		static const uint32_t lens[] = {1024, 1368, 2048, 4096};
 		struct xbd_send w = rig_write(V(seed), 32, 1 + seed % 32);
-		uint32_t a = 1024u << seed % 3, b = 1024u << seed / 3 % 3;
+		uint32_t a = lens[seed % 4], b = lens[seed / 4 % 4];
 		unsigned n = sample_packets(&w, a, pkts, XBD_OP_UNITS);
 
 		n += sample_packets(&w, b, pkts + n, XBD_OP_UNITS);

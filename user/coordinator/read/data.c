@@ -7,8 +7,6 @@
 #include "coordinator/state/damaged.h"
 #include "coordinator/state/effects.h"
 
-#define UNITS_PER_BLOCK (XBD_BLOCK_SIZE / XBD_UNIT)
-
 /* Where block `idx` of the operation is read to. */
 static uint8_t *find_place(const struct co_op *op, uint32_t idx)
 {
@@ -43,24 +41,21 @@ static enum co_read_answer take_bodyless(struct co_op *op, const struct xbd_msg 
 static enum co_read_answer take_fragment(struct co_op *op, const struct xbd_msg *m, uint32_t first)
 {
 	struct co_op_read *r = &op->read;
-	size_t at = (size_t)first * XBD_BLOCK_SIZE + (size_t)m->h.frag * m->h.len;
-	uint32_t idx = (uint32_t)(at / XBD_BLOCK_SIZE), unit = (uint32_t)(at / XBD_UNIT);
-	uint64_t mask = 0xfull << (idx * UNITS_PER_BLOCK % 64);
-	__u64 *bits;
+	struct frag_place at = frag_locate(m->h.frag, m->h.len);
+	uint32_t idx = first + at.block;
 
 	if (idx >= op->count || !(r->todo >> idx & 1))
 		return READ_TAKEN;
-	bits = &r->units.bits[idx * UNITS_PER_BLOCK / 64];
 	if (r->version[idx] != m->h.ver2) {
-		*bits &= ~mask;
+		frag_set_forget(&r->arrived, idx);
 		r->version[idx] = m->h.ver2;
 	}
-	memcpy(find_place(op, idx) + at % XBD_BLOCK_SIZE, m->body, m->h.len);
-	for (uint32_t u = unit; u < unit + m->h.len / XBD_UNIT; u++)
-		*bits |= 1ull << (u % 64);
-	if ((*bits & mask) != mask)
+	at.block = idx;
+	(void)frag_set_add(&r->arrived, at, m->h.len);
+	memcpy(find_place(op, idx) + at.offset, m->body, m->h.len);
+	if (!(r->arrived.complete >> idx & 1))
 		return READ_TAKEN;
-	*bits &= ~mask;
+	frag_set_forget(&r->arrived, idx);
 	if (crc32c_block(op->sh->id, op->block + idx, m->h.ver2, find_place(op, idx)) != m->h.crc)
 		return READ_TAKEN; /* a fragment was wrong: asked again by the timer */
 	if (!co_content_is_current(op, idx, m->h.ver2))

@@ -128,7 +128,7 @@ static void number_question(struct co_op *op)
 	while (*find_entry(co, op->read.request_number));
 	*find_entry(co, op->read.request_number) = op;
 	op->sh->replica[op->read.from].reads++;
-	op->read.units = (struct xbd_units){{0, 0}};
+	op->read.arrived = (struct frag_set){0};
 }
 
 /*

@@ -119,7 +119,7 @@ static void begin_step(struct co_shard *sh, struct co_job *j, enum co_job_step s
 	j->step = step;
 	j->step_at = sh->co->now;
 	j->backoff_ns = 0;
-	j->units = (struct xbd_units){{0, 0}};
+	j->arrived = (struct frag_set){0};
 	memset(j->request_number, 0, sizeof(j->request_number));
 	co_region_ask(sh, j);
 }
@@ -246,19 +246,18 @@ static bool take_damaged(struct co_shard *sh, struct co_job *j)
 
 static bool take_fragment(struct co_shard *sh, struct co_job *j, const struct xbd_msg *m)
 {
-	struct xbd_units u = codec_units(&m->h);
-	uint32_t at = (uint32_t)m->h.frag * m->h.len;
+	struct frag_place at = frag_locate(m->h.frag, m->h.len);
 
-	if (at + m->h.len > XBD_BLOCK_SIZE)
+	if (at.block)
 		return false;
-	memcpy(j->buf + at, m->body, m->h.len);
-	j->units.bits[0] |= u.bits[0];
-	if ((j->units.bits[0] & 0xf) != 0xf)
+	(void)frag_set_add(&j->arrived, at, m->h.len);
+	memcpy(j->buf + at.offset, m->body, m->h.len);
+	if (!j->arrived.complete)
 		return false;
 	j->data_crc = m->h.crc;
 	if (crc32c_block(sh->id, m->h.block, j->want, j->buf) != j->data_crc &&
 	    XBD_RULE(C12_SOURCE)) {
-		j->units.bits[0] = 0;
+		frag_set_forget(&j->arrived, 0);
 		return false; /* asked again by the timer */
 	}
 	return repair_next(sh, j);

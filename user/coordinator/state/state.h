@@ -180,7 +180,7 @@ struct co_job {
 	uint64_t request_number[XBD_SLOTS]; /* of the step's question to each slot; 0 = none */
 	uint64_t step_at;		    /* when the step began */
 	uint64_t at, backoff_ns;
-	struct xbd_units units;
+	struct frag_set arrived;
 	uint32_t data_crc;
 	uint8_t *buf;
 	struct xbd_list_entry list[XBD_SLOTS][XBD_REGION_BLOCKS];
@@ -321,7 +321,7 @@ struct co_op_read {
 	uint32_t todo;	   /* bit per block still to come */
 	uint64_t request_number, at, backoff_ns;
 	uint8_t *scratch; /* OP_LOOKS: first and last block as they are, two blocks */
-	struct xbd_units units;
+	struct frag_set arrived;
 	uint64_t version[XBD_OP_BLOCKS];
 };
 

@@ -6,7 +6,7 @@
 
 bool frag_len_is_valid(uint32_t len)
 {
-	return len == 1024 || len == 2048 || len == 4096;
+	return xbd_frags_per_block(len) != 0;
 }
 
 void frag_rule_init(struct frag_rule *r, uint32_t fixed, uint32_t mtu)
@@ -23,6 +23,7 @@ void frag_rule_init(struct frag_rule *r, uint32_t fixed, uint32_t mtu)
 uint32_t frag_len_for(const struct frag_rule *r, const struct peer *const *to, unsigned count)
 {
 	uint32_t len = XBD_FRAG_MAX;
+	unsigned thirds = 0;
 
 	if (r->fixed)
 		return r->usual;
@@ -31,7 +32,12 @@ uint32_t frag_len_for(const struct frag_rule *r, const struct peer *const *to, u
 
 		one = one < r->longest ? one : r->longest;
 		len = one < len ? one : len;
+		thirds += one == XBD_FRAG_THIRD;
 	}
+	/* a peer that takes longer fragments may be too old for thirds, or its XDP program may be
+	 */
+	if (len == XBD_FRAG_THIRD && thirds < count)
+		len = XBD_FRAG_MIN;
 	XBD_ASSERT(frag_len_is_valid(len));
 	return len;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "proto/wire.h"
 
 #define MS	   1000000ull
 #define CONFIRM_NS (1000 * MS)	/* between probes of the size in use */
@@ -24,7 +25,7 @@
  * Rounds in a row that make a size too long. At 30 % of loss each way half of all probes are lost:
  * eight in a row once in 250. To say that no data gets through at all takes a second of them.
  */
-static const uint8_t lost_max[PMTU_STEPS] = {UINT8_MAX, 40, 8, 8};
+static const uint8_t lost_max[PMTU_STEPS] = {UINT8_MAX, 40, 8, 8, 8};
 #define SILENT_MAX 24u /* rounds; then only whether anything comes back is asked */
 
 static uint8_t step_bit(uint8_t step)
@@ -40,17 +41,19 @@ static uint8_t step_range(uint8_t first, uint8_t last)
 
 uint32_t pmtu_step_bytes(uint8_t step)
 {
+	static const uint32_t bytes[PMTU_STEPS] = {1024, 1024, XBD_FRAG_THIRD, 2048, 4096};
+
 	XBD_ASSERT(step < PMTU_STEPS);
-	return step == PMTU_NONE ? 1024 : 512u << step;
+	return bytes[step];
 }
 
 uint8_t pmtu_step_of(uint32_t bytes)
 {
-	if (bytes >= 4096)
-		return PMTU_4K;
-	if (bytes >= 2048)
-		return PMTU_2K;
-	return bytes >= 1024 ? PMTU_1K : PMTU_NONE;
+	uint8_t step = PMTU_4K;
+
+	while (step > PMTU_NONE && pmtu_step_bytes(step) > bytes)
+		step--;
+	return step;
 }
 
 void pmtu_search_init(struct pmtu_search *p, uint64_t now, uint8_t top)
@@ -64,7 +67,7 @@ void pmtu_search_init(struct pmtu_search *p, uint64_t now, uint8_t top)
 static void use_step(struct pmtu_search *p, uint64_t now, uint8_t step)
 {
 	XBD_ASSERT(step <= p->top);
-	p->use = step;
+	p->use = step == PMTU_THIRD && !p->thirds ? PMTU_1K : step;
 	p->waits = false;
 	p->at = now;
 	memset(p->lost, 0, sizeof(p->lost));
@@ -133,6 +136,8 @@ uint8_t pmtu_search_next_probes(struct pmtu_search *p, uint64_t now)
 	if (now < p->at)
 		return 0;
 	ask = choose_probes(p, now);
+	if (!p->thirds) /* the peer would count the probe as a bad packet */
+		ask &= (uint8_t)~step_bit(PMTU_THIRD);
 	r = &p->round[++p->newest % PMTU_ROUNDS];
 	*r = (struct pmtu_round){.at = now, .sent = ask};
 	p->at = now + answer_timeout(p, now);
@@ -203,6 +208,17 @@ static void learn_kind(struct pmtu_search *p, uint64_t now, bool sized)
 		p->at = now + pause_ns(p, now, OLD_NS);
 }
 
+/* Each answer states it anew: the peer may have been upgraded or downgraded. */
+static void learn_thirds(struct pmtu_search *p, uint64_t now, bool thirds)
+{
+	if (thirds == p->thirds)
+		return;
+	p->thirds = thirds;
+	p->larger_at = now;
+	if (p->use == PMTU_THIRD)
+		use_step(p, now, PMTU_1K);
+}
+
 static void raise_step(struct pmtu_search *p, uint64_t now, uint8_t step)
 {
 	bool first = p->use == PMTU_NONE;
@@ -229,7 +245,7 @@ static void judge_step(struct pmtu_search *p, uint64_t now, uint64_t sent, uint8
 }
 
 bool pmtu_search_take_answer(struct pmtu_search *p, uint64_t now, uint64_t sent, uint8_t step,
-			     bool sized)
+			     enum pmtu_sizes sizes)
 {
 	struct pmtu_round *r = find_round(p, sent);
 
@@ -240,8 +256,9 @@ bool pmtu_search_take_answer(struct pmtu_search *p, uint64_t now, uint64_t sent,
 	if (p->silent >= SILENT_MAX) /* the peer is back */
 		p->at = now;
 	p->silent = 0;
+	learn_thirds(p, now, sizes == PMTU_SIZES_ALL);
 	if (step == PMTU_NONE)
-		learn_kind(p, now, sized);
+		learn_kind(p, now, sizes != PMTU_SIZES_UNTESTED);
 	if (p->kind != PMTU_SEARCHING)
 		return true;
 	count_losses(p, r, step);

@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 /* Steps: no body, which always gets through if anything does, and each length of fragments. */
-enum pmtu_step { PMTU_NONE, PMTU_1K, PMTU_2K, PMTU_4K, PMTU_STEPS };
+enum pmtu_step { PMTU_NONE, PMTU_1K, PMTU_THIRD, PMTU_2K, PMTU_4K, PMTU_STEPS };
 
 #define PMTU_ROUNDS 8u
 
@@ -31,12 +31,20 @@ enum pmtu_kind {
 	PMTU_SEARCHING,	  /* answers probes */
 };
 
+/* What an answer states about its sender. */
+enum pmtu_sizes {
+	PMTU_SIZES_UNTESTED,  /* it answers no probes with a body */
+	PMTU_SIZES_NO_THIRDS, /* it takes powers of two only */
+	PMTU_SIZES_ALL,
+};
+
 struct pmtu_search {
 	enum pmtu_kind kind;
 	uint8_t top; /* step: the route takes no more */
 	uint8_t use; /* step: the longest that gets through; PMTU_NONE = no data does */
 	uint8_t lost[PMTU_STEPS]; /* rounds in a row in which only smaller ones came back */
 	bool waits;		  /* the last probe of the length in use was not answered yet */
+	bool thirds;		  /* the peer takes PMTU_THIRD */
 	uint32_t silent;	  /* rounds since anything came back */
 	uint32_t newest;	  /* round */
 	uint64_t at;		  /* when pmtu_search_next_probes() is due */
@@ -54,12 +62,9 @@ void pmtu_search_set_max(struct pmtu_search *p, uint64_t now, uint8_t top);
 void pmtu_search_note_data(struct pmtu_search *p, uint64_t now);
 /* Steps to send a probe of now (a bit each), all with `now` as their stamp; 0 = nothing is due. */
 uint8_t pmtu_search_next_probes(struct pmtu_search *p, uint64_t now);
-/*
- * Take the answer to a probe that was sent at `sent`. sized: the peer answers probes with a body.
- * False = it answers no probe, or came twice.
- */
+/* Take the answer to a probe that was sent at `sent`. False = it answers none, or came twice. */
 bool pmtu_search_take_answer(struct pmtu_search *p, uint64_t now, uint64_t sent, uint8_t step,
-			     bool sized);
+			     enum pmtu_sizes sizes);
 
 /* Bytes of a fragment; of the smallest if none gets through. */
 uint32_t pmtu_step_bytes(uint8_t step);

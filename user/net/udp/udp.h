@@ -40,7 +40,7 @@ uint64_t udp_cookie(const struct udp *u);
 
 /*
  * Queue a message to each peer; what s points to is not needed after the return. frag_len: 1024,
- * 2048 or 4096. The peers' addresses are needed until the next udp_flush.
+ * 1368, 2048 or 4096. The peers' addresses are needed until the next udp_flush.
  */
 void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const struct xbd_send *s,
 	      const struct xbd_keyring *kr, uint32_t frag_len);

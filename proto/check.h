@@ -69,6 +69,7 @@ XBD_INLINE int xbd_type_fenced(__u8 type)
 	case XBD_T_JOIN:
 	case XBD_T_SYNC:
 	case XBD_T_ACCEPT:
+	case XBD_T_PEER:
 	case XBD_T_LEASE:
 	case XBD_T_RELEASE:
 		return 1;

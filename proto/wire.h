@@ -104,7 +104,9 @@
 	X(STATE, 36, 1, NONE, "which is your first shard from this number on")                     \
 	X(STATE_R, 37, 0, STATE, "its number and state")                                           \
 	X(WANT, 38, 1, NONE, "clients wait at a standby: tell the owner")                          \
-	X(WANTED, 39, 0, NONE, "clients wait at a standby")
+	X(WANTED, 39, 0, NONE, "clients wait at a standby")                                        \
+	X(PEER, 40, 1, NONE, "address of another replica, for relayed writes")                     \
+	X(PEER_R, 41, 0, NONE, "the address is known")
 
 enum xbd_type {
 #define X(name, value, to_store, body, text) XBD_T_##name = value,
@@ -188,7 +190,8 @@ struct xbd_hdr {
 		       *    REPAIR: version of the content
 		       *    (its `ver` is epoch << 40 | request number, as in all requests);
 		       *    READ: longest fragment that gets through to the owner, 0 = not known;
-		       *    PONG: longest body that a PING to the sender may have */
+		       *    PONG: longest body that a PING to the sender may have;
+		       *    WRITE: head and targets of a relay, PEER: an address (relay.h) */
 	__u64 stamp;  /* 48 opaque time of the request, echoed in its answer (status in replies) */
 	__u64 tag;    /* 56 SipHash-2-4 of bytes 0..55 */
 };
@@ -409,6 +412,7 @@ struct xbd_info {
 #define XBD_ROOM_SAID	 1u /* ... always, since 0 says nothing */
 #define XBD_ROOM_NOSPACE 2u /* ... if the storage below the store is full */
 #define XBD_KNOWS_REST	 4u /* ... if the sender knows `ver2` of LEASE; a witness says only this */
+#define XBD_FORWARDS	 8u /* ... if the sender knows PEER and can be the head of a relay */
 #define XBD_REST_MAX_MS	 30000u /* an owner that is not heard for longer does not rest */
 
 /* `commit` of PROMISED: how many ms the store's leases last, 0 = not stated. */

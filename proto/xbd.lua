@@ -49,6 +49,8 @@ local types = {
 	[37] = "STATE_R",
 	[38] = "WANT",
 	[39] = "WANTED",
+	[40] = "PEER",
+	[41] = "PEER_R",
 }
 
 local statuses = {
@@ -94,6 +96,9 @@ local f = {
 	status = ProtoField.uint8("xbd.status", "Status", base.DEC, statuses),
 	stamp = ProtoField.uint64("xbd.stamp", "Stamp", base.HEX),
 	tag = ProtoField.uint64("xbd.tag", "Tag", base.HEX),
+	head = ProtoField.uint8("xbd.head", "Head of the relay"),
+	targets = ProtoField.uint8("xbd.targets", "Slots that it forwards to", base.HEX),
+	peer = ProtoField.ipv6("xbd.peer", "Address of the peer"),
 	ack = ProtoField.string("xbd.ack", "Also acknowledged"),
 	lease = ProtoField.string("xbd.lease", "Lease"),
 	body = ProtoField.bytes("xbd.body", "Body"),
@@ -169,6 +174,13 @@ local function packet(buf, tree)
 	t:add_le(f.count, buf(30, 2))
 	t:add_le(f.ver2, buf(32, 8))
 	t:add_le(f.commit, buf(40, 8))
+	if name == "WRITE" and buf(40, 1):uint() ~= 0 then
+		t:add(f.targets, buf(40, 1))
+		t:add(f.head, buf(41, 1))
+		text = string.format("%s via slot %u", text, buf(41, 1):uint())
+	elseif name == "PEER" then
+		t:add(f.peer, buf(32, 16))
+	end
 	t:add(f.status, buf(55, 1))
 	t:add(f.stamp, buf(48, 7), buf(48, 8):le_uint64():band(UInt64.new(0xffffffff, 0xffffff)))
 	t:add_le(f.tag, buf(56, 8))

@@ -28,6 +28,8 @@ static void on_send(void *ctx, uint64_t node_mask, const struct xbd_send *m)
 		return;
 	if (m->type == XBD_T_CREATE && !cohost_is_there(h, (uint32_t)__builtin_ctzll(node_mask)))
 		return;
+	if (m->relayed && m->commit)
+		node_mask = 1ull << m->via;
 	for (uint64_t left = node_mask; left; left &= left - 1) {
 		unsigned node = (unsigned)__builtin_ctzll(left);
 
@@ -127,6 +129,7 @@ static void fill_settings(const struct options *o, struct co_config *cfg)
 	cfg->rto_min_us = o->rto_us;
 	cfg->lag_ms = o->lag_ms;
 	cfg->window_bytes = o->window;
+	cfg->relay = o->relay == 2 ? CO_RELAY_ON : o->relay ? CO_RELAY_AUTO : CO_RELAY_OFF;
 	cfg->behind = o->behind;
 	cfg->openings = o->openings;
 }
@@ -187,6 +190,7 @@ void cohost_start_on(struct host *h, const struct co_standby_config *standby)
 	h->co = co_new(&cfg, &cohost_ops, h);
 	startup_end();
 	XBD_ASSERT(h->co);
+	relay_tell_addresses(h);
 	TRACE(s, "co %u starts on host %u", h->inst, h->id);
 	checker_instance(&s->chk, h->inst);
 	if (s->opt.nbd)

@@ -11,7 +11,7 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'checker.c', 'clien
     'create.c', 'event.c', 'faults.c', 'fdisk.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c',
     'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c', 'ondisk.c', 'options.c',
     'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c', 'play_main.c', 'play_net.c', 'play_script.c',
-    'play_watch.c', 'rdamage.c', 'rstore.c', 'run.c', 'shim.c', 'startup.c', 'version.c')
+    'play_watch.c', 'rdamage.c', 'relay.c', 'rstore.c', 'run.c', 'shim.c', 'startup.c', 'version.c')
 # ... and with allocators that refuse once a machine runs.
 lib_machines = static_library('machines', replica_src, coordinator_src,
     c_args: ['-DXBD_ABLATE', '-O2', '-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',

@@ -62,6 +62,7 @@ void network_init(struct sim *s)
 	s->flying = s->taped = 0;
 	s->thirds = prng_make(s->seed, 27);
 	memset(s->blocked, 0, sizeof(s->blocked));
+	relay_init(s);
 	for (uint8_t i = 0; i < HOSTS_MAX; i++)
 		s->at[i] = i;
 	for (unsigned a = 0; a < HOSTS_MAX; a++)
@@ -254,6 +255,18 @@ static void send_cut(struct sim *s, uint8_t from, uint64_t mask, uint32_t frag_l
 	}
 }
 
+void network_forward(struct sim *s, uint8_t from, uint8_t to, const struct xbd_msg *m)
+{
+	struct packet *p = packet_get(s, (uint32_t)sizeof(m->h) + m->body_len);
+
+	memcpy(p->mem, &m->h, sizeof(m->h));
+	codec_copy_body(p->mem + sizeof(m->h), m);
+	p->from = from;
+	p->from_earlier = false;
+	carry(s, p, to);
+	packet_put(s, p);
+}
+
 static const char *type_name(uint8_t type)
 {
 	static const char *const names[] = {
@@ -340,7 +353,8 @@ void network_arrive(struct sim *s, const struct event *ev)
 	m.from = p->from;
 	if (v == XBD_V_ACCEPTED && p->damaged && !m.h.nfrag)
 		sim_fail(s, "a damaged packet was accepted");
-	if (v != XBD_V_ACCEPTED && !p->damaged)
+	/* a store that refuses a relayed write tells the head, which ignores that */
+	if (v != XBD_V_ACCEPTED && !p->damaged && !(v == XBD_V_DIRECTION && is_node(p->from)))
 		sim_fail(s, "packet %s from %u to %u refused with verdict %d", type_name(p->mem[2]),
 			 p->from, ev->host, v);
 	if (v == XBD_V_ACCEPTED && version_understands(h, p->from_earlier, &m.h)) {

@@ -41,7 +41,7 @@ static void on_note(void *ctx, enum replica_event what, uint32_t shard, uint64_t
 	      (unsigned long)arg);
 }
 
-static const struct replica_ops node_ops = {on_send, on_fence, on_note};
+static const struct replica_ops node_ops = {on_send, on_fence, on_note, relay_forward};
 
 static void ready(struct host *h)
 {

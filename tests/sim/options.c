@@ -326,6 +326,15 @@ static void draw_hosts(struct options *o, uint64_t seed, bool calm)
 	o->stall = !calm && prng_percent(&p, 50) ? PICK(&p, 30, 100, 300) : 0;
 }
 
+static void draw_relay(struct options *o, uint64_t seed, bool calm)
+{
+	struct prng p = prng_make(seed, 40);
+
+	o->relay = PICK(&p, 0, 1, 2, 2);
+	o->local = o->relay && prng_percent(&p, 15) ? 1u << prng_below(&p, o->n) : 0;
+	o->apart_ms = o->relay && !calm ? maybe_often(o, &p) : 0;
+}
+
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 {
 	draw_scenario(o, seed, sc);
@@ -337,6 +346,7 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 	draw_rest(o, seed);
 	draw_standbys(o, seed);
 	draw_hosts(o, seed, sc == SC_calm);
+	draw_relay(o, seed, sc == SC_calm);
 }
 
 bool options_set(struct options *o, const char *text)

@@ -55,6 +55,7 @@ struct play;
 	X(reads, "reads checked")                                                                  \
 	X(writes, "writes completed")                                                              \
 	X(handovers, "handovers")                                                                  \
+	X(forwarded, "packets forwarded")                                                          \
 	X(fenced, "fenced")                                                                        \
 	X(nbd, "NBD commands")
 
@@ -108,6 +109,13 @@ struct recorded {
 	uint8_t to;
 };
 
+/* Nodes that cannot reach each other: relay.c */
+struct apart {
+	struct prng prng;
+	uint64_t until;		/* then others cannot, or all can */
+	uint8_t cut[NODES_MAX]; /* bit d: what this node forwards to d is lost */
+};
+
 struct sim {
 	struct options opt;
 	uint64_t seed, now;
@@ -128,6 +136,7 @@ struct sim {
 	uint32_t narrow_len;	     /* ... this are lost */
 	uint8_t at[HOSTS_MAX];	     /* which host has the address that coordinators know for one */
 	uint64_t flap[HOSTS_MAX];    /* ... and will be again, so many times: */
+	struct apart apart;
 	uint32_t flaps;
 	bool faulty;	    /* faults may strike */
 	uint64_t full_last; /* a disk had no room until then; 0 = none yet */
@@ -265,6 +274,13 @@ void mtu_init(struct sim *s);
 bool mtu_loses(const struct sim *s, uint8_t from, uint8_t to, uint32_t len);
 void mtu_change(struct sim *s, const struct event *ev);
 
+/* relay.c: writes that nodes forward to each other. */
+void relay_init(struct sim *s);
+/* A coordinator has started: it learns where the nodes are. */
+void relay_tell_addresses(struct host *h);
+/* replica_ops.forward */
+void relay_forward(void *ctx, const struct xbd_msg *m, const struct xbd_place *place);
+
 /* network.c */
 void network_init(struct sim *s);
 /* Stores have the addresses again that coordinators know ... */
@@ -272,6 +288,8 @@ void network_readdress(struct sim *s);
 /* ... or two of them change theirs, and nobody tells the coordinators. */
 void network_swap(struct sim *s, uint8_t a, uint8_t b);
 void network_send(struct sim *s, uint8_t from, uint64_t to_mask, const struct xbd_send *m);
+/* A packet that was received goes on unchanged. */
+void network_forward(struct sim *s, uint8_t from, uint8_t to, const struct xbd_msg *m);
 void network_arrive(struct sim *s, const struct event *ev);
 /* A packet that was held goes on to its receiver. */
 void network_release(struct sim *s, struct packet *p, uint8_t to);

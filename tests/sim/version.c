@@ -24,11 +24,13 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 	if (m->type == XBD_T_LEASED && (h->earlier || sender_is_earlier))
 		m->count = 0;
 	if (m->type == XBD_T_LEASED && (h->earlier || sender_is_earlier))
-		m->commit &= ~(uint64_t)XBD_KNOWS_REST;
+		m->commit &= ~(uint64_t)(XBD_KNOWS_REST | XBD_FORWARDS);
 	if (m->type == XBD_T_PROMISED && sender_is_earlier)
 		m->commit = 0;
 	if (m->type == XBD_T_LEASE && h->earlier)
 		m->ver2 = 0;
+	if (m->type == XBD_T_WRITE && h->earlier)
+		m->commit = 0;
 	if (m->type == XBD_T_INFO_R && sender_is_earlier)
 		return false; /* it says nothing of shards */
 	return !h->earlier || m->type < XBD_T_LEASES;

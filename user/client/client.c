@@ -123,6 +123,7 @@ int client_make_coordinator(struct client *c)
 		.lease_every_ms = conf->lease_every_ms,
 		.lag_ms = conf->lag_ms,
 		.window_bytes = (uint32_t)conf->window,
+		.relay = (enum co_relay_mode)conf->relay,
 		.ackagg = net_ackagg_table(c->net),
 		.yields = a->maintenance,
 	};
@@ -144,6 +145,7 @@ int client_make_coordinator(struct client *c)
 		if (err)
 			return fail(c, err, a->volume, NULL);
 	}
+	client_set_addresses(c);
 	co_limit_moves(c->co, client_now(c), c->move_rate);
 	return 0;
 }

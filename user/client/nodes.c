@@ -153,6 +153,15 @@ static uint8_t node_of_slot(const struct client *c, uint32_t shard, unsigned slo
 	return c->cfg->shards[shard].node[slot];
 }
 
+void client_set_addresses(struct client *c)
+{
+	for (uint32_t i = 0; c->co && i < c->nnodes; i++) {
+		struct xbd_endpoint at = net_remote_address(c->net, c->peer[i]);
+
+		co_set_node_address(c->co, i, &at);
+	}
+}
+
 void client_set_places(struct client *c)
 {
 	const struct client_config *a = c->cfg;
@@ -169,6 +178,7 @@ void client_set_places(struct client *c)
 	if (rows)
 		(void)net_set_places(c->net, rows, a->nshards);
 	free(rows);
+	client_set_addresses(c);
 }
 
 /* Name, address and, if it is said, the store of a node. */

@@ -30,6 +30,8 @@ extern const struct net_ops client_net_ops;
 /* nodes.c */
 /* Tell the kernel which nodes hold which shard. Without the table each is sent its own copy. */
 void client_set_places(struct client *c);
+/* Tells the coordinator where the nodes reach each other. Part of client_set_places(). */
+void client_set_addresses(struct client *c);
 /* Index of the new node, or negative errno and what is wrong with it. */
 int client_add_node(struct client *c, const struct client_node *n, const char **why);
 /* A record or a command says where a node is, or which store it has. */

@@ -53,6 +53,17 @@ static void add_new_address(json_t *o, const struct client *c, uint32_t node)
 		json_object_set_new(o, "cloned", json_true());
 }
 
+/* Names of the nodes that the writes which this one forwards do not reach. */
+static json_t *unreached_json(const struct client *c, uint32_t node)
+{
+	json_t *j = json_array();
+
+	for (uint32_t i = 0; i < c->nnodes; i++)
+		if (co_is_path_broken(c->co, node, i))
+			json_array_append_new(j, json_string(c->node[i].name));
+	return j;
+}
+
 static json_t *nodes_json(const struct client *c)
 {
 	char text[XBD_ADDR_TEXT];
@@ -68,8 +79,10 @@ static json_t *nodes_json(const struct client *c)
 				     "frag_why", p.why, "frag_lost",
 				     p.limit == NET_LIMIT_LOST || p.limit == NET_LIMIT_ALL_LOST));
 	}
-	for (uint32_t i = 0; i < c->nnodes; i++)
+	for (uint32_t i = 0; i < c->nnodes; i++) {
 		add_new_address(json_array_get(j, i), c, i);
+		json_object_set_new(json_array_get(j, i), "cannot_reach", unreached_json(c, i));
+	}
 	return j;
 }
 

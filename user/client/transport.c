@@ -15,6 +15,10 @@ static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s
 	    !node_address_may_fill(&c->addresses, (uint32_t)__builtin_ctzll(node_mask),
 				   client_now(c)))
 		return;
+	if (s->relayed && s->commit) {
+		peers[n++] = c->peer[s->via];
+		node_mask &= ~(1ull << s->via);
+	}
 	for (uint64_t m = node_mask; m; m &= m - 1) {
 		unsigned node = (unsigned)__builtin_ctzll(m);
 
@@ -42,8 +46,15 @@ static void ping_host(void *ctx, uint32_t node)
 	net_ping(c->net, c->peer[node]);
 }
 
+static uint64_t measure_backlog(void *ctx)
+{
+	const struct client *c = ctx;
+
+	return net_backlog(c->net);
+}
+
 const struct co_effects client_co_ops = {
-	.send = send_message, .event = handle_event, .ping = ping_host};
+	.send = send_message, .event = handle_event, .ping = ping_host, .backlog = measure_backlog};
 
 static void receive_message(void *ctx, const struct xbd_msg *m)
 {

@@ -178,6 +178,30 @@ static void print_paths(const json_t *answer)
 	}
 }
 
+/* Paths between nodes on which an export's relayed writes are lost. */
+static void print_relay(const json_t *answer)
+{
+	const json_t *node, *other;
+	bool any = false;
+	size_t i, k;
+
+	json_array_foreach(json_object_get(answer, "nodes"), i, node)
+	{
+		json_array_foreach(json_object_get(node, "cannot_reach"), k, other)
+		{
+			printf("  %-16s  node %s cannot reach node %s: the last relayed writes "
+			       "were lost\n",
+			       "relay", daemon_text(node, "name"), json_string_value(other));
+			any = true;
+		}
+	}
+	if (any)
+		printf("  %-16s  -> let the nodes send UDP to each other's ports, with the MTU "
+		       "that "
+		       "this host uses; until then writes avoid these paths and may be slower\n",
+		       "");
+}
+
 /* What this machine lacks of what xbd host apply has set up. */
 static void add_host(const struct cli *c, const json_t *daemons, json_t *out)
 {
@@ -231,6 +255,7 @@ int cmd_doctor(struct cli *c)
 			print_keys(net);
 			print_strangers(json_object_get(d, "answer"));
 			print_paths(json_object_get(d, "answer"));
+			print_relay(json_object_get(d, "answer"));
 		}
 		json_array_append_new(
 			out,

@@ -89,6 +89,7 @@ struct conf_export {
 	uint32_t fold;	    /* enum net_ackagg */
 	bool fan_out;
 	uint32_t fan_mark;
+	uint32_t relay; /* enum co_relay_mode */
 };
 
 struct conf_metrics {
@@ -244,6 +245,9 @@ struct xbd_conf {
 	X("export", "fan_mark", export.fan_mark, NUMBER, "0", 0, UINT32_MAX, NULL,                 \
 	  "packet mark of these writes and their copies, for firewall rules of your own; 0 = "     \
 	  "none. Bits of it have a meaning to Kubernetes, Cilium, Calico and others")              \
+	X("export", "relay", export.relay, CHOICE, "auto", 0, 0, "auto|on|off",                    \
+	  "send a write to one node, which forwards it to the other replicas; auto does so while " \
+	  "this host's link is loaded")                                                            \
 	X("metrics", "listen", metrics.listen, ADDR, "127.0.0.1:7117", 0, 0, NULL,                 \
 	  "address and TCP port on which xbd metrics serves them; the port is 7117 unless given. " \
 	  "Whoever reaches it can read them")                                                      \

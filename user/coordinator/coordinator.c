@@ -25,6 +25,7 @@
 #include "coordinator/submit.h"
 #include "coordinator/write/ack.h"
 #include "coordinator/write/ackagg.h"
+#include "coordinator/write/relay_peers.h"
 #include "coordinator/write/write.h"
 
 /* Every request ends with an error: this coordinator may not touch the volume any more. */
@@ -111,6 +112,9 @@ static void receive_answer(struct co_shard *sh, uint8_t slot, const struct xbd_m
 		break;
 	case XBD_T_LEASED:
 		receive_leased(sh, slot, m);
+		break;
+	case XBD_T_PEER_R:
+		co_relay_peers_receive(sh, slot, m);
 		break;
 	case XBD_T_PROMISED:
 		receive_promised(sh, slot, m);
@@ -212,8 +216,10 @@ void co_receive(struct co *co, uint64_t now_ns, uint32_t node, const struct xbd_
 {
 	XBD_ASSERT(now_ns >= co->now && node < CO_NODES_MAX);
 	co->now = now_ns;
-	if (m->h.type == XBD_T_LEASED || m->h.type == XBD_T_LEASES_R)
+	if (m->h.type == XBD_T_LEASED || m->h.type == XBD_T_LEASES_R) {
 		co_batch_note_answer(co, node, &m->h);
+		co_relay_peers_note_lease(co, node, &m->h);
+	}
 	if (m->h.type == XBD_T_LEASES_R)
 		receive_leases(co, node, m);
 	else

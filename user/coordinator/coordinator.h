@@ -27,6 +27,7 @@
  *	an acknowledgement comes, in time or late	take_ack() in write/ack.c
  *	a write waits for a replica no longer		co_inflight_leave_out() and its callers
  *	a write needs fewer or other replicas		co_record_make() in recovery/record.c
+ *	a write goes to one replica for all		write/relay.c
  *	a node does not answer				take_for_down() in liveness/alive.c
  *	a volume has no requests			liveness/rest.c
  *	a shard has nothing to do			state/awake.h
@@ -46,6 +47,7 @@
 #include "coordinator/request.h"
 #include "core/codec.h"
 #include "proto/ackagg.h"
+#include "proto/maps.h"
 
 #define CO_NODES_MAX 64u
 
@@ -90,6 +92,8 @@ struct co_effects {
 	void (*event)(void *ctx, enum co_event what, uint32_t shard, uint8_t slot, uint64_t arg);
 	/* Ask a node's host whether its daemon runs: co_host. NULL = there is no way to. */
 	void (*ping)(void *ctx, uint32_t node);
+	/* Bytes that were sent and still wait for this host's link. NULL = not known. */
+	uint64_t (*backlog)(void *ctx);
 };
 
 struct co_shard_config {
@@ -104,6 +108,9 @@ struct co_shard_config {
 	bool raises_gen; /* rec.gen is new: the stores have the one before */
 	uint32_t after;	 /* highest epoch promised so far, if that is known; else 0 */
 };
+
+/* When writes are relayed by the nodes. AUTO: while this host's link is loaded. */
+enum co_relay_mode { CO_RELAY_AUTO, CO_RELAY_ON, CO_RELAY_OFF };
 
 struct co_config {
 	uint64_t size;	       /* volume size, bytes, multiple of XBD_BLOCK_SIZE */
@@ -127,6 +134,7 @@ struct co_config {
 	uint32_t openings;	/* shards opened at a time; 0 = 32 */
 	uint32_t behind;    /* writes: an opening waits for no replica that lacks more; 0 = 1024 */
 	uint64_t prng_seed; /* jitter */
+	enum co_relay_mode relay;
 	/* For maintenance, without requests of clients. Gives way to every other owner: fenced as
 	 * soon as a store has promised an epoch above co_shard_config.after to another one. */
 	bool yields;
@@ -148,6 +156,8 @@ struct co_config {
 	X(rmw, "writes that had to read a block first")                                            \
 	X(sends, "messages sent, per replica")                                                     \
 	X(retransmits, "operations sent again to a replica")                                       \
+	X(relayed, "writes sent once, and forwarded from node to node")                            \
+	X(relay_stalls, "times a path between nodes was set aside after a retransmission")         \
 	X(partials, "operations that arrived in part")                                             \
 	X(read_retries, "reads asked again, or from another replica")                              \
 	X(bad_blocks, "damaged blocks reported by replicas")                                       \
@@ -288,6 +298,11 @@ void co_data_path_changed(struct co *co, uint64_t now_ns, uint32_t node, bool pa
  * may have got its PROMISE or answered it. So if the node is silent, a new epoch asks it again.
  */
 void co_address_changed(struct co *co, uint64_t now_ns, uint32_t node);
+/* Where other nodes reach the node. Port 0, as at first: not known, or it is on this host. Then it
+ * is sent its writes directly. */
+void co_set_node_address(struct co *co, uint32_t node, const struct xbd_endpoint *at);
+/* Did the last writes that node `from` should have forwarded to node `to` all get lost? */
+bool co_is_path_broken(const struct co *co, uint32_t from, uint32_t to);
 /* Deadlines that passed. Also calls the done functions of requests that ended in this or an earlier
  * co_submit: call it once after a batch of submits and messages. */
 void co_tick(struct co *co, uint64_t now_ns);

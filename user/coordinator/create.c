@@ -182,7 +182,9 @@ static int create_tables(struct co *co)
 	co->shards_room = cfg->nshards + cfg->shards_spare;
 	co->shards = calloc(co->shards_room, sizeof(*co->shards));
 	co->index = calloc(XBD_SHARDS_MAX, sizeof(*co->index));
-	if (!co->shards || !co->index || create_operations(co) || create_reads(co))
+	co->relay.path = calloc((size_t)CO_NODES_MAX * CO_NODES_MAX, sizeof(*co->relay.path));
+	if (!co->shards || !co->index || !co->relay.path || create_operations(co) ||
+	    create_reads(co))
 		return -ENOMEM;
 	co->mem_bytes =
 		cfg->nshards * sizeof(*co->shards) + cfg->ops_max * sizeof(*co->operations.all);
@@ -253,6 +255,7 @@ void co_free(struct co *co)
 	}
 	free(co->shards);
 	free(co->index);
+	free(co->relay.path);
 	free(co->operations.all);
 	free(co->operations.table);
 	free(co->reads.by_number);

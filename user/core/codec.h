@@ -34,6 +34,10 @@ struct xbd_send {
 	/* The body does not change until the message is answered or given up. So it need not be
 	 * copied when it is sent at the end of the turn. */
 	bool body_stays;
+	/* WRITE: the operation is relayed, and its stamp is marked (proto/relay.h). If `commit`
+	 * names a head, the packets must fit all receivers, but go only to the node `via`. */
+	bool relayed;
+	uint8_t via;
 };
 
 /* What was received. `body` points into the packet: valid during the step call only. */

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 lib_net = static_library('xbd_net',
-    'net.c', 'packet_path.c', 'send.c', 'pmtu.c', 'signing.c', 'ping.c',
+    'net.c', 'packet_path.c', 'send.c', 'forward.c', 'pmtu.c', 'signing.c', 'ping.c',
     'peer/peers.c', 'peer/address.c', 'peer/frag_len.c', 'peer/pmtu_search.c',
     'udp/udp.c', 'udp/udp_rx.c', 'udp/udp_tx.c', 'udp/port_unreachable.c',
     'af_xdp/xdp_ports.c', 'af_xdp/ports.c', 'af_xdp/xdp.c', 'af_xdp/xdp_queue.c', 'af_xdp/xdp_prog.c',

@@ -10,6 +10,7 @@
  *	net.c		opens and closes all others; hands over received messages
  *	packet_path.c	chooses the path when the process starts: read this first
  *	send.c		chooses the path of each message that is sent
+ *	forward.c	forwards relayed writes to other nodes
  *	pmtu.c		finds out how long packets to and from each node may be
  *	signing.c	chooses the key that signs a message
  *	ping.c		asks whether a node's daemon runs, and answers that question
@@ -193,7 +194,7 @@ bool net_peer_addr(const struct net *n, uint32_t peer, struct sockaddr_storage *
 
 /*
  * Queue a message to `count` peers. The data behind s is copied or sent before net_flush returns.
- * Nothing is promised: packets may be lost.
+ * Nothing is promised: packets may be lost. A WRITE that names a head goes to the first peer only.
  */
 void net_send(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s);
 void net_flush(struct net *n);
@@ -204,6 +205,12 @@ void net_flush(struct net *n);
  */
 void net_receive(struct net *n);
 bool net_has_work(const struct net *n);
+/* Bytes that were flushed and still wait in the queues of this host. */
+uint64_t net_backlog(const struct net *n);
+/* Side CLIENT: the address of a peer, to be told to others; port 0 if it is on this host. */
+struct xbd_endpoint net_remote_address(const struct net *n, uint32_t peer);
+/* Side STORE: queue a received fragment of a relayed write for its targets. */
+void net_forward(struct net *n, const struct xbd_msg *m, const struct xbd_place *place);
 /* The UDP socket, only to be polled: the event loop reads it. */
 int net_fd(const struct net *n);
 

@@ -50,7 +50,8 @@ static void send_to_some(struct net *n, const uint32_t *all, unsigned count,
 		left += !send_by_xdp(n, to[left], &own);
 	}
 	if (left)
-		udp_send(n->udp, to, left, &own, &n->kr, frag_len_for(&n->frag, to, left));
+		udp_send(n->udp, to, s->relayed && s->commit ? 1 : left, &own, &n->kr,
+			 frag_len_for(&n->frag, to, left));
 }
 
 void send_message(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s)

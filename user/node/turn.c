@@ -56,6 +56,13 @@ static void send_message(void *ctx, uint32_t to, const struct xbd_send *s)
 	net_send(d->net, &to, 1, s);
 }
 
+static void forward_write(void *ctx, const struct xbd_msg *m, const struct xbd_place *place)
+{
+	struct node_daemon *d = ctx;
+
+	net_forward(d->net, m, place);
+}
+
 static void fence_shard(void *ctx, uint32_t shard, uint32_t epoch)
 {
 	struct node_daemon *d = ctx;
@@ -114,7 +121,7 @@ static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64
 	log_about(NULL);
 }
 
-const struct replica_ops node_replica_ops = {send_message, fence_shard, log_event};
+const struct replica_ops node_replica_ops = {send_message, fence_shard, log_event, forward_write};
 
 static void follow_keys(struct node_daemon *d)
 {

@@ -47,6 +47,13 @@ struct promise {
 	uint64_t stamp, ver;
 };
 
+/* The other replicas, as the owner of `epoch` has announced them. */
+struct replica_peers {
+	uint32_t epoch;
+	struct xbd_place place;		/* port 0 = not known */
+	uint64_t ver[XBD_REPLICAS_MAX]; /* of the PEER that said so */
+};
+
 /* What is known of a shard besides its durable state. */
 struct replica_shard {
 	uint32_t id;
@@ -68,6 +75,7 @@ struct replica_shard {
 	uint32_t next_bad;	   /* where the search for damaged blocks goes on */
 	uint32_t replaces;	   /* number + 1 of the retired shard that is forgotten for it */
 	struct promise promise;
+	struct replica_peers peers;
 };
 
 struct replica;
@@ -258,6 +266,11 @@ void replica_end_state_change(struct replica *r, struct replica_shard *sh,
 void replica_handle_lease(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
 void replica_handle_want(struct replica *r, const struct xbd_msg *m);
 void replica_handle_release(struct replica *r, const struct xbd_msg *m);
+
+/* --- forward.c --- */
+void replica_handle_peer(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
+/* Forwards an admitted WRITE if this replica is its head. */
+void replica_forward(struct replica *r, const struct replica_shard *sh, const struct xbd_msg *m);
 
 /* --- write.c, read.c --- */
 void replica_handle_write(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);

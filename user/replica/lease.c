@@ -71,7 +71,7 @@ static void answer_lease(struct replica *r, struct replica_shard *sh, const stru
 	if (!r->cfg.witness) {
 		uint64_t space = store_free_space(r->store);
 
-		s.commit |= space | XBD_ROOM_SAID;
+		s.commit |= space | XBD_ROOM_SAID | XBD_FORWARDS;
 		s.commit |= store_is_full(r->store) ? XBD_ROOM_NOSPACE : 0;
 		if (!space)
 			replica_report(r, REPLICA_EVENT_DISK, sh->id, ENOSPC);

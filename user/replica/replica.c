@@ -49,7 +49,11 @@ static void handle_admitted(struct replica *r, struct replica_shard *sh, const s
 {
 	switch (m->h.type) {
 	case XBD_T_WRITE:
+		replica_forward(r, sh, m);
 		replica_handle_write(r, sh, m);
+		break;
+	case XBD_T_PEER:
+		replica_handle_peer(r, sh, m);
 		break;
 	case XBD_T_REPAIR:
 		replica_handle_repair(r, sh, m);

@@ -11,6 +11,7 @@
  *   replica            each message to its handler, if its epoch is the promised one
  *   sync, create       changes of what the shard is: JOIN, SYNC, ACCEPT; CREATE, RETIRE
  *   write              WRITE and REPAIR, to the store and acknowledged
+ *   forward            relayed writes, to the other replicas
  *   lease              read leases, and what travels with them
  *   change             answers to changes of state
  *   promise            which owner may write: one at a time
@@ -30,6 +31,7 @@
 
 #include "base/name.h"
 #include "core/codec.h"
+#include "proto/maps.h"
 #include "store/store.h"
 
 struct replica;
@@ -49,6 +51,8 @@ struct replica_ops {
 	 * too, for every shard held. */
 	void (*fence)(void *ctx, uint32_t shard, uint32_t epoch);
 	void (*event)(void *ctx, enum replica_event what, uint32_t shard, uint64_t arg);
+	/* Send the packet unchanged to its xbd_relay_targets(), as far as `place` has them. */
+	void (*forward)(void *ctx, const struct xbd_msg *m, const struct xbd_place *place);
 };
 
 struct replica_config {
@@ -72,6 +76,7 @@ struct replica_config {
 	X(repairs, "repairs applied")                                                              \
 	X(fragments, "data fragments taken")                                                       \
 	X(copied_bytes, "bytes of them copied out of their packets")                               \
+	X(forwarded, "fragments that the daemon forwarded as the head of a relay")                 \
 	X(duplicates, "fragments or operations that came again")                                   \
 	X(partials, "answers that named missing fragments")                                        \
 	X(stale, "messages of an older epoch, answered STALE")                                     \

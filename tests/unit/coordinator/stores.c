@@ -339,6 +339,9 @@ static void inside(struct world *w, uint32_t node, const struct held *h)
 	case XBD_T_REGIONS:
 		regions(w, node, h);
 		break;
+	case XBD_T_PEER:
+		simple(w, node, h, XBD_T_PEER_R, XBD_S_OK);
+		break;
 	default:
 		control(w, node, h);
 		break;

@@ -73,6 +73,12 @@ static void on_send(void *ctx, uint64_t mask, const struct xbd_send *s)
 	struct world *w = ctx;
 
 	XBD_ASSERT(mask && mask < 1u << ALL);
+	if (s->relayed && s->commit) {
+		w->headed[s->via]++;
+		mask &= w->store[s->via].silent ? 0 : ~(uint64_t)w->store[s->via].cut;
+	} else if (s->type == XBD_T_WRITE) {
+		w->direct += (unsigned)__builtin_popcountll(mask);
+	}
 	for (uint32_t i = 0; i < ALL; i++)
 		if (mask >> i & 1)
 			to_node(w, i, s);
@@ -94,9 +100,16 @@ static void on_ping(void *ctx, uint32_t node)
 	w->pings[node]++;
 }
 
+static uint64_t on_backlog(void *ctx)
+{
+	const struct world *w = ctx;
+
+	return w->backlog;
+}
+
 void world_new_co(struct world *w)
 {
-	static const struct co_effects ops = {on_send, on_event, on_ping};
+	static const struct co_effects ops = {on_send, on_event, on_ping, on_backlog};
 
 	co_free(w->co);
 	w->co = co_new(&w->cfg, &ops, w);
@@ -262,12 +275,26 @@ static void on_release(struct co_req *r)
 	q->released = true;
 }
 
+/* For tests with many requests: those that have ended are freed once the table is full. */
+static void make_room(struct world *w)
+{
+	if (w->nwants < sizeof(w->wants) / sizeof(w->wants[0]))
+		return;
+	for (unsigned i = w->nwants; i-- > 0;) {
+		if (!w->wants[i]->done || !w->wants[i]->released)
+			continue;
+		forget_want(w->wants[i]);
+		w->wants[i] = w->wants[--w->nwants];
+	}
+}
+
 struct want *world_submit(struct world *w, enum co_kind kind, uint64_t offset, uint32_t len,
 			  uint8_t tag)
 {
 	struct want *q = calloc(1, sizeof(*q));
 	size_t head = offset % BLOCK, room = (head + len + BLOCK - 1) / BLOCK * BLOCK;
 
+	make_room(w);
 	XBD_ASSERT(q && w->nwants < sizeof(w->wants) / sizeof(w->wants[0]));
 	q->w = w;
 	q->r = (struct co_req){.kind = (uint8_t)kind,

@@ -49,6 +49,7 @@ struct pstore {
 	uint64_t hold;	   /* bit per type: kept for the test */
 	bool shard;	   /* it holds the shard */
 	uint32_t before;   /* epoch promised before it started the last time */
+	uint8_t cut;	   /* nodes (bits) that its relayed writes do not reach */
 	struct xbd_state st;
 	struct pblock *block;
 	uint8_t slot;		 /* that it has; 0 = its number */
@@ -74,7 +75,10 @@ struct world {
 	struct answer *answers, **answers_end;
 	struct want *wants[512]; /* not released yet */
 	unsigned nwants;
-	unsigned pings[ALL]; /* questions to the host of a node */
+	unsigned pings[ALL];  /* questions to the host of a node */
+	unsigned headed[ALL]; /* WRITEs that a node was to forward */
+	unsigned direct;      /* WRITEs to a replica itself */
+	uint64_t backlog;     /* bytes that wait for the link */
 	unsigned notes[CO_EVENT_END];
 	uint64_t note_arg[CO_EVENT_END];
 	struct co_counters n;

@@ -2,6 +2,8 @@
 /* Writes proto/vectors/packets.txt to standard output. Its format is described in vectors.h. */
 #include "vectors.h"
 
+#include "proto/relay.h"
+
 #define SHARD 7u
 #define EPOCH 3u
 
@@ -161,6 +163,21 @@ static void good_operations(void)
 	good(&s, 1024, 0, "a repair refused");
 }
 
+static void good_relay(void)
+{
+	const struct xbd_endpoint head = {.a.b = {[10] = 0xff, 0xff, 192, 0, 2, 1},
+					  .port = __builtin_bswap16(XBD_PORT)};
+	struct xbd_send s = with_data(XBD_T_WRITE, 1);
+
+	s.commit = xbd_relay_make(1, &head, 0x5);
+	good(&s, 4096, 0, "a write that slot 1 at 192.0.2.1:7117 forwards to slots 0 and 2");
+	s = message(XBD_T_PEER);
+	s.block = 2;
+	s.count = XBD_PORT;
+	memcpy(&s.commit, &head.a.b[8], sizeof(s.commit));
+	good(&s, 1024, 0, "slot 2 is at 192.0.2.1:7117");
+}
+
 static void good_acks(void)
 {
 	static const struct xbd_units units = {{0x0f, 0}};
@@ -230,6 +247,7 @@ static void good_control(void)
 		{XBD_T_STATE_R, &state, sizeof(state), "the state of that shard"},
 		{XBD_T_WANT, NULL, 0, "clients wait at a standby"},
 		{XBD_T_WANTED, NULL, 0, "the same, passed on to the owner"},
+		{XBD_T_PEER_R, NULL, 0, "an address confirmed"},
 	};
 	struct xbd_send s;
 
@@ -467,6 +485,7 @@ int main(void)
 	good_acks();
 	good_control();
 	good_leases();
+	good_relay();
 	good_probes();
 	good_seals();
 	bad_lengths();

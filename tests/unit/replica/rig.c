@@ -60,9 +60,17 @@ static void on_note(void *ctx, enum replica_event what, uint32_t shard, uint64_t
 	g->notes[what]++;
 }
 
+static void on_forward(void *ctx, const struct xbd_msg *m, const struct xbd_place *place)
+{
+	struct rig *g = ctx;
+
+	g->forwarded++;
+	g->place = *place;
+}
+
 static void start(struct rig *g)
 {
-	static const struct replica_ops ops = {on_send, on_fence, on_note};
+	static const struct replica_ops ops = {on_send, on_fence, on_note, on_forward};
 
 	g->r = replica_new(&g->cfg, &ops, g, g->now);
 	XBD_ASSERT(g->r);

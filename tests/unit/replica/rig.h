@@ -47,6 +47,8 @@ struct rig {
 	unsigned nsent, taken;
 	uint32_t fence[FAKE_SHARDS];
 	unsigned fences, notes[REPLICA_EVENT_DISK + 1];
+	unsigned forwarded;	   /* packets */
+	struct xbd_place place;	   /* of the last one */
 	struct replica_counters n; /* as of rig_count */
 };
 

@@ -77,7 +77,7 @@ static void a_list_renews_the_lease_of_each_shard(void **state)
 	add(g, &l, OTHER, 6, 0);
 	send_list(g, ALICE, &l);
 	assert_int_equal(g->sent[g->taken].s.commit,
-			 5 * XBD_BLOCK_SIZE + (XBD_ROOM_SAID | XBD_KNOWS_REST));
+			 5 * XBD_BLOCK_SIZE + (XBD_ROOM_SAID | XBD_KNOWS_REST | XBD_FORWARDS));
 	l = answered(g, ALICE, 2);
 	assert_int_equal(l.u.leased[0].shard, SHARD);
 	assert_int_equal(l.u.leased[0].status, XBD_S_NOTSYNCED);

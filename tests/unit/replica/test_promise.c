@@ -294,7 +294,7 @@ static void an_older_epoch_gets_stale_and_changes_nothing(void **state)
 		assert_int_equal(g->st->nops, 0);
 		reads++;
 	}
-	assert_int_equal(reads, 9);
+	assert_int_equal(reads, 10);
 	assert_memory_equal(rig_state(g), &before, sizeof(before));
 	assert_true(replica_lease_left(g->r, SHARD, g->now) == 0);
 }

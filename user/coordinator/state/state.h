@@ -13,6 +13,7 @@
 #include "coordinator/coordinator.h"
 #include "coordinator/standby/state.h"
 #include "coordinator/state/limits.h"
+#include "coordinator/state/relay.h"
 #include "coordinator/state/replica.h"
 #include "core/lease_list.h"
 #include "core/record.h"
@@ -270,6 +271,7 @@ struct co_shard {
 	struct co_trims trims;
 	struct co_resync resync;
 	struct co_leases leases;
+	struct co_relay_peers peers;
 };
 
 enum co_op_phase {
@@ -307,6 +309,7 @@ struct co_op_write {
 	uint64_t new_bytes; /* co_writes.new_bytes before it. space.c */
 	uint8_t space;	    /* enum co_op_space. space.c */
 	uint8_t refused;    /* slots without room, so many that it cannot be completed. space.c */
+	struct co_op_relay relay;
 	uint32_t crc[XBD_OP_BLOCKS];
 };
 
@@ -447,6 +450,7 @@ struct co {
 	struct co_pace pace;
 	struct co_host host[CO_NODES_MAX];
 	struct co_turns turns;
+	struct co_relay relay;
 	uint64_t hosts_at; /* look for silent nodes not before. Owner: liveness/silence.c */
 	uint64_t renew_at; /* leases of all shards; UINT64_MAX = none was served yet. Owner:
 			      liveness/lease.c */

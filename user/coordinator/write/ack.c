@@ -12,6 +12,8 @@
 #include "coordinator/write/ackagg.h"
 #include "coordinator/write/flow.h"
 #include "coordinator/write/inflight.h"
+#include "coordinator/write/relay.h"
+#include "coordinator/write/relay_paths.h"
 #include "coordinator/write/send.h"
 #include "coordinator/write/space.h"
 
@@ -47,6 +49,7 @@ static void count_ack(struct co_op *op, uint8_t slot, bool voter)
 	if (!(op->write.acked >> slot & 1)) {
 		co_flow_grow(sh, slot, co_op_bytes(op));
 		co_flow_remove(op, slot);
+		co_relay_paths_note_ack(op, slot);
 		op->write.acked |= bit8(slot);
 	}
 	if (voter && (co_slots_counting(sh) >> slot & 1))
@@ -191,6 +194,7 @@ void co_ack_stop_waiting_for(struct co_shard *sh, uint8_t slot)
 		co_inflight_leave_out(op, slot);
 		co_inflight_try_retire(op);
 	}
+	co_relay_stop_waiting_for(sh, slot);
 	find_votes(sh);
 }
 
@@ -208,6 +212,7 @@ void co_ack_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 	struct co_op *oldest;
 	bool ok;
 
+	co_relay_paths_note_answer(sh, slot, m);
 	if (m->h.flags & XBD_F_PARTIAL) {
 		take_partial_ack(sh, slot, m);
 		return;

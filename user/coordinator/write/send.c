@@ -4,6 +4,7 @@
 #include "coordinator/state/effects.h"
 #include "coordinator/write/ackagg.h"
 #include "coordinator/write/flow.h"
+#include "coordinator/write/relay.h"
 
 void co_send_write(struct co_op *op, uint8_t slots, uint8_t flags, const struct xbd_units *skip)
 {
@@ -29,7 +30,9 @@ void co_send_write(struct co_op *op, uint8_t slots, uint8_t flags, const struct 
 		s.skip = skip;
 		s.body_stays = !flags && !skip;
 	}
-	co_send_to(op->sh, slots, &s);
+	slots = co_relay_send(op, slots, &s);
+	if (slots)
+		co_send_to(op->sh, slots, &s);
 }
 
 /* A large operation is asked about with its first block: the answer says what is missing. */

@@ -69,6 +69,7 @@ static void leave_out_late(struct co_op *op)
 static void clear_acks(struct co_op_write *w)
 {
 	w->sent = w->acked = w->voted = w->lagged = w->waiting = w->touched = 0;
+	w->relay = (struct co_op_relay){0};
 	memset(w->tries, 0, sizeof(w->tries));
 	memset(w->partial_at, 0, sizeof(w->partial_at));
 }

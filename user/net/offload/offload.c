@@ -7,6 +7,7 @@
 #include "net/offload/ackagg.h"
 #include "net/offload/fanout.h"
 #include "net/peer/frag_len.h"
+#include "proto/relay.h"
 
 void offload_follow(struct net *n, const struct iface *now)
 {
@@ -41,19 +42,6 @@ int net_set_places(struct net *n, const struct net_place *rows, uint32_t count)
 	return n->fanout ? fanout_set_places(n->fanout, &n->peers, rows, count) : 0;
 }
 
-/*
- * How a write was sent stands in the lowest bits of its stamp, and a store echoes the stamp of the
- * packet that made the write complete there.
- */
-enum sent { SENT_ALONE, SENT_SHARED, SENT_AGAIN };
-#define SENT_BITS 3u
-
-/* Never later than it was: a time to come would be taken for one long ago. */
-static uint64_t mark_stamp(uint64_t stamp, enum sent how)
-{
-	return ((stamp - SENT_BITS) & ~(uint64_t)SENT_BITS) | how;
-}
-
 /* Send what the plan puts together; the others are left in peers. */
 static unsigned send_shared(struct net *n, const struct fanout_plan *plan, uint32_t *peers,
 			    unsigned count, const struct xbd_send *s)
@@ -63,7 +51,7 @@ static unsigned send_shared(struct net *n, const struct fanout_plan *plan, uint3
 	unsigned left = 0, k = 0;
 
 	all.ver2 = plan->slots;
-	all.stamp = mark_stamp(s->stamp, SENT_SHARED);
+	all.stamp = xbd_mark_stamp(s->stamp, XBD_SENT_SHARED);
 	to[k++] = &n->peers.peer[peers[plan->first]];
 	for (unsigned i = 0; i < count; i++) {
 		if (!(plan->together >> i & 1))
@@ -80,14 +68,14 @@ unsigned offload_send(struct net *n, uint32_t *peers, unsigned count, struct xbd
 	struct fanout_plan plan = {0};
 	bool again = s->flags & XBD_F_RETRY;
 
-	if (!n->fanout || s->type != XBD_T_WRITE)
+	if (!n->fanout || s->type != XBD_T_WRITE || s->relayed)
 		return count;
 	if (s->body_len && !again && count > 1 && count <= FANOUT_PEERS_MAX &&
 	    !udp_shared_refused(n->udp))
 		plan = fanout_plan(n->fanout, &n->peers, s->shard, peers, count, loop_now(n->l));
 	if (plan.slots)
 		count = send_shared(n, &plan, peers, count, s);
-	s->stamp = mark_stamp(s->stamp, again ? SENT_AGAIN : SENT_ALONE);
+	s->stamp = xbd_mark_stamp(s->stamp, again ? XBD_SENT_AGAIN : XBD_SENT_ALONE);
 	return count;
 }
 
@@ -122,12 +110,12 @@ void offload_acked(struct net *n, const struct xbd_msg *m)
 
 	if (!n->fanout || m->h.type != XBD_T_ACK || !n->peers.peer[m->from].added)
 		return;
-	switch (m->h.stamp & SENT_BITS) {
-	case SENT_SHARED:
+	switch (m->h.stamp & XBD_SENT_BITS) {
+	case XBD_SENT_SHARED:
 		if (fanout_arrived(n->fanout, m->from, now))
 			report_fanout(n, m->from, true);
 		break;
-	case SENT_AGAIN:
+	case XBD_SENT_AGAIN:
 		if (is_only_packet_there(n, m) && fanout_lost(n->fanout, m->from, now, now - age))
 			report_fanout(n, m->from, false);
 		break;

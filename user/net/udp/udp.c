@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/udp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -173,6 +175,13 @@ void udp_address(const struct udp *u, struct sockaddr_storage *sa)
 int udp_fd(const struct udp *u)
 {
 	return u->fd;
+}
+
+uint64_t udp_backlog(const struct udp *u)
+{
+	int bytes = 0;
+
+	return ioctl(u->fd, SIOCOUTQ, &bytes) || bytes < 0 ? 0 : (uint64_t)bytes;
 }
 
 uint64_t udp_cookie(const struct udp *u)

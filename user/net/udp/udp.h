@@ -44,6 +44,11 @@ uint64_t udp_cookie(const struct udp *u);
  */
 void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const struct xbd_send *s,
 	      const struct xbd_keyring *kr, uint32_t frag_len);
+/* Queue a received fragment to each peer. A sealed one is sealed again: it was opened in place. */
+void udp_forward(struct udp *u, const struct peer *const *to, unsigned count,
+		 const struct xbd_msg *m, const struct xbd_keyring *kr);
+/* Bytes, with the kernel's overhead, that were sent and have not left the NIC. */
+uint64_t udp_backlog(const struct udp *u);
 /* Packets for several replicas carry this mark from now on, for other programs on this host; 0 =
  * none. False = this process may not set marks. */
 bool udp_set_mark(struct udp *u, uint32_t mark);

@@ -306,6 +306,19 @@ static bool append_to_last(struct udp_tx *tx, const struct peer *const *to, unsi
 	return true;
 }
 
+static void queue_bundle(struct udp *u, const struct peer *const *to, unsigned count,
+			 const struct bundle *b)
+{
+	unsigned per = packets_per_send(&u->tx, b);
+
+	if (append_to_last(&u->tx, to, count, b))
+		return;
+	u->tx.last = *b;
+	for (unsigned i = 0; i < count; i++)
+		for (unsigned at = 0; at < b->n; at += per)
+			queue_packets(u, to[i], b, at, b->n - at < per ? b->n - at : per);
+}
+
 /* The message to this peer that holds the READs of this turn, if it has room for one more. */
 static struct msghdr *find_reads(struct udp_tx *tx, const struct peer *to)
 {
@@ -347,7 +360,6 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 {
 	struct udp_tx *tx = &u->tx;
 	struct bundle b;
-	unsigned per;
 
 	XBD_ASSERT(count && s->body_len <= XBD_OP_BLOCKS * XBD_BLOCK_SIZE);
 	if (tx->nhdrs + FRAGS_MAX > UDP_HDRS || tx->used + max_arena_bytes(s, kr) > UDP_ARENA)
@@ -365,16 +377,40 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 	b.slots = s->type == XBD_T_WRITE ? s->ver2 : 0;
 	b.shard = s->shard;
 	b.is_data = s->crc && b.step == 2;
-	per = packets_per_send(tx, &b);
-	if (append_to_last(tx, to, count, &b))
-		count = 0;
-	else
-		tx->last = b;
-	for (unsigned i = 0; i < count; i++)
-		for (unsigned at = 0; at < b.n; at += per)
-			queue_packets(u, to[i], &b, at, b.n - at < per ? b.n - at : per);
+	queue_bundle(u, to, count, &b);
 	if (s->body_len > UDP_COPY_MAX && !s->body_stays && !is_sealed(s, kr))
 		udp_flush(u);
+}
+
+void udp_forward(struct udp *u, const struct peer *const *to, unsigned count,
+		 const struct xbd_msg *m, const struct xbd_keyring *kr)
+{
+	struct udp_tx *tx = &u->tx;
+	uint32_t seal = xbd_seal_len(&m->h), len = m->body_len + seal;
+	struct bundle b = {.n = 1, .step = 2, .packet_len = sizeof(m->h) + len, .is_data = true};
+	struct xbd_hdr *h;
+	uint8_t *body;
+
+	if (tx->nhdrs == UDP_HDRS || tx->used + len > UDP_ARENA)
+		udp_flush(u);
+	h = &tx->hdr[tx->nhdrs];
+	body = tx->arena + tx->used;
+	*h = m->h;
+	codec_copy_body(body, m);
+	if (seal)
+		h->crc = 0; /* as it was signed */
+	if (seal && seal_body(tx->sealer, kr, h, m->h.crc, body, body)) {
+		u->count->tx_dropped += count;
+		return;
+	}
+	b.first = tx->niov;
+	tx->iov[tx->niov++] = (struct iovec){h, sizeof(*h)};
+	tx->iov[tx->niov++] = (struct iovec){body, len};
+	tx->nhdrs++;
+	tx->used += len;
+	u->count->copied_bytes += m->body_len;
+	u->count->data_bytes += (uint64_t)count * m->body_len;
+	queue_bundle(u, to, count, &b);
 }
 
 bool udp_set_mark(struct udp *u, uint32_t mark)

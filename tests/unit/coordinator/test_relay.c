@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* When writes are relayed, by which heads, and what a path or a head that fails costs. */
+#include "world.h"
+
+#include <string.h>
+
+#define ROOM   (1ull << 40 | XBD_ROOM_SAID)
+#define LOADED (1u << 20)
+
+static void set_port(struct world *w, uint32_t node, uint16_t port)
+{
+	co_set_node_address(w->co, node, &(struct xbd_endpoint){.port = port});
+}
+
+static int set_up(void **state)
+{
+	struct world *w;
+
+	world_setup(state);
+	w = *state;
+	for (uint32_t i = 0; i < NODES; i++) {
+		w->store[i].room = ROOM | XBD_FORWARDS;
+		set_port(w, i, (uint16_t)(100 + i));
+	}
+	co_open(w->co, w->now);
+	world_step(w);
+	world_run(w, 10 * MS); /* the first leases */
+	w->backlog = LOADED;
+	return 0;
+}
+
+/* A write each millisecond, counted from zero. Each must be complete without a retransmission. */
+static void write_for(struct world *w, unsigned ms)
+{
+	memset(w->headed, 0, sizeof(w->headed));
+	w->direct = 0;
+	for (unsigned i = 0; i < ms; i++) {
+		world_do(w, CO_WRITE, (uint64_t)(i % 64) * BLOCK, BLOCK, 1);
+		world_run(w, MS);
+	}
+}
+
+static void writes_go_directly_while_the_link_has_room(void **state)
+{
+	struct world *w = *state;
+
+	for (unsigned i = 0; i < 20; i++) { /* a burst now and then is no load */
+		w->backlog = i % 2 ? LOADED : 0;
+		write_for(w, 2);
+	}
+	assert_int_equal(world_counters(w)->relayed, 0);
+	assert_int_equal(w->store[0].got[XBD_T_PEER], 0);
+}
+
+static void under_load_each_write_is_sent_once_and_heads_rotate(void **state)
+{
+	struct world *w = *state;
+
+	write_for(w, 20);
+	write_for(w, 48);
+	assert_int_equal(w->direct, 0);
+	for (uint32_t i = 0; i < NODES; i++) {
+		assert_int_equal(w->headed[i], 16);
+		assert_int_equal(w->store[i].got[XBD_T_PEER], 2);
+	}
+	write_for(w, 0);
+	world_do(w, CO_WRITE, 0, XBD_OP_BLOCKS * BLOCK, 2);
+	for (uint32_t i = 0; i < NODES; i++)
+		assert_true(w->headed[i] > 0);
+}
+
+static void relaying_ends_a_second_after_the_queue_is_gone(void **state)
+{
+	struct world *w = *state;
+
+	write_for(w, 20);
+	w->backlog = 0;
+	write_for(w, 900);
+	assert_int_equal(w->direct, 0);
+	write_for(w, 200);
+	write_for(w, 10);
+	assert_int_equal(w->direct, 10 * NODES);
+}
+
+static void the_setting_overrides_the_load(void **state)
+{
+	struct world *w = *state;
+
+	for (w->cfg.relay = CO_RELAY_ON; w->cfg.relay <= CO_RELAY_OFF; w->cfg.relay++) {
+		w->cfg.owner.b[0]++;
+		world_new_co(w);
+		for (uint32_t i = 0; i < NODES; i++)
+			set_port(w, i, (uint16_t)(100 + i));
+		co_open(w->co, w->now);
+		world_run(w, 1000 * MS);
+		w->backlog = w->cfg.relay == CO_RELAY_ON ? 0 : LOADED;
+		write_for(w, 20);
+		write_for(w, 10);
+		assert_int_equal(w->direct, w->cfg.relay == CO_RELAY_ON ? 0 : 10 * NODES);
+	}
+}
+
+static void an_old_node_is_a_target_but_no_head(void **state)
+{
+	struct world *w = *state;
+
+	w->store[1].room = ROOM;
+	world_run(w, 200 * MS);
+	write_for(w, 20);
+	write_for(w, 48);
+	assert_int_equal(w->direct + w->headed[1] + w->store[1].got[XBD_T_PEER], 0);
+	assert_int_equal(w->headed[0], 24);
+}
+
+static void a_replica_on_this_host_is_sent_its_copy_directly(void **state)
+{
+	struct world *w = *state;
+
+	set_port(w, 0, 0);
+	write_for(w, 20);
+	write_for(w, 48);
+	assert_int_equal(w->direct, 48);
+	assert_int_equal(w->headed[0], 0);
+	assert_int_equal(w->headed[1], 24);
+}
+
+static void a_new_address_is_confirmed_before_it_is_used(void **state)
+{
+	struct world *w = *state;
+	struct held *late;
+
+	for (uint32_t i = 0; i < NODES; i++)
+		world_hold(w, i, XBD_T_PEER);
+	write_for(w, 5);
+	late = world_take(w, 0, XBD_T_PEER);
+	set_port(w, 1, 200);
+	write_for(w, 1);
+	world_answer(w, late); /* of the old address */
+	write_for(w, 5);
+	assert_int_equal(world_counters(w)->relayed, 0);
+	for (uint32_t i = 0; i < NODES; i++)
+		world_let(w, i, XBD_T_PEER);
+	write_for(w, 20);
+	write_for(w, 10);
+	assert_int_equal(w->direct, 0);
+}
+
+static void nodes_that_reach_nobody_delay_no_write(void **state)
+{
+	struct world *w = *state;
+
+	for (uint32_t i = 0; i < NODES; i++)
+		w->store[i].cut = (uint8_t) ~(1u << i);
+	write_for(w, 2000);
+	assert_in_range(world_counters(w)->relayed, 6, 6 * 9);
+	for (uint32_t i = 0; i < NODES * NODES; i++)
+		assert_int_equal(co_is_path_broken(w->co, i / NODES, i % NODES),
+				 i / NODES != i % NODES);
+}
+
+static void a_path_that_breaks_is_avoided_reported_and_tried_again(void **state)
+{
+	struct world *w = *state;
+
+	write_for(w, 20);
+	w->store[0].cut = 1u << 2;
+	write_for(w, 500);
+	write_for(w, 500);
+	assert_in_range(w->headed[0], 0, 2);
+	assert_in_range(w->direct, 0, 2);
+	for (uint32_t i = 0; i < NODES * NODES; i++)
+		assert_int_equal(co_is_path_broken(w->co, i / NODES, i % NODES), i == 2);
+	w->store[0].cut = 0;
+	write_for(w, 2000);
+	write_for(w, 48);
+	assert_int_equal(w->headed[0], 16);
+	assert_false(co_is_path_broken(w->co, 0, 2));
+}
+
+static void a_slow_disk_is_not_reported_as_a_broken_path(void **state)
+{
+	struct world *w = *state;
+
+	write_for(w, 20);
+	world_hold(w, 2, XBD_T_WRITE);
+	for (unsigned round = 0; round < 6; round++) {
+		write_for(w, 40);
+		while (world_kept(w, 2, XBD_T_WRITE))
+			world_answer(w, world_take(w, 2, XBD_T_WRITE));
+		world_step(w);
+		assert_false(co_is_path_broken(w->co, 0, 2) || co_is_path_broken(w->co, 1, 2));
+	}
+	assert_true(world_counters(w)->retransmits > 0);
+}
+
+static void a_dead_head_costs_one_retransmission(void **state)
+{
+	struct world *w = *state;
+	unsigned delayed = 0;
+
+	write_for(w, 20);
+	w->store[0].silent = true;
+	for (unsigned i = 0; i < 200; i++) {
+		struct want *q = world_submit(w, CO_WRITE, (uint64_t)i * BLOCK, BLOCK, 2);
+
+		world_step(w);
+		delayed += !q->done;
+		world_run(w, 3 * MS);
+		assert_true(store_is(&w->store[1], i, 2) && store_is(&w->store[2], i, 2));
+	}
+	assert_in_range(delayed, 0, 1);
+	write_for(w, 48);
+	assert_int_equal(w->direct, 0);
+	assert_false(co_is_path_broken(w->co, 0, 1) || co_is_path_broken(w->co, 1, 0));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+#define T(name) cmocka_unit_test_setup_teardown(name, set_up, world_teardown)
+		T(writes_go_directly_while_the_link_has_room),
+		T(under_load_each_write_is_sent_once_and_heads_rotate),
+		T(relaying_ends_a_second_after_the_queue_is_gone),
+		T(the_setting_overrides_the_load),
+		T(an_old_node_is_a_target_but_no_head),
+		T(a_replica_on_this_host_is_sent_its_copy_directly),
+		T(a_new_address_is_confirmed_before_it_is_used),
+		T(nodes_that_reach_nobody_delay_no_write),
+		T(a_path_that_breaks_is_avoided_reported_and_tried_again),
+		T(a_slow_disk_is_not_reported_as_a_broken_path),
+		T(a_dead_head_costs_one_retransmission),
+#undef T
+	};
+
+	return cmocka_run_group_tests_name("coordinator-relay", tests, NULL, NULL);
+}

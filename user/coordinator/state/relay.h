@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* What the coordinator knows about relayed writes. Owner: write/relay*.c */
+#ifndef XBD_CO_STATE_RELAY_H
+#define XBD_CO_STATE_RELAY_H
+
+#include "coordinator/coordinator.h"
+
+/*
+ * The head changes after this many blocks, also within a write. A node's switch port gets data from
+ * the owner and from the other heads at once, and has to buffer about one run.
+ */
+#define RELAY_RUN 8u
+
+/* The slots of a set, which is evaluated once. */
+#define FOR_RELAY_SLOTS(set, i)                                                                    \
+	for (uint8_t i##_left = (uint8_t)(set), i;                                                 \
+	     i##_left && (i = (uint8_t)__builtin_ctz(i##_left), true);                             \
+	     i##_left &= (uint8_t)(i##_left - 1))
+
+/* From a head to a target, for all shards. */
+struct co_relay_path {
+	bool proven;	       /* else only trials use it */
+	uint8_t trials;	       /* since it last delivered */
+	uint8_t lost;	       /* writes that certainly did not arrive since then */
+	uint64_t delivered_at; /* when the newest write that it delivered was sent */
+	uint64_t trial_at;     /* next trial, not before */
+};
+
+struct co_relay {
+	struct xbd_endpoint address[CO_NODES_MAX]; /* port 0: its writes go directly */
+	uint32_t generation;			   /* of the addresses */
+	uint64_t heads;				   /* nodes (bits) that can forward */
+	struct co_relay_path *path;		   /* [head * CO_NODES_MAX + target] */
+	uint64_t blocks;			   /* relayed so far: chooses the head */
+	uint64_t until;				   /* the link counts as loaded */
+	uint64_t sample_at;			   /* next look at its queue */
+	uint8_t queued;				   /* samples in a row that found one */
+};
+
+/* Which addresses the replicas of a shard have confirmed. */
+struct co_relay_peers {
+	uint64_t since; /* request number: answers to earlier PEERs do not count */
+	uint32_t generation;
+	uint8_t node[XBD_REPLICAS_MAX];	 /* by slot, when they were sent */
+	uint8_t known[XBD_REPLICAS_MAX]; /* by head: slots */
+	uint64_t ask_at, backoff_ns;
+};
+
+/* How a write was relayed. Sets of slots. */
+struct co_op_relay {
+	uint8_t slots;	/* heads and targets; 0 = not relayed */
+	uint8_t heads;	/* of all runs */
+	uint8_t resent; /* were sent a part of it directly since */
+	uint8_t judged; /* their answers say nothing more about the paths */
+	uint8_t head[XBD_OP_BLOCKS / RELAY_RUN];
+	uint64_t sent_at;
+};
+
+#endif

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "coordinator/write/relay.h"
+
+#include "coordinator/state/effects.h"
+#include "coordinator/state/link.h"
+#include "coordinator/write/relay_paths.h"
+#include "coordinator/write/relay_peers.h"
+#include "proto/relay.h"
+
+#define QUEUE_BYTES   (32u << 10)
+#define QUEUE_SAMPLES 3u
+#define SAMPLE_NS     (1 * NS_MS)
+#define HOLD_NS	      (1000 * NS_MS) /* relaying empties the queue that called for it */
+#define DETOUR_NS     (5 * NS_MS)
+#define BLOCK_UNITS   (XBD_BLOCK_SIZE / XBD_UNIT)
+
+_Static_assert(64 % (RELAY_RUN * BLOCK_UNITS) == 0, "a run lies in one word of struct xbd_units");
+
+/* Direct or relay? Direct saves a hop, and the heads' CPU time, as long as the link has room. */
+static bool is_link_loaded(struct co_shard *sh, uint8_t slot)
+{
+	struct co *co = sh->co;
+	struct co_relay *r = &co->relay;
+	uint64_t bytes;
+
+	if (co->cfg.relay != CO_RELAY_AUTO)
+		return co->cfg.relay == CO_RELAY_ON;
+	if (co->now < r->sample_at)
+		return co->now < r->until;
+	bytes = co->effects.backlog ? co->effects.backlog(co->ctx)
+				    : sh->replica[slot].flow.inflight_bytes;
+	r->sample_at = co->now + SAMPLE_NS;
+	r->queued = bytes < QUEUE_BYTES ? 0 : (uint8_t)min_u64(r->queued + 1, QUEUE_SAMPLES);
+	if (r->queued == QUEUE_SAMPLES)
+		r->until = co->now + HOLD_NS;
+	return co->now < r->until;
+}
+
+/* A head that is silent, or much farther away than the nearest replica, would delay the others. */
+static uint8_t find_fit_heads(const struct co_shard *sh, uint8_t slots)
+{
+	uint64_t nearest = UINT64_MAX;
+	uint8_t fit = 0;
+
+	FOR_RELAY_SLOTS (slots, i)
+		nearest = min_u64(nearest, sh->replica[i].link.srtt_ns);
+	FOR_RELAY_SLOTS (slots, i) {
+		const struct co_link *l = &sh->replica[i].link;
+
+		if (l->srtt_ns <= 2 * nearest + DETOUR_NS &&
+		    co_link_silent_ns(sh->co, l) <= l->rto_ns)
+			fit |= bit8(i);
+	}
+	return fit;
+}
+
+/*
+ * The heads are those that reach the most slots over proven paths. A trial adds one path that is
+ * not proven, so that a quorum rarely depends on it.
+ */
+static struct co_op_relay choose_heads(struct co_op *op, uint8_t slots)
+{
+	struct co_shard *sh = op->sh;
+	struct co_op_relay best = {0};
+
+	FOR_RELAY_SLOTS (find_fit_heads(sh, slots), head) {
+		uint8_t known = co_relay_peers_known(sh, head) & slots;
+		uint8_t reach = co_relay_paths_proven(sh, head, known) | bit8(head);
+		uint8_t trial = co_relay_paths_begin_trial(op, head, known & (uint8_t)~reach);
+
+		if (trial)
+			return (struct co_op_relay){.slots = reach | trial, .heads = bit8(head)};
+		if (reach == best.slots)
+			best.heads |= bit8(head);
+		else if (popcount8(reach) > popcount8(best.slots))
+			best = (struct co_op_relay){.slots = reach, .heads = bit8(head)};
+	}
+	return popcount8(best.slots) > 1 ? best : (struct co_op_relay){0};
+}
+
+static uint8_t next_head(struct co_relay *r, uint8_t heads, uint32_t blocks)
+{
+	for (uint64_t n = r->blocks / RELAY_RUN % popcount8(heads); n; n--)
+		heads &= (uint8_t)(heads - 1);
+	r->blocks += blocks;
+	return (uint8_t)__builtin_ctz(heads);
+}
+
+static void send_runs(struct co_op *op, struct xbd_send s)
+{
+	struct co_op_relay *plan = &op->write.relay;
+	struct co_shard *sh = op->sh;
+	struct co_relay *r = &sh->co->relay;
+	uint8_t heads = plan->heads;
+
+	plan->heads = 0;
+	s.stamp = xbd_mark_stamp(s.stamp, XBD_SENT_RELAYED);
+	for (uint32_t at = 0; at < op->count; at += RELAY_RUN) {
+		uint8_t head = next_head(r, heads, (uint32_t)min_u64(RELAY_RUN, op->count - at));
+		struct xbd_units skip = {{UINT64_MAX, UINT64_MAX}};
+		uint32_t unit = at * BLOCK_UNITS;
+
+		skip.bits[unit / 64] = ~(UINT64_MAX >> (64 - RELAY_RUN * BLOCK_UNITS) << unit % 64);
+		plan->head[at / RELAY_RUN] = head;
+		plan->heads |= bit8(head);
+		s.skip = &skip;
+		s.via = sh->replica[head].node;
+		s.commit = xbd_relay_make(head, &r->address[s.via],
+					  plan->slots & (uint8_t)~bit8(head));
+		co_send_to(sh, plan->slots, &s);
+	}
+}
+
+uint8_t co_relay_send(struct co_op *op, uint8_t slots, struct xbd_send *s)
+{
+	struct co_op_relay *plan = &op->write.relay;
+	struct co_shard *sh = op->sh;
+	uint8_t remote;
+
+	if (plan->slots) {
+		co_relay_paths_note_resent(op, slots & plan->slots);
+		s->relayed = true;
+		s->stamp = xbd_mark_stamp(s->stamp, XBD_SENT_ALONE);
+		return slots;
+	}
+	if (op->kind != CO_WRITE || s->flags || s->skip || popcount8(slots) < 2 ||
+	    !is_link_loaded(sh, (uint8_t)__builtin_ctz(slots)))
+		return slots;
+	remote = co_relay_peers_announce(sh, slots);
+	*plan = choose_heads(op, remote);
+	if (!plan->slots)
+		return slots;
+	plan->sent_at = sh->co->now;
+	sh->co->n.relayed++;
+	s->relayed = true;
+	send_runs(op, *s);
+	s->stamp = xbd_mark_stamp(s->stamp, XBD_SENT_ALONE);
+	return slots & (uint8_t)~plan->slots;
+}
+
+void co_relay_stop_waiting_for(struct co_shard *sh, uint8_t slot)
+{
+	FOR_WRITES (sh, op) {
+		const struct co_op_relay *plan = &op->write.relay;
+
+		if (!(plan->heads >> slot & 1))
+			continue;
+		FOR_RELAY_SLOTS (plan->slots & ~plan->resent, i)
+			op->write.again_at[i] = sh->co->now;
+		sh->writes.timers_at = sh->co->now;
+	}
+}

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "coordinator/write/relay_paths.h"
+
+#include "coordinator/write/inflight.h"
+#include "proto/relay.h"
+
+#define TRIAL_FIRST_NS (8 * NS_MS)
+#define TRIAL_DOUBLES  9u /* up to 4 s */
+#define BROKEN_LOSSES  3u /* in a row: the path is reported */
+#define BLOCK_UNITS    (XBD_BLOCK_SIZE / XBD_UNIT)
+
+static struct co_relay_path *find_path(const struct co_shard *sh, uint8_t head, uint8_t target)
+{
+	uint32_t from = sh->replica[head].node, to = sh->replica[target].node;
+
+	XBD_ASSERT(from < CO_NODES_MAX && to < CO_NODES_MAX);
+	return &sh->co->relay.path[from * CO_NODES_MAX + to];
+}
+
+/* A slot may have lost its node since the write was sent. */
+static uint8_t find_heads(const struct co_op *op, uint8_t target)
+{
+	uint8_t heads = 0;
+
+	FOR_RELAY_SLOTS (op->write.relay.heads & ~bit8(target), i)
+		if (op->sh->replica[i].node != XBD_SLOT_NONE)
+			heads |= bit8(i);
+	return heads;
+}
+
+uint8_t co_relay_paths_proven(const struct co_shard *sh, uint8_t head, uint8_t targets)
+{
+	FOR_RELAY_SLOTS (targets, i)
+		if (!find_path(sh, head, i)->proven)
+			targets &= (uint8_t)~bit8(i);
+	return targets;
+}
+
+uint8_t co_relay_paths_begin_trial(struct co_op *op, uint8_t head, uint8_t targets)
+{
+	uint64_t now = op->sh->co->now;
+
+	FOR_RELAY_SLOTS (targets, i) {
+		struct co_relay_path *p = find_path(op->sh, head, i);
+
+		if (now < p->trial_at)
+			continue;
+		p->trial_at = now + (TRIAL_FIRST_NS << p->trials);
+		p->trials += p->trials < TRIAL_DOUBLES;
+		if (op->write.aggregate) /* aggregation would hide the stamp of the ACK */
+			op->write.aggregate->urgent |= bit8(i);
+		return bit8(i);
+	}
+	return 0;
+}
+
+static void note_delivered(const struct co_op *op, uint8_t heads, uint8_t target)
+{
+	uint64_t sent_at = op->write.relay.sent_at;
+
+	FOR_RELAY_SLOTS (heads &find_heads(op, target), i) {
+		struct co_relay_path *p = find_path(op->sh, i, target);
+
+		if (sent_at >= p->delivered_at)
+			*p = (struct co_relay_path){.proven = true, .delivered_at = sent_at};
+	}
+}
+
+void co_relay_paths_note_resent(struct co_op *op, uint8_t slots)
+{
+	struct co_op_relay *plan = &op->write.relay;
+
+	FOR_RELAY_SLOTS (slots & ~plan->resent, target) {
+		FOR_RELAY_SLOTS (find_heads(op, target), head) {
+			struct co_relay_path *p = find_path(op->sh, head, target);
+
+			if (!p->proven || p->delivered_at >= plan->sent_at)
+				continue;
+			p->proven = false;
+			op->sh->co->n.relay_stalls++;
+		}
+	}
+	plan->resent |= slots;
+}
+
+void co_relay_paths_note_ack(struct co_op *op, uint8_t slot)
+{
+	const struct co_op_relay *plan = &op->write.relay;
+
+	if ((plan->slots & ~plan->resent) >> slot & 1)
+		note_delivered(op, plan->heads, slot);
+}
+
+/* The heads from which the target has something. A retransmission begins with the first block. */
+static uint8_t find_delivering_heads(const struct co_op *op, const struct xbd_msg *m)
+{
+	bool relayed = (m->h.stamp & XBD_SENT_BITS) == XBD_SENT_RELAYED;
+	struct xbd_units have = {{UINT64_MAX, UINT64_MAX}};
+	uint8_t heads = 0;
+
+	if (m->h.flags & XBD_F_PARTIAL)
+		codec_copy_body(&have, m);
+	for (uint32_t b = relayed ? 0 : 1; b < op->count; b++)
+		if (have.bits[b * BLOCK_UNITS / 64] >> b * BLOCK_UNITS % 64 &
+		    ((1u << BLOCK_UNITS) - 1))
+			heads |= bit8(op->write.relay.head[b / RELAY_RUN]);
+	return heads;
+}
+
+void co_relay_paths_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
+{
+	struct co_op *op = *co_inflight_slot(sh, XBD_VER_SEQ(m->h.ver));
+	struct co_op_relay *plan = op ? &op->write.relay : NULL;
+	uint8_t delivering;
+
+	if (!plan || op->version != m->h.ver || !((plan->slots & ~plan->judged) >> slot & 1))
+		return;
+	plan->judged |= bit8(slot);
+	delivering = find_delivering_heads(op, m);
+	note_delivered(op, delivering, slot);
+	/* The path is to blame only if the head had the write from its first transmission. */
+	FOR_RELAY_SLOTS (find_heads(op, slot) & ~delivering & op->write.acked & ~plan->resent, i) {
+		struct co_relay_path *p = find_path(sh, i, slot);
+
+		p->lost += !p->proven && p->lost < BROKEN_LOSSES;
+	}
+}
+
+bool co_is_path_broken(const struct co *co, uint32_t from, uint32_t to)
+{
+	XBD_ASSERT(from < CO_NODES_MAX && to < CO_NODES_MAX);
+	return co->relay.path[from * CO_NODES_MAX + to].lost == BROKEN_LOSSES;
+}

@@ -189,6 +189,7 @@ struct xbd_hdr {
 		       *    REGIONS: XBD_REGIONS_DATA or 0; LIST: XBD_LIST_SYNCED or 0;
 		       *    REPAIR: version of the content
 		       *    (its `ver` is epoch << 40 | request number, as in all requests);
+		       *    ACK, DATA: ns for which the store held the request, 0 = not stated;
 		       *    READ: longest fragment that gets through to the owner, 0 = not known;
 		       *    PONG: longest body that a PING to the sender may have;
 		       *    WRITE: head and targets of a relay, PEER: an address (relay.h) */

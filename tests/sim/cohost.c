@@ -55,6 +55,10 @@ static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot
 	      (unsigned long)arg);
 	if (s->play)
 		play_note(h, what, slot, arg);
+	if (s->opt.steady && !s->liveness &&
+	    (what == CO_EVENT_REPLICA_DOWN || what == CO_EVENT_SUSPENDED))
+		sim_fail(s, "co %u reports %s though its links are only full", h->inst,
+			 names[what]);
 	if (what == CO_EVENT_OWNED)
 		lines_owned(h, (unsigned)i, (uint32_t)arg);
 	if (what == CO_EVENT_SERVING) {

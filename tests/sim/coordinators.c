@@ -96,7 +96,7 @@ static void check_window(const struct host *h, const struct co_shard *sh, uint8_
 	uint64_t wire = 0, most = h->opt.window;
 
 	FOR_WRITES (sh, op)
-		if ((co_inflight_missing(op) & ~op->write.waiting) >> slot & 1)
+		if ((co_inflight_missing(op) & op->write.begun) >> slot & 1)
 			wire += co_op_bytes(op);
 	if (wire != f->wire_bytes || wire > (most > CO_CHUNK ? most : CO_CHUNK))
 		sim_fail(h->sim,

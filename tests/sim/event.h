@@ -11,6 +11,7 @@
 
 enum event_kind {
 	EV_PACKET,	/* ptr: struct packet, arrives at host */
+	EV_SWITCH,	/* ptr: struct packet for host, arrives at the switch */
 	EV_TICK,	/* deadline of a host; gen: the host's tick counter */
 	EV_TURN,	/* end of a host's turn; gen: its incarnation */
 	EV_APPLY,	/* ptr: struct mop, takes effect on the medium */

@@ -38,7 +38,7 @@ void host_answer_arrive(struct sim *s, const struct event *ev)
 
 	if (!h->alive || h->gen != ev->gen || host_asleep(h, ev))
 		return;
-	if (!s->liveness && !s->play && prng_percent(&s->host_answer, 20))
+	if (!s->liveness && !s->play && !s->opt.steady && prng_percent(&s->host_answer, 20))
 		idle = lies[prng_below(&s->host_answer, 3)];
 	else if (s->blocked[h->id] >> node->id & 1 || s->blocked[node->id] >> h->id & 1 ||
 		 (!node->alive && prng_percent(&s->host_answer, 50))) /* the machine is down, too */

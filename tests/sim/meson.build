@@ -8,7 +8,7 @@ lib_store_renamed = static_library('store_renamed', store_src, '../unit/store/au
     c_args: ['-O2', '-include', meson.current_source_dir() / 'rename.h'],
     include_directories: inc)
 sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'checker.c', 'client.c', 'cohost.c', 'coordinators.c',
-    'create.c', 'event.c', 'faults.c', 'fdisk.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c',
+    'create.c', 'event.c', 'faults.c', 'fdisk.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
     'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c', 'ondisk.c', 'options.c',
     'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c', 'play_main.c', 'play_net.c', 'play_script.c',
     'play_watch.c', 'rdamage.c', 'relay.c', 'rstore.c', 'run.c', 'shim.c', 'startup.c', 'version.c')
@@ -42,7 +42,7 @@ foreach o : ['n=3', 'witness=0', 'insync=0', 'real_store=0', 'shards=1', 'blocks
         'max_blocks=4', 'delay_us=200', 'store_us=100', 'lease_ms=100', 'lag_ms=200', 'rto_us=2000',
         'loss=0', 'straggle=0', 'late_us=0', 'cut=0', 'part_ms=0', 'slow_ms=0', 'fail_ms=0',
         'full_ms=0', 'standby=0', 'fold=0', 'replay=0', 'node_pause_ms=0', 'co_pause_ms=0', 'node_crash_ms=0',
-        'vary=0', 'stall=0', 'co_take_ms=0', 'co_crash_ms=0', 'jump_ms=0', 'node_down_ms=200', 'pause_ms=200', 'heal_ms=200', 'safety_ms=2000']
+        'vary=0', 'stall=0', 'link_mbit=0', 'co_take_ms=0', 'co_crash_ms=0', 'jump_ms=0', 'node_down_ms=200', 'pause_ms=200', 'heal_ms=200', 'safety_ms=2000']
     latency_args += ['--set', o]
 endforeach
 foreach name, faults : {
@@ -65,6 +65,18 @@ foreach name, faults : {
             args: ['--scenario', 'crash', '--seeds', '500', '--jobs', '2'] + latency_args + args,
             suite: 'sim', timeout: 300)
     endif
+endforeach
+# Large requests at depth 32 on links that they fill: no replica may look dead, and no volume wait.
+foreach name, link : {'deep buffers': ['link_mbit=10', 'link_kib=1500'], 'shallow buffers': ['link_mbit=100', 'link_kib=32']}
+    args = []
+    foreach o : link + ['steady=1', 'lease_ms=600', 'lag_ms=1000', 'rto_us=2000', 'blocks=256', 'depth=32',
+            'max_blocks=32', 'hot=0', 'think_us=0', 'window=33554432', 'node_kib=16384', 'co_ops=64', 'node_ops=256',
+            'delay_us=0', 'straggle=0', 'standby=0', 'old=0', 'ops=200', 'safety_ms=20000']
+        args += ['--set', o]
+    endforeach
+    test('simulator, full links, ' + name, by_length,
+        args: [sim, '--scenario', 'calm', '--seeds', sanitized ? '4|10' : '20|200', '--jobs', '2'] + args,
+        suite: 'sim', timeout: 600)
 endforeach
 test('simulator, standbys disturb nobody', sim,
     args: ['--scenario', 'calm', '--seeds', '200', '--jobs', '2', '--set', 'standby=100'],

@@ -60,6 +60,7 @@ void network_init(struct sim *s)
 {
 	s->free_small = s->free_big = NULL;
 	s->flying = s->taped = 0;
+	links_init(s);
 	s->thirds = prng_make(s->seed, 27);
 	memset(s->blocked, 0, sizeof(s->blocked));
 	relay_init(s);
@@ -134,12 +135,32 @@ static uint64_t leaves_at(const struct sim *s, const struct packet *p)
 
 static void launch(struct sim *s, struct packet *p, uint8_t to)
 {
+	uint64_t at = leaves_at(s, p);
+
+	if (s->opt.link_mbit && (at = links_to_switch(s, p->from, at, p->len)) == NEVER)
+		return;
 	if (s->opt.flip && prng_below(&s->net, 10000) < s->opt.flip)
 		p = damage(s, p);
 	else
 		p->refs++;
 	s->flying++;
-	sim_at(s, leaves_at(s, p) + delay(s), EV_PACKET, to, 0, 0, p);
+	if (s->opt.link_mbit)
+		sim_at(s, at, EV_SWITCH, to, 0, 0, p);
+	else
+		sim_at(s, at + delay(s), EV_PACKET, to, 0, 0, p);
+}
+
+void network_switch(struct sim *s, const struct event *ev)
+{
+	struct packet *p = ev->ptr;
+	uint64_t at = links_from_switch(s, ev->host, p->len);
+
+	if (at != NEVER) {
+		sim_at(s, at + delay(s), EV_PACKET, ev->host, 0, 0, p);
+		return;
+	}
+	s->flying--;
+	packet_put(s, p);
 }
 
 void network_release(struct sim *s, struct packet *p, uint8_t to)

@@ -41,7 +41,16 @@ static void on_note(void *ctx, enum replica_event what, uint32_t shard, uint64_t
 	      (unsigned long)arg);
 }
 
-static const struct replica_ops node_ops = {on_send, on_fence, on_note, relay_forward};
+static uint64_t on_now(void *ctx)
+{
+	return host_now(ctx);
+}
+
+static const struct replica_ops node_ops = {.send = on_send,
+					    .fence = on_fence,
+					    .event = on_note,
+					    .forward = relay_forward,
+					    .now = on_now};
 
 static void ready(struct host *h)
 {

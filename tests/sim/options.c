@@ -335,6 +335,14 @@ static void draw_relay(struct options *o, uint64_t seed, bool calm)
 	o->apart_ms = o->relay && !calm ? maybe_often(o, &p) : 0;
 }
 
+static void draw_links(struct options *o, uint64_t seed)
+{
+	struct prng p = prng_make(seed, 60);
+
+	o->link_mbit = prng_percent(&p, 40) ? PICK(&p, 100, 1000, 10000) : 0;
+	o->link_kib = o->link_mbit ? PICK(&p, 16, 48, 512) : 0;
+}
+
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 {
 	draw_scenario(o, seed, sc);
@@ -345,6 +353,7 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 	draw_trims(o, seed);
 	draw_rest(o, seed);
 	draw_standbys(o, seed);
+	draw_links(o, seed);
 	draw_hosts(o, seed, sc == SC_calm);
 	draw_relay(o, seed, sc == SC_calm);
 }

@@ -25,6 +25,9 @@
 	X(dup, "packets sent twice, of 1000")                                                      \
 	X(flip, "packets damaged, of 10000")                                                       \
 	X(delay_us, "mean delay of a packet")                                                      \
+	X(link_mbit, "rate of each link; 0 = no limit")                                            \
+	X(link_kib, "... and the buffer of each switch port")                                      \
+	X(steady, "no replica may look dead, and no volume be suspended")                          \
 	X(straggle, "packets that take very long, of 1000")                                        \
 	X(straggle_ms, "... mean")                                                                 \
 	X(replay, "somebody sends a packet that he has recorded, at each of 1000 packets")         \

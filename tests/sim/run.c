@@ -184,6 +184,9 @@ static void step(struct sim *s, const struct event *ev)
 	case EV_PACKET:
 		network_arrive(s, ev);
 		break;
+	case EV_SWITCH:
+		network_switch(s, ev);
+		break;
 	case EV_TICK:
 		host_tick(h, ev);
 		break;

@@ -143,7 +143,8 @@ struct sim {
 	uint32_t dying;	    /* hosts that died in this step */
 	uint32_t frag_len[HOSTS_MAX][HOSTS_MAX];
 	struct prng thirds;
-	uint32_t flying; /* packets in the network */
+	uint64_t uplink_free_at[HOSTS_MAX], port_free_at[HOSTS_MAX]; /* links.c */
+	uint32_t flying;					     /* packets in the network */
 	struct packet *free_small, *free_big;
 	struct recorded tape[TAPE]; /* opt.replay: any of the packets so far */
 	uint32_t taped;		    /* how many there were */
@@ -268,6 +269,13 @@ void version_init(struct sim *s);
 void version_choose(struct host *h);
 /* The message as h sees it. False = its type is unknown there. */
 bool version_understands(const struct host *h, bool sender_is_earlier, struct xbd_hdr *m);
+
+void network_switch(struct sim *s, const struct event *ev);
+
+/* links.c: when a packet has crossed a link; NEVER = its buffer is full. */
+void links_init(struct sim *s);
+uint64_t links_to_switch(struct sim *s, uint8_t from, uint64_t at, uint32_t len);
+uint64_t links_from_switch(struct sim *s, uint8_t to, uint32_t len);
 
 /* mtu.c: long packets are lost, short ones get through. */
 void mtu_init(struct sim *s);

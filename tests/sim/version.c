@@ -25,7 +25,8 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 		m->count = 0;
 	if (m->type == XBD_T_LEASED && (h->earlier || sender_is_earlier))
 		m->commit &= ~(uint64_t)(XBD_KNOWS_REST | XBD_FORWARDS);
-	if (m->type == XBD_T_PROMISED && sender_is_earlier)
+	if ((m->type == XBD_T_PROMISED || m->type == XBD_T_ACK || m->type == XBD_T_DATA) &&
+	    sender_is_earlier)
 		m->commit = 0;
 	if (m->type == XBD_T_LEASE && h->earlier)
 		m->ver2 = 0;

@@ -26,6 +26,7 @@
 #include "coordinator/write/ack.h"
 #include "coordinator/write/ackagg.h"
 #include "coordinator/write/relay_peers.h"
+#include "coordinator/write/schedule.h"
 #include "coordinator/write/write.h"
 
 /* Every request ends with an error: this coordinator may not touch the volume any more. */
@@ -297,6 +298,8 @@ void co_tick(struct co *co, uint64_t now_ns)
 		co_read_tick(co);
 		co_submit_blocked(co);
 		co_submit_waiting(co);
+		co_schedule_tick(co);
+		co_read_serve_queue(co);
 	}
 	co_deliver_outcomes(co);
 }
@@ -313,6 +316,7 @@ uint64_t co_deadline(const struct co *co)
 		return co_watch_deadline(co);
 	at = min_u64(co_read_deadline(co), min_u64(co_lease_deadline(co), co_turn_deadline(co)));
 	at = min_u64(at, min_u64(co_watch_deadline(co), co_handover_deadline(co)));
+	at = min_u64(at, min_u64(co->write_queue.look_at, co->read_queue.look_at));
 	LIST_FOR_EACH (struct co_shard, sh, &co->awake, awake)
 		at = min_u64(at, sh->due_at ? sh->due_at : find_deadline(sh));
 	return at;

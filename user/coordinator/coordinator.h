@@ -158,6 +158,7 @@ struct co_config {
 	X(retransmits, "operations sent again to a replica")                                       \
 	X(relayed, "writes sent once, and forwarded from node to node")                            \
 	X(relay_stalls, "times a path between nodes was set aside after a retransmission")         \
+	X(split_writes, "writes that went on without a slow replica, which gets its own copy")     \
 	X(partials, "operations that arrived in part")                                             \
 	X(read_retries, "reads asked again, or from another replica")                              \
 	X(bad_blocks, "damaged blocks reported by replicas")                                       \

@@ -171,12 +171,27 @@ static int create_reads(struct co *co)
 	return 0;
 }
 
+static void init_paths(struct co *co)
+{
+	for (unsigned i = 0; i < CO_NODES_MAX; i++) {
+		congestion_init(&co->path[i].writes, CONGESTION_FOREGROUND);
+		congestion_init(&co->path[i].reads, CONGESTION_FOREGROUND);
+		list_init(&co->path[i].backlog);
+	}
+	congestion_init(&co->all_reads, CONGESTION_FOREGROUND);
+	co->last_lossy_node = XBD_SLOT_NONE;
+	list_init(&co->write_queue.ops);
+	list_init(&co->read_queue.ops);
+	co->write_queue.look_at = co->read_queue.look_at = UINT64_MAX;
+}
+
 static int create_tables(struct co *co)
 {
 	const struct co_config *cfg = &co->cfg;
 
 	for (co->ring_size = 64; co->ring_size < 4 * cfg->ops_max; co->ring_size *= 2)
 		;
+	init_paths(co);
 	list_init(&co->awake);
 	list_init(&co->turns.waiting);
 	co->shards_room = cfg->nshards + cfg->shards_spare;

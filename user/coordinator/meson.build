@@ -2,7 +2,7 @@
 coordinator_src = files(
     'coordinator.c', 'create.c', 'grow.c', 'status.c', 'submit.c',
     'liveness/alive.c', 'liveness/batch.c', 'liveness/lease.c', 'liveness/rest.c', 'liveness/silence.c',
-    'read/data.c', 'read/extents.c', 'read/read.c', 'read/source.c', 'read/trim.c',
+    'read/data.c', 'read/extents.c', 'read/question.c', 'read/read.c', 'read/source.c', 'read/trim.c', 'read/window.c',
     'recovery/control.c', 'recovery/epoch.c', 'recovery/members.c', 'recovery/move.c',
     'recovery/promise.c', 'recovery/record.c', 'recovery/recovery.c', 'recovery/resolve.c',
     'recovery/restart.c', 'recovery/starts.c', 'recovery/turn.c',
@@ -10,7 +10,7 @@ coordinator_src = files(
     'standby/handover.c', 'standby/watch.c',
     'state/acked.c', 'state/content.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/link.c',
     'state/operation.c', 'state/replica.c', 'state/slots.c',
-    'write/ack.c', 'write/ackagg.c', 'write/flow.c', 'write/inflight.c', 'write/send.c',
+    'write/ack.c', 'write/ackagg.c', 'write/flow.c', 'write/inflight.c', 'write/schedule.c', 'write/send.c',
     'write/relay.c', 'write/relay_paths.c', 'write/relay_peers.c',
     'write/space.c', 'write/write.c')
 lib_coordinator = static_library('xbd_coordinator', coordinator_src, include_directories: inc)

@@ -95,6 +95,9 @@ bool co_is_idle(const struct co *co)
 	for (uint32_t i = 0; i < co->cfg.nshards; i++)
 		if (!is_shard_idle(&co->shards[i]))
 			return false;
+	for (unsigned i = 0; i < CO_NODES_MAX && !co->fenced; i++)
+		if (co->path[i].writes.in_flight || co->path[i].reads.in_flight)
+			return false;
 	return !co->operations.used && co->reads.nscratch == SCRATCH_MAX &&
 	       list_is_empty(&co->operations.blocked) && list_is_empty(&co->reads.list) &&
 	       !co->waiting.first && !co->done.first;

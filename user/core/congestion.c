@@ -53,16 +53,19 @@ void congestion_init(struct congestion *c, enum congestion_class class)
 	congestion_restart(c);
 }
 
+/* A millisecond of data. More would lose more often than the smooth flows beside it. */
 uint32_t congestion_burst(const struct congestion *c)
 {
-	/* Bursts into a full buffer would lose more often than the smooth flows beside them. */
-	uint64_t blocks = c->window / (!c->cut_at ? 1 : congestion_has_queue(c) ? 16 : 4) / BLOCK;
+	uint64_t parts = c->cut_at ? lesser(greater(c->rtt_ns / NS_MS, 4), 16) : 1;
+	uint64_t blocks = lesser(greater(c->window / parts / BLOCK, 1), XBD_OP_BLOCKS);
 
-	return (uint32_t)(lesser(greater(blocks, 1), XBD_OP_BLOCKS) * BLOCK);
+	return (uint32_t)(BLOCK << (63 - __builtin_clzll(blocks)));
 }
 
 uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes, uint32_t extra)
 {
+	if (c->cut_for_delay) /* the link does not idle, and a message more may take long on it */
+		extra = 0;
 	return c->in_flight && c->in_flight + bytes > c->window + extra ? UINT64_MAX : c->send_at;
 }
 
@@ -97,7 +100,7 @@ static void grow(struct congestion *c, uint32_t bytes)
 	/* A window that is not used is not proven. Some headroom keeps it out of the way. */
 	if (c->window >= lesser(used_bytes(c) * (queued && c->cut_at ? 2 : 4), WINDOW_MAX))
 		return;
-	if (!c->cut_at && c->queue_ns < c->target_ns / 2) {
+	if (!c->cut_at && !queued) {
 		c->window += bytes;
 		return;
 	}
@@ -121,8 +124,9 @@ void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 	grow(c, bytes);
 }
 
-static void cut(struct congestion *c, uint64_t now_ns)
+static void cut(struct congestion *c, uint64_t now_ns, bool for_delay)
 {
+	c->cut_for_delay = for_delay;
 	c->window = greater(lesser(c->window, used_bytes(c)) * 7 / 10, WINDOW_MIN);
 	c->growth = 0;
 	c->cut_at = now_ns;
@@ -135,7 +139,7 @@ bool congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint
 
 	c->loss_budget -= lesser(cost, c->loss_budget);
 	if (congested && sent_ns >= c->cut_at)
-		cut(c, now_ns);
+		cut(c, now_ns, false);
 	return congested;
 }
 
@@ -163,7 +167,18 @@ static void keep_delay_target(struct congestion *c, uint64_t now_ns)
 		c->delay_cuts = 0;
 		return;
 	}
-	cut(c, now_ns);
+	cut(c, now_ns, true);
+}
+
+/* On a slow link a round takes too long to wait for: keep what fits the target, at once. */
+static void drain(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns, uint64_t queue_ns)
+{
+	c->window = lesser(c->window, used_bytes(c)) * (rtt_ns - queue_ns + TARGET_NS) / rtt_ns;
+	cut(c, now_ns, true);
+	c->rtt_ns = rtt_ns - queue_ns + TARGET_NS;
+	c->queue_ns = queue_ns;
+	c->round_at = now_ns;
+	c->round_rtt_ns = c->round_queue_ns = UINT64_MAX;
 }
 
 uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns, uint64_t held_ns)
@@ -172,6 +187,9 @@ uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_n
 
 	c->base_ns = lesser(c->base_ns, network_ns);
 	queue_ns = network_ns - c->base_ns;
+	if (used_bytes(c) && now_ns - lesser(rtt_ns, now_ns) >= c->cut_at &&
+	    queue_ns > (c->cut_at ? DELAY_MAX_NS : TARGET_NS))
+		drain(c, now_ns, rtt_ns, queue_ns);
 	c->round_rtt_ns = lesser(c->round_rtt_ns, rtt_ns);
 	c->round_queue_ns = lesser(c->round_queue_ns, queue_ns);
 	if (now_ns - c->round_at < greater(c->round_rtt_ns, ROUND_MIN_NS))

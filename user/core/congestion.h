@@ -34,6 +34,7 @@ struct congestion {
 	uint64_t target_ns;    /* queuing delay that causes a cut */
 	uint64_t cut_queue_ns; /* queuing delay at the first of a series of such cuts */
 	uint8_t delay_cuts;    /* length of that series */
+	bool cut_for_delay;    /* the last cut was not for a loss */
 	bool background;
 };
 
@@ -41,7 +42,7 @@ void congestion_init(struct congestion *c, enum congestion_class class);
 /* The path may have changed: forgets all but the bytes in flight. */
 void congestion_restart(struct congestion *c);
 
-/* The most that should be sent at once: a multiple of XBD_BLOCK_SIZE, at most one operation. */
+/* The most that should be sent at once: a power of two of blocks, at most one operation. */
 uint32_t congestion_burst(const struct congestion *c);
 /*
  * When `bytes` may be sent; UINT64_MAX = not before an acknowledgment. `extra` bytes may be in

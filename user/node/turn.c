@@ -121,7 +121,16 @@ static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64
 	log_about(NULL);
 }
 
-const struct replica_ops node_replica_ops = {send_message, fence_shard, log_event, forward_write};
+static uint64_t read_clock(void *ctx)
+{
+	return node_now(ctx);
+}
+
+const struct replica_ops node_replica_ops = {.send = send_message,
+					     .fence = fence_shard,
+					     .event = log_event,
+					     .forward = forward_write,
+					     .now = read_clock};
 
 static void follow_keys(struct node_daemon *d)
 {

@@ -56,6 +56,8 @@ void replica_queue_ack(struct replica *r, const struct replica_request *req, uin
 		.peer = req->peer,
 		.shard = req->shard,
 		.stamp = req->stamp,
+		.arrived_at = req->active_at,
+		.retried = req->retried,
 		.a = {.ver = req->ver,
 		      .block = req->block,
 		      .count = (uint16_t)req->count,
@@ -111,7 +113,7 @@ static uint32_t find_batch_end(const struct replica *r, uint32_t i)
 	uint32_t end = i + 1;
 
 	while (end < r->nacks && end - i <= XBD_ACKS_MAX && r->acks[end].peer == r->acks[i].peer &&
-	       r->acks[end].shard == r->acks[i].shard)
+	       r->acks[end].shard == r->acks[i].shard && !r->acks[end].retried)
 		end++;
 	return end;
 }
@@ -132,6 +134,7 @@ void replica_flush_acks(struct replica *r)
 			.block = q->a.block,
 			.ver = q->a.ver,
 			.ver2 = replica_get_window(r),
+			.commit = q->arrived_at ? r->now - q->arrived_at + 1 : 0,
 			.stamp = q->stamp,
 		};
 

@@ -60,6 +60,7 @@ struct replica_request *replica_add_request(struct replica *r, struct replica_sh
 	req->expect = m->h.type == XBD_T_REPAIR ? m->h.ver2 : 0;
 	req->stamp = m->h.stamp;
 	req->peer = replica_get_owner_peer(sh, m);
+	req->active_at = r->now;
 	req->gap_ns = GAP_NS;
 	replica_insert_request(r, req);
 	return req;
@@ -149,6 +150,7 @@ struct replica_request *replica_assemble(struct replica *r, struct replica_shard
 	if (!copy_fragment(r, req, m))
 		return NULL;
 	req->stamp = m->h.stamp;
+	req->retried = m->h.flags & XBD_F_RETRY;
 	if (!has_all_fragments(req) || !verify_blocks(r, req)) {
 		if (m->h.flags & XBD_F_RETRY)
 			replica_send_partial_ack(r, req);

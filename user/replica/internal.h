@@ -87,6 +87,7 @@ struct replica_request {
 	void (*state_written)(struct replica *r, struct replica_shard *sh,
 			      struct replica_request *req);
 	bool on_disk; /* WRITE, REPAIR: complete and handed to the store */
+	bool retried; /* WRITE: its last fragment had RETRY */
 	uint8_t type; /* of the message that asked */
 	uint8_t flags;
 	uint8_t class; /* buffer class, BUF_CLASSES = none */
@@ -113,6 +114,8 @@ struct queued_ack {
 	uint32_t shard;
 	struct xbd_ack a;
 	uint64_t stamp;
+	uint64_t arrived_at; /* of the last fragment; 0 = the acknowledgment is repeated */
+	bool retried;	     /* the owner needs its stamp, so it gets a header */
 };
 
 struct done_entry {

@@ -27,6 +27,7 @@ static struct replica_request *new_request(struct replica *r, struct replica_sha
 	req->count = m->h.count;
 	req->ver = m->h.ver;
 	req->stamp = m->h.stamp;
+	req->active_at = r->now;
 	req->peer = replica_get_owner_peer(sh, m);
 	req->op.shard = req->shard;
 	req->op.block = req->block;
@@ -113,6 +114,7 @@ static void handle_read(struct store_op *op)
 		s.crc = req->crc;
 		s.vers = vers;
 		s.skip = &skip;
+		s.commit = (r->ops.now ? r->ops.now(r->ctx) : r->now) - req->active_at + 1;
 		replica_send(r, req->peer, &s);
 	}
 	replica_remove_request(r, req);

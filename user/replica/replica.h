@@ -53,6 +53,9 @@ struct replica_ops {
 	void (*event)(void *ctx, enum replica_event what, uint32_t shard, uint64_t arg);
 	/* Send the packet unchanged to its xbd_relay_targets(), as far as `place` has them. */
 	void (*forward)(void *ctx, const struct xbd_msg *m, const struct xbd_place *place);
+	/* The time, for completions of the store, which bring none. NULL = that of the last call.
+	 */
+	uint64_t (*now)(void *ctx);
 };
 
 struct replica_config {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* How much a store is sent at a time. */
+/* How much a store is sent, or asked for, at a time. */
 #include "world.h"
 
 #define BIG (128u << 10) /* largest write */
@@ -54,43 +54,114 @@ static void a_slow_store_is_sent_a_window_and_holds_nobody_up(void **state)
 static void a_store_is_sent_more_only_if_it_has_memory(void **state)
 {
 	struct world *w = *state;
-	unsigned first;
 
 	world_hold(w, 2, XBD_T_WRITE);
 	submit(w, 40);
-	first = world_kept(w, 2, XBD_T_WRITE);
 	for (unsigned i = 0; i < 8; i++)
 		ack(w, 2, 0);
-	assert_int_equal(world_kept(w, 2, XBD_T_WRITE), first);
-	for (unsigned i = 0; i < 4; i++)
-		ack(w, 2, 64u << 20);
-	assert_true(world_kept(w, 2, XBD_T_WRITE) > first);
+	assert_int_equal(world_kept(w, 2, XBD_T_WRITE), 4); /* the least room that is assumed */
+	ack(w, 2, 64u << 20);
+	assert_true(world_kept(w, 2, XBD_T_WRITE) > 4);
 }
 
-static void lost_packets_make_the_window_smaller(void **state)
+static void hold_all(struct world *w, uint8_t type)
+{
+	for (uint32_t node = 0; node < NODES; node++)
+		world_hold(w, node, type);
+}
+
+static void let_all(struct world *w, uint8_t type)
+{
+	for (uint32_t node = 0; node < NODES; node++)
+		world_let(w, node, type);
+	world_run(w, 20 * MS);
+}
+
+/* Blocks that the kept messages of a type carry or request, without repetitions of writes. */
+static unsigned count_blocks(const struct world *w, uint8_t type)
+{
+	unsigned n = 0;
+
+	for (const struct held *h = w->held; h; h = h->next)
+		n += h->s.type == type && !h->s.flags ? h->s.count : 0;
+	return n;
+}
+
+/* How many of 60 small requests leave while no store answers. */
+static unsigned measure_window(struct world *w, enum co_kind kind)
+{
+	uint8_t type = kind == CO_WRITE ? XBD_T_WRITE : XBD_T_READ;
+	unsigned n;
+
+	hold_all(w, type);
+	for (unsigned i = 0; i < 60; i++)
+		world_submit(w, kind, (uint64_t)i * BLOCK, BLOCK, 1);
+	world_run(w, MS);
+	n = count_blocks(w, type);
+	let_all(w, type);
+	return kind == CO_WRITE ? n / NODES : n;
+}
+
+static void late_answers_are_no_loss(void **state)
 {
 	struct world *w = *state;
-	unsigned first, kept = 0;
+	unsigned writes = measure_window(w, CO_WRITE), reads = measure_window(w, CO_READ);
 
-	world_hold(w, 2, XBD_T_WRITE);
-	submit(w, 40);
-	first = world_kept(w, 2, XBD_T_WRITE);
-	world_run(w, 200 * MS); /* asked again and again */
-	assert_true(world_counters(w)->retransmits >= first);
-	while (world_kept(w, 2, XBD_T_WRITE)) {
-		struct held *h = world_take(w, 2, XBD_T_WRITE);
+	assert_in_range(writes, 1, 59);
+	assert_in_range(reads, 1, 59);
+	hold_all(w, XBD_T_WRITE);
+	hold_all(w, XBD_T_READ);
+	submit(w, 1);
+	world_submit(w, CO_READ, BIG, BIG, 0);
+	world_run(w, 25 * MS);
+	assert_true(world_counters(w)->retransmits && world_counters(w)->read_retries);
+	let_all(w, XBD_T_WRITE);
+	let_all(w, XBD_T_READ);
+	assert_true(measure_window(w, CO_WRITE) >= writes);
+	assert_true(measure_window(w, CO_READ) >= reads);
+}
 
-		world_answer(w, h);
-		world_step(w);
-		if (h && world_kept(w, 2, XBD_T_WRITE) > kept)
-			kept = world_kept(w, 2, XBD_T_WRITE);
-	}
-	world_let(w, 2, XBD_T_WRITE);
-	world_run(w, 10 * MS);
-	world_hold(w, 2, XBD_T_WRITE);
-	submit(w, 40);
-	assert_true(world_kept(w, 2, XBD_T_WRITE) < first);
-	world_let(w, 2, XBD_T_WRITE);
+static void lost_writes_make_the_window_smaller(void **state)
+{
+	struct world *w = *state;
+
+	hold_all(w, XBD_T_WRITE);
+	submit(w, 1);
+	for (uint32_t node = 0; node < NODES; node++)
+		world_drop(world_take(w, node, XBD_T_WRITE));
+	world_run(w, 20 * MS);
+	let_all(w, XBD_T_WRITE);
+	assert_int_equal(completed(w), 1);
+	assert_in_range(measure_window(w, CO_WRITE), 1, 31);
+}
+
+static void lost_reads_make_the_window_smaller(void **state)
+{
+	struct world *w = *state;
+	struct want *q;
+
+	hold_all(w, XBD_T_READ);
+	q = world_submit(w, CO_READ, 0, BIG, 0);
+	world_drop(world_take(w, w->held->node, XBD_T_READ));
+	world_run(w, 30 * MS);
+	let_all(w, XBD_T_READ);
+	assert_true(q->done && !q->r.res);
+	assert_in_range(measure_window(w, CO_READ), 1, 31);
+}
+
+static void writes_that_waited_leave_for_all_stores_together(void **state)
+{
+	struct world *w = *state;
+
+	hold_all(w, XBD_T_WRITE);
+	submit(w, 3);
+	ack(w, 0, 64u << 20);
+	assert_int_equal(world_kept(w, 0, XBD_T_WRITE), 0); /* one store is no quorum */
+	ack(w, 1, 64u << 20);
+	ack(w, 2, 64u << 20);
+	for (uint32_t node = 0; node < NODES; node++)
+		assert_int_equal(world_kept(w, node, XBD_T_WRITE), 2);
+	let_all(w, XBD_T_WRITE);
 }
 
 int main(void)
@@ -99,7 +170,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_slow_store_is_sent_a_window_and_holds_nobody_up),
 		TEST(a_store_is_sent_more_only_if_it_has_memory),
-		TEST(lost_packets_make_the_window_smaller),
+		TEST(late_answers_are_no_loss),
+		TEST(lost_writes_make_the_window_smaller),
+		TEST(lost_reads_make_the_window_smaller),
+		TEST(writes_that_waited_leave_for_all_stores_together),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -192,7 +192,7 @@ static void it_is_sent_again_less_and_less_often(void **state)
 static void of_a_large_write_only_what_is_missing_is_sent_again(void **state)
 {
 	struct world *w = *state;
-	struct xbd_units have = {{0x00ff00000fffffff, 0xfff0000000000000}};
+	struct xbd_units have = {{0x00ff00000fffffff, 0xfff0000000000000}}, sent = have;
 	struct want *q;
 	struct xbd_hdr a;
 	struct held *h;
@@ -213,11 +213,19 @@ static void of_a_large_write_only_what_is_missing_is_sent_again(void **state)
 	world_say(w, 0, &a, &have);
 	world_say(w, 0, &a, &have); /* two questions, one answer */
 	world_step(w);
-	assert_int_equal(world_kept(w, 0, XBD_T_WRITE), 1);
-	world_drop(h);
-	h = world_take(w, 0, XBD_T_WRITE);
-	assert_int_equal(h->s.flags, 0);
-	assert_memory_equal(h->s.skip, &have, sizeof(have));
+	for (unsigned bursts = 0; bursts < 32 && ~(sent.bits[0] & sent.bits[1]); bursts++) {
+		world_drop(h);
+		if (!world_kept(w, 0, XBD_T_WRITE))
+			world_run(w, MS); /* pacing */
+		h = world_take(w, 0, XBD_T_WRITE);
+		assert_int_equal(h->s.flags, 0);
+		for (unsigned k = 0; k < 2; k++) {
+			assert_int_equal(sent.bits[k] & ~h->s.skip->bits[k], 0);
+			sent.bits[k] |= ~h->s.skip->bits[k];
+		}
+	}
+	assert_true(sent.bits[0] == UINT64_MAX && sent.bits[1] == UINT64_MAX);
+	assert_int_equal(world_kept(w, 0, XBD_T_WRITE), 0);
 	world_ack(w, h, XBD_F_VOTER, 0);
 	world_drop(h);
 	world_let(w, 1, XBD_T_WRITE);
@@ -433,7 +441,7 @@ static void more_requests_than_operations_wait_for_their_turn(void **state)
 	hold_writes(w);
 	for (unsigned i = 0; i < 200; i++)
 		q[i] = world_submit(w, CO_WRITE, i * BLOCK, BLOCK, (uint8_t)i);
-	assert_int_equal(w->store[0].got[XBD_T_WRITE], 64);
+	assert_int_equal(world_status(w).inflight, 64);
 	for (uint32_t i = 0; i < NODES; i++)
 		world_let(w, i, XBD_T_WRITE);
 	for (unsigned i = 0; i < 200; i++)

@@ -223,10 +223,10 @@ static void a_store_says_how_much_room_it_has(void **state)
 
 	rig_own(g, ALICE, 5, true);
 	rig_lease(g, ALICE, 5, 0);
-	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.commit, 5); /* none, which is told */
+	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.commit, 13); /* none, which is told */
 	g->st->room = 5 * XBD_BLOCK_SIZE;
 	rig_lease(g, ALICE, 5, 0);
-	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.commit, 5 * XBD_BLOCK_SIZE + 5);
+	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.commit, 5 * XBD_BLOCK_SIZE + 13);
 }
 
 static void sync_with_a_lineage_of_others_is_refused(void **state)

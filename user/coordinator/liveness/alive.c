@@ -17,7 +17,7 @@ void co_alive_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hd
 
 	co_link_note_answer(&r->link);
 	co_silence_end(co, r->node);
-	co_link_measure(co, &r->link, answer);
+	co_link_measure(sh, slot, answer);
 	if (r->link.alive || co->host[r->node].no_data)
 		return;
 	co_link_set_alive(&r->link, true);
@@ -34,6 +34,7 @@ static void take_for_down(struct co_shard *sh, uint8_t slot)
 
 	XBD_ASSERT(r->link.alive);
 	co_link_set_alive(&r->link, false);
+	co_link_restart_path(sh->co, r->node);
 	co_wake(sh);
 	if (co_has_promised(r))
 		co_report(sh, CO_EVENT_REPLICA_DOWN, slot, 0);
@@ -95,6 +96,7 @@ void co_address_changed(struct co *co, uint64_t now_ns, uint32_t node)
 {
 	XBD_ASSERT(now_ns >= co->now && node < CO_NODES_MAX);
 	co->now = now_ns;
+	co_link_restart_path(co, node);
 	for (uint32_t k = 0; k < co->cfg.nshards && !co->fenced; k++) {
 		struct co_shard *sh = &co->shards[k];
 

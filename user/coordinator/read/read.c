@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "coordinator/read/answer.h"
+#include "coordinator/read/question.h"
 #include "coordinator/read/source.h"
+#include "coordinator/read/window.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/link.h"
 #include "coordinator/state/operation.h"
@@ -41,6 +43,7 @@ static void forget_question(struct co_op *op)
 		return;
 	XBD_ASSERT(*entry == op && op->sh->replica[op->read.from].reads > 0);
 	*entry = NULL;
+	co_window_forget(op);
 	op->sh->replica[op->read.from].reads--;
 	op->read.request_number = 0;
 }
@@ -48,6 +51,7 @@ static void forget_question(struct co_op *op)
 static void leave_list(struct co_op *op)
 {
 	forget_question(op);
+	co_window_stop_waiting(op);
 	list_remove(&op->link);
 }
 
@@ -76,41 +80,6 @@ static void finish_read(struct co_op *op, int res)
 	co_op_put(co, op);
 }
 
-static void send_question(struct co_op *op)
-{
-	struct xbd_send s = {
-		.type = co_answer_is_list(op) ? XBD_T_LIST : XBD_T_READ,
-		.sender = XBD_SLOT_NONE,
-		.shard = op->sh->id,
-		.ver = op->read.request_number,
-		.stamp = op->sh->co->now & XBD_STAMP_MASK,
-	};
-
-	if (op->kind == CO_EXTENTS) {
-		s.type = XBD_T_REGIONS;
-		s.block = op->block / XBD_REGION_BLOCKS;
-		s.commit = XBD_REGIONS_DATA;
-		co_send_to(op->sh, bit8(op->read.from), &s);
-		return;
-	}
-	if (co_answer_is_list(op)) {
-		s.block = op->block / XBD_REGION_BLOCKS * XBD_REGION_BLOCKS;
-		s.commit = XBD_LIST_SYNCED;
-		co_send_to(op->sh, bit8(op->read.from), &s);
-		return;
-	}
-	for (uint32_t i = 0, end; i < op->count; i = end) {
-		end = i + 1;
-		if (!(op->read.todo >> i & 1))
-			continue;
-		while (end < op->count && (op->read.todo >> end & 1))
-			end++;
-		s.block = op->block + i;
-		s.count = (uint16_t)(end - i);
-		co_send_to(op->sh, bit8(op->read.from), &s);
-	}
-}
-
 static void set_timer(struct co_op *op, uint64_t wait_ns)
 {
 	struct co *co = op->sh->co;
@@ -128,6 +97,8 @@ static void number_question(struct co_op *op)
 	while (*find_entry(co, op->read.request_number));
 	*find_entry(co, op->read.request_number) = op;
 	op->sh->replica[op->read.from].reads++;
+	op->read.node = op->sh->replica[op->read.from].node;
+	op->read.in_bursts = false;
 	op->read.arrived = (struct frag_set){0};
 }
 
@@ -145,6 +116,7 @@ static void wait_for_source(struct co_op *op, uint8_t able)
 		return;
 	}
 	op->read.tried = op->read.bad = 0;
+	co_window_stop_waiting(op);
 	set_timer(op, READ_FIRST_NS);
 }
 
@@ -182,13 +154,30 @@ static void wait_longer(struct co_op *op, bool new_source)
 {
 	struct co_op_read *r = &op->read;
 	uint64_t first_ns = READ_FIRST_NS + 2 * op->sh->replica[r->from].link.rto_ns;
-	uint64_t least_ns = least_wait_ns(op->sh);
 
 	if (r->timeouts >= SLOW_TIMEOUTS)
 		r->backoff_ns = min_u64(r->backoff_ns * 2, READ_MAX_NS);
 	else
 		r->backoff_ns = new_source ? first_ns : min_u64(r->backoff_ns * 2, RTO_MAX_NS);
-	set_timer(op, r->backoff_ns > least_ns ? r->backoff_ns : least_ns);
+}
+
+/* The timer runs while an answer is due, and not while the read waits for the window. */
+static void send_question(struct co_op *op)
+{
+	uint64_t least_ns;
+
+	if (co_question_send(op)) {
+		least_ns = least_wait_ns(op->sh);
+		set_timer(op, op->read.backoff_ns > least_ns ? op->read.backoff_ns : least_ns);
+	} else if (!op->read.asked) {
+		op->read.at = UINT64_MAX;
+	}
+}
+
+static void wait_for_window(struct co_op *op, bool front)
+{
+	op->read.at = UINT64_MAX;
+	co_window_wait(op, front);
 }
 
 static void ask_replica(struct co_op *op)
@@ -197,19 +186,25 @@ static void ask_replica(struct co_op *op)
 	struct co_overlap o = find_overlap(op);
 	uint8_t able = co_source_candidates(op, &o);
 	uint8_t from = able & (uint8_t)~op->read.tried;
-	uint8_t slot = co_source_choose(
-		sh, op->kind == CO_EXTENTS ? co_answer_choose_exact(op, from) : from);
 
 	if (op->phase == OP_READS && (o.writing || o.merging) && XBD_RULE(A2_INFLIGHT)) {
 		wait_for_writes(op);
 		return;
 	}
 	forget_question(op);
-	if (slot == XBD_SLOT_NONE) {
+	if (op->kind == CO_EXTENTS)
+		from = co_answer_choose_exact(op, from);
+	if (!from) {
 		wait_for_source(op, able);
 		return;
 	}
-	op->read.from = slot;
+	if (co_question_is_for_data(op))
+		from = co_window_open_slots(op, from);
+	if (!from) {
+		wait_for_window(op, true);
+		return;
+	}
+	op->read.from = co_source_choose(sh, from);
 	number_question(op);
 	wait_longer(op, true);
 	send_question(op);
@@ -223,7 +218,12 @@ static void ask_first(struct co_op *op, uint32_t todo)
 	op->read.request_number = 0;
 	memset(op->read.version, 0, sizeof(op->read.version));
 	list_append(&op->sh->co->reads.list, &op->link);
-	ask_replica(op);
+	if (list_is_empty(&op->sh->co->read_queue.ops) || !co_question_is_for_data(op)) {
+		ask_replica(op);
+		return;
+	}
+	wait_for_window(op, false);
+	op->sh->co->read_queue.look_at = op->sh->co->now;
 }
 
 void co_read_before_write(struct co_op *op, uint32_t todo)
@@ -254,7 +254,7 @@ void co_read_start(struct co_op *op)
 		return;
 	}
 	co_op_enter(op, OP_READS);
-	ask_first(op, op->count >= 32 ? UINT32_MAX : (1u << op->count) - 1);
+	ask_first(op, co_op_all_blocks(op));
 }
 
 /* The blocks that a write covers in part are here: it can be sent. */
@@ -279,6 +279,7 @@ static void merge_write(struct co_op *op)
 static void use_blocks(struct co_op *op)
 {
 	forget_question(op);
+	co_window_stop_waiting(op);
 	if (!co_has_lease(op->sh, op->req->start_ns)) { /* the answer waits for the leases */
 		set_timer(op, READ_FIRST_NS);
 		return;
@@ -303,7 +304,13 @@ static void expect_rest(struct co_op *op)
 {
 	op->read.tries = 0;
 	op->read.backoff_ns = op->sh->replica[op->read.from].link.rto_ns;
-	set_timer(op, op->read.backoff_ns);
+	if (op->read.in_bursts) /* ... unless the disk has still to read it */
+		op->read.backoff_ns +=
+			co_link_read_ns(op->sh->co, &op->sh->replica[op->read.from].link);
+	if (op->read.asked || !list_is_linked(&op->queue))
+		set_timer(op, op->read.backoff_ns);
+	else
+		op->read.at = UINT64_MAX;
 }
 
 static void use_answer(struct co_op *op, enum co_read_answer answer)
@@ -323,13 +330,16 @@ static void use_answer(struct co_op *op, enum co_read_answer answer)
 void co_read_receive_data(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
 	struct co_op *op = find_read(sh, slot, m->h.ver);
+	enum co_read_answer answer;
 
 	if (!op || co_answer_is_list(op) || op->kind == CO_EXTENTS || m->h.block < op->block ||
 	    m->h.block - op->block + m->h.count > op->count) {
 		sh->co->n.dups++;
 		return;
 	}
-	use_answer(op, co_answer_take_data(op, m));
+	answer = co_answer_take_data(op, m);
+	co_window_note_data(op, m->h.stamp & XBD_STAMP_MASK);
+	use_answer(op, answer);
 }
 
 void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
@@ -371,7 +381,7 @@ void co_read_stop_waiting_for(struct co_shard *sh, uint8_t slot)
 {
 	struct co *co = sh->co;
 
-	co->reads.timers_at = co->now;
+	co->reads.timers_at = co->read_queue.look_at = co->now;
 	LIST_FOR_EACH (struct co_op, op, &co->reads.list, link)
 		if (op->sh == sh && op->read.request_number && op->read.from == slot)
 			op->read.at = co->now;
@@ -400,11 +410,14 @@ static void check_timer(struct co_op *op)
 	} else if (!op->sh->replica[r->from].link.alive) {
 		r->timeouts = 0;
 		ask_another(op);
+	} else if (co_window_may_be_queued(op)) {
+		set_timer(op, r->backoff_ns);
 	} else if (++r->tries % 3 == 0) {
 		r->timeouts++;
 		ask_another(op);
 	} else {
 		co->n.read_retries++;
+		co_window_note_timeout(op);
 		wait_longer(op, false);
 		send_question(op);
 	}
@@ -426,6 +439,31 @@ void co_read_tick(struct co *co)
 			next = min_u64(next, op->read.at);
 	}
 	co->reads.timers_at = min_u64(co->reads.timers_at, next);
+}
+
+/* In order within a shard. Other shards may have other nodes, and go ahead. */
+void co_read_serve_queue(struct co *co)
+{
+	struct co_queue *q = &co->read_queue;
+	uint32_t blocked = 0;
+
+	if (co->now < q->look_at)
+		return;
+	q->look_at = UINT64_MAX;
+	q->pass++;
+	LIST_FOR_EACH_SAFE (struct co_op, op, &q->ops, queue) {
+		if (co_window_is_full(co) || blocked == co->cfg.nshards)
+			return;
+		if (op->read.request_number) {
+			send_question(op);
+		} else if (op->sh->reads_blocked_in != q->pass) {
+			ask_replica(op);
+			if (list_is_linked(&op->queue) && !op->read.request_number) {
+				op->sh->reads_blocked_in = q->pass;
+				blocked++;
+			}
+		}
+	}
 }
 
 uint64_t co_read_deadline(const struct co *co)

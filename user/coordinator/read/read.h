@@ -25,6 +25,8 @@ void co_read_use_leases(struct co_shard *sh);
 /* Reads of this shard start over in the next epoch. */
 void co_read_end_epoch(struct co_shard *sh);
 void co_read_tick(struct co *co);
+/* Reads that waited for a congestion window go on. */
+void co_read_serve_queue(struct co *co);
 uint64_t co_read_deadline(const struct co *co);
 
 #endif

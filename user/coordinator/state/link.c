@@ -56,8 +56,38 @@ uint64_t co_link_read_ns(const struct co *co, const struct co_link *l)
 	return co->now - l->read_at < READ_MAX_NS ? l->read_ns : 0;
 }
 
-void co_link_measure(struct co *co, struct co_link *l, const struct xbd_hdr *answer)
+void co_link_restart_path(struct co *co, uint32_t node)
 {
+	congestion_restart(&co->path[node].writes);
+	congestion_restart(&co->path[node].reads);
+}
+
+/* A lease waits for no disk. Older nodes do not say how long they held other requests. */
+static void sample_path(struct co *co, struct co_path *p, const struct xbd_hdr *answer,
+			uint64_t rtt)
+{
+	bool lease = answer->type == XBD_T_LEASED;
+	uint64_t held_ns = lease ? 0 : answer->commit;
+
+	if (lease || answer->type == XBD_T_ACK)
+		co_path_note_write_answer(p, co->now - rtt);
+	if (lease || answer->type == XBD_T_DATA) {
+		p->read_answered = max_u64(p->read_answered, co->now - rtt);
+		co->read_answered = max_u64(co->read_answered, co->now - rtt);
+	}
+	if (!lease && (!held_ns || held_ns > rtt || answer->frag))
+		return;
+	if (lease || answer->type == XBD_T_ACK)
+		congestion_sample(&p->writes, co->now, rtt, held_ns);
+	if (lease || answer->type == XBD_T_DATA)
+		congestion_sample(&co->all_reads, co->now, rtt,
+				  rtt - congestion_sample(&p->reads, co->now, rtt, held_ns));
+}
+
+void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *answer)
+{
+	struct co_link *l = &sh->replica[slot].link;
+	struct co *co = sh->co;
 	uint64_t rtt = co->now - co_stamp_time(co->now, answer->stamp & XBD_STAMP_MASK), dev;
 
 	if (answer->type != XBD_T_ACK && answer->type != XBD_T_LEASED &&
@@ -65,6 +95,7 @@ void co_link_measure(struct co *co, struct co_link *l, const struct xbd_hdr *ans
 		return;
 	if (rtt > 60000 * NS_MS)
 		return;
+	sample_path(co, &co->path[sh->replica[slot].node], answer, rtt);
 	if (answer->type == XBD_T_DATA && XBD_STATUS(answer->stamp) == XBD_S_OK) {
 		l->read_ns = (7 * co_link_read_ns(co, l) + min_u64(rtt, READ_MAX_NS)) / 8;
 		l->read_at = co->now;
@@ -78,7 +109,9 @@ void co_link_measure(struct co *co, struct co_link *l, const struct xbd_hdr *ans
 		l->rttvar_ns = (3 * l->rttvar_ns + dev) / 4;
 		l->srtt_ns = (7 * l->srtt_ns + rtt) / 8;
 	}
-	l->rto_ns = l->srtt_ns + 4 * l->rttvar_ns;
+	/* behind a steady queue the variation is almost zero */
+	l->rto_ns =
+		l->srtt_ns + (8 * l->rttvar_ns > l->srtt_ns ? 4 * l->rttvar_ns : l->srtt_ns / 2);
 	if (l->rto_ns < co->rto_min_ns)
 		l->rto_ns = co->rto_min_ns;
 	if (l->rto_ns > RTO_MAX_NS)

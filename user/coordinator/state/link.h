@@ -21,7 +21,9 @@ void co_link_end_failure(struct co_link *l);
 /* How long its reads take of late; 0 = there were none. */
 uint64_t co_link_read_ns(const struct co *co, const struct co_link *l);
 /* Learn the round-trip time from an answer. */
-void co_link_measure(struct co *co, struct co_link *l, const struct xbd_hdr *answer);
+void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *answer);
+/* The path to the node may be another one from now on. */
+void co_link_restart_path(struct co *co, uint32_t node);
 /* When a question was sent, from the 56 bits of its stamp that the answer brings back. */
 static inline uint64_t co_stamp_time(uint64_t now, uint64_t stamp)
 {

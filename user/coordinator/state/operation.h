@@ -55,6 +55,12 @@ struct co_overlap {
 struct co_overlap co_op_overlap(struct co_shard *sh, uint32_t block, uint32_t count,
 				const struct co_op *self);
 
+/* A bit for each block of a read or a write of data. */
+static inline uint32_t co_op_all_blocks(const struct co_op *op)
+{
+	return op->count >= 32 ? UINT32_MAX : (1u << op->count) - 1;
+}
+
 /* Bytes of data a write has on its way to each store. */
 static inline uint32_t co_op_bytes(const struct co_op *op)
 {

@@ -11,12 +11,6 @@
  */
 #define RELAY_RUN 8u
 
-/* The slots of a set, which is evaluated once. */
-#define FOR_RELAY_SLOTS(set, i)                                                                    \
-	for (uint8_t i##_left = (uint8_t)(set), i;                                                 \
-	     i##_left && (i = (uint8_t)__builtin_ctz(i##_left), true);                             \
-	     i##_left &= (uint8_t)(i##_left - 1))
-
 /* From a head to a target, for all shards. */
 struct co_relay_path {
 	bool proven;	       /* else only trials use it */

@@ -13,13 +13,11 @@
 #include "coordinator/coordinator.h"
 #include "coordinator/standby/state.h"
 #include "coordinator/state/limits.h"
-#include "coordinator/state/relay.h"
+#include "coordinator/state/op.h"
 #include "coordinator/state/replica.h"
 #include "core/lease_list.h"
 #include "core/record.h"
 #include "core/rules.h"
-
-struct co_op;
 
 /* How a replica answers. Owner: state/link.c */
 struct co_link {
@@ -42,11 +40,8 @@ struct co_dirty {
 /* Data of writes on its way to a replica. Owner: write/flow.c */
 struct co_flow {
 	uint64_t inflight_bytes; /* of writes it has not acknowledged ... */
-	uint64_t wire_bytes;	 /* ... and that were sent */
-	uint64_t window, room;	 /* bytes: by losses, by its memory */
-	uint64_t cut_at;	 /* when the window was halved; 0 = never */
-	uint32_t nwaiting;	 /* writes that are not sent yet */
-	struct co_op *first;	 /* no older one waits */
+	uint64_t wire_bytes;	 /* ... and that have begun */
+	uint64_t room;		 /* bytes that it has memory for */
 };
 
 /* Free space of a replica, for blocks that hold no data yet. Owner: write/space.c */
@@ -146,10 +141,12 @@ struct co_writes {
 	struct co_op **by_seq; /* a ring */
 	struct list list;      /* of struct co_op, oldest first */
 	uint64_t count;
-	uint32_t nheld;	    /* of them: acknowledged, wait for an older one */
-	bool ended;	    /* one was completed since the held ones were looked at */
-	uint64_t timers_at; /* next look at the retransmission timers */
-	uint64_t new_bytes; /* written in all to blocks that maybe held no data: space.c */
+	uint32_t nheld;	       /* of them: acknowledged, wait for an older one */
+	bool ended;	       /* one was completed since the held ones were looked at */
+	uint64_t timers_at;    /* next look at the retransmission timers */
+	uint64_t queued_bytes; /* of those in co.write_queue: flow.c */
+	uint64_t blocked_in;   /* pass over that queue in which one had to wait: schedule.c */
+	uint64_t new_bytes;    /* written in all to blocks that maybe held no data: space.c */
 };
 
 /* TRIM and ZERO that wait to learn where there is data. Owner: read/trim.c */
@@ -268,84 +265,11 @@ struct co_shard {
 	struct co_acked acked;
 	struct co_repairs repairs;
 	struct co_writes writes;
+	uint64_t reads_blocked_in; /* pass over co.read_queue. Owner: read/read.c */
 	struct co_trims trims;
 	struct co_resync resync;
 	struct co_leases leases;
 	struct co_relay_peers peers;
-};
-
-enum co_op_phase {
-	OP_FREE,
-	OP_BLOCKED,  /* waits for another operation on the same blocks */
-	OP_LOOKS,    /* a write that reads the blocks it covers in part, or asks what they hold;
-		      * also a TRIM or ZERO */
-	OP_WRITES,   /* sent, not complete */
-	OP_COMPLETE, /* done for the client; some replica has not acknowledged */
-	OP_READS,
-	OP_PHASES
-};
-
-/* What is known of the blocks of a write when stores are full. */
-enum co_op_space { SPACE_UNKNOWN, SPACE_ASKED, SPACE_HELD, SPACE_GROWS };
-
-/* An operation in the table of regions. Owner: state/operation.c */
-struct co_region_link {
-	struct co_op *op;
-	uint32_t shard, region;
-	struct co_region_link *next, **prevp;
-};
-
-/* A write under way. Owner: write/ */
-struct co_op_write {
-	bool held; /* has its acknowledgements, and waits for an older one */
-	uint8_t sent, acked, voted, lagged;
-	uint8_t waiting;  /* of `sent`: not transmitted yet. flow.c */
-	uint8_t touched;  /* were sent at least a part of it */
-	uint16_t counted; /* acknowledgements already taken from the table. ackagg.c */
-	struct xbd_ackagg_op *aggregate; /* NULL = not in the table. ackagg.c */
-	uint64_t issued_at;
-	uint64_t again_at[XBD_REPLICAS_MAX], partial_at[XBD_REPLICAS_MAX];
-	uint8_t tries[XBD_REPLICAS_MAX];
-	uint64_t new_bytes; /* co_writes.new_bytes before it. space.c */
-	uint8_t space;	    /* enum co_op_space. space.c */
-	uint8_t refused;    /* slots without room, so many that it cannot be completed. space.c */
-	struct co_op_relay relay;
-	uint32_t crc[XBD_OP_BLOCKS];
-};
-
-/* Blocks being read. Owner: read/ */
-struct co_op_read {
-	uint8_t from, tried, bad; /* slot asked; slots that could not; slots with a damaged copy */
-	bool merged;		  /* OP_LOOKS: all that it had to know is here */
-	uint32_t looked_to;	  /* TRIM, ZERO: a store has answered up to this region */
-	uint8_t exact;		  /* EXTENTS: slots that lacked no zeroes when they were asked */
-	uint32_t tries;
-	uint32_t timeouts; /* live replicas in a row that did not answer in time */
-	uint32_t todo;	   /* bit per block still to come */
-	uint64_t request_number, at, backoff_ns;
-	uint8_t *scratch; /* OP_LOOKS: first and last block as they are, two blocks */
-	struct frag_set arrived;
-	uint64_t version[XBD_OP_BLOCKS];
-};
-
-/* One client request while it is worked on. Owner: state/operation.c */
-struct co_op {
-	struct co_req *req;
-	enum co_op_phase phase;
-	uint8_t kind;  /* enum co_kind */
-	bool was_sent; /* in an epoch that is over: it may be visible already, so nothing may
-			* overtake it while it is blocked. Owner: write/ */
-	struct co_shard *sh;
-	uint32_t block, count;
-	uint64_t version;      /* of a write that was sent. Owner: write/inflight.c */
-	uint64_t order;	       /* of arrival */
-	struct list_node link; /* blocked, writes in flight, reads or looking trims */
-	struct co_region_link region[2];
-	uint8_t nregions;
-	struct list_node wide_link; /* covers many regions */
-	struct co_op *next_free;
-	struct co_op_write write;
-	struct co_op_read read;
 };
 
 /* Owner: state/operation.c */
@@ -449,6 +373,12 @@ struct co {
 	uint32_t ndamaged;
 	struct co_pace pace;
 	struct co_host host[CO_NODES_MAX];
+	struct co_path path[CO_NODES_MAX];
+	struct co_queue write_queue, read_queue;
+	uint64_t backlogs;	     /* nodes (bits) that may have one. Owner: write/ */
+	struct congestion all_reads; /* Owner: read/window.c */
+	uint64_t read_answered;	     /* as in co_path, of all nodes. Owner: state/link.c */
+	uint8_t last_lossy_node;     /* The same */
 	struct co_turns turns;
 	struct co_relay relay;
 	uint64_t hosts_at; /* look for silent nodes not before. Owner: liveness/silence.c */
@@ -469,6 +399,12 @@ struct co {
 	for (uint8_t i = 0; i < XBD_SLOTS; i++)                                                    \
 		if ((sh)->replica[i].node != XBD_SLOT_NONE)
 
+/* The slots of a set, which is evaluated once. */
+#define FOR_EACH_SLOT(set, i)                                                                      \
+	for (uint8_t i##_left = (uint8_t)(set), i;                                                 \
+	     i##_left && (i = (uint8_t)__builtin_ctz(i##_left), true);                             \
+	     i##_left &= (uint8_t)(i##_left - 1))
+
 /* Oldest first. */
 #define FOR_WRITES(sh, op) LIST_FOR_EACH (struct co_op, op, &(sh)->writes.list, link)
 /* The body may end the write. */
@@ -477,6 +413,11 @@ struct co {
 static inline uint64_t min_u64(uint64_t a, uint64_t b)
 {
 	return a < b ? a : b;
+}
+
+static inline uint64_t max_u64(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
 }
 
 static inline unsigned popcount8(uint8_t x)

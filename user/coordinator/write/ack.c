@@ -17,6 +17,8 @@
 #include "coordinator/write/send.h"
 #include "coordinator/write/space.h"
 
+#define STAMP_ROUNDING_NS 8u
+
 static void complete_write(struct co_op *op)
 {
 	struct co_shard *sh = op->sh;
@@ -47,7 +49,7 @@ static void count_ack(struct co_op *op, uint8_t slot, bool voter)
 
 	XBD_ASSERT((op->write.sent & ~op->write.lagged) >> slot & 1);
 	if (!(op->write.acked >> slot & 1)) {
-		co_flow_grow(sh, slot, co_op_bytes(op));
+		co_flow_note_arrived(op, slot);
 		co_flow_remove(op, slot);
 		co_relay_paths_note_ack(op, slot);
 		op->write.acked |= bit8(slot);
@@ -137,32 +139,78 @@ static bool take_ack(struct co_shard *sh, uint8_t slot, uint64_t version, uint8_
 		sh->co->n.dups++; /* late: the write has ended, or goes on without this replica */
 		return true;
 	}
-	if (status != XBD_S_OK)
+	if (status != XBD_S_OK) {
+		co_flow_note_arrived(op, slot);
 		return status == XBD_S_NOSPACE && co_space_waits_for(op, slot);
+	}
 	count_ack(op, slot, flags & XBD_F_VOTER);
 	if (!co_ack_take_noted(op))
 		(void)settle_write(op);
 	return true;
 }
 
-/* The store has a part of the write, and says which. */
+/* The write that the header is about, if the slot has still to acknowledge it. */
+static struct co_op *find_missing(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *h)
+{
+	struct co_op *op = *co_inflight_slot(sh, XBD_VER_SEQ(h->ver));
+
+	return op && op->version == h->ver && op->kind == CO_WRITE &&
+			       (co_inflight_missing(op) & op->write.begun) >> slot & 1
+		       ? op
+		       : NULL;
+}
+
+/* When the packet was sent that reached the store last. The transport rounds stamps down. */
+static uint64_t last_sent_at(const struct co *co, const struct xbd_hdr *h)
+{
+	return co_stamp_time(co->now, h->stamp & XBD_STAMP_MASK) + STAMP_ROUNDING_NS;
+}
+
+static bool is_after_last_burst(const struct co_op *op, uint8_t slot, const struct xbd_hdr *h)
+{
+	return last_sent_at(op->sh->co, h) > op->write.to[slot].sent_at + STAMP_ROUNDING_NS;
+}
+
+static bool has_unit(const struct xbd_units *u, uint32_t unit)
+{
+	return u->bits[unit / 64] >> unit % 64 & 1;
+}
+
+/* The store has a part of the write, and says which. Packets keep their order: what is missing is
+ * lost only if something that was sent later has arrived. */
 static void take_partial_ack(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
-	struct co_op *op = *co_inflight_slot(sh, XBD_VER_SEQ(m->h.ver));
-	uint64_t rto_ns = sh->replica[slot].link.rto_ns;
-	struct co *co = sh->co;
+	struct co_op *op = find_missing(sh, slot, &m->h);
+	uint32_t blocks = 0, bytes = 0, end;
 	struct xbd_units have;
 
-	if (!op || op->version != m->h.ver || op->kind != CO_WRITE ||
-	    !(co_inflight_missing(op) >> slot & 1))
+	if (!op || last_sent_at(sh->co, &m->h) < op->write.to[slot].sent_at)
 		return;
-	if (op->write.partial_at[slot] && co->now - op->write.partial_at[slot] < rto_ns / 2)
-		return; /* several questions, one answer */
-	co->n.partials++;
-	op->write.partial_at[slot] = co->now;
-	op->write.again_at[slot] = co->now + rto_ns;
+	if (op->write.relay.slots && !is_after_last_burst(op, slot, &m->h))
+		return; /* ... but only on one path, and each head is another */
 	memcpy(&have, m->body, sizeof(have));
-	co_send_write(op, bit8(slot), 0, &have);
+	end = op->count * XBD_BLOCK_SIZE / XBD_UNIT;
+	while (end && !has_unit(&have, end - 1) && !is_after_last_burst(op, slot, &m->h))
+		end--;
+	for (uint32_t unit = 0; unit < end; unit++) {
+		uint32_t block = 1u << unit * XBD_UNIT / XBD_BLOCK_SIZE;
+
+		if (has_unit(&have, unit) || op->write.to[slot].unsent & block)
+			continue;
+		blocks |= block;
+		bytes += XBD_UNIT;
+	}
+	sh->co->n.partials += blocks != 0;
+	co_flow_note_missing(op, slot, blocks, bytes);
+}
+
+/* A write that the first block completed when it was sent again. A repeated ACK has no time. */
+static void note_lost_block(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *h)
+{
+	struct co_op *op = h->commit ? find_missing(sh, slot, h) : NULL;
+
+	if (op && op->write.tries[slot] && is_after_last_burst(op, slot, h))
+		co_flow_note_missing(op, slot, 0, XBD_BLOCK_SIZE);
 }
 
 /* A replica whose votes were counted on is gone: what cannot be complete without others goes to
@@ -218,6 +266,7 @@ void co_ack_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 		return;
 	}
 	co_flow_set_room(sh, slot, m->h.ver2);
+	note_lost_block(sh, slot, &m->h);
 	ok = take_ack(sh, slot, m->h.ver, m->h.flags, status);
 	for (uint32_t at = 0; at + sizeof(struct xbd_ack) <= m->body_len && ok;
 	     at += sizeof(struct xbd_ack)) {
@@ -235,5 +284,4 @@ void co_ack_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 	co_ack_complete_held(sh);
 	if (!ok)
 		note_disk_failure(sh, slot, status);
-	co_send_waiting(sh, slot);
 }

@@ -1,62 +1,92 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/write/flow.h"
 
+#include "coordinator/state/awake.h"
 #include "coordinator/state/operation.h"
 #include "coordinator/state/slots.h"
 
-#define WINDOW_MIN   (512u << 10)
-#define WINDOW_START (2u << 20)
+#define ROOM_MIN (512u << 10)
 
 void co_flow_clear(struct co_flow *f)
 {
-	*f = (struct co_flow){.window = WINDOW_START, .room = UINT64_MAX};
+	*f = (struct co_flow){.room = UINT64_MAX};
 }
 
-static bool fits_window(const struct co_shard *sh, const struct co_flow *f, uint32_t bytes)
+static void look_now(struct co *co)
 {
-	uint64_t most = min_u64(min_u64(f->window, f->room), sh->co->cfg.window_bytes);
-
-	return !f->wire_bytes || f->wire_bytes + bytes <= most;
+	if (co->backlogs || !list_is_empty(&co->write_queue.ops))
+		co->write_queue.look_at = co->now;
 }
 
-bool co_flow_is_tight(const struct co_shard *sh, uint8_t slot)
+static void enter_backlog(struct co_op *op, uint8_t slot)
 {
-	const struct co_flow *f = &sh->replica[slot].flow;
+	struct co_transfer *t = &op->write.to[slot];
+	struct co *co = op->sh->co;
 
-	return f->nwaiting || !fits_window(sh, f, (uint32_t)f->wire_bytes);
+	if (list_is_linked(&t->link))
+		return;
+	/* One that has begun holds a part of the window, which only its end gives back. */
+	if (op->write.begun >> slot & 1)
+		list_prepend(&co->path[t->node].backlog, &t->link);
+	else
+		list_append(&co->path[t->node].backlog, &t->link);
+	co->backlogs |= 1ull << t->node;
+	look_now(co);
 }
 
-static void hold_back(struct co_op *op, uint8_t slot)
+void co_flow_resume(struct co_op *op)
 {
-	struct co_flow *f = &op->sh->replica[slot].flow;
+	uint8_t alone = op->write.waiting & (uint8_t)~op->write.together;
 
-	op->write.waiting |= bit8(slot);
-	f->nwaiting++;
-	if (!f->first || op->version < f->first->version)
-		f->first = op;
-	op->sh->writes.timers_at = op->sh->co->now;
+	if (alone)
+		FOR_EACH_SLOT (alone &co_slots_usable(op->sh), i)
+			enter_backlog(op, i);
 }
 
-uint8_t co_flow_add(struct co_op *op, uint8_t slots)
+static void leave_queue(struct co_op *op, uint8_t slots)
+{
+	if (!(op->write.together & slots))
+		return;
+	op->write.together &= (uint8_t)~slots;
+	if (op->write.together)
+		return;
+	list_remove(&op->queue);
+	op->sh->writes.queued_bytes -= co_op_bytes(op);
+}
+
+static void stop_waiting(struct co_op *op, uint8_t slot)
+{
+	op->write.waiting &= (uint8_t)~bit8(slot);
+	leave_queue(op, bit8(slot));
+	if (list_is_linked(&op->write.to[slot].link))
+		list_remove(&op->write.to[slot].link);
+}
+
+void co_flow_add(struct co_op *op, uint8_t slots, bool together)
 {
 	struct co_shard *sh = op->sh;
-	uint32_t bytes = co_op_bytes(op);
-	uint8_t now = 0, usable = co_slots_usable(sh);
 
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
-		struct co_flow *f = &sh->replica[i].flow;
-
-		if (!(slots >> i & 1))
-			continue;
-		f->inflight_bytes += bytes;
-		if (!(usable >> i & 1) || (bytes && (f->nwaiting || !fits_window(sh, f, bytes)))) {
-			hold_back(op, i);
-			continue;
-		}
-		f->wire_bytes += bytes;
-		now |= bit8(i);
+	FOR_EACH_SLOT (slots, i) {
+		op->write.to[i] = (struct co_transfer){
+			.unsent = op->kind == CO_WRITE ? co_op_all_blocks(op) : 0,
+			.node = sh->replica[i].node,
+			.slot = i};
+		sh->replica[i].flow.inflight_bytes += co_op_bytes(op);
 	}
-	return now;
+	op->write.waiting |= slots;
+	if (!together || !slots) {
+		co_flow_resume(op);
+		return;
+	}
+	op->write.together = slots;
+	list_append(&sh->co->write_queue.ops, &op->queue);
+	sh->writes.queued_bytes += co_op_bytes(op);
+}
+
+void co_flow_split(struct co_op *op, uint8_t slots)
+{
+	leave_queue(op, slots);
+	co_flow_resume(op);
 }
 
 void co_flow_remove(struct co_op *op, uint8_t slot)
@@ -66,44 +96,85 @@ void co_flow_remove(struct co_op *op, uint8_t slot)
 
 	XBD_ASSERT(f->inflight_bytes >= bytes);
 	f->inflight_bytes -= bytes;
-	if (op->write.waiting >> slot & 1) {
-		XBD_ASSERT(f->nwaiting > 0);
-		op->write.waiting &= (uint8_t)~bit8(slot);
-		f->nwaiting--;
-	} else {
+	if (op->write.begun >> slot & 1) {
 		XBD_ASSERT(f->wire_bytes >= bytes);
 		f->wire_bytes -= bytes;
 	}
-	if (f->nwaiting)
-		op->sh->writes.timers_at = op->sh->co->now;
+	op->write.begun &= (uint8_t)~bit8(slot);
+	congestion_forget(&co_flow_path(op, slot)->writes,
+			  op->write.to[slot].flying * XBD_BLOCK_SIZE);
+	op->write.to[slot].flying = 0;
+	stop_waiting(op, slot);
+	look_now(op->sh->co);
 }
 
-void co_flow_forget(struct co_op *op)
+static uint64_t most_bytes(const struct co_shard *sh, uint8_t slot)
 {
+	return min_u64(sh->replica[slot].flow.room, sh->co->cfg.window_bytes);
+}
+
+bool co_flow_has_room(const struct co_op *op, uint8_t slot)
+{
+	uint64_t wire = op->sh->replica[slot].flow.wire_bytes;
+
+	return op->write.begun >> slot & 1 || !wire || !co_op_bytes(op) ||
+	       wire + co_op_bytes(op) <= most_bytes(op->sh, slot);
+}
+
+void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
+{
+	struct co_transfer *t = &op->write.to[slot];
 	struct co_shard *sh = op->sh;
+	uint64_t now = sh->co->now;
 
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
-		if (sh->replica[i].flow.first == op)
-			sh->replica[i].flow.first =
-				LIST_NEXT(struct co_op, op, &sh->writes.list, link);
+	if (!(op->write.begun >> slot & 1))
+		sh->replica[slot].flow.wire_bytes += co_op_bytes(op);
+	op->write.begun |= bit8(slot);
+	op->write.touched |= bit8(slot);
+	if (blocks)
+		congestion_sent(&co_flow_path(op, slot)->writes, now, co_blocks_bytes(blocks));
+	t->flying += (uint8_t)__builtin_popcount(blocks);
+	t->unsent &= ~blocks;
+	t->sent_at = now;
+	if (t->unsent)
+		return;
+	stop_waiting(op, slot);
+	op->write.again_at[slot] = now + sh->replica[slot].link.rto_ns;
+	if (op->write.again_at[slot] < sh->writes.timers_at) {
+		sh->writes.timers_at = op->write.again_at[slot];
+		co_wake(sh);
+	}
 }
 
-struct co_op *co_flow_next(struct co_shard *sh, uint8_t slot)
+void co_flow_note_arrived(struct co_op *op, uint8_t slot)
 {
-	struct co_flow *f = &sh->replica[slot].flow;
+	struct co_transfer *t = &op->write.to[slot];
+	struct co_path *p = co_flow_path(op, slot);
 
-	if (!f->nwaiting || !(co_slots_usable(sh) >> slot & 1))
-		return NULL;
-	while (!(f->first->write.waiting >> slot & 1)) {
-		f->first = LIST_NEXT(struct co_op, f->first, &sh->writes.list, link);
-		XBD_ASSERT(f->first);
-	}
-	if (!fits_window(sh, f, co_op_bytes(f->first)))
-		return NULL;
-	f->first->write.waiting &= (uint8_t)~bit8(slot);
-	f->wire_bytes += co_op_bytes(f->first);
-	f->nwaiting--;
-	return f->first;
+	if (!t->flying)
+		return;
+	congestion_acked(&p->writes, op->sh->co->now, t->flying * XBD_BLOCK_SIZE);
+	t->flying = 0;
+	co_path_note_write_answer(p, t->sent_at);
+	look_now(op->sh->co);
+}
+
+void co_flow_note_missing(struct co_op *op, uint8_t slot, uint32_t blocks, uint32_t bytes)
+{
+	struct co_transfer *t = &op->write.to[slot];
+	struct congestion *c = &co_flow_path(op, slot)->writes;
+	uint8_t gone = (uint8_t)min_u64((unsigned)__builtin_popcount(blocks), t->flying);
+
+	if (bytes && t->flying)
+		congestion_lost(c, op->sh->co->now, bytes, t->sent_at);
+	if (!blocks)
+		return;
+	congestion_forget(c, gone * XBD_BLOCK_SIZE);
+	t->flying -= gone;
+	t->unsent |= blocks;
+	op->write.waiting |= bit8(slot);
+	op->write.resent |= bit8(slot);
+	co_flow_resume(op);
 }
 
 void co_flow_set_room(struct co_shard *sh, uint8_t slot, uint64_t bytes)
@@ -111,26 +182,36 @@ void co_flow_set_room(struct co_shard *sh, uint8_t slot, uint64_t bytes)
 	struct co_flow *f = &sh->replica[slot].flow;
 
 	f->room = f->wire_bytes + bytes;
-	if (f->room < WINDOW_MIN)
-		f->room = WINDOW_MIN;
+	if (f->room < ROOM_MIN)
+		f->room = ROOM_MIN;
+	look_now(sh->co);
 }
 
-void co_flow_grow(struct co_shard *sh, uint8_t slot, uint32_t bytes)
+bool co_flow_is_tight(const struct co_shard *sh, uint8_t slot)
 {
-	struct co_flow *f = &sh->replica[slot].flow;
+	const struct co_flow *f = &sh->replica[slot].flow;
+	const struct congestion *c;
 
-	if (!bytes || 2 * f->wire_bytes < f->window) /* it is not what holds us up */
-		return;
-	f->window += f->cut_at ? (uint64_t)bytes * bytes / f->window + 1 : bytes;
-	f->window = min_u64(f->window, sh->co->cfg.window_bytes);
+	if (sh->replica[slot].node == XBD_SLOT_NONE)
+		return false;
+	c = &sh->co->path[sh->replica[slot].node].writes;
+	return f->inflight_bytes > f->wire_bytes || 2 * f->wire_bytes > most_bytes(sh, slot) ||
+	       2 * c->in_flight > c->window;
 }
 
-void co_flow_shrink(struct co_shard *sh, uint8_t slot)
+uint64_t co_flow_defer_repetition(struct co_op *op, uint8_t slot)
 {
-	struct co_flow *f = &sh->replica[slot].flow;
+	const struct co_transfer *t = &op->write.to[slot];
+	uint64_t now = op->sh->co->now, rto_ns = op->sh->replica[slot].link.rto_ns;
+	struct co_path *p = co_flow_path(op, slot);
 
-	if (f->cut_at && sh->co->now - f->cut_at < sh->replica[slot].link.srtt_ns)
-		return; /* the same burst */
-	f->cut_at = sh->co->now;
-	f->window = f->window / 2 > WINDOW_MIN ? f->window / 2 : WINDOW_MIN;
+	if (!t->flying || max_u64(t->sent_at, t->asked_at) < p->write_answered)
+		return 0;
+	if (now < p->writes.progress_at + rto_ns)
+		return p->writes.progress_at + rto_ns;
+	if (now < p->probe_at)
+		return min_u64(p->probe_at, now + rto_ns);
+	p->probe_ns = min_u64(2 * max_u64(p->probe_ns, rto_ns), RTO_MAX_NS);
+	p->probe_at = now + p->probe_ns;
+	return 0;
 }

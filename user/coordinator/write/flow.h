@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * How much data of writes a replica is sent at a time. Three bounds: what the user allows, what the
- * store has memory for (it says so in every ACK), and a window that halves when packets seem to get
- * lost and grows by what is acknowledged (additive increase, multiplicative decrease, as in RFC
- * 5681). What does not fit waits here, for that replica alone; the others go on. A replica that
- * stays behind is left out, and gets the rest by repair.
+ * What of a write is still to be sent to each replica, and what is on its way. Three bounds apply:
+ * export.window, the store's free memory (stated in every ACK), and the node's congestion window.
+ *
+ * A write waits in one queue for all its replicas, so that it can leave in one copy. For a replica
+ * that falls behind, or has lost blocks, it waits in that node's backlog. schedule.c serves both.
  */
 #ifndef XBD_CO_FLOW_H
 #define XBD_CO_FLOW_H
@@ -12,23 +12,39 @@
 #include "coordinator/state/state.h"
 
 void co_flow_clear(struct co_flow *f);
-/* The write is under way to these slots. Returns those it may be sent to now; the others wait. */
-uint8_t co_flow_add(struct co_op *op, uint8_t slots);
+/* The write is to be sent to these slots: together, or to each alone. */
+void co_flow_add(struct co_op *op, uint8_t slots, bool together);
+/* These slots get the rest of it from their backlogs. */
+void co_flow_split(struct co_op *op, uint8_t slots);
+/* Puts it into the backlog of each usable slot that it waits for alone. */
+void co_flow_resume(struct co_op *op);
 /* The write is not under way to this slot any more: it was acknowledged, or is left out there. */
 void co_flow_remove(struct co_op *op, uint8_t slot);
-/* The operation leaves the list of writes in flight. */
-void co_flow_forget(struct co_op *op);
-/* The oldest write that waited for this slot and fits now: it is to be sent. NULL = none. */
-struct co_op *co_flow_next(struct co_shard *sh, uint8_t slot);
-/* Are writes held back for this slot, or will be soon? Then each acknowledgement must be known at
- * once. */
-bool co_flow_is_tight(const struct co_shard *sh, uint8_t slot);
 
-/* `bytes` of data were acknowledged. */
-void co_flow_grow(struct co_shard *sh, uint8_t slot, uint32_t bytes);
-/* An answer is late: a packet was lost somewhere, or there are too many. */
-void co_flow_shrink(struct co_shard *sh, uint8_t slot);
+/* Does the store have memory for it, and does export.window allow it? */
+bool co_flow_has_room(const struct co_op *op, uint8_t slot);
+/* These blocks have left for the slot. */
+void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks);
+/* The store has answered: what was sent has left the network. */
+void co_flow_note_arrived(struct co_op *op, uint8_t slot);
+/* These blocks are to be sent again; `bytes` of them were lost. */
+void co_flow_note_missing(struct co_op *op, uint8_t slot, uint32_t blocks, uint32_t bytes);
 /* The store has memory for `bytes` more than it is holding. */
 void co_flow_set_room(struct co_shard *sh, uint8_t slot, uint64_t bytes);
+
+/* Do writes wait for this slot, or will they soon? Then each acknowledgment must be known at once.
+ */
+bool co_flow_is_tight(const struct co_shard *sh, uint8_t slot);
+/*
+ * An acknowledgment is late. Unless something newer was answered, the write may only be in a queue,
+ * which repetitions would lengthen: then one write at a time probes the node. Returns when to look
+ * again; 0 = repeat it now.
+ */
+uint64_t co_flow_defer_repetition(struct co_op *op, uint8_t slot);
+
+static inline struct co_path *co_flow_path(const struct co_op *op, uint8_t slot)
+{
+	return &op->sh->co->path[op->write.to[slot].node];
+}
 
 #endif

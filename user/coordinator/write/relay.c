@@ -12,9 +12,6 @@
 #define SAMPLE_NS     (1 * NS_MS)
 #define HOLD_NS	      (1000 * NS_MS) /* relaying empties the queue that called for it */
 #define DETOUR_NS     (5 * NS_MS)
-#define BLOCK_UNITS   (XBD_BLOCK_SIZE / XBD_UNIT)
-
-_Static_assert(64 % (RELAY_RUN * BLOCK_UNITS) == 0, "a run lies in one word of struct xbd_units");
 
 /* Direct or relay? Direct saves a hop, and the heads' CPU time, as long as the link has room. */
 static bool is_link_loaded(struct co_shard *sh, uint8_t slot)
@@ -42,9 +39,9 @@ static uint8_t find_fit_heads(const struct co_shard *sh, uint8_t slots)
 	uint64_t nearest = UINT64_MAX;
 	uint8_t fit = 0;
 
-	FOR_RELAY_SLOTS (slots, i)
+	FOR_EACH_SLOT (slots, i)
 		nearest = min_u64(nearest, sh->replica[i].link.srtt_ns);
-	FOR_RELAY_SLOTS (slots, i) {
+	FOR_EACH_SLOT (slots, i) {
 		const struct co_link *l = &sh->replica[i].link;
 
 		if (l->srtt_ns <= 2 * nearest + DETOUR_NS &&
@@ -63,7 +60,7 @@ static struct co_op_relay choose_heads(struct co_op *op, uint8_t slots)
 	struct co_shard *sh = op->sh;
 	struct co_op_relay best = {0};
 
-	FOR_RELAY_SLOTS (find_fit_heads(sh, slots), head) {
+	FOR_EACH_SLOT (find_fit_heads(sh, slots), head) {
 		uint8_t known = co_relay_peers_known(sh, head) & slots;
 		uint8_t reach = co_relay_paths_proven(sh, head, known) | bit8(head);
 		uint8_t trial = co_relay_paths_begin_trial(op, head, known & (uint8_t)~reach);
@@ -86,56 +83,70 @@ static uint8_t next_head(struct co_relay *r, uint8_t heads, uint32_t blocks)
 	return (uint8_t)__builtin_ctz(heads);
 }
 
-static void send_runs(struct co_op *op, struct xbd_send s)
+static void make_plan(struct co_op *op, uint8_t slots)
 {
 	struct co_op_relay *plan = &op->write.relay;
-	struct co_shard *sh = op->sh;
-	struct co_relay *r = &sh->co->relay;
-	uint8_t heads = plan->heads;
+	struct co *co = op->sh->co;
+	uint8_t heads;
 
+	*plan = choose_heads(op, co_relay_peers_announce(op->sh, slots));
+	if (!plan->slots)
+		return;
+	plan->sent_at = co->now;
+	co->n.relayed++;
+	heads = plan->heads;
 	plan->heads = 0;
-	s.stamp = xbd_mark_stamp(s.stamp, XBD_SENT_RELAYED);
 	for (uint32_t at = 0; at < op->count; at += RELAY_RUN) {
-		uint8_t head = next_head(r, heads, (uint32_t)min_u64(RELAY_RUN, op->count - at));
-		struct xbd_units skip = {{UINT64_MAX, UINT64_MAX}};
-		uint32_t unit = at * BLOCK_UNITS;
+		uint8_t head =
+			next_head(&co->relay, heads, (uint32_t)min_u64(RELAY_RUN, op->count - at));
 
-		skip.bits[unit / 64] = ~(UINT64_MAX >> (64 - RELAY_RUN * BLOCK_UNITS) << unit % 64);
 		plan->head[at / RELAY_RUN] = head;
 		plan->heads |= bit8(head);
+	}
+}
+
+static void send_runs(struct co_op *op, uint32_t blocks, struct xbd_send s)
+{
+	const struct co_op_relay *plan = &op->write.relay;
+	struct co_shard *sh = op->sh;
+
+	s.stamp = xbd_mark_stamp(s.stamp, XBD_SENT_RELAYED);
+	for (uint32_t at = 0; at < op->count; at += RELAY_RUN) {
+		uint32_t run = blocks & ((1u << RELAY_RUN) - 1) << at;
+		struct xbd_units skip = co_skip_all_but(run);
+		uint8_t head = plan->head[at / RELAY_RUN];
+
+		if (!run)
+			continue;
 		s.skip = &skip;
 		s.via = sh->replica[head].node;
-		s.commit = xbd_relay_make(head, &r->address[s.via],
+		s.commit = xbd_relay_make(head, &sh->co->relay.address[s.via],
 					  plan->slots & (uint8_t)~bit8(head));
 		co_send_to(sh, plan->slots, &s);
 	}
 }
 
-uint8_t co_relay_send(struct co_op *op, uint8_t slots, struct xbd_send *s)
+uint8_t co_relay_send(struct co_op *op, uint8_t slots, uint32_t blocks, struct xbd_send *s)
 {
 	struct co_op_relay *plan = &op->write.relay;
-	struct co_shard *sh = op->sh;
-	uint8_t remote;
 
-	if (plan->slots) {
-		co_relay_paths_note_resent(op, slots & plan->slots);
-		s->relayed = true;
-		s->stamp = xbd_mark_stamp(s->stamp, XBD_SENT_ALONE);
-		return slots;
-	}
-	if (op->kind != CO_WRITE || s->flags || s->skip || popcount8(slots) < 2 ||
-	    !is_link_loaded(sh, (uint8_t)__builtin_ctz(slots)))
-		return slots;
-	remote = co_relay_peers_announce(sh, slots);
-	*plan = choose_heads(op, remote);
+	if (op->kind == CO_WRITE && !op->write.touched && popcount8(slots) > 1 &&
+	    is_link_loaded(op->sh, (uint8_t)__builtin_ctz(slots)))
+		make_plan(op, slots);
 	if (!plan->slots)
 		return slots;
-	plan->sent_at = sh->co->now;
-	sh->co->n.relayed++;
 	s->relayed = true;
-	send_runs(op, *s);
+	if (s->flags || op->write.resent & slots) {
+		co_relay_paths_note_resent(op, slots & plan->slots);
+	} else if (plan->slots & ~slots) { /* one of them has fallen behind between two bursts */
+		plan->resent |= slots;
+		plan->judged |= slots;
+	} else {
+		send_runs(op, blocks, *s);
+		slots &= (uint8_t)~plan->slots;
+	}
 	s->stamp = xbd_mark_stamp(s->stamp, XBD_SENT_ALONE);
-	return slots & (uint8_t)~plan->slots;
+	return slots;
 }
 
 void co_relay_stop_waiting_for(struct co_shard *sh, uint8_t slot)
@@ -145,7 +156,7 @@ void co_relay_stop_waiting_for(struct co_shard *sh, uint8_t slot)
 
 		if (!(plan->heads >> slot & 1))
 			continue;
-		FOR_RELAY_SLOTS (plan->slots & ~plan->resent, i)
+		FOR_EACH_SLOT (plan->slots & ~plan->resent, i)
 			op->write.again_at[i] = sh->co->now;
 		sh->writes.timers_at = sh->co->now;
 	}

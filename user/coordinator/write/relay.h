@@ -11,10 +11,10 @@
 #include "coordinator/state/state.h"
 
 /*
- * Every WRITE passes here. Relays s to some of the slots, or to none, and returns the others. The
- * caller sends them s, which may have been changed.
+ * Every WRITE passes here. Relays s, with these blocks, to some of the slots, or to none, and
+ * returns the others. The caller sends them s, which may have been changed.
  */
-uint8_t co_relay_send(struct co_op *op, uint8_t slots, struct xbd_send *s);
+uint8_t co_relay_send(struct co_op *op, uint8_t slots, uint32_t blocks, struct xbd_send *s);
 /* The replica is down: what it should have forwarded is retransmitted now. */
 void co_relay_stop_waiting_for(struct co_shard *sh, uint8_t slot);
 

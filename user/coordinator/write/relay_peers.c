@@ -63,7 +63,7 @@ uint8_t co_relay_peers_announce(struct co_shard *sh, uint8_t slots)
 	uint8_t remote = 0;
 	bool sent = false;
 
-	FOR_RELAY_SLOTS (slots, i)
+	FOR_EACH_SLOT (slots, i)
 		if (co->relay.address[sh->replica[i].node].port)
 			remote |= bit8(i);
 	if (popcount8(remote) < 2)
@@ -71,10 +71,10 @@ uint8_t co_relay_peers_announce(struct co_shard *sh, uint8_t slots)
 	forget_outdated(sh);
 	if (co->now < p->ask_at)
 		return remote;
-	FOR_RELAY_SLOTS (remote, head) {
+	FOR_EACH_SLOT (remote, head) {
 		if (!(co->relay.heads >> sh->replica[head].node & 1))
 			continue;
-		FOR_RELAY_SLOTS (remote & ~p->known[head] & ~bit8(head), target) {
+		FOR_EACH_SLOT (remote & ~p->known[head] & ~bit8(head), target) {
 			send_peer(sh, head, target);
 			sent = true;
 		}

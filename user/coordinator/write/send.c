@@ -2,12 +2,14 @@
 #include "coordinator/write/send.h"
 
 #include "coordinator/state/effects.h"
+#include "coordinator/state/operation.h"
 #include "coordinator/write/ackagg.h"
 #include "coordinator/write/flow.h"
 #include "coordinator/write/relay.h"
 
-void co_send_write(struct co_op *op, uint8_t slots, uint8_t flags, const struct xbd_units *skip)
+static void send_write(struct co_op *op, uint8_t slots, uint8_t flags, uint32_t blocks)
 {
+	struct xbd_units skip;
 	struct xbd_send s = {
 		.type = XBD_T_WRITE,
 		.flags = flags,
@@ -16,7 +18,7 @@ void co_send_write(struct co_op *op, uint8_t slots, uint8_t flags, const struct 
 		.shard = op->sh->id,
 		.block = op->block,
 		.ver = op->version,
-		.stamp = op->write.issued_at & XBD_STAMP_MASK,
+		.stamp = op->sh->co->now & XBD_STAMP_MASK,
 	};
 
 	if (op->kind == CO_TRIM)
@@ -27,10 +29,13 @@ void co_send_write(struct co_op *op, uint8_t slots, uint8_t flags, const struct 
 		s.body = op->req->buf;
 		s.body_len = op->count * XBD_BLOCK_SIZE;
 		s.crc = op->write.crc;
-		s.skip = skip;
-		s.body_stays = !flags && !skip;
+		s.body_stays = !flags && !(op->write.resent & slots);
+		if (blocks != co_op_all_blocks(op)) {
+			skip = co_skip_all_but(blocks);
+			s.skip = &skip;
+		}
 	}
-	slots = co_relay_send(op, slots, &s);
+	slots = co_relay_send(op, slots, blocks, &s);
 	if (slots)
 		co_send_to(op->sh, slots, &s);
 }
@@ -39,43 +44,36 @@ void co_send_write(struct co_op *op, uint8_t slots, uint8_t flags, const struct 
 static void ask_for_ack(struct co_op *op, uint8_t slot)
 {
 	struct co_op_write *w = &op->write;
-	struct xbd_units skip = {{UINT64_MAX << 4, UINT64_MAX}};
 	uint64_t wait_ns = op->sh->replica[slot].link.rto_ns
 			   << (w->tries[slot] < 6 ? w->tries[slot] : 6);
 
 	if (w->tries[slot] < UINT8_MAX)
 		w->tries[slot]++;
 	w->again_at[slot] = op->sh->co->now + min_u64(wait_ns * 2, RTO_MAX_NS);
-	co_send_write(op, bit8(slot), XBD_F_RETRY, op->count > 1 ? &skip : NULL);
+	w->to[slot].asked_at = op->sh->co->now;
+	if (w->aggregate) /* the stamp of the answer tells whether the write was lost */
+		w->aggregate->urgent |= bit8(slot);
+	send_write(op, bit8(slot), XBD_F_RETRY, 1);
 }
 
 void co_send_again(struct co_op *op, uint8_t slot)
 {
 	op->sh->co->n.retransmits++;
-	co_flow_shrink(op->sh, slot);
 	ask_for_ack(op, slot);
 }
 
-void co_send_first(struct co_op *op, uint8_t slot)
+void co_send_blocks(struct co_op *op, uint8_t slots, uint32_t blocks)
 {
-	struct co_op_write *w = &op->write;
-
-	if (w->touched >> slot & 1) {
-		/* it may have it: it was sent before, and the replica went away */
-		ask_for_ack(op, slot);
-		return;
-	}
-	w->touched |= bit8(slot);
-	w->again_at[slot] = op->sh->co->now + op->sh->replica[slot].link.rto_ns;
-	co_send_write(op, bit8(slot), 0, NULL);
+	send_write(op, slots, 0, blocks);
+	FOR_EACH_SLOT (slots, i)
+		co_flow_note_sent(op, i, blocks);
 }
 
-void co_send_waiting(struct co_shard *sh, uint8_t slot)
+void co_send_question(struct co_op *op, uint8_t slot)
 {
-	struct co_op *op;
-
-	while ((op = co_flow_next(sh, slot)))
-		co_send_first(op, slot);
+	op->write.to[slot].unsent = 0;
+	co_flow_note_sent(op, slot, 0);
+	ask_for_ack(op, slot);
 }
 
 void co_send_also(struct co_op *op, uint8_t slot)
@@ -91,8 +89,7 @@ void co_send_also(struct co_op *op, uint8_t slot)
 		w->sent |= bit;
 		w->acked &= (uint8_t)~bit;
 		w->lagged &= (uint8_t)~bit;
-		if (co_flow_add(op, bit))
-			co_send_first(op, slot);
+		co_flow_add(op, bit, false);
 	}
 	w->tries[slot] = 0;
 	op->sh->writes.timers_at = op->sh->co->now;

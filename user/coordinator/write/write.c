@@ -11,6 +11,7 @@
 #include "coordinator/write/ackagg.h"
 #include "coordinator/write/flow.h"
 #include "coordinator/write/inflight.h"
+#include "coordinator/write/schedule.h"
 #include "coordinator/write/send.h"
 #include "coordinator/write/space.h"
 
@@ -22,7 +23,8 @@ static void choose_replicas(struct co_op *op)
 	uint8_t counting = co_slots_counting(sh), votes = counting & live;
 
 	FOR_SLOTS (sh, i) {
-		bool full = sh->replica[i].flow.inflight_bytes >= sh->co->cfg.window_bytes;
+		bool full = sh->replica[i].flow.inflight_bytes >=
+			    sh->co->cfg.window_bytes + sh->writes.queued_bytes;
 
 		if ((live >> i & 1) && full && popcount8(votes & ~bit8(i)) >= sh->record.w) {
 			live &= (uint8_t)~bit8(i);
@@ -42,14 +44,9 @@ static void choose_replicas(struct co_op *op)
 
 static void send_to_replicas(struct co_op *op)
 {
-	struct co_op_write *w = &op->write;
-
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
-		w->again_at[i] = w->issued_at + op->sh->replica[i].link.rto_ns;
 	co_ackagg_open(op); /* before anybody can answer */
-	w->touched = co_flow_add(op, w->sent);
-	if (w->touched)
-		co_send_write(op, w->touched, 0, NULL);
+	co_flow_add(op, op->write.sent, true);
+	co_schedule_write(op);
 }
 
 /* It is complete, and goes on without the replicas that have not acknowledged it. */
@@ -68,10 +65,9 @@ static void leave_out_late(struct co_op *op)
 
 static void clear_acks(struct co_op_write *w)
 {
-	w->sent = w->acked = w->voted = w->lagged = w->waiting = w->touched = 0;
+	w->sent = w->acked = w->voted = w->lagged = w->waiting = w->touched = w->resent = 0;
 	w->relay = (struct co_op_relay){0};
 	memset(w->tries, 0, sizeof(w->tries));
-	memset(w->partial_at, 0, sizeof(w->partial_at));
 }
 
 void co_write_issue(struct co_op *op)
@@ -144,7 +140,7 @@ uint32_t co_write_start(struct co_op *op)
 	}
 	space = co_space_check(op, o.writing);
 	if (space == SPACE_DEPENDS)
-		return op->count == 32 ? UINT32_MAX : (1u << op->count) - 1;
+		return co_op_all_blocks(op);
 	if (space == SPACE_IS_SHORT)
 		return 0;
 	if (partial)
@@ -164,9 +160,11 @@ void co_write_use_replica(struct co_shard *sh, uint8_t slot)
 {
 	if (!(co_slots_usable(sh) >> slot & 1))
 		return;
-	FOR_WRITES (sh, op)
+	FOR_WRITES (sh, op) {
 		if (op->phase == OP_WRITES && !(op->write.voted >> slot & 1))
 			co_send_also(op, slot);
+		co_flow_resume(op);
+	}
 	sh->writes.timers_at = sh->co->now;
 }
 
@@ -192,6 +190,7 @@ static void check_timers(struct co_op *op, uint64_t *next)
 
 	if (co_ack_take_noted(op))
 		return;
+	co_flow_resume(op);
 	late = co_inflight_missing(op) & (uint8_t)~op->write.waiting;
 	if (op->phase == OP_COMPLETE && now - op->write.issued_at >= sh->co->lag_ns) {
 		leave_out_late(op);
@@ -202,6 +201,8 @@ static void check_timers(struct co_op *op, uint64_t *next)
 
 		if (!(late >> i & 1) || !l->alive || l->failed_at)
 			continue;
+		if (now >= op->write.again_at[i])
+			op->write.again_at[i] = co_flow_defer_repetition(op, i);
 		if (now >= op->write.again_at[i])
 			co_send_again(op, i);
 		*next = min_u64(*next, op->write.again_at[i]);
@@ -239,8 +240,6 @@ void co_write_tick(struct co_shard *sh)
 	if (co->now < w->timers_at)
 		return;
 	w->timers_at = UINT64_MAX;
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
-		co_send_waiting(sh, i);
 	FOR_WRITES_SAFE (sh, op) {
 		if (op->write.issued_at + co->rto_min_ns > co->now) {
 			next = min_u64(next, op->write.issued_at + co->rto_min_ns);

@@ -4,7 +4,8 @@
  *
  *	write.c     what stands in its way; its version; which replicas get it; timers
  *	space.c     whether the stores have room for it
- *	flow.c      how much of it may be sent now
+ *	flow.c      what of it is still to be sent, and what is on its way
+ *	schedule.c  what leaves now
  *	ackagg.c    acknowledgements that a BPF program notes in shared memory
  *	send.c      the messages
  *	ack.c       acknowledgements, and what they complete

@@ -95,6 +95,7 @@ cmd_takeover() {
 	lock
 	if [ ! -e "/run/netns/$(ns_of export2)" ]; then
 		net_add_host export2
+		[ "$single_frames" = 0 ] || shape_link export2
 	fi
 	start_export export2 "$@"
 	print_uri export2

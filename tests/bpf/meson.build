@@ -9,6 +9,7 @@ test('lossy-network', executable('test-lossy', 'test_lossy.c'), args: xbd_lossy,
     is_parallel: false, timeout: 180)
 
 # For scripts/lab.
+executable('xbd-delay', 'delay.c')
 custom_target('steer', input: 'steer.bpf.c', output: 'steer.bpf.o', depfile: 'steer.bpf.d', command: bpf_command,
     build_by_default: true)
 

@@ -84,6 +84,7 @@ system_tests = [
     ['released_etcd_keys_and_backups_keep_working', 'released_etcd_keys_and_backups_keep_working', []],
     ['programs_built_for_released_libxbd_still_run', 'programs_built_for_released_libxbd_still_run', []],
     ['years_of_operation_do_no_harm', 'years_of_operation_do_no_harm', []],
+    ['lab_links_have_a_rate_and_a_delay', 'lab_links_have_a_rate_and_a_delay', []],
     ['down_leaves_nothing', 'down_leaves_nothing', []],
     ['exports_stop_before_local_stores', 'exports_stop_before_local_stores', []],
     ['packages_leave_data_alone', 'packages_leave_data_alone', []],

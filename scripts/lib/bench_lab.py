@@ -6,11 +6,12 @@ import os
 import statistics
 import subprocess
 import sys
+from collections.abc import Collection
 from typing import Any, ClassVar
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("XBD_BUILD", os.path.join(TREE, "build"))
-ENGINE = os.path.join(BUILD, "user/fio/xbd-fio.so")
+ENGINE = "user/fio/xbd-fio.so"  # in a build directory
 # An engine may do most of its work while it submits a request, which fio leaves out unless it is told.
 WHOLE_LATENCY = "--lat_percentiles=1"
 AREA_MB = 256  # of the volume, written before anything is measured
@@ -67,7 +68,7 @@ class Lab(Target):
 
     def __init__(self, name: str, label: str, transport: str, mtu: int, nodes: int = 3,
                  backing: str | None = None, export_set: str = "", level: str = "mac",
-                 tree: str = TREE, disks: int = 1, size_mb: int = AREA_MB) -> None:
+                 tree: str = TREE, disks: int = 1, size_mb: int = AREA_MB, replicas: int = 0) -> None:
         self.name = f"bench{os.getpid()}{name}"
         self.tree = tree
         Lab.running.append(self)
@@ -77,6 +78,8 @@ class Lab(Target):
               "--transport", transport, "--export-set", export_set, "--level", level]
         if disks > 1:  # labs of other commits may not know it
             up += ["--disks", str(disks)]
+        if replicas:
+            up += ["--replicas", str(replicas)]
         if backing:
             up += ["--backing", backing]
         uri = self.run(*up).strip().split("\n")[-1].removeprefix("uri: ")
@@ -90,17 +93,20 @@ class Lab(Target):
     def run(self, *words: str) -> str:
         return run(*self.command(), *words)
 
+    def build(self) -> str:
+        return BUILD if self.tree == TREE else os.path.join(self.tree, "build")
+
     def command(self) -> list[str]:
         """scripts/lab of the tree that the lab's programs are from."""
-        build = BUILD if self.tree == TREE else os.path.join(self.tree, "build")
-        return ["env", f"XBD_BUILD={build}", os.path.join(self.tree, "scripts", "lab"), "--name", self.name]
+        return ["env", f"XBD_BUILD={self.build()}", os.path.join(self.tree, "scripts", "lab"), "--name", self.name]
 
     def library_words(self) -> list[str]:
         """fio with the engine for libxbd, in the place of an export that was ended."""
-        if not os.path.exists(ENGINE):
+        engine = os.path.join(self.build(), ENGINE)
+        if not os.path.exists(engine):
             sys.exit("bench: fio has no engine for xbd: scripts/fio-source build-fio; "
                      "scripts/build -Dfio=$PWD/build-fio")
-        return ["nsenter", f"--net=/run/netns/xbdlab-{self.name}-export", "fio", f"--ioengine=external:{ENGINE}",
+        return ["nsenter", f"--net=/run/netns/xbdlab-{self.name}-export", "fio", f"--ioengine=external:{engine}",
                 "--volume=vol0", f"--conf=/run/xbd-lab/{self.name}/xbd.conf"]
 
     def stats(self, host: str) -> dict[str, Any]:
@@ -155,12 +161,12 @@ def fio(target: Target, rw: str, bs: str, depth: int, seconds: int | None = None
     return result
 
 
-def choose_workloads(names: str, known: dict[str, Any]) -> list[str]:
-    """The workloads of a list with commas; ends the program if one does not exist."""
+def choose_names(what: str, names: str, known: Collection[str]) -> list[str]:
+    """The names in a list with commas; ends the program if one is not known."""
     chosen = names.split(",")
     for name in chosen:
         if name not in known:
-            print(f"bench: no workload {name}; there are: {' '.join(known)}", file=sys.stderr)
+            print(f"bench: no {what} {name}; there are: {' '.join(known)}", file=sys.stderr)
             sys.exit(2)
     return chosen
 

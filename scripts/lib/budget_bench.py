@@ -21,7 +21,7 @@ import tempfile
 from collections import Counter
 from typing import Any
 
-from bench_lab import BUILD, Lab, Options, Target, choose_workloads, fio, machine_text, run
+from bench_lab import BUILD, Lab, Options, Target, choose_names, fio, machine_text, run
 from budget_picture import draw
 
 WORKLOADS = {
@@ -197,7 +197,7 @@ def main(arguments: list[str]) -> None:
     p.add_argument("--library", action="store_true")
     p.add_argument("--svg", metavar="FILE")
     options = p.read(arguments)
-    workloads = choose_workloads(options.workload, WORKLOADS)
+    workloads = choose_names("workload", options.workload, WORKLOADS)
     if not shutil.which("perf"):
         sys.exit("bench: perf is missing: apt-get install linux-perf")
     lab = Lab("budget", "xbd", "auto", 9000)

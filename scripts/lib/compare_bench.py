@@ -14,22 +14,23 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from bench_lab import BUILD, TREE, Lab, Row, Target, fio, machine_text, run, summary
+from bench_lab import BUILD, ENGINE, TREE, Lab, Row, Target, fio, machine_text, run, summary
 
 Measure = Callable[[Target, str, int], Row]
 RATIOS = {"iops": "per second", "p50_us": "p50", "p99_us": "p99", "machine_us_op": "processor per request"}
 
 
-def build_commit(commit: str) -> str:
-    """A tree of that commit, built; kept below the build directory, so the next run finds it."""
+def build_commit(commit: str, fio_source: str = "") -> str:
+    """A tree of that commit, built, with fio's engine if fio's source is given; kept below the build directory."""
     sha = run("git", "-C", TREE, "rev-parse", "--verify", "--end-of-options", commit + "^{commit}").strip()
     tree = os.path.join(BUILD, "against", sha[:12])
-    if not os.path.exists(os.path.join(tree, "build", "user", "cmd", "xbdd")):
+    if not os.path.exists(os.path.join(tree, "build", ENGINE if fio_source else "user/cmd/xbdd")):
         print(f"bench: building {commit} in {tree}", file=sys.stderr)
         os.makedirs(tree, exist_ok=True)
         archive = subprocess.run(["git", "-C", TREE, "archive", sha], capture_output=True, check=True).stdout
         subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
-        run(os.path.join(tree, "scripts", "build"), "--dir", os.path.join(tree, "build"), "--no-werror")
+        run(os.path.join(tree, "scripts", "build"), "--dir", os.path.join(tree, "build"), "--no-werror",
+            "-Dtests=false", *([f"-Dfio={fio_source}"] if fio_source else []))
     return tree
 
 

@@ -26,7 +26,7 @@ import re
 import subprocess
 import sys
 
-from bench_lab import BUILD, Lab, Options, Row, Summary, choose_workloads, fio, machine_text, summary
+from bench_lab import BUILD, Lab, Options, Row, Summary, choose_names, fio, machine_text, summary
 
 AGGREGATED = {"fold": True, "fold_xdp": True, "fan_out": True}
 LEVELS: dict[str, tuple[str, str, str, dict[str, bool]]] = {  # name: transport of the nodes, of the exporting host, its settings; what must be in use there
@@ -187,7 +187,7 @@ def main(arguments: list[str]) -> None:
     p.add_argument("--seconds", type=int, default=3)
     p.add_argument("--workload", default=",".join(WORKLOADS))
     options = p.read(arguments)
-    workloads = choose_workloads(options.workload, WORKLOADS)
+    workloads = choose_names("workload", options.workload, WORKLOADS)
     levels = [Level(name) for name in LEVELS]
     for level in levels:
         fio(level, "write", "128k", 8)

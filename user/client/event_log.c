@@ -215,7 +215,7 @@ void client_log_event(struct client *c, enum co_event what, uint32_t shard, uint
 		break;
 	case CO_EVENT_SUPERSEDED:
 		client_warn(c,
-			    "shard %u: the disks that answer lack what was written since \"xbd "
+			    "shard %u: the disks that answer may lack what was written since \"xbd "
 			    "export --lost\"; requests wait for the other nodes",
 			    shard);
 		break;

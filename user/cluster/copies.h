@@ -43,7 +43,8 @@ void copies_free(struct copies *c);
 /* Disks were declared lost, and none of the stores that answer has been opened since. */
 bool copies_are_superseded(const struct copies *c, uint32_t shard);
 #define COPIES_WHY_SUPERSEDED                                                                      \
-	"the disks that answer lack what was written since \"xbd export --lost\". Bring back the " \
+	"the disks that answer may lack what was written since \"xbd export --lost\". Bring back " \
+	"the "                                                                                     \
 	"other nodes, or declare those lost too; see \"A lost disk\" in xbd(7)"
 /*
  * Returns the number of votes of a shard; *slots: the replicas that have one. The stores' record

@@ -5,9 +5,9 @@
 #include "core/epochs.h"
 #include "core/record.h"
 
-/* The lost disks may have served epochs that no survivor saw. Their versions must not be reused. */
-#define EPOCHS_SKIPPED 4096u
-#define PUT_TRIES      5
+#define EPOCH_RANGE  4096u
+#define EPOCH_RANGES 16u
+#define PUT_TRIES    5
 
 static int put_generation(struct cluster *cl, const struct meta_volume *volume, uint64_t gen)
 {
@@ -24,20 +24,24 @@ static int put_generation(struct cluster *cl, const struct meta_volume *volume, 
 	return err;
 }
 
-int lost_raise_generation(struct cluster *cl, const struct copies *copies, uint64_t *gen)
+uint64_t lost_next_generation(const struct copies *copies)
 {
-	const struct meta_volume *v = copies->v;
+	uint64_t gen = copies->v->gen;
+
+	for (uint32_t i = 0; i < copies->v->nshards; i++)
+		if (copies->record[i].n && rec_gen_is_older(gen, copies->record[i].gen))
+			gen = copies->record[i].gen;
+	return gen + 1;
+}
+
+int lost_store_generation(struct cluster *cl, const struct meta_volume *v, uint64_t gen)
+{
 	int err;
 
-	*gen = v->gen;
-	for (uint32_t i = 0; i < v->nshards; i++)
-		if (copies->record[i].n && rec_gen_is_older(*gen, copies->record[i].gen))
-			*gen = copies->record[i].gen;
-	++*gen;
 	cluster_close(cl); /* it may be a read-only snapshot */
 	err = cluster_open(cl, false);
 	for (int tries = 1; !err; tries++) {
-		err = put_generation(cl, v, *gen);
+		err = put_generation(cl, v, gen);
 		if (!err)
 			return 0;
 		if ((err == -XBD_ESTALE || err == META_EUNSURE) && tries < PUT_TRIES)
@@ -54,10 +58,16 @@ int lost_raise_generation(struct cluster *cl, const struct copies *copies, uint6
 	return 0;
 }
 
-uint32_t lost_choose_epoch(const struct copies *copies, uint32_t shard, uint8_t slots)
+/*
+ * The lost disks may have used epochs that no survivor saw, also after an earlier declaration.
+ * Their versions must not be reused: so skip a range of epochs, and go to one that this generation
+ * owns.
+ */
+uint32_t lost_choose_epoch(const struct copies *copies, uint32_t shard, uint8_t slots, uint64_t gen)
 {
 	const struct xbd_record *rec = &copies->record[shard];
-	uint32_t after = copies_epoch(copies, shard) + EPOCHS_SKIPPED;
+	uint32_t range = copies_epoch(copies, shard) / EPOCH_RANGE + 2;
+	uint32_t after = (range + (uint32_t)((gen - range) % EPOCH_RANGES)) * EPOCH_RANGE;
 
 	if (rec->n) /* a repeated --lost skips nothing */
 		slots &= rec_slots(rec) | (unsigned)rec_has_witness(rec) << XBD_SLOT_WITNESS;

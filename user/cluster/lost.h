@@ -8,10 +8,11 @@
 
 #include "cluster/copies.h"
 
-/* Sets *gen to the volume's next generation and stores it in the metadata, which is reopened.
- * If no server of the metadata answers, that is only a note. */
-int lost_raise_generation(struct cluster *cl, const struct copies *copies, uint64_t *gen);
+uint64_t lost_next_generation(const struct copies *copies);
+/* Reopens the metadata. If that cannot be reached or written, this is only a note. */
+int lost_store_generation(struct cluster *cl, const struct meta_volume *v, uint64_t gen);
 /* The epoch after which a shard is to be opened without the disks in `slots`; 0 = any. */
-uint32_t lost_choose_epoch(const struct copies *copies, uint32_t shard, uint8_t slots);
+uint32_t lost_choose_epoch(const struct copies *copies, uint32_t shard, uint8_t slots,
+			   uint64_t gen);
 
 #endif

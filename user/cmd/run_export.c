@@ -57,18 +57,18 @@ static int mark_nodes_lost(struct cli *c, struct client_plan *p, const struct no
 	return 0;
 }
 
-static int begin_generation(struct cli *c, struct client_plan *p, const struct nodes *nodes)
+static int plan_generation(struct cli *c, struct client_plan *p, const struct nodes *nodes)
 {
 	struct copies copies;
 	uint64_t gen = 0;
 	int err = copies_ask(&copies, &c->cluster, nodes, &p->v);
 
 	if (!err)
-		err = lost_raise_generation(&c->cluster, &copies, &gen);
+		gen = lost_next_generation(&copies);
 	for (uint32_t i = 0; !err && i < p->v.nshards; i++) {
 		p->shards[i].rec.gen = gen;
 		p->shards[i].raises_gen = true;
-		p->shards[i].after = lost_choose_epoch(&copies, i, p->shards[i].lost);
+		p->shards[i].after = lost_choose_epoch(&copies, i, p->shards[i].lost, gen);
 	}
 	copies_free(&copies);
 	return cli_result(c, err);
@@ -87,7 +87,7 @@ static int mark_lost(struct cli *c, struct client_plan *p)
 		return err;
 	err = mark_nodes_lost(c, p, &nodes, list);
 	if (!err)
-		err = begin_generation(c, p, &nodes);
+		err = plan_generation(c, p, &nodes);
 	nodes_free(&nodes);
 	return err;
 }
@@ -103,6 +103,7 @@ static int load_plan(struct client_plan *p, struct cli *c, const struct meta_vol
 /* What an export calls back for while it stands by. */
 struct standby {
 	struct cli *c;
+	const struct client_plan *first;
 	struct client_plan plan[2]; /* the one in use, and the one before or after it */
 	unsigned next;
 	int waiting_fd;
@@ -151,6 +152,16 @@ static void tell_waiting(void *ctx, bool well, const char *text)
 	waiting_tell(s->waiting_fd, well, text);
 }
 
+static int declare_lost(void *ctx)
+{
+	const struct standby *s = ctx;
+	struct cluster *cl = &s->c->cluster;
+	int err = lost_store_generation(cl, &s->first->v, s->first->shards[0].rec.gen);
+
+	cluster_close(cl);
+	return err ? log_failed(err, "--lost", cl->why) : 0;
+}
+
 static int run_export(struct cli *c, const struct client_plan *p)
 {
 	struct standby *s = calloc(1, sizeof(*s));
@@ -161,12 +172,14 @@ static int run_export(struct cli *c, const struct client_plan *p)
 		.ctx = s,
 		.look_up = look_up_again,
 		.tell = tell_waiting,
+		.before_opening = cmd_opt(&c->line, "lost") ? declare_lost : NULL,
 	};
 	int err;
 
 	if (!s)
 		return cli_fail(c, "out of memory");
 	s->c = c;
+	s->first = p;
 	s->waiting_fd = -1;
 	if (cmd_opt(&c->line, "lost")) /* holds once: a standby looks the volume up again */
 		args.volume.digest = 0;

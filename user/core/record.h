@@ -44,10 +44,13 @@ static inline bool rec_gen_is_older(uint64_t gen, uint64_t than)
 	return than - gen - 1 < UINT32_MAX;
 }
 
+/* A record of ballot 1 is the catalogue's, from CREATE: nothing was served in its generation. */
 static inline bool rec_is_newer(const struct xbd_record *r, const struct xbd_record *than)
 {
-	return rec_gen_is_older(than->gen, r->gen) ||
-	       (!rec_gen_is_older(r->gen, than->gen) && r->bal > than->bal);
+	if (r->bal > 1 && than->bal > 1 &&
+	    (rec_gen_is_older(than->gen, r->gen) || rec_gen_is_older(r->gen, than->gen)))
+		return rec_gen_is_older(than->gen, r->gen);
+	return r->bal > than->bal;
 }
 
 /* Do `used` and `marks` count? */

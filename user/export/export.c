@@ -41,6 +41,9 @@ static int start_all(struct export *x)
 	err = volume->maintenance ? 0 : export_listen(x, why);
 	if (err)
 		return log_failed(err, "cannot listen for NBD clients", why);
+	err = x->args->before_opening ? x->args->before_opening(x->args->ctx) : 0;
+	if (err)
+		return err;
 	x->standby.digest = volume->digest;
 	if (volume->stands_by) {
 		export_stand_by(x);

@@ -29,6 +29,8 @@ struct export_args {
 	int (*look_up)(void *ctx, struct client_config *volume);
 	/* What it waits for, and whether all is well; NULL = it has the volume. */
 	void (*tell)(void *ctx, bool well, const char *text);
+	/* Once, when nothing else can keep it from starting. 0, or a logged error. May be NULL. */
+	int (*before_opening)(void *ctx);
 };
 
 /*

@@ -14,6 +14,7 @@
 #define TARGET_NS    (50 * NS_MS)  /* above what switches buffer: there, loss decides */
 #define DELAY_MAX_NS (200 * NS_MS) /* well below the silence after which a node is down */
 #define ROUND_MIN_NS (1 * NS_MS)
+#define FUTILE_CUTS  8u
 #define LOSS_ONE_IN  100u
 #define LOSS_BUDGET  (8 * BLOCK * LOSS_ONE_IN)
 
@@ -71,6 +72,8 @@ uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes, uint32_t
 
 void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 {
+	uint64_t rtt_ns = lesser(c->rtt_ns, DELAY_MAX_NS); /* a disk may have hung for long */
+
 	if (!c->in_flight)
 		c->progress_at = now_ns;
 	c->in_flight += bytes;
@@ -78,8 +81,8 @@ void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 	if (!c->cut_at)
 		return;
 	/* 5/4 of a window per round trip; a quarter of it may be caught up in one burst. */
-	c->send_at = greater(c->send_at, now_ns - lesser(now_ns, c->rtt_ns / 5)) +
-		     c->rtt_ns * bytes * 4 / (c->window * 5);
+	c->send_at = greater(c->send_at, now_ns - lesser(now_ns, rtt_ns / 5)) +
+		     rtt_ns * bytes * 4 / (c->window * 5);
 }
 
 bool congestion_has_queue(const struct congestion *c)
@@ -126,6 +129,10 @@ void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 
 static void cut(struct congestion *c, uint64_t now_ns, bool for_delay)
 {
+	/* If the delay stays with the least window, the route has become longer. */
+	c->futile_cuts = for_delay && c->window <= WINDOW_MIN + BLOCK ? c->futile_cuts + 1 : 0;
+	if (c->futile_cuts % FUTILE_CUTS == FUTILE_CUTS - 1 && !c->background)
+		c->base_ns = UINT64_MAX;
 	c->cut_for_delay = for_delay;
 	c->window = greater(lesser(c->window, used_bytes(c)) * 7 / 10, WINDOW_MIN);
 	c->growth = 0;
@@ -174,8 +181,8 @@ static void keep_delay_target(struct congestion *c, uint64_t now_ns)
 static void drain(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns, uint64_t queue_ns)
 {
 	c->window = lesser(c->window, used_bytes(c)) * (rtt_ns - queue_ns + TARGET_NS) / rtt_ns;
+	c->rtt_ns = c->base_ns + TARGET_NS;
 	cut(c, now_ns, true);
-	c->rtt_ns = rtt_ns - queue_ns + TARGET_NS;
 	c->queue_ns = queue_ns;
 	c->round_at = now_ns;
 	c->round_rtt_ns = c->round_queue_ns = UINT64_MAX;
@@ -188,8 +195,10 @@ uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_n
 	c->base_ns = lesser(c->base_ns, network_ns);
 	queue_ns = network_ns - c->base_ns;
 	if (used_bytes(c) && now_ns - lesser(rtt_ns, now_ns) >= c->cut_at &&
-	    queue_ns > (c->cut_at ? DELAY_MAX_NS : TARGET_NS))
+	    queue_ns > (c->cut_at ? DELAY_MAX_NS : TARGET_NS)) {
 		drain(c, now_ns, rtt_ns, queue_ns);
+		return queue_ns;
+	}
 	c->round_rtt_ns = lesser(c->round_rtt_ns, rtt_ns);
 	c->round_queue_ns = lesser(c->round_queue_ns, queue_ns);
 	if (now_ns - c->round_at < greater(c->round_rtt_ns, ROUND_MIN_NS))

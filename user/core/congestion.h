@@ -34,6 +34,7 @@ struct congestion {
 	uint64_t target_ns;    /* queuing delay that causes a cut */
 	uint64_t cut_queue_ns; /* queuing delay at the first of a series of such cuts */
 	uint8_t delay_cuts;    /* length of that series */
+	uint8_t futile_cuts;   /* in a row, for delay, at the least window */
 	bool cut_for_delay;    /* the last cut was not for a loss */
 	bool background;
 };

@@ -164,12 +164,30 @@ static void writes_that_waited_leave_for_all_stores_together(void **state)
 	let_all(w, XBD_T_WRITE);
 }
 
+static void a_trim_does_not_wait_for_the_window(void **state)
+{
+	struct world *w = *state;
+	const uint64_t at = 100ull * BIG;
+
+	world_do(w, CO_WRITE, at, BLOCK, 1);
+	hold_all(w, XBD_T_WRITE);
+	submit(w, 4);
+	world_submit(w, CO_TRIM, at, BLOCK, 0);
+	world_step(w);
+	world_drop(world_take(w, 0, XBD_T_WRITE));
+	assert_int_equal(world_kept(w, 0, XBD_T_WRITE), 1);
+	for (const struct held *h = w->held; h; h = h->next)
+		assert_true(h->node != 0 || h->s.flags == XBD_F_TRIM);
+	let_all(w, XBD_T_WRITE);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup_open, world_teardown)
 	const struct CMUnitTest tests[] = {
 		TEST(a_slow_store_is_sent_a_window_and_holds_nobody_up),
 		TEST(a_store_is_sent_more_only_if_it_has_memory),
+		TEST(a_trim_does_not_wait_for_the_window),
 		TEST(late_answers_are_no_loss),
 		TEST(lost_writes_make_the_window_smaller),
 		TEST(lost_reads_make_the_window_smaller),

@@ -37,7 +37,8 @@ struct packet {
 
 struct link {
 	uint64_t mbit, buffer, rtt_ns, held_ns, seconds;
-	unsigned loss; /* of 1000 */
+	uint64_t detour_ns; /* is added to the round trip after a second */
+	unsigned loss;	    /* of 1000 */
 	struct flow flow[FLOWS];
 	/* In the second half of the run: */
 	uint64_t packets, drops, longest_queue_ns;
@@ -76,8 +77,10 @@ static void send_packet(struct link *l, struct flow *f)
 	if (!dropped)
 		l->free_at = l->now + queue_ns + wire_ns(l, PACKET);
 	assert_true(l->end - l->first < FLYING);
-	l->flying[l->end++ % FLYING] = (struct packet){l->now, l->free_at + l->rtt_ns + l->held_ns,
-						       f, dropped || draw(l, 1000) < l->loss};
+	l->flying[l->end++ % FLYING] = (struct packet){
+		l->now,
+		l->free_at + l->rtt_ns + l->held_ns + (l->now > 1000 * MS ? l->detour_ns : 0), f,
+		dropped || draw(l, 1000) < l->loss};
 	if (!is_measured(l))
 		return;
 	l->packets++;
@@ -200,6 +203,19 @@ static void a_slow_disk_is_not_a_full_link(void **state)
 	assert_in_range(share(&l, 0), 75, 100);
 }
 
+static void a_longer_route_is_not_a_queue(void **state)
+{
+	struct link l = {.mbit = 10,
+			 .buffer = 256 * KIB,
+			 .rtt_ns = 1 * MS,
+			 .detour_ns = 210 * MS,
+			 .seconds = 120,
+			 .flow = {{XBD}}};
+
+	run(&l);
+	assert_in_range(share(&l, 0), 50, 100);
+}
+
 static void a_deep_buffer_is_not_filled(void **state)
 {
 	struct link l = {.mbit = 10,
@@ -273,6 +289,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_flow_fills_any_link),
 		cmocka_unit_test(a_slow_disk_is_not_a_full_link),
+		cmocka_unit_test(a_longer_route_is_not_a_queue),
 		cmocka_unit_test(a_deep_buffer_is_not_filled),
 		cmocka_unit_test(eight_flows_share_a_link),
 		cmocka_unit_test(tcp_and_xbd_leave_each_other_room),

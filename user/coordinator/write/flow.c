@@ -26,7 +26,7 @@ static void enter_backlog(struct co_op *op, uint8_t slot)
 	if (list_is_linked(&t->link))
 		return;
 	/* One that has begun holds a part of the window, which only its end gives back. */
-	if (op->write.begun >> slot & 1)
+	if (op->write.begun >> slot & 1 || !co_op_bytes(op))
 		list_prepend(&co->path[t->node].backlog, &t->link);
 	else
 		list_append(&co->path[t->node].backlog, &t->link);

@@ -176,7 +176,9 @@ void co_schedule_write(struct co_op *op)
 {
 	struct co *co = op->sh->co;
 
-	if (!co->backlogs && LIST_FIRST(struct co_op, &co->write_queue.ops, queue) == op)
+	/* A trim waits for no data: it may be what makes room for that. */
+	if (!co_op_bytes(op) ||
+	    (!co->backlogs && LIST_FIRST(struct co_op, &co->write_queue.ops, queue) == op))
 		(void)send_together(op);
 	else
 		look_again_at(co, co->now);

@@ -7,9 +7,10 @@
 
 /*
  * The head changes after this many blocks, also within a write. A node's switch port gets data from
- * the owner and from the other heads at once, and has to buffer about one run.
+ * the owner and from the other heads at once, and has to buffer about one run. A run should also
+ * pass a traffic shaper in one piece, so that the head clones it once.
  */
-#define RELAY_RUN 8u
+#define RELAY_RUN 4u
 
 /* From a head to a target, for all shards. */
 struct co_relay_path {

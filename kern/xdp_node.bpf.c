@@ -12,6 +12,8 @@
 #include "stores.h"
 #include "pong.h"
 
+#include "proto/relay.h"
+
 /*
  * Of the stale packets of a shard, one in 2^20 ns (a millisecond) is given to the daemon. The
  * daemon answers it, and so a deposed writer learns that it is deposed. XDP could send this answer
@@ -88,7 +90,10 @@ static __always_inline int judge_frame(struct xdp_md *ctx, struct receiver *r)
 		return XBD_V_NO_SOCKET;
 	if (h.type == XBD_T_PING && !h.len)
 		return answer_ping(ctx, &f, &h, r);
-	return check_fence(r->number, &h);
+	v = check_fence(r->number, &h);
+	if (v == XBD_V_STEERED && xbd_relay_is_head(&h, &f.dst, f.dst_port))
+		return XBD_V_NO_SOCKET; /* only TC can clone it: relay.bpf.c */
+	return v;
 }
 
 /* Give the frame to the store's socket if it came on a queue of that store. */

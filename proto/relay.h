@@ -57,4 +57,18 @@ XBD_INLINE struct xbd_endpoint xbd_peer_address(const struct xbd_hdr *h)
 	return at;
 }
 
+/* Map `routes` of a head, by shard: writes that the kernel forwards without asking the daemon. */
+struct xbd_route {
+	__u64 until_ns; /* CLOCK_BOOTTIME */
+	struct xbd_key key;
+	__u32 epoch;
+	__u8 slot; /* of this store */
+	__u8 key_id;
+	__u16 pad;
+	struct xbd_endpoint owner;
+	struct xbd_place place;
+};
+#define XBD_ROUTE_NS   250000000ull /* that a route lasts */
+#define XBD_ROUTES_MAX 4096u
+
 #endif

@@ -4,6 +4,7 @@
 
 #include "node_seeds.h"
 #include "proto/pong.h"
+#include "proto/relay.h"
 
 /* What XDP cannot tell from merged datagrams is left to the daemon, which refuses it. */
 static int xdp_verdict(const struct vector *v)
@@ -31,6 +32,26 @@ static void golden_packets_meet_their_verdicts(void **state)
 			node_set_turned(0);
 			expect(good && ping ? XBD_V_PONG : good ? XBD_V_STEERED : xdp_verdict(v));
 		}
+	}
+}
+
+static void a_write_goes_to_tc_at_its_head_only(void **state)
+{
+	struct vector v = *seed("a write of one block in one packet");
+	struct xbd_endpoint head = {.port = node_port(0)};
+	struct xbd_keyring kr;
+	struct xbd_hdr h;
+
+	reset();
+	vector_keyring(&kr);
+	xbd_mapped(&head.a, STORE_IP4);
+	memcpy(&h, v.bytes, sizeof(h));
+	for (unsigned other = 0; other < 2; other++, head.port = node_port(1)) {
+		h.commit = xbd_relay_make(0, &head, 0x6);
+		h.tag = xbd_siphash56(&kr.key[h.key], (const __u64 *)&h);
+		memcpy(v.bytes, &h, sizeof(h));
+		wrap(&frame, WRAP_IP4, v.bytes, v.len);
+		expect(other ? XBD_V_STEERED : XBD_V_NO_SOCKET);
 	}
 }
 
@@ -359,6 +380,7 @@ int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(golden_packets_meet_their_verdicts),
+		cmocka_unit_test(a_write_goes_to_tc_at_its_head_only),
 		cmocka_unit_test(without_a_socket_the_kernel_gets_it),
 		cmocka_unit_test(merged_datagrams_go_to_the_kernel),
 		cmocka_unit_test(what_is_too_long_for_the_socket_goes_to_the_kernel),

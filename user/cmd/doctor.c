@@ -69,6 +69,7 @@ static const struct {
 		     "the driver takes with XDP"},
 	{"fold-tc", "needs all nodes behind one interface (export.listen)"},
 	{"fan-out", "needs all nodes behind one interface (export.listen)"},
+	{"relay-tc", "needs TC programs on the interface that leads to the exporting host"},
 };
 
 static const char *what_to_do(const char *rung, const char *why)

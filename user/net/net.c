@@ -15,12 +15,14 @@
 #include "net/offload/ackagg.h"
 #include "net/offload/offload.h"
 #include "net/offload/own_address.h"
+#include "net/offload/relay.h"
 #include "net/packet_path.h"
 #include "net/peer/frag_len.h"
 #include "net/ping.h"
 #include "net/pmtu.h"
 #include "net/send.h"
 #include "net/signing.h"
+#include "proto/relay.h"
 
 _Static_assert(NET_PEERS_MAX == PEERS_MAX, "one table");
 
@@ -82,6 +84,7 @@ static void on_udp_packet(void *ctx, const struct sockaddr *from, const void *pk
 	if (v != XBD_V_ACCEPTED || peer_key_of(&key, from))
 		return;
 	n->count.rx_udp++;
+	n->count.forwarded_by_tc += !key.port && xbd_relay_targets(&m.h);
 	/* its packets do not come by AF_XDP (any more): answers go by the UDP socket, too */
 	if (!signing_is_stranger(n, &m) && find_sender(n, &key) != PEER_NONE)
 		n->peers.peer[n->last].link.known = false;
@@ -198,6 +201,7 @@ static void free_net(struct net *n)
 	own_address_close(n);
 	port_unreachable_close(n->port_unreachable);
 	packet_path_close(n);
+	relay_close(n);
 	udp_close(n->udp);
 	sealer_free(n->sealer);
 	free(n);
@@ -207,6 +211,7 @@ static void free_net(struct net *n)
 static int init_net(struct net *n, const struct net_config *cfg, char *why)
 {
 	n->side = cfg->side;
+	n->no_bpf = cfg->transport == NET_UDP;
 	n->last = PEER_NONE;
 	if (cfg->keys)
 		n->kr = *cfg->keys;
@@ -354,6 +359,7 @@ void net_raise_fence(struct net *n, uint32_t shard, uint32_t epoch)
 {
 	XBD_ASSERT(shard < XBD_SHARDS_MAX);
 	xdp_ports_raise_fence(n->xdp, shard, epoch);
+	relay_forget(n, shard);
 }
 
 void net_set_keyring(struct net *n, const struct xbd_keyring *kr)
@@ -380,6 +386,7 @@ void net_get_info(const struct net *n, struct net_info *out)
 	}
 	own_address_info(n, out);
 	offload_info(n, out);
+	relay_info(n, out);
 	signing_info(n, out);
 	pmtu_info(n, out);
 	net_get_counters(n, &count);

@@ -21,7 +21,8 @@
  *			for the XDP program that all stores of a machine share, store_entry.c for
  *			this store's place in its maps
  *	offload/	BPF programs that save an exporting host work: ackagg.c aggregates
- *			acknowledgements, fanout.c sends a write once for all replicas
+ *			acknowledgements, fanout.c sends a write once for all replicas; and the one
+ *			of a node that forwards writes, relay.c
  *	attach/		attaching BPF programs, sharing them with other processes (shared.h), and
  *			detaching those that dead processes have left
  *	netlink/	what the kernel says about interfaces, addresses and neighbours
@@ -144,6 +145,8 @@ struct net_info {
 	bool fanout;	 /* a write is sent once for all replicas */
 	char ackagg_why[256], ackagg_xdp_why[256], fanout_why[256];
 	char address_why[160]; /* side CLIENT: why nothing can be sent though the network works */
+	bool relays;	       /* side STORE: it has been the head of a relay ... */
+	char relay_why[256];   /* ... and why the kernel does not forward for it; "" = it does */
 	struct net_key key[XBD_KEYS];
 	uint64_t unauthentic; /* packets refused for their key or tag */
 };
@@ -154,6 +157,7 @@ struct net_info {
 	X(rx_bytes, "bytes received")                                                              \
 	X(rx_xsk, "packets received by AF_XDP")                                                    \
 	X(rx_udp, "packets received by the UDP socket")                                            \
+	X(forwarded_by_tc, "received packets that the kernel had forwarded to other replicas")     \
 	X(tx_packets, "packets sent")                                                              \
 	X(tx_bytes, "bytes sent")                                                                  \
 	X(tx_xsk, "packets sent by AF_XDP")                                                        \

@@ -42,7 +42,9 @@ struct net {
 	struct xdp_ports *xdp;
 	struct ackagg *ackagg;
 	struct fanout *fanout;
-	bool zerocopy; /* AF_XDP sends without copies */
+	struct relay *relay; /* offload/relay.h */
+	bool no_bpf;	     /* transport UDP was asked for */
+	bool zerocopy;	     /* AF_XDP sends without copies */
 
 	/* own_address.h */
 	struct iface iface;		 /* index 0: none is known, or there are several */

@@ -21,7 +21,8 @@ int read_prog_name(uint32_t id, char *name)
 
 bool prog_is_ours(const char *name)
 {
-	static const char *const ours[] = {PROG_NODE, "xbd_fold_xdp", "xbd_fold_tc", "xbd_fan_out"};
+	static const char *const ours[] = {PROG_NODE,	  "xbd_fold_xdp", "xbd_fold_tc",
+					   "xbd_fan_out", "xbd_relay",	  "xbd_relay_hop"};
 
 	for (unsigned i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
 		if (!strcmp(name, ours[i]))

@@ -77,7 +77,6 @@ static __always_inline const struct scratch *load_body(void *ctx, bool skb, __u3
 {
 	__u32 zero = 0, above_1 = len - 1;
 	struct scratch *s = bpf_map_lookup_elem(&scratches, &zero);
-	long err;
 
 	/* the verifier of Linux 6.1 learns nothing from `len != 0`, so one comparison checks both
 	 * bounds */
@@ -85,8 +84,7 @@ static __always_inline const struct scratch *load_body(void *ctx, bool skb, __u3
 	if (!s || above_1 >= XBD_ACKS_MAX * sizeof(struct xbd_ack))
 		return NULL;
 	len = above_1 + 1;
-	err = skb ? bpf_skb_load_bytes(ctx, at, s, len) : bpf_xdp_load_bytes(ctx, at, s, len);
-	if (err)
+	if (load_bytes(ctx, skb, at, s, len))
 		return NULL;
 	w->body = s;
 	w->crc = ~0u;
@@ -100,21 +98,18 @@ static __always_inline bool aggregate_packet(void *ctx, bool skb, struct xbd_cur
 {
 	const struct xbd_xdp_config *cfg = get_config();
 	struct xbd_endpoint from = {};
-	const struct xbd_hdr *at;
 	struct walk w = {};
 	struct xbd_frame f;
 	struct xbd_ack first;
 	struct xbd_hdr h;
 	__u32 len, head;
 
-	if (!cfg || parse_own(&c, &f, cfg) != XBD_V_ACCEPTED)
+	if (!cfg || parse_own(ctx, skb, c, &f, cfg) != XBD_V_ACCEPTED)
 		return false;
-	head = f.head + f.ip_head + sizeof(struct udphdr);
+	head = payload_offset(&f);
 	len = xbd_datagram(&f, frame_len);
-	at = XBD_TAKE(&c, struct xbd_hdr);
-	if (!len || !at || at->type != XBD_T_ACK)
+	if (!len || load_bytes(ctx, skb, head, &h, sizeof(h)) || h.type != XBD_T_ACK)
 		return false;
-	__builtin_memcpy(&h, at, sizeof(h));
 	if (xbd_check(&h, len - sizeof(h), XBD_SIDE_CLIENT) != XBD_V_ACCEPTED ||
 	    check_tag(&h) != XBD_V_ACCEPTED || h.flags & XBD_F_PARTIAL || xbd_seal_len(&h))
 		return false;

@@ -3,8 +3,8 @@
 #ifndef XBD_KERN_ADMIT_H
 #define XBD_KERN_ADMIT_H
 
+#include "headers.h"
 #include "maps.h"
-#include "parse.h"
 
 #include "proto/check.h"
 
@@ -15,11 +15,11 @@ static __always_inline const struct xbd_xdp_config *get_config(void)
 	return bpf_map_lookup_elem(&config, &zero);
 }
 
-/* ACCEPTED = the packet is addressed to us, and c stands in front of the xbd header. */
-static __always_inline int parse_own(struct xbd_cursor *c, struct xbd_frame *f,
+/* ACCEPTED = the packet is addressed to us. */
+static __always_inline int parse_own(void *ctx, bool skb, struct xbd_cursor c, struct xbd_frame *f,
 				     const struct xbd_xdp_config *cfg)
 {
-	int v = xbd_parse(c, f);
+	int v = parse_headers(ctx, skb, c, f);
 
 	if (v != XBD_V_ACCEPTED)
 		return v;

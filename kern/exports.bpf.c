@@ -8,10 +8,7 @@
  * The programs have the names that those of a single export were released with: by these names
  * daemons of other versions find them on an interface (user/net/attach/prog_name.h).
  */
-#include <linux/bpf.h>
-#include <bpf/bpf_helpers.h>
-
-#include "parse.h"
+#include "headers.h"
 
 #define TCX_NEXT (-1)
 
@@ -33,12 +30,12 @@ struct {
 } exports_1 SEC(".maps");
 
 /* 0 = not a UDP datagram; nobody is entered there. */
-static __always_inline __u32 destination_port(__u64 data, __u64 end)
+static __always_inline __u32 destination_port(void *ctx, bool skb, __u64 data, __u64 end)
 {
 	struct xbd_cursor c = {(void *)data, (void *)end};
 	struct xbd_frame f;
 
-	return xbd_parse(&c, &f) == XBD_V_ACCEPTED ? XBD_NTOHS(f.dst_port) : 0;
+	return parse_headers(ctx, skb, c, &f) == XBD_V_ACCEPTED ? XBD_NTOHS(f.dst_port) : 0;
 }
 
 /* A tail call returns only if there is no program. */
@@ -46,14 +43,14 @@ static __always_inline __u32 destination_port(__u64 data, __u64 end)
 SEC("tc")
 int xbd_fold_tc(struct __sk_buff *skb)
 {
-	bpf_tail_call(skb, &by_port_1, destination_port(skb->data, skb->data_end));
+	bpf_tail_call(skb, &by_port_1, destination_port(skb, true, skb->data, skb->data_end));
 	return TCX_NEXT;
 }
 
 SEC("xdp.frags")
 int xbd_fold_xdp(struct xdp_md *ctx)
 {
-	bpf_tail_call(ctx, &by_port_1, destination_port(ctx->data, ctx->data_end));
+	bpf_tail_call(ctx, &by_port_1, destination_port(ctx, false, ctx->data, ctx->data_end));
 	return XDP_PASS;
 }
 

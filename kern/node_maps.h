@@ -76,10 +76,25 @@ struct {
 	__type(value, __u32);
 } xsks SEC(".maps");
 
-/* Packets by enum xbd_verdict: XBD_V_END counters for each store. */
+struct {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, XBD_FLOWS_MAX);
+	__type(key, struct xbd_flow_key);
+	__type(value, struct xbd_flow);
+} flows SEC(".maps");
+
+struct {
+	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__uint(max_entries, XBD_STORES_MAX *XBD_SOURCES_MAX);
+	__type(key, struct xbd_source_key);
+	__type(value, __u32);
+} sources SEC(".maps");
+
+/* Packets by enum xbd_verdict: XBD_V_XDP_END counters for each store. */
 struct {
 	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, XBD_STORES_MAX *XBD_V_END);
+	__uint(max_entries, XBD_STORES_MAX *XBD_V_XDP_END);
 	__type(key, __u32);
 	__type(value, __u64);
 } stats SEC(".maps");

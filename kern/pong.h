@@ -7,7 +7,7 @@
 #ifndef XBD_KERN_PONG_H
 #define XBD_KERN_PONG_H
 
-#include "stores.h"
+#include "flows.h"
 
 #include "proto/pong.h"
 
@@ -22,19 +22,15 @@ static __always_inline int may_answer(struct xbd_alive *a, __u64 now)
 	return 1;
 }
 
-#define SWAP(a, b)                                                                                 \
-	do {                                                                                       \
-		typeof(a) swap_tmp = (a);                                                          \
-		(a) = (b);                                                                         \
-		(b) = swap_tmp;                                                                    \
-	} while (0)
-
-/* UDP over IPv6 has to have a checksum. Addresses, UDP header and payload lie in a row. */
-static __always_inline __u16 udp6_checksum(struct ipv6hdr *ip)
+/* UDP over IPv6 has to have a checksum. */
+static __always_inline __u16 udp6_checksum(const struct xbd_frame *f, struct udphdr *udp,
+					   struct xbd_hdr *h)
 {
-	__u32 len = 2 * sizeof(struct in6_addr) + PONG_BYTES;
-	__u64 sum = (__u32)bpf_csum_diff(0, 0, (__be32 *)&ip->saddr, len, 0);
+	__u64 sum = (__u32)bpf_csum_diff(0, 0, (__be32 *)&f->src, sizeof(f->src), 0);
 
+	sum = (__u32)bpf_csum_diff(0, 0, (__be32 *)&f->dst, sizeof(f->dst), sum);
+	sum = (__u32)bpf_csum_diff(0, 0, (__be32 *)udp, sizeof(*udp), sum);
+	sum = (__u32)bpf_csum_diff(0, 0, (__be32 *)h, sizeof(*h), sum);
 	sum += XBD_NTOHS(PONG_BYTES) + XBD_NTOHS(XBD_IP_UDP);
 	sum = (sum & 0xffff) + (sum >> 16);
 	sum = (sum & 0xffff) + (sum >> 16);
@@ -42,36 +38,13 @@ static __always_inline __u16 udp6_checksum(struct ipv6hdr *ip)
 	return (__u16)~sum ? (__u16)~sum : 0xffff;
 }
 
-static __always_inline void swap_udp(struct udphdr *udp, const struct xbd_hdr *h)
+/* The addresses are the last `len` bytes each of an IP header. */
+static __always_inline long swap_addresses(struct xdp_md *ctx, struct xbd_frame *f, __u32 len)
 {
-	SWAP(udp->source, udp->dest);
-	udp->check = 0;
-	__builtin_memcpy(udp + 1, h, sizeof(*h));
-}
+	__u32 end = f->head + f->ip_head;
 
-static __always_inline int send_back4(void *at, void *end, const struct xbd_hdr *h)
-{
-	struct iphdr *ip = at;
-	struct udphdr *udp = (void *)(ip + 1);
-
-	if (at + sizeof(*ip) + PONG_BYTES > end)
-		return XBD_V_SHORT;
-	SWAP(ip->saddr, ip->daddr);
-	swap_udp(udp, h);
-	return XBD_V_PONG;
-}
-
-static __always_inline int send_back6(void *at, void *end, const struct xbd_hdr *h)
-{
-	struct ipv6hdr *ip = at;
-	struct udphdr *udp = (void *)(ip + 1);
-
-	if (at + sizeof(*ip) + PONG_BYTES > end)
-		return XBD_V_SHORT;
-	SWAP(ip->saddr, ip->daddr);
-	swap_udp(udp, h);
-	udp->check = udp6_checksum(ip);
-	return XBD_V_PONG;
+	return bpf_xdp_store_bytes(ctx, end - 2 * len, &f->dst.b[16 - len], len) |
+	       bpf_xdp_store_bytes(ctx, end - len, &f->src.b[16 - len], len);
 }
 
 /* The program outlives a store's process; the process's AF_XDP sockets do not. */
@@ -83,44 +56,54 @@ static __always_inline int is_process_alive(const struct receiver *r)
 	return queue && queue->owner == r->number + 1 && bpf_map_lookup_elem(&xsks, &index) != NULL;
 }
 
-static __always_inline int send_back(struct xdp_md *ctx, const struct xbd_frame *f,
-				     const struct xbd_hdr *h)
+/* To the next hop of the flow; without one, to where the frame came from. */
+static __always_inline int send_back(struct xdp_md *ctx, struct xbd_frame *f, struct xbd_hdr *h,
+				     const struct xbd_flow *flow)
 {
-	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end, *at;
-	struct ethhdr *eth = data;
-	__u32 head = f->head;
+	struct udphdr udp __attribute__((aligned(4))) = {
+		.source = f->dst_port, .dest = f->src_port, .len = XBD_NTOHS(PONG_BYTES)};
+	__u8 mac[2][ETH_ALEN];
+	long err = bpf_xdp_load_bytes(ctx, 0, mac, sizeof(mac));
 
-	if ((void *)(eth + 1) > end)
-		return XBD_V_NO_SOCKET;
-	/* the verifier of Linux 6.1 has to see the bound on the very register that is added */
-	asm volatile("" : "+r"(head));
-	at = data + (head & 31);
-	asm volatile("" : "+r"(at));
-	for (int i = 0; i < ETH_ALEN; i++)
-		SWAP(eth->h_source[i], eth->h_dest[i]);
-	return f->ip_head == sizeof(struct iphdr) ? send_back4(at, end, h) : send_back6(at, end, h);
+	if (flow)
+		__builtin_memcpy(mac[1], flow->next_hop, ETH_ALEN);
+	err |= bpf_xdp_store_bytes(ctx, 0, mac[1], ETH_ALEN);
+	err |= bpf_xdp_store_bytes(ctx, ETH_ALEN, mac[0], ETH_ALEN);
+	if (f->ip_head == sizeof(struct iphdr)) {
+		err |= swap_addresses(ctx, f, 4);
+	} else {
+		err |= swap_addresses(ctx, f, 16);
+		udp.check = udp6_checksum(f, &udp, h);
+	}
+	err |= bpf_xdp_store_bytes(ctx, f->head + f->ip_head, &udp, sizeof(udp));
+	err |= bpf_xdp_store_bytes(ctx, payload_offset(f), h, sizeof(*h));
+	return err ? XBD_V_SHORT : XBD_V_PONG;
 }
 
 /*
  * h: a copy of the header of a PING, checked and authentic. Returns XBD_V_PONG if the frame is to
  * go back, XBD_V_STEERED if the daemon is to have it.
  */
-static __always_inline int answer_ping(struct xdp_md *ctx, const struct xbd_frame *f,
-				       struct xbd_hdr *h, const struct receiver *r)
+static __always_inline int answer_ping(struct xdp_md *ctx, struct xbd_frame *f, struct xbd_hdr *h,
+				       const struct receiver *r)
 {
 	__u64 now = bpf_ktime_get_boot_ns(), turned;
 	const struct xbd_key_entry *e = find_key(r->number, h->key);
 	struct xbd_alive *a = bpf_map_lookup_elem(&alive, &r->number);
+	const struct xbd_flow *flow;
 
 	if (!a || !e)
 		return XBD_V_STEERED;
 	turned = *(volatile __u64 *)&a->turned_ns;
 	if (now < turned + XBD_HUNG_NS || !is_process_alive(r))
 		return XBD_V_STEERED;
+	flow = r->store->gated ? find_flow(r, f) : NULL;
+	if (flow && !flow->routed) /* XDP sends only by the interface that it is on */
+		return XBD_V_STEERED;
 	if (!may_answer(a, now))
 		return XBD_V_PING_LIMIT;
 	xbd_pong(h, now - turned, &e->key);
-	return send_back(ctx, f, h);
+	return send_back(ctx, f, h, flow);
 }
 
 #endif

@@ -3,8 +3,8 @@
 #ifndef XBD_KERN_STORES_H
 #define XBD_KERN_STORES_H
 
+#include "headers.h"
 #include "node_maps.h"
-#include "parse.h"
 
 #include "proto/check.h"
 
@@ -14,11 +14,12 @@ struct receiver {
 	const struct xbd_store *store;
 };
 
-/* ACCEPTED = it is for a store, and c stands in front of the xbd header. */
-static __always_inline int find_receiver(struct xbd_cursor *c, struct xbd_frame *f,
+/* ACCEPTED = it is for a store. */
+static __always_inline int find_receiver(struct xdp_md *ctx, struct xbd_frame *f,
 					 struct receiver *r)
 {
-	int v = xbd_parse(c, f);
+	struct xbd_cursor c = {(void *)(long)ctx->data, (void *)(long)ctx->data_end};
+	int v = parse_headers(ctx, false, c, f);
 	struct xbd_endpoint to = {.a = f->dst, .port = f->dst_port};
 	const __u32 *number;
 
@@ -61,7 +62,7 @@ static __always_inline int check_tag(__u32 number, const struct xbd_hdr *h)
 /* Each CPU has counters of its own, so that counting takes no lock. */
 static __always_inline void count_verdict(__u32 number, __u32 verdict)
 {
-	__u32 at = number * XBD_V_END + verdict;
+	__u32 at = number * XBD_V_XDP_END + verdict;
 	__u64 *n = bpf_map_lookup_elem(&stats, &at);
 
 	if (n)

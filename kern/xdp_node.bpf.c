@@ -5,11 +5,12 @@
  * are steered to the AF_XDP socket of their receive queue. The kernel takes them only there: what
  * comes on the queue of another store is left to the UDP socket. The program refuses only what the
  * daemon would refuse as well. Frames that are not clearly for xbd, or hold more than one packet,
- * are left to the kernel. Only PINGs to a daemon that hangs are answered here.
+ * are left to the kernel, and so are flows that have yet to pass the host's firewall. Only PINGs to
+ * a daemon that hangs are answered here.
  */
 #include <stdbool.h>
 
-#include "stores.h"
+#include "flows.h"
 #include "pong.h"
 
 #include "proto/relay.h"
@@ -55,27 +56,30 @@ static __always_inline int judge_stranger(__u32 number, const struct xbd_hdr *h)
 	return XBD_V_NO_SOCKET;
 }
 
+/* Before Linux 6.6 sockets take one buffer, and the kernel drops a frame that has several. */
+static __always_inline bool fits_socket(struct xdp_md *ctx, __u32 frame_len,
+					const struct xbd_store *store)
+{
+	if (store->len_max == XBD_LEN_ANY)
+		return true;
+	return frame_len <= store->len_max && frame_len == ctx->data_end - ctx->data;
+}
+
 /* The verdict on a frame. STEERED, STALE_NOTIFY: give it to the daemon's AF_XDP socket. */
 static __always_inline int judge_frame(struct xdp_md *ctx, struct receiver *r)
 {
-	struct xbd_cursor c = {(void *)(long)ctx->data, (void *)(long)ctx->data_end};
 	__u32 frame_len = bpf_xdp_get_buff_len(ctx), len;
-	const struct xbd_hdr *at;
 	struct xbd_frame f;
 	struct xbd_hdr h;
-	int v = find_receiver(&c, &f, r);
+	int v = find_receiver(ctx, &f, r), sender;
 
 	if (v != XBD_V_ACCEPTED)
 		return v;
 	if (xbd_frame_is_merged(&f, frame_len))
 		return XBD_V_MERGED;
 	len = xbd_datagram(&f, frame_len);
-	if (!len)
+	if (!len || bpf_xdp_load_bytes(ctx, payload_offset(&f), &h, sizeof(h)))
 		return XBD_V_SHORT;
-	at = XBD_TAKE(&c, struct xbd_hdr);
-	if (!at)
-		return XBD_V_NO_SOCKET; /* spread over buffers: the kernel puts it together */
-	__builtin_memcpy(&h, at, sizeof(h));
 	if (xbd_body_is_merged(&h, len - sizeof(h)))
 		return XBD_V_MERGED;
 	v = xbd_check(&h, len - sizeof(h), r->store->side ? XBD_SIDE_STORE : XBD_SIDE_CLIENT);
@@ -86,11 +90,15 @@ static __always_inline int judge_frame(struct xdp_md *ctx, struct receiver *r)
 		return judge_stranger(r->number, &h);
 	if (v != XBD_V_ACCEPTED)
 		return v;
-	if (frame_len > r->store->len_max)
+	sender = judge_sender(r, &f);
+	if (sender == XBD_V_SOURCE)
+		return sender;
+	if (!fits_socket(ctx, frame_len, r->store))
 		return XBD_V_NO_SOCKET;
-	if (h.type == XBD_T_PING && !h.len)
-		return answer_ping(ctx, &f, &h, r);
-	v = check_fence(r->number, &h);
+	v = h.type == XBD_T_PING && !h.len ? answer_ping(ctx, &f, &h, r)
+					   : check_fence(r->number, &h);
+	if (sender == XBD_V_FIREWALL && (v == XBD_V_STEERED || v == XBD_V_STALE_NOTIFY))
+		return sender;
 	if (v == XBD_V_STEERED && xbd_relay_is_head(&h, &f.dst, f.dst_port))
 		return XBD_V_NO_SOCKET; /* only TC can clone it: relay.bpf.c */
 	return v;
@@ -131,6 +139,7 @@ int xbd_node(struct xdp_md *ctx)
 	case XBD_V_IP_FRAGMENT:
 	case XBD_V_NO_SOCKET:
 	case XBD_V_MERGED:
+	case XBD_V_FIREWALL:
 		action = XDP_PASS;
 		break;
 	case XBD_V_STEERED:

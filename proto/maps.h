@@ -53,8 +53,8 @@ struct xbd_endpoint {
 
 /* Map `about`, one element: can a daemon share these maps? */
 struct xbd_about {
-	__u32 layout; /* XBD_MAPS_LAYOUT */
-	__u32 pad;
+	__u32 layout;  /* XBD_MAPS_LAYOUT */
+	__u32 flows;   /* id of the attached program's map `flows`; 0 = it has none */
 	__u64 program; /* checksum of the program that is attached */
 };
 
@@ -68,8 +68,42 @@ struct xbd_store {
 	__u32 queue;   /* one of its receive queues, XBD_QUEUES_MAX = it has none */
 	__u64 wanted;  /* receive queues that it was told to take, a bit each; 0 = a fair share */
 	__u64 left_ns; /* CLOCK_BOOTTIME when its daemon ended; 0 = it has not */
-	__u64 pad[2];
+	__u32 gated;   /* 1 = its daemon maintains `flows` and `sources`; older ones do not */
+	__u32 pad[3];
 };
+
+#define XBD_LEN_ANY 0xffffffffu /* len_max of sockets that take frames of several buffers */
+
+/*
+ * Map `flows`. XDP runs before the host's firewall, so it steers only flows of which a packet has
+ * lately come through the kernel's stack to the daemon. Times are those of xbd_alive.turned_ns.
+ */
+struct xbd_flow_key {
+	struct xbd_address from;
+	__u16 port;  /* of the sender, network byte order */
+	__u16 store; /* number */
+};
+
+struct xbd_flow {
+	struct xbd_address to;
+	__u64 admitted_ns; /* when the daemon last received a packet by its UDP socket */
+	__u64 sampled_ns;  /* XDP's: when it last left one to the stack for that */
+	__u8 next_hop[6];  /* of answers, if `routed` */
+	__u8 routed;	   /* 1 = the route back leaves by the interface that the flow comes on */
+	__u8 samples;	   /* XDP's: how many since admitted_ns */
+};
+#define XBD_FLOWS_MAX	   8192u
+#define XBD_FLOW_RENEW_NS  1000000000ll /* after that, single packets go to the stack ... */
+#define XBD_FLOW_SAMPLE_NS 100000000ll	/* ... at this interval */
+#define XBD_FLOW_SAMPLES   10u		/* after that many in vain, all do */
+
+/* Map `sources`, longest prefix: 1 = the store serves these addresses, 0 = it does not. */
+struct xbd_source_key {
+	__u32 bits;  /* of what follows */
+	__u32 store; /* number */
+	struct xbd_address a;
+};
+#define XBD_SOURCES_MAX 66u /* of one store */
 
 /*
  * Map `fences`: by number of the store a map that its daemon has made, mmap-able, one element per

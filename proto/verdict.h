@@ -34,15 +34,17 @@
 	X(TAG, DROP, "authentication tag wrong")                                                   \
 	X(STALE, DROP, "epoch older than the promise: sender is fenced")                           \
 	X(STALE_NOTIFY, STEER, "epoch older than the promise: steered so that it is answered")     \
-	X(SEAL, DROP, "sealed body changed on its way, or sealed with another secret")             \
-	X(BODY_CRC, DROP, "body checksum wrong")                                                   \
+	X(SOURCE, DROP, "source address is not in node.allow")                                     \
+	X(FIREWALL, PASS, "left to the host's firewall: the first of a flow, and one each second") \
 	X(BLOCK_CRC, DROP, "block checksum wrong after all fragments arrived")                     \
 	X(UNEXPECTED, DROP, "answer to nothing that was asked")                                    \
 	X(NO_BUFFER, DROP, "no buffer free: sender will retransmit")                               \
 	X(PONG, ANSWER, "PING, answered by XDP")                                                   \
 	X(PING_LIMIT, DROP, "PING so soon after another that it is not answered")                  \
 	X(MERGED, PASS, "datagrams merged below XDP (GRO): left to the UDP socket")                \
-	X(OTHER_QUEUE, PASS, "came on a queue that is not this store's: left to the UDP socket")
+	X(OTHER_QUEUE, PASS, "came on a queue that is not this store's: left to the UDP socket")   \
+	X(SEAL, DROP, "sealed body changed on its way, or sealed with another secret")             \
+	X(BODY_CRC, DROP, "body checksum wrong")
 
 enum xbd_verdict {
 #define X(name, what, text) XBD_V_##name,
@@ -50,5 +52,12 @@ enum xbd_verdict {
 #undef X
 		XBD_V_END
 };
+
+/*
+ * XDP counts only the verdicts below this one. Daemons of different versions share its counters, so
+ * their number is fixed: a new verdict of XDP takes the row of one that only daemons reach.
+ */
+#define XBD_V_XDP_END 31u
+_Static_assert(XBD_V_OTHER_QUEUE + 1 == XBD_V_XDP_END, "the layout of the map `stats`");
 
 #endif

@@ -17,7 +17,8 @@ test_transport = executable('test-transport', 'test_transport.c', include_direct
     dependencies: [net])
 test('transport-between-namespaces', test_transport, suite: 'net', is_parallel: false, timeout: 180)
 
-foreach t : [['test_node', 'xdp-node'], ['test_node_native', 'xdp-node-native'], ['test_node_stores', 'xdp-node-stores']]
+foreach t : [['test_node', 'xdp-node'], ['test_node_native', 'xdp-node-native'], ['test_node_stores', 'xdp-node-stores'],
+    ['test_node_gate', 'xdp-node-gate']]
     test(t[1], executable('test-' + t[1], t[0] + '.c', 'node_prog.c', bpf_skel['xdp_node'], include_directories: inc,
         dependencies: [net, dep_cmocka]), args: packets_txt, suite: 'bpf', timeout: 180)
 endforeach
@@ -46,7 +47,7 @@ test('programs-of-others', executable('test-others', 'test_others.c', bpf_skel['
     dependencies: [net, dep_cmocka, dep_bpf]), suite: 'net', is_parallel: false, timeout: 180)
 
 foreach t : [['xdp', 'xdp-rungs-and-traces'], ['vlan', 'xdp-vlan-tags'], ['ports', 'xdp-follows-its-ports'],
-    ['sharing', 'xdp-stores-share-an-interface']]
+    ['host_stack', 'xdp-obeys-routes-and-firewall'], ['sharing', 'xdp-stores-share-an-interface']]
     test(t[1], executable('test-' + t[0], 'test_' + t[0] + '.c', include_directories: inc,
         link_args: t[0] == 'sharing' ? ['-Wl,--wrap=xskq_open'] : [],
         dependencies: [net, dep_cmocka, dep_bpf]), suite: 'net', is_parallel: false, timeout: 180)

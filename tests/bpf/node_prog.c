@@ -23,8 +23,8 @@ static struct xbd_keyring keyring;
 static uint32_t fences[XBD_SHARDS_MAX];
 static int fence_of[XBD_STORES_MAX];   /* map */
 static const volatile uint64_t *stats; /* the program's counters */
-static uint32_t counted_for;
-#define STATS (XBD_STORES_MAX * XBD_V_END)
+static uint32_t counted_for, linear;
+#define STATS (XBD_STORES_MAX * XBD_V_XDP_END)
 
 static const uint8_t store6[16] = {0xfd, 0x77, [15] = 2};
 static const uint8_t peer6[16] = {0xfd, 0x77, [15] = 1};
@@ -118,6 +118,25 @@ void node_configure(enum xbd_side side, uint32_t len_max)
 				    .queue = store};
 	must(bpf_map_update_elem(bpf_map__fd(skel->maps.stores), &store, &config, BPF_ANY),
 	     "store");
+}
+
+const struct bpf_object *node_gate(void)
+{
+	config.gated = 1;
+	must(bpf_map_update_elem(bpf_map__fd(skel->maps.stores), &store, &config, BPF_ANY),
+	     "store");
+	return skel->obj;
+}
+
+bool node_set_linear(uint32_t bytes)
+{
+	static const uint8_t zeroes[128];
+	struct xdp_md ctx = {.data_end = ETH_HLEN};
+	LIBBPF_OPTS(bpf_test_run_opts, opts, .data_in = zeroes, .data_size_in = sizeof(zeroes),
+		    .ctx_in = &ctx, .ctx_size_in = sizeof(ctx));
+
+	linear = bytes;
+	return !bytes || !bpf_prog_test_run_opts(bpf_program__fd(skel->progs.xbd_node), &opts);
 }
 
 void node_set_keys(const struct xbd_keyring *kr)
@@ -230,8 +249,11 @@ int node_run_out(const struct frame *f, int *action, struct frame *out)
 	LIBBPF_OPTS(bpf_test_run_opts, opts, .data_in = f->b, .data_size_in = f->len, .repeat = 1,
 		    .data_out = out ? out->b : NULL, .data_size_out = out ? FRAME_BYTES : 0);
 	static uint64_t before[STATS];
+	struct xdp_md ctx = {.data_end = linear};
 	int verdict = -1;
 
+	opts.ctx_in = linear ? &ctx : NULL;
+	opts.ctx_size_in = linear ? sizeof(ctx) : 0;
 	memcpy(before, (const void *)stats, sizeof(before));
 	must(bpf_prog_test_run_opts(bpf_program__fd(skel->progs.xbd_node), &opts), "test run");
 	*action = (int)opts.retval;
@@ -241,9 +263,9 @@ int node_run_out(const struct frame *f, int *action, struct frame *out)
 		if (stats[i] == before[i])
 			continue;
 		/* exactly one verdict, counted once, for one store */
-		verdict =
-			verdict < 0 && stats[i] == before[i] + 1 ? (int)(i % XBD_V_END) : XBD_V_END;
-		counted_for = i / XBD_V_END;
+		verdict = verdict < 0 && stats[i] == before[i] + 1 ? (int)(i % XBD_V_XDP_END)
+								   : XBD_V_END;
+		counted_for = i / XBD_V_XDP_END;
 	}
 	return verdict;
 }

@@ -36,6 +36,11 @@ void node_set_owner(uint32_t queue, uint32_t number);
 
 /* What the program is told; the native check uses the same. */
 void node_configure(enum xbd_side side, uint32_t len_max);
+/* Until the next node_configure() the store uses the maps `flows` and `sources` of this object. */
+const struct bpf_object *node_gate(void);
+/* Only so many bytes of a frame are in its linear part; 0 = as many as fit. False before
+ * Linux 6.18. */
+bool node_set_linear(uint32_t bytes);
 void node_set_keys(const struct xbd_keyring *kr);
 void node_set_fence(uint32_t shard, uint32_t epoch);
 void node_set_socket(bool there);

@@ -301,7 +301,18 @@ static int run(const struct bpf_program *prog, int drop)
 {
 	LIBBPF_OPTS(bpf_test_run_opts, opts, .data_in = frame.b, .data_size_in = frame.len,
 		    .repeat = 1);
+	struct xdp_md split = {.data_end = ETH_HLEN};
 
+	/* some frames have their headers outside of the linear part; Linux 6.18 and newer can do
+	 * that */
+	if (drop == XDP_DROP && !rng(4)) {
+		opts.ctx_in = &split;
+		opts.ctx_size_in = sizeof(split);
+		if (!bpf_prog_test_run_opts(bpf_program__fd(prog), &opts))
+			return (int)opts.retval != drop;
+		opts.ctx_in = NULL;
+		opts.ctx_size_in = 0;
+	}
 	assert_int_equal(bpf_prog_test_run_opts(bpf_program__fd(prog), &opts), 0);
 	return (int)opts.retval != drop;
 }

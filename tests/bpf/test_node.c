@@ -108,7 +108,10 @@ static void merged_datagrams_go_to_the_kernel(void **state)
 static void what_is_too_long_for_the_socket_goes_to_the_kernel(void **state)
 {
 	reset();
-	wrap_seed(WRAP_IP4, "a write of one block in one packet");
+	wrap_seed(WRAP_IP4, "a write of one block in one packet"); /* in two buffers */
+	node_configure(XBD_SIDE_STORE, frame.len);
+	expect(XBD_V_NO_SOCKET);
+	wrap_seed(WRAP_IP4, "the longest read");
 	node_configure(XBD_SIDE_STORE, frame.len);
 	expect(XBD_V_STEERED);
 	node_configure(XBD_SIDE_STORE, frame.len - 1);
@@ -336,6 +339,29 @@ static void a_ping_is_answered_with_the_time_since_the_daemon_ran(void **state)
 	}
 }
 
+/* As mlx5 hands over frames at a large MTU. A test run keeps at least the Ethernet header. */
+static void headers_outside_of_the_linear_part_are_read(void **state)
+{
+	static const uint32_t linear[] = {14, 20, 42, 65, 66, 100};
+
+	if (!node_set_linear(14)) {
+		node_set_linear(0);
+		skip();
+	}
+	for (unsigned i = 0; i < sizeof(linear) / sizeof(linear[0]); i++) {
+		node_set_linear(linear[i]);
+		a_ping_is_answered_with_the_time_since_the_daemon_ran(state);
+		for (enum wrap how = 0; how < WRAP_END; how++) {
+			wrap_seed(how, "a write of one block in one packet");
+			expect(XBD_V_STEERED);
+			frame.b[wrap_head(how) + 63] ^= 1;
+			expect(XBD_V_TAG);
+		}
+		other_traffic_passes(state);
+	}
+	node_set_linear(0);
+}
+
 static void a_daemon_that_runs_answers_itself(void **state)
 {
 	reset();
@@ -393,6 +419,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(keys_can_be_changed),
 		cmocka_unit_test(strangers_may_ask_for_keys_once_a_millisecond),
 		cmocka_unit_test(a_ping_is_answered_with_the_time_since_the_daemon_ran),
+		cmocka_unit_test(headers_outside_of_the_linear_part_are_read),
 		cmocka_unit_test(a_daemon_that_runs_answers_itself),
 		cmocka_unit_test(nobody_answers_for_a_daemon_that_is_dead),
 		cmocka_unit_test(a_flood_of_pings_is_not_answered),

@@ -44,6 +44,15 @@ static struct net_counters counters_of(const struct end *e)
 	return c;
 }
 
+/* Packets that came by AF_XDP, but for the few that the firewall is to see. */
+static void expect_steered(const struct end *e, uint64_t least)
+{
+	struct net_counters c = counters_of(e);
+
+	assert_true(c.rx_xsk + c.verdict_xdp[XBD_V_FIREWALL] >= least);
+	assert_true(c.rx_xsk > c.verdict_xdp[XBD_V_FIREWALL]);
+}
+
 /* A question every 10 ms, as a peer that renews its leases. Returns how many did not arrive. */
 static unsigned ask(struct pair *p, struct end *e, uint16_t port, unsigned ms)
 {
@@ -114,7 +123,7 @@ static void the_first_store_gives_up_queues_without_losing_a_packet(void **state
 	assert_int_equal(ask(&p, &second, XBD_PORT + 1, 200), 0);
 	c = counters_of(&second);
 	assert_int_equal(c.rx_xsk, 0);
-	assert_int_equal(c.verdict_xdp[XBD_V_OTHER_QUEUE], 20);
+	assert_int_equal(c.verdict_xdp[XBD_V_OTHER_QUEUE] + c.verdict_xdp[XBD_V_FIREWALL], 20);
 	assert_true(counters_of(&p.store).rx_xsk > 0);
 	assert_int_equal(counters_of(&p.store).verdict_xdp[XBD_V_OTHER_QUEUE], 0);
 	close_both(&p);
@@ -128,7 +137,7 @@ static void a_store_takes_the_queues_that_it_is_told_to(void **state)
 	assert_int_equal(open_second(&p, 1), 0);
 	await_queues(&p, 1, 1);
 	assert_int_equal(ask(&p, &second, XBD_PORT + 1, 200), 0);
-	assert_int_equal(counters_of(&second).rx_xsk, 20);
+	expect_steered(&second, 20);
 	close_both(&p);
 }
 
@@ -161,7 +170,7 @@ static void a_store_that_loses_all_queues_while_it_starts_uses_udp(void **state)
 	open_client(&p, "10.77.0.2");
 	assert_int_equal(ask(&p, &p.store, XBD_PORT, 300), 0);
 	assert_int_equal(ask(&p, &second, XBD_PORT + 1, 100), 0);
-	assert_int_equal(counters_of(&second).rx_xsk, 10);
+	expect_steered(&second, 10);
 	close_both(&p);
 }
 
@@ -225,19 +234,21 @@ static void the_program_goes_on_without_the_store_that_attached_it(void **state)
 	p.store.net = NULL;
 	assert_int_equal(attached("s0"), id);
 	assert_int_equal(ask(&p, &second, XBD_PORT + 1, 500), 0);
-	assert_true(counters_of(&second).rx_xsk >= 50);
+	expect_steered(&second, 50);
 	close_both(&p);
 }
 
 /* Changes what the program says of itself. */
-static void relabel(uint32_t layout, uint64_t program)
+static void relabel(uint32_t layout, uint64_t program, bool has_flows)
 {
-	struct xbd_about about = {.layout = layout, .program = program};
+	struct xbd_about about;
 	uint32_t member = find_dispatched(if_nametoindex("s0"));
 	int fd = shared_find_map(member ? member : attached("s0"), "about");
 	uint32_t zero = 0;
 
 	assert_true(fd >= 0);
+	assert_int_equal(bpf_map_lookup_elem(fd, &zero, &about), 0);
+	about = (struct xbd_about){layout, has_flows ? about.flows : 0, program};
 	assert_int_equal(bpf_map_update_elem(fd, &zero, &about, BPF_ANY), 0);
 	close(fd);
 }
@@ -249,13 +260,28 @@ static void another_version_is_put_in_place_under_load(void **state)
 
 	open_first(&p);
 	id = attached("s0");
-	relabel(XBD_MAPS_LAYOUT, 1);
+	relabel(XBD_MAPS_LAYOUT, 1, true);
 	assert_int_equal(open_second(&p, 0), 0);
 	assert_int_not_equal(attached("s0"), id);
 	await_queues(&p, 1, 1);
 	assert_int_equal(ask(&p, &p.store, XBD_PORT, 300), 0);
-	assert_true(counters_of(&p.store).rx_xsk >= 30);
+	expect_steered(&p.store, 30);
 	close_both(&p);
+}
+
+static void a_program_without_the_optional_maps_is_replaced(void **state)
+{
+	struct pair p;
+	uint32_t id;
+
+	open_first(&p);
+	id = attached("s0");
+	relabel(XBD_MAPS_LAYOUT, 1, false); /* as an older daemon does that puts in its own */
+	for (unsigned i = 0; i < 100 && attached("s0") == id; i++)
+		assert_int_equal(ask(&p, &p.store, XBD_PORT, 100), 0);
+	assert_int_not_equal(attached("s0"), id);
+	expect_af_xdp(&p);
+	close_pair(&p);
 }
 
 static void a_version_with_other_maps_uses_udp_and_says_why(void **state)
@@ -265,7 +291,7 @@ static void a_version_with_other_maps_uses_udp_and_says_why(void **state)
 
 	open_first(&p);
 	id = attached("s0");
-	relabel(XBD_MAPS_LAYOUT + 1, 1);
+	relabel(XBD_MAPS_LAYOUT + 1, 1, true);
 	assert_int_equal(open_second(&p, 0), 0);
 	assert_int_equal(info_of(&second).level, NET_LEVEL_UDP);
 	assert_non_null(strstr(info_of(&second).why, "restart the other daemons"));
@@ -285,6 +311,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_killed_store_takes_nobody_along),
 		cmocka_unit_test(the_program_goes_on_without_the_store_that_attached_it),
 		cmocka_unit_test(another_version_is_put_in_place_under_load),
+		cmocka_unit_test(a_program_without_the_optional_maps_is_replaced),
 		cmocka_unit_test(a_version_with_other_maps_uses_udp_and_says_why),
 	};
 	int failed;

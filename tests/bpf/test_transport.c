@@ -288,7 +288,7 @@ static bool judge(const struct run *r, const struct client *c, const struct repo
 	ok &= expect(!c->bad && !rep->bad, "all bytes are right");
 	ok &= expect(rep->info.frag_len == frag, "fragment size follows the MTU");
 	for (unsigned v = XBD_V_SHORT; v < XBD_V_END; v++)
-		if (cc->verdict[v] || rep->count.verdict[v]) {
+		if (v != XBD_V_FIREWALL && (cc->verdict[v] || rep->count.verdict[v])) {
 			printf("  verdict %u: client %lu store %lu\n", v, cc->verdict[v],
 			       rep->count.verdict[v]);
 			ok = false;

@@ -37,14 +37,14 @@ static int received_tci(int fd)
 }
 
 /* A question as a client on VLAN 5 sends it. */
-static uint32_t tagged_question(uint8_t *frame)
+static uint32_t tagged_question(uint8_t *frame, uint16_t port)
 {
 	struct xbd_send s = {.type = XBD_T_INFO, .sender = XBD_SLOT_NONE};
 	struct sockaddr_storage store = v4("10.77.0.2", XBD_PORT), client = v4("10.77.0.1", 4000);
 	struct xbd_keyring kr;
 	struct peer_key key;
-	struct peer peer = {.link = {.mac = {2, 0, 0, 0, 0x77, 2},
-				     .local_mac = {2, 0, 0, 0, 0x77, 1},
+	struct peer peer = {.flow.next_hop = {2, 0, 0, 0, 0x77, 2},
+			    .link = {.local_mac = {2, 0, 0, 0, 0x77, 1},
 				     .tci = 5,
 				     .tagged = true,
 				     .known = true}};
@@ -59,7 +59,7 @@ static uint32_t tagged_question(uint8_t *frame)
 	peer_key_of(&key, (void *)&client);
 	peer.link.local = key.addr;
 	peer_key_of(&peer.key, (void *)&store);
-	head = frame_build(frame, &peer, htons(4000), &h, NULL, 0);
+	head = frame_build(frame, &peer, port, &h, NULL, 0);
 	memcpy(frame + head, &h, sizeof(h));
 	return head + (uint32_t)sizeof(h);
 }
@@ -69,6 +69,7 @@ static void answers_keep_the_vlan_of_the_question(void **state)
 	struct xbd_info body = {.boot = 1};
 	struct xbd_send answer = {.type = XBD_T_INFO_R, .body = &body, .body_len = sizeof(body)};
 	struct sockaddr_ll ll = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
+	struct sockaddr_storage client;
 	uint8_t frame[256];
 	struct pair p;
 	char why[256];
@@ -76,13 +77,19 @@ static void answers_keep_the_vlan_of_the_question(void **state)
 
 	sh("ip link set s0 address 02:00:00:00:77:02");
 	assert_int_equal(open_store(&p, NET_XDP, "10.77.0.2", NULL, why), 0);
+	/* without a VLAN device the flow has to pass the stack untagged */
+	open_client(&p, "10.77.0.2");
+	expect_af_xdp(&p);
+	assert_true(net_peer_addr(p.store.net, p.store.last.from, &client));
+	p.store.packets = 0;
 	assert_int_equal(setns(client_ns, CLONE_NEWNET), 0);
 	fd = socket(AF_PACKET, SOCK_RAW, htons(ETH_P_ALL));
 	ll.sll_ifindex = (int)if_nametoindex("c0");
 	assert_int_equal(bind(fd, (void *)&ll, sizeof(ll)), 0);
 	assert_int_equal(setsockopt(fd, SOL_PACKET, PACKET_AUXDATA, &one, sizeof(one)), 0);
 	assert_int_equal(setns(store_ns, CLONE_NEWNET), 0);
-	assert_true(send(fd, frame, tagged_question(frame), 0) > 0);
+	assert_true(send(fd, frame,
+			 tagged_question(frame, ((struct sockaddr_in *)&client)->sin_port), 0) > 0);
 	run_until(&p, &p.store, 1);
 	assert_int_equal(p.store.packets, 1);
 	net_send(p.store.net, &p.store.last.from, 1, &answer);

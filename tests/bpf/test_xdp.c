@@ -5,27 +5,6 @@
  */
 #include "xdp_pair.h"
 
-/* A question that must come by AF_XDP and an answer that must leave by it. */
-static void expect_traffic(struct pair *p, bool by_xdp)
-{
-	struct xbd_send ask = {.type = XBD_T_INFO, .sender = XBD_SLOT_NONE};
-	struct xbd_info body = {.boot = 1};
-	struct xbd_send answer = {.type = XBD_T_INFO_R, .body = &body, .body_len = sizeof(body)};
-	struct net_counters c;
-
-	net_send(p->client.net, &p->to_store, 1, &ask);
-	run_until(p, &p->store, 1);
-	assert_int_equal(p->store.packets, 1);
-	net_send(p->store.net, &p->store.last.from, 1, &answer);
-	run_until(p, &p->client, 1);
-	assert_int_equal(p->client.packets, 1);
-	assert_int_equal(p->client.last.from, p->to_store);
-	net_get_counters(p->store.net, &c);
-	assert_int_equal(c.rx_xsk, by_xdp);
-	assert_int_equal(c.tx_xsk, by_xdp);
-	assert_int_equal(c.verdict_xdp[XBD_V_STEERED], by_xdp);
-}
-
 static void native_mode_carries_messages_and_leaves_nothing(void **state)
 {
 	struct net_info info;
@@ -40,7 +19,7 @@ static void native_mode_carries_messages_and_leaves_nothing(void **state)
 	assert_true(info.fenced);
 	assert_int_not_equal(attached("s0"), 0);
 	open_client(&p, "10.77.0.2");
-	expect_traffic(&p, true);
+	expect_af_xdp(&p);
 	close_pair(&p);
 	assert_int_equal(attached("s0"), 0);
 }
@@ -52,7 +31,7 @@ static void a_wildcard_takes_all_addresses_of_the_interface(void **state)
 
 	assert_int_equal(open_store(&p, NET_XDP, "0.0.0.0", "s0", why), 0);
 	open_client(&p, "10.77.0.2");
-	expect_traffic(&p, true);
+	expect_af_xdp(&p);
 	close_pair(&p);
 }
 
@@ -104,7 +83,7 @@ static void an_address_on_a_bridge_is_served_at_its_port(void **state)
 	assert_int_not_equal(attached("s0"), 0);
 	assert_int_equal(attached("b0"), 0);
 	open_client(&p, "10.77.0.2");
-	expect_traffic(&p, true);
+	expect_af_xdp(&p);
 	close_pair(&p);
 	remove_bridge();
 }
@@ -124,7 +103,7 @@ static void devices_without_native_xdp_get_the_generic_rung(void **state)
 	assert_non_null(strstr(info.why, "b0 has no or several links to other machines"));
 	assert_int_not_equal(attached("b0"), 0);
 	open_client(&p, "10.77.0.2");
-	expect_traffic(&p, true);
+	expect_af_xdp(&p);
 	close_pair(&p);
 	assert_int_equal(attached("b0"), 0);
 	sh("ip link del g0");
@@ -183,7 +162,7 @@ static void a_killed_process_leaves_nothing(void **state)
 	assert_int_equal(attached("s0"), 0);
 	assert_int_equal(open_store(&p, NET_XDP, "10.77.0.2", NULL, why), 0);
 	open_client(&p, "10.77.0.2");
-	expect_traffic(&p, true);
+	expect_af_xdp(&p);
 	close_pair(&p);
 }
 
@@ -216,7 +195,7 @@ static void auto_takes_udp_on_a_veth_and_says_why(void **state)
 	assert_non_null(strstr(info.why, "costs more CPU time than UDP on s0"));
 	assert_int_equal(attached("s0"), 0);
 	open_client(&p, "10.77.0.2");
-	expect_traffic(&p, false);
+	assert_true(exchange(&p, NULL, 1000));
 	close_pair(&p);
 }
 
@@ -262,6 +241,8 @@ static void stale_packets_are_dropped_in_xdp_but_a_few(void **state)
 
 	assert_int_equal(open_store(&p, NET_XDP, "10.77.0.2", NULL, why), 0);
 	open_client(&p, "10.77.0.2");
+	expect_af_xdp(&p);
+	p.store.packets = 0;
 	net_raise_fence(p.store.net, 5, 4);
 	net_send(p.client.net, &p.to_store, 1, &lease);
 	run_until(&p, &p.store, 1);
@@ -301,7 +282,7 @@ static void a_changed_keyring_reaches_xdp(void **state)
 		 &(struct xbd_send){.type = XBD_T_INFO, .sender = XBD_SLOT_NONE});
 	net_flush(p.client.net);
 	net_set_keyring(p.client.net, &kr);
-	expect_traffic(&p, true);
+	expect_af_xdp(&p);
 	net_get_counters(p.store.net, &c);
 	assert_int_equal(c.verdict_xdp[XBD_V_KEY], 1);
 	close_pair(&p);

@@ -48,6 +48,16 @@ static inline struct sockaddr_storage v4(const char *text, uint16_t port)
 	return sa;
 }
 
+/* Of either family. */
+static inline struct sockaddr_storage store_address(const char *text)
+{
+	struct sockaddr_storage sa = {.ss_family = AF_INET6};
+	struct sockaddr_in6 *in = (void *)&sa;
+
+	in->sin6_port = htons(XBD_PORT);
+	return inet_pton(AF_INET6, text, &in->sin6_addr) == 1 ? sa : v4(text, XBD_PORT);
+}
+
 static inline void rx(void *ctx, const struct xbd_msg *m)
 {
 	struct end *e = ctx;
@@ -65,7 +75,7 @@ static inline int open_store(struct pair *p, enum net_transport t, const char *a
 				 .prefer_xdp = true,
 				 .side = XBD_SIDE_STORE,
 				 .interface = dev,
-				 .listen = v4(address, XBD_PORT)};
+				 .listen = store_address(address)};
 
 	memset(p, 0, sizeof(*p));
 	assert_int_equal(loop_init(&p->loop, 256, 8), 0);
@@ -75,7 +85,7 @@ static inline int open_store(struct pair *p, enum net_transport t, const char *a
 static inline void open_client(struct pair *p, const char *store)
 {
 	struct net_config cfg = {.side = XBD_SIDE_CLIENT};
-	struct sockaddr_storage to = v4(store, XBD_PORT);
+	struct sockaddr_storage to = store_address(store);
 	char why[256];
 
 	assert_int_equal(setns(client_ns, CLONE_NEWNET), 0);
@@ -110,6 +120,40 @@ static inline void run_until(struct pair *p, const struct end *e, unsigned packe
 		assert_int_equal(loop_turn(&p->loop, false), 0);
 		nanosleep(&pause, NULL);
 	}
+}
+
+/* A request and its answer. False = one of them has not arrived within `ms`. */
+static inline bool exchange(struct pair *p, const struct xbd_send *answer, unsigned ms)
+{
+	struct xbd_send ask = {.type = XBD_T_INFO, .sender = XBD_SLOT_NONE};
+	struct xbd_info body = {.boot = 1};
+	struct xbd_send info = {.type = XBD_T_INFO_R, .body = &body, .body_len = sizeof(body)};
+	unsigned asked = p->store.packets, answered = p->client.packets;
+
+	net_send(p->client.net, &p->to_store, 1, &ask);
+	for (unsigned i = 0; i < ms && p->client.packets == answered; i++) {
+		nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+		assert_int_equal(loop_turn(&p->loop, false), 0);
+		if (p->store.packets != asked)
+			net_send(p->store.net, &p->store.last.from, 1, answer ? answer : &info);
+		asked = p->store.packets;
+	}
+	return p->client.packets != answered && p->client.last.from == p->to_store;
+}
+
+/* Exchanges until request and answer both take AF_XDP: a flow begins in the kernel's stack. */
+static inline void expect_af_xdp(struct pair *p)
+{
+	struct net_counters before, c;
+	unsigned tries = 0;
+	bool answered;
+
+	do {
+		assert_true(tries++ < 1000);
+		net_get_counters(p->store.net, &before);
+		answered = exchange(p, NULL, 50);
+		net_get_counters(p->store.net, &c);
+	} while (!answered || c.rx_xsk == before.rx_xsk || c.tx_xsk == before.tx_xsk);
 }
 
 static inline void hold_namespace(void)

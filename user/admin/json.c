@@ -68,7 +68,7 @@ json_t *admin_json_net_info(const struct net_info *info)
 {
 	return json_pack(
 		"{s:s, s:s, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:b, s:s, s:b, s:s, s:b, s:s, "
-		"s:o, s:o, s:I, s:s, s:I, s:s}",
+		"s:o, s:o, s:I, s:s, s:I, s:s, s:I}",
 		"mode", info->level_text ? info->level_text : "", "why", info->why, "interface",
 		info->interface, "mtu", (json_int_t)info->mtu, "frag_len",
 		(json_int_t)info->frag_len, "queues", (json_int_t)info->queues, "dispatcher",
@@ -77,7 +77,8 @@ json_t *admin_json_net_info(const struct net_info *info)
 		"fold_xdp_why", info->ackagg_xdp_why, "fan_out", info->fanout, "fan_out_why",
 		info->fanout_why, "rungs", levels_json(info), "keys", admin_json_keys(info),
 		"unauthentic", (json_int_t)info->unauthentic, "address_why", info->address_why,
-		"other_queue", (json_int_t)info->other_queue, "steering", info->steering);
+		"other_queue", (json_int_t)info->other_queue, "steering", info->steering,
+		"not_allowed", (json_int_t)info->not_allowed);
 }
 
 static json_t *verdicts_json(const uint64_t *count)

@@ -205,7 +205,8 @@ const char *wire_call_error(const struct wire_call *c)
 	case 0:
 		return status_text(c->status);
 	case -ETIMEDOUT:
-		return "does not answer: is xbdd running there, and does no firewall drop UDP?";
+		return "does not answer: is xbdd running there, and do its firewall and node.allow "
+		       "let this host in?";
 	case -ECONNREFUSED:
 		return "refuses: no xbdd is listening at this address and port";
 	default:

@@ -84,11 +84,13 @@ static void silent_text(const struct cause *c, char *buf, size_t size)
 	else if (is(c, "busy"))
 		busy_text(c, buf, size);
 	else
-		snprintf(buf, size,
-			 "nothing answers at %s, and it is not known why: check that xbdd runs "
-			 "there, that the network works and no firewall stops UDP port 7117. If "
-			 "node %s has another address now, say so by \"xbd node add %s ADDRESS\"",
-			 address, c->node, c->node);
+		snprintf(
+			buf, size,
+			"nothing answers at %s, and it is not known why: check that xbdd runs "
+			"there, that the network works, and that neither a firewall nor node.allow "
+			"stops UDP port 7117. If node %s has another address now, say so by \"xbd "
+			"node add %s ADDRESS\"",
+			address, c->node, c->node);
 }
 
 void cause_text(const struct cause *c, char *buf, size_t size)

@@ -145,6 +145,31 @@ static void print_steering(const json_t *net)
 		       daemon_text(net, "steering"));
 }
 
+/* What the firewall of the daemon's host does not see; "" = it sees everything. */
+static const char *firewall_text(const json_t *net)
+{
+	if (!strncmp(daemon_text(net, "mode"), "xdp", 3))
+		return "XDP runs before the firewall, which sees the first packet of each flow and "
+		       "then "
+		       "one a second: rules on addresses and ports hold within 2 s, rules on "
+		       "single "
+		       "packets or rates do not";
+	if (daemon_true(net, "fan_out") || daemon_true(net, "fold"))
+		return "BPF programs copy writes behind the firewall and take acknowledgements "
+		       "before it";
+	return "";
+}
+
+static void print_firewall(const json_t *net)
+{
+	if (*firewall_text(net))
+		printf("  %-16s  %s\n", "firewall", firewall_text(net));
+	if (daemon_number(net, "not_allowed"))
+		printf("  %-16s  %lld packets refused: their source is not in node.allow\n"
+		       "  %-16s  -> it must name the exporting hosts and the other nodes\n",
+		       "sources", daemon_number(net, "not_allowed"), "");
+}
+
 /* Nodes that an export cannot reach because of their keys. */
 static void print_strangers(const json_t *answer)
 {
@@ -253,17 +278,18 @@ int cmd_doctor(struct cli *c)
 			       rungs ? "" : ": ", rungs ? "" : daemon_text(d, "error"));
 			print_rungs(rungs);
 			print_steering(net);
+			print_firewall(net);
 			print_keys(net);
 			print_strangers(json_object_get(d, "answer"));
 			print_paths(json_object_get(d, "answer"));
 			print_relay(json_object_get(d, "answer"));
 		}
 		json_array_append_new(
-			out,
-			json_pack("{s:s, s:s, s:O?, s:O?, s:O?}", "kind", daemon_text(d, "kind"),
-				  "name", daemon_text(d, "name"), "rungs", rungs, "keys",
-				  json_object_get(net, "keys"), "nodes",
-				  json_object_get(json_object_get(d, "answer"), "nodes")));
+			out, json_pack("{s:s, s:s, s:s, s:O?, s:O?, s:O?}", "kind",
+				       daemon_text(d, "kind"), "name", daemon_text(d, "name"),
+				       "firewall", firewall_text(net), "rungs", rungs, "keys",
+				       json_object_get(net, "keys"), "nodes",
+				       json_object_get(json_object_get(d, "answer"), "nodes")));
 	}
 	if (!json_array_size(daemons) && !c->line.json)
 		printf("no daemon of xbd has a control socket in %s: start one and ask again\n",

@@ -56,6 +56,8 @@ const struct cmd_opt cmd_xbdd_opts[] = {
 	 .text = "block device or file made by xbd store format"},
 	{"listen", "ADDR[:PORT]", OPT_CONF, "node.listen",
 	 .text = "address and UDP port to serve on (port 7117 unless given)"},
+	{"allow", "NET,...", OPT_CONF, "node.allow",
+	 .text = "source addresses to serve, those of the other nodes included; default: all"},
 	{"interface", "IF", OPT_CONF, "node.interface",
 	 .text = "network interface for XDP; without it the one that holds the address"},
 	{"transport", "auto|xdp|udp", OPT_CONF, "node.transport",

@@ -43,6 +43,7 @@ struct conf_node {
 	char name[XBD_NAME_MAX + 1];
 	char store[CONF_PATH_MAX];
 	char listen[XBD_ADDR_TEXT];
+	char allow[512];
 	char interface[16];
 	uint32_t transport; /* enum net_transport */
 	bool prefer_xdp;
@@ -143,6 +144,9 @@ struct xbd_conf {
 	  "block device or file with the store, made by xbd store format")                         \
 	X("node", "listen", node.listen, ADDR, "", 0, 0, NULL,                                     \
 	  "address and UDP port to serve on; the port is 7117 unless given")                       \
+	X("node", "allow", node.allow, NETS, "", 0, 0, NULL,                                       \
+	  "source addresses that this node serves, such as 10.0.0.0/24, fd00::/64: those of "      \
+	  "exporting hosts, of the other nodes and of hosts that run xbd commands; empty = all")   \
 	X("node", "interface", node.interface, TEXT, "", 0, 0, NULL,                               \
 	  "network interface for XDP; empty = the one that holds the address")                     \
 	X("node", "transport", node.transport, CHOICE, "auto", 0, 0, "auto|xdp|udp",               \

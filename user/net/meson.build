@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 lib_net = static_library('xbd_net',
     'net.c', 'packet_path.c', 'send.c', 'forward.c', 'pmtu.c', 'signing.c', 'ping.c',
+    'host_stack.c', 'af_xdp/gate.c', 'netlink/route.c',
     'peer/peers.c', 'peer/address.c', 'peer/frag_len.c', 'peer/pmtu_search.c',
     'udp/udp.c', 'udp/udp_rx.c', 'udp/udp_tx.c', 'udp/port_unreachable.c',
     'af_xdp/xdp_ports.c', 'af_xdp/ports.c', 'af_xdp/xdp.c', 'af_xdp/xdp_queue.c', 'af_xdp/xdp_prog.c',
@@ -13,6 +14,6 @@ lib_net = static_library('xbd_net',
     'netlink/netlink.c', 'netlink/iface.c', 'netlink/link.c', 'netlink/neigh.c', 'netlink/netlink_watch.c',
     'netlink/steering.c',
     bpf_skel['xdp_node'], bpf_skel['ackagg'], bpf_skel['fanout'], bpf_skel['exports'], bpf_skel['relay'],
-    include_directories: inc, dependencies: [base, core, io, keys, dep_uring, dep_bpf, dep_xdp])
+    include_directories: inc, dependencies: [base, core, io, config, keys, dep_uring, dep_bpf, dep_xdp])
 net = declare_dependency(link_with: lib_net, include_directories: inc,
-    dependencies: [base, core, io, keys, dep_uring, dep_bpf, dep_xdp])
+    dependencies: [base, core, io, config, keys, dep_uring, dep_bpf, dep_xdp])

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "io/probe.h"
 #include "net/attach/detach.h"
+#include "net/host_stack.h"
 #include "net/netlink/neigh.h"
 #include "net/offload/ackagg.h"
 #include "net/offload/offload.h"
@@ -51,9 +52,8 @@ static uint32_t find_sender(struct net *n, const struct peer_key *key)
 	return n->last;
 }
 
-static void deliver_message(struct net *n, struct xbd_msg *m, const struct peer_key *key)
+static void deliver_message(struct net *n, struct xbd_msg *m)
 {
-	m->from = signing_is_stranger(n, m) ? peers_lend(&n->peers, key) : find_sender(n, key);
 	if (m->from == PEER_NONE) {
 		n->count.verdict[XBD_V_NO_BUFFER]++;
 		return;
@@ -70,25 +70,49 @@ static void deliver_message(struct net *n, struct xbd_msg *m, const struct peer_
 	n->ops->rx(n->ctx, m);
 }
 
-static void on_udp_packet(void *ctx, const struct sockaddr *from, const void *pkt, size_t len)
+static bool is_allowed(const struct net *n, const struct peer_key *key)
+{
+	struct sockaddr_in6 sa = {.sin6_family = AF_INET6, .sin6_addr = key->addr};
+
+	return !n->allow.n || nets_have(&n->allow, (const struct sockaddr *)&sa);
+}
+
+static void on_udp_packet(void *ctx, const struct udp_arrival *a, const void *pkt, size_t len)
 {
 	struct net *n = ctx;
 	struct xbd_msg m;
 	struct peer_key key;
-	int v = codec_decode(&m, pkt, len, &n->kr, n->side);
+	bool stranger;
+	int v;
 
 	XBD_PROBE(net_packet, UINT32_MAX, pkt);
+	if (peer_key_of(&key, (const struct sockaddr *)&a->from))
+		return;
+	v = is_allowed(n, &key) ? codec_decode(&m, pkt, len, &n->kr, n->side) : XBD_V_SOURCE;
 	if (v == XBD_V_ACCEPTED)
 		v = signing_check(n, &m);
 	n->count.verdict[v]++;
-	if (v != XBD_V_ACCEPTED || peer_key_of(&key, from))
+	if (v != XBD_V_ACCEPTED)
 		return;
 	n->count.rx_udp++;
 	n->count.forwarded_by_tc += !key.port && xbd_relay_targets(&m.h);
-	/* its packets do not come by AF_XDP (any more): answers go by the UDP socket, too */
-	if (!signing_is_stranger(n, &m) && find_sender(n, &key) != PEER_NONE)
-		n->peers.peer[n->last].link.known = false;
-	deliver_message(n, &m, &key);
+	stranger = signing_is_stranger(n, &m);
+	m.from = stranger ? peers_lend(&n->peers, &key) : find_sender(n, &key);
+	if (m.from != PEER_NONE && stranger)
+		n->peers.peer[m.from].link.local = a->to;
+	else if (m.from != PEER_NONE)
+		host_stack_received(n, &n->peers.peer[m.from], a);
+	deliver_message(n, &m);
+}
+
+static void on_udp_refused(void *ctx, const struct sockaddr *to)
+{
+	struct net *n = ctx;
+	struct peer_key key;
+	uint32_t peer = peer_key_of(&key, to) ? PEER_NONE : peers_find(&n->peers, &key);
+
+	if (peer != PEER_NONE)
+		host_stack_refused(n, &n->peers.peer[peer]);
 }
 
 /* The XDP program has counted the packet; only what it should have refused is counted here. */
@@ -105,19 +129,20 @@ static void on_xdp_packet(void *ctx, const struct peer_key *key, const struct pe
 		m.first = (uint32_t)(first - sizeof(m.h));
 	}
 	if (v == XBD_V_ACCEPTED)
-		v = signing_check(n, &m);
+		v = is_allowed(n, key) ? signing_check(n, &m) : XBD_V_SOURCE;
 	if (v != XBD_V_ACCEPTED) {
 		n->count.verdict[v]++;
 		return;
 	}
 	n->count.rx_xsk++;
-	if (find_sender(n, key) != PEER_NONE)
-		n->peers.peer[n->last].link = *link;
-	deliver_message(n, &m, key);
+	m.from = signing_is_stranger(n, &m) ? peers_lend(&n->peers, key) : find_sender(n, key);
+	if (m.from != PEER_NONE)
+		host_stack_bypassed(&n->peers.peer[m.from], link);
+	deliver_message(n, &m);
 }
 
 static const struct xdp_ops xdp_callbacks = {.rx = on_xdp_packet};
-static const struct udp_ops udp_callbacks = {.rx = on_udp_packet};
+static const struct udp_ops udp_callbacks = {.rx = on_udp_packet, .refused = on_udp_refused};
 
 void net_receive(struct net *n)
 {
@@ -199,6 +224,7 @@ static void free_net(struct net *n)
 {
 	pmtu_close(n);
 	own_address_close(n);
+	host_stack_close(n);
 	port_unreachable_close(n->port_unreachable);
 	packet_path_close(n);
 	relay_close(n);
@@ -213,6 +239,8 @@ static int init_net(struct net *n, const struct net_config *cfg, char *why)
 	n->side = cfg->side;
 	n->no_bpf = cfg->transport == NET_UDP;
 	n->last = PEER_NONE;
+	if (cfg->allow)
+		n->allow = *cfg->allow;
 	if (cfg->keys)
 		n->kr = *cfg->keys;
 	else
@@ -228,6 +256,7 @@ static int init_net(struct net *n, const struct net_config *cfg, char *why)
 static int start_net(struct net *n, const struct net_config *cfg, char *why)
 {
 	struct sockaddr_storage listen;
+	struct peer_key own;
 	int err = find_interface(n, cfg, why);
 
 	if (!err)
@@ -235,6 +264,10 @@ static int start_net(struct net *n, const struct net_config *cfg, char *why)
 	if (err)
 		return err;
 	udp_address(n->udp, &listen);
+	if (!peer_key_of(&own, (const struct sockaddr *)&listen))
+		n->port = own.port;
+	if (n->side == XBD_SIDE_STORE && address_is_any(&listen))
+		udp_report_arrival(n->udp);
 	net_detach_orphans(&listen);
 	udp_set_sealer(n->udp, n->sealer);
 	peers_init(&n->peers, udp_family(n->udp));
@@ -391,6 +424,7 @@ void net_get_info(const struct net *n, struct net_info *out)
 	pmtu_info(n, out);
 	net_get_counters(n, &count);
 	out->other_queue = count.verdict[XBD_V_OTHER_QUEUE];
+	out->not_allowed = count.verdict[XBD_V_SOURCE];
 	out->unauthentic = count.verdict[XBD_V_KEY] + count.verdict[XBD_V_TAG];
 	out->level_text = level_text(out->level);
 }

@@ -11,6 +11,7 @@
  *	packet_path.c	chooses the path when the process starts: read this first
  *	send.c		chooses the path of each message that is sent
  *	forward.c	forwards relayed writes to other nodes
+ *	host_stack.c	makes AF_XDP obey the host's firewall and routes
  *	pmtu.c		finds out how long packets to and from each node may be
  *	signing.c	chooses the key that signs a message
  *	ping.c		asks whether a node's daemon runs, and answers that question
@@ -34,6 +35,7 @@
 
 #include <sys/socket.h>
 
+#include "config/nets.h"
 #include "core/codec.h"
 #include "io/loop.h"
 #include "proto/maps.h"
@@ -83,6 +85,8 @@ struct net_config {
 	bool fanout;	      /* side CLIENT: send a write once for all replicas, if possible */
 	uint32_t fanout_mark; /* mark (SO_MARK) of the packets that are sent so; 0 = none */
 	const struct xbd_keyring *keys; /* NULL = the public one */
+	const struct nets
+		*allow; /* side STORE: sources that are served; NULL or none listed = all */
 };
 
 struct net_ops {
@@ -148,6 +152,7 @@ struct net_info {
 	bool relays;	       /* side STORE: it has been the head of a relay ... */
 	char relay_why[256];   /* ... and why the kernel does not forward for it; "" = it does */
 	struct net_key key[XBD_KEYS];
+	uint64_t not_allowed; /* packets refused for their source address */
 	uint64_t unauthentic; /* packets refused for their key or tag */
 };
 

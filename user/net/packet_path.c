@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "net/attach/rights.h"
+#include "net/host_stack.h"
 #include "net/offload/ackagg.h"
 #include "net/offload/fanout.h"
 
@@ -45,6 +46,9 @@ static void adapt_to_level(struct net *n)
 	/* generic XDP cannot take datagrams that the kernel has merged for our socket */
 	udp_merge(n->udp, x.level != NET_LEVEL_XDP_GENERIC);
 	n->zerocopy = x.level == NET_LEVEL_XDP_ZEROCOPY;
+	n->uses_xdp = x.level < NET_LEVEL_UDP;
+	if (n->uses_xdp)
+		host_stack_open(n);
 }
 
 static void on_level_change(void *ctx)
@@ -75,6 +79,7 @@ static int open_xdp(struct net *n, const struct net_config *cfg, const struct xd
 			 .pin_dir = cfg->pin_dir,
 			 .queues = cfg->queues,
 			 .keys = &n->kr,
+			 .allow = &n->allow,
 			 .sealer = n->sealer},
 		.changed = on_level_change,
 		.queues_changed = on_queue_change,

@@ -7,6 +7,7 @@
 #include "net/af_xdp/xdp_ports.h"
 #include "net/net.h"
 #include "net/netlink/iface.h"
+#include "net/netlink/netlink_watch.h"
 #include "net/peer/address.h"
 #include "net/peer/frag_len.h"
 #include "net/peer/peers.h"
@@ -45,6 +46,13 @@ struct net {
 	struct relay *relay; /* offload/relay.h */
 	bool no_bpf;	     /* transport UDP was asked for */
 	bool zerocopy;	     /* AF_XDP sends without copies */
+	bool uses_xdp;	     /* packets can come by AF_XDP */
+
+	/* host_stack.h */
+	uint16_t port;			   /* of the UDP socket, network byte order */
+	struct netlink_watch *route_watch; /* NULL = none */
+	struct netlink_watcher route_watcher;
+	struct nets allow; /* sources that are served; none listed = all */
 
 	/* own_address.h */
 	struct iface iface;		 /* index 0: none is known, or there are several */

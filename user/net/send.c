@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "io/probe.h"
+#include "net/host_stack.h"
 #include "net/offload/offload.h"
 #include "net/peer/frag_len.h"
 
@@ -19,11 +20,16 @@ XBD_PROBE_DEFINE(net_send);
  * large send (GSO): on veth that takes as long as AF_XDP in copy mode for 2 packets, and a sixth of
  * that for 128.
  */
-static bool send_by_xdp(struct net *n, const struct peer *to, const struct xbd_send *s)
+static bool send_by_xdp(struct net *n, struct peer *to, const struct xbd_send *s)
 {
-	if (!n->xdp || !to->link.known || (s->crc && !n->zerocopy))
+	const struct peer *one = to;
+	uint32_t frag_len;
+
+	if (!n->uses_xdp || (s->crc && !n->zerocopy))
 		return false;
-	return xdp_ports_send(n->xdp, to, s, &n->kr, frag_len_for(&n->frag, &to, 1));
+	frag_len = frag_len_for(&n->frag, &one, 1);
+	return host_stack_may_bypass(n, to, s->crc ? frag_len : s->body_len) &&
+	       xdp_ports_send(n->xdp, to, s, &n->kr, frag_len);
 }
 
 /*
@@ -47,7 +53,7 @@ static void send_to_some(struct net *n, const uint32_t *all, unsigned count,
 			continue;
 		}
 		to[left] = &n->peers.peer[peers[i]];
-		left += !send_by_xdp(n, to[left], &own);
+		left += !send_by_xdp(n, &n->peers.peer[peers[i]], &own);
 	}
 	if (left)
 		udp_send(n->udp, to, s->relayed && s->commit ? 1 : left, &own, &n->kr,

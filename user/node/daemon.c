@@ -139,6 +139,7 @@ static int start_store(struct node_daemon *d)
 static int start_net(struct node_daemon *d)
 {
 	const struct conf_node *n = &d->conf->node;
+	struct nets allow;
 	struct net_config cfg = {
 		.transport = (enum net_transport)n->transport,
 		.prefer_xdp = n->prefer_xdp,
@@ -148,6 +149,7 @@ static int start_net(struct node_daemon *d)
 		.queues = n->queues,
 		.pin_dir = n->pin_dir[0] ? n->pin_dir : NULL,
 		.keys = &d->keys,
+		.allow = &allow,
 	};
 	char why[CONF_WHY_MAX] = "";
 	unsigned tries = 0;
@@ -156,6 +158,9 @@ static int start_net(struct node_daemon *d)
 
 	if (err)
 		return log_failed(err, "keys", why);
+	err = nets_parse(n->allow, &allow, why, sizeof(why));
+	if (err)
+		return log_failed(err, "node.allow", why);
 	err = text_addr(n->listen, XBD_PORT, &cfg.listen, &len, why, sizeof(why));
 	if (!err) {
 		text_addr_format((const struct sockaddr *)&cfg.listen, d->listen,

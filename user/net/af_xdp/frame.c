@@ -68,12 +68,13 @@ static uint16_t finish_checksum(uint64_t acc)
 	return (uint16_t)~acc;
 }
 
-static uint8_t *write_eth(uint8_t *at, const struct peer_link *link, uint16_t proto)
+static uint8_t *write_eth(uint8_t *at, const struct peer *p, uint16_t proto)
 {
+	const struct peer_link *link = &p->link;
 	struct ethhdr *eth = (void *)at;
 	struct xbd_vlan *vlan = (void *)(eth + 1);
 
-	memcpy(eth->h_dest, link->mac, ETH_ALEN);
+	memcpy(eth->h_dest, p->flow.next_hop, ETH_ALEN);
 	memcpy(eth->h_source, link->local_mac, ETH_ALEN);
 	if (!link->tagged) {
 		eth->h_proto = XBD_NTOHS(proto);
@@ -146,7 +147,7 @@ uint32_t frame_build(uint8_t *to, const struct peer *p, uint16_t port, const str
 	uint8_t *at;
 
 	XBD_ASSERT(p->link.known && body_len + sizeof(*h) <= XBD_PACKET_MAX);
-	at = write_eth(to, &p->link, v4 ? ETH_P_IP : ETH_P_IPV6);
+	at = write_eth(to, p, v4 ? ETH_P_IP : ETH_P_IPV6);
 	at = v4 ? write_ip4(at, p, udp_len) : write_ip6(at, p, udp_len);
 	if (!v4)
 		udp.check = udp6_checksum(p, &udp, h, body, body_len);

@@ -21,16 +21,13 @@ void node_maps_init(struct node_maps *m)
 
 int node_maps_of_object(struct node_maps *m, const struct bpf_object *obj)
 {
-	node_maps_init(m);
 	for (unsigned i = 0; i < MAP_END; i++) {
+		if (m->fd[i] >= 0)
+			continue;
 		m->fd[i] =
 			fcntl(bpf_object__find_map_fd_by_name(obj, names[i]), F_DUPFD_CLOEXEC, 3);
-		if (m->fd[i] < 0) {
-			int err = -errno;
-
-			node_maps_close(m);
-			return err;
-		}
+		if (m->fd[i] < 0)
+			return -errno;
 	}
 	return 0;
 }
@@ -41,6 +38,8 @@ int node_maps_of_program(struct node_maps *m, uint32_t prog_id)
 	for (unsigned i = 0; i < MAP_END; i++) {
 		int fd = shared_find_map(prog_id, names[i]);
 
+		if (fd == -ENOENT && i >= MAP_FIRST_OPTIONAL)
+			continue;
 		if (fd < 0) {
 			node_maps_close(m);
 			return fd;
@@ -63,6 +62,8 @@ int node_maps_reuse(const struct node_maps *m, const struct bpf_object *obj)
 	int err = 0;
 
 	for (unsigned i = 0; i < MAP_END && !err; i++)
-		err = bpf_map__reuse_fd(bpf_object__find_map_by_name(obj, names[i]), m->fd[i]);
+		if (m->fd[i] >= 0)
+			err = bpf_map__reuse_fd(bpf_object__find_map_by_name(obj, names[i]),
+						m->fd[i]);
 	return err;
 }

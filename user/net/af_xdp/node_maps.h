@@ -16,7 +16,10 @@
 	X(FENCES, "fences")                                                                        \
 	X(QUEUES, "queues")                                                                        \
 	X(XSKS, "xsks")                                                                            \
-	X(STATS, "stats")
+	X(STATS, "stats")                                                                          \
+	X(FLOWS, "flows")                                                                          \
+	X(SOURCES, "sources")
+#define MAP_FIRST_OPTIONAL MAP_FLOWS /* the programs of older daemons lack these */
 
 enum node_map {
 #define X(name, text) MAP_##name,
@@ -31,12 +34,13 @@ struct node_maps {
 
 /* None is open. */
 void node_maps_init(struct node_maps *m);
-/* Of an object that was loaded just now, or of a program that others have attached. 0 or negative
- * errno; nothing is open then. -ENOENT: the program has other maps. */
+/* Open those that are not open yet, of an object that was loaded just now. 0 or negative errno. */
 int node_maps_of_object(struct node_maps *m, const struct bpf_object *obj);
+/* Of a program that others have attached. 0 or negative errno; nothing is open then. -ENOENT: the
+ * program has other maps. */
 int node_maps_of_program(struct node_maps *m, uint32_t prog_id);
 void node_maps_close(struct node_maps *m);
-/* An object that will be loaded gets these maps in place of new ones. */
+/* An object that will be loaded gets the open maps in place of new ones. */
 int node_maps_reuse(const struct node_maps *m, const struct bpf_object *obj);
 
 #endif

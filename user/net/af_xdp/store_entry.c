@@ -234,7 +234,10 @@ static int fill_entry(struct store_entry *e, const struct store_entry_config *cf
 	e->stores[e->number] = cfg->store;
 	e->stores[e->number].queue = XBD_QUEUES_MAX;
 	e->stores[e->number].left_ns = 0;
+	e->stores[e->number].gated = 1;
 	err = make_fences(e);
+	if (!err)
+		err = gate_set_sources(e->maps, e->number, cfg->allow);
 	if (!err)
 		err = store_entry_set_keys(e, cfg->keys);
 	return err ? err : add_endpoints(e, cfg);
@@ -344,6 +347,12 @@ int store_entry_set_keys(struct store_entry *e, const struct xbd_keyring *kr)
 	return err;
 }
 
+void store_entry_set_flow(struct store_entry *e, const struct peer_key *from,
+			  const struct xbd_flow *flow)
+{
+	gate_set_flow(e->maps, e->number, from, flow);
+}
+
 void store_entry_raise_fence(struct store_entry *e, uint32_t shard, uint32_t epoch)
 {
 	uint32_t *at;
@@ -361,7 +370,7 @@ void store_entry_turned(struct store_entry *e, uint64_t now_ns)
 
 uint64_t store_entry_counter(const struct store_entry *e, uint32_t verdict)
 {
-	uint32_t at = e->number * XBD_V_END + verdict;
+	uint32_t at = e->number * XBD_V_XDP_END + verdict;
 	uint64_t sum = 0;
 
 	if (bpf_map_lookup_elem(e->maps->fd[MAP_STATS], &at, e->per_cpu))
@@ -373,6 +382,6 @@ uint64_t store_entry_counter(const struct store_entry *e, uint32_t verdict)
 
 void store_entry_counters(const struct store_entry *e, uint64_t *out)
 {
-	for (uint32_t v = 0; v < XBD_V_END; v++)
+	for (uint32_t v = 0; v < XBD_V_XDP_END; v++)
 		out[v] += store_entry_counter(e, v);
 }

@@ -14,7 +14,7 @@
 #define XBD_NET_STORE_ENTRY_H
 
 #include "core/codec.h"
-#include "net/af_xdp/node_maps.h"
+#include "net/af_xdp/gate.h"
 #include "proto/maps.h"
 
 #define ENTRY_KEPT_NS 10000000000ull
@@ -27,6 +27,7 @@ struct store_entry_config {
 	uint32_t queues;	/* receive queues of the interface */
 	struct xbd_store store; /* `queue` and `left_ns` are set here */
 	const struct xbd_keyring *keys;
+	const struct nets *allow;
 	const struct xbd_address *local; /* its addresses on the interface */
 	unsigned nlocal;
 	uint64_t now_ns; /* CLOCK_BOOTTIME */
@@ -58,6 +59,9 @@ uint64_t store_entry_seen(const struct store_entry *e);
 /* Longer frames go to the UDP socket. */
 void store_entry_set_len_max(struct store_entry *e, uint32_t len_max);
 int store_entry_set_keys(struct store_entry *e, const struct xbd_keyring *kr);
+/* As gate_set_flow(). */
+void store_entry_set_flow(struct store_entry *e, const struct peer_key *from,
+			  const struct xbd_flow *flow);
 /* Raise the fence of a shard; never lowers. */
 void store_entry_raise_fence(struct store_entry *e, uint32_t shard, uint32_t epoch);
 /* The daemon has turned its event loop. If it hangs, XDP answers PINGs with this time. */

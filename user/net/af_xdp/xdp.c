@@ -51,6 +51,7 @@ static int open_entry(struct xdp *x, const struct xdp_config *cfg, char *why)
 			  .vlan = cfg->vlan,
 			  .wanted = cfg->queues},
 		.keys = cfg->keys,
+		.allow = cfg->allow,
 		.local = local,
 		.nlocal = n < 0 ? 0 : (unsigned)n,
 		.now_ns = loop_now(x->l),
@@ -135,7 +136,7 @@ static int open_queues(struct xdp *x, bool multibuf, bool waits)
 
 	x->multibuf = multibuf;
 	/* what does not fit one buffer goes to the UDP socket if need be */
-	store_entry_set_len_max(x->entry, multibuf ? UINT32_MAX : xsk_buffer_len(x->zerocopy));
+	store_entry_set_len_max(x->entry, multibuf ? XBD_LEN_ANY : xsk_buffer_len(x->zerocopy));
 	err = xdp_take_queues(x, waits);
 	if (err == -EBUSY && x->nqueues) /* the others are taken when they are free */
 		err = 0;
@@ -206,8 +207,7 @@ static int try_levels(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	return err;
 }
 
-/* A virtual interface passes a large send to a socket whole; for XDP it must segment and copy it.
- */
+/* A virtual interface passes a large send to a socket whole; for XDP it segments and copies. */
 static bool is_virtual(const struct xdp *x, struct xdp_info *info)
 {
 	struct link_info link;
@@ -317,6 +317,7 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	x->ctx = ctx;
 	x->count = count;
 	x->port = cfg->port;
+	x->scope = if_nametoindex(cfg->top);
 	x->frames = cfg->frames ? cfg->frames : FRAMES_DEFAULT;
 	x->number = cfg->number;
 	x->sealer = cfg->sealer;
@@ -396,6 +397,16 @@ bool xdp_attached(const struct xdp *x)
 uint64_t xdp_seen(const struct xdp *x)
 {
 	return store_entry_seen(x->entry);
+}
+
+void xdp_set_flow(struct xdp *x, const struct peer_key *from, const struct xbd_flow *flow)
+{
+	store_entry_set_flow(x->entry, from, flow);
+}
+
+bool xdp_lost_maps(const struct xdp *x)
+{
+	return xdp_prog_lost_maps(x->prog);
 }
 
 void xdp_raise_fence(struct xdp *x, uint32_t shard, uint32_t epoch)

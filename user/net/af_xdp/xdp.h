@@ -9,6 +9,7 @@
 
 #include <errno.h>
 
+#include "config/nets.h"
 #include "keys/seal.h"
 #include "net/net.h"
 #include "net/netlink/iface.h"
@@ -32,6 +33,7 @@ struct xdp_config {
 	const char *pin_dir;
 	struct sealer *sealer;
 	const struct xbd_keyring *keys;
+	const struct nets *allow; /* sources that are served; none listed = all */
 };
 
 /* How packets come in there. */
@@ -96,6 +98,10 @@ void xdp_remove_dead(struct xdp *x);
 bool xdp_is_stuck(struct xdp *x);
 /* Frames that the program saw so far, for all stores. */
 uint64_t xdp_seen(const struct xdp *x);
+/* Steer the packets of a sender to our sockets; flow NULL: leave them to the kernel. */
+void xdp_set_flow(struct xdp *x, const struct peer_key *from, const struct xbd_flow *flow);
+/* As xdp_prog_lost_maps(). */
+bool xdp_lost_maps(const struct xdp *x);
 void xdp_raise_fence(struct xdp *x, uint32_t shard, uint32_t epoch);
 int xdp_set_keys(struct xdp *x, const struct xbd_keyring *kr);
 /* XDP's own counters, added to out[XBD_V_END]. */

@@ -227,14 +227,9 @@ static void check_ports(struct xdp_ports *s)
 	s->detached = is_detached(s);
 	if (s->detached)
 		return;
-	for (unsigned i = 0; i < s->ports.n; i++) {
-		struct xdp_port *port = &s->port[i];
-
-		if (!port->xdp)
-			continue;
-		if (check_port(s, port, &s->ports.port[i]))
+	for (unsigned i = 0; i < s->ports.n; i++)
+		if (s->port[i].xdp && check_port(s, &s->port[i], &s->ports.port[i]))
 			return;
-	}
 }
 
 static bool is_same_port(const struct iface *a, const struct iface *b)
@@ -297,7 +292,8 @@ static bool have_ports_changed(const struct xdp_ports *s)
 	if (now.n != s->ports.n || now.vlan != s->ports.vlan || strcmp(top, s->top))
 		return true;
 	for (unsigned i = 0; i < now.n; i++)
-		if (!is_same_port(&now.port[i], &s->ports.port[i]))
+		if (!is_same_port(&now.port[i], &s->ports.port[i]) ||
+		    (s->port[i].xdp && xdp_lost_maps(s->port[i].xdp)))
 			return true;
 	return false;
 }
@@ -439,6 +435,13 @@ void xdp_ports_raise_fence(struct xdp_ports *s, uint32_t shard, uint32_t epoch)
 	s->epoch[shard] = epoch;
 	EACH_PORT(s, port)
 	xdp_raise_fence(port->xdp, shard, epoch);
+}
+
+void xdp_ports_set_flow(struct xdp_ports *s, const struct peer_key *from,
+			const struct xbd_flow *flow)
+{
+	EACH_PORT(s, port)
+	xdp_set_flow(port->xdp, from, flow);
 }
 
 void xdp_ports_set_keys(struct xdp_ports *s, const struct xbd_keyring *kr)

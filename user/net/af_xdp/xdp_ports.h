@@ -33,6 +33,9 @@ void xdp_ports_close(struct xdp_ports *s);
 /* As the functions of xdp.h, for the port that the peer's link names. */
 bool xdp_ports_send(struct xdp_ports *s, const struct peer *to, const struct xbd_send *m,
 		    const struct xbd_keyring *kr, uint32_t frag_len);
+/* For all ports. */
+void xdp_ports_set_flow(struct xdp_ports *s, const struct peer_key *from,
+			const struct xbd_flow *flow);
 /* As the functions of xdp.h, for all ports. s NULL = there are none, and nothing happens. */
 void xdp_ports_receive(struct xdp_ports *s);
 void xdp_ports_flush(struct xdp_ports *s);

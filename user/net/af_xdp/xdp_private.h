@@ -30,6 +30,7 @@ struct xdp {
 	struct xdp_prog *prog;
 	struct store_entry *entry;
 	struct iface port;
+	unsigned scope; /* of link-local senders: the interface that the stack receives them on */
 	uint8_t number;
 	struct xbd_endpoint at; /* what we listen on; address :: = all of the interface */
 	struct sealer *sealer;

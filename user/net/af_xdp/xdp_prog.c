@@ -29,6 +29,7 @@ struct xdp_prog {
 	struct attachment hook;	 /* alone on the interface ... */
 	bool dispatched;	 /* ... or in its dispatcher */
 	uint32_t dispatcher;	 /* id of the one that we were seen in; 0 = none yet */
+	uint32_t flows;		 /* xbd_about.flows when we joined */
 	char pins[PIN_PATH_MAX]; /* directory, "" = none */
 };
 
@@ -43,15 +44,29 @@ static struct xbd_about about_ours(void)
 				  .program = (uint64_t)len << 32 | crc32c(0, elf, len)};
 }
 
-/* By the map `about`, which the program itself does not use, others find out what it is. */
-static int label_program(const struct xdp_prog *x, const struct xdp_node *skel)
+/*
+ * Takes the maps that a loaded program has brought along. By the map `about`, which the program
+ * itself does not use, others find out what it is.
+ */
+static int label_program(struct xdp_prog *x, const struct xdp_node *skel)
 {
 	struct xbd_about about = about_ours();
 	uint32_t zero = 0;
-	int fd = x->maps.fd[MAP_ABOUT];
-	int err = bpf_prog_bind_map(bpf_program__fd(skel->progs.xbd_node), fd, NULL);
+	int err = node_maps_of_object(&x->maps, skel->obj), fd = x->maps.fd[MAP_ABOUT];
 
+	if (!err)
+		err = bpf_prog_bind_map(bpf_program__fd(skel->progs.xbd_node), fd, NULL);
+	about.flows = shared_map_id(x->maps.fd[MAP_FLOWS]);
 	return err ? err : bpf_map_update_elem(fd, &zero, &about, BPF_ANY);
+}
+
+static uint32_t attached_flows(const struct xdp_prog *x)
+{
+	struct xbd_about about = {0};
+	uint32_t zero = 0;
+
+	(void)bpf_map_lookup_elem(x->maps.fd[MAP_ABOUT], &zero, &about);
+	return about.flows;
 }
 
 /* The program with the maps of x, if those are open. */
@@ -128,8 +143,6 @@ static int start_program(struct xdp_prog *x, bool dispatcher, bool native, char 
 
 	if (!err) {
 		err = xdp_node__load(skel);
-		if (!err)
-			err = node_maps_of_object(&x->maps, skel->obj);
 		if (!err)
 			err = label_program(x, skel);
 	}
@@ -267,6 +280,7 @@ int xdp_prog_attach(struct xdp_prog **out, const struct iface *iface, const stru
 		xdp_prog_leave(x, false);
 		return err;
 	}
+	x->flows = attached_flows(x);
 	*out = x;
 	return 0;
 }
@@ -320,6 +334,11 @@ bool xdp_prog_attached(struct xdp_prog *x)
 		return false;
 	x->dispatcher = there;
 	return true;
+}
+
+bool xdp_prog_lost_maps(const struct xdp_prog *x)
+{
+	return attached_flows(x) != x->flows;
 }
 
 bool xdp_prog_dispatched(const struct xdp_prog *x)

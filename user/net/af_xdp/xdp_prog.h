@@ -33,6 +33,8 @@ void xdp_prog_leave(struct xdp_prog *x, bool last);
 const struct node_maps *xdp_prog_maps(const struct xdp_prog *x);
 /* False once somebody has detached it. */
 bool xdp_prog_attached(struct xdp_prog *x);
+/* An older daemon has put in its program, which lacks the optional maps: leave and attach again. */
+bool xdp_prog_lost_maps(const struct xdp_prog *x);
 /* Attached through a dispatcher, next to other programs. */
 bool xdp_prog_dispatched(const struct xdp_prog *x);
 

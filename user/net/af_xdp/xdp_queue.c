@@ -23,7 +23,7 @@ static void on_frame(void *ctx, const struct xsk_frame *f)
 	struct peer_link link;
 	struct peer_key key;
 	const uint8_t *pkt = f->data;
-	uint32_t n = frame_parse(f->data, f->len, f->rest_len, x->port.index, &key, &link, &pkt);
+	uint32_t n = frame_parse(f->data, f->len, f->rest_len, x->scope, &key, &link, &pkt);
 
 	link.port = x->number;
 	link.queue = q->index;

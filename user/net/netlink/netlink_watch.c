@@ -61,6 +61,8 @@ static unsigned notice_kind(unsigned type)
 		return NETLINK_WATCH_ADDRESS;
 	case RTM_NEWROUTE:
 	case RTM_DELROUTE:
+	case RTM_NEWRULE:
+	case RTM_DELRULE:
 		return NETLINK_WATCH_ROUTE;
 	default:
 		return 0;
@@ -115,7 +117,7 @@ static void on_readable(struct loop_cb *cb, int res, unsigned flags)
 
 #define GROUPS                                                                                     \
 	(RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE |               \
-	 RTMGRP_IPV6_ROUTE)
+	 RTMGRP_IPV6_ROUTE | RTMGRP_IPV4_RULE | 1u << (RTNLGRP_IPV6_RULE - 1))
 
 int netlink_watch_open(struct netlink_watch **out, struct loop *l)
 {

@@ -30,14 +30,27 @@ struct peer_key {
 
 /* How frames to a peer look below UDP; learnt from its frames (AF_XDP only). */
 struct peer_link {
-	struct in6_addr local; /* our address it talks to */
-	uint8_t mac[6];	       /* its next hop */
+	struct in6_addr local; /* our address it talks to; the UDP socket tells it, too */
+	uint8_t mac[6];	       /* that its last frame came from */
 	uint8_t local_mac[6];
 	uint16_t tci; /* VLAN tag, host byte order */
 	bool tagged;
 	bool known;
 	uint8_t port;	/* index of the network port on which its last packet came ... */
 	uint16_t queue; /* ... and of the socket there */
+};
+
+/* What the host's own stack does with the packets of a peer: see net/host_stack.h. */
+struct peer_flow {
+	uint64_t admitted_ns;	  /* when XDP was last told to steer it; 0 = it is not */
+	uint64_t looked_up_ns;	  /* when the route back was */
+	uint64_t socket_until_ns; /* the firewall has refused an answer: it gets to see all */
+	unsigned ifindex;	  /* on which the stack receives it; 0 = not known */
+	uint32_t mtu;		  /* of the route; 0 = that of the interface */
+	uint8_t next_hop[6];
+	bool routed;	  /* the route leaves by `ifindex`, to next_hop */
+	bool doubtful;	  /* the route may have changed */
+	bool socket_next; /* the next answer goes through the stack */
 };
 
 struct peer {
@@ -54,6 +67,7 @@ struct peer {
 	uint64_t seen_ns;  /* when its last packet came, or the address was asked for */
 	uint64_t pinged;   /* stamp of the PING that was not answered yet; 0 = none */
 	struct peer_link link;
+	struct peer_flow flow;
 };
 
 struct peers {

@@ -154,6 +154,19 @@ void udp_merge(struct udp *u, bool on)
 	(void)setsockopt(u->fd, IPPROTO_UDP, UDP_GRO, &value, sizeof(value));
 }
 
+void udp_report_arrival(struct udp *u)
+{
+	struct sockaddr_storage sa;
+	int one = 1;
+
+	if (u->family == AF_INET)
+		(void)setsockopt(u->fd, IPPROTO_IP, IP_PKTINFO, &one, sizeof(one));
+	else
+		(void)setsockopt(u->fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &one, sizeof(one));
+	udp_address(u, &sa);
+	u->tx.names_source = address_is_any(&sa);
+}
+
 void udp_set_sealer(struct udp *u, struct sealer *s)
 {
 	u->tx.sealer = s;

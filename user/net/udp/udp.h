@@ -14,9 +14,19 @@
 
 struct udp;
 
+/* How a datagram has come. */
+struct udp_arrival {
+	struct sockaddr_storage from;
+	/* zero without udp_report_arrival(): */
+	struct in6_addr to; /* IPv4 mapped */
+	unsigned ifindex;
+};
+
 struct udp_ops {
 	/* One datagram, valid during the call. */
-	void (*rx)(void *ctx, const struct sockaddr *from, const void *pkt, size_t len);
+	void (*rx)(void *ctx, const struct udp_arrival *a, const void *pkt, size_t len);
+	/* The firewall of this host has dropped a datagram. Must not send. */
+	void (*refused)(void *ctx, const struct sockaddr *to);
 };
 
 /* listen: address and port to bind; AF_UNSPEC = any address. why: one line on failure. */
@@ -26,6 +36,12 @@ void udp_close(struct udp *u);
 
 /* May the kernel merge datagrams of one sender and hand them over at once? At first it may. */
 void udp_merge(struct udp *u, bool on);
+
+/*
+ * Fill all of struct udp_arrival from now on. If the socket is bound to a wildcard, what is sent to
+ * a peer then leaves from the address in its link.local.
+ */
+void udp_report_arrival(struct udp *u);
 
 /* `s` encrypts the bodies of packets whose key asks for it. */
 void udp_set_sealer(struct udp *u, struct sealer *s);

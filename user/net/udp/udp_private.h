@@ -18,9 +18,13 @@
 #define UDP_RX_FEW	 16u	     /* at first, and when little comes */
 #define UDP_RX_BUFFER	 (68u << 10) /* bytes: a GRO datagram and what describes it; whole pages */
 
-union udp_control {
-	struct cmsghdr align;
-	uint8_t b[CMSG_SPACE(sizeof(uint16_t)) + CMSG_SPACE(sizeof(uint32_t))];
+/* Control messages of one send: source address, segment length, mark. */
+struct udp_control {
+	_Alignas(struct cmsghdr)
+		uint8_t b[CMSG_SPACE(sizeof(struct in6_pktinfo)) + CMSG_SPACE(sizeof(uint16_t)) +
+			  CMSG_SPACE(sizeof(uint32_t))];
+	uint8_t source_len; /* bytes of the first one; 0 = the kernel chooses the source */
+	bool segmented;
 };
 
 /* One message, encoded: its packets are iov[first, first + n * step). */
@@ -37,10 +41,11 @@ struct udp_tx {
 	unsigned nmsgs, nhdrs, niov;
 	size_t used; /* of the arena */
 	bool gso, shared_refused;
+	bool names_source;  /* see udp_report_arrival() */
 	uint32_t mark;	    /* of packets for several replicas; 0 = none */
 	struct bundle last; /* queued */
 	struct mmsghdr msg[UDP_MSGS];
-	union udp_control control[UDP_MSGS];
+	struct udp_control control[UDP_MSGS];
 	struct xbd_hdr hdr[UDP_HDRS];
 	struct iovec iov[2 * UDP_HDRS];
 	uint8_t *arena;

@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "net/udp/udp_private.h"
 
-#define CONTROL_BYTES CMSG_SPACE(sizeof(int))
+#define CONTROL_BYTES (CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in6_pktinfo)))
 /* Room for a sender's address that keeps what follows it aligned. */
 #define NAME_BYTES ((sizeof(struct sockaddr_in6) + 7) / 8 * 8)
 
@@ -70,40 +70,49 @@ static void start_receive(struct udp *u)
 	sqe->buf_group = (uint16_t)u->rx.group;
 }
 
-/* Length of the datagrams that were merged into this one; all of it if none were. */
-static size_t merged_datagram_len(struct io_uring_recvmsg_out *o, struct msghdr *msg, size_t len)
+/* Fills *a. Returns the length of the datagrams that were merged into this one; 0 if none were. */
+static size_t read_control(struct io_uring_recvmsg_out *o, struct msghdr *msg,
+			   struct udp_arrival *a)
 {
-	struct cmsghdr *c;
+	struct in6_pktinfo v6;
+	struct in_pktinfo v4;
+	int size = 0;
 
-	for (c = io_uring_recvmsg_cmsg_firsthdr(o, msg); c;
+	for (struct cmsghdr *c = io_uring_recvmsg_cmsg_firsthdr(o, msg); c;
 	     c = io_uring_recvmsg_cmsg_nexthdr(o, msg, c)) {
-		int size;
-
-		if (c->cmsg_level != SOL_UDP || c->cmsg_type != UDP_GRO)
-			continue;
-		memcpy(&size, CMSG_DATA(c), sizeof(size));
-		return size > 0 ? (size_t)size : len;
+		if (c->cmsg_level == SOL_UDP && c->cmsg_type == UDP_GRO) {
+			memcpy(&size, CMSG_DATA(c), sizeof(size));
+		} else if (c->cmsg_level == IPPROTO_IP && c->cmsg_type == IP_PKTINFO) {
+			memcpy(&v4, CMSG_DATA(c), sizeof(v4));
+			a->to.s6_addr16[5] = 0xffff;
+			a->to.s6_addr32[3] = v4.ipi_spec_dst.s_addr;
+			a->ifindex = (unsigned)v4.ipi_ifindex;
+		} else if (c->cmsg_level == IPPROTO_IPV6 && c->cmsg_type == IPV6_PKTINFO) {
+			memcpy(&v6, CMSG_DATA(c), sizeof(v6));
+			a->to = v6.ipi6_addr;
+			a->ifindex = v6.ipi6_ifindex;
+		}
 	}
-	return len;
+	return size > 0 ? (size_t)size : 0;
 }
 
 static void hand_over_datagrams(struct udp *u, struct udp_rx_op *op, void *buf, int res)
 {
 	struct io_uring_recvmsg_out *o = io_uring_recvmsg_validate(buf, res, &op->msg);
-	struct sockaddr_storage from = {0};
+	struct udp_arrival a = {0};
 	size_t len, seg;
 	const uint8_t *p;
 
 	if (!o || o->namelen > sizeof(struct sockaddr_in6) || o->flags & MSG_TRUNC)
 		return;
-	memcpy(&from, io_uring_recvmsg_name(o), o->namelen);
+	memcpy(&a.from, io_uring_recvmsg_name(o), o->namelen);
 	p = io_uring_recvmsg_payload(o, &op->msg);
 	len = io_uring_recvmsg_payload_length(o, res, &op->msg);
-	seg = merged_datagram_len(o, &op->msg, len);
+	seg = read_control(o, &op->msg, &a);
 	do {
-		size_t n = len < seg ? len : seg;
+		size_t n = seg && seg < len ? seg : len;
 
-		u->ops->rx(u->ctx, (struct sockaddr *)&from, p, n);
+		u->ops->rx(u->ctx, &a, p, n);
 		p += n;
 		len -= n;
 	} while (len && op->op.owner);

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/container.h"
 #include "io/probe.h"
 #include "net/udp/udp_private.h"
 
@@ -57,6 +56,7 @@ static void count_sent(struct udp *u, const struct mmsghdr *m)
 /* Send the packets of a message one by one, since the path or device cannot segment. */
 static void send_singly(struct udp *u, const struct msghdr *m)
 {
+	const struct udp_control *control = m->msg_control;
 	bool bare = m->msg_iovlen == 1;
 
 	for (size_t i = 0; i < count_packets(m); i++) {
@@ -65,7 +65,9 @@ static void send_singly(struct udp *u, const struct msghdr *m)
 		struct msghdr one = {.msg_name = m->msg_name,
 				     .msg_namelen = m->msg_namelen,
 				     .msg_iov = bare ? &header : m->msg_iov + 2 * i,
-				     .msg_iovlen = bare ? 1 : 2};
+				     .msg_iovlen = bare ? 1 : 2,
+				     .msg_control = m->msg_control,
+				     .msg_controllen = control->source_len};
 		ssize_t n = sendmsg(u->fd, &one, MSG_NOSIGNAL);
 
 		u->count->tx_calls++;
@@ -90,6 +92,7 @@ static bool is_shared(const struct msghdr *m)
 static unsigned handle_refusal(struct udp *u, unsigned at, int err)
 {
 	const struct msghdr *m = &u->tx.msg[at].msg_hdr;
+	bool plain = m->msg_controllen == u->tx.control[at].source_len;
 
 	if (err == EINTR)
 		return 0;
@@ -99,7 +102,7 @@ static unsigned handle_refusal(struct udp *u, unsigned at, int err)
 			u->count->tx_dropped += count_packets(&u->tx.msg[i].msg_hdr);
 		return u->tx.nmsgs - at;
 	}
-	if (m->msg_controllen && (err == EIO || err == EINVAL || err == EMSGSIZE)) {
+	if (!plain && (err == EIO || err == EINVAL || err == EMSGSIZE)) {
 		if (err == EIO)
 			u->tx.gso = false;
 		else if (is_shared(m)) /* too long for the path: only fragments of it arrive */
@@ -107,6 +110,8 @@ static unsigned handle_refusal(struct udp *u, unsigned at, int err)
 		send_singly(u, m);
 		return 1;
 	}
+	if (err == EPERM)
+		u->ops->refused(u->ctx, m->msg_name);
 	u->count->tx_dropped += count_packets(m);
 	return 1;
 }
@@ -227,7 +232,25 @@ static void add_control(struct msghdr *m, int level, int type, const void *value
 
 static void add_segment_len(struct msghdr *m, const struct bundle *b)
 {
-	add_control(m, SOL_UDP, UDP_SEGMENT, &(uint16_t){(uint16_t)b->packet_len}, 2);
+	struct udp_control *control = m->msg_control;
+
+	if (!control->segmented)
+		add_control(m, SOL_UDP, UDP_SEGMENT, &(uint16_t){(uint16_t)b->packet_len}, 2);
+	control->segmented = true;
+}
+
+/* A peer takes answers only from the address that it has asked. */
+static void add_source(const struct udp *u, struct msghdr *m, const struct peer *to)
+{
+	struct in_pktinfo v4 = {.ipi_spec_dst.s_addr = to->link.local.s6_addr32[3]};
+	struct in6_pktinfo v6 = {.ipi6_addr = to->link.local, .ipi6_ifindex = to->key.scope};
+
+	if (IN6_IS_ADDR_UNSPECIFIED(&to->link.local))
+		return;
+	if (u->family == AF_INET)
+		add_control(m, IPPROTO_IP, IP_PKTINFO, &v4, sizeof(v4));
+	else
+		add_control(m, IPPROTO_IPV6, IPV6_PKTINFO, &v6, sizeof(v6));
 }
 
 /* Queue packets [at, at + n) of a bundle to one peer. */
@@ -247,6 +270,10 @@ static void queue_packets(struct udp *u, const struct peer *to, const struct bun
 		.msg_iovlen = n * b->step,
 	};
 	m->msg_control = &tx->control[tx->nmsgs];
+	if (tx->names_source)
+		add_source(u, m, to);
+	tx->control[tx->nmsgs].source_len = (uint8_t)m->msg_controllen;
+	tx->control[tx->nmsgs].segmented = false;
 	/*
 	 * A single packet for several replicas is sent as a GSO send of one: then the kernel keeps
 	 * the data apart from the headers, and copies share it.
@@ -255,8 +282,6 @@ static void queue_packets(struct udp *u, const struct peer *to, const struct bun
 		add_segment_len(m, b);
 	if (b->slots && tx->mark)
 		add_control(m, SOL_SOCKET, SO_MARK, &tx->mark, sizeof(tx->mark));
-	if (!m->msg_controllen)
-		m->msg_control = NULL;
 	tx->nmsgs++;
 }
 
@@ -297,10 +322,7 @@ static bool append_to_last(struct udp_tx *tx, const struct peer *const *to, unsi
 	for (unsigned i = first; i < tx->nmsgs; i++) {
 		struct msghdr *m = &tx->msg[i].msg_hdr;
 
-		if (!m->msg_control) {
-			m->msg_control = &tx->control[i];
-			add_segment_len(m, b);
-		}
+		add_segment_len(m, b);
 		m->msg_iovlen += b->n * b->step;
 	}
 	return true;
@@ -348,7 +370,6 @@ static void queue_read(struct udp *u, const struct peer *to, const struct bundle
 		XBD_ASSERT(tx->used + READS_BYTES <= UDP_ARENA);
 		all->iov_base = memcpy(tx->arena + tx->used, all->iov_base, all->iov_len);
 		tx->used += READS_BYTES;
-		m->msg_control = &tx->control[container_of(m, struct mmsghdr, msg_hdr) - tx->msg];
 		add_segment_len(m, b);
 	}
 	memcpy((uint8_t *)all->iov_base + all->iov_len, own->iov_base, own->iov_len);

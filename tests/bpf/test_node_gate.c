@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Whose packets xdp_node steers: the maps `sources` and `flows`. Argument: the golden packets. */
+#include "kern/parse.h"
+#include "net/af_xdp/gate.h"
+#include "node_seeds.h"
+
+#define START 1000000000ull
+
+static struct node_maps maps;
+
+static void allow(const char *text)
+{
+	struct nets nets;
+
+	reset();
+	node_set_turned(START);
+	assert_int_equal(node_maps_of_object(&maps, node_gate()), 0);
+	assert_int_equal(nets_parse(text, &nets, NULL, 0), 0);
+	assert_int_equal(gate_set_sources(&maps, 0, &nets), 0);
+}
+
+/* Enters the flow of `frame`; NULL removes it. */
+static void set_flow(struct xbd_flow *flow)
+{
+	struct xbd_cursor c = {frame.b, frame.b + frame.len};
+	struct peer_key from = {0};
+	struct xbd_frame f;
+
+	assert_int_equal(xbd_parse(&c, &f), XBD_V_ACCEPTED);
+	memcpy(&from.addr, &f.src, sizeof(from.addr));
+	from.port = f.src_port;
+	if (flow)
+		flow->to = f.dst;
+	gate_set_flow(&maps, 0, &from, flow);
+}
+
+static void a_flow_is_steered_while_its_samples_reach_the_daemon(void **state)
+{
+	for (enum wrap how = 0; how < WRAP_END; how++) {
+		allow("");
+		wrap_seed(how, "the longest read");
+		expect(XBD_V_FIREWALL);
+		set_flow(&(struct xbd_flow){.admitted_ns = START});
+		expect(XBD_V_STEERED);
+		for (unsigned i = 1; i <= XBD_FLOW_SAMPLES; i++) {
+			node_set_turned(START + (uint64_t)i * XBD_FLOW_RENEW_NS);
+			expect(XBD_V_FIREWALL);
+			expect(i < XBD_FLOW_SAMPLES ? XBD_V_STEERED : XBD_V_FIREWALL);
+		}
+		set_flow(&(struct xbd_flow){.admitted_ns = 100 * START});
+		expect(XBD_V_STEERED);
+		frame.b[wrap_head(how) - 7] ^= 1; /* another source port */
+		expect(XBD_V_FIREWALL);
+		frame.b[wrap_head(how) - 7] ^= 1;
+		set_flow(NULL);
+	}
+}
+
+static void expect_sources(const char *text, int ip4, int ip6)
+{
+	allow(text);
+	wrap_seed(WRAP_IP4, "the longest read");
+	expect(ip4);
+	wrap_seed(WRAP_IP6, "the longest read");
+	expect(ip6);
+}
+
+static void sources_that_are_not_allowed_are_dropped(void **state)
+{
+	expect_sources("10.77.0.0/30, fd77::/64", XBD_V_FIREWALL, XBD_V_FIREWALL);
+	expect_sources("10.77.0.2/31, fd77::2", XBD_V_SOURCE, XBD_V_SOURCE);
+	expect_sources("10.77.0.1", XBD_V_FIREWALL, XBD_V_SOURCE);
+	expect_sources("0.0.0.0/0", XBD_V_FIREWALL, XBD_V_SOURCE);
+	expect_sources("::/0", XBD_V_SOURCE, XBD_V_FIREWALL);
+	wrap_seed(WRAP_IP4, "the question whether a daemon runs");
+	expect(XBD_V_SOURCE);
+}
+
+static void an_older_daemon_is_not_gated_by_what_a_newer_one_left(void **state)
+{
+	expect_sources("192.0.2.1", XBD_V_SOURCE, XBD_V_SOURCE);
+	node_configure(XBD_SIDE_STORE, XBD_LEN_ANY);
+	expect(XBD_V_STEERED);
+}
+
+static void the_answer_for_a_hung_daemon_goes_to_the_next_hop(void **state)
+{
+	struct xbd_flow flow = {.admitted_ns = START, .next_hop = {2, 0, 0, 0, 0, 9}, .routed = 1};
+	static struct frame out;
+	int action;
+
+	allow("");
+	wrap_seed(WRAP_IP4, "the question whether a daemon runs");
+	set_flow(&flow);
+	assert_int_equal(node_run_out(&frame, &action, &out), XBD_V_PONG);
+	assert_memory_equal(out.b, flow.next_hop, sizeof(flow.next_hop));
+	flow.routed = 0;
+	set_flow(&flow);
+	expect(XBD_V_STEERED);
+	set_flow(NULL);
+}
+
+int main(int argc, char **argv)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_flow_is_steered_while_its_samples_reach_the_daemon),
+		cmocka_unit_test(sources_that_are_not_allowed_are_dropped),
+		cmocka_unit_test(an_older_daemon_is_not_gated_by_what_a_newer_one_left),
+		cmocka_unit_test(the_answer_for_a_hung_daemon_goes_to_the_next_hop),
+	};
+
+	node_maps_init(&maps);
+	return RUN_NODE_TESTS("xdp-node-gate", tests, argc, argv);
+}

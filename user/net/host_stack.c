@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "net/host_stack.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/container.h"
+#include "net/netlink/route.h"
+
+#define ROUTE_NS    1000000000ull /* between lookups: changes of neighbours are not watched */
+#define DOUBTFUL_NS 50000000ull	  /* ... while the route is in doubt */
+#define ADMIT_NS    50000000ull	  /* between updates of a flow's entry */
+#define REFUSED_NS  2000000000ull
+/* IPv6, UDP, our header and a seal. */
+#define OVERHEAD (40u + 8u + sizeof(struct xbd_hdr) + sizeof(struct xbd_seal))
+
+static void on_network_change(struct netlink_watcher *w, unsigned what)
+{
+	struct net *n = container_of(w, struct net, route_watcher);
+
+	for (uint32_t i = 0; i < n->peers.count; i++)
+		n->peers.peer[i].flow.looked_up_ns = 0;
+}
+
+void host_stack_open(struct net *n)
+{
+	udp_report_arrival(n->udp);
+	/* without notices, changes are found by the next lookup */
+	if (n->route_watch || netlink_watch_open(&n->route_watch, n->l))
+		return;
+	n->route_watcher.fn = on_network_change;
+	netlink_watch_add(n->route_watch, &n->route_watcher);
+}
+
+void host_stack_close(struct net *n)
+{
+	if (!n->route_watch)
+		return;
+	netlink_watch_remove(n->route_watch, &n->route_watcher);
+	netlink_watch_close(n->route_watch);
+}
+
+static void follow_route(struct net *n, struct peer *p)
+{
+	struct peer_flow *f = &p->flow;
+	struct peer_key from;
+	struct route route;
+	int err;
+
+	if (f->looked_up_ns &&
+	    loop_now(n->l) - f->looked_up_ns < (f->doubtful ? DOUBTFUL_NS : ROUTE_NS))
+		return;
+	from = (struct peer_key){.addr = p->link.local, .port = n->port};
+	err = route_find(&route, &from, &p->key);
+	f->looked_up_ns = loop_now(n->l);
+	f->doubtful = err == -EAGAIN;
+	f->routed = !err && route.ifindex == f->ifindex;
+	f->mtu = route.mtu;
+	memcpy(f->next_hop, route.next_hop, sizeof(f->next_hop));
+}
+
+void host_stack_received(struct net *n, struct peer *p, const struct udp_arrival *a)
+{
+	struct xbd_flow flow = {.admitted_ns = loop_now(n->l)};
+	struct peer_flow *f = &p->flow;
+
+	if (a->ifindex != f->ifindex || !IN6_ARE_ADDR_EQUAL(&a->to, &p->link.local)) {
+		f->routed = false;
+		f->doubtful = true;
+	}
+	f->ifindex = a->ifindex;
+	p->link.local = a->to;
+	p->link.known = false; /* answers go the way that the last request came */
+	if (!n->uses_xdp || loop_now(n->l) - f->admitted_ns < ADMIT_NS)
+		return;
+	follow_route(n, p);
+	memcpy(flow.to.b, &a->to, sizeof(flow.to.b));
+	memcpy(flow.next_hop, f->next_hop, sizeof(flow.next_hop));
+	flow.routed = f->routed;
+	xdp_ports_set_flow(n->xdp, &p->key, &flow);
+	f->admitted_ns = flow.admitted_ns;
+	f->socket_next = true;
+}
+
+void host_stack_bypassed(struct peer *p, const struct peer_link *link)
+{
+	/* the peer or a router may have another NIC now */
+	p->flow.doubtful |= memcmp(p->link.mac, link->mac, sizeof(link->mac)) != 0;
+	p->link = *link;
+}
+
+/* Connection tracking may have lost the flow: its next packet goes through the stack. */
+void host_stack_refused(struct net *n, struct peer *p)
+{
+	p->flow.socket_until_ns = loop_now(n->l) + REFUSED_NS;
+	if (p->flow.admitted_ns)
+		xdp_ports_set_flow(n->xdp, &p->key, NULL);
+	p->flow.admitted_ns = 0;
+}
+
+bool host_stack_may_bypass(struct net *n, struct peer *p, uint32_t body_len)
+{
+	struct peer_flow *f = &p->flow;
+	bool by_socket = f->socket_next || loop_now(n->l) < f->socket_until_ns;
+
+	f->socket_next = false;
+	if (by_socket || !p->link.known)
+		return false;
+	follow_route(n, p);
+	return f->routed && (!f->mtu || body_len + OVERHEAD <= f->mtu);
+}

@@ -59,6 +59,8 @@ system_tests = [
     ['memory_stays_flat_without_a_replica', 'memory_stays_flat_without_a_replica', []],
     ['xdp_carries_the_data', 'xdp_carries_the_data', []],
     ['stores_of_a_machine_share_the_xdp_program', 'stores_of_a_machine_share_the_xdp_program', []],
+    ['a_node_serves_only_allowed_sources', 'a_node_serves_only_allowed_sources', []],
+    ['broken_offloads_are_done_without', 'broken_offloads_are_done_without', []],
     ['udp_works_without_bpf', 'udp_works_without_bpf', []],
     ['unloaded_programs_cost_only_speed', 'unloaded_programs_cost_only_speed', []],
     ['programs_of_others_are_left_alone', 'programs_of_others_are_left_alone', []],

@@ -64,11 +64,21 @@ static json_t *levels_json(const struct net_info *info)
 	return list;
 }
 
+static json_t *broken_offloads_json(const struct net_info *info)
+{
+	json_t *list = json_array();
+
+	for (unsigned way = 0; way < OFFLOAD_WAYS; way++)
+		if (info->offload_why[way][0])
+			json_array_append_new(list, json_string(info->offload_why[way]));
+	return list;
+}
+
 json_t *admin_json_net_info(const struct net_info *info)
 {
 	return json_pack(
 		"{s:s, s:s, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:b, s:s, s:b, s:s, s:b, s:s, "
-		"s:o, s:o, s:I, s:s, s:I, s:s, s:I}",
+		"s:o, s:o, s:I, s:s, s:I, s:s, s:I, s:o}",
 		"mode", info->level_text ? info->level_text : "", "why", info->why, "interface",
 		info->interface, "mtu", (json_int_t)info->mtu, "frag_len",
 		(json_int_t)info->frag_len, "queues", (json_int_t)info->queues, "dispatcher",
@@ -78,7 +88,8 @@ json_t *admin_json_net_info(const struct net_info *info)
 		info->fanout_why, "rungs", levels_json(info), "keys", admin_json_keys(info),
 		"unauthentic", (json_int_t)info->unauthentic, "address_why", info->address_why,
 		"other_queue", (json_int_t)info->other_queue, "steering", info->steering,
-		"not_allowed", (json_int_t)info->not_allowed);
+		"not_allowed", (json_int_t)info->not_allowed, "broken_offloads",
+		broken_offloads_json(info));
 }
 
 static json_t *verdicts_json(const uint64_t *count)

@@ -119,6 +119,14 @@ static void log_fanout(void *ctx, uint32_t peer, bool arrives)
 			c->node[node].name);
 }
 
+static void log_offload(void *ctx, const char *why, bool delivers)
+{
+	if (delivers)
+		client_info(ctx, NET_OFFLOAD_BACK, why);
+	else
+		client_warn(ctx, NET_OFFLOAD_OFF, why);
+}
+
 static void log_own_address(void *ctx, bool there)
 {
 	const struct client *c = ctx;
@@ -139,5 +147,6 @@ const struct net_ops client_net_ops = {
 	.host_alive = handle_idle,
 	.pmtu_changed = handle_path,
 	.fanout_changed = log_fanout,
+	.offload_changed = log_offload,
 	.address_changed = log_own_address,
 };

@@ -170,6 +170,21 @@ static void print_firewall(const json_t *net)
 		       "sources", daemon_number(net, "not_allowed"), "");
 }
 
+static void print_broken_offloads(const json_t *net)
+{
+	const json_t *why;
+	size_t i;
+
+	json_array_foreach(json_object_get(net, "broken_offloads"), i, why)
+	{
+		printf("  %-16s  not used: %s\n"
+		       "  %-16s  -> this only costs CPU time; update the driver or firmware of the "
+		       "sender's NIC, or let its kernel segment (\"ethtool -K IF "
+		       "tx-udp-segmentation off\")\n",
+		       "offload", json_string_value(why), "");
+	}
+}
+
 /* Nodes that an export cannot reach because of their keys. */
 static void print_strangers(const json_t *answer)
 {
@@ -278,6 +293,7 @@ int cmd_doctor(struct cli *c)
 			       rungs ? "" : ": ", rungs ? "" : daemon_text(d, "error"));
 			print_rungs(rungs);
 			print_steering(net);
+			print_broken_offloads(net);
 			print_firewall(net);
 			print_keys(net);
 			print_strangers(json_object_get(d, "answer"));
@@ -285,10 +301,11 @@ int cmd_doctor(struct cli *c)
 			print_relay(json_object_get(d, "answer"));
 		}
 		json_array_append_new(
-			out, json_pack("{s:s, s:s, s:s, s:O?, s:O?, s:O?}", "kind",
+			out, json_pack("{s:s, s:s, s:s, s:O?, s:O?, s:O?, s:O?}", "kind",
 				       daemon_text(d, "kind"), "name", daemon_text(d, "name"),
-				       "firewall", firewall_text(net), "rungs", rungs, "keys",
-				       json_object_get(net, "keys"), "nodes",
+				       "firewall", firewall_text(net), "broken_offloads",
+				       json_object_get(net, "broken_offloads"), "rungs", rungs,
+				       "keys", json_object_get(net, "keys"), "nodes",
 				       json_object_get(json_object_get(d, "answer"), "nodes")));
 	}
 	if (!json_array_size(daemons) && !c->line.json)

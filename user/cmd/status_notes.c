@@ -47,6 +47,17 @@ static void print_paths(const json_t *d, bool *first)
 	}
 }
 
+static void print_broken_offloads(const json_t *d, const json_t *net, bool *first)
+{
+	const json_t *why;
+	size_t i;
+
+	json_array_foreach(json_object_get(net, "broken_offloads"), i, why)
+	{
+		print_note(d, "an offload is not used", json_string_value(why), first);
+	}
+}
+
 /* Why a daemon's packets do not take a better way: not a fault, but worth knowing. */
 void status_print_notes(const json_t *daemons)
 {
@@ -70,6 +81,7 @@ void status_print_notes(const json_t *daemons)
 			   daemon_true(net, "fan_out") ? "a packet of their own for some replicas"
 						       : "a copy of each write per replica",
 			   daemon_text(net, "fan_out_why"), &first);
+		print_broken_offloads(d, net, &first);
 		print_paths(d, &first);
 	}
 }

@@ -101,10 +101,8 @@ void host_stack_refused(struct net *n, struct peer *p)
 bool host_stack_may_bypass(struct net *n, struct peer *p, uint32_t body_len)
 {
 	struct peer_flow *f = &p->flow;
-	bool by_socket = f->socket_next || loop_now(n->l) < f->socket_until_ns;
 
-	f->socket_next = false;
-	if (by_socket || !p->link.known)
+	if (!p->link.known || f->socket_next || loop_now(n->l) < f->socket_until_ns)
 		return false;
 	follow_route(n, p);
 	return f->routed && (!f->mtu || body_len + OVERHEAD <= f->mtu);

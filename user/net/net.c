@@ -21,6 +21,7 @@
 #include "net/peer/frag_len.h"
 #include "net/ping.h"
 #include "net/pmtu.h"
+#include "net/probe.h"
 #include "net/send.h"
 #include "net/signing.h"
 #include "proto/relay.h"
@@ -223,6 +224,7 @@ static void info_from_xdp(struct net_info *i, const struct xdp_info *x)
 static void free_net(struct net *n)
 {
 	pmtu_close(n);
+	probe_close(n);
 	own_address_close(n);
 	host_stack_close(n);
 	port_unreachable_close(n->port_unreachable);
@@ -373,6 +375,8 @@ void net_peer_forget_neighbour(const struct net *n, uint32_t peer)
 void net_send(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s)
 {
 	if (n->side == XBD_SIDE_CLIENT) {
+		for (unsigned i = 0; i < count; i++)
+			probe_note_sent(n, peers[i], s->type);
 		pmtu_send(n, peers, count, s);
 		return;
 	}
@@ -422,6 +426,7 @@ void net_get_info(const struct net *n, struct net_info *out)
 	relay_info(n, out);
 	signing_info(n, out);
 	pmtu_info(n, out);
+	probe_info(n, out);
 	net_get_counters(n, &count);
 	out->other_queue = count.verdict[XBD_V_OTHER_QUEUE];
 	out->not_allowed = count.verdict[XBD_V_SOURCE];

@@ -13,6 +13,7 @@
  *	forward.c	forwards relayed writes to other nodes
  *	host_stack.c	makes AF_XDP obey the host's firewall and routes
  *	pmtu.c		finds out how long packets to and from each node may be
+ *	probe.c		finds offloads of NICs that do not deliver
  *	signing.c	chooses the key that signs a message
  *	ping.c		asks whether a node's daemon runs, and answers that question
  *	peer/		addresses and what is known of them
@@ -38,6 +39,7 @@
 #include "config/nets.h"
 #include "core/codec.h"
 #include "io/loop.h"
+#include "net/peer/offload_check.h"
 #include "proto/maps.h"
 
 struct net;
@@ -116,8 +118,17 @@ struct net_ops {
 	void (*fanout_changed)(void *ctx, uint32_t peer, bool arrives);
 	/* Side CLIENT, may be NULL: this host has lost the address of `listen`, or has it again. */
 	void (*address_changed)(void *ctx, bool there);
+	/*
+	 * An offload is not used any more, for the reason in `why`, or is used again. May be NULL;
+	 * on side CLIENT, offloads are then not checked.
+	 */
+	void (*offload_changed)(void *ctx, const char *why, bool delivers);
 };
-#define NET_NO_DAEMON UINT64_MAX
+#define NET_OFFLOAD_WHY 192
+/* Log lines for it, with `why`. */
+#define NET_OFFLOAD_OFF	 "%s: continuing without that offload"
+#define NET_OFFLOAD_BACK "an offload is used again; the fault was: %s"
+#define NET_NO_DAEMON	 UINT64_MAX
 
 /* A key that is accepted. */
 struct net_key {
@@ -151,6 +162,7 @@ struct net_info {
 	char address_why[160]; /* side CLIENT: why nothing can be sent though the network works */
 	bool relays;	       /* side STORE: it has been the head of a relay ... */
 	char relay_why[256];   /* ... and why the kernel does not forward for it; "" = it does */
+	char offload_why[OFFLOAD_WAYS][NET_OFFLOAD_WHY]; /* why it is not used; "" = it is */
 	struct net_key key[XBD_KEYS];
 	uint64_t not_allowed; /* packets refused for their source address */
 	uint64_t unauthentic; /* packets refused for their key or tag */

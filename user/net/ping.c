@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "net/ping.h"
 
+#include "net/probe.h"
 #include "net/pmtu.h"
 #include "net/send.h"
 #include "net/signing.h"
@@ -37,6 +38,7 @@ void net_ping(struct net *n, uint32_t peer)
 		return;
 	s.stamp = n->peers.peer[peer].pinged = loop_now(n->l) & XBD_STAMP_MASK;
 	send_message(n, &peer, 1, &s);
+	probe_note_sent(n, peer, s.type);
 }
 
 /* The answer says that the event loop runs. It is as long as the PING, so that the sender learns
@@ -65,12 +67,14 @@ bool ping_take_message(struct net *n, const struct xbd_msg *m)
 	struct peer *p = &n->peers.peer[m->from];
 	bool asked;
 
+	if (m->h.type != XBD_T_PING && m->h.type != XBD_T_PONG)
+		return false;
+	if (probe_take_message(n, m))
+		return true;
 	if (m->h.type == XBD_T_PING) {
 		answer_ping(n, m);
 		return true;
 	}
-	if (m->h.type != XBD_T_PONG)
-		return false;
 	asked = pmtu_take_answer(n, m);
 	if (!m->h.len && p->pinged && p->pinged == (m->h.stamp & XBD_STAMP_MASK)) {
 		p->pinged = 0;

@@ -62,6 +62,10 @@ struct net {
 	struct frag_rule frag;
 	struct loop_timer pmtu_timer; /* fn NULL: nobody tries what gets through */
 
+	/* probe.h */
+	struct loop_timer probe_timer;	       /* fn NULL: never set */
+	uint64_t avoid_until_ns[OFFLOAD_WAYS]; /* side STORE */
+
 	struct peers peers;
 	uint32_t last;	/* handle of the last packet's sender, PEER_NONE = none */
 	bool delivered; /* packets were handed over since the last rx_end */

@@ -15,17 +15,23 @@
 XBD_PROBE_DEFINE(net_send);
 
 /*
- * True = the message leaves by AF_XDP. The peer's own packets must come that way. Data leaves so
- * only without copies. Else it goes by the UDP socket, where all data of a turn for one peer is one
- * large send (GSO): on veth that takes as long as AF_XDP in copy mode for 2 packets, and a sixth of
- * that for 128.
+ * Data leaves by AF_XDP only without copies. Else it goes by the UDP socket, where all data of a
+ * turn for one peer is one large send (GSO): on veth that takes as long as AF_XDP in copy mode for
+ * 2 packets, and a sixth of that for 128. Probes of a length go the way that data does.
  */
-static bool send_by_xdp(struct net *n, struct peer *to, const struct xbd_send *s)
+static bool suits_xdp(const struct net *n, const struct xbd_send *s)
+{
+	bool is_long = s->crc || (s->type == XBD_T_PONG && s->body_len);
+
+	return (n->zerocopy || !is_long) && !n->info.offload_why[OFFLOAD_AF_XDP_BACK][0];
+}
+
+bool send_by_xdp(struct net *n, struct peer *to, const struct xbd_send *s)
 {
 	const struct peer *one = to;
 	uint32_t frag_len;
 
-	if (!n->uses_xdp || (s->crc && !n->zerocopy))
+	if (!n->uses_xdp)
 		return false;
 	frag_len = frag_len_for(&n->frag, &one, 1);
 	return host_stack_may_bypass(n, to, s->crc ? frag_len : s->body_len) &&
@@ -48,12 +54,17 @@ static void send_to_some(struct net *n, const uint32_t *all, unsigned count,
 	memcpy(peers, all, count * sizeof(*peers));
 	count = offload_send(n, peers, count, &own);
 	for (unsigned i = 0; i < count; i++) {
+		struct peer *p;
+
 		if (peers[i] >= PEERS_MAX || !n->peers.peer[peers[i]].used) {
 			n->count.tx_dropped++;
 			continue;
 		}
-		to[left] = &n->peers.peer[peers[i]];
-		left += !send_by_xdp(n, &n->peers.peer[peers[i]], &own);
+		p = &n->peers.peer[peers[i]];
+		if (suits_xdp(n, s) && send_by_xdp(n, p, &own))
+			continue;
+		p->flow.socket_next = false;
+		to[left++] = p;
 	}
 	if (left)
 		udp_send(n->udp, to, s->relayed && s->commit ? 1 : left, &own, &n->kr,

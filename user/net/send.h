@@ -7,5 +7,7 @@
 
 /* As net_send(), signed with the key n->kr.use. */
 void send_message(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s);
+/* False = the message cannot leave by AF_XDP now. The peer's own packets must come that way. */
+bool send_by_xdp(struct net *n, struct peer *to, const struct xbd_send *s);
 
 #endif

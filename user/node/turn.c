@@ -47,7 +47,16 @@ static void handle_net_change(void *ctx)
 	node_log_net(ctx);
 }
 
-const struct net_ops node_net_ops = {.rx = receive_message, .level_changed = handle_net_change};
+static void log_offload(void *ctx, const char *why, bool delivers)
+{
+	if (delivers)
+		log_info(NET_OFFLOAD_BACK, why);
+	else
+		log_warn(NET_OFFLOAD_OFF, why);
+}
+
+const struct net_ops node_net_ops = {
+	.rx = receive_message, .level_changed = handle_net_change, .offload_changed = log_offload};
 
 static void send_message(void *ctx, uint32_t to, const struct xbd_send *s)
 {

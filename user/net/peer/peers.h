@@ -13,6 +13,7 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
+#include "net/peer/offload_check.h"
 #include "net/peer/pmtu_search.h"
 #include "proto/maps.h"
 
@@ -63,6 +64,7 @@ struct peer {
 	uint32_t mtu;	   /* of the route there ... */
 	uint64_t mtu_at;   /* ... at this time; 0: nobody tries which lengths get through */
 	struct pmtu_search pmtu;
+	struct offload_check offloads;
 	uint8_t asks_with; /* id of the key of its last packet */
 	uint64_t seen_ns;  /* when its last packet came, or the address was asked for */
 	uint64_t pinged;   /* stamp of the PING that was not answered yet; 0 = none */

@@ -65,6 +65,13 @@ void udp_forward(struct udp *u, const struct peer *const *to, unsigned count,
 		 const struct xbd_msg *m, const struct xbd_keyring *kr);
 /* Bytes, with the kernel's overhead, that were sent and have not left the NIC. */
 uint64_t udp_backlog(const struct udp *u);
+/* Queue a one-packet message `count` times; segmented: in one send, even while that is avoided. */
+void udp_send_train(struct udp *u, const struct peer *to, const struct xbd_send *s,
+		    const struct xbd_keyring *kr, unsigned count, bool segmented);
+/* Send each packet by itself, or stop doing so. */
+void udp_avoid_segmentation(struct udp *u, bool avoid);
+/* The kernel has refused to segment, so each packet is sent by itself. */
+bool udp_segmentation_refused(const struct udp *u);
 /* Packets for several replicas carry this mark from now on, for other programs on this host; 0 =
  * none. False = this process may not set marks. */
 bool udp_set_mark(struct udp *u, uint32_t mark);

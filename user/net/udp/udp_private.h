@@ -40,7 +40,7 @@ struct bundle {
 struct udp_tx {
 	unsigned nmsgs, nhdrs, niov;
 	size_t used; /* of the arena */
-	bool gso, shared_refused;
+	bool gso, gso_refused, shared_refused;
 	bool names_source;  /* see udp_report_arrival() */
 	uint32_t mark;	    /* of packets for several replicas; 0 = none */
 	struct bundle last; /* queued */

@@ -103,10 +103,12 @@ static unsigned handle_refusal(struct udp *u, unsigned at, int err)
 		return u->tx.nmsgs - at;
 	}
 	if (!plain && (err == EIO || err == EINVAL || err == EMSGSIZE)) {
-		if (err == EIO)
+		if (err == EIO) {
 			u->tx.gso = false;
-		else if (is_shared(m)) /* too long for the path: only fragments of it arrive */
+			u->tx.gso_refused = true;
+		} else if (is_shared(m)) { /* too long for the path: only fragments of it arrive */
 			u->tx.shared_refused = true;
+		}
 		send_singly(u, m);
 		return 1;
 	}
@@ -432,6 +434,34 @@ void udp_forward(struct udp *u, const struct peer *const *to, unsigned count,
 	u->count->copied_bytes += m->body_len;
 	u->count->data_bytes += (uint64_t)count * m->body_len;
 	queue_bundle(u, to, count, &b);
+}
+
+void udp_send_train(struct udp *u, const struct peer *to, const struct xbd_send *s,
+		    const struct xbd_keyring *kr, unsigned count, bool segmented)
+{
+	struct udp_tx *tx = &u->tx;
+	unsigned per = segmented ? count : 1;
+	struct bundle b;
+
+	XBD_ASSERT(count && count <= OFFLOAD_TRAIN && !s->crc);
+	if (tx->nhdrs + count > UDP_HDRS || tx->used + max_arena_bytes(s, kr) > UDP_ARENA)
+		udp_flush(u);
+	b = encode_message(u, s, kr, XBD_FRAG_MIN);
+	for (unsigned i = 1; i < count && b.n == i; i++)
+		b.n += encode_message(u, s, kr, XBD_FRAG_MIN).n;
+	tx->last = b;
+	for (unsigned at = 0; at + per <= b.n; at += per)
+		queue_packets(u, to, &b, at, per);
+}
+
+void udp_avoid_segmentation(struct udp *u, bool avoid)
+{
+	u->tx.gso = !avoid && !u->tx.gso_refused;
+}
+
+bool udp_segmentation_refused(const struct udp *u)
+{
+	return u->tx.gso_refused;
 }
 
 bool udp_set_mark(struct udp *u, uint32_t mark)

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "net/probe.h"
+
+#include <stdio.h>
+
+#include "base/container.h"
+#include "net/send.h"
+#include "net/signing.h"
+
+/* A node uses an offload again when nobody has reported it for that long. */
+#define AVOID_NS 30000000000ull
+
+static const uint8_t fill[XBD_FRAG_MAX];
+
+static void describe(const struct net *n, uint8_t way, const struct peer_key *key, char *text)
+{
+	const char *offload = way == OFFLOAD_AF_XDP_BACK ? "AF_XDP" : "UDP segmentation offload";
+	bool ours = (way == OFFLOAD_SEGMENT_OUT) == (n->side == XBD_SIDE_CLIENT);
+	struct sockaddr_storage sa;
+	char peer[ADDRESS_TEXT];
+
+	peer_sockaddr(key, &sa);
+	address_text(peer, &sa);
+	snprintf(text, NET_OFFLOAD_WHY, "what %s sends by %s does not reach %s",
+		 ours ? "this host" : peer, offload, ours ? peer : "this host");
+}
+
+/* blamed_by: a peer that the offload does not deliver to or from; NULL = there is none. */
+static void set_broken(struct net *n, uint8_t way, const struct peer_key *blamed_by)
+{
+	char *why = n->info.offload_why[way];
+	bool ours =
+		way == (n->side == XBD_SIDE_CLIENT ? OFFLOAD_SEGMENT_OUT : OFFLOAD_SEGMENT_BACK);
+
+	if (!blamed_by == !why[0])
+		return;
+	if (blamed_by)
+		describe(n, way, blamed_by, why);
+	if (n->ops->offload_changed)
+		n->ops->offload_changed(n->ctx, why, !blamed_by);
+	if (!blamed_by)
+		why[0] = 0;
+	if (ours)
+		udp_avoid_segmentation(n->udp, blamed_by);
+}
+
+/* ---- exporting host ---- */
+
+static void send_train(struct net *n, const struct peer *p, uint8_t way)
+{
+	struct xbd_send s = {
+		.type = XBD_T_PING,
+		.sender = XBD_SLOT_NONE,
+		.ver = way + 1u,
+		.block = p->offloads.broken,
+		.stamp = loop_now(n->l) & XBD_STAMP_MASK,
+		.body = fill,
+		.body_len = frag_len_for(&n->frag, &p, 1),
+		.body_stays = true,
+	};
+
+	udp_send_train(n->udp, p, &s, &n->kr, way <= OFFLOAD_SEGMENT_OUT ? OFFLOAD_TRAIN : 1,
+		       way == OFFLOAD_SEGMENT_OUT);
+}
+
+static void on_timer(struct loop_timer *t)
+{
+	struct net *n = container_of(t, struct net, probe_timer);
+	const struct peer_key *blamed_by[OFFLOAD_WAYS] = {0};
+	uint64_t next = UINT64_MAX;
+
+	for (uint32_t i = 1; i < n->peers.count; i++) {
+		struct peer *p = &n->peers.peer[i];
+		uint8_t ways;
+
+		if (!p->added)
+			continue;
+		ways = offload_check_next(&p->offloads, loop_now(n->l));
+		/* the control goes last, where a full queue is most likely to drop it */
+		for (uint8_t way = OFFLOAD_WAYS; way-- > 0;) {
+			if (ways >> way & 1)
+				send_train(n, p, way);
+			if (p->offloads.broken >> way & 1)
+				blamed_by[way] = &p->key;
+		}
+		if (p->offloads.at && p->offloads.at < next)
+			next = p->offloads.at;
+	}
+	for (uint8_t way = 0; way < OFFLOAD_WAYS; way++)
+		set_broken(n, way, blamed_by[way]);
+	if (next != UINT64_MAX)
+		loop_timer_set(n->l, t, next);
+}
+
+void probe_note_sent(struct net *n, uint32_t peer, uint8_t type)
+{
+	struct peer *p;
+
+	if (type != XBD_T_WRITE && type != XBD_T_READ && type != XBD_T_REPAIR &&
+	    type != XBD_T_LIST && type != XBD_T_PING)
+		return;
+	if (peer >= PEERS_MAX || !n->ops->offload_changed)
+		return;
+	p = &n->peers.peer[peer];
+	if (p->pmtu.kind == PMTU_UNSUPPORTED) /* it drops PINGs with a body */
+		return;
+	offload_check_want(&p->offloads, loop_now(n->l));
+	if (p->offloads.at != loop_now(n->l))
+		return;
+	n->probe_timer.fn = on_timer;
+	loop_timer_set(n->l, &n->probe_timer, p->offloads.at);
+}
+
+void probe_close(struct net *n)
+{
+	if (n->probe_timer.fn)
+		loop_timer_cancel(n->l, &n->probe_timer);
+}
+
+/* Older nodes answer each PING once, without any offload and with `block` 0. */
+static void take_answer(struct net *n, const struct xbd_msg *m, uint8_t way)
+{
+	struct offload_check *c = &n->peers.peer[m->from].offloads;
+
+	if (!((m->h.stamp ^ c->sent_ns) & XBD_STAMP_MASK))
+		offload_check_take_answer(c, loop_now(n->l), way,
+					  way <= OFFLOAD_SEGMENT_OUT || m->h.block);
+}
+
+/* ---- node ---- */
+
+static void follow_reports(struct net *n, const struct xbd_msg *m)
+{
+	for (uint8_t way = OFFLOAD_SEGMENT_BACK; way < OFFLOAD_WAYS; way++) {
+		if (m->h.ver && m->h.block >> way & 1) {
+			n->avoid_until_ns[way] = loop_now(n->l) + AVOID_NS;
+			set_broken(n, way, &n->peers.peer[m->from].key);
+		} else if (loop_now(n->l) >= n->avoid_until_ns[way]) {
+			set_broken(n, way, NULL);
+		}
+	}
+}
+
+static void answer_train(struct net *n, const struct xbd_msg *m, uint8_t way)
+{
+	struct peer *p = &n->peers.peer[m->from];
+	struct xbd_send pong = {
+		.type = XBD_T_PONG,
+		.sender = XBD_SLOT_NONE,
+		.ver = m->h.ver,
+		.block = 1,
+		.commit = XBD_FRAG_MAX,
+		.stamp = m->h.stamp,
+		.body = fill,
+		.body_len = m->h.len,
+		.body_stays = true,
+	};
+	unsigned sent = 0;
+
+	signing_choose_key(n, m->from);
+	if (way == OFFLOAD_AF_XDP_BACK) {
+		while (sent < OFFLOAD_TRAIN && send_by_xdp(n, p, &pong))
+			sent++;
+		if (sent == OFFLOAD_TRAIN)
+			return;
+		pong.block = 0;
+	}
+	udp_send_train(n->udp, p, &pong, &n->kr, way == OFFLOAD_SEGMENT_BACK ? OFFLOAD_TRAIN : 1,
+		       way == OFFLOAD_SEGMENT_BACK);
+}
+
+bool probe_take_message(struct net *n, const struct xbd_msg *m)
+{
+	if (m->h.type == XBD_T_PING && m->h.len)
+		follow_reports(n, m);
+	if (!m->h.len || !m->h.ver || m->h.ver > OFFLOAD_WAYS)
+		return false;
+	if (m->h.type == XBD_T_PING)
+		answer_train(n, m, (uint8_t)(m->h.ver - 1));
+	else
+		take_answer(n, m, (uint8_t)(m->h.ver - 1));
+	return true;
+}
+
+void probe_info(const struct net *n, struct net_info *out)
+{
+	if (udp_segmentation_refused(n->udp))
+		snprintf(out->offload_why[OFFLOAD_NONE], NET_OFFLOAD_WHY,
+			 "the kernel refuses UDP segmentation offload on this host's route");
+}

@@ -209,8 +209,12 @@ static void client_rx(void *ctx, const struct xbd_msg *m)
 	} else if (m->h.type == XBD_T_ACK) {
 		c->acks++;
 	}
-	if (loop_now(&c->loop) < c->end_ns)
-		start_op(c, slot);
+	if (loop_now(&c->loop) >= c->end_ns)
+		return;
+	start_op(c, slot);
+	/* as with a real owner, one exchange has opened the flow before the load begins */
+	for (unsigned i = 1; i < OPS && c->acks + c->reads == 1 && !c->lost; i++)
+		start_op(c, i);
 }
 
 static void tick(struct loop_timer *t)
@@ -260,8 +264,7 @@ static int run_client(struct client *c, const struct run *r, struct net_counters
 	c->end_ns = c->last_ns + r->ms * 1000000ull;
 	c->tick.fn = tick;
 	loop_timer_set(&c->loop, &c->tick, c->last_ns + 10000000);
-	for (unsigned i = 0; i < OPS; i++)
-		start_op(c, i);
+	start_op(c, 0);
 	err = loop_run(&c->loop);
 	net_get_counters(c->net, count);
 	stop_store(c);

@@ -21,6 +21,7 @@ vm_tests = [
     ['full', 'stores_share_a_dispatcher', '6.1', 'none', []],
     ['full', 'a_daemon_with_few_rights_uses_xdp', '6.1', 'virtio', []],
     ['matrix', 'programs_of_others_share_the_interface', '6.1', 'virtio', []],
+    ['matrix', 'the_kernel_forwards_relayed_writes', '6.1', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio-zc', ['xdp-native-zerocopy']],
     ['matrix', 'xdp_carries_the_data', 'new', 'igb', []],

@@ -159,6 +159,8 @@ void relay_offload(struct net *n, const struct xbd_msg *m, const struct xbd_plac
 	if (!is_ready(r) || r->why[0] ||
 	    (r->recent[i].shard == m->h.shard && loop_now(n->l) < r->recent[i].renew_at))
 		return;
+	if (n->info.offload_why[OFFLOAD_SEGMENT_BACK][0]) /* the clone of a batch needs it, too */
+		return;
 	r->recent[i].shard = m->h.shard;
 	r->recent[i].renew_at = loop_now(n->l) + RENEW_NS;
 	set_route(n, m, place);

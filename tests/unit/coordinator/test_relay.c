@@ -52,6 +52,21 @@ static void writes_go_directly_while_the_link_has_room(void **state)
 	assert_int_equal(w->store[0].got[XBD_T_PEER], 0);
 }
 
+static void a_short_queue_counts_only_for_a_slow_writer(void **state)
+{
+	struct world *w = *state;
+
+	w->backlog = 3 * BLOCK;
+	for (unsigned i = 0; i < 20; i++) { /* on a fast NIC, not yet reported as sent */
+		world_do(w, CO_WRITE, 0, 8 * BLOCK, 1);
+		world_run(w, MS);
+	}
+	assert_int_equal(world_counters(w)->relayed, 0);
+	write_for(w, 20); /* behind the writes of other volumes */
+	write_for(w, 10);
+	assert_int_equal(w->direct, 0);
+}
+
 static void under_load_each_write_is_sent_once_and_heads_rotate(void **state)
 {
 	struct world *w = *state;
@@ -219,6 +234,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, world_teardown)
 		T(writes_go_directly_while_the_link_has_room),
+		T(a_short_queue_counts_only_for_a_slow_writer),
 		T(under_load_each_write_is_sent_once_and_heads_rotate),
 		T(relaying_ends_a_second_after_the_queue_is_gone),
 		T(the_setting_overrides_the_load),

@@ -29,6 +29,7 @@ struct co_relay {
 	uint64_t blocks;			   /* relayed so far: chooses the head */
 	uint64_t until;				   /* the link counts as loaded */
 	uint64_t sample_at;			   /* next look at its queue */
+	uint64_t sent;				   /* bytes of writes since the last one */
 	uint8_t queued;				   /* samples in a row that found one */
 };
 

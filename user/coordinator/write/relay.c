@@ -3,31 +3,38 @@
 
 #include "coordinator/state/effects.h"
 #include "coordinator/state/link.h"
+#include "coordinator/state/operation.h"
 #include "coordinator/write/relay_paths.h"
 #include "coordinator/write/relay_peers.h"
 #include "proto/relay.h"
 
 #define QUEUE_BYTES   (32u << 10)
+#define QUEUE_LEAST   (8u << 10)
 #define QUEUE_SAMPLES 3u
 #define SAMPLE_NS     (1 * NS_MS)
 #define HOLD_NS	      (1000 * NS_MS) /* relaying empties the queue that called for it */
 #define DETOUR_NS     (5 * NS_MS)
 
 /* Direct or relay? Direct saves a hop, and the heads' CPU time, as long as the link has room. */
-static bool is_link_loaded(struct co_shard *sh, uint8_t slot)
+static bool is_link_loaded(const struct co_op *op, uint8_t slot)
 {
+	const struct co_shard *sh = op->sh;
 	struct co *co = sh->co;
 	struct co_relay *r = &co->relay;
-	uint64_t bytes;
+	uint64_t bytes, enough;
 
 	if (co->cfg.relay != CO_RELAY_AUTO)
 		return co->cfg.relay == CO_RELAY_ON;
+	r->sent += co_op_bytes(op);
 	if (co->now < r->sample_at)
 		return co->now < r->until;
 	bytes = co->effects.backlog ? co->effects.backlog(co->ctx)
 				    : sh->replica[slot].flow.inflight_bytes;
+	/* One of many volumes has only its share of the queue: a sample's worth of its writes. */
+	enough = min_u64(max_u64(r->sent, QUEUE_LEAST), QUEUE_BYTES);
+	r->sent = 0;
 	r->sample_at = co->now + SAMPLE_NS;
-	r->queued = bytes < QUEUE_BYTES ? 0 : (uint8_t)min_u64(r->queued + 1, QUEUE_SAMPLES);
+	r->queued = bytes < enough ? 0 : (uint8_t)min_u64(r->queued + 1, QUEUE_SAMPLES);
 	if (r->queued == QUEUE_SAMPLES)
 		r->until = co->now + HOLD_NS;
 	return co->now < r->until;
@@ -131,7 +138,7 @@ uint8_t co_relay_send(struct co_op *op, uint8_t slots, uint32_t blocks, struct x
 	struct co_op_relay *plan = &op->write.relay;
 
 	if (op->kind == CO_WRITE && !op->write.touched && popcount8(slots) > 1 &&
-	    is_link_loaded(op->sh, (uint8_t)__builtin_ctz(slots)))
+	    is_link_loaded(op, (uint8_t)__builtin_ctz(slots)))
 		make_plan(op, slots);
 	if (!plan->slots)
 		return slots;

@@ -23,8 +23,10 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 
 	if (!d->replica || d->daemon.stopping)
 		return;
-	/* The process may have stalled in this iteration: its old time would backdate a lease. */
-	loop_update_clock(&d->daemon.loop);
+	/* The process may have stalled in this iteration: its old time would backdate a lease. The
+	 * later fragments of data, which are most packets, extend none. */
+	if (!m->h.frag)
+		loop_update_clock(&d->daemon.loop);
 	replica_receive(d->replica, node_now(d), m);
 }
 

@@ -1,0 +1,253 @@
+# SPDX-License-Identifier: BSD-2-Clause
+"""scripts/bench instructions: what a node and an exporting host execute per request, with real NIC drivers.
+
+Usage: scripts/bench instructions [--card LIST] [--side LIST] [--workload LIST] [--kernel NAME] [--json]   (needs root)
+
+  --card LIST       NICs, each in a VM of its own (default: virtio-zc,virtio,igb). The NIC decides the XDP mode:
+                    virtio-zc and igb have zero-copy, virtio copies, e1000e has generic XDP
+  --side LIST       what runs in the VM (default: node,export)
+                      node     a storage node, by UDP and by XDP; the exporting host and fio run outside
+                      export   xbd bench with libxbd, without and with BPF; three nodes run outside
+  --workload LIST   names of workloads (default: all)
+  --kernel NAME     see tests/vm/run --help (default: new; older ones lack zero-copy for these NICs)
+  --json            print JSON instead of a table
+
+The VM has one CPU and an MTU of 1500. QEMU counts all instructions that it executes, those of the kernel, the driver and
+interrupts included. Instructions are not time: a cache miss is free, and a string copy counts once per repetition. Small
+requests depend on how many arrive together, so use an idle machine. Each NIC takes a few minutes.
+"""
+import base64
+import contextlib
+import json
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from bench_lab import BUILD, TREE, Options, Row, choose_names, run
+
+WORKLOADS = {  # fio's --rw, KiB, depth, requests that are counted
+    "randwrite-4k-qd32": ("randwrite", 4, 32, 10000),
+    "randwrite-4k-qd1": ("randwrite", 4, 1, 1500),
+    "randread-4k-qd32": ("randread", 4, 32, 10000),
+    "write-128k-qd8": ("write", 128, 8, 400),
+    "read-128k-qd8": ("read", 128, 8, 400),
+}
+CARDS = ("virtio-zc", "virtio", "igb", "e1000e")
+XBD, XBDD = (os.path.join(BUILD, "user/cmd", name) for name in ("xbd", "xbdd"))
+GUEST, NODES = "10.9.0.1", {"out1": "10.9.0.101", "out2": "10.9.0.102", "out3": "10.9.0.103"}
+SIZE = "32M"
+TIMEOUT = 600  # seconds for any one step
+
+
+def wait_until(what: str, process: subprocess.Popen[bytes], condition: Callable[[], bool]) -> bool:
+    """False if the process ends first."""
+    end = time.monotonic() + TIMEOUT
+    while not condition():
+        if process.poll() is not None:
+            return False
+        if time.monotonic() > end:
+            sys.exit(f"bench: no {what} after {TIMEOUT} s")
+        time.sleep(0.1)
+    return True
+
+
+@contextlib.contextmanager
+def started(log: str, *command: str) -> Iterator[subprocess.Popen[bytes]]:
+    """A process that has printed a line `ready`; it ends with the context."""
+    def output() -> str:
+        with open(log, encoding="utf-8", errors="replace") as f:
+            return "\n" + f.read()
+
+    with open(log, "wb") as out, subprocess.Popen(command, stdout=out, stderr=out) as process:
+        try:
+            if not wait_until(f"`ready` in {log}", process, lambda: "\nready" in output()):
+                sys.exit(f"bench: {os.path.basename(log)} did not start:{output()[-1500:]}")
+            yield process
+        finally:
+            process.terminate()
+
+
+def send_line(stream: Any, line: str) -> None:
+    stream.write(line.encode() + b"\n")
+    stream.flush()
+
+
+class Machine:
+    """A running VM, and the network namespace of its switch, where everything outside of the VM runs."""
+
+    def __init__(self, directory: str, process: subprocess.Popen[bytes]) -> None:
+        self.dir, self.process = directory, process
+        self.outside = ["nsenter", "--target", str(process.pid), "--net"]
+        self.config = ["--config", f"{directory}/xbd.conf"]
+        self.shell, self.monitor = self.connect("commands"), self.connect("qmp")
+        self.query("qmp_capabilities")
+        for setting in ["link set lo up", "link set switch mtu 1500",
+                        *(f"addr add {address}/24 dev switch" for address in NODES.values())]:
+            run(*self.outside, "ip", *setting.split())
+        run(*self.outside, "ethtool", "-K", "switch", "tx-udp-segmentation", "off")  # a wire carries single frames
+        for name in ("run", "meta"):
+            os.mkdir(f"{directory}/{name}")
+        with open(self.config[1], "w", encoding="utf-8") as f:
+            f.write(f'run_dir = "{directory}/run"; meta = "{directory}/meta"; key_file = "{directory}/key";\n'
+                    'export = { transport = "udp"; };\n')
+        self.xbd("key", "new")
+        self.guest("add_host n1 card0 && give_address n1 card0 && configure")
+        self.copy_to_guest("key")
+
+    def connect(self, name: str) -> Any:
+        with socket.socket(socket.AF_UNIX) as s:
+            s.settimeout(TIMEOUT)
+            s.connect(f"{self.dir}/{name}")
+            return s.makefile("rwb")
+
+    def query(self, command: str) -> Any:
+        send_line(self.monitor, json.dumps({"execute": command}))
+        for reply in map(json.loads, self.monitor):
+            if "return" in reply:
+                return reply["return"]
+            if "error" in reply:
+                sys.exit(f"bench: QEMU refuses {command}: {reply['error']}")
+        sys.exit("bench: the VM has ended")
+
+    def instructions(self) -> int:
+        return int(self.query("query-replay")["icount"])
+
+    def guest(self, command: str) -> str:
+        """Run a line of bash in the VM, with the functions of tests/vm/lib.bash."""
+        output = ""
+        send_line(self.shell, command)
+        for line in (raw.decode(errors="replace") for raw in self.shell):
+            if line == "exit status 0\n":
+                return output.strip()
+            if line.startswith("exit status "):
+                break
+            output += line
+        sys.exit(f"bench: failed in the VM: {command[:200]}\n{output}")
+
+    def copy_to_guest(self, name: str) -> None:
+        archive = subprocess.run(["tar", "-cz", "-C", self.dir, name], capture_output=True, check=True).stdout
+        self.guest(f"echo {base64.b64encode(archive).decode()} | base64 -d | tar -xz -C $run")
+
+    def xbd(self, *words: str) -> str:
+        return run(*self.outside, XBD, *self.config, *words)
+
+    def fio(self, rw: str, kib: int, depth: int, size: str) -> None:
+        run(*self.outside, "timeout", str(TIMEOUT), "fio", "--name=bench", "--ioengine=nbd",
+            f"--uri=nbd+unix:///?socket={self.dir}/nbd", f"--size={SIZE}", "--norandommap", f"--rw={rw}", f"--bs={kib}k",
+            f"--iodepth={depth}", f"--io_size={size}")
+
+    def exported(self, volume: str) -> contextlib.AbstractContextManager[subprocess.Popen[bytes]]:
+        return started(f"{self.dir}/export", *self.outside, XBD, *self.config, "export", volume, "--unix", f"{self.dir}/nbd")
+
+
+def count_node(vm: Machine, workloads: list[str]) -> dict[str, Row]:
+    """Instructions per request, by mode and workload."""
+    counts = {}
+    for transport in ("udp", "xdp"):
+        vm.guest(f"start_node n1 --transport {transport}")
+        if transport == "udp":
+            vm.xbd("node", "add", "n1", GUEST)
+            vm.xbd("volume", "create", "inside", "--size", SIZE, "--replicas", "1")
+        row = {}
+        with vm.exported("inside"):
+            vm.fio("write", 128, 4, SIZE)
+            for name in workloads:
+                rw, kib, depth, requests = WORKLOADS[name]
+                before = vm.instructions()
+                vm.fio(rw, kib, depth, f"{kib * requests}k")
+                row[name] = (vm.instructions() - before) / requests
+        counts[vm.guest("on n1 xbd --config $config stats n1 --json | jq -r .net.mode")] = row
+        vm.guest("stop_daemon n1")
+    return counts
+
+
+def count_client_load(vm: Machine, name: str) -> float:
+    """The count begins when the load is steady, so that starting the process and opening the volume are left out."""
+    rw, kib, depth, requests = WORKLOADS[name]
+    kind = "write" if "write" in rw else "read"
+
+    def completed() -> float:
+        total: int = sum(json.loads(vm.xbd("stats", node, "--json"))["replica"][kind + "s"] for node in NODES)
+        return total / len(NODES) if kind == "write" else total
+
+    def sample_at(target: float) -> tuple[int, float]:
+        if not wait_until("progress of xbd bench in the VM", vm.process, lambda: completed() >= target):
+            sys.exit("bench: the VM has ended")
+        vm.query("stop")  # both counts are of the same moment
+        sample = vm.instructions(), completed()
+        vm.query("cont")
+        return sample
+
+    begin = completed()
+    vm.guest(f"nsenter --net=/run/netns/n1 xbd --config $config bench outside --rw {kind} --destroy-data --force "
+             f"--block-size {kib}K --depth {depth} --seconds {TIMEOUT} >$run/log/bench 2>&1 & echo $! >$run/pid/bench")
+    first = sample_at(begin + requests / 5)
+    last = sample_at(first[1] + requests)
+    log = vm.guest("stop_daemon bench && cat $run/log/bench")
+    if "plain UDP sockets" in log and "UDP asked for" not in log:
+        sys.exit(f"bench: the exporting host in the VM does not use BPF:\n{log}")
+    return (last[0] - first[0]) / (last[1] - first[1])
+
+
+def count_export(vm: Machine, workloads: list[str]) -> dict[str, Row]:
+    counts = {}
+    with contextlib.ExitStack() as nodes:
+        for node, address in NODES.items():
+            store = f"{vm.dir}/{node}.store"
+            vm.xbd("node", "init", store, "--size", "300M")
+            nodes.enter_context(started(f"{vm.dir}/{node}", *vm.outside, XBDD, *vm.config, "--name", node, "--store", store,
+                                        "--listen", address, "--transport", "udp"))
+            vm.xbd("node", "add", node, address, "--host", node)
+        vm.xbd("volume", "create", "outside", "--size", SIZE, "--replicas", "3", "--nodes", ",".join(NODES))
+        with vm.exported("outside"):
+            vm.fio("write", 128, 4, SIZE)
+        vm.copy_to_guest("meta")
+        for mode, transport in (("udp", "udp"), ("bpf", "xdp")):
+            vm.guest(f"""sed -i /^export/d $config && echo 'export = {{ transport = "{transport}"; }};' >>$config""")
+            counts[mode] = {name: count_client_load(vm, name) for name in workloads}
+    return counts
+
+
+SIDES = {"node": count_node, "export": count_export}
+
+
+def print_result(card: str, side: str, counts: dict[str, Row]) -> None:
+    (_, udp), (mode, other) = counts.items()
+    print(f"\n{side + ', ' + card:22}{'udp':>8}{mode:>22}{'ratio':>7}")
+    for name in udp:
+        print(f"  {name:20}{udp[name] / 1000:8.1f}{other[name] / 1000:22.1f}{other[name] / udp[name]:7.2f}", flush=True)
+
+
+def main(arguments: list[str]) -> None:
+    p = Options(__doc__)
+    p.add_argument("--card", default=",".join(CARDS[:3]))
+    p.add_argument("--side", default=",".join(SIDES))
+    p.add_argument("--workload", default=",".join(WORKLOADS))
+    p.add_argument("--kernel", default="new")
+    options = p.read(arguments)
+    cards, sides = choose_names("card", options.card, CARDS), choose_names("side", options.side, SIDES)
+    workloads = choose_names("workload", options.workload, WORKLOADS)
+    results = []
+    for card in cards:
+        print(f"bench: booting a VM with {card}", file=sys.stderr)
+        with tempfile.TemporaryDirectory(prefix="xbdbench.", dir="/dev/shm") as directory, \
+                started(f"{directory}/vm", os.path.join(TREE, "tests/vm/run"), "--kernel", options.kernel, "--cpus", "1",
+                        "--card", card, "--seconds", "3600", "--control", directory, "take_commands") as process:
+            vm = Machine(directory, process)
+            kernel = vm.guest("uname -r")
+            if card == "igb":  # QEMU's igb offers UDP segmentation and gets it wrong
+                vm.guest("on n1 ethtool -K card0 tx-udp-segmentation off")
+            if not options.json:
+                print(f"Linux {kernel}; thousands of instructions per request")
+            for side in sides:
+                counts = SIDES[side](vm, workloads)
+                results.append({"card": card, "kernel": kernel, "side": side, "instructions": counts})
+                if not options.json:
+                    print_result(card, side, counts)
+    if options.json:
+        print(json.dumps({"results": results}, indent=1))

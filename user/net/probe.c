@@ -12,7 +12,7 @@
 
 static const uint8_t fill[XBD_FRAG_MAX];
 
-static void describe(const struct net *n, uint8_t way, const struct peer_key *key, char *text)
+static void describe(const struct net *n, unsigned way, const struct peer_key *key, char *text)
 {
 	const char *offload = way == OFFLOAD_AF_XDP_BACK ? "AF_XDP" : "UDP segmentation offload";
 	bool ours = (way == OFFLOAD_SEGMENT_OUT) == (n->side == XBD_SIDE_CLIENT);
@@ -26,7 +26,7 @@ static void describe(const struct net *n, uint8_t way, const struct peer_key *ke
 }
 
 /* blamed_by: a peer that the offload does not deliver to or from; NULL = there is none. */
-static void set_broken(struct net *n, uint8_t way, const struct peer_key *blamed_by)
+static void set_broken(struct net *n, unsigned way, const struct peer_key *blamed_by)
 {
 	char *why = n->info.offload_why[way];
 	bool ours =
@@ -86,7 +86,7 @@ static void on_timer(struct loop_timer *t)
 		if (p->offloads.at && p->offloads.at < next)
 			next = p->offloads.at;
 	}
-	for (uint8_t way = 0; way < OFFLOAD_WAYS; way++)
+	for (unsigned way = 0; way < OFFLOAD_WAYS; way++)
 		set_broken(n, way, blamed_by[way]);
 	if (next != UINT64_MAX)
 		loop_timer_set(n->l, t, next);
@@ -131,7 +131,7 @@ static void take_answer(struct net *n, const struct xbd_msg *m, uint8_t way)
 
 static void follow_reports(struct net *n, const struct xbd_msg *m)
 {
-	for (uint8_t way = OFFLOAD_SEGMENT_BACK; way < OFFLOAD_WAYS; way++) {
+	for (unsigned way = OFFLOAD_SEGMENT_BACK; way < OFFLOAD_WAYS; way++) {
 		if (m->h.ver && m->h.block >> way & 1) {
 			n->avoid_until_ns[way] = loop_now(n->l) + AVOID_NS;
 			set_broken(n, way, &n->peers.peer[m->from].key);

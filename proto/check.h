@@ -7,6 +7,7 @@
 #ifndef XBD_CHECK_H
 #define XBD_CHECK_H
 
+#include "copy.h"
 #include "siphash.h"
 #include "verdict.h"
 #include "wire.h"
@@ -39,8 +40,9 @@ XBD_INLINE __u8 xbd_type_flags(__u8 type)
 {
 	switch (type) {
 	case XBD_T_WRITE:
-	case XBD_T_REPAIR:
 		return XBD_F_TRIM | XBD_F_ZERO | XBD_F_RETRY;
+	case XBD_T_REPAIR:
+		return XBD_F_TRIM | XBD_F_ZERO | XBD_F_RETRY | XBD_F_MORE | XBD_F_COPIED;
 	case XBD_T_ACK:
 		return XBD_F_VOTER | XBD_F_PARTIAL;
 	case XBD_T_READ:
@@ -48,6 +50,7 @@ XBD_INLINE __u8 xbd_type_flags(__u8 type)
 	case XBD_T_DATA:
 		return XBD_F_TRIM | XBD_F_ZERO | XBD_F_BAD;
 	case XBD_T_REPAIRED:
+	case XBD_T_COPY_R:
 	case XBD_T_LEASED:
 		return XBD_F_BAD;
 	case XBD_T_REGIONS_R:
@@ -64,6 +67,7 @@ XBD_INLINE int xbd_type_fenced(__u8 type)
 	case XBD_T_WRITE:
 	case XBD_T_READ:
 	case XBD_T_REPAIR:
+	case XBD_T_COPY:
 	case XBD_T_REGIONS:
 	case XBD_T_LIST:
 	case XBD_T_JOIN:
@@ -186,6 +190,12 @@ XBD_INLINE int xbd_check_control(const struct xbd_hdr *h)
 		return XBD_BODY_IS(h->len == sizeof(struct xbd_info));
 	case XBD_T_KEYS_R:
 		return XBD_BODY_IS(h->len == (status ? 0 : sizeof(struct xbd_keys)));
+	case XBD_T_COPY:
+		if (!h->count || h->count > XBD_OP_BLOCKS)
+			return XBD_V_COUNT;
+		if (h->block % XBD_REGION_BLOCKS || h->block >= XBD_SHARD_BLOCKS_MAX)
+			return XBD_V_RANGE;
+		return XBD_BODY_IS(h->len == XBD_COPY_LEN(h->count));
 	case XBD_T_LEASES:
 	case XBD_T_LEASES_R:
 		if (!h->count || h->count > XBD_LEASES_MAX)

@@ -106,7 +106,9 @@
 	X(WANT, 38, 1, NONE, "clients wait at a standby: tell the owner")                          \
 	X(WANTED, 39, 0, NONE, "clients wait at a standby")                                        \
 	X(PEER, 40, 1, NONE, "address of another replica, for relayed writes")                     \
-	X(PEER_R, 41, 0, NONE, "the address is known")
+	X(PEER_R, 41, 0, NONE, "the address is known")                                             \
+	X(COPY, 42, 1, COPY, "send REPAIRs of these blocks to another node")                       \
+	X(COPY_R, 43, 0, NONE, "blocks of a COPY that were not sent")
 
 enum xbd_type {
 #define X(name, value, to_store, body, text) XBD_T_##name = value,
@@ -127,11 +129,12 @@ enum xbd_type {
 #define XBD_F_VOTER   0x01 /* ACK: the sender is synced in this epoch (A == E) */
 #define XBD_F_TRIM    0x02 /* blocks read as zeroes and give their space back */
 #define XBD_F_ZERO    0x04 /* WRITE, REPAIR, DATA: blocks are zeroes, no body */
-#define XBD_F_BAD     0x08 /* DATA: the sender's copy fails its checksum */
-#define XBD_F_MORE    0x10 /* REGIONS_R: ask again from the last region + 1 */
+#define XBD_F_BAD     0x08 /* DATA, COPY_R: the sender's copy fails its checksum */
+#define XBD_F_MORE    0x10 /* REGIONS_R: ask again; REPAIR: the reply may wait for the next one */
 #define XBD_F_RETRY   0x20 /* WRITE, REPAIR: tell me what you have, if not all */
 #define XBD_F_PARTIAL 0x40 /* ACK: not complete; body is a bitmap of the units present */
 #define XBD_F_RECOVER 0x80 /* READ: from a store that is not synced yet, during recovery */
+#define XBD_F_COPIED  0x80 /* REPAIR: sent by the source of a COPY, which takes no reply */
 
 /*
  * Status of a reply, in `status`: 0 or why the request was refused. X(NAME, value, text)

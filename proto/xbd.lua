@@ -51,6 +51,8 @@ local types = {
 	[39] = "WANTED",
 	[40] = "PEER",
 	[41] = "PEER_R",
+	[42] = "COPY",
+	[43] = "COPY_R",
 }
 
 local statuses = {
@@ -101,6 +103,10 @@ local f = {
 	peer = ProtoField.ipv6("xbd.peer", "Address of the peer"),
 	ack = ProtoField.string("xbd.ack", "Also acknowledged"),
 	lease = ProtoField.string("xbd.lease", "Lease"),
+	target = ProtoField.ipv6("xbd.target", "Target of the copy"),
+	target_port = ProtoField.uint16("xbd.target_port", "Target's port"),
+	target_slot = ProtoField.uint8("xbd.target_slot", "Target's slot"),
+	copy = ProtoField.string("xbd.copy", "Block to copy"),
 	body = ProtoField.bytes("xbd.body", "Body"),
 	sealed = ProtoField.bytes("xbd.sealed", "Encrypted body"),
 	session = ProtoField.bytes("xbd.session", "Session of the sender"),
@@ -145,6 +151,15 @@ local function leases(tree, body, answers)
 			text = text .. " " .. (statuses[status] or status)
 		end
 		tree:add(f.lease, body(at, 16), text)
+	end
+end
+
+local function copy(tree, body)
+	tree:add(f.target, body(0, 16))
+	tree:add(f.target_port, body(16, 2))
+	tree:add(f.target_slot, body(20, 1))
+	for at = 24, body:len() - 16, 16 do
+		tree:add(f.copy, body(at, 16), version_text(body(at, 8)) .. " replaces " .. version_text(body(at + 8, 8)))
 	end
 end
 
@@ -198,6 +213,8 @@ local function packet(buf, tree)
 			further_acks(t, body)
 		elseif name == "LEASES" or name == "LEASES_R" then
 			leases(t, body, name == "LEASES_R")
+		elseif name == "COPY" and body:len() >= 24 then
+			copy(t, body)
 		end
 	end
 	return whole, text

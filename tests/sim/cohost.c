@@ -84,7 +84,14 @@ static void on_ping(void *ctx, uint32_t node)
 	host_answer_request(h, node == h->sim->opt.n ? HOST_WITNESS : (uint8_t)node);
 }
 
-static const struct co_effects cohost_ops = {on_send, on_event, on_ping};
+static bool on_locate(void *ctx, uint32_t source, uint32_t target, struct xbd_copy_target *out)
+{
+	*out = (struct xbd_copy_target){.port = (uint16_t)(target + 1)};
+	return true;
+}
+
+static const struct co_effects cohost_ops = {
+	.send = on_send, .event = on_event, .ping = on_ping, .locate = on_locate};
 
 static struct host *free_address(struct sim *s)
 {

@@ -190,9 +190,9 @@ static int run_seeds(const struct cli *c)
 	run_all(c, &r);
 	t = seconds() - t;
 	printf("reads checked %lu, writes completed %lu, fenced %lu, NBD commands %lu, packets "
-	       "forwarded %lu\n",
+	       "forwarded %lu, repairs from node to node %lu\n",
 	       (unsigned long)r.t.reads, (unsigned long)r.t.writes, (unsigned long)r.t.fenced,
-	       (unsigned long)r.t.nbd, (unsigned long)r.t.forwarded);
+	       (unsigned long)r.t.nbd, (unsigned long)r.t.forwarded, (unsigned long)r.t.copied);
 	ok = check_latency(c, &r.latency);
 	printf("seeds %lu, events %lu, client ops %lu, opens %lu, crashes %lu, disk losses %lu, "
 	       "corruptions %lu, seeds/s %.0f, violations %lu",

@@ -16,6 +16,9 @@ static void on_send(void *ctx, uint32_t to, const struct xbd_send *m)
 		return;
 	if (m->type == XBD_T_PROMISED && m->status == XBD_S_OK)
 		coordinators_check_promise(h, m);
+	if (m->type == XBD_T_REPAIR && relay_is_cut(h->sim, h->id, (uint8_t)to))
+		return;
+	h->sim->total.copied += m->type == XBD_T_REPAIR;
 	network_send(h->sim, h->id, 1ull << to, m);
 }
 
@@ -41,6 +44,14 @@ static void on_note(void *ctx, enum replica_event what, uint32_t shard, uint64_t
 	      (unsigned long)arg);
 }
 
+/* The port is the address that coordinators know for the node, plus one. */
+static uint32_t on_find_target(void *ctx, uint32_t owner, const struct xbd_copy_target *to)
+{
+	struct host *h = ctx;
+
+	return h->sim->at[to->port - 1];
+}
+
 static uint64_t on_now(void *ctx)
 {
 	return host_now(ctx);
@@ -50,7 +61,8 @@ static const struct replica_ops node_ops = {.send = on_send,
 					    .fence = on_fence,
 					    .event = on_note,
 					    .forward = relay_forward,
-					    .now = on_now};
+					    .now = on_now,
+					    .find_target = on_find_target};
 
 static void ready(struct host *h)
 {

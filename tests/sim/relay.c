@@ -24,7 +24,7 @@ void relay_tell_addresses(struct host *h)
 					    &(struct xbd_endpoint){.port = (uint16_t)(i + 1)});
 }
 
-static bool is_cut(struct sim *s, uint8_t from, uint8_t to)
+bool relay_is_cut(struct sim *s, uint8_t from, uint8_t to)
 {
 	struct apart *a = &s->apart;
 
@@ -66,7 +66,7 @@ void relay_forward(void *ctx, const struct xbd_msg *m, const struct xbd_place *p
 		to = s->at[place->to[i].port - 1];
 		TRACE(s, "node %u forwards to %u", h->id, to);
 		s->total.forwarded++;
-		if (!is_cut(s, h->id, to))
+		if (!relay_is_cut(s, h->id, to))
 			network_forward(s, h->id, to, m);
 	}
 }

@@ -56,6 +56,7 @@ struct play;
 	X(writes, "writes completed")                                                              \
 	X(handovers, "handovers")                                                                  \
 	X(forwarded, "packets forwarded")                                                          \
+	X(copied, "repairs from node to node")                                                     \
 	X(fenced, "fenced")                                                                        \
 	X(nbd, "NBD commands")
 
@@ -286,6 +287,8 @@ void mtu_change(struct sim *s, const struct event *ev);
 void relay_init(struct sim *s);
 /* A coordinator has started: it learns where the nodes are. */
 void relay_tell_addresses(struct host *h);
+/* Is what this node sends to that one lost now? */
+bool relay_is_cut(struct sim *s, uint8_t from, uint8_t to);
 /* replica_ops.forward */
 void relay_forward(void *ctx, const struct xbd_msg *m, const struct xbd_place *place);
 

@@ -28,6 +28,10 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 	if ((m->type == XBD_T_PROMISED || m->type == XBD_T_ACK || m->type == XBD_T_DATA) &&
 	    sender_is_earlier)
 		m->commit = 0;
+	if (m->type == XBD_T_PROMISED && (h->earlier || sender_is_earlier))
+		m->ver2 = 0;
+	if (m->type == XBD_T_REPAIR && m->flags & XBD_F_COPIED && h->earlier)
+		return false;
 	if (m->type == XBD_T_LEASE && h->earlier)
 		m->ver2 = 0;
 	if (m->type == XBD_T_WRITE && h->earlier)

@@ -43,6 +43,7 @@ system_tests = [
     ['a_machine_migrates_while_it_writes', 'a_machine_migrates_while_it_writes', []],
     ['clients_follow_a_floating_address', 'clients_follow_a_floating_address', []],
     ['a_wiped_replica_is_filled_again', 'a_wiped_replica_is_filled_again', []],
+    ['a_refill_goes_from_node_to_node', 'a_refill_goes_from_node_to_node', ['--ipv6', '--level', 'aead']],
     ['lost_disks_can_be_given_up', 'lost_disks_can_be_given_up', []],
     ['a_rolled_back_disk_is_not_believed', 'a_rolled_back_disk_is_not_believed', []],
     ['a_replica_moves_under_load', 'a_replica_moves_under_load', []],

@@ -53,8 +53,18 @@ static uint64_t measure_backlog(void *ctx)
 	return net_backlog(c->net);
 }
 
-const struct co_effects client_co_ops = {
-	.send = send_message, .event = handle_event, .ping = ping_host, .backlog = measure_backlog};
+static bool locate_node(void *ctx, uint32_t source, uint32_t target, struct xbd_copy_target *out)
+{
+	const struct client *c = ctx;
+
+	return net_describe_copy_target(c->net, c->peer[source], c->peer[target], out);
+}
+
+const struct co_effects client_co_ops = {.send = send_message,
+					 .event = handle_event,
+					 .ping = ping_host,
+					 .backlog = measure_backlog,
+					 .locate = locate_node};
 
 static void receive_message(void *ctx, const struct xbd_msg *m)
 {

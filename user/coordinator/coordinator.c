@@ -103,6 +103,9 @@ static void receive_answer(struct co_shard *sh, uint8_t slot, const struct xbd_m
 	case XBD_T_REPAIRED:
 		co_resync_receive_repaired(sh, slot, m);
 		break;
+	case XBD_T_COPY_R:
+		co_resync_receive_unsent(sh, slot, m);
+		break;
 	case XBD_T_LIST_R:
 		if (!co_resync_receive_list(sh, slot, m))
 			co_read_receive_list(sh, slot, m);
@@ -232,7 +235,8 @@ static void check_shard(const struct co_shard *sh)
 {
 	XBD_ASSERT(list_is_empty(&sh->writes.list) == !sh->writes.count);
 	XBD_ASSERT(sh->writes.nheld <= sh->writes.count);
-	XBD_ASSERT(sh->resync.njobs == sh->repairs.nwatches && sh->resync.njobs <= JOBS_MAX);
+	XBD_ASSERT(list_is_empty(&sh->repairs.watches) == !sh->resync.njobs &&
+		   sh->resync.njobs <= sh->resync.size);
 	XBD_ASSERT(sh->epoch <= sh->seen_epoch);
 	XBD_ASSERT(sh->phase != CO_SERVING || sh->record.epoch == sh->epoch);
 }
@@ -300,6 +304,7 @@ void co_tick(struct co *co, uint64_t now_ns)
 		co_submit_waiting(co);
 		co_schedule_tick(co);
 		co_read_serve_queue(co);
+		co_resync_start_runs(co);
 	}
 	co_deliver_outcomes(co);
 }
@@ -317,6 +322,7 @@ uint64_t co_deadline(const struct co *co)
 	at = min_u64(co_read_deadline(co), min_u64(co_lease_deadline(co), co_turn_deadline(co)));
 	at = min_u64(at, min_u64(co_watch_deadline(co), co_handover_deadline(co)));
 	at = min_u64(at, min_u64(co->write_queue.look_at, co->read_queue.look_at));
+	at = min_u64(at, co_resync_start_deadline(co));
 	LIST_FOR_EACH (struct co_shard, sh, &co->awake, awake)
 		at = min_u64(at, sh->due_at ? sh->due_at : find_deadline(sh));
 	return at;

@@ -94,6 +94,9 @@ struct co_effects {
 	void (*ping)(void *ctx, uint32_t node);
 	/* Bytes that were sent and still wait for this host's link. NULL = not known. */
 	uint64_t (*backlog)(void *ctx);
+	/* Fills in how node `source` reaches node `target`, all but the slot. False, or NULL: it
+	 * does not, and resync data passes this host. */
+	bool (*locate)(void *ctx, uint32_t source, uint32_t target, struct xbd_copy_target *out);
 };
 
 struct co_shard_config {
@@ -164,6 +167,7 @@ struct co_config {
 	X(bad_blocks, "damaged blocks reported by replicas")                                       \
 	X(repairs, "blocks repaired on a replica")                                                 \
 	X(moved, "of them, blocks of data copied to new stores by moves")                          \
+	X(direct_repairs, "blocks repaired straight from another node")                            \
 	X(lagged, "operations a replica missed and gets by repair")                                \
 	X(folded, "acknowledgements read from memory")                                             \
 	X(opens, "epochs opened")                                                                  \

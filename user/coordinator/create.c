@@ -38,8 +38,7 @@ static void divide_tables(struct co_shard *sh, struct area *a)
 
 static void divide_area(struct co_shard *sh, struct area *a)
 {
-	sh->resync.buffers = take(a, JOBS_MAX, XBD_BLOCK_SIZE); /* first: they are aligned */
-	sh->resync.jobs = take(a, JOBS_MAX, sizeof(struct co_job));
+	sh->resync.pool = take(a, sh->resync.size, sizeof(struct co_job));
 	sh->writes.by_seq = take(a, sh->co->ring_size, sizeof(struct co_op *));
 	divide_tables(sh, a);
 }
@@ -84,6 +83,12 @@ static int create_area(struct co_shard *sh)
 	return 0;
 }
 
+/* By default 256 regions: 64 MiB, of which half can be in flight. */
+static uint32_t count_jobs(const struct co_config *cfg)
+{
+	return JOBS_MIN + (uint32_t)min_u64(cfg->ops_max / 16, 240);
+}
+
 int co_create_shard(struct co *co, uint32_t index, const struct co_shard_config *cfg)
 {
 	struct co_shard *sh = &co->shards[index];
@@ -106,6 +111,11 @@ int co_create_shard(struct co *co, uint32_t index, const struct co_shard_config 
 	sh->nregions = count_regions(cfg->blocks);
 	list_init(&sh->writes.list);
 	list_init(&sh->trims.looking);
+	list_init(&sh->repairs.watches);
+	list_init(&sh->resync.jobs);
+	list_init(&sh->resync.free_jobs);
+	list_init(&sh->resync.runs);
+	sh->resync.size = count_jobs(&co->cfg);
 	for (unsigned i = 0; i < XBD_SLOTS; i++) {
 		sh->replica[i].node = cfg->node[i];
 		sh->replica[i].link.rto_ns = co->rto_min_ns * 4;
@@ -185,6 +195,25 @@ static void init_paths(struct co *co)
 	co->write_queue.look_at = co->read_queue.look_at = UINT64_MAX;
 }
 
+/* Only what is used takes memory. By default 16 MiB of resync data can pass this host at a time. */
+static int create_runs(struct co *co)
+{
+	uint32_t nbuffers = XBD_OP_BLOCKS + co->cfg.ops_max;
+	struct co_runs *all = &co->runs;
+
+	list_init(&all->free);
+	list_init(&all->waiting);
+	all->size = 2 * count_jobs(&co->cfg);
+	all->pool = malloc(all->size * sizeof(*all->pool));
+	all->buffers = aligned_alloc(XBD_BLOCK_SIZE, (size_t)nbuffers * XBD_BLOCK_SIZE);
+	all->free_buffers = malloc(nbuffers * sizeof(*all->free_buffers));
+	if (!all->pool || !all->buffers || !all->free_buffers)
+		return -ENOMEM;
+	for (; all->nfree_buffers < nbuffers; all->nfree_buffers++)
+		all->free_buffers[all->nfree_buffers] = all->nfree_buffers;
+	return 0;
+}
+
 static int create_tables(struct co *co)
 {
 	const struct co_config *cfg = &co->cfg;
@@ -199,7 +228,7 @@ static int create_tables(struct co *co)
 	co->index = calloc(XBD_SHARDS_MAX, sizeof(*co->index));
 	co->relay.path = calloc((size_t)CO_NODES_MAX * CO_NODES_MAX, sizeof(*co->relay.path));
 	if (!co->shards || !co->index || !co->relay.path || create_operations(co) ||
-	    create_reads(co))
+	    create_reads(co) || create_runs(co))
 		return -ENOMEM;
 	co->mem_bytes =
 		cfg->nshards * sizeof(*co->shards) + cfg->ops_max * sizeof(*co->operations.all);
@@ -275,5 +304,8 @@ void co_free(struct co *co)
 	free(co->operations.table);
 	free(co->reads.by_number);
 	free(co->reads.scratch_mem);
+	free(co->runs.pool);
+	free(co->runs.buffers);
+	free(co->runs.free_buffers);
 	free(co);
 }

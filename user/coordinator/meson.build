@@ -6,10 +6,11 @@ coordinator_src = files(
     'recovery/control.c', 'recovery/epoch.c', 'recovery/members.c', 'recovery/move.c',
     'recovery/promise.c', 'recovery/record.c', 'recovery/recovery.c', 'recovery/resolve.c',
     'recovery/restart.c', 'recovery/starts.c', 'recovery/turn.c',
-    'resync/pace.c', 'resync/region.c', 'resync/resync.c', 'resync/scan.c', 'resync/version.c',
+    'resync/pace.c', 'resync/region.c', 'resync/resync.c', 'resync/route.c', 'resync/run.c', 'resync/scan.c',
+    'resync/version.c',
     'standby/handover.c', 'standby/watch.c',
     'state/acked.c', 'state/content.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/link.c',
-    'state/operation.c', 'state/replica.c', 'state/slots.c',
+    'state/headroom.c', 'state/operation.c', 'state/replica.c', 'state/slots.c',
     'write/ack.c', 'write/ackagg.c', 'write/flow.c', 'write/inflight.c', 'write/schedule.c', 'write/send.c',
     'write/relay.c', 'write/relay_paths.c', 'write/relay_peers.c',
     'write/space.c', 'write/write.c')

@@ -105,6 +105,20 @@ static void set_ack(struct xbd_hdr *h, const struct xbd_ack *a)
 	h->stamp = XBD_STAMP(h->stamp, a->status);
 }
 
+/* A checksum can be kept while the body changes, and the body of COPY says where data goes. */
+static uint64_t tag_body(const struct xbd_key *key, const uint8_t *body, uint32_t len)
+{
+	__u64 tag = 0;
+
+	for (uint32_t at = 0; at < len; at += 48) {
+		__u64 words[7] = {tag};
+
+		memcpy(&words[1], body + at, len - at < 48 ? len - at : 48);
+		tag = xbd_siphash56(key, words);
+	}
+	return tag;
+}
+
 static bool next_control_packet(struct codec_iter *it, struct xbd_hdr *h, const uint8_t **body,
 				uint32_t *len)
 {
@@ -120,6 +134,8 @@ static bool next_control_packet(struct codec_iter *it, struct xbd_hdr *h, const 
 	h->len = (uint16_t)*len;
 	h->nfrag = is_probe(it->s); /* a fragment of nothing: only its length counts */
 	h->crc = *len && !h->nfrag ? crc32c(0, *body, *len) : 0;
+	if (h->type == XBD_T_COPY)
+		h->ver2 = tag_body(&it->kr->key[h->key], *body, *len);
 	sign_header(it, h);
 	return true;
 }
@@ -171,6 +187,9 @@ int codec_decode(struct xbd_msg *m, const void *pkt, size_t len, const struct xb
 	/* a fragment's checksum covers its whole block: its receiver checks it when all is there */
 	if (m->h.nfrag == 0 && m->body_len && crc32c(0, m->body, m->body_len) != m->h.crc)
 		return XBD_V_BODY_CRC;
+	if (m->h.type == XBD_T_COPY &&
+	    tag_body(&kr->key[m->h.key], m->body, m->body_len) != m->h.ver2)
+		return XBD_V_TAG;
 	return XBD_V_ACCEPTED;
 }
 

@@ -28,9 +28,12 @@ static uint64_t greater(uint64_t a, uint64_t b)
 	return a > b ? a : b;
 }
 
+/* A long path has more jitter, and takes longer to recover from a needless cut. */
 static uint64_t default_target_ns(const struct congestion *c)
 {
-	return c->background ? QUEUE_NS : TARGET_NS;
+	if (!c->background)
+		return TARGET_NS;
+	return greater(QUEUE_NS, lesser(c->base_ns, TARGET_NS) / 4);
 }
 
 void congestion_restart(struct congestion *c)
@@ -43,7 +46,7 @@ void congestion_restart(struct congestion *c)
 		.base_ns = UINT64_MAX,
 		.round_rtt_ns = UINT64_MAX,
 		.round_queue_ns = UINT64_MAX,
-		.target_ns = default_target_ns(c),
+		.target_ns = c->background ? QUEUE_NS : TARGET_NS,
 		.background = c->background,
 	};
 }
@@ -78,7 +81,7 @@ void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 		c->progress_at = now_ns;
 	c->in_flight += bytes;
 	c->peak = greater(c->peak, c->in_flight);
-	if (!c->cut_at)
+	if (!c->cut_at && !c->background)
 		return;
 	/* 5/4 of a window per round trip; a quarter of it may be caught up in one burst. */
 	c->send_at = greater(c->send_at, now_ns - lesser(now_ns, rtt_ns / 5)) +
@@ -97,16 +100,22 @@ static uint64_t used_bytes(const struct congestion *c)
 
 static void grow(struct congestion *c, uint32_t bytes)
 {
-	bool queued = congestion_has_queue(c);
-	uint64_t step = queued ? STEP : greater(STEP, c->window / 32);
+	bool queued = c->background ? c->queue_ns >= c->target_ns / 2 : congestion_has_queue(c);
+	uint64_t step = queued ? STEP : greater(STEP, c->window / (c->background ? 16 : 32));
 
 	/* A window that is not used is not proven. Some headroom keeps it out of the way. */
 	if (c->window >= lesser(used_bytes(c) * (queued && c->cut_at ? 2 : 4), WINDOW_MAX))
+		return;
+	/* The minimum of a round comes a round late: slow start would overshoot fourfold. */
+	if (c->background && c->newest_ns >= greater(QUEUE_NS / 2, c->target_ns / 4))
 		return;
 	if (!c->cut_at && !queued) {
 		c->window += bytes;
 		return;
 	}
+	/* On a short path it takes many round trips to notice a loss or a queue. */
+	if (c->background && c->rtt_ns < 2 * QUEUE_NS)
+		step = step * c->rtt_ns / (2 * QUEUE_NS) + 1;
 	c->growth += step * bytes;
 	step = c->growth / c->window;
 	c->growth %= c->window;
@@ -194,6 +203,7 @@ uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_n
 
 	c->base_ns = lesser(c->base_ns, network_ns);
 	queue_ns = network_ns - c->base_ns;
+	c->newest_ns = queue_ns;
 	if (used_bytes(c) && now_ns - lesser(rtt_ns, now_ns) >= c->cut_at &&
 	    queue_ns > (c->cut_at ? DELAY_MAX_NS : TARGET_NS)) {
 		drain(c, now_ns, rtt_ns, queue_ns);
@@ -206,6 +216,10 @@ uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_n
 	/* Minimums of a round: one late wakeup is not a queue. */
 	c->rtt_ns = c->round_rtt_ns;
 	c->queue_ns = c->round_queue_ns;
+	if (c->background) { /* its target is so low that it takes two rounds */
+		c->queue_ns = lesser(c->round_queue_ns, c->last_queue_ns);
+		c->last_queue_ns = c->round_queue_ns;
+	}
 	keep_delay_target(c, now_ns);
 	c->round_at = now_ns;
 	c->round_rtt_ns = c->round_queue_ns = UINT64_MAX;

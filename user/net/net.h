@@ -16,6 +16,7 @@
  *	probe.c		finds offloads of NICs that do not deliver
  *	signing.c	chooses the key that signs a message
  *	ping.c		asks whether a node's daemon runs, and answers that question
+ *	copy_target.c	the address, key and fragment length for resync from node to node
  *	peer/		addresses and what is known of them
  *	udp/		the UDP socket
  *	af_xdp/		AF_XDP on storage nodes: xdp_ports.c for all network ports, xdp.c for one of
@@ -261,6 +262,12 @@ struct net_pmtu {
 	char why[192];
 };
 void net_get_pmtu(const struct net *n, uint32_t peer, struct net_pmtu *out);
+
+/* Side CLIENT: how the node `source` reaches `target`, without the slot. False = it cannot. */
+bool net_describe_copy_target(const struct net *n, uint32_t source, uint32_t target,
+			      struct xbd_copy_target *out);
+/* Side STORE: a handle for that target, set to the key of the peer `owner`. UINT32_MAX = none. */
+uint32_t net_find_copy_target(struct net *n, uint32_t owner, const struct xbd_copy_target *to);
 
 /* Ask the host of a peer whether its daemon runs: net_ops.host_alive gets the answer. */
 void net_ping(struct net *n, uint32_t peer);

@@ -132,6 +132,13 @@ static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64
 	log_about(NULL);
 }
 
+static uint32_t find_target(void *ctx, uint32_t owner, const struct xbd_copy_target *to)
+{
+	struct node_daemon *d = ctx;
+
+	return net_find_copy_target(d->net, owner, to);
+}
+
 static uint64_t read_clock(void *ctx)
 {
 	return node_now(ctx);
@@ -141,7 +148,8 @@ const struct replica_ops node_replica_ops = {.send = send_message,
 					     .fence = fence_shard,
 					     .event = log_event,
 					     .forward = forward_write,
-					     .now = read_clock};
+					     .now = read_clock,
+					     .find_target = find_target};
 
 static void follow_keys(struct node_daemon *d)
 {

@@ -92,9 +92,11 @@ void replica_answer_stale(struct replica *r, const struct xbd_msg *m, uint32_t p
 	replica_send(r, m->from, &s);
 }
 
-bool replica_may_refuse(const struct replica *r, struct replica_shard *sh)
+bool replica_may_refuse(const struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
 {
 	XBD_ASSERT(r->now >= sh->refused_at);
+	if (m->h.type == XBD_T_REPAIR && m->h.flags & XBD_F_COPIED)
+		return false;
 	if (sh->refused_at && r->now - sh->refused_at < REFUSE_EVERY_NS)
 		return false;
 	sh->refused_at = r->now;

@@ -12,14 +12,15 @@
 #include "core/rules.h"
 #include "replica/replica.h"
 
-#define NS_MS	     1000000ull
-#define GAP_NS	     (4 * NS_MS)    /* missing fragments are asked for after that long */
-#define GAP_MAX_NS   (256 * NS_MS)  /* ... and less and less often */
-#define EXPIRE_NS    (4000 * NS_MS) /* an operation that stays partial is given up */
-#define NO_PEER	     UINT32_MAX
-#define DONE_SLOTS   8192u /* remembered completed operations, power of two */
-#define ACKS_QUEUED  4096u
-#define REQUESTS_MAX 1024u /* unless configured */
+#define NS_MS	      1000000ull
+#define GAP_NS	      (4 * NS_MS)    /* missing fragments are asked for after that long */
+#define GAP_MAX_NS    (256 * NS_MS)  /* ... and less and less often */
+#define EXPIRE_NS     (4000 * NS_MS) /* an operation that stays partial is given up */
+#define NO_PEER	      UINT32_MAX
+#define DONE_SLOTS    8192u /* remembered completed operations, power of two */
+#define ACKS_QUEUED   4096u
+#define REPAIR_GROUPS 64u
+#define REQUESTS_MAX  1024u /* unless configured */
 
 _Static_assert((DONE_SLOTS & (DONE_SLOTS - 1)) == 0, "versions are cut by a mask");
 _Static_assert(DONE_SLOTS >= REQUESTS_MAX, "what was under way at a time is remembered together");
@@ -88,6 +89,7 @@ struct replica_request {
 			      struct replica_request *req);
 	bool on_disk; /* WRITE, REPAIR: complete and handed to the store */
 	bool retried; /* WRITE: its last fragment had RETRY */
+	bool grouped; /* REPAIR: its reply is part of a struct repair_group */
 	uint8_t type; /* of the message that asked */
 	uint8_t flags;
 	uint8_t class; /* buffer class, BUF_CLASSES = none */
@@ -103,6 +105,10 @@ struct replica_request {
 	uint32_t crc[XBD_OP_BLOCKS]; /* from here on not cleared for a new request */
 	union {
 		struct store_block blocks[XBD_OP_BLOCKS];
+		struct {
+			struct store_block held[XBD_OP_BLOCKS];
+			struct xbd_copy order;
+		} copy;
 		struct xbd_list_entry list[XBD_REGION_BLOCKS];
 		uint32_t regions[XBD_REGIONS_MAX];
 		struct xbd_state state;
@@ -116,6 +122,17 @@ struct queued_ack {
 	uint64_t stamp;
 	uint64_t arrived_at; /* of the last fragment; 0 = the acknowledgment is repeated */
 	bool retried;	     /* the owner needs its stamp, so it gets a header */
+};
+
+/* REPAIRs with one request number, which share a reply. Owner: repaired.c */
+struct repair_group {
+	uint64_t ver, stamp;
+	uint64_t first_at; /* when the first of them was complete */
+	uint32_t shard, region, peer;
+	uint32_t writing; /* of them are in the store */
+	uint64_t done;	  /* blocks of the region that are durable and not reported yet ... */
+	uint64_t due_at;  /* ... and must be by then */
+	bool more;	  /* the sender has announced another one */
 };
 
 struct done_entry {
@@ -152,6 +169,8 @@ struct replica {
 
 	struct queued_ack acks[ACKS_QUEUED];
 	uint32_t nacks;
+	struct repair_group groups[REPAIR_GROUPS];
+	uint32_t ngroups;
 	/* While a LEASES is worked on: its answers. Owner: answer.c */
 	struct lease_list leased;
 	uint64_t leased_space; /* `commit` of each of them */
@@ -208,7 +227,7 @@ void replica_send_gathered(struct replica *r, const struct xbd_msg *m);
 void replica_answer_stale(struct replica *r, const struct xbd_msg *m, uint32_t promised);
 /* Is it time to answer a message of a wrong epoch again? A peer that keeps sending them is answered
  * only as often as needed to make it stop. */
-bool replica_may_refuse(const struct replica *r, struct replica_shard *sh);
+bool replica_may_refuse(const struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
 uint8_t replica_status_of(int err);
 void replica_report(struct replica *r, enum replica_event what, uint32_t shard, uint64_t arg);
 
@@ -221,6 +240,17 @@ void replica_send_partial_ack(struct replica *r, struct replica_request *req);
 void replica_flush_acks(struct replica *r);
 void replica_remember_done(struct replica *r, const struct replica_request *req);
 bool replica_is_done(const struct replica *r, const struct xbd_hdr *h);
+
+/* --- repaired.c --- */
+/* The time since then, up to XBD_HELD_MAX_US. */
+uint16_t replica_get_held_us(const struct replica *r, uint64_t since);
+/* A REPAIR goes to the store. `more`: its last packet had the flag MORE. */
+void replica_group_repair(struct replica *r, struct replica_request *req, bool more);
+/* The store has completed it. */
+void replica_answer_repair(struct replica *r, const struct replica_request *req, uint8_t status);
+/* Sends the combined replies that are complete or due. */
+void replica_flush_repaired(struct replica *r);
+uint64_t replica_get_repaired_deadline(const struct replica *r);
 
 /* --- state.c --- */
 /* A request with the current state, commit point included. `m`: the message to be answered, or
@@ -281,6 +311,13 @@ void replica_handle_repair(struct replica *r, struct replica_shard *sh, const st
 void replica_handle_read(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
 void replica_handle_list(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
 void replica_handle_regions(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
+
+/* A request that reads the blocks of m, ready to be submitted; NULL = drop the message. */
+struct replica_request *replica_prepare_read(struct replica *r, struct replica_shard *sh,
+					     const struct xbd_msg *m);
+
+/* --- copy.c --- */
+void replica_handle_copy(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
 
 /* --- change.c --- */
 /* Writes the state that a message asked for, then answers the message. */

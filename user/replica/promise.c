@@ -21,6 +21,7 @@ static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t
 		.sender = state.slot,
 		.shard = sh->id,
 		.ver = ver,
+		.ver2 = XBD_PROMISED_COPIES,
 		.commit = r->cfg.lease_ms,
 		.stamp = stamp,
 		.body = &state,
@@ -151,7 +152,7 @@ void replica_refuse_unpromised(struct replica *r, struct replica_shard *sh, cons
 	r->counters.unpromised++;
 	if (m->h.type == XBD_T_LEASE && XBD_VER_EPOCH(m->h.ver) == sh->promised_before)
 		replica_extend_lease(r, sh, m); /* granted before the start, and renewed */
-	if (replica_may_refuse(r, sh))
+	if (replica_may_refuse(r, sh, m))
 		replica_answer(r, m, m->from, XBD_T_LEASED, XBD_S_INVALID);
 }
 

@@ -132,22 +132,32 @@ static bool refuse_unsynced(struct replica *r, struct replica_shard *sh, const s
 	return true;
 }
 
+struct replica_request *replica_prepare_read(struct replica *r, struct replica_shard *sh,
+					     const struct xbd_msg *m)
+{
+	struct replica_request *req = new_request(r, sh, m);
+
+	if (!req)
+		return NULL;
+	if (!replica_get_buffer(r, req, req->count)) {
+		r->counters.no_buffer++;
+		replica_remove_request(r, req);
+		return NULL;
+	}
+	req->op.kind = STORE_READ;
+	req->op.count = (uint16_t)req->count;
+	return req;
+}
+
 void replica_handle_read(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
 {
 	struct replica_request *req;
 
 	if (!(m->h.flags & XBD_F_RECOVER) && refuse_unsynced(r, sh, m, XBD_T_DATA))
 		return;
-	req = new_request(r, sh, m);
+	req = replica_prepare_read(r, sh, m);
 	if (!req)
 		return;
-	if (!replica_get_buffer(r, req, req->count)) {
-		r->counters.no_buffer++;
-		replica_remove_request(r, req);
-		return;
-	}
-	req->op.kind = STORE_READ;
-	req->op.count = (uint16_t)req->count;
 	req->op.blocks = req->u.blocks;
 	req->op.done = handle_read;
 	store_submit(r->store, &req->op);

@@ -23,7 +23,7 @@ static bool admit_message(struct replica *r, struct replica_shard *sh, const str
 		 * cluster: so the owner asks for a promise again, and that names the volume. */
 		if (state->prom <= sh->promised_before)
 			replica_refuse_unpromised(r, sh, m);
-		else if (replica_may_refuse(r, sh))
+		else if (replica_may_refuse(r, sh, m))
 			replica_answer_stale(r, m, state->prom);
 		return false;
 	}
@@ -60,6 +60,9 @@ static void handle_admitted(struct replica *r, struct replica_shard *sh, const s
 		break;
 	case XBD_T_READ:
 		replica_handle_read(r, sh, m);
+		break;
+	case XBD_T_COPY:
+		replica_handle_copy(r, sh, m);
 		break;
 	case XBD_T_REGIONS:
 		replica_handle_regions(r, sh, m);
@@ -205,6 +208,7 @@ void replica_tick(struct replica *r, uint64_t now_ns)
 	r->now = now_ns;
 	replica_tick_assembly(r);
 	replica_tick_promises(r);
+	replica_flush_repaired(r);
 }
 
 void replica_flush(struct replica *r, uint64_t now_ns)
@@ -213,13 +217,15 @@ void replica_flush(struct replica *r, uint64_t now_ns)
 	r->now = now_ns;
 	check_replica(r);
 	replica_flush_acks(r);
+	replica_flush_repaired(r);
 	store_kick(r->store);
 }
 
 uint64_t replica_deadline(const struct replica *r)
 {
-	uint64_t at = replica_get_assembly_deadline(r);
+	uint64_t at = replica_get_assembly_deadline(r), reply_at = replica_get_repaired_deadline(r);
 
+	at = reply_at < at ? reply_at : at;
 	return r->promises_at < at ? r->promises_at : at;
 }
 
@@ -228,7 +234,7 @@ bool replica_idle(const struct replica *r)
 	for (unsigned c = 0; c < BUF_CLASSES; c++)
 		if (r->pool[c].nfree != r->pool[c].total)
 			return false;
-	return r->requests_used == 0 && r->nacks == 0;
+	return r->requests_used == 0 && r->nacks == 0 && r->ngroups == 0;
 }
 
 void replica_counters(const struct replica *r, struct replica_counters *out)

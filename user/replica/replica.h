@@ -12,12 +12,14 @@
  *   sync, create       changes of what the shard is: JOIN, SYNC, ACCEPT; CREATE, RETIRE
  *   write              WRITE and REPAIR, to the store and acknowledged
  *   forward            relayed writes, to the other replicas
+ *   copy               COPY: blocks leave as REPAIRs for another node
  *   lease              read leases, and what travels with them
  *   change             answers to changes of state
  *   promise            which owner may write: one at a time
  *   assembly           operations whose data comes in fragments
  *   read, info         what the store holds, and what it is
  *   state              writes the durable state of a shard
+ *   repaired           replies to REPAIR, combined
  *   ack, answer        what leaves the replica
  *   shard, request     the tables: shards; requests and their buffers
  *
@@ -53,6 +55,9 @@ struct replica_ops {
 	void (*event)(void *ctx, enum replica_event what, uint32_t shard, uint64_t arg);
 	/* Send the packet unchanged to its xbd_relay_targets(), as far as `place` has them. */
 	void (*forward)(void *ctx, const struct xbd_msg *m, const struct xbd_place *place);
+	/* The handle of a COPY's target, for messages that are sent now on behalf of the peer
+	 * `owner`; UINT32_MAX = the address is unusable here. */
+	uint32_t (*find_target)(void *ctx, uint32_t owner, const struct xbd_copy_target *to);
 	/* The time, for completions of the store, which bring none. NULL = that of the last call.
 	 */
 	uint64_t (*now)(void *ctx);
@@ -77,6 +82,7 @@ struct replica_config {
 	X(writes, "write operations made durable")                                                 \
 	X(reads, "read operations answered")                                                       \
 	X(repairs, "repairs applied")                                                              \
+	X(repairs_sent, "repairs sent directly to other nodes")                                    \
 	X(fragments, "data fragments taken")                                                       \
 	X(copied_bytes, "bytes of them copied out of their packets")                               \
 	X(forwarded, "fragments that the daemon forwarded as the head of a relay")                 \

@@ -5,22 +5,6 @@
  */
 #include "replica/internal.h"
 
-static void answer_repair(struct replica *r, const struct replica_request *req, uint8_t status)
-{
-	struct xbd_send s = {
-		.type = XBD_T_REPAIRED,
-		.sender = replica_get_slot(r, req->shard),
-		.status = status,
-		.shard = req->shard,
-		.block = req->block,
-		.ver = req->ver,
-		.ver2 = req->op.expect,
-		.stamp = req->stamp,
-	};
-
-	replica_send(r, req->peer, &s);
-}
-
 static void handle_written(struct store_op *op)
 {
 	struct replica_request *req = container_of(op, struct replica_request, op);
@@ -42,14 +26,15 @@ static void handle_written(struct store_op *op)
 		replica_queue_ack(r, req, status);
 	} else {
 		r->counters.repairs += status == XBD_S_OK;
-		answer_repair(r, req, status);
+		replica_answer_repair(r, req, status);
 	}
 	replica_remove_request(r, req);
 	replica_continue_promise(r, sh);
 }
 
 /* The operation stays in the table of requests, so that messages that come again find it there. */
-static void submit_request(struct replica *r, struct replica_shard *sh, struct replica_request *req)
+static void submit_request(struct replica *r, struct replica_shard *sh, struct replica_request *req,
+			   const struct xbd_msg *m)
 {
 	struct store_op *op = &req->op;
 	bool zero = req->flags & (XBD_F_ZERO | XBD_F_TRIM);
@@ -67,6 +52,8 @@ static void submit_request(struct replica *r, struct replica_shard *sh, struct r
 	op->done = handle_written;
 	op->owner = r;
 	sh->writing++;
+	if (req->type == XBD_T_REPAIR)
+		replica_group_repair(r, req, m->h.flags & XBD_F_MORE);
 	store_submit(r->store, op);
 }
 
@@ -81,7 +68,7 @@ static void handle_zeroes(struct replica *r, struct replica_shard *sh, const str
 	}
 	req = replica_add_request(r, sh, m);
 	if (req)
-		submit_request(r, sh, req);
+		submit_request(r, sh, req, m);
 }
 
 static void handle_operation(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
@@ -95,7 +82,7 @@ static void handle_operation(struct replica *r, struct replica_shard *sh, const 
 	}
 	req = replica_assemble(r, sh, m);
 	if (req)
-		submit_request(r, sh, req);
+		submit_request(r, sh, req, m);
 }
 
 void replica_handle_write(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)

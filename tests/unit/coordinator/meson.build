@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 coordinator_world = static_library('coordinator_world', 'world.c', 'stores.c',
     dependencies: [coordinator, dep_cmocka])
-foreach name : ['ackagg', 'epochs', 'extents', 'flow', 'grants', 'grow', 'members', 'open', 'read', 'relay', 'repair', 'replica', 'rest', 'silence', 'space', 'trim',
+foreach name : ['ackagg', 'epochs', 'extents', 'flow', 'grants', 'grow', 'members', 'open', 'read', 'refill', 'relay', 'repair', 'replica', 'rest', 'silence', 'space', 'trim',
     'write']
     test('coordinator-' + name,
         executable('test_coordinator_' + name, 'test_' + name + '.c', link_with: coordinator_world,

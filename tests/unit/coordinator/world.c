@@ -107,9 +107,15 @@ static uint64_t on_backlog(void *ctx)
 	return w->backlog;
 }
 
+static bool on_locate(void *ctx, uint32_t source, uint32_t target, struct xbd_copy_target *out)
+{
+	*out = (struct xbd_copy_target){.port = (uint16_t)target};
+	return true;
+}
+
 void world_new_co(struct world *w)
 {
-	static const struct co_effects ops = {on_send, on_event, on_ping, on_backlog};
+	static const struct co_effects ops = {on_send, on_event, on_ping, on_backlog, on_locate};
 
 	co_free(w->co);
 	w->co = co_new(&w->cfg, &ops, w);

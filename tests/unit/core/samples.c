@@ -69,6 +69,8 @@ static uint32_t control_len(uint8_t type)
 		return sizeof(struct xbd_info);
 	case XBD_T_KEYS_R:
 		return sizeof(struct xbd_keys);
+	case XBD_T_COPY:
+		return XBD_COPY_LEN(XBD_OP_BLOCKS);
 	case XBD_T_LEASES:
 	case XBD_T_LEASES_R:
 		return SAMPLE_LEASES * sizeof(struct xbd_lease);
@@ -81,6 +83,7 @@ static uint16_t control_count(uint8_t type)
 {
 	switch (type) {
 	case XBD_T_READ:
+	case XBD_T_COPY:
 		return XBD_OP_BLOCKS;
 	case XBD_T_REGIONS_R:
 		return 5;

@@ -229,6 +229,22 @@ static void every_flipped_bit_of_a_control_body_is_noticed(void **state)
 	}
 }
 
+/* Adding the CRC's own polynomial changes a body and keeps its checksum. */
+static void a_copy_with_another_body_and_the_same_checksum_is_refused(void **state)
+{
+	static const uint8_t polynomial[] = {0xf1, 0x76, 0xec, 0x05, 0x01};
+	struct xbd_send s = sample(XBD_T_COPY, 1);
+	struct xbd_msg m;
+
+	for (uint32_t at = 0; at + sizeof(polynomial) <= s.body_len; at++) {
+		struct packet p = sample_packet(&s, 1024);
+
+		for (unsigned i = 0; i < sizeof(polynomial); i++)
+			p.bytes[64 + at + i] ^= polynomial[i];
+		assert_int_equal(sample_decode(&m, &p, XBD_SIDE_STORE), XBD_V_TAG);
+	}
+}
+
 /* The codec leaves fragments to whoever has the whole block: there every flip shows. */
 static void every_flipped_bit_of_a_block_is_noticed(void **state)
 {
@@ -254,6 +270,7 @@ int main(void)
 		cmocka_unit_test(a_datagram_longer_than_any_packet_is_refused),
 		cmocka_unit_test(every_flipped_bit_of_a_header_is_noticed),
 		cmocka_unit_test(every_flipped_bit_of_a_control_body_is_noticed),
+		cmocka_unit_test(a_copy_with_another_body_and_the_same_checksum_is_refused),
 		cmocka_unit_test(every_flipped_bit_of_a_block_is_noticed),
 	};
 

@@ -68,9 +68,16 @@ static void on_forward(void *ctx, const struct xbd_msg *m, const struct xbd_plac
 	g->place = *place;
 }
 
+/* The address of a node is its port. */
+static uint32_t on_find_target(void *ctx, uint32_t owner, const struct xbd_copy_target *to)
+{
+	return to->port ? to->port : UINT32_MAX;
+}
+
 static void start(struct rig *g)
 {
-	static const struct replica_ops ops = {on_send, on_fence, on_note, on_forward};
+	static const struct replica_ops ops = {on_send, on_fence, on_note, on_forward,
+					       on_find_target};
 
 	g->r = replica_new(&g->cfg, &ops, g, g->now);
 	XBD_ASSERT(g->r);

@@ -285,6 +285,11 @@ static void an_older_epoch_gets_stale_and_changes_nothing(void **state)
 			s.body_len = type == XBD_T_JOIN	  ? sizeof(struct xbd_join)
 				     : type == XBD_T_SYNC ? sizeof(struct xbd_sync)
 							  : sizeof(accept);
+		if (type == XBD_T_COPY) {
+			s.count = 1;
+			s.body = zero;
+			s.body_len = XBD_COPY_LEN(1);
+		}
 		rig_pass(g, MS);
 		rig_send(g, BOB, &s);
 		a = rig_sent(g, XBD_T_STALE, BOB);
@@ -294,7 +299,7 @@ static void an_older_epoch_gets_stale_and_changes_nothing(void **state)
 		assert_int_equal(g->st->nops, 0);
 		reads++;
 	}
-	assert_int_equal(reads, 10);
+	assert_int_equal(reads, 11);
 	assert_memory_equal(rig_state(g), &before, sizeof(before));
 	assert_true(replica_lease_left(g->r, SHARD, g->now) == 0);
 }

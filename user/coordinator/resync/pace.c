@@ -57,10 +57,9 @@ void co_pace_end(struct co *co, const struct co_job *j)
 	p->next_at -= min_u64(p->next_at, time_for(p, XBD_REGION_BLOCKS - j->moved));
 }
 
-void co_pace_count(struct co_shard *sh, struct co_job *j)
+void co_pace_count(struct co_shard *sh, struct co_job *j, uint8_t target)
 {
-	if (!j->want || j->want_flags & (XBD_F_ZERO | XBD_F_TRIM) ||
-	    !(sh->members.planned >> j->target & 1))
+	if (!(sh->members.planned >> target & 1))
 		return;
 	sh->co->n.moved++;
 	if (j->moved < XBD_REGION_BLOCKS)

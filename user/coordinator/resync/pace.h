@@ -14,7 +14,7 @@ uint8_t co_pace_held(const struct co_shard *sh);
 void co_pace_begin(struct co_shard *sh, struct co_job *j);
 /* ... and what was not needed is given back. */
 void co_pace_end(struct co *co, const struct co_job *j);
-/* One more block was repaired on the job's target. */
-void co_pace_count(struct co_shard *sh, struct co_job *j);
+/* One more block was repaired with data. */
+void co_pace_count(struct co_shard *sh, struct co_job *j, uint8_t target);
 
 #endif

@@ -3,8 +3,9 @@
 
 #include <string.h>
 
-#include "base/crc32c.h"
 #include "coordinator/resync/pace.h"
+#include "coordinator/resync/route.h"
+#include "coordinator/resync/run.h"
 #include "coordinator/resync/version.h"
 #include "coordinator/state/damaged.h"
 #include "coordinator/state/dirty.h"
@@ -12,34 +13,12 @@
 #include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
 
-#define STUCK_RETRY_NS (500 * NS_MS)
+#define NEAR_NS (2 * NS_MS) /* round trips that differ by less count as equal */
 
-static bool go_through_blocks(struct co_shard *sh, struct co_job *j);
-
-uint8_t co_region_awaited_slots(const struct co_job *j)
+/* A request that is repeated keeps its number, so that the late reply of a slow disk counts. */
+void co_region_ask(struct co_shard *sh, struct co_job *j)
 {
-	if (j->step == JOB_LIST)
-		return j->ask & (uint8_t)~j->have;
-	return bit8(j->step == JOB_READ ? j->source : j->target);
-}
-
-static void set_timer(struct co_shard *sh, struct co_job *j)
-{
-	j->backoff_ns = co_link_next_wait_ns(sh, co_region_awaited_slots(j), j->backoff_ns);
-	j->at = sh->co->now + j->backoff_ns;
-}
-
-/* A question that is repeated keeps its number, so that the late answer of a slow disk counts. */
-static uint64_t number_question(struct co_shard *sh, struct co_job *j, uint8_t slot)
-{
-	if (!j->request_number[slot])
-		j->request_number[slot] = co_new_request_number(sh);
-	return j->request_number[slot];
-}
-
-static void send_lists(struct co_shard *sh, struct co_job *j)
-{
-	uint8_t want = co_region_awaited_slots(j);
+	uint8_t awaited = j->ask & (uint8_t)~j->have;
 
 	FOR_SLOTS (sh, i) {
 		struct xbd_send s = {
@@ -50,128 +29,65 @@ static void send_lists(struct co_shard *sh, struct co_job *j)
 			.stamp = sh->co->now & XBD_STAMP_MASK,
 		};
 
-		if (!(want >> i & 1))
+		if (!(awaited >> i & 1))
 			continue;
-		s.ver = number_question(sh, j, i);
+		if (!j->request_number[i])
+			j->request_number[i] = co_new_request_number(sh);
+		s.ver = j->request_number[i];
 		co_send_to(sh, bit8(i), &s);
 	}
-	set_timer(sh, j);
-}
-
-static void send_read(struct co_shard *sh, struct co_job *j)
-{
-	bool recovers = co_is_resolving(sh) || !co_is_synced(&sh->replica[j->source]);
-	struct xbd_send s = {
-		.type = XBD_T_READ,
-		.flags = recovers ? XBD_F_RECOVER : 0,
-		.sender = XBD_SLOT_NONE,
-		.count = 1,
-		.shard = sh->id,
-		.block = co_job_block(j),
-		.ver = number_question(sh, j, j->source),
-		.stamp = sh->co->now & XBD_STAMP_MASK,
-	};
-
-	set_timer(sh, j);
-	co_send_to(sh, bit8(j->source), &s);
-}
-
-static void send_repair(struct co_shard *sh, struct co_job *j)
-{
-	const struct xbd_list_entry *e = &j->list[j->target][j->block];
-	bool zero = j->want == 0 || (j->want_flags & (XBD_F_ZERO | XBD_F_TRIM));
-	struct xbd_send s = {
-		.type = XBD_T_REPAIR,
-		.flags = XBD_F_RETRY,
-		.sender = XBD_SLOT_NONE,
-		.count = 1,
-		.shard = sh->id,
-		.block = co_job_block(j),
-		.ver = number_question(sh, j, j->target),
-		.ver2 = e->ver,
-		.commit = j->want,
-		.stamp = sh->co->now & XBD_STAMP_MASK,
-	};
-
-	if (zero) {
-		s.flags = XBD_F_ZERO | (uint8_t)(j->want_flags & XBD_F_TRIM);
-	} else {
-		s.body = j->buf;
-		s.body_len = XBD_BLOCK_SIZE;
-		s.crc = &j->data_crc;
-	}
-	set_timer(sh, j);
-	co_send_to(sh, bit8(j->target), &s);
-}
-
-void co_region_ask(struct co_shard *sh, struct co_job *j)
-{
-	if (j->step == JOB_LIST)
-		send_lists(sh, j);
-	else if (j->step == JOB_READ)
-		send_read(sh, j);
-	else
-		send_repair(sh, j);
-}
-
-static void begin_step(struct co_shard *sh, struct co_job *j, enum co_job_step step)
-{
-	j->step = step;
-	j->step_at = sh->co->now;
-	j->backoff_ns = 0;
-	j->arrived = (struct frag_set){0};
-	memset(j->request_number, 0, sizeof(j->request_number));
-	co_region_ask(sh, j);
+	j->backoff_ns = co_link_next_wait_ns(sh, awaited, j->backoff_ns);
+	j->at = sh->co->now + j->backoff_ns;
+	sh->resync.timers_at = min_u64(sh->resync.timers_at, j->at);
 }
 
 void co_region_begin(struct co_shard *sh, struct co_job *j)
 {
+	j->step = JOB_LIST;
+	j->step_at = sh->co->now;
 	j->have = 0;
-	begin_step(sh, j, JOB_LIST);
+	j->backoff_ns = 0;
+	memset(j->request_number, 0, sizeof(j->request_number));
+	co_region_ask(sh, j);
 }
 
 void co_region_ask_anew(struct co_shard *sh, struct co_job *j)
 {
 	XBD_ASSERT(j->step == JOB_STUCK);
-	co_damaged_remove_all(sh, co_job_block(j));
+	FOR_BITS (b, j->missing)
+		co_damaged_remove_all(sh, j->region * XBD_REGION_BLOCKS + b);
+	j->missing = 0;
 	j->ask = co_slots_voting(sh) | co_slots_usable(sh);
 	co_region_begin(sh, j);
 }
 
-/* Next replica that has something else in the block; NONE = all equal. */
-static uint8_t next_target(struct co_shard *sh, struct co_job *j)
+/* Next replica that has something else in block b, which becomes j->block; NONE = all equal. */
+static uint8_t next_target(struct co_shard *sh, struct co_job *j, unsigned b)
 {
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
-		uint64_t held = j->list[i][j->block].ver;
+	j->block = (uint8_t)b;
+	FOR_BITS (i, j->fix | j->damaged) {
+		uint64_t held = j->list[i][b].ver;
 
-		if (!(j->fix >> i & 1) || (held == j->want && !co_version_is_damaged(sh, j, i)))
+		if ((held == j->want[b] || !(j->fix >> i & 1)) && !co_version_is_damaged(sh, j, i))
 			continue;
-		if (held > j->want && XBD_VER_EPOCH(held) == sh->epoch) { /* invariant 18 */
+		if (held > j->want[b] && XBD_VER_EPOCH(held) == sh->epoch) { /* invariant 18 */
 			j->again = true;
 			continue;
 		}
-		if (held > j->want && !XBD_RULE(A4_LOWER))
+		if (held > j->want[b] && !XBD_RULE(A4_LOWER))
 			continue;
-		return i;
+		return (uint8_t)i;
 	}
 	return XBD_SLOT_NONE;
 }
 
-/* The next replica gets what all shall have, or the next block is looked at. */
-static bool repair_next(struct co_shard *sh, struct co_job *j)
+/* These blocks have their version and are in no run: they wait for one if a replica needs it. */
+static void queue_blocks(struct co_shard *sh, struct co_job *j, uint64_t blocks)
 {
-	j->target = next_target(sh, j);
-	if (j->target != XBD_SLOT_NONE) {
-		begin_step(sh, j, JOB_REPAIR);
-		return false;
-	}
-	j->block++;
-	return go_through_blocks(sh, j);
-}
-
-static bool needs_data(const struct co_job *j)
-{
-	return j->want && !(j->want_flags & (XBD_F_ZERO | XBD_F_TRIM));
+	j->ready &= ~blocks;
+	FOR_BITS (b, blocks)
+		if (next_target(sh, j, b) != XBD_SLOT_NONE)
+			j->ready |= bit64(b);
 }
 
 /* Copies known as damaged that were overwritten since. */
@@ -185,112 +101,252 @@ static void forget_overwritten(struct co_shard *sh, const struct co_job *j)
 			co_damaged_remove(sh, i, block);
 }
 
-/* Go through the blocks until one needs work, or all are done. */
-static bool go_through_blocks(struct co_shard *sh, struct co_job *j)
+static void choose_versions(struct co_shard *sh, struct co_job *j, uint64_t blocks)
 {
-	for (; j->block < XBD_REGION_BLOCKS && co_job_block(j) < sh->blocks; j->block++) {
+	j->ready &= ~blocks;
+	FOR_BITS (b, blocks) {
 		enum co_version_choice choice;
 
+		j->block = (uint8_t)b;
 		forget_overwritten(sh, j);
 		choice = co_version_choose(sh, j);
-		if (choice == VERSION_MISSING) {
-			j->step = JOB_STUCK;
-			j->at = sh->co->now + STUCK_RETRY_NS;
-			return false;
-		}
-		if (choice == VERSION_SKIP || next_target(sh, j) == XBD_SLOT_NONE)
-			continue;
-		if (!needs_data(j))
-			return repair_next(sh, j);
-		begin_step(sh, j, JOB_READ);
-		return false;
+		if (choice == VERSION_MISSING)
+			j->missing |= bit64(b);
+		else if (choice == VERSION_CHOSEN)
+			queue_blocks(sh, j, bit64(b));
 	}
-	return true;
 }
 
-bool co_region_skip_source(struct co_shard *sh, struct co_job *j)
-{
-	XBD_ASSERT(j->step == JOB_READ);
-	j->silent |= bit8(j->source);
-	return go_through_blocks(sh, j);
-}
-
-bool co_region_skip_target(struct co_shard *sh, struct co_job *j)
-{
-	XBD_ASSERT(j->step == JOB_REPAIR);
-	j->fix &= (uint8_t)~bit8(j->target); /* its region stays marked */
-	return repair_next(sh, j);
-}
-
-bool co_region_take_list(struct co_shard *sh, struct co_job *j, uint8_t slot,
+void co_region_take_list(struct co_shard *sh, struct co_job *j, uint8_t slot,
 			 const struct xbd_msg *m)
 {
+	uint32_t blocks = sh->blocks - j->region * XBD_REGION_BLOCKS;
+
 	if (XBD_STATUS(m->h.stamp) != XBD_S_OK)
-		return false;
+		return;
 	memcpy(j->list[slot], m->body, sizeof(j->list[slot]));
 	j->have |= bit8(slot);
 	if (j->have != j->ask)
-		return false;
-	j->block = 0;
-	return go_through_blocks(sh, j);
+		return;
+	j->step = JOB_REPAIR;
+	choose_versions(sh, j, bit_range(0, (unsigned)min_u64(blocks, XBD_REGION_BLOCKS)));
 }
 
-static bool take_damaged(struct co_shard *sh, struct co_job *j)
+static uint8_t prefer(uint8_t slots, uint8_t better)
 {
-	sh->co->n.bad_blocks++;
-	co_report(sh, CO_EVENT_BAD_BLOCK, j->source, co_job_block(j));
-	j->list[j->source][j->block].flags |= XBD_F_BAD;
-	j->fix |= bit8(j->source);
-	return go_through_blocks(sh, j); /* choose again */
+	return slots & better ? slots & better : slots;
 }
 
-static bool take_fragment(struct co_shard *sh, struct co_job *j, const struct xbd_msg *m)
+/* Preferably one that is responsive, then one that reaches the target, then a near one. */
+static uint8_t choose_source(const struct co_shard *sh, uint8_t copies, uint8_t target)
 {
-	struct frag_place at = frag_locate(m->h.frag, m->h.len);
+	uint8_t best;
 
-	if (at.block)
-		return false;
-	(void)frag_set_add(&j->arrived, at, m->h.len);
-	memcpy(j->buf + at.offset, m->body, m->h.len);
-	if (!j->arrived.complete)
-		return false;
-	j->data_crc = m->h.crc;
-	if (crc32c_block(sh->id, m->h.block, j->want, j->buf) != j->data_crc &&
-	    XBD_RULE(C12_SOURCE)) {
-		frag_set_forget(&j->arrived, 0);
-		return false; /* asked again by the timer */
+	copies = prefer(copies, (uint8_t)~sh->resync.silent);
+	copies = prefer(copies, co_route_direct_sources(sh, copies, target));
+	best = (uint8_t)first_bit(copies);
+	FOR_BITS (i, copies)
+		if (2 * sh->replica[i].link.srtt_ns + NEAR_NS < sh->replica[best].link.srtt_ns)
+			best = (uint8_t)i;
+	return best;
+}
+
+/* The flags of a REPAIR of j->block. */
+static uint8_t find_flags(const struct co_job *j, uint8_t copies)
+{
+	uint32_t flags =
+		j->want[j->block] ? j->list[first_bit(copies)][j->block].flags : XBD_F_ZERO;
+
+	return flags & (XBD_F_ZERO | XBD_F_TRIM) ? XBD_F_ZERO | (flags & XBD_F_TRIM) : 0;
+}
+
+/* Up to `room` ready blocks that can travel together. None if the first needs a new choice. */
+static struct co_run_plan plan_run(struct co_shard *sh, struct co_job *j, uint8_t target,
+				   uint32_t room)
+{
+	struct co_run_plan plan = {.source = XBD_SLOT_NONE, .target = target};
+
+	FOR_BITS (b, j->ready) {
+		bool needed = next_target(sh, j, b) == target;
+		bool final = co_version_is_final(sh, j->want[b]);
+		uint8_t copies = co_version_find_copies(sh, j);
+
+		if (!needed || (j->want[b] && !copies)) {
+			if (plan.blocks)
+				continue;
+			break;
+		}
+		if (!plan.blocks) {
+			plan.flags = find_flags(j, copies);
+			plan.source =
+				plan.flags ? XBD_SLOT_NONE : choose_source(sh, copies, target);
+			plan.final = final;
+		} else if (find_flags(j, copies) != plan.flags ||
+			   (!plan.flags && (!(copies >> plan.source & 1) || final != plan.final))) {
+			continue;
+		}
+		plan.blocks |= bit64(b);
+		if (!--room)
+			break;
 	}
-	return repair_next(sh, j);
+	return plan;
 }
 
-bool co_region_take_data(struct co_shard *sh, struct co_job *j, const struct xbd_msg *m)
+uint8_t co_region_start_runs(struct co_shard *sh, struct co_job *j)
 {
-	if (XBD_STATUS(m->h.stamp) != XBD_S_OK)
-		return false;
-	if (m->h.flags & XBD_F_BAD)
-		return take_damaged(sh, j);
-	if (m->h.ver2 == j->want && m->h.nfrag != 0)
-		return take_fragment(sh, j, m);
-	j->again = true; /* changed since it was listed */
-	j->block++;
-	return go_through_blocks(sh, j);
+	while (j->ready) {
+		unsigned b = first_bit(j->ready);
+		uint8_t target = next_target(sh, j, b);
+		struct co_run_plan plan;
+		uint32_t room;
+
+		if (target == XBD_SLOT_NONE) {
+			j->ready &= ~bit64(b);
+			continue;
+		}
+		room = co_route_room(sh, target, j->urgent || co_is_resolving(sh));
+		if (!room)
+			return bit8(target);
+		plan = plan_run(sh, j, target, room);
+		j->ready &= ~plan.blocks;
+		if (plan.blocks)
+			co_run_start(sh, j, &plan);
+		else /* its copies have turned out to be damaged */
+			choose_versions(sh, j, bit64(b));
+	}
+	return 0;
 }
 
-bool co_region_take_repaired(struct co_shard *sh, struct co_job *j, const struct xbd_msg *m)
+static void settle_blocks(struct co_shard *sh, struct co_repair_run *run, uint64_t blocks,
+			  bool repaired)
 {
-	uint8_t status = XBD_STATUS(m->h.stamp), slot = j->target;
+	co_run_settle(sh, run, blocks, repaired);
+	if (!run->pending)
+		co_run_end(sh, run);
+}
 
-	if (status == XBD_S_OK || (status == XBD_S_CONFLICT && m->h.ver2 == j->want)) {
-		j->list[slot][j->block].ver = j->want;
-		j->list[slot][j->block].flags = j->want_flags;
-		co_damaged_remove(sh, slot, m->h.block);
-		sh->co->n.repairs++;
-		sh->resync.progress_at = sh->co->now;
-		co_pace_count(sh, j);
-		co_dirty_count_repair(&sh->replica[slot].dirty);
-	} else {
+/* The source does not deliver these blocks: they are damaged there, or have been written. */
+static void take_unavailable(struct co_shard *sh, struct co_repair_run *run, uint64_t blocks,
+			     bool damaged)
+{
+	struct co_job *j = run->job;
+	uint8_t source = run->source;
+
+	blocks &= co_run_unread(run);
+	if (!blocks)
+		return;
+	settle_blocks(sh, run, blocks, false);
+	if (!damaged) {
 		j->again = true;
-		j->fix &= (uint8_t)~bit8(slot); /* this replica: another time */
+		return;
 	}
-	return repair_next(sh, j);
+	j->damaged |= bit8(source);
+	FOR_BITS (b, blocks) {
+		sh->co->n.bad_blocks++;
+		co_report(sh, CO_EVENT_BAD_BLOCK, source, j->region * XBD_REGION_BLOCKS + b);
+		j->list[source][b].flags |= XBD_F_BAD;
+	}
+	choose_versions(sh, j, blocks);
+}
+
+static bool is_in_region(const struct co_job *j, uint32_t block)
+{
+	return block / XBD_REGION_BLOCKS == j->region;
+}
+
+void co_region_take_data(struct co_shard *sh, struct co_repair_run *run, const struct xbd_msg *m)
+{
+	unsigned b = m->h.block % XBD_REGION_BLOCKS;
+
+	if (XBD_STATUS(m->h.stamp) != XBD_S_OK || !is_in_region(run->job, m->h.block) ||
+	    b + m->h.count > XBD_REGION_BLOCKS)
+		return;
+	if (!m->h.nfrag) {
+		take_unavailable(sh, run, bit_range(b, m->h.count), m->h.flags & XBD_F_BAD);
+		return;
+	}
+	b += frag_locate(m->h.frag, m->h.len).block;
+	if (m->h.ver2 != run->job->want[b])
+		take_unavailable(sh, run, bit64(b), false);
+	else if ((co_run_unread(run) & run->has_buffer) >> b & 1)
+		co_run_take_fragment(sh, run, b, m);
+}
+
+void co_region_take_unsent(struct co_shard *sh, struct co_repair_run *run, const struct xbd_msg *m)
+{
+	uint8_t status = XBD_STATUS(m->h.stamp);
+
+	if (status == XBD_S_INVALID && run->direct)
+		co_region_skip_source(sh, run);
+	else if (status == XBD_S_CONFLICT || m->h.flags & XBD_F_BAD)
+		take_unavailable(sh, run, m->h.commit, m->h.flags & XBD_F_BAD);
+}
+
+static void note_repaired(struct co_shard *sh, const struct co_repair_run *run, unsigned b)
+{
+	struct co_job *j = run->job;
+
+	j->list[run->target][b] = (struct xbd_list_entry){.ver = j->want[b], .flags = run->flags};
+	co_damaged_remove(sh, run->target, j->region * XBD_REGION_BLOCKS + b);
+	sh->co->n.repairs++;
+	sh->co->n.direct_repairs += run->direct;
+	sh->resync.progress_at = sh->co->now;
+	if (!run->flags)
+		co_pace_count(sh, j, run->target);
+	co_dirty_count_repair(&sh->replica[run->target].dirty);
+}
+
+void co_region_take_repaired(struct co_shard *sh, struct co_repair_run *run,
+			     const struct xbd_msg *m)
+{
+	uint8_t status = XBD_STATUS(m->h.stamp);
+	unsigned b = m->h.block % XBD_REGION_BLOCKS;
+	uint64_t blocks = (m->h.commit ? m->h.commit : bit64(b)) & run->pending;
+	struct co_job *j = run->job;
+
+	if (!blocks || !is_in_region(j, m->h.block))
+		return;
+	co_route_note_reply(sh, run, &m->h);
+	co_run_note_overtaken(sh, run);
+	if (status == XBD_S_OK || (status == XBD_S_CONFLICT && m->h.ver2 == j->want[b])) {
+		FOR_BITS (i, blocks)
+			note_repaired(sh, run, i);
+		settle_blocks(sh, run, blocks, true);
+		queue_blocks(sh, j, blocks); /* for the next target */
+		return;
+	}
+	j->again = true;
+	if (status == XBD_S_CONFLICT) {
+		settle_blocks(sh, run, blocks, false);
+		return;
+	}
+	co_route_note_refusal(sh, run);
+	co_region_skip_targets(sh, j, bit8(run->target));
+}
+
+/* Buffered blocks stay: a version that was sent as a REPAIR must not be read, and dropped, again.
+ */
+void co_region_skip_source(struct co_shard *sh, struct co_repair_run *run)
+{
+	struct co_job *j = run->job;
+	uint64_t unread = co_run_unread(run);
+
+	if (!run->direct)
+		sh->resync.silent |= bit8(run->source);
+	co_route_note_bad_source(sh, run);
+	settle_blocks(sh, run, unread, false);
+	queue_blocks(sh, j, unread);
+}
+
+void co_region_skip_targets(struct co_shard *sh, struct co_job *j, uint8_t slots)
+{
+	j->fix &= (uint8_t)~slots;
+	j->damaged &= (uint8_t)~slots;
+	LIST_FOR_EACH_SAFE (struct co_repair_run, run, &sh->resync.runs, link) {
+		if (run->job != j || !(slots >> run->target & 1))
+			continue;
+		j->ready |= run->pending;
+		co_run_end(sh, run);
+	}
+	queue_blocks(sh, j, j->ready);
 }

@@ -16,22 +16,21 @@ bool co_version_is_damaged(const struct co_shard *sh, const struct co_job *j, ui
 	return (e->flags & XBD_F_BAD) || co_damaged_has(sh, slot, co_job_block(j), e->ver);
 }
 
-/* A slot of `mask` with a good copy of version v: rather one that has not kept us waiting. */
-static uint8_t find_good_copy(const struct co_shard *sh, const struct co_job *j, uint8_t mask,
-			      uint64_t v)
+/* A version has one content, whoever holds it: not only the trusted replicas may give it. */
+static uint8_t find_good_copies(const struct co_shard *sh, const struct co_job *j, uint64_t v)
 {
-	uint8_t found = XBD_SLOT_NONE;
+	uint8_t found = 0;
 
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
-		if (!(mask >> i & 1) || j->list[i][j->block].ver != v ||
-		    (co_version_is_damaged(sh, j, i) && XBD_RULE(C12_SOURCE)))
-			continue;
-		if (!(j->silent >> i & 1))
-			return i;
-		if (found == XBD_SLOT_NONE)
-			found = i;
-	}
+	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
+		if ((j->ask >> i & 1) && j->list[i][j->block].ver == v &&
+		    !(co_version_is_damaged(sh, j, i) && XBD_RULE(C12_SOURCE)))
+			found |= bit8(i);
 	return found;
+}
+
+uint8_t co_version_find_copies(const struct co_shard *sh, const struct co_job *j)
+{
+	return find_good_copies(sh, j, j->want[j->block]);
 }
 
 static uint64_t find_highest_below(const struct co_job *j, uint8_t mask, uint64_t limit)
@@ -96,8 +95,7 @@ static uint64_t find_later_write(const struct co_shard *sh, const struct co_job 
 	uint64_t u = UINT64_MAX;
 
 	while (!co_slots_synced(sh) && (u = find_highest_below(j, j->ask, u)) > v)
-		if (XBD_VER_EPOCH(u) == sh->recovery.from.epoch &&
-		    find_good_copy(sh, j, j->ask, u) != XBD_SLOT_NONE)
+		if (XBD_VER_EPOCH(u) == sh->recovery.from.epoch && find_good_copies(sh, j, u))
 			return u;
 	return 0;
 }
@@ -120,7 +118,7 @@ static bool decide_version(struct co_shard *sh, struct co_job *j)
 	uint8_t voters = co_slots_voting(sh) & j->ask;
 	uint64_t v = find_highest_below(j, voters, UINT64_MAX);
 
-	while (v && find_good_copy(sh, j, j->ask, v) == XBD_SLOT_NONE) {
+	while (v && !find_good_copies(sh, j, v)) {
 		uint64_t later = find_later_write(sh, j, v);
 
 		if (later) {
@@ -133,7 +131,7 @@ static bool decide_version(struct co_shard *sh, struct co_job *j)
 			return false;
 		v = find_highest_below(j, voters, v);
 	}
-	j->want = v;
+	j->want[j->block] = v;
 	/* a store that lost the block's table entry cannot say which version it had */
 	return has_damaged_copy(sh, j, voters) || co_acked_check_block(sh, co_job_block(j), v);
 }
@@ -171,7 +169,7 @@ static bool find_version(struct co_shard *sh, struct co_job *j)
 		j->again = true; /* no synced replica is here that could say it */
 		return false;
 	}
-	j->want = current ? current : find_highest_below(j, trusted, UINT64_MAX);
+	j->want[j->block] = current ? current : find_highest_below(j, trusted, UINT64_MAX);
 	return true;
 }
 
@@ -189,17 +187,20 @@ enum co_version_choice co_version_choose(struct co_shard *sh, struct co_job *j)
 	if (co_is_resolving(sh)) {
 		if (!decide_version(sh, j))
 			return VERSION_MISSING;
-		co_content_decide(sh, co_job_block(j), j->want);
+		co_content_decide(sh, co_job_block(j), j->want[j->block]);
 	} else if (!find_version(sh, j)) {
 		return VERSION_SKIP;
 	}
-	/* a version has one content, whoever holds it: not only the trusted ones may give it */
-	j->source = find_good_copy(sh, j, j->ask, j->want);
-	if (j->source == XBD_SLOT_NONE && j->want) {
+	if (j->want[j->block] && !co_version_find_copies(sh, j)) {
 		j->again = true; /* its holder is away, or a newer write came in between */
 		read_again_some_day(sh, co_job_block(j));
 		return VERSION_SKIP;
 	}
-	j->want_flags = j->want ? j->list[j->source][j->block].flags : XBD_F_ZERO;
 	return VERSION_CHOSEN;
+}
+
+bool co_version_is_final(const struct co_shard *sh, uint64_t version)
+{
+	return !co_is_resolving(sh) || (co_slots_synced(sh) && was_complete(sh, version)) ||
+	       !XBD_RULE(C13_FINAL);
 }

@@ -8,7 +8,6 @@
 void co_dirty_mark(struct co_shard *sh, uint8_t slot, uint32_t block, uint32_t count)
 {
 	struct co_dirty *d = &sh->replica[slot].dirty;
-	struct co_repairs *rs = &sh->repairs;
 	uint32_t last = (block + count - 1) / XBD_REGION_BLOCKS;
 
 	XBD_ASSERT(slot < XBD_REPLICAS_MAX && last < sh->nregions);
@@ -17,10 +16,9 @@ void co_dirty_mark(struct co_shard *sh, uint8_t slot, uint32_t block, uint32_t c
 			d->map[r / 64] |= 1ull << (r % 64);
 			d->count++;
 		}
-		for (unsigned k = 0; k < JOBS_MAX && rs->nwatches; k++)
-			if (rs->watch[k].used && rs->watch[k].region == r)
-				rs->watch[k].marked = true;
 	}
+	LIST_FOR_EACH (struct co_watch, w, &sh->repairs.watches, link)
+		w->marked |= w->region >= block / XBD_REGION_BLOCKS && w->region <= last;
 	co_repairs_look_at(sh, sh->co->now);
 }
 
@@ -80,21 +78,15 @@ void co_repairs_look_at(struct co_shard *sh, uint64_t at)
 	co_wake(sh);
 }
 
-void co_repairs_begin(struct co_shard *sh, unsigned k, uint32_t region)
+void co_repairs_begin(struct co_shard *sh, struct co_watch *w, uint32_t region)
 {
-	struct co_watch *w = &sh->repairs.watch[k];
-
-	XBD_ASSERT(k < JOBS_MAX && !w->used && region < sh->nregions);
-	*w = (struct co_watch){.region = region, .used = true};
-	sh->repairs.nwatches++;
+	XBD_ASSERT(region < sh->nregions);
+	*w = (struct co_watch){.region = region};
+	list_append(&sh->repairs.watches, &w->link);
 }
 
-bool co_repairs_end(struct co_shard *sh, unsigned k)
+bool co_repairs_end(struct co_watch *w)
 {
-	struct co_watch *w = &sh->repairs.watch[k];
-
-	XBD_ASSERT(k < JOBS_MAX && w->used && sh->repairs.nwatches > 0);
-	w->used = false;
-	sh->repairs.nwatches--;
+	list_remove(&w->link);
 	return w->marked;
 }

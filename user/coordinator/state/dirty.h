@@ -20,9 +20,9 @@ uint64_t co_dirty_take_repairs(struct co_dirty *d);
 
 /* Look for regions to repair at this time. Replaces the time of an earlier call. */
 void co_repairs_look_at(struct co_shard *sh, uint64_t at);
-/* Job k works on this region until co_repairs_end, which returns whether it was marked since. */
-void co_repairs_begin(struct co_shard *sh, unsigned k, uint32_t region);
-bool co_repairs_end(struct co_shard *sh, unsigned k);
+/* A job works on this region until co_repairs_end, which returns whether it was marked since. */
+void co_repairs_begin(struct co_shard *sh, struct co_watch *w, uint32_t region);
+bool co_repairs_end(struct co_watch *w);
 
 static inline bool co_dirty_has(const struct co_dirty *d, uint32_t region)
 {

@@ -2,6 +2,7 @@
 #include "coordinator/state/effects.h"
 
 #include "coordinator/state/awake.h"
+#include "coordinator/state/headroom.h"
 #include "coordinator/state/link.h"
 
 /*
@@ -47,6 +48,8 @@ void co_finish(struct co *co, struct co_req *req, int res)
 {
 	XBD_ASSERT(res <= 0 && req->refs > 0);
 	req->res = res;
+	if (!res && (req->kind == CO_READ || req->kind == CO_WRITE))
+		co_headroom_note_request(co, req);
 	co_requests_append(&co->done, req);
 }
 

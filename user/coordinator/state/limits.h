@@ -22,8 +22,8 @@
 #define FAILED_NS      (5000 * NS_MS)  /* a failed store is tried again after that long */
 #define READ_FIRST_NS  (10 * NS_MS)    /* least patience with a read */
 #define READ_MAX_NS    (4000 * NS_MS)  /* most, when all stores are slow */
-#define JOBS_MAX       16u	       /* regions compared and repaired at a time */
-#define HASH_SIZE      4096u	       /* region hash, power of two */
+#define JOBS_MIN       16u   /* regions of a shard that can be compared and repaired at a time */
+#define HASH_SIZE      4096u /* region hash, power of two */
 #define DAMAGED_MAX    256u
 #define SCRATCH_MAX    64u /* read-modify-writes at a time */
 #define OPENINGS       32u /* the answers of so many shards fit a socket's buffer */

@@ -91,7 +91,7 @@ void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *an
 	uint64_t rtt = co->now - co_stamp_time(co->now, answer->stamp & XBD_STAMP_MASK), dev;
 
 	if (answer->type != XBD_T_ACK && answer->type != XBD_T_LEASED &&
-	    answer->type != XBD_T_DATA && answer->type != XBD_T_REPAIRED)
+	    answer->type != XBD_T_DATA && answer->type != XBD_T_LIST_R)
 		return;
 	if (rtt > 60000 * NS_MS)
 		return;

@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "base/uuid.h"
 #include "coordinator/coordinator.h"
+#include "coordinator/resync/state.h"
 #include "coordinator/standby/state.h"
 #include "coordinator/state/limits.h"
 #include "coordinator/state/op.h"
@@ -72,6 +73,7 @@ struct co_identity {
 	struct xbd_uuid alias;	   /* an old copy gets it by JOIN */
 	uint32_t ancestor;	   /* last epoch that it has in common with the voters */
 	bool foreign;		   /* its UUID is not the record's for this slot */
+	bool copies;		   /* it can be the source or target of a COPY */
 	bool old_copy;		   /* of itself: counts nowhere (recovery/starts.c) */
 };
 
@@ -101,16 +103,9 @@ struct co_replica {
 	struct co_control control;
 };
 
-/* Notices when a region is marked while it is worked on. */
-struct co_watch {
-	uint32_t region;
-	bool used, marked;
-};
-
 /* Regions that resync/ works on, or should. Owner: state/dirty.c */
 struct co_repairs {
-	struct co_watch watch[JOBS_MAX];
-	uint32_t nwatches;
+	struct list watches;
 	uint64_t look_at; /* for regions to repair, not before */
 };
 
@@ -156,41 +151,6 @@ struct co_trims {
 	uint32_t from;		 /* ... the region that it begins with */
 	uint8_t ask, tried;	 /* the slot asked; slots that could not answer */
 	uint64_t at, backoff_ns; /* when to go on without an answer */
-};
-
-enum co_job_step { JOB_LIST, JOB_READ, JOB_REPAIR, JOB_STUCK };
-
-/* Compares one region on all replicas that matter, and makes them equal. */
-struct co_job {
-	bool used;
-	bool again;    /* something kept it from finishing: the region stays marked */
-	bool paced;    /* a part of a move: its time was reserved by co_pace_begin */
-	uint8_t moved; /* blocks of data copied by that */
-	enum co_job_step step;
-	uint32_t region;
-	uint8_t ask, have;	/* slots whose LIST is wanted, and here */
-	uint8_t fix;		/* slots to make equal */
-	uint8_t source, target; /* slots READ from and REPAIRed */
-	uint8_t silent;		/* slots that did not send what was READ */
-	uint8_t block;		/* index in the region being worked on */
-	uint64_t want;		/* version all shall have of that block */
-	uint32_t want_flags;
-	uint64_t request_number[XBD_SLOTS]; /* of the step's question to each slot; 0 = none */
-	uint64_t step_at;		    /* when the step began */
-	uint64_t at, backoff_ns;
-	struct frag_set arrived;
-	uint32_t data_crc;
-	uint8_t *buf;
-	struct xbd_list_entry list[XBD_SLOTS][XBD_REGION_BLOCKS];
-};
-
-/* Replicas are made equal, region by region. Owner: resync/ */
-struct co_resync {
-	struct co_job *jobs;
-	uint8_t *buffers; /* a block for each */
-	uint32_t njobs;
-	uint64_t progress_at;
-	uint64_t forget_at; /* read copies once more that were damaged, not before */
 };
 
 /* Leases of the replicas, and what is looked at whenever they are renewed. Owner: liveness/lease.c
@@ -372,6 +332,8 @@ struct co {
 	struct co_damaged damaged[DAMAGED_MAX];
 	uint32_t ndamaged;
 	struct co_pace pace;
+	struct co_runs runs;
+	struct co_headroom headroom;
 	struct co_host host[CO_NODES_MAX];
 	struct co_path path[CO_NODES_MAX];
 	struct co_queue write_queue, read_queue;

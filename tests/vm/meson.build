@@ -7,6 +7,7 @@ cards = {
     'none': [],
     'virtio': ['--card', 'virtio', '--card', 'virtio', '--card', 'virtio'],
     'virtio-zc': ['--cpus', '4', '--card', 'virtio-zc', '--card', 'virtio-zc'],
+    'mixed': ['--cpus', '4', '--card', 'virtio-zc', '--card', 'virtio', '--card', 'virtio'],
     'igb': ['--card', 'igb', '--card', 'virtio'],
     'e1000e': ['--card', 'e1000e', '--card', 'virtio', '--card', 'e1000e'],
     'vmxnet3': ['--card', 'vmxnet3', '--card', 'virtio'],
@@ -25,6 +26,8 @@ vm_tests = [
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio-zc', ['xdp-native-zerocopy']],
     ['matrix', 'xdp_carries_the_data', 'new', 'igb', []],
+    ['matrix', 'broken_segmentation_is_done_without', 'new', 'igb', []],
+    ['matrix', 'auto_takes_xdp_only_where_it_pays', 'new', 'mixed', []],
 ]
 vm_tests += [
     ['full', 'a_file_system_outlives_node_and_export', '6.1', 'none', ['ext4']],

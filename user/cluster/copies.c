@@ -176,15 +176,10 @@ static bool is_voter(const struct xbd_record *rec, const struct copy *copy)
 	return uuid_equal(&rec->witness, &copy->name);
 }
 
+/* The record was read only if a replica is missing. */
 bool copies_are_superseded(const struct copies *c, uint32_t shard)
 {
-	const struct xbd_record *rec = &c->record[shard];
-	unsigned here = 0;
-
-	for (uint32_t k = 0; k < XBD_SLOTS; k++)
-		here += c->of[shard][k].held && is_voter(rec, &c->of[shard][k]);
-	return rec_gen_is_older(rec->gen, c->v->gen) &&
-	       here < rec->n + (unsigned)rec_has_witness(rec);
+	return c->record[shard].n && rec_gen_is_older(c->record[shard].gen, c->v->gen);
 }
 
 unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slots)

@@ -67,8 +67,12 @@ uint32_t lost_choose_epoch(const struct copies *copies, uint32_t shard, uint8_t 
 {
 	const struct xbd_record *rec = &copies->record[shard];
 	uint32_t range = copies_epoch(copies, shard) / EPOCH_RANGE + 2;
-	uint32_t after = (range + (uint32_t)((gen - range) % EPOCH_RANGES)) * EPOCH_RANGE;
+	uint32_t after;
 
+	/* Above the range of a generation that these stores missed: its disks would fence us. */
+	if (rec->n && rec_gen_is_older(rec->gen + 1, gen))
+		range += 2 * EPOCH_RANGES;
+	after = (range + (uint32_t)((gen - range) % EPOCH_RANGES)) * EPOCH_RANGE;
 	if (rec->n) /* a repeated --lost skips nothing */
 		slots &= rec_slots(rec) | (unsigned)rec_has_witness(rec) << XBD_SLOT_WITNESS;
 	for (unsigned k = 0; k < XBD_SLOTS; k++)

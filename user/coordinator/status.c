@@ -2,6 +2,7 @@
 /* What a shard and its replicas are doing, for people and monitoring. */
 #include "coordinator/liveness/silence.h"
 #include "coordinator/recovery/members.h"
+#include "coordinator/recovery/resolve.h"
 #include "coordinator/state/slots.h"
 #include "coordinator/write/space.h"
 
@@ -74,7 +75,7 @@ bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status
 		.w = sh->record.w ? sh->record.w : sh->catalogue.w,
 		.wanted = sh->catalogue.n,
 		.old_copy = waits_for_original(sh),
-		.superseded = sh->recovery.superseded && sh->phase == CO_OPENING,
+		.superseded = sh->phase == CO_OPENING && co_resolve_is_superseded(sh),
 		.inflight = sh->writes.count,
 	};
 	for (uint8_t i = 0; i < XBD_SLOTS; i++)

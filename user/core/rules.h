@@ -45,7 +45,7 @@
 	X(A17_SUCCESSOR, "an owner is fenced by a store that a later owner has synced")            \
 	X(A18_FORGOTTEN, "a shard that was forgotten after its end is not created again")          \
 	X(A19_VOLUME, "a shard obeys no message for the volume that had its number before")        \
-	X(A20_GENERATION, "a record from before disks were declared lost needs all its members")   \
+	X(A20_GENERATION, "a record from before disks were declared lost needs all stores")        \
 	X(B2_ORDER, "a lower version never replaces a higher one")                                 \
 	X(B3_CAS, "a repair applies only to the version it expects")                               \
 	X(B4_WHOLE, "an operation is applied only when all blocks are there and right")            \

@@ -63,6 +63,10 @@ void co_member_strike_lost(const struct co_shard *sh, struct xbd_record *rec)
 	}
 	rec->n = popcount8(rec_slots(rec));
 	rec->d_mask &= rec_slots(rec);
+	if (!rec->d_mask) { /* only lost disks were in sync: any other holds what is left */
+		rec->d_mask = rec_slots(rec);
+		rec->w = rec->n;
+	}
 	if (rec->w > popcount8(rec->d_mask))
 		rec->w = popcount8(rec->d_mask);
 }

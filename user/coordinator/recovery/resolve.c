@@ -34,25 +34,36 @@ static uint32_t synced_epoch(const struct co_shard *sh, uint8_t slot)
 	return sh->replica[slot].identity.promised.synced;
 }
 
-/* Disks were declared lost after this record. A member that is missing may have served since. */
+/* Disks were declared lost after this record. Any store that is missing may have served since, also
+ * one that the record does not name: a later declaration may have been the opposite one. */
 static bool is_superseded(const struct co_shard *sh, const struct xbd_record *rec, uint8_t here)
 {
 	uint8_t members = rec_slots(rec) | (uint8_t)(rec_has_witness(rec) << XBD_SLOT_WITNESS);
 
 	if (!rec_gen_is_older(rec->gen, sh->recovery.least_gen) || !XBD_RULE(A20_GENERATION))
 		return false;
-	for (uint8_t i = 0; i < XBD_SLOTS; i++)
-		if ((members >> i & 1) &&
-		    (!(here >> i & 1) || !co_is_member(sh, rec->member, &rec->witness, i)))
+	for (uint8_t i = 0; i < XBD_SLOTS; i++) {
+		bool listed = sh->replica[i].node != XBD_SLOT_NONE && !(sh->members.lost >> i & 1);
+
+		if ((listed || members >> i & 1) && !(here >> i & 1))
 			return true;
+		if (members >> i & 1 && !co_is_member(sh, rec->member, &rec->witness, i))
+			return true;
+	}
 	return false;
+}
+
+bool co_resolve_is_superseded(const struct co_shard *sh)
+{
+	struct xbd_record recs[XBD_SLOTS];
+	uint8_t here = co_slots_promised(sh);
+
+	return sort_records(sh, here, recs) && is_superseded(sh, &recs[0], here);
 }
 
 static void note_superseded(struct co_shard *sh)
 {
-	struct xbd_record recs[XBD_SLOTS];
-	uint8_t here = co_slots_promised(sh);
-	bool is = sort_records(sh, here, recs) && is_superseded(sh, &recs[0], here);
+	bool is = co_resolve_is_superseded(sh);
 
 	if (is && !sh->recovery.superseded)
 		co_report(sh, CO_EVENT_SUPERSEDED, XBD_SLOT_NONE, 0);

@@ -19,5 +19,7 @@ void co_resolve_learner(struct co_shard *sh, uint8_t slot);
 /* Is the volume larger than the catalogue says? Then it is not resolved: a replica that lacks
  * blocks beyond the end would be called synced. */
 bool co_resolve_finds_larger(const struct co_shard *sh);
+/* Is the best record among the promises from before a declaration of lost disks? */
+bool co_resolve_is_superseded(const struct co_shard *sh);
 
 #endif

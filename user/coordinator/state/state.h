@@ -188,7 +188,7 @@ struct co_recovery {
 	uint32_t agreed; /* ballot of our last record that majorities of old and new members have */
 	bool served;	 /* at least once */
 	bool superseded; /* the best record among the promises is older than `least_gen` */
-	uint64_t least_gen; /* a record of an older generation needs all its members */
+	uint64_t least_gen; /* a record of an older generation needs all stores */
 	uint8_t accepted;   /* slots that have the record, and the starts as they are now */
 	uint8_t restarted;  /* slots whose nodes started again since they promised this epoch */
 	struct xbd_seen seen[XBD_PEERS_SEEN]; /* last starts, which the members shall remember */

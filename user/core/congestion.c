@@ -15,6 +15,8 @@
 #define DELAY_MAX_NS (200 * NS_MS) /* well below the silence after which a node is down */
 #define ROUND_MIN_NS (1 * NS_MS)
 #define FUTILE_CUTS  8u
+#define LOSSY_CUTS   4
+#define LOSSY_SPAN   (128 * BLOCK) /* over which the loss rate is measured */
 #define LOSS_ONE_IN  100u
 #define LOSS_BUDGET  (8 * BLOCK * LOSS_ONE_IN)
 
@@ -133,6 +135,7 @@ void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 	congestion_forget(c, bytes);
 	c->progress_at = now_ns;
 	c->loss_budget = lesser(c->loss_budget + bytes, LOSS_BUDGET);
+	c->span_acked += bytes;
 	grow(c, bytes);
 }
 
@@ -148,14 +151,49 @@ static void cut(struct congestion *c, uint64_t now_ns, bool for_delay)
 	c->cut_at = now_ns;
 }
 
+static uint32_t end_span(struct congestion *c)
+{
+	uint64_t percent = c->span_lost * 100 / (c->span_acked + c->span_lost + 1);
+
+	c->span_acked = c->span_lost = 0;
+	return (uint32_t)percent;
+}
+
+/* A link that loses as much with the least window is faulty, not full. It keeps the first window,
+ * unless that makes the loss worse. */
+static void judge_lossy_link(struct congestion *c)
+{
+	uint32_t percent;
+
+	if (c->lossy_percent && c->span_acked + c->span_lost >= LOSSY_SPAN) {
+		percent = end_span(c);
+		if (!percent || percent > c->lossy_percent * 3u / 2 + 5) {
+			c->lossy_percent = 0;
+			c->lossy_cuts = percent ? -64 : 0;
+		}
+	} else if (!c->lossy_percent && c->window > WINDOW_MIN + BLOCK) {
+		if (c->lossy_cuts > 0)
+			c->lossy_cuts = 0;
+		(void)end_span(c);
+	} else if (!c->lossy_percent && ++c->lossy_cuts == LOSSY_CUTS) {
+		c->lossy_percent = (uint8_t)greater(end_span(c), 1);
+	}
+	if (c->lossy_percent)
+		c->window = greater(c->window, WINDOW_START);
+}
+
 bool congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns)
 {
 	uint64_t cost = (uint64_t)bytes * LOSS_ONE_IN;
 	bool congested = congestion_has_queue(c) || cost > c->loss_budget;
 
 	c->loss_budget -= lesser(cost, c->loss_budget);
-	if (congested && sent_ns >= c->cut_at)
-		cut(c, now_ns, false);
+	c->span_lost += bytes;
+	if (!congested || sent_ns < c->cut_at)
+		return congested;
+	cut(c, now_ns, false);
+	if (!congestion_has_queue(c))
+		judge_lossy_link(c);
 	return congested;
 }
 

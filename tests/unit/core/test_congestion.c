@@ -203,6 +203,19 @@ static void a_slow_disk_is_not_a_full_link(void **state)
 	assert_in_range(share(&l, 0), 75, 100);
 }
 
+static void a_faulty_link_is_not_a_full_one(void **state)
+{
+	struct link l = {.mbit = 1000,
+			 .buffer = 512 * KIB,
+			 .rtt_ns = 1 * MS,
+			 .loss = 150,
+			 .seconds = 4,
+			 .flow = {{XBD}}};
+
+	run(&l);
+	assert_in_range(share(&l, 0), 40, 100);
+}
+
 static void a_longer_route_is_not_a_queue(void **state)
 {
 	struct link l = {.mbit = 10,
@@ -289,6 +302,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_flow_fills_any_link),
 		cmocka_unit_test(a_slow_disk_is_not_a_full_link),
+		cmocka_unit_test(a_faulty_link_is_not_a_full_one),
 		cmocka_unit_test(a_longer_route_is_not_a_queue),
 		cmocka_unit_test(a_deep_buffer_is_not_filled),
 		cmocka_unit_test(eight_flows_share_a_link),

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/state/link.h"
 
+#include "proto/relay.h"
+
 void co_link_clear(struct co_link *l)
 {
 	l->alive = false;
@@ -84,10 +86,27 @@ static void sample_path(struct co *co, struct co_path *p, const struct xbd_hdr *
 				  rtt - congestion_sample(&p->reads, co->now, rtt, held_ns));
 }
 
+/* A newer request was answered first, and not because the store held this one: its delay is not
+ * that of a queue. */
+static bool was_reordered(const struct co *co, const struct co_path *p,
+			  const struct xbd_hdr *answer, uint64_t rtt)
+{
+	bool lease = answer->type == XBD_T_LEASED;
+	uint64_t held_ns = lease ? 0 : answer->commit;
+
+	if (!lease && !held_ns)
+		return false;
+	if (answer->type == XBD_T_ACK && (answer->stamp & XBD_SENT_BITS) == XBD_SENT_RELAYED)
+		return false; /* it took another path */
+	return co->now - rtt + held_ns + co->rto_min_ns <
+	       max_u64(p->write_answered, p->read_answered);
+}
+
 void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *answer)
 {
 	struct co_link *l = &sh->replica[slot].link;
 	struct co *co = sh->co;
+	struct co_path *p = &co->path[sh->replica[slot].node];
 	uint64_t rtt = co->now - co_stamp_time(co->now, answer->stamp & XBD_STAMP_MASK), dev;
 
 	if (answer->type != XBD_T_ACK && answer->type != XBD_T_LEASED &&
@@ -95,7 +114,13 @@ void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *an
 		return;
 	if (rtt > 60000 * NS_MS)
 		return;
-	sample_path(co, &co->path[sh->replica[slot].node], answer, rtt);
+	if (answer->flags & XBD_F_PARTIAL && answer->type == XBD_T_ACK) { /* may come by a timer */
+		co_path_note_write_answer(p, co->now - rtt);
+		return;
+	}
+	if (was_reordered(co, p, answer, rtt))
+		return;
+	sample_path(co, p, answer, rtt);
 	if (answer->type == XBD_T_DATA && XBD_STATUS(answer->stamp) == XBD_S_OK) {
 		l->read_ns = (7 * co_link_read_ns(co, l) + min_u64(rtt, READ_MAX_NS)) / 8;
 		l->read_at = co->now;

@@ -304,6 +304,8 @@ int node_native(const struct frame *f)
 	if (xbd_body_is_merged(&m.h, len - sizeof(struct xbd_hdr)))
 		return XBD_V_MERGED;
 	v = codec_decode(&m, c.pos, len, &keyring, config.side);
+	if (v == XBD_V_TAG) /* it may be that of the body of a COPY */
+		v = xbd_check_tag(&m.h, keyring.key, keyring.live);
 	if (v != XBD_V_ACCEPTED && v != XBD_V_BODY_CRC) /* XDP does not look at bodies */
 		return v;
 	if (f->len > config.len_max)

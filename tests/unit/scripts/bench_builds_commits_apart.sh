@@ -10,6 +10,7 @@ trap 'rm -rf "$tmp"' EXIT
 cd "$tmp"
 cp -r "$scripts" .
 echo "project('empty')" >meson.build
+echo "option('tests', type: 'boolean')" >meson_options.txt
 git init -q
 git add .
 git -c user.name=test -c user.email=test@localhost commit -qm empty

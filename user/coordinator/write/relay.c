@@ -10,13 +10,23 @@
 
 #define QUEUE_BYTES   (32u << 10)
 #define QUEUE_LEAST   (8u << 10)
+#define QUEUE_NS      (5 * NS_MS) /* more than a busy CPU adds */
 #define QUEUE_SAMPLES 3u
 #define SAMPLE_NS     (1 * NS_MS)
 #define HOLD_NS	      (1000 * NS_MS) /* relaying empties the queue that called for it */
 #define DETOUR_NS     (5 * NS_MS)
 
+/* The socket does not see a queue further on, nor large sends that a qdisc has segmented. */
+static bool have_long_queues(const struct co_shard *sh, uint8_t slots)
+{
+	FOR_EACH_SLOT (slots, i)
+		if (sh->co->path[sh->replica[i].node].writes.queue_ns < QUEUE_NS)
+			return false;
+	return true;
+}
+
 /* Direct or relay? Direct saves a hop, and the heads' CPU time, as long as the link has room. */
-static bool is_link_loaded(const struct co_op *op, uint8_t slot)
+static bool is_link_loaded(const struct co_op *op, uint8_t slots)
 {
 	const struct co_shard *sh = op->sh;
 	struct co *co = sh->co;
@@ -29,13 +39,13 @@ static bool is_link_loaded(const struct co_op *op, uint8_t slot)
 	if (co->now < r->sample_at)
 		return co->now < r->until;
 	bytes = co->effects.backlog ? co->effects.backlog(co->ctx)
-				    : sh->replica[slot].flow.inflight_bytes;
+				    : sh->replica[__builtin_ctz(slots)].flow.inflight_bytes;
 	/* One of many volumes has only its share of the queue: a sample's worth of its writes. */
 	enough = min_u64(max_u64(r->sent, QUEUE_LEAST), QUEUE_BYTES);
 	r->sent = 0;
 	r->sample_at = co->now + SAMPLE_NS;
 	r->queued = bytes < enough ? 0 : (uint8_t)min_u64(r->queued + 1, QUEUE_SAMPLES);
-	if (r->queued == QUEUE_SAMPLES)
+	if (r->queued == QUEUE_SAMPLES || have_long_queues(sh, slots))
 		r->until = co->now + HOLD_NS;
 	return co->now < r->until;
 }
@@ -138,7 +148,7 @@ uint8_t co_relay_send(struct co_op *op, uint8_t slots, uint32_t blocks, struct x
 	struct co_op_relay *plan = &op->write.relay;
 
 	if (op->kind == CO_WRITE && !op->write.touched && popcount8(slots) > 1 &&
-	    is_link_loaded(op, (uint8_t)__builtin_ctz(slots)))
+	    is_link_loaded(op, slots))
 		make_plan(op, slots);
 	if (!plan->slots)
 		return slots;

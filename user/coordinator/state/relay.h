@@ -31,6 +31,7 @@ struct co_relay {
 	uint64_t sample_at;			   /* next look at its queue */
 	uint64_t sent;				   /* bytes of writes since the last one */
 	uint8_t queued;				   /* samples in a row that found one */
+	uint8_t delayed;			   /* ... and a long one on all paths */
 };
 
 /* Which addresses the replicas of a shard have confirmed. */

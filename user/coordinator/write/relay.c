@@ -10,7 +10,8 @@
 
 #define QUEUE_BYTES   (32u << 10)
 #define QUEUE_LEAST   (8u << 10)
-#define QUEUE_NS      (5 * NS_MS) /* more than a busy CPU adds */
+#define QUEUE_NS      (5 * NS_MS)
+#define DELAY_SAMPLES 32u /* a busy CPU rarely delays so many in a row */
 #define QUEUE_SAMPLES 3u
 #define SAMPLE_NS     (1 * NS_MS)
 #define HOLD_NS	      (1000 * NS_MS) /* relaying empties the queue that called for it */
@@ -45,7 +46,9 @@ static bool is_link_loaded(const struct co_op *op, uint8_t slots)
 	r->sent = 0;
 	r->sample_at = co->now + SAMPLE_NS;
 	r->queued = bytes < enough ? 0 : (uint8_t)min_u64(r->queued + 1, QUEUE_SAMPLES);
-	if (r->queued == QUEUE_SAMPLES || have_long_queues(sh, slots))
+	r->delayed =
+		have_long_queues(sh, slots) ? (uint8_t)min_u64(r->delayed + 1, DELAY_SAMPLES) : 0;
+	if (r->queued == QUEUE_SAMPLES || r->delayed == DELAY_SAMPLES)
 		r->until = co->now + HOLD_NS;
 	return co->now < r->until;
 }

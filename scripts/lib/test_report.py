@@ -31,10 +31,11 @@ class Report:
     def fail(self, job: Job, reason: str = "") -> None:
         reason = reason or ("timed out" if job.timed_out else f"exit status {job.status}")
         self.failed.append(f"{job.name}: {reason}")
-        lines = job.output
-        # The cause is often followed by many lines of logs.
-        causes = [line for line in lines[:-60] if re.search(r"FAIL|error:|ERROR|undefined reference", line)]
-        print_row("FAIL", job, reason, causes[:20] + lines[-60:])
+        head, tail = job.output[:-60], job.output[-60:]
+        # The cause is often followed by many lines of logs. The first one may have details in the next lines.
+        causes = [i for i, line in enumerate(head) if re.search(r"FAIL|error:|ERROR|undefined reference", line)]
+        shown = sorted({*causes[:20], *(range(causes[0], min(causes[0] + 20, len(head))) if causes else [])})
+        print_row("FAIL", job, reason, [head[i] for i in shown] + (["[...]"] if head else []) + tail)
 
     def step(self, job: Job) -> bool:
         """A build or download: it counts only if it fails."""

@@ -97,6 +97,18 @@ uint32_t place_copy(const struct place_store *stores, uint32_t count, const stru
 	return found;
 }
 
+/* If every eligible store was taken, the random order means nothing: use that of the stores. */
+static void order_if_no_choice(const struct place_store *stores, uint32_t count,
+			       const struct place_demand *d, uint32_t *taken, uint32_t ntaken)
+{
+	for (uint32_t i = 0; i < count; i++)
+		if (rate_store(stores, i, d, taken, ntaken))
+			return;
+	for (uint32_t i = 0, n = 0; n < ntaken; i++)
+		if (rate_store(stores, i, d, NULL, 0))
+			taken[n++] = i;
+}
+
 int place_shard_copies(struct place_store *stores, uint32_t count, const struct place_demand *d,
 		       uint32_t copies, uint32_t *chosen)
 {
@@ -108,6 +120,7 @@ int place_shard_copies(struct place_store *stores, uint32_t count, const struct 
 		if (taken[k] == UINT32_MAX)
 			return -ENOSPC;
 	}
+	order_if_no_choice(stores, count, d, taken, copies);
 	for (uint32_t k = 0; k < copies; k++) {
 		stores[taken[k]].used += d->blocks;
 		chosen[k] = taken[k];

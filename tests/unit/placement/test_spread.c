@@ -218,6 +218,24 @@ static void test_a_machine_has_two_copies_only_if_there_is_no_other(void **state
 	assert_int_equal(place_shard_copies(small, 6, &d, 4, chosen), -ENOSPC);
 }
 
+static void test_replicas_are_in_store_order_if_there_is_no_choice(void **state)
+{
+	struct place_store four[4];
+	const bool allowed[4] = {true, false, true, true};
+	const uint32_t expected[COPIES] = {0, 2, 3};
+	uint32_t chosen[COPIES];
+
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++)
+		four[i] = (struct place_store){.weight = 1000000, .host = i};
+	for (uint32_t i = 0; i < 1000; i++) {
+		struct place_demand d = {&volume, i, SHARD, allowed};
+
+		assert_int_equal(place_shard_copies(four, 4, &d, COPIES, chosen), 0);
+		assert_memory_equal(chosen, expected, sizeof(expected));
+	}
+}
+
 static void test_copies_that_are_too_close_are_parted(void **state)
 {
 	struct place_shard shard = {&volume, 0, 0, SHARD, 3, {0, 1, 2}};
@@ -246,6 +264,7 @@ int main(void)
 		cmocka_unit_test(test_a_volume_that_grows_lies_on_no_more_stores),
 		cmocka_unit_test(test_four_copies_in_two_zones_are_two_and_two),
 		cmocka_unit_test(test_a_machine_has_two_copies_only_if_there_is_no_other),
+		cmocka_unit_test(test_replicas_are_in_store_order_if_there_is_no_choice),
 		cmocka_unit_test(test_copies_that_are_too_close_are_parted),
 	};
 

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: BSD-2-Clause
 by_length = find_program('by_length')
 sanitized = get_option('b_sanitize') != 'none'
-# For unit tests that are too slow under the sanitizers for the default run.
-slow_unit = sanitized ? ['unit', 'full'] : ['unit']
+# For tests that are too slow to repeat under the sanitizers in the default run.
+slow = sanitized ? ['full'] : []
+slow_unit = ['unit'] + slow
 
 subdir('unit')
 subdir('sim')

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-LAST_RELEASE = "74a02f915d5cf36576465658fe3800cda4c237eb"  # all of its C has passed clang-tidy
+TIDY_BASELINE = "68bf42d0b172d13c9d01e144873000f0db3f62c0"  # all of its C has passed clang-tidy
 
 
 class Finding(NamedTuple):
@@ -72,10 +72,10 @@ def check_tools(files: list[str], texts: dict[str, str]) -> list[Finding]:
 
 
 def changed_c_files(texts: dict[str, str]) -> list[str]:
-    """C files that differ from the last release, and one user of each header that does. If in doubt, all."""
+    """C files that differ from the baseline, and one user of each header that does. If in doubt, all."""
     every = [f for f in texts if f.endswith(".c")]
     try:
-        changed = {f for command in (["diff", "--name-only", LAST_RELEASE], ["ls-files", "-o", "--exclude-standard"])
+        changed = {f for command in (["diff", "--name-only", TIDY_BASELINE], ["ls-files", "-o", "--exclude-standard"])
                    for f in subprocess.run(["git", "-C", TREE, *command], capture_output=True, text=True,
                                            check=True).stdout.splitlines()}
     except (OSError, subprocess.CalledProcessError):

@@ -5,7 +5,7 @@ lossy_skel = custom_target('lossy_skel', input: lossy_obj, output: 'lossy.skel.h
     command: [bpftool, 'gen', 'skeleton', '@INPUT@', 'name', 'lossy'], capture: true)
 xbd_lossy = executable('xbd-lossy', 'lossy.c', lossy_skel, include_directories: inc,
     dependencies: dep_bpf)
-test('lossy-network', executable('test-lossy', 'test_lossy.c'), args: xbd_lossy, suite: 'net',
+test('lossy-network', executable('test-lossy', 'test_lossy.c'), args: xbd_lossy, suite: ['net'] + slow,
     is_parallel: false, timeout: 180)
 
 # For scripts/lab.
@@ -20,12 +20,13 @@ test('transport-between-namespaces', test_transport, suite: 'net', is_parallel: 
 foreach t : [['test_node', 'xdp-node'], ['test_node_native', 'xdp-node-native'], ['test_node_stores', 'xdp-node-stores'],
     ['test_node_gate', 'xdp-node-gate']]
     test(t[1], executable('test-' + t[1], t[0] + '.c', 'node_prog.c', bpf_skel['xdp_node'], include_directories: inc,
-        dependencies: [net, dep_cmocka]), args: packets_txt, suite: 'bpf', timeout: 180)
+        dependencies: [net, dep_cmocka]), args: packets_txt, suite: ['bpf'] + (t[1] == 'xdp-node-native' ? slow : []),
+        timeout: 180)
 endforeach
 
 test('ack-aggregation', executable('test-ackagg', 'test_ackagg.c', 'node_prog.c', bpf_skel['xdp_node'],
     bpf_skel['ackagg'], include_directories: inc, dependencies: [net, dep_cmocka, dependency('threads')]),
-    suite: 'bpf', timeout: 300)
+    suite: ['bpf'] + slow, timeout: 300)
 
 test('write-fan-out-damage', executable('test-fanout-damage', 'test_fanout_damage.c', 'node_prog.c',
     bpf_skel['xdp_node'], bpf_skel['fanout'], include_directories: inc, dependencies: [net, dep_cmocka]),
@@ -50,7 +51,8 @@ foreach t : [['xdp', 'xdp-rungs-and-traces'], ['vlan', 'xdp-vlan-tags'], ['ports
     ['host_stack', 'xdp-obeys-routes-and-firewall'], ['sharing', 'xdp-stores-share-an-interface']]
     test(t[1], executable('test-' + t[0], 'test_' + t[0] + '.c', include_directories: inc,
         link_args: t[0] == 'sharing' ? ['-Wl,--wrap=xskq_open'] : [],
-        dependencies: [net, dep_cmocka, dep_bpf]), suite: 'net', is_parallel: false, timeout: 180)
+        dependencies: [net, dep_cmocka, dep_bpf]), is_parallel: false, timeout: 180,
+        suite: ['net'] + (t[0] in ['ports', 'host_stack', 'sharing'] ? slow : []))
 endforeach
 
 # For scripts/bench.

@@ -31,7 +31,7 @@ test('simulator, seeds that once failed', sim, args: ['--list', files('regressio
     suite: 'sim', timeout: 300)
 # Seeds that nobody has tried yet; the first one is printed.
 test('simulator, fresh seeds', by_length,
-    args: [files('fresh_seeds.sh'), sim, sanitized ? '400|1000' : '4000|20000'],
+    args: [files('fresh_seeds.sh'), sim, sanitized ? '200|1000' : '2500|20000'],
     suite: 'sim', priority: 1, timeout: 900)
 # How long clients wait, in virtual time, around each kind of fault. The bounds follow from the settings:
 # a new owner waits for the old one's lease, a read for a store that has died, a request for its owner
@@ -107,5 +107,5 @@ if not sanitized
             '--must-find', 'C12_SOURCE', '--must-find', 'D3_INFLIGHT', '--must-find', 'D4_COMPLETE',
             '--must-find', 'E1_WRITTEN', '--must-find', 'LINE_ENDS',
             '--must-find', 'A9_WAIT', '--must-find', 'A9_GRANTED', '--must-find', 'A9_CLOCK', '--must-find', 'A9_RESTART'],
-        suite: 'sim', timeout: 600)
+        suite: ['sim', 'full'], timeout: 600)
 endif

@@ -108,7 +108,8 @@ alone_tests = [
 
 # Further suites, with the names of their tests.
 system_suites = {
-    'full': ['packages_are_upgraded_under_load'],
+    'full': ['packages_are_upgraded_under_load', 'a_drain_is_steered_from_another_host',
+        'five_replicas_are_moved_from_another_host'],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
     'packages': ['packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
     'releases': ['what_was_released_keeps_working', 'what_74a02f9_released_keeps_working', 'released_commands_and_files_remain',

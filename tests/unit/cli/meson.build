@@ -9,5 +9,5 @@ foreach name : ['metrics_are_served', 'man_pages_are_well_formed', 'errors_are_c
     test('cli-' + name, find_program(name + '.sh'), args: [xbd], suite: 'unit', timeout: 120)
 endforeach
 test('cli-disks_become_nodes', find_program('disks_become_nodes.sh'), args: [xbd, xbdd], suite: 'unit', timeout: 120)
-test('cli-volumes_live_and_die', find_program('volumes_live_and_die.sh'), args: [xbd, xbdd], suite: 'unit',
+test('cli-volumes_live_and_die', find_program('volumes_live_and_die.sh'), args: [xbd, xbdd], suite: slow_unit,
     timeout: 120)

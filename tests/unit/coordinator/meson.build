@@ -6,7 +6,7 @@ foreach name : ['ackagg', 'epochs', 'extents', 'flow', 'grants', 'grow', 'member
     test('coordinator-' + name,
         executable('test_coordinator_' + name, 'test_' + name + '.c', link_with: coordinator_world,
             dependencies: [coordinator, dep_cmocka]),
-        suite: 'unit')
+        suite: name == 'refill' ? slow_unit : 'unit')
 endforeach
 test('coordinator-leases',
     executable('test_coordinator_leases', 'test_leases.c', 'crowd.c', dependencies: [coordinator, dep_cmocka]),

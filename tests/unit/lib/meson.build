@@ -7,7 +7,7 @@ test_owners = executable('test_library_owners', 'test_owners.c', include_directo
 test('lib-owners', find_program('on_loopback'), args: [xbd, xbdd, test_owners], suite: 'unit', timeout: 120)
 # A checked load, for the system tests.
 executable('xbd-lib-load', 'load.c', include_directories: include_directories('../../../include'), link_with: libxbd)
-test('lib-bench', find_program('on_loopback'), args: [xbd, xbdd, files('bench')], suite: 'unit', timeout: 120)
+test('lib-bench', find_program('on_loopback'), args: [xbd, xbdd, files('bench')], suite: slow_unit, timeout: 120)
 # The compatibility test compiles this with each release's header; here it is for warnings and clang-tidy.
 executable('xbd-lib-interface', 'interface.c', include_directories: include_directories('../../../include'),
     link_with: libxbd)

@@ -2,7 +2,7 @@
 foreach t : ['udp', 'peers', 'signing', 'pmtu', 'pmtu_search', 'ping', 'xdp_health', 'rights', 'breaker',
     'netlink_watch', 'queue_share', 'xsk_layout', 'forward', 'offload_check']
     test('net-' + t, executable('test-net-' + t, 'test_' + t + '.c', include_directories: inc,
-        dependencies: [net, dep_cmocka]), suite: 'unit')
+        dependencies: [net, dep_cmocka]), suite: t == 'pmtu_search' ? slow_unit : 'unit')
 endforeach
 
 packets_txt = meson.project_source_root() / 'proto' / 'vectors' / 'packets.txt'

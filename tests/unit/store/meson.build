@@ -29,12 +29,13 @@ foreach name : ['cache', 'crash', 'damage', 'defrag', 'faults', 'long', 'order',
         dependencies: [store_trial, dep_cmocka])}
     # Meson has the C library fill memory that is taken: a store of 64 TiB uses little of its own.
     test('store ' + name, by_length, args: [stores[name], store_rounds.get(name, [])], timeout: 120,
-        suite: name in ['faults', 'sparse', 'speed', 'thin'] ? slow_unit : 'unit',
+        suite: name in ['damage', 'faults', 'sparse', 'speed', 'tail', 'thin'] ? slow_unit : 'unit',
         env: name == 'long' ? ['MALLOC_PERTURB_=0'] : [])
 endforeach
 # The same with slot numbers as a disk of 16 TiB has them: both their parts change among the first.
 foreach name : ['all', 'cache', 'defrag', 'order', 'scrub', 'sparse', 'summary']
-    test('store ' + name + ' long', stores[name], env: ['SLOTS_BEFORE=4294967270'], suite: slow_unit)
+    test('store ' + name + ' long', stores[name], env: ['SLOTS_BEFORE=4294967270'],
+        suite: name == 'sparse' ? ['unit', 'full'] : slow_unit)
 endforeach
 
 # The store once more, with rules that can be switched off.

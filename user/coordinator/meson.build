@@ -12,7 +12,7 @@ coordinator_src = files(
     'state/acked.c', 'state/content.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/link.c',
     'state/headroom.c', 'state/operation.c', 'state/replica.c', 'state/slots.c',
     'write/ack.c', 'write/ackagg.c', 'write/flow.c', 'write/inflight.c', 'write/schedule.c', 'write/send.c',
-    'write/relay.c', 'write/relay_paths.c', 'write/relay_peers.c',
+    'write/relay.c', 'write/relay_paths.c', 'write/relay_peers.c', 'write/relay_switch.c',
     'write/space.c', 'write/write.c')
 lib_coordinator = static_library('xbd_coordinator', coordinator_src, include_directories: inc)
 coordinator = declare_dependency(link_with: lib_coordinator, include_directories: inc,

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "coordinator/state/state.h"
+
 #define ROOM   (1ull << 40 | XBD_ROOM_SAID)
 #define LOADED (1u << 20)
 
@@ -93,6 +95,51 @@ static void relaying_ends_a_second_after_the_queue_is_gone(void **state)
 	write_for(w, 900);
 	assert_int_equal(w->direct, 0);
 	write_for(w, 200);
+	write_for(w, 10);
+	assert_int_equal(w->direct, 10 * NODES);
+}
+
+/* A client that gets 2 direct writes a millisecond, behind a queue that the socket does not see, or
+ * so many relayed ones. Returns the milliseconds of relaying. */
+static unsigned write_behind_a_short_queue(struct world *w, unsigned ms, unsigned relayed_rate)
+{
+	unsigned relayed_ms = 0;
+
+	w->backlog = 0;
+	for (; ms; ms--) {
+		uint64_t before = world_counters(w)->relayed;
+		bool relayed = false;
+
+		for (unsigned i = 0; i < (relayed ? relayed_rate : 2); i++) {
+			for (uint32_t node = 0; node < NODES; node++)
+				w->co->path[node].writes.queue_ns = 2 * MS;
+			world_do(w, CO_WRITE, (uint64_t)i * BLOCK, BLOCK, 1);
+			relayed = world_counters(w)->relayed != before;
+		}
+		relayed_ms += relayed;
+		world_run(w, MS);
+	}
+	return relayed_ms;
+}
+
+static void a_relay_that_is_faster_starts_at_once_and_stays(void **state)
+{
+	assert_in_range(write_behind_a_short_queue(*state, 100, 5), 70, 100);
+	assert_in_range(write_behind_a_short_queue(*state, 5000, 5), 4900, 5000);
+}
+
+static void a_relay_that_is_not_faster_is_tried_ever_less_often(void **state)
+{
+	assert_in_range(write_behind_a_short_queue(*state, 3000, 2), 1, 300);
+	assert_in_range(write_behind_a_short_queue(*state, 5000, 2), 0, 70);
+}
+
+static void a_faster_relay_ends_with_the_load(void **state)
+{
+	struct world *w = *state;
+
+	write_behind_a_short_queue(w, 500, 5);
+	write_for(w, 150);
 	write_for(w, 10);
 	assert_int_equal(w->direct, 10 * NODES);
 }
@@ -237,6 +284,9 @@ int main(void)
 		T(a_short_queue_counts_only_for_a_slow_writer),
 		T(under_load_each_write_is_sent_once_and_heads_rotate),
 		T(relaying_ends_a_second_after_the_queue_is_gone),
+		T(a_relay_that_is_faster_starts_at_once_and_stays),
+		T(a_relay_that_is_not_faster_is_tried_ever_less_often),
+		T(a_faster_relay_ends_with_the_load),
 		T(the_setting_overrides_the_load),
 		T(an_old_node_is_a_target_but_no_head),
 		T(a_replica_on_this_host_is_sent_its_copy_directly),

@@ -21,17 +21,27 @@ struct co_relay_path {
 	uint64_t trial_at;     /* next trial, not before */
 };
 
+/* Whether writes are relayed. */
+struct co_relay_switch {
+	uint64_t until;			/* the link counts as full */
+	uint64_t sampled_at;		/* the last look at its queue */
+	uint64_t sent;			/* bytes of writes since then */
+	uint8_t queued;			/* samples in a row that found a backlog */
+	uint8_t delayed;		/* ... and a long queue on all paths */
+	uint32_t samples, short_queues; /* of the period in which a rate is measured */
+	uint64_t period_at, period_bytes;
+	uint64_t direct_rate;	       /* bytes per ms that a trial has to beat; 0 = no trial */
+	uint64_t trial_at;	       /* the trial ends, or the next may start */
+	uint64_t trial_ns, backoff_ns; /* grow while trials are won, or lost */
+};
+
 struct co_relay {
 	struct xbd_endpoint address[CO_NODES_MAX]; /* port 0: its writes go directly */
 	uint32_t generation;			   /* of the addresses */
 	uint64_t heads;				   /* nodes (bits) that can forward */
 	struct co_relay_path *path;		   /* [head * CO_NODES_MAX + target] */
 	uint64_t blocks;			   /* relayed so far: chooses the head */
-	uint64_t until;				   /* the link counts as loaded */
-	uint64_t sample_at;			   /* next look at its queue */
-	uint64_t sent;				   /* bytes of writes since the last one */
-	uint8_t queued;				   /* samples in a row that found one */
-	uint8_t delayed;			   /* ... and a long one on all paths */
+	struct co_relay_switch mode;
 };
 
 /* Which addresses the replicas of a shard have confirmed. */

@@ -6,52 +6,10 @@
 #include "coordinator/state/operation.h"
 #include "coordinator/write/relay_paths.h"
 #include "coordinator/write/relay_peers.h"
+#include "coordinator/write/relay_switch.h"
 #include "proto/relay.h"
 
-#define QUEUE_BYTES   (32u << 10)
-#define QUEUE_LEAST   (8u << 10)
-#define QUEUE_NS      (5 * NS_MS)
-#define DELAY_SAMPLES 32u /* a busy CPU rarely delays so many in a row */
-#define QUEUE_SAMPLES 3u
-#define SAMPLE_NS     (1 * NS_MS)
-#define HOLD_NS	      (1000 * NS_MS) /* relaying empties the queue that called for it */
-#define DETOUR_NS     (5 * NS_MS)
-
-/* The socket does not see a queue further on, nor large sends that a qdisc has segmented. */
-static bool have_long_queues(const struct co_shard *sh, uint8_t slots)
-{
-	FOR_EACH_SLOT (slots, i)
-		if (sh->co->path[sh->replica[i].node].writes.queue_ns < QUEUE_NS)
-			return false;
-	return true;
-}
-
-/* Direct or relay? Direct saves a hop, and the heads' CPU time, as long as the link has room. */
-static bool is_link_loaded(const struct co_op *op, uint8_t slots)
-{
-	const struct co_shard *sh = op->sh;
-	struct co *co = sh->co;
-	struct co_relay *r = &co->relay;
-	uint64_t bytes, enough;
-
-	if (co->cfg.relay != CO_RELAY_AUTO)
-		return co->cfg.relay == CO_RELAY_ON;
-	r->sent += co_op_bytes(op);
-	if (co->now < r->sample_at)
-		return co->now < r->until;
-	bytes = co->effects.backlog ? co->effects.backlog(co->ctx)
-				    : sh->replica[__builtin_ctz(slots)].flow.inflight_bytes;
-	/* One of many volumes has only its share of the queue: a sample's worth of its writes. */
-	enough = min_u64(max_u64(r->sent, QUEUE_LEAST), QUEUE_BYTES);
-	r->sent = 0;
-	r->sample_at = co->now + SAMPLE_NS;
-	r->queued = bytes < enough ? 0 : (uint8_t)min_u64(r->queued + 1, QUEUE_SAMPLES);
-	r->delayed =
-		have_long_queues(sh, slots) ? (uint8_t)min_u64(r->delayed + 1, DELAY_SAMPLES) : 0;
-	if (r->queued == QUEUE_SAMPLES || r->delayed == DELAY_SAMPLES)
-		r->until = co->now + HOLD_NS;
-	return co->now < r->until;
-}
+#define DETOUR_NS (5 * NS_MS)
 
 /* A head that is silent, or much farther away than the nearest replica, would delay the others. */
 static uint8_t find_fit_heads(const struct co_shard *sh, uint8_t slots)
@@ -151,7 +109,7 @@ uint8_t co_relay_send(struct co_op *op, uint8_t slots, uint32_t blocks, struct x
 	struct co_op_relay *plan = &op->write.relay;
 
 	if (op->kind == CO_WRITE && !op->write.touched && popcount8(slots) > 1 &&
-	    is_link_loaded(op, slots))
+	    co_relay_switch_is_on(op, slots))
 		make_plan(op, slots);
 	if (!plan->slots)
 		return slots;

@@ -2,8 +2,8 @@
 /*
  * Relay: while the exporting host's link is loaded, a write crosses it once, to a head, which
  * forwards it to the other replicas. Only first transmissions are relayed, so a head or a path that
- * fails costs one retransmission. relay_peers.h tells the heads their peers' addresses, and
- * relay_paths.h knows which paths between nodes deliver.
+ * fails costs one retransmission. relay_switch.h decides when to relay, relay_peers.h tells the
+ * heads their peers' addresses, and relay_paths.h knows which paths between nodes deliver.
  */
 #ifndef XBD_CO_RELAY_H
 #define XBD_CO_RELAY_H

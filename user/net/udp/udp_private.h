@@ -14,9 +14,11 @@
 #define UDP_COPY_MAX	 (16u << 10) /* larger data is sent at once instead of being copied */
 #define UDP_GSO_BYTES	 65000u	     /* one GSO send: below what fits an IP datagram */
 #define UDP_GSO_SEGMENTS 60u	     /* kernels before 6.9 take 64 */
-#define UDP_RX_BUFFERS	 128u	     /* at most; a power of two */
-#define UDP_RX_FEW	 16u	     /* at first, and when little comes */
-#define UDP_RX_BUFFER	 (68u << 10) /* bytes: a GRO datagram and what describes it; whole pages */
+/* Heads forward at the same time, on loaded links: long bursts would overflow the ports. */
+#define UDP_FORWARD_BYTES 24000u
+#define UDP_RX_BUFFERS	  128u	      /* at most; a power of two */
+#define UDP_RX_FEW	  16u	      /* at first, and when little comes */
+#define UDP_RX_BUFFER	  (68u << 10) /* bytes: a GRO datagram and what describes it; whole pages */
 
 /* Control messages of one send: source address, segment length, mark. */
 struct udp_control {
@@ -35,6 +37,7 @@ struct bundle {
 	uint64_t slots; /* that it is for, if it leaves once for several */
 	uint32_t shard;
 	bool is_data; /* of blocks */
+	bool is_forwarded;
 };
 
 struct udp_tx {

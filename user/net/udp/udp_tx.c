@@ -289,7 +289,7 @@ static void queue_packets(struct udp *u, const struct peer *to, const struct bun
 
 static unsigned packets_per_send(const struct udp_tx *tx, const struct bundle *b)
 {
-	unsigned n = UDP_GSO_BYTES / b->packet_len;
+	unsigned n = (b->is_forwarded ? UDP_FORWARD_BYTES : UDP_GSO_BYTES) / b->packet_len;
 
 	if (!tx->gso || b->step == 1)
 		return 1;
@@ -410,7 +410,11 @@ void udp_forward(struct udp *u, const struct peer *const *to, unsigned count,
 {
 	struct udp_tx *tx = &u->tx;
 	uint32_t seal = xbd_seal_len(&m->h), len = m->body_len + seal;
-	struct bundle b = {.n = 1, .step = 2, .packet_len = sizeof(m->h) + len, .is_data = true};
+	struct bundle b = {.n = 1,
+			   .step = 2,
+			   .packet_len = sizeof(m->h) + len,
+			   .is_data = true,
+			   .is_forwarded = true};
 	struct xbd_hdr *h;
 	uint8_t *body;
 

@@ -182,7 +182,7 @@ static void judge_lossy_link(struct congestion *c)
 		c->window = greater(c->window, WINDOW_START);
 }
 
-bool congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns)
+void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns)
 {
 	uint64_t cost = (uint64_t)bytes * LOSS_ONE_IN;
 	bool congested = congestion_has_queue(c) || cost > c->loss_budget;
@@ -190,11 +190,10 @@ bool congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint
 	c->loss_budget -= lesser(cost, c->loss_budget);
 	c->span_lost += bytes;
 	if (!congested || sent_ns < c->cut_at)
-		return congested;
+		return;
 	cut(c, now_ns, false);
 	if (!congestion_has_queue(c))
 		judge_lossy_link(c);
-	return congested;
 }
 
 /* If three cuts do not shorten the queue, others fill it. To go on cutting would only

@@ -60,9 +60,8 @@ void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes);
 /* Each byte that was sent leaves the flight by one of these two. */
 void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes);
 void congestion_forget(struct congestion *c, uint32_t bytes);
-/* Bytes sent at sent_ns are known to be lost. A timeout alone does not prove that. Returns whether
- * the loss counts as congestion. */
-bool congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns);
+/* Bytes sent at sent_ns are known to be lost. A timeout alone does not prove that. */
+void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns);
 /* An answer took rtt_ns, of which the peer held it for held_ns. Returns its queuing delay. */
 uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns,
 			   uint64_t held_ns);

@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/read/question.h"
 
+#include "base/bits.h"
 #include "coordinator/read/window.h"
 #include "coordinator/state/effects.h"
 
-static void send_runs(struct co_op *op, struct xbd_send *s, uint32_t blocks)
+static void send_runs(struct co_op *op, struct xbd_send *s, uint64_t blocks)
 {
-	for (uint32_t i = 0, end; i < op->count; i = end) {
-		end = i + 1;
-		if (!(blocks >> i & 1))
-			continue;
-		while (end < op->count && (blocks >> end & 1))
-			end++;
-		s->block = op->block + i;
-		s->count = (uint16_t)(end - i);
+	while (blocks) {
+		uint64_t run = take_bit_range(&blocks);
+
+		s->block = op->block + first_bit(run);
+		s->count = (uint16_t)count_bits(run);
 		co_send_to(op->sh, bit8(op->read.from), s);
 	}
 }

@@ -217,8 +217,7 @@ void co_route_note_timeout(struct co_shard *sh, const struct co_repair_run *run)
 	if (run->direct && is_cut(p, sh, run->source))
 		return;
 	if (p->answered_sent_at >= run->sent_at || run->timeouts)
-		(void)congestion_lost(&p->congestion, sh->co->now, bytes_of(run->pending),
-				      run->sent_at);
+		congestion_lost(&p->congestion, sh->co->now, bytes_of(run->pending), run->sent_at);
 }
 
 void co_route_note_refusal(struct co_shard *sh, const struct co_repair_run *run)

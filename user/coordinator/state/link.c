@@ -64,12 +64,17 @@ void co_link_restart_path(struct co *co, uint32_t node)
 	congestion_restart(&co->path[node].reads);
 }
 
-/* A lease waits for no disk. Older nodes do not say how long they held other requests. */
+/* A lease waits for no disk. Older nodes do not say how long they held other requests: 0. */
+static uint64_t hold_time_ns(const struct xbd_hdr *answer)
+{
+	return answer->type == XBD_T_LEASED ? 0 : answer->commit;
+}
+
 static void sample_path(struct co *co, struct co_path *p, const struct xbd_hdr *answer,
 			uint64_t rtt)
 {
 	bool lease = answer->type == XBD_T_LEASED;
-	uint64_t held_ns = lease ? 0 : answer->commit;
+	uint64_t held_ns = hold_time_ns(answer);
 
 	if (lease || answer->type == XBD_T_ACK)
 		co_path_note_write_answer(p, co->now - rtt);
@@ -91,10 +96,9 @@ static void sample_path(struct co *co, struct co_path *p, const struct xbd_hdr *
 static bool was_reordered(const struct co *co, const struct co_path *p,
 			  const struct xbd_hdr *answer, uint64_t rtt)
 {
-	bool lease = answer->type == XBD_T_LEASED;
-	uint64_t held_ns = lease ? 0 : answer->commit;
+	uint64_t held_ns = hold_time_ns(answer);
 
-	if (!lease && !held_ns)
+	if (answer->type != XBD_T_LEASED && !held_ns)
 		return false;
 	if (answer->type == XBD_T_ACK && (answer->stamp & XBD_SENT_BITS) == XBD_SENT_RELAYED)
 		return false; /* it took another path */

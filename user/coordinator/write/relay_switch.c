@@ -13,7 +13,7 @@
 #define SHORT_QUEUE_NS (1 * NS_MS)
 #define DIRECT_NS      (20 * NS_MS) /* over which the rate of direct writes is measured */
 #define RELAYED_NS     (60 * NS_MS)
-#define BACKOFF_NS     (100 * NS_MS)
+#define BACKOFF_NS     (200 * NS_MS)
 #define LONGEST_NS     (16000 * NS_MS) /* until the slower mode is measured again */
 
 static bool has_backlog(const struct co_shard *sh, uint8_t slots)
@@ -55,7 +55,7 @@ static void end_period(struct co *co)
 		if (4 * s->short_queues >= 3 * s->samples && co->now >= s->trial_at) {
 			s->direct_rate = rate;
 			s->trial_at = co->now + max_u64(s->trial_ns, HOLD_NS);
-			s->backoff_ns = min_u64(max_u64(4 * s->backoff_ns, BACKOFF_NS), LONGEST_NS);
+			s->backoff_ns = min_u64(max_u64(8 * s->backoff_ns, BACKOFF_NS), LONGEST_NS);
 		}
 	} else if (4 * rate < 5 * s->direct_rate) {
 		s->direct_rate = s->trial_ns = 0;

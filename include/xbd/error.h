@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Public: the error numbers of xbd, beside those of errno.h; functions return them negated. Numbers
+ * Public error codes of xbd, in addition to those of errno.h. Functions return them negated. Values
  * never change and are never reused.
  * X(NAME, value, text)
  */

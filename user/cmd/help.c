@@ -4,7 +4,8 @@
 #include "cmd/doc.h"
 #include "cmd/texts.h"
 
-#define WIDTH 78
+#define WIDTH	     78
+#define SYNOPSIS_MAX 64
 
 /* `text` from column `indent` on, wrapped; the cursor is at column `at`. */
 static void print_wrapped(FILE *f, const char *text, int indent, int at)
@@ -65,11 +66,22 @@ static void print_usage_options(FILE *f, const struct cmd_opt *o)
 	}
 }
 
+/* "volume move NAME FROM-NODE TO-NODE" */
+static const char *format_synopsis(const struct cmd *cmd, char buf[SYNOPSIS_MAX])
+{
+	int at = snprintf(buf, SYNOPSIS_MAX, "%s", cmd->words);
+
+	for (unsigned i = 0; i < CMD_ARGS_MAX && cmd->arg[i].name && at < SYNOPSIS_MAX; i++)
+		at += snprintf(buf + at, (size_t)(SYNOPSIS_MAX - at),
+			       cmd->arg[i].optional ? " [%s]" : " %s", cmd->arg[i].name);
+	return buf;
+}
+
 void doc_usage(FILE *f, const struct cmd *cmd)
 {
-	fprintf(f, "xbd %s", cmd->words);
-	for (unsigned i = 0; i < CMD_ARGS_MAX && cmd->arg[i].name; i++)
-		fprintf(f, cmd->arg[i].optional ? " [%s]" : " %s", cmd->arg[i].name);
+	char synopsis[SYNOPSIS_MAX];
+
+	fprintf(f, "xbd %s", format_synopsis(cmd, synopsis));
 	print_usage_options(f, cmd->opts);
 	if (cmd->json)
 		fputs(" [--json]", f);
@@ -95,7 +107,7 @@ void doc_command(FILE *f, const struct cmd *cmd)
 		fputs("\noptions:\n", f);
 		print_options(f, cmd->opts);
 	}
-	fputs("\noptions of every command:\n", f);
+	fputs("\nglobal options:\n", f);
 	print_options(f, cmd_global_opts);
 	if (text->examples) {
 		fputs("\nexamples:\n", f);
@@ -110,13 +122,11 @@ static void print_commands(FILE *f, const char *group)
 
 	for (unsigned i = 0; i < CMD_ID_END; i++) {
 		const struct cmd *c = &cmd_table[i];
-		char left[64];
+		char synopsis[SYNOPSIS_MAX];
 
 		if (c->alias || (group && (strncmp(c->words, group, len) || c->words[len] != ' ')))
 			continue;
-		snprintf(left, sizeof(left), "%s%s%s", c->words, c->arg[0].name ? " " : "",
-			 c->arg[0].name && !c->arg[0].optional ? c->arg[0].name : "");
-		print_item(f, left, c->text);
+		print_item(f, format_synopsis(c, synopsis), c->text);
 	}
 }
 
@@ -131,26 +141,27 @@ bool doc_group(FILE *f, const char *word)
 		return false;
 	fprintf(f, "usage: xbd %s COMMAND [...]\n\ncommands:\n", word);
 	print_commands(f, word);
-	fprintf(f, "\n\"xbd help %s COMMAND\" explains one of them.\n", word);
+	fprintf(f, "\n\"xbd help %s COMMAND\" describes a command.\n", word);
 	return true;
 }
 
 void doc_overview(FILE *f)
 {
 	fputs("usage: xbd COMMAND [...]\n\n"
-	      "xbd turns disks of several machines into replicated block devices.\n\ncommands:\n",
+	      "xbd turns the disks of several machines into replicated block "
+	      "devices.\n\ncommands:\n",
 	      f);
 	print_commands(f, NULL);
-	fputs("\noptions of every command:\n", f);
+	fputs("\nglobal options:\n", f);
 	print_options(f, cmd_global_opts);
-	fputs("\n\"xbd help COMMAND\" explains one of them; so does the manual page xbd(1).\n", f);
+	fputs("\n\"xbd help COMMAND\" describes a command. See also xbd(1) and xbd(7).\n", f);
 }
 
 void doc_xbdd(FILE *f)
 {
 	fputs("usage: xbdd", f);
 	print_usage_options(f, cmd_xbdd_opts);
-	fputs("\n\nThe storage daemon of one xbd node.\n\noptions:\n", f);
+	fputs("\n\nRuns the storage daemon of one xbd node.\n\noptions:\n", f);
 	print_options(f, cmd_xbdd_opts);
 	for (const struct cmd_opt *o = cmd_global_opts; o->name; o++) {
 		const struct cmd_opt one[] = {*o, {NULL}};

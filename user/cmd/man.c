@@ -27,13 +27,14 @@ struct page {
 static const struct {
 	const char *word, *what;
 } groups[] = {
-	{"config", "settings of xbd"},
-	{"host", "the stores of a server with many disks"},
-	{"key", "the keys of an xbd cluster"},
-	{"node", "storage nodes of an xbd cluster"},
-	{"store", "stores of xbd nodes"},
-	{"volume", "volumes of an xbd cluster"},
-	{"witness", "a node of an xbd cluster that only votes"},
+	{"config", "show and validate the xbd configuration"},
+	{"host", "configure ports, NIC queues and CPUs on a server with many disks"},
+	{"key", "manage the authentication and encryption keys of an xbd cluster"},
+	{"meta", "back up, restore, rebuild and migrate xbd cluster metadata"},
+	{"node", "add, replace, drain and remove xbd storage nodes"},
+	{"store", "format, inspect and check the disks of xbd nodes"},
+	{"volume", "create, resize, move and delete xbd volumes"},
+	{"witness", "quorum tiebreaker for xbd volumes with two replicas"},
 };
 
 static const char *group_text(const char *word)
@@ -129,6 +130,8 @@ static void put_see_also(FILE *f, const struct page *self)
 	for (unsigned i = 0; i < n; i++) {
 		const char *file = pages[i].file, *dot = strrchr(file, '.');
 
+		if (!strcmp(file, "xbdd.8")) /* xbd(7) is not generated, and sorts before it */
+			fprintf(f, "%s.Xr xbd 7", before);
 		if (!is_related(self, &pages[i]))
 			continue;
 		fprintf(f, "%s.Xr %.*s %s", before, (int)(dot - file), file, dot + 1);
@@ -192,7 +195,7 @@ static void put_command_page(FILE *f, const struct page *p)
 		fputs(".Pp\nThe options are:\n", f);
 		mdoc_options(f, c->opts);
 	}
-	fputs(".Pp\nThe options that all commands take are in\n.Xr xbd 1 .\n", f);
+	fputs(".Pp\nGlobal options are described in\n.Xr xbd 1 .\n", f);
 	put_exit_status(f, cmd_exits(c->id));
 	put_examples(f, c);
 	put_see_also(f, p);
@@ -214,7 +217,7 @@ static void put_group_page(FILE *f, const struct page *p)
 	for (unsigned i = 0; i < CMD_ID_END; i++)
 		if (is_in_group(&cmd_table[i], p->group))
 			put_synopsis(f, &cmd_table[i]);
-	fputs(".Sh DESCRIPTION\nEach command has a page of its own:\n.Bl -tag -width Ds\n", f);
+	fputs(".Sh DESCRIPTION\nEach command has its own manual page:\n.Bl -tag -width Ds\n", f);
 	for (unsigned i = 0; i < CMD_ID_END; i++) {
 		if (!is_in_group(&cmd_table[i], p->group))
 			continue;
@@ -247,9 +250,9 @@ static void put_range(FILE *f, const struct conf_key *k)
 	if (k->kind == CONF_SIZE) {
 		text_size_exact(k->min, min, sizeof(min));
 		text_size_exact(k->max, max, sizeof(max));
-		fprintf(f, "From %s to %s.\n", min, max);
+		fprintf(f, "Range: %s to %s.\n", min, max);
 	} else if (k->kind == CONF_NUMBER) {
-		fprintf(f, "From %llu to %llu.\n", (unsigned long long)k->min,
+		fprintf(f, "Range: %llu to %llu.\n", (unsigned long long)k->min,
 			(unsigned long long)k->max);
 	} else if (k->kind == CONF_CHOICE) {
 		fputs("One of", f);
@@ -279,11 +282,11 @@ static const char *kind_text(enum conf_kind kind)
 	case CONF_NAME:
 		return "name";
 	case CONF_NETS:
-		return "ranges of addresses";
+		return "address ranges";
 	case CONF_MODE:
 		return "octal mode";
 	case CONF_QUEUES:
-		return "numbers of queues";
+		return "queue numbers";
 	default:
 		return "text";
 	}
@@ -302,7 +305,7 @@ static void put_settings(FILE *f, const char *group)
 		mdoc_sentence(f, k[i].text);
 		put_range(f, &k[i]);
 		if (*k[i].def)
-			fprintf(f, "The default is\n.Ql %s .\n", k[i].def);
+			fprintf(f, "Default:\n.Ql %s .\n", k[i].def);
 	}
 	fputs(".El\n", f);
 }

@@ -100,9 +100,9 @@ void mdoc_options(FILE *f, const struct cmd_opt *o)
 		mdoc_option(f, "It ", o);
 		mdoc_sentence(f, o->text);
 		if (o->conf) {
-			fputs("Setting", f);
+			fputs("Overrides", f);
 			fprintf(f, "\n.Va %s\n", o->conf);
-			fputs("of\n.Xr xbd.conf 5 .\n", f);
+			fputs("in\n.Xr xbd.conf 5 .\n", f);
 		}
 	}
 	fputs(".El\n", f);

@@ -42,9 +42,10 @@ xbd = executable('xbd', 'balance.c', 'balance_run.c', 'bench.c', 'bench_load.c',
     dependencies: [cli, warn, metrics, cluster, host, store, io, export, library_static, trace, dep_bpf],
     install: true)
 
+man_targets = []
 foreach page : man_pages
     section = page.split('.')[-1]
-    custom_target('man_' + page.underscorify(), output: page,
+    man_targets += custom_target('man_' + page.underscorify(), output: page,
         command: [xbd, '--man', page], capture: true,
         build_by_default: true, install: true,
         install_dir: get_option('mandir') / 'man' + section)

@@ -6,223 +6,223 @@
 #include "cmd/table.h"
 
 static const struct cmd_opt opts_witness_run[] = {
-	{"name", "NAME", OPT_CONF, "node.name", .text = "name of this node; witness unless given"},
+	{"name", "NAME", OPT_CONF, "node.name", .text = "node name; default: witness"},
 	{"store", "PATH", OPT_CONF, "node.store",
-	 .text = "file for its records, made if it does not exist; "
-		 "/var/lib/xbd/NAME.store unless given"},
+	 .text = "state file, created if it does not exist; default: /var/lib/xbd/NAME.store"},
 	{"listen", "ADDR[:PORT]", OPT_CONF, "node.listen",
-	 .text = "address and UDP port to serve on (port 7117 unless given)"},
+	 .text = "address and UDP port to listen on; default port: 7117"},
 	{"transport", "auto|xdp|udp", OPT_CONF, "node.transport",
-	 .text = "how packets come in; udp unless given, which is enough for the few there are"},
-	{"quiet", NULL, OPT_FLAG, .text = "log only what is wrong"},
+	 .text = "datapath; default: udp, which is sufficient for a witness"},
+	{"quiet", NULL, OPT_FLAG, .text = "log only warnings and errors"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_store_format[] = {
 	{"size", "SIZE", OPT_SIZE,
-	 .text = "make a file of this size; not for block devices and files that exist"},
+	 .text = "create a file of this size; not for block devices or existing files"},
 	{"cluster", "UUID", OPT_CONF, "cluster",
-	 .text = "cluster the store belongs to; without it, it can join any one cluster"},
+	 .text = "bind the store to this cluster; default: the store can join any one cluster"},
 	{"shards-max", "N", OPT_NUMBER, .min = 1, .max = 65536,
-	 .text = "shards the store can hold; without it a number fit for its size"},
-	{"journal", "SIZE", OPT_SIZE,
-	 .text = "size of the journal; without it one fit for the disk"},
-	{"force", NULL, OPT_FLAG, .text = "overwrite what is there"},
+	 .text = "maximum number of shards in the store; default: derived from its size"},
+	{"journal", "SIZE", OPT_SIZE, .text = "journal size; default: derived from the disk size"},
+	{"force", NULL, OPT_FLAG, .text = "overwrite existing data"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_node_join[] = {
 	{"name", "NAME", OPT_NAME,
-	 .text = "name of the node, which no other one of the cluster may have; made from the "
-		 "host's name unless given"},
+	 .text = "node name, unique in the cluster; default: derived from the host name"},
 	{"listen", "ADDR[:PORT]", OPT_ADDR,
-	 .text = "address to serve on; without it one of the fastest network card"},
+	 .text = "address to listen on; default: an address of the fastest NIC"},
 	{"size", "SIZE", OPT_SIZE,
-	 .text = "make a file of this size; not for block devices and files that exist"},
-	{"force", NULL, OPT_FLAG, .text = "overwrite what is there, also a store"},
+	 .text = "create a file of this size; not for block devices or existing files"},
+	{"force", NULL, OPT_FLAG, .text = "overwrite existing data, including an existing store"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_config_show[] = {
-	{"node", "NAME", OPT_NAME, .text = "with the settings of this node of the machine"},
+	{"node", "NAME", OPT_NAME, .text = "include the settings of this local node"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_meta_copy[] = {
-	{"keep", NULL, OPT_FLAG, .text = "only make a copy: the cluster goes on using FROM"},
+	{"keep", NULL, OPT_FLAG, .text = "copy only; the cluster continues to use FROM"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_meta_restore[] = {
-	{"force", NULL, OPT_FLAG, .text = "replace the records that are there"},
+	{"force", NULL, OPT_FLAG, .text = "overwrite existing metadata"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_meta_rebuild[] = {
 	{"nodes", "ADDR,...", OPT_TEXT,
-	 .text = "addresses of all nodes and witnesses that the records lack"},
+	 .text = "addresses of all nodes and witnesses that are missing from the metadata"},
 	{"names", "OLD=NEW,...", OPT_TEXT,
-	 .text = "names for volumes; OLD is the present name or the UUID"},
-	{"force", NULL, OPT_FLAG,
-	 .text = "do without nodes that do not answer and stores that are not found"},
+	 .text = "rename volumes; OLD is the current name or the UUID"},
+	{"force", NULL, OPT_FLAG, .text = "continue without unresponsive nodes and missing stores"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_host_apply[] = {
-	{"dry-run", NULL, OPT_FLAG, .text = "only show what would be done"},
-	{"undo", NULL, OPT_FLAG, .text = "the same as xbd host undo"},
+	{"dry-run", NULL, OPT_FLAG, .text = "show the changes without making them"},
+	{"undo", NULL, OPT_FLAG, .text = "same as xbd host undo"},
 	{"cards", NULL, OPT_FLAG,
-	 .text = "only network cards, and nothing at all while an address is missing: for the "
-		 "start "
-		 "of the machine"},
+	 .text = "configure only the NICs, and change nothing while an address is missing; for use "
+		 "at boot"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_host_undo[] = {
-	{"dry-run", NULL, OPT_FLAG, .text = "only show what would be done"},
+	{"dry-run", NULL, OPT_FLAG, .text = "show the changes without making them"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_node_add[] = {
 	{"host", "NAME", OPT_NAME,
-	 .text = "machine that it is on, if the daemon cannot know: a virtual machine's host"},
-	{"rack", "NAME", OPT_NAME, .text = "rack that it is in"},
-	{"zone", "NAME", OPT_NAME, .text = "zone, room or site that it is in"},
+	 .text = "physical machine of the node, if the daemon cannot detect it, as in a VM"},
+	{"rack", "NAME", OPT_NAME, .text = "rack of the node"},
+	{"zone", "NAME", OPT_NAME, .text = "zone, room or site of the node"},
 	{"replace", NULL, OPT_FLAG,
-	 .text = "the node has a new store, because its disk was lost or replaced"},
+	 .text = "register a new store for an existing node whose disk was lost or replaced"},
 	{NULL},
 };
 
 #define OPT_LIMIT                                                                                  \
 	{                                                                                          \
 		"limit", "SIZE", OPT_CONF, "export.move_rate",                                     \
-			.text = "bytes to copy per second, such as 100M; 0 = as many as can be; "  \
-				"export.move_rate unless given"                                    \
+			.text = "maximum copy rate in bytes per second, such as 100M; 0 = "        \
+				"unlimited; default: export.move_rate"                             \
 	}
 
 static const struct cmd_opt opts_node_drain[] = {
-	{"dry-run", NULL, OPT_FLAG, .text = "only show what would move"},
+	{"dry-run", NULL, OPT_FLAG, .text = "show the planned moves without executing them"},
 	OPT_LIMIT,
 	{"undo", NULL, OPT_FLAG,
-	 .text = "the node may get data again, and keeps what has not moved yet"},
+	 .text = "cancel the drain; the node keeps the replicas that have not moved and can "
+		 "receive new ones"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_rebalance[] = {
-	{"dry-run", NULL, OPT_FLAG, .text = "only show what would move"},
+	{"dry-run", NULL, OPT_FLAG, .text = "show the planned moves without executing them"},
 	OPT_LIMIT,
-	{"undo", NULL, OPT_FLAG, .text = "give up all moves that were begun and not finished"},
+	{"undo", NULL, OPT_FLAG, .text = "cancel all unfinished moves"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_store_check[] = {
 	{"repair", NULL, OPT_FLAG,
-	 .text = "correct what has a second copy, and mark the rest for repair by the other "
-		 "replicas"},
-	{"quick", NULL, OPT_FLAG, .text = "tables and journal only, not the data"},
+	 .text = "repair structures that have a second copy in the store, and mark other damage "
+		 "for repair from the other replicas"},
+	{"quick", NULL, OPT_FLAG, .text = "check only the tables and the journal, not the data"},
 	{NULL},
 };
 
 #define OPT_THIN                                                                                   \
 	{                                                                                          \
 		"thin", NULL, OPT_FLAG,                                                            \
-			.text = "the volume may be larger than the stores that it lies on: space " \
-				"is taken when data is written"                                    \
+			.text = "thin provisioning: allow the volume to exceed the capacity of "   \
+				"its stores; space is allocated on write"                          \
 	}
 
 static const struct cmd_opt opts_volume_create[] = {
-	{"size", "SIZE", OPT_SIZE, .required = true, .text = "size, a multiple of 4 KiB"},
+	{"size", "SIZE", OPT_SIZE, .required = true, .text = "volume size, a multiple of 4 KiB"},
 	{"replicas", "N", OPT_NUMBER, .min = 1, .max = 5,
-	 .text = "copies, each on another node; 3 unless given"},
+	 .text = "number of replicas, each on a different node, 1 to 5; default: 3"},
 	{"shard-size", "SIZE", OPT_SIZE,
-	 .text = "unit of distribution, a multiple of 128M up to 64G, which is the default"},
+	 .text = "unit of placement, a multiple of 128M up to 64G; default: 64G"},
 	{"nodes", "NODE,...", OPT_TEXT,
-	 .text = "choose among these nodes only, by their names or addresses; those that the "
-		 "cluster does not know yet become known"},
-	{"export", NULL, OPT_FLAG,
-	 .text = "serve it on this host, now and whenever the host starts"},
+	 .text = "place replicas only on these nodes, given by name or address; unregistered nodes "
+		 "are added to the cluster"},
+	{"export", NULL, OPT_FLAG, .text = "export the volume on this host, now and at every boot"},
 	OPT_THIN,
-	{"witness", "NODE", OPT_NAME, .text = "node that votes when a volume is opened"},
+	{"witness", "NODE", OPT_NAME, .text = "witness node that votes when the volume is opened"},
 	{"mode", "majority|in-sync", OPT_TEXT,
-	 .text = "who has to have a write before it is acknowledged: a majority of the replicas, "
-		 "which is the default, or all that are in sync"},
+	 .text = "replicas that must have a write before it is acknowledged: a majority, or all "
+		 "in-sync replicas; default: majority"},
 	{"min-copies", "N", OPT_NUMBER, .min = 1, .max = 5,
-	 .text = "in-sync mode: with fewer replicas in sync writes wait; half of them, rounded up, "
-		 "unless given"},
+	 .text = "in in-sync mode, block writes while fewer than N replicas are in sync; default: "
+		 "half of the replicas, rounded up"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_volume_resize[] = {
-	{"size", "SIZE", OPT_SIZE, .required = true, .text = "new size; larger than the old one"},
+	{"size", "SIZE", OPT_SIZE, .required = true,
+	 .text = "new size, larger than the current size"},
 	OPT_THIN,
 	{NULL},
 };
 
 static const struct cmd_opt opts_volume_move[] = {
 	OPT_LIMIT,
-	{"no-wait", NULL, OPT_FLAG, .text = "do not wait until the data is there"},
+	{"no-wait", NULL, OPT_FLAG, .text = "start the move and return without waiting for it"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_volume_standby[] = {
-	{"none", NULL, OPT_FLAG, .text = "name no host"},
+	{"none", NULL, OPT_FLAG, .text = "clear the list of named standbys"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_volume_delete[] = {
 	{"force", NULL, OPT_FLAG,
-	 .text = "go on when nodes do not answer; what they hold of the volume stays on their "
-		 "disks"},
+	 .text = "continue if nodes are unresponsive; their replicas remain on their disks"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_export[] = {
 	{"wait", NULL, OPT_FLAG,
-	 .text = "take the volume from no host that uses it: wait until that closes it or is "
-		 "silent "
-		 "for 5 seconds"},
+	 .text = "do not take over; wait until the current owner closes the volume or is "
+		 "unresponsive for 5 seconds"},
 	{"standby", NULL, OPT_FLAG,
-	 .text = "let clients in at once, and take the volume when the host that has it ends"},
+	 .text = "accept connections immediately, and take over when the owner exits or fails"},
 	{"take-over", NULL, OPT_FLAG,
-	 .text = "take the volume from a host that serves it, whatever export.take_over says"},
-	{"host", "NAME", OPT_CONF, "export.host", .text = "name of this host among the standbys"},
+	 .text = "take over from the current owner, regardless of export.take_over"},
+	{"host", "NAME", OPT_CONF, "export.host",
+	 .text = "name of this host in the list of named standbys"},
 	{"unix", "PATH", OPT_CONF, "export.unix", .text = "Unix socket for NBD clients"},
 	{"unix-group", "GROUP", OPT_CONF, "export.unix_group",
-	 .text = "group whose members may connect to it"},
+	 .text = "group whose members may connect to the Unix socket"},
 	{"unix-mode", "MODE", OPT_CONF, "export.unix_mode",
-	 .text = "its permissions; 0660 unless given"},
-	{"tcp", "ADDR:PORT", OPT_CONF, "export.tcp", .text = "address and port for NBD over TCP"},
+	 .text = "permissions of the Unix socket; default: 0660"},
+	{"tcp", "ADDR:PORT", OPT_CONF, "export.tcp",
+	 .text = "address and port for NBD over TCP; default port: 10809"},
 	{"allow", "NET,...", OPT_CONF, "export.allow",
-	 .text = "addresses of clients that may connect over TCP, such as 10.0.0.0/24"},
+	 .text = "client addresses that may connect over TCP, such as 10.0.0.0/24"},
 	{"tls", "off|on|require", OPT_CONF, "export.tls",
-	 .text = "TLS over TCP: require unless given, once there are certificates or keys"},
+	 .text = "TLS policy for TCP; default: require if certificates or pre-shared keys are "
+		 "configured"},
 	{"tls-certificates", "DIR", OPT_CONF, "export.tls_certificates",
 	 .text = "directory with server-cert.pem, server-key.pem and ca-cert.pem"},
 	{"tls-psk", "FILE", OPT_CONF, "export.tls_psk",
-	 .text = "pre-shared keys instead of certificates, made by psktool"},
+	 .text = "file of pre-shared keys created by psktool; an alternative to certificates"},
 	{"tls-verify-peer", NULL, OPT_FLAG, "export.tls_verify_peer",
-	 .text = "clients need a certificate, too; so it is unless the configuration says else"},
+	 .text = "require client certificates; this is the default unless the configuration "
+		 "disables it"},
 	{"tcp-without-tls", NULL, OPT_FLAG, "export.tcp_without_tls",
-	 .text = "serve other machines without TLS, in a network of trusted machines"},
-	{"read-only", NULL, OPT_FLAG, .text = "refuse writes"},
-	{"name", "EXPORTNAME", OPT_TEXT,
-	 .text = "export name that NBD clients ask for; the volume's name unless given"},
+	 .text = "serve remote clients without TLS; only for trusted networks"},
+	{"read-only", NULL, OPT_FLAG, .text = "reject writes"},
+	{"name", "EXPORTNAME", OPT_TEXT, .text = "NBD export name; default: the volume name"},
 	{"lost", "NODE,...", OPT_TEXT,
-	 .text = "the disks of these nodes are lost for good: open without them"},
+	 .text = "declare the disks of these nodes permanently lost, and open the volume without "
+		 "them"},
 	{"listen", "ADDR[:PORT]", OPT_CONF, "export.listen",
-	 .text = "own address for talking to storage nodes"},
-	{"interface", "IF", OPT_CONF, "export.interface", .text = "network interface for XDP"},
+	 .text = "local address for traffic to the storage nodes"},
+	{"interface", "IF", OPT_CONF, "export.interface",
+	 .text = "network interface for the BPF offloads"},
 	{"transport", "auto|xdp|udp", OPT_CONF, "export.transport",
-	 .text = "how packets come in: auto takes XDP where it works and UDP sockets else"},
-	{"quiet", NULL, OPT_FLAG, .text = "log only what is wrong"},
+	 .text = "use of BPF: udp disables all BPF offloads; auto and xdp use them where possible. "
+		 "An export always receives on a UDP socket"},
+	{"quiet", NULL, OPT_FLAG, .text = "log only warnings and errors"},
 	{NULL},
 };
 
 #define OPT_LEVEL                                                                                  \
 	{                                                                                          \
 		"level", "mac|aead", OPT_TEXT,                                                     \
-			.text = "mac (the default): packets are signed; aead: their contents are " \
-				"encrypted and authenticated as well"                              \
+			.text = "security level: mac authenticates packets; aead also encrypts "   \
+				"and authenticates their payloads; default for a first key: mac"   \
 	}
 
 static const struct cmd_opt opts_key_new[] = {
@@ -233,61 +233,58 @@ static const struct cmd_opt opts_key_new[] = {
 static const struct cmd_opt opts_key_rotate[] = {
 	OPT_LEVEL,
 	{"force", NULL, OPT_FLAG,
-	 .text = "do not wait for nodes that do not answer or lack the new key; they are shut out "
-		 "until they get the key file"},
+	 .text = "do not wait for nodes that are unresponsive or lack the new key; they are locked "
+		 "out until they get the key file"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_map[] = {
-	{"read-only", NULL, OPT_FLAG, .text = "nobody can write to the device"},
+	{"read-only", NULL, OPT_FLAG, .text = "create a read-only device"},
 	{"again", NULL, OPT_FLAG,
-	 .text = "only if it is a block device already: connect that to an export that was started "
-		 "again"},
+	 .text = "only reconnect an existing device to a restarted export; do not create one"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_unmap[] = {
 	{"force", NULL, OPT_FLAG,
-	 .text = "even if it is in use or the volume does not answer: who uses it gets errors, and "
-		 "what is not on the volume yet is lost"},
+	 .text = "unmap even if the device is in use or the volume is unresponsive; its users get "
+		 "I/O errors, and unflushed data is lost"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_status[] = {
 	{"check", NULL, OPT_FLAG, .text = "exit with status 1 if there is any warning"},
 	{"health", NULL, OPT_FLAG,
-	 .text = "print one line, and exit with 0 if all is healthy, 1 if it is degraded, 3 at "
-		 "risk, 4 down"},
-	{"watch", NULL, OPT_FLAG, .text = "look again every two seconds, until Ctrl-C"},
+	 .text = "print one line and exit with 0 (healthy), 1 (degraded), 3 (at risk) or 4 (down)"},
+	{"watch", NULL, OPT_FLAG, .text = "refresh every two seconds until Ctrl-C"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_metrics[] = {
 	{"listen", "ADDR[:PORT]", OPT_CONF, "metrics.listen",
-	 .text = "address and TCP port to serve on; 127.0.0.1:7117 unless given"},
-	{"once", NULL, OPT_FLAG, .text = "print the metrics and end"},
+	 .text = "address and TCP port to listen on; default: 127.0.0.1:7117"},
+	{"once", NULL, OPT_FLAG, .text = "print the metrics once and exit"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_trace[] = {
 	{"seconds", "N", OPT_NUMBER, .min = 1, .max = 86400,
-	 .text = "how long to look; until Ctrl-C unless given"},
-	{"only", "read|write", OPT_TEXT, .text = "leave out the other direction"},
-	{"svg", "FILE", OPT_PATH, .text = "write a picture of the histograms at the end"},
+	 .text = "duration of the trace; default: until Ctrl-C"},
+	{"only", "read|write", OPT_TEXT, .text = "trace only reads or only writes"},
+	{"svg", "FILE", OPT_PATH, .text = "write the histograms to an SVG file on exit"},
 	{NULL},
 };
 
 static const struct cmd_opt opts_bench[] = {
 	{"rw", "read|write|both", OPT_TEXT,
-	 .text = "what to measure; read unless given, since writing destroys data"},
-	{"destroy-data", NULL, OPT_FLAG, .text = "what is on the volume may be overwritten"},
-	{"block-size", "SIZE", OPT_SIZE, .text = "bytes of each request; 4K unless given"},
-	{"depth", "N", OPT_NUMBER, .min = 1, .max = 1024,
-	 .text = "requests at the same time; 32 unless given"},
+	 .text = "workload; default: read, because writes destroy data"},
+	{"destroy-data", NULL, OPT_FLAG, .text = "allow the benchmark to overwrite the volume"},
+	{"block-size", "SIZE", OPT_SIZE, .text = "request size; default: 4K"},
+	{"depth", "N", OPT_NUMBER, .min = 1, .max = 1024, .text = "queue depth; default: 32"},
 	{"seconds", "N", OPT_NUMBER, .min = 1, .max = 86400,
-	 .text = "how long to measure each load; 5 unless given"},
-	{"svg", "FILE", OPT_PATH, .text = "write a picture of the distributions"},
-	{"force", NULL, OPT_FLAG, .text = "take the volume even from a host that uses it"},
+	 .text = "duration of each workload; default: 5"},
+	{"svg", "FILE", OPT_PATH, .text = "write the latency distributions to an SVG file"},
+	{"force", NULL, OPT_FLAG, .text = "take over the volume even if another host owns it"},
 	{NULL},
 };
 

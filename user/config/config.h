@@ -127,149 +127,157 @@ struct xbd_conf {
 	X("", "run_dir", run_dir, PATH, "/run/xbd", 0, 0, NULL,                                    \
 	  "directory of the daemons' control sockets")                                             \
 	X("", "meta", meta, TEXT, "/var/lib/xbd/meta", 0, 0, NULL,                                 \
-	  "where the cluster's metadata is: a directory, as /path or file:/path, or the "          \
-	  "members of an etcd, as etcd:URL,URL,URL")                                               \
+	  "metadata backend: a directory, as /path or file:/path, or the members of an etcd "      \
+	  "cluster, as etcd:URL,URL,URL")                                                          \
 	X("", "key_file", key_file, PATH, "", 0, 0, NULL,                                          \
-	  "file with the keys of the cluster, made by xbd key new; empty = /etc/xbd/key, "         \
-	  "if there is one")                                                                       \
+	  "cluster key file, created by xbd key new; empty = /etc/xbd/key, if it exists")          \
 	X("", "cluster", cluster, UUID, "", 0, 0, NULL,                                            \
-	  "UUID of the cluster; empty = take the one the metadata or the store says")              \
+	  "UUID of the cluster; empty = the UUID in the metadata or the store")                    \
 	X("", "spin_us", spin_us, NUMBER, "0", 0, 1000, NULL,                                      \
-	  "daemons wait awake for up to that many microseconds before they sleep, while that "     \
-	  "helps: answers come sooner where processors are idle anyway; 0 = never")                \
+	  "maximum time in microseconds that a daemon busy-polls before it sleeps. Polling is "    \
+	  "adaptive, and lowers latency on machines with idle CPUs; 0 = disabled")                 \
 	X("", "full_percent", full_percent, NUMBER, "80", 1, 100, NULL,                            \
-	  "xbd status and xbd volume info warn of volumes whose stores are that full, in percent") \
+	  "store usage, in percent, at which xbd status and xbd volume info warn about a volume")  \
 	X("node", "name", node.name, NAME, "", 0, 0, NULL, "name of this storage node")            \
 	X("node", "store", node.store, PATH, "", 0, 0, NULL,                                       \
-	  "block device or file with the store, made by xbd store format")                         \
+	  "block device or file that holds the store, formatted by xbd store format")              \
 	X("node", "listen", node.listen, ADDR, "", 0, 0, NULL,                                     \
-	  "address and UDP port to serve on; the port is 7117 unless given")                       \
+	  "address and UDP port to listen on; default port: 7117")                                 \
 	X("node", "allow", node.allow, NETS, "", 0, 0, NULL,                                       \
-	  "source addresses that this node serves, such as 10.0.0.0/24, fd00::/64: those of "      \
-	  "exporting hosts, of the other nodes and of hosts that run xbd commands; empty = all")   \
+	  "source addresses that this node accepts, such as 10.0.0.0/24, fd00::/64. Include the "  \
+	  "exporting hosts, the other nodes and the hosts that run xbd commands; empty = all")     \
 	X("node", "interface", node.interface, TEXT, "", 0, 0, NULL,                               \
-	  "network interface for XDP; empty = the one that holds the address")                     \
+	  "network interface for XDP; empty = the interface that has the listen address")          \
 	X("node", "transport", node.transport, CHOICE, "auto", 0, 0, "auto|xdp|udp",               \
-	  "how packets come in: auto takes XDP where it costs less CPU time than UDP; xdp takes "  \
-	  "any XDP mode, or fails")                                                                \
+	  "datapath: auto uses XDP where it needs less CPU time than UDP; xdp uses any XDP mode "  \
+	  "and fails if none works; udp uses only a UDP socket")                                   \
 	X("node", "prefer_xdp", node.prefer_xdp, BOOL, "false", 0, 0, NULL,                        \
-	  "with transport auto: take any XDP mode that works, also one that costs more than UDP")  \
+	  "with transport auto, use any XDP mode that works, even if it needs more CPU time than " \
+	  "UDP")                                                                                   \
 	X("node", "cpu", node.cpu, CPU, "", 0, 65535, NULL,                                        \
-	  "processor (CPU) that the daemon runs on, by its number; its memory is taken near it. "  \
-	  "Empty = any")                                                                           \
+	  "CPU to pin the daemon to; memory is allocated on that CPU's NUMA node; empty = not "    \
+	  "pinned")                                                                                \
 	X("node", "witness", node.witness, BOOL, "false", 0, 0, NULL,                              \
-	  "this node votes but never holds data")                                                  \
+	  "run as a witness, which votes but holds no data")                                       \
 	X("node", "lease_ms", node.lease_ms, NUMBER, "600", 50, 60000, NULL,                       \
-	  "read lease granted, milliseconds; exports count at most 600 of them")                   \
+	  "duration of the read leases that this node grants, in milliseconds; exports use at "    \
+	  "most 600")                                                                              \
 	X("node", "frames", node.frames, NUMBER, "4096", 256, 262144, NULL,                        \
 	  "packet buffers per AF_XDP queue")                                                       \
 	X("node", "queues", node.queues, QUEUES, "", 0, 0, NULL,                                   \
-	  "receive queues of the network card that this store takes, such as 16 or 4-7; empty = "  \
-	  "all that no other store of this machine has, or a fair share of them")                  \
+	  "NIC receive queues for this store, such as 16 or 4-7; empty = all queues that no "      \
+	  "other store on this machine uses, or a fair share of them")                             \
 	X("node", "ops_max", node.ops_max, NUMBER, "1024", 16, 65536, NULL,                        \
-	  "operations in assembly or on disk at once")                                             \
+	  "maximum number of operations in reassembly or in disk I/O")                             \
 	X("node", "data_memory", node.data_memory, SIZE, "64M", 4194304, 68719476736, NULL,        \
-	  "memory for the data of these operations")                                               \
+	  "buffer memory for the data of operations in flight")                                    \
 	X("node", "scrub_rate", node.scrub_rate, SIZE, "8M", 0, 68719476736, NULL,                 \
-	  "bytes per second that are read to find damage before it matters; 0 = none")             \
+	  "scrub rate in bytes per second. Scrubbing reads the store in the background to detect " \
+	  "corruption early; 0 = disabled")                                                        \
 	X("node", "scrub_hours", node.scrub_hours, NUMBER, "168", 0, 8760, NULL,                   \
-	  "from the start of one such pass through the store to the next, hours")                  \
+	  "interval between the starts of two scrub passes, in hours")                             \
 	X("node", "defrag_rate", node.defrag_rate, SIZE, "8M", 0, 68719476736, NULL,               \
-	  "bytes per second that are written again in order where reads found them scattered; 0 "  \
-	  "= "                                                                                     \
-	  "none")                                                                                  \
+	  "defragmentation rate in bytes per second, for data that reads found fragmented; 0 = "   \
+	  "disabled")                                                                              \
 	X("node", "table_cache", node.table_cache, SIZE, "256M", 1048576, 1099511627776, NULL,     \
-	  "memory for the store's block tables; what does not fit is read when it is needed")      \
+	  "cache size for the store's block tables; uncached tables are read on demand")           \
 	X("node", "pin_dir", node.pin_dir, PATH, "", 0, 0, NULL,                                   \
-	  "bpffs directory in which BPF maps are pinned; empty = not pinned")                      \
+	  "directory on a bpffs in which BPF maps are pinned; empty = not pinned")                 \
 	X("export", "unix", export.unix_socket, PATH, "", 0, 0, NULL,                              \
-	  "Unix socket for NBD clients; empty = RUN_DIR/VOLUME.nbd unless tcp is set")             \
+	  "Unix socket for NBD clients; empty = RUN_DIR/VOLUME.nbd, unless tcp is set")            \
 	X("export", "unix_group", export.unix_group, TEXT, "", 0, 0, NULL,                         \
-	  "group whose members may connect to the Unix socket; empty = that of the process")       \
+	  "group whose members may connect to the Unix socket; empty = the group of the process")  \
 	X("export", "unix_mode", export.unix_mode, MODE, "0660", 0, 0777, NULL,                    \
-	  "permissions of the Unix socket, octal")                                                 \
+	  "permissions of the Unix socket, in octal")                                              \
 	X("export", "tcp", export.tcp, ADDR, "", 0, 0, NULL,                                       \
-	  "address and port for NBD clients over TCP (port 10809 unless given)")                   \
+	  "address and port for NBD over TCP; default port: 10809")                                \
 	X("export", "allow", export.allow, NETS, "", 0, 0, NULL,                                   \
-	  "addresses of clients that may connect over TCP, such as 10.0.0.0/24, fd00::/64; "       \
-	  "empty = all")                                                                           \
+	  "client addresses that may connect over TCP, such as 10.0.0.0/24, fd00::/64; empty = "   \
+	  "all")                                                                                   \
 	X("export", "tls", export.tls, CHOICE, "auto", 0, 0, "auto|off|on|require",                \
-	  "TLS over TCP: require demands it of all clients, on leaves it to them; auto is "        \
-	  "require where tls_certificates or tls_psk is set, else off")                            \
+	  "TLS policy for TCP: require rejects clients without TLS; on makes TLS optional; auto "  \
+	  "means require if tls_certificates or tls_psk is set, and off otherwise")                \
 	X("export", "tls_certificates", export.tls_certificates, PATH, "", 0, 0, NULL,             \
-	  "directory with server-cert.pem, server-key.pem, ca-cert.pem and perhaps ca-crl.pem; "   \
-	  "new files are used for new connections")                                                \
+	  "directory with server-cert.pem, server-key.pem, ca-cert.pem and optionally "            \
+	  "ca-crl.pem; changed files take effect for new connections")                             \
 	X("export", "tls_psk", export.tls_psk, PATH, "", 0, 0, NULL,                               \
-	  "instead of certificates: file with pre-shared keys, made by psktool")                   \
+	  "file of pre-shared keys created by psktool; an alternative to certificates")            \
 	X("export", "tls_verify_peer", export.tls_verify_peer, BOOL, "true", 0, 0, NULL,           \
-	  "clients need a certificate that is signed by a CA in ca-cert.pem")                      \
+	  "require a client certificate signed by a CA in ca-cert.pem")                            \
 	X("export", "tcp_without_tls", export.tcp_without_tls, BOOL, "false", 0, 0, NULL,          \
-	  "serve other machines without TLS: whoever reaches the address can read and change "     \
-	  "the volume; for networks that only trusted machines are in")                            \
+	  "serve remote clients without TLS. Any machine that can reach the address can then "     \
+	  "read and modify the volume, so use this only on trusted networks")                      \
 	X("export", "connections_max", export.connections_max, NUMBER, "64", 1, 1024, NULL,        \
-	  "connections of NBD clients at once")                                                    \
+	  "maximum number of concurrent NBD connections")                                          \
 	X("export", "handshake_ms", export.handshake_ms, NUMBER, "10000", 100, 600000, NULL,       \
-	  "a client that has not finished the handshake by then is dropped, milliseconds")         \
+	  "timeout for the NBD handshake, in milliseconds; slower clients are disconnected")       \
 	X("export", "take_over", export.take_over, CHOICE, "always", 0, 0, "always|if-free",       \
-	  "xbd export or xbd_open of a volume that another host serves: take it, or refuse "       \
-	  "unless this host is a named standby or --take-over is given")                           \
+	  "behaviour of xbd export and xbd_open if another host owns the volume: always takes "    \
+	  "over; if-free fails, unless this host is a named standby or --take-over is given. The " \
+	  "packaged xbd.conf sets if-free")                                                        \
 	X("export", "host", export.host, NAME, "", 0, 0, NULL,                                     \
-	  "name of this host among the standbys of volumes; empty = the first part of its host "   \
-	  "name")                                                                                  \
+	  "name of this host in a volume's list of named standbys; empty = the short host name")   \
 	X("export", "listen", export.listen, ADDR, "", 0, 0, NULL,                                 \
-	  "own address for talking to storage nodes; empty = whichever this host has, also later") \
+	  "local address for traffic to the storage nodes; empty = any address of this host, "     \
+	  "following address changes")                                                             \
 	X("export", "interface", export.interface, TEXT, "", 0, 0, NULL,                           \
-	  "network interface for XDP; empty = the one that holds the address")                     \
+	  "network interface for the BPF offloads; empty = the interface that has the listen "     \
+	  "address, or that of the routes to the nodes")                                           \
 	X("export", "transport", export.transport, CHOICE, "auto", 0, 0, "auto|xdp|udp",           \
-	  "how packets come in: auto takes XDP where it works, UDP else; xdp fails")               \
+	  "use of BPF: udp disables all BPF offloads; auto and xdp use them where possible. An "   \
+	  "export always receives on a UDP socket")                                                \
 	X("export", "lease_ms", export.lease_ms, NUMBER, "600", 50, 60000, NULL,                   \
-	  "a volume is suspended after that many milliseconds without leases; standbys take over " \
-	  "then")                                                                                  \
+	  "lease timeout in milliseconds. If leases are not renewed for this long, the volume is " \
+	  "suspended and standbys can take over")                                                  \
 	X("export", "lease_every_ms", export.lease_every_ms, NUMBER, "100", 10, 20000, NULL,       \
-	  "how often leases are renewed, milliseconds; well below lease_ms")                       \
+	  "lease renewal interval in milliseconds; keep it well below lease_ms")                   \
 	X("export", "lag_ms", export.lag_ms, NUMBER, "1000", 10, 600000, NULL,                     \
-	  "go on without a replica that did not answer for that long, milliseconds")               \
+	  "time in milliseconds after which a replica that has not acknowledged a write is "       \
+	  "skipped and marked dirty for resync")                                                   \
 	X("export", "ops_max", export.ops_max, NUMBER, "4096", 16, 65536, NULL,                    \
-	  "operations in flight at once")                                                          \
+	  "maximum number of operations in flight")                                                \
 	X("export", "window", export.window, SIZE, "32M", 131072, 1073741824, NULL,                \
-	  "bytes on their way to one replica without an answer")                                   \
+	  "maximum unacknowledged bytes in flight to one replica")                                 \
 	X("export", "on_no_quorum", export.on_no_quorum, CHOICE, "suspend", 0, 0,                  \
 	  "suspend|io-error",                                                                      \
-	  "without a majority of replicas: wait, or fail requests after no_quorum_ms")             \
+	  "behaviour without a majority of replicas: suspend blocks requests; io-error fails "     \
+	  "them after no_quorum_ms")                                                               \
 	X("export", "no_quorum_ms", export.no_quorum_ms, NUMBER, "30000", 100, 86400000, NULL,     \
-	  "how long requests wait without a majority before io-error fails them")                  \
+	  "time in milliseconds that requests wait for a majority before io-error fails them")     \
 	X("export", "move_rate", export.move_rate, SIZE, "8M", 0, 68719476736, NULL,               \
-	  "bytes per second that moves of replicas to other nodes copy, so that clients do not "   \
-	  "wait for them; 0 = as many as can be")                                                  \
+	  "rate limit in bytes per second for moving replicas between nodes, to protect client "   \
+	  "I/O; 0 = unlimited")                                                                    \
 	X("export", "fold", export.fold, CHOICE, "auto", 0, 0, "auto|xdp|tc|off",                  \
-	  "where a BPF program gathers acknowledgements: in the driver (xdp, else tc) or behind "  \
-	  "it (tc, auto)")                                                                         \
+	  "where a BPF program performs ACK aggregation: tc and auto use TC; xdp uses the "        \
+	  "driver's XDP hook and falls back to TC; off disables it")                               \
 	X("export", "fan_out", export.fan_out, BOOL, "true", 0, 0, NULL,                           \
-	  "let a BPF program copy writes to all replicas, where possible")                         \
+	  "fan writes out to all replicas with a BPF program, where possible")                     \
 	X("export", "fan_mark", export.fan_mark, NUMBER, "0", 0, UINT32_MAX, NULL,                 \
-	  "packet mark of these writes and their copies, for firewall rules of your own; 0 = "     \
-	  "none. Bits of it have a meaning to Kubernetes, Cilium, Calico and others")              \
+	  "packet mark (fwmark) of fan-out writes and their clones, for use in firewall rules; 0 " \
+	  "= none. Kubernetes, Cilium, Calico and others reserve some mark bits")                  \
 	X("export", "relay", export.relay, CHOICE, "auto", 0, 0, "auto|on|off",                    \
-	  "send a write to one node, which forwards it to the other replicas; auto does so while " \
-	  "this host's link is loaded")                                                            \
+	  "send each write to one node, which forwards it to the other replicas; auto relays "     \
+	  "only while this host's link is loaded")                                                 \
 	X("metrics", "listen", metrics.listen, ADDR, "127.0.0.1:7117", 0, 0, NULL,                 \
-	  "address and TCP port on which xbd metrics serves them; the port is 7117 unless given. " \
-	  "Whoever reaches it can read them")                                                      \
+	  "address and TCP port on which xbd metrics listens; default port: 7117. There is no "    \
+	  "authentication")                                                                        \
 	X("etcd", "prefix", etcd.prefix, TEXT, "/xbd/", 0, 0, NULL,                                \
-	  "what the keys of this cluster begin with; clusters that share an etcd need one each")   \
+	  "key prefix of this cluster; clusters that share an etcd need distinct prefixes")        \
 	X("etcd", "ca_file", etcd.ca_file, PATH, "", 0, 0, NULL,                                   \
-	  "for https: certificate of the CA that signed the members'; empty = the system's CAs")   \
+	  "CA certificate that verifies the etcd members over https; empty = the system's CAs")    \
 	X("etcd", "cert_file", etcd.cert_file, PATH, "", 0, 0, NULL,                               \
-	  "certificate of this host, if etcd asks for one")                                        \
+	  "client certificate of this host, if etcd requires one")                                 \
 	X("etcd", "key_file", etcd.key_file, PATH, "", 0, 0, NULL,                                 \
-	  "private key of that certificate; empty = it is in the same file")                       \
-	X("etcd", "user", etcd.user, TEXT, "", 0, 0, NULL, "user of etcd; empty = none")           \
+	  "private key of the client certificate; empty = the key is in cert_file")                \
+	X("etcd", "user", etcd.user, TEXT, "", 0, 0, NULL,                                         \
+	  "user name for etcd authentication; empty = none")                                       \
 	X("etcd", "password_file", etcd.password_file, PATH, "", 0, 0, NULL,                       \
-	  "file whose first line is the password of that user")                                    \
+	  "file whose first line is the password of the etcd user")                                \
 	X("etcd", "timeout_ms", etcd.timeout_ms, NUMBER, "10000", 100, 3600000, NULL,              \
-	  "how long a request waits for members that hang or have no leader, milliseconds")        \
+	  "request timeout in milliseconds, for members that hang or have no leader")              \
 	X("etcd", "copy_dir", etcd.copy_dir, PATH, "/var/cache/xbd", 0, 0, NULL,                   \
-	  "where exports keep a copy of their records, by which they start while etcd is down")
+	  "directory in which exports cache their metadata, so that they can start while etcd is " \
+	  "down")
 
 /* One row of the table. */
 struct conf_key {

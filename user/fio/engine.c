@@ -2,7 +2,7 @@
 /*
  * An engine for fio that uses a volume through libxbd:
  *
- *	fio --name=test --ioengine=external:/usr/lib/xbd/xbd-fio.so --volume=vol0 --rw=randread
+ *	fio --name=test --ioengine=external:build/user/fio/xbd-fio.so --volume=vol0
  *
  * Each job opens a volume of its own. As in a program with an event loop, requests leave together:
  * those that fio starts for each request that has ended, once it has seen all of these.
@@ -35,7 +35,7 @@ static struct fio_option options[] = {
 		.lname = "xbd volume",
 		.type = FIO_OPT_STR_STORE,
 		.off1 = offsetof(struct options, volume),
-		.help = "name of the volume",
+		.help = "volume name",
 		.category = FIO_OPT_C_ENGINE,
 		.group = FIO_OPT_G_INVALID,
 	},
@@ -44,7 +44,7 @@ static struct fio_option options[] = {
 		.lname = "xbd configuration",
 		.type = FIO_OPT_STR_STORE,
 		.off1 = offsetof(struct options, conf),
-		.help = "configuration file; /etc/xbd/xbd.conf unless given",
+		.help = "configuration file; default: /etc/xbd/xbd.conf",
 		.category = FIO_OPT_C_ENGINE,
 		.group = FIO_OPT_G_INVALID,
 	},
@@ -53,7 +53,7 @@ static struct fio_option options[] = {
 		.lname = "xbd settings",
 		.type = FIO_OPT_STR_STORE,
 		.off1 = offsetof(struct options, settings),
-		.help = "settings that replace those of the file: run_dir=/tmp,export.lease_ms=500",
+		.help = "overrides for the configuration file, as KEY=VALUE,KEY=VALUE",
 		.category = FIO_OPT_C_ENGINE,
 		.group = FIO_OPT_G_INVALID,
 	},

@@ -200,12 +200,38 @@ static void test_pages(void **state)
 	free(text);
 }
 
+/* The command lists of "xbd help" and "xbd help GROUP" show every argument. */
+static void test_command_lists_show_all_arguments(void **state)
+{
+	char *text;
+	size_t len;
+	FILE *f = open_memstream(&text, &len);
+
+	doc_overview(f);
+	fclose(f);
+	assert_non_null(strstr(text, "\n  node add NAME ADDR[:PORT]\n"));
+	assert_non_null(strstr(text, "\n  meta copy FROM TO "));
+	assert_non_null(strstr(text, "\n  status [NAME] "));
+	free(text);
+
+	f = open_memstream(&text, &len);
+	assert_true(doc_group(f, "volume"));
+	fclose(f);
+	assert_non_null(strstr(text, "\n  volume move NAME FROM-NODE TO-NODE\n"));
+	assert_non_null(strstr(text, "\n  volume standby NAME [HOST,...]\n"));
+	free(text);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_good),	 cmocka_unit_test(test_bad),
-		cmocka_unit_test(test_apply),	 cmocka_unit_test(test_table),
-		cmocka_unit_test(test_examples), cmocka_unit_test(test_pages),
+		cmocka_unit_test(test_good),
+		cmocka_unit_test(test_bad),
+		cmocka_unit_test(test_apply),
+		cmocka_unit_test(test_table),
+		cmocka_unit_test(test_examples),
+		cmocka_unit_test(test_pages),
+		cmocka_unit_test(test_command_lists_show_all_arguments),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

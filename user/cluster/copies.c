@@ -182,6 +182,16 @@ bool copies_are_superseded(const struct copies *c, uint32_t shard)
 	return c->record[shard].n && rec_gen_is_older(c->record[shard].gen, c->v->gen);
 }
 
+bool copies_is_lost(const struct copies *c, uint32_t shard, uint32_t slot)
+{
+	const struct xbd_record *rec = &c->record[shard];
+	const struct meta_shard *s = &c->v->shards[shard];
+
+	return rec->n && rec->n < c->v->replicas && !copies_are_superseded(c, shard) &&
+	       s->member[slot].node[0] && !(s->joining >> slot & 1) && !c->of[shard][slot].here &&
+	       uuid_zero(&rec->member[slot]) && uuid_zero(&rec->base[slot]);
+}
+
 unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slots)
 {
 	const struct xbd_record *rec = &c->record[shard];

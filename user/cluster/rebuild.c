@@ -139,6 +139,7 @@ static int add_stand_in(struct rebuild *r, const struct reconcile_report *report
 		.store = report->unknown, .witness = report->unknown_votes, .drained = true};
 	struct meta_node *more = reallocarray(r->nodes.node, r->nodes.n + 1, sizeof(*more));
 	in_port_t port = htons((uint16_t)(1 + r->nodes.n % 1023));
+	char why[80] = "a disk was declared lost";
 	struct sockaddr_storage addr;
 	int err;
 
@@ -156,9 +157,9 @@ static int add_stand_in(struct rebuild *r, const struct reconcile_report *report
 	if (err)
 		return cluster_fail_meta(r->cl, err);
 	more[r->nodes.n++] = n;
-	cluster_note(r->cl,
-		     "store %s is not found: node %s stands for it; drain it, then remove it",
-		     UUID_TEXT(&n.store), n.name);
+	if (!report->unknown_lost)
+		snprintf(why, sizeof(why), "store %s is not found", UUID_TEXT(&n.store));
+	cluster_note(r->cl, "%s: node %s stands for it; drain it, then remove it", why, n.name);
 	return 0;
 }
 
@@ -170,7 +171,7 @@ static const char *write_volume(struct rebuild *r, struct meta_volume *v)
 	const char *what = v->version ? "corrected" : "found";
 	int err = 0;
 
-	while (outcome == RECONCILE_UNKNOWN_STORE && r->request->force) {
+	while (outcome == RECONCILE_UNKNOWN_STORE && (r->request->force || report.unknown_lost)) {
 		if (add_stand_in(r, &report))
 			return NULL;
 		outcome = reconcile_volume(v, &r->nodes, &r->holdings, &report);

@@ -232,6 +232,48 @@ static bool correct_members(struct work *w, const struct group *g, struct meta_s
 	return true;
 }
 
+/* A disk that was declared lost and has returned. It can take only the slot that it had. */
+static const struct meta_node *find_returned(const struct work *w, const struct group *g,
+					     const struct meta_shard *s, unsigned slot)
+{
+	FOR_HOLDINGS (g, h)
+		if (!h->retired && uuid_equal(&h->rec.member[slot], &h->name) &&
+		    !count_slots_on(s, w->nodes->node[h->node].name))
+			return &w->nodes->node[h->node];
+	return NULL;
+}
+
+/*
+ * Without metadata, nothing names the disks that were declared lost. Their slots get stores whose
+ * UUIDs follow from the volume's, the same for all shards. False = such a store has no node yet.
+ */
+static bool fill_vacant(struct work *w, const struct group *g, struct meta_shard *s)
+{
+	unsigned missing = w->v->replicas - g->rec->n;
+
+	for (unsigned i = 0; i < XBD_REPLICAS_MAX && missing; i++) {
+		const struct meta_node *n = s->member[i].node[0] ? NULL : find_returned(w, g, s, i);
+
+		if (n)
+			set_member(&s->member[i], n);
+		missing -= n != NULL;
+	}
+	for (unsigned i = 0; i < XBD_REPLICAS_MAX && missing; i++) {
+		const struct xbd_uuid name =
+			uuid_xor(&w->v->uuid, &(struct xbd_uuid){{(uint8_t)missing}});
+		const struct meta_node *n = find_node(w, g, &name);
+
+		if (s->member[i].node[0])
+			continue;
+		w->report->unknown_lost = !n;
+		if (!n)
+			return note_unknown(w, &name, false);
+		set_member(&s->member[i], n);
+		missing--;
+	}
+	return true;
+}
+
 /* A later record needs a majority of this one's members: without one it may be a laggard's. */
 static bool is_current(const struct group *g)
 {
@@ -350,8 +392,12 @@ static enum reconcile_outcome add_shards(struct work *w, const struct group **at
 		memset(&shards[i], 0, sizeof(*shards));
 		if (!correct_members(w, at[i], &shards[i]))
 			return RECONCILE_UNKNOWN_STORE;
-		v->replicas = at[i]->rec->n > v->replicas ? at[i]->rec->n : v->replicas;
+		if (rec_wanted_replicas(at[i]->rec) > v->replicas)
+			v->replicas = rec_wanted_replicas(at[i]->rec);
 	}
+	for (uint32_t i = 0; i < n && !v->nshards; i++)
+		if (!fill_vacant(w, at[i], &shards[i]))
+			return RECONCILE_UNKNOWN_STORE;
 	v->nshards = n;
 	correct_size(w, at[n - 1], true);
 	return RECONCILE_SAME;

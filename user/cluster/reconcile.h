@@ -21,6 +21,7 @@ enum reconcile_outcome {
 struct reconcile_report {
 	struct xbd_uuid unknown; /* RECONCILE_UNKNOWN_STORE: which one */
 	bool unknown_votes;	 /* ... it is the witness */
+	bool unknown_lost;	 /* ... it stands for a disk that was declared lost */
 	bool doubt;		 /* nodes that the record does not name should be heard, too */
 	bool guessed;		 /* the stores do not know the size, or the order of the shards */
 };

@@ -2,6 +2,7 @@
 #include "cluster/volume.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -89,16 +90,44 @@ int volume_create(struct cluster *cl, const struct nodes *nodes, struct meta_vol
 	return add_shards(cl, nodes, v, among);
 }
 
+/* New shards avoid the nodes whose disks were declared lost, like drained ones. */
+static int add_shards_without_lost(struct cluster *cl, const struct nodes *nodes,
+				   struct meta_volume *v, const struct copies *c)
+{
+	struct nodes usable = *nodes;
+	int err;
+
+	usable.node = calloc(nodes->n + 1, sizeof(*usable.node));
+	if (!usable.node)
+		return cluster_fail(cl, -ENOMEM, "out of memory");
+	memcpy(usable.node, nodes->node, nodes->n * sizeof(*usable.node));
+	for (uint32_t i = 0; i < v->nshards; i++)
+		META_MEMBERS (&v->shards[i], k) {
+			const struct meta_node *n = nodes_find(nodes, v->shards[i].member[k].node);
+
+			if (n && copies_is_lost(c, i, k))
+				usable.node[n - nodes->node].drained = true;
+		}
+	err = add_shards(cl, &usable, v, NULL);
+	free(usable.node);
+	return err;
+}
+
 int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v, uint64_t size)
 {
 	/* by an old record, empty shards would take the place of those added since */
 	int err = volume_check_record(cl, nodes, v->name);
+	struct copies c;
 
 	XBD_ASSERT(size >= v->size);
 	if (err)
 		return err;
 	v->size = size;
-	return add_shards(cl, nodes, v, NULL);
+	err = copies_ask(&c, cl, nodes, v);
+	if (!err)
+		err = add_shards_without_lost(cl, nodes, v, &c);
+	copies_free(&c);
+	return err;
 }
 
 /* 0 = the export does not say, or serves nothing any more. */
@@ -134,36 +163,50 @@ uint64_t volume_await_growth(const struct cluster *cl, const struct meta_volume 
 	return size;
 }
 
-/* Nodes that were started a moment ago may not know of a host that uses the volume. So all are
- * asked before the first one drops anything. */
-static int check_unused(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+/* Drops the replicas from their stores, but for those whose disks were declared lost. */
+static int retire_volume(struct cluster *cl, const struct nodes *nodes, const struct copies *c,
+			 bool force)
 {
-	struct copies c;
-	int err = copies_ask(&c, cl, nodes, v);
+	struct meta_volume rest = *c->v;
+	int err;
 
-	if (!err && copies_are_owned(&c))
+	rest.shards = calloc(rest.nshards, sizeof(*rest.shards));
+	if (!rest.shards)
+		return cluster_fail(cl, -ENOMEM, "out of memory");
+	for (uint32_t i = 0; i < rest.nshards; i++) {
+		rest.shards[i] = c->v->shards[i];
+		META_MEMBERS (&c->v->shards[i], k)
+			if (copies_is_lost(c, i, k))
+				rest.shards[i].member[k] = (struct meta_member){0};
+	}
+	err = shards_check_nodes(cl, nodes, &rest, 0, force);
+	/* Nodes that were started a moment ago may not know of a host that uses the volume. So all
+	 * are asked before the first one drops anything. */
+	if (!err && copies_are_owned(c))
 		err = cluster_fail(cl, -EBUSY,
 				   "volume %s is in use: its nodes say that a host has it open; "
 				   "stop that export first",
-				   v->name);
-	copies_free(&c);
+				   rest.name);
+	if (!err)
+		err = shards_retire(cl, nodes, &rest, 0, force);
+	free(rest.shards);
 	return err;
 }
 
 int volume_delete(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 		  bool force)
 {
+	struct copies c;
 	int err;
 
 	if (volume_is_exported(cl, v->name))
 		return cluster_fail(cl, -XBD_EINUSE,
 				    "volume %s is exported on this host: stop the export first",
 				    v->name);
-	err = shards_check_nodes(cl, nodes, v, 0, force);
+	err = copies_ask(&c, cl, nodes, v);
 	if (!err)
-		err = check_unused(cl, nodes, v);
-	if (!err)
-		err = shards_retire(cl, nodes, v, 0, force);
+		err = retire_volume(cl, nodes, &c, force);
+	copies_free(&c);
 	if (err)
 		return err;
 	err = meta_volume_delete(cl->meta, v->name, v->version);

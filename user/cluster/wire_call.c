@@ -22,7 +22,7 @@ struct keys {
 	struct sealer *sealer;
 };
 
-static int64_t now_ms(void)
+int64_t wire_now_ms(void)
 {
 	struct timespec ts;
 
@@ -134,7 +134,7 @@ static unsigned await_answers(struct wire_call *calls, unsigned n, const struct 
 	unsigned left = 1;
 
 	while (left) {
-		int64_t ms = until_ms - now_ms();
+		int64_t ms = until_ms - wire_now_ms();
 
 		left = 0;
 		for (unsigned i = 0; i < n; i++) {
@@ -155,7 +155,7 @@ void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsign
 		   unsigned timeout_ms)
 {
 	struct keys k = {.ring = kr, .sealer = sealer_new()};
-	int64_t end_ms = now_ms() + timeout_ms, next_ms;
+	int64_t end_ms = wire_now_ms() + timeout_ms, next_ms;
 	unsigned wait_ms = RESEND_MIN_MS;
 	uint64_t id = 0;
 
@@ -166,11 +166,11 @@ void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsign
 		if (!k.sealer)
 			calls[i].err = -ENOMEM;
 	}
-	while (n && now_ms() < end_ms) {
+	while (n && wire_now_ms() < end_ms) {
 		for (unsigned i = 0; i < n; i++)
 			if (is_waiting(&calls[i]))
 				send_question(&calls[i], &k);
-		next_ms = now_ms() + wait_ms;
+		next_ms = wire_now_ms() + wait_ms;
 		if (!await_answers(calls, n, &k, next_ms < end_ms ? next_ms : end_ms))
 			break;
 		wait_ms = wait_ms * 2 < RESEND_MAX_MS ? wait_ms * 2 : RESEND_MAX_MS;

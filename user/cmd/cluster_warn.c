@@ -98,6 +98,16 @@ static void warn_of_epochs(struct about a, const struct copies *copies)
 		add_warning(&a, "%s", epoch_warning(highest));
 }
 
+static void warn_of_lost_disks(const struct about *a, const struct copies *c)
+{
+	for (uint32_t i = 0; i < c->v->nshards; i++)
+		META_MEMBERS (&c->v->shards[i], k)
+			if (copies_is_lost(c, i, k)) {
+				add_warning(a, COPIES_WHY_FEWER, c->record[i].n, c->v->replicas);
+				return;
+			}
+}
+
 void cluster_warn_copies(json_t *warnings, const struct nodes *nodes, const struct copies *copies,
 			 enum health level)
 {
@@ -108,6 +118,7 @@ void cluster_warn_copies(json_t *warnings, const struct nodes *nodes, const stru
 	warn_of_epochs(a, copies);
 	if (level > a.level)
 		a.level = level;
+	warn_of_lost_disks(&a, copies);
 	if (t) {
 		count_copies(copies, nodes, t);
 		for (size_t i = 0; i < nodes->n; i++) {

@@ -118,6 +118,26 @@ static void check_phase(struct warn *w, const json_t *answer)
 			    p);
 }
 
+/* While those disks are being refilled, the warnings about their nodes say enough. */
+static void check_lost_disks(struct warn *w, const json_t *answer)
+{
+	const json_t *shard, *r;
+	size_t i, k;
+
+	json_array_foreach(json_object_get(answer, "shards"), i, shard)
+	{
+		long long n = daemon_number(shard, "n"), wanted = daemon_number(shard, "wanted");
+
+		json_array_foreach(json_object_get(shard, "replicas"), k, r)
+		{
+			if (n >= wanted || strcmp(daemon_text(r, "state"), "down"))
+				continue;
+			add_warning(w, COPIES_WHY_FEWER, (unsigned)n, (unsigned)wanted);
+			return;
+		}
+	}
+}
+
 /* True = none is left, which is then why requests wait. */
 static bool check_epochs(struct warn *w, const json_t *answer)
 {
@@ -421,6 +441,7 @@ static void check_daemon(struct warn *w, const json_t *d)
 		if (check_epochs(w, answer))
 			return;
 		check_phase(w, answer);
+		check_lost_disks(w, answer);
 		if (*gone) /* the cause of all that replicas lack */
 			add_warning(w,
 				    "%s (export.listen): give it back to an interface, or take it "

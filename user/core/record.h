@@ -59,6 +59,17 @@ static inline bool rec_knows_extent(const struct xbd_record *r)
 	return r->used && r->used_epoch == r->epoch;
 }
 
+/* Bits 2 to 4 of `marks`: the replicas that the volume should have; 0 = not known. */
+#define REC_MARK_REPLICAS(n) ((n) << 2)
+
+/* More than `n` after disks were declared lost. */
+static inline unsigned rec_wanted_replicas(const struct xbd_record *r)
+{
+	unsigned marked = r->marks >> 2 & 7;
+
+	return marked > r->n && marked <= XBD_REPLICAS_MAX ? marked : r->n;
+}
+
 static inline bool rec_has_witness(const struct xbd_record *r)
 {
 	return !uuid_zero(&r->witness);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "core/record.h"
 #include "meta/codec.h"
 #include "meta/private.h"
 
@@ -344,7 +345,7 @@ void meta_shard_record(const struct meta_volume *v, uint32_t index, struct xbd_r
 		.blocks = v->shard_blocks,
 		.min_copies = v->min_copies,
 		.marks = (index + 1 < v->nshards ? XBD_MARK_MORE : 0) |
-			 (v->thin ? XBD_MARK_THIN : 0),
+			 (v->thin ? XBD_MARK_THIN : 0) | REC_MARK_REPLICAS(v->replicas),
 		.place = (uint16_t)(index + 1),
 		.used = meta_shard_blocks(v, index),
 		.used_epoch = 1,

@@ -138,10 +138,27 @@ static void blank_disks_do_not_make_a_majority(void **state)
 	assert_int_equal(copies_check_free(&copies, &cl), -ENOTCONN);
 }
 
+static void a_disk_is_lost_only_if_the_current_record_has_dropped_it(void **state)
+{
+	v.replicas = 3;
+	copy[0][1] = copy[0][2] = (struct copy){0};
+	assert_false(copies_is_lost(&copies, 0, 2)); /* no record was read */
+	record = (struct xbd_record){.n = 2, .member = {{{1}}, {{2}}}};
+	assert_false(copies_is_lost(&copies, 0, 1)); /* only down */
+	assert_true(copies_is_lost(&copies, 0, 2));
+	copy[0][2].here = true;
+	assert_false(copies_is_lost(&copies, 0, 2));
+	copy[0][2].here = false;
+	v.gen++; /* a later declaration may have been the opposite one */
+	assert_false(copies_is_lost(&copies, 0, 2));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(disks_declared_lost_have_no_vote, setup),
+		cmocka_unit_test_setup(a_disk_is_lost_only_if_the_current_record_has_dropped_it,
+				       setup),
 		cmocka_unit_test_setup(blank_disks_do_not_make_a_majority, setup),
 		cmocka_unit_test_setup(a_closed_volume_is_free, setup),
 		cmocka_unit_test_setup(restarted_stores_wait_for_an_idle_owner, setup),

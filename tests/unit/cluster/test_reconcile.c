@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "cluster/reconcile.h"
+#include "core/record.h"
 
 #define SHARD ((uint64_t)XBD_RANGE_BLOCKS * XBD_BLOCK_SIZE)
 #define NODES 7
@@ -258,6 +259,21 @@ static void a_shard_left_from_a_resize_that_failed_is_not_added(void **state)
 	assert_int_equal(v.nshards, 1);
 }
 
+static void disks_declared_lost_keep_their_slots_when_metadata_is_rebuilt(void **state)
+{
+	struct xbd_record old = make_record(3, "abc"), rec = make_record(5, "-b");
+
+	rec.marks = REC_MARK_REPLICAS(3);
+	stores_hold("b", 1, rec);
+	stores_hold("c", 1, old);
+	expect(RECONCILE_UNKNOWN_STORE, NULL);
+	assert_true(report.unknown_lost);
+	node[6].store = report.unknown;
+	expect(RECONCILE_CORRECTED, "gbc");
+	assert_int_equal(v.replicas, 3);
+	expect(RECONCILE_SAME, "gbc");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -274,6 +290,7 @@ int main(void)
 		TEST(a_disk_that_was_replaced_keeps_its_node),
 		TEST(a_member_that_no_node_has_is_named),
 		TEST(a_deleted_volume_is_so_though_one_node_missed_it),
+		TEST(disks_declared_lost_keep_their_slots_when_metadata_is_rebuilt),
 		TEST(the_size_rises_and_never_falls),
 		TEST(shards_are_found_in_their_order_whatever_their_numbers),
 		TEST(what_an_older_version_wrote_is_taken_whole_and_by_numbers),

@@ -8,6 +8,8 @@ foreach name : ['start_serve_stop', 'loopback', 'full_store', 'map_costs_what_th
     test('export-' + name, find_program(name), args: [xbd, xbdd], timeout: 120,
         suite: name in ['replicas_move', 'lost_disks_that_return_open_nothing'] ? slow_unit : 'unit')
 endforeach
+test('export-lost_disks_block_no_command', find_program('lost_disks_block_no_command'), args: [xbd, xbdd],
+    suite: ['unit', 'full'], timeout: 120)
 test('export-tls_files', find_program('tls_files'), args: [xbd, xbdd], suite: 'unit', timeout: 120)
 test('export-thin_device', find_program('thin_store'), args: [xbd, xbdd, 'device'], suite: slow_unit, timeout: 120)
 test('export-clients',

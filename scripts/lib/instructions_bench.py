@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """scripts/bench instructions: what a node and an exporting host execute per request, with real NIC drivers.
 
-Usage: scripts/bench instructions [--card LIST] [--side LIST] [--workload LIST] [--kernel NAME] [--json]   (needs root)
+Usage: scripts/bench instructions [--card LIST] [--side LIST] [--workload LIST] [--kernel NAME] [--profile N]
+                                  [--json]   (needs root)
 
   --card LIST       NICs, each in a VM of its own (default: virtio-zc,virtio,igb). The NIC decides the XDP mode:
                     virtio-zc and igb have zero-copy, virtio copies, e1000e has generic XDP
@@ -10,6 +11,7 @@ Usage: scripts/bench instructions [--card LIST] [--side LIST] [--workload LIST] 
                       export   xbd bench with libxbd, without and with BPF; three nodes run outside
   --workload LIST   names of workloads (default: all)
   --kernel NAME     see tests/vm/run --help (default: new; older ones lack zero-copy for these NICs)
+  --profile N       also list the N functions that execute most, for each mode and workload; with --json, all
   --json            print JSON instead of a table
 
 The VM has one CPU and an MTU of 1500. QEMU counts all instructions that it executes, those of the kernel, the driver and
@@ -29,6 +31,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from bench_lab import BUILD, TREE, Options, Row, choose_names, run
+from instructions_profile import Blocks, by_function, kernel_symbols, print_profile, process_symbols
 
 WORKLOADS = {  # fio's --rw, KiB, depth, requests that are counted
     "randwrite-4k-qd32": ("randwrite", 4, 32, 10000),
@@ -85,6 +88,9 @@ class Machine:
         self.outside = ["nsenter", "--target", str(process.pid), "--net"]
         self.config = ["--config", f"{directory}/xbd.conf"]
         self.shell, self.monitor = self.connect("commands"), self.connect("qmp")
+        self.blocks = Blocks(f"{directory}/blocks") if os.path.exists(f"{directory}/blocks") else None
+        self.by_address: dict[str, dict[int, float]] = {}  # by workload, until name_functions()
+        self.profiles: dict[str, dict[str, Row]] = {}  # by mode and workload
         self.query("qmp_capabilities")
         for setting in ["link set lo up", "link set switch mtu 1500",
                         *(f"addr add {address}/24 dev switch" for address in NODES.values())]:
@@ -116,6 +122,33 @@ class Machine:
 
     def instructions(self) -> int:
         return int(self.query("query-replay")["icount"])
+
+    def start_profile(self) -> None:
+        if self.blocks:
+            self.blocks.reset()
+
+    def end_profile(self, workload: str, requests: float) -> None:
+        if self.blocks:
+            self.by_address[workload] = self.blocks.per_request(requests)
+
+    def name_functions(self, mode: str, daemon: str) -> None:
+        """The daemon must still run: its addresses and those of its BPF programs are needed."""
+        if not self.blocks:
+            return
+        self.guest(f"kill -STOP $(cat $run/pid/{daemon})")  # its load would slow down what follows
+        with open(f"{self.dir}/kallsyms", "w+", encoding="utf-8") as f:  # too long for the serial port
+            with subprocess.Popen([*self.outside, "busybox", "nc", "-l", "-p", "9000"], stdin=subprocess.PIPE, stdout=f) as nc:
+                try:
+                    self.guest(f"wait_until 30 on n1 bash -c 'cat /proc/kallsyms >/dev/tcp/{NODES['out1']}/9000'")
+                    nc.wait(TIMEOUT)
+                finally:
+                    nc.kill()
+            f.seek(0)
+            symbols = kernel_symbols(f.read()) + process_symbols(self.guest(f"cat /proc/$(cat $run/pid/{daemon})/maps"))
+        self.guest(f"kill -CONT $(cat $run/pid/{daemon})")
+        while self.by_address:
+            workload, counts = self.by_address.popitem()
+            self.profiles.setdefault(mode, {})[workload] = by_function(counts, symbols)
 
     def guest(self, command: str) -> str:
         """Run a line of bash in the VM, with the functions of tests/vm/lib.bash."""
@@ -158,15 +191,19 @@ def count_node(vm: Machine, workloads: list[str]) -> dict[str, Row]:
             vm.fio("write", 128, 4, SIZE)
             for name in workloads:
                 rw, kib, depth, requests = WORKLOADS[name]
+                vm.start_profile()
                 before = vm.instructions()
                 vm.fio(rw, kib, depth, f"{kib * requests}k")
                 row[name] = (vm.instructions() - before) / requests
-        counts[vm.guest("on n1 xbd --config $config stats n1 --json | jq -r .net.mode")] = row
+                vm.end_profile(name, requests)
+        mode = vm.guest("on n1 xbd --config $config stats n1 --json | jq -r .net.mode")
+        counts[mode] = row
+        vm.name_functions(mode, "n1")
         vm.guest("stop_daemon n1")
     return counts
 
 
-def count_client_load(vm: Machine, name: str) -> float:
+def count_client_load(vm: Machine, mode: str, name: str) -> float:
     """The count begins when the load is steady, so that starting the process and opening the volume are left out."""
     rw, kib, depth, requests = WORKLOADS[name]
     kind = "write" if "write" in rw else "read"
@@ -175,19 +212,22 @@ def count_client_load(vm: Machine, name: str) -> float:
         total: int = sum(json.loads(vm.xbd("stats", node, "--json"))["replica"][kind + "s"] for node in NODES)
         return total / len(NODES) if kind == "write" else total
 
-    def sample_at(target: float) -> tuple[int, float]:
+    def stop_at(target: float) -> tuple[int, float]:
         if not wait_until("progress of xbd bench in the VM", vm.process, lambda: completed() >= target):
             sys.exit("bench: the VM has ended")
         vm.query("stop")  # both counts are of the same moment
-        sample = vm.instructions(), completed()
-        vm.query("cont")
-        return sample
+        return vm.instructions(), completed()
 
     begin = completed()
     vm.guest(f"nsenter --net=/run/netns/n1 xbd --config $config bench outside --rw {kind} --destroy-data --force "
              f"--block-size {kib}K --depth {depth} --seconds {TIMEOUT} >$run/log/bench 2>&1 & echo $! >$run/pid/bench")
-    first = sample_at(begin + requests / 5)
-    last = sample_at(first[1] + requests)
+    first = stop_at(begin + requests / 5)
+    vm.start_profile()
+    vm.query("cont")
+    last = stop_at(first[1] + requests)
+    vm.end_profile(name, last[1] - first[1])
+    vm.query("cont")
+    vm.name_functions(mode, "bench")
     log = vm.guest("stop_daemon bench && cat $run/log/bench")
     if "plain UDP sockets" in log and "UDP asked for" not in log:
         sys.exit(f"bench: the exporting host in the VM does not use BPF:\n{log}")
@@ -209,18 +249,21 @@ def count_export(vm: Machine, workloads: list[str]) -> dict[str, Row]:
         vm.copy_to_guest("meta")
         for mode, transport in (("udp", "udp"), ("bpf", "xdp")):
             vm.guest(f"""sed -i /^export/d $config && echo 'export = {{ transport = "{transport}"; }};' >>$config""")
-            counts[mode] = {name: count_client_load(vm, name) for name in workloads}
+            counts[mode] = {name: count_client_load(vm, mode, name) for name in workloads}
     return counts
 
 
 SIDES = {"node": count_node, "export": count_export}
 
 
-def print_result(card: str, side: str, counts: dict[str, Row]) -> None:
+def print_result(card: str, side: str, counts: dict[str, Row], profiles: dict[str, dict[str, Row]], lines: int) -> None:
     (_, udp), (mode, other) = counts.items()
     print(f"\n{side + ', ' + card:22}{'udp':>8}{mode:>22}{'ratio':>7}")
     for name in udp:
         print(f"  {name:20}{udp[name] / 1000:8.1f}{other[name] / 1000:22.1f}{other[name] / udp[name]:7.2f}", flush=True)
+    for mode, by_workload in profiles.items():
+        for name in udp:
+            print_profile(f"{side}, {card}, {mode}, {name}", by_workload[name], lines)
 
 
 def main(arguments: list[str]) -> None:
@@ -229,6 +272,7 @@ def main(arguments: list[str]) -> None:
     p.add_argument("--side", default=",".join(SIDES))
     p.add_argument("--workload", default=",".join(WORKLOADS))
     p.add_argument("--kernel", default="new")
+    p.add_argument("--profile", type=int, default=0)
     options = p.read(arguments)
     cards, sides = choose_names("card", options.card, CARDS), choose_names("side", options.side, SIDES)
     workloads = choose_names("workload", options.workload, WORKLOADS)
@@ -237,7 +281,8 @@ def main(arguments: list[str]) -> None:
         print(f"bench: booting a VM with {card}", file=sys.stderr)
         with tempfile.TemporaryDirectory(prefix="xbdbench.", dir="/dev/shm") as directory, \
                 started(f"{directory}/vm", os.path.join(TREE, "tests/vm/run"), "--kernel", options.kernel, "--cpus", "1",
-                        "--card", card, "--seconds", "3600", "--control", directory, "take_commands") as process:
+                        "--card", card, "--seconds", "3600", "--control", directory,
+                        *(["--profile", f"{directory}/blocks"] if options.profile else []), "take_commands") as process:
             vm = Machine(directory, process)
             kernel = vm.guest("uname -r")
             if card == "igb":  # QEMU's igb offers UDP segmentation and gets it wrong
@@ -246,8 +291,9 @@ def main(arguments: list[str]) -> None:
                 print(f"Linux {kernel}; thousands of instructions per request")
             for side in sides:
                 counts = SIDES[side](vm, workloads)
-                results.append({"card": card, "kernel": kernel, "side": side, "instructions": counts})
+                profiles, vm.profiles = vm.profiles, {}
+                results.append({"card": card, "kernel": kernel, "side": side, "instructions": counts, "profile": profiles})
                 if not options.json:
-                    print_result(card, side, counts)
+                    print_result(card, side, counts, profiles, options.profile)
     if options.json:
         print(json.dumps({"results": results}, indent=1))

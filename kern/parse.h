@@ -53,7 +53,7 @@ struct xbd_cursor {
 
 /* What a frame's headers say. Values, not pointers: the verifier cannot tell a missing one. */
 struct xbd_frame {
-	struct xbd_address src, dst;
+	struct xbd_address src __attribute__((aligned(8))), dst;
 	__u16 src_port, dst_port; /* network byte order */
 	__u16 tci;		  /* VLAN tag, host byte order; 0 if not tagged */
 	__u16 tagged;
@@ -83,6 +83,17 @@ XBD_INLINE void xbd_mapped(struct xbd_address *to, const void *ip4)
 	__builtin_memcpy(&to->b[12], ip4, 4);
 }
 
+/* Addresses are copied by words: BPF copies what may be unaligned byte by byte. */
+XBD_INLINE void xbd_set_address(struct xbd_address *to, __u32 a, __u32 b, __u32 c, __u32 d)
+{
+	__u32 *word = (__u32 *)to;
+
+	word[0] = a;
+	word[1] = b;
+	word[2] = c;
+	word[3] = d;
+}
+
 XBD_INLINE int xbd_parse_ip4(struct xbd_cursor *c, struct xbd_frame *f)
 {
 	const xbd_iphdr *ip = XBD_TAKE(c, xbd_iphdr);
@@ -93,8 +104,8 @@ XBD_INLINE int xbd_parse_ip4(struct xbd_cursor *c, struct xbd_frame *f)
 		return XBD_V_IP_FRAGMENT;
 	f->ip_head = sizeof(*ip);
 	f->ip_len = XBD_NTOHS(ip->tot_len);
-	xbd_mapped(&f->src, &ip->saddr);
-	xbd_mapped(&f->dst, &ip->daddr);
+	xbd_set_address(&f->src, 0, 0, __builtin_bswap32(0xffff), ip->saddr);
+	xbd_set_address(&f->dst, 0, 0, __builtin_bswap32(0xffff), ip->daddr);
 	return XBD_V_ACCEPTED;
 }
 

@@ -12,6 +12,7 @@
 
 #include "flows.h"
 #include "pong.h"
+#include "sequel.h"
 
 #include "proto/relay.h"
 
@@ -66,7 +67,7 @@ static __always_inline bool fits_socket(struct xdp_md *ctx, __u32 frame_len,
 }
 
 /* The verdict on a frame. STEERED, STALE_NOTIFY: give it to the daemon's AF_XDP socket. */
-static __always_inline int judge_frame(struct xdp_md *ctx, struct receiver *r)
+static __always_inline int judge_frame(struct xdp_md *ctx, struct receiver *r, struct sequel *next)
 {
 	__u32 frame_len = bpf_xdp_get_buff_len(ctx), len;
 	struct xbd_frame f;
@@ -99,8 +100,12 @@ static __always_inline int judge_frame(struct xdp_md *ctx, struct receiver *r)
 					   : check_fence(r->number, &h);
 	if (sender == XBD_V_FIREWALL && (v == XBD_V_STEERED || v == XBD_V_STALE_NOTIFY))
 		return sender;
-	if (v == XBD_V_STEERED && xbd_relay_is_head(&h, &f.dst, f.dst_port))
-		return XBD_V_NO_SOCKET; /* only TC can clone it: relay.bpf.c */
+	if (v != XBD_V_STEERED)
+		return v;
+	if (xbd_relay_is_head(&h, &f.dst, f.dst_port))
+		v = XBD_V_NO_SOCKET; /* only TC can clone it: relay.bpf.c */
+	if (r->store->gated)
+		expect_sequel(next, ctx, &f, &h, r->number, v);
 	return v;
 }
 
@@ -125,15 +130,21 @@ static __always_inline int steer(const struct receiver *r, struct xbd_queue *que
 SEC("xdp.frags")
 int xbd_node(struct xdp_md *ctx)
 {
-	__u32 index = ctx->rx_queue_index;
+	__u32 index = ctx->rx_queue_index, zero = 0;
 	struct xbd_queue *queue = bpf_map_lookup_elem(&queues, &index);
+	struct sequel *next = bpf_map_lookup_elem(&sequels, &zero);
 	struct receiver r = {.number = XBD_STORES_MAX};
 	int v, action;
 
-	if (!queue) /* no socket for queues beyond the table's end */
+	if (!queue || !next) /* no socket for queues beyond the table's end */
 		return XDP_PASS;
 	queue->seen++;
-	v = judge_frame(ctx, &r);
+	if (take_sequel(next, ctx)) {
+		r.number = next->number;
+		v = next->verdict;
+	} else {
+		v = judge_frame(ctx, &r, next);
+	}
 	switch (v) {
 	case XBD_V_NOT_OURS:
 	case XBD_V_IP_FRAGMENT:

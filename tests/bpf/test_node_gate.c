@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Whose packets xdp_node steers: the maps `sources` and `flows`. Argument: the golden packets. */
+#include <sched.h>
+
 #include "kern/parse.h"
 #include "net/af_xdp/gate.h"
 #include "node_seeds.h"
@@ -56,6 +58,66 @@ static void a_flow_is_steered_while_its_samples_reach_the_daemon(void **state)
 	}
 }
 
+/* Fragment k of the golden write, with the right tag or a wrong one. */
+static void wrap_fragment(enum wrap how, uint8_t k, bool authentic)
+{
+	struct vector v = *seed("first of four fragments of a write of one block");
+	struct xbd_keyring kr;
+	struct xbd_hdr h;
+
+	vector_keyring(&kr);
+	memcpy(&h, v.bytes, sizeof(h));
+	h.frag = k;
+	h.tag = xbd_siphash56(&kr.key[h.key], (const __u64 *)&h) + !authentic;
+	memcpy(v.bytes, &h, sizeof(h));
+	wrap(&frame, how, v.bytes, v.len);
+}
+
+static void expect_fragment(enum wrap how, uint8_t k, bool authentic, int verdict)
+{
+	wrap_fragment(how, k, authentic);
+	expect(verdict);
+}
+
+/* A wrong tag shows whether XDP has checked it. */
+static void only_the_next_fragment_is_steered_unchecked(void **state)
+{
+	cpu_set_t here;
+	int action;
+
+	CPU_ZERO(&here);
+	CPU_SET(sched_getcpu(), &here);
+	assert_int_equal(sched_setaffinity(0, sizeof(here), &here), 0);
+	for (enum wrap how = 0; how < WRAP_END; how++) {
+		uint32_t head = wrap_head(how), addresses = head - 8 - (head > 60 ? 32 : 8);
+
+		allow("");
+		expect_fragment(how, 0, true, XBD_V_FIREWALL);
+		expect_fragment(how, 1, false, XBD_V_TAG);
+		set_flow(&(struct xbd_flow){.admitted_ns = START});
+		for (uint8_t k = 0; k < 4; k++)
+			expect_fragment(how, k, !k, XBD_V_STEERED);
+		expect_fragment(how, 4, false, XBD_V_FRAGMENT);
+		expect_fragment(how, 0, true, XBD_V_STEERED);
+		expect_fragment(how, 2, false, XBD_V_TAG);
+		expect_fragment(how, 1, false, XBD_V_TAG);
+		for (uint32_t at = addresses; at < head + offsetof(struct xbd_hdr, tag); at++) {
+			uint32_t crc = head + offsetof(struct xbd_hdr, crc);
+			bool is_checksum =
+				at == head - 2 || at == head - 1 || (at >= crc && at < crc + 4);
+
+			if (is_checksum)
+				continue;
+			expect_fragment(how, 0, true, XBD_V_STEERED);
+			wrap_fragment(how, 1, false);
+			frame.b[at] ^= 2;
+			assert_int_not_equal(node_run(&frame, &action), XBD_V_STEERED);
+		}
+		wrap_fragment(how, 0, true);
+		set_flow(NULL);
+	}
+}
+
 static void expect_sources(const char *text, int ip4, int ip6)
 {
 	allow(text);
@@ -104,6 +166,7 @@ int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_flow_is_steered_while_its_samples_reach_the_daemon),
+		cmocka_unit_test(only_the_next_fragment_is_steered_unchecked),
 		cmocka_unit_test(sources_that_are_not_allowed_are_dropped),
 		cmocka_unit_test(an_older_daemon_is_not_gated_by_what_a_newer_one_left),
 		cmocka_unit_test(the_answer_for_a_hung_daemon_goes_to_the_next_hop),

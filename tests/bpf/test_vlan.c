@@ -51,7 +51,8 @@ static uint32_t tagged_question(uint8_t *frame, uint16_t port)
 	struct codec_iter it;
 	struct xbd_hdr h;
 	const uint8_t *body;
-	uint32_t len, head;
+	struct frame_head head;
+	uint32_t len;
 
 	codec_keyring_public(&kr);
 	codec_begin(&it, &s, &kr, 1024);
@@ -59,9 +60,10 @@ static uint32_t tagged_question(uint8_t *frame, uint16_t port)
 	peer_key_of(&key, (void *)&client);
 	peer.link.local = key.addr;
 	peer_key_of(&peer.key, (void *)&store);
-	head = frame_build(frame, &peer, port, &h, NULL, 0);
-	memcpy(frame + head, &h, sizeof(h));
-	return head + (uint32_t)sizeof(h);
+	frame_build(&head, &peer, port, &h, NULL, 0);
+	memcpy(frame, head.bytes, head.len);
+	memcpy(frame + head.len, &h, sizeof(h));
+	return head.len + (uint32_t)sizeof(h);
 }
 
 static void answers_keep_the_vlan_of_the_question(void **state)

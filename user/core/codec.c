@@ -47,23 +47,20 @@ void codec_begin(struct codec_iter *it, const struct xbd_send *s, const struct x
 	XBD_ASSERT(!carries_data(s) || s->body_len == s->count * XBD_BLOCK_SIZE);
 	XBD_ASSERT(carries_data(s) ||
 		   s->body_len <= (is_probe(s) ? XBD_BODY_MAX : XBD_CONTROL_MAX));
-	*it = (struct codec_iter){.s = s, .kr = kr, .frag_len = frag_len};
+	it->s = s;
+	it->kr = kr;
+	it->frag_len = frag_len;
+	it->next = it->crc = it->taken = it->signed_ahead = 0;
 	it->nfrag = carries_data(s) ? s->count * xbd_frags_per_block(frag_len)
 				    : 1 + count_separate_acks(s, kr);
 }
 
-/* Fragment k is sent unless the receiver has all of its units. */
-static bool is_wanted(const struct codec_iter *it, uint32_t k)
+/* A fragment is sent unless the receiver has all of its units. */
+static bool is_wanted(const struct xbd_units *skip, struct frag_place at)
 {
-	const struct xbd_units *skip = it->s->skip;
-	struct frag_place at;
-	uint32_t first;
+	uint32_t first = at.block * FRAG_UNITS;
 
-	if (!skip)
-		return true;
-	at = frag_locate(k, it->frag_len);
-	first = at.block * FRAG_UNITS;
-	return (skip->bits[first / 64] >> first % 64 & at.units) != at.units;
+	return !skip || (skip->bits[first / 64] >> first % 64 & at.units) != at.units;
 }
 
 static void fill_header(const struct codec_iter *it, struct xbd_hdr *h)
@@ -140,35 +137,88 @@ static bool next_control_packet(struct codec_iter *it, struct xbd_hdr *h, const 
 	return true;
 }
 
+/* Fills it->ahead. The headers there differ only in the fields that are set here. */
+static void sign_fragments(struct codec_iter *it)
+{
+	const struct xbd_send *s = it->s;
+	struct xbd_hdr *h = it->ahead;
+	const void *header[TAGS_AT_ONCE] = {h, h + 1, h + 2, h + 3};
+	uint64_t tag[TAGS_AT_ONCE];
+	unsigned n = 0;
+
+	if (!it->next) {
+		fill_header(it, h);
+		h->nfrag = (uint8_t)it->nfrag;
+		h->len = (uint16_t)it->frag_len;
+		for (unsigned i = 1; i < TAGS_AT_ONCE; i++)
+			h[i] = *h;
+	}
+	for (; it->next < it->nfrag && n < TAGS_AT_ONCE; it->next++) {
+		struct frag_place at = frag_locate(it->next, it->frag_len);
+
+		if (!is_wanted(s->skip, at))
+			continue;
+		h[n].frag = (uint8_t)it->next;
+		h[n].crc = xbd_seal_len(h) ? 0 : s->crc[at.block];
+		h[n].ver2 = s->vers ? s->vers[at.block] : s->ver2;
+		n++;
+	}
+	XBD_ASSERT(h->key < XBD_KEYS);
+	tags_compute(&it->kr->key[h->key], header, n, tag);
+	for (unsigned i = 0; i < n; i++)
+		h[i].tag = tag[i];
+	it->taken = 0;
+	it->signed_ahead = n;
+}
+
 bool codec_next(struct codec_iter *it, struct xbd_hdr *h, const uint8_t **body, uint32_t *len)
 {
 	const struct xbd_send *s = it->s;
 	struct frag_place at;
-	uint32_t k;
 
 	if (!carries_data(s))
 		return next_control_packet(it, h, body, len);
-	while (it->next < it->nfrag && !is_wanted(it, it->next))
-		it->next++;
-	if (it->next == it->nfrag)
+	if (it->taken == it->signed_ahead && it->next < it->nfrag)
+		sign_fragments(it);
+	if (it->taken == it->signed_ahead)
 		return false;
-	k = it->next++;
-	at = frag_locate(k, it->frag_len);
-	fill_header(it, h);
-	h->frag = (uint8_t)k;
-	h->nfrag = (uint8_t)it->nfrag;
-	h->len = (uint16_t)it->frag_len;
-	h->crc = s->crc[at.block];
-	if (s->vers)
-		h->ver2 = s->vers[at.block];
-	sign_header(it, h);
+	*h = it->ahead[it->taken++];
+	at = frag_locate(h->frag, it->frag_len);
+	it->crc = s->crc[at.block];
 	*body = (const uint8_t *)s->body + (size_t)at.block * XBD_BLOCK_SIZE + at.offset;
 	*len = it->frag_len;
 	return true;
 }
 
+uint64_t codec_check_tags(const void *const *pkt, unsigned count, const struct xbd_keyring *kr)
+{
+	uint64_t right = 0, tag[TAGS_AT_ONCE];
+
+	XBD_ASSERT(count <= 64);
+	for (unsigned at = 0; at + 1 < count; at += TAGS_AT_ONCE) {
+		const uint8_t *const *p = (const uint8_t *const *)pkt + at;
+		unsigned n = count - at < TAGS_AT_ONCE ? count - at : TAGS_AT_ONCE;
+		uint8_t id = p[0][offsetof(struct xbd_hdr, key)];
+
+		if (id >= XBD_KEYS || !(kr->live >> id & 1))
+			continue;
+		tags_compute(&kr->key[id], pkt + at, n, tag);
+		for (unsigned i = 0; i < n; i++)
+			if (p[i][offsetof(struct xbd_hdr, key)] == id &&
+			    !memcmp(p[i] + offsetof(struct xbd_hdr, tag), &tag[i], sizeof(*tag)))
+				right |= 1ull << (at + i);
+	}
+	return right;
+}
+
 int codec_decode(struct xbd_msg *m, const void *pkt, size_t len, const struct xbd_keyring *kr,
 		 enum xbd_side side)
+{
+	return codec_decode_checked(m, pkt, len, kr, side, false);
+}
+
+int codec_decode_checked(struct xbd_msg *m, const void *pkt, size_t len,
+			 const struct xbd_keyring *kr, enum xbd_side side, bool tag_checked)
 {
 	int v;
 
@@ -181,7 +231,8 @@ int codec_decode(struct xbd_msg *m, const void *pkt, size_t len, const struct xb
 	v = xbd_check(&m->h, (uint32_t)(len - sizeof(m->h)), side);
 	if (v != XBD_V_ACCEPTED)
 		return v;
-	v = xbd_check_tag(&m->h, kr->key, kr->live);
+	if (!tag_checked)
+		v = xbd_check_tag(&m->h, kr->key, kr->live);
 	if (v != XBD_V_ACCEPTED || xbd_seal_len(&m->h))
 		return v;
 	/* a fragment's checksum covers its whole block: its receiver checks it when all is there */

@@ -18,6 +18,7 @@
 #include <stdint.h>
 
 #include "core/fragments.h"
+#include "core/tags.h"
 #include "proto/check.h"
 
 /* What to send. All pointers are borrowed until the send callback returns. */
@@ -71,6 +72,9 @@ struct codec_iter {
 	uint32_t frag_len;    /* bytes */
 	uint32_t next, nfrag; /* nfrag: packets at most */
 	uint32_t crc;	      /* of the last packet: goes into its seal, if it has one */
+	/* Fragments are signed several at a time: ahead[taken, signed_ahead) are next. */
+	uint32_t taken, signed_ahead;
+	struct xbd_hdr ahead[TAGS_AT_ONCE];
 };
 
 /* frag_len: 1024, 1368, 2048 or 4096. */
@@ -89,6 +93,15 @@ bool codec_next(struct codec_iter *it, struct xbd_hdr *h, const uint8_t **body, 
  */
 int codec_decode(struct xbd_msg *m, const void *pkt, size_t len, const struct xbd_keyring *kr,
 		 enum xbd_side side);
+
+/*
+ * Checks the tags of up to 64 datagrams of at least 64 bytes, faster than one by one. Bit i of the
+ * result: pkt[i] has the right tag of a live key. A zero bit tells nothing.
+ */
+uint64_t codec_check_tags(const void *const *pkt, unsigned count, const struct xbd_keyring *kr);
+/* codec_decode(). tag_checked: the bit that codec_check_tags() gave for this datagram. */
+int codec_decode_checked(struct xbd_msg *m, const void *pkt, size_t len,
+			 const struct xbd_keyring *kr, enum xbd_side side, bool tag_checked);
 
 /* Copies the body of a message, which may lie in two pieces, to one place. */
 void codec_copy_body(void *to, const struct xbd_msg *m);

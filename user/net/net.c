@@ -73,9 +73,9 @@ static void deliver_message(struct net *n, struct xbd_msg *m)
 
 static bool is_allowed(const struct net *n, const struct peer_key *key)
 {
-	struct sockaddr_in6 sa = {.sin6_family = AF_INET6, .sin6_addr = key->addr};
-
-	return !n->allow.n || nets_have(&n->allow, (const struct sockaddr *)&sa);
+	return !n->allow.n ||
+	       nets_have(&n->allow, (const struct sockaddr *)&(struct sockaddr_in6){
+					    .sin6_family = AF_INET6, .sin6_addr = key->addr});
 }
 
 static void on_udp_packet(void *ctx, const struct udp_arrival *a, const void *pkt, size_t len)
@@ -89,7 +89,9 @@ static void on_udp_packet(void *ctx, const struct udp_arrival *a, const void *pk
 	XBD_PROBE(net_packet, UINT32_MAX, pkt);
 	if (peer_key_of(&key, (const struct sockaddr *)&a->from))
 		return;
-	v = is_allowed(n, &key) ? codec_decode(&m, pkt, len, &n->kr, n->side) : XBD_V_SOURCE;
+	v = is_allowed(n, &key)
+		    ? codec_decode_checked(&m, pkt, len, &n->kr, n->side, a->tag_checked)
+		    : XBD_V_SOURCE;
 	if (v == XBD_V_ACCEPTED)
 		v = signing_check(n, &m);
 	n->count.verdict[v]++;
@@ -106,6 +108,13 @@ static void on_udp_packet(void *ctx, const struct udp_arrival *a, const void *pk
 	deliver_message(n, &m);
 }
 
+static uint64_t check_tags(void *ctx, const void *const *pkt, unsigned count)
+{
+	const struct net *n = ctx;
+
+	return codec_check_tags(pkt, count, &n->kr);
+}
+
 static void on_udp_refused(void *ctx, const struct sockaddr *to)
 {
 	struct net *n = ctx;
@@ -117,17 +126,16 @@ static void on_udp_refused(void *ctx, const struct sockaddr *to)
 }
 
 /* The XDP program has counted the packet; only what it should have refused is counted here. */
-static void on_xdp_packet(void *ctx, const struct peer_key *key, const struct peer_link *link,
-			  const void *pkt, size_t len, size_t first, const void *rest)
+static void take_datagram(struct net *n, const struct datagram *d, bool tag_checked)
 {
-	struct net *n = ctx;
+	const struct peer_key *key = &d->from;
 	struct xbd_msg m;
-	int v = codec_decode(&m, pkt, len, &n->kr, n->side);
+	int v = codec_decode_checked(&m, d->pkt, d->len, &n->kr, n->side, tag_checked);
 
-	XBD_PROBE(net_packet, (uint32_t)link->queue, pkt);
-	if (rest && len > first) {
-		m.rest = rest;
-		m.first = (uint32_t)(first - sizeof(m.h));
+	XBD_PROBE(net_packet, (uint32_t)d->link.queue, d->pkt);
+	if (d->rest && d->len > d->first) {
+		m.rest = d->rest;
+		m.first = d->first - (uint32_t)sizeof(m.h);
 	}
 	if (v == XBD_V_ACCEPTED)
 		v = is_allowed(n, key) ? signing_check(n, &m) : XBD_V_SOURCE;
@@ -138,12 +146,25 @@ static void on_xdp_packet(void *ctx, const struct peer_key *key, const struct pe
 	n->count.rx_xsk++;
 	m.from = signing_is_stranger(n, &m) ? peers_lend(&n->peers, key) : find_sender(n, key);
 	if (m.from != PEER_NONE)
-		host_stack_bypassed(&n->peers.peer[m.from], link);
+		host_stack_bypassed(&n->peers.peer[m.from], &d->link);
 	deliver_message(n, &m);
 }
 
-static const struct xdp_ops xdp_callbacks = {.rx = on_xdp_packet};
-static const struct udp_ops udp_callbacks = {.rx = on_udp_packet, .refused = on_udp_refused};
+static void on_xdp_packets(void *ctx, const struct datagram *d, unsigned count)
+{
+	const void *pkt[XSK_BATCH];
+	uint64_t checked;
+
+	for (unsigned i = 0; i < count; i++)
+		pkt[i] = d[i].pkt;
+	checked = count > 1 ? check_tags(ctx, pkt, count) : 0;
+	for (unsigned i = 0; i < count; i++)
+		take_datagram(ctx, &d[i], checked >> i & 1);
+}
+
+static const struct xdp_ops xdp_callbacks = {.rx = on_xdp_packets};
+static const struct udp_ops udp_callbacks = {
+	.rx = on_udp_packet, .check_tags = check_tags, .refused = on_udp_refused};
 
 void net_receive(struct net *n)
 {

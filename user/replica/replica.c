@@ -11,12 +11,11 @@
  * Is the message's epoch promised by this start of the store, with nobody taking over? All messages
  * inside an epoch pass here. If not, it is counted, and an old owner is told.
  */
-static bool admit_message(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+static bool admit_message(struct replica *r, struct replica_shard *sh,
+			  const struct xbd_state *state, const struct xbd_msg *m)
 {
-	const struct xbd_state *state = replica_get_state(r, sh->id);
 	uint32_t epoch = XBD_VER_EPOCH(m->h.ver);
 
-	XBD_ASSERT(state);
 	if (epoch < state->prom && XBD_RULE(A8_FENCE)) {
 		r->counters.stale++;
 		/* STALE ends the owner. But a disk that came with this start may be of another
@@ -107,7 +106,7 @@ static void handle_fenced(struct replica *r, const struct xbd_msg *m)
 	}
 	if (m->h.type == XBD_T_RELEASE)
 		replica_handle_release(r, m);
-	else if (admit_message(r, sh, m))
+	else if (admit_message(r, sh, state, m))
 		handle_admitted(r, sh, m);
 }
 
@@ -173,7 +172,8 @@ static void handle_message(struct replica *r, const struct xbd_msg *m)
 			handle_fenced(r, m);
 		break;
 	}
-	sh = replica_find_shard(r, m->h.shard);
+	/* the later fragments of data, which are most packets, change nothing of that */
+	sh = m->h.frag ? NULL : replica_find_shard(r, m->h.shard);
 	if (sh)
 		check_shard(r, sh);
 }

@@ -77,24 +77,36 @@ uint64_t parity_sum(uint64_t sum, const void *buf, size_t len)
 #ifdef __x86_64__
 typedef uint64_t quad __attribute__((vector_size(32), aligned(8), may_alias));
 
-/* Both in one pass over the buffer. */
-__attribute__((target("avx2"))) static uint64_t add_and_sum_avx2(uint8_t *parity, size_t piece,
-								 const void *buf, size_t len)
+/* Both in one pass over the buffer. `width` is a constant, and at least `piece`. */
+__attribute__((target("avx2"), always_inline)) static inline uint64_t
+add_and_sum_by(size_t width, uint8_t *parity, size_t piece, const quad *from, size_t len)
 {
-	const quad *from = buf;
-	quad a = {0, UINT64_MAX, 0, 0}, b = {0}, longest[PARITY_MAX / sizeof(quad)] = {{0}};
+	quad a = {0, UINT64_MAX, 0, 0}, b = {0}, wide[PARITY_MAX / sizeof(quad)] = {{0}};
 
 	for (size_t at = 0; at < len; at += PARITY_MAX) {
 #pragma GCC unroll 16
-		for (size_t i = 0; i < PARITY_MAX / sizeof(quad); i++, from++) {
-			longest[i] ^= *from;
-			b += a += *from;
+		for (size_t i = 0; i < PARITY_MAX / sizeof(quad); i++) {
+			quad q = *from++;
+
+			__asm__(""
+				: "+x"(q), "+x"(a), "+x"(b)); /* reordered sums spill registers */
+			wide[i % (width / sizeof(quad))] ^= q;
+			b += a += q;
 		}
 	}
-	for (size_t i = 0; i < PARITY_MAX / sizeof(quad); i++)
-		*(quad *)(parity + (i * sizeof(quad) & (piece - 1))) ^= longest[i];
+#pragma GCC unroll 16
+	for (size_t i = 0; i < width / sizeof(quad); i++)
+		*(quad *)(parity + (i * sizeof(quad) & (piece - 1))) ^= wide[i];
 	return mix_lanes(0, (uint64_t[]){a[0], a[1], a[2], a[3]},
 			 (uint64_t[]){b[0], b[1], b[2], b[3]});
+}
+
+/* Pieces are short under load, and then all fits the registers. */
+__attribute__((target("avx2"))) static uint64_t add_and_sum_avx2(uint8_t *parity, size_t piece,
+								 const void *buf, size_t len)
+{
+	return piece <= 128 ? add_and_sum_by(128, parity, piece, buf, len)
+			    : add_and_sum_by(PARITY_MAX, parity, piece, buf, len);
 }
 #endif
 

@@ -309,6 +309,36 @@ static void a_key_is_accepted_only_while_it_is_live(void **state)
 	assert_int_equal(codec_decode(&m, &h, sizeof(h), &theirs, XBD_SIDE_STORE), XBD_V_KEY);
 }
 
+static void tags_checked_together_are_right_only_if_they_are_right_alone(void **state)
+{
+	struct xbd_send s = sample(XBD_T_WRITE, XBD_OP_BLOCKS);
+	struct xbd_keyring kr;
+	const void *pkt[64];
+
+	codec_keyring_public(&kr);
+	assert_true(sample_packets(&s, 1368, pkts, XBD_OP_UNITS) > 64);
+	for (unsigned i = 0; i < 64; i++)
+		pkt[i] = pkts[i].bytes;
+	assert_int_equal(codec_check_tags(pkt, 64, &kr), UINT64_MAX);
+	for (unsigned count = 2; count <= TAGS_AT_ONCE; count++)
+		for (unsigned bad = 0; bad < count; bad++)
+			for (unsigned bit = 0; bit < 8 * sizeof(struct xbd_hdr); bit++) {
+				uint64_t others = ((1u << count) - 1) ^ 1u << bad;
+				bool hides_all = !bad && bit / 8 == offsetof(struct xbd_hdr, key);
+
+				pkts[bad].bytes[bit / 8] ^= 1u << bit % 8;
+				assert_int_equal(codec_check_tags(pkt, count, &kr),
+						 hides_all ? 0 : others);
+				pkts[bad].bytes[bit / 8] ^= 1u << bit % 8;
+			}
+	/* signed with the first one's key, but it names another */
+	pkts[1].bytes[offsetof(struct xbd_hdr, key)] = 1;
+	sample_sign(&pkts[1]);
+	assert_int_equal(codec_check_tags(pkt, 3, &kr), 0x5);
+	kr.live = 2;
+	assert_int_equal(codec_check_tags(pkt, 64, &kr), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -322,6 +352,7 @@ int main(void)
 		cmocka_unit_test(only_a_lost_third_is_retransmitted),
 		cmocka_unit_test(a_block_is_completed_after_any_loss_and_change_of_length),
 		cmocka_unit_test(a_key_is_accepted_only_while_it_is_live),
+		cmocka_unit_test(tags_checked_together_are_right_only_if_they_are_right_alone),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

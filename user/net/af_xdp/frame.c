@@ -10,31 +10,28 @@
 
 _Static_assert(sizeof(struct xbd_address) == sizeof(struct in6_addr), "same bytes");
 
-uint32_t frame_parse(const uint8_t *frame, uint32_t len, uint32_t rest_len, unsigned ifindex,
-		     struct peer_key *key, struct peer_link *link, const uint8_t **pkt)
+bool frame_parse(const struct xsk_frame *frame, unsigned ifindex, struct datagram *d)
 {
-	struct xbd_cursor c = {frame, frame + len};
+	struct xbd_cursor c = {frame->data, frame->data + frame->len};
 	struct xbd_frame f;
-	uint32_t n;
 
 	if (xbd_parse(&c, &f) != XBD_V_ACCEPTED)
-		return 0;
-	n = xbd_datagram(&f, len + rest_len);
-	if (!n)
-		return 0;
-	memset(key, 0, sizeof(*key));
-	memcpy(&key->addr, f.src.b, sizeof(key->addr));
-	key->port = f.src_port;
-	if (IN6_IS_ADDR_LINKLOCAL(&key->addr))
-		key->scope = ifindex;
-	memcpy(&link->local, f.dst.b, sizeof(link->local));
-	memcpy(link->local_mac, frame, ETH_ALEN);
-	memcpy(link->mac, frame + ETH_ALEN, ETH_ALEN);
-	link->tci = f.tci;
-	link->tagged = f.tagged;
-	link->known = true;
-	*pkt = c.pos;
-	return n;
+		return false;
+	d->pkt = c.pos;
+	d->len = xbd_datagram(&f, frame->len + frame->rest_len);
+	d->first = (uint32_t)(frame->data + frame->len - d->pkt);
+	d->rest = frame->rest;
+	memcpy(&d->from.addr, f.src.b, sizeof(d->from.addr));
+	d->from.scope = IN6_IS_ADDR_LINKLOCAL(&d->from.addr) ? ifindex : 0;
+	d->from.port = f.src_port;
+	d->from.pad = 0;
+	memcpy(&d->link.local, f.dst.b, sizeof(d->link.local));
+	memcpy(d->link.local_mac, frame->data, ETH_ALEN);
+	memcpy(d->link.mac, frame->data + ETH_ALEN, ETH_ALEN);
+	d->link.tci = f.tci;
+	d->link.tagged = f.tagged;
+	d->link.known = true;
+	return d->len && d->first >= sizeof(struct xbd_hdr);
 }
 
 /* Sum of 16-bit words as they lie in memory, not folded. */
@@ -134,8 +131,8 @@ static uint16_t udp6_checksum(const struct peer *p, const struct udphdr *udp,
 	return check ? check : 0xffff;
 }
 
-uint32_t frame_build(uint8_t *to, const struct peer *p, uint16_t port, const struct xbd_hdr *h,
-		     const void *body, uint32_t body_len)
+void frame_build(struct frame_head *head, const struct peer *p, uint16_t port,
+		 const struct xbd_hdr *h, const void *body, uint32_t body_len)
 {
 	uint32_t udp_len = (uint32_t)(sizeof(struct udphdr) + sizeof(*h)) + body_len;
 	bool v4 = peer_key_is_ipv4(&p->key);
@@ -147,10 +144,11 @@ uint32_t frame_build(uint8_t *to, const struct peer *p, uint16_t port, const str
 	uint8_t *at;
 
 	XBD_ASSERT(p->link.known && body_len + sizeof(*h) <= XBD_PACKET_MAX);
-	at = write_eth(to, p, v4 ? ETH_P_IP : ETH_P_IPV6);
+	at = write_eth(head->bytes, p, v4 ? ETH_P_IP : ETH_P_IPV6);
 	at = v4 ? write_ip4(at, p, udp_len) : write_ip6(at, p, udp_len);
 	if (!v4)
 		udp.check = udp6_checksum(p, &udp, h, body, body_len);
 	memcpy(at, &udp, sizeof(udp));
-	return (uint32_t)(at + sizeof(udp) - to);
+	head->len = (uint32_t)(at + sizeof(udp) - head->bytes);
+	head->body_len = v4 ? body_len : 0; /* the checksum of IPv6 covers the body */
 }

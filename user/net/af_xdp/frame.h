@@ -5,6 +5,7 @@
 
 #include <stddef.h>
 
+#include "net/af_xdp/xsk.h"
 #include "net/peer/peers.h"
 #include "proto/wire.h"
 
@@ -12,19 +13,34 @@
 #define FRAME_HEAD_MAX (14u + 4u + 40u + 8u)
 #define FRAME_MAX      (FRAME_HEAD_MAX + (unsigned)XBD_PACKET_MAX)
 
-/*
- * Parse a received frame. The datagram in it: *pkt and the length returned, 0 if it is not one.
- * *key is its sender, *link how to answer (queue not set). ifindex: scope of link-local addresses.
- * rest_len: bytes of the frame that lie elsewhere.
- */
-uint32_t frame_parse(const uint8_t *frame, uint32_t len, uint32_t rest_len, unsigned ifindex,
-		     struct peer_key *key, struct peer_link *link, const uint8_t **pkt);
+/* A received datagram. Only long fragments lie in two pieces. */
+struct datagram {
+	struct peer_key from;
+	struct peer_link link; /* how to answer */
+	const uint8_t *pkt;
+	uint32_t len;
+	uint32_t first;	     /* bytes of the frame from `pkt` on */
+	const uint8_t *rest; /* the others; NULL = none */
+};
 
 /*
- * Write the headers of a datagram of `body_len` bytes behind the xbd header h to `to` (room for
- * FRAME_HEAD_MAX). port: our UDP port, network byte order. Returns the bytes written.
+ * Parses a received frame into *d, except for link.port and link.queue. False = it holds no
+ * datagram with a whole header. ifindex: scope of link-local addresses.
  */
-uint32_t frame_build(uint8_t *to, const struct peer *p, uint16_t port, const struct xbd_hdr *h,
-		     const void *body, uint32_t body_len);
+bool frame_parse(const struct xsk_frame *frame, unsigned ifindex, struct datagram *d);
+
+/* The headers of the last frame of a message. All zero before its first. */
+struct frame_head {
+	uint32_t len;
+	uint32_t body_len; /* that they fit as they are; 0 = none */
+	uint8_t bytes[FRAME_HEAD_MAX];
+};
+
+/*
+ * Makes *head fit a datagram of `body_len` bytes behind the xbd header h. port: our UDP port,
+ * network byte order.
+ */
+void frame_build(struct frame_head *head, const struct peer *p, uint16_t port,
+		 const struct xbd_hdr *h, const void *body, uint32_t body_len);
 
 #endif

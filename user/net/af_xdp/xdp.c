@@ -345,6 +345,7 @@ bool xdp_send(struct xdp *x, const struct peer *to, const struct xbd_send *s,
 {
 	uint32_t seal = kr->use & XBD_KEY_SEALS ? sizeof(struct xbd_seal) : 0;
 	uint32_t body_len = (s->crc ? frag_len : s->body_len) + seal, len;
+	struct frame_head head = {0};
 	struct codec_iter it;
 	const uint8_t *body;
 	struct xbd_hdr h;
@@ -359,12 +360,15 @@ bool xdp_send(struct xdp *x, const struct peer *to, const struct xbd_send *s,
 		return false;
 	while (codec_next(&it, &h, &body, &len)) {
 		seal = xbd_seal_len(&h);
-		if (!seal)
-			xskq_send(q, to, x->at.port, &h, body, len, x->count);
-		else if (!seal_body(x->sealer, kr, &h, it.crc, body, x->sealed))
-			xskq_send(q, to, x->at.port, &h, x->sealed, len + seal, x->count);
-		else
+		if (seal && seal_body(x->sealer, kr, &h, it.crc, body, x->sealed)) {
 			x->count->tx_dropped++;
+			continue;
+		}
+		body = seal ? x->sealed : body;
+		len += seal;
+		if (!len || len != head.body_len)
+			frame_build(&head, to, x->at.port, &h, body, len);
+		xskq_send(q, &head, &h, body, len, x->count);
 	}
 	return true;
 }

@@ -11,6 +11,7 @@
 
 #include "config/nets.h"
 #include "keys/seal.h"
+#include "net/af_xdp/frame.h"
 #include "net/net.h"
 #include "net/netlink/iface.h"
 #include "net/peer/address.h"
@@ -48,13 +49,8 @@ struct xdp_info {
 };
 
 struct xdp_ops {
-	/*
-	 * One datagram from the sender `key`, which can be answered by `link`; valid during the
-	 * call. If it lies in two pieces, `pkt` has its first `first` bytes and `rest` the others;
-	 * only long fragments do. len 0: the frame was no datagram, and nothing else is set.
-	 */
-	void (*rx)(void *ctx, const struct peer_key *key, const struct peer_link *link,
-		   const void *pkt, size_t len, size_t first, const void *rest);
+	/* Datagrams, at most XSK_BATCH; valid during the call. */
+	void (*rx)(void *ctx, const struct datagram *d, unsigned count);
 };
 
 /*

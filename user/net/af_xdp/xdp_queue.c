@@ -16,26 +16,31 @@
 #define PAUSE_MIN_NS 100000000ull   /* between attempts to open a queue that others hold */
 #define PAUSE_MAX_NS 10000000000ull
 
-static void on_frame(void *ctx, const struct xsk_frame *f)
+static void on_frames(void *ctx, const struct xsk_frame *f, unsigned count)
 {
 	struct xdp_queue *q = ctx;
 	struct xdp *x = q->x;
-	struct peer_link link;
-	struct peer_key key;
-	const uint8_t *pkt = f->data;
-	uint32_t n = frame_parse(f->data, f->len, f->rest_len, x->scope, &key, &link, &pkt);
+	struct datagram all[XSK_BATCH], *d = all;
 
-	link.port = x->number;
-	link.queue = q->index;
-	link.known = link.known && !q->given_up_ns;
-	q->received++;
-	x->count->copied_bytes += f->copied ? f->len : 0;
-	x->ops->rx(x->ctx, &key, &link, pkt, n, (size_t)(f->data + f->len - pkt), f->rest);
+	for (unsigned i = 0; i < count; i++) {
+		if (f[i].copied)
+			x->count->copied_bytes += f[i].len;
+		if (!frame_parse(&f[i], x->scope, d)) {
+			x->count->verdict[XBD_V_SHORT]++;
+			continue;
+		}
+		d->link.port = x->number;
+		d->link.queue = q->index;
+		d->link.known = !q->given_up_ns;
+		d++;
+	}
+	q->received += count;
+	x->ops->rx(x->ctx, all, (unsigned)(d - all));
 }
 
 void xdp_receive_queue(struct xdp_queue *q)
 {
-	xskq_receive(q->q, BUDGET, on_frame, q);
+	xskq_receive(q->q, BUDGET, on_frames, q);
 }
 
 static void start_poll(struct xdp_queue *q)

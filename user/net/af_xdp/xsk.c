@@ -9,7 +9,6 @@
 #include "io/patience.h"
 #include "net/af_xdp/xsk_private.h"
 
-#define BATCH	    64u
 #define SEND_BUFFER (4 << 20) /* in copy mode frames on their way count against it */
 
 static int make_umem(struct xskq *q, bool zerocopy)
@@ -146,48 +145,56 @@ static void return_frames(struct xskq *q, const uint64_t *addr, unsigned n)
 		(void)recvfrom(q->fd, NULL, 0, MSG_DONTWAIT, NULL, NULL);
 }
 
-static void receive_buffer(struct xskq *q, const struct xdp_desc *d, xskq_rx rx, void *ctx)
-{
-	struct xsk_frame f = {.data = q->area + d->addr, .len = d->len};
-	bool more = d->options & XDP_PKT_CONTD;
-
-	if (!more && !q->part_len && !q->part_bad) {
-		rx(ctx, &f);
-		return;
-	}
-	if (append_part(q, f.data, d->len, more)) {
-		f.data = q->part;
-		f.len = q->part_len;
-		f.copied = true;
-		rx(ctx, &f);
-	}
-	if (!more)
-		q->part_len = 0;
-}
-
 /*
  * A frame of exactly two buffers, both here: nothing is copied. The first holds all headers and any
  * message that is not a long fragment.
  */
-static bool receive_two_buffers(struct xskq *q, const struct xdp_desc *d,
-				const struct xdp_desc *next, xskq_rx rx, void *ctx)
+static bool is_pair(const struct xdp_desc *d, const struct xdp_desc *next)
 {
-	struct xsk_frame f = {q->area + d->addr, d->len, q->area + next->addr, next->len, false};
+	return !(next->options & XDP_PKT_CONTD) && d->len >= XSK_SPLIT_MIN;
+}
 
-	if (!(d->options & XDP_PKT_CONTD) || next->options & XDP_PKT_CONTD || q->part_len ||
-	    q->part_bad || d->len < XSK_SPLIT_MIN)
-		return false;
-	rx(ctx, &f);
-	return true;
+/* Hands over the frames in `n` buffers from `at` on. */
+static void receive_buffers(struct xskq *q, uint32_t at, uint32_t n, xskq_rx rx, void *ctx)
+{
+	struct xsk_frame f[XSK_BATCH];
+	unsigned count = 0;
+
+	for (uint32_t i = 0; i < n; i++) {
+		const struct xdp_desc *d = xsk_ring_cons__rx_desc(&q->rx, at + i);
+		const struct xdp_desc *next = xsk_ring_cons__rx_desc(&q->rx, at + i + 1);
+		bool more = d->options & XDP_PKT_CONTD, begins = !q->part_len && !q->part_bad;
+		const uint8_t *data = q->area + d->addr;
+
+		if (begins && !more) {
+			f[count++] = (struct xsk_frame){.data = data, .len = d->len};
+			continue;
+		}
+		if (begins && i + 1 < n && is_pair(d, next)) {
+			f[count++] =
+				(struct xsk_frame){data, d->len, q->area + next->addr, next->len};
+			i++;
+			continue;
+		}
+		if (append_part(q, data, d->len, more)) {
+			f[count++] = (struct xsk_frame){q->part, q->part_len, .copied = true};
+			rx(ctx, f, count); /* before q->part is used again */
+			count = 0;
+		}
+		if (!more)
+			q->part_len = 0;
+	}
+	if (count)
+		rx(ctx, f, count);
 }
 
 unsigned xskq_receive(struct xskq *q, unsigned budget, xskq_rx rx, void *ctx)
 {
-	uint64_t addr[BATCH];
+	uint64_t addr[XSK_BATCH];
 	unsigned done = 0;
 
 	while (done < budget) {
-		uint32_t at, n = budget - done < BATCH ? budget - done : BATCH;
+		uint32_t at, n = budget - done < XSK_BATCH ? budget - done : XSK_BATCH;
 
 		n = xsk_ring_cons__peek(&q->rx, n, &at);
 		if (!n)
@@ -195,16 +202,7 @@ unsigned xskq_receive(struct xskq *q, unsigned budget, xskq_rx rx, void *ctx)
 		for (uint32_t i = 0; i < n; i++)
 			addr[i] = xsk_ring_cons__rx_desc(&q->rx, at + i)->addr &
 				  ~(uint64_t)(XSK_FRAME - 1);
-		for (uint32_t i = 0; i < n; i++) {
-			const struct xdp_desc *d = xsk_ring_cons__rx_desc(&q->rx, at + i);
-
-			if (i + 1 < n &&
-			    receive_two_buffers(q, d, xsk_ring_cons__rx_desc(&q->rx, at + i + 1),
-						rx, ctx))
-				i++;
-			else
-				receive_buffer(q, d, rx, ctx);
-		}
+		receive_buffers(q, at, n, rx, ctx);
 		xsk_ring_cons__release(&q->rx, n);
 		return_frames(q, addr, n);
 		done += n;

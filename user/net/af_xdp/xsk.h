@@ -14,6 +14,7 @@
 #include "net/net.h"
 #include "net/peer/peers.h"
 
+struct frame_head;
 struct xskq;
 
 /* A frame; its end may be in a second buffer. The first then has at least XSK_SPLIT_MIN bytes. */
@@ -25,7 +26,8 @@ struct xsk_frame {
 	bool copied; /* it came in pieces, which were put together */
 };
 #define XSK_SPLIT_MIN 2048u
-typedef void (*xskq_rx)(void *ctx, const struct xsk_frame *f);
+#define XSK_BATCH     64u
+typedef void (*xskq_rx)(void *ctx, const struct xsk_frame *f, unsigned count);
 
 struct xskq_config {
 	const char *interface;
@@ -41,15 +43,16 @@ int xskq_open(struct xskq **out, const struct xskq_config *cfg);
 void xskq_close(struct xskq *q);
 int xskq_fd(const struct xskq *q);
 
-/* Hands over at most `budget` frames, each valid during the call of rx. Returns their number. */
+/* Hands over at most `budget` frames, XSK_BATCH at a time, valid during the call of rx. Returns
+ * their number. */
 unsigned xskq_receive(struct xskq *q, unsigned budget, xskq_rx rx, void *ctx);
 /* Frames are waiting. */
 bool xskq_ready(struct xskq *q);
 
 /* Is there room for `packets` with bodies of up to body_len bytes? Makes some if it can. */
 bool xskq_room(struct xskq *q, unsigned packets, uint32_t body_len, struct net_counters *count);
-/* Queue a packet to a peer whose link is known; room has been asked for. body: with its seal. */
-void xskq_send(struct xskq *q, const struct peer *to, uint16_t port, const struct xbd_hdr *h,
+/* Queue a packet; room has been asked for. body: with its seal. */
+void xskq_send(struct xskq *q, const struct frame_head *below, const struct xbd_hdr *h,
 	       const void *body, uint32_t body_len, struct net_counters *count);
 /* Make the kernel send what is queued. */
 void xskq_flush(struct xskq *q, struct net_counters *count);

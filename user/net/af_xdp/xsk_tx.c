@@ -60,7 +60,7 @@ bool xskq_room(struct xskq *q, unsigned packets, uint32_t body_len, struct net_c
 	return q->nfree >= need && xsk_prod_nb_free(&q->tx, need) >= need;
 }
 
-static void queue_descriptor(struct xskq *q, uint64_t addr, uint32_t len, uint32_t options)
+static inline void queue_descriptor(struct xskq *q, uint64_t addr, uint32_t len, uint32_t options)
 {
 	uint32_t at, got = xsk_ring_prod__reserve(&q->tx, 1, &at);
 
@@ -69,7 +69,7 @@ static void queue_descriptor(struct xskq *q, uint64_t addr, uint32_t len, uint32
 	q->queued++;
 }
 
-void xskq_send(struct xskq *q, const struct peer *to, uint16_t port, const struct xbd_hdr *h,
+void xskq_send(struct xskq *q, const struct frame_head *below, const struct xbd_hdr *h,
 	       const void *body, uint32_t body_len, struct net_counters *count)
 {
 	uint64_t addr, addr2;
@@ -79,9 +79,9 @@ void xskq_send(struct xskq *q, const struct peer *to, uint16_t port, const struc
 	XBD_ASSERT(q->nfree);
 	addr = q->free_tx[--q->nfree];
 	frame = q->area + addr;
-	head = frame_build(frame, to, port, h, body, body_len);
-	memcpy(frame + head, h, sizeof(*h));
-	head += (uint32_t)sizeof(*h);
+	memcpy(frame, below->bytes, sizeof(below->bytes));
+	memcpy(frame + below->len, h, sizeof(*h));
+	head = below->len + (uint32_t)sizeof(*h);
 	first = head + body_len <= XSK_FRAME ? body_len : XSK_FRAME - head;
 	if (first)
 		memcpy(frame + head, body, first);

@@ -247,8 +247,8 @@ static void set_defaults(struct co *co)
 
 	if (!cfg->ops_max)
 		cfg->ops_max = 4096;
-	if (!cfg->behind) /* a few tenths of a second are always missing */
-		cfg->behind = 1024;
+	if (!cfg->behind) /* at most 4 MiB: clients wait while it is copied */
+		cfg->behind = 32;
 	if (!cfg->window_bytes)
 		cfg->window_bytes = 32u << 20;
 	if (!cfg->openings)

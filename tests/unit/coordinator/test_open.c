@@ -315,6 +315,27 @@ static void a_store_that_is_behind_does_not_vote(void **state)
 	assert_true(world_is(world_do(w, CO_READ, 5 * BLOCK, BLOCK, 0), 0));
 }
 
+/* 100 writes can be 12 MiB, which take a second at 100 Mbit/s. */
+static void a_store_that_missed_100_writes_does_not_delay_opening(void **state)
+{
+	struct world *w = *state;
+
+	for (uint32_t i = 0; i < 2; i++) {
+		for (uint32_t block = 0; block < 100; block++)
+			store_put(&w->store[i], block, XBD_VER(1, block + 1), 4);
+		w->store[i].st.comp = XBD_VER(1, 100);
+	}
+	world_hold(w, 2, XBD_T_REPAIR);
+	open_now(w);
+	world_run(w, 50 * MS);
+	assert_true(co_is_serving(w->co));
+	assert_true(world_is(world_do(w, CO_READ, 99 * BLOCK, BLOCK, 0), 4));
+	world_let(w, 2, XBD_T_REPAIR);
+	world_run(w, 1000 * MS);
+	assert_int_equal(world_status(w).replica[2].state, CO_REPLICA_SYNCED);
+	assert_true(store_is(&w->store[2], 99, 4));
+}
+
 static void a_state_that_makes_no_sense_is_no_promise(void **state)
 {
 	struct world *w = *state;
@@ -383,6 +404,7 @@ int main(void)
 		TEST(what_the_last_owner_left_is_decided_before_serving),
 		TEST(a_store_is_not_synced_before_its_repairs_are_answered),
 		TEST(a_store_that_is_behind_does_not_vote),
+		TEST(a_store_that_missed_100_writes_does_not_delay_opening),
 		TEST(a_state_that_makes_no_sense_is_no_promise),
 		TEST(stores_that_get_their_disks_back_are_asked_again),
 		TEST(leases_are_given_back_at_the_end),

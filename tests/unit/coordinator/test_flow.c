@@ -164,6 +164,39 @@ static void writes_that_waited_leave_for_all_stores_together(void **state)
 	let_all(w, XBD_T_WRITE);
 }
 
+/* If this host's queue has silenced them, the initial windows would fill it again. */
+static void windows_stay_small_if_all_stores_were_down(void **state)
+{
+	struct world *w = *state;
+
+	lost_writes_make_the_window_smaller(state);
+	for (uint32_t node = 0; node < NODES; node++)
+		w->store[node].silent = true;
+	world_run(w, 800 * MS);
+	assert_int_equal(w->notes[CO_EVENT_REPLICA_DOWN], NODES);
+	for (uint32_t node = 0; node < NODES; node++)
+		w->store[node].silent = false;
+	world_run(w, 500 * MS);
+	assert_in_range(measure_window(w, CO_WRITE), 1, 31);
+}
+
+/* On a slow link a write takes seconds, and one replica is always the last. */
+static void a_replica_lags_only_behind_the_quorum(void **state)
+{
+	struct world *w = *state;
+
+	hold_all(w, XBD_T_WRITE);
+	submit(w, 1);
+	world_run(w, 1500 * MS);
+	world_let(w, 0, XBD_T_WRITE);
+	world_let(w, 1, XBD_T_WRITE);
+	world_run(w, 900 * MS);
+	assert_int_equal(completed(w), 1);
+	assert_int_equal(world_counters(w)->lagged, 0);
+	world_run(w, 200 * MS);
+	assert_int_equal(world_counters(w)->lagged, 1);
+}
+
 static void a_trim_does_not_wait_for_the_window(void **state)
 {
 	struct world *w = *state;
@@ -187,6 +220,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_slow_store_is_sent_a_window_and_holds_nobody_up),
 		TEST(a_store_is_sent_more_only_if_it_has_memory),
+		TEST(a_replica_lags_only_behind_the_quorum),
+		TEST(windows_stay_small_if_all_stores_were_down),
 		TEST(a_trim_does_not_wait_for_the_window),
 		TEST(late_answers_are_no_loss),
 		TEST(lost_writes_make_the_window_smaller),

@@ -28,13 +28,27 @@ void co_alive_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hd
 	}
 }
 
+/* Then the cause is rather this host's link, which may be full. */
+static bool are_all_silent(const struct co_shard *sh)
+{
+	unsigned count = 0;
+
+	FOR_SLOTS (sh, i) {
+		if (co_link_silent_ns(sh->co, &sh->replica[i].link) < DOWN_NS / 2)
+			return false;
+		count++;
+	}
+	return count > 1;
+}
+
 static void take_for_down(struct co_shard *sh, uint8_t slot)
 {
 	struct co_replica *r = &sh->replica[slot];
 
 	XBD_ASSERT(r->link.alive);
 	co_link_set_alive(&r->link, false);
-	co_link_restart_path(sh->co, r->node);
+	if (!are_all_silent(sh))
+		co_link_restart_path(sh->co, r->node);
 	co_wake(sh);
 	if (co_has_promised(r))
 		co_report(sh, CO_EVENT_REPLICA_DOWN, slot, 0);

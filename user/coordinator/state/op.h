@@ -42,6 +42,7 @@ struct co_op_write {
 	uint16_t counted; /* acknowledgements already taken from the table. ackagg.c */
 	struct xbd_ackagg_op *aggregate; /* NULL = not in the table. ackagg.c */
 	uint64_t issued_at;
+	uint64_t leave_out_at; /* once complete: replicas that still lack it are left out then */
 	uint64_t again_at[XBD_REPLICAS_MAX];
 	struct co_transfer to[XBD_REPLICAS_MAX];
 	uint8_t tries[XBD_REPLICAS_MAX];

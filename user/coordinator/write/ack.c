@@ -39,7 +39,8 @@ static void complete_write(struct co_op *op)
 	op->req->refs++; /* the buffer, until the slow ones have it */
 	co_finish(co, op->req, 0);
 	co_op_unblock(co);
-	sh->writes.timers_at = min_u64(sh->writes.timers_at, op->write.issued_at + co->lag_ns);
+	op->write.leave_out_at = co->now + co->lag_ns;
+	sh->writes.timers_at = min_u64(sh->writes.timers_at, op->write.leave_out_at);
 }
 
 /* The replica has it. */

@@ -192,7 +192,7 @@ static void check_timers(struct co_op *op, uint64_t *next)
 		return;
 	co_flow_resume(op);
 	late = co_inflight_missing(op) & (uint8_t)~op->write.waiting;
-	if (op->phase == OP_COMPLETE && now - op->write.issued_at >= sh->co->lag_ns) {
+	if (op->phase == OP_COMPLETE && now >= op->write.leave_out_at) {
 		leave_out_late(op);
 		return;
 	}
@@ -208,7 +208,7 @@ static void check_timers(struct co_op *op, uint64_t *next)
 		*next = min_u64(*next, op->write.again_at[i]);
 	}
 	if (op->phase == OP_COMPLETE)
-		*next = min_u64(*next, op->write.issued_at + sh->co->lag_ns);
+		*next = min_u64(*next, op->write.leave_out_at);
 }
 
 bool co_write_is_under_pressure(const struct co *co)

@@ -33,6 +33,7 @@ static void divide_tables(struct co_shard *sh, struct area *a)
 	sh->content.empty = take(a, words, 8);
 	for (unsigned i = 0; i < XBD_SLOTS; i++)
 		sh->replica[i].dirty.map = take(a, words, 8);
+	sh->content.bound = take(a, sh->nregions, 8);
 	sh->content.version = take(a, sh->blocks, 8);
 }
 

@@ -51,7 +51,8 @@
 	X(B4_WHOLE, "an operation is applied only when all blocks are there and right")            \
 	X(C9_NACK, "a version is dropped only if enough stores never had it")                      \
 	X(C12_SOURCE, "repair data is checked against version and checksum at each step")          \
-	X(C13_FINAL, "nodes copy to each other only versions that an opening cannot drop")         \
+	X(C13_FINAL, "an opening changes a version that it has acted on only in a new epoch")      \
+	X(C14_FALLBACK, "a dropped version gives way to the last complete one, on any member")     \
 	X(D3_INFLIGHT, "blocks with writes in flight are not repaired")                            \
 	X(D4_COMPLETE, "the commit point of a store passes only writes it acknowledged")           \
 	X(E1_WRITTEN, "a region written in this epoch is empty on no store's word")                \

@@ -221,6 +221,8 @@ static void check_progress(struct co_shard *sh)
 		/* it may hold the copy that is missing: decide with it, and have more patience */
 		rc->gather_ns = min_u64(rc->gather_ns * 2, GATHER_MAX_NS);
 		co_epoch_begin(sh);
+	} else if (stuck && sh->new_epoch_wanted) {
+		co_epoch_begin(sh); /* it fences the repairs of a version that is to be dropped */
 	} else if (stuck && !co_slots_synced(sh)) {
 		note_progress(sh); /* waits for a store to come, not for an answer */
 	} else if (has_waited_enough(sh)) {

@@ -324,8 +324,7 @@ void co_region_take_repaired(struct co_shard *sh, struct co_repair_run *run,
 	co_region_skip_targets(sh, j, bit8(run->target));
 }
 
-/* Buffered blocks stay: a version that was sent as a REPAIR must not be read, and dropped, again.
- */
+/* Buffered blocks stay: they need no source any more. */
 void co_region_skip_source(struct co_shard *sh, struct co_repair_run *run)
 {
 	struct co_job *j = run->job;

@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "coordinator/resync/route.h"
 #include "coordinator/state/awake.h"
+#include "coordinator/state/content.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/slots.h"
 
@@ -69,6 +70,7 @@ static void send_repair(struct co_shard *sh, const struct co_repair_run *run, un
 		s.body_len = XBD_BLOCK_SIZE;
 		s.crc = &run->crc[index_of(run, b)];
 	}
+	co_content_note_repair(sh, run->job->region, bit64(b));
 	co_send_to(sh, bit8(run->target), &s);
 }
 
@@ -99,6 +101,7 @@ static void send_copy(struct co_shard *sh, const struct co_repair_run *run)
 	s.commit = run->pending;
 	s.body = &order;
 	s.body_len = XBD_COPY_LEN(s.count);
+	co_content_note_repair(sh, j->region, run->pending);
 	co_send_optional(sh, bit8(run->source), &s); /* the source does not reply */
 }
 

@@ -4,6 +4,7 @@
 #include "coordinator/state/acked.h"
 #include "coordinator/state/content.h"
 #include "coordinator/state/damaged.h"
+#include "coordinator/state/effects.h"
 #include "coordinator/state/operation.h"
 #include "coordinator/state/slots.h"
 #include "coordinator/write/inflight.h"
@@ -109,6 +110,23 @@ static bool has_damaged_copy(const struct co_shard *sh, const struct co_job *j, 
 }
 
 /*
+ * Whose versions may replace one that is dropped. Of the stores that never had it, one holds the
+ * last complete write. It was synced under the record, but need not be a voter.
+ */
+static uint8_t find_fallback_slots(const struct co_shard *sh, uint8_t voters)
+{
+	const struct xbd_record *from = &sh->recovery.from;
+	uint8_t slots = voters;
+
+	for (uint8_t i = 0; i < XBD_REPLICAS_MAX && XBD_RULE(C14_FALLBACK); i++)
+		if (co_is_newcomer(sh, i) ||
+		    (co_is_member(sh, from->member, &from->witness, i) &&
+		     sh->replica[i].identity.promised.synced >= from->epoch))
+			slots |= bit8(i);
+	return slots;
+}
+
+/*
  * At open: the highest version among the voters was committed or may be; it is dropped only if a
  * damaged copy is all there is and enough stores never had it. False = wait for more stores.
  */
@@ -129,7 +147,7 @@ static bool decide_version(struct co_shard *sh, struct co_job *j)
 		    (was_complete(sh, v) || count_without(sh, j, v) + from->w <
 						    (unsigned)__builtin_popcount(from->d_mask) + 1))
 			return false;
-		v = find_highest_below(j, voters, v);
+		v = find_highest_below(j, find_fallback_slots(sh, voters) & j->ask, v);
 	}
 	j->want[j->block] = v;
 	/* a store that lost the block's table entry cannot say which version it had */
@@ -187,7 +205,10 @@ enum co_version_choice co_version_choose(struct co_shard *sh, struct co_job *j)
 	if (co_is_resolving(sh)) {
 		if (!decide_version(sh, j))
 			return VERSION_MISSING;
-		co_content_decide(sh, co_job_block(j), j->want[j->block]);
+		if (!co_content_decide(sh, co_job_block(j), j->want[j->block])) {
+			co_want_new_epoch(sh);
+			return VERSION_MISSING;
+		}
 	} else if (!find_version(sh, j)) {
 		return VERSION_SKIP;
 	}
@@ -201,6 +222,5 @@ enum co_version_choice co_version_choose(struct co_shard *sh, struct co_job *j)
 
 bool co_version_is_final(const struct co_shard *sh, uint64_t version)
 {
-	return !co_is_resolving(sh) || (co_slots_synced(sh) && was_complete(sh, version)) ||
-	       !XBD_RULE(C13_FINAL);
+	return !co_is_resolving(sh) || (co_slots_synced(sh) && was_complete(sh, version));
 }

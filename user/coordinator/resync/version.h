@@ -8,7 +8,7 @@
 enum co_version_choice {
 	VERSION_CHOSEN,	 /* the job's `want` is set */
 	VERSION_SKIP,	 /* leave the block as it is for now */
-	VERSION_MISSING, /* while opening: no good copy is here, wait for more replicas */
+	VERSION_MISSING, /* while opening: no good copy, wait for more replicas or an epoch */
 };
 
 /* For block j->block. */
@@ -16,9 +16,8 @@ enum co_version_choice co_version_choose(struct co_shard *sh, struct co_job *j);
 /* The slots with a good copy of the version that was chosen for it. */
 uint8_t co_version_find_copies(const struct co_shard *sh, const struct co_job *j);
 /*
- * An opening may drop a version when its last copy turns out to be damaged. A REPAIR that the
- * source had sent before could then arrive after the target is synced. So only final versions go
- * from node to node; the others are read once, and repaired from this host's buffer.
+ * An opening may drop a version when its last copy turns out to be damaged. After a COPY that takes
+ * a new epoch, so only final versions go from node to node; this host reads the others first.
  */
 bool co_version_is_final(const struct co_shard *sh, uint64_t version);
 /* Is this slot's copy of that block damaged? */

@@ -16,6 +16,8 @@ void co_content_clear(struct co_shard *sh)
 
 			n = n < XBD_REGION_BLOCKS ? n : XBD_REGION_BLOCKS;
 			memset(&c->version[first], 0, n * sizeof(*c->version));
+			if (c->bound[region]) /* most of its pages are never touched */
+				c->bound[region] = 0;
 		}
 	memset(c->known, 0, (sh->nregions + 63) / 64 * sizeof(*c->known));
 	memset(c->written, 0, (sh->nregions + 63) / 64 * sizeof(*c->written));
@@ -63,10 +65,29 @@ void co_content_note_complete(const struct co_op *op)
 			set_version(op->sh, op->block + i, op->version);
 }
 
-void co_content_decide(struct co_shard *sh, uint32_t block, uint64_t version)
+/* A repair that was sent can arrive at any time in this epoch, and a store that was sent SYNC
+ * counts with the version that it holds. */
+static bool is_bound(const struct co_shard *sh, uint32_t block)
+{
+	const struct co_content *c = &sh->content;
+
+	return c->bound[block / XBD_REGION_BLOCKS] >> block % XBD_REGION_BLOCKS & 1 ||
+	       (c->version[block] && sh->recovery.sync_epoch == sh->epoch);
+}
+
+bool co_content_decide(struct co_shard *sh, uint32_t block, uint64_t version)
 {
 	XBD_ASSERT(sh->phase != CO_SERVING && block < sh->blocks);
+	if (version != sh->content.version[block] && is_bound(sh, block) && XBD_RULE(C13_FINAL))
+		return false;
 	set_version(sh, block, version);
+	return true;
+}
+
+void co_content_note_repair(struct co_shard *sh, uint32_t region, uint64_t blocks)
+{
+	if (sh->phase != CO_SERVING)
+		sh->content.bound[region] |= blocks;
 }
 
 bool co_content_is_current(const struct co_op *op, uint32_t idx, uint64_t version)

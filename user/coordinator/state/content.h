@@ -12,8 +12,11 @@ void co_content_clear(struct co_shard *sh);
 void co_content_note_sent(const struct co_op *op);
 /* The operation is complete: its blocks have this version now, unless a later one is complete. */
 void co_content_note_complete(const struct co_op *op);
-/* The opening has found out which version the block has. */
-void co_content_decide(struct co_shard *sh, uint32_t block, uint64_t version);
+/* The opening has found out which version the block has. False = it has acted on another one,
+ * which only a new epoch can revoke. */
+bool co_content_decide(struct co_shard *sh, uint32_t block, uint64_t version);
+/* A REPAIR or COPY is sent for these blocks of the region. */
+void co_content_note_repair(struct co_shard *sh, uint32_t region, uint64_t blocks);
 /* Is `version` the one that block `idx` of the operation must have? */
 bool co_content_is_current(const struct co_op *op, uint32_t idx, uint64_t version);
 

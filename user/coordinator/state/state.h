@@ -116,6 +116,7 @@ struct co_content {
 	uint64_t *written; /* bitmap of regions that were written in this epoch, or hold data, and
 			    * were not zeroed whole since: a store may not have it yet */
 	uint64_t *empty;   /* bitmap of regions that hold no data for certain */
+	uint64_t *bound;   /* bitmap of blocks for which the opening has sent a repair */
 	bool used;	   /* something was noted in this epoch */
 };
 

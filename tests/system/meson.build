@@ -44,6 +44,8 @@ system_tests = [
     ['clients_follow_a_floating_address', 'clients_follow_a_floating_address', []],
     ['a_wiped_replica_is_filled_again', 'a_wiped_replica_is_filled_again', []],
     ['a_refill_goes_from_node_to_node', 'a_refill_goes_from_node_to_node', ['--ipv6', '--level', 'aead']],
+    ['a_refill_survives_kills_and_key_rotation', 'a_refill_survives_kills_and_key_rotation', ['--level', 'aead']],
+    ['refills_work_beside_nodes_of_74a02f9', 'refills_work_beside_nodes_of_74a02f9', []],
     ['lost_disks_can_be_given_up', 'lost_disks_can_be_given_up', []],
     ['a_rolled_back_disk_is_not_believed', 'a_rolled_back_disk_is_not_believed', []],
     ['a_replica_moves_under_load', 'a_replica_moves_under_load', []],
@@ -109,10 +111,12 @@ alone_tests = [
 # Further suites, with the names of their tests.
 system_suites = {
     'full': ['packages_are_upgraded_under_load', 'a_drain_is_steered_from_another_host',
-        'five_replicas_are_moved_from_another_host'],
+        'five_replicas_are_moved_from_another_host', 'a_refill_survives_kills_and_key_rotation',
+        'refills_work_beside_nodes_of_74a02f9'],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
     'packages': ['packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
     'releases': ['what_was_released_keeps_working', 'what_74a02f9_released_keeps_working', 'released_commands_and_files_remain',
+        'refills_work_beside_nodes_of_74a02f9',
         'released_stores_share_a_machine', 'released_etcd_keys_and_backups_keep_working',
         'thin_volumes_fill_a_store_of_59fb146', 'thin_volumes_fill_a_store_of_74a02f9', 'a_block_takes_three_packets',
         'programs_built_for_released_libxbd_still_run', 'years_of_operation_do_no_harm', 'packages_are_upgraded_under_load'],

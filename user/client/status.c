@@ -53,7 +53,7 @@ static void add_new_address(json_t *o, const struct client *c, uint32_t node)
 		json_object_set_new(o, "cloned", json_true());
 }
 
-/* Names of the nodes that the writes which this one forwards do not reach. */
+/* Names of the nodes that the relayed writes or the repairs of this one do not reach. */
 static json_t *unreached_json(const struct client *c, uint32_t node)
 {
 	json_t *j = json_array();

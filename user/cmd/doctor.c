@@ -219,7 +219,7 @@ static void print_paths(const json_t *answer)
 	}
 }
 
-/* Paths between nodes on which an export's relayed writes are lost. */
+/* Paths between nodes on which an export's relayed writes or repairs are lost. */
 static void print_relay(const json_t *answer)
 {
 	const json_t *node, *other;
@@ -230,16 +230,16 @@ static void print_relay(const json_t *answer)
 	{
 		json_array_foreach(json_object_get(node, "cannot_reach"), k, other)
 		{
-			printf("  %-16s  node %s cannot reach node %s: the last relayed writes "
-			       "were lost\n",
+			printf("  %-16s  node %s cannot reach node %s: the last writes or "
+			       "repairs between them were lost\n",
 			       "relay", daemon_text(node, "name"), json_string_value(other));
 			any = true;
 		}
 	}
 	if (any)
 		printf("  %-16s  -> let the nodes send UDP to each other's ports, with the MTU "
-		       "that "
-		       "this host uses; until then writes avoid these paths and may be slower\n",
+		       "that this host uses; until then writes and resync avoid these paths and "
+		       "may be slower\n",
 		       "");
 }
 

@@ -306,7 +306,7 @@ void co_address_changed(struct co *co, uint64_t now_ns, uint32_t node);
 /* Where other nodes reach the node. Port 0, as at first: not known, or it is on this host. Then it
  * is sent its writes directly. */
 void co_set_node_address(struct co *co, uint32_t node, const struct xbd_endpoint *at);
-/* Did the last writes that node `from` should have forwarded to node `to` all get lost? */
+/* Did the last writes or repairs that node `from` should have sent to node `to` all get lost? */
 bool co_is_path_broken(const struct co *co, uint32_t from, uint32_t to);
 /* Deadlines that passed. Also calls the done functions of requests that ended in this or an earlier
  * co_submit: call it once after a batch of submits and messages. */

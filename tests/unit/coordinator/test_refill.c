@@ -232,6 +232,12 @@ static uint64_t refill(void)
 	return 100 * b.blocks * b.block_ns / (w->now - began);
 }
 
+/* The sources (bits) that are reported not to reach the target. */
+static unsigned reported_sources(void)
+{
+	return co_is_path_broken(b.w->co, 0, TARGET) | co_is_path_broken(b.w->co, 1, TARGET) << 1;
+}
+
 static void a_far_replica_is_filled_at_the_rate_of_its_link_past_the_owner(void **state)
 {
 	b.blocks = 2 * FILL;
@@ -257,6 +263,7 @@ static void a_lossy_link_does_not_send_the_data_through_the_owner(void **state)
 	open_volume();
 	assert_in_range(refill(), 60, 100);
 	assert_in_range(b.through_owner, 0, b.blocks / 100);
+	assert_int_equal(reported_sources(), 0);
 }
 
 static void jitter_is_not_taken_for_a_queue(void **state)
@@ -292,6 +299,7 @@ static void nodes_that_do_not_reach_each_other_cost_little_time(void **state)
 	open_volume();
 	assert_in_range(refill(), 50, 100);
 	assert_int_equal(world_counters(b.w)->direct_repairs, 0);
+	assert_int_equal(reported_sources(), 0x3);
 }
 
 static void a_source_that_reaches_the_target_is_preferred(void **state)
@@ -299,7 +307,16 @@ static void a_source_that_reaches_the_target_is_preferred(void **state)
 	b.cut = 0x1;
 	open_volume();
 	refill();
-	assert_int_equal(b.through_owner, 0);
+	assert_in_range(b.through_owner, 1, XBD_OP_BLOCKS); /* the control run */
+	assert_int_equal(reported_sources(), 0x1);
+}
+
+static void a_source_whose_disk_hangs_is_not_reported_as_cut_off(void **state)
+{
+	b.mute = 0x1;
+	open_volume();
+	assert_in_range(refill(), 20, 100);
+	assert_int_equal(reported_sources(), 0);
 }
 
 static void a_source_of_this_version_is_preferred(void **state)
@@ -335,8 +352,10 @@ static void the_direct_way_is_taken_again_when_it_works(void **state)
 	b.w->store[TARGET].silent = false;
 	run_for(1000 * MS);
 	assert_true(b.through_owner > 0);
+	assert_int_equal(reported_sources(), 0x3);
 	b.cut = 0;
 	refill();
+	assert_int_equal(reported_sources(), 0);
 	assert_in_range(b.through_owner, 1, b.blocks / 3);
 }
 
@@ -378,6 +397,7 @@ int main(void)
 		TEST(an_old_target_is_filled_through_the_owner_pipelined_alike),
 		TEST(nodes_that_do_not_reach_each_other_cost_little_time),
 		TEST(a_source_that_reaches_the_target_is_preferred),
+		TEST(a_source_whose_disk_hangs_is_not_reported_as_cut_off),
 		TEST(a_source_of_this_version_is_preferred),
 		TEST(a_near_source_is_preferred),
 		TEST(a_source_that_sends_nothing_is_replaced),

@@ -239,6 +239,22 @@ static void a_path_that_breaks_is_avoided_reported_and_tried_again(void **state)
 	assert_false(co_is_path_broken(w->co, 0, 2));
 }
 
+static void trials_without_a_result_do_not_delay_the_report(void **state)
+{
+	struct world *w = *state;
+
+	write_for(w, 20);
+	w->store[0].cut = 1u << 2 | 1u << 0; /* the head needs a retransmission, too */
+	for (unsigned i = 0; i < 500; i++) {
+		world_submit(w, CO_WRITE, 0, BLOCK, 2);
+		world_run(w, 10 * MS);
+	}
+	assert_false(co_is_path_broken(w->co, 0, 2));
+	w->store[0].cut = 1u << 2;
+	write_for(w, 1000);
+	assert_true(co_is_path_broken(w->co, 0, 2));
+}
+
 static void a_slow_disk_is_not_reported_as_a_broken_path(void **state)
 {
 	struct world *w = *state;
@@ -293,6 +309,7 @@ int main(void)
 		T(a_new_address_is_confirmed_before_it_is_used),
 		T(nodes_that_reach_nobody_delay_no_write),
 		T(a_path_that_breaks_is_avoided_reported_and_tried_again),
+		T(trials_without_a_result_do_not_delay_the_report),
 		T(a_slow_disk_is_not_reported_as_a_broken_path),
 		T(a_dead_head_costs_one_retransmission),
 #undef T

@@ -132,18 +132,24 @@ void co_region_take_list(struct co_shard *sh, struct co_job *j, uint8_t slot,
 	choose_versions(sh, j, bit_range(0, (unsigned)min_u64(blocks, XBD_REGION_BLOCKS)));
 }
 
+static bool is_urgent(const struct co_shard *sh, const struct co_job *j)
+{
+	return j->urgent || co_is_resolving(sh);
+}
+
 static uint8_t prefer(uint8_t slots, uint8_t better)
 {
 	return slots & better ? slots & better : slots;
 }
 
 /* Preferably one that is responsive, then one that reaches the target, then a near one. */
-static uint8_t choose_source(const struct co_shard *sh, uint8_t copies, uint8_t target)
+static uint8_t choose_source(const struct co_shard *sh, const struct co_job *j, uint8_t copies,
+			     uint8_t target)
 {
 	uint8_t best;
 
 	copies = prefer(copies, (uint8_t)~sh->resync.silent);
-	copies = prefer(copies, co_route_direct_sources(sh, copies, target));
+	copies = prefer(copies, co_route_best_sources(sh, copies, target, is_urgent(sh, j)));
 	best = (uint8_t)first_bit(copies);
 	FOR_BITS (i, copies)
 		if (2 * sh->replica[i].link.srtt_ns + NEAR_NS < sh->replica[best].link.srtt_ns)
@@ -179,7 +185,7 @@ static struct co_run_plan plan_run(struct co_shard *sh, struct co_job *j, uint8_
 		if (!plan.blocks) {
 			plan.flags = find_flags(j, copies);
 			plan.source =
-				plan.flags ? XBD_SLOT_NONE : choose_source(sh, copies, target);
+				plan.flags ? XBD_SLOT_NONE : choose_source(sh, j, copies, target);
 			plan.final = final;
 		} else if (find_flags(j, copies) != plan.flags ||
 			   (!plan.flags && (!(copies >> plan.source & 1) || final != plan.final))) {
@@ -204,7 +210,7 @@ uint8_t co_region_start_runs(struct co_shard *sh, struct co_job *j)
 			j->ready &= ~bit64(b);
 			continue;
 		}
-		room = co_route_room(sh, target, j->urgent || co_is_resolving(sh));
+		room = co_route_room(sh, target, is_urgent(sh, j));
 		if (!room)
 			return bit8(target);
 		plan = plan_run(sh, j, target, room);

@@ -4,9 +4,10 @@
 #include "coordinator/state/headroom.h"
 #include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
+#include "coordinator/write/relay_paths.h"
 
 #define PROBE_FIRST_NS (250 * NS_MS)
-#define PROBE_MAX_NS   (8000 * NS_MS)
+#define PROBE_DOUBLES  5u /* up to 8 s */
 #define REFUSED_NS     (20 * NS_MS)
 #define DIRECT_TRIES   4u
 #define RESTART_NS     (2000 * NS_MS)
@@ -24,11 +25,6 @@ static struct co_route *route_to(const struct co_shard *sh, uint8_t slot)
 static struct co_route *route_of(const struct co_shard *sh, const struct co_repair_run *run)
 {
 	return &sh->co->runs.route[run->target_node];
-}
-
-static uint32_t bytes_of(uint64_t blocks)
-{
-	return count_bits(blocks) * XBD_BLOCK_SIZE;
 }
 
 uint64_t co_route_window_bytes(const struct co_shard *sh, uint8_t target)
@@ -114,36 +110,45 @@ static bool find_route(const struct co_shard *sh, uint8_t source, uint8_t target
 	       co->effects.locate(co->ctx, from->node, to->node, route);
 }
 
-static bool is_cut(const struct co_route *p, const struct co_shard *sh, uint8_t source)
+uint8_t co_route_best_sources(const struct co_shard *sh, uint8_t sources, uint8_t target,
+			      bool urgent)
 {
-	return p->cut >> sh->replica[source].node & 1;
-}
-
-uint8_t co_route_direct_sources(const struct co_shard *sh, uint8_t sources, uint8_t target)
-{
-	const struct co_route *p = route_to(sh, target);
 	struct xbd_copy_target route;
+	uint8_t direct = 0;
 
-	FOR_BITS (i, sources)
-		if (is_cut(p, sh, i) || !find_route(sh, i, target, &route))
-			sources &= (uint8_t)~bit8(i);
-	return sources;
+	FOR_BITS (i, sources) {
+		const struct co_relay_path *path = co_relay_paths_find(sh, i, target);
+
+		if (!find_route(sh, i, target, &route))
+			continue;
+		if (!path->failed_runs)
+			direct |= bit8(i);
+		else if (!urgent && (path->needs_control || sh->co->now >= path->probe_at))
+			return bit8(i);
+	}
+	return direct;
 }
 
-bool co_route_try_direct(struct co_shard *sh, struct co_repair_run *run)
+static void delay_probe(struct co_relay_path *path, uint64_t now)
 {
-	struct co_route *p = route_of(sh, run);
+	path->probe_at = now + (PROBE_FIRST_NS << (path->failed_runs - 1));
+}
 
-	if (!find_route(sh, run->source, run->target, &run->address))
-		return false;
+void co_route_choose_way(struct co_shard *sh, struct co_repair_run *run, bool final)
+{
+	struct co_relay_path *path = co_relay_paths_find(sh, run->source, run->target);
+
+	run->path = path;
+	if (!final || !find_route(sh, run->source, run->target, &run->address))
+		return;
 	run->address.slot = run->target;
-	if (!is_cut(p, sh, run->source))
-		return true;
-	if (sh->co->now < p->probe_at)
-		return false;
-	p->probe_ns = min_u64(2 * p->probe_ns, PROBE_MAX_NS);
-	p->probe_at = sh->co->now + p->probe_ns;
-	return true;
+	run->control = path->needs_control;
+	path->needs_control = false;
+	run->direct = !run->control && (!path->failed_runs || sh->co->now >= path->probe_at);
+	if (run->direct && path->failed_runs) {
+		path->failed_runs += path->failed_runs <= PROBE_DOUBLES;
+		delay_probe(path, sh->co->now);
+	}
 }
 
 /* A full link also loses a run twice, but not all others with it. */
@@ -151,7 +156,7 @@ bool co_route_seems_cut(const struct co_shard *sh, const struct co_repair_run *r
 {
 	const struct co_route *p = route_of(sh, run);
 
-	if (!run->direct || !run->timeouts)
+	if (!run->direct || (!run->timeouts && run->path->lost < BROKEN_LOSSES))
 		return false;
 	return p->direct_node != sh->replica[run->source].node ||
 	       p->direct_at <= run->progress_at || run->timeouts >= DIRECT_TRIES;
@@ -160,16 +165,16 @@ bool co_route_seems_cut(const struct co_shard *sh, const struct co_repair_run *r
 /* The timeouts that led here have said nothing about the link. */
 void co_route_note_bad_source(struct co_shard *sh, const struct co_repair_run *run)
 {
-	struct co_route *p = route_of(sh, run);
+	struct co_relay_path *path = run->path;
 
-	if (run->direct && is_cut(p, sh, run->source))
+	path->needs_control = run->direct && path->lost < BROKEN_LOSSES;
+	if (run->direct && path->failed_runs)
 		return;
-	congestion_restart(&p->congestion);
+	congestion_restart(&route_of(sh, run)->congestion);
 	if (!run->direct)
 		return;
-	p->cut |= bit64(sh->replica[run->source].node);
-	p->probe_ns = PROBE_FIRST_NS;
-	p->probe_at = sh->co->now + p->probe_ns;
+	path->failed_runs = 1;
+	delay_probe(path, sh->co->now);
 }
 
 void co_route_note_start(struct co_shard *sh, const struct co_repair_run *run)
@@ -177,8 +182,8 @@ void co_route_note_start(struct co_shard *sh, const struct co_repair_run *run)
 	struct co_route *p = route_of(sh, run);
 
 	p->nruns++;
-	congestion_sent(&p->congestion, sh->co->now, bytes_of(run->blocks));
-	co_headroom_use(sh->co, bytes_of(run->blocks));
+	congestion_sent(&p->congestion, sh->co->now, co_blocks_bytes(run->blocks));
+	co_headroom_use(sh->co, co_blocks_bytes(run->blocks));
 }
 
 void co_route_note_reply(struct co_shard *sh, const struct co_repair_run *run,
@@ -193,8 +198,13 @@ void co_route_note_reply(struct co_shard *sh, const struct co_repair_run *run,
 	if (run->direct) {
 		p->direct_node = sh->replica[run->source].node;
 		p->direct_at = now;
-		p->cut &= ~bit64(p->direct_node);
+		run->path->failed_runs = run->path->lost = 0;
+		run->path->needs_control = false;
 	}
+	/* Both nodes work, and the block had not arrived before: the path is at fault. */
+	if (run->control && !run->retransmitted && XBD_STATUS(h->stamp) == XBD_S_OK &&
+	    run->path->failed_runs)
+		run->path->lost += run->path->lost < BROKEN_LOSSES;
 	if (p->congestion.window > (uint64_t)FLOOR_BLOCKS * XBD_BLOCK_SIZE / 2)
 		p->healthy_at = now;
 	if (run->retransmitted)
@@ -214,10 +224,11 @@ void co_route_note_timeout(struct co_shard *sh, const struct co_repair_run *run)
 {
 	struct co_route *p = route_of(sh, run);
 
-	if (run->direct && is_cut(p, sh, run->source))
+	if (run->direct && run->path->failed_runs)
 		return;
 	if (p->answered_sent_at >= run->sent_at || run->timeouts)
-		congestion_lost(&p->congestion, sh->co->now, bytes_of(run->pending), run->sent_at);
+		congestion_lost(&p->congestion, sh->co->now, co_blocks_bytes(run->pending),
+				run->sent_at);
 }
 
 void co_route_note_refusal(struct co_shard *sh, const struct co_repair_run *run)
@@ -231,9 +242,9 @@ void co_route_release(struct co_shard *sh, const struct co_repair_run *run, uint
 	struct congestion *c = &route_of(sh, run)->congestion;
 
 	if (repaired)
-		congestion_acked(c, sh->co->now, bytes_of(blocks));
+		congestion_acked(c, sh->co->now, co_blocks_bytes(blocks));
 	else
-		congestion_forget(c, bytes_of(blocks));
+		congestion_forget(c, co_blocks_bytes(blocks));
 }
 
 void co_route_note_end(struct co_shard *sh, const struct co_repair_run *run)

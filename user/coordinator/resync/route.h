@@ -12,11 +12,13 @@ uint64_t co_route_window_bytes(const struct co_shard *sh, uint8_t target);
 /* The time after which a run is retransmitted. */
 uint64_t co_route_timeout_ns(const struct co_shard *sh, const struct co_repair_run *run);
 
-/* Sources, out of these, that are expected to reach the target. */
-uint8_t co_route_direct_sources(const struct co_shard *sh, uint8_t sources, uint8_t target);
-/* Should this new run go from node to node? Then its `address` is set. Now and then one does
- * although the last one failed. */
-bool co_route_try_direct(struct co_shard *sh, struct co_repair_run *run);
+/* Sources, out of these, that are expected to reach the target; or, unless clients wait, one whose
+ * failed path is due for a test. */
+uint8_t co_route_best_sources(const struct co_shard *sh, uint8_t sources, uint8_t target,
+			      bool urgent);
+/* Decides whether a new run with data goes from node to node. Now and then one does although the
+ * last one failed. */
+void co_route_choose_way(struct co_shard *sh, struct co_repair_run *run, bool final);
 /* A run has timed out: is it because its source does not reach its target? */
 bool co_route_seems_cut(const struct co_shard *sh, const struct co_repair_run *run);
 /* The run's source is given up, for direct runs or for all. */

@@ -160,7 +160,8 @@ void co_run_start(struct co_shard *sh, struct co_job *j, const struct co_run_pla
 		.request_number = co_new_request_number(sh),
 		.progress_at = sh->co->now,
 	};
-	run->direct = !plan->flags && plan->final && co_route_try_direct(sh, run);
+	if (!plan->flags)
+		co_route_choose_way(sh, run, plan->final);
 	list_append(&rs->runs, &run->link);
 	rs->nreading += !run->direct;
 	rs->nruns[run->target]++;

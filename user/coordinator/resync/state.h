@@ -53,8 +53,10 @@ struct co_repair_run {
 	struct co_job *job;
 	uint8_t source, target; /* slots; no source is needed for zeroes */
 	uint8_t target_node;
-	uint8_t flags;	  /* XBD_F_ZERO and XBD_F_TRIM if the blocks are zeroes */
+	struct co_relay_path *path; /* from the source's node to the target's; NULL for zeroes */
+	uint8_t flags;		    /* XBD_F_ZERO and XBD_F_TRIM if the blocks are zeroes */
 	bool direct;	  /* the source sends to the target; else the data passes this host */
+	bool control;	  /* it follows a direct run between the same nodes that failed */
 	bool last_source; /* there is no responsive source to change to */
 	bool retransmitted;
 	uint32_t timeouts;		/* since the last progress */
@@ -96,10 +98,8 @@ struct co_route {
 	uint32_t nruns;
 	uint64_t latency_ns; /* of a run, smoothed */
 	uint64_t not_before;
-	uint64_t direct_at;	     /* the last reply to a direct run ... */
-	uint8_t direct_node;	     /* ... and its source */
-	uint64_t cut;		     /* nodes (bits) whose packets do not arrive there */
-	uint64_t probe_at, probe_ns; /* when one of them is tried again, and the backoff */
+	uint64_t direct_at;  /* the last reply to a direct run ... */
+	uint8_t direct_node; /* ... and its source */
 };
 
 /* The runs of all shards. */

@@ -66,9 +66,9 @@ static inline struct xbd_units co_skip_all_but(uint32_t blocks)
 	return skip;
 }
 
-static inline uint32_t co_blocks_bytes(uint32_t blocks)
+static inline uint32_t co_blocks_bytes(uint64_t blocks)
 {
-	return (uint32_t)__builtin_popcount(blocks) * XBD_BLOCK_SIZE;
+	return (uint32_t)__builtin_popcountll(blocks) * XBD_BLOCK_SIZE;
 }
 
 #endif

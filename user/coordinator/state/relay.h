@@ -12,13 +12,18 @@
  */
 #define RELAY_RUN 4u
 
-/* From a head to a target, for all shards. */
+#define BROKEN_LOSSES 3u /* in a row: the path is reported */
+
+/* From one node to another, for all shards. The last three are owned by resync/route.c. */
 struct co_relay_path {
 	bool proven;	       /* else only trials use it */
 	uint8_t trials;	       /* since it last delivered */
-	uint8_t lost;	       /* writes that certainly did not arrive since then */
+	uint8_t lost;	       /* writes or repairs in a row that certainly did not arrive */
 	uint64_t delivered_at; /* when the newest write that it delivered was sent */
 	uint64_t trial_at;     /* next trial, not before */
+	uint64_t probe_at;     /* the next run from this source, not before */
+	uint8_t failed_runs;   /* direct ones in a row */
+	bool needs_control;    /* that run passes this host, to tell the path from its nodes */
 };
 
 /* Whether writes are relayed. */

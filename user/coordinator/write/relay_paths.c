@@ -6,10 +6,9 @@
 
 #define TRIAL_FIRST_NS (8 * NS_MS)
 #define TRIAL_DOUBLES  9u /* up to 4 s */
-#define BROKEN_LOSSES  3u /* in a row: the path is reported */
-#define BLOCK_UNITS    (XBD_BLOCK_SIZE / XBD_UNIT)
+#define EARLY_DOUBLES  5u /* up to 256 ms while it is not known to be broken */
 
-static struct co_relay_path *find_path(const struct co_shard *sh, uint8_t head, uint8_t target)
+struct co_relay_path *co_relay_paths_find(const struct co_shard *sh, uint8_t head, uint8_t target)
 {
 	uint32_t from = sh->replica[head].node, to = sh->replica[target].node;
 
@@ -31,7 +30,7 @@ static uint8_t find_heads(const struct co_op *op, uint8_t target)
 uint8_t co_relay_paths_proven(const struct co_shard *sh, uint8_t head, uint8_t targets)
 {
 	FOR_EACH_SLOT (targets, i)
-		if (!find_path(sh, head, i)->proven)
+		if (!co_relay_paths_find(sh, head, i)->proven)
 			targets &= (uint8_t)~bit8(i);
 	return targets;
 }
@@ -41,13 +40,13 @@ uint8_t co_relay_paths_begin_trial(struct co_op *op, uint8_t head, uint8_t targe
 	uint64_t now = op->sh->co->now;
 
 	FOR_EACH_SLOT (targets, i) {
-		struct co_relay_path *p = find_path(op->sh, head, i);
+		struct co_relay_path *p = co_relay_paths_find(op->sh, head, i);
 
 		if (now < p->trial_at)
 			continue;
 		/* Trials that overlap would leave no writes for the other paths. */
 		p->trial_at = now + op->sh->replica[i].link.srtt_ns + (TRIAL_FIRST_NS << p->trials);
-		p->trials += p->trials < TRIAL_DOUBLES;
+		p->trials += p->trials < (p->lost == BROKEN_LOSSES ? TRIAL_DOUBLES : EARLY_DOUBLES);
 		if (op->write.aggregate) /* aggregation would hide the stamp of the ACK */
 			op->write.aggregate->urgent |= bit8(i);
 		return bit8(i);
@@ -60,10 +59,14 @@ static void note_delivered(const struct co_op *op, uint8_t heads, uint8_t target
 	uint64_t sent_at = op->write.relay.sent_at;
 
 	FOR_EACH_SLOT (heads &find_heads(op, target), i) {
-		struct co_relay_path *p = find_path(op->sh, i, target);
+		struct co_relay_path *p = co_relay_paths_find(op->sh, i, target);
 
-		if (sent_at >= p->delivered_at)
-			*p = (struct co_relay_path){.proven = true, .delivered_at = sent_at};
+		if (sent_at < p->delivered_at)
+			continue;
+		p->proven = true;
+		p->trials = p->lost = 0;
+		p->delivered_at = sent_at;
+		p->trial_at = 0;
 	}
 }
 
@@ -73,7 +76,7 @@ void co_relay_paths_note_resent(struct co_op *op, uint8_t slots)
 
 	FOR_EACH_SLOT (slots & ~plan->resent, target) {
 		FOR_EACH_SLOT (find_heads(op, target), head) {
-			struct co_relay_path *p = find_path(op->sh, head, target);
+			struct co_relay_path *p = co_relay_paths_find(op->sh, head, target);
 
 			if (!p->proven || p->delivered_at >= plan->sent_at)
 				continue;
@@ -102,8 +105,8 @@ static uint8_t find_delivering_heads(const struct co_op *op, const struct xbd_ms
 	if (m->h.flags & XBD_F_PARTIAL)
 		codec_copy_body(&have, m);
 	for (uint32_t b = relayed ? 0 : 1; b < op->count; b++)
-		if (have.bits[b * BLOCK_UNITS / 64] >> b * BLOCK_UNITS % 64 &
-		    ((1u << BLOCK_UNITS) - 1))
+		if (have.bits[b * FRAG_UNITS / 64] >> b * FRAG_UNITS % 64 &
+		    ((1u << FRAG_UNITS) - 1))
 			heads |= bit8(op->write.relay.head[b / RELAY_RUN]);
 	return heads;
 }
@@ -121,7 +124,7 @@ void co_relay_paths_note_answer(struct co_shard *sh, uint8_t slot, const struct 
 	note_delivered(op, delivering, slot);
 	/* The path is to blame only if the head had the write from its first transmission. */
 	FOR_EACH_SLOT (find_heads(op, slot) & ~delivering & op->write.acked & ~plan->resent, i) {
-		struct co_relay_path *p = find_path(sh, i, slot);
+		struct co_relay_path *p = co_relay_paths_find(sh, i, slot);
 
 		p->lost += !p->proven && p->lost < BROKEN_LOSSES;
 	}

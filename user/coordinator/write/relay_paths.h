@@ -10,6 +10,8 @@
 
 #include "coordinator/state/state.h"
 
+/* The path between the nodes of two slots. */
+struct co_relay_path *co_relay_paths_find(const struct co_shard *sh, uint8_t head, uint8_t target);
 /* Those of the targets to which the path from the head is proven. */
 uint8_t co_relay_paths_proven(const struct co_shard *sh, uint8_t head, uint8_t targets);
 /* One of the targets (its bit) whose trial is due, and which this write makes; 0 = none. */

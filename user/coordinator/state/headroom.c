@@ -42,10 +42,10 @@ static void slow_down(struct co *co, uint64_t latency_ns)
 	h->next_at = co->now + min_u64(PAUSE_NS + 2 * latency_ns, PAUSE_MAX_NS);
 }
 
-/* A 160th of the step down: the rate settles where 0.6 % of the requests are slow. */
+/* A 320th of the step down: the rate settles where 0.3 % of the requests are slow. */
 static void speed_up(struct co_headroom *h, uint64_t since_ns)
 {
-	uint64_t step = h->bytes_per_s / (8 * 160ull);
+	uint64_t step = h->bytes_per_s / (8 * 320ull);
 	uint64_t by_time = h->bytes_per_s * min_u64(since_ns, IDLE_NS) /
 			   (h->starting ? START_GROWTH_NS : GROWTH_NS);
 

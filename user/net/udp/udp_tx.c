@@ -400,6 +400,7 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 	b.slots = s->type == XBD_T_WRITE ? s->ver2 : 0;
 	b.shard = s->shard;
 	b.is_data = s->crc && b.step == 2;
+	b.is_forwarded = s->type == XBD_T_REPAIR; /* resync shares loaded links, too */
 	queue_bundle(u, to, count, &b);
 	if (s->body_len > UDP_COPY_MAX && !s->body_stays && !is_sealed(s, kr))
 		udp_flush(u);

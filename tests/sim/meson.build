@@ -106,6 +106,12 @@ if not sanitized
             '--must-find', 'A16_SYNC_FIRST', '--must-find', 'B2_ORDER', '--must-find', 'B4_WHOLE',
             '--must-find', 'C12_SOURCE', '--must-find', 'D3_INFLIGHT', '--must-find', 'D4_COMPLETE',
             '--must-find', 'E1_WRITTEN', '--must-find', 'LINE_ENDS',
-            '--must-find', 'A9_WAIT', '--must-find', 'A9_GRANTED', '--must-find', 'A9_CLOCK', '--must-find', 'A9_RESTART'],
+            '--must-find', 'A9_WAIT', '--must-find', 'A9_GRANTED', '--must-find', 'A9_CLOCK'],
+        suite: ['sim', 'full'], timeout: 600)
+    # Among seeds of all kinds, only one in thousands restarts a node that fast with a shorter lease.
+    test('simulator, rules switched off, fast restarts', sim,
+        args: ['--seeds', '2000', '--scenario', 'crash', '--set', 'vary=100', '--set', 'lease_ms=200',
+            '--set', 'node_crash_ms=100', '--set', 'node_down_ms=5', '--set', 'co_take_ms=200',
+            '--must-find', 'A9_RESTART'],
         suite: ['sim', 'full'], timeout: 600)
 endif

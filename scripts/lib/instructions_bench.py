@@ -184,6 +184,8 @@ def count_node(vm: Machine, workloads: list[str]) -> dict[str, Row]:
     for transport in ("udp", "xdp"):
         vm.guest(f"start_node n1 --transport {transport}")
         if transport == "udp":
+            # Otherwise the first mode alone would pay for allocating the pages of the store.
+            vm.guest("fallocate -l $(stat -c %s /dev/shm/n1) /dev/shm/n1")
             vm.xbd("node", "add", "n1", GUEST)
             vm.xbd("volume", "create", "inside", "--size", SIZE, "--replicas", "1")
         row = {}

@@ -8,7 +8,8 @@ Usage: scripts/bench instructions [--card LIST] [--side LIST] [--workload LIST] 
                     virtio-zc and igb have zero-copy, virtio copies, e1000e has generic XDP
   --side LIST       what runs in the VM (default: node,export)
                       node     a storage node, by UDP and by XDP; the exporting host and fio run outside
-                      export   xbd bench with libxbd, without and with BPF; three nodes run outside
+                      export   xbd bench with libxbd, without BPF and with it and export.receive = "auto"; three nodes
+                               run outside
   --workload LIST   names of workloads (default: all)
   --kernel NAME     see tests/vm/run --help (default: new; older ones lack zero-copy for these NICs)
   --profile N       also list the N functions that execute most, for each mode and workload; with --json, all
@@ -249,8 +250,8 @@ def count_export(vm: Machine, workloads: list[str]) -> dict[str, Row]:
         with vm.exported("outside"):
             vm.fio("write", 128, 4, SIZE)
         vm.copy_to_guest("meta")
-        for mode, transport in (("udp", "udp"), ("bpf", "xdp")):
-            vm.guest(f"""sed -i /^export/d $config && echo 'export = {{ transport = "{transport}"; }};' >>$config""")
+        for mode, setting in (("udp", 'transport = "udp"'), ("bpf", 'receive = "auto"')):
+            vm.guest(f"sed -i /^export/d $config && echo 'export = {{ {setting}; }};' >>$config")
             counts[mode] = {name: count_client_load(vm, mode, name) for name in workloads}
     return counts
 

@@ -51,7 +51,8 @@ static json_t *levels_json(const struct net_info *info)
 			add_level(list, "acknowledgements", "fold-tc", info->ackagg,
 				  info->ackagg_why);
 		add_level(list, "writes", "fan-out", info->fanout, info->fanout_why);
-		return list;
+		if (!info->reads_by_xdp)
+			return list;
 	}
 	for (unsigned m = 0; m <= info->level; m++) {
 		const char *why =

@@ -67,6 +67,8 @@ static int start_net(struct client *c)
 	struct net_config cfg = {
 		.transport = (enum net_transport)conf->transport,
 		.side = XBD_SIDE_CLIENT,
+		.reads_by_xdp = conf->receive != NET_UDP && !c->cfg->maintenance,
+		.prefer_xdp = conf->receive == NET_XDP,
 		.interface = conf->interface[0] ? conf->interface : NULL,
 		.ackagg = (enum net_ackagg)conf->fold,
 		.fanout = conf->fan_out,

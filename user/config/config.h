@@ -90,7 +90,8 @@ struct conf_export {
 	uint32_t fold;	    /* enum net_ackagg */
 	bool fan_out;
 	uint32_t fan_mark;
-	uint32_t relay; /* enum co_relay_mode */
+	uint32_t relay;	  /* enum co_relay_mode */
+	uint32_t receive; /* enum net_transport */
 };
 
 struct conf_metrics {
@@ -224,8 +225,13 @@ struct xbd_conf {
 	  "network interface for the BPF offloads; empty = the interface that has the listen "     \
 	  "address, or that of the routes to the nodes")                                           \
 	X("export", "transport", export.transport, CHOICE, "auto", 0, 0, "auto|xdp|udp",           \
-	  "use of BPF: udp disables all BPF offloads; auto and xdp use them where possible. An "   \
-	  "export always receives on a UDP socket")                                                \
+	  "use of BPF: udp disables all BPF offloads; auto and xdp use them where possible")       \
+	X("export", "receive", export.receive, CHOICE, "udp", 0, 0, "auto|xdp|udp",                \
+	  "how read data is received: udp uses the UDP socket; auto uses AF_XDP in zero-copy "     \
+	  "mode, "                                                                                 \
+	  "xdp in any mode, and both fall back to the socket. AF_XDP saves CPU time, but takes "   \
+	  "the "                                                                                   \
+	  "NIC's receive queues; see xbd(7)")                                                      \
 	X("export", "lease_ms", export.lease_ms, NUMBER, "600", 50, 60000, NULL,                   \
 	  "lease timeout in milliseconds. If leases are not renewed for this long, the volume is " \
 	  "suspended and standbys can take over")                                                  \

@@ -24,7 +24,8 @@ static void on_network_change(struct netlink_watcher *w, unsigned what)
 
 void host_stack_open(struct net *n)
 {
-	udp_report_arrival(n->udp);
+	/* An export's requests follow its routes, also when its address changes. */
+	udp_report_arrival(n->udp, n->side == XBD_SIDE_STORE);
 	/* without notices, changes are found by the next lookup */
 	if (n->route_watch || netlink_watch_open(&n->route_watch, n->l))
 		return;

@@ -162,7 +162,7 @@ static void on_xdp_packets(void *ctx, const struct datagram *d, unsigned count)
 		take_datagram(ctx, &d[i], checked >> i & 1);
 }
 
-static const struct xdp_ops xdp_callbacks = {.rx = on_xdp_packets};
+static const struct xdp_ops xdp_callbacks = {.rx = on_xdp_packets, .opened = packet_path_watch};
 static const struct udp_ops udp_callbacks = {
 	.rx = on_udp_packet, .check_tags = check_tags, .refused = on_udp_refused};
 
@@ -181,7 +181,7 @@ bool net_has_work(const struct net *n)
 
 int net_fd(const struct net *n)
 {
-	return udp_fd(n->udp);
+	return n->epoll >= 0 ? n->epoll : udp_fd(n->udp);
 }
 
 static void run_hook(struct loop_hook *h)
@@ -234,7 +234,7 @@ static void info_from_xdp(struct net_info *i, const struct xdp_info *x)
 	i->queues = x->queues ? x->queues : 1;
 	i->dispatcher = x->dispatcher;
 	i->multibuf = x->multibuf;
-	i->fenced = x->level < NET_LEVEL_UDP;
+	i->fenced = x->level < NET_LEVEL_UDP && i->side == XBD_SIDE_STORE;
 	memcpy(i->why, x->why, sizeof(i->why));
 	memcpy(i->level_why, x->level_why, sizeof(i->level_why));
 	memcpy(i->pin_why, x->pin_why, sizeof(i->pin_why));
@@ -290,12 +290,13 @@ static int start_net(struct net *n, const struct net_config *cfg, char *why)
 	if (!peer_key_of(&own, (const struct sockaddr *)&listen))
 		n->port = own.port;
 	if (n->side == XBD_SIDE_STORE && address_is_any(&listen))
-		udp_report_arrival(n->udp);
+		udp_report_arrival(n->udp, true);
 	net_detach_orphans(&listen);
 	udp_set_sealer(n->udp, n->sealer);
 	peers_init(&n->peers, udp_family(n->udp));
 	frag_rule_init(&n->frag, cfg->frag_len, n->iface.mtu);
 	fill_info(n);
+	n->info.reads_by_xdp = cfg->reads_by_xdp;
 	if (n->side == XBD_SIDE_CLIENT)
 		own_address_open(n, cfg);
 	err = packet_path_choose(n, cfg, &xdp_callbacks, why);
@@ -326,6 +327,7 @@ int net_open(struct net **out, struct loop *l, const struct net_config *cfg,
 		return -ENOMEM;
 	}
 	n->l = l;
+	n->epoll = -1;
 	n->ops = ops;
 	n->ctx = ctx;
 	err = init_net(n, cfg, why);

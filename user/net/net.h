@@ -19,7 +19,7 @@
  *	copy_target.c	the address, key and fragment length for resync from node to node
  *	peer/		addresses and what is known of them
  *	udp/		the UDP socket
- *	af_xdp/		AF_XDP on storage nodes: xdp_ports.c for all network ports, xdp.c for one of
+ *	af_xdp/		AF_XDP sockets: xdp_ports.c for all network ports, xdp.c for one of
  *			them, xdp_queue.c for its receive queues, xsk.c for one socket; xdp_prog.c
  *			for the XDP program that all stores of a machine share, store_entry.c for
  *			this store's place in its maps
@@ -70,6 +70,7 @@ enum net_level {
 struct net_config {
 	enum net_transport transport;
 	bool prefer_xdp;       /* with AUTO: XDP also where it costs more than UDP */
+	bool reads_by_xdp;     /* side CLIENT: receive DATA by AF_XDP, as a store does with AUTO */
 	enum xbd_side side;    /* which messages are received */
 	const char *interface; /* for XDP; NULL = the one that has the listen address */
 	/*
@@ -147,6 +148,7 @@ struct net_info {
 	char level_why[NET_LEVEL_UDP][256]; /* the same for each better level that was tried */
 	char interface[32];
 	uint32_t mtu, frag_len, queues;
+	bool reads_by_xdp; /* side CLIENT: it was asked for */
 	bool dispatcher;   /* attached through the libxdp dispatcher */
 	bool multibuf;	   /* packets larger than one frame are received */
 	bool fenced;	   /* XDP drops packets of older epochs */
@@ -233,7 +235,7 @@ uint64_t net_backlog(const struct net *n);
 struct xbd_endpoint net_remote_address(const struct net *n, uint32_t peer);
 /* Side STORE: queue a received fragment of a relayed write for its targets. */
 void net_forward(struct net *n, const struct xbd_msg *m, const struct xbd_place *place);
-/* The UDP socket, only to be polled: the event loop reads it. */
+/* Readable when a socket has packets. Only to be polled: the event loop reads them. */
 int net_fd(const struct net *n);
 
 /* What keeps the fragments for a peer from being longer. X(NAME, text), with the route's MTU */

@@ -3,19 +3,23 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <sys/epoll.h>
+#include <unistd.h>
 
 #include "net/attach/rights.h"
 #include "net/host_stack.h"
 #include "net/offload/ackagg.h"
 #include "net/offload/fanout.h"
 
-/* Why a storage node cannot use AF_XDP; NULL = it can be tried. */
+/* Why AF_XDP cannot be used; NULL = it can be tried. */
 static const char *why_no_xdp(const struct net *n, const struct net_config *cfg)
 {
 	if (cfg->transport == NET_UDP)
 		return "UDP asked for";
-	if (cfg->side != XBD_SIDE_STORE)
+	if (cfg->side != XBD_SIDE_STORE && !cfg->reads_by_xdp)
 		return "exporting hosts use UDP";
+	if (!n->iface.index && cfg->side == XBD_SIDE_CLIENT)
+		return "the routes to the nodes use several interfaces";
 	if (!n->iface.index)
 		return "no interface named and the listen address belongs to none";
 	if (n->iface.loopback)
@@ -68,13 +72,24 @@ static void on_queue_change(void *ctx)
 	peers_forget_links(&n->peers);
 }
 
+void packet_path_watch(void *net, int fd)
+{
+	const struct net *n = net;
+
+	/* if this fails, the event loop still wakes the caller, but later */
+	if (n->epoll >= 0)
+		(void)epoll_ctl(n->epoll, EPOLL_CTL_ADD, fd,
+				&(struct epoll_event){.events = EPOLLIN});
+}
+
 static int open_xdp(struct net *n, const struct net_config *cfg, const struct xdp_ops *ops,
 		    char *why)
 {
+	bool client = cfg->side == XBD_SIDE_CLIENT;
 	struct xdp_ports_config xc = {
-		.interface = cfg->interface,
+		.interface = client ? n->info.interface : cfg->interface,
 		.port = {.side = cfg->side,
-			 .only_cheaper = cfg->transport == NET_AUTO && !cfg->prefer_xdp,
+			 .only_cheaper = (client || cfg->transport == NET_AUTO) && !cfg->prefer_xdp,
 			 .frames = cfg->frames,
 			 .pin_dir = cfg->pin_dir,
 			 .queues = cfg->queues,
@@ -86,6 +101,10 @@ static int open_xdp(struct net *n, const struct net_config *cfg, const struct xd
 	};
 	int err;
 
+	if (client) {
+		n->epoll = epoll_create1(EPOLL_CLOEXEC);
+		packet_path_watch(n, udp_fd(n->udp));
+	}
 	udp_address(n->udp, &xc.port.listen);
 	err = xdp_ports_open(&n->xdp, n->l, &xc, ops, n, &n->count, why);
 	if (n->xdp) {
@@ -105,7 +124,8 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 	/*
 	 * A storage node receives by AF_XDP: zero-copy, else copied by the driver, else from the
 	 * kernel's generic path. choose_level() in xdp.c tries these levels on each network port.
-	 * Without AF_XDP, all packets come by the UDP socket.
+	 * An exporting host receives read data so, if that is asked for. Without AF_XDP, all
+	 * packets come by the UDP socket.
 	 */
 	if (!no_xdp) {
 		err = open_xdp(n, cfg, ops, why);
@@ -116,7 +136,7 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 	if (cfg->side == XBD_SIDE_STORE)
 		return cfg->transport == NET_XDP ? err : 0;
 
-	/* An exporting host receives by the UDP socket. BPF programs can save it work. */
+	/* An exporting host sends by the UDP socket. BPF programs can save it work. */
 	snprintf(i->ackagg_why, NET_WHY, "%s", no_offload ? no_offload : "not asked for");
 	snprintf(i->ackagg_xdp_why, NET_WHY, "%s", i->ackagg_why);
 	snprintf(i->fanout_why, NET_WHY, "%s", i->ackagg_why);
@@ -154,4 +174,6 @@ void packet_path_close(struct net *n)
 	ackagg_close(n->ackagg);
 	fanout_close(n->fanout);
 	xdp_ports_close(n->xdp);
+	if (n->epoll >= 0)
+		close(n->epoll);
 }

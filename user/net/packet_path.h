@@ -18,6 +18,8 @@
 int packet_path_choose(struct net *n, const struct net_config *cfg, const struct xdp_ops *ops,
 		       char *why);
 /* Close all but the UDP socket. */
+/* Adds a socket to those that net_fd() stands for. */
+void packet_path_watch(void *net, int fd);
 void packet_path_close(struct net *n);
 
 #endif

@@ -31,7 +31,7 @@ bool send_by_xdp(struct net *n, struct peer *to, const struct xbd_send *s)
 	const struct peer *one = to;
 	uint32_t frag_len;
 
-	if (!n->uses_xdp)
+	if (!n->uses_xdp || n->side == XBD_SIDE_CLIENT) /* fan-out and relay need the socket */
 		return false;
 	frag_len = frag_len_for(&n->frag, &one, 1);
 	return host_stack_may_bypass(n, to, s->crc ? frag_len : s->body_len) &&

@@ -52,7 +52,7 @@ static enum co_read_answer take_fragment(struct co_op *op, const struct xbd_msg 
 	}
 	at.block = idx;
 	(void)frag_set_add(&r->arrived, at, m->h.len);
-	memcpy(find_place(op, idx) + at.offset, m->body, m->h.len);
+	codec_copy_body(find_place(op, idx) + at.offset, m);
 	if (!(r->arrived.complete >> idx & 1))
 		return READ_TAKEN;
 	frag_set_forget(&r->arrived, idx);

@@ -235,7 +235,7 @@ void co_run_take_fragment(struct co_shard *sh, struct co_repair_run *run, unsign
 
 	at.block = index_of(run, b);
 	(void)frag_set_add(&run->arrived, at, m->h.len);
-	memcpy(data + at.offset, m->body, m->h.len);
+	codec_copy_body(data + at.offset, m);
 	if (!(run->arrived.complete >> at.block & 1))
 		return;
 	if (crc32c_block(sh->id, block, run->job->want[b], data) != m->h.crc &&

@@ -51,6 +51,8 @@ struct xdp_info {
 struct xdp_ops {
 	/* Datagrams, at most XSK_BATCH; valid during the call. */
 	void (*rx)(void *ctx, const struct datagram *d, unsigned count);
+	/* An AF_XDP socket was opened. May be NULL. */
+	void (*opened)(void *ctx, int fd);
 };
 
 /*

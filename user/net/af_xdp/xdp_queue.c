@@ -95,6 +95,8 @@ static int start_queue(struct xdp_queue *q)
 	q->poll->cb.fn = on_readable;
 	q->poll->owner = q;
 	start_poll(q);
+	if (q->x->ops->opened)
+		q->x->ops->opened(q->x->ctx, xskq_fd(q->q));
 	return store_entry_take_queue(q->x->entry, q->index, xskq_fd(q->q));
 }
 

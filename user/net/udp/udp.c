@@ -154,7 +154,7 @@ void udp_merge(struct udp *u, bool on)
 	(void)setsockopt(u->fd, IPPROTO_UDP, UDP_GRO, &value, sizeof(value));
 }
 
-void udp_report_arrival(struct udp *u)
+void udp_report_arrival(struct udp *u, bool replies)
 {
 	struct sockaddr_storage sa;
 	int one = 1;
@@ -164,7 +164,7 @@ void udp_report_arrival(struct udp *u)
 	else
 		(void)setsockopt(u->fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &one, sizeof(one));
 	udp_address(u, &sa);
-	u->tx.names_source = address_is_any(&sa);
+	u->tx.names_source = replies && address_is_any(&sa);
 }
 
 void udp_set_sealer(struct udp *u, struct sealer *s)

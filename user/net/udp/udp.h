@@ -41,10 +41,10 @@ void udp_close(struct udp *u);
 void udp_merge(struct udp *u, bool on);
 
 /*
- * Fill all of struct udp_arrival from now on. If the socket is bound to a wildcard, what is sent to
- * a peer then leaves from the address in its link.local.
+ * Fill all of struct udp_arrival from now on. If the socket is bound to a wildcard and sends
+ * `replies`, they then leave from the address in the peer's link.local.
  */
-void udp_report_arrival(struct udp *u);
+void udp_report_arrival(struct udp *u, bool replies);
 
 /* `s` encrypts the bodies of packets whose key asks for it. */
 void udp_set_sealer(struct udp *u, struct sealer *s);

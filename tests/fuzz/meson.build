@@ -6,7 +6,7 @@ fuzz_targets = {
     'nbd': [files('fuzz_nbd.c', '../unit/nbd/memory.c'), nbd_proto_sources, [nbd_proto]],
     'store': [files('fuzz_store.c', '../unit/store/audit.c', '../unit/store/fakedisk.c',
         '../unit/store/fakedisk_cut.c', '../unit/store/fakedisk_thin.c', '../unit/store/rig.c'), store_src, [store]],
-    'packet': [files('fuzz_packet.c'), files('../../user/core/codec.c'), [core]],
+    'packet': [files('fuzz_packet.c'), files('../../user/core/codec.c', '../../user/core/tags.c'), [core]],
 }
 fuzz_inc = include_directories('../unit')
 # Without tracing comparisons: a store has 32,256 entries in a table extent to compare.

@@ -15,7 +15,7 @@ import sys
 import time
 
 HEADER, SEAL, KEEP, PAUSE = 64, 36, 200, 0.0005
-TO_STORE = {1, 3, 5, 8, 10, 12, 14, 16, 18, 20, 22, 24, 26, 28, 30, 32, 34}
+TO_STORE = {1, 3, 5, 8, 10, 12, 14, 16, 18, 20, 22, 24, 26, 28, 30, 32, 34, 36, 38, 40, 42}
 PORT = 7117
 SO_RCVBUFFORCE = 33  # a type that is sent only once must not be dropped on a busy machine
 

@@ -2,10 +2,11 @@
 """Record a lab's packets and send them again: PORT BRIDGE EXPORT-ADDRESS
 
 Runs where all frames pass, in the switch's namespace. Records at PORT, to which the exporting host is
-joined; after SIGUSR1 it also sends, by BRIDGE, what it has recorded so far: in any order, to the host it
+joined, and REPAIRs anywhere; after SIGUSR1 it also sends, by BRIDGE, what it has recorded so far: in any order, to the host it
 was for or another, from the address it came from or another. SIGTERM ends it; then it prints how many
 packets of each type were sent. Of each type it keeps a fair choice of all there were.
 """
+import ctypes
 import json
 import random
 import signal
@@ -16,7 +17,8 @@ import time
 
 HEADER, SEAL, KEEP, PAUSE = 64, 36, 200, 0.0005
 TO_STORE = {1, 3, 5, 8, 10, 12, 14, 16, 18, 20, 22, 24, 26, 28, 30, 32, 34, 36, 38, 40, 42}
-PORT = 7117
+PORT, REPAIR = 7117, 5
+SO_ATTACH_FILTER = 26
 SO_RCVBUFFORCE = 33  # a type that is sent only once must not be dropped on a busy machine
 
 
@@ -76,6 +78,16 @@ class Tape:
                 struct.pack(">HHHH", *ports, 8 + len(packet), 0) + packet)
 
 
+def listen_for_repairs():
+    """They go from node to node, so they are taken from all ports."""
+    # load the type's byte; accept the frame if it is REPAIR
+    code = [(0x30, 0, 0, 42 + 2), (0x15, 0, 1, REPAIR), (0x06, 0, 0, 70000), (0x06, 0, 0, 0)]
+    program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in code))
+    repairs = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(3))
+    repairs.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(code), ctypes.addressof(program)))
+    return repairs
+
+
 def main():
     port, bridge, export = sys.argv[1], sys.argv[2], socket.inet_aton(sys.argv[3])
     state = {"sending": False, "ended": False}
@@ -87,13 +99,14 @@ def main():
     hear.settimeout(PAUSE)
     say = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
     say.bind((bridge, 0))
-    tape, due = Tape(), 0.0
+    tape, due, repairs = Tape(), 0.0, listen_for_repairs()
     print("recording", flush=True)
     while not state["ended"]:
-        try:
-            tape.record(hear.recv(70000), export)
-        except TimeoutError:
-            pass
+        for source in (hear, repairs):
+            try:
+                tape.record(source.recv(70000), export)
+            except (TimeoutError, BlockingIOError):
+                pass
         if state["sending"] and time.monotonic() >= due:
             due = time.monotonic() + PAUSE
             frame = tape.frame(export)

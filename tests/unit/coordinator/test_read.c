@@ -46,6 +46,29 @@ static void say_block(struct world *w, const struct held *h, uint64_t ver, uint3
 	world_say(w, h->node, &a, data);
 }
 
+static void a_read_ends_although_long_replies_are_always_dropped(void **state)
+{
+	struct world *w = *state;
+	struct want *q;
+
+	world_do(w, CO_WRITE, 0, XBD_OP_BLOCKS * BLOCK, 7);
+	hold_all(w, XBD_T_READ);
+	q = world_submit(w, CO_READ, 0, XBD_OP_BLOCKS * BLOCK, 0);
+	for (unsigned ms = 0; ms < 1000 && !q->done; ms++) {
+		world_run(w, MS);
+		for (uint32_t i = 0; i < NODES; i++)
+			while (world_kept(w, i, XBD_T_READ)) {
+				struct held *h = world_take(w, i, XBD_T_READ);
+
+				if (h->s.count > 3)
+					world_drop(h);
+				else
+					world_answer(w, h);
+			}
+	}
+	assert_true(q->done && world_is(q, 7));
+}
+
 static void a_read_waits_for_a_write_of_the_same_block(void **state)
 {
 	struct world *w = *state;
@@ -381,6 +404,7 @@ int main(void)
 		TEST(no_answer_leaves_without_a_majority_of_leases),
 		TEST(a_lease_counts_from_the_time_it_was_asked_for),
 		TEST(a_silent_store_is_not_waited_for),
+		TEST(a_read_ends_although_long_replies_are_always_dropped),
 		TEST(a_refusal_leads_to_another_store),
 	};
 

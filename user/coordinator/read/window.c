@@ -3,10 +3,15 @@
 
 #include "coordinator/state/link.h"
 
+#define PROBE_TRIES 2u
+
 static uint32_t next_burst(const struct co_op *op, const struct congestion *node)
 {
 	uint64_t bytes = min_u64(congestion_burst(node), congestion_burst(&op->sh->co->all_reads));
 
+	/* A shaper with a small queue drops a long reply whole, and would do so each time. */
+	if (op->read.tries >= PROBE_TRIES)
+		return op->read.asked ? 0 : co_first_blocks(op->read.todo, 1);
 	return co_first_blocks(op->read.todo & ~op->read.asked, (unsigned)bytes / XBD_BLOCK_SIZE);
 }
 

@@ -301,6 +301,8 @@ int node_native(const struct frame *f)
 	if (!len)
 		return XBD_V_SHORT;
 	memcpy(&m.h, c.pos, sizeof(m.h)); /* in a frame it is not aligned */
+	if (config.side == XBD_SIDE_CLIENT && m.h.type != XBD_T_DATA)
+		return XBD_V_NOT_OURS;
 	if (xbd_body_is_merged(&m.h, len - sizeof(struct xbd_hdr)))
 		return XBD_V_MERGED;
 	v = codec_decode(&m, c.pos, len, &keyring, config.side);

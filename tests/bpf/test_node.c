@@ -30,7 +30,14 @@ static void golden_packets_meet_their_verdicts(void **state)
 		for (enum wrap how = 0; how < WRAP_END; how++) {
 			wrap(&frame, how, v->bytes, v->len);
 			node_set_turned(0);
-			expect(good && ping ? XBD_V_PONG : good ? XBD_V_STEERED : xdp_verdict(v));
+			if (v->side == XBD_SIDE_CLIENT && v->len >= sizeof(struct xbd_hdr) &&
+			    v->bytes[2] != XBD_T_DATA)
+				expect(XBD_V_NOT_OURS); /* an export takes only read data by AF_XDP
+							 */
+			else
+				expect(good && ping ? XBD_V_PONG
+				       : good	    ? XBD_V_STEERED
+						    : xdp_verdict(v));
 		}
 	}
 }

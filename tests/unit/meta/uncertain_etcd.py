@@ -12,7 +12,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 
 XBD, XBDD = sys.argv[1:3]
@@ -107,7 +106,8 @@ class Outcomes(unittest.TestCase):
 
     def start(self, program, *arguments):
         process = subprocess.Popen([program, "--config", f"{self.dir}/conf", *arguments, "--transport", "udp"],
-                                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        self.addCleanup(process.stdout.close)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
@@ -116,10 +116,8 @@ class Outcomes(unittest.TestCase):
         for _ in range(5):  # the port may be taken
             address = f"127.0.0.1:{random.randrange(20000, 30000)}"
             node = self.start(XBDD, "--name", "n1", "--store", f"{self.dir}/store", "--listen", address)
-            while node.poll() is None:
-                if self.run_xbd("status", "n1").returncode == 0:
-                    return address
-                time.sleep(0.02)
+            if node.stdout.readline().startswith(b"ready "):
+                return address
         return self.fail("the node does not start")
 
     def run_xbd(self, *arguments):

@@ -230,6 +230,7 @@ with open(sys.argv[1], "wb") as f:
 END
 for _ in 1 2 3; do
 	ok '3 replicas, 1 shard' volume create v8 --size 10M --replicas 3
+	: >"$dir/ready"
 	"$xbd" --meta "$dir/meta" --run-dir "$dir/run2" --key-file "$dir/key" export v8 --transport udp \
 		--unix "$dir/v8.nbd" >"$dir/ready" 2>"$dir/log" &
 	pid[export]=$!

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """A small NBD client on a Unix socket: old style handshake, simple replies, requests in flight."""
+import select
 import socket
 import struct
 
@@ -14,6 +15,7 @@ class Client:
     def __init__(self, path, export=b"vol0", timeout=30):
         self.s = socket.socket(socket.AF_UNIX)
         self.s.settimeout(timeout)
+        self.unread = bytearray()
         try:
             self.s.connect(path)
             if self.receive(16) != GREETING:
@@ -31,19 +33,32 @@ class Client:
     def close(self):
         self.s.close()
 
+    def read_more(self, most):
+        part = self.s.recv(most)
+        if not part:
+            raise OSError("the server hung up")
+        self.unread += part
+
     def receive(self, n):
-        data = bytearray()
-        while len(data) < n:
-            part = self.s.recv(n - len(data))
-            if not part:
-                raise OSError("the server hung up")
-            data += part
-        return bytes(data)
+        while len(self.unread) < n:
+            self.read_more(n - len(self.unread))
+        data = bytes(self.unread[:n])
+        del self.unread[:n]
+        return data
 
     def send(self, command, offset, length, cookie, data=b"", flags=0):
         if command == READ:
             self.lengths[cookie] = length
-        self.s.sendall(struct.pack(">IHHQQI", REQUEST, flags, command, cookie, offset, length) + data)
+        rest = memoryview(struct.pack(">IHHQQI", REQUEST, flags, command, cookie, offset, length) + data)
+        # A server such as nbdkit reads no request while it cannot write a reply.
+        while rest:
+            readable, writable, _ = select.select([self.s], [self.s], [], self.s.gettimeout())
+            if writable:
+                rest = rest[self.s.send(rest):]
+            elif readable:
+                self.read_more(1 << 16)
+            else:
+                raise TimeoutError("the server reads no requests")
 
     def reply(self):
         """Wait for any reply: cookie, error, data."""

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "nbd/memory.h"
-#include "nbd/conn.h"
+#include "frontend/nbd/memory.h"
+#include "frontend/nbd/conn.h"
 
 #define SIZE (5u * CO_CHUNK + 1000)
 

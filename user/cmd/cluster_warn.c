@@ -12,8 +12,8 @@
 #include "cluster/copies.h"
 #include "cluster/volume.h"
 #include "core/epochs.h"
-#include "nbd/credentials.h"
-#include "nbd/server.h"
+#include "frontend/nbd/credentials.h"
+#include "frontend/nbd/server.h"
 
 /* What a warning is about. */
 struct about {

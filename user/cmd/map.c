@@ -10,7 +10,7 @@
 #include "admin/admin.h"
 #include "cluster/daemons.h"
 #include "cmd/map.h"
-#include "nbd/wire.h"
+#include "frontend/nbd/wire.h"
 
 /* The kernel sends requests of a connection that broke again when it looks at them next. It also
  * logs a line for each that has no answer by then. */

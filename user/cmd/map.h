@@ -6,8 +6,8 @@
 #include <limits.h>
 
 #include "cmd/cli.h"
-#include "nbd/device.h"
-#include "nbd/kernel.h"
+#include "frontend/nbd/device.h"
+#include "frontend/nbd/kernel.h"
 
 #define MAP_DIR "/dev/xbd"
 

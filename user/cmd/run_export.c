@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "client/plan.h"
+#include "volume/plan.h"
 #include "cluster/look_up.h"
 #include "cluster/lost.h"
 #include "cluster/nodes.h"
@@ -22,7 +22,7 @@
 #include "io/log.h"
 
 /* Slots of shard `i` that are on this node. */
-static uint8_t slots_on(const struct client_plan *p, uint32_t i, const char *node)
+static uint8_t slots_on(const struct volume_plan *p, uint32_t i, const char *node)
 {
 	uint8_t slots = 0;
 
@@ -35,7 +35,7 @@ static uint8_t slots_on(const struct client_plan *p, uint32_t i, const char *nod
 }
 
 /* `list`: nodes whose disks are gone for good. */
-static int mark_nodes_lost(struct cli *c, struct client_plan *p, const struct nodes *nodes,
+static int mark_nodes_lost(struct cli *c, struct volume_plan *p, const struct nodes *nodes,
 			   const char *list)
 {
 	while (*list) {
@@ -57,7 +57,7 @@ static int mark_nodes_lost(struct cli *c, struct client_plan *p, const struct no
 	return 0;
 }
 
-static int plan_generation(struct cli *c, struct client_plan *p, const struct nodes *nodes)
+static int plan_generation(struct cli *c, struct volume_plan *p, const struct nodes *nodes)
 {
 	struct copies copies;
 	uint64_t gen = 0;
@@ -74,7 +74,7 @@ static int plan_generation(struct cli *c, struct client_plan *p, const struct no
 	return cli_result(c, err);
 }
 
-static int mark_lost(struct cli *c, struct client_plan *p)
+static int mark_lost(struct cli *c, struct volume_plan *p)
 {
 	const char *list = cmd_opt(&c->line, "lost");
 	struct nodes nodes;
@@ -92,43 +92,43 @@ static int mark_lost(struct cli *c, struct client_plan *p)
 	return err;
 }
 
-static int load_plan(struct client_plan *p, struct cli *c, const struct meta_volume *v)
+static int load_plan(struct volume_plan *p, struct cli *c, const struct meta_volume *v)
 {
 	char why[CMD_WHY_MAX];
 
-	return client_plan_load(p, c->cluster.meta, v, why, sizeof(why)) ? cli_fail(c, "%s", why)
+	return volume_plan_load(p, c->cluster.meta, v, why, sizeof(why)) ? cli_fail(c, "%s", why)
 									 : 0;
 }
 
 /* What an export calls back for while it stands by. */
 struct standby {
 	struct cli *c;
-	const struct client_plan *first;
-	struct client_plan plan[2]; /* the one in use, and the one before or after it */
+	const struct volume_plan *first;
+	struct volume_plan plan[2]; /* the one in use, and the one before or after it */
 	unsigned next;
 	int waiting_fd;
 };
 
-static struct client_config make_config(struct cli *c, const struct client_plan *p)
+static struct volume_config make_config(struct cli *c, const struct volume_plan *p)
 {
-	struct client_config cfg = client_plan_config(p, &c->conf);
+	struct volume_config cfg = volume_plan_config(p, &c->conf);
 
 	cfg.read_only = cmd_opt(&c->line, "read-only") != NULL;
 	cfg.stands_by = cmd_opt(&c->line, "standby") != NULL;
 	return cfg;
 }
 
-static int look_up_again(void *ctx, struct client_config *volume)
+static int look_up_again(void *ctx, struct volume_config *volume)
 {
 	struct standby *s = ctx;
 	struct cluster *cl = &s->c->cluster;
-	struct client_plan *p = &s->plan[s->next];
+	struct volume_plan *p = &s->plan[s->next];
 	struct meta_volume v;
 	int err = volume_look_up(cl, s->c->line.arg[0], LOOK_UP_QUICK_MS, &v);
 
-	client_plan_free(p);
+	volume_plan_free(p);
 	if (!err)
-		err = client_plan_load(p, cl->meta, &v, cl->why, sizeof(cl->why));
+		err = volume_plan_load(p, cl->meta, &v, cl->why, sizeof(cl->why));
 	cluster_close(cl);
 	if (err)
 		return log_failed(err, "the record of the volume has changed", cl->why);
@@ -162,7 +162,7 @@ static int declare_lost(void *ctx)
 	return err ? log_failed(err, "--lost", cl->why) : 0;
 }
 
-static int run_export(struct cli *c, const struct client_plan *p)
+static int run_export(struct cli *c, const struct volume_plan *p)
 {
 	struct standby *s = calloc(1, sizeof(*s));
 	struct export_args args = {
@@ -185,8 +185,8 @@ static int run_export(struct cli *c, const struct client_plan *p)
 		args.volume.digest = 0;
 	err = export_run(&args);
 	tell_waiting(s, true, NULL);
-	client_plan_free(&s->plan[0]);
-	client_plan_free(&s->plan[1]);
+	volume_plan_free(&s->plan[0]);
+	volume_plan_free(&s->plan[1]);
 	free(s);
 	return err;
 }
@@ -195,13 +195,13 @@ static bool needs_free_volume(struct cli *c, const struct meta_volume *v)
 {
 	return c->conf.export.take_over == CONF_TAKE_IF_FREE && !cmd_opt(&c->line, "take-over") &&
 	       !cmd_opt(&c->line, "standby") && !cmd_opt(&c->line, "wait") &&
-	       !cmd_opt(&c->line, "lost") && client_plan_find_standby(v, &c->conf) < 0;
+	       !cmd_opt(&c->line, "lost") && volume_plan_find_standby(v, &c->conf) < 0;
 }
 
 /* 0, an error of export_run, or CMD_FAILED after a message. */
 static int export_once(struct cli *c, unsigned timeout_ms)
 {
-	struct client_plan *p = calloc(1, sizeof(*p));
+	struct volume_plan *p = calloc(1, sizeof(*p));
 	struct meta_volume v;
 	int err;
 
@@ -220,7 +220,7 @@ static int export_once(struct cli *c, unsigned timeout_ms)
 	cluster_close(&c->cluster);
 	if (!err)
 		err = run_export(c, p);
-	client_plan_delete(p);
+	volume_plan_delete(p);
 	return err;
 }
 
@@ -254,7 +254,7 @@ int cmd_export(struct cli *c)
 /* No client waits for it: plain sockets are enough, and leave the programs of exports alone. */
 static void maintain_volume(struct cli *c, const char *volume, const struct copies *copies)
 {
-	struct client_plan *p = calloc(1, sizeof(*p));
+	struct volume_plan *p = calloc(1, sizeof(*p));
 	struct export_args args = {.quiet = true};
 	struct meta_volume v;
 
@@ -268,11 +268,11 @@ static void maintain_volume(struct cli *c, const char *volume, const struct copi
 		c->conf.export.transport = NET_UDP;
 		c->conf.export.fold = NET_ACKAGG_OFF;
 		c->conf.export.fan_out = false;
-		args.volume = client_plan_config(p, &c->conf);
+		args.volume = volume_plan_config(p, &c->conf);
 		args.volume.maintenance = true;
 		(void)export_run(&args);
 	}
-	client_plan_delete(p);
+	volume_plan_delete(p);
 }
 
 int maintenance_start(struct maintenance *m, struct cli *c, const struct copies *copies)

@@ -7,7 +7,7 @@
 
 #include "admin/admin.h"
 #include "base/error.h"
-#include "client/client.h"
+#include "volume/volume.h"
 #include "cluster/daemons.h"
 #include "cmd/cli.h"
 
@@ -116,12 +116,12 @@ int cmd_volume_handover(struct cli *c)
 				volume, why, volume);
 	json_decref(answer);
 	for (unsigned waited_ms = 0; !is_served_here(c); waited_ms += LOOK_EVERY_MS) {
-		if (waited_ms > CLIENT_SUMMON_MS)
+		if (waited_ms > VOLUME_SUMMON_MS)
 			return cli_fail(
 				c,
 				"volume %s has not come to this host within %u s: see \"xbd "
 				"status\" here, and the log of the export that has it",
-				volume, CLIENT_SUMMON_MS / 1000);
+				volume, VOLUME_SUMMON_MS / 1000);
 		usleep(LOOK_EVERY_MS * 1000);
 	}
 	if (c->line.json)

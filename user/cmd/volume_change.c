@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "cluster/volume.h"
 #include "cmd/cli.h"
-#include "nbd/device.h"
+#include "frontend/nbd/device.h"
 
 static int load_volume(struct cli *c, struct meta_volume *v, struct nodes *nodes)
 {

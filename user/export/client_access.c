@@ -10,7 +10,7 @@
 #include <sys/xattr.h>
 #include <time.h>
 
-#include "nbd/server.h"
+#include "frontend/nbd/server.h"
 
 static int find_group(const char *name, gid_t *gid, char *why, size_t why_size)
 {

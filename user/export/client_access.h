@@ -6,8 +6,8 @@
 
 #include "config/config.h"
 #include "config/nets.h"
-#include "nbd/credentials.h"
-#include "nbd/socket.h"
+#include "frontend/nbd/credentials.h"
+#include "frontend/nbd/socket.h"
 
 struct client_access {
 	const struct conf_export *conf;

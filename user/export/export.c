@@ -21,7 +21,7 @@
 static int start_all(struct export *x)
 {
 	char why[WHY] = "";
-	const struct client_config *volume = &x->args->volume;
+	const struct volume_config *volume = &x->args->volume;
 	int err = daemon_start(&x->daemon, volume->conf->spin_us);
 
 	if (err)
@@ -35,7 +35,7 @@ static int start_all(struct export *x)
 		return log_failed(err, "NBD socket", why);
 	err = export_open_client(x, volume);
 	if (err) {
-		log_warn("%s", x->client.why);
+		log_warn("%s", x->vol.why);
 		return err;
 	}
 	err = volume->maintenance ? 0 : export_listen(x, why);
@@ -49,7 +49,7 @@ static int start_all(struct export *x)
 		export_stand_by(x);
 		export_admit_clients(x);
 	} else {
-		client_take_volume(&x->client);
+		volume_take(&x->vol);
 	}
 	return 0;
 }
@@ -71,7 +71,7 @@ static int finish_requests(struct export *x)
 {
 	int err;
 
-	if (x->standby.role == EXPORT_OPENS || co_is_fenced(x->client.co)) {
+	if (x->standby.role == EXPORT_OPENS || co_is_fenced(x->vol.co)) {
 		x->nbd_ended = true;
 		return 0;
 	}
@@ -84,12 +84,12 @@ static int finish_requests(struct export *x)
 
 static int stop_all(struct export *x)
 {
-	int err = x->client.co ? finish_requests(x) : 0;
+	int err = x->vol.co ? finish_requests(x) : 0;
 
-	client_stop(&x->client, x->nbd_ended);
+	volume_stop(&x->vol, x->nbd_ended);
 	nbd_server_close(x->nbd);
 	client_access_free(&x->clients);
-	client_close(&x->client);
+	volume_close(&x->vol);
 	daemon_free(&x->daemon);
 	return err;
 }
@@ -110,7 +110,7 @@ int export_run(const struct export_args *args)
 		err = daemon_run(&x->daemon);
 	if (!err)
 		err = x->err;
-	if (!err && co_is_fenced(x->client.co))
+	if (!err && co_is_fenced(x->vol.co))
 		err = -XBD_EFENCED;
 	stop_err = stop_all(x);
 	if (x->line.id)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The process that exports one volume: a client of the volume (user/client) and an NBD server on
+ * The process that exports one volume: a client of the volume (user/volume) and an NBD server on
  * one event loop. The caller has read the metadata; everything needed is in the arguments.
  *
  * The files of this directory:
@@ -15,18 +15,18 @@
 #ifndef XBD_EXPORT_H
 #define XBD_EXPORT_H
 
-#include "client/client.h"
+#include "volume/volume.h"
 
 /* Everything is borrowed until export_run returns. */
 struct export_args {
-	struct client_config volume; /* for maintenance: no NBD client is let in */
+	struct volume_config volume; /* for maintenance: no NBD client is let in */
 	const char *export_name;     /* that NBD clients ask for; NULL = volume */
 	bool quiet;		     /* no log lines about what is normal */
 	/* For a standby, which every export but one for maintenance can become. */
 	void *ctx;
 	/* Look the volume up again. What *volume points to stays until the second success from now.
 	 * 0, or an error that has been logged. */
-	int (*look_up)(void *ctx, struct client_config *volume);
+	int (*look_up)(void *ctx, struct volume_config *volume);
 	/* What it waits for, and whether all is well; NULL = it has the volume. */
 	void (*tell)(void *ctx, bool well, const char *text);
 	/* Once, when nothing else can keep it from starting. 0, or a logged error. May be NULL. */

@@ -40,7 +40,7 @@ static void submit_request(void *ctx, struct co_req *req)
 {
 	struct export *x = ctx;
 
-	client_submit(&x->client, req);
+	volume_submit(&x->vol, req);
 }
 
 static bool is_allowed(void *ctx, const struct sockaddr *peer)
@@ -65,7 +65,7 @@ static void set_port(struct sockaddr_storage *a, uint16_t port)
 
 int export_listen(struct export *x, char *why)
 {
-	const struct client_config *a = x->client.cfg;
+	const struct volume_config *a = x->vol.cfg;
 	const struct conf_export *c = &a->conf->export;
 	const struct nbd_backend backend = {
 		.ctx = x, .submit = submit_request, .admit = is_allowed, .report = log_report};

@@ -16,7 +16,7 @@
 
 #include "export/private.h"
 #include "io/log.h"
-#include "nbd/device.h"
+#include "frontend/nbd/device.h"
 
 /*
  * xbd WORD VOLUME [OPTION], in a process of its own: it connects to this one, and the kernel may
@@ -79,7 +79,7 @@ void export_own_epoch(void *ctx, uint32_t shard, uint32_t before)
 	struct co_shard_status s;
 	int err;
 
-	if (x->args->volume.maintenance || !co_shard_status(x->client.co, 0, &s) || s.id != shard)
+	if (x->args->volume.maintenance || !co_shard_status(x->vol.co, 0, &s) || s.id != shard)
 		return;
 	err = line_own(&x->line, before, s.epoch);
 	if (err)

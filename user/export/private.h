@@ -4,13 +4,13 @@
 #define XBD_EXPORT_PRIVATE_H
 
 #include "admin/line.h"
-#include "client/client.h"
+#include "volume/volume.h"
 #include "export/client_access.h"
 #include "export/export.h"
 #include "io/daemon.h"
 #include "io/log.h"
-#include "nbd/device.h"
-#include "nbd/server.h"
+#include "frontend/nbd/device.h"
+#include "frontend/nbd/server.h"
 
 #define EXPORT_URI_MAX 1024
 
@@ -35,7 +35,7 @@ struct export
 {
 	struct daemon daemon;
 	const struct export_args *args;
-	struct client client;	/* of the volume */
+	struct volume vol;	/* of the volume */
 	const char *name;	/* for NBD clients */
 	struct nbd_server *nbd; /* NULL = for maintenance */
 	struct export_standby standby;
@@ -62,8 +62,8 @@ static inline void export_fail(struct export *x, int err, const char *why)
 }
 
 /* volume.c */
-/* As client_open(). */
-int export_open_client(struct export *x, const struct client_config *cfg);
+/* As volume_open(). */
+int export_open_client(struct export *x, const struct volume_config *cfg);
 
 /* standby.c */
 /* Hold the requests of clients until the volume is free. */

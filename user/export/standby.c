@@ -36,7 +36,7 @@ static void tell_state(struct export *x, bool well, const char *text)
 
 static void describe_state(struct export *x, bool waits)
 {
-	switch (co_standby_state(x->client.co)) {
+	switch (co_standby_state(x->vol.co)) {
 	case CO_STANDBY_BLIND:
 		/* The first answers are still on their way. */
 		if (daemon_now(&x->daemon) - x->standby.since_ns > 1000000000)
@@ -64,8 +64,8 @@ static void describe_state(struct export *x, bool waits)
 static struct co_standby_config make_config(const struct export *x, bool writer_waits)
 {
 	const struct export_standby *s = &x->standby;
-	const struct client_config *cfg = x->client.cfg;
-	bool summoned = client_is_summoned(&x->client);
+	const struct volume_config *cfg = x->vol.cfg;
+	bool summoned = volume_is_summoned(&x->vol);
 
 	return (struct co_standby_config){
 		.rank = cfg->standby_rank,
@@ -82,16 +82,16 @@ void export_stand_by(struct export *x)
 
 	x->standby.role = EXPORT_STANDS_BY;
 	x->standby.since_ns = daemon_now(&x->daemon);
-	x->client.returns = true;
+	x->vol.returns = true;
 	nbd_server_hold(x->nbd);
 	nbd_server_hold_when_fenced(x->nbd, true);
-	client_stand_by(&x->client, &cfg);
+	volume_stand_by(&x->vol, &cfg);
 }
 
 /* Members, size and standbys are as the records and the stores say now. False: nothing is done. */
 static bool look_up_again(struct export *x)
 {
-	struct client_config cfg;
+	struct volume_config cfg;
 	int err;
 
 	if (x->args->look_up(x->args->ctx, &cfg))
@@ -101,13 +101,13 @@ static bool look_up_again(struct export *x)
 			    "the volume was deleted, and another one has its name");
 		return true;
 	}
-	client_stop(&x->client, true);
-	client_close(&x->client);
-	memset(&x->client, 0, sizeof(x->client));
+	volume_stop(&x->vol, true);
+	volume_close(&x->vol);
+	memset(&x->vol, 0, sizeof(x->vol));
 	cfg.stands_by = true;
 	err = export_open_client(x, &cfg);
 	if (err) {
-		export_fail(x, err, x->client.why);
+		export_fail(x, err, x->vol.why);
 		return true;
 	}
 	nbd_server_resize(x->nbd, cfg.size);
@@ -118,7 +118,7 @@ static bool look_up_again(struct export *x)
 static void follow_record(struct export *x)
 {
 	struct export_standby *s = &x->standby;
-	uint32_t digest = client_record_digest(&x->client);
+	uint32_t digest = volume_record_digest(&x->vol);
 
 	if (!digest || digest == s->digest || daemon_now(&x->daemon) < s->look_at_ns)
 		return;
@@ -132,8 +132,8 @@ static bool has_another_host_written(const struct export *x)
 {
 	const struct export_standby *s = &x->standby;
 
-	for (uint32_t i = 0; i < x->client.cfg->nshards; i++)
-		if (i >= s->nepochs || co_last_written(x->client.co, i) > s->epoch[i])
+	for (uint32_t i = 0; i < x->vol.cfg->nshards; i++)
+		if (i >= s->nepochs || co_last_written(x->vol.co, i) > s->epoch[i])
 			return true;
 	return false;
 }
@@ -151,7 +151,7 @@ static void begin_to_serve(struct export *x)
 	s->role = EXPORT_SERVES;
 	s->looked_again = false;
 	nbd_server_resume(x->nbd);
-	client_end_standby(&x->client);
+	volume_end_standby(&x->vol);
 	tell_state(x, true, NULL);
 	if (!s->nepochs)
 		export_resume_device(x);
@@ -160,10 +160,10 @@ static void begin_to_serve(struct export *x)
 /* With a new coordinator. */
 static void stand_by_again(struct export *x, bool hands_over)
 {
-	int err = client_leave(&x->client, hands_over);
+	int err = volume_leave(&x->vol, hands_over);
 
 	if (err)
-		export_fail(x, err, x->client.why);
+		export_fail(x, err, x->vol.why);
 	else
 		export_stand_by(x);
 }
@@ -173,19 +173,19 @@ static void run_standby(struct export *x)
 	struct export_standby *s = &x->standby;
 	struct nbd_holding h = nbd_server_holding(x->nbd);
 	struct co_standby_config cfg = make_config(x, h.writer_waits);
-	enum co_standby_state state = co_standby_state(x->client.co);
+	enum co_standby_state state = co_standby_state(x->vol.co);
 
-	if (co_is_fenced(x->client.co)) {
+	if (co_is_fenced(x->vol.co)) {
 		stand_by_again(x, false);
-	} else if (client_is_outdated(&x->client)) {
+	} else if (volume_is_outdated(&x->vol)) {
 		if (s->looked_again || !look_up_again(x))
-			export_fail(x, -EIO, CLIENT_WHY_OUTDATED);
+			export_fail(x, -EIO, VOLUME_WHY_OUTDATED);
 		s->looked_again = true;
-	} else if (co_is_serving(x->client.co)) {
+	} else if (co_is_serving(x->vol.co)) {
 		begin_to_serve(x);
 	} else {
-		co_standby_configure(x->client.co, &cfg);
-		co_standby_set_wanted(x->client.co, h.held || client_is_summoned(&x->client));
+		co_standby_configure(x->vol.co, &cfg);
+		co_standby_set_wanted(x->vol.co, h.held || volume_is_summoned(&x->vol));
 		describe_state(x, h.held);
 		if (state != CO_STANDBY_TAKING && state != CO_STANDBY_OFF)
 			follow_record(x);
@@ -225,14 +225,14 @@ static void run_owner(struct export *x)
 {
 	struct export_standby *s = &x->standby;
 
-	if (!co_is_fenced(x->client.co)) {
-		consider_handover(x, co_handover_state(x->client.co));
-	} else if (x->client.returns && !is_mapped(x)) {
+	if (!co_is_fenced(x->vol.co)) {
+		consider_handover(x, co_handover_state(x->vol.co));
+	} else if (x->vol.returns && !is_mapped(x)) {
 		nbd_server_hold(x->nbd);
 		s->role = EXPORT_LEAVES;
-	} else if (x->client.returns) {
+	} else if (x->vol.returns) {
 		log_warn("the volume is a block device here: every request fails from now on");
-		x->client.returns = false;
+		x->vol.returns = false;
 		nbd_server_hold_when_fenced(x->nbd, false);
 		nbd_server_resume(x->nbd);
 	}
@@ -245,17 +245,17 @@ static void remember_epochs(struct export *x)
 	struct co_shard_status st;
 
 	free(s->epoch);
-	s->epoch = calloc(x->client.cfg->nshards, sizeof(*s->epoch));
-	for (s->nepochs = 0; s->epoch && co_shard_status(x->client.co, s->nepochs, &st);)
+	s->epoch = calloc(x->vol.cfg->nshards, sizeof(*s->epoch));
+	for (s->nepochs = 0; s->epoch && co_shard_status(x->vol.co, s->nepochs, &st);)
 		s->epoch[s->nepochs++] = st.served_epoch;
 }
 
 static void run_leaver(struct export *x)
 {
 	struct export_standby *s = &x->standby;
-	bool fenced = co_is_fenced(x->client.co);
+	bool fenced = co_is_fenced(x->vol.co);
 
-	if (fenced ? !x->client.returns : co_handover_state(x->client.co) != CO_HANDOVER_ASKED) {
+	if (fenced ? !x->vol.returns : co_handover_state(x->vol.co) != CO_HANDOVER_ASKED) {
 		nbd_server_resume(x->nbd);
 		s->role = EXPORT_SERVES;
 		return;
@@ -265,7 +265,7 @@ static void run_leaver(struct export *x)
 	remember_epochs(x);
 	nbd_server_note_writers(x->nbd);
 	s->released = !fenced && s->nepochs ? s->epoch[0] : 0;
-	s->hold_ms = fenced ? 0 : co_next_hold_ms(x->client.co);
+	s->hold_ms = fenced ? 0 : co_next_hold_ms(x->vol.co);
 	stand_by_again(x, !fenced);
 	if (!fenced)
 		log_info("the volume is handed over to a standby that asked for it: standing by");

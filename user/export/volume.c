@@ -21,7 +21,7 @@ static void resize_server(void *ctx, uint64_t size)
 		nbd_server_resize(x->nbd, size);
 }
 
-static const struct client_ops client_callbacks = {
+static const struct volume_ops client_callbacks = {
 	.log = log_line,
 	.owned = export_own_epoch,
 	.grown = resize_server,
@@ -29,7 +29,7 @@ static const struct client_ops client_callbacks = {
 	.add_stats = export_add_stats,
 };
 
-int export_open_client(struct export *x, const struct client_config *cfg)
+int export_open_client(struct export *x, const struct volume_config *cfg)
 {
-	return client_open(&x->client, &x->daemon.loop, cfg, &client_callbacks, x);
+	return volume_open(&x->vol, &x->daemon.loop, cfg, &client_callbacks, x);
 }

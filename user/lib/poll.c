@@ -100,7 +100,7 @@ static int open_poll(struct xbd_volume *v)
 	p->timer = clofork_set(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC));
 	err = watch(p, p->timer);
 	if (!err)
-		err = watch(p, net_fd(v->client.net));
+		err = watch(p, net_fd(v->vol.net));
 	return err ? err : io_uring_register_eventfd(&v->loop.ring, p->event);
 }
 

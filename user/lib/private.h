@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The library's side of a volume. include/xbd/xbd.h says what users may expect; the work is done by
- * user/client.
+ * user/volume.
  *
  *   volume     settings, begin and end
  *   request    a request of the user is cut into those of the coordinator, and ended
@@ -15,9 +15,9 @@
 
 #include <pthread.h>
 
-#include "client/plan.h"
+#include "volume/plan.h"
 #include "io/clofork.h"
-#include "nbd/pool.h"
+#include "frontend/nbd/pool.h"
 #include "xbd/xbd.h"
 
 #define LIB_REQUESTS   1024u
@@ -51,7 +51,7 @@ struct lib_poll {
 };
 
 struct xbd_volume {
-	char why[CLIENT_WHY_MAX];
+	char why[VOLUME_WHY_MAX];
 	struct xbd_conf conf;
 	bool has_conf; /* the file was read */
 	xbd_log_fn *log;
@@ -61,10 +61,10 @@ struct xbd_volume {
 	bool open, has_loop, read_only, running, closing;
 	pthread_t thread;
 	unsigned generation; /* clofork_generation() of the process that opened it */
-	struct client_plan plan;
-	struct client_config config;
+	struct volume_plan plan;
+	struct volume_config config;
 	struct loop loop;
-	struct client client;
+	struct volume vol;
 	struct loop_timer wake_timer, patience_timer, trim_timer;
 	struct lib_poll poll;
 

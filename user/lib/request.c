@@ -89,7 +89,7 @@ static bool can_be_direct(const struct xbd_volume *v, const struct request *r, u
 {
 	uint64_t place = (uintptr_t)r->data + (r->issued_to - r->offset);
 
-	return r->kind == CO_READ && !v->client.has_queue &&
+	return r->kind == CO_READ && !v->vol.has_queue &&
 	       (place | r->issued_to | len) % XBD_BLOCK_SIZE == 0;
 }
 
@@ -121,7 +121,7 @@ static bool issue_part(struct xbd_volume *v, struct request *r)
 	req->owner = r;
 	r->issued_to += part.len;
 	r->outstanding++;
-	client_submit(&v->client, req);
+	volume_submit(&v->vol, req);
 	return true;
 }
 
@@ -229,7 +229,7 @@ static int start(struct xbd_volume *v, struct request *wanted, uint64_t length)
 	v->used++;
 	*r = *wanted;
 	/* What asks the coordinator for nothing has to hear of this, too. */
-	if (r->offset == r->end && co_is_fenced(v->client.co))
+	if (r->offset == r->end && co_is_fenced(v->vol.co))
 		r->result = -XBD_EFENCED;
 	loop_update_clock(&v->loop);
 	/* Those that wait for buffers come first. */

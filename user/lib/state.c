@@ -14,13 +14,13 @@ void xbd_get_limits(const struct xbd_volume *v, struct xbd_limits *out)
 	};
 }
 
-static enum xbd_phase find_phase(const struct client *c)
+static enum xbd_phase find_phase(const struct volume *c)
 {
 	struct co_shard_status s;
 
 	if (co_is_fenced(c->co))
 		return XBD_FENCED;
-	if (client_is_serving(c))
+	if (volume_is_serving(c))
 		return XBD_SERVING;
 	for (uint32_t i = 0; i < c->cfg->nshards; i++)
 		if (co_shard_status(c->co, i, &s) && s.phase == CO_SUSPENDED)
@@ -28,7 +28,7 @@ static enum xbd_phase find_phase(const struct client *c)
 	return XBD_OPENING;
 }
 
-static void count_replicas(const struct client *c, struct xbd_health *out)
+static void count_replicas(const struct volume *c, struct xbd_health *out)
 {
 	struct co_shard_status s;
 
@@ -46,7 +46,7 @@ static void count_replicas(const struct client *c, struct xbd_health *out)
 
 void xbd_get_health(const struct xbd_volume *v, struct xbd_health *out)
 {
-	const struct client *c = &v->client;
+	const struct volume *c = &v->vol;
 	struct net_info net;
 
 	memset(out, 0, sizeof(*out));

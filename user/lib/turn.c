@@ -8,7 +8,7 @@
 /* Something is ready to be done, so that the turn must not wait for an event. */
 static bool has_work(const struct xbd_volume *v)
 {
-	return client_has_work(&v->client) || v->ended.first || v->has_buffers;
+	return volume_has_work(&v->vol) || v->ended.first || v->has_buffers;
 }
 
 /* Returns how many requests have ended, or an error of the loop. */
@@ -21,19 +21,19 @@ static int run_turn(struct xbd_volume *v, bool may_sleep)
 	err = loop_receive(&v->loop, may_sleep && !has_work(v));
 	if (err)
 		return lib_fail(v, err, "event loop: %s", xbd_strerror(err));
-	client_receive(&v->client);
+	volume_receive(&v->vol);
 	/* Step: what the nodes have answered ends requests, and gives buffers to those that wait.
 	 */
-	client_step(&v->client);
-	if (client_is_outdated(&v->client))
-		return lib_fail(v, -XBD_ESTALE, CLIENT_WHY_OUTDATED ": close it and open it again");
+	volume_step(&v->vol);
+	if (volume_is_outdated(&v->vol))
+		return lib_fail(v, -XBD_ESTALE, VOLUME_WHY_OUTDATED ": close it and open it again");
 	if (v->stalled.first)
 		lib_requests_go_on(v);
 	/* Tell the user, who may start new ones. */
 	n = lib_requests_tell(v);
-	client_step(&v->client);
+	volume_step(&v->vol);
 	/* Send what all of these have for the nodes. */
-	deadline = client_send(&v->client);
+	deadline = volume_send(&v->vol);
 	if (deadline == UINT64_MAX)
 		loop_timer_cancel(&v->loop, &v->wake_timer);
 	else

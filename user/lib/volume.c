@@ -79,7 +79,7 @@ static int check_take_over(struct cluster *cl, const struct meta_volume *record,
 	int err;
 
 	if (cl->conf->export.take_over != CONF_TAKE_IF_FREE ||
-	    client_plan_find_standby(record, cl->conf) >= 0)
+	    volume_plan_find_standby(record, cl->conf) >= 0)
 		return 0;
 	err = take_over_check(cl, record);
 	if (err == -EBUSY)
@@ -94,7 +94,7 @@ static int check_take_over(struct cluster *cl, const struct meta_volume *record,
 }
 
 /* What the cluster's records and the stores say of the volume. defer is NULL for a look-up. */
-static int load_plan(struct xbd_volume *v, const char *name, struct client_plan *p, bool *defer)
+static int load_plan(struct xbd_volume *v, const char *name, struct volume_plan *p, bool *defer)
 {
 	struct cluster cl = {.conf = &v->conf, .note = log_note, .note_ctx = v};
 	struct meta_volume record;
@@ -106,7 +106,7 @@ static int load_plan(struct xbd_volume *v, const char *name, struct client_plan 
 	if (!err)
 		err = volume_look_up(&cl, name, LOOK_UP_QUICK_MS, &record);
 	if (!err)
-		err = client_plan_load(p, cl.meta, &record, cl.why, sizeof(cl.why));
+		err = volume_plan_load(p, cl.meta, &record, cl.why, sizeof(cl.why));
 	if (!err && defer)
 		err = check_take_over(&cl, &p->v, defer);
 	cluster_close(&cl);
@@ -115,7 +115,7 @@ static int load_plan(struct xbd_volume *v, const char *name, struct client_plan 
 
 int xbd_look_up(struct xbd_volume *v, const char *name, uint64_t *size)
 {
-	struct client_plan *p = calloc(1, sizeof(*p));
+	struct volume_plan *p = calloc(1, sizeof(*p));
 	int err;
 
 	if (!p)
@@ -123,7 +123,7 @@ int xbd_look_up(struct xbd_volume *v, const char *name, uint64_t *size)
 	err = load_plan(v, name, p, NULL);
 	if (!err)
 		*size = p->v.size;
-	client_plan_free(p);
+	volume_plan_free(p);
 	free(p);
 	return err;
 }
@@ -158,13 +158,13 @@ static void record_epoch(void *ctx, uint32_t shard, uint32_t before)
 	struct line line = {.path = path, .volume = v->config.uuid};
 	struct co_shard_status s;
 
-	if (!v->client.admin || !co_shard_status(v->client.co, 0, &s) || s.id != shard)
+	if (!v->vol.admin || !co_shard_status(v->vol.co, 0, &s) || s.id != shard)
 		return;
 	if (!line_path(path, sizeof(path), v->conf.run_dir, LINE_PROGRAM, v->config.volume))
 		(void)line_own(&line, before, s.epoch);
 }
 
-static const struct client_ops client_callbacks = {
+static const struct volume_ops client_callbacks = {
 	.log = log_line, .owned = record_epoch, .add_status = add_status, .add_stats = add_stats};
 
 /* The turn looks at what is due. */
@@ -200,16 +200,16 @@ static int start_loop(struct xbd_volume *v)
 static void close_volume(struct xbd_volume *v)
 {
 	if (v->has_loop) {
-		client_stop(&v->client, !v->used);
+		volume_stop(&v->vol, !v->used);
 		lib_requests_fail(v, -XBD_ECLOSED);
-		client_close(&v->client);
+		volume_close(&v->vol);
 		loop_free(&v->loop);
 	}
 	lib_poll_close(v);
 	nbd_pool_free(&v->pool);
 	free(v->requests);
-	client_plan_free(&v->plan);
-	memset(&v->client, 0, sizeof(v->client));
+	volume_plan_free(&v->plan);
+	memset(&v->vol, 0, sizeof(v->vol));
 	/* the loop that had them is gone, and xbd_open may be tried again */
 	v->wake_timer = v->patience_timer = v->trim_timer = (struct loop_timer){0};
 	v->requests = NULL;
@@ -228,17 +228,17 @@ static int start_volume(struct xbd_volume *v, const char *name)
 	err = start_loop(v);
 	if (err)
 		return err;
-	v->config = client_plan_config(&v->plan, &v->conf);
+	v->config = volume_plan_config(&v->plan, &v->conf);
 	v->config.read_only = v->read_only;
 	v->config.admin_optional = true;
-	err = client_open(&v->client, &v->loop, &v->config, &client_callbacks, v);
+	err = volume_open(&v->vol, &v->loop, &v->config, &client_callbacks, v);
 	if (err)
-		return lib_fail(v, err, "%s", v->client.why);
+		return lib_fail(v, err, "%s", v->vol.why);
 	if (defer)
-		client_stand_by(&v->client,
+		volume_stand_by(&v->vol,
 				&(struct co_standby_config){.rank = v->config.standby_rank});
 	else
-		client_take_volume(&v->client);
+		volume_take(&v->vol);
 	return 0;
 }
 

@@ -8,7 +8,7 @@
 
 int lib_fail(struct xbd_volume *v, int err, const char *fmt, ...)
 {
-	char text[CLIENT_WHY_MAX]; /* an argument may lie in v->why */
+	char text[VOLUME_WHY_MAX]; /* an argument may lie in v->why */
 	va_list ap;
 
 	va_start(ap, fmt);

@@ -4,7 +4,7 @@
 #include "coordinator/coordinator.h"
 #include "io/disk.h"
 #include "io/loop.h"
-#include "nbd/counters.h"
+#include "frontend/nbd/counters.h"
 #include "net/net.h"
 #include "replica/replica.h"
 #include "store/scrub.h"

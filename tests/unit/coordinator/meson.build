@@ -14,5 +14,5 @@ test('coordinator-leases',
     env: {'MALLOC_PERTURB_': '0'}, suite: 'unit')
 test('coordinator-client-clock',
     executable('test_coordinator_client_clock', 'test_client_clock.c', link_with: coordinator_world,
-        dependencies: [client, dep_cmocka]),
+        dependencies: [open_volume, dep_cmocka]),
     suite: 'unit')

@@ -2,7 +2,7 @@
 /* A request begins when the client has made it, not when the event loop last read the clock. */
 #include "world.h"
 
-#include "client/client.h"
+#include "volume/volume.h"
 
 static void on_done(struct co_req *req)
 {
@@ -15,7 +15,7 @@ static void on_release(struct co_req *req)
 
 static void a_stall_backdates_no_request(void **state)
 {
-	static struct client c;
+	static struct volume c;
 	struct world *w = *state;
 	struct loop loop = {.now_ns = w->now}; /* long ago */
 	struct co_req req = {.kind = CO_FLUSH, .refs = 1, .done = on_done, .release = on_release};
@@ -24,7 +24,7 @@ static void a_stall_backdates_no_request(void **state)
 	assert_true(made > w->now);
 	c.co = w->co;
 	c.loop = &loop;
-	client_submit(&c, &req);
+	volume_submit(&c, &req);
 	assert_true(req.start_ns >= made);
 	w->now = loop_clock();
 	world_step(w);

@@ -17,8 +17,8 @@
 
 #include "io/signals.h"
 #include "memory.h"
-#include "nbd/credentials.h"
-#include "nbd/server.h"
+#include "frontend/nbd/credentials.h"
+#include "frontend/nbd/server.h"
 
 static struct loop loop;
 static struct memory memory;

@@ -7,7 +7,7 @@
 #define XBD_TEST_NBD_PEER_H
 
 #include "memory.h"
-#include "nbd/conn.h"
+#include "frontend/nbd/conn.h"
 
 #define EXPORT_BYTES (8u << 20)
 #define EXPORT_NAME  "vol"

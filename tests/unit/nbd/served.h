@@ -7,8 +7,8 @@
 #include <netinet/in.h>
 
 #include "memory.h"
-#include "nbd/server.h"
-#include "nbd/wire.h"
+#include "frontend/nbd/server.h"
+#include "frontend/nbd/wire.h"
 
 #define SIZE (8u << 20)
 

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "nbd/client.h"
+#include "frontend/nbd/client.h"
 #include "served.h"
 
 struct outcome {

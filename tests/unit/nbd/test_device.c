@@ -13,7 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "nbd/device.h"
+#include "frontend/nbd/device.h"
 
 static char sys[] = "/tmp/xbd-device.XXXXXX";
 

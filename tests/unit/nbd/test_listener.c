@@ -13,9 +13,9 @@
 #include <cmocka.h>
 
 #include "memory.h"
-#include "nbd/socket.h"
-#include "nbd/pool.h"
-#include "nbd/server.h"
+#include "frontend/nbd/socket.h"
+#include "frontend/nbd/pool.h"
+#include "frontend/nbd/server.h"
 
 #define CLIENTS 20u
 

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "nbd/pool.h"
+#include "frontend/nbd/pool.h"
 
 #define POOL_BYTES (96u << 20) /* of a server with 64 connections */
 #define PAGE	   4096u

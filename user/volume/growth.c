@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The records say that the volume has grown: the coordinator follows, then the user is told. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "volume/plan.h"
+#include "volume/private.h"
+
+static void refuse_growth(struct volume *vol, const char *why)
+{
+	volume_log_warn(
+		vol, "the volume has grown, but %s: start this export again to serve the new size",
+		why);
+	vol->wanted_size = 0;
+}
+
+/* The plan numbers nodes in its own way. NULL, or what is wrong. */
+static const char *renumber_nodes(struct volume *vol, const struct volume_plan *p,
+				  struct co_shard_config *s)
+{
+	for (unsigned k = 0; k < XBD_SLOTS; k++) {
+		const char *why;
+		int at;
+
+		if (s->node[k] == XBD_SLOT_NONE)
+			continue;
+		at = volume_find_or_add(vol, &p->node[s->node[k]], &why);
+		if (at < 0)
+			return why;
+		s->node[k] = (uint8_t)at;
+	}
+	return NULL;
+}
+
+/* Shards that are open keep their members, which only the coordinator knows for sure. */
+static const char *merge_shards(struct volume *vol, const struct volume_plan *p,
+				struct co_shard_config *shards)
+{
+	const char *why = NULL;
+
+	for (uint32_t i = 0; i < p->v.nshards && !why; i++) {
+		shards[i] = p->shards[i];
+		if (i >= vol->cfg->nshards)
+			why = renumber_nodes(vol, p, &shards[i]);
+		else if (shards[i].id != vol->cfg->shards[i].id)
+			why = "its record names other shards";
+		else
+			memcpy(shards[i].node, vol->cfg->shards[i].node, sizeof(shards[i].node));
+	}
+	return why;
+}
+
+void volume_report_growth(void *ctx, const struct volume_plan *p, bool numbers_reused)
+{
+	struct volume *vol = ctx;
+	struct co_shard_config *shards;
+	const char *why;
+
+	if (numbers_reused && p->v.nshards > vol->cfg->nshards) {
+		volume_log_warn(
+			vol, "the volume has grown by shards whose numbers were used before: start "
+			     "this export again to serve the new size");
+		return;
+	}
+	shards = calloc(p->v.nshards, sizeof(*shards));
+	why = shards ? merge_shards(vol, p, shards) : "there is no memory";
+	if (why) {
+		free(shards);
+		refuse_growth(vol, why);
+		return;
+	}
+	free(vol->grown_shards);
+	vol->config.shards = vol->grown_shards = shards;
+	vol->config.nshards = p->v.nshards;
+	vol->wanted_size = vol->grown_size = p->v.size;
+	volume_set_places(vol);
+}
+
+void volume_continue_growth(struct volume *vol)
+{
+	int err = co_grow(vol->co, volume_now(vol), vol->wanted_size, vol->cfg->shards,
+			  vol->cfg->nshards);
+	char size[24];
+
+	if (err == -EINPROGRESS)
+		return;
+	if (err) {
+		refuse_growth(vol, err == -E2BIG ? "by many shards" : xbd_strerror(err));
+		return;
+	}
+	vol->config.size = vol->wanted_size;
+	vol->wanted_size = 0;
+	vol->ops->grown(vol->ctx, vol->config.size);
+	text_size_human(vol->config.size, size, sizeof(size));
+	volume_log_info(vol, "the volume has %s now; clients see that when they connect", size);
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Replicas move to other nodes, as commands ask for it. */
+#include <errno.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "volume/private.h"
+
+static void set_limit(struct volume *vol, const json_t *limit)
+{
+	uint64_t bytes_per_s = (uint64_t)json_integer_value(limit);
+
+	if (!json_is_integer(limit) || bytes_per_s == vol->move_rate)
+		return;
+	vol->move_rate = bytes_per_s;
+	co_limit_moves(vol->co, volume_now(vol), bytes_per_s);
+	vol->has_input = true;
+}
+
+/* {"cmd":"pause_moves"}: what was copied stays; the next "move" goes on. */
+json_t *volume_handle_pause(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+
+	if (vol->move_rate != CO_MOVES_PAUSED)
+		volume_log_info(vol, "moves wait until they are asked for again");
+	vol->move_rate = CO_MOVES_PAUSED;
+	co_limit_moves(vol->co, volume_now(vol), CO_MOVES_PAUSED);
+	return json_pack("{s:b}", "paused", true);
+}
+
+/* {"cmd":"cancel_moves","shards":[[INDEX,TO],...]}. The answer counts those that are done with. */
+json_t *volume_handle_cancel(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+	json_t *one;
+	int index, to, err, cancelled = 0, late = 0;
+	size_t i;
+
+	json_array_foreach(json_object_get(req, "shards"), i, one)
+	{
+		if (json_unpack(one, "[i,i]", &index, &to) || index < 0 ||
+		    (unsigned)to >= XBD_REPLICAS_MAX)
+			return json_pack("{s:s}", "error", "a shard is not understood");
+		err = co_move_cancel(vol->co, volume_now(vol), (uint32_t)index, (uint8_t)to);
+		cancelled += !err;
+		late += err == -EALREADY;
+	}
+	vol->has_input = true;
+	return json_pack("{s:i, s:i}", "cancelled", cancelled, "late", late);
+}
+
+/* Does the coordinator know of this move already? */
+static bool is_known_move(const struct volume *vol, uint32_t index, uint8_t to, uint8_t node)
+{
+	struct co_shard_status s;
+
+	return co_shard_status(vol->co, index, &s) && s.replica[to].node == node;
+}
+
+static const char *explain_refusal(int err)
+{
+	switch (err) {
+	case -EBUSY:
+		return "its slot is in use, another replica of this shard is moving, or too few of "
+		       "the others have everything";
+	case -XBD_EFENCED:
+		return "another host has taken over the volume";
+	default:
+		return "no replica to move, or the node has one of this shard already";
+	}
+}
+
+/*
+ * {"cmd":"move","node":{"name","addr"},"shards":[[INDEX,FROM,TO],...],"limit":BYTES_PER_S}: replica
+ * slots, as the metadata has them. Everything may be asked for again. Without a limit that of
+ * before stays.
+ */
+json_t *volume_handle_move(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+	const json_t *node = json_object_get(req, "node");
+	json_t *list = json_object_get(req, "shards"), *one;
+	int index, from, to, err;
+	unsigned started = 0;
+	const char *why;
+	int at = volume_find_or_add_node(vol, node, &why);
+	size_t i;
+
+	if (at < 0)
+		return json_pack("{s:s}", "error", why);
+	set_limit(vol, json_object_get(req, "limit"));
+	json_array_foreach(list, i, one)
+	{
+		if (json_unpack(one, "[i,i,i]", &index, &from, &to) || index < 0 ||
+		    (unsigned)from >= XBD_REPLICAS_MAX || (unsigned)to >= XBD_REPLICAS_MAX)
+			return json_pack("{s:s}", "error", "a shard to move is not understood");
+		started += !is_known_move(vol, (uint32_t)index, (uint8_t)to, (uint8_t)at);
+		err = co_move(vol->co, volume_now(vol), (uint32_t)index, (uint8_t)from, (uint8_t)to,
+			      (uint8_t)at);
+		vol->has_input = true;
+		if (err)
+			return json_pack(
+				"{s:o}", "error",
+				json_sprintf("replica %d of shard number %d to node %s: %s", from,
+					     index, vol->node[at].name, explain_refusal(err)));
+	}
+	volume_set_places(vol);
+	if (started)
+		volume_log_info(vol, "moving %u replica%s to node %s", started,
+				started == 1 ? "" : "s", vol->node[at].name);
+	return json_pack("{s:I}", "moving", (json_int_t)i);
+}
+
+json_t *volume_handle_relayed(void *ctx, const json_t *req)
+{
+	const char *cmd = json_string_value(json_object_get(req, "cmd"));
+	const struct volume *vol = ctx;
+	const struct admin_handler *h;
+
+	if (!cmd || !vol->co || vol->cfg->stands_by || co_is_fenced(vol->co))
+		return NULL;
+	h = admin_find_handler(volume_relay_handlers, cmd);
+	if (h)
+		return h->fn(ctx, req);
+	return json_pack("{s:s}", "error", "the export does not know this command");
+}

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The storage nodes of the volume: those it was started with, and those that moves bring. */
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "config/uuid.h"
+#include "volume/private.h"
+
+int volume_add_node(struct volume *vol, const struct volume_node *n, const char **why)
+{
+	uint32_t peer;
+	int at;
+
+	*why = "";
+	peer = net_peer_add(vol->net, (const struct sockaddr *)&n->addr, n->addr_len);
+	if (peer >= NET_PEERS_MAX) {
+		*why = "its address cannot be used from the address of this host";
+		return -EAFNOSUPPORT;
+	}
+	/* If another node has this address already, one of them has moved: the new one is sent
+	 * nothing until its store has answered. */
+	at = node_address_add(&vol->addresses, n->name, &n->store,
+			      vol->node_of_peer[peer] == UINT8_MAX ? peer : NODE_ADDRESS_NONE);
+	if (at < 0) {
+		*why = "no more nodes can be used by one volume";
+		return at;
+	}
+	XBD_ASSERT((uint32_t)at == vol->nnodes);
+	vol->node[at] = *n;
+	vol->peer[at] = vol->addresses.node[at].current;
+	vol->nnodes++;
+	if (vol->peer[at] == NODE_ADDRESS_NONE) {
+		(void)node_address_report(&vol->addresses, (uint32_t)at, &n->store, peer,
+					  volume_now(vol));
+		return at;
+	}
+	vol->node_of_peer[peer] = (uint8_t)at;
+	(void)net_ackagg_add_sender(vol->net, peer, (uint32_t)at);
+	return at;
+}
+
+/* Does any node use the address, or may it soon? */
+static bool is_in_use(const struct node_addresses *a, uint32_t peer)
+{
+	for (uint32_t i = 0; i < a->n; i++)
+		if (a->node[i].current == peer || a->node[i].reported == peer)
+			return true;
+	return false;
+}
+
+static void log_address(const struct volume *vol, uint32_t node)
+{
+	char text[XBD_ADDR_TEXT];
+
+	text_addr_format((const struct sockaddr *)&vol->node[node].addr, text, sizeof(text));
+	if (vol->peer[node] == NODE_ADDRESS_NONE)
+		volume_log_warn(vol, "node %s: another node has its address %s now",
+				vol->node[node].name, text);
+	else
+		volume_log_info(vol, "node %s is at %s from now on", vol->node[node].name, text);
+}
+
+/* Nodes have other addresses: from now on packets go there and come from there. */
+static void use_new_addresses(struct volume *vol)
+{
+	uint32_t before[CO_NODES_MAX];
+
+	memcpy(before, vol->peer, sizeof(before));
+	memset(vol->node_of_peer, UINT8_MAX, sizeof(vol->node_of_peer));
+	for (uint32_t i = 0; i < vol->nnodes; i++)
+		if (before[i] != NODE_ADDRESS_NONE && !is_in_use(&vol->addresses, before[i]))
+			net_peer_release(vol->net, before[i]);
+	for (uint32_t i = 0; i < vol->nnodes; i++) {
+		uint32_t peer = vol->peer[i] = vol->addresses.node[i].current;
+
+		if (peer != NODE_ADDRESS_NONE) {
+			vol->node_of_peer[peer] = (uint8_t)i;
+			(void)net_ackagg_add_sender(vol->net, peer, i);
+			(void)net_peer_addr(vol->net, peer, &vol->node[i].addr);
+			vol->node[i].addr_len = vol->node[i].addr.ss_family == AF_INET6
+							? sizeof(struct sockaddr_in6)
+							: sizeof(struct sockaddr_in);
+		}
+		if (peer == before[i])
+			continue;
+		log_address(vol, i);
+		if (vol->co && peer != NODE_ADDRESS_NONE)
+			co_address_changed(vol->co, volume_now(vol), i);
+	}
+	vol->has_input = true;
+	volume_set_places(vol);
+}
+
+void volume_report_node(void *ctx, const struct volume_node *n)
+{
+	struct volume *vol = ctx;
+	int at = node_address_find(&vol->addresses, n->name);
+	char text[XBD_ADDR_TEXT];
+	uint32_t peer;
+
+	if (at < 0)
+		return;
+	text_addr_format((const struct sockaddr *)&n->addr, text, sizeof(text));
+	peer = net_peer_add(vol->net, (const struct sockaddr *)&n->addr, n->addr_len);
+	if (peer >= NET_PEERS_MAX)
+		volume_log_warn(vol, "node %s: its new address %s cannot be used from this host",
+				n->name, text);
+	else if (node_address_report(&vol->addresses, (uint32_t)at, &n->store, peer,
+				     volume_now(vol)))
+		volume_log_info(
+			vol,
+			"node %s is said to be at %s now: it is used there once its store answers",
+			n->name, text);
+}
+
+uint64_t volume_ask_nodes(struct volume *vol)
+{
+	struct xbd_send s = {.type = XBD_T_INFO, .sender = XBD_SLOT_NONE};
+	uint64_t now = volume_now(vol), stamp;
+	uint32_t peer;
+	bool in_vain;
+
+	while (node_address_next_question(&vol->addresses, now, &peer, &stamp, &in_vain)) {
+		if (in_vain)
+			net_peer_forget_neighbour(vol->net, peer);
+		s.stamp = stamp;
+		net_send(vol->net, &peer, 1, &s);
+	}
+	return node_address_deadline(&vol->addresses);
+}
+
+void volume_take_node_info(struct volume *vol, const struct xbd_msg *m)
+{
+	struct xbd_info info;
+
+	codec_copy_body(&info, m);
+	info.boot = XBD_BOOT(info.boot, m->h.ver2);
+	if (node_address_answered(&vol->addresses, m->from, m->h.stamp & XBD_STAMP_MASK, &info,
+				  volume_now(vol)))
+		use_new_addresses(vol);
+}
+
+/* The node that has a replica slot of a shard. Moves change it while the volume is open. */
+static uint8_t node_of_slot(const struct volume *vol, uint32_t shard, unsigned slot)
+{
+	struct co_shard_status st;
+
+	if (vol->co && co_shard_status(vol->co, shard, &st))
+		return st.replica[slot].node;
+	return vol->cfg->shards[shard].node[slot];
+}
+
+void volume_set_addresses(struct volume *vol)
+{
+	for (uint32_t i = 0; vol->co && i < vol->nnodes; i++) {
+		struct xbd_endpoint at = net_remote_address(vol->net, vol->peer[i]);
+
+		co_set_node_address(vol->co, i, &at);
+	}
+}
+
+void volume_set_places(struct volume *vol)
+{
+	const struct volume_config *a = vol->cfg;
+	struct net_place *rows = calloc(a->nshards, sizeof(*rows));
+
+	for (uint32_t i = 0; rows && i < a->nshards; i++) {
+		rows[i].shard = a->shards[i].id;
+		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++) {
+			uint8_t node = node_of_slot(vol, i, k);
+
+			rows[i].peer[k] = node == XBD_SLOT_NONE ? UINT32_MAX : vol->peer[node];
+		}
+	}
+	if (rows)
+		(void)net_set_places(vol->net, rows, a->nshards);
+	free(rows);
+	volume_set_addresses(vol);
+}
+
+/* Name, address and, if it is said, the store of a node. */
+static int parse_node(const json_t *o, struct volume_node *n, const char **why)
+{
+	const char *name, *addr, *store = NULL;
+
+	*n = (struct volume_node){0};
+	*why = "the request names no node and address";
+	if (json_unpack((json_t *)o, "{s:s, s:s, s?s}", "name", &name, "addr", &addr, "store",
+			&store) ||
+	    text_name(name, "node name", NULL, 0) ||
+	    text_addr(addr, XBD_PORT, &n->addr, &n->addr_len, NULL, 0) ||
+	    (store && xbd_uuid_parse(store, &n->store)))
+		return -EINVAL;
+	memcpy(n->name, name, strlen(name) + 1);
+	return 0;
+}
+
+int volume_find_or_add(struct volume *vol, const struct volume_node *n, const char **why)
+{
+	int at = node_address_find(&vol->addresses, n->name);
+
+	if (at >= 0) {
+		volume_report_node(vol, n);
+		return at;
+	}
+	at = volume_add_node(vol, n, why);
+	if (at >= 0)
+		record_watch_add(vol->records, n);
+	return at;
+}
+
+int volume_find_or_add_node(struct volume *vol, const json_t *o, const char **why)
+{
+	struct volume_node n;
+	int err = parse_node(o, &n, why);
+
+	return err ? err : volume_find_or_add(vol, &n, why);
+}
+
+/* {"cmd":"node","name","addr","store"}: where a node is now. */
+json_t *volume_handle_node(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+	struct volume_node n;
+	const char *why;
+
+	if (parse_node(req, &n, &why))
+		return json_pack("{s:s}", "error", why);
+	volume_report_node(vol, &n);
+	return json_pack("{s:b}", "used", node_address_find(&vol->addresses, n.name) >= 0);
+}

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Shared by the files of the client. */
+#ifndef XBD_VOLUME_PRIVATE_H
+#define XBD_VOLUME_PRIVATE_H
+
+#include "volume/volume.h"
+#include "volume/record_watch.h"
+
+static inline uint64_t volume_now(const struct volume *vol)
+{
+	return loop_now(vol->loop);
+}
+
+/* report.c: lines for people */
+__attribute__((format(printf, 2, 3))) void volume_log_info(const struct volume *vol,
+							   const char *fmt, ...);
+__attribute__((format(printf, 2, 3))) void volume_log_warn(const struct volume *vol,
+							   const char *fmt, ...);
+
+/* client.c */
+int volume_make_coordinator(struct volume *vol);
+
+/* standby.c */
+json_t *volume_handle_take(void *ctx, const json_t *req);
+
+/* transport.c: messages between the coordinator and the nodes */
+extern const struct co_effects volume_co_ops;
+extern const struct net_ops volume_net_ops;
+
+/* nodes.c */
+/* Tell the kernel which nodes hold which shard. Without the table each is sent its own copy. */
+void volume_set_places(struct volume *vol);
+/* Tells the coordinator where the nodes reach each other. Part of volume_set_places(). */
+void volume_set_addresses(struct volume *vol);
+/* Index of the new node, or negative errno and what is wrong with it. */
+int volume_add_node(struct volume *vol, const struct volume_node *n, const char **why);
+/* A record or a command says where a node is, or which store it has. */
+void volume_report_node(void *ctx, const struct volume_node *n);
+/* Ask "who are you?" where that is not clear; returns when to come again. */
+uint64_t volume_ask_nodes(struct volume *vol);
+/* An answer to that. */
+void volume_take_node_info(struct volume *vol, const struct xbd_msg *m);
+/* The index of the node of this name, which may be a new one. */
+int volume_find_or_add(struct volume *vol, const struct volume_node *n, const char **why);
+/* The index of the node that a request names: name, address and maybe store. It may be a new one.
+ */
+int volume_find_or_add_node(struct volume *vol, const json_t *o, const char **why);
+/* Commands on the control socket. */
+json_t *volume_handle_node(void *ctx, const json_t *req);
+
+/* growth.c */
+void volume_report_growth(void *ctx, const struct volume_plan *p, bool numbers_reused);
+/* The next step towards wanted_size. */
+void volume_continue_growth(struct volume *vol);
+
+/* moves.c */
+/* Commands on the control socket. */
+json_t *volume_handle_move(void *ctx, const json_t *req);
+json_t *volume_handle_pause(void *ctx, const json_t *req);
+json_t *volume_handle_cancel(void *ctx, const json_t *req);
+/* One that has come by way of the records: a relay_fn. */
+json_t *volume_handle_relayed(void *ctx, const json_t *req);
+
+/* event_log.c */
+void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,
+		      uint64_t arg);
+/* Fragments for a node are shorter or longer from now on. */
+void volume_log_path(struct volume *vol, uint8_t node, uint32_t frag_len);
+
+/* status.c */
+extern const struct admin_handler volume_handlers[];
+/* What commands on other hosts can ask for. */
+extern const struct admin_handler volume_relay_handlers[];
+
+#endif

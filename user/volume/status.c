@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* What a process that uses a volume answers on its control socket. */
+#include "admin/json.h"
+#include "admin/keys.h"
+#include "volume/private.h"
+#include "core/record.h"
+
+#define ASK_NS 1000000000ull
+
+static uint64_t uptime_ms(const struct volume *vol)
+{
+	return (volume_now(vol) - vol->start_ns) / 1000000;
+}
+
+static const char *node_name(void *ctx, uint8_t node)
+{
+	const struct volume *vol = ctx;
+
+	return node < vol->nnodes ? vol->node[node].name : NULL;
+}
+
+static json_t *volume_json(const struct volume *vol)
+{
+	const struct xbd_record *rec = &vol->cfg->shards[0].rec;
+	char uuid[XBD_UUID_TEXT];
+
+	xbd_uuid_text(&vol->cfg->uuid, uuid);
+	return json_pack("{s:s,s:s,s:I,s:b,s:s,s:I}", "name", vol->cfg->volume, "uuid", uuid,
+			 "size", (json_int_t)vol->cfg->size, "read_only", vol->cfg->read_only,
+			 "mode", rec_mode_text(rec), "min_copies", (json_int_t)rec_least_acks(rec));
+}
+
+/* What there is to say of a node that has moved; most have not. */
+static void add_new_address(json_t *o, const struct volume *vol, uint32_t node)
+{
+	const struct node_address *n = &vol->addresses.node[node];
+	struct sockaddr_storage sa;
+	char text[XBD_ADDR_TEXT];
+
+	if (!uuid_zero(&n->store)) {
+		xbd_uuid_text(&n->store, text);
+		json_object_set_new(o, "store", json_string(text));
+	}
+	if (n->current == NODE_ADDRESS_NONE)
+		json_object_set_new(o, "address", json_string(""));
+	if (n->other[0])
+		json_object_set_new(o, "stranger", json_string(n->other));
+	if (n->reported == NODE_ADDRESS_NONE || !net_peer_addr(vol->net, n->reported, &sa))
+		return;
+	text_addr_format((const struct sockaddr *)&sa, text, sizeof(text));
+	json_object_set_new(o, "said_at", json_string(text));
+	if (node_address_is_cloned(n, volume_now(vol)))
+		json_object_set_new(o, "cloned", json_true());
+}
+
+/* Names of the nodes that the relayed writes or the repairs of this one do not reach. */
+static json_t *unreached_json(const struct volume *vol, uint32_t node)
+{
+	json_t *j = json_array();
+
+	for (uint32_t i = 0; i < vol->nnodes; i++)
+		if (co_is_path_broken(vol->co, node, i))
+			json_array_append_new(j, json_string(vol->node[i].name));
+	return j;
+}
+
+static json_t *nodes_json(const struct volume *vol)
+{
+	char text[XBD_ADDR_TEXT];
+	json_t *j = json_array();
+	struct net_pmtu p;
+
+	for (uint32_t i = 0; i < vol->nnodes; i++) {
+		net_get_pmtu(vol->net, vol->peer[i], &p);
+		text_addr_format((const struct sockaddr *)&vol->node[i].addr, text, sizeof(text));
+		json_array_append_new(
+			j, json_pack("{s:s, s:s, s:I, s:s, s:b}", "name", vol->node[i].name,
+				     "address", text, "frag_len", (json_int_t)p.frag_len,
+				     "frag_why", p.why, "frag_lost",
+				     p.limit == NET_LIMIT_LOST || p.limit == NET_LIMIT_ALL_LOST));
+	}
+	for (uint32_t i = 0; i < vol->nnodes; i++) {
+		add_new_address(json_array_get(j, i), vol, i);
+		json_object_set_new(json_array_get(j, i), "cannot_reach", unreached_json(vol, i));
+	}
+	return j;
+}
+
+static json_t *shards_json(struct volume *vol)
+{
+	json_t *j = json_array();
+	struct co_shard_status s;
+
+	for (uint32_t i = 0; i < vol->cfg->nshards && co_shard_status(vol->co, i, &s); i++)
+		json_array_append_new(j, admin_json_shard(&s, node_name, vol));
+	return j;
+}
+
+/* limit: bytes per second, 0 = none */
+static json_t *moves_json(const struct volume *vol)
+{
+	bool paused = vol->move_rate == CO_MOVES_PAUSED;
+	struct co_counters n;
+
+	co_counters(vol->co, &n);
+	return json_pack("{s:I, s:I, s:I, s:b}", "bytes", (json_int_t)(n.moved * XBD_BLOCK_SIZE),
+			 "repaired", (json_int_t)(n.repairs * XBD_BLOCK_SIZE), "limit",
+			 paused ? 0 : (json_int_t)vol->move_rate, "paused", paused);
+}
+
+/* While the volume rests nobody notices that a node is gone: ask before saying how they are. */
+static bool knows_nodes(struct volume *vol)
+{
+	uint64_t now = volume_now(vol);
+
+	if (!vol->asked_at)
+		vol->asked_at = now;
+	if (!co_has_heard_stores(vol->co, now) && now - vol->asked_at < ASK_NS) {
+		vol->has_input = true;
+		return false;
+	}
+	vol->asked_at = 0;
+	return true;
+}
+
+static json_t *describe_client(struct volume *vol)
+{
+	json_t *j = admin_json_head("export", vol->cfg->volume, uptime_ms(vol));
+	struct net_info net;
+
+	net_get_info(vol->net, &net);
+	json_object_set_new(j, "volume", volume_json(vol));
+	json_object_set_new(j, "serving", json_boolean(volume_is_serving(vol)));
+	json_object_set_new(j, "dead", json_boolean(co_is_fenced(vol->co)));
+	vol->ops->add_status(vol->ctx, j);
+	json_object_set_new(j, "net", admin_json_net_info(&net));
+	json_object_set_new(j, "nodes", nodes_json(vol));
+	json_object_set_new(j, "shards", shards_json(vol));
+	json_object_set_new(j, "moves", moves_json(vol));
+	return j;
+}
+
+static json_t *handle_status(void *ctx, const json_t *req)
+{
+	return knows_nodes(ctx) ? describe_client(ctx) : admin_later;
+}
+
+static json_t *loop_json(const struct volume *vol)
+{
+	json_t *j = json_object();
+
+#define X(name, text)                                                                              \
+	json_object_set_new(j, #name, json_integer((json_int_t)vol->loop->stats.name));
+	LOOP_COUNTERS(X)
+#undef X
+	return j;
+}
+
+static json_t *handle_stats(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+	json_t *j = admin_json_head("export", vol->cfg->volume, uptime_ms(vol)), *co, *net;
+	struct co_counters cc;
+	struct net_counters nc;
+	struct net_info info;
+
+	net_get_info(vol->net, &info);
+	net_get_counters(vol->net, &nc);
+	co_counters(vol->co, &cc);
+	net = admin_json_net(&info, &nc);
+	json_object_set_new(net, "strangers", json_integer((json_int_t)vol->strangers));
+	co = admin_json_co(&cc);
+	json_object_set_new(co, "mem_bytes", json_integer((json_int_t)co_mem_bytes(vol->co)));
+	json_object_set_new(j, "net", net);
+	json_object_set_new(j, "co", co);
+	vol->ops->add_stats(vol->ctx, j);
+	json_object_set_new(j, "loop", loop_json(vol));
+	return j;
+}
+
+static json_t *handle_load_keys(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+
+	return admin_load_keys(vol->cfg->conf, vol->net);
+}
+
+/* A directory of records is read seldom while the volume rests. */
+static json_t *handle_read_records(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+
+	record_watch_wake(vol->records);
+	return json_pack("{s:b}", "grows", vol->records && vol->ops->grown);
+}
+
+const struct admin_handler volume_handlers[] = {
+	{"status", handle_status},
+	{"stats", handle_stats},
+	{"load_keys", handle_load_keys},
+	{"move", volume_handle_move},
+	{"pause_moves", volume_handle_pause},
+	{"cancel_moves", volume_handle_cancel},
+	{"read_records", handle_read_records},
+	{"take", volume_handle_take},
+	{"node", volume_handle_node},
+	{NULL, NULL},
+};
+
+/* An answer by way of the records cannot wait for the nodes. */
+static json_t *handle_status_now(void *ctx, const json_t *req)
+{
+	return describe_client(ctx);
+}
+
+const struct admin_handler volume_relay_handlers[] = {
+	{"status", handle_status_now},
+	{"move", volume_handle_move},
+	{"pause_moves", volume_handle_pause},
+	{"cancel_moves", volume_handle_cancel},
+	{NULL, NULL},
+};

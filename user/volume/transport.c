@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The coordinator's messages to the nodes, and all that comes from them. */
+#include "base/assert.h"
+#include "volume/private.h"
+
+static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s)
+{
+	struct volume *vol = ctx;
+	uint32_t peers[CO_NODES_MAX];
+	unsigned n = 0;
+
+	/* If a node has moved, or has lost its disk, another one may have its address and would be
+	 * filled in its place. The coordinator asks again when it is known which node that is. */
+	if (s->type == XBD_T_CREATE &&
+	    !node_address_may_fill(&vol->addresses, (uint32_t)__builtin_ctzll(node_mask),
+				   volume_now(vol)))
+		return;
+	if (s->relayed && s->commit) {
+		peers[n++] = vol->peer[s->via];
+		node_mask &= ~(1ull << s->via);
+	}
+	for (uint64_t m = node_mask; m; m &= m - 1) {
+		unsigned node = (unsigned)__builtin_ctzll(m);
+
+		XBD_ASSERT(node < vol->nnodes);
+		if (vol->peer[node] != NODE_ADDRESS_NONE)
+			peers[n++] = vol->peer[node];
+	}
+	if (n)
+		net_send(vol->net, peers, n, s);
+}
+
+static void handle_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot, uint64_t arg)
+{
+	struct volume *vol = ctx;
+
+	vol->phase_changed = true;
+	volume_log_event(vol, what, shard, slot, arg);
+}
+
+static void ping_host(void *ctx, uint32_t node)
+{
+	struct volume *vol = ctx;
+
+	node_address_verify(&vol->addresses, node, volume_now(vol));
+	net_ping(vol->net, vol->peer[node]);
+}
+
+static uint64_t measure_backlog(void *ctx)
+{
+	const struct volume *vol = ctx;
+
+	return net_backlog(vol->net);
+}
+
+static bool locate_node(void *ctx, uint32_t source, uint32_t target, struct xbd_copy_target *out)
+{
+	const struct volume *vol = ctx;
+
+	return net_describe_copy_target(vol->net, vol->peer[source], vol->peer[target], out);
+}
+
+const struct co_effects volume_co_ops = {.send = send_message,
+					 .event = handle_event,
+					 .ping = ping_host,
+					 .backlog = measure_backlog,
+					 .locate = locate_node};
+
+static void receive_message(void *ctx, const struct xbd_msg *m)
+{
+	struct volume *vol = ctx;
+	uint8_t node = m->from < NET_PEERS_MAX ? vol->node_of_peer[m->from] : UINT8_MAX;
+
+	if (m->h.type == XBD_T_INFO_R) {
+		volume_take_node_info(vol, m);
+		if (!vol->co || co_standby_state(vol->co) == CO_STANDBY_OFF)
+			return;
+		node = m->from < NET_PEERS_MAX ? vol->node_of_peer[m->from] : UINT8_MAX;
+	}
+	if (node == UINT8_MAX || !vol->co) {
+		vol->strangers++;
+		return;
+	}
+	co_receive(vol->co, volume_now(vol), node, m);
+	vol->has_input = true;
+}
+
+_Static_assert(NET_NO_DAEMON == CO_NO_DAEMON, "one meaning");
+
+/* A node's host says when its daemon last ran. */
+static void handle_idle(void *ctx, uint32_t peer, uint64_t idle_ns)
+{
+	struct volume *vol = ctx;
+	uint8_t node = vol->node_of_peer[peer];
+
+	if (node == UINT8_MAX || !vol->co)
+		return;
+	co_host_answered(vol->co, volume_now(vol), node, idle_ns);
+	vol->has_input = true;
+}
+
+/* Other fragments than before get through to a node; 0: none do. */
+static void handle_path(void *ctx, uint32_t peer, uint32_t frag_len)
+{
+	struct volume *vol = ctx;
+	uint8_t node = vol->node_of_peer[peer];
+
+	if (node == UINT8_MAX || !vol->co)
+		return;
+	volume_log_path(vol, node, frag_len);
+	co_data_path_changed(vol->co, volume_now(vol), node, frag_len != 0);
+	vol->has_input = true;
+}
+
+static void log_fanout(void *ctx, uint32_t peer, bool arrives)
+{
+	struct volume *vol = ctx;
+	uint8_t node = vol->node_of_peer[peer];
+
+	if (node == UINT8_MAX)
+		return;
+	if (arrives)
+		volume_log_info(vol, "node %s: writes copied by TC arrive again",
+				vol->node[node].name);
+	else
+		volume_log_warn(
+			vol,
+			"node %s: writes copied by TC do not arrive, what is sent singly does: it "
+			"gets them singly from now on, and a few by TC now and then to see",
+			vol->node[node].name);
+}
+
+static void log_offload(void *ctx, const char *why, bool delivers)
+{
+	if (delivers)
+		volume_log_info(ctx, NET_OFFLOAD_BACK, why);
+	else
+		volume_log_warn(ctx, NET_OFFLOAD_OFF, why);
+}
+
+static void log_own_address(void *ctx, bool there)
+{
+	const struct volume *vol = ctx;
+	const char *addr = vol->cfg->conf->export.listen;
+
+	if (there)
+		volume_log_info(vol, "this host has the address %s again", addr);
+	else
+		volume_log_warn(
+			vol,
+			"no interface of this host has the address %s any more (export.listen): no "
+			"node can be reached until it is back, or the export started without it",
+			addr);
+}
+
+const struct net_ops volume_net_ops = {
+	.rx = receive_message,
+	.host_alive = handle_idle,
+	.pmtu_changed = handle_path,
+	.fanout_changed = log_fanout,
+	.offload_changed = log_offload,
+	.address_changed = log_own_address,
+};

@@ -1,0 +1,371 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "volume/volume.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "volume/private.h"
+#include "io/patience.h"
+#include "keys/keys.h"
+
+#define QUEUE_REQUESTS	8192u /* more than an NBD server or the library has buffers */
+#define SHARDS_SPARE	256u  /* by which a volume may grow while it is open */
+#define RENAME_AGAIN_NS 200000000u
+#define WHY		512
+
+/* One line "what: why" for vol->why; without a why, the text of err. Returns err. */
+static int fail(struct volume *vol, int err, const char *what, const char *why)
+{
+	snprintf(vol->why, sizeof(vol->why), "%s: %s", what, why && *why ? why : xbd_strerror(err));
+	return err;
+}
+
+static int find_store(void *ctx, const struct xbd_uuid *store, char name[XBD_NAME_MAX + 1])
+{
+	const struct volume *vol = ctx;
+
+	return record_watch_find_store(vol->records, store, name);
+}
+
+static int add_nodes(struct volume *vol)
+{
+	const char *why;
+
+	vol->addresses.find_store = find_store;
+	vol->addresses.ctx = vol;
+	memset(vol->node_of_peer, UINT8_MAX, sizeof(vol->node_of_peer));
+	for (uint32_t i = 0; i < vol->cfg->nnodes; i++) {
+		int at = volume_add_node(vol, &vol->cfg->nodes[i], &why);
+
+		if (at < 0)
+			return fail(vol, at, vol->cfg->nodes[i].name, why);
+	}
+	return 0;
+}
+
+static void report_path(const struct volume *vol, const struct sockaddr_storage *from)
+{
+	char text[XBD_ADDR_TEXT] = "any address of this host";
+	struct net_info info;
+
+	net_get_info(vol->net, &info);
+	if (from->ss_family)
+		text_addr_format((const struct sockaddr *)from, text, sizeof(text));
+	volume_log_info(vol, "from %s by %s%s%s", text, info.level_text, info.why[0] ? ": " : "",
+			info.why);
+}
+
+static int start_net(struct volume *vol)
+{
+	const struct conf_export *conf = &vol->cfg->conf->export;
+	struct sockaddr_storage nodes[CO_NODES_MAX];
+	struct xbd_keyring keys;
+	struct net_config cfg = {
+		.transport = (enum net_transport)conf->transport,
+		.side = XBD_SIDE_CLIENT,
+		.reads_by_xdp = conf->receive != NET_UDP && !vol->cfg->maintenance,
+		.prefer_xdp = conf->receive == NET_XDP,
+		.interface = conf->interface[0] ? conf->interface : NULL,
+		.ackagg = (enum net_ackagg)conf->fold,
+		.fanout = conf->fan_out,
+		.fanout_mark = conf->fan_mark,
+		.keys = &keys,
+		.nodes = nodes,
+		.nnodes = vol->cfg->nnodes,
+	};
+	char why[WHY] = "";
+	unsigned tries = 0;
+	socklen_t len;
+	int err = keys_load(vol->cfg->conf->key_file, &keys, why, sizeof(why));
+
+	if (err)
+		return fail(vol, err, "keys", why);
+	if (keys_public(&keys))
+		volume_log_warn(vol, KEYS_NO_SECRET);
+	if (conf->listen[0])
+		err = text_addr(conf->listen, 0, &cfg.listen, &len, why, sizeof(why));
+	for (uint32_t i = 0; i < cfg.nnodes; i++)
+		nodes[i] = vol->cfg->nodes[i].addr;
+	if (!err) {
+		do /* a killed predecessor may still hold the port of export.listen */
+			err = net_open(&vol->net, vol->loop, &cfg, &volume_net_ops, vol, why);
+		while (patience(err, &tries));
+	}
+	if (err)
+		return fail(vol, err, "network", why);
+	report_path(vol, &cfg.listen);
+	err = add_nodes(vol);
+	if (!err)
+		volume_set_places(vol);
+	return err;
+}
+
+static bool can_grow(const struct volume *vol)
+{
+	return vol->ops->grown && !vol->cfg->maintenance;
+}
+
+int volume_make_coordinator(struct volume *vol)
+{
+	const struct volume_config *a = vol->cfg;
+	const struct conf_export *conf = &a->conf->export;
+	struct co_config cfg = {
+		.size = a->size,
+		.shard_blocks = a->shard_blocks,
+		.nshards = a->nshards,
+		.shards_spare = can_grow(vol) ? SHARDS_SPARE : 0,
+		.nnodes = vol->nnodes,
+		.shards = a->shards,
+		.ops_max = conf->ops_max,
+		.lease_ms = conf->lease_ms,
+		.lease_every_ms = conf->lease_every_ms,
+		.lag_ms = conf->lag_ms,
+		.window_bytes = (uint32_t)conf->window,
+		.relay = (enum co_relay_mode)conf->relay,
+		.ackagg = net_ackagg_table(vol->net),
+		.yields = a->maintenance,
+	};
+	int err = xbd_uuid_random(&cfg.owner);
+
+	if (!err)
+		err = xbd_random(&cfg.prng_seed, sizeof(cfg.prng_seed));
+	if (err)
+		return fail(vol, err, "no random numbers", NULL);
+	vol->co = co_new(&cfg, &volume_co_ops, vol);
+	if (!vol->co)
+		return fail(vol, -ENOMEM, a->volume,
+			    "no memory, or its record is beyond the limits of this version");
+	vol->has_queue = conf->on_no_quorum == CONF_IO_ERROR && !a->maintenance;
+	if (vol->has_queue) {
+		err = request_queue_init(&vol->queue, vol->co,
+					 (uint64_t)a->shard_blocks * XBD_BLOCK_SIZE,
+					 conf->no_quorum_ms, QUEUE_REQUESTS);
+		if (err)
+			return fail(vol, err, a->volume, NULL);
+	}
+	volume_set_addresses(vol);
+	co_limit_moves(vol->co, volume_now(vol), vol->move_rate);
+	return 0;
+}
+
+void volume_take(struct volume *vol)
+{
+	co_open(vol->co, volume_now(vol));
+	vol->has_input = true;
+}
+
+static int plan_admin(struct volume *vol)
+{
+	const char *dir = vol->cfg->conf->run_dir;
+	const char *kind = vol->cfg->maintenance ? "maintenance"
+			   : vol->cfg->stands_by ? "standby"
+						 : "export";
+	int err = admin_path(vol->admin_path, sizeof(vol->admin_path), dir, kind, vol->cfg->volume);
+
+	return err ? fail(vol, err, dir, ADMIN_PATH_LONG) : 0;
+}
+
+/* The process before this one may have been killed in the other role. */
+static void remove_dead_socket(struct volume *vol)
+{
+	const char *kind = vol->cfg->stands_by ? "export" : "standby";
+	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX];
+	struct admin *a;
+
+	if (!admin_path(path, sizeof(path), vol->cfg->conf->run_dir, kind, vol->cfg->volume) &&
+	    admin_pid(path) == -ECONNREFUSED &&
+	    !admin_open(&a, vol->loop, path, volume_handlers, vol, why, sizeof(why)))
+		admin_close(a);
+}
+
+static int start_admin(struct volume *vol)
+{
+	unsigned tries = 0;
+	char why[ADMIN_WHY_MAX] = "";
+	int err;
+
+	remove_dead_socket(vol);
+	do
+		err = admin_open(&vol->admin, vol->loop, vol->admin_path, volume_handlers, vol, why,
+				 sizeof(why));
+	while (patience(err, &tries));
+	if (!err || !vol->cfg->admin_optional || err == -XBD_EINUSE)
+		return err ? fail(vol, err, "control socket", why) : 0;
+	volume_log_warn(
+		vol,
+		"%s: xbd status, moves of replicas and new keys do not reach this process; set "
+		"run_dir to a directory that it may write to",
+		why);
+	return 0;
+}
+
+/* An export with the same run_dir may still have the name. Returns when to try again. */
+static uint64_t rename_admin(struct volume *vol)
+{
+	char why[ADMIN_WHY_MAX];
+
+	if (!vol->admin_at || volume_now(vol) < vol->admin_at)
+		return vol->admin_at ? vol->admin_at : UINT64_MAX;
+	net_flush(vol->net);
+	admin_close(vol->admin);
+	vol->admin = NULL;
+	vol->admin_at = 0;
+	if (plan_admin(vol))
+		volume_log_warn(vol, "%s", vol->why);
+	else if (admin_open(&vol->admin, vol->loop, vol->admin_path, volume_handlers, vol, why,
+			    sizeof(why)))
+		vol->admin_at = volume_now(vol) + RENAME_AGAIN_NS;
+	vol->has_input = true; /* the loop has turned meanwhile */
+	return vol->admin_at ? vol->admin_at : UINT64_MAX;
+}
+
+int volume_open(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
+		const struct volume_ops *ops, void *ctx)
+{
+	struct record_watch_ops watch = {.node = volume_report_node,
+					 .request = volume_handle_relayed};
+	int err;
+
+	XBD_ASSERT(!vol->co && ops->log);
+	vol->config = *cfg;
+	vol->cfg = &vol->config;
+	vol->ops = ops;
+	vol->ctx = ctx;
+	vol->loop = loop;
+	vol->start_ns = loop_now(loop);
+	vol->move_rate = cfg->conf->export.move_rate;
+	watch.grown = can_grow(vol) ? volume_report_growth : NULL;
+	err = plan_admin(vol);
+	if (!err)
+		err = start_net(vol);
+	if (!err)
+		err = volume_make_coordinator(vol);
+	if (!err)
+		err = start_admin(vol);
+	if (!err && record_watch_start(&vol->records, loop, cfg, &watch, vol))
+		volume_log_warn(
+			vol, "no thread can be started: addresses of nodes that change on another "
+			     "host are not noticed");
+	return err;
+}
+
+void volume_stop(struct volume *vol, bool finished)
+{
+	admin_close(vol->admin);
+	vol->admin = NULL;
+	record_watch_stop(vol->records);
+	vol->records = NULL;
+	if (vol->co && finished && !co_is_fenced(vol->co)) {
+		co_close(vol->co, volume_now(vol));
+		net_flush(vol->net);
+		(void)loop_turn(vol->loop, false);
+	}
+	co_free(vol->co);
+	vol->co = NULL;
+}
+
+void volume_close(struct volume *vol)
+{
+	XBD_ASSERT(!vol->co && !vol->admin);
+	request_queue_free(&vol->queue);
+	free(vol->grown_shards);
+	vol->grown_shards = NULL;
+	net_close(vol->net);
+	vol->net = NULL;
+}
+
+void volume_receive(struct volume *vol)
+{
+	net_receive(vol->net);
+}
+
+void volume_step(struct volume *vol)
+{
+	if (vol->has_input || co_deadline(vol->co) <= volume_now(vol)) {
+		vol->has_input = false;
+		co_tick(vol->co, volume_now(vol));
+	}
+	if (vol->wanted_size && vol->up_to_date)
+		volume_continue_growth(vol);
+}
+
+/* End requests that need not wait any longer for a majority of replicas. Returns when to look
+ * again. */
+static uint64_t run_request_queue(struct volume *vol)
+{
+	bool failing = vol->queue.failing;
+
+	if (!vol->has_queue)
+		return UINT64_MAX;
+	if (vol->phase_changed)
+		request_queue_set_serving(&vol->queue, volume_now(vol),
+					  volume_is_serving(vol) || co_is_fenced(vol->co) ||
+						  vol->cfg->stands_by);
+	vol->phase_changed = false;
+	request_queue_run(&vol->queue, volume_now(vol));
+	if (vol->queue.failing && !failing)
+		volume_log_warn(
+			vol, "no majority of replicas for %u ms: requests fail until there is one",
+			vol->cfg->conf->export.no_quorum_ms);
+	return request_queue_deadline(&vol->queue);
+}
+
+/* Returns when to come again. */
+static uint64_t follow_keys(struct volume *vol)
+{
+	char text[KEY_NEWS_MAX];
+	enum key_news news = admin_follow_keys(&vol->key_watch, volume_now(vol), vol->cfg->conf,
+					       vol->net, text, sizeof(text));
+
+	if (news == KEYS_TAKEN)
+		volume_log_info(vol, "%s", text);
+	else if (news == KEYS_REFUSED)
+		volume_log_warn(vol, "%s", text);
+	return admin_keys_deadline(&vol->key_watch);
+}
+
+static uint64_t earlier_of(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+uint64_t volume_send(struct volume *vol)
+{
+	uint64_t deadline = earlier_of(run_request_queue(vol), volume_ask_nodes(vol));
+
+	deadline = earlier_of(deadline, rename_admin(vol));
+	record_watch_set_rest(vol->records, co_is_resting(vol->co));
+	net_flush(vol->net);
+	deadline = earlier_of(deadline, follow_keys(vol));
+	return earlier_of(deadline, co_deadline(vol->co));
+}
+
+bool volume_has_work(const struct volume *vol)
+{
+	return vol->has_input || net_has_work(vol->net);
+}
+
+void volume_submit(struct volume *vol, struct co_req *req)
+{
+	/* After a stall, the time of this iteration would revive leases that have expired. */
+	loop_update_clock(vol->loop);
+	if (vol->has_queue)
+		request_queue_submit(&vol->queue, volume_now(vol), req);
+	else
+		co_submit(vol->co, volume_now(vol), req);
+	vol->has_input = true;
+}
+
+bool volume_is_outdated(struct volume *vol)
+{
+	if (vol->up_to_date)
+		return false;
+	if (co_is_outdated(vol->co))
+		return true;
+	vol->up_to_date = co_is_serving(vol->co);
+	return false;
+}

@@ -8,7 +8,10 @@
 #ifndef XBD_CLUSTER_BALANCE_H
 #define XBD_CLUSTER_BALANCE_H
 
-#include "cluster/nodes.h"
+#include <signal.h>
+
+#include "cluster/copies.h"
+#include "cluster/move.h"
 
 /* Shards of one volume that move from one node to another. */
 struct balance_step {
@@ -39,5 +42,35 @@ void balance_free(struct balance *b);
 
 /* From now on a node gets no new data, and balance_plan() empties it; or no longer. */
 int balance_set_drained(struct cluster *cl, const char *node, bool drained);
+
+/* How balance_run() reports to its caller. */
+struct balance_ops {
+	void (*planned)(void *ctx, const struct balance *b); /* before each plan is executed */
+	/* Only regions, bytes and trouble are set. */
+	void (*progress)(void *ctx, const struct balance_step *s, const struct move_progress *p);
+	void (*step_ended)(void *ctx, const struct balance_step *s, int err);
+	void (*skipped)(void *ctx); /* once for each volume that fails; cl->why has the cause */
+	void (*undone)(void *ctx, const char *volume, uint32_t replicas);
+	/*
+	 * Runs in a child process until SIGTERM: opens a volume that has no owner, to move and
+	 * repair its replicas. It accepts no clients and yields to any export.
+	 */
+	void (*maintain)(void *ctx, const struct copies *copies);
+};
+
+struct balance_request {
+	const char *node;		   /* to drain; NULL = rebalance the cluster */
+	bool undo;			   /* cancel unfinished moves instead */
+	bool dry_run;			   /* only report the first plan */
+	const volatile sig_atomic_t *stop; /* set by a signal handler without SA_RESTART */
+	const struct balance_ops *ops;
+	void *ctx;
+};
+
+/*
+ * Plan and execute moves until none is left. Returns the number of skipped volumes or an error;
+ * -EINTR, without cl->why, if it was stopped.
+ */
+int balance_run(struct cluster *cl, const struct balance_request *request);
 
 #endif

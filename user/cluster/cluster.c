@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 
 int cluster_open(struct cluster *cl, bool create)
 {
@@ -54,4 +55,25 @@ void cluster_note(const struct cluster *cl, const char *fmt, ...)
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	cl->note(cl->note_ctx, text);
+}
+
+int cluster_edit_volume(struct cluster *cl, const char *name,
+			int (*edit)(struct meta_volume *v, void *ctx), void *ctx)
+{
+	int err = -XBD_ESTALE;
+
+	for (int tries = 0; err == -XBD_ESTALE && tries < CLUSTER_PUT_TRIES; tries++) {
+		struct meta_volume v;
+		int edited;
+
+		err = meta_volume_get(cl->meta, name, &v);
+		if (err)
+			break;
+		edited = edit(&v, ctx);
+		err = edited > 0 ? meta_volume_put(cl->meta, &v) : 0;
+		meta_volume_free(&v);
+		if (edited < 0)
+			return edited;
+	}
+	return err ? cluster_fail_meta(cl, err) : 0;
 }

@@ -9,12 +9,12 @@
  *
  * From top to bottom, each file calls only those below it:
  *
- *   balance                           what should move in the whole cluster
+ *   balance_run, balance              drain and rebalance: execution and plan
  *   rebuild                           records that are lost or old are made anew
  *   volume, move, node, key_rotation  what is done, a function for each purpose
  *   look_up, reconcile, holdings      a volume's record against what the stores hold
  *   move_export                       the part of a move that the volume's export does
- *   take_over                         whether a volume can be opened without fencing its owner
+ *   take_over                         failover: standbys, handover, whether a volume is free
  *   lost                              disks that are declared lost
  *   copies                            what the nodes say of the copies of a volume
  *   plan                              which nodes get the shards of a volume
@@ -33,7 +33,8 @@
 #include "config/config.h"
 #include "meta/meta.h"
 
-#define CLUSTER_WHY_MAX 1024
+#define CLUSTER_WHY_MAX	  1024
+#define CLUSTER_PUT_TRIES 20 /* of a record that others change concurrently */
 
 struct cluster {
 	const struct xbd_conf *conf; /* borrowed: meta, etcd, key_file, run_dir, cluster are used */
@@ -52,6 +53,13 @@ struct cluster {
 int cluster_open(struct cluster *cl, bool create);
 /* A cluster that was never opened is fine. */
 void cluster_close(struct cluster *cl);
+
+/*
+ * Read a volume's record, edit it and write it back; repeats if another writer was faster. `edit`
+ * returns 1 to write, 0 if there is no change, or an error with cl->why.
+ */
+int cluster_edit_volume(struct cluster *cl, const char *name,
+			int (*edit)(struct meta_volume *v, void *ctx), void *ctx);
 
 /* For the files of this library: put the text into cl->why and return err. */
 int cluster_fail(struct cluster *cl, int err, const char *fmt, ...)

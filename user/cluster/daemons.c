@@ -11,6 +11,28 @@
 #include "base/assert.h"
 #include "base/name.h"
 
+int daemon_request(struct cluster *cl, const char *kind, const char *name, const json_t *req,
+		   json_t **reply)
+{
+	char path[ADMIN_PATH_MAX];
+	int err = admin_path(path, sizeof(path), cl->conf->run_dir, kind, name);
+
+	*reply = NULL;
+	if (err)
+		return cluster_fail(cl, err, "%s: " ADMIN_PATH_LONG, cl->conf->run_dir);
+	return admin_request(path, req, reply, cl->why, sizeof(cl->why));
+}
+
+int daemon_call(struct cluster *cl, const char *kind, const char *name, const char *cmd,
+		json_t **reply)
+{
+	json_t *req = json_pack("{s:s}", "cmd", cmd);
+	int err = daemon_request(cl, kind, name, req, reply);
+
+	json_decref(req);
+	return err;
+}
+
 /* "node-a.sock" -> kind and name. False = not the name of a control socket. */
 static bool split_name(const char *file, char kind[16], char name[XBD_NAME_MAX + 1])
 {

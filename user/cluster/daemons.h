@@ -6,7 +6,17 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "base/name.h"
+#include "cluster/cluster.h"
+
+/*
+ * Send a request to one daemon. *reply is a new reference, or NULL on failure: then the result is
+ * that of admin_request(), or -ENAMETOOLONG, with cl->why.
+ */
+int daemon_request(struct cluster *cl, const char *kind, const char *name, const json_t *req,
+		   json_t **reply);
+/* The same for a command without arguments. */
+int daemon_call(struct cluster *cl, const char *kind, const char *name, const char *cmd,
+		json_t **reply);
 
 /*
  * Ask every daemon, or those called `name` if that is not NULL. Returns an array, sorted by kind

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "admin/admin.h"
 #include "base/error.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
@@ -23,18 +22,6 @@ bool move_is_remote(struct cluster *cl, const struct nodes *nodes, const struct 
 
 	copies_free(&copies);
 	return owned;
-}
-
-static int call_local(const struct move *m, const json_t *req, json_t **answer)
-{
-	const char *run_dir = m->cl->conf->run_dir;
-	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX];
-	int err = admin_path(path, sizeof(path), run_dir, m->kind, m->v.name);
-
-	if (err)
-		return cluster_fail(m->cl, err, "%s: " ADMIN_PATH_LONG, run_dir);
-	err = admin_request(path, req, answer, why, sizeof(why));
-	return err ? cluster_fail(m->cl, err, "%s", why) : 0;
 }
 
 static int call_remote(const struct move *m, const json_t *req, json_t **answer)
@@ -61,7 +48,8 @@ static int call_remote(const struct move *m, const json_t *req, json_t **answer)
 static int call_export(const struct move *m, json_t *req, json_t **answer)
 {
 	json_t *got = NULL;
-	int err = m->remote ? call_remote(m, req, &got) : call_local(m, req, &got);
+	int err = m->remote ? call_remote(m, req, &got)
+			    : daemon_request(m->cl, m->kind, m->v.name, req, &got);
 
 	json_decref(req);
 	if (answer)

@@ -2,13 +2,16 @@
 #include "cluster/take_over.h"
 
 #include <errno.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "admin/admin.h"
 #include "admin/line.h"
 #include "base/error.h"
 #include "cluster/copies.h"
+#include "cluster/daemons.h"
 
+#define POLL_MS	   5u
 #define SILENCE_MS 5000u /* many times the longest lease */
 
 static bool was_last_owner(const struct cluster *cl, const struct copies *c, enum line_kind kind)
@@ -80,4 +83,50 @@ int take_over_check(struct cluster *cl, const struct meta_volume *v)
 		err = take_over_query(cl, v);
 	}
 	return err == -EAGAIN ? 0 : err;
+}
+
+static int replace_standbys(struct meta_volume *v, void *hosts)
+{
+	v->standbys = *(const struct meta_standbys *)hosts;
+	return 1;
+}
+
+int take_over_set_standbys(struct cluster *cl, const char *volume, struct meta_standbys *hosts)
+{
+	return cluster_edit_volume(cl, volume, replace_standbys, hosts);
+}
+
+static bool is_served_here(struct cluster *cl, const char *volume)
+{
+	json_t *status;
+	bool serves = !daemon_call(cl, "export", volume, "status", &status) &&
+		      daemon_true(status, "serving");
+
+	json_decref(status);
+	return serves;
+}
+
+int take_over_by_standby(struct cluster *cl, const char *volume, unsigned timeout_ms)
+{
+	char why[CLUSTER_WHY_MAX];
+	json_t *reply;
+	int err = daemon_call(cl, "standby", volume, "take", &reply);
+
+	json_decref(reply);
+	memcpy(why, cl->why, sizeof(why));
+	for (unsigned ms = 0; !is_served_here(cl, volume); ms += POLL_MS) {
+		if (err)
+			return cluster_fail(cl, err,
+					    "no standby of volume %s responds on this host (%s): "
+					    "run \"xbd export %s --standby\"",
+					    volume, why, volume);
+		if (ms > timeout_ms)
+			return cluster_fail(
+				cl, -ETIMEDOUT,
+				"volume %s was not handed over within %u s: see \"xbd status\" on "
+				"this host, and the log of the export that owns the volume",
+				volume, timeout_ms / 1000);
+		usleep(POLL_MS * 1000);
+	}
+	return 0;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Whether this host can open a volume without fencing its owner: for exports and for libxbd. */
+/* Failover: named standbys, handover, and whether opening a volume would fence its owner. */
 #ifndef XBD_CLUSTER_TAKE_OVER_H
 #define XBD_CLUSTER_TAKE_OVER_H
 
@@ -17,5 +17,10 @@ int take_over_query(struct cluster *cl, const struct meta_volume *v);
  * -EAGAIN. Blocks for up to a second while the lease of a dead owner expires.
  */
 int take_over_check(struct cluster *cl, const struct meta_volume *v);
+
+/* Replace the hosts that are named as standbys of the volume. */
+int take_over_set_standbys(struct cluster *cl, const char *volume, struct meta_standbys *hosts);
+/* Make this host's standby take the volume over, and wait until it serves. */
+int take_over_by_standby(struct cluster *cl, const char *volume, unsigned timeout_ms);
 
 #endif

@@ -4,29 +4,18 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <unistd.h>
 
-#include "admin/admin.h"
 #include "base/assert.h"
 #include "base/error.h"
 #include "cluster/copies.h"
+#include "cluster/daemons.h"
 #include "cluster/look_up.h"
 #include "cluster/plan.h"
 #include "cluster/shards.h"
 
 #define LOOK_EVERY_MS 50
 #define GROWTH_MS     5000
-
-bool volume_is_exported(const struct cluster *cl, const char *name)
-{
-	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX];
-	json_t *answer = NULL;
-	bool exported = !admin_path(path, sizeof(path), cl->conf->run_dir, "export", name) &&
-			!admin_call(path, "status", &answer, why, sizeof(why));
-
-	json_decref(answer);
-	return exported;
-}
 
 /*
  * Is it certain that no record names the new shards, after the put of v failed with `err`? The
@@ -131,35 +120,30 @@ int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 }
 
 /* 0 = the export does not say, or serves nothing any more. */
-static uint64_t ask_size(const char *path)
+static uint64_t ask_size(struct cluster *cl, const char *name)
 {
-	char why[ADMIN_WHY_MAX];
-	json_t *status = NULL;
+	json_t *status;
 	json_int_t size = 0;
 	int dead = 0;
 
-	if (!admin_call(path, "status", &status, why, sizeof(why)))
+	if (!daemon_call(cl, "export", name, "status", &status))
 		(void)json_unpack(status, "{s:{s:I}, s:b}", "volume", "size", &size, "dead", &dead);
 	json_decref(status);
 	return dead ? 0 : (uint64_t)size;
 }
 
-uint64_t volume_await_growth(const struct cluster *cl, const struct meta_volume *v)
+uint64_t volume_await_growth(struct cluster *cl, const struct meta_volume *v)
 {
-	const struct timespec pause = {.tv_nsec = LOOK_EVERY_MS * 1000000L};
-	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX];
-	json_t *answer = NULL;
+	json_t *reply;
+	bool grows = !daemon_call(cl, "export", v->name, "read_records", &reply) &&
+		     daemon_true(reply, "grows");
 	uint64_t size;
-	bool grows;
 
-	if (admin_path(path, sizeof(path), cl->conf->run_dir, "export", v->name))
-		return 0;
-	grows = !admin_call(path, "read_records", &answer, why, sizeof(why)) &&
-		json_is_true(json_object_get(answer, "grows"));
-	json_decref(answer);
-	for (int ms = 0; (size = ask_size(path)) && size < v->size && grows && ms < GROWTH_MS;
+	json_decref(reply);
+	for (int ms = 0;
+	     (size = ask_size(cl, v->name)) && size < v->size && grows && ms < GROWTH_MS;
 	     ms += LOOK_EVERY_MS)
-		nanosleep(&pause, NULL);
+		usleep(LOOK_EVERY_MS * 1000);
 	return size;
 }
 
@@ -197,9 +181,11 @@ int volume_delete(struct cluster *cl, const struct nodes *nodes, const struct me
 		  bool force)
 {
 	struct copies c;
-	int err;
+	json_t *status;
+	int err = daemon_call(cl, "export", v->name, "status", &status);
 
-	if (volume_is_exported(cl, v->name))
+	json_decref(status);
+	if (!err)
 		return cluster_fail(cl, -XBD_EINUSE,
 				    "volume %s is exported on this host: stop the export first",
 				    v->name);

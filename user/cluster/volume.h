@@ -16,7 +16,7 @@ int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 		uint64_t size);
 /* Wait some seconds until the export on this host serves the size of v. Returns the size that it
  * serves, 0 if there is none. */
-uint64_t volume_await_growth(const struct cluster *cl, const struct meta_volume *v);
+uint64_t volume_await_growth(struct cluster *cl, const struct meta_volume *v);
 /*
  * Delete it with its data. force: nodes that do not answer are noted and passed over.
  * -XBD_EINUSE: it is exported on this host; -EBUSY: on another one. After other errors it stays in
@@ -24,7 +24,5 @@ uint64_t volume_await_growth(const struct cluster *cl, const struct meta_volume 
  */
 int volume_delete(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 		  bool force);
-/* Is there an export of it on this host? */
-bool volume_is_exported(const struct cluster *cl, const char *name);
 
 #endif

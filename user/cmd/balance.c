@@ -1,11 +1,39 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* node drain, rebalance: a plan for the whole cluster, shown before it is carried out */
-#include "cmd/balance.h"
+/*
+ * node drain, rebalance. Progress is one line that is rewritten on a terminal, otherwise a line or
+ * a JSON object every few seconds.
+ */
+#include "cluster/balance.h"
 
+#include <errno.h>
 #include <stdio.h>
-#include <string.h>
+#include <unistd.h>
 
+#include "cluster/wire_call.h"
+#include "cmd/cli.h"
 #include "cmd/out.h"
+
+#define PRINT_MS 5000 /* between progress lines, except on a terminal */
+#define RATE_MS	 1000 /* shortest interval over which the rate is measured */
+#define SMOOTH	 0.7  /* weight of the previous rate */
+
+struct progress {
+	struct cli *c;
+	bool terminal;
+	bool open;		    /* the terminal shows an unfinished line */
+	uint64_t total, ended;	    /* estimated bytes of all steps, and of those that have ended */
+	uint64_t regions;	    /* largest backlog of this step */
+	uint64_t copied, copied_ms; /* last sample of the export's byte counter */
+	uint64_t printed_ms;	    /* 0 = this step has not reported yet */
+	double rate;		    /* bytes per second */
+};
+
+static volatile sig_atomic_t stopped;
+
+static void on_signal(int signo)
+{
+	stopped = 1;
+}
 
 static json_t *plan_json(const struct balance *b)
 {
@@ -24,12 +52,11 @@ static json_t *plan_json(const struct balance *b)
 	return json_pack("{s:o, s:I}", "moves", moves, "stuck", (json_int_t)b->stuck);
 }
 
-static void print_plan(const struct balance *b)
+static void print_plan(const struct balance *b, uint64_t bytes)
 {
 	static const char *const heads[] = {"VOLUME", "FROM", "TO", ">SHARDS",
 					    ">SIZE",  "WHY",  NULL};
 	struct out *o = out_new(heads);
-	uint64_t bytes = 0;
 
 	for (uint32_t i = 0; i < b->nsteps; i++) {
 		const struct balance_step *s = &b->steps[i];
@@ -40,7 +67,6 @@ static void print_plan(const struct balance *b)
 		out_cell(o, "%u", s->shards);
 		out_cell(o, "%s", cli_cell(s->blocks * XBD_BLOCK_SIZE));
 		out_cell(o, "%s", s->why);
-		bytes += s->bytes;
 	}
 	out_print(o, stdout);
 	if (b->nsteps)
@@ -48,74 +74,173 @@ static void print_plan(const struct balance *b)
 	else
 		puts("nothing to move");
 	if (b->stuck)
-		printf("%u shard%s cannot leave: no other node is left that may hold a copy\n",
-		       b->stuck, b->stuck == 1 ? "" : "s");
+		printf("%u replica%s cannot be moved: no other node is eligible\n", b->stuck,
+		       b->stuck == 1 ? "" : "s");
+}
+
+static void on_planned(void *ctx, const struct balance *b)
+{
+	struct progress *p = ctx;
+
+	*p = (struct progress){.c = p->c, .terminal = !p->c->line.json && isatty(STDOUT_FILENO)};
+	for (uint32_t i = 0; i < b->nsteps; i++)
+		p->total += b->steps[i].bytes;
+	if (p->c->line.json)
+		cli_json(plan_json(b));
+	else
+		print_plan(b, p->total);
 	fflush(stdout);
 }
 
-/* Plans follow one another until there is nothing to do: a shard moves one copy at a time. */
-static int run_plans(struct balance_run *run, unsigned wanted)
+/* The counter starts from zero if the export restarts. */
+static void measure_rate(struct progress *p, uint64_t copied, uint64_t now)
 {
-	struct cli *c = run->c;
-	bool dry = cmd_opt(&c->line, "dry-run");
-	unsigned done;
-	int err;
+	uint64_t ms = now - p->copied_ms;
+	double rate;
 
-	do {
-		struct balance b;
-
-		done = 0;
-		err = cli_result(c, balance_plan(&b, &c->cluster, run->nodes, wanted));
-		if (!err && c->line.json)
-			cli_json(plan_json(&b));
-		else if (!err)
-			print_plan(&b);
-		if (!err && !dry)
-			err = balance_run_steps(run, &b, &done);
-		balance_free(&b);
-		wanted &= ~BALANCE_REPAIR; /* whoever opens a volume repairs it */
-	} while (done);
-	return err;
+	if (p->copied_ms && copied >= p->copied && ms < RATE_MS)
+		return;
+	if (p->copied_ms && copied >= p->copied) {
+		rate = (double)(copied - p->copied) * 1000 / (double)ms;
+		p->rate = p->rate > 0 ? SMOOTH * p->rate + (1 - SMOOTH) * rate : rate;
+	}
+	p->copied = copied;
+	p->copied_ms = now;
 }
 
-/* node: one that counts as drained, whatever its record says, or that shall keep what it has; NULL
- * = none. */
-static int load_and_run(struct cli *c, const char *node, unsigned wanted)
+static void clear_line(struct progress *p)
 {
-	struct balance_run run;
-	struct nodes nodes;
-	int err = cli_result(c, nodes_load(&c->cluster, &nodes));
+	if (p->open)
+		fputs("\r\033[K", stdout);
+	p->open = false;
+}
 
-	if (!err)
-		err = cli_result(c, nodes_ask(&c->cluster, &nodes));
-	if (err)
-		return err;
-	balance_run_begin(&run, c, &nodes);
-	if (cmd_opt(&c->line, "undo")) {
-		err = balance_run_undo(&run, node);
-	} else {
-		for (size_t i = 0; i < nodes.n && node; i++)
-			nodes.node[i].drained |= !strcmp(nodes.node[i].name, node);
-		err = run_plans(&run, wanted);
-	}
-	balance_run_end(&run);
-	nodes_free(&nodes);
-	return err;
+static void print_json(const struct progress *p, const char *step, uint64_t done, uint64_t seconds,
+		       const char *trouble)
+{
+	json_t *o = json_pack("{s:s, s:I, s:I, s:I}", "step", step, "done", (json_int_t)done,
+			      "total", (json_int_t)p->total, "rate", (json_int_t)p->rate);
+
+	if (seconds)
+		json_object_set_new(o, "seconds_left", json_integer((json_int_t)seconds));
+	if (*trouble)
+		json_object_set_new(o, "trouble", json_string(trouble));
+	cli_json(json_pack("{s:o}", "progress", o));
+}
+
+static void print_line(struct progress *p, const char *step, uint64_t done,
+		       unsigned long long seconds, const char *trouble)
+{
+	clear_line(p);
+	printf("%s: %s of %s copied", step, cli_size(done), cli_size(p->total));
+	if (p->rate >= 1)
+		printf(", %s/s", cli_size((uint64_t)p->rate));
+	if (seconds >= 5400)
+		printf(", %llu h left", (seconds + 1800) / 3600);
+	else if (seconds >= 90)
+		printf(", %llu min left", (seconds + 30) / 60);
+	else if (seconds)
+		printf(", %llu s left", seconds);
+	printf("%s%s%s", *trouble ? "; " : "", trouble, p->terminal ? "" : "\n");
+	p->open = p->terminal;
+}
+
+static const char *name_step(const struct balance_step *s)
+{
+	static char text[3 * XBD_NAME_MAX + 32];
+
+	snprintf(text, sizeof(text), "volume %s, %s%s%s", s->volume->name,
+		 s->from ? s->from->name : "", s->from ? " to " : "", s->to->name);
+	return text;
+}
+
+static void on_progress(void *ctx, const struct balance_step *s, const struct move_progress *now)
+{
+	struct progress *p = ctx;
+	uint64_t at = (uint64_t)wire_now_ms(), done = p->ended, seconds = 0;
+	char trouble[XBD_NAME_MAX + 64] = "";
+
+	p->regions = now->regions > p->regions ? now->regions : p->regions;
+	measure_rate(p, now->bytes, at);
+	if (!p->printed_ms)
+		p->printed_ms = at; /* a short step prints no progress */
+	if (!p->terminal && at - p->printed_ms < PRINT_MS)
+		return;
+	p->printed_ms = at;
+	if (p->regions)
+		done += (uint64_t)((double)s->bytes * (double)(p->regions - now->regions) /
+				   (double)p->regions);
+	if (p->rate >= 1 && p->total > done)
+		seconds = (uint64_t)((double)(p->total - done) / p->rate);
+	if (now->trouble)
+		snprintf(trouble, sizeof(trouble), "node %s %s, the move waits for it", s->to->name,
+			 now->trouble);
+	if (p->c->line.json)
+		print_json(p, name_step(s), done, seconds, trouble);
+	else
+		print_line(p, name_step(s), done, seconds, trouble);
+	fflush(stdout);
+}
+
+static void on_step_ended(void *ctx, const struct balance_step *s, int err)
+{
+	struct progress *p = ctx;
+
+	p->ended += s->bytes;
+	p->regions = p->printed_ms = p->copied_ms = 0;
+	clear_line(p);
+	if (!err && !p->c->line.json)
+		printf("%s: %s\n", name_step(s), s->from ? "moved" : "repaired");
+	fflush(stdout);
+}
+
+static void on_skipped(void *ctx)
+{
+	cli_result(((struct progress *)ctx)->c, -EBUSY);
+}
+
+static void on_undone(void *ctx, const char *volume, uint32_t replicas)
+{
+	if (!((struct progress *)ctx)->c->line.json)
+		printf("volume %s: cancelled the move of %u replica%s\n", volume, replicas,
+		       replicas == 1 ? "" : "s");
+	fflush(stdout);
+}
+
+static void maintain(void *ctx, const struct copies *copies)
+{
+	maintain_volume(((struct progress *)ctx)->c, copies);
 }
 
 int cmd_node_drain(struct cli *c)
 {
-	bool undo = cmd_opt(&c->line, "undo"), dry = cmd_opt(&c->line, "dry-run");
+	static const struct balance_ops ops = {on_planned, on_progress, on_step_ended,
+					       on_skipped, on_undone,	maintain};
+	const char *node = c->line.arg[0];
+	struct progress p = {.c = c};
+	const struct balance_request request = {.node = node,
+						.undo = cmd_opt(&c->line, "undo"),
+						.dry_run = cmd_opt(&c->line, "dry-run"),
+						.stop = &stopped,
+						.ops = &ops,
+						.ctx = &p};
 	int err = cli_open(c);
 
-	if (!err && !dry)
-		err = cli_result(c, balance_set_drained(&c->cluster, c->line.arg[0], !undo));
-	return err ? err : load_and_run(c, c->line.arg[0], BALANCE_REPAIR);
+	if (err)
+		return err;
+	sigaction(SIGINT, &(struct sigaction){.sa_handler = on_signal}, NULL);
+	err = balance_run(&c->cluster, &request);
+	clear_line(&p);
+	if (err < 0 && err != -EINTR)
+		return cli_result(c, err);
+	if (err == -EINTR)
+		cli_note("interrupted: copied data is kept and the old replicas remain valid; run "
+			 "\"xbd %s%s%s\" to resume, or add --undo to cancel",
+			 c->line.cmd->words, node ? " " : "", node ? node : "");
+	return err ? CMD_FAILED : CMD_OK;
 }
 
 int cmd_rebalance(struct cli *c)
 {
-	int err = cli_open(c);
-
-	return err ? err : load_and_run(c, NULL, BALANCE_REPAIR | BALANCE_LEVEL);
+	return cmd_node_drain(c); /* without a node */
 }

@@ -7,17 +7,40 @@
 
 #include "base/error.h"
 
+__attribute__((format(printf, 2, 0))) static void print_error(const struct cli *c, const char *fmt,
+							      va_list ap)
+{
+	fflush(stdout);
+	fprintf(stderr, "xbd %s: ", c->line.cmd->words);
+	vfprintf(stderr, fmt, ap);
+	fputc('\n', stderr);
+}
+
 int cli_fail(const struct cli *c, const char *fmt, ...)
 {
 	va_list ap;
 
-	fflush(stdout);
-	fprintf(stderr, "xbd %s: ", c->line.cmd->words);
 	va_start(ap, fmt);
-	vfprintf(stderr, fmt, ap);
+	print_error(c, fmt, ap);
 	va_end(ap);
-	fputc('\n', stderr);
 	return CMD_FAILED;
+}
+
+int cli_usage(const struct cli *c, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	print_error(c, fmt, ap);
+	va_end(ap);
+	return CMD_USAGE;
+}
+
+int cli_check_name(const struct cli *c, const char *name, const char *what)
+{
+	char why[CMD_WHY_MAX];
+
+	return text_name(name, what, why, sizeof(why)) ? cli_usage(c, "%s", why) : 0;
 }
 
 int cli_result(const struct cli *c, int err)

@@ -34,6 +34,10 @@ CMD_IDS(X)
 
 /* Print "xbd WORDS: text" on standard error. Returns CMD_FAILED, so that it can be returned. */
 int cli_fail(const struct cli *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* The same, but returns CMD_USAGE. */
+int cli_usage(const struct cli *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* what: "volume name". Returns 0, or CMD_USAGE after a message. */
+int cli_check_name(const struct cli *c, const char *name, const char *what);
 /* The result of a function of user/cluster: 0, or CMD_FAILED after a message that says why. */
 int cli_result(const struct cli *c, int err);
 /* CMD_FAILED after a message about a failure of the metadata. */
@@ -43,6 +47,10 @@ void cli_note(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
 /* Open the metadata, which must exist. 0, or CMD_FAILED after a message. */
 int cli_open(struct cli *c);
+
+/* In run_export.c: the `maintain` callback of struct balance_ops. */
+struct copies;
+void maintain_volume(struct cli *c, const struct copies *copies);
 
 /* Print and release. */
 int cli_json(json_t *o);

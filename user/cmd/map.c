@@ -1,27 +1,56 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* map: a volume that is exported here becomes a block device, by the kernel's NBD client */
+/* map, unmap */
+#include "cmd/map.h"
+
 #include <errno.h>
-#include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "base/assert.h"
-#include "admin/admin.h"
 #include "cluster/daemons.h"
-#include "cmd/map.h"
-#include "frontend/nbd/wire.h"
+#include "cmd/cli.h"
+#include "cmd/out.h"
+#include "device/map.h"
 
-/* The kernel sends requests of a connection that broke again when it looks at them next. It also
- * logs a line for each that has no answer by then. */
-#define LOOK_EVERY_MS 5000u
+json_t *map_list(void)
+{
+	static struct nbd_device d[256];
+	unsigned n = nbd_device_list(NBD_DEVICES, NULL, d, 256);
+	char device[128], kernel[32], mounted[PATH_MAX];
+	json_t *list = json_array();
 
-/* What the export of the volume says of itself. */
-struct source {
-	json_t *answer;
-	const char *volume, *name, *backend; /* of the answer */
-	const char *path;		     /* its Unix socket */
-};
+	for (unsigned i = 0; i < n && i < 256; i++) {
+		snprintf(device, sizeof(device), DEVICE_DIR "/%s", d[i].volume);
+		snprintf(kernel, sizeof(kernel), "/dev/nbd%u", d[i].index);
+		nbd_device_mount_point(d[i].index, mounted, sizeof(mounted));
+		json_array_append_new(list,
+				      json_pack("{s:s, s:s, s:s, s:I, s:b, s:s}", "volume",
+						d[i].volume, "device", device, "kernel_device",
+						kernel, "size", (json_int_t)d[i].size, "read_only",
+						d[i].read_only, "mounted", mounted));
+	}
+	return list;
+}
+
+void map_print(const json_t *list)
+{
+	static const char *const heads[] = {"VOLUME", "DEVICE",	 "KERNEL", ">SIZE",
+					    "ACCESS", "MOUNTED", NULL};
+	struct out *o = out_new(heads);
+	const json_t *d;
+	size_t i;
+
+	json_array_foreach(list, i, d)
+	{
+		out_cell(o, "%s", daemon_text(d, "volume"));
+		out_cell(o, "%s", daemon_text(d, "device"));
+		out_cell(o, "%s", daemon_text(d, "kernel_device"));
+		out_cell(o, "%s", cli_cell((uint64_t)daemon_number(d, "size")));
+		out_cell(o, "%s", daemon_true(d, "read_only") ? "read-only" : "read-write");
+		out_cell(o, "%s", daemon_text(d, "mounted"));
+	}
+	out_print(o, stdout);
+}
 
 static const char *unix_path(const json_t *answer)
 {
@@ -38,176 +67,69 @@ static const char *unix_path(const json_t *answer)
 	return NULL;
 }
 
-/* 0, or CMD_FAILED after a message. */
-static int find_source(struct cli *c, struct source *s)
+/* `s` borrows from *status. Returns 0, or CMD_FAILED after a message. */
+static int find_source(struct cli *c, struct device_source *s, json_t **status)
 {
-	char path[ADMIN_PATH_MAX], why[ADMIN_WHY_MAX];
 	const char *volume = c->line.arg[0];
-	int err = text_name(volume, "volume name", why, sizeof(why));
+	int err = daemon_call(&c->cluster, "export", volume, "status", status);
 
-	if (err)
-		return cli_fail(c, "%s", why);
-	if (admin_path(path, sizeof(path), c->conf.run_dir, "export", volume))
-		return cli_fail(c, "%s", ADMIN_PATH_LONG);
-	err = admin_call(path, "status", &s->answer, why, sizeof(why));
+	*s = (struct device_source){.volume = volume,
+				    .export_name = daemon_text(*status, "export_name"),
+				    .backend = daemon_text(*status, "backend"),
+				    .path = unix_path(*status),
+				    .serving = daemon_true(*status, "serving")};
 	if (err == -ENOENT || err == -ECONNREFUSED)
 		return cli_fail(c,
-				"no export of volume %s runs on this host: start one by \"xbd "
-				"export %s\"; a volume that another host exports is had by "
-				"nbd-client",
+				"volume %s is not exported on this host: run \"xbd export %s\", or "
+				"use nbd-client if another host exports it",
 				volume, volume);
 	if (err)
-		return cli_fail(c, "the export of volume %s: %s", volume, why);
-	if (json_object_get(s->answer, "program"))
+		return cli_fail(c, "export of volume %s: %s", volume, c->cluster.why);
+	if (json_object_get(*status, "program"))
 		return cli_fail(c,
-				"volume %s is in use by the program %s through libxbd: end it, and "
-				"start \"xbd export %s\"",
-				volume, daemon_text(s->answer, "program"), volume);
-	s->volume = volume;
-	s->name = daemon_text(s->answer, "export_name");
-	s->backend = daemon_text(s->answer, "backend");
-	s->path = unix_path(s->answer);
-	if (!*s->name || !*s->backend)
-		return cli_fail(c, "the export of volume %s is of an older version: start it again",
+				"volume %s is in use by the program %s through libxbd: stop it, "
+				"then run \"xbd export %s\"",
+				volume, daemon_text(*status, "program"), volume);
+	if (!*s->export_name || !*s->backend)
+		return cli_fail(c, "the export of volume %s runs an older version: restart it",
 				volume);
-	if (!json_array_size(json_object_get(s->answer, "listen")))
-		return cli_fail(c, "volume %s is not open yet: xbd status says what it waits for",
-				volume);
+	if (!json_array_size(json_object_get(*status, "listen")))
+		return cli_fail(c, "volume %s is not open yet: see \"xbd status\"", volume);
 	if (!s->path)
 		return cli_fail(c,
-				"volume %s is exported over TCP only: start its export with "
-				"--unix PATH as well",
+				"volume %s is exported over TCP only: restart its export with "
+				"--unix PATH added",
 				volume);
 	return 0;
 }
 
-static int dial(struct cli *c, const struct source *s, struct nbd_offer *offer)
+static int map_volume(struct cli *c, const struct device_source *s)
 {
-	char why[NBD_CLIENT_WHY];
-	int fd = nbd_client_dial(s->path, s->name, offer, why);
-
-	if (fd < 0)
-		cli_fail(c, "%s", why);
-	return fd;
-}
-
-/* The device waits for a connection, or has one that works. */
-static int connect_again(struct cli *c, struct nbd_kernel *k, const struct source *s,
-			 const struct nbd_device *d)
-{
-	struct nbd_offer offer;
-	int fd, err;
-
-	XBD_ASSERT(s->backend);
-	if (strcmp(d->backend, s->backend))
-		return cli_fail(c,
-				"another host has used volume %s since /dev/nbd%u was "
-				"connected: unmount what is on it, and call xbd unmap --force "
-				"%s first",
-				s->volume, d->index, s->volume);
-	if (cmd_opt(&c->line, "read-only") && !d->read_only)
-		return cli_fail(c,
-				"volume %s is /dev/nbd%u already, which can be written: call "
-				"xbd unmap %s first",
-				s->volume, d->index, s->volume);
-	fd = dial(c, s, &offer);
-	if (fd < 0)
-		return CMD_FAILED;
-	err = nbd_kernel_reconnect(k, d->index, d->backend, fd);
-	close(fd);
-	if (!err && offer.size != d->size)
-		err = nbd_kernel_resize(k, d->index, d->backend, offer.size);
-	if (err == -EINVAL)
-		return cli_fail(
-			c, "/dev/nbd%u was taken away, and is still in use: unmount what is on it",
-			d->index);
-	if (err)
-		return cli_fail(c, "the kernel does not connect /dev/nbd%u again: %s", d->index,
-				strerror(-err));
-	return 0;
-}
-
-/* The first to open a device has the kernel look for partitions. */
-static void open_once(uint32_t index)
-{
-	char path[32];
-	int fd;
-
-	snprintf(path, sizeof(path), "/dev/nbd%u", index);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd >= 0)
-		close(fd);
-}
-
-static int connect_new(struct cli *c, struct nbd_kernel *k, const struct source *s, uint32_t *index)
-{
-	struct nbd_offer offer;
-	int fd, err;
-
-	if (!daemon_true(s->answer, "serving"))
-		return cli_fail(c,
-				"volume %s has no majority of its replicas now: xbd status says "
-				"what is wrong",
-				s->volume);
-	fd = dial(c, s, &offer);
-	if (fd < 0)
-		return CMD_FAILED;
-	if (cmd_opt(&c->line, "read-only"))
-		offer.flags |= NBD_READ_ONLY;
-	err = nbd_kernel_connect(k, fd, &offer, s->backend, index);
-	close(fd);
-	if (err)
-		return cli_fail(c, "the kernel makes no device: %s", strerror(-err));
-	err = nbd_device_set_patience(NBD_DEVICES, *index, LOOK_EVERY_MS);
-	if (err) {
-		nbd_kernel_disconnect(k, *index);
-		return cli_fail(c,
-				"/dev/nbd%u: cannot set the time after which requests are sent "
-				"again: %s",
-				*index, strerror(-err));
-	}
-	open_once(*index);
-	return 0;
-}
-
-static int print_device(const struct cli *c, const char *volume)
-{
+	char why[DEVICE_WHY_MAX];
 	json_t *list, *d;
 	size_t i;
 
+	if (device_map(c->conf.run_dir, s, cmd_opt(&c->line, "read-only"), why))
+		return cli_fail(c, "%s", why);
 	if (!c->line.json) {
-		printf(MAP_DIR "/%s\n", volume);
+		printf(DEVICE_DIR "/%s\n", s->volume);
 		return CMD_OK;
 	}
 	list = map_list();
-	json_array_foreach(list, i, d) if (!strcmp(daemon_text(d, "volume"), volume)) break;
+	json_array_foreach(list, i, d) if (!strcmp(daemon_text(d, "volume"), s->volume)) break;
 	d = json_incref(json_array_get(list, i));
 	json_decref(list);
 	return cli_json(d);
 }
 
-static int map_volume(struct cli *c, const struct source *s)
+static int unmap_device(struct cli *c, const struct nbd_device *d, bool force)
 {
-	struct nbd_kernel k;
-	struct nbd_device d;
-	int err = map_begin(c, &k);
+	char why[DEVICE_WHY_MAX];
+	int err = device_unmap(c->conf.run_dir, d, force, why);
 
-	if (err)
-		return err;
-	if (nbd_device_list(NBD_DEVICES, s->volume, &d, 1))
-		err = connect_again(c, &k, s, &d);
-	else
-		err = connect_new(c, &k, s, &d.index);
-	if (!err) {
-		err = map_link(s->volume, d.index);
-		if (err)
-			err = cli_fail(c,
-				       "volume %s is /dev/nbd%u, but " MAP_DIR "/%s cannot be "
-				       "made: %s",
-				       s->volume, d.index, s->volume, strerror(-err));
-	}
-	close(k.fd);
-	return err ? err : print_device(c, s->volume);
+	if (err > 0)
+		cli_note("a process still has /dev/nbd%u open and gets I/O errors", d->index);
+	return err < 0 ? cli_fail(c, "%s", why) : CMD_OK;
 }
 
 static int list_devices(const struct cli *c)
@@ -218,37 +140,53 @@ static int list_devices(const struct cli *c)
 		return cli_json(list);
 	map_print(list);
 	if (!json_array_size(list))
-		puts("no volume is a block device of this host");
+		puts("no volumes are mapped on this host");
 	json_decref(list);
 	return CMD_OK;
 }
 
-/* What an export does for its device if it may: one that runs without root leaves it to systemd. */
-static int resume_device(struct cli *c, const struct source *s, const struct nbd_device *d)
-{
-	XBD_ASSERT(s->backend);
-	if (!strcmp(d->backend, s->backend))
-		return map_volume(c, s);
-	cli_note("another host has used volume %s since /dev/nbd%u was connected: that device is "
-		 "taken away",
-		 s->volume, d->index);
-	return map_take_away(c, d, true);
-}
-
+/* --again is for systemd: it does what an export without root cannot do for its device. */
 int cmd_map(struct cli *c)
 {
 	bool again = cmd_opt(&c->line, "again");
-	struct source s = {0};
+	struct device_source s;
 	struct nbd_device d;
+	json_t *status;
 	int err;
 
 	if (!c->line.nargs)
 		return list_devices(c);
 	if (again && !nbd_device_list(NBD_DEVICES, c->line.arg[0], &d, 1))
 		return CMD_OK;
-	err = find_source(c, &s);
-	if (!err)
-		err = again ? resume_device(c, &s, &d) : map_volume(c, &s);
-	json_decref(s.answer);
+	if (cli_check_name(c, c->line.arg[0], "volume name"))
+		return CMD_FAILED;
+	err = find_source(c, &s, &status);
+	if (!err && again && strcmp(d.backend, s.backend)) {
+		cli_note("another host has used volume %s since /dev/nbd%u was connected: "
+			 "unmapping the device",
+			 s.volume, d.index);
+		err = unmap_device(c, &d, true);
+	} else if (!err) {
+		err = map_volume(c, &s);
+	}
+	json_decref(status);
 	return err;
+}
+
+int cmd_unmap(struct cli *c)
+{
+	const char *volume = c->line.arg[0];
+	struct nbd_device d;
+	int err;
+
+	if (cli_check_name(c, volume, "volume name"))
+		return CMD_FAILED;
+	if (!nbd_device_list(NBD_DEVICES, volume, &d, 1)) {
+		device_unlink(volume);
+		return cli_fail(c, "volume %s is not mapped on this host", volume);
+	}
+	err = unmap_device(c, &d, cmd_opt(&c->line, "force"));
+	if (err || !c->line.json)
+		return err;
+	return cli_json(json_pack("{s:s, s:b}", "volume", volume, "mapped", false));
 }

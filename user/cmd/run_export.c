@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -16,7 +14,6 @@
 #include "cluster/nodes.h"
 #include "cmd/cli.h"
 #include "cmd/export_wait.h"
-#include "cmd/maintenance.h"
 #include "cmd/waiting.h"
 #include "export/export.h"
 #include "io/log.h"
@@ -252,7 +249,7 @@ int cmd_export(struct cli *c)
 }
 
 /* No client waits for it: plain sockets are enough, and leave the programs of exports alone. */
-static void maintain_volume(struct cli *c, const char *volume, const struct copies *copies)
+void maintain_volume(struct cli *c, const struct copies *copies)
 {
 	struct volume_plan *p = calloc(1, sizeof(*p));
 	struct export_args args = {.quiet = true};
@@ -260,7 +257,7 @@ static void maintain_volume(struct cli *c, const char *volume, const struct copi
 
 	if (!p)
 		return;
-	if (meta_volume_get(c->cluster.meta, volume, &v)) {
+	if (meta_volume_get(c->cluster.meta, copies->v->name, &v)) {
 		cli_fail_meta(c);
 	} else if (!load_plan(p, c, &v)) {
 		for (uint32_t i = 0; i < p->v.nshards; i++)
@@ -273,41 +270,4 @@ static void maintain_volume(struct cli *c, const char *volume, const struct copi
 		(void)export_run(&args);
 	}
 	volume_plan_delete(p);
-}
-
-int maintenance_start(struct maintenance *m, struct cli *c, const struct copies *copies)
-{
-	pid_t parent = getpid();
-
-	fflush(NULL);
-	memcpy(m->volume, copies->v->name, sizeof(m->volume));
-	m->pid = fork();
-	if (m->pid < 0)
-		return cli_fail(c, "cannot start a process: %s", strerror(errno));
-	if (m->pid)
-		return 0;
-	/* Ctrl-C is for the command, which ends this process; so does its death. */
-	setpgid(0, 0);
-	prctl(PR_SET_PDEATHSIG, SIGTERM);
-	if (getppid() == parent)
-		maintain_volume(c, m->volume, copies);
-	fflush(NULL);
-	_exit(0);
-}
-
-bool maintenance_runs(struct maintenance *m)
-{
-	if (m->pid && waitpid(m->pid, NULL, WNOHANG) == m->pid)
-		m->pid = 0;
-	return m->pid;
-}
-
-void maintenance_stop(struct maintenance *m)
-{
-	if (!maintenance_runs(m))
-		return;
-	kill(m->pid, SIGTERM);
-	while (waitpid(m->pid, NULL, 0) < 0 && errno == EINTR)
-		;
-	m->pid = 0;
 }

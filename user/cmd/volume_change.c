@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* volume resize, volume delete */
+/* volume resize, volume standby, volume handover, volume delete */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
+#include <string.h>
 
 #include "base/error.h"
+#include "volume/volume.h"
+#include "cluster/take_over.h"
 #include "cluster/volume.h"
 #include "cmd/cli.h"
-#include "frontend/nbd/device.h"
+#include "device/device.h"
 
 static int load_volume(struct cli *c, struct meta_volume *v, struct nodes *nodes)
 {
@@ -71,6 +73,71 @@ int cmd_volume_resize(struct cli *c)
 	meta_volume_free(&v);
 	nodes_free(&nodes);
 	return err;
+}
+
+static int parse_hosts(struct cli *c, const char *list, struct meta_standbys *out)
+{
+	char name[2 * XBD_NAME_MAX];
+
+	for (bool more = true; more; list += strcspn(list, ",") + 1) {
+		size_t len = strcspn(list, ",");
+
+		more = list[len];
+		snprintf(name, sizeof(name), "%.*s", (int)len, list);
+		if (cli_check_name(c, name, "host name"))
+			return CMD_USAGE;
+		if (meta_standby_find(out, name) >= 0)
+			return cli_usage(c, "host %s is listed twice", name);
+		if (out->n == META_STANDBYS_MAX)
+			return cli_usage(c,
+					 "at most %u hosts can be listed; other hosts can still "
+					 "run a standby",
+					 META_STANDBYS_MAX);
+		memcpy(out->host[out->n++], name, strlen(name) + 1);
+	}
+	return 0;
+}
+
+int cmd_volume_standby(struct cli *c)
+{
+	const char *volume = c->line.arg[0], *list = c->line.arg[1];
+	bool none = cmd_opt(&c->line, "none");
+	struct meta_standbys hosts = {0};
+	struct meta_volume v;
+
+	if (list && none)
+		return cli_usage(c, "specify hosts or --none, not both");
+	if (list && parse_hosts(c, list, &hosts))
+		return CMD_USAGE;
+	if (cli_open(c))
+		return CMD_FAILED;
+	if (list || none) {
+		if (cli_result(c, take_over_set_standbys(&c->cluster, volume, &hosts)))
+			return CMD_FAILED;
+	} else if (meta_volume_get(c->cluster.meta, volume, &v)) {
+		return cli_fail_meta(c);
+	} else {
+		hosts = v.standbys;
+		meta_volume_free(&v);
+	}
+	if (c->line.json)
+		return cli_json(json_pack("{s:s, s:o}", "name", volume, "standbys",
+					  cli_standbys_json(&hosts)));
+	printf("volume %s: named standbys: %s\n", volume, cli_standbys(&hosts));
+	return CMD_OK;
+}
+
+int cmd_volume_handover(struct cli *c)
+{
+	const char *volume = c->line.arg[0];
+
+	if (cli_check_name(c, volume, "volume name") ||
+	    cli_result(c, take_over_by_standby(&c->cluster, volume, VOLUME_SUMMON_MS)))
+		return CMD_FAILED;
+	if (c->line.json)
+		return cli_json(json_pack("{s:s, s:b}", "name", volume, "serving", true));
+	printf("volume %s: served by this host\n", volume);
+	return CMD_OK;
 }
 
 int cmd_volume_delete(struct cli *c)

@@ -16,7 +16,7 @@
 
 #include "export/private.h"
 #include "io/log.h"
-#include "frontend/nbd/device.h"
+#include "device/device.h"
 
 /*
  * xbd WORD VOLUME [OPTION], in a process of its own: it connects to this one, and the kernel may

@@ -2,7 +2,7 @@
 lib_clients = static_library('xbd_clients', 'client_access.c', include_directories: inc,
     dependencies: [config, nbd])
 clients = declare_dependency(link_with: lib_clients, dependencies: [config, nbd])
-export_deps = [open_volume, nbd]
+export_deps = [open_volume, device, nbd]
 lib_export = static_library('xbd_export', 'export.c', 'turn.c', 'listen.c', 'mapped.c', 'standby.c', 'status.c',
     'volume.c',
     include_directories: inc, dependencies: export_deps)

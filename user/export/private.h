@@ -9,7 +9,7 @@
 #include "export/export.h"
 #include "io/daemon.h"
 #include "io/log.h"
-#include "frontend/nbd/device.h"
+#include "device/device.h"
 #include "frontend/nbd/server.h"
 
 #define EXPORT_URI_MAX 1024

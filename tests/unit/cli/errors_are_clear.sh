@@ -57,9 +57,9 @@ refused 2 '--only is read or write' trace --only writes
 refused 1 "$([ "$(id -u)" = 0 ] && echo 'no daemon of xbd has' || echo 'needs root')" trace
 refused 1 'no volume "v"' volume delete v
 refused 1 'no volume "v"' export v
-refused 1 'start one by "xbd export v"' map v
+refused 1 'not exported on this host: run "xbd export v"' map v
 refused 1 'volume name "../v" is not valid' map ../v
-refused 1 'volume v is no block device of this host' unmap v
+refused 1 'volume v is not mapped on this host' unmap v
 refused 1 'volume name "../v" is not valid' unmap ../v
 refused 1 'no volume "v"' volume move v a b
 refused 2 'TO-NODE is missing' volume move v a

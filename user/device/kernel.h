@@ -8,8 +8,8 @@
  * which a request waits longer than its time limit, and a volume without a majority lets requests
  * wait. A single connection is kept.
  */
-#ifndef XBD_NBD_KERNEL_H
-#define XBD_NBD_KERNEL_H
+#ifndef XBD_DEVICE_KERNEL_H
+#define XBD_DEVICE_KERNEL_H
 
 #include <stdint.h>
 

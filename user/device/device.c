@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "frontend/nbd/device.h"
+#include "device/device.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -94,7 +95,7 @@ unsigned nbd_device_list(const char *sys, const char *volume, struct nbd_device 
 	return found;
 }
 
-int nbd_device_set_patience(const char *sys, uint32_t index, unsigned ms)
+int nbd_device_set_timeout(const char *sys, uint32_t index, unsigned ms)
 {
 	char path[256], text[16];
 	int fd, len, err = 0;
@@ -108,4 +109,53 @@ int nbd_device_set_patience(const char *sys, uint32_t index, unsigned ms)
 		err = -errno;
 	close(fd);
 	return err;
+}
+
+/* /proc/self/mountinfo escapes spaces and other characters in octal: "\040". */
+static void unescape(char *text)
+{
+	char *to = text;
+
+	for (const char *p = text; *p; p++) {
+		if (p[0] == '\\' && p[1] >= '0' && p[1] <= '3' && p[2] && p[3]) {
+			*to++ = (char)((p[1] - '0') * 64 + (p[2] - '0') * 8 + (p[3] - '0'));
+			p += 3;
+		} else {
+			*to++ = *p;
+		}
+	}
+	*to = 0;
+}
+
+/* Is it /dev/nbdN or one of its partitions? */
+static bool is_on(const char *source, uint32_t index)
+{
+	char name[32];
+	size_t len = (size_t)snprintf(name, sizeof(name), "/dev/nbd%u", index);
+
+	return !strncmp(source, name, len) && (!source[len] || source[len] == 'p');
+}
+
+void nbd_device_mount_point(uint32_t index, char *buf, size_t size)
+{
+	FILE *f = fopen("/proc/self/mountinfo", "re");
+	char *line = NULL, *point, *rest, source[256], real[PATH_MAX];
+	size_t room = 0;
+
+	buf[0] = 0;
+	while (f && !buf[0] && getline(&line, &room, f) > 0) {
+		rest = strstr(line, " - ");
+		if (!rest || sscanf(rest, " - %*s %255s", source) != 1 || source[0] != '/')
+			continue;
+		*rest = 0;
+		if (!is_on(realpath(source, real) ? real : source, index) ||
+		    sscanf(line, "%*s %*s %*s %*s %ms", &point) != 1)
+			continue;
+		unescape(point);
+		snprintf(buf, size, "%s", point);
+		free(point);
+	}
+	free(line);
+	if (f)
+		fclose(f);
 }

@@ -4,10 +4,11 @@
  * keeps an identifier with each, "xbd:VOLUME:LINE" (admin/line.h says what a line is). Nothing
  * else is remembered of a device.
  */
-#ifndef XBD_NBD_DEVICE_H
-#define XBD_NBD_DEVICE_H
+#ifndef XBD_DEVICE_H
+#define XBD_DEVICE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "base/name.h"
@@ -30,9 +31,11 @@ struct nbd_device {
 unsigned nbd_device_list(const char *sys, const char *volume, struct nbd_device *d, unsigned max);
 
 /*
- * After how long the kernel looks at requests that have no answer, and sends those again whose
- * connection was replaced. ms 0 = the kernel's default. Returns 0 or negative errno.
+ * Set the interval at which the kernel checks unanswered requests and resends those whose
+ * connection was replaced. 0 ms = the kernel's default. Returns 0 or a negative errno.
  */
-int nbd_device_set_patience(const char *sys, uint32_t index, unsigned ms);
+int nbd_device_set_timeout(const char *sys, uint32_t index, unsigned ms);
+/* The mount point of /dev/nbdN or one of its partitions, or "". */
+void nbd_device_mount_point(uint32_t index, char *buf, size_t size);
 
 #endif

@@ -14,7 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "frontend/nbd/kernel.h"
+#include "device/kernel.h"
 
 #define FAMILY	31
 #define BACKEND "xbd:vol0:0123456789abcdef"

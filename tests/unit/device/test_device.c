@@ -13,7 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "frontend/nbd/device.h"
+#include "device/device.h"
 
 static char sys[] = "/tmp/xbd-device.XXXXXX";
 
@@ -94,11 +94,11 @@ static void patience_is_written_in_ms(void **state)
 	char path[256], text[16] = "";
 	FILE *f;
 
-	assert_int_equal(nbd_device_set_patience(sys, 2, 5000), -ENOENT);
+	assert_int_equal(nbd_device_set_timeout(sys, 2, 5000), -ENOENT);
 	snprintf(path, sizeof(path), "%s/nbd2/queue", sys);
 	assert_int_equal(mkdir(path, 0755), 0);
 	put("nbd2", "queue/io_timeout", "30000\n");
-	assert_int_equal(nbd_device_set_patience(sys, 2, 5000), 0);
+	assert_int_equal(nbd_device_set_timeout(sys, 2, 5000), 0);
 	snprintf(path, sizeof(path), "%s/nbd2/queue/io_timeout", sys);
 	f = fopen(path, "r");
 	assert_non_null(f);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "frontend/nbd/kernel.h"
+#include "device/kernel.h"
 
 #include <errno.h>
 #include <linux/genetlink.h>

@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: BSD-2-Clause
+foreach name : ['device', 'kernel']
+    test('device-' + name,
+        executable('test_device_' + name, 'test_' + name + '.c', dependencies: [device, dep_cmocka]),
+        suite: 'unit', timeout: 60)
+endforeach

@@ -20,6 +20,7 @@ endif
 dep_uring = dependency('liburing', version: '>=2.3')
 dep_bpf = dependency('libbpf', version: '>=1.1')
 dep_xdp = dependency('libxdp', version: '>=1.3')
+dep_mnl = dependency('libmnl')
 dep_elf = dependency('libelf')
 dep_isal = dependency('libisal')
 dep_jansson = dependency('jansson')

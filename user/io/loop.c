@@ -79,13 +79,24 @@ int loop_init(struct loop *l, unsigned entries, unsigned timers_max)
 	return 0;
 }
 
+/* These have had no last completion. */
+static void free_closed_requests(struct loop *l)
+{
+	while (l->closing) {
+		struct loop_request *r = l->closing;
+
+		l->closing = r->next;
+		free(r);
+	}
+}
+
 void loop_free(struct loop *l)
 {
 	if (!l->stash && !l->heap)
 		return;
 	clofork_clear(l->ring.ring_fd);
 	io_uring_queue_exit(&l->ring);
-	loop_request_free_closed(l);
+	free_closed_requests(l);
 	free(l->stash);
 	free(l->heap);
 	memset(l, 0, sizeof(*l));

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "io/loop_request.h"
 
+#include <poll.h>
 #include <stdlib.h>
+
+struct poll_request {
+	struct loop_request r; /* first */
+	void (*fn)(void *owner);
+	int fd, fatal;
+};
 
 void loop_request_close(struct loop *l, struct loop_request *r)
 {
@@ -19,16 +26,6 @@ void loop_request_close(struct loop *l, struct loop_request *r)
 	(void)io_uring_get_events(&l->ring);
 }
 
-void loop_request_free_closed(struct loop *l)
-{
-	while (l->closing) {
-		struct loop_request *r = l->closing;
-
-		l->closing = r->next;
-		free(r);
-	}
-}
-
 bool loop_request_is_closed(struct loop_request *r, unsigned cqe_flags)
 {
 	struct loop_request **at;
@@ -44,4 +41,32 @@ bool loop_request_is_closed(struct loop_request *r, unsigned cqe_flags)
 		*at = r->next;
 	free(r);
 	return true;
+}
+
+static void start_poll(struct poll_request *p)
+{
+	io_uring_prep_poll_multishot(loop_sqe(p->r.l, &p->r.cb), p->fd, POLLIN);
+}
+
+static void on_poll(struct loop_cb *cb, int res, unsigned flags)
+{
+	struct poll_request *p = (struct poll_request *)cb;
+
+	if (loop_request_is_closed(&p->r, flags))
+		return;
+	if (!(flags & IORING_CQE_F_MORE) && res >= 0 && !(res & p->fatal))
+		start_poll(p);
+	p->fn(p->r.owner);
+}
+
+struct loop_request *loop_request_poll(struct loop *l, int fd, int fatal, void (*fn)(void *owner),
+				       void *owner)
+{
+	struct poll_request *p = malloc(sizeof(*p));
+
+	if (!p)
+		return NULL;
+	*p = (struct poll_request){{.cb.fn = on_poll, .l = l, .owner = owner}, fn, fd, fatal};
+	start_poll(p);
+	return &p->r;
 }

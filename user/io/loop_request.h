@@ -10,17 +10,21 @@
 
 struct loop_request {
 	struct loop_cb cb; /* first */
-	struct loop *l;	   /* set once closed */
-	void *owner;	   /* NULL once closed */
+	struct loop *l;
+	void *owner; /* NULL once closed */
 	struct loop_request *next;
 };
+
+/*
+ * Calls fn whenever fd becomes readable; fn must drain it. Polling ends for good after one of the
+ * events in `fatal`. Returns NULL if out of memory.
+ */
+struct loop_request *loop_request_poll(struct loop *l, int fd, int fatal, void (*fn)(void *owner),
+				       void *owner);
 
 /* Cancel: from now on the kernel uses no memory of the owner, and callbacks must not touch it. The
  * request itself (from malloc) is freed after its last completion. */
 void loop_request_close(struct loop *l, struct loop_request *r);
-
-/* The loop ends: those that have had no last completion are freed. */
-void loop_request_free_closed(struct loop *l);
 
 /* Every callback calls this first. True = the owner is gone: return at once. */
 bool loop_request_is_closed(struct loop_request *r, unsigned cqe_flags);

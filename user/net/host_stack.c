@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/container.h"
 #include "net/netlink/route.h"
 
 #define ROUTE_NS    1000000000ull /* between lookups: changes of neighbours are not watched */
@@ -14,9 +13,9 @@
 /* IPv6, UDP, our header and a seal. */
 #define OVERHEAD (40u + 8u + sizeof(struct xbd_hdr) + sizeof(struct xbd_seal))
 
-static void on_network_change(struct netlink_watcher *w, unsigned what)
+static void on_network_change(void *ctx)
 {
-	struct net *n = container_of(w, struct net, route_watcher);
+	struct net *n = ctx;
 
 	for (uint32_t i = 0; i < n->peers.count; i++)
 		n->peers.peer[i].flow.looked_up_ns = 0;
@@ -27,18 +26,8 @@ void host_stack_open(struct net *n)
 	/* An export's requests follow its routes, also when its address changes. */
 	udp_report_arrival(n->udp, n->side == XBD_SIDE_STORE);
 	/* without notices, changes are found by the next lookup */
-	if (n->route_watch || netlink_watch_open(&n->route_watch, n->l))
-		return;
-	n->route_watcher.fn = on_network_change;
-	netlink_watch_add(n->route_watch, &n->route_watcher);
-}
-
-void host_stack_close(struct net *n)
-{
 	if (!n->route_watch)
-		return;
-	netlink_watch_remove(n->route_watch, &n->route_watcher);
-	netlink_watch_close(n->route_watch);
+		n->route_watch = netlink_watch_open(n->l, on_network_change, n);
 }
 
 static void follow_route(struct net *n, struct peer *p)

@@ -17,7 +17,6 @@
 
 /* AF_XDP is in use from now on. May be called again. */
 void host_stack_open(struct net *n);
-void host_stack_close(struct net *n);
 
 /* An authentic packet of the peer has come by the UDP socket; by AF_XDP. */
 void host_stack_received(struct net *n, struct peer *p, const struct udp_arrival *a);

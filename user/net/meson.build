@@ -11,7 +11,7 @@ lib_net = static_library('xbd_net',
     'offload/relay.c',
     'attach/attach.c', 'attach/clsact.c', 'attach/programs.c', 'attach/prog_name.c', 'attach/pins.c', 'attach/detach.c',
     'attach/rights.c', 'attach/shared.c', 'attach/admit_maps.c', 'attach/exports.c',
-    'netlink/netlink.c', 'netlink/iface.c', 'netlink/link.c', 'netlink/neigh.c', 'netlink/netlink_watch.c',
+    'netlink/iface.c', 'netlink/link.c', 'netlink/netlink_watch.c',
     'netlink/steering.c',
     bpf_skel['xdp_node'], bpf_skel['ackagg'], bpf_skel['fanout'], bpf_skel['exports'], bpf_skel['relay'],
     include_directories: inc, dependencies: [base, core, io, config, keys, dep_uring, dep_bpf, dep_xdp])

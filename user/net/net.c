@@ -12,7 +12,7 @@
 #include "io/probe.h"
 #include "net/attach/detach.h"
 #include "net/host_stack.h"
-#include "net/netlink/neigh.h"
+#include "net/netlink/route.h"
 #include "net/offload/ackagg.h"
 #include "net/offload/offload.h"
 #include "net/offload/own_address.h"
@@ -247,7 +247,7 @@ static void free_net(struct net *n)
 	pmtu_close(n);
 	probe_close(n);
 	own_address_close(n);
-	host_stack_close(n);
+	netlink_watch_close(n->route_watch);
 	port_unreachable_close(n->port_unreachable);
 	packet_path_close(n);
 	relay_close(n);
@@ -392,7 +392,7 @@ void net_peer_release(struct net *n, uint32_t peer)
 void net_peer_forget_neighbour(const struct net *n, uint32_t peer)
 {
 	if (peer < PEERS_MAX && n->peers.peer[peer].used)
-		neigh_forget(&n->peers.peer[peer].key);
+		route_forget_neighbor(&n->peers.peer[peer].key);
 }
 
 void net_send(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s)

@@ -52,8 +52,7 @@ struct net {
 	/* host_stack.h */
 	uint16_t port;			   /* of the UDP socket, network byte order */
 	struct netlink_watch *route_watch; /* NULL = none */
-	struct netlink_watcher route_watcher;
-	struct nets allow; /* sources that are served; none listed = all */
+	struct nets allow;		   /* sources that are served; none listed = all */
 
 	/* own_address.h */
 	struct iface iface;		 /* index 0: none is known, or there are several */

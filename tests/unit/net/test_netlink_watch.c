@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Who watches the network is told of each change, once for a burst, in a namespace of its own. */
+/* Network changes are reported, and bursts are coalesced. Runs in a namespace of its own. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,23 +10,13 @@
 #include "net/netlink/netlink_watch.h"
 #include "tests/bpf/netns.h"
 
-struct ear {
-	struct netlink_watcher w; /* first */
-	unsigned times, what;
-	struct netlink_watch *leaves; /* after the first time */
-};
-
 static struct loop loop;
 static struct netlink_watch *watch;
+static unsigned reports;
 
-static void told(struct netlink_watcher *w, unsigned what)
+static void changed(void *ctx)
 {
-	struct ear *e = (struct ear *)w;
-
-	e->times++;
-	e->what |= what;
-	if (e->leaves)
-		netlink_watch_remove(e->leaves, w);
+	reports++;
 }
 
 /* Turns of the loop for that long. */
@@ -43,7 +33,11 @@ static void run_ms(unsigned ms)
 
 static int start(void **state)
 {
-	return loop_init(&loop, 64, 8) || netlink_watch_open(&watch, &loop);
+	if (loop_init(&loop, 64, 8))
+		return -1;
+	reports = 0;
+	watch = netlink_watch_open(&loop, changed, NULL);
+	return !watch;
 }
 
 static int stop(void **state)
@@ -54,72 +48,47 @@ static int stop(void **state)
 	return 0;
 }
 
-static void each_kind_of_change_is_told(void **state)
+static void expect_report(const char *command)
 {
-	struct ear e = {.w.fn = told};
-
-	run_ms(20); /* the loopback interface has just come up */
-	netlink_watch_add(watch, &e.w);
-	run_ms(5);
-	assert_int_equal(e.times, 0);
-	assert_int_equal(sh("ip addr add 10.9.9.1/32 dev lo"), 0);
+	reports = 0;
+	assert_int_equal(sh("%s", command), 0);
 	run_ms(60);
-	assert_true(e.what & NETLINK_WATCH_ADDRESS);
-	assert_false(e.what & NETLINK_WATCH_LINK);
-	e.what = 0;
-	assert_int_equal(sh("ip link set lo mtu 9000"), 0);
-	run_ms(60);
-	assert_true(e.what & NETLINK_WATCH_LINK);
-	assert_false(e.what & NETLINK_WATCH_ADDRESS);
-	e.what = 0;
-	assert_int_equal(sh("ip route add 10.9.8.0/24 dev lo"), 0);
-	run_ms(60);
-	assert_int_equal(e.what, NETLINK_WATCH_ROUTE);
-	netlink_watch_remove(watch, &e.w);
+	assert_true(reports > 0);
+	run_ms(60); /* the end of the burst */
 }
 
-static void a_burst_is_told_at_once_and_at_its_end(void **state)
+static void each_kind_of_change_is_reported(void **state)
 {
-	struct ear e = {.w.fn = told};
+	run_ms(120); /* the loopback interface has just come up */
+	reports = 0;
+	run_ms(5);
+	assert_int_equal(reports, 0);
+	expect_report("ip addr add 10.9.9.1/32 dev lo");
+	expect_report("ip link set lo mtu 9000");
+	expect_report("ip route add 10.9.8.0/24 dev lo");
+	expect_report("ip rule add to 10.9.7.0/24 table 7");
+}
 
-	netlink_watch_add(watch, &e.w);
+static void a_burst_is_coalesced_and_an_overflow_does_not_end_the_watch(void **state)
+{
 	assert_int_equal(sh("ip addr add 10.9.9.2/32 dev lo"), 0);
 	run_ms(2);
-	assert_int_equal(e.times, 1);
-	/* many times the socket's buffer: what is lost counts as a change of everything */
+	assert_int_equal(reports, 1);
+	/* many times the socket's buffer */
 	assert_int_equal(sh("for i in $(seq 250); do for k in $(seq 20); do "
 			    "echo route add 11.$i.$k.0/24 dev lo; done; done | ip -batch -"),
 			 0);
-	e.what = 0;
 	run_ms(110);
-	assert_in_range(e.times, 2, 5);
-	assert_true(e.what & NETLINK_WATCH_ROUTE);
-	netlink_watch_remove(watch, &e.w);
-}
-
-static void all_who_listen_are_told_until_they_leave(void **state)
-{
-	struct ear once = {.w.fn = told, .leaves = watch}, more = {.w.fn = told};
-
-	netlink_watch_add(watch, &more.w);
-	netlink_watch_add(watch, &once.w);
-	assert_int_equal(sh("ip addr add 10.9.9.3/32 dev lo"), 0);
-	run_ms(60);
-	assert_int_equal(sh("ip addr del 10.9.9.3/32 dev lo"), 0);
-	run_ms(60);
-	assert_int_equal(once.times, 1);
-	assert_true(more.times >= 2);
-	netlink_watch_remove(watch, &more.w);
+	assert_in_range(reports, 2, 5);
+	expect_report("ip addr del 10.9.9.2/32 dev lo");
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(each_kind_of_change_is_told, start, stop),
-		cmocka_unit_test_setup_teardown(a_burst_is_told_at_once_and_at_its_end, start,
-						stop),
-		cmocka_unit_test_setup_teardown(all_who_listen_are_told_until_they_leave, start,
-						stop),
+		cmocka_unit_test_setup_teardown(each_kind_of_change_is_reported, start, stop),
+		cmocka_unit_test_setup_teardown(
+			a_burst_is_coalesced_and_an_overflow_does_not_end_the_watch, start, stop),
 	};
 
 	netns_enter_new();

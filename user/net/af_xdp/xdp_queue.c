@@ -43,25 +43,11 @@ void xdp_receive_queue(struct xdp_queue *q)
 	xskq_receive(q->q, BUDGET, on_frames, q);
 }
 
-static void start_poll(struct xdp_queue *q)
+static void on_readable(void *owner)
 {
-	struct io_uring_sqe *sqe = loop_sqe(q->x->l, &q->poll->cb);
+	struct xdp_queue *q = owner;
 
-	io_uring_prep_poll_multishot(sqe, xskq_fd(q->q), POLLIN);
-	io_uring_sqe_set_data(sqe, &q->poll->cb);
-}
-
-static void on_readable(struct loop_cb *cb, int res, unsigned flags)
-{
-	struct loop_request *op = (struct loop_request *)cb;
-	struct xdp_queue *q = op->owner;
-
-	if (loop_request_is_closed(op, flags))
-		return;
 	q->x->count->wakeups++;
-	/* an error is for good: the interface is gone, and the UDP socket remains */
-	if (!(flags & IORING_CQE_F_MORE) && res >= 0 && !(res & (POLLERR | POLLNVAL)))
-		start_poll(q);
 	xdp_receive_queue(q);
 }
 
@@ -89,12 +75,10 @@ void xdp_close_queues(struct xdp *x)
 
 static int start_queue(struct xdp_queue *q)
 {
-	q->poll = calloc(1, sizeof(*q->poll));
+	/* an error is permanent: the interface is gone, and the UDP socket remains */
+	q->poll = loop_request_poll(q->x->l, xskq_fd(q->q), POLLERR | POLLNVAL, on_readable, q);
 	if (!q->poll)
 		return -ENOMEM;
-	q->poll->cb.fn = on_readable;
-	q->poll->owner = q;
-	start_poll(q);
 	if (q->x->ops->opened)
 		q->x->ops->opened(q->x->ctx, xskq_fd(q->q));
 	return store_entry_take_queue(q->x->entry, q->index, xskq_fd(q->q));

@@ -5,12 +5,12 @@
 #include <errno.h>
 #include <linux/pkt_cls.h>
 #include <linux/pkt_sched.h>
+#include <linux/rtnetlink.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "base/assert.h"
+#include "io/netlink.h"
 #include "net/attach/prog_name.h"
-#include "net/netlink/netlink.h"
 
 /*
  * The handle of a filter says where its process listens: the port, and a hash of 15 bits of the
@@ -45,54 +45,38 @@ struct filter_list {
 	enum tcx_side side;
 };
 
-/* Called for each filter of the answer. */
 static void add_filter(void *ctx, const struct nlmsghdr *h)
 {
 	struct filter_list *l = ctx;
-	const struct tcmsg *tc = NLMSG_DATA(h);
-	size_t bytes = h->nlmsg_len - NLMSG_LENGTH(sizeof(*tc));
-	const struct rtattr *kind, *options, *id = NULL;
+	const struct tcmsg *tc = mnl_nlmsg_get_payload(h);
+	const struct nlattr *kind = netlink_attr(h, sizeof(*tc), TCA_KIND);
+	struct clsact_filter f = {.side = l->side};
 
 	/* handle 0: the list that holds the filters */
 	if (h->nlmsg_type != RTM_NEWTFILTER || !tc->tcm_handle)
 		return;
-	kind = netlink_find(TCA_RTA(tc), bytes, TCA_KIND);
-	options = netlink_find(TCA_RTA(tc), bytes, TCA_OPTIONS);
-	if (kind && options && !strcmp(RTA_DATA(kind), "bpf"))
-		id = netlink_find(RTA_DATA(options), RTA_PAYLOAD(options), TCA_BPF_ID);
+	f.ifindex = (unsigned)tc->tcm_ifindex;
+	f.handle = tc->tcm_handle;
+	f.priority = tc->tcm_info >> 16;
+	if (kind && !strcmp(mnl_attr_get_str(kind), "bpf"))
+		netlink_copy(&f.prog_id, sizeof(f.prog_id),
+			     netlink_nested(netlink_attr(h, sizeof(*tc), TCA_OPTIONS), TCA_BPF_ID));
 	if (l->count < l->max)
-		l->out[l->count] = (struct clsact_filter){
-			.ifindex = (unsigned)tc->tcm_ifindex,
-			.side = l->side,
-			.handle = tc->tcm_handle,
-			.priority = tc->tcm_info >> 16,
-			.prog_id = id && RTA_PAYLOAD(id) >= sizeof(uint32_t)
-					   ? *(const uint32_t *)RTA_DATA(id)
-					   : 0,
-		};
+		l->out[l->count] = f;
 	l->count++;
 }
 
 int clsact_list(unsigned ifindex, enum tcx_side side, struct clsact_filter *out, unsigned max)
 {
-	struct {
-		struct nlmsghdr h;
-		struct tcmsg tc;
-	} request = {
-		.h = {.nlmsg_len = sizeof(request),
-		      .nlmsg_type = RTM_GETTFILTER,
-		      .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
-		.tc = {.tcm_family = AF_UNSPEC,
-		       .tcm_ifindex = (int)ifindex,
-		       .tcm_parent = TC_H_MAKE(TC_H_CLSACT, side == TCX_INGRESS ? TC_H_MIN_INGRESS
-										: TC_H_MIN_EGRESS)},
-	};
+	union netlink_request r;
+	struct tcmsg *tc = netlink_start(&r, RTM_GETTFILTER, NLM_F_DUMP, sizeof(*tc));
 	struct filter_list l = {.out = out, .max = max, .side = side};
-	int err;
 
 	XBD_ASSERT(ifindex);
-	err = netlink_request(&request.h, add_filter, &l);
-	return err ? err : (int)l.count;
+	tc->tcm_ifindex = (int)ifindex;
+	tc->tcm_parent =
+		TC_H_MAKE(TC_H_CLSACT, side == TCX_INGRESS ? TC_H_MIN_INGRESS : TC_H_MIN_EGRESS);
+	return netlink_call_route(&r, add_filter, &l) ?: (int)l.count;
 }
 
 static struct bpf_tc_hook tc_hook(unsigned ifindex, enum bpf_tc_attach_point at)

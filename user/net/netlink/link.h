@@ -9,11 +9,10 @@
 /* What a link is, as the kernel describes it. */
 struct link_info {
 	unsigned index;
-	unsigned lower;	 /* the link below a VLAN or macvlan, 0 = none or in another namespace */
-	unsigned master; /* the bond or bridge that it belongs to, 0 = none */
-	uint16_t vlan;	 /* id of a VLAN device */
+	unsigned lower; /* the link below a VLAN or macvlan, 0 = none or in another namespace */
+	uint16_t vlan;	/* id of a VLAN device */
 	char name[IF_NAMESIZE];
-	char kind[16];	     /* "vlan", "bridge", "bond" ...; "" = a network card */
+	char kind[16];	     /* "vlan", "bridge", "bond" ...; "" = a NIC */
 	uint64_t rx_packets; /* since it exists */
 };
 

@@ -2,134 +2,131 @@
 #include "net/netlink/route.h"
 
 #include <errno.h>
-#include <linux/neighbour.h>
+#include <linux/rtnetlink.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "net/netlink/netlink.h"
+#include "io/netlink.h"
 
-struct request {
-	struct nlmsghdr h;
-	union {
-		struct rtmsg route;
-		struct ndmsg neighbour;
-	};
-	uint8_t attrs[96];
+/* An address in the kernel's format. */
+struct ip_address {
+	uint8_t b[16];
+	size_t len; /* 4 or 16 */
 };
 
 struct lookup {
 	struct route *out;
 	int err;
-	uint8_t hop[16]; /* the gateway, or the destination itself */
-	size_t hop_len;
+	struct ip_address hop; /* the gateway, or the destination itself */
 };
 
-static void add_attr(struct request *r, unsigned short type, const void *value, size_t len)
+static struct ip_address address_of(const struct peer_key *host)
 {
-	struct rtattr a = {.rta_len = (unsigned short)RTA_LENGTH(len), .rta_type = type};
-	uint8_t *at = (uint8_t *)r + r->h.nlmsg_len;
+	struct ip_address a = {.len = peer_key_is_ipv4(host) ? 4 : 16};
 
-	XBD_ASSERT(r->h.nlmsg_len + RTA_SPACE(len) <= sizeof(*r));
-	memcpy(at, &a, sizeof(a));
-	memcpy(at + sizeof(a), value, len);
-	r->h.nlmsg_len += (uint32_t)RTA_SPACE(len);
+	memcpy(a.b, &host->addr.s6_addr[16 - a.len], a.len);
+	return a;
 }
 
-static void set_hop(struct lookup *l, const void *address, size_t len)
+static uint8_t family_of(const struct ip_address *a)
 {
-	l->hop_len = len < sizeof(l->hop) ? len : sizeof(l->hop);
-	memcpy(l->hop, address, l->hop_len);
+	return a->len == 4 ? AF_INET : AF_INET6;
 }
 
-static uint32_t number_of(const struct rtattr *a)
+static int call_neighbor(uint16_t type, int ifindex, const struct ip_address *a, netlink_fn *fn,
+			 void *ctx)
 {
-	uint32_t n = 0;
+	union netlink_request r;
+	struct ndmsg *nd = netlink_start(&r, type, 0, sizeof(*nd));
 
-	if (a && RTA_PAYLOAD(a) == sizeof(n))
-		memcpy(&n, RTA_DATA(a), sizeof(n));
-	return n;
+	nd->ndm_family = family_of(a);
+	nd->ndm_ifindex = ifindex;
+	mnl_attr_put(&r.h, NDA_DST, a->len, a->b);
+	return netlink_call_route(&r, fn, ctx);
 }
 
 static void read_route(void *ctx, const struct nlmsghdr *h)
 {
-	const struct rtmsg *rt = NLMSG_DATA(h);
-	const void *attrs = RTM_RTA(rt);
-	size_t bytes = RTM_PAYLOAD(h);
-	const struct rtattr *gateway = netlink_find(attrs, bytes, RTA_GATEWAY);
-	const struct rtattr *via = netlink_find(attrs, bytes, RTA_VIA); /* of the other family */
-	const struct rtattr *metrics = netlink_find(attrs, bytes, RTA_METRICS);
+	const struct rtmsg *rt = mnl_nlmsg_get_payload(h);
+	const struct nlattr *gateway = netlink_attr(h, sizeof(*rt), RTA_GATEWAY);
+	struct {
+		sa_family_t family;
+		uint8_t address[16];
+	} via; /* a gateway of the other family */
+	size_t via_len = netlink_copy(&via, sizeof(via), netlink_attr(h, sizeof(*rt), RTA_VIA));
 	struct lookup *l = ctx;
 
-	if (rt->rtm_type != RTN_UNICAST || netlink_find(attrs, bytes, RTA_ENCAP))
+	if (rt->rtm_type != RTN_UNICAST || netlink_attr(h, sizeof(*rt), RTA_ENCAP))
 		return;
 	l->err = 0;
-	l->out->ifindex = number_of(netlink_find(attrs, bytes, RTA_OIF));
-	if (metrics)
-		l->out->mtu =
-			number_of(netlink_find(RTA_DATA(metrics), RTA_PAYLOAD(metrics), RTAX_MTU));
-	if (gateway)
-		set_hop(l, RTA_DATA(gateway), RTA_PAYLOAD(gateway));
-	else if (via)
-		set_hop(l, ((const struct rtvia *)RTA_DATA(via))->rtvia_addr,
-			RTA_PAYLOAD(via) - sizeof(struct rtvia));
+	netlink_copy(&l->out->ifindex, sizeof(l->out->ifindex),
+		     netlink_attr(h, sizeof(*rt), RTA_OIF));
+	netlink_copy(&l->out->mtu, sizeof(l->out->mtu),
+		     netlink_nested(netlink_attr(h, sizeof(*rt), RTA_METRICS), RTAX_MTU));
+	if (gateway) {
+		l->hop.len = netlink_copy(l->hop.b, sizeof(l->hop.b), gateway);
+	} else if (via_len > sizeof(via.family)) {
+		l->hop.len = via_len - sizeof(via.family);
+		memcpy(l->hop.b, via.address, l->hop.len);
+	}
 }
 
 /* The kernel reports the link-layer address only while it would use it itself. */
-static void read_neighbour(void *ctx, const struct nlmsghdr *h)
+static void read_neighbor(void *ctx, const struct nlmsghdr *h)
 {
-	size_t head = NLMSG_SPACE(sizeof(struct ndmsg));
-	const struct rtattr *mac =
-		netlink_find((const uint8_t *)h + head, h->nlmsg_len - head, NDA_LLADDR);
+	const struct nlattr *mac = netlink_attr(h, sizeof(struct ndmsg), NDA_LLADDR);
 	struct lookup *l = ctx;
 
-	if (!mac || RTA_PAYLOAD(mac) != sizeof(l->out->next_hop))
+	if (!mac || mnl_attr_get_payload_len(mac) != sizeof(l->out->next_hop))
 		return;
-	memcpy(l->out->next_hop, RTA_DATA(mac), sizeof(l->out->next_hop));
+	netlink_copy(l->out->next_hop, sizeof(l->out->next_hop), mac);
 	l->err = 0;
-}
-
-static int find_neighbour(struct lookup *l)
-{
-	struct request r = {
-		.h = {.nlmsg_len = NLMSG_SPACE(sizeof(r.neighbour)),
-		      .nlmsg_type = RTM_GETNEIGH,
-		      .nlmsg_flags = NLM_F_REQUEST},
-		.neighbour = {.ndm_family = l->hop_len == 4 ? AF_INET : AF_INET6,
-			      .ndm_ifindex = (int)l->out->ifindex},
-	};
-
-	add_attr(&r, NDA_DST, l->hop, l->hop_len);
-	l->err = -EAGAIN;
-	(void)netlink_request(&r.h, read_neighbour, l);
-	return l->err;
 }
 
 int route_find(struct route *out, const struct peer_key *from, const struct peer_key *to)
 {
-	uint8_t len = peer_key_is_ipv4(to) ? 4 : 16, protocol = IPPROTO_UDP;
-	struct lookup l = {.out = out, .err = -EOPNOTSUPP};
-	struct request r = {
-		.h = {.nlmsg_len = NLMSG_SPACE(sizeof(r.route)),
-		      .nlmsg_type = RTM_GETROUTE,
-		      .nlmsg_flags = NLM_F_REQUEST},
-		.route = {.rtm_family = len == 4 ? AF_INET : AF_INET6,
-			  .rtm_dst_len = len * 8,
-			  .rtm_src_len = len * 8},
-	};
+	struct lookup l = {.out = out, .err = -EOPNOTSUPP, .hop = address_of(to)};
+	union netlink_request r;
+	struct rtmsg *rt = netlink_start(&r, RTM_GETROUTE, 0, sizeof(*rt));
 	int err;
 
 	memset(out, 0, sizeof(*out));
-	set_hop(&l, &to->addr.s6_addr[16 - len], len);
-	add_attr(&r, RTA_DST, l.hop, len);
-	add_attr(&r, RTA_SRC, &from->addr.s6_addr[16 - len], len);
+	rt->rtm_family = family_of(&l.hop);
+	rt->rtm_dst_len = rt->rtm_src_len = (uint8_t)(l.hop.len * 8);
+	mnl_attr_put(&r.h, RTA_DST, l.hop.len, l.hop.b);
+	mnl_attr_put(&r.h, RTA_SRC, l.hop.len, &from->addr.s6_addr[16 - l.hop.len]);
 	/* policy rules and multipath routes may depend on these */
-	add_attr(&r, RTA_IP_PROTO, &protocol, sizeof(protocol));
-	add_attr(&r, RTA_SPORT, &from->port, sizeof(from->port));
-	add_attr(&r, RTA_DPORT, &to->port, sizeof(to->port));
+	mnl_attr_put_u8(&r.h, RTA_IP_PROTO, IPPROTO_UDP);
+	mnl_attr_put_u16(&r.h, RTA_SPORT, from->port);
+	mnl_attr_put_u16(&r.h, RTA_DPORT, to->port);
 	if (to->scope)
-		add_attr(&r, RTA_OIF, &to->scope, sizeof(to->scope));
-	err = netlink_request(&r.h, read_route, &l);
-	if (err || l.err)
-		return err ? err : l.err;
-	return find_neighbour(&l);
+		mnl_attr_put_u32(&r.h, RTA_OIF, to->scope);
+	err = netlink_call_route(&r, read_route, &l) ?: l.err;
+	if (err)
+		return err;
+	l.err = -EAGAIN;
+	(void)call_neighbor(RTM_GETNEIGH, (int)out->ifindex, &l.hop, read_neighbor, &l);
+	return l.err;
+}
+
+static void delete_if_learned(void *ctx, const struct nlmsghdr *h)
+{
+	const struct ndmsg *nd = mnl_nlmsg_get_payload(h);
+	const struct ip_address *a = ctx;
+	struct ip_address dst;
+
+	if (h->nlmsg_type != RTM_NEWNEIGH || nd->ndm_state & (NUD_PERMANENT | NUD_NOARP))
+		return;
+	dst.len = netlink_copy(dst.b, sizeof(dst.b), netlink_attr(h, sizeof(*nd), NDA_DST));
+	if (dst.len == a->len && !memcmp(dst.b, a->b, a->len))
+		(void)call_neighbor(RTM_DELNEIGH, nd->ndm_ifindex, a, NULL, NULL);
+}
+
+void route_forget_neighbor(const struct peer_key *host)
+{
+	struct ip_address a = address_of(host);
+	union netlink_request r;
+	struct ndmsg *nd = netlink_start(&r, RTM_GETNEIGH, NLM_F_DUMP, sizeof(*nd));
+
+	nd->ndm_family = family_of(&a);
+	(void)netlink_call_route(&r, delete_if_learned, &a);
 }

@@ -16,5 +16,10 @@ struct route {
  * route does more than to put an Ethernet header in front.
  */
 int route_find(struct route *out, const struct peer_key *from, const struct peer_key *to);
+/*
+ * Deletes the learned neighbor entry of a host, which stays wrong for a minute after the address
+ * has moved to another NIC. No effect without CAP_NET_ADMIN or across a router.
+ */
+void route_forget_neighbor(const struct peer_key *host);
 
 #endif

@@ -7,12 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/container.h"
 #include "net/netlink/netlink_watch.h"
 #include "net/offload/offload.h"
 
 struct own_address {
-	struct netlink_watcher watcher;
 	struct netlink_watch *watch;
 	struct net *n;
 	struct sockaddr_storage listen; /* that the user chose; a wildcard = none */
@@ -103,9 +101,9 @@ static void check_listen(struct own_address *h)
 		h->n->ops->address_changed(h->n->ctx, !gone);
 }
 
-static void on_network_change(struct netlink_watcher *w, unsigned what)
+static void on_network_change(void *ctx)
 {
-	struct own_address *h = container_of(w, struct own_address, watcher);
+	struct own_address *h = ctx;
 	struct iface now = find_interface(h);
 
 	check_listen(h);
@@ -116,15 +114,12 @@ void own_address_open(struct net *n, const struct net_config *cfg)
 {
 	struct own_address *h = calloc(1, sizeof(*h));
 
-	if (!h || netlink_watch_open(&h->watch, n->l)) {
-		free(h);
+	if (!h)
 		return;
-	}
 	h->n = n;
 	h->listen = cfg->listen;
 	snprintf(h->interface, sizeof(h->interface), "%s", cfg->interface ? cfg->interface : "");
-	h->watcher.fn = on_network_change;
-	netlink_watch_add(h->watch, &h->watcher);
+	h->watch = netlink_watch_open(n->l, on_network_change, h);
 	n->own_address = h;
 }
 
@@ -134,7 +129,6 @@ void own_address_close(struct net *n)
 
 	if (!h)
 		return;
-	netlink_watch_remove(h->watch, &h->watcher);
 	netlink_watch_close(h->watch);
 	free(h);
 	n->own_address = NULL;

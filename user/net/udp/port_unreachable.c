@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <linux/icmp.h>
 #include <linux/icmpv6.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -72,27 +71,14 @@ static void handle_notice(struct icmp_socket *e, const uint8_t *buf, size_t len)
 	u->cfg.fn(u->cfg.ctx, &to);
 }
 
-static void start_poll(struct icmp_socket *e)
+static void on_readable(void *owner)
 {
-	struct io_uring_sqe *sqe = loop_sqe(e->u->l, &e->poll->cb);
-
-	io_uring_prep_poll_multishot(sqe, e->fd, POLLIN);
-	io_uring_sqe_set_data(sqe, &e->poll->cb);
-}
-
-static void on_readable(struct loop_cb *cb, int res, unsigned flags)
-{
-	struct loop_request *op = (struct loop_request *)cb;
-	struct icmp_socket *e = op->owner;
+	struct icmp_socket *e = owner;
 	uint8_t buf[NOTICE_MAX];
 	ssize_t n;
 
-	if (loop_request_is_closed(op, flags))
-		return;
 	while ((n = recv(e->fd, buf, sizeof(buf), MSG_DONTWAIT)) >= 0)
 		handle_notice(e, buf, (size_t)n);
-	if (!(flags & IORING_CQE_F_MORE) && res >= 0)
-		start_poll(e);
 }
 
 static int open_icmp_socket(struct port_unreachable *u, int family)
@@ -103,21 +89,18 @@ static int open_icmp_socket(struct port_unreachable *u, int family)
 	e->fd = socket(family, SOCK_RAW | SOCK_CLOEXEC, protocol);
 	if (e->fd < 0)
 		return -errno;
-	e->poll = calloc(1, sizeof(*e->poll));
-	if (!e->poll || filter_unreachable(e->fd, family)) {
-		int err = e->poll ? -errno : -ENOMEM;
+	if (!filter_unreachable(e->fd, family))
+		e->poll = loop_request_poll(u->l, e->fd, 0, on_readable, e);
+	if (!e->poll) {
+		int err = -errno;
 
-		free(e->poll);
 		close(e->fd);
 		return err;
 	}
 	clofork_set(e->fd);
 	e->u = u;
 	e->family = family;
-	e->poll->cb.fn = on_readable;
-	e->poll->owner = e;
 	u->n++;
-	start_poll(e);
 	return 0;
 }
 

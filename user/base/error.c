@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "base/error.h"
 
+#include <stdio.h>
 #include <string.h>
 
 const char *xbd_strerror(int err)
@@ -16,4 +17,24 @@ const char *xbd_strerror(int err)
 	default:
 		return strerror(code);
 	}
+}
+
+int text_vwhy(char *why, size_t why_size, int err, const char *fmt, va_list ap)
+{
+	char text[WHY_MAX];
+
+	vsnprintf(text, sizeof(text), fmt, ap);
+	if (why)
+		snprintf(why, why_size, "%s", text);
+	return err;
+}
+
+int text_why(char *why, size_t why_size, int err, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	text_vwhy(why, why_size, err, fmt, ap);
+	va_end(ap);
+	return err;
 }

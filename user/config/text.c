@@ -5,23 +5,10 @@
 #include <ctype.h>
 #include <errno.h>
 #include <netdb.h>
-#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int text_why(char *why, size_t why_size, int err, const char *fmt, ...)
-{
-	va_list ap;
-
-	if (!why || !why_size)
-		return err;
-	va_start(ap, fmt);
-	vsnprintf(why, why_size, fmt, ap);
-	va_end(ap);
-	return err;
-}
 
 const char *text_clean(char *text, size_t len)
 {

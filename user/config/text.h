@@ -11,6 +11,7 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
+#include "base/error.h"
 #include "base/name.h"
 
 #define XBD_ADDR_TEXT 80 /* bytes of an address in text with its NUL */
@@ -46,10 +47,6 @@ int text_name(const char *text, const char *what, char *why, size_t why_size);
  * text.
  */
 const char *text_clean(char *text, size_t len);
-
-/* Format one line into why (NULL is fine) and return err. */
-int text_why(char *why, size_t why_size, int err, const char *fmt, ...)
-	__attribute__((format(printf, 4, 5)));
 
 /* How different two words are: edits with swaps counted once. For "did you mean". */
 unsigned text_distance(const char *a, const char *b);

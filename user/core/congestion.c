@@ -2,9 +2,9 @@
 #include "core/congestion.h"
 
 #include "base/assert.h"
+#include "base/time.h"
 #include "proto/wire.h"
 
-#define NS_MS	     1000000ull
 #define BLOCK	     ((uint64_t)XBD_BLOCK_SIZE)
 #define WINDOW_MIN   (2 * BLOCK)
 #define WINDOW_START (32 * BLOCK)

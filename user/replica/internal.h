@@ -6,13 +6,13 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/list.h"
+#include "base/time.h"
 #include "base/uuid.h"
 #include "core/lease_list.h"
 #include "core/record.h"
 #include "core/rules.h"
 #include "replica/replica.h"
 
-#define NS_MS	      1000000ull
 #define GAP_NS	      (4 * NS_MS)    /* missing fragments are asked for after that long */
 #define GAP_MAX_NS    (256 * NS_MS)  /* ... and less and less often */
 #define EXPIRE_NS     (4000 * NS_MS) /* an operation that stays partial is given up */

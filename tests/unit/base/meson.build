@@ -1,3 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
-test('base-list', executable('test_base_list', 'test_list.c', dependencies: [base, dep_cmocka]),
-    suite: 'unit')
+foreach name : ['list', 'primitives']
+    test('base-' + name,
+        executable('test_base_' + name, 'test_' + name + '.c', dependencies: [base, dep_cmocka]),
+        suite: 'unit')
+endforeach

@@ -3,7 +3,6 @@
 
 #include "coordinator/state/slots.h"
 
-#define NS_S	 1000000000ull
 #define SLACK_NS (5 * NS_MS) /* so much time that was not used may be made up for */
 
 void co_limit_moves(struct co *co, uint64_t now_ns, uint64_t bytes_per_s)

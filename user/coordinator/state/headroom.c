@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/state/headroom.h"
 
-#define NS_S	       1000000000ull
 #define RATE_MIN       (8ull << 20) /* bytes/s: redundancy comes back under any load */
 #define RATE_MAX       (4ull << 30)
 #define RUN_MIN	       2u

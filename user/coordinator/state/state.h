@@ -373,16 +373,6 @@ struct co {
 /* The body may end the write. */
 #define FOR_WRITES_SAFE(sh, op) LIST_FOR_EACH_SAFE (struct co_op, op, &(sh)->writes.list, link)
 
-static inline uint64_t min_u64(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static inline uint64_t max_u64(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 static inline unsigned popcount8(uint8_t x)
 {
 	return (unsigned)__builtin_popcount(x);

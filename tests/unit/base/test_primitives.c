@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Queue, bitmap, minimum and maximum, backoff and error text. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/bitmap.h"
+#include "base/error.h"
+#include "base/queue.h"
+#include "base/time.h"
+
+struct item {
+	int number;
+	struct item *next;
+};
+
+struct item_queue {
+	QUEUE(struct item);
+};
+
+static void a_queue_keeps_order_and_can_be_refilled(void **state)
+{
+	struct item items[3], *next = items;
+	struct item_queue q = {0};
+
+	for (int round = 0; round < 2; round++, next = items) {
+		assert_null(QUEUE_POP(&q));
+		QUEUE_PUSH(&q, next++);
+		QUEUE_PUSH(&q, next++);
+		assert_ptr_equal(QUEUE_POP(&q), &items[0]);
+		QUEUE_PUSH(&q, next++);
+		assert_ptr_equal(QUEUE_POP(&q), &items[1]);
+		assert_ptr_equal(QUEUE_POP(&q), &items[2]);
+	}
+}
+
+static void a_queue_can_be_moved_and_emptied_at_once(void **state)
+{
+	struct item a, b, c = {.next = &a};
+	struct item_queue q = {0}, moved;
+
+	QUEUE_PUSH(&q, &a);
+	moved = q;
+	QUEUE_PUSH(&moved, &b);
+	assert_ptr_equal(QUEUE_TAKE_ALL(&moved), &a);
+	assert_null(QUEUE_TAKE_ALL(&moved));
+	QUEUE_PUSH(&moved, &c);
+	assert_ptr_equal(a.next, &b);
+	assert_null(b.next);
+	assert_null(c.next);
+}
+
+static void a_bitmap_changes_only_the_given_bit(void **state)
+{
+	uint64_t map[BITMAP_WORDS(129)] = {0};
+
+	assert_int_equal(sizeof(map), 24);
+	assert_int_equal(BITMAP_BYTES(128), 16);
+	for (unsigned bit = 0; bit < 129; bit++) {
+		bitmap_assign(map, bit, true);
+		for (unsigned i = 0; i < 129; i++)
+			assert_int_equal(bitmap_test(map, i), i <= bit);
+	}
+	bitmap_clear(map, 63);
+	bitmap_assign(map, 64, false);
+	assert_int_equal(map[0], UINT64_MAX >> 1);
+	assert_int_equal(map[1], UINT64_MAX << 1);
+}
+
+static void clamping_prefers_the_lower_bound(void **state)
+{
+	assert_int_equal(min_u64(UINT64_MAX, 1), 1);
+	assert_int_equal(max_u64(UINT64_MAX, 1), UINT64_MAX);
+	assert_int_equal(clamp_u64(1, 2, 4), 2);
+	assert_int_equal(clamp_u64(3, 2, 4), 3);
+	assert_int_equal(clamp_u64(5, 2, 4), 4);
+	assert_int_equal(clamp_u64(3, 4, 2), 4);
+}
+
+static void backoff_doubles_from_the_first_delay_to_the_longest(void **state)
+{
+	const uint64_t want_ms[] = {150, 300, 600, 1000, 1000};
+	uint64_t delay = 0;
+
+	for (unsigned i = 0; i < 5; i++) {
+		delay = backoff_next(delay, 150000 * NS_US, NS_S);
+		assert_int_equal(delay, want_ms[i] * NS_MS);
+	}
+}
+
+static void a_reason_can_quote_itself_and_is_truncated(void **state)
+{
+	char why[16];
+
+	assert_int_equal(SET_WHY(why, -EIO, "block %d", 7), -EIO);
+	assert_int_equal(SET_WHY(why, -EROFS, "disk a: %s!!", why), -EROFS);
+	assert_string_equal(why, "disk a: block 7");
+	assert_int_equal(text_why(why, 0, -EIO, "no room"), -EIO);
+	assert_int_equal(text_why(NULL, 16, -EIO, "no buffer"), -EIO);
+	assert_string_equal(why, "disk a: block 7");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_queue_keeps_order_and_can_be_refilled),
+		cmocka_unit_test(a_queue_can_be_moved_and_emptied_at_once),
+		cmocka_unit_test(a_bitmap_changes_only_the_given_bit),
+		cmocka_unit_test(clamping_prefers_the_lower_bound),
+		cmocka_unit_test(backoff_doubles_from_the_first_delay_to_the_longest),
+		cmocka_unit_test(a_reason_can_quote_itself_and_is_truncated),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Atomic replacement of a file: write a temporary file, fsync, rename, fsync the directory. Readers
+ * see the old contents or the new, also after a crash. All calls block and return 0 or -errno.
+ */
+#ifndef XBD_IO_FILE_H
+#define XBD_IO_FILE_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <sys/types.h>
+
+struct new_file {
+	FILE *out; /* the caller writes here; file_commit() reports any error */
+	int fd;	   /* of `out`, for fchmod and fchown */
+	int at;
+	const char *path;
+	char temporary[PATH_MAX];
+	bool visible; /* after file_commit(): readers may see the new file, even if it failed */
+};
+
+enum file_flags {
+	FILE_EXCLUSIVE = 1, /* fail with -EEXIST instead of replacing a file */
+	FILE_NO_SYNC = 2,   /* atomic, but not durable: for files in /run */
+};
+
+/*
+ * Paths are relative to the directory `at`, or AT_FDCWD. `temporary` is NULL for a unique name next
+ * to `path`; a fixed name needs a lock. The umask applies to `mode`. On success, call
+ * file_commit().
+ */
+int file_begin(struct new_file *f, int at, const char *path, const char *temporary, mode_t mode);
+/* Always closes the file, and leaves no temporary file behind. */
+int file_commit(struct new_file *f, enum file_flags flags);
+
+/* Both steps. Keeps the mode of the old file; a new file gets 0644. */
+int file_replace(const char *path, const char *text);
+/* Durable unlink. *visible: as in struct new_file. */
+int file_remove(int at, const char *path, bool *visible);
+/* Creates or atomically replaces a symbolic link. Not durable. */
+int file_symlink(const char *target, const char *path);
+
+#endif

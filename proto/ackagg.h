@@ -38,12 +38,12 @@ struct xbd_ackagg_op {
 
 /* What becomes of an acknowledgement. X(name, is passed on to the process, text) */
 #define XBD_ACKAGG_RESULTS(X)                                                                      \
-	X(NOTED, 0, "acknowledgements noted without waking the process")                           \
-	X(COMPLETES, 1, "acknowledgements that completed a quorum")                                \
-	X(URGENT, 1, "acknowledgements that make room for writes held back")                       \
-	X(AGAIN, 1, "acknowledgements that came twice: somebody asked again")                      \
-	X(UNKNOWN, 1, "acknowledgements of operations that are not in the table")                  \
-	X(UNCLEAN, 1, "acknowledgements of errors, or in part")
+	X(NOTED, 0, "ACKs aggregated without waking the process")                                  \
+	X(COMPLETES, 1, "ACKs that completed a quorum")                                            \
+	X(URGENT, 1, "ACKs that open the send window for queued writes")                           \
+	X(AGAIN, 1, "duplicate ACKs, caused by retransmission")                                    \
+	X(UNKNOWN, 1, "ACKs of operations that are not in the table")                              \
+	X(UNCLEAN, 1, "ACKs that report an error or missing fragments")
 
 /*
  * The node behind an address. Of each sender, one packet in 2^24 ns (17 ms) is passed on as a

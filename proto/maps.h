@@ -160,10 +160,10 @@ struct xbd_hop {
 
 /* What became of packets for several replicas. X(NAME, text) */
 #define XBD_FANOUT_RESULTS(X)                                                                      \
-	X(SENT, "packets that left for all replicas at once")                                      \
-	X(COPIES, "copies made of them")                                                           \
-	X(UNREACHED, "copies not made: the way to a replica is not known")                         \
-	X(ODD, "packets for several replicas of a shard without a place in the table")
+	X(SENT, "packets sent once for all replicas")                                              \
+	X(COPIES, "clones created by fan-out")                                                     \
+	X(UNREACHED, "clones not created: no known route to the replica")                          \
+	X(ODD, "fan-out packets for a shard that has no entry in the table")
 
 enum xbd_fanout_result {
 #define X(name, text) XBD_FANOUT_##name,

@@ -14,19 +14,19 @@
  * `store`. X(NAME, place, name, text)
  */
 #define XBD_TRACE_STAGES(X)                                                                        \
-	X(RECEIVE, EXPORT, "receive", "NBD: data of the client there, until the request is read")  \
-	X(SEND, EXPORT, "send", "version, checksums, turn; until its packets leave the process")   \
-	X(AWAY, NETWORK, "away", "network and nodes together, until enough of them have answered") \
-	X(WIRE, NETWORK, "wire", "sending kernel and network, until the packet is at the node")    \
-	X(XDP, NODE, "xdp", "driver and XDP program, until the packet is steered to the daemon")   \
-	X(WAKE, NODE, "wake-up", "until the daemon takes the packet from its AF_XDP socket")       \
-	X(STORE, NODE, "store", "data checked, written or read; until the node answers")           \
-	X(DISK_READ, DISK, "disk read", "a read of the disk")                                      \
+	X(RECEIVE, EXPORT, "receive", "NBD: from arrival of data until the request is read")       \
+	X(SEND, EXPORT, "send", "versioning, checksums, queueing; until the packets are sent")     \
+	X(AWAY, NETWORK, "away", "network and nodes together, until enough nodes have replied")    \
+	X(WIRE, NETWORK, "wire", "sender's kernel and network, until arrival at the node")         \
+	X(XDP, NODE, "xdp", "driver and XDP program, until the redirect to the daemon")            \
+	X(WAKE, NODE, "wake-up", "until the daemon reads the packet from its AF_XDP socket")       \
+	X(STORE, NODE, "store", "data verification and disk I/O, until the node replies")          \
+	X(DISK_READ, DISK, "disk read", "a read from the disk")                                    \
 	X(DISK_WRITE, DISK, "disk write", "a write to the disk")                                   \
-	X(FLUSH, DISK, "flush", "a flush, or a write that is durable when it ends")                \
-	X(ANSWER, NETWORK, "ack", "answer on its way, until the exporting host has enough")        \
-	X(REPLY, EXPORT, "reply", "until the NBD client's socket has taken the reply")             \
-	X(WHOLE, WHOLE, "whole", "from the client's data to the reply")
+	X(FLUSH, DISK, "flush", "a flush, or a write that is durable on completion")               \
+	X(ANSWER, NETWORK, "ack", "replies in transit, until the exporting host has enough")       \
+	X(REPLY, EXPORT, "reply", "until the reply is written to the NBD client's socket")         \
+	X(WHOLE, WHOLE, "whole", "from arrival of client data until the reply")
 
 enum xbd_trace_stage {
 #define X(name, place, word, text) XBD_TRACE_##name,

@@ -12,39 +12,39 @@
 #define XBD_VERDICT_H
 
 #define XBD_VERDICTS(X)                                                                            \
-	X(STEERED, STEER, "given to the AF_XDP socket of its queue")                               \
+	X(STEERED, STEER, "redirected to the AF_XDP socket of its queue")                          \
 	X(NOT_OURS, PASS, "other traffic: not IP, not UDP, another port or address")               \
-	X(IP_FRAGMENT, PASS, "IP fragment or IP options: left to the kernel")                      \
-	X(NO_SOCKET, PASS, "no AF_XDP socket on this queue: left to the UDP socket")               \
+	X(IP_FRAGMENT, PASS, "IP fragment or IP options: passed to the kernel")                    \
+	X(NO_SOCKET, PASS, "no AF_XDP socket on this queue: passed to the UDP socket")             \
 	X(ACCEPTED, STEER, "accepted from the UDP socket")                                         \
-	X(SHORT, DROP, "shorter than its headers say")                                             \
+	X(SHORT, DROP, "truncated: shorter than the length in its headers")                        \
 	X(MAGIC, DROP, "not an xbd packet")                                                        \
 	X(VERSION, DROP, "unknown protocol version")                                               \
 	X(TYPE, DROP, "unknown message type")                                                      \
-	X(DIRECTION, DROP, "message type not meant for this side")                                 \
-	X(FLAGS, DROP, "flags that this message type does not have")                               \
+	X(DIRECTION, DROP, "message type not valid for this receiver")                             \
+	X(FLAGS, DROP, "invalid flags for this message type")                                      \
 	X(SHARD, DROP, "shard number out of range")                                                \
 	X(EPOCH, DROP, "epoch zero or reserved")                                                   \
-	X(LENGTH, DROP, "body length wrong for this message type")                                 \
-	X(FRAGMENT, DROP, "fragment index, count or size does not fit the operation")              \
+	X(LENGTH, DROP, "invalid body length for this message type")                               \
+	X(FRAGMENT, DROP, "fragment index, count or size does not match the operation")            \
 	X(COUNT, DROP, "count out of range")                                                       \
 	X(RANGE, DROP, "blocks beyond the end of a shard")                                         \
 	X(SENDER, DROP, "sender slot out of range")                                                \
-	X(KEY, DROP, "unknown key id")                                                             \
-	X(TAG, DROP, "authentication tag wrong")                                                   \
+	X(KEY, DROP, "unknown key ID")                                                             \
+	X(TAG, DROP, "invalid authentication tag")                                                 \
 	X(STALE, DROP, "epoch older than the promise: sender is fenced")                           \
-	X(STALE_NOTIFY, STEER, "epoch older than the promise: steered so that it is answered")     \
+	X(STALE_NOTIFY, STEER, "epoch older than the promise: redirected for a STALE reply")       \
 	X(SOURCE, DROP, "source address is not in node.allow")                                     \
-	X(FIREWALL, PASS, "left to the host's firewall: the first of a flow, and one each second") \
-	X(BLOCK_CRC, DROP, "block checksum wrong after all fragments arrived")                     \
-	X(UNEXPECTED, DROP, "answer to nothing that was asked")                                    \
-	X(NO_BUFFER, DROP, "no buffer free: sender will retransmit")                               \
-	X(PONG, ANSWER, "PING, answered by XDP")                                                   \
-	X(PING_LIMIT, DROP, "PING so soon after another that it is not answered")                  \
-	X(MERGED, PASS, "datagrams merged below XDP (GRO): left to the UDP socket")                \
-	X(OTHER_QUEUE, PASS, "came on a queue that is not this store's: left to the UDP socket")   \
-	X(SEAL, DROP, "sealed body changed on its way, or sealed with another secret")             \
-	X(BODY_CRC, DROP, "body checksum wrong")
+	X(FIREWALL, PASS, "passed to the host's firewall: once per flow and second")               \
+	X(BLOCK_CRC, DROP, "block checksum mismatch after reassembly")                             \
+	X(UNEXPECTED, DROP, "reply that matches no request")                                       \
+	X(NO_BUFFER, DROP, "no free buffer: sender will retransmit")                               \
+	X(PONG, ANSWER, "PING answered by XDP")                                                    \
+	X(PING_LIMIT, DROP, "PING dropped by the rate limit")                                      \
+	X(MERGED, PASS, "datagrams merged below XDP (GRO): passed to the UDP socket")              \
+	X(OTHER_QUEUE, PASS, "on a queue not assigned to this store: passed to the UDP socket")    \
+	X(SEAL, DROP, "decryption failed: body modified in transit, or wrong secret")              \
+	X(BODY_CRC, DROP, "body checksum mismatch")
 
 enum xbd_verdict {
 #define X(name, what, text) XBD_V_##name,

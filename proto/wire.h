@@ -73,9 +73,9 @@
 	X(REPAIR, 5, 1, FRAG, "compare-and-set of one block")                                      \
 	X(REPAIRED, 6, 0, NONE, "outcome of REPAIR")                                               \
 	X(STALE, 7, 0, NONE, "the sender promised a newer epoch")                                  \
-	X(PROMISE, 8, 1, PROMISE, "ask for the promise of an epoch")                               \
+	X(PROMISE, 8, 1, PROMISE, "request the promise of an epoch")                               \
 	X(PROMISED, 9, 0, STATE, "promise given; state of the shard here")                         \
-	X(REGIONS, 10, 1, NONE, "which regions changed since a version")                           \
+	X(REGIONS, 10, 1, NONE, "query the regions changed since a version")                       \
 	X(REGIONS_R, 11, 0, REGIONS, "region numbers")                                             \
 	X(LIST, 12, 1, NONE, "versions of one region")                                             \
 	X(LIST_R, 13, 0, LIST, "versions of one region")                                           \
@@ -93,17 +93,17 @@
 	X(CREATED, 25, 0, NONE, "outcome of CREATE")                                               \
 	X(RETIRE, 26, 1, NONE, "drop a shard's data, keep a tombstone")                            \
 	X(RETIRED, 27, 0, NONE, "outcome of RETIRE")                                               \
-	X(INFO, 28, 1, NONE, "who are you")                                                        \
+	X(INFO, 28, 1, NONE, "query the identity of a store")                                      \
 	X(INFO_R, 29, 0, INFO, "identity and space of a store")                                    \
-	X(KEYS, 30, 1, NONE, "which keys do you know")                                             \
+	X(KEYS, 30, 1, NONE, "query the keys of a store")                                          \
 	X(KEYS_R, 31, 0, KEYS, "keys of a store, for senders that have one of them")               \
-	X(PING, 32, 1, FILL, "does the daemon run? With a body: does this size get through?")      \
-	X(PONG, 33, 0, FILL, "how long ago the daemon ran; as long as its PING")                   \
+	X(PING, 32, 1, FILL, "liveness probe; with a body, path MTU probe")                        \
+	X(PONG, 33, 0, FILL, "time since the daemon last ran; same size as the PING")              \
 	X(LEASES, 34, 1, LEASES, "LEASE for many shards of a store")                               \
 	X(LEASES_R, 35, 0, LEASES_R, "LEASED for many shards")                                     \
-	X(STATE, 36, 1, NONE, "which is your first shard from this number on")                     \
+	X(STATE, 36, 1, NONE, "query the first shard at or above this number")                     \
 	X(STATE_R, 37, 0, STATE, "its number and state")                                           \
-	X(WANT, 38, 1, NONE, "clients wait at a standby: tell the owner")                          \
+	X(WANT, 38, 1, NONE, "clients wait at a standby: notify the owner")                        \
 	X(WANTED, 39, 0, NONE, "clients wait at a standby")                                        \
 	X(PEER, 40, 1, NONE, "address of another replica, for relayed writes")                     \
 	X(PEER_R, 41, 0, NONE, "the address is known")                                             \
@@ -145,11 +145,11 @@ enum xbd_type {
 	X(NOTSYNCED, 2, "the store is not synced in this epoch")                                   \
 	X(NOSPACE, 3, "the store is full")                                                         \
 	X(IO, 4, "the store's disk failed")                                                        \
-	X(BUSY, 5, "another owner's lease is still running")                                       \
+	X(BUSY, 5, "another owner's lease has not expired")                                        \
 	X(EXISTS, 6, "the shard exists with other members")                                        \
-	X(MOVED, 7, "the store has left this shard; PROMISED carries who holds it")                \
-	X(CONFLICT, 8, "the block has another version than expected")                              \
-	X(INVALID, 9, "the request does not make sense here")
+	X(MOVED, 7, "the shard has moved from this store; PROMISED lists its members")             \
+	X(CONFLICT, 8, "the block's version is not the expected one")                              \
+	X(INVALID, 9, "the request is invalid for this store")
 
 enum xbd_status {
 #define X(name, value, text) XBD_S_##name = value,

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: BSD-2-Clause
 -- Wireshark and tshark: the packets of wire.h.
 --   tshark -X lua_script:proto/xbd.lua -i eth0 -f 'udp port 7117'
--- From version 4.4 on no scripts are run for root: capture as a member of the group wireshark, or to a file.
+-- Since version 4.4, Wireshark runs no scripts as root: capture as a member of the group wireshark, or to a file.
 -- A capture on a sending host may hold several packets in one record, as they are handed to the device.
 
 local xbd = Proto("xbd", "eXpress Block Device")
@@ -88,33 +88,33 @@ local f = {
 	block = ProtoField.uint32("xbd.block", "Block"),
 	frag = ProtoField.uint8("xbd.frag", "Fragment"),
 	nfrag = ProtoField.uint8("xbd.nfrag", "Fragments"),
-	len = ProtoField.uint16("xbd.len", "Length of body"),
+	len = ProtoField.uint16("xbd.len", "Body length"),
 	crc = ProtoField.uint32("xbd.crc", "CRC32C", base.HEX),
 	key = ProtoField.uint8("xbd.key", "Key"),
-	sender = ProtoField.uint8("xbd.sender", "Sender's slot"),
+	sender = ProtoField.uint8("xbd.sender", "Sender slot"),
 	count = ProtoField.uint16("xbd.count", "Blocks or elements"),
 	ver2 = ProtoField.uint64("xbd.ver2", "Second version or window", base.HEX),
-	commit = ProtoField.uint64("xbd.commit", "Complete point", base.HEX),
+	commit = ProtoField.uint64("xbd.commit", "Commit point", base.HEX),
 	status = ProtoField.uint8("xbd.status", "Status", base.DEC, statuses),
 	stamp = ProtoField.uint64("xbd.stamp", "Stamp", base.HEX),
 	tag = ProtoField.uint64("xbd.tag", "Tag", base.HEX),
-	head = ProtoField.uint8("xbd.head", "Head of the relay"),
-	targets = ProtoField.uint8("xbd.targets", "Slots that it forwards to", base.HEX),
-	peer = ProtoField.ipv6("xbd.peer", "Address of the peer"),
+	head = ProtoField.uint8("xbd.head", "Relay head"),
+	targets = ProtoField.uint8("xbd.targets", "Relay target slots", base.HEX),
+	peer = ProtoField.ipv6("xbd.peer", "Peer address"),
 	ack = ProtoField.string("xbd.ack", "Also acknowledged"),
 	lease = ProtoField.string("xbd.lease", "Lease"),
-	target = ProtoField.ipv6("xbd.target", "Target of the copy"),
-	target_port = ProtoField.uint16("xbd.target_port", "Target's port"),
-	target_slot = ProtoField.uint8("xbd.target_slot", "Target's slot"),
+	target = ProtoField.ipv6("xbd.target", "Copy target"),
+	target_port = ProtoField.uint16("xbd.target_port", "Target port"),
+	target_slot = ProtoField.uint8("xbd.target_slot", "Target slot"),
 	copy = ProtoField.string("xbd.copy", "Block to copy"),
 	body = ProtoField.bytes("xbd.body", "Body"),
 	sealed = ProtoField.bytes("xbd.sealed", "Encrypted body"),
-	session = ProtoField.bytes("xbd.session", "Session of the sender"),
-	nonce = ProtoField.uint32("xbd.nonce", "Packet of the session"),
+	session = ProtoField.bytes("xbd.session", "Sender session"),
+	nonce = ProtoField.uint32("xbd.nonce", "Packet number in session"),
 }
 xbd.fields = f
 
-local short = ProtoExpert.new("xbd.short", "Shorter than its header says", expert.group.MALFORMED, expert.severity.ERROR)
+local short = ProtoExpert.new("xbd.short", "Packet is shorter than the length in its header", expert.group.MALFORMED, expert.severity.ERROR)
 xbd.experts = { short }
 
 local function flag_text(value)

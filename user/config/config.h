@@ -228,10 +228,8 @@ struct xbd_conf {
 	  "use of BPF: udp disables all BPF offloads; auto and xdp use them where possible")       \
 	X("export", "receive", export.receive, CHOICE, "udp", 0, 0, "auto|xdp|udp",                \
 	  "how read data is received: udp uses the UDP socket; auto uses AF_XDP in zero-copy "     \
-	  "mode, "                                                                                 \
-	  "xdp in any mode, and both fall back to the socket. AF_XDP saves CPU time, but takes "   \
-	  "the "                                                                                   \
-	  "NIC's receive queues; see xbd(7)")                                                      \
+	  "mode, xdp in any mode, and both fall back to the socket. AF_XDP saves CPU time, but "   \
+	  "takes the NIC's receive queues; see xbd(7)")                                            \
 	X("export", "lease_ms", export.lease_ms, NUMBER, "600", 50, 60000, NULL,                   \
 	  "lease timeout in milliseconds. If leases are not renewed for this long, the volume is " \
 	  "suspended and standbys can take over")                                                  \

@@ -80,24 +80,24 @@ struct replica_config {
 /* Counters: X(name, text) */
 #define REPLICA_COUNTERS(X)                                                                        \
 	X(writes, "write operations made durable")                                                 \
-	X(reads, "read operations answered")                                                       \
+	X(reads, "read operations served")                                                         \
 	X(repairs, "repairs applied")                                                              \
 	X(repairs_sent, "repairs sent directly to other nodes")                                    \
-	X(fragments, "data fragments taken")                                                       \
-	X(copied_bytes, "bytes of them copied out of their packets")                               \
+	X(fragments, "data fragments received")                                                    \
+	X(copied_bytes, "bytes of fragment data copied out of packet buffers")                     \
 	X(forwarded, "fragments that the daemon forwarded as the head of a relay")                 \
-	X(duplicates, "fragments or operations that came again")                                   \
-	X(partials, "answers that named missing fragments")                                        \
-	X(stale, "messages of an older epoch, answered STALE")                                     \
+	X(duplicates, "duplicate fragments or operations")                                         \
+	X(partials, "replies that reported missing fragments")                                     \
+	X(stale, "messages of an older epoch, rejected with STALE")                                \
 	X(unpromised, "messages of an epoch never promised here")                                  \
 	X(astray, "messages for another replica of the shard")                                     \
-	X(expired, "operations given up in part for lack of fragments")                            \
-	X(crc_errors, "blocks refused because their checksum was wrong")                           \
+	X(expired, "incomplete operations dropped after the reassembly timeout")                   \
+	X(crc_errors, "blocks rejected for a checksum mismatch")                                   \
 	X(no_buffer, "fragments dropped: all buffers in use")                                      \
-	X(no_shard, "messages for a shard that is not held")                                       \
+	X(no_shard, "messages for a shard that this store does not hold")                          \
 	X(disk_errors, "disk errors")                                                              \
-	X(acks, "acknowledgements sent")                                                           \
-	X(ack_packets, "packets that carried them")
+	X(acks, "ACKs sent")                                                                       \
+	X(ack_packets, "packets that carried ACKs")
 
 struct replica_counters {
 #define X(name, text) uint64_t name;

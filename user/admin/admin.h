@@ -18,12 +18,11 @@
 #define ADMIN_WHY_MAX	      512
 #define ADMIN_CLIENTS_MAX     8	   /* connections served at once; more wait */
 #define ADMIN_REQUEST_MAX     4096 /* bytes of a request */
-#define ADMIN_TIMERS	      1	   /* timers it needs of the loop */
 #define ADMIN_CALL_TIMEOUT_MS 5000
 #define ADMIN_PATH_MAX	      108 /* bytes of a socket address's path with its NUL */
 #define ADMIN_PATH_LONG                                                                            \
-	"run_dir is too long: with the name of the daemon, the path of its control socket has "    \
-	"more than 107 characters; set a shorter run_dir"
+	"run_dir is too long: the path of the daemon's control socket would exceed 107 "           \
+	"characters; set a shorter run_dir"
 
 struct admin;
 

@@ -194,22 +194,20 @@ static int explain_error(struct admin_question *q, int err, unsigned timeout_ms)
 		return text_why(why, sizeof(q->why), err,
 				"%s: no such socket: the daemon is not running", q->path);
 	case -ECONNREFUSED:
-		return text_why(
-			why, sizeof(q->why), err,
-			"%s: the daemon that made this socket is not running any more; start it "
-			"again, or delete the socket if it is gone for good",
-			q->path);
+		return text_why(why, sizeof(q->why), err,
+				"%s: stale socket: the daemon is not running; restart it, or "
+				"delete the socket if the daemon was removed",
+				q->path);
 	case -ECONNRESET:
 		return text_why(why, sizeof(q->why), err,
-				"%s: the daemon ended before it answered: its log says why",
-				q->path);
+				"%s: the daemon exited before it replied: see its log", q->path);
 	case -EACCES:
 		return text_why(why, sizeof(q->why), err,
-				"%s: only the user that runs the daemon may ask it: use sudo",
+				"%s: only the user that runs the daemon may connect: use sudo",
 				q->path);
 	case -ETIMEDOUT:
 		return text_why(why, sizeof(q->why), err,
-				"%s: the daemon does not answer (waited %u s)", q->path,
+				"%s: the daemon does not respond (waited %u s)", q->path,
 				timeout_ms / 1000);
 	default:
 		return text_why(why, sizeof(q->why), err, "%s: %s", q->path, xbd_strerror(err));
@@ -223,7 +221,7 @@ static int parse_answer(struct admin_question *q, const char *text)
 
 	if (!json_is_object(o)) {
 		json_decref(o);
-		return text_why(q->why, sizeof(q->why), -EPROTO, "%s: the answer is not JSON",
+		return text_why(q->why, sizeof(q->why), -EPROTO, "%s: the reply is not JSON",
 				q->path);
 	}
 	bad = json_object_get(o, "error");

@@ -109,16 +109,16 @@ static enum key_news take_keys(const struct xbd_conf *conf, struct net *n, char 
 
 	net_get_info(n, &info);
 	if (keys_load(path, &kr, why, sizeof(why))) {
-		snprintf(text, size, "%s; the keys stay as they are until \"xbd key load\" works",
-			 why);
+		snprintf(text, size,
+			 "%s; the current keys remain in use until \"xbd key load\" succeeds", why);
 		return KEYS_REFUSED;
 	}
 	if (is_same_ring(&kr, &info))
 		return KEYS_SAME;
 	if (!find_shared_keys(&kr, &info)) {
 		snprintf(text, size,
-			 "%s has none of the keys in use any more; they stay until \"xbd key "
-			 "load\" or a restart",
+			 "%s no longer contains any current key; the current keys remain in use "
+			 "until \"xbd key load\" or a restart",
 			 path);
 		return KEYS_REFUSED;
 	}

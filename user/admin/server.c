@@ -120,7 +120,7 @@ static json_t *make_answer(struct admin *a, const char *request)
 	if (!cmd)
 		res = error_json("the request is not a line of JSON with a \"cmd\"");
 	else if (!h)
-		res = error_json("this daemon does not know this command");
+		res = error_json("this daemon does not support this command");
 	else
 		res = h->fn(a->ctx, req);
 	json_decref(req);
@@ -299,13 +299,13 @@ static int listen_at(const char *path, char *why, size_t why_size)
 	memcpy(sa.sun_path, path, strlen(path) + 1);
 	err = make_directory(path);
 	if (err)
-		return text_why(why, why_size, err, "cannot make the directory of %s: %s", path,
+		return text_why(why, why_size, err, "cannot create the directory of %s: %s", path,
 				xbd_strerror(err));
 	if (!lstat(path, &st) && !S_ISSOCK(st.st_mode))
 		return text_why(why, why_size, -EEXIST, "%s exists and is not a socket", path);
 	if (is_served(&sa))
 		return text_why(why, why_size, -XBD_EINUSE,
-				"%s is served by another process: the daemon is running already",
+				"%s is in use by another process: the daemon is already running",
 				path);
 	unlink(path);
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -316,7 +316,7 @@ static int listen_at(const char *path, char *why, size_t why_size)
 		err = -errno;
 	if (err) {
 		close(fd);
-		return text_why(why, why_size, err, "cannot make the control socket %s: %s", path,
+		return text_why(why, why_size, err, "cannot create the control socket %s: %s", path,
 				xbd_strerror(err));
 	}
 	return fd;

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cluster/ask.h"
-#include "config/own_address.h"
+#include "config/nets.h"
 
 #define ANSWER_MS 1000u
 

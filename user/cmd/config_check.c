@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cmd/cli.h"
-#include "config/own_address.h"
+#include "config/nets.h"
 #include "export/client_access.h"
 #include "keys/keys.h"
 

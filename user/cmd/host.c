@@ -9,7 +9,7 @@
 #include "cluster/daemons.h"
 #include "cmd/cli.h"
 #include "cmd/host.h"
-#include "config/own_address.h"
+#include "config/nets.h"
 #include "config/text.h"
 #include "host/apply.h"
 #include "host/settings.h"

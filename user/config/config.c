@@ -44,26 +44,40 @@ const struct conf_key *conf_find(const char *dotted)
 	return NULL;
 }
 
+/* Checks a value of one of the kinds that are stored as text. */
+static int check_text(const struct conf_key *k, const char *value, char *why, size_t why_size)
+{
+	struct sockaddr_storage addr;
+	struct nets nets;
+	uint64_t cpu;
+
+	if (!*value && k->kind == CONF_PATH && *k->def)
+		return text_why(why, why_size, -EINVAL, "must not be empty");
+	if (!*value)
+		return 0;
+	if (k->kind == CONF_PATH && *value != '/')
+		return text_why(why, why_size, -EINVAL,
+				"\"%s\" is not an absolute path (it must begin with /)", value);
+	if (k->kind == CONF_NAME)
+		return text_name(value, k->name, why, why_size);
+	if (k->kind == CONF_ADDR)
+		return text_addr(value, 1, &addr, NULL, why, why_size);
+	if (k->kind == CONF_NETS)
+		return nets_parse(value, &nets, why, why_size);
+	return k->kind == CONF_CPU ? text_number(value, k->min, k->max, &cpu, why, why_size) : 0;
+}
+
 static int set_text(char *field, const struct conf_key *k, const char *value, char *why,
 		    size_t why_size)
 {
 	size_t len = strlen(value);
 
+	if (check_text(k, value, why, why_size))
+		return -EINVAL;
 	if (len >= k->size)
 		return text_why(why, why_size, -EINVAL, "longer than %zu characters", k->size - 1);
 	memcpy(field, value, len + 1);
 	return 0;
-}
-
-static int set_path(char *field, const struct conf_key *k, const char *value, char *why,
-		    size_t why_size)
-{
-	if (!*value && *k->def)
-		return text_why(why, why_size, -EINVAL, "must not be empty");
-	if (*value && *value != '/')
-		return text_why(why, why_size, -EINVAL,
-				"\"%s\" is not an absolute path (it must begin with /)", value);
-	return set_text(field, k, value, why, why_size);
 }
 
 static int set_choice(uint32_t *field, const struct conf_key *k, const char *value, char *why,
@@ -135,26 +149,6 @@ static int set_uuid(struct xbd_uuid *field, const char *value, char *why, size_t
 	return 0;
 }
 
-static int set_addr(char *field, const struct conf_key *k, const char *value, char *why,
-		    size_t why_size)
-{
-	struct sockaddr_storage addr;
-
-	if (*value && text_addr(value, 1, &addr, NULL, why, why_size))
-		return -EINVAL;
-	return set_text(field, k, value, why, why_size);
-}
-
-static int set_nets(char *field, const struct conf_key *k, const char *value, char *why,
-		    size_t why_size)
-{
-	struct nets nets;
-
-	if (nets_parse(value, &nets, why, why_size))
-		return -EINVAL;
-	return set_text(field, k, value, why, why_size);
-}
-
 static int set_mode(uint32_t *field, const struct conf_key *k, const char *value, char *why,
 		    size_t why_size)
 {
@@ -162,21 +156,12 @@ static int set_mode(uint32_t *field, const struct conf_key *k, const char *value
 	unsigned long v = strtoul(value, &end, 8);
 
 	if (!*value || *end || strspn(value, "01234567") != strlen(value) || v > k->max)
-		return text_why(why, why_size, -EINVAL,
-				"\"%s\" is not a mode: write three or four octal digits such as "
-				"0660",
-				value);
+		return text_why(
+			why, why_size, -EINVAL,
+			"\"%s\" is not a file mode: use three or four octal digits such as 0660",
+			value);
 	*field = (uint32_t)v;
 	return 0;
-}
-
-static int set_cpu(char *field, const struct conf_key *k, const char *value, char *why,
-		   size_t why_size)
-{
-	uint64_t v;
-	int err = *value ? text_number(value, k->min, k->max, &v, why, why_size) : 0;
-
-	return err ? err : set_text(field, k, value, why, why_size);
 }
 
 /* On error why has no key in it: the callers know how the user named it. */
@@ -187,17 +172,14 @@ static int set_key(struct xbd_conf *c, const struct conf_key *k, const char *val
 
 	switch (k->kind) {
 	case CONF_TEXT:
-		return set_text(field, k, value, why, why_size);
 	case CONF_PATH:
-		return set_path(field, k, value, why, why_size);
 	case CONF_NAME:
-		if (*value && text_name(value, k->name, why, why_size))
-			return -EINVAL;
+	case CONF_ADDR:
+	case CONF_NETS:
+	case CONF_CPU:
 		return set_text(field, k, value, why, why_size);
 	case CONF_UUID:
 		return set_uuid(field, value, why, why_size);
-	case CONF_ADDR:
-		return set_addr(field, k, value, why, why_size);
 	case CONF_BOOL:
 		return set_bool(field, value, why, why_size);
 	case CONF_NUMBER:
@@ -206,14 +188,10 @@ static int set_key(struct xbd_conf *c, const struct conf_key *k, const char *val
 		return set_size(field, k, value, why, why_size);
 	case CONF_CHOICE:
 		return set_choice(field, k, value, why, why_size);
-	case CONF_NETS:
-		return set_nets(field, k, value, why, why_size);
 	case CONF_MODE:
 		return set_mode(field, k, value, why, why_size);
 	case CONF_QUEUES:
 		return queues_parse(value, field, why, why_size);
-	case CONF_CPU:
-		return set_cpu(field, k, value, why, why_size);
 	}
 	return -EINVAL;
 }

@@ -31,6 +31,7 @@ static int refuse_setting(const struct load *ld, const config_setting_t *s, cons
 			file ? file : ld->path, config_setting_source_line(s), dotted, what);
 }
 
+/* Arrays and lists get here only from included files: typed_rewrite() rejects the others. */
 static const char *type_text(int type)
 {
 	switch (type) {
@@ -41,16 +42,10 @@ static const char *type_text(int type)
 		return "a number";
 	case CONFIG_TYPE_FLOAT:
 		return "a number with a fraction";
-	case CONFIG_TYPE_STRING:
-		return "a text in quotes";
 	case CONFIG_TYPE_BOOL:
 		return "true or false";
-	case CONFIG_TYPE_ARRAY:
-		return "an array [ ]";
-	case CONFIG_TYPE_LIST:
-		return "a list ( )";
 	default:
-		return "nothing";
+		return "an array [ ] or list ( )";
 	}
 }
 
@@ -65,7 +60,7 @@ static const char *wanted_text(enum conf_kind kind)
 	case CONF_SIZE:
 		return "a number of bytes, or a size in quotes such as \"64M\"";
 	default:
-		return "a text in quotes";
+		return "a quoted string";
 	}
 }
 

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "config/text.h"
 
@@ -16,27 +17,30 @@ static void map_v4(uint8_t addr[16], const void *v4)
 	memcpy(addr + 12, v4, 4);
 }
 
-static int parse_one(char *text, struct nets_range *r, char *why, size_t why_size)
+static int add_range(char *text, void *arg, char *why, size_t why_size)
 {
+	struct nets *nets = arg;
+	struct nets_range *r = &nets->range[nets->n];
 	char *slash = strchr(text, '/');
 	struct in_addr v4;
 	uint64_t bits;
 	bool is_v4;
 
+	if (nets->n++ == NETS_MAX)
+		return text_why(why, why_size, -EINVAL, "more than %u ranges", NETS_MAX);
 	if (slash)
 		*slash = 0;
 	is_v4 = inet_pton(AF_INET, text, &v4) == 1;
 	if (is_v4)
 		map_v4(r->addr, &v4);
 	else if (inet_pton(AF_INET6, text, r->addr) != 1)
-		return text_why(
-			why, why_size, -EINVAL,
-			"\"%s\" is not an IPv4 or IPv6 address; write ranges as 10.0.0.0/24 "
-			"or fd00::/64",
-			text);
+		return text_why(why, why_size, -EINVAL,
+				"\"%s\" is not an IPv4 or IPv6 address; specify ranges as "
+				"10.0.0.0/24 or fd00::/64",
+				text);
 	bits = is_v4 ? 32 : 128;
 	if (slash && text_number(slash + 1, 0, bits, &bits, NULL, 0))
-		return text_why(why, why_size, -EINVAL, "%s/%s: behind the slash stands 0 to %d",
+		return text_why(why, why_size, -EINVAL, "%s/%s: the prefix length must be 0 to %d",
 				text, slash + 1, is_v4 ? 32 : 128);
 	r->bits = (uint8_t)(is_v4 ? V4_BITS + bits : bits);
 	return 0;
@@ -44,26 +48,12 @@ static int parse_one(char *text, struct nets_range *r, char *why, size_t why_siz
 
 int nets_parse(const char *text, struct nets *out, char *why, size_t why_size)
 {
-	static const char between[] = ", \t\n";
 	struct nets nets = {0};
-	char one[64];
+	int err = text_list(text, add_range, &nets, why, why_size);
 
-	for (text += strspn(text, between); *text; text += strspn(text, between)) {
-		size_t len = strcspn(text, between);
-
-		if (nets.n == NETS_MAX)
-			return text_why(why, why_size, -EINVAL, "more than %u ranges", NETS_MAX);
-		if (len >= sizeof(one))
-			return text_why(why, why_size, -EINVAL, "\"%.*s\" is not an address",
-					(int)len, text);
-		memcpy(one, text, len);
-		one[len] = 0;
-		if (parse_one(one, &nets.range[nets.n++], why, why_size))
-			return -EINVAL;
-		text += len;
-	}
-	*out = nets;
-	return 0;
+	if (!err)
+		*out = nets;
+	return err;
 }
 
 static bool bits_agree(const uint8_t *a, const uint8_t *b, unsigned bits)
@@ -93,4 +83,21 @@ bool nets_have(const struct nets *n, const struct sockaddr *sa)
 		    bits_agree(addr, n->range[i].addr, n->range[i].bits))
 			return true;
 	return false;
+}
+
+/* A socket can only be bound to an address of this host. */
+bool is_own_address(const struct sockaddr_storage *addr, socklen_t len)
+{
+	struct sockaddr_storage any_port = *addr;
+	int fd = socket(addr->ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	bool own;
+
+	if (any_port.ss_family == AF_INET6)
+		((struct sockaddr_in6 *)&any_port)->sin6_port = 0;
+	else
+		((struct sockaddr_in *)&any_port)->sin_port = 0;
+	own = fd >= 0 && !bind(fd, (const struct sockaddr *)&any_port, len);
+	if (fd >= 0)
+		close(fd);
+	return own;
 }

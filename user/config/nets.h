@@ -24,4 +24,7 @@ int nets_parse(const char *text, struct nets *out, char *why, size_t why_size);
 /* IPv4 clients of an IPv6 socket count as IPv4. False for other families. */
 bool nets_have(const struct nets *n, const struct sockaddr *addr);
 
+/* Does an interface of this host have the address? */
+bool is_own_address(const struct sockaddr_storage *addr, socklen_t len);
+
 #endif

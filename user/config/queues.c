@@ -10,16 +10,19 @@
 #define QUEUE_MAX 63u
 
 /* "12" or "4-7" */
-static int parse_one(char *text, uint64_t *queues)
+static int add_queues(char *text, void *arg, char *why, size_t why_size)
 {
+	uint64_t *queues = arg, first, last;
 	char *to = strchr(text, '-');
-	uint64_t first, last;
 
 	if (to)
 		*to++ = 0;
 	if (text_number(text, 0, QUEUE_MAX, &first, NULL, 0) ||
 	    text_number(to ? to : text, first, QUEUE_MAX, &last, NULL, 0))
-		return -EINVAL;
+		return text_why(
+			why, why_size, -EINVAL,
+			"\"%s%s%s\" is not a receive queue: use 0 to %u, or ranges such as 4-7",
+			text, to ? "-" : "", to ? to : "", QUEUE_MAX);
 	for (uint64_t q = first; q <= last; q++)
 		*queues |= 1ull << q;
 	return 0;
@@ -27,23 +30,12 @@ static int parse_one(char *text, uint64_t *queues)
 
 int queues_parse(const char *text, uint64_t *out, char *why, size_t why_size)
 {
-	static const char between[] = ", \t\n";
 	uint64_t queues = 0;
-	char one[16];
+	int err = text_list(text, add_queues, &queues, why, why_size);
 
-	for (text += strspn(text, between); *text; text += strspn(text, between)) {
-		size_t len = strcspn(text, between);
-
-		snprintf(one, sizeof(one), "%.*s", (int)len, text);
-		if (len >= sizeof(one) || parse_one(one, &queues))
-			return text_why(why, why_size, -EINVAL,
-					"\"%.*s\" is not a receive queue: write 0 to %u, or ranges "
-					"such as 4-7",
-					(int)len, text, QUEUE_MAX);
-		text += len;
-	}
-	*out = queues;
-	return 0;
+	if (!err)
+		*out = queues;
+	return err;
 }
 
 void queues_text(uint64_t queues, char *buf, size_t size)

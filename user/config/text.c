@@ -17,7 +17,7 @@ const char *text_clean(char *text, size_t len)
 	if (len >= 2 && (!memcmp(text, "\xff\xfe", 2) || !memcmp(text, "\xfe\xff", 2)))
 		return "the file is in UTF-16: save it as UTF-8";
 	if (memchr(text, 0, len))
-		return "not a text file: it has NUL bytes";
+		return "not a text file: it contains NUL bytes";
 	for (; from < len; from++) {
 		if (text[from] != '\r')
 			text[to++] = text[from];
@@ -78,7 +78,7 @@ int text_size(const char *text, uint64_t *bytes, char *why, size_t why_size)
 	shift = suffix_shift(p);
 	if (!digits || shift < 0)
 		return size_error(text, why, why_size,
-				  "write a number and K, M, G or T, such as 64M or 1T");
+				  "use a number with the suffix K, M, G or T, such as 64M or 1T");
 	if (value > (unsigned __int128)UINT64_MAX * scale >> shift)
 		return size_error(text, why, why_size, "larger than 16 EiB");
 	value <<= shift;
@@ -184,7 +184,7 @@ int text_addr(const char *text, uint16_t default_port, struct sockaddr_storage *
 
 	if (!split_addr(text, host, sizeof(host), &port_text))
 		return text_why(why, why_size, -EINVAL,
-				"\"%s\" is not an address: write ADDR, ADDR:PORT or [IPV6]:PORT",
+				"\"%s\" is not an address: use ADDR, ADDR:PORT or [IPV6]:PORT",
 				text);
 	if (port_text && text_number(port_text, 0, 65535, &n, NULL, 0))
 		return text_why(why, why_size, -EINVAL, "\"%s\": the port must be 0 to 65535",
@@ -195,7 +195,7 @@ int text_addr(const char *text, uint16_t default_port, struct sockaddr_storage *
 	if (err)
 		return text_why(why, why_size, -EINVAL,
 				"\"%s\" is not a numeric IPv4 or IPv6 address (host names are not "
-				"looked up)",
+				"resolved)",
 				text);
 	memset(addr, 0, sizeof(*addr));
 	memcpy(addr, ai->ai_addr, ai->ai_addrlen);
@@ -220,6 +220,39 @@ void text_addr_format(const struct sockaddr *addr, char *buf, size_t size)
 	snprintf(buf, size, addr->sa_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
 }
 
+int text_list(const char *text, text_item_fn *take, void *arg, char *why, size_t why_size)
+{
+	static const char separators[] = ", \t\n";
+	char item[64];
+	int err = 0;
+
+	/* An empty list means "all" in every setting: a typo must not select that. */
+	if (*text && !text[strspn(text, separators)])
+		return text_why(
+			why, why_size, -EINVAL,
+			"the list has only separators: add an entry, or use \"\" for the default");
+	while (!err && *(text += strspn(text, separators))) {
+		int len = (int)strcspn(text, separators);
+
+		if (snprintf(item, sizeof(item), "%.*s", len, text) >= (int)sizeof(item))
+			return text_why(why, why_size, -EINVAL, "\"%.*s\" is too long", len, text);
+		err = take(item, arg, why, why_size);
+		text += len;
+	}
+	return err;
+}
+
+int text_hex(const char *text, uint8_t *out, size_t max)
+{
+	size_t len = strlen(text);
+
+	if (len % 2 || len / 2 > max || strspn(text, "0123456789abcdefABCDEF") != len)
+		return -EINVAL;
+	for (size_t i = 0; i < len; i += 2)
+		out[i / 2] = (uint8_t)strtoul((char[]){text[i], text[i + 1], 0}, NULL, 16);
+	return (int)(len / 2);
+}
+
 int text_name(const char *text, const char *what, char *why, size_t why_size)
 {
 	size_t len = strlen(text);
@@ -231,11 +264,10 @@ int text_name(const char *text, const char *what, char *why, size_t why_size)
 	for (size_t i = 0; i < len; i++)
 		good = good && (isalnum((unsigned char)text[i]) || strchr("._-", text[i]));
 	if (!good)
-		return text_why(
-			why, why_size, -EINVAL,
-			"%s \"%s\" is not valid: letters, digits, dot, dash and underscore, "
-			"starting with a letter or digit",
-			what, text);
+		return text_why(why, why_size, -EINVAL,
+				"%s \"%s\" is not valid: use letters, digits, dot, dash and "
+				"underscore, starting with a letter or digit",
+				what, text);
 	return 0;
 }
 

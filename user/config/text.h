@@ -37,6 +37,17 @@ int text_addr(const char *text, uint16_t default_port, struct sockaddr_storage *
 /* "1.2.3.4:7117" or "[::1]:7117". */
 void text_addr_format(const struct sockaddr *addr, char *buf, size_t size);
 
+/*
+ * Calls `take` for each item of a list that is separated by commas or blanks, until it fails. Only
+ * "" is the empty list: a text of nothing but separators is an error.
+ */
+typedef int text_item_fn(char *item, void *arg, char *why, size_t why_size);
+int text_list(const char *text, text_item_fn *take, void *arg, char *why, size_t why_size);
+
+/* Decodes pairs of hexadecimal digits into at most `max` bytes. Returns their number or -EINVAL;
+ * `out` may be changed even then. */
+int text_hex(const char *text, uint8_t *out, size_t max);
+
 /* Names: 1..XBD_NAME_MAX of A-Z a-z 0-9 . _ - and the first one a letter or digit. `what` is put
  * into the message: "volume name". */
 int text_name(const char *text, const char *what, char *why, size_t why_size);

@@ -40,7 +40,7 @@ fail(struct typed *t, unsigned line, const char *fmt, ...)
 
 	*t->wrong_line = t->long_text ? t->long_text : line;
 	if (t->long_text)
-		fmt = "the closing quote of a text is missing";
+		fmt = "the closing quote of a string is missing";
 	va_start(ap, fmt);
 	vsnprintf(t->why, t->why_size, fmt, ap);
 	va_end(ap);
@@ -120,7 +120,7 @@ static int take_text(struct typed *t)
 	unsigned line = t->line;
 
 	if (!len)
-		return fail(t, line, "the closing quote of a text is missing");
+		return fail(t, line, "the closing quote of a string is missing");
 	copy_text(t, len);
 	if (t->line != line)
 		t->long_text = line;
@@ -156,7 +156,7 @@ static int take_odd_text(struct typed *t, size_t quote)
 	while (t->p[len] && t->p[len] != '\n' && t->p[len] != '"' && !quote_len(t->p + len))
 		len++;
 	if (!t->p[len] || t->p[len] == '\n')
-		return fail(t, t->line, "the closing quote of a text is missing");
+		return fail(t, t->line, "the closing quote of a string is missing");
 	put_quoted(t, len);
 	t->p += t->p[0] == '"' ? 1 : quote_len(t->p);
 	return 0;
@@ -277,7 +277,7 @@ static bool is_address(const char *p)
 static int take_group(struct typed *t)
 {
 	if (t->depth == DEPTH_MAX)
-		return fail(t, t->line, "too many groups in each other");
+		return fail(t, t->line, "groups are nested too deeply");
 	t->open[t->depth++] = t->line;
 	t->ended = true;
 	copy_text(t, 1);
@@ -301,11 +301,10 @@ static int take_setting(struct typed *t)
 	if (*t->p == '{')
 		put_text(t, "=", 1);
 	else if (*t->p != '=' && *t->p != ':')
-		return fail(
-			t, line,
-			"\"=\" is missing behind \"%.*s\": settings are NAME = VALUE; and texts "
-			"with blanks need quotes",
-			shown_len(len), name);
+		return fail(t, line,
+			    "\"=\" is missing after \"%.*s\": settings are NAME = VALUE; and "
+			    "strings with spaces need quotes",
+			    shown_len(len), name);
 	else
 		copy_text(t, 1);
 	line = t->line;
@@ -318,11 +317,10 @@ static int take_setting(struct typed *t)
 	if (*t->p == '"')
 		return take_text(t);
 	if (*t->p == '(' || (*t->p == '[' && !is_address(t->p)))
-		return fail(
-			t, line,
-			"%.*s: must be one value, not an array [ ] or list ( ): several go into "
-			"one text, as in \"10.0.0.0/24, fd00::/64\"",
-			shown_len(len), name);
+		return fail(t, line,
+			    "%.*s: must be one value, not an array [ ] or list ( ): put multiple "
+			    "values in one string, as in \"10.0.0.0/24, fd00::/64\"",
+			    shown_len(len), name);
 	return take_word(t, name, len, line);
 }
 
@@ -338,7 +336,7 @@ static int take_other(struct typed *t)
 		return fail(t, t->line, "\"%.*s\" is not a setting: write NAME = VALUE;",
 			    shown_len(word), t->p);
 	if (!t->depth)
-		return fail(t, t->line, "one } too many: no group is open here");
+		return fail(t, t->line, "unmatched }: no group is open here");
 	t->depth--;
 	t->ended = t->after_text = false;
 	copy_text(t, 1);
@@ -373,7 +371,7 @@ int typed_rewrite(const char *text, char *out, unsigned *line, char *why, size_t
 		}
 	}
 	if (!err && t.depth)
-		err = fail(&t, t.open[t.depth - 1], "the { in this line is never closed");
+		err = fail(&t, t.open[t.depth - 1], "the { on this line is never closed");
 	put_text(&t, "\n", 2);
 	return err;
 }

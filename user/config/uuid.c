@@ -2,54 +2,33 @@
 #include "config/uuid.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 
-#include "base/assert.h"
-
-static bool dash_at(int i)
-{
-	return i == 8 || i == 13 || i == 18 || i == 23;
-}
+#include "config/text.h"
 
 void xbd_uuid_text(const struct xbd_uuid *u, char out[XBD_UUID_TEXT])
 {
-	static const char digit[] = "0123456789abcdef";
-	int pos = 0;
-
 	for (int i = 0; i < 16; i++) {
-		if (dash_at(pos))
-			out[pos++] = '-';
-		out[pos++] = digit[u->b[i] >> 4];
-		out[pos++] = digit[u->b[i] & 15];
+		if (i == 4 || i == 6 || i == 8 || i == 10)
+			*out++ = '-';
+		*out++ = "0123456789abcdef"[u->b[i] >> 4];
+		*out++ = "0123456789abcdef"[u->b[i] & 15];
 	}
-	XBD_ASSERT(pos == XBD_UUID_TEXT - 1);
-	out[pos] = 0;
-}
-
-static int hex_digit(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+	*out = 0;
 }
 
 int xbd_uuid_parse(const char *text, struct xbd_uuid *u)
 {
+	char hex[2 * sizeof(u->b) + 1] = "";
 	struct xbd_uuid v;
-	int pos = 0;
 
 	if (strlen(text) != XBD_UUID_TEXT - 1)
 		return -EINVAL;
-	for (int i = 0; i < 16; i++) {
-		if (dash_at(pos) && text[pos++] != '-')
-			return -EINVAL;
-		if (hex_digit(text[pos]) < 0 || hex_digit(text[pos + 1]) < 0)
-			return -EINVAL;
-		v.b[i] = (uint8_t)(hex_digit(text[pos]) << 4 | hex_digit(text[pos + 1]));
-		pos += 2;
-	}
+	(void)sscanf(text, "%8c-%4c-%4c-%4c-%12c", hex, hex + 8, hex + 12, hex + 16, hex + 20);
+	if (text_hex(hex, v.b, sizeof(v.b)) != sizeof(v.b))
+		return -EINVAL;
 	*u = v;
 	return 0;
 }

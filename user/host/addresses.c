@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "config/own_address.h"
+#include "config/nets.h"
 #include "config/text.h"
 #include "host/inventory.h"
 #include "net/af_xdp/ports.h"

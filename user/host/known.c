@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "config/own_address.h"
+#include "config/nets.h"
 #include "host/tree.h"
 
 void known_split_address(const char *listen, char address[SERVER_ADDRESS_MAX], uint16_t *port)

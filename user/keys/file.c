@@ -17,36 +17,15 @@
 
 #define BYTES_MAX 4096 /* of a key file; a longer one is something else */
 
-static const char head[] = "# Keys of an xbd cluster: who can read this can write its volumes.\n"
-			   "# The same file on every machine; made and changed by xbd key.\n";
+static const char head[] =
+	"# Keys of an xbd cluster: anyone who can read this file can write its volumes.\n# Every "
+	"machine needs the same file. Create and change it with xbd key.\n";
 
 const char *keys_level(uint8_t id)
 {
 	if (!id)
 		return "none";
 	return id & XBD_KEY_SEALS ? "aead" : "mac";
-}
-
-static int hex_digit(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 32; /* to lower case */
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-static bool parse_secret(const char *text, uint8_t *secret)
-{
-	if (strlen(text) != (size_t)2 * KEYS_SECRET)
-		return false;
-	for (size_t i = 0; i < KEYS_SECRET; i++) {
-		int high = hex_digit(text[2 * i]), low = hex_digit(text[2 * i + 1]);
-
-		if (high < 0 || low < 0)
-			return false;
-		secret[i] = (uint8_t)(high << 4 | low);
-	}
-	return true;
 }
 
 /* What is wrong with the line; NULL = nothing. A secret is never part of a message. */
@@ -57,24 +36,25 @@ static const char *parse_line(const char *text, struct keys_file *f)
 	struct keys_line *l = &f->line[f->n];
 
 	if (strchr(text, '\033'))
-		return "it has control characters, as a terminal uses for colours";
+		return "it contains terminal escape sequences, such as colour codes";
 	if (f->n == KEYS_LINES)
 		return "there are more than two keys";
 	if (n < 2 || id[0] < '0' || id[0] > '7' || id[0] == '4' || id[1])
-		return "a line is: an id, a level and 64 hexadecimal digits; ids 1 to 3 are of "
-		       "level \"mac\", 5 to 7 of level \"aead\"";
+		return "expected an ID, a level and 64 hexadecimal digits; IDs 1 to 3 have level "
+		       "\"mac\", 5 to 7 level \"aead\"";
 	l->id = (uint8_t)(id[0] - '0');
 	if (f->n && f->line[0].id == l->id)
-		return "both keys have the same id";
+		return "both keys have the same ID";
 	f->n++;
 	if (!l->id)
-		return n == 2 && !strcasecmp(level, "none") ? NULL
-							    : "id 0 is the public key: 0 none";
+		return n == 2 && !strcasecmp(level, "none")
+			       ? NULL
+			       : "ID 0 is the public key: expected \"0 none\"";
 	if (strcasecmp(level, keys_level(l->id)))
-		return "a key has another level than its id says: 1 to 3 are \"mac\", 5 to 7 "
-		       "\"aead\"";
-	return n == 3 && parse_secret(secret, l->secret) ? NULL
-							 : "a secret has 64 hexadecimal digits";
+		return "the level does not match the ID: 1 to 3 are \"mac\", 5 to 7 \"aead\"";
+	if (n != 3 || text_hex(secret, l->secret, KEYS_SECRET) != KEYS_SECRET)
+		return "a secret must have 64 hexadecimal digits";
+	return NULL;
 }
 
 static int parse_keys(const char *path, char *text, struct keys_file *f, char *why, size_t why_size)
@@ -92,7 +72,7 @@ static int parse_keys(const char *path, char *text, struct keys_file *f, char *w
 			return text_why(why, why_size, -XBD_ECONFIG,
 					"%s is not a key file: line %u: %s", path, at, wrong);
 	}
-	return f->n ? 0 : text_why(why, why_size, -XBD_ECONFIG, "%s holds no key", path);
+	return f->n ? 0 : text_why(why, why_size, -XBD_ECONFIG, "%s contains no key", path);
 }
 
 static int check_mode(const char *path, const struct stat *st, char *why, size_t why_size)
@@ -100,11 +80,10 @@ static int check_mode(const char *path, const struct stat *st, char *why, size_t
 	if (!S_ISREG(st->st_mode))
 		return text_why(why, why_size, -EINVAL, "%s is not a regular file", path);
 	if (st->st_mode & 077)
-		return text_why(
-			why, why_size, -EACCES,
-			"%s can be read or changed by other users (mode %04o): its keys may "
-			"be known; chmod 600 it, or make new ones",
-			path, (unsigned)st->st_mode & 07777);
+		return text_why(why, why_size, -EACCES,
+				"%s can be read or changed by other users (mode %04o): its keys "
+				"may be compromised; chmod 600 it, or create new keys",
+				path, (unsigned)st->st_mode & 07777);
 	return 0;
 }
 
@@ -120,8 +99,8 @@ int keys_read(const char *path, struct keys_file *f, char *why, size_t why_size)
 		err = -errno;
 		return text_why(why, why_size, err, "cannot read the keys in %s: %s%s", path,
 				xbd_strerror(err),
-				err == -ENOENT ? "; \"xbd key new\" makes them, and every machine "
-						 "needs the same file"
+				err == -ENOENT ? "; \"xbd key new\" creates them, and every "
+						 "machine needs the same file"
 					       : "");
 	}
 	err = fstat(fd, &st) ? -errno : check_mode(path, &st, why, why_size);
@@ -229,8 +208,8 @@ int keys_write(const char *path, const struct keys_file *f, bool replace, char *
 		(void)unlink(tmp);
 	if (err == -EEXIST)
 		return text_why(why, why_size, err,
-				"%s exists already and is not overwritten; \"xbd key rotate\" puts "
-				"a new key in the place of the old one",
+				"%s already exists and is not overwritten; use \"xbd key rotate\" "
+				"to replace the key",
 				path);
 	return err ? text_why(why, why_size, err, "cannot write %s: %s", path, xbd_strerror(err))
 		   : 0;

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <errno.h>
+#include <openssl/core_names.h>
+#include <openssl/kdf.h>
+#include <openssl/params.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -34,6 +37,26 @@ const struct keys_line *keys_newest(const struct keys_file *f)
 	return &f->line[f->n > 1 && keys_follows(f->line[0].id, f->line[1].id)];
 }
 
+/* HKDF (RFC 5869) with SHA-256: `len` bytes for the purpose that `label` names. */
+static int derive_key(const uint8_t secret[KEYS_SECRET], const char *label, void *out, size_t len)
+{
+	char digest[] = "SHA256";
+	OSSL_PARAM params[] = {
+		OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, digest, 0),
+		OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_KEY, (void *)secret, KEYS_SECRET),
+		OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_INFO, (void *)label,
+						  strlen(label)),
+		OSSL_PARAM_construct_end(),
+	};
+	EVP_KDF *kdf = EVP_KDF_fetch(NULL, "HKDF", NULL);
+	EVP_KDF_CTX *ctx = kdf ? EVP_KDF_CTX_new(kdf) : NULL;
+	int done = ctx ? EVP_KDF_derive(ctx, out, len, params) : 0;
+
+	EVP_KDF_CTX_free(ctx);
+	EVP_KDF_free(kdf);
+	return done == 1 ? 0 : -EIO;
+}
+
 /*
  * The id is part of the label: should a secret ever stand under two ids, the keys differ all the
  * same. A fingerprint says nothing about the keys.
@@ -47,15 +70,15 @@ static int add_key(struct xbd_keyring *kr, const struct keys_line *l)
 	if (!l->id)
 		return 0;
 	snprintf(label, sizeof(label), "xbd 1 tag %u", l->id);
-	err = keys_derive(l->secret, label, &kr->key[l->id], sizeof(kr->key[0]));
+	err = derive_key(l->secret, label, &kr->key[l->id], sizeof(kr->key[0]));
 	if (err)
 		return err;
 	snprintf(label, sizeof(label), "xbd 1 fingerprint %u", l->id);
-	err = keys_derive(l->secret, label, &kr->fingerprint[l->id], sizeof(kr->fingerprint[0]));
+	err = derive_key(l->secret, label, &kr->fingerprint[l->id], sizeof(kr->fingerprint[0]));
 	if (err || !(l->id & XBD_KEY_SEALS))
 		return err;
 	snprintf(label, sizeof(label), "xbd 1 seal %u", l->id);
-	return keys_derive(l->secret, label, kr->seal[l->id], sizeof(kr->seal[0]));
+	return derive_key(l->secret, label, kr->seal[l->id], sizeof(kr->seal[0]));
 }
 
 int keys_ring(const struct keys_file *f, struct xbd_keyring *kr)

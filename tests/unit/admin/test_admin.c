@@ -148,9 +148,9 @@ static void test_errors(void **state)
 	json_t *out = NULL;
 
 	assert_int_equal(admin_call(path, "frob", &out, why, sizeof(why)), -EPROTO);
-	assert_non_null(strstr(why, "does not know"));
+	assert_non_null(strstr(why, "does not support"));
 	assert_int_equal(admin_call(path, "a\"b", &out, why, sizeof(why)), -EPROTO);
-	assert_non_null(strstr(why, "does not know"));
+	assert_non_null(strstr(why, "does not support"));
 	assert_int_equal(admin_call(path, "none", &out, why, sizeof(why)), -EPROTO);
 	assert_non_null(strstr(why, "memory"));
 	snprintf(other, sizeof(other), "%s/none.sock", dir);

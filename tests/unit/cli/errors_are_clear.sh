@@ -118,7 +118,7 @@ ok 'key 2 is in use' key rotate --key-file "$dir/key"
 ok 'key 1 is refused' key rotate --key-file "$dir/key"
 mkdir "$dir/run"
 python3 -c 'import socket, sys; socket.socket(socket.AF_UNIX).bind(sys.argv[1])' "$dir/run/node-gone.sock"
-ok 'is not running any more' status
+ok 'stale socket: the daemon is not running' status
 refused 1 '' status --check
 grep -q 'gone *no answer' "$dir/out" || {
 	echo "FAIL: status does not show the daemon that is gone"

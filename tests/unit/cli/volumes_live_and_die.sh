@@ -82,7 +82,7 @@ shards_of() {
 }
 
 ok 'key 1, fingerprint' key new
-refused 'exists already and is not overwritten' key new
+refused 'already exists and is not overwritten' key new
 for i in 1 2 3; do
 	many=4096
 	[ $i != 3 ] || many=2 # n3 is soon full

@@ -103,7 +103,7 @@ static void test_bad_files(void **state)
 	refused("frob = 1;", 1, "frob", "no such setting");
 	refused("frob = { a = 1; };", 1, "frob", "no such setting");
 	refused("node = 7;", 1, "node", "group");
-	refused("\n\nrun_dir = 7;", 3, "run_dir", "must be a text");
+	refused("\n\nrun_dir = 7;", 3, "run_dir", "must be a quoted string");
 	refused("run_dir = \"run\";", 1, "run_dir", "absolute");
 	refused("run_dir = \"\";", 1, "run_dir", "empty");
 	refused("run_dir = [\"/a\"];", 1, "run_dir", "not an array");
@@ -120,10 +120,10 @@ static void test_bad_files(void **state)
 		"", "out of range");
 	refused("node = { data_memory = \"1K\"; };", 1, "node.data_memory", "4M to 64G");
 	refused("node = { data_memory = \"64Q\"; };", 1, "node.data_memory", "not a size");
-	refused("node = { listen = \"host:1\"; };", 1, "node.listen", "names are not looked up");
+	refused("node = { listen = \"host:1\"; };", 1, "node.listen", "names are not resolved");
 	refused("node = { name = \"a/b\"; };", 1, "node.name", "not valid");
 	refused("cluster = \"123\";", 1, "cluster", "UUID");
-	refused("\nthis is not a configuration", 2, "", "\"=\" is missing behind \"this\"");
+	refused("\nthis is not a configuration", 2, "", "\"=\" is missing after \"this\"");
 	refused("run_dir = \"/a\";\nrun_dir = \"/b\";", 2, "", "duplicate");
 }
 
@@ -175,14 +175,14 @@ static void mistakes_of_form_are_named(void **state)
 	refused("\nrun_dir = \"/a;\nmeta = \"/b\";\n", 2, "", "closing quote");
 	refused("run_dir = '/a;\n", 1, "", "closing quote");
 	refused("\nnode = {\n witness = true;\n", 2, "", "never closed");
-	refused("spin_us = 1;\n};", 2, "", "one } too many");
+	refused("spin_us = 1;\n};", 2, "", "unmatched }");
 	refused("[node]\nname = a", 1, "", "not written in brackets");
 	refused("node.name = \"a\";", 1, "", "is a group");
 	refused("spin_us =\nrun_dir = \"/a\";", 1, "", "\"spin_us\" has no value");
 	refused("spin_us = ;", 1, "", "\"spin_us\" has no value");
 	refused("run_dir = /a b;", 1, "", "need quotes");
 	refused("spin_us = 99999999999999999999;", 1, "", "out of range");
-	refused("export = {\n allow = [10.0.0.0/24, fd00::/64]; };", 2, "allow", "one text");
+	refused("export = {\n allow = [10.0.0.0/24, fd00::/64]; };", 2, "allow", "one string");
 	refused("RUN_DIR = \"/a\";", 1, "RUN_DIR", "did you mean \"run_dir\"");
 	refused("export = { unix_mode = 0x180; };", 1, "export.unix_mode", "must be");
 	refused("= 1;", 1, "", "not a setting");

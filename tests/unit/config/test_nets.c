@@ -63,13 +63,23 @@ static void mistakes_are_named(void **state)
 	refused("export.allow", "10.0.0", "\"10.0.0\" is not an IPv4 or IPv6 address");
 	refused("export.allow", "10.0.0.0/24, web1", "\"web1\"");
 	refused("export.allow", "10.0.0.0/", "0 to 32");
-	refused("node.queues", "64", "\"64\" is not a receive queue: write 0 to 63");
+	refused("node.queues", "64", "\"64\" is not a receive queue: use 0 to 63");
 	refused("node.queues", "1, 7-4", "\"7-4\"");
 	refused("node.queues", "3-", "\"3-\"");
 	refused("node.queues", "rx1", "\"rx1\"");
 	refused("export.unix_mode", "rw-rw----", "octal");
 	refused("export.unix_mode", "0888", "octal");
 	refused("export.unix_mode", "1777", "octal");
+}
+
+/* An empty list allows every address. */
+static void a_list_of_only_separators_is_not_the_empty_list(void **state)
+{
+	refused("export.allow", ",", "only separators");
+	refused("node.allow", " , ,", "only separators");
+	refused("node.allow", " ", "only separators");
+	refused("node.queues", ",", "only separators");
+	assert_true(in(", 10.0.0.0/8,", "10.1.2.3"));
 }
 
 static void values_come_back_as_they_were_written(void **state)
@@ -98,6 +108,7 @@ int main(void)
 		cmocka_unit_test(ranges_hold_what_they_say),
 		cmocka_unit_test(an_ipv4_client_of_an_ipv6_socket_is_an_ipv4_client),
 		cmocka_unit_test(mistakes_are_named),
+		cmocka_unit_test(a_list_of_only_separators_is_not_the_empty_list),
 		cmocka_unit_test(values_come_back_as_they_were_written),
 	};
 

@@ -85,22 +85,22 @@ static void the_public_key_stands_in_a_file_only_by_name(void **state)
 
 static void other_texts_are_refused_without_showing_them(void **state)
 {
-	refused("", "holds no key");
-	refused("# nothing\n", "holds no key");
-	refused(SECRET "\n", "a line is");
-	refused("4 mac " SECRET "\n", "a line is");
-	refused("11 mac " SECRET "\n", "a line is");
-	refused("8 aead " SECRET "\n", "a line is");
-	refused("1 rot13 " SECRET "\n", "another level");
-	refused("1 aead " SECRET "\n", "another level");
-	refused("5 mac " SECRET "\n", "another level");
+	refused("", "contains no key");
+	refused("# nothing\n", "contains no key");
+	refused(SECRET "\n", "expected an ID");
+	refused("4 mac " SECRET "\n", "expected an ID");
+	refused("11 mac " SECRET "\n", "expected an ID");
+	refused("8 aead " SECRET "\n", "expected an ID");
+	refused("1 rot13 " SECRET "\n", "does not match the ID");
+	refused("1 aead " SECRET "\n", "does not match the ID");
+	refused("5 mac " SECRET "\n", "does not match the ID");
 	refused("1 mac " SECRET "00\n", "64 hexadecimal digits");
 	refused("1 mac 0" SECRET "\n", "64 hexadecimal digits");
 	refused("1 mac " SECRET " more\n", "64 hexadecimal digits");
 	refused("1 mac zz0102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n",
 		"64 hexadecimal digits");
 	refused("1 mac\n", "64 hexadecimal digits");
-	refused("1 mac " SECRET "\n1 mac " SECRET "\n", "the same id");
+	refused("1 mac " SECRET "\n1 mac " SECRET "\n", "the same ID");
 	refused("1 mac " SECRET "\n2 mac " SECRET "\n3 mac " SECRET "\n", "more than two");
 }
 
@@ -128,7 +128,7 @@ static void a_key_file_as_typed_is_understood(void **state)
 		"1 mac",
 		"UTF-16");
 	refused("# keys\n\n1 mac 12\n", "line 3: ");
-	refused("\x1b[1m1 mac " SECRET "\x1b[0m\n", "control characters");
+	refused("\x1b[1m1 mac " SECRET "\x1b[0m\n", "escape sequences");
 }
 
 static void a_file_that_others_can_read_is_refused(void **state)

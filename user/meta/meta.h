@@ -112,8 +112,6 @@ struct meta_options {
 /* location: "/path", "file:/path" or "etcd:URL,URL". why: META_WHY_MAX. */
 int meta_open_with(struct meta **out, const char *location, const struct meta_options *o, char *why,
 		   size_t why_size);
-/* The same for a directory. */
-int meta_open(struct meta **out, const char *location, bool create, char *why, size_t why_size);
 void meta_close(struct meta *m);
 const char *meta_why(const struct meta *m);
 /* Are the records with a server, which tells of changes? */

@@ -91,12 +91,6 @@ int meta_open_with(struct meta **out, const char *location, const struct meta_op
 	return 0;
 }
 
-int meta_open(struct meta **out, const char *location, bool create, char *why, size_t why_size)
-{
-	return meta_open_with(out, location, &(struct meta_options){.create = create}, why,
-			      why_size);
-}
-
 void meta_close(struct meta *m)
 {
 	if (!m)

@@ -71,7 +71,8 @@ int main(void)
 	};
 	int failed;
 
-	if (!mkdtemp(dir) || meta_open(&m, dir, true, NULL, 0))
+	if (!mkdtemp(dir) ||
+	    meta_open_with(&m, dir, &(struct meta_options){.create = true}, NULL, 0))
 		return 2;
 	failed = cmocka_run_group_tests(tests, NULL, NULL);
 	meta_close(m);

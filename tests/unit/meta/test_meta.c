@@ -46,7 +46,9 @@ static int setup(void **state)
 
 	snprintf(dir, sizeof(dir), "/tmp/xbd-meta-XXXXXX");
 	assert_non_null(mkdtemp(dir));
-	assert_int_equal(meta_open(&m, dir, true, why, sizeof(why)), 0);
+	assert_int_equal(
+		meta_open_with(&m, dir, &(struct meta_options){.create = true}, why, sizeof(why)),
+		0);
 	return 0;
 }
 
@@ -257,7 +259,7 @@ static void test_shard_ids(void **state)
 		if (fork())
 			continue;
 		/* an opening of its own: locks belong to it */
-		if (meta_open(&m, dir, false, NULL, 0))
+		if (meta_open_with(&m, dir, &(struct meta_options){0}, NULL, 0))
 			_exit(1);
 		for (int i = 0; i < TURNS; i++) {
 			if (meta_shard_ids(m, 3, &first) ||
@@ -423,12 +425,19 @@ static void test_locations(void **state)
 	struct meta *other;
 
 	snprintf(at, sizeof(at), "file:%s", dir);
-	assert_int_equal(meta_open(&other, at, false, why, sizeof(why)), 0);
+	assert_int_equal(meta_open_with(&other, at, &(struct meta_options){0}, why, sizeof(why)),
+			 0);
 	meta_close(other);
-	assert_int_equal(meta_open(&other, "etcd://h:1", false, why, sizeof(why)), -EINVAL);
+	assert_int_equal(
+		meta_open_with(&other, "etcd://h:1", &(struct meta_options){0}, why, sizeof(why)),
+		-EINVAL);
 	assert_non_null(strstr(why, "etcd://h:1"));
-	assert_int_equal(meta_open(&other, "meta", false, why, sizeof(why)), -EINVAL);
-	assert_int_equal(meta_open(&other, "/nonexistent/meta", false, why, sizeof(why)), -ENOENT);
+	assert_int_equal(
+		meta_open_with(&other, "meta", &(struct meta_options){0}, why, sizeof(why)),
+		-EINVAL);
+	assert_int_equal(meta_open_with(&other, "/nonexistent/meta", &(struct meta_options){0}, why,
+					sizeof(why)),
+			 -ENOENT);
 	assert_non_null(strstr(why, "/nonexistent/meta"));
 }
 

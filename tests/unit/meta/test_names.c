@@ -62,7 +62,9 @@ static void long_names_that_begin_alike_have_records_of_their_own(void **state)
 	size_t count;
 
 	assert_non_null(mkdtemp(dir));
-	assert_int_equal(meta_open(&m, dir, true, why, sizeof(why)), 0);
+	assert_int_equal(
+		meta_open_with(&m, dir, &(struct meta_options){.create = true}, why, sizeof(why)),
+		0);
 	put_node(m, XBD_NAME_MAX, 'b', 3);
 	put_node(m, XBD_NAME_MAX, 'a', 2);
 	put_node(m, OLD_MAX, 'a', 1);

@@ -6,7 +6,7 @@
 #include "net/offload/relay.h"
 #include "proto/relay.h"
 
-static bool is_own_address(const struct peer_key *key)
+static bool is_this_host(const struct peer_key *key)
 {
 	struct sockaddr_storage sa;
 	struct iface any;
@@ -20,7 +20,7 @@ static bool is_own_address(const struct peer_key *key)
 struct xbd_endpoint net_remote_address(const struct net *n, uint32_t peer)
 {
 	if (peer >= PEERS_MAX || !n->peers.peer[peer].used ||
-	    is_own_address(&n->peers.peer[peer].key))
+	    is_this_host(&n->peers.peer[peer].key))
 		return (struct xbd_endpoint){0};
 	return peer_endpoint(&n->peers.peer[peer].key);
 }

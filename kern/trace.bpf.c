@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-only
 /*
- * Follows operations through the probes of the daemons (user/io/probe.h) and tracepoints of the
+ * Follows operations through the probes of the daemons (user/base/probe.h) and tracepoints of the
  * kernel, and counts how long each stage took. Exporting host and nodes meet here if they run on
  * one host: by shard, block and version.
  */

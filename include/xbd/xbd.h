@@ -43,6 +43,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 #include "xbd/error.h"
 
@@ -69,6 +70,9 @@ int xbd_configure(struct xbd_volume *v, const char *path);
 /* Overrides a setting of xbd.conf(5), such as "meta" or "export.transport", before xbd_open. */
 int xbd_set(struct xbd_volume *v, const char *key, const char *value);
 void xbd_set_log(struct xbd_volume *v, xbd_log_fn *log, void *arg);
+/* Called inside xbd_run when the open volume has grown. The new size can be used at once. */
+typedef void xbd_resize_fn(void *arg, uint64_t size);
+void xbd_set_resize(struct xbd_volume *v, xbd_resize_fn *resized, void *arg);
 
 /* Gets the size of a volume from the metadata, without opening it or taking it over. */
 int xbd_look_up(struct xbd_volume *v, const char *name, uint64_t *size);
@@ -99,6 +103,11 @@ int xbd_read(struct xbd_volume *v, void *buf, size_t length, uint64_t offset, xb
 	     void *arg);
 int xbd_write(struct xbd_volume *v, const void *buf, size_t length, uint64_t offset,
 	      xbd_done_fn *done, void *arg);
+/* The array of iovecs, like the buffers, belongs to the library until the request completes. */
+int xbd_readv(struct xbd_volume *v, const struct iovec *iov, int iovcnt, uint64_t offset,
+	      xbd_done_fn *done, void *arg);
+int xbd_writev(struct xbd_volume *v, const struct iovec *iov, int iovcnt, uint64_t offset,
+	       xbd_done_fn *done, void *arg);
 /* Completed writes are already durable, so a flush has nothing to wait for. */
 int xbd_flush(struct xbd_volume *v, xbd_done_fn *done, void *arg);
 /*
@@ -109,6 +118,21 @@ int xbd_trim(struct xbd_volume *v, uint64_t length, uint64_t offset, xbd_done_fn
 #define XBD_KEEP_SPACE 0x1u /* allocate the range: overwriting it never fails with -ENOSPC */
 int xbd_write_zeroes(struct xbd_volume *v, uint64_t length, uint64_t offset, unsigned flags,
 		     xbd_done_fn *done, void *arg);
+
+#define XBD_EXTENT_HOLE 0x1u /* takes no space */
+#define XBD_EXTENT_ZERO 0x2u /* reads as zeroes */
+struct xbd_extent {
+	uint64_t length; /* bytes */
+	uint32_t flags;	 /* XBD_EXTENT_*; 0 = may hold data */
+	uint32_t reserved;
+};
+/*
+ * Submits a query for consecutive extents, starting at `offset`. *count is the array's capacity
+ * and, after a successful completion, the number of extents, at least 1. They never exceed the
+ * range, but may cover only its start: query again for the rest.
+ */
+int xbd_get_extents(struct xbd_volume *v, struct xbd_extent *extents, size_t *count,
+		    uint64_t length, uint64_t offset, xbd_done_fn *done, void *arg);
 
 /*
  * Sends submitted requests, processes replies and runs completion callbacks. Waits up to timeout_ms
@@ -125,7 +149,7 @@ int xbd_run(struct xbd_volume *v, int timeout_ms);
 int xbd_fd(struct xbd_volume *v);
 
 struct xbd_limits {
-	uint64_t size;	       /* volume size in bytes */
+	uint64_t size;	       /* volume size in bytes; it can grow during xbd_run */
 	uint32_t block_size;   /* most efficient request alignment */
 	uint32_t length_max;   /* bytes per read or write; other requests are unlimited */
 	uint32_t requests_max; /* in flight */

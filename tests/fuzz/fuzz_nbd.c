@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "nbd/memory.h"
+#include "block/memory.h"
 #include "frontend/nbd/conn.h"
 
 #define SIZE (5u * CO_CHUNK + 1000)
@@ -28,7 +28,8 @@ enum situation {
 };
 
 static struct nbd_conn conn;
-static struct nbd_pool pools[2];
+static struct blk blks[2];
+static struct blk_stats stats;
 static struct nbd_counters count;
 static struct memory memory;
 static struct nbd_env env;
@@ -46,15 +47,13 @@ static void on_wake(struct nbd_env *e, struct nbd_conn *c)
 
 static void setup(void)
 {
-	XBD_ASSERT(nbd_pool_init(&pools[0], 64 << 20) == 0);
-	XBD_ASSERT(nbd_pool_init(&pools[1], 2 << 20) == 0);
 	XBD_ASSERT(memory_init(&memory, SIZE, 4096) == 0);
+	XBD_ASSERT(!memory_attach(&memory, &blks[0], (struct blk_config){.mem_bytes = 64 << 20}));
+	XBD_ASSERT(!memory_attach(&memory, &blks[1], (struct blk_config){.mem_bytes = 2 << 20}));
 	snprintf(env.name, sizeof(env.name), "vol");
 	snprintf(env.description, sizeof(env.description), "fuzzed");
-	env.size = SIZE;
+	env.stats = &stats;
 	env.count = &count;
-	env.backend = &memory;
-	env.submit = memory_submit;
 	env.wake = on_wake;
 }
 
@@ -146,14 +145,15 @@ static void settle(void)
 	bool moved = true;
 
 	while (moved) {
-		uint64_t subs = count.subs;
+		uint64_t subs = stats.parts;
 
+		blk_run(env.blk);
 		nbd_conn_run(&conn);
 		moved = memory_run(&memory, 100) > 0;
 		memory_release(&memory);
 		while (take_output(SIZE_MAX))
 			moved = true;
-		moved |= subs != count.subs;
+		moved |= subs != stats.parts;
 	}
 }
 
@@ -203,7 +203,7 @@ static void converse(const uint8_t *data, size_t size)
 	}
 }
 
-static void finish(struct nbd_share *share, const struct nbd_pool *pool)
+static void finish(const struct blk_share *share, const struct blk_pool *pool)
 {
 	switch (memory_random(&memory) % 4) {
 	case 0:
@@ -223,15 +223,15 @@ static void finish(struct nbd_share *share, const struct nbd_pool *pool)
 	while (memory_run(&memory, 100))
 		;
 	memory_release(&memory);
-	XBD_ASSERT(nbd_conn_is_idle(&conn));
-	for (unsigned i = 0; i < NBD_CLASSES; i++)
-		XBD_ASSERT(share->held[i] == 0 && pool->nfree[i] == pool->count[i]);
-	XBD_ASSERT(!share->waiting && !pool->wait_head);
+	XBD_ASSERT(nbd_conn_clear(&conn));
+	for (unsigned i = 0; i < BLK_CLASSES; i++)
+		XBD_ASSERT(share->held[i] == 0 && pool->class[i].nfree == pool->class[i].limit);
+	XBD_ASSERT(list_is_empty(&pool->waiters));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct nbd_share share = {0};
+	struct blk_channel channel = {0};
 
 	if (!memory.data)
 		setup();
@@ -240,20 +240,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	memset(&output, 0, sizeof(output));
 	memset(&count, 0, sizeof(count));
 	memset(memory.state, 0, SIZE / XBD_BLOCK_SIZE);
-	env.pool = &pools[data[0] & LITTLE ? 1 : 0];
-	env.read_only = data[0] & READ_ONLY;
+	env.blk = &blks[data[0] & LITTLE ? 1 : 0];
+	env.blk->cfg.read_only = data[0] & READ_ONLY;
 	memory.reorder = data[1] & 1;
 	memory.slow_release = data[0] & LATE;
 	memory.seed = data[1] + 1;
 	memory.fail_from = (uint64_t)2 * CO_CHUNK;
 	memory.fail_to = data[0] & FAILING ? 3 * CO_CHUNK : 0;
 	memory.fail_res = -EIO;
-	nbd_conn_init(&conn, &env, &share);
+	nbd_conn_init(&conn, &env, &channel);
 	if (data[0] & TLS)
 		conn.tls = data[0] & READY ? NBD_TLS_OFFERED : NBD_TLS_REQUIRED;
 	if (data[0] & READY)
 		handshake(data[0] & STRUCTURED, data[0] & EXTENDED);
 	converse(data + 2, size - 2);
-	finish(&share, env.pool);
+	finish(&channel.share, &env.blk->pool);
 	return 0;
 }

@@ -3,7 +3,8 @@
 # with libFuzzer when -Dfuzz=true. There the fuzzed sources are built with coverage.
 # name: [sources of the target, what is fuzzed, dependencies]
 fuzz_targets = {
-    'nbd': [files('fuzz_nbd.c', '../unit/nbd/memory.c'), nbd_proto_sources, [nbd_proto]],
+    'nbd': [files('fuzz_nbd.c', '../unit/block/memory.c', '../../user/io/pages.c'),
+        nbd_proto_sources + block_src, [nbd_proto]],
     'store': [files('fuzz_store.c', '../unit/store/audit.c', '../unit/store/fakedisk.c',
         '../unit/store/fakedisk_cut.c', '../unit/store/fakedisk_thin.c', '../unit/store/rig.c'), store_src, [store]],
     'packet': [files('fuzz_packet.c'), files('../../user/core/codec.c', '../../user/core/tags.c'), [core]],

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "mstore.h"
-#include "nbdc.h"
+#include "frontend.h"
 #include "ondisk.h"
 
 #define CONTENTS (1u << 16)
@@ -268,7 +268,7 @@ const char *audit_converged(struct sim *s, struct host *h)
 		return why;
 	if (!co_is_idle(h->co))
 		return "the coordinator keeps operations or memory";
-	if (h->nbd && !nbdc_idle(h))
+	if (!front_is_idle(h))
 		return "the NBD server keeps buffers";
 	for (unsigned i = 0; i < NODES_MAX; i++) {
 		if (s->host[i].disk && !s->host[i].rep)

@@ -26,7 +26,8 @@ struct part {
 struct cwrite {
 	uint64_t id, inv;
 	uint32_t inst, block, n;
-	uint64_t lost; /* its client hung up; 0 = no */
+	const struct cinst *before; /* the last instance that had it and served; NULL = none */
+	uint64_t lost;		    /* its client hung up; 0 = no */
 	bool zero, pending;
 	struct cwrite *next, *prev; /* pending of its instance */
 	struct part part[];
@@ -140,6 +141,20 @@ void checker_ends(struct checker *c, uint32_t inst)
 	}
 }
 
+void checker_move(struct checker *c, uint32_t from, uint32_t to)
+{
+	struct cinst *old = &c->inst[from];
+
+	XBD_ASSERT(!c->inst[to].pending);
+	for (struct cwrite *w = old->pending; w; w = w->next) {
+		w->inst = to;
+		if (old->epoch[0] || old->epoch[1])
+			w->before = old;
+	}
+	c->inst[to].pending = old->pending;
+	old->pending = NULL;
+}
+
 void checker_serving(struct checker *c, uint32_t inst, uint32_t shard, uint32_t epoch)
 {
 	struct cinst *me = &c->inst[inst];
@@ -189,6 +204,8 @@ static uint64_t cap_of(const struct checker *c, const struct part *p)
 	if (p->w == c->init)
 		return NEVER;
 	in = &c->inst[p->w->inst];
+	if (in->ended && !in->epoch[shard] && p->w->before)
+		in = p->w->before;
 	return in->ended && !in->epoch[shard] ? 0 : in->cap[shard];
 }
 

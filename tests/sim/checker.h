@@ -78,6 +78,8 @@ void checker_init(struct checker *c, struct arena *a, uint32_t blocks, uint32_t 
 void checker_instance(struct checker *c, uint32_t inst);
 /* The instance is gone: none of its requests will be answered. */
 void checker_ends(struct checker *c, uint32_t inst);
+/* A handover: the pending writes of `from` may be executed, or executed again, by `to`. */
+void checker_move(struct checker *c, uint32_t from, uint32_t to);
 void checker_serving(struct checker *c, uint32_t inst, uint32_t shard, uint32_t epoch);
 
 /* May a write / a zero of this block be issued now? */

@@ -170,8 +170,10 @@ static void on_done(struct co_req *r)
 		s->total.writes++;
 		if (!r->res)
 			lines_written(q->host, q->since);
-		if (!r->res && r->kind == CO_WRITE && !q->host->nbd)
-			lines_completed(q->host, r->shard);
+		if (!r->res && r->kind == CO_WRITE) {
+			lines_completed(q->host, q->block >= s->chk.boundary);
+			front_note_write(q->host, q->since);
+		}
 		checker_write_done(&s->chk, q->w, r->res == 0);
 	} else if (r->res == 0 && r->kind == CO_READ) {
 		check_read(s, q);
@@ -206,7 +208,7 @@ static void submit(struct host *h, struct creq *q, uint8_t kind)
 	if (h->nbd)
 		nbdc_submit(h, &q->r);
 	else
-		co_submit(h->co, host_now(h), &q->r);
+		front_submit(h, &q->r);
 	host_touch(h);
 }
 
@@ -257,7 +259,7 @@ static void place(struct sim *s, struct creq *q)
 	if (prng_percent(p, 60))
 		q->n = prng_range(p, 1, s->opt.max_blocks);
 	room = XBD_OP_BLOCKS - (start + q->block) % XBD_OP_BLOCKS;
-	if (room > s->opt.blocks - q->block)
+	if (room > s->opt.blocks - q->block || prng_percent(&s->fronts, 50)) /* may be split */
 		room = s->opt.blocks - q->block;
 	if (q->n > room)
 		q->n = room;
@@ -352,10 +354,6 @@ void clients_act(struct host *h)
 
 	if (!h->alive || h->inflight >= s->opt.depth || (!s->ops_left && !scanning))
 		return;
-	if (cohost_hands_over(h)) {
-		sim_after(s, MS, EV_CLIENT, h->id, h->gen, 0, NULL);
-		return;
-	}
 	q = take(s);
 	if (!q) {
 		plan_next(h);

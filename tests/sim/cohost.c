@@ -176,13 +176,13 @@ struct host *cohost_start(struct sim *s)
 	return h;
 }
 
-void cohost_start_on(struct host *h, const struct co_standby_config *standby)
+/* Returns the size of the volume. */
+static uint64_t make_coordinator(struct host *h)
 {
 	struct sim *s = h->sim;
 	struct co_shard_config shards[SHARDS_MAX];
 	struct co_config cfg = {0};
 
-	XBD_ASSERT(!h->alive);
 	cohost_fill_config(s, &cfg, shards);
 	host_configure(h);
 	fill_settings(&h->opt, &cfg);
@@ -190,13 +190,8 @@ void cohost_start_on(struct host *h, const struct co_standby_config *standby)
 	h->inst = s->instances++;
 	memset(cfg.owner.b, 0xc0, sizeof(cfg.owner.b));
 	memcpy(cfg.owner.b, &h->inst, sizeof(h->inst));
-	h->alive = true;
-	h->gen++;
 	version_choose(h);
-	h->dying = false;
-	h->inflight = 0;
 	h->served_at = 0;
-	h->wrote = standby && standby->wrote_in;
 	startup_begin();
 	h->co = co_new(&cfg, &cohost_ops, h);
 	startup_end();
@@ -204,11 +199,22 @@ void cohost_start_on(struct host *h, const struct co_standby_config *standby)
 	relay_tell_addresses(h);
 	TRACE(s, "co %u starts on host %u", h->inst, h->id);
 	checker_instance(&s->chk, h->inst);
-	if (s->opt.nbd)
-		nbdc_start(h);
 	lines_start(h);
+	return cfg.size;
+}
+
+void cohost_start_on(struct host *h, const struct co_standby_config *standby)
+{
+	XBD_ASSERT(!h->alive);
+	h->alive = true;
+	h->gen++;
+	h->dying = false;
+	h->inflight = 0;
+	front_start(h, make_coordinator(h), standby);
+	if (h->sim->opt.nbd)
+		nbdc_start(h);
 	if (standby)
-		co_stand_by(h->co, host_now(h), standby);
+		handover_stand_by(&h->front->handover, h->co, host_now(h));
 	else
 		co_open(h->co, host_now(h));
 	clients_start(h);
@@ -223,7 +229,7 @@ void cohost_kill(struct host *h, const char *why)
 	checker_ends(&h->sim->chk, h->inst);
 	co_free(h->co);
 	h->co = NULL;
-	nbdc_stop(h);
+	front_stop(h);
 	if (h->sim->play)
 		play_lost(h);
 	clients_lost(h);
@@ -269,45 +275,44 @@ void cohost_readdressed(struct host *h, uint8_t node)
 
 uint64_t cohost_deadline(const struct host *h)
 {
-	return co_deadline(h->co);
+	uint64_t co = co_deadline(h->co), blk = blk_deadline(&h->front->blk);
+
+	return co < blk ? co : blk;
 }
 
-bool cohost_hands_over(const struct host *h)
+static void replace_coordinator(struct host *h, bool releases)
 {
-	return co_handover_state(h->co) == CO_HANDOVER_ASKED && !h->sim->liveness &&
-	       h->sim->instances < INSTANCES_MAX / 2;
-}
+	struct sim *s = h->sim;
+	uint32_t old = h->inst;
 
-/* As user/export does it. Random clients write on all hosts alike, so only scripts tell of that. */
-static void hand_over(struct host *h)
-{
-	struct co_standby_config standby = {.may_ask = true};
-	struct co_shard_status st;
-	struct co_counters n;
-
-	co_shard_status(h->co, 0, &st);
-	co_counters(h->co, &n);
-	standby.released = st.epoch;
-	standby.hold_ms = co_next_hold_ms(h->co);
-	standby.wrote_in = h->sim->play && (h->wrote || n.writes) ? st.epoch : 0;
-	h->sim->total.handovers++;
-	co_close(h->co, host_now(h));
+	s->total.handovers += releases;
+	if (releases)
+		co_close(h->co, host_now(h));
 	if (h->dies)
 		return;
-	cohost_kill(h, "handed over");
-	cohost_start_on(h, &standby);
+	TRACE(s, "co %u ends: %s", old, releases ? "handed over" : "fenced, stands by");
+	co_leave(h->co);
+	co_free(h->co);
+	h->co = NULL;
+	make_coordinator(h);
+	checker_move(&s->chk, old, h->inst);
+	checker_ends(&s->chk, old);
+	handover_stand_by(&h->front->handover, h->co, host_now(h));
+	host_touch(h);
 }
 
 void cohost_turn(struct host *h)
 {
 	struct sim *s = h->sim;
+	enum handover_event event;
 
 	co_tick(h->co, host_now(h));
 	if (h->nbd)
 		nbdc_run(h);
-	if (!h->inflight && !h->dies && cohost_hands_over(h))
-		hand_over(h);
-	if (!co_is_fenced(h->co) || h->inflight)
+	event = front_run(h);
+	if (event == HANDOVER_RELEASE || event == HANDOVER_LOST)
+		replace_coordinator(h, event == HANDOVER_RELEASE);
+	if (!co_is_fenced(h->co) || h->inflight || h->front->blk.holds_when_fenced)
 		return;
 	cohost_kill(h, "fenced");
 	if (cohost_count(s, NULL) == 0)

@@ -14,7 +14,7 @@
 #include "coordinator/write/inflight.h"
 #include "coordinator/write/write.h"
 #include "invariants.h"
-#include "nbdc.h"
+#include "frontend.h"
 
 /* The linker puts this between ack.c, where a write is completed, and the coordinator's own. */
 void __wrap_co_finish(struct co *co, struct co_req *req, int res);
@@ -128,9 +128,9 @@ static void check_requests(const struct host *h)
 	if (used != co->operations.used)
 		sim_fail(h->sim, "co %u: %u operations in use, counted %u", h->inst, used,
 			 co->operations.used);
-	if (!h->nbd && n != h->inflight)
-		sim_fail(h->sim, "co %u: %u requests are under way, clients sent %u", h->inst, n,
-			 h->inflight);
+	if (n != h->front->blk.in_flight)
+		sim_fail(h->sim, "co %u: %u requests are under way, the block layer sent %u",
+			 h->inst, n, h->front->blk.in_flight);
 }
 
 /* No shard has something to do before the coordinator looks at it, nor while it sleeps. */

@@ -32,7 +32,7 @@ void lines_start(struct host *h);
 void lines_owned(struct host *h, unsigned shard, uint32_t before);
 /* It serves one more shard. */
 void lines_serving(struct host *h, unsigned shard, uint32_t epoch);
-/* It has completed a write to the shard. */
+/* It has completed a write of data to the shard. */
 void lines_completed(struct host *h, unsigned shard);
 /* A write that a client issued at this time was acknowledged. */
 void lines_written(struct host *h, uint64_t issued_at);

@@ -189,10 +189,12 @@ static int run_seeds(const struct cli *c)
 
 	run_all(c, &r);
 	t = seconds() - t;
-	printf("reads checked %lu, writes completed %lu, fenced %lu, NBD commands %lu, packets "
+	printf("reads checked %lu, writes completed %lu, fenced %lu, handovers %lu, NBD commands "
+	       "%lu, packets "
 	       "forwarded %lu, repairs from node to node %lu\n",
 	       (unsigned long)r.t.reads, (unsigned long)r.t.writes, (unsigned long)r.t.fenced,
-	       (unsigned long)r.t.nbd, (unsigned long)r.t.forwarded, (unsigned long)r.t.copied);
+	       (unsigned long)r.t.handovers, (unsigned long)r.t.nbd, (unsigned long)r.t.forwarded,
+	       (unsigned long)r.t.copied);
 	ok = check_latency(c, &r.latency);
 	printf("seeds %lu, events %lu, client ops %lu, opens %lu, crashes %lu, disk losses %lu, "
 	       "corruptions %lu, seeds/s %.0f, violations %lu",
@@ -213,9 +215,9 @@ static int run_seeds(const struct cli *c)
 static void take_sets(struct cli *c, char *rest)
 {
 	static const char *const later[] = {
-		"thirds=0",    "fold=0",     "fold_lost=0", "replay=0", "stray=0",
-		"narrow_ms=0", "wide=0",     "idle_ms=0",   "vary=0",	"stall=0",
-		"relay=0",     "apart_ms=0", "link_mbit=0"};
+		"thirds=0",    "fold=0",     "fold_lost=0", "replay=0",	    "stray=0",
+		"narrow_ms=0", "wide=0",     "idle_ms=0",   "vary=0",	    "stall=0",
+		"relay=0",     "apart_ms=0", "link_mbit=0", "few_buffers=0"};
 	struct options probe = {0};
 
 	c->nset = sizeof(later) / sizeof(later[0]);

@@ -8,12 +8,13 @@ lib_store_renamed = static_library('store_renamed', store_src, '../unit/store/au
     c_args: ['-O2', '-include', meson.current_source_dir() / 'rename.h'],
     include_directories: inc)
 sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'checker.c', 'client.c', 'cohost.c', 'coordinators.c',
-    'create.c', 'event.c', 'faults.c', 'fdisk.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
+    'create.c', 'event.c', 'faults.c', 'fdisk.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
     'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c', 'ondisk.c', 'options.c',
     'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c', 'play_main.c', 'play_net.c', 'play_script.c',
-    'play_watch.c', 'rdamage.c', 'relay.c', 'rstore.c', 'run.c', 'shim.c', 'startup.c', 'version.c')
+    'play_watch.c', 'rdamage.c', 'relay.c', 'rstore.c', 'run.c', 'shim.c', 'startup.c', 'version.c',
+    '../../user/volume/handover.c')
 # ... and with allocators that refuse once a machine runs.
-lib_machines = static_library('machines', replica_src, coordinator_src,
+lib_machines = static_library('machines', replica_src, coordinator_src, block_src,
     c_args: ['-DXBD_ABLATE', '-O2', '-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',
         '-Daligned_alloc=startup_aligned_alloc'],
     include_directories: inc, dependencies: core)
@@ -42,7 +43,7 @@ foreach o : ['n=3', 'witness=0', 'insync=0', 'real_store=0', 'shards=1', 'blocks
         'max_blocks=4', 'delay_us=200', 'store_us=100', 'lease_ms=100', 'lag_ms=200', 'rto_us=2000',
         'loss=0', 'straggle=0', 'late_us=0', 'cut=0', 'part_ms=0', 'slow_ms=0', 'fail_ms=0',
         'full_ms=0', 'standby=0', 'fold=0', 'replay=0', 'node_pause_ms=0', 'co_pause_ms=0', 'node_crash_ms=0',
-        'vary=0', 'stall=0', 'link_mbit=0', 'co_take_ms=0', 'co_crash_ms=0', 'jump_ms=0', 'node_down_ms=200', 'pause_ms=200', 'heal_ms=200', 'safety_ms=2000']
+        'vary=0', 'few_buffers=0', 'stall=0', 'link_mbit=0', 'co_take_ms=0', 'co_crash_ms=0', 'jump_ms=0', 'node_down_ms=200', 'pause_ms=200', 'heal_ms=200', 'safety_ms=2000']
     latency_args += ['--set', o]
 endforeach
 foreach name, faults : {
@@ -69,7 +70,7 @@ endforeach
 # Large requests at depth 32 on links that they fill: no replica may look dead, and no volume wait.
 foreach name, link : {'deep buffers': ['link_mbit=10', 'link_kib=1500'], 'shallow buffers': ['link_mbit=100', 'link_kib=32']}
     args = []
-    foreach o : link + ['steady=1', 'lease_ms=600', 'lag_ms=1000', 'rto_us=2000', 'blocks=256', 'depth=32',
+    foreach o : link + ['steady=1', 'few_buffers=0', 'lease_ms=600', 'lag_ms=1000', 'rto_us=2000', 'blocks=256', 'depth=32',
             'max_blocks=32', 'hot=0', 'think_us=0', 'window=33554432', 'node_kib=16384', 'co_ops=64', 'node_ops=256',
             'delay_us=0', 'straggle=0', 'standby=0', 'old=0', 'ops=200', 'safety_ms=20000']
         args += ['--set', o]
@@ -106,6 +107,7 @@ if not sanitized
             '--must-find', 'A16_SYNC_FIRST', '--must-find', 'B2_ORDER', '--must-find', 'B4_WHOLE',
             '--must-find', 'C12_SOURCE', '--must-find', 'D3_INFLIGHT', '--must-find', 'D4_COMPLETE',
             '--must-find', 'E1_WRITTEN', '--must-find', 'LINE_ENDS',
+            '--must-find', 'H1_WRITERS', '--must-find', 'H2_PRESENT',
             '--must-find', 'A9_WAIT', '--must-find', 'A9_GRANTED', '--must-find', 'A9_CLOCK'],
         suite: ['sim', 'full'], timeout: 600)
     # Among seeds of all kinds, only one in thousands restarts a node that fast with a shorter lease.

@@ -8,8 +8,7 @@
 
 #include "base/assert.h"
 
-#define POOL_BYTES (2u << 20)
-#define IOV	   16u
+#define IOV 16u
 
 static void on_wake(struct nbd_env *env, struct nbd_conn *c)
 {
@@ -18,21 +17,11 @@ static void on_wake(struct nbd_env *env, struct nbd_conn *c)
 	host_touch(n->h);
 }
 
-static void on_freed(struct nbd_pool *p)
+static enum blk_presence on_probe(struct nbd_env *env, struct nbd_conn *conn)
 {
-	struct nbd_side *n = p->owner;
-
-	while (nbd_pool_next_waiter(p))
-		;
-	host_touch(n->h);
-}
-
-static void on_submit(void *backend, struct co_req *req)
-{
-	struct nbd_side *n = backend;
-
-	co_submit(n->h->co, host_now(n->h), req);
-	host_touch(n->h);
+	if (container_of(conn, struct nbdc, conn)->phase == NP_GONE)
+		nbd_conn_kill(conn);
+	return BLK_PRESENT;
 }
 
 /* Commands of a client that has gone must not run after those that it sent again, and those of one
@@ -73,7 +62,8 @@ static void open_conn(struct nbdc *c)
 	c->queue_tail = &c->queue;
 	c->have = c->nwire = c->wire_at = 0;
 	c->need = NBD_GREETING_BYTES;
-	nbd_conn_init(&c->conn, &c->side->env, &c->share);
+	c->channel = (struct sim_channel){.ch = c->channel.ch};
+	nbd_conn_init(&c->conn, &c->side->env, &c->channel.ch);
 }
 
 void nbdc_start(struct host *h)
@@ -89,15 +79,11 @@ void nbdc_start(struct host *h)
 		}
 	}
 	n->h = h;
-	n->env = (struct nbd_env){.name = "vol", .pool = &n->pool, .count = &n->count};
-	n->env.size = (uint64_t)(s->first_block + s->opt.blocks) * XBD_BLOCK_SIZE;
-	n->env.backend = n->env.owner = n;
-	n->env.submit = on_submit;
+	n->env = (struct nbd_env){.name = "vol", .blk = &h->front->blk, .count = &n->count};
+	n->env.owner = n;
+	n->env.probe = on_probe;
 	n->env.wake = on_wake;
 	n->env.may_begin = on_begin;
-	XBD_ASSERT(nbd_pool_init(&n->pool, POOL_BYTES) == 0);
-	n->pool.owner = n;
-	n->pool.freed = on_freed;
 	n->waiting = n->free = NULL;
 	for (unsigned i = 0; i < NBDC_CMDS; i++) {
 		n->cmd[i].next = n->free;
@@ -106,16 +92,10 @@ void nbdc_start(struct host *h)
 	for (unsigned i = 0; i < NBDC_CONNS; i++) {
 		n->conn[i].side = n;
 		n->conn[i].phase = NP_FREE;
-		n->conn[i].share = (struct nbd_share){0};
+		n->conn[i].channel = (struct sim_channel){0};
 	}
 	for (unsigned i = 0; i < s->opt.nbd && i < NBDC_CONNS; i++)
 		open_conn(&n->conn[i]);
-}
-
-void nbdc_stop(struct host *h)
-{
-	if (h->nbd && h->nbd->pool.mem)
-		nbd_pool_free(&h->nbd->pool);
 }
 
 static void fail_all(struct nbdc *c, struct ncmd *m)
@@ -142,6 +122,7 @@ static void hang_up(struct nbdc *c)
 	c->queue = c->flight = NULL;
 	c->queue_tail = &c->queue;
 	c->phase = NP_GONE;
+	front_note_departure(c->side->h, &c->channel);
 	fail_all(c, queue);
 	fail_all(c, flight);
 }
@@ -276,6 +257,8 @@ static bool drink(struct nbdc *c)
 
 static void pump(struct nbdc *c)
 {
+	if (c->channel.ch.fenced && c->phase == NP_READY)
+		leave(c); /* an old writer is restarted */
 	if (c->conn.stalled && c->phase == NP_GONE)
 		nbd_conn_drain(&c->conn);
 	nbd_conn_run(&c->conn);
@@ -289,8 +272,7 @@ static void pump(struct nbdc *c)
 		sim_fail(c->side->h->sim, "NBD: a client that was leaving got no answer");
 	if (c->phase != NP_GONE)
 		hang_up(c); /* it sees the end of the connection */
-	nbd_conn_clear(&c->conn);
-	if (nbd_conn_is_idle(&c->conn))
+	if (nbd_conn_clear(&c->conn))
 		c->phase = NP_FREE;
 }
 
@@ -300,14 +282,4 @@ void nbdc_run(struct host *h)
 	for (unsigned i = 0; i < NBDC_CONNS; i++)
 		if (h->nbd->conn[i].phase != NP_FREE)
 			pump(&h->nbd->conn[i]);
-}
-
-bool nbdc_idle(const struct host *h)
-{
-	const struct nbd_pool *p = &h->nbd->pool;
-
-	for (unsigned i = 0; i < NBD_CLASSES; i++)
-		if (p->nfree[i] != p->count[i])
-			return false;
-	return true;
 }

@@ -7,7 +7,7 @@
 #define SIM_NBDC_H
 
 #include "frontend/nbd/conn.h"
-#include "sim.h"
+#include "frontend.h"
 
 #define NBDC_CONNS 4u  /* slots; some may belong to connections that are ending */
 #define NBDC_CMDS  96u /* of all clients of a host */
@@ -39,7 +39,7 @@ struct nbdc {
 	uint32_t nwire, wire_at;
 	uint8_t *wire; /* options; when the client has gone, what is still under way */
 	uint8_t *in;
-	struct nbd_share share;
+	struct sim_channel channel;
 	struct nbd_conn conn;
 };
 
@@ -47,7 +47,6 @@ struct nbdc {
 struct nbd_side {
 	struct host *h;
 	struct nbd_env env;
-	struct nbd_pool pool;
 	struct nbd_counters count;
 	uint64_t handles, opened;
 	struct ncmd *free, *waiting; /* for a connection */
@@ -55,15 +54,12 @@ struct nbd_side {
 	struct nbdc conn[NBDC_CONNS];
 };
 
-/* The coordinator of this host starts, and is gone. */
+/* After front_start. */
 void nbdc_start(struct host *h);
-void nbdc_stop(struct host *h);
 /* Like co_submit; -ENOTCONN: the client hung up, nobody knows what became of the request. */
 void nbdc_submit(struct host *h, struct co_req *r);
 /* End of a turn: move bytes. */
 void nbdc_run(struct host *h);
-/* No buffer is in use any more. */
-bool nbdc_idle(const struct host *h);
 
 /* nbdwire.c: the client's end. */
 void nbdc_greeted(struct nbdc *c);

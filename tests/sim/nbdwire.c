@@ -42,7 +42,7 @@ void nbdc_encode(struct nbdc *c, struct ncmd *m)
 	if (cmd == NBD_CMD_BLOCK_STATUS && !c->structured)
 		cmd = NBD_CMD_CACHE;
 	if (cmd == NBD_CMD_BLOCK_STATUS && prng_percent(p, 70)) /* only its begin is looked at */
-		len = prng_range(p, len, (uint32_t)(c->side->env.size - m->r->offset));
+		len = prng_range(p, len, (uint32_t)(c->channel.ch.size - m->r->offset));
 	if (cmd != NBD_CMD_CACHE && prng_percent(p, 30))
 		flags |= NBD_F_FUA;
 	if (cmd == NBD_CMD_READ && c->structured && prng_percent(p, 30))

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "coordinator/state/state.h"
 #include "mstore.h"
+#include "frontend.h"
 #include "player.h"
 
 void play_wrong(struct play *p, const char *fmt, ...)
@@ -58,6 +59,16 @@ static void stand_by(struct play *p)
 static void stand_by_named(struct play *p)
 {
 	start_as(p, &(struct co_standby_config){.may_ask = true});
+}
+
+static void wait_for_volume(struct play *p)
+{
+	start_as(p, &(struct co_standby_config){.silence_ms = 5000, .own_epoch = p->a.number});
+}
+
+static void change_client(struct play *p)
+{
+	front_reconnect(the_co(p));
 }
 
 static bool serves(struct play *p)
@@ -275,6 +286,8 @@ static void still_hold(struct play *p)
 	X("CO grow to NUMBER blocks", play_grow, NULL, "the volume, while it serves")              \
 	X("CO stand by with rank NUMBER", stand_by, NULL, "opens the volume when it is free")      \
 	X("CO stand by and may ask", stand_by_named, NULL, "for a handover, when it has requests") \
+	X("CO wait and owned epoch NUMBER", wait_for_volume, NULL, "as export --wait; 0 = none")   \
+	X("CO get a new client", change_client, NULL, "the old one leaves without its replies")    \
 	X("CO has the volume", has_volume, NULL, "no standby has taken it")                        \
 	X("CO serve", NULL, serves, "at last")                                                     \
 	X("CO still wait", still_waits, NULL, "has not opened the volume")                         \

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "frontend.h"
 #include "player.h"
 
 #define PAGE XBD_BLOCK_SIZE
@@ -57,14 +58,24 @@ static const char *content_read(const struct play *p, uint32_t block, const uint
 const char *play_content(struct play *p, uint32_t block, uint64_t ver, uint32_t crc)
 {
 	const struct play_req *q = &p->req[p->nreqs];
+	uint32_t half = p->s->chk.edge[1];
+	uint8_t page[PAGE];
 
 	if (!ver)
 		return "nothing";
 	if (!crc)
 		return "zeroes";
+	/* Each half of the block is that of some write. */
 	while ((q = older_write(p, q, block)))
-		if (crc32c_block(p->s->shard_id[0], block, ver, page_of(q, block)) == crc)
-			return content_read(p, block, page_of(q, block));
+		for (const struct play_req *o = q; o; o = older_write(p, o, block)) {
+			for (unsigned swap = 0; swap < 2; swap++) {
+				memcpy(page, page_of(swap ? o : q, block), half);
+				memcpy(page + half, page_of(swap ? q : o, block) + half,
+				       PAGE - half);
+				if (crc32c_block(p->s->shard_id[0], block, ver, page) == crc)
+					return content_read(p, block, page);
+			}
+		}
 	return "something else";
 }
 
@@ -109,6 +120,8 @@ static void on_done(struct co_req *r)
 	q->host->inflight--;
 	if (q->w && !r->res)
 		lines_written(q->host, q->since);
+	if (q->w && !q->zero && !r->res)
+		front_note_write(q->host, q->since);
 	if (q->w)
 		checker_write_done(&p->s->chk, q->w, r->res == 0);
 	else
@@ -158,7 +171,7 @@ static void submit(struct play_req *q, uint8_t kind)
 			       .release = on_release};
 	q->since = h->sim->now;
 	h->inflight++;
-	co_submit(h->co, host_now(h), &q->r);
+	front_submit(h, &q->r);
 	host_touch(h);
 }
 

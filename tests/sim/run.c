@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "invariants.h"
 #include "mishap.h"
-#include "nbdc.h"
+#include "frontend.h"
 #include "rstore.h"
 
 #define AUDIT_EVERY  (10 * MS)
@@ -93,7 +93,8 @@ static void set_up(struct sim *s)
 	s->fault = prng_make(s->seed, 3);
 	s->work = prng_make(s->seed, 4);
 	s->hosts = prng_make(s->seed, 17);
-	s->net.still = s->fault.still = s->work.still = s->play != NULL;
+	s->fronts = prng_make(s->seed, 28);
+	s->fronts.still = s->net.still = s->fault.still = s->work.still = s->play != NULL;
 	arena_reset(&s->arena);
 	calendar_clear(&s->cal);
 	s->now = 0;
@@ -135,7 +136,7 @@ static void tear_down(struct sim *s)
 
 		if (h->co)
 			co_free(h->co);
-		nbdc_stop(h);
+		front_stop(h);
 		replica_free(h->rep);
 		h->co = NULL;
 		h->rep = NULL;
@@ -288,8 +289,10 @@ void sim_liveness(struct sim *s)
 	faults_stop(s);
 	cohost_count(s, &h);
 	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
-		if (s->host[i].alive && (&s->host[i] != h || prng_percent(&s->fault, 50) ||
-					 (s->opt.old && co_standby_state(h->co) != CO_STANDBY_OFF)))
+		if (s->host[i].alive &&
+		    (&s->host[i] != h || prng_percent(&s->fault, 50) ||
+		     (s->opt.old && (co_standby_state(h->co) != CO_STANDBY_OFF ||
+				     h->front->handover.role == HANDOVER_LEAVING))))
 			cohost_kill(&s->host[i], "end of the first phase");
 	if (cohost_count(s, &h) == 0)
 		h = cohost_start(s);

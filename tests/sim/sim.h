@@ -96,12 +96,13 @@ struct host {
 
 	/* coordinator */
 	struct co *co;
+	struct front *front;
+	uint64_t written_at;  /* when its newest acknowledged write of data was issued */
 	struct nbd_side *nbd; /* opt.nbd: its clients speak NBD */
 	uint32_t inst;	      /* instance number */
 	uint32_t inflight;
 	bool dying; /* fenced: goes away when its requests are answered */
 	uint64_t served_at;
-	bool wrote; /* its clients have, since it last started by itself */
 	struct xbd_ackagg_sender sender[HOSTS_MAX];
 };
 
@@ -121,7 +122,7 @@ struct sim {
 	struct options opt;
 	uint64_t seed, now;
 	enum scenario scenario;
-	struct prng net, fault, work, host_answer, path, version, hosts;
+	struct prng net, fault, work, host_answer, path, version, hosts, fronts;
 	struct calendar cal;
 	uint32_t due; /* hosts whose turn comes before anything else */
 	struct arena arena;
@@ -244,8 +245,6 @@ void cohost_fill_config(struct sim *s, struct co_config *cfg, struct co_shard_co
 struct host *cohost_start(struct sim *s);
 /* ... on this host, which is free; as a standby unless that is NULL. */
 void cohost_start_on(struct host *h, const struct co_standby_config *standby);
-/* It is asked for the volume: its clients' next requests wait. */
-bool cohost_hands_over(const struct host *h);
 void cohost_kill(struct host *h, const char *why);
 void cohost_packet(struct host *h, uint8_t from, const struct xbd_msg *m);
 /* An acknowledgement that ends in shared memory. */

@@ -11,7 +11,7 @@
 #include "config/uuid.h"
 
 /* "UUID LINE EPOCH..." */
-static void read_file(struct line *l)
+void line_load(struct line *l)
 {
 	char text[XBD_UUID_TEXT];
 	struct xbd_uuid volume;
@@ -63,10 +63,8 @@ int line_path(char *buf, size_t size, const char *run_dir, enum line_kind kind, 
 	return n < 0 || n >= (int)size ? -ENAMETOOLONG : 0;
 }
 
-bool line_has_owned(struct line *l, uint32_t epoch)
+bool line_has_owned(const struct line *l, uint32_t epoch)
 {
-	if (!l->id)
-		read_file(l);
 	/* the first one in the list may have been another host's */
 	for (unsigned i = 1; i < l->n; i++)
 		if (l->epoch[i] == epoch)
@@ -79,7 +77,7 @@ int line_own(struct line *l, uint32_t before, uint32_t epoch)
 	int err = 0;
 
 	if (!l->id)
-		read_file(l);
+		line_load(l);
 	if (!line_follow(l, before, epoch) || !l->id)
 		err = xbd_random(&l->id, sizeof(l->id));
 	if (!err)

@@ -31,28 +31,35 @@ static void log_note(void *ctx, const char *text)
 	}
 }
 
-/* Everything is read anew each time: nodes may have got other addresses. */
+/* 1: another host may own the volume. -EBUSY: wait here. */
+static int check_owner(struct cli *c, const struct meta_volume *v)
+{
+	int err = cmd_opt(&c->line, "standby") ? 0 : take_over_query(&c->cluster, v);
+	bool taken = err == -EBUSY || err == -EAGAIN || err == -ENOTCONN;
+
+	if (taken && !cmd_opt(&c->line, "lost"))
+		return 1;
+	/* A declaration of loss is not left to a standby, which may reload the metadata. */
+	if (err == -EBUSY || err == -XBD_EINUSE)
+		return cluster_fail(&c->cluster, -EBUSY,
+				    "another %s uses volume %s: waiting until it stops",
+				    err == -EBUSY ? "host" : "process", v->name);
+	return err == -ENOTCONN ? 0 : err; /* the coordinator waits for the remaining disks */
+}
+
+/* Reads everything again each time: nodes may have new addresses. */
 static int try_once(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v)
 {
 	int err = volume_look_up(&c->cluster, volume, timeout_ms, v);
 
-	if (!err && !cmd_opt(&c->line, "standby")) {
-		err = take_over_query(&c->cluster, v);
-		if (err == -ENOTCONN && cmd_opt(&c->line, "lost"))
-			err = 0; /* the coordinator waits for the disks that are not lost */
-		if (err == -EBUSY || err == -XBD_EINUSE)
-			err = cluster_fail(&c->cluster, -EBUSY,
-					   "another %s uses volume %s: waiting until it ends",
-					   err == -EBUSY ? "host" : "process", v->name);
-		if (err)
-			meta_volume_free(v);
-	}
-	if (err)
+	if (!err && (err = check_owner(c, v)) < 0)
+		meta_volume_free(v);
+	if (err < 0)
 		cluster_close(&c->cluster);
 	return err;
 }
 
-int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v)
+bool export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v)
 {
 	static uint32_t notes[NOTES_MAX];
 	char said[CLUSTER_WHY_MAX] = "", status[CLUSTER_WHY_MAX + 8];
@@ -61,7 +68,7 @@ int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct m
 	log_open(LOG_EXPORT, volume, cmd_opt(&c->line, "quiet") != NULL);
 	c->cluster.note = log_note;
 	c->cluster.note_ctx = notes;
-	while ((err = try_once(c, volume, timeout_ms, v))) {
+	while ((err = try_once(c, volume, timeout_ms, v)) < 0) {
 		if (strcmp(said, c->cluster.why)) {
 			memcpy(said, c->cluster.why, sizeof(said));
 			log_info("%s", said);
@@ -74,7 +81,7 @@ int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct m
 	waiting_end(fd, c->conf.run_dir, volume);
 	if (*said)
 		service_tell("STATUS=");
-	return 0;
+	return err;
 }
 
 int export_check_free(struct cli *c, const struct meta_volume *v)

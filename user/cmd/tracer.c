@@ -28,7 +28,7 @@ struct tracer {
 	int ncpus;
 };
 
-/* Which program goes to which probe (user/io/probe.h). */
+/* Which program goes to which probe (user/base/probe.h). */
 struct probe {
 	struct bpf_program *prog;
 	const char *name;

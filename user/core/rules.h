@@ -67,6 +67,8 @@
 	X(S6_WRITTEN, "no handover to clients that wrote before others did")                       \
 	X(S7_HOLD, "an owner keeps a volume for a while if it goes back and forth")                \
 	X(S8_MEMBERS, "a standby counts its majority among the members of the stores' record")     \
+	X(H1_WRITERS, "a client that wrote before another host did gets only errors")              \
+	X(H2_PRESENT, "a held request resumes only while its client waits for it")                 \
 	X(R1_LONGER,                                                                               \
 	  "a shard that the stores know to be longer than the catalogue says is not opened")       \
 	X(R2_MEMBERS, "a member for which the catalogue has no node is noticed")                   \

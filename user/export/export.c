@@ -1,94 +1,218 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/*
- * Start and end of an exporting process: it starts everything and begins to open the volume; the
- * turns (turn.c) let clients in when it is served. On SIGTERM the same backwards.
- */
-#include "export/export.h"
-
+/* The export daemon: startup, loop iteration and shutdown of one volume and its front ends. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/container.h"
 #include "base/error.h"
 #include "export/private.h"
 #include "io/log.h"
 
-#define STOP_MS 5000u /* how long requests may take to end when asked to stop */
-#define WHY	512
+#define STOP_MS 5000u /* timeout for requests in flight at shutdown */
 
-/* The volume is opened last: an export that cannot start must not have fenced another. */
+static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {&nbd_frontend};
+
+#define FOR_FRONTENDS(f, x)                                                                        \
+	for (struct frontend *f = (x)->frontends; f < (x)->frontends + (x)->nfrontends; f++)
+
+static int create_frontends(struct export *x)
+{
+	const struct volume_config *volume = &x->args->volume;
+	int err = 0;
+
+	x->frontend_args = (struct frontend_args){
+		.conf = volume->maintenance ? NULL : volume->conf,
+		.volume = volume->volume,
+		.name = x->args->export_name ? x->args->export_name : volume->volume,
+		.loop = &x->daemon.loop,
+		.blk = &x->vol.blk,
+	};
+	for (unsigned i = 0; !err && i < EXPORT_FRONTENDS; i++) {
+		struct frontend f = {frontend_table[i], calloc(1, frontend_table[i]->state_bytes)};
+
+		if (!f.state)
+			return log_failed(-ENOMEM, volume->volume, NULL);
+		x->frontends[x->nfrontends++] = f;
+		err = f.ops->create(f.state, &x->frontend_args);
+	}
+	return err;
+}
+
+static int listen_for_clients(struct export *x)
+{
+	int err = 0;
+
+	FOR_FRONTENDS(f, x)
+	err = err ? err : f->ops->listen(f->state);
+	return err;
+}
+
+static void accept_clients(struct export *x)
+{
+	char uri[EXPORT_URI_MAX];
+
+	x->accepts = true;
+	FOR_FRONTENDS(f, x)
+	{
+		f->ops->accept(f->state, uri, sizeof(uri));
+		log_ready(uri);
+	}
+}
+
+static int handle_acquired(void *ctx)
+{
+	struct export *x = ctx;
+	int err = x->args->volume.waits && !x->accepts ? listen_for_clients(x) : 0;
+
+	if (err)
+		return err;
+	if (!x->accepts)
+		accept_clients(x);
+	export_resume_device(x);
+	return 0;
+}
+
+static void log_line(void *ctx, bool warning, const struct log_subject *about, const char *text)
+{
+	log_about(about);
+	if (warning)
+		log_warn("%s", text);
+	else
+		log_info("%s", text);
+	log_about(NULL);
+}
+
+static int look_up_volume(void *ctx, struct volume_config *cfg)
+{
+	const struct export *x = ctx;
+
+	return x->args->look_up(x->args->ctx, cfg);
+}
+
+static void report_wait(void *ctx, bool well, const char *text)
+{
+	const struct export *x = ctx;
+
+	x->args->tell(x->args->ctx, well, text);
+}
+
+static void add_status(void *ctx, json_t *reply)
+{
+	struct export *x = ctx;
+	char backend[NBD_BACKEND_MAX];
+
+	export_format_backend(x, backend, sizeof(backend));
+	json_object_set_new(reply, "backend", json_string(backend));
+	FOR_FRONTENDS(f, x)
+	f->ops->add_status(f->state, reply);
+}
+
+static void add_stats(void *ctx, json_t *reply)
+{
+	FOR_FRONTENDS(f, (struct export *)ctx)
+	f->ops->add_stats(f->state, reply);
+}
+
+static const struct volume_ops volume_callbacks = {
+	.log = log_line,
+	.owned = export_own_epoch,
+	.add_status = add_status,
+	.add_stats = add_stats,
+	.acquired = handle_acquired,
+	.is_pinned = export_is_mapped,
+	.look_up = look_up_volume,
+	.waiting = report_wait,
+};
+
+static bool has_work(struct export *x)
+{
+	bool work = volume_has_work(&x->vol);
+
+	FOR_FRONTENDS(f, x)
+	work |= f->ops->has_work(f->state);
+	return work;
+}
+
+static int export_turn(struct daemon *d, bool may_sleep)
+{
+	struct export *x = container_of(d, struct export, daemon);
+	/* Receive: messages of nodes and requests of clients go to the coordinator. */
+	int err = loop_receive(&d->loop, may_sleep && !has_work(x));
+
+	volume_receive(&x->vol);
+	/* Step: replies of nodes complete requests, which frees buffers for others. */
+	volume_step(&x->vol);
+	FOR_FRONTENDS(f, x)
+	f->ops->run(f->state);
+	volume_step(&x->vol);
+	x->err = d->stopping ? x->err : volume_run_standby(&x->vol);
+	if (x->err && !d->stopping) {
+		if (x->vol.why[0])
+			log_warn("%s", x->vol.why);
+		daemon_stop(d);
+	}
+	/* Send what all of these have for the nodes. */
+	if (volume_is_open(&x->vol))
+		daemon_wake_at(d, volume_send(&x->vol));
+	return err;
+}
+
+/* The volume starts last: an export that cannot start must not have fenced another one. */
 static int start_all(struct export *x)
 {
-	char why[WHY] = "";
-	const struct volume_config *volume = &x->args->volume;
-	int err = daemon_start(&x->daemon, volume->conf->spin_us);
+	struct volume_config cfg = x->args->volume;
+	int err = daemon_start(&x->daemon, cfg.conf->spin_us);
 
 	if (err)
 		return err;
 	err = export_plan_line(x);
 	if (err)
-		return log_failed(err, volume->conf->run_dir, ADMIN_PATH_LONG);
-	if (!volume->maintenance)
-		err = export_plan_clients(x, why, sizeof(why));
+		return log_failed(err, cfg.conf->run_dir, ADMIN_PATH_LONG);
+	err = create_frontends(x);
 	if (err)
-		return log_failed(err, "NBD socket", why);
-	err = export_open_client(x, volume);
+		return err;
+	cfg.channels_max = cfg.conf->export.connections_max;
+	err = volume_open(&x->vol, &x->daemon.loop, &cfg, &volume_callbacks, x);
 	if (err) {
 		log_warn("%s", x->vol.why);
 		return err;
 	}
-	err = volume->maintenance ? 0 : export_listen(x, why);
-	if (err)
-		return log_failed(err, "cannot listen for NBD clients", why);
-	err = x->args->before_opening ? x->args->before_opening(x->args->ctx) : 0;
+	/* While it waits, clients must be refused, so that they try another host. */
+	err = cfg.maintenance || cfg.waits ? 0 : listen_for_clients(x);
+	if (!err && x->args->before_opening)
+		err = x->args->before_opening(x->args->ctx);
 	if (err)
 		return err;
-	x->standby.digest = volume->digest;
-	if (volume->stands_by) {
-		export_stand_by(x);
-		export_admit_clients(x);
-	} else {
-		volume_take(&x->vol);
-	}
+	volume_start(&x->vol);
+	if (cfg.stands_by && !cfg.waits)
+		accept_clients(x);
 	return 0;
 }
 
-static void handle_nbd_end(void *ctx)
+static bool drain_frontends(struct daemon *d)
 {
-	struct export *x = ctx;
+	struct export *x = container_of(d, struct export, daemon);
+	bool drained = true;
 
-	x->nbd_ended = true;
-}
-
-static bool has_nbd_ended(struct daemon *d)
-{
-	return container_of(d, struct export, daemon)->nbd_ended;
-}
-
-/* No new requests. Those that the coordinator has are finished, if that does not take too long. */
-static int finish_requests(struct export *x)
-{
-	int err;
-
-	if (x->standby.role == EXPORT_OPENS || co_is_fenced(x->vol.co)) {
-		x->nbd_ended = true;
-		return 0;
-	}
-	nbd_server_shutdown(x->nbd, handle_nbd_end, x);
-	err = daemon_finish(&x->daemon, has_nbd_ended, STOP_MS);
-	if (!x->nbd_ended)
-		log_warn("stopped with requests unfinished");
-	return err;
+	FOR_FRONTENDS(f, x)
+	drained &= f->ops->drain(f->state);
+	return drained;
 }
 
 static int stop_all(struct export *x)
 {
-	int err = x->vol.co ? finish_requests(x) : 0;
+	int err = 0;
 
-	volume_stop(&x->vol, x->nbd_ended);
-	nbd_server_close(x->nbd);
-	client_access_free(&x->clients);
+	if (x->accepts && volume_is_open(&x->vol) && !volume_is_fenced(&x->vol))
+		err = daemon_finish(&x->daemon, drain_frontends, STOP_MS);
+	if (err)
+		log_warn("stopped with requests unfinished");
+	volume_stop(&x->vol, !err);
+	FOR_FRONTENDS(f, x)
+	{
+		f->ops->destroy(f->state);
+		free(f->state);
+	}
 	volume_close(&x->vol);
 	daemon_free(&x->daemon);
 	return err;
@@ -104,18 +228,16 @@ int export_run(const struct export_args *args)
 		return log_failed(-ENOMEM, args->volume.volume, NULL);
 	x->daemon.turn = export_turn;
 	x->args = args;
-	x->name = args->export_name ? args->export_name : args->volume.volume;
 	err = start_all(x);
 	if (!err)
 		err = daemon_run(&x->daemon);
 	if (!err)
 		err = x->err;
-	if (!err && co_is_fenced(x->vol.co))
+	if (!err && volume_is_fenced(&x->vol))
 		err = -XBD_EFENCED;
 	stop_err = stop_all(x);
 	if (x->line.id)
 		export_leave_device(x, err == -XBD_EFENCED);
-	free(x->standby.epoch);
 	free(x);
 	err = err ? err : stop_err;
 	if (!err)

@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The process that exports one volume: a client of the volume (user/volume) and an NBD server on
- * one event loop. The caller has read the metadata; everything needed is in the arguments.
+ * The daemon that exports one volume through a table of front ends, on one event loop. The caller
+ * has read the metadata.
  *
- * The files of this directory:
- *   export          start and end of the process
- *   turn            what it does in each turn of the loop, in order
- *   volume          what the client of the volume tells it
- *   listen          the NBD server; client_access: which clients it lets in
- *   mapped          the block device that `xbd map` made; line: whether it may go on
- *   standby         the volume is taken from another host, or left to one
- *   status          what it adds to the answers on the control socket
+ *   export     startup, loop iteration and shutdown
+ *   frontend   the interface of a front end
+ *   nbd        the NBD front end; client_access: which clients it accepts
+ *   mapped     the block device that `xbd map` created
  */
 #ifndef XBD_EXPORT_H
 #define XBD_EXPORT_H

@@ -18,6 +18,8 @@
 #include "io/log.h"
 #include "device/device.h"
 
+#define MAPPED_NS 250000000u
+
 /*
  * xbd WORD VOLUME [OPTION], in a process of its own: it connects to this one, and the kernel may
  * make it wait. Its errors belong into this log; what it prints for people does not.
@@ -72,16 +74,24 @@ void export_format_backend(const struct export *x, char *buf, size_t size)
 	snprintf(buf, size, "xbd:%s:%016" PRIx64, x->args->volume.volume, x->line.id);
 }
 
-/* One shard speaks for all: nobody has written before he had a majority of each. */
-void export_own_epoch(void *ctx, uint32_t shard, uint32_t before)
+/* Handovers ask in every loop iteration, and the answer comes from sysfs. */
+bool export_is_mapped(void *ctx)
 {
 	struct export *x = ctx;
-	struct co_shard_status s;
-	int err;
+	uint64_t now = daemon_now(&x->daemon);
+	struct nbd_device d;
 
-	if (x->args->volume.maintenance || !co_shard_status(x->vol.co, 0, &s) || s.id != shard)
-		return;
-	err = line_own(&x->line, before, s.epoch);
+	if (now >= x->mapped_until_ns &&
+	    nbd_device_list(NBD_DEVICES, x->args->volume.volume, &d, 1))
+		x->mapped_until_ns = now + MAPPED_NS;
+	return now < x->mapped_until_ns;
+}
+
+void export_own_epoch(void *ctx, uint32_t before, uint32_t epoch)
+{
+	struct export *x = ctx;
+	int err = x->args->volume.maintenance ? 0 : line_own(&x->line, before, epoch);
+
 	if (err)
 		log_warn("cannot write %s: %s: a block device made by xbd map will not outlive "
 			 "this export",

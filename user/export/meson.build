@@ -3,8 +3,7 @@ lib_clients = static_library('xbd_clients', 'client_access.c', include_directori
     dependencies: [config, nbd])
 clients = declare_dependency(link_with: lib_clients, dependencies: [config, nbd])
 export_deps = [open_volume, device, nbd]
-lib_export = static_library('xbd_export', 'export.c', 'turn.c', 'listen.c', 'mapped.c', 'standby.c', 'status.c',
-    'volume.c',
+lib_export = static_library('xbd_export', 'export.c', 'mapped.c', 'nbd.c',
     include_directories: inc, dependencies: export_deps)
 export = declare_dependency(link_with: lib_export, include_directories: inc, dependencies: export_deps)
 export = declare_dependency(dependencies: [export, clients])

@@ -3,7 +3,7 @@
 #include <time.h>
 
 #include "io/disk_impl.h"
-#include "io/probe.h"
+#include "base/probe.h"
 
 /* Kind, flags and begin (CLOCK_MONOTONIC) of a request to the disk that has ended. */
 XBD_PROBE_DEFINE(disk_end);

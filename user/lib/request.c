@@ -1,243 +1,111 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/*
- * A request of the user is cut into parts for the coordinator. What is written is copied: slow
- * replicas get it after the request has ended, when the user's memory may hold something else.
- */
+/* Passes the caller's requests to the block layer, and defers their callbacks to a safe point. */
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/assert.h"
-#include "base/container.h"
-#include "base/error.h"
-#include "coordinator/part.h"
 #include "lib/private.h"
 
-static void append(struct request_list *l, struct request *r)
+_Static_assert(sizeof(struct xbd_extent) == sizeof(struct blk_extent) &&
+		       offsetof(struct xbd_extent, flags) == offsetof(struct blk_extent, flags) &&
+		       XBD_EXTENT_HOLE == BLK_EXTENT_HOLE && XBD_EXTENT_ZERO == BLK_EXTENT_ZERO,
+	       "the block layer fills the caller's extents");
+
+static void move_request(struct request *r, struct list *to)
 {
-	r->next = NULL;
-	*l->last = r;
-	l->last = &r->next;
+	list_remove(&r->link);
+	list_append(to, &r->link);
 }
 
-static struct request *take_first(struct request_list *l)
+static void handle_completion(struct blk_request *req)
 {
-	struct request *r = l->first;
+	struct request *r = container_of(req, struct request, req);
+	struct xbd_volume *v = req->channel->ctx;
 
-	l->first = r->next;
-	if (!l->first)
-		l->last = &l->first;
-	return r;
+	if (r->count)
+		*r->count = r->list.count;
+	move_request(r, &v->completed);
 }
 
-static void note_freed_buffer(struct nbd_pool *p)
-{
-	container_of(p, struct xbd_volume, pool)->has_buffers = true;
-}
+static const struct blk_channel_ops channel_ops = {.done = handle_completion};
 
 int lib_requests_init(struct xbd_volume *v)
 {
-	v->pool.freed = note_freed_buffer;
 	v->requests = calloc(LIB_REQUESTS, sizeof(*v->requests));
 	if (!v->requests)
 		return -ENOMEM;
-	v->free = NULL;
-	for (unsigned i = LIB_REQUESTS; i-- > 0;) {
-		v->requests[i].next = v->free;
-		v->free = &v->requests[i];
-	}
-	v->used = 0;
-	v->stalled = (struct request_list){.last = &v->stalled.first};
-	v->ended = (struct request_list){.last = &v->ended.first};
+	list_init(&v->free);
+	list_init(&v->active);
+	list_init(&v->completed);
+	for (unsigned i = 0; i < LIB_REQUESTS; i++)
+		list_append(&v->free, &v->requests[i].link);
+	blk_channel_open(&v->channel, &v->vol.blk, &channel_ops, NULL, v);
 	return 0;
 }
 
-static void end_if_done(struct xbd_volume *v, struct request *r)
+int lib_requests_complete(struct xbd_volume *v)
 {
-	if (!r->outstanding && r->issued_to == r->end && !r->streams)
-		append(&v->ended, r);
-}
-
-static bool is_direct(const struct request *r, const struct co_req *part)
-{
-	return part->buf && part->buf == r->data + (part->offset - r->offset);
-}
-
-/* The coordinator knows the outcome of a part: `done` of all of them. */
-static void handle_part_end(struct co_req *part)
-{
-	struct request *r = part->owner;
-	struct nbd_io *io = container_of(part, struct nbd_io, req);
-	struct xbd_volume *v = container_of(io->pool, struct xbd_volume, pool);
-
-	XBD_ASSERT(r->outstanding > 0);
-	if (part->res && !r->result)
-		r->result = part->res;
-	if (r->kind == CO_READ && !part->res && !is_direct(r, part))
-		memcpy(r->data + (part->offset - r->offset),
-		       part->buf + part->offset % XBD_BLOCK_SIZE, part->len);
-	co_req_put(part);
-	r->outstanding--;
-	end_if_done(v, r);
-}
-
-/*
- * May the coordinator read right into the user's memory? Only whole blocks: it fills no others. And
- * not if requests can fail before it has finished them, for it would go on to use the memory.
- */
-static bool can_be_direct(const struct xbd_volume *v, const struct request *r, uint32_t len)
-{
-	uint64_t place = (uintptr_t)r->data + (r->issued_to - r->offset);
-
-	return r->kind == CO_READ && !v->vol.has_queue &&
-	       (place | r->issued_to | len) % XBD_BLOCK_SIZE == 0;
-}
-
-/* Gives the coordinator the next part. False: no buffer is free. */
-static bool issue_part(struct xbd_volume *v, struct request *r)
-{
-	struct co_part part = co_part_next(r->kind, r->issued_to, r->end, r->keep_space);
-	bool direct = can_be_direct(v, r, part.len);
-	bool has_data = part.kind == CO_READ || part.kind == CO_WRITE;
-	uint32_t head = r->issued_to % XBD_BLOCK_SIZE;
-	struct nbd_io *io =
-		nbd_pool_get(&v->pool, &v->share, has_data && !direct ? head + part.len : 0);
-	struct co_req *req = io ? &io->req : NULL;
-
-	if (!io)
-		return false;
-	if (part.kind == CO_WRITE && r->kind == CO_WRITE)
-		memcpy(req->buf + head, r->data + (r->issued_to - r->offset), part.len);
-	else if (part.kind == CO_WRITE)
-		memset(req->buf + head, 0, part.len);
-	else if (direct)
-		req->buf = r->data + (r->issued_to - r->offset);
-	else if (!has_data)
-		req->buf = NULL;
-	req->kind = (uint8_t)part.kind;
-	req->offset = r->issued_to;
-	req->len = part.len;
-	req->done = handle_part_end;
-	req->owner = r;
-	r->issued_to += part.len;
-	r->outstanding++;
-	volume_submit(&v->vol, req);
-	return true;
-}
-
-/* Gives the coordinator as much of a request as there are buffers for. True = all of it. */
-static bool issue(struct xbd_volume *v, struct request *r)
-{
-	/* After an error the rest is of no use. */
-	while (r->issued_to < r->end && !r->result)
-		if (!issue_part(v, r))
-			return false;
-	r->issued_to = r->end;
-	return true;
-}
-
-void lib_requests_go_on(struct xbd_volume *v)
-{
-	v->has_buffers = false;
-	nbd_pool_unwait(&v->pool, &v->share);
-	while (v->stalled.first && issue(v, v->stalled.first)) {
-		struct request *r = take_first(&v->stalled);
-
-		r->streams = false;
-		end_if_done(v, r);
-	}
-}
-
-int lib_requests_tell(struct xbd_volume *v)
-{
-	struct request_list ended = v->ended;
+	struct request *r;
 	int n = 0;
 
-	/* Those that end while the user is told have to wait: he may start one in each call. */
-	if (!ended.first)
-		return 0;
-	v->ended = (struct request_list){.last = &v->ended.first};
-	while (ended.first) {
-		struct request *r = ended.first, copy = *r;
-
-		ended.first = r->next;
-		r->next = v->free;
-		v->free = r;
+	for (; (r = LIST_FIRST(struct request, &v->completed, link)); n++) {
+		list_remove(&r->link);
+		list_prepend(&v->free, &r->link);
 		v->used--;
-		n++;
-		if (copy.done)
-			copy.done(copy.arg, copy.result);
+		if (r->done)
+			r->done(r->arg, r->req.result);
 	}
 	return n;
 }
 
 void lib_requests_fail(struct xbd_volume *v, int err)
 {
-	(void)lib_requests_tell(v);
-	for (unsigned i = 0; v->used && i < LIB_REQUESTS; i++) {
-		struct request *r = &v->requests[i];
-
-		if (!r->outstanding && !r->streams)
-			continue;
-		r->outstanding = 0;
-		r->streams = false;
-		v->used--;
-		if (r->done)
-			r->done(r->arg, err);
-	}
+	LIST_FOR_EACH (struct request, r, &v->active, link)
+		r->req.result = err;
+	list_append_all(&v->completed, &v->active);
+	(void)lib_requests_complete(v);
 	XBD_ASSERT(!v->used);
 }
 
-static int check(struct xbd_volume *v, const struct request *r, uint64_t length)
+static int check_request(struct xbd_volume *v, const struct blk_request *req)
 {
-	int err = lib_check_caller(v);
+	int err = blk_check(&v->channel, req);
 
-	if (err)
-		return err;
-	if (r->offset > v->config.size || length > v->config.size - r->offset)
+	if (err == -EROFS)
+		return lib_fail(v, err, "the volume is open read-only");
+	if (err == -ERANGE)
 		return lib_fail(v, -EINVAL,
-				"%llu bytes at %llu are beyond the end of the volume, %llu bytes",
-				(unsigned long long)length, (unsigned long long)r->offset,
-				(unsigned long long)v->config.size);
-	if ((r->kind == CO_READ || r->kind == CO_WRITE) && length > LIB_LENGTH_MAX)
+				"%" PRIu64 " bytes at offset %" PRIu64
+				" exceed the size of the volume, %" PRIu64 " bytes",
+				req->len, req->offset, v->channel.size);
+	if (err)
+		return lib_fail(v, err, "the range is empty");
+	if ((req->op == BLK_READ || req->op == BLK_WRITE) && req->len > LIB_LENGTH_MAX)
 		return lib_fail(v, -EINVAL, "a read or write has at most %u bytes", LIB_LENGTH_MAX);
-	if (v->read_only && r->kind != CO_READ && r->kind != CO_FLUSH)
-		return lib_fail(v, -EROFS, "the volume was opened for reading only");
-	if (!v->free)
-		return lib_fail(v, -EAGAIN, "%u requests are under way: xbd_run ends some",
+	if (list_is_empty(&v->free))
+		return lib_fail(v, -EAGAIN, "%u requests are in flight: call xbd_run first",
 				LIB_REQUESTS);
 	return 0;
 }
 
-/* The range is [r->offset, r->offset + length). */
-static int start(struct xbd_volume *v, struct request *wanted, uint64_t length)
+static int submit_request(struct xbd_volume *v, const struct request *wanted, xbd_done_fn *done,
+			  void *arg)
 {
-	int err = check(v, wanted, length);
-	struct request *r = v->free;
+	int err = lib_check_caller(v) ?: check_request(v, &wanted->req);
+	struct request *r;
 
 	if (err)
 		return err;
-	wanted->end = wanted->offset + length;
-	if (wanted->kind == CO_TRIM) {
-		wanted->offset = (wanted->offset + XBD_BLOCK_SIZE - 1) & ~(XBD_BLOCK_SIZE - 1ull);
-		wanted->end &= ~(XBD_BLOCK_SIZE - 1ull);
-		if (wanted->end < wanted->offset)
-			wanted->end = wanted->offset;
-	}
-	wanted->issued_to = wanted->offset;
-	v->free = r->next;
-	v->used++;
+	r = LIST_FIRST(struct request, &v->free, link);
+	list_remove(&r->link);
 	*r = *wanted;
-	/* What asks the coordinator for nothing has to hear of this, too. */
-	if (r->offset == r->end && co_is_fenced(v->vol.co))
-		r->result = -XBD_EFENCED;
-	loop_update_clock(&v->loop);
-	/* Those that wait for buffers come first. */
-	r->streams = v->stalled.first || !issue(v, r);
-	if (r->streams)
-		append(&v->stalled, r);
-	else
-		end_if_done(v, r);
+	list_append(&v->active, &r->link);
+	r->done = done;
+	r->arg = arg;
+	r->req.iov = r->req.iov ? r->req.iov : &r->iov;
+	r->req.list = &r->list;
+	v->used++;
+	blk_submit(&v->channel, &r->req);
 	if (!v->running)
 		lib_poll_signal(v);
 	return 0;
@@ -246,45 +114,78 @@ static int start(struct xbd_volume *v, struct request *wanted, uint64_t length)
 int xbd_read(struct xbd_volume *v, void *buf, size_t length, uint64_t offset, xbd_done_fn *done,
 	     void *arg)
 {
-	struct request r = {
-		.kind = CO_READ, .data = buf, .offset = offset, .done = done, .arg = arg};
+	struct request r = {.req = {.op = BLK_READ, .offset = offset, .len = length},
+			    .iov = {buf, length}};
 
-	return start(v, &r, length);
+	return submit_request(v, &r, done, arg);
 }
 
 int xbd_write(struct xbd_volume *v, const void *buf, size_t length, uint64_t offset,
 	      xbd_done_fn *done, void *arg)
 {
-	struct request r = {
-		.kind = CO_WRITE, .data = (void *)buf, .offset = offset, .done = done, .arg = arg};
+	struct request r = {.req = {.op = BLK_WRITE, .offset = offset, .len = length},
+			    .iov = {(void *)buf, length}};
 
-	return start(v, &r, length);
+	return submit_request(v, &r, done, arg);
+}
+
+static int submit_vector(struct xbd_volume *v, enum blk_op op, const struct iovec *iov, int iovcnt,
+			 uint64_t offset, xbd_done_fn *done, void *arg)
+{
+	struct request r = {.req = {.op = op, .offset = offset, .iov = iov}};
+
+	if (iovcnt < 0 || (iovcnt && !iov))
+		return lib_fail(v, -EINVAL, "invalid vector of %d buffers", iovcnt);
+	for (int i = 0; i < iovcnt; i++)
+		if (__builtin_add_overflow(r.req.len, iov[i].iov_len, &r.req.len))
+			return lib_fail(v, -EINVAL, "the lengths of the buffers overflow");
+	return submit_request(v, &r, done, arg);
+}
+
+int xbd_readv(struct xbd_volume *v, const struct iovec *iov, int iovcnt, uint64_t offset,
+	      xbd_done_fn *done, void *arg)
+{
+	return submit_vector(v, BLK_READ, iov, iovcnt, offset, done, arg);
+}
+
+int xbd_writev(struct xbd_volume *v, const struct iovec *iov, int iovcnt, uint64_t offset,
+	       xbd_done_fn *done, void *arg)
+{
+	return submit_vector(v, BLK_WRITE, iov, iovcnt, offset, done, arg);
 }
 
 int xbd_flush(struct xbd_volume *v, xbd_done_fn *done, void *arg)
 {
-	struct request r = {.kind = CO_FLUSH, .done = done, .arg = arg};
-
-	return start(v, &r, 0);
+	return submit_request(v, &(struct request){.req.op = BLK_FLUSH}, done, arg);
 }
 
 int xbd_trim(struct xbd_volume *v, uint64_t length, uint64_t offset, xbd_done_fn *done, void *arg)
 {
-	struct request r = {.kind = CO_TRIM, .offset = offset, .done = done, .arg = arg};
+	struct request r = {.req = {.op = BLK_TRIM, .offset = offset, .len = length}};
 
-	return start(v, &r, length);
+	return submit_request(v, &r, done, arg);
 }
 
 int xbd_write_zeroes(struct xbd_volume *v, uint64_t length, uint64_t offset, unsigned flags,
 		     xbd_done_fn *done, void *arg)
 {
-	struct request r = {.kind = CO_ZERO,
-			    .keep_space = flags & XBD_KEEP_SPACE,
-			    .offset = offset,
-			    .done = done,
-			    .arg = arg};
+	struct request r = {.req = {.op = BLK_ZERO, .offset = offset, .len = length}};
 
 	if (flags & ~XBD_KEEP_SPACE)
 		return lib_fail(v, -EINVAL, "unknown flags: 0x%x", flags);
-	return start(v, &r, length);
+	r.req.flags = flags & XBD_KEEP_SPACE ? BLK_KEEP_SPACE : 0;
+	return submit_request(v, &r, done, arg);
+}
+
+int xbd_get_extents(struct xbd_volume *v, struct xbd_extent *extents, size_t *count,
+		    uint64_t length, uint64_t offset, xbd_done_fn *done, void *arg)
+{
+	struct request r = {.req = {.op = BLK_EXTENTS, .offset = offset, .len = length},
+			    .list.extents = (struct blk_extent *)extents,
+			    .count = count};
+
+	if (!extents || !count || !*count)
+		return lib_fail(v, -EINVAL, "*count must be the capacity of the array, at least 1");
+	r.list.max = *count < UINT32_MAX ? (uint32_t)*count : UINT32_MAX;
+	return submit_request(v, &r, done, arg);
 }

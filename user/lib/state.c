@@ -1,64 +1,73 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include <errno.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "lib/private.h"
 
+int lib_fail(struct xbd_volume *v, int err, const char *fmt, ...)
+{
+	char text[VOLUME_WHY_MAX]; /* an argument may lie in v->why */
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	memcpy(v->why, text, sizeof(text));
+	return err;
+}
+
+const char *xbd_why(const struct xbd_volume *v)
+{
+	return v->why;
+}
+
+int lib_check_caller(struct xbd_volume *v)
+{
+	if (!v->open || v->closing)
+		return lib_fail(v, -XBD_ECLOSED, "the volume is not open");
+	if (lib_is_inherited(v))
+		return lib_fail(v, -XBD_ECLOSED,
+				"the volume was opened before fork(), by the parent");
+	if (!pthread_equal(v->thread, pthread_self()))
+		return lib_fail(v, -EPERM, "the volume was opened by another thread");
+	return 0;
+}
+
 void xbd_get_limits(const struct xbd_volume *v, struct xbd_limits *out)
 {
 	*out = (struct xbd_limits){
-		.size = v->config.size,
+		.size = v->channel.size,
 		.block_size = XBD_BLOCK_SIZE,
 		.length_max = LIB_LENGTH_MAX,
 		.requests_max = LIB_REQUESTS,
 	};
 }
 
-static enum xbd_phase find_phase(const struct volume *c)
-{
-	struct co_shard_status s;
-
-	if (co_is_fenced(c->co))
-		return XBD_FENCED;
-	if (volume_is_serving(c))
-		return XBD_SERVING;
-	for (uint32_t i = 0; i < c->cfg->nshards; i++)
-		if (co_shard_status(c->co, i, &s) && s.phase == CO_SUSPENDED)
-			return XBD_SUSPENDED;
-	return XBD_OPENING;
-}
-
-static void count_replicas(const struct volume *c, struct xbd_health *out)
-{
-	struct co_shard_status s;
-
-	for (uint32_t i = 0; i < c->cfg->nshards && co_shard_status(c->co, i, &s); i++) {
-		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++) {
-			enum co_replica_condition state = s.replica[k].state;
-
-			if (state == CO_REPLICA_NONE || state == CO_REPLICA_LEFT)
-				continue;
-			out->replicas++;
-			out->replicas_down += state != CO_REPLICA_SYNCED;
-		}
-	}
-}
-
 void xbd_get_health(const struct xbd_volume *v, struct xbd_health *out)
 {
 	const struct volume *c = &v->vol;
+	struct volume_replicas replicas;
 	struct net_info net;
 
 	memset(out, 0, sizeof(*out));
-	if (!c->co)
+	if (!volume_is_open(c))
 		return;
 	if (lib_is_inherited(v)) {
 		out->phase = XBD_FENCED;
 		return;
 	}
-	out->phase = find_phase(c);
+	replicas = volume_count_replicas(c);
+	if (volume_is_fenced(c))
+		out->phase = XBD_FENCED;
+	else if (volume_is_serving(c))
+		out->phase = XBD_SERVING;
+	else
+		out->phase = replicas.suspended_shards ? XBD_SUSPENDED : XBD_OPENING;
 	out->requests = v->used;
-	count_replicas(c, out);
+	out->replicas = replicas.total;
+	out->replicas_down = replicas.down;
 	net_get_info(c->net, &net);
 	out->bpf = (net.fanout ? XBD_BPF_COPIES : 0) | (net.ackagg ? XBD_BPF_ACKS : 0);
 	if (!net.fanout)

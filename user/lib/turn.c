@@ -8,13 +8,13 @@
 /* Something is ready to be done, so that the turn must not wait for an event. */
 static bool has_work(const struct xbd_volume *v)
 {
-	return volume_has_work(&v->vol) || v->ended.first || v->has_buffers;
+	return volume_has_work(&v->vol) || !list_is_empty(&v->completed);
 }
 
 /* Returns how many requests have ended, or an error of the loop. */
 static int run_turn(struct xbd_volume *v, bool may_sleep)
 {
-	uint64_t deadline;
+	uint64_t deadline, size = v->channel.size;
 	int n, err;
 
 	/* Receive: messages of nodes go to the coordinator. */
@@ -26,11 +26,11 @@ static int run_turn(struct xbd_volume *v, bool may_sleep)
 	 */
 	volume_step(&v->vol);
 	if (volume_is_outdated(&v->vol))
-		return lib_fail(v, -XBD_ESTALE, VOLUME_WHY_OUTDATED ": close it and open it again");
-	if (v->stalled.first)
-		lib_requests_go_on(v);
-	/* Tell the user, who may start new ones. */
-	n = lib_requests_tell(v);
+		return lib_fail(v, -XBD_ESTALE, VOLUME_WHY_OUTDATED ": close and reopen it");
+	if (blk_channel_resize(&v->channel) != size && v->resized)
+		v->resized(v->resize_arg, v->channel.size);
+	/* Callbacks may submit new requests. */
+	n = lib_requests_complete(v);
 	volume_step(&v->vol);
 	/* Send what all of these have for the nodes. */
 	deadline = volume_send(&v->vol);
@@ -52,11 +52,11 @@ static int run_until_end(struct xbd_volume *v, int timeout_ms)
 		return n;
 	if (timeout_ms > 0) {
 		until = loop_now(&v->loop) + (uint64_t)timeout_ms * 1000000;
-		loop_timer_set(&v->loop, &v->patience_timer, until);
+		loop_timer_set(&v->loop, &v->timeout_timer, until);
 	}
 	while (!n && loop_now(&v->loop) < until && (timeout_ms > 0 || v->used))
 		n = run_turn(v, true);
-	loop_timer_cancel(&v->loop, &v->patience_timer);
+	loop_timer_cancel(&v->loop, &v->timeout_timer);
 	return n;
 }
 
@@ -67,7 +67,7 @@ int xbd_run(struct xbd_volume *v, int timeout_ms)
 	if (err)
 		return err;
 	if (v->running)
-		return lib_fail(v, -EDEADLK, "xbd_run was called by a function that it has called");
+		return lib_fail(v, -EDEADLK, "xbd_run must not be called from a callback");
 	lib_poll_pause(v);
 	v->running = true;
 	n = run_until_end(v, timeout_ms);

@@ -5,7 +5,6 @@
 
 #include "admin/line.h"
 #include "base/assert.h"
-#include "base/container.h"
 #include "base/error.h"
 #include "cluster/look_up.h"
 #include "cluster/take_over.h"
@@ -14,7 +13,6 @@
 #define RING_ENTRIES 256u
 #define TIMERS	     16u
 #define POOL_BYTES   (64u << 20) /* taken only as far as it is used */
-#define TRIM_NS	     1000000000ull
 
 struct xbd_volume *xbd_new(void)
 {
@@ -38,7 +36,7 @@ static int load_conf(struct xbd_volume *v, const char *path)
 int xbd_configure(struct xbd_volume *v, const char *path)
 {
 	if (v->open)
-		return lib_fail(v, -EBUSY, "the volume is open: its settings stay as they are");
+		return lib_fail(v, -EBUSY, "settings cannot change while the volume is open");
 	conf_defaults(&v->conf);
 	v->has_conf = false;
 	return load_conf(v, path);
@@ -50,7 +48,7 @@ int xbd_set(struct xbd_volume *v, const char *key, const char *value)
 	int err;
 
 	if (v->open)
-		return lib_fail(v, -EBUSY, "the volume is open: its settings stay as they are");
+		return lib_fail(v, -EBUSY, "settings cannot change while the volume is open");
 	err = v->has_conf ? 0 : load_conf(v, NULL);
 	if (err)
 		return err;
@@ -62,6 +60,12 @@ void xbd_set_log(struct xbd_volume *v, xbd_log_fn *log, void *arg)
 {
 	v->log = log;
 	v->log_arg = arg;
+}
+
+void xbd_set_resize(struct xbd_volume *v, xbd_resize_fn *resized, void *arg)
+{
+	v->resized = resized;
+	v->resize_arg = arg;
 }
 
 static void log_note(void *ctx, const char *text)
@@ -151,17 +155,15 @@ static void add_stats(void *ctx, json_t *answer)
 
 /* After a crash, the next user on this host finds out by this file that the owner is dead. Without
  * the file it waits until the leases have expired. */
-static void record_epoch(void *ctx, uint32_t shard, uint32_t before)
+static void record_epoch(void *ctx, uint32_t before, uint32_t epoch)
 {
 	struct xbd_volume *v = ctx;
 	char path[ADMIN_PATH_MAX];
 	struct line line = {.path = path, .volume = v->config.uuid};
-	struct co_shard_status s;
 
-	if (!v->vol.admin || !co_shard_status(v->vol.co, 0, &s) || s.id != shard)
-		return;
-	if (!line_path(path, sizeof(path), v->conf.run_dir, LINE_PROGRAM, v->config.volume))
-		(void)line_own(&line, before, s.epoch);
+	if (v->vol.admin &&
+	    !line_path(path, sizeof(path), v->conf.run_dir, LINE_PROGRAM, v->config.volume))
+		(void)line_own(&line, before, epoch);
 }
 
 static const struct volume_ops client_callbacks = {
@@ -170,15 +172,6 @@ static const struct volume_ops client_callbacks = {
 /* The turn looks at what is due. */
 static void handle_timer(struct loop_timer *t)
 {
-}
-
-/* Buffers that nobody has needed for a while go back to the system. */
-static void handle_trim_timer(struct loop_timer *t)
-{
-	struct xbd_volume *v = container_of(t, struct xbd_volume, trim_timer);
-
-	nbd_pool_trim(&v->pool);
-	loop_timer_set(&v->loop, t, loop_now(&v->loop) + TRIM_NS);
 }
 
 static int start_loop(struct xbd_volume *v)
@@ -190,9 +183,7 @@ static int start_loop(struct xbd_volume *v)
 		return lib_fail(v, err, "cannot set up io_uring: %s", why ?: xbd_strerror(err));
 	v->has_loop = true;
 	v->loop.spin.max_ns = v->conf.spin_us * 1000;
-	v->wake_timer.fn = v->patience_timer.fn = handle_timer;
-	v->trim_timer.fn = handle_trim_timer;
-	loop_timer_set(&v->loop, &v->trim_timer, loop_now(&v->loop) + TRIM_NS);
+	v->wake_timer.fn = v->timeout_timer.fn = handle_timer;
 	return 0;
 }
 
@@ -201,18 +192,19 @@ static void close_volume(struct xbd_volume *v)
 {
 	if (v->has_loop) {
 		volume_stop(&v->vol, !v->used);
-		lib_requests_fail(v, -XBD_ECLOSED);
+		if (v->used)
+			lib_requests_fail(v, -XBD_ECLOSED);
 		volume_close(&v->vol);
 		loop_free(&v->loop);
 	}
 	lib_poll_close(v);
-	nbd_pool_free(&v->pool);
 	free(v->requests);
 	volume_plan_free(&v->plan);
 	memset(&v->vol, 0, sizeof(v->vol));
 	/* the loop that had them is gone, and xbd_open may be tried again */
-	v->wake_timer = v->patience_timer = v->trim_timer = (struct loop_timer){0};
+	v->wake_timer = v->timeout_timer = (struct loop_timer){0};
 	v->requests = NULL;
+	v->channel = (struct blk_channel){0};
 	v->open = v->has_loop = false;
 }
 
@@ -223,22 +215,20 @@ static int start_volume(struct xbd_volume *v, const char *name)
 
 	if (err)
 		return err;
-	if (nbd_pool_init(&v->pool, POOL_BYTES) || lib_requests_init(v))
-		return lib_fail(v, -ENOMEM, "out of memory");
 	err = start_loop(v);
 	if (err)
 		return err;
 	v->config = volume_plan_config(&v->plan, &v->conf);
 	v->config.read_only = v->read_only;
 	v->config.admin_optional = true;
+	v->config.waits = defer;
+	v->config.buffer_bytes = POOL_BYTES;
 	err = volume_open(&v->vol, &v->loop, &v->config, &client_callbacks, v);
 	if (err)
 		return lib_fail(v, err, "%s", v->vol.why);
-	if (defer)
-		volume_stand_by(&v->vol,
-				&(struct co_standby_config){.rank = v->config.standby_rank});
-	else
-		volume_take(&v->vol);
+	if (lib_requests_init(v))
+		return lib_fail(v, -ENOMEM, "out of memory");
+	volume_start(&v->vol);
 	return 0;
 }
 
@@ -248,7 +238,7 @@ int xbd_open(struct xbd_volume *v, const char *name, unsigned flags)
 	int err;
 
 	if (v->open)
-		return lib_fail(v, -EBUSY, "a volume is open already");
+		return lib_fail(v, -EBUSY, "this handle already has an open volume");
 	if (flags & ~XBD_READ_ONLY)
 		return lib_fail(v, -EINVAL, "unknown flags: 0x%x", flags);
 	if (clofork_enable())

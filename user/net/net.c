@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/error.h"
-#include "io/probe.h"
+#include "base/probe.h"
 #include "net/attach/detach.h"
 #include "net/host_stack.h"
 #include "net/netlink/route.h"

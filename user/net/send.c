@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "io/probe.h"
+#include "base/probe.h"
 #include "net/host_stack.h"
 #include "net/offload/offload.h"
 #include "net/peer/frag_len.h"

@@ -189,6 +189,14 @@ void volume_log_path(struct volume *vol, uint8_t node, uint32_t frag_len)
 	*longest = frag_len > *longest ? frag_len : *longest;
 }
 
+static void report_ownership(struct volume *vol, uint32_t shard, uint32_t before)
+{
+	struct co_shard_status s;
+
+	if (co_shard_status(vol->co, 0, &s) && s.id == shard)
+		vol->ops->owned(vol->ctx, before, s.epoch);
+}
+
 void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,
 		      uint64_t arg)
 {
@@ -242,12 +250,11 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 			vol,
 			"fenced: a newer writer has opened volume %s (shard %u, epoch %llu); %s",
 			vol->cfg->volume, shard, n,
-			vol->returns ? "requests wait until it is back"
-				     : "every request fails from now on");
+			vol->blk.holds_when_fenced ? "requests wait until it is back"
+						   : "every request fails from now on");
 		break;
 	case CO_EVENT_OWNED:
-		if (vol->ops->owned)
-			vol->ops->owned(vol->ctx, shard, (uint32_t)arg);
+		report_ownership(vol, shard, (uint32_t)arg);
 		break;
 	default:
 		log_replica_event(vol, what, shard, slot, arg);

@@ -78,6 +78,12 @@ void volume_report_growth(void *ctx, const struct volume_plan *p, bool numbers_r
 	volume_set_places(vol);
 }
 
+void volume_set_size(struct volume *vol, uint64_t size)
+{
+	vol->config.size = vol->blk.cfg.size = size;
+	vol->wanted_size = 0;
+}
+
 void volume_continue_growth(struct volume *vol)
 {
 	int err = co_grow(vol->co, volume_now(vol), vol->wanted_size, vol->cfg->shards,
@@ -90,9 +96,7 @@ void volume_continue_growth(struct volume *vol)
 		refuse_growth(vol, err == -E2BIG ? "by many shards" : xbd_strerror(err));
 		return;
 	}
-	vol->config.size = vol->wanted_size;
-	vol->wanted_size = 0;
-	vol->ops->grown(vol->ctx, vol->config.size);
+	volume_set_size(vol, vol->wanted_size);
 	text_size_human(vol->config.size, size, sizeof(size));
 	volume_log_info(vol, "the volume has %s now; clients see that when they connect", size);
 }

@@ -11,14 +11,16 @@ static inline uint64_t volume_now(const struct volume *vol)
 	return loop_now(vol->loop);
 }
 
-/* report.c: lines for people */
-__attribute__((format(printf, 2, 3))) void volume_log_info(const struct volume *vol,
-							   const char *fmt, ...);
-__attribute__((format(printf, 2, 3))) void volume_log_warn(const struct volume *vol,
-							   const char *fmt, ...);
+/* state.c */
+__attribute__((format(printf, 3, 4))) void volume_log(const struct volume *vol, bool warning,
+						      const char *fmt, ...);
+#define volume_log_info(vol, ...) volume_log(vol, false, __VA_ARGS__)
+#define volume_log_warn(vol, ...) volume_log(vol, true, __VA_ARGS__)
 
-/* client.c */
+/* volume.c */
 int volume_make_coordinator(struct volume *vol);
+/* Like volume_close and volume_open, but front ends stay connected. No request is in flight. */
+int volume_reopen(struct volume *vol, const struct volume_config *cfg);
 
 /* standby.c */
 json_t *volume_handle_take(void *ctx, const json_t *req);
@@ -50,6 +52,7 @@ json_t *volume_handle_node(void *ctx, const json_t *req);
 
 /* growth.c */
 void volume_report_growth(void *ctx, const struct volume_plan *p, bool numbers_reused);
+void volume_set_size(struct volume *vol, uint64_t size);
 /* The next step towards wanted_size. */
 void volume_continue_growth(struct volume *vol);
 

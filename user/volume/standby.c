@@ -1,17 +1,83 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* A client that stands by, and one that leaves the volume to another host. */
+/* Drives the handover state machine: replaces coordinators, follows the metadata, and reports. */
+#include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "volume/private.h"
 
-void volume_stand_by(struct volume *vol, const struct co_standby_config *cfg)
+#define LOOK_UP_RETRY_NS 5000000000ull
+#define FIRST_REPLIES_NS 1000000000ull
+
+static void report_wait(struct volume *vol, bool well, const char *text)
 {
-	co_stand_by(vol->co, volume_now(vol), cfg);
+	if (text != vol->standby.reported)
+		vol->ops->waiting(vol->ctx, well, text);
+	vol->standby.reported = text;
+}
+
+static const char *describe_watch(const struct volume *vol)
+{
+	if (vol->handover.once && co_standby_sees_owner(vol->co))
+		return vol->standby.in_use;
+	if (vol->handover.once)
+		return "the last owner is unresponsive or idle: waiting until its timeout expires";
+	if (blk_waiters(&vol->blk).any)
+		return "clients wait until the owner stops, or for \"xbd volume handover\" on this "
+		       "host, which is not a named standby";
+	return "another host owns the volume: ready to take over";
+}
+
+static void report_state(struct volume *vol, enum co_standby_state state)
+{
+	if (state == CO_STANDBY_WATCHING)
+		report_wait(vol, true, describe_watch(vol));
+	else if (state == CO_STANDBY_ASKING)
+		report_wait(vol, true,
+			    "clients wait: a handover was requested; if the owner refuses, its log "
+			    "has the reason");
+	else if (state != CO_STANDBY_BLIND)
+		report_wait(vol, true, "the volume is free: opening it");
+	else if (volume_now(vol) - vol->standby.since_ns > FIRST_REPLIES_NS)
+		report_wait(vol, false, "too few nodes reply: no standby can take over");
+}
+
+static void stand_by(struct volume *vol)
+{
+	vol->standby.since_ns = volume_now(vol);
+	vol->handover.cfg.rank = vol->cfg->standby_rank;
+	vol->handover.cfg.may_ask = vol->cfg->standby_named;
+	handover_stand_by(&vol->handover, vol->co, volume_now(vol));
 	vol->has_input = true;
 }
 
-/* Commands find the process that has the volume by the name of its control socket. */
+void volume_start(struct volume *vol)
+{
+	const struct volume_config *cfg = vol->cfg;
+
+	vol->standby.digest = cfg->digest;
+	snprintf(vol->standby.in_use, sizeof(vol->standby.in_use),
+		 "another host uses volume %s: waiting until it stops", cfg->volume);
+	vol->handover = (struct handover){
+		.blk = &vol->blk,
+		.is_pinned = vol->ops->is_pinned,
+		.ctx = vol->ctx,
+		.cfg = {.silence_ms = cfg->waits ? VOLUME_WAIT_SILENCE_MS : 0,
+			.own_epoch = cfg->own_epoch},
+		.once = cfg->waits,
+	};
+	vol->has_input = true;
+	if (cfg->stands_by)
+		stand_by(vol);
+	else if (cfg->waits) /* without handovers: requests wait in the coordinator */
+		co_stand_by(vol->co, volume_now(vol),
+			    &(struct co_standby_config){.rank = cfg->standby_rank});
+	else
+		co_open(vol->co, volume_now(vol));
+}
+
+/* Commands find the owner by the name of its control socket. */
 static void set_standby(struct volume *vol, bool stands_by)
 {
 	if (vol->config.stands_by == stands_by)
@@ -21,39 +87,133 @@ static void set_standby(struct volume *vol, bool stands_by)
 	vol->admin_at = volume_now(vol);
 }
 
-void volume_end_standby(struct volume *vol)
+/* A coordinator owns its volume only once. */
+static int replace_coordinator(struct volume *vol, bool releases)
 {
-	set_standby(vol, false);
-}
+	int err;
 
-int volume_leave(struct volume *vol, bool hands_over)
-{
-	if (hands_over) {
+	if (releases) {
 		co_close(vol->co, volume_now(vol));
 		net_flush(vol->net);
+		volume_log_info(vol, "handed the volume over to a standby: standing by");
 	}
 	co_leave(vol->co);
 	co_free(vol->co);
 	vol->co = NULL;
 	request_queue_free(&vol->queue);
-	if (vol->grown_size > vol->config.size) { /* its shards are those of that size already */
-		vol->config.size = vol->grown_size;
-		vol->wanted_size = 0;
-		vol->ops->grown(vol->ctx, vol->config.size);
-	}
+	if (vol->grown_size > vol->config.size) /* its shards are those of that size already */
+		volume_set_size(vol, vol->grown_size);
 	vol->fenced = vol->up_to_date = false;
 	memset(vol->silence, 0, sizeof(vol->silence));
 	set_standby(vol, true);
 	volume_set_places(vol);
-	return volume_make_coordinator(vol);
+	err = volume_make_coordinator(vol);
+	if (!err)
+		stand_by(vol);
+	return err;
 }
 
-bool volume_is_summoned(const struct volume *vol)
+/* Starts over with the current members, size and standbys. -EAGAIN: the metadata is unavailable. */
+static int reload_metadata(struct volume *vol)
 {
-	return volume_now(vol) < vol->summoned_until;
+	struct volume_config cfg;
+	int err;
+
+	if (vol->ops->look_up(vol->ctx, &cfg))
+		return -EAGAIN;
+	if (!uuid_equal(&cfg.uuid, &vol->cfg->uuid))
+		return text_why(vol->why, sizeof(vol->why), -XBD_ENOTFOUND,
+				"the volume was deleted, and another one has its name");
+	cfg.stands_by = true;
+	err = volume_reopen(vol, &cfg);
+	if (!err)
+		stand_by(vol);
+	return err;
 }
 
-/* {"cmd":"take"}: get the volume from the host that has it, whether clients wait or not. */
+static int follow_metadata(struct volume *vol)
+{
+	struct volume_standby *s = &vol->standby;
+	uint32_t digest = record_watch_digest(vol->records);
+	int err;
+
+	if (!digest || digest == s->digest || volume_now(vol) < s->look_up_at)
+		return 0;
+	err = reload_metadata(vol);
+	if (err == -EAGAIN)
+		s->look_up_at = volume_now(vol) + LOOK_UP_RETRY_NS;
+	else
+		s->digest = digest;
+	return err == -EAGAIN ? 0 : err;
+}
+
+static int handle_outdated(struct volume *vol)
+{
+	bool stands_by = vol->handover.role == HANDOVER_STANDBY;
+	int err = stands_by && !vol->standby.reloaded ? reload_metadata(vol) : -EAGAIN;
+
+	vol->standby.reloaded = true;
+	if (err != -EAGAIN)
+		return err;
+	return text_why(vol->why, sizeof(vol->why), stands_by ? -EIO : -XBD_ESTALE,
+			VOLUME_WHY_OUTDATED);
+}
+
+static int begin_serving(struct volume *vol)
+{
+	unsigned fenced = vol->handover.fenced_clients;
+
+	if (vol->cfg->stands_by)
+		volume_log_info(vol, "this host owns the volume now");
+	if (fenced)
+		volume_log_warn(vol,
+				"another host may have written to the volume since clients wrote "
+				"here: all requests on their %u connection%s fail; restart them",
+				fenced, fenced == 1 ? "" : "s");
+	vol->standby.reloaded = false;
+	set_standby(vol, false);
+	report_wait(vol, true, NULL);
+	return vol->handover.nepochs ? 0 : vol->ops->acquired(vol->ctx);
+}
+
+int volume_run_standby(struct volume *vol)
+{
+	struct handover *h = &vol->handover;
+	enum co_standby_state state = co_standby_state(vol->co);
+	bool opening = h->role == HANDOVER_OPENING;
+	enum handover_event event;
+
+	vol->why[0] = 0;
+	if (opening && volume_is_fenced(vol))
+		return -XBD_EFENCED;
+	if ((opening || h->role == HANDOVER_STANDBY) && !volume_is_fenced(vol) &&
+	    volume_is_outdated(vol))
+		return handle_outdated(vol);
+	if (vol->cfg->maintenance)
+		return 0;
+	h->summoned = volume_now(vol) < vol->summoned_until;
+	event = handover_step(h, vol->co, vol->cfg->nshards);
+	if (event == HANDOVER_ACQUIRED)
+		return begin_serving(vol);
+	if (event == HANDOVER_RELEASE || event == HANDOVER_LOST)
+		return replace_coordinator(vol, event == HANDOVER_RELEASE);
+	if (event == HANDOVER_FAILED_PINNED)
+		volume_log_warn(vol, "the volume is mapped on this host: all requests fail from "
+				     "now on");
+	else if (event != HANDOVER_NOTHING)
+		volume_log_warn(
+			vol, "refused a handover to a standby: %s",
+			event == HANDOVER_REFUSED_PINNED
+				? "the volume is mapped on this host; run \"xbd unmap\" first"
+				: "its clients wrote before this host did, and would destroy "
+				  "newer data");
+	if (h->role != HANDOVER_STANDBY)
+		return 0;
+	report_state(vol, state);
+	return state == CO_STANDBY_TAKING || state == CO_STANDBY_OFF ? 0 : follow_metadata(vol);
+}
+
+/* {"cmd":"take"}: get the volume from its owner, whether clients wait or not. */
 json_t *volume_handle_take(void *ctx, const json_t *req)
 {
 	struct volume *vol = ctx;
@@ -61,9 +221,4 @@ json_t *volume_handle_take(void *ctx, const json_t *req)
 	if (vol->cfg->stands_by)
 		vol->summoned_until = volume_now(vol) + VOLUME_SUMMON_MS * 1000000ull;
 	return json_pack("{s:b}", "stands_by", vol->cfg->stands_by);
-}
-
-uint32_t volume_record_digest(const struct volume *vol)
-{
-	return record_watch_digest(vol->records);
 }

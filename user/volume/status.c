@@ -191,7 +191,7 @@ static json_t *handle_read_records(void *ctx, const json_t *req)
 	struct volume *vol = ctx;
 
 	record_watch_wake(vol->records);
-	return json_pack("{s:b}", "grows", vol->records && vol->ops->grown);
+	return json_pack("{s:b}", "grows", vol->records);
 }
 
 const struct admin_handler volume_handlers[] = {

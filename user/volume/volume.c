@@ -104,11 +104,6 @@ static int start_net(struct volume *vol)
 	return err;
 }
 
-static bool can_grow(const struct volume *vol)
-{
-	return vol->ops->grown && !vol->cfg->maintenance;
-}
-
 int volume_make_coordinator(struct volume *vol)
 {
 	const struct volume_config *a = vol->cfg;
@@ -117,7 +112,7 @@ int volume_make_coordinator(struct volume *vol)
 		.size = a->size,
 		.shard_blocks = a->shard_blocks,
 		.nshards = a->nshards,
-		.shards_spare = can_grow(vol) ? SHARDS_SPARE : 0,
+		.shards_spare = a->maintenance ? 0 : SHARDS_SPARE,
 		.nnodes = vol->nnodes,
 		.shards = a->shards,
 		.ops_max = conf->ops_max,
@@ -150,12 +145,6 @@ int volume_make_coordinator(struct volume *vol)
 	volume_set_addresses(vol);
 	co_limit_moves(vol->co, volume_now(vol), vol->move_rate);
 	return 0;
-}
-
-void volume_take(struct volume *vol)
-{
-	co_open(vol->co, volume_now(vol));
-	vol->has_input = true;
 }
 
 static int plan_admin(struct volume *vol)
@@ -223,8 +212,8 @@ static uint64_t rename_admin(struct volume *vol)
 	return vol->admin_at ? vol->admin_at : UINT64_MAX;
 }
 
-int volume_open(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
-		const struct volume_ops *ops, void *ctx)
+static int open_parts(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
+		      const struct volume_ops *ops, void *ctx)
 {
 	struct record_watch_ops watch = {.node = volume_report_node,
 					 .request = volume_handle_relayed};
@@ -238,7 +227,7 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 	vol->loop = loop;
 	vol->start_ns = loop_now(loop);
 	vol->move_rate = cfg->conf->export.move_rate;
-	watch.grown = can_grow(vol) ? volume_report_growth : NULL;
+	watch.grown = cfg->maintenance ? NULL : volume_report_growth;
 	err = plan_admin(vol);
 	if (!err)
 		err = start_net(vol);
@@ -251,6 +240,26 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 			vol, "no thread can be started: addresses of nodes that change on another "
 			     "host are not noticed");
 	return err;
+}
+
+int volume_open(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
+		const struct volume_ops *ops, void *ctx)
+{
+	const struct blk_config blk = {
+		.size = cfg->size,
+		.read_only = cfg->read_only,
+		/* Otherwise the coordinator may still fill the buffer of a read that has failed. */
+		.direct_reads = cfg->conf->export.on_no_quorum != CONF_IO_ERROR,
+		.channels_max = cfg->channels_max,
+		.mem_bytes = cfg->buffer_bytes,
+		.pages = &system_pages,
+		.now_ns = &loop->now_ns,
+		.submit = volume_submit,
+		.ctx = vol,
+	};
+	int err = blk_init(&vol->blk, &blk);
+
+	return err ? fail(vol, err, "request buffers", NULL) : open_parts(vol, loop, cfg, ops, ctx);
 }
 
 void volume_stop(struct volume *vol, bool finished)
@@ -268,7 +277,7 @@ void volume_stop(struct volume *vol, bool finished)
 	vol->co = NULL;
 }
 
-void volume_close(struct volume *vol)
+static void close_parts(struct volume *vol)
 {
 	XBD_ASSERT(!vol->co && !vol->admin);
 	request_queue_free(&vol->queue);
@@ -276,6 +285,31 @@ void volume_close(struct volume *vol)
 	vol->grown_shards = NULL;
 	net_close(vol->net);
 	vol->net = NULL;
+}
+
+void volume_close(struct volume *vol)
+{
+	close_parts(vol);
+	handover_free(&vol->handover);
+	blk_free(&vol->blk);
+}
+
+int volume_reopen(struct volume *vol, const struct volume_config *cfg)
+{
+	const struct volume_ops *ops = vol->ops;
+	struct loop *loop = vol->loop;
+	void *ctx = vol->ctx;
+	int err;
+
+	XBD_ASSERT(!vol->blk.in_flight);
+	volume_stop(vol, true);
+	close_parts(vol);
+	memset(vol, 0, offsetof(struct volume, blk));
+	vol->blk.cfg.size = cfg->size;
+	err = open_parts(vol, loop, cfg, ops, ctx);
+	if (err)
+		volume_stop(vol, false);
+	return err;
 }
 
 void volume_receive(struct volume *vol)
@@ -291,6 +325,7 @@ void volume_step(struct volume *vol)
 	}
 	if (vol->wanted_size && vol->up_to_date)
 		volume_continue_growth(vol);
+	blk_run(&vol->blk);
 }
 
 /* End requests that need not wait any longer for a majority of replicas. Returns when to look
@@ -341,16 +376,19 @@ uint64_t volume_send(struct volume *vol)
 	record_watch_set_rest(vol->records, co_is_resting(vol->co));
 	net_flush(vol->net);
 	deadline = earlier_of(deadline, follow_keys(vol));
+	deadline = earlier_of(deadline, blk_deadline(&vol->blk));
 	return earlier_of(deadline, co_deadline(vol->co));
 }
 
 bool volume_has_work(const struct volume *vol)
 {
-	return vol->has_input || net_has_work(vol->net);
+	return vol->has_input || net_has_work(vol->net) || !blk_deadline(&vol->blk);
 }
 
-void volume_submit(struct volume *vol, struct co_req *req)
+void volume_submit(void *ctx, struct co_req *req)
 {
+	struct volume *vol = ctx;
+
 	/* After a stall, the time of this iteration would revive leases that have expired. */
 	loop_update_clock(vol->loop);
 	if (vol->has_queue)
@@ -358,14 +396,4 @@ void volume_submit(struct volume *vol, struct co_req *req)
 	else
 		co_submit(vol->co, volume_now(vol), req);
 	vol->has_input = true;
-}
-
-bool volume_is_outdated(struct volume *vol)
-{
-	if (vol->up_to_date)
-		return false;
-	if (co_is_outdated(vol->co))
-		return true;
-	vol->up_to_date = co_is_serving(vol->co);
-	return false;
 }

@@ -1,30 +1,27 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * A volume in use by this process: the coordinator, its network path, and the storage nodes as the
- * cluster's records and the nodes themselves describe them. It runs on its user's event loop, in
- * the thread of that loop. Users are the exporting process (user/export) and the library
- * (user/lib).
+ * An open volume behind the block layer: the coordinator, its datapath, and the storage nodes. It
+ * runs on the event loop of its user, the export daemon or libxbd. Nothing above it calls co_*.
  *
- * The files of this directory:
- *   client          start and end, and the steps of a turn
- *   plan            what the cluster's records say about a volume
- *   request_queue   requests that may not wait for ever when the volume is not served
- *   transport       messages of the coordinator to the nodes and back
- *   nodes           the storage nodes; node_address: where each of them is; record_watch: changes
- *                   of the records while the volume is in use
+ *   volume          startup, shutdown, and the steps of a loop iteration
+ *   plan            the volume's metadata
+ *   request_queue   fails requests that wait too long for a quorum
+ *   transport       messages between the coordinator and the nodes
+ *   nodes           the storage nodes; node_address: their addresses
+ *   record_watch    metadata changes while the volume is open
  *   relay           requests of commands on other hosts
- *   serving         whether requests can be done now
- *   growth          the volume grows while it is in use
- *   standby         the volume is left to another host, or taken from one
- *   moves           replicas that move to other nodes
- *   event_log       what the coordinator reports, as lines for people
- *   status          answers on the control socket
+ *   growth          the volume grows while it is open
+ *   handover        sans-I/O: the volume moves between hosts; standby drives it
+ *   moves           replicas move to other nodes
+ *   state           queries and logging; event_log: log messages for the coordinator's events
+ *   status          replies on the control socket
  */
 #ifndef XBD_VOLUME_H
 #define XBD_VOLUME_H
 
 #include "admin/admin.h"
 #include "admin/keys.h"
+#include "volume/handover.h"
 #include "volume/node_address.h"
 #include "volume/request_queue.h"
 #include "config/config.h"
@@ -32,8 +29,9 @@
 #include "io/log.h"
 #include "net/net.h"
 
-#define VOLUME_WHY_MAX	 1024
-#define VOLUME_SUMMON_MS 10000u /* how long a standby tries to get the volume when told to */
+#define VOLUME_WHY_MAX	       1024
+#define VOLUME_SUMMON_MS       10000u /* how long a standby tries to get the volume when told to */
+#define VOLUME_WAIT_SILENCE_MS 5000u  /* long enough for the owner to restart after a crash */
 
 struct volume_node {
 	char name[XBD_NAME_MAX + 1];
@@ -53,7 +51,9 @@ struct volume_config {
 	uint32_t nnodes;		      /* 1..CO_NODES_MAX */
 	const struct co_shard_config *shards; /* node[]: index into nodes, XBD_SLOT_NONE = none */
 	uint32_t nshards;
-	bool read_only; /* said in the status; the user keeps to it */
+	bool read_only;
+	uint32_t channels_max; /* as in struct blk_config */
+	size_t buffer_bytes;   /* its mem_bytes */
 	/*
 	 * Open the volume for moves and repairs only: every other user goes first, which ends this
 	 * one by -XBD_EFENCED. Its control socket is of the kind "maintenance".
@@ -61,24 +61,43 @@ struct volume_config {
 	bool maintenance;
 	/* Whoever may not make the control socket does without: no error. */
 	bool admin_optional;
-	bool stands_by;	       /* its control socket is of the kind "standby" */
+	bool stands_by; /* its control socket is of the kind "standby" */
+	bool waits;	/* opens the volume only when it is free, and accepts no clients before */
+	uint32_t own_epoch;    /* with both: as in struct co_standby_config */
 	bool standby_named;    /* the record names this host */
 	uint32_t standby_rank; /* its place there, or the one behind all that are named */
 	uint32_t digest;       /* of the record, as by meta_volume_digest() */
 };
 
-/* What the client tells its user. Callbacks must not call the client. */
+/* Callbacks must not call the volume. */
 struct volume_ops {
-	/* One line for people; vol->about says more. */
 	void (*log)(void *ctx, bool warning, const struct log_subject *about, const char *text);
-	/* No other owner can have this epoch of a shard any more; `before` is the last one in which
-	 * a store was synced. Comes before any store is changed. May be NULL. */
-	void (*owned)(void *ctx, uint32_t shard, uint32_t before);
-	/* The volume has this size from now on. NULL = it keeps the one that it was opened with. */
-	void (*grown)(void *ctx, uint64_t size);
+	/* This host owns `epoch` of the first shard, and no store has changed in it yet. `before`
+	 * is the last epoch in which a store was synced. One shard is enough: a writer needs all.
+	 */
+	void (*owned)(void *ctx, uint32_t before, uint32_t epoch);
 	/* Add to the answers "status" and "stats" of the control socket. */
 	void (*add_status)(void *ctx, json_t *answer);
 	void (*add_stats)(void *ctx, json_t *answer);
+
+	/* Only volume_run_standby calls the rest. */
+	/* The volume is served for the first time. 0 or a logged error. */
+	int (*acquired)(void *ctx);
+	/* As in struct handover. */
+	bool (*is_pinned)(void *ctx);
+	/* Reads the metadata again. 0 or a logged error. */
+	int (*look_up)(void *ctx, struct volume_config *cfg);
+	/* What a standby waits for, and whether that is normal. NULL: it owns the volume. */
+	void (*waiting)(void *ctx, bool well, const char *text);
+};
+
+struct volume_standby {
+	uint64_t since_ns;
+	uint64_t look_up_at; /* earliest retry of look_up */
+	uint32_t digest;     /* of the metadata in use */
+	bool reloaded;	     /* because the stores were newer than the metadata */
+	const char *reported;
+	char in_use[XBD_NAME_MAX + 64]; /* a text for `reported` */
 };
 
 struct record_watch;
@@ -99,7 +118,6 @@ struct volume {
 	char admin_path[ADMIN_PATH_MAX];
 	uint64_t admin_at;	 /* when the control socket is to get its new name; 0 = it has it */
 	uint64_t summoned_until; /* a command has told the standby to get the volume */
-	bool returns;		 /* set by the user: it stands by after it was fenced */
 	uint64_t start_ns;
 	uint64_t move_rate;	  /* as in co_limit_moves() */
 	char why[VOLUME_WHY_MAX]; /* volume_open has failed: one line */
@@ -130,6 +148,11 @@ struct volume {
 	 * do not now. */
 	uint32_t frag_len[CO_NODES_MAX];
 	bool shorter[CO_NODES_MAX];
+
+	/* From here on, volume_reopen keeps everything. */
+	struct blk blk;
+	struct handover handover;
+	struct volume_standby standby;
 };
 
 /*
@@ -138,17 +161,8 @@ struct volume {
  */
 int volume_open(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
 		const struct volume_ops *ops, void *ctx);
-/* Open the volume. Requests may be submitted from now on: they wait until it is served. */
-void volume_take(struct volume *vol);
-/* In its place: open it when it is free. volume_end_standby follows once it is served. */
-void volume_stand_by(struct volume *vol, const struct co_standby_config *cfg);
-void volume_end_standby(struct volume *vol);
-/* No request is unfinished: close the volume, or forget it if this host was fenced. Then it is as
- * after volume_open, and so are errors. */
-int volume_leave(struct volume *vol, bool hands_over);
-bool volume_is_summoned(const struct volume *vol);
-/* Of the volume's record as it was last read; 0 = it has not been read. */
-uint32_t volume_record_digest(const struct volume *vol);
+/* Takes the volume over, or waits or stands by as configured. Requests wait until it is served. */
+void volume_start(struct volume *vol);
 /* The end in two steps: what calls from outside need, then the rest. `finished`: no request is
  * unfinished, so that the leases can be given back. */
 void volume_stop(struct volume *vol, bool finished);
@@ -158,18 +172,33 @@ void volume_close(struct volume *vol);
 void volume_receive(struct volume *vol);
 /* Requests that are complete by now get their outcome. */
 void volume_step(struct volume *vol);
+/* Optional: takes part in handovers. An error is final; vol->why has the cause unless logged. */
+int volume_run_standby(struct volume *vol);
 /* What there is for the nodes leaves. Returns when the next turn is due. */
 uint64_t volume_send(struct volume *vol);
 /* Something is ready to be done, so that the turn must not wait for an event. */
 bool volume_has_work(const struct volume *vol);
 
-/* As co_submit(). */
-void volume_submit(struct volume *vol, struct co_req *req);
+/* `submit` of the block layer. */
+void volume_submit(void *ctx, struct co_req *req);
 /* The volume is not served yet, or only just, and its stores know more than its record said: close
  * it, look it up and open it again. */
 bool volume_is_outdated(struct volume *vol);
-#define VOLUME_WHY_OUTDATED "the stores know more of the volume than its record says"
+#define VOLUME_WHY_OUTDATED "the metadata of the volume is older than its stores"
 /* Every shard is open and has a majority of replicas. */
 bool volume_is_serving(const struct volume *vol);
+bool volume_is_fenced(const struct volume *vol);
+
+/* False after volume_stop, or if a standby could not continue. */
+static inline bool volume_is_open(const struct volume *vol)
+{
+	return vol->co;
+}
+
+/* Totals over all shards. */
+struct volume_replicas {
+	uint32_t total, down, suspended_shards;
+};
+struct volume_replicas volume_count_replicas(const struct volume *vol);
 
 #endif

@@ -6,8 +6,10 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <spawn.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 static void fill(uint8_t *p, size_t len, unsigned seed)
@@ -101,6 +103,89 @@ static void trimmed_and_zeroed_ranges_read_as_zeroes(void **state)
 	xbd_close(v);
 }
 
+static void vectors_are_gathered_and_scattered(void **state)
+{
+	static _Alignas(BLOCK) uint8_t data[300000], got[300000];
+	const struct iovec out[] = {
+		{data, 1}, {NULL, 0}, {data + 1, 140000}, {data + 140001, 159999}};
+	const struct iovec in[] = {{got, 131072}, {got + 131072, 7}, {got + 131079, 168921}};
+	const struct iovec huge[] = {{data, SIZE_MAX}, {data, 2}};
+	struct xbd_volume *v = open_volume("v", 0);
+	struct end e = {0};
+
+	fill(data, sizeof(data), 3);
+	assert_int_equal(xbd_writev(v, out, 4, 0, note_end, &e), 0);
+	assert_int_equal(wait_for(v, &e, 1), 0);
+	assert_int_equal(xbd_readv(v, in, 3, 0, note_end, &e), 0);
+	assert_int_equal(xbd_readv(v, NULL, 0, 0, note_end, &e), 0);
+	assert_int_equal(wait_for(v, &e, 3), 0);
+	assert_memory_equal(got, data, sizeof(got));
+	assert_int_equal(xbd_writev(v, huge, 2, 0, note_end, &e), -EINVAL);
+	assert_int_equal(xbd_writev(v, out, -1, 0, note_end, &e), -EINVAL);
+	xbd_close(v);
+}
+
+static void extents_show_where_data_is(void **state)
+{
+	struct xbd_volume *v = open_volume("w", 0);
+	struct xbd_extent extents[4];
+	struct end e = {0};
+	size_t count = 4;
+
+	assert_int_equal(xbd_trim(v, SIZE, 0, note_end, &e), 0);
+	assert_int_equal(wait_for(v, &e, 1), 0);
+	assert_int_equal(write_now(v, "x", 1, 1 << 20), 0);
+	assert_int_equal(xbd_get_extents(v, extents, &count, SIZE, 0, note_end, &e), 0);
+	assert_int_equal(wait_for(v, &e, 2), 0);
+	assert_int_equal(count, 3);
+	assert_int_equal(extents[0].length, 1 << 20);
+	assert_int_equal(extents[0].flags, XBD_EXTENT_HOLE | XBD_EXTENT_ZERO);
+	assert_int_equal(extents[1].length, BLOCK);
+	assert_int_equal(extents[1].flags, 0);
+	assert_int_equal(extents[2].length, SIZE - (1 << 20) - BLOCK);
+	assert_int_equal(xbd_get_extents(v, extents, &count, 0, 0, note_end, &e), -EINVAL);
+	count = 0;
+	assert_int_equal(xbd_get_extents(v, extents, &count, SIZE, 0, note_end, &e), -EINVAL);
+	xbd_close(v);
+}
+
+static void note_size(void *arg, uint64_t size)
+{
+	*(uint64_t *)arg = size;
+}
+
+static void an_open_volume_grows(void **state)
+{
+	char *argv[] = {getenv("XBD"), "--config", getenv("XBD_CONF"),
+			"volume",      "resize",   "w",
+			"--size",      "192M",	   NULL};
+	struct xbd_volume *v = open_volume("w", 0);
+	uint64_t size = 0, deadline = now_ms(CLOCK_MONOTONIC) + 30000;
+	struct xbd_limits limits;
+	posix_spawn_file_actions_t files;
+	char got = 0;
+	int status;
+	pid_t pid;
+
+	xbd_set_resize(v, note_size, &size);
+	assert_int_equal(write_now(v, "x", 1, 0), 0);
+	assert_int_equal(write_now(v, "x", 1, 3 * SIZE - 1), -EINVAL);
+	posix_spawn_file_actions_init(&files);
+	posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+	assert_int_equal(posix_spawn(&pid, argv[0], &files, NULL, argv, environ), 0);
+	posix_spawn_file_actions_destroy(&files);
+	while (!waitpid(pid, &status, WNOHANG) && now_ms(CLOCK_MONOTONIC) < deadline)
+		assert_true(xbd_run(v, 20) >= 0);
+	assert_int_equal(size, 3 * SIZE);
+	assert_int_equal(status, 0);
+	xbd_get_limits(v, &limits);
+	assert_int_equal(limits.size, size);
+	assert_int_equal(write_now(v, "x", 1, size - 1), 0);
+	assert_int_equal(read_now(v, &got, 1, size - 1), 0);
+	assert_int_equal(got, 'x');
+	xbd_close(v);
+}
+
 /* More at once than there are buffers: they wait, and all end. */
 static void more_requests_than_there_are_places_are_refused(void **state)
 {
@@ -116,7 +201,7 @@ static void more_requests_than_there_are_places_are_refused(void **state)
 			xbd_write(v, data, sizeof(data), i * 65536ull % (SIZE / 2), note_end, &e),
 			0);
 	assert_int_equal(xbd_flush(v, note_end, &e), -EAGAIN);
-	assert_non_null(strstr(xbd_why(v), "under way"));
+	assert_non_null(strstr(xbd_why(v), "in flight"));
 	assert_int_equal(wait_for(v, &e, limits.requests_max), 0);
 	assert_int_equal(xbd_flush(v, note_end, &e), 0);
 	assert_int_equal(wait_for(v, &e, limits.requests_max + 1), 0);
@@ -372,6 +457,8 @@ int main(void)
 		cmocka_unit_test(what_was_written_is_read_at_any_offset),
 		cmocka_unit_test(memory_can_be_changed_after_the_end_of_a_write),
 		cmocka_unit_test(trimmed_and_zeroed_ranges_read_as_zeroes),
+		cmocka_unit_test(vectors_are_gathered_and_scattered),
+		cmocka_unit_test(extents_show_where_data_is),
 		cmocka_unit_test(more_requests_than_there_are_places_are_refused),
 		cmocka_unit_test(a_program_can_wait_for_the_descriptor),
 		cmocka_unit_test(the_descriptor_adds_under_5_ms_to_most_reads),
@@ -381,6 +468,7 @@ int main(void)
 		cmocka_unit_test(requests_that_have_not_ended_do_so_at_the_close),
 		cmocka_unit_test(mistakes_are_refused_with_a_reason),
 		cmocka_unit_test(signals_and_output_stay_the_programs),
+		cmocka_unit_test(an_open_volume_grows),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: BSD-2-Clause
-nbd_memory = static_library('nbd_memory', 'memory.c', dependencies: nbd_proto)
-nbd_peer = static_library('nbd_peer', 'peer.c', link_with: nbd_memory,
+nbd_peer = static_library('nbd_peer', 'peer.c', link_with: block_memory,
     dependencies: [nbd_proto, dep_cmocka])
-nbd_served = static_library('nbd_served', 'served.c', link_with: nbd_memory,
+nbd_served = static_library('nbd_served', 'served.c', link_with: block_memory,
     dependencies: [nbd, dep_cmocka])
-nbd_memserver = executable('nbd_memserver', 'nbd_memserver.c', link_with: nbd_memory,
+nbd_memserver = executable('nbd_memserver', 'nbd_memserver.c', link_with: block_memory,
     dependencies: nbd)
 foreach name : ['handshake', 'commands', 'extended', 'refusals', 'pressure', 'server', 'leaving',
-    'starttls', 'listener', 'client', 'pool']
+    'starttls', 'listener', 'client']
     test('nbd-' + name,
         executable('test_nbd_' + name, 'test_' + name + '.c', link_with: [nbd_peer, nbd_served],
             dependencies: [nbd, dep_cmocka]),

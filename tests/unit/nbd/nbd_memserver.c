@@ -16,13 +16,14 @@
 #include <string.h>
 
 #include "io/signals.h"
-#include "memory.h"
+#include "../block/memory.h"
 #include "frontend/nbd/credentials.h"
 #include "frontend/nbd/server.h"
 
 static struct loop loop;
 static struct memory memory;
 static struct nbd_server *server;
+static struct blk blk;
 static bool fast;
 
 static void run_backend(void)
@@ -36,24 +37,22 @@ static void end_turn(struct loop_hook *h)
 {
 	if (fast)
 		run_backend();
+	blk_run(&blk);
 	nbd_server_run(server);
+	if (nbd_server_is_drained(server))
+		loop_stop(&loop);
 	if (!fast)
 		run_backend();
 }
 
 static bool has_work(struct loop_hook *h)
 {
-	return memory.n > 0 || nbd_server_has_work(server);
-}
-
-static void stop_loop(void *ctx)
-{
-	loop_stop(&loop);
+	return memory.n > 0 || nbd_server_has_work(server) || !blk_deadline(&blk);
 }
 
 static void on_signal(struct loop_signals *s, int signo)
 {
-	nbd_server_shutdown(server, stop_loop, NULL);
+	nbd_server_shutdown(server);
 }
 
 static void print_report(void *ctx, const char *text)
@@ -77,6 +76,7 @@ static void print_counters(void)
 
 struct options {
 	struct nbd_server_config cfg;
+	struct blk_config blk;
 	struct sockaddr_storage addr;
 	struct nbd_credentials_config tls;
 	bool slow_release, tls_optional;
@@ -108,10 +108,10 @@ static bool parse_options(struct options *o, int argc, char **argv)
 			o->cfg.tcp = &o->addr;
 			break;
 		case 's':
-			o->cfg.export.size = number;
+			o->blk.size = number;
 			break;
 		case 'r':
-			o->cfg.export.read_only = true;
+			o->blk.read_only = true;
 			break;
 		case 'f':
 			fast = true;
@@ -120,7 +120,7 @@ static bool parse_options(struct options *o, int argc, char **argv)
 			o->slow_release = true;
 			break;
 		case 'm':
-			o->cfg.mem_bytes = number;
+			o->blk.mem_bytes = number;
 			break;
 		case 'c':
 			o->tls.certificates = optarg;
@@ -149,10 +149,11 @@ static bool parse_options(struct options *o, int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-	struct options o = {
-		.cfg.export = {.name = "mem", .description = "memory for tests", .size = 64 << 20},
-		.addr.ss_family = AF_INET};
-	struct nbd_backend be = {.ctx = &memory, .submit = memory_submit, .report = print_report};
+	struct options o = {.cfg.export = {.name = "mem", .description = "memory for tests"},
+			    .cfg.conns_max = 64,
+			    .cfg.callbacks.report = print_report,
+			    .blk = {.size = 64 << 20, .channels_max = 64, .now_ns = &loop.now_ns},
+			    .addr.ss_family = AF_INET};
 	struct loop_hook hook = {.fn = end_turn, .busy = has_work};
 	struct loop_signals signals = {.fn = on_signal};
 	char why[NBD_WHY];
@@ -161,8 +162,8 @@ int main(int argc, char **argv)
 	((struct sockaddr_in *)&o.addr)->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	if (!parse_options(&o, argc, argv))
 		return 2;
-	if (loop_init(&loop, 256, 16) || memory_init(&memory, o.cfg.export.size, 65536) ||
-	    loop_signals_start(&signals, &loop))
+	if (loop_init(&loop, 256, 16) || memory_init(&memory, o.blk.size, 65536) ||
+	    memory_attach(&memory, &blk, o.blk) || loop_signals_start(&signals, &loop))
 		return 1;
 	memory.reorder = !fast;
 	memory.slow_release = o.slow_release;
@@ -175,7 +176,7 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	o.cfg.tcp_tls = o.cfg.credentials && !o.tls_optional;
-	err = nbd_server_open(&server, &loop, &o.cfg, &be, why);
+	err = nbd_server_open(&server, &loop, &blk, &o.cfg, why);
 	if (err) {
 		fprintf(stderr, "%s\n", why);
 		return 1;
@@ -190,6 +191,7 @@ int main(int argc, char **argv)
 	nbd_credentials_close(o.cfg.credentials);
 	loop_signals_stop(&signals);
 	loop_free(&loop);
+	blk_free(&blk);
 	memory_free(&memory);
 	return err ? 1 : 0;
 }

@@ -30,16 +30,17 @@ static bool on_begin(struct nbd_env *env, struct nbd_conn *c)
 void peer_open(struct peer *p, size_t mem_bytes)
 {
 	memset(p, 0, sizeof(*p));
-	assert_int_equal(nbd_pool_init(&p->pool, mem_bytes ? mem_bytes : 16 << 20), 0);
 	assert_int_equal(memory_init(&p->memory, EXPORT_BYTES, 4096), 0);
 	p->memory.reorder = true;
 	snprintf(p->env.name, sizeof(p->env.name), EXPORT_NAME);
 	snprintf(p->env.description, sizeof(p->env.description), "a volume");
-	p->env.size = EXPORT_BYTES;
-	p->env.pool = &p->pool;
+	assert_int_equal(
+		memory_attach(&p->memory, &p->blk,
+			      (struct blk_config){.mem_bytes = mem_bytes ? mem_bytes : 16 << 20}),
+		0);
+	p->env.blk = &p->blk;
+	p->env.stats = &p->stats;
 	p->env.count = &p->count;
-	p->env.backend = &p->memory;
-	p->env.submit = memory_submit;
 	p->env.owner = p;
 	p->env.wake = on_wake;
 	p->env.may_begin = on_begin;
@@ -47,7 +48,7 @@ void peer_open(struct peer *p, size_t mem_bytes)
 	p->out = mmap(NULL, OUT_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	assert_non_null(p->conn);
 	assert_ptr_not_equal(p->out, MAP_FAILED);
-	nbd_conn_init(p->conn, &p->env, &p->share);
+	nbd_conn_init(p->conn, &p->env, &p->channel);
 }
 
 void peer_open_ready(struct peer *p, size_t mem_bytes, bool structured)
@@ -72,13 +73,13 @@ void peer_close(struct peer *p)
 	while (memory_run(&p->memory, 1))
 		;
 	memory_release(&p->memory);
-	assert_true(nbd_conn_is_idle(p->conn));
-	for (unsigned i = 0; i < NBD_CLASSES; i++) {
-		assert_int_equal(p->share.held[i], 0);
-		assert_int_equal(p->pool.nfree[i], p->pool.count[i]);
+	assert_true(nbd_conn_clear(p->conn));
+	for (unsigned i = 0; i < BLK_CLASSES; i++) {
+		assert_int_equal(p->channel.share.held[i], 0);
+		assert_int_equal(p->blk.pool.class[i].nfree, p->blk.pool.class[i].limit);
 	}
-	assert_false(p->share.waiting);
-	nbd_pool_free(&p->pool);
+	assert_true(list_is_empty(&p->blk.pool.waiters));
+	blk_free(&p->blk);
 	memory_free(&p->memory);
 	free(p->conn);
 	munmap(p->out, OUT_BYTES);
@@ -130,10 +131,11 @@ void peer_settle(struct peer *p)
 	bool moved = true;
 
 	while (moved) {
-		uint64_t subs = p->count.subs;
+		uint64_t subs = p->stats.parts;
 
+		blk_run(&p->blk);
 		nbd_conn_run(p->conn);
-		moved = p->count.subs != subs;
+		moved = p->stats.parts != subs;
 		if (!p->hold)
 			moved |= memory_run(&p->memory, 1 + memory_random(&p->memory) % 8) > 0;
 		while (!p->deaf && p->conn->state != NBD_DEAD && take_output(p))

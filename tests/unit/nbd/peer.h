@@ -6,7 +6,7 @@
 #ifndef XBD_TEST_NBD_PEER_H
 #define XBD_TEST_NBD_PEER_H
 
-#include "memory.h"
+#include "../block/memory.h"
 #include "frontend/nbd/conn.h"
 
 #define EXPORT_BYTES (8u << 20)
@@ -17,8 +17,9 @@ extern enum peer_mode peer_mode;
 
 struct peer {
 	struct nbd_env env;
-	struct nbd_pool pool;
-	struct nbd_share share;
+	struct blk blk;
+	struct blk_channel channel;
+	struct blk_stats stats;
 	struct nbd_counters count;
 	struct memory memory;
 	struct nbd_conn *conn;

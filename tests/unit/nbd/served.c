@@ -24,8 +24,9 @@ int setup(void **state)
 	if (!mkdtemp(dir) || memory_init(&f->memory, SIZE, 4096))
 		return -1;
 	snprintf(path, sizeof(path), "%s/sock", dir);
-	f->backend = (struct nbd_backend){&f->memory, memory_submit};
-	f->cfg.export = (struct nbd_export){.name = "vol", .size = SIZE};
+	f->cfg.export = (struct nbd_export){.name = "vol"};
+	f->cfg.conns_max = 64;
+	f->blk_cfg.now_ns = &f->loop.now_ns;
 	f->cfg.unix_path = path;
 	*state = f;
 	return 0;
@@ -36,6 +37,7 @@ int teardown(void **state)
 	struct fixture *f = *state;
 
 	nbd_server_close(f->server);
+	blk_free(&f->blk);
 	loop_free(&f->loop);
 	memory_free(&f->memory);
 	unlink(path);
@@ -46,15 +48,20 @@ int teardown(void **state)
 
 int open_server(struct fixture *f)
 {
-	return nbd_server_open(&f->server, &f->loop, &f->cfg, &f->backend, f->why);
+	blk_free(&f->blk);
+	f->blk_cfg.channels_max = f->cfg.conns_max;
+	return memory_attach(&f->memory, &f->blk, f->blk_cfg)
+		       ?: nbd_server_open(&f->server, &f->loop, &f->blk, &f->cfg, f->why);
 }
 
 void turns(struct fixture *f, unsigned n)
 {
 	while (n--) {
 		assert_int_equal(loop_turn(&f->loop, false), 0);
-		if (f->server)
-			nbd_server_run(f->server);
+		if (!f->server)
+			continue;
+		blk_run(&f->blk);
+		nbd_server_run(f->server);
 	}
 }
 
@@ -171,9 +178,4 @@ void hear_any(struct fixture *f, int fd)
 	hear(f, fd, b, sizeof(b));
 	assert_int_equal(nbd_get32(b), NBD_SIMPLE_MAGIC);
 	assert_int_equal(nbd_get32(b + 4), 0);
-}
-
-void ended(void *ctx)
-{
-	((struct fixture *)ctx)->ended++;
 }

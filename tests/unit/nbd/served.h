@@ -6,7 +6,7 @@
 
 #include <netinet/in.h>
 
-#include "memory.h"
+#include "../block/memory.h"
 #include "frontend/nbd/server.h"
 #include "frontend/nbd/wire.h"
 
@@ -18,11 +18,11 @@ extern char dir[64], path[96];
 struct fixture {
 	struct loop loop;
 	struct memory memory;
-	struct nbd_backend backend;
+	struct blk blk;
+	struct blk_config blk_cfg;
 	struct nbd_server_config cfg;
 	struct nbd_server *server;
 	char why[NBD_WHY];
-	unsigned ended;
 };
 
 int setup(void **state);
@@ -43,8 +43,6 @@ void command(int fd, unsigned type, uint64_t handle, uint64_t offset, uint32_t l
 /* A reply without an error, to whatever command. */
 void hear_any(struct fixture *f, int fd);
 void hear_simple(struct fixture *f, int fd, uint64_t handle);
-/* For nbd_server_shutdown. */
-void ended(void *ctx);
 
 #define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 

@@ -173,8 +173,8 @@ static void trim_takes_whole_blocks_only(void **state)
 	assert_int_equal(p.memory.data[3 * 4096 - 1], 0);
 	assert_int_equal(p.memory.data[3 * 4096], 1);
 	peer_command(&p, 0, NBD_CMD_TRIM, 2, 4097, 4096);
-	peer_command(&p, 0, NBD_CMD_TRIM, 3, 1, 1);
 	expect_simple(&p, 2, 0);
+	peer_command(&p, 0, NBD_CMD_TRIM, 3, 1, 1);
 	expect_simple(&p, 3, 0);
 	assert_int_equal(p.memory.by_kind[CO_TRIM], 1);
 	assert_int_equal(p.memory.by_kind[CO_WRITE], 0);
@@ -237,7 +237,7 @@ static void huge_trim_and_zero_are_cut_into_ranges(void **state)
 	assert_int_equal(memory_init(&p.memory, 5ull << 30, 4096), 0);
 	p.memory.fail_to = UINT64_MAX;
 	p.memory.fail_res = 0;
-	p.conn->size = 5ull << 30;
+	p.channel.size = 5ull << 30;
 	peer_command(&p, 0, NBD_CMD_TRIM, 1, 4096, UINT32_MAX);
 	expect_simple(&p, 1, 0);
 	assert_int_equal(p.memory.by_kind[CO_TRIM], 32);
@@ -358,7 +358,7 @@ static void block_status_is_bounded(void **state)
 	memory_free(&p.memory);
 	assert_int_equal(memory_init(&p.memory, 1ull << 32, 4096), 0);
 	p.memory.exact = true;
-	p.conn->size = 1ull << 32;
+	p.channel.size = 1ull << 32;
 	peer_command(&p, 0, NBD_CMD_BLOCK_STATUS, 3, 0, UINT32_MAX);
 	b = expect_status(&p, 3, &n);
 	assert_int_equal(n, 1);
@@ -430,10 +430,10 @@ static void block_status_costs_what_there_is(void **state)
 	memory_free(&p.memory);
 	assert_int_equal(memory_init(&p.memory, size, 4096), 0);
 	p.memory.exact = true;
-	p.conn->size = size;
+	p.channel.size = size;
 	for (uint64_t i = 0; i < 1000; i++)
 		p.memory.state[i * (size / 4096 / 1000) + 7] = 0;
-	subs = p.count.subs;
+	subs = p.stats.parts;
 	for (; at < size; commands++) {
 		uint32_t len = size - at < 1u << 31 ? (uint32_t)(size - at) : 1u << 31;
 		const uint8_t *b;
@@ -444,7 +444,7 @@ static void block_status_costs_what_there_is(void **state)
 			at += nbd_get32(b + 8 * i);
 	}
 	assert_int_equal(commands, 32);
-	assert_true(p.count.subs - subs <= 32 + 2 * 1000);
+	assert_true(p.stats.parts - subs <= 32 + 2 * 1000);
 	peer_close(&p);
 }
 

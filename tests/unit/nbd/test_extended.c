@@ -124,7 +124,7 @@ static void lengths_have_64_bits(void **state)
 	memory_free(&p.memory);
 	assert_int_equal(memory_init(&p.memory, size, 4096), 0);
 	p.memory.exact = true;
-	p.conn->size = size;
+	p.channel.size = size;
 	p.memory.state[size / 4096 - 1] = 0;
 	send_command(&p, 0, NBD_CMD_BLOCK_STATUS, 1, 512, size - 512);
 	b = expect_last(&p, 1, 512, NBD_CHUNK_STATUS_EXT, 8 + 2 * 16);

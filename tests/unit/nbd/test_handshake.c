@@ -188,7 +188,7 @@ static void a_read_only_export_says_so(void **state)
 	const uint8_t *b;
 
 	peer_open(&p, 0);
-	p.env.read_only = true;
+	p.blk.cfg.read_only = true;
 	expect_greeting(&p);
 	peer_flags(&p, BOTH);
 	peer_go(&p, NBD_OPT_GO, EXPORT_NAME, 0, NULL);

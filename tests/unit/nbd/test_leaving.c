@@ -37,7 +37,7 @@ static void a_client_that_sends_no_more_loses_nothing(void **state)
 
 	in->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	f->cfg.tcp = &addr;
-	f->cfg.mem_bytes = 4 << 20; /* 21 large buffers, 11 for one */
+	f->blk_cfg.mem_bytes = 4 << 20; /* 21 large buffers, 11 for one */
 	f->cfg.conns_max = 4;
 	assert_int_equal(open_server(f), 0);
 	in->sin_port = htons(nbd_server_port(f->server));

@@ -14,7 +14,7 @@
 
 #include "memory.h"
 #include "frontend/nbd/socket.h"
-#include "frontend/nbd/pool.h"
+#include "block/device.h"
 #include "frontend/nbd/server.h"
 
 #define CLIENTS 20u
@@ -43,12 +43,15 @@ static void note_line(void *ctx, const char *text)
 
 static void open_server(struct fixture *f, struct sockaddr_storage *tcp)
 {
-	const struct nbd_backend be = {.ctx = f, .admit = is_allowed, .report = note_line};
+	static struct blk unused; /* no client gets as far as a request */
 
+	list_init(&unused.channels);
+	f->cfg.callbacks = (struct nbd_callbacks){f, is_allowed, note_line};
+	f->cfg.conns_max = 64;
 	assert_int_equal(loop_init(&f->loop, 64, 8), 0);
-	f->cfg.export = (struct nbd_export){.name = "vol", .size = 1 << 20};
+	f->cfg.export = (struct nbd_export){.name = "vol"};
 	f->cfg.tcp = tcp;
-	assert_int_equal(nbd_server_open(&f->server, &f->loop, &f->cfg, &be, f->why), 0);
+	assert_int_equal(nbd_server_open(&f->server, &f->loop, &unused, &f->cfg, f->why), 0);
 }
 
 static void close_server(struct fixture *f)
@@ -120,31 +123,11 @@ static void the_socket_gets_its_group_and_mode(void **state)
 	rmdir(dir);
 }
 
-/* Each takes all it can get and never gives anything back. */
-static void greedy_clients_leave_a_buffer_for_everybody(void **state)
-{
-	struct nbd_share share[CLIENTS] = {0};
-	struct nbd_pool pool;
-	unsigned last;
-
-	assert_int_equal(nbd_pool_init(&pool, 16 << 20), 0);
-	pool.users = CLIENTS;
-	for (unsigned i = 0; i < CLIENTS; i++) {
-		for (last = 0; nbd_pool_get(&pool, &share[i], NBD_LARGE); last++)
-			;
-		assert_true(last > 0);
-		nbd_pool_unwait(&pool, &share[i]);
-	}
-	assert_true(share[0].held[NBD_CLASS_LARGE] > pool.count[NBD_CLASS_LARGE] / 3);
-	nbd_pool_free(&pool);
-}
-
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_address_not_allowed_is_refused_and_logged),
 		cmocka_unit_test(the_socket_gets_its_group_and_mode),
-		cmocka_unit_test(greedy_clients_leave_a_buffer_for_everybody),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL) != 0;

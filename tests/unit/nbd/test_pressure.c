@@ -14,66 +14,6 @@
 
 static uint8_t buf[NBD_PAYLOAD_MAX];
 
-static void the_pool_is_shared_fairly(void **state)
-{
-	struct nbd_pool pool;
-	struct nbd_share a = {0}, b = {0}, c = {0};
-	struct nbd_io *items[64], *it;
-	unsigned n = 0;
-
-	assert_int_equal(nbd_pool_init(&pool, 100), -EINVAL);
-	assert_int_equal(nbd_pool_init(&pool, LITTLE), 0);
-	assert_int_equal(pool.count[NBD_CLASS_LARGE], 10);
-	while ((it = nbd_pool_get(&pool, &a, NBD_LARGE)))
-		items[n++] = it;
-	assert_int_equal(n, 5); /* half */
-	while ((it = nbd_pool_get(&pool, &b, NBD_SMALL + 1)))
-		items[n++] = it;
-	assert_true(n > 6 && n < 10);
-	items[n++] = nbd_pool_get(&pool, &c, NBD_LARGE); /* a newcomer gets one */
-	assert_non_null(items[n - 1]);
-	assert_ptr_equal(nbd_pool_next_waiter(&pool), &a);
-	nbd_pool_unwait(&pool, &b);
-	assert_null(nbd_pool_next_waiter(&pool));
-	it = nbd_pool_get(&pool, &a, NBD_SMALL); /* the classes are apart */
-	assert_non_null(it);
-	assert_int_equal((uintptr_t)it->req.buf % 4096, 0);
-	co_req_put(&it->req);
-	assert_ptr_equal(nbd_pool_get(&pool, &a, 0), it); /* the last one freed comes first */
-	co_req_put(&it->req);
-	while (n)
-		co_req_put(&items[--n]->req);
-	assert_int_equal(pool.nfree[NBD_CLASS_LARGE], 10);
-	nbd_pool_free(&pool);
-}
-
-static void buffers_do_not_overlap(void **state)
-{
-	struct nbd_pool pool;
-	struct nbd_share s[8] = {{{0}}};
-	struct nbd_io *items[1024];
-	unsigned n = 0;
-
-	assert_int_equal(nbd_pool_init(&pool, LITTLE), 0);
-	for (unsigned i = 0; i < 8; i++) {
-		struct nbd_io *it;
-
-		while ((it = nbd_pool_get(&pool, &s[i], NBD_LARGE)) ||
-		       (it = nbd_pool_get(&pool, &s[i], 0))) {
-			memset(it->req.buf, (int)n, it->class ? NBD_LARGE : NBD_SMALL);
-			items[n++] = it;
-		}
-	}
-	while (n--) {
-		size_t bytes = items[n]->class ? NBD_LARGE : NBD_SMALL;
-
-		assert_int_equal(items[n]->req.buf[0], (uint8_t)n);
-		assert_int_equal(items[n]->req.buf[bytes - 1], (uint8_t)n);
-		co_req_put(&items[n]->req);
-	}
-	nbd_pool_free(&pool);
-}
-
 /* 4 MiB through a pool of 1.3 MiB. */
 static void large_commands_stream_through_few_buffers(void **state)
 {
@@ -118,7 +58,7 @@ static void largest_write_and_read_work(void **state)
 	peer_open_ready(&p, LITTLE, false);
 	memory_free(&p.memory);
 	assert_int_equal(memory_init(&p.memory, 64 << 20, 4096), 0);
-	p.conn->size = 64 << 20;
+	p.channel.size = 64 << 20;
 	memset(buf, 0x5a, sizeof(buf));
 	peer_command(&p, 0, NBD_CMD_WRITE, 1, 12345, NBD_PAYLOAD_MAX);
 	assert_int_equal(peer_send(&p, buf, NBD_PAYLOAD_MAX), NBD_PAYLOAD_MAX);
@@ -216,7 +156,7 @@ static void nothing_is_received_while_the_backend_holds_everything(void **state)
 	assert_true(sent >= 5 && sent < 10);
 	assert_int_equal(p.memory.n, 5);
 	assert_int_equal(nbd_conn_recv_iov(p.conn, iov), 0);
-	assert_true(p.share.waiting);
+	assert_true(list_is_linked(&p.channel.share.link));
 	p.hold = false;
 	peer_settle(&p);
 	assert_int_not_equal(nbd_conn_recv_iov(p.conn, iov), 0);
@@ -248,10 +188,10 @@ static void a_client_that_does_not_read_is_not_served_forever(void **state)
 	p.deaf = true;
 	while (peer_command(&p, 0, NBD_CMD_READ, sent, 0, CO_CHUNK) == NBD_REQUEST_BYTES)
 		assert_true(++sent < 100000);
-	assert_int_equal(p.share.held[NBD_CLASS_LARGE], 5);
+	assert_int_equal(p.channel.share.held[BLK_CLASS_LARGE], 5);
 	p.deaf = false;
 	peer_settle(&p);
-	assert_int_equal(p.share.held[NBD_CLASS_LARGE], 0);
+	assert_int_equal(p.channel.share.held[BLK_CLASS_LARGE], 0);
 	peer_close(&p);
 }
 
@@ -400,8 +340,8 @@ static void the_struct_can_be_used_again(void **state)
 		nbd_conn_clear(p.conn);
 		while (memory_run(&p.memory, 1))
 			;
-		assert_true(nbd_conn_is_idle(p.conn));
-		nbd_conn_init(p.conn, &p.env, &p.share);
+		assert_true(nbd_conn_clear(p.conn));
+		nbd_conn_init(p.conn, &p.env, &p.channel);
 		peer_settle(&p);
 		p.seen = p.nout;
 		peer_flags(&p, NBD_FIXED_NEWSTYLE);
@@ -416,8 +356,6 @@ static void the_struct_can_be_used_again(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_pool_is_shared_fairly),
-		cmocka_unit_test(buffers_do_not_overlap),
 		cmocka_unit_test(large_commands_stream_through_few_buffers),
 		cmocka_unit_test(largest_write_and_read_work),
 		cmocka_unit_test(a_failure_in_a_streamed_read_is_not_taken_for_data),

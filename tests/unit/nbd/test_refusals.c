@@ -42,7 +42,7 @@ static void ranges_beyond_the_end_are_refused(void **state)
 		expect_simple(&p, i, NBD_ENOSPC);
 	}
 	assert_int_equal(p.count.e_range, 20);
-	assert_int_equal(p.count.subs, 0);
+	assert_int_equal(p.stats.parts, 0);
 	expect_state(&p, NBD_COMMAND);
 	peer_close(&p);
 }
@@ -86,7 +86,7 @@ static void oversize_reads_are_refused_oversize_writes_disconnect(void **state)
 	struct peer p;
 
 	peer_open_ready(&p, 0, true);
-	p.conn->size = 1ull << 40;
+	p.channel.size = 1ull << 40;
 	peer_command(&p, 0, NBD_CMD_READ, 1, 0, NBD_PAYLOAD_MAX + 1);
 	expect_error_chunk(&p, 1, NBD_EOVERFLOW);
 	peer_command(&p, 0, NBD_CMD_WRITE, 2, 0, NBD_PAYLOAD_MAX + 1);
@@ -111,7 +111,7 @@ static void a_read_only_export_refuses_writes(void **state)
 	struct peer p;
 
 	peer_open_ready(&p, 0, false);
-	p.env.read_only = true;
+	p.blk.cfg.read_only = true;
 	peer_command(&p, 0, NBD_CMD_WRITE, 1, 0, 8192);
 	peer_send(&p, buf, 8192);
 	expect_simple(&p, 1, NBD_EPERM);

@@ -29,8 +29,7 @@ static void a_stale_socket_is_replaced_a_used_one_is_not(void **state)
 	assert_int_equal(open_server(f), 0);
 	assert_int_equal(stat(path, &st), 0);
 	assert_int_equal(st.st_mode & 07777, 0660);
-	assert_int_equal(nbd_server_open(&second, &f->loop, &f->cfg, &f->backend, f->why),
-			 -EADDRINUSE);
+	assert_int_equal(nbd_server_open(&second, &f->loop, &f->blk, &f->cfg, f->why), -EADDRINUSE);
 	assert_null(second);
 	assert_non_null(strstr(f->why, "in use"));
 	assert_int_equal(stat(path, &st), 0);
@@ -64,7 +63,7 @@ static void bad_configurations_are_explained(void **state)
 	assert_int_equal(open_server(f), -EACCES);
 	assert_non_null(strstr(f->why, "without TLS only loopback"));
 	in->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-	f->cfg.mem_bytes = 4 << 20;
+	f->blk_cfg.mem_bytes = 4 << 20;
 	assert_int_equal(open_server(f), -EINVAL); /* 21 buffers for 64 connections */
 	f->cfg.conns_max = 10;
 	assert_int_equal(open_server(f), 0);
@@ -167,31 +166,31 @@ static void shutdown_finishes_what_runs(void **state)
 	say(half, data, 100);
 	turns(f, 3);
 	assert_int_equal(f->memory.n, 1);
-	nbd_server_shutdown(f->server, ended, f);
+	nbd_server_shutdown(f->server);
 	turns(f, 10);
-	assert_int_equal(f->ended, 0);
+	assert_false(nbd_server_is_drained(f->server));
 	assert_int_equal(nbd_server_conns(f->server), 1);
 	assert_int_equal(stat(path, &st), -1);
 	memory_run(&f->memory, 1);
 	turns(f, 10);
-	assert_int_equal(f->ended, 1);
+	assert_true(nbd_server_is_drained(f->server));
 	hear_simple(f, fd, 5);
 	hear_end(f, fd);
 	hear_end(f, idle);
 	hear_end(f, half);
-	assert_int_equal(f->ended, 1);
+	assert_true(nbd_server_is_drained(f->server));
 }
 
-static void shutdown_of_an_idle_server_calls_back(void **state)
+static void shutdown_of_an_idle_server_completes(void **state)
 {
 	struct fixture *f = *state;
 
 	assert_int_equal(open_server(f), 0);
 	turns(f, 2);
-	nbd_server_shutdown(f->server, ended, f);
-	assert_int_equal(f->ended, 0);
+	nbd_server_shutdown(f->server);
+	assert_false(nbd_server_is_drained(f->server));
 	turns(f, 10);
-	assert_int_equal(f->ended, 1);
+	assert_true(nbd_server_is_drained(f->server));
 }
 
 static void close_in_the_middle_of_everything_is_clean(void **state)
@@ -257,7 +256,7 @@ static void commands_of_an_abandoned_connection_do_not_run_late(void **state)
 
 	memset(old, 1, sizeof(old));
 	memset(new, 2, sizeof(new));
-	f->cfg.mem_bytes = 4 << 20; /* 21 large buffers, 11 for one */
+	f->blk_cfg.mem_bytes = 4 << 20; /* 21 large buffers, 11 for one */
 	f->cfg.conns_max = 4;
 	assert_int_equal(open_server(f), 0);
 	first = ready(f);
@@ -290,9 +289,9 @@ static void a_grown_volume_is_seen_by_new_connections(void **state)
 	uint8_t b[64];
 	int fd;
 
-	f->cfg.export.size = SIZE / 2;
+	f->blk_cfg.size = SIZE / 2;
 	assert_int_equal(open_server(f), 0);
-	nbd_server_resize(f->server, SIZE);
+	f->blk.cfg.size = SIZE;
 	fd = dial();
 	hear(f, fd, b, NBD_GREETING_BYTES);
 	say(fd, "\0\0\0\3IHAVEOPT\0\0\0\1\0\0\0\0", 20);
@@ -313,7 +312,7 @@ int main(void)
 		TEST(too_many_connections_are_refused),
 		TEST(a_slow_handshake_is_cut_off),
 		TEST(shutdown_finishes_what_runs),
-		TEST(shutdown_of_an_idle_server_calls_back),
+		TEST(shutdown_of_an_idle_server_completes),
 		TEST(close_in_the_middle_of_everything_is_clean),
 		TEST(a_client_that_dies_frees_its_place),
 		TEST(commands_of_an_abandoned_connection_do_not_run_late),

@@ -59,6 +59,8 @@ static bool is_silent(const struct co *co, const struct co_sighting *s)
 {
 	uint64_t silent_ns = s->quiet_ns, enough_ns = grace_ns(co) + yield_ns(co);
 
+	if (s->quiet_ns < co->standby.cfg.silence_ms * NS_MS)
+		return false;
 	if (XBD_RULE(S2_WATCHED))
 		silent_ns = min_u64(silent_ns, s->at - s->since);
 	if (silent_ns < enough_ns && XBD_RULE(S1_SILENT))
@@ -107,7 +109,10 @@ static bool needs_record(const struct co *co)
 
 static bool is_free(const struct co *co, const struct co_sighting *s)
 {
-	return is_fresh(co, s) && (is_closed(co, s) || is_silent(co, s));
+	const struct co_standby *w = &co->standby;
+	bool own = w->cfg.own_epoch && w->cfg.own_epoch == w->highest;
+
+	return is_fresh(co, s) && (own || is_closed(co, s) || is_silent(co, s));
 }
 
 static bool sees_rest(const struct co *co, const struct co_sighting *s)
@@ -190,6 +195,7 @@ void co_watch_receive(struct co *co, uint8_t slot, const struct xbd_msg *m)
 	s->promised = info.promised;
 	s->quiet_ns = info.quiet_ms * NS_MS;
 	s->may_rest = info.flags & XBD_INFO_OWNED || unheard;
+	s->has_owner = !unheard && (s->may_rest || s->quiet_ns < grace_ns(co));
 	s->has_state = info.flags & XBD_INFO_STATES;
 	s->relays = info.flags & XBD_INFO_RELAYS && !unheard;
 	s->closed_at = !(info.flags & XBD_INFO_CLOSED) ? 0 : s->closed_at ? s->closed_at : co->now;
@@ -348,4 +354,14 @@ enum co_standby_state co_standby_state(const struct co *co)
 	if (!most_stores(co, has_answered))
 		return CO_STANDBY_BLIND;
 	return w->wanted_at && w->cfg.may_ask ? CO_STANDBY_ASKING : CO_STANDBY_WATCHING;
+}
+
+static bool has_owner(const struct co *co, const struct co_sighting *s)
+{
+	return s->has_owner && !s->closed_at;
+}
+
+bool co_standby_sees_owner(const struct co *co)
+{
+	return most_stores(co, has_owner);
 }

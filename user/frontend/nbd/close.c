@@ -10,7 +10,7 @@ static void close_input(struct nbd_conn *c)
 	c->stalled = false;
 	c->current = NULL;
 	nbd_command_abandon(current);
-	nbd_pool_unwait(c->env->pool, c->share);
+	blk_channel_recheck(c->channel);
 	c->env->wake(c->env, c);
 }
 
@@ -47,7 +47,7 @@ void nbd_conn_kill(struct nbd_conn *c)
 		return;
 	c->state = NBD_DEAD;
 	c->stalled = false;
-	nbd_pool_unwait(c->env->pool, c->share);
+	blk_channel_recheck(c->channel);
 	c->env->wake(c->env, c);
 }
 
@@ -57,21 +57,19 @@ bool nbd_conn_is_finished(const struct nbd_conn *c)
 	       (c->state == NBD_CLOSING && c->active == 0 && !nbd_conn_has_output(c));
 }
 
-void nbd_conn_clear(struct nbd_conn *c)
+bool nbd_conn_clear(struct nbd_conn *c)
 {
 	nbd_conn_kill(c);
-	nbd_status_drop_runs(&c->status);
 	c->current = c->status.command = NULL;
 	nbd_output_clear(c);
 	if (c->payload)
-		co_req_put(&c->payload->req);
+		blk_part_put(c->payload);
 	c->payload = NULL;
 	for (uint32_t i = 0; i < c->nslots; i++)
-		if (c->commands[i].active)
-			nbd_command_drop_finished(&c->commands[i]);
-}
-
-bool nbd_conn_is_idle(const struct nbd_conn *c)
-{
-	return c->outstanding == 0;
+		if (c->commands[i].active && c->commands[i].started)
+			blk_cancel(&c->commands[i].req);
+	if (c->channel->outstanding)
+		return false;
+	blk_channel_close(c->channel);
+	return true;
 }

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* From received bytes to commands: the header of each is parsed and checked here. */
+#include <errno.h>
+
 #include "frontend/nbd/conn_private.h"
 
 struct command_rule {
-	bool known, writes;
+	bool known;
+	enum blk_op op;
 	uint16_t flags;	      /* allowed besides FUA */
 	uint32_t range_error; /* NBD_E* */
 };
 
 static const struct command_rule rules[] = {
-#define X(name, value, counter, flags, writes, range_error)                                        \
-	[value] = {true, writes, flags, range_error},
+#define X(name, value, counter, flags, op, range_error) [value] = {true, op, flags, range_error},
 	NBD_COMMANDS(X)
 #undef X
 };
@@ -27,7 +29,7 @@ struct header {
 static void count_command(struct nbd_conn *c, const struct nbd_command *cmd)
 {
 	switch (cmd->type) {
-#define X(name, value, counter, flags, writes, range_error)                                        \
+#define X(name, value, counter, flags, op, range_error)                                            \
 	case value:                                                                                \
 		NBD_COUNT(c, counter);                                                             \
 		break;
@@ -68,9 +70,10 @@ static uint32_t check_length(struct nbd_conn *c, const struct nbd_command *cmd, 
 }
 
 /* 0 or the error to reply with. */
-static uint32_t check_command(struct nbd_conn *c, const struct nbd_command *cmd,
-			      const struct header *h)
+static uint32_t check_command(struct nbd_conn *c, struct nbd_command *cmd, const struct header *h)
 {
+	int err;
+
 	if (h->type >= sizeof(rules) / sizeof(rules[0]) || !rules[h->type].known) {
 		NBD_COUNT(c, e_command);
 		return NBD_EINVAL;
@@ -80,7 +83,11 @@ static uint32_t check_command(struct nbd_conn *c, const struct nbd_command *cmd,
 		NBD_COUNT(c, e_flags);
 		return NBD_EINVAL;
 	}
-	if (rules[h->type].writes && c->env->read_only) {
+	cmd->req.op = rules[h->type].op;
+	if (h->type != NBD_CMD_CACHE)
+		cmd->begin_ns = blk_now(c->env->blk);
+	err = blk_check(c->channel, &cmd->req);
+	if (err == -EROFS) {
 		NBD_COUNT(c, e_read_only);
 		return NBD_EPERM;
 	}
@@ -88,45 +95,16 @@ static uint32_t check_command(struct nbd_conn *c, const struct nbd_command *cmd,
 		NBD_COUNT(c, e_context);
 		return NBD_EINVAL;
 	}
-	if (h->type == NBD_CMD_FLUSH)
-		return 0; /* the protocol reserves its range */
-	if (cmd->offset > c->size || h->len > c->size - cmd->offset) {
+	if (err == -ERANGE) {
 		NBD_COUNT(c, e_range);
 		return rules[h->type].range_error;
 	}
 	return check_length(c, cmd, h->len);
 }
 
-/* Only whole blocks can be given back; the rest of the range is left as it is. */
-static void round_trim(struct nbd_command *cmd)
-{
-	uint64_t mask = XBD_BLOCK_SIZE - 1;
-
-	cmd->issued_to = (cmd->offset + mask) & ~mask;
-	cmd->end &= ~mask;
-	if (cmd->issued_to > cmd->end)
-		cmd->issued_to = cmd->end;
-}
-
-static void start_command(struct nbd_conn *c, struct nbd_command *cmd, uint64_t len)
-{
-	if (cmd->type == NBD_CMD_BLOCK_STATUS) {
-		nbd_status_start(c, cmd);
-		return;
-	}
-	if (cmd->type == NBD_CMD_WRITE)
-		c->env->count->write_bytes += len;
-	else if (cmd->type == NBD_CMD_READ)
-		c->env->count->read_bytes += len;
-	else if (cmd->type == NBD_CMD_TRIM)
-		round_trim(cmd);
-	c->state = cmd->type == NBD_CMD_WRITE ? NBD_PAYLOAD : NBD_ISSUE;
-	c->current = cmd;
-}
-
-/* Reply with an error. The `payload` bytes that follow the header are thrown away. */
-static void refuse_command(struct nbd_conn *c, struct nbd_command *cmd, uint64_t payload,
-			   uint32_t error)
+/* The `payload` bytes that follow the header are discarded. */
+static void reply_at_once(struct nbd_conn *c, struct nbd_command *cmd, uint64_t payload,
+			  uint32_t error)
 {
 	cmd->error = error;
 	if (payload) {
@@ -203,19 +181,16 @@ static void execute_command(struct nbd_conn *c, struct nbd_command *cmd, const s
 
 	c->in_head += h->bytes;
 	XBD_ASSERT(c->in_head <= c->in_tail);
-	cmd->begin_ns = nbd_now_ns(c);
 	cmd->flags = h->flags;
 	cmd->type = h->type < 256 ? (uint8_t)h->type : 255;
 	cmd->handle = h->handle;
-	cmd->offset = cmd->wire_offset = h->offset;
+	cmd->req.offset = cmd->replied_to = h->offset;
+	cmd->req.len = h->len;
 	error = check_command(c, cmd, h);
-	if (error) {
-		refuse_command(c, cmd, h->payload, error);
-		return;
-	}
-	cmd->issued_to = cmd->replied_to = cmd->offset;
-	cmd->end = cmd->offset + h->len;
-	start_command(c, cmd, h->len);
+	if (error || cmd->type == NBD_CMD_CACHE) /* which is advice, and there is no cache */
+		reply_at_once(c, cmd, h->payload, error);
+	else
+		nbd_issue_start(c, cmd);
 }
 
 enum nbd_step nbd_step_command(struct nbd_conn *c)

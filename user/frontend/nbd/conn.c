@@ -8,11 +8,30 @@
 #define AHEAD_BYTES 4096u
 #define AHEAD_FROM  (16u << 10)
 
-void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct nbd_share *share)
+static void wake_conn(struct blk_channel *ch)
+{
+	struct nbd_conn *c = ch->ctx;
+
+	c->env->wake(c->env, c);
+}
+
+static enum blk_presence probe_client(struct blk_channel *ch)
+{
+	struct nbd_conn *c = ch->ctx;
+	enum blk_presence presence = c->env->probe ? c->env->probe(c->env, c) : BLK_PRESENT;
+
+	return c->state == NBD_DEAD ? BLK_GONE : presence;
+}
+
+static const struct blk_channel_ops channel_ops = {
+	.done = nbd_reply_completed, .wake = wake_conn, .probe = probe_client};
+
+void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct blk_channel *channel)
 {
 	memset(c, 0, offsetof(struct nbd_conn, status.extents));
 	c->env = env;
-	c->share = share;
+	c->channel = channel;
+	blk_channel_open(channel, env->blk, &channel_ops, env->stats, c);
 	nbd_output_init(&c->output);
 	c->state = NBD_GREET;
 	nbd_greet(c);
@@ -50,7 +69,7 @@ static void check_conn(const struct nbd_conn *c)
 
 	XBD_ASSERT(c->in_head <= c->in_tail && c->in_tail <= NBD_IN_BYTES);
 	XBD_ASSERT(issuing == (c->current != NULL));
-	XBD_ASSERT(c->active <= c->nslots && (c->active || !c->outstanding));
+	XBD_ASSERT(c->active <= c->nslots && (c->active || !c->channel->outstanding));
 }
 
 void nbd_conn_run(struct nbd_conn *c)
@@ -59,7 +78,6 @@ void nbd_conn_run(struct nbd_conn *c)
 
 	if (c->state == NBD_DEAD)
 		return;
-	nbd_status_run(c);
 	do
 		s = run_step(c);
 	while (s == NBD_AGAIN);
@@ -85,11 +103,10 @@ unsigned nbd_conn_recv_iov(struct nbd_conn *c, struct iovec iov[NBD_RECV_IOV])
 	room = NBD_IN_BYTES - left;
 	XBD_ASSERT(room > 0);
 	if (c->payload) {
-		uint32_t rest = c->payload_bytes - c->payload_received;
+		uint32_t rest = c->payload->len - c->payload_received;
 
 		XBD_ASSERT(left == 0 && rest > 0);
-		iov[n].iov_base = c->payload->req.buf + c->current->issued_to % XBD_BLOCK_SIZE +
-				  c->payload_received;
+		iov[n].iov_base = c->payload->data + c->payload_received;
 		iov[n++].iov_len = rest;
 		if (rest >= AHEAD_FROM)
 			room = AHEAD_BYTES;
@@ -106,7 +123,7 @@ void nbd_conn_received(struct nbd_conn *c, size_t bytes)
 		return;
 	XBD_ASSERT(!c->stalled);
 	if (c->payload) {
-		size_t rest = c->payload_bytes - c->payload_received;
+		size_t rest = c->payload->len - c->payload_received;
 		size_t n = bytes < rest ? bytes : rest;
 
 		nbd_payload_received(c, n);

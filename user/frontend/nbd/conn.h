@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The server's side of one NBD connection as a state machine without I/O: bytes go in, requests to
- * the backend and bytes to send come out. It owns no socket and no memory besides its struct;
- * requests and their buffers come from the pool.
+ * The server side of one NBD connection as a sans-I/O state machine: bytes go in; requests to the
+ * block layer and bytes to send come out. It owns no socket and no memory besides its struct.
  *
  *   GREET -> OPTION <-> OPTION_SKIP      handshake
  *              |    <-> STARTTLS          (the driver makes the stream a TLS one)
@@ -12,16 +11,15 @@
  *              v
  *           CLOSING (finish and answer what was begun) -> DEAD
  *
- * A command of up to 32 MiB is cut into requests that fit one buffer each. A request is given to
- * the backend as soon as its own data has come, and each part of a READ is sent as soon as the
- * protocol allows, so a command never needs more than a few buffers to make progress. When the pool
- * has none, the connection is stalled: it parses and receives nothing until a buffer comes back.
+ * Each part of a WRITE is issued as soon as its data has arrived, and each part of a READ is sent
+ * as soon as the protocol allows, so a command of up to 32 MiB needs only a few buffers at a time.
+ * Without a buffer the connection stalls: it parses and receives nothing until one is free.
  *
  * The driver (the server, a test, a fuzzer) does
  *   n = nbd_conn_recv_iov(c, iov); receive; nbd_conn_received(c, bytes);
  *   n = nbd_conn_send_iov(c, iov, max); send; nbd_conn_sent(c, bytes);
  * with at most one of each under way, and calls nbd_conn_run after env->wake. When
- * nbd_conn_is_finished says so, it stops both, calls nbd_conn_clear and waits for nbd_conn_is_idle.
+ * nbd_conn_is_finished says so, it stops both and calls nbd_conn_clear until that returns true.
  */
 #ifndef XBD_NBD_CONN_H
 #define XBD_NBD_CONN_H
@@ -32,7 +30,7 @@
 #include <sys/uio.h>
 
 #include "frontend/nbd/counters.h"
-#include "frontend/nbd/pool.h"
+#include "block/block.h"
 #include "frontend/nbd/wire.h"
 
 #define NBD_PAYLOAD_MAX	 (32u << 20)  /* bytes of READ or WRITE, as advertised */
@@ -44,8 +42,6 @@
 #define NBD_NAME_MAX	 255u	      /* bytes of the export's name and description */
 #define NBD_TEXT_BYTES	 4096u	      /* replies to options that are not sent yet */
 #define NBD_EXTENTS_MAX	 512u	      /* in one reply to BLOCK_STATUS */
-#define NBD_STATUS_IOS	 1024u	      /* requests to the backend for one BLOCK_STATUS ... */
-#define NBD_STATUS_DEPTH 16u	      /* ... and how many of them at the same time */
 #define NBD_RECV_IOV	 2u
 
 struct nbd_conn;
@@ -56,14 +52,9 @@ enum nbd_tls_rule { NBD_TLS_NONE, NBD_TLS_OFFERED, NBD_TLS_REQUIRED };
 /* What all connections of a server share. */
 struct nbd_env {
 	char name[NBD_NAME_MAX + 1], description[NBD_NAME_MAX + 1]; /* description "" = none */
-	uint64_t size;						    /* bytes */
-	bool read_only;
-	struct nbd_pool *pool;
+	struct blk *blk;
+	struct blk_stats *stats;
 	struct nbd_counters *count;
-	struct nbd_latencies *latencies;
-	const uint64_t *now_ns; /* the time of this turn, for these; NULL: they are not measured */
-	void *backend;		/* argument of submit; see struct nbd_backend */
-	void (*submit)(void *backend, struct co_req *req);
 	void *owner;
 	/* The connection has something to send, or nbd_conn_run can get on. May come at any time.
 	 */
@@ -71,34 +62,41 @@ struct nbd_env {
 	/* May the first command of a connection be executed? False: not yet; nbd_conn_run asks
 	 * again. NULL: always. */
 	bool (*may_begin)(struct nbd_env *env, struct nbd_conn *c);
-	/* The backend was fenced before it could finish a request. True: the request is kept, and
-	 * given to it again later. May be NULL. */
-	bool (*take_back)(struct nbd_env *env, struct nbd_io *io);
+	/* As in struct blk_channel_ops; may kill the connection. NULL: the client is present. */
+	enum blk_presence (*probe)(struct nbd_env *env, struct nbd_conn *c);
 	/* The client did something for which its connection gets no further. May be NULL. */
 	void (*refused)(struct nbd_env *env, struct nbd_conn *c, const char *cause);
 };
 
+/* One piece of output: a header, then bytes of a buffer. */
+struct nbd_piece {
+	struct nbd_piece *next;
+	const uint8_t *body;
+	uint32_t body_len;
+	uint8_t head_len;
+	uint8_t kind; /* enum nbd_piece_kind */
+	uint8_t op;   /* in the last piece of a reply: the command's enum blk_op ... */
+	uint8_t head[40];
+	uint64_t begin_ns; /* ... and its arrival; 0 in other pieces */
+};
+
 /* One command of a client, until its reply has been sent. */
 struct nbd_command {
+	struct blk_request req;
 	struct nbd_conn *conn;
 	struct nbd_command *next; /* in the list of free slots */
 	uint64_t handle;
-	uint64_t wire_offset; /* as the client sent it: extended headers of replies repeat it */
-	uint64_t offset, end; /* the range of the export that it is about */
 	uint64_t begin_ns;   /* when its header was read; 0 = not measured, or its reply has that */
-	uint64_t issued_to;  /* the backend was given the range up to here */
 	uint64_t replied_to; /* READ in order: the output has the data up to here */
-	uint32_t outstanding; /* its requests at the backend */
-	uint32_t error;	      /* the first one, NBD_E*; 0 = none */
+	uint32_t error;	     /* the first one, NBD_E*; 0 = none */
 	uint16_t flags;
 	uint8_t type;
 	bool active;	  /* the slot is in use */
-	bool issued;	  /* all its requests have been given to the backend */
+	bool started;	  /* `req` is known to the block layer */
+	bool issued;	  /* nothing of it is left to issue */
 	bool streams;	  /* READ in order: sends what is there, does not wait for the rest */
 	bool reply_begun; /* READ in order: the header of the reply is in the output */
 	bool abandoned;	  /* gets no reply */
-	/* READ in order, BLOCK_STATUS: requests that the backend has finished, by offset. */
-	struct nbd_io *finished;
 	struct nbd_piece reply;
 };
 
@@ -125,36 +123,17 @@ enum nbd_state {
 	NBD_DEAD
 };
 
-struct nbd_extent {
-	uint64_t len;
-	uint32_t flags;
-};
-
-/* A position in the runs that the backend has reported. */
-struct nbd_run_position {
-	uint32_t run;	 /* index */
-	uint64_t run_at; /* where that run begins, bytes of the export */
-	uint64_t at;	 /* the position */
-};
-
 /* The BLOCK_STATUS in progress; there is one at a time. */
 struct nbd_block_status {
 	struct nbd_command *command; /* until its reply is sent; NULL = none */
-	uint32_t ios;		     /* requests to the backend so far */
-	uint64_t known_to;	     /* the extents cover the range up to here */
-	const struct co_run *runs;   /* what follows; NULL = the backend has to be asked */
-	struct nbd_io *runs_io;	     /* whose buffer holds them; NULL = they are in small_range */
-	struct co_run small_range[2];
-	/* In `runs`: blocks were asked for up to `asked`, extents were made up to `merged`. */
-	struct nbd_run_position asked, merged;
-	uint32_t nextents;
-	struct nbd_extent extents[NBD_EXTENTS_MAX];
+	struct blk_extent_list list;
+	struct blk_extent extents[NBD_EXTENTS_MAX];
 	uint8_t body[8 + 16 * NBD_EXTENTS_MAX]; /* of the reply */
 };
 
 struct nbd_conn {
 	struct nbd_env *env;
-	struct nbd_share *share;
+	struct blk_channel *channel;
 	uint8_t state; /* enum nbd_state */
 	bool stalled;  /* cannot parse on: waits for a buffer, a slot or room for output */
 	bool begun;    /* its first command was executed */
@@ -166,15 +145,13 @@ struct nbd_conn {
 	uint32_t options;	 /* how many came so far */
 	uint32_t skipped_option; /* OPTION_SKIP: which one */
 	uint64_t skip;		 /* OPTION_SKIP, SKIP: bytes to throw away */
-	uint64_t size;		 /* of the export, when this connection asked for it */
 
-	struct nbd_command *current; /* PAYLOAD, ISSUE: being given to the backend */
-	struct nbd_io *payload;	     /* PAYLOAD: the request whose data is being received ... */
-	uint32_t payload_bytes, payload_received; /* ... how much it takes, how much has come */
+	struct nbd_command *current; /* PAYLOAD, ISSUE: being issued */
+	struct blk_part *payload;    /* PAYLOAD: the part whose data is being received */
+	uint32_t payload_received;
 
-	uint32_t outstanding; /* requests at the backend */
-	uint32_t active;      /* commands in progress */
-	uint32_t nslots;      /* slots of commands[] that were ever used */
+	uint32_t active; /* commands in progress */
+	uint32_t nslots; /* slots of commands[] that were ever used */
 	struct nbd_command *free;
 	struct nbd_output output;
 	struct nbd_piece text_piece; /* TEXT_BYTES: what of `text` is to be sent */
@@ -187,9 +164,9 @@ struct nbd_conn {
 	uint8_t in[NBD_IN_BYTES];
 };
 
-/* A connection was made: the greeting is ready to be sent. `share` lives as long as the pool. The
- * driver may then set c->tls. */
-void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct nbd_share *share);
+/* A connection was made: the greeting is ready to be sent. It opens `channel`. The driver
+ * may then set c->tls. */
+void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct blk_channel *channel);
 
 /*
  * Where the next bytes go: 1 or 2 buffers (a large WRITE goes straight to its request's buffer).
@@ -215,17 +192,15 @@ bool nbd_conn_has_output(const struct nbd_conn *c);
 /* The client sends no more, but may listen: all commands that it sent whole are finished and
  * answered. Only after nbd_conn_recv_iov gave room, so that nothing waits to be parsed. */
 void nbd_conn_input_ended(struct nbd_conn *c);
-/* Take no more commands (client gone, shutdown); drop those not yet given to the backend. */
+/* Take no more commands (client gone, shutdown); drop those not yet issued. */
 void nbd_conn_drain(struct nbd_conn *c);
 /* End it at once: nothing more is parsed or sent. */
 void nbd_conn_kill(struct nbd_conn *c);
 /* The connection is to be closed: it is dead, or all is finished and sent. */
 bool nbd_conn_is_finished(const struct nbd_conn *c);
-/* Kill it, and give back all buffers that are not at the backend. The driver must have stopped
- * using them. */
-void nbd_conn_clear(struct nbd_conn *c);
-/* The backend has no request of it any more; after nbd_conn_clear the struct may be used again. */
-bool nbd_conn_is_idle(const struct nbd_conn *c);
+/* Kills it and frees its buffers, which the driver must have stopped using. True: the channel is
+ * closed and the struct may be reused. False: parts are outstanding; call again after env->wake. */
+bool nbd_conn_clear(struct nbd_conn *c);
 /* The handshake is over, and commands are being taken. */
 bool nbd_conn_in_transmission(const struct nbd_conn *c);
 

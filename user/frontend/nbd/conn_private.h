@@ -17,15 +17,9 @@ enum nbd_step {
 };
 
 /* What a piece of output is part of (struct nbd_piece.kind): that is given back once it is sent. */
-enum nbd_piece_kind { NBD_PIECE_TEXT, NBD_PIECE_IO, NBD_PIECE_COMMAND };
+enum nbd_piece_kind { NBD_PIECE_TEXT, NBD_PIECE_PART, NBD_PIECE_COMMAND };
 
 #define NBD_COUNT(c, name) ((c)->env->count->name++)
-
-/* For latencies, which need no more than the time of the turn; 0 = they are not measured. */
-static inline uint64_t nbd_now_ns(const struct nbd_conn *c)
-{
-	return c->env->now_ns ? *c->env->now_ns : 0;
-}
 
 /* Bytes that are here and not parsed yet. */
 static inline size_t nbd_input_bytes(const struct nbd_conn *c)
@@ -48,14 +42,8 @@ static inline bool nbd_input_skip(struct nbd_conn *c)
 /* NULL: all slots are in use. */
 struct nbd_command *nbd_command_new(struct nbd_conn *c);
 void nbd_command_free(struct nbd_command *cmd);
-/* It gets no reply. It is freed when the backend has finished its requests: maybe now. */
+/* It gets no reply, and is freed as soon as no part is outstanding. */
 void nbd_command_abandon(struct nbd_command *cmd);
-/* Keep a request that the backend has finished until those before it are finished, too. */
-void nbd_command_keep(struct nbd_command *cmd, struct nbd_io *io);
-struct nbd_io *nbd_command_take_finished(struct nbd_command *cmd);
-void nbd_command_drop_finished(struct nbd_command *cmd);
-/* Give back the buffer with runs that a BLOCK_STATUS holds, if there is one. */
-void nbd_status_drop_runs(struct nbd_block_status *s);
 
 /* output.c */
 void nbd_output_init(struct nbd_output *o);
@@ -69,29 +57,17 @@ void nbd_output_clear(struct nbd_conn *c);
 /* close.c has only functions of conn.h. */
 
 /* reply.c: what a command is answered */
-/* Write the header of a chunk at `p`; returns the byte after it. */
-uint8_t *nbd_put_chunk(uint8_t *p, const struct nbd_command *cmd, unsigned flags, unsigned type,
-		       uint32_t len);
 /* The final reply, without data; cmd->error says how it went. Frees cmd once it is sent. */
 void nbd_reply(struct nbd_command *cmd);
 /* A READ whose data has to be sent in order, as one piece of the protocol. */
 bool nbd_read_is_ordered(const struct nbd_command *cmd);
 /* Put the data of such a READ into the output, as far as it can go now. */
 void nbd_read_advance(struct nbd_command *cmd);
-/* The backend has finished a part of a READ: of one that is ordered, or of any other. */
-void nbd_read_reply_ordered(struct nbd_command *cmd, struct nbd_io *io);
-void nbd_read_reply_part(struct nbd_command *cmd, struct nbd_io *io);
+/* `done` of the channel. */
+void nbd_reply_completed(struct blk_request *req);
 
-/* backend.c */
-/* Give the backend a request for `len` bytes of the export from cmd->issued_to on. */
-void nbd_backend_submit(struct nbd_command *cmd, struct nbd_io *io, enum co_kind kind,
-			uint32_t len);
-
-/* block_status.c: the command BLOCK_STATUS, one at a time */
-void nbd_status_start(struct nbd_conn *c, struct nbd_command *cmd);
-void nbd_status_run(struct nbd_conn *c);
-
-/* issue.c: commands cut into requests for the backend */
+/* issue.c: commands go to the block layer */
+void nbd_issue_start(struct nbd_conn *c, struct nbd_command *cmd);
 enum nbd_step nbd_step_payload(struct nbd_conn *c);
 enum nbd_step nbd_step_issue(struct nbd_conn *c);
 /* PAYLOAD: `bytes` have been received straight into the buffer of c->payload. */

@@ -7,8 +7,6 @@
 
 #include <stdint.h>
 
-#include "base/latency.h"
-
 #define NBD_COUNTERS(X)                                                                            \
 	X(connections, "connections accepted")                                                     \
 	X(refused, "connections closed at once: too many are open")                                \
@@ -55,11 +53,6 @@ struct nbd_counters {
 #define X(name, text) uint64_t name;
 	NBD_COUNTERS(X)
 #undef X
-};
-
-struct nbd_latencies {
-	struct latencies whole;	   /* of commands: from the header until the reply is sent */
-	struct latencies replicas; /* of requests to the backend: until it has ended them */
 };
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The commands in progress on one connection: their slots, and what of them waits for its turn. */
+/* The commands in progress on one connection: their slots. */
 #include "frontend/nbd/conn_private.h"
 
 struct nbd_command *nbd_command_new(struct nbd_conn *c)
@@ -24,12 +24,10 @@ void nbd_command_free(struct nbd_command *cmd)
 {
 	struct nbd_conn *c = cmd->conn;
 
-	XBD_ASSERT(cmd->active && cmd->outstanding == 0 && !cmd->finished && c->current != cmd);
+	XBD_ASSERT(cmd->active && cmd->req.outstanding == 0 && c->current != cmd);
 	XBD_ASSERT(c->active > 0);
-	if (c->status.command == cmd) {
-		nbd_status_drop_runs(&c->status);
+	if (c->status.command == cmd)
 		c->status.command = NULL;
-	}
 	cmd->active = false;
 	cmd->next = c->free;
 	c->free = cmd;
@@ -43,40 +41,7 @@ void nbd_command_abandon(struct nbd_command *cmd)
 	if (!cmd || cmd->issued)
 		return;
 	cmd->abandoned = true;
-	nbd_command_drop_finished(cmd);
-	if (cmd->outstanding == 0)
+	blk_cancel(&cmd->req);
+	if (cmd->req.outstanding == 0)
 		nbd_command_free(cmd);
-}
-
-void nbd_command_keep(struct nbd_command *cmd, struct nbd_io *io)
-{
-	struct nbd_io **at = &cmd->finished;
-
-	while (*at && (*at)->req.offset < io->req.offset)
-		at = &(*at)->next;
-	io->next = *at;
-	*at = io;
-}
-
-struct nbd_io *nbd_command_take_finished(struct nbd_command *cmd)
-{
-	struct nbd_io *io = cmd->finished;
-
-	XBD_ASSERT(io);
-	cmd->finished = io->next;
-	return io;
-}
-
-void nbd_command_drop_finished(struct nbd_command *cmd)
-{
-	while (cmd->finished)
-		co_req_put(&nbd_command_take_finished(cmd)->req);
-}
-
-void nbd_status_drop_runs(struct nbd_block_status *s)
-{
-	if (s->runs_io)
-		co_req_put(&s->runs_io->req);
-	s->runs_io = NULL;
-	s->runs = NULL;
 }

@@ -15,8 +15,8 @@ static bool admit_client(struct nbd_server *s, int fd, struct sockaddr_storage *
 	/* This fails for a client that is gone already: there is no address to check. */
 	if (getpeername(fd, (struct sockaddr *)peer, &len))
 		return false;
-	if (peer->ss_family == AF_UNIX || !s->backend.admit ||
-	    s->backend.admit(s->backend.ctx, (const struct sockaddr *)peer))
+	if (peer->ss_family == AF_UNIX || !s->callbacks.admit ||
+	    s->callbacks.admit(s->callbacks.ctx, (const struct sockaddr *)peer))
 		return true;
 	s->count.e_address++;
 	nbd_log_refusal(s, peer, "its address is not among those allowed");

@@ -62,7 +62,7 @@ static uint16_t transmission_flags(const struct nbd_conn *c)
 		flags |= NBD_SEND_DF;
 	if (c->extended && c->context)
 		flags |= NBD_STATUS_PAYLOAD;
-	if (c->env->read_only)
+	if (blk_is_read_only(c->env->blk))
 		return flags | NBD_READ_ONLY;
 	return flags | NBD_SEND_TRIM | NBD_SEND_WRITE_ZEROES | NBD_SEND_FAST_ZERO;
 }
@@ -83,9 +83,8 @@ void nbd_option_export_name(struct nbd_conn *c, uint32_t opt, const uint8_t *dat
 		nbd_conn_kill(c);
 		return;
 	}
-	c->size = c->env->size;
 	p = nbd_text_append(c, 10 + zeroes);
-	p = nbd_put64(p, c->size);
+	p = nbd_put64(p, blk_channel_resize(c->channel));
 	p = nbd_put16(p, transmission_flags(c));
 	memset(p, 0, zeroes);
 	c->state = NBD_COMMAND;
@@ -137,9 +136,8 @@ static void reply_info_export(struct nbd_conn *c, uint32_t opt)
 {
 	uint8_t data[12], *p;
 
-	c->size = c->env->size;
 	p = nbd_put16(data, NBD_INFO_EXPORT);
-	p = nbd_put64(p, c->size);
+	p = nbd_put64(p, blk_channel_resize(c->channel));
 	nbd_put16(p, transmission_flags(c));
 	nbd_option_reply(c, opt, NBD_REP_INFO, data, sizeof(data));
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The bytes for the client, in the order in which they are sent. */
 #include "base/container.h"
-#include "io/probe.h"
+#include "base/probe.h"
 #include "frontend/nbd/conn_private.h"
 
-/* A piece of output that the client's socket has taken. */
+/* The client's socket has taken a piece of output. Argument: the key of nbd_outcome. */
 XBD_PROBE_DEFINE(nbd_replied);
 
 void nbd_output_init(struct nbd_output *o)
@@ -12,32 +12,14 @@ void nbd_output_init(struct nbd_output *o)
 	*o = (struct nbd_output){.tail = &o->head, .held_tail = &o->held_head};
 }
 
-static enum latency_operation operation_of(const struct nbd_command *cmd)
-{
-	switch (cmd->type) {
-	case NBD_CMD_READ:
-		return LATENCY_read;
-	case NBD_CMD_WRITE:
-		return LATENCY_write;
-	case NBD_CMD_WRITE_ZEROES:
-		return LATENCY_zero;
-	case NBD_CMD_TRIM:
-		return LATENCY_trim;
-	case NBD_CMD_FLUSH:
-		return LATENCY_flush;
-	default:
-		return LATENCY_OPERATION_END;
-	}
-}
-
 /* A command is done when the first piece is sent for which nothing more had to be waited for. */
 static void mark_end(struct nbd_command *cmd, struct nbd_piece *piece)
 {
 	piece->begin_ns = 0;
-	if (!cmd || !cmd->issued || cmd->outstanding)
+	if (!cmd || !cmd->issued || cmd->req.outstanding)
 		return;
 	piece->begin_ns = cmd->begin_ns;
-	piece->operation = (uint8_t)operation_of(cmd);
+	piece->op = (uint8_t)cmd->req.op;
 	cmd->begin_ns = 0;
 }
 
@@ -104,8 +86,8 @@ static void release_piece(struct nbd_conn *c, struct nbd_piece *p)
 		if (c->stalled)
 			c->env->wake(c->env, c);
 		break;
-	case NBD_PIECE_IO:
-		co_req_put(&container_of(p, struct nbd_io, reply)->req);
+	case NBD_PIECE_PART:
+		blk_part_put((struct blk_part *)((char *)p - offsetof(struct blk_part, scratch)));
 		break;
 	case NBD_PIECE_COMMAND:
 		nbd_command_free(container_of(p, struct nbd_command, reply));
@@ -127,15 +109,16 @@ static void remove_first_piece(struct nbd_conn *c)
 void nbd_conn_sent(struct nbd_conn *c, size_t bytes)
 {
 	struct nbd_output *o = &c->output;
-	uint64_t now_ns = nbd_now_ns(c);
 
 	o->sent += bytes;
 	while (o->head && o->sent >= (size_t)o->head->head_len + o->head->body_len) {
 		o->sent -= (size_t)o->head->head_len + o->head->body_len;
-		XBD_PROBE(nbd_replied, o->head);
+		XBD_PROBE(nbd_replied,
+			  o->head->kind == NBD_PIECE_COMMAND
+				  ? (void *)&container_of(o->head, struct nbd_command, reply)->req
+				  : (void *)o->head);
 		if (o->head->begin_ns)
-			latency_count(&c->env->latencies->whole, o->head->operation,
-				      now_ns - o->head->begin_ns);
+			blk_account(c->channel, o->head->op, o->head->begin_ns);
 		remove_first_piece(c);
 	}
 	XBD_ASSERT(o->head || o->sent == 0);

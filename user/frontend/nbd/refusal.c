@@ -13,8 +13,8 @@
 
 static void log_line(const struct nbd_server *s, const char *text)
 {
-	if (s->backend.report)
-		s->backend.report(s->backend.ctx, text);
+	if (s->callbacks.report)
+		s->callbacks.report(s->callbacks.ctx, text);
 }
 
 /* An IPv4 client of an IPv6 socket is written by its IPv4 address. */

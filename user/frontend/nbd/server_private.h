@@ -21,7 +21,7 @@ struct nbd_session {
 	struct nbd_server *server;
 	struct nbd_session *next_free;
 	struct list_node ready_link; /* in the server's list of sessions with something to do */
-	struct nbd_share share;
+	struct blk_channel channel;
 	struct loop_cb on_recv, on_send;
 	uint64_t opened_ns, number; /* number: by order of opening */
 	uint64_t sent_ns;	    /* when the send that is under way was started */
@@ -29,14 +29,9 @@ struct nbd_session {
 	bool receiving, sending;    /* I/O that is under way */
 	bool running, stopping;
 	bool tcp;
-	bool listens;  /* its client took replies after it had ended its side */
-	bool refused;  /* the log was told why it gets no further */
-	bool lingers;  /* it is closed only when the client has ended its side, too */
-	bool wrote;    /* the backend was given a request of it that changes the volume */
-	bool outdated; /* another host has written since: all its requests fail */
-	struct nbd_io *held, **held_tail; /* requests that the backend was not given yet */
-	uint32_t nheld;
-	uint64_t unheard_ns; /* since when its client was asked in vain; 0 = it was heard */
+	bool listens; /* its client took replies after it had ended its side */
+	bool refused; /* the log was told why it gets no further */
+	bool lingers; /* it is closed only when the client has ended its side, too */
 	struct sockaddr_storage peer;
 	struct nbd_tls tls;
 	struct msghdr recv_msg, send_msg;
@@ -62,29 +57,23 @@ struct nbd_refusals {
 struct nbd_server {
 	struct loop *loop;
 	struct nbd_env env;
-	struct nbd_pool pool;
 	struct nbd_counters count;
-	struct nbd_latencies latencies;
-	struct nbd_backend backend;
+	struct blk_stats stats;
+	struct nbd_callbacks callbacks;
 	struct nbd_listener listeners[2]; /* Unix, TCP */
 	struct nbd_socket_file file;
 	struct nbd_refusals refusals;
 	struct nbd_credentials *credentials; /* NULL = no TLS */
 	uint8_t *tls_buffers;		     /* for each session */
 	struct loop_timer check_timer;
-	struct loop_timer trim_timer; /* runs while request buffers take memory */
-	uint64_t handshake_ns;	      /* how long a handshake may take */
-	uint64_t drain_began_ns;      /* when nbd_server_shutdown was called */
+	uint64_t handshake_ns;	 /* how long a handshake may take */
+	uint64_t drain_began_ns; /* when nbd_server_shutdown was called */
 	struct nbd_session *sessions, *free;
 	struct list ready; /* sessions with something to do in this turn */
 	unsigned sessions_max, open;
 	uint16_t port;
-	bool freed; /* a buffer has come back for which a session waits */
 	bool draining;
-	bool holds, holds_when_fenced;
 	bool retry; /* a session waits until another one's client has got all its replies */
-	void (*drained)(void *ctx);
-	void *drained_ctx;
 };
 
 /* schedule.c: when a session is looked at next */
@@ -92,7 +81,7 @@ struct nbd_server {
 void nbd_session_schedule(struct nbd_session *ss);
 /* Look at all sessions in a while: one may take too long. */
 void nbd_server_check_later(struct nbd_server *s);
-/* The same, and run those again that are stalled or hold requests. */
+/* The same, and run those again that are stalled. */
 void nbd_server_retry_later(struct nbd_server *s);
 /* Run them again before the turn ends. */
 void nbd_server_retry_now(struct nbd_server *s);
@@ -118,17 +107,8 @@ void nbd_tls_session_end(struct nbd_session *ss);
 /* What the client has closed. One system call. */
 enum nbd_peer { NBD_PEER_SENDS, NBD_PEER_SENT_ALL, NBD_PEER_GONE };
 enum nbd_peer nbd_session_peer_state(const struct nbd_session *ss);
-/* Has the client's host been heard just now? If not, it is asked: when an address has moved to
- * another host, nothing else tells this one that the client has left. */
-bool nbd_session_hears_peer(const struct nbd_session *ss);
-
-/* hold.c */
-/* A request goes to the backend, or is held. */
-void nbd_hold_submit(struct nbd_io *io);
 /* See struct nbd_env. */
-bool nbd_hold_take_back(struct nbd_env *env, struct nbd_io *io);
-/* Pass on, end or keep what the session holds. True: some have ended. */
-bool nbd_hold_run(struct nbd_session *ss);
+enum blk_presence nbd_session_probe(struct nbd_env *env, struct nbd_conn *c);
 
 /* session.c */
 /* A connection from `peer` was accepted. False: no slot is free. */

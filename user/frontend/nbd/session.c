@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "io/probe.h"
+#include "base/probe.h"
 #include "frontend/nbd/server_private.h"
 
 /* Callback, connection, whether the data goes on with a request that has begun. */
@@ -30,7 +30,7 @@ static bool may_resume(struct nbd_session *ss)
 		nbd_conn_drain(&ss->conn);
 	if (peer != NBD_PEER_SENT_ALL || !ss->tcp || ss->listens)
 		return true;
-	if (!ss->conn.outstanding && !nbd_conn_has_output(&ss->conn) &&
+	if (!ss->channel.outstanding && !nbd_conn_has_output(&ss->conn) &&
 	    !nbd_tls_session_has_output(ss))
 		ss->listens = ioctl(ss->fd, SIOCOUTQ, &unsent) == 0 && unsent == 0;
 	if (!ss->listens)
@@ -163,8 +163,7 @@ static void close_session(struct nbd_session *ss)
 		discard_input(ss);
 	if (ss->receiving || ss->sending)
 		return;
-	nbd_conn_clear(&ss->conn);
-	if (!nbd_conn_is_idle(&ss->conn))
+	if (!nbd_conn_clear(&ss->conn))
 		return;
 	nbd_tls_free(&ss->tls);
 	close(ss->fd);
@@ -197,9 +196,7 @@ void nbd_session_run(struct nbd_session *ss)
 		nbd_tls_session_start(ss);
 	if (ss->tls.ssl && !ss->stopping)
 		more = nbd_tls_session_run(ss);
-	if (ss->held)
-		more |= nbd_hold_run(ss);
-	if (ss->server->retry && ss->conn.state >= NBD_CLOSING && !ss->held)
+	if (ss->server->retry && ss->conn.state >= NBD_CLOSING)
 		nbd_server_retry_now(ss->server);
 	if (ss->stopping || (nbd_conn_is_finished(&ss->conn) && !nbd_tls_session_has_output(ss))) {
 		close_session(ss);
@@ -245,8 +242,6 @@ bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_sto
 	ss->server = s;
 	ss->fd = fd;
 	ss->stopping = ss->listens = ss->refused = ss->lingers = false;
-	ss->wrote = ss->outdated = false;
-	ss->unheard_ns = 0;
 	ss->peer = *peer;
 	ss->opened_ns = loop_now(s->loop);
 	ss->number = s->count.connections;
@@ -256,7 +251,7 @@ bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_sto
 	if (ss->tcp)
 		set_tcp_options(fd);
 	XBD_ASSERT(!ss->receiving && !ss->sending);
-	nbd_conn_init(&ss->conn, &s->env, &ss->share);
+	nbd_conn_init(&ss->conn, &s->env, &ss->channel);
 	ss->conn.tls = li->tls;
 	nbd_session_schedule(ss);
 	return true;

@@ -80,7 +80,7 @@ void nbd_server_check(struct loop_timer *t)
 		}
 		nbd_session_kill(ss);
 	}
-	if (s->retry || s->pool.refused)
+	if (s->retry)
 		nbd_server_retry_now(s);
 	if (again)
 		nbd_server_check_later(s);

@@ -16,8 +16,8 @@ static void renew_credentials(struct nbd_server *s)
 {
 	char text[NBD_WHY + 80];
 
-	if (nbd_credentials_renew(s->credentials, text, sizeof(text)) && s->backend.report)
-		s->backend.report(s->backend.ctx, text);
+	if (nbd_credentials_renew(s->credentials, text, sizeof(text)) && s->callbacks.report)
+		s->callbacks.report(s->callbacks.ctx, text);
 }
 
 void nbd_tls_session_start(struct nbd_session *ss)

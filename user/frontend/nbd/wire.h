@@ -91,20 +91,20 @@ enum nbd_opt {
 #define NBD_F_PAYLOAD	0x20u /* extended headers: the length is that of data that follows */
 
 /*
- * X(NAME, value, counter, flags it takes besides FUA, writes, error for a range beyond the end).
+ * X(NAME, value, counter, flags it takes besides FUA, blk_op, error for a range beyond the end).
  * DISC is not in the table, because it has no reply.
  */
 #define NBD_COMMANDS(X)                                                                            \
-	X(READ, 0, reads, NBD_F_DF, 0, NBD_EINVAL)                                                 \
-	X(WRITE, 1, writes, 0, 1, NBD_ENOSPC)                                                      \
-	X(FLUSH, 3, flushes, 0, 0, NBD_EINVAL)                                                     \
-	X(TRIM, 4, trims, 0, 1, NBD_EINVAL)                                                        \
-	X(CACHE, 5, caches, 0, 0, NBD_EINVAL)                                                      \
-	X(WRITE_ZEROES, 6, zeroes, NBD_F_NO_HOLE | NBD_F_FAST_ZERO, 1, NBD_ENOSPC)                 \
-	X(BLOCK_STATUS, 7, maps, NBD_F_REQ_ONE, 0, NBD_EINVAL)
+	X(READ, 0, reads, NBD_F_DF, BLK_READ, NBD_EINVAL)                                          \
+	X(WRITE, 1, writes, 0, BLK_WRITE, NBD_ENOSPC)                                              \
+	X(FLUSH, 3, flushes, 0, BLK_FLUSH, NBD_EINVAL)                                             \
+	X(TRIM, 4, trims, 0, BLK_TRIM, NBD_EINVAL)                                                 \
+	X(CACHE, 5, caches, 0, BLK_READ, NBD_EINVAL)                                               \
+	X(WRITE_ZEROES, 6, zeroes, NBD_F_NO_HOLE | NBD_F_FAST_ZERO, BLK_ZERO, NBD_ENOSPC)          \
+	X(BLOCK_STATUS, 7, maps, NBD_F_REQ_ONE, BLK_EXTENTS, NBD_EINVAL)
 
 enum nbd_cmd {
-#define X(name, value, counter, flags, writes, range_error) NBD_CMD_##name = value,
+#define X(name, value, counter, flags, op, range_error) NBD_CMD_##name = value,
 	NBD_COMMANDS(X)
 #undef X
 		NBD_CMD_DISC = 2

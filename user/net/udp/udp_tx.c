@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "io/probe.h"
+#include "base/probe.h"
 #include "net/udp/udp_private.h"
 
 #define FRAGS_MAX      XBD_OP_UNITS

@@ -37,6 +37,16 @@ int memory_init(struct memory *m, uint64_t size, size_t queue_max)
 	return 0;
 }
 
+int memory_attach(struct memory *m, struct blk *b, struct blk_config cfg)
+{
+	cfg.size = cfg.size ? cfg.size : m->size;
+	cfg.now_ns = cfg.now_ns ? cfg.now_ns : &m->now_ns;
+	cfg.pages = &system_pages;
+	cfg.submit = memory_submit;
+	cfg.ctx = m;
+	return blk_init(b, &cfg);
+}
+
 void memory_free(struct memory *m)
 {
 	munmap(m->data, count_blocks(m) * BLOCK + BLOCK);

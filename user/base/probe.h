@@ -4,8 +4,8 @@
  * a probe is a test of a counter in memory that the kernel raises while somebody looks; its
  * arguments are not even evaluated.
  */
-#ifndef XBD_IO_PROBE_H
-#define XBD_IO_PROBE_H
+#ifndef XBD_BASE_PROBE_H
+#define XBD_BASE_PROBE_H
 
 #ifdef XBD_PROBES
 

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Virtual memory for sans-I/O code that grows and shrinks its buffers. */
+#ifndef XBD_BASE_PAGES_H
+#define XBD_BASE_PAGES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct page_ops {
+	void *(*reserve)(size_t bytes);		 /* page-aligned addresses only; NULL = failed */
+	bool (*commit)(void *at, size_t bytes);	 /* makes them usable */
+	void (*discard)(void *at, size_t bytes); /* frees the memory; they stay usable */
+	void (*release)(void *at, size_t bytes);
+};
+
+/* Implemented in io/pages.c. */
+extern const struct page_ops system_pages;
+
+#endif

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Requests are held while another host owns the volume. Resuming one can destroy newer data in two
+ * ways, and a rule prevents each:
+ *
+ * H1_WRITERS  Its client wrote here before another host did, so its caches are stale.
+ * H2_PRESENT  Its client has given up, resubmitted it to the other host and written on since.
+ */
+#include <errno.h>
+
+#include "base/error.h"
+#include "block/private.h"
+#include "core/rules.h"
+
+/* A client whose probe fails for this long no longer counts as waiting. */
+#define UNRESPONSIVE_NS 500000000u
+
+static void pass_part(struct blk_channel *ch, struct blk_part *part)
+{
+	struct blk *b = ch->blk;
+	uint8_t kind = part->req.kind;
+
+	XBD_ASSERT(!b->holds && !ch->fenced);
+	ch->wrote |= kind == CO_WRITE || kind == CO_TRIM || kind == CO_ZERO;
+	part->in_flight = true;
+	b->in_flight++;
+	b->cfg.submit(b->cfg.ctx, &part->req);
+}
+
+void blk_dispatch(struct blk_part *part)
+{
+	struct blk_channel *ch = part->request->channel;
+
+	if (ch->blk->holds || ch->fenced || !list_is_empty(&ch->held)) {
+		list_append(&ch->held, &part->link);
+		blk_schedule(ch);
+	} else {
+		pass_part(ch, part);
+	}
+}
+
+bool blk_hold_if_fenced(struct blk_part *part)
+{
+	struct blk *b = part->request->channel->blk;
+
+	if (!part->in_flight)
+		return false;
+	XBD_ASSERT(b->in_flight > 0);
+	part->in_flight = false;
+	b->in_flight--;
+	if (part->req.res != -XBD_EFENCED || !b->holds_when_fenced)
+		return false;
+	b->holds = true;
+	part->req.res = 0;
+	part->req.step = 0;
+	blk_dispatch(part);
+	return true;
+}
+
+static enum blk_presence probe_client(struct blk_channel *ch)
+{
+	enum blk_presence presence = BLK_PRESENT;
+
+	if (ch->fenced)
+		return BLK_GONE;
+	if (ch->ops->probe && XBD_RULE(H2_PRESENT))
+		presence = ch->ops->probe(ch);
+	ch->fenced = presence == BLK_GONE; /* it may have more requests that wait for buffers */
+	if (presence == BLK_PRESENT)
+		ch->unconfirmed_ns = 0;
+	else if (!ch->unconfirmed_ns)
+		ch->unconfirmed_ns = *ch->blk->cfg.now_ns;
+	return presence;
+}
+
+void blk_run_held(struct blk_channel *ch)
+{
+	enum blk_presence presence = probe_client(ch);
+	bool resumes = presence == BLK_PRESENT && !ch->blk->holds;
+
+	LIST_FOR_EACH_SAFE (struct blk_part, part, &ch->held, link) {
+		/* A FLUSH need not wait: every write was durable when it completed. */
+		if (!resumes && presence != BLK_GONE && part->req.kind != CO_FLUSH)
+			continue;
+		list_remove(&part->link);
+		if (resumes) {
+			pass_part(ch, part);
+		} else {
+			part->req.res = presence == BLK_GONE ? -ESHUTDOWN : 0;
+			part->req.done(&part->req);
+		}
+	}
+}
+
+void blk_hold(struct blk *b)
+{
+	b->holds = true;
+}
+
+void blk_resume(struct blk *b)
+{
+	b->holds = false;
+	b->retry_at = 0;
+}
+
+struct blk_waiters blk_waiters(const struct blk *b)
+{
+	struct blk_waiters w = {0};
+
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link) {
+		if (list_is_empty(&ch->held) ||
+		    (ch->unconfirmed_ns && *b->cfg.now_ns - ch->unconfirmed_ns > UNRESPONSIVE_NS))
+			continue;
+		w.any = true;
+		w.writer |= ch->wrote && !ch->fenced;
+	}
+	return w;
+}
+
+void blk_mark_writers(struct blk *b)
+{
+	bool any = false;
+
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		any |= ch->wrote && !ch->fenced;
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		ch->wrote |= any;
+}
+
+unsigned blk_fence_writers(struct blk *b)
+{
+	unsigned n = 0;
+
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link) {
+		if (!ch->wrote || ch->fenced || !XBD_RULE(H1_WRITERS))
+			continue;
+		ch->fenced = true;
+		n++;
+	}
+	return n;
+}

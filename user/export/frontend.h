@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* A front end of the export: one protocol by which clients reach the block layer. */
+#ifndef XBD_EXPORT_FRONTEND_H
+#define XBD_EXPORT_FRONTEND_H
+
+#include <jansson.h>
+
+#include "block/block.h"
+#include "config/config.h"
+#include "io/loop.h"
+
+/* Everything is borrowed until `destroy`. */
+struct frontend_args {
+	const struct xbd_conf *conf; /* NULL = opened for maintenance: `listen` will not follow */
+	const char *volume;
+	const char *name; /* that clients ask for */
+	struct loop *loop;
+	struct blk *blk; /* usable from `listen` on */
+};
+
+/* Errors are logged. All functions must work before `listen`, and after it has failed. */
+struct frontend_ops {
+	size_t state_bytes; /* of `state`, which starts zeroed */
+	/* Checks the settings. */
+	int (*create)(void *state, const struct frontend_args *args);
+	int (*listen)(void *state);
+	/* Starts to accept clients, and writes the URI that they connect to. */
+	void (*accept)(void *state, char *uri, size_t size);
+	/* Once per loop iteration, after the block layer. */
+	void (*run)(void *state);
+	bool (*has_work)(const void *state);
+	/* Takes no more requests. Is called repeatedly until it returns true: all are complete. */
+	bool (*drain)(void *state);
+	void (*destroy)(void *state);
+	void (*add_status)(void *state, json_t *reply);
+	void (*add_stats)(void *state, json_t *reply);
+};
+
+extern const struct frontend_ops nbd_frontend;
+
+#endif

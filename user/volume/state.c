@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The state of an open volume, for its users and its log. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "volume/private.h"
+
+void volume_log(const struct volume *vol, bool warning, const char *fmt, ...)
+{
+	char text[VOLUME_WHY_MAX];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	vol->ops->log(vol->ctx, warning, vol->about, text);
+}
+
+bool volume_is_fenced(const struct volume *vol)
+{
+	return co_is_fenced(vol->co);
+}
+
+bool volume_is_serving(const struct volume *vol)
+{
+	struct co_shard_status s;
+
+	/* co_is_serving() ignores the current quorum. */
+	for (uint32_t i = 0; i < vol->cfg->nshards; i++)
+		if (co_shard_status(vol->co, i, &s) && s.phase != CO_SERVING)
+			return false;
+	return true;
+}
+
+bool volume_is_outdated(struct volume *vol)
+{
+	if (vol->up_to_date)
+		return false;
+	if (co_is_outdated(vol->co))
+		return true;
+	vol->up_to_date = co_is_serving(vol->co);
+	return false;
+}
+
+struct volume_replicas volume_count_replicas(const struct volume *vol)
+{
+	struct volume_replicas n = {0};
+	struct co_shard_status s;
+
+	for (uint32_t i = 0; i < vol->cfg->nshards && co_shard_status(vol->co, i, &s); i++) {
+		n.suspended_shards += s.phase == CO_SUSPENDED;
+		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++) {
+			enum co_replica_condition state = s.replica[k].state;
+
+			if (state == CO_REPLICA_NONE || state == CO_REPLICA_LEFT)
+				continue;
+			n.total++;
+			n.down += state != CO_REPLICA_SYNCED;
+		}
+	}
+	return n;
+}

@@ -46,18 +46,18 @@ static int plan_cases(struct bench *b)
 	bool given = cmd_opt(line, "block-size") || cmd_opt(line, "depth");
 
 	if (strcmp(rw, "read") && strcmp(rw, "write") && strcmp(rw, "both")) {
-		cli_fail(b->c, "--rw is read, write or both, not \"%s\"", rw);
+		cli_fail(b->c, "--rw must be read, write or both, not \"%s\"", rw);
 		return CMD_USAGE;
 	}
 	if (bytes < BLOCK_LEAST || bytes > 32 << 20 || bytes % BLOCK_LEAST) {
-		cli_fail(b->c, "--block-size is a multiple of 512 bytes, at most 32M");
+		cli_fail(b->c, "--block-size must be a multiple of 512 bytes, at most 32M");
 		return CMD_USAGE;
 	}
 	if (strcmp(rw, "read") && !cmd_opt(line, "destroy-data"))
-		return cli_fail(b->c,
-				"--rw %s overwrites what is on volume %s: if nobody needs that, "
-				"say so by --destroy-data",
-				rw, b->name);
+		return cli_fail(
+			b->c,
+			"--rw %s overwrites the data on volume %s: add --destroy-data to confirm",
+			rw, b->name);
 	for (unsigned write = 0; write < 2; write++) {
 		if (!strcmp(rw, write ? "read" : "write"))
 			continue;
@@ -92,7 +92,7 @@ static int check_free(struct cli *c, const char *name)
 		nodes_free(&nodes);
 	}
 	meta_volume_free(&v);
-	return err ? cli_fail(c, "%s; --force measures all the same, and takes it away",
+	return err ? cli_fail(c, "%s; --force takes the volume over and runs the benchmark",
 			      c->cluster.why)
 		   : CMD_OK;
 }
@@ -187,7 +187,7 @@ static int show(const struct bench *b, FILE *svg)
 					  bench_json(b->results, b->nresults)));
 	bench_print(b->results, b->nresults);
 	if (h.bpf_why[0])
-		printf("plain UDP sockets do what BPF programs could: %s\n", h.bpf_why);
+		printf("using plain UDP sockets instead of BPF offloads: %s\n", h.bpf_why);
 	return CMD_OK;
 }
 

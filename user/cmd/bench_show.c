@@ -34,8 +34,8 @@ static uint64_t cpu_ns_each(const struct bench_result *r)
 
 void bench_print(const struct bench_result *results, unsigned n)
 {
-	static const char *const heads[] = {"random", ">per second", ">MiB/s", ">mean",	     ">p50",
-					    ">p99",   ">p99.9",	     ">max",   ">processor", NULL};
+	static const char *const heads[] = {"random", ">per second", ">MiB/s", ">mean", ">p50",
+					    ">p99",   ">p99.9",	     ">max",   ">CPU",	NULL};
 	static const unsigned parts[] = {500, 990, 999};
 	struct out *o = out_new(heads);
 	char text[BENCH_CASE_TEXT], time[TRACE_TIME_TEXT];
@@ -54,8 +54,7 @@ void bench_print(const struct bench_result *results, unsigned n)
 		out_cell(o, "%s", trace_time_text(cpu_ns_each(r), time));
 	}
 	out_print(o, stdout);
-	puts("processor: time of this process for each request; the kernel's interrupts and the "
-	     "storage nodes are not in it");
+	puts("CPU: time of this process per request, excluding interrupts and the storage nodes");
 }
 
 json_t *bench_json(const struct bench_result *results, unsigned n)
@@ -115,7 +114,7 @@ static double draw_panel(FILE *f, const struct bench_result *results, unsigned n
 
 void bench_svg(FILE *f, const char *title, const struct bench_result *results, unsigned n)
 {
-	static const char what[] = "size x requests at once, at random places";
+	static const char what[] = "block size x queue depth, random offsets";
 	double reads = draw_panel(NULL, results, n, false, 0);
 	double writes = draw_panel(NULL, results, n, true, 0);
 

@@ -99,7 +99,7 @@ int export_check_free(struct cli *c, const struct meta_volume *v)
 	if (err == -EBUSY)
 		return cli_fail(c,
 				"another host serves volume %s: add --standby to follow it, or "
-				"--take-over to end its writing",
+				"--take-over to fence it",
 				v->name);
 	return cli_result(c, err);
 }

@@ -50,7 +50,7 @@ static int mark_nodes_lost(struct cli *c, struct volume_plan *p, const struct no
 			any |= slots;
 		}
 		if (!any)
-			return cli_fail(c, "--lost: node %s holds nothing of volume %s", n->name,
+			return cli_fail(c, "--lost: node %s has no replica of volume %s", n->name,
 					p->v.name);
 	}
 	return 0;
@@ -131,7 +131,7 @@ static int look_up_again(void *ctx, struct volume_config *volume)
 		err = volume_plan_load(p, cl->meta, &v, cl->why, sizeof(cl->why));
 	cluster_close(cl);
 	if (err)
-		return log_failed(err, "the record of the volume has changed", cl->why);
+		return log_failed(err, "cannot reload the changed metadata of the volume", cl->why);
 	*volume = make_config(s->c, p);
 	s->next ^= 1;
 	return 0;

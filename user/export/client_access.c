@@ -19,8 +19,8 @@ static int find_group(const char *name, gid_t *gid, char *why, size_t why_size)
 
 	if (!g && text_number(name, 0, UINT32_MAX - 1, &number, NULL, 0))
 		return text_why(why, why_size, -EINVAL,
-				"unix_group: there is no group \"%s\": groupadd %s makes it", name,
-				name);
+				"unix_group: there is no group \"%s\": create it with groupadd %s",
+				name, name);
 	*gid = g ? g->gr_gid : (gid_t)number;
 	return 0;
 }
@@ -48,8 +48,8 @@ static int check_directories(const char *path, const char *group, gid_t gid, cha
 		if (!may_pass(dir, gid))
 			return text_why(why, why_size, -EACCES,
 					"unix_group: members of \"%s\" cannot reach %s, because "
-					"the directory %s is closed to them: chmod o+x %s, or put "
-					"the socket elsewhere",
+					"the directory %s is not accessible to them: chmod o+x %s, "
+					"or put the socket elsewhere",
 					group, path, dir, dir);
 	} while (strcmp(dir, "/") && strcmp(dir, "."));
 	return 0;
@@ -67,9 +67,10 @@ static int plan_unix(struct client_access *c, const char *path, char *why, size_
 		return text_why(why, why_size, -EINVAL,
 				"unix_group is set, but there is no Unix socket: set unix as well");
 	if (!(conf->unix_mode & S_IWGRP))
-		return text_why(why, why_size, -EINVAL,
-				"unix_mode %04o keeps the members of unix_group out: it takes 0660",
-				conf->unix_mode);
+		return text_why(
+			why, why_size, -EINVAL,
+			"unix_mode %04o denies access to the members of unix_group: use 0660",
+			conf->unix_mode);
 	err = find_group(conf->unix_group, &c->socket.group, why, why_size);
 	return err ? err
 		   : check_directories(path, conf->unix_group, c->socket.group, why, why_size);
@@ -87,8 +88,9 @@ static int plan_tls(struct client_access *c, char *why, size_t why_size)
 	int err;
 
 	if (cfg.certificates && cfg.psk)
-		return text_why(why, why_size, -EINVAL,
-				"tls_certificates and tls_psk exclude each other: set one of them");
+		return text_why(
+			why, why_size, -EINVAL,
+			"tls_certificates and tls_psk are mutually exclusive: set only one");
 	if (!cfg.certificates && !cfg.psk) {
 		if (conf->tls == CONF_TLS_AUTO || conf->tls == CONF_TLS_OFF)
 			return 0;
@@ -149,7 +151,7 @@ static const char *proof_text(const struct conf_export *conf)
 {
 	if (conf->tls_psk[0])
 		return "by pre-shared key";
-	return conf->tls_verify_peer ? "by certificate" : "certificates of clients not asked for";
+	return conf->tls_verify_peer ? "by certificate" : "client certificates not requested";
 }
 
 static int64_t certificate_expiry(const struct client_access *c)

@@ -28,7 +28,7 @@ void client_access_free(struct client_access *c);
 
 /* May this address connect over TCP? */
 bool client_access_allows(const struct client_access *c, const struct sockaddr *addr);
-/* "TLS required, certificates of clients are verified; from 10.0.0.0/24" */
+/* "TLS required, by certificate; clients from 10.0.0.0/24" */
 void client_access_tcp_text(const struct client_access *c, char *buf, size_t size);
 /* Days until the server's own certificate ends; -1 = there is none. */
 int client_access_days_left(const struct client_access *c);

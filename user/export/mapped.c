@@ -93,7 +93,7 @@ void export_own_epoch(void *ctx, uint32_t before, uint32_t epoch)
 	int err = x->args->volume.maintenance ? 0 : line_own(&x->line, before, epoch);
 
 	if (err)
-		log_warn("cannot write %s: %s: a block device made by xbd map will not outlive "
+		log_warn("cannot write %s: %s: a block device created by xbd map will not outlive "
 			 "this export",
 			 x->line_path, strerror(-err));
 }
@@ -110,8 +110,8 @@ void export_resume_device(struct export *x)
 		start_xbd(x, "map", NULL);
 		return;
 	}
-	log_warn("another host has used volume %s since /dev/nbd%u was connected: that device is "
-		 "taken away; unmount what is on it, and call xbd map again",
+	log_warn("another host has used volume %s since /dev/nbd%u was connected: disconnecting "
+		 "that device; unmount its file systems and run xbd map again",
 		 x->args->volume.volume, d.index);
 	start_xbd(x, "unmap", "--force");
 }
@@ -127,6 +127,7 @@ void export_leave_device(struct export *x, bool fenced)
 		while (wait(NULL) > 0 || errno == EINTR)
 			;
 	} else {
-		log_info("/dev/nbd%u waits until the volume is exported here again", d.index);
+		log_info("I/O on /dev/nbd%u blocks until this host exports the volume again",
+			 d.index);
 	}
 }

@@ -116,7 +116,7 @@ int xbd_fd(struct xbd_volume *v)
 	err = open_poll(v);
 	if (err) {
 		lib_poll_close(v);
-		return lib_fail(v, err, "a descriptor to wait for: %s", xbd_strerror(err));
+		return lib_fail(v, err, "cannot create the poll descriptor: %s", xbd_strerror(err));
 	}
 	lib_poll_signal(v); /* the first xbd_run arms the timer */
 	return v->poll.epoll;

@@ -11,7 +11,8 @@
 static void refuse_growth(struct volume *vol, const char *why)
 {
 	volume_log_warn(
-		vol, "the volume has grown, but %s: start this export again to serve the new size",
+		vol,
+		"the volume has grown, but %s: reopen it or restart the export to use the new size",
 		why);
 	vol->wanted_size = 0;
 }
@@ -45,7 +46,7 @@ static const char *merge_shards(struct volume *vol, const struct volume_plan *p,
 		if (i >= vol->cfg->nshards)
 			why = renumber_nodes(vol, p, &shards[i]);
 		else if (shards[i].id != vol->cfg->shards[i].id)
-			why = "its record names other shards";
+			why = "its metadata lists different shards";
 		else
 			memcpy(shards[i].node, vol->cfg->shards[i].node, sizeof(shards[i].node));
 	}
@@ -59,13 +60,12 @@ void volume_report_growth(void *ctx, const struct volume_plan *p, bool numbers_r
 	const char *why;
 
 	if (numbers_reused && p->v.nshards > vol->cfg->nshards) {
-		volume_log_warn(
-			vol, "the volume has grown by shards whose numbers were used before: start "
-			     "this export again to serve the new size");
+		volume_log_warn(vol, "the volume has grown by shards with reused IDs: reopen it or "
+				     "restart the export to use the new size");
 		return;
 	}
 	shards = calloc(p->v.nshards, sizeof(*shards));
-	why = shards ? merge_shards(vol, p, shards) : "there is no memory";
+	why = shards ? merge_shards(vol, p, shards) : "memory is exhausted";
 	if (why) {
 		free(shards);
 		refuse_growth(vol, why);
@@ -93,10 +93,12 @@ void volume_continue_growth(struct volume *vol)
 	if (err == -EINPROGRESS)
 		return;
 	if (err) {
-		refuse_growth(vol, err == -E2BIG ? "by many shards" : xbd_strerror(err));
+		refuse_growth(vol, err == -E2BIG ? "by too many shards" : xbd_strerror(err));
 		return;
 	}
 	volume_set_size(vol, vol->wanted_size);
 	text_size_human(vol->config.size, size, sizeof(size));
-	volume_log_info(vol, "the volume has %s now; clients see that when they connect", size);
+	volume_log_info(
+		vol, "the volume has grown to %s; NBD clients see the new size when they connect",
+		size);
 }

@@ -23,7 +23,7 @@ json_t *volume_handle_pause(void *ctx, const json_t *req)
 	struct volume *vol = ctx;
 
 	if (vol->move_rate != CO_MOVES_PAUSED)
-		volume_log_info(vol, "moves wait until they are asked for again");
+		volume_log_info(vol, "moves are paused until they are requested again");
 	vol->move_rate = CO_MOVES_PAUSED;
 	co_limit_moves(vol->co, volume_now(vol), CO_MOVES_PAUSED);
 	return json_pack("{s:b}", "paused", true);
@@ -41,7 +41,7 @@ json_t *volume_handle_cancel(void *ctx, const json_t *req)
 	{
 		if (json_unpack(one, "[i,i]", &index, &to) || index < 0 ||
 		    (unsigned)to >= XBD_REPLICAS_MAX)
-			return json_pack("{s:s}", "error", "a shard is not understood");
+			return json_pack("{s:s}", "error", "invalid shard in the request");
 		err = co_move_cancel(vol->co, volume_now(vol), (uint32_t)index, (uint8_t)to);
 		cancelled += !err;
 		late += err == -EALREADY;
@@ -62,12 +62,12 @@ static const char *explain_refusal(int err)
 {
 	switch (err) {
 	case -EBUSY:
-		return "its slot is in use, another replica of this shard is moving, or too few of "
-		       "the others have everything";
+		return "its slot is in use, another replica of this shard is moving, or too few "
+		       "other replicas are in sync";
 	case -XBD_EFENCED:
 		return "another host has taken over the volume";
 	default:
-		return "no replica to move, or the node has one of this shard already";
+		return "no replica to move, or the node already has a replica of this shard";
 	}
 }
 
@@ -94,7 +94,7 @@ json_t *volume_handle_move(void *ctx, const json_t *req)
 	{
 		if (json_unpack(one, "[i,i,i]", &index, &from, &to) || index < 0 ||
 		    (unsigned)from >= XBD_REPLICAS_MAX || (unsigned)to >= XBD_REPLICAS_MAX)
-			return json_pack("{s:s}", "error", "a shard to move is not understood");
+			return json_pack("{s:s}", "error", "invalid shard in the move request");
 		started += !is_known_move(vol, (uint32_t)index, (uint8_t)to, (uint8_t)at);
 		err = co_move(vol->co, volume_now(vol), (uint32_t)index, (uint8_t)from, (uint8_t)to,
 			      (uint8_t)at);
@@ -123,5 +123,5 @@ json_t *volume_handle_relayed(void *ctx, const json_t *req)
 	h = admin_find_handler(volume_relay_handlers, cmd);
 	if (h)
 		return h->fn(ctx, req);
-	return json_pack("{s:s}", "error", "the export does not know this command");
+	return json_pack("{s:s}", "error", "the export does not support this command");
 }

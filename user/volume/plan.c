@@ -29,10 +29,10 @@ static int read_node(const struct reader *r, const char *name, struct volume_nod
 	int err = meta_node_get(r->m, name, &n);
 
 	if (err == -XBD_ENOTFOUND)
-		return text_why(
-			r->why, r->why_size, err,
-			"volume %s lies on node %s, which the metadata does not know; add it",
-			r->p->v.name, name);
+		return text_why(r->why, r->why_size, err,
+				"volume %s has replicas on node %s, which is not in the metadata; "
+				"add the node",
+				r->p->v.name, name);
 	if (err)
 		return fail_meta(r, err);
 	err = text_addr(n.addr, XBD_PORT, &out->addr, &out->addr_len, NULL, 0);
@@ -53,7 +53,8 @@ static int find_or_add_node(const struct reader *r, const char *name)
 			return (int)i;
 	if (p->nnodes == CO_NODES_MAX)
 		return text_why(r->why, r->why_size, -ENOSPC,
-				"volume %s lies on more than %u nodes", p->v.name, CO_NODES_MAX);
+				"volume %s has replicas on more than %u nodes", p->v.name,
+				CO_NODES_MAX);
 	err = read_node(r, name, &p->node[p->nnodes]);
 	return err ? err : (int)p->nnodes++;
 }

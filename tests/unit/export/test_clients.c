@@ -107,7 +107,7 @@ static void credentials_that_do_not_fit_are_refused(void **state)
 	set_psk("", 0600);
 	expect_refusal("127.0.0.1", "psktool");
 	set_option("export.tls_certificates", dir);
-	expect_refusal("127.0.0.1", "exclude each other");
+	expect_refusal("127.0.0.1", "mutually exclusive");
 	set_option("export.tls_psk", "");
 	expect_refusal("127.0.0.1", "server-cert.pem: No such file");
 }
@@ -121,12 +121,12 @@ static void a_group_that_cannot_connect_is_refused(void **state)
 	snprintf(name, sizeof(name), "%u", getegid());
 	set_option("export.unix_group", name);
 	assert_int_equal(chmod(dir, 0700), 0);
-	expect_refusal(NULL, "is closed to them: chmod o+x /tmp/xbd-clients-");
+	expect_refusal(NULL, "is not accessible to them: chmod o+x /tmp/xbd-clients-");
 	assert_int_equal(chmod(dir, 0710), 0);
 	assert_int_equal(plan_clients(NULL), 0);
 	assert_int_equal(clients.socket.group, getegid());
 	set_option("export.unix_mode", "0600");
-	expect_refusal(NULL, "keeps the members of unix_group out");
+	expect_refusal(NULL, "denies access to the members of unix_group");
 	expect_refusal("127.0.0.1", "there is no Unix socket");
 }
 

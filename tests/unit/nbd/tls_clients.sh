@@ -128,8 +128,8 @@ uri="nbds://alice@$at/mem?tls-psk-file=$dir/good.psk"
 nbdcopy --connections=2 random "$uri"
 nbdcopy "$uri" back
 cmp random back
-refused 'key is not that of user "alice"' "nbds://alice@$at/mem?tls-psk-file=$dir/wrong.psk"
-refused 'no pre-shared key of user "bob"' "nbds://bob@$at/mem?tls-psk-file=$dir/wrong.psk"
+refused 'key does not match that of user "alice"' "nbds://alice@$at/mem?tls-psk-file=$dir/wrong.psk"
+refused 'no pre-shared key for user "bob"' "nbds://bob@$at/mem?tls-psk-file=$dir/wrong.psk"
 refused 'offers no pre-shared key' "nbds://$at/mem?tls-certificates=$dir/bare"
 stop
 
@@ -142,7 +142,7 @@ wont_start() {
 wont_start 'good/server-key.pem does not belong to the certificate in good/server-cert.pem' --tls-certificates good
 (cd good && make_cert server tls_www_server 'activation_date = "2020-01-01 00:00:00"' \
 	'expiration_date = "2021-01-01 00:00:00"')
-wont_start 'good/server-cert.pem: the certificate has expired on 2021-01-01' --tls-certificates good
+wont_start 'good/server-cert.pem: the certificate expired on 2021-01-01' --tls-certificates good
 (cd good && make_cert server tls_www_server 'expiration_days = 9')
 chmod 644 good/server-key.pem
 wont_start 'chmod 600 good/server-key.pem' --tls-certificates good
@@ -153,5 +153,5 @@ echo nonsense >good/ca-cert.pem
 wont_start 'good/ca-cert.pem holds no certificate' --tls-certificates good --tls-verify-peer
 echo nonsense >>wrong.psk
 chmod 600 wrong.psk
-wont_start 'wrong.psk:3: a line is NAME:KEY' --tls-psk wrong.psk
+wont_start 'wrong.psk:3: expected NAME:KEY' --tls-psk wrong.psk
 echo "all clients work over TLS"

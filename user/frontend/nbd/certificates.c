@@ -86,9 +86,8 @@ static int check_dates(const char *path, const X509 *cert, char *why)
 		return 0;
 	strftime(day, sizeof(day), "%Y-%m-%d %H:%M UTC", gmtime_r(&at, &(struct tm){0}));
 	snprintf(why, NBD_WHY,
-		 from > now ? "%s: the certificate is not valid before %s; is this machine's clock "
-			      "right?"
-			    : "%s: the certificate has expired on %s",
+		 from > now ? "%s: the certificate is not valid before %s; check this host's clock"
+			    : "%s: the certificate expired on %s",
 		 path, day);
 	return -EINVAL;
 }
@@ -137,7 +136,7 @@ static int load_key(const char *path, const char *cert_path, SSL_CTX *ctx, char 
 	if (!key)
 		return tls_file_refuse(
 			why, path,
-			asked ? "is protected by a passphrase: a server needs one without"
+			asked ? "is protected by a passphrase: the server needs an unencrypted key"
 			      : "holds no private key in PEM format");
 	if (!X509_check_private_key(SSL_CTX_get0_certificate(ctx), key)) {
 		snprintf(why, NBD_WHY, "the key in %s does not belong to the certificate in %s",

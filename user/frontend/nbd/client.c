@@ -52,7 +52,7 @@ static int choose(int fd, const char *name, struct nbd_offer *offer, char *why)
 	if (!err && (nbd_get64(hello) != NBD_MAGIC || nbd_get64(hello + 8) != NBD_OPT_MAGIC ||
 		     !(nbd_get16(hello + 16) & NBD_NO_ZEROES))) {
 		snprintf(why, NBD_CLIENT_WHY,
-			 "the program that listens there is no NBD server of xbd");
+			 "the process on that socket is not an xbd NBD server");
 		return -EPROTO;
 	}
 	p = nbd_put32(p, NBD_FIXED_NEWSTYLE | NBD_NO_ZEROES);

@@ -115,7 +115,7 @@ static int load_files(struct nbd_credentials *c, char *why)
 	int err;
 
 	if (!ctx) {
-		snprintf(why, NBD_WHY, "the TLS library does not start");
+		snprintf(why, NBD_WHY, "cannot initialize the TLS library");
 		return -ENOMEM;
 	}
 	err = c->by_psk ? load_psk(c, ctx, &psk, why)

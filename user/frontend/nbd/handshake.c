@@ -45,14 +45,14 @@ enum nbd_step nbd_step_greet(struct nbd_conn *c)
  */
 static bool refuse_without_tls(struct nbd_conn *c, uint32_t opt)
 {
-	static const char text[] = "this server demands TLS";
+	static const char text[] = "this server requires TLS";
 
 	if (c->tls != NBD_TLS_REQUIRED || c->secure || opt == NBD_OPT_STARTTLS ||
 	    opt == NBD_OPT_ABORT)
 		return false;
 	NBD_COUNT(c, e_tls_required);
 	if (c->env->refused)
-		c->env->refused(c->env, c, "it does not use TLS, which this server demands");
+		c->env->refused(c->env, c, "it does not use TLS, which this server requires");
 	if (opt == NBD_OPT_EXPORT_NAME)
 		nbd_conn_kill(c); /* the protocol has no error reply to this option */
 	else

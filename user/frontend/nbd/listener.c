@@ -19,7 +19,7 @@ static bool admit_client(struct nbd_server *s, int fd, struct sockaddr_storage *
 	    s->callbacks.admit(s->callbacks.ctx, (const struct sockaddr *)peer))
 		return true;
 	s->count.e_address++;
-	nbd_log_refusal(s, peer, "its address is not among those allowed");
+	nbd_log_refusal(s, peer, "its address is not allowed");
 	return false;
 }
 

@@ -32,17 +32,17 @@ static const char *parse_line(char *line, struct nbd_psk_user *u)
 	int n;
 
 	if (!colon || colon == line)
-		return "a line is NAME:KEY, as psktool writes it";
+		return "expected NAME:KEY, as written by psktool";
 	*colon = 0;
 	if (line[0] == '#')
 		n = parse_hex(line + 1, (uint8_t *)u->name, sizeof(u->name) - 1);
 	else
 		n = snprintf(u->name, sizeof(u->name), "%s", line);
 	if (n <= 0 || (size_t)n >= sizeof(u->name) || strlen(u->name) != (size_t)n)
-		return "the user name is too long, or not a name";
+		return "the user name is invalid or too long";
 	n = parse_hex(colon + 1, u->key, sizeof(u->key));
 	u->len = n > 0 ? (uint32_t)n : 0;
-	return n > 0 ? NULL : "the key is not a row of pairs of hexadecimal digits";
+	return n > 0 ? NULL : "the key must be an even number of hexadecimal digits";
 }
 
 static uint32_t count_lines(const char *text)
@@ -86,7 +86,8 @@ int nbd_psk_parse(struct nbd_psk *p, const char *path, char *text, char *why)
 	}
 	if (p->n)
 		return 0;
-	snprintf(why, NBD_WHY, "%s holds no key: make one with psktool -u NAME -p %s", path, path);
+	snprintf(why, NBD_WHY, "%s holds no key: create one with psktool -u NAME -p %s", path,
+		 path);
 	nbd_psk_free(p);
 	return -EINVAL;
 }

@@ -43,7 +43,7 @@ void nbd_log_refusal(struct nbd_server *s, const struct sockaddr_storage *peer, 
 
 	if (!r->since_ns || now - r->since_ns > PERIOD_NS) {
 		if (r->not_logged) {
-			snprintf(text, sizeof(text), "%u more clients were refused before",
+			snprintf(text, sizeof(text), "%u earlier refusals were not logged",
 				 r->not_logged);
 			log_line(s, text);
 		}

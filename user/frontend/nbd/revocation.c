@@ -91,9 +91,9 @@ int tls_load_crls(const char *path, SSL_CTX *ctx, struct tls_expiry *expiry, cha
 		;
 	X509_CRL_free(crl);
 	if (!tls_pem_close(b, text))
-		err = tls_file_refuse(why, path, "holds a damaged list of revoked certificates");
+		err = tls_file_refuse(why, path, "holds a damaged certificate revocation list");
 	else if (sk_X509_CRL_num(crls) <= 0)
-		err = tls_file_refuse(why, path, "holds no list of revoked certificates");
+		err = tls_file_refuse(why, path, "holds no certificate revocation list");
 	else if (add_crls(crls, SSL_CTX_get_cert_store(ctx), expiry))
 		err = tls_file_refuse(why, path, "holds a list that the TLS library refuses");
 	sk_X509_CRL_pop_free(crls, X509_CRL_free);

@@ -52,7 +52,7 @@ static bool check_config(const struct nbd_server_config *cfg, char *why)
 
 	if (!e->name || !e->name[0] || strlen(e->name) > NBD_NAME_MAX ||
 	    (e->description && strlen(e->description) > NBD_NAME_MAX))
-		snprintf(why, NBD_WHY, "an export has a name of 1 to %u bytes", NBD_NAME_MAX);
+		snprintf(why, NBD_WHY, "an export name must have 1 to %u bytes", NBD_NAME_MAX);
 	else if (cfg->tcp_tls && !cfg->credentials)
 		snprintf(why, NBD_WHY, "TLS needs certificates or pre-shared keys");
 	else if (!cfg->unix_path && !cfg->tcp)

@@ -88,7 +88,8 @@ static int set_access(const char *path, const struct nbd_socket_access *access, 
 	mode_t mode = access && access->mode ? access->mode : SOCKET_MODE;
 
 	if (group != (gid_t)-1 && chown(path, (uid_t)-1, group))
-		return write_reason(why, -errno, "cannot give %s to group %u: %m", path, group);
+		return write_reason(why, -errno, "cannot change the group of %s to %u: %m", path,
+				    group);
 	if (chmod(path, mode))
 		return write_reason(why, -errno, "%s: %m", path);
 	return 0;

@@ -103,9 +103,9 @@ static void explain_user(const struct nbd_tls *t, char *why)
 	if (!t->user[0])
 		snprintf(why, NBD_WHY, "it offers no pre-shared key");
 	else if (!t->user_known)
-		snprintf(why, NBD_WHY, "there is no pre-shared key of user \"%s\"", t->user);
+		snprintf(why, NBD_WHY, "there is no pre-shared key for user \"%s\"", t->user);
 	else
-		snprintf(why, NBD_WHY, "its key is not that of user \"%s\"", t->user);
+		snprintf(why, NBD_WHY, "its key does not match that of user \"%s\"", t->user);
 }
 
 static void explain_failure(const struct nbd_tls *t, char *why)

@@ -22,13 +22,13 @@ static int check_file(int fd, const char *path, bool secret, char *why)
 	struct stat st;
 
 	if (fstat(fd, &st) || !S_ISREG(st.st_mode) || st.st_size > FILE_BYTES_MAX) {
-		snprintf(why, NBD_WHY, "%s is not a file of this kind", path);
+		snprintf(why, NBD_WHY, "%s is not a regular file, or is too large", path);
 		return -EINVAL;
 	}
 	if (secret && st.st_mode & (S_IRWXO | S_IWGRP)) {
 		snprintf(why, NBD_WHY,
-			 "%s holds a secret key, but others than its owner have access to it "
-			 "(mode %04o): chmod 600 %s",
+			 "%s holds a secret key, but is accessible to other users (mode %04o): "
+			 "chmod 600 %s",
 			 path, st.st_mode & 07777, path);
 		return -EACCES;
 	}

@@ -30,7 +30,7 @@ void nbd_tls_session_start(struct nbd_session *ss)
 	ss->tls.in = s->tls_buffers + at;
 	ss->tls.out = ss->tls.in + NBD_TLS_IN_BYTES;
 	if (nbd_tls_start(&ss->tls, s->credentials)) {
-		nbd_session_log_refusal(ss, "no memory for TLS");
+		nbd_session_log_refusal(ss, "out of memory for TLS");
 		nbd_conn_kill(&ss->conn);
 	}
 }

@@ -2,9 +2,9 @@
 #include "placement/spread.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "base/assert.h"
-#include "placement/hash.h"
 
 /*
  * Of so many stores, drawn by weight, the emptiest one is taken. One draw would leave them 10 %
@@ -21,6 +21,23 @@ enum place_apart place_apart(const struct place_store *a, const struct place_sto
 	if (a->rack != b->rack)
 		return PLACE_OTHER_RACK;
 	return a->host != b->host ? PLACE_OTHER_HOST : PLACE_SAME_HOST;
+}
+
+/* splitmix64, Vigna 2015: pseudo-random, and the same on every machine. */
+static uint64_t mix_number(uint64_t x)
+{
+	x += 0x9e3779b97f4a7c15ull;
+	x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9ull;
+	x = (x ^ x >> 27) * 0x94d049bb133111ebull;
+	return x ^ x >> 31;
+}
+
+static uint64_t mix_uuid(uint64_t h, const struct xbd_uuid *u)
+{
+	uint64_t half[2];
+
+	memcpy(half, u->b, sizeof(half));
+	return mix_number(mix_number(h ^ half[0]) ^ half[1]);
 }
 
 static bool takes_shards(const struct place_store *s)

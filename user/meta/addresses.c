@@ -15,22 +15,17 @@
 static int load(struct meta *m, json_t **list, uint64_t *version)
 {
 	char *text;
-	int err = meta_get(m, META_KEY_ADDRESSES, &text, version);
+	int err = meta_get_optional(m, META_KEY_ADDRESSES, &text, version);
 
-	if (err == -XBD_ENOTFOUND) {
-		*version = 0;
-		*list = json_array();
-		return 0;
-	}
 	if (err)
 		return err;
-	*list = json_loads(text, 0, NULL);
+	*list = text ? json_loads(text, 0, NULL) : json_array();
 	free(text);
 	if (json_is_array(*list))
 		return 0;
 	json_decref(*list);
-	return text_why(m->why, sizeof(m->why), -XBD_EFORMAT, "%s/%s is not a list: delete it",
-			m->place, META_KEY_ADDRESSES);
+	return meta_fail(m, -XBD_EFORMAT, "%s/%s is not a list: delete it", m->place,
+			 META_KEY_ADDRESSES);
 }
 
 int meta_addresses_get(struct meta *m, struct meta_address out[META_ADDRESSES_MAX])

@@ -7,6 +7,7 @@
 #ifndef XBD_META_BACKEND_H
 #define XBD_META_BACKEND_H
 
+#include <jansson.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -16,14 +17,13 @@
 
 #define META_KEY_MAX	(sizeof("volume/") + XBD_NAME_MAX)
 #define META_RECORD_MAX (64u << 20) /* bytes of one record */
-/* While a place has this key, put and del fail with -EROFS, unless it was opened as `this_place`.
- */
+/* While a place has this key, changes fail with -EROFS, unless it was opened as `this_place`. */
 #define META_KEY_MOVED "moved"
 /* Keys that begin so are no records: see relay.h. */
 #define META_KEY_RELAY "relay/"
 #define META_WHY_MOVED                                                                             \
-	"the cluster's records are moving to another place: give the command again; if "           \
-	"this stays, finish the move by the same \"xbd meta copy\""
+	"the metadata is being moved to another backend: retry the command; if this persists, "    \
+	"finish the move by running the same \"xbd meta copy\" again"
 
 struct meta_backend_ops {
 	/* place: what follows the scheme. On failure why gets one line. */
@@ -33,26 +33,19 @@ struct meta_backend_ops {
 	/* *text is NUL-terminated, freed by the caller. -XBD_ENOTFOUND, -XBD_ECORRUPT, ... */
 	int (*get)(void *ctx, const char *key, char **text, uint64_t *version, char *why,
 		   size_t why_size);
-	/* *version: in the one expected (0 = must not exist), out the new one. -XBD_ESTALE,
-	 * -XBD_EEXISTS. Durable on return. META_EUNSURE for any failure that does not rule out
-	 * the change; so for del. */
-	int (*put)(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
-		   size_t why_size);
-	int (*del)(void *ctx, const char *key, uint64_t version, char *why, size_t why_size);
-	/* Names below prefix ("node"), sorted; each and the array freed by the caller. */
-	int (*list)(void *ctx, const char *prefix, char ***names, size_t *count, char *why,
-		    size_t why_size);
+	/*
+	 * Replaces the text, or deletes the key if text is NULL. *version: in the expected one (0 =
+	 * must not exist), out the new one. Durable on return. -XBD_ESTALE and -XBD_EEXISTS,
+	 * without a message; META_EUNSURE for any failure that does not rule out the change.
+	 */
+	int (*change)(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
+		      size_t why_size);
+	/* Appends the names below prefix ("node") to an array, sorted. */
+	int (*list)(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size);
 	/* As meta_watch. NULL = changes are only found by reading. */
 	int (*watch)(void *ctx, unsigned wait_ms, char *why, size_t why_size);
 };
 
 extern const struct meta_backend_ops meta_backend_file, meta_backend_etcd;
-
-static inline void meta_free_names(char **names, size_t count)
-{
-	for (size_t i = 0; i < count; i++)
-		free(names[i]);
-	free(names);
-}
 
 #endif

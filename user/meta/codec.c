@@ -29,19 +29,23 @@ static char *dump_record(json_t *o)
 	return line;
 }
 
-static int refuse_record(char *why, size_t why_size, const char *what)
-{
-	return text_why(why, why_size, -XBD_EFORMAT, "%s", what);
-}
+#define OUT_OF_RANGE "value out of range"
 
-static json_t *parse_record(const char *text, char *why, size_t why_size)
+/* Returns NULL, or what is wrong; that text may be in *e. */
+typedef const char *parse_fn(json_t *o, void *out, json_error_t *e);
+
+static int decode(const char *text, parse_fn *parse, void *out, char *why, size_t why_size)
 {
 	json_error_t e;
 	json_t *o = json_loads(text, JSON_REJECT_DUPLICATES, &e);
+	const char *bad;
 
 	if (!o)
-		text_why(why, why_size, 0, "not JSON: line %d: %s", e.line, e.text);
-	return o;
+		return text_why(why, why_size, -XBD_EFORMAT, "not JSON: line %d: %s", e.line,
+				e.text);
+	bad = parse(o, out, &e);
+	json_decref(o);
+	return bad ? text_why(why, why_size, -XBD_EFORMAT, "%s", bad) : 0;
 }
 
 char *meta_cluster_encode(const struct meta_cluster *c)
@@ -50,34 +54,32 @@ char *meta_cluster_encode(const struct meta_cluster *c)
 				     uuid_json(&c->uuid), "next_shard", (json_int_t)c->next_shard));
 }
 
-int meta_cluster_decode(const char *text, struct meta_cluster *c, char *why, size_t why_size)
+static const char *cluster_parse(json_t *o, void *out, json_error_t *e)
 {
-	json_t *o = parse_record(text, why, why_size);
-	struct meta_cluster out = *c;
+	struct meta_cluster *c = out;
 	const char *uuid;
 	json_int_t next;
-	json_error_t e;
-	int format, err = 0;
+	int format;
 
-	if (!o)
-		return -XBD_EFORMAT;
-	if (json_unpack_ex(o, &e, 0, "{s:i}", "format", &format))
-		err = refuse_record(why, why_size, e.text);
-	else if (format != META_FORMAT)
-		err = text_why(why, why_size, -XBD_EFORMAT,
-			       "format %d, but this version of xbd knows format %d only", format,
-			       META_FORMAT);
-	else if (json_unpack_ex(o, &e, JSON_STRICT, "{s:i, s:s, s:I}", "format", &format, "uuid",
-				&uuid, "next_shard", &next))
-		err = refuse_record(why, why_size, e.text);
-	else if (xbd_uuid_parse(uuid, &out.uuid) || next < 0 || next > XBD_SHARDS_MAX)
-		err = refuse_record(why, why_size, "value out of range");
-	json_decref(o);
-	if (err)
-		return err;
-	out.next_shard = (uint32_t)next;
-	*c = out;
-	return 0;
+	if (json_unpack_ex(o, e, 0, "{s:i}", "format", &format))
+		return e->text;
+	if (format != META_FORMAT) {
+		snprintf(e->text, sizeof(e->text),
+			 "format %d, but this version of xbd supports only format %d", format,
+			 META_FORMAT);
+		return e->text;
+	}
+	if (json_unpack_ex(o, e, JSON_STRICT, "{s:i, s:s, s:I}", "format", &format, "uuid", &uuid,
+			   "next_shard", &next))
+		return e->text;
+	c->next_shard = (uint32_t)next;
+	return xbd_uuid_parse(uuid, &c->uuid) || next < 0 || next > XBD_SHARDS_MAX ? OUT_OF_RANGE
+										   : NULL;
+}
+
+int meta_cluster_decode(const char *text, struct meta_cluster *c, char *why, size_t why_size)
+{
+	return decode(text, cluster_parse, c, why, why_size);
 }
 
 char *meta_again_encode(uint32_t next)
@@ -86,21 +88,21 @@ char *meta_again_encode(uint32_t next)
 		json_pack("{s:i, s:I}", "format", META_FORMAT, "next", (json_int_t)next));
 }
 
+static const char *again_parse(json_t *o, void *out, json_error_t *e)
+{
+	json_int_t next;
+	int format;
+
+	if (json_unpack(o, "{s:i, s:I}", "format", &format, "next", &next) ||
+	    format != META_FORMAT || next < 0 || next >= XBD_SHARDS_MAX)
+		return OUT_OF_RANGE;
+	*(uint32_t *)out = (uint32_t)next;
+	return NULL;
+}
+
 int meta_again_decode(const char *text, uint32_t *next, char *why, size_t why_size)
 {
-	json_t *o = parse_record(text, why, why_size);
-	json_int_t n = -1;
-	int format, err = 0;
-
-	if (!o)
-		return -XBD_EFORMAT;
-	if (json_unpack(o, "{s:i, s:I}", "format", &format, "next", &n) || format != META_FORMAT ||
-	    n < 0 || n >= XBD_SHARDS_MAX)
-		err = refuse_record(why, why_size, "value out of range");
-	json_decref(o);
-	if (!err)
-		*next = (uint32_t)n;
-	return err;
+	return decode(text, again_parse, next, why, why_size);
 }
 
 char *meta_forward_encode(const struct meta_forward *f)
@@ -108,22 +110,22 @@ char *meta_forward_encode(const struct meta_forward *f)
 	return dump_record(json_pack("{s:s, s:b}", "to", f->to, "done", f->done));
 }
 
+static const char *forward_parse(json_t *o, void *out, json_error_t *e)
+{
+	struct meta_forward *f = out;
+	const char *to;
+	int done;
+
+	if (json_unpack(o, "{s:s, s:b}", "to", &to, "done", &done) || strlen(to) >= sizeof(f->to))
+		return OUT_OF_RANGE;
+	memcpy(f->to, to, strlen(to) + 1);
+	f->done = done;
+	return NULL;
+}
+
 int meta_forward_decode(const char *text, struct meta_forward *f, char *why, size_t why_size)
 {
-	json_t *o = parse_record(text, why, why_size);
-	const char *to;
-	int done, err = 0;
-
-	if (!o)
-		return -XBD_EFORMAT;
-	if (json_unpack(o, "{s:s, s:b}", "to", &to, "done", &done) || strlen(to) >= sizeof(f->to)) {
-		err = refuse_record(why, why_size, "value out of range");
-	} else {
-		memcpy(f->to, to, strlen(to) + 1);
-		f->done = done;
-	}
-	json_decref(o);
-	return err;
+	return decode(text, forward_parse, f, why, why_size);
 }
 
 /* Only what is there: versions that do not know a key refuse the record. */
@@ -168,44 +170,38 @@ static bool take_place(struct meta_node *n, const char *machine, const char *hos
 	char *end = NULL;
 
 	n->machine = machine ? strtoull(machine, &end, 16) : 0;
-	memset(n->host, 0, sizeof(n->host));
-	memset(n->rack, 0, sizeof(n->rack));
-	memset(n->zone, 0, sizeof(n->zone));
 	return (!machine || (*machine && !*end)) && (!host || copy_name(n->host, host)) &&
 	       (!rack || copy_name(n->rack, rack)) && (!zone || copy_name(n->zone, zone));
 }
 
-int meta_node_decode(const char *text, struct meta_node *n, char *why, size_t why_size)
+static const char *node_parse(json_t *o, void *out, json_error_t *e)
 {
-	json_t *o = parse_record(text, why, why_size);
-	struct meta_node out = *n;
 	const char *name, *addr, *store, *machine = NULL, *host = NULL, *rack = NULL, *zone = NULL;
+	struct meta_node *n = out;
 	struct sockaddr_storage ss;
+	int witness, drained = 0;
 	json_int_t blocks;
-	json_error_t e;
-	int witness, drained = 0, err = 0;
 
-	if (!o)
-		return -XBD_EFORMAT;
-	if (json_unpack_ex(o, &e, JSON_STRICT, "{s:s, s:s, s:s, s:b, s:I, s?s, s?s, s?s, s?s, s?b}",
+	if (json_unpack_ex(o, e, JSON_STRICT, "{s:s, s:s, s:s, s:b, s:I, s?s, s?s, s?s, s?s, s?b}",
 			   "name", &name, "addr", &addr, "store", &store, "witness", &witness,
 			   "blocks", &blocks, "machine", &machine, "host", &host, "rack", &rack,
 			   "zone", &zone, "drained", &drained))
-		err = refuse_record(why, why_size, e.text);
-	else if (!copy_name(out.name, name) || xbd_uuid_parse(store, &out.store) || blocks < 0 ||
-		 strlen(addr) >= sizeof(out.addr) || text_addr(addr, 0, &ss, NULL, NULL, 0) ||
-		 !take_place(&out, machine, host, rack, zone))
-		err = refuse_record(why, why_size, "value out of range");
-	else
-		memcpy(out.addr, addr, strlen(addr) + 1);
-	json_decref(o);
-	if (err)
-		return err;
-	out.witness = witness;
-	out.drained = drained;
-	out.blocks = (uint64_t)blocks;
-	*n = out;
-	return 0;
+		return e->text;
+	if (!copy_name(n->name, name) || xbd_uuid_parse(store, &n->store) || blocks < 0 ||
+	    strlen(addr) >= sizeof(n->addr) || text_addr(addr, 0, &ss, NULL, NULL, 0) ||
+	    !take_place(n, machine, host, rack, zone))
+		return OUT_OF_RANGE;
+	memcpy(n->addr, addr, strlen(addr) + 1);
+	n->witness = witness;
+	n->drained = drained;
+	n->blocks = (uint64_t)blocks;
+	return NULL;
+}
+
+int meta_node_decode(const char *text, struct meta_node *n, char *why, size_t why_size)
+{
+	*n = (struct meta_node){.version = n->version};
+	return decode(text, node_parse, n, why, why_size);
 }
 
 static json_t *member_json(const struct meta_member *m)
@@ -293,7 +289,7 @@ static const char *slot_decode(json_t *o, struct meta_shard *s, uint32_t slot)
 	else if (!strcmp(move, "leaving"))
 		s->leaving |= (uint8_t)(1u << slot);
 	else
-		return "a member's part in a move is neither joining nor leaving";
+		return "a member's move state is neither joining nor leaving";
 	return NULL;
 }
 
@@ -319,7 +315,7 @@ static const char *shard_decode(json_t *o, struct meta_shard *s)
 	if (!staying)
 		return "a shard has no members";
 	if (__builtin_popcount(s->joining) != __builtin_popcount(s->leaving))
-		return "a shard has not as many joining members as leaving ones";
+		return "a shard has different numbers of joining and leaving members";
 	return NULL;
 }
 
@@ -336,7 +332,7 @@ static const char *standbys_decode(const json_t *list, struct meta_standbys *s)
 {
 	*s = (struct meta_standbys){.n = (uint32_t)json_array_size(list)};
 	if (list && (!s->n || s->n > META_STANDBYS_MAX))
-		return "standbys is no list of 1 to 16 hosts";
+		return "standbys is not a list of 1 to 16 hosts";
 	for (uint32_t i = 0; i < s->n; i++) {
 		const char *host = json_string_value(json_array_get(list, i));
 
@@ -349,7 +345,7 @@ static const char *standbys_decode(const json_t *list, struct meta_standbys *s)
 static const char *mode_check(const struct volume_fields *f, struct meta_volume *v)
 {
 	if (f->mode && strcmp(f->mode, "in-sync"))
-		return "mode is not one that this version knows";
+		return "mode is not supported by this version";
 	if (f->min_copies < 0 || f->min_copies > f->replicas)
 		return "min_copies is out of range";
 	v->mode = f->mode ? XBD_MODE_IN_SYNC : XBD_MODE_MAJORITY;
@@ -384,8 +380,9 @@ static const char *volume_check(const struct volume_fields *f, struct meta_volum
 }
 
 /* Fills everything but `version`; v->shards is set last and only on success. */
-static const char *volume_parse(json_t *o, struct meta_volume *v)
+static const char *volume_parse(json_t *o, void *out, json_error_t *e)
 {
+	struct meta_volume *v = out;
 	struct volume_fields f = {0};
 	struct meta_shard *shards;
 	const char *bad, *move = NULL;
@@ -402,14 +399,13 @@ static const char *volume_parse(json_t *o, struct meta_volume *v)
 	bad = volume_check(&f, v);
 	if (bad)
 		return bad;
-	v->witness = (struct meta_member){.node = ""};
 	bad = json_is_null(f.witness) ? NULL : member_decode(f.witness, &v->witness, &move);
 	if (bad || move)
 		return bad ? bad : "a witness cannot move";
 	want = (v->size / XBD_BLOCK_SIZE + v->shard_blocks - 1) / v->shard_blocks;
 	v->nshards = (uint32_t)json_array_size(f.shards);
 	if (v->nshards != want || want > XBD_SHARDS_MAX)
-		return "the number of shards does not fit the size";
+		return "the number of shards does not match the size";
 	shards = calloc(v->nshards, sizeof(*shards));
 	if (!shards)
 		return "out of memory";
@@ -424,16 +420,6 @@ static const char *volume_parse(json_t *o, struct meta_volume *v)
 
 int meta_volume_decode(const char *text, struct meta_volume *v, char *why, size_t why_size)
 {
-	json_t *o = parse_record(text, why, why_size);
-	struct meta_volume out = {.version = v->version};
-	const char *bad;
-
-	if (!o)
-		return -XBD_EFORMAT;
-	bad = volume_parse(o, &out);
-	json_decref(o);
-	if (bad)
-		return refuse_record(why, why_size, bad);
-	*v = out;
-	return 0;
+	*v = (struct meta_volume){.version = v->version};
+	return decode(text, volume_parse, v, why, why_size);
 }

@@ -23,7 +23,7 @@ int meta_again_decode(const char *text, uint32_t *next, char *why, size_t why_si
 char *meta_node_encode(const struct meta_node *n);
 char *meta_volume_encode(const struct meta_volume *v);
 
-/* 0 or -XBD_EFORMAT with what is wrong in why; outputs are untouched then. */
+/* 0 or -XBD_EFORMAT with what is wrong in why; the output is then undefined and owns no memory. */
 int meta_cluster_decode(const char *text, struct meta_cluster *c, char *why, size_t why_size);
 int meta_node_decode(const char *text, struct meta_node *n, char *why, size_t why_size);
 int meta_volume_decode(const char *text, struct meta_volume *v, char *why, size_t why_size);

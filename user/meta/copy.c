@@ -46,8 +46,7 @@ int meta_count_records(struct meta *m, struct meta_count *count)
 	int err = meta_cluster_get(m, &cluster);
 
 	if (err == -XBD_ENOTFOUND)
-		return text_why(m->why, sizeof(m->why), err, "%s holds no records of a cluster",
-				m->place);
+		return meta_fail(m, err, "%s contains no cluster metadata", m->place);
 	if (!err)
 		err = meta_node_list(m, &nodes, &count->nodes);
 	if (err)
@@ -59,34 +58,22 @@ int meta_count_records(struct meta *m, struct meta_count *count)
 	return err;
 }
 
-/* *text = NULL and *version = 0 if there is none. */
-static int get_if_there(const struct transfer *t, struct meta *m, const char *key, char **text,
-			uint64_t *version)
-{
-	int err = meta_get(m, key, text, version);
-
-	if (err) {
-		*text = NULL;
-		*version = 0;
-	}
-	return err == -XBD_ENOTFOUND ? 0 : fail_at(t, m, err);
-}
-
 /* Make a record of `to` what it is in `from`. Without `replace` only look whether that would lose
  * something. */
-static int transfer_record(const struct transfer *t, const char *key)
+static int transfer_record(struct meta *listed, const char *key, void *transfer)
 {
+	const struct transfer *t = transfer;
 	char *want, *have = NULL;
 	uint64_t version;
-	int err = get_if_there(t, t->from, key, &want, &version);
+	int err = fail_at(t, t->from, meta_get_optional(t->from, key, &want, &version));
 
 	if (!err)
-		err = get_if_there(t, t->to, key, &have, &version);
+		err = fail_at(t, t->to, meta_get_optional(t->to, key, &have, &version));
 	if (err || (want && have ? !strcmp(want, have) : want == have))
 		goto out;
 	if (!t->replace && have)
 		err = text_why(t->why, t->why_size, -XBD_EEXISTS,
-			       "%s holds other records already (%s)", t->to->place, key);
+			       "%s already contains other metadata (%s)", t->to->place, key);
 	else if (t->replace && want)
 		err = fail_at(t, t->to, meta_put(t->to, key, strdup(want), &version));
 	else if (t->replace)
@@ -97,31 +84,22 @@ out:
 	return err;
 }
 
-static int transfer_listed(const struct transfer *t, struct meta *m, const char *kind)
+static int transfer_listed(struct transfer *t, struct meta *m, const char *kind)
 {
-	char key[META_KEY_MAX], **names;
-	size_t n;
-	int err = m->ops->list(m->ctx, kind, &names, &n, m->why, sizeof(m->why));
+	int err;
 
-	if (err)
-		return fail_at(t, m, err);
-	for (size_t i = 0; i < n && !err; i++) {
-		if (text_name(names[i], kind, NULL, 0))
-			continue;
-		snprintf(key, sizeof(key), "%s/%s", kind, names[i]);
-		err = transfer_record(t, key);
-	}
-	meta_free_names(names, n);
-	return err;
+	t->why[0] = 0; /* stays empty if the listing fails, and not a record */
+	err = meta_visit_all(m, kind, transfer_record, t);
+	return t->why[0] ? err : fail_at(t, m, err);
 }
 
 /* At any time the volumes that are there have their shard numbers and nodes. */
-static int transfer_all(const struct transfer *t)
+static int transfer_all(struct transfer *t)
 {
-	int err = transfer_record(t, "cluster");
+	int err = transfer_record(t->from, "cluster", t);
 
 	if (!err)
-		err = transfer_record(t, "again");
+		err = transfer_record(t->from, "again", t);
 	if (!err && t->replace)
 		err = transfer_listed(t, t->from, "node");
 	if (!err && t->replace)
@@ -178,14 +156,14 @@ static int check_target(struct transfer *t, const struct place *to)
 
 	if (to->forward.version && !to->forward.done)
 		return text_why(t->why, t->why_size, -XBD_EEXISTS,
-				"the records in %s are being moved to %s: finish that first",
+				"the metadata in %s is being moved to %s: finish that move first",
 				to->location, to->forward.to);
 	err = left ? 0 : transfer_all(t);
 	if (err != -XBD_EEXISTS)
 		return err;
 	snprintf(why, sizeof(why), "%s", t->why);
 	return text_why(t->why, t->why_size, err,
-			"%.300s: name an empty directory, or set another etcd.prefix", why);
+			"%.300s: use an empty directory, or set another etcd.prefix", why);
 }
 
 /* Steps 1 to 3. */
@@ -202,7 +180,7 @@ static int fill_target(struct transfer *t, struct place *from, struct place *to,
 		return err;
 	if (same.done) { /* what was written to the one has come out at the other */
 		(void)set_forward(t, to, NULL, false);
-		return text_why(t->why, t->why_size, -EINVAL, "%s and %s are the same place",
+		return text_why(t->why, t->why_size, -EINVAL, "%s and %s are the same location",
 				from->location, to->location);
 	}
 	err = keep ? 0 : set_forward(t, from, to->location, false);
@@ -227,8 +205,8 @@ static int copy_places(struct transfer *t, struct place *from, struct place *to,
 		return text_why(
 			t->why, t->why_size, -EROFS,
 			from->forward.done
-				? "the records in %s have moved to %s: copy them from there"
-				: "the records in %s are being moved to %s: finish that first",
+				? "the metadata in %s has moved to %s: copy it from there"
+				: "the metadata in %s is being moved to %s: finish that move first",
 			from->location, from->forward.to);
 	if (from->forward.done)
 		return 0;

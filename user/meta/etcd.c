@@ -195,7 +195,7 @@ static int unpack_record(struct etcd *e, const char *key, const json_t *answer, 
 	}
 	if (!err && (!text || strlen(text) != h.len || crc32c(0, text, h.len) != h.crc))
 		err = text_why(e->why, e->why_size, -XBD_ECORRUPT,
-			       "the key %s%s in etcd is damaged, or was not written by xbd; "
+			       "the key %s%s in etcd is corrupt, or was not written by xbd; "
 			       "restore it from a backup",
 			       e->prefix, key);
 	if (err)
@@ -261,9 +261,8 @@ static json_t *pack_change(const struct etcd *e, const char *key, const struct h
 			   const char *text, uint64_t expected)
 {
 	struct key all = name_parts(key), own = name_parts_of(key, h->id);
-	json_t *whole = h->len > PART_BYTES
-				? pack_compare(e, name_part(key, h->id, 0).text, "GREATER", 0)
-				: pack_compare(e, name_part(key, h->id, 0).text, "EQUAL", 0);
+	json_t *whole = pack_compare(e, name_part(key, h->id, 0).text,
+				     h->len > PART_BYTES ? "GREATER" : "EQUAL", 0);
 	json_t *change =
 		text ? pack_record(e, key, h, text)
 		     : json_pack("{s:{s:o}}", "request_delete_range", "key", pack_key(e, key, ""));
@@ -308,8 +307,8 @@ static bool is_done_already(const json_t *pair, const struct header *h, bool del
 static int explain_unsure(struct etcd *e, const char *key, const char *cause)
 {
 	return text_why(e->why, e->why_size, META_EUNSURE,
-			"%s may have been changed or not; check, and repeat the command if needed: "
-			"%.350s",
+			"%s may or may not have been changed; check, and repeat the command if "
+			"needed: %.350s",
 			key, cause);
 }
 
@@ -357,23 +356,21 @@ static int commit_change(struct etcd *e, const char *key, const struct header *h
 		err = explain_unsure(e, key, "a request to etcd failed, and its retry conflicted");
 	else if (!e->this_place && pair_found(call.answer, 1))
 		err = text_why(e->why, e->why_size, -EROFS, META_WHY_MOVED);
-	else if (!*version && found)
-		err = text_why(e->why, e->why_size, -XBD_EEXISTS, "%s exists already in etcd", key);
 	else
-		err = text_why(e->why, e->why_size, -XBD_ESTALE,
-			       "%s was changed by somebody else in the meantime; try again", key);
+		err = !*version && found ? -XBD_EEXISTS : -XBD_ESTALE;
 	json_decref(call.answer);
 	return err;
 }
 
-/* text NULL: delete. */
-static int change_record(struct etcd *e, const char *key, const char *text, uint64_t *version)
+static int etcd_change(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
+		       size_t why_size)
 {
+	struct etcd *e = begin_call(ctx, why, why_size);
 	struct header h = {.len = text ? strlen(text) : 0};
 	int err = xbd_random(&h.id, sizeof(h.id));
 
 	if (err)
-		return text_why(e->why, e->why_size, err, "no random numbers");
+		return text_why(e->why, e->why_size, err, "cannot get random numbers");
 	h.crc = text ? crc32c(0, text, h.len) : 0;
 	for (size_t at = 0; h.len > PART_BYTES && at < h.len && !err; at += PART_BYTES)
 		err = call_etcd(
@@ -389,33 +386,25 @@ static int change_record(struct etcd *e, const char *key, const char *text, uint
 	return err;
 }
 
-static int etcd_put(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
-		    size_t why_size)
-{
-	if (strlen(text) > META_RECORD_MAX)
-		return text_why(why, why_size, -EFBIG, "%s is too large", key);
-	return change_record(begin_call(ctx, why, why_size), key, text, version);
-}
-
-static int etcd_del(void *ctx, const char *key, uint64_t version, char *why, size_t why_size)
-{
-	if (!version)
-		return text_why(why, why_size, -EINVAL, "%s: version 0 cannot be deleted", key);
-	return change_record(begin_call(ctx, why, why_size), key, NULL, &version);
-}
-
-static int etcd_list(void *ctx, const char *prefix, char ***names, size_t *count, char *why,
-		     size_t why_size)
+static int etcd_list(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size)
 {
 	struct etcd *e = begin_call(ctx, why, why_size);
-	json_t *request = pack_range(e, prefix), *answer;
+	json_t *request = pack_range(e, prefix), *answer, *pairs;
+	size_t skip = strlen(e->prefix) + strlen(prefix) + 1, len;
 	int err;
 
 	json_object_set_new(request, "keys_only", json_true());
 	err = call_etcd(e, "kv/range", request, &answer);
-	if (!err)
-		err = etcd_unpack_keys(json_object_get(answer, "kvs"),
-				       strlen(e->prefix) + strlen(prefix) + 1, names, count);
+	pairs = json_object_get(answer, "kvs");
+	for (size_t i = 0; !err && i < json_array_size(pairs); i++) {
+		char *key =
+			etcd_unpack_bytes(json_object_get(json_array_get(pairs, i), "key"), &len);
+
+		if (!key || len < skip ||
+		    json_array_append_new(names, json_string_nocheck(key + skip)))
+			err = -ENOMEM;
+		free(key);
+	}
 	json_decref(answer);
 	return err;
 }
@@ -460,7 +449,7 @@ static int etcd_open(void **ctx, const char *place, const struct meta_options *o
 
 	if (!len || o->etcd->prefix[len - 1] != '/')
 		return text_why(why, why_size, -EINVAL,
-				"etcd.prefix has to end with a slash, as /xbd/ does");
+				"etcd.prefix must end with a slash, as in /xbd/");
 	e = calloc(1, sizeof(*e));
 	if (!e)
 		return text_why(why, why_size, -ENOMEM, "out of memory");
@@ -486,8 +475,7 @@ const struct meta_backend_ops meta_backend_etcd = {
 	.open = etcd_open,
 	.close = etcd_close,
 	.get = etcd_get,
-	.put = etcd_put,
-	.del = etcd_del,
+	.change = etcd_change,
 	.list = etcd_list,
 	.watch = etcd_watch,
 };

@@ -70,24 +70,6 @@ char *etcd_unpack_bytes(const json_t *o, size_t *len)
 	return bytes;
 }
 
-int etcd_unpack_keys(const json_t *pairs, size_t skip, char ***names, size_t *count)
-{
-	size_t n = json_array_size(pairs), len;
-	char **list = calloc(n + 1, sizeof(*list));
-
-	for (size_t i = 0; list && i < n; i++) {
-		list[i] = etcd_unpack_bytes(json_object_get(json_array_get(pairs, i), "key"), &len);
-		if (!list[i] || len < skip) {
-			meta_free_names(list, i + 1);
-			return -ENOMEM;
-		}
-		memmove(list[i], list[i] + skip, len - skip + 1);
-	}
-	*names = list;
-	*count = n;
-	return list ? 0 : -ENOMEM;
-}
-
 json_t *etcd_pack_number(uint64_t n)
 {
 	return json_sprintf("%" PRIu64, n);
@@ -119,8 +101,8 @@ static int parse_members(struct etcd_client *c, const char *urls, char *why, siz
 
 	if (strchr(urls, '@')) /* not repeated: it may hold a password */
 		return text_why(why, why_size, -EINVAL,
-				"a URL of etcd names a user: take that out, and set etcd.user and "
-				"etcd.password_file");
+				"an etcd URL contains a user name: remove it, and set etcd.user "
+				"and etcd.password_file");
 	snprintf(c->urls, sizeof(c->urls), "%s", urls);
 	while ((url = strsep(&rest, ","))) {
 		url += strspn(url, " ");
@@ -128,9 +110,9 @@ static int parse_members(struct etcd_client *c, const char *urls, char *why, siz
 			url[strlen(url) - 1] = 0;
 		if (!is_url(url) || c->nmembers == MEMBERS_MAX)
 			return text_why(why, why_size, -EINVAL,
-					"metadata location \"etcd:%s\" is not understood: write "
-					"etcd:http://HOST:2379,http://HOST:2379 or the same with "
-					"https, with up to %u members",
+					"invalid metadata location \"etcd:%s\": use "
+					"etcd:http://HOST:2379,http://HOST:2379 or https URLs, "
+					"with up to %u members",
 					urls, MEMBERS_MAX);
 		c->member[c->nmembers++] = url;
 	}
@@ -149,11 +131,12 @@ static int check_settings(const struct conf_etcd *e, char *why, size_t why_size)
 			return text_why(why, why_size, -EACCES, "etcd.%s: cannot read %s: %s",
 					file[i][0], file[i][1], strerror(errno));
 	if (!e->user[0] != !e->password_file[0])
-		return text_why(why, why_size, -EINVAL,
-				"etcd.user and etcd.password_file go together: set both or none");
+		return text_why(
+			why, why_size, -EINVAL,
+			"etcd.user and etcd.password_file require each other: set both or neither");
 	if (e->key_file[0] && !e->cert_file[0])
 		return text_why(why, why_size, -EINVAL,
-				"etcd.key_file is of no use without etcd.cert_file: set that, too");
+				"etcd.key_file requires etcd.cert_file: set both");
 	return 0;
 }
 
@@ -221,10 +204,11 @@ static int classify_foreign_reply(struct etcd_client *c, const struct http_answe
 		*effect = ETCD_NOT_APPLIED;
 	if (strstr(a->body, "CommonName"))
 		return text_why(c->said, sizeof(c->said), -EACCES,
-				"where etcd has users, etcd.cert_file must not have a common name");
+				"with etcd authentication enabled, etcd.cert_file must not have a "
+				"common name");
 	return text_why(c->said, sizeof(c->said), a->status >= 500 ? -ECONNRESET : -ECONNREFUSED,
-			"HTTP status %ld without an answer of etcd: is it its port for clients, "
-			"with the right scheme, and enable-grpc-gateway on?",
+			"HTTP status %ld, not an etcd reply: check that this is etcd's client "
+			"port, that the scheme is right, and that enable-grpc-gateway is on",
 			a->status);
 }
 
@@ -315,7 +299,7 @@ static int log_in(struct etcd_client *c, unsigned timeout_ms)
 
 	if (!request)
 		return text_why(c->said, sizeof(c->said), -EACCES,
-				"the first line of etcd.password_file is no password");
+				"cannot read a password from the first line of etcd.password_file");
 	free(c->token);
 	c->token = NULL;
 	err = post_request(c, &call, timeout_ms);
@@ -359,13 +343,13 @@ static int explain_failure(const struct etcd_client *c, int err, char *why, size
 
 	if (err == META_EUNREACHABLE)
 		return text_why(why, why_size, err,
-				"the cluster's records cannot be reached: no member of etcd serves "
-				"them (%s: %s); a majority of the members has to run",
+				"the metadata cannot be reached: no etcd member serves it (%s: "
+				"%s); a majority of the members must be running",
 				member, c->said);
 	if (err == -EACCES)
 		return text_why(why, why_size, err,
-				"etcd at %s does not let this host in (%s): etcd.user and "
-				"etcd.password_file must name a user that may read and write %s",
+				"etcd at %s denied access (%s): etcd.user and etcd.password_file "
+				"must name a user that may read and write %s",
 				member, c->said, c->conf.prefix);
 	return text_why(why, why_size, err, "etcd at %s: %s", member, c->said);
 }

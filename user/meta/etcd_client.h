@@ -47,8 +47,6 @@ void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revi
 json_t *etcd_pack_bytes(const char *bytes, size_t len);
 /* NUL-terminated, for free(). NULL = no memory, or not base64. */
 char *etcd_unpack_bytes(const json_t *text, size_t *len);
-/* The keys of "kvs" without their first `skip` bytes, for meta_free_names. 0 or -ENOMEM. */
-int etcd_unpack_keys(const json_t *pairs, size_t skip, char ***names, size_t *count);
 json_t *etcd_pack_number(uint64_t n);
 uint64_t etcd_unpack_number(const json_t *text);
 

@@ -97,7 +97,7 @@ static int file_open(void **ctx, const char *place, const struct meta_options *o
 fail:
 	free(fm);
 	return text_why(why, why_size, -errno, "cannot %s metadata directory %s: %s",
-			create ? "make or open" : "open", place, strerror(errno));
+			create ? "create or open" : "open", place, strerror(errno));
 }
 
 static void file_close(void *ctx)
@@ -118,16 +118,11 @@ static int lock_records(struct file_meta *fm, char *why, size_t why_size)
 					strerror(errno));
 		if (ms >= LOCK_WAIT_MS)
 			return text_why(why, why_size, -XBD_EINUSE,
-					"%s is locked by another process for more than %d s",
+					"%s has been locked by another process for more than %d s",
 					fm->place, LOCK_WAIT_MS / 1000);
 		nanosleep(&pause, NULL);
 	}
 	return 0;
-}
-
-static void unlock_records(struct file_meta *fm)
-{
-	flock(fm->dir, LOCK_UN);
 }
 
 /* A whole file, NUL-terminated. */
@@ -171,10 +166,10 @@ static const char *unpack_record(char *buf, size_t len, uint64_t *version)
 	int n;
 
 	if (sscanf(buf, "xbd-meta 1 version=%20llu crc32c=%8x len=%9zu\n", &v, &crc, &body) != 3)
-		return "its first line is damaged or of another format";
+		return "its header is corrupt or has an unsupported format";
 	n = format_header(want, v, crc, body);
 	if (len < (size_t)n || memcmp(buf, want, (size_t)n) || !v)
-		return "its first line is damaged";
+		return "its header is corrupt";
 	if (len != (size_t)n + body)
 		return "its length is wrong";
 	if (record_checksum(v, buf + n, body) != crc || memchr(buf + n, 0, body))
@@ -207,43 +202,26 @@ static int file_get(void *ctx, const char *key, char **text, uint64_t *version, 
 	if (wrong) {
 		free(buf);
 		return text_why(why, why_size, -XBD_ECORRUPT,
-				"%s/%s is damaged: %s; restore this file from a backup", fm->place,
+				"%s/%s is corrupt: %s; restore this file from a backup", fm->place,
 				key, wrong);
 	}
 	*text = buf;
 	return 0;
 }
 
-/* The version stored now, 0 = none. */
-static int read_version(struct file_meta *fm, const char *key, uint64_t *version, char *why,
-			size_t why_size)
-{
-	char *text = NULL;
-	int err = file_get(fm, key, &text, version, why, why_size);
-
-	if (err == -XBD_ENOTFOUND) {
-		*version = 0;
-		return 0;
-	}
-	if (!err)
-		free(text);
-	return err;
-}
-
 static int check_version(struct file_meta *fm, const char *key, uint64_t expected, char *why,
 			 size_t why_size)
 {
-	uint64_t now = 0;
-	int err = read_version(fm, key, &now, why, why_size);
+	uint64_t stored = 0;
+	char *text = NULL;
+	int err = file_get(fm, key, &text, &stored, why, why_size);
 
-	if (err || now == expected)
+	free(text);
+	if (err && err != -XBD_ENOTFOUND)
 		return err;
-	if (!expected)
-		return text_why(why, why_size, -XBD_EEXISTS, "%s exists already in %s", key,
-				fm->place);
-	return text_why(why, why_size, -XBD_ESTALE,
-			"%s/%s was changed by somebody else in the meantime; try again", fm->place,
-			key);
+	if (stored == expected)
+		return 0;
+	return expected ? -XBD_ESTALE : -XBD_EEXISTS;
 }
 
 static int write_all(int fd, const char *buf, size_t len)
@@ -319,10 +297,10 @@ static int replace_file(struct file_meta *fm, const char *key, const char *text,
 	return err;
 }
 
-/* text NULL: delete. */
-static int change_record(struct file_meta *fm, const char *key, const char *text, uint64_t expected,
-			 char *why, size_t why_size)
+static int file_change(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
+		       size_t why_size)
 {
+	struct file_meta *fm = ctx;
 	int err = lock_records(fm, why, why_size);
 	bool visible = false;
 
@@ -331,41 +309,22 @@ static int change_record(struct file_meta *fm, const char *key, const char *text
 	if (!fm->this_place && !faccessat(fm->dir, META_KEY_MOVED, F_OK, 0))
 		err = text_why(why, why_size, -EROFS, META_WHY_MOVED);
 	else
-		err = check_version(fm, key, expected, why, why_size);
+		err = check_version(fm, key, *version, why, why_size);
 	if (!err) {
 		why[0] = 0; /* a record that is not there yet is no warning */
-		err = replace_file(fm, key, text, expected + 1, &visible);
+		err = replace_file(fm, key, text, *version + 1, &visible);
 		if (err && visible)
 			err = text_why(why, why_size, META_EUNSURE,
-				       "%s/%s may have been changed or not (%s): check its file "
-				       "system, then repeat the command if needed",
+				       "%s/%s may or may not have been changed (%s): check its "
+				       "file system, then repeat the command if needed",
 				       fm->place, key, xbd_strerror(err));
 		else if (err)
 			text_why(why, why_size, err, "cannot %s %s/%s: %s",
 				 text ? "write" : "delete", fm->place, key, xbd_strerror(err));
 	}
-	unlock_records(fm);
+	flock(fm->dir, LOCK_UN);
+	*version += !err;
 	return err;
-}
-
-static int file_put(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
-		    size_t why_size)
-{
-	int err;
-
-	if (strlen(text) > META_RECORD_MAX)
-		return text_why(why, why_size, -EFBIG, "%s is too large", key);
-	err = change_record(ctx, key, text, *version, why, why_size);
-	if (!err)
-		(*version)++;
-	return err;
-}
-
-static int file_del(void *ctx, const char *key, uint64_t version, char *why, size_t why_size)
-{
-	if (!version)
-		return text_why(why, why_size, -EINVAL, "%s: version 0 cannot be deleted", key);
-	return change_record(ctx, key, NULL, version, why, why_size);
 }
 
 static int is_record(const struct dirent *e)
@@ -373,49 +332,28 @@ static int is_record(const struct dirent *e)
 	return e->d_name[0] != '.';
 }
 
-static int file_list(void *ctx, const char *prefix, char ***names, size_t *count, char *why,
-		     size_t why_size)
+static int file_list(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size)
 {
 	struct file_meta *fm = ctx;
-	struct dirent **entry;
-	int n = scandirat(fm->dir, prefix, &entry, is_record, alphasort);
-	char **list;
-	bool full = true;
+	struct dirent **entry = NULL;
+	int n = scandirat(fm->dir, prefix, &entry, is_record, alphasort), err = 0;
 
 	if (n < 0 && errno != ENOENT)
 		return text_why(why, why_size, -errno, "cannot read %s/%s: %s", fm->place, prefix,
 				strerror(errno));
-	if (n <= 0) {
-		if (n == 0)
-			free(entry);
-		*names = NULL;
-		*count = 0;
-		return 0;
-	}
-	list = calloc((size_t)n, sizeof(*list));
 	for (int i = 0; i < n; i++) {
-		if (list)
-			list[i] = strdup(entry[i]->d_name);
-		full = full && list && list[i];
+		if (json_array_append_new(names, json_string_nocheck(entry[i]->d_name)))
+			err = -ENOMEM;
 		free(entry[i]);
 	}
 	free(entry);
-	if (!full) {
-		for (int i = 0; list && i < n; i++)
-			free(list[i]);
-		free(list);
-		return -ENOMEM;
-	}
-	*names = list;
-	*count = (size_t)n;
-	return 0;
+	return err;
 }
 
 const struct meta_backend_ops meta_backend_file = {
 	.open = file_open,
 	.close = file_close,
 	.get = file_get,
-	.put = file_put,
-	.del = file_del,
+	.change = file_change,
 	.list = file_list,
 };

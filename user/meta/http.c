@@ -133,7 +133,7 @@ int http_open(struct http **out, const struct conf_etcd *tls, int stop_fd, char 
 	pthread_once(&once, load_library);
 	if (!curl.loaded)
 		return text_why(why, why_size, -ELIBACC,
-				"records in etcd need the library " LIBRARY
+				"the etcd backend needs the library " LIBRARY
 				", which cannot be loaded: install the package libcurl4");
 	h = calloc(1, sizeof(*h));
 	if (h)
@@ -232,7 +232,7 @@ int http_wait(struct http *h, unsigned wait_ms, struct http_answer *a)
 	CURLMsg *done;
 	int n;
 
-	*a = (struct http_answer){.body = "", .why = "the request was given up"};
+	*a = (struct http_answer){.body = "", .why = "the request was cancelled"};
 	if (!h->busy || curl.multi_poll(h->multi, &stop, h->stop_fd >= 0, (int)wait_ms, NULL) ||
 	    stop.revents || curl.multi_perform(h->multi, &n))
 		return -ECANCELED;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 #include "base/error.h"
 #include "core/record.h"
 #include "meta/codec.h"
@@ -25,19 +26,22 @@ static int make_key(struct meta *m, char key[META_KEY_MAX], const char *kind, co
 	return 0;
 }
 
-/* "volume/a" is what a backend says; people say volume "a". */
+/* Backends use the key "volume/a"; users know it as volume "a". */
 static int explain_error(struct meta *m, const char *key, int err)
 {
 	const char *name = strchr(key, '/');
 	int len = name ? (int)(name - key) : 0;
 
+	if (err == -XBD_ESTALE)
+		return meta_fail(m, err, "%s/%s was modified concurrently; try again", m->place,
+				 key);
 	if (name && err == -XBD_ENOTFOUND)
-		text_why(m->why, sizeof(m->why), err, "no %.*s \"%s\" in %s", len, key, name + 1,
-			 m->place);
+		return meta_fail(m, err, "no %.*s \"%s\" in %s", len, key, name + 1, m->place);
 	if (name && err == -XBD_EEXISTS)
-		text_why(m->why, sizeof(m->why), err, "%.*s \"%s\" exists already in %s", len, key,
-			 name + 1, m->place);
-	return err;
+		return meta_fail(m, err, "%.*s \"%s\" already exists in %s", len, key, name + 1,
+				 m->place);
+	return err == -XBD_EEXISTS ? meta_fail(m, err, "%s already exists in %s", key, m->place)
+				   : err;
 }
 
 int meta_get(struct meta *m, const char *key, char **text, uint64_t *version)
@@ -47,22 +51,69 @@ int meta_get(struct meta *m, const char *key, char **text, uint64_t *version)
 			     m->ops->get(m->ctx, key, text, version, m->why, sizeof(m->why)));
 }
 
+int meta_get_optional(struct meta *m, const char *key, char **text, uint64_t *version)
+{
+	int err = meta_get(m, key, text, version);
+
+	if (err) {
+		*text = NULL;
+		*version = 0;
+	}
+	return err == -XBD_ENOTFOUND ? 0 : err;
+}
+
+static int change_record(struct meta *m, const char *key, const char *text, uint64_t *version)
+{
+	if (text && strlen(text) > META_RECORD_MAX)
+		return meta_fail(m, -EFBIG, "%s is too large", key);
+	m->why[0] = 0;
+	return explain_error(m, key,
+			     m->ops->change(m->ctx, key, text, version, m->why, sizeof(m->why)));
+}
+
 int meta_put(struct meta *m, const char *key, char *text, uint64_t *version)
 {
-	int err;
+	int err = text ? change_record(m, key, text, version)
+		       : meta_fail(m, -ENOMEM, "out of memory");
 
-	if (!text)
-		return text_why(m->why, sizeof(m->why), -ENOMEM, "out of memory");
-	m->why[0] = 0;
-	err = m->ops->put(m->ctx, key, text, version, m->why, sizeof(m->why));
 	free(text);
-	return explain_error(m, key, err);
+	return err;
 }
 
 int meta_delete(struct meta *m, const char *key, uint64_t version)
 {
-	m->why[0] = 0;
-	return m->ops->del(m->ctx, key, version, m->why, sizeof(m->why));
+	if (!version)
+		return meta_fail(m, -EINVAL, "%s: version 0 cannot be deleted", key);
+	return change_record(m, key, NULL, &version);
+}
+
+static int list_names(struct meta *m, const char *kind, json_t **names)
+{
+	*names = json_array();
+	return *names ? m->ops->list(m->ctx, kind, *names, m->why, sizeof(m->why)) : -ENOMEM;
+}
+
+static const char *name_at(const json_t *names, size_t index)
+{
+	return json_string_value(json_array_get(names, index));
+}
+
+int meta_visit(struct meta *m, const char *kind, const char *name, meta_visit_fn *visit, void *arg)
+{
+	char key[META_KEY_MAX];
+
+	return make_key(m, key, kind, name) ? 0 : visit(m, key, arg);
+}
+
+int meta_visit_all(struct meta *m, const char *kind, meta_visit_fn *visit, void *arg)
+{
+	json_t *names;
+	int err = list_names(m, kind, &names);
+
+	for (size_t i = 0; !err && i < json_array_size(names); i++)
+		err = meta_visit(m, kind, name_at(names, i), visit, arg);
+	json_decref(names);
+	return err;
 }
 
 /* What a decoder said, with the record's place before it. */
@@ -71,7 +122,7 @@ static int bad_record(struct meta *m, const char *key, int err)
 	char what[META_WHY_MAX];
 
 	snprintf(what, sizeof(what), "%s", m->why);
-	return text_why(m->why, sizeof(m->why), err, "%s/%s: %.300s", m->place, key, what);
+	return meta_fail(m, err, "%s/%s: %.300s", m->place, key, what);
 }
 
 static int check_name(struct meta *m, const char *key, const char *name)
@@ -80,9 +131,9 @@ static int check_name(struct meta *m, const char *key, const char *name)
 
 	if (!strcmp(name, want))
 		return 0;
-	return text_why(m->why, sizeof(m->why), -XBD_ECORRUPT,
-			"%s/%s holds the record of \"%s\": was the file renamed?", m->place, key,
-			name);
+	return meta_fail(m, -XBD_ECORRUPT,
+			 "%s/%s contains the record of \"%s\": was the file renamed?", m->place,
+			 key, name);
 }
 
 int meta_cluster_get(struct meta *m, struct meta_cluster *c)
@@ -104,12 +155,12 @@ int meta_cluster_get(struct meta *m, struct meta_cluster *c)
 int meta_forward_get(struct meta *m, struct meta_forward *f)
 {
 	char *text;
-	int err = meta_get(m, META_KEY_MOVED, &text, &f->version);
+	int err;
 
-	if (err) {
-		*f = (struct meta_forward){0};
-		return err == -XBD_ENOTFOUND ? 0 : err;
-	}
+	*f = (struct meta_forward){0};
+	err = meta_get_optional(m, META_KEY_MOVED, &text, &f->version);
+	if (!text)
+		return err;
 	err = meta_forward_decode(text, f, m->why, sizeof(m->why));
 	free(text);
 	return err ? bad_record(m, META_KEY_MOVED, err) : 0;
@@ -118,49 +169,6 @@ int meta_forward_get(struct meta *m, struct meta_forward *f)
 int meta_cluster_put(struct meta *m, struct meta_cluster *c)
 {
 	return meta_put(m, "cluster", meta_cluster_encode(c), &c->version);
-}
-
-int meta_shard_ids(struct meta *m, uint32_t count, uint32_t *first)
-{
-	struct meta_cluster c;
-	int err;
-
-	for (int tries = 0; tries < 100; tries++) {
-		c = (struct meta_cluster){.next_shard = 1};
-		err = meta_cluster_get(m, &c);
-		if (err == -XBD_ENOTFOUND)
-			err = xbd_uuid_random(&c.uuid);
-		if (err)
-			return err;
-		if (count > XBD_SHARDS_MAX - c.next_shard)
-			return text_why(m->why, sizeof(m->why), -ENOSPC,
-					"%u shards wanted, %u shard numbers left of %u: make "
-					"volumes with larger shards",
-					count, XBD_SHARDS_MAX - c.next_shard, XBD_SHARDS_MAX);
-		c.next_shard += count;
-		err = meta_cluster_put(m, &c);
-		if (!err)
-			*first = c.next_shard - count;
-		if (err != -XBD_ESTALE && err != -XBD_EEXISTS)
-			return err;
-	}
-	return err;
-}
-
-int meta_shard_ids_skip(struct meta *m, uint32_t highest)
-{
-	struct meta_cluster c = {0};
-	int err = -XBD_ESTALE;
-
-	XBD_ASSERT(highest < XBD_SHARDS_MAX);
-	for (int tries = 0; tries < 100 && err == -XBD_ESTALE; tries++) {
-		err = meta_cluster_get(m, &c);
-		if (err || c.next_shard > highest)
-			break;
-		c.next_shard = highest + 1;
-		err = meta_cluster_put(m, &c);
-	}
-	return err;
 }
 
 int meta_node_get(struct meta *m, const char *name, struct meta_node *n)
@@ -260,19 +268,16 @@ static int count_found(int err, size_t *found)
 
 int meta_node_list(struct meta *m, struct meta_node **out, size_t *count)
 {
-	struct meta_node *list;
-	char **names;
-	size_t n, found = 0;
-	int err = m->ops->list(m->ctx, "node", &names, &n, m->why, sizeof(m->why));
+	json_t *names;
+	size_t found = 0;
+	int err = list_names(m, "node", &names);
+	struct meta_node *list = calloc(json_array_size(names) + 1, sizeof(*list));
 
-	if (err)
-		return err;
-	list = calloc(n + 1, sizeof(*list));
 	if (!list)
 		err = -ENOMEM;
-	for (size_t i = 0; i < n && !err; i++)
-		err = count_found(meta_node_get(m, names[i], &list[found]), &found);
-	meta_free_names(names, n);
+	for (size_t i = 0; !err && i < json_array_size(names); i++)
+		err = count_found(meta_node_get(m, name_at(names, i), &list[found]), &found);
+	json_decref(names);
 	if (err) {
 		free(list);
 		return err;
@@ -284,21 +289,18 @@ int meta_node_list(struct meta *m, struct meta_node **out, size_t *count)
 
 int meta_volume_list(struct meta *m, struct meta_volume **out, size_t *count)
 {
-	struct meta_volume *list;
-	char **names;
-	size_t n, found = 0;
-	int err = m->ops->list(m->ctx, "volume", &names, &n, m->why, sizeof(m->why));
+	json_t *names;
+	size_t found = 0;
+	int err = list_names(m, "volume", &names);
+	struct meta_volume *list = calloc(json_array_size(names) + 1, sizeof(*list));
 
-	if (err)
-		return err;
-	list = calloc(n + 1, sizeof(*list));
 	if (!list)
 		err = -ENOMEM;
-	for (size_t i = 0; i < n && !err; i++)
-		err = count_found(meta_volume_get(m, names[i], &list[found]), &found);
-	meta_free_names(names, n);
+	for (size_t i = 0; !err && i < json_array_size(names); i++)
+		err = count_found(meta_volume_get(m, name_at(names, i), &list[found]), &found);
+	json_decref(names);
 	if (err) {
-		meta_volume_list_free(list, list ? n : 0);
+		meta_volume_list_free(list, found);
 		return err;
 	}
 	*out = list;
@@ -360,4 +362,34 @@ void meta_shard_record(const struct meta_volume *v, uint32_t index, struct xbd_r
 	}
 	XBD_ASSERT(rec->n >= 1);
 	rec->w = (uint8_t)(rec->n / 2 + 1);
+}
+
+int meta_standby_find(const struct meta_standbys *s, const char *host)
+{
+	for (uint32_t i = 0; i < s->n; i++)
+		if (!strcmp(s->host[i], host))
+			return (int)i;
+	return -1;
+}
+
+static uint32_t add_member(uint32_t sum, const struct meta_member *m)
+{
+	sum = crc32c(sum, m->node, strlen(m->node) + 1);
+	return m->node[0] ? crc32c(sum, &m->store, sizeof(m->store)) : sum;
+}
+
+uint32_t meta_volume_digest(const struct meta_volume *v)
+{
+	uint32_t sum = crc32c(0, &v->uuid, sizeof(v->uuid));
+
+	sum = add_member(crc32c(sum, &v->size, sizeof(v->size)), &v->witness);
+	sum = crc32c(sum, &v->gen, sizeof(v->gen));
+	for (uint32_t i = 0; i < v->standbys.n; i++)
+		sum = crc32c(sum, v->standbys.host[i], strlen(v->standbys.host[i]) + 1);
+	for (uint32_t i = 0; i < v->nshards; i++) {
+		sum = crc32c(sum, &v->shards[i].joining, sizeof(v->shards[i].joining));
+		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++)
+			sum = add_member(sum, &v->shards[i].member[k]);
+	}
+	return sum ? sum : 1;
 }

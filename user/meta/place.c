@@ -30,10 +30,10 @@ static int open_backend(struct meta *m, const char *location, bool create)
 	int err;
 
 	if (!ops || (ops == &meta_backend_etcd && !o.etcd) || strlen(location) >= CONF_PATH_MAX)
-		return text_why(m->why, sizeof(m->why), -EINVAL,
-				"metadata location \"%.200s\" is not understood: write /DIRECTORY, "
-				"file:/DIRECTORY or etcd:URL,URL,URL",
-				strchr(location, '@') ? "..." : location);
+		return meta_fail(m, -EINVAL,
+				 "invalid metadata location \"%.200s\": use /DIRECTORY, "
+				 "file:/DIRECTORY or etcd:URL,URL,URL",
+				 strchr(location, '@') ? "..." : location);
 	o.create = create;
 	err = ops->open(&ctx, place, &o, m->why, sizeof(m->why));
 	if (err)
@@ -61,12 +61,12 @@ static int follow_moves(struct meta *m)
 			continue;
 		memcpy(why, m->why, sizeof(why));
 		/* not -ENOENT, which says that this host has no records and needs none */
-		return text_why(m->why, sizeof(m->why), err == -ENOENT ? -ENXIO : err,
-				"the records have moved from %.100s to %.150s: %.200s", m->place,
-				f.to, why);
+		return meta_fail(m, err == -ENOENT ? -ENXIO : err,
+				 "the metadata has moved from %.100s to %.150s: %.200s", m->place,
+				 f.to, why);
 	}
-	return text_why(m->why, sizeof(m->why), -ELOOP,
-			"the records have moved again and again: set meta to where they are now");
+	return meta_fail(m, -ELOOP,
+			 "the metadata has moved too many times: set meta to its current location");
 }
 
 int meta_open_with(struct meta **out, const char *location, const struct meta_options *o, char *why,

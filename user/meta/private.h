@@ -15,11 +15,20 @@ struct meta {
 	char why[META_WHY_MAX];
 };
 
+#define meta_fail(m, err, ...) text_why((m)->why, sizeof((m)->why), err, __VA_ARGS__)
+
 /* As in backend.h, with the reason in m->why. */
 int meta_get(struct meta *m, const char *key, char **text, uint64_t *version);
+/* A missing key is no error: *text is NULL and *version is 0 then, and after an error. */
+int meta_get_optional(struct meta *m, const char *key, char **text, uint64_t *version);
 /* Takes text; NULL = no memory. */
 int meta_put(struct meta *m, const char *key, char *text, uint64_t *version);
 int meta_delete(struct meta *m, const char *key, uint64_t version);
+/* Calls `visit` with the key of one record, or of each record of a kind until it fails. Invalid
+ * names are skipped: they are not records, but an editor's backup files, for example. */
+typedef int meta_visit_fn(struct meta *m, const char *key, void *arg);
+int meta_visit(struct meta *m, const char *kind, const char *name, meta_visit_fn *visit, void *arg);
+int meta_visit_all(struct meta *m, const char *kind, meta_visit_fn *visit, void *arg);
 /* All zero if the records are here to stay. */
 int meta_forward_get(struct meta *m, struct meta_forward *f);
 

@@ -27,14 +27,11 @@ static struct relay_key name_key(const char *volume)
 static int read_message(struct meta *m, const char *volume, json_t **out, uint64_t *version)
 {
 	char *text;
-	int err = meta_get(m, name_key(volume).text, &text, version);
+	int err = meta_get_optional(m, name_key(volume).text, &text, version);
 
-	*out = err ? NULL : json_loads(text, 0, NULL);
-	if (err)
-		*version = 0;
-	else
-		free(text);
-	return err == -XBD_ENOTFOUND ? 0 : err;
+	*out = text ? json_loads(text, 0, NULL) : NULL;
+	free(text);
+	return err;
 }
 
 static int write_message(struct meta *m, const char *volume, json_int_t id, const char *kind,

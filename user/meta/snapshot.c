@@ -40,49 +40,34 @@ static int snapshot_get(void *ctx, const char *key, char **text, uint64_t *versi
 	return *text ? 0 : -ENOMEM;
 }
 
-static int snapshot_del(void *ctx, const char *key, uint64_t version, char *why, size_t why_size)
-{
-	return text_why(why, why_size, -EROFS, "a copy of the records cannot be changed");
-}
-
-static int snapshot_put(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
-			size_t why_size)
+static int snapshot_change(void *ctx, const char *key, const char *text, uint64_t *version,
+			   char *why, size_t why_size)
 {
 	*version = 0;
-	return snapshot_del(ctx, key, 0, why, why_size);
+	return text_why(why, why_size, -EROFS,
+			"a backup or cached copy of the metadata is read-only");
 }
 
-/* They were taken in order. */
-static int snapshot_list(void *ctx, const char *prefix, char ***names, size_t *count, char *why,
-			 size_t why_size)
+/* The keys were inserted in sorted order. */
+static int snapshot_list(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size)
 {
-	char **list = calloc(json_object_size(ctx) + 1, sizeof(*list));
-	size_t len = strlen(prefix), n = 0;
+	size_t len = strlen(prefix);
 	const char *key;
 	json_t *text;
 
-	if (!list)
-		return -ENOMEM;
 	json_object_foreach(ctx, key, text)
 	{
-		if (strncmp(key, prefix, len) || key[len] != '/')
-			continue;
-		list[n] = strdup(key + len + 1);
-		if (!list[n++]) {
-			meta_free_names(list, n);
+		if (!strncmp(key, prefix, len) && key[len] == '/' &&
+		    json_array_append_new(names, json_string(key + len + 1)))
 			return -ENOMEM;
-		}
 	}
-	*names = list;
-	*count = n;
 	return 0;
 }
 
 static const struct meta_backend_ops snapshot_ops = {
 	.close = snapshot_close,
 	.get = snapshot_get,
-	.put = snapshot_put,
-	.del = snapshot_del,
+	.change = snapshot_change,
 	.list = snapshot_list,
 };
 
@@ -107,43 +92,15 @@ static int wrap_records(struct meta **out, json_t *records, const char *place)
 	return 0;
 }
 
-static int take_record(struct meta *m, const char *key, json_t *records)
+static int take_record(struct meta *m, const char *key, void *records)
 {
 	uint64_t version;
 	char *text;
-	int err = meta_get(m, key, &text, &version);
+	int err = meta_get_optional(m, key, &text, &version);
 
-	if (err)
-		return err == -XBD_ENOTFOUND ? 0 : err;
-	if (json_object_set_new(records, key, json_string(text)))
-		err = text_why(m->why, sizeof(m->why), -XBD_ECORRUPT, "%s/%s is no text", m->place,
-			       key);
+	if (text && json_object_set_new(records, key, json_string(text)))
+		err = meta_fail(m, -XBD_ECORRUPT, "%s/%s is not valid UTF-8", m->place, key);
 	free(text);
-	return err;
-}
-
-/* What has no name of a record is none: an editor's copy of one, say. */
-static int take_named(struct meta *m, const char *kind, const char *name, json_t *records)
-{
-	char key[META_KEY_MAX];
-
-	if (text_name(name, kind, NULL, 0))
-		return 0;
-	snprintf(key, sizeof(key), "%s/%s", kind, name);
-	return take_record(m, key, records);
-}
-
-static int take_all(struct meta *m, const char *kind, json_t *records)
-{
-	char **names;
-	size_t n;
-	int err = m->ops->list(m->ctx, kind, &names, &n, m->why, sizeof(m->why));
-
-	if (err)
-		return err;
-	for (size_t i = 0; i < n && !err; i++)
-		err = take_named(m, kind, names[i], records);
-	meta_free_names(names, n);
 	return err;
 }
 
@@ -152,11 +109,11 @@ static int take_all(struct meta *m, const char *kind, json_t *records)
 int meta_snapshot_take(struct meta *m, const char *volume, struct meta **out)
 {
 	json_t *records = json_object();
-	int err =
-		volume ? take_named(m, "volume", volume, records) : take_all(m, "volume", records);
+	int err = volume ? meta_visit(m, "volume", volume, take_record, records)
+			 : meta_visit_all(m, "volume", take_record, records);
 
 	if (!err)
-		err = take_all(m, "node", records);
+		err = meta_visit_all(m, "node", take_record, records);
 	if (!err && volume)
 		err = take_record(m, META_KEY_ADDRESSES, records);
 	if (!err && !volume)
@@ -204,13 +161,13 @@ int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t wh
 
 	if (err == -XBD_EFORMAT)
 		text_why(why, why_size, err,
-			 "%s was not made by \"xbd meta backup\", or is not whole", path);
+			 "%s was not created by \"xbd meta backup\", or is truncated", path);
 	else if (err)
 		text_why(why, why_size, err, "cannot read %s: %s", path, strerror(-err));
 	else if (!json_is_object(records) ||
 		 json_integer_value(json_object_get(file, "crc32c")) != sum_records(records))
 		err = text_why(why, why_size, -XBD_ECORRUPT,
-			       "%s is damaged: checksum mismatch; take another backup", path);
+			       "%s is corrupt: checksum mismatch; use another backup", path);
 	else
 		err = wrap_records(out, json_incref(records), path);
 	json_decref(file);
@@ -268,7 +225,7 @@ static int save_file(const struct meta *snapshot, const char *path, bool own, ch
 	if (!lstat(path, &st) && (!S_ISREG(st.st_mode) || (st.st_size && read_file(path, &old))) &&
 	    !own)
 		err = text_why(why, why_size, -EEXIST,
-			       "%s exists and is no backup of records: name another file", path);
+			       "%s exists and is not a metadata backup: choose another file", path);
 	else if (!json_equal(old, file) && (err = file ? replace_file(path, file) : -ENOMEM))
 		text_why(why, why_size, err, "cannot write %s: %s", path, strerror(-err));
 	json_decref(old);

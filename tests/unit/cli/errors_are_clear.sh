@@ -154,7 +154,7 @@ checked() {
 	fi
 }
 checked 0 'typed.conf: ok' "meta = $dir/meta"
-checked 1 'write etcd:http://HOST:2379' 'meta = "etcd://h:1"'
+checked 1 'use etcd:http://HOST:2379' 'meta = "etcd://h:1"'
 checked 1 'cannot read the keys' "meta = $dir/meta; key_file = $dir/none"
 checked 1 'no network interface "nix0"' "meta = $dir/meta; node { interface = nix0 }"
 checked 1 'no interface of this host has the address 203.0.113.9' "meta = $dir/meta; node { listen = 203.0.113.9 }"
@@ -164,8 +164,8 @@ refused 2 'give one' config check "$dir/typed.conf"
 
 # Damage of the metadata is named, by file.
 printf 'xbd-meta 1 version=1 crc32c=00000000 len=2\n{}' >"$dir/meta/node/broken"
-refused 1 'meta/node/broken is damaged' node list
-refused 1 'meta/node/broken is damaged' volume create v --size 1G
+refused 1 'meta/node/broken is corrupt' node list
+refused 1 'meta/node/broken is corrupt' volume create v --size 1G
 
 # Output that cannot be written is a failure.
 if [ -e /dev/full ]; then

@@ -209,7 +209,7 @@ static void without_any_answer_it_is_not_called_undone(void **state)
 	}
 	conf.etcd.timeout_ms = timeout_ms;
 	assert_int_equal(err, META_EUNSURE);
-	assert_non_null(strstr(meta_why(m), "may have been changed"));
+	assert_non_null(strstr(meta_why(m), "may or may not have been changed"));
 	meta_volume_free(&v);
 	meta_close(m);
 }

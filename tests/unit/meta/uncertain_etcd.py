@@ -18,7 +18,7 @@ XBD, XBDD = sys.argv[1:3]
 FULL = (429, {"code": 8, "message": "etcdserver: mvcc: database space exceeded"})
 LEARNER = (400, {"code": 9, "message": "etcdserver: rpc not supported for learner"})
 UNKNOWN = (400, {"code": 9, "message": "etcdserver: an error of a future version"})
-UNSURE = "may have been changed or not"
+UNSURE = "may or may not have been changed"
 
 
 class Keys:

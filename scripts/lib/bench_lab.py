@@ -177,7 +177,7 @@ def summary(rows: list[Row]) -> Summary:
 
 
 def machine_text() -> str:
-    model = "unknown processor"
+    model = "unknown CPU"
     with open("/proc/cpuinfo", encoding="utf-8") as f:
         for line in f:
             if line.startswith("model name"):

@@ -1,26 +1,26 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""Measure the store alone against raw I/O on the same file.
+"""Benchmark the store alone against raw I/O on the same file.
 
 Usage: scripts/bench store [--file FILE] [--size SIZE] [--rounds N] [--seconds S] [--load NAME] [--json]
 
-  --file FILE    a file or block device that may be OVERWRITTEN; without it a file is made in the
-                 build directory and removed again
-  --size SIZE    of that file, in MiB (1024)
-  --rounds N     pairs of runs, store and raw in turns; figures are medians (15)
-  --seconds S    of each run (0.3)
-  --load NAME    only this one of the loads, by the name in the table
-  --tables MIB   only what the block tables cost, in a sparse file of this size
-  --writes N     of 4 KiB, for that (20000)
-  --cache KIB    memory for block tables, for that (256)
-  --steady N     how latency and memory develop under a long load on a large store: --writes all over a
-                 sparse file of --tables MiB, told in N parts; then how long it takes to open it
-  --keep MIB     of the data written then, the last that stay in the file, and only one copy of the tables:
-                 so it takes 1/240 of the size of the store
-  --journal MIB  of that store, instead of the usual size
+  --file FILE    a file or block device that may be OVERWRITTEN (default: a temporary file in the
+                 build directory)
+  --size SIZE    size of that file in MiB (default: 1024)
+  --rounds N     pairs of runs, alternating store and raw; figures are medians (default: 15)
+  --seconds S    duration of each run (default: 0.3)
+  --load NAME    run only this workload, by its name in the table
+  --tables MIB   measure only the cost of the block tables, in a sparse file of this size
+  --writes N     with --tables: number of 4 KiB writes (default: 20000)
+  --cache KIB    with --tables: size of the block table cache (default: 256)
+  --steady N     latency and memory under a sustained load on a large store: --writes spread over a
+                 sparse file of --tables MiB, reported in N intervals; then the time to open the store
+  --keep MIB     with --steady: keep only the last MIB of data and one copy of the tables in the file,
+                 which then occupies 1/240 of the store's size
+  --journal MIB  with --steady: journal size, instead of the default
   --json         print JSON instead of a table
 
-Raw I/O is io_uring with O_DIRECT at the same depth. Where the disk may lose what it has confirmed,
-raw writes are flushed as the store's are: once for as many as are in flight.
+Raw I/O is io_uring with O_DIRECT at the same depth. If the disk has a volatile write cache, raw writes
+are flushed like the store's: once for all writes in flight.
 """
 import argparse
 import json
@@ -64,8 +64,8 @@ def print_table(result: dict[str, Any]) -> None:
               f"{row['table_extents']:4} MiB {row['seconds']:8.3f}")
 
 
-PHASES = {"spread_writes": "writes all over it", "more_writes": "... and more", "spread_reads": "reads all over it",
-          "hot_begin": "writes in a small part", "hot_writes": "... and more", "hot_reads": "reads there"}
+PHASES = {"spread_writes": "scattered writes", "more_writes": "... and more", "spread_reads": "scattered reads",
+          "hot_begin": "hot-range writes", "hot_writes": "... and more", "hot_reads": "hot-range reads"}
 
 
 def measure_tables(path: str, mib: int, writes: int, cache: int) -> dict[str, Any]:
@@ -102,7 +102,7 @@ def measure_steady(path: str, options: argparse.Namespace) -> dict[str, Any]:
 
 
 def print_steady(result: dict[str, Any]) -> None:
-    print(f"{result['writes']} random 4 KiB writes all over {result['span_mib']} MiB, {result['cache_kib']} KiB of "
+    print(f"{result['writes']} random 4 KiB writes across {result['span_mib']} MiB, {result['cache_kib']} KiB of "
           "memory for tables")
     print(f"{'':10} {'per second':>10} {'p50 ms':>8} {'p99.9 ms':>9} {'worst ms':>9} {'disk writes':>12} "
           f"{'disk reads':>11} {'resident':>9}")
@@ -115,13 +115,13 @@ def print_steady(result: dict[str, Any]) -> None:
     if "cycles" in result:
         row = result["cycles"]
         print(f"from the first checkpoint's end to the last one's ({row['count']} more, {row['writes']} writes): "
-              f"{row['per_second']} a second, each with {row['disk_writes']:.2f} disk writes of "
-              f"{row['bytes_written']} bytes in all and {row['disk_reads']:.2f} disk reads")
+              f"{row['per_second']} per second, each with {row['disk_writes']:.2f} disk writes of "
+              f"{row['bytes_written']} bytes in total and {row['disk_reads']:.2f} disk reads")
     stop, crash = result["after_stop"], result["after_crash"]
     print(f"closed in {stop['close_seconds']:.2f} s, opened after that in {stop['seconds']:.2f} s "
           f"({stop['table_extents']} MiB of tables read)")
     print(f"opened after a crash in {crash['seconds']:.2f} s: {crash['table_extents']} MiB of tables read, "
-          f"{crash['records']} changes of the journal merged")
+          f"{crash['records']} journal records merged")
 
 
 def main(words: list[str]) -> int:

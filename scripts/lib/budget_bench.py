@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""scripts/bench budget: where the processor time of a request goes, stage by stage.
+"""scripts/bench budget: the CPU time of a request, stage by stage.
 
 Usage: scripts/bench budget [--workload LIST] [--seconds S] [--library] [--svg FILE] [--json]      (needs root, perf)
 
-Samples the whole machine while a lab is under load, and says for each host and stage how many
-microseconds of processor time a request takes there, how much of that is copying bytes, and what a
-program needs that does only that: sends the same bytes by UDP, writes them to the same disk, or is an
-NBD server that only answers. System calls and sleeps are those of the daemons, per request. "others" is
-what else the machine did: with much of it, run it again. With --library fio uses libxbd in the place of NBD and
-xbd export, and counts as a part of the exporting host.
+Samples the whole machine while a lab is under load. For each host and stage it reports the CPU time per
+request in microseconds, the part of it spent copying data, and a lower bound: the time of a program that
+only sends the same bytes by UDP, writes them to the same disk, or replies to NBD requests. System calls
+and sleeps are those of the daemons, per request. "others" is unrelated load on the machine: if it is
+high, repeat the run. With --library fio uses libxbd instead of NBD and xbd export, and counts as part of
+the exporting host.
 """
 import glob
 import json
@@ -177,8 +177,8 @@ def put_floors(result: dict[str, Any], floor: dict[str, float], copies: int) -> 
 
 
 def print_table(result: dict[str, Any]) -> None:
-    print(f"\n{result['workload']}: {result['us']:.1f} us of processor time a request, {result['iops']:,.0f} a "
-          f"second;\ndaemons: {result['calls']:.2f} system calls and {result['sleeps']:.2f} sleeps a request")
+    print(f"\n{result['workload']}: {result['us']:.1f} us of CPU time per request, {result['iops']:,.0f} per "
+          f"second;\ndaemons: {result['calls']:.2f} system calls and {result['sleeps']:.2f} sleeps per request")
     print(f"  {'':16}{'':26}{'us':>8}{'copying':>9}{'floor':>8}")
     host = ""
     for row in result["stages"]:

@@ -32,7 +32,7 @@ show_help() {
 }
 
 need_root() {
-	[ "$EUID" = 0 ] || die "needs root: it makes network namespaces and loads BPF programs"
+	[ "$EUID" = 0 ] || die "needs root: it creates network namespaces and loads BPF programs"
 }
 
 is_built() {

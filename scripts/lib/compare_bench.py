@@ -17,7 +17,7 @@ from typing import Any
 from bench_lab import BUILD, ENGINE, TREE, Lab, Row, Target, fio, machine_text, run, summary
 
 Measure = Callable[[Target, str, int], Row]
-RATIOS = {"iops": "per second", "p50_us": "p50", "p99_us": "p99", "machine_us_op": "processor per request"}
+RATIOS = {"iops": "per second", "p50_us": "p50", "p99_us": "p99", "machine_us_op": "CPU per request"}
 
 
 def build_commit(commit: str, fio_source: str = "") -> str:
@@ -45,7 +45,7 @@ def paired_ratios(ours: list[Row], theirs: list[Row]) -> dict[str, Row]:
 
 
 def print_workload(result: dict[str, Any]) -> None:
-    print(f"\n{result['workload']:24}{'per second':>12}{'p50 us':>9}{'p99 us':>9}{'processor us':>14}")
+    print(f"\n{result['workload']:24}{'per second':>12}{'p50 us':>9}{'p99 us':>9}{'CPU us':>14}")
     for label, figures in result["figures"].items():
         v = {k: m["median"] for k, m in figures.items()}
         print(f"  {label:22}{v['iops']:12,.0f}{v['p50_us']:9,.0f}{v['p99_us']:9,.0f}{v['machine_us_op']:14.1f}")
@@ -70,7 +70,7 @@ def start_targets(options: argparse.Namespace) -> list[Target]:
     for command in options.peer:
         words = shlex.split(command)
         if os.path.basename(words[0] if words else "") != "fio":
-            sys.exit("bench: --peer is a command line of fio that names the other product's volume, such as\n"
+            sys.exit("bench: --peer must be a fio command line that names the other product's volume, such as\n"
                      "  --peer 'fio --ioengine=nbd --uri=nbd://127.0.0.1/'")
         others.append(Target(f"peer {len(others) + 1 - len(options.against)}", words))
     library = [start_library(options, transport, mtu)] if options.library else []

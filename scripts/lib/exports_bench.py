@@ -1,17 +1,17 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""scripts/bench exports: what many exports on one host cost.
+"""scripts/bench exports: the cost of many exports on one host.
 
 Usage: scripts/bench exports [--idle LIST] [--busy N] [--rounds N] [--seconds S] [--json]      (needs root)
 
-  --idle LIST    so many exports do nothing (1,10,100)
-  --busy N       so many write 4 KiB blocks at random, each at depth 4 (8; 0 = not measured)
-  --rounds N     of each measurement; figures are medians (3)
-  --seconds S    of each round (5)
+  --idle LIST    numbers of idle exports (default: 1,10,100)
+  --busy N       exports under random 4 KiB writes, each at depth 4; 0 = not measured (default: 8)
+  --rounds N     rounds of each measurement; figures are medians (default: 3)
+  --seconds S    duration of each round (default: 5)
   --json         print JSON instead of a table
 
-Memory is what the processes have, shared parts counted once, and the BPF maps they have made. Processor time is that of
-all exports together, and that of a storage node; with writes, also that of the kernel's thread that receives for their
-host.
+Memory is that of the processes, with shared pages counted once, plus their BPF maps. CPU time is reported for all
+exports together and for one storage node; with writes, also for the kernel thread that receives packets for the
+exporting host.
 """
 import argparse
 import glob
@@ -75,7 +75,7 @@ class Host(Level):
             if re.search("^ready", text, re.MULTILINE):
                 return
             if self.exports[n].poll() is not None:
-                raise SystemExit(f"bench: an export ended during its start:\n{text}")
+                raise SystemExit(f"bench: an export exited during startup:\n{text}")
             time.sleep(0.05)
 
     def fill(self) -> None:
@@ -165,8 +165,8 @@ def print_table(idle: dict[int, Summary], busy: Summary | None, count: int) -> N
               f"{row['wakeups_s']['median']:19.1f}")
     if busy:
         v = {k: f"{m['median']:.1f} ({m['min']:.1f}..{m['max']:.1f})" for k, m in busy.items()}
-        print(f"{count} exports that write: {busy['writes_s']['median']:.0f} writes per second; microseconds for each: "
-              f"{v['export_us']} of the exports, {v['receive_us']} for receiving")
+        print(f"{count} exports that write: {busy['writes_s']['median']:.0f} writes per second; microseconds per write: "
+              f"{v['export_us']} in the exports, {v['receive_us']} for receiving")
 
 
 def main(arguments: list[str]) -> None:

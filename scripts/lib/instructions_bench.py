@@ -118,8 +118,8 @@ class Machine:
             if "return" in reply:
                 return reply["return"]
             if "error" in reply:
-                sys.exit(f"bench: QEMU refuses {command}: {reply['error']}")
-        sys.exit("bench: the VM has ended")
+                sys.exit(f"bench: QEMU rejected {command}: {reply['error']}")
+        sys.exit("bench: the VM has exited")
 
     def instructions(self) -> int:
         return int(self.query("query-replay")["icount"])
@@ -217,7 +217,7 @@ def count_client_load(vm: Machine, mode: str, name: str) -> float:
 
     def stop_at(target: float) -> tuple[int, float]:
         if not wait_until("progress of xbd bench in the VM", vm.process, lambda: completed() >= target):
-            sys.exit("bench: the VM has ended")
+            sys.exit("bench: the VM has exited")
         vm.query("stop")  # both counts are of the same moment
         return vm.instructions(), completed()
 

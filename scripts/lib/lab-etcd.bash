@@ -50,8 +50,8 @@ etcd_settings() {
 cmd_to_etcd() {
 	local h
 	lock
-	[ "$records" = file ] || die "the records of lab $lab are in etcd already"
-	command -v etcd >/dev/null || die "no etcd: run scripts/deps"
+	[ "$records" = file ] || die "the metadata of lab $lab is already in etcd"
+	command -v etcd >/dev/null || die "etcd is not installed: run scripts/deps"
 	records=etcd
 	save
 	for h in $(etcd_hosts); do

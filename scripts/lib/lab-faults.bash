@@ -83,8 +83,8 @@ cmd_wipe() {
 	check_daemon "${1:-}"
 	[[ $1 != export* ]] || usage_error "an exporting host has no disk"
 	lock
-	! proc_lives "$1" || die "its daemon runs: \`kill $1\` first"
-	[[ $1 != etcd* ]] || usage_error "etcd does not take back a member that has lost its disk"
+	! proc_lives "$1" || die "its daemon is running: \`kill $1\` first"
+	[[ $1 != etcd* ]] || usage_error "an etcd member cannot rejoin after losing its disk"
 	store=$disks/$(name_of "$1").store
 	rm -f "$store"
 	[ "$1" = witness ] || setup node init "$store" --size "$(store_bytes)"

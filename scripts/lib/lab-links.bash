@@ -10,14 +10,14 @@ parse_link_option() {
 	case $1 in
 	--link-rate)
 		[[ ${2,,} =~ ^([0-9]{1,6}(\.[0-9]+)?)([mg])(bit|bit/s)?$ ]] ||
-			usage_error "--link-rate is bits per second, such as 100mbit or 1gbit, not \"$2\""
+			usage_error "--link-rate must be in bits per second, such as 100mbit or 1gbit, not \"$2\""
 		link_rate=$(numfmt --from=si "${BASH_REMATCH[1]}${BASH_REMATCH[3]^^}")
-		((link_rate >= 10 ** 6 && link_rate <= 10 ** 11)) || usage_error "--link-rate is 1mbit..100gbit"
+		((link_rate >= 10 ** 6 && link_rate <= 10 ** 11)) || usage_error "--link-rate must be 1mbit..100gbit"
 		;;
 	--link-buffer)
-		[[ ${2^^} =~ ^([0-9]{1,9}[KM]?)(B|IB)?$ ]] || usage_error "--link-buffer is bytes, such as 48K, not \"$2\""
+		[[ ${2^^} =~ ^([0-9]{1,9}[KM]?)(B|IB)?$ ]] || usage_error "--link-buffer must be in bytes, such as 48K, not \"$2\""
 		link_buffer=$(to_bytes "${BASH_REMATCH[1]}")
-		((link_buffer >= 10 << 10 && link_buffer <= 1 << 30)) || usage_error "--link-buffer is 10K..1024M"
+		((link_buffer >= 10 << 10 && link_buffer <= 1 << 30)) || usage_error "--link-buffer must be 10K..1024M"
 		;;
 	*) return 1 ;;
 	esac
@@ -74,7 +74,7 @@ cmd_links() {
 # check_delay HOST MS
 check_delay() {
 	check_host "${1:-}"
-	[[ ${2:-} =~ ^[0-9]{1,4}(\.[0-9]{1,3})?(ms)?$ ]] || usage_error "a delay is 0..9999 milliseconds, not \"${2:-}\""
+	[[ ${2:-} =~ ^[0-9]{1,4}(\.[0-9]{1,3})?(ms)?$ ]] || usage_error "a delay must be 0..9999 milliseconds, not \"${2:-}\""
 }
 
 # The port moves to a bridge of its own, which xbd-delay joins to the switch. Its rate and its faults stay with it.

@@ -45,9 +45,9 @@ proc_stop() {
 	done
 	for host; do
 		! proc_wait_gone "$host" 5 || continue
-		say "$host does not end: killed"
+		say "$host did not exit: killed"
 		kill -s KILL "$pid" 2>/dev/null || true
-		proc_wait_gone "$host" 30 || say "$host (process $pid) is still there"
+		proc_wait_gone "$host" 30 || say "$host (process $pid) is still running"
 	done
 }
 

@@ -74,7 +74,7 @@ cmd_status() {
 
 cmd_stats() {
 	check_daemon "${1:-}"
-	[[ $1 != etcd* ]] || usage_error "$1 is no daemon of xbd"
+	[[ $1 != etcd* ]] || usage_error "$1 is not an xbd daemon"
 	local host=$1
 	shift
 	xbd_at "$host" stats "$(name_of "$host")" "$@"

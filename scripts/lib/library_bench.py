@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""scripts/bench library: what a program saves that uses libxbd instead of NBD.
+"""scripts/bench library: libxbd compared with NBD.
 
 Usage: scripts/bench library [--rounds N] [--seconds S] [--json]      (needs root)
 
-  --rounds N     of each load; figures are medians (3)
-  --seconds S    of each round (4)
+  --rounds N     rounds of each workload; figures are medians (default: 3)
+  --seconds S    duration of each round (default: 4)
   --json         print JSON instead of a table
 
-fio uses one volume in turn through its own NBD engine, with xbd export behind it, and through xbd's engine, which has
-to be built: scripts/fio-source build-fio; scripts/build -Dfio=$PWD/build-fio. Processor time is that of fio and, with
-NBD, of xbd export, in microseconds for each request. "receive" is the kernel's thread that receives for their host.
+fio accesses one volume alternately through its NBD engine and xbd export, and through xbd's engine, which must be
+built first: scripts/fio-source build-fio; scripts/build -Dfio=$PWD/build-fio. CPU time is that of fio and, with NBD,
+of xbd export, in microseconds per request. "receive" is the kernel thread that receives packets for their host.
 """
 import json
 import sys
@@ -62,7 +62,7 @@ class Host(Level):
 
 
 def print_table(figures: dict[str, Summary]) -> None:
-    print(f"{'':24}{'per second':>11}{'p50 us':>8}{'p99 us':>8}{'processor us':>14}{'fio':>7}{'export':>8}{'receive':>9}")
+    print(f"{'':24}{'per second':>11}{'p50 us':>8}{'p99 us':>8}{'CPU us':>14}{'fio':>7}{'export':>8}{'receive':>9}")
     for name, row in figures.items():
         v = {k: m["median"] for k, m in row.items()}
         print(f"{name:24}{v['per_second']:11.0f}{v['p50_us']:8.0f}{v['p99_us']:8.0f}{v['cpu_us']:14.1f}{v['fio_us']:7.1f}"

@@ -105,7 +105,7 @@ def bench(options: argparse.Namespace, measure: Measure) -> None:
         print("{machine}; {client}, {replicas} replicas on {nodes} nodes, {dead} dead; "
               "medians of {rounds} rounds of {seconds} s".format(**setup))
         print(f"{'links':8}{'workload':34}{'IOPS':>8}{'MB/s':>6}{'spread':>11}{'p50 us':>8}{'p99 us':>8}{'CPU us':>8}"
-              f"{'drop %':>8}" + "  IOPS of this tree by these" * bool(options.against))
+              f"{'drop %':>8}" + "  IOPS ratio of this tree to these" * bool(options.against))
     results = []
     for name in options.links:
         print(f"bench: starting labs with links {name}", file=sys.stderr)

@@ -45,7 +45,7 @@ def find_formatter() -> str | None:
         said = subprocess.run([name, "--version"], capture_output=True, text=True, check=False).stdout
         if re.search(rf"version {FORMATTER_VERSION}\.", said):
             return name
-    print(f"lint: no clang-format {FORMATTER_VERSION} here: the layout of C is not checked")
+    print(f"lint: clang-format {FORMATTER_VERSION} is not installed: C formatting is not checked")
     return None
 
 

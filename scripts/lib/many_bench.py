@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""scripts/bench many: does a write cost more with many volumes, connections or stores?
+"""scripts/bench many: the cost of a write with many volumes, connections or stores.
 
 Usage: scripts/bench many [--case LIST] [--depth N] [--rounds N] [--seconds S] [--json]      (needs root)
 
-  --case LIST    each VOLUMESxCONNECTIONSxSTORES: so many volumes, connections to each, and stores in each of three
-                 machines, up to 4; the others are compared with the first (1x1x1,8x1x1,64x1x1,1x8x1,4x1x4)
-  --depth N      4 KiB writes at random that each volume has under way, on all its connections together (32)
-  --rounds N     of each measurement; figures are medians (5)
-  --seconds S    of each round (4)
+  --case LIST    each VOLUMESxCONNECTIONSxSTORES: volumes, connections per volume, and stores (up to 4) on each of three
+                 machines; all are compared with the first (default: 1x1x1,8x1x1,64x1x1,1x8x1,4x1x4)
+  --depth N      random 4 KiB writes in flight per volume, over all its connections (default: 32)
+  --rounds N     rounds of each measurement; figures are medians (default: 5)
+  --seconds S    duration of each round (default: 4)
   --json         print JSON instead of a table
 
-A lab for each case, and they take turns. Volumes go round the stores of the machines. Compared is the processor time of
-all daemons for a write, which depends less than throughput on what else the machine does. "per turn" is how many writes
-a storage node takes in when it wakes up.
+Each case has its own lab, and their runs are interleaved. Volumes are placed round-robin on the stores. The comparison
+uses the CPU time of all daemons per write, which depends less on background load than throughput does. "per loop" is
+the number of writes that a storage node receives per loop iteration.
 """
 import json
 import re
@@ -48,7 +48,7 @@ class Case(Host):
 
 
 def print_table(rows: dict[str, Summary], ratios: dict[str, Row]) -> None:
-    print(f"{'case':>8} {'writes/s':>9} {'export us':>10} {'nodes us':>9} {'both us':>8} {'per turn':>9}  by the first")
+    print(f"{'case':>8} {'writes/s':>9} {'export us':>10} {'nodes us':>9} {'both us':>8} {'per loop':>9}  relative to the first")
     for label, row in rows.items():
         r = ratios[label]
         print(f"{label:>8} {row['writes_s']['median']:9.0f} {row['export_us']['median']:10.1f} "
@@ -66,7 +66,7 @@ def main(arguments: list[str]) -> None:
     names = list(dict.fromkeys(options.case.split(",")))
     for name in names:
         if not re.fullmatch(r"[1-9]\d*x[1-9]\d*x[1-4]", name):
-            p.error(f"no case {name}: write VOLUMESxCONNECTIONSxSTORES, such as 8x1x4")
+            p.error(f"invalid case {name}: use VOLUMESxCONNECTIONSxSTORES, such as 8x1x4")
     labs = [Case(name) for name in names]
     figures: dict[str, list[Row]] = {name: [] for name in names}
     for lab in labs:

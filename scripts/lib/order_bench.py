@@ -3,13 +3,13 @@
 
 Usage: scripts/bench order [--rounds N] [--seconds S] [--json]      (needs root)
 
-  --rounds N     of each measurement; figures are medians (5)
-  --seconds S    of each round (2)
+  --rounds N     rounds of each measurement; figures are medians (default: 5)
+  --seconds S    duration of each round (default: 2)
   --json         print JSON instead of a table
 
-Two labs take turns with 128 KiB reads at depth 8. The volume of one was written in order, that of the other was then
-overwritten three times in pieces of 4 KiB. Its nodes put in order what these reads find scattered: it is measured while
-they begin with that, and when they are done.
+Two labs alternately serve 128 KiB reads at depth 8. One volume was written sequentially; the other was then
+overwritten three times with 4 KiB writes. Its nodes defragment the data that these reads find fragmented: it is
+measured when defragmentation starts, and after it has finished.
 """
 import json
 import time
@@ -63,7 +63,7 @@ def main(arguments: list[str]) -> None:
         print(json.dumps({"machine": machine_text(), "figures": figures, "moved_mib": moved}, indent=1))
         return
     print(f"{machine_text()}; each node has moved {moved:.0f} MiB")
-    print(f"{'':12}{'MiB/s':>8}{'fresh':>8}{'disk reads each':>17}  of a fresh volume")
+    print(f"{'':12}{'MiB/s':>8}{'fresh':>8}{'disk reads/op':>17}  relative to a fresh volume")
     for name, f in figures.items():
         print(f"{name:12}{f['mib_s']['median']:8.0f}{f['fresh_mib_s']['median']:8.0f}{f['disk_reads']['median']:17.1f}  "
               f"{f['ratio']['median']:.2f} ({f['ratio']['min']:.2f}..{f['ratio']['max']:.2f})")

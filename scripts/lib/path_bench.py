@@ -1,24 +1,24 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""scripts/bench path: what each level of the network path is worth.
+"""scripts/bench path: the gain from each offload of the datapath.
 
 Usage: scripts/bench path [--rounds N] [--seconds S] [--workload LIST] [--json]      (needs root)
 
-Five labs run side by side and take turns; each adds one level to the one before:
+Five labs run side by side, with interleaved runs; each adds one feature to the previous one:
 
-  unicast    UDP sockets everywhere, one copy per replica leaves the exporting host's process
-  fan-out    one copy leaves the process, TC makes the others
-  fold       ... and acknowledgements are aggregated below the process
-  af-xdp     ... and storage nodes receive by AF_XDP sockets
-  aead       ... and the contents of all packets are encrypted
+  unicast    UDP sockets everywhere; the export process sends one packet per replica
+  fan-out    the process sends one packet, and TC clones it
+  fold       ... plus ACK aggregation in the kernel
+  af-xdp     ... plus AF_XDP sockets on the storage nodes
+  aead       ... plus encryption of all packets
 
-Receiving is done by a thread of the kernel per network device (threaded NAPI), so that the work of a
-host is its daemon's time plus its device's thread's, whoever sent the packet. "export" and "node" are
-these, in microseconds per request; a node's is the mean of all nodes. The switch between the hosts
-counts for nobody; it hands over bare frames, as a network card does.
+Each network device receives in its own kernel thread (threaded NAPI), so the CPU time of a host is that of
+its daemon plus that of its device's thread, regardless of who sent the packet. "export" and "node" are
+these sums in microseconds per request; "node" is the mean of all nodes. The switch between the hosts is
+not counted; it delivers plain frames, as a NIC does.
 
-JSON has, besides all figures: export_cpu_saved_4k_qd32 (fold against unicast), node_cpu_saved_4k_qd32
-(af-xdp against fold), auth_cost (time spent on the tags of packets, of all time of the hosts), aead_cost (more
-processor time of all hosts, aead against af-xdp): shares of 1.
+The JSON output also has these fractions: export_cpu_saved_4k_qd32 (fold against unicast),
+node_cpu_saved_4k_qd32 (af-xdp against fold), auth_cost (share of the hosts' CPU time spent on
+authentication tags), aead_cost (additional CPU time of all hosts, aead against af-xdp).
 """
 import json
 import os
@@ -80,7 +80,7 @@ class Level(Lab):
         for host in filter(str.isdigit, self.pids):
             mode = self.stats(host)["net"]["mode"]
             if mode.startswith("xdp-native") != (nodes != "udp"):
-                sys.exit(f"bench: level {self.label}: node {host} receives by {mode}; \"xbd doctor\" says why")
+                sys.exit(f"bench: level {self.label}: node {host} uses datapath mode {mode}; \"xbd doctor\" shows why")
 
     def separate(self, host: str) -> None:
         """Threaded NAPI for the devices of a host; notes which threads are its."""

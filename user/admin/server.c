@@ -5,7 +5,6 @@
  * freed while it is not 0.
  */
 #include <errno.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +15,9 @@
 
 #include "admin/admin.h"
 #include "base/assert.h"
+#include "base/container.h"
 #include "base/error.h"
+#include "config/paths.h"
 #include "config/text.h"
 #include "io/clofork.h"
 
@@ -181,7 +182,7 @@ static void on_send(struct client *c, int res)
 
 static void on_client(struct loop_cb *cb, int res, unsigned cqe_flags)
 {
-	struct client *c = (struct client *)((char *)cb - offsetof(struct client, cb));
+	struct client *c = container_of(cb, struct client, cb);
 
 	XBD_ASSERT(c->a->pending > 0);
 	c->a->pending--;
@@ -195,7 +196,7 @@ static void on_client(struct loop_cb *cb, int res, unsigned cqe_flags)
 
 static void on_accept(struct loop_cb *cb, int res, unsigned cqe_flags)
 {
-	struct admin *a = (struct admin *)((char *)cb - offsetof(struct admin, accept_cb));
+	struct admin *a = container_of(cb, struct admin, accept_cb);
 	struct client *c = find_free_client(a);
 
 	XBD_ASSERT(a->pending > 0 && a->accepting && c);
@@ -229,7 +230,7 @@ static void arm_accept(struct admin *a)
 
 static void on_timer(struct loop_timer *t)
 {
-	struct admin *a = (struct admin *)((char *)t - offsetof(struct admin, timer));
+	struct admin *a = container_of(t, struct admin, timer);
 
 	for (unsigned i = 0; i < ADMIN_CLIENTS_MAX; i++) {
 		struct client *c = &a->client[i];
@@ -248,7 +249,7 @@ static void on_timer(struct loop_timer *t)
 
 static void on_cancel(struct loop_cb *cb, int res, unsigned cqe_flags)
 {
-	struct admin *a = (struct admin *)((char *)cb - offsetof(struct admin, cancel_cb));
+	struct admin *a = container_of(cb, struct admin, cancel_cb);
 
 	XBD_ASSERT(a->pending > 0);
 	a->pending--;
@@ -264,17 +265,6 @@ static bool is_served(const struct sockaddr_un *sa)
 	if (fd >= 0)
 		close(fd);
 	return yes;
-}
-
-static int make_directory(const char *path)
-{
-	char dir[sizeof(((struct sockaddr_un *)0)->sun_path)];
-	const char *slash = strrchr(path, '/');
-
-	if (!slash || slash == path)
-		return 0;
-	snprintf(dir, sizeof(dir), "%.*s", (int)(slash - path), path);
-	return mkdir(dir, 0755) && errno != EEXIST ? -errno : 0;
 }
 
 /* Bind with mode 0600 from the first moment: no other user can slip in. The socket in the file
@@ -297,7 +287,7 @@ static int listen_at(const char *path, char *why, size_t why_size)
 				"socket path %s is longer than %zu characters", path,
 				sizeof(sa.sun_path) - 1);
 	memcpy(sa.sun_path, path, strlen(path) + 1);
-	err = make_directory(path);
+	err = path_make_dir_of(path);
 	if (err)
 		return text_why(why, why_size, err, "cannot create the directory of %s: %s", path,
 				xbd_strerror(err));

@@ -9,7 +9,8 @@
 
 #define COMPARE_MS 400u
 
-const char ask_late[] = "runs, but does not answer in time: it is starting or busy; wait a moment";
+const char ask_late[] =
+	"is running but responds too slowly: it is starting or busy; retry in a moment";
 
 /* KEYS is the one question that every node answers, whatever it is signed with. */
 static void ask_keys(const struct xbd_keyring *kr, const struct sockaddr_storage *addr,
@@ -28,11 +29,11 @@ static const char *compare_text(const struct xbd_keyring *ours, bool known)
 	if (known)
 		return keys_public(ours) ? NULL
 					 : "has no key, but this machine has one: copy the key "
-					   "file there";
+					   "file to the node";
 	if (keys_public(ours))
-		return "has a key, but this machine has none: copy the key file from there";
-	return "has other keys than this machine: the key file must be the same on both; \"xbd key "
-	       "load\" reads it again";
+		return "has a key, but this machine has none: copy the key file from the node";
+	return "has different keys than this machine: the key file must be identical on both; "
+	       "\"xbd key load\" reloads it";
 }
 
 /*
@@ -95,24 +96,9 @@ void ask_run(struct cluster *cl, struct wire_call *calls, unsigned n, unsigned t
 		explain_silence(&kr, calls, n);
 		return;
 	}
-	snprintf(cl->keys_why, sizeof(cl->keys_why), "cannot be asked: %s", why);
+	snprintf(cl->keys_why, sizeof(cl->keys_why), "cannot be queried: %s", why);
 	for (unsigned i = 0; i < n; i++) {
 		calls[i].err = err;
 		calls[i].why = cl->keys_why;
 	}
-}
-
-int ask_info(struct cluster *cl, const struct sockaddr_storage *addr, struct xbd_info *info,
-	     const char **why)
-{
-	struct wire_call call = {
-		.addr = *addr, .send = {.type = XBD_T_INFO}, .answer = XBD_T_INFO_R};
-
-	ask_run(cl, &call, 1, WIRE_TIMEOUT_MS);
-	if (call.err) {
-		*why = wire_call_error(&call);
-		return call.err;
-	}
-	*info = call.info;
-	return 0;
 }

@@ -12,12 +12,6 @@
  * and ask_late as the reason. A reason lives until the next call of ask_run.
  */
 void ask_run(struct cluster *cl, struct wire_call *calls, unsigned n, unsigned timeout_ms);
-/*
- * Ask the node at `addr` who it is. 0, or a negative errno as in wire_call.err, and *why says what
- * is wrong: "does not answer: ...", to follow the node's name.
- */
-int ask_info(struct cluster *cl, const struct sockaddr_storage *addr, struct xbd_info *info,
-	     const char **why);
 
 /* Why a node with our keys is silent. */
 extern const char ask_late[];

@@ -163,11 +163,10 @@ static int list_shards(struct cluster *cl, const struct balance *b, const struct
 						  .index = i,
 						  .blocks = meta_shard_blocks(v, i)};
 			if (!list_copies(nodes, &v->shards[i], s))
-				return cluster_fail(
-					cl, -ENOENT,
-					"volume %s lies on a node that the metadata does "
-					"not know: \"xbd volume info %s\" names it",
-					v->name, v->name);
+				return cluster_fail(cl, -ENOENT,
+						    "volume %s has replicas on a node that is not "
+						    "in the metadata: see \"xbd volume info %s\"",
+						    v->name, v->name);
 		}
 	}
 	return 0;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster/ask.h"
+#include "cluster/holdings.h"
 #include "core/record.h"
 
 #define ASK_TIMEOUT_MS 1000u
@@ -168,14 +169,6 @@ void copies_free(struct copies *c)
 	c->record = NULL;
 }
 
-static bool is_voter(const struct xbd_record *rec, const struct copy *copy)
-{
-	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++)
-		if (uuid_equal(&rec->member[i], &copy->name))
-			return true;
-	return uuid_equal(&rec->witness, &copy->name);
-}
-
 /* The record was read only if a replica is missing. */
 bool copies_are_superseded(const struct copies *c, uint32_t shard)
 {
@@ -204,7 +197,7 @@ unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slo
 		bool member = node_in(c->v, shard, k)[0] && !(c->v->shards[shard].joining >> k & 1);
 
 		listed += member;
-		if (rec->n ? copy->held && is_voter(rec, copy) : member)
+		if (rec->n ? copy->held && rec_names(rec, &copy->name) : member)
 			*slots |= (uint8_t)(1u << k);
 	}
 	return rec->n ? rec->n + (unsigned)rec_has_witness(rec) : listed;
@@ -240,15 +233,15 @@ static int explain_silence(const struct copies *c, struct cluster *cl, uint32_t 
 			   unsigned here, unsigned votes)
 {
 	if (here <= votes / 2)
-		return cluster_fail(cl, -ENOTCONN,
-				    "volume %s cannot be opened: %u of the %u nodes of its shard "
-				    "%u answer",
-				    c->v->name, here, votes, c->v->shards[shard].id);
-	return cluster_fail(cl, -EOPNOTSUPP,
-			    "nodes of volume %s run an older version of xbd, which cannot say "
-			    "whether a host uses it: update them, or export the volume on this "
-			    "host",
-			    c->v->name);
+		return cluster_fail(
+			cl, -ENOTCONN,
+			"volume %s cannot be opened: only %u of the %u nodes of shard %u respond",
+			c->v->name, here, votes, c->v->shards[shard].id);
+	return cluster_fail(
+		cl, -EOPNOTSUPP,
+		"nodes of volume %s run an older version of xbd that does not report whether the "
+		"volume is in use: upgrade them, or export the volume on this host",
+		c->v->name);
 }
 
 /* A host that uses the shard has a majority of its stores, which has a store in common with any
@@ -276,9 +269,8 @@ static int check_majority(const struct copies *c, struct cluster *cl, uint32_t s
 	if (free > votes / 2)
 		return 0;
 	return cluster_fail(cl, -EAGAIN,
-			    "volume %s was not closed by the host that used it, or its nodes have "
-			    "just started: that host may come back, so the volume is left alone "
-			    "for %u s",
+			    "volume %s was not closed by its last owner, or its nodes have just "
+			    "started: the owner may return, so the volume is not opened for %u s",
 			    c->v->name, patience_ms(c) / 1000);
 }
 
@@ -315,8 +307,8 @@ int copies_check_free(const struct copies *c, struct cluster *cl)
 
 	if (node)
 		return cluster_fail(cl, -EBUSY,
-				    "volume %s is open on another host, as node %s says: give this "
-				    "command there",
+				    "volume %s is open on another host, according to node %s: run "
+				    "this command on that host",
 				    c->v->name, node);
 	for (uint32_t i = 0; i < c->v->nshards && !err; i++)
 		err = check_majority(c, cl, i);

@@ -21,6 +21,15 @@ struct holdings {
 	bool *silent; /* by node: it was asked, and has not told all */
 };
 
+/* Is the store a member or the witness? */
+static inline bool rec_names(const struct xbd_record *rec, const struct xbd_uuid *store)
+{
+	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++)
+		if (uuid_equal(&rec->member[i], store))
+			return true;
+	return uuid_equal(&rec->witness, store);
+}
+
 /*
  * Ask the nodes of a volume for its shards; with v = NULL all nodes for all that they hold. Silent
  * nodes are no error. holdings_free follows in any case.

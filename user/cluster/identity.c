@@ -73,11 +73,12 @@ int identity_check_move(struct cluster *cl, const struct meta_node *old, const s
 	if (err)
 		return err;
 	if (identity_is_cloned(there, here, (uint64_t)(wire_now_ms() - start)))
-		return cluster_fail(cl, -XBD_EEXISTS,
-				    "two stores claim the identity of node %s (%s): the known one "
-				    "at %s, and the one at %s. One is a clone: stop it, and run "
-				    "\"xbd store format --force\" on it to use it as a new node",
-				    n->name, UUID_TEXT(&n->store), old->addr, n->addr);
+		return cluster_fail(
+			cl, -XBD_EEXISTS,
+			"two stores claim the identity of node %s (%s): the registered one at %s, "
+			"and the one at %s. One is a clone: stop it, and run \"xbd store format "
+			"--force\" on it to use it as a new node",
+			n->name, UUID_TEXT(&n->store), old->addr, n->addr);
 	if (stays && !same_store && !(there->info.flags & XBD_INFO_FAILED))
 		return cluster_fail(cl, -EBUSY,
 				    "node %s still serves its store at %s: stop it before you "
@@ -92,7 +93,7 @@ int identity_check_move(struct cluster *cl, const struct meta_node *old, const s
 	if (!stays && !may_move)
 		return cluster_fail(cl, -XBD_EEXISTS,
 				    "the store at %s has the identity of node %s, which does not "
-				    "answer at %s. If the node has moved, run \"xbd node add %s "
+				    "respond at %s. If the node has moved, run \"xbd node add %s "
 				    "%s\" first; a clone needs \"xbd store format --force\"",
 				    n->addr, n->name, old->addr, n->name, n->addr);
 	return 0;

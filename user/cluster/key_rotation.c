@@ -28,7 +28,7 @@ int key_make_directory(struct cluster *cl)
 
 	if (!err)
 		return 0;
-	return cluster_fail(cl, err, "cannot make the directory of %s: %s", file,
+	return cluster_fail(cl, err, "cannot create the directory of %s: %s", file,
 			    xbd_strerror(err));
 }
 
@@ -48,7 +48,7 @@ static int make_key(struct rotation *r, const char *level, bool replace)
 	int err = keys_line_new(&r->f.line[1], keys_next_id(old, seals));
 
 	if (err)
-		return cluster_fail(r->cl, err, "no random numbers");
+		return cluster_fail(r->cl, err, "cannot get random numbers");
 	r->f.n = 2;
 	return write_file(r, replace);
 }
@@ -62,14 +62,14 @@ static int use_key(struct rotation *r, const struct key_survey *s)
 		const struct key_node *n = &s->node[i];
 
 		if (n->told_by != new.id || !key_is_known(s, n, new.id))
-			return cluster_fail(
-				r->cl, -EAGAIN,
-				"key %u is not in use yet: node %s (%s) %s; --force goes on "
-				"and shuts it out",
-				new.id, n->node->name, n->node->addr,
-				n->why ? n->why
-				       : "does not know it: copy the key file there; "
-					 "\"xbd key load\" there says if it cannot be used");
+			return cluster_fail(r->cl, -EAGAIN,
+					    "key %u cannot be activated yet: node %s (%s) %s; "
+					    "--force continues and locks the node out",
+					    new.id, n->node->name, n->node->addr,
+					    n->why ? n->why
+						   : "does not have the key: copy the key file to "
+						     "it; \"xbd key load\" on the node reports any "
+						     "problem with the file");
 	}
 	r->f.line[0] = new;
 	r->f.line[1] = old;
@@ -105,10 +105,10 @@ static int await_end_of_use(struct rotation *r, struct key_survey *s)
 		if (!is_only_used(s, old))
 			break;
 		if (!ms)
-			cluster_note(r->cl,
-				     "key %u was used a moment ago: waiting up to %u s until that "
-				     "is over",
-				     old, (XBD_HEARD_REST_MS + SPARE_MS) / 1000);
+			cluster_note(
+				r->cl,
+				"key %u was used recently: waiting up to %u s for its use to end",
+				old, (XBD_HEARD_REST_MS + SPARE_MS) / 1000);
 		nanosleep(&pause, NULL);
 		key_survey_free(s);
 		err = key_survey(r->cl, &r->f, s);
@@ -121,14 +121,14 @@ static int explain_use(const struct rotation *r, const struct key_node *n, uint8
 	char user[INET6_ADDRSTRLEN];
 
 	if (key_user_is_here(n, old))
-		return cluster_fail(r->cl, -EBUSY,
-				    "key %u stays: a daemon of this machine (%s) still uses it; "
-				    "restart it, or run \"xbd key load\" with its --run-dir",
-				    old, key_user(n, old, user));
+		return cluster_fail(
+			r->cl, -EBUSY,
+			"cannot retire key %u: a daemon on this machine (%s) still uses it; "
+			"restart the daemon, or run \"xbd key load\" with its --run-dir",
+			old, key_user(n, old, user));
 	return cluster_fail(r->cl, -EBUSY,
-			    "key %u stays: %s still uses it; copy the key file there "
-			    "(--force goes on, should this be somebody who sends "
-			    "recorded packets again)",
+			    "cannot retire key %u: %s still uses it; copy the key file to that "
+			    "machine, or use --force if the packets are a replay",
 			    old, key_user(n, old, user));
 }
 
@@ -141,11 +141,10 @@ static int retire_key(struct rotation *r, const struct key_survey *s)
 		const struct key_node *n = &s->node[i];
 
 		if (n->why)
-			return cluster_fail(
-				r->cl, -EAGAIN,
-				"key %u stays: node %s (%s) cannot say who uses it: it %s; "
-				"--force goes on without it",
-				old, n->node->name, n->node->addr, n->why);
+			return cluster_fail(r->cl, -EAGAIN,
+					    "cannot retire key %u: its use cannot be checked on "
+					    "node %s (%s), which %s; --force skips the node",
+					    old, n->node->name, n->node->addr, n->why);
 		if (n->keys.heard >> old & 1)
 			return explain_use(r, n, old);
 	}
@@ -162,10 +161,10 @@ static int finish_rotation(struct rotation *r, const char *level, struct key_rot
 	int err;
 
 	if (level)
-		return cluster_fail(r->cl, -EINVAL,
-				    "--level: key %u is made already, with the level %s; without "
-				    "--level this goes on",
-				    new->id, keys_level(new->id));
+		return cluster_fail(
+			r->cl, -EINVAL,
+			"--level: key %u already exists with level %s; omit --level to continue",
+			new->id, keys_level(new->id));
 	*done = (struct key_rotation){.step = used ? KEY_RETIRED : KEY_USED,
 				      .old_id = r->f.line[used].id,
 				      .new_id = new->id};

@@ -31,7 +31,7 @@ static void ask_nodes(struct key_survey *s, struct key_node *n, unsigned count, 
 		struct key_node *one = &n[at[i]];
 
 		one->why = calls[i].err	     ? wire_call_error(&calls[i])
-			   : calls[i].status ? "has other keys than this machine"
+			   : calls[i].status ? "has different keys than this machine"
 					     : NULL;
 		one->keys = calls[i].keys;
 		one->told_by = id;
@@ -76,7 +76,7 @@ int key_survey(struct cluster *cl, const struct keys_file *f, struct key_survey 
 	if (!s->node)
 		return cluster_fail(cl, -ENOMEM, "out of memory");
 	for (size_t i = 0; i < s->nodes.n; i++)
-		s->node[i] = (struct key_node){.node = &s->nodes.node[i], .why = "was not asked"};
+		s->node[i] = (struct key_node){.node = &s->nodes.node[i], .why = "was not queried"};
 	for (size_t i = 0; i < s->nodes.n; i += WIRE_CALLS_MAX) {
 		size_t left = s->nodes.n - i;
 		unsigned n = left < WIRE_CALLS_MAX ? (unsigned)left : WIRE_CALLS_MAX;

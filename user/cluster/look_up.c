@@ -20,8 +20,8 @@ static int keep_last_copy(struct cluster *cl, const char *name)
 		return err == -XBD_ECORRUPT ? 0 : cluster_fail_meta(cl, err);
 	if (meta_last_copy_save(snapshot, cl->conf, name, why, sizeof(why)))
 		cluster_note(cl,
-			     "%s: volume %s cannot be opened here while etcd is down; set "
-			     "etcd.copy_dir to a directory that this user may write to",
+			     "%s: volume %s cannot be opened on this host while etcd is down; set "
+			     "etcd.copy_dir to a directory that this user can write to",
 			     why, name);
 	cluster_close(cl);
 	cl->meta = snapshot;
@@ -38,7 +38,7 @@ static int open_records(struct cluster *cl, const char *name)
 	if (err != META_EUNREACHABLE || meta_last_copy_load(&copy, cl->conf, name))
 		return err;
 	cluster_note(cl, "%s", cl->why);
-	cluster_note(cl, "volume %s is opened by this host's last copy of its records", name);
+	cluster_note(cl, "opening volume %s with this host's cached copy of the metadata", name);
 	cluster_close(cl);
 	cl->meta = copy;
 	return 0;
@@ -50,23 +50,21 @@ int volume_explain_outcome(struct cluster *cl, const char *name, int outcome,
 	switch (outcome) {
 	case RECONCILE_DELETED:
 		return cluster_fail(cl, -XBD_ENOTFOUND,
-				    "volume %s was deleted, its stores say: \"xbd meta rebuild\" "
-				    "takes it out of the records",
+				    "volume %s was deleted according to its stores: run \"xbd meta "
+				    "rebuild\" to remove it from the metadata",
 				    name);
 	case RECONCILE_UNKNOWN_STORE:
-		return cluster_fail(
-			cl, -XBD_ESTALE,
-			"volume %s is on store %s, too, which no node in the records "
-			"has: name its node by \"xbd meta rebuild --nodes ADDRESS\", or "
-			"add --force if it is gone for good",
-			name, UUID_TEXT(&report->unknown));
+		return cluster_fail(cl, -XBD_ESTALE,
+				    "volume %s also has replicas on store %s, which belongs to no "
+				    "registered node: add its node with \"xbd meta rebuild --nodes "
+				    "ADDRESS\", or use --force if the store is permanently lost",
+				    name, UUID_TEXT(&report->unknown));
 	case RECONCILE_INCOMPLETE:
-		return cluster_fail(
-			cl, -XBD_ESTALE,
-			"volume %s has shards that neither the records nor any node that "
-			"answers know: start their nodes, and name them by \"xbd meta "
-			"rebuild --nodes ADDRESS,...\"",
-			name);
+		return cluster_fail(cl, -XBD_ESTALE,
+				    "volume %s has shards that are unknown to the metadata and to "
+				    "all responding nodes: start the missing nodes, and add them "
+				    "with \"xbd meta rebuild --nodes ADDRESS,...\"",
+				    name);
 	case RECONCILE_NO_MEMORY:
 		return cluster_fail(cl, -ENOMEM, "out of memory");
 	default:
@@ -137,11 +135,10 @@ int volume_check_record(struct cluster *cl, const struct nodes *nodes, const cha
 	if (err < 0)
 		return err;
 	meta_volume_free(&v);
-	return err ? cluster_fail(
-			     cl, -XBD_ESTALE,
-			     "the record of volume %s is older than what its stores hold: call "
-			     "\"xbd meta rebuild\" first",
-			     name)
+	return err ? cluster_fail(cl, -XBD_ESTALE,
+				  "the metadata of volume %s is older than the state of its "
+				  "stores: run \"xbd meta rebuild\" first",
+				  name)
 		   : 0;
 }
 
@@ -163,8 +160,8 @@ int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, st
 	}
 	if (err > 0)
 		cluster_note(cl,
-			     "the record of volume %s is older than what its stores hold, and they "
-			     "count; \"xbd meta rebuild\" corrects the records",
+			     "the metadata of volume %s is older than the state of its stores, "
+			     "which takes precedence; run \"xbd meta rebuild\" to correct it",
 			     name);
 	return err < 0 ? err : 0;
 }

@@ -9,19 +9,15 @@
 #define EPOCH_RANGES 16u
 #define PUT_TRIES    5
 
-static int put_generation(struct cluster *cl, const struct meta_volume *volume, uint64_t gen)
+/* ctx: the volume with its new generation. */
+static int raise_generation(struct meta_volume *v, void *ctx)
 {
-	struct meta_volume v;
-	int err = meta_volume_get(cl->meta, volume->name, &v);
+	const struct meta_volume *wanted = ctx;
 
-	if (err)
-		return err;
-	if (uuid_equal(&v.uuid, &volume->uuid) && rec_gen_is_older(v.gen, gen)) {
-		v.gen = gen;
-		err = meta_volume_put(cl->meta, &v);
-	}
-	meta_volume_free(&v);
-	return err;
+	if (!uuid_equal(&v->uuid, &wanted->uuid) || !rec_gen_is_older(v->gen, wanted->gen))
+		return 0;
+	v->gen = wanted->gen;
+	return 1;
 }
 
 uint64_t lost_next_generation(const struct copies *copies)
@@ -36,19 +32,14 @@ uint64_t lost_next_generation(const struct copies *copies)
 
 int lost_store_generation(struct cluster *cl, const struct meta_volume *v, uint64_t gen)
 {
-	int err;
+	struct meta_volume wanted = {.uuid = v->uuid, .gen = gen};
+	int err, tries = 0;
 
 	cluster_close(cl); /* it may be a read-only snapshot */
-	err = cluster_open(cl, false);
-	for (int tries = 1; !err; tries++) {
-		err = put_generation(cl, v, gen);
-		if (!err)
-			return 0;
-		if ((err == -XBD_ESTALE || err == META_EUNSURE) && tries < PUT_TRIES)
-			err = 0;
-		else
-			cluster_fail_meta(cl, err);
-	}
+	do
+		err = cluster_open(cl, false)
+			      ?: cluster_edit_volume(cl, v->name, raise_generation, &wanted);
+	while (err == META_EUNSURE && ++tries < PUT_TRIES);
 	if (err != META_EUNREACHABLE && err != -EACCES && err != -EROFS)
 		return err;
 	cluster_note(cl,

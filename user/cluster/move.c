@@ -7,8 +7,6 @@
 #include <time.h>
 
 #include "base/error.h"
-#include "cluster/ask.h"
-#include "cluster/text.h"
 #include "meta/move.h"
 
 #define POLL_MS		300
@@ -17,7 +15,6 @@
 #define TELL_S		5  /* between two times that the export is told what to move */
 #define SILENCE_S	15 /* of an export that may be starting again */
 #define DROP_S		60 /* for the old node to drop its data */
-#define PUT_TRIES	20
 /* How often in a row all replicas have to be seen as moved: an export that was asleep may not know
  * yet that another host has taken over. */
 #define LOOKS 2
@@ -36,48 +33,24 @@ static const struct meta_node *find_node(struct cluster *cl, const struct nodes 
 	const struct meta_node *n = nodes_find(nodes, name);
 
 	if (!n)
-		cluster_fail(cl, -ENOENT, "no node \"%s\"; \"xbd node list\" lists them", name);
+		cluster_fail(cl, -ENOENT, "no node \"%s\"; see \"xbd node list\"", name);
 	else if (n->witness)
 		cluster_fail(cl, -EINVAL, "node %s is a witness: it holds no data", name);
 	return n && !n->witness ? n : NULL;
 }
 
-/* Is the new node there, the one that the metadata means, and large enough? */
+/* The target must respond, have the registered store, and be large enough. */
 static int check_target(const struct move *m)
 {
-	const struct meta_node *n = m->to;
-	struct sockaddr_storage addr;
 	struct xbd_info info;
-	const char *wrong;
-	uint64_t blocks = 0;
-	int err = nodes_check_unique(m->cl, m->nodes, n);
+	int err = nodes_check_unique(m->cl, m->nodes, m->to);
 
-	if (err)
-		return err;
-	node_address(n, &addr);
-	err = ask_info(m->cl, &addr, &info, &wrong);
-	if (err)
-		return cluster_fail(m->cl, err, "node %s (%s) %s", n->name, n->addr, wrong);
-	if (!uuid_equal(&info.store, &n->store))
-		return cluster_fail(m->cl, -XBD_ESTALE,
-				    "node %s (%s) has store %s now, the metadata says %s: if its "
-				    "disk was replaced, use \"xbd node add --replace\"",
-				    n->name, n->addr, UUID_TEXT(&info.store), UUID_TEXT(&n->store));
-	if (info.flags & XBD_INFO_FAILED)
-		return cluster_fail(m->cl, -XBD_EFAILED,
-				    "node %s (%s) is out of service after a disk error", n->name,
-				    n->addr);
-	for (uint32_t i = 0; i < m->v.nshards; i++)
-		META_MEMBERS (&m->v.shards[i], k)
-			if (!strcmp(m->v.shards[i].member[k].node, n->name))
-				blocks += meta_shard_blocks(&m->v, i);
-	if (blocks > info.blocks && !m->v.thin)
-		return cluster_fail(m->cl, -ENOSPC,
-				    "not enough space: node %s would have to hold %s of this "
-				    "volume, its store is %s large",
-				    n->name, SIZE_TEXT(blocks * XBD_BLOCK_SIZE),
-				    SIZE_TEXT(info.blocks * XBD_BLOCK_SIZE));
-	return 0;
+	if (!err)
+		err = node_query(m->cl, m->to, &info);
+	if (!err)
+		err = node_check_store(m->cl, m->to, &info);
+	return err ? err
+		   : node_check_size(m->cl, m->to->name, info.blocks, &m->v, "choose another node");
 }
 
 /* Why meta_move_begin has refused. */
@@ -86,30 +59,30 @@ static int explain_refusal(const struct move *m, uint32_t index, int err)
 	uint32_t id = m->v.shards[index].id;
 
 	if (err == -EEXIST)
-		return cluster_fail(m->cl, err,
-				    "node %s holds a replica of shard %u already: choose another",
-				    m->to->name, id);
+		return cluster_fail(
+			m->cl, err,
+			"node %s already holds a replica of shard %u: choose another node",
+			m->to->name, id);
 	if (err == -EBUSY)
 		return cluster_fail(m->cl, err,
-				    "another replica of shard %u is moving: \"xbd volume info %s\" "
-				    "shows from where to where; finish that move first",
+				    "another replica of shard %u is being moved (see \"xbd volume "
+				    "info %s\"): finish that move first",
 				    id, m->v.name);
 	return cluster_fail(m->cl, err,
-			    "no replica slot of shard %u is free: nodes that it has left still "
-			    "have to drop their data; bring them back, or start the export again",
+			    "shard %u has no free replica slot: its former nodes have not deleted "
+			    "their data yet; bring them back online, or restart the export",
 			    id);
 }
 
 /* Mark what is to move. *fresh: replicas that were not marked before. */
 static int mark_replicas(struct move *m, const json_t *status, uint32_t *fresh)
 {
-	struct meta_member to = {.store = m->to->store};
+	struct meta_member to = node_member(m->to);
 	uint8_t a, b;
 	int found = m->v.replicas == XBD_REPLICAS_MAX ? move_find_replaced(m, status) : 0;
 
 	if (found)
 		return found;
-	memcpy(to.node, m->to->name, sizeof(to.node));
 	for (uint32_t i = 0; i < m->v.nshards; i++) {
 		struct meta_shard *s = &m->v.shards[i];
 		bool begun = move_slots(m, i, &a, &b), leaves = false;
@@ -129,11 +102,10 @@ static int mark_replicas(struct move *m, const json_t *status, uint32_t *fresh)
 		if (err)
 			return explain_refusal(m, i, err);
 		if (!begun && leaves)
-			return cluster_fail(
-				m->cl, -EAGAIN,
-				"node %s is still dropping the replica of shard %u that it had "
-				"before: try again in a moment",
-				m->to->name, s->id);
+			return cluster_fail(m->cl, -EAGAIN,
+					    "node %s is still deleting its former replica of shard "
+					    "%u: retry in a moment",
+					    m->to->name, s->id);
 		m->count++;
 		*fresh += !begun;
 	}
@@ -190,57 +162,37 @@ int move_begin(struct move *m, struct cluster *cl, const struct nodes *nodes, co
 		m->from = find_node(cl, nodes, from);
 		m->to = m->from ? find_node(cl, nodes, to) : NULL;
 		err = m->to ? start_move(m, exported) : -ENOENT;
-		if (!m->conflict || tries == PUT_TRIES)
+		if (!m->conflict || tries == CLUSTER_PUT_TRIES)
 			return err;
 		move_free(m);
 	}
 }
 
-/* All is done: the old node is no member any more. */
-static int end_move(struct move *m)
+/* Removes the old node from the metadata. */
+static int end_move(struct meta_volume *v, void *ctx)
 {
-	char name[XBD_NAME_MAX + 1];
+	const struct move *m = ctx;
 
-	memcpy(name, m->v.name, sizeof(name));
-	for (int tries = 0;; tries++) {
-		int err;
-
-		meta_volume_free(&m->v);
-		err = meta_volume_get(m->cl->meta, name, &m->v);
-		if (err)
-			return cluster_fail_meta(m->cl, err);
-		for (uint32_t i = 0; i < m->v.nshards; i++)
-			meta_move_end(&m->v.shards[i], m->from->name, m->to->name);
-		err = meta_volume_put(m->cl->meta, &m->v);
-		if (!err)
-			return 0;
-		if (err != -XBD_ESTALE || tries == PUT_TRIES)
-			return cluster_fail_meta(m->cl, err);
-	}
-}
-
-/* A node that is gone for good will never drop its data: do not wait for that. */
-static bool old_node_answers(const struct move *m)
-{
-	struct sockaddr_storage addr;
-	struct xbd_info info;
-	const char *wrong;
-
-	node_address(m->from, &addr);
-	return !ask_info(m->cl, &addr, &info, &wrong);
+	for (uint32_t i = 0; i < v->nshards; i++)
+		meta_move_end(&v->shards[i], m->from->name, m->to->name);
+	return 1;
 }
 
 /* All replicas have moved, since `moved_at`. Is there nothing more to wait for? */
 static bool has_dropped(const struct move *m, const struct move_progress *p, time_t moved_at)
 {
+	struct xbd_info info;
+
 	if (!p->left)
 		return true;
-	if (now_s() - moved_at < DROP_S && old_node_answers(m))
+	/* A node that is permanently lost never drops its data: do not wait for it. */
+	if (now_s() - moved_at < DROP_S && !node_query(m->cl, m->from, &info))
 		return false;
-	cluster_note(m->cl,
-		     "node %s has not dropped its data yet: it does when it answers while this "
-		     "export runs, else the data stays until its disk is formatted",
-		     m->from->name);
+	cluster_note(
+		m->cl,
+		"node %s has not deleted its old replicas yet: it does so if it becomes reachable "
+		"while this export runs; otherwise the data remains until its disk is formatted",
+		m->from->name);
 	return true;
 }
 
@@ -294,9 +246,8 @@ static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 		if (!status && now_s() - answered > SILENCE_S)
 			return cluster_fail(
 				m->cl, -ETIMEDOUT,
-				"the export has ended, or another host has taken "
-				"over: the next export goes on with the move; give this command "
-				"again then");
+				"the export has exited, or another host has taken over: the next "
+				"export continues the move; run this command again then");
 		go_on = status ? observe_export(m, status, &o, fn, ctx) : fn(ctx, NULL);
 		json_decref(status);
 		if (!go_on)
@@ -322,7 +273,7 @@ int move_finish(struct move *m, move_progress_fn *fn, void *ctx)
 	if (err)
 		return err;
 	move_drop_replaced(m);
-	return end_move(m);
+	return cluster_edit_volume(m->cl, m->v.name, end_move, m);
 }
 
 void move_free(struct move *m)

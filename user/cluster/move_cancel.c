@@ -4,7 +4,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/error.h"
 #include "cluster/daemons.h"
 #include "cluster/move.h"
 #include "meta/move.h"
@@ -12,8 +11,23 @@
 #define POLL_MS	     200
 #define WAIT_MS	     15000 /* for the export to do it, and the new stores to drop their data */
 #define LOOKS	     2	   /* in a row: as in move.c */
-#define PUT_TRIES    20
 #define BATCH_SHARDS 128
+
+struct cancel {
+	struct move m;
+	const char *from;
+	uint32_t cancelled;
+};
+
+static int find_export(struct move *m, json_t **status)
+{
+	int err = move_export_find(m, status);
+
+	if (!err && !*status)
+		return cluster_fail(m->cl, -ENOTCONN, "the export of volume %s has exited",
+				    m->v.name);
+	return err;
+}
 
 /* The slot that joins shard `index` in place of a replica on `from`; -1 = no such move. */
 static int find_joining(const struct meta_volume *v, uint32_t index, const char *from)
@@ -47,12 +61,9 @@ static enum fate find_fate(const struct meta_volume *v, const json_t *status, ui
 static int ask_export(struct move *m, const char *from, uint32_t *going)
 {
 	json_t *status, *shards = json_array();
-	int err = move_export_find(m, &status);
+	int err = find_export(m, &status);
 
 	*going = 0;
-	if (!err && !status)
-		err = cluster_fail(m->cl, -ENOTCONN, "the export of volume %s has ended",
-				   m->v.name);
 	if (!err && !daemon_true(status, "serving"))
 		*going = 1; /* it may have lost the volume, and not know it yet */
 	for (uint32_t i = 0; !err && i < m->v.nshards; i++) {
@@ -71,71 +82,55 @@ static int ask_export(struct move *m, const char *from, uint32_t *going)
 	return err;
 }
 
-/* The new nodes are taken out of the metadata. */
-static int forget_moves(struct move *m, const char *from, uint32_t *cancelled)
+/* Removes the target nodes from the metadata. */
+static int forget_moves(struct meta_volume *v, void *ctx)
 {
-	char name[XBD_NAME_MAX + 1];
+	struct cancel *c = ctx;
+	struct move m = {.cl = c->m.cl, .remote = c->m.remote, .v = *v};
 	json_t *status;
-	int err = 0;
+	int err = find_export(&m, &status);
 
-	memcpy(name, m->v.name, sizeof(name));
-	for (int tries = 0; tries < PUT_TRIES; tries++) {
-		*cancelled = 0;
-		meta_volume_free(&m->v);
-		err = meta_volume_get(m->cl->meta, name, &m->v);
-		if (err)
-			return cluster_fail_meta(m->cl, err);
-		err = move_export_find(m, &status);
-		if (err || !status)
-			return err ? err
-				   : cluster_fail(m->cl, -ENOTCONN,
-						  "the export of volume %s has ended", name);
-		if (!daemon_true(status, "serving")) {
-			/* what has moved already cannot be told from what has not */
-			json_decref(status);
-			return cluster_fail(m->cl, -EAGAIN,
-					    "volume %s is still being opened: give the command "
-					    "again when it serves",
-					    name);
-		}
-		for (uint32_t i = 0; i < m->v.nshards; i++) {
-			int to = find_joining(&m->v, i, from);
+	/* until it serves, finished moves cannot be told from unfinished ones */
+	if (!err && !daemon_true(status, "serving"))
+		err = cluster_fail(m.cl, -EAGAIN,
+				   "volume %s is still being opened: run this command again when "
+				   "it serves I/O",
+				   v->name);
+	c->cancelled = 0;
+	for (uint32_t i = 0; !err && i < v->nshards; i++) {
+		int to = find_joining(v, i, c->from);
 
-			if (to >= 0 && find_fate(&m->v, status, i, (uint8_t)to) != FATE_COUNTS)
-				*cancelled += meta_move_cancel(&m->v.shards[i], (uint8_t)to);
-		}
-		json_decref(status);
-		err = meta_volume_put(m->cl->meta, &m->v);
-		if (err != -XBD_ESTALE)
-			break;
+		if (to >= 0 && find_fate(v, status, i, (uint8_t)to) != FATE_COUNTS)
+			c->cancelled += meta_move_cancel(&v->shards[i], (uint8_t)to);
 	}
-	return err ? cluster_fail_meta(m->cl, err) : 0;
+	json_decref(status);
+	return err ? err : 1;
 }
 
 int move_cancel(struct cluster *cl, const char *volume, const char *from, bool remote,
 		uint32_t *cancelled)
 {
 	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000l};
-	struct move m = {.cl = cl, .remote = remote};
+	struct cancel c = {.m = {.cl = cl, .remote = remote}, .from = from};
 	unsigned looks = LOOKS;
 	uint32_t going = 1;
-	int err = meta_volume_get(cl->meta, volume, &m.v);
+	int err = meta_volume_get(cl->meta, volume, &c.m.v);
 
 	if (err)
 		return cluster_fail_meta(cl, err);
 	for (unsigned ms = 0; !err && looks && ms < WAIT_MS; ms += POLL_MS) {
-		err = ask_export(&m, from, &going);
+		err = ask_export(&c.m, from, &going);
 		looks = going ? LOOKS : looks - 1;
 		nanosleep(&pause, NULL);
 	}
 	if (!err && going)
-		cluster_note(
-			cl,
-			"a node that should have got copies of volume %s does not answer: what "
-			"it has got stays there until its disk is formatted",
-			volume);
+		cluster_note(cl,
+			     "a target node of the move of volume %s does not respond: its partial "
+			     "replicas remain until its disk is formatted",
+			     volume);
 	if (!err)
-		err = forget_moves(&m, from, cancelled);
-	meta_volume_free(&m.v);
+		err = cluster_edit_volume(cl, volume, forget_moves, &c);
+	*cancelled = c.cancelled;
+	meta_volume_free(&c.m.v);
 	return err;
 }

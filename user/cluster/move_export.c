@@ -30,14 +30,14 @@ static int call_remote(const struct move *m, const json_t *req, json_t **answer)
 
 	if (err == -ETIME)
 		return cluster_fail(m->cl, err,
-				    "the host that has volume %s does not answer by way of etcd: "
-				    "give this command there",
+				    "the owner of volume %s does not respond through etcd: run "
+				    "this command on that host",
 				    m->v.name);
 	if (err)
 		return cluster_fail_meta(m->cl, err);
 	if (!json_object_get(*answer, "error"))
 		return 0;
-	err = cluster_fail(m->cl, -EPROTO, "the host that has volume %s says: %s", m->v.name,
+	err = cluster_fail(m->cl, -EPROTO, "the owner of volume %s reports: %s", m->v.name,
 			   daemon_text(*answer, "error"));
 	json_decref(*answer);
 	*answer = NULL;
@@ -66,14 +66,14 @@ static int check_export(const struct move *m, const json_t *status)
 
 	if (strcmp(daemon_text(volume, "uuid"), UUID_TEXT(&m->v.uuid)))
 		return cluster_fail(m->cl, -XBD_ESTALE,
-				    "what is exported as %s is another volume, which was "
-				    "deleted since: stop that export",
+				    "the running export of %s serves a deleted volume of the same "
+				    "name: stop that export",
 				    m->v.name);
 	if (json_array_size(json_object_get(status, "shards")) != m->v.nshards)
-		return cluster_fail(m->cl, -XBD_ESTALE,
-				    "the export serves the size that volume %s had "
-				    "before: start it again first",
-				    m->v.name);
+		return cluster_fail(
+			m->cl, -XBD_ESTALE,
+			"the export still serves the previous size of volume %s: restart it first",
+			m->v.name);
 	return 0;
 }
 
@@ -270,7 +270,7 @@ void move_export_progress(const struct move *m, const json_t *status, struct mov
 		}
 		out->regions += (uint64_t)daemon_number(new, "lag_regions");
 		if (!strcmp(daemon_text(new, "state"), "down"))
-			out->trouble = "does not answer";
+			out->trouble = "does not respond";
 		else if (!strcmp(daemon_text(new, "state"), "full"))
 			out->trouble = "is full";
 	}

@@ -12,7 +12,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/error.h"
 #include "cluster/ask.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
@@ -22,7 +21,6 @@
 
 #define ASK_TIMEOUT_MS 1000u
 #define PAUSE_MS       500u
-#define PUT_TRIES      20
 #define LEASE_MS       COPIES_REST_MS /* the longest that an owner counts after it was heard last */
 
 /* Replicas that have everything, without the one in `slot`. */
@@ -38,30 +36,29 @@ static unsigned count_complete(const json_t *status, uint32_t index, int slot)
 int move_replace(struct move *m, const json_t *status, uint32_t index)
 {
 	struct meta_shard *s = &m->v.shards[index];
-	struct meta_member to = {.store = m->to->store};
+	struct meta_member to = node_member(m->to);
 	int slot;
 
-	memcpy(to.node, m->to->name, sizeof(to.node));
 	if (!status)
 		return cluster_fail(
 			m->cl, -EOPNOTSUPP,
-			"volume %s has %u replicas, so the new one takes the place of "
-			"the old one at once: that needs an export on this host, or on "
-			"another with the records in etcd; start it, or use \"xbd node drain\"",
+			"volume %s has %u replicas, so the new replica replaces the old one "
+			"immediately: this needs an export on this host, or on another host if the "
+			"metadata is in etcd; start one, or use \"xbd node drain\"",
 			m->v.name, m->v.replicas);
 	slot = meta_move_replace(s, m->from->name, &to);
 	if (slot < 0)
-		return cluster_fail(m->cl, slot,
-				    "no replica slot of shard %u is free: nodes that it has left "
-				    "still have to drop their data; bring them back, or start the "
-				    "export again",
-				    s->id);
+		return cluster_fail(
+			m->cl, slot,
+			"shard %u has no free replica slot: its former nodes have not deleted "
+			"their data yet; bring them back online, or restart the export",
+			s->id);
 	if (strcmp(move_export_node(status, index, (uint8_t)slot), m->to->name) &&
 	    count_complete(status, index, slot) <= m->v.replicas / 2)
 		return cluster_fail(m->cl, -EAGAIN,
-				    "volume %s has %u replicas, so the new one takes the place of "
-				    "the old one at once: too few of the others have everything "
-				    "for that; \"xbd status\" shows when they do",
+				    "volume %s has %u replicas, so the new replica replaces the "
+				    "old one immediately: too few other replicas are in sync for "
+				    "that; retry when \"xbd status\" shows that they are",
 				    m->v.name, m->v.replicas);
 	m->replaced[index] = (uint8_t)(slot + 1);
 	return 0;
@@ -80,12 +77,8 @@ static void ask_old_node(struct move *m, const uint32_t *index, unsigned n)
 {
 	struct wire_call calls[WIRE_CALLS_MAX];
 
-	for (unsigned i = 0; i < n; i++) {
-		calls[i] = (struct wire_call){
-			.send = {.type = XBD_T_INFO, .shard = m->v.shards[index[i]].id},
-			.answer = XBD_T_INFO_R};
-		node_address(m->from, &calls[i].addr);
-	}
+	for (unsigned i = 0; i < n; i++)
+		calls[i] = node_info_call(m->from, m->v.shards[index[i]].id);
 	if (n)
 		ask_run(m->cl, calls, n, ASK_TIMEOUT_MS);
 	for (unsigned i = 0; i < n; i++)
@@ -122,41 +115,34 @@ int move_find_replaced(struct move *m, const json_t *status)
 	return 0;
 }
 
-/* Name the new node in `v` where the export uses it; status = NULL: it uses it everywhere. Returns
- * how many shards have changed. */
-static unsigned name_new_node(const struct move *m, struct meta_volume *v, const json_t *status)
-{
-	struct meta_member to = {.store = m->to->store};
-	unsigned changed = 0;
+struct acceptance {
+	const struct move *m;
+	const json_t *status; /* NULL = the export has accepted all shards */
+};
 
-	memcpy(to.node, m->to->name, sizeof(to.node));
+/* Puts the new node into the metadata of the shards for which the export uses it. */
+static int name_new_node(struct meta_volume *v, void *ctx)
+{
+	const struct acceptance *a = ctx;
+	const struct move *m = a->m;
+	struct meta_member to = node_member(m->to);
+	bool changed = false;
+
 	for (uint32_t i = 0; i < m->v.nshards && i < v->nshards; i++) {
 		uint8_t slot = (uint8_t)(m->replaced[i] - 1);
 
 		if (!m->replaced[i] ||
-		    (status && strcmp(move_export_node(status, i, slot), m->to->name)))
+		    (a->status && strcmp(move_export_node(a->status, i, slot), m->to->name)))
 			continue;
-		changed += meta_move_replace(&v->shards[i], m->from->name, &to) >= 0;
+		changed |= meta_move_replace(&v->shards[i], m->from->name, &to) >= 0;
 	}
 	return changed;
 }
 
 static int write_record(const struct move *m, const json_t *status)
 {
-	struct meta *meta = m->cl->meta;
-	int err = -XBD_ESTALE;
-
-	for (int tries = 0; err == -XBD_ESTALE && tries < PUT_TRIES; tries++) {
-		struct meta_volume v;
-
-		err = meta_volume_get(meta, m->v.name, &v);
-		if (err)
-			break;
-		if (name_new_node(m, &v, status))
-			err = meta_volume_put(meta, &v);
-		meta_volume_free(&v);
-	}
-	return err ? cluster_fail_meta(m->cl, err) : 0;
+	return cluster_edit_volume(m->cl, m->v.name, name_new_node,
+				   &(struct acceptance){m, status});
 }
 
 /* It may have accepted some of the shards before it refused one. */
@@ -213,7 +199,7 @@ void move_drop_replaced(const struct move *m)
 		any |= m->replaced[i];
 	if (any && drop_copies(m))
 		cluster_note(m->cl,
-			     "node %s has not dropped its data: %s; the same command tries it "
-			     "again, else the data stays until its disk is formatted",
+			     "node %s has not deleted its old replicas: %s; repeat this command to "
+			     "retry; otherwise the data remains until its disk is formatted",
 			     m->from->name, m->cl->why);
 }

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "cluster/ask.h"
 #include "cluster/daemons.h"
 #include "cluster/identity.h"
 #include "cluster/text.h"
@@ -23,7 +22,7 @@ static int load_cluster(struct cluster *cl, struct meta_cluster *record)
 	*record = (struct meta_cluster){.uuid = cl->conf->cluster, .next_shard = 1};
 	err = uuid_zero(&record->uuid) ? xbd_uuid_random(&record->uuid) : 0;
 	if (err)
-		return cluster_fail(cl, err, "no random numbers");
+		return cluster_fail(cl, err, "cannot get random numbers");
 	err = meta_cluster_put(cl->meta, record);
 	return err ? cluster_fail_meta(cl, err) : 0;
 }
@@ -40,17 +39,17 @@ static int check_info(struct cluster *cl, const struct meta_node *n, const struc
 	info_name_text(info, other);
 	if (!info_has_name(info, n->name))
 		return cluster_fail(cl, -XBD_ENOTFOUND,
-				    "the node at %s calls itself \"%s\", not \"%s\"", n->addr,
-				    other, n->name);
+				    "the node at %s is named \"%s\", not \"%s\"", n->addr, other,
+				    n->name);
 	if (info->flags & XBD_INFO_FAILED)
 		return cluster_fail(cl, -XBD_EFAILED,
 				    "node %s (%s) is out of service after a disk error", n->name,
 				    n->addr);
 	if (!uuid_zero(&info->cluster) && !uuid_equal(&info->cluster, &record.uuid))
-		return cluster_fail(cl, -EINVAL,
-				    "the store of node %s belongs to cluster %s, this is cluster "
-				    "%s",
-				    n->name, UUID_TEXT(&info->cluster), UUID_TEXT(&record.uuid));
+		return cluster_fail(
+			cl, -EINVAL,
+			"the store of node %s belongs to cluster %s, but this is cluster %s",
+			n->name, UUID_TEXT(&info->cluster), UUID_TEXT(&record.uuid));
 	return 0;
 }
 
@@ -61,13 +60,13 @@ static int refuse_other_store(struct cluster *cl, const struct meta_node *known,
 {
 	if (!strcmp(known->addr, n->addr))
 		return cluster_fail(cl, -XBD_EEXISTS,
-				    "node %s is known with another store, %s; if its disk was "
-				    "replaced, add it with --replace",
+				    "node %s is registered with a different store, %s; if its disk "
+				    "was replaced, add it with --replace",
 				    n->name, UUID_TEXT(&known->store));
 	return cluster_fail(cl, -XBD_EEXISTS,
-			    "two machines have a node called %s: the one at %s, which is known, "
-			    "and the one at %s, which has another store. Give the new one another "
-			    "name, by \"xbd node join --name\": see \"Names of nodes\" in xbd(7)",
+			    "two machines have a node named %s: the registered one at %s, and one "
+			    "with a different store at %s. Rename the new one with \"xbd node join "
+			    "--name\"; see \"Names of nodes\" in xbd(7)",
 			    n->name, known->addr, n->addr);
 }
 
@@ -84,7 +83,7 @@ static int check_store(struct cluster *cl, const struct nodes *nodes, const stru
 	if (other) {
 		if (strcmp(other->addr, n->addr)) /* so that status reports a clone there */
 			(void)meta_addresses_add(cl->meta, &n->store, n->addr);
-		return cluster_fail(cl, -XBD_EEXISTS, "this store is known already, as node %s",
+		return cluster_fail(cl, -XBD_EEXISTS, "this store is already registered as node %s",
 				    other->name);
 	}
 	if (old && !uuid_equal(&old->store, &n->store) && allowed != CHANGE_STORE)
@@ -105,7 +104,7 @@ static void tell_exports(const struct cluster *cl, const struct meta_node *n)
 	if (older)
 		cluster_note(cl,
 			     "%u export%s on this host run%s an older version: if the address of "
-			     "node %s has changed, start %s again",
+			     "node %s has changed, restart %s",
 			     older, older == 1 ? "" : "s", older == 1 ? "s" : "", n->name,
 			     older == 1 ? "it" : "them");
 	json_decref(req);
@@ -118,24 +117,23 @@ static void tell_exports(const struct cluster *cl, const struct meta_node *n)
 static int follow_displaced(struct cluster *cl, struct meta_node *displaced,
 			    const struct meta_node *n, const char *old_addr)
 {
-	struct sockaddr_storage ss;
+	struct meta_node moved = *displaced;
 	struct xbd_info info;
-	const char *wrong;
 	int err;
 
-	if (!*old_addr || text_addr(old_addr, XBD_PORT, &ss, NULL, NULL, 0) ||
-	    ask_info(cl, &ss, &info, &wrong) || !uuid_equal(&info.store, &displaced->store)) {
+	snprintf(moved.addr, sizeof(moved.addr), "%s", old_addr);
+	if (!*old_addr || node_query(cl, &moved, &info) || !uuid_equal(&info.store, &moved.store)) {
 		cluster_note(cl,
-			     "%s was the address of node %s: when that runs again, say where, by "
-			     "\"xbd node add %s ADDRESS\"",
+			     "%s was the address of node %s: when that node runs again, register "
+			     "its new address with \"xbd node add %s ADDRESS\"",
 			     n->addr, displaced->name, displaced->name);
 		return 0;
 	}
-	snprintf(displaced->addr, sizeof(displaced->addr), "%s", old_addr);
+	*displaced = moved;
 	err = meta_node_put(cl->meta, displaced);
 	if (err)
 		return cluster_fail_meta(cl, err);
-	cluster_note(cl, "node %s is at %s now", displaced->name, displaced->addr);
+	cluster_note(cl, "node %s is now at %s", displaced->name, displaced->addr);
 	tell_exports(cl, displaced);
 	return 0;
 }
@@ -181,16 +179,11 @@ static int store_node(struct cluster *cl, struct meta_node *n, enum change allow
 
 static int add_node(struct cluster *cl, struct meta_node *n, enum change allowed)
 {
-	struct sockaddr_storage addr;
 	struct xbd_info info;
-	const char *wrong;
-	int err;
+	int err = node_query(cl, n, &info);
 
-	node_address(n, &addr);
-	err = ask_info(cl, &addr, &info, &wrong);
-	if (err)
-		return cluster_fail(cl, err, "%s %s", n->addr, wrong);
-	err = cluster_open(cl, true);
+	if (!err)
+		err = cluster_open(cl, true);
 	if (!err)
 		err = check_info(cl, n, &info);
 	if (err)
@@ -210,24 +203,20 @@ int node_add(struct cluster *cl, struct meta_node *n, bool replace)
 /* The node at n->addr, by the name that it says it has. */
 static int add_by_address(struct cluster *cl, struct meta_node *n, bool may_move)
 {
-	struct sockaddr_storage addr;
 	struct xbd_info info;
-	const char *wrong;
-	int err;
+	int err = node_query(cl, n, &info);
 
-	node_address(n, &addr);
-	err = ask_info(cl, &addr, &info, &wrong);
 	if (err)
-		return cluster_fail(cl, err, "%s %s", n->addr, wrong);
+		return err;
 	info_name_text(&info, n->name);
 	if (!info_has_name(&info, n->name))
 		return cluster_fail(cl, -ENAMETOOLONG,
-				    "the node at %s has too long a name to say it: \"xbd node add "
-				    "NAME %s\" makes it known",
+				    "the name of the node at %s is too long to be reported: "
+				    "register it with \"xbd node add NAME %s\"",
 				    n->addr, n->addr);
 	err = add_node(cl, n, may_move ? CHANGE_ADDRESS : CHANGE_NOTHING);
 	if (!err)
-		cluster_note(cl, "node %s at %s is known now", n->name, n->addr);
+		cluster_note(cl, "registered node %s at %s", n->name, n->addr);
 	return err;
 }
 
@@ -254,27 +243,16 @@ int node_add_listed(struct cluster *cl, const char *list, bool may_move)
 	char text[XBD_ADDR_TEXT];
 	int err = 0;
 
-	while (*list && !err) {
-		size_t len = strcspn(list, ",");
-
-		snprintf(text, sizeof(text), "%.*s", (int)len, list);
+	while (!err && list_next(&list, text, sizeof(text)))
 		err = add_unless_known(cl, text, may_move);
-		list += len + (list[len] == ',');
-	}
 	return err;
 }
 
 int node_ask(struct cluster *cl, const char *name, struct meta_node *n, struct xbd_info *info)
 {
-	struct sockaddr_storage addr;
-	const char *wrong;
 	int err = meta_node_get(cl->meta, name, n);
 
-	if (err)
-		return cluster_fail_meta(cl, err);
-	node_address(n, &addr);
-	err = ask_info(cl, &addr, info, &wrong);
-	return err ? cluster_fail(cl, err, "node %s (%s) %s", n->name, n->addr, wrong) : 0;
+	return err ? cluster_fail_meta(cl, err) : node_query(cl, n, info);
 }
 
 int node_remove(struct cluster *cl, const char *name)
@@ -290,10 +268,11 @@ int node_remove(struct cluster *cl, const char *name)
 		return cluster_fail_meta(cl, err);
 	for (size_t i = 0; i < nvolumes && !err; i++)
 		if (node_count_shards(name, &v[i], 1))
-			err = cluster_fail(cl, -EBUSY,
-					   "node %s holds %llu shards, of volume %s for one", name,
-					   (unsigned long long)node_count_shards(name, v, nvolumes),
-					   v[i].name);
+			err = cluster_fail(
+				cl, -EBUSY,
+				"node %s still holds %llu shards, for example of volume %s", name,
+				(unsigned long long)node_count_shards(name, v, nvolumes),
+				v[i].name);
 	meta_volume_list_free(v, nvolumes);
 	if (err)
 		return err;

@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 #include "cluster/ask.h"
+#include "cluster/text.h"
 
 #define ASK_TIMEOUT_MS 1000u
 
@@ -54,11 +56,8 @@ int nodes_ask(struct cluster *cl, struct nodes *nodes)
 		return cluster_fail(cl, -ENOMEM, "out of memory");
 	for (size_t at = 0, n; at < nodes->n; at += n) {
 		n = nodes->n - at < WIRE_CALLS_MAX ? nodes->n - at : WIRE_CALLS_MAX;
-		for (size_t i = 0; i < n; i++) {
-			call[i] =
-				(struct wire_call){.send.type = XBD_T_INFO, .answer = XBD_T_INFO_R};
-			node_address(&nodes->node[at + i], &call[i].addr);
-		}
+		for (size_t i = 0; i < n; i++)
+			call[i] = node_info_call(&nodes->node[at + i], 0);
 		ask_run(cl, call, (unsigned)n, ASK_TIMEOUT_MS);
 		for (size_t i = 0; i < n; i++)
 			take_answer(&nodes->node[at + i], &nodes->live[at + i], &call[i]);
@@ -135,8 +134,8 @@ const struct meta_node *nodes_next(struct cluster *cl, const struct nodes *nodes
 	if (!n)
 		n = find_at(nodes, name);
 	if (!n)
-		cluster_fail(cl, -ENOENT, "--%s: no node \"%s\"; \"xbd node list\" lists them",
-			     option, name);
+		cluster_fail(cl, -ENOENT, "--%s: no node \"%s\"; see \"xbd node list\"", option,
+			     name);
 	*list += len + ((*list)[len] == ',');
 	return n;
 }
@@ -146,6 +145,71 @@ void node_address(const struct meta_node *n, struct sockaddr_storage *addr)
 	int err = text_addr(n->addr, XBD_PORT, addr, NULL, NULL, 0);
 
 	XBD_ASSERT(!err); /* the record was checked when it was read */
+}
+
+struct wire_call node_info_call(const struct meta_node *n, uint32_t shard)
+{
+	struct wire_call call = {.send = {.type = XBD_T_INFO, .shard = shard},
+				 .answer = XBD_T_INFO_R};
+
+	node_address(n, &call.addr);
+	return call;
+}
+
+int node_query(struct cluster *cl, const struct meta_node *n, struct xbd_info *info)
+{
+	struct wire_call call = node_info_call(n, 0);
+
+	ask_run(cl, &call, 1, WIRE_TIMEOUT_MS);
+	*info = call.info;
+	if (!call.err)
+		return 0;
+	if (!n->name[0])
+		return cluster_fail(cl, call.err, "%s %s", n->addr, wire_call_error(&call));
+	return cluster_fail(cl, call.err, "node %s (%s) %s", n->name, n->addr,
+			    wire_call_error(&call));
+}
+
+int node_check_store(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info)
+{
+	if (!uuid_equal(&info->store, &n->store))
+		return cluster_fail(cl, -XBD_ESTALE,
+				    "node %s (%s) has store %s, but the metadata lists %s: either "
+				    "its disk was replaced (run \"xbd node add --replace\"), or "
+				    "another node has this address",
+				    n->name, n->addr, UUID_TEXT(&info->store),
+				    UUID_TEXT(&n->store));
+	if (info->flags & XBD_INFO_FAILED)
+		return cluster_fail(cl, -XBD_EFAILED,
+				    "node %s (%s) is out of service after a disk error", n->name,
+				    n->addr);
+	return 0;
+}
+
+struct meta_member node_member(const struct meta_node *n)
+{
+	struct meta_member m = {.store = n->store};
+
+	memcpy(m.node, n->name, sizeof(m.node));
+	return m;
+}
+
+int node_check_size(struct cluster *cl, const char *name, uint64_t store_blocks,
+		    const struct meta_volume *v, const char *remedy)
+{
+	uint64_t blocks = 0;
+
+	for (uint32_t i = 0; i < v->nshards; i++)
+		META_MEMBERS (&v->shards[i], k)
+			if (!strcmp(v->shards[i].member[k].node, name))
+				blocks += meta_shard_blocks(v, i);
+	if (v->thin || blocks <= store_blocks)
+		return 0;
+	return cluster_fail(cl, -ENOSPC,
+			    "not enough space: node %s would hold %s of this volume, but the size "
+			    "of its store is %s; %s",
+			    name, SIZE_TEXT(blocks * XBD_BLOCK_SIZE),
+			    SIZE_TEXT(store_blocks * XBD_BLOCK_SIZE), remedy);
 }
 
 uint64_t node_count_shards(const char *name, const struct meta_volume *v, size_t nvolumes)

@@ -4,7 +4,7 @@
 #define XBD_CLUSTER_NODES_H
 
 #include "cluster/cluster.h"
-#include "core/codec.h"
+#include "cluster/wire_call.h"
 
 /* What a node says itself. */
 struct node_live {
@@ -50,6 +50,17 @@ const struct meta_node *nodes_next(struct cluster *cl, const struct nodes *nodes
 
 /* The address of a record that was read from the metadata. */
 void node_address(const struct meta_node *n, struct sockaddr_storage *addr);
+/* An INFO request for ask_run(); shard 0 = about the store only. */
+struct wire_call node_info_call(const struct meta_node *n, uint32_t shard);
+/* Send it one. n->name may be empty. */
+int node_query(struct cluster *cl, const struct meta_node *n, struct xbd_info *info);
+/* Fails if the reply is from another store than the registered one, or its disk has failed. */
+int node_check_store(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info);
+/* The node as a member of a shard. */
+struct meta_member node_member(const struct meta_node *n);
+/* Fails if the share of a volume that is not thin exceeds a store of this size. */
+int node_check_size(struct cluster *cl, const char *name, uint64_t store_blocks,
+		    const struct meta_volume *v, const char *remedy);
 /* How many shards of these volumes the metadata puts on a node, or would ask it to vote on. */
 uint64_t node_count_shards(const char *name, const struct meta_volume *v, size_t nvolumes);
 

@@ -43,14 +43,14 @@ static int add_named_nodes(struct cluster *cl, struct candidates *c, const char 
 					    n->name);
 		if (n->drained)
 			return cluster_fail(cl, -EINVAL,
-					    "--nodes: node %s is drained and gets no new data: "
-					    "\"xbd node drain --undo %s\" changes that",
+					    "--nodes: node %s is drained and accepts no new "
+					    "replicas: \"xbd node drain --undo %s\" reverts that",
 					    n->name, n->name);
 		add_candidate(c, n);
 	}
 	if (c->n <= PLACE_VOLUME_STORES_MAX)
 		return 0;
-	return cluster_fail(cl, -E2BIG, "--nodes names %u nodes: a volume can lie on at most %u",
+	return cluster_fail(cl, -E2BIG, "--nodes lists %u nodes, but a volume can use at most %u",
 			    c->n, PLACE_VOLUME_STORES_MAX);
 }
 
@@ -97,32 +97,7 @@ static int find_candidates(struct cluster *cl, struct candidates *c, const struc
 		cl, -ENOSPC,
 		"%u replicas need %u nodes, but %s %u; add nodes with \"xbd node add\" or use "
 		"--replicas",
-		v->replicas, v->replicas, among ? "--nodes names" : "the cluster has", c->n);
-}
-
-/* A volume whose share of one node is larger than the node can never be filled: refuse it, unless
- * it is a thin one, of which this is known. */
-static int check_node_sizes(struct cluster *cl, const struct nodes *nodes,
-			    const struct meta_volume *v)
-{
-	for (size_t k = 0; k < nodes->n && !v->thin; k++) {
-		const struct meta_node *n = &nodes->node[k];
-		uint64_t blocks = 0;
-
-		for (uint32_t i = 0; i < v->nshards; i++)
-			META_MEMBERS (&v->shards[i], m)
-				if (!strcmp(v->shards[i].member[m].node, n->name))
-					blocks += meta_shard_blocks(v, i);
-		if (n->blocks && blocks > n->blocks)
-			return cluster_fail(
-				cl, -ENOSPC,
-				"not enough space: node %s would have to hold %s of this volume, "
-				"its store is %s large; add nodes, or allow it by --thin if less "
-				"will be written",
-				n->name, SIZE_TEXT(blocks * XBD_BLOCK_SIZE),
-				SIZE_TEXT(n->blocks * XBD_BLOCK_SIZE));
-	}
-	return 0;
+		v->replicas, v->replicas, among ? "--nodes lists" : "the cluster has", c->n);
 }
 
 static void place_shard(struct candidates *c, struct meta_volume *v, uint32_t index)
@@ -133,12 +108,8 @@ static void place_shard(struct candidates *c, struct meta_volume *v, uint32_t in
 	int err = place_shard_copies(c->store, (uint32_t)c->nodes->n, &d, v->replicas, chosen);
 
 	XBD_ASSERT(!err); /* there are as many candidates as replicas */
-	for (uint32_t i = 0; i < v->replicas; i++) {
-		const struct meta_node *n = &c->nodes->node[chosen[i]];
-
-		memcpy(s->member[i].node, n->name, sizeof(s->member[i].node));
-		s->member[i].store = n->store;
-	}
+	for (uint32_t i = 0; i < v->replicas; i++)
+		s->member[i] = node_member(&c->nodes->node[chosen[i]]);
 }
 
 /* All numbers were given out: use those of deleted volumes again. */
@@ -198,7 +169,7 @@ static int add_shards(struct cluster *cl, struct candidates *c, struct meta_volu
 {
 	struct meta_shard *shards = realloc(v->shards, want * sizeof(*shards));
 	uint32_t had = v->nshards;
-	int err;
+	int err = 0;
 
 	if (!shards)
 		return cluster_fail(cl, -ENOMEM, "out of memory");
@@ -207,7 +178,13 @@ static int add_shards(struct cluster *cl, struct candidates *c, struct meta_volu
 	v->nshards = want;
 	for (uint32_t i = had; i < want; i++)
 		place_shard(c, v, i);
-	err = check_node_sizes(cl, c->nodes, v);
+	for (size_t i = 0; i < c->nodes->n && !err; i++) {
+		const struct meta_node *n = &c->nodes->node[i];
+
+		if (n->blocks)
+			err = node_check_size(cl, n->name, n->blocks, v,
+					      "add nodes, or use --thin to overcommit");
+	}
 	if (err)
 		return err;
 	return want > had ? number_shards(cl, c->nodes, v, had) : 0;
@@ -233,11 +210,10 @@ static void note_shared_machine(struct cluster *cl, const struct nodes *nodes,
 	const struct meta_node *a, *b;
 
 	if (domains_find_pair(nodes, v, &a, &b))
-		cluster_note(
-			cl,
-			"nodes %s and %s are on one machine, and hold copies of the same data: "
-			"when it fails, the volume stops",
-			a->name, b->name);
+		cluster_note(cl,
+			     "nodes %s and %s are on the same machine and hold replicas of the "
+			     "same shard: if that machine fails, the volume becomes unavailable",
+			     a->name, b->name);
 }
 
 int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
@@ -248,9 +224,10 @@ int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 	int err = place_count_shards(v->size, v->shard_blocks, &want);
 
 	if (err == -E2BIG)
-		return cluster_fail(
-			cl, err, "%s in shards of %s are more than %u shards", SIZE_TEXT(v->size),
-			SIZE_TEXT((uint64_t)v->shard_blocks * XBD_BLOCK_SIZE), XBD_SHARDS_MAX);
+		return cluster_fail(cl, err, "%s in shards of %s exceeds the limit of %u shards",
+				    SIZE_TEXT(v->size),
+				    SIZE_TEXT((uint64_t)v->shard_blocks * XBD_BLOCK_SIZE),
+				    XBD_SHARDS_MAX);
 	XBD_ASSERT(!err); /* the caller has checked the sizes */
 	XBD_ASSERT(want >= v->nshards);
 	c.store = calloc(nodes->n + 1, sizeof(*c.store));

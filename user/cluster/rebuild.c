@@ -8,7 +8,6 @@
 #include <time.h>
 
 #include "base/error.h"
-#include "cluster/ask.h"
 #include "cluster/look_up.h"
 #include "cluster/node.h"
 #include "cluster/reconcile.h"
@@ -27,30 +26,18 @@ struct rebuild {
 	unsigned failed;
 };
 
-/* The next of a list with commas; moves *list on. False = there is none. */
-static bool next_word(const char **list, char word[WORD_MAX])
-{
-	size_t len = *list ? strcspn(*list, ",") : 0;
-
-	if (!*list || !**list)
-		return false;
-	snprintf(word, WORD_MAX, "%.*s", (int)len, *list);
-	*list += len + ((*list)[len] == ',');
-	return true;
-}
-
 static int check_request(struct cluster *cl, const struct rebuild_request *request)
 {
 	char word[WORD_MAX], addr[XBD_ADDR_TEXT], why[CONF_WHY_MAX];
 
-	for (const char *list = request->nodes; next_word(&list, word);)
+	for (const char *list = request->nodes; list_next(&list, word, sizeof(word));)
 		if (!nodes_parse_address(word, addr))
-			return cluster_fail(cl, -EINVAL, "--nodes: \"%s\" is no address", word);
-	for (const char *list = request->names; next_word(&list, word);) {
+			return cluster_fail(cl, -EINVAL, "--nodes: \"%s\" is not an address", word);
+	for (const char *list = request->names; list_next(&list, word, sizeof(word));) {
 		const char *name = strchr(word, '=');
 
 		if (!name)
-			return cluster_fail(cl, -EINVAL, "--names: write OLD=NEW, not \"%s\"",
+			return cluster_fail(cl, -EINVAL, "--names: expected OLD=NEW, not \"%s\"",
 					    word);
 		if (text_name(name + 1, "volume name", why, sizeof(why)))
 			return cluster_fail(cl, -EINVAL, "--names: %s", why);
@@ -62,15 +49,14 @@ static int check_request(struct cluster *cl, const struct rebuild_request *reque
 static int restore_cluster(struct cluster *cl, const char *list)
 {
 	struct meta_cluster record = {.next_shard = 1};
-	struct sockaddr_storage addr;
+	struct meta_node n = {0};
 	struct xbd_info info;
 	char word[WORD_MAX];
-	const char *wrong;
 	int err = meta_cluster_get(cl->meta, &record);
 
-	while (err == -XBD_ENOTFOUND && next_word(&list, word)) {
-		if (text_addr(word, XBD_PORT, &addr, NULL, NULL, 0) ||
-		    ask_info(cl, &addr, &info, &wrong) || uuid_zero(&info.cluster))
+	while (err == -XBD_ENOTFOUND && list_next(&list, word, sizeof(word))) {
+		if (!nodes_parse_address(word, n.addr) || node_query(cl, &n, &info) ||
+		    uuid_zero(&info.cluster))
 			continue;
 		record.uuid = info.cluster;
 		err = meta_cluster_put(cl->meta, &record);
@@ -92,14 +78,14 @@ static int check_nodes(struct rebuild *r)
 		const char *why =
 			!live->answers ? live->why
 			: live->info.flags & XBD_INFO_STATES
-				? "has stopped answering"
-				: "runs an older version of xbd, which cannot say what it holds";
+				? "has stopped responding"
+				: "runs an older version of xbd that cannot list its shards";
 
 		if (!r->holdings.silent[i] || is_stand_in(n))
 			continue;
 		if (!r->request->force)
 			return cluster_fail(r->cl, -ENOTCONN,
-					    "node %s (%s) %s; --force does without what it knows",
+					    "node %s (%s) %s; use --force to continue without it",
 					    n->name, n->addr, why);
 		cluster_note(r->cl, "node %s (%s) %s", n->name, n->addr, why);
 	}
@@ -113,8 +99,9 @@ static int ask_stores(struct rebuild *r)
 	int err = nodes_load(cl, &r->nodes);
 
 	if (!err && !r->nodes.n)
-		err = cluster_fail(cl, -ENOENT,
-				   "the records know no nodes: name all by --nodes ADDRESS,...");
+		err = cluster_fail(
+			cl, -ENOENT,
+			"the metadata has no nodes: list all of them with --nodes ADDRESS,...");
 	if (!err)
 		err = nodes_ask(cl, &r->nodes);
 	if (!err)
@@ -158,8 +145,9 @@ static int add_stand_in(struct rebuild *r, const struct reconcile_report *report
 		return cluster_fail_meta(r->cl, err);
 	more[r->nodes.n++] = n;
 	if (!report->unknown_lost)
-		snprintf(why, sizeof(why), "store %s is not found", UUID_TEXT(&n.store));
-	cluster_note(r->cl, "%s: node %s stands for it; drain it, then remove it", why, n.name);
+		snprintf(why, sizeof(why), "store %s was not found", UUID_TEXT(&n.store));
+	cluster_note(r->cl, "%s: node %s is a placeholder for it; drain it, then remove it", why,
+		     n.name);
 	return 0;
 }
 
@@ -188,11 +176,10 @@ static const char *write_volume(struct rebuild *r, struct meta_volume *v)
 	if (err)
 		return cluster_fail_meta(r->cl, err) ? NULL : what;
 	if (report.guessed && outcome == RECONCILE_CORRECTED)
-		cluster_note(
-			r->cl,
-			"volume %s was last opened by an older version: its shards are taken in "
-			"the order of their numbers, and the last one whole",
-			v->name);
+		cluster_note(r->cl,
+			     "volume %s was last opened by an older version: assuming that its "
+			     "shards are in numerical order and that the last one has full size",
+			     v->name);
 	return outcome == RECONCILE_DELETED ? "deleted" : what;
 }
 
@@ -202,7 +189,7 @@ static bool find_name(const struct rebuild *r, const struct meta_volume *v,
 {
 	char word[WORD_MAX], *given;
 
-	for (const char *list = r->request->names; next_word(&list, word);) {
+	for (const char *list = r->request->names; list_next(&list, word, sizeof(word));) {
 		given = strchr(word, '=');
 		if (!given)
 			continue;
@@ -223,7 +210,8 @@ static int rename_volume(struct cluster *cl, struct meta_volume *v, const char *
 
 	if (!err) {
 		meta_volume_free(&other);
-		return cluster_fail(cl, -XBD_EEXISTS, "--names: another volume is called %s", name);
+		return cluster_fail(cl, -XBD_EEXISTS, "--names: a volume named %s already exists",
+				    name);
 	}
 	if (err == -XBD_ENOTFOUND)
 		err = meta_volume_delete(cl->meta, v->name, v->version);
@@ -286,14 +274,13 @@ static int check_names_given(struct cluster *cl, const char *list)
 	struct meta_volume v;
 	char word[WORD_MAX], *name;
 
-	while (next_word(&list, word) && (name = strchr(word, '='))) {
+	while (list_next(&list, word, sizeof(word)) && (name = strchr(word, '='))) {
 		*name++ = 0;
 		if (meta_volume_get(cl->meta, name, &v))
-			return cluster_fail(
-				cl, -XBD_ENOTFOUND,
-				"--names: no volume has the name or UUID \"%s\"; all else "
-				"is done",
-				word);
+			return cluster_fail(cl, -XBD_ENOTFOUND,
+					    "--names: no volume has the name or UUID \"%s\"; the "
+					    "rest of the rebuild is complete",
+					    word);
 		meta_volume_free(&v);
 	}
 	return 0;
@@ -322,7 +309,8 @@ int cluster_rebuild(struct cluster *cl, const struct rebuild_request *request)
 	holdings_free(&r.holdings);
 	nodes_free(&r.nodes);
 	if (!err && r.failed)
-		err = cluster_fail(cl, -XBD_ESTALE, "%u volume%s failed; all else is done",
+		err = cluster_fail(cl, -XBD_ESTALE,
+				   "%u volume%s failed; the rest of the rebuild is complete",
 				   r.failed, r.failed == 1 ? "" : "s");
 	return err ? err : check_names_given(cl, request->names);
 }

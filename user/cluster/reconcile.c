@@ -54,14 +54,6 @@ static const struct group *find_group(const struct work *w, uint32_t id)
 	return bsearch(&id, w->group, w->ngroups, sizeof(*w->group), compare_id);
 }
 
-static bool is_named(const struct xbd_record *rec, const struct xbd_uuid *name)
-{
-	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++)
-		if (uuid_equal(&rec->member[i], name))
-			return true;
-	return uuid_equal(&rec->witness, name);
-}
-
 /* A tombstone whose record still names the store is an administrator's work. A node that was away
  * then still has the shard. */
 static bool is_deleted(const struct group *g)
@@ -72,11 +64,11 @@ static bool is_deleted(const struct group *g)
 	FOR_HOLDINGS (g, h) {
 		if (h->retired)
 			continue;
-		kept += is_named(g->rec, &h->name);
+		kept += rec_names(g->rec, &h->name);
 		newest_kept = h->rec.bal > newest_kept ? h->rec.bal : newest_kept;
 	}
 	FOR_HOLDINGS (g, h)
-		dropped += h->retired && h->rec.bal >= newest_kept && is_named(&h->rec, &h->name);
+		dropped += h->retired && h->rec.bal >= newest_kept && rec_names(&h->rec, &h->name);
 	return dropped && dropped >= kept;
 }
 
@@ -113,7 +105,7 @@ static bool is_successor(const struct work *w, const struct group *g, const stru
 	if (other && other->retired)
 		other = NULL;
 	if (ours && !ours->retired &&
-	    is_named(g->rec, &ours->name)) /* it has another slot by now */
+	    rec_names(g->rec, &ours->name)) /* it has another slot by now */
 		return false;
 	if (ours && !ours->retired && ours->promised >= g->rec->bal &&
 	    (!other || ours->promised >= other->promised))
@@ -134,18 +126,12 @@ static const struct meta_node *choose_node(struct work *w, const struct group *g
 	if (!ours || ours == theirs)
 		return theirs;
 	/* A store that nobody has is a disk that was replaced, unless the replica has moved on. */
-	if (!theirs && !(h && h->retired && !is_named(&h->rec, &h->name))) {
+	if (!theirs && !(h && h->retired && !rec_names(&h->rec, &h->name))) {
 		w->report->doubt |= !h && !uuid_equal(&m->store, name);
 		return ours;
 	}
 	w->report->doubt = true;
 	return theirs && is_successor(w, g, m, theirs, name) ? ours : theirs;
-}
-
-static void set_member(struct meta_member *m, const struct meta_node *n)
-{
-	memcpy(m->node, n->name, sizeof(m->node));
-	m->store = n->store;
 }
 
 static unsigned count_slots_on(const struct meta_shard *s, const char *node)
@@ -169,7 +155,7 @@ static void add_leaving(struct work *w, const struct group *g, struct meta_shard
 
 		if (!n || count_slots_on(s, n->name))
 			continue;
-		set_member(&s->member[i], n);
+		s->member[i] = node_member(n);
 		s->leaving |= (uint8_t)(1u << i);
 		s->joining |= joining & (uint8_t)-joining;
 		joining &= (uint8_t)(joining - 1);
@@ -213,7 +199,7 @@ static bool correct_members(struct work *w, const struct group *g, struct meta_s
 			return note_unknown(w, &g->rec->member[i], false);
 		if (strcmp(n->name, s->member[i].node)) {
 			same = false;
-			set_member(&theirs.member[i], n);
+			theirs.member[i] = node_member(n);
 		} else {
 			theirs.member[i] = s->member[i];
 		}
@@ -255,7 +241,7 @@ static bool fill_vacant(struct work *w, const struct group *g, struct meta_shard
 		const struct meta_node *n = s->member[i].node[0] ? NULL : find_returned(w, g, s, i);
 
 		if (n)
-			set_member(&s->member[i], n);
+			s->member[i] = node_member(n);
 		missing -= n != NULL;
 	}
 	for (unsigned i = 0; i < XBD_REPLICAS_MAX && missing; i++) {
@@ -268,7 +254,7 @@ static bool fill_vacant(struct work *w, const struct group *g, struct meta_shard
 		w->report->unknown_lost = !n;
 		if (!n)
 			return note_unknown(w, &name, false);
-		set_member(&s->member[i], n);
+		s->member[i] = node_member(n);
 		missing--;
 	}
 	return true;
@@ -280,7 +266,7 @@ static bool is_current(const struct group *g)
 	unsigned heard = 0;
 
 	FOR_HOLDINGS (g, h)
-		heard += is_named(g->rec, &h->name);
+		heard += rec_names(g->rec, &h->name);
 	return heard > (g->rec->n + (unsigned)rec_has_witness(g->rec)) / 2;
 }
 
@@ -351,7 +337,7 @@ static bool take_settings(struct work *w, const struct group *g)
 		return true;
 	if (!witness)
 		return note_unknown(w, &g->rec->witness, true);
-	set_member(&v->witness, witness);
+	v->witness = node_member(witness);
 	return true;
 }
 

@@ -5,9 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/error.h"
 #include "cluster/ask.h"
-#include "cluster/text.h"
 #include "core/epochs.h"
 #include "core/record.h"
 
@@ -37,8 +35,8 @@ static int add_request(struct requests *r, const struct nodes *nodes, const stru
 	 * one since, which the owner of the volume filled. */
 	if (!n)
 		return cluster_fail(r->cl, -ENOENT,
-				    "volume %s lies on node %s, which the metadata does not know; "
-				    "add it again",
+				    "volume %s has replicas on node %s, which is not in the "
+				    "metadata; add the node again",
 				    r->v->name, m->node);
 	r->request[r->n++] = (struct request){.node = n, .shard = shard};
 	return 0;
@@ -73,22 +71,22 @@ static int explain_failure(const struct requests *r, const struct meta_node *n,
 
 	if (busy && call->send.commit < XBD_HEARD_REST_MS)
 		return cluster_fail(r->cl, -EBUSY,
-				    "volume %s may be in use: node %s was started a moment ago and "
-				    "cannot tell yet; try again in %u s",
+				    "volume %s may be in use: node %s has just started and has no "
+				    "lease information yet; retry in %u s",
 				    r->v->name, n->name, XBD_HEARD_REST_MS / 1000);
 	if (busy)
 		return cluster_fail(r->cl, -EBUSY,
-				    "volume %s is in use: node %s says that the lease of an export "
-				    "is running; stop that export first",
+				    "volume %s is in use: node %s reports an active lease; stop "
+				    "the export first",
 				    r->v->name, n->name);
 	/* an empty shard takes no data slots: it is the store's table of shards that is full */
 	if (!call->err && call->answer == XBD_T_CREATED && call->status == XBD_S_NOSPACE)
 		return cluster_fail(r->cl, -ENOSPC,
-				    "node %s (%s) has no room for more shards: a store gets more "
-				    "by \"xbd store format --shards-max\"",
+				    "node %s (%s) has no room for more shards: the limit is set by "
+				    "\"xbd store format --shards-max\"",
 				    n->name, n->addr);
 	return cluster_fail(r->cl, call->err ? call->err : -EIO, "node %s (%s) %s%s", n->name,
-			    n->addr, call->err ? "" : "says: ", wire_call_error(call));
+			    n->addr, call->err ? "" : "reports: ", wire_call_error(call));
 }
 
 static bool is_unreachable(const struct wire_call *call)
@@ -117,10 +115,8 @@ static unsigned ask_nodes(struct requests *r, const struct meta_node **each,
 {
 	unsigned n = list_nodes(r, each, WIRE_CALLS_MAX);
 
-	for (unsigned i = 0; i < n; i++) {
-		calls[i] = (struct wire_call){.send.type = XBD_T_INFO, .answer = XBD_T_INFO_R};
-		node_address(each[i], &calls[i].addr);
-	}
+	for (unsigned i = 0; i < n; i++)
+		calls[i] = node_info_call(each[i], 0);
 	ask_run(r->cl, calls, n, WIRE_TIMEOUT_MS);
 	return n;
 }
@@ -207,7 +203,7 @@ static void retire_created(struct requests *r)
 	memcpy(r->cl->why, why, sizeof(why));
 	for (size_t i = 0; i < kept; i++)
 		if (!r->request[i].done)
-			cluster_note(r->cl, "shard %u stays behind on node %s",
+			cluster_note(r->cl, "shard %u could not be removed from node %s",
 				     r->v->shards[r->request[i].shard].id,
 				     r->request[i].node->name);
 }
@@ -248,37 +244,23 @@ static int check_node(struct requests *r, const struct meta_node *n, const struc
 {
 	if (force && is_unreachable(call)) {
 		cluster_note(r->cl,
-			     "node %s (%s) does not answer: what it holds of volume %s stays there",
+			     "node %s (%s) does not respond: its replicas of volume %s remain on "
+			     "its disk",
 			     n->name, n->addr, r->v->name);
 		return 0;
 	}
-	if (call->err)
-		return explain_failure(r, n, call);
-	if (!uuid_equal(&call->info.store, &n->store))
-		return cluster_fail(r->cl, -XBD_ESTALE,
-				    "node %s (%s) has store %s now, the metadata says %s: was its "
-				    "disk replaced (\"xbd node add --replace\"), or the address "
-				    "given to another node?",
-				    n->name, n->addr, UUID_TEXT(&call->info.store),
-				    UUID_TEXT(&n->store));
-	if (call->info.flags & XBD_INFO_FAILED)
-		return cluster_fail(r->cl, -XBD_EFAILED,
-				    "node %s (%s) is out of service after a disk error", n->name,
-				    n->addr);
-	return 0;
+	return call->err ? explain_failure(r, n, call) : node_check_store(r->cl, n, &call->info);
 }
 
 int shards_drop(struct cluster *cl, const struct meta_volume *v, const struct meta_node *node,
 		const uint8_t *which)
 {
-	struct wire_call call = {.send.type = XBD_T_INFO, .answer = XBD_T_INFO_R};
 	struct requests r = {.cl = cl, .v = v};
-	int err;
+	struct xbd_info info;
+	int err = node_query(cl, node, &info);
 
-	/* a member of the shards may have this address by now */
-	node_address(node, &call.addr);
-	ask_run(cl, &call, 1, WIRE_TIMEOUT_MS);
-	err = check_node(&r, node, &call, false);
+	if (!err) /* a member of the shards may have this address by now */
+		err = node_check_store(cl, node, &info);
 	if (err)
 		return err;
 	r.request = calloc(v->nshards, sizeof(*r.request));
@@ -296,17 +278,17 @@ static int raise_epoch(struct cluster *cl, const struct meta_node *n, const stru
 		       uint32_t *epoch)
 {
 	if (call->err || !(call->info.flags & XBD_INFO_REUSES))
-		return cluster_fail(
-			cl, call->err ? call->err : -EOPNOTSUPP,
-			"all shard numbers were given out; to use those of deleted volumes again "
-			"all nodes must agree, but node %s (%s) %s",
-			n->name, n->addr,
-			call->err ? wire_call_error(call) : "runs an older version of xbd");
+		return cluster_fail(cl, call->err ? call->err : -EOPNOTSUPP,
+				    "all shard numbers are allocated; reusing those of deleted "
+				    "volumes requires all nodes, but node %s (%s) %s",
+				    n->name, n->addr,
+				    call->err ? wire_call_error(call)
+					      : "runs an older version of xbd");
 	if (call->info.ended >= *epoch)
 		*epoch = call->info.ended + 1;
 	if (*epoch >= EPOCH_READ_ONLY)
 		return cluster_fail(cl, -ENOSPC,
-				    "node %s (%s) held a shard that has used up all epochs",
+				    "node %s (%s) held a shard that has exhausted its epochs",
 				    n->name, n->addr);
 	return 0;
 }
@@ -319,11 +301,8 @@ int shards_first_epoch(struct cluster *cl, const struct nodes *nodes, uint32_t *
 	*epoch = 2;
 	for (size_t at = 0, n; at < nodes->n && !err; at += n) {
 		n = nodes->n - at < WIRE_CALLS_MAX ? nodes->n - at : WIRE_CALLS_MAX;
-		for (size_t i = 0; i < n; i++) {
-			calls[i] =
-				(struct wire_call){.send.type = XBD_T_INFO, .answer = XBD_T_INFO_R};
-			node_address(&nodes->node[at + i], &calls[i].addr);
-		}
+		for (size_t i = 0; i < n; i++)
+			calls[i] = node_info_call(&nodes->node[at + i], 0);
 		ask_run(cl, calls, (unsigned)n, WIRE_TIMEOUT_MS);
 		for (size_t i = 0; i < n && !err; i++)
 			err = raise_epoch(cl, &nodes->node[at + i], &calls[i], epoch);

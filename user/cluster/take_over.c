@@ -94,11 +94,10 @@ int take_over_query(struct cluster *cl, const struct meta_volume *v)
 	if (err == -EBUSY || err == -EAGAIN)
 		err = check_owner(cl, &copies, err);
 	if (err == -EAGAIN && copies_may_have_idle_owner(&copies))
-		err = cluster_fail(
-			cl, -ENOTCONN,
-			"the nodes of volume %s have just started, and need up to %u s to "
-			"learn whether an idle host has it open",
-			v->name, COPIES_REST_MS / 1000);
+		err = cluster_fail(cl, -ENOTCONN,
+				   "the nodes of volume %s have just started and need up to %u s "
+				   "to detect whether an idle host has it open",
+				   v->name, COPIES_REST_MS / 1000);
 	copies_free(&copies);
 	nodes_free(&nodes);
 	return err == -EOPNOTSUPP ? 0 : err;

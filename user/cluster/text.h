@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* UUIDs and sizes as arguments of printf: texts that live until the end of the block. */
+/* Text helpers. UUID_TEXT and SIZE_TEXT are for printf: they live until the end of the block. */
 #ifndef XBD_CLUSTER_TEXT_H
 #define XBD_CLUSTER_TEXT_H
+
+#include <stdio.h>
+#include <string.h>
 
 #include "config/text.h"
 #include "config/uuid.h"
@@ -21,6 +24,18 @@ static inline const char *format_size(uint64_t bytes, char buf[SIZE_TEXT_MAX])
 {
 	text_size_human(bytes, buf, SIZE_TEXT_MAX);
 	return buf;
+}
+
+/* Copies the next item of a comma-separated list, which may be NULL. False at its end. */
+static inline bool list_next(const char **list, char *item, size_t size)
+{
+	size_t len = *list ? strcspn(*list, ",") : 0;
+
+	if (!*list || !**list)
+		return false;
+	snprintf(item, size, "%.*s", (int)len, *list);
+	*list += len + ((*list)[len] == ',');
+	return true;
 }
 
 #endif

@@ -59,8 +59,7 @@ static int put_volume(struct cluster *cl, const struct nodes *nodes, struct meta
 	return err;
 }
 
-/* Plan and make the shards that v->size needs and v does not have yet. */
-static int add_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+int volume_add_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		      const char *among)
 {
 	uint32_t had = v->nshards;
@@ -71,12 +70,6 @@ static int add_shards(struct cluster *cl, const struct nodes *nodes, struct meta
 	if (!err && v->nshards > had)
 		err = shards_create(cl, nodes, v, had);
 	return err ? err : put_volume(cl, nodes, v, had);
-}
-
-int volume_create(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
-		  const char *among)
-{
-	return add_shards(cl, nodes, v, among);
 }
 
 /* New shards avoid the nodes whose disks were declared lost, like drained ones. */
@@ -97,7 +90,7 @@ static int add_shards_without_lost(struct cluster *cl, const struct nodes *nodes
 			if (n && copies_is_lost(c, i, k))
 				usable.node[n - nodes->node].drained = true;
 		}
-	err = add_shards(cl, &usable, v, NULL);
+	err = volume_add_shards(cl, &usable, v, NULL);
 	free(usable.node);
 	return err;
 }
@@ -168,7 +161,7 @@ static int retire_volume(struct cluster *cl, const struct nodes *nodes, const st
 	 * are asked before the first one drops anything. */
 	if (!err && copies_are_owned(c))
 		err = cluster_fail(cl, -EBUSY,
-				   "volume %s is in use: its nodes say that a host has it open; "
+				   "volume %s is in use: its nodes report that a host has it open; "
 				   "stop that export first",
 				   rest.name);
 	if (!err)

@@ -6,11 +6,11 @@
 #include "cluster/nodes.h"
 
 /*
- * Make the volume v, of which all is known but its shards. among: as in plan_shards. All nodes that
- * it needs must answer; if something fails, what was made is taken back and nothing is changed.
+ * Create the shards that v->size needs and v lacks, and write v to the metadata: this creates a
+ * volume. among: as in plan_shards. All chosen nodes must respond; a failure is rolled back.
  */
-int volume_create(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
-		  const char *among);
+int volume_add_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+		      const char *among);
 /* Give it `size` bytes, which are not fewer than it has. */
 int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		uint64_t size);

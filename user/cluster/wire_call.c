@@ -205,10 +205,10 @@ const char *wire_call_error(const struct wire_call *c)
 	case 0:
 		return status_text(c->status);
 	case -ETIMEDOUT:
-		return "does not answer: is xbdd running there, and do its firewall and node.allow "
-		       "let this host in?";
+		return "does not respond: check that xbdd is running, and that the firewall and "
+		       "node.allow admit this host";
 	case -ECONNREFUSED:
-		return "refuses: no xbdd is listening at this address and port";
+		return "is unreachable: no xbdd is listening at this address and port";
 	default:
 		return xbd_strerror(c->err);
 	}

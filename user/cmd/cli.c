@@ -72,6 +72,15 @@ int cli_open(struct cli *c)
 	return cli_result(c, cluster_open(&c->cluster, false));
 }
 
+int cli_load_nodes(struct cli *c, struct nodes *nodes, bool query)
+{
+	int err = cluster_open(&c->cluster, false) ?: nodes_load(&c->cluster, nodes);
+
+	if (!err && query && (err = nodes_ask(&c->cluster, nodes)))
+		nodes_free(nodes);
+	return cli_result(c, err);
+}
+
 int cli_json(json_t *o)
 {
 	int err = o ? json_dumpf(o, stdout, JSON_INDENT(2)) : -1;

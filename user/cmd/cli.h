@@ -11,7 +11,7 @@
  *   status, status_*           how all is: the gravest first
  *   warn, cause, key_explain   what is wrong with the daemons of this host
  *   survey, cluster_warn       ... and with the nodes and volumes of the cluster
- *   offline, probe             disks that no daemon serves
+ *   offline                    disks that no daemon serves
  * xbdd.c is the main function of the storage daemon, which user/node puts together.
  */
 #ifndef XBD_CMD_CLI_H
@@ -19,7 +19,7 @@
 
 #include <jansson.h>
 
-#include "cluster/cluster.h"
+#include "cluster/nodes.h"
 #include "cmd/parse.h"
 
 struct cli {
@@ -47,6 +47,8 @@ void cli_note(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
 /* Open the metadata, which must exist. 0, or CMD_FAILED after a message. */
 int cli_open(struct cli *c);
+/* The same, then load its nodes and, with `query`, query them. nodes_free() follows success. */
+int cli_load_nodes(struct cli *c, struct nodes *nodes, bool query);
 
 /* In run_export.c: the `maintain` callback of struct balance_ops. */
 struct copies;

@@ -37,15 +37,14 @@ static void offer_options(const struct completion *c, const struct cmd_opt *o)
 /* The words that can follow `group`: the second ones of its commands, or all first ones for "". */
 static void offer_words(const struct completion *c, const char *group)
 {
-	size_t len = strlen(group), last_len = 0;
+	size_t last_len = 0;
 	const char *last = "";
 
 	for (unsigned i = 0; i < CMD_ID_END; i++) {
-		const char *w = cmd_table[i].words;
+		const char *w = cmd_in_group(&cmd_table[i], group);
 
-		if (cmd_table[i].alias || strncmp(w, group, len) || (len && w[len] != ' '))
+		if (cmd_table[i].alias || !w)
 			continue;
-		w += len ? len + 1 : 0;
 		if (strcspn(w, " ") != last_len || strncmp(w, last, last_len))
 			complete_offer(c, w, strcspn(w, " "));
 		last = w;
@@ -103,29 +102,6 @@ static void offer_argument(const struct completion *c, const struct before *b)
 	}
 }
 
-/* name: perhaps with "=VALUE" behind it */
-static const struct cmd_opt *find_option(const struct cmd_opt *o, const char *name)
-{
-	size_t len = strcspn(name, "=");
-
-	for (; o && o->name; o++)
-		if (!strncmp(o->name, name, len) && !o->name[len])
-			return o;
-	return NULL;
-}
-
-/* Options may stand before the words of their command: a name means the same in all of them. */
-static const struct cmd_opt *find_any_option(const struct before *b, const char *name)
-{
-	const struct cmd_opt *o = find_option(cmd_global_opts, name);
-
-	if (!o && b->cmd)
-		o = find_option(b->cmd->opts, name);
-	for (unsigned i = 0; !o && !b->cmd && i < CMD_ID_END; i++)
-		o = find_option(cmd_table[i].opts, name);
-	return o;
-}
-
 static void take_word(struct before *b, const char *word)
 {
 	size_t len = strlen(b->words);
@@ -155,7 +131,7 @@ static void take(struct completion *c, struct before *b, const char *word)
 	if (b->of) {
 		take_value(c, b, word);
 	} else if (!strncmp(word, "--", 2)) {
-		const struct cmd_opt *o = find_any_option(b, word + 2);
+		const struct cmd_opt *o = cmd_find_opt(b->cmd, word + 2);
 
 		b->of = o && o->arg ? o : NULL;
 		if (b->of && strchr(word, '='))

@@ -33,7 +33,7 @@ static int check_keys(const struct xbd_conf *conf, char *why, size_t why_size)
 	int err;
 
 	if (geteuid() && access(path, R_OK) && errno == EACCES) {
-		cli_note("the keys in %s were not checked: only root may read them", path);
+		cli_note("the keys in %s were not checked: only root can read them", path);
 		return 0;
 	}
 	err = keys_load(conf->key_file, &kr, why, why_size);
@@ -116,7 +116,7 @@ int cmd_config_check(struct cli *c)
 	if (check_settings(&c->conf, why, sizeof(why)))
 		return cli_fail(c, "%s: %s", path, why);
 	if (*c->conf.node.store && access(c->conf.node.store, F_OK))
-		cli_note("node.store: %s does not exist yet: \"xbd store format\" makes it",
+		cli_note("node.store: %s does not exist yet: create it with \"xbd store format\"",
 			 c->conf.node.store);
 	if (c->line.json)
 		return cli_json(json_pack("{s:s, s:b, s:b}", "file", path, "exists",

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cmd/doc.h"
+#include "cmd/parse.h"
 #include "cmd/texts.h"
 
 #define WIDTH	     78
@@ -88,13 +89,6 @@ void doc_usage(FILE *f, const struct cmd *cmd)
 	fputc('\n', f);
 }
 
-static void print_example(FILE *f, const char *line, size_t len)
-{
-	fputs("  ", f);
-	fwrite(line, 1, len, f);
-	fputc('\n', f);
-}
-
 void doc_command(FILE *f, const struct cmd *cmd)
 {
 	const struct cmd_text *text = &cmd_texts[cmd->id];
@@ -112,32 +106,24 @@ void doc_command(FILE *f, const struct cmd *cmd)
 	if (text->examples) {
 		fputs("\nexamples:\n", f);
 		for (const char *p = text->examples; *p; p += strcspn(p, "\n"), p += *p == '\n')
-			print_example(f, p, strcspn(p, "\n"));
+			fprintf(f, "  %.*s\n", (int)strcspn(p, "\n"), p);
 	}
 }
 
 static void print_commands(FILE *f, const char *group)
 {
-	size_t len = group ? strlen(group) : 0;
-
 	for (unsigned i = 0; i < CMD_ID_END; i++) {
 		const struct cmd *c = &cmd_table[i];
 		char synopsis[SYNOPSIS_MAX];
 
-		if (c->alias || (group && (strncmp(c->words, group, len) || c->words[len] != ' ')))
-			continue;
-		print_item(f, format_synopsis(c, synopsis), c->text);
+		if (!c->alias && cmd_in_group(c, group))
+			print_item(f, format_synopsis(c, synopsis), c->text);
 	}
 }
 
 bool doc_group(FILE *f, const char *word)
 {
-	size_t len = strlen(word);
-	bool any = false;
-
-	for (unsigned i = 0; i < CMD_ID_END; i++)
-		any |= !strncmp(cmd_table[i].words, word, len) && cmd_table[i].words[len] == ' ';
-	if (!any)
+	if (!cmd_is_group(word))
 		return false;
 	fprintf(f, "usage: xbd %s COMMAND [...]\n\ncommands:\n", word);
 	print_commands(f, word);
@@ -151,7 +137,7 @@ void doc_overview(FILE *f)
 	      "xbd turns the disks of several machines into replicated block "
 	      "devices.\n\ncommands:\n",
 	      f);
-	print_commands(f, NULL);
+	print_commands(f, "");
 	fputs("\nglobal options:\n", f);
 	print_options(f, cmd_global_opts);
 	fputs("\n\"xbd help COMMAND\" describes a command. See also xbd(1) and xbd(7).\n", f);

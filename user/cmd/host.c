@@ -87,7 +87,8 @@ static void print_restarts(const struct apply *a, const json_t *daemons)
 
 	for (size_t i = 0; i < p->seats; i++)
 		if (a->changed[i] && is_running(daemons, p->seat[i].name))
-			cli_note("%s runs with other settings: restart its xbdd", p->seat[i].name);
+			cli_note("%s is running with outdated settings: restart its xbdd",
+				 p->seat[i].name);
 }
 
 /* With --json: what tell_line() has collected. */
@@ -97,7 +98,7 @@ static void print_steps(const struct apply *a)
 		cli_json(json_pack("{s:b, s:o}", "dry_run", a->dry_run, "steps", a->ctx));
 }
 
-static int undo(struct cli *c)
+int cmd_host_undo(struct cli *c)
 {
 	struct apply a = {.tell = tell_line, .dry_run = cmd_opt(&c->line, "dry-run")};
 	char dir[CONF_PATH_MAX];
@@ -110,11 +111,6 @@ static int undo(struct cli *c)
 	return err;
 }
 
-int cmd_host_undo(struct cli *c)
-{
-	return undo(c);
-}
-
 int cmd_host_apply(struct cli *c)
 {
 	struct apply a = {.tell = tell_line,
@@ -124,7 +120,7 @@ int cmd_host_apply(struct cli *c)
 	int err = CMD_FAILED;
 
 	if (cmd_opt(&c->line, "undo"))
-		return undo(c);
+		return cmd_host_undo(c);
 	a.ctx = c->line.json ? json_array() : NULL;
 	a.host = start(c, &daemons);
 	if (a.host)
@@ -154,9 +150,9 @@ static void print_away(const struct server_plan *p)
 	for (size_t i = 0; i < p->seats; i++) {
 		settings_listen(&p->seat[i], listen, sizeof(listen));
 		if (p->seat[i].queues && is_away(listen))
-			cli_note("the address of node %s is away: call \"xbd host apply --cards\" "
-				 "when "
-				 "it is back, for the flow rules of its network card",
+			cli_note("the address of node %s is not configured on this machine: when "
+				 "it is, run \"xbd host apply --cards\" to install the flow rules "
+				 "of its NIC",
 				 p->seat[i].name);
 	}
 }
@@ -213,7 +209,7 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 	if (!err)
 		seat = find_seat(a.host, path);
 	if (!err && !seat)
-		err = cli_fail(c, "%s is a copy of another store of this machine", path);
+		err = cli_fail(c, "%s is a clone of another store on this machine", path);
 	if (seat) {
 		memcpy(out->name, seat->name, sizeof(seat->name));
 		settings_listen(seat, out->listen, sizeof(out->listen));
@@ -246,8 +242,8 @@ static void check_processor(const struct server_seat *seat, const json_t *status
 	    sched_getaffinity(pid, sizeof(set), &set) ||
 	    (CPU_COUNT(&set) == 1 && CPU_ISSET((size_t)seat->cpu, &set)))
 		return;
-	snprintf(line, sizeof(line), "%s runs on %s, not on processor %d alone", seat->name,
-		 CPU_COUNT(&set) == 1 ? "another processor" : "any processor", seat->cpu);
+	snprintf(line, sizeof(line), "%s runs on %s instead of being pinned to CPU %d", seat->name,
+		 CPU_COUNT(&set) == 1 ? "another CPU" : "any CPU", seat->cpu);
 	json_array_append_new(problems,
 			      json_pack("{s:s,s:s}", "what", line, "advice", "restart its xbdd"));
 }
@@ -277,8 +273,9 @@ json_t *host_find_problems(const struct cli *c, const json_t *daemons)
 	a.ctx = problems;
 	if (a.host && host_is_applied(c->line.config)) {
 		if (host_read(a.host, &c->conf, c->line.config, daemons, why, sizeof(why))) {
-			json_array_append_new(problems, json_pack("{s:s,s:s}", "what", why,
-								  "advice", "correct that first"));
+			json_array_append_new(problems,
+					      json_pack("{s:s,s:s}", "what", why, "advice",
+							"fix this error first"));
 		} else {
 			apply_check(&a);
 			check_daemons(a.host, daemons, problems);

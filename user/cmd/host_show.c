@@ -67,7 +67,7 @@ static void print_notes(const struct host *h)
 
 static void print_cards(const struct host *h)
 {
-	static const char *const heads[] = {"CARD",  "DRIVER",	   ">MBIT/S", ">QUEUES",
+	static const char *const heads[] = {"NIC",   "DRIVER",	   ">MBIT/S", ">QUEUES",
 					    ">NUMA", "FLOW RULES", NULL};
 	struct out *o = out_new(heads);
 
@@ -102,7 +102,7 @@ static void print_other_disks(const struct host *h)
 		out_cell(o, "%s", d->device);
 		out_cell(o, "%s", cli_cell(d->bytes));
 		if (d->kind == SERVER_BLANK)
-			out_cell(o, "blank: \"xbd store format %s\" makes it a store", d->path);
+			out_cell(o, "blank: format it with \"xbd store format %s\"", d->path);
 		else
 			out_cell(o, "%s", d->why);
 	}
@@ -119,13 +119,13 @@ static void print_processors(const struct host *h)
 		if (h->inv.cpu[i].numa > numa)
 			numa = h->inv.cpu[i].numa;
 	}
-	printf("\n%zu processors on %zu cores, NUMA nodes: %d\n", h->inv.cpus, cores, numa + 1);
+	printf("\n%zu CPUs on %zu cores, NUMA nodes: %d\n", h->inv.cpus, cores, numa + 1);
 }
 
 void host_print(const struct host *h)
 {
 	if (!h->plan.seats)
-		puts("no store here");
+		puts("no stores on this machine");
 	print_stores(h);
 	print_notes(h);
 	print_cards(h);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* key new, key load, key status */
+/* key new, key load, key status, key rotate */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,10 +8,11 @@
 #include "cluster/daemons.h"
 #include "cluster/key_rotation.h"
 #include "cluster/key_survey.h"
-#include "cmd/key.h"
+#include "cmd/cli.h"
 #include "cmd/out.h"
 
-int key_load(struct cli *c, json_t *done)
+/* Daemons that reload the keys are printed, or added to `done` if that is not NULL. */
+static int key_load(struct cli *c, json_t *done)
 {
 	const char *problem;
 	json_t *daemons, *d;
@@ -28,15 +29,15 @@ int key_load(struct cli *c, json_t *done)
 							      daemon_text(d, "kind"), "name",
 							      daemon_text(d, "name")));
 		else if (json_object_get(d, "answer"))
-			printf("%s %s: has read the keys\n", daemon_text(d, "kind"),
+			printf("%s %s: reloaded the keys\n", daemon_text(d, "kind"),
 			       daemon_text(d, "name"));
 		else
-			err = cli_fail(c, "%s %s keeps the keys that it had: %s",
+			err = cli_fail(c, "%s %s still uses its previous keys: %s",
 				       daemon_text(d, "kind"), daemon_text(d, "name"),
 				       daemon_text(d, "error"));
 	}
 	if (!json_array_size(daemons) && !err && !done)
-		printf("no daemon runs here; the next one will read the keys at its start\n");
+		printf("no daemons are running on this host; they read the keys when they start\n");
 	json_decref(daemons);
 	return err;
 }
@@ -51,13 +52,12 @@ int cmd_key_load(struct cli *c)
 	return err;
 }
 
-int key_level(struct cli *c, const char **level)
+static int key_level(struct cli *c, const char **level)
 {
 	*level = cmd_opt(&c->line, "level");
 	if (!*level || !strcmp(*level, "mac") || !strcmp(*level, "aead"))
 		return CMD_OK;
-	cli_fail(c, "--level: is mac or aead, not \"%s\"", *level);
-	return CMD_USAGE;
+	return cli_usage(c, "--level: must be mac or aead, not \"%s\"", *level);
 }
 
 int cmd_key_new(struct cli *c)
@@ -74,7 +74,7 @@ int cmd_key_new(struct cli *c)
 	if (err)
 		return err;
 	if (keys_line_new(&f.line[0], keys_next_id(0, level && !strcmp(level, "aead"))))
-		return cli_fail(c, "no random numbers");
+		return cli_fail(c, "cannot get random numbers");
 	if (keys_ring(&f, &kr))
 		return cli_fail(c, "libcrypto cannot derive keys");
 	if (keys_write(path, &f, false, why, sizeof(why)))
@@ -83,9 +83,8 @@ int cmd_key_new(struct cli *c)
 		return cli_json(json_pack("{s:s, s:i, s:s, s:o}", "file", path, "id", (int)kr.use,
 					  "level", keys_level(kr.use), "fingerprint",
 					  json_sprintf("%08x", kr.fingerprint[kr.use])));
-	printf("%s: key %u, fingerprint %08x\n"
-	       "next: copy it to every machine of the cluster, readable for root only; daemons "
-	       "that run take it up by \"xbd key load\"\n",
+	printf("%s: key %u, fingerprint %08x\nnext: copy it to every machine of the cluster, "
+	       "readable only by root; running daemons reload it with \"xbd key load\"\n",
 	       path, kr.use, kr.fingerprint[kr.use]);
 	return CMD_OK;
 }
@@ -99,9 +98,9 @@ static void known_text(const struct key_survey *s, const struct key_node *n, cha
 	for (unsigned id = 0; id < XBD_KEYS && at < size; id++)
 		if (n->keys.known >> id & 1)
 			at += (size_t)snprintf(buf + at, size - at, "%s%u%s", at ? ", " : "", id,
-					       !id ? " (public: accepts everybody)"
+					       !id ? " (public: no authentication)"
 					       : s->ours.live >> id & 1 && !key_is_known(s, n, id)
-						       ? " (another one)"
+						       ? " (different key)"
 						       : "");
 }
 
@@ -150,7 +149,7 @@ static int status_json(const struct keys_file *f, const struct key_survey *s)
 
 static int status_text(const char *path, const struct keys_file *f, const struct key_survey *s)
 {
-	static const char *const heads[] = {"NODE", "ADDRESS", "KNOWS", "USED", NULL};
+	static const char *const heads[] = {"NODE", "ADDRESS", "ACCEPTS", "USED", NULL};
 	struct out *o = out_new(heads);
 	char known[96], heard[160];
 
@@ -188,5 +187,48 @@ int cmd_key_status(struct cli *c)
 	if (!err)
 		err = c->line.json ? status_json(&f, &s) : status_text(path, &f, &s);
 	key_survey_free(&s);
+	return err;
+}
+
+static void print_step(const struct key_rotation *r, const char *path)
+{
+	static const char *const states[][2] = {
+		[KEY_MADE] = {"was created", "remains in use"},
+		[KEY_USED] = {"is in use here", "is still accepted"},
+		[KEY_RETIRED] = {"is in use", "is rejected here"}};
+	bool last = r->step == KEY_RETIRED;
+
+	printf("key %u %s, key %u %s\n", r->new_id, states[r->step][0], r->old_id,
+	       states[r->step][1]);
+	printf("%s: copy %s to every machine of the cluster%s\n", last ? "last" : "next", path,
+	       last ? "" : ", then run \"xbd key rotate\" here");
+}
+
+static json_t *step_json(const struct key_rotation *r, const char *path, json_t *loaded)
+{
+	static const char *const steps[] = {
+		[KEY_MADE] = "made", [KEY_USED] = "used", [KEY_RETIRED] = "retired"};
+
+	return json_pack("{s:s, s:i, s:i, s:s, s:o}", "step", steps[r->step], "new_key",
+			 (int)r->new_id, "old_key", (int)r->old_id, "file", path, "loaded", loaded);
+}
+
+int cmd_key_rotate(struct cli *c)
+{
+	struct key_rotation r;
+	const char *level;
+	json_t *loaded;
+	int err = key_level(c, &level);
+
+	if (!err)
+		err = cli_result(c, key_rotate(&c->cluster, level, cmd_opt(&c->line, "force"), &r));
+	if (err)
+		return err;
+	loaded = c->line.json ? json_array() : NULL;
+	err = key_load(c, loaded);
+	if (loaded)
+		cli_json(step_json(&r, keys_path(c->conf.key_file), loaded));
+	else if (!err)
+		print_step(&r, keys_path(c->conf.key_file));
 	return err;
 }

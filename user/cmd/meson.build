@@ -30,12 +30,12 @@ cli = declare_dependency(link_with: lib_cli, include_directories: inc, dependenc
 lib_warn = static_library('xbd_warn', 'cause.c', 'resync.c', 'warn.c', include_directories: inc, dependencies: cluster)
 warn = declare_dependency(link_with: lib_warn, include_directories: inc, dependencies: cluster)
 
-xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_load.c', 'bench_show.c', 'cli.c', 'cluster_warn.c', 'config_check.c', 'doctor.c', 'host.c', 'host_show.c', 'key.c', 'key_explain.c', 'key_rotate.c', 'map.c',
+xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_load.c', 'bench_show.c', 'cli.c', 'cluster_warn.c', 'config_check.c', 'doctor.c', 'host.c', 'host_show.c', 'key.c', 'key_explain.c', 'map.c',
     'misc.c',
     'status_notes.c', 'status_tables.c', 'survey.c', 'warn_show.c', 'meta.c', 'metrics.c',
     'node.c', 'offline.c', 'out.c', 'run_export.c', 'stats.c', 'status.c', 'store_check.c',
     'store_format.c', 'store_info.c', 'trace.c', 'trace_show.c', 'tracer.c', 'volume.c', 'volume_change.c',
-    'volume_create.c', 'volume_move.c', 'witness.c', 'xbd.c', bpf_skel['trace'],
+    'volume_create.c', 'volume_move.c', 'xbd.c', bpf_skel['trace'],
     'export_wait.c', 'node_join.c', 'unit.c', 'waiting.c',
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,

@@ -17,7 +17,7 @@ static int print_count(const struct cli *c, const struct meta_count *n, const ch
 	if (c->line.json)
 		return cli_json(json_pack("{s:I, s:I, s:s}", "nodes", (json_int_t)n->nodes,
 					  "volumes", (json_int_t)n->volumes, key, where));
-	printf("the records of %zu node%s and %zu volume%s %s %s\n", n->nodes,
+	printf("metadata of %zu node%s and %zu volume%s %s %s\n", n->nodes,
 	       n->nodes == 1 ? "" : "s", n->volumes, n->volumes == 1 ? "" : "s", done, where);
 	return CMD_OK;
 }
@@ -32,9 +32,10 @@ int cmd_meta_copy(struct cli *c)
 
 	if (meta_copy(from, to, &c->conf.etcd, keep, &n, why, sizeof(why)))
 		return cli_fail(c, "%s", why);
-	err = print_count(c, &n, keep ? "are copied to" : "have moved to", "to", to);
+	err = print_count(c, &n, keep ? "copied to" : "moved to", "to", to);
 	if (!keep)
-		cli_note("%s leads there from now on; set meta = \"%s\"; on all hosts", from, to);
+		cli_note("%s now redirects to the new backend; set meta = \"%s\"; on all hosts",
+			 from, to);
 	return err;
 }
 
@@ -54,7 +55,7 @@ int cmd_meta_backup(struct cli *c)
 	else if (meta_snapshot_save(snapshot, c->line.arg[0], why, sizeof(why)))
 		err = cli_fail(c, "%s", why);
 	meta_close(snapshot);
-	return err ? err : print_count(c, &n, "are saved in", "file", c->line.arg[0]);
+	return err ? err : print_count(c, &n, "saved to", "file", c->line.arg[0]);
 }
 
 static int restore_snapshot(struct cli *c, struct meta *snapshot, struct meta_count *n)
@@ -68,7 +69,9 @@ static int restore_snapshot(struct cli *c, struct meta *snapshot, struct meta_co
 		return CMD_FAILED;
 	err = meta_restore(c->cluster.meta, snapshot, cmd_opt(&c->line, "force"), why, sizeof(why));
 	if (err == -XBD_EEXISTS)
-		return cli_fail(c, "%s: nothing was changed; --force replaces them all", why);
+		return cli_fail(
+			c, "%s: nothing was changed; use --force to replace the existing metadata",
+			why);
 	return err ? cli_fail(c, "%s", why) : 0;
 }
 
@@ -85,8 +88,8 @@ int cmd_meta_restore(struct cli *c)
 	meta_close(snapshot);
 	if (err)
 		return err;
-	err = print_count(c, &n, "are restored from", "file", c->line.arg[0]);
-	cli_note("\"xbd meta rebuild\" adds what has changed since the backup");
+	err = print_count(c, &n, "restored from", "file", c->line.arg[0]);
+	cli_note("run \"xbd meta rebuild\" to recover the changes made since the backup");
 	return err;
 }
 

@@ -11,7 +11,7 @@
 static int print_once(const struct cli *c)
 {
 	if (metrics_collect(stdout, c->conf.run_dir))
-		return cli_fail(c, "only the user that runs the daemons may ask them: use sudo");
+		return cli_fail(c, "permission denied on the daemons' control sockets: use sudo");
 	return CMD_OK;
 }
 

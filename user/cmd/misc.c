@@ -164,6 +164,6 @@ int cmd_help(struct cli *c)
 	if (cmd)
 		doc_command(stdout, cmd);
 	else if (c->line.nargs > 1 || !doc_group(stdout, words))
-		return cli_fail(c, "no command \"%s\"; \"xbd help\" lists them", words);
+		return cli_fail(c, "no command \"%s\"; see \"xbd help\"", words);
 	return CMD_OK;
 }

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* node add, node list, node info, node remove, node run */
+/* node add, node list, node info, node remove, node run, witness run */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 #include "cluster/daemons.h"
 #include "cluster/identity.h"
 #include "cluster/node.h"
@@ -16,6 +18,12 @@
 #include "cmd/status.h"
 #include "cmd/survey.h"
 #include "cmd/warn.h"
+#include "config/paths.h"
+
+#define NODE_EXEC_FIRST 8
+#define WITNESS_DIR	"/var/lib/xbd"
+#define WITNESS_BYTES	(48ull << 20)
+#define WITNESS_SHARDS	4096u /* as many volumes of up to 64 GiB */
 
 static json_t *node_json(const struct meta_node *n)
 {
@@ -41,10 +49,8 @@ int cmd_node_add(struct cli *c)
 	int err;
 
 	if (text_name(c->line.arg[0], "node name", why, sizeof(why)) ||
-	    text_addr(c->line.arg[1], XBD_PORT, &addr, NULL, why, sizeof(why))) {
-		cli_fail(c, "%s", why);
-		return CMD_USAGE;
-	}
+	    text_addr(c->line.arg[1], XBD_PORT, &addr, NULL, why, sizeof(why)))
+		return cli_usage(c, "%s", why);
 	take_place(c, "host", n.host);
 	take_place(c, "rack", n.rack);
 	take_place(c, "zone", n.zone);
@@ -103,7 +109,7 @@ static int list_text(const struct nodes *nodes, const struct meta_volume *v, siz
 	}
 	out_print(o, stdout);
 	if (!nodes->n)
-		puts("no nodes; \"xbd node add\" makes one known");
+		puts("no nodes; register one with \"xbd node add\"");
 	return CMD_OK;
 }
 
@@ -126,21 +132,17 @@ int cmd_node_list(struct cli *c)
 	struct nodes nodes;
 	struct meta_volume *v;
 	size_t nv;
-	int err = cli_open(c);
+	int err = cli_load_nodes(c, &nodes, true);
 
-	if (!err)
-		err = cli_result(c, nodes_load(&c->cluster, &nodes));
 	if (err)
 		return err;
 	if (meta_volume_list(c->cluster.meta, &v, &nv)) {
 		nodes_free(&nodes);
 		return cli_fail_meta(c);
 	}
-	err = cli_result(c, nodes_ask(&c->cluster, &nodes));
-	if (!err && !c->line.json)
+	if (!c->line.json)
 		identity_find_clones(&c->cluster, &nodes);
-	if (!err)
-		err = c->line.json ? list_json(&nodes, v, nv) : list_text(&nodes, v, nv);
+	err = c->line.json ? list_json(&nodes, v, nv) : list_text(&nodes, v, nv);
 	if (!err && !c->line.json)
 		warn_of_nodes(c, &nodes, v);
 	meta_volume_list_free(v, nv);
@@ -156,9 +158,9 @@ static void info_text(const struct meta_node *n, const struct xbd_info *info)
 	printf("address   %s\n", n->addr);
 	printf("state     %s%s%s\n", info->flags & XBD_INFO_FAILED || !same ? out_red() : "",
 	       info->flags & XBD_INFO_FAILED ? "out of service after a disk error"
-	       : !same ? "another store than the metadata says: a new disk (tell by \"xbd "
-			 "node add --replace\"), or that of another node"
-	       : info->flags & XBD_INFO_NOSPACE ? "the storage below its store is full: add space"
+	       : !same ? "its store differs from the metadata: a replaced disk (register it with "
+			 "\"xbd node add --replace\"), or the disk of another node"
+	       : info->flags & XBD_INFO_NOSPACE ? "the storage backing its store is full: add space"
 						: "running",
 	       out_plain());
 	printf("store     %s\n", cli_uuid(&info->store));
@@ -167,7 +169,7 @@ static void info_text(const struct meta_node *n, const struct xbd_info *info)
 	printf("size      %s, %s free\n", cli_size(info->blocks * XBD_BLOCK_SIZE),
 	       cli_size(info->blocks_free * XBD_BLOCK_SIZE));
 	printf("shards    %u\n", info->shards);
-	printf("up for    %llu s, start number %llu\n", (unsigned long long)info->alive_ms / 1000,
+	printf("uptime    %llu s, start number %llu\n", (unsigned long long)info->alive_ms / 1000,
 	       (unsigned long long)info->boot);
 }
 
@@ -235,7 +237,8 @@ bool node_find_xbdd(char *buf, size_t size)
 	return false;
 }
 
-int node_exec(struct cli *c, char *const *first)
+/* Executes xbdd with the options in `first`; those of the command line override them. */
+static int node_exec(struct cli *c, char *const *first)
 {
 	char *args[NODE_EXEC_FIRST + CMD_OPTS_MAX + 8 + 2], program[4096];
 	unsigned n = 0;
@@ -260,4 +263,47 @@ int node_exec(struct cli *c, char *const *first)
 int cmd_node_run(struct cli *c)
 {
 	return node_exec(c, (char *[]){NULL});
+}
+
+/* The first start makes the file. */
+static int prepare_witness(struct cli *c, const char *path)
+{
+	struct stat st;
+	int err;
+
+	if (!stat(path, &st))
+		return 0;
+	if (errno != ENOENT)
+		return cli_fail(c, "cannot open %s: %s", path, strerror(errno));
+	err = strncmp(path, WITNESS_DIR "/", sizeof(WITNESS_DIR)) ? 0 : path_make_dir(WITNESS_DIR);
+	if (err)
+		return cli_fail(c,
+				"cannot create " WITNESS_DIR
+				": %s; use --store PATH for another location",
+				xbd_strerror(err));
+	err = node_make_store(c, path, WITNESS_BYTES, WITNESS_SHARDS);
+	if (!err)
+		cli_note("created %s: this is a new witness", path);
+	return err;
+}
+
+/* The storage daemon as a node that only votes, with defaults for all but its address. */
+int cmd_witness_run(struct cli *c)
+{
+	struct conf_node *n = &c->conf.node;
+	char name[XBD_NAME_MAX + 16], store[CONF_PATH_MAX + 16];
+	char *first[] = {"--vote-only", name, store, "--transport=udp", NULL};
+
+	if (!n->listen[0])
+		return cli_usage(c, "an address is required: use --listen ADDR[:PORT] or set "
+				    "node.listen in the configuration file");
+	if (!n->name[0])
+		snprintf(n->name, sizeof(n->name), "witness");
+	if (!n->store[0])
+		snprintf(n->store, sizeof(n->store), WITNESS_DIR "/%s.store", n->name);
+	if (n->transport) /* not the default: the configuration file asks for it */
+		first[3] = NULL;
+	snprintf(name, sizeof(name), "--name=%s", n->name);
+	snprintf(store, sizeof(store), "--store=%s", n->store);
+	return prepare_witness(c, n->store) ? CMD_FAILED : node_exec(c, first);
 }

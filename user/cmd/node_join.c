@@ -23,8 +23,8 @@ static int check_key(struct cli *c)
 
 	if (access(path, F_OK))
 		return cli_fail(c,
-				"there is no key in %s: copy that file from a machine of the "
-				"cluster, or make it by \"xbd key new\" if this is the first one",
+				"no key file %s: copy it from another machine of the cluster, or "
+				"create it with \"xbd key new\" if this is the first machine",
 				path);
 	err = keys_read(path, &f, why, sizeof(why));
 	explicit_bzero(&f, sizeof(f));
@@ -84,22 +84,21 @@ static enum daemon find_daemon(const struct cli *c, const struct host_seat *seat
 static int start_daemon(struct cli *c, const struct host_seat *seat)
 {
 	bool other = find_daemon(c, seat) == DAEMON_OTHER;
-	int err = other ? unit_restart(c, "xbdd", seat->name) : unit_enable(c, "xbdd", seat->name);
+	int err = unit_start(c, other ? "restart" : "start", "xbdd", seat->name);
 
 	if (err)
 		return err;
 	if (find_daemon(c, seat) == DAEMON_RIGHT) {
 		if (other)
-			cli_note("if the cluster knows this node, tell it of the change by \"xbd "
-				 "node add %s %s\", of a new disk with --replace",
+			cli_note("if this node is already registered, update it with \"xbd node "
+				 "add %s %s\"; add --replace for a new disk",
 				 seat->name, seat->listen);
 		return 0;
 	}
 	return cli_fail(
 		c,
-		"xbdd@%s runs, but does not serve this store at %s: \"xbd status %s\" says "
-		"what it does. If somebody has started an xbdd of that name by hand, end it "
-		"and give this command again",
+		"xbdd@%s is running but does not serve this store at %s: see \"xbd status %s\". If "
+		"an xbdd of that name was started manually, stop it and run this command again",
 		seat->name, seat->listen, seat->name);
 }
 
@@ -110,7 +109,7 @@ static int join(struct cli *c, const char *path, struct host_seat *seat)
 	if (!err)
 		err = check_key(c);
 	if (!err && !cmd_opt(&c->line, "force") && holds_store(path))
-		printf("%s: holds a store already, which is kept\n", path);
+		printf("%s: keeping the existing store\n", path);
 	else if (!err)
 		err = cmd_store_format(c);
 	if (!err)
@@ -118,7 +117,7 @@ static int join(struct cli *c, const char *path, struct host_seat *seat)
 	if (!err && !seat->alone)
 		err = unit_let_share(c);
 	if (!err)
-		err = unit_enable(c, "xbd-host", NULL);
+		err = unit_start(c, "start", "xbd-host", NULL);
 	if (!err)
 		err = start_daemon(c, seat);
 	return err;
@@ -152,7 +151,6 @@ int cmd_node_join(struct cli *c)
 	if (c->line.json)
 		return cli_json(json_pack("{s:s, s:s, s:s, s:s}", "name", seat.name, "path", path,
 					  "listen", seat.listen, "store", cli_uuid(&seat.store)));
-	printf("node %s serves %s at %s, now and whenever this machine starts\n", seat.name, path,
-	       seat.listen);
+	printf("node %s serves %s at %s and starts at boot\n", seat.name, path, seat.listen);
 	return CMD_OK;
 }

@@ -28,19 +28,17 @@ static void on_hook(struct loop_hook *h)
  * The hook at the end of a turn submits the first requests, so the first turn must not wait for
  * events.
  */
-int offline_wait(struct offline *o, const bool *running)
+static int wait_for_end(struct offline *o)
 {
 	int err = loop_turn(&o->loop, false);
 
-	while (*running && !err)
+	while (o->running && !err)
 		err = loop_turn(&o->loop, true);
-	return err;
+	return err ? err : o->err;
 }
 
 static int open_store(struct offline *o, bool look)
 {
-	int err;
-
 	o->store = store_new(io_disk_get(o->disk));
 	if (!o->store)
 		return -ENOMEM;
@@ -52,43 +50,62 @@ static int open_store(struct offline *o, bool look)
 		store_open_read_only(o->store, on_ended, o);
 	else
 		store_open(o->store, on_ended, o);
-	err = offline_wait(o, &o->running);
-	return err ? err : o->err;
+	return wait_for_end(o);
+}
+
+int offline_open_disk(struct offline *o, const char *path, bool look, const char **why)
+{
+	int err;
+
+	memset(o, 0, sizeof(*o));
+	*why = o->why;
+	err = loop_init(&o->loop, 64, 8);
+	if (!err)
+		return (look ? io_disk_open_read : io_disk_open)(&o->disk, &o->loop, path, why);
+	snprintf(o->why, sizeof(o->why), "cannot set up io_uring: %s", xbd_strerror(err));
+	return err;
 }
 
 int offline_open(struct offline *o, const char *path, bool look, const char **why)
 {
-	static char text[512];
-	int err;
+	int err = offline_open_disk(o, path, look, why);
 
-	memset(o, 0, sizeof(*o));
-	*why = text;
-	err = loop_init(&o->loop, 64, 8);
-	if (err) {
-		snprintf(text, sizeof(text), "cannot set up io_uring: %s", xbd_strerror(err));
-		return err;
-	}
-	err = (look ? io_disk_open_read : io_disk_open)(&o->disk, &o->loop, path, why);
-	if (err)
-		return err;
-	err = open_store(o, look);
-	if (err) {
+	if (!err && (err = open_store(o, look))) {
 		const char *what = o->store ? store_error_text(o->store) : "";
 
-		snprintf(text, sizeof(text), "%s: %s", path, *what ? what : xbd_strerror(err));
-		*why = text;
+		snprintf(o->why, sizeof(o->why), "%s: %s", path, *what ? what : xbd_strerror(err));
+		*why = o->why;
 	}
 	return err;
 }
 
+int offline_format(struct offline *o, const struct store_format_args *args)
+{
+	o->store = store_new(io_disk_get(o->disk));
+	if (!o->store)
+		return -ENOMEM;
+	o->running = true;
+	store_format(o->store, args, on_ended, o);
+	return wait_for_end(o);
+}
+
+int offline_reopen(struct offline *o, uint64_t table_cache)
+{
+	store_free(o->store);
+	o->store = store_new(io_disk_get(o->disk));
+	if (!o->store)
+		return -ENOMEM;
+	store_set_table_cache(o->store, table_cache, 0);
+	o->running = true;
+	store_open_read_only(o->store, on_ended, o);
+	return wait_for_end(o);
+}
+
 int offline_close(struct offline *o)
 {
-	int err;
-
 	o->running = true;
 	store_close(o->store, on_ended, o);
-	err = offline_wait(o, &o->running);
-	return err ? err : o->err;
+	return wait_for_end(o);
 }
 
 void offline_free(struct offline *o)

@@ -14,15 +14,19 @@ struct offline {
 	struct loop_hook hook;
 	bool running; /* open or close has not ended */
 	int err;
+	char why[512];
 };
 
 /*
  * Opens disk and store; look: for reading only. 0 or negative error; *why gets one line that names
- * `path`, valid until the next call. offline_free follows in any case.
+ * `path`, valid until offline_free, which follows in any case.
  */
 int offline_open(struct offline *o, const char *path, bool look, const char **why);
-/* Turns of the event loop until *running is false. 0 or negative error. */
-int offline_wait(struct offline *o, const bool *running);
+/* The same for the disk alone. */
+int offline_open_disk(struct offline *o, const char *path, bool look, const char **why);
+int offline_format(struct offline *o, const struct store_format_args *args);
+/* Opens the formatted store as a daemon would, without writing to it. */
+int offline_reopen(struct offline *o, uint64_t table_cache);
 /* Closes a store that was opened for writing. */
 int offline_close(struct offline *o);
 void offline_free(struct offline *o);

@@ -19,22 +19,34 @@ struct parse {
 	size_t why_size;
 };
 
-static const struct cmd_opt *find_in(const struct cmd_opt *opts, const char *name, size_t len)
+static const struct cmd_opt *find_in(const struct cmd_opt *opts, const char *name)
 {
+	size_t len = strcspn(name, "=");
+
 	for (; opts && opts->name; opts++)
-		if (strlen(opts->name) == len && !memcmp(opts->name, name, len))
+		if (!strncmp(opts->name, name, len) && !opts->name[len])
 			return opts;
 	return NULL;
 }
 
-/* Any option of any command: whether it takes a value must be known before the command is. */
-static const struct cmd_opt *find_any(const char *name, size_t len)
+const struct cmd_opt *cmd_find_opt(const struct cmd *cmd, const char *name)
 {
-	const struct cmd_opt *o = find_in(cmd_global_opts, name, len);
+	const struct cmd_opt *o = cmd ? find_in(cmd->opts, name) : NULL;
 
-	for (unsigned i = 0; i < CMD_ID_END && !o; i++)
-		o = find_in(cmd_table[i].opts, name, len);
+	o = o ? o : find_in(cmd_global_opts, name);
+	for (unsigned i = 0; !o && !cmd && i < CMD_ID_END; i++)
+		o = find_in(cmd_table[i].opts, name);
 	return o;
+}
+
+const char *cmd_in_group(const struct cmd *cmd, const char *group)
+{
+	size_t len = strlen(group);
+
+	if (!len)
+		return cmd->words;
+	return !strncmp(cmd->words, group, len) && cmd->words[len] == ' ' ? cmd->words + len + 1
+									  : NULL;
 }
 
 const struct cmd *cmd_find(const char *words)
@@ -88,38 +100,26 @@ static const char *nearest_opt(const struct parse *p, const char *name)
 	return found;
 }
 
-/* The first word of a command as its own text. */
-static void first_word(const struct cmd *cmd, char *buf, size_t size)
+bool cmd_is_group(const char *word)
 {
-	snprintf(buf, size, "%.*s", (int)strcspn(cmd->words, " "), cmd->words);
-}
-
-static bool is_group(const char *word)
-{
-	size_t len = strlen(word);
-
-	for (unsigned i = 0; i < CMD_ID_END; i++)
-		if (!strncmp(cmd_table[i].words, word, len) && cmd_table[i].words[len] == ' ')
+	for (unsigned i = 0; *word && i < CMD_ID_END; i++)
+		if (cmd_in_group(&cmd_table[i], word))
 			return true;
 	return false;
 }
 
-/* The word nearest to `word` among first words (group NULL) or second words of a group. */
+/* The word nearest to `word` among first words (group "") or second words of a group. */
 static const char *nearest_word(const char *group, const char *word, char *buf, size_t size)
 {
 	unsigned best = SUGGEST_MAX + 1;
-	size_t len = group ? strlen(group) : 0;
 	char candidate[32];
 
 	for (unsigned i = 0; i < CMD_ID_END; i++) {
-		const char *words = cmd_table[i].words;
+		const char *words = cmd_in_group(&cmd_table[i], group);
 
-		if (group && (strncmp(words, group, len) || words[len] != ' '))
+		if (!words)
 			continue;
-		if (group)
-			snprintf(candidate, sizeof(candidate), "%s", words + len + 1);
-		else
-			first_word(&cmd_table[i], candidate, sizeof(candidate));
+		snprintf(candidate, sizeof(candidate), "%.*s", (int)strcspn(words, " "), words);
 		if (text_distance(candidate, word) >= best)
 			continue;
 		best = text_distance(candidate, word);
@@ -131,16 +131,14 @@ static const char *nearest_word(const char *group, const char *word, char *buf, 
 /* "list, info, create" of a group. */
 static void group_words(const char *group, char *buf, size_t size)
 {
-	size_t len = strlen(group), at = 0;
+	size_t at = 0;
 
 	buf[0] = 0;
 	for (unsigned i = 0; i < CMD_ID_END; i++) {
-		const char *words = cmd_table[i].words;
+		const char *word = cmd_in_group(&cmd_table[i], group);
 
-		if (strncmp(words, group, len) || words[len] != ' ')
-			continue;
-		at += (size_t)snprintf(buf + at, size - at, "%s%s", at ? ", " : "",
-				       words + len + 1);
+		if (word)
+			at += (size_t)snprintf(buf + at, size - at, "%s%s", at ? ", " : "", word);
 		XBD_ASSERT(at < size);
 	}
 }
@@ -150,13 +148,13 @@ static int unknown_word(struct parse *p)
 	const char *first = p->word[0], *near;
 	char buf[32], all[128];
 
-	if (!is_group(first)) {
-		near = nearest_word(NULL, first, buf, sizeof(buf));
+	if (!cmd_is_group(first)) {
+		near = nearest_word("", first, buf, sizeof(buf));
 		if (near)
 			return text_why(p->why, p->why_size, -EINVAL,
 					"no command \"%s\"; did you mean \"%s\"?", first, near);
-		return text_why(p->why, p->why_size, -EINVAL,
-				"no command \"%s\"; \"xbd help\" lists them", first);
+		return text_why(p->why, p->why_size, -EINVAL, "no command \"%s\"; see \"xbd help\"",
+				first);
 	}
 	group_words(first, all, sizeof(all));
 	if (p->nwords < 2)
@@ -167,8 +165,8 @@ static int unknown_word(struct parse *p)
 		return text_why(p->why, p->why_size, -EINVAL,
 				"no command \"%s %s\"; did you mean \"%s %s\"?", first, p->word[1],
 				first, near);
-	return text_why(p->why, p->why_size, -EINVAL, "no command \"%s %s\"; there are: %s", first,
-			p->word[1], all);
+	return text_why(p->why, p->why_size, -EINVAL, "no command \"%s %s\"; expected one of: %s",
+			first, p->word[1], all);
 }
 
 static bool takes_value(const struct cmd_opt *o)
@@ -181,7 +179,7 @@ static int take_option(struct parse *p, int argc, char **argv, int *i)
 {
 	const char *name = argv[*i] + 2, *eq = strchr(name, '=');
 	size_t len = eq ? (size_t)(eq - name) : strlen(name);
-	const struct cmd_opt *o = find_any(name, len);
+	const struct cmd_opt *o = cmd_find_opt(NULL, name);
 	struct cmd_line *line = p->line;
 	char copy[64];
 
@@ -227,7 +225,7 @@ static int split_line(struct parse *p, int argc, char **argv)
 			return text_why(p->why, p->why_size, -EINVAL,
 					"no option \"%s\"; options begin with two dashes", a);
 		} else if (p->nwords == CMD_WORDS_MAX) {
-			return text_why(p->why, p->why_size, -EINVAL, "too many words");
+			return text_why(p->why, p->why_size, -EINVAL, "too many arguments");
 		} else {
 			p->word[p->nwords++] = a;
 		}
@@ -249,7 +247,7 @@ static int take_args(struct parse *p, unsigned used)
 			return text_why(p->why, p->why_size, -EINVAL, "%s is missing", a->name);
 	}
 	if (used < p->nwords)
-		return text_why(p->why, p->why_size, -EINVAL, "\"%s\" is one word too many",
+		return text_why(p->why, p->why_size, -EINVAL, "unexpected argument \"%s\"",
 				p->word[used]);
 	return 0;
 }
@@ -325,10 +323,8 @@ static int check_options(struct parse *p)
 	for (unsigned i = 0; i < line->nvalues; i++) {
 		struct cmd_value *v = &line->value[i];
 		const char *name = v->opt->name;
-		const struct cmd_opt *o = find_in(line->cmd->opts, name, strlen(name));
+		const struct cmd_opt *o = cmd_find_opt(line->cmd, name);
 
-		if (!o)
-			o = find_in(cmd_global_opts, name, strlen(name));
 		if (!o)
 			return text_why(p->why, p->why_size, -EINVAL, "\"%s\" has no option --%s",
 					line->cmd->words, name);
@@ -364,7 +360,7 @@ int cmd_parse(int argc, char **argv, struct cmd_line *line, char *why, size_t wh
 	if (!p.nwords)
 		return 0;
 	line->cmd = match_command(&p, &used);
-	if (!line->cmd && line->help && p.nwords == 1 && is_group(p.word[0])) {
+	if (!line->cmd && line->help && p.nwords == 1 && cmd_is_group(p.word[0])) {
 		line->group = p.word[0];
 		return 0;
 	}

@@ -46,5 +46,10 @@ int cmd_apply(const struct cmd_line *line, struct xbd_conf *c, char *why, size_t
 
 /* The command with exactly these words ("volume create"), or NULL. */
 const struct cmd *cmd_find(const char *words);
+/* An option of `cmd` (NULL: of any command) or a global one. `name` may be followed by "=VALUE". */
+const struct cmd_opt *cmd_find_opt(const struct cmd *cmd, const char *name);
+/* The words of a command after `group` ("volume"; "" matches all), or NULL if it is not in it. */
+const char *cmd_in_group(const struct cmd *cmd, const char *group);
+bool cmd_is_group(const char *word);
 
 #endif

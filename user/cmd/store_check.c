@@ -128,15 +128,16 @@ static void print_summary(const struct check *k)
 
 	store_info(k->o.store, &i);
 	if (!i.recovery.clean)
-		printf("%s: was not closed in order; %llu journal blocks %s\n", path,
+		printf("%s: unclean shutdown; %llu journal blocks %s\n", path,
 		       (unsigned long long)i.recovery.journal_blocks,
-		       k->repair ? "were replayed" : "will be replayed when it is served");
+		       k->repair ? "were replayed" : "will be replayed when the daemon opens it");
 	if (mended)
-		printf("%s: %llu with a second copy%s\n", path, mended,
-		       k->repair ? ", corrected" : ": --repair or serving the store corrects them");
+		printf("%s: %llu recoverable from a second copy%s\n", path, mended,
+		       k->repair ? ", corrected"
+				 : ": use --repair, or start the daemon, to correct them");
 	if (lost)
-		printf("%s: %llu only the other replicas have: they repair it when this store is "
-		       "served\n",
+		printf("%s: %llu recoverable only from other replicas, which repair them when the "
+		       "daemon runs\n",
 		       path, lost);
 	if (!mended && !lost)
 		printf("%s: clean, %llu blocks of data verified\n", path,

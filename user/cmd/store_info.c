@@ -92,14 +92,14 @@ static void print_info(const struct store *st, const char *path)
 	printf("%s: store %s, format %u\n", path, cli_uuid(&i.uuid), i.format);
 	if (!uuid_zero(&i.cluster))
 		printf("cluster: %s\n", cli_uuid(&i.cluster));
-	printf("size: %s, of it %s for data\n", cli_size(i.disk_bytes),
+	printf("size: %s, of which %s for data\n", cli_size(i.disk_bytes),
 	       cli_size(i.slots * XBD_BLOCK_SIZE));
 	printf("used: %s, free: %s\n", cli_size((i.slots - i.slots_free) * XBD_BLOCK_SIZE),
 	       cli_size(i.slots_free * XBD_BLOCK_SIZE));
 	printf("journal: %s; %s\n", cli_size(i.journal_bytes),
-	       i.recovery.clean ? "closed in order" : "not closed in order, will be replayed");
+	       i.recovery.clean ? "clean shutdown" : "unclean shutdown, will be replayed");
 	printf("shards: %u of %u\n", i.shards, i.shards_max);
-	printf("memory of the node that serves it: up to %s\n", cli_size(i.mem_bytes));
+	printf("daemon memory: up to %s\n", cli_size(i.mem_bytes));
 }
 
 int cmd_store_info(struct cli *c)

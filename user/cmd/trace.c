@@ -43,8 +43,8 @@ static json_t *find_daemons(struct cli *c)
 					 c->line.arg[i], c->conf.run_dir);
 			else
 				cli_fail(c,
-					 "no daemon of xbd has a control socket in %s: start one, "
-					 "or name its directory by --run-dir",
+					 "no xbd daemon has a control socket in %s: start one, or "
+					 "specify the directory with --run-dir",
 					 c->conf.run_dir);
 		}
 		json_array_extend(all, some);
@@ -96,14 +96,15 @@ static int add_daemon(struct cli *c, struct tracer *t, struct trace_view *v, con
 	if (!json_object_get(d, "answer"))
 		return cli_fail(c, "%s", daemon_text(d, "error"));
 	if (json_object_get(json_object_get(d, "answer"), "program")) {
-		cli_note("volume %s is used by the program %s through libxbd, which is not traced",
+		cli_note("volume %s is in use by the program %s through libxbd, which cannot be "
+			 "traced",
 			 name, daemon_text(json_object_get(d, "answer"), "program"));
 		return CMD_OK;
 	}
 	err = admin_path(path, sizeof(path), c->conf.run_dir, kind, name);
 	pid = err ? err : admin_pid(path);
 	if (pid < 0)
-		return cli_fail(c, "%s %s: cannot tell its process: %s", kind, name,
+		return cli_fail(c, "%s %s: cannot determine its process ID: %s", kind, name,
 				xbd_strerror(pid));
 	who = describe_daemon(d, pid);
 	err = tracer_add(t, &who, why);
@@ -162,7 +163,7 @@ static void note_ended(const struct trace_view *v)
 	json_array_foreach(v->daemons, i, d)
 	{
 		if (kill((pid_t)daemon_number(d, "pid"), 0) && errno == ESRCH)
-			cli_note("%s %s ended while it was traced", daemon_text(d, "kind"),
+			cli_note("%s %s exited during the trace", daemon_text(d, "kind"),
 				 daemon_text(d, "name"));
 	}
 }
@@ -215,14 +216,12 @@ int cmd_trace(struct cli *c)
 	FILE *f = NULL;
 	int err;
 
-	if (only && strcmp(only, "read") && strcmp(only, "write")) {
-		cli_fail(c, "--only is read or write, not \"%s\"", only);
-		return CMD_USAGE;
-	}
+	if (only && strcmp(only, "read") && strcmp(only, "write"))
+		return cli_usage(c, "--only must be read or write, not \"%s\"", only);
 	v.way[XBD_TRACE_READ] = !only || !strcmp(only, "read");
 	v.way[XBD_TRACE_WRITE] = !only || !strcmp(only, "write");
 	if (geteuid())
-		return cli_fail(c, "looking into daemons needs root");
+		return cli_fail(c, "tracing needs root");
 	daemons = find_daemons(c);
 	if (!daemons)
 		return CMD_FAILED;

@@ -23,18 +23,18 @@ static unsigned blind_spots(const struct trace_view *v, struct blind out[3])
 	unsigned n = 0;
 
 	if (!v->exports)
-		out[n++] = (struct blind){
-			"receive, send, wire, ack, reply, whole",
-			"no exporting host is traced here: run xbd trace there as well"};
+		out[n++] = (struct blind){"receive, send, wire, ack, reply, whole",
+					  "no export is traced on this host: also run xbd trace on "
+					  "the exporting host"};
 	if (!v->nodes)
 		out[n++] = (struct blind){"wire, xdp, wake-up, store, disk, ack",
-					  "no storage node is traced here: \"away\" is all of them "
-					  "together; run xbd trace on a node as well"};
+					  "no storage node is traced on this host: \"away\" is the "
+					  "sum of these stages; also run xbd trace on a node"};
 	if (v->udp_nodes)
-		out[n++] = (struct blind){
-			v->udp_nodes == v->nodes ? "xdp, wake-up" : "xdp, wake-up of some nodes",
-			"the node gets its packets by UDP sockets: both are part of \"wire\"; xbd "
-			"doctor says why"};
+		out[n++] = (struct blind){v->udp_nodes == v->nodes ? "xdp, wake-up"
+								   : "xdp, wake-up of some nodes",
+					  "the node uses UDP sockets, so \"wire\" includes both "
+					  "stages; see \"xbd doctor\" for the reason"};
 	return n;
 }
 

@@ -41,14 +41,14 @@ int tracer_open(struct tracer **out, char *why)
 
 	if (access("/sys/kernel/btf/vmlinux", R_OK)) {
 		snprintf(why, TRACER_WHY,
-			 "this kernel does not describe its types (/sys/kernel/btf/vmlinux): one "
-			 "with CONFIG_DEBUG_INFO_BTF is needed");
+			 "this kernel has no BTF (/sys/kernel/btf/vmlinux): tracing needs "
+			 "CONFIG_DEBUG_INFO_BTF");
 		return -ENOTSUP;
 	}
 	if (access("/sys/bus/event_source/devices/uprobe/type", R_OK)) {
 		snprintf(why, TRACER_WHY,
-			 "this kernel cannot look into processes: one with CONFIG_UPROBE_EVENTS is "
-			 "needed, and /sys mounted");
+			 "this kernel has no uprobes: tracing needs CONFIG_UPROBE_EVENTS and a "
+			 "mounted /sys");
 		return -ENOTSUP;
 	}
 	t = calloc(1, sizeof(*t));
@@ -107,7 +107,7 @@ static int attach_probes(struct tracer *t, pid_t pid, const struct probe *p, cha
 				 "or one that was built with -Dprobes=false",
 				 pid, p->name);
 		else
-			snprintf(why, TRACER_WHY, "cannot look into process %d: %s", pid,
+			snprintf(why, TRACER_WHY, "cannot attach to process %d: %s", pid,
 				 xbd_strerror(err));
 		if (err)
 			return err;
@@ -202,7 +202,8 @@ int tracer_add(struct tracer *t, const struct tracer_daemon *d, char *why)
 	int err;
 
 	if (number == XBD_TRACE_DAEMONS) {
-		snprintf(why, TRACER_WHY, "at most %u daemons can be traced together: name one",
+		snprintf(why, TRACER_WHY,
+			 "at most %u daemons can be traced at once: specify one by name",
 			 XBD_TRACE_DAEMONS);
 		return -E2BIG;
 	}

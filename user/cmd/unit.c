@@ -146,11 +146,11 @@ int unit_let_share(const struct cli *c)
 	if (err)
 		return cli_fail(c, "cannot write " SHARE_FILE ": %s", xbd_strerror(err));
 	printf("write " SHARE_FILE "\n");
-	return run_systemctl("daemon-reload", NULL) ? cli_fail(c, "systemctl daemon-reload fails")
+	return run_systemctl("daemon-reload", NULL) ? cli_fail(c, "systemctl daemon-reload failed")
 						    : 0;
 }
 
-static int start(const struct cli *c, const char *verb, const char *template, const char *instance)
+int unit_start(const struct cli *c, const char *verb, const char *template, const char *instance)
 {
 	char unit[NAME_BYTES];
 	int err;
@@ -159,32 +159,20 @@ static int start(const struct cli *c, const char *verb, const char *template, co
 		 instance ? instance : "");
 	if (access(SYSTEMD_RUNS, F_OK))
 		return cli_fail(c,
-				"all is set up, but systemd does not run here to start %s: see "
-				"\"Without systemd\" in xbd(7)",
+				"setup is complete, but systemd is not running, so %s was not "
+				"started: see \"Without systemd\" in xbd(7)",
 				unit);
 	err = run_systemctl("enable", unit);
 	if (!err)
 		err = run_start(verb, unit);
 	if (err == -ETIMEDOUT)
 		return cli_fail(c,
-				"%s has not started after %u s, and goes on trying: \"systemctl "
-				"status %s\" says what it waits for, \"journalctl -u %s\" what "
-				"it has tried",
+				"%s has not started after %u s and keeps retrying: see \"systemctl "
+				"status %s\" and \"journalctl -u %s\"",
 				unit, START_LIMIT_S, unit, unit);
 	if (err < 0)
 		return cli_fail(c, "cannot run systemctl: %s", strerror(-err));
 	if (err)
-		return cli_fail(c, "%s does not start yet: \"journalctl -u %s\" says why", unit,
-				unit);
+		return cli_fail(c, "%s failed to start: see \"journalctl -u %s\"", unit, unit);
 	return 0;
-}
-
-int unit_enable(const struct cli *c, const char *template, const char *instance)
-{
-	return start(c, "start", template, instance);
-}
-
-int unit_restart(const struct cli *c, const char *template, const char *instance)
-{
-	return start(c, "restart", template, instance);
 }

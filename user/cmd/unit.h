@@ -6,13 +6,11 @@
 #include "cmd/cli.h"
 
 /*
- * Enable TEMPLATE@INSTANCE and start it, unless it runs; instance NULL: a unit without one. Returns
- * when it serves, and tells what it waits for until then. 0, or CMD_FAILED after a message that
- * says how to go on by hand; after two minutes the unit goes on trying alone.
+ * Enable TEMPLATE@INSTANCE (instance may be NULL) and "start" or "restart" it. Blocks for up to two
+ * minutes until it serves, and prints its status meanwhile. Returns 0, or CMD_FAILED after a
+ * message.
  */
-int unit_enable(const struct cli *c, const char *template, const char *instance);
-/* The same, and one that runs is started anew. */
-int unit_restart(const struct cli *c, const char *template, const char *instance);
+int unit_start(const struct cli *c, const char *verb, const char *template, const char *instance);
 /*
  * Storage daemons that start from now on may share one XDP program, as those of several disks have
  * to. The kernel asks for CAP_SYS_ADMIN then, which a daemon that is alone does without. 0, or

@@ -95,7 +95,7 @@ static int list_text(const struct meta_volume *v, size_t n)
 	}
 	out_print(o, stdout);
 	if (!n)
-		puts("no volumes; \"xbd volume create\" makes one");
+		puts("no volumes; create one with \"xbd volume create\"");
 	return CMD_OK;
 }
 
@@ -109,8 +109,9 @@ static void warn_shared_machines(struct cli *c, const struct meta_volume *v, siz
 		return;
 	for (size_t i = 0; i < n; i++)
 		if (domains_find_pair(&nodes, &v[i], &a, &b))
-			cli_note("volume %s has copies of the same data on nodes %s and %s, which "
-				 "are on one machine: \"xbd rebalance\" parts them if it can",
+			cli_note("volume %s has replicas of the same shard on nodes %s and %s, "
+				 "which are on the same machine: \"xbd rebalance\" separates them "
+				 "if possible",
 				 v[i].name, a->name, b->name);
 	nodes_free(&nodes);
 }
@@ -163,7 +164,7 @@ static int info_text(const struct meta_volume *v, const json_t *live)
 	printf("volume      %s\n", v->name);
 	printf("UUID        %s\n", cli_uuid(&v->uuid));
 	if (live)
-		printf("state       %s, %s: %lld of %u copies complete\n",
+		printf("state       %s, %s: %lld of %u replicas in sync\n",
 		       daemon_text(live, "health"), daemon_text(live, "state"),
 		       daemon_number(live, "copies"), v->replicas);
 	printf("size        %s (%llu bytes)%s\n", cli_size(v->size), (unsigned long long)v->size,

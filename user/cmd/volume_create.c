@@ -10,51 +10,33 @@
 #include "cmd/unit.h"
 #include "placement/placement.h"
 
-static int fail_usage(const struct cli *c, const char *option, const char *what)
-{
-	cli_fail(c, "%s: %s", option, what);
-	return CMD_USAGE;
-}
-
 static int check_options(const struct cli *c, uint64_t size, uint64_t shard_size)
 {
 	if (!size || size % XBD_BLOCK_SIZE)
-		return fail_usage(c, "--size", "must be a multiple of 4 KiB and not 0");
+		return cli_usage(c, "--size: must be a multiple of 4 KiB and not 0");
 	if (size > INT64_MAX)
-		return fail_usage(c, "--size", "larger than 8 EiB");
+		return cli_usage(c, "--size: larger than 8 EiB");
 	if (!shard_size || shard_size % PLACE_SHARD_UNIT || shard_size > PLACE_SHARD_MAX)
-		return fail_usage(c, "--shard-size", "must be a multiple of 128M, at most 64G");
+		return cli_usage(c, "--shard-size: must be a multiple of 128M, at most 64G");
 	return 0;
-}
-
-/* Fewer, and the loss of a minority of the disks could lose an acknowledged write. */
-static unsigned least_copies(unsigned replicas)
-{
-	return (replicas + 1) / 2;
 }
 
 static int set_min_copies(const struct cli *c, struct meta_volume *v, bool in_sync)
 {
-	unsigned least = least_copies(v->replicas);
+	unsigned least = (v->replicas + 1) / 2;
 	unsigned want = (unsigned)cmd_opt_number(&c->line, "min-copies", in_sync ? least : 0);
-	char why[CMD_WHY_MAX];
 
 	if (want && !in_sync)
-		return fail_usage(c, "--min-copies",
-				  "only the in-sync mode has it: add --mode in-sync; in the mode "
-				  "majority every write needs a majority of the replicas");
-	if (want > v->replicas) {
-		snprintf(why, sizeof(why), "the volume has only %u replica%s", v->replicas,
-			 v->replicas == 1 ? "" : "s");
-		return fail_usage(c, "--min-copies", why);
-	}
-	if (in_sync && want < least) {
-		snprintf(why, sizeof(why),
-			 "%u replicas need at least %u: else acknowledged writes could be lost "
-			 "with a minority of the disks",
-			 v->replicas, least);
-		return fail_usage(c, "--min-copies", why);
-	}
+		return cli_usage(c, "--min-copies: requires --mode in-sync; in majority mode every "
+				    "write needs a majority of the replicas");
+	if (want > v->replicas)
+		return cli_usage(c, "--min-copies: the volume has only %u replica%s", v->replicas,
+				 v->replicas == 1 ? "" : "s");
+	if (in_sync && want < least)
+		return cli_usage(c,
+				 "--min-copies: %u replicas need at least %u: otherwise losing a "
+				 "minority of the disks could lose acknowledged writes",
+				 v->replicas, least);
 	v->min_copies = (uint8_t)want;
 	return 0;
 }
@@ -66,17 +48,15 @@ static int set_mode(const struct cli *c, struct meta_volume *v)
 	bool in_sync = mode && !strcmp(mode, "in-sync");
 
 	if (mode && !in_sync && strcmp(mode, "majority"))
-		return fail_usage(c, "--mode", "is majority or in-sync");
+		return cli_usage(c, "--mode: must be majority or in-sync");
 	if (mode && !in_sync && pair)
-		return fail_usage(c, "--mode",
-				  "two replicas with a witness always work in the mode in-sync, or "
-				  "neither could do without the other");
+		return cli_usage(c, "--mode: two replicas with a witness always use in-sync mode, "
+				    "so that either can continue without the other");
 	if (in_sync && v->replicas == 1)
-		return fail_usage(c, "--mode", "in-sync needs more than one replica");
+		return cli_usage(c, "--mode: in-sync needs more than one replica");
 	if (in_sync && v->replicas == 2 && !pair)
-		return fail_usage(c, "--mode",
-				  "two replicas both have to have every write in any mode; with a "
-				  "--witness they work in the mode in-sync");
+		return cli_usage(c, "--mode: in-sync with two replicas needs a --witness; without "
+				    "one, every write needs both replicas");
 	v->mode = in_sync || pair ? XBD_MODE_IN_SYNC : XBD_MODE_MAJORITY;
 	return set_min_copies(c, v, v->mode == XBD_MODE_IN_SYNC);
 }
@@ -84,7 +64,6 @@ static int set_mode(const struct cli *c, struct meta_volume *v)
 static int read_options(struct cli *c, struct meta_volume *v)
 {
 	uint64_t shard_size = cmd_opt_size(&c->line, "shard-size", PLACE_SHARD_MAX);
-	char why[CMD_WHY_MAX];
 	int err;
 
 	*v = (struct meta_volume){
@@ -94,10 +73,8 @@ static int read_options(struct cli *c, struct meta_volume *v)
 		.thin = cmd_opt(&c->line, "thin") != NULL,
 		.created = (uint64_t)time(NULL),
 	};
-	if (text_name(c->line.arg[0], "volume name", why, sizeof(why))) {
-		cli_fail(c, "%s", why);
+	if (cli_check_name(c, c->line.arg[0], "volume name"))
 		return CMD_USAGE;
-	}
 	snprintf(v->name, sizeof(v->name), "%s", c->line.arg[0]);
 	err = check_options(c, v->size, shard_size);
 	if (!err)
@@ -108,7 +85,7 @@ static int read_options(struct cli *c, struct meta_volume *v)
 	err = xbd_uuid_random(&v->uuid);
 	if (!err)
 		err = xbd_random(&v->gen, sizeof(v->gen));
-	return err ? cli_fail(c, "no random numbers: %s", xbd_strerror(err)) : 0;
+	return err ? cli_fail(c, "cannot get random numbers: %s", xbd_strerror(err)) : 0;
 }
 
 static int set_witness(struct cli *c, const struct nodes *nodes, struct meta_volume *v)
@@ -120,14 +97,13 @@ static int set_witness(struct cli *c, const struct nodes *nodes, struct meta_vol
 		return 0;
 	n = nodes_find(nodes, name);
 	if (!n)
-		return cli_fail(c, "--witness: no node \"%s\"; \"xbd node list\" lists them", name);
+		return cli_fail(c, "--witness: no node \"%s\"; see \"xbd node list\"", name);
 	if (!n->witness)
 		return cli_fail(c,
 				"--witness: node %s is not a witness: start one with \"xbd witness "
 				"run\" and add it",
 				name);
-	memcpy(v->witness.node, n->name, sizeof(n->name));
-	v->witness.store = n->store;
+	v->witness = node_member(n);
 	return 0;
 }
 
@@ -148,8 +124,8 @@ static int check_name(struct cli *c, const struct meta_volume *v, bool *made)
 	*made = cmd_opt(&c->line, "export") && old.size == v->size && old.replicas == v->replicas;
 	meta_volume_free(&old);
 	if (!*made)
-		return cli_fail(c, "volume %s exists already", v->name);
-	cli_note("volume %s exists already, and is kept", v->name);
+		return cli_fail(c, "volume %s already exists", v->name);
+	cli_note("keeping the existing volume %s", v->name);
 	return 0;
 }
 
@@ -173,14 +149,12 @@ static int make_volume(struct cli *c, struct meta_volume *v)
 	int err = among ? cli_result(c, node_add_listed(&c->cluster, among, false)) : 0;
 
 	if (!err)
-		err = cli_result(c, nodes_load(&c->cluster, &nodes));
+		err = cli_load_nodes(c, &nodes, true);
 	if (err)
 		return err;
-	err = cli_result(c, nodes_ask(&c->cluster, &nodes));
+	err = set_witness(c, &nodes, v);
 	if (!err)
-		err = set_witness(c, &nodes, v);
-	if (!err)
-		err = cli_result(c, volume_create(&c->cluster, &nodes, v, among));
+		err = cli_result(c, volume_add_shards(&c->cluster, &nodes, v, among));
 	if (!err)
 		err = print_volume(c, v);
 	nodes_free(&nodes);
@@ -202,7 +176,7 @@ int cmd_volume_create(struct cli *c)
 	if (!made)
 		err = make_volume(c, &v);
 	if (!err && cmd_opt(&c->line, "export"))
-		err = unit_enable(c, "xbd-export", v.name);
+		err = unit_start(c, "start", "xbd-export", v.name);
 	if (!err && cmd_opt(&c->line, "export") && !c->line.json)
 		printf("volume %s is served at nbd+unix:///%s?socket=%s/%s.nbd\n", v.name, v.name,
 		       c->conf.run_dir, v.name);

@@ -14,17 +14,19 @@ static const char *plural(uint32_t n)
 	return n == 1 ? "" : "s";
 }
 
-static int print_result(const struct cli *c, const struct move *m, bool done)
+/* next: what remains to be done; NULL = the move is complete. */
+static int print_result(const struct cli *c, const struct move *m, const char *next)
 {
 	if (c->line.json)
 		return cli_json(json_pack("{s:s, s:s, s:s, s:I, s:b}", "name", m->v.name, "from",
 					  m->from->name, "to", m->to->name, "replicas",
-					  (json_int_t)m->count, "done", done));
-	if (done && m->count)
-		printf("volume %s: %u replica%s moved from node %s to node %s\n", m->v.name,
-		       m->count, plural(m->count), m->from->name, m->to->name);
-	else if (done)
-		printf("volume %s: nothing of it is on node %s\n", m->v.name, m->from->name);
+					  (json_int_t)m->count, "done", !next));
+	if (!m->count)
+		printf("volume %s: no replicas on node %s\n", m->v.name, m->from->name);
+	else
+		printf("volume %s: %u replica%s %s from node %s to node %s%s\n", m->v.name,
+		       m->count, plural(m->count), next ? "to move" : "moved", m->from->name,
+		       m->to->name, next ? next : "");
 	return CMD_OK;
 }
 
@@ -52,31 +54,10 @@ static bool print_progress(void *ctx, const struct move_progress *p)
 	if (p->trouble)
 		printf("; node %s %s, the move waits for it", m->to->name, p->trouble);
 	else if (p->regions)
-		printf(", %s to go", cli_size(p->regions * REGION_SIZE));
+		printf(", %s remaining", cli_size(p->regions * REGION_SIZE));
 	putchar('\n');
 	fflush(stdout);
 	return true;
-}
-
-/* The metadata says what is to move, but nobody moves it yet. */
-static int print_begun(const struct cli *c, const struct move *m)
-{
-	if (!c->line.json)
-		printf("volume %s: %u replica%s to move from node %s to node %s\n"
-		       "No export of it runs on this host. If it is exported on another host, give "
-		       "this\ncommand there. Else the next export moves the data; give this "
-		       "command again then\nto finish the move.\n",
-		       m->v.name, m->count, plural(m->count), m->from->name, m->to->name);
-	return print_result(c, m, false);
-}
-
-static int print_under_way(const struct cli *c, const struct move *m)
-{
-	if (!c->line.json)
-		printf("volume %s: %u replica%s on the way from node %s to node %s; give this "
-		       "command again to finish the move\n",
-		       m->v.name, m->count, plural(m->count), m->from->name, m->to->name);
-	return print_result(c, m, false);
 }
 
 static int move_replicas(struct cli *c, const struct nodes *nodes, struct move *m)
@@ -89,27 +70,28 @@ static int move_replicas(struct cli *c, const struct nodes *nodes, struct move *
 	if (err)
 		return err;
 	if (m->count && !exported)
-		return print_begun(c, m);
+		return print_result(
+			c, m,
+			"\nThe volume is not exported on this host. If another host exports it, "
+			"run this\ncommand there. Otherwise the next export moves the data; run "
+			"this command again\nthen to finish the move.");
 	if (m->count && cmd_opt(&c->line, "no-wait"))
-		return print_under_way(c, m);
+		return print_result(c, m,
+				    "; the move has started, run this command again to finish it");
 	if (m->count)
 		err = cli_result(c, move_finish(m, print_progress, &last));
-	return err ? err : print_result(c, m, true);
+	return err ? err : print_result(c, m, NULL);
 }
 
 int cmd_volume_move(struct cli *c)
 {
 	struct nodes nodes;
 	struct move m;
-	int err = cli_open(c);
+	int err;
 
-	if (err)
-		return err;
-	if (!strcmp(c->line.arg[1], c->line.arg[2])) {
-		cli_fail(c, "from node %s to itself is no move", c->line.arg[1]);
-		return CMD_USAGE;
-	}
-	err = cli_result(c, nodes_load(&c->cluster, &nodes));
+	if (!strcmp(c->line.arg[1], c->line.arg[2]))
+		return cli_usage(c, "node %s is both source and target", c->line.arg[1]);
+	err = cli_load_nodes(c, &nodes, false);
 	if (err)
 		return err;
 	err = move_replicas(c, &nodes, &m);

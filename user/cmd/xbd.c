@@ -128,7 +128,7 @@ static int run_command(struct cli *c)
 
 	if (c->line.cmd->id == CMD_config_check && c->line.nargs) {
 		if (c->line.config)
-			return usage_error(c, "FILE and --config both name the file: give one");
+			return usage_error(c, "specify FILE or --config, not both");
 		c->line.config = c->line.arg[0];
 	}
 	conf_defaults(&c->conf);
@@ -162,7 +162,7 @@ static void print_help(const struct cmd_line *line)
 int main(int argc, char **argv)
 {
 	static struct cli c;
-	char why[CMD_WHY_MAX] = "a command is missing; \"xbd help\" lists them";
+	char why[CMD_WHY_MAX] = "a command is missing; see \"xbd help\"";
 	int err;
 
 	signal(SIGPIPE, SIG_IGN);

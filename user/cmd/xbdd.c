@@ -55,7 +55,7 @@ static int read_settings(const struct cmd_line *line, struct xbd_conf *c, char *
 		return err;
 	if (!c->node.name[0] || !c->node.store[0] || !c->node.listen[0]) {
 		snprintf(why, size,
-			 "%s is needed: give %s or set node.%s in the configuration file",
+			 "%s is required: use %s or set node.%s in the configuration file",
 			 !c->node.name[0]    ? "a name"
 			 : !c->node.store[0] ? "a store"
 					     : "an address",

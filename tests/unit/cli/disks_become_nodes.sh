@@ -99,6 +99,6 @@ timeout 60 "$xbd" --config "$dir/conf" host apply >"$dir/out" 2>&1 || { cat "$di
 grep -q '10.0.0.3:7200' "$dir/node/n1.conf" || { echo "FAIL: another address than the chosen one"; bad=1; }
 
 chown 0:0 "$dir/key"
-says 'has read the keys' key load
+says 'reloaded the keys' key load
 belongs_to_daemons 'that was copied'
 exit $bad

@@ -43,18 +43,18 @@ refused 2 '--size SIZE is missing' volume create v
 refused 2 'volume name "no/slash" is not valid' volume create no/slash --size 1G
 refused 2 'multiple of 4 KiB' volume create v --size 1000
 refused 2 'multiple of 128M' volume create v --size 1G --shard-size 1M
-refused 2 'is majority or in-sync' volume create v --size 1G --mode sync
+refused 2 'must be majority or in-sync' volume create v --size 1G --mode sync
 refused 2 'in-sync needs more than one' volume create v --size 1G --mode in-sync --replicas 1
-refused 2 'both have to have every write' volume create v --size 1G --mode in-sync --replicas 2
-refused 2 'always work in the mode in-sync' volume create v --size 1G --mode majority --replicas 2 --witness w
-refused 2 'add --mode in-sync' volume create v --size 1G --min-copies 2
+refused 2 'every write needs both replicas' volume create v --size 1G --mode in-sync --replicas 2
+refused 2 'always use in-sync mode' volume create v --size 1G --mode majority --replicas 2 --witness w
+refused 2 'requires --mode in-sync' volume create v --size 1G --min-copies 2
 refused 2 'the volume has only 3' volume create v --size 1G --mode in-sync --min-copies 4
 refused 2 '3 replicas need at least 2' volume create v --size 1G --mode in-sync --min-copies 1
 refused 2 '5 replicas need at least 3' volume create v --size 1G --mode in-sync --replicas 5 --min-copies 2
 refused 1 'the cluster has 0' volume create v --size 1G
 refused 1 'no volume "v"' volume info v
-refused 2 '--only is read or write' trace --only writes
-refused 1 "$([ "$(id -u)" = 0 ] && echo 'no daemon of xbd has' || echo 'needs root')" trace
+refused 2 '--only must be read or write' trace --only writes
+refused 1 "$([ "$(id -u)" = 0 ] && echo 'no xbd daemon has' || echo 'needs root')" trace
 refused 1 'no volume "v"' volume delete v
 refused 1 'no volume "v"' export v
 refused 1 'not exported on this host: run "xbd export v"' map v
@@ -63,29 +63,29 @@ refused 1 'volume v is not mapped on this host' unmap v
 refused 1 'volume name "../v" is not valid' unmap ../v
 refused 1 'no volume "v"' volume move v a b
 refused 2 'TO-NODE is missing' volume move v a
-refused 2 'one word too many' volume move v a b c
+refused 2 'unexpected argument "c"' volume move v a b c
 refused 1 'no node "n"' node info n
 refused 1 'no node "n"' node remove n
 refused 1 'no node "n"' volume create v --size 1G --nodes n
 refused 2 'not a numeric IPv4 or IPv6 address' node add n localhost
-refused 1 '127.0.0.1:1 refuses: no xbdd is listening' node add n 127.0.0.1:1
+refused 1 '(127.0.0.1:1) is unreachable: no xbdd is listening' node add n 127.0.0.1:1
 refused 1 'etcd://h:1' volume list --meta etcd://h:1
-refused 1 'does not exist; give --size' node init "$dir/store"
+refused 1 'does not exist; use --size' node init "$dir/store"
 refused 1 'No such file or directory' node init "$dir/none/store" --size 64M
 printf 'hello' >"$dir/data"
-refused 1 'holds data already; use --force' node init "$dir/data"
+refused 1 'already contains data; use --force' node init "$dir/data"
 truncate -s 64M "$dir/ext4"
 mkfs.ext4 -q "$dir/ext4"
-refused 1 'holds ext4 already; use --force' store format "$dir/ext4"
+refused 1 'already contains ext4; use --force' store format "$dir/ext4"
 truncate -s 64M "$dir/gpt"
 printf 'EFI PART' | dd of="$dir/gpt" bs=512 seek=1 conv=notrunc status=none
-refused 1 'already; use --force' store format "$dir/gpt"
+refused 1 'use --force to overwrite it' store format "$dir/gpt"
 refused 1 'not an xbd store' store info "$dir/ext4"
 refused 8 'not an xbd store' store check "$dir/ext4"
 refused 8 'No such file' store check "$dir/none"
 refused 16 'PATH is missing' store check
 ok 'formatted' store format "$dir/a" --size 64M
-refused 1 'holds an xbd store already; use --force' store format "$dir/a"
+refused 1 'already contains an xbd store; use --force' store format "$dir/a"
 ok 'clean' store check "$dir/a"
 ok 'free: ' store info "$dir/a"
 truncate -s 32M "$dir/a"
@@ -98,24 +98,24 @@ refused 1 'too small' node init "$dir/small" --size 64K
 	bad=1
 }
 refused 1 'no node or export "x"' stats x
-refused 2 'an address is needed: give --listen' witness run
+refused 2 'an address is required: use --listen' witness run
 refused 1 'cannot read the keys' node add n 127.0.0.1:1 --key-file "$dir/key"
 refused 1 'cannot write' key new --key-file "$dir/none/key"
 ok 'key 1, fingerprint' key new --key-file "$dir/key"
 refused 1 'is not overwritten' key new --key-file "$dir/key"
 ok 'key 1, level mac, fingerprint' key status --key-file "$dir/key"
-refused 2 'is mac or aead' key new --key-file "$dir/key5" --level none
+refused 2 'must be mac or aead' key new --key-file "$dir/key5" --level none
 ok 'key 5, fingerprint' key new --key-file "$dir/key5" --level aead
 ok 'key 5, level aead, fingerprint' key status --key-file "$dir/key5"
-ok 'key 6 is made' key rotate --key-file "$dir/key5"
-refused 1 'key 6 is made already, with the level aead' key rotate --key-file "$dir/key5" --level mac
+ok 'key 6 was created' key rotate --key-file "$dir/key5"
+refused 1 'key 6 already exists with level aead' key rotate --key-file "$dir/key5" --level mac
 chmod 640 "$dir/key"
 refused 1 'by other users (mode 0640)' key status --key-file "$dir/key"
 refused 1 'by other users (mode 0640)' key rotate --key-file "$dir/key"
 chmod 600 "$dir/key"
-ok 'key 2 is made' key rotate --key-file "$dir/key"
+ok 'key 2 was created' key rotate --key-file "$dir/key"
 ok 'key 2 is in use' key rotate --key-file "$dir/key"
-ok 'key 1 is refused' key rotate --key-file "$dir/key"
+ok 'key 1 is rejected' key rotate --key-file "$dir/key"
 mkdir "$dir/run"
 python3 -c 'import socket, sys; socket.socket(socket.AF_UNIX).bind(sys.argv[1])' "$dir/run/node-gone.sock"
 ok 'stale socket: the daemon is not running' status
@@ -160,7 +160,7 @@ checked 1 'no network interface "nix0"' "meta = $dir/meta; node { interface = ni
 checked 1 'no interface of this host has the address 203.0.113.9' "meta = $dir/meta; node { listen = 203.0.113.9 }"
 checked 1 'open to other machines' "meta = $dir/meta; export { tcp = 0.0.0.0 }"
 checked 1 'exclude each other' "meta = $dir/meta; export { tls_psk = /a; tls_certificates = /b }"
-refused 2 'give one' config check "$dir/typed.conf"
+refused 2 'not both' config check "$dir/typed.conf"
 
 # Damage of the metadata is named, by file.
 printf 'xbd-meta 1 version=1 crc32c=00000000 len=2\n{}' >"$dir/meta/node/broken"

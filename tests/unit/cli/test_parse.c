@@ -86,7 +86,7 @@ static void test_bad(void **state)
 	refused("volume frobnicate", "create, list");
 	refused("volume create --size 1G", "NAME is missing");
 	refused("volume create v", "--size SIZE is missing");
-	refused("volume create v w --size 1G", "\"w\" is one word too many");
+	refused("volume create v w --size 1G", "unexpected argument \"w\"");
 	refused("volume create v --size", "--size needs a value: SIZE");
 	refused("volume create v --size 12Q", "--size: \"12Q\" is not a size");
 	refused("volume create v --size 1G --replicas 6", "--replicas: 6 is out of range: 1 to 5");

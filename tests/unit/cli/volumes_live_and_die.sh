@@ -88,18 +88,18 @@ for i in 1 2 3; do
 	[ $i != 3 ] || many=2 # n3 is soon full
 	ok 'store UUID' node init "$dir/n$i" --size 256M --shards-max $many
 	start $i
-	refused 'calls itself' node add other "$(at $i)"
+	refused 'is named' node add other "$(at $i)"
 	ok "node ${names[$i]}" node add "${names[$i]}" "$(at $i)"
 done
 ok 'running' node info n1
 ok 'running' node info "$n3"
-refused 'calls itself "ip-10-0-12-34.eu-west-1.compute...."' node add "${n3%3}4" "$(at 3)"
+refused 'is named "ip-10-0-12-34.eu-west-1.compute...."' node add "${n3%3}4" "$(at 3)"
 ok 'node n1' node add n1 "$(at 1)" # again: no harm
 
 ok '3 replicas, 1 shard' volume create v1 --size 100M
-refused 'volume v1 exists already' volume create v1 --size 100M
+refused 'volume v1 already exists' volume create v1 --size 100M
 refused 'holds 1 shards' node remove n1
-refused 'cannot be made smaller' volume resize v1 --size 50M
+refused 'cannot shrink' volume resize v1 --size 50M
 ok '120 MiB, was 100 MiB' volume resize v1 --size 120M
 ok '120 MiB' volume info v1
 refused 'not enough space' volume create v2 --size 1T
@@ -149,12 +149,12 @@ fi
 kill -0 "${pid[export]}" || fail 'the export ended'
 
 # New keys: who just changed to them is waited for, who did not is named.
-ok 'key 2 is made' key rotate
+ok 'key 2 was created' key rotate
 ok 'key 2 is in use here' key rotate
-refused 'a daemon of this machine (127.0.0.1) still uses it' key rotate
+refused 'a daemon on this machine (127.0.0.1) still uses it' key rotate
 cp -p "$dir/key" "$dir/key2"
-ok 'has read the keys' key load --run-dir "$dir/run2"
-ok 'key 1 is refused here' key rotate
+ok 'reloaded the keys' key load --run-dir "$dir/run2"
+ok 'key 1 is rejected here' key rotate
 grep -q 'waiting up to' "$dir/out" || fail 'the wait is not explained'
 stop export
 ok 'deleted' volume delete $claim
@@ -179,9 +179,9 @@ stop 1
 rm "$dir/n1"
 ok 'store UUID' node init "$dir/n1" --size 256M --shards-max 2
 start 1
-refused 'was its disk replaced' volume delete v3
-refused 'known with another store' node add n1 "$(at 1)"
-ok 'another store than the metadata says' node info n1
+refused 'either its disk was replaced' volume delete v3
+refused 'registered with a different store' node add n1 "$(at 1)"
+ok 'its store differs from the metadata' node info n1
 # The same name on another machine, as clones have it, is no new disk of the node that is known.
 ok 'store UUID' node init "$dir/clone" --size 256M --shards-max 2
 "$xbdd" --run-dir "$dir/run2" --key-file "$dir/key" --name n1 --store "$dir/clone" --listen "$(at 5)" \
@@ -191,8 +191,8 @@ for _ in $(seq 100); do
 	! run status n1 --check --run-dir "$dir/run2" || break
 	sleep 0.1
 done
-refused 'two machines have a node called n1' node add n1 "$(at 5)"
-refused 'two machines have a node called n1' volume create v8 --size 10M --replicas 1 --nodes "$(at 5)"
+refused 'two machines have a node named n1' node add n1 "$(at 5)"
+refused 'two machines have a node named n1' volume create v8 --size 10M --replicas 1 --nodes "$(at 5)"
 ! grep -q -- --replace "$dir/out" || fail 'a clone is taken for a replaced disk'
 stop 5
 ok 'node n1' node add n1 "$(at 1)" --replace
@@ -244,5 +244,5 @@ for _ in 1 2 3; do
 done
 ok 'deleted' volume delete v7
 stop 2
-refused 'all nodes must agree' volume create v9 --size 10M --replicas 1 --nodes n1
+refused 'requires all nodes' volume create v9 --size 10M --replicas 1 --nodes n1
 exit $bad

@@ -105,7 +105,7 @@ static void a_silent_node_with_other_keys_is_told_from_it(void **state)
 	theirs.line[0].secret[0] ^= 1;
 	call = ask(&theirs);
 	assert_int_equal(call.err, -EKEYREJECTED);
-	assert_non_null(strstr(call.why, "has other keys than this machine"));
+	assert_non_null(strstr(call.why, "has different keys than this machine"));
 	call = ask(&none);
 	assert_int_equal(call.err, -EKEYREJECTED);
 	assert_non_null(strstr(call.why, "has no key"));

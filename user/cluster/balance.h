@@ -69,7 +69,7 @@ struct balance_request {
 
 /*
  * Plan and execute moves until none is left. Returns the number of skipped volumes or an error;
- * -EINTR, without cl->why, if it was stopped.
+ * -EINTR, without cl->why, if it was stopped; -ENOSPC if a replica cannot leave the drained node.
  */
 int balance_run(struct cluster *cl, const struct balance_request *request);
 

@@ -272,6 +272,19 @@ static int run_steps(struct run *r, const struct balance *b)
 	return is_stopped(r) ? -EINTR : done;
 }
 
+/* b: a plan without steps. The caller may remove the node, or its disk, when a drain succeeds. */
+static int check_drained(struct run *r, const struct balance *b)
+{
+	unsigned long long n = node_count_shards(r->req->node, b->volumes, b->nvolumes);
+
+	if (!n)
+		return 0;
+	return cluster_fail(r->cl, -ENOSPC,
+			    "node %s still holds %llu replica%s that no other node can take: add a "
+			    "node and run this command again, or cancel the drain with --undo",
+			    r->req->node, n, n == 1 ? "" : "s");
+}
+
 /* A shard moves one replica at a time, so plans follow each other until nothing is left to do. */
 static int run_plans(struct run *r)
 {
@@ -289,6 +302,8 @@ static int run_plans(struct run *r)
 			req->ops->planned(req->ctx, &b);
 		if (!n && !req->dry_run)
 			n = run_steps(r, &b);
+		if (!n && !req->dry_run && req->node && !b.nsteps)
+			n = check_drained(r, &b);
 		balance_free(&b);
 		wanted &= ~BALANCE_REPAIR; /* opening a volume has repaired it */
 	} while (n > 0);

@@ -159,7 +159,7 @@ checked 1 'cannot read the keys' "meta = $dir/meta; key_file = $dir/none"
 checked 1 'no network interface "nix0"' "meta = $dir/meta; node { interface = nix0 }"
 checked 1 'no interface of this host has the address 203.0.113.9' "meta = $dir/meta; node { listen = 203.0.113.9 }"
 checked 1 'open to other machines' "meta = $dir/meta; export { tcp = 0.0.0.0 }"
-checked 1 'exclude each other' "meta = $dir/meta; export { tls_psk = /a; tls_certificates = /b }"
+checked 1 'mutually exclusive' "meta = $dir/meta; export { tls_psk = /a; tls_certificates = /b }"
 refused 2 'not both' config check "$dir/typed.conf"
 
 # Damage of the metadata is named, by file.

@@ -7,23 +7,15 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "admin/admin.h"
 #include "base/error.h"
 #include "config/text.h"
+#include "io/clock.h"
 
 #define ANSWER_MAX (64u << 20)
 #define RETRY_MS   10 /* a daemon with a full backlog is asked again after that */
-
-static int64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 int admin_path(char *buf, size_t size, const char *run_dir, const char *kind, const char *name)
 {
@@ -53,12 +45,11 @@ static int connect_socket(const char *path)
 
 static int connect_patiently(const char *path)
 {
-	const struct timespec pause = {.tv_nsec = RETRY_MS * 1000000};
-	int64_t deadline_ms = now_ms() + ADMIN_CALL_TIMEOUT_MS;
+	int64_t deadline_ms = clock_now_ms() + ADMIN_CALL_TIMEOUT_MS;
 	int fd;
 
-	while ((fd = connect_socket(path)) == -EAGAIN && now_ms() < deadline_ms)
-		nanosleep(&pause, NULL);
+	while ((fd = connect_socket(path)) == -EAGAIN && clock_now_ms() < deadline_ms)
+		clock_sleep_ms(RETRY_MS);
 	return fd == -EAGAIN ? -ETIMEDOUT : fd;
 }
 
@@ -166,7 +157,7 @@ static void wait_for_any(const struct exchange *e, struct pollfd *p, unsigned n,
 static void run_exchanges(struct exchange *e, struct pollfd *p, const struct admin_question *q,
 			  unsigned n, unsigned timeout_ms)
 {
-	int64_t deadline_ms = now_ms() + timeout_ms;
+	int64_t deadline_ms = clock_now_ms() + timeout_ms;
 	unsigned open;
 
 	for (;;) {
@@ -176,9 +167,9 @@ static void run_exchanges(struct exchange *e, struct pollfd *p, const struct adm
 				step_exchange(&e[i], q[i].path);
 			open += e[i].err == -EAGAIN;
 		}
-		if (!open || now_ms() >= deadline_ms)
+		if (!open || clock_now_ms() >= deadline_ms)
 			break;
-		wait_for_any(e, p, n, deadline_ms - now_ms());
+		wait_for_any(e, p, n, deadline_ms - clock_now_ms());
 	}
 	for (unsigned i = 0; i < n; i++)
 		if (e[i].err == -EAGAIN)

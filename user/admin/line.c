@@ -2,6 +2,7 @@
 #include "admin/line.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include <unistd.h>
 
 #include "config/uuid.h"
+#include "io/file.h"
 
 /* "UUID LINE EPOCH..." */
 void line_load(struct line *l)
@@ -31,28 +33,18 @@ void line_load(struct line *l)
 
 static int write_file(const struct line *l)
 {
-	char text[XBD_UUID_TEXT], other[512];
-	bool good;
-	FILE *f;
+	char text[XBD_UUID_TEXT];
+	struct new_file f;
+	int err = file_begin(&f, AT_FDCWD, l->path, NULL, 0666);
 
-	if (snprintf(other, sizeof(other), "%s.new", l->path) >= (int)sizeof(other))
-		return -ENAMETOOLONG;
-	f = fopen(other, "we");
-	if (!f)
-		return -errno;
-	xbd_uuid_text(&l->volume, text);
-	fprintf(f, "%s %016" PRIx64, text, l->id);
-	for (unsigned i = 0; i < l->n; i++)
-		fprintf(f, " %" PRIu32, l->epoch[i]);
-	fputc('\n', f);
-	good = !ferror(f);
-	if (fclose(f) || !good || rename(other, l->path)) {
-		int err = errno ? -errno : -EIO;
-
-		unlink(other);
+	if (err)
 		return err;
-	}
-	return 0;
+	xbd_uuid_text(&l->volume, text);
+	fprintf(f.out, "%s %016" PRIx64, text, l->id);
+	for (unsigned i = 0; i < l->n; i++)
+		fprintf(f.out, " %" PRIu32, l->epoch[i]);
+	fputc('\n', f.out);
+	return file_commit(&f, FILE_NO_SYNC);
 }
 
 int line_path(char *buf, size_t size, const char *run_dir, enum line_kind kind, const char *volume)

@@ -17,13 +17,14 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/error.h"
+#include "base/time.h"
 #include "config/paths.h"
 #include "config/text.h"
 #include "io/clofork.h"
 
-#define IDLE_NS	 5000000000ull /* a client that is silent or slow for that long is dropped */
-#define CHECK_NS 1000000000ull
-#define LATER_NS 2000000ull /* between calls of a handler that does not know the answer yet */
+#define IDLE_NS	 (5 * NS_S) /* a client that is silent or slow for that long is dropped */
+#define CHECK_NS NS_S
+#define LATER_NS (2 * NS_MS) /* between calls of a handler that does not know the answer yet */
 
 static json_t later;
 json_t *const admin_later = &later;

@@ -31,6 +31,15 @@
 		(queue)->last = pushed_;                                                           \
 	} while (0)
 
+/* Moves all items of `from`, which is not empty, to the front of `queue`. */
+#define QUEUE_PREPEND_ALL(queue, from)                                                             \
+	do {                                                                                       \
+		(from)->last->next = (queue)->first;                                               \
+		if (!(queue)->first)                                                               \
+			(queue)->last = (from)->last;                                              \
+		(queue)->first = QUEUE_TAKE_ALL(from);                                             \
+	} while (0)
+
 /* Removes and returns the oldest item, or NULL. */
 #define QUEUE_POP(queue)                                                                           \
 	({                                                                                         \

@@ -9,6 +9,7 @@
 
 #include "cluster/balance.h"
 #include "cluster/daemons.h"
+#include "io/clock.h"
 
 #define POLL_MS	      200
 #define OWNER_POLL_MS 1000
@@ -106,7 +107,7 @@ static void await_resync(struct run *r, const struct meta_volume *v)
 			r->req->ops->progress(r->req->ctx, r->step, &p);
 		json_decref(status);
 		if (behind)
-			usleep(POLL_MS * 1000);
+			clock_sleep_ms(POLL_MS);
 	}
 }
 
@@ -147,7 +148,7 @@ static int await_free(struct run *r, const struct meta_volume *v, struct copies 
 		if (err == -EAGAIN && !noted)
 			cluster_note(r->cl, "%s", r->cl->why);
 		noted |= err == -EAGAIN;
-		usleep(OWNER_POLL_MS * 1000);
+		clock_sleep_ms(OWNER_POLL_MS);
 	}
 }
 
@@ -163,7 +164,7 @@ static int start_maintenance(struct run *r, const struct meta_volume *v)
 	for (unsigned ms = 0; !err && !serves && !is_stopped(r); ms += POLL_MS) {
 		json_t *status;
 
-		usleep(POLL_MS * 1000);
+		clock_sleep_ms(POLL_MS);
 		err = query_export(r, v, &status);
 		serves = daemon_true(status, "serving");
 		if (!err && !serves && ms >= START_MS)

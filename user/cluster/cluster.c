@@ -26,14 +26,12 @@ void cluster_close(struct cluster *cl)
 
 int cluster_fail(struct cluster *cl, int err, const char *fmt, ...)
 {
-	char text[CLUSTER_WHY_MAX]; /* an argument may lie in cl->why */
 	va_list ap;
 
 	XBD_ASSERT(err < 0);
 	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
+	text_vwhy(cl->why, sizeof(cl->why), err, fmt, ap);
 	va_end(ap);
-	memcpy(cl->why, text, sizeof(text));
 	return err;
 }
 

@@ -9,6 +9,7 @@
 
 #include "admin/admin.h"
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/name.h"
 
 int daemon_request(struct cluster *cl, const char *kind, const char *name, const json_t *req,
@@ -44,7 +45,7 @@ static bool split_name(const char *file, char kind[16], char name[XBD_NAME_MAX +
 	if (k + 1 >= len || len - k - 1 > XBD_NAME_MAX)
 		return false;
 	n = len - k - 1;
-	snprintf(kind, 16, "%.*s", (int)(k < 15 ? k : 15), file);
+	snprintf(kind, 16, "%.*s", (int)min_u64(k, 15), file);
 	memcpy(name, file + k + 1, n);
 	name[n] = 0;
 	return !strcmp(kind, "node") || !strcmp(kind, "export") || !strcmp(kind, "standby");

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "cluster/ask.h"
 #include "cluster/text.h"
+#include "io/clock.h"
 #include "keys/keys.h"
 #include "meta/addresses.h"
 
@@ -60,7 +61,7 @@ int identity_check_move(struct cluster *cl, const struct meta_node *old, const s
 				   make_query(old->addr, 0)};
 	const struct wire_call *there = &call[0], *here = &call[1], *ping = &call[2];
 	bool same_store = uuid_equal(&old->store, &n->store), stays;
-	int64_t start = wire_now_ms();
+	int64_t start = clock_now_ms();
 	int err;
 
 	call[2].send.type = XBD_T_PING; /* XDP answers for a daemon that hangs */
@@ -72,7 +73,7 @@ int identity_check_move(struct cluster *cl, const struct meta_node *old, const s
 	err = same_store ? record_addresses(cl, old, n) : 0;
 	if (err)
 		return err;
-	if (identity_is_cloned(there, here, (uint64_t)(wire_now_ms() - start)))
+	if (identity_is_cloned(there, here, (uint64_t)(clock_now_ms() - start)))
 		return cluster_fail(
 			cl, -XBD_EEXISTS,
 			"two stores claim the identity of node %s (%s): the registered one at %s, "
@@ -110,7 +111,7 @@ static void add_pair(struct pairs *p, const struct meta_node *n, const char *oth
 /* Not by ask_run(), which would spend more time on the reason for each timeout. */
 static void run_pairs(struct cluster *cl, struct pairs *p)
 {
-	int64_t start = wire_now_ms();
+	int64_t start = clock_now_ms();
 	struct xbd_keyring keys;
 
 	if (p->n && keys_load(cl->conf->key_file, &keys, NULL, 0))
@@ -118,7 +119,7 @@ static void run_pairs(struct cluster *cl, struct pairs *p)
 	if (p->n)
 		wire_call_run(&keys, p->call, (unsigned)(2 * p->n), PROBE_TIMEOUT_MS);
 	explicit_bzero(&keys, sizeof(keys));
-	p->window_ms = (uint64_t)(wire_now_ms() - start);
+	p->window_ms = (uint64_t)(clock_now_ms() - start);
 }
 
 static bool is_cloned_pair(const struct pairs *p, size_t i)

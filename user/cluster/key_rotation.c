@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/assert.h"
 #include "base/error.h"
 #include "cluster/key_survey.h"
 #include "config/paths.h"
+#include "io/clock.h"
 
 #define LOOK_MS	 250u /* between two looks whether the old key is still used */
 #define SPARE_MS 1000u
@@ -96,7 +96,6 @@ static bool is_only_used(const struct key_survey *s, uint8_t old)
  */
 static int await_end_of_use(struct rotation *r, struct key_survey *s)
 {
-	const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
 	uint8_t old = r->f.line[1].id;
 	int err = 0;
 
@@ -109,7 +108,7 @@ static int await_end_of_use(struct rotation *r, struct key_survey *s)
 				r->cl,
 				"key %u was used recently: waiting up to %u s for its use to end",
 				old, (XBD_HEARD_REST_MS + SPARE_MS) / 1000);
-		nanosleep(&pause, NULL);
+		clock_sleep_ms(LOOK_MS);
 		key_survey_free(s);
 		err = key_survey(r->cl, &r->f, s);
 	}

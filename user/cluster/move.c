@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/error.h"
+#include "io/clock.h"
 #include "meta/move.h"
 
 #define POLL_MS		300
@@ -18,14 +18,6 @@
 /* How often in a row all replicas have to be seen as moved: an export that was asleep may not know
  * yet that another host has taken over. */
 #define LOOKS 2
-
-static time_t now_s(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec;
-}
 
 static const struct meta_node *find_node(struct cluster *cl, const struct nodes *nodes,
 					 const char *name)
@@ -186,7 +178,7 @@ static bool has_dropped(const struct move *m, const struct move_progress *p, tim
 	if (!p->left)
 		return true;
 	/* A node that is permanently lost never drops its data: do not wait for it. */
-	if (now_s() - moved_at < DROP_S && !node_query(m->cl, m->from, &info))
+	if (clock_now_ms() / 1000 - moved_at < DROP_S && !node_query(m->cl, m->from, &info))
 		return false;
 	cluster_note(
 		m->cl,
@@ -213,7 +205,7 @@ static bool observe_export(const struct move *m, const json_t *status, struct ob
 		o->looks_left = LOOKS;
 		return fn(ctx, &p);
 	}
-	o->moved_at = o->moved_at ? o->moved_at : now_s();
+	o->moved_at = o->moved_at ? o->moved_at : clock_now_ms() / 1000;
 	if (has_dropped(m, &p, o->moved_at))
 		o->looks_left--;
 	return true;
@@ -226,15 +218,15 @@ static void pause_between_looks(const struct move *m, time_t begun)
 	unsigned ms = POLL_MS, most = REMOTE_POLL_MS + m->v.nshards * REMOTE_SHARD_MS;
 
 	if (m->remote)
-		ms += (unsigned)(now_s() - begun) * 100;
-	ms = ms < most ? ms : most;
-	nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000l}, NULL);
+		ms += (unsigned)(clock_now_ms() / 1000 - begun) * 100;
+	ms = min_u64(ms, most);
+	clock_sleep_ms(ms);
 }
 
 static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 {
 	struct observation o = {.looks_left = LOOKS};
-	time_t begun = now_s(), answered = begun, told = begun;
+	time_t begun = clock_now_ms() / 1000, answered = begun, told = begun;
 	json_t *status;
 	bool go_on;
 	int err;
@@ -243,7 +235,7 @@ static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 		err = move_export_find(m, &status);
 		if (err)
 			return err;
-		if (!status && now_s() - answered > SILENCE_S)
+		if (!status && clock_now_ms() / 1000 - answered > SILENCE_S)
 			return cluster_fail(
 				m->cl, -ETIMEDOUT,
 				"the export has exited, or another host has taken over: the next "
@@ -254,11 +246,11 @@ static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 			return cluster_fail(m->cl, -ECANCELED, "the move was stopped");
 		if (!status)
 			continue;
-		answered = now_s();
-		if (now_s() - told < TELL_S)
+		answered = clock_now_ms() / 1000;
+		if (clock_now_ms() / 1000 - told < TELL_S)
 			continue;
 		/* it may have been started again with what the metadata said before */
-		told = now_s();
+		told = clock_now_ms() / 1000;
 		err = o.looks_left ? move_export_tell(m) : 0;
 		if (err)
 			return err;

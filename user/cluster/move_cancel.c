@@ -2,10 +2,10 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cluster/daemons.h"
 #include "cluster/move.h"
+#include "io/clock.h"
 #include "meta/move.h"
 
 #define POLL_MS	     200
@@ -110,7 +110,6 @@ static int forget_moves(struct meta_volume *v, void *ctx)
 int move_cancel(struct cluster *cl, const char *volume, const char *from, bool remote,
 		uint32_t *cancelled)
 {
-	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000l};
 	struct cancel c = {.m = {.cl = cl, .remote = remote}, .from = from};
 	unsigned looks = LOOKS;
 	uint32_t going = 1;
@@ -121,7 +120,7 @@ int move_cancel(struct cluster *cl, const char *volume, const char *from, bool r
 	for (unsigned ms = 0; !err && looks && ms < WAIT_MS; ms += POLL_MS) {
 		err = ask_export(&c.m, from, &going);
 		looks = going ? LOOKS : looks - 1;
-		nanosleep(&pause, NULL);
+		clock_sleep_ms(POLL_MS);
 	}
 	if (!err && going)
 		cluster_note(cl,

@@ -10,13 +10,13 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cluster/ask.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
 #include "cluster/move.h"
 #include "cluster/shards.h"
+#include "io/clock.h"
 #include "meta/move.h"
 
 #define ASK_TIMEOUT_MS 1000u
@@ -181,11 +181,10 @@ int move_replace_tell(struct move *m)
 /* The lease that the old node gave last may still run. */
 static int drop_copies(const struct move *m)
 {
-	const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000l};
 	int err = shards_drop(m->cl, &m->v, m->from, m->replaced);
 
 	for (unsigned ms = 0; err == -EBUSY && ms < LEASE_MS; ms += PAUSE_MS) {
-		nanosleep(&pause, NULL);
+		clock_sleep_ms(PAUSE_MS);
 		err = shards_drop(m->cl, &m->v, m->from, m->replaced);
 	}
 	return err;

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "cluster/ask.h"
 #include "cluster/text.h"
 
@@ -55,7 +56,7 @@ int nodes_ask(struct cluster *cl, struct nodes *nodes)
 	if (!nodes->live)
 		return cluster_fail(cl, -ENOMEM, "out of memory");
 	for (size_t at = 0, n; at < nodes->n; at += n) {
-		n = nodes->n - at < WIRE_CALLS_MAX ? nodes->n - at : WIRE_CALLS_MAX;
+		n = min_u64(nodes->n - at, WIRE_CALLS_MAX);
 		for (size_t i = 0; i < n; i++)
 			call[i] = node_info_call(&nodes->node[at + i], 0);
 		ask_run(cl, call, (unsigned)n, ASK_TIMEOUT_MS);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "cluster/domains.h"
 #include "cluster/shards.h"
 #include "cluster/text.h"
@@ -142,7 +143,7 @@ static int skip_numbers_in_use(struct cluster *cl, const struct nodes *nodes)
 	int err;
 
 	for (size_t i = 0; nodes->live && i < nodes->n; i++)
-		highest = nodes->live[i].highest > highest ? nodes->live[i].highest : highest;
+		highest = max_u64(nodes->live[i].highest, highest);
 	err = highest ? meta_shard_ids_skip(cl->meta, highest) : 0;
 	return err == -XBD_ENOTFOUND ? 0 : err;
 }

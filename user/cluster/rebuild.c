@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "cluster/look_up.h"
 #include "cluster/node.h"
 #include "cluster/reconcile.h"
@@ -111,7 +112,7 @@ static int ask_stores(struct rebuild *r)
 	if (err)
 		return err;
 	for (size_t i = 0; i < r->holdings.n; i++)
-		highest = r->holdings.all[i].id > highest ? r->holdings.all[i].id : highest;
+		highest = max_u64(r->holdings.all[i].id, highest);
 	err = meta_shard_ids_skip(cl->meta, highest);
 	return err ? cluster_fail_meta(cl, err) : 0;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "cluster/ask.h"
 #include "core/epochs.h"
 #include "core/record.h"
@@ -174,7 +175,7 @@ static int send_requests(struct requests *r, bool retire, bool force)
 	for (size_t at = 0, n; at < r->n && !err; at += n) {
 		struct request *batch = r->request + at;
 
-		n = r->n - at < WIRE_CALLS_MAX ? r->n - at : WIRE_CALLS_MAX;
+		n = min_u64(r->n - at, WIRE_CALLS_MAX);
 		for (size_t i = 0; i < n; i++)
 			prepare_call(r, &batch[i], retire, &calls[i], &rec[i]);
 		ask_run(r->cl, calls, (unsigned)n, retire ? RETIRE_TIMEOUT_MS : WIRE_TIMEOUT_MS);
@@ -300,7 +301,7 @@ int shards_first_epoch(struct cluster *cl, const struct nodes *nodes, uint32_t *
 
 	*epoch = 2;
 	for (size_t at = 0, n; at < nodes->n && !err; at += n) {
-		n = nodes->n - at < WIRE_CALLS_MAX ? nodes->n - at : WIRE_CALLS_MAX;
+		n = min_u64(nodes->n - at, WIRE_CALLS_MAX);
 		for (size_t i = 0; i < n; i++)
 			calls[i] = node_info_call(&nodes->node[at + i], 0);
 		ask_run(cl, calls, (unsigned)n, WIRE_TIMEOUT_MS);

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "admin/admin.h"
 #include "admin/line.h"
@@ -11,6 +10,7 @@
 #include "base/minmax.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
+#include "io/clock.h"
 
 #define POLL_MS	   5u
 #define SILENCE_MS 5000u /* many times the longest lease */
@@ -105,12 +105,11 @@ int take_over_query(struct cluster *cl, const struct meta_volume *v)
 
 int take_over_check(struct cluster *cl, const struct meta_volume *v)
 {
-	const unsigned lease_us =
-		(cl->conf->export.lease_ms + cl->conf->export.lease_ms / 4) * 1000;
+	const unsigned lease_ms = cl->conf->export.lease_ms + cl->conf->export.lease_ms / 4;
 	int err = take_over_query(cl, v);
 
 	if (err == -EBUSY || err == -XBD_EINUSE) {
-		usleep(lease_us < 1000000 ? lease_us : 999999);
+		clock_sleep_ms(min_u64(lease_ms, 1000));
 		err = take_over_query(cl, v);
 	}
 	return err == -EAGAIN ? 0 : err;
@@ -157,7 +156,7 @@ int take_over_by_standby(struct cluster *cl, const char *volume, unsigned timeou
 				"volume %s was not handed over within %u s: see \"xbd status\" on "
 				"this host, and the log of the export that owns the volume",
 				volume, timeout_ms / 1000);
-		usleep(POLL_MS * 1000);
+		clock_sleep_ms(POLL_MS);
 	}
 	return 0;
 }

@@ -13,6 +13,7 @@
 #include "cluster/look_up.h"
 #include "cluster/plan.h"
 #include "cluster/shards.h"
+#include "io/clock.h"
 
 #define LOOK_EVERY_MS 50
 #define GROWTH_MS     5000
@@ -136,7 +137,7 @@ uint64_t volume_await_growth(struct cluster *cl, const struct meta_volume *v)
 	for (int ms = 0;
 	     (size = ask_size(cl, v->name)) && size < v->size && grows && ms < GROWTH_MS;
 	     ms += LOOK_EVERY_MS)
-		usleep(LOOK_EVERY_MS * 1000);
+		clock_sleep_ms(LOOK_EVERY_MS);
 	return size;
 }
 

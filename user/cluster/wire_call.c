@@ -5,12 +5,12 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/error.h"
 #include "config/uuid.h"
+#include "io/clock.h"
 #include "keys/seal.h"
 
 #define RESEND_MIN_MS 50
@@ -21,14 +21,6 @@ struct keys {
 	const struct xbd_keyring *ring;
 	struct sealer *sealer;
 };
-
-int64_t wire_now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 static void start_call(struct wire_call *c, uint64_t id)
 {
@@ -134,7 +126,7 @@ static unsigned await_answers(struct wire_call *calls, unsigned n, const struct 
 	unsigned left = 1;
 
 	while (left) {
-		int64_t ms = until_ms - wire_now_ms();
+		int64_t ms = until_ms - clock_now_ms();
 
 		left = 0;
 		for (unsigned i = 0; i < n; i++) {
@@ -155,7 +147,7 @@ void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsign
 		   unsigned timeout_ms)
 {
 	struct keys k = {.ring = kr, .sealer = sealer_new()};
-	int64_t end_ms = wire_now_ms() + timeout_ms, next_ms;
+	int64_t end_ms = clock_now_ms() + timeout_ms, next_ms;
 	unsigned wait_ms = RESEND_MIN_MS;
 	uint64_t id = 0;
 
@@ -166,14 +158,14 @@ void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsign
 		if (!k.sealer)
 			calls[i].err = -ENOMEM;
 	}
-	while (n && wire_now_ms() < end_ms) {
+	while (n && clock_now_ms() < end_ms) {
 		for (unsigned i = 0; i < n; i++)
 			if (is_waiting(&calls[i]))
 				send_question(&calls[i], &k);
-		next_ms = wire_now_ms() + wait_ms;
+		next_ms = clock_now_ms() + wait_ms;
 		if (!await_answers(calls, n, &k, next_ms < end_ms ? next_ms : end_ms))
 			break;
-		wait_ms = wait_ms * 2 < RESEND_MAX_MS ? wait_ms * 2 : RESEND_MAX_MS;
+		wait_ms = backoff_next(wait_ms, RESEND_MIN_MS, RESEND_MAX_MS);
 	}
 	for (unsigned i = 0; i < n; i++) {
 		if (calls[i].fd >= 0)

@@ -43,7 +43,4 @@ void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsign
  * text of the answer's status.
  */
 const char *wire_call_error(const struct wire_call *c);
-/* The monotonic clock by which calls time out. */
-int64_t wire_now_ms(void);
-
 #endif

@@ -12,6 +12,7 @@
 #include "cluster/wire_call.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
+#include "io/clock.h"
 
 #define PRINT_MS 5000 /* between progress lines, except on a terminal */
 #define RATE_MS	 1000 /* shortest interval over which the rate is measured */
@@ -157,7 +158,7 @@ static const char *name_step(const struct balance_step *s)
 static void on_progress(void *ctx, const struct balance_step *s, const struct move_progress *now)
 {
 	struct progress *p = ctx;
-	uint64_t at = (uint64_t)wire_now_ms(), done = p->ended, seconds = 0;
+	uint64_t at = (uint64_t)clock_now_ms(), done = p->ended, seconds = 0;
 	char trouble[XBD_NAME_MAX + 64] = "";
 
 	p->regions = now->regions > p->regions ? now->regions : p->regions;

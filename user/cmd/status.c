@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cluster/daemons.h"
@@ -16,6 +15,7 @@
 #include "cmd/survey.h"
 #include "cmd/waiting.h"
 #include "cmd/warn.h"
+#include "io/clock.h"
 
 #define WATCH_S 2
 
@@ -33,13 +33,6 @@ static void release_look(struct look *l)
 	json_decref(l->warnings);
 	json_decref(l->waiting);
 	json_decref(l->cluster);
-}
-
-static void pause_seconds(time_t seconds)
-{
-	const struct timespec pause = {.tv_sec = seconds};
-
-	nanosleep(&pause, NULL);
 }
 
 /* Without a daemon nobody knows how this host's volumes are, unless the nodes tell. */
@@ -140,7 +133,7 @@ static int take_look(struct cli *c, const json_t *before, struct look *l)
 	}
 	if (!before && shows_rates(c) && resync_is_running(l->daemons)) {
 		before = first = l->daemons;
-		pause_seconds(1);
+		clock_sleep_ms(1000);
 		l->daemons = daemons_ask(c->conf.run_dir, "status", name, &problem);
 	}
 	key_explain(c, l->daemons);
@@ -284,7 +277,7 @@ static int watch(struct cli *c)
 			return CMD_FAILED;
 		before = json_incref(l.daemons);
 		release_look(&l);
-		pause_seconds(WATCH_S);
+		clock_sleep_ms(WATCH_S * 1000ull);
 	}
 }
 

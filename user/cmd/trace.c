@@ -3,7 +3,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "admin/admin.h"
@@ -12,18 +11,11 @@
 #include "cluster/daemons.h"
 #include "cmd/trace_show.h"
 #include "cmd/tracer.h"
+#include "io/clock.h"
 #include "trace/svg.h"
 
-#define TICK_NS	   1000000000ull
+#define TICK_NS	   NS_S
 #define CLEAR_TEXT "\033[H\033[J"
-
-static uint64_t now_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec;
-}
 
 /* All daemons of this host, or those that were named. NULL after a message. */
 static json_t *find_daemons(struct cli *c)
@@ -121,7 +113,7 @@ static int add_daemon(struct cli *c, struct tracer *t, struct trace_view *v, con
 /* Until the time is over, a signal comes or nobody reads the output any more. */
 static int watch_daemons(struct cli *c, struct tracer *t, struct trace_view *v)
 {
-	uint64_t began = now_ns(), left = cmd_opt_number(&c->line, "seconds", 0) * 1000000000ull;
+	uint64_t began = clock_now_ns(), left = cmd_opt_number(&c->line, "seconds", 0) * NS_S;
 	bool live = !c->line.json && isatty(STDOUT_FILENO), forever = !left;
 	int err = 0, signo = 0;
 	sigset_t stop;
@@ -133,11 +125,11 @@ static int watch_daemons(struct cli *c, struct tracer *t, struct trace_view *v)
 	sigprocmask(SIG_BLOCK, &stop, NULL);
 	while (!err && signo <= 0 && (forever || left) && !ferror(stdout)) {
 		uint64_t ns = forever || left > TICK_NS ? TICK_NS : left;
-		struct timespec ts = {(time_t)(ns / 1000000000u), (long)(ns % 1000000000u)};
+		struct timespec ts = timespec_from_ns(ns);
 
 		signo = sigtimedwait(&stop, NULL, &ts);
 		left -= forever ? 0 : ns;
-		v->seconds = (double)(now_ns() - began) / 1e9;
+		v->seconds = (double)(clock_now_ns() - began) / 1e9;
 		err = tracer_read(t, &v->hists);
 		if (!live || err)
 			continue;

@@ -8,12 +8,13 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "config/paths.h"
 #include "host/record.h"
+#include "io/clock.h"
+#include "io/file.h"
 
 #define SYSTEMD_RUNS "/run/systemd/system" /* as sd_booted(3) says */
 #define NAME_BYTES   160
@@ -114,7 +115,6 @@ static void tell_wait(const char *unit, char said[LINE_BYTES])
 static int run_start(const char *verb, const char *unit)
 {
 	const char *const words[] = {"systemctl", "--quiet", verb, unit, NULL};
-	const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000l};
 	char said[LINE_BYTES] = "";
 	pid_t pid;
 	int err = spawn_systemctl(&pid, -1, words);
@@ -129,7 +129,7 @@ static int run_start(const char *verb, const char *unit)
 		}
 		if (ms && ms % TELL_EVERY_MS == 0)
 			tell_wait(unit, said);
-		nanosleep(&pause, NULL);
+		clock_sleep_ms(LOOK_MS);
 	}
 	return err;
 }
@@ -142,7 +142,7 @@ int unit_let_share(const struct cli *c)
 		return 0;
 	err = path_make_dir_of(SHARE_FILE);
 	if (!err)
-		err = record_write_file(SHARE_FILE, SHARE_TEXT);
+		err = file_replace(SHARE_FILE, SHARE_TEXT);
 	if (err)
 		return cli_fail(c, "cannot write " SHARE_FILE ": %s", xbd_strerror(err));
 	printf("write " SHARE_FILE "\n");

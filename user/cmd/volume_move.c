@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "cluster/move.h"
 #include "cmd/cli.h"
+#include "io/clock.h"
 
 #define SAY_S	    5 /* between lines of progress, if nothing has arrived */
 #define REGION_SIZE ((uint64_t)XBD_REGION_BLOCKS * XBD_BLOCK_SIZE)
@@ -42,13 +42,12 @@ static bool print_progress(void *ctx, const struct move_progress *p)
 {
 	struct progress *last = ctx;
 	const struct move *m = last->m;
-	struct timespec now;
+	time_t now = clock_now_ms() / 1000;
 
-	clock_gettime(CLOCK_MONOTONIC, &now);
 	if (!p || last->silent ||
-	    (last->said_s && last->moved == p->moved && now.tv_sec - last->said_s < SAY_S))
+	    (last->said_s && last->moved == p->moved && now - last->said_s < SAY_S))
 		return true;
-	last->said_s = now.tv_sec;
+	last->said_s = now;
 	last->moved = p->moved;
 	printf("%u of %u replica%s moved", p->moved, m->count, plural(m->count));
 	if (p->trouble)

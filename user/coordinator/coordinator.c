@@ -32,9 +32,8 @@
 /* Every request ends with an error: this coordinator may not touch the volume any more. */
 static void fail_requests(struct co *co)
 {
-	struct co_req *req = co->waiting.first;
+	struct co_req *req = QUEUE_TAKE_ALL(&co->waiting);
 
-	co->waiting = (struct co_requests){0};
 	while (req) {
 		struct co_req *next = req->next;
 

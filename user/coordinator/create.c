@@ -26,7 +26,7 @@ static uint32_t count_regions(uint32_t blocks)
 
 static void divide_tables(struct co_shard *sh, struct area *a)
 {
-	size_t words = (sh->nregions + 63) / 64;
+	size_t words = BITMAP_WORDS(sh->nregions);
 
 	sh->content.written = take(a, words, 8);
 	sh->content.known = take(a, words, 8);
@@ -147,8 +147,7 @@ bool co_config_is_valid(const struct co_config *cfg)
 	for (uint32_t i = 0; i < cfg->nshards; i++) {
 		const struct co_shard_config *s = &cfg->shards[i];
 
-		if (s->blocks != (blocks < cfg->shard_blocks ? blocks : cfg->shard_blocks) ||
-		    !is_shard_valid(cfg, s))
+		if (s->blocks != min_u64(blocks, cfg->shard_blocks) || !is_shard_valid(cfg, s))
 			return false;
 		blocks -= s->blocks;
 	}

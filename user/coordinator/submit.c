@@ -96,9 +96,7 @@ void co_submit_waiting(struct co *co)
 
 		if (!begin_operation(co, req))
 			break;
-		co->waiting.first = next;
-		if (!next)
-			co->waiting.last = NULL;
+		co->waiting.first = next; /* `req` may be in another queue by now */
 	}
 }
 
@@ -121,6 +119,6 @@ void co_submit(struct co *co, uint64_t now_ns, struct co_req *req)
 		find_blocks(co, req);
 		co_lease_refresh(&co->shards[req->shard]);
 		if (co->waiting.first || co_op_has_unblocked(co) || !begin_operation(co, req))
-			co_requests_append(&co->waiting, req);
+			QUEUE_PUSH(&co->waiting, req);
 	}
 }

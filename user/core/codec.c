@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 
 /* IPv6 + UDP + our header and the seal: what a datagram carries besides the fragment. */
 #define OVERHEAD (40u + 8u + sizeof(struct xbd_hdr) + sizeof(struct xbd_seal))
@@ -110,7 +111,7 @@ static uint64_t tag_body(const struct xbd_key *key, const uint8_t *body, uint32_
 	for (uint32_t at = 0; at < len; at += 48) {
 		__u64 words[7] = {tag};
 
-		memcpy(&words[1], body + at, len - at < 48 ? len - at : 48);
+		memcpy(&words[1], body + at, min_u64(len - at, 48));
 		tag = xbd_siphash56(key, words);
 	}
 	return tag;
@@ -197,7 +198,7 @@ uint64_t codec_check_tags(const void *const *pkt, unsigned count, const struct x
 	XBD_ASSERT(count <= 64);
 	for (unsigned at = 0; at + 1 < count; at += TAGS_AT_ONCE) {
 		const uint8_t *const *p = (const uint8_t *const *)pkt + at;
-		unsigned n = count - at < TAGS_AT_ONCE ? count - at : TAGS_AT_ONCE;
+		unsigned n = min_u64(count - at, TAGS_AT_ONCE);
 		uint8_t id = p[0][offsetof(struct xbd_hdr, key)];
 
 		if (id >= XBD_KEYS || !(kr->live >> id & 1))

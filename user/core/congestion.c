@@ -20,22 +20,12 @@
 #define LOSS_ONE_IN  100u
 #define LOSS_BUDGET  (8 * BLOCK * LOSS_ONE_IN)
 
-static uint64_t lesser(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static uint64_t greater(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* A long path has more jitter, and takes longer to recover from a needless cut. */
 static uint64_t default_target_ns(const struct congestion *c)
 {
 	if (!c->background)
 		return TARGET_NS;
-	return greater(QUEUE_NS, lesser(c->base_ns, TARGET_NS) / 4);
+	return max_u64(QUEUE_NS, min_u64(c->base_ns, TARGET_NS) / 4);
 }
 
 void congestion_restart(struct congestion *c)
@@ -62,8 +52,8 @@ void congestion_init(struct congestion *c, enum congestion_class class)
 /* A millisecond of data. More would lose more often than the smooth flows beside it. */
 uint32_t congestion_burst(const struct congestion *c)
 {
-	uint64_t parts = c->cut_at ? lesser(greater(c->rtt_ns / NS_MS, 4), 16) : 1;
-	uint64_t blocks = lesser(greater(c->window / parts / BLOCK, 1), XBD_OP_BLOCKS);
+	uint64_t parts = c->cut_at ? min_u64(max_u64(c->rtt_ns / NS_MS, 4), 16) : 1;
+	uint64_t blocks = min_u64(max_u64(c->window / parts / BLOCK, 1), XBD_OP_BLOCKS);
 
 	return (uint32_t)(BLOCK << (63 - __builtin_clzll(blocks)));
 }
@@ -77,16 +67,16 @@ uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes, uint32_t
 
 void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 {
-	uint64_t rtt_ns = lesser(c->rtt_ns, DELAY_MAX_NS); /* a disk may have hung for long */
+	uint64_t rtt_ns = min_u64(c->rtt_ns, DELAY_MAX_NS); /* a disk may have hung for long */
 
 	if (!c->in_flight)
 		c->progress_at = now_ns;
 	c->in_flight += bytes;
-	c->peak = greater(c->peak, c->in_flight);
+	c->peak = max_u64(c->peak, c->in_flight);
 	if (!c->cut_at && !c->background)
 		return;
 	/* 5/4 of a window per round trip; a quarter of it may be caught up in one burst. */
-	c->send_at = greater(c->send_at, now_ns - lesser(now_ns, rtt_ns / 5)) +
+	c->send_at = max_u64(c->send_at, now_ns - min_u64(now_ns, rtt_ns / 5)) +
 		     rtt_ns * bytes * 4 / (c->window * 5);
 }
 
@@ -97,19 +87,19 @@ bool congestion_has_queue(const struct congestion *c)
 
 static uint64_t used_bytes(const struct congestion *c)
 {
-	return greater(c->peak, c->last_peak);
+	return max_u64(c->peak, c->last_peak);
 }
 
 static void grow(struct congestion *c, uint32_t bytes)
 {
 	bool queued = c->background ? c->queue_ns >= c->target_ns / 2 : congestion_has_queue(c);
-	uint64_t step = queued ? STEP : greater(STEP, c->window / (c->background ? 16 : 32));
+	uint64_t step = queued ? STEP : max_u64(STEP, c->window / (c->background ? 16 : 32));
 
 	/* A window that is not used is not proven. Some headroom keeps it out of the way. */
-	if (c->window >= lesser(used_bytes(c) * (queued && c->cut_at ? 2 : 4), WINDOW_MAX))
+	if (c->window >= min_u64(used_bytes(c) * (queued && c->cut_at ? 2 : 4), WINDOW_MAX))
 		return;
 	/* The minimum of a round comes a round late: slow start would overshoot fourfold. */
-	if (c->background && c->newest_ns >= greater(QUEUE_NS / 2, c->target_ns / 4))
+	if (c->background && c->newest_ns >= max_u64(QUEUE_NS / 2, c->target_ns / 4))
 		return;
 	if (!c->cut_at && !queued) {
 		c->window += bytes;
@@ -134,7 +124,7 @@ void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 {
 	congestion_forget(c, bytes);
 	c->progress_at = now_ns;
-	c->loss_budget = lesser(c->loss_budget + bytes, LOSS_BUDGET);
+	c->loss_budget = min_u64(c->loss_budget + bytes, LOSS_BUDGET);
 	c->span_acked += bytes;
 	grow(c, bytes);
 }
@@ -146,7 +136,7 @@ static void cut(struct congestion *c, uint64_t now_ns, bool for_delay)
 	if (c->futile_cuts % FUTILE_CUTS == FUTILE_CUTS - 1 && !c->background)
 		c->base_ns = UINT64_MAX;
 	c->cut_for_delay = for_delay;
-	c->window = greater(lesser(c->window, used_bytes(c)) * 7 / 10, WINDOW_MIN);
+	c->window = max_u64(min_u64(c->window, used_bytes(c)) * 7 / 10, WINDOW_MIN);
 	c->growth = 0;
 	c->cut_at = now_ns;
 }
@@ -176,10 +166,10 @@ static void judge_lossy_link(struct congestion *c)
 			c->lossy_cuts = 0;
 		(void)end_span(c);
 	} else if (!c->lossy_percent && ++c->lossy_cuts == LOSSY_CUTS) {
-		c->lossy_percent = (uint8_t)greater(end_span(c), 1);
+		c->lossy_percent = (uint8_t)max_u64(end_span(c), 1);
 	}
 	if (c->lossy_percent)
-		c->window = greater(c->window, WINDOW_START);
+		c->window = max_u64(c->window, WINDOW_START);
 }
 
 void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns)
@@ -187,7 +177,7 @@ void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint
 	uint64_t cost = (uint64_t)bytes * LOSS_ONE_IN;
 	bool congested = congestion_has_queue(c) || cost > c->loss_budget;
 
-	c->loss_budget -= lesser(cost, c->loss_budget);
+	c->loss_budget -= min_u64(cost, c->loss_budget);
 	c->span_lost += bytes;
 	if (!congested || sent_ns < c->cut_at)
 		return;
@@ -226,7 +216,7 @@ static void keep_delay_target(struct congestion *c, uint64_t now_ns)
 /* On a slow link a round takes too long to wait for: keep what fits the target, at once. */
 static void drain(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns, uint64_t queue_ns)
 {
-	c->window = lesser(c->window, used_bytes(c)) * (rtt_ns - queue_ns + TARGET_NS) / rtt_ns;
+	c->window = min_u64(c->window, used_bytes(c)) * (rtt_ns - queue_ns + TARGET_NS) / rtt_ns;
 	c->rtt_ns = c->base_ns + TARGET_NS;
 	cut(c, now_ns, true);
 	c->queue_ns = queue_ns;
@@ -236,25 +226,25 @@ static void drain(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns, uint64
 
 uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns, uint64_t held_ns)
 {
-	uint64_t network_ns = rtt_ns - lesser(held_ns, rtt_ns), queue_ns;
+	uint64_t network_ns = rtt_ns - min_u64(held_ns, rtt_ns), queue_ns;
 
-	c->base_ns = lesser(c->base_ns, network_ns);
+	c->base_ns = min_u64(c->base_ns, network_ns);
 	queue_ns = network_ns - c->base_ns;
 	c->newest_ns = queue_ns;
-	if (used_bytes(c) && now_ns - lesser(rtt_ns, now_ns) >= c->cut_at &&
+	if (used_bytes(c) && now_ns - min_u64(rtt_ns, now_ns) >= c->cut_at &&
 	    queue_ns > (c->cut_at ? DELAY_MAX_NS : TARGET_NS)) {
 		drain(c, now_ns, rtt_ns, queue_ns);
 		return queue_ns;
 	}
-	c->round_rtt_ns = lesser(c->round_rtt_ns, rtt_ns);
-	c->round_queue_ns = lesser(c->round_queue_ns, queue_ns);
-	if (now_ns - c->round_at < greater(c->round_rtt_ns, ROUND_MIN_NS))
+	c->round_rtt_ns = min_u64(c->round_rtt_ns, rtt_ns);
+	c->round_queue_ns = min_u64(c->round_queue_ns, queue_ns);
+	if (now_ns - c->round_at < max_u64(c->round_rtt_ns, ROUND_MIN_NS))
 		return queue_ns;
 	/* Minimums of a round: one late wakeup is not a queue. */
 	c->rtt_ns = c->round_rtt_ns;
 	c->queue_ns = c->round_queue_ns;
 	if (c->background) { /* its target is so low that it takes two rounds */
-		c->queue_ns = lesser(c->round_queue_ns, c->last_queue_ns);
+		c->queue_ns = min_u64(c->round_queue_ns, c->last_queue_ns);
 		c->last_queue_ns = c->round_queue_ns;
 	}
 	keep_delay_target(c, now_ns);
@@ -267,7 +257,7 @@ uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_n
 
 uint64_t congestion_rate(const struct congestion *c, uint64_t now_ns)
 {
-	uint64_t rtt_ns = greater(c->rtt_ns, c->in_flight ? now_ns - c->progress_at : 0);
+	uint64_t rtt_ns = max_u64(c->rtt_ns, c->in_flight ? now_ns - c->progress_at : 0);
 
-	return c->window * 1000 * NS_MS / greater(rtt_ns, ROUND_MIN_NS);
+	return c->window * 1000 * NS_MS / max_u64(rtt_ns, ROUND_MIN_NS);
 }

@@ -10,6 +10,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/uuid.h"
 #include "proto/wire.h"
 
@@ -87,7 +88,7 @@ static inline unsigned rec_min_copies(const struct xbd_record *r)
 {
 	unsigned least = r->min_copies ? r->min_copies : r->n < 3 ? 1 : 2;
 
-	return least < r->n ? least : r->n;
+	return min_u64(least, r->n);
 }
 
 static inline const char *rec_mode_text(const struct xbd_record *r)

@@ -19,6 +19,8 @@
 #include "config/text.h"
 #include "device/kernel.h"
 #include "frontend/nbd/wire.h"
+#include "io/clock.h"
+#include "io/file.h"
 
 #define LOCK_SECONDS 20
 #define FLUSH_MS     10000
@@ -80,7 +82,7 @@ static int lock(const char *run_dir, char *why)
 			close(fd);
 			return FAIL(-EBUSY, "timed out waiting for another xbd map or unmap");
 		}
-		usleep(100000);
+		clock_sleep_ms(100);
 	}
 	return 0;
 }
@@ -108,17 +110,15 @@ static int open_kernel(struct nbd_kernel *k, const char *run_dir, char *why)
 
 static int link_device(const char *volume, uint32_t index, char *why)
 {
-	char path[128], other[160], to[32];
+	char path[128], to[32];
+	int err;
 
 	snprintf(path, sizeof(path), DEVICE_DIR "/%s", volume);
-	snprintf(other, sizeof(other), DEVICE_DIR "/.%s.new", volume);
 	snprintf(to, sizeof(to), "../nbd%u", index);
-	unlink(other);
-	if ((mkdir(DEVICE_DIR, 0755) && errno != EEXIST) || symlink(to, other) ||
-	    rename(other, path))
-		return FAIL(-errno,
-			    "volume %s is mapped to /dev/nbd%u, but %s cannot be created: %s",
-			    volume, index, path, strerror(errno));
+	err = mkdir(DEVICE_DIR, 0755) && errno != EEXIST ? -errno : file_symlink(to, path);
+	if (err)
+		return FAIL(err, "volume %s is mapped to /dev/nbd%u, but %s cannot be created: %s",
+			    volume, index, path, strerror(-err));
 	return 0;
 }
 
@@ -286,7 +286,7 @@ int device_unmap(const char *run_dir, const struct nbd_device *d, bool force, ch
 	for (int ms = 0; ms < GONE_MS; ms += 50) {
 		if (!nbd_device_list(NBD_DEVICES, d->volume, &now, 1))
 			return 0;
-		usleep(50000);
+		clock_sleep_ms(50);
 	}
 	return 1;
 }

@@ -14,19 +14,9 @@
 #include "base/error.h"
 #include "config/paths.h"
 #include "host/settings.h"
+#include "io/file.h"
 
 #define FILE_BYTES_MAX (1u << 20)
-
-static int __attribute__((format(printf, 3, 4)))
-fail(struct apply *a, int err, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(a->why, sizeof(a->why), fmt, ap);
-	va_end(ap);
-	return err;
-}
 
 /* One at a time. A descriptor, or negative errno. */
 static int lock_dir(struct apply *a, const char *dir)
@@ -35,14 +25,15 @@ static int lock_dir(struct apply *a, const char *dir)
 
 	if (fd >= 0 && !flock(fd, LOCK_EX))
 		return fd;
-	return fail(a, -errno, "cannot open %s: %s", dir, strerror(errno));
+	return SET_WHY(a->why, -errno, "cannot open %s: %s", dir, strerror(errno));
 }
 
 static int save_record(struct apply *a, const char *dir, const json_t *record)
 {
 	int err = a->dry_run ? 0 : record_save(dir, record);
 
-	return err ? fail(a, err, "cannot write %s/" RECORD_FILE ": %s", dir, xbd_strerror(err))
+	return err ? SET_WHY(a->why, err, "cannot write %s/" RECORD_FILE ": %s", dir,
+			     xbd_strerror(err))
 		   : 0;
 }
 
@@ -88,10 +79,10 @@ static int undo_card(struct apply *a, const struct steer_before *before)
 		at = run_steps(a, before, step, n, &err);
 		if (err) {
 			steer_text(before->card, &step[at], line, sizeof(line));
-			fail(a, err, "%s: %s", line, xbd_strerror(err));
+			SET_WHY(a->why, err, "%s: %s", line, xbd_strerror(err));
 		}
 	} else {
-		fail(a, err, "%s: %s", before->card, xbd_strerror(err));
+		SET_WHY(a->why, err, "%s: %s", before->card, xbd_strerror(err));
 	}
 	free(step);
 	return err;
@@ -113,7 +104,7 @@ static int remember_card(struct apply *a, struct server_card *card, const struct
 		before->index = if_nametoindex(card->name);
 		err = steering_read(card->name, &before->was);
 		if (err)
-			return fail(a, err, "%s: %s", card->name, xbd_strerror(err));
+			return SET_WHY(a->why, err, "%s: %s", card->name, xbd_strerror(err));
 	}
 	if (!steer_claim(before, want) && known)
 		return 0;
@@ -172,14 +163,14 @@ static int steer_card(struct apply *a, size_t i)
 	err = step ? steering_read(card->name, &now) : -ENOMEM;
 	if (err) {
 		free(step);
-		return fail(a, err, "%s: %s", card->name, xbd_strerror(err));
+		return SET_WHY(a->why, err, "%s: %s", card->name, xbd_strerror(err));
 	}
 	n = steer_apply_steps(&now, &want, &before, step);
 	at = run_steps(a, &before, step, n, &err);
 	if (err && step[at].kind == STEER_ADD)
 		err = accept_refusal(a, card, &before, err) ? -EIO : 1;
 	else if (err)
-		fail(a, err, "%s: %s", card->name, xbd_strerror(err));
+		SET_WHY(a->why, err, "%s: %s", card->name, xbd_strerror(err));
 	free(step);
 	return err;
 }
@@ -244,9 +235,9 @@ static int write_file(struct apply *a, const char *path, const char *text)
 		err = save_record(a, a->host->dir, a->host->record);
 	}
 	if (!err) {
-		err = record_write_file(path, text);
+		err = file_replace(path, text);
 		if (err)
-			fail(a, err, "cannot write %s: %s", path, xbd_strerror(err));
+			SET_WHY(a->why, err, "cannot write %s: %s", path, xbd_strerror(err));
 	}
 	return err;
 }
@@ -286,10 +277,11 @@ static int check_settings(struct apply *a)
 			continue;
 		err = settings_make(h, s, &text, a->why, sizeof(a->why));
 		if (!err && text)
-			err = fail(a, -EAGAIN,
-				   "the settings of %s do not fit this machine now: an address, a "
-				   "queue or a processor is missing",
-				   s->name);
+			err = SET_WHY(
+				a->why, -EAGAIN,
+				"the settings of %s do not fit this machine now: an address, a "
+				"queue or a processor is missing",
+				s->name);
 		free(text);
 	}
 	return err;
@@ -304,15 +296,17 @@ int apply_plan(struct apply *a)
 		return err;
 
 	if (!h->plan.seats)
-		return fail(a, -ENOENT,
-			    "this machine has no store: \"xbd store format\" makes one");
+		return SET_WHY(a->why, -ENOENT,
+			       "this machine has no store: \"xbd store format\" makes one");
 	if (!h->inv.addresses)
-		return fail(a, -EADDRNOTAVAIL, "no network card has an address to listen on%s%s",
-			    *h->conf->node.listen ? ": node.listen is " : "", h->conf->node.listen);
+		return SET_WHY(
+			a->why, -EADDRNOTAVAIL, "no network card has an address to listen on%s%s",
+			*h->conf->node.listen ? ": node.listen is " : "", h->conf->node.listen);
 	if (!a->dry_run) {
 		err = path_make_dir(h->dir);
 		if (err)
-			return fail(a, err, "cannot make %s: %s", h->dir, xbd_strerror(err));
+			return SET_WHY(a->why, err, "cannot make %s: %s", h->dir,
+				       xbd_strerror(err));
 		lock = lock_dir(a, h->dir);
 		if (lock < 0)
 			return lock;
@@ -358,11 +352,11 @@ static int restore_files(struct apply *a, const json_t *record)
 		if (a->dry_run)
 			continue;
 		if (text)
-			err = record_write_file(path, text);
+			err = file_replace(path, text);
 		else
 			err = unlink(path) && errno != ENOENT ? -errno : 0;
 		if (err)
-			return fail(a, err, "%s: %s", line, xbd_strerror(err));
+			return SET_WHY(a->why, err, "%s: %s", line, xbd_strerror(err));
 	}
 	return 0;
 }

@@ -14,50 +14,7 @@
 
 #include "config/text.h"
 #include "host/tree.h"
-
-/* ---- files ----------------------------------------------------------------------------------- */
-
-static int sync_folder_of(const char *path)
-{
-	char dir[PATH_MAX];
-	int fd, err;
-
-	snprintf(dir, sizeof(dir), "%s", path);
-	*strrchr(dir, '/') = 0;
-	fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	err = fd < 0 || fsync(fd) ? -errno : 0;
-	if (fd >= 0)
-		close(fd);
-	return err;
-}
-
-int record_write_file(const char *path, const char *text)
-{
-	char tmp[PATH_MAX];
-	size_t len = strlen(text);
-	mode_t mode = 0644;
-	struct stat st;
-	int fd, err = 0;
-
-	if (!stat(path, &st))
-		mode = st.st_mode & 07777;
-	if (snprintf(tmp, sizeof(tmp), "%s.new", path) >= (int)sizeof(tmp))
-		return -ENAMETOOLONG;
-	fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
-	if (fd < 0)
-		return -errno;
-	errno = EIO; /* of a short write */
-	if (write(fd, text, len) != (ssize_t)len || fsync(fd) || fchmod(fd, mode))
-		err = -errno;
-	close(fd);
-	if (!err && rename(tmp, path))
-		err = -errno;
-	if (err)
-		unlink(tmp);
-	return err ? err : sync_folder_of(path);
-}
-
-/* ---- the record ------------------------------------------------------------------------------ */
+#include "io/file.h"
 
 json_t *record_part(json_t *record, const char *name)
 {
@@ -109,7 +66,7 @@ int record_save(const char *dir, const json_t *record)
 		return -ENOMEM;
 	}
 	snprintf(path, sizeof(path), "%s/" RECORD_FILE, dir);
-	err = record_write_file(path, text);
+	err = file_replace(path, text);
 	free(text);
 	free(json);
 	return err;

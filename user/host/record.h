@@ -35,8 +35,4 @@ void record_refuse(json_t *record, const char *card, const char *why);
 /* The object of that name in the record, which is made if it is missing. */
 json_t *record_part(json_t *record, const char *name);
 
-/* All or nothing, also when the power fails; an existing file keeps its mode. 0 or negative errno.
- */
-int record_write_file(const char *path, const char *text);
-
 #endif

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/error.h"
+#include "base/time.h"
 #include "io/log.h"
 #include "io/service.h"
 
@@ -98,7 +99,7 @@ int daemon_finish(struct daemon *d, bool (*is_done)(struct daemon *d), unsigned 
 {
 	int err = 0;
 
-	loop_timer_set(&d->loop, &d->stop_timer, loop_now(&d->loop) + ms * 1000000ull);
+	loop_timer_set(&d->loop, &d->stop_timer, loop_now(&d->loop) + ms * NS_MS);
 	/* The first turn must not sleep: the caller has just begun something. */
 	for (bool first = true; !err && !d->hurry && !is_done(d); first = false)
 		err = d->turn(d, !first);

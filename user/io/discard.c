@@ -8,18 +8,15 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/container.h"
+#include "base/queue.h"
+#include "io/clock.h"
 
-#define REST	    4u		 /* times as long as a discard took */
-#define REST_MAX_NS 500000000ull /* some disks take seconds */
-
-struct op_queue {
-	struct disk_op *head, **end;
-};
+#define REST	    4u		  /* times as long as a discard took */
+#define REST_MAX_NS (500 * NS_MS) /* some disks take seconds */
 
 struct discarder {
 	struct loop_cb cb;
@@ -32,39 +29,17 @@ struct discarder {
 	pthread_t thread;
 	pthread_mutex_t lock;	/* of what follows */
 	pthread_cond_t changed; /* `todo` or `stop` */
-	struct op_queue todo, ended;
+	QUEUE(struct disk_op) todo, ended;
 	bool stop;
 };
-
-static void queue_clear(struct op_queue *l)
-{
-	l->head = NULL;
-	l->end = &l->head;
-}
-
-static void queue_append(struct op_queue *l, struct disk_op *op)
-{
-	op->next = NULL;
-	*l->end = op;
-	l->end = &op->next;
-}
-
-static uint64_t now_ns(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
 
 /* With the lock; woken early only to stop. */
 static void pause_between(struct discarder *d, uint64_t ns)
 {
-	uint64_t until = now_ns() + (ns < REST_MAX_NS ? ns : REST_MAX_NS);
-	struct timespec t = {.tv_sec = (time_t)(until / 1000000000u),
-			     .tv_nsec = (long)(until % 1000000000u)};
+	uint64_t until = clock_now_ns() + min_u64(ns, REST_MAX_NS);
+	struct timespec t = timespec_from_ns(until);
 
-	while (!d->stop && now_ns() < until)
+	while (!d->stop && clock_now_ns() < until)
 		pthread_cond_timedwait(&d->changed, &d->lock, &t);
 }
 
@@ -75,7 +50,7 @@ static void discard_range(struct discarder *d, struct disk_op *op)
 
 	op->res = ioctl(d->fd, BLKDISCARD, range) ? -errno : 0;
 	pthread_mutex_lock(&d->lock);
-	queue_append(&d->ended, op);
+	QUEUE_PUSH(&d->ended, op);
 	pthread_mutex_unlock(&d->lock);
 	n = write(d->event, &one, sizeof(one));
 	XBD_ASSERT(n == sizeof(one));
@@ -87,20 +62,17 @@ static void *run_thread(void *arg)
 
 	pthread_mutex_lock(&d->lock);
 	while (!d->stop) {
-		struct disk_op *op = d->todo.head;
-		uint64_t began = now_ns();
+		struct disk_op *op = QUEUE_POP(&d->todo);
+		uint64_t began = clock_now_ns();
 
 		if (!op) {
 			pthread_cond_wait(&d->changed, &d->lock);
 			continue;
 		}
-		d->todo.head = op->next;
-		if (!op->next)
-			d->todo.end = &d->todo.head;
 		pthread_mutex_unlock(&d->lock);
 		discard_range(d, op);
 		pthread_mutex_lock(&d->lock);
-		pause_between(d, (now_ns() - began) * REST);
+		pause_between(d, (clock_now_ns() - began) * REST);
 	}
 	pthread_mutex_unlock(&d->lock);
 	return NULL;
@@ -118,8 +90,7 @@ static void on_end(struct loop_cb *cb, int res, unsigned flags)
 	struct disk_op *op, *next;
 
 	pthread_mutex_lock(&d->lock);
-	op = d->ended.head;
-	queue_clear(&d->ended);
+	op = QUEUE_TAKE_ALL(&d->ended);
 	pthread_mutex_unlock(&d->lock);
 	for (next = op; next; next = next->next)
 		d->inflight--;
@@ -135,7 +106,7 @@ void discarder_submit(struct discarder *d, struct disk_op *op)
 {
 	XBD_ASSERT(op->kind == DISK_DISCARD && op->len);
 	pthread_mutex_lock(&d->lock);
-	queue_append(&d->todo, op);
+	QUEUE_PUSH(&d->todo, op);
 	pthread_cond_signal(&d->changed);
 	pthread_mutex_unlock(&d->lock);
 	if (!d->inflight++)
@@ -169,8 +140,6 @@ int discarder_new(struct discarder **out, struct loop *l, int fd,
 	d->fd = fd;
 	d->done = done;
 	d->ctx = ctx;
-	queue_clear(&d->todo);
-	queue_clear(&d->ended);
 	pthread_mutex_init(&d->lock, NULL);
 	pthread_condattr_init(&attr);
 	pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);

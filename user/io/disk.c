@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/container.h"
+#include "base/minmax.h"
 #include "io/disk_impl.h"
 
 static void start_request(struct disk_req *r);
@@ -20,13 +21,9 @@ static void bounce_release(struct io_disk *d, struct disk_req *r)
 {
 	if (d->bounce_user != r)
 		return;
-	d->bounce_user = d->bounce_wait;
-	if (!d->bounce_wait)
-		return;
-	d->bounce_wait = d->bounce_user->next;
-	if (!d->bounce_wait)
-		d->bounce_tail = &d->bounce_wait;
-	start_request(d->bounce_user);
+	d->bounce_user = QUEUE_POP(&d->bounce_wait);
+	if (d->bounce_user)
+		start_request(d->bounce_user);
 }
 
 static void req_begin(struct io_disk *d, struct disk_op *op)
@@ -37,7 +34,6 @@ static void req_begin(struct io_disk *d, struct disk_op *op)
 	d->inflight++;
 	r->op = op;
 	r->pos = 0;
-	r->next = NULL;
 	r->stuck = false;
 	r->bounce = (op->kind == DISK_READ || op->kind == DISK_WRITE) &&
 		    (uintptr_t)op->buf % d->info.mem_align;
@@ -47,8 +43,7 @@ static void req_begin(struct io_disk *d, struct disk_op *op)
 	}
 	d->info.copied_ops++;
 	if (d->bounce_user) {
-		*d->bounce_tail = r;
-		d->bounce_tail = &r->next;
+		QUEUE_PUSH(&d->bounce_wait, r);
 		return;
 	}
 	d->bounce_user = r;
@@ -58,7 +53,7 @@ static void req_begin(struct io_disk *d, struct disk_op *op)
 static void req_end(struct disk_req *r, int res)
 {
 	struct io_disk *d = r->d;
-	struct disk_op *op = r->op, *more = d->wait;
+	struct disk_op *op = r->op, *more;
 
 	r->op = NULL;
 	bounce_release(d, r);
@@ -66,12 +61,9 @@ static void req_end(struct disk_req *r, int res)
 	d->inflight--;
 	r->next = d->free;
 	d->free = r;
-	if (more) {
-		d->wait = more->next;
-		if (!d->wait)
-			d->wait_tail = &d->wait;
+	more = QUEUE_POP(&d->wait);
+	if (more)
 		req_begin(d, more);
-	}
 	disk_op_end(d, op, res);
 }
 
@@ -96,7 +88,7 @@ static void prep_transfer(struct disk_req *r, struct io_uring_sqe *sqe)
 	uint64_t left = op->len - r->pos, max = r->bounce ? DISK_BOUNCE : DISK_PIECE;
 	int area;
 
-	r->len = (uint32_t)(left < max ? left : max);
+	r->len = (uint32_t)min_u64(left, max);
 	if (r->bounce) {
 		d->info.copied_bytes += r->len;
 		if (op->kind == DISK_WRITE)
@@ -247,8 +239,7 @@ static void submit_op(struct disk *disk, struct disk_op *op)
 		return;
 	}
 	d->info.queued++;
-	*d->wait_tail = op;
-	d->wait_tail = &op->next;
+	QUEUE_PUSH(&d->wait, op);
 }
 
 static void init_disk(struct io_disk *d, struct loop *l, int fd, const struct disk_probe *p)
@@ -273,8 +264,6 @@ static void init_disk(struct io_disk *d, struct loop *l, int fd, const struct di
 	d->info.memory = p->memory;
 	if (p->memory)
 		disk_memory_setup(d);
-	d->bounce_tail = &d->bounce_wait;
-	d->wait_tail = &d->wait;
 	for (unsigned i = IO_DISK_DEPTH; i-- > 0;) {
 		d->reqs[i].cb.fn = on_cqe;
 		d->reqs[i].d = d;
@@ -366,7 +355,7 @@ void io_disk_close(struct io_disk *d)
 {
 	if (!d)
 		return;
-	XBD_ASSERT(!d->inflight && !d->wait);
+	XBD_ASSERT(!d->inflight && !d->wait.first);
 	discarder_free(d->discarder);
 	if (d->info.memory)
 		disk_memory_close(d);

@@ -7,6 +7,7 @@
 #ifndef XBD_IO_DISK_IMPL_H
 #define XBD_IO_DISK_IMPL_H
 
+#include "base/queue.h"
 #include "io/discard.h"
 #include "io/disk.h"
 
@@ -36,13 +37,13 @@ struct io_disk {
 	unsigned nareas;
 	uint8_t *bounce;	      /* NULL = never needed */
 	struct disk_req *bounce_user; /* NULL = free */
-	struct disk_req *bounce_wait, **bounce_tail;
+	QUEUE(struct disk_req) bounce_wait;
 	struct disk_req *free;
-	struct disk_op *wait, **wait_tail;    /* no free request */
-	struct disk_op *mem_head, **mem_tail; /* file in memory: to be carried out this turn */
-	struct loop_hook hook;		      /* file in memory only */
-	struct discarder *discarder;	      /* block device only, from its first discard on */
-	bool ran;			      /* something completed in the last hook */
+	QUEUE(struct disk_op) wait;	  /* no free request */
+	QUEUE(struct disk_op) memory_ops; /* file in memory: to be carried out this turn */
+	struct loop_hook hook;		  /* file in memory only */
+	struct discarder *discarder;	  /* block device only, from its first discard on */
+	bool ran;			  /* something completed in the last hook */
 	unsigned inflight;
 	uint32_t unsent; /* bytes prepared since the last early submission */
 	struct disk_req reqs[IO_DISK_DEPTH];

@@ -20,8 +20,7 @@
 
 void disk_memory_submit(struct io_disk *d, struct disk_op *op)
 {
-	*d->mem_tail = op;
-	d->mem_tail = &op->next;
+	QUEUE_PUSH(&d->memory_ops, op);
 }
 
 static bool can_merge(const struct disk_op *a, const struct disk_op *b)
@@ -91,13 +90,11 @@ static int one_call(struct io_disk *d, const struct disk_op *op, struct iovec *i
 
 unsigned io_disk_run(struct io_disk *d)
 {
-	struct disk_op *op = d->mem_head;
+	struct disk_op *op = QUEUE_TAKE_ALL(&d->memory_ops);
 	unsigned done = 0;
 
 	if (!op)
 		return 0;
-	d->mem_head = NULL;
-	d->mem_tail = &d->mem_head;
 	while (op) {
 		struct iovec iov[MERGE_MAX];
 		uint64_t len;
@@ -131,12 +128,11 @@ static bool on_busy(struct loop_hook *h)
 {
 	struct io_disk *d = container_of(h, struct io_disk, hook);
 
-	return d->mem_head || d->ran;
+	return d->memory_ops.first || d->ran;
 }
 
 void disk_memory_setup(struct io_disk *d)
 {
-	d->mem_tail = &d->mem_head;
 	d->hook.fn = on_hook;
 	d->hook.busy = on_busy;
 	loop_hook_add(d->loop, &d->hook);
@@ -144,6 +140,6 @@ void disk_memory_setup(struct io_disk *d)
 
 void disk_memory_close(struct io_disk *d)
 {
-	XBD_ASSERT(!d->mem_head);
+	XBD_ASSERT(!d->memory_ops.first);
 	loop_hook_remove(d->loop, &d->hook);
 }

@@ -1,21 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Begin and end of each operation on a disk, whichever way it is carried out. */
-#include <time.h>
 
+#include "io/clock.h"
 #include "io/disk_impl.h"
 #include "base/probe.h"
 
 /* Kind, flags and begin (CLOCK_MONOTONIC) of a request to the disk that has ended. */
 XBD_PROBE_DEFINE(disk_end);
-
-/* Not inlined, since it is needed only while somebody traces. */
-__attribute__((noinline, cold)) static uint64_t clock_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec;
-}
 
 static const uint8_t operation_of[] = {
 	[DISK_READ] = LATENCY_read,
@@ -27,7 +18,7 @@ static const uint8_t operation_of[] = {
 void disk_op_begin(const struct io_disk *d, struct disk_op *op)
 {
 	op->next = NULL;
-	op->begin_ns = XBD_PROBED(disk_end) ? clock_ns() : 0;
+	op->begin_ns = XBD_PROBED(disk_end) ? clock_now_ns() : 0;
 	op->turn_ns = loop_now(d->loop);
 }
 

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "io/disk_impl.h"
 #include "io/holder.h"
 #include "io/patience.h"
@@ -31,20 +31,8 @@ struct open_ctx {
 	size_t why_size;
 };
 
-__attribute__((format(printf, 3, 4))) static int fail(struct open_ctx *c, int err, const char *fmt,
-						      ...)
-{
-	va_list ap;
-	int n;
-
-	n = snprintf(c->why, c->why_size, "%s: ", c->path);
-	if (n < 0 || (size_t)n >= c->why_size)
-		return err;
-	va_start(ap, fmt);
-	vsnprintf(c->why + n, c->why_size - (size_t)n, fmt, ap);
-	va_end(ap);
-	return err;
-}
+#define FAIL(c, err, fmt, ...)                                                                     \
+	text_why((c)->why, (c)->why_size, err, "%s: " fmt, (c)->path, ##__VA_ARGS__)
 
 /* Somebody has the disk. *looked_at: only to read, as udevd does after each write to a disk. */
 static int in_use(struct open_ctx *c, const struct stat *st, bool *looked_at)
@@ -52,9 +40,9 @@ static int in_use(struct open_ctx *c, const struct stat *st, bool *looked_at)
 	char who[80];
 
 	if (holder_text(st, looked_at, who, sizeof(who)))
-		return fail(c, -XBD_EINUSE, "in use by %s%s", who,
+		return FAIL(c, -XBD_EINUSE, "in use by %s%s", who,
 			    *looked_at ? ", which has locked it for reading" : "");
-	return fail(c, -XBD_EINUSE,
+	return FAIL(c, -XBD_EINUSE,
 		    "in use: mounted, part of another device, or locked by another process");
 }
 
@@ -124,7 +112,7 @@ static int probe_block_device(struct open_ctx *c, int fd, dev_t dev)
 	p->block_device = true;
 	p->thin = true; /* nothing tells */
 	if (ioctl(fd, BLKGETSIZE64, &p->size) || ioctl(fd, BLKSSZGET, &ssz) || ssz <= 0)
-		return fail(c, -errno, "cannot read the device's size: %s", strerror(errno));
+		return FAIL(c, -errno, "cannot read the device's size: %s", strerror(errno));
 	p->block_size = (uint32_t)ssz;
 	p->mem_align = p->block_size;
 	/* A write cache can be enabled at any time, so always flush: the kernel drops flushes while
@@ -142,7 +130,7 @@ static int probe_file(struct open_ctx *c, int fd, const struct stat *st)
 	bool tmpfs;
 
 	if (fstatfs(fd, &fs))
-		return fail(c, -errno, "statfs: %s", strerror(errno));
+		return FAIL(c, -errno, "statfs: %s", strerror(errno));
 	tmpfs = fs.f_type == TMPFS_MAGIC;
 	p->size = (uint64_t)st->st_size;
 	/* Page cache takes anything; where direct I/O hides its rules, 4096 always fits. */
@@ -169,7 +157,7 @@ static bool probe_dioalign(int fd, struct disk_probe *p)
 		return true;
 	if (!sx.stx_dio_offset_align || !sx.stx_dio_mem_align)
 		return false;
-	p->block_size = sx.stx_dio_offset_align < 512 ? 512 : sx.stx_dio_offset_align;
+	p->block_size = max_u64(sx.stx_dio_offset_align, 512);
 	p->mem_align = sx.stx_dio_mem_align;
 #endif
 	return true;
@@ -188,11 +176,11 @@ static int open_direct(struct open_ctx *c, const struct stat *st, int *fd, bool 
 	if (*fd >= 0)
 		return 0;
 	if (errno == EROFS || errno == EACCES || errno == EPERM)
-		return fail(c, -errno, "%s: a store must be writable by the one who serves it",
+		return FAIL(c, -errno, "%s: a store must be writable by the one who serves it",
 			    strerror(errno));
 	if (errno == EBUSY)
 		return in_use(c, st, looked_at);
-	return fail(c, -errno, "cannot open: %s", strerror(errno));
+	return FAIL(c, -errno, "cannot open: %s", strerror(errno));
 }
 
 static int check_geometry(struct open_ctx *c)
@@ -200,12 +188,12 @@ static int check_geometry(struct open_ctx *c)
 	struct disk_probe *p = c->p;
 
 	if (p->block_size > BLOCK_MAX || (p->block_size & (p->block_size - 1)))
-		return fail(c, -EINVAL,
+		return FAIL(c, -EINVAL,
 			    "logical blocks of %u bytes are not supported (512 .. 4096)",
 			    p->block_size);
 	p->size -= p->size % p->block_size;
 	if (!p->size)
-		return fail(c, -XBD_ETOOSMALL, "is empty: give the file a size first");
+		return FAIL(c, -XBD_ETOOSMALL, "is empty: give the file a size first");
 	return 0;
 }
 
@@ -215,13 +203,13 @@ static int lock_and_probe(struct open_ctx *c, int fd, const struct stat *st, boo
 
 	if (flock(fd, LOCK_EX | LOCK_NB))
 		return errno == EWOULDBLOCK ? in_use(c, st, looked_at)
-					    : fail(c, -errno, "cannot lock: %s", strerror(errno));
+					    : FAIL(c, -errno, "cannot lock: %s", strerror(errno));
 	err = S_ISBLK(st->st_mode) ? probe_block_device(c, fd, st->st_rdev) : probe_file(c, fd, st);
 	if (err)
 		return err;
 	if (c->p->direct && !probe_dioalign(fd, c->p)) {
 		if (fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) & ~O_DIRECT))
-			return fail(c, -errno, "cannot turn direct I/O off: %s", strerror(errno));
+			return FAIL(c, -errno, "cannot turn direct I/O off: %s", strerror(errno));
 		c->p->direct = false;
 		c->p->mem_align = 1;
 	}
@@ -236,9 +224,9 @@ static int try_open(struct open_ctx *c, int *fd, bool *looked_at)
 
 	memset(c->p, 0, sizeof(*c->p));
 	if (stat(c->path, &st))
-		return fail(c, -errno, "%s", strerror(errno));
+		return FAIL(c, -errno, "%s", strerror(errno));
 	if (!S_ISBLK(st.st_mode) && !S_ISREG(st.st_mode))
-		return fail(c, -EINVAL, "neither a regular file nor a block device");
+		return FAIL(c, -EINVAL, "neither a regular file nor a block device");
 	err = open_direct(c, &st, &file, looked_at);
 	if (!err)
 		err = lock_and_probe(c, file, &st, looked_at);

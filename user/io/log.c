@@ -5,10 +5,10 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "io/clock.h"
 #include "io/journal.h"
 #include "io/service.h"
 
@@ -117,12 +117,9 @@ static struct kind *find_kind(int priority)
 
 static bool may_log(int priority)
 {
-	struct timespec ts;
+	uint64_t ms = clock_read_ns(CLOCK_BOOTTIME) / NS_MS;
 	struct kind *kind;
-	uint64_t ms;
 
-	clock_gettime(CLOCK_BOOTTIME, &ts);
-	ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 	if (ms - lg.period_ms >= LOG_PERIOD_MS) {
 		if (lg.left_out)
 			put_now("%u lines were left out here", lg.left_out);

@@ -5,9 +5,9 @@
 #include <sched.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/assert.h"
+#include "io/clock.h"
 #include "io/clofork.h"
 #include "io/loop_request.h"
 
@@ -18,10 +18,7 @@
 
 uint64_t loop_clock(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_BOOTTIME, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec;
+	return clock_read_ns(CLOCK_BOOTTIME);
 }
 
 /* The best set of flags this kernel takes; each step gives up what is newest. */
@@ -155,11 +152,8 @@ static void submit_some(struct loop *l)
 		stash_cqes(l);
 		(void)io_uring_get_events(&l->ring);
 		l->stats.enters++;
-		if (n != -EBUSY) {
-			struct timespec ms = {.tv_nsec = 1000000};
-
-			nanosleep(&ms, NULL);
-		}
+		if (n != -EBUSY)
+			clock_sleep_ms(1);
 	}
 }
 
@@ -334,8 +328,8 @@ static int submit_and_sleep(struct loop *l)
 
 		if (deadline <= now)
 			return submit_nowait(l);
-		ts.tv_sec = (long long)((deadline - now) / 1000000000u);
-		ts.tv_nsec = (long long)((deadline - now) % 1000000000u);
+		ts.tv_sec = (long long)((deadline - now) / NS_S);
+		ts.tv_nsec = (long long)((deadline - now) % NS_S);
 		timeout = &ts;
 	}
 	l->stats.enters++;

@@ -8,9 +8,9 @@
 #define XBD_PATIENCE_H
 
 #include <stdbool.h>
-#include <time.h>
 
 #include "base/error.h"
+#include "io/clock.h"
 
 #define PATIENCE_TRIES 20u
 #define PATIENCE_MS    50u
@@ -18,12 +18,10 @@
 /* True after a pause if err says "in use" and it is worth trying again; *tries starts at 0. */
 static inline bool patience(int err, unsigned *tries)
 {
-	const struct timespec pause = {.tv_nsec = PATIENCE_MS * 1000000l};
-
 	if ((err != -XBD_EINUSE && err != -EADDRINUSE) || *tries >= PATIENCE_TRIES)
 		return false;
 	++*tries;
-	nanosleep(&pause, NULL);
+	clock_sleep_ms(PATIENCE_MS);
 	return true;
 }
 

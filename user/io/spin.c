@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "io/spin.h"
 
-#define LEARN_MAX_NS 1000000u  /* longer waits count as this long */
-#define EVENTS_MAX   32u       /* times 16: two */
-#define BACK_OFF_MIN 10000000u /* ns */
-#define BACK_OFF_MAX 1000000000u
+#include "base/time.h"
+
+#define LEARN_MAX_NS NS_MS /* longer waits count as this long */
+#define EVENTS_MAX   32u   /* times 16: two */
 
 void spin_learn(struct spin *s, uint64_t wait_ns, uint64_t events)
 {
-	uint32_t wait = wait_ns < LEARN_MAX_NS ? (uint32_t)wait_ns : LEARN_MAX_NS;
+	uint32_t wait = min_u64(wait_ns, LEARN_MAX_NS);
 	uint32_t n = events < 64 ? (uint32_t)events * 16 : 1024;
 
 	s->wait_ns = (7 * s->wait_ns + wait) / 8;
@@ -17,9 +17,7 @@ void spin_learn(struct spin *s, uint64_t wait_ns, uint64_t events)
 
 void spin_note_crowded(struct spin *s, uint64_t now_ns)
 {
-	uint32_t twice = s->back_off_ns < BACK_OFF_MAX / 2 ? 2 * s->back_off_ns : BACK_OFF_MAX;
-
-	s->back_off_ns = twice < BACK_OFF_MIN ? BACK_OFF_MIN : twice;
+	s->back_off_ns = backoff_next(s->back_off_ns, 10 * NS_MS, NS_S);
 	s->not_before_ns = now_ns + s->back_off_ns;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The loop's timers: a binary heap by deadline; index 0 is unused, so that 0 means "not armed". */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "io/loop.h"
 
 static void put_timer(struct loop *l, unsigned i, struct loop_timer *t)
@@ -50,7 +51,7 @@ void loop_timer_set(struct loop *l, struct loop_timer *t, uint64_t deadline_ns)
 	}
 	XBD_ASSERT(i <= l->nheap && l->heap[i] == t);
 	/* Not before now: timers of the past would always come first and starve the others. */
-	t->deadline_ns = deadline_ns < l->now_ns ? l->now_ns : deadline_ns;
+	t->deadline_ns = max_u64(deadline_ns, l->now_ns);
 	sift_up(l, i);
 	sift_down(l, t->heap_index);
 }

@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 #include "config/text.h"
+#include "io/file.h"
 #include "keys/keys.h"
 
 #define DAEMON_USER "xbd" /* user/systemd/sysusers.conf makes him */
@@ -131,42 +132,6 @@ static void print_keys(FILE *out, const struct keys_file *f)
 	}
 }
 
-static int sync_directory(const char *path)
-{
-	const char *slash = strrchr(path, '/');
-	char dir[KEYS_PATH_MAX];
-	int fd, err;
-
-	snprintf(dir, sizeof(dir), "%.*s", slash ? (int)(slash - path) + 1 : 1, slash ? path : ".");
-	fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	err = fd < 0 || fsync(fd) ? -errno : 0;
-	if (fd >= 0)
-		close(fd);
-	return err;
-}
-
-/* Write the keys into `tmp`, a new file of this process, and let it take the place of `path`. */
-static int write_and_rename(int fd, const char *tmp, const char *path, const struct keys_file *f,
-			    bool replace)
-{
-	FILE *out = fdopen(fd, "w");
-	int err = 0;
-
-	if (!out) {
-		err = -errno;
-		close(fd);
-		return err;
-	}
-	print_keys(out, f);
-	if (fflush(out) || fsync(fd))
-		err = -errno;
-	if (fclose(out) && !err)
-		err = -errno;
-	if (!err && (replace ? rename(tmp, path) : link(tmp, path)))
-		err = -errno;
-	return err ? err : sync_directory(path);
-}
-
 /* Daemons that systemd starts read the keys as a user of their own, if this host has him. What
  * belongs to somebody else than root stays his. */
 static void give_to_daemons(int fd)
@@ -192,20 +157,18 @@ void keys_give_to_daemons(const char *path)
 int keys_write(const char *path, const struct keys_file *f, bool replace, char *why,
 	       size_t why_size)
 {
-	char tmp[KEYS_PATH_MAX + 8];
+	struct new_file file;
 	struct stat old;
-	int fd, err;
+	int err = file_begin(&file, AT_FDCWD, path, NULL, 0600);
 
-	snprintf(tmp, sizeof(tmp), "%s.XXXXXX", path);
-	fd = mkostemp(tmp, O_CLOEXEC); /* mode 0600 */
-	/* the daemons that read the old file have to read this one */
-	if (fd >= 0 && replace && !stat(path, &old) && fchown(fd, old.st_uid, old.st_gid))
-		old.st_uid = 0; /* only root can, and whoever else writes it stays its owner */
-	if (fd >= 0)
-		give_to_daemons(fd);
-	err = fd < 0 ? -errno : write_and_rename(fd, tmp, path, f, replace);
-	if (fd >= 0)
-		(void)unlink(tmp);
+	if (!err) {
+		/* the daemons that read the old file have to read this one */
+		if (replace && !stat(path, &old) && fchown(file.fd, old.st_uid, old.st_gid))
+			old.st_uid = 0; /* only root can; any other writer stays the owner */
+		give_to_daemons(file.fd);
+		print_keys(file.out, f);
+		err = file_commit(&file, replace ? 0 : FILE_EXCLUSIVE);
+	}
 	if (err == -EEXIST)
 		return text_why(why, why_size, err,
 				"%s already exists and is not overwritten; use \"xbd key rotate\" "

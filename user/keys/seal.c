@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "config/uuid.h"
 
 #define KEY_BYTES 16u
@@ -195,7 +196,7 @@ static void copy_from_body(void *to, const struct xbd_msg *m, uint32_t at, uint3
 	uint32_t first = m->rest ? m->first : at + len, n = 0;
 
 	if (at < first)
-		n = first - at < len ? first - at : len;
+		n = min_u64(first - at, len);
 	memcpy(to, m->body + at, n);
 	XBD_ASSERT(n == len || m->rest);
 	if (n < len)

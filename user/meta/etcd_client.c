@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "io/clock.h"
 #include "meta/http.h"
 
 #define MEMBERS_MAX  9u
@@ -78,14 +78,6 @@ json_t *etcd_pack_number(uint64_t n)
 uint64_t etcd_unpack_number(const json_t *o)
 {
 	return json_is_string(o) ? strtoull(json_string_value(o), NULL, 10) : 0;
-}
-
-static int64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
 }
 
 static bool is_url(const char *url)
@@ -334,7 +326,7 @@ static int64_t choose_patience(const struct etcd_client *c)
 {
 	if (c->nmembers == 1)
 		return c->conf.timeout_ms;
-	return c->conf.timeout_ms / 10 > FIRST_TRY_MS ? c->conf.timeout_ms / 10 : FIRST_TRY_MS;
+	return max_u64(c->conf.timeout_ms / 10, FIRST_TRY_MS);
 }
 
 static int explain_failure(const struct etcd_client *c, int err, char *why, size_t why_size)
@@ -360,14 +352,14 @@ static int explain_failure(const struct etcd_client *c, int err, char *why, size
  */
 static int try_members(struct etcd_client *c, struct etcd_call *call, char *why, size_t why_size)
 {
-	int64_t end = now_ms() + c->conf.timeout_ms, left;
+	int64_t end = clock_now_ms() + c->conf.timeout_ms, left;
 	struct pollfd stop = {.fd = c->stop_fd, .events = POLLIN};
 	int result = explain_failure(c, META_EUNREACHABLE, why, why_size);
 
-	for (int64_t each = choose_patience(c);; each *= each < end - now_ms() ? 2 : 1) {
+	for (int64_t each = choose_patience(c);; each *= each < end - clock_now_ms() ? 2 : 1) {
 		bool hope = false;
 
-		for (unsigned i = 0; i < c->nmembers && (left = end - now_ms()) > 0; i++) {
+		for (unsigned i = 0; i < c->nmembers && (left = end - clock_now_ms()) > 0; i++) {
 			int err = try_member(c, call, (unsigned)(each < left ? each : left));
 
 			if (!err)
@@ -381,7 +373,7 @@ static int try_members(struct etcd_client *c, struct etcd_call *call, char *why,
 			hope |= err != -ECONNREFUSED;
 			c->current = (c->current + 1) % c->nmembers;
 		}
-		if (result != META_EUNREACHABLE || !hope || end - now_ms() < 2L * PAUSE_MS)
+		if (result != META_EUNREACHABLE || !hope || end - clock_now_ms() < 2L * PAUSE_MS)
 			return result;
 		if (poll(&stop, 1, PAUSE_MS) > 0)
 			return explain_failure(c, -ECANCELED, why, why_size);
@@ -438,12 +430,12 @@ static bool has_failed(const char *body)
 void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revision,
 		       unsigned wait_ms)
 {
-	int64_t end = now_ms() + wait_ms, left;
+	int64_t end = clock_now_ms() + wait_ms, left;
 	struct http_answer a = {.body = ""};
 
 	if ((!c->watching || c->watched != c->current) && !begin_watch(c, range, revision))
 		return;
-	while (c->watching && (left = end - now_ms()) > 0)
+	while (c->watching && (left = end - clock_now_ms()) > 0)
 		c->watching =
 			http_wait(c->watch, (unsigned)left, &a) == -EAGAIN && !has_news(a.body);
 	if (!c->watching && has_failed(a.body))

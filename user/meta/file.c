@@ -19,7 +19,6 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -27,6 +26,8 @@
 #include "base/error.h"
 #include "config/paths.h"
 #include "config/text.h"
+#include "io/clock.h"
+#include "io/file.h"
 #include "meta/backend.h"
 
 #define HEADER_FORMAT "xbd-meta 1 version=%llu crc32c=%08x len=%zu\n"
@@ -110,8 +111,6 @@ static void file_close(void *ctx)
 
 static int lock_records(struct file_meta *fm, char *why, size_t why_size)
 {
-	const struct timespec pause = {.tv_nsec = 20000000};
-
 	for (int ms = 0; flock(fm->dir, LOCK_EX | LOCK_NB); ms += 20) {
 		if (errno != EWOULDBLOCK && errno != EINTR)
 			return text_why(why, why_size, -errno, "cannot lock %s: %s", fm->place,
@@ -120,7 +119,7 @@ static int lock_records(struct file_meta *fm, char *why, size_t why_size)
 			return text_why(why, why_size, -XBD_EINUSE,
 					"%s has been locked by another process for more than %d s",
 					fm->place, LOCK_WAIT_MS / 1000);
-		nanosleep(&pause, NULL);
+		clock_sleep_ms(20);
 	}
 	return 0;
 }
@@ -224,37 +223,20 @@ static int check_version(struct file_meta *fm, const char *key, uint64_t expecte
 	return expected ? -XBD_ESTALE : -XBD_EEXISTS;
 }
 
-static int write_all(int fd, const char *buf, size_t len)
-{
-	while (len) {
-		ssize_t n = write(fd, buf, len);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-			return -errno;
-		buf += n;
-		len -= (size_t)n;
-	}
-	return 0;
-}
-
-static int write_new(int dir, const char *text, uint64_t version)
+static int write_record(int dir, const char *name, const char *text, uint64_t version,
+			bool *visible)
 {
 	char head[HEADER_MAX];
 	size_t len = strlen(text);
-	int n = format_header(head, version, record_checksum(version, text, len), len), err;
-	int fd = openat(dir, ".new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
+	int n = format_header(head, version, record_checksum(version, text, len), len);
+	struct new_file f;
+	int err = file_begin(&f, dir, name, ".new", 0644);
 
-	if (fd < 0)
-		return -errno;
-	err = write_all(fd, head, (size_t)n);
-	if (!err)
-		err = write_all(fd, text, len);
-	if (!err && fsync(fd))
-		err = -errno;
-	if (close(fd) && !err)
-		err = -errno;
+	if (err)
+		return err;
+	fprintf(f.out, "%.*s%s", n, head, text);
+	err = file_commit(&f, 0);
+	*visible = f.visible;
 	return err;
 }
 
@@ -263,12 +245,6 @@ static int open_subdir(struct file_meta *fm, const char *dir)
 	int fd = openat(fm->dir, *dir ? dir : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
 	return fd < 0 ? -errno : fd;
-}
-
-/* After other errors a rename or unlink may have taken effect: EIO, or a retransmit on NFS. */
-static bool is_refusal(int err)
-{
-	return err == -EACCES || err == -EPERM || err == -EROFS || err == -ENOSPC || err == -EDQUOT;
 }
 
 /* *visible: readers may see the change, even if this fails. */
@@ -283,16 +259,8 @@ static int replace_file(struct file_meta *fm, const char *key, const char *text,
 	fd = open_subdir(fm, dir);
 	if (fd < 0)
 		return fd;
-	err = text ? write_new(fd, text, version) : 0;
-	if (!err) {
-		if (text ? renameat(fd, ".new", fd, name) : unlinkat(fd, name, 0))
-			err = -errno;
-		*visible = !is_refusal(err);
-	}
-	if (!err && fsync(fd))
-		err = -errno;
-	if (err && text)
-		unlinkat(fd, ".new", 0);
+	err = text ? write_record(fd, name, text, version, visible)
+		   : file_remove(fd, name, visible);
 	close(fd);
 	return err;
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-meta_deps = [config, dep_jansson, dep_crypto, dependency('threads'), dependency('dl')]
+meta_deps = [config, io_file, dep_jansson, dep_crypto, dependency('threads'), dependency('dl')]
 lib_meta = static_library('xbd_meta', 'addresses.c', 'codec.c', 'copy.c', 'etcd.c', 'etcd_client.c', 'file.c', 'http.c', 'meta.c',
     'move.c', 'place.c', 'relay.c', 'shard_ids.c', 'snapshot.c',
     include_directories: inc, dependencies: [meta_deps, dep_curl])

@@ -4,9 +4,9 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/error.h"
+#include "io/clock.h"
 #include "meta/private.h"
 
 #define POLL_MS 50u
@@ -81,7 +81,6 @@ static int look_for_answer(struct meta *m, struct question *q, bool polite)
 int meta_relay_ask(struct meta *m, const char *volume, const json_t *request, unsigned timeout_ms,
 		   json_t **answer)
 {
-	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000l};
 	struct question q = {.volume = volume, .request = request};
 	uint64_t random;
 	int err = xbd_random(&random, sizeof(random));
@@ -89,7 +88,7 @@ int meta_relay_ask(struct meta *m, const char *volume, const json_t *request, un
 	q.id = (json_int_t)(random >> 12 | 1);
 	for (unsigned ms = 0; !err && !q.answer && ms < timeout_ms; ms += POLL_MS) {
 		if (ms)
-			nanosleep(&pause, NULL);
+			clock_sleep_ms(POLL_MS);
 		err = look_for_answer(m, &q, ms < timeout_ms / 4);
 	}
 	if (q.version) /* what stays is replaced by the next request */

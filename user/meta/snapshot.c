@@ -7,9 +7,9 @@
 
 #include <fcntl.h>
 #include <jansson.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -18,6 +18,7 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "config/paths.h"
+#include "io/file.h"
 #include "meta/addresses.h"
 #include "meta/private.h"
 
@@ -174,42 +175,19 @@ int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t wh
 	return err;
 }
 
-static int sync_directory_of(const char *path)
-{
-	char copy[PATH_MAX];
-	int fd, err;
-
-	snprintf(copy, sizeof(copy), "%s", path);
-	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	err = fsync(fd) ? -errno : 0;
-	close(fd);
-	return err;
-}
-
 static int replace_file(const char *path, const json_t *file)
 {
-	char other[PATH_MAX];
-	int fd, err = 0;
-	FILE *f;
+	char *text = json_dumps(file, JSON_INDENT(1));
+	struct new_file f;
+	int err = text ? file_begin(&f, AT_FDCWD, path, NULL, 0644) : -ENOMEM;
 
-	if (snprintf(other, sizeof(other), "%s.XXXXXX", path) >= (int)sizeof(other))
-		return -ENAMETOOLONG;
-	fd = mkostemp(other, O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	f = fdopen(fd, "w");
-	if (!f || json_dumpf(file, f, JSON_INDENT(1)) || fputc('\n', f) < 0 || fflush(f) ||
-	    fchmod(fd, 0644) || fsync(fd) || rename(other, path)) {
-		err = errno ? -errno : -EIO;
-		unlink(other);
+	if (!err) {
+		(void)fchmod(f.fd, 0644);
+		fprintf(f.out, "%s\n", text);
+		err = file_commit(&f, 0);
 	}
-	if (f)
-		fclose(f);
-	else
-		close(fd);
-	return err ? err : sync_directory_of(path);
+	free(text);
+	return err;
 }
 
 /* own: the name is xbd's, so whatever has it may go. */

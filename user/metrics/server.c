@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "config/text.h"
+#include "io/clock.h"
 #include "metrics/http.h"
 #include "metrics/metrics.h"
 
@@ -46,18 +46,10 @@ struct metrics_server {
 	struct client client[METRICS_CLIENTS_MAX];
 };
 
-static int64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
-
 static void enter_state(struct client *c, enum client_state state, int ms)
 {
 	c->state = state;
-	c->deadline_ms = now_ms() + ms;
+	c->deadline_ms = clock_now_ms() + ms;
 }
 
 static void drop_page(struct page *p)
@@ -229,7 +221,7 @@ static void step_client(struct client *c)
 void metrics_server_turn(struct metrics_server *s)
 {
 	struct pollfd p[METRICS_CLIENTS_MAX + 1] = {{.fd = s->fd, .events = POLLIN}};
-	int64_t now = now_ms(), until = INT64_MAX;
+	int64_t now = clock_now_ms(), until = INT64_MAX;
 
 	for (unsigned i = 0; i < METRICS_CLIENTS_MAX; i++) {
 		const struct client *c = &s->client[i];
@@ -249,7 +241,7 @@ void metrics_server_turn(struct metrics_server *s)
 		if (p[i + 1].revents)
 			step_client(c);
 		if (c->state != CLIENT_NONE && c->state != CLIENT_WAITS &&
-		    c->deadline_ms <= now_ms())
+		    c->deadline_ms <= clock_now_ms())
 			end_client(c);
 	}
 	if (p[0].revents)

@@ -4,12 +4,13 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/time.h"
 #include "net/netlink/route.h"
 
-#define ROUTE_NS    1000000000ull /* between lookups: changes of neighbours are not watched */
-#define DOUBTFUL_NS 50000000ull	  /* ... while the route is in doubt */
-#define ADMIT_NS    50000000ull	  /* between updates of a flow's entry */
-#define REFUSED_NS  2000000000ull
+#define ROUTE_NS    NS_S	 /* between lookups: changes of neighbours are not watched */
+#define DOUBTFUL_NS (50 * NS_MS) /* ... while the route is in doubt */
+#define ADMIT_NS    (50 * NS_MS) /* between updates of a flow's entry */
+#define REFUSED_NS  (2 * NS_S)
 /* IPv6, UDP, our header and a seal. */
 #define OVERHEAD (40u + 8u + sizeof(struct xbd_hdr) + sizeof(struct xbd_seal))
 

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "base/probe.h"
 #include "net/attach/detach.h"
 #include "net/host_stack.h"
@@ -203,17 +204,15 @@ static int find_interface(struct net *n, const struct net_config *cfg, char *why
 	bool insists = cfg->transport == NET_XDP && cfg->side == XBD_SIDE_STORE;
 	bool needed = cfg->interface || insists;
 
-	if (err && needed) {
-		snprintf(why, NET_WHY, "%s%s: %s", cfg->interface ? "interface " : "",
-			 cfg->interface ? cfg->interface : "no interface has the listen address",
-			 err == -ENODEV ? "does not exist" : xbd_strerror(err));
-		return err;
-	}
-	if (!err && n->iface.mtu < NET_MTU_MIN) {
-		snprintf(why, NET_WHY, "MTU %u of %s is too small: at least %u is needed",
-			 n->iface.mtu, n->iface.name, NET_MTU_MIN);
-		return -EMSGSIZE;
-	}
+	if (err && needed)
+		return text_why(
+			why, NET_WHY, err, "%s%s: %s", cfg->interface ? "interface " : "",
+			cfg->interface ? cfg->interface : "no interface has the listen address",
+			err == -ENODEV ? "does not exist" : xbd_strerror(err));
+	if (!err && n->iface.mtu < NET_MTU_MIN)
+		return text_why(why, NET_WHY, -EMSGSIZE,
+				"MTU %u of %s is too small: at least %u is needed", n->iface.mtu,
+				n->iface.name, NET_MTU_MIN);
 	return 0;
 }
 
@@ -272,8 +271,7 @@ static int init_net(struct net *n, const struct net_config *cfg, char *why)
 	n->sealer = sealer_new();
 	if (n->sealer)
 		return 0;
-	snprintf(why, NET_WHY, "out of memory, or libcrypto has no AES-128-GCM");
-	return -ENOMEM;
+	return text_why(why, NET_WHY, -ENOMEM, "out of memory, or libcrypto has no AES-128-GCM");
 }
 
 static int start_net(struct net *n, const struct net_config *cfg, char *why)
@@ -316,16 +314,13 @@ int net_open(struct net **out, struct loop *l, const struct net_config *cfg,
 	int err;
 
 	why[0] = 0;
-	if (cfg->frag_len && !frag_len_is_valid(cfg->frag_len)) {
-		snprintf(why, NET_WHY, "fragment size %u: 1024, 1368, 2048 or 4096 is possible",
-			 cfg->frag_len);
-		return -EINVAL;
-	}
+	if (cfg->frag_len && !frag_len_is_valid(cfg->frag_len))
+		return text_why(why, NET_WHY, -EINVAL,
+				"fragment size %u: 1024, 1368, 2048 or 4096 is possible",
+				cfg->frag_len);
 	n = calloc(1, sizeof(*n));
-	if (!n) {
-		snprintf(why, NET_WHY, "out of memory");
-		return -ENOMEM;
-	}
+	if (!n)
+		return text_why(why, NET_WHY, -ENOMEM, "out of memory");
 	n->l = l;
 	n->epoll = -1;
 	n->ops = ops;
@@ -439,7 +434,7 @@ void net_get_info(const struct net *n, struct net_info *out)
 	struct xdp_info x;
 
 	*out = n->info;
-	out->frag_len = n->frag.usual < n->frag.longest ? n->frag.usual : n->frag.longest;
+	out->frag_len = min_u64(n->frag.usual, n->frag.longest);
 	if (n->xdp) {
 		xdp_ports_info(n->xdp, &x);
 		info_from_xdp(out, &x);

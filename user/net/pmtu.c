@@ -5,12 +5,13 @@
 
 #include "base/assert.h"
 #include "base/container.h"
+#include "base/time.h"
 #include "net/peer/frag_len.h"
 #include "net/send.h"
 
-#define ROUTE_NS 1000000000ull /* between looks at the route's MTU */
+#define ROUTE_NS NS_S /* between looks at the route's MTU */
 /* A daemon that has not turned its loop for that long hangs, and does not answer probes. */
-#define HUNG_NS 300000000ull
+#define HUNG_NS (300 * NS_MS)
 
 /* Each probe is a PING of its own: its answer says only that this length gets through. */
 static void send_probe(struct net *n, uint32_t peer, uint8_t step)
@@ -86,7 +87,7 @@ static void on_timer(struct loop_timer *t)
 		for (uint8_t step = PMTU_STEPS; step-- > 0;)
 			if (ask >> step & 1)
 				send_probe(n, i, step);
-		next = p->pmtu.at < next ? p->pmtu.at : next;
+		next = min_u64(p->pmtu.at, next);
 	}
 	if (next != UINT64_MAX)
 		loop_timer_set(n->l, t, next);

@@ -4,11 +4,12 @@
 #include <stdio.h>
 
 #include "base/container.h"
+#include "base/time.h"
 #include "net/send.h"
 #include "net/signing.h"
 
 /* A node uses an offload again when nobody has reported it for that long. */
-#define AVOID_NS 30000000000ull
+#define AVOID_NS (30 * NS_S)
 
 static const uint8_t fill[XBD_FRAG_MAX];
 

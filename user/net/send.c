@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/probe.h"
 #include "net/host_stack.h"
 #include "net/offload/offload.h"
@@ -79,6 +80,6 @@ void send_message(struct net *n, const uint32_t *peers, unsigned count, const st
 	for (unsigned at = 0; at < count; at += PEERS_PER_SEND) {
 		unsigned left = count - at;
 
-		send_to_some(n, peers + at, left < PEERS_PER_SEND ? left : PEERS_PER_SEND, s);
+		send_to_some(n, peers + at, min_u64(left, PEERS_PER_SEND), s);
 	}
 }

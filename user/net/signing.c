@@ -3,10 +3,11 @@
 
 #include <string.h>
 
+#include "base/time.h"
 #include "keys/keys.h"
 #include "net/send.h"
 
-#define REFUSE_NS 1000000ull /* between answers to senders without a key */
+#define REFUSE_NS NS_MS /* between answers to senders without a key */
 
 static bool is_key_in_use(const struct net *n, unsigned id)
 {
@@ -16,7 +17,7 @@ static bool is_key_in_use(const struct net *n, unsigned id)
 static void note_key_use(struct net *n, const struct xbd_msg *m)
 {
 	bool rests = (m->h.type == XBD_T_LEASE || m->h.type == XBD_T_LEASES) && m->h.ver2;
-	uint64_t until = loop_now(n->l) + (rests ? XBD_HEARD_REST_MS : XBD_HEARD_MS) * 1000000ull;
+	uint64_t until = loop_now(n->l) + (rests ? XBD_HEARD_REST_MS : XBD_HEARD_MS) * NS_MS;
 	struct net_key_use *use = &n->key_use[m->h.key];
 
 	use->from = m->from;

@@ -4,13 +4,14 @@
 
 #include "admin/json.h"
 #include "admin/keys.h"
+#include "base/time.h"
 #include "io/log.h"
 #include "io/patience.h"
 #include "node/private.h"
 
 static uint64_t uptime_ms(const struct node_daemon *d)
 {
-	return (node_now(d) - d->daemon.start_ns) / 1000000;
+	return (node_now(d) - d->daemon.start_ns) / NS_MS;
 }
 
 static json_t *disk_json(const struct node_daemon *d)
@@ -77,7 +78,7 @@ static json_t *shards_json(const struct node_daemon *d)
 		const struct xbd_state *s = store_state(d->store, ids[i]);
 
 		if (s)
-			json_array_append_new(j, admin_json_state(ids[i], s, left / 1000000));
+			json_array_append_new(j, admin_json_state(ids[i], s, left / NS_MS));
 	}
 	free(ids);
 	return j;

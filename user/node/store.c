@@ -3,12 +3,12 @@
  * found, has all data read and checked now and then (scrub), and scattered data put in order. */
 #include <errno.h>
 
+#include "base/time.h"
 #include "io/log.h"
 #include "node/private.h"
 
-#define NS_PER_HOUR	 3600000000000ull
-#define OPENING_EVERY_NS 5000000000ull
-#define FIRST_SCRUB_NS	 600000000000ull /* after the start: volumes are resynced by then */
+#define OPENING_EVERY_NS (5 * NS_S)
+#define FIRST_SCRUB_NS	 (600 * NS_S) /* after the start: volumes are resynced by then */
 
 void node_log_opening(struct node_daemon *d)
 {
@@ -82,11 +82,11 @@ static uint64_t choose_defrag_rate(const struct node_daemon *d)
 int node_store_opened(struct node_daemon *d, uint64_t took_ns)
 {
 	const struct conf_node *n = &d->conf->node;
-	uint64_t every = n->scrub_hours * NS_PER_HOUR;
+	uint64_t every = n->scrub_hours * NS_HOUR;
 	struct scrub_config cfg = {
 		.rate = n->scrub_rate,
 		.every_ns = every,
-		.first_ns = node_now(d) + (every < FIRST_SCRUB_NS ? every : FIRST_SCRUB_NS),
+		.first_ns = node_now(d) + min_u64(every, FIRST_SCRUB_NS),
 	};
 
 	log_recovery(d, took_ns);
@@ -136,5 +136,5 @@ uint64_t node_store_deadline(const struct node_daemon *d)
 
 	if (d->daemon.stopping)
 		return UINT64_MAX;
-	return scrub < defrag ? scrub : defrag;
+	return min_u64(scrub, defrag);
 }

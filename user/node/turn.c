@@ -11,11 +11,12 @@
 
 #include "base/container.h"
 #include "base/error.h"
+#include "base/time.h"
 #include "io/log.h"
 #include "node/private.h"
 
-#define IDLE_KICK_NS 10000000ull /* between turns while the store is not settled */
-#define SAY_FULL_NS  60000000000ull
+#define IDLE_KICK_NS (10 * NS_MS) /* between turns while the store is not settled */
+#define SAY_FULL_NS  (60 * NS_S)
 
 static void receive_message(void *ctx, const struct xbd_msg *m)
 {
@@ -169,8 +170,8 @@ static uint64_t next_deadline(struct node_daemon *d)
 	uint64_t at = d->replica_deadline_ns = replica_deadline(d->replica);
 	uint64_t kick = node_now(d) + IDLE_KICK_NS, store = node_store_deadline(d);
 
-	at = store < at ? store : at;
-	at = d->key_watch.look_at_ns < at ? d->key_watch.look_at_ns : at;
+	at = min_u64(store, at);
+	at = min_u64(d->key_watch.look_at_ns, at);
 	return store_wants_kicks(d->store) && kick < at ? kick : at;
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/uuid.h"
 
 const char *server_note_text(enum server_note note)
@@ -286,7 +287,7 @@ static uint64_t first_bits(uint32_t n)
 /* The kernel keeps a quarter for all that is not for stores. */
 static uint32_t kernel_share(uint32_t queues)
 {
-	uint32_t n = queues < SERVER_QUEUES_MAX ? queues : SERVER_QUEUES_MAX;
+	uint32_t n = min_u64(queues, SERVER_QUEUES_MAX);
 
 	return n < 4 ? 1 : n / 4;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 /*
  * Of so many stores, drawn by weight, the emptiest one is taken. One draw would leave them 10 %
@@ -63,7 +64,7 @@ static uint32_t rate_store(const struct place_store *stores, uint32_t at,
 
 		if (taken[i] == at)
 			return 0;
-		least = apart < least ? apart : least;
+		least = min_u64(apart, least);
 		sum += apart;
 	}
 	XBD_ASSERT(sum < 1u << 16);
@@ -175,7 +176,7 @@ enum place_apart place_distance(const struct place_store *stores, const uint32_t
 		for (uint32_t b = a + 1; b < ntaken; b++) {
 			enum place_apart apart = place_apart(&stores[taken[a]], &stores[taken[b]]);
 
-			least = apart < least ? apart : least;
+			least = min_u64(apart, least);
 		}
 	return least;
 }

@@ -180,7 +180,7 @@ void replica_tick_assembly(struct replica *r)
 			replica_remove_request(r, req);
 		} else if (r->now >= req->gap_at) {
 			replica_send_partial_ack(r, req);
-			req->gap_ns = req->gap_ns * 2 < GAP_MAX_NS ? req->gap_ns * 2 : GAP_MAX_NS;
+			req->gap_ns = backoff_next(req->gap_ns, GAP_NS, GAP_MAX_NS);
 			req->gap_at = r->now + req->gap_ns;
 		}
 	}

@@ -21,7 +21,7 @@ static uint32_t find_highest_shard(const struct replica *r)
 	uint32_t id = store_forgotten(r->store).shard;
 
 	for (uint32_t i = 0; i < r->nshards; i++)
-		id = r->shards[i].id > id ? r->shards[i].id : id;
+		id = max_u64(r->shards[i].id, id);
 	return id;
 }
 

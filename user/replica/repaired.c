@@ -12,7 +12,7 @@ uint16_t replica_get_held_us(const struct replica *r, uint64_t since)
 {
 	uint64_t us = ((r->ops.now ? r->ops.now(r->ctx) : r->now) - since) / 1000;
 
-	return (uint16_t)(us < XBD_HELD_MAX_US ? us : XBD_HELD_MAX_US);
+	return (uint16_t)min_u64(us, XBD_HELD_MAX_US);
 }
 
 static struct repair_group *find_group(struct replica *r, const struct replica_request *req)

@@ -225,8 +225,8 @@ uint64_t replica_deadline(const struct replica *r)
 {
 	uint64_t at = replica_get_assembly_deadline(r), reply_at = replica_get_repaired_deadline(r);
 
-	at = reply_at < at ? reply_at : at;
-	return r->promises_at < at ? r->promises_at : at;
+	at = min_u64(reply_at, at);
+	return min_u64(r->promises_at, at);
 }
 
 bool replica_idle(const struct replica *r)

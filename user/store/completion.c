@@ -3,19 +3,8 @@
  * How operations and calls end. What has ended is gathered, and its `done` is called as the last
  * thing of an event: the store is in order then, and `done` may submit the next operation.
  */
-#include <stdarg.h>
-#include <stdio.h>
 
 #include "store/internal.h"
-
-void st_set_error_text(struct store *st, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(st->error_text, sizeof(st->error_text), fmt, ap);
-	va_end(ap);
-}
 
 void st_start_call(struct store *st, enum store_phase phase, void (*done)(void *ctx, int err),
 		   void *ctx)
@@ -84,7 +73,7 @@ void st_finish_op(struct store *st, struct store_op *op, int res)
 			st->counters.repairs += !(op->flags & STORE_F_DEFRAG);
 		}
 	}
-	op_queue_add(&st->finished, op);
+	QUEUE_PUSH(&st->finished, op);
 }
 
 void st_deliver(struct store *st)
@@ -94,7 +83,7 @@ void st_deliver(struct store *st)
 	if (st->delivering)
 		return;
 	st->delivering = true;
-	while ((op = op_queue_pop(&st->finished)))
+	while ((op = QUEUE_POP(&st->finished)))
 		op->done(op);
 	st->delivering = false;
 	if (st->call.ended) {

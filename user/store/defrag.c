@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/time.h"
 #include "store/internal.h"
 
 #define LOOKS_MAX 64u /* chunks looked at in one tick, so that it is short */
@@ -87,7 +88,7 @@ static void read_next_chunk(struct defrag *d, uint64_t now_ns)
 					    .done = handle_read,
 					    .owner = d};
 		d->busy = 1;
-		d->next_ns = now_ns + CHUNK_BLOCKS * (uint64_t)FMT_PAGE * 1000000000 / d->rate;
+		d->next_ns = now_ns + CHUNK_BLOCKS * (uint64_t)FMT_PAGE * NS_S / d->rate;
 		store_submit(d->st, &d->read);
 		return;
 	}

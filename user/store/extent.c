@@ -209,7 +209,7 @@ static bool sweep_page(struct store *st, uint32_t ext, uint32_t page)
 			region_forget_slot(st, ext, page * per + i, entry_get(st->super, t, i).slot,
 					   false, true);
 	}
-	clear_page_bit(st->tables->extents[ext].checkpoint, page);
+	bitmap_clear(st->tables->extents[ext].checkpoint, page);
 	cache_forget(st, ext, page);
 	return true;
 }

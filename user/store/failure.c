@@ -43,9 +43,9 @@ void st_fail(struct store *st, int err, const char *what)
 	st_set_error_text(st, "out of service: %s failed: %s", what, xbd_strerror(err));
 	if (st->phase != PHASE_OPEN && st->phase != PHASE_CLOSING)
 		return;
-	for (struct store_op *op; (op = op_queue_pop(&st->changes));)
+	for (struct store_op *op; (op = QUEUE_POP(&st->changes));)
 		st_finish_op(st, op, -XBD_EFAILED);
-	for (struct store_op *op; (op = op_queue_pop(&st->reads));)
+	for (struct store_op *op; (op = QUEUE_POP(&st->reads));)
 		st_finish_op(st, op, -XBD_EFAILED);
 	fail_txns(st);
 }

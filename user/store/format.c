@@ -13,7 +13,7 @@ static void provision_next(struct store *st, int res)
 {
 	struct recover *r = st->recover;
 	uint64_t left = st->super->journal_blocks - r->provisioned, at = r->provisioned;
-	uint64_t n = left < SCRATCH_BYTES / FMT_PAGE ? left : SCRATCH_BYTES / FMT_PAGE;
+	uint64_t n = min_u64(left, SCRATCH_BYTES / FMT_PAGE);
 
 	if (res || !n) {
 		st->super->placed = !res;
@@ -55,7 +55,7 @@ static void write_super(struct store *st, int err)
 static void write_shards(struct store *st, int res)
 {
 	uint32_t total = 2 * st->super->shards_max, at = st->recover->shard;
-	uint32_t n = total - at < SCRATCH_BYTES / FMT_PAGE ? total - at : SCRATCH_BYTES / FMT_PAGE;
+	uint32_t n = min_u64(total - at, SCRATCH_BYTES / FMT_PAGE);
 
 	XBD_ASSERT(at <= total);
 	if (res) {

@@ -57,7 +57,7 @@ uint64_t store_free_space(const struct store *st)
 {
 	const struct fmt_super *sb = st->super;
 	uint64_t slots = fmt_slots(sb);
-	uint64_t back = slots / 16 < SLOTS_KEPT_BACK ? slots / 16 : SLOTS_KEPT_BACK;
+	uint64_t back = min_u64(slots / 16, SLOTS_KEPT_BACK);
 	uint64_t nfree = count_free_slots(st);
 
 	if (st->thin.stalled || nfree < sb->spare + back || extents_are_short(st))

@@ -12,9 +12,11 @@
 #define XBD_STORE_INTERNAL_H
 
 #include "base/assert.h"
+#include "base/bitmap.h"
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/list.h"
+#include "base/time.h"
 #include "store/checkpoint.h"
 #include "store/format.h"
 #include "store/journal.h"
@@ -139,8 +141,7 @@ void st_start_step(struct store *st, uint8_t kind, uint64_t offset, void *buf, u
 		   void (*next)(struct store *st, int res));
 
 /* --- completion.c --- */
-void st_set_error_text(struct store *st, const char *fmt, ...)
-	__attribute__((format(printf, 2, 3)));
+#define st_set_error_text(st, ...) SET_WHY((st)->error_text, 0, __VA_ARGS__)
 void st_start_call(struct store *st, enum store_phase phase, void (*done)(void *ctx, int err),
 		   void *ctx);
 /* The call has ended; st_deliver tells its caller. */
@@ -187,12 +188,6 @@ bool read_start(struct store *st, struct store_op *op);
 bool list_start(struct store *st, struct store_op *op);
 int query_regions(struct store *st, struct store_op *op);
 
-static inline uint64_t clamp64(uint64_t v, uint64_t lo, uint64_t hi)
-{
-	XBD_ASSERT(lo <= hi);
-	return v < lo ? lo : v > hi ? hi : v;
-}
-
 static inline bool op_has_data(const struct store_op *op)
 {
 	return op->kind == STORE_WRITE || (op->kind == STORE_REPAIR && op->ver &&
@@ -207,42 +202,6 @@ static inline bool op_is_change(const struct store_op *op)
 static inline bool op_has_state(const struct store_op *op)
 {
 	return op->kind == STORE_STATE || op->kind == STORE_DROP;
-}
-
-static inline void op_queue_init(struct op_queue *q)
-{
-	q->head = NULL;
-	q->end = &q->head;
-}
-
-static inline void op_queue_add(struct op_queue *q, struct store_op *op)
-{
-	op->next = NULL;
-	*q->end = op;
-	q->end = &op->next;
-}
-
-static inline struct store_op *op_queue_pop(struct op_queue *q)
-{
-	struct store_op *op = q->head;
-
-	if (op) {
-		q->head = op->next;
-		if (!q->head)
-			q->end = &q->head;
-	}
-	return op;
-}
-
-/* Moves all of `from`, which is not empty, to the start of `q`. */
-static inline void op_queue_prepend_all(struct op_queue *q, struct op_queue *from)
-{
-	XBD_ASSERT(from->head);
-	*from->end = q->head;
-	if (!q->head)
-		q->end = from->end;
-	q->head = from->head;
-	op_queue_init(from);
 }
 
 #endif

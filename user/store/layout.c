@@ -17,23 +17,24 @@ static uint64_t plan_extents(const struct fmt_super *sb, uint64_t bytes, uint64_
 	const uint64_t most = (fmt_is_long(sb) ? FMT_SLOTS_MAX_LONG : FMT_SLOTS_MAX) * FMT_PAGE;
 	uint64_t per = 4 * (uint64_t)fmt_ext_blocks(sb) * FMT_PAGE + 5 * (uint64_t)FMT_EXT_BYTES;
 
-	return clamp64(bytes / (32 * MIB), 4, 64) + (avail < most ? avail : most) * 5 / per;
+	return clamp_u64(bytes / (32 * MIB), 4, 64) + min_u64(avail, most) * 5 / per;
 }
 
 /* A disk of 8 TiB has SHARDS_USUAL; larger ones have more, each for as much data. */
 static uint64_t plan_shards(const struct fmt_super *sb, uint64_t bytes)
 {
-	uint64_t n = clamp64(bytes / MIB, 64, SHARDS_USUAL);
+	uint64_t n = clamp_u64(bytes / MIB, 64, SHARDS_USUAL);
 
-	return fmt_is_long(sb) ? clamp64(bytes / (8 * MIB * MIB / SHARDS_USUAL), n, XBD_SHARDS_MAX)
-			       : n;
+	return fmt_is_long(sb)
+		       ? clamp_u64(bytes / (8 * MIB * MIB / SHARDS_USUAL), n, XBD_SHARDS_MAX)
+		       : n;
 }
 
 /* The journal holds the changes between two checkpoints, and a large store needs many to make it
  * worth writing its tables (table.c). */
 static uint64_t plan_journal(uint64_t bytes)
 {
-	return clamp64(bytes / 1024, clamp64(bytes / 64, MIB, 256 * MIB), 1024 * MIB);
+	return clamp_u64(bytes / 1024, clamp_u64(bytes / 64, MIB, 256 * MIB), 1024 * MIB);
 }
 
 /* Returns how many slots there is space for, 0 = it is too small. */
@@ -43,9 +44,9 @@ static uint64_t plan_zones(struct fmt_super *sb, uint64_t bytes,
 	uint64_t at = FMT_ZONES_AT, shards, journal, extents;
 
 	shards = args->shards_max ? args->shards_max : plan_shards(sb, bytes);
-	shards = clamp64(shards, 1, XBD_SHARDS_MAX);
+	shards = clamp_u64(shards, 1, XBD_SHARDS_MAX);
 	journal = args->journal_bytes ? args->journal_bytes : plan_journal(bytes);
-	journal = clamp64(journal / FMT_PAGE, JOURNAL_BLOCKS_MIN, 1u << 24);
+	journal = clamp_u64(journal / FMT_PAGE, JOURNAL_BLOCKS_MIN, 1u << 24);
 	sb->shards_at = at;
 	at += shards * 2 * FMT_PAGE;
 	sb->journal_at = at;
@@ -79,7 +80,7 @@ int layout_plan(uint64_t bytes, const struct store_format_args *args, struct fmt
 	if (!slots)
 		return -XBD_ETOOSMALL;
 	if (fmt_is_long(sb))
-		sb->slots_long = slots = clamp64(slots, 0, FMT_SLOTS_MAX_LONG);
+		sb->slots_long = slots = clamp_u64(slots, 0, FMT_SLOTS_MAX_LONG);
 	else
 		sb->slots = (uint32_t)slots;
 	sb->slots_before = args->slots_before;
@@ -87,7 +88,7 @@ int layout_plan(uint64_t bytes, const struct store_format_args *args, struct fmt
 	sb->uuid = args->uuid;
 	sb->cluster = args->cluster;
 	sb->seed = args->seed;
-	sb->spare = (uint32_t)clamp64(slots / 32, slots / 8 < 1024 ? slots / 8 : 1024, SPARE_MAX);
+	sb->spare = (uint32_t)clamp_u64(slots / 32, min_u64(slots / 8, 1024), SPARE_MAX);
 	XBD_ASSERT(!layout_check(sb, bytes));
 	return 0;
 }

@@ -126,7 +126,7 @@ static uint32_t count_shard_pages(const struct store *st)
 {
 	uint32_t left = st->super->shards_max - st->recover->shard;
 
-	return left < SCRATCH_BYTES / FMT_PAGE ? left : SCRATCH_BYTES / FMT_PAGE;
+	return min_u64(left, SCRATCH_BYTES / FMT_PAGE);
 }
 
 static void handle_second_shards(struct store *st)

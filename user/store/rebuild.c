@@ -34,7 +34,7 @@ static void visit_page(struct store *st, uint32_t ext, uint32_t page, const stru
 	struct fmt_table *copy = (struct fmt_table *)st->verify;
 	const struct extent *x = &st->tables->extents[ext];
 
-	if (!t && page_bit(x->empty, page) && !*cache_deltas(st, ext, page))
+	if (!t && bitmap_test(x->empty, page) && !*cache_deltas(st, ext, page))
 		return;
 	if (t)
 		memcpy(copy, t, FMT_PAGE);
@@ -51,7 +51,7 @@ static uint32_t find_copy(const struct store *st, uint32_t ext, uint32_t from)
 
 	for (uint32_t copy = from; copy < 2; copy++)
 		for (uint32_t page = 0; page < FMT_EXT_PAGES; page++)
-			if (page_bit(x->second_first, page) != copy && !page_is_known(x, page) &&
+			if (bitmap_test(x->second_first, page) != copy && !page_is_known(x, page) &&
 			    !cache_find(st, ext, page))
 				return copy;
 	return 2;
@@ -67,7 +67,7 @@ static void handle_copy(struct store *st)
 		const struct fmt_table *t =
 			(const struct fmt_table *)(st->scratch[0] + (size_t)page * FMT_PAGE);
 
-		if (page_bit(x->second_first, page) == w->copy || page_is_known(x, page) ||
+		if (bitmap_test(x->second_first, page) == w->copy || page_is_known(x, page) ||
 		    cache_find(st, ext, page))
 			continue;
 		if (!page_is_copy(st, ext, page, t)) {
@@ -206,7 +206,7 @@ static void check_page(struct store *st, struct shard *sh, uint32_t ext, uint32_
 		claim_slot(st, sh, ext, page * n + i, &e);
 		entry_set(st->super, t, i, &e); /* for sum_page */
 	}
-	if (page_bit(st->tables->extents[ext].lost, page)) {
+	if (bitmap_test(st->tables->extents[ext].lost, page)) {
 		st->recover->lost_pages++;
 		sh->damaged = true;
 	}

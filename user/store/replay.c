@@ -60,7 +60,7 @@ static void scan_next(struct store *st)
 		replay_next(st);
 		return;
 	}
-	r->n = left < SCRATCH_BYTES / FMT_PAGE ? left : SCRATCH_BYTES / FMT_PAGE;
+	r->n = min_u64(left, SCRATCH_BYTES / FMT_PAGE);
 	recover_read(st, st->super->journal_at + r->first * FMT_PAGE, r->n * FMT_PAGE,
 		     st->scratch[0], scan_blocks);
 }
@@ -117,7 +117,7 @@ static void apply_record(struct store *st, struct shard *sh, const struct fmt_re
 
 	for (uint32_t i = 0, n; i < rec->count; i += n) {
 		n = record_slot(rec) ? 1 : per - (rec->block + i) % (FMT_EXT_PAGES * per) % per;
-		n = n < rec->count - i ? n : rec->count - i;
+		n = min_u64(n, rec->count - i);
 		apply_blocks(st, sh, rec, i, n);
 	}
 }
@@ -377,7 +377,7 @@ static void replay_next(struct store *st)
 	XBD_ASSERT(ring > 0);
 	r->first = r->lsn % ring;
 	left = r->last - r->lsn + 1;
-	r->n = ring - r->first < left ? ring - r->first : left;
+	r->n = min_u64(ring - r->first, left);
 	if (r->n > SCRATCH_BYTES / FMT_PAGE)
 		r->n = SCRATCH_BYTES / FMT_PAGE;
 	recover_read(st, st->super->journal_at + r->first * FMT_PAGE, r->n * FMT_PAGE,

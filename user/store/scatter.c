@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 /*
  * A sequential reader is served by all replicas in turn, and each sees only some of its requests.
@@ -26,8 +27,8 @@ static bool extend_range(struct scatter *s, const struct chunk_range *read)
 
 		if (!is_near(r, read) || (i == 0 && read->first < r->first))
 			continue;
-		r->first = read->first < r->first ? read->first : r->first;
-		r->end = read->end > r->end ? read->end : r->end;
+		r->first = min_u64(read->first, r->first);
+		r->end = max_u64(read->end, r->end);
 		return true;
 	}
 	return false;

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/time.h"
 #include "store/internal.h"
 
 static void handle_checked(struct table_check *c)
@@ -61,7 +62,7 @@ static void begin_read(struct scrub *s, uint64_t now_ns, uint32_t blocks)
 	XBD_ASSERT(blocks && !s->busy);
 	s->busy = true;
 	if (s->cfg.rate)
-		s->next_ns = now_ns + blocks * (uint64_t)FMT_PAGE * 1000000000 / s->cfg.rate;
+		s->next_ns = now_ns + blocks * (uint64_t)FMT_PAGE * NS_S / s->cfg.rate;
 }
 
 /* The tables of a part of the shard come before its data. False = they are checked. */
@@ -108,7 +109,7 @@ static void submit_read(struct scrub *s, uint64_t now_ns)
 {
 	uint32_t n = XBD_SHARD_BLOCKS_MAX - s->block;
 
-	n = n < XBD_OP_BLOCKS ? n : XBD_OP_BLOCKS;
+	n = min_u64(n, XBD_OP_BLOCKS);
 	s->op = (struct store_op){.kind = STORE_READ,
 				  .shard = s->shard,
 				  .block = s->block,
@@ -142,7 +143,7 @@ void scrub_tick(struct scrub *s, uint64_t now_ns)
 	table_refresh_directory(
 		s->st); /* rewritten instead of read: a damaged copy does not stay */
 	s->shard = s->block = s->extent = s->part = 0;
-	s->next_ns = now_ns > s->pass_ns + s->cfg.every_ns ? now_ns : s->pass_ns + s->cfg.every_ns;
+	s->next_ns = max_u64(now_ns, s->pass_ns + s->cfg.every_ns);
 	s->pass_ns = s->next_ns;
 }
 

@@ -30,12 +30,12 @@ uint64_t slot_offset(const struct store *st, uint64_t slot)
 /* Has the part of word `w` been touched? */
 static bool is_touched(const struct slots *s, uint64_t w)
 {
-	return s->touched[w / 64 / 64] >> (w / 64 % 64) & 1;
+	return bitmap_test(s->touched, w / 64);
 }
 
 static void touch(struct slots *s, uint64_t w)
 {
-	s->touched[w / 64 / 64] |= 1ull << (w / 64 % 64);
+	bitmap_set(s->touched, w / 64);
 }
 
 /* All slots are free, but there is none at 0, nor behind the last one. */
@@ -112,9 +112,9 @@ static void take_slot(struct slots *s, uint64_t at)
 {
 	XBD_ASSERT(is_free(s, at));
 	touch(s, at / 64);
-	s->taken[at / 64] |= 1ull << (at % 64);
+	bitmap_set(s->taken, at);
 	if (!~s->taken[at / 64])
-		s->full[at / 64 / 64] |= 1ull << (at / 64 % 64);
+		bitmap_set(s->full, at / 64);
 	s->nfree--;
 }
 
@@ -217,15 +217,15 @@ void slots_give(struct store *st, uint64_t slot, uint32_t count)
 	struct slots *s = &st->slots;
 
 	for (; count; slot++, count--) {
-		uint64_t at = place_of(st, slot), bit = 1ull << (at % 64);
+		uint64_t at = place_of(st, slot);
 
 		XBD_ASSERT(!is_free(s, at));
-		if (st->thin.full && !(s->provisioned[at / 64] & bit)) {
-			s->aside[at / 64] |= bit;
+		if (st->thin.full && !bitmap_test(s->provisioned, at)) {
+			bitmap_set(s->aside, at);
 			continue;
 		}
-		s->taken[at / 64] &= ~bit;
-		s->full[at / 64 / 64] &= ~(1ull << (at / 64 % 64));
+		bitmap_clear(s->taken, at);
+		bitmap_clear(s->full, at / 64);
 		s->nfree++;
 	}
 }
@@ -237,12 +237,10 @@ void slots_set_provisioned(struct store *st, uint64_t slot, uint32_t count, bool
 	for (; count; slot++, count--) {
 		uint64_t at = place_of(st, slot);
 
-		if (!yes) {
-			words[at / 64] &= ~(1ull << (at % 64));
-			continue;
-		}
-		words[at / 64] |= 1ull << (at % 64);
-		touch(&st->slots, at / 64); /* it may be free: not set aside with the rest */
+		bitmap_assign(words, at, yes);
+		if (yes)
+			touch(&st->slots,
+			      at / 64); /* it may be free: not set aside with the rest */
 	}
 }
 
@@ -250,7 +248,7 @@ bool slots_is_provisioned(const struct store *st, uint64_t slot)
 {
 	uint64_t at = place_of(st, slot);
 
-	return st->slots.provisioned[at / 64] >> (at % 64) & 1;
+	return bitmap_test(st->slots.provisioned, at);
 }
 
 static void set_word_aside(struct slots *s, uint64_t w)
@@ -261,7 +259,7 @@ static void set_word_aside(struct slots *s, uint64_t w)
 	s->taken[w] |= bits;
 	s->nfree -= (uint64_t)__builtin_popcountll(bits);
 	if (!~s->taken[w])
-		s->full[w / 64] |= 1ull << (w % 64);
+		bitmap_set(s->full, w);
 }
 
 void slots_set_aside(struct store *st)
@@ -289,7 +287,7 @@ static void bring_word_back(struct slots *s, uint64_t w)
 	s->taken[w] &= ~s->aside[w];
 	s->nfree += (uint64_t)__builtin_popcountll(s->aside[w]);
 	s->aside[w] = 0;
-	s->full[w / 64] &= ~(1ull << (w % 64));
+	bitmap_clear(s->full, w);
 }
 
 void slots_bring_back(struct store *st)
@@ -344,9 +342,9 @@ uint32_t slots_hold_aside(struct store *st, uint64_t *cursor, uint32_t max, uint
 	at = w * 64 + (uint64_t)__builtin_ctzll(s->aside[w]);
 	*slot = s->before + at;
 	for (; n < max && at <= s->count; at++, n++) {
-		if (!(s->aside[at / 64] >> (at % 64) & 1))
+		if (!bitmap_test(s->aside, at))
 			break;
-		s->aside[at / 64] &= ~(1ull << (at % 64));
+		bitmap_clear(s->aside, at);
 	}
 	*cursor = at;
 	s->held += n;
@@ -424,6 +422,6 @@ void slots_count(struct store *st)
 		s->nfree -= (uint64_t)__builtin_popcountll(used);
 		s->provisioned[w] |= used;
 		if (!~used)
-			s->full[w / 64] |= 1ull << (w % 64);
+			bitmap_set(s->full, w);
 	}
 }

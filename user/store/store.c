@@ -54,28 +54,27 @@ void store_submit(struct store *st, struct store_op *op)
 	XBD_ASSERT(st->phase == PHASE_OPEN && op->done);
 	if (err) {
 		op->res = err;
-		op_queue_add(&st->finished, op);
+		QUEUE_PUSH(&st->finished, op);
 	} else if (st->failed) {
 		st_finish_op(st, op, -XBD_EFAILED);
-	} else if ((in_order && (q->head || !list_is_empty(&st->txns.startable))) ||
+	} else if ((in_order && (q->first || !list_is_empty(&st->txns.startable))) ||
 		   !start_op(st, op)) {
-		op_queue_add(q, op);
+		QUEUE_PUSH(q, op);
 	}
 }
 
 static void start_queued(struct store *st, struct op_queue *q)
 {
-	struct op_queue first;
+	struct op_queue first = {0};
 
-	while (q->head && !st->failed) {
+	while (q->first && !st->failed) {
 		/* starting may park the operation, which uses op->next: take it off before */
-		struct store_op *op = op_queue_pop(q);
+		struct store_op *op = QUEUE_POP(q);
 
 		if (start_op(st, op))
 			continue;
-		op_queue_init(&first);
-		op_queue_add(&first, op);
-		op_queue_prepend_all(q, &first);
+		QUEUE_PUSH(&first, op);
+		QUEUE_PREPEND_ALL(q, &first);
 		return;
 	}
 }
@@ -105,7 +104,7 @@ static void start_all(struct store *st)
 			start_queued(st, &st->changes);
 		start_queued(st, &st->reads);
 		/* REPAIRs from the queue are startable now, and would hold up all other changes */
-	} while (st->finished.head || (all_started && !list_is_empty(&st->txns.startable)));
+	} while (st->finished.first || (all_started && !list_is_empty(&st->txns.startable)));
 }
 
 static void end_close(struct store *st, int err)
@@ -137,7 +136,7 @@ static void save_summary(struct store *st, int err)
 
 static bool is_quiet(const struct store *st)
 {
-	return !st->ios && !st->txns.busy && !st->changes.head && !st->reads.head &&
+	return !st->ios && !st->txns.busy && !st->changes.first && !st->reads.first &&
 	       !st->checkpoint.running && !journal_is_busy(st) &&
 	       st->journal.flushed == st->journal.written;
 }
@@ -249,9 +248,6 @@ struct store *store_new(struct disk *disk)
 	for (unsigned i = 0; i < CHECKPOINT_BUFS; i++)
 		st->checkpoint.bufs[i].buf =
 			st->scratch[0] + (size_t)i * CHECKPOINT_PAGES * FMT_PAGE;
-	op_queue_init(&st->changes);
-	op_queue_init(&st->reads);
-	op_queue_init(&st->finished);
 	return st;
 }
 

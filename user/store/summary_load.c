@@ -90,9 +90,9 @@ static void find_empty_pages(struct store *st, uint32_t ext)
 		for (; r <= last; r++)
 			any |= t->region_highest[(uint64_t)ext * FMT_EXT_REGIONS + r] ||
 			       t->region_data[(uint64_t)ext * FMT_EXT_REGIONS + r] ||
-			       x->bad[r / 64] >> (r % 64) & 1;
+			       bitmap_test(x->bad, r);
 		if (any)
-			clear_page_bit(x->empty, page);
+			bitmap_clear(x->empty, page);
 	}
 }
 

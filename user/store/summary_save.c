@@ -3,7 +3,7 @@
 
 #include "store/table_pages.h"
 
-#define SAVE_NS 30000000000ull /* how long it may take */
+#define SAVE_NS (30 * NS_S) /* how long it may take */
 
 static void write_more(struct store *st);
 
@@ -74,7 +74,7 @@ static bool fill_data(const struct store *st, uint32_t index, struct summary_pag
 		any = true;
 		for (uint32_t r = 0; r < FMT_EXT_REGIONS; r++)
 			p->data[i][r] = t->region_data[(uint64_t)ext * FMT_EXT_REGIONS + r] |
-					(x->bad[r / 64] >> (r % 64) & 1 ? SUMMARY_BAD : 0);
+					(bitmap_test(x->bad, r) ? SUMMARY_BAD : 0);
 	}
 	return any;
 }

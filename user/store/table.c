@@ -36,7 +36,7 @@ static uint32_t plan_due(const struct store *st)
 	if (st->table_cache.deltas)
 		return st->table_cache.deltas;
 	/* more deltas than slots are of no use: table_wants_checkpoint */
-	return (uint32_t)clamp64(due, clamp64(fmt_slots(st->super), 1, DUE_MIN), DUE_MAX);
+	return (uint32_t)clamp_u64(due, clamp_u64(fmt_slots(st->super), 1, DUE_MIN), DUE_MAX);
 }
 
 static int alloc_deltas(struct store *st)
@@ -95,7 +95,7 @@ int table_grow(struct store *st, uint32_t count)
 	const uint64_t of_map = FMT_EXT_PAGES * sizeof(struct map_page);
 	struct tables *t = st->tables;
 	uint32_t n = t->count, mapped = n - st->super->extents;
-	uint32_t more = (uint32_t)clamp64(mapped / 4, count, GROW_MAX);
+	uint32_t more = (uint32_t)clamp_u64(mapped / 4, count, GROW_MAX);
 	bool failed = false;
 
 	if (t->map.nfree >= count)
@@ -169,8 +169,8 @@ static bool find_in_page(const struct store *st, uint32_t ext, uint32_t page, ui
 		*e = entry_get(st->super, cache_page(st, f), i);
 		return true;
 	}
-	*e = (struct entry){.slot = page_bit(x->lost, page) ? SLOT_BAD : SLOT_NONE};
-	if (page_bit(x->packed, page))
+	*e = (struct entry){.slot = bitmap_test(x->lost, page) ? SLOT_BAD : SLOT_NONE};
+	if (bitmap_test(x->packed, page))
 		*e = map_get_entry(map_page(st, ext, page), i);
 	return page_is_known(x, page);
 }
@@ -345,7 +345,7 @@ static void change_page(struct store *st, uint32_t ext, uint32_t in, uint32_t co
 	struct frame *f = cache_change(st, ext, page);
 	struct fmt_table *t;
 
-	set_page_bit(st->tables->extents[ext].dirty, page);
+	bitmap_set(st->tables->extents[ext].dirty, page);
 	if (st->phase == PHASE_OPENING)
 		map_reserve_page(st, ext, page);
 	st->tables->changes++;
@@ -373,7 +373,7 @@ void table_change(struct store *st, struct shard *sh, uint32_t block, uint32_t c
 		const struct extent *x = &st->tables->extents[ext];
 
 		XBD_ASSERT(x->shard == sh->index + 1 && x->index == index);
-		n = n < count ? n : count;
+		n = min_u64(n, count);
 		change_page(st, ext, in, n, e, how);
 		block += n;
 		count -= n;
@@ -454,7 +454,7 @@ struct table_region table_get_region(const struct store *st, const struct shard 
 	return (struct table_region){
 		.highest = t->region_highest[at],
 		.data = t->region_data[at],
-		.bad = t->extents[ext - 1].bad[in / 64] >> (in % 64) & 1,
+		.bad = bitmap_test(t->extents[ext - 1].bad, in),
 	};
 }
 

@@ -26,9 +26,9 @@ int cache_alloc(struct store *st)
 	uint64_t mapped = fmt_is_mapped(st->super) ? fmt_slots(st->super) / 2 : 0;
 	uint64_t max = st->table_cache.bytes / FMT_PAGE;
 
-	max = max < FRAMES_MIN ? FRAMES_MIN : max;
+	max = max_u64(max, FRAMES_MIN);
 	t->all_fit = max >= all && !fmt_is_mapped(st->super);
-	t->frames_max = (uint32_t)(max < all + mapped ? max : all + mapped);
+	t->frames_max = (uint32_t)min_u64(max, all + mapped);
 	cache_set_limits(st);
 	t->frames = st_alloc(st, (uint64_t)t->frames_max * sizeof(*t->frames));
 	/* not touched before a page is there, so that a small store takes little */
@@ -149,9 +149,9 @@ void page_make(const struct store *st, const struct extent *x, uint32_t page, st
 
 	XBD_ASSERT(page_is_known(x, page));
 	memset(t, 0, FMT_PAGE);
-	if (page_bit(x->packed, page))
+	if (bitmap_test(x->packed, page))
 		map_unpack(st, map_page(st, (uint32_t)(x - st->tables->extents), page), t);
-	if (!page_bit(x->lost, page))
+	if (!bitmap_test(x->lost, page))
 		return;
 	for (uint32_t i = 0; i < fmt_entries(st->super); i++)
 		entry_set(st->super, t, i, &lost);
@@ -245,13 +245,13 @@ void page_note_damage(struct store *st, uint32_t ext, uint32_t page, uint32_t co
 	XBD_ASSERT(copy < 2);
 	st_add_finding(st, &found);
 	if (x->shard)
-		set_page_bit(x->dirty, page);
-	if (page_bit(x->uneven, page)) /* the other copy does not count */
+		bitmap_set(x->dirty, page);
+	if (bitmap_test(x->uneven, page)) /* the other copy does not count */
 		return;
 	if (copy)
-		set_page_bit(x->second_first, page);
+		bitmap_set(x->second_first, page);
 	else
-		clear_page_bit(x->second_first, page);
+		bitmap_clear(x->second_first, page);
 }
 
 static void handle_read(struct disk_op *io)
@@ -265,7 +265,7 @@ static void handle_read(struct disk_op *io)
 	if (!st->failed && (io->res || !page_is_copy(st, f->ext, f->page, cache_page(st, f)))) {
 		if (!f->again) { /* the same copy if only that one counts */
 			f->again = true;
-			f->copy ^= !page_bit(t->extents[f->ext].uneven, f->page);
+			f->copy ^= !bitmap_test(t->extents[f->ext].uneven, f->page);
 			submit_read(st, f);
 			return;
 		}
@@ -304,7 +304,8 @@ struct frame *cache_read(struct store *st, uint32_t ext, uint32_t page)
 		return NULL;
 	f->reading = true;
 	/* first the copy that was written last */
-	f->copy = page_bit(st->tables->extents[ext].second_first, page) ^ STORE_RULE(COPY_NEWEST);
+	f->copy =
+		bitmap_test(st->tables->extents[ext].second_first, page) ^ STORE_RULE(COPY_NEWEST);
 	st->tables->reading++;
 	list_init(&f->waiting);
 	st->counters.table_reads++;

@@ -10,8 +10,9 @@
 /* The page has two copies on the disk, and nothing is about to change that. */
 static bool has_copies(const struct store *st, const struct extent *x, uint32_t page)
 {
-	return x->shard && x->live && !page_bit(x->dirty, page) && !page_bit(x->uneven, page) &&
-	       !(st->checkpoint.running && page_bit(x->checkpoint, page));
+	return x->shard && x->live && !bitmap_test(x->dirty, page) &&
+	       !bitmap_test(x->uneven, page) &&
+	       !(st->checkpoint.running && bitmap_test(x->checkpoint, page));
 }
 
 static uint64_t offset_of(const struct store *st, const struct table_check *c, uint32_t at)

@@ -43,7 +43,7 @@ static bool find_next(const struct store *st, struct table_cursor *c)
 		if (!(x->checkpoint[0] | x->checkpoint[1]))
 			continue;
 		for (; c->page < FMT_EXT_PAGES; c->page++)
-			if (page_bit(x->checkpoint, c->page))
+			if (bitmap_test(x->checkpoint, c->page))
 				return true;
 	}
 	return false;
@@ -130,11 +130,11 @@ static void copy_contents(struct store *st, uint32_t ext, uint32_t page, uint32_
 	memcpy(to, cache_page(st, f), FMT_PAGE);
 	to->lsn = STORE_RULE(PAGE_LSN) ? st->journal.durable : st->journal.next_lsn - 1;
 	if (copy == 1) {
-		clear_page_bit(x->uneven, page);
-		clear_page_bit(x->empty, page);
-		clear_page_bit(x->lost, page);
+		bitmap_clear(x->uneven, page);
+		bitmap_clear(x->empty, page);
+		bitmap_clear(x->lost, page);
 		if (!f->copied)
-			set_page_bit(x->uneven, page);
+			bitmap_set(x->uneven, page);
 		f->changed = false;
 	}
 	f->copied = true;
@@ -145,7 +145,7 @@ static void copy_page(struct store *st, uint32_t ext, uint32_t page, uint32_t co
 {
 	const struct extent *x = &st->tables->extents[ext];
 
-	XBD_ASSERT(page_bit(x->checkpoint, page));
+	XBD_ASSERT(bitmap_test(x->checkpoint, page));
 	copy_contents(st, ext, page, copy, to);
 	to->gen = x->gen;
 	to->shard = x->id;
@@ -156,7 +156,7 @@ static void copy_page(struct store *st, uint32_t ext, uint32_t page, uint32_t co
 /* Which copy of the page is due when the checkpoint is at `copy`. */
 static uint32_t choose_copy(const struct extent *x, uint32_t page, uint32_t copy)
 {
-	return copy ^ (STORE_RULE(CKPT_ONLY_COPY) && page_bit(x->second_first, page));
+	return copy ^ (STORE_RULE(CKPT_ONLY_COPY) && bitmap_test(x->second_first, page));
 }
 
 uint32_t table_copy_changed(struct store *st, uint32_t copy, struct table_cursor *c,
@@ -174,7 +174,7 @@ uint32_t table_copy_changed(struct store *st, uint32_t copy, struct table_cursor
 	which = choose_copy(x, first, copy);
 	*offset = page_offset(st, c->ext, first, which);
 	XBD_ASSERT(*offset);
-	while (c->page < last && n < CHECKPOINT_PAGES && page_bit(x->checkpoint, c->page) &&
+	while (c->page < last && n < CHECKPOINT_PAGES && bitmap_test(x->checkpoint, c->page) &&
 	       choose_copy(x, c->page, copy) == which &&
 	       page_offset(st, c->ext, c->page, which) == *offset + (uint64_t)n * FMT_PAGE) {
 		copy_page(st, c->ext, c->page, copy,
@@ -220,7 +220,7 @@ static void keep_page(struct store *st, uint32_t ext, uint32_t page, const struc
 
 	note_lsn(st, ext, page, t->lsn);
 	if (is_empty_page(st, t)) {
-		set_page_bit(all->extents[ext].empty, page);
+		bitmap_set(all->extents[ext].empty, page);
 		return;
 	}
 	if (all->frames_used == all->frames_max && !all->released && !all->all_fit)
@@ -250,16 +250,16 @@ static void load_page(struct store *st, uint32_t ext, uint32_t page, const struc
 			best = c[i];
 	}
 	if (!ok[0] || !ok[1] || c[0]->lsn != c[1]->lsn || c[0]->crc != c[1]->crc) {
-		set_page_bit(x->dirty, page);
-		set_page_bit(x->uneven, page);
+		bitmap_set(x->dirty, page);
+		bitmap_set(x->uneven, page);
 	}
 	if (!best) {
 		f.kind = FINDING_TABLE_LOST;
-		set_page_bit(x->lost, page);
+		bitmap_set(x->lost, page);
 		claims_give_up(st);
 	} else {
 		if (best == c[0])
-			set_page_bit(x->second_first, page);
+			bitmap_set(x->second_first, page);
 		if (claims_are_counted(st)) {
 			claims_add_page(st, best);
 			region_add_page(st, ext, page, best);
@@ -286,7 +286,7 @@ void table_load_extent(struct store *st, struct shard *sh, uint32_t index, const
 		};
 
 		if (!p || p->placed) {
-			clear_page_bit(st->tables->extents[ext].empty, page);
+			bitmap_clear(st->tables->extents[ext].empty, page);
 			load_page(st, ext, page, copies);
 		} else if (p->nruns) {
 			note_lsn(st, ext, page, p->lsn);

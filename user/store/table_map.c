@@ -57,12 +57,12 @@ void map_init_extent(struct store *st, uint32_t ext)
 		const struct map_page *p = map_page(st, ext, page);
 
 		if (p->placed || p->nruns || p->lost)
-			clear_page_bit(x->empty, page);
+			bitmap_clear(x->empty, page);
 		if (p->nruns)
-			set_page_bit(x->packed, page);
+			bitmap_set(x->packed, page);
 		if (p->lost) {
-			set_page_bit(x->lost, page);
-			set_page_bit(x->dirty, page);
+			bitmap_set(x->lost, page);
+			bitmap_set(x->dirty, page);
 			map_reserve_page(st, ext, page);
 		}
 	}
@@ -146,7 +146,7 @@ void table_pin(struct store *st, const struct shard *sh, const struct store_op *
 		}
 		p->users--;
 		/* also if it was refused: only a checkpoint ends the reservation */
-		set_page_bit(st->tables->extents[ext].dirty, page);
+		bitmap_set(st->tables->extents[ext].dirty, page);
 		m->gain += op_has_data(op) ? 0 : 2;
 	}
 }

@@ -77,7 +77,7 @@ static bool place(struct store *st, uint32_t ext, uint32_t page)
 	p->placed = m->dirty = true;
 	m->items++;
 	end_reservation(m, p);
-	clear_page_bit(st->tables->extents[ext].packed, page); /* its frame is busy */
+	bitmap_clear(st->tables->extents[ext].packed, page); /* its frame is busy */
 	return true;
 }
 
@@ -87,11 +87,11 @@ static void set_packed(struct store *st, uint32_t ext, uint32_t page, struct fra
 	struct extent *x = &st->tables->extents[ext];
 	bool any = map_page(st, ext, page)->nruns;
 
-	set_page_bit(any ? x->packed : x->empty, page);
-	clear_page_bit(any ? x->empty : x->packed, page);
-	clear_page_bit(x->lost, page);
-	clear_page_bit(x->uneven, page);
-	clear_page_bit(x->checkpoint, page);
+	bitmap_set(any ? x->packed : x->empty, page);
+	bitmap_clear(any ? x->empty : x->packed, page);
+	bitmap_clear(x->lost, page);
+	bitmap_clear(x->uneven, page);
+	bitmap_clear(x->checkpoint, page);
 	pace_step(st, 2);
 	if (f)
 		f->changed = false;
@@ -102,12 +102,12 @@ bool map_settle_page(struct store *st, uint32_t ext, uint32_t page)
 	struct extent *x = &st->tables->extents[ext];
 	struct map_page *p = map_page(st, ext, page);
 	struct frame *f = cache_find(st, ext, page);
-	bool changing = p->users || page_bit(x->dirty, page), packed = true;
+	bool changing = p->users || bitmap_test(x->dirty, page), packed = true;
 	struct fmt_table t;
 
 	if (!x->shard) { /* dropped: its pages stay in memory until they are swept */
 		if (!p->placed)
-			clear_page_bit(x->checkpoint, page);
+			bitmap_clear(x->checkpoint, page);
 		return true;
 	}
 	if (p->placed && changing && STORE_RULE(MAP_RESERVE))

@@ -24,6 +24,7 @@
 #ifndef XBD_STORE_TABLE_PAGES_H
 #define XBD_STORE_TABLE_PAGES_H
 
+#include "base/bitmap.h"
 #include "store/internal.h"
 #include "store/table_map.h"
 
@@ -141,21 +142,6 @@ struct tables {
 
 #define FRAME_BIT 0x80000000u
 
-static inline bool page_bit(const uint64_t *bits, uint32_t page)
-{
-	return bits[page / 64] >> (page % 64) & 1;
-}
-
-static inline void set_page_bit(uint64_t *bits, uint32_t page)
-{
-	bits[page / 64] |= 1ull << (page % 64);
-}
-
-static inline void clear_page_bit(uint64_t *bits, uint32_t page)
-{
-	bits[page / 64] &= ~(1ull << (page % 64));
-}
-
 /* --- table.c --- */
 /* Memory for `count` unused mapped extents. 0 or -ENOMEM. */
 int table_grow(struct store *st, uint32_t count);
@@ -228,7 +214,8 @@ void cache_end_batch(struct store *st);
 /* Contents of a page without the disk: empty, lost or packed ones. */
 static inline bool page_is_known(const struct extent *x, uint32_t page)
 {
-	return page_bit(x->empty, page) || page_bit(x->lost, page) || page_bit(x->packed, page);
+	return bitmap_test(x->empty, page) || bitmap_test(x->lost, page) ||
+	       bitmap_test(x->packed, page);
 }
 void page_make(const struct store *st, const struct extent *x, uint32_t page, struct fmt_table *t);
 /* This copy is damaged, the other one is not: the next checkpoint writes both, this one first;

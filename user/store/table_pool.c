@@ -60,7 +60,7 @@ uint64_t pool_count_missing(const struct store *st, uint64_t pages, uint64_t ite
 	uint64_t needed = count_needed(m, pages, items);
 	/* Covered slots join the pool before the next checkpoint takes any. After a crash they are
 	 * in use again, and only those of the new directory are free in their place. */
-	uint64_t have = count_pool(m) + (m->covered < m->dir.count ? m->covered : m->dir.count);
+	uint64_t have = count_pool(m) + min_u64(m->covered, m->dir.count);
 
 	return needed > have ? needed - have : 0;
 }

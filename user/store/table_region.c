@@ -53,13 +53,13 @@ void region_forget_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t sl
 
 void region_set_bad(struct store *st, uint32_t ext, uint32_t region, bool bad)
 {
-	uint64_t *word = &st->tables->extents[ext].bad[region / 64], bit = 1ull << (region % 64);
+	uint64_t *map = st->tables->extents[ext].bad;
 
 	XBD_ASSERT(region < FMT_EXT_REGIONS);
-	if (bad == !!(*word & bit))
+	if (bad == bitmap_test(map, region))
 		return;
 	XBD_ASSERT(bad || st->tables->bad_regions);
-	*word ^= bit;
+	bitmap_assign(map, region, bad);
 	st->tables->bad_regions += bad ? 1 : -1u;
 }
 

@@ -86,7 +86,7 @@ static void search_space(struct store *st)
 /* How many slots are still to be provisioned. */
 static uint32_t count_wanted_slots(const struct store *st)
 {
-	uint32_t want = st->super->spare < SLOTS_READY ? st->super->spare : SLOTS_READY;
+	uint32_t want = min_u64(st->super->spare, SLOTS_READY);
 
 	if (!st->disk->thin || st->read_only || st->thin.provisioned >= want)
 		return 0;
@@ -115,8 +115,7 @@ static void provision_more(struct store *st)
 	}
 	if (!want)
 		return;
-	th->count = slots_hold_last(st, &th->cursor, want < SLOTS_AT_ONCE ? want : SLOTS_AT_ONCE,
-				    &th->slot);
+	th->count = slots_hold_last(st, &th->cursor, min_u64(want, SLOTS_AT_ONCE), &th->slot);
 	if (th->count)
 		provision_slots(st);
 	else

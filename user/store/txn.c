@@ -45,7 +45,7 @@ struct txn *txn_get(struct store *st, struct store_op *op, struct shard *sh)
 		return NULL;
 	all->busy++;
 	*t = (struct txn){.op = op, .sh = sh, .start_order = ++all->started};
-	op_queue_init(&t->parked);
+	t->parked = (struct op_queue){0};
 	if (!op_is_change(op))
 		return t;
 	all->writers++;
@@ -121,7 +121,7 @@ static void put_txn(struct store *st, struct txn *t)
 void txn_park_op(struct txn *t, struct store_op *op)
 {
 	XBD_ASSERT(t->op && t->op != op);
-	op_queue_add(&t->parked, op);
+	QUEUE_PUSH(&t->parked, op);
 }
 
 static bool ops_overlap(const struct store_op *a, const struct store_op *b)
@@ -172,13 +172,13 @@ static void unpark_ops(struct store *st, struct txn *t)
 {
 	struct store_op *op;
 
-	if (!t->parked.head)
+	if (!t->parked.first)
 		return;
 	if (!st->failed) {
-		op_queue_prepend_all(&st->changes, &t->parked);
+		QUEUE_PREPEND_ALL(&st->changes, &t->parked);
 		return;
 	}
-	while ((op = op_queue_pop(&t->parked)))
+	while ((op = QUEUE_POP(&t->parked)))
 		st_finish_op(st, op, -XBD_EFAILED);
 }
 

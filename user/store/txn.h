@@ -11,15 +11,15 @@
 #define XBD_STORE_TXN_H
 
 #include "base/list.h"
+#include "base/queue.h"
 #include "store/store.h"
 #include "store/table.h"
 
 #define TXN_MAX 4096u /* operations in flight; more wait in the queue */
 #define RUN_MAX 8192u /* data reads and writes in flight */
 
-/* Operations that wait, linked by store_op.next. */
 struct op_queue {
-	struct store_op *head, **end;
+	QUEUE(struct store_op);
 };
 
 /* A data read or write of neighbouring slots. */

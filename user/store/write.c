@@ -172,7 +172,7 @@ static void log_run(struct store *st, const struct store_op *op, const struct ru
 	r->block = op->block + run->first;
 	record_set_slot(r, run->slot);
 	r->ver = op->ver;
-	memcpy(r->crc, crc, (n < 2 ? n : 2) * sizeof(*crc));
+	memcpy(r->crc, crc, min_u64(n, 2) * sizeof(*crc));
 	if (n > 2)
 		memcpy(r->more, crc + 2, (n - 2) * sizeof(*crc));
 	journal_add_guards(st, op->buf + (size_t)run->first * FMT_PAGE, run->count);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 const struct trace_stage trace_stages[XBD_TRACE_STAGE_END] = {
 #define X(name, place, word, text) {TRACE_##place, word, text},
@@ -15,7 +16,7 @@ void trace_hist_add(struct xbd_trace_hist *to, const struct xbd_trace_hist *more
 {
 	to->count += more->count;
 	to->sum += more->sum;
-	to->max = more->max > to->max ? more->max : to->max;
+	to->max = max_u64(more->max, to->max);
 	for (unsigned i = 0; i < XBD_TRACE_BUCKETS; i++)
 		to->bucket[i] += more->bucket[i];
 }
@@ -39,7 +40,7 @@ __u64 trace_hist_part(const struct xbd_trace_hist *h, unsigned parts)
 		if (seen < rank)
 			continue;
 		middle = least + (xbd_trace_least(i + 1) - least) / 2;
-		return middle < h->max ? middle : h->max;
+		return min_u64(middle, h->max);
 	}
 	return h->max;
 }

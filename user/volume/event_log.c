@@ -2,6 +2,7 @@
 /* What the coordinator reports, as lines in the log. */
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "volume/private.h"
 #include "core/epochs.h"
 
@@ -186,7 +187,7 @@ void volume_log_path(struct volume *vol, uint8_t node, uint32_t frag_len)
 		volume_log_info(vol, "node %s: fragments of %u bytes get through again",
 				vol->node[node].name, frag_len);
 	vol->shorter[node] = frag_len < *longest;
-	*longest = frag_len > *longest ? frag_len : *longest;
+	*longest = max_u64(frag_len, *longest);
 }
 
 static void report_ownership(struct volume *vol, uint32_t shard, uint32_t before)

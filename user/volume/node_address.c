@@ -6,13 +6,14 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/time.h"
 #include "base/uuid.h"
 
-#define ASK_FIRST_NS 20000000ull
-#define ASK_MAX_NS   1000000000ull
-#define VAIN_NS	     300000000ull
-#define CONFIRMED_NS 1000000000ull /* an answer holds for that long */
-#define CLONED_NS    5000000000ull /* a short outage of the original does not admit its clone */
+#define ASK_FIRST_NS (20 * NS_MS)
+#define ASK_MAX_NS   NS_S
+#define VAIN_NS	     (300 * NS_MS)
+#define CONFIRMED_NS NS_S	/* an answer holds for that long */
+#define CLONED_NS    (5 * NS_S) /* a short outage of the original does not admit its clone */
 
 static void begin_asking(struct node_question *q, uint64_t now_ns)
 {
@@ -110,7 +111,7 @@ static bool take_if_due(struct node_question *q, uint64_t now_ns, uint64_t *stam
 	*in_vain = q->pause_ns >= VAIN_NS;
 	q->stamp = now_ns & XBD_STAMP_MASK;
 	q->at = now_ns + q->pause_ns;
-	q->pause_ns = q->pause_ns * 2 < ASK_MAX_NS ? q->pause_ns * 2 : ASK_MAX_NS;
+	q->pause_ns = backoff_next(q->pause_ns, ASK_FIRST_NS, ASK_MAX_NS);
 	*stamp = q->stamp;
 	return true;
 }
@@ -138,8 +139,8 @@ uint64_t node_address_deadline(const struct node_addresses *a)
 	for (uint32_t i = 0; i < a->n; i++) {
 		const struct node_address *n = &a->node[i];
 
-		at = n->current_question.at < at ? n->current_question.at : at;
-		at = n->reported_question.at < at ? n->reported_question.at : at;
+		at = min_u64(n->current_question.at, at);
+		at = min_u64(n->reported_question.at, at);
 	}
 	return at;
 }
@@ -192,7 +193,7 @@ static bool may_follow(struct node_address *n, const struct xbd_info *info, uint
 		begin_asking(&n->reported_question, now_ns);
 	}
 	verify_current(n, now_ns);
-	since = n->current_ns > n->pending_ns ? n->current_ns : n->pending_ns;
+	since = max_u64(n->current_ns, n->pending_ns);
 	return now_ns - since >= (n->cloned ? CLONED_NS : VAIN_NS);
 }
 

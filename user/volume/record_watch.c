@@ -8,12 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/container.h"
 #include "coordinator/coordinator.h"
+#include "io/clock.h"
 #include "meta/snapshot.h"
 
 #define READ_EVERY_MS  1000u
@@ -89,13 +89,8 @@ static void note_changes(struct shared *s, const struct volume_node *now, uint32
 /* The lock is held. Ends sooner when the other side signals. */
 static int wait_for(struct shared *s, unsigned ms)
 {
-	struct timespec until;
-	long ns;
+	struct timespec until = timespec_from_ns(clock_read_ns(CLOCK_REALTIME) + ms * NS_MS);
 
-	clock_gettime(CLOCK_REALTIME, &until);
-	ns = until.tv_nsec + ms % 1000 * 1000000L;
-	until.tv_sec += ms / 1000 + ns / 1000000000;
-	until.tv_nsec = ns % 1000000000;
 	return pthread_cond_timedwait(&s->wake, &s->lock, &until);
 }
 

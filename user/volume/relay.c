@@ -2,9 +2,9 @@
 #include "volume/relay.h"
 
 #include <sys/eventfd.h>
-#include <time.h>
 
 #include "base/error.h"
+#include "io/clock.h"
 
 #define WAIT_S 5 /* for the loop: a program that uses the library may turn it seldom */
 
@@ -23,11 +23,9 @@ void relay_free(struct relay *r)
 
 static json_t *ask_loop(struct relay *r, json_t *request, int wake_fd)
 {
-	struct timespec until;
+	struct timespec until = timespec_from_ns(clock_read_ns(CLOCK_REALTIME) + WAIT_S * NS_S);
 	json_t *answer;
 
-	clock_gettime(CLOCK_REALTIME, &until);
-	until.tv_sec += WAIT_S;
 	pthread_mutex_lock(&r->lock);
 	r->request = request;
 	(void)eventfd_write(wake_fd, 1);

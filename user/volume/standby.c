@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/time.h"
 #include "volume/private.h"
 
 #define LOOK_UP_RETRY_NS 5000000000ull
@@ -219,6 +220,6 @@ json_t *volume_handle_take(void *ctx, const json_t *req)
 	struct volume *vol = ctx;
 
 	if (vol->cfg->stands_by)
-		vol->summoned_until = volume_now(vol) + VOLUME_SUMMON_MS * 1000000ull;
+		vol->summoned_until = volume_now(vol) + VOLUME_SUMMON_MS * NS_MS;
 	return json_pack("{s:b}", "stands_by", vol->cfg->stands_by);
 }

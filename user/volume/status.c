@@ -2,14 +2,15 @@
 /* What a process that uses a volume answers on its control socket. */
 #include "admin/json.h"
 #include "admin/keys.h"
+#include "base/time.h"
 #include "volume/private.h"
 #include "core/record.h"
 
-#define ASK_NS 1000000000ull
+#define ASK_NS NS_S
 
 static uint64_t uptime_ms(const struct volume *vol)
 {
-	return (volume_now(vol) - vol->start_ns) / 1000000;
+	return (volume_now(vol) - vol->start_ns) / NS_MS;
 }
 
 static const char *node_name(void *ctx, uint8_t node)

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "volume/private.h"
 #include "io/patience.h"
 #include "keys/keys.h"
@@ -20,8 +21,8 @@
 /* One line "what: why" for vol->why; without a why, the text of err. Returns err. */
 static int fail(struct volume *vol, int err, const char *what, const char *why)
 {
-	snprintf(vol->why, sizeof(vol->why), "%s: %s", what, why && *why ? why : xbd_strerror(err));
-	return err;
+	return text_why(vol->why, sizeof(vol->why), err, "%s: %s", what,
+			why && *why ? why : xbd_strerror(err));
 }
 
 static int find_store(void *ctx, const struct xbd_uuid *store, char name[XBD_NAME_MAX + 1])
@@ -363,21 +364,16 @@ static uint64_t follow_keys(struct volume *vol)
 	return admin_keys_deadline(&vol->key_watch);
 }
 
-static uint64_t earlier_of(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 uint64_t volume_send(struct volume *vol)
 {
-	uint64_t deadline = earlier_of(run_request_queue(vol), volume_ask_nodes(vol));
+	uint64_t deadline = min_u64(run_request_queue(vol), volume_ask_nodes(vol));
 
-	deadline = earlier_of(deadline, rename_admin(vol));
+	deadline = min_u64(deadline, rename_admin(vol));
 	record_watch_set_rest(vol->records, co_is_resting(vol->co));
 	net_flush(vol->net);
-	deadline = earlier_of(deadline, follow_keys(vol));
-	deadline = earlier_of(deadline, blk_deadline(&vol->blk));
-	return earlier_of(deadline, co_deadline(vol->co));
+	deadline = min_u64(deadline, follow_keys(vol));
+	deadline = min_u64(deadline, blk_deadline(&vol->blk));
+	return min_u64(deadline, co_deadline(vol->co));
 }
 
 bool volume_has_work(const struct volume *vol)

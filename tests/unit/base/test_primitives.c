@@ -53,6 +53,23 @@ static void a_queue_can_be_moved_and_emptied_at_once(void **state)
 	assert_null(c.next);
 }
 
+static void prepended_items_come_first(void **state)
+{
+	struct item_queue q = {0}, front = {0};
+	struct item items[4];
+
+	QUEUE_PUSH(&front, &items[2]);
+	QUEUE_PREPEND_ALL(&q, &front);
+	QUEUE_PUSH(&front, &items[0]);
+	QUEUE_PUSH(&front, &items[1]);
+	QUEUE_PREPEND_ALL(&q, &front);
+	QUEUE_PUSH(&q, &items[3]);
+	assert_null(front.first);
+	for (int i = 0; i < 4; i++)
+		assert_ptr_equal(QUEUE_POP(&q), &items[i]);
+	assert_null(q.first);
+}
+
 static void a_bitmap_changes_only_the_given_bit(void **state)
 {
 	uint64_t map[BITMAP_WORDS(129)] = {0};
@@ -108,6 +125,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_queue_keeps_order_and_can_be_refilled),
 		cmocka_unit_test(a_queue_can_be_moved_and_emptied_at_once),
+		cmocka_unit_test(prepended_items_come_first),
 		cmocka_unit_test(a_bitmap_changes_only_the_given_bit),
 		cmocka_unit_test(clamping_prefers_the_lower_bound),
 		cmocka_unit_test(backoff_doubles_from_the_first_delay_to_the_longest),

@@ -48,7 +48,7 @@ static const char *get_page(const struct store *st, uint32_t ext, uint32_t page,
 		return NULL;
 	}
 	XBD_ASSERT(audit_peek);
-	audit_peek(st->disk, page_offset(st, ext, page, !page_bit(x->second_first, page)), t);
+	audit_peek(st->disk, page_offset(st, ext, page, !bitmap_test(x->second_first, page)), t);
 	return page_is_copy(st, ext, page, t) ? NULL : "a table page is damaged";
 }
 
@@ -148,7 +148,7 @@ static const char *audit_map(const struct store *st, uint8_t *seen)
 			reserved += p->reserved;
 			if (p->placed)
 				why = audit_table_slots(st, p->slot, 0, 2, seen);
-			else if (page_bit(st->tables->extents[ext].dirty, page) && !p->reserved)
+			else if (bitmap_test(st->tables->extents[ext].dirty, page) && !p->reserved)
 				why = "a changed page has no space";
 			if (p->users)
 				why = "a page is still pinned";

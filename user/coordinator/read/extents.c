@@ -68,7 +68,7 @@ static uint32_t find_unsettled(const struct co_op *self)
 		if (op->phase != OP_WRITES || op->kind == CO_WRITE || op->block >= end ||
 		    op->block + op->count <= self->block)
 			continue;
-		end = op->block > self->block ? op->block : self->block;
+		end = max_u64(op->block, self->block);
 	}
 	return end;
 }
@@ -76,7 +76,7 @@ static uint32_t find_unsettled(const struct co_op *self)
 /* The range up to block `to` is in this state. */
 static void add_run(struct answer *a, uint32_t to, uint32_t state)
 {
-	to = to < a->end ? to : a->end;
+	to = min_u64(to, a->end);
 	if (to <= a->at)
 		return;
 	if (!a->n || a->run[a->n - 1].state != state) {

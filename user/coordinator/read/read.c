@@ -156,9 +156,9 @@ static void wait_longer(struct co_op *op, bool new_source)
 	uint64_t first_ns = READ_FIRST_NS + 2 * op->sh->replica[r->from].link.rto_ns;
 
 	if (r->timeouts >= SLOW_TIMEOUTS)
-		r->backoff_ns = min_u64(r->backoff_ns * 2, READ_MAX_NS);
+		r->backoff_ns = backoff_next(r->backoff_ns, 0, READ_MAX_NS);
 	else
-		r->backoff_ns = new_source ? first_ns : min_u64(r->backoff_ns * 2, RTO_MAX_NS);
+		r->backoff_ns = new_source ? first_ns : backoff_next(r->backoff_ns, 0, RTO_MAX_NS);
 }
 
 /* The timer runs while an answer is due, and not while the read waits for the window. */
@@ -168,7 +168,7 @@ static void send_question(struct co_op *op)
 
 	if (co_question_send(op)) {
 		least_ns = least_wait_ns(op->sh);
-		set_timer(op, op->read.backoff_ns > least_ns ? op->read.backoff_ns : least_ns);
+		set_timer(op, max_u64(op->read.backoff_ns, least_ns));
 	} else if (!op->read.asked) {
 		op->read.at = UINT64_MAX;
 	}

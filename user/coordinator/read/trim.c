@@ -121,9 +121,8 @@ static void ask(struct co_shard *sh)
 	t->from = s.block;
 	t->request_number = s.ver = co_new_request_number(sh);
 	least_ns = READ_FIRST_NS + 2 * sh->replica[t->ask].link.rto_ns;
-	t->backoff_ns = min_u64(t->backoff_ns * 2, READ_MAX_NS);
-	if (t->backoff_ns < least_ns) /* else no answer of a slow path would ever count */
-		t->backoff_ns = least_ns;
+	/* least_ns overrides the maximum, or no reply over a slow path would ever count */
+	t->backoff_ns = backoff_next(t->backoff_ns, least_ns, READ_MAX_NS);
 	set_timer(sh, t->backoff_ns);
 	co_send_to(sh, bit8(t->ask), &s);
 }

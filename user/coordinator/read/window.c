@@ -36,7 +36,7 @@ uint8_t co_window_open_slots(const struct co_op *op, uint8_t slots)
 {
 	struct co *co = op->sh->co;
 
-	FOR_EACH_SLOT (slots, i) {
+	FOR_BITS (i, slots) {
 		const struct congestion *node = &co->path[op->sh->replica[i].node].reads;
 
 		if (!may_request(co, node, co_blocks_bytes(next_burst(op, node))))

@@ -131,8 +131,7 @@ static uint64_t longest_pause_ns(const struct co *co)
 static uint64_t find_due_time(const struct co *co, const struct co_control *c)
 {
 	if (c->type == XBD_T_STATE)
-		return c->at + (longest_pause_ns(co) > UNRESOLVED_NS ? longest_pause_ns(co)
-								     : UNRESOLVED_NS);
+		return c->at + max_u64(longest_pause_ns(co), UNRESOLVED_NS);
 	return c->at + min_u64(c->backoff_ns, longest_pause_ns(co));
 }
 
@@ -145,8 +144,7 @@ void co_control_tick(struct co_shard *sh, uint8_t slot)
 		*c = (struct co_control){.type = type, .at = sh->co->now};
 	if (!type || sh->co->now < find_due_time(sh->co, c))
 		return;
-	c->backoff_ns =
-		c->backoff_ns ? min_u64(c->backoff_ns * 2, longest_pause_ns(sh->co)) : CTL_FIRST_NS;
+	c->backoff_ns = backoff_next(c->backoff_ns, CTL_FIRST_NS, longest_pause_ns(sh->co));
 	c->at = sh->co->now;
 	if (type == XBD_T_SYNC)
 		sh->recovery.sync_epoch = sh->epoch;

@@ -50,7 +50,7 @@ static void take_next_epoch(struct co_shard *sh)
 		return;
 	}
 	sh->epoch = ++sh->seen_epoch;
-	rc->paid_until = (rc->paid_until > now ? rc->paid_until : now) + each_ns;
+	rc->paid_until = max_u64(rc->paid_until, now) + each_ns;
 	rc->not_before = rc->paid_until - min_u64(rc->paid_until, EPOCH_BURST * each_ns);
 }
 

@@ -78,8 +78,7 @@ static void note_progress(struct co_shard *sh)
 
 static uint64_t last_progress_at(const struct co_shard *sh)
 {
-	return sh->recovery.progress_at > sh->resync.progress_at ? sh->recovery.progress_at
-								 : sh->resync.progress_at;
+	return max_u64(sh->recovery.progress_at, sh->resync.progress_at);
 }
 
 static void step_opening(struct co_shard *sh)

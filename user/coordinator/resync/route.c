@@ -56,7 +56,7 @@ static uint32_t choose_run_blocks(const struct co *co, const struct co_route *p,
 {
 	uint32_t blocks = congestion_burst(&p->congestion) / XBD_BLOCK_SIZE;
 
-	blocks = blocks > RUN_MIN ? blocks : RUN_MIN;
+	blocks = max_u64(blocks, RUN_MIN);
 	return urgent ? blocks : (uint32_t)min_u64(blocks, co_headroom_run_blocks(co));
 }
 
@@ -97,7 +97,7 @@ uint64_t co_route_timeout_ns(const struct co_shard *sh, const struct co_repair_r
 	uint64_t usual_ns = min_u64(2 * route_of(sh, run)->latency_ns + CTL_FIRST_NS,
 				    co_is_resolving(sh) ? RTO_MAX_NS : TIMEOUT_MAX_NS);
 
-	return usual_ns > least_ns ? usual_ns : least_ns;
+	return max_u64(usual_ns, least_ns);
 }
 
 static bool find_route(const struct co_shard *sh, uint8_t source, uint8_t target,

@@ -15,7 +15,7 @@ static uint64_t held_until(const struct co *co)
 
 	if (!XBD_RULE(S7_HOLD))
 		return 0;
-	return co->owned_at + (hold_ns > least_ns ? hold_ns : least_ns);
+	return co->owned_at + max_u64(hold_ns, least_ns);
 }
 
 uint32_t co_next_hold_ms(const struct co *co)

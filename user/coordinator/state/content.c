@@ -9,19 +9,19 @@ void co_content_clear(struct co_shard *sh)
 
 	if (!c->used)
 		return;
-	for (uint32_t w = 0; w < (sh->nregions + 63) / 64; w++)
-		for (uint64_t left = c->known[w]; left; left &= left - 1) {
-			uint32_t region = w * 64 + (uint32_t)__builtin_ctzll(left);
+	for (uint32_t w = 0; w < BITMAP_WORDS(sh->nregions); w++)
+		FOR_BITS (bit, c->known[w]) {
+			uint32_t region = w * 64 + (uint32_t)bit;
 			uint32_t first = region * XBD_REGION_BLOCKS, n = sh->blocks - first;
 
-			n = n < XBD_REGION_BLOCKS ? n : XBD_REGION_BLOCKS;
+			n = min_u64(n, XBD_REGION_BLOCKS);
 			memset(&c->version[first], 0, n * sizeof(*c->version));
 			if (c->bound[region]) /* most of its pages are never touched */
 				c->bound[region] = 0;
 		}
-	memset(c->known, 0, (sh->nregions + 63) / 64 * sizeof(*c->known));
-	memset(c->written, 0, (sh->nregions + 63) / 64 * sizeof(*c->written));
-	memset(c->empty, 0, (sh->nregions + 63) / 64 * sizeof(*c->empty));
+	memset(c->known, 0, BITMAP_BYTES(sh->nregions));
+	memset(c->written, 0, BITMAP_BYTES(sh->nregions));
+	memset(c->empty, 0, BITMAP_BYTES(sh->nregions));
 	c->used = false;
 }
 
@@ -31,7 +31,7 @@ static void set_version(struct co_shard *sh, uint32_t block, uint64_t version)
 	uint32_t region = block / XBD_REGION_BLOCKS;
 
 	c->version[block] = version;
-	c->known[region / 64] |= 1ull << (region % 64);
+	bitmap_set(c->known, region);
 	c->used = true;
 }
 
@@ -43,15 +43,13 @@ void co_content_note_sent(const struct co_op *op)
 	XBD_ASSERT(op->count > 0 && end <= op->sh->blocks);
 	c->used = true;
 	for (uint32_t r = first; r * XBD_REGION_BLOCKS < end; r++) {
-		uint64_t bit = 1ull << (r % 64);
-
 		if (op->kind == CO_WRITE) {
-			c->written[r / 64] |= bit;
+			bitmap_set(c->written, r);
 			if (XBD_RULE(E1_WRITTEN))
-				c->empty[r / 64] &= ~bit;
+				bitmap_clear(c->empty, r);
 		} else if (r * XBD_REGION_BLOCKS >= op->block &&
 			   (r + 1) * XBD_REGION_BLOCKS <= end) {
-			c->written[r / 64] &= ~bit;
+			bitmap_clear(c->written, r);
 		}
 	}
 }
@@ -124,11 +122,9 @@ void co_content_note_empty(struct co_shard *sh, uint32_t from, uint32_t to)
 
 void co_content_note_data(struct co_shard *sh, uint32_t region)
 {
-	uint64_t bit = 1ull << (region % 64);
-
 	XBD_ASSERT(region < sh->nregions);
-	sh->content.empty[region / 64] &= ~bit;
-	sh->content.written[region / 64] |= bit;
+	bitmap_clear(sh->content.empty, region);
+	bitmap_set(sh->content.written, region);
 	sh->content.used = true;
 }
 
@@ -143,17 +139,12 @@ bool co_content_is_known(const struct co_shard *sh, uint32_t from, uint32_t to)
 	return true;
 }
 
-static bool is_empty(const struct co_shard *sh, uint32_t region)
-{
-	return sh->content.empty[region / 64] >> (region % 64) & 1;
-}
-
 bool co_content_find_data(const struct co_shard *sh, uint32_t *from, uint32_t *to)
 {
 	XBD_ASSERT(*to <= sh->nregions);
-	while (*from < *to && is_empty(sh, *from))
+	while (*from < *to && bitmap_test(sh->content.empty, *from))
 		++*from;
-	while (*from < *to && is_empty(sh, *to - 1))
+	while (*from < *to && bitmap_test(sh->content.empty, *to - 1))
 		--*to;
 	return *from < *to;
 }

@@ -13,7 +13,7 @@ void co_dirty_mark(struct co_shard *sh, uint8_t slot, uint32_t block, uint32_t c
 	XBD_ASSERT(slot < XBD_REPLICAS_MAX && last < sh->nregions);
 	for (uint32_t r = block / XBD_REGION_BLOCKS; r <= last; r++) {
 		if (!co_dirty_has(d, r)) {
-			d->map[r / 64] |= 1ull << (r % 64);
+			bitmap_set(d->map, r);
 			d->count++;
 		}
 	}
@@ -25,7 +25,7 @@ void co_dirty_mark(struct co_shard *sh, uint8_t slot, uint32_t block, uint32_t c
 void co_dirty_unmark(struct co_dirty *d, uint32_t region)
 {
 	XBD_ASSERT(co_dirty_has(d, region) && d->count > 0);
-	d->map[region / 64] &= ~(1ull << (region % 64));
+	bitmap_clear(d->map, region);
 	d->count--;
 }
 
@@ -34,13 +34,13 @@ void co_dirty_clear(struct co_shard *sh, uint8_t slot)
 	struct co_dirty *d = &sh->replica[slot].dirty;
 
 	if (d->count) /* else there is nothing, and the memory need not exist */
-		memset(d->map, 0, (sh->nregions + 63) / 64 * sizeof(*d->map));
+		memset(d->map, 0, BITMAP_BYTES(sh->nregions));
 	d->count = d->cursor = d->repaired = 0;
 }
 
 uint32_t co_dirty_next(struct co_dirty *d, uint32_t nregions)
 {
-	uint32_t words = (nregions + 63) / 64;
+	uint32_t words = BITMAP_WORDS(nregions);
 
 	for (uint32_t n = 0; n < words; n++) {
 		uint32_t w = (uint32_t)((d->cursor / 64 + n) % words);

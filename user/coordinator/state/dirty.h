@@ -26,7 +26,7 @@ bool co_repairs_end(struct co_watch *w);
 
 static inline bool co_dirty_has(const struct co_dirty *d, uint32_t region)
 {
-	return d->map[region / 64] >> (region % 64) & 1;
+	return bitmap_test(d->map, region);
 }
 
 #endif

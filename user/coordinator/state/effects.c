@@ -50,17 +50,12 @@ void co_finish(struct co *co, struct co_req *req, int res)
 	req->res = res;
 	if (!res && (req->kind == CO_READ || req->kind == CO_WRITE))
 		co_headroom_note_request(co, req);
-	co_requests_append(&co->done, req);
+	QUEUE_PUSH(&co->done, req);
 }
 
 void co_deliver_outcomes(struct co *co)
 {
-	while (co->done.first) {
-		struct co_req *req = co->done.first;
-
-		co->done.first = req->next;
-		if (!co->done.first)
-			co->done.last = NULL;
+	for (struct co_req *req; (req = QUEUE_POP(&co->done));) {
 		req->done(req);
 		co_req_put(req);
 	}

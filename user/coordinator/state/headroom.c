@@ -48,7 +48,7 @@ static void speed_up(struct co_headroom *h, uint64_t since_ns)
 	uint64_t by_time = h->bytes_per_s * min_u64(since_ns, IDLE_NS) /
 			   (h->starting ? START_GROWTH_NS : GROWTH_NS);
 
-	h->bytes_per_s = min_u64(h->bytes_per_s + (step > by_time ? step : by_time), RATE_MAX);
+	h->bytes_per_s = min_u64(h->bytes_per_s + max_u64(step, by_time), RATE_MAX);
 }
 
 void co_headroom_note_request(struct co *co, const struct co_req *req)

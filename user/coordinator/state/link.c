@@ -23,15 +23,13 @@ uint64_t co_link_silent_ns(const struct co *co, const struct co_link *l)
 
 uint64_t co_link_next_wait_ns(const struct co_shard *sh, uint8_t slots, uint64_t last_ns)
 {
-	uint64_t wait_ns = min_u64(last_ns * 2, CTL_MAX_NS);
+	uint64_t least_ns = 0;
 
 	FOR_SLOTS (sh, i) {
-		uint64_t least_ns = CTL_FIRST_NS + sh->replica[i].link.rto_ns;
-
-		if ((slots >> i & 1) && wait_ns < least_ns)
-			wait_ns = least_ns;
+		if (slots >> i & 1)
+			least_ns = max_u64(least_ns, CTL_FIRST_NS + sh->replica[i].link.rto_ns);
 	}
-	return wait_ns;
+	return backoff_next(last_ns, least_ns, CTL_MAX_NS);
 }
 
 void co_link_set_alive(struct co_link *l, bool alive)

@@ -7,8 +7,11 @@
 #define XBD_CO_STATE_H
 
 #include "base/assert.h"
+#include "base/bitmap.h"
+#include "base/bits.h"
 #include "base/error.h"
 #include "base/list.h"
+#include "base/queue.h"
 #include "base/uuid.h"
 #include "coordinator/coordinator.h"
 #include "coordinator/resync/state.h"
@@ -254,20 +257,6 @@ struct co_reads {
 	uint32_t nscratch; /* free ones */
 };
 
-struct co_requests {
-	struct co_req *first, *last;
-};
-
-static inline void co_requests_append(struct co_requests *queue, struct co_req *req)
-{
-	req->next = NULL;
-	if (queue->last)
-		queue->last->next = req;
-	else
-		queue->first = req;
-	queue->last = req;
-}
-
 /* A copy that cannot be read. Owner: state/damaged.c */
 struct co_damaged {
 	uint64_t version;
@@ -328,8 +317,8 @@ struct co {
 	struct list awake; /* shards that have more to do than to renew leases */
 	struct co_operations operations;
 	struct co_reads reads;
-	struct co_requests waiting; /* no operation free, or shard not serving. Owner: submit.c */
-	struct co_requests done;    /* Owner: state/effects.c */
+	QUEUE(struct co_req) waiting; /* no operation free, or shard not serving. Owner: submit.c */
+	QUEUE(struct co_req) done;    /* Owner: state/effects.c */
 	struct co_damaged damaged[DAMAGED_MAX];
 	uint32_t ndamaged;
 	struct co_pace pace;
@@ -361,12 +350,6 @@ struct co {
 #define FOR_SLOTS(sh, i)                                                                           \
 	for (uint8_t i = 0; i < XBD_SLOTS; i++)                                                    \
 		if ((sh)->replica[i].node != XBD_SLOT_NONE)
-
-/* The slots of a set, which is evaluated once. */
-#define FOR_EACH_SLOT(set, i)                                                                      \
-	for (uint8_t i##_left = (uint8_t)(set), i;                                                 \
-	     i##_left && (i = (uint8_t)__builtin_ctz(i##_left), true);                             \
-	     i##_left &= (uint8_t)(i##_left - 1))
 
 /* Oldest first. */
 #define FOR_WRITES(sh, op) LIST_FOR_EACH (struct co_op, op, &(sh)->writes.list, link)

@@ -39,7 +39,7 @@ void co_flow_resume(struct co_op *op)
 	uint8_t alone = op->write.waiting & (uint8_t)~op->write.together;
 
 	if (alone)
-		FOR_EACH_SLOT (alone &co_slots_usable(op->sh), i)
+		FOR_BITS (i, alone & co_slots_usable(op->sh))
 			enter_backlog(op, i);
 }
 
@@ -66,7 +66,7 @@ void co_flow_add(struct co_op *op, uint8_t slots, bool together)
 {
 	struct co_shard *sh = op->sh;
 
-	FOR_EACH_SLOT (slots, i) {
+	FOR_BITS (i, slots) {
 		op->write.to[i] = (struct co_transfer){
 			.unsent = op->kind == CO_WRITE ? co_op_all_blocks(op) : 0,
 			.node = sh->replica[i].node,

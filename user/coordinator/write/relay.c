@@ -17,9 +17,9 @@ static uint8_t find_fit_heads(const struct co_shard *sh, uint8_t slots)
 	uint64_t nearest = UINT64_MAX;
 	uint8_t fit = 0;
 
-	FOR_EACH_SLOT (slots, i)
+	FOR_BITS (i, slots)
 		nearest = min_u64(nearest, sh->replica[i].link.srtt_ns);
-	FOR_EACH_SLOT (slots, i) {
+	FOR_BITS (i, slots) {
 		const struct co_link *l = &sh->replica[i].link;
 
 		if (l->srtt_ns <= 2 * nearest + DETOUR_NS &&
@@ -38,7 +38,7 @@ static struct co_op_relay choose_heads(struct co_op *op, uint8_t slots)
 	struct co_shard *sh = op->sh;
 	struct co_op_relay best = {0};
 
-	FOR_EACH_SLOT (find_fit_heads(sh, slots), head) {
+	FOR_BITS (head, find_fit_heads(sh, slots)) {
 		uint8_t known = co_relay_peers_known(sh, head) & slots;
 		uint8_t reach = co_relay_paths_proven(sh, head, known) | bit8(head);
 		uint8_t trial = co_relay_paths_begin_trial(op, head, known & (uint8_t)~reach);
@@ -134,7 +134,7 @@ void co_relay_stop_waiting_for(struct co_shard *sh, uint8_t slot)
 
 		if (!(plan->heads >> slot & 1))
 			continue;
-		FOR_EACH_SLOT (plan->slots & ~plan->resent, i)
+		FOR_BITS (i, plan->slots & ~plan->resent)
 			op->write.again_at[i] = sh->co->now;
 		sh->writes.timers_at = sh->co->now;
 	}

@@ -21,7 +21,7 @@ static uint8_t find_heads(const struct co_op *op, uint8_t target)
 {
 	uint8_t heads = 0;
 
-	FOR_EACH_SLOT (op->write.relay.heads & ~bit8(target), i)
+	FOR_BITS (i, op->write.relay.heads & ~bit8(target))
 		if (op->sh->replica[i].node != XBD_SLOT_NONE)
 			heads |= bit8(i);
 	return heads;
@@ -29,7 +29,7 @@ static uint8_t find_heads(const struct co_op *op, uint8_t target)
 
 uint8_t co_relay_paths_proven(const struct co_shard *sh, uint8_t head, uint8_t targets)
 {
-	FOR_EACH_SLOT (targets, i)
+	FOR_BITS (i, targets)
 		if (!co_relay_paths_find(sh, head, i)->proven)
 			targets &= (uint8_t)~bit8(i);
 	return targets;
@@ -39,7 +39,7 @@ uint8_t co_relay_paths_begin_trial(struct co_op *op, uint8_t head, uint8_t targe
 {
 	uint64_t now = op->sh->co->now;
 
-	FOR_EACH_SLOT (targets, i) {
+	FOR_BITS (i, targets) {
 		struct co_relay_path *p = co_relay_paths_find(op->sh, head, i);
 
 		if (now < p->trial_at)
@@ -58,7 +58,7 @@ static void note_delivered(const struct co_op *op, uint8_t heads, uint8_t target
 {
 	uint64_t sent_at = op->write.relay.sent_at;
 
-	FOR_EACH_SLOT (heads &find_heads(op, target), i) {
+	FOR_BITS (i, heads & find_heads(op, target)) {
 		struct co_relay_path *p = co_relay_paths_find(op->sh, i, target);
 
 		if (sent_at < p->delivered_at)
@@ -74,8 +74,8 @@ void co_relay_paths_note_resent(struct co_op *op, uint8_t slots)
 {
 	struct co_op_relay *plan = &op->write.relay;
 
-	FOR_EACH_SLOT (slots & ~plan->resent, target) {
-		FOR_EACH_SLOT (find_heads(op, target), head) {
+	FOR_BITS (target, slots & ~plan->resent) {
+		FOR_BITS (head, find_heads(op, target)) {
 			struct co_relay_path *p = co_relay_paths_find(op->sh, head, target);
 
 			if (!p->proven || p->delivered_at >= plan->sent_at)
@@ -123,7 +123,7 @@ void co_relay_paths_note_answer(struct co_shard *sh, uint8_t slot, const struct 
 	delivering = find_delivering_heads(op, m);
 	note_delivered(op, delivering, slot);
 	/* The path is to blame only if the head had the write from its first transmission. */
-	FOR_EACH_SLOT (find_heads(op, slot) & ~delivering & op->write.acked & ~plan->resent, i) {
+	FOR_BITS (i, find_heads(op, slot) & ~delivering & op->write.acked & ~plan->resent) {
 		struct co_relay_path *p = co_relay_paths_find(sh, i, slot);
 
 		p->lost += !p->proven && p->lost < BROKEN_LOSSES;

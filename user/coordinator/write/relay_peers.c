@@ -63,7 +63,7 @@ uint8_t co_relay_peers_announce(struct co_shard *sh, uint8_t slots)
 	uint8_t remote = 0;
 	bool sent = false;
 
-	FOR_EACH_SLOT (slots, i)
+	FOR_BITS (i, slots)
 		if (co->relay.address[sh->replica[i].node].port)
 			remote |= bit8(i);
 	if (popcount8(remote) < 2)
@@ -71,17 +71,17 @@ uint8_t co_relay_peers_announce(struct co_shard *sh, uint8_t slots)
 	forget_outdated(sh);
 	if (co->now < p->ask_at)
 		return remote;
-	FOR_EACH_SLOT (remote, head) {
+	FOR_BITS (head, remote) {
 		if (!(co->relay.heads >> sh->replica[head].node & 1))
 			continue;
-		FOR_EACH_SLOT (remote & ~p->known[head] & ~bit8(head), target) {
+		FOR_BITS (target, remote & ~p->known[head] & ~bit8(head)) {
 			send_peer(sh, head, target);
 			sent = true;
 		}
 	}
 	if (sent) {
 		p->ask_at = co->now + p->backoff_ns;
-		p->backoff_ns = min_u64(2 * p->backoff_ns, ASK_MAX_NS);
+		p->backoff_ns = backoff_next(p->backoff_ns, CTL_FIRST_NS, ASK_MAX_NS);
 	}
 	return remote;
 }

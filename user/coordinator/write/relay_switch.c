@@ -32,7 +32,7 @@ static uint64_t common_queue_ns(const struct co_shard *sh, uint8_t slots)
 {
 	uint64_t least = UINT64_MAX;
 
-	FOR_EACH_SLOT (slots, i)
+	FOR_BITS (i, slots)
 		least = min_u64(least, sh->co->path[sh->replica[i].node].writes.queue_ns);
 	return least;
 }
@@ -76,7 +76,7 @@ static void compare_rates(const struct co_shard *sh, uint8_t slots, uint64_t que
 	struct co_relay_switch *s = &co->relay.mode;
 	uint64_t period_ns = s->direct_rate ? RELAYED_NS : DIRECT_NS;
 
-	FOR_EACH_SLOT (slots, i)
+	FOR_BITS (i, slots)
 		period_ns = max_u64(period_ns, 4 * sh->replica[i].link.srtt_ns);
 	/* Writes that were relayed, or that paused, do not show what direct ones can do. */
 	if (!s->direct_rate && (co->now < s->until || co->now - s->sampled_at > period_ns))

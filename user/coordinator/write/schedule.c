@@ -18,7 +18,7 @@ static uint32_t next_burst(const struct co_op *op, uint8_t slots)
 {
 	uint32_t bytes = UINT32_MAX;
 
-	FOR_EACH_SLOT (slots, i)
+	FOR_BITS (i, slots)
 		bytes = (uint32_t)min_u64(bytes, congestion_burst(&co_flow_path(op, i)->writes));
 	return bytes / XBD_BLOCK_SIZE;
 }
@@ -59,11 +59,11 @@ static uint8_t find_stragglers(const struct co_op *op, uint8_t late)
 	ready &= co_slots_counting(op->sh);
 	if (popcount8(ready) < op->sh->record.w)
 		return 0;
-	FOR_EACH_SLOT (ready, i) {
+	FOR_BITS (i, ready) {
 		slowest = min_u64(slowest, rate_of(op, i));
 		in_flight += co_flow_path(op, i)->writes.in_flight;
 	}
-	FOR_EACH_SLOT (late, i) {
+	FOR_BITS (i, late) {
 		const struct congestion *c = &co_flow_path(op, i)->writes;
 
 		if (!co_flow_has_room(op, i) || rate_of(op, i) < slowest / STRAGGLER_RATIO ||
@@ -82,7 +82,7 @@ static bool send_burst_together(struct co_op *op)
 	uint8_t blocked = 0, behind = 0,
 		leave = w->together & (w->resent | (uint8_t)~co_slots_usable(op->sh));
 
-	FOR_EACH_SLOT (w->together, i) {
+	FOR_BITS (i, w->together) {
 		if (!may_send(op, i, blocks))
 			blocked |= bit8(i);
 		if (!(w->begun >> i & 1) && !list_is_empty(&co_flow_path(op, i)->backlog))
@@ -103,7 +103,7 @@ static bool send_burst_together(struct co_op *op)
 	}
 	if (!w->touched) /* the time in the queue does not make a replica late */
 		w->issued_at = op->sh->co->now;
-	FOR_EACH_SLOT (behind, i)
+	FOR_BITS (i, behind)
 		co_flow_path(op, i)->backlog_turn = true;
 	co_send_blocks(op, w->together, blocks);
 	return true;

@@ -44,12 +44,11 @@ static void send_write(struct co_op *op, uint8_t slots, uint8_t flags, uint32_t 
 static void ask_for_ack(struct co_op *op, uint8_t slot)
 {
 	struct co_op_write *w = &op->write;
-	uint64_t wait_ns = op->sh->replica[slot].link.rto_ns
-			   << (w->tries[slot] < 6 ? w->tries[slot] : 6);
+	uint64_t wait_ns = op->sh->replica[slot].link.rto_ns << min_u64(w->tries[slot], 6);
 
 	if (w->tries[slot] < UINT8_MAX)
 		w->tries[slot]++;
-	w->again_at[slot] = op->sh->co->now + min_u64(wait_ns * 2, RTO_MAX_NS);
+	w->again_at[slot] = op->sh->co->now + backoff_next(wait_ns, 0, RTO_MAX_NS);
 	w->to[slot].asked_at = op->sh->co->now;
 	if (w->aggregate) /* the stamp of the answer tells whether the write was lost */
 		w->aggregate->urgent |= bit8(slot);
@@ -65,7 +64,7 @@ void co_send_again(struct co_op *op, uint8_t slot)
 void co_send_blocks(struct co_op *op, uint8_t slots, uint32_t blocks)
 {
 	send_write(op, slots, 0, blocks);
-	FOR_EACH_SLOT (slots, i)
+	FOR_BITS (i, slots)
 		co_flow_note_sent(op, i, blocks);
 }
 

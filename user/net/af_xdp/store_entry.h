@@ -13,11 +13,12 @@
 #ifndef XBD_NET_STORE_ENTRY_H
 #define XBD_NET_STORE_ENTRY_H
 
+#include "base/time.h"
 #include "core/codec.h"
 #include "net/af_xdp/gate.h"
 #include "proto/maps.h"
 
-#define ENTRY_KEPT_NS 10000000000ull
+#define ENTRY_KEPT_NS (10 * NS_S)
 
 struct store_entry;
 

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "net/af_xdp/xdp_private.h"
 #include "net/attach/rights.h"
 #include "net/attach/shared.h"
@@ -25,7 +26,7 @@
 
 static uint32_t queues_of(const struct xdp *x)
 {
-	return x->port.queues < XBD_QUEUES_MAX ? x->port.queues : XBD_QUEUES_MAX;
+	return min_u64(x->port.queues, XBD_QUEUES_MAX);
 }
 
 /* Which destination addresses are ours: the one we listen on, or all of the interface. */
@@ -72,11 +73,9 @@ static int join_program(struct xdp *x, const struct xdp_config *cfg, bool native
 {
 	int lock = shared_lock(cfg->waits ? LOCK_START_MS : LOCK_MS), err;
 
-	if (lock < 0) {
-		snprintf(why, NET_WHY, "another process is changing the XDP program on %s",
-			 x->port.name);
-		return -EBUSY;
-	}
+	if (lock < 0)
+		return text_why(why, NET_WHY, -EBUSY,
+				"another process is changing the XDP program on %s", x->port.name);
 	err = xdp_prog_attach(&x->prog, &x->port, &x->at, native, why);
 	if (!err)
 		err = open_entry(x, cfg, why);
@@ -308,10 +307,8 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	XBD_ASSERT(cfg->best < NET_LEVEL_UDP);
 	memset(info, 0, sizeof(*info));
 	info->level = NET_LEVEL_UDP;
-	if (!x) {
-		snprintf(info->why, NET_WHY, "out of memory");
-		return -ENOMEM;
-	}
+	if (!x)
+		return text_why(info->why, NET_WHY, -ENOMEM, "out of memory");
 	x->l = l;
 	x->ops = ops;
 	x->ctx = ctx;

@@ -2,13 +2,14 @@
 #include "net/af_xdp/xdp_health.h"
 
 #include "base/assert.h"
+#include "base/time.h"
 
 /* Peers renew their leases ten times a second: if three frames in a row do not arrive, all are
  * lost. */
 #define STUCK_FRAMES 3u
-#define STUCK_NS     200000000ull
+#define STUCK_NS     (200 * NS_MS)
 #define BLIND_FRAMES 32u
-#define BLIND_NS     400000000ull
+#define BLIND_NS     (400 * NS_MS)
 
 bool queue_is_stuck(struct queue_watch *w, uint64_t now_ns, uint64_t given, uint64_t received)
 {
@@ -40,11 +41,8 @@ bool port_is_blind(struct port_watch *w, uint64_t now_ns, uint64_t seen, uint64_
 void level_failed(struct level_retry *r, uint64_t now_ns, uint64_t began_ns)
 {
 	XBD_ASSERT(now_ns >= began_ns);
-	if (!r->pause_ns || now_ns - began_ns >= 2 * r->pause_ns)
-		r->pause_ns = LEVEL_PAUSE_MIN_NS;
-	else if (r->pause_ns < LEVEL_PAUSE_MAX_NS / 2)
-		r->pause_ns *= 2;
-	else
-		r->pause_ns = LEVEL_PAUSE_MAX_NS;
+	if (now_ns - began_ns >= 2 * r->pause_ns)
+		r->pause_ns = 0;
+	r->pause_ns = backoff_next(r->pause_ns, LEVEL_PAUSE_MIN_NS, LEVEL_PAUSE_MAX_NS);
 	r->at_ns = now_ns + r->pause_ns;
 }

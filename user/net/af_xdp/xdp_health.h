@@ -11,8 +11,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define LEVEL_PAUSE_MIN_NS 10000000000ull   /* 10 s */
-#define LEVEL_PAUSE_MAX_NS 3600000000000ull /* 1 h */
+#include "base/time.h"
+
+#define LEVEL_PAUSE_MIN_NS (10 * NS_S)	 /* 10 s */
+#define LEVEL_PAUSE_MAX_NS (3600 * NS_S) /* 1 h */
 
 /* One receive queue. Zeroed before its first use. */
 struct queue_watch {

@@ -9,14 +9,15 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/error.h"
+#include "base/time.h"
 #include "net/af_xdp/xdp_health.h"
 #include "net/netlink/link.h"
 
 /* The loop turns at least that often: XDP tells by its last turn whether the daemon hangs. */
-#define TICK_NS	  100000000ull
-#define LOOK_NS	  500000000ull /* between looks at the interfaces */
-#define SETTLE_NS 300000000ull /* a port that changes may change again at once */
-#define TRIES_MAX 20u	       /* for queues whose last socket was closed just now */
+#define TICK_NS	  (100 * NS_MS)
+#define LOOK_NS	  (500 * NS_MS) /* between looks at the interfaces */
+#define SETTLE_NS (300 * NS_MS) /* a port that changes may change again at once */
+#define TRIES_MAX 20u		/* for queues whose last socket was closed just now */
 
 /* XDP on one network port. */
 struct xdp_port {
@@ -106,11 +107,11 @@ static int find_ports(const struct xdp_ports *s, struct ports *out, char *top, c
 	struct iface i;
 	int err = iface_find(&i, s->cfg.interface, (const struct sockaddr *)&s->cfg.port.listen);
 
-	if (err) {
-		snprintf(why, NET_WHY, "%s%s", s->cfg.interface ? s->cfg.interface : "no interface",
-			 s->cfg.interface ? " does not exist (any more)" : " has our address");
-		return err;
-	}
+	if (err)
+		return text_why(why, NET_WHY, err, "%s%s",
+				s->cfg.interface ? s->cfg.interface : "no interface",
+				s->cfg.interface ? " does not exist (any more)"
+						 : " has our address");
 	memcpy(top, i.name, IF_NAMESIZE);
 	ports_find(out, &i);
 	return 0;
@@ -351,8 +352,7 @@ int xdp_ports_open(struct xdp_ports **out, struct loop *l, const struct xdp_port
 		s->epoch = calloc(XBD_SHARDS_MAX, sizeof(*s->epoch));
 	if (!s || !s->epoch) {
 		free(s);
-		snprintf(why, NET_WHY, "out of memory");
-		return -ENOMEM;
+		return text_why(why, NET_WHY, -ENOMEM, "out of memory");
 	}
 	s->l = l;
 	s->cfg = *cfg;
@@ -468,7 +468,7 @@ static void explain_failure(const struct xdp_ports *s, struct xdp_info *out)
 	char *why = out->level_why[s->best - 1];
 
 	snprintf(why, NET_WHY, "%.180s; tried again in %llu s", s->failed,
-		 (unsigned long long)(left / 1000000000));
+		 (unsigned long long)(left / NS_S));
 	memcpy(out->why, why, NET_WHY);
 }
 

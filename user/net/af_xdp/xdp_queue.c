@@ -11,10 +11,10 @@
 #include "net/af_xdp/frame.h"
 #include "net/af_xdp/xdp_private.h"
 
-#define DRAIN_NS     50000000ull    /* by then all frames that were on their way have come */
-#define STEERING_NS  10000000000ull /* so long a packet on another queue is worth a word */
-#define PAUSE_MIN_NS 100000000ull   /* between attempts to open a queue that others hold */
-#define PAUSE_MAX_NS 10000000000ull
+#define DRAIN_NS     (50 * NS_MS)  /* by then all frames that were on their way have come */
+#define STEERING_NS  (10 * NS_S)   /* so long a packet on another queue is worth a word */
+#define PAUSE_MIN_NS (100 * NS_MS) /* between attempts to open a queue that others hold */
+#define PAUSE_MAX_NS (10 * NS_S)
 
 static void on_frames(void *ctx, const struct xsk_frame *f, unsigned count)
 {
@@ -151,8 +151,7 @@ static void try_to_take(struct xdp *x)
 		x->pause_ns = 0;
 		return;
 	}
-	x->pause_ns = x->pause_ns ? 2 * x->pause_ns : PAUSE_MIN_NS;
-	x->pause_ns = x->pause_ns < PAUSE_MAX_NS ? x->pause_ns : PAUSE_MAX_NS;
+	x->pause_ns = backoff_next(x->pause_ns, PAUSE_MIN_NS, PAUSE_MAX_NS);
 	x->take_at = now + x->pause_ns;
 }
 

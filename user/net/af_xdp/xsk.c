@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "io/patience.h"
 #include "net/af_xdp/xsk_private.h"
 
@@ -194,7 +195,7 @@ unsigned xskq_receive(struct xskq *q, unsigned budget, xskq_rx rx, void *ctx)
 	unsigned done = 0;
 
 	while (done < budget) {
-		uint32_t at, n = budget - done < XSK_BATCH ? budget - done : XSK_BATCH;
+		uint32_t at, n = min_u64(budget - done, XSK_BATCH);
 
 		n = xsk_ring_cons__peek(&q->rx, n, &at);
 		if (!n)

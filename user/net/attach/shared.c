@@ -6,8 +6,9 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/file.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "io/clock.h"
 
 #define MAPS_MAX 32u
 #define PAUSE_MS 10u
@@ -22,7 +23,6 @@ static int open_namespace(void)
 
 int shared_lock(unsigned ms)
 {
-	const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000l};
 	int fd = open_namespace(), err;
 
 	if (fd < 0)
@@ -33,7 +33,7 @@ int shared_lock(unsigned ms)
 			close(fd);
 			return err;
 		}
-		nanosleep(&pause, NULL);
+		clock_sleep_ms(PAUSE_MS);
 	}
 	return fd;
 }

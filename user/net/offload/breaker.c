@@ -3,11 +3,10 @@
 
 #include "base/assert.h"
 
-static void pause_for(struct breaker *b, uint64_t now_ns, uint64_t pause_ns)
+static void back_off(struct breaker *b, uint64_t now_ns)
 {
-	XBD_ASSERT(pause_ns >= BREAKER_PAUSE_NS);
 	b->open = true;
-	b->pause_ns = pause_ns < BREAKER_PAUSE_MAX_NS ? pause_ns : BREAKER_PAUSE_MAX_NS;
+	b->pause_ns = backoff_next(b->pause_ns, BREAKER_PAUSE_NS, BREAKER_PAUSE_MAX_NS);
 	b->again_ns = now_ns + b->pause_ns;
 	b->sent = b->lost = 0;
 }
@@ -17,7 +16,7 @@ bool breaker_allows(struct breaker *b, uint64_t now_ns)
 	if (!b->open)
 		return true;
 	if (!b->again_ns && now_ns >= b->end_ns)
-		pause_for(b, now_ns, 2 * b->pause_ns);
+		back_off(b, now_ns);
 	XBD_ASSERT(b->sent <= BREAKER_TRIAL);
 	return b->again_ns ? now_ns >= b->again_ns : b->sent < BREAKER_TRIAL;
 }
@@ -45,14 +44,6 @@ bool breaker_arrived(struct breaker *b, uint64_t now_ns)
 	return true;
 }
 
-/* The pause after a way has worked for a while is the first one again. */
-static uint64_t next_pause(const struct breaker *b, uint64_t now_ns)
-{
-	if (!b->pause_ns || now_ns - b->closed_ns > 2 * b->pause_ns)
-		return BREAKER_PAUSE_NS;
-	return 2 * b->pause_ns;
-}
-
 bool breaker_lost(struct breaker *b, uint64_t now_ns, uint64_t sent_ns)
 {
 	if (b->open || sent_ns <= b->newest_ns || now_ns - sent_ns > BREAKER_STALE_NS)
@@ -63,6 +54,8 @@ bool breaker_lost(struct breaker *b, uint64_t now_ns, uint64_t sent_ns)
 	if (b->lost < BREAKER_LOSSES || b->sent < BREAKER_LOSSES ||
 	    now_ns - b->lost_ns < BREAKER_FOR_NS)
 		return false;
-	pause_for(b, now_ns, next_pause(b, now_ns));
+	if (now_ns - b->closed_ns > 2 * b->pause_ns)
+		b->pause_ns = 0; /* it has worked for a while */
+	back_off(b, now_ns);
 	return true;
 }

@@ -12,18 +12,20 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/time.h"
+
 /*
  * With a loss of 10 % each way, one packet in five is lost or its answer is: that many in a row are
  * one case in 600,000. Losses of a moment do not count as many.
  */
 #define BREAKER_LOSSES	 8u
-#define BREAKER_FOR_NS	 250000000ull
-#define BREAKER_STALE_NS 1000000000ull /* a packet that old says nothing: its peer was away */
+#define BREAKER_FOR_NS	 (250 * NS_MS)
+#define BREAKER_STALE_NS NS_S /* a packet that old says nothing: its peer was away */
 
-#define BREAKER_TRIAL	     4u		   /* packets */
-#define BREAKER_TRIAL_NS     1000000000ull /* one of them has to arrive in that time */
-#define BREAKER_PAUSE_NS     5000000000ull /* the first one */
-#define BREAKER_PAUSE_MAX_NS 640000000000ull
+#define BREAKER_TRIAL	     4u		/* packets */
+#define BREAKER_TRIAL_NS     NS_S	/* one of them has to arrive in that time */
+#define BREAKER_PAUSE_NS     (5 * NS_S) /* the first one */
+#define BREAKER_PAUSE_MAX_NS (640 * NS_S)
 
 struct breaker {
 	bool open;	    /* the way is not used, but for trials */

@@ -8,13 +8,14 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/time.h"
 #include "fanout.skel.h"
 #include "net/attach/rights.h"
 #include "net/offload/breaker.h"
 
 /* Leases are renewed every 100 ms unless configured otherwise: each renewal shows the way. */
-#define FRESH_NS 250000000ull
-#define LOOK_NS	 50000000ull
+#define FRESH_NS (250 * NS_MS)
+#define LOOK_NS	 (50 * NS_MS)
 
 struct way {
 	bool placed; /* a replica is there */

@@ -54,10 +54,8 @@ static int attach_programs(struct relay *r)
 	struct net_config by_route = {.nodes = &r->owner, .nnodes = 1};
 	int err;
 
-	if (own_interface_find(&r->cfg.iface, &by_route) || r->cfg.iface.loopback) {
-		snprintf(r->why, NET_WHY, "no NIC leads to the exporting host");
-		return -ENODEV;
-	}
+	if (own_interface_find(&r->cfg.iface, &by_route) || r->cfg.iface.loopback)
+		return text_why(r->why, NET_WHY, -ENODEV, "no NIC leads to the exporting host");
 	err = load_programs(r);
 	if (err)
 		return bpf_load_failed(err, "the program that relays writes", r->why);

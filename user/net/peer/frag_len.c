@@ -2,6 +2,7 @@
 #include "net/peer/frag_len.h"
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "core/codec.h"
 
 bool frag_len_is_valid(uint32_t len)
@@ -30,8 +31,8 @@ uint32_t frag_len_for(const struct frag_rule *r, const struct peer *const *to, u
 	for (unsigned i = 0; i < count; i++) {
 		uint32_t one = to[i]->frag_len ? to[i]->frag_len : r->usual;
 
-		one = one < r->longest ? one : r->longest;
-		len = one < len ? one : len;
+		one = min_u64(one, r->longest);
+		len = min_u64(one, len);
 		thirds += one == XBD_FRAG_THIRD;
 	}
 	/* a peer that takes longer fragments may be too old for thirds, or its XDP program may be

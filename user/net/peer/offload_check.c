@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/time.h"
 
-#define MS	       1000000ull
-#define BUSY_NS	       (2000 * MS)  /* between checks while they are wanted */
-#define BROKEN_NS      (10000 * MS) /* ... else, while an offload is broken */
-#define GIVE_UP_NS     (10000 * MS) /* a doubt is not pursued for longer than checks are wanted */
-#define TIMEOUT_MIN_NS (50 * MS)
+#define BUSY_NS	       (2000 * NS_MS)  /* between checks while they are wanted */
+#define BROKEN_NS      (10000 * NS_MS) /* ... else, while an offload is broken */
+#define GIVE_UP_NS     (10000 * NS_MS) /* a doubt is not pursued for longer than checks are wanted */
+#define TIMEOUT_MIN_NS (50 * NS_MS)
 #define LOST_MAX       8u
 #define UNUSED_MAX     3u
 #define CONTROL	       (1u << OFFLOAD_NONE)
@@ -80,8 +80,7 @@ uint8_t offload_check_next(struct offload_check *c, uint64_t now)
 		}
 		ways |= CONTROL;
 	}
-	c->timeout_ns = c->timeout_ns < TIMEOUT_MIN_NS ? TIMEOUT_MIN_NS : c->timeout_ns;
-	c->timeout_ns = c->timeout_ns > BUSY_NS ? BUSY_NS : c->timeout_ns;
+	c->timeout_ns = clamp_u64(c->timeout_ns, TIMEOUT_MIN_NS, BUSY_NS);
 	memset(c->back, 0, sizeof(c->back));
 	c->unused = 0;
 	c->rtt_ns = 0;

@@ -13,13 +13,14 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
+#include "base/time.h"
 #include "net/peer/offload_check.h"
 #include "net/peer/pmtu_search.h"
 #include "proto/maps.h"
 
 #define PEERS_MAX    1024u
 #define PEER_NONE    UINT32_MAX
-#define PEER_KEPT_NS 2000000000ull /* a learnt address stays that long after its last packet */
+#define PEER_KEPT_NS (2 * NS_S) /* a learnt address stays that long after its last packet */
 
 /* An address with IPv4 mapped into IPv6, so that one comparison does. */
 struct peer_key {

@@ -4,22 +4,22 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/time.h"
 #include "proto/wire.h"
 
-#define MS	   1000000ull
-#define CONFIRM_NS (1000 * MS)	/* between probes of the size in use */
-#define DATA_NS	   (250 * MS)	/* ... while data is sent */
-#define IDLE_NS	   (10000 * MS) /* no data for that long ... */
-#define REST_NS	   (60000 * MS) /* ... is time for one probe in this time */
-#define ANSWER_NS  (50 * MS)	/* an answer that takes longer may be lost */
-#define ROUND_NS   (25 * MS)	/* between rounds as long as that is so */
-#define NONE_NS	   (200 * MS)	/* ... while no size gets through */
-#define SLOW_NS	   (1000 * MS)	/* ... while the peer is silent */
-#define OLD_NS	   (5000 * MS)	/* is it still an old one? */
-#define RETRY_NS   (3000 * MS)	/* until larger ones are tried again */
-#define RETRY_MAX  (60000 * MS)
+#define CONFIRM_NS (1000 * NS_MS)  /* between probes of the size in use */
+#define DATA_NS	   (250 * NS_MS)   /* ... while data is sent */
+#define IDLE_NS	   (10000 * NS_MS) /* no data for that long ... */
+#define REST_NS	   (60000 * NS_MS) /* ... is time for one probe in this time */
+#define ANSWER_NS  (50 * NS_MS)	   /* an answer that takes longer may be lost */
+#define ROUND_NS   (25 * NS_MS)	   /* between rounds as long as that is so */
+#define NONE_NS	   (200 * NS_MS)   /* ... while no size gets through */
+#define SLOW_NS	   (1000 * NS_MS)  /* ... while the peer is silent */
+#define OLD_NS	   (5000 * NS_MS)  /* is it still an old one? */
+#define RETRY_NS   (3000 * NS_MS)  /* until larger ones are tried again */
+#define RETRY_MAX  (60000 * NS_MS)
 /* A length that did not last for that long is tried again later and later. */
-#define STEADY_NS (10000 * MS)
+#define STEADY_NS (10000 * NS_MS)
 
 /*
  * Rounds in a row that make a size too long. At 30 % of loss each way half of all probes are lost:
@@ -168,7 +168,7 @@ static void lower_step(struct pmtu_search *p, uint64_t now)
 	while (step > PMTU_1K && p->lost[step] > lost_max[step] / 2)
 		step--;
 	if (p->raised_at && now - p->raised_at < STEADY_NS)
-		p->retry_ns = p->retry_ns * 2 < RETRY_MAX ? p->retry_ns * 2 : RETRY_MAX;
+		p->retry_ns = backoff_next(p->retry_ns, RETRY_NS, RETRY_MAX);
 	else
 		p->retry_ns = RETRY_NS;
 	p->larger_at = now + p->retry_ns;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "base/probe.h"
 #include "net/udp/udp_private.h"
 
@@ -293,7 +294,7 @@ static unsigned packets_per_send(const struct udp_tx *tx, const struct bundle *b
 
 	if (!tx->gso || b->step == 1)
 		return 1;
-	return n > UDP_GSO_SEGMENTS ? UDP_GSO_SEGMENTS : n;
+	return min_u64(n, UDP_GSO_SEGMENTS);
 }
 
 /* Are the packets of both of one kind and length, and are copies made of both alike? */
@@ -340,7 +341,7 @@ static void queue_bundle(struct udp *u, const struct peer *const *to, unsigned c
 	u->tx.last = *b;
 	for (unsigned i = 0; i < count; i++)
 		for (unsigned at = 0; at < b->n; at += per)
-			queue_packets(u, to[i], b, at, b->n - at < per ? b->n - at : per);
+			queue_packets(u, to[i], b, at, min_u64(b->n - at, per));
 }
 
 /* The message to this peer that holds the READs of this turn, if it has room for one more. */

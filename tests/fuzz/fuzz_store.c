@@ -10,7 +10,7 @@
 
 #include "store/audit.h"
 #include "store/rig.h"
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,7 +8,7 @@
  *   store    what the store has found goes to the log; scrub
  *   admin    answers on the control socket
  *
- * Messages are handled in replica/ and store/. When the disk fails: store/failure.c.
+ * Messages are handled in replica/ and store/. When the disk fails: store/journal/failure.c.
  */
 #ifndef XBD_NODE_H
 #define XBD_NODE_H

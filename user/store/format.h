@@ -13,7 +13,7 @@
  * entries, so that there is space for that. How many is asked by the functions of entry.h.
  *
  * Formats 4 and 5 are 2 and 3 with mapped extents: when zone T is used up, further table pages lie
- * in data slots, and a page directory says where (table_map.h). A store has one of these numbers
+ * in data slots, and a page directory says where (table/map.h). A store has one of these numbers
  * from its first mapped extent until a clean shutdown without any.
  *
  * A block of a shard lives in any slot; the table says in which, with what version and checksum.
@@ -24,7 +24,7 @@
  *
  * Invariants
  *  1. entry -> slot is one-to-one; a slot is free iff no entry and no operation in flight names it,
- *     and no entry on the disk whose replacement is known, but not merged yet (table_pages.h).
+ *     and no entry on the disk whose replacement is known, but not merged yet (table/pages.h).
  *  2. A journal block is written once. One journal write (of 1..n consecutive blocks) is in flight
  *     at a time, so all blocks before a durable one are durable.
  *  3. `durable` in a journal block: every record in blocks up to it is durable, and its data too.

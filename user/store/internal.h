@@ -1,11 +1,21 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The store from inside: its struct, and the functions that all parts use. Each part has a header
- * of its own for its struct and functions. How an operation travels:
+ * of its own for its struct and functions. Each directory calls only those below it:
+ *
+ *   .          the public calls: reads, writes, queries, scrub and defragmentation
+ *   recovery/  formatting, opening and journal replay; the summary of a clean shutdown
+ *   journal/   transactions, the journal, commit and checkpoints
+ *   table/     the block tables and their cache
+ *   ondisk/    zones, page checksums, the superblock, sequential I/O steps
+ *   space/     free slots, discards, thin provisioning
+ *   state/     shards, completions, findings, accounting
+ *
+ * The path of a write:
  *
  *   store_submit -> (queue) -> write.c: space is taken all or none, the records go into the open
  *   journal block, the data is submitted -> store_kick: the journal block is written -> commit.c:
- *   data and journal are written [-> flush, if the disk's cache is volatile] -> apply.c: the table
+ *   data and journal are written [-> flush, if the disk's cache is volatile] -> the table
  *   changes, old slots are free -> completion.c: store_op.done
  */
 #ifndef XBD_STORE_INTERNAL_H
@@ -17,20 +27,20 @@
 #include "base/error.h"
 #include "base/list.h"
 #include "base/time.h"
-#include "store/checkpoint.h"
+#include "store/journal/checkpoint.h"
 #include "store/format.h"
-#include "store/journal.h"
-#include "store/parity.h"
-#include "store/recover.h"
+#include "store/journal/journal.h"
+#include "store/journal/parity.h"
+#include "store/recovery/recover.h"
 #include "store/rules.h"
 #include "store/scatter.h"
-#include "store/shard.h"
-#include "store/slots.h"
+#include "store/state/shard.h"
+#include "store/space/slots.h"
 #include "store/store.h"
-#include "store/summary.h"
-#include "store/table.h"
-#include "store/thin.h"
-#include "store/txn.h"
+#include "store/recovery/summary.h"
+#include "store/table/table.h"
+#include "store/space/thin.h"
+#include "store/journal/txn.h"
 
 #define SCRATCH_BYTES (1u << 20) /* of one buffer for opening, checkpoints and provisioning */
 #define STATES_MAX    8192u	 /* STATE and DROP operations submitted and not done */
@@ -160,7 +170,7 @@ void st_deliver(struct store *st);
  */
 void st_fail(struct store *st, int err, const char *what);
 
-/* --- finding_log.c --- */
+/* --- finding.c --- */
 /* Remember a finding until store_take_finding. */
 void st_add_finding(struct store *st, const struct store_finding *f);
 

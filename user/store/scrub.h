@@ -9,7 +9,7 @@
 #define XBD_STORE_SCRUB_H
 
 #include "store/store.h"
-#include "store/table_check.h"
+#include "store/table/check.h"
 
 /* Counters: X(name, text) */
 #define SCRUB_COUNTERS(X)                                                                          \

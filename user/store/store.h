@@ -3,7 +3,7 @@
  * The store: versioned, checksummed 4 KiB blocks of many shards on one disk (see format.h).
  *
  * Pure logic over `struct disk`: no system calls, no clock, and after store_open no allocation
- * except for tables that grow into the data zone (table_map.h). All of
+ * except for tables that grow into the data zone (table/map.h). All of
  * an op's memory belongs to its caller; the store uses it from store_submit until `done`, which is
  * called exactly once and never from inside store_submit. Completed changes are durable: they are
  * on stable storage. Ops on the same block are ordered by their versions, not by submission:

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 
 static enum audit_bad bad_allowed;
 static uint64_t used; /* slots that entries name */
@@ -129,7 +129,7 @@ static const char *audit_table_slots(const struct store *st, const uint64_t *slo
 	return why;
 }
 
-/* The slots that mapped extents own, and rule 1 of table_map.h. */
+/* The slots that mapped extents own, and rule 1 of table/map.h. */
 static const char *audit_map(const struct store *st, uint8_t *seen)
 {
 	const struct table_map *m = &st->tables->map;

@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "fakedisk_impl.h"
-#include "store/thin.h"
+#include "store/space/thin.h"
 
 uint64_t fakedisk_rand(uint64_t *state)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The cases of test_store_order for mapped extents (store/table_map.h). */
+/* The cases of test_store_order for mapped extents (store/table/map.h). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 
 #include "fakedisk_impl.h"
 #include "order.h"
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 
 /* Returns the first block of the next extent, which will be a mapped one. */
 static uint32_t use_up_zone_t(struct rig *rig)

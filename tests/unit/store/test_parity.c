@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "store/parity.h"
+#include "store/journal/parity.h"
 
 /* Of fill(), by the code that wrote the first stores of this format. */
 #define SUM_PAGE 0x5fbf62eb5f78e8b6ull

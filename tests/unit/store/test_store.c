@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "rig.h"
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 
 static int setup(void **state)
 {

@@ -10,7 +10,7 @@
 
 #include "audit.h"
 #include "rig.h"
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 
 #define PAGES 12u /* table pages with data */
 #define READS (RUN_MAX / XBD_OP_BLOCKS + 20u)

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 #include "trial.h"
 
 static int setup(void **state)

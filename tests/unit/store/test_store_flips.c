@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 #include "trial.h"
 
 #define ULL unsigned long long

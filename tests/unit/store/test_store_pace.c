@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "rig.h"
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 
 #define PAGES	64u
 #define WRITERS 8u

@@ -11,7 +11,7 @@
 #include "rig.h"
 #include "store/internal.h"
 #include "store/scrub.h"
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 
 #define SECOND 1000000000ull
 #define BLOCKS 100u

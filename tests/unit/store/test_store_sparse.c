@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Sparse shards: tables grow into the data zone and give the space back (store/table_map.h). */
+/* Sparse shards: tables grow into the data zone and give the space back (store/table/map.h). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +11,7 @@
 #include "fakedisk_impl.h"
 #include "order.h"
 #include "store/scrub.h"
-#include "store/table_pages.h"
+#include "store/table/pages.h"
 
 #define RANGE 32768u /* blocks: a block group of ext4, more than a table extent */
 

@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Every page changed since the last checkpoint is written, one copy, then (after a flush) the other
+ * copy. Then the superblock says that the journal is not needed up to the block that was durable at
+ * the start. Operations go on meanwhile: a page is copied at the moment it is written, and is
+ * written again by the next checkpoint if it changes later.
+ *
+ * Table pages are written in batches: as many as are in memory or find space there. Shard pages and
+ * the page directory go with the last one.
+ */
+#include <string.h>
+
+#include "store/internal.h"
+
+/* Fails the refused operations whose records this checkpoint covers (thin.h, rule 2). */
+static void end_refused(struct store *st)
+{
+	struct thin *th = &st->thin;
+	struct txn *t;
+
+	if (!th->last || st->checkpoint.lsn < th->last)
+		return;
+	th->first = th->last = 0;
+	while ((t = txn_pop(&th->refused))) {
+		XBD_ASSERT(t->refused && !t->ios);
+		for (const struct run *run = t->runs; run; run = run->next)
+			slots_give(st, run->slot, run->count);
+		txn_finish(st, t, -ENOSPC);
+	}
+}
+
+static void write_more(struct store *st);
+
+bool checkpoint_may_start(const struct store *st)
+{
+	return !st->checkpoint.running && !st->step.next && !st->read_only;
+}
+
+bool checkpoint_is_due(const struct store *st)
+{
+	const struct journal *j = &st->journal;
+	const struct checkpoint *c = &st->checkpoint;
+
+	if (!checkpoint_may_start(st))
+		return false;
+	if (c->wanted || table_wants_space_back(st))
+		return true;
+	return j->durable > c->lsn &&
+	       (table_wants_checkpoint(st) || j->next_lsn + j->blocks - c->lsn > j->ring / 3 * 2);
+}
+
+static void end_checkpoint(struct store *st, int err)
+{
+	struct checkpoint *c = &st->checkpoint;
+
+	XBD_ASSERT(c->running && !c->inflight);
+	c->running = false;
+	if (err) {
+		st_fail(st, err, "checkpoint");
+	} else {
+		XBD_ASSERT(c->next_lsn >= c->lsn);
+		c->lsn = c->next_lsn;
+		st->counters.checkpoints++;
+		table_end_checkpoint(st);
+		end_refused(st);
+	}
+	if (c->done)
+		c->done(st, err);
+}
+
+static void start_copy(struct store *st, uint32_t copy)
+{
+	struct checkpoint *c = &st->checkpoint;
+
+	c->copy = copy;
+	c->table = c->batch;
+	c->shard = 0;
+	write_more(st);
+}
+
+static void fail_checkpoint(struct store *st)
+{
+	end_checkpoint(st, st->phase == PHASE_OPENING ? st->fail_error : -XBD_EFAILED);
+}
+
+/* Begins with the first copies when the next table pages are in memory. */
+static void start_batch(struct store *st, struct table_wait *w)
+{
+	struct checkpoint *c = &st->checkpoint;
+
+	XBD_ASSERT(c->running && !c->inflight);
+	if (st->failed) {
+		fail_checkpoint(st);
+		return;
+	}
+	if (!table_gather_batch(st, &c->end, w))
+		return;
+	c->last = table_is_end(st, &c->end);
+	if (!table_settle_batch(st, &c->batch, &c->end) ||
+	    (c->last && !table_start_directory(st))) {
+		end_checkpoint(st, -ENOSPC);
+		return;
+	}
+	start_copy(st, 0);
+}
+
+static void start_next_copy(struct store *st, int res)
+{
+	struct checkpoint *c = &st->checkpoint;
+
+	if (res) {
+		end_checkpoint(st, res);
+		return;
+	}
+	if (c->copy == 0) {
+		start_copy(st, 1);
+		return;
+	}
+	table_end_batch(st);
+	if (c->last) {
+		pace_end(st);
+		st->super->ckpt_lsn = c->next_lsn;
+		super_write(st, end_checkpoint);
+		return;
+	}
+	c->batch = c->end;
+	start_batch(st, &c->wait);
+}
+
+/* The flush after the last batch is for the second copies of all. */
+static void flush_copy(struct store *st)
+{
+	bool rule = st->checkpoint.copy ? STORE_RULE(CKPT_PAGES) && st->checkpoint.last
+					: STORE_RULE(CKPT_COPIES);
+
+	XBD_ASSERT(!st->checkpoint.inflight && st->checkpoint.copy < 2);
+	if (st->disk->volatile_cache && rule)
+		st_start_step(st, DISK_FLUSH, 0, NULL, 0, start_next_copy);
+	else
+		start_next_copy(st, 0);
+}
+
+static void handle_written(struct disk_op *io)
+{
+	struct store *st = io->owner;
+	struct checkpoint_buf *b = container_of(io, struct checkpoint_buf, io);
+
+	if (thin_stall_write(st, io))
+		return;
+	XBD_ASSERT(b->busy && st->checkpoint.inflight && st->ios);
+	st->ios--;
+	b->busy = false;
+	st->checkpoint.inflight--;
+	if (io->res)
+		st_fail(st, io->res, "write of a page");
+	pace_step(st, io->len / FMT_PAGE);
+	write_more(st);
+	st_deliver(st);
+}
+
+static void submit_pages(struct store *st, struct checkpoint_buf *b, uint64_t offset, uint32_t n)
+{
+	XBD_ASSERT(n && n <= CHECKPOINT_PAGES && !b->busy);
+	b->busy = true;
+	b->io = (struct disk_op){
+		.kind = DISK_WRITE,
+		.offset = offset,
+		.len = (uint64_t)n * FMT_PAGE,
+		.buf = b->buf,
+		.done = handle_written,
+		.owner = st,
+	};
+	st->checkpoint.inflight++;
+	st_submit_io(st, &b->io);
+}
+
+/* Extents whose record is not durable yet are left out (format.h, invariant 10). */
+static void copy_shard(struct store *st, const struct shard *sh, struct fmt_shard *to)
+{
+	XBD_ASSERT(sh->held || !sh->known);
+	memcpy(to, &sh->page, FMT_PAGE);
+	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++) {
+		if (to->ext[i] && !extent_is_live(st, to->ext[i] - 1) && STORE_RULE(EXTENT_LIVE))
+			to->ext[i] = 0;
+		else if (to->ext[i] && extent_is_mapped(st, to->ext[i] - 1))
+			to->ext[i] = FMT_EXT_MAPPED;
+	}
+	to->lsn = st->journal.durable;
+	page_seal(st->super, to, FMT_SHARD_MAGIC);
+}
+
+/* Copies the next shard page that is to be written. False = there is none left in this copy. */
+static bool copy_next_shard(struct store *st, uint8_t *buf, uint64_t *offset)
+{
+	struct checkpoint *c = &st->checkpoint;
+
+	while (c->shard < st->shards.end && c->last) {
+		const struct shard *sh = shard_at(st, c->shard++);
+		bool second = c->copy ^ (STORE_RULE(CKPT_ONLY_COPY) && sh->second_first);
+
+		if (!sh->checkpoint)
+			continue;
+		copy_shard(st, sh, (struct fmt_shard *)buf);
+		*offset = st->super->shards_at +
+			  (sh->index + (second ? (uint64_t)st->super->shards_max : 0)) * FMT_PAGE;
+		return true;
+	}
+	return false;
+}
+
+/* Fills the buffer and submits it. False = all pages of this copy are on their way. */
+static bool write_next(struct store *st, struct checkpoint_buf *b)
+{
+	struct checkpoint *c = &st->checkpoint;
+	uint64_t offset;
+	uint32_t n = table_copy_changed(st, c->copy, &c->table, &c->end, b->buf, &offset);
+
+	if (!n)
+		n = copy_next_shard(st, b->buf, &offset);
+	if (!n && c->last && c->copy == 1)
+		n = table_copy_directory(st, b->buf, &offset);
+	if (n)
+		submit_pages(st, b, offset, n);
+	return n;
+}
+
+static void write_more(struct store *st)
+{
+	struct checkpoint *c = &st->checkpoint;
+	bool more = !st->failed;
+
+	for (unsigned i = 0; i < CHECKPOINT_BUFS && more; i++) {
+		if (!c->bufs[i].busy)
+			more = write_next(st, &c->bufs[i]);
+	}
+	if (c->inflight)
+		return;
+	if (st->failed)
+		fail_checkpoint(st);
+	else
+		flush_copy(st);
+}
+
+void checkpoint_start(struct store *st, void (*done)(struct store *st, int err))
+{
+	struct checkpoint *c = &st->checkpoint;
+
+	XBD_ASSERT(!c->running && !c->inflight && !st->read_only);
+	c->running = true;
+	c->wanted = false;
+	c->done = done;
+	c->next_lsn = st->journal.durable;
+	if (!STORE_RULE(CKPT_RING))
+		c->lsn = c->next_lsn;
+	c->batch = c->end = (struct table_cursor){0, 0};
+	c->wait.go = start_batch;
+	pace_start(st, table_start_checkpoint(st), table_count_changes(st));
+	for (uint32_t i = 0; i < st->shards.end; i++) {
+		struct shard *sh = shard_at(st, i);
+
+		sh->checkpoint = sh->dirty && (sh->held || !sh->known);
+		if (sh->checkpoint)
+			sh->dirty = false;
+	}
+	start_batch(st, &c->wait);
+}

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * What is known of each region of 64 blocks without reading its entries: so STORE_REGIONS waits for
+ * no page. A page that is not in memory may hold slots that deltas have replaced already. They
+ * count as data until the deltas are folded: a region is never taken for empty that is not.
+ */
+#include <string.h>
+
+#include "store/table/pages.h"
+
+/* Rule 6 of pages.h. */
+static bool is_counting(const struct store *st)
+{
+	return st->phase == PHASE_OPENING ? claims_are_counted(st) : !st->read_only;
+}
+
+static uint64_t region_of(uint32_t ext, uint32_t in)
+{
+	XBD_ASSERT(in < FMT_EXT_PAGES * FMT_ENTRIES_SHORT);
+	return (uint64_t)ext * FMT_EXT_REGIONS + in / XBD_REGION_BLOCKS;
+}
+
+void region_name_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot)
+{
+	uint8_t *data = &st->tables->region_data[region_of(ext, in)];
+
+	if (!slot_is_real(slot) || !is_counting(st))
+		return;
+	/* by the page and by a delta; the delta that it replaces still counts for a moment */
+	XBD_ASSERT(*data <= 2 * XBD_REGION_BLOCKS);
+	++*data;
+	if (st->phase == PHASE_OPENING)
+		claims_name(st, slot & ~SLOT_BAD);
+}
+
+void region_forget_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot, bool keep,
+			bool trim)
+{
+	uint8_t *data = &st->tables->region_data[region_of(ext, in)];
+
+	if (!slot_is_real(slot) || !is_counting(st))
+		return;
+	XBD_ASSERT(*data);
+	--*data;
+	if (st->phase == PHASE_OPENING)
+		claims_forget(st, slot & ~SLOT_BAD);
+	if (keep || st->phase == PHASE_OPENING)
+		return;
+	slots_give(st, slot & ~SLOT_BAD, 1);
+	if (trim)
+		discard_add(st, slot & ~SLOT_BAD);
+}
+
+void region_set_bad(struct store *st, uint32_t ext, uint32_t region, bool bad)
+{
+	uint64_t *map = st->tables->extents[ext].bad;
+
+	XBD_ASSERT(region < FMT_EXT_REGIONS);
+	if (bad == bitmap_test(map, region))
+		return;
+	XBD_ASSERT(bad || st->tables->bad_regions);
+	bitmap_assign(map, region, bad);
+	st->tables->bad_regions += bad ? 1 : -1u;
+}
+
+void region_clear(struct store *st, uint32_t ext)
+{
+	uint64_t first = region_of(ext, 0);
+
+	memset(&st->tables->region_highest[first], 0, FMT_EXT_REGIONS * sizeof(uint64_t));
+	memset(&st->tables->region_data[first], 0, FMT_EXT_REGIONS);
+	for (uint32_t r = 0; r < FMT_EXT_REGIONS; r++)
+		region_set_bad(st, ext, r, false);
+}
+
+void region_add_page(struct store *st, uint32_t ext, uint32_t page, const struct fmt_table *t)
+{
+	uint32_t n = fmt_entries(st->super);
+
+	for (uint32_t i = 0; i < n; i++) {
+		const struct entry e = entry_get(st->super, t, i);
+		uint32_t in = page * n + i;
+		uint64_t at = region_of(ext, in);
+
+		if (e.ver > st->tables->region_highest[at])
+			st->tables->region_highest[at] = e.ver;
+		st->tables->region_data[at] += slot_is_real(e.slot);
+		if (e.slot & SLOT_BAD)
+			region_set_bad(st, ext, in / XBD_REGION_BLOCKS, true);
+	}
+}

@@ -13,7 +13,6 @@
 #include "coordinator/recovery/promise.h"
 #include "coordinator/recovery/recovery.h"
 #include "coordinator/recovery/resolve.h"
-#include "coordinator/recovery/restart.h"
 #include "coordinator/recovery/turn.h"
 #include "coordinator/resync/resync.h"
 #include "coordinator/resync/scan.h"

@@ -33,7 +33,7 @@
  *	a shard has nothing to do			state/awake.h
  *	a trim finds nothing to do			co_trim_start() in read/trim.c
  *	the disk of a node fails			note_disk_failure() in write/ack.c
- *	a node restarts					co_restart_of_node() in recovery/restart.c
+ *	a node restarts					co_restart_of_node() in recovery/epoch.c
  *
  * After a restart resolve.c finds what the replica has in common with the others, and resync/ gives
  * it the rest. The table in state/replica.c has the steps of a replica in each epoch.

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* All memory of a coordinator is taken here, and given back. */
-#include "coordinator/create.h"
 
 #include <stdlib.h>
+
+#include "coordinator/recovery/epoch.h"
+#include "coordinator/state/state.h"
 
 /* One area for all that grows with the shard's size. Fresh memory is zero and takes no room until
  * something is written to it: so a shard that is not used costs next to nothing. */
@@ -53,12 +55,14 @@ static size_t measure_tables(uint32_t blocks)
 	return a.bytes;
 }
 
-uint8_t *co_tables_new(uint32_t blocks)
+/* Empty tables for a shard of that many blocks; NULL = no memory. */
+static uint8_t *co_tables_new(uint32_t blocks)
 {
 	return calloc(1, measure_tables(blocks));
 }
 
-void co_tables_replace(struct co_shard *sh, uint8_t *tables, uint32_t blocks)
+/* The shard has that many blocks from now on, and these tables. Its old ones are empty. */
+static void co_tables_replace(struct co_shard *sh, uint8_t *tables, uint32_t blocks)
 {
 	XBD_ASSERT(!sh->content.used && !sh->resync.njobs && blocks > sh->blocks);
 	sh->co->mem_bytes += measure_tables(blocks) - (sh->tables ? measure_tables(sh->blocks) : 0);
@@ -90,7 +94,8 @@ static uint32_t count_jobs(const struct co_config *cfg)
 	return JOBS_MIN + (uint32_t)min_u64(cfg->ops_max / 16, 240);
 }
 
-int co_create_shard(struct co *co, uint32_t index, const struct co_shard_config *cfg)
+/* 0 or -ENOMEM. */
+static int co_create_shard(struct co *co, uint32_t index, const struct co_shard_config *cfg)
 {
 	struct co_shard *sh = &co->shards[index];
 
@@ -134,7 +139,7 @@ static bool is_shard_valid(const struct co_config *cfg, const struct co_shard_co
 	return true;
 }
 
-bool co_config_is_valid(const struct co_config *cfg)
+static bool co_config_is_valid(const struct co_config *cfg)
 {
 	uint64_t blocks = cfg->size >> XBD_BLOCK_SHIFT;
 
@@ -308,4 +313,76 @@ void co_free(struct co *co)
 	free(co->runs.buffers);
 	free(co->runs.free_buffers);
 	free(co);
+}
+
+/* --- growth while the volume is served: "Growing" in proto/replication.md --- */
+
+/* The new epoch compares the replicas up to the new end, and its record tells the stores. */
+static int extend_shard(struct co_shard *sh, const struct co_shard_config *cfg)
+{
+	uint8_t *tables = cfg->blocks > sh->blocks ? co_tables_new(cfg->blocks) : NULL;
+
+	XBD_ASSERT(sh->id == cfg->id && cfg->blocks >= sh->blocks);
+	if (cfg->blocks > sh->blocks && !tables)
+		return -ENOMEM;
+	co_epoch_begin(sh); /* empties the tables */
+	if (tables)
+		co_tables_replace(sh, tables, cfg->blocks);
+	if (XBD_RULE(R3_GROWN))
+		sh->catalogue.used = cfg->rec.used;
+	sh->catalogue.marks = cfg->rec.marks;
+	return -EINPROGRESS;
+}
+
+static int add_shards(struct co *co, const struct co_shard_config *shards, uint32_t nshards)
+{
+	XBD_ASSERT(co->shards[co->cfg.nshards - 1].record.marks & XBD_MARK_MORE);
+	for (uint32_t i = co->cfg.nshards; i < nshards; i++) {
+		struct co_shard *sh = &co->shards[i];
+
+		if (co->index[shards[i].id])
+			return -EINVAL;
+		if (co_create_shard(co, i, &shards[i])) {
+			co->index[shards[i].id] = 0;
+			return -ENOMEM;
+		}
+		co->cfg.nshards++;
+		sh->recovery.served = true; /* so it is taken from nobody */
+		co_epoch_begin(sh);
+	}
+	return -EINPROGRESS;
+}
+
+int co_grow(struct co *co, uint64_t now_ns, uint64_t size, const struct co_shard_config *shards,
+	    uint32_t nshards)
+{
+	struct co_shard *last = &co->shards[co->cfg.nshards - 1];
+	const struct co_shard_config *want = &shards[last->index];
+	struct co_config grown = co->cfg;
+
+	XBD_ASSERT(now_ns >= co->now);
+	co->now = now_ns;
+	grown.size = size;
+	grown.shards = shards;
+	grown.nshards = nshards;
+	grown.nnodes = CO_NODES_MAX;
+	if (co->fenced)
+		return -XBD_EFENCED;
+	if (nshards > co->shards_room)
+		return -E2BIG;
+	if (size < co->cfg.size || nshards < co->cfg.nshards || !co_config_is_valid(&grown) ||
+	    want->id != last->id || want->blocks < last->blocks || want->rec.used != want->blocks ||
+	    (nshards > co->cfg.nshards && !(want->rec.marks & XBD_MARK_MORE)))
+		return -EINVAL;
+	if (last->phase != CO_SERVING)
+		return -EINPROGRESS;
+	if (want->blocks != last->blocks || want->rec.marks & ~last->record.marks & XBD_MARK_MORE)
+		return extend_shard(last, want);
+	if (nshards > co->cfg.nshards)
+		return add_shards(co, shards, nshards);
+	for (uint32_t i = 0; i < nshards; i++)
+		if (co->shards[i].phase != CO_SERVING)
+			return -EINPROGRESS;
+	co->cfg.size = size;
+	return 0;
 }

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: BSD-2-Clause
 coordinator_src = files(
-    'coordinator.c', 'create.c', 'grow.c', 'status.c', 'submit.c',
+    'coordinator.c', 'create.c', 'status.c', 'submit.c',
     'liveness/alive.c', 'liveness/batch.c', 'liveness/lease.c', 'liveness/rest.c', 'liveness/silence.c',
-    'read/data.c', 'read/extents.c', 'read/question.c', 'read/read.c', 'read/source.c', 'read/trim.c', 'read/window.c',
+    'read/data.c', 'read/extents.c', 'read/read.c', 'read/source.c', 'read/trim.c', 'read/window.c',
     'recovery/control.c', 'recovery/epoch.c', 'recovery/members.c', 'recovery/move.c',
     'recovery/promise.c', 'recovery/record.c', 'recovery/recovery.c', 'recovery/resolve.c',
-    'recovery/restart.c', 'recovery/starts.c', 'recovery/turn.c',
+    'recovery/starts.c', 'recovery/turn.c',
     'resync/pace.c', 'resync/region.c', 'resync/resync.c', 'resync/route.c', 'resync/run.c', 'resync/scan.c',
     'resync/version.c',
     'standby/handover.c', 'standby/watch.c',

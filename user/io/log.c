@@ -9,7 +9,6 @@
 
 #include "base/error.h"
 #include "io/clock.h"
-#include "io/journal.h"
 #include "io/service.h"
 
 #define PRIORITY_WARNING 4 /* as syslog(3) has them */

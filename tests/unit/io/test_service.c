@@ -15,7 +15,6 @@
 #include <cmocka.h>
 
 #include "io/daemon.h"
-#include "io/journal.h"
 #include "io/service.h"
 
 static int manager; /* the socket of a service manager */

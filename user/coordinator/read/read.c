@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "coordinator/read/answer.h"
-#include "coordinator/read/question.h"
 #include "coordinator/read/source.h"
 #include "coordinator/read/window.h"
 #include "coordinator/state/effects.h"

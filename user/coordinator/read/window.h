@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Congestion control of reads: blocks are requested in bursts, as the window of their node allows,
- * and one window for all nodes, whose answers meet at this host's switch port.
+ * Read requests and their congestion control: blocks are requested in bursts, limited by the window
+ * of their node and one window for all nodes, whose answers meet at this host's switch port.
  */
 #ifndef XBD_CO_READ_WINDOW_H
 #define XBD_CO_READ_WINDOW_H
 
-#include "coordinator/state/state.h"
+#include "coordinator/read/answer.h"
 
 /* Those of the slots that may be asked for data now. */
 uint8_t co_window_open_slots(const struct co_op *op, uint8_t slots);
@@ -26,5 +26,14 @@ bool co_window_may_be_queued(const struct co_op *op);
 void co_window_note_timeout(struct co_op *op);
 /* The blocks in flight are not expected any more. */
 void co_window_forget(struct co_op *op);
+
+static inline bool co_question_is_for_data(const struct co_op *op)
+{
+	return op->kind != CO_EXTENTS && !co_answer_is_list(op);
+}
+
+/* Asks op->read.from for as much as the windows allow; the read waits in the queue for the rest.
+ * False = nothing was sent. */
+bool co_question_send(struct co_op *op);
 
 #endif

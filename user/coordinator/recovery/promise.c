@@ -7,7 +7,6 @@
 #include "coordinator/recovery/epoch.h"
 #include "coordinator/recovery/members.h"
 #include "coordinator/recovery/resolve.h"
-#include "coordinator/recovery/restart.h"
 #include "coordinator/recovery/starts.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/link.h"

@@ -4,9 +4,8 @@
  * shard").
  *
  *	recovery.c  the phases of an opening; answers to control messages
- *	epoch.c     a new epoch begins, all starts over
+ *	epoch.c     a new epoch begins, all starts over; restarted nodes
  *	promise.c   what the replicas say of themselves
- *	restart.c   a node that started again
  *	resolve.c   which of them decide what the volume holds, and which learn
  *	control.c   what each replica is told next
  *	record.c    the record of the members; members.c, move.c: when these change

@@ -152,26 +152,26 @@ struct co_config {
 	X(writes, "write operations completed")                                                    \
 	X(reads, "read operations completed")                                                      \
 	X(zeroes, "zero and trim operations completed")                                            \
-	X(idle_zeroes, "of them, on blocks without data: nothing was sent")                        \
+	X(idle_zeroes, "zeroes and trims of unallocated blocks, which sent no message")            \
 	X(flushes, "flushes completed")                                                            \
 	X(write_bytes, "bytes written")                                                            \
 	X(read_bytes, "bytes read")                                                                \
-	X(rmw, "writes that had to read a block first")                                            \
+	X(rmw, "read-modify-write operations")                                                     \
 	X(sends, "messages sent, per replica")                                                     \
-	X(retransmits, "operations sent again to a replica")                                       \
-	X(relayed, "writes sent once, and forwarded from node to node")                            \
-	X(relay_stalls, "times a path between nodes was set aside after a retransmission")         \
-	X(split_writes, "writes that went on without a slow replica, which gets its own copy")     \
-	X(partials, "operations that arrived in part")                                             \
-	X(read_retries, "reads asked again, or from another replica")                              \
+	X(retransmits, "operations retransmitted to a replica")                                    \
+	X(relayed, "writes sent once and relayed between nodes")                                   \
+	X(relay_stalls, "times a relay path was suspended after a retransmission")                 \
+	X(split_writes, "writes sent separately to a slow replica")                                \
+	X(partials, "operations that a replica received only in part")                             \
+	X(read_retries, "reads retried on the same or another replica")                            \
 	X(bad_blocks, "damaged blocks reported by replicas")                                       \
 	X(repairs, "blocks repaired on a replica")                                                 \
-	X(moved, "of them, blocks of data copied to new stores by moves")                          \
-	X(direct_repairs, "blocks repaired straight from another node")                            \
-	X(lagged, "operations a replica missed and gets by repair")                                \
-	X(folded, "acknowledgements read from memory")                                             \
+	X(moved, "repaired data blocks that moves copied to new stores")                           \
+	X(direct_repairs, "blocks repaired directly from another node")                            \
+	X(lagged, "operations that a replica missed and receives by resync")                       \
+	X(folded, "ACKs collected by in-kernel aggregation")                                       \
 	X(opens, "epochs opened")                                                                  \
-	X(dups, "answers that came twice, too late or in another's name")                          \
+	X(dups, "duplicate, late or misattributed replies")                                        \
 	X(suspends, "times I/O had to wait for a quorum")                                          \
 	X(refused, "writes refused because stores are full")
 
@@ -195,13 +195,13 @@ enum co_replica_condition {
 
 /* Why a store that is down does not answer. X(NAME, word, what is known) */
 #define CO_SILENCES(X)                                                                             \
-	X(NONE, "", "it is not silent")                                                            \
-	X(HOST, "host", "nothing answers there")                                                   \
-	X(DEAD, "dead", "its host answers: no daemon runs there")                                  \
-	X(HUNG, "hung", "its host answers: the daemon has not run for a while")                    \
-	X(BUSY, "busy", "the daemon runs, but what it answers is lost or late")                    \
-	X(DATA, "data", "it answers, but data does not get through: packets of its size are lost") \
-	X(ALIEN, "alien", "its store holds another volume under the number of this one")
+	X(NONE, "", "it is responsive")                                                            \
+	X(HOST, "host", "its host does not respond")                                               \
+	X(DEAD, "dead", "its host responds, but the daemon is not running")                        \
+	X(HUNG, "hung", "its host responds, but the daemon is stalled")                            \
+	X(BUSY, "busy", "the daemon is running, but its replies are lost or late")                 \
+	X(DATA, "data", "it responds, but packets of the size of data packets are lost")           \
+	X(ALIEN, "alien", "its store holds another volume with the same shard number")
 
 enum co_silence {
 #define X(name, word, text) CO_SILENCE_##name,

@@ -31,11 +31,11 @@ void co_standby_set_wanted(struct co *co, bool wanted);
 
 /* X(NAME, word, text) */
 #define CO_STANDBY_STATES(X)                                                                       \
-	X(OFF, "", "it does not stand by")                                                         \
-	X(BLIND, "blind", "too few nodes say who has the volume")                                  \
-	X(WATCHING, "watching", "another host has the volume")                                     \
-	X(ASKING, "asking", "the host that has the volume is asked to hand it over")               \
-	X(TAKING, "taking", "the volume is free: it is being opened")
+	X(OFF, "", "not a standby")                                                                \
+	X(BLIND, "blind", "too few nodes report the volume's owner")                               \
+	X(WATCHING, "watching", "another host owns the volume")                                    \
+	X(ASKING, "asking", "handover requested from the volume's owner")                          \
+	X(TAKING, "taking", "the volume has no owner and is being opened")
 
 enum co_standby_state {
 #define X(name, word, text) CO_STANDBY_##name,

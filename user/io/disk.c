@@ -290,7 +290,7 @@ static int open_disk(struct io_disk **out, struct loop *l, const char *path, boo
 	if (!d || (p.mem_align > 1 && !d->bounce)) {
 		free(d);
 		close(fd);
-		*why = "no memory";
+		*why = "out of memory";
 		return -ENOMEM;
 	}
 	init_disk(d, l, fd, &p);

@@ -24,16 +24,16 @@ struct io_disk;
 #define IO_DISK_COUNTERS(X)                                                                        \
 	X(reads, "reads completed")                                                                \
 	X(writes, "writes completed")                                                              \
-	X(fua, "of these, writes with forced unit access")                                         \
+	X(fua, "writes with forced unit access (FUA)")                                             \
 	X(flushes, "flushes completed")                                                            \
 	X(discards, "discards completed")                                                          \
-	X(discard_bytes, "bytes given back by them")                                               \
+	X(discard_bytes, "bytes discarded")                                                        \
 	X(read_bytes, "bytes read")                                                                \
 	X(write_bytes, "bytes written")                                                            \
 	X(fixed_ops, "transfers in registered buffers")                                            \
 	X(copied_ops, "operations that went through a bounce buffer")                              \
-	X(copied_bytes, "bytes that did")                                                          \
-	X(resumed, "transfers continued after a part")                                             \
+	X(copied_bytes, "bytes copied through a bounce buffer")                                    \
+	X(resumed, "transfers resumed after a short read or write")                                \
 	X(queued, "operations that had to wait for a slot")                                        \
 	X(errors, "operations that failed")                                                        \
 	X(inline_calls, "system calls for files in memory")

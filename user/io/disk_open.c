@@ -60,7 +60,7 @@ static void process_text(int pid, char *text, size_t size)
 		name[strcspn(name, "\n")] = '\0';
 	if (f)
 		fclose(f);
-	snprintf(text, size, "%s (process %d)", name[0] ? name : "a process that has ended", pid);
+	snprintf(text, size, "%s (process %d)", name[0] ? name : "an exited process", pid);
 }
 
 /* Names a process that has the file locked; false if there is none. *shared: it is a read lock, as
@@ -224,7 +224,7 @@ static int open_direct(struct open_ctx *c, const struct stat *st, int *fd, bool 
 	if (*fd >= 0)
 		return 0;
 	if (errno == EROFS || errno == EACCES || errno == EPERM)
-		return FAIL(c, -errno, "%s: a store must be writable by the one who serves it",
+		return FAIL(c, -errno, "%s: the daemon's user needs write access to the store",
 			    strerror(errno));
 	if (errno == EBUSY)
 		return in_use(c, st, looked_at);
@@ -237,11 +237,11 @@ static int check_geometry(struct open_ctx *c)
 
 	if (p->block_size > BLOCK_MAX || (p->block_size & (p->block_size - 1)))
 		return FAIL(c, -EINVAL,
-			    "logical blocks of %u bytes are not supported (512 .. 4096)",
+			    "logical block size %u is not supported (must be 512 to 4096)",
 			    p->block_size);
 	p->size -= p->size % p->block_size;
 	if (!p->size)
-		return FAIL(c, -XBD_ETOOSMALL, "is empty: give the file a size first");
+		return FAIL(c, -XBD_ETOOSMALL, "is empty: set the file's size first");
 	return 0;
 }
 
@@ -257,7 +257,7 @@ static int lock_and_probe(struct open_ctx *c, int fd, const struct stat *st, boo
 		return err;
 	if (c->p->direct && !probe_dioalign(fd, c->p)) {
 		if (fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) & ~O_DIRECT))
-			return FAIL(c, -errno, "cannot turn direct I/O off: %s", strerror(errno));
+			return FAIL(c, -errno, "cannot disable direct I/O: %s", strerror(errno));
 		c->p->direct = false;
 		c->p->mem_align = 1;
 	}

@@ -121,7 +121,7 @@ static bool may_log(int priority)
 
 	if (ms - lg.period_ms >= LOG_PERIOD_MS) {
 		if (lg.left_out)
-			put_now("%u lines were left out here", lg.left_out);
+			put_now("%u log lines suppressed", lg.left_out);
 		lg.period_ms = ms;
 		lg.nkinds = lg.left_out = 0;
 	}

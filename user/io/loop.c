@@ -410,7 +410,8 @@ const char *loop_why(int err)
 {
 	if (err == -EPERM)
 		return "not permitted: see sysctl kernel.io_uring_disabled";
-	return err == -ENOSYS ? "this kernel has none: Linux 6.1 or later is needed" : NULL;
+	return err == -ENOSYS ? "not supported by this kernel: Linux 6.1 or later is required"
+			      : NULL;
 }
 
 int loop_run(struct loop *l)

@@ -46,12 +46,12 @@ struct loop_hook {
 
 /* Counters: X(name, text) */
 #define LOOP_COUNTERS(X)                                                                           \
-	X(turns, "turns of the event loop")                                                        \
+	X(turns, "event loop iterations")                                                          \
 	X(enters, "system calls of the event loop")                                                \
 	X(cqes, "completions handled")                                                             \
 	X(sleeps, "times the loop went to sleep")                                                  \
-	X(spins, "times it waited awake first")                                                    \
-	X(crowded, "... and others wanted the processor")                                          \
+	X(spins, "times the loop busy-polled before sleeping")                                     \
+	X(crowded, "times busy-polling competed with other tasks for the CPU")                     \
 	X(overflows, "times the completion queue was full")
 
 struct loop_stats {

@@ -23,21 +23,21 @@ enum finding_class {
 	X(SHARD_LOST, 202, LOST, "shard page: both copies are damaged, the shard is lost")         \
 	X(TABLE_COPY, 301, REPAIRABLE, "block table: one of two copies of a page is damaged")      \
 	X(TABLE_LOST, 302, LOST, "block table: both copies of a page are damaged")                 \
-	X(TABLE_SLOT, 303, LOST, "block table: an entry names space that does not exist")          \
-	X(TABLE_TWICE, 304, LOST, "block table: two blocks claim the same space")                  \
-	X(TABLE_OWNER, 305, LOST, "block table: two shards claim the same part of it")             \
+	X(TABLE_SLOT, 303, LOST, "block table: an entry points outside the data zone")             \
+	X(TABLE_TWICE, 304, LOST, "block table: two blocks claim the same slot")                   \
+	X(TABLE_OWNER, 305, LOST, "block table: two shards claim the same extent")                 \
 	X(DIRECTORY_COPY, 306, REPAIRABLE,                                                         \
 	  "table directory: one of two copies of a page is damaged")                               \
 	X(DIRECTORY_LOST, 307, LOST, "table directory: both copies of a page are damaged")         \
 	X(JOURNAL_REPAIRED, 401, REPAIRABLE, "journal: a damaged sector, corrected by parity")     \
 	X(JOURNAL_LOST, 402, LOST, "journal: a block with acknowledged changes is damaged")        \
-	X(JOURNAL_ORPHAN, 403, LOST, "journal: a record does not fit what it is about")            \
+	X(JOURNAL_ORPHAN, 403, LOST, "journal: a record is inconsistent with its shard or table")  \
 	X(TAIL_REPAIRED, 404, REPAIRABLE,                                                          \
-	  "data written last: damaged or torn, corrected by parity")                               \
-	X(TAIL_TORN, 405, NOTE, "data written last: torn, never acknowledged, dropped")            \
+	  "most recent data: damaged or torn, corrected by parity")                                \
+	X(TAIL_TORN, 405, NOTE, "most recent data: torn, never acknowledged, dropped")             \
 	X(DATA_DAMAGED, 501, LOST, "block: its checksum does not match")                           \
-	X(DATA_UNREADABLE, 502, LOST, "block: the disk cannot read it")                            \
-	X(DATA_KNOWN_BAD, 503, LOST, "block: known as damaged, not repaired yet")
+	X(DATA_UNREADABLE, 502, LOST, "block: read error from the disk")                           \
+	X(DATA_KNOWN_BAD, 503, LOST, "block: marked as damaged, not yet repaired")
 
 enum store_finding_kind {
 #define X(name, number, class, text) FINDING_##name,

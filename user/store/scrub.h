@@ -14,8 +14,8 @@
 /* Counters: X(name, text) */
 #define SCRUB_COUNTERS(X)                                                                          \
 	X(blocks, "blocks read by the scrub")                                                      \
-	X(bad, "damaged blocks the scrub met")                                                     \
-	X(passes, "times the scrub went through the whole store")
+	X(bad, "damaged blocks found by the scrub")                                                \
+	X(passes, "scrub passes completed")
 
 struct scrub_counters {
 #define X(name, text) uint64_t name;

@@ -133,12 +133,12 @@ struct store_info {
 #define STORE_COUNTERS(X)                                                                          \
 	X(writes, "write operations completed")                                                    \
 	X(blocks_written, "blocks written")                                                        \
-	X(superseded, "blocks not written because a newer version was held")                       \
+	X(superseded, "block writes skipped because a newer version was stored")                   \
 	X(reads, "read operations completed")                                                      \
 	X(blocks_read, "blocks read and verified")                                                 \
 	X(blocks_bad, "blocks whose checksum did not match")                                       \
 	X(repairs, "blocks repaired")                                                              \
-	X(blocks_moved, "blocks written again so that they lie in order")                          \
+	X(blocks_moved, "blocks rewritten by defragmentation")                                     \
 	X(zeroes, "zero and trim operations completed")                                            \
 	X(disk_reads, "disk reads issued")                                                         \
 	X(disk_writes, "disk writes issued")                                                       \
@@ -147,7 +147,7 @@ struct store_info {
 	X(journal_writes, "journal blocks written")                                                \
 	X(journal_records, "journal records written")                                              \
 	X(checkpoints, "checkpoints completed")                                                    \
-	X(table_reads, "pages of the block tables read")
+	X(table_reads, "block table pages read")
 
 struct store_counters {
 #define X(name, text) uint64_t name;

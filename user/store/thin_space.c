@@ -18,7 +18,7 @@ static void handle_written(struct disk_op *io)
 	st->ios--;
 	th->busy = false;
 	if (io->res && !is_no_space(io->res))
-		st_fail(st, io->res, "write to a free place");
+		st_fail(st, io->res, "provisioning write");
 	if (th->extent && !io->res) {
 		extent_set_provisioned(st);
 	} else if (!th->extent) {

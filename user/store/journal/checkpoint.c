@@ -152,7 +152,7 @@ static void handle_written(struct disk_op *io)
 	b->busy = false;
 	st->checkpoint.inflight--;
 	if (io->res)
-		st_fail(st, io->res, "write of a page");
+		st_fail(st, io->res, "page write");
 	pace_step(st, io->len / FMT_PAGE);
 	write_more(st);
 	st_deliver(st);

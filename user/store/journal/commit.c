@@ -86,7 +86,7 @@ void commit_data_written(struct disk_op *io)
 	if (is_no_space(io->res))
 		thin_refuse_txn(st, t);
 	else if (io->res)
-		st_fail(st, io->res, "write of data");
+		st_fail(st, io->res, "data write");
 	else
 		slots_set_provisioned(st, r->slot, r->count, true);
 	t->ios--;

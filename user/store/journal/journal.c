@@ -154,7 +154,7 @@ static void handle_written(struct disk_op *io)
 	st->ios--;
 	j->writing = false;
 	if (io->res)
-		st_fail(st, io->res, "write of the journal");
+		st_fail(st, io->res, "journal write");
 	if (!st->failed) {
 		j->written += j->writing_blocks;
 		if (!st->disk->volatile_cache)

@@ -46,7 +46,7 @@ static void end_format(struct store *st, int err)
 static void write_super(struct store *st, int err)
 {
 	if (err)
-		st_fail_call(st, err, "write of the journal");
+		st_fail_call(st, err, "journal write");
 	else
 		super_write(st, end_format);
 }
@@ -59,7 +59,7 @@ static void write_shards(struct store *st, int res)
 
 	XBD_ASSERT(at <= total);
 	if (res) {
-		st_fail_call(st, res, "write of the shard pages");
+		st_fail_call(st, res, "shard page write");
 		return;
 	}
 	if (!n) {
@@ -83,7 +83,7 @@ static void wipe_supers(struct store *st, int res)
 	uint32_t copy = st->recover->supers;
 
 	if (res) {
-		st_fail_call(st, res, "write of the superblock");
+		st_fail_call(st, res, "superblock write");
 		return;
 	}
 	if (copy == FMT_SUPER_COPIES || !STORE_RULE(FORMAT_WIPE)) {

@@ -15,7 +15,7 @@ static void end_open(struct store *st, int err)
 {
 	XBD_ASSERT(st->phase == PHASE_OPENING && !st->ios);
 	if (err && !is_no_space(err)) {
-		st_fail_call(st, err, "write to a free place");
+		st_fail_call(st, err, "provisioning write");
 		return;
 	}
 	table_end_open(st);
@@ -38,7 +38,7 @@ static void handle_rebuilt(struct store *st, int err)
 		st_fail_call(st, err,
 			     err == -EIO ? "recovery: the disk cannot be read"
 			     : is_no_space(err)
-				     ? "recovery: the storage below the store is full: add space"
+				     ? "recovery: the underlying storage is full: add space"
 				     : "recovery");
 	else if (st->read_only)
 		end_open(st, 0);
@@ -177,7 +177,7 @@ static void handle_flushed(struct store *st, int err)
 static void handle_super_written(struct store *st, int err)
 {
 	if (err) {
-		st_fail_call(st, err, "write of the superblock");
+		st_fail_call(st, err, "superblock write");
 		return;
 	}
 	st->recover->shard = 0;
@@ -258,17 +258,18 @@ static void refuse_super(struct store *st, int err)
 	st_fail_call(st, err, "superblock");
 	if (err == -XBD_EFORMAT && sb->magic == FMT_SUPER_MAGIC)
 		st_set_error_text(
-			st, "is a store of format %u; this version of xbd knows formats %u to %u",
+			st,
+			"is a store of format %u; this version of xbd supports formats %u to %u",
 			sb->version, FMT_VERSION, FMT_VERSION_LONG + FMT_VERSION_MAPPED);
 	else if (err == -XBD_ETOOSMALL)
 		st_set_error_text(st,
-				  "the store was made with %llu bytes, but %llu are there: the "
-				  "device shrank, "
-				  "or this is part of a copy",
+				  "the store was formatted with %llu bytes, but only %llu exist: "
+				  "the device shrank, or this is a partial copy",
 				  made, disk);
 	else if (err == -XBD_ECORRUPT)
 		st_set_error_text(
-			st, "no two of the four superblocks agree: too much is damaged to go on");
+			st,
+			"no two of the four superblocks agree: the store is too damaged to open");
 }
 
 /* All copies were read. */
@@ -283,9 +284,9 @@ static void use_super(struct store *st)
 	err = alloc_all(st);
 	if (err) {
 		st_fail_call(st, err, "tables");
-		st_set_error_text(st,
-				  "not enough memory: the tables of this store take up to %llu MiB",
-				  (unsigned long long)st->mem_bytes >> 20);
+		st_set_error_text(
+			st, "out of memory: the block tables of this store need up to %llu MiB",
+			(unsigned long long)st->mem_bytes >> 20);
 		return;
 	}
 	st->recovery.clean = st->super->clean;

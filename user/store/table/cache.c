@@ -269,7 +269,7 @@ static void handle_read(struct disk_op *io)
 			submit_read(st, f);
 			return;
 		}
-		t->fail(st, io->res ? io->res : -XBD_ECORRUPT, "read of the block tables");
+		t->fail(st, io->res ? io->res : -XBD_ECORRUPT, "block table read");
 	} else if (f->again && !st->failed) {
 		page_note_damage(st, f->ext, f->page, f->copy ^ 1);
 	}

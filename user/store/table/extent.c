@@ -26,7 +26,7 @@ static void handle_enabled(struct store *st, int err)
 {
 	st->tables->map.enabling = false;
 	if (err)
-		st->tables->fail(st, err, "write of the superblock");
+		st->tables->fail(st, err, "superblock write");
 }
 
 /* Raises the format number so that extents may be mapped (format.h, invariant 12). */

@@ -109,8 +109,7 @@ static int co_create_shard(struct co *co, uint32_t index, const struct co_shard_
 	sh->recovery.least_gen = cfg->rec.gen - cfg->raises_gen;
 	sh->phase = CO_DEAD;
 	sh->seen_epoch = cfg->rec.epoch ? cfg->rec.epoch : 1;
-	if (cfg->after > sh->seen_epoch)
-		sh->seen_epoch = cfg->after;
+	sh->seen_epoch = max_u64(sh->seen_epoch, cfg->after);
 	sh->leases.renew_at = UINT64_MAX;
 	sh->recovery.gather_ns = GATHER_NS;
 	sh->recovery.stuck_ns = STUCK_NS;

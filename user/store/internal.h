@@ -23,6 +23,7 @@
 
 #include "base/assert.h"
 #include "base/bitmap.h"
+#include "base/bits.h"
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/list.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The coordinator's messages to the nodes, and all that comes from them. */
 #include "base/assert.h"
+#include "base/bits.h"
 #include "volume/private.h"
 
 static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s)
@@ -19,9 +20,7 @@ static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s
 		peers[n++] = vol->peer[s->via];
 		node_mask &= ~(1ull << s->via);
 	}
-	for (uint64_t m = node_mask; m; m &= m - 1) {
-		unsigned node = (unsigned)__builtin_ctzll(m);
-
+	FOR_BITS (node, node_mask) {
 		XBD_ASSERT(node < vol->nnodes);
 		if (vol->peer[node] != NODE_ADDRESS_NONE)
 			peers[n++] = vol->peer[node];

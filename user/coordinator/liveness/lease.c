@@ -94,7 +94,7 @@ static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 
 static void check_quorum(struct co_shard *sh)
 {
-	unsigned votes = popcount8(co_slots_counting(sh) & co_slots_usable(sh));
+	unsigned votes = count_bits(co_slots_counting(sh) & co_slots_usable(sh));
 	bool ok = votes >= sh->record.w && co_is_majority_heard(sh);
 
 	if (co_rests(sh->co) || sh->co->now - sh->leases.begun_at < sh->co->lease_ns)
@@ -141,7 +141,7 @@ static bool is_record_outdated(const struct co_shard *sh)
 	}
 	want &= rec_slots(rec) & (uint8_t)~find_slow_slots(sh);
 	return (want != rec->d_mask || (witness && want == rec_slots(rec))) &&
-	       popcount8(want) >= rec_min_copies(rec) && co_has_majority(sh, rec, there);
+	       count_bits(want) >= rec_min_copies(rec) && co_has_majority(sh, rec, there);
 }
 
 static void check_record(struct co_shard *sh)

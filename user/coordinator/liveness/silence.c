@@ -27,8 +27,7 @@ void co_silence_tick(struct co *co)
 			urgent |= (uint64_t)r->link.alive << r->node;
 		}
 	}
-	for (; silent; silent &= silent - 1) {
-		unsigned node = (unsigned)__builtin_ctzll(silent);
+	FOR_BITS (node, silent) {
 		struct co_host *h = &co->host[node];
 
 		if (!(urgent >> node & 1) && h->asked_at && co->now - h->asked_at < ASK_AGAIN_NS)

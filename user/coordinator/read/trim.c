@@ -42,10 +42,8 @@ static bool narrow(struct co_op *op)
 
 	if (!co_content_find_data(op->sh, &from, &to))
 		return false;
-	if (to * XBD_REGION_BLOCKS < end)
-		end = to * XBD_REGION_BLOCKS;
-	if (from * XBD_REGION_BLOCKS > op->block)
-		op->block = from * XBD_REGION_BLOCKS;
+	end = min_u64(end, to * XBD_REGION_BLOCKS);
+	op->block = max_u64(op->block, from * XBD_REGION_BLOCKS);
 	XBD_ASSERT(end > op->block);
 	op->count = end - op->block;
 	return true;

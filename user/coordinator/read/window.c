@@ -46,7 +46,8 @@ uint8_t co_window_open_slots(const struct co_op *op, uint8_t slots)
 	return slots;
 }
 
-uint32_t co_window_take(struct co_op *op)
+/* The blocks to request from op->read.from now; they count as in flight. 0 = none. */
+static uint32_t take_burst(struct co_op *op)
 {
 	struct co *co = op->sh->co;
 	struct congestion *node = &co->path[op->read.node].reads;
@@ -169,7 +170,7 @@ static bool request_data(struct co_op *op, struct xbd_send *s)
 	struct co_op_read *r = &op->read;
 	uint32_t blocks = 0, burst;
 
-	while ((burst = co_window_take(op)))
+	while ((burst = take_burst(op)))
 		blocks |= burst;
 	send_runs(op, s, blocks);
 	r->in_bursts |= blocks != r->todo;

@@ -12,8 +12,6 @@
 uint8_t co_window_open_slots(const struct co_op *op, uint8_t slots);
 /* Is the window for all nodes full? */
 bool co_window_is_full(const struct co *co);
-/* The blocks to request from op->read.from now; they count as in flight. 0 = none. */
-uint32_t co_window_take(struct co_op *op);
 /* The read waits in co->read_queue: at its end, or at its front if it has had its turn. */
 void co_window_wait(struct co_op *op, bool front);
 void co_window_stop_waiting(struct co_op *op);

@@ -40,7 +40,7 @@ uint8_t co_member_vacant_slots(const struct co_shard *sh, const struct xbd_recor
 {
 	uint8_t used = rec_slots(rec), all = find_wanted_slots(sh, rec);
 
-	return popcount8(used) < popcount8(all) ? all & (uint8_t)~used : 0;
+	return count_bits(used) < count_bits(all) ? all & (uint8_t)~used : 0;
 }
 
 /* Unless it answers: then it is not lost. */
@@ -61,14 +61,14 @@ void co_member_strike_lost(const struct co_shard *sh, struct xbd_record *rec)
 		strike_store(sh, rec->member, &rec->witness, i);
 		strike_store(sh, rec->base, &rec->base_witness, i);
 	}
-	rec->n = popcount8(rec_slots(rec));
+	rec->n = count_bits(rec_slots(rec));
 	rec->d_mask &= rec_slots(rec);
 	if (!rec->d_mask) { /* only lost disks were in sync: any other holds what is left */
 		rec->d_mask = rec_slots(rec);
 		rec->w = rec->n;
 	}
-	if (rec->w > popcount8(rec->d_mask))
-		rec->w = popcount8(rec->d_mask);
+	if (rec->w > count_bits(rec->d_mask))
+		rec->w = count_bits(rec->d_mask);
 }
 
 void co_member_set_former(struct co_shard *sh, uint8_t slot, bool former)

@@ -38,9 +38,9 @@ static bool can_do_without(const struct co_shard *sh, uint8_t slot)
 			others &= (uint8_t)~bit8(i);
 	FOR_WRITES (sh, op)
 		if (op->phase == OP_COMPLETE &&
-		    popcount8(others & (uint8_t)~find_late(sh, op)) < copies)
+		    count_bits(others & (uint8_t)~find_late(sh, op)) < copies)
 			return false;
-	return popcount8(others) >= copies;
+	return count_bits(others) >= copies;
 }
 
 static int replace_store(struct co_shard *sh, uint8_t slot, uint8_t node)

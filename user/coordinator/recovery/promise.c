@@ -177,8 +177,7 @@ bool co_promise_receive_stale(struct co_shard *sh, uint8_t slot, const struct xb
 	if (XBD_VER_EPOCH(m->h.ver2) != sh->epoch || promised < sh->epoch)
 		return false; /* about an epoch of ours that is over */
 	co_link_note_answer(&sh->replica[slot].link);
-	if (promised > sh->seen_epoch)
-		sh->seen_epoch = promised;
+	sh->seen_epoch = max_u64(sh->seen_epoch, promised);
 	if (co->cfg.yields)
 		return true;
 	if (rc->served && (promised > sh->epoch || sh->phase != CO_SERVING)) {

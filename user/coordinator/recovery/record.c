@@ -56,13 +56,13 @@ static void set_quorum(struct xbd_record *rec, uint8_t synced)
 {
 	uint8_t all = rec_slots(rec);
 
-	rec->n = (uint8_t)popcount8(all);
+	rec->n = (uint8_t)count_bits(all);
 	rec->d_mask = all;
 	rec->w = (uint8_t)(rec->n / 2 + 1);
 	if (!rec_in_sync(rec))
 		return;
 	rec->d_mask = all & synced;
-	rec->w = (uint8_t)popcount8(rec->d_mask);
+	rec->w = (uint8_t)count_bits(rec->d_mask);
 	XBD_ASSERT(rec->w <= rec->n);
 }
 

@@ -107,7 +107,7 @@ static bool has_enough_synced(const struct co_shard *sh)
 		if ((d >> i & 1) && co_is_synced(&sh->replica[i]) &&
 		    !sh->replica[i].identity.foreign)
 			n++;
-	return n >= sh->record.w && popcount8(d) >= rec_min_copies(&sh->record);
+	return n >= sh->record.w && count_bits(d) >= rec_min_copies(&sh->record);
 }
 
 /* Is it there, but still to be synced? */

@@ -92,7 +92,7 @@ static bool choose_record(const struct co_shard *sh, uint8_t here, struct xbd_re
 			if (synced_epoch(sh, i) > newest)
 				newest = synced_epoch(sh, i);
 		}
-		if (in_d + q->w < (unsigned)__builtin_popcount(q->d_mask) + 1 && XBD_RULE(A15_DATA))
+		if (in_d + q->w < count_bits(q->d_mask) + 1 && XBD_RULE(A15_DATA))
 			return false;
 		if (newest < q->epoch && !sh->members.lost && XBD_RULE(A14_DEAD_RECORD))
 			continue; /* never served: nothing was written under it */
@@ -207,8 +207,7 @@ static uint8_t find_left_behind(const struct co_shard *sh, const struct xbd_reco
 		if (!co_is_member(sh, rec->member, &rec->witness, i))
 			continue;
 		members |= bit8(i);
-		if (sh->replica[i].identity.promised.comp > most)
-			most = sh->replica[i].identity.promised.comp;
+		most = max_u64(most, sh->replica[i].identity.promised.comp);
 	}
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
 		if ((members >> i & 1) && synced_epoch(sh, i) == newest &&

@@ -166,8 +166,7 @@ static uint32_t count_regions_ahead(const struct co_shard *sh, uint8_t target)
 	uint64_t window = co_route_window_bytes(sh, target), rtt_ns = 0;
 
 	FOR_SLOTS (sh, i)
-		if (sh->replica[i].link.srtt_ns > rtt_ns)
-			rtt_ns = sh->replica[i].link.srtt_ns;
+		rtt_ns = max_u64(rtt_ns, sh->replica[i].link.srtt_ns);
 	return JOBS_MIN + (uint32_t)(min_u64(rtt_ns / NS_MS, 48) +
 				     window / XBD_BLOCK_SIZE / XBD_REGION_BLOCKS);
 }

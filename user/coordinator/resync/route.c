@@ -79,8 +79,7 @@ uint32_t co_route_room(struct co_shard *sh, uint8_t target, bool urgent)
 		if (p->congestion.in_flight >= floor_bytes(p))
 			at = congestion_send_at(&p->congestion, blocks * XBD_BLOCK_SIZE, 0);
 	}
-	if (at < p->not_before)
-		at = p->not_before;
+	at = max_u64(at, p->not_before);
 	if (!urgent && at < co_headroom_next_at(co))
 		at = co_headroom_next_at(co);
 	if (co->now >= at)
@@ -209,8 +208,7 @@ void co_route_note_reply(struct co_shard *sh, const struct co_repair_run *run,
 		p->healthy_at = now;
 	if (run->retransmitted)
 		return;
-	if (p->answered_sent_at < run->sent_at)
-		p->answered_sent_at = run->sent_at;
+	p->answered_sent_at = max_u64(p->answered_sent_at, run->sent_at);
 	/* Later blocks have waited behind the first, and zeroes take a shorter way. The source has
 	 * added its own time to the stamp. */
 	if (run->pending == run->blocks && !run->flags && stamp_at >= run->sent_at)

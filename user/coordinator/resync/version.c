@@ -144,8 +144,8 @@ static bool decide_version(struct co_shard *sh, struct co_job *j)
 			break;
 		}
 		if (XBD_RULE(C9_NACK) &&
-		    (was_complete(sh, v) || count_without(sh, j, v) + from->w <
-						    (unsigned)__builtin_popcount(from->d_mask) + 1))
+		    (was_complete(sh, v) ||
+		     count_without(sh, j, v) + from->w < count_bits(from->d_mask) + 1))
 			return false;
 		v = find_highest_below(j, find_fallback_slots(sh, voters) & j->ask, v);
 	}

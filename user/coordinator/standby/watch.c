@@ -74,7 +74,7 @@ static bool is_silent(const struct co *co, const struct co_sighting *s)
 
 static bool is_majority(uint8_t slots, uint8_t of)
 {
-	return 2 * popcount8(slots & of) > popcount8(of);
+	return 2 * count_bits(slots & of) > count_bits(of);
 }
 
 static bool most_stores(const struct co *co,
@@ -230,8 +230,7 @@ static void take_volume(struct co *co)
 
 	w->taking = true;
 	w->give_up_at = 0;
-	if (w->highest > co->shards->seen_epoch)
-		co->shards->seen_epoch = w->highest;
+	co->shards->seen_epoch = max_u64(co->shards->seen_epoch, w->highest);
 	co_epoch_begin(co->shards);
 }
 
@@ -272,8 +271,7 @@ static void open_other_shards(struct co *co)
 	for (uint32_t i = 1; i < co->cfg.nshards; i++) {
 		struct co_shard *sh = &co->shards[i];
 
-		if (co->shards->epoch - 1 > sh->seen_epoch)
-			sh->seen_epoch = co->shards->epoch - 1;
+		sh->seen_epoch = max_u64(sh->seen_epoch, co->shards->epoch - 1);
 		co_epoch_begin(sh);
 	}
 }

@@ -139,8 +139,5 @@ void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *an
 	/* behind a steady queue the variation is almost zero */
 	l->rto_ns =
 		l->srtt_ns + (8 * l->rttvar_ns > l->srtt_ns ? 4 * l->rttvar_ns : l->srtt_ns / 2);
-	if (l->rto_ns < co->rto_min_ns)
-		l->rto_ns = co->rto_min_ns;
-	if (l->rto_ns > RTO_MAX_NS)
-		l->rto_ns = RTO_MAX_NS;
+	l->rto_ns = min_u64(max_u64(l->rto_ns, co->rto_min_ns), RTO_MAX_NS);
 }

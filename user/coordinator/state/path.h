@@ -3,6 +3,7 @@
 #ifndef XBD_CO_STATE_PATH_H
 #define XBD_CO_STATE_PATH_H
 
+#include "base/bits.h"
 #include "base/list.h"
 #include "core/congestion.h"
 #include "core/fragments.h"
@@ -37,8 +38,7 @@ struct co_queue {
 
 static inline void co_path_note_write_answer(struct co_path *p, uint64_t sent_at)
 {
-	if (sent_at > p->write_answered)
-		p->write_answered = sent_at;
+	p->write_answered = max_u64(p->write_answered, sent_at);
 	p->probe_at = p->probe_ns = 0;
 }
 
@@ -68,7 +68,7 @@ static inline struct xbd_units co_skip_all_but(uint32_t blocks)
 
 static inline uint32_t co_blocks_bytes(uint64_t blocks)
 {
-	return (uint32_t)__builtin_popcountll(blocks) * XBD_BLOCK_SIZE;
+	return count_bits(blocks) * XBD_BLOCK_SIZE;
 }
 
 #endif

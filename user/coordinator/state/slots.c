@@ -87,7 +87,7 @@ static bool has_majority(const struct co_shard *sh, const struct xbd_uuid *membe
 			 const struct xbd_uuid *witness, uint8_t slots)
 {
 	uint8_t used = rec_used(members);
-	unsigned all = popcount8(used), here = 0;
+	unsigned all = count_bits(used), here = 0;
 
 	if (!uuid_zero(witness)) {
 		used |= bit8(XBD_SLOT_WITNESS);

@@ -356,11 +356,6 @@ struct co {
 /* The body may end the write. */
 #define FOR_WRITES_SAFE(sh, op) LIST_FOR_EACH_SAFE (struct co_op, op, &(sh)->writes.list, link)
 
-static inline unsigned popcount8(uint8_t x)
-{
-	return (unsigned)__builtin_popcount(x);
-}
-
 static inline uint8_t bit8(unsigned slot)
 {
 	return (uint8_t)(1u << slot);

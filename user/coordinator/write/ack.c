@@ -68,7 +68,7 @@ static bool has_enough_votes(const struct co_op *op)
 {
 	const struct co_shard *sh = op->sh;
 
-	return popcount8(op->write.voted) >= sh->record.w &&
+	return count_bits(op->write.voted) >= sh->record.w &&
 	       (2u * sh->record.w > sh->record.n || co_is_majority_heard(sh));
 }
 
@@ -224,7 +224,7 @@ static void find_votes(struct co_shard *sh)
 		uint8_t have =
 			op->write.voted | (able & op->write.sent & (uint8_t)~op->write.lagged);
 
-		if (op->phase != OP_WRITES || popcount8(have) >= sh->record.w)
+		if (op->phase != OP_WRITES || count_bits(have) >= sh->record.w)
 			continue;
 		for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
 			if ((able & ~have) >> i & 1)

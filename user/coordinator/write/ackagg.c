@@ -15,7 +15,7 @@ void co_ackagg_open(struct co_op *op)
 	if (!sh->co->cfg.ackagg)
 		return;
 	voters = co_slots_counting(sh) & op->write.sent;
-	if (popcount8(voters) < sh->record.w)
+	if (count_bits(voters) < sh->record.w)
 		return;
 	slot = &sh->co->cfg.ackagg[xbd_ackagg_index(sh->id, op->version)];
 	if (xbd_ackagg_is_open(__atomic_load_n(&slot->word, __ATOMIC_RELAXED)))

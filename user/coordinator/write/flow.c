@@ -133,7 +133,7 @@ void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
 	op->write.touched |= bit8(slot);
 	if (blocks)
 		congestion_sent(&co_flow_path(op, slot)->writes, now, co_blocks_bytes(blocks));
-	t->flying += (uint8_t)__builtin_popcount(blocks);
+	t->flying += count_bits(blocks);
 	t->unsent &= ~blocks;
 	t->sent_at = now;
 	if (t->unsent)
@@ -163,7 +163,7 @@ void co_flow_note_missing(struct co_op *op, uint8_t slot, uint32_t blocks, uint3
 {
 	struct co_transfer *t = &op->write.to[slot];
 	struct congestion *c = &co_flow_path(op, slot)->writes;
-	uint8_t gone = (uint8_t)min_u64((unsigned)__builtin_popcount(blocks), t->flying);
+	uint8_t gone = (uint8_t)min_u64(count_bits(blocks), t->flying);
 
 	if (bytes && t->flying)
 		congestion_lost(c, op->sh->co->now, bytes, t->sent_at);

@@ -47,15 +47,15 @@ static struct co_op_relay choose_heads(struct co_op *op, uint8_t slots)
 			return (struct co_op_relay){.slots = reach | trial, .heads = bit8(head)};
 		if (reach == best.slots)
 			best.heads |= bit8(head);
-		else if (popcount8(reach) > popcount8(best.slots))
+		else if (count_bits(reach) > count_bits(best.slots))
 			best = (struct co_op_relay){.slots = reach, .heads = bit8(head)};
 	}
-	return popcount8(best.slots) > 1 ? best : (struct co_op_relay){0};
+	return count_bits(best.slots) > 1 ? best : (struct co_op_relay){0};
 }
 
 static uint8_t next_head(struct co_relay *r, uint8_t heads, uint32_t blocks)
 {
-	for (uint64_t n = r->blocks / RELAY_RUN % popcount8(heads); n; n--)
+	for (uint64_t n = r->blocks / RELAY_RUN % count_bits(heads); n; n--)
 		heads &= (uint8_t)(heads - 1);
 	r->blocks += blocks;
 	return (uint8_t)__builtin_ctz(heads);
@@ -108,7 +108,7 @@ uint8_t co_relay_send(struct co_op *op, uint8_t slots, uint32_t blocks, struct x
 {
 	struct co_op_relay *plan = &op->write.relay;
 
-	if (op->kind == CO_WRITE && !op->write.touched && popcount8(slots) > 1 &&
+	if (op->kind == CO_WRITE && !op->write.touched && count_bits(slots) > 1 &&
 	    co_relay_switch_is_on(op, slots))
 		make_plan(op, slots);
 	if (!plan->slots)

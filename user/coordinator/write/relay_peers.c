@@ -66,7 +66,7 @@ uint8_t co_relay_peers_announce(struct co_shard *sh, uint8_t slots)
 	FOR_BITS (i, slots)
 		if (co->relay.address[sh->replica[i].node].port)
 			remote |= bit8(i);
-	if (popcount8(remote) < 2)
+	if (count_bits(remote) < 2)
 		return 0;
 	forget_outdated(sh);
 	if (co->now < p->ask_at)

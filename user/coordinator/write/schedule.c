@@ -57,7 +57,7 @@ static uint8_t find_stragglers(const struct co_op *op, uint8_t late)
 	uint64_t slowest = UINT64_MAX, in_flight = 0;
 
 	ready &= co_slots_counting(op->sh);
-	if (popcount8(ready) < op->sh->record.w)
+	if (count_bits(ready) < op->sh->record.w)
 		return 0;
 	FOR_BITS (i, ready) {
 		slowest = min_u64(slowest, rate_of(op, i));

@@ -71,7 +71,7 @@ static bool is_short(const struct co_op *op, bool certain)
 		    (!certain || s->at >= op->req->start_ns))
 			room &= (uint8_t)~bit8(i);
 	}
-	return popcount8(there) >= fewest_copies(sh) && popcount8(room) < fewest_copies(sh);
+	return count_bits(there) >= fewest_copies(sh) && count_bits(room) < fewest_copies(sh);
 }
 
 static void refuse_write(struct co_op *op)
@@ -144,7 +144,7 @@ bool co_space_waits_for(struct co_op *op, uint8_t slot)
 
 	if (op->phase != OP_WRITES || !(votes >> slot & 1))
 		return false;
-	if (popcount8(op->write.voted | able) >= fewest_copies(sh))
+	if (count_bits(op->write.voted | able) >= fewest_copies(sh))
 		return false;
 	op->write.refused |= bit8(slot);
 	op->write.again_at[slot] = sh->co->now + RTO_MAX_NS;

@@ -26,7 +26,7 @@ static void choose_replicas(struct co_op *op)
 		bool full = sh->replica[i].flow.inflight_bytes >=
 			    sh->co->cfg.window_bytes + sh->writes.queued_bytes;
 
-		if ((live >> i & 1) && full && popcount8(votes & ~bit8(i)) >= sh->record.w) {
+		if ((live >> i & 1) && full && count_bits(votes & ~bit8(i)) >= sh->record.w) {
 			live &= (uint8_t)~bit8(i);
 			votes &= (uint8_t)~bit8(i);
 		}
@@ -35,7 +35,7 @@ static void choose_replicas(struct co_op *op)
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
 		if (!((all & ~live) >> i & 1))
 			continue;
-		if (popcount8(votes) >= sh->record.w || !(counting >> i & 1))
+		if (count_bits(votes) >= sh->record.w || !(counting >> i & 1))
 			co_inflight_leave_out(op, i);
 		else /* its vote is needed: it gets the write when it is back */
 			op->write.sent |= bit8(i);

@@ -6,9 +6,9 @@
 #include "base/assert.h"
 #include "base/time.h"
 
-#define BUSY_NS	       (2000 * NS_MS)  /* between checks while they are wanted */
-#define BROKEN_NS      (10000 * NS_MS) /* ... else, while an offload is broken */
-#define GIVE_UP_NS     (10000 * NS_MS) /* a doubt is not pursued for longer than checks are wanted */
+#define BUSY_NS	       (2000 * NS_MS) /* between checks while they are wanted */
+#define BROKEN_NS      (10 * NS_S)    /* ... else, while an offload is broken */
+#define GIVE_UP_NS     (10 * NS_S)    /* a doubt is not pursued for longer than checks are wanted */
 #define TIMEOUT_MIN_NS (50 * NS_MS)
 #define LOST_MAX       8u
 #define UNUSED_MAX     3u

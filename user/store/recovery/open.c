@@ -226,8 +226,7 @@ static int choose_super(struct store *st)
 		if (!r->super_valid[i])
 			continue;
 		valid++;
-		if (a->seq > r->seq)
-			r->seq = a->seq;
+		r->seq = max_u64(r->seq, a->seq);
 		if (count_same(r, i) >= 2 && (!best || a->seq > best->seq))
 			best = a;
 	}

@@ -40,10 +40,8 @@ static void scan_blocks(struct store *st)
 
 		if (!is_wanted(st, b, r->first + i))
 			continue;
-		if (b->lsn > r->last)
-			r->last = b->lsn;
-		if (b->durable > r->durable)
-			r->durable = b->durable;
+		r->last = max_u64(r->last, b->lsn);
+		r->durable = max_u64(r->durable, b->durable);
 	}
 	r->first += r->n;
 	scan_next(st);
@@ -378,8 +376,7 @@ static void replay_next(struct store *st)
 	r->first = r->lsn % ring;
 	left = r->last - r->lsn + 1;
 	r->n = min_u64(ring - r->first, left);
-	if (r->n > SCRATCH_BYTES / FMT_PAGE)
-		r->n = SCRATCH_BYTES / FMT_PAGE;
+	r->n = min_u64(r->n, SCRATCH_BYTES / FMT_PAGE);
 	recover_read(st, st->super->journal_at + r->first * FMT_PAGE, r->n * FMT_PAGE,
 		     st->scratch[0], replay_blocks);
 }

@@ -257,7 +257,7 @@ static void set_word_aside(struct slots *s, uint64_t w)
 
 	s->aside[w] |= bits;
 	s->taken[w] |= bits;
-	s->nfree -= (uint64_t)__builtin_popcountll(bits);
+	s->nfree -= count_bits(bits);
 	if (!~s->taken[w])
 		bitmap_set(s->full, w);
 }
@@ -285,7 +285,7 @@ static void bring_word_back(struct slots *s, uint64_t w)
 		return;
 	XBD_ASSERT(!(~s->taken[w] & s->aside[w]));
 	s->taken[w] &= ~s->aside[w];
-	s->nfree += (uint64_t)__builtin_popcountll(s->aside[w]);
+	s->nfree += count_bits(s->aside[w]);
 	s->aside[w] = 0;
 	bitmap_clear(s->full, w);
 }
@@ -419,7 +419,7 @@ void slots_count(struct store *st)
 
 		if (!used)
 			continue;
-		s->nfree -= (uint64_t)__builtin_popcountll(used);
+		s->nfree -= count_bits(used);
 		s->provisioned[w] |= used;
 		if (!~used)
 			bitmap_set(s->full, w);

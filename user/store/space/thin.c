@@ -54,8 +54,7 @@ void thin_refuse_txn(struct store *st, struct txn *t)
 	t->refused = true;
 	if (!th->first || t->lsn < th->first)
 		th->first = t->lsn;
-	if (t->lsn > th->last)
-		th->last = t->lsn;
+	th->last = max_u64(th->last, t->lsn);
 	thin_set_full(st);
 }
 

@@ -87,10 +87,8 @@ void shard_note_forgotten(struct store *st, struct shard *sh, uint32_t id, uint3
 {
 	struct store_forgotten *f = &st->shards.forgotten;
 
-	if (id > f->shard)
-		f->shard = id;
-	if (epoch > f->epoch)
-		f->epoch = epoch;
+	f->shard = max_u64(f->shard, id);
+	f->epoch = max_u64(f->epoch, epoch);
 	sh->page.gone_shard = f->shard;
 	sh->page.gone_epoch = f->epoch;
 }

@@ -28,7 +28,7 @@ uint64_t table_start_checkpoint(struct store *st)
 		memcpy(x->checkpoint, x->dirty, sizeof(x->checkpoint));
 		memset(x->dirty, 0, sizeof(x->dirty));
 		for (uint32_t k = 0; k < PAGE_BITS; k++)
-			pages += (uint32_t)__builtin_popcountll(x->checkpoint[k]);
+			pages += count_bits(x->checkpoint[k]);
 	}
 	return pages;
 }

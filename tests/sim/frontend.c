@@ -120,7 +120,7 @@ void front_note_write(struct host *h, uint64_t issued_at)
 
 static bool has_requests(const struct sim_channel *c)
 {
-	return c->ch.outstanding || !list_is_empty(&c->ch.queue);
+	return c->ch.outstanding || !list_is_empty(&c->ch.queue) || !list_is_empty(&c->ch.queries);
 }
 
 void front_reconnect(struct host *h)

@@ -63,7 +63,19 @@ static void stand_by_named(struct play *p)
 
 static void wait_for_volume(struct play *p)
 {
-	start_as(p, &(struct co_standby_config){.silence_ms = 5000, .own_epoch = p->a.number});
+	start_as(p, &(struct co_standby_config){.silence_ms = 5000, .only_watches = true});
+}
+
+static void finds_volume_free(struct play *p)
+{
+	if (co_standby_state(the_co(p)->co) != CO_STANDBY_TAKING)
+		play_wrong(p, "it does not");
+}
+
+static void finds_volume_in_use(struct play *p)
+{
+	if (co_standby_state(the_co(p)->co) != CO_STANDBY_WATCHING)
+		play_wrong(p, "it does not");
 }
 
 static void change_client(struct play *p)
@@ -286,7 +298,9 @@ static void still_hold(struct play *p)
 	X("CO grow to NUMBER blocks", play_grow, NULL, "the volume, while it serves")              \
 	X("CO stand by with rank NUMBER", stand_by, NULL, "opens the volume when it is free")      \
 	X("CO stand by and may ask", stand_by_named, NULL, "for a handover, when it has requests") \
-	X("CO wait and owned epoch NUMBER", wait_for_volume, NULL, "as export --wait; 0 = none")   \
+	X("CO watch", wait_for_volume, NULL, "as export --wait does")                              \
+	X("CO find the volume free", finds_volume_free, NULL, "while it watches")                  \
+	X("CO find the volume in use", finds_volume_in_use, NULL, "while it watches")              \
 	X("CO get a new client", change_client, NULL, "the old one leaves without its replies")    \
 	X("CO has the volume", has_volume, NULL, "no standby has taken it")                        \
 	X("CO serve", NULL, serves, "at last")                                                     \

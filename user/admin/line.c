@@ -13,7 +13,7 @@
 #include "io/file.h"
 
 /* "UUID LINE EPOCH..." */
-void line_load(struct line *l)
+static void read_file(struct line *l)
 {
 	char text[XBD_UUID_TEXT];
 	struct xbd_uuid volume;
@@ -55,8 +55,10 @@ int line_path(char *buf, size_t size, const char *run_dir, enum line_kind kind, 
 	return n < 0 || n >= (int)size ? -ENAMETOOLONG : 0;
 }
 
-bool line_has_owned(const struct line *l, uint32_t epoch)
+bool line_has_owned(struct line *l, uint32_t epoch)
 {
+	if (!l->id)
+		read_file(l);
 	/* the first one in the list may have been another host's */
 	for (unsigned i = 1; i < l->n; i++)
 		if (l->epoch[i] == epoch)
@@ -69,7 +71,7 @@ int line_own(struct line *l, uint32_t before, uint32_t epoch)
 	int err = 0;
 
 	if (!l->id)
-		line_load(l);
+		read_file(l);
 	if (!line_follow(l, before, epoch) || !l->id)
 		err = xbd_random(&l->id, sizeof(l->id));
 	if (!err)

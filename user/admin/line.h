@@ -52,10 +52,8 @@ enum line_kind { LINE_EXPORT, LINE_PROGRAM };
 
 /* The path of the file, in the directory of control sockets. 0 or -ENAMETOOLONG. */
 int line_path(char *buf, size_t size, const char *run_dir, enum line_kind kind, const char *volume);
-/* Reads the file, if there is one for this volume. path and volume are set. */
-void line_load(struct line *l);
-/* Whether a process on this host owned `epoch`. */
-bool line_has_owned(const struct line *l, uint32_t epoch);
+/* Was it an export of this host that owned `epoch`? path and volume are set. */
+bool line_has_owned(struct line *l, uint32_t epoch);
 /*
  * This host owns `epoch` from now on; `before` is the last one in which a store was synced. Goes on
  * with the line in the file, or begins a new one. Has to be called before any store is changed. 0,

@@ -78,7 +78,7 @@ struct blk_request {
 
 	/* private */
 	struct blk_channel *channel;
-	struct list_node link; /* in the channel's queue */
+	struct list_node link; /* in the channel's queue or queries */
 	struct list parts;     /* complete and not taken yet, by offset */
 	struct blk_iov_cursor data;
 	uint64_t next, end; /* the range that is not issued yet */
@@ -123,6 +123,7 @@ struct blk_channel {
 	struct blk_share share;
 	struct list_node link, ready_link;
 	struct list queue;	 /* requests of blk_submit that have parts to issue */
+	struct list queries;	 /* EXTENTS requests: they keep buffers, so only the first runs */
 	struct list held;	 /* parts */
 	uint64_t unconfirmed_ns; /* since when the probe fails; 0 = it succeeds */
 	bool wrote;

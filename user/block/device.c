@@ -47,6 +47,7 @@ void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_ch
 				   .stats = stats,
 				   .share = ch->share};
 	list_init(&ch->queue);
+	list_init(&ch->queries);
 	list_init(&ch->held);
 	list_append(&b->channels, &ch->link);
 }
@@ -103,26 +104,20 @@ void blk_start(struct blk_channel *ch, struct blk_request *req)
 	req->cancelled = false;
 }
 
-static enum blk_progress advance_request(struct blk_request *req)
-{
-	if (req->op == BLK_EXTENTS)
-		return blk_extents_step(req);
-	if (!req->result)
-		return blk_issue(req) ? BLK_ISSUED : BLK_STALLED;
-	req->next = req->end; /* after an error the rest is useless */
-	return req->outstanding ? BLK_ISSUED : BLK_FINISHED;
-}
-
 void blk_submit(struct blk_channel *ch, struct blk_request *req)
 {
 	blk_start(ch, req);
 	req->streams = false;
 	req->begin_ns = blk_now(ch->blk);
 	req->data = (struct blk_iov_cursor){req->iov, 0};
-	if (req->op == BLK_EXTENTS)
+	if (req->op == BLK_EXTENTS) {
 		blk_extents_start(req);
-	if (!list_is_empty(&ch->queue) || advance_request(req) == BLK_STALLED)
+		list_append(&ch->queries, &req->link);
+		if (LIST_FIRST(struct blk_request, &ch->queries, link) == req)
+			(void)blk_extents_step(req);
+	} else if (!list_is_empty(&ch->queue) || !blk_issue(req)) {
 		list_append(&ch->queue, &req->link);
+	}
 }
 
 static void drop_parts(struct blk_request *req)
@@ -152,16 +147,19 @@ static void run_channel(struct blk_channel *ch)
 
 	if (!list_is_empty(&ch->held))
 		blk_run_held(ch);
-	while ((req = LIST_FIRST(struct blk_request, &ch->queue, link))) {
-		enum blk_progress progress = advance_request(req);
-
-		if (progress == BLK_STALLED)
-			break;
+	while ((req = LIST_FIRST(struct blk_request, &ch->queries, link)) && !req->outstanding &&
+	       blk_extents_step(req)) {
 		list_remove(&req->link);
-		if (progress == BLK_FINISHED) {
-			drop_parts(req);
+		drop_parts(req);
+		blk_complete(req);
+	}
+	/* After an error, the rest of a request is useless. */
+	while ((req = LIST_FIRST(struct blk_request, &ch->queue, link)) &&
+	       (req->result || blk_issue(req))) {
+		list_remove(&req->link);
+		req->next = req->end;
+		if (!req->outstanding)
 			blk_complete(req);
-		}
 	}
 	if (!list_is_empty(&ch->held) && ch->blk->retry_at == UINT64_MAX)
 		ch->blk->retry_at = blk_now(ch->blk) + RETRY_NS;

@@ -182,19 +182,16 @@ static bool query_blocks(struct blk_request *req)
 	return l->queried.offset > l->merged.offset;
 }
 
-enum blk_progress blk_extents_step(struct blk_request *req)
+bool blk_extents_step(struct blk_request *req)
 {
 	XBD_ASSERT(!req->outstanding);
-	while (!merge_replies(req)) {
-		if (!(req->list->runs ? query_blocks(req) : query_runs(req)))
-			return BLK_STALLED;
-		if (req->outstanding)
-			return BLK_ISSUED;
-	}
+	while (!merge_replies(req))
+		if (!(req->list->runs ? query_blocks(req) : query_runs(req)) || req->outstanding)
+			return false;
 	if (req->list->count) /* what precedes a failure is still a valid result */
 		req->result = 0;
 	XBD_ASSERT(req->list->count || req->result);
-	return BLK_FINISHED;
+	return true;
 }
 
 void blk_extents_start(struct blk_request *req)

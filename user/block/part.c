@@ -110,10 +110,8 @@ static void handle_completion(struct co_req *r)
 	}
 	if (req->op == BLK_EXTENTS && !req->cancelled) {
 		keep_part(req, part);
-		if (!req->outstanding) {
-			list_append(&req->channel->queue, &req->link);
+		if (!req->outstanding)
 			blk_schedule(req->channel);
-		}
 		return;
 	}
 	if (is_read && !r->res && r->buf == part->buffer)

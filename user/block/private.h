@@ -37,9 +37,8 @@ void blk_complete(struct blk_request *req);
 
 /* extents.c */
 void blk_extents_start(struct blk_request *req);
-enum blk_progress { BLK_STALLED, BLK_ISSUED, BLK_FINISHED };
-/* Requires that no part is outstanding. */
-enum blk_progress blk_extents_step(struct blk_request *req);
+/* Requires that no part is outstanding. True: finished; false: it waits for parts or a buffer. */
+bool blk_extents_step(struct blk_request *req);
 void blk_extents_drop_runs(struct blk_extent_list *l);
 
 #endif

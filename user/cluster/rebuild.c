@@ -13,6 +13,7 @@
 #include "cluster/node.h"
 #include "cluster/reconcile.h"
 #include "cluster/text.h"
+#include "config/nets.h"
 
 #define ASK_TIMEOUT_MS 5000u
 #define WORD_MAX       (2 * XBD_NAME_MAX + 8)
@@ -126,7 +127,6 @@ static int add_stand_in(struct rebuild *r, const struct reconcile_report *report
 	struct meta_node n = {
 		.store = report->unknown, .witness = report->unknown_votes, .drained = true};
 	struct meta_node *more = reallocarray(r->nodes.node, r->nodes.n + 1, sizeof(*more));
-	in_port_t port = htons((uint16_t)(1 + r->nodes.n % 1023));
 	char why[80] = "a disk was declared lost";
 	struct sockaddr_storage addr;
 	int err;
@@ -135,10 +135,7 @@ static int add_stand_in(struct rebuild *r, const struct reconcile_report *report
 		return cluster_fail(r->cl, -ENOMEM, "out of memory");
 	r->nodes.node = more;
 	node_address(&more[0], &addr);
-	if (addr.ss_family == AF_INET6)
-		((struct sockaddr_in6 *)&addr)->sin6_port = port;
-	else
-		((struct sockaddr_in *)&addr)->sin_port = port;
+	addr_set_port(&addr, (uint16_t)(1 + r->nodes.n % 1023));
 	text_addr_format((struct sockaddr *)&addr, n.addr, sizeof(n.addr));
 	snprintf(n.name, sizeof(n.name), "lost-%.8s", UUID_TEXT(&n.store));
 	err = meta_node_put(r->cl->meta, &n);

@@ -7,53 +7,18 @@
 #include "admin/admin.h"
 #include "admin/line.h"
 #include "base/error.h"
-#include "base/minmax.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
 #include "io/clock.h"
 
-#define POLL_MS	   5u
-#define SILENCE_MS 5000u /* many times the longest lease */
-
-/* Reads the epochs that processes of this kind have owned on this host. */
-static struct line read_line(const struct cluster *cl, const struct meta_volume *v,
-			     enum line_kind kind)
-{
-	char path[CONF_PATH_MAX + XBD_NAME_MAX + 16];
-	struct line l = {.path = path, .volume = v->uuid};
-
-	if (!line_path(path, sizeof(path), cl->conf->run_dir, kind, v->name))
-		line_load(&l);
-	l.path = NULL;
-	return l;
-}
-
+#define POLL_MS 5u
 static bool was_last_owner(const struct cluster *cl, const struct copies *c, enum line_kind kind)
 {
-	struct line l = read_line(cl, c->v, kind);
+	char path[CONF_PATH_MAX + XBD_NAME_MAX + 16];
+	struct line l = {.path = path, .volume = c->v->uuid};
 
-	return line_has_owned(&l, copies_epoch(c, 0));
-}
-
-/* The owner on this host, or a negative error: -ENOENT if there is none. */
-static int find_local_owner(const struct cluster *cl, const char *name)
-{
-	char path[ADMIN_PATH_MAX];
-	int pid = admin_path(path, sizeof(path), cl->conf->run_dir, "export", name)
-			  ?: admin_pid(path);
-
-	return pid == -ECONNREFUSED ? -ENOENT : pid;
-}
-
-uint32_t take_over_own_epoch(const struct cluster *cl, const struct meta_volume *v)
-{
-	struct line export = read_line(cl, v, LINE_EXPORT),
-		    program = read_line(cl, v, LINE_PROGRAM);
-
-	if (find_local_owner(cl, v->name) != -ENOENT)
-		return 0;
-	return (uint32_t)max_u64(export.n ? export.epoch[export.n - 1] : 0,
-				 program.n ? program.epoch[program.n - 1] : 0);
+	return !line_path(path, sizeof(path), cl->conf->run_dir, kind, c->v->name) &&
+	       line_has_owned(&l, copies_epoch(c, 0));
 }
 
 /* The nodes report an owner, now or lately (err). A dead process of this host does not count. */
@@ -61,6 +26,7 @@ static int check_owner(struct cluster *cl, const struct copies *c, int err)
 {
 	bool program = was_last_owner(cl, c, LINE_PROGRAM);
 	const char *name = c->v->name;
+	char path[ADMIN_PATH_MAX];
 	int pid;
 
 	if (!program && !was_last_owner(cl, c, LINE_EXPORT)) {
@@ -68,8 +34,8 @@ static int check_owner(struct cluster *cl, const struct copies *c, int err)
 			cluster_fail(cl, err, "another host uses volume %s", name);
 		return err;
 	}
-	pid = find_local_owner(cl, name);
-	if (pid == -ENOENT)
+	pid = admin_path(path, sizeof(path), cl->conf->run_dir, "export", name) ?: admin_pid(path);
+	if (pid == -ENOENT || pid == -ECONNREFUSED)
 		return 0;
 	/* A live export refuses the caller later, by its control socket. */
 	if (!program && pid != -EACCES)
@@ -88,7 +54,7 @@ int take_over_query(struct cluster *cl, const struct meta_volume *v)
 	if (err)
 		return err;
 	err = copies_ask(&copies, cl, &nodes, v);
-	copies.patience_ms = SILENCE_MS;
+	copies.patience_ms = TAKE_OVER_SILENCE_MS;
 	if (!err)
 		err = copies_check_free(&copies, cl);
 	if (err == -EBUSY || err == -EAGAIN)

@@ -5,6 +5,8 @@
 
 #include "cluster/cluster.h"
 
+#define TAKE_OVER_SILENCE_MS 5000u /* many times the longest lease */
+
 /*
  * 0 if the last owner closed the volume, has been unresponsive for 5 s, or ran on this host. Else,
  * with cl->why: -EBUSY: another host owns it; -XBD_EINUSE: a program on this host does; -EAGAIN:
@@ -22,7 +24,5 @@ int take_over_check(struct cluster *cl, const struct meta_volume *v);
 int take_over_set_standbys(struct cluster *cl, const char *volume, struct meta_standbys *hosts);
 /* Make this host's standby take the volume over, and wait until it serves. */
 int take_over_by_standby(struct cluster *cl, const char *volume, unsigned timeout_ms);
-/* The last epoch of an owner on this host that has exited; else 0. */
-uint32_t take_over_own_epoch(const struct cluster *cl, const struct meta_volume *v);
 
 #endif

@@ -13,6 +13,7 @@
 #include "cmd/waiting.h"
 #include "io/log.h"
 #include "io/service.h"
+#include "volume/plan.h"
 
 #define NOTES_MAX    16u
 #define LOOK_EVERY_S 1u
@@ -31,35 +32,41 @@ static void log_note(void *ctx, const char *text)
 	}
 }
 
-/* 1: another host may own the volume. -EBUSY: wait here. */
-static int check_owner(struct cli *c, const struct meta_volume *v)
-{
-	int err = cmd_opt(&c->line, "standby") ? 0 : take_over_query(&c->cluster, v);
-	bool taken = err == -EBUSY || err == -EAGAIN || err == -ENOTCONN;
-
-	if (taken && !cmd_opt(&c->line, "lost"))
-		return 1;
-	/* A declaration of loss is not left to a standby, which may reload the metadata. */
-	if (err == -EBUSY || err == -XBD_EINUSE)
-		return cluster_fail(&c->cluster, -EBUSY,
-				    "another %s uses volume %s: waiting until it stops",
-				    err == -EBUSY ? "host" : "process", v->name);
-	return err == -ENOTCONN ? 0 : err; /* the coordinator waits for the remaining disks */
-}
-
-/* Reads everything again each time: nodes may have new addresses. */
+/* Reads everything again each time: nodes may have new addresses. -EBUSY leaves *v loaded. */
 static int try_once(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v)
 {
 	int err = volume_look_up(&c->cluster, volume, timeout_ms, v);
 
-	if (!err && (err = check_owner(c, v)) < 0)
+	if (err || cmd_opt(&c->line, "standby"))
+		return err == -EBUSY ? -EAGAIN : err;
+	err = take_over_query(&c->cluster, v);
+	if (err == -ENOTCONN && cmd_opt(&c->line, "lost"))
+		err = 0; /* the coordinator waits for the disks that are not lost */
+	if (err == -EBUSY || err == -XBD_EINUSE)
+		cluster_fail(&c->cluster, err, "another %s uses volume %s: waiting until it stops",
+			     err == -EBUSY ? "host" : "process", v->name);
+	if (err && err != -EBUSY)
 		meta_volume_free(v);
-	if (err < 0)
-		cluster_close(&c->cluster);
 	return err;
 }
 
-bool export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v)
+/* Frees *v. */
+static int watch_owner(struct cli *c, const struct meta_volume *v)
+{
+	struct volume_plan plan;
+	struct volume_config cfg;
+	int err = volume_plan_load(&plan, c->cluster.meta, v, NULL, 0);
+
+	cluster_close(&c->cluster);
+	if (!err) {
+		cfg = volume_plan_config(&plan, &c->conf);
+		err = volume_watch_owner(&cfg, TAKE_OVER_SILENCE_MS);
+	}
+	volume_plan_free(&plan);
+	return err;
+}
+
+int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v)
 {
 	static uint32_t notes[NOTES_MAX];
 	char said[CLUSTER_WHY_MAX] = "", status[CLUSTER_WHY_MAX + 8];
@@ -68,20 +75,23 @@ bool export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct 
 	log_open(LOG_EXPORT, volume, cmd_opt(&c->line, "quiet") != NULL);
 	c->cluster.note = log_note;
 	c->cluster.note_ctx = notes;
-	while ((err = try_once(c, volume, timeout_ms, v)) < 0) {
+	while ((err = try_once(c, volume, timeout_ms, v))) {
 		if (strcmp(said, c->cluster.why)) {
 			memcpy(said, c->cluster.why, sizeof(said));
 			log_info("%s", said);
 			snprintf(status, sizeof(status), "STATUS=%s", said);
 			service_tell(status);
-			waiting_tell(fd, err == -EBUSY, said);
+			waiting_tell(fd, err == -EBUSY || err == -XBD_EINUSE, said);
 		}
+		if (err == -EBUSY && !watch_owner(c, v))
+			continue;
+		cluster_close(&c->cluster);
 		sleep(LOOK_EVERY_S);
 	}
 	waiting_end(fd, c->conf.run_dir, volume);
 	if (*said)
 		service_tell("STATUS=");
-	return err;
+	return 0;
 }
 
 int export_check_free(struct cli *c, const struct meta_volume *v)

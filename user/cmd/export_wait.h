@@ -9,10 +9,12 @@
 #include "cmd/cli.h"
 
 /*
- * As volume_look_up, but waits for the metadata and for an owner on this host, and logs what it
- * waits for. Returns whether another host may own the volume: then the export waits as a standby.
+ * Returns 0 when the volume can be opened without taking it from a host that uses it: the last one
+ * has closed it, or none was heard for 5 seconds, or it was this host. Waits for the cluster's
+ * records and for a majority of the nodes, too, and logs what it waits for. The rest is as of
+ * volume_look_up.
  */
-bool export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v);
+int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v);
 /* 0, or CMD_FAILED after a message if another host serves the volume. */
 int export_check_free(struct cli *c, const struct meta_volume *v);
 

@@ -12,7 +12,6 @@
 #include "cluster/look_up.h"
 #include "cluster/lost.h"
 #include "cluster/nodes.h"
-#include "cluster/take_over.h"
 #include "cmd/cli.h"
 #include "cmd/export_wait.h"
 #include "cmd/waiting.h"
@@ -106,7 +105,6 @@ struct standby {
 	struct volume_plan plan[2]; /* the one in use, and the one before or after it */
 	unsigned next;
 	int waiting_fd;
-	bool waits; /* for --wait, until it owns the volume */
 };
 
 static struct volume_config make_config(struct cli *c, const struct volume_plan *p)
@@ -145,9 +143,6 @@ static void tell_waiting(void *ctx, bool well, const char *text)
 
 	snprintf(status, sizeof(status), "STATUS=%s", text ? text : "");
 	service_tell(status);
-	if (text && s->waits)
-		log_info("%s", text);
-	s->waits &= text != NULL;
 	if (!text) {
 		waiting_end(s->waiting_fd, run_dir, volume);
 		s->waiting_fd = -1;
@@ -168,7 +163,7 @@ static int declare_lost(void *ctx)
 	return err ? log_failed(err, "--lost", cl->why) : 0;
 }
 
-static int run_export(struct cli *c, const struct volume_plan *p, bool waits)
+static int run_export(struct cli *c, const struct volume_plan *p)
 {
 	struct standby *s = calloc(1, sizeof(*s));
 	struct export_args args = {
@@ -187,9 +182,6 @@ static int run_export(struct cli *c, const struct volume_plan *p, bool waits)
 	s->c = c;
 	s->first = p;
 	s->waiting_fd = -1;
-	s->waits = args.volume.waits = waits;
-	args.volume.stands_by |= waits;
-	args.volume.own_epoch = waits ? take_over_own_epoch(&c->cluster, &p->v) : 0;
 	if (cmd_opt(&c->line, "lost")) /* holds once: a standby looks the volume up again */
 		args.volume.digest = 0;
 	err = export_run(&args);
@@ -212,13 +204,12 @@ static int export_once(struct cli *c, unsigned timeout_ms)
 {
 	struct volume_plan *p = calloc(1, sizeof(*p));
 	struct meta_volume v;
-	bool waits = false;
-	int err = 0;
+	int err;
 
 	if (!p)
 		return cli_fail(c, "out of memory");
 	if (cmd_opt(&c->line, "wait"))
-		waits = export_wait(c, c->line.arg[0], timeout_ms, &v);
+		err = export_wait(c, c->line.arg[0], timeout_ms, &v);
 	else
 		err = cli_result(c, volume_look_up(&c->cluster, c->line.arg[0], timeout_ms, &v));
 	if (!err)
@@ -229,7 +220,7 @@ static int export_once(struct cli *c, unsigned timeout_ms)
 		err = export_check_free(c, &p->v);
 	cluster_close(&c->cluster);
 	if (!err)
-		err = run_export(c, p, waits);
+		err = run_export(c, p);
 	volume_plan_delete(p);
 	return err;
 }

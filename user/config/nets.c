@@ -92,12 +92,17 @@ bool is_own_address(const struct sockaddr_storage *addr, socklen_t len)
 	int fd = socket(addr->ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	bool own;
 
-	if (any_port.ss_family == AF_INET6)
-		((struct sockaddr_in6 *)&any_port)->sin6_port = 0;
-	else
-		((struct sockaddr_in *)&any_port)->sin_port = 0;
+	addr_set_port(&any_port, 0);
 	own = fd >= 0 && !bind(fd, (const struct sockaddr *)&any_port, len);
 	if (fd >= 0)
 		close(fd);
 	return own;
+}
+
+void addr_set_port(struct sockaddr_storage *a, uint16_t port)
+{
+	if (a->ss_family == AF_INET6)
+		((struct sockaddr_in6 *)a)->sin6_port = htons(port);
+	else
+		((struct sockaddr_in *)a)->sin_port = htons(port);
 }

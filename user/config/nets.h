@@ -26,5 +26,7 @@ bool nets_have(const struct nets *n, const struct sockaddr *addr);
 
 /* Does an interface of this host have the address? */
 bool is_own_address(const struct sockaddr_storage *addr, socklen_t len);
+/* `port` is in host byte order. */
+void addr_set_port(struct sockaddr_storage *a, uint16_t port);
 
 #endif

@@ -19,7 +19,7 @@ struct co_standby_config {
 	uint32_t released;   /* the epoch that this host has just handed over; else 0 */
 	uint32_t hold_ms;    /* co_next_hold_ms() of the coordinator that did; else 0 */
 	uint32_t silence_ms; /* an owner counts as unresponsive after this time at the earliest */
-	uint32_t own_epoch;  /* its owner was a process on this host that has exited; else 0 */
+	bool only_watches;   /* a free volume is reported as CO_STANDBY_TAKING, but not opened */
 };
 
 /* In place of co_open. Requests may be submitted: they wait, and count as clients that wait. */
@@ -44,9 +44,6 @@ enum co_standby_state {
 };
 /* OFF from the moment when a majority has promised the first shard. */
 enum co_standby_state co_standby_state(const struct co *co);
-/* WATCHING: whether a majority knows of an owner that is alive, or idle. */
-bool co_standby_sees_owner(const struct co *co);
-
 enum co_handover {
 	CO_HANDOVER_NONE,
 	CO_HANDOVER_ASKED,   /* take no new requests; when all have ended, co_close */

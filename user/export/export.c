@@ -59,17 +59,13 @@ static void accept_clients(struct export *x)
 	}
 }
 
-static int handle_acquired(void *ctx)
+static void handle_acquired(void *ctx)
 {
 	struct export *x = ctx;
-	int err = x->args->volume.waits && !x->accepts ? listen_for_clients(x) : 0;
 
-	if (err)
-		return err;
 	if (!x->accepts)
 		accept_clients(x);
 	export_resume_device(x);
-	return 0;
 }
 
 static void log_line(void *ctx, bool warning, const struct log_subject *about, const char *text)
@@ -177,14 +173,13 @@ static int start_all(struct export *x)
 		log_warn("%s", x->vol.why);
 		return err;
 	}
-	/* While it waits, clients must be refused, so that they try another host. */
-	err = cfg.maintenance || cfg.waits ? 0 : listen_for_clients(x);
+	err = cfg.maintenance ? 0 : listen_for_clients(x);
 	if (!err && x->args->before_opening)
 		err = x->args->before_opening(x->args->ctx);
 	if (err)
 		return err;
 	volume_start(&x->vol);
-	if (cfg.stands_by && !cfg.waits)
+	if (cfg.stands_by)
 		accept_clients(x);
 	return 0;
 }

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
-#include <arpa/inet.h>
 
 #include "admin/admin.h"
 #include "admin/json.h"
@@ -74,14 +73,6 @@ static void log_report(void *ctx, const char *text)
 	log_warn("NBD: %s", text);
 }
 
-static void set_port(struct sockaddr_storage *a, uint16_t port)
-{
-	if (a->ss_family == AF_INET6)
-		((struct sockaddr_in6 *)a)->sin6_port = htons(port);
-	else
-		((struct sockaddr_in *)a)->sin_port = htons(port);
-}
-
 static int open_server(void *state)
 {
 	struct nbd_front *x = state;
@@ -109,7 +100,7 @@ static int open_server(void *state)
 	if (err)
 		return log_failed(err, "cannot listen for NBD clients", why);
 	if (x->tcp.ss_family) {
-		set_port(&x->tcp, nbd_server_port(x->nbd));
+		addr_set_port(&x->tcp, nbd_server_port(x->nbd));
 		text_addr_format((const struct sockaddr *)&x->tcp, x->tcp_text,
 				 sizeof(x->tcp_text));
 	}

@@ -18,7 +18,7 @@ void handover_stand_by(struct handover *h, struct co *co, uint64_t now_ns)
 
 	XBD_ASSERT(!h->blk->in_flight);
 	h->role = HANDOVER_STANDBY;
-	h->blk->holds_when_fenced = !h->once;
+	h->blk->holds_when_fenced = true;
 	blk_hold(h->blk);
 	co_stand_by(co, now_ns, &cfg);
 }
@@ -102,8 +102,6 @@ static enum handover_event step_leaver(struct handover *h, struct co *co, uint32
 		return HANDOVER_NOTHING;
 	remember_epochs(h, co, nshards);
 	blk_mark_writers(h->blk);
-	h->once = false;
-	h->cfg.silence_ms = h->cfg.own_epoch = 0;
 	h->cfg.released = !fenced && h->nepochs ? h->epochs[0] : 0;
 	h->cfg.hold_ms = fenced ? 0 : co_next_hold_ms(co);
 	return fenced ? HANDOVER_LOST : HANDOVER_RELEASE;

@@ -34,8 +34,7 @@ struct handover {
 	/* Whether a client caches data that would be stale when the volume returns. */
 	bool (*is_pinned)(void *ctx);
 	void *ctx;
-	struct co_standby_config cfg; /* rank, may_ask; for `once`: silence_ms, own_epoch */
-	bool once;		      /* it only waits: being fenced later is final */
+	struct co_standby_config cfg; /* rank, may_ask */
 	bool summoned;		      /* an administrator has requested a takeover */
 
 	enum handover_role role;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Drives the handover state machine: replaces coordinators, follows the metadata, and reports. */
 #include <errno.h>
-#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
@@ -10,6 +10,7 @@
 
 #define LOOK_UP_RETRY_NS 5000000000ull
 #define FIRST_REPLIES_NS 1000000000ull
+#define WATCH_NS	 (30 * NS_S) /* then the caller reads the metadata again */
 
 static void report_wait(struct volume *vol, bool well, const char *text)
 {
@@ -20,10 +21,6 @@ static void report_wait(struct volume *vol, bool well, const char *text)
 
 static const char *describe_watch(const struct volume *vol)
 {
-	if (vol->handover.once && co_standby_sees_owner(vol->co))
-		return vol->standby.in_use;
-	if (vol->handover.once)
-		return "the last owner is unresponsive or idle: waiting until its timeout expires";
 	if (blk_waiters(&vol->blk).any)
 		return "clients wait until the owner stops, or for \"xbd volume handover\" on this "
 		       "host, which is not a named standby";
@@ -58,16 +55,8 @@ void volume_start(struct volume *vol)
 	const struct volume_config *cfg = vol->cfg;
 
 	vol->standby.digest = cfg->digest;
-	snprintf(vol->standby.in_use, sizeof(vol->standby.in_use),
-		 "another host uses volume %s: waiting until it stops", cfg->volume);
 	vol->handover = (struct handover){
-		.blk = &vol->blk,
-		.is_pinned = vol->ops->is_pinned,
-		.ctx = vol->ctx,
-		.cfg = {.silence_ms = cfg->waits ? VOLUME_WAIT_SILENCE_MS : 0,
-			.own_epoch = cfg->own_epoch},
-		.once = cfg->waits,
-	};
+		.blk = &vol->blk, .is_pinned = vol->ops->is_pinned, .ctx = vol->ctx};
 	vol->has_input = true;
 	if (cfg->stands_by)
 		stand_by(vol);
@@ -160,7 +149,7 @@ static int handle_outdated(struct volume *vol)
 			VOLUME_WHY_OUTDATED);
 }
 
-static int begin_serving(struct volume *vol)
+static void begin_serving(struct volume *vol)
 {
 	unsigned fenced = vol->handover.fenced_clients;
 
@@ -174,7 +163,8 @@ static int begin_serving(struct volume *vol)
 	vol->standby.reloaded = false;
 	set_standby(vol, false);
 	report_wait(vol, true, NULL);
-	return vol->handover.nepochs ? 0 : vol->ops->acquired(vol->ctx);
+	if (!vol->handover.nepochs)
+		vol->ops->acquired(vol->ctx);
 }
 
 int volume_run_standby(struct volume *vol)
@@ -194,11 +184,11 @@ int volume_run_standby(struct volume *vol)
 		return 0;
 	h->summoned = volume_now(vol) < vol->summoned_until;
 	event = handover_step(h, vol->co, vol->cfg->nshards);
-	if (event == HANDOVER_ACQUIRED)
-		return begin_serving(vol);
 	if (event == HANDOVER_RELEASE || event == HANDOVER_LOST)
 		return replace_coordinator(vol, event == HANDOVER_RELEASE);
-	if (event == HANDOVER_FAILED_PINNED)
+	if (event == HANDOVER_ACQUIRED)
+		begin_serving(vol);
+	else if (event == HANDOVER_FAILED_PINNED)
 		volume_log_warn(vol, "the volume is mapped on this host: all requests fail from "
 				     "now on");
 	else if (event != HANDOVER_NOTHING)
@@ -212,6 +202,58 @@ int volume_run_standby(struct volume *vol)
 		return 0;
 	report_state(vol, state);
 	return state == CO_STANDBY_TAKING || state == CO_STANDBY_OFF ? 0 : follow_metadata(vol);
+}
+
+static void discard_log(void *ctx, bool warning, const struct log_subject *about, const char *text)
+{
+}
+
+static void wake_loop(struct loop_timer *t)
+{
+}
+
+static void watch_owner(struct volume *vol, uint32_t silence_ms)
+{
+	const struct co_standby_config cfg = {.silence_ms = silence_ms, .only_watches = true};
+	enum co_standby_state state = CO_STANDBY_BLIND;
+	struct loop_timer timer = {.fn = wake_loop};
+	uint64_t since_ns = volume_now(vol);
+
+	co_stand_by(vol->co, since_ns, &cfg);
+	while (state != CO_STANDBY_TAKING &&
+	       volume_now(vol) - since_ns <
+		       (state == CO_STANDBY_BLIND ? FIRST_REPLIES_NS : WATCH_NS)) {
+		loop_timer_set(vol->loop, &timer, volume_send(vol));
+		if (loop_receive(vol->loop, !volume_has_work(vol)))
+			break;
+		volume_receive(vol);
+		volume_step(vol);
+		state = co_standby_state(vol->co);
+	}
+	loop_timer_cancel(vol->loop, &timer);
+}
+
+int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms)
+{
+	static const struct volume_ops ops = {.log = discard_log};
+	struct volume *vol = calloc(1, sizeof(*vol));
+	struct volume_config cfg = *config;
+	struct loop loop;
+	int err = vol ? loop_init(&loop, 64, 16) : -ENOMEM;
+
+	if (err) {
+		free(vol);
+		return err;
+	}
+	cfg.only_watches = true;
+	err = volume_open(vol, &loop, &cfg, &ops, NULL);
+	if (!err)
+		watch_owner(vol, silence_ms);
+	volume_stop(vol, false);
+	volume_close(vol);
+	loop_free(&loop);
+	free(vol);
+	return err;
 }
 
 /* {"cmd":"take"}: get the volume from its owner, whether clients wait or not. */

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "config/nets.h"
 #include "base/minmax.h"
 #include "volume/private.h"
 #include "io/patience.h"
@@ -89,6 +90,12 @@ static int start_net(struct volume *vol)
 		volume_log_warn(vol, KEYS_NO_SECRET);
 	if (conf->listen[0])
 		err = text_addr(conf->listen, 0, &cfg.listen, &len, why, sizeof(why));
+	if (vol->cfg->only_watches) {
+		cfg.transport = NET_UDP;
+		cfg.ackagg = NET_ACKAGG_OFF;
+		cfg.fanout = cfg.reads_by_xdp = cfg.prefer_xdp = false;
+		addr_set_port(&cfg.listen, 0);
+	}
 	for (uint32_t i = 0; i < cfg.nnodes; i++)
 		nodes[i] = vol->cfg->nodes[i].addr;
 	if (!err) {
@@ -234,8 +241,9 @@ static int open_parts(struct volume *vol, struct loop *loop, const struct volume
 		err = start_net(vol);
 	if (!err)
 		err = volume_make_coordinator(vol);
-	if (!err)
-		err = start_admin(vol);
+	if (err || cfg->only_watches)
+		return err;
+	err = start_admin(vol);
 	if (!err && record_watch_start(&vol->records, loop, cfg, &watch, vol))
 		volume_log_warn(
 			vol, "no thread can be started: addresses of nodes that change on another "

@@ -29,9 +29,8 @@
 #include "io/log.h"
 #include "net/net.h"
 
-#define VOLUME_WHY_MAX	       1024
-#define VOLUME_SUMMON_MS       10000u /* how long a standby tries to get the volume when told to */
-#define VOLUME_WAIT_SILENCE_MS 5000u  /* long enough for the owner to restart after a crash */
+#define VOLUME_WHY_MAX	 1024
+#define VOLUME_SUMMON_MS 10000u /* how long a standby tries to get the volume when told to */
 
 struct volume_node {
 	char name[XBD_NAME_MAX + 1];
@@ -61,9 +60,9 @@ struct volume_config {
 	bool maintenance;
 	/* Whoever may not make the control socket does without: no error. */
 	bool admin_optional;
-	bool stands_by; /* its control socket is of the kind "standby" */
-	bool waits;	/* opens the volume only when it is free, and accepts no clients before */
-	uint32_t own_epoch;    /* with both: as in struct co_standby_config */
+	bool stands_by;	       /* its control socket is of the kind "standby" */
+	bool waits;	       /* opens the volume only when it is free */
+	bool only_watches;     /* set by volume_watch_owner */
 	bool standby_named;    /* the record names this host */
 	uint32_t standby_rank; /* its place there, or the one behind all that are named */
 	uint32_t digest;       /* of the record, as by meta_volume_digest() */
@@ -81,8 +80,8 @@ struct volume_ops {
 	void (*add_stats)(void *ctx, json_t *answer);
 
 	/* Only volume_run_standby calls the rest. */
-	/* The volume is served for the first time. 0 or a logged error. */
-	int (*acquired)(void *ctx);
+	/* The volume is served for the first time. */
+	void (*acquired)(void *ctx);
 	/* As in struct handover. */
 	bool (*is_pinned)(void *ctx);
 	/* Reads the metadata again. 0 or a logged error. */
@@ -97,7 +96,6 @@ struct volume_standby {
 	uint32_t digest;     /* of the metadata in use */
 	bool reloaded;	     /* because the stores were newer than the metadata */
 	const char *reported;
-	char in_use[XBD_NAME_MAX + 64]; /* a text for `reported` */
 };
 
 struct record_watch;
@@ -163,6 +161,12 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 		const struct volume_ops *ops, void *ctx);
 /* Takes the volume over, or waits or stands by as configured. Requests wait until it is served. */
 void volume_start(struct volume *vol);
+/*
+ * Blocks, as a standby that never takes over, until the owner has closed the volume or has been
+ * unresponsive for silence_ms, until too few nodes reply, or for 30 s. It uses no port, socket or
+ * BPF program that an export on this host may need. An error means that it could not watch.
+ */
+int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms);
 /* The end in two steps: what calls from outside need, then the rest. `finished`: no request is
  * unfinished, so that the leases can be given back. */
 void volume_stop(struct volume *vol, bool finished);

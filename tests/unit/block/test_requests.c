@@ -165,6 +165,25 @@ static void extents_describe_the_range_in_any_number_of_steps(void **state)
 	}
 }
 
+static void more_extent_queries_than_buffers_all_complete(void **state)
+{
+	static struct null_request queries[300];
+	static struct blk_extent_list lists[300];
+	static struct blk_extent extents[300][64];
+
+	for (unsigned i = 0; i < SIZE / BLOCK; i += 40)
+		memory.state[i] = 0;
+	for (unsigned i = 0; i < 300; i++) {
+		lists[i] = (struct blk_extent_list){.extents = extents[i], .max = 64};
+		queries[i].req =
+			(struct blk_request){.op = BLK_EXTENTS, .len = SIZE, .list = &lists[i]};
+		assert_int_equal(null_submit(&a, &queries[i]), 0);
+	}
+	assert_int_equal(execute(&a, (struct blk_request){.op = BLK_FLUSH}), 0);
+	for (unsigned i = 0; i < 300; i++)
+		assert_true(queries[i].completions == 1 && lists[i].count == 64);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -176,6 +195,7 @@ int main(void)
 		TEST(a_large_request_does_not_block_another_channel),
 		TEST(a_cancelled_request_issues_no_more),
 		TEST(extents_describe_the_range_in_any_number_of_steps),
+		TEST(more_extent_queries_than_buffers_all_complete),
 	};
 
 	return cmocka_run_group_tests_name("block-requests", tests, NULL, NULL);

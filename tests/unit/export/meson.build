@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: BSD-2-Clause
 test('export-line',
     executable('test_export_line', 'test_line.c', meson.project_source_root() / 'user/admin/line.c',
-        include_directories: inc, dependencies: [config, dep_cmocka]),
+        include_directories: inc, dependencies: [config, io, dep_cmocka]),
     suite: 'unit')
 foreach name : ['start_serve_stop', 'loopback', 'full_store', 'map_costs_what_there_is', 'replicas_move', 'thin_store', 'volumes_are_looked_after',
-    'status_tells_all', 'clones_are_refused', 'lost_disks_have_no_vote', 'lost_disks_that_return_open_nothing']
+    'waiting_exports_disturb_nobody', 'status_tells_all', 'clones_are_refused', 'lost_disks_have_no_vote', 'lost_disks_that_return_open_nothing']
     test('export-' + name, find_program(name), args: [xbd, xbdd], timeout: 120,
         suite: name in ['replicas_move', 'lost_disks_that_return_open_nothing'] ? slow_unit : 'unit')
 endforeach

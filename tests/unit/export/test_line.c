@@ -94,7 +94,6 @@ static bool has_owned(uint8_t volume, uint32_t epoch)
 {
 	struct line l = {.path = path, .volume = {{volume}}};
 
-	line_load(&l);
 	return line_has_owned(&l, epoch);
 }
 

@@ -15,7 +15,6 @@ struct co_sighting {
 	uint64_t quiet_ns;  /* it had not heard the owner for that long */
 	uint32_t promised;
 	bool may_rest;	/* the owner may be silent because it rests */
-	bool has_owner; /* it has heard the owner, which is alive or idle */
 	bool relays;	/* it knows WANT */
 	bool has_state; /* it answers STATE */
 };

@@ -109,10 +109,7 @@ static bool needs_record(const struct co *co)
 
 static bool is_free(const struct co *co, const struct co_sighting *s)
 {
-	const struct co_standby *w = &co->standby;
-	bool own = w->cfg.own_epoch && w->cfg.own_epoch == w->highest;
-
-	return is_fresh(co, s) && (own || is_closed(co, s) || is_silent(co, s));
+	return is_fresh(co, s) && (is_closed(co, s) || is_silent(co, s));
 }
 
 static bool sees_rest(const struct co *co, const struct co_sighting *s)
@@ -195,7 +192,6 @@ void co_watch_receive(struct co *co, uint8_t slot, const struct xbd_msg *m)
 	s->promised = info.promised;
 	s->quiet_ns = info.quiet_ms * NS_MS;
 	s->may_rest = info.flags & XBD_INFO_OWNED || unheard;
-	s->has_owner = !unheard && (s->may_rest || s->quiet_ns < grace_ns(co));
 	s->has_state = info.flags & XBD_INFO_STATES;
 	s->relays = info.flags & XBD_INFO_RELAYS && !unheard;
 	s->closed_at = !(info.flags & XBD_INFO_CLOSED) ? 0 : s->closed_at ? s->closed_at : co->now;
@@ -287,7 +283,7 @@ static void watch_stores(struct co *co)
 		for (unsigned i = 0; i < XBD_SLOTS; i++)
 			w->store[i].poked_at = 0;
 	}
-	if (most_stores(co, is_free)) {
+	if (!w->cfg.only_watches && most_stores(co, is_free)) {
 		take_volume(co);
 		return;
 	}
@@ -351,15 +347,7 @@ enum co_standby_state co_standby_state(const struct co *co)
 		return w->on ? CO_STANDBY_TAKING : CO_STANDBY_OFF;
 	if (!most_stores(co, has_answered))
 		return CO_STANDBY_BLIND;
+	if (w->cfg.only_watches && most_stores(co, is_free))
+		return CO_STANDBY_TAKING;
 	return w->wanted_at && w->cfg.may_ask ? CO_STANDBY_ASKING : CO_STANDBY_WATCHING;
-}
-
-static bool has_owner(const struct co *co, const struct co_sighting *s)
-{
-	return s->has_owner && !s->closed_at;
-}
-
-bool co_standby_sees_owner(const struct co *co)
-{
-	return most_stores(co, has_owner);
 }

@@ -157,18 +157,6 @@ static void submit_some(struct loop *l)
 	}
 }
 
-void loop_sqe_reserve(struct loop *l, unsigned n)
-{
-	XBD_ASSERT(n <= l->ring.sq.ring_entries);
-	/* Submission takes the whole queue, so room for one is room for all. */
-	if (io_uring_sq_space_left(&l->ring) >= n)
-		return;
-	(void)io_uring_submit(&l->ring);
-	l->stats.enters++;
-	submit_some(l);
-	XBD_ASSERT(io_uring_sq_space_left(&l->ring) >= n);
-}
-
 struct io_uring_sqe *loop_sqe(struct loop *l, struct loop_cb *cb)
 {
 	struct io_uring_sqe *sqe = io_uring_get_sqe(&l->ring);

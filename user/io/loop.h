@@ -94,8 +94,6 @@ void loop_free(struct loop *l);
  * loop's.
  */
 struct io_uring_sqe *loop_sqe(struct loop *l, struct loop_cb *cb);
-/* Room for `n` SQEs (<= entries) without a submission in between: needed before linked SQEs. */
-void loop_sqe_reserve(struct loop *l, unsigned n);
 
 void loop_timer_set(struct loop *l, struct loop_timer *t, uint64_t deadline_ns);
 void loop_timer_cancel(struct loop *l, struct loop_timer *t);

@@ -74,33 +74,6 @@ static void an_error_comes_as_result_and_nobody_need_listen(void **state)
 	assert_int_equal(c.res, -EBADF);
 }
 
-static void reserved_entries_go_down_together(void **state)
-{
-	struct counter c[4] = {
-		{.cb.fn = count}, {.cb.fn = count}, {.cb.fn = count}, {.cb.fn = count}};
-
-	for (unsigned i = 0; i < 62; i++)
-		io_uring_prep_nop(loop_sqe(&loop, NULL));
-	loop_sqe_reserve(&loop, 4);
-	for (unsigned i = 0; i < 4; i++) {
-		struct io_uring_sqe *sqe = loop_sqe(&loop, &c[i].cb);
-
-		if (i == 1)
-			io_uring_prep_read(sqe, -1, NULL, 0, 0);
-		else
-			io_uring_prep_nop(sqe);
-		if (i < 3)
-			sqe->flags |= IOSQE_IO_LINK;
-	}
-	while (loop.stats.cqes < 66)
-		assert_int_equal(loop_turn(&loop, true), 0);
-	/* The chain was not torn apart: what follows the failure was cancelled. */
-	assert_int_equal(c[0].res, 0);
-	assert_int_equal(c[1].res, -EBADF);
-	assert_int_equal(c[2].res, -ECANCELED);
-	assert_int_equal(c[3].res, -ECANCELED);
-}
-
 static unsigned fired[1000], nfired;
 static struct loop_timer timers[1000];
 
@@ -284,7 +257,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(many_more_requests_than_queue_entries_all_complete_once),
 		T(an_error_comes_as_result_and_nobody_need_listen),
-		T(reserved_entries_go_down_together),
 		T(timers_fire_in_order_and_cancelled_ones_do_not),
 		T(a_timer_ends_the_sleep_and_not_early),
 		T(a_timer_that_is_always_due_does_not_starve_the_rest),

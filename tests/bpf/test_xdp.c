@@ -3,6 +3,7 @@
  * The AF_XDP side of the transport: which rung it reaches and why not a better one, what it leaves
  * behind, fencing. The store's side lives in this network namespace, the client in another.
  */
+#include "io/clofork.h"
 #include "xdp_pair.h"
 
 static void native_mode_carries_messages_and_leaves_nothing(void **state)
@@ -199,6 +200,61 @@ static void auto_takes_udp_on_a_veth_and_says_why(void **state)
 	close_pair(&p);
 }
 
+static bool has_descriptor(pid_t pid, const char *kind)
+{
+	return !sh("ls -l /proc/%d/fd | grep -q %s", pid, kind);
+}
+
+static void the_epoll_set_is_created_on_demand_and_covers_af_xdp(void **state)
+{
+	struct net_config cfg = {.side = XBD_SIDE_CLIENT,
+				 .reads_by_xdp = true,
+				 .prefer_xdp = true,
+				 .listen = v4("10.77.0.2", 0)};
+	struct pair p = {0};
+	struct net_info info;
+	char why[256];
+
+	assert_int_equal(loop_init(&p.loop, 256, 8), 0);
+	assert_int_equal(net_open(&p.client.net, &p.loop, &cfg, &ops, &p.client, why), 0);
+	net_get_info(p.client.net, &info);
+	assert_int_equal(info.queues, 2);
+	assert_false(has_descriptor(getpid(), "eventpoll"));
+	/* the UDP socket and one for each queue */
+	assert_int_equal(
+		sh("[ $(grep -c ^tfd /proc/%d/fdinfo/%d) = 3 ]", getpid(), net_fd(p.client.net)),
+		0);
+	close_pair(&p);
+}
+
+static void a_forked_child_keeps_no_queue(void **state)
+{
+	struct pair p;
+	char why[256];
+	int started[2], err;
+	bool inherited;
+	pid_t child;
+
+	assert_int_equal(clofork_enable(), 0);
+	assert_int_equal(open_store(&p, NET_XDP, "10.77.0.2", NULL, why), 0);
+	assert_true(net_fd(p.store.net) >= 0);
+	assert_int_equal(pipe(started), 0);
+	child = fork();
+	close(started[1]);
+	if (!child)
+		_exit((int)sleep(60));
+	assert_int_equal(read(started[0], why, 1), 0);
+	close(started[0]);
+	inherited = has_descriptor(child, "eventpoll");
+	close_pair(&p);
+	err = open_store(&p, NET_XDP, "10.77.0.2", NULL, why);
+	kill(child, SIGKILL);
+	waitpid(child, NULL, 0);
+	assert_int_equal(err, 0);
+	close_pair(&p);
+	assert_false(inherited);
+}
+
 static void a_small_mtu_is_refused(void **state)
 {
 	struct pair p;
@@ -350,6 +406,8 @@ int main(void)
 		cmocka_unit_test(a_killed_process_leaves_nothing),
 		cmocka_unit_test(the_loopback_interface_uses_udp),
 		cmocka_unit_test(auto_takes_udp_on_a_veth_and_says_why),
+		cmocka_unit_test(the_epoll_set_is_created_on_demand_and_covers_af_xdp),
+		cmocka_unit_test(a_forked_child_keeps_no_queue),
 		cmocka_unit_test(a_small_mtu_is_refused),
 		cmocka_unit_test(without_capabilities_udp_works_and_says_why),
 		cmocka_unit_test(stale_packets_are_dropped_in_xdp_but_a_few),

@@ -9,15 +9,20 @@ packets of each type were sent. Of each type it keeps a fair choice of all there
 import ctypes
 import json
 import random
+import re
 import signal
 import socket
 import struct
 import sys
 import time
+from pathlib import Path
 
 HEADER, SEAL, KEEP, PAUSE = 64, 36, 200, 0.0005
-TO_STORE = {1, 3, 5, 8, 10, 12, 14, 16, 18, 20, 22, 24, 26, 28, 30, 32, 34, 36, 38, 40, 42}
-PORT, REPAIR = 7117, 5
+WIRE_H = (Path(__file__).resolve().parents[2] / "proto/wire.h").read_text()
+TYPES = re.findall(r"X\((\w+), (\d+), ([01]), \w+, \"", WIRE_H)  # XBD_TYPES: name, number, sent to a store
+TO_STORE = {int(number) for _, number, to_store in TYPES if to_store == "1"}
+REPAIR = next(int(number) for name, number, _ in TYPES if name == "REPAIR")
+PORT = 7117
 SO_ATTACH_FILTER = 26
 SO_RCVBUFFORCE = 33  # a type that is sent only once must not be dropped on a busy machine
 

@@ -180,11 +180,6 @@ bool net_has_work(const struct net *n)
 	return n->delivered || udp_pending(n->udp) || xdp_ports_busy(n->xdp);
 }
 
-int net_fd(const struct net *n)
-{
-	return n->epoll >= 0 ? n->epoll : udp_fd(n->udp);
-}
-
 static void run_hook(struct loop_hook *h)
 {
 	net_receive(container_of(h, struct net, hook));

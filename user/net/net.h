@@ -69,7 +69,7 @@ enum net_level {
 
 struct net_config {
 	enum net_transport transport;
-	bool prefer_xdp;       /* with AUTO: XDP also where it costs more than UDP */
+	bool prefer_xdp;       /* with AUTO: XDP also where it saves little or costs more */
 	bool reads_by_xdp;     /* side CLIENT: receive DATA by AF_XDP, as a store does with AUTO */
 	enum xbd_side side;    /* which messages are received */
 	const char *interface; /* for XDP; NULL = the one that has the listen address */
@@ -236,7 +236,7 @@ struct xbd_endpoint net_remote_address(const struct net *n, uint32_t peer);
 /* Side STORE: queue a received fragment of a relayed write for its targets. */
 void net_forward(struct net *n, const struct xbd_msg *m, const struct xbd_place *place);
 /* Readable when a socket has packets. Only to be polled: the event loop reads them. */
-int net_fd(const struct net *n);
+int net_fd(struct net *n);
 
 /* What keeps the fragments for a peer from being longer. X(NAME, text), with the route's MTU */
 #define NET_LIMITS(X)                                                                              \

@@ -4,39 +4,33 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/epoll.h>
-#include <unistd.h>
 
+#include "io/clofork.h"
 #include "net/attach/rights.h"
 #include "net/host_stack.h"
 #include "net/offload/ackagg.h"
 #include "net/offload/fanout.h"
 
+/* Why no BPF program can be used; NULL = they can be tried. */
+static const char *why_no_bpf(const struct net *n)
+{
+	if (n->no_bpf)
+		return "UDP asked for";
+	if (!n->iface.index && n->side == XBD_SIDE_CLIENT)
+		return "the routes to the nodes use several interfaces";
+	if (!n->iface.index)
+		return "no interface is configured, and none has the listen address";
+	return n->iface.loopback ? "BPF is not used on the loopback interface" : NULL;
+}
+
 /* Why AF_XDP cannot be used; NULL = it can be tried. */
 static const char *why_no_xdp(const struct net *n, const struct net_config *cfg)
 {
-	if (cfg->transport == NET_UDP)
-		return "UDP asked for";
-	if (cfg->side != XBD_SIDE_STORE && !cfg->reads_by_xdp)
+	if (!n->no_bpf && n->side == XBD_SIDE_CLIENT && !cfg->reads_by_xdp)
 		return "exporting hosts use UDP";
-	if (!n->iface.index && cfg->side == XBD_SIDE_CLIENT)
-		return "the routes to the nodes use several interfaces";
-	if (!n->iface.index)
-		return "no interface named and the listen address belongs to none";
-	if (n->iface.loopback)
-		return "the loopback interface has no use for AF_XDP";
-	if (iface_hides_vlan(&n->iface, (const struct sockaddr *)&cfg->listen))
+	if (!why_no_bpf(n) && iface_hides_vlan(&n->iface, (const struct sockaddr *)&cfg->listen))
 		return "the interface strips VLAN tags: ethtool -K INTERFACE rxvlan off";
-	return NULL;
-}
-
-/* Why an exporting host cannot use BPF programs; NULL = they can be tried. */
-static const char *why_no_offload(const struct net *n, const struct net_config *cfg)
-{
-	if (cfg->transport == NET_UDP)
-		return "UDP asked for";
-	if (!n->iface.index)
-		return "the way to the nodes goes over several interfaces";
-	return n->iface.loopback ? "the loopback interface has no use for it" : NULL;
+	return why_no_bpf(n);
 }
 
 /* Settings that depend on the level of the AF_XDP sockets. */
@@ -82,6 +76,16 @@ void packet_path_watch(void *net, int fd)
 				&(struct epoll_event){.events = EPOLLIN});
 }
 
+int net_fd(struct net *n)
+{
+	if (n->xdp && n->epoll < 0) {
+		n->epoll = clofork_set(epoll_create1(EPOLL_CLOEXEC));
+		packet_path_watch(n, udp_fd(n->udp));
+		xdp_ports_report_sockets(n->xdp);
+	}
+	return n->epoll >= 0 ? n->epoll : udp_fd(n->udp);
+}
+
 static int open_xdp(struct net *n, const struct net_config *cfg, const struct xdp_ops *ops,
 		    char *why)
 {
@@ -101,15 +105,10 @@ static int open_xdp(struct net *n, const struct net_config *cfg, const struct xd
 	};
 	int err;
 
-	if (client) {
-		n->epoll = epoll_create1(EPOLL_CLOEXEC);
-		packet_path_watch(n, udp_fd(n->udp));
-	}
 	udp_address(n->udp, &xc.port.listen);
 	err = xdp_ports_open(&n->xdp, n->l, &xc, ops, n, &n->count, why);
-	if (n->xdp) {
+	if (n->xdp)
 		adapt_to_level(n);
-	}
 	return err;
 }
 
@@ -117,7 +116,7 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 		       char *why)
 {
 	struct offload_config oc = {.iface = n->iface, .kr = &n->kr};
-	const char *no_xdp = why_no_xdp(n, cfg), *no_offload = why_no_offload(n, cfg);
+	const char *no_xdp = why_no_xdp(n, cfg), *no_offload = why_no_bpf(n);
 	struct net_info *i = &n->info;
 	int err = -EOPNOTSUPP;
 
@@ -174,6 +173,5 @@ void packet_path_close(struct net *n)
 	ackagg_close(n->ackagg);
 	fanout_close(n->fanout);
 	xdp_ports_close(n->xdp);
-	if (n->epoll >= 0)
-		close(n->epoll);
+	clofork_close(n->epoll);
 }

@@ -17,9 +17,9 @@
  */
 int packet_path_choose(struct net *n, const struct net_config *cfg, const struct xdp_ops *ops,
 		       char *why);
-/* Close all but the UDP socket. */
 /* Adds a socket to those that net_fd() stands for. */
 void packet_path_watch(void *net, int fd);
+/* Close all but the UDP socket. */
 void packet_path_close(struct net *n);
 
 #endif

@@ -47,7 +47,7 @@ struct net {
 	bool no_bpf;	     /* transport UDP was asked for */
 	bool zerocopy;	     /* AF_XDP sends without copies */
 	bool uses_xdp;	     /* packets can come by AF_XDP */
-	int epoll;	     /* side CLIENT with AF_XDP: the set of all sockets; else -1 */
+	int epoll;	     /* of all sockets, if net_fd() has needed it; else -1 */
 
 	/* host_stack.h */
 	uint16_t port;			   /* of the UDP socket, network byte order */

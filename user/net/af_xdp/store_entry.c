@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "io/clofork.h"
 #include "net/af_xdp/queue_share.h"
 #include "net/attach/programs.h"
 #include "net/attach/shared.h"
@@ -55,8 +56,7 @@ void store_entry_free(struct store_entry *e)
 	unmap(e->alive, ALIVE_BYTES);
 	unmap(e->queue, QUEUE_BYTES);
 	unmap(e->fence, FENCE_BYTES);
-	if (e->presence >= 0)
-		close(e->presence);
+	clofork_close(e->presence);
 	free(e->per_cpu);
 	free(e);
 }
@@ -225,7 +225,7 @@ static int fill_entry(struct store_entry *e, const struct store_entry_config *cf
 	e->number = choose_number(e, &cfg->store.at);
 	if (e->number == XBD_STORES_MAX)
 		return -ENOSPC;
-	e->presence = shared_be_present(presence_of(e, e->number));
+	e->presence = clofork_set(shared_be_present(presence_of(e, e->number)));
 	if (e->presence < 0)
 		return e->presence;
 	store_entry_counters(e, e->before);

@@ -19,7 +19,8 @@
 /* How long others may take to attach, join or leave the XDP program: a card may start anew. */
 #define LOCK_START_MS 10000u
 #define LOCK_MS	      100u
-/* The lowest level at which no kind of request takes more instructions than by UDP, with a NIC. */
+/* The lowest level at which all requests take fewer instructions than by UDP. Copy mode saves
+ * nothing on reads (scripts/figures.md). */
 #define LEVEL_CHEAPER_MIN NET_LEVEL_XDP_ZEROCOPY
 
 /* ---- the program, and our entry in its maps ---- */
@@ -222,10 +223,12 @@ static bool is_virtual(const struct xdp *x, struct xdp_info *info)
 /* The levels below LEVEL_CHEAPER_MIN are left out on purpose. */
 static int decline_levels(struct xdp_info *info)
 {
-	for (int level = LEVEL_CHEAPER_MIN + 1; level < NET_LEVEL_UDP; level++)
-		snprintf(info->level_why[level], NET_WHY, "%s costs more CPU time than UDP",
-			 level == NET_LEVEL_XDP_COPY ? "for reads, copy mode" : "generic XDP");
-	snprintf(info->why, NET_WHY, "%.190s%sany other XDP mode costs more CPU time than UDP",
+	snprintf(info->level_why[NET_LEVEL_XDP_COPY], NET_WHY,
+		 "copy mode saves no CPU time on reads");
+	snprintf(info->level_why[NET_LEVEL_XDP_GENERIC], NET_WHY,
+		 "generic XDP costs more CPU time than UDP");
+	snprintf(info->why, NET_WHY,
+		 "%.160s%scopy mode saves little, and generic XDP costs more CPU time than UDP",
 		 info->level_why[LEVEL_CHEAPER_MIN],
 		 info->level_why[LEVEL_CHEAPER_MIN][0] ? "; " : "");
 	return XDP_COSTS_MORE;

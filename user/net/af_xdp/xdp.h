@@ -28,7 +28,7 @@ struct xdp_config {
 	enum xbd_side side;
 	uint64_t queues;     /* receive queues to take, a bit each; 0 = a fair share */
 	enum net_level best; /* better levels are not tried */
-	bool only_cheaper;   /* levels that cost more CPU time than UDP are not tried */
+	bool only_cheaper;   /* try only levels that always cost less CPU time than UDP */
 	uint32_t frames;     /* per queue; 0 = default */
 	bool waits;	     /* until the kernel has let go of sockets that were closed just now */
 	const char *pin_dir;
@@ -51,13 +51,13 @@ struct xdp_info {
 struct xdp_ops {
 	/* Datagrams, at most XSK_BATCH; valid during the call. */
 	void (*rx)(void *ctx, const struct datagram *d, unsigned count);
-	/* An AF_XDP socket was opened. May be NULL. */
+	/* An AF_XDP socket was opened. */
 	void (*opened)(void *ctx, int fd);
 };
 
 /*
  * info is filled in either case; on failure its mode is UDP, and `why` says what failed.
- * XDP_COSTS_MORE: only levels that cost more than UDP are left, so a retry is of no use.
+ * XDP_COSTS_MORE: only levels that only_cheaper excludes are left, so a retry is of no use.
  */
 #define XDP_COSTS_MORE (-EMEDIUMTYPE)
 int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,

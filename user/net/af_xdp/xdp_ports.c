@@ -10,7 +10,7 @@
 #include "base/container.h"
 #include "base/error.h"
 #include "base/time.h"
-#include "net/af_xdp/xdp_health.h"
+#include "net/af_xdp/xdp_private.h"
 #include "net/netlink/link.h"
 
 /* The loop turns at least that often: XDP tells by its last turn whether the daemon hangs. */
@@ -396,6 +396,13 @@ bool xdp_ports_send(struct xdp_ports *s, const struct peer *to, const struct xbd
 	XBD_ASSERT(to->link.known && to->link.port < PORTS_MAX);
 	x = s->port[to->link.port].xdp;
 	return x && xdp_send(x, to, m, kr, frag_len);
+}
+
+void xdp_ports_report_sockets(const struct xdp_ports *s)
+{
+	EACH_PORT(s, port)
+	for (unsigned i = 0; i < port->xdp->nqueues; i++)
+		s->ops->opened(s->ctx, xskq_fd(port->xdp->queue[i]->q));
 }
 
 void xdp_ports_receive(struct xdp_ports *s)

@@ -36,6 +36,8 @@ bool xdp_ports_send(struct xdp_ports *s, const struct peer *to, const struct xbd
 /* For all ports. */
 void xdp_ports_set_flow(struct xdp_ports *s, const struct peer_key *from,
 			const struct xbd_flow *flow);
+/* Calls xdp_ops.opened again for each open socket. */
+void xdp_ports_report_sockets(const struct xdp_ports *s);
 /* As the functions of xdp.h, for all ports. s NULL = there are none, and nothing happens. */
 void xdp_ports_receive(struct xdp_ports *s);
 void xdp_ports_flush(struct xdp_ports *s);

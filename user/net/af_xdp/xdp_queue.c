@@ -79,8 +79,7 @@ static int start_queue(struct xdp_queue *q)
 	q->poll = loop_request_poll(q->x->l, xskq_fd(q->q), POLLERR | POLLNVAL, on_readable, q);
 	if (!q->poll)
 		return -ENOMEM;
-	if (q->x->ops->opened)
-		q->x->ops->opened(q->x->ctx, xskq_fd(q->q));
+	q->x->ops->opened(q->x->ctx, xskq_fd(q->q));
 	return store_entry_take_queue(q->x->entry, q->index, xskq_fd(q->q));
 }
 

@@ -4,9 +4,11 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "io/clofork.h"
 #include "io/patience.h"
 #include "net/af_xdp/xsk_private.h"
 
@@ -30,6 +32,23 @@ static int make_umem(struct xskq *q, bool zerocopy)
 	return xsk_umem__create(&q->umem, q->area, q->area_bytes, &q->fill, &q->comp, &cfg);
 }
 
+static void dont_fork(void *start, void *entries, size_t bytes)
+{
+	uintptr_t page = (uintptr_t)start & -(uintptr_t)getpagesize();
+
+	(void)madvise((void *)page, (uintptr_t)entries + bytes - page, MADV_DONTFORK);
+}
+
+/* The descriptor or a mapped ring in a child would keep the queue from the next socket. */
+static void hide_from_children(const struct xskq *q)
+{
+	clofork_set(q->fd);
+	dont_fork(q->rx.producer, q->rx.ring, q->rx.size * sizeof(struct xdp_desc));
+	dont_fork(q->tx.producer, q->tx.ring, q->tx.size * sizeof(struct xdp_desc));
+	dont_fork(q->fill.producer, q->fill.ring, q->fill.size * sizeof(uint64_t));
+	dont_fork(q->comp.producer, q->comp.ring, q->comp.size * sizeof(uint64_t));
+}
+
 static int make_socket(struct xskq *q, const struct xskq_config *cfg)
 {
 	struct xsk_socket_config sc = {
@@ -50,6 +69,7 @@ static int make_socket(struct xskq *q, const struct xskq_config *cfg)
 	if (err)
 		return err;
 	q->fd = xsk_socket__fd(q->socket);
+	hide_from_children(q);
 	if (setsockopt(q->fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof(bytes)))
 		(void)setsockopt(q->fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
 	return 0;
@@ -95,8 +115,10 @@ void xskq_close(struct xskq *q)
 {
 	if (!q)
 		return;
-	if (q->socket)
+	if (q->socket) {
+		clofork_clear(q->fd);
 		xsk_socket__delete(q->socket);
+	}
 	if (q->umem)
 		(void)xsk_umem__delete(q->umem);
 	if (q->area)

@@ -5,39 +5,17 @@
 
 #include "maps.h"
 
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__uint(max_entries, XBD_ACKAGG_SLOTS);
-	__type(key, __u32);
-	__type(value, struct xbd_ackagg_op);
-} ops SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, XBD_SENDERS_MAX);
-	__type(key, struct xbd_endpoint);
-	__type(value, struct xbd_ackagg_sender);
-} senders SEC(".maps");
+XBD_MAP_FLAGS(ops, ARRAY, BPF_F_MMAPABLE, XBD_ACKAGG_SLOTS, __u32, struct xbd_ackagg_op);
+XBD_MAP(senders, HASH, XBD_SENDERS_MAX, struct xbd_endpoint, struct xbd_ackagg_sender);
 
 /* Acknowledgements by enum xbd_ackagg_result. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, XBD_ACKAGG_END);
-	__type(key, __u32);
-	__type(value, __u64);
-} ackagg_counts SEC(".maps");
+XBD_MAP(ackagg_counts, PERCPU_ARRAY, XBD_ACKAGG_END, __u32, __u64);
 
 /* The body of a packet. XBD_ACKS_MAX, rounded up to what the verifier can follow. */
 struct scratch {
 	__u64 words[2 * 64];
 };
 
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct scratch);
-} scratches SEC(".maps");
+XBD_MAP(scratches, PERCPU_ARRAY, 1, __u32, struct scratch);
 
 #endif

@@ -6,28 +6,19 @@
  * agree on the two maps below and on nothing else.
  *
  * The programs have the names that those of a single export were released with: by these names
- * daemons of other versions find them on an interface (user/net/attach/prog_name.h).
+ * daemons of other versions find them on an interface (user/net/attach/shared.h).
  */
 #include "headers.h"
+#include "map.h"
 
 #define TCX_NEXT (-1)
 
 /* By UDP port. The number in the names of the maps changes with what they hold. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PROG_ARRAY);
-	__uint(max_entries, 65536);
-	__type(key, __u32);
-	__type(value, __u32);
-} by_port_1 SEC(".maps");
+XBD_MAP(by_port_1, PROG_ARRAY, 65536, __u32, __u32);
 
 /* Who is in there, for the processes: by UDP port the address that the export listens on. Under
  * port 0 the version of the program. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, XBD_EXPORTS_MAX);
-	__type(key, __u32);
-	__type(value, struct xbd_address);
-} exports_1 SEC(".maps");
+XBD_MAP(exports_1, HASH, XBD_EXPORTS_MAX, __u32, struct xbd_address);
 
 /* 0 = not a UDP datagram; nobody is entered there. */
 static __always_inline __u32 destination_port(void *ctx, bool skb, __u64 data, __u64 end)

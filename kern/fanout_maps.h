@@ -3,9 +3,7 @@
 #ifndef XBD_KERN_FANOUT_MAPS_H
 #define XBD_KERN_FANOUT_MAPS_H
 
-#include <linux/bpf.h>
-#include <bpf/bpf_helpers.h>
-
+#include "map.h"
 #include "proto/maps.h"
 
 /* A new table is filled aside and takes the place of the old one in one step. */
@@ -23,19 +21,9 @@ struct {
 	__array(values, struct table);
 } placement SEC(".maps") = {.values = {&table0}};
 
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, XBD_HOPS_MAX);
-	__type(key, struct xbd_endpoint);
-	__type(value, struct xbd_hop);
-} hops SEC(".maps");
+XBD_MAP(hops, HASH, XBD_HOPS_MAX, struct xbd_endpoint, struct xbd_hop);
 
 /* By enum xbd_fanout_result. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, XBD_FANOUT_END);
-	__type(key, __u32);
-	__type(value, __u64);
-} fanout_counts SEC(".maps");
+XBD_MAP(fanout_counts, PERCPU_ARRAY, XBD_FANOUT_END, __u32, __u64);
 
 #endif

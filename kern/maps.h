@@ -3,30 +3,11 @@
 #ifndef XBD_KERN_MAPS_H
 #define XBD_KERN_MAPS_H
 
-#include <linux/bpf.h>
-#include <bpf/bpf_helpers.h>
-
+#include "map.h"
 #include "proto/maps.h"
 
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct xbd_xdp_config);
-} config SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, XBD_LOCAL_MAX);
-	__type(key, struct xbd_address);
-	__type(value, __u32);
-} local SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, XBD_KEYS);
-	__type(key, __u32);
-	__type(value, struct xbd_key_entry);
-} keys SEC(".maps");
+XBD_MAP(config, ARRAY, 1, __u32, struct xbd_xdp_config);
+XBD_MAP(local, HASH, XBD_LOCAL_MAX, struct xbd_address, __u32);
+XBD_MAP(keys, ARRAY, XBD_KEYS, __u32, struct xbd_key_entry);
 
 #endif

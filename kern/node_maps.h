@@ -3,48 +3,16 @@
 #ifndef XBD_KERN_NODE_MAPS_H
 #define XBD_KERN_NODE_MAPS_H
 
-#include <linux/bpf.h>
-#include <bpf/bpf_helpers.h>
-
+#include "map.h"
 #include "proto/maps.h"
 
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct xbd_about);
-} about SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, XBD_STORES_MAX *XBD_LOCAL_MAX);
-	__type(key, struct xbd_endpoint);
-	__type(value, __u32);
-} endpoints SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__uint(max_entries, XBD_STORES_MAX);
-	__type(key, __u32);
-	__type(value, struct xbd_store);
-} stores SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__uint(max_entries, XBD_STORES_MAX);
-	__type(key, __u32);
-	__type(value, struct xbd_alive);
-} alive SEC(".maps");
+XBD_MAP(about, ARRAY, 1, __u32, struct xbd_about);
+XBD_MAP(endpoints, HASH, XBD_STORES_MAX *XBD_LOCAL_MAX, struct xbd_endpoint, __u32);
+XBD_MAP_FLAGS(stores, ARRAY, BPF_F_MMAPABLE, XBD_STORES_MAX, __u32, struct xbd_store);
+XBD_MAP_FLAGS(alive, ARRAY, BPF_F_MMAPABLE, XBD_STORES_MAX, __u32, struct xbd_alive);
 
 /* XBD_KEYS elements for each store. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, XBD_STORES_MAX *XBD_KEYS);
-	__type(key, __u32);
-	__type(value, struct xbd_key_entry);
-} keys SEC(".maps");
+XBD_MAP(keys, ARRAY, XBD_STORES_MAX *XBD_KEYS, __u32, struct xbd_key_entry);
 
 struct fences_of_store {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
@@ -61,42 +29,13 @@ struct {
 	__array(values, struct fences_of_store);
 } fences SEC(".maps");
 
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__uint(max_entries, XBD_QUEUES_MAX);
-	__type(key, __u32);
-	__type(value, struct xbd_queue);
-} queues SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_XSKMAP);
-	__uint(max_entries, XBD_QUEUES_MAX);
-	__type(key, __u32);
-	__type(value, __u32);
-} xsks SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, XBD_FLOWS_MAX);
-	__type(key, struct xbd_flow_key);
-	__type(value, struct xbd_flow);
-} flows SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__uint(max_entries, XBD_STORES_MAX *XBD_SOURCES_MAX);
-	__type(key, struct xbd_source_key);
-	__type(value, __u32);
-} sources SEC(".maps");
+XBD_MAP_FLAGS(queues, ARRAY, BPF_F_MMAPABLE, XBD_QUEUES_MAX, __u32, struct xbd_queue);
+XBD_MAP(xsks, XSKMAP, XBD_QUEUES_MAX, __u32, __u32);
+XBD_MAP(flows, LRU_HASH, XBD_FLOWS_MAX, struct xbd_flow_key, struct xbd_flow);
+XBD_MAP_FLAGS(sources, LPM_TRIE, BPF_F_NO_PREALLOC, XBD_STORES_MAX *XBD_SOURCES_MAX,
+	      struct xbd_source_key, __u32);
 
 /* Packets by enum xbd_verdict: XBD_V_XDP_END counters for each store. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, XBD_STORES_MAX *XBD_V_XDP_END);
-	__type(key, __u32);
-	__type(value, __u64);
-} stats SEC(".maps");
+XBD_MAP(stats, PERCPU_ARRAY, XBD_STORES_MAX *XBD_V_XDP_END, __u32, __u64);
 
 #endif

@@ -9,6 +9,7 @@
  * renews the shard's route, and xbd_relay_hop learns the Ethernet headers from these packets.
  */
 #include "hop.h"
+#include "map.h"
 
 #include "proto/relay.h"
 
@@ -22,21 +23,9 @@
 const volatile __u64 our_socket;
 const volatile __u16 our_port;
 
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__uint(max_entries, XBD_ROUTES_MAX);
-	__type(key, __u32); /* shard */
-	__type(value, struct xbd_route);
-} routes SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__uint(max_entries, XBD_ROUTES_MAX);
-	__type(key, struct xbd_endpoint);
-	__type(value, struct xbd_hop);
-} hops SEC(".maps");
+/* By shard. */
+XBD_MAP_FLAGS(routes, HASH, BPF_F_NO_PREALLOC, XBD_ROUTES_MAX, __u32, struct xbd_route);
+XBD_MAP_FLAGS(hops, HASH, BPF_F_NO_PREALLOC, XBD_ROUTES_MAX, struct xbd_endpoint, struct xbd_hop);
 
 /* The datagrams of one skb. */
 struct batch {

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <bpf/bpf_helpers.h>
 
+#include "map.h"
 #include "proto/trace.h"
 #include "proto/wire.h"
 
@@ -71,24 +72,10 @@ struct steered {
 	__u64 ns, xdp_ns;
 };
 
-#define XBD_MAP(name, kind, size, k, v)                                                            \
-	struct {                                                                                   \
-		__uint(type, BPF_MAP_TYPE_##kind);                                                 \
-		__uint(max_entries, size);                                                         \
-		__type(key, k);                                                                    \
-		__type(value, v);                                                                  \
-	} name SEC(".maps")
-
 XBD_MAP(hists, PERCPU_ARRAY, XBD_TRACE_WAYS *XBD_TRACE_STAGE_END, __u32, struct xbd_trace_hist);
 XBD_MAP(daemons, ARRAY, XBD_TRACE_DAEMONS, __u32, struct xbd_trace_daemon);
 /* The cluster's number of a shard, by exporting host and place in its volume. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__uint(max_entries, XBD_SHARDS_MAX);
-	__type(key, struct place);
-	__type(value, __u32);
-} shards SEC(".maps");
+XBD_MAP_FLAGS(shards, HASH, BPF_F_NO_PREALLOC, XBD_SHARDS_MAX, struct place, __u32);
 /* Exporting hosts: when a socket had data for the callback that waits for it; connections. */
 XBD_MAP(woken, LRU_HASH, 4096, __u64, __u64);
 XBD_MAP(conns, LRU_HASH, 4096, struct place, __u64);

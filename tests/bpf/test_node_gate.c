@@ -3,7 +3,7 @@
 #include <sched.h>
 
 #include "kern/parse.h"
-#include "net/af_xdp/gate.h"
+#include "net/af_xdp/node_maps.h"
 #include "node_seeds.h"
 
 #define START 1000000000ull
@@ -18,7 +18,7 @@ static void allow(const char *text)
 	node_set_turned(START);
 	assert_int_equal(node_maps_of_object(&maps, node_gate()), 0);
 	assert_int_equal(nets_parse(text, &nets, NULL, 0), 0);
-	assert_int_equal(gate_set_sources(&maps, 0, &nets), 0);
+	assert_int_equal(node_maps_set_sources(&maps, 0, &nets), 0);
 }
 
 /* Enters the flow of `frame`; NULL removes it. */
@@ -33,7 +33,7 @@ static void set_flow(struct xbd_flow *flow)
 	from.port = f.src_port;
 	if (flow)
 		flow->to = f.dst;
-	gate_set_flow(&maps, 0, &from, flow);
+	node_maps_set_flow(&maps, 0, &from, flow);
 }
 
 static void a_flow_is_steered_while_its_samples_reach_the_daemon(void **state)

@@ -112,7 +112,7 @@ static bool takes(const char *address, uint16_t port)
 		memset(&at.a.b[10], 0xff, 2);
 		memcpy(&at.a.b[12], &((struct sockaddr_in *)&sa)->sin_addr, 4);
 	}
-	return prog_receives_for(attached("s0"), &at);
+	return prog_is_orphan(attached("s0"), if_nametoindex("s0"), &at);
 }
 
 /* By this a daemon finds what a killed one left of itself among the programs on an interface. */

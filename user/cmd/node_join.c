@@ -34,13 +34,14 @@ static int check_key(struct cli *c)
 static bool holds_store(const char *path)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	char what[80] = "";
+	char what[80];
+	int found;
 
 	if (fd < 0)
 		return false;
-	(void)content_find(fd, what, sizeof(what));
+	found = content_find(fd, what, sizeof(what));
 	close(fd);
-	return !strcmp(what, CONTENT_STORE);
+	return found == CONTENT_STORE;
 }
 
 /* Before a disk is formatted in vain. */

@@ -25,14 +25,14 @@ static bool is_reachable(const struct sockaddr *sa)
 	       !IN6_IS_ADDR_LOOPBACK(&in6->sin6_addr);
 }
 
-static void write_address(const struct sockaddr *sa, char *buf, size_t size)
+void inventory_address_text(const struct sockaddr *sa, char text[SERVER_ADDRESS_MAX])
 {
 	const void *addr = sa->sa_family == AF_INET
 				   ? (const void *)&((const struct sockaddr_in *)sa)->sin_addr
 				   : (const void *)&((const struct sockaddr_in6 *)sa)->sin6_addr;
 
-	if (!inet_ntop(sa->sa_family, addr, buf, (socklen_t)size))
-		buf[0] = 0;
+	if (!inet_ntop(sa->sa_family, addr, text, SERVER_ADDRESS_MAX))
+		text[0] = 0;
 }
 
 static int find_card(const struct inventory *inv, const char *name)
@@ -115,7 +115,7 @@ static void add_address(struct inventory *inv, const struct ifaddrs *it, bool an
 	ports_find(&ports, &top);
 	if (!any && !leads_to_card(inv, &ports))
 		return;
-	write_address(it->ifa_addr, a.text, sizeof(a.text));
+	inventory_address_text(it->ifa_addr, a.text);
 	snprintf(a.interface, sizeof(a.interface), "%s", it->ifa_name);
 	for (unsigned i = 0; i < ports.n && i < SERVER_LOWER_MAX; i++)
 		a.card[a.cards++] = add_card(inv, &ports.port[i]);
@@ -138,11 +138,11 @@ static void add_only(struct inventory *inv, const struct ifaddrs *list, const ch
 
 	if (text_addr(only, XBD_PORT, &want, NULL, NULL, 0))
 		return;
-	write_address((const struct sockaddr *)&want, text, sizeof(text));
+	inventory_address_text((const struct sockaddr *)&want, text);
 	for (const struct ifaddrs *it = list; it; it = it->ifa_next) {
 		if (!it->ifa_addr || it->ifa_addr->sa_family != want.ss_family)
 			continue;
-		write_address(it->ifa_addr, own, sizeof(own));
+		inventory_address_text(it->ifa_addr, own);
 		if (!strcmp(own, text))
 			add_address(inv, it, true, further);
 	}

@@ -18,6 +18,17 @@
 
 #define FILE_BYTES_MAX (1u << 20)
 
+static void __attribute__((format(printf, 2, 3))) report(struct apply *a, const char *fmt, ...)
+{
+	char line[PATH_MAX + 8];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(line, sizeof(line), fmt, ap);
+	va_end(ap);
+	a->tell(a->ctx, line);
+}
+
 /* One at a time. A descriptor, or negative errno. */
 static int lock_dir(struct apply *a, const char *dir)
 {
@@ -121,7 +132,6 @@ static void forget_card(struct host *h, const char *card)
 static int accept_refusal(struct apply *a, struct server_card *card,
 			  const struct steer_before *before, int refused)
 {
-	char line[256];
 	int err = undo_card(a, before);
 
 	if (err)
@@ -129,8 +139,7 @@ static int accept_refusal(struct apply *a, struct server_card *card,
 	card->steers = false;
 	snprintf(card->why, sizeof(card->why), "its driver refuses rules for UDP ports (%s)",
 		 xbd_strerror(refused));
-	snprintf(line, sizeof(line), "# %s: %s", card->name, card->why);
-	a->tell(a->ctx, line);
+	report(a, "# %s: %s", card->name, card->why);
 	forget_card(a->host, card->name);
 	if (refused == -EOPNOTSUPP || refused == -EINVAL)
 		record_refuse(a->host->record, card->name, card->why);
@@ -223,11 +232,9 @@ static void remember_stores(struct host *h)
 static int write_file(struct apply *a, const char *path, const char *text)
 {
 	json_t *files = record_part(a->host->record, "files");
-	char line[PATH_MAX + 8];
 	int err = 0;
 
-	snprintf(line, sizeof(line), "write %s", path);
-	a->tell(a->ctx, line);
+	report(a, "write %s", path);
 	if (a->dry_run)
 		return 0;
 	if (!json_object_get(files, path)) {
@@ -338,17 +345,15 @@ static int restore_cards(struct apply *a, const json_t *record)
 
 static int restore_files(struct apply *a, const json_t *record)
 {
-	char line[PATH_MAX + 8];
 	const char *path;
 	int err = 0;
 	json_t *was;
 
 	json_object_foreach(json_object_get(record, "files"), path, was)
 	{
-		const char *text = json_string_value(was);
+		const char *text = json_string_value(was), *verb = text ? "restore" : "rm";
 
-		snprintf(line, sizeof(line), "%s %s", text ? "restore" : "rm", path);
-		a->tell(a->ctx, line);
+		report(a, "%s %s", verb, path);
 		if (a->dry_run)
 			continue;
 		if (text)
@@ -356,7 +361,7 @@ static int restore_files(struct apply *a, const json_t *record)
 		else
 			err = unlink(path) && errno != ENOENT ? -errno : 0;
 		if (err)
-			return SET_WHY(a->why, err, "%s: %s", line, xbd_strerror(err));
+			return SET_WHY(a->why, err, "%s %s: %s", verb, path, xbd_strerror(err));
 	}
 	return 0;
 }
@@ -388,29 +393,24 @@ int apply_undo(struct apply *a, const char *dir)
 
 static void check_step(struct apply *a, const char *card, const struct steer_step *s)
 {
-	char line[256];
-
 	switch (s->kind) {
 	case STEER_ADD:
-		snprintf(line, sizeof(line),
-			 "%s: the flow rule that sends UDP port %u to queue %u is missing", card,
-			 s->rule.port, s->rule.queue);
+		report(a, "%s: the flow rule that sends UDP port %u to queue %u is missing", card,
+		       s->rule.port, s->rule.queue);
 		break;
 	case STEER_DELETE:
-		snprintf(line, sizeof(line),
-			 "%s: a flow rule sends UDP port %u to queue %u, which is wrong now", card,
-			 s->rule.port, s->rule.queue);
+		report(a, "%s: a flow rule sends UDP port %u to queue %u, which is wrong now", card,
+		       s->rule.port, s->rule.queue);
 		break;
 	case STEER_SPREAD:
-		snprintf(line, sizeof(line),
-			 "%s: packets of others come on the queues of stores: RSS covers more than "
-			 "the first %u queues",
-			 card, s->queues);
+		report(a,
+		       "%s: packets of others come on the queues of stores: RSS covers more than "
+		       "the first %u queues",
+		       card, s->queues);
 		break;
 	default:
-		return;
+		break;
 	}
-	a->tell(a->ctx, line);
 }
 
 static void check_card(struct apply *a, size_t i)
@@ -438,7 +438,7 @@ static void check_card(struct apply *a, size_t i)
 void apply_check(struct apply *a)
 {
 	struct host *h = a->host;
-	char line[2 * CONF_PATH_MAX], *text;
+	char *text;
 
 	for (size_t i = 0; i < h->inv.cards; i++)
 		check_card(a, i);
@@ -447,11 +447,10 @@ void apply_check(struct apply *a)
 
 		if (s->disk < 0 || settings_make(h, s, &text, a->why, sizeof(a->why)) || !text)
 			continue;
-		snprintf(line, sizeof(line),
-			 "%s: its settings do not fit this machine any more: queues, processors or "
-			 "disks have changed",
-			 s->name);
-		a->tell(a->ctx, line);
+		report(a,
+		       "%s: its settings do not fit this machine any more: queues, processors or "
+		       "disks have changed",
+		       s->name);
 		free(text);
 	}
 }

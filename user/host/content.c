@@ -12,11 +12,11 @@
 #define START (1u << 20) /* bytes that must be zero on an empty disk */
 
 /* What libblkid knows: file systems, RAID and volume managers, encryption, partition tables. */
-static int find_known(int fd, char *what, size_t size)
+static bool find_known(int fd, char *what, size_t size)
 {
 	blkid_probe p = blkid_new_probe();
 	const char *type = NULL;
-	int found = -ENOMEM;
+	int found = -1;
 
 	if (p && !blkid_probe_set_device(p, fd, 0, 0)) {
 		blkid_probe_enable_superblocks(p, 1);
@@ -30,7 +30,7 @@ static int find_known(int fd, char *what, size_t size)
 			snprintf(what, size, "several things at once");
 	}
 	blkid_free_probe(p);
-	return type || found == -2 ? 1 : found == 1 ? 0 : found;
+	return type || found == -2;
 }
 
 int content_find(int fd, char *what, size_t size)
@@ -43,13 +43,13 @@ int content_find(int fd, char *what, size_t size)
 	for (ssize_t i = 0; i < n && !data; i++)
 		data = start[i];
 	if (n >= 4 && !memcmp(start, "XBS1", 4)) {
-		snprintf(what, size, CONTENT_STORE);
-		err = 1;
-	} else if (!err && find_known(fd, what, size) > 0) {
-		err = 1;
+		snprintf(what, size, "an xbd store");
+		err = CONTENT_STORE;
+	} else if (!err && find_known(fd, what, size)) {
+		err = CONTENT_KNOWN;
 	} else if (data) {
 		snprintf(what, size, "data");
-		err = 1;
+		err = CONTENT_DATA;
 	}
 	free(start);
 	return err;

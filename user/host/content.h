@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* What lies on a disk before it is overwritten. */
+/* Detects what a disk contains before it is overwritten. */
 #ifndef XBD_HOST_CONTENT_H
 #define XBD_HOST_CONTENT_H
 
 #include <stddef.h>
 
-#define CONTENT_STORE "an xbd store"
+enum content {
+	CONTENT_NONE, /* no signature, and zeroes at the start */
+	CONTENT_STORE,
+	CONTENT_KNOWN,
+	CONTENT_DATA,
+};
 
-/*
- * 1 = something does, *what is filled: CONTENT_STORE, "ext4", "a partition table (gpt)", "data".
- * 0 = nothing known and zeroes at the start. Else negative errno.
- */
+/* Returns an enum content, which `what` describes ("ext4"), or a negative errno. */
 int content_find(int fd, char *what, size_t size);
 
 #endif

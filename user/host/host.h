@@ -7,7 +7,7 @@
  *   host                     puts it together
  *   known, settings          what stores had; the file of each
  *   record, steer            what was there before; flow rules and queues of a card
- *   inventory, addresses, cards, cpus, disks, content, tree      what the machine has
+ *   inventory, addresses, disks, content, tree      what the machine has
  */
 #ifndef XBD_HOST_HOST_H
 #define XBD_HOST_HOST_H

@@ -7,6 +7,8 @@
 #ifndef XBD_HOST_INVENTORY_H
 #define XBD_HOST_INVENTORY_H
 
+#include <sys/socket.h>
+
 #include "placement/server.h"
 
 struct inventory {
@@ -35,6 +37,9 @@ void inventory_read_cpus(struct inventory *inv, const char *root);
 void inventory_read_addresses(struct inventory *inv, const char *only);
 /* One that a store has: each interface has only its first one above. Nothing if it is away. */
 void inventory_add_address(struct inventory *inv, const char *address);
+
+/* Without the port. */
+void inventory_address_text(const struct sockaddr *sa, char text[SERVER_ADDRESS_MAX]);
 
 void inventory_free(struct inventory *inv);
 

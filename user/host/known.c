@@ -10,21 +10,17 @@
 #include "config/nets.h"
 #include "host/tree.h"
 
-void known_split_address(const char *listen, char address[SERVER_ADDRESS_MAX], uint16_t *port)
+/* Returns the port: `usual` if the text has none, 0 if it is no address. */
+static uint16_t split_address(const char *listen, uint16_t usual, char address[SERVER_ADDRESS_MAX])
 {
 	struct sockaddr_storage sa;
-	const struct sockaddr_in6 *in6 = (const void *)&sa;
-	const struct sockaddr_in *in = (const void *)&sa;
 
 	address[0] = 0;
-	*port = 0;
-	if (text_addr(listen, XBD_PORT, &sa, NULL, NULL, 0))
-		return;
-	if (!inet_ntop(sa.ss_family,
-		       sa.ss_family == AF_INET ? (const void *)&in->sin_addr : &in6->sin6_addr,
-		       address, SERVER_ADDRESS_MAX))
-		address[0] = 0;
-	*port = ntohs(sa.ss_family == AF_INET ? in->sin_port : in6->sin6_port);
+	if (text_addr(listen, usual, &sa, NULL, NULL, 0))
+		return 0;
+	inventory_address_text((const struct sockaddr *)&sa, address);
+	/* both families have the port at the same offset */
+	return ntohs(((const struct sockaddr_in *)&sa)->sin_port);
 }
 
 static bool has_store(const struct inventory *inv, const struct xbd_uuid *store)
@@ -61,7 +57,7 @@ static struct server_seat read_seat(struct inventory *inv, const struct xbd_conf
 	if (disk < 0)
 		disk = inventory_add_file(inv, n->store);
 	snprintf(seat.name, sizeof(seat.name), "%s", n->name);
-	known_split_address(n->listen, seat.address, &seat.port);
+	seat.port = split_address(n->listen, XBD_PORT, seat.address);
 	if (disk >= 0) {
 		seat.store = inv->disk[disk].store;
 		memcpy(seat.place, inv->disk[disk].place, sizeof(seat.place));
@@ -188,7 +184,6 @@ int known_wish_store(struct known *k, struct inventory *inv, const char *path,
 		     const struct known_wish *wish, char *why, size_t why_size)
 {
 	struct xbd_conf conf = {0};
-	struct sockaddr_storage sa = {0};
 	struct server_seat store, want, *own;
 	int err;
 
@@ -202,15 +197,8 @@ int known_wish_store(struct known *k, struct inventory *inv, const char *path,
 	memcpy(want.place, store.place, sizeof(want.place));
 	if (wish->name)
 		snprintf(want.name, sizeof(want.name), "%s", wish->name);
-	if (wish->listen) {
-		uint16_t port;
-
-		known_split_address(wish->listen, want.address, &port);
-		/* 0 = none was named; both families have the port in the same place */
-		text_addr(wish->listen, 0, &sa, NULL, NULL, 0);
-		port = ntohs(((const struct sockaddr_in *)&sa)->sin_port);
-		want.port = port ? port : want.port;
-	}
+	if (wish->listen)
+		want.port = split_address(wish->listen, 0, want.address) ?: want.port;
 	err = check_wish(k, own, &want, why, why_size);
 	if (err)
 		return err;

@@ -40,7 +40,4 @@ int known_wish_store(struct known *k, struct inventory *inv, const char *path,
 		     const struct known_wish *wish, char *why, size_t why_size);
 void known_add_daemons(struct known *k, struct inventory *inv, const json_t *daemons);
 
-/* The text of an address without its port; "" if it is none. */
-void known_split_address(const char *listen, char address[SERVER_ADDRESS_MAX], uint16_t *port);
-
 #endif

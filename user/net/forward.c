@@ -25,11 +25,6 @@ struct xbd_endpoint net_remote_address(const struct net *n, uint32_t peer)
 	return peer_endpoint(&n->peers.peer[peer].key);
 }
 
-uint64_t net_backlog(const struct net *n)
-{
-	return udp_backlog(n->udp);
-}
-
 /* A link-local address is on the owner's link. NULL = the socket cannot send there. */
 static const struct peer *find_target(struct net *n, const struct xbd_endpoint *at,
 				      const struct peer *owner)

@@ -31,17 +31,12 @@ _Static_assert(NET_PEERS_MAX == PEERS_MAX, "one table");
 
 /* AF_XDP queue of a packet, or UINT32_MAX; the packet from our header on. */
 XBD_PROBE_DEFINE(net_packet);
-static const char *level_text(enum net_level level)
-{
-	switch (level) {
-#define X(name, text)                                                                              \
-	case NET_LEVEL_##name:                                                                     \
-		return text;
-		NET_LEVELS(X)
+
+static const char *const level_texts[] = {
+#define X(name, text) text,
+	NET_LEVELS(X)
 #undef X
-	}
-	return "?";
-}
+};
 
 /* Handle of a sender. Most packets have the same sender as the one before. */
 static uint32_t find_sender(struct net *n, const struct peer_key *key)
@@ -238,8 +233,8 @@ static void info_from_xdp(struct net_info *i, const struct xdp_info *x)
 /* Opened in part or in whole, but not on the loop's list of hooks. */
 static void free_net(struct net *n)
 {
-	pmtu_close(n);
-	probe_close(n);
+	loop_timer_cancel(n->l, &n->pmtu_timer);
+	loop_timer_cancel(n->l, &n->probe_timer);
 	own_address_close(n);
 	netlink_watch_close(n->route_watch);
 	port_unreachable_close(n->port_unreachable);
@@ -272,7 +267,6 @@ static int init_net(struct net *n, const struct net_config *cfg, char *why)
 static int start_net(struct net *n, const struct net_config *cfg, char *why)
 {
 	struct sockaddr_storage listen;
-	struct peer_key own;
 	int err = find_interface(n, cfg, why);
 
 	if (!err)
@@ -280,8 +274,7 @@ static int start_net(struct net *n, const struct net_config *cfg, char *why)
 	if (err)
 		return err;
 	udp_address(n->udp, &listen);
-	if (!peer_key_of(&own, (const struct sockaddr *)&listen))
-		n->port = own.port;
+	n->port = address_endpoint(&listen).port;
 	if (n->side == XBD_SIDE_STORE && address_is_any(&listen))
 		udp_report_arrival(n->udp, true);
 	net_detach_orphans(&listen);
@@ -405,6 +398,11 @@ void net_flush(struct net *n)
 	udp_flush(n->udp);
 }
 
+uint64_t net_backlog(const struct net *n)
+{
+	return udp_backlog(n->udp);
+}
+
 void net_raise_fence(struct net *n, uint32_t shard, uint32_t epoch)
 {
 	XBD_ASSERT(shard < XBD_SHARDS_MAX);
@@ -444,7 +442,7 @@ void net_get_info(const struct net *n, struct net_info *out)
 	out->other_queue = count.verdict[XBD_V_OTHER_QUEUE];
 	out->not_allowed = count.verdict[XBD_V_SOURCE];
 	out->unauthentic = count.verdict[XBD_V_KEY] + count.verdict[XBD_V_TAG];
-	out->level_text = level_text(out->level);
+	out->level_text = level_texts[out->level];
 }
 
 void net_get_counters(const struct net *n, struct net_counters *out)

@@ -18,14 +18,10 @@ static void on_port_unreachable(void *ctx, const struct peer_key *to)
 void ping_open(struct net *n)
 {
 	struct port_unreachable_config cfg = {
-		.family = udp_family(n->udp), .fn = on_port_unreachable, .ctx = n};
-	struct sockaddr_storage sa;
-	struct peer_key key;
+		.family = udp_family(n->udp), .port = n->port, .fn = on_port_unreachable, .ctx = n};
 
-	udp_address(n->udp, &sa);
-	if (!n->ops->host_alive || peer_key_of(&key, (struct sockaddr *)&sa))
+	if (!n->ops->host_alive)
 		return;
-	cfg.port = key.port;
 	/* refused: then only silence tells that there is no daemon, and that takes longer */
 	(void)port_unreachable_open(&n->port_unreachable, n->l, &cfg);
 }

@@ -106,12 +106,6 @@ void pmtu_open(struct net *n)
 		n->pmtu_timer.fn = on_timer;
 }
 
-void pmtu_close(struct net *n)
-{
-	if (n->pmtu_timer.fn)
-		loop_timer_cancel(n->l, &n->pmtu_timer);
-}
-
 void pmtu_add_peer(struct net *n, uint32_t peer, uint32_t mtu)
 {
 	struct peer *p = &n->peers.peer[peer];

@@ -11,7 +11,6 @@
 
 /* Does nothing if the caller of net_open() takes no such reports, or has fixed the length. */
 void pmtu_open(struct net *n);
-void pmtu_close(struct net *n);
 /* A peer was added. mtu: of the route there, 0 = not known. */
 void pmtu_add_peer(struct net *n, uint32_t peer, uint32_t mtu);
 /* Sealing makes packets longer. */

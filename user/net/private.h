@@ -63,7 +63,7 @@ struct net {
 	struct loop_timer pmtu_timer; /* fn NULL: nobody tries what gets through */
 
 	/* probe.h */
-	struct loop_timer probe_timer;	       /* fn NULL: never set */
+	struct loop_timer probe_timer;
 	uint64_t avoid_until_ns[OFFLOAD_WAYS]; /* side STORE */
 
 	struct peers peers;

@@ -17,11 +17,9 @@ static void describe(const struct net *n, unsigned way, const struct peer_key *k
 {
 	const char *offload = way == OFFLOAD_AF_XDP_BACK ? "AF_XDP" : "UDP segmentation offload";
 	bool ours = (way == OFFLOAD_SEGMENT_OUT) == (n->side == XBD_SIDE_CLIENT);
-	struct sockaddr_storage sa;
-	char peer[ADDRESS_TEXT];
+	char peer[XBD_ADDR_TEXT];
 
-	peer_sockaddr(key, &sa);
-	address_text(peer, &sa);
+	peer_text(peer, key);
 	snprintf(text, NET_OFFLOAD_WHY, "what %s sends by %s does not reach %s",
 		 ours ? "this host" : peer, offload, ours ? peer : "this host");
 }
@@ -110,12 +108,6 @@ void probe_note_sent(struct net *n, uint32_t peer, uint8_t type)
 		return;
 	n->probe_timer.fn = on_timer;
 	loop_timer_set(n->l, &n->probe_timer, p->offloads.at);
-}
-
-void probe_close(struct net *n)
-{
-	if (n->probe_timer.fn)
-		loop_timer_cancel(n->l, &n->probe_timer);
 }
 
 /* Older nodes answer each PING once, without any offload and with `block` 0. */

@@ -9,7 +9,6 @@
 
 #include "net/private.h"
 
-void probe_close(struct net *n);
 /* Side CLIENT: a message of that type goes to the peer. Needs net_ops.offload_changed. */
 void probe_note_sent(struct net *n, uint32_t peer, uint8_t type);
 /* Every PING and PONG. True = it belongs to a train, and is dealt with. */

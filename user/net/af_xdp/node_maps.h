@@ -6,6 +6,9 @@
 #include <bpf/libbpf.h>
 #include <stdint.h>
 
+#include "config/nets.h"
+#include "net/peer/peers.h"
+
 /* X(NAME, name in kern/node_maps.h) */
 #define NODE_MAPS(X)                                                                               \
 	X(ABOUT, "about")                                                                          \
@@ -42,5 +45,11 @@ int node_maps_of_program(struct node_maps *m, uint32_t prog_id);
 void node_maps_close(struct node_maps *m);
 /* An object that will be loaded gets the open maps in place of new ones. */
 int node_maps_reuse(const struct node_maps *m, const struct bpf_object *obj);
+
+/* Replace the sources that a store serves; none listed = all. 0 or negative errno. */
+int node_maps_set_sources(const struct node_maps *m, uint32_t store, const struct nets *allow);
+/* Steer the packets of a sender from now on; flow NULL: leave them to the kernel. */
+void node_maps_set_flow(const struct node_maps *m, uint32_t store, const struct peer_key *from,
+			const struct xbd_flow *flow);
 
 #endif

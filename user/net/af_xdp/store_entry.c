@@ -30,8 +30,6 @@ struct store_entry {
 	struct xbd_alive *alive;
 	struct xbd_queue *queue;
 	struct xbd_fence *fence;
-	unsigned ncpu;
-	uint64_t *per_cpu;
 	uint64_t before[XBD_V_END]; /* counters when we came */
 };
 
@@ -57,20 +55,11 @@ void store_entry_free(struct store_entry *e)
 	unmap(e->queue, QUEUE_BYTES);
 	unmap(e->fence, FENCE_BYTES);
 	clofork_close(e->presence);
-	free(e->per_cpu);
 	free(e);
 }
 
 static int map_all(struct store_entry *e)
 {
-	int cpus = libbpf_num_possible_cpus();
-
-	if (cpus < 0)
-		return cpus;
-	e->ncpu = (unsigned)cpus;
-	e->per_cpu = calloc(e->ncpu, sizeof(*e->per_cpu));
-	if (!e->per_cpu)
-		return -ENOMEM;
 	e->stores = map_shared(e->maps->fd[MAP_STORES], STORE_BYTES);
 	e->alive = e->stores ? map_shared(e->maps->fd[MAP_ALIVE], ALIVE_BYTES) : NULL;
 	e->queue = e->alive ? map_shared(e->maps->fd[MAP_QUEUES], QUEUE_BYTES) : NULL;
@@ -237,7 +226,7 @@ static int fill_entry(struct store_entry *e, const struct store_entry_config *cf
 	e->stores[e->number].gated = 1;
 	err = make_fences(e);
 	if (!err)
-		err = gate_set_sources(e->maps, e->number, cfg->allow);
+		err = node_maps_set_sources(e->maps, e->number, cfg->allow);
 	if (!err)
 		err = store_entry_set_keys(e, cfg->keys);
 	return err ? err : add_endpoints(e, cfg);
@@ -350,7 +339,7 @@ int store_entry_set_keys(struct store_entry *e, const struct xbd_keyring *kr)
 void store_entry_set_flow(struct store_entry *e, const struct peer_key *from,
 			  const struct xbd_flow *flow)
 {
-	gate_set_flow(e->maps, e->number, from, flow);
+	node_maps_set_flow(e->maps, e->number, from, flow);
 }
 
 void store_entry_raise_fence(struct store_entry *e, uint32_t shard, uint32_t epoch)
@@ -370,14 +359,10 @@ void store_entry_turned(struct store_entry *e, uint64_t now_ns)
 
 uint64_t store_entry_counter(const struct store_entry *e, uint32_t verdict)
 {
-	uint32_t at = e->number * XBD_V_XDP_END + verdict;
 	uint64_t sum = 0;
 
-	if (bpf_map_lookup_elem(e->maps->fd[MAP_STATS], &at, e->per_cpu))
-		return 0;
-	for (unsigned i = 0; i < e->ncpu; i++)
-		sum += e->per_cpu[i];
-	return sum - e->before[verdict];
+	sum_percpu(e->maps->fd[MAP_STATS], e->number * XBD_V_XDP_END + verdict, 1, &sum);
+	return sum > e->before[verdict] ? sum - e->before[verdict] : 0;
 }
 
 void store_entry_counters(const struct store_entry *e, uint64_t *out)

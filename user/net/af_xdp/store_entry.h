@@ -15,7 +15,7 @@
 
 #include "base/time.h"
 #include "core/codec.h"
-#include "net/af_xdp/gate.h"
+#include "net/af_xdp/node_maps.h"
 #include "proto/maps.h"
 
 #define ENTRY_KEPT_NS (10 * NS_S)
@@ -60,7 +60,7 @@ uint64_t store_entry_seen(const struct store_entry *e);
 /* Longer frames go to the UDP socket. */
 void store_entry_set_len_max(struct store_entry *e, uint32_t len_max);
 int store_entry_set_keys(struct store_entry *e, const struct xbd_keyring *kr);
-/* As gate_set_flow(). */
+/* As node_maps_set_flow(). */
 void store_entry_set_flow(struct store_entry *e, const struct peer_key *from,
 			  const struct xbd_flow *flow);
 /* Raise the fence of a shard; never lowers. */

@@ -30,20 +30,10 @@ static uint32_t queues_of(const struct xdp *x)
 	return min_u64(x->port.queues, XBD_QUEUES_MAX);
 }
 
-/* Which destination addresses are ours: the one we listen on, or all of the interface. */
-static int find_addresses(const struct xdp *x, const struct xdp_config *cfg,
-			  struct xbd_address *all)
-{
-	if (address_is_any(&cfg->listen))
-		return iface_addresses(cfg->top, all, XBD_LOCAL_MAX);
-	all[0] = x->at.a;
-	return 1;
-}
-
 static int open_entry(struct xdp *x, const struct xdp_config *cfg, char *why)
 {
 	struct xbd_address local[XBD_LOCAL_MAX];
-	int n = find_addresses(x, cfg, local), err = n;
+	int n = iface_listen_addresses(&cfg->listen, cfg->top, local), err = n;
 	struct store_entry_config ec = {
 		.maps = xdp_prog_maps(x->prog),
 		.ifindex = x->port.index,
@@ -258,25 +248,6 @@ static int choose_level(struct xdp *x, const struct xdp_config *cfg, struct xdp_
 	return err;
 }
 
-/* The address and port that packets to us have. */
-static int set_endpoint(struct xdp *x, const struct xdp_config *cfg)
-{
-	struct peer_key key;
-	int err = peer_key_of(&key, (const struct sockaddr *)&cfg->listen);
-
-	if (err)
-		return err;
-	x->at = peer_endpoint(&key);
-	if (address_is_any(&cfg->listen))
-		memset(&x->at.a, 0, sizeof(x->at.a));
-	return 0;
-}
-
-void xdp_turned(struct xdp *x)
-{
-	store_entry_turned(x->entry, loop_now(x->l));
-}
-
 /* For looking only: a daemon works without. */
 static void pin_maps(struct xdp *x, const char *dir, struct xdp_info *info)
 {
@@ -287,17 +258,6 @@ static void pin_maps(struct xdp *x, const char *dir, struct xdp_info *info)
 			 "no maps are pinned in %.120s: %s; it must be a directory in a BPF file "
 			 "system (mount -t bpf bpf /sys/fs/bpf)",
 			 dir, xbd_strerror(err));
-}
-
-static int start_xdp(struct xdp *x, const struct xdp_config *cfg, struct xdp_info *info)
-{
-	int err = set_endpoint(x, cfg);
-
-	if (!err)
-		err = choose_level(x, cfg, info);
-	if (!err && cfg->pin_dir)
-		pin_maps(x, cfg->pin_dir, info);
-	return err;
 }
 
 int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
@@ -322,12 +282,17 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	x->number = cfg->number;
 	x->sealer = cfg->sealer;
 	x->wanted = cfg->queues;
-	err = start_xdp(x, cfg, info);
+	x->at = address_endpoint(&cfg->listen);
+	if (address_is_any(&cfg->listen))
+		memset(&x->at.a, 0, sizeof(x->at.a));
+	err = choose_level(x, cfg, info);
 	if (err) {
 		info->level = NET_LEVEL_UDP;
 		xdp_close(x, cfg->waits);
 		return err;
 	}
+	if (cfg->pin_dir)
+		pin_maps(x, cfg->pin_dir, info);
 	*out = x;
 	return 0;
 }
@@ -391,41 +356,6 @@ bool xdp_busy(struct xdp *x)
 		if (xskq_pending(x->queue[i]->q) || xskq_ready(x->queue[i]->q))
 			return true;
 	return false;
-}
-
-bool xdp_attached(const struct xdp *x)
-{
-	return xdp_prog_attached(x->prog);
-}
-
-uint64_t xdp_seen(const struct xdp *x)
-{
-	return store_entry_seen(x->entry);
-}
-
-void xdp_set_flow(struct xdp *x, const struct peer_key *from, const struct xbd_flow *flow)
-{
-	store_entry_set_flow(x->entry, from, flow);
-}
-
-bool xdp_lost_maps(const struct xdp *x)
-{
-	return xdp_prog_lost_maps(x->prog);
-}
-
-void xdp_raise_fence(struct xdp *x, uint32_t shard, uint32_t epoch)
-{
-	store_entry_raise_fence(x->entry, shard, epoch);
-}
-
-int xdp_set_keys(struct xdp *x, const struct xbd_keyring *kr)
-{
-	return store_entry_set_keys(x->entry, kr);
-}
-
-void xdp_counters(const struct xdp *x, uint64_t *out)
-{
-	store_entry_counters(x->entry, out);
 }
 
 void xdp_explain_no_queue(const struct xdp *x, char *why)

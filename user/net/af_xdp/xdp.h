@@ -73,11 +73,7 @@ bool xdp_send(struct xdp *x, const struct peer *to, const struct xbd_send *s,
 void xdp_receive(struct xdp *x);
 void xdp_flush(struct xdp *x);
 bool xdp_busy(struct xdp *x);
-/* Once in each turn of the loop: PINGs are answered with it. */
-void xdp_turned(struct xdp *x);
 
-/* False once somebody else has detached the program: all packets come by the UDP socket then. */
-bool xdp_attached(const struct xdp *x);
 /*
  * Regularly: give up queues that another store is to have, and take those that are ours now. True =
  * some were given up, and links of peers to them are not valid any more.
@@ -86,23 +82,12 @@ bool xdp_share_queues(struct xdp *x);
 /* Have packets for us come on queues of others lately? Then the command that steers them. Call it
  * regularly. */
 void xdp_find_steering(struct xdp *x, char *command, size_t size);
-/* How many there are. None: xdp_explain_no_queue writes one line (256 bytes). */
-unsigned xdp_queue_count(const struct xdp *x);
+/* Writes why this store has no queue (256 bytes). */
 void xdp_explain_no_queue(const struct xdp *x, char *why);
 /* Now and then: remove what dead daemons have left in the program's maps. */
 void xdp_remove_dead(struct xdp *x);
 
 /* Packets that the program gives to our sockets do not arrive there. */
 bool xdp_is_stuck(struct xdp *x);
-/* Frames that the program saw so far, for all stores. */
-uint64_t xdp_seen(const struct xdp *x);
-/* Steer the packets of a sender to our sockets; flow NULL: leave them to the kernel. */
-void xdp_set_flow(struct xdp *x, const struct peer_key *from, const struct xbd_flow *flow);
-/* As xdp_prog_lost_maps(). */
-bool xdp_lost_maps(const struct xdp *x);
-void xdp_raise_fence(struct xdp *x, uint32_t shard, uint32_t epoch);
-int xdp_set_keys(struct xdp *x, const struct xbd_keyring *kr);
-/* XDP's own counters, added to out[XBD_V_END]. */
-void xdp_counters(const struct xdp *x, uint64_t *out);
 
 #endif

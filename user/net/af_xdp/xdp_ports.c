@@ -63,7 +63,7 @@ static void close_ports(struct xdp_ports *s)
 		struct xdp_port *port = &s->port[i];
 
 		if (port->xdp)
-			xdp_counters(port->xdp, s->closed);
+			store_entry_counters(port->xdp->entry, s->closed);
 		xdp_close(port->xdp, false);
 		memset(port, 0, sizeof(*port));
 		port->info.level = NET_LEVEL_UDP;
@@ -74,7 +74,7 @@ static void raise_fences(const struct xdp_ports *s, struct xdp *x)
 {
 	for (uint32_t i = 0; i < XBD_SHARDS_MAX; i++)
 		if (s->epoch[i])
-			xdp_raise_fence(x, i, s->epoch[i]);
+			store_entry_raise_fence(x->entry, i, s->epoch[i]);
 }
 
 static int open_port(struct xdp_ports *s, unsigned i, bool waits)
@@ -203,7 +203,7 @@ static bool check_port(struct xdp_ports *s, struct xdp_port *port, const struct 
 	 * the kernel need not be asked */
 	if ((port->watch.since_ns && s->count->rx_udp == port->watch.by_udp) ||
 	    link_read(iface->index, &link) ||
-	    !port_is_blind(&port->watch, now, xdp_seen(port->xdp), link.rx_packets,
+	    !port_is_blind(&port->watch, now, store_entry_seen(port->xdp->entry), link.rx_packets,
 			   s->count->rx_udp))
 		return false;
 	give_up_level(
@@ -218,7 +218,7 @@ static bool is_detached(const struct xdp_ports *s)
 	struct link_info link;
 
 	for (unsigned i = 0; i < s->ports.n; i++)
-		if (s->port[i].xdp && !xdp_attached(s->port[i].xdp))
+		if (s->port[i].xdp && !xdp_prog_attached(s->port[i].xdp->prog))
 			return !link_read(s->ports.port[i].index, &link);
 	return s->detached;
 }
@@ -254,7 +254,7 @@ static bool share_queues(struct xdp_ports *s)
 		if (!port->xdp)
 			continue;
 		gave_up |= xdp_share_queues(port->xdp);
-		port->info.queues = xdp_queue_count(port->xdp);
+		port->info.queues = port->xdp->nqueues;
 		if (port->info.queues)
 			continue;
 		xdp_explain_no_queue(port->xdp, why);
@@ -294,7 +294,7 @@ static bool have_ports_changed(const struct xdp_ports *s)
 		return true;
 	for (unsigned i = 0; i < now.n; i++)
 		if (!is_same_port(&now.port[i], &s->ports.port[i]) ||
-		    (s->port[i].xdp && xdp_lost_maps(s->port[i].xdp)))
+		    (s->port[i].xdp && xdp_prog_lost_maps(s->port[i].xdp->prog)))
 			return true;
 	return false;
 }
@@ -411,7 +411,7 @@ void xdp_ports_receive(struct xdp_ports *s)
 		return;
 	EACH_PORT(s, port)
 	{
-		xdp_turned(port->xdp);
+		store_entry_turned(port->xdp->entry, loop_now(s->l));
 		xdp_receive(port->xdp);
 	}
 }
@@ -441,14 +441,14 @@ void xdp_ports_raise_fence(struct xdp_ports *s, uint32_t shard, uint32_t epoch)
 		return;
 	s->epoch[shard] = epoch;
 	EACH_PORT(s, port)
-	xdp_raise_fence(port->xdp, shard, epoch);
+	store_entry_raise_fence(port->xdp->entry, shard, epoch);
 }
 
 void xdp_ports_set_flow(struct xdp_ports *s, const struct peer_key *from,
 			const struct xbd_flow *flow)
 {
 	EACH_PORT(s, port)
-	xdp_set_flow(port->xdp, from, flow);
+	store_entry_set_flow(port->xdp->entry, from, flow);
 }
 
 void xdp_ports_set_keys(struct xdp_ports *s, const struct xbd_keyring *kr)
@@ -457,7 +457,7 @@ void xdp_ports_set_keys(struct xdp_ports *s, const struct xbd_keyring *kr)
 		return;
 	s->keys = *kr;
 	EACH_PORT(s, port) /* the map exists and its keys are in range: this cannot fail */
-	(void)xdp_set_keys(port->xdp, kr);
+	(void)store_entry_set_keys(port->xdp->entry, kr);
 }
 
 void xdp_ports_counters(const struct xdp_ports *s, uint64_t *out)
@@ -465,7 +465,7 @@ void xdp_ports_counters(const struct xdp_ports *s, uint64_t *out)
 	for (unsigned v = 0; v < XBD_V_END; v++)
 		out[v] += s->closed[v];
 	EACH_PORT(s, port)
-	xdp_counters(port->xdp, out);
+	store_entry_counters(port->xdp->entry, out);
 }
 
 /* A level that has failed lately: how, and when it is tried again. */

@@ -33,12 +33,13 @@ void xdp_ports_close(struct xdp_ports *s);
 /* As the functions of xdp.h, for the port that the peer's link names. */
 bool xdp_ports_send(struct xdp_ports *s, const struct peer *to, const struct xbd_send *m,
 		    const struct xbd_keyring *kr, uint32_t frag_len);
-/* For all ports. */
+/* Steers a sender's packets to our sockets on all ports; flow NULL: leaves them to the kernel. */
 void xdp_ports_set_flow(struct xdp_ports *s, const struct peer_key *from,
 			const struct xbd_flow *flow);
 /* Calls xdp_ops.opened again for each open socket. */
 void xdp_ports_report_sockets(const struct xdp_ports *s);
-/* As the functions of xdp.h, for all ports. s NULL = there are none, and nothing happens. */
+/* As the functions of xdp.h and store_entry.h, for all ports. s NULL = there are none, and nothing
+ * happens. */
 void xdp_ports_receive(struct xdp_ports *s);
 void xdp_ports_flush(struct xdp_ports *s);
 bool xdp_ports_busy(struct xdp_ports *s);

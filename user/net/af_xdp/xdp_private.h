@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* What xdp.c and xdp_queue.c share. */
+/* Shared by xdp_ports.c, xdp.c and xdp_queue.c. */
 #ifndef XBD_NET_XDP_PRIVATE_H
 #define XBD_NET_XDP_PRIVATE_H
 

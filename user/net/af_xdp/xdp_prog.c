@@ -237,11 +237,11 @@ static int share_program(struct xdp_prog *x, uint32_t id, bool native, char *why
 static int attach_or_share(struct xdp_prog *x, const struct xbd_endpoint *at, bool native,
 			   char *why)
 {
-	uint32_t there = find_xdp_prog(&x->iface), member;
+	uint32_t there = find_xdp_prog(x->iface.index), member;
 	char name[BPF_OBJ_NAME_LEN] = "";
 
 	if (there && detach_dispatched(x->iface.index, at)) /* killed daemons' place in it */
-		there = find_xdp_prog(&x->iface);
+		there = find_xdp_prog(x->iface.index);
 	if (!there)
 		return start_program(x, false, native, why);
 	if (read_prog_name(there, name) == -EPERM) {
@@ -325,7 +325,7 @@ bool xdp_prog_attached(struct xdp_prog *x)
 
 	if (!x->dispatched)
 		return attachment_is_active(&x->hook);
-	there = find_xdp_prog(&x->iface);
+	there = find_xdp_prog(x->iface.index);
 	if (!there)
 		return false;
 	if (there == x->dispatcher)

@@ -214,8 +214,3 @@ void xdp_find_steering(struct xdp *x, char *command, size_t size)
 			 x->port.name, is_ip4(&x->at.a) ? "udp4" : "udp6", ntohs(x->at.port),
 			 x->queue[0]->index);
 }
-
-unsigned xdp_queue_count(const struct xdp *x)
-{
-	return x->nqueues;
-}

@@ -2,11 +2,9 @@
 #include "net/attach/admit_maps.h"
 
 #include <bpf/bpf.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "net/peer/address.h"
-#include "net/peer/peers.h"
 
 int admit_maps_set_keys(const struct bpf_object *obj, const struct xbd_keyring *kr)
 {
@@ -21,18 +19,6 @@ int admit_maps_set_keys(const struct bpf_object *obj, const struct xbd_keyring *
 	return err;
 }
 
-static int local_addresses(const struct sockaddr_storage *listen, struct xbd_address *all)
-{
-	struct peer_key key;
-	int err;
-
-	if (address_is_any(listen))
-		return iface_addresses(NULL, all, XBD_LOCAL_MAX);
-	err = peer_key_of(&key, (const struct sockaddr *)listen);
-	memcpy(&all[0], &key.addr, sizeof(all[0]));
-	return err ? err : 1;
-}
-
 static bool is_among(const struct xbd_address *all, int n, const struct xbd_address *one)
 {
 	for (int i = 0; i < n; i++)
@@ -45,7 +31,7 @@ int admit_maps_set_local(const struct bpf_object *obj, const struct sockaddr_sto
 {
 	int fd = bpf_object__find_map_fd_by_name(obj, "local"), err = 0;
 	struct xbd_address all[XBD_LOCAL_MAX], old[XBD_LOCAL_MAX], *at = NULL;
-	int n = local_addresses(listen, all), nold = 0;
+	int n = iface_listen_addresses(listen, NULL, all), nold = 0;
 	uint32_t one = 1;
 
 	if (n < 0)
@@ -63,30 +49,14 @@ int admit_maps_set_local(const struct bpf_object *obj, const struct sockaddr_sto
 int admit_maps_fill(const struct bpf_object *obj, const struct offload_config *cfg)
 {
 	uint32_t zero = 0;
-	struct peer_key key;
-	int err = peer_key_of(&key, (const struct sockaddr *)&cfg->listen);
-	struct xbd_xdp_config c = {.port = key.port, .side = XBD_SIDE_CLIENT};
+	struct xbd_xdp_config c = {.port = address_endpoint(&cfg->listen).port,
+				   .side = XBD_SIDE_CLIENT};
+	int err = admit_maps_set_local(obj, &cfg->listen);
 
-	if (!err)
-		err = admit_maps_set_local(obj, &cfg->listen);
 	if (!err)
 		err = admit_maps_set_keys(obj, cfg->kr);
 	if (!err) /* until this no port matches */
 		err = bpf_map_update_elem(bpf_object__find_map_fd_by_name(obj, "config"), &zero, &c,
 					  BPF_ANY);
 	return err;
-}
-
-void sum_percpu(int map_fd, uint32_t n, uint64_t *out)
-{
-	int cpus = libbpf_num_possible_cpus();
-	uint64_t *v = cpus > 0 ? calloc((size_t)cpus, sizeof(*v)) : NULL;
-
-	for (uint32_t k = 0; v && k < n; k++) {
-		if (bpf_map_lookup_elem(map_fd, &k, v))
-			continue;
-		for (int i = 0; i < cpus; i++)
-			out[k] += v[i];
-	}
-	free(v);
 }

@@ -24,7 +24,5 @@ int admit_maps_fill(const struct bpf_object *obj, const struct offload_config *c
 /* The addresses that packets to us have: the one that is bound, or all of this host. */
 int admit_maps_set_local(const struct bpf_object *obj, const struct sockaddr_storage *listen);
 int admit_maps_set_keys(const struct bpf_object *obj, const struct xbd_keyring *kr);
-/* Add the elements of a per-CPU array of n counters to out. */
-void sum_percpu(int map_fd, uint32_t n, uint64_t *out);
 
 #endif

@@ -13,36 +13,23 @@
 #include "net/attach/rights.h"
 #include "net/attach/shared.h"
 #include "net/peer/address.h"
-#include "net/peer/peers.h"
-
-static int find_endpoint(const struct offload_config *cfg, struct xbd_endpoint *at)
-{
-	struct peer_key key;
-	int err = peer_key_of(&key, (const struct sockaddr *)&cfg->listen);
-
-	if (!err)
-		*at = peer_endpoint(&key);
-	return err;
-}
 
 static int enter_shared(struct attachment *a, enum exports_hook hook, int prog_fd,
 			const struct offload_config *cfg)
 {
-	struct xbd_endpoint at;
-	int err = find_endpoint(cfg, &at);
+	struct xbd_endpoint at = address_endpoint(&cfg->listen);
 
-	return err ? err : exports_enter(&a->entry, hook, prog_fd, &cfg->iface, &at);
+	return exports_enter(&a->entry, hook, prog_fd, &cfg->iface, &at);
 }
 
 /* Before Linux 6.6. The lock keeps an export that stops from removing the qdisc meanwhile. */
 static int attach_filter(struct attachment *a, int prog_fd, const struct offload_config *cfg,
 			 enum tcx_side side)
 {
-	struct xbd_endpoint at;
-	int err = find_endpoint(cfg, &at), lock = shared_lock(SHARED_LOCK_SHORT_MS);
+	struct xbd_endpoint at = address_endpoint(&cfg->listen);
+	int lock = shared_lock(SHARED_LOCK_SHORT_MS);
+	int err = clsact_attach(&a->filter, prog_fd, cfg->iface.index, side, &at);
 
-	if (!err)
-		err = clsact_attach(&a->filter, prog_fd, cfg->iface.index, side, &at);
 	shared_unlock(lock);
 	return err;
 }
@@ -97,7 +84,7 @@ int attach_export_xdp(struct attachment *a, int prog_fd, const struct offload_co
 	*a = ATTACHMENT_NONE;
 	if (!enter_shared(a, EXPORTS_ACKS_XDP, prog_fd, cfg))
 		return 0;
-	there = find_xdp_prog(&cfg->iface);
+	there = find_xdp_prog(cfg->iface.index);
 	return there ? explain_occupied(&cfg->iface, there, why)
 		     : attach_xdp(a, prog_fd, &cfg->iface, true, why);
 }
@@ -118,16 +105,10 @@ void attachment_close(struct attachment *a)
 	*a = ATTACHMENT_NONE;
 }
 
-/* The link's answer has the interface at the same place for XDP and tcx. */
 bool attachment_is_active(const struct attachment *a)
 {
-	struct bpf_link_info info = {0};
-	uint32_t len = sizeof(info);
-
 	if (a->entry.link >= 0)
 		return exports_is_entered(&a->entry);
-	if (a->filter.ifindex)
-		return clsact_attached(&a->filter);
-	return a->link_fd >= 0 && !bpf_obj_get_info_by_fd(a->link_fd, &info, &len) &&
-	       info.xdp.ifindex;
+	return a->filter.ifindex ? clsact_attached(&a->filter)
+				 : shared_link_is_attached(a->link_fd);
 }

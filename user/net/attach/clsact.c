@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 #include "io/netlink.h"
-#include "net/attach/prog_name.h"
+#include "net/attach/shared.h"
 
 /*
  * The handle of a filter says where its process listens: the port, and a hash of 15 bits of the

@@ -11,7 +11,7 @@
 #include "net/attach/programs.h"
 #include "net/attach/rights.h"
 #include "net/attach/shared.h"
-#include "net/peer/peers.h"
+#include "net/peer/address.h"
 
 #define PROGS_MAX 64u
 
@@ -38,15 +38,14 @@ static int break_links(uint32_t prog_id, unsigned ifindex)
 /* Programs on an interface; their number or, if that is not for us to know, -EPERM. */
 static int find_programs(unsigned ifindex, uint32_t *ids)
 {
-	static const enum tcx_side sides[] = {TCX_INGRESS, TCX_EGRESS};
-	unsigned n = 0;
+	unsigned n;
 
-	if (!bpf_xdp_query_id((int)ifindex, 0, &ids[0]) && ids[0])
-		n = 1;
-	for (unsigned i = 0; i < 2; i++) {
+	ids[0] = find_xdp_prog(ifindex);
+	n = ids[0] != 0;
+	for (enum tcx_side side = TCX_INGRESS; side <= TCX_EGRESS; side++) {
 		uint32_t more = PROGS_MAX - n;
-		int err = bpf_prog_query((int)ifindex, (enum bpf_attach_type)sides[i], 0, NULL,
-					 ids + n, &more);
+		int err = bpf_prog_query((int)ifindex, (enum bpf_attach_type)side, 0, NULL, ids + n,
+					 &more);
 
 		if (err == -EPERM)
 			return err;
@@ -56,7 +55,7 @@ static int find_programs(unsigned ifindex, uint32_t *ids)
 	return (int)n;
 }
 
-static void report_filter(void *ctx, const char *program)
+static void report_program(void *ctx, const char *program)
 {
 	struct detach *d = ctx;
 
@@ -69,6 +68,7 @@ static int detach_from(struct detach *d, const struct if_nameindex *i)
 	uint32_t ids[PROGS_MAX];
 	int found = find_programs(i->if_index, ids), n;
 
+	d->interface = i->if_name;
 	for (int k = 0; k < found; k++) {
 		char name[BPF_OBJ_NAME_LEN];
 		int err = read_prog_name(ids[k], name);
@@ -80,17 +80,13 @@ static int detach_from(struct detach *d, const struct if_nameindex *i)
 		n = break_links(ids[k], i->if_index);
 		if (n < 0)
 			return n;
-		d->count += n > 0;
 		if (n)
-			d->report(d->ctx, name, i->if_name);
+			report_program(d, name);
 	}
-	if (found > 0 && detach_dispatched(i->if_index, NULL)) {
-		d->count++;
-		d->report(d->ctx, PROG_NODE, i->if_name);
-	}
-	d->interface = i->if_name;
+	if (found > 0 && detach_dispatched(i->if_index, NULL))
+		report_program(d, PROG_NODE);
 	for (enum tcx_side side = TCX_INGRESS; side <= TCX_EGRESS; side++)
-		(void)detach_filters(i->if_index, side, NULL, report_filter, d);
+		(void)detach_filters(i->if_index, side, NULL, report_program, d);
 	return found < 0 ? found : 0;
 }
 
@@ -114,21 +110,15 @@ int net_detach_programs(void (*report)(void *ctx, const char *program, const cha
 void net_detach_orphans(const struct sockaddr_storage *listen)
 {
 	struct if_nameindex *list;
-	struct xbd_endpoint at;
-	struct peer_key key;
+	struct xbd_endpoint at = address_endpoint(listen);
 	int lock;
 
-	if (peer_key_of(&key, (const struct sockaddr *)listen))
-		return;
-	at = peer_endpoint(&key);
 	bpf_be_silent();
 	lock = shared_lock(SHARED_LOCK_SHORT_MS);
 	list = if_nameindex();
 	for (struct if_nameindex *i = list; i && i->if_index; i++) {
-		uint32_t id = 0;
-
 		/* Without the lock, a store may join the program between check and detach. */
-		if (lock >= 0 && !bpf_xdp_query_id((int)i->if_index, 0, &id) && id)
+		if (lock >= 0 && find_xdp_prog(i->if_index))
 			(void)detach_dispatched(i->if_index, &at);
 		for (enum tcx_side side = TCX_INGRESS; side <= TCX_EGRESS; side++)
 			(void)detach_filters(i->if_index, side, &at, NULL, NULL);

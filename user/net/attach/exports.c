@@ -41,7 +41,7 @@ static uint32_t find_programs(enum exports_hook hook, unsigned ifindex, uint32_t
 	uint32_t n = PROGS_MAX;
 
 	if (hook == EXPORTS_ACKS_XDP)
-		return !bpf_xdp_query_id((int)ifindex, 0, ids) && ids[0];
+		return (ids[0] = find_xdp_prog(ifindex)) != 0;
 	return bpf_prog_query((int)ifindex, hooks[hook].type, 0, NULL, ids, &n) ? 0 : n;
 }
 
@@ -220,9 +220,7 @@ void exports_leave(struct exports_entry *e)
 
 bool exports_is_entered(const struct exports_entry *e)
 {
-	struct bpf_link_info info = {0};
-	uint32_t len = sizeof(info), id;
+	uint32_t id;
 
-	return e->link >= 0 && !bpf_obj_get_info_by_fd(e->link, &info, &len) && info.xdp.ifindex &&
-	       !bpf_map_lookup_elem(e->by_port, &e->port, &id);
+	return shared_link_is_attached(e->link) && !bpf_map_lookup_elem(e->by_port, &e->port, &id);
 }

@@ -9,17 +9,16 @@
 #include <unistd.h>
 #include <xdp/libxdp.h>
 
-#include "net/attach/shared.h"
 #include "net/peer/address.h"
 #include "net/peer/peers.h"
 
 #define FILTERS_MAX 64u
 
-uint32_t find_xdp_prog(const struct iface *iface)
+uint32_t find_xdp_prog(unsigned ifindex)
 {
 	uint32_t id = 0;
 
-	return bpf_xdp_query_id((int)iface->index, 0, &id) ? 0 : id;
+	return bpf_xdp_query_id((int)ifindex, 0, &id) ? 0 : id;
 }
 
 int explain_occupied(const struct iface *iface, uint32_t id, char *why)
@@ -98,18 +97,6 @@ bool endpoints_overlap(const struct xbd_endpoint *a, const struct xbd_endpoint *
 	return a->port == b->port &&
 	       (!memcmp(&a->a, &b->a, sizeof(any)) || !memcmp(&a->a, &any, sizeof(any)) ||
 		!memcmp(&b->a, &any, sizeof(any)));
-}
-
-bool prog_receives_for(uint32_t id, const struct xbd_endpoint *at)
-{
-	struct served s = served_by(id);
-	struct xbd_endpoint one = {0};
-	bool takes = false;
-
-	for (bool first = true; !takes && find_next_served(&s, &one, first); first = false)
-		takes = endpoints_overlap(&one, at);
-	close_served(&s);
-	return takes;
 }
 
 bool endpoint_is_bound(const struct xbd_endpoint *at, unsigned ifindex)

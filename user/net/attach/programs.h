@@ -7,11 +7,11 @@
 #define XBD_NET_PROGRAMS_H
 
 #include "net/attach/clsact.h"
-#include "net/attach/prog_name.h"
+#include "net/attach/shared.h"
 #include "net/netlink/iface.h"
 
 /* The XDP program on an interface that holds it alone; 0 = none. */
-uint32_t find_xdp_prog(const struct iface *iface);
+uint32_t find_xdp_prog(unsigned ifindex);
 /* Writes one line that says to whom the XDP program `id` belongs. Returns -EBUSY. */
 int explain_occupied(const struct iface *iface, uint32_t id, char *why);
 
@@ -19,11 +19,6 @@ int explain_occupied(const struct iface *iface, uint32_t id, char *why);
 bool endpoints_overlap(const struct xbd_endpoint *a, const struct xbd_endpoint *b);
 /* Is a socket bound there? Errors count as yes: nobody is taken for dead who may be alive. */
 bool endpoint_is_bound(const struct xbd_endpoint *at, unsigned ifindex);
-/*
- * Does our program `id` take packets to that address and port? If the caller is bound to them, the
- * program's daemon must be dead. Address :: = any.
- */
-bool prog_receives_for(uint32_t id, const struct xbd_endpoint *at);
 /*
  * Have all processes of the program died? Then no socket is bound to where its packets go, or only
  * the caller's own: `mine`. Programs that are not attached by a link outlive their processes.

@@ -2,8 +2,10 @@
 #include "net/attach/shared.h"
 
 #include <bpf/bpf.h>
+#include <bpf/libbpf.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -123,4 +125,51 @@ uint32_t shared_map_id(int map_fd)
 	uint32_t len = sizeof(info);
 
 	return bpf_obj_get_info_by_fd(map_fd, &info, &len) ? 0 : info.id;
+}
+
+int read_prog_name(uint32_t id, char *name)
+{
+	struct bpf_prog_info info = {0};
+	uint32_t len = sizeof(info);
+	int fd = bpf_prog_get_fd_by_id(id), err;
+
+	if (fd < 0)
+		return fd;
+	err = bpf_obj_get_info_by_fd(fd, &info, &len);
+	close(fd);
+	memcpy(name, info.name, BPF_OBJ_NAME_LEN);
+	return err;
+}
+
+bool prog_is_ours(const char *name)
+{
+	static const char *const ours[] = {PROG_NODE,	  "xbd_fold_xdp", "xbd_fold_tc",
+					   "xbd_fan_out", "xbd_relay",	  "xbd_relay_hop"};
+
+	for (unsigned i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
+		if (!strcmp(name, ours[i]))
+			return true;
+	return false;
+}
+
+bool shared_link_is_attached(int link_fd)
+{
+	struct bpf_link_info info = {0};
+	uint32_t len = sizeof(info);
+
+	return link_fd >= 0 && !bpf_obj_get_info_by_fd(link_fd, &info, &len) && info.xdp.ifindex;
+}
+
+void sum_percpu(int map_fd, uint32_t first, uint32_t n, uint64_t *out)
+{
+	int cpus = libbpf_num_possible_cpus();
+	uint64_t *v = cpus > 0 ? calloc((size_t)cpus, sizeof(*v)) : NULL;
+
+	for (uint32_t k = first; v && k < first + n; k++) {
+		if (bpf_map_lookup_elem(map_fd, &k, v))
+			continue;
+		for (int i = 0; i < cpus; i++)
+			out[k - first] += v[i];
+	}
+	free(v);
 }

@@ -11,6 +11,7 @@
 #ifndef XBD_NET_SHARED_H
 #define XBD_NET_SHARED_H
 
+#include <linux/bpf.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -35,7 +36,22 @@ bool shared_is_present(uint64_t number);
  * descriptor; -ENOENT = it has none, -EPERM = CAP_SYS_ADMIN is missing. */
 int shared_find_map(uint32_t prog_id, const char *name);
 int shared_find_link(uint32_t prog_id, unsigned ifindex);
+/* False for -1, and once any process has detached this XDP or tcx link. */
+bool shared_link_is_attached(int link_fd);
 /* Number of a map, by which the kernel knows it; 0 = no map. */
 uint32_t shared_map_id(int map_fd);
+/* Adds n counters of a per-CPU array, starting at `first`, to out[n]. */
+void sum_percpu(int map_fd, uint32_t first, uint32_t n, uint64_t *out);
+
+/*
+ * Only by its name does a daemon recognize a program that another version has left on an interface,
+ * so a program keeps the name that it was released with.
+ */
+#define PROG_NODE "xbd_node" /* as in kern/xdp_node.bpf.c */
+
+/* Name of a loaded program (BPF_OBJ_NAME_LEN bytes). -EPERM: only root may ask. */
+int read_prog_name(uint32_t id, char *name);
+/* Is this the name of a program of xbd? */
+bool prog_is_ours(const char *name);
 
 #endif

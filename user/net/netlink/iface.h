@@ -24,9 +24,15 @@ struct iface {
  */
 int iface_find(struct iface *out, const char *name, const struct sockaddr *addr);
 
-/* All its addresses (name NULL: of all interfaces), IPv4 mapped into IPv6. Their number (at most
- * max) or negative errno. */
-int iface_addresses(const char *name, struct xbd_address *out, unsigned max);
+/*
+ * The addresses at which a socket bound to `listen` receives: for a wildcard, all of the interface
+ * `name`, or of the host if that is NULL. Returns their number or a negative errno.
+ */
+int iface_listen_addresses(const struct sockaddr_storage *listen, const char *name,
+			   struct xbd_address out[XBD_LOCAL_MAX]);
+
+/* Runs an ethtool command, which starts with its number. Returns 0 or a negative errno. */
+int iface_ethtool(const char *name, void *command);
 
 /*
  * Is the address on a VLAN device above the interface while the interface strips VLAN tags? Then

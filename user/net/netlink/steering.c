@@ -4,34 +4,17 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/ethtool.h>
-#include <linux/sockios.h>
-#include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-/* 0 or negative errno. `command` begins with its number, as all of ethtool's do. */
-static int call(const char *card, void *command)
-{
-	struct ifreq req = {.ifr_data = command};
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), err;
-
-	if (fd < 0)
-		return -errno;
-	snprintf(req.ifr_name, sizeof(req.ifr_name), "%s", card);
-	err = ioctl(fd, SIOCETHTOOL, &req) ? -errno : 0;
-	close(fd);
-	return err;
-}
+#include "net/netlink/iface.h"
 
 void steering_driver(const char *card, char *buf, size_t size)
 {
 	struct ethtool_drvinfo info = {.cmd = ETHTOOL_GDRVINFO};
 
-	snprintf(buf, size, "%s", call(card, &info) ? "" : info.driver);
+	snprintf(buf, size, "%s", iface_ethtool(card, &info) ? "" : info.driver);
 }
 
 /* ---- the table ------------------------------------------------------------------------------- */
@@ -50,14 +33,14 @@ static struct ethtool_rxfh_indir *new_table(uint32_t cmd, uint32_t len)
 static int read_table(const char *card, struct steering *out)
 {
 	struct ethtool_rxfh_indir ask = {.cmd = ETHTOOL_GRXFHINDIR}, *t;
-	int err = call(card, &ask);
+	int err = iface_ethtool(card, &ask);
 
 	if (err || !ask.size || ask.size > STEERING_TABLE_MAX)
 		return 0;
 	t = new_table(ETHTOOL_GRXFHINDIR, ask.size);
 	if (!t)
 		return -ENOMEM;
-	err = call(card, t);
+	err = iface_ethtool(card, t);
 	if (!err) {
 		out->table_len = ask.size;
 		memcpy(out->table, t->ring_index, ask.size * sizeof(out->table[0]));
@@ -75,23 +58,12 @@ int steering_set_table(const char *card, const uint32_t *table, uint32_t len)
 		return -ENOMEM;
 	if (len)
 		memcpy(t->ring_index, table, len * sizeof(table[0]));
-	err = call(card, t);
+	err = iface_ethtool(card, t);
 	free(t);
 	return err;
 }
 
 /* ---- flow rules ------------------------------------------------------------------------------ */
-
-static struct ethtool_rxnfc *new_rules(uint32_t cmd, uint32_t count)
-{
-	struct ethtool_rxnfc *r = calloc(1, sizeof(*r) + count * sizeof(r->rule_locs[0]));
-
-	if (r) {
-		r->cmd = cmd;
-		r->rule_cnt = count;
-	}
-	return r;
-}
 
 /* The type of a rule, without the flags of extensions that match everything: ixgbe sets FLOW_EXT in
  * each rule that it reports. */
@@ -125,7 +97,7 @@ static bool is_port_only(const struct ethtool_rx_flow_spec *fs)
 static int read_rule(const char *card, uint32_t location, struct steering_rule *out)
 {
 	struct ethtool_rxnfc get = {.cmd = ETHTOOL_GRXCLSRULE, .fs.location = location};
-	int err = call(card, &get);
+	int err = iface_ethtool(card, &get);
 
 	if (err)
 		return err;
@@ -144,16 +116,18 @@ static int read_rule(const char *card, uint32_t location, struct steering_rule *
 static int list_rules(const char *card, struct ethtool_rxnfc **out)
 {
 	struct ethtool_rxnfc count = {.cmd = ETHTOOL_GRXCLSRLCNT};
-	int err = call(card, &count);
+	int err = iface_ethtool(card, &count);
 
 	if (err)
 		return err;
 	if (count.rule_cnt > STEERING_RULES_MAX)
 		return -E2BIG;
-	*out = new_rules(ETHTOOL_GRXCLSRLALL, count.rule_cnt);
+	*out = calloc(1, sizeof(count) + count.rule_cnt * sizeof(count.rule_locs[0]));
 	if (!*out)
 		return -ENOMEM;
-	err = call(card, *out);
+	(*out)->cmd = ETHTOOL_GRXCLSRLALL;
+	(*out)->rule_cnt = count.rule_cnt;
+	err = iface_ethtool(card, *out);
 	if (err)
 		free(*out);
 	return err;
@@ -176,7 +150,7 @@ int steering_delete_rule(const char *card, uint32_t location)
 {
 	struct ethtool_rxnfc del = {.cmd = ETHTOOL_SRXCLSRLDEL, .fs.location = location};
 
-	return call(card, &del);
+	return iface_ethtool(card, &del);
 }
 
 /* Some drivers choose a place for a rule themselves, for others it has to be a free one. */
@@ -184,7 +158,7 @@ static int choose_location(const char *card, uint32_t *location)
 {
 	struct ethtool_rxnfc count = {.cmd = ETHTOOL_GRXCLSRLCNT}, *r;
 	uint32_t at;
-	int err = call(card, &count);
+	int err = iface_ethtool(card, &count);
 
 	*location = RX_CLS_LOC_ANY;
 	if (err || count.data & RX_CLS_LOC_SPECIAL)
@@ -221,7 +195,7 @@ int steering_add_rule(const char *card, const struct steering_rule *rule)
 		add.fs.h_u.udp_ip4_spec.pdst = htons(rule->port);
 		add.fs.m_u.udp_ip4_spec.pdst = 0xffff;
 	}
-	return err ? err : call(card, &add);
+	return err ? err : iface_ethtool(card, &add);
 }
 
 /* ---- both ------------------------------------------------------------------------------------ */
@@ -229,13 +203,13 @@ int steering_add_rule(const char *card, const struct steering_rule *rule)
 int steering_turn_rules(const char *card, bool on)
 {
 	struct ethtool_value flags = {.cmd = ETHTOOL_GFLAGS};
-	int err = call(card, &flags);
+	int err = iface_ethtool(card, &flags);
 
 	if (err)
 		return err;
 	flags.cmd = ETHTOOL_SFLAGS;
 	flags.data = on ? flags.data | ETH_FLAG_NTUPLE : flags.data & ~(uint32_t)ETH_FLAG_NTUPLE;
-	return call(card, &flags);
+	return iface_ethtool(card, &flags);
 }
 
 int steering_read(const char *card, struct steering *out)
@@ -244,7 +218,7 @@ int steering_read(const char *card, struct steering *out)
 	int err;
 
 	memset(out, 0, sizeof(*out));
-	out->rules_on = !call(card, &flags) && flags.data & ETH_FLAG_NTUPLE;
+	out->rules_on = !iface_ethtool(card, &flags) && flags.data & ETH_FLAG_NTUPLE;
 	err = read_table(card, out);
 	return err ? err : read_rules(card, out);
 }

@@ -9,6 +9,7 @@
 #include "ackagg.skel.h"
 #include "base/error.h"
 #include "net/attach/rights.h"
+#include "net/attach/shared.h"
 #include "net/peer/address.h"
 
 #define TABLE_BYTES (XBD_ACKAGG_SLOTS * sizeof(struct xbd_ackagg_op))
@@ -144,5 +145,5 @@ int ackagg_set_keys(struct ackagg *f, const struct xbd_keyring *kr)
 
 void ackagg_counters(const struct ackagg *f, uint64_t *out)
 {
-	sum_percpu(bpf_map__fd(f->skel->maps.ackagg_counts), XBD_ACKAGG_END, out);
+	sum_percpu(bpf_map__fd(f->skel->maps.ackagg_counts), 0, XBD_ACKAGG_END, out);
 }

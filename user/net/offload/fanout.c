@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "fanout.skel.h"
 #include "net/attach/rights.h"
+#include "net/attach/shared.h"
 #include "net/offload/breaker.h"
 
 /* Leases are renewed every 100 ms unless configured otherwise: each renewal shows the way. */
@@ -227,5 +228,5 @@ struct fanout_cut fanout_cut(const struct fanout *f)
 
 void fanout_counters(const struct fanout *f, uint64_t *out)
 {
-	sum_percpu(bpf_map__fd(f->skel->maps.fanout_counts), XBD_FANOUT_END, out);
+	sum_percpu(bpf_map__fd(f->skel->maps.fanout_counts), 0, XBD_FANOUT_END, out);
 }

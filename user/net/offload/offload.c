@@ -126,14 +126,12 @@ void offload_acked(struct net *n, const struct xbd_msg *m)
 static void info_unreached(const struct net *n, struct net_info *out)
 {
 	struct fanout_cut c = fanout_cut(n->fanout);
-	struct sockaddr_storage sa;
-	char text[ADDRESS_TEXT];
+	char text[XBD_ADDR_TEXT];
 
 	if (!c.cut)
 		return;
 	out->fanout = c.peers - c.cut > 1;
-	peer_sockaddr(&n->peers.peer[c.first].key, &sa);
-	address_text(text, &sa);
+	peer_text(text, &n->peers.peer[c.first].key);
 	snprintf(out->fanout_why, NET_WHY,
 		 "copies that TC makes do not arrive at %u of %u nodes (%s), what is sent singly "
 		 "does",

@@ -136,11 +136,11 @@ void own_address_close(struct net *n)
 
 void own_address_info(const struct net *n, struct net_info *out)
 {
-	char text[ADDRESS_TEXT];
+	char text[XBD_ADDR_TEXT];
 
 	if (!n->own_address || !n->own_address->gone)
 		return;
-	address_text(text, &n->own_address->listen);
+	text_addr_format((struct sockaddr *)&n->own_address->listen, text, sizeof(text));
 	if (strrchr(text, ':')) /* without the port */
 		*strrchr(text, ':') = 0;
 	snprintf(out->address_why, sizeof(out->address_why),

@@ -36,16 +36,11 @@ struct relay {
 
 static int load_programs(struct relay *r)
 {
-	struct peer_key key;
-	int err = peer_key_of(&key, (struct sockaddr *)&r->cfg.listen);
-
-	if (err)
-		return err;
 	r->skel = relay_bpf__open();
 	if (!r->skel)
 		return -errno;
 	*(uint64_t *)&r->skel->rodata->our_socket = r->cfg.socket;
-	*(uint16_t *)&r->skel->rodata->our_port = key.port;
+	*(uint16_t *)&r->skel->rodata->our_port = address_endpoint(&r->cfg.listen).port;
 	return relay_bpf__load(r->skel);
 }
 

@@ -1,23 +1,20 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "net/peer/address.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
-#include <stdio.h>
-
-void address_text(char *text, const struct sockaddr_storage *sa)
+void peer_text(char text[XBD_ADDR_TEXT], const struct peer_key *key)
 {
-	const struct sockaddr_in *v4 = (const void *)sa;
-	const struct sockaddr_in6 *v6 = (const void *)sa;
-	char addr[INET6_ADDRSTRLEN] = "";
+	struct sockaddr_storage sa;
 
-	if (sa->ss_family == AF_INET && inet_ntop(AF_INET, &v4->sin_addr, addr, sizeof(addr)))
-		snprintf(text, ADDRESS_TEXT, "%s:%u", addr, ntohs(v4->sin_port));
-	else if (sa->ss_family == AF_INET6 &&
-		 inet_ntop(AF_INET6, &v6->sin6_addr, addr, sizeof(addr)))
-		snprintf(text, ADDRESS_TEXT, "[%s]:%u", addr, ntohs(v6->sin6_port));
-	else
-		snprintf(text, ADDRESS_TEXT, "any port");
+	peer_sockaddr(key, &sa);
+	text_addr_format((struct sockaddr *)&sa, text, XBD_ADDR_TEXT);
+}
+
+struct xbd_endpoint address_endpoint(const struct sockaddr_storage *sa)
+{
+	struct peer_key key = {0};
+
+	(void)peer_key_of(&key, (const struct sockaddr *)sa);
+	return peer_endpoint(&key);
 }
 
 bool address_is_any(const struct sockaddr_storage *sa)

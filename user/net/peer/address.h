@@ -3,14 +3,14 @@
 #ifndef XBD_NET_ADDRESS_H
 #define XBD_NET_ADDRESS_H
 
-#include <stdbool.h>
-#include <sys/socket.h>
+#include "config/text.h"
+#include "net/peer/peers.h"
 
-#define NET_WHY	     256 /* bytes of a `why` line */
-#define ADDRESS_TEXT 64	 /* bytes of an address as text */
+#define NET_WHY 256 /* bytes of a `why` line */
 
-/* "10.0.0.1:7117", "[fd00::1]:7117", "any port" without an address. */
-void address_text(char *text, const struct sockaddr_storage *sa);
+void peer_text(char text[XBD_ADDR_TEXT], const struct peer_key *key);
+/* In the format of the BPF programs; zero if it is neither IPv4 nor IPv6. */
+struct xbd_endpoint address_endpoint(const struct sockaddr_storage *sa);
 
 /* Is it a wildcard, which stands for all addresses of the host? */
 bool address_is_any(const struct sockaddr_storage *sa);

@@ -80,9 +80,10 @@ static int open_any(struct udp *u)
 
 static int explain_bind_failure(int err, const struct sockaddr_storage *listen, char *why)
 {
-	char text[ADDRESS_TEXT];
+	char text[XBD_ADDR_TEXT] = "any port";
 
-	address_text(text, listen);
+	if (listen->ss_family != AF_UNSPEC)
+		text_addr_format((const struct sockaddr *)listen, text, sizeof(text));
 	if (err == -EADDRINUSE)
 		snprintf(why, NET_WHY, "UDP %s is in use by another process", text);
 	else if (err == -EADDRNOTAVAIL)

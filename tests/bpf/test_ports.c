@@ -81,7 +81,7 @@ static void a_card_that_is_put_back_gets_af_xdp_again(void **state)
 	ask(&p, 1200);
 	net_get_info(p.store.net, &info);
 	assert_int_equal(info.level, NET_LEVEL_UDP);
-	assert_non_null(strstr(info.why, "no interface has our address"));
+	assert_non_null(strstr(info.why, "no interface has the listen address"));
 	assert_int_equal(netns_join("s0", "c0", holder, 2), 0);
 	assert_int_equal(sh("nsenter --net=/proc/%d/ns/net sh -c "
 			    "'ip addr add 10.77.0.1/24 dev c0; ip link set c0 up'",
@@ -176,7 +176,7 @@ static void a_socket_that_gets_nothing_is_given_up(void **state)
 	net_get_info(p.store.net, &info);
 	assert_int_equal(info.level, NET_LEVEL_XDP_GENERIC);
 	assert_non_null(strstr(info.why, "s0: packets that XDP gives to AF_XDP sockets"));
-	assert_non_null(strstr(info.why, "tried again in"));
+	assert_non_null(strstr(info.why, "retrying in"));
 	close_pair(&p);
 }
 

@@ -54,7 +54,7 @@ static void ask_driver(struct server_card *c)
 		return;
 	snprintf(c->why, sizeof(c->why), "%s",
 		 !err		      ? "it has one queue"
-		 : err == -EOPNOTSUPP ? "its driver has no flow rules"
+		 : err == -EOPNOTSUPP ? "its driver does not support flow rules"
 				      : strerror(-err));
 }
 

@@ -62,8 +62,8 @@ static uint32_t run_steps(struct apply *a, const struct steer_before *before,
 		a->tell(a->ctx, line);
 		*err = a->dry_run ? 0 : steer_run(before->card, &step[i], before);
 		if (*err == -EINVAL && step[i].kind == STEER_RESTORE) {
-			a->tell(a->ctx,
-				"# it names queues that are gone: the driver's own instead");
+			a->tell(a->ctx, "# that table names queues that no longer exist; using the "
+					"driver's default");
 			*err = steering_set_table(before->card, NULL, 0);
 		}
 		/* some drivers have rules that cannot be turned off; and without its own table a
@@ -137,7 +137,7 @@ static int accept_refusal(struct apply *a, struct server_card *card,
 	if (err)
 		return err;
 	card->steers = false;
-	snprintf(card->why, sizeof(card->why), "its driver refuses rules for UDP ports (%s)",
+	snprintf(card->why, sizeof(card->why), "its driver rejects flow rules for UDP ports (%s)",
 		 xbd_strerror(refused));
 	report(a, "# %s: %s", card->name, card->why);
 	forget_card(a->host, card->name);
@@ -284,11 +284,10 @@ static int check_settings(struct apply *a)
 			continue;
 		err = settings_make(h, s, &text, a->why, sizeof(a->why));
 		if (!err && text)
-			err = SET_WHY(
-				a->why, -EAGAIN,
-				"the settings of %s do not fit this machine now: an address, a "
-				"queue or a processor is missing",
-				s->name);
+			err = SET_WHY(a->why, -EAGAIN,
+				      "the settings of %s do not match this machine: an address, "
+				      "queue or CPU is missing",
+				      s->name);
 		free(text);
 	}
 	return err;
@@ -304,15 +303,15 @@ int apply_plan(struct apply *a)
 
 	if (!h->plan.seats)
 		return SET_WHY(a->why, -ENOENT,
-			       "this machine has no store: \"xbd store format\" makes one");
+			       "this machine has no store; create one with \"xbd store format\"");
 	if (!h->inv.addresses)
-		return SET_WHY(
-			a->why, -EADDRNOTAVAIL, "no network card has an address to listen on%s%s",
-			*h->conf->node.listen ? ": node.listen is " : "", h->conf->node.listen);
+		return SET_WHY(a->why, -EADDRNOTAVAIL, "no NIC has an address to listen on%s%s",
+			       *h->conf->node.listen ? ": node.listen is " : "",
+			       h->conf->node.listen);
 	if (!a->dry_run) {
 		err = path_make_dir(h->dir);
 		if (err)
-			return SET_WHY(a->why, err, "cannot make %s: %s", h->dir,
+			return SET_WHY(a->why, err, "cannot create %s: %s", h->dir,
 				       xbd_strerror(err));
 		lock = lock_dir(a, h->dir);
 		if (lock < 0)
@@ -399,13 +398,13 @@ static void check_step(struct apply *a, const char *card, const struct steer_ste
 		       s->rule.port, s->rule.queue);
 		break;
 	case STEER_DELETE:
-		report(a, "%s: a flow rule sends UDP port %u to queue %u, which is wrong now", card,
+		report(a, "%s: an outdated flow rule sends UDP port %u to queue %u", card,
 		       s->rule.port, s->rule.queue);
 		break;
 	case STEER_SPREAD:
 		report(a,
-		       "%s: packets of others come on the queues of stores: RSS covers more than "
-		       "the first %u queues",
+		       "%s: other traffic arrives on the stores' queues: RSS covers more than the "
+		       "first %u queues",
 		       card, s->queues);
 		break;
 	default:
@@ -448,8 +447,8 @@ void apply_check(struct apply *a)
 		if (s->disk < 0 || settings_make(h, s, &text, a->why, sizeof(a->why)) || !text)
 			continue;
 		report(a,
-		       "%s: its settings do not fit this machine any more: queues, processors or "
-		       "disks have changed",
+		       "%s: its settings no longer match this machine: queues, CPUs or disks have "
+		       "changed",
 		       s->name);
 		free(text);
 	}

@@ -27,7 +27,7 @@ static bool find_known(int fd, char *what, size_t size)
 		else if (!blkid_probe_lookup_value(p, "PTTYPE", &type, NULL))
 			snprintf(what, size, "a partition table (%s)", type);
 		else if (found == -2)
-			snprintf(what, size, "several things at once");
+			snprintf(what, size, "several conflicting signatures");
 	}
 	blkid_free_probe(p);
 	return type || found == -2;

@@ -198,7 +198,7 @@ static void read_content(const struct disks *l, const char *dir, struct server_d
 	close(fd);
 	if (d->kind == SERVER_BLANK && tree_number(0, "%s/ro", dir)) {
 		d->kind = SERVER_OTHER;
-		snprintf(d->why, sizeof(d->why), "cannot be written");
+		snprintf(d->why, sizeof(d->why), "read-only");
 	}
 }
 

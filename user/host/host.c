@@ -72,8 +72,8 @@ int host_plan(struct host *h, char *why, size_t why_size)
 	err = server_plan(&h->server, &h->plan);
 	if (err == -E2BIG)
 		return text_why(why, why_size, err,
-				"this machine has more than %u stores or %u network cards",
-				SERVER_SEATS_MAX, SERVER_CARDS_MAX);
+				"this machine has more than %u stores or %u NICs", SERVER_SEATS_MAX,
+				SERVER_CARDS_MAX);
 	return err ? text_why(why, why_size, err, "%s", xbd_strerror(err)) : 0;
 }
 
@@ -89,8 +89,8 @@ int host_read(struct host *h, const struct xbd_conf *conf, const char *config,
 	err = conf_node_dir(config, h->dir, sizeof(h->dir));
 	if (err)
 		return text_why(why, why_size, err,
-				"the settings of stores are in files beside the configuration "
-				"file: name one by --config");
+				"per-store settings are kept next to the configuration file; "
+				"specify that file with --config");
 	h->record = record_load(h->dir, why, why_size);
 	if (!h->record)
 		return -XBD_ECONFIG;

@@ -98,7 +98,7 @@ static int read_file(struct known *k, struct inventory *inv, const struct known_
 	for (size_t i = 0; i < k->seats; i++)
 		if (k->seat[i].port == seat.port && !strcmp(k->seat[i].address, seat.address))
 			return text_why(why, why_size, -XBD_ECONFIG,
-					"%s/%s.conf and %s.conf name the same address and port: "
+					"%s/%s.conf and %s.conf use the same address and port; "
 					"change node.listen in one of them",
 					files->dir, k->seat[i].name, name);
 	add_seat(k, &seat);
@@ -158,8 +158,8 @@ static int check_wish(const struct known *k, const struct server_seat *own,
 {
 	if (own < k->seat + k->seats && strcmp(own->name, want->name))
 		return text_why(why, why_size, -EEXIST,
-				"this store is node %s already: \"Names of nodes\" in xbd(7) says "
-				"how to give it another name",
+				"this store is already node %s; to rename it, see \"Names of "
+				"nodes\" in xbd(7)",
 				own->name);
 	for (size_t i = 0; i < k->seats; i++) {
 		const struct server_seat *o = &k->seat[i];
@@ -167,14 +167,14 @@ static int check_wish(const struct known *k, const struct server_seat *own,
 		if (o == own)
 			continue;
 		if (*want->name && !strcmp(o->name, want->name))
-			return text_why(why, why_size, -EEXIST,
-					"another store of this machine is node %s: choose another "
-					"name",
-					o->name);
+			return text_why(
+				why, why_size, -EEXIST,
+				"another store on this machine is node %s; choose another name",
+				o->name);
 		if (want->port && o->port == want->port && !strcmp(o->address, want->address))
 			return text_why(why, why_size, -EEXIST,
-					"node %s of this machine has port %u of %s: choose another "
-					"port",
+					"node %s on this machine already uses port %u of %s; "
+					"choose another port",
 					o->name, o->port, o->address);
 	}
 	return 0;

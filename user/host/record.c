@@ -40,8 +40,8 @@ json_t *record_load(const char *dir, char *why, size_t why_size)
 		record = json_load_file(path, 0, &error);
 		if (!json_is_object(record)) {
 			text_why(why, why_size, 0,
-				 "%s cannot be read: %s; without it nothing can be undone: remove "
-				 "it to begin anew",
+				 "cannot read %s: %s; earlier changes cannot be undone without it; "
+				 "remove it to start over",
 				 path, error.text);
 			json_decref(record);
 			return NULL;

@@ -79,9 +79,8 @@ static char *write_text(const struct xbd_conf *machine, const struct xbd_conf *c
 	FILE *f = open_memstream(&text, &len);
 
 	XBD_ASSERT(f);
-	fputs("# Written by \"xbd host apply\". What differs here from the machine's "
-	      "configuration\n"
-	      "# holds for this store alone; more settings can be added.\n",
+	fputs("# Written by \"xbd host apply\". These settings override the machine's "
+	      "configuration\n# for this store only. You can add more.\n",
 	      f);
 	for (size_t i = 0; i < n; i++) {
 		if (is_equal(machine, c, &k[i]))

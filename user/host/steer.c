@@ -202,7 +202,7 @@ void steer_text(const char *card, const struct steer_step *step, char *buf, size
 		snprintf(buf, size, "ethtool -X %s default", card);
 		break;
 	case STEER_RESTORE:
-		snprintf(buf, size, "ethtool -X %s ... # the table that it had before", card);
+		snprintf(buf, size, "ethtool -X %s ... # restore the previous table", card);
 		break;
 	}
 }

@@ -201,7 +201,7 @@ static int find_interface(struct net *n, const struct net_config *cfg, char *why
 			err == -ENODEV ? "does not exist" : xbd_strerror(err));
 	if (!err && n->iface.mtu < NET_MTU_MIN)
 		return text_why(why, NET_WHY, -EMSGSIZE,
-				"MTU %u of %s is too small: at least %u is needed", n->iface.mtu,
+				"MTU %u of %s is too small; the minimum is %u", n->iface.mtu,
 				n->iface.name, NET_MTU_MIN);
 	return 0;
 }
@@ -304,7 +304,7 @@ int net_open(struct net **out, struct loop *l, const struct net_config *cfg,
 	why[0] = 0;
 	if (cfg->frag_len && !frag_len_is_valid(cfg->frag_len))
 		return text_why(why, NET_WHY, -EINVAL,
-				"fragment size %u: 1024, 1368, 2048 or 4096 is possible",
+				"invalid fragment size %u; use 1024, 1368, 2048 or 4096",
 				cfg->frag_len);
 	n = calloc(1, sizeof(*n));
 	if (!n)

@@ -129,7 +129,7 @@ struct net_ops {
 #define NET_OFFLOAD_WHY 192
 /* Log lines for it, with `why`. */
 #define NET_OFFLOAD_OFF	 "%s: continuing without that offload"
-#define NET_OFFLOAD_BACK "an offload is used again; the fault was: %s"
+#define NET_OFFLOAD_BACK "offload re-enabled; the fault was: %s"
 #define NET_NO_DAEMON	 UINT64_MAX
 
 /* A key that is accepted. */
@@ -177,15 +177,15 @@ struct net_info {
 	X(rx_bytes, "bytes received")                                                              \
 	X(rx_xsk, "packets received by AF_XDP")                                                    \
 	X(rx_udp, "packets received by the UDP socket")                                            \
-	X(forwarded_by_tc, "received packets that the kernel had forwarded to other replicas")     \
+	X(forwarded_by_tc, "received packets that TC relayed to other replicas")                   \
 	X(tx_packets, "packets sent")                                                              \
 	X(tx_bytes, "bytes sent")                                                                  \
 	X(tx_xsk, "packets sent by AF_XDP")                                                        \
-	X(tx_calls, "system calls or requests for sending")                                        \
+	X(tx_calls, "send system calls and requests")                                              \
 	X(tx_dropped, "packets not sent: queue full or address unknown")                           \
-	X(data_bytes, "of the bytes, data of blocks")                                              \
-	X(copied_bytes, "bytes of data copied: put together, or to be sent")                       \
-	X(wakeups, "times the socket woke us")
+	X(data_bytes, "block data bytes sent and received")                                        \
+	X(copied_bytes, "data bytes copied for reassembly or sending")                             \
+	X(wakeups, "socket wakeups")
 
 struct net_counters {
 #define X(name, text) uint64_t name;
@@ -242,15 +242,15 @@ int net_fd(struct net *n);
 #define NET_LIMITS(X)                                                                              \
 	X(NONE, "")                                                                                \
 	X(SET, "asked for")                                                                        \
-	X(UNHEARD, "the node has not answered yet")                                                \
-	X(OLD, "an older xbdd runs there, so the route's MTU of %u decides")                       \
+	X(UNHEARD, "the node has not replied yet")                                                 \
+	X(OLD, "the node runs an older xbdd, so the route's MTU of %u applies")                    \
 	X(NO_THIRDS, "the route's MTU is %u, which allows 1368 bytes, but the node has a smaller " \
 		     "MTU or an older xbdd")                                                       \
 	X(ROUTE, "the route's MTU is %u")                                                          \
-	X(LOST, "longer ones get lost, though this host's MTU is %u: a switch on the way or the "  \
-		"node takes less")                                                                 \
-	X(ALL_LOST, "only packets of some hundred bytes get through, though this host's MTU is "   \
-		    "%u: a switch on the way or the node takes less")
+	X(LOST, "larger packets are lost although this host's MTU is %u: a switch on the path or " \
+		"the node has a smaller MTU")                                                      \
+	X(ALL_LOST, "only packets of a few hundred bytes arrive although this host's MTU is %u: "  \
+		    "a switch on the path or the node has a smaller MTU")
 
 enum net_limit {
 #define X(name, text) NET_LIMIT_##name,

@@ -162,7 +162,7 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 	/* A write: sent once, and TC makes a copy for each other replica; else sent to each. */
 	if (cfg->fanout && !udp_set_mark(n->udp, cfg->fanout_mark))
 		snprintf(i->fanout_why, NET_WHY,
-			 "no permission to mark packets (fan_mark): CAP_NET_ADMIN");
+			 "marking packets (fan_mark) requires CAP_NET_ADMIN");
 	else if (cfg->fanout && !fanout_open(&n->fanout, &oc, i->fanout_why))
 		i->fanout_why[0] = 0;
 	return 0;

@@ -20,7 +20,7 @@ static void describe(const struct net *n, unsigned way, const struct peer_key *k
 	char peer[XBD_ADDR_TEXT];
 
 	peer_text(peer, key);
-	snprintf(text, NET_OFFLOAD_WHY, "what %s sends by %s does not reach %s",
+	snprintf(text, NET_OFFLOAD_WHY, "packets that %.60s sends by %s do not reach %.60s",
 		 ours ? "this host" : peer, offload, ours ? peer : "this host");
 }
 
@@ -179,5 +179,5 @@ void probe_info(const struct net *n, struct net_info *out)
 {
 	if (udp_segmentation_refused(n->udp))
 		snprintf(out->offload_why[OFFLOAD_NONE], NET_OFFLOAD_WHY,
-			 "the kernel refuses UDP segmentation offload on this host's route");
+			 "the kernel rejects UDP segmentation offload on this host's route");
 }

@@ -103,7 +103,7 @@ static json_t *opening_json(const struct node_daemon *d)
 static json_t *refuse(void)
 {
 	return json_pack("{s:s}", "error",
-			 "the store is still being opened: xbd status says how far that is");
+			 "the store is still being opened; \"xbd status\" shows the progress");
 }
 
 static json_t *handle_status(void *ctx, const json_t *req)

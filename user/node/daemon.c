@@ -17,6 +17,7 @@
 #include "node/private.h"
 
 #define STOP_MS	     2000u /* how long operations may take to end when asked to stop */
+#define FORMAT_HINT  "to create a store, run: xbd store format %s"
 #define AREAS	     16u
 #define WITNESS_DATA (1u << 20) /* a witness is sent no data */
 
@@ -92,10 +93,9 @@ static int check_role(struct node_daemon *d)
 	free(ids);
 	if (!wrong)
 		return 0;
-	log_warn(d->conf->node.witness
-			 ? "%s holds data of volumes: it cannot become a witness (--vote-only, "
-			   "node.witness)"
-			 : "%s is the store of a witness: run it with \"xbd witness run\"",
+	log_warn(d->conf->node.witness ? "%s holds volume data, so it cannot become a witness "
+					 "(--vote-only, node.witness)"
+				       : "%s is a witness store; run it with \"xbd witness run\"",
 		 d->conf->node.store);
 	return -XBD_ECONFIG;
 }
@@ -109,7 +109,7 @@ static int start_store(struct node_daemon *d)
 	if (err) {
 		log_failed(err, "store", why);
 		if (err == -ENOENT)
-			log_warn("a store is made by: xbd store format %s", d->conf->node.store);
+			log_warn(FORMAT_HINT, d->conf->node.store);
 		return err;
 	}
 	d->store = store_new(io_disk_get(d->disk));
@@ -126,7 +126,7 @@ static int start_store(struct node_daemon *d)
 	if (err) {
 		log_failed(err, d->conf->node.store, store_error_text(d->store));
 		if (err == -XBD_EFORMAT)
-			log_warn("a store is made by: xbd store format %s", d->conf->node.store);
+			log_warn(FORMAT_HINT, d->conf->node.store);
 		return err;
 	}
 	d->store_open = true;
@@ -201,7 +201,7 @@ static int start_replica(struct node_daemon *d)
 	int err = xbd_random(&cfg.start_id, sizeof(cfg.start_id));
 
 	if (err)
-		return log_failed(err, "no random numbers", NULL);
+		return log_failed(err, "random number generator", NULL);
 	store_info(d->store, &info);
 	cfg.blocks = info.slots;
 	snprintf(cfg.name, sizeof(cfg.name), "%s", n->name);
@@ -223,10 +223,8 @@ static void take_cpu(const struct node_daemon *d)
 	int err = *cpu ? machine_take_cpu(cpu) : 0;
 
 	if (err)
-		log_warn("node.cpu: this process cannot run on processor %s: %s; it runs on any",
-			 cpu,
-			 err == -EINVAL ? "there is none, or its cpuset lacks it"
-					: xbd_strerror(err));
+		log_warn("node.cpu: cannot pin this process to CPU %s: %s; running unpinned", cpu,
+			 err == -EINVAL ? "no such CPU in its cpuset" : xbd_strerror(err));
 }
 
 static int start_all(struct node_daemon *d)

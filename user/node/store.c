@@ -22,7 +22,7 @@ void node_log_opening(struct node_daemon *d)
 		return;
 	d->opening_said_ns = now;
 	step = store_opening_step(d->store, &percent);
-	log_info("%s: being opened: %s, %u %% done", d->conf->node.store, step, percent);
+	log_info("%s: opening: %s, %u %% done", d->conf->node.store, step, percent);
 }
 
 static void log_findings(struct node_daemon *d)
@@ -45,13 +45,13 @@ static void log_recovery(const struct node_daemon *d, uint64_t took_ns)
 	double seconds = (double)took_ns / 1e9;
 
 	store_info(d->store, &i);
-	log_info("%s: opened in %.3f s: tables of %u MiB read%s, %llu journal blocks with %llu "
-		 "records replayed%s; %llu MiB of memory at most",
+	log_info("%s: opened in %.3f s: %u MiB of tables read%s, %llu journal blocks with %llu "
+		 "records replayed%s; memory use up to %llu MiB",
 		 d->conf->node.store, seconds, i.recovery.table_extents,
-		 i.recovery.summary ? " (their summary was saved at the last stop)" : "",
+		 i.recovery.summary ? " (summary saved at the last shutdown)" : "",
 		 (unsigned long long)i.recovery.journal_blocks,
 		 (unsigned long long)i.recovery.records,
-		 i.recovery.clean ? "" : " (it had not been closed in order)",
+		 i.recovery.clean ? "" : " (unclean shutdown)",
 		 (unsigned long long)(i.mem_bytes >> 20));
 }
 
@@ -67,7 +67,9 @@ void node_log_store(const struct node_daemon *d)
 	text_size_human(info.disk_bytes, size, sizeof(size));
 	log_info("%s: store %s, %s, %u shards, start %llu%s", d->conf->node.store, uuid, size,
 		 info.shards, (unsigned long long)info.boot,
-		 disk.direct ? "" : "; its file system refuses direct I/O: the page cache is used");
+		 disk.direct ? ""
+			     : "; its file system does not support direct I/O, so the page cache "
+			       "is used");
 }
 
 /* A sparse file would grow by it, and the file system has an order of its own there. */
@@ -104,11 +106,12 @@ static void log_space(struct node_daemon *d)
 		return;
 	d->no_space = !d->no_space;
 	if (d->no_space)
-		log_warn("%s: the storage below it is full: new data is refused; reading, "
-			 "overwriting and trimming go on. Add space there: xbdd notices by itself",
+		log_warn("%s: the underlying storage is full: new data is refused; reads, "
+			 "overwrites and trims continue. Add space there; xbdd detects it "
+			 "automatically",
 			 d->conf->node.store);
 	else
-		log_info("%s: there is space again for new data", d->conf->node.store);
+		log_info("%s: space is available again for new data", d->conf->node.store);
 }
 
 static void log_failure(struct node_daemon *d)

@@ -19,8 +19,8 @@ struct place_shard {
 
 /* X(NAME, word, text) */
 #define PLACE_REASONS(X)                                                                           \
-	X(DRAIN, "drain", "its store is drained")                                                  \
-	X(APART, "apart", "two copies are closer together than need be")                           \
+	X(DRAIN, "drain", "its store is being drained")                                            \
+	X(APART, "apart", "two replicas share a failure domain unnecessarily")                     \
 	X(LEVEL, "level", "its store is fuller than others")
 
 enum place_reason {

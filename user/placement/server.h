@@ -67,15 +67,15 @@ struct server_cpu {
 
 /* X(NAME, text): what is not as one could wish for a store */
 #define SERVER_NOTES(X)                                                                            \
-	X(GONE, "its disk is not there")                                                           \
-	X(REPLACED, "a new disk is in its place")                                                  \
-	X(NO_ADDRESS, "no network card has an address to listen on")                               \
-	X(NO_RULES, "the network card takes no flow rules: packets come on any queue, most of "    \
-		    "them to the UDP socket")                                                      \
-	X(NO_QUEUE, "no queue of the network card is left: the UDP socket takes its packets")      \
-	X(NO_CORE, "no core is left for it alone: it runs where there is time")                    \
+	X(GONE, "its disk is missing")                                                             \
+	X(REPLACED, "its disk was replaced")                                                       \
+	X(NO_ADDRESS, "no NIC has an address to listen on")                                        \
+	X(NO_RULES, "the NIC does not support flow rules: packets arrive on any queue, and most "  \
+		    "go to the UDP socket")                                                        \
+	X(NO_QUEUE, "no NIC queue is left: its packets go to the UDP socket")                      \
+	X(NO_CORE, "no dedicated core is left: it runs unpinned")                                  \
 	X(FAR_CORE, "no core near its disk is left")                                               \
-	X(SHARED_CORE, "its core has two threads, and another store runs on the other one")
+	X(SHARED_CORE, "it shares a core with another store, on a sibling thread")
 
 enum server_note {
 #define X(name, text) SERVER_NOTE_##name,

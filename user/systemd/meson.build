@@ -12,10 +12,10 @@ endforeach
 # An export and a standby differ in little.
 foreach role, words : {
     'export': {'options': '--wait', 'other_unit': 'xbd-standby@%i.service',
-        'after_start': '# A block device of the volume has waited for the new export.\n' +
+        'after_start': '# Reconnects the block device of the volume, if there is one.\n' +
             'ExecStartPost=-+' + unit_paths['bindir'] + '/xbd map --again %i'},
     'standby': {'options': '--wait --standby', 'other_unit': 'xbd-export@%i.service',
-        'after_start': '# It is ready when clients can connect, whichever host has the volume.'}}
+        'after_start': '# A standby is ready once clients can connect, whichever host owns the volume.'}}
     configure_file(input: 'xbd-export@.service.in', output: 'xbd-' + role + '@.service',
         configuration: unit_paths + words + {'role': role}, install: true, install_dir: systemd_dir)
 endforeach

@@ -14,10 +14,8 @@
 static const struct {
 	const char *colour, *text;
 } places[] = {
-	[TRACE_EXPORT] = {"#2f6db3", "exporting host"},
-	[TRACE_NETWORK] = {"#c8741a", "network"},
-	[TRACE_NODE] = {"#3f9c87", "storage node"},
-	[TRACE_DISK] = {"#a9b4bd", "requests to its disk"},
+	[TRACE_EXPORT] = {"#2f6db3", "exporting host"}, [TRACE_NETWORK] = {"#c8741a", "network"},
+	[TRACE_NODE] = {"#3f9c87", "storage node"},	[TRACE_DISK] = {"#a9b4bd", "disk requests"},
 	[TRACE_WHOLE] = {"#4a4f57", "whole operation"},
 };
 
@@ -76,8 +74,8 @@ static void draw_panel(FILE *f, const struct xbd_trace_hist *h, const char *name
 	char line[128], time[TRACE_TIME_TEXT];
 
 	if (n)
-		snprintf(line, sizeof(line), "%s: %llu, %.0f per second; mean %s, made of", name, n,
-			 seconds > 0 ? (double)n / seconds : 0,
+		snprintf(line, sizeof(line), "%s: %llu, %.0f per second; mean %s, by stage", name,
+			 n, seconds > 0 ? (double)n / seconds : 0,
 			 trace_time_text(trace_parts_sum(h) / n, time));
 	else
 		snprintf(line, sizeof(line), "%s: none", name);

@@ -170,8 +170,8 @@ refused 'is not a witness' volume create v5 --size 10M --replicas 2 --witness "$
 ok '2 replicas' volume create v5 --size 10M --replicas 2 --nodes n1,n2 --witness n4
 stop 4
 stop 1
-refused 'is the store of a witness' node run --name n4 --store "$dir/n4" --listen "$(at 4)"
-refused 'holds data of volumes' witness run --name n1 --store "$dir/n1" --listen "$(at 1)"
+refused 'is a witness store' node run --name n4 --store "$dir/n4" --listen "$(at 4)"
+refused 'holds volume data' witness run --name n1 --store "$dir/n1" --listen "$(at 1)"
 start 1
 start 4 "$xbd" witness run
 ok 'deleted' volume delete v5

@@ -258,10 +258,10 @@ static void a_store_gets_the_name_that_somebody_chose(void **state)
 	begin();
 	wish(1, "other", NULL, 0);
 	wish(1, "third", NULL, -EEXIST);
-	assert_non_null(strstr(why, "is node other already"));
+	assert_non_null(strstr(why, "is already node other"));
 	host.inv.disk[1].store.b[0] = 99;
 	wish(1, "s1-1", NULL, -EEXIST);
-	assert_non_null(strstr(why, "another store of this machine is node s1-1"));
+	assert_non_null(strstr(why, "another store on this machine is node s1-1"));
 	wish(1, "other", NULL, 0); /* a new disk in the place of the old one */
 	host_free(&host);
 }
@@ -275,7 +275,7 @@ static void a_store_that_has_settings_gets_another_address(void **state)
 	host.inv.addresses = 2;
 	snprintf(host.inv.address[1].text, sizeof(host.inv.address[1].text), "10.0.0.9");
 	wish(1, NULL, "[fd00::1]:7119", -EEXIST);
-	assert_non_null(strstr(why, "node s1-2 of this machine has port 7119"));
+	assert_non_null(strstr(why, "node s1-2 on this machine already uses port 7119"));
 	wish(1, NULL, "10.0.0.9", 0);
 	apply();
 	assert_int_equal(told, 1);
@@ -328,7 +328,7 @@ static void a_wrong_file_is_named_with_its_line(void **state)
 	put("node/a.conf", "node = { listen = \"10.0.0.1\"; };\n");
 	put("node/b.conf", "node = { listen = \"10.0.0.1:7117\"; };\n");
 	assert_true(known_read_files(&known, &inv, &files, why, sizeof(why)) < 0);
-	assert_non_null(strstr(why, "a.conf and b.conf name the same address and port"));
+	assert_non_null(strstr(why, "a.conf and b.conf use the same address and port"));
 }
 
 static void daemons_that_run_keep_their_ports(void **state)

@@ -148,7 +148,7 @@ static void a_blank_disk_is_a_candidate(void **state)
 	put_disk("sda", "0000:01:00.0", "-1\n", "8:0\n");
 	assert_int_equal(read_disk("sda")->kind, SERVER_BLANK);
 	put("sys/class/block/sda/ro", "1\n");
-	assert_string_equal(read_disk("sda")->why, "cannot be written");
+	assert_string_equal(read_disk("sda")->why, "read-only");
 }
 
 static void disks_in_use_say_by_whom(void **state)

@@ -52,7 +52,8 @@ static int open_entry(struct xdp *x, const struct xdp_config *cfg, char *why)
 	if (n >= 0)
 		err = store_entry_open(&x->entry, &ec);
 	if (err == -ENOSPC)
-		snprintf(why, NET_WHY, "%u other stores use the XDP program on %s: no more can",
+		snprintf(why, NET_WHY,
+			 "the limit of %u stores that share the XDP program on %s is reached",
 			 XBD_STORES_MAX, x->port.name);
 	else if (err)
 		snprintf(why, NET_WHY, "cannot use the maps of the XDP program on %s: %s",
@@ -111,7 +112,7 @@ static void explain_refusal(const struct xdp *x, int err, char *why)
 			 "the receive queues of %s still belong to other stores of this machine",
 			 port);
 	else if (err == -EBUSY)
-		snprintf(why, NET_WHY, "a queue of %s has an AF_XDP socket already", port);
+		snprintf(why, NET_WHY, "a queue of %s already has an AF_XDP socket", port);
 	else if (err == -ENOBUFS || err == -ENOMEM)
 		(void)rights_no_memory(err, "AF_XDP sockets", why);
 	else
@@ -255,7 +256,7 @@ static void pin_maps(struct xdp *x, const char *dir, struct xdp_info *info)
 
 	if (err)
 		snprintf(info->pin_why, sizeof(info->pin_why),
-			 "no maps are pinned in %.120s: %s; it must be a directory in a BPF file "
+			 "cannot pin maps in %.120s: %s; it must be a directory in a BPF file "
 			 "system (mount -t bpf bpf /sys/fs/bpf)",
 			 dir, xbd_strerror(err));
 }

@@ -70,13 +70,6 @@ static void close_ports(struct xdp_ports *s)
 	}
 }
 
-static void raise_fences(const struct xdp_ports *s, struct xdp *x)
-{
-	for (uint32_t i = 0; i < XBD_SHARDS_MAX; i++)
-		if (s->epoch[i])
-			store_entry_raise_fence(x->entry, i, s->epoch[i]);
-}
-
 static int open_port(struct xdp_ports *s, unsigned i, bool waits)
 {
 	struct xdp_port *port = &s->port[i];
@@ -95,10 +88,10 @@ static int open_port(struct xdp_ports *s, unsigned i, bool waits)
 	if (i) /* one set of maps is enough to look at */
 		cfg.pin_dir = NULL;
 	err = xdp_open(&port->xdp, s->l, &cfg, s->ops, s->ctx, s->count, &port->info);
-	if (err)
-		return err;
-	raise_fences(s, port->xdp);
-	return 0;
+	for (uint32_t shard = 0; !err && shard < XBD_SHARDS_MAX; shard++)
+		if (s->epoch[shard])
+			store_entry_raise_fence(port->xdp->entry, shard, s->epoch[shard]);
+	return err;
 }
 
 /* Where packets arrive now. */
@@ -110,8 +103,7 @@ static int find_ports(const struct xdp_ports *s, struct ports *out, char *top, c
 	if (err)
 		return text_why(why, NET_WHY, err, "%s%s",
 				s->cfg.interface ? s->cfg.interface : "no interface",
-				s->cfg.interface ? " does not exist (any more)"
-						 : " has our address");
+				s->cfg.interface ? " does not exist" : " has the listen address");
 	memcpy(top, i.name, IF_NAMESIZE);
 	ports_find(out, &i);
 	return 0;
@@ -474,7 +466,7 @@ static void explain_failure(const struct xdp_ports *s, struct xdp_info *out)
 	uint64_t now = loop_now(s->l), left = s->retry.at_ns > now ? s->retry.at_ns - now : 0;
 	char *why = out->level_why[s->best - 1];
 
-	snprintf(why, NET_WHY, "%.180s; tried again in %llu s", s->failed,
+	snprintf(why, NET_WHY, "%.180s; retrying in %llu s", s->failed,
 		 (unsigned long long)(left / NS_S));
 	memcpy(out->why, why, NET_WHY);
 }

@@ -206,8 +206,8 @@ static int explain_other_version(const struct xdp_prog *x, char *why)
 
 static int explain_mode(const struct xdp_prog *x, bool native, char *why)
 {
-	snprintf(why, NET_WHY, "other stores of this machine use XDP on %s %s", x->iface.name,
-		 native ? "in the kernel's generic path" : "in the driver");
+	snprintf(why, NET_WHY, "other stores on this machine use XDP on %s %s", x->iface.name,
+		 native ? "in generic mode" : "in native mode");
 	return native ? -EOPNOTSUPP : -EBUSY;
 }
 
@@ -245,7 +245,7 @@ static int attach_or_share(struct xdp_prog *x, const struct xbd_endpoint *at, bo
 	if (!there)
 		return start_program(x, false, native, why);
 	if (read_prog_name(there, name) == -EPERM) {
-		(void)rights_refused(-EPERM, "sharing the XDP program that is attached",
+		(void)rights_refused(-EPERM, "sharing the attached XDP program",
 				     RIGHT(CAP_SYS_ADMIN), why);
 		return -EBUSY; /* not for good: whoever attached it may leave */
 	}

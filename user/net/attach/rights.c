@@ -165,7 +165,7 @@ int bpf_load_failed(int err, const char *what, char *why)
 		snprintf(why, NET_WHY, "the verifier of Linux %.40s refuses %s: %s", host.release,
 			 what, verdict);
 	else
-		snprintf(why, NET_WHY, "Linux %.40s does not take %s: %s", host.release, what,
+		snprintf(why, NET_WHY, "Linux %.40s cannot load %s: %s", host.release, what,
 			 xbd_strerror(err));
 	verdict[0] = 0;
 	return err;

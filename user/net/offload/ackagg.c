@@ -77,7 +77,7 @@ int ackagg_open(struct ackagg **out, const struct offload_config *cfg, bool nati
 	f->hook = ATTACHMENT_NONE;
 	err = load_program(f, cfg);
 	if (err)
-		bpf_load_failed(err, "the program that folds acknowledgements", why);
+		bpf_load_failed(err, "the ACK aggregation program", why);
 	else
 		err = attach_program(f, cfg, native, why);
 	f->ifindex = cfg->iface.index;

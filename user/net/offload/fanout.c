@@ -54,7 +54,7 @@ int fanout_open(struct fanout **out, const struct offload_config *cfg, char *why
 	f->row_of = calloc(XBD_SHARDS_MAX, sizeof(*f->row_of));
 	err = f->row_of ? load_program(f, cfg) : -ENOMEM;
 	if (err)
-		bpf_load_failed(err, "the program that copies writes", why);
+		bpf_load_failed(err, "the fan-out program", why);
 	else
 		err = attach_tc(&f->hook, bpf_program__fd(f->skel->progs.xbd_fan_out), cfg,
 				TCX_EGRESS, why);

@@ -151,7 +151,7 @@ void offload_info(const struct net *n, struct net_info *out)
 	}
 	if (udp_shared_refused(n->udp)) {
 		out->fanout = false;
-		snprintf(out->fanout_why, NET_WHY, "fragments are longer than the path's MTU");
+		snprintf(out->fanout_why, NET_WHY, "fragments exceed the path MTU");
 	} else if (n->fanout && !out->fanout) {
 		snprintf(out->fanout_why, NET_WHY, "its program was detached");
 	} else if (n->fanout) {

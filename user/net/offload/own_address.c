@@ -144,6 +144,5 @@ void own_address_info(const struct net *n, struct net_info *out)
 	if (strrchr(text, ':')) /* without the port */
 		*strrchr(text, ':') = 0;
 	snprintf(out->address_why, sizeof(out->address_why),
-		 "no interface of this host has the address %s any more, which is set for it",
-		 text);
+		 "the configured address %s is no longer on any interface of this host", text);
 }

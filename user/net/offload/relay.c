@@ -50,10 +50,11 @@ static int attach_programs(struct relay *r)
 	int err;
 
 	if (own_interface_find(&r->cfg.iface, &by_route) || r->cfg.iface.loopback)
-		return text_why(r->why, NET_WHY, -ENODEV, "no NIC leads to the exporting host");
+		return text_why(r->why, NET_WHY, -ENODEV,
+				"no NIC has a route to the exporting host");
 	err = load_programs(r);
 	if (err)
-		return bpf_load_failed(err, "the program that relays writes", r->why);
+		return bpf_load_failed(err, "the relay program", r->why);
 	return attach_tc(&r->egress, bpf_program__fd(r->skel->progs.xbd_relay_hop), &r->cfg,
 			 TCX_EGRESS, r->why)
 		       ?: attach_tc(&r->ingress, bpf_program__fd(r->skel->progs.xbd_relay), &r->cfg,
@@ -94,7 +95,8 @@ static struct relay *start_relay(const struct net *n, const struct peer *owner)
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
 	r->has_thread = !err;
 	if (err) {
-		snprintf(r->why, NET_WHY, "no thread to load its program: %s", xbd_strerror(-err));
+		snprintf(r->why, NET_WHY, "cannot start a thread to load its program: %s",
+			 xbd_strerror(-err));
 		r->ready = true;
 	}
 	return r;

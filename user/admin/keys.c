@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/time.h"
 #include "config/text.h"
 #include "io/log.h"
 #include "keys/keys.h"
@@ -72,8 +73,8 @@ static struct key_file_stamp stamp_file(const char *path)
 
 	if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO | STATX_CTIME, &st))
 		return (struct key_file_stamp){0};
-	return (struct key_file_stamp){st.stx_ino, (uint64_t)st.stx_ctime.tv_sec * 1000000000 +
-							   st.stx_ctime.tv_nsec};
+	return (struct key_file_stamp){st.stx_ino,
+				       (uint64_t)st.stx_ctime.tv_sec * NS_S + st.stx_ctime.tv_nsec};
 }
 
 static bool is_same_stamp(struct key_file_stamp a, struct key_file_stamp b)

@@ -2,6 +2,7 @@
 /* Channels, their queues of requests, and the block layer's share of a loop iteration. */
 #include <errno.h>
 
+#include "base/minmax.h"
 #include "block/private.h"
 
 #define MEM_DEFAULT	(96u << 20)
@@ -219,5 +220,5 @@ uint64_t blk_deadline(const struct blk *b)
 {
 	if (b->pool.freed || !list_is_empty(&b->ready))
 		return 0;
-	return b->retry_at < b->trim_at ? b->retry_at : b->trim_at;
+	return min_u64(b->retry_at, b->trim_at);
 }

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 
+#include "base/minmax.h"
 #include "block/private.h"
 
 #define RUNS_BYTES  (1ull << 31) /* limit for one CO_EXTENTS */
@@ -26,7 +27,7 @@ static bool add_extent(struct blk_request *req, uint64_t end, uint32_t state)
 	uint32_t flags = (state & CO_MAP_ZERO ? BLK_EXTENT_ZERO : 0) |
 			 (state & CO_MAP_HOLE ? BLK_EXTENT_HOLE : 0);
 
-	end = end < req->end ? end : req->end;
+	end = min_u64(end, req->end);
 	if (end <= l->known_to)
 		return true;
 	if (!last || last->flags != flags) {

@@ -2,6 +2,7 @@
 /* Splits a request into parts that follow the rules of coordinator/request.h, and completes it. */
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/probe.h"
 #include "block/private.h"
 
@@ -26,7 +27,7 @@ enum direction { SKIP, FROM_CLIENT, TO_CLIENT };
 static void move_data(struct blk_iov_cursor *c, uint8_t *data, size_t len, enum direction dir)
 {
 	while (len) {
-		size_t rest = c->iov->iov_len - c->skip, n = rest < len ? rest : len;
+		size_t rest = c->iov->iov_len - c->skip, n = min_u64(rest, len);
 
 		if (n && dir == FROM_CLIENT)
 			memcpy(data, (uint8_t *)c->iov->iov_base + c->skip, n);
@@ -157,7 +158,7 @@ static uint32_t bytes_within(uint64_t at, uint64_t end, uint64_t unit)
 {
 	uint64_t rest = end - at, unit_rest = unit - at % unit;
 
-	return (uint32_t)(rest < unit_rest ? rest : unit_rest);
+	return (uint32_t)min_u64(rest, unit_rest);
 }
 
 /* Partial blocks are written as data, as is everything if the space is to stay allocated. */

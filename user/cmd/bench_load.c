@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/assert.h"
+#include "io/clock.h"
 
 #define TICK_MS 200
 #define ALIGN	4096u
@@ -27,14 +27,6 @@ struct slot {
 	uint64_t began_ns;
 };
 
-static uint64_t read_clock(clockid_t clock)
-{
-	struct timespec ts;
-
-	clock_gettime(clock, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec;
-}
-
 static uint64_t next_random(struct load *l)
 {
 	l->random ^= l->random << 13; /* xorshift64, Marsaglia 2003 */
@@ -52,7 +44,7 @@ static void start_request(struct slot *s)
 	uint64_t at = next_random(l) % l->places * c->block_size;
 	int err;
 
-	s->began_ns = read_clock(CLOCK_MONOTONIC);
+	s->began_ns = clock_read_ns(CLOCK_MONOTONIC);
 	err = c->write ? xbd_write(l->v, s->buffer, c->block_size, at, handle_end, s)
 		       : xbd_read(l->v, s->buffer, c->block_size, at, handle_end, s);
 	if (err && !l->error)
@@ -79,25 +71,26 @@ static void handle_end(void *arg, int result)
 		l->error = result;
 	if (l->ending || l->error)
 		return;
-	note_time(&l->out->hist, read_clock(CLOCK_MONOTONIC) - s->began_ns);
+	note_time(&l->out->hist, clock_read_ns(CLOCK_MONOTONIC) - s->began_ns);
 	start_request(s);
 }
 
 /* Until time is up, the user has had enough, or something fails. */
 static void run_load(struct load *l, unsigned seconds, const struct bench_watch *w)
 {
-	uint64_t cpu = read_clock(CLOCK_PROCESS_CPUTIME_ID), began = read_clock(CLOCK_MONOTONIC);
-	uint64_t now = began, said = began, until = began + seconds * 1000000000ull;
+	uint64_t cpu = clock_read_ns(CLOCK_PROCESS_CPUTIME_ID),
+		 began = clock_read_ns(CLOCK_MONOTONIC);
+	uint64_t now = began, said = began, until = began + seconds * NS_S;
 	bool goes_on = true;
 
 	while (!l->error && goes_on && now < until) {
 		int n = xbd_run(l->v, TICK_MS);
 
 		l->error = n < 0 ? n : l->error;
-		now = read_clock(CLOCK_MONOTONIC);
+		now = clock_read_ns(CLOCK_MONOTONIC);
 		l->out->seconds = (double)(now - began) / 1e9;
-		l->out->cpu_ns = read_clock(CLOCK_PROCESS_CPUTIME_ID) - cpu;
-		if (now - said < TICK_MS * 1000000ull)
+		l->out->cpu_ns = clock_read_ns(CLOCK_PROCESS_CPUTIME_ID) - cpu;
+		if (now - said < TICK_MS * NS_MS)
 			continue;
 		said = now;
 		goes_on = w->tick(w->ctx, l->out);
@@ -113,7 +106,7 @@ int bench_run(struct xbd_volume *v, const struct bench_case *c, unsigned seconds
 	size_t bytes = (c->block_size + ALIGN - 1) / ALIGN * ALIGN;
 	struct slot *slots = calloc(c->depth, sizeof(*slots));
 	uint8_t *buffers = aligned_alloc(ALIGN, bytes * c->depth);
-	struct load l = {.v = v, .out = out, .random = read_clock(CLOCK_MONOTONIC) | 1};
+	struct load l = {.v = v, .out = out, .random = clock_read_ns(CLOCK_MONOTONIC) | 1};
 	struct xbd_limits limits;
 
 	*out = (struct bench_result){.of = *c};

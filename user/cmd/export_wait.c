@@ -11,6 +11,7 @@
 #include "cluster/look_up.h"
 #include "cluster/take_over.h"
 #include "cmd/waiting.h"
+#include "io/clock.h"
 #include "io/log.h"
 #include "io/service.h"
 #include "volume/plan.h"
@@ -86,7 +87,7 @@ int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct m
 		if (err == -EBUSY && !watch_owner(c, v))
 			continue;
 		cluster_close(&c->cluster);
-		sleep(LOOK_EVERY_S);
+		clock_sleep_ms(LOOK_EVERY_S * 1000ull);
 	}
 	waiting_end(fd, c->conf.run_dir, volume);
 	if (*said)
@@ -104,7 +105,7 @@ int export_check_free(struct cli *c, const struct meta_volume *v)
 		if (!said)
 			cli_note("%s: waiting", c->cluster.why);
 		said = true;
-		sleep(LOOK_EVERY_S);
+		clock_sleep_ms(LOOK_EVERY_S * 1000ull);
 	}
 	if (err == -EBUSY)
 		return cli_fail(c,

@@ -62,8 +62,8 @@ int offline_open_disk(struct offline *o, const char *path, bool look, const char
 	err = loop_init(&o->loop, 64, 8);
 	if (!err)
 		return (look ? io_disk_open_read : io_disk_open)(&o->disk, &o->loop, path, why);
-	snprintf(o->why, sizeof(o->why), "cannot set up io_uring: %s", xbd_strerror(err));
-	return err;
+	return text_why(o->why, sizeof(o->why), err, "cannot set up io_uring: %s",
+			xbd_strerror(err));
 }
 
 int offline_open(struct offline *o, const char *path, bool look, const char **why)

@@ -42,7 +42,7 @@ fail(struct typed *t, unsigned line, const char *fmt, ...)
 	if (t->long_text)
 		fmt = "the closing quote of a string is missing";
 	va_start(ap, fmt);
-	vsnprintf(t->why, t->why_size, fmt, ap);
+	text_vwhy(t->why, t->why_size, -EINVAL, fmt, ap);
 	va_end(ap);
 	return -EINVAL;
 }

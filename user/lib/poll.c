@@ -12,6 +12,7 @@
 #include <sys/timerfd.h>
 
 #include "base/error.h"
+#include "io/clock.h"
 #include "lib/private.h"
 
 /*
@@ -20,8 +21,7 @@
  */
 static void arm_timer(struct lib_poll *p, uint64_t now_ns, uint64_t deadline_ns)
 {
-	struct itimerspec at = {.it_value = {.tv_sec = (time_t)(deadline_ns / 1000000000u),
-					     .tv_nsec = (long)(deadline_ns % 1000000000u)}};
+	struct itimerspec at = {.it_value = timespec_from_ns(deadline_ns)};
 
 	if (p->timer_ns > now_ns && p->timer_ns <= deadline_ns)
 		return;

@@ -13,6 +13,7 @@
 
 #include <pthread.h>
 
+#include "base/error.h"
 #include "volume/plan.h"
 #include "io/clofork.h"
 #include "xbd/xbd.h"
@@ -71,8 +72,7 @@ static inline bool lib_is_inherited(const struct xbd_volume *v)
 }
 
 /* state.c: put one line into v->why and return err */
-__attribute__((format(printf, 3, 4))) int lib_fail(struct xbd_volume *v, int err, const char *fmt,
-						   ...);
+#define lib_fail(v, err, ...) SET_WHY((v)->why, err, __VA_ARGS__)
 /* 0 if the volume is open and belongs to the calling thread; else as lib_fail. */
 int lib_check_caller(struct xbd_volume *v);
 

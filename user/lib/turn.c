@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "base/error.h"
+#include "base/time.h"
 #include "lib/private.h"
 
 /* Something is ready to be done, so that the turn must not wait for an event. */
@@ -51,7 +52,7 @@ static int run_until_end(struct xbd_volume *v, int timeout_ms)
 	if (n || !timeout_ms)
 		return n;
 	if (timeout_ms > 0) {
-		until = loop_now(&v->loop) + (uint64_t)timeout_ms * 1000000;
+		until = loop_now(&v->loop) + (uint64_t)timeout_ms * NS_MS;
 		loop_timer_set(&v->loop, &v->timeout_timer, until);
 	}
 	while (!n && loop_now(&v->loop) < until && (timeout_ms > 0 || v->used))

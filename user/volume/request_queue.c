@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/time.h"
 
 int request_queue_init(struct request_queue *q, struct co *co, uint64_t shard_bytes,
 		       uint64_t patience_ms, uint32_t requests_max)
@@ -16,9 +17,8 @@ int request_queue_init(struct request_queue *q, struct co *co, uint64_t shard_by
 		return -ENOMEM;
 	q->co = co;
 	q->shard_bytes = shard_bytes;
-	q->patience_ns = patience_ms * 1000000;
+	q->patience_ns = patience_ms * NS_MS;
 	list_init(&q->waiting);
-	q->refused_tail = &q->refused;
 	for (uint32_t i = requests_max; i-- > 0;) {
 		q->requests[i].queue = q;
 		q->requests[i].next_free = q->free;
@@ -80,19 +80,12 @@ static bool is_served(const struct request_queue *q, const struct co_req *req)
 	       s.phase == CO_SERVING || s.phase == CO_DEAD;
 }
 
-static void add_refused(struct request_queue *q, struct co_req *req)
-{
-	req->next = NULL;
-	*q->refused_tail = req;
-	q->refused_tail = &req->next;
-}
-
 void request_queue_submit(struct request_queue *q, uint64_t now_ns, struct co_req *req)
 {
 	struct queued_request *r = q->free;
 
 	if (q->failing && !is_served(q, req)) {
-		add_refused(q, req);
+		QUEUE_PUSH(&q->refused, req);
 		return;
 	}
 	if (!r) {
@@ -131,10 +124,7 @@ static void end_refused(struct request_queue *q)
 {
 	struct co_req *req;
 
-	while ((req = q->refused)) {
-		q->refused = req->next;
-		if (!q->refused)
-			q->refused_tail = &q->refused;
+	while ((req = QUEUE_POP(&q->refused))) {
 		req->res = -EIO;
 		req->done(req);
 	}
@@ -154,7 +144,7 @@ void request_queue_run(struct request_queue *q, uint64_t now_ns)
 
 uint64_t request_queue_deadline(const struct request_queue *q)
 {
-	if (q->refused)
+	if (q->refused.first)
 		return 0;
 	return q->since_ns && !q->failing ? q->since_ns + q->patience_ns : UINT64_MAX;
 }

@@ -10,6 +10,7 @@
 #define XBD_VOLUME_REQUEST_QUEUE_H
 
 #include "base/list.h"
+#include "base/queue.h"
 #include "coordinator/coordinator.h"
 
 struct queued_request {
@@ -27,8 +28,8 @@ struct request_queue {
 	uint64_t since_ns; /* the volume has not been served since then; 0 = it is */
 	bool failing;	   /* patience is over: requests to shards without a majority fail */
 	struct queued_request *requests, *free;
-	struct list waiting;			/* requests at the coordinator, oldest first */
-	struct co_req *refused, **refused_tail; /* to be ended by request_queue_run */
+	struct list waiting;	      /* requests at the coordinator, oldest first */
+	QUEUE(struct co_req) refused; /* to be ended by request_queue_run */
 };
 
 /* requests_max: requests watched at once; any more go to the coordinator and just wait. 0 or

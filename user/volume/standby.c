@@ -8,8 +8,8 @@
 #include "base/time.h"
 #include "volume/private.h"
 
-#define LOOK_UP_RETRY_NS 5000000000ull
-#define FIRST_REPLIES_NS 1000000000ull
+#define LOOK_UP_RETRY_NS (5 * NS_S)
+#define FIRST_REPLIES_NS NS_S
 #define WATCH_NS	 (30 * NS_S) /* then the caller reads the metadata again */
 
 static void report_wait(struct volume *vol, bool well, const char *text)

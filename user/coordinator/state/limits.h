@@ -6,7 +6,6 @@
 #include "base/time.h"
 #include "coordinator/coordinator.h"
 
-#define NS_US	       1000ull
 #define RTO_MAX_NS     (250 * NS_MS)
 #define CTL_FIRST_NS   (20 * NS_MS) /* first repetition of a control message */
 #define CTL_MAX_NS     (200 * NS_MS)

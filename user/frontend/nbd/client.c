@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "frontend/nbd/wire.h"
 
 #define PATIENCE_SECONDS 10
@@ -65,11 +66,9 @@ static int choose(int fd, const char *name, struct nbd_offer *offer, char *why)
 		err = transmit(fd, name, len);
 	if (!err)
 		err = receive(fd, answer, sizeof(answer));
-	if (err) {
-		snprintf(why, NBD_CLIENT_WHY, "the NBD server does not offer \"%s\": %s", name,
-			 strerror(-err));
-		return err;
-	}
+	if (err)
+		return text_why(why, NBD_CLIENT_WHY, err,
+				"the NBD server does not offer \"%s\": %s", name, strerror(-err));
 	offer->size = nbd_get64(answer);
 	offer->flags = nbd_get16(answer + 8);
 	return 0;
@@ -80,10 +79,9 @@ int nbd_client_dial(const char *path, const char *name, struct nbd_offer *offer,
 	struct sockaddr_un to = {.sun_family = AF_UNIX};
 	int fd, err;
 
-	if (snprintf(to.sun_path, sizeof(to.sun_path), "%s", path) >= (int)sizeof(to.sun_path)) {
-		snprintf(why, NBD_CLIENT_WHY, "the path of the socket is too long");
-		return -ENAMETOOLONG;
-	}
+	if (snprintf(to.sun_path, sizeof(to.sun_path), "%s", path) >= (int)sizeof(to.sun_path))
+		return text_why(why, NBD_CLIENT_WHY, -ENAMETOOLONG,
+				"the path of the socket is too long");
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	err = fd < 0 ? -errno : set_patience(fd, PATIENCE_SECONDS);
 	if (!err && connect(fd, (struct sockaddr *)&to, sizeof(to)))

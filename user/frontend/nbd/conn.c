@@ -2,6 +2,7 @@
 /* The state machine from outside: received bytes go through the steps of the parser. */
 #include "frontend/nbd/conn.h"
 
+#include "base/minmax.h"
 #include "frontend/nbd/conn_private.h"
 
 /* Beside a large payload only so much is read ahead: what follows it is not copied then. */
@@ -32,7 +33,7 @@ void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct blk_channel *
 	c->env = env;
 	c->channel = channel;
 	blk_channel_open(channel, env->blk, &channel_ops, env->stats, c);
-	nbd_output_init(&c->output);
+	c->output = (struct nbd_output){0};
 	c->state = NBD_GREET;
 	nbd_greet(c);
 }
@@ -124,7 +125,7 @@ void nbd_conn_received(struct nbd_conn *c, size_t bytes)
 	XBD_ASSERT(!c->stalled);
 	if (c->payload) {
 		size_t rest = c->payload->len - c->payload_received;
-		size_t n = bytes < rest ? bytes : rest;
+		size_t n = min_u64(bytes, rest);
 
 		nbd_payload_received(c, n);
 		bytes -= n;

@@ -29,6 +29,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+#include "base/queue.h"
 #include "frontend/nbd/counters.h"
 #include "block/block.h"
 #include "frontend/nbd/wire.h"
@@ -102,12 +103,12 @@ struct nbd_command {
 
 /* What is to be sent to the client, in order. */
 struct nbd_output {
-	struct nbd_piece *head, **tail;
+	QUEUE(struct nbd_piece) ready;
 	size_t sent; /* bytes of the first piece */
 	/* A READ whose reply is one piece of the protocol, of which only the first parts are in
 	 * the output so far: all other replies are held back until it is complete. */
 	struct nbd_command *streamer;
-	struct nbd_piece *held_head, **held_tail;
+	QUEUE(struct nbd_piece) held;
 };
 
 enum nbd_state {

@@ -46,7 +46,6 @@ void nbd_command_free(struct nbd_command *cmd);
 void nbd_command_abandon(struct nbd_command *cmd);
 
 /* output.c */
-void nbd_output_init(struct nbd_output *o);
 /* Append to the output; `cmd` is the command it answers, NULL in the handshake. */
 void nbd_output_append(struct nbd_conn *c, struct nbd_command *cmd, struct nbd_piece *piece);
 /* No reply is being streamed any more: those held back can go. */

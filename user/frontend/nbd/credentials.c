@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 #include "frontend/nbd/credentials_private.h"
 #include "frontend/nbd/server.h"
 
@@ -114,10 +115,8 @@ static int load_files(struct nbd_credentials *c, char *why)
 	struct nbd_psk psk = {0};
 	int err;
 
-	if (!ctx) {
-		snprintf(why, NBD_WHY, "cannot initialize the TLS library");
-		return -ENOMEM;
-	}
+	if (!ctx)
+		return text_why(why, NBD_WHY, -ENOMEM, "cannot initialize the TLS library");
 	err = c->by_psk ? load_psk(c, ctx, &psk, why)
 			: tls_load_certificates(c->path, c->verify, ctx, expiry, why);
 	if (err) {
@@ -144,8 +143,7 @@ static int set_paths(struct nbd_credentials *c, const struct nbd_credentials_con
 		n = snprintf(c->path[i], PATH_MAX, "%s/%s", cfg->certificates, tls_file_names[i]);
 	if (n < PATH_MAX)
 		return 0;
-	snprintf(why, NBD_WHY, "the path of the TLS files is too long");
-	return -ENAMETOOLONG;
+	return text_why(why, NBD_WHY, -ENAMETOOLONG, "the path of the TLS files is too long");
 }
 
 int nbd_credentials_open(struct nbd_credentials **out, const struct nbd_credentials_config *cfg,
@@ -155,10 +153,8 @@ int nbd_credentials_open(struct nbd_credentials **out, const struct nbd_credenti
 	int err;
 
 	XBD_ASSERT(!cfg->certificates != !cfg->psk);
-	if (!c) {
-		snprintf(why, NBD_WHY, "out of memory");
-		return -ENOMEM;
-	}
+	if (!c)
+		return text_why(why, NBD_WHY, -ENOMEM, "out of memory");
 	err = set_paths(c, cfg, why);
 	take_stamps(c, c->stamp);
 	if (!err)

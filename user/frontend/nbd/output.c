@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The bytes for the client, in the order in which they are sent. */
 #include "base/container.h"
+#include "base/minmax.h"
 #include "base/probe.h"
 #include "frontend/nbd/conn_private.h"
 
 /* The client's socket has taken a piece of output. Argument: the key of nbd_outcome. */
 XBD_PROBE_DEFINE(nbd_replied);
-
-void nbd_output_init(struct nbd_output *o)
-{
-	*o = (struct nbd_output){.tail = &o->head, .held_tail = &o->held_head};
-}
 
 /* A command is done when the first piece is sent for which nothing more had to be waited for. */
 static void mark_end(struct nbd_command *cmd, struct nbd_piece *piece)
@@ -26,14 +22,13 @@ static void mark_end(struct nbd_command *cmd, struct nbd_piece *piece)
 void nbd_output_append(struct nbd_conn *c, struct nbd_command *cmd, struct nbd_piece *piece)
 {
 	struct nbd_output *o = &c->output;
-	bool held = o->streamer && o->streamer != cmd;
-	struct nbd_piece ***tail = held ? &o->held_tail : &o->tail;
 
 	XBD_ASSERT(c->state != NBD_DEAD);
 	mark_end(cmd, piece);
-	piece->next = NULL;
-	**tail = piece;
-	*tail = &piece->next;
+	if (o->streamer && o->streamer != cmd)
+		QUEUE_PUSH(&o->held, piece);
+	else
+		QUEUE_PUSH(&o->ready, piece);
 	c->env->wake(c->env, c);
 }
 
@@ -42,17 +37,13 @@ void nbd_output_end_stream(struct nbd_conn *c)
 	struct nbd_output *o = &c->output;
 
 	o->streamer = NULL;
-	if (!o->held_head)
-		return;
-	*o->tail = o->held_head;
-	o->tail = o->held_tail;
-	o->held_head = NULL;
-	o->held_tail = &o->held_head;
+	while (o->held.first)
+		QUEUE_PUSH(&o->ready, QUEUE_POP(&o->held));
 }
 
 bool nbd_conn_has_output(const struct nbd_conn *c)
 {
-	return c->output.head;
+	return c->output.ready.first;
 }
 
 unsigned nbd_conn_send_iov(struct nbd_conn *c, struct iovec *iov, unsigned max)
@@ -60,8 +51,8 @@ unsigned nbd_conn_send_iov(struct nbd_conn *c, struct iovec *iov, unsigned max)
 	size_t skip = c->output.sent;
 	unsigned n = 0;
 
-	for (struct nbd_piece *p = c->output.head; p && n + 2 <= max; p = p->next) {
-		size_t head = skip < p->head_len ? skip : p->head_len;
+	for (struct nbd_piece *p = c->output.ready.first; p && n + 2 <= max; p = p->next) {
+		size_t head = min_u64(skip, p->head_len);
 		size_t body = skip - head;
 
 		if (head < p->head_len) {
@@ -95,40 +86,30 @@ static void release_piece(struct nbd_conn *c, struct nbd_piece *p)
 	}
 }
 
-static void remove_first_piece(struct nbd_conn *c)
-{
-	struct nbd_output *o = &c->output;
-	struct nbd_piece *p = o->head;
-
-	o->head = p->next;
-	if (!o->head)
-		o->tail = &o->head;
-	release_piece(c, p);
-}
-
 void nbd_conn_sent(struct nbd_conn *c, size_t bytes)
 {
 	struct nbd_output *o = &c->output;
+	struct nbd_piece *p;
 
 	o->sent += bytes;
-	while (o->head && o->sent >= (size_t)o->head->head_len + o->head->body_len) {
-		o->sent -= (size_t)o->head->head_len + o->head->body_len;
+	while ((p = o->ready.first) && o->sent >= (size_t)p->head_len + p->body_len) {
+		o->sent -= (size_t)p->head_len + p->body_len;
 		XBD_PROBE(nbd_replied,
-			  o->head->kind == NBD_PIECE_COMMAND
-				  ? (void *)&container_of(o->head, struct nbd_command, reply)->req
-				  : (void *)o->head);
-		if (o->head->begin_ns)
-			blk_account(c->channel, o->head->op, o->head->begin_ns);
-		remove_first_piece(c);
+			  p->kind == NBD_PIECE_COMMAND
+				  ? (void *)&container_of(p, struct nbd_command, reply)->req
+				  : (void *)p);
+		if (p->begin_ns)
+			blk_account(c->channel, p->op, p->begin_ns);
+		release_piece(c, QUEUE_POP(&o->ready));
 	}
-	XBD_ASSERT(o->head || o->sent == 0);
+	XBD_ASSERT(p || o->sent == 0);
 }
 
 void nbd_output_clear(struct nbd_conn *c)
 {
 	XBD_ASSERT(c->state == NBD_DEAD);
 	nbd_output_end_stream(c);
-	while (c->output.head)
-		remove_first_piece(c);
+	while (c->output.ready.first)
+		release_piece(c, QUEUE_POP(&c->output.ready));
 	c->output.sent = 0;
 }

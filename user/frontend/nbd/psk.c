@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "frontend/nbd/server.h"
 
 /* Returns how many bytes the digits stand for; -1 = no digits, an odd number of them, or more than
@@ -60,15 +61,12 @@ int nbd_psk_parse(struct nbd_psk *p, const char *path, char *text, char *why)
 	char *line, *next = text;
 
 	memset(p, 0, sizeof(*p));
-	if (lines > NBD_PSK_USERS) {
-		snprintf(why, NBD_WHY, "%s: more than %u lines", path, NBD_PSK_USERS);
-		return -EINVAL;
-	}
+	if (lines > NBD_PSK_USERS)
+		return text_why(why, NBD_WHY, -EINVAL, "%s: more than %u lines", path,
+				NBD_PSK_USERS);
 	p->user = calloc(lines, sizeof(*p->user));
-	if (!p->user) {
-		snprintf(why, NBD_WHY, "%s: out of memory", path);
-		return -ENOMEM;
-	}
+	if (!p->user)
+		return text_why(why, NBD_WHY, -ENOMEM, "%s: out of memory", path);
 	while ((line = strsep(&next, "\n"))) {
 		const char *wrong;
 

@@ -4,9 +4,10 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
+#include "base/time.h"
 #include "frontend/nbd/server_private.h"
 
-#define PERIOD_NS 10000000000u
+#define PERIOD_NS (10 * NS_S)
 #define LINES_MAX                                                                                  \
 	10u /* in a period; further clients are counted, and the next period tells that            \
 	     */

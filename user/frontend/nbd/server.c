@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/error.h"
+#include "base/time.h"
 #include "frontend/nbd/server_private.h"
 
 #define HANDSHAKE_DEFAULT_MS 10000u
@@ -69,10 +71,9 @@ static int allocate_memory(struct nbd_server *s, const struct nbd_server_config 
 	/* These pages take no memory until a client uses TLS. */
 	if (cfg->credentials)
 		s->tls_buffers = calloc(s->sessions_max, NBD_TLS_IN_BYTES + NBD_TLS_OUT_BYTES);
-	if (!s->sessions || (cfg->credentials && !s->tls_buffers)) {
-		snprintf(why, NBD_WHY, "out of memory for %u connections", s->sessions_max);
-		return -ENOMEM;
-	}
+	if (!s->sessions || (cfg->credentials && !s->tls_buffers))
+		return text_why(why, NBD_WHY, -ENOMEM, "out of memory for %u connections",
+				s->sessions_max);
 	for (unsigned i = s->sessions_max; i-- > 0;) {
 		s->sessions[i].fd = -1;
 		s->sessions[i].next_free = s->free;
@@ -141,17 +142,14 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 	if (!check_config(cfg, why))
 		return -EINVAL;
 	s = calloc(1, sizeof(*s));
-	if (!s) {
-		snprintf(why, NBD_WHY, "out of memory");
-		return -ENOMEM;
-	}
+	if (!s)
+		return text_why(why, NBD_WHY, -ENOMEM, "out of memory");
 	s->listeners[0].fd = s->listeners[1].fd = -1;
 	s->loop = l;
 	s->env.blk = blk;
 	s->callbacks = cfg->callbacks;
 	s->credentials = cfg->credentials;
-	s->handshake_ns =
-		1000000ull * (cfg->handshake_ms ? cfg->handshake_ms : HANDSHAKE_DEFAULT_MS);
+	s->handshake_ns = NS_MS * (cfg->handshake_ms ? cfg->handshake_ms : HANDSHAKE_DEFAULT_MS);
 	s->check_timer.fn = nbd_server_check;
 	list_init(&s->ready);
 	err = allocate_memory(s, cfg, why);

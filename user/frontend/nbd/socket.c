@@ -4,31 +4,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "frontend/nbd/server.h"
+#include "io/clock.h"
 
 #define BACKLOG	    128
 #define SOCKET_MODE 0660u
 #define LOCK_TRIES  100 /* of 10 ms */
-
-__attribute__((format(printf, 3, 4))) static int write_reason(char *why, int err, const char *fmt,
-							      ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(why, NBD_WHY, fmt, ap);
-	va_end(ap);
-	return err;
-}
 
 /* Lock the directory of a path; a descriptor whose close unlocks, or a negative errno. */
 static int lock_directory(const char *path)
@@ -43,15 +32,13 @@ static int lock_directory(const char *path)
 	if (fd < 0)
 		return -errno;
 	for (unsigned i = 0; flock(fd, LOCK_EX | LOCK_NB); i++) {
-		struct timespec ts = {.tv_nsec = 10000000};
-
 		if ((errno != EWOULDBLOCK && errno != EINTR) || i == LOCK_TRIES) {
 			int err = -errno;
 
 			close(fd);
 			return err;
 		}
-		nanosleep(&ts, NULL);
+		clock_sleep_ms(10);
 	}
 	return fd;
 }
@@ -63,21 +50,22 @@ static int remove_stale_file(const struct sockaddr_un *un, char *why)
 	int fd, err;
 
 	if (lstat(un->sun_path, &st))
-		return errno == ENOENT ? 0 : write_reason(why, -errno, "%s: %m", un->sun_path);
+		return errno == ENOENT ? 0 : text_why(why, NBD_WHY, -errno, "%s: %m", un->sun_path);
 	if (!S_ISSOCK(st.st_mode))
-		return write_reason(why, -EEXIST, "%s exists and is not a socket", un->sun_path);
+		return text_why(why, NBD_WHY, -EEXIST, "%s exists and is not a socket",
+				un->sun_path);
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
-		return write_reason(why, -errno, "socket: %m");
+		return text_why(why, NBD_WHY, -errno, "socket: %m");
 	err = connect(fd, (const struct sockaddr *)un, sizeof(*un)) ? errno : 0;
 	close(fd);
 	/* EAGAIN: its queue is full, so a server is there. */
 	if (err != ECONNREFUSED)
-		return write_reason(why, -EADDRINUSE, "%s is in use by another server",
-				    un->sun_path);
+		return text_why(why, NBD_WHY, -EADDRINUSE, "%s is in use by another server",
+				un->sun_path);
 	if (unlink(un->sun_path) && errno != ENOENT)
-		return write_reason(why, -errno, "cannot remove the stale socket %s: %m",
-				    un->sun_path);
+		return text_why(why, NBD_WHY, -errno, "cannot remove the stale socket %s: %m",
+				un->sun_path);
 	return 0;
 }
 
@@ -88,10 +76,10 @@ static int set_access(const char *path, const struct nbd_socket_access *access, 
 	mode_t mode = access && access->mode ? access->mode : SOCKET_MODE;
 
 	if (group != (gid_t)-1 && chown(path, (uid_t)-1, group))
-		return write_reason(why, -errno, "cannot change the group of %s to %u: %m", path,
-				    group);
+		return text_why(why, NBD_WHY, -errno, "cannot change the group of %s to %u: %m",
+				path, group);
 	if (chmod(path, mode))
-		return write_reason(why, -errno, "%s: %m", path);
+		return text_why(why, NBD_WHY, -errno, "%s: %m", path);
 	return 0;
 }
 
@@ -104,12 +92,12 @@ static int bind_unix(int fd, const struct sockaddr_un *un, const struct nbd_sock
 	/* The file gets this mode less the umask at bind, so it is never wider than meant. */
 	(void)fchmod(fd, S_IRUSR | S_IWUSR);
 	if (bind(fd, (const struct sockaddr *)un, sizeof(*un)))
-		return write_reason(why, -errno, "cannot bind %s: %m", un->sun_path);
+		return text_why(why, NBD_WHY, -errno, "cannot bind %s: %m", un->sun_path);
 	_Static_assert(sizeof(file->path) == sizeof(un->sun_path), "a path fits");
 	memcpy(file->path, un->sun_path, sizeof(file->path));
 	err = set_access(un->sun_path, access, why);
 	if (!err && (lstat(un->sun_path, &st) || listen(fd, BACKLOG)))
-		err = write_reason(why, -errno, "%s: %m", un->sun_path);
+		err = text_why(why, NBD_WHY, -errno, "%s: %m", un->sun_path);
 	if (err) {
 		unlink(un->sun_path);
 		return err;
@@ -126,17 +114,17 @@ int nbd_socket_listen_unix(const char *path, const struct nbd_socket_access *acc
 	int fd, lock, err;
 
 	if (!path[0] || strlen(path) >= sizeof(un.sun_path))
-		return write_reason(why, -EINVAL,
-				    "the path of a Unix socket has 1 to %zu characters",
-				    sizeof(un.sun_path) - 1);
+		return text_why(why, NBD_WHY, -EINVAL,
+				"the path of a Unix socket has 1 to %zu characters",
+				sizeof(un.sun_path) - 1);
 	memcpy(un.sun_path, path, strlen(path));
 	lock = lock_directory(path);
 	if (lock < 0)
-		return write_reason(why, lock, "cannot lock the directory of %s: %s", path,
-				    strerror(-lock));
+		return text_why(why, NBD_WHY, lock, "cannot lock the directory of %s: %s", path,
+				strerror(-lock));
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
-		err = write_reason(why, -errno, "socket: %m");
+		err = text_why(why, NBD_WHY, -errno, "socket: %m");
 	else
 		err = remove_stale_file(&un, why);
 	if (!err)
@@ -177,9 +165,9 @@ static int bind_tcp(int fd, const struct sockaddr_storage *addr, uint16_t *port,
 
 	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
 	if (bind(fd, (const struct sockaddr *)addr, len) || listen(fd, BACKLOG))
-		return write_reason(why, -errno, "cannot listen on the TCP address: %m");
+		return text_why(why, NBD_WHY, -errno, "cannot listen on the TCP address: %m");
 	if (getsockname(fd, (struct sockaddr *)&got, &len))
-		return write_reason(why, -errno, "getsockname: %m");
+		return text_why(why, NBD_WHY, -errno, "getsockname: %m");
 	/* NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): getsockname() has filled it */
 	*port = ntohs(v4 ? ((struct sockaddr_in *)&got)->sin_port
 			 : ((struct sockaddr_in6 *)&got)->sin6_port);
@@ -191,10 +179,10 @@ int nbd_socket_listen_tcp(const struct sockaddr_storage *addr, uint16_t *port, c
 	int fd, err;
 
 	if (addr->ss_family != AF_INET && addr->ss_family != AF_INET6)
-		return write_reason(why, -EINVAL, "a TCP address must be IPv4 or IPv6");
+		return text_why(why, NBD_WHY, -EINVAL, "a TCP address must be IPv4 or IPv6");
 	fd = socket(addr->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
-		return write_reason(why, -errno, "socket: %m");
+		return text_why(why, NBD_WHY, -errno, "socket: %m");
 	err = bind_tcp(fd, addr, port, why);
 	if (err)
 		close(fd);

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "frontend/nbd/credentials_private.h"
 #include "frontend/nbd/server.h"
 
@@ -21,10 +22,9 @@ static int check_file(int fd, const char *path, bool secret, char *why)
 {
 	struct stat st;
 
-	if (fstat(fd, &st) || !S_ISREG(st.st_mode) || st.st_size > FILE_BYTES_MAX) {
-		snprintf(why, NBD_WHY, "%s is not a regular file, or is too large", path);
-		return -EINVAL;
-	}
+	if (fstat(fd, &st) || !S_ISREG(st.st_mode) || st.st_size > FILE_BYTES_MAX)
+		return text_why(why, NBD_WHY, -EINVAL, "%s is not a regular file, or is too large",
+				path);
 	if (secret && st.st_mode & (S_IRWXO | S_IWGRP)) {
 		snprintf(why, NBD_WHY,
 			 "%s holds a secret key, but is accessible to other users (mode %04o): "
@@ -42,8 +42,7 @@ int tls_file_read(const char *path, bool secret, char **text, char *why)
 
 	if (fd < 0) {
 		err = -errno;
-		snprintf(why, NBD_WHY, "cannot read %s: %s", path, strerror(-err));
-		return err;
+		return text_why(why, NBD_WHY, err, "cannot read %s: %s", path, strerror(-err));
 	}
 	err = check_file(fd, path, secret, why);
 	*text = err ? NULL : calloc(1, FILE_BYTES_MAX + 1);
@@ -60,8 +59,7 @@ int tls_file_read(const char *path, bool secret, char **text, char *why)
 
 int tls_file_refuse(char *why, const char *path, const char *what)
 {
-	snprintf(why, NBD_WHY, "%s %s", path, what);
-	return -EINVAL;
+	return text_why(why, NBD_WHY, -EINVAL, "%s %s", path, what);
 }
 
 int tls_pem_open(const char *path, bool secret, BIO **b, char **text, char *why)
@@ -75,8 +73,7 @@ int tls_pem_open(const char *path, bool secret, BIO **b, char **text, char *why)
 	if (*b)
 		return 0;
 	free(*text);
-	snprintf(why, NBD_WHY, "out of memory");
-	return -ENOMEM;
+	return text_why(why, NBD_WHY, -ENOMEM, "out of memory");
 }
 
 bool tls_pem_close(BIO *b, char *text)

@@ -9,9 +9,10 @@
 #ifndef XBD_NET_NETLINK_WATCH_H
 #define XBD_NET_NETLINK_WATCH_H
 
+#include "base/time.h"
 #include "io/loop.h"
 
-#define NETLINK_WATCH_GATHER_NS 50000000ull
+#define NETLINK_WATCH_GATHER_NS (50 * NS_MS)
 
 /* Watches the caller's network namespace. Returns NULL on failure. */
 struct netlink_watch *netlink_watch_open(struct loop *l, void (*changed)(void *ctx), void *ctx);

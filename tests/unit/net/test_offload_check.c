@@ -68,6 +68,14 @@ static void a_sound_path_costs_a_round_in_two_seconds_and_none_when_idle(void **
 	assert_int_equal(p.ever_broken, 0);
 }
 
+static void trains_in_a_queue_are_not_followed_by_more(void **state)
+{
+	struct path p = {.rtt_ms = 300};
+
+	run(&p, 10000);
+	assert_int_equal(p.rounds, 1);
+}
+
 static void a_broken_offload_is_found_reported_and_cleared(void **state)
 {
 	for (uint8_t way = OFFLOAD_SEGMENT_OUT; way < OFFLOAD_WAYS; way++)
@@ -130,6 +138,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_sound_path_costs_a_round_in_two_seconds_and_none_when_idle),
+		cmocka_unit_test(trains_in_a_queue_are_not_followed_by_more),
 		cmocka_unit_test(a_broken_offload_is_found_reported_and_cleared),
 		cmocka_unit_test(all_offloads_may_be_broken_on_a_far_and_lossy_path),
 		cmocka_unit_test(random_loss_breaks_nothing),

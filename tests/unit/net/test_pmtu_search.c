@@ -287,6 +287,24 @@ static void a_shrinking_path_skips_thirds_for_a_peer_without_them(void **state)
 	}
 }
 
+static void probes_do_not_fill_a_slow_link(void **state)
+{
+	struct link l;
+
+	start(&l, PMTU_4K, 0, 1);
+	pmtu_search_set_max(&l.p, l.now, PMTU_THIRD);
+	run(&l, 100);
+	l.rtt = 150 * MS;
+	l.data = true;
+	l.bytes = 0;
+	run(&l, 1000);
+	assert_in_range(l.bytes, 1, 10000); /* while the queue is new */
+	l.bytes = 0;
+	run(&l, 10000);
+	assert_int_equal(l.p.use, PMTU_THIRD);
+	assert_in_range(l.bytes / 10, 1, 2000);
+}
+
 static void the_route_bounds_it(void **state)
 {
 	struct link l;
@@ -329,6 +347,7 @@ int main(void)
 		cmocka_unit_test(towards_an_old_peer_the_route_decides),
 		cmocka_unit_test(thirds_are_used_only_while_the_peer_and_its_xdp_program_take_them),
 		cmocka_unit_test(a_shrinking_path_skips_thirds_for_a_peer_without_them),
+		cmocka_unit_test(probes_do_not_fill_a_slow_link),
 		cmocka_unit_test(the_route_bounds_it),
 		cmocka_unit_test(an_answer_counts_once_and_for_its_question),
 	};

@@ -10,6 +10,8 @@
 #define BROKEN_NS      (10 * NS_S)    /* ... else, while an offload is broken */
 #define GIVE_UP_NS     (10 * NS_S)    /* a doubt is not pursued for longer than checks are wanted */
 #define TIMEOUT_MIN_NS (50 * NS_MS)
+#define QUEUED_NS      (500 * NS_MS) /* without any answer: more trains would lengthen a queue */
+#define BUSY_RTTS      32u	     /* are added to BUSY_NS, for the same reason */
 #define LOST_MAX       8u
 #define UNUSED_MAX     3u
 #define CONTROL	       (1u << OFFLOAD_NONE)
@@ -18,7 +20,7 @@
 void offload_check_want(struct offload_check *c, uint64_t now)
 {
 	c->wanted_ns = now;
-	if (!c->sent && (!c->sent_ns || now - c->sent_ns >= BUSY_NS))
+	if (!c->sent && (!c->sent_ns || now - c->sent_ns >= BUSY_NS + BUSY_RTTS * c->rtt_ns))
 		c->at = now;
 }
 
@@ -71,6 +73,10 @@ uint8_t offload_check_next(struct offload_check *c, uint64_t now)
 
 	if (!c->at || now < c->at)
 		return 0;
+	if (c->sent && !c->rtt_ns && now - c->sent_ns < QUEUED_NS) {
+		c->at = now + TIMEOUT_MIN_NS;
+		return 0;
+	}
 	if (c->sent) {
 		ways = judge_round(c);
 		if (!ways || now - c->wanted_ns >= GIVE_UP_NS) {

@@ -18,6 +18,7 @@
 #define OLD_NS	   (5000 * NS_MS)  /* is it still an old one? */
 #define RETRY_NS   (3000 * NS_MS)  /* until larger ones are tried again */
 #define RETRY_MAX  (60000 * NS_MS)
+#define RTT_MAX	   (250 * NS_MS) /* a longer one is a stall */
 /* A length that did not last for that long is tried again later and later. */
 #define STEADY_NS (10000 * NS_MS)
 
@@ -26,11 +27,16 @@
  * eight in a row once in 250. To say that no data gets through at all takes a second of them.
  */
 static const uint8_t lost_max[PMTU_STEPS] = {UINT8_MAX, 40, 8, 8, 8};
-#define SILENT_MAX 24u /* rounds; then only whether anything comes back is asked */
+#define SILENT_MAX 24u /* rounds; then the peer is probed slowly */
 
 static uint8_t step_bit(uint8_t step)
 {
 	return (uint8_t)(1u << step);
+}
+
+static uint64_t at_least(uint64_t least_ns, uint64_t ns)
+{
+	return ns > least_ns ? ns : least_ns;
 }
 
 /* All steps from `first` to `last`. */
@@ -97,18 +103,21 @@ void pmtu_search_note_data(struct pmtu_search *p, uint64_t now)
 	p->data_at = now;
 	if (p->silent >= SILENT_MAX && now - p->asked_at >= SLOW_NS && now < p->at)
 		p->at = now;
-	if (p->kind == PMTU_SEARCHING && !p->waits && now - p->asked_at >= DATA_NS && now < p->at)
+	if (p->kind == PMTU_SEARCHING && !p->waits && now < p->at &&
+	    now - p->asked_at >= at_least(DATA_NS, 8 * p->rtt_ns))
 		p->at = now;
 }
 
-/* Until the next round, if this one is not answered. */
+/* Until the next round, if this one is not answered. Rounds in quicker succession than the round
+ * trip would fill the slow link whose queue delays them. */
 static uint64_t answer_timeout(const struct pmtu_search *p, uint64_t now)
 {
 	if (p->silent >= SILENT_MAX)
 		return pause_ns(p, now, SLOW_NS);
 	if (p->kind == PMTU_SEARCHING && p->use == PMTU_NONE)
 		return NONE_NS;
-	return p->waits ? ROUND_NS << p->silent / 4 : ANSWER_NS;
+	return p->waits ? at_least(ROUND_NS, p->rtt_ns) << p->silent / 4
+			: at_least(ANSWER_NS, 2 * p->rtt_ns);
 }
 
 /* The probes of the next round. */
@@ -116,7 +125,8 @@ static uint8_t choose_probes(struct pmtu_search *p, uint64_t now)
 {
 	uint8_t ask;
 
-	if (p->kind != PMTU_SEARCHING || p->silent >= SILENT_MAX)
+	/* Until anything comes back, long probes prove nothing, and would only lengthen a queue. */
+	if (p->kind != PMTU_SEARCHING || p->silent >= 3)
 		return step_bit(PMTU_NONE);
 	if (p->waits || p->use == PMTU_NONE)
 		return step_range(PMTU_NONE, p->use == PMTU_NONE ? PMTU_1K : p->use);
@@ -253,6 +263,7 @@ bool pmtu_search_take_answer(struct pmtu_search *p, uint64_t now, uint64_t sent,
 	if (!r || !(r->sent & ~r->back & step_bit(step)))
 		return false;
 	r->back |= step_bit(step);
+	p->rtt_ns = (p->rtt_ns + (now - sent < RTT_MAX ? now - sent : RTT_MAX)) / 2;
 	if (p->silent >= SILENT_MAX) /* the peer is back */
 		p->at = now;
 	p->silent = 0;

@@ -50,6 +50,7 @@ struct pmtu_search {
 	uint64_t at;		  /* when pmtu_search_next_probes() is due */
 	uint64_t asked_at;	  /* when the last round was sent */
 	uint64_t data_at;	  /* when data was sent last, or the search began */
+	uint64_t rtt_ns;	  /* smoothed round trip of the probes */
 	uint64_t raised_at, larger_at, retry_ns;
 	struct pmtu_round round[PMTU_ROUNDS];
 };

@@ -24,6 +24,10 @@ simulator = declare_dependency(link_with: [lib_sim, lib_store_renamed], compile_
 sim = executable('sim', 'main.c', c_args: '-O2', dependencies: simulator)
 test('invariants', executable('test_invariants', 'test_invariants.c', dependencies: [simulator, dep_cmocka]),
     suite: 'unit')
+if not sanitized
+    test('simulator, volumes share links',
+        executable('test_links', 'test_links.c', dependencies: [simulator, dep_cmocka]), suite: 'sim', timeout: 300)
+endif
 
 test('scenarios', sim, args: ['--play', meson.current_source_dir() / 'scenarios'], suite: 'sim')
 test('scenarios, rules switched off', sim,
@@ -68,7 +72,9 @@ foreach name, faults : {
     endif
 endforeach
 # Large requests at depth 32 on links that they fill: no replica may look dead, and no volume wait.
-foreach name, link : {'deep buffers': ['link_mbit=10', 'link_kib=1500'], 'shallow buffers': ['link_mbit=100', 'link_kib=32']}
+foreach name, link : {'deep buffers': ['link_mbit=10', 'link_kib=1500'],
+        'a fifth of a slow link': ['link_mbit=2', 'link_kib=1500'],
+        'shallow buffers': ['link_mbit=100', 'link_kib=32']}
     args = []
     foreach o : link + ['steady=1', 'few_buffers=0', 'lease_ms=600', 'lag_ms=1000', 'rto_us=2000', 'blocks=256', 'depth=32',
             'max_blocks=32', 'hot=0', 'think_us=0', 'window=33554432', 'node_kib=16384', 'co_ops=64', 'node_ops=256',

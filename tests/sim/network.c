@@ -60,6 +60,8 @@ void network_init(struct sim *s)
 {
 	s->free_small = s->free_big = NULL;
 	s->flying = s->taped = 0;
+	memset(s->held, 0, sizeof(s->held));
+	memset(s->sent, 0, sizeof(s->sent));
 	links_init(s);
 	s->thirds = prng_make(s->seed, 27);
 	memset(s->blocked, 0, sizeof(s->blocked));
@@ -226,6 +228,25 @@ static void replay(struct sim *s)
 	packet_put(s, r.p);
 }
 
+/* Reordering as in the lab: the fewer packets follow, the longer the delay. */
+static void launch_or_hold(struct sim *s, struct packet *p, uint8_t to)
+{
+	uint32_t n = s->sent[p->from]++;
+	struct recorded *due = &s->held[p->from][n % HELD_MAX];
+	struct recorded *later =
+		&s->held[p->from][(n + prng_range(&s->net, 1, HELD_MAX - 1)) % HELD_MAX];
+
+	if (!later->p && prng_permille(&s->net, s->opt.overtake)) {
+		p->refs++;
+		*later = (struct recorded){p, to};
+	} else {
+		launch(s, p, to);
+	}
+	if (due->p)
+		network_release(s, due->p, due->to);
+	due->p = NULL;
+}
+
 static void carry(struct sim *s, struct packet *p, uint8_t to)
 {
 	if (s->opt.replay) {
@@ -246,7 +267,10 @@ static void carry(struct sim *s, struct packet *p, uint8_t to)
 	}
 	if (s->flying >= FLYING_MAX || prng_permille(&s->net, s->opt.loss))
 		return;
-	launch(s, p, to);
+	if (s->opt.overtake)
+		launch_or_hold(s, p, to);
+	else
+		launch(s, p, to);
 	while (s->opt.dup && prng_permille(&s->net, s->opt.dup) && s->flying < FLYING_MAX)
 		launch(s, p, to);
 }

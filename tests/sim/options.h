@@ -27,9 +27,11 @@
 	X(delay_us, "mean delay of a packet")                                                      \
 	X(link_mbit, "rate of each link; 0 = no limit")                                            \
 	X(link_kib, "... and the buffer of each switch port")                                      \
+	X(burst_kib, "... and what an idle link passes at once, as a shaper does")                 \
 	X(steady, "no replica may look dead, and no volume be suspended")                          \
 	X(straggle, "packets that take very long, of 1000")                                        \
 	X(straggle_ms, "... mean")                                                                 \
+	X(overtake, "packets that wait for up to 15 later ones of their sender, of 1000")          \
 	X(replay, "somebody sends a packet that he has recorded, at each of 1000 packets")         \
 	X(stray, "... to another host or in another's name, of 100")                               \
 	X(swap, "two stores change their addresses, at each of 100000 messages")                   \

@@ -36,6 +36,7 @@
 #define US		1000ull
 #define NEVER		UINT64_MAX
 #define TAPE		512u
+#define HELD_MAX	16u
 #define EVENTS_MAX	4000000u
 #define PLAY_EVENTS_MAX 300000u /* a script is short */
 
@@ -111,6 +112,12 @@ struct recorded {
 	uint8_t to;
 };
 
+/* When each link has sent its queue: links.c */
+struct links {
+	uint64_t uplink_free_at[HOSTS_MAX], port_free_at[HOSTS_MAX];
+	bool one_owner_host; /* all coordinators share a link */
+};
+
 /* Nodes that cannot reach each other: relay.c */
 struct apart {
 	struct prng prng;
@@ -145,8 +152,10 @@ struct sim {
 	uint32_t dying;	    /* hosts that died in this step */
 	uint32_t frag_len[HOSTS_MAX][HOSTS_MAX];
 	struct prng thirds;
-	uint64_t uplink_free_at[HOSTS_MAX], port_free_at[HOSTS_MAX]; /* links.c */
-	uint32_t flying;					     /* packets in the network */
+	struct links own_links, *links;
+	struct recorded held[HOSTS_MAX][HELD_MAX]; /* opt.overtake: by sender and packet number */
+	uint32_t sent[HOSTS_MAX];
+	uint32_t flying; /* packets in the network */
 	struct packet *free_small, *free_big;
 	struct recorded tape[TAPE]; /* opt.replay: any of the packets so far */
 	uint32_t taped;		    /* how many there were */

@@ -7,7 +7,7 @@
 
 #define BLOCK	     ((uint64_t)XBD_BLOCK_SIZE)
 #define WINDOW_MIN   (2 * BLOCK)
-#define WINDOW_START (32 * BLOCK)
+#define WINDOW_OP    (XBD_OP_BLOCKS * BLOCK)
 #define WINDOW_MAX   (1ull << 30)
 #define STEP	     2048u	   /* increase per round trip: about TCP's share */
 #define QUEUE_NS     (2 * NS_MS)   /* shorter delays are scheduling noise */
@@ -31,7 +31,8 @@ static uint64_t default_target_ns(const struct congestion *c)
 void congestion_restart(struct congestion *c)
 {
 	*c = (struct congestion){
-		.window = WINDOW_START,
+		.window =
+			c->background ? WINDOW_OP : WINDOW_MIN, /* many volumes may start at once */
 		.in_flight = c->in_flight,
 		.progress_at = c->progress_at,
 		.loss_budget = LOSS_BUDGET,
@@ -88,6 +89,17 @@ bool congestion_has_queue(const struct congestion *c)
 static uint64_t used_bytes(const struct congestion *c)
 {
 	return max_u64(c->peak, c->last_peak);
+}
+
+bool congestion_is_strict(const struct congestion *c)
+{
+	return c->window < WINDOW_OP &&
+	       (!c->cut_at || c->cut_for_delay || c->queue_ns >= TARGET_NS / 2);
+}
+
+bool congestion_is_slow(const struct congestion *c)
+{
+	return c->cut_at && congestion_is_strict(c);
 }
 
 static void grow(struct congestion *c, uint32_t bytes)
@@ -149,7 +161,7 @@ static uint32_t end_span(struct congestion *c)
 	return (uint32_t)percent;
 }
 
-/* A link that loses as much with the least window is faulty, not full. It keeps the first window,
+/* A link that loses as much with the least window is faulty, not full. It keeps WINDOW_OP,
  * unless that makes the loss worse. */
 static void judge_lossy_link(struct congestion *c)
 {
@@ -169,7 +181,7 @@ static void judge_lossy_link(struct congestion *c)
 		c->lossy_percent = (uint8_t)max_u64(end_span(c), 1);
 	}
 	if (c->lossy_percent)
-		c->window = max_u64(c->window, WINDOW_START);
+		c->window = max_u64(c->window, WINDOW_OP);
 }
 
 void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns)
@@ -255,9 +267,10 @@ uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_n
 	return queue_ns;
 }
 
-uint64_t congestion_rate(const struct congestion *c, uint64_t now_ns)
+uint64_t congestion_rate(const struct congestion *c, uint64_t now_ns, uint64_t rtt_ns)
 {
-	uint64_t rtt_ns = max_u64(c->rtt_ns, c->in_flight ? now_ns - c->progress_at : 0);
+	uint64_t window = c->cut_at ? c->window : max_u64(c->window, WINDOW_OP);
 
-	return c->window * 1000 * NS_MS / max_u64(rtt_ns, ROUND_MIN_NS);
+	rtt_ns = max_u64(rtt_ns, c->in_flight ? now_ns - c->progress_at : 0);
+	return window * 1000 * NS_MS / max_u64(rtt_ns, ROUND_MIN_NS);
 }

@@ -2,8 +2,8 @@
 /*
  * Congestion control for one direction of one path: a window in bytes, and a pacing rate. Pure.
  *
- * The window doubles per round trip at first, then grows additively, faster while the path has no
- * queue. It shrinks by 30 %, at most once per round trip, when
+ * The window starts small and doubles per round trip at first, then grows additively, faster while
+ * the path has no queue. It shrinks by 30 %, at most once per round trip, when
  *  - data is lost while there is a queue: that is how TCP sees a full link, so both share it;
  *  - more than 1 % is lost without one: a shallow buffer. Less is taken for a lossy link;
  *  - the queuing delay exceeds a target, so that deep buffers do not delay leases.
@@ -66,9 +66,16 @@ void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint
 uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_ns,
 			   uint64_t held_ns);
 
+/*
+ * Is the window below one operation, on a link that is slow or not measured yet? Then a message
+ * must not exceed it: the excess would stay in a deep buffer for long.
+ */
+bool congestion_is_strict(const struct congestion *c);
+/* ... and the link is known to be slow. */
+bool congestion_is_slow(const struct congestion *c);
 /* Do packets wait in a queue on the path? */
 bool congestion_has_queue(const struct congestion *c);
-/* Bytes per second that the window allows; falls while acknowledgments are overdue. */
-uint64_t congestion_rate(const struct congestion *c, uint64_t now_ns);
+/* Bytes per second at this round trip; falls while acknowledgments are overdue. */
+uint64_t congestion_rate(const struct congestion *c, uint64_t now_ns, uint64_t rtt_ns);
 
 #endif

@@ -61,7 +61,6 @@ struct replica_request *replica_add_request(struct replica *r, struct replica_sh
 	req->stamp = m->h.stamp;
 	req->peer = replica_get_owner_peer(sh, m);
 	req->active_at = r->now;
-	req->gap_ns = GAP_NS;
 	replica_insert_request(r, req);
 	return req;
 }
@@ -145,6 +144,7 @@ struct replica_request *replica_assemble(struct replica *r, struct replica_shard
 		req->peer = replica_get_owner_peer(sh, m);
 	}
 	req->active_at = r->now;
+	req->gap_ns = GAP_NS;
 	req->gap_at = r->now + req->gap_ns;
 	list_append(&r->assembly, &req->assembly);
 	if (!copy_fragment(r, req, m))

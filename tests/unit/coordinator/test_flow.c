@@ -214,6 +214,49 @@ static void a_trim_does_not_wait_for_the_window(void **state)
 	let_all(w, XBD_T_WRITE);
 }
 
+/* Blocks in the kept writes to a node. */
+static unsigned count_sent_blocks(const struct world *w, uint32_t node)
+{
+	unsigned n = 0;
+
+	for (const struct held *h = w->held; h; h = h->next) {
+		if (h->node != node || h->s.type != XBD_T_WRITE)
+			continue;
+		for (unsigned unit = 0; unit < h->s.count * 4u; unit += 4)
+			n += !h->s.skip || !(h->skip.bits[unit / 64] >> unit % 64 & 1);
+	}
+	return n;
+}
+
+/* Blocks of a large write that leave on new paths, if the first ones are queued for delay_ns. */
+static unsigned send_first_write(struct world *w, uint64_t delay_ns)
+{
+	for (uint32_t node = 0; node < NODES; node++)
+		co_address_changed(w->co, w->now, node);
+	world_run(w, 100 * MS); /* a lease measures the empty paths */
+	hold_all(w, XBD_T_WRITE);
+	hold_all(w, XBD_T_LEASE);
+	submit(w, 1);
+	world_run(w, delay_ns);
+	assert_int_equal(count_sent_blocks(w, 0), 2);
+	for (uint32_t node = 0; node < NODES; node++)
+		world_answer(w, world_take(w, node, XBD_T_LEASE));
+	world_step(w);
+	return count_sent_blocks(w, 0);
+}
+
+static void a_fast_link_doubles_the_window_within_a_write(void **state)
+{
+	assert_int_equal(send_first_write(*state, MS), 2 + 4);
+	assert_int_equal(world_counters(*state)->split_writes, 0);
+}
+
+static void a_slow_link_gets_a_write_window_by_window(void **state)
+{
+	assert_in_range(send_first_write(*state, 60 * MS), 3, 4);
+	assert_int_equal(world_counters(*state)->split_writes, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup_open, world_teardown)
@@ -223,6 +266,8 @@ int main(void)
 		TEST(a_replica_lags_only_behind_the_quorum),
 		TEST(windows_stay_small_if_all_stores_were_down),
 		TEST(a_trim_does_not_wait_for_the_window),
+		TEST(a_fast_link_doubles_the_window_within_a_write),
+		TEST(a_slow_link_gets_a_write_window_by_window),
 		TEST(late_answers_are_no_loss),
 		TEST(lost_writes_make_the_window_smaller),
 		TEST(lost_reads_make_the_window_smaller),

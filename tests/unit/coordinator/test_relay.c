@@ -27,6 +27,7 @@ static int set_up(void **state)
 	co_open(w->co, w->now);
 	world_step(w);
 	world_run(w, 10 * MS); /* the first leases */
+	world_open_windows(w);
 	w->backlog = LOADED;
 	return 0;
 }

@@ -156,6 +156,7 @@ static void writes_that_left_a_slow_store_out_come_back_to_it(void **state)
 	co_open(w->co, w->now);
 	world_run(w, 10 * MS);
 	assert_true(co_is_serving(w->co));
+	world_open_windows(w);
 	world_hold(w, 0, XBD_T_WRITE);
 	world_do(w, CO_WRITE, 640 * BLOCK, 4 * BLOCK, 1);
 	world_hold(w, 2, XBD_T_WRITE);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "coordinator/state/state.h"
 #include "stores.h"
 
 /* A message on its way to the coordinator. */
@@ -158,6 +159,13 @@ int world_setup(void **state)
 	return 0;
 }
 
+void world_open_windows(struct world *w)
+{
+	w->co->all_reads.window = CO_CHUNK;
+	for (uint32_t node = 0; node < ALL; node++)
+		w->co->path[node].writes.window = w->co->path[node].reads.window = CO_CHUNK;
+}
+
 int world_setup_open(void **state)
 {
 	struct world *w;
@@ -168,6 +176,7 @@ int world_setup_open(void **state)
 	world_step(w);
 	XBD_ASSERT(co_is_serving(w->co));
 	world_run(w, 10 * MS); /* the first leases */
+	world_open_windows(w);
 	return 0;
 }
 

@@ -90,6 +90,8 @@ int world_setup(void **state);
 int world_teardown(void **state);
 /* The same, opened and serving with all three stores. */
 int world_setup_open(void **state);
+/* Windows as after a few round trips on a fast link; world_setup_open() has them. */
+void world_open_windows(struct world *w);
 /* Build the coordinator again, from w->cfg. For tests that change the configuration. */
 void world_new_co(struct world *w);
 

@@ -299,20 +299,23 @@ static void ask_another(struct co_op *op)
 }
 
 /* Part of the answer came: the rest follows at once or not at all. */
-static void expect_rest(struct co_op *op)
+static void expect_rest(struct co_op *op, uint64_t stamp)
 {
+	const struct co_link *l = &op->sh->replica[op->read.from].link;
+	const struct co *co = op->sh->co;
+	uint64_t took_ns = min_u64(co->now - co_stamp_time(co->now, stamp), READ_MAX_NS);
+
 	op->read.tries = 0;
-	op->read.backoff_ns = op->sh->replica[op->read.from].link.rto_ns;
+	op->read.backoff_ns = l->rto_ns;
 	if (op->read.in_bursts) /* ... unless the disk has still to read it */
-		op->read.backoff_ns +=
-			co_link_read_ns(op->sh->co, &op->sh->replica[op->read.from].link);
+		op->read.backoff_ns += max_u64(co_link_read_ns(co, l), took_ns);
 	if (op->read.asked || !list_is_linked(&op->queue))
 		set_timer(op, op->read.backoff_ns);
 	else
 		op->read.at = UINT64_MAX;
 }
 
-static void use_answer(struct co_op *op, enum co_read_answer answer)
+static void use_answer(struct co_op *op, const struct xbd_msg *m, enum co_read_answer answer)
 {
 	if (answer == READ_TAKEN)
 		op->read.timeouts = 0;
@@ -323,7 +326,7 @@ static void use_answer(struct co_op *op, enum co_read_answer answer)
 	else if (op->read.todo == 0)
 		use_blocks(op);
 	else
-		expect_rest(op);
+		expect_rest(op, m->h.stamp & XBD_STAMP_MASK);
 }
 
 void co_read_receive_data(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
@@ -338,7 +341,7 @@ void co_read_receive_data(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 	}
 	answer = co_answer_take_data(op, m);
 	co_window_note_data(op, m->h.stamp & XBD_STAMP_MASK);
-	use_answer(op, answer);
+	use_answer(op, m, answer);
 }
 
 void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
@@ -354,7 +357,7 @@ void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 	}
 	answer = co_answer_take_list(op, m, &grows);
 	if (answer != READ_TAKEN || op->write.space != SPACE_ASKED) {
-		use_answer(op, answer);
+		use_answer(op, m, answer);
 		return;
 	}
 	/* it was asked for a write, which starts again */
@@ -372,7 +375,7 @@ bool co_read_receive_regions(struct co_shard *sh, uint8_t slot, const struct xbd
 
 	if (!op || op->kind != CO_EXTENTS)
 		return false;
-	use_answer(op, co_answer_take_extents(op, m));
+	use_answer(op, m, co_answer_take_extents(op, m));
 	return true;
 }
 

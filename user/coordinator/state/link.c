@@ -68,6 +68,26 @@ static uint64_t hold_time_ns(const struct xbd_hdr *answer)
 	return answer->type == XBD_T_LEASED ? 0 : answer->commit;
 }
 
+/* Packets keep their order: bursts that precede an answered lease have left the network. */
+static void release_bursts(struct co *co, struct co_path *p, const struct xbd_hdr *leased,
+			   uint64_t sent_at)
+{
+	uint8_t left = 0;
+
+	for (uint8_t i = 0; i < p->bursts; i++) {
+		const struct co_burst *b = &p->burst[i];
+
+		if (sent_at > b->sent_at ||
+		    (leased->shard == b->shard && leased->ver > b->request)) {
+			congestion_acked(&p->writes, co->now, b->bytes);
+			co->write_queue.look_at = co->now;
+		} else {
+			p->burst[left++] = *b;
+		}
+	}
+	p->bursts = left;
+}
+
 static void sample_path(struct co *co, struct co_path *p, const struct xbd_hdr *answer,
 			uint64_t rtt)
 {
@@ -87,6 +107,8 @@ static void sample_path(struct co *co, struct co_path *p, const struct xbd_hdr *
 	if (lease || answer->type == XBD_T_DATA)
 		congestion_sample(&co->all_reads, co->now, rtt,
 				  rtt - congestion_sample(&p->reads, co->now, rtt, held_ns));
+	if (lease)
+		release_bursts(co, p, answer, co->now - rtt);
 }
 
 /* A newer request was answered first, and not because the store held this one: its delay is not
@@ -127,6 +149,9 @@ void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *an
 		l->read_ns = (7 * co_link_read_ns(co, l) + min_u64(rtt, READ_MAX_NS)) / 8;
 		l->read_at = co->now;
 	}
+	/* One packet that was delayed for long must not cause equally long pauses. */
+	if (l->srtt_ns)
+		rtt = min_u64(rtt, 2 * l->rto_ns);
 	/* RFC 6298: smoothed round trip and its variation */
 	if (!l->srtt_ns) {
 		l->srtt_ns = rtt;

@@ -8,6 +8,15 @@
 #include "core/congestion.h"
 #include "core/fragments.h"
 
+#define PATH_BURSTS 4u
+
+/* Data of an unfinished write that counts in a strict window. */
+struct co_burst {
+	uint64_t sent_at;
+	uint64_t request; /* number of the shard's last one: orders what is sent at the same time */
+	uint32_t shard, bytes;
+};
+
 struct co_path {
 	struct congestion writes, reads;
 	/* Of struct co_transfer: writes for this node alone. Those that have begun come first. */
@@ -17,6 +26,9 @@ struct co_path {
 	 */
 	uint64_t write_answered, read_answered;
 	uint64_t probe_at, probe_ns; /* the next repetition of such a write, and its backoff */
+	/* Oldest first. No ACK is due for them: they leave the window with the next lease. */
+	struct co_burst burst[PATH_BURSTS];
+	uint8_t bursts;
 };
 
 /* One write on its way to one replica. Owner: write/flow.c */

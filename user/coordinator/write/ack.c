@@ -50,7 +50,7 @@ static void count_ack(struct co_op *op, uint8_t slot, bool voter)
 
 	XBD_ASSERT((op->write.sent & ~op->write.lagged) >> slot & 1);
 	if (!(op->write.acked >> slot & 1)) {
-		co_flow_note_arrived(op, slot);
+		co_flow_note_arrived(op, slot, XBD_OP_BLOCKS);
 		co_flow_remove(op, slot);
 		co_relay_paths_note_ack(op, slot);
 		op->write.acked |= bit8(slot);
@@ -141,7 +141,7 @@ static bool take_ack(struct co_shard *sh, uint8_t slot, uint64_t version, uint8_
 		return true;
 	}
 	if (status != XBD_S_OK) {
-		co_flow_note_arrived(op, slot);
+		co_flow_note_arrived(op, slot, XBD_OP_BLOCKS);
 		return status == XBD_S_NOSPACE && co_space_waits_for(op, slot);
 	}
 	count_ack(op, slot, flags & XBD_F_VOTER);
@@ -167,9 +167,9 @@ static uint64_t last_sent_at(const struct co *co, const struct xbd_hdr *h)
 	return co_stamp_time(co->now, h->stamp & XBD_STAMP_MASK) + STAMP_ROUNDING_NS;
 }
 
-static bool is_after_last_burst(const struct co_op *op, uint8_t slot, const struct xbd_hdr *h)
+static bool is_after_last_burst(const struct co_op *op, uint8_t slot, uint64_t sent_at)
 {
-	return last_sent_at(op->sh->co, h) > op->write.to[slot].sent_at + STAMP_ROUNDING_NS;
+	return sent_at > op->write.to[slot].sent_at + STAMP_ROUNDING_NS;
 }
 
 static bool has_unit(const struct xbd_units *u, uint32_t unit)
@@ -182,19 +182,24 @@ static bool has_unit(const struct xbd_units *u, uint32_t unit)
 static void take_partial_ack(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
 	struct co_op *op = find_missing(sh, slot, &m->h);
+	uint64_t newest = last_sent_at(sh->co, &m->h);
 	uint32_t blocks = 0, bytes = 0, end;
 	struct xbd_units have;
 
-	if (!op || last_sent_at(sh->co, &m->h) < op->write.to[slot].sent_at)
+	if (!op)
 		return;
-	if (op->write.relay.slots && !is_after_last_burst(op, slot, &m->h))
+	if (!op->write.relay.slots)
+		newest = max_u64(newest, co_flow_path(op, slot)->write_answered);
+	else if (!is_after_last_burst(op, slot, newest))
 		return; /* ... but only on one path, and each head is another */
+	if (newest < op->write.to[slot].sent_at)
+		return;
 	memcpy(&have, m->body, sizeof(have));
-	end = op->count * XBD_BLOCK_SIZE / XBD_UNIT;
-	while (end && !has_unit(&have, end - 1) && !is_after_last_burst(op, slot, &m->h))
+	end = op->count * FRAG_UNITS;
+	while (end && !has_unit(&have, end - 1) && !is_after_last_burst(op, slot, newest))
 		end--;
 	for (uint32_t unit = 0; unit < end; unit++) {
-		uint32_t block = 1u << unit * XBD_UNIT / XBD_BLOCK_SIZE;
+		uint32_t block = 1u << unit / FRAG_UNITS;
 
 		if (has_unit(&have, unit) || op->write.to[slot].unsent & block)
 			continue;
@@ -203,6 +208,7 @@ static void take_partial_ack(struct co_shard *sh, uint8_t slot, const struct xbd
 	}
 	sh->co->n.partials += blocks != 0;
 	co_flow_note_missing(op, slot, blocks, bytes);
+	co_flow_note_arrived(op, slot, end / FRAG_UNITS);
 }
 
 /* A write that the first block completed when it was sent again. A repeated ACK has no time. */
@@ -210,7 +216,7 @@ static void note_lost_block(struct co_shard *sh, uint8_t slot, const struct xbd_
 {
 	struct co_op *op = h->commit ? find_missing(sh, slot, h) : NULL;
 
-	if (op && op->write.tries[slot] && is_after_last_burst(op, slot, h))
+	if (op && op->write.tries[slot] && is_after_last_burst(op, slot, last_sent_at(sh->co, h)))
 		co_flow_note_missing(op, slot, 0, XBD_BLOCK_SIZE);
 }
 

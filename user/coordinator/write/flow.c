@@ -89,6 +89,20 @@ void co_flow_split(struct co_op *op, uint8_t slots)
 	co_flow_resume(op);
 }
 
+/* No lease would release them if the node left the shard. */
+static void forget_bursts(struct co_path *p, uint32_t shard)
+{
+	uint8_t left = 0;
+
+	for (uint8_t i = 0; i < p->bursts; i++) {
+		if (p->burst[i].shard == shard)
+			congestion_forget(&p->writes, p->burst[i].bytes);
+		else
+			p->burst[left++] = p->burst[i];
+	}
+	p->bursts = left;
+}
+
 void co_flow_remove(struct co_op *op, uint8_t slot)
 {
 	struct co_flow *f = &op->sh->replica[slot].flow;
@@ -99,6 +113,8 @@ void co_flow_remove(struct co_op *op, uint8_t slot)
 	if (op->write.begun >> slot & 1) {
 		XBD_ASSERT(f->wire_bytes >= bytes);
 		f->wire_bytes -= bytes;
+		if (!f->wire_bytes)
+			forget_bursts(co_flow_path(op, slot), op->sh->id);
 	}
 	op->write.begun &= (uint8_t)~bit8(slot);
 	congestion_forget(&co_flow_path(op, slot)->writes,
@@ -121,6 +137,30 @@ bool co_flow_has_room(const struct co_op *op, uint8_t slot)
 	       wire + co_op_bytes(op) <= most_bytes(op->sh, slot);
 }
 
+static void renew_leases_now(struct co_shard *sh)
+{
+	sh->leases.renew_at = sh->co->now;
+	co_wake(sh);
+}
+
+/* A store acknowledges only whole writes. The reply to a lease that follows the burst shows that
+ * the burst has left the network, and how long it was queued. */
+static void follow_with_lease(struct co_op *op, uint8_t slot, uint32_t blocks)
+{
+	struct co_shard *sh = op->sh;
+	struct co_path *p = co_flow_path(op, slot);
+	uint32_t bytes = co_blocks_bytes(blocks);
+
+	if (p->bursts == PATH_BURSTS ||
+	    (p->bursts && p->burst[p->bursts - 1].sent_at == sh->co->now))
+		bytes += p->burst[--p->bursts].bytes;
+	p->burst[p->bursts++] = (struct co_burst){.sent_at = sh->co->now,
+						  .request = XBD_VER(sh->epoch, sh->request_number),
+						  .shard = sh->id,
+						  .bytes = bytes};
+	renew_leases_now(sh);
+}
+
 void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
 {
 	struct co_transfer *t = &op->write.to[slot];
@@ -133,8 +173,11 @@ void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
 	op->write.touched |= bit8(slot);
 	if (blocks)
 		congestion_sent(&co_flow_path(op, slot)->writes, now, co_blocks_bytes(blocks));
-	t->flying += count_bits(blocks);
 	t->unsent &= ~blocks;
+	if (t->unsent && congestion_is_strict(&co_flow_path(op, slot)->writes))
+		follow_with_lease(op, slot, blocks);
+	else
+		t->flying += count_bits(blocks);
 	t->sent_at = now;
 	if (t->unsent)
 		return;
@@ -146,15 +189,17 @@ void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
 	}
 }
 
-void co_flow_note_arrived(struct co_op *op, uint8_t slot)
+void co_flow_note_arrived(struct co_op *op, uint8_t slot, uint32_t end)
 {
 	struct co_transfer *t = &op->write.to[slot];
 	struct co_path *p = co_flow_path(op, slot);
+	uint64_t later = (uint64_t)(co_op_all_blocks(op) & ~t->unsent) >> end;
+	uint8_t left = count_bits(later);
 
-	if (!t->flying)
+	if (t->flying <= left)
 		return;
-	congestion_acked(&p->writes, op->sh->co->now, t->flying * XBD_BLOCK_SIZE);
-	t->flying = 0;
+	congestion_acked(&p->writes, op->sh->co->now, (t->flying - left) * XBD_BLOCK_SIZE);
+	t->flying = left;
 	co_path_note_write_answer(p, t->sent_at);
 	look_now(op->sh->co);
 }
@@ -165,7 +210,7 @@ void co_flow_note_missing(struct co_op *op, uint8_t slot, uint32_t blocks, uint3
 	struct congestion *c = &co_flow_path(op, slot)->writes;
 	uint8_t gone = (uint8_t)min_u64(count_bits(blocks), t->flying);
 
-	if (bytes && t->flying)
+	if (bytes && (t->flying || (t->unsent && congestion_is_strict(c))))
 		congestion_lost(c, op->sh->co->now, bytes, t->sent_at);
 	if (!blocks)
 		return;
@@ -213,5 +258,8 @@ uint64_t co_flow_defer_repetition(struct co_op *op, uint8_t slot)
 		return min_u64(p->probe_at, now + rto_ns);
 	p->probe_ns = min_u64(2 * max_u64(p->probe_ns, rto_ns), RTO_MAX_NS);
 	p->probe_at = now + p->probe_ns;
-	return 0;
+	if (!congestion_is_strict(&p->writes) || 2 * p->writes.in_flight <= p->writes.window)
+		return 0;
+	renew_leases_now(op->sh); /* a few repeated blocks would double so small a window */
+	return now + rto_ns;
 }

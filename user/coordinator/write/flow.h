@@ -25,8 +25,8 @@ void co_flow_remove(struct co_op *op, uint8_t slot);
 bool co_flow_has_room(const struct co_op *op, uint8_t slot);
 /* These blocks have left for the slot. */
 void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks);
-/* The store has answered: what was sent has left the network. */
-void co_flow_note_arrived(struct co_op *op, uint8_t slot);
+/* The store has answered: the blocks before `end` have left the network. */
+void co_flow_note_arrived(struct co_op *op, uint8_t slot, uint32_t end);
 /* These blocks are to be sent again; `bytes` of them were lost. */
 void co_flow_note_missing(struct co_op *op, uint8_t slot, uint32_t blocks, uint32_t bytes);
 /* The store has memory for `bytes` more than it is holding. */

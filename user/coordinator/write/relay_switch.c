@@ -37,6 +37,15 @@ static uint64_t common_queue_ns(const struct co_shard *sh, uint8_t slots)
 	return least;
 }
 
+/* A write may take a second there: too long to wait for more samples. */
+static bool are_all_slow(const struct co_shard *sh, uint8_t slots)
+{
+	FOR_BITS (i, slots)
+		if (!congestion_is_slow(&sh->co->path[sh->replica[i].node].writes))
+			return false;
+	return true;
+}
+
 static void start_period(struct co *co)
 {
 	struct co_relay_switch *s = &co->relay.mode;
@@ -95,7 +104,8 @@ static void take_sample(const struct co_shard *sh, uint8_t slots)
 	s->queued = has_backlog(sh, slots) ? (uint8_t)min_u64(s->queued + 1, QUEUE_SAMPLES) : 0;
 	s->delayed =
 		queue_ns >= LONG_QUEUE_NS ? (uint8_t)min_u64(s->delayed + 1, DELAY_SAMPLES) : 0;
-	if (s->queued == QUEUE_SAMPLES || s->delayed == DELAY_SAMPLES)
+	if (s->queued == QUEUE_SAMPLES || s->delayed == DELAY_SAMPLES ||
+	    (s->delayed && are_all_slow(sh, slots)))
 		s->until = sh->co->now + HOLD_NS;
 	compare_rates(sh, slots, queue_ns);
 	s->sent = 0;

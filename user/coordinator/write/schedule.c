@@ -26,6 +26,7 @@ static uint32_t next_burst(const struct co_op *op, uint8_t slots)
 /*
  * Only whole writes are acknowledged. So the window decides when one begins, with an allowance for
  * the bursts of the previous one that have arrived by then, and pacing spreads the rest of it.
+ * A strict window applies to every burst instead.
  */
 static bool may_send(const struct co_op *op, uint8_t slot, uint32_t blocks)
 {
@@ -38,7 +39,10 @@ static bool may_send(const struct co_op *op, uint8_t slot, uint32_t blocks)
 		return true;
 	if (!co_flow_has_room(op, slot))
 		return false;
-	at = begun ? c->send_at : congestion_send_at(c, bytes, co_op_bytes(op) - bytes);
+	if (congestion_is_strict(c) && (!begun || co_flow_path(op, slot)->bursts))
+		at = congestion_send_at(c, bytes, 0);
+	else
+		at = begun ? c->send_at : congestion_send_at(c, bytes, co_op_bytes(op) - bytes);
 	if (at > op->sh->co->now)
 		look_again_at(op->sh->co, at);
 	return at <= op->sh->co->now;
@@ -46,28 +50,41 @@ static bool may_send(const struct co_op *op, uint8_t slot, uint32_t blocks)
 
 static uint64_t rate_of(const struct co_op *op, uint8_t slot)
 {
-	return congestion_rate(&co_flow_path(op, slot)->writes, op->sh->co->now);
+	const struct congestion *c = &co_flow_path(op, slot)->writes;
+	/* On a slow link, the round trips of equal paths differ widely from burst to burst. */
+	uint64_t rtt_ns = congestion_is_slow(c) ? op->sh->replica[slot].link.srtt_ns : c->rtt_ns;
+
+	return congestion_rate(c, op->sh->co->now, rtt_ns);
 }
 
 /* The late slots that the others do not wait for. To send to them alone costs a copy on this
- * host's link. So a quorum must go on, and be much faster or have nothing left to do. */
+ * host's link. So a quorum must go on, and be much faster or have been idle for a round
+ * trip: an equally fast replica is about to acknowledge. */
 static uint8_t find_stragglers(const struct co_op *op, uint8_t late)
 {
 	uint8_t ready = op->write.together & (uint8_t)~late, found = 0;
-	uint64_t slowest = UINT64_MAX, in_flight = 0;
+	uint64_t slowest = UINT64_MAX, idle_at = 0;
+	struct co *co = op->sh->co;
+	bool idle = true;
 
 	ready &= co_slots_counting(op->sh);
 	if (count_bits(ready) < op->sh->record.w)
 		return 0;
 	FOR_BITS (i, ready) {
-		slowest = min_u64(slowest, rate_of(op, i));
-		in_flight += co_flow_path(op, i)->writes.in_flight;
-	}
-	FOR_BITS (i, late) {
 		const struct congestion *c = &co_flow_path(op, i)->writes;
 
+		slowest = min_u64(slowest, rate_of(op, i));
+		idle_at = max_u64(idle_at, c->progress_at + min_u64(c->rtt_ns, co->rto_min_ns));
+		idle &= !c->in_flight && !congestion_is_slow(c); /* else only between two bursts */
+	}
+	if (idle && co->now < idle_at)
+		look_again_at(co, idle_at);
+	FOR_BITS (i, late) {
+		const struct co_path *p = co_flow_path(op, i);
+
 		if (!co_flow_has_room(op, i) || rate_of(op, i) < slowest / STRAGGLER_RATIO ||
-		    (!in_flight && c->in_flight + co_op_bytes(op) > c->window))
+		    (idle && co->now >= idle_at && !p->bursts &&
+		     p->writes.in_flight + co_op_bytes(op) > p->writes.window))
 			found |= bit8(i);
 	}
 	return found;

@@ -170,10 +170,8 @@ static void on_done(struct co_req *r)
 		s->total.writes++;
 		if (!r->res)
 			lines_written(q->host, q->since);
-		if (!r->res && r->kind == CO_WRITE) {
-			lines_completed(q->host, q->block >= s->chk.boundary);
+		if (!r->res && r->kind == CO_WRITE)
 			front_note_write(q->host, q->since);
-		}
 		checker_write_done(&s->chk, q->w, r->res == 0);
 	} else if (r->res == 0 && r->kind == CO_READ) {
 		check_read(s, q);

@@ -50,6 +50,8 @@ void __wrap_co_finish(struct co *co, struct co_req *req, int res)
 				continue;
 			invariants_complete(h->sim, k, op->block, op->count, op->version);
 			check_votes(h, op, k);
+			if (op->kind == CO_WRITE && !h->sim->play)
+				lines_completed(h, k);
 		}
 	__real_co_finish(co, req, res);
 }

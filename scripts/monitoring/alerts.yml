@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# Alerts of xbd for Prometheus. `critical` wants somebody now, `warning` in working hours.
+# Alerts of xbd for Prometheus. `critical` needs action now, `warning` in working hours.
+# `findings` lists the codes of xbd-findings(7) that an alert covers; XbdFinding covers all others.
 groups:
   - name: xbd
     rules:
@@ -9,102 +10,111 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'No metrics from {{ $labels.instance }}'
-          description: 'The host is down or cannot be reached, or "xbd metrics" does not run there: "systemctl status xbd-metrics".'
+          description: 'The host is down or unreachable, or "xbd metrics" does not run there: see "systemctl status xbd-metrics".'
       - alert: XbdDaemonDown
         expr: xbd_up == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'The daemon of {{ with $labels.node }}node {{ . }}{{ end }}{{ with $labels.volume }}volume {{ . }}{{ end }} on {{ $labels.instance }} does not answer'
-          description: 'It hangs or has died. "xbd status" on that host says more, its log says why.'
-      # Daemons that have ended or wait for something have no metrics: what there was within a day counts.
+          summary: 'The daemon of {{ with $labels.node }}node {{ . }}{{ end }}{{ with $labels.volume }}volume {{ . }}{{ end }} on {{ $labels.instance }} does not respond'
+          description: 'It is blocked, has exited or cannot be queried. See "xbd status" on that host, and the log of the daemon.'
+          findings: 'DAEMON_EXITED DAEMON_UNRESPONSIVE DAEMON_DENIED DAEMON_QUERY_FAILED'
+      # A daemon that has exited or is waiting has no metrics, so these compare with the last day.
       - alert: XbdNodeGone
         expr: count by (node) (last_over_time(xbd_up{node!=""}[1d])) unless on (node) xbd_up{node!=""}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Storage node {{ $labels.node }} does not run any more'
-          description: 'Its daemon has ended or cannot start: "systemctl status xbdd@{{ $labels.node }}" on its machine says why. If that was intended, silence this alert for a day.'
+          summary: 'Storage node {{ $labels.node }} is no longer running'
+          description: 'Its daemon has exited or cannot start: see "systemctl status xbdd@{{ $labels.node }}" on its host. If this is intended, silence the alert for a day.'
       - alert: XbdVolumeNotServed
         expr: count by (volume) (last_over_time(xbd_up{volume!=""}[1d])) unless on (volume) xbd_up{volume!=""}
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: 'No host serves volume {{ $labels.volume }} any more'
-          description: 'Its export has ended, or waits: "systemctl status xbd-export@{{ $labels.volume }}" says for what. If that was intended, silence this alert for a day.'
+          summary: 'No host serves volume {{ $labels.volume }}'
+          description: 'Its export has exited or is waiting: see "systemctl status xbd-export@{{ $labels.volume }}". If this is intended, silence the alert for a day.'
       - alert: XbdVolumeDown
         expr: xbd_health{volume!="", state="down"} == 1 and on (instance, volume) xbd_volume_taken_over == 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: 'Volume {{ $labels.volume }} does not serve requests'
-          description: 'Too few of its nodes can be reached. "xbd status" on {{ $labels.instance }} names them and what helps.'
+          description: 'Too few of its nodes are usable. "xbd status" on {{ $labels.instance }} shows the cause and remedy.'
+          findings: 'VOLUME_OPENING VOLUME_NO_QUORUM VOLUME_WRITES_MISSING VOLUME_SUPERSEDED'
       - alert: XbdVolumeTakenOver
         expr: xbd_volume_taken_over == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'The export of volume {{ $labels.volume }} on {{ $labels.instance }} serves nothing any more'
+          summary: 'The export of volume {{ $labels.volume }} on {{ $labels.instance }} no longer serves I/O'
           description: 'Another host has taken the volume over. Stop this export, or restart it to take the volume back.'
+          findings: 'EXPORT_FENCED'
       - alert: XbdVolumeAtRisk
         expr: xbd_health{volume!="", state="at risk"} == 1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'The next failure can stop volume {{ $labels.volume }}'
-          description: 'Copies of it are missing. "xbd status" on {{ $labels.instance }} names the nodes and what helps.'
+          summary: 'One more failure can stop volume {{ $labels.volume }}'
+          description: 'Replicas are missing. "xbd status" on {{ $labels.instance }} shows the nodes and the remedy.'
       - alert: XbdVolumeDegraded
         expr: xbd_health{volume!="", state="degraded"} == 1
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'Volume {{ $labels.volume }} lacks copies'
-          description: 'It is served, and another node may fail. "xbd status" on {{ $labels.instance }} says what is missing.'
+          summary: 'Volume {{ $labels.volume }} lacks replicas'
+          description: 'It is served and tolerates another node failure. "xbd status" on {{ $labels.instance }} shows what is missing.'
       - alert: XbdResyncStuck
         expr: min_over_time(xbd_resync_bytes[15m]) > 0 and delta(xbd_resync_bytes[15m]) >= 0 and on (instance, volume, node) xbd_replicas{state="down"} == 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'The copies of {{ $labels.volume }} on node {{ $labels.node }} do not get complete'
-          description: 'The node answers, but what it lacks gets no less: look at the load of its disk and of the network.'
+          summary: 'The resync of volume {{ $labels.volume }} on node {{ $labels.node }} makes no progress'
+          description: 'The node responds, but does not catch up: check the load on its disk and on the network.'
+          findings: 'REPLICAS_RESYNCING'
       - alert: XbdStoreFailed
         expr: xbd_store_failed == 1
         labels: {severity: critical}
         annotations:
           summary: 'The disk of node {{ $labels.node }} has failed'
-          description: 'Replace it, format the new one by "xbd store format" and start xbdd on it.'
+          description: 'Replace it, format the new disk with "xbd store format" and start xbdd on it.'
+          findings: 'STORE_FAILED'
       - alert: XbdStoreNoSpace
         expr: xbd_store_no_space == 1
         labels: {severity: critical}
         annotations:
           summary: 'The storage below the store of node {{ $labels.node }} is full'
-          description: 'New data is refused there. Add space; the daemon notices by itself.'
+          description: 'New data is refused there. Add space; xbdd detects it automatically.'
+          findings: 'STORE_NO_SPACE'
       - alert: XbdStoreFull
         expr: xbd_store_free_bytes / xbd_store_size_bytes < 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'The store of node {{ $labels.node }} is nearly full: {{ $value | humanizePercentage }} free'
-          description: 'Add nodes and call "xbd rebalance", or delete or trim data, before writes fail.'
+          description: 'Add nodes and run "xbd rebalance", or delete or trim data, before writes fail.'
+          findings: 'STORE_NEARLY_FULL'
       - alert: XbdStoreFillsUp
         expr: predict_linear(xbd_store_free_bytes[6h], 3 * 86400) < 0 and xbd_store_free_bytes / xbd_store_size_bytes < 0.5
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'At this rate the store of node {{ $labels.node }} is full within three days'
-          description: 'Add nodes and call "xbd rebalance", or delete or trim data.'
+          summary: 'At the current rate, the store of node {{ $labels.node }} will be full within three days'
+          description: 'Add nodes and run "xbd rebalance", or delete or trim data.'
       - alert: XbdDamagedBlocks
         expr: increase(xbd_store_blocks_bad_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'The disk of node {{ $labels.node }} returned damaged data'
-          description: 'Good copies were used instead, and the damage is repaired. If it happens again, replace the disk.'
+          description: 'Other replicas were used instead, and the damage is repaired. Replace the disk if this recurs.'
+          findings: 'BLOCK_DAMAGED'
       - alert: XbdDiskErrors
         expr: increase(xbd_disk_errors_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'Requests to the disk of node {{ $labels.node }} fail'
-          description: 'The log of the daemon and "journalctl -k" on {{ $labels.instance }} say more.'
+          description: 'See the log of the daemon and "journalctl -k" on {{ $labels.instance }}.'
+          findings: 'DISK_ERROR'
       - alert: XbdSlowWrites
         expr: histogram_quantile(0.99, sum by (instance, volume, le) (rate(xbd_latency_seconds_bucket{stage="whole", operation="write"}[5m]))) > 0.5
         for: 10m
@@ -117,33 +127,37 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'Node {{ $labels.node }} gets its packets by UDP sockets, and got them by XDP an hour ago'
-          description: 'All works, but costs more processor time. "xbd doctor" on {{ $labels.instance }} says why.'
+          summary: 'Node {{ $labels.node }} has fallen back from XDP to UDP sockets within the last hour'
+          description: 'This only costs CPU time. "xbd doctor" on {{ $labels.instance }} shows the cause.'
       - alert: XbdForeignPackets
         expr: sum by (instance, node, volume) (rate(xbd_packets_total{verdict=~"KEY|TAG|SEAL"}[5m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} gets packets that are signed with other keys'
-          description: 'A host of the cluster has another key file ("xbd key status"), or somebody else sends them.'
+          summary: '{{ $labels.instance }} receives packets that are signed with other keys'
+          description: 'A host of the cluster has another key file (see "xbd key status"), or an unauthenticated peer sends them.'
+          findings: 'PACKETS_UNAUTHENTIC'
       - alert: XbdCertificateEnds
         expr: xbd_volume_certificate_seconds < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: 'The certificate for NBD clients of volume {{ $labels.volume }} ends in {{ $value | humanizeDuration }}'
+          summary: 'The certificate for NBD clients of volume {{ $labels.volume }} expires in {{ $value | humanizeDuration }}'
           description: 'Put a new server-cert.pem in place on {{ $labels.instance }}; no restart is needed.'
+          findings: 'CERTIFICATE_EXPIRING CERTIFICATE_EXPIRED'
       - alert: XbdCaCertificateExpires
         expr: xbd_volume_tls_file_seconds{file="ca-cert.pem"} < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: 'A CA certificate for NBD clients of volume {{ $labels.volume }} expires within 14 days, or has expired'
           description: 'Renew it in ca-cert.pem on {{ $labels.instance }}, or remove it if unused; no restart is needed.'
+          findings: 'CERTIFICATE_EXPIRING CERTIFICATE_EXPIRED'
       - alert: XbdRevocationListExpired
         expr: xbd_volume_tls_file_seconds{file="ca-crl.pem"} < 0
         labels: {severity: warning}
         annotations:
           summary: 'A certificate revocation list of volume {{ $labels.volume }} has expired'
           description: 'It still applies, but may lack later revocations. Renew ca-crl.pem on {{ $labels.instance }}.'
+          findings: 'CRL_EXPIRED'
       - alert: XbdTlsFilesUnusable
         expr: xbd_volume_tls_files_usable == 0
         for: 5m
@@ -151,3 +165,11 @@ groups:
         annotations:
           summary: 'The TLS files of volume {{ $labels.volume }} are unreadable or invalid'
           description: 'Older ones stay in use, but a restart would fail. "xbd status" on {{ $labels.instance }} names the file.'
+          findings: 'TLS_FILES_INVALID'
+      - alert: XbdFinding
+        expr: xbd_finding{code!~"DAEMON_EXITED|DAEMON_UNRESPONSIVE|DAEMON_DENIED|DAEMON_QUERY_FAILED|VOLUME_OPENING|VOLUME_NO_QUORUM|VOLUME_WRITES_MISSING|VOLUME_SUPERSEDED|EXPORT_FENCED|REPLICAS_RESYNCING|STORE_FAILED|STORE_NO_SPACE|STORE_NEARLY_FULL|BLOCK_DAMAGED|DISK_ERROR|PACKETS_UNAUTHENTIC|CERTIFICATE_EXPIRING|CERTIFICATE_EXPIRED|CRL_EXPIRED|TLS_FILES_INVALID"}
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.code }} for {{ with $labels.volume }}volume {{ . }} {{ end }}{{ with $labels.node }}node {{ . }} {{ end }}on {{ $labels.instance }}'
+          description: '"xbd status" on {{ $labels.instance }} and xbd-findings(7) show the cause and remedy.'

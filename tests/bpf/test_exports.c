@@ -50,10 +50,10 @@ static void bind_exporter(struct exporter *e, uint16_t port)
 
 static void open_exporter(struct exporter *e, uint16_t port)
 {
-	char why[256];
+	struct reason why;
 
 	bind_exporter(e, port);
-	assert_int_equal(fanout_open(&e->fan, &e->cfg, why), 0);
+	assert_int_equal(fanout_open(&e->fan, &e->cfg, &why), 0);
 	assert_int_equal(fanout_set_places(e->fan, &nodes, &place, 1), 0);
 }
 
@@ -256,15 +256,15 @@ static void exports_share_xdp_too(void **state)
 	struct attachment hook[2] = {ATTACHMENT_NONE, ATTACHMENT_NONE};
 	struct ackagg_bpf *skel = ackagg_bpf__open_and_load();
 	struct exporter e[2];
-	char why[256] = "";
+	struct reason why = {0};
 	uint32_t id;
 
 	assert_non_null(skel);
 	for (uint16_t i = 0; i < 2; i++) {
 		bind_exporter(&e[i], (uint16_t)(4001 + i));
 		if (attach_export_xdp(&hook[i], bpf_program__fd(skel->progs.xbd_fold_xdp),
-				      &e[i].cfg, why))
-			fail_msg("%s", why);
+				      &e[i].cfg, &why))
+			fail_msg("%s", why.text);
 	}
 	assert_true(attachment_is_active(&hook[0]) && attachment_is_active(&hook[1]));
 	id = attached("c0");

@@ -146,7 +146,7 @@ static void open_host(struct pair *p, bool ip6)
 	assert_int_equal(setns(store_ns, CLONE_NEWNET), 0);
 	net_get_info(p->client.net, &info);
 	if (!info.fanout)
-		fail_msg("no fan-out: %s", info.fanout_why);
+		fail_msg("no fan-out: %s", info.fanout_why.text);
 	assert_int_equal(net_set_places(p->client.net, &row, 1), 0);
 }
 

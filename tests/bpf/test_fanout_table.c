@@ -105,7 +105,7 @@ static int open_sender(void)
 {
 	struct offload_config hc = {.listen = address(false, 1, 4000)};
 	socklen_t len = sizeof(hc.socket);
-	char why[256];
+	struct reason why;
 	int fd;
 
 	assert_int_equal(setns(client_ns, CLONE_NEWNET), 0);
@@ -113,7 +113,7 @@ static int open_sender(void)
 	assert_int_equal(bind(fd, (void *)&hc.listen, sizeof(struct sockaddr_in)), 0);
 	assert_int_equal(getsockopt(fd, SOL_SOCKET, SO_COOKIE, &hc.socket, &len), 0);
 	assert_int_equal(iface_find(&hc.iface, "c0", NULL), 0);
-	assert_int_equal(fanout_open(&fan, &hc, why), 0);
+	assert_int_equal(fanout_open(&fan, &hc, &why), 0);
 	assert_int_equal(setns(store_ns, CLONE_NEWNET), 0);
 	return fd;
 }

@@ -62,7 +62,8 @@ static void a_foreign_program_keeps_its_place(void **state)
 	assert_int_equal(open_store(&p, NET_AUTO, "10.77.0.2", NULL, why), 0);
 	net_get_info(p.store.net, &info);
 	assert_int_equal(info.level, NET_LEVEL_UDP);
-	assert_non_null(strstr(info.why, "another XDP program (fan_out, id "));
+	assert_int_equal(info.why.code, FINDING_XDP_OCCUPIED);
+	assert_non_null(strstr(info.why.text, "another XDP program (fan_out, id "));
 	assert_int_equal(detach(), 0);
 	assert_string_equal(said, "");
 	close_pair(&p);
@@ -149,27 +150,27 @@ static void folding_says_where_it_is_done_and_why_not_better(void **state)
 
 	open_host(&p, NET_ACKAGG_XDP, &info);
 	assert_true(info.ackagg && info.ackagg_xdp);
-	assert_string_equal(info.ackagg_xdp_why, "");
+	assert_string_equal(info.ackagg_xdp_why.text, "");
 	assert_int_equal(detach(), 1);
 	assert_string_equal(said, "xbd_fold_xdp on s0\n");
 	net_get_info(p.client.net, &info);
 	assert_false(info.ackagg || info.ackagg_xdp);
-	assert_non_null(strstr(info.ackagg_xdp_why, "was detached"));
+	assert_int_equal(info.ackagg_xdp_why.code, FINDING_BPF_DETACHED);
 	close_pair(&p);
 
 	link = attach_foreign("xdp_node", "s0");
 	open_host(&p, NET_ACKAGG_XDP, &info);
 	if (!info.ackagg)
-		fail_msg("no ACK aggregation: %s", info.ackagg_why);
+		fail_msg("no ACK aggregation: %s", info.ackagg_why.text);
 	assert_false(info.ackagg_xdp);
-	assert_non_null(strstr(info.ackagg_xdp_why, "another XDP program (xdp_node, id "));
-	assert_string_equal(info.ackagg_why, "");
+	assert_non_null(strstr(info.ackagg_xdp_why.text, "another XDP program (xdp_node, id "));
+	assert_string_equal(info.ackagg_why.text, "");
 	close_pair(&p);
 	close(link);
 
 	open_host(&p, NET_ACKAGG_AUTO, &info);
 	assert_true(info.ackagg && !info.ackagg_xdp);
-	assert_non_null(strstr(info.ackagg_xdp_why, "asked for"));
+	assert_int_equal(info.ackagg_xdp_why.code, FINDING_MODE_CONFIGURED);
 	close_pair(&p);
 }
 

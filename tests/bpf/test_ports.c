@@ -81,7 +81,7 @@ static void a_card_that_is_put_back_gets_af_xdp_again(void **state)
 	ask(&p, 1200);
 	net_get_info(p.store.net, &info);
 	assert_int_equal(info.level, NET_LEVEL_UDP);
-	assert_non_null(strstr(info.why, "no interface has the listen address"));
+	assert_non_null(strstr(info.why.text, "no interface has the listen address"));
 	assert_int_equal(netns_join("s0", "c0", holder, 2), 0);
 	assert_int_equal(sh("nsenter --net=/proc/%d/ns/net sh -c "
 			    "'ip addr add 10.77.0.1/24 dev c0; ip link set c0 up'",
@@ -175,8 +175,9 @@ static void a_socket_that_gets_nothing_is_given_up(void **state)
 	assert_true(ask(&p, 200) >= 19);
 	net_get_info(p.store.net, &info);
 	assert_int_equal(info.level, NET_LEVEL_XDP_GENERIC);
-	assert_non_null(strstr(info.why, "s0: packets that XDP gives to AF_XDP sockets"));
-	assert_non_null(strstr(info.why, "retrying in"));
+	assert_non_null(strstr(info.why.text, "s0: packets that XDP gives to AF_XDP sockets"));
+	assert_non_null(strstr(info.why.text, "retrying in"));
+	assert_int_equal(info.why.code, FINDING_XDP_STALLED);
 	close_pair(&p);
 }
 
@@ -195,7 +196,7 @@ static void what_people_take_off_stays_off(void **state)
 	assert_int_equal(attached("s0"), 0);
 	net_get_info(p.store.net, &info);
 	assert_int_equal(info.level, NET_LEVEL_UDP);
-	assert_non_null(strstr(info.why, "was detached"));
+	assert_non_null(strstr(info.why.text, "was detached"));
 	close_pair(&p);
 }
 

@@ -87,7 +87,7 @@ static void await_queues(struct pair *p, unsigned first, unsigned other)
 			return;
 	}
 	fail_msg("%s, %u queues; %s, %u queues: %s", a.level_text, a.queues, b.level_text, b.queues,
-		 b.why);
+		 b.why.text);
 }
 
 static void open_first(struct pair *p)
@@ -166,7 +166,7 @@ static void a_store_that_loses_all_queues_while_it_starts_uses_udp(void **state)
 	interrupted = &p;
 	assert_int_equal(open_store(&p, NET_AUTO, "10.77.0.2", NULL, why), 0);
 	assert_int_equal(info_of(&p.store).level, NET_LEVEL_UDP);
-	assert_non_null(strstr(info_of(&p.store).why, "belong to other stores"));
+	assert_non_null(strstr(info_of(&p.store).why.text, "belong to other stores"));
 	open_client(&p, "10.77.0.2");
 	assert_int_equal(ask(&p, &p.store, XBD_PORT, 300), 0);
 	assert_int_equal(ask(&p, &second, XBD_PORT + 1, 100), 0);
@@ -294,7 +294,7 @@ static void a_version_with_other_maps_uses_udp_and_says_why(void **state)
 	relabel(XBD_MAPS_LAYOUT + 1, 1, true);
 	assert_int_equal(open_second(&p, 0), 0);
 	assert_int_equal(info_of(&second).level, NET_LEVEL_UDP);
-	assert_non_null(strstr(info_of(&second).why, "restart the other daemons"));
+	assert_non_null(strstr(info_of(&second).why.text, "restart the other daemons"));
 	assert_int_equal(ask(&p, &second, XBD_PORT + 1, 200), 0);
 	assert_int_equal(ask(&p, &p.store, XBD_PORT, 200), 0);
 	assert_int_equal(attached("s0"), id);

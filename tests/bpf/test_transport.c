@@ -328,7 +328,7 @@ static bool run_pair(const struct run *r, pid_t store, int in)
 	       packets * 1000 / r->ms, (c.acks + c.reads) * 1000 / r->ms,
 	       (rep.count.rx_bytes + rep.count.tx_bytes) / 1000 / r->ms, c.lost,
 	       (double)rep.count.tx_calls / (double)(rep.count.tx_packets + 1),
-	       rep.info.why[0] ? " - " : "", rep.info.why);
+	       rep.info.why.text[0] ? " - " : "", rep.info.why.text);
 	return judge(r, &c, &rep, &cc);
 }
 

@@ -101,7 +101,7 @@ static void devices_without_native_xdp_get_the_generic_rung(void **state)
 	assert_int_equal(open_store(&p, NET_XDP, "10.77.0.2", NULL, why), 0);
 	net_get_info(p.store.net, &info);
 	assert_int_equal(info.level, NET_LEVEL_XDP_GENERIC);
-	assert_non_null(strstr(info.why, "b0 has no or several links to other machines"));
+	assert_non_null(strstr(info.why.text, "b0 has no or several links to other machines"));
 	assert_int_not_equal(attached("b0"), 0);
 	open_client(&p, "10.77.0.2");
 	expect_af_xdp(&p);
@@ -131,7 +131,7 @@ static void queues_in_use_are_not_taken_away(void **state)
 	assert_int_equal(net_open(&second, &p.loop, &cfg, &ops, NULL, why), 0);
 	net_get_info(second, &info);
 	assert_int_equal(info.level, NET_LEVEL_UDP);
-	assert_non_null(strstr(info.why, "still belong to other stores"));
+	assert_non_null(strstr(info.why.text, "still belong to other stores"));
 	net_close(second);
 	assert_int_equal(attached("s0"), id);
 	close_pair(&p);
@@ -176,7 +176,7 @@ static void the_loopback_interface_uses_udp(void **state)
 	assert_int_equal(open_store(&p, NET_AUTO, "127.0.0.1", NULL, why), 0);
 	net_get_info(p.store.net, &info);
 	assert_int_equal(info.level, NET_LEVEL_UDP);
-	assert_non_null(strstr(info.why, "loopback"));
+	assert_non_null(strstr(info.why.text, "loopback"));
 	close_pair(&p);
 	assert_true(open_store(&p, NET_XDP, "127.0.0.1", NULL, why) < 0);
 	loop_free(&p.loop);
@@ -193,7 +193,7 @@ static void auto_takes_udp_on_a_veth_and_says_why(void **state)
 	assert_int_equal(net_open(&p.store.net, &p.loop, &cfg, &ops, &p.store, why), 0);
 	net_get_info(p.store.net, &info);
 	assert_int_equal(info.level, NET_LEVEL_UDP);
-	assert_non_null(strstr(info.why, "costs more CPU time than UDP on s0"));
+	assert_non_null(strstr(info.why.text, "costs more CPU time than UDP on s0"));
 	assert_int_equal(attached("s0"), 0);
 	open_client(&p, "10.77.0.2");
 	assert_true(exchange(&p, NULL, 1000));
@@ -280,7 +280,7 @@ static void without_capabilities_udp_works_and_says_why(void **state)
 		    open_store(&p, NET_AUTO, "10.77.0.2", NULL, why))
 			_exit(1);
 		net_get_info(p.store.net, &info);
-		_exit(info.level == NET_LEVEL_UDP && strstr(info.why, "CAP_BPF") ? 0 : 2);
+		_exit(info.level == NET_LEVEL_UDP && strstr(info.why.text, "CAP_BPF") ? 0 : 2);
 	}
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	assert_true(WIFEXITED(status));

@@ -20,8 +20,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, volume: gone}
             exp_annotations:
-              summary: 'No host serves volume gone any more'
-              description: 'Its export has ended, or waits: "systemctl status xbd-export@gone" says for what. If that was intended, silence this alert for a day.'
+              summary: 'No host serves volume gone'
+              description: 'Its export has exited or is waiting: see "systemctl status xbd-export@gone". If this is intended, silence the alert for a day.'
       - {<<: *volume, eval_time: 5h}
       - &node
         eval_time: 30m
@@ -29,6 +29,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, node: n1}
             exp_annotations:
-              summary: 'Storage node n1 does not run any more'
-              description: 'Its daemon has ended or cannot start: "systemctl status xbdd@n1" on its machine says why. If that was intended, silence this alert for a day.'
+              summary: 'Storage node n1 is no longer running'
+              description: 'Its daemon has exited or cannot start: see "systemctl status xbdd@n1" on its host. If this is intended, silence the alert for a day.'
       - {<<: *node, eval_time: 5h}

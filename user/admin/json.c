@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "config/uuid.h"
+#include "health/status.h"
 
 static void add_number(json_t *o, const char *key, uint64_t value)
 {
@@ -28,10 +29,21 @@ json_t *admin_json_head(const char *kind, const char *name, uint64_t uptime_ms)
 			 (json_int_t)uptime_ms);
 }
 
-static void add_level(json_t *list, const char *part, const char *name, bool used, const char *why)
+static void add_reason(json_t *o, const char *text_key, const char *code_key,
+		       const struct reason *why)
 {
-	json_array_append_new(list, json_pack("{s:s, s:s, s:b, s:s}", "part", part, "name", name,
-					      "used", used, "why", used ? "" : why));
+	json_object_set_new(o, text_key, json_string(why->text));
+	if (why->text[0] && why->code)
+		json_object_set_new(o, code_key, json_string(finding_table[why->code].code));
+}
+
+static void add_level(json_t *list, const char *part, const char *name, bool used,
+		      const struct reason *why)
+{
+	json_t *o = json_pack("{s:s, s:s, s:b}", "part", part, "name", name, "used", used);
+
+	add_reason(o, "why", "code", used ? &(struct reason){0} : why);
+	json_array_append_new(list, o);
 }
 
 /* All ways a daemon's packets could take, best first, down to the one in use. */
@@ -46,22 +58,24 @@ static json_t *levels_json(const struct net_info *info)
 
 	if (info->side == XBD_SIDE_CLIENT) {
 		add_level(list, "acknowledgements", "fold-xdp", info->ackagg_xdp,
-			  info->ackagg_xdp_why);
+			  &info->ackagg_xdp_why);
 		if (!info->ackagg_xdp)
 			add_level(list, "acknowledgements", "fold-tc", info->ackagg,
-				  info->ackagg_why);
-		add_level(list, "writes", "fan-out", info->fanout, info->fanout_why);
+				  &info->ackagg_why);
+		add_level(list, "writes", "fan-out", info->fanout, &info->fanout_why);
 		if (!info->reads_by_xdp)
 			return list;
 	}
 	for (unsigned m = 0; m <= info->level; m++) {
-		const char *why =
-			m < NET_LEVEL_UDP && info->level_why[m][0] ? info->level_why[m] : info->why;
+		const struct reason *why = m < NET_LEVEL_UDP && info->level_why[m].text[0]
+						   ? &info->level_why[m]
+						   : &info->why;
 
 		add_level(list, "receiving", modes[m], m == info->level, why);
 	}
 	if (info->relays)
-		add_level(list, "relayed writes", "relay-tc", !info->relay_why[0], info->relay_why);
+		add_level(list, "relayed writes", "relay-tc", !info->relay_why.text[0],
+			  &info->relay_why);
 	return list;
 }
 
@@ -75,22 +89,20 @@ static json_t *broken_offloads_json(const struct net_info *info)
 	return list;
 }
 
-json_t *admin_json_net_info(const struct net_info *info)
+json_t *admin_json_net_info(const struct net_info *from)
 {
-	return json_pack(
-		"{s:s, s:s, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:b, s:s, s:b, s:s, s:b, s:s, "
-		"s:o, s:o, s:I, s:s, s:I, s:s, s:I, s:o}",
-		"mode", info->level_text ? info->level_text : "", "why", info->why, "interface",
-		info->interface, "mtu", (json_int_t)info->mtu, "frag_len",
-		(json_int_t)info->frag_len, "queues", (json_int_t)info->queues, "dispatcher",
-		info->dispatcher, "multibuf", info->multibuf, "fenced", info->fenced, "fold",
-		info->ackagg, "fold_why", info->ackagg_why, "fold_xdp", info->ackagg_xdp,
-		"fold_xdp_why", info->ackagg_xdp_why, "fan_out", info->fanout, "fan_out_why",
-		info->fanout_why, "rungs", levels_json(info), "keys", admin_json_keys(info),
-		"unauthentic", (json_int_t)info->unauthentic, "address_why", info->address_why,
-		"other_queue", (json_int_t)info->other_queue, "steering", info->steering,
-		"not_allowed", (json_int_t)info->not_allowed, "broken_offloads",
-		broken_offloads_json(info));
+	json_t *o = json_pack("{s:s, s:b, s:b, s:b, s:o, s:o, s:o}", "mode",
+			      from->level_text ? from->level_text : "", "fold", from->ackagg,
+			      "fold_xdp", from->ackagg_xdp, "fan_out", from->fanout, "rungs",
+			      levels_json(from), "keys", admin_json_keys(from), "broken_offloads",
+			      broken_offloads_json(from));
+
+	add_reason(o, "why", "code", &from->why);
+	add_reason(o, "fold_why", "fold_code", &from->ackagg_why);
+	add_reason(o, "fold_xdp_why", "fold_xdp_code", &from->ackagg_xdp_why);
+	add_reason(o, "fan_out_why", "fan_out_code", &from->fanout_why);
+	NET_VALUES(STATUS_WRITE)
+	return o;
 }
 
 static json_t *verdicts_json(const uint64_t *count)
@@ -124,26 +136,15 @@ json_t *admin_json_net(const struct net_info *info, const struct net_counters *c
 	return o;
 }
 
-json_t *admin_json_store_info(const char *path, const struct store_info *info)
+json_t *admin_json_store_info(const char *path, const struct store_info *from)
 {
-	json_t *o = json_object();
+	json_t *o = json_pack("{s:s*}", "path", path);
 
-	if (path)
-		json_object_set_new(o, "path", json_string(path));
-	add_uuid(o, "uuid", &info->uuid);
-	add_uuid(o, "cluster", &info->cluster);
-	add_number(o, "boot", info->boot);
-	add_number(o, "slots", info->slots);
-	add_number(o, "slots_free", info->slots_free);
-	add_number(o, "shards", info->shards);
-	add_number(o, "shards_max", info->shards_max);
-	add_number(o, "mem_bytes", info->mem_bytes);
-	add_number(o, "disk_bytes", info->disk_bytes);
-	json_object_set_new(o, "no_space", json_boolean(info->no_space));
-	json_object_set_new(o, "failed", json_boolean(info->failed));
-	json_object_set_new(o, "fail_error", json_integer(info->fail_error));
+	add_uuid(o, "uuid", &from->uuid);
+	add_uuid(o, "cluster", &from->cluster);
+	STORE_VALUES(STATUS_WRITE)
 	json_object_set_new(o, "fail_text",
-			    json_string(info->failed ? xbd_strerror(info->fail_error) : ""));
+			    json_string(from->failed ? xbd_strerror(from->fail_error) : ""));
 	return o;
 }
 
@@ -219,78 +220,27 @@ json_t *admin_json_state(uint32_t shard, const struct xbd_state *s, uint64_t lea
 	return o;
 }
 
-const char *admin_phase_text(enum co_shard_phase p)
+static json_t *replica_json(unsigned slot, const struct co_replica_status *from, const char *node)
 {
-	static const char *const text[] = {
-		[CO_OPENING] = "opening",     [CO_RESOLVING] = "resolving",
-		[CO_ACCEPTING] = "accepting", [CO_SERVING] = "serving",
-		[CO_SUSPENDED] = "suspended", [CO_DEAD] = "dead",
-	};
+	json_t *o = json_pack("{s:i, s:s, s:b}", "slot", (int)slot, "node", node ? node : "?",
+			      "witness", slot == XBD_SLOT_WITNESS);
 
-	return (unsigned)p < sizeof(text) / sizeof(text[0]) ? text[p] : "?";
-}
-
-const char *admin_rep_text(enum co_replica_condition s)
-{
-	static const char *const text[] = {
-		[CO_REPLICA_NONE] = "none",	  [CO_REPLICA_UNKNOWN] = "unknown",
-		[CO_REPLICA_DOWN] = "down",	  [CO_REPLICA_FULL] = "full",
-		[CO_REPLICA_LEARNER] = "learner", [CO_REPLICA_LAGGING] = "lagging",
-		[CO_REPLICA_SYNCED] = "synced",	  [CO_REPLICA_LEFT] = "left",
-	};
-
-	return (unsigned)s < sizeof(text) / sizeof(text[0]) ? text[s] : "?";
-}
-
-static const char *silence_word(enum co_silence s)
-{
-	static const char *const words[] = {
-#define X(name, word, text) [CO_SILENCE_##name] = word,
-		CO_SILENCES(X)
-#undef X
-	};
-
-	return (unsigned)s < sizeof(words) / sizeof(words[0]) ? words[s] : "?";
-}
-
-static json_t *replica_json(unsigned slot, const struct co_replica_status *r, const char *node)
-{
-	json_t *o = json_object();
-
-	add_number(o, "slot", slot);
-	json_object_set_new(o, "node", json_string(node ? node : "?"));
-	json_object_set_new(o, "witness", json_boolean(slot == XBD_SLOT_WITNESS));
-	json_object_set_new(o, "state", json_string(admin_rep_text(r->state)));
-	json_object_set_new(o, "silence", json_string(silence_word(r->silence)));
-	add_number(o, "idle_ms", r->idle_ms);
-	json_object_set_new(o, "full", json_boolean(r->full));
-	json_object_set_new(o, "no_space", json_boolean(r->no_space));
-	add_uuid(o, "store", &r->store);
-	add_number(o, "lag_regions", r->lag_regions);
-	add_number(o, "rtt_us", r->rtt_us);
-	add_number(o, "inflight_bytes", r->inflight_bytes);
+	REPLICA_VALUES(STATUS_WRITE)
+	add_uuid(o, "store", &from->store);
 	return o;
 }
 
-json_t *admin_json_shard(const struct co_shard_status *s,
+json_t *admin_json_shard(const struct co_shard_status *from,
 			 const char *(*node_name)(void *ctx, uint8_t node), void *ctx)
 {
-	json_t *o = json_object(), *reps = json_array();
+	json_t *o = json_object(), *list = json_array();
 
-	add_number(o, "id", s->id);
-	add_number(o, "epoch", s->epoch);
-	json_object_set_new(o, "phase", json_string(admin_phase_text(s->phase)));
-	add_number(o, "n", s->n);
-	add_number(o, "w", s->w);
-	add_number(o, "wanted", s->wanted);
-	json_object_set_new(o, "old_copy", json_boolean(s->old_copy));
-	json_object_set_new(o, "superseded", json_boolean(s->superseded));
-	add_number(o, "inflight", s->inflight);
+	SHARD_VALUES(STATUS_WRITE)
 	for (unsigned i = 0; i < XBD_SLOTS; i++)
-		if (s->replica[i].state != CO_REPLICA_NONE)
-			json_array_append_new(reps,
-					      replica_json(i, &s->replica[i],
-							   node_name(ctx, s->replica[i].node)));
-	json_object_set_new(o, "replicas", reps);
+		if (from->replica[i].state != CO_REPLICA_NONE)
+			json_array_append_new(list,
+					      replica_json(i, &from->replica[i],
+							   node_name(ctx, from->replica[i].node)));
+	json_object_set_new(o, "replicas", list);
 	return o;
 }

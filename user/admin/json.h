@@ -3,22 +3,7 @@
  * The JSON that daemons answer, built from the X-macro tables so that a counter that is added there
  * shows up here. Keys are stable: `xbd status`, `xbd stats` and people's scripts read them.
  *
- * status of a node:   {"kind":"node","name":N,"pid":N,"version":T,"uptime_ms":N,"listen":"A:P",
- *                      "store":{...},"net":{...},"shards":[{"id":N,"epoch":N,"synced":N,
- *                      "retired":B,"lease_ms":N}]}
- * status of an export: {"kind":"export","name":VOLUME,"pid":..,"version":..,"uptime_ms":..,
- *                      "volume":{"name","uuid","size","read_only","mode","min_copies"},
- *                      "serving":B,"dead":B,"clients":N,
- *                      "listen":["unix:PATH","tcp:A:P"],"export_name":"what NBD clients ask for",
- *                      "backend":"identifier of block devices that may be connected to it",
- *                      "access":[{"address":"tcp:A:P","access":"how it is protected",
- *                      "certificate_days":N}],"net":{...},
- *                      "tls":{"usable":B,"error":"why the current files are not in use",
- *                      "files":[{"file":"ca-crl.pem","seconds":until it expires,"renew":B}]},
- *                      "shards":[{"id","epoch","phase","n","w","inflight","replicas":[{"slot",
- *                      "node","state","store","lag_regions","rtt_us","inflight_bytes"}]}],
- *                      "moves":{"bytes":copied since the start,"repaired":all repairs,
- *                      "limit":bytes per second,"paused":B}}
+ * status:              see health/status.h; "health" and "findings" come from diagnose_self()
  * stats:               {"kind","name","uptime_ms","net":{...},"store":{...},"replica":{...}} or
  *                      {..., "net":{...},"co":{...},"nbd":{...}}: whichever objects there are
  *                      numbers; objects inside are groups of numbers. Beside them
@@ -61,8 +46,5 @@ json_t *admin_json_state(uint32_t shard, const struct xbd_state *s, uint64_t lea
 /* One shard of an export. node_name(ctx, index) names a node of co_config; may return NULL. */
 json_t *admin_json_shard(const struct co_shard_status *s,
 			 const char *(*node_name)(void *ctx, uint8_t node), void *ctx);
-
-const char *admin_phase_text(enum co_shard_phase p);
-const char *admin_rep_text(enum co_replica_condition s);
 
 #endif

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "cluster/balance.h"
-#include "cluster/daemons.h"
 #include "io/clock.h"
 
 #define POLL_MS	      200
@@ -54,7 +53,7 @@ static int skip_volume(struct run *r, const char *volume)
 }
 
 /* The status of the volume's export on this host, a new reference; NULL if there is none. */
-static int query_export(struct run *r, const struct meta_volume *v, json_t **status)
+static int query_export(struct run *r, const struct meta_volume *v, struct daemon_status **status)
 {
 	struct move m = {.cl = r->cl, .v = *v};
 
@@ -98,14 +97,14 @@ static void await_resync(struct run *r, const struct meta_volume *v)
 
 	while (behind && !is_stopped(r) && maintenance_runs(r)) {
 		struct move_progress p = {0};
-		json_t *status;
+		struct daemon_status *status;
 
 		if (query_export(r, v, &status))
 			return;
 		behind = status ? move_export_behind(status, &p.regions, &p.bytes) : 1;
 		if (status && behind && r->step)
 			r->req->ops->progress(r->req->ctx, r->step, &p);
-		json_decref(status);
+		status_free(status);
 		if (behind)
 			clock_sleep_ms(POLL_MS);
 	}
@@ -162,11 +161,11 @@ static int start_maintenance(struct run *r, const struct meta_volume *v)
 		err = fork_maintenance(r, &copies);
 	copies_free(&copies);
 	for (unsigned ms = 0; !err && !serves && !is_stopped(r); ms += POLL_MS) {
-		json_t *status;
+		struct daemon_status *status;
 
 		clock_sleep_ms(POLL_MS);
 		err = query_export(r, v, &status);
-		serves = daemon_true(status, "serving");
+		serves = status && status->serving;
 		if (!err && !serves && ms >= START_MS)
 			err = cluster_fail(r->cl, -EAGAIN,
 					   "volume %s cannot be opened: too many of its replicas "
@@ -177,7 +176,7 @@ static int start_maintenance(struct run *r, const struct meta_volume *v)
 				r->cl, -EIO,
 				"volume %s could not be opened, or another host opened it first",
 				v->name);
-		json_decref(status);
+		status_free(status);
 	}
 	return err;
 }
@@ -185,7 +184,7 @@ static int start_maintenance(struct run *r, const struct meta_volume *v)
 /* Opens the volume for maintenance unless it has an owner. -EBUSY: another host owns it. */
 static int open_volume(struct run *r, const struct meta_volume *v)
 {
-	json_t *status;
+	struct daemon_status *status;
 	int err;
 
 	if (strcmp(r->maintained, v->name))
@@ -193,7 +192,7 @@ static int open_volume(struct run *r, const struct meta_volume *v)
 	err = query_export(r, v, &status);
 	if (!err && !status)
 		err = start_maintenance(r, v);
-	json_decref(status);
+	status_free(status);
 	return err;
 }
 
@@ -218,7 +217,7 @@ static bool watch_move(void *ctx, const struct move_progress *p)
 
 static int move_replicas(struct run *r, const struct balance_step *s)
 {
-	json_t *status = NULL;
+	struct daemon_status *status = NULL;
 	bool exported;
 	struct move m;
 	int err = move_begin(&m, r->cl, &r->nodes, s->volume->name, s->from->name, s->to->name,
@@ -233,7 +232,7 @@ static int move_replicas(struct run *r, const struct balance_step *s)
 			     m.v.name);
 	else if (err == -ECANCELED && !move_export_find(&m, &status) && status)
 		(void)move_export_pause(&m); /* the export outlives this command */
-	json_decref(status);
+	status_free(status);
 	move_free(&m);
 	return err;
 }

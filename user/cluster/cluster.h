@@ -9,6 +9,7 @@
  *
  * From top to bottom, each file calls only those below it:
  *
+ *   survey                            collects what health/ diagnoses
  *   balance_run, balance              drain and rebalance: execution and plan
  *   rebuild                           records that are lost or old are made anew
  *   volume, move, node, key_rotation  what is done, a function for each purpose

@@ -8,6 +8,7 @@
 #include "cluster/ask.h"
 #include "cluster/holdings.h"
 #include "core/record.h"
+#include "health/finding.h"
 
 #define ASK_TIMEOUT_MS 1000u
 
@@ -261,9 +262,8 @@ static int check_majority(const struct copies *c, struct cluster *cl, uint32_t s
 		free += copy->here && copy->says && is_free(c, copy);
 	}
 	if (copies_are_superseded(c, shard))
-		return cluster_fail(cl, -ENOTCONN,
-				    "volume %s cannot be opened: " COPIES_WHY_SUPERSEDED,
-				    c->v->name);
+		return cluster_fail(cl, -ENOTCONN, "volume %s: %s", c->v->name,
+				    FINDING_LINE(VOLUME_SUPERSEDED, 0));
 	if (say <= votes / 2)
 		return explain_silence(c, cl, shard, here, votes);
 	if (free > votes / 2)

@@ -42,15 +42,8 @@ void copies_free(struct copies *c);
 
 /* Disks were declared lost, and none of the stores that answer has been opened since. */
 bool copies_are_superseded(const struct copies *c, uint32_t shard);
-#define COPIES_WHY_SUPERSEDED                                                                      \
-	"the disks that answer may lack what was written since \"xbd export --lost\". Bring back " \
-	"the "                                                                                     \
-	"other nodes, or declare those lost too; see \"A lost disk\" in xbd(7)"
 /* This replica's disk was declared lost, and its node does not answer. */
 bool copies_is_lost(const struct copies *c, uint32_t shard, uint32_t slot);
-#define COPIES_WHY_FEWER                                                                           \
-	"it has %u of %u replicas, because disks were declared lost (\"xbd export --lost\"): "     \
-	"replace those disks, or run \"xbd node drain\" for their nodes"
 /*
  * Returns the number of votes of a shard; *slots: the replicas that have one. The stores' record
  * decides, if it is known: the metadata also lists disks that were declared lost or are blank.

@@ -34,6 +34,15 @@ int daemon_call(struct cluster *cl, const char *kind, const char *name, const ch
 	return err;
 }
 
+int export_query(struct cluster *cl, const char *volume, struct daemon_status **out)
+{
+	json_t *reply;
+	int err = daemon_call(cl, "export", volume, "status", &reply);
+
+	*out = status_decode(reply);
+	return err || *out ? err : cluster_fail(cl, -ENOMEM, "out of memory");
+}
+
 /* "node-a.sock" -> kind and name. False = not the name of a control socket. */
 static bool split_name(const char *file, char kind[16], char name[XBD_NAME_MAX + 1])
 {
@@ -64,98 +73,68 @@ static bool is_asked(const char *kind, const char *cmd)
 	return strcmp(kind, "standby") || !strcmp(cmd, "load_keys");
 }
 
-/* One question to one daemon. */
-struct question {
-	char kind[16], name[XBD_NAME_MAX + 1], path[512];
-	const char *cmd;
-	bool too_long; /* its path: it cannot be asked */
-};
-
-/* The answer, or the error, goes to the daemon's object, which may have an answer already. */
-static void take_answer(json_t *daemon, const struct question *q, struct admin_question *asked)
+static void take_reply(struct report *r, const char *cmd, const struct admin_question *q)
 {
-	if (q->too_long)
-		json_object_set_new(daemon, "error", json_string(ADMIN_PATH_LONG));
-	else if (asked->err)
-		json_object_set_new(daemon, "error", json_string(asked->why));
+	if (q->err && !r->err) {
+		r->err = q->err;
+		snprintf(r->why, sizeof(r->why), "%s",
+			 q->err == -ENAMETOOLONG ? ADMIN_PATH_LONG : q->why);
+	}
+	if (strcmp(cmd, "status"))
+		r->reply = q->answer;
 	else
-		json_object_set_new(daemon, q->cmd, asked->answer);
-	if (asked->err == -EACCES)
-		json_object_set_new(daemon, "denied", json_true());
+		r->status = status_decode(q->answer);
 }
 
-static void ask(json_t *list, const struct question *q, unsigned n, unsigned timeout_ms)
+static void ask(struct reports *l, const char *const *cmds, unsigned ncmds, unsigned timeout_ms)
 {
-	struct admin_question *asked = calloc(n + 1, sizeof(*asked));
-	json_t *daemon = NULL;
+	unsigned n = (unsigned)l->n * ncmds;
+	struct admin_question *q = calloc(n + 1, sizeof(*q));
 
-	XBD_ASSERT(asked);
+	XBD_ASSERT(q);
 	for (unsigned i = 0; i < n; i++) {
-		asked[i].path = q[i].path;
-		asked[i].request = json_pack("{s:s}", "cmd", q[i].cmd);
+		q[i].path = l->at[i / ncmds].path;
+		q[i].request = json_pack("{s:s}", "cmd", cmds[i % ncmds]);
 	}
-	admin_ask(asked, n, timeout_ms);
+	admin_ask(q, n, timeout_ms);
 	for (unsigned i = 0; i < n; i++) {
-		if (!i || strcmp(q[i].path, q[i - 1].path)) {
-			daemon = json_pack("{s:s, s:s}", "kind", q[i].kind, "name", q[i].name);
-			json_array_append_new(list, daemon);
-		}
-		take_answer(daemon, &q[i], &asked[i]);
-		json_decref((json_t *)asked[i].request);
+		take_reply(&l->at[i / ncmds], cmds[i % ncmds], &q[i]);
+		json_decref((json_t *)q[i].request);
 	}
-	free(asked);
+	free(q);
 }
 
-json_t *daemons_ask_all(const char *run_dir, const char *const *cmds, const char *only,
-			unsigned timeout_ms, const char **problem)
+int daemons_query_all(struct reports *out, const char *run_dir, const char *name,
+		      const char *const *cmds, unsigned ncmds, unsigned timeout_ms)
 {
-	json_t *list = json_array();
 	struct dirent **e = NULL;
 	int found = scandir(run_dir, &e, is_socket, alphasort);
-	unsigned ncmds = 0, n = 0;
-	struct question *q;
 
-	*problem = found < 0 && errno != ENOENT ? strerror(errno) : NULL;
-	while (cmds[ncmds])
-		ncmds++;
-	q = calloc((found > 0 ? (size_t)found * ncmds : 0) + 1, sizeof(*q));
-	XBD_ASSERT(q);
+	*out = (struct reports){0};
+	if (found < 0)
+		return errno == ENOENT ? 0 : -errno;
+	out->at = calloc((size_t)found + 1, sizeof(*out->at));
+	XBD_ASSERT(out->at);
 	for (int i = 0; i < found; i++) {
-		for (unsigned k = 0; k < ncmds; k++) {
-			struct question *one = &q[n];
+		struct report *r = &out->at[out->n];
 
-			if (!split_name(e[i]->d_name, one->kind, one->name) ||
-			    (only && strcmp(only, one->name)) || !is_asked(one->kind, cmds[k]))
-				continue;
-			one->cmd = cmds[k];
-			one->too_long = admin_path(one->path, sizeof(one->path), run_dir, one->kind,
-						   one->name);
-			n++;
+		if (split_name(e[i]->d_name, r->kind, r->name) &&
+		    (!name || !strcmp(name, r->name)) && is_asked(r->kind, cmds[0])) {
+			r->export = !strcmp(r->kind, "export");
+			/* A path that is too long fails the request. */
+			(void)admin_path(r->path, sizeof(r->path), run_dir, r->kind, r->name);
+			out->n++;
 		}
 		free(e[i]);
 	}
 	free(e);
-	ask(list, q, n, timeout_ms);
-	free(q);
-	return list;
+	ask(out, cmds, ncmds, timeout_ms);
+	return 0;
 }
 
-json_t *daemons_ask(const char *run_dir, const char *cmd, const char *only, const char **problem)
+int daemons_query(struct reports *out, const char *run_dir, const char *name, const char *cmd)
 {
-	const char *const cmds[] = {cmd, NULL};
-	json_t *list = daemons_ask_all(run_dir, cmds, only, ADMIN_CALL_TIMEOUT_MS, problem), *d;
-	size_t i;
-
-	json_array_foreach(list, i, d)
-	{
-		json_t *answer = json_object_get(d, cmd);
-
-		if (!answer)
-			continue;
-		json_object_set(d, "answer", answer);
-		json_object_del(d, cmd);
-	}
-	return list;
+	return daemons_query_all(out, run_dir, name, &cmd, 1, ADMIN_CALL_TIMEOUT_MS);
 }
 
 unsigned exports_tell(const char *run_dir, const json_t *req, unsigned *older)
@@ -196,17 +175,12 @@ bool daemons_name(const char *run_dir, unsigned i, char name[XBD_NAME_MAX + 1])
 	return found;
 }
 
-bool daemons_are_denied(const json_t *daemons)
+bool daemons_are_denied(const struct reports *daemons)
 {
-	const json_t *d;
-	size_t i;
-
-	json_array_foreach(daemons, i, d)
-	{
-		if (!daemon_true(d, "denied"))
+	FOR_EACH (r, *daemons)
+		if (r->err != -EACCES)
 			return false;
-	}
-	return json_array_size(daemons);
+	return daemons->n;
 }
 
 const char *daemon_text(const json_t *o, const char *key)

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #include "cluster/cluster.h"
+#include "health/status.h"
 
 /*
  * Send a request to one daemon. *reply is a new reference, or NULL on failure: then the result is
@@ -17,22 +18,17 @@ int daemon_request(struct cluster *cl, const char *kind, const char *name, const
 /* The same for a command without arguments. */
 int daemon_call(struct cluster *cl, const char *kind, const char *name, const char *cmd,
 		json_t **reply);
+/* The same for the status of an export; status_free() follows. */
+int export_query(struct cluster *cl, const char *volume, struct daemon_status **out);
 
 /*
- * Ask every daemon, or those called `name` if that is not NULL. Returns an array, sorted by kind
- * and name, of {"kind","name","answer":{...}} or {"kind","name","error":"text"}; never NULL. A run
- * directory that does not exist holds no daemons; one that cannot be read is put into *problem
- * (text for the user, static or NULL).
+ * Send `cmd` to every daemon, or to those called `name` unless that is NULL. The reports are sorted
+ * by kind and name; reports_free() follows. Fails only if run_dir exists and cannot be read.
  */
-json_t *daemons_ask(const char *run_dir, const char *cmd, const char *name, const char **problem);
-
-/*
- * The same for several questions, ended by NULL: each answer stands under its question, {"kind",
- * "name","status":{...},"stats":{...}}, and "error" beside them if one is missing. All daemons are
- * asked at the same time, and what has not answered after timeout_ms is not waited for.
- */
-json_t *daemons_ask_all(const char *run_dir, const char *const *cmds, const char *name,
-			unsigned timeout_ms, const char **problem);
+int daemons_query(struct reports *out, const char *run_dir, const char *name, const char *cmd);
+/* The same for "status" and one other request, all in parallel and within timeout_ms. */
+int daemons_query_all(struct reports *out, const char *run_dir, const char *name,
+		      const char *const *cmds, unsigned ncmds, unsigned timeout_ms);
 
 /*
  * Send a request to every export of this host. Returns how many of them have acted on it, that is
@@ -42,7 +38,7 @@ json_t *daemons_ask_all(const char *run_dir, const char *const *cmds, const char
 unsigned exports_tell(const char *run_dir, const json_t *req, unsigned *older);
 
 /* There are some, and this user may ask none of them: nothing is known of how they are. */
-bool daemons_are_denied(const json_t *daemons);
+bool daemons_are_denied(const struct reports *daemons);
 
 /* Name of the i-th daemon that has a control socket; false = there are not so many. */
 bool daemons_name(const char *run_dir, unsigned i, char name[XBD_NAME_MAX + 1]);

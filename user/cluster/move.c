@@ -67,7 +67,7 @@ static int explain_refusal(const struct move *m, uint32_t index, int err)
 }
 
 /* Mark what is to move. *fresh: replicas that were not marked before. */
-static int mark_replicas(struct move *m, const json_t *status, uint32_t *fresh)
+static int mark_replicas(struct move *m, const struct daemon_status *status, uint32_t *fresh)
 {
 	struct meta_member to = node_member(m->to);
 	uint8_t a, b;
@@ -113,7 +113,7 @@ static int put_volume(struct move *m)
 }
 
 /* As move_export_find, here or on another host. */
-static int locate_export(struct move *m, json_t **status)
+static int locate_export(struct move *m, struct daemon_status **status)
 {
 	int err = move_export_find(m, status);
 
@@ -125,13 +125,13 @@ static int locate_export(struct move *m, json_t **status)
 static int start_move(struct move *m, bool *exported)
 {
 	uint32_t fresh = 0;
-	json_t *status;
+	struct daemon_status *status;
 	int err = locate_export(m, &status);
 
 	if (!err)
 		err = mark_replicas(m, status, &fresh);
 	*exported = status;
-	json_decref(status);
+	status_free(status);
 	if (!err && fresh)
 		err = check_target(m);
 	if (!err && fresh && !m->replaced)
@@ -195,8 +195,8 @@ struct observation {
 };
 
 /* False = the caller does not want to wait any longer. */
-static bool observe_export(const struct move *m, const json_t *status, struct observation *o,
-			   move_progress_fn *fn, void *ctx)
+static bool observe_export(const struct move *m, const struct daemon_status *status,
+			   struct observation *o, move_progress_fn *fn, void *ctx)
 {
 	struct move_progress p;
 
@@ -227,7 +227,7 @@ static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 {
 	struct observation o = {.looks_left = LOOKS};
 	time_t begun = clock_now_ms() / 1000, answered = begun, told = begun;
-	json_t *status;
+	struct daemon_status *status;
 	bool go_on;
 	int err;
 
@@ -241,7 +241,7 @@ static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 				"the export has exited, or another host has taken over: the next "
 				"export continues the move; run this command again then");
 		go_on = status ? observe_export(m, status, &o, fn, ctx) : fn(ctx, NULL);
-		json_decref(status);
+		status_free(status);
 		if (!go_on)
 			return cluster_fail(m->cl, -ECANCELED, "the move was stopped");
 		if (!status)

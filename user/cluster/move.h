@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 #include "cluster/nodes.h"
+#include "health/status.h"
 
 struct move {
 	struct cluster *cl;
@@ -65,9 +66,9 @@ void move_free(struct move *m);
  */
 
 /* Mark the shard. The export must run, and the other replicas have everything. */
-int move_replace(struct move *m, const json_t *status, uint32_t index);
+int move_replace(struct move *m, const struct daemon_status *status, uint32_t index);
 /* Find shards that were marked by a command which did not finish. */
-int move_find_replaced(struct move *m, const json_t *status);
+int move_find_replaced(struct move *m, const struct daemon_status *status);
 /* Tell the export, then write what it has accepted into the metadata. */
 int move_replace_tell(struct move *m);
 /* All is moved: the old node drops its copies, if it answers. */
@@ -83,13 +84,14 @@ bool move_is_remote(struct cluster *cl, const struct nodes *nodes, const struct 
  * fenced. Sets m->kind: "export", or "maintenance" for one that serves no clients. Fails if it does
  * not answer, or is not fit for a move.
  */
-int move_export_find(struct move *m, json_t **out);
+int move_export_find(struct move *m, struct daemon_status **out);
 /* Slots of the replica of shard `index` that moves, the same one if it is replaced. False = none
  * does. */
 bool move_slots(const struct move *m, uint32_t index, uint8_t *from, uint8_t *to);
 /* Replica slots (bits) that shard `index` uses there. *leaves is set if `node` has left one of them
  * and still has to drop its data. */
-uint8_t move_export_slots(const json_t *status, uint32_t index, const char *node, bool *leaves);
+uint8_t move_export_slots(const struct daemon_status *status, uint32_t index, const char *node,
+			  bool *leaves);
 /* Tell it what to move and, the first time, how fast (export.move_rate): another command may have
  * changed that since. */
 int move_export_tell(struct move *m);
@@ -97,12 +99,11 @@ int move_export_tell(struct move *m);
 int move_export_pause(const struct move *m);
 /* Tell it to give up the move of these shards, [[INDEX, SLOT], ...]: a reference that is taken. */
 int move_export_cancel(const struct move *m, json_t *shards);
-/* State and node of the replica in this slot; "" = there is none. */
-const char *move_export_state(const json_t *status, uint32_t index, uint8_t slot);
-const char *move_export_node(const json_t *status, uint32_t index, uint8_t slot);
 /* How many replicas lack something and are being filled, and how many regions in all; UINT32_MAX
  * while it does not serve. *repaired: bytes since its start. */
-uint32_t move_export_behind(const json_t *status, uint64_t *regions, uint64_t *repaired);
-void move_export_progress(const struct move *m, const json_t *status, struct move_progress *out);
+uint32_t move_export_behind(const struct daemon_status *status, uint64_t *regions,
+			    uint64_t *repaired);
+void move_export_progress(const struct move *m, const struct daemon_status *status,
+			  struct move_progress *out);
 
 #endif

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/daemons.h"
 #include "cluster/move.h"
 #include "io/clock.h"
 #include "meta/move.h"
@@ -19,7 +18,7 @@ struct cancel {
 	uint32_t cancelled;
 };
 
-static int find_export(struct move *m, json_t **status)
+static int find_export(struct move *m, struct daemon_status **status)
 {
 	int err = move_export_find(m, status);
 
@@ -44,27 +43,27 @@ static int find_joining(const struct meta_volume *v, uint32_t index, const char 
 /* What became of the new replica, as the export says. */
 enum fate { FATE_GOES, FATE_GONE, FATE_COUNTS };
 
-static enum fate find_fate(const struct meta_volume *v, const json_t *status, uint32_t index,
-			   uint8_t to)
+static enum fate find_fate(const struct meta_volume *v, const struct daemon_status *status,
+			   uint32_t index, uint8_t to)
 {
 	uint8_t from = (uint8_t)__builtin_ctz(v->shards[index].leaving);
-	const char *old = move_export_state(status, index, from);
-	const char *new = move_export_state(status, index, to);
+	enum co_replica_condition old = status_replica(status, index, from)->state;
 
-	if (!*new)
+	if (status_replica(status, index, to)->state == CO_REPLICA_NONE)
 		return FATE_GONE;
-	return !*old || !strcmp(old, "left") ? FATE_COUNTS : FATE_GOES;
+	return old == CO_REPLICA_NONE || old == CO_REPLICA_LEFT ? FATE_COUNTS : FATE_GOES;
 }
 
 /* Ask the export to give up what it has not finished. Returns how many replicas are on their way
  * still. */
 static int ask_export(struct move *m, const char *from, uint32_t *going)
 {
-	json_t *status, *shards = json_array();
+	struct daemon_status *status;
+	json_t *shards = json_array();
 	int err = find_export(m, &status);
 
 	*going = 0;
-	if (!err && !daemon_true(status, "serving"))
+	if (!err && !status->serving)
 		*going = 1; /* it may have lost the volume, and not know it yet */
 	for (uint32_t i = 0; !err && i < m->v.nshards; i++) {
 		int to = find_joining(&m->v, i, from);
@@ -75,7 +74,7 @@ static int ask_export(struct move *m, const char *from, uint32_t *going)
 		if (json_array_size(shards) < BATCH_SHARDS)
 			json_array_append_new(shards, json_pack("[i,i]", (int)i, to));
 	}
-	json_decref(status);
+	status_free(status);
 	if (!err && json_array_size(shards))
 		return move_export_cancel(m, shards);
 	json_decref(shards);
@@ -87,11 +86,11 @@ static int forget_moves(struct meta_volume *v, void *ctx)
 {
 	struct cancel *c = ctx;
 	struct move m = {.cl = c->m.cl, .remote = c->m.remote, .v = *v};
-	json_t *status;
+	struct daemon_status *status;
 	int err = find_export(&m, &status);
 
 	/* until it serves, finished moves cannot be told from unfinished ones */
-	if (!err && !daemon_true(status, "serving"))
+	if (!err && !status->serving)
 		err = cluster_fail(m.cl, -EAGAIN,
 				   "volume %s is still being opened: run this command again when "
 				   "it serves I/O",
@@ -103,7 +102,7 @@ static int forget_moves(struct meta_volume *v, void *ctx)
 		if (to >= 0 && find_fate(v, status, i, (uint8_t)to) != FATE_COUNTS)
 			c->cancelled += meta_move_cancel(&v->shards[i], (uint8_t)to);
 	}
-	json_decref(status);
+	status_free(status);
 	return err ? err : 1;
 }
 

@@ -60,16 +60,14 @@ static int call_export(const struct move *m, json_t *req, json_t **answer)
 }
 
 /* An export that was started before the volume grew does not have all shards. */
-static int check_export(const struct move *m, const json_t *status)
+static int check_export(const struct move *m, const struct daemon_status *status)
 {
-	const json_t *volume = json_object_get(status, "volume");
-
-	if (strcmp(daemon_text(volume, "uuid"), UUID_TEXT(&m->v.uuid)))
+	if (strcmp(status->volume.uuid, UUID_TEXT(&m->v.uuid)))
 		return cluster_fail(m->cl, -XBD_ESTALE,
 				    "the running export of %s serves a deleted volume of the same "
 				    "name: stop that export",
 				    m->v.name);
-	if (json_array_size(json_object_get(status, "shards")) != m->v.nshards)
+	if (status->shards.n != m->v.nshards)
 		return cluster_fail(
 			m->cl, -XBD_ESTALE,
 			"the export still serves the previous size of volume %s: restart it first",
@@ -77,24 +75,28 @@ static int check_export(const struct move *m, const json_t *status)
 	return 0;
 }
 
-static int ask_export(const struct move *m, json_t **out)
+static int ask_export(const struct move *m, struct daemon_status **out)
 {
-	int err = call_export(m, json_pack("{s:s}", "cmd", "status"), out);
+	json_t *reply;
+	int err = call_export(m, json_pack("{s:s}", "cmd", "status"), &reply);
 
 	if (m->remote ? err == -ETIME : err == -ENOENT || err == -ECONNREFUSED)
 		return 0;
 	if (err)
 		return err;
-	err = daemon_true(*out, "dead") ? 0 : check_export(m, *out);
-	if (err || daemon_true(*out, "dead")) {
-		json_decref(*out);
+	*out = status_decode(reply);
+	if (!*out)
+		return cluster_fail(m->cl, -ENOMEM, "out of memory");
+	err = (*out)->dead ? 0 : check_export(m, *out);
+	if (err || (*out)->dead) {
+		status_free(*out);
 		*out = NULL;
 	}
 	return err;
 }
 
 /* An export that serves clients; else one for maintenance. */
-int move_export_find(struct move *m, json_t **out)
+int move_export_find(struct move *m, struct daemon_status **out)
 {
 	static const char *const kinds[] = {"export", "maintenance"};
 	int err = 0;
@@ -105,28 +107,20 @@ int move_export_find(struct move *m, json_t **out)
 		err = ask_export(m, out);
 	}
 	if (*out)
-		m->export_pid = daemon_number(*out, "pid");
+		m->export_pid = (*out)->pid;
 	return err;
 }
 
-static const json_t *replicas_of(const json_t *status, uint32_t index)
+uint8_t move_export_slots(const struct daemon_status *status, uint32_t index, const char *node,
+			  bool *leaves)
 {
-	return json_object_get(json_array_get(json_object_get(status, "shards"), index),
-			       "replicas");
-}
-
-uint8_t move_export_slots(const json_t *status, uint32_t index, const char *node, bool *leaves)
-{
-	const json_t *r;
 	uint8_t mask = 0;
-	size_t i;
 
-	json_array_foreach(replicas_of(status, index), i, r)
-	{
-		mask |= (uint8_t)(1u << daemon_number(r, "slot"));
-		if (!strcmp(daemon_text(r, "node"), node) &&
-		    !strcmp(daemon_text(r, "state"), "left"))
-			*leaves = true;
+	for (unsigned slot = 0; slot < XBD_SLOTS; slot++) {
+		const struct replica_status *r = status_replica(status, index, slot);
+
+		mask |= (uint8_t)((r->state != CO_REPLICA_NONE) << slot);
+		*leaves |= r->state == CO_REPLICA_LEFT && !strcmp(r->node, node);
 	}
 	return mask;
 }
@@ -188,90 +182,60 @@ int move_export_tell(struct move *m)
 	return err;
 }
 
-static const json_t *replica_at(const json_t *status, uint32_t index, uint8_t slot)
-{
-	const json_t *r;
-	size_t i;
-
-	json_array_foreach(replicas_of(status, index), i, r)
-	{
-		if (daemon_number(r, "slot") == slot)
-			return r;
-	}
-	return NULL;
-}
-
-const char *move_export_state(const json_t *status, uint32_t index, uint8_t slot)
-{
-	return daemon_text(replica_at(status, index, slot), "state");
-}
-
-const char *move_export_node(const json_t *status, uint32_t index, uint8_t slot)
-{
-	return daemon_text(replica_at(status, index, slot), "node");
-}
-
 /* Has the replica in slot `old` gone, and does the one in `new` count? Only an export that serves,
  * and so has the nodes' leases, knows: another host may have taken over and moved replicas since.
  */
-static bool has_moved(const json_t *shard, const json_t *old, const json_t *new)
+static bool has_moved(const struct shard_status *shard, enum co_replica_condition old,
+		      enum co_replica_condition new)
 {
-	const char *state = daemon_text(new, "state");
-
-	return !strcmp(daemon_text(shard, "phase"), "serving") &&
-	       (!strcmp(state, "synced") || !strcmp(state, "lagging")) &&
-	       (!old || !strcmp(daemon_text(old, "state"), "left"));
+	return shard->phase == CO_SERVING &&
+	       (new == CO_REPLICA_SYNCED || new == CO_REPLICA_LAGGING) &&
+	       (old == CO_REPLICA_NONE || old == CO_REPLICA_LEFT);
 }
 
-uint32_t move_export_behind(const json_t *status, uint64_t *regions, uint64_t *repaired)
+uint32_t move_export_behind(const struct daemon_status *status, uint64_t *regions,
+			    uint64_t *repaired)
 {
-	const json_t *shard, *r;
 	uint32_t behind = 0;
-	size_t i, k;
 
 	*regions = 0;
-	*repaired = (uint64_t)daemon_number(json_object_get(status, "moves"), "repaired");
-	if (!daemon_true(status, "serving"))
+	*repaired = (uint64_t)status->moves.repaired;
+	if (!status->serving)
 		return UINT32_MAX;
-	json_array_foreach(json_object_get(status, "shards"), i, shard)
-	{
-		json_array_foreach(json_object_get(shard, "replicas"), k, r)
-		{
-			const char *state = daemon_text(r, "state");
-
-			if (strcmp(state, "learner") && strcmp(state, "lagging"))
-				continue;
-			behind++;
-			*regions += (uint64_t)daemon_number(r, "lag_regions");
-		}
-	}
+	FOR_EACH (shard, status->shards)
+		FOR_EACH (r, shard->replicas)
+			if (r->state == CO_REPLICA_LEARNER || r->state == CO_REPLICA_LAGGING) {
+				behind++;
+				*regions += (uint64_t)r->lag_regions;
+			}
 	return behind;
 }
 
-void move_export_progress(const struct move *m, const json_t *status, struct move_progress *out)
+void move_export_progress(const struct move *m, const struct daemon_status *status,
+			  struct move_progress *out)
 {
 	uint8_t from, to;
 
-	*out = (struct move_progress){
-		.bytes = (uint64_t)daemon_number(json_object_get(status, "moves"), "bytes")};
-	for (uint32_t i = 0; i < m->v.nshards; i++) {
-		const json_t *old, *new;
+	*out = (struct move_progress){.bytes = (uint64_t)status->moves.bytes};
+	for (uint32_t i = 0; i < m->v.nshards && i < status->shards.n; i++) {
+		const struct replica_status *target;
+		enum co_replica_condition old;
 
 		if (!move_slots(m, i, &from, &to))
 			continue;
-		new = replica_at(status, i, to);
-		old = from == to ? NULL : replica_at(status, i, from);
-		if (strcmp(daemon_text(new, "node"), m->to->name))
-			new = NULL; /* the export has not heard of it yet */
-		if (has_moved(json_array_get(json_object_get(status, "shards"), i), old, new)) {
+		target = status_replica(status, i, to);
+		old = from == to ? CO_REPLICA_NONE : status_replica(status, i, from)->state;
+		if (strcmp(target->node, m->to->name))
+			continue; /* the export has not heard of it yet */
+		if (has_moved(&status->shards.at[i], old, target->state)) {
 			out->moved++;
-			out->left += old != NULL;
+			out->left += old != CO_REPLICA_NONE;
 			continue;
 		}
-		out->regions += (uint64_t)daemon_number(new, "lag_regions");
-		if (!strcmp(daemon_text(new, "state"), "down"))
+		out->regions += (uint64_t)target->lag_regions;
+		if (target->state == CO_REPLICA_DOWN)
 			out->trouble = "does not respond";
-		else if (!strcmp(daemon_text(new, "state"), "full"))
+		else if (target->state == CO_REPLICA_FULL)
 			out->trouble = "is full";
 	}
 }

@@ -13,7 +13,6 @@
 
 #include "cluster/ask.h"
 #include "cluster/copies.h"
-#include "cluster/daemons.h"
 #include "cluster/move.h"
 #include "cluster/shards.h"
 #include "io/clock.h"
@@ -24,16 +23,17 @@
 #define LEASE_MS       COPIES_REST_MS /* the longest that an owner counts after it was heard last */
 
 /* Replicas that have everything, without the one in `slot`. */
-static unsigned count_complete(const json_t *status, uint32_t index, int slot)
+static unsigned count_complete(const struct daemon_status *status, uint32_t index, int slot)
 {
 	unsigned n = 0;
 
 	for (int i = 0; i < (int)XBD_REPLICAS_MAX; i++)
-		n += i != slot && !strcmp(move_export_state(status, index, (uint8_t)i), "synced");
+		n += i != slot &&
+		     status_replica(status, index, (uint8_t)i)->state == CO_REPLICA_SYNCED;
 	return n;
 }
 
-int move_replace(struct move *m, const json_t *status, uint32_t index)
+int move_replace(struct move *m, const struct daemon_status *status, uint32_t index)
 {
 	struct meta_shard *s = &m->v.shards[index];
 	struct meta_member to = node_member(m->to);
@@ -53,7 +53,7 @@ int move_replace(struct move *m, const json_t *status, uint32_t index)
 			"shard %u has no free replica slot: its former nodes have not deleted "
 			"their data yet; bring them back online, or restart the export",
 			s->id);
-	if (strcmp(move_export_node(status, index, (uint8_t)slot), m->to->name) &&
+	if (strcmp(status_replica(status, index, (uint8_t)slot)->node, m->to->name) &&
 	    count_complete(status, index, slot) <= m->v.replicas / 2)
 		return cluster_fail(m->cl, -EAGAIN,
 				    "volume %s has %u replicas, so the new replica replaces the "
@@ -87,7 +87,7 @@ static void ask_old_node(struct move *m, const uint32_t *index, unsigned n)
 				(uint8_t)(find_slot(&m->v.shards[index[i]], m->to->name) + 1);
 }
 
-int move_find_replaced(struct move *m, const json_t *status)
+int move_find_replaced(struct move *m, const struct daemon_status *status)
 {
 	uint32_t index[WIRE_CALLS_MAX];
 	unsigned n = 0;
@@ -101,7 +101,7 @@ int move_find_replaced(struct move *m, const json_t *status)
 
 		if (to < 0 || s->joining || find_slot(s, m->from->name) >= 0)
 			continue;
-		if (!strcmp(move_export_node(status, i, (uint8_t)to), m->from->name)) {
+		if (!strcmp(status_replica(status, i, (uint8_t)to)->node, m->from->name)) {
 			m->replaced[i] = (uint8_t)(to + 1); /* the export was not told */
 			continue;
 		}
@@ -117,7 +117,7 @@ int move_find_replaced(struct move *m, const json_t *status)
 
 struct acceptance {
 	const struct move *m;
-	const json_t *status; /* NULL = the export has accepted all shards */
+	const struct daemon_status *status; /* NULL = the export has accepted all shards */
 };
 
 /* Puts the new node into the metadata of the shards for which the export uses it. */
@@ -132,14 +132,14 @@ static int name_new_node(struct meta_volume *v, void *ctx)
 		uint8_t slot = (uint8_t)(m->replaced[i] - 1);
 
 		if (!m->replaced[i] ||
-		    (a->status && strcmp(move_export_node(a->status, i, slot), m->to->name)))
+		    (a->status && strcmp(status_replica(a->status, i, slot)->node, m->to->name)))
 			continue;
 		changed |= meta_move_replace(&v->shards[i], m->from->name, &to) >= 0;
 	}
 	return changed;
 }
 
-static int write_record(const struct move *m, const json_t *status)
+static int write_record(const struct move *m, const struct daemon_status *status)
 {
 	return cluster_edit_volume(m->cl, m->v.name, name_new_node,
 				   &(struct acceptance){m, status});
@@ -149,12 +149,12 @@ static int write_record(const struct move *m, const json_t *status)
 static void record_accepted(struct move *m)
 {
 	char why[CLUSTER_WHY_MAX];
-	json_t *status;
+	struct daemon_status *status;
 
 	memcpy(why, m->cl->why, sizeof(why)); /* the caller wants the refusal */
 	if (!move_export_find(m, &status) && status && write_record(m, status))
 		cluster_note(m->cl, "%s", m->cl->why);
-	json_decref(status);
+	status_free(status);
 	memcpy(m->cl->why, why, sizeof(why));
 }
 

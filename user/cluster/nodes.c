@@ -34,6 +34,7 @@ void nodes_free(struct nodes *nodes)
 static void take_answer(struct meta_node *n, struct node_live *live, const struct wire_call *call)
 {
 	live->answers = !call->err;
+	live->err = call->err;
 	live->here = !call->err && uuid_equal(&call->info.store, &n->store);
 	if (call->err)
 		snprintf(live->why, sizeof(live->why), "%s", wire_call_error(call));

@@ -9,6 +9,7 @@
 /* What a node says itself. */
 struct node_live {
 	bool answers;
+	int err;		      /* why not */
 	bool here;		      /* ... with the store that its record names */
 	uint64_t blocks, free;	      /* of its store */
 	uint32_t highest;	      /* number of a shard that it ever held; 0 = not known */

@@ -94,11 +94,10 @@ int take_over_set_standbys(struct cluster *cl, const char *volume, struct meta_s
 
 static bool is_served_here(struct cluster *cl, const char *volume)
 {
-	json_t *status;
-	bool serves = !daemon_call(cl, "export", volume, "status", &status) &&
-		      daemon_true(status, "serving");
+	struct daemon_status *status;
+	bool serves = !export_query(cl, volume, &status) && status->serving;
 
-	json_decref(status);
+	status_free(status);
 	return serves;
 }
 

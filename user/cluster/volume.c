@@ -116,14 +116,12 @@ int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 /* 0 = the export does not say, or serves nothing any more. */
 static uint64_t ask_size(struct cluster *cl, const char *name)
 {
-	json_t *status;
-	json_int_t size = 0;
-	int dead = 0;
+	struct daemon_status *status;
+	uint64_t size =
+		export_query(cl, name, &status) || status->dead ? 0 : (uint64_t)status->volume.size;
 
-	if (!daemon_call(cl, "export", name, "status", &status))
-		(void)json_unpack(status, "{s:{s:I}, s:b}", "volume", "size", &size, "dead", &dead);
-	json_decref(status);
-	return dead ? 0 : (uint64_t)size;
+	status_free(status);
+	return size;
 }
 
 uint64_t volume_await_growth(struct cluster *cl, const struct meta_volume *v)

@@ -24,16 +24,15 @@ static void tell_line(void *ctx, const char *line)
 }
 
 /* The machine, its plan and its daemons; NULL after a message. host_end() follows. */
-static struct host *start(struct cli *c, json_t **daemons)
+static struct host *start(struct cli *c, struct reports *daemons)
 {
 	struct host *h = calloc(1, sizeof(*h));
-	const char *problem = NULL;
 	char why[CONF_WHY_MAX];
 
-	*daemons = daemons_ask(c->conf.run_dir, "status", NULL, &problem);
+	(void)daemons_query(daemons, c->conf.run_dir, NULL, "status");
 	if (!h) {
 		cli_fail(c, "out of memory");
-	} else if (host_read(h, &c->conf, c->line.config, *daemons, why, sizeof(why))) {
+	} else if (host_read(h, &c->conf, c->line.config, daemons, why, sizeof(why))) {
 		cli_fail(c, "%s", why);
 		host_free(h);
 		free(h);
@@ -42,17 +41,17 @@ static struct host *start(struct cli *c, json_t **daemons)
 	return h;
 }
 
-static void end(struct host *h, json_t *daemons)
+static void end(struct host *h, struct reports *daemons)
 {
 	if (h)
 		host_free(h);
 	free(h);
-	json_decref(daemons);
+	reports_free(daemons);
 }
 
 int cmd_host_plan(struct cli *c)
 {
-	json_t *daemons;
+	struct reports daemons;
 	struct host *h = start(c, &daemons);
 	int err = CMD_FAILED;
 
@@ -62,31 +61,25 @@ int cmd_host_plan(struct cli *c)
 		host_print(h);
 		err = CMD_OK;
 	}
-	end(h, daemons);
+	end(h, &daemons);
 	return err;
 }
 
-static bool is_running(const json_t *daemons, const char *name)
+/* NULL = it does not run. */
+static const struct daemon_status *find_node(const struct reports *daemons, const char *name)
 {
-	const json_t *d;
-	size_t i;
+	const struct report *r = reports_find(daemons, "node", name);
 
-	json_array_foreach(daemons, i, d)
-	{
-		if (!strcmp(daemon_text(d, "kind"), "node") &&
-		    !strcmp(daemon_text(d, "name"), name) && json_object_get(d, "answer"))
-			return true;
-	}
-	return false;
+	return r ? r->status : NULL;
 }
 
 /* A running daemon goes on as it was started. */
-static void print_restarts(const struct apply *a, const json_t *daemons)
+static void print_restarts(const struct apply *a, const struct reports *daemons)
 {
 	const struct server_plan *p = &a->host->plan;
 
 	for (size_t i = 0; i < p->seats; i++)
-		if (a->changed[i] && is_running(daemons, p->seat[i].name))
+		if (a->changed[i] && find_node(daemons, p->seat[i].name))
 			cli_note("%s is running with outdated settings: restart its xbdd",
 				 p->seat[i].name);
 }
@@ -116,7 +109,7 @@ int cmd_host_apply(struct cli *c)
 	struct apply a = {.tell = tell_line,
 			  .dry_run = cmd_opt(&c->line, "dry-run"),
 			  .cards_only = cmd_opt(&c->line, "cards")};
-	json_t *daemons;
+	struct reports daemons;
 	int err = CMD_FAILED;
 
 	if (cmd_opt(&c->line, "undo"))
@@ -127,8 +120,8 @@ int cmd_host_apply(struct cli *c)
 		err = apply_plan(&a) ? cli_fail(c, "%s", a.why) : CMD_OK;
 	print_steps(&a);
 	if (!err && !a.dry_run)
-		print_restarts(&a, daemons);
-	end(a.host, daemons);
+		print_restarts(&a, &daemons);
+	end(a.host, &daemons);
 	return err;
 }
 
@@ -198,7 +191,7 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 {
 	struct apply a = {.tell = tell_line};
 	const struct server_seat *seat = NULL;
-	json_t *daemons;
+	struct reports daemons;
 	int err = CMD_FAILED;
 
 	a.host = start(c, &daemons);
@@ -216,10 +209,10 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 		out->store = seat->store;
 		out->alone = a.host->plan.seats == 1;
 		a.changed[seat - a.host->plan.seat] = false; /* the caller starts it anew */
-		print_restarts(&a, daemons);
+		print_restarts(&a, &daemons);
 		print_away(&a.host->plan);
 	}
-	end(a.host, daemons);
+	end(a.host, &daemons);
 	return err;
 }
 
@@ -227,61 +220,36 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 
 static void add_problem(void *ctx, const char *line)
 {
-	json_array_append_new(ctx,
-			      json_pack("{s:s,s:s}", "what", line, "advice", "\"xbd host apply\""));
+	FINDINGS_ADD(ctx, HOST_PLAN_NOT_APPLIED, .cause = line);
 }
 
 /* A daemon that was started before its settings were written, or by hand. */
-static void check_processor(const struct server_seat *seat, const json_t *status, json_t *problems)
+static void check_cpu(const struct server_seat *seat, const struct daemon_status *s,
+		      struct findings *l)
 {
-	pid_t pid = (pid_t)daemon_number(status, "pid");
-	char line[256];
 	cpu_set_t set;
 
-	if (seat->cpu < 0 || seat->cpu >= CPU_SETSIZE ||
-	    sched_getaffinity(pid, sizeof(set), &set) ||
-	    (CPU_COUNT(&set) == 1 && CPU_ISSET((size_t)seat->cpu, &set)))
-		return;
-	snprintf(line, sizeof(line), "%s runs on %s instead of being pinned to CPU %d", seat->name,
-		 CPU_COUNT(&set) == 1 ? "another CPU" : "any CPU", seat->cpu);
-	json_array_append_new(problems,
-			      json_pack("{s:s,s:s}", "what", line, "advice", "restart its xbdd"));
+	if (s && seat->cpu >= 0 && seat->cpu < CPU_SETSIZE &&
+	    !sched_getaffinity((pid_t)s->pid, sizeof(set), &set) &&
+	    (CPU_COUNT(&set) != 1 || !CPU_ISSET((size_t)seat->cpu, &set)))
+		FINDINGS_ADD(l, HOST_CPU_MISMATCH, .node = seat->name, .n = NUMBER(seat->cpu));
 }
 
-static void check_daemons(const struct host *h, const json_t *daemons, json_t *problems)
+void host_find_problems(const struct cli *c, const struct reports *daemons, struct findings *l)
 {
-	const json_t *d;
-	size_t i;
-
-	json_array_foreach(daemons, i, d)
-	{
-		for (size_t k = 0; k < h->plan.seats; k++)
-			if (!strcmp(daemon_text(d, "kind"), "node") &&
-			    json_object_get(d, "answer") &&
-			    !strcmp(daemon_text(d, "name"), h->plan.seat[k].name))
-				check_processor(&h->plan.seat[k], json_object_get(d, "answer"),
-						problems);
-	}
-}
-
-json_t *host_find_problems(const struct cli *c, const json_t *daemons)
-{
-	struct apply a = {.host = calloc(1, sizeof(*a.host)), .tell = add_problem};
-	json_t *problems = json_array();
+	struct apply a = {.host = calloc(1, sizeof(*a.host)), .tell = add_problem, .ctx = l};
 	char why[CONF_WHY_MAX];
 
-	a.ctx = problems;
 	if (a.host && host_is_applied(c->line.config)) {
 		if (host_read(a.host, &c->conf, c->line.config, daemons, why, sizeof(why))) {
-			json_array_append_new(problems,
-					      json_pack("{s:s,s:s}", "what", why, "advice",
-							"fix this error first"));
+			FINDINGS_ADD(l, HOST_PLAN_INVALID, .cause = why);
 		} else {
 			apply_check(&a);
-			check_daemons(a.host, daemons, problems);
+			for (size_t i = 0; i < a.host->plan.seats; i++)
+				check_cpu(&a.host->plan.seat[i],
+					  find_node(daemons, a.host->plan.seat[i].name), l);
 		}
 		host_free(a.host);
 	}
 	free(a.host);
-	return problems;
 }

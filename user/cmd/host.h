@@ -23,8 +23,7 @@ struct host_seat {
  */
 int host_seat_store(struct cli *c, const char *path, struct host_seat *out);
 
-/* How a machine deviates from what xbd host apply made of it: [{"what", "advice"}]. Empty if it was
- * never applied. */
-json_t *host_find_problems(const struct cli *c, const json_t *daemons);
+/* Adds how this host differs from what "xbd host apply" has set up, if it ever ran. */
+void host_find_problems(const struct cli *c, const struct reports *daemons, struct findings *l);
 
 #endif

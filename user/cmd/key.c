@@ -5,40 +5,33 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cluster/daemons.h"
 #include "cluster/key_rotation.h"
 #include "cluster/key_survey.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
+#include "cmd/status.h"
 
 /* Daemons that reload the keys are printed, or added to `done` if that is not NULL. */
 static int key_load(struct cli *c, json_t *done)
 {
-	const char *problem;
-	json_t *daemons, *d;
-	size_t i;
+	struct reports daemons;
 	int err;
 
 	keys_give_to_daemons(keys_path(c->conf.key_file)); /* root may have copied it here */
-	daemons = daemons_ask(c->conf.run_dir, "load_keys", NULL, &problem);
-	err = problem ? cli_fail(c, "cannot read %s: %s", c->conf.run_dir, problem) : 0;
-	json_array_foreach(daemons, i, d)
-	{
-		if (json_object_get(d, "answer") && done)
-			json_array_append_new(done, json_pack("{s:s, s:s}", "kind",
-							      daemon_text(d, "kind"), "name",
-							      daemon_text(d, "name")));
-		else if (json_object_get(d, "answer"))
-			printf("%s %s: reloaded the keys\n", daemon_text(d, "kind"),
-			       daemon_text(d, "name"));
+	err = status_query(c, &daemons, NULL, "load_keys");
+	FOR_EACH (d, daemons) {
+		if (d->reply && done)
+			json_array_append_new(
+				done, json_pack("{s:s, s:s}", "kind", d->kind, "name", d->name));
+		else if (d->reply)
+			printf("%s %s: reloaded the keys\n", d->kind, d->name);
 		else
-			err = cli_fail(c, "%s %s still uses its previous keys: %s",
-				       daemon_text(d, "kind"), daemon_text(d, "name"),
-				       daemon_text(d, "error"));
+			err = cli_fail(c, "%s %s still uses its previous keys: %s", d->kind,
+				       d->name, d->why);
 	}
-	if (!json_array_size(daemons) && !err && !done)
+	if (!daemons.n && !err && !done)
 		printf("no daemons are running on this host; they read the keys when they start\n");
-	json_decref(daemons);
+	reports_free(&daemons);
 	return err;
 }
 

@@ -13,6 +13,7 @@
 #include "cmd/mdoc.h"
 #include "cmd/texts.h"
 #include "config/config.h"
+#include "health/finding.h"
 
 #define PAGES_MAX (2 * CMD_ID_END + 8)
 
@@ -87,7 +88,7 @@ static void add_command_pages(struct page *pages, unsigned *n)
 /* All of them, made once. */
 static const struct page *list_pages(unsigned *n)
 {
-	static const char *const texts[] = {"xbd.1", "xbd.conf.5", "xbdd.8"};
+	static const char *const texts[] = {"xbd.1", "xbd.conf.5", "xbd-findings.7", "xbdd.8"};
 	static struct page pages[PAGES_MAX];
 	static unsigned count;
 
@@ -114,6 +115,9 @@ static bool is_related(const struct page *self, const struct page *other)
 {
 	if (self == other)
 		return false;
+	if (!strcmp(other->file, "xbd-findings.7") && self->cmd)
+		return self->cmd == &cmd_table[CMD_status] || self->cmd == &cmd_table[CMD_doctor] ||
+		       self->cmd == &cmd_table[CMD_metrics];
 	if (!other->cmd || !strchr(other->cmd->words, ' '))
 		return true;
 	return self->cmd && other->cmd &&
@@ -130,7 +134,8 @@ static void put_see_also(FILE *f, const struct page *self)
 	for (unsigned i = 0; i < n; i++) {
 		const char *file = pages[i].file, *dot = strrchr(file, '.');
 
-		if (!strcmp(file, "xbdd.8")) /* xbd(7) is not generated, and sorts before it */
+		if (!strcmp(file,
+			    "xbd-findings.7")) /* xbd(7) is not generated, and sorts before it */
 			fprintf(f, "%s.Xr xbd 7", before);
 		if (!is_related(self, &pages[i]))
 			continue;
@@ -310,6 +315,22 @@ static void put_settings(FILE *f, const char *group)
 	fputs(".El\n", f);
 }
 
+static void put_findings(FILE *f)
+{
+	char text[FINDING_TEXT_MAX];
+
+	for (unsigned code = FINDING_NONE + 1; code < FINDING_COUNT; code++) {
+		const struct finding_row *row = &finding_table[code];
+		struct finding example = finding_make(code, &(struct finding_args){0});
+
+		fprintf(f, ".It Dv %s Pq %s; %s\n", row->code, severity_word(row->severity),
+			row->subject);
+		snprintf(text, sizeof(text), "Cause: %s.\n\nRemedy: %s.", example.cause,
+			 *row->remedy ? example.remedy : "none needed");
+		mdoc_prose(f, text);
+	}
+}
+
 /* What a line "@word" of a page's text stands for. */
 static void put_part(FILE *f, const struct page *p, const char *word)
 {
@@ -332,6 +353,8 @@ static void put_part(FILE *f, const struct page *p, const char *word)
 		put_settings(f, "metrics");
 	} else if (!strcmp(word, "etcd-settings")) {
 		put_settings(f, "etcd");
+	} else if (!strcmp(word, "findings")) {
+		put_findings(f);
 	} else if (!strcmp(word, "exit-status")) {
 		put_exit_status(f, cmd_exits(CMD_ID_END));
 	} else {

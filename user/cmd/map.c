@@ -52,32 +52,20 @@ void map_print(const json_t *list)
 	out_print(o, stdout);
 }
 
-static const char *unix_path(const json_t *answer)
+static const char *unix_path(const struct daemon_status *status)
 {
-	const json_t *a;
-	size_t i;
-
-	json_array_foreach(json_object_get(answer, "listen"), i, a)
-	{
-		const char *text = json_string_value(a);
-
-		if (text && !strncmp(text, "unix:", 5))
-			return text + 5;
-	}
+	FOR_EACH (address, status->sockets)
+		if (!strncmp(*address, "unix:", 5))
+			return *address + 5;
 	return NULL;
 }
 
 /* `s` borrows from *status. Returns 0, or CMD_FAILED after a message. */
-static int find_source(struct cli *c, struct device_source *s, json_t **status)
+static int find_source(struct cli *c, struct device_source *s, struct daemon_status **status)
 {
 	const char *volume = c->line.arg[0];
-	int err = daemon_call(&c->cluster, "export", volume, "status", status);
+	int err = export_query(&c->cluster, volume, status);
 
-	*s = (struct device_source){.volume = volume,
-				    .export_name = daemon_text(*status, "export_name"),
-				    .backend = daemon_text(*status, "backend"),
-				    .path = unix_path(*status),
-				    .serving = daemon_true(*status, "serving")};
 	if (err == -ENOENT || err == -ECONNREFUSED)
 		return cli_fail(c,
 				"volume %s is not exported on this host: run \"xbd export %s\", or "
@@ -85,15 +73,20 @@ static int find_source(struct cli *c, struct device_source *s, json_t **status)
 				volume, volume);
 	if (err)
 		return cli_fail(c, "export of volume %s: %s", volume, c->cluster.why);
-	if (json_object_get(*status, "program"))
+	*s = (struct device_source){.volume = volume,
+				    .export_name = (*status)->export_name,
+				    .backend = (*status)->backend,
+				    .path = unix_path(*status),
+				    .serving = (*status)->serving};
+	if (*(*status)->program)
 		return cli_fail(c,
 				"volume %s is in use by the program %s through libxbd: stop it, "
 				"then run \"xbd export %s\"",
-				volume, daemon_text(*status, "program"), volume);
+				volume, (*status)->program, volume);
 	if (!*s->export_name || !*s->backend)
 		return cli_fail(c, "the export of volume %s runs an older version: restart it",
 				volume);
-	if (!json_array_size(json_object_get(*status, "listen")))
+	if (!(*status)->sockets.n)
 		return cli_fail(c, "volume %s is not open yet: see \"xbd status\"", volume);
 	if (!s->path)
 		return cli_fail(c,
@@ -149,9 +142,9 @@ static int list_devices(const struct cli *c)
 int cmd_map(struct cli *c)
 {
 	bool again = cmd_opt(&c->line, "again");
-	struct device_source s;
+	struct device_source s = {0};
 	struct nbd_device d;
-	json_t *status;
+	struct daemon_status *status;
 	int err;
 
 	if (!c->line.nargs)
@@ -169,7 +162,7 @@ int cmd_map(struct cli *c)
 	} else if (!err) {
 		err = map_volume(c, &s);
 	}
-	json_decref(status);
+	status_free(status);
 	return err;
 }
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # The texts of --help and the manual pages.
-man_texts = files('man/xbd.1.in', 'man/xbd.conf.5.in', 'man/xbdd.8.in')
-man_pages = ['xbd.1', 'xbd.conf.5', 'xbdd.8']
+man_texts = files('man/xbd.1.in', 'man/xbd.conf.5.in', 'man/xbd-findings.7.in', 'man/xbdd.8.in')
+man_pages = ['xbd.1', 'xbd.conf.5', 'xbd-findings.7', 'xbdd.8']
 # Each command has a text, and a page: xbd-volume-create.1. So has each group: xbd-volume.1.
 foreach name : [
     'bench', 'config-check', 'config-show', 'detach', 'doctor', 'export', 'help', 'host-apply', 'host-plan', 'host-undo', 'key-load', 'key-new', 'key-rotate',
@@ -23,23 +23,19 @@ texts = custom_target('texts', output: 'texts.c', input: man_texts, command: [fi
 
 # What the tables of commands and settings say, without what the commands do.
 lib_cli = static_library('xbd_cli', 'complete.c', 'help.c', 'man.c', 'mdoc.c', 'parse.c', 'table.c', texts,
-    include_directories: inc, dependencies: config)
-cli = declare_dependency(link_with: lib_cli, include_directories: inc, dependencies: config)
+    include_directories: inc, dependencies: [config, health])
+cli = declare_dependency(link_with: lib_cli, include_directories: inc, dependencies: [config, health])
 
-# Warnings about what daemons answer.
-lib_warn = static_library('xbd_warn', 'cause.c', 'resync.c', 'warn.c', include_directories: inc, dependencies: cluster)
-warn = declare_dependency(link_with: lib_warn, include_directories: inc, dependencies: cluster)
-
-xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_load.c', 'bench_show.c', 'cli.c', 'cluster_warn.c', 'config_check.c', 'doctor.c', 'host.c', 'host_show.c', 'key.c', 'key_explain.c', 'map.c',
+xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_load.c', 'bench_show.c', 'cli.c', 'config_check.c', 'doctor.c', 'host.c', 'host_show.c', 'key.c', 'map.c',
     'misc.c',
-    'status_notes.c', 'status_tables.c', 'survey.c', 'warn_show.c', 'meta.c', 'metrics.c',
+    'status_show.c', 'meta.c', 'metrics.c',
     'node.c', 'offline.c', 'out.c', 'run_export.c', 'stats.c', 'status.c', 'store_check.c',
     'store_format.c', 'store_info.c', 'trace.c', 'trace_show.c', 'tracer.c', 'volume.c', 'volume_change.c',
     'volume_create.c', 'volume_move.c', 'xbd.c', bpf_skel['trace'],
     'export_wait.c', 'node_join.c', 'unit.c', 'waiting.c',
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
-    dependencies: [cli, warn, metrics, cluster, host, store, io, export, library_static, trace, dep_bpf],
+    dependencies: [cli, metrics, cluster, host, store, io, export, library_static, trace, dep_bpf],
     install: true)
 
 man_targets = []

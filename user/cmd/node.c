@@ -10,14 +10,10 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "cluster/daemons.h"
-#include "cluster/identity.h"
 #include "cluster/node.h"
-#include "cmd/key.h"
 #include "cmd/node.h"
 #include "cmd/out.h"
 #include "cmd/status.h"
-#include "cmd/survey.h"
-#include "cmd/warn.h"
 #include "config/paths.h"
 
 #define NODE_EXEC_FIRST 8
@@ -66,27 +62,30 @@ int cmd_node_add(struct cli *c)
 	return CMD_OK;
 }
 
-static int list_json(const struct nodes *nodes, const struct meta_volume *v, size_t nv)
+static int list_json(const struct survey *s, const struct meta_volume *v, size_t nv)
 {
+	const struct nodes *nodes = &s->nodes;
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < nodes->n; i++) {
-		json_t *o = node_json(&nodes->node[i]), *live = survey_node(nodes, i);
+		const struct node_live *live = &nodes->live[i];
+		json_t *o = node_json(&nodes->node[i]);
 
-		json_object_set(o, "state", json_object_get(live, "state"));
-		json_object_set(o, "why", json_object_get(live, "why"));
-		json_object_set(o, "free", json_object_get(live, "free"));
-		json_decref(live);
-		json_object_set_new(
-			o, "shards",
-			json_integer((json_int_t)node_count_shards(nodes->node[i].name, v, nv)));
+		json_object_update_new(
+			o, json_pack("{s:s, s:s, s:I, s:I}", "state",
+				     node_state_words[survey_node(s, i).state], "why", live->why,
+				     "free", (json_int_t)(live->info.blocks_free * XBD_BLOCK_SIZE),
+				     "shards",
+				     (json_int_t)node_count_shards(nodes->node[i].name, v, nv)));
 		json_array_append_new(list, o);
 	}
-	return cli_json(json_pack("{s:o}", "nodes", list));
+	return cli_json(
+		json_pack("{s:o, s:o}", "nodes", list, "warnings", findings_json(&s->findings)));
 }
 
-static int list_text(const struct nodes *nodes, const struct meta_volume *v, size_t nv)
+static int list_text(const struct survey *s, const struct meta_volume *v, size_t nv)
 {
+	const struct nodes *nodes = &s->nodes;
 	static const char *const heads[] = {"NAME",    "STATE",	  "ADDRESS", ">SIZE", ">FREE",
 					    ">SHARDS", "WITNESS", "STORE",   NULL};
 	struct out *o = out_new(heads);
@@ -94,10 +93,9 @@ static int list_text(const struct nodes *nodes, const struct meta_volume *v, siz
 	for (size_t i = 0; i < nodes->n; i++) {
 		const struct meta_node *n = &nodes->node[i];
 		const struct node_live *live = &nodes->live[i];
-		json_t *said = survey_node(nodes, i);
 
 		out_cell(o, "%s", n->name);
-		out_cell(o, "%s", json_string_value(json_object_get(said, "state")));
+		out_cell(o, "%s", node_state_words[survey_node(s, i).state]);
 		out_cell(o, "%s", n->addr);
 		out_cell(o, "%s", cli_cell(n->blocks * XBD_BLOCK_SIZE));
 		out_cell(o, "%s",
@@ -105,64 +103,50 @@ static int list_text(const struct nodes *nodes, const struct meta_volume *v, siz
 		out_cell(o, "%llu", (unsigned long long)node_count_shards(n->name, v, nv));
 		out_cell(o, "%s", n->witness ? "yes" : "no");
 		out_cell(o, "%s", cli_uuid(&n->store));
-		json_decref(said);
 	}
 	out_print(o, stdout);
 	if (!nodes->n)
 		puts("no nodes; register one with \"xbd node add\"");
+	status_print_findings(&s->findings);
 	return CMD_OK;
-}
-
-/* What is wrong with each, and what to do. An export of this host may know more of the cause. */
-static void warn_of_nodes(struct cli *c, const struct nodes *nodes, const struct meta_volume *v)
-{
-	const char *problem;
-	json_t *daemons = daemons_ask(c->conf.run_dir, "status", NULL, &problem), *warnings;
-
-	key_explain(c, daemons);
-	warnings = warn_all(daemons);
-	survey_warn_nodes(nodes, v, NULL, warnings);
-	status_print_warnings(warnings);
-	json_decref(warnings);
-	json_decref(daemons);
 }
 
 int cmd_node_list(struct cli *c)
 {
-	struct nodes nodes;
+	struct survey s = {.cl = &c->cluster};
 	struct meta_volume *v;
 	size_t nv;
-	int err = cli_load_nodes(c, &nodes, true);
+	int err = cli_open(c);
 
 	if (err)
 		return err;
-	if (meta_volume_list(c->cluster.meta, &v, &nv)) {
-		nodes_free(&nodes);
+	if (meta_volume_list(c->cluster.meta, &v, &nv))
 		return cli_fail_meta(c);
+	/* A daemon of this host may know more about a cause. */
+	(void)daemons_query(&s.daemons, c->conf.run_dir, NULL, "status");
+	survey_daemons(&s);
+	err = cli_result(c, survey_query_nodes(&s));
+	if (!err) {
+		survey_check_nodes(&s, NULL, true);
+		err = c->line.json ? list_json(&s, v, nv) : list_text(&s, v, nv);
 	}
-	if (!c->line.json)
-		identity_find_clones(&c->cluster, &nodes);
-	err = c->line.json ? list_json(&nodes, v, nv) : list_text(&nodes, v, nv);
-	if (!err && !c->line.json)
-		warn_of_nodes(c, &nodes, v);
 	meta_volume_list_free(v, nv);
-	nodes_free(&nodes);
+	survey_free(&s);
 	return err;
 }
 
 static void info_text(const struct meta_node *n, const struct xbd_info *info)
 {
+	const struct finding_args args = {
+		.node = n->name, .address = n->addr, .reason = "see its log"};
+	enum finding_code code = node_state_code(node_state_of(info, &n->store));
 	bool same = uuid_equal(&n->store, &info->store);
+	char text[FINDING_TEXT_MAX];
 
 	printf("node      %s%s\n", n->name, n->witness ? " (witness)" : "");
 	printf("address   %s\n", n->addr);
-	printf("state     %s%s%s\n", info->flags & XBD_INFO_FAILED || !same ? out_red() : "",
-	       info->flags & XBD_INFO_FAILED ? "out of service after a disk error"
-	       : !same ? "its store differs from the metadata: a replaced disk (register it with "
-			 "\"xbd node add --replace\"), or the disk of another node"
-	       : info->flags & XBD_INFO_NOSPACE ? "the storage backing its store is full: add space"
-						: "running",
-	       out_plain());
+	printf("state     %s%s%s\n", code ? out_red() : "",
+	       code ? finding_format(code, &args, text) : "running", out_plain());
 	printf("store     %s\n", cli_uuid(&info->store));
 	if (!same)
 		printf("metadata  %s\n", cli_uuid(&n->store));

@@ -60,25 +60,21 @@ enum daemon { DAEMON_NONE, DAEMON_OTHER, DAEMON_RIGHT };
  * daemon of the old one behind. */
 static enum daemon find_daemon(const struct cli *c, const struct host_seat *seat)
 {
-	const char *problem;
-	json_t *daemons = daemons_ask(c->conf.run_dir, "status", seat->name, &problem), *d;
 	enum daemon found = DAEMON_NONE;
-	size_t i;
+	struct reports daemons;
 
-	json_array_foreach(daemons, i, d)
-	{
-		const json_t *status = json_object_get(d, "answer");
-		const json_t *store = json_object_get(status, "store");
-		const char *uuid = daemon_text(store, "uuid");
+	(void)daemons_query(&daemons, c->conf.run_dir, seat->name, "status");
+	FOR_EACH (r, daemons) {
+		const struct daemon_status *s = r->status;
 
-		if (strcmp(daemon_text(d, "kind"), "node") || !*uuid) /* or it is being opened */
+		if (!s || !*s->store.uuid) /* no node, or its store is being opened */
 			continue;
-		found = !strcmp(uuid, cli_uuid(&seat->store)) && !daemon_true(store, "failed") &&
-					!strcmp(daemon_text(status, "listen"), seat->listen)
+		found = !strcmp(s->store.uuid, cli_uuid(&seat->store)) && !s->store.failed &&
+					!strcmp(s->listen, seat->listen)
 				? DAEMON_RIGHT
 				: DAEMON_OTHER;
 	}
-	json_decref(daemons);
+	reports_free(&daemons);
 	return found;
 }
 

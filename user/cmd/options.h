@@ -255,7 +255,8 @@ static const struct cmd_opt opts_unmap[] = {
 static const struct cmd_opt opts_status[] = {
 	{"check", NULL, OPT_FLAG, .text = "exit with status 1 if there is any warning"},
 	{"health", NULL, OPT_FLAG,
-	 .text = "print one line and exit with 0 (healthy), 1 (degraded), 3 (at risk) or 4 (down)"},
+	 .text = "print one line and exit with 0 (healthy), 1 (degraded or unknown), 3 (at risk) "
+		 "or 4 (down)"},
 	{"watch", NULL, OPT_FLAG, .text = "refresh every two seconds until Ctrl-C"},
 	{NULL},
 };

@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/cli.h"
 #include "cluster/daemons.h"
+#include "cmd/status.h"
 #include "metrics/tables.h"
 
 static const char *text_of(const struct counter_row *rows, const char *key)
@@ -60,14 +60,14 @@ static void print_copies(const json_t *answer)
 		       100.0 * (double)copied / (double)data, "");
 }
 
-static void print_daemon(const json_t *d)
+static void print_daemon(const struct report *r)
 {
-	const json_t *answer = json_object_get(d, "answer"), *o;
+	const json_t *answer = r->reply, *o;
 	unsigned n = 0;
 
-	printf("%s %s", daemon_text(d, "kind"), daemon_text(d, "name"));
+	printf("%s %s", r->kind, r->name);
 	if (!answer) {
-		printf(": no answer: %s\n", daemon_text(d, "error"));
+		printf(": no reply: %s\n", r->why);
 		return;
 	}
 	printf(", up for %lld s\n", daemon_number(answer, "uptime_ms") / 1000);
@@ -79,86 +79,35 @@ static void print_daemon(const json_t *d)
 			print_copies(answer);
 		}
 	}
-	n += print_numbers(json_object_get(o, "verdict"), counter_verdicts,
-			   "what became of packets, all");
+	n += print_numbers(json_object_get(o, "verdict"), counter_verdicts, "packet verdicts, all");
 	n += print_numbers(json_object_get(o, "verdict_xdp"), counter_verdicts,
-			   "what became of packets, in the XDP program");
+			   "packet verdicts, in the XDP program");
 	if (!n)
 		puts("  all counters are zero");
 }
 
-static int print_json(const struct cli *c, const json_t *daemons)
-{
-	json_t *all, *d;
-	size_t i;
-
-	if (c->line.nargs && json_array_size(daemons) == 1) {
-		d = json_array_get(daemons, 0);
-		if (json_object_get(d, "answer"))
-			d = json_object_get(d, "answer");
-		return cli_json(json_incref(d));
-	}
-	all = json_object();
-	json_object_set_new(all, "exports", json_array());
-	json_object_set_new(all, "nodes", json_array());
-	json_array_foreach((json_t *)daemons, i, d)
-	{
-		bool export = !strcmp(daemon_text(d, "kind"), "export");
-		json_t *answer = json_object_get(d, "answer");
-
-		json_array_append(json_object_get(all, export ? "exports" : "nodes"),
-				  answer ? answer : d);
-	}
-	return cli_json(all);
-}
-
-/* Any daemon that does not answer makes the exit status 1: a script must not take it for zeroes. */
-static int exit_status(const json_t *daemons)
-{
-	const json_t *d;
-	size_t i;
-
-	json_array_foreach(daemons, i, d)
-	{
-		if (!json_object_get(d, "answer"))
-			return CMD_FAILED;
-	}
-	return CMD_OK;
-}
-
-static void print_text(const struct cli *c, const json_t *daemons)
-{
-	const json_t *d;
-	size_t i;
-
-	if (!json_array_size(daemons))
-		printf("no daemon of xbd has a control socket in %s\n", c->conf.run_dir);
-	json_array_foreach(daemons, i, d)
-	{
-		if (i)
-			putchar('\n');
-		print_daemon(d);
-	}
-}
-
 int cmd_stats(struct cli *c)
 {
-	const char *problem, *name = c->line.arg[0];
-	json_t *daemons = daemons_ask(c->conf.run_dir, "stats", name, &problem);
-	int err;
+	struct reports daemons;
+	int err = status_query(c, &daemons, c->line.arg[0], "stats");
 
-	if (problem) {
-		err = cli_fail(c, "cannot read %s: %s", c->conf.run_dir, problem);
-	} else if (name && !json_array_size(daemons)) {
-		err = cli_fail(c, "no node or export \"%s\" has a control socket in %s", name,
-			       c->conf.run_dir);
-	} else {
+	if (!err && c->line.json)
+		cli_json(c->line.nargs && daemons.n == 1
+				 ? status_reply_json(daemons.at)
+				 : json_pack("{s:o, s:o}", "exports",
+					     status_replies_json(&daemons, true), "nodes",
+					     status_replies_json(&daemons, false)));
+	else if (!err && !daemons.n)
+		printf("no xbd daemon has a control socket in %s\n", c->conf.run_dir);
+	FOR_EACH (r, daemons) {
+		if (!r->reply) /* a script must not mistake it for zeroes */
+			err = CMD_FAILED;
 		if (c->line.json)
-			print_json(c, daemons);
-		else
-			print_text(c, daemons);
-		err = exit_status(daemons);
+			continue;
+		if (r != daemons.at)
+			putchar('\n');
+		print_daemon(r);
 	}
-	json_decref(daemons);
+	reports_free(&daemons);
 	return err;
 }

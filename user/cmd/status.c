@@ -1,312 +1,262 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "cmd/status.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "cluster/daemons.h"
-#include "cluster/health.h"
-#include "cmd/key.h"
 #include "cmd/map.h"
 #include "cmd/out.h"
-#include "cmd/resync.h"
-#include "cmd/status_show.h"
-#include "cmd/survey.h"
 #include "cmd/waiting.h"
-#include "cmd/warn.h"
+#include "frontend/nbd/credentials.h"
+#include "frontend/nbd/server.h"
 #include "io/clock.h"
 
-#define WATCH_S 2
+#define WATCH_MS 2000
 
-/* All that one look finds. */
-struct look {
-	json_t *daemons, *warnings;
-	json_t *waiting; /* exports, see waiting.h */
-	json_t *cluster; /* NULL without the cluster's records, or if one daemon is asked for */
-	enum health health;
-};
-
-static void release_look(struct look *l)
+static int check_query(const struct cli *c, int err, const char *name, bool found)
 {
-	json_decref(l->daemons);
-	json_decref(l->warnings);
-	json_decref(l->waiting);
-	json_decref(l->cluster);
+	if (err)
+		return cli_fail(c, "cannot read %s: %s", c->conf.run_dir, strerror(-err));
+	if (name && !found)
+		return cli_fail(c, "no node or export \"%s\" has a control socket in %s", name,
+				c->conf.run_dir);
+	return 0;
 }
 
-/* Without a daemon nobody knows how this host's volumes are, unless the nodes tell. */
-static void warn_of_nothing(const struct cli *c, struct look *l)
+int status_query(const struct cli *c, struct reports *out, const char *name, const char *cmd)
 {
-	bool answers = false;
-	char host[64] = "", text[512];
-	const json_t *n;
-	size_t i;
+	int err = daemons_query(out, c->conf.run_dir, name, cmd);
 
-	json_array_foreach(json_object_get(l->cluster, "nodes"), i, n)
-	{
-		answers |= !strcmp(daemon_text(n, "state"), "running");
+	return check_query(c, err, name, out->n);
+}
+
+static void check_certificate(struct survey *s, const char *setting, const char *path)
+{
+	struct tls_expiry expiry;
+	int64_t now = time(NULL);
+	char why[NBD_WHY], file[CONF_PATH_MAX + 32];
+
+	if (!*path)
+		return;
+	snprintf(file, sizeof(file), "%s (%s)", path, setting);
+	if (tls_certificates_expiry(path, &expiry, why))
+		FINDINGS_ADD(survey_about_host(s), ETCD_CERTIFICATE_INVALID, .other = setting,
+			     .reason = why);
+	else if (now >= expiry.renew_at)
+		diagnose_expiry(survey_about_host(s), file, expiry.at - now);
+}
+
+/* What only the whole host's status covers. */
+static void check_host(struct cli *c, struct survey *s, bool has_daemons)
+{
+	enum health impact = HEALTH_DOWN;
+
+	survey_cluster(s);
+	if (c->cluster.meta ? meta_is_remote(c->cluster.meta)
+			    : !strncmp(c->conf.meta, "etcd:", 5)) {
+		check_certificate(s, "etcd.ca_file", c->conf.etcd.ca_file);
+		check_certificate(s, "etcd.cert_file", c->conf.etcd.cert_file);
 	}
-	(void)gethostname(host, sizeof(host) - 1);
-	snprintf(
-		text, sizeof(text),
-		"nothing of xbd runs here: no daemon has a control socket in %s. Start the storage "
-		"daemon or the export; \"journalctl -b -g xbd\" may say why it ended",
-		c->conf.run_dir);
-	json_array_append_new(l->warnings,
-			      json_pack("{s:s, s:s, s:s, s:s}", "kind", "host", "name", host,
-					"text", text, "level",
-					health_word(answers ? HEALTH_DEGRADED : HEALTH_DOWN)));
+	if (has_daemons)
+		return;
+	for (size_t i = 0; s->nodes.live && i < s->nodes.n; i++)
+		if (survey_node(s, i).state <= NODE_UNKNOWN) /* it runs, or may run */
+			impact = HEALTH_DEGRADED;
+	survey_about_host(s)->impact = impact;
+	FINDINGS_ADD(&s->findings, NO_DAEMONS, .path = c->conf.run_dir);
 }
 
-/* An export that waits until another host ends is as it should be; others lack something. */
-static void warn_of_waiting(struct look *l)
-{
-	char text[1400];
-	const json_t *w;
-	size_t i;
-
-	json_array_foreach(l->waiting, i, w)
-	{
-		if (daemon_true(w, "standby"))
-			continue;
-		snprintf(text, sizeof(text), "it serves nothing yet, but waits: %s",
-			 daemon_text(w, "why"));
-		json_array_append_new(l->warnings,
-				      json_pack("{s:s, s:s, s:s, s:s}", "kind", "export", "name",
-						daemon_text(w, "name"), "text", text, "level",
-						health_word(HEALTH_DOWN)));
-	}
-}
-
-/* key: the member that has the word. */
-static enum health find_worst(const json_t *list, const char *key)
-{
-	enum health worst = HEALTH_GOOD;
-	const json_t *o;
-	size_t i;
-
-	json_array_foreach(list, i, o)
-	{
-		enum health h = health_find(daemon_text(o, key));
-
-		worst = h > worst ? h : worst;
-	}
-	return worst;
-}
-
-static enum health judge(const struct look *l)
-{
-	enum health warned = find_worst(l->warnings, "level");
-	enum health volumes = find_worst(json_object_get(l->cluster, "volumes"), "health");
-
-	return volumes > warned ? volumes : warned;
-}
-
-/* Scripts that ask one daemon, or only for the health, shall not wait for what they do not get. */
+/* Scripts that query one daemon, or only the health, should not wait for a rate they do not get. */
 static bool shows_rates(const struct cli *c)
 {
 	return !cmd_opt(&c->line, "health") && !(c->line.json && c->line.nargs);
 }
 
 /*
- * 0, or CMD_FAILED after a message. before: the daemons at an earlier look, or NULL; then, if there
- * is a resync, this takes a second to find out how fast it is.
+ * 0, or CMD_FAILED after a message. before: the daemons at an earlier time. If it is empty and a
+ * resync runs, this takes a second to measure the rate.
  */
-static int take_look(struct cli *c, const json_t *before, struct look *l)
+static int collect(struct cli *c, struct reports *before, struct survey *s,
+		   struct waiting_list *waiting)
 {
-	const char *problem, *name = c->line.arg[0];
-	json_t *first = NULL;
+	const char *name = c->line.arg[0];
+	int err = daemons_query(&s->daemons, c->conf.run_dir, name, "status");
 
-	*l = (struct look){.daemons = daemons_ask(c->conf.run_dir, "status", name, &problem)};
-	l->waiting = waiting_list(c->conf.run_dir, name);
-	if (problem || (name && !json_array_size(l->daemons) && !json_array_size(l->waiting))) {
-		release_look(l);
-		if (problem)
-			return cli_fail(c, "cannot read %s: %s", c->conf.run_dir, problem);
-		return cli_fail(c, "no node or export \"%s\" has a control socket in %s", name,
-				c->conf.run_dir);
-	}
-	if (daemons_are_denied(l->daemons)) {
-		release_look(l);
-		return cli_fail(c, "only the user that runs the daemons may ask them: use sudo");
-	}
-	if (!before && shows_rates(c) && resync_is_running(l->daemons)) {
-		before = first = l->daemons;
+	waiting_list(waiting, c->conf.run_dir, name);
+	if (check_query(c, err, name, s->daemons.n || waiting->n))
+		return CMD_FAILED;
+	if (daemons_are_denied(&s->daemons))
+		return cli_fail(c, "health unknown: no permission to query the daemons; use sudo");
+	if (!before->n && shows_rates(c) && diagnose_is_resyncing(&s->daemons)) {
+		*before = s->daemons;
 		clock_sleep_ms(1000);
-		l->daemons = daemons_ask(c->conf.run_dir, "status", name, &problem);
+		(void)daemons_query(&s->daemons, c->conf.run_dir, name, "status");
 	}
-	key_explain(c, l->daemons);
-	l->warnings = warn_all(l->daemons);
-	if (before)
-		resync_add_rates(l->warnings, before, l->daemons);
-	json_decref(first);
+	survey_daemons(s);
+	diagnose_resync_rates(&s->findings, before, &s->daemons);
 	if (!name)
-		l->cluster = survey_cluster(c, l->daemons, l->warnings);
-	warn_of_waiting(l);
-	if (!json_array_size(l->daemons) && !json_array_size(l->waiting))
-		warn_of_nothing(c, l);
-	l->health = judge(l);
+		check_host(c, s, s->daemons.n || waiting->n);
+	FOR_EACH (w, *waiting) {
+		findings_about(&s->findings, "export", w->name, HEALTH_GOOD);
+		if (!w->standby)
+			FINDINGS_ADD(&s->findings, EXPORT_WAITING, .reason = w->why);
+	}
 	return 0;
 }
 
-static json_t *list_of(const json_t *daemons, const char *kind)
+json_t *status_reply_json(const struct report *r)
 {
-	json_t *list = json_array(), *d;
-	size_t i;
+	if (r->status || r->reply)
+		return json_incref(r->status ? r->status->json : r->reply);
+	return json_pack("{s:s, s:s, s:s, s:s, s:o*}", "kind", r->kind, "name", r->name, "error",
+			 r->why, "health", health_words[health_of_daemon(r)], "denied",
+			 r->err == -EACCES ? json_true() : NULL);
+}
 
-	json_array_foreach((json_t *)daemons, i, d)
-	{
-		json_t *answer = json_object_get(d, "answer");
+json_t *status_replies_json(const struct reports *daemons, bool exports)
+{
+	json_t *list = json_array();
 
-		if (!strcmp(daemon_text(d, "kind"), kind))
-			json_array_append(list, answer ? answer : d);
-	}
+	FOR_EACH (r, *daemons)
+		if (r->export == exports)
+			json_array_append_new(list, status_reply_json(r));
 	return list;
 }
 
-static void print_json(const struct cli *c, const struct look *l)
+static json_t *cluster_json(const struct survey *s)
 {
-	json_t *one = json_array_get(l->daemons, 0), *answer = json_object_get(one, "answer");
+	json_t *nodes = json_array(), *volumes = json_array();
 
-	if (c->line.nargs && json_array_size(l->daemons) == 1)
-		cli_json(json_incref(answer ? answer : one));
-	else
-		cli_json(json_pack("{s:s, s:o, s:O, s:o, s:o, s:O, s:O*}", "health",
-				   health_word(l->health), "exports", list_of(l->daemons, "export"),
-				   "waiting", l->waiting, "nodes", list_of(l->daemons, "node"),
-				   "devices", map_list(), "warnings", l->warnings, "cluster",
-				   l->cluster));
+	for (size_t i = 0; i < s->nodes.n; i++) {
+		const struct meta_node *n = &s->nodes.node[i];
+		const struct node_live *live = &s->nodes.live[i];
+		uint64_t blocks = live->answers ? live->info.blocks : n->blocks;
+
+		json_array_append_new(
+			nodes, json_pack("{s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:I, s:I, s:I}",
+					 "name", n->name, "address", n->addr, "state",
+					 node_state_words[survey_node(s, i).state], "why",
+					 live->why, "witness", n->witness, "drained", n->drained,
+					 "store", cli_uuid(&n->store), "size",
+					 (json_int_t)(blocks * XBD_BLOCK_SIZE), "free",
+					 (json_int_t)(live->info.blocks_free * XBD_BLOCK_SIZE),
+					 "shards", (json_int_t)live->info.shards));
+	}
+	FOR_EACH (v, s->volumes)
+		json_array_append_new(volumes, json_pack("{s:s, s:I, s:i, s:s, s:s, s:i}", "name",
+							 v->name, "size", (json_int_t)v->size,
+							 "replicas", (int)v->replicas, "state",
+							 volume_state_words[v->state], "health",
+							 health_words[v->health], "copies",
+							 (int)v->complete));
+	return json_pack("{s:o, s:o}", "nodes", nodes, "volumes", volumes);
 }
 
-/* Volumes that are block devices of this host, whether their exports run or not. */
-static void print_devices(void)
+static json_t *host_status_json(const struct survey *s, const struct waiting_list *waiting)
 {
+	json_t *list = json_array();
+
+	FOR_EACH (w, *waiting)
+		json_array_append_new(list, json_pack("{s:s, s:s, s:b}", "name", w->name, "why",
+						      w->why, "standby", w->standby));
+	return json_pack(
+		"{s:s, s:o, s:o, s:o, s:o, s:o, s:o*}", "health", health_words[survey_health(s)],
+		"exports", status_replies_json(&s->daemons, true), "waiting", list, "nodes",
+		status_replies_json(&s->daemons, false), "devices", map_list(), "warnings",
+		findings_json(&s->findings), "cluster", s->nodes.live ? cluster_json(s) : NULL);
+}
+
+/* Ends with the subjects that are worst off, as far as they fit. */
+static void print_headline(const struct survey *s)
+{
+	enum health health = survey_health(s);
+	int width = 0;
+
+	printf("%s%s%s: %s", health ? out_red() : "", health_words[health], out_plain(),
+	       health_meanings[health]);
+	FOR_EACH (f, s->findings) {
+		const struct finding *first = s->findings.at;
+
+		while (first < f && (first->level != health || strcmp(first->name, f->name)))
+			first++;
+		if (first == f && f->level == health && width < 100)
+			width += printf("%s%s", width ? ", " : ": ", f->name);
+	}
+	putchar('\n');
+}
+
+static void print_text(const struct survey *s, const struct waiting_list *waiting)
+{
+	const char *heading = "\nstandby exports:\n";
 	json_t *devices = map_list();
 
+	print_headline(s);
+	status_print_findings(&s->findings);
+	status_print_tables(s);
 	if (json_array_size(devices))
 		putchar('\n');
 	map_print(devices);
 	json_decref(devices);
+	FOR_EACH (w, *waiting)
+		if (w->standby) {
+			printf("%s  %s: %s\n", heading, w->name, w->why);
+			heading = "";
+		}
+	status_print_notes(&s->daemons);
 }
 
-/* Those that need nobody; warnings tell of the others. */
-static void print_standbys(const json_t *waiting)
+/* 0, or CMD_FAILED after a message. Leaves the daemons' status in *before for the next call. */
+static int show(struct cli *c, struct reports *before, enum health *health)
 {
-	bool first = true;
-	const json_t *w;
-	size_t i;
+	struct survey s = {.cl = &c->cluster};
+	struct waiting_list waiting;
+	int err = collect(c, before, &s, &waiting);
 
-	json_array_foreach(waiting, i, w)
-	{
-		if (!daemon_true(w, "standby"))
-			continue;
-		printf("%s  %s: %s\n", first ? "\nexports that stand by:\n" : "",
-		       daemon_text(w, "name"), daemon_text(w, "why"));
-		first = false;
-	}
-}
-
-/* "vol0, node2": what is worst off. */
-static void worst_names(const struct look *l, char *buf, size_t size)
-{
-	const json_t *w;
-	size_t i, at = 0;
-
-	buf[0] = 0;
-	json_array_foreach(l->warnings, i, w)
-	{
-		const char *name = daemon_text(w, "name");
-
-		if (health_find(daemon_text(w, "level")) != l->health || strstr(buf, name) ||
-		    at + strlen(name) + 3 > size)
-			continue;
-		at += (size_t)snprintf(buf + at, size - at, "%s%s", at ? ", " : "", name);
-	}
-}
-
-static void print_headline(const struct look *l)
-{
-	char names[120];
-
-	worst_names(l, names, sizeof(names));
-	printf("%s%s%s: %s%s%s\n", l->health ? out_red() : "", health_word(l->health), out_plain(),
-	       health_text(l->health), *names ? ": " : "", names);
-}
-
-static void print_text(const struct look *l)
-{
-	print_headline(l);
-	status_print_warnings(l->warnings);
-	status_print_tables(l->daemons, l->cluster);
-	print_devices();
-	print_standbys(l->waiting);
-	status_print_access(l->daemons);
-	status_print_notes(l->daemons);
-}
-
-static void show(const struct cli *c, const struct look *l)
-{
-	if (c->line.json)
-		print_json(c, l);
-	else if (cmd_opt(&c->line, "health"))
-		print_headline(l);
-	else
-		print_text(l);
-}
-
-/* Until it is ended. */
-static int watch(struct cli *c)
-{
-	bool terminal = isatty(STDOUT_FILENO);
-	json_t *before = NULL;
-	struct look l;
-	int err;
-
-	for (;;) {
-		err = take_look(c, before, &l);
-		json_decref(before);
-		if (err)
-			return err;
-		if (terminal)
-			fputs("\033[H\033[2J", stdout);
-		show(c, &l);
-		if (!terminal && !c->line.json)
-			putchar('\n');
-		if (fflush(stdout)) /* whoever read it is gone */
-			return CMD_FAILED;
-		before = json_incref(l.daemons);
-		release_look(&l);
-		clock_sleep_ms(WATCH_S * 1000ull);
-	}
-}
-
-static int exit_status(const struct cli *c, const struct look *l)
-{
-	static const int of_health[] = {
-		[HEALTH_GOOD] = CMD_OK,
-		[HEALTH_DEGRADED] = CMD_FAILED,
-		[HEALTH_AT_RISK] = CMD_AT_RISK,
-		[HEALTH_DOWN] = CMD_DOWN,
-	};
-
-	if (cmd_opt(&c->line, "health"))
-		return of_health[l->health];
-	return cmd_opt(&c->line, "check") && l->health ? CMD_FAILED : CMD_OK;
+	if (!err && cmd_opt(&c->line, "watch") && isatty(STDOUT_FILENO))
+		fputs("\033[H\033[2J", stdout);
+	if (!err && c->line.json)
+		cli_json(c->line.nargs && s.daemons.n == 1 ? status_reply_json(s.daemons.at)
+							   : host_status_json(&s, &waiting));
+	else if (!err && cmd_opt(&c->line, "health"))
+		print_headline(&s);
+	else if (!err)
+		print_text(&s, &waiting);
+	*health = survey_health(&s);
+	reports_free(before);
+	*before = s.daemons;
+	s.daemons = (struct reports){0};
+	survey_free(&s);
+	free(waiting.at);
+	return err;
 }
 
 int cmd_status(struct cli *c)
 {
-	struct look l;
-	int err;
+	static const int exit_codes[] = {[HEALTH_GOOD] = CMD_OK,
+					 [HEALTH_DEGRADED] = CMD_FAILED,
+					 [HEALTH_UNKNOWN] = CMD_FAILED,
+					 [HEALTH_AT_RISK] = CMD_AT_RISK,
+					 [HEALTH_DOWN] = CMD_DOWN};
+	struct reports before = {0};
+	enum health health;
+	int err = show(c, &before, &health);
 
-	if (cmd_opt(&c->line, "watch"))
-		return watch(c);
-	err = take_look(c, NULL, &l);
-	if (err)
-		return err;
-	show(c, &l);
-	err = exit_status(c, &l);
-	release_look(&l);
-	return err;
+	while (!err && cmd_opt(&c->line, "watch")) {
+		if (!isatty(STDOUT_FILENO) && !c->line.json)
+			putchar('\n');
+		err = fflush(stdout) ? CMD_FAILED : 0; /* the reader is gone */
+		if (!err) {
+			clock_sleep_ms(WATCH_MS);
+			err = show(c, &before, &health);
+		}
+	}
+	reports_free(&before);
+	if (err || cmd_opt(&c->line, "health"))
+		return err ? err : exit_codes[health];
+	return cmd_opt(&c->line, "check") && health ? CMD_FAILED : CMD_OK;
 }

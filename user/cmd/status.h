@@ -1,13 +1,23 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Warnings, as xbd status prints them, for other commands. */
+/* The parts of "xbd status" that other commands share. */
 #ifndef XBD_CMD_STATUS_H
 #define XBD_CMD_STATUS_H
 
-#include <jansson.h>
-
+#include "cluster/survey.h"
 #include "cmd/cli.h"
 
-/* What warn_all() returns, perhaps with rates by resync_add_rates(). */
-void status_print_warnings(const json_t *warnings);
+/* daemons_query(), but a name that no daemon has is an error. 0, or CMD_FAILED after a message. */
+int status_query(const struct cli *c, struct reports *out, const char *name, const char *cmd);
+/* A daemon's reply, or {"kind","name","error"}. */
+json_t *status_reply_json(const struct report *r);
+/* The same for all exports, or all nodes. */
+json_t *status_replies_json(const struct reports *daemons, bool exports);
+
+/* Most severe first; identical findings of several subjects share a line. */
+void status_print_findings(const struct findings *l);
+/* Exports, volumes and nodes. Each table starts with an empty line. */
+void status_print_tables(const struct survey *s);
+/* Where clients connect, and why a datapath is not the best one. */
+void status_print_notes(const struct reports *daemons);
 
 #endif

@@ -14,8 +14,9 @@ static const struct cmd_exit exits[] = {
 
 static const struct cmd_exit status_exits[] = {
 	{CMD_OK, "Success. With --check: no warnings. With --health: healthy."},
-	{CMD_FAILED, "The command failed. With --check: at least one warning. With --health: "
-		     "degraded; all I/O is served, but something needs attention."},
+	{CMD_FAILED,
+	 "The command failed. With --check: at least one warning. With --health: "
+	 "degraded (something needs attention) or unknown (something could not be queried)."},
 	{CMD_USAGE, USAGE_TEXT},
 	{CMD_AT_RISK,
 	 "With --health: at risk; all I/O is served, but one more failure can stop it."},

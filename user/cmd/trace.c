@@ -7,7 +7,7 @@
 
 #include "admin/admin.h"
 #include "base/error.h"
-#include "cmd/cli.h"
+#include "cmd/status.h"
 #include "cluster/daemons.h"
 #include "cmd/trace_show.h"
 #include "cmd/tracer.h"
@@ -17,84 +17,67 @@
 #define TICK_NS	   NS_S
 #define CLEAR_TEXT "\033[H\033[J"
 
-/* All daemons of this host, or those that were named. NULL after a message. */
-static json_t *find_daemons(struct cli *c)
+static bool is_named(const struct cli *c, const char *name)
 {
-	json_t *all = json_array(), *some;
-	const char *problem = NULL;
-	unsigned n = c->line.nargs;
-
-	for (unsigned i = 0; i < (n ? n : 1) && !problem; i++) {
-		some = daemons_ask(c->conf.run_dir, "status", n ? c->line.arg[i] : NULL, &problem);
-		if (problem) {
-			cli_fail(c, "cannot read %s: %s", c->conf.run_dir, problem);
-		} else if (!json_array_size(some)) {
-			problem = "";
-			if (n)
-				cli_fail(c, "no node or export \"%s\" has a control socket in %s",
-					 c->line.arg[i], c->conf.run_dir);
-			else
-				cli_fail(c,
-					 "no xbd daemon has a control socket in %s: start one, or "
-					 "specify the directory with --run-dir",
-					 c->conf.run_dir);
-		}
-		json_array_extend(all, some);
-		json_decref(some);
-	}
-	if (!problem)
-		return all;
-	json_decref(all);
-	return NULL;
+	for (unsigned i = 0; i < c->line.nargs; i++)
+		if (!strcmp(c->line.arg[i], name))
+			return true;
+	return !c->line.nargs;
 }
 
-static bool is_export(const json_t *d)
+/* All daemons of this host, among them those that were named. 0, or CMD_FAILED after a message. */
+static int find_daemons(struct cli *c, struct reports *all)
 {
-	return !strcmp(daemon_text(d, "kind"), "export");
+	int err = status_query(c, all, c->line.nargs == 1 ? c->line.arg[0] : NULL, "status");
+
+	for (unsigned i = 0; i < c->line.nargs && !err; i++)
+		if (!reports_find(all, "export", c->line.arg[i]) &&
+		    !reports_find(all, "node", c->line.arg[i]))
+			err = cli_fail(c, "no node or export \"%s\" has a control socket in %s",
+				       c->line.arg[i], c->conf.run_dir);
+	if (!err && !all->n)
+		err = cli_fail(c,
+			       "no xbd daemon has a control socket in %s: start one, or specify "
+			       "the directory with --run-dir",
+			       c->conf.run_dir);
+	return err;
 }
 
-static struct tracer_daemon describe_daemon(const json_t *d, pid_t pid)
+static struct tracer_daemon describe_daemon(const struct report *d, pid_t pid)
 {
-	const json_t *answer = json_object_get(d, "answer"), *net = json_object_get(answer, "net");
-	const json_t *all = json_object_get(answer, "shards"), *shard;
+	const struct daemon_status *s = d->status;
 	static __u32 shards[XBD_SHARDS_MAX];
-	size_t i;
+	size_t n = 0;
 
-	json_array_foreach(all, i, shard)
-	{
-		if (i < XBD_SHARDS_MAX)
-			shards[i] = (__u32)daemon_number(shard, "id");
-	}
+	for (; n < s->shards.n && n < XBD_SHARDS_MAX; n++)
+		shards[n] = (__u32)s->shards.at[n].id;
 	return (struct tracer_daemon){
 		.pid = pid,
-		.export = is_export(d),
-		.need = (unsigned)daemon_number(json_array_get(all, 0), "w"),
+		.export = d->export,
+		.need = n ? (unsigned)s->shards.at[0].w : 0,
 		.shards = shards,
-		.nshards = i < XBD_SHARDS_MAX ? i : XBD_SHARDS_MAX,
-		.queues = strncmp(daemon_text(net, "mode"), "xdp", 3)
-				  ? 0
-				  : (unsigned)daemon_number(net, "queues"),
+		.nshards = n,
+		.queues = strncmp(s->net.mode, "xdp", 3) ? 0 : (unsigned)s->net.queues,
 	};
 }
 
 /* 0 or CMD_FAILED after a message. */
-static int add_daemon(struct cli *c, struct tracer *t, struct trace_view *v, const json_t *d)
+static int add_daemon(struct cli *c, struct tracer *t, struct trace_view *v, const struct report *d)
 {
-	const char *kind = daemon_text(d, "kind"), *name = daemon_text(d, "name");
+	const char *kind = d->kind, *name = d->name;
 	struct tracer_daemon who;
-	char path[512], why[TRACER_WHY] = "";
+	char why[TRACER_WHY] = "";
 	int pid, err;
 
-	if (!json_object_get(d, "answer"))
-		return cli_fail(c, "%s", daemon_text(d, "error"));
-	if (json_object_get(json_object_get(d, "answer"), "program")) {
+	if (!d->status)
+		return cli_fail(c, "%s", d->why);
+	if (*d->status->program) {
 		cli_note("volume %s is in use by the program %s through libxbd, which cannot be "
 			 "traced",
-			 name, daemon_text(json_object_get(d, "answer"), "program"));
+			 name, d->status->program);
 		return CMD_OK;
 	}
-	err = admin_path(path, sizeof(path), c->conf.run_dir, kind, name);
-	pid = err ? err : admin_pid(path);
+	pid = admin_pid(d->path);
 	if (pid < 0)
 		return cli_fail(c, "%s %s: cannot determine its process ID: %s", kind, name,
 				xbd_strerror(pid));
@@ -176,20 +159,20 @@ static int write_picture(struct cli *c, const struct trace_view *v, FILE *f, con
 	return CMD_OK;
 }
 
-static int run_trace(struct cli *c, struct trace_view *v, const json_t *daemons)
+static int run_trace(struct cli *c, struct trace_view *v, const struct reports *daemons)
 {
 	struct tracer *t = NULL;
 	char why[TRACER_WHY] = "";
-	const json_t *d;
-	size_t i, n = json_array_size(daemons);
+	size_t n = daemons->n;
 	int err = tracer_open(&t, why);
 
 	if (err)
 		return cli_fail(c, "%s", *why ? why : xbd_strerror(err));
 	/* Nodes first: what an exporting host is seen to send is then seen to arrive. */
-	for (i = 0; i < 2 * n && !err; i++) {
-		d = json_array_get(daemons, i % n);
-		if (is_export(d) == (i >= n))
+	for (size_t i = 0; i < 2 * n && !err; i++) {
+		const struct report *d = &daemons->at[i % n];
+
+		if (d->export == (i >= n) && is_named(c, d->name))
 			err = add_daemon(c, t, v, d);
 	}
 	if (!err) {
@@ -204,7 +187,7 @@ int cmd_trace(struct cli *c)
 {
 	static struct trace_view v;
 	const char *only = cmd_opt(&c->line, "only"), *svg = cmd_opt(&c->line, "svg");
-	json_t *daemons;
+	struct reports daemons;
 	FILE *f = NULL;
 	int err;
 
@@ -214,20 +197,17 @@ int cmd_trace(struct cli *c)
 	v.way[XBD_TRACE_WRITE] = !only || !strcmp(only, "write");
 	if (geteuid())
 		return cli_fail(c, "tracing needs root");
-	daemons = find_daemons(c);
-	if (!daemons)
-		return CMD_FAILED;
-	if (svg && !(f = fopen(svg, "we"))) {
-		json_decref(daemons);
-		return cli_fail(c, "cannot write %s: %s", svg, strerror(errno));
-	}
+	err = find_daemons(c, &daemons);
+	if (!err && svg && !(f = fopen(svg, "we")))
+		err = cli_fail(c, "cannot write %s: %s", svg, strerror(errno));
 	v.daemons = json_array();
-	err = run_trace(c, &v, daemons);
+	if (!err)
+		err = run_trace(c, &v, &daemons);
 	if (f && err)
 		fclose(f);
 	else if (f)
 		err = write_picture(c, &v, f, svg);
 	json_decref(v.daemons);
-	json_decref(daemons);
+	reports_free(&daemons);
 	return err;
 }

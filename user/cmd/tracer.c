@@ -59,8 +59,10 @@ int tracer_open(struct tracer **out, char *why)
 	t->cpus = t->ncpus > 0 ? calloc((size_t)t->ncpus, sizeof(*t->cpus)) : NULL;
 	t->skel = t->cpus ? trace_bpf__open_and_load() : NULL;
 	if (!t->skel) {
-		err = errno ? -errno : -ENOMEM;
-		bpf_load_failed(err, "the tracing programs", why);
+		struct reason reason;
+
+		err = bpf_load_failed(errno ? -errno : -ENOMEM, "the tracing programs", &reason);
+		snprintf(why, TRACER_WHY, "%s", reason.text);
 		tracer_close(t);
 		return err;
 	}

@@ -10,12 +10,8 @@
 #include "cluster/daemons.h"
 #include "cluster/domains.h"
 #include "cmd/cli.h"
-#include "cmd/cluster_warn.h"
-#include "cmd/key.h"
 #include "cmd/out.h"
 #include "cmd/status.h"
-#include "cmd/survey.h"
-#include "cmd/warn.h"
 #include "core/record.h"
 
 static void date_text(uint64_t seconds, char buf[32])
@@ -109,10 +105,9 @@ static void warn_shared_machines(struct cli *c, const struct meta_volume *v, siz
 		return;
 	for (size_t i = 0; i < n; i++)
 		if (domains_find_pair(&nodes, &v[i], &a, &b))
-			cli_note("volume %s has replicas of the same shard on nodes %s and %s, "
-				 "which are on the same machine: \"xbd rebalance\" separates them "
-				 "if possible",
-				 v[i].name, a->name, b->name);
+			cli_note("volume %s: %s", v[i].name,
+				 FINDING_LINE(REPLICAS_SHARE_MACHINE, .node = a->name,
+					      .other = b->name));
 	nodes_free(&nodes);
 }
 
@@ -152,7 +147,7 @@ static void shard_row(struct out *o, const struct meta_volume *v, uint32_t i)
 	out_cell(o, "%s", nodes);
 }
 
-static int info_text(const struct meta_volume *v, const json_t *live)
+static int info_text(const struct meta_volume *v, const struct volume_view *live)
 {
 	static const char *const heads[] = {">SHARD", ">AT", ">SIZE", "NODES", NULL};
 	struct out *o = out_new(heads);
@@ -163,10 +158,12 @@ static int info_text(const struct meta_volume *v, const json_t *live)
 	date_text(v->created, date);
 	printf("volume      %s\n", v->name);
 	printf("UUID        %s\n", cli_uuid(&v->uuid));
-	if (live)
-		printf("state       %s, %s: %lld of %u replicas in sync\n",
-		       daemon_text(live, "health"), daemon_text(live, "state"),
-		       daemon_number(live, "copies"), v->replicas);
+	if (!live || live->state == VOLUME_UNKNOWN)
+		puts("state       unknown");
+	else
+		printf("state       %s, %s: %u of %u replicas in sync\n",
+		       health_words[live->health], volume_state_words[live->state], live->complete,
+		       v->replicas);
 	printf("size        %s (%llu bytes)%s\n", cli_size(v->size), (unsigned long long)v->size,
 	       v->thin ? ", thin: may be larger than its stores" : "");
 	printf("replicas    %u\n", v->replicas);
@@ -183,79 +180,46 @@ static int info_text(const struct meta_volume *v, const json_t *live)
 	return CMD_OK;
 }
 
-/* Only of those that have copies of it. */
-static void warn_of_nodes(const struct nodes *nodes, const struct meta_volume *v, json_t *live,
-			  json_t *warnings)
+static json_t *info_json(const struct meta_volume *v, const struct survey *s)
 {
-	json_t *list = json_pack("[O]", live);
-	struct nodes own = {.node = calloc(nodes->n + 1, sizeof(*own.node)),
-			    .live = calloc(nodes->n + 1, sizeof(*own.live))};
+	const struct volume_view *live = s->volumes.at;
+	json_t *o = volume_json(v);
 
-	for (size_t i = 0; own.node && own.live && i < nodes->n; i++) {
-		if (!node_count_shards(nodes->node[i].name, v, 1))
-			continue;
-		own.node[own.n] = nodes->node[i];
-		own.live[own.n++] = nodes->live[i];
-	}
-	survey_warn_nodes(&own, v, list, warnings);
-	nodes_free(&own);
-	json_decref(list);
-}
-
-/*
- * How its copies are: {"state","health","copies"}, and what is wrong goes to `warnings`. NULL if
- * nobody can be asked.
- */
-static json_t *look_at(struct cli *c, const struct meta_volume *v, json_t *warnings)
-{
-	const char *problem;
-	json_t *daemons = daemons_ask(c->conf.run_dir, "status", v->name, &problem), *o = NULL;
-	json_t *said;
-	struct nodes nodes;
-
-	key_explain(c, daemons);
-	said = warn_all(daemons);
-	json_array_extend(warnings, said);
-	json_decref(said);
-	if (!nodes_load(&c->cluster, &nodes)) {
-		if (!nodes_ask(&c->cluster, &nodes)) {
-			o = survey_volume(c, &nodes, v, daemons, warnings);
-			warn_of_nodes(&nodes, v, o, warnings);
-			cluster_warn_full(c, &nodes, v, warnings);
-		}
-		nodes_free(&nodes);
-	}
-	json_decref(daemons);
+	if (live)
+		json_object_update_new(o, json_pack("{s:s, s:s, s:i}", "state",
+						    volume_state_words[live->state], "health",
+						    health_words[live->health], "copies",
+						    (int)live->complete));
+	json_object_set_new(o, "warnings", findings_json(&s->findings));
 	return o;
 }
 
 int cmd_volume_info(struct cli *c)
 {
-	json_t *warnings = json_array(), *live, *o;
+	struct survey s = {.cl = &c->cluster};
 	struct meta_volume v;
 	int err = cli_open(c);
 
-	if (!err && meta_volume_get(c->cluster.meta, c->line.arg[0], &v))
-		err = cli_fail_meta(c);
-	if (err) {
-		json_decref(warnings);
+	if (err)
 		return err;
-	}
-	live = look_at(c, &v, warnings);
-	if (c->line.json) {
-		o = volume_json(&v);
-		for (const char *const *key =
-			     (const char *const[]){"state", "health", "copies", NULL};
-		     *key; key++)
-			json_object_set(o, *key, json_object_get(live, *key));
-		err = cli_json(o);
+	if (meta_volume_get(c->cluster.meta, c->line.arg[0], &v))
+		return cli_fail_meta(c);
+	(void)daemons_query(&s.daemons, c->conf.run_dir, v.name, "status");
+	survey_daemons(&s);
+	if (survey_query_nodes(&s)) {
+		FINDINGS_ADD(survey_about_host(&s), METADATA_UNAVAILABLE, .reason = c->cluster.why);
 	} else {
-		err = info_text(&v, live);
-		warn_shared_machines(c, &v, 1);
-		status_print_warnings(warnings);
+		survey_volume(&s, &v);
+		survey_check_nodes(&s, &v, false);
 	}
-	json_decref(live);
-	json_decref(warnings);
+	if (c->line.json) {
+		err = cli_json(info_json(&v, &s));
+	} else {
+		err = info_text(&v, s.volumes.at);
+		warn_shared_machines(c, &v, 1);
+		status_print_findings(&s.findings);
+	}
+	survey_free(&s);
 	meta_volume_free(&v);
 	return err;
 }

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -76,17 +77,17 @@ static bool read_line(const char *run_dir, const char *volume, char line[LINE_BY
 	return n > 0;
 }
 
-json_t *waiting_list(const char *run_dir, const char *volume)
+void waiting_list(struct waiting_list *out, const char *run_dir, const char *volume)
 {
 	struct tree_names names = tree_list("%s", run_dir);
 	const size_t prefix = strlen(PREFIX), suffix = strlen(SUFFIX);
-	json_t *list = json_array();
 	char line[LINE_BYTES];
 
-	for (size_t i = 0; i < names.n; i++) {
+	*out = (struct waiting_list){.at = calloc(names.n + 1, sizeof(*out->at))};
+	for (size_t i = 0; out->at && i < names.n; i++) {
+		struct waiting_export *w = &out->at[out->n];
 		char *name = names.name[i];
 		size_t len = strlen(name);
-		bool standby;
 
 		if (len <= prefix + suffix || strncmp(name, PREFIX, prefix) ||
 		    strcmp(name + len - suffix, SUFFIX))
@@ -95,11 +96,10 @@ json_t *waiting_list(const char *run_dir, const char *volume)
 		if ((volume && strcmp(volume, name + prefix)) ||
 		    !read_line(run_dir, name + prefix, line))
 			continue;
-		standby = !strncmp(line, STANDBY, strlen(STANDBY));
-		json_array_append_new(list, json_pack("{s:s, s:s, s:b}", "name", name + prefix,
-						      "why", line + (standby ? strlen(STANDBY) : 0),
-						      "standby", standby));
+		w->standby = !strncmp(line, STANDBY, strlen(STANDBY));
+		snprintf(w->name, sizeof(w->name), "%s", name + prefix);
+		snprintf(w->why, sizeof(w->why), "%s", line + (w->standby ? strlen(STANDBY) : 0));
+		out->n++;
 	}
 	tree_free(&names);
-	return list;
 }

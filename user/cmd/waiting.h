@@ -6,8 +6,9 @@
 #ifndef XBD_CMD_WAITING_H
 #define XBD_CMD_WAITING_H
 
-#include <jansson.h>
 #include <stdbool.h>
+
+#include "base/name.h"
 
 /* A descriptor for the others, or -1: then nobody is told, and that is all. */
 int waiting_begin(const char *run_dir, const char *volume);
@@ -15,7 +16,15 @@ int waiting_begin(const char *run_dir, const char *volume);
 void waiting_tell(int fd, bool standby, const char *why);
 void waiting_end(int fd, const char *run_dir, const char *volume);
 
-/* [{"name","why","standby"}] of this host; volume: NULL = of all. */
-json_t *waiting_list(const char *run_dir, const char *volume);
+struct waiting_list {
+	struct waiting_export {
+		char name[XBD_NAME_MAX + 1], why[1200];
+		bool standby;
+	} * at; /* the caller frees it */
+	size_t n;
+};
+
+/* The exports that wait on this host; volume: NULL = for any. */
+void waiting_list(struct waiting_list *out, const char *run_dir, const char *volume);
 
 #endif

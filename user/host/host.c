@@ -78,7 +78,7 @@ int host_plan(struct host *h, char *why, size_t why_size)
 }
 
 int host_read(struct host *h, const struct xbd_conf *conf, const char *config,
-	      const json_t *daemons, char *why, size_t why_size)
+	      const struct reports *daemons, char *why, size_t why_size)
 {
 	struct known_files files = {.dir = h->dir, .config = config, .conf = conf};
 	int err;

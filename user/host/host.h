@@ -27,11 +27,11 @@ struct host {
 };
 
 /*
- * Only reads. daemons: those that run here, as daemons_ask() returns them. 0 or negative error with
- * one line in why; host_free follows in any case.
+ * Only reads. daemons: those that run here, as daemons_query() returns them. 0 or negative error
+ * with one line in why; host_free follows in any case.
  */
 int host_read(struct host *h, const struct xbd_conf *conf, const char *config,
-	      const json_t *daemons, char *why, size_t why_size);
+	      const struct reports *daemons, char *why, size_t why_size);
 /* Plan again after something in the inventory has changed. */
 int host_plan(struct host *h, char *why, size_t why_size);
 /* Was a plan applied to this machine? config as for host_read. */

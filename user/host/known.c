@@ -207,42 +207,29 @@ int known_wish_store(struct known *k, struct inventory *inv, const char *path,
 	return 0;
 }
 
-static void add_daemon(struct known *k, struct inventory *inv, const json_t *status)
+static void add_daemon(struct known *k, struct inventory *inv, const struct daemon_status *s)
 {
-	const json_t *store = json_object_get(status, "store");
-	const char *listen = json_string_value(json_object_get(status, "listen"));
-	const char *name = json_string_value(json_object_get(status, "name"));
-	const char *path = json_string_value(json_object_get(store, "path"));
 	struct xbd_conf conf = {0};
 	struct sockaddr_storage sa;
 	struct server_seat seat;
 	socklen_t len;
 
 	/* control sockets may be shared with hosts in other network namespaces */
-	if (!listen || !name || !path || text_addr(listen, XBD_PORT, &sa, &len, NULL, 0) ||
-	    !is_own_address(&sa, len))
+	if (text_addr(s->listen, XBD_PORT, &sa, &len, NULL, 0) || !is_own_address(&sa, len))
 		return;
-	snprintf(conf.node.name, sizeof(conf.node.name), "%s", name);
-	snprintf(conf.node.listen, sizeof(conf.node.listen), "%s", listen);
-	snprintf(conf.node.store, sizeof(conf.node.store), "%s", path);
+	snprintf(conf.node.name, sizeof(conf.node.name), "%s", s->name);
+	snprintf(conf.node.listen, sizeof(conf.node.listen), "%s", s->listen);
+	snprintf(conf.node.store, sizeof(conf.node.store), "%s", s->store.path);
 	seat = read_seat(inv, &conf);
-	if (!json_is_true(json_object_get(status, "witness")))
+	if (!s->witness)
 		add_seat(k, &seat);
 	else if (k->takens < SERVER_SEATS_MAX)
 		k->taken[k->takens++] = seat.port;
 }
 
-void known_add_daemons(struct known *k, struct inventory *inv, const json_t *daemons)
+void known_add_daemons(struct known *k, struct inventory *inv, const struct reports *daemons)
 {
-	const json_t *d;
-	size_t i;
-
-	json_array_foreach(daemons, i, d)
-	{
-		const json_t *status = json_object_get(d, "answer");
-		const char *kind = json_string_value(json_object_get(status, "kind"));
-
-		if (kind && !strcmp(kind, "node"))
-			add_daemon(k, inv, status);
-	}
+	FOR_EACH (r, *daemons)
+		if (r->status && !r->export)
+			add_daemon(k, inv, r->status);
 }

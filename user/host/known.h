@@ -8,6 +8,7 @@
 #define XBD_HOST_KNOWN_H
 
 #include "config/config.h"
+#include "health/status.h"
 #include "host/inventory.h"
 #include "host/record.h"
 
@@ -38,6 +39,6 @@ struct known_wish {
 /* 0, or -EEXIST with `why`: another store has that, or this one has another name. */
 int known_wish_store(struct known *k, struct inventory *inv, const char *path,
 		     const struct known_wish *wish, char *why, size_t why_size);
-void known_add_daemons(struct known *k, struct inventory *inv, const json_t *daemons);
+void known_add_daemons(struct known *k, struct inventory *inv, const struct reports *daemons);
 
 #endif

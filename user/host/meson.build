@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-host_deps = [config, net, placement, store, dep_blkid, dep_jansson]
+host_deps = [config, health, net, placement, store, dep_blkid, dep_jansson]
 lib_host = static_library('xbd_host', 'addresses.c', 'apply.c', 'content.c', 'disks.c',
     'host.c', 'inventory.c', 'known.c', 'record.c', 'settings.c', 'steer.c', 'tree.c',
     include_directories: inc, dependencies: host_deps)

@@ -16,9 +16,6 @@
 #define KEYS_LINES    2u	     /* the one in use, and the one before or after it */
 #define KEYS_SECRET   32u	     /* bytes */
 #define KEYS_PATH_MAX 256u
-#define KEYS_NO_SECRET                                                                             \
-	"no key is set: anyone on this network can read and write the volumes; \"xbd key "         \
-	"rotate\" adds a key to the running cluster"
 
 struct keys_line {
 	uint8_t id;

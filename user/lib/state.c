@@ -58,7 +58,7 @@ void xbd_get_health(const struct xbd_volume *v, struct xbd_health *out)
 	net_get_info(c->net, &net);
 	out->bpf = (net.fanout ? XBD_BPF_COPIES : 0) | (net.ackagg ? XBD_BPF_ACKS : 0);
 	if (!net.fanout)
-		snprintf(out->bpf_why, sizeof(out->bpf_why), "%s", net.fanout_why);
+		snprintf(out->bpf_why, sizeof(out->bpf_why), "%s", net.fanout_why.text);
 	else if (!net.ackagg)
-		snprintf(out->bpf_why, sizeof(out->bpf_why), "%s", net.ackagg_why);
+		snprintf(out->bpf_why, sizeof(out->bpf_why), "%s", net.ackagg_why.text);
 }

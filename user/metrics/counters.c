@@ -1,39 +1,36 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What the daemons count, and how long operations take. */
-#include <string.h>
-
 #include "cluster/daemons.h"
 #include "metrics/parts.h"
 #include "metrics/tables.h"
 
-void labels_of_daemon(struct labels *l, const json_t *daemon)
+const struct labels *labels_of_daemon(struct labels *l, const struct report *r)
 {
-	bool export = !strcmp(daemon_text(daemon, "kind"), "export");
-
-	labels_add(l, NULL, export ? "volume" : "node", daemon_text(daemon, "name"));
+	labels_add(l, NULL, r->export ? "volume" : "node", r->name);
+	return l;
 }
 
-static void print_row(FILE *f, const json_t *daemons, const struct counter_section *s,
+static void print_values(struct family *m, const struct reports *daemons, const char *section,
+			 const char *key)
+{
+	FOR_EACH (r, *daemons) {
+		const json_t *v = json_object_get(json_object_get(r->reply, section), key);
+
+		if (v)
+			family_sample(m, "", DAEMON_LABELS(r), (double)json_integer_value(v));
+	}
+}
+
+static void print_row(FILE *f, const struct reports *daemons, const struct counter_section *s,
 		      const struct counter_row *row)
 {
 	char name[80], help[256];
-	struct labels l;
 	struct family m;
-	const json_t *d;
-	size_t i;
 
 	snprintf(name, sizeof(name), "%s_%s_total", s->name, row->key);
 	snprintf(help, sizeof(help), "%s: %s", s->title, row->text);
 	family_begin(&m, f, "counter", name, help);
-	json_array_foreach(daemons, i, d)
-	{
-		const json_t *section = json_object_get(json_object_get(d, "stats"), s->key);
-		const json_t *v = json_object_get(section, row->key);
-
-		labels_of_daemon(&l, d);
-		if (v)
-			family_sample(&m, "", &l, (double)json_integer_value(v));
-	}
+	print_values(&m, daemons, s->key, row->key);
 }
 
 /* Counters of one kind, told apart by a label. */
@@ -43,43 +40,42 @@ struct results {
 	const struct counter_row *rows;
 };
 
-static void print_results(FILE *f, const json_t *daemons, const struct results *r)
+static void print_results(FILE *f, const struct reports *daemons, const struct results *r)
 {
-	struct labels l, one;
+	struct labels one;
 	struct family m;
-	const json_t *d;
-	size_t i;
 
 	family_begin(&m, f, "counter", r->name, r->help);
-	json_array_foreach(daemons, i, d)
-	{
-		const json_t *net = json_object_get(json_object_get(d, "stats"), "net");
+	FOR_EACH (d, *daemons) {
+		const json_t *net = json_object_get(d->reply, "net");
 		const json_t *counts = json_object_get(net, r->key);
 
-		labels_of_daemon(&l, d);
 		for (const struct counter_row *row = r->rows; counts && row->key; row++) {
 			const json_t *v = json_object_get(counts, row->key);
 
-			labels_add(&one, &l, r->label, row->key);
+			labels_add(&one, DAEMON_LABELS(d), r->label, row->key);
 			if (v)
 				family_sample(&m, "", &one, (double)json_integer_value(v));
 		}
 	}
 }
 
-void metrics_print_counters(FILE *f, const json_t *daemons)
+void metrics_print_counters(FILE *f, const struct reports *daemons)
 {
 	const struct results results[] = {
-		{"packets_total", "packets received, by what became of them (\"xbd stats\")",
-		 "verdict", "verdict", counter_verdicts},
-		{"xdp_packets_total", "of them, packets that the XDP program has judged", "verdict",
+		{"packets_total", "packets received, by verdict (\"xbd stats\")", "verdict",
+		 "verdict", counter_verdicts},
+		{"xdp_packets_total", "packets seen by the XDP program, by verdict", "verdict",
 		 "verdict_xdp", counter_verdicts},
-		{"fold_packets_total", "acknowledgements that a BPF program has seen, by result",
-		 "result", "fold", counter_fold},
-		{"fan_out_packets_total", "writes that a BPF program has copied, by result",
-		 "result", "fan_out", counter_fan_out},
+		{"fold_packets_total", "ACKs seen by the aggregation program, by result", "result",
+		 "fold", counter_fold},
+		{"fan_out_packets_total", "writes seen by the fan-out program, by result", "result",
+		 "fan_out", counter_fan_out},
 	};
+	struct family m;
 
+	family_begin(&m, f, "gauge", "coordinator_memory_bytes", "memory of the coordinator");
+	print_values(&m, daemons, "co", "mem_bytes");
 	for (const struct counter_section *s = counter_sections; s->key; s++)
 		for (const struct counter_row *row = s->rows; row->key; row++)
 			print_row(f, daemons, s, row);
@@ -110,27 +106,25 @@ static void print_histogram(struct family *m, const struct labels *l, const json
 	family_sample(m, "_count", l, all);
 }
 
-void metrics_print_latency(FILE *f, const json_t *daemons)
+void metrics_print_latency(FILE *f, const struct reports *daemons)
 {
-	const json_t *d, *o;
+	const json_t *o;
 	struct family m;
-	size_t i, k;
+	size_t k;
 
 	family_begin(&m, f, "histogram", "latency_seconds",
 		     "time of operations by stage; whole: from the client's command until its "
-		     "reply is sent; replicas: of this, until enough replicas have answered; "
+		     "reply is sent; replicas: the part until enough replicas have replied; "
 		     "disk: of a node's requests to its disk");
-	json_array_foreach(daemons, i, d)
-	{
-		const json_t *latency = json_object_get(json_object_get(d, "stats"), "latency");
+	FOR_EACH (d, *daemons) {
+		const json_t *latency = json_object_get(d->reply, "latency");
 		const json_t *bounds = json_object_get(latency, "bounds_ns");
 
 		json_array_foreach(json_object_get(latency, "of"), k, o)
 		{
 			struct labels l;
 
-			labels_of_daemon(&l, d);
-			labels_add(&l, &l, "operation", daemon_text(o, "operation"));
+			labels_add(&l, DAEMON_LABELS(d), "operation", daemon_text(o, "operation"));
 			labels_add(&l, &l, "stage", daemon_text(o, "stage"));
 			print_histogram(&m, &l, bounds, o);
 		}

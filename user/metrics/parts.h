@@ -3,17 +3,15 @@
 #ifndef XBD_METRICS_PARTS_H
 #define XBD_METRICS_PARTS_H
 
-#include <jansson.h>
-
+#include "health/status.h"
 #include "metrics/family.h"
 
-/* volume="NAME" or node="NAME" of a daemon. */
-void labels_of_daemon(struct labels *l, const json_t *daemon);
+/* volume="NAME" or node="NAME", valid until the end of the block. */
+#define DAEMON_LABELS(r) labels_of_daemon(&(struct labels){""}, r)
+const struct labels *labels_of_daemon(struct labels *l, const struct report *r);
 
-void metrics_print_counters(FILE *f, const json_t *daemons);
-void metrics_print_latency(FILE *f, const json_t *daemons);
-void metrics_print_state(FILE *f, const json_t *daemons);
-void metrics_print_copies(FILE *f, const json_t *daemons);
-void metrics_print_path(FILE *f, const json_t *daemons);
+void metrics_print_counters(FILE *f, const struct reports *daemons);
+void metrics_print_latency(FILE *f, const struct reports *daemons);
+void metrics_print_state(FILE *f, const struct reports *daemons);
 
 #endif

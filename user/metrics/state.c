@@ -1,199 +1,237 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* How the daemons are: whether they answer, what they serve, how much space they have. */
+/* Metrics from the daemons' status: health, findings, space, replicas and datapath. */
 #include <string.h>
 
-#include "cluster/daemons.h"
-#include "cluster/health.h"
+#include "health/diagnose.h"
 #include "metrics/parts.h"
-#include "proto/wire.h"
+#include "net/net.h"
 
-/* A number or a truth value in an answer: "status.store.slots". */
-struct gauge {
-	const char *name, *path;
-	double unit; /* what 1 stands for */
-	const char *help;
-};
+#define DAY_S 86400
 
-static const struct gauge gauges[] = {
-	{"uptime_seconds", "status.uptime_ms", 1e-3, "time since the daemon started"},
-	{"volume_size_bytes", "status.volume.size", 1, "size of the volume"},
-	{"volume_serving", "status.serving", 1, "1: the export serves requests; 0: they wait"},
-	{"volume_taken_over", "status.dead", 1, "1: another host has taken over the volume"},
-	{"volume_clients", "status.clients", 1, "connections of NBD clients"},
-	{"volume_tls_files_usable", "status.tls.usable", 1,
-	 "0: the current TLS files are unreadable or invalid, and older ones are in use"},
-	{"volume_moved_bytes_total", "status.moves.bytes", 1,
-	 "data copied by moves to other nodes since the start"},
-	{"volume_repaired_bytes_total", "status.moves.repaired", 1,
-	 "data copied to replicas that lacked it since the start, moves included"},
-	{"coordinator_memory_bytes", "stats.co.mem_bytes", 1, "memory of the coordinator"},
-	{"store_size_bytes", "status.store.slots", XBD_BLOCK_SIZE, "room for data in the store"},
-	{"store_free_bytes", "status.store.slots_free", XBD_BLOCK_SIZE, "of this, not in use"},
-	{"store_shards", "status.store.shards", 1, "shards that the store holds"},
-	{"store_shards_max", "status.store.shards_max", 1, "shards that it can hold"},
-	{"store_memory_bytes", "status.store.mem_bytes", 1, "memory of the store"},
-	{"store_failed", "status.store.failed", 1, "1: out of service after a disk error"},
-	{"store_no_space", "status.store.no_space", 1,
-	 "1: the storage below the store is full, new data is refused"},
-	{"net_mtu_bytes", "status.net.mtu", 1, "MTU of the daemon's network interface"},
-	{NULL},
-};
+/* X(name, type, condition, value, help), where `s` is a daemon's status. */
+#define VALUES(X)                                                                                  \
+	X(uptime_seconds, "gauge", s->json, s->uptime_ms * 1e-3, "time since the daemon started")  \
+	X(volume_size_bytes, "gauge", s->volume.json, s->volume.size, "size of the volume")        \
+	X(volume_serving, "gauge", s->volume.json, s->serving,                                     \
+	  "1: the export serves requests; 0: they wait")                                           \
+	X(volume_taken_over, "gauge", s->volume.json, s->dead,                                     \
+	  "1: another host has taken over the volume")                                             \
+	X(volume_clients, "gauge", s->volume.json, s->clients, "connections of NBD clients")       \
+	X(volume_tls_files_usable, "gauge", s->tls.json, s->tls.usable,                            \
+	  "0: the current TLS files are unreadable or invalid, and older ones are in use")         \
+	X(volume_moved_bytes_total, "counter", s->moves.json, s->moves.bytes,                      \
+	  "data copied by moves to other nodes")                                                   \
+	X(volume_repaired_bytes_total, "counter", s->moves.json, s->moves.repaired,                \
+	  "data copied to replicas that lacked it, moves included")                                \
+	X(store_size_bytes, "gauge", s->store.slots, s->store.slots *XBD_BLOCK_SIZE,               \
+	  "data capacity of the store")                                                            \
+	X(store_free_bytes, "gauge", s->store.slots, s->store.slots_free *XBD_BLOCK_SIZE,          \
+	  "unused data capacity of the store")                                                     \
+	X(store_shards, "gauge", *s->store.uuid, s->store.shards, "shards in the store")           \
+	X(store_shards_max, "gauge", *s->store.uuid, s->store.shards_max,                          \
+	  "shards that the store can hold")                                                        \
+	X(store_memory_bytes, "gauge", *s->store.uuid, s->store.mem_bytes, "memory of the store")  \
+	X(store_failed, "gauge", *s->store.uuid, s->store.failed,                                  \
+	  "1: out of service after a disk error")                                                  \
+	X(store_no_space, "gauge", *s->store.uuid, s->store.no_space,                              \
+	  "1: the storage below the store is full, and new data is refused")                       \
+	X(net_mtu_bytes, "gauge", s->net.json, s->net.mtu, "MTU of the daemon's network interface")
 
-/* NULL = this version of the daemon does not say. */
-static const json_t *find_value(const json_t *o, const char *path)
-{
-	char key[32];
+/* The samples of one family for one daemon. */
+#define SAMPLES(name)                                                                              \
+	static void name(struct family *m, const struct labels *l, const struct daemon_status *s)
 
-	while (o && *path) {
-		size_t len = strcspn(path, ".");
-
-		snprintf(key, sizeof(key), "%.*s", (int)len, path);
-		o = json_object_get(o, key);
-		path += len + (path[len] == '.');
+#define X(name, type, condition, value, help)                                                      \
+	SAMPLES(name)                                                                              \
+	{                                                                                          \
+		if (condition)                                                                     \
+			family_sample(m, "", l, (double)(value));                                  \
 	}
-	return o;
+VALUES(X)
+#undef X
+
+static void sample_with(struct family *m, const struct labels *l, const char *label,
+			const char *text, double value)
+{
+	struct labels more;
+
+	labels_add(&more, l, label, text);
+	family_sample(m, "", &more, value);
 }
 
-static void print_gauge(FILE *f, const json_t *daemons, const struct gauge *g)
+SAMPLES(build_info)
 {
-	size_t i, len = strlen(g->name);
-	bool total = len > 6 && !strcmp(g->name + len - 6, "_total");
-	struct labels l;
-	struct family m;
-	const json_t *d;
+	if (*s->version)
+		sample_with(m, l, "version", s->version, 1);
+}
 
-	family_begin(&m, f, total ? "counter" : "gauge", g->name, g->help);
-	json_array_foreach(daemons, i, d)
-	{
-		const json_t *v = find_value(d, g->path);
+SAMPLES(certificate)
+{
+	FOR_EACH (a, s->access)
+		if (a->certificate_days >= 0)
+			family_sample(m, "", l, (double)a->certificate_days * DAY_S);
+}
 
-		labels_of_daemon(&l, d);
-		if (json_is_boolean(v))
-			family_sample(&m, "", &l, json_is_true(v));
-		else if (v)
-			family_sample(&m, "", &l, json_number_value(v) * g->unit);
+SAMPLES(tls_files)
+{
+	FOR_EACH (f, s->tls.files)
+		sample_with(m, l, "file", f->file, (double)f->seconds);
+}
+
+SAMPLES(keys)
+{
+	struct labels key;
+
+	FOR_EACH (k, s->net.keys) {
+		labels_add(&key, l, "key", NUMBER(k->id));
+		sample_with(m, &key, "level", k->level, k->signs);
 	}
 }
 
-static void print_up(FILE *f, const json_t *daemons)
+SAMPLES(replicas)
 {
+	struct node_tallies nodes;
+	struct labels node;
+
+	status_tally(s, &nodes);
+	FOR_EACH (t, nodes) {
+		labels_add(&node, l, "node", t->node);
+		for (unsigned state = CO_REPLICA_UNKNOWN; state <= CO_REPLICA_LEFT; state++)
+			sample_with(m, &node, "state", status_states[state], t->in[state]);
+	}
+}
+
+SAMPLES(resync_bytes)
+{
+	struct node_tallies nodes;
+
+	status_tally(s, &nodes);
+	FOR_EACH (t, nodes)
+		sample_with(m, l, "node", t->node,
+			    (double)t->lag_regions * XBD_REGION_BLOCKS * XBD_BLOCK_SIZE);
+}
+
+SAMPLES(round_trip)
+{
+	struct node_tallies nodes;
+
+	status_tally(s, &nodes);
+	FOR_EACH (t, nodes)
+		if (t->rtt_us)
+			sample_with(m, l, "node", t->node, (double)t->rtt_us * 1e-6);
+}
+
+/* The shards of a node have no replicas. */
+#define SHARD_SAMPLES(member)                                                                      \
+	SAMPLES(shard_##member)                                                                    \
+	{                                                                                          \
+		FOR_EACH (shard, s->shards)                                                        \
+			if (s->volume.json)                                                        \
+				sample_with(m, l, "shard", NUMBER(shard->id),                      \
+					    health_count_replicas(shard).member);                  \
+	}
+SHARD_SAMPLES(complete)
+SHARD_SAMPLES(wanted)
+SHARD_SAMPLES(served)
+
+SAMPLES(network_path)
+{
+	struct labels part;
+
+	if (!s->net.json)
+		return;
+	labels_add(&part, l, "part", "receiving");
+#define X(name, text) sample_with(m, &part, "path", text, !strcmp(s->net.mode, text));
+	NET_LEVELS(X)
+#undef X
+	if (!s->volume.json)
+		return;
+	labels_add(&part, l, "part", "acknowledgements");
+	sample_with(m, &part, "path", "fold-xdp", s->net.fold && s->net.fold_xdp);
+	sample_with(m, &part, "path", "fold-tc", s->net.fold && !s->net.fold_xdp);
+	sample_with(m, &part, "path", "udp", !s->net.fold);
+	labels_add(&part, l, "part", "writes");
+	sample_with(m, &part, "path", "fan-out", s->net.fan_out);
+	sample_with(m, &part, "path", "udp", !s->net.fan_out);
+}
+
+static const struct {
+	const char *name, *type, *help;
+	void (*print)(struct family *m, const struct labels *l, const struct daemon_status *s);
+} families[] = {
+#define X(name, type, condition, value, help) {#name, type, help, name},
+	VALUES(X)
+#undef X
+		{"build_info", "gauge", "1; the version that the daemon runs", build_info},
+	{"volume_certificate_seconds", "gauge",
+	 "time until the certificate for NBD clients expires", certificate},
+	{"volume_tls_file_seconds", "gauge",
+	 "time until the first certificate or CRL in a TLS file expires", tls_files},
+	{"key_in_use", "gauge",
+	 "1: the daemon signs its packets with this key; 0: it only accepts the key", keys},
+	{"replicas", "gauge", "replicas of the volume on a node, by state", replicas},
+	{"resync_bytes", "gauge",
+	 "upper bound of the data that the volume's replicas on a node lack", resync_bytes},
+	{"round_trip_seconds", "gauge", "round-trip time to the node", round_trip},
+	{"shard_copies", "gauge", "complete replicas of the shard", shard_complete},
+	{"shard_copies_wanted", "gauge", "replicas that the shard should have", shard_wanted},
+	{"shard_serving", "gauge", "1: requests to the shard are served", shard_served},
+	{"network_path", "gauge",
+	 "1 for the datapath mode in use; \"xbd doctor\" explains why not a better one",
+	 network_path},
+};
+
+static bool is_same_series(const struct finding *a, const struct finding *b)
+{
+	return a->code == b->code && !strcmp(a->kind, b->kind) && !strcmp(a->name, b->name) &&
+	       !strcmp(a->node, b->node);
+}
+
+static void print_findings(FILE *out, const struct reports *daemons)
+{
+	struct findings found = {0};
 	struct labels l;
 	struct family m;
-	const json_t *d;
-	size_t i;
+
+	diagnose_daemons(&found, daemons);
+	family_begin(&m, out, "gauge", "finding",
+		     "1 for each current problem; see xbd-findings(7)");
+	FOR_EACH (f, found) {
+		const struct finding *first = found.at;
+		bool export = !strcmp(f->kind, "export");
+
+		while (!is_same_series(first, f))
+			first++;
+		labels_add(&l, NULL, export ? "volume" : "node", f->name);
+		if (export && *f->node)
+			labels_add(&l, &l, "node", f->node);
+		labels_add(&l, &l, "code", finding_table[f->code].code);
+		if (first == f)
+			sample_with(&m, &l, "level", severity_word(f->level), 1);
+	}
+	findings_free(&found);
+}
+
+void metrics_print_state(FILE *f, const struct reports *daemons)
+{
+	struct family m;
 
 	family_begin(&m, f, "gauge", "up",
-		     "1: the daemon answers; 0: it hangs, or ended without removing its socket");
-	json_array_foreach(daemons, i, d)
-	{
-		labels_of_daemon(&l, d);
-		family_sample(&m, "", &l, json_object_get(d, "status") != NULL);
-	}
-	family_begin(&m, f, "gauge", "build_info", "1; the version that the daemon runs");
-	json_array_foreach(daemons, i, d)
-	{
-		const char *version = daemon_text(json_object_get(d, "status"), "version");
-
-		labels_of_daemon(&l, d);
-		labels_add(&l, &l, "version", version);
-		if (*version)
-			family_sample(&m, "", &l, 1);
-	}
-}
-
-static void print_health(FILE *f, const json_t *daemons)
-{
-	struct labels l, one;
-	struct family m;
-	const json_t *d;
-	size_t i;
-
+		     "1: the daemon replies; 0: it cannot be queried, or exited without removing "
+		     "its socket");
+	FOR_EACH (r, *daemons)
+		family_sample(&m, "", DAEMON_LABELS(r), r->status != NULL);
 	family_begin(&m, f, "gauge", "health",
-		     "1 for the state that the daemon is in, as \"xbd status\" calls it");
-	json_array_foreach(daemons, i, d)
-	{
-		enum health is = health_of_daemon(json_object_get(d, "status"));
-
-		labels_of_daemon(&l, d);
-		for (unsigned h = 0; h < HEALTH_END; h++) {
-			labels_add(&one, &l, "state", health_word(h));
-			family_sample(&m, "", &one, h == is);
-		}
+		     "1 for the daemon's health state, as in \"xbd status\"");
+	FOR_EACH (r, *daemons)
+		for (unsigned h = 0; h < HEALTH_END; h++)
+			sample_with(&m, DAEMON_LABELS(r), "state", health_words[h],
+				    h == health_of_daemon(r));
+	print_findings(f, daemons);
+	for (size_t i = 0; i < sizeof(families) / sizeof(families[0]); i++) {
+		family_begin(&m, f, families[i].type, families[i].name, families[i].help);
+		FOR_EACH (r, *daemons)
+			if (r->status)
+				families[i].print(&m, DAEMON_LABELS(r), r->status);
 	}
-}
-
-/* Of the certificates for NBD clients. */
-static void print_certificates(FILE *f, const json_t *daemons)
-{
-	const json_t *d, *a;
-	struct labels l;
-	struct family m;
-	size_t i, k;
-
-	family_begin(&m, f, "gauge", "volume_certificate_seconds",
-		     "time until the certificate for NBD clients ends");
-	json_array_foreach(daemons, i, d)
-	{
-		labels_of_daemon(&l, d);
-		json_array_foreach(json_object_get(json_object_get(d, "status"), "access"), k, a)
-		{
-			if (json_object_get(a, "certificate_days"))
-				family_sample(&m, "", &l,
-					      (double)daemon_number(a, "certificate_days") * 86400);
-		}
-	}
-}
-
-static void print_tls_files(FILE *f, const json_t *daemons)
-{
-	const json_t *d, *file;
-	struct labels l, one;
-	struct family m;
-	size_t i, k;
-
-	family_begin(&m, f, "gauge", "volume_tls_file_seconds",
-		     "time until the first certificate or CRL in a TLS file expires");
-	json_array_foreach(daemons, i, d)
-	{
-		labels_of_daemon(&l, d);
-		json_array_foreach(find_value(d, "status.tls.files"), k, file)
-		{
-			labels_add(&one, &l, "file", daemon_text(file, "file"));
-			family_sample(&m, "", &one, (double)daemon_number(file, "seconds"));
-		}
-	}
-}
-
-static void print_keys(FILE *f, const json_t *daemons)
-{
-	const json_t *d, *key;
-	struct labels l, one;
-	struct family m;
-	char id[24];
-	size_t i, k;
-
-	family_begin(&m, f, "gauge", "key_in_use",
-		     "1: the daemon signs its packets with this key; 0: it only accepts the key");
-	json_array_foreach(daemons, i, d)
-	{
-		labels_of_daemon(&l, d);
-		json_array_foreach(find_value(d, "status.net.keys"), k, key)
-		{
-			snprintf(id, sizeof(id), "%u", (unsigned)daemon_number(key, "id"));
-			labels_add(&one, &l, "key", id);
-			labels_add(&one, &one, "level", daemon_text(key, "level"));
-			family_sample(&m, "", &one, daemon_true(key, "signs"));
-		}
-	}
-}
-
-void metrics_print_state(FILE *f, const json_t *daemons)
-{
-	print_up(f, daemons);
-	print_health(f, daemons);
-	for (const struct gauge *g = gauges; g->name; g++)
-		print_gauge(f, daemons, g);
-	print_certificates(f, daemons);
-	print_tls_files(f, daemons);
-	print_keys(f, daemons);
 }

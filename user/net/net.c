@@ -224,7 +224,7 @@ static void info_from_xdp(struct net_info *i, const struct xdp_info *x)
 	i->dispatcher = x->dispatcher;
 	i->multibuf = x->multibuf;
 	i->fenced = x->level < NET_LEVEL_UDP && i->side == XBD_SIDE_STORE;
-	memcpy(i->why, x->why, sizeof(i->why));
+	i->why = x->why;
 	memcpy(i->level_why, x->level_why, sizeof(i->level_why));
 	memcpy(i->pin_why, x->pin_why, sizeof(i->pin_why));
 	memcpy(i->steering, x->steering, sizeof(i->steering));

@@ -41,6 +41,7 @@
 #include "core/codec.h"
 #include "io/loop.h"
 #include "net/peer/offload_check.h"
+#include "net/reason.h"
 #include "proto/maps.h"
 
 struct net;
@@ -128,7 +129,6 @@ struct net_ops {
 };
 #define NET_OFFLOAD_WHY 192
 /* Log lines for it, with `why`. */
-#define NET_OFFLOAD_OFF	 "%s: continuing without that offload"
 #define NET_OFFLOAD_BACK "offload re-enabled; the fault was: %s"
 #define NET_NO_DAEMON	 UINT64_MAX
 
@@ -144,8 +144,8 @@ struct net_info {
 	enum xbd_side side;
 	enum net_level level;
 	const char *level_text;
-	char why[256]; /* why the level is no better: one line, empty if it is the best */
-	char level_why[NET_LEVEL_UDP][256]; /* the same for each better level that was tried */
+	struct reason why; /* why the level is no better: one line, empty if it is the best */
+	struct reason level_why[NET_LEVEL_UDP]; /* the same for each better level that was tried */
 	char interface[32];
 	uint32_t mtu, frag_len, queues;
 	bool reads_by_xdp; /* side CLIENT: it was asked for */
@@ -161,10 +161,10 @@ struct net_info {
 	bool ackagg;	 /* acknowledgements are aggregated ... */
 	bool ackagg_xdp; /* ... by XDP in the driver, not by TC behind it */
 	bool fanout;	 /* a write is sent once for all replicas */
-	char ackagg_why[256], ackagg_xdp_why[256], fanout_why[256];
-	char address_why[160]; /* side CLIENT: why nothing can be sent though the network works */
-	bool relays;	       /* side STORE: it has been the head of a relay ... */
-	char relay_why[256];   /* ... and why the kernel does not forward for it; "" = it does */
+	struct reason ackagg_why, ackagg_xdp_why, fanout_why;
+	char address_why[160];	 /* side CLIENT: why nothing can be sent though the network works */
+	bool relays;		 /* side STORE: it has been the head of a relay ... */
+	struct reason relay_why; /* ... and why the kernel does not forward for it; "" = it does */
 	char offload_why[OFFLOAD_WAYS][NET_OFFLOAD_WHY]; /* why it is not used; "" = it is */
 	struct net_key key[XBD_KEYS];
 	uint64_t not_allowed; /* packets refused for their source address */

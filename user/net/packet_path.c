@@ -11,26 +11,31 @@
 #include "net/offload/ackagg.h"
 #include "net/offload/fanout.h"
 
-/* Why no BPF program can be used; NULL = they can be tried. */
-static const char *why_no_bpf(const struct net *n)
+/* Why no BPF program can be used; no text = they can be tried. */
+static struct reason why_no_bpf(const struct net *n)
 {
 	if (n->no_bpf)
-		return "UDP asked for";
+		return (struct reason){FINDING_MODE_CONFIGURED, "UDP asked for"};
 	if (!n->iface.index && n->side == XBD_SIDE_CLIENT)
-		return "the routes to the nodes use several interfaces";
+		return (struct reason){.text = "the routes to the nodes use several interfaces"};
 	if (!n->iface.index)
-		return "no interface is configured, and none has the listen address";
-	return n->iface.loopback ? "BPF is not used on the loopback interface" : NULL;
+		return (struct reason){
+			.text = "no interface is configured, and none has the listen address"};
+	if (n->iface.loopback)
+		return (struct reason){.text = "BPF is not used on the loopback interface"};
+	return (struct reason){0};
 }
 
-/* Why AF_XDP cannot be used; NULL = it can be tried. */
-static const char *why_no_xdp(const struct net *n, const struct net_config *cfg)
+/* Why AF_XDP cannot be used; no text = it can be tried. */
+static struct reason why_no_xdp(const struct net *n, const struct net_config *cfg)
 {
+	struct reason why = why_no_bpf(n);
+
 	if (!n->no_bpf && n->side == XBD_SIDE_CLIENT && !cfg->reads_by_xdp)
-		return "exporting hosts use UDP";
-	if (!why_no_bpf(n) && iface_hides_vlan(&n->iface, (const struct sockaddr *)&cfg->listen))
-		return "the interface strips VLAN tags: ethtool -K INTERFACE rxvlan off";
-	return why_no_bpf(n);
+		EXPLAIN(&why, MODE_CONFIGURED, "exporting hosts use UDP");
+	else if (!why.text[0] && iface_hides_vlan(&n->iface, (const struct sockaddr *)&cfg->listen))
+		EXPLAIN(&why, XDP_VLAN_STRIPPED, "the interface strips VLAN tags");
+	return why;
 }
 
 /* Settings that depend on the level of the AF_XDP sockets. */
@@ -116,7 +121,7 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 		       char *why)
 {
 	struct offload_config oc = {.iface = n->iface, .kr = &n->kr};
-	const char *no_xdp = why_no_xdp(n, cfg), *no_offload = why_no_bpf(n);
+	struct reason no_xdp = why_no_xdp(n, cfg), no_offload = why_no_bpf(n);
 	struct net_info *i = &n->info;
 	int err = -EOPNOTSUPP;
 
@@ -126,20 +131,21 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 	 * An exporting host receives read data so, if that is asked for. Without AF_XDP, all
 	 * packets come by the UDP socket.
 	 */
-	if (!no_xdp) {
+	if (!no_xdp.text[0]) {
 		err = open_xdp(n, cfg, ops, why);
 	} else {
-		snprintf(i->why, NET_WHY, "%s", no_xdp);
-		snprintf(why, NET_WHY, "%s", no_xdp);
+		i->why = no_xdp;
+		snprintf(why, NET_WHY, "%s", no_xdp.text);
 	}
 	if (cfg->side == XBD_SIDE_STORE)
 		return cfg->transport == NET_XDP ? err : 0;
 
 	/* An exporting host sends by the UDP socket. BPF programs can save it work. */
-	snprintf(i->ackagg_why, NET_WHY, "%s", no_offload ? no_offload : "not asked for");
-	snprintf(i->ackagg_xdp_why, NET_WHY, "%s", i->ackagg_why);
-	snprintf(i->fanout_why, NET_WHY, "%s", i->ackagg_why);
-	if (no_offload)
+	i->ackagg_why = no_offload.text[0]
+				? no_offload
+				: (struct reason){FINDING_MODE_CONFIGURED, "not asked for"};
+	i->ackagg_xdp_why = i->fanout_why = i->ackagg_why;
+	if (no_offload.text[0])
 		return 0;
 	bpf_be_silent();
 	oc.socket = udp_cookie(n->udp);
@@ -147,24 +153,24 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 
 	/* Acknowledgements: aggregated by XDP if that is asked for, else by TC, else not at all. */
 	if (cfg->ackagg == NET_ACKAGG_XDP)
-		i->ackagg_xdp = !ackagg_open(&n->ackagg, &oc, true, i->ackagg_xdp_why);
+		i->ackagg_xdp = !ackagg_open(&n->ackagg, &oc, true, &i->ackagg_xdp_why);
 	else if (cfg->ackagg != NET_ACKAGG_OFF)
-		snprintf(i->ackagg_xdp_why, NET_WHY, "%s",
-			 cfg->ackagg == NET_ACKAGG_TC
-				 ? "TC asked for"
-				 : "costs the device's offloads: only where asked for");
+		EXPLAIN(&i->ackagg_xdp_why, MODE_CONFIGURED, "%s",
+			cfg->ackagg == NET_ACKAGG_TC
+				? "TC asked for"
+				: "costs the device's offloads: only where asked for");
 	if (i->ackagg_xdp)
-		i->ackagg_xdp_why[0] = i->ackagg_why[0] = 0;
+		i->ackagg_xdp_why.text[0] = i->ackagg_why.text[0] = 0;
 	else if (cfg->ackagg != NET_ACKAGG_OFF &&
-		 !ackagg_open(&n->ackagg, &oc, false, i->ackagg_why))
-		i->ackagg_why[0] = 0;
+		 !ackagg_open(&n->ackagg, &oc, false, &i->ackagg_why))
+		i->ackagg_why.text[0] = 0;
 
 	/* A write: sent once, and TC makes a copy for each other replica; else sent to each. */
 	if (cfg->fanout && !udp_set_mark(n->udp, cfg->fanout_mark))
-		snprintf(i->fanout_why, NET_WHY,
-			 "marking packets (fan_mark) requires CAP_NET_ADMIN");
-	else if (cfg->fanout && !fanout_open(&n->fanout, &oc, i->fanout_why))
-		i->fanout_why[0] = 0;
+		EXPLAIN(&i->fanout_why, BPF_NO_CAPABILITY,
+			"marking packets (fan_mark) requires CAP_NET_ADMIN");
+	else if (cfg->fanout && !fanout_open(&n->fanout, &oc, &i->fanout_why))
+		i->fanout_why.text[0] = 0;
 	return 0;
 }
 

@@ -5,6 +5,7 @@
 #include "admin/json.h"
 #include "admin/keys.h"
 #include "base/time.h"
+#include "health/diagnose.h"
 #include "io/log.h"
 #include "io/patience.h"
 #include "node/private.h"
@@ -114,7 +115,7 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	struct net_info net;
 
 	if (!d->replica)
-		return opening_json(d);
+		return diagnose_self(opening_json(d), false);
 	j = admin_json_head("node", d->conf->node.name, uptime_ms(d));
 	store_info(d->store, &store);
 	net_get_info(d->net, &net);
@@ -124,7 +125,7 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	json_object_set_new(j, "disk", disk_json(d));
 	json_object_set_new(j, "net", admin_json_net_info(&net));
 	json_object_set_new(j, "shards", shards_json(d));
-	return j;
+	return diagnose_self(j, false);
 }
 
 static json_t *handle_stats(void *ctx, const json_t *req)

@@ -10,6 +10,7 @@
 
 #include "base/container.h"
 #include "base/error.h"
+#include "health/finding.h"
 #include "io/log.h"
 #include "io/patience.h"
 #include "keys/keys.h"
@@ -179,7 +180,7 @@ static void log_start(struct node_daemon *d)
 	struct net_info info;
 
 	if (keys_public(&d->keys))
-		log_warn(KEYS_NO_SECRET);
+		log_warn("%s", FINDING_LINE(KEY_NOT_SET, 0));
 	node_log_net(d);
 	net_get_info(d->net, &info);
 	if (info.pin_why[0])

@@ -5,6 +5,7 @@
 
 #include "base/time.h"
 #include "io/log.h"
+#include "health/finding.h"
 #include "node/private.h"
 
 #define OPENING_EVERY_NS (5 * NS_S)
@@ -106,10 +107,8 @@ static void log_space(struct node_daemon *d)
 		return;
 	d->no_space = !d->no_space;
 	if (d->no_space)
-		log_warn("%s: the underlying storage is full: new data is refused; reads, "
-			 "overwrites and trims continue. Add space there; xbdd detects it "
-			 "automatically",
-			 d->conf->node.store);
+		log_warn("%s", FINDING_LINE(STORE_NO_SPACE, .context = d->conf->node.store,
+					    .node = d->conf->node.name));
 	else
 		log_info("%s: space is available again for new data", d->conf->node.store);
 }
@@ -119,7 +118,8 @@ static void log_failure(struct node_daemon *d)
 	if (d->failed || !store_has_failed(d->store))
 		return;
 	d->failed = true;
-	log_warn("%s: %s", d->conf->node.store, store_error_text(d->store));
+	log_warn("%s: %s [%s]", d->conf->node.store, store_error_text(d->store),
+		 FINDING_CODE(STORE_FAILED));
 }
 
 void node_tend_store(struct node_daemon *d)

@@ -12,6 +12,7 @@
 #include "base/container.h"
 #include "base/error.h"
 #include "base/time.h"
+#include "health/finding.h"
 #include "io/log.h"
 #include "node/private.h"
 
@@ -38,7 +39,7 @@ void node_log_net(struct node_daemon *d)
 
 	net_get_info(d->net, &info);
 	snprintf(line, sizeof(line), "%s by %s%s%s", d->listen, info.level_text,
-		 info.why[0] ? ": " : "", info.why);
+		 info.why.text[0] ? ": " : "", info.why.text);
 	if (!strcmp(line, d->net_said))
 		return;
 	memcpy(d->net_said, line, sizeof(line));
@@ -55,7 +56,7 @@ static void log_offload(void *ctx, const char *why, bool delivers)
 	if (delivers)
 		log_info(NET_OFFLOAD_BACK, why);
 	else
-		log_warn(NET_OFFLOAD_OFF, why);
+		log_warn("%s", FINDING_LINE(OFFLOAD_BROKEN, .reason = why));
 }
 
 const struct net_ops node_net_ops = {
@@ -92,9 +93,8 @@ static void log_full(struct node_daemon *d)
 	if (d->full_said_ns && now - d->full_said_ns < SAY_FULL_NS)
 		return;
 	d->full_said_ns = now;
-	log_warn(
-		"%s is full: writes that need more space fail until volumes are deleted or trimmed",
-		d->conf->node.store);
+	log_warn("%s", FINDING_LINE(STORE_FULL, .context = d->conf->node.store,
+				    .node = d->conf->node.name));
 }
 
 static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64_t arg)
@@ -127,7 +127,8 @@ static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64
 		if (arg == ENOSPC)
 			log_full(ctx);
 		else if (arg != XBD_EFAILED) /* node_tend_store() logs why, once */
-			log_warn("shard %u: disk error: %s", shard, xbd_strerror((int)n));
+			log_warn("shard %u: %s", shard,
+				 FINDING_LINE(DISK_ERROR, .reason = xbd_strerror((int)n)));
 		break;
 	}
 	log_about(NULL);

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "base/minmax.h"
+#include "health/diagnose.h"
 #include "volume/private.h"
-#include "core/epochs.h"
 
 static const char *const event_names[CO_EVENT_END] = {
 	[CO_EVENT_OPENING] = "opening",
@@ -41,50 +41,40 @@ static struct co_replica_status replica_of(const struct volume *vol, uint32_t sh
 	return (struct co_replica_status){.node = XBD_SLOT_NONE};
 }
 
+static void log_finding(const struct volume *vol, uint32_t shard, enum finding_code code,
+			const char *node, uint64_t n)
+{
+	const struct finding_args args = {.node = node, .n = NUMBER(n)};
+	char text[FINDING_TEXT_MAX];
+
+	volume_log_warn(vol, "shard %u: %s", shard, finding_format(code, &args, text));
+}
+
 static void log_silence(const struct volume *vol, const struct co_replica_status *r,
 			const char *node)
 {
-	switch (r->silence) {
-	case CO_SILENCE_DEAD:
-		volume_log_warn(vol, "node %s answers, but no xbdd runs there", node);
-		break;
-	case CO_SILENCE_HUNG:
-		volume_log_warn(vol, "node %s answers, but its xbdd has not run for %.1f s", node,
-				(double)r->idle_ms / 1000);
-		break;
-	case CO_SILENCE_BUSY:
-		volume_log_warn(vol, "node %s does not answer in time, though its xbdd runs", node);
-		break;
-	case CO_SILENCE_DATA:
-		volume_log_warn(
-			vol,
-			"node %s answers, but data does not get through to it or back: longer "
-			"packets are lost on the way",
-			node);
-		break;
-	case CO_SILENCE_ALIEN: /* said when it was found */
-		break;
-	case CO_SILENCE_NONE:
-	case CO_SILENCE_HOST:
-		volume_log_warn(vol, "node %s does not answer", node);
-	}
+	char address[XBD_ADDR_TEXT], idle[32], text[FINDING_TEXT_MAX];
+	const struct finding_args args = {.node = node, .address = address, .n = idle};
+
+	text_addr_format((const struct sockaddr *)&vol->node[r->node].addr, address,
+			 sizeof(address));
+	snprintf(idle, sizeof(idle), "%.1f", (double)r->idle_ms / 1000);
+	if (r->silence != CO_SILENCE_ALIEN) /* logged when it was found */
+		volume_log_warn(vol, "%s",
+				finding_format(diagnose_silence(r->silence), &args, text));
 }
 
 /* Why a store does not have what the volume expects there. */
 static void log_blank(const struct volume *vol, uint32_t shard, const char *node, uint64_t status)
 {
 	if (status == XBD_S_CONFLICT)
-		volume_log_warn(
-			vol,
-			"shard %u: the disk of node %s holds another volume under this number, as "
-			"disks of another cluster do: nothing is written there",
-			shard, node);
+		log_finding(vol, shard, FINDING_NODE_DISK_FOREIGN, node, 0);
 	else if (status == XBD_S_NOSHARD)
 		volume_log_warn(
 			vol,
 			"shard %u: the disk of node %s holds nothing of it: a new disk, or one of "
-			"another node",
-			shard, node);
+			"another node [%s]",
+			shard, node, FINDING_CODE(NODE_DISK_CHANGED));
 	else
 		volume_log_warn(
 			vol,
@@ -133,17 +123,16 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 				shard, node, n);
 		break;
 	case CO_EVENT_BAD_BLOCK:
-		volume_log_warn(vol, "shard %u: block %llu is damaged on node %s", shard, n, node);
+		log_finding(vol, shard, FINDING_BLOCK_DAMAGED, node, arg);
 		break;
 	case CO_EVENT_FAILED:
-		if (arg == XBD_S_NOSPACE)
-			volume_log_warn(vol, "shard %u: node %s is full", shard, node);
-		else
-			volume_log_warn(vol, "shard %u: node %s is out of service: its disk failed",
-					shard, node);
+		log_finding(vol, shard,
+			    arg == XBD_S_NOSPACE ? FINDING_STORE_FULL : FINDING_NODE_DISK_FAILED,
+			    node, 0);
 		break;
 	case CO_EVENT_FULL:
-		volume_log_warn(vol, "shard %u: node %s is nearly full", shard, node);
+		volume_log_warn(vol, "shard %u: node %s is nearly full [%s]", shard, node,
+				FINDING_CODE(STORE_NEARLY_FULL));
 		break;
 	case CO_EVENT_BLANK:
 		log_blank(vol, shard, node, arg);
@@ -155,15 +144,15 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 		volume_log_warn(
 			vol,
 			"shard %u: the store of node %s was rolled back to an older copy (of start "
-			"%llu): it counts for nothing until it is filled again",
-			shard, node, n);
+			"%llu): it counts for nothing until it is filled again [%s]",
+			shard, node, n, FINDING_CODE(REPLICAS_RESYNCING));
 		break;
 	case CO_EVENT_GIVEN_UP:
 		volume_log_warn(
 			vol,
 			"shard %u: opens without the disk of node %s, which was given up: what "
-			"only that one held is lost",
-			shard, node);
+			"only that one held is lost [%s]",
+			shard, node, FINDING_CODE(REPLICAS_LOST));
 		break;
 	case CO_EVENT_MOVED:
 		volume_log_info(vol, "shard %u: node %s has left it", shard, node);
@@ -181,8 +170,9 @@ void volume_log_path(struct volume *vol, uint8_t node, uint32_t frag_len)
 
 	net_get_pmtu(vol->net, vol->peer[node], &p);
 	if (frag_len && frag_len < *longest)
-		volume_log_warn(vol, "node %s: fragments of %u bytes from now on: %s",
-				vol->node[node].name, frag_len, p.why);
+		volume_log_warn(vol, "%s",
+				FINDING_LINE(PATH_MTU_LOW, .node = vol->node[node].name,
+					     .n = NUMBER(frag_len), .reason = p.why));
 	else if (frag_len && vol->shorter[node])
 		volume_log_info(vol, "node %s: fragments of %u bytes get through again",
 				vol->node[node].name, frag_len);
@@ -208,32 +198,22 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 	switch (what) {
 	case CO_EVENT_OPENING:
 		volume_log_info(vol, "shard %u: opening with epoch %llu", shard, n);
-		if (epoch_warning(arg))
-			volume_log_warn(vol, "shard %u: %s", shard, epoch_warning(arg));
+		if (diagnose_epoch(arg))
+			log_finding(vol, shard, diagnose_epoch(arg), NULL, 0);
 		break;
 	case CO_EVENT_SERVING:
 		volume_log_info(vol, "shard %u: serving in epoch %llu", shard, n);
 		break;
 	case CO_EVENT_SUSPENDED:
-		volume_log_warn(
-			vol,
-			"shard %u: suspended: no leases of a majority (%llu synced replicas "
-			"answer); requests wait",
-			shard, n);
+		volume_log_warn(vol, "shard %u: suspended (synced replicas that respond: %llu): %s",
+				shard, n, FINDING_LINE(VOLUME_NO_QUORUM, 0));
 		break;
 	case CO_EVENT_WRITES_MISSING:
-		volume_log_warn(
-			vol,
-			"shard %u: the stores that answer lack writes acknowledged up to epoch "
-			"%llu, so one is a clone or an old copy; requests wait for the original",
-			shard, n);
+		volume_log_warn(vol, "shard %u, up to epoch %llu: %s", shard, n,
+				FINDING_LINE(VOLUME_WRITES_MISSING, 0));
 		break;
 	case CO_EVENT_SUPERSEDED:
-		volume_log_warn(
-			vol,
-			"shard %u: the disks that answer may lack what was written since \"xbd "
-			"export --lost\"; requests wait for the other nodes",
-			shard);
+		log_finding(vol, shard, FINDING_VOLUME_SUPERSEDED, NULL, 0);
 		break;
 	case CO_EVENT_RESUMED:
 		volume_log_info(vol, "shard %u: resumed", shard);
@@ -247,12 +227,13 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 					vol->cfg->volume);
 			break;
 		}
-		volume_log_warn(
-			vol,
-			"fenced: a newer writer has opened volume %s (shard %u, epoch %llu); %s",
-			vol->cfg->volume, shard, n,
-			vol->blk.holds_when_fenced ? "requests wait until it is back"
-						   : "every request fails from now on");
+		volume_log_warn(vol,
+				"fenced: a newer writer has opened volume %s (shard %u, epoch "
+				"%llu); %s [%s]",
+				vol->cfg->volume, shard, n,
+				vol->blk.holds_when_fenced ? "requests wait until it is back"
+							   : "every request fails from now on",
+				FINDING_CODE(EXPORT_FENCED));
 		break;
 	case CO_EVENT_OWNED:
 		report_ownership(vol, shard, (uint32_t)arg);

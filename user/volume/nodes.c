@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "config/uuid.h"
+#include "health/finding.h"
 #include "volume/private.h"
 
 int volume_add_node(struct volume *vol, const struct volume_node *n, const char **why)
@@ -58,8 +59,10 @@ static void log_address(const struct volume *vol, uint32_t node)
 
 	text_addr_format((const struct sockaddr *)&vol->node[node].addr, text, sizeof(text));
 	if (vol->peer[node] == NODE_ADDRESS_NONE)
-		volume_log_warn(vol, "node %s: another node has its address %s now",
-				vol->node[node].name, text);
+		volume_log_warn(vol, "%s",
+				FINDING_LINE(NODE_ADDRESS_TAKEN, .context = text,
+					     .node = vol->node[node].name,
+					     .other = "another node"));
 	else
 		volume_log_info(vol, "node %s is at %s from now on", vol->node[node].name, text);
 }

@@ -5,6 +5,7 @@
 #include "base/time.h"
 #include "volume/private.h"
 #include "core/record.h"
+#include "health/diagnose.h"
 
 #define ASK_NS NS_S
 
@@ -138,7 +139,7 @@ static json_t *describe_client(struct volume *vol)
 	json_object_set_new(j, "nodes", nodes_json(vol));
 	json_object_set_new(j, "shards", shards_json(vol));
 	json_object_set_new(j, "moves", moves_json(vol));
-	return j;
+	return diagnose_self(j, true);
 }
 
 static json_t *handle_status(void *ctx, const json_t *req)

@@ -2,6 +2,7 @@
 /* The coordinator's messages to the nodes, and all that comes from them. */
 #include "base/assert.h"
 #include "base/bits.h"
+#include "health/finding.h"
 #include "volume/private.h"
 
 static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s)
@@ -125,8 +126,8 @@ static void log_fanout(void *ctx, uint32_t peer, bool arrives)
 		volume_log_warn(
 			vol,
 			"node %s: writes copied by TC do not arrive, what is sent singly does: it "
-			"gets them singly from now on, and a few by TC now and then to see",
-			vol->node[node].name);
+			"gets them singly from now on, and a few by TC now and then to see [%s]",
+			vol->node[node].name, FINDING_CODE(FAN_OUT_DROPPED));
 }
 
 static void log_offload(void *ctx, const char *why, bool delivers)
@@ -134,7 +135,7 @@ static void log_offload(void *ctx, const char *why, bool delivers)
 	if (delivers)
 		volume_log_info(ctx, NET_OFFLOAD_BACK, why);
 	else
-		volume_log_warn(ctx, NET_OFFLOAD_OFF, why);
+		volume_log_warn(ctx, "%s", FINDING_LINE(OFFLOAD_BROKEN, .reason = why));
 }
 
 static void log_own_address(void *ctx, bool there)
@@ -148,8 +149,9 @@ static void log_own_address(void *ctx, bool there)
 		volume_log_warn(
 			vol,
 			"no interface of this host has the address %s any more (export.listen): no "
-			"node can be reached until it is back, or the export started without it",
-			addr);
+			"node can be reached until it is back, or the export started without it "
+			"[%s]",
+			addr, FINDING_CODE(EXPORT_ADDRESS_GONE));
 }
 
 const struct net_ops volume_net_ops = {

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "config/nets.h"
 #include "base/minmax.h"
+#include "health/finding.h"
 #include "volume/private.h"
 #include "io/patience.h"
 #include "keys/keys.h"
@@ -57,8 +58,8 @@ static void report_path(const struct volume *vol, const struct sockaddr_storage 
 	net_get_info(vol->net, &info);
 	if (from->ss_family)
 		text_addr_format((const struct sockaddr *)from, text, sizeof(text));
-	volume_log_info(vol, "from %s by %s%s%s", text, info.level_text, info.why[0] ? ": " : "",
-			info.why);
+	volume_log_info(vol, "from %s by %s%s%s", text, info.level_text,
+			info.why.text[0] ? ": " : "", info.why.text);
 }
 
 static int start_net(struct volume *vol)
@@ -87,7 +88,7 @@ static int start_net(struct volume *vol)
 	if (err)
 		return fail(vol, err, "keys", why);
 	if (keys_public(&keys))
-		volume_log_warn(vol, KEYS_NO_SECRET);
+		volume_log_warn(vol, "%s", FINDING_LINE(KEY_NOT_SET, 0));
 	if (conf->listen[0])
 		err = text_addr(conf->listen, 0, &cfg.listen, &len, why, sizeof(why));
 	if (vol->cfg->only_watches) {

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 test('cli-parse', executable('test_cli_parse', 'test_parse.c', include_directories: inc,
     dependencies: [cli, dep_cmocka]), suite: 'unit')
-test('cli-warn', executable('test_cli_warn', 'test_warn.c', include_directories: inc,
-    dependencies: [warn, dep_cmocka]), suite: 'unit')
 test('cli-complete', executable('test_cli_complete', 'test_complete.c', include_directories: inc,
     dependencies: [cli, dep_cmocka]), suite: 'unit')
 foreach name : ['metrics_are_served', 'man_pages_are_well_formed', 'errors_are_clear', 'stores_are_checked']

@@ -333,15 +333,18 @@ static void a_wrong_file_is_named_with_its_line(void **state)
 
 static void daemons_that_run_keep_their_ports(void **state)
 {
-	json_t *daemons =
-		json_pack("[{s:{s:s,s:s,s:s,s:b,s:{s:s}}},{s:{s:s,s:s,s:s,s:b,s:{s:s}}}]", "answer",
-			  "kind", "node", "name", "old", "listen", "127.0.0.1:7119", "witness", 0,
-			  "store", "path", "/none", "answer", "kind", "node", "name", "voter",
-			  "listen", "127.0.0.1:7117", "witness", 1, "store", "path", "/none");
+	static const char node[] = "{s:s, s:s, s:b, s:{s:s}}";
+	struct report daemons[] = {
+		{.status = status_decode(json_pack(node, "name", "old", "listen", "127.0.0.1:7119",
+						   "witness", 0, "store", "path", "/none"))},
+		{.status =
+			 status_decode(json_pack(node, "name", "voter", "listen", "127.0.0.1:7117",
+						 "witness", 1, "store", "path", "/none"))}};
 
 	begin();
-	known_add_daemons(&host.known, &host.inv, daemons);
-	json_decref(daemons);
+	known_add_daemons(&host.known, &host.inv, &(struct reports){daemons, 2});
+	status_free(daemons[0].status);
+	status_free(daemons[1].status);
 	plan();
 	assert_int_equal(host.plan.seats, STORES + 1);
 	assert_int_equal(host.plan.seat[0].port, 7118);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* From what daemons answer to the text for Prometheus. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -8,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "../health/reports.h"
 #include "metrics/family.h"
 #include "metrics/metrics.h"
 
@@ -26,19 +28,19 @@
 #define NODE                                                                                       \
 	"{\"kind\":\"node\",\"name\":\"a\",\"status\":{\"store\":{\"slots\":2,\"slots_free\":1,"   \
 	"\"failed\":false}},\"stats\":{\"net\":{\"rx_bytes\":9007199254740991}}}"
-#define SILENT "{\"kind\":\"node\",\"name\":\"b\",\"error\":\"does not answer\"}"
+#define SILENT FAILED("node", "b", ETIMEDOUT)
+#define EXITED FAILED("node", "c", ECONNREFUSED)
 
 static char *metrics_of(const char *daemons)
 {
-	json_t *o = json_loads(daemons, 0, NULL);
+	struct reports l = parse_reports(daemons);
 	char *text;
 	size_t len;
 	FILE *f = open_memstream(&text, &len);
 
-	assert_non_null(o);
-	metrics_print(f, o);
+	metrics_print(f, &l);
 	fclose(f);
-	json_decref(o);
+	reports_free(&l);
 	return text;
 }
 
@@ -88,10 +90,20 @@ static void histograms_add_up(void **state)
 static void a_silent_daemon_hides_no_other(void **state)
 {
 	say("[" EXPORT "," NODE "," SILENT "]", "xbd_up{node=\"a\"} 1", "xbd_up{node=\"b\"} 0",
-	    "xbd_health{node=\"b\",state=\"down\"} 1", "xbd_store_size_bytes{node=\"a\"} 8192",
+	    "xbd_health{node=\"b\",state=\"unknown\"} 1", "xbd_health{node=\"b\",state=\"down\"} 0",
+	    "xbd_store_size_bytes{node=\"a\"} 8192",
 	    "xbd_coordinator_writes_total{volume=\"db\"} 5",
 	    "xbd_net_rx_bytes_total{node=\"a\"} 9007199254740991", NULL);
 	say("[]", "xbd_daemons 0", NULL);
+}
+
+static void findings_are_exported_by_code(void **state)
+{
+	say("[" EXPORT "," SILENT "," EXITED "]",
+	    "xbd_finding{volume=\"db\",node=\"b\",code=\"NODE_UNREACHABLE\",level=\"at risk\"} 1",
+	    "xbd_finding{node=\"b\",code=\"DAEMON_UNRESPONSIVE\",level=\"unknown\"} 1",
+	    "xbd_finding{node=\"c\",code=\"DAEMON_EXITED\",level=\"degraded\"} 1",
+	    "xbd_health{node=\"c\",state=\"down\"} 1", NULL);
 }
 
 static void a_change_of_keys_can_be_followed(void **state)
@@ -136,6 +148,7 @@ int main(void)
 		cmocka_unit_test(copies_are_counted_by_state),
 		cmocka_unit_test(histograms_add_up),
 		cmocka_unit_test(a_silent_daemon_hides_no_other),
+		cmocka_unit_test(findings_are_exported_by_code),
 		cmocka_unit_test(a_change_of_keys_can_be_followed),
 		cmocka_unit_test(each_family_comes_once),
 		cmocka_unit_test(labels_are_escaped),

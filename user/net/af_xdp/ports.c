@@ -40,8 +40,8 @@ static bool add_port(struct ports *out, const struct link_info *l)
 {
 	XBD_ASSERT(out->n < PORTS_MAX);
 	if (out->vlan && iface_strips_vlan(l->name)) {
-		snprintf(out->why, sizeof(out->why),
-			 "%s strips VLAN tags (ethtool -K %s rxvlan off)", l->name, l->name);
+		EXPLAIN(&out->why, XDP_VLAN_STRIPPED,
+			"%s strips VLAN tags (ethtool -K %s rxvlan off)", l->name, l->name);
 		return false;
 	}
 	return !iface_find(&out->port[out->n], l->name, NULL) && ++out->n;
@@ -53,8 +53,7 @@ static bool add_bond(struct ports *out, const struct link_info *bond)
 	int n = link_members(bond->index, member, PORTS_MAX);
 
 	if (n <= 0 || n > (int)PORTS_MAX) {
-		snprintf(out->why, sizeof(out->why), "%s has %s ports", bond->name,
-			 n <= 0 ? "no" : "too many");
+		EXPLAIN(&out->why, NONE, "%s has %s ports", bond->name, n <= 0 ? "no" : "too many");
 		return false;
 	}
 	for (int i = 0; i < n; i++)
@@ -69,7 +68,7 @@ static bool leave_vlan(struct ports *out, struct link_info *l)
 	uint16_t vlan = l->vlan;
 
 	if (out->vlan) {
-		snprintf(out->why, sizeof(out->why), "%s has two VLAN tags", l->name);
+		EXPLAIN(&out->why, NONE, "%s has two VLAN tags", l->name);
 		return false;
 	}
 	if (!l->lower || link_read(l->lower, l))
@@ -94,8 +93,8 @@ static bool find_ports_below(struct ports *out, struct link_info *l)
 			unsigned bridge = l->index;
 
 			if (!find_uplink(bridge, l)) {
-				snprintf(out->why, sizeof(out->why),
-					 "%s has no or several links to other machines", l->name);
+				EXPLAIN(&out->why, XDP_NO_UPLINK,
+					"%s has no or several links to other machines", l->name);
 				return false;
 			}
 		} else {

@@ -8,6 +8,7 @@
 #define XBD_NET_PORTS_H
 
 #include "net/netlink/iface.h"
+#include "net/reason.h"
 
 #define PORTS_MAX 8u
 
@@ -16,7 +17,8 @@ struct ports {
 	struct iface port[PORTS_MAX];
 	bool generic;  /* sockets get nothing from a program in the driver: a bond itself */
 	uint16_t vlan; /* id that our frames are tagged with there; 0 = none of our business */
-	char why[128]; /* why the interface itself is used though something is below it; or "" */
+	struct reason
+		why; /* why the interface itself is used though something is below it; or "" */
 };
 
 /*

@@ -30,7 +30,7 @@ static uint32_t queues_of(const struct xdp *x)
 	return min_u64(x->port.queues, XBD_QUEUES_MAX);
 }
 
-static int open_entry(struct xdp *x, const struct xdp_config *cfg, char *why)
+static int open_entry(struct xdp *x, const struct xdp_config *cfg, struct reason *why)
 {
 	struct xbd_address local[XBD_LOCAL_MAX];
 	int n = iface_listen_addresses(&cfg->listen, cfg->top, local), err = n;
@@ -52,22 +52,23 @@ static int open_entry(struct xdp *x, const struct xdp_config *cfg, char *why)
 	if (n >= 0)
 		err = store_entry_open(&x->entry, &ec);
 	if (err == -ENOSPC)
-		snprintf(why, NET_WHY,
-			 "the limit of %u stores that share the XDP program on %s is reached",
-			 XBD_STORES_MAX, x->port.name);
+		EXPLAIN(why, NONE,
+			"the limit of %u stores that share the XDP program on %s is reached",
+			XBD_STORES_MAX, x->port.name);
 	else if (err)
-		snprintf(why, NET_WHY, "cannot use the maps of the XDP program on %s: %s",
-			 x->port.name, xbd_strerror(err));
+		EXPLAIN(why, NONE, "cannot use the maps of the XDP program on %s: %s", x->port.name,
+			xbd_strerror(err));
 	return err;
 }
 
-static int join_program(struct xdp *x, const struct xdp_config *cfg, bool native, char *why)
+static int join_program(struct xdp *x, const struct xdp_config *cfg, bool native,
+			struct reason *why)
 {
 	int lock = shared_lock(cfg->waits ? LOCK_START_MS : LOCK_MS), err;
 
 	if (lock < 0)
-		return text_why(why, NET_WHY, -EBUSY,
-				"another process is changing the XDP program on %s", x->port.name);
+		return FAIL_WITH(why, -EBUSY, "another process is changing the XDP program on %s",
+				 x->port.name);
 	err = xdp_prog_attach(&x->prog, &x->port, &x->at, native, why);
 	if (!err)
 		err = open_entry(x, cfg, why);
@@ -101,24 +102,24 @@ static void leave_program(struct xdp *x, bool waits)
 
 /* ---- levels ---- */
 
-static void explain_refusal(const struct xdp *x, int err, char *why)
+static void explain_refusal(const struct xdp *x, int err, struct reason *why)
 {
 	const char *port = x->port.name;
 
 	if (err == -EPERM)
 		(void)rights_refused(err, "AF_XDP sockets", RIGHTS_SOCKET, why);
 	else if (err == -EBUSY && store_entry_has_others(x->entry))
-		snprintf(why, NET_WHY,
-			 "the receive queues of %s still belong to other stores of this machine",
-			 port);
+		EXPLAIN(why, XDP_QUEUES_TAKEN,
+			"the receive queues of %s still belong to other stores of this machine",
+			port);
 	else if (err == -EBUSY)
-		snprintf(why, NET_WHY, "a queue of %s already has an AF_XDP socket", port);
+		EXPLAIN(why, NONE, "a queue of %s already has an AF_XDP socket", port);
 	else if (err == -ENOBUFS || err == -ENOMEM)
 		(void)rights_no_memory(err, "AF_XDP sockets", why);
 	else
-		snprintf(why, NET_WHY, "%s on %s: %s",
-			 x->zerocopy ? "the driver has no zero-copy AF_XDP" : "AF_XDP", port,
-			 xbd_strerror(err));
+		EXPLAIN(why, NONE, "%s on %s: %s",
+			x->zerocopy ? "the driver has no zero-copy AF_XDP" : "AF_XDP", port,
+			xbd_strerror(err));
 }
 
 static int open_queues(struct xdp *x, bool multibuf, bool waits)
@@ -148,11 +149,11 @@ static int bind_level(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 		err = open_queues(x, false, cfg->waits);
 	/* Checked last: another store may have joined and changed the shares meanwhile. */
 	if (!err && !x->nqueues) {
-		xdp_explain_no_queue(x, info->level_why[level]);
+		xdp_explain_no_queue(x, &info->level_why[level]);
 		return -EBUSY;
 	}
 	if (err)
-		explain_refusal(x, err, info->level_why[level]);
+		explain_refusal(x, err, &info->level_why[level]);
 	return err;
 }
 
@@ -173,17 +174,19 @@ static int try_levels(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	bool native = last != NET_LEVEL_XDP_GENERIC;
 	int err;
 
-	if (level == NET_LEVEL_XDP_ZEROCOPY && x->port.mtu > xsk_zerocopy_mtu_max())
-		snprintf(info->level_why[level++], NET_WHY,
-			 "no zero-copy AF_XDP above MTU %u, and %s has %u: some drivers corrupt "
-			 "packets that span buffers",
-			 xsk_zerocopy_mtu_max(), x->port.name, x->port.mtu);
+	if (level == NET_LEVEL_XDP_ZEROCOPY && x->port.mtu > xsk_zerocopy_mtu_max()) {
+		EXPLAIN(&info->level_why[level], NONE,
+			"no zero-copy AF_XDP above MTU %u, and %s has %u: some drivers corrupt "
+			"packets that span buffers",
+			xsk_zerocopy_mtu_max(), x->port.name, x->port.mtu);
+		level++;
+	}
 	if (level > last)
 		return -EOPNOTSUPP;
-	err = join_program(x, cfg, native, info->level_why[level]);
+	err = join_program(x, cfg, native, &info->level_why[level]);
 	if (err) { /* for all these levels */
 		for (; level < last; level++)
-			memcpy(info->level_why[level + 1], info->level_why[level], NET_WHY);
+			info->level_why[level + 1] = info->level_why[level];
 		return err;
 	}
 	for (; level <= last; level++) {
@@ -205,23 +208,23 @@ static bool is_virtual(const struct xdp *x, struct xdp_info *info)
 
 	if (link_read(x->port.index, &link) || !link.kind[0])
 		return false;
-	snprintf(info->why, NET_WHY,
-		 "XDP costs more CPU time than UDP on %s, a virtual interface (%s)", link.name,
-		 link.kind);
+	EXPLAIN(&info->why, XDP_NO_GAIN,
+		"XDP costs more CPU time than UDP on %s, a virtual interface (%s)", link.name,
+		link.kind);
 	return true;
 }
 
 /* The levels below LEVEL_CHEAPER_MIN are left out on purpose. */
 static int decline_levels(struct xdp_info *info)
 {
-	snprintf(info->level_why[NET_LEVEL_XDP_COPY], NET_WHY,
-		 "copy mode saves no CPU time on reads");
-	snprintf(info->level_why[NET_LEVEL_XDP_GENERIC], NET_WHY,
-		 "generic XDP costs more CPU time than UDP");
-	snprintf(info->why, NET_WHY,
-		 "%.160s%scopy mode saves little, and generic XDP costs more CPU time than UDP",
-		 info->level_why[LEVEL_CHEAPER_MIN],
-		 info->level_why[LEVEL_CHEAPER_MIN][0] ? "; " : "");
+	EXPLAIN(&info->level_why[NET_LEVEL_XDP_COPY], XDP_NO_GAIN,
+		"copy mode saves no CPU time on reads");
+	EXPLAIN(&info->level_why[NET_LEVEL_XDP_GENERIC], XDP_NO_GAIN,
+		"generic XDP costs more CPU time than UDP");
+	EXPLAIN(&info->why, XDP_NO_GAIN,
+		"%.160s%scopy mode saves little, and generic XDP costs more CPU time than UDP",
+		info->level_why[LEVEL_CHEAPER_MIN].text,
+		info->level_why[LEVEL_CHEAPER_MIN].text[0] ? "; " : "");
 	return XDP_COSTS_MORE;
 }
 
@@ -239,8 +242,8 @@ static int choose_level(struct xdp *x, const struct xdp_config *cfg, struct xdp_
 	if (err && !is_final(err))
 		err = try_levels(x, cfg, NET_LEVEL_XDP_GENERIC, NET_LEVEL_XDP_GENERIC, info);
 	for (int level = NET_LEVEL_UDP; level-- > 0;)
-		if (level < (int)info->level && info->level_why[level][0]) {
-			memcpy(info->why, info->level_why[level], NET_WHY);
+		if (level < (int)info->level && info->level_why[level].text[0]) {
+			info->why = info->level_why[level];
 			break;
 		}
 	info->queues = x->nqueues;
@@ -272,7 +275,7 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	memset(info, 0, sizeof(*info));
 	info->level = NET_LEVEL_UDP;
 	if (!x)
-		return text_why(info->why, NET_WHY, -ENOMEM, "out of memory");
+		return FAIL_WITH(&info->why, -ENOMEM, "out of memory");
 	x->l = l;
 	x->ops = ops;
 	x->ctx = ctx;
@@ -359,18 +362,18 @@ bool xdp_busy(struct xdp *x)
 	return false;
 }
 
-void xdp_explain_no_queue(const struct xdp *x, char *why)
+void xdp_explain_no_queue(const struct xdp *x, struct reason *why)
 {
 	if (x->wanted)
-		snprintf(why, NET_WHY,
-			 "%s has %u receive queues: none of those that node.queues names, or "
-			 "another store of this machine has them",
-			 x->port.name, x->port.queues);
+		EXPLAIN(why, XDP_QUEUES_INVALID,
+			"%s has %u receive queues: none of those that node.queues names, or "
+			"another store of this machine has them",
+			x->port.name, x->port.queues);
 	else
-		snprintf(why, NET_WHY,
-			 "all %u receive queues of %s belong to other stores of this "
-			 "machine",
-			 x->port.queues, x->port.name);
+		EXPLAIN(why, XDP_QUEUES_TAKEN,
+			"all %u receive queues of %s belong to other stores of this "
+			"machine",
+			x->port.queues, x->port.name);
 }
 
 void xdp_remove_dead(struct xdp *x)

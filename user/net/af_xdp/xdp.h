@@ -40,8 +40,8 @@ struct xdp_config {
 /* How packets come in there. */
 struct xdp_info {
 	enum net_level level;
-	char why[NET_WHY];			/* why no better level; "" = it is the best */
-	char level_why[NET_LEVEL_UDP][NET_WHY]; /* the same for each better one */
+	struct reason why;			/* why no better level; "" = it is the best */
+	struct reason level_why[NET_LEVEL_UDP]; /* the same for each better one */
 	char pin_why[NET_WHY];
 	char steering[128]; /* command that a card needs whose packets come on others' queues; "" */
 	uint32_t queues;
@@ -83,7 +83,7 @@ bool xdp_share_queues(struct xdp *x);
  * regularly. */
 void xdp_find_steering(struct xdp *x, char *command, size_t size);
 /* Writes why this store has no queue (256 bytes). */
-void xdp_explain_no_queue(const struct xdp *x, char *why);
+void xdp_explain_no_queue(const struct xdp *x, struct reason *why);
 /* Now and then: remove what dead daemons have left in the program's maps. */
 void xdp_remove_dead(struct xdp *x);
 

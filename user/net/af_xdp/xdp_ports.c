@@ -39,7 +39,7 @@ struct xdp_ports {
 	char top[IF_NAMESIZE]; /* interface that has our address */
 	struct xdp_port port[PORTS_MAX];
 	uint64_t opened_ns;
-	char why[NET_WHY]; /* why there are none */
+	struct reason why; /* why there are none */
 
 	struct loop_timer timer;
 	uint64_t look_at;    /* when to look at the interfaces next */
@@ -48,7 +48,7 @@ struct xdp_ports {
 	unsigned tries;
 
 	enum net_level best;	  /* better levels have failed lately */
-	char failed[NET_WHY];	  /* how; "" = none has */
+	struct reason failed;	  /* how; "" = none has */
 	struct level_retry retry; /* when the better levels are tried again */
 	bool detached;		  /* somebody took our program off: it is not put back */
 	bool denied;		  /* for lack of rights, which does not change */
@@ -95,15 +95,15 @@ static int open_port(struct xdp_ports *s, unsigned i, bool waits)
 }
 
 /* Where packets arrive now. */
-static int find_ports(const struct xdp_ports *s, struct ports *out, char *top, char *why)
+static int find_ports(const struct xdp_ports *s, struct ports *out, char *top, struct reason *why)
 {
 	struct iface i;
 	int err = iface_find(&i, s->cfg.interface, (const struct sockaddr *)&s->cfg.port.listen);
 
 	if (err)
-		return text_why(why, NET_WHY, err, "%s%s",
-				s->cfg.interface ? s->cfg.interface : "no interface",
-				s->cfg.interface ? " does not exist" : " has the listen address");
+		return FAIL_WITH(why, err, "%s%s",
+				 s->cfg.interface ? s->cfg.interface : "no interface",
+				 s->cfg.interface ? " does not exist" : " has the listen address");
 	memcpy(top, i.name, IF_NAMESIZE);
 	ports_find(out, &i);
 	return 0;
@@ -116,7 +116,7 @@ static int open_ports(struct xdp_ports *s, bool waits)
 	s->opened_ns = loop_now(s->l);
 	s->changed_ns = 0;
 	s->ports.n = 0;
-	err = find_ports(s, &s->ports, s->top, s->why);
+	err = find_ports(s, &s->ports, s->top, &s->why);
 	if (err || s->best == NET_LEVEL_UDP)
 		return err;
 	for (unsigned i = 0; i < s->ports.n; i++) {
@@ -160,10 +160,8 @@ static void reopen_ports(struct xdp_ports *s)
 }
 
 /* The level in use has failed: use the next one, and try this one again after a while. */
-static void give_up_level(struct xdp_ports *s, enum net_level from, const char *how,
-			  const char *port)
+static void give_up_level(struct xdp_ports *s, enum net_level from)
 {
-	snprintf(s->failed, sizeof(s->failed), "%s: %s", port, how);
 	level_failed(&s->retry, loop_now(s->l), s->opened_ns);
 	close_ports(s);
 	s->best = from + 1;
@@ -174,7 +172,7 @@ static void restart_ports(struct xdp_ports *s)
 {
 	close_ports(s);
 	s->best = 0;
-	s->failed[0] = 0;
+	s->failed.text[0] = 0;
 	s->retry.at_ns = 0;
 	reopen_ports(s);
 }
@@ -186,9 +184,10 @@ static bool check_port(struct xdp_ports *s, struct xdp_port *port, const struct 
 	struct link_info link;
 
 	if (xdp_is_stuck(port->xdp)) {
-		give_up_level(s, port->info.level,
-			      "packets that XDP gives to AF_XDP sockets do not arrive there",
-			      iface->name);
+		EXPLAIN(&s->failed, XDP_STALLED,
+			"%s: packets that XDP gives to AF_XDP sockets do not arrive there",
+			iface->name);
+		give_up_level(s, port->info.level);
 		return true;
 	}
 	/* a port is blind only if packets come by the UDP socket instead; most often none do, and
@@ -198,9 +197,10 @@ static bool check_port(struct xdp_ports *s, struct xdp_port *port, const struct 
 	    !port_is_blind(&port->watch, now, store_entry_seen(port->xdp->entry), link.rx_packets,
 			   s->count->rx_udp))
 		return false;
-	give_up_level(
-		s, port->info.level < NET_LEVEL_XDP_GENERIC ? NET_LEVEL_XDP_COPY : port->info.level,
-		"the driver does not show packets to XDP programs", iface->name);
+	EXPLAIN(&s->failed, XDP_BYPASSED, "%s: the driver does not show packets to XDP programs",
+		iface->name);
+	give_up_level(s, port->info.level < NET_LEVEL_XDP_GENERIC ? NET_LEVEL_XDP_COPY
+								  : port->info.level);
 	return true;
 }
 
@@ -238,7 +238,7 @@ static bool is_same_port(const struct iface *a, const struct iface *b)
 static bool share_queues(struct xdp_ports *s)
 {
 	bool gave_up = false;
-	char why[NET_WHY];
+	struct reason why;
 
 	for (unsigned i = 0; i < s->ports.n; i++) {
 		struct xdp_port *port = &s->port[i];
@@ -249,9 +249,9 @@ static bool share_queues(struct xdp_ports *s)
 		port->info.queues = port->xdp->nqueues;
 		if (port->info.queues)
 			continue;
-		xdp_explain_no_queue(port->xdp, why);
+		xdp_explain_no_queue(port->xdp, &why);
 		close_ports(s);
-		memcpy(port->info.why, why, NET_WHY);
+		port->info.why = why;
 		s->retry.at_ns = loop_now(s->l) + LEVEL_PAUSE_MIN_NS;
 		s->cfg.changed(s->ctx);
 		return true;
@@ -277,10 +277,11 @@ static void look_after_queues(struct xdp_ports *s)
 /* Have the network ports changed since they were opened? */
 static bool have_ports_changed(const struct xdp_ports *s)
 {
-	char top[IF_NAMESIZE], why[NET_WHY];
+	char top[IF_NAMESIZE];
+	struct reason why;
 	struct ports now;
 
-	if (find_ports(s, &now, top, why))
+	if (find_ports(s, &now, top, &why))
 		return s->ports.n != 0;
 	if (now.n != s->ports.n || now.vlan != s->ports.vlan || strcmp(top, s->top))
 		return true;
@@ -355,7 +356,7 @@ int xdp_ports_open(struct xdp_ports **out, struct loop *l, const struct xdp_port
 	err = open_ports(s, true);
 	s->denied = err == -EPERM || err == -EACCES;
 	xdp_ports_info(s, &info);
-	memcpy(why, info.why, NET_WHY);
+	memcpy(why, info.why.text, NET_WHY);
 	if (err)
 		plan_reopening(s, err);
 	/* Not called from here: it may run callbacks, and the caller does not have *out yet. */
@@ -464,33 +465,35 @@ void xdp_ports_counters(const struct xdp_ports *s, uint64_t *out)
 static void explain_failure(const struct xdp_ports *s, struct xdp_info *out)
 {
 	uint64_t now = loop_now(s->l), left = s->retry.at_ns > now ? s->retry.at_ns - now : 0;
-	char *why = out->level_why[s->best - 1];
+	struct reason *why = &out->level_why[s->best - 1];
 
-	snprintf(why, NET_WHY, "%.180s; retrying in %llu s", s->failed,
-		 (unsigned long long)(left / NS_S));
-	memcpy(out->why, why, NET_WHY);
+	EXPLAIN(why, NONE, "%.180s; retrying in %llu s", s->failed.text,
+		(unsigned long long)(left / NS_S));
+	why->code = s->failed.code;
+	out->why = *why;
 }
 
 void xdp_ports_info(const struct xdp_ports *s, struct xdp_info *out)
 {
 	memset(out, 0, sizeof(*out));
 	out->level = NET_LEVEL_UDP;
-	snprintf(out->why, sizeof(out->why), "%s", s->why);
+	out->why = s->why;
 	for (unsigned i = 0; i < s->ports.n; i++) {
 		const struct xdp_info *one = &s->port[i].info;
 
 		if (!i || one->level > out->level)
 			*out = *one;
 	}
-	for (enum net_level m = 0; m < NET_LEVEL_XDP_GENERIC && s->ports.why[0]; m++)
-		snprintf(out->level_why[m], NET_WHY, "%s", s->ports.why);
-	if (out->level == NET_LEVEL_XDP_GENERIC && s->ports.why[0])
-		snprintf(out->why, NET_WHY, "%s", s->ports.why);
-	if (s->failed[0])
+	for (enum net_level m = 0; m < NET_LEVEL_XDP_GENERIC && s->ports.why.text[0]; m++)
+		out->level_why[m] = s->ports.why;
+	if (out->level == NET_LEVEL_XDP_GENERIC && s->ports.why.text[0])
+		out->why = s->ports.why;
+	if (s->failed.text[0])
 		explain_failure(s, out);
 	if (!is_detached(s))
 		return;
 	out->level = NET_LEVEL_UDP;
 	out->multibuf = false;
-	snprintf(out->why, NET_WHY, "the XDP program was detached: a restart attaches it again");
+	EXPLAIN(&out->why, BPF_DETACHED,
+		"the XDP program was detached: a restart attaches it again");
 }

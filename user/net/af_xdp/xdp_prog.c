@@ -136,7 +136,7 @@ static bool start_dispatcher(struct xdp_prog *x, bool native)
 
 /* ---- the first daemon attaches it ---- */
 
-static int start_program(struct xdp_prog *x, bool dispatcher, bool native, char *why)
+static int start_program(struct xdp_prog *x, bool dispatcher, bool native, struct reason *why)
 {
 	struct xdp_node *skel;
 	int err = open_skeleton(x, &skel);
@@ -153,10 +153,10 @@ static int start_program(struct xdp_prog *x, bool dispatcher, bool native, char 
 	if (dispatcher) {
 		err = join_dispatcher(x, is_native(x->iface.index));
 		if (err)
-			snprintf(why, NET_WHY,
-				 "cannot join the XDP programs on %s: %s (the kernel must allow "
-				 "freplace)",
-				 x->iface.name, xbd_strerror(err));
+			EXPLAIN(why, XDP_DISPATCHER_CLOSED,
+				"cannot join the XDP programs on %s: %s (the kernel must allow "
+				"freplace)",
+				x->iface.name, xbd_strerror(err));
 		err = err ? -EBUSY : 0; /* nothing else can be attached while they are there */
 		x->dispatched = !err;
 	} else if (start_dispatcher(x, native)) {
@@ -195,23 +195,23 @@ static int replace_member(struct xdp_prog *x, uint32_t old)
 	return err ? err : detach_member(x->iface.index, old);
 }
 
-static int explain_other_version(const struct xdp_prog *x, char *why)
+static int explain_other_version(const struct xdp_prog *x, struct reason *why)
 {
-	snprintf(why, NET_WHY,
-		 "%s is used by another xbd daemon's XDP program, of a version that cannot be "
-		 "shared: restart the other daemons with this version",
-		 x->iface.name);
+	EXPLAIN(why, XDP_OTHER_VERSION,
+		"%s is used by another xbd daemon's XDP program, of a version that cannot be "
+		"shared: restart the other daemons with this version",
+		x->iface.name);
 	return -EBUSY;
 }
 
-static int explain_mode(const struct xdp_prog *x, bool native, char *why)
+static int explain_mode(const struct xdp_prog *x, bool native, struct reason *why)
 {
-	snprintf(why, NET_WHY, "other stores on this machine use XDP on %s %s", x->iface.name,
-		 native ? "in generic mode" : "in native mode");
+	EXPLAIN(why, NONE, "other stores on this machine use XDP on %s %s", x->iface.name,
+		native ? "in generic mode" : "in native mode");
 	return native ? -EOPNOTSUPP : -EBUSY;
 }
 
-static int share_program(struct xdp_prog *x, uint32_t id, bool native, char *why)
+static int share_program(struct xdp_prog *x, uint32_t id, bool native, struct reason *why)
 {
 	struct xbd_about ours = about_ours(), theirs = {0};
 	uint32_t zero = 0;
@@ -235,7 +235,7 @@ static int share_program(struct xdp_prog *x, uint32_t id, bool native, char *why
 }
 
 static int attach_or_share(struct xdp_prog *x, const struct xbd_endpoint *at, bool native,
-			   char *why)
+			   struct reason *why)
 {
 	uint32_t there = find_xdp_prog(x->iface.index), member;
 	char name[BPF_OBJ_NAME_LEN] = "";
@@ -261,7 +261,7 @@ static int attach_or_share(struct xdp_prog *x, const struct xbd_endpoint *at, bo
 }
 
 int xdp_prog_attach(struct xdp_prog **out, const struct iface *iface, const struct xbd_endpoint *at,
-		    bool native, char *why)
+		    bool native, struct reason *why)
 {
 	struct rlimit unlimited = {RLIM_INFINITY, RLIM_INFINITY};
 	struct xdp_prog *x = calloc(1, sizeof(*x));

@@ -16,6 +16,7 @@
 
 #include "net/af_xdp/node_maps.h"
 #include "net/netlink/iface.h"
+#include "net/reason.h"
 #include "proto/maps.h"
 
 struct xdp_prog;
@@ -26,7 +27,7 @@ struct xdp_prog;
  * line. -EBUSY: the interface's program is somebody else's, or cannot be shared.
  */
 int xdp_prog_attach(struct xdp_prog **out, const struct iface *iface, const struct xbd_endpoint *at,
-		    bool native, char *why);
+		    bool native, struct reason *why);
 /* last: nobody else uses the program. NULL is fine. */
 void xdp_prog_leave(struct xdp_prog *x, bool last);
 

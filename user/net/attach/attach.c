@@ -35,7 +35,7 @@ static int attach_filter(struct attachment *a, int prog_fd, const struct offload
 }
 
 int attach_tc(struct attachment *a, int prog_fd, const struct offload_config *cfg,
-	      enum tcx_side side, char *why)
+	      enum tcx_side side, struct reason *why)
 {
 	int err;
 
@@ -52,15 +52,16 @@ int attach_tc(struct attachment *a, int prog_fd, const struct offload_config *cf
 	if (err == -EPERM || err == -EACCES)
 		return rights_refused(err, "TC programs", RIGHTS_BPF, why);
 	if (err == -ENOENT)
-		snprintf(why, NET_WHY,
-			 "this kernel has neither tcx (Linux 6.6) nor the modules sch_ingress and "
-			 "cls_bpf");
+		EXPLAIN(why, TC_UNSUPPORTED,
+			"this kernel has neither tcx (Linux 6.6) nor the modules sch_ingress and "
+			"cls_bpf");
 	else if (err)
-		snprintf(why, NET_WHY, "TC program on %s: %s", cfg->iface.name, xbd_strerror(err));
+		EXPLAIN(why, NONE, "TC program on %s: %s", cfg->iface.name, xbd_strerror(err));
 	return err;
 }
 
-int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, bool native, char *why)
+int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, bool native,
+	       struct reason *why)
 {
 	LIBBPF_OPTS(bpf_link_create_opts, opts,
 		    .flags = native ? XDP_FLAGS_DRV_MODE : XDP_FLAGS_SKB_MODE);
@@ -71,13 +72,13 @@ int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, boo
 		a->link_fd = clofork_set(fd);
 		return 0;
 	}
-	snprintf(why, NET_WHY, "%s XDP on %s: %s", native ? "native" : "generic", iface->name,
-		 xbd_strerror(fd));
+	EXPLAIN(why, NONE, "%s XDP on %s: %s", native ? "native" : "generic", iface->name,
+		xbd_strerror(fd));
 	return fd;
 }
 
 int attach_export_xdp(struct attachment *a, int prog_fd, const struct offload_config *cfg,
-		      char *why)
+		      struct reason *why)
 {
 	uint32_t there;
 

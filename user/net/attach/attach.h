@@ -13,6 +13,7 @@
 #include "net/attach/admit_maps.h"
 #include "net/attach/clsact.h"
 #include "net/attach/exports.h"
+#include "net/reason.h"
 
 struct attachment {
 	int link_fd; /* -1 = none */
@@ -27,12 +28,12 @@ struct attachment {
  * and `why` gets one line.
  */
 int attach_tc(struct attachment *a, int prog_fd, const struct offload_config *cfg,
-	      enum tcx_side side, char *why);
+	      enum tcx_side side, struct reason *why);
 int attach_export_xdp(struct attachment *a, int prog_fd, const struct offload_config *cfg,
-		      char *why);
+		      struct reason *why);
 /* In XDP, where no other XDP program is. native: in the driver. */
 int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, bool native,
-	       char *why);
+	       struct reason *why);
 /* Nothing happens if nothing is attached. */
 void attachment_close(struct attachment *a);
 /* False once another process has detached the program. */

@@ -21,17 +21,17 @@ uint32_t find_xdp_prog(unsigned ifindex)
 	return bpf_xdp_query_id((int)ifindex, 0, &id) ? 0 : id;
 }
 
-int explain_occupied(const struct iface *iface, uint32_t id, char *why)
+int explain_occupied(const struct iface *iface, uint32_t id, struct reason *why)
 {
 	char name[BPF_OBJ_NAME_LEN] = "";
 
 	(void)read_prog_name(id, name);
 	if (prog_is_ours(name) || find_dispatched(iface->index))
-		snprintf(why, NET_WHY, "%s is used by another xbd daemon's XDP program",
-			 iface->name);
+		EXPLAIN(why, XDP_OTHER_VERSION, "%s is used by another xbd daemon's XDP program",
+			iface->name);
 	else
-		snprintf(why, NET_WHY, "another XDP program (%s, id %u) is attached to %s",
-			 name[0] ? name : "unnamed", id, iface->name);
+		EXPLAIN(why, XDP_OCCUPIED, "another XDP program (%s, id %u) is attached to %s",
+			name[0] ? name : "unnamed", id, iface->name);
 	return -EBUSY;
 }
 

@@ -9,11 +9,12 @@
 #include "net/attach/clsact.h"
 #include "net/attach/shared.h"
 #include "net/netlink/iface.h"
+#include "net/reason.h"
 
 /* The XDP program on an interface that holds it alone; 0 = none. */
 uint32_t find_xdp_prog(unsigned ifindex);
 /* Writes one line that says to whom the XDP program `id` belongs. Returns -EBUSY. */
-int explain_occupied(const struct iface *iface, uint32_t id, char *why);
+int explain_occupied(const struct iface *iface, uint32_t id, struct reason *why);
 
 /* Would a socket at one of them receive what is sent to the other? Address :: = any. */
 bool endpoints_overlap(const struct xbd_endpoint *a, const struct xbd_endpoint *b);

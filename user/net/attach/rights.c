@@ -77,40 +77,40 @@ static bool in_user_namespace(void)
 	return inside || outside || count != UINT32_MAX;
 }
 
-int rights_refused(int err, const char *what, uint64_t wanted, char *why)
+int rights_refused(int err, const char *what, uint64_t wanted, struct reason *why)
 {
 	uint64_t missing = rights_missing(wanted);
 	char names[128];
 
 	rights_text(missing, names, sizeof(names));
 	if (missing)
-		snprintf(why, NET_WHY, "no permission for %s: this process lacks %s", what, names);
+		EXPLAIN(why, BPF_NO_CAPABILITY, "no permission for %s: this process lacks %s", what,
+			names);
 	else if (in_user_namespace())
-		snprintf(why, NET_WHY,
-			 "no permission for %s: capabilities in a user namespace do not count for "
-			 "it",
-			 what);
+		EXPLAIN(why, BPF_USER_NAMESPACE,
+			"no permission for %s: capabilities in a user namespace do not count for "
+			"it",
+			what);
 	else
-		snprintf(why, NET_WHY,
-			 "no permission for %s (%s), though all capabilities are there: a security "
-			 "module, seccomp or kernel lockdown forbids it",
-			 what, xbd_strerror(err));
+		EXPLAIN(why, BPF_FORBIDDEN,
+			"no permission for %s (%s), though all capabilities are there: a security "
+			"module, seccomp or kernel lockdown forbids it",
+			what, xbd_strerror(err));
 	return err;
 }
 
-int rights_no_memory(int err, const char *what, char *why)
+int rights_no_memory(int err, const char *what, struct reason *why)
 {
 	struct rlimit r = {0, 0};
 
 	if (rights_missing(RIGHT(CAP_IPC_LOCK)) && !getrlimit(RLIMIT_MEMLOCK, &r) &&
 	    r.rlim_cur != RLIM_INFINITY)
-		snprintf(
-			why, NET_WHY,
+		EXPLAIN(why, BPF_NO_CAPABILITY,
 			"not enough locked memory for %s: this process lacks CAP_IPC_LOCK, and its "
 			"limit (RLIMIT_MEMLOCK) is %llu KiB",
 			what, (unsigned long long)r.rlim_cur / 1024);
 	else
-		snprintf(why, NET_WHY, "not enough memory for %s", what);
+		EXPLAIN(why, NONE, "not enough memory for %s", what);
 	return err;
 }
 
@@ -154,7 +154,7 @@ void bpf_be_silent(void)
 	libxdp_set_print(silent_xdp);
 }
 
-int bpf_load_failed(int err, const char *what, char *why)
+int bpf_load_failed(int err, const char *what, struct reason *why)
 {
 	struct utsname host = {0};
 
@@ -162,11 +162,11 @@ int bpf_load_failed(int err, const char *what, char *why)
 	if ((err == -EPERM || err == -EACCES) && (rights_missing(RIGHTS_BPF) || !verdict[0]))
 		return rights_refused(err, what, RIGHTS_BPF, why);
 	if (verdict[0])
-		snprintf(why, NET_WHY, "the verifier of Linux %.40s refuses %s: %s", host.release,
-			 what, verdict);
+		EXPLAIN(why, BPF_REJECTED, "the verifier of Linux %.40s refuses %s: %s",
+			host.release, what, verdict);
 	else
-		snprintf(why, NET_WHY, "Linux %.40s cannot load %s: %s", host.release, what,
-			 xbd_strerror(err));
+		EXPLAIN(why, NONE, "Linux %.40s cannot load %s: %s", host.release, what,
+			xbd_strerror(err));
 	verdict[0] = 0;
 	return err;
 }

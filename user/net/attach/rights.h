@@ -12,6 +12,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "net/reason.h"
+
 #define RIGHT(cap) (1ull << (cap))
 /* For programs, and for AF_XDP sockets. */
 #define RIGHTS_BPF    (RIGHT(CAP_BPF) | RIGHT(CAP_PERFMON) | RIGHT(CAP_NET_ADMIN))
@@ -25,14 +27,14 @@ void rights_text(uint64_t caps, char *text, size_t size);
 uint64_t rights_missing(uint64_t wanted);
 
 /* Line for something that was refused with -EPERM or -EACCES. Returns err. */
-int rights_refused(int err, const char *what, uint64_t wanted, char *why);
+int rights_refused(int err, const char *what, uint64_t wanted, struct reason *why);
 /* Line for memory that was refused with -ENOBUFS or -ENOMEM. Returns err. */
-int rights_no_memory(int err, const char *what, char *why);
+int rights_no_memory(int err, const char *what, struct reason *why);
 
 /* Keep libbpf and libxdp from writing to stderr. What the verifier says is remembered. */
 void bpf_be_silent(void);
 /* Line for a program that could not be loaded, after bpf_be_silent(). Returns err. */
-int bpf_load_failed(int err, const char *what, char *why);
+int bpf_load_failed(int err, const char *what, struct reason *why);
 /* The line of a verifier's log that says what was wrong; "" = there is none. */
 void verifier_verdict(const char *log, char *out, size_t size);
 

@@ -58,7 +58,7 @@ static int load_program(struct ackagg *f, const struct offload_config *cfg)
 }
 
 static int attach_program(struct ackagg *f, const struct offload_config *cfg, bool native,
-			  char *why)
+			  struct reason *why)
 {
 	if (native)
 		return attach_export_xdp(&f->hook, bpf_program__fd(f->skel->progs.xbd_fold_xdp),
@@ -67,7 +67,8 @@ static int attach_program(struct ackagg *f, const struct offload_config *cfg, bo
 			 why);
 }
 
-int ackagg_open(struct ackagg **out, const struct offload_config *cfg, bool native, char *why)
+int ackagg_open(struct ackagg **out, const struct offload_config *cfg, bool native,
+		struct reason *why)
 {
 	struct ackagg *f = calloc(1, sizeof(*f));
 	int err;
@@ -127,7 +128,7 @@ int ackagg_del_sender(struct ackagg *f, const struct peer_key *key)
 }
 
 /* If somebody has detached the program, it is not attached again to the same interface. */
-int ackagg_follow(struct ackagg *f, const struct offload_config *cfg, char *why)
+int ackagg_follow(struct ackagg *f, const struct offload_config *cfg, struct reason *why)
 {
 	int err = admit_maps_set_local(f->skel->obj, &cfg->listen);
 

@@ -13,7 +13,8 @@
 struct ackagg;
 
 /* native: by XDP in the driver instead of TC. why (256 bytes): one line on failure. */
-int ackagg_open(struct ackagg **out, const struct offload_config *cfg, bool native, char *why);
+int ackagg_open(struct ackagg **out, const struct offload_config *cfg, bool native,
+		struct reason *why);
 void ackagg_close(struct ackagg *f);
 bool ackagg_attached(const struct ackagg *f);
 
@@ -23,7 +24,7 @@ struct xbd_ackagg_op *ackagg_table(const struct ackagg *f);
 int ackagg_add_sender(struct ackagg *f, const struct peer_key *key, uint32_t node);
 int ackagg_del_sender(struct ackagg *f, const struct peer_key *key);
 /* This host has other addresses, or reaches its nodes by another interface. why: one line. */
-int ackagg_follow(struct ackagg *f, const struct offload_config *cfg, char *why);
+int ackagg_follow(struct ackagg *f, const struct offload_config *cfg, struct reason *why);
 int ackagg_set_keys(struct ackagg *f, const struct xbd_keyring *kr);
 /* Added to out[XBD_ACKAGG_END]. */
 void ackagg_counters(const struct ackagg *f, uint64_t *out);

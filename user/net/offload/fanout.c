@@ -43,7 +43,7 @@ static int load_program(struct fanout *f, const struct offload_config *cfg)
 	return fanout_bpf__load(f->skel);
 }
 
-int fanout_open(struct fanout **out, const struct offload_config *cfg, char *why)
+int fanout_open(struct fanout **out, const struct offload_config *cfg, struct reason *why)
 {
 	struct fanout *f = calloc(1, sizeof(*f));
 	int err;
@@ -67,7 +67,7 @@ int fanout_open(struct fanout **out, const struct offload_config *cfg, char *why
 	return 0;
 }
 
-int fanout_follow(struct fanout *f, const struct offload_config *cfg, char *why)
+int fanout_follow(struct fanout *f, const struct offload_config *cfg, struct reason *why)
 {
 	if (!cfg->iface.index || cfg->iface.index == f->ifindex)
 		return 0;

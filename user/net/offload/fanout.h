@@ -16,11 +16,11 @@
 
 struct fanout;
 
-int fanout_open(struct fanout **out, const struct offload_config *cfg, char *why);
+int fanout_open(struct fanout **out, const struct offload_config *cfg, struct reason *why);
 void fanout_close(struct fanout *f);
 bool fanout_attached(const struct fanout *f);
 /* The host reaches its nodes by another interface. */
-int fanout_follow(struct fanout *f, const struct offload_config *cfg, char *why);
+int fanout_follow(struct fanout *f, const struct offload_config *cfg, struct reason *why);
 
 /* Replace the placement table, in one step for packets on their way. */
 int fanout_set_places(struct fanout *f, const struct peers *peers, const struct net_place *rows,

@@ -15,9 +15,9 @@ void offload_follow(struct net *n, const struct iface *now)
 
 	udp_address(n->udp, &oc.listen);
 	if (n->ackagg)
-		(void)ackagg_follow(n->ackagg, &oc, n->info.ackagg_why);
+		(void)ackagg_follow(n->ackagg, &oc, &n->info.ackagg_why);
 	if (n->fanout)
-		(void)fanout_follow(n->fanout, &oc, n->info.fanout_why);
+		(void)fanout_follow(n->fanout, &oc, &n->info.fanout_why);
 	if (!now->index || now->index == n->iface.index)
 		return;
 	n->iface = *now;
@@ -132,10 +132,10 @@ static void info_unreached(const struct net *n, struct net_info *out)
 		return;
 	out->fanout = c.peers - c.cut > 1;
 	peer_text(text, &n->peers.peer[c.first].key);
-	snprintf(out->fanout_why, NET_WHY,
-		 "copies that TC makes do not arrive at %u of %u nodes (%s), what is sent singly "
-		 "does",
-		 c.cut, c.peers, text);
+	EXPLAIN(&out->fanout_why, FAN_OUT_DROPPED,
+		"copies that TC makes do not arrive at %u of %u nodes (%s), what is sent singly "
+		"does",
+		c.cut, c.peers, text);
 }
 
 /* A program can be detached behind our back: then it is not in use, and nothing else happens. */
@@ -144,16 +144,16 @@ void offload_info(const struct net *n, struct net_info *out)
 	out->ackagg = n->ackagg && ackagg_attached(n->ackagg);
 	out->fanout = n->fanout && fanout_attached(n->fanout);
 	if (n->ackagg && !out->ackagg) {
-		snprintf(out->ackagg_why, NET_WHY, "its program was detached");
+		EXPLAIN(&out->ackagg_why, BPF_DETACHED, "its program was detached");
 		if (out->ackagg_xdp)
-			snprintf(out->ackagg_xdp_why, NET_WHY, "%s", out->ackagg_why);
+			out->ackagg_xdp_why = out->ackagg_why;
 		out->ackagg_xdp = false;
 	}
 	if (udp_shared_refused(n->udp)) {
 		out->fanout = false;
-		snprintf(out->fanout_why, NET_WHY, "fragments exceed the path MTU");
+		EXPLAIN(&out->fanout_why, NONE, "fragments exceed the path MTU");
 	} else if (n->fanout && !out->fanout) {
-		snprintf(out->fanout_why, NET_WHY, "its program was detached");
+		EXPLAIN(&out->fanout_why, BPF_DETACHED, "its program was detached");
 	} else if (n->fanout) {
 		info_unreached(n, out);
 	}

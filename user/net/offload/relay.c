@@ -27,7 +27,7 @@ struct relay {
 	struct offload_config cfg;
 	struct relay_bpf *skel;
 	struct attachment ingress, egress;
-	char why[NET_WHY]; /* "" = attached */
+	struct reason why; /* "" = attached */
 	struct {
 		uint32_t shard;
 		uint64_t renew_at;
@@ -50,15 +50,14 @@ static int attach_programs(struct relay *r)
 	int err;
 
 	if (own_interface_find(&r->cfg.iface, &by_route) || r->cfg.iface.loopback)
-		return text_why(r->why, NET_WHY, -ENODEV,
-				"no NIC has a route to the exporting host");
+		return FAIL_WITH(&r->why, -ENODEV, "no NIC has a route to the exporting host");
 	err = load_programs(r);
 	if (err)
-		return bpf_load_failed(err, "the relay program", r->why);
+		return bpf_load_failed(err, "the relay program", &r->why);
 	return attach_tc(&r->egress, bpf_program__fd(r->skel->progs.xbd_relay_hop), &r->cfg,
-			 TCX_EGRESS, r->why)
+			 TCX_EGRESS, &r->why)
 		       ?: attach_tc(&r->ingress, bpf_program__fd(r->skel->progs.xbd_relay), &r->cfg,
-				    TCX_INGRESS, r->why);
+				    TCX_INGRESS, &r->why);
 }
 
 static void *run_thread(void *arg)
@@ -81,7 +80,7 @@ static struct relay *start_relay(const struct net *n, const struct peer *owner)
 		return NULL;
 	r->ingress = r->egress = ATTACHMENT_NONE;
 	if (n->no_bpf) {
-		snprintf(r->why, NET_WHY, "UDP asked for");
+		EXPLAIN(&r->why, MODE_CONFIGURED, "UDP asked for");
 		r->ready = true;
 		return r;
 	}
@@ -95,8 +94,8 @@ static struct relay *start_relay(const struct net *n, const struct peer *owner)
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
 	r->has_thread = !err;
 	if (err) {
-		snprintf(r->why, NET_WHY, "cannot start a thread to load its program: %s",
-			 xbd_strerror(-err));
+		EXPLAIN(&r->why, NONE, "cannot start a thread to load its program: %s",
+			xbd_strerror(-err));
 		r->ready = true;
 	}
 	return r;
@@ -151,7 +150,7 @@ void relay_offload(struct net *n, const struct xbd_msg *m, const struct xbd_plac
 	if (!n->relay)
 		n->relay = start_relay(n, &n->peers.peer[m->from]);
 	r = n->relay;
-	if (!is_ready(r) || r->why[0] ||
+	if (!is_ready(r) || r->why.text[0] ||
 	    (r->recent[i].shard == m->h.shard && loop_now(n->l) < r->recent[i].renew_at))
 		return;
 	if (n->info.offload_why[OFFLOAD_SEGMENT_BACK][0]) /* the clone of a batch needs it, too */
@@ -163,7 +162,7 @@ void relay_offload(struct net *n, const struct xbd_msg *m, const struct xbd_plac
 
 void relay_forget(struct net *n, uint32_t shard)
 {
-	if (is_ready(n->relay) && !n->relay->why[0])
+	if (is_ready(n->relay) && !n->relay->why.text[0])
 		(void)bpf_map_delete_elem(bpf_map__fd(n->relay->skel->maps.routes), &shard);
 }
 
@@ -174,9 +173,10 @@ void relay_info(const struct net *n, struct net_info *out)
 	out->relays = is_ready(r);
 	if (!out->relays)
 		return;
-	snprintf(out->relay_why, NET_WHY, "%s", r->why);
-	if (!r->why[0] && !(attachment_is_active(&r->ingress) && attachment_is_active(&r->egress)))
-		snprintf(out->relay_why, NET_WHY, "its program was detached");
+	out->relay_why = r->why;
+	if (!r->why.text[0] &&
+	    !(attachment_is_active(&r->ingress) && attachment_is_active(&r->egress)))
+		EXPLAIN(&out->relay_why, BPF_DETACHED, "its program was detached");
 }
 
 void relay_close(struct net *n)

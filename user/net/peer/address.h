@@ -5,8 +5,7 @@
 
 #include "config/text.h"
 #include "net/peer/peers.h"
-
-#define NET_WHY 256 /* bytes of a `why` line */
+#include "net/reason.h"
 
 void peer_text(char text[XBD_ADDR_TEXT], const struct peer_key *key);
 /* In the format of the BPF programs; zero if it is neither IPv4 nor IPv6. */

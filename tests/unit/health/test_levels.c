@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* How grave it is what an export says of its replicas. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -8,7 +9,17 @@
 
 #include <cmocka.h>
 
-#include "cluster/health.h"
+#include "health/diagnose.h"
+
+/* Takes over the reference. */
+static enum health health_of_export(json_t *status)
+{
+	struct report r = {.export = true, .status = status_decode(status)};
+	enum health h = health_of_daemon(&r);
+
+	status_free(r.status);
+	return h;
+}
 
 /* replicas: their states, separated by blanks; "+full" behind one marks a store without room, and
  * "w:" before one the witness. */
@@ -16,6 +27,7 @@ static void check(enum health want, unsigned n, unsigned w, const char *phase, c
 {
 	json_t *list = json_array(), *answer;
 	char copy[200], *at = copy, *word;
+	enum health got;
 
 	snprintf(copy, sizeof(copy), "%s", replicas);
 	while ((word = strsep(&at, " "))) {
@@ -29,10 +41,10 @@ static void check(enum health want, unsigned n, unsigned w, const char *phase, c
 	answer = json_pack("{s:b, s:[{s:s, s:i, s:i, s:o}]}", "serving", !strcmp(phase, "serving"),
 			   "shards", "phase", phase, "n", (int)n, "w", (int)w, "replicas", list);
 	assert_non_null(answer);
-	if (health_of_daemon(answer) != want)
-		fail_msg("%u replicas, \"%s\": %s, wanted %s", n, replicas,
-			 health_word(health_of_daemon(answer)), health_word(want));
-	json_decref(answer);
+	got = health_of_export(answer);
+	if (got != want)
+		fail_msg("%u replicas, \"%s\": %s, wanted %s", n, replicas, health_words[got],
+			 health_words[want]);
 }
 
 static void one_failure_more_must_be_borne(void **state)
@@ -59,7 +71,7 @@ static void what_is_not_served_is_down(void **state)
 	check(HEALTH_DOWN, 3, 2, "opening", "unknown unknown unknown");
 	check(HEALTH_DOWN, 3, 2, "serving", "synced+full synced+full synced"); /* new data */
 	check(HEALTH_AT_RISK, 3, 2, "serving", "synced+full synced synced");
-	assert_int_equal(health_of_daemon(NULL), HEALTH_DOWN);
+	assert_int_equal(health_of_daemon(&(struct report){.err = -ECONNREFUSED}), HEALTH_DOWN);
 }
 
 /* The copy on the new node is one more than wanted, and the one that has left lacks nothing. */
@@ -68,10 +80,8 @@ static enum health health_in_epoch(int epoch)
 	json_t *answer = json_pack("{s:b, s:[{s:s, s:i, s:i, s:i, s:[{s:s}]}]}", "serving", 1,
 				   "shards", "phase", "serving", "n", 1, "w", 1, "epoch", epoch,
 				   "replicas", "state", "synced");
-	enum health h = health_of_daemon(answer);
 
-	json_decref(answer);
-	return h;
+	return health_of_export(answer);
 }
 
 static void a_volume_short_of_epochs_is_not_healthy(void **state)

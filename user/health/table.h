@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Every problem that xbd reports: X(CODE, severity, subject, cause, remedy).
+ *
+ * Codes are stable: scripts, alerts and other versions depend on them. The severity is a minimum
+ * (findings_about); NOTE does not affect health. An empty remedy means that the problem resolves
+ * without action. {name} stands for a member of struct finding_args. xbd-findings(7) is generated
+ * from this table.
+ */
+#ifndef XBD_HEALTH_TABLE_H
+#define XBD_HEALTH_TABLE_H
+
+#define DAEMON_FINDINGS(X)                                                                         \
+	X(DAEMON_EXITED, DEGRADED, "export or node",                                               \
+	  "stale socket: the daemon is not running ({path})",                                      \
+	  "restart it (its log shows why it exited), or delete the socket if the daemon is no "    \
+	  "longer needed")                                                                         \
+	X(DAEMON_UNRESPONSIVE, UNKNOWN, "export or node",                                          \
+	  "the daemon does not reply on its control socket {path}",                                \
+	  "check what blocks it, or restart it")                                                   \
+	X(DAEMON_DENIED, UNKNOWN, "export or node", "no permission to query {path}", "use sudo")   \
+	X(DAEMON_QUERY_FAILED, UNKNOWN, "export or node", "cannot query the daemon: {reason}",     \
+	  "check its log")                                                                         \
+	X(VERSION_MISMATCH, DEGRADED, "export or node",                                            \
+	  "runs version {other}, but this command is version {reason}",                            \
+	  "restart it to finish the update")                                                       \
+	X(KEY_NOT_SET, DEGRADED, "export or node",                                                 \
+	  "no key is set: anyone on this network can read and write the volumes",                  \
+	  "\"xbd key rotate\" adds a key while the cluster runs")                                  \
+	X(TLS_FILES_INVALID, DEGRADED, "export", "its TLS files cannot be used: {reason}",         \
+	  "correct them; the previous files stay in use, but a restart would fail")                \
+	X(CERTIFICATE_EXPIRING, DEGRADED, "export or host",                                        \
+	  "{other} in {path} expires in {n} days",                                                 \
+	  "renew it; an export reloads its TLS files without a restart")                           \
+	X(CERTIFICATE_EXPIRED, DEGRADED, "export or host",                                         \
+	  "{other} in {path} has expired, so new connections that depend on it fail",              \
+	  "renew it; an export reloads its TLS files without a restart")                           \
+	X(CRL_EXPIRED, DEGRADED, "export",                                                         \
+	  "a certificate revocation list in {path} has expired and still applies, but may lack "   \
+	  "later revocations",                                                                     \
+	  "renew it; no restart is needed")                                                        \
+	X(STORE_OPENING, DEGRADED, "node", "its store is being opened ({reason}, {n} %)", "")      \
+	X(STORE_FAILED, DEGRADED, "node", "out of service after a disk error ({reason})",          \
+	  "replace the disk, format it, start xbdd on it and run \"xbd node add {node} {address} " \
+	  "--replace\"")                                                                           \
+	X(STORE_NO_SPACE, DEGRADED, "export or node",                                              \
+	  "the storage below the store of node {node} is full: new data is refused there; reads, " \
+	  "overwrites and trims continue",                                                         \
+	  "add space; xbdd detects it automatically")                                              \
+	X(STORE_FULL, DEGRADED, "export or node",                                                  \
+	  "node {node} is full: writes that need more space fail or skip this node",               \
+	  "delete or trim volumes, or give the node a larger disk")                                \
+	X(STORE_NEARLY_FULL, DEGRADED, "node or volume", "stores are up to {n} % full ({other})",  \
+	  "add nodes and run \"xbd rebalance\", or delete or trim data, before writes fail")       \
+	X(DISK_ERROR, DEGRADED, "node", "disk error: {reason}",                                    \
+	  "check \"journalctl -k\"; replace the disk if errors recur")                             \
+	X(BLOCK_DAMAGED, DEGRADED, "export or node", "block {n} is damaged on node {node}",        \
+	  "it is repaired from another replica; replace the disk if this recurs")
+
+#define VOLUME_FINDINGS(X)                                                                         \
+	X(EXPORT_WAITING, DOWN, "export", "it serves no I/O yet: {reason}",                        \
+	  "the export continues when that is resolved")                                            \
+	X(EXPORT_FENCED, DOWN, "export",                                                           \
+	  "another host has taken over this volume, and this export serves no more I/O",           \
+	  "stop it, or restart it to take the volume back")                                        \
+	X(EXPORT_ADDRESS_GONE, DEGRADED, "export", "{reason} (export.listen)",                     \
+	  "assign the address to an interface again, or remove the setting and restart the "       \
+	  "export")                                                                                \
+	X(VOLUME_OPENING, DOWN, "export", "requests wait until the volume is open ({reason})",     \
+	  "make sure that a majority of the replicas of every shard is reachable")                 \
+	X(VOLUME_NO_QUORUM, DOWN, "export",                                                        \
+	  "requests wait: no majority of the replicas is reachable and has free space",            \
+	  "bring back the nodes that are down")                                                    \
+	X(VOLUME_UNREACHABLE, DOWN, "volume",                                                      \
+	  "no majority of its replicas responds to this host: requests wait, and it cannot be "    \
+	  "opened",                                                                                \
+	  "bring back the nodes that are down")                                                    \
+	X(VOLUME_WRITES_MISSING, DOWN, "export",                                                   \
+	  "requests wait: a store is a clone or an old copy, and lacks acknowledged writes",       \
+	  "stop it and bring back the original (\"xbd node add NAME ADDRESS\" if the address "     \
+	  "differs) or the other replicas; see \"Cloned disks\" in xbd(7)")                        \
+	X(VOLUME_SUPERSEDED, DOWN, "export or volume",                                             \
+	  "it cannot be opened, and requests wait: the disks that respond may lack what was "      \
+	  "written since \"xbd export --lost\"",                                                   \
+	  "bring back the other nodes, or declare those lost too; see \"A lost disk\" in xbd(7)")  \
+	X(EPOCHS_LOW, DEGRADED, "export or volume",                                                \
+	  "over half of its epochs are used, and near their end it becomes read-only",             \
+	  "stop what opens it so often (see the export's log), and plan to copy its data to a "    \
+	  "new volume")                                                                            \
+	X(EPOCHS_READ_ONLY, DOWN, "export or volume",                                              \
+	  "its epochs are nearly used up, so it is read-only", "copy its data to a new volume")    \
+	X(EPOCHS_EXHAUSTED, DOWN, "export or volume",                                              \
+	  "its last epoch is in use, so it cannot be opened again",                                \
+	  "if it is still served, copy its data to a new volume now")                              \
+	X(REPLICAS_LOST, DEGRADED, "export or volume",                                             \
+	  "it has {n} of {m} replicas, because disks were declared lost (\"xbd export --lost\")",  \
+	  "replace those disks, or run \"xbd node drain\" for their nodes")                        \
+	X(REPLICAS_RESYNCING, DEGRADED, "export",                                                  \
+	  "node {node} is being resynced (replicas behind: {n}, regions remaining: {m})", "")      \
+	X(REPLICAS_RESYNCING_ELSEWHERE, DEGRADED, "volume",                                        \
+	  "its owner is resyncing node {node} (replicas missing: {n}, behind: {m})", "")           \
+	X(REPLICAS_INCOMPLETE, DEGRADED, "volume",                                                 \
+	  "node {node} is out of date (replicas missing: {n}, behind: {m}), and no host has the "  \
+	  "volume open to resync it",                                                              \
+	  "run \"xbd rebalance\"")                                                                 \
+	X(REPLICAS_COLOCATED, DEGRADED, "volume",                                                  \
+	  "replicas on node {node} share a machine, rack or zone with another replica (shards: "   \
+	  "{n}), although there is room elsewhere",                                                \
+	  "\"xbd rebalance\" separates them, for all volumes at once")                             \
+	X(REPLICAS_SHARE_MACHINE, NOTE, "volume",                                                  \
+	  "it has replicas of the same shard on nodes {node} and {other}, which are on the same "  \
+	  "machine",                                                                               \
+	  "\"xbd rebalance\" separates them if it can")                                            \
+	X(DRAIN_UNFINISHED, DEGRADED, "volume",                                                    \
+	  "the drained node {node} still holds replicas (shards: {n})",                            \
+	  "continue with \"xbd node drain {node}\"")                                               \
+	X(MOVE_UNFINISHED, DEGRADED, "volume",                                                     \
+	  "a move from node {node} to node {other} is unfinished (shards: {n})",                   \
+	  "\"xbd rebalance\" continues it, or cancels it with --undo")
+
+#define NODE_FINDINGS(X)                                                                           \
+	X(NODE_UNREACHABLE, DEGRADED, "export",                                                    \
+	  "node {node} does not respond at {address}, for an unknown reason",                      \
+	  "check that xbdd runs there, that the network works, and that neither a firewall nor "   \
+	  "node.allow blocks UDP port 7117; if its address has changed, run \"xbd node add "       \
+	  "{node} ADDRESS\"")                                                                      \
+	X(NODE_DAEMON_DEAD, DEGRADED, "export",                                                    \
+	  "node {node} is reachable at {address}, but no xbdd runs there",                         \
+	  "start it; if it was started, it is still opening its store or its log shows why it "    \
+	  "exited; if its address has changed, run \"xbd node add {node} ADDRESS\"")               \
+	X(NODE_DAEMON_HUNG, DEGRADED, "export",                                                    \
+	  "node {node} is reachable, but its xbdd has not run for {n} s",                          \
+	  "check on that node why it is blocked, or restart it")                                   \
+	X(NODE_OVERLOADED, DEGRADED, "export",                                                     \
+	  "xbdd runs on node {node}, but its replies are lost or late",                            \
+	  "check the load there and the network's MTU")                                            \
+	X(NODE_DROPS_DATA, DEGRADED, "export",                                                     \
+	  "node {node} responds, but data does not get through: packets of more than a few "       \
+	  "hundred bytes are lost",                                                                \
+	  "check the MTU of all switches and interfaces on the path")                              \
+	X(NODE_BLOCKS_EXPORT, DEGRADED, "export",                                                  \
+	  "node {node} responds to this command, but not to the export",                           \
+	  "if the key file has changed, run \"xbd key load\"; otherwise look for a firewall that " \
+	  "blocks UDP from the export's port")                                                     \
+	X(NODE_CONNECTING, DEGRADED, "export",                                                     \
+	  "node {node} responds, and {other} has just started", "wait a moment")                   \
+	X(NODE_KEY_MISMATCH, DEGRADED, "export or node", "node {node} runs, but {reason}",         \
+	  "\"xbd key status\" compares the keys")                                                  \
+	X(NODE_DISK_FAILED, DEGRADED, "export", "the disk of node {node} has failed",              \
+	  "replace it, format the new disk and start xbdd on it")                                  \
+	X(NODE_DISK_CHANGED, DEGRADED, "export", "node {node} has a different disk than before",   \
+	  "wait if the disk is new: it will be resynced; otherwise put the right disk back "       \
+	  "(\"xbd node info {node}\" shows both)")                                                 \
+	X(NODE_DISK_FOREIGN, DEGRADED, "export",                                                   \
+	  "the disk of node {node} holds another volume under the same shard number, like a disk " \
+	  "of another cluster, and is not written to",                                             \
+	  "put the right disk back, or format this one with \"xbd store format --force\"")         \
+	X(NODE_ADDRESS_TAKEN, DEGRADED, "export", "{other} now has the address of node {node}",    \
+	  "set the new address with \"xbd node add {node} ADDRESS\"")                              \
+	X(NODE_ADDRESS_UNCONFIRMED, DEGRADED, "export",                                            \
+	  "node {node} is reported at {address}, but its store does not respond there",            \
+	  "check that xbdd runs there and that the network works")                                 \
+	X(NODE_CLONED, DEGRADED, "export or node",                                                 \
+	  "two stores claim the identity of node {node}: the one in use at {address}, and one at " \
+	  "{other}",                                                                               \
+	  "stop the clone; if the original is at {other}, run \"xbd node add {node} {other}\"")    \
+	X(NODE_DOWN, DEGRADED, "node", "{address} {reason}",                                       \
+	  "if it does not come back, \"xbd node drain {node}\" creates new replicas on other "     \
+	  "nodes, if there are any")                                                               \
+	X(WITNESS_DOWN, DEGRADED, "node", "{address} {reason}",                                    \
+	  "bring it back; until then its volumes run without a witness")                           \
+	X(STORE_REPLACED, DEGRADED, "node",                                                        \
+	  "its store differs from the metadata: a replaced disk, or the disk of another node",     \
+	  "if the disk is new, run \"xbd node add {node} {address} --replace\"; otherwise put "    \
+	  "the right disk back")                                                                   \
+	X(STORE_MISPLACED, DEGRADED, "node",                                                       \
+	  "the store at its address {address} has the identity of node {other}, and is not "       \
+	  "resynced as a new disk",                                                                \
+	  "put the right disk back, or correct the addresses with \"xbd node add\"")
+
+#define HOST_FINDINGS(X)                                                                           \
+	X(NO_DAEMONS, DEGRADED, "host",                                                            \
+	  "no xbd daemon runs here: there is no control socket in {path}",                         \
+	  "start the storage daemon or the export; \"journalctl -b -g xbd\" may show why it "      \
+	  "exited")                                                                                \
+	X(KEY_UNREADABLE, UNKNOWN, "host", "nodes cannot be queried without the key: {reason}",    \
+	  "use sudo, or correct the key file")                                                     \
+	X(METADATA_UNAVAILABLE, UNKNOWN, "host",                                                   \
+	  "the metadata is not fully usable, so the state of volumes and nodes is unknown: "       \
+	  "{reason}",                                                                              \
+	  "restore access to it; running exports are not affected")                                \
+	X(ETCD_CERTIFICATE_INVALID, DEGRADED, "host", "{other} cannot be used: {reason}",          \
+	  "correct the file or the setting")                                                       \
+	X(HOST_PLAN_NOT_APPLIED, NOTE, "host", "the host differs from its plan",                   \
+	  "run \"xbd host apply\"")                                                                \
+	X(HOST_PLAN_INVALID, NOTE, "host", "the settings of the host's stores cannot be read",     \
+	  "correct that first")                                                                    \
+	X(HOST_CPU_MISMATCH, NOTE, "host", "{node} is not pinned to CPU {n}", "restart its xbdd")
+
+/* Why a better datapath mode is not used. The daemon's own text replaces the cause. */
+#define MODE_FINDINGS(X)                                                                           \
+	X(MODE_CONFIGURED, NOTE, "export or node", "the configuration selects another mode",       \
+	  "change the setting")                                                                    \
+	X(XDP_NO_GAIN, NOTE, "export or node",                                                     \
+	  "the available XDP modes save little or no CPU time here",                               \
+	  "none needed; \"node.prefer_xdp = true\" selects XDP anyway")                            \
+	X(BPF_DETACHED, NOTE, "export or node", "the program was detached", "restart the daemon")  \
+	X(BPF_NO_CAPABILITY, NOTE, "export or node", "the daemon lacks a capability",              \
+	  "run the daemon as root, or grant the capability: under systemd with "                   \
+	  "AmbientCapabilities=, and LimitMEMLOCK=infinity for locked memory")                     \
+	X(BPF_USER_NAMESPACE, NOTE, "export or node", "the daemon runs in a user namespace",       \
+	  "run it outside the container, or in a privileged one")                                  \
+	X(BPF_FORBIDDEN, NOTE, "export or node",                                                   \
+	  "a security module, seccomp or kernel lockdown forbids BPF",                             \
+	  "allow the daemon the bpf system call; \"journalctl -k\" may show what refused it")      \
+	X(BPF_REJECTED, NOTE, "export or node", "the kernel's verifier rejects a program",         \
+	  "report a bug with this line; the daemon works without the program")                     \
+	X(TC_UNSUPPORTED, NOTE, "export or node", "the kernel cannot attach TC programs",          \
+	  "install the kernel's modules, or Linux 6.6 or newer")                                   \
+	X(XDP_VLAN_STRIPPED, NOTE, "export or node", "the NIC strips VLAN tags",                   \
+	  "run \"ethtool -K IF rxvlan off\"; the daemon notices within a second")                  \
+	X(XDP_NO_UPLINK, NOTE, "export or node", "the bridge has no single uplink",                \
+	  "set node.interface to the NIC that leads to the other hosts")                           \
+	X(XDP_BYPASSED, NOTE, "export or node",                                                    \
+	  "the driver does not pass packets to XDP programs",                                      \
+	  "enable mergeable receive buffers on a VM's NIC (QEMU: mrg_rxbuf=on)")                   \
+	X(XDP_STALLED, NOTE, "export or node", "packets do not arrive at the AF_XDP sockets",      \
+	  "restart the daemon; if it recurs, report a bug with the NIC's driver (\"ethtool -i "    \
+	  "IF\")")                                                                                 \
+	X(XDP_QUEUES_TAKEN, NOTE, "export or node", "other stores use all receive queues",         \
+	  "each store needs its own receive queue: \"ethtool -L IF combined N\" enables more, if " \
+	  "the NIC has them")                                                                      \
+	X(XDP_QUEUES_INVALID, NOTE, "export or node",                                              \
+	  "the queues in node.queues are not available",                                           \
+	  "list only queues that the NIC has, and each for one store only")                        \
+	X(XDP_OTHER_VERSION, NOTE, "export or node",                                               \
+	  "another xbd daemon's XDP program cannot be shared",                                     \
+	  "restart the other daemons of this host with this version; this daemon then joins them") \
+	X(XDP_OCCUPIED, NOTE, "export or node", "another XDP program is attached",                 \
+	  "if that program is not needed, detach it and restart the daemon: \"bpftool net\" "      \
+	  "shows it, \"ip link set IF xdp off\" or \"bpftool link detach id ID\" removes it")      \
+	X(XDP_DISPATCHER_CLOSED, NOTE, "export or node",                                           \
+	  "the daemon cannot join the attached XDP programs",                                      \
+	  "if they are not needed, detach them and restart the daemon: \"xdp-loader status\" "     \
+	  "shows them, \"xdp-loader unload IF --all\" removes them")                               \
+	X(FAN_OUT_DROPPED, NOTE, "export", "packets cloned by TC do not reach some nodes",         \
+	  "let UDP packets to the nodes pass: a firewall rule (\"nft list ruleset\"), a TC "       \
+	  "filter or another BPF program (\"bpftool net\") drops them; or set \"fan_out = "        \
+	  "false\"")                                                                               \
+	/* Generic codes: any other reason, or a daemon that reports no codes. */                  \
+	X(ZEROCOPY_UNAVAILABLE, NOTE, "export or node", "zero-copy AF_XDP is not available",       \
+	  "use an MTU of at most 3046, and a NIC whose driver has AF_XDP zero-copy, such as "      \
+	  "mlx5, ice, i40e, ixgbe, igc; or virtio from Linux 6.11 on, in QEMU with "               \
+	  "iommu_platform=on,disable-legacy=on")                                                   \
+	X(NATIVE_XDP_UNAVAILABLE, NOTE, "export or node", "XDP in the driver is not available",    \
+	  "needs a driver with XDP, LRO off (ethtool -K IF lro off), and an MTU that the driver "  \
+	  "supports with XDP")                                                                     \
+	X(AF_XDP_UNAVAILABLE, NOTE, "export or node", "AF_XDP is not available",                   \
+	  "needs a kernel with AF_XDP (CONFIG_XDP_SOCKETS)")                                       \
+	X(TC_UNAVAILABLE, NOTE, "export", "ACK aggregation or fan-out by TC is not available",     \
+	  "needs all nodes behind one interface (export.listen)")                                  \
+	X(RELAY_TC_UNAVAILABLE, NOTE, "node", "the kernel does not forward relayed writes",        \
+	  "needs TC programs on the interface that leads to the exporting host")
+
+#define NETWORK_FINDINGS(X)                                                                        \
+	X(OFFLOAD_BROKEN, NOTE, "export or node", "an offload is not used: {reason}",              \
+	  "this only costs CPU time; update the driver or firmware of the sender's NIC, or let "   \
+	  "its kernel segment (\"ethtool -K IF tx-udp-segmentation off\")")                        \
+	X(PATH_MTU_LOW, NOTE, "export", "fragments for node {node} have {n} bytes: {reason}",      \
+	  "with an MTU of 4244 or more on all interfaces and switches, a block fits in one "       \
+	  "packet")                                                                                \
+	X(NODES_PARTITIONED, NOTE, "export",                                                       \
+	  "node {node} cannot reach node {other}: the last relayed writes or repairs between "     \
+	  "them were lost",                                                                        \
+	  "let the nodes send UDP to each other's ports, with the MTU that this host uses; until " \
+	  "then writes and resync avoid this path and may be slower")                              \
+	X(PACKETS_MISSTEERED, NOTE, "node",                                                        \
+	  "{n} packets for this store arrived on other receive queues and took the UDP socket",    \
+	  "run \"{other}\", if the NIC supports flow rules")                                       \
+	X(PACKETS_UNAUTHENTIC, NOTE, "export or node",                                             \
+	  "{n} packets refused: from unauthenticated peers, or from a host with another key file", \
+	  "\"xbd key status\" compares the nodes; this is normal after a key rotation")            \
+	X(PACKETS_NOT_ALLOWED, NOTE, "node",                                                       \
+	  "{n} packets refused: their source is not in node.allow",                                \
+	  "it must list the exporting hosts and the other nodes")                                  \
+	X(FIREWALL_AFTER_XDP, NOTE, "export or node",                                              \
+	  "XDP runs before the firewall, which sees the first packet of each flow and then one "   \
+	  "per second: rules on addresses and ports apply within 2 s, rules on single packets or " \
+	  "rates do not",                                                                          \
+	  "")                                                                                      \
+	X(FIREWALL_BYPASSED, NOTE, "export",                                                       \
+	  "BPF programs clone writes after the firewall and consume ACKs before it", "")
+
+#define FINDINGS(X)                                                                                \
+	DAEMON_FINDINGS(X)                                                                         \
+	VOLUME_FINDINGS(X) NODE_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X) NETWORK_FINDINGS(X)
+
+enum finding_code {
+	FINDING_NONE,
+#define X(code, severity, subject, cause, remedy) FINDING_##code,
+	FINDINGS(X)
+#undef X
+		FINDING_COUNT
+};
+
+#endif

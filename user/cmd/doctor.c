@@ -2,11 +2,13 @@
 /* doctor, detach: the network path of each daemon. */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/error.h"
 #include "cluster/daemons.h"
 #include "cmd/host.h"
 #include "cmd/status.h"
+#include "cmd/waiting.h"
 #include "net/attach/detach.h"
 
 static void print_notes(const struct findings *notes)
@@ -105,12 +107,18 @@ int cmd_doctor(struct cli *c)
 	struct survey s = {.cl = &c->cluster};
 	json_t *out = c->line.json ? json_array() : NULL;
 	const char *name = c->line.arg[0];
+	struct waiting_list waiting;
 
 	(void)daemons_query(&s.daemons, c->conf.run_dir, name, "status");
 	survey_daemons(&s);
 	FOR_EACH (r, s.daemons)
 		show_daemon(r, out);
-	if (!s.daemons.n && !out)
+	waiting_list(&waiting, c->conf.run_dir, name);
+	FOR_EACH (w, waiting)
+		if (!out)
+			printf("%s %s: %s\n", w->standby ? "standby" : "export", w->name, w->why);
+	free(waiting.at);
+	if (!s.daemons.n && !waiting.n && !out)
 		printf("no xbd daemon has a control socket in %s: start one and try again\n",
 		       c->conf.run_dir);
 	if (!name) {

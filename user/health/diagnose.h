@@ -5,7 +5,8 @@
 
 #include "health/status.h"
 
-#define YOUNG_MS 5000 /* a daemon this young may not have reached its peers yet */
+#define YOUNG_MS   5000 /* a daemon this young may not have reached its peers yet */
+#define BLOCKED_MS 4000 /* a request that has waited this long counts as not served */
 
 /* The replicas of one shard. */
 struct replica_count {

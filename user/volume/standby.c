@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/time.h"
+#include "health/diagnose.h"
 #include "volume/private.h"
 
 #define LOOK_UP_RETRY_NS (5 * NS_S)
@@ -14,14 +15,20 @@
 
 static void report_wait(struct volume *vol, bool well, const char *text)
 {
-	if (text != vol->standby.reported)
+	if (text != vol->standby.reported || (text && well != vol->standby.reported_well))
 		vol->ops->waiting(vol->ctx, well, text);
 	vol->standby.reported = text;
+	vol->standby.reported_well = well;
 }
 
-static const char *describe_watch(const struct volume *vol)
+static const char *describe_state(enum co_standby_state state, bool clients_wait)
 {
-	if (blk_waiters(&vol->blk).any)
+	if (state == CO_STANDBY_ASKING)
+		return "clients wait: a handover was requested; if the owner refuses, its log has "
+		       "the reason";
+	if (state != CO_STANDBY_WATCHING)
+		return "the volume is free: opening it";
+	if (clients_wait)
 		return "clients wait until the owner stops, or for \"xbd volume handover\" on this "
 		       "host, which is not a named standby";
 	return "another host owns the volume: ready to take over";
@@ -29,15 +36,14 @@ static const char *describe_watch(const struct volume *vol)
 
 static void report_state(struct volume *vol, enum co_standby_state state)
 {
-	if (state == CO_STANDBY_WATCHING)
-		report_wait(vol, true, describe_watch(vol));
-	else if (state == CO_STANDBY_ASKING)
-		report_wait(vol, true,
-			    "clients wait: a handover was requested; if the owner refuses, its log "
-			    "has the reason");
-	else if (state != CO_STANDBY_BLIND)
-		report_wait(vol, true, "the volume is free: opening it");
-	else if (volume_now(vol) - vol->standby.since_ns > FIRST_REPLIES_NS)
+	struct volume_standby *s = &vol->standby;
+	uint64_t now = volume_now(vol);
+
+	s->waiters_ns = blk_waiters(&vol->blk).any ? s->waiters_ns ?: now : 0;
+	if (state != CO_STANDBY_BLIND)
+		report_wait(vol, !s->waiters_ns || now - s->waiters_ns < BLOCKED_MS * NS_MS,
+			    describe_state(state, s->waiters_ns));
+	else if (now - s->since_ns > FIRST_REPLIES_NS)
 		report_wait(vol, false, "too few nodes reply: no standby can take over");
 }
 
@@ -161,6 +167,7 @@ static void begin_serving(struct volume *vol)
 				"here: all requests on their %u connection%s fail; restart them",
 				fenced, fenced == 1 ? "" : "s");
 	vol->standby.reloaded = false;
+	vol->standby.waiters_ns = 0;
 	set_standby(vol, false);
 	report_wait(vol, true, NULL);
 	if (!vol->handover.nepochs)

@@ -92,9 +92,11 @@ struct volume_ops {
 
 struct volume_standby {
 	uint64_t since_ns;
+	uint64_t waiters_ns; /* since when clients have been waiting; 0 = none are */
 	uint64_t look_up_at; /* earliest retry of look_up */
 	uint32_t digest;     /* of the metadata in use */
 	bool reloaded;	     /* because the stores were newer than the metadata */
+	bool reported_well;
 	const char *reported;
 };
 

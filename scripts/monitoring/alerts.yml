@@ -77,7 +77,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The disk of node {{ $labels.node }} has failed'
-          description: 'Replace it, format the new disk with "xbd store format" and start xbdd on it.'
+          description: 'Replace it; see "Replacing a dead disk" in xbd(7).'
           findings: 'STORE_FAILED'
       - alert: XbdStoreNoSpace
         expr: xbd_store_no_space == 1

@@ -41,8 +41,8 @@
 	  "renew it; no restart is needed")                                                        \
 	X(STORE_OPENING, DEGRADED, "node", "its store is being opened ({reason}, {n} %)", "")      \
 	X(STORE_FAILED, DEGRADED, "node", "out of service after a disk error ({reason})",          \
-	  "replace the disk, format it, start xbdd on it and run \"xbd node add {node} {address} " \
-	  "--replace\"")                                                                           \
+	  "stop its xbdd, swap the disk, run \"xbd node join DISK --name {node}\" there, and "     \
+	  "then \"xbd node add {node} {address} --replace\"")                                      \
 	X(STORE_NO_SPACE, DEGRADED, "export or node",                                              \
 	  "the storage below the store of node {node} is full: new data is refused there; reads, " \
 	  "overwrites and trims continue",                                                         \
@@ -147,7 +147,7 @@
 	X(NODE_KEY_MISMATCH, DEGRADED, "export or node", "node {node} runs, but {reason}",         \
 	  "\"xbd key status\" compares the keys")                                                  \
 	X(NODE_DISK_FAILED, DEGRADED, "export", "the disk of node {node} has failed",              \
-	  "replace it, format the new disk and start xbdd on it")                                  \
+	  "replace it; see \"Replacing a dead disk\" in xbd(7)")                                   \
 	X(NODE_DISK_CHANGED, DEGRADED, "export", "node {node} has a different disk than before",   \
 	  "wait if the disk is new: it will be resynced; otherwise put the right disk back "       \
 	  "(\"xbd node info {node}\" shows both)")                                                 \

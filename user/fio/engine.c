@@ -110,7 +110,7 @@ static int set_up(struct thread_data *td)
 	int err;
 
 	if (!o->volume) {
-		log_err("xbd: which volume? --volume=NAME\n");
+		log_err("xbd: --volume=NAME is required\n");
 		return 1;
 	}
 	v = new_volume(o);

@@ -9,12 +9,12 @@ static const struct status {
 	const char *reason, *text;
 } statuses[] = {
 	{200, "OK", ""},
-	{400, "Bad Request", "this is no HTTP request\n"},
+	{400, "Bad Request", "not an HTTP request\n"},
 	{404, "Not Found", "the metrics are at /metrics\n"},
-	{405, "Method Not Allowed", "only GET is answered\n"},
+	{405, "Method Not Allowed", "only GET is supported\n"},
 	{431, "Request Header Fields Too Large", "the request is too long\n"},
 	{500, "Internal Server Error",
-	 "no memory, or xbd metrics runs as a user that may not ask the daemons\n"},
+	 "out of memory, or xbd metrics has no permission to query the daemons\n"},
 };
 
 static const struct status *find_status(unsigned code)

@@ -267,8 +267,8 @@ static int open_listener(const char *listen_at, char *why, size_t why_size)
 		close(fd);
 	return text_why(why, why_size, err, "cannot listen on %s: %s%s", listen_at, strerror(-err),
 			err == -EADDRINUSE
-				? "; if another \"xbd metrics\" runs here already, this one is not "
-				  "needed, else choose another port by --listen"
+				? "; if \"xbd metrics\" already runs here, this one is not needed; "
+				  "otherwise choose another port with --listen"
 			: err == -EADDRNOTAVAIL ? "; this host does not have that address"
 						: "");
 }

@@ -158,7 +158,7 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 		EXPLAIN(&i->ackagg_xdp_why, MODE_CONFIGURED, "%s",
 			cfg->ackagg == NET_ACKAGG_TC
 				? "TC asked for"
-				: "costs the device's offloads: only where asked for");
+				: "disables the NIC's offloads: used only if configured");
 	if (i->ackagg_xdp)
 		i->ackagg_xdp_why.text[0] = i->ackagg_why.text[0] = 0;
 	else if (cfg->ackagg != NET_ACKAGG_OFF &&

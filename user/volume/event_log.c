@@ -70,16 +70,15 @@ static void log_blank(const struct volume *vol, uint32_t shard, const char *node
 	if (status == XBD_S_CONFLICT)
 		log_finding(vol, shard, FINDING_NODE_DISK_FOREIGN, node, 0);
 	else if (status == XBD_S_NOSHARD)
-		volume_log_warn(
-			vol,
-			"shard %u: the disk of node %s holds nothing of it: a new disk, or one of "
-			"another node [%s]",
-			shard, node, FINDING_CODE(NODE_DISK_CHANGED));
+		volume_log_warn(vol,
+				"shard %u: not found on the disk of node %s, which is new or "
+				"belongs to another node [%s]",
+				shard, node, FINDING_CODE(NODE_DISK_CHANGED));
 	else
-		volume_log_warn(
-			vol,
-			"shard %u: node %s does not hold any more what it said: it is asked again",
-			shard, node);
+		volume_log_warn(vol,
+				"shard %u: the state of node %s has changed unexpectedly: querying "
+				"it again",
+				shard, node);
 }
 
 /* A node has many shards: when it falls silent or answers again, one line is enough. */
@@ -92,7 +91,7 @@ static void log_node(struct volume *vol, const struct co_replica_status *r, cons
 		return;
 	said = &vol->silence[r->node];
 	if (up && *said != CO_SILENCE_NONE)
-		volume_log_info(vol, "node %s answers again", node);
+		volume_log_info(vol, "node %s responds again", node);
 	else if (!up && *said != r->silence)
 		log_silence(vol, r, node);
 	*said = up ? CO_SILENCE_NONE : (uint8_t)r->silence;
@@ -119,7 +118,7 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 		break;
 	case CO_EVENT_RESYNCED:
 		volume_log_info(vol,
-				"shard %u: node %s holds everything again, %llu blocks repaired",
+				"shard %u: resync of node %s is complete, %llu blocks repaired",
 				shard, node, n);
 		break;
 	case CO_EVENT_BAD_BLOCK:
@@ -138,24 +137,22 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 		log_blank(vol, shard, node, arg);
 		break;
 	case CO_EVENT_RESTARTED:
-		volume_log_info(vol, "shard %u: node %s started again", shard, node);
+		volume_log_info(vol, "shard %u: node %s has restarted", shard, node);
 		break;
 	case CO_EVENT_OLD_COPY:
-		volume_log_warn(
-			vol,
-			"shard %u: the store of node %s was rolled back to an older copy (of start "
-			"%llu): it counts for nothing until it is filled again [%s]",
-			shard, node, n, FINDING_CODE(REPLICAS_RESYNCING));
+		volume_log_warn(vol,
+				"shard %u: the store of node %s was rolled back to an older copy "
+				"(of start %llu): it has no vote until it is resynced [%s]",
+				shard, node, n, FINDING_CODE(REPLICAS_RESYNCING));
 		break;
 	case CO_EVENT_GIVEN_UP:
-		volume_log_warn(
-			vol,
-			"shard %u: opens without the disk of node %s, which was given up: what "
-			"only that one held is lost [%s]",
-			shard, node, FINDING_CODE(REPLICAS_LOST));
+		volume_log_warn(vol,
+				"shard %u: opening without the disk of node %s, which was declared "
+				"lost: writes that were only on it are lost [%s]",
+				shard, node, FINDING_CODE(REPLICAS_LOST));
 		break;
 	case CO_EVENT_MOVED:
-		volume_log_info(vol, "shard %u: node %s has left it", shard, node);
+		volume_log_info(vol, "shard %u: the replica on node %s was removed", shard, node);
 		break;
 	default:
 		break;
@@ -223,7 +220,8 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 			break;
 		vol->fenced = true;
 		if (vol->cfg->maintenance) {
-			volume_log_info(vol, "another host opens volume %s, which goes first",
+			volume_log_info(vol,
+					"another host is opening volume %s and takes precedence",
 					vol->cfg->volume);
 			break;
 		}

@@ -27,7 +27,7 @@ int volume_add_node(struct volume *vol, const struct volume_node *n, const char 
 	at = node_address_add(&vol->addresses, n->name, &n->store,
 			      vol->node_of_peer[peer] == UINT8_MAX ? peer : NODE_ADDRESS_NONE);
 	if (at < 0) {
-		*why = "no more nodes can be used by one volume";
+		*why = "the volume uses the maximum number of nodes";
 		return at;
 	}
 	XBD_ASSERT((uint32_t)at == vol->nnodes);
@@ -64,7 +64,7 @@ static void log_address(const struct volume *vol, uint32_t node)
 					     .node = vol->node[node].name,
 					     .other = "another node"));
 	else
-		volume_log_info(vol, "node %s is at %s from now on", vol->node[node].name, text);
+		volume_log_info(vol, "node %s is now at %s", vol->node[node].name, text);
 }
 
 /* Nodes have other addresses: from now on packets go there and come from there. */
@@ -115,8 +115,7 @@ void volume_report_node(void *ctx, const struct volume_node *n)
 	else if (node_address_report(&vol->addresses, (uint32_t)at, &n->store, peer,
 				     volume_now(vol)))
 		volume_log_info(
-			vol,
-			"node %s is said to be at %s now: it is used there once its store answers",
+			vol, "node %s is reported at %s: switching when its store responds there",
 			n->name, text);
 }
 

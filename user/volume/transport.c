@@ -120,14 +120,12 @@ static void log_fanout(void *ctx, uint32_t peer, bool arrives)
 	if (node == UINT8_MAX)
 		return;
 	if (arrives)
-		volume_log_info(vol, "node %s: writes copied by TC arrive again",
-				vol->node[node].name);
+		volume_log_info(vol, "node %s: TC fan-out works again", vol->node[node].name);
 	else
-		volume_log_warn(
-			vol,
-			"node %s: writes copied by TC do not arrive, what is sent singly does: it "
-			"gets them singly from now on, and a few by TC now and then to see [%s]",
-			vol->node[node].name, FINDING_CODE(FAN_OUT_DROPPED));
+		volume_log_warn(vol,
+				"node %s: packets cloned by TC do not arrive: falling back to "
+				"unicast, and retrying fan-out periodically [%s]",
+				vol->node[node].name, FINDING_CODE(FAN_OUT_DROPPED));
 }
 
 static void log_offload(void *ctx, const char *why, bool delivers)
@@ -146,12 +144,11 @@ static void log_own_address(void *ctx, bool there)
 	if (there)
 		volume_log_info(vol, "this host has the address %s again", addr);
 	else
-		volume_log_warn(
-			vol,
-			"no interface of this host has the address %s any more (export.listen): no "
-			"node can be reached until it is back, or the export started without it "
-			"[%s]",
-			addr, FINDING_CODE(EXPORT_ADDRESS_GONE));
+		volume_log_warn(vol,
+				"the address %s (export.listen) is no longer on any interface: all "
+				"nodes are unreachable until it is back, or the export is "
+				"restarted without the setting [%s]",
+				addr, FINDING_CODE(EXPORT_ADDRESS_GONE));
 }
 
 const struct net_ops volume_net_ops = {

@@ -142,7 +142,7 @@ int volume_make_coordinator(struct volume *vol)
 	vol->co = co_new(&cfg, &volume_co_ops, vol);
 	if (!vol->co)
 		return fail(vol, -ENOMEM, a->volume,
-			    "no memory, or its record is beyond the limits of this version");
+			    "out of memory, or its metadata exceeds the limits of this version");
 	vol->has_queue = conf->on_no_quorum == CONF_IO_ERROR && !a->maintenance;
 	if (vol->has_queue) {
 		err = request_queue_init(&vol->queue, vol->co,
@@ -246,9 +246,8 @@ static int open_parts(struct volume *vol, struct loop *loop, const struct volume
 		return err;
 	err = start_admin(vol);
 	if (!err && record_watch_start(&vol->records, loop, cfg, &watch, vol))
-		volume_log_warn(
-			vol, "no thread can be started: addresses of nodes that change on another "
-			     "host are not noticed");
+		volume_log_warn(vol, "cannot start a thread: node addresses changed on another "
+				     "host will not be detected");
 	return err;
 }
 

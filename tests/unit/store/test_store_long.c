@@ -96,7 +96,7 @@ static void an_unknown_format_is_named(void **state)
 	store_open(st, ended, &err);
 	fakedisk_run(rig.fd);
 	assert_int_equal(err, -XBD_EFORMAT);
-	assert_non_null(strstr(store_error_text(st), "format 6; this version of xbd knows"));
+	assert_non_null(strstr(store_error_text(st), "format 6; this version of xbd supports"));
 	store_free(st);
 	fakedisk_free(rig.fd);
 }

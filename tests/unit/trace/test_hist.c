@@ -140,7 +140,7 @@ static void test_the_picture_shows_what_there_is(void **state)
 	}
 	svg = draw(&p);
 	assert_int_equal(occurs(svg, "class=\"panel\""), 1);
-	assert_int_equal(occurs(svg, "Writes: 100, 50 per second; mean 5.95 us, made of"), 1);
+	assert_int_equal(occurs(svg, "Writes: 100, 50 per second; mean 5.95 us, by stage"), 1);
 	assert_int_equal(occurs(svg, ">send<"), 1);
 	assert_int_equal(occurs(svg, ">send 100%<"), 1);
 	assert_int_equal(occurs(svg, ">wire<"), 0);

@@ -133,8 +133,7 @@ static void info_unreached(const struct net *n, struct net_info *out)
 	out->fanout = c.peers - c.cut > 1;
 	peer_text(text, &n->peers.peer[c.first].key);
 	EXPLAIN(&out->fanout_why, FAN_OUT_DROPPED,
-		"copies that TC makes do not arrive at %u of %u nodes (%s), what is sent singly "
-		"does",
+		"packets cloned by TC do not arrive at %u of %u nodes (%s), but unicast does",
 		c.cut, c.peers, text);
 }
 

@@ -23,20 +23,18 @@ static bool has_failed(const struct blk_part *part)
 static bool add_extent(struct blk_request *req, uint64_t end, uint32_t state)
 {
 	struct blk_extent_list *l = req->list;
-	struct blk_extent *last = l->count ? &l->extents[l->count - 1] : NULL;
 	uint32_t flags = (state & CO_MAP_ZERO ? BLK_EXTENT_ZERO : 0) |
 			 (state & CO_MAP_HOLE ? BLK_EXTENT_HOLE : 0);
 
 	end = min_u64(end, req->end);
 	if (end <= l->known_to)
 		return true;
-	if (!last || last->flags != flags) {
+	if (!l->count || l->extents[l->count - 1].flags != flags) {
 		if (l->count == l->max)
 			return false;
-		last = &l->extents[l->count++];
-		*last = (struct blk_extent){.flags = flags};
+		l->extents[l->count++] = (struct blk_extent){.flags = flags};
 	}
-	last->len += end - l->known_to;
+	l->extents[l->count - 1].len += end - l->known_to;
 	l->known_to = end;
 	return true;
 }

@@ -154,7 +154,7 @@ int cmd_map(struct cli *c)
 	if (cli_check_name(c, c->line.arg[0], "volume name"))
 		return CMD_FAILED;
 	err = find_source(c, &s, &status);
-	if (!err && again && strcmp(d.backend, s.backend)) {
+	if (!err && again && s.backend && strcmp(d.backend, s.backend)) {
 		cli_note("another host has used volume %s since /dev/nbd%u was connected: "
 			 "unmapping the device",
 			 s.volume, d.index);

@@ -326,7 +326,7 @@ static int64_t choose_patience(const struct etcd_client *c)
 {
 	if (c->nmembers == 1)
 		return c->conf.timeout_ms;
-	return max_u64(c->conf.timeout_ms / 10, FIRST_TRY_MS);
+	return (int64_t)max_u64(c->conf.timeout_ms / 10, FIRST_TRY_MS);
 }
 
 static int explain_failure(const struct etcd_client *c, int err, char *why, size_t why_size)

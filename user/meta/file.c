@@ -194,7 +194,7 @@ static int file_get(void *ctx, const char *key, char **text, uint64_t *version, 
 				strerror(errno));
 	err = read_all(fd, &buf, &len);
 	close(fd);
-	if (err)
+	if (!buf)
 		return text_why(why, why_size, err, "cannot read %s/%s: %s", fm->place, key,
 				xbd_strerror(err));
 	wrong = unpack_record(buf, len, version);

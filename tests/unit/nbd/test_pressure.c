@@ -98,6 +98,28 @@ static void a_failure_in_a_streamed_read_is_not_taken_for_data(void **state)
 	}
 }
 
+/* The last read gets a small buffer for its first block, and the others have all the large ones. */
+static void a_streamed_read_does_not_hold_back_the_replies_it_waits_for(void **state)
+{
+	struct peer p;
+
+	peer_open_ready(&p, LITTLE, false);
+	for (unsigned round = 0; round < 20; round++) {
+		size_t before = p.nout;
+
+		p.hold = true;
+		for (unsigned i = 0; i < 5; i++)
+			peer_command(&p, 0, NBD_CMD_READ, i, 0, CO_CHUNK);
+		peer_command(&p, 0, NBD_CMD_READ, 5, CO_CHUNK - 4096, CO_CHUNK + 4096);
+		peer_settle(&p);
+		p.hold = false;
+		peer_settle(&p);
+		assert_int_equal(p.nout - before, 6 * (16 + CO_CHUNK) + 4096);
+		expect(&p, p.nout - before);
+	}
+	peer_close(&p);
+}
+
 /* Large reads in one piece and other commands at the same time: no reply cuts into another. */
 static void streamed_replies_are_not_torn(void **state)
 {
@@ -360,6 +382,7 @@ int main(void)
 		cmocka_unit_test(largest_write_and_read_work),
 		cmocka_unit_test(a_failure_in_a_streamed_read_is_not_taken_for_data),
 		cmocka_unit_test(streamed_replies_are_not_torn),
+		cmocka_unit_test(a_streamed_read_does_not_hold_back_the_replies_it_waits_for),
 		cmocka_unit_test(nothing_is_received_while_the_backend_holds_everything),
 		cmocka_unit_test(commands_in_progress_are_bounded),
 		cmocka_unit_test(a_client_that_does_not_read_is_not_served_forever),

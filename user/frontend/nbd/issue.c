@@ -37,6 +37,14 @@ static void end_issue(struct nbd_conn *c)
 	c->state = NBD_COMMAND;
 }
 
+static bool has_other_reads(const struct nbd_conn *c, const struct nbd_command *cmd)
+{
+	for (const struct nbd_command *o = c->commands; o < c->commands + c->nslots; o++)
+		if (o != cmd && o->active && o->type == NBD_CMD_READ)
+			return true;
+	return false;
+}
+
 enum nbd_step nbd_step_issue(struct nbd_conn *c)
 {
 	struct nbd_command *cmd = c->current;
@@ -45,8 +53,11 @@ enum nbd_step nbd_step_issue(struct nbd_conn *c)
 		end_issue(c);
 		return NBD_AGAIN;
 	}
-	if (nbd_read_is_ordered(cmd)) {
-		/* It needs more buffers than are free: none comes back unless its data is sent. */
+	/*
+	 * It needs more buffers than are free: none comes back unless its data is sent. But the
+	 * stream would hold back the replies to earlier READs, and with them their buffers.
+	 */
+	if (nbd_read_is_ordered(cmd) && (cmd->streams || !has_other_reads(c, cmd))) {
 		cmd->streams = true;
 		nbd_read_advance(cmd);
 	}

@@ -31,7 +31,7 @@ if "$xbd" --config "$dir/conf" --run-dir "$dir/run" metrics --listen "127.0.0.1:
 	echo "FAIL: two of them on one port"
 	exit 1
 fi
-grep -q 'choose another port by --listen' "$dir/err"
+grep -q 'choose another port with --listen' "$dir/err"
 "$xbd" --config "$dir/conf" --run-dir "$dir/run" metrics --once >"$dir/once"
 grep -q '^xbd_up{node="well"} 1$' "$dir/once"
 

@@ -73,21 +73,79 @@ on_host() {
 		;;
 	pause) signal_host "$2" STOP ;;
 	resume) signal_host "$2" CONT ;;
-	cut) net_set_port "$2" 0 ;;
-	heal) net_set_port "$2" 3 ;;
+	heal)
+		net_set_port "$2" 3
+		[ ! -s "$state/cuts" ] || set_cuts "$(grep -vwF "${2%-*}" "$state/cuts")"
+		;;
 	esac
 }
 
+# Replace the one-way and partial cuts: lines of `SENDER RECEIVER`, where either may be `any`.
+# The filter is in the switch, because XDP bypasses that of a host. It passes ARP and neighbor discovery:
+# otherwise a one-way cut would become a full one when the neighbor entries expire.
+set_cuts() {
+	local from to rules=''
+	command -v nft >/dev/null || die "nft is not installed: run scripts/deps"
+	while read -r from to; do
+		case $from,$to in
+		,) ;;
+		any,*) rules+="oifname port-$to drop;" ;;
+		*,any) rules+="iifname port-$from drop;" ;;
+		# By address: the port of a host with a delay is on another bridge.
+		*) rules+="oifname port-$to ether saddr $(net_enter "$from" ip -br link show xbd0 | awk '{ print $3 }') drop;" ;;
+		esac
+	done <<<"$1"
+	net_enter switch nft -f - <<-END || die "one-way and partial cuts need the kernel's bridge filter (CONFIG_NF_TABLES_BRIDGE)"
+		add table bridge cuts
+		delete table bridge cuts
+		table bridge cuts { chain cuts { type filter hook forward priority 0;
+			ether type arp accept; icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept; $rules }; }
+	END
+	printf '%s' "${1:+$1$'\n'}" >"$state/cuts"
+}
+
+cmd_cut() {
+	local host=${1:-} peer=any way=''
+	check_host "$host"
+	host=${host%-*}
+	shift
+	while [ $# -gt 0 ]; do
+		case $1 in
+		--in | --out)
+			[ -z "$way" ] || usage_error "specify only one of --in and --out"
+			way=$1
+			;;
+		--peer)
+			check_host "${2:-}"
+			peer=${2%-*}
+			[ "$peer" != "$host" ] || usage_error "--peer must be another host"
+			shift
+			;;
+		*) usage_error "unknown option: $1" ;;
+		esac
+		shift
+	done
+	lock
+	if [ "$way$peer" = any ]; then
+		net_set_port "$host" 0
+		return
+	fi
+	set_cuts "$({
+		[ ! -f "$state/cuts" ] || cat "$state/cuts"
+		[ "$way" = --in ] || printf '%s %s\n' "$host" "$peer"
+		[ "$way" = --out ] || printf '%s %s\n' "$peer" "$host"
+	} | sort -u)"
+}
+
 cmd_wipe() {
-	local store
 	check_daemon "${1:-}"
 	[[ $1 != export* ]] || usage_error "an exporting host has no disk"
 	lock
 	! proc_lives "$1" || die "its daemon is running: \`kill $1\` first"
 	[[ $1 != etcd* ]] || usage_error "an etcd member cannot rejoin after losing its disk"
-	store=$disks/$(name_of "$1").store
-	rm -f "$store"
-	[ "$1" = witness ] || setup node init "$store" --size "$(store_bytes)"
+	! disk_is_faulty "$1" || disk_detach "$1"
+	rm -f "$disks/$(name_of "$1")".{store,image}
+	[ "$1" = witness ] || disk_create "$1"
 }
 
 # The second exporting host needs no word from the first: it may be dead, cut off or paused.

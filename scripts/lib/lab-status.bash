@@ -33,8 +33,9 @@ status_text() {
 	for h in $(daemons); do
 		inspect "$h"
 		printf '%-8s %-16s %-8s %s%s\n' "$h" "$(net_endpoint "$h")" "${pid:--}" "$condition" \
-			"$(! port_is_cut "$h" "$ports" || printf ', cut off')"
+			"$(! port_is_cut "$h" "$ports" || printf ', cut off')$(disk_describe "$h")"
 	done
+	[ ! -f "$state/cuts" ] || sed 's/\(.*\) /cut: from \1 to /' "$state/cuts"
 	for h in export export2; do
 		answers "$h" || continue
 		printf '\n%s:\n' "$h"

@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# shellcheck shell=bash
+# The disks of a lab's nodes. A store is a file; with --faulty-disks it is a link to a loop device on a FUSE file,
+# disk/NODE.fuse, which faulty_disk.py serves with the delays in disk/NODE.delay.
+
+faulty_disks=''
+
+# A node's disk holds the volume, its tables and journal, and some air.
+store_bytes() {
+	printf '%s' $(((size + size * 3 / 10 + (256 << 20)) / 4096 * 4096))
+}
+
+takes_direct_io() {
+	local probe ok=1
+	probe=$(mktemp "$1/xbdlab-probe.XXXXXX") || return 1
+	dd if=/dev/zero of="$probe" bs=4096 count=1 oflag=direct status=none 2>/dev/null || ok=0
+	rm -f "$probe"
+	[ $ok = 1 ]
+}
+
+# Memory is the best disk for a lab if it can be had: three nodes on one disk share its speed. A
+# store takes all its space at once.
+choose_backing() {
+	local need_kb free_kb ram_kb
+	need_kb=$(($(store_bytes) * nodes * stores / 1024))
+	free_kb=$(df --output=avail -k /dev/shm 2>/dev/null | tail -n 1)
+	ram_kb=$(awk '/^MemAvailable/ { print $2 }' /proc/meminfo)
+	if [ "${free_kb:-0}" -gt "$need_kb" ] && [ "$ram_kb" -gt $((need_kb * 3 / 2)) ] &&
+		takes_direct_io /dev/shm; then
+		printf /dev/shm
+	else
+		printf /var/tmp
+	fi
+}
+
+check_faulty_disks() {
+	[ -n "$faulty_disks" ] || return 0
+	[[ $faulty_disks =~ ^[1-$nodes](,[1-$nodes])*$ ]] || usage_error "--faulty-disks must list nodes of 1..$nodes, such as 1,3"
+	[[ -c /dev/fuse && -c /dev/loop-control ]] ||
+		die "--faulty-disks needs FUSE and loop devices (CONFIG_FUSE_FS, CONFIG_BLK_DEV_LOOP)"
+	hash python3 losetup 2>/dev/null || die "--faulty-disks needs python3 and losetup: run scripts/deps"
+}
+
+disk_is_faulty() {
+	[[ ,$faulty_disks, = *,${1%-*},* ]]
+}
+
+# The name of the process that serves a faulty disk. It runs in the switch's namespace.
+disk_server() {
+	printf 'switch-disk%s' "${1/-/.}"
+}
+
+# Give a daemon an empty store.
+disk_create() {
+	local base=$disks/node$1 fuse=$state/disk/$1.fuse device
+	setup node init "$base.store" --size "$(store_bytes)"
+	disk_is_faulty "$1" || return 0
+	mv "$base.store" "$base.image"
+	mkdir -p "$state/disk"
+	: >"$fuse"
+	proc_start "$(disk_server "$1")" python3 "$tree/scripts/lib/faulty_disk.py" "$base.image" "$fuse" "$state/disk/$1.delay"
+	device=$(losetup --find --show --direct-io=on "$fuse") || die "cannot set up a loop device with direct I/O"
+	ln -s "$device" "$base.store"
+}
+
+# Without its server, a faulty disk fails all requests, also those that hang.
+disk_detach() {
+	local fuse=$state/disk/$1.fuse file
+	proc_stop "$(disk_server "$1")"
+	while read -r file; do
+		file=${file#/sys/block/}
+		losetup --detach "/dev/${file%%/*}" || true
+	done < <(grep -lsxF "$(realpath -m "$state")/disk/$1.fuse" /sys/block/loop*/loop/backing_file)
+	umount --lazy "$fuse" 2>/dev/null || true
+	rm -f "$fuse" "$state/disk/$1.delay"
+}
+
+# After the daemons have stopped.
+disks_remove() {
+	local fuse
+	for fuse in "$state"/disk/[1-9]*; do
+		[[ $fuse != *.fuse ]] || disk_detach "$(basename "$fuse" .fuse)"
+	done
+	for disks in "$disks" "/dev/shm/xbdlab-$lab" "/var/tmp/xbdlab-$lab"; do
+		[ -d "$disks" ] || continue
+		rm -f "$disks"/node[1-9].{store,image} "$disks"/node[1-9]-[1-4].{store,image} "$disks"/witness.store
+		rm -rf "$disks"/etcd[1-3]
+		rmdir "$disks" || say "$disks contains files that do not belong to the lab: not removed"
+	done
+}
+
+cmd_disk() {
+	local d delays
+	check_host "${1:-}"
+	case ${*:2} in
+	ok) delays='0 0' ;;
+	hang) delays='inf inf' ;;
+	'hang reads') delays='inf 0' ;;
+	'hang writes') delays='0 inf' ;;
+	*)
+		[[ ${*:2} =~ ^slow\ ([0-9]{1,5}(\.[0-9]{1,3})?)(ms)?$ ]] ||
+			usage_error "disk needs a node and one of: slow MS (0..99999), hang [reads|writes], ok"
+		delays="${BASH_REMATCH[1]} ${BASH_REMATCH[1]}"
+		;;
+	esac
+	disk_is_faulty "$1" || die "$1 has no disk that supports faults: list its node in \`up --faulty-disks\`"
+	lock
+	for d in $(daemons_of "$1"); do
+		proc_lives "$(disk_server "$d")" || die "the disk server of $d has ended: see $state/log/$(disk_server "$d")"
+		printf '%s\n' "$delays" >"$state/disk/new"
+		mv "$state/disk/new" "$state/disk/$d.delay"
+	done
+}
+
+# For the status: prints nothing if the disk has no fault.
+disk_describe() {
+	local reads=0 writes=0
+	[ ! -f "$state/disk/$1.delay" ] || read -r reads writes <"$state/disk/$1.delay"
+	case $reads,$writes in
+	0,0) ;;
+	inf,inf) printf ', disk hangs' ;;
+	inf,0) printf ', disk reads hang' ;;
+	0,inf) printf ', disk writes hang' ;;
+	*) printf ', disk slow (%s ms)' "$reads" ;;
+	esac
+}

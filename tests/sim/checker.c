@@ -26,8 +26,9 @@ struct part {
 struct cwrite {
 	uint64_t id, inv;
 	uint32_t inst, block, n;
-	const struct cinst *before; /* the last instance that had it and served; NULL = none */
-	uint64_t lost;		    /* its client hung up; 0 = no */
+	const struct cinst
+		*before[CHECKER_SHARDS]; /* the last instance that had it and served; NULL = none */
+	uint64_t lost;			 /* its client hung up; 0 = no */
 	bool zero, pending;
 	struct cwrite *next, *prev; /* pending of its instance */
 	struct part part[];
@@ -148,8 +149,9 @@ void checker_move(struct checker *c, uint32_t from, uint32_t to)
 	XBD_ASSERT(!c->inst[to].pending);
 	for (struct cwrite *w = old->pending; w; w = w->next) {
 		w->inst = to;
-		if (old->epoch[0] || old->epoch[1])
-			w->before = old;
+		for (uint32_t shard = 0; shard < CHECKER_SHARDS; shard++)
+			if (old->epoch[shard])
+				w->before[shard] = old;
 	}
 	c->inst[to].pending = old->pending;
 	old->pending = NULL;
@@ -204,8 +206,8 @@ static uint64_t cap_of(const struct checker *c, const struct part *p)
 	if (p->w == c->init)
 		return NEVER;
 	in = &c->inst[p->w->inst];
-	if (in->ended && !in->epoch[shard] && p->w->before)
-		in = p->w->before;
+	if (in->ended && !in->epoch[shard] && p->w->before[shard])
+		in = p->w->before[shard];
 	return in->ended && !in->epoch[shard] ? 0 : in->cap[shard];
 }
 

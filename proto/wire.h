@@ -121,9 +121,8 @@ enum xbd_type {
 #define XBD_PONG_THIRDS 1u /* the sender takes and sends fragments of XBD_FRAG_THIRD bytes */
 
 /* `commit` of WANT and WANTED. */
-#define XBD_WANT_HANDOVER                                                                          \
-	1u /* the owner shall close the volume, not only show that it is there                     \
-	    */
+#define XBD_WANT_HANDOVER 1u /* close the volume; without a flag the owner only wakes */
+#define XBD_WANT_ABLE	  2u /* ... if the owner cannot serve it, or has had no clients */
 
 /* Flags. */
 #define XBD_F_VOTER   0x01 /* ACK: the sender is synced in this epoch (A == E) */
@@ -398,11 +397,13 @@ struct xbd_info {
 	__u32 quiet_ms; /* 124 milliseconds since an owner was heard, or since the daemon's start */
 };
 #define XBD_INFO_WITNESS 1u
-#define XBD_INFO_FAILED	 2u   /* out of service after a disk error */
-#define XBD_INFO_NOSPACE 4u   /* the storage below the store is full */
-#define XBD_INFO_REUSES	 8u   /* takes shard numbers that were used before */
-#define XBD_INFO_STATES	 256u /* answers STATE */
-#define XBD_INFO_RELAYS	 512u /* passes WANT on */
+#define XBD_INFO_FAILED	 2u    /* out of service after a disk error */
+#define XBD_INFO_NOSPACE 4u    /* the storage below the store is full */
+#define XBD_INFO_REUSES	 8u    /* takes shard numbers that were used before */
+#define XBD_INFO_STATES	 256u  /* answers STATE */
+#define XBD_INFO_RELAYS	 512u  /* passes WANT on */
+#define XBD_INFO_HUNG	 1024u /* the disk completes no requests */
+#define XBD_INFO_OWNER	 2048u /* if `ver2` of INFO had it: `name` is the owner's address */
 /* The low 32 bits of `ver2` of INFO_R are the random part of the store's start (XBD_BOOT); older
  * versions send 0. */
 /* Of the shard that the question names; `ver2` of the header is then the epoch in which it was
@@ -417,6 +418,7 @@ struct xbd_info {
 #define XBD_ROOM_NOSPACE 2u /* ... if the storage below the store is full */
 #define XBD_KNOWS_REST	 4u /* ... if the sender knows `ver2` of LEASE; a witness says only this */
 #define XBD_FORWARDS	 8u /* ... if the sender knows PEER and can be the head of a relay */
+#define XBD_DISK_BITS	 0xff0u /* ... the state of the disk, also in `ver2` of PROMISED: wire.md */
 #define XBD_REST_MAX_MS	 30000u /* an owner that is not heard for longer does not rest */
 
 /* `commit` of PROMISED: how many ms the store's leases last, 0 = not stated. */

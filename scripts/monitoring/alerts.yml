@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: 'Volume {{ $labels.volume }} does not serve requests'
           description: 'Too few of its nodes are usable. "xbd status" on {{ $labels.instance }} shows the cause and remedy.'
-          findings: 'VOLUME_OPENING VOLUME_NO_QUORUM VOLUME_WRITES_MISSING VOLUME_SUPERSEDED'
+          findings: 'VOLUME_OPENING VOLUME_NO_QUORUM VOLUME_WRITES_MISSING VOLUME_SUPERSEDED REQUESTS_BLOCKED'
       - alert: XbdVolumeTakenOver
         expr: xbd_volume_taken_over == 1
         for: 10m
@@ -72,6 +72,14 @@ groups:
           summary: 'The resync of volume {{ $labels.volume }} on node {{ $labels.node }} makes no progress'
           description: 'The node responds, but does not catch up: check the load on its disk and on the network.'
           findings: 'REPLICAS_RESYNCING'
+      - alert: XbdDiskHung
+        expr: xbd_finding{code=~"STORE_HUNG|NODE_DISK_HUNG"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The disk of node {{ $labels.node }} completes no requests'
+          description: 'Check "journalctl -k" on its host, and replace the disk if it stays hung.'
+          findings: 'STORE_HUNG NODE_DISK_HUNG'
       - alert: XbdStoreFailed
         expr: xbd_store_failed == 1
         labels: {severity: critical}
@@ -167,7 +175,7 @@ groups:
           description: 'Older ones stay in use, but a restart would fail. "xbd status" on {{ $labels.instance }} names the file.'
           findings: 'TLS_FILES_INVALID'
       - alert: XbdFinding
-        expr: xbd_finding{code!~"DAEMON_EXITED|DAEMON_UNRESPONSIVE|DAEMON_DENIED|DAEMON_QUERY_FAILED|VOLUME_OPENING|VOLUME_NO_QUORUM|VOLUME_WRITES_MISSING|VOLUME_SUPERSEDED|EXPORT_FENCED|REPLICAS_RESYNCING|STORE_FAILED|STORE_NO_SPACE|STORE_NEARLY_FULL|BLOCK_DAMAGED|DISK_ERROR|PACKETS_UNAUTHENTIC|CERTIFICATE_EXPIRING|CERTIFICATE_EXPIRED|CRL_EXPIRED|TLS_FILES_INVALID"}
+        expr: xbd_finding{code!~"DAEMON_EXITED|DAEMON_UNRESPONSIVE|DAEMON_DENIED|DAEMON_QUERY_FAILED|VOLUME_OPENING|VOLUME_NO_QUORUM|VOLUME_WRITES_MISSING|VOLUME_SUPERSEDED|REQUESTS_BLOCKED|STORE_HUNG|NODE_DISK_HUNG|EXPORT_FENCED|REPLICAS_RESYNCING|STORE_FAILED|STORE_NO_SPACE|STORE_NEARLY_FULL|BLOCK_DAMAGED|DISK_ERROR|PACKETS_UNAUTHENTIC|CERTIFICATE_EXPIRING|CERTIFICATE_EXPIRED|CRL_EXPIRED|TLS_FILES_INVALID"}
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -352,6 +352,8 @@ void clients_act(struct host *h)
 
 	if (!h->alive || h->inflight >= s->opt.depth || (!s->ops_left && !scanning))
 		return;
+	if (scanning && co_is_fenced(h->co) && !h->front->blk.holds_when_fenced)
+		return; /* failed reads are repeated, and would keep the host from ending */
 	q = take(s);
 	if (!q) {
 		plan_next(h);

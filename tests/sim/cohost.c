@@ -41,10 +41,10 @@ static void on_send(void *ctx, uint64_t node_mask, const struct xbd_send *m)
 static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot, uint64_t arg)
 {
 	static const char *const names[] = {
-		"OPENING",    "SERVING",      "SUSPENDED", "RESUMED",	     "FENCED",
-		"REPLICA_UP", "REPLICA_DOWN", "SYNCED",	   "RESYNCED",	     "BAD_BLOCK",
-		"FAILED",     "FULL",	      "BLANK",	   "RESTARTED",	     "OLD_COPY",
-		"GIVEN_UP",   "MOVED",	      "OWNED",	   "WRITES_MISSING", "SUPERSEDED"};
+		"OPENING",	  "SERVING",	"SUSPENDED", "RESUMED",	  "FENCED", "REPLICA_UP",
+		"REPLICA_DOWN",	  "SYNCED",	"RESYNCED",  "BAD_BLOCK", "FAILED", "FULL",
+		"BLANK",	  "RESTARTED",	"OLD_COPY",  "GIVEN_UP",  "MOVED",  "OWNED",
+		"WRITES_MISSING", "SUPERSEDED", "HUNG"};
 	struct host *h = ctx;
 	struct sim *s = h->sim;
 	int i = sim_shard_index(s, shard);
@@ -59,6 +59,10 @@ static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot
 	    (what == CO_EVENT_REPLICA_DOWN || what == CO_EVENT_SUSPENDED))
 		sim_fail(s, "co %u reports %s though its links are only full", h->inst,
 			 names[what]);
+	/* Here, unlike in a daemon, a stall can follow a stall before completions are delivered. */
+	if (what == CO_EVENT_HUNG && !s->opt.jump_ms && !s->opt.node_pause_ms && !s->play &&
+	    !s->opt.swap && !s->opt.stray && !s->host[s->holder[slot]].disk_stalled)
+		sim_fail(s, "co %u blames the healthy disk in slot %u", h->inst, slot);
 	if (what == CO_EVENT_OWNED)
 		lines_owned(h, (unsigned)i, (uint32_t)arg);
 	if (what == CO_EVENT_SERVING) {
@@ -306,6 +310,8 @@ void cohost_turn(struct host *h)
 	struct sim *s = h->sim;
 	enum handover_event event;
 
+	if (blk_is_starved(&h->front->blk))
+		co_release_buffers(h->co);
 	co_tick(h->co, host_now(h));
 	if (h->nbd)
 		nbdc_run(h);

@@ -21,7 +21,8 @@
 	X(slow, slow_ms)                                                                           \
 	X(full, full_ms)                                                                           \
 	X(roll, roll_ms)                                                                           \
-	X(jump, jump_ms)
+	X(jump, jump_ms)                                                                           \
+	X(hang, hang_ms)
 
 enum fault_kind {
 #define X(name, every) F_##name,
@@ -58,7 +59,8 @@ static void plan(struct sim *s, enum fault_kind kind)
 /* Misfortunes never come singly: what one fault alone cannot break, two at a time may. */
 static void companion(struct sim *s)
 {
-	enum fault_kind kind = (enum fault_kind)prng_below(&s->fault, F_END);
+	enum fault_kind kind =
+		(enum fault_kind)prng_below(&s->fault, F_hang); /* keeps the listed seeds */
 
 	if (mean_ms(s, kind) && prng_percent(&s->fault, 60))
 		sim_after(s, prng_exp(&s->fault, 20 * MS), EV_FAULT, 0, 0, kind | COMPANION, NULL);
@@ -271,6 +273,18 @@ static void slow_fault(struct sim *s)
 	h->slow = prng_percent(&s->fault, 50) ? 1 : prng_range(&s->fault, 5, 200);
 }
 
+static void hang_fault(struct sim *s)
+{
+	struct host *h = any_node(s);
+	uint64_t until = s->now + prng_exp(&s->fault, 4000 * MS);
+	uint32_t kinds = prng_range(&s->fault, 1, 3);
+
+	TRACE(s, "node %u: disk hangs (%u) until %lu", h->id, kinds, (unsigned long)until);
+	for (unsigned k = 0; k < 2; k++)
+		if (kinds >> k & 1)
+			h->hangs_until[k] = until;
+}
+
 void faults_init(struct sim *s)
 {
 	s->faulty = true;
@@ -342,6 +356,9 @@ static void strike(struct sim *s, enum fault_kind kind)
 	case F_slow:
 		slow_fault(s);
 		break;
+	case F_hang:
+		hang_fault(s);
+		break;
 	case F_full:
 		mishap_full(s);
 		break;
@@ -396,7 +413,7 @@ void faults_stop(struct sim *s)
 		struct host *h = &s->host[i];
 
 		h->slow = 1;
-		h->disk_least_ns = 0;
+		h->disk_least_ns = h->hangs_until[0] = h->hangs_until[1] = 0;
 		h->paused_until = 0;
 		if (is_node((uint8_t)i) && h->disk) {
 			mishap_room(s, h->disk);

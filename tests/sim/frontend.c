@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/minmax.h"
+#include "health/diagnose.h"
 
 #define POOL_BYTES	 (48u << 20)
 #define SMALL_POOL_BYTES (2u << 20)
@@ -199,6 +200,7 @@ void front_submit(struct host *h, struct co_req *r)
 		q++;
 	XBD_ASSERT(q < f->request + FRONT_REQUESTS);
 	q->r = r;
+	q->submitted_at = h->sim->now;
 	q->iov[0] = (struct iovec){data, first};
 	q->iov[1] = (struct iovec){r->kind <= CO_WRITE ? data + first : NULL, r->len - first};
 	q->list = (struct blk_extent_list){.extents = q->extents, .max = XBD_OP_BLOCKS};
@@ -220,12 +222,38 @@ enum handover_event front_run(struct host *h)
 	blk_run(&f->blk);
 	if (h->dies)
 		return HANDOVER_NOTHING;
-	event = handover_step(&f->handover, h->co, h->sim->opt.shards);
+	do
+		event = handover_step(&f->handover, h->co, h->sim->opt.shards);
+	while (event == HANDOVER_ABANDONED && !h->dies);
 	for (unsigned i = HOST_CO0; event == HANDOVER_ACQUIRED && i < HOSTS_MAX; i++)
 		if (i != h->id)
 			f->foreign_write_at =
 				max_u64(f->foreign_write_at, h->sim->host[i].written_at);
 	return event;
+}
+
+void front_check_status(struct host *h)
+{
+	struct front *f = h->front;
+	struct sim *s = h->sim;
+
+	/* An export that is stalled or does not serve is not healthy in any case. */
+	if (h->paused_until > s->now || f->handover.role != HANDOVER_SERVING ||
+	    !co_is_serving(h->co))
+		f->unwell_at = s->now;
+	if (s->now < f->unwell_at + 5000 * MS)
+		return;
+	for (struct front_request *q = f->request; q < f->request + FRONT_REQUESTS; q++) {
+		if (!q->r || s->now < q->submitted_at + 5000 * MS ||
+		    container_of(q->req.channel, struct sim_channel, ch)->left_at)
+			continue;
+		if (co_oldest_request(h->co, host_now(h)).age_ms < BLOCKED_MS)
+			sim_fail(s,
+				 "a client of host %u has waited 5 s, and the status does not show "
+				 "it",
+				 h->id);
+		f->unwell_at = s->now;
+	}
 }
 
 bool front_is_idle(const struct host *h)

@@ -23,6 +23,7 @@ struct sim_channel {
 struct front_request {
 	struct blk_request req;
 	struct co_req *r; /* NULL = free */
+	uint64_t submitted_at;
 	struct iovec iov[2];
 	struct blk_extent_list list;
 	struct blk_extent extents[XBD_OP_BLOCKS];
@@ -33,6 +34,7 @@ struct front {
 	struct blk blk;
 	struct handover handover;
 	uint64_t now_ns;
+	uint64_t unwell_at;	   /* when the status last showed a problem */
 	uint64_t foreign_write_at; /* the newest of another host when this one got the volume */
 	struct sim_channel channel[FRONT_CHANNELS], *current;
 	struct front_request request[FRONT_REQUESTS];
@@ -49,6 +51,8 @@ void front_reconnect(struct host *h);
 void front_note_departure(struct host *h, struct sim_channel *c);
 /* A write of data that was issued at this time has been acknowledged. */
 void front_note_write(struct host *h, uint64_t issued_at);
+/* While a client waits for long, the export must not report that it is healthy. */
+void front_check_status(struct host *h);
 /* No buffer is in use. */
 bool front_is_idle(const struct host *h);
 

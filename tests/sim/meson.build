@@ -18,7 +18,7 @@ lib_machines = static_library('machines', replica_src, coordinator_src, block_sr
     c_args: ['-DXBD_ABLATE', '-O2', '-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',
         '-Daligned_alloc=startup_aligned_alloc'],
     include_directories: inc, dependencies: core)
-lib_sim = static_library('sim', sim_src, c_args: ['-DXBD_ABLATE', '-O2'], link_with: lib_machines, include_directories: inc, dependencies: [core, nbd_proto])
+lib_sim = static_library('sim', sim_src, c_args: ['-DXBD_ABLATE', '-O2'], link_with: lib_machines, include_directories: inc, dependencies: [core, nbd_proto, dep_jansson])
 simulator = declare_dependency(link_with: [lib_sim, lib_store_renamed], compile_args: '-DXBD_ABLATE',
     link_args: '-Wl,--wrap=co_finish', include_directories: inc, dependencies: [core, nbd_proto])
 sim = executable('sim', 'main.c', c_args: '-O2', dependencies: simulator)
@@ -27,6 +27,10 @@ test('invariants', executable('test_invariants', 'test_invariants.c', dependenci
 if not sanitized
     test('simulator, volumes share links',
         executable('test_links', 'test_links.c', dependencies: [simulator, dep_cmocka]), suite: 'sim', timeout: 300)
+    foreach name, what : {'sick_disks': 'sick disks and far replicas', 'partitions': 'lasting partitions'}
+        test('simulator, ' + what, executable('test_' + name, 'test_' + name + '.c', 'steady.c',
+            dependencies: [simulator, health, dep_cmocka]), suite: 'sim', timeout: 300)
+    endforeach
 endif
 
 test('scenarios', sim, args: ['--play', meson.current_source_dir() / 'scenarios'], suite: 'sim')

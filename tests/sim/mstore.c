@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "core/rules.h"
 #include "invariants.h"
 
@@ -338,6 +339,11 @@ static void unlink_mop(struct mop *m)
 	m->disk->pending--;
 }
 
+static unsigned disk_kind(const struct store_op *op)
+{
+	return op->kind == STORE_READ || op->kind == STORE_LIST ? DISK_READ : DISK_WRITE;
+}
+
 void mstore_submit(struct store *st, struct store_op *op)
 {
 	struct sim *s = st->sim;
@@ -354,6 +360,10 @@ void mstore_submit(struct store *st, struct store_op *op)
 	d->pending++;
 	at = s->now + 2 * US + prng_exp(&s->net, s->opt.store_us * US) * st->host->slow +
 	     st->host->disk_least_ns;
+	at = max_u64(at, st->host->hangs_until[disk_kind(op)]);
+	st->host->disk_stalled |= at - s->now >= DISK_HUNG_NS / 2;
+	m->begun_at = host_now(st->host);
+	disk_watch_begin(&st->host->watch, disk_kind(op), m->begun_at);
 	if (op->kind == STORE_STATE || op->kind == STORE_DROP) {
 		XBD_ASSERT(i >= 0);
 		m->state = *op->state;
@@ -367,8 +377,10 @@ void mstore_submit(struct store *st, struct store_op *op)
 void mstore_done(struct sim *s, struct mop *m)
 {
 	struct store_op *op = m->op;
+	struct host *h = &s->host[m->host];
 
 	XBD_ASSERT(m->applied);
+	disk_watch_end(&h->watch, disk_kind(op), host_now(h), host_now(h) - m->begun_at);
 	unlink_mop(m);
 	m->next = s->free_mops;
 	s->free_mops = m;

@@ -45,6 +45,7 @@ struct mop {
 	struct store *st;
 	struct mdisk *disk;
 	struct mop *prev, *next;
+	uint64_t begun_at; /* by its host's clock */
 	uint32_t gen;
 	uint8_t host;
 	bool applied;

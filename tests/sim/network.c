@@ -137,7 +137,7 @@ static uint64_t leaves_at(const struct sim *s, const struct packet *p)
 
 static void launch(struct sim *s, struct packet *p, uint8_t to)
 {
-	uint64_t at = leaves_at(s, p);
+	uint64_t at = leaves_at(s, p) + s->host[p->from].far_ns + s->host[to].far_ns;
 
 	if (s->opt.link_mbit && (at = links_to_switch(s, p->from, at, p->len)) == NEVER)
 		return;

@@ -69,6 +69,7 @@ static void ready(struct host *h)
 	struct sim *s = h->sim;
 	struct replica_config cfg = {
 		.store = h->store,
+		.disk = &h->watch,
 		.blocks = 1u << 20,
 		.lease_ms = h->opt.lease_ms,
 		.lease_max_ms = s->opt.lease_ms,
@@ -96,6 +97,7 @@ void node_boot(struct host *h)
 	h->gen++;
 	version_choose(h);
 	host_configure(h);
+	h->watch = (struct disk_watch){0};
 	memset(h->fence, 0, sizeof(h->fence));
 	shim_boot(h, ready);
 }

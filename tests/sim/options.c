@@ -344,6 +344,16 @@ static void draw_links(struct options *o, uint64_t seed)
 	o->few_buffers = prng_percent(&p, 10);
 }
 
+static void draw_hangs(struct options *o, uint64_t seed, bool calm)
+{
+	struct prng p = prng_make(seed, 29);
+
+	if (calm || o->real_store || !prng_percent(&p, 8))
+		return;
+	o->hang_ms = prng_range(&p, 500, 4000);
+	o->safety_ms += 6000; /* long enough to be detected, and for clients to wait over 5 s */
+}
+
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 {
 	draw_scenario(o, seed, sc);
@@ -357,6 +367,7 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 	draw_links(o, seed);
 	draw_hosts(o, seed, sc == SC_calm);
 	draw_relay(o, seed, sc == SC_calm);
+	draw_hangs(o, seed, sc == SC_calm);
 }
 
 bool options_set(struct options *o, const char *text)

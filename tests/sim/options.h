@@ -78,6 +78,7 @@
 	X(fail_ms, "disk fails until the node restarts")                                           \
 	X(eio, "real store: disk operations that fail, of 100000")                                 \
 	X(slow_ms, "store becomes slow")                                                           \
+	X(hang_ms, "disk completes no reads, no writes or neither, for seconds")                   \
 	X(full_ms, "disk becomes full, or has room again")                                         \
 	X(roll_ms, "disk replaced by an old copy of itself")                                       \
 	X(jump_ms, "a clock jumps ahead")                                                          \

@@ -15,6 +15,7 @@
 #define store_info		real_store_info
 #define store_free_space	real_store_free_space
 #define store_is_full		real_store_is_full
+#define store_has_failed	real_store_has_failed
 #define store_forgotten		real_store_forgotten
 #define store_counters		real_store_counters
 #define store_error_text	real_store_error_text

@@ -218,6 +218,9 @@ static void step(struct sim *s, const struct event *ev)
 		audit_states(s);
 		audit_stores(s);
 		coordinators_check(s);
+		for (unsigned i = HOST_CO0; i < HOSTS_MAX && !s->play; i++)
+			if (s->host[i].alive)
+				front_check_status(&s->host[i]);
 		rstore_idle(s);
 		sim_after(s, AUDIT_EVERY, EV_AUDIT, 0, 0, 0, NULL);
 		break;

@@ -93,6 +93,14 @@ struct store_forgotten store_forgotten(const struct store *st)
 	return st->disk->gone;
 }
 
+bool store_has_failed(const struct store *st)
+{
+	struct store_info info;
+
+	store_info(st, &info);
+	return info.failed;
+}
+
 bool store_is_full(const struct store *st)
 {
 	return false;

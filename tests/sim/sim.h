@@ -90,8 +90,12 @@ struct host {
 	struct store *store;
 	struct mdisk *disk; /* survives crashes */
 	uint32_t fence[SHARDS_MAX];
-	uint32_t slow;		/* factor of its disk's times */
-	uint64_t disk_least_ns; /* ... and what is added to each */
+	uint32_t slow;		 /* factor of its disk's times */
+	uint64_t disk_least_ns;	 /* ... and what is added to each */
+	uint64_t hangs_until[2]; /* its disk completes no reads, or nothing else, before then */
+	bool disk_stalled;	 /* one of its operations has taken half a second, or longer */
+	struct disk_watch watch;
+	uint64_t far_ns; /* added to each packet from and to it */
 	uint64_t up_at;
 	struct mdisk *old; /* a copy of the disk, taken earlier */
 

@@ -24,7 +24,7 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 	if (m->type == XBD_T_LEASED && (h->earlier || sender_is_earlier))
 		m->count = 0;
 	if (m->type == XBD_T_LEASED && (h->earlier || sender_is_earlier))
-		m->commit &= ~(uint64_t)(XBD_KNOWS_REST | XBD_FORWARDS);
+		m->commit &= ~(uint64_t)(XBD_KNOWS_REST | XBD_FORWARDS | XBD_DISK_BITS);
 	if ((m->type == XBD_T_PROMISED || m->type == XBD_T_ACK || m->type == XBD_T_DATA) &&
 	    sender_is_earlier)
 		m->commit = 0;
@@ -37,6 +37,6 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 	if (m->type == XBD_T_WRITE && h->earlier)
 		m->commit = 0;
 	if (m->type == XBD_T_INFO_R && sender_is_earlier)
-		return false; /* it says nothing of shards */
+		m->shard = 0; /* it says nothing of shards */
 	return !h->earlier || m->type < XBD_T_LEASES;
 }

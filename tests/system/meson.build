@@ -23,6 +23,8 @@ system_tests = [
     ['damage_is_found_and_repaired', 'damage_is_found_and_repaired', []],
     ['a_disk_of_30_tib_works', 'a_disk_of_30_tib_works', []],
     ['a_failed_disk_stops_only_its_store', 'a_failed_disk_stops_only_its_store', []],
+    ['sick_disks_are_bypassed_and_named', 'sick_disks_are_bypassed_and_named', []],
+    ['a_half_cut_owner_lets_go', 'a_half_cut_owner_lets_go', []],
     ['killed_daemons_lose_nothing', 'killed_daemons_lose_nothing', []],
     ['a_dead_daemon_is_told_from_a_dead_host', 'a_dead_daemon_is_told_from_a_dead_host', []],
     ['status_names_what_is_wrong', 'status_names_what_is_wrong', []],

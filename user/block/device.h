@@ -40,6 +40,12 @@ void blk_run(struct blk *b);
 /* When blk_run is due: 0 = now, UINT64_MAX = after the next event. */
 uint64_t blk_deadline(const struct blk *b);
 
+/* A request waits for a buffer. */
+static inline bool blk_is_starved(const struct blk *b)
+{
+	return b->pool.mem && !list_is_empty(&b->pool.waiters);
+}
+
 /* The volume gets no more requests until blk_resume. A FLUSH still completes. */
 void blk_hold(struct blk *b);
 void blk_resume(struct blk *b);

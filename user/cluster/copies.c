@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "cluster/copies.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -69,6 +70,15 @@ static void take_state(struct copies *c, const struct question *q, const struct 
 		c->record[q->shard] = *rec;
 }
 
+static void take_owner(struct copies *c, const struct xbd_info *info)
+{
+	if (!(info->flags & XBD_INFO_OWNER) || !info->name[0] || info->promised <= c->owner_epoch)
+		return;
+	c->owner_epoch = info->promised;
+	(void)inet_ntop(info->name[0] == 4 ? AF_INET : AF_INET6, info->name + 1, c->owner,
+			sizeof(c->owner));
+}
+
 static void send_batch(struct batch *b)
 {
 	if (b->n)
@@ -76,6 +86,8 @@ static void send_batch(struct batch *b)
 	for (unsigned i = 0; i < b->n; i++) {
 		const struct question *q = &b->q[i];
 
+		if (!b->call[i].err && b->call[i].answer == XBD_T_INFO_R)
+			take_owner(b->c, &b->call[i].info);
 		if (!b->call[i].err && b->call[i].answer == XBD_T_STATE_R)
 			take_state(b->c, q, &b->call[i]);
 		else if (!b->call[i].err)
@@ -101,6 +113,8 @@ static void add_question(struct batch *b, uint32_t shard, uint32_t slot, uint8_t
 	b->call[b->n] =
 		(struct wire_call){.send = {.type = type, .shard = b->c->v->shards[shard].id},
 				   .answer = type == XBD_T_INFO ? XBD_T_INFO_R : XBD_T_STATE_R};
+	if (type == XBD_T_INFO && !shard)
+		b->call[b->n].send.ver2 = XBD_INFO_OWNER;
 	node_address(n, &b->call[b->n].addr);
 	b->q[b->n++] = (struct question){n, shard, slot};
 	if (b->n == WIRE_CALLS_MAX)

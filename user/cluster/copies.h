@@ -33,6 +33,8 @@ struct copies {
 	uint32_t patience_ms;	      /* silence that frees the volume; 0 = COPIES_QUIET_MS */
 	/* By shard: the stores' newest record, read only if a replica is missing; n = 0 if not. */
 	struct xbd_record *record;
+	char owner[46]; /* IP address of the newest owner of the first shard, or "" */
+	uint32_t owner_epoch;
 };
 
 /* Ask them all. Nodes that do not answer are no error. copies_free follows in any case. */

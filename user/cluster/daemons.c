@@ -137,6 +137,35 @@ int daemons_query(struct reports *out, const char *run_dir, const char *name, co
 	return daemons_query_all(out, run_dir, name, &cmd, 1, ADMIN_CALL_TIMEOUT_MS);
 }
 
+static int is_node_conf(const struct dirent *e)
+{
+	size_t len = strlen(e->d_name);
+
+	return len > 5 && len - 5 <= XBD_NAME_MAX && e->d_name[0] != '.' &&
+	       !strcmp(e->d_name + len - 5, ".conf");
+}
+
+void daemons_find_absent(struct reports *daemons, const char *config)
+{
+	char dir[CONF_PATH_MAX];
+	struct dirent **e = NULL;
+	int found = conf_node_dir(config, dir, sizeof(dir))
+			    ? -1
+			    : scandir(dir, &e, is_node_conf, alphasort);
+
+	if (found > 0)
+		daemons->absent.at = calloc((size_t)found, sizeof(*daemons->absent.at));
+	for (int i = 0; i < found; i++) {
+		char *name = e[i]->d_name;
+
+		name[strlen(name) - 5] = 0;
+		if (daemons->absent.at && !reports_find(daemons, "node", name))
+			memcpy(daemons->absent.at[daemons->absent.n++], name, strlen(name));
+		free(e[i]);
+	}
+	free(e);
+}
+
 unsigned exports_tell(const char *run_dir, const json_t *req, unsigned *older)
 {
 	char kind[16], name[XBD_NAME_MAX + 1], path[512], why[ADMIN_WHY_MAX];

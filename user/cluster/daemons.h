@@ -26,6 +26,8 @@ int export_query(struct cluster *cl, const char *volume, struct daemon_status **
  * by kind and name; reports_free() follows. Fails only if run_dir exists and cannot be read.
  */
 int daemons_query(struct reports *out, const char *run_dir, const char *name, const char *cmd);
+/* Fills daemons->absent. config: the configuration file; NULL = the default. */
+void daemons_find_absent(struct reports *daemons, const char *config);
 /* The same for "status" and one other request, all in parallel and within timeout_ms. */
 int daemons_query_all(struct reports *out, const char *run_dir, const char *name,
 		      const char *const *cmds, unsigned ncmds, unsigned timeout_ms);

@@ -2,6 +2,7 @@
 #include "cluster/survey.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -106,6 +107,7 @@ struct node_view survey_node(const struct survey *s, size_t i)
 	view.state = s->no_key || view.rejects_key ? NODE_UNKNOWN : NODE_NO_ANSWER;
 	if (live->answers) {
 		view.state = node_state_of(&live->info, &n->store);
+		view.hung = live->info.flags & XBD_INFO_HUNG;
 		other = nodes_find_store(&s->nodes, n, &live->info.store);
 	}
 	view.store_of = other ? other->name : NULL;
@@ -140,6 +142,8 @@ static struct replica_count count_shard(const struct copies *c, uint32_t shard)
 static void view_copies(const struct survey *s, const struct copies *c, struct volume_view *view)
 {
 	view->owned = copies_are_owned(c);
+	if (view->owned)
+		snprintf(view->owner, sizeof(view->owner), "%s", c->owner);
 	for (uint32_t i = 0; i < c->v->nshards; i++) {
 		struct replica_count n = count_shard(c, i);
 

@@ -10,7 +10,7 @@
 
 static int print_once(const struct cli *c)
 {
-	if (metrics_collect(stdout, c->conf.run_dir))
+	if (metrics_collect(stdout, c->conf.run_dir, c->line.config))
 		return cli_fail(c, "permission denied on the daemons' control sockets: use sudo");
 	return CMD_OK;
 }
@@ -23,7 +23,7 @@ int cmd_metrics(struct cli *c)
 
 	if (cmd_opt(&c->line, "once"))
 		return print_once(c);
-	if (metrics_server_open(&s, listen, c->conf.run_dir, why, sizeof(why)))
+	if (metrics_server_open(&s, listen, c->conf.run_dir, c->line.config, why, sizeof(why)))
 		return cli_fail(c, "%s", why);
 	printf("metrics of the daemons in %s: http://%s/metrics\n", c->conf.run_dir, listen);
 	fflush(stdout);

@@ -97,6 +97,8 @@ static int collect(struct cli *c, struct reports *before, struct survey *s,
 		clock_sleep_ms(1000);
 		(void)daemons_query(&s->daemons, c->conf.run_dir, name, "status");
 	}
+	if (!name)
+		daemons_find_absent(&s->daemons, c->line.config);
 	survey_daemons(s);
 	diagnose_resync_rates(&s->findings, before, &s->daemons);
 	if (!name)
@@ -148,12 +150,12 @@ static json_t *cluster_json(const struct survey *s)
 					 "shards", (json_int_t)live->info.shards));
 	}
 	FOR_EACH (v, s->volumes)
-		json_array_append_new(volumes, json_pack("{s:s, s:I, s:i, s:s, s:s, s:i}", "name",
-							 v->name, "size", (json_int_t)v->size,
-							 "replicas", (int)v->replicas, "state",
-							 volume_state_words[v->state], "health",
-							 health_words[v->health], "copies",
-							 (int)v->complete));
+		json_array_append_new(
+			volumes,
+			json_pack("{s:s, s:I, s:i, s:s, s:s, s:i, s:s}", "name", v->name, "size",
+				  (json_int_t)v->size, "replicas", (int)v->replicas, "state",
+				  volume_state_words[v->state], "health", health_words[v->health],
+				  "copies", (int)v->complete, "owner", v->owner));
 	return json_pack("{s:o, s:o}", "nodes", nodes, "volumes", volumes);
 }
 
@@ -184,7 +186,7 @@ static void print_headline(const struct survey *s)
 
 		while (first < f && (first->level != health || strcmp(first->name, f->name)))
 			first++;
-		if (first == f && f->level == health && width < 100)
+		if (health && first == f && f->level == health && width < 100)
 			width += printf("%s%s", width ? ", " : ": ", f->name);
 	}
 	putchar('\n');

@@ -41,7 +41,16 @@ static void print_finding(const struct findings *l, const struct finding *first)
 	out_text(finding_line(&f, text), column + printf(": "), 6);
 }
 
-static void print_findings(const struct findings *l, const char *heading, bool needs_action)
+enum section { SECTION_ACTION, SECTION_PROGRESS, SECTION_NOTE };
+
+static enum section section_of(const struct finding *f)
+{
+	return f->level == HEALTH_NOTE ? SECTION_NOTE
+	       : *f->remedy	       ? SECTION_ACTION
+				       : SECTION_PROGRESS;
+}
+
+static void print_findings(const struct findings *l, const char *heading, enum section section)
 {
 	for (unsigned level = HEALTH_END; level-- > 0;)
 		FOR_EACH (f, *l) {
@@ -49,11 +58,11 @@ static void print_findings(const struct findings *l, const char *heading, bool n
 
 			while (!is_same(first, f))
 				first++;
-			if (first != f || f->level != level || !*f->remedy == needs_action)
+			if (first != f || f->level != level || section_of(f) != section)
 				continue;
 			if (heading)
-				printf("\n%s%s%s\n", needs_action ? out_red() : "", heading,
-				       out_plain());
+				printf("\n%s%s%s\n", section == SECTION_ACTION ? out_red() : "",
+				       heading, out_plain());
 			heading = NULL;
 			print_finding(l, f);
 		}
@@ -61,8 +70,9 @@ static void print_findings(const struct findings *l, const char *heading, bool n
 
 void status_print_findings(const struct findings *l)
 {
-	print_findings(l, "needs attention:", true);
-	print_findings(l, "in progress, no action needed:", false);
+	print_findings(l, "needs attention:", SECTION_ACTION);
+	print_findings(l, "in progress, no action needed:", SECTION_PROGRESS);
+	print_findings(l, "for information:", SECTION_NOTE);
 }
 
 /* "node1 synced, node2 lagging": the worst state on each node. */
@@ -146,8 +156,8 @@ static void volume_row(struct out *o, const struct volume_view *v)
 	skip_cells(o, 1);
 	out_cell(o, "%s", cli_cell(v->size));
 	skip_cells(o, 3);
-	out_cell(o, v->state == VOLUME_UNKNOWN ? "-" : "%u of %u replicas in sync", v->complete,
-		 v->replicas);
+	out_cell(o, v->state == VOLUME_UNKNOWN ? "-" : "%u of %u replicas in sync%s%s", v->complete,
+		 v->replicas, *v->owner ? ", owner " : "", v->owner);
 }
 
 static void remote_node_row(struct out *o, const struct survey *s, size_t i)

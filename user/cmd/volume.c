@@ -164,6 +164,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 		printf("state       %s, %s: %u of %u replicas in sync\n",
 		       health_words[live->health], volume_state_words[live->state], live->complete,
 		       v->replicas);
+	if (live && *live->owner)
+		printf("owner       %s\n", live->owner);
 	printf("size        %s (%llu bytes)%s\n", cli_size(v->size), (unsigned long long)v->size,
 	       v->thin ? ", thin: may be larger than its stores" : "");
 	printf("replicas    %u\n", v->replicas);
@@ -186,10 +188,10 @@ static json_t *info_json(const struct meta_volume *v, const struct survey *s)
 	json_t *o = volume_json(v);
 
 	if (live)
-		json_object_update_new(o, json_pack("{s:s, s:s, s:i}", "state",
+		json_object_update_new(o, json_pack("{s:s, s:s, s:i, s:s}", "state",
 						    volume_state_words[live->state], "health",
 						    health_words[live->health], "copies",
-						    (int)live->complete));
+						    (int)live->complete, "owner", live->owner));
 	json_object_set_new(o, "warnings", findings_json(&s->findings));
 	return o;
 }

@@ -9,6 +9,7 @@
 #include "coordinator/liveness/silence.h"
 #include "coordinator/read/read.h"
 #include "coordinator/read/trim.h"
+#include "coordinator/recovery/control.h"
 #include "coordinator/recovery/epoch.h"
 #include "coordinator/recovery/promise.h"
 #include "coordinator/recovery/recovery.h"
@@ -17,10 +18,13 @@
 #include "coordinator/resync/resync.h"
 #include "coordinator/resync/scan.h"
 #include "coordinator/standby/handover.h"
+#include "coordinator/standby/reach.h"
 #include "coordinator/standby/watch.h"
 #include "coordinator/state/awake.h"
 #include "coordinator/state/effects.h"
+#include "coordinator/state/link.h"
 #include "coordinator/state/operation.h"
+#include "coordinator/state/slots.h"
 #include "coordinator/submit.h"
 #include "coordinator/write/ack.h"
 #include "coordinator/write/ackagg.h"
@@ -169,6 +173,8 @@ static void receive_message(struct co *co, uint32_t node, const struct xbd_msg *
 			co_watch_receive(co, slot, m);
 		else if (m->h.type == XBD_T_STATE_R && !sh->index)
 			co_watch_receive_state(co, m);
+		else if (m->h.type == XBD_T_STATE_R)
+			co_reach_receive_state(sh, m);
 		return;
 	}
 	if (sh->phase == CO_DEAD) /* a standby has not come to it yet */
@@ -214,10 +220,27 @@ static void receive_leases(struct co *co, uint32_t node, const struct xbd_msg *m
 			receive_message(co, node, &one);
 }
 
+/* The node was sent only probes. */
+static void resume_requests(struct co *co, uint32_t node)
+{
+	for (struct co_shard *sh = co->shards; sh < co->shards + co->cfg.nshards; sh++) {
+		uint8_t slot = find_slot(sh, node);
+
+		if (slot == XBD_SLOT_NONE || sh->phase == CO_DEAD)
+			continue;
+		co_control_clear(sh, slot);
+		if (sh->phase == CO_SERVING && co_has_promised(&sh->replica[slot]))
+			sh->leases.renew_at = co->now;
+		co_wake(sh);
+	}
+}
+
 void co_receive(struct co *co, uint64_t now_ns, uint32_t node, const struct xbd_msg *m)
 {
 	XBD_ASSERT(now_ns >= co->now && node < CO_NODES_MAX);
 	co->now = now_ns;
+	if (co_link_note_reply(co, node, m) && m->h.type == XBD_T_INFO_R)
+		resume_requests(co, node);
 	if (m->h.type == XBD_T_LEASED || m->h.type == XBD_T_LEASES_R) {
 		co_batch_note_answer(co, node, &m->h);
 		co_relay_peers_note_lease(co, node, &m->h);
@@ -348,6 +371,14 @@ void co_leave(struct co *co)
 	co->fenced = true;
 	fail_requests(co);
 	co_deliver_outcomes(co);
+}
+
+void co_abandon(struct co *co)
+{
+	co_close(co, co->now);
+	co_leave(co);
+	for (uint32_t i = 0; i < co->cfg.nshards; i++)
+		co_epoch_end_last(&co->shards[i]);
 }
 
 bool co_is_outdated(const struct co *co)

@@ -33,6 +33,7 @@
  *	a shard has nothing to do			state/awake.h
  *	a trim finds nothing to do			co_trim_start() in read/trim.c
  *	the disk of a node fails			note_disk_failure() in write/ack.c
+ *	the disk of a node hangs			check_disk() in liveness/alive.c
  *	a node restarts					co_restart_of_node() in recovery/epoch.c
  *
  * After a restart resolve.c finds what the replica has in common with the others, and resync/ gives
@@ -80,6 +81,7 @@ enum co_event {
 	CO_EVENT_WRITES_MISSING,
 	/* Only disks from before a declaration of loss answer: I/O waits. */
 	CO_EVENT_SUPERSEDED,
+	CO_EVENT_HUNG, /* slot is bypassed while its disk completes no requests */
 	CO_EVENT_END
 };
 
@@ -164,6 +166,8 @@ struct co_config {
 	X(split_writes, "writes sent separately to a slow replica")                                \
 	X(partials, "operations that a replica received only in part")                             \
 	X(read_retries, "reads retried on the same or another replica")                            \
+	X(hedged_reads, "reads that moved to another replica because the reply was late")          \
+	X(read_probes, "extra reads that measure the latency of a replica")                        \
 	X(bad_blocks, "damaged blocks reported by replicas")                                       \
 	X(repairs, "blocks repaired on a replica")                                                 \
 	X(moved, "repaired data blocks that moves copied to new stores")                           \
@@ -220,6 +224,16 @@ struct co_replica_status {
 	uint64_t lag_regions; /* regions that may differ */
 	uint64_t rtt_us;
 	uint64_t inflight_bytes;
+	bool disk_hung, disk_failed;
+	uint64_t disk_us,
+		path_us; /* least recent latencies of its disk and the network; 0 = unknown */
+};
+
+/* The request that has waited longest. */
+struct co_oldest {
+	uint64_t age_ms; /* 0 = there is none */
+	bool is_read;
+	uint64_t nodes; /* (bits) whose replies it waits for; 0 = it waits for a majority */
 };
 
 struct co_shard_status {
@@ -285,6 +299,9 @@ bool co_is_fenced(const struct co *co);
 /* Requests may be submitted at any time; they wait while the volume is opening or suspended. now_ns
  * must be read after the client has made the request: it decides which leases count. */
 void co_submit(struct co *co, uint64_t now_ns, struct co_req *req);
+/* The caller has run out of buffers: complete writes stop waiting for slow replicas, which get them
+ * by resync. Call co_tick afterwards. */
+void co_release_buffers(struct co *co);
 /* A decoded message (side CLIENT) from node index `node`. */
 void co_receive(struct co *co, uint64_t now_ns, uint32_t node, const struct xbd_msg *m);
 /*
@@ -326,6 +343,7 @@ bool co_is_idle(const struct co *co);
 void co_counters(const struct co *co, struct co_counters *out);
 /* false = no such shard index. */
 bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status *out);
+struct co_oldest co_oldest_request(const struct co *co, uint64_t now_ns);
 uint64_t co_mem_bytes(const struct co *co);
 
 #endif

@@ -8,7 +8,7 @@ coordinator_src = files(
     'recovery/starts.c', 'recovery/turn.c',
     'resync/pace.c', 'resync/region.c', 'resync/resync.c', 'resync/route.c', 'resync/run.c', 'resync/scan.c',
     'resync/version.c',
-    'standby/handover.c', 'standby/watch.c',
+    'standby/handover.c', 'standby/reach.c', 'standby/watch.c',
     'state/acked.c', 'state/content.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/link.c',
     'state/headroom.c', 'state/operation.c', 'state/replica.c', 'state/slots.c',
     'write/ack.c', 'write/ackagg.c', 'write/flow.c', 'write/inflight.c', 'write/schedule.c', 'write/send.c',

@@ -13,13 +13,16 @@
 #include "coordinator/coordinator.h"
 
 struct co_standby_config {
-	uint32_t rank;	     /* standbys with a lower one go first, unless clients wait here */
-	bool may_ask;	     /* a living owner is asked to hand over when clients wait */
-	uint32_t wrote_in;   /* clients of this host have written: its last epoch; else 0 */
-	uint32_t released;   /* the epoch that this host has just handed over; else 0 */
-	uint32_t hold_ms;    /* co_next_hold_ms() of the coordinator that did; else 0 */
-	uint32_t silence_ms; /* an owner counts as unresponsive after this time at the earliest */
-	bool only_watches;   /* a free volume is reported as CO_STANDBY_TAKING, but not opened */
+	uint32_t rank;	      /* standbys with a lower one go first, unless clients wait here */
+	bool may_ask;	      /* a living owner is asked to hand over when clients wait */
+	uint32_t wrote_in;    /* clients of this host have written: its last epoch; else 0 */
+	uint32_t released;    /* the epoch that this host has just handed over; else 0 */
+	uint32_t hold_ms;     /* co_next_hold_ms() of the coordinator that did; else 0 */
+	uint32_t silence_ms;  /* an owner counts as unresponsive after this time at the earliest */
+	bool only_watches;    /* a free volume is reported as CO_STANDBY_TAKING, but not opened */
+	bool follows_clients; /* gives and takes the volume as XBD_WANT_ABLE says */
+	const uint32_t *epochs; /* by shard: the last in which this host served; borrowed */
+	uint32_t nepochs;
 };
 
 /* In place of co_open. Requests may be submitted: they wait, and count as clients that wait. */
@@ -46,8 +49,9 @@ enum co_standby_state {
 enum co_standby_state co_standby_state(const struct co *co);
 enum co_handover {
 	CO_HANDOVER_NONE,
-	CO_HANDOVER_ASKED,   /* take no new requests; when all have ended, co_close */
-	CO_HANDOVER_REFUSED, /* the clients of the host that asks would write over newer data */
+	CO_HANDOVER_ASKED,    /* take no new requests; when all have ended, co_close */
+	CO_HANDOVER_STRANDED, /* unlike this host, the standby reaches all shards: co_abandon */
+	CO_HANDOVER_REFUSED,  /* the clients of the host that asks would write over newer data */
 };
 /* Has a standby asked for the volume just now? A tick is due when that changes by itself. */
 enum co_handover co_handover_state(const struct co *co);
@@ -55,6 +59,9 @@ enum co_handover co_handover_state(const struct co *co);
 uint32_t co_next_hold_ms(const struct co *co);
 /* After co_close: gives back the buffers that slow replicas still needed. Only co_free follows. */
 void co_leave(struct co *co);
+
+/* Gives the volume up at once. The coordinator is fenced, and its requests end accordingly. */
+void co_abandon(struct co *co);
 
 /* Of a shard that serves: no other owner has completed a write to it in a later epoch than this. */
 uint32_t co_last_written(const struct co *co, uint32_t index);

@@ -3,7 +3,9 @@
 #include "coordinator/liveness/silence.h"
 #include "coordinator/recovery/members.h"
 #include "coordinator/recovery/resolve.h"
+#include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
+#include "coordinator/write/inflight.h"
 #include "coordinator/write/space.h"
 
 static enum co_replica_condition find_condition(const struct co_shard *sh, uint8_t slot)
@@ -46,6 +48,15 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 		.inflight_bytes = r->flow.inflight_bytes,
 	};
 
+	if (r->node != XBD_SLOT_NONE && !co_link_is_unreachable(sh->co, r->node)) {
+		const struct disk_report *disk = &sh->co->node[r->node].disk;
+		const struct congestion *path = &sh->co->path[r->node].writes;
+
+		s.disk_hung = disk->hung;
+		s.disk_failed = disk->failed;
+		s.disk_us = (disk->latency_ns + NS_US - 1) / NS_US;
+		s.path_us = (co_link_network_ns(path) + NS_US - 1) / NS_US;
+	}
 	if (s.state == CO_REPLICA_DOWN && (!r->link.alive || r->state == REPLICA_OTHER_VOLUME))
 		s.silence = co_silence_reason(sh, slot, &s.idle_ms);
 	return s;
@@ -81,6 +92,40 @@ bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status
 	for (uint8_t i = 0; i < XBD_SLOTS; i++)
 		out->replica[i] = describe_replica(sh, i);
 	return true;
+}
+
+static uint64_t find_awaited_nodes(const struct co_op *op)
+{
+	uint64_t nodes = 0;
+
+	if (op->phase != OP_WRITES)
+		return op->phase != OP_BLOCKED && op->read.request_number ? 1ull << op->read.node
+									  : 0;
+	FOR_SLOTS (op->sh, i)
+		if (co_inflight_missing(op) >> i & 1)
+			nodes |= 1ull << op->sh->replica[i].node;
+	return nodes;
+}
+
+struct co_oldest co_oldest_request(const struct co *co, uint64_t now_ns)
+{
+	const struct co_req *req = co->waiting.first;
+	uint64_t nodes = 0;
+
+	for (uint32_t i = 0; i < co->operations.touched; i++) {
+		const struct co_op *op = &co->operations.all[i];
+
+		if (op->phase == OP_FREE || op->phase == OP_COMPLETE ||
+		    (req && op->req->start_ns + !find_awaited_nodes(op) > req->start_ns))
+			continue;
+		req = op->req;
+		nodes = find_awaited_nodes(op);
+	}
+	if (!req)
+		return (struct co_oldest){0};
+	return (struct co_oldest){.age_ms = (now_ns - req->start_ns) / NS_MS,
+				  .is_read = req->kind == CO_READ || req->kind >= CO_MAP,
+				  .nodes = nodes};
 }
 
 static bool is_shard_idle(const struct co_shard *sh)

@@ -77,9 +77,11 @@ static bool is_reported(struct findings *l, const char *node, enum health impact
 	FOR_EACH (f, *l) {
 		bool itself = !strcmp(f->kind, "node") && !strcmp(f->name, node);
 
-		if (itself && f->code == FINDING_DAEMON_EXITED)
+		if (itself &&
+		    (f->code == FINDING_DAEMON_EXITED || f->code == FINDING_STORE_NOT_RUNNING))
 			f->level = health_worse(HEALTH_DEGRADED, impact);
-		reported |= itself || (!strcmp(f->kind, "export") && !strcmp(f->node, node));
+		reported |= itself ||
+			    (f->level && !strcmp(f->kind, "export") && !strcmp(f->node, node));
 	}
 	return reported;
 }
@@ -91,6 +93,8 @@ void diagnose_node(struct findings *l, const struct node_view *n, enum health im
 
 	if (code == FINDING_NODE_DOWN && n->witness)
 		code = FINDING_WITNESS_DOWN;
+	if (n->hung && n->state == NODE_RUNNING)
+		code = FINDING_NODE_DISK_HUNG;
 	if (diagnose_identity(l, n) || is_reported(l, n->name, impact) || !code)
 		return;
 	findings_about(l, "node", n->name, impact);

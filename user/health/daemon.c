@@ -83,13 +83,19 @@ enum health health_of_daemon(const struct report *r)
 	if (!r->export)
 		return s->store.failed	   ? HEALTH_DOWN
 		       : s->store.no_space ? HEALTH_AT_RISK
+		       : s->disk.hung_ms   ? HEALTH_DEGRADED
 					   : HEALTH_GOOD;
-	if (s->dead || !s->serving)
+	if (s->dead || !s->serving || s->oldest_request.age_ms >= BLOCKED_MS)
 		return HEALTH_DOWN;
+	if (diagnose_has_slow_disk(s))
+		worst = HEALTH_DEGRADED;
 	FOR_EACH (shard, s->shards) {
 		struct replica_count n = health_count_replicas(shard);
 
 		worst = health_worse(worst, health_of_replicas(&n));
+		FOR_EACH (replica, shard->replicas)
+			worst = health_worse(worst,
+					     replica->disk_hung ? HEALTH_DEGRADED : HEALTH_GOOD);
 		worst = health_worse(
 			worst, finding_table[diagnose_epoch((uint64_t)shard->epoch)].severity);
 	}
@@ -143,7 +149,9 @@ static void explain_down(struct findings *l, const struct daemon_status *s,
 		snprintf(text, sizeof(text), "%u replica%s on node %s %s down", down,
 			 down == 1 ? "" : "s", t->node, down == 1 ? "is" : "are");
 		snprintf(idle, sizeof(idle), "%.1f", (double)t->idle_ms / 1000);
-		findings_add(l, find_cause(p, t->silence, young),
+		findings_add(l,
+			     t->disk_failed ? FINDING_NODE_DISK_FAILED
+					    : find_cause(p, t->silence, young),
 			     &(struct finding_args){.context = text,
 						    .node = t->node,
 						    .address = p->address,
@@ -168,6 +176,10 @@ static void check_node(struct findings *l, const struct daemon_status *s,
 			     .other = p->said_at);
 	if (*p->stranger) /* it responds, but is not resynced */
 		down += t->behind;
+	if (t->disk_hung && !t->disk_failed) {
+		FINDINGS_ADD(l, NODE_DISK_HUNG, .node = t->node);
+		return;
+	}
 	if (down)
 		explain_down(l, s, p, t, down);
 	if (t->no_space)
@@ -232,11 +244,13 @@ static void check_export(struct findings *l, const struct daemon_status *s)
 		status_tally(s, &nodes);
 		FOR_EACH (t, nodes)
 			check_node(l, s, t);
+		diagnose_waiting(l, s, &nodes);
 	}
 }
 
-static void check_store(struct findings *l, const char *node, const struct store_status *s)
+static void check_store(struct findings *l, const char *node, const struct daemon_status *daemon)
 {
+	const struct store_status *s = &daemon->store;
 	long long percent_free = s->slots > 0 ? s->slots_free * 100 / s->slots : 100;
 
 	if (s->opening.json)
@@ -244,6 +258,8 @@ static void check_store(struct findings *l, const char *node, const struct store
 			     .n = NUMBER(s->opening.percent));
 	else if (s->failed)
 		FINDINGS_ADD(l, STORE_FAILED, .node = node, .reason = s->fail_text);
+	else if (daemon->disk.hung_ms)
+		FINDINGS_ADD(l, STORE_HUNG, .node = node, .n = NUMBER(daemon->disk.hung_ms / 1000));
 	else if (s->no_space)
 		FINDINGS_ADD(l, STORE_NO_SPACE, .node = node, .context = s->path);
 	else if (percent_free < SPACE_LOW_PERCENT)
@@ -317,7 +333,11 @@ void diagnose_daemons(struct findings *l, const struct reports *daemons)
 		if (r->export)
 			check_export(l, s);
 		else
-			check_store(l, r->name, &s->store);
+			check_store(l, r->name, s);
+	}
+	FOR_EACH (name, daemons->absent) {
+		findings_about(l, "node", *name, HEALTH_GOOD);
+		FINDINGS_ADD(l, STORE_NOT_RUNNING, .node = *name);
 	}
 }
 
@@ -330,7 +350,7 @@ json_t *diagnose_self(json_t *status, bool export)
 		return status;
 	snprintf(r.kind, sizeof(r.kind), "%s", export ? "export" : "node");
 	snprintf(r.name, sizeof(r.name), "%s", r.status->name);
-	diagnose_daemons(&l, &(struct reports){&r, 1});
+	diagnose_daemons(&l, &(struct reports){.at = &r, .n = 1});
 	json_object_set_new(status, "health", json_string(health_words[findings_health(&l)]));
 	json_object_set_new(status, "findings", findings_json(&l));
 	findings_free(&l);

@@ -22,6 +22,10 @@ enum health health_of_daemon(const struct report *r);
 
 /* Problems of the daemons of a host. */
 void diagnose_daemons(struct findings *l, const struct reports *daemons);
+/* Of an export: blocked requests, and disks and links that are much slower than their peers. */
+void diagnose_waiting(struct findings *l, const struct daemon_status *s,
+		      const struct node_tallies *nodes);
+bool diagnose_has_slow_disk(const struct daemon_status *s);
 /* For a daemon: adds "health" and "findings" to its reply to "status", and returns the reply. */
 json_t *diagnose_self(json_t *status, bool export);
 /* FINDING_NONE while enough epochs are left. */
@@ -65,7 +69,7 @@ struct node_view {
 	enum node_state state;
 	const char *why;  /* NODE_UNKNOWN and NODE_NO_ANSWER */
 	bool rejects_key; /* NODE_UNKNOWN; otherwise this host cannot read its key */
-	bool witness;
+	bool witness, hung;
 	const char *clone_at; /* address of a second store with its identity, or "" */
 	const char *store_of; /* the other node whose store responds at its address, or NULL */
 };
@@ -90,6 +94,7 @@ struct volume_view {
 	unsigned remaining; /* replicas after disks were declared lost; 0 = none were */
 	uint32_t epoch;	    /* the highest */
 	bool owned, superseded;
+	char owner[46]; /* its IP address; "" = none, or the nodes are too old to report it */
 };
 
 struct volume_views {

@@ -143,6 +143,7 @@ void reports_free(struct reports *l)
 		json_decref(r->reply);
 	}
 	free(l->at);
+	free(l->absent.at);
 	*l = (struct reports){0};
 }
 
@@ -200,6 +201,10 @@ void status_tally(const struct daemon_status *s, struct node_tallies *out)
 			t->no_space |= r->no_space;
 			t->lag_regions += r->lag_regions;
 			t->rtt_us = r->rtt_us;
+			t->disk_hung |= r->disk_hung;
+			t->disk_failed |= r->disk_failed;
+			t->disk_us = r->witness ? 0 : r->disk_us;
+			t->path_us = r->witness ? 0 : r->path_us;
 			if (r->silence) {
 				t->silence = r->silence;
 				t->idle_ms = r->idle_ms;

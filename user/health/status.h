@@ -22,7 +22,8 @@ typedef enum finding_code code_field;
 /* clang-format off */
 #define REPLICA_VALUES(X)                                                                          \
 	X(state, state) X(silence, silence) X(number, idle_ms) X(flag, full) X(flag, no_space)     \
-	X(number, lag_regions) X(number, rtt_us) X(number, inflight_bytes)
+	X(number, lag_regions) X(number, rtt_us) X(number, inflight_bytes) X(flag, disk_hung)      \
+	X(flag, disk_failed) X(number, disk_us) X(number, path_us)
 #define REPLICA_FIELDS(X, L) REPLICA_VALUES(X) X(number, slot) X(text, node) X(flag, witness)
 
 #define SHARD_VALUES(X)                                                                            \
@@ -60,6 +61,9 @@ typedef enum finding_code code_field;
 #define STORE_FIELDS(X, L)                                                                         \
 	STORE_VALUES(X) X(text, path) X(text, uuid) X(text, fail_text) X(opening, opening)
 
+#define DISK_FIELDS(X, L) X(number, hung_ms) X(number, latency_us)
+/* The request that has waited longest, and the nodes that it waits for. */
+#define OLDEST_FIELDS(X, L) X(number, age_ms) X(flag, is_read) L(text, nodes)
 #define VOLUME_FIELDS(X, L) X(text, uuid) X(number, size) X(text, mode)
 #define MOVES_FIELDS(X, L) X(number, bytes) X(number, repaired)
 #define ACCESS_FIELDS(X, L) X(text, address) X(text, access) X(optional, certificate_days)
@@ -71,13 +75,15 @@ typedef enum finding_code code_field;
 	X(text, name) X(number, pid) X(text, version) X(number, uptime_ms) X(net, net)             \
 	L(shard, shards) X(text, listen) X(flag, witness) X(store, store) X(volume, volume)        \
 	X(flag, serving) X(flag, dead) X(number, clients) X(text, program) X(text, export_name)    \
-	X(text, backend) L(peer, nodes) X(moves, moves) L(access, access) X(tls, tls)
+	X(text, backend) L(peer, nodes) X(moves, moves) L(access, access) X(tls, tls)              \
+	X(disk, disk) X(oldest, oldest_request)
 
 #define STATUS_OBJECTS(O)                                                                          \
 	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(peer, PEER_FIELDS)                     \
 	O(rung, RUNG_FIELDS) O(key, KEY_FIELDS) O(net, NET_FIELDS) O(opening, OPENING_FIELDS)      \
 	O(store, STORE_FIELDS) O(volume, VOLUME_FIELDS) O(moves, MOVES_FIELDS)                     \
-	O(access, ACCESS_FIELDS) O(tls_file, TLS_FILE_FIELDS) O(tls, TLS_FIELDS)
+	O(access, ACCESS_FIELDS) O(tls_file, TLS_FILE_FIELDS) O(tls, TLS_FIELDS)                   \
+	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS)
 /* clang-format on */
 
 #define STATUS_MEMBER(type, key) type##_field key;
@@ -130,6 +136,10 @@ struct report {
 struct reports {
 	struct report *at;
 	size_t n;
+	struct {
+		char (*at)[XBD_NAME_MAX + 1];
+		size_t n;
+	} absent; /* nodes that are configured on this host and have no control socket */
 };
 
 /* NULL = there is none. */
@@ -147,9 +157,9 @@ struct node_tally {
 	const char *node;
 	unsigned in[CO_REPLICA_LEFT + 1]; /* by state */
 	unsigned behind;		  /* lagging or learning, in shards that are open */
-	bool full, no_space;
+	bool full, no_space, disk_hung, disk_failed;
 	enum co_silence silence;
-	long long idle_ms, lag_regions, rtt_us;
+	long long idle_ms, lag_regions, rtt_us, disk_us, path_us;
 };
 
 struct node_tallies {

@@ -43,6 +43,14 @@
 	X(STORE_FAILED, DEGRADED, "node", "out of service after a disk error ({reason})",          \
 	  "stop its xbdd, swap the disk, run \"xbd node join DISK --name {node}\" there, and "     \
 	  "then \"xbd node add {node} {address} --replace\"")                                      \
+	X(STORE_HUNG, DEGRADED, "node",                                                            \
+	  "the disk of node {node} has completed no request for {n} s",                            \
+	  "check \"journalctl -k\" there, and replace the disk if it stays hung; volumes use "     \
+	  "their other replicas meanwhile")                                                        \
+	X(STORE_NOT_RUNNING, DEGRADED, "node",                                                     \
+	  "its store is configured on this host, but no xbdd serves it",                           \
+	  "\"systemctl status xbdd@{node}\" shows why; if the node was removed, delete its file "  \
+	  "in /etc/xbd/node")                                                                      \
 	X(STORE_NO_SPACE, DEGRADED, "export or node",                                              \
 	  "the storage below the store of node {node} is full: new data is refused there; reads, " \
 	  "overwrites and trims continue",                                                         \
@@ -71,6 +79,9 @@
 	X(VOLUME_NO_QUORUM, DOWN, "export",                                                        \
 	  "requests wait: no majority of the replicas is reachable and has free space",            \
 	  "bring back the nodes that are down")                                                    \
+	X(REQUESTS_BLOCKED, DOWN, "export", "a {other} has waited {n} s for {reason}",             \
+	  "fix the other problems listed; if there are none, check the load on the disks and "     \
+	  "links of those nodes")                                                                  \
 	X(VOLUME_UNREACHABLE, DOWN, "volume",                                                      \
 	  "no majority of its replicas responds to this host: requests wait, and it cannot be "    \
 	  "opened",                                                                                \
@@ -148,6 +159,19 @@
 	  "\"xbd key status\" compares the keys")                                                  \
 	X(NODE_DISK_FAILED, DEGRADED, "export", "the disk of node {node} has failed",              \
 	  "replace it; see \"Replacing a dead disk\" in xbd(7)")                                   \
+	X(NODE_DISK_HUNG, DEGRADED, "export or node",                                              \
+	  "xbdd runs on node {node}, but its disk completes no requests",                          \
+	  "check \"journalctl -k\" there, and replace the disk if it stays hung; the other "       \
+	  "replicas serve meanwhile, if they are enough")                                          \
+	X(NODE_DISK_SLOW, DEGRADED, "export",                                                      \
+	  "the disk of node {node} is slow: its fastest requests take {n} ms, those of its peers " \
+	  "{m} ms",                                                                                \
+	  "check the disk's health (\"smartctl -a\") and what else uses it, or move its data "     \
+	  "with \"xbd node drain {node}\"")                                                        \
+	X(NODE_LINK_SLOW, NOTE, "export",                                                          \
+	  "the round trip to node {node} takes {n} ms, to its peers {m} ms",                       \
+	  "check the network, unless the node is meant to be remote; reads prefer the nearer "     \
+	  "replicas")                                                                              \
 	X(NODE_DISK_CHANGED, DEGRADED, "export", "node {node} has a different disk than before",   \
 	  "wait if the disk is new: it will be resynced; otherwise put the right disk back "       \
 	  "(\"xbd node info {node}\" shows both)")                                                 \

@@ -12,6 +12,7 @@
 
 #include <sys/uio.h>
 
+#include "base/disk_watch.h"
 #include "base/latency.h"
 #include "io/loop.h"
 #include "store/disk.h"
@@ -76,6 +77,10 @@ bool io_disk_has_write_cache(const struct io_disk *d);
 /* Each from the turn of the loop that submitted the operation to the one that ended it; a discard
  * counts as `trim`. */
 const struct latencies *io_disk_latencies(const struct io_disk *d);
+struct disk_watch *io_disk_watch(struct io_disk *d);
+/* Has the device become smaller, as a dead NVMe disk does? Checks once a second, and after errors.
+ */
+bool io_disk_has_shrunk(struct io_disk *d);
 /* No op may be in flight. NULL is fine. */
 void io_disk_close(struct io_disk *d);
 

@@ -33,6 +33,9 @@ struct io_disk {
 	int fd, file; /* file: index of the registered file, or negative */
 	struct io_disk_info info;
 	struct latencies latencies;
+	struct disk_watch watch;
+	uint64_t size_checked_at;
+	bool shrunk;
 	struct iovec areas[DISK_AREAS];
 	unsigned nareas;
 	uint8_t *bounce;	      /* NULL = never needed */
@@ -63,7 +66,7 @@ int disk_probe_open(const char *path, bool read_only, int *fd, struct disk_probe
 		    size_t why_size);
 
 /* An op was submitted. */
-void disk_op_begin(const struct io_disk *d, struct disk_op *op);
+void disk_op_begin(struct io_disk *d, struct disk_op *op);
 /* An op has ended: count it, and call its `done`. */
 void disk_op_end(struct io_disk *d, struct disk_op *op, int res);
 

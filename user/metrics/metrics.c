@@ -17,13 +17,14 @@ void metrics_print(FILE *f, const struct reports *daemons)
 	metrics_print_counters(f, daemons);
 }
 
-int metrics_collect(FILE *f, const char *run_dir)
+int metrics_collect(FILE *f, const char *run_dir, const char *config)
 {
 	static const char *const cmds[] = {"status", "stats"};
 	struct reports daemons;
 	int err = daemons_query_all(&daemons, run_dir, NULL, cmds, 2, METRICS_ASK_MS);
 
 	err = err == -EACCES || daemons_are_denied(&daemons) ? -EACCES : 0;
+	daemons_find_absent(&daemons, config);
 	if (!err)
 		metrics_print(f, &daemons);
 	reports_free(&daemons);

@@ -25,6 +25,6 @@
 void metrics_print(FILE *f, const struct reports *daemons);
 /* Ask the daemons that have sockets in run_dir, and print. -EACCES: this user may ask none of them.
  */
-int metrics_collect(FILE *f, const char *run_dir);
+int metrics_collect(FILE *f, const char *run_dir, const char *config);
 
 #endif

@@ -42,7 +42,7 @@ struct client {
 
 struct metrics_server {
 	int fd;
-	const char *run_dir;
+	const char *run_dir, *config;
 	struct client client[METRICS_CLIENTS_MAX];
 };
 
@@ -164,7 +164,7 @@ static struct page *make_page(const struct metrics_server *s)
 	int err = -1;
 
 	if (f) {
-		err = metrics_collect(f, s->run_dir);
+		err = metrics_collect(f, s->run_dir, s->config);
 		err |= ferror(f);
 		err |= fclose(f);
 	}
@@ -274,7 +274,7 @@ static int open_listener(const char *listen_at, char *why, size_t why_size)
 }
 
 int metrics_server_open(struct metrics_server **out, const char *listen, const char *run_dir,
-			char *why, size_t why_size)
+			const char *config, char *why, size_t why_size)
 {
 	struct metrics_server *s = calloc(1, sizeof(*s));
 	int fd = s ? open_listener(listen, why, why_size)
@@ -286,6 +286,7 @@ int metrics_server_open(struct metrics_server **out, const char *listen, const c
 	}
 	s->fd = fd;
 	s->run_dir = run_dir;
+	s->config = config;
 	*out = s;
 	return 0;
 }

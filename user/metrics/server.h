@@ -16,7 +16,7 @@ struct metrics_server;
 
 /* listen: "ADDR[:PORT]". 0 or negative errno, and why says what is wrong. */
 int metrics_server_open(struct metrics_server **out, const char *listen, const char *run_dir,
-			char *why, size_t why_size);
+			const char *config, char *why, size_t why_size);
 /* One turn; waits until there is something to do. */
 void metrics_server_turn(struct metrics_server *s);
 void metrics_server_close(struct metrics_server *s);

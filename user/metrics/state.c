@@ -17,6 +17,8 @@
 	X(volume_taken_over, "gauge", s->volume.json, s->dead,                                     \
 	  "1: another host has taken over the volume")                                             \
 	X(volume_clients, "gauge", s->volume.json, s->clients, "connections of NBD clients")       \
+	X(volume_oldest_request_seconds, "gauge", s->oldest_request.json,                          \
+	  s->oldest_request.age_ms * 1e-3, "age of the request that has waited longest")           \
 	X(volume_tls_files_usable, "gauge", s->tls.json, s->tls.usable,                            \
 	  "0: the current TLS files are unreadable or invalid, and older ones are in use")         \
 	X(volume_moved_bytes_total, "counter", s->moves.json, s->moves.bytes,                      \
@@ -35,6 +37,10 @@
 	  "1: out of service after a disk error")                                                  \
 	X(store_no_space, "gauge", *s->store.uuid, s->store.no_space,                              \
 	  "1: the storage below the store is full, and new data is refused")                       \
+	X(disk_hung_seconds, "gauge", s->disk.json, s->disk.hung_ms * 1e-3,                        \
+	  "time for which the disk has completed no request; 0 below one second")                  \
+	X(disk_least_latency_seconds, "gauge", s->disk.json, s->disk.latency_us * 1e-6,            \
+	  "least recent latency of the disk's slowest kind of request; 0 while idle")              \
 	X(net_mtu_bytes, "gauge", s->net.json, s->net.mtu, "MTU of the daemon's network interface")
 
 /* The samples of one family for one daemon. */

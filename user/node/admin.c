@@ -17,6 +17,7 @@ static uint64_t uptime_ms(const struct node_daemon *d)
 
 static json_t *disk_json(const struct node_daemon *d)
 {
+	const struct disk_watch *watch = io_disk_watch(d->disk);
 	struct io_disk_info info;
 	json_t *j;
 
@@ -26,6 +27,12 @@ static json_t *disk_json(const struct node_daemon *d)
 		      info.fixed_buffers, "block_size",
 		      (json_int_t)io_disk_get(d->disk)->block_size, "volatile_cache",
 		      io_disk_has_write_cache(d->disk));
+	json_object_set_new(
+		j, "hung_ms",
+		json_integer((json_int_t)(disk_watch_hung_ns(watch, node_now(d)) / NS_MS)));
+	json_object_set_new(
+		j, "latency_us",
+		json_integer((json_int_t)(disk_watch_latency_ns(watch, node_now(d)) / NS_US)));
 	return j;
 }
 

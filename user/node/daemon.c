@@ -192,6 +192,7 @@ static int start_replica(struct node_daemon *d)
 	const struct conf_node *n = &d->conf->node;
 	struct replica_config cfg = {
 		.store = d->store,
+		.disk = io_disk_watch(d->disk),
 		.lease_ms = n->lease_ms,
 		.ops_max = n->ops_max,
 		.data_bytes = n->witness ? WITNESS_DATA : n->data_memory,

@@ -36,6 +36,7 @@ struct node_daemon {
 	uint64_t full_said_ns;	  /* when the log last said that the store is full */
 	bool store_open;
 	bool no_space; /* the storage below the store is full, and the log says so */
+	bool hung;     /* the disk completes no requests, and the log says so */
 	bool failed;   /* the store is out of service, and the log says so */
 	int store_err; /* how the opening or closing of the store ended, or STORE_RUNS */
 };

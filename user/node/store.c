@@ -122,10 +122,26 @@ static void log_failure(struct node_daemon *d)
 		 FINDING_CODE(STORE_FAILED));
 }
 
+static void log_hang(struct node_daemon *d)
+{
+	uint64_t hung_ns = disk_watch_hung_ns(io_disk_watch(d->disk), node_now(d));
+
+	if (hung_ns && !d->hung)
+		log_warn("%s",
+			 FINDING_LINE(STORE_HUNG, .context = d->conf->node.store,
+				      .node = d->conf->node.name, .n = NUMBER(hung_ns / NS_S)));
+	else if (!hung_ns && d->hung)
+		log_info("%s: the disk completes requests again", d->conf->node.store);
+	d->hung = hung_ns;
+}
+
 void node_tend_store(struct node_daemon *d)
 {
+	if (io_disk_has_shrunk(d->disk))
+		store_fail(d->store, -ENODEV, "the check of the disk's size");
 	log_findings(d);
 	log_failure(d);
+	log_hang(d);
 	log_space(d);
 	if (d->daemon.stopping)
 		return;

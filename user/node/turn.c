@@ -6,6 +6,7 @@
  *   packet -> net -> replica_receive -> store_submit -> disk -> ... -> replica_flush -> net_send
  */
 #include <errno.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -146,11 +147,29 @@ static uint64_t read_clock(void *ctx)
 	return node_now(ctx);
 }
 
+static uint8_t copy_address(void *ctx, uint32_t peer, uint8_t *out)
+{
+	struct node_daemon *d = ctx;
+	struct sockaddr_storage sa;
+	const struct in6_addr *v6 = &((struct sockaddr_in6 *)&sa)->sin6_addr;
+	uint8_t len;
+
+	if (!net_peer_addr(d->net, peer, &sa))
+		return 0;
+	len = sa.ss_family == AF_INET || IN6_IS_ADDR_V4MAPPED(v6) ? 4 : 16;
+	memcpy(out,
+	       sa.ss_family == AF_INET ? (void *)&((struct sockaddr_in *)&sa)->sin_addr
+				       : v6->s6_addr + 16 - len,
+	       len);
+	return len;
+}
+
 const struct replica_ops node_replica_ops = {.send = send_message,
 					     .fence = fence_shard,
 					     .event = log_event,
 					     .forward = forward_write,
 					     .now = read_clock,
+					     .address = copy_address,
 					     .find_target = find_target};
 
 static void follow_keys(struct node_daemon *d)

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* INFO: what the store is, how full, and who has a shard of it. STATE: which shards it holds. */
+#include <string.h>
+
 #include "replica/internal.h"
 
 /* The highest epoch of a shard that this store has given up. */
@@ -51,6 +53,15 @@ static void describe_shard(struct replica *r, uint32_t id, struct xbd_info *info
 	s->commit = sh->commit_point;
 }
 
+static void describe_owner(struct replica *r, const struct replica_shard *sh, struct xbd_info *info)
+{
+	if (!r->ops.address || sh->owner_peer == NO_PEER)
+		return;
+	memset(info->name, 0, sizeof(info->name));
+	info->name[0] = (char)r->ops.address(r->ctx, sh->owner_peer, (uint8_t *)info->name + 1);
+	info->flags |= XBD_INFO_OWNER;
+}
+
 void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 {
 	struct xbd_info info = {
@@ -75,10 +86,13 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 	info.blocks_free = now.slots_free;
 	info.flags = XBD_INFO_REUSES | XBD_INFO_STATES | (r->cfg.witness ? XBD_INFO_WITNESS : 0) |
 		     (now.failed ? XBD_INFO_FAILED : 0) | (now.no_space ? XBD_INFO_NOSPACE : 0);
+	info.flags |= r->disk.hung ? XBD_INFO_HUNG : 0;
 	info.machine = r->cfg.machine;
 	info.alive_ms = (r->now - r->start_ns) / NS_MS;
 	info_set_name(&info, r->cfg.name);
 	describe_shard(r, m->h.shard, &info, &s);
+	if (m->h.ver2 & XBD_INFO_OWNER && info.flags & XBD_INFO_OWNED)
+		describe_owner(r, replica_find_shard(r, m->h.shard), &info);
 	replica_send(r, m->from, &s);
 }
 

@@ -8,6 +8,7 @@
 #include "base/list.h"
 #include "base/time.h"
 #include "base/uuid.h"
+#include "core/disk_report.h"
 #include "core/lease_list.h"
 #include "core/record.h"
 #include "core/rules.h"
@@ -152,6 +153,7 @@ struct replica {
 	uint64_t grace_ns;	 /* a lease, and what clocks may drift meanwhile */
 	uint64_t start_grace_ns; /* ... of any lease that an earlier start may have granted */
 	struct replica_counters counters;
+	struct disk_report disk; /* as of the last replica_flush */
 
 	uint16_t index[XBD_SHARDS_MAX]; /* shard id -> place in `shards` + 1 */
 	struct replica_shard *shards;

@@ -56,7 +56,7 @@ static void answer_lease(struct replica *r, struct replica_shard *sh, const stru
 		.block = sh->next_bad,
 		.count = XBD_LEASES_MAX,
 		.ver = m->h.ver,
-		.commit = XBD_KNOWS_REST,
+		.commit = XBD_KNOWS_REST | disk_report_encode(r->disk),
 		.stamp = m->h.stamp,
 	};
 

@@ -21,7 +21,7 @@ static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t
 		.sender = state.slot,
 		.shard = sh->id,
 		.ver = ver,
-		.ver2 = XBD_PROMISED_COPIES,
+		.ver2 = XBD_PROMISED_COPIES | disk_report_encode(r->disk),
 		.commit = r->cfg.lease_ms,
 		.stamp = stamp,
 		.body = &state,

@@ -219,6 +219,12 @@ void replica_flush(struct replica *r, uint64_t now_ns)
 	replica_flush_acks(r);
 	replica_flush_repaired(r);
 	store_kick(r->store);
+	r->disk.failed = store_has_failed(r->store);
+	if (r->cfg.disk) {
+		disk_watch_tick(r->cfg.disk, now_ns);
+		r->disk.hung = disk_watch_hung_ns(r->cfg.disk, now_ns);
+		r->disk.latency_ns = disk_watch_latency_ns(r->cfg.disk, now_ns);
+	}
 }
 
 uint64_t replica_deadline(const struct replica *r)

@@ -31,6 +31,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/disk_watch.h"
 #include "base/name.h"
 #include "core/codec.h"
 #include "proto/maps.h"
@@ -61,18 +62,21 @@ struct replica_ops {
 	/* The time, for completions of the store, which bring none. NULL = that of the last call.
 	 */
 	uint64_t (*now)(void *ctx);
+	/* Writes the IP address of a peer: 4 or 16 bytes. Returns their number. NULL = unknown. */
+	uint8_t (*address)(void *ctx, uint32_t peer, uint8_t *out);
 };
 
 struct replica_config {
-	struct store *store;   /* open; borrowed */
-	uint64_t blocks;       /* capacity, for INFO */
-	uint32_t lease_ms;     /* 0 = 600: lease granted */
-	uint32_t lease_max_ms; /* 0 = XBD_LEASE_MAX_MS; the same in every start */
-	uint32_t drift_pct;    /* 0 = 10: clocks may differ by that much */
-	uint32_t ops_max;      /* operations in assembly or on disk; 0 = 1024 */
-	uint64_t data_bytes;   /* memory for data of operations; 0 = 64 MiB */
-	bool witness;	       /* epoch records only, never data */
-	uint32_t start_id;     /* random: tells this start from any other (XBD_BOOT) */
+	struct store *store;	 /* open; borrowed */
+	struct disk_watch *disk; /* of its disk; NULL = none */
+	uint64_t blocks;	 /* capacity, for INFO */
+	uint32_t lease_ms;	 /* 0 = 600: lease granted */
+	uint32_t lease_max_ms;	 /* 0 = XBD_LEASE_MAX_MS; the same in every start */
+	uint32_t drift_pct;	 /* 0 = 10: clocks may differ by that much */
+	uint32_t ops_max;	 /* operations in assembly or on disk; 0 = 1024 */
+	uint64_t data_bytes;	 /* memory for data of operations; 0 = 64 MiB */
+	bool witness;		 /* epoch records only, never data */
+	uint32_t start_id;	 /* random: tells this start from any other (XBD_BOOT) */
 	char name[XBD_NAME_MAX + 1];
 	uint64_t machine; /* for INFO: the same for all nodes of one; 0 = not known */
 };

@@ -208,6 +208,11 @@ bool store_wants_kicks(const struct store *st)
 		(!journal_is_busy(st) && journal_is_unsealed(st)));
 }
 
+void store_fail(struct store *st, int err, const char *what)
+{
+	st_fail(st, err, what);
+}
+
 void store_close(struct store *st, void (*done)(void *ctx, int err), void *ctx)
 {
 	XBD_ASSERT(st->phase == PHASE_OPEN);

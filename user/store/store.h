@@ -246,6 +246,8 @@ size_t store_list_shards(const struct store *st, uint32_t *ids, size_t max);
 uint64_t store_free_space(const struct store *st);
 /* Is the storage below the store full (thin.h)? New data is refused, all else goes on. */
 bool store_is_full(const struct store *st);
+/* Takes it out of service: `what` has failed with this negative error. */
+void store_fail(struct store *st, int err, const char *what);
 /* Has a disk error taken the store out of service? store_error_text says which. */
 bool store_has_failed(const struct store *st);
 void store_info(const struct store *st, struct store_info *out);

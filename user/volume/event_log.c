@@ -27,6 +27,7 @@ static const char *const event_names[CO_EVENT_END] = {
 	[CO_EVENT_OWNED] = "owned",
 	[CO_EVENT_WRITES_MISSING] = "writes-missing",
 	[CO_EVENT_SUPERSEDED] = "superseded",
+	[CO_EVENT_HUNG] = "disk-hung",
 };
 
 /* The replica in a shard's slot; its node is XBD_SLOT_NONE if there is none. Moves change it. */
@@ -128,6 +129,9 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 		log_finding(vol, shard,
 			    arg == XBD_S_NOSPACE ? FINDING_STORE_FULL : FINDING_NODE_DISK_FAILED,
 			    node, 0);
+		break;
+	case CO_EVENT_HUNG:
+		log_finding(vol, shard, FINDING_NODE_DISK_HUNG, node, 0);
 		break;
 	case CO_EVENT_FULL:
 		volume_log_warn(vol, "shard %u: node %s is nearly full [%s]", shard, node,

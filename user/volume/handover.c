@@ -9,6 +9,9 @@ static struct co_standby_config make_config(const struct handover *h, bool write
 
 	cfg.may_ask |= h->nepochs || h->summoned;
 	cfg.wrote_in = writer_waits && !h->summoned && h->nepochs ? h->epochs[0] : 0;
+	cfg.follows_clients = true;
+	cfg.epochs = h->epochs;
+	cfg.nepochs = h->nepochs;
 	return cfg;
 }
 
@@ -65,7 +68,7 @@ static enum handover_event step_owner(struct handover *h, struct co *co)
 		}
 	} else {
 		h->last_request = request;
-		if (request == CO_HANDOVER_NONE)
+		if (request == CO_HANDOVER_NONE || request == CO_HANDOVER_STRANDED)
 			return HANDOVER_NOTHING;
 		if (request == CO_HANDOVER_REFUSED)
 			return request == last ? HANDOVER_NOTHING : HANDOVER_REFUSED_OLD;
@@ -111,6 +114,12 @@ enum handover_event handover_step(struct handover *h, struct co *co, uint32_t ns
 {
 	enum handover_event event = HANDOVER_NOTHING;
 
+	if (co_handover_state(co) == CO_HANDOVER_STRANDED &&
+	    (h->role == HANDOVER_STANDBY || h->role == HANDOVER_OPENING || !h->is_pinned(h->ctx))) {
+		h->blk->holds_when_fenced = h->role != HANDOVER_OPENING;
+		co_abandon(co);
+		return HANDOVER_ABANDONED;
+	}
 	if (h->role == HANDOVER_OPENING && co_is_serving(co)) {
 		h->role = HANDOVER_SERVING;
 		return HANDOVER_ACQUIRED;

@@ -19,6 +19,7 @@ enum handover_role { HANDOVER_OPENING, HANDOVER_SERVING, HANDOVER_LEAVING, HANDO
 enum handover_event {
 	HANDOVER_NOTHING,
 	HANDOVER_ACQUIRED,
+	HANDOVER_ABANDONED, /* to a standby that reaches more nodes; call handover_step again */
 	/* For these two, the caller replaces the coordinator and calls handover_stand_by. */
 	HANDOVER_RELEASE, /* co_close comes first */
 	HANDOVER_LOST,	  /* it is fenced */

@@ -191,6 +191,16 @@ int volume_run_standby(struct volume *vol)
 		return 0;
 	h->summoned = volume_now(vol) < vol->summoned_until;
 	event = handover_step(h, vol->co, vol->cfg->nshards);
+	if (event == HANDOVER_ABANDONED) {
+		volume_log_warn(vol,
+				"giving the volume up: this host reaches too few nodes, and a "
+				"standby with clients reaches enough [%s]",
+				FINDING_CODE(VOLUME_NO_QUORUM));
+		if (opening)
+			return -XBD_EFENCED;
+		vol->has_input = true;
+		event = handover_step(h, vol->co, vol->cfg->nshards);
+	}
 	if (event == HANDOVER_RELEASE || event == HANDOVER_LOST)
 		return replace_coordinator(vol, event == HANDOVER_RELEASE);
 	if (event == HANDOVER_ACQUIRED)

@@ -2,6 +2,7 @@
 /* What a process that uses a volume answers on its control socket. */
 #include "admin/json.h"
 #include "admin/keys.h"
+#include "base/bits.h"
 #include "base/time.h"
 #include "volume/private.h"
 #include "core/record.h"
@@ -98,6 +99,17 @@ static json_t *shards_json(struct volume *vol)
 	return j;
 }
 
+static json_t *oldest_json(const struct volume *vol)
+{
+	struct co_oldest o = co_oldest_request(vol->co, volume_now(vol));
+	json_t *nodes = json_array();
+
+	FOR_BITS (node, o.nodes)
+		json_array_append_new(nodes, json_string(vol->node[node].name));
+	return json_pack("{s:I, s:b, s:o}", "age_ms", (json_int_t)o.age_ms, "is_read", o.is_read,
+			 "nodes", nodes);
+}
+
 /* limit: bytes per second, 0 = none */
 static json_t *moves_json(const struct volume *vol)
 {
@@ -139,6 +151,7 @@ static json_t *describe_client(struct volume *vol)
 	json_object_set_new(j, "nodes", nodes_json(vol));
 	json_object_set_new(j, "shards", shards_json(vol));
 	json_object_set_new(j, "moves", moves_json(vol));
+	json_object_set_new(j, "oldest_request", oldest_json(vol));
 	return diagnose_self(j, true);
 }
 

@@ -73,9 +73,9 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 
 	if (m->h.type == XBD_T_INFO_R) {
 		volume_take_node_info(vol, m);
-		if (!vol->co || co_standby_state(vol->co) == CO_STANDBY_OFF)
-			return;
 		node = m->from < NET_PEERS_MAX ? vol->node_of_peer[m->from] : UINT8_MAX;
+		if (node == UINT8_MAX || !vol->co) /* from an address that is being verified */
+			return;
 	}
 	if (node == UINT8_MAX || !vol->co) {
 		vol->strangers++;

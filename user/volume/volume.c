@@ -330,6 +330,8 @@ void volume_step(struct volume *vol)
 {
 	if (vol->has_input || co_deadline(vol->co) <= volume_now(vol)) {
 		vol->has_input = false;
+		if (blk_is_starved(&vol->blk))
+			co_release_buffers(vol->co);
 		co_tick(vol->co, volume_now(vol));
 	}
 	if (vol->wanted_size && vol->up_to_date)

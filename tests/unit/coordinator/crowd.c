@@ -105,7 +105,11 @@ static void on_send(void *ctx, uint64_t mask, const struct xbd_send *s)
 	store->lists += s->type == XBD_T_LEASES;
 	if (store->silent)
 		return;
-	if (s->type != XBD_T_LEASES)
+	if (s->type == XBD_T_INFO)
+		say(c, node,
+		    &(struct xbd_hdr){.type = XBD_T_INFO_R, .len = sizeof(struct xbd_info)},
+		    &(struct xbd_info){0});
+	else if (s->type != XBD_T_LEASES)
 		answer(c, node, s);
 	else if (store->earlier)
 		store->unknown++;

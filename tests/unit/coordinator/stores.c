@@ -376,6 +376,11 @@ void pstore_obey(struct world *w, uint32_t node, const struct held *h)
 		promise(w, node, h);
 	} else if (h->s.type == XBD_T_CREATE) {
 		create(w, node, h);
+	} else if (h->s.type == XBD_T_INFO) {
+		struct xbd_hdr a = world_reply_to(h, XBD_T_INFO_R, XBD_S_OK);
+
+		a.len = sizeof(struct xbd_info);
+		world_say(w, node, &a, &(struct xbd_info){0});
 	} else if (!p->shard || epoch > p->st.prom || epoch <= p->before) {
 		if (h->s.type == XBD_T_LEASE || epoch == p->st.prom)
 			simple(w, node, h, XBD_T_LEASED, p->shard ? XBD_S_INVALID : XBD_S_NOSHARD);

@@ -55,14 +55,14 @@ static void a_node_that_becomes_an_earlier_version_keeps_its_leases(void **state
 	crowd_free(c);
 }
 
-static void a_silent_node_costs_two_packets_a_turn(void **state)
+static void an_unreachable_node_gets_one_probe_per_round(void **state)
 {
 	struct crowd *c = crowd_new(20, CROWD_REPLICAS, BLOCKS);
 
 	c->store[1].silent = true;
 	crowd_run(c, SECOND);
 	assert_int_equal(c->notes[CO_EVENT_REPLICA_DOWN], 20);
-	assert_int_equal(crowd_count(c, SECOND), CROWD_INTERVALS * (2 + 2));
+	assert_int_equal(crowd_count(c, SECOND), CROWD_INTERVALS * (2 + 1));
 	c->store[1].silent = false;
 	crowd_run(c, SECOND);
 	assert_int_equal(c->notes[CO_EVENT_REPLICA_UP], 20);
@@ -116,7 +116,7 @@ int main(void)
 		cmocka_unit_test(a_list_that_is_full_is_followed_by_another),
 		cmocka_unit_test(a_single_lease_needs_no_list),
 		cmocka_unit_test(a_node_that_becomes_an_earlier_version_keeps_its_leases),
-		cmocka_unit_test(a_silent_node_costs_two_packets_a_turn),
+		cmocka_unit_test(an_unreachable_node_gets_one_probe_per_round),
 		cmocka_unit_test(an_idle_volume_is_woken_for_its_leases_alone),
 		cmocka_unit_test(shards_are_opened_some_at_a_time),
 		cmocka_unit_test(shards_without_writes_take_hardly_any_memory),

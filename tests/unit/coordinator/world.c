@@ -49,8 +49,9 @@ static void to_node(struct world *w, uint32_t node, const struct xbd_send *s)
 
 	XBD_ASSERT(s->shard == SHARD);
 	/* what is for one store names it */
-	XBD_ASSERT(s->sender ==
-		   (s->type == XBD_T_WRITE ? XBD_SLOT_NONE : (p->slot ? p->slot : node)));
+	XBD_ASSERT(s->sender == (s->type == XBD_T_WRITE || s->type == XBD_T_INFO
+					 ? XBD_SLOT_NONE
+					 : (p->slot ? p->slot : node)));
 	p->got[s->type]++;
 	if (p->silent)
 		return;

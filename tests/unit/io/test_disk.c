@@ -340,8 +340,10 @@ static void a_file_that_shrank_is_an_io_error(void **state)
 {
 	uint8_t *r = buffer(8192, 0);
 
+	assert_false(io_disk_has_shrunk(disk));
 	assert_int_equal(truncate(path, SIZE / 2), 0);
 	assert_int_equal(run(DISK_READ, 0, SIZE - 8192, 8192, r), -EIO);
+	assert_true(io_disk_has_shrunk(disk));
 	/* Half of it is there. */
 	assert_int_equal(run(DISK_READ, 0, SIZE / 2 - 4096, 8192, r), -EIO);
 	assert_int_equal(run(DISK_READ, 0, SIZE / 2 - 4096, 4096, r), 0);

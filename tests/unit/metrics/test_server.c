@@ -51,7 +51,8 @@ static void a_client_that_is_gone_takes_nothing_from_the_next(void **state)
 	int gone, next;
 
 	snprintf(listen, sizeof(listen), "127.0.0.1:%u", port);
-	assert_int_equal(metrics_server_open(&s, listen, "/nonexistent", why, sizeof(why)), 0);
+	assert_int_equal(
+		metrics_server_open(&s, listen, "/nonexistent", "/dev/null", why, sizeof(why)), 0);
 	gone = send_request(port);
 	next = send_request(port);
 	setsockopt(gone, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));

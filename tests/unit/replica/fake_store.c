@@ -58,6 +58,11 @@ struct store_forgotten store_forgotten(const struct store *st)
 	return (struct store_forgotten){0};
 }
 
+bool store_has_failed(const struct store *st)
+{
+	return false;
+}
+
 bool store_is_full(const struct store *st)
 {
 	return false;

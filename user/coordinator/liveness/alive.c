@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/liveness/alive.h"
 
+#include "base/disk_watch.h"
 #include "coordinator/liveness/silence.h"
 #include "coordinator/read/read.h"
 #include "coordinator/state/awake.h"
@@ -56,15 +57,48 @@ static void take_for_down(struct co_shard *sh, uint8_t slot)
 	co_read_stop_waiting_for(sh, slot);
 }
 
-void co_alive_check(struct co_shard *sh, uint8_t slot)
+/*
+ * Only if healthy members can take its place. Otherwise nothing is gained, and if all disks are
+ * very slow, each would be dropped in turn.
+ */
+static bool can_bypass(const struct co_shard *sh, uint8_t slot)
+{
+	uint8_t healthy = co_slots_usable(sh) & (uint8_t)~bit8(slot);
+
+	FOR_BITS (i, healthy) {
+		const struct disk_report *disk = &sh->co->node[sh->replica[i].node].disk;
+
+		if (disk->hung || disk->latency_ns >= DISK_HUNG_NS / 4)
+			healthy &= (uint8_t)~bit8(i);
+	}
+	return (healthy & co_slots_counting(sh)) && co_has_enough_members(sh, &sh->record, healthy);
+}
+
+static void check_disk(struct co_shard *sh, uint8_t slot)
 {
 	struct co_link *l = &sh->replica[slot].link;
+	const struct disk_report *disk = &sh->co->node[sh->replica[slot].node].disk;
+	bool bad =
+		slot != XBD_SLOT_WITNESS && (disk->failed || (disk->hung && can_bypass(sh, slot)));
 
-	if (l->failed_at && sh->co->now - l->failed_at >= FAILED_NS) {
+	if (bad && !l->failed_at) {
+		co_link_fail(sh, slot, disk->failed ? XBD_S_IO : FAILURE_HUNG);
+		co_report(sh, disk->failed ? CO_EVENT_FAILED : CO_EVENT_HUNG, slot, XBD_S_IO);
+		co_wake(sh);
+		co_ack_stop_waiting_for(sh, slot);
+	} else if (!bad && l->failed_at &&
+		   (l->failure == FAILURE_HUNG || sh->co->now - l->failed_at >= FAILED_NS)) {
 		co_link_end_failure(l);
 		co_wake(sh);
 		co_write_use_replica(sh, slot);
 	}
+}
+
+void co_alive_check(struct co_shard *sh, uint8_t slot)
+{
+	struct co_link *l = &sh->replica[slot].link;
+
+	check_disk(sh, slot);
 	if (l->alive && co_silence_is_too_long(sh, slot))
 		take_for_down(sh, slot);
 }

@@ -40,7 +40,7 @@ void co_batch_add(struct co_shard *sh, uint8_t slot, const struct xbd_send *leas
 
 	XBD_ASSERT(lease->type == XBD_T_LEASE && lease->shard == sh->id);
 	/* a list may be as long as the shortest data: where none gets through, leases may */
-	if (!b->takes_lists || co->host[node].no_data) {
+	if (!b->takes_lists || co->host[node].no_data || co_link_is_unreachable(co, node)) {
 		co_send_to(sh, bit8(slot), lease);
 		return;
 	}

@@ -14,8 +14,7 @@
 #include "coordinator/write/space.h"
 #include "coordinator/write/write.h"
 
-#define PATIENCE_NS   (5000 * NS_MS) /* with damaged copies while a replica is down */
-#define SLOW_TIMEOUTS 3u /* after so many the stores are slow, rather than packets lost */
+#define PATIENCE_NS (5000 * NS_MS) /* with damaged copies while a replica is down */
 
 static struct co_op **find_entry(struct co *co, uint64_t request_number)
 {
@@ -40,10 +39,10 @@ static void forget_question(struct co_op *op)
 
 	if (!op->read.request_number)
 		return;
-	XBD_ASSERT(*entry == op && op->sh->replica[op->read.from].reads > 0);
+	XBD_ASSERT(*entry == op && op->sh->co->path[op->read.node].nreads > 0);
 	*entry = NULL;
 	co_window_forget(op);
-	op->sh->replica[op->read.from].reads--;
+	op->sh->co->path[op->read.node].nreads--;
 	op->read.request_number = 0;
 }
 
@@ -95,8 +94,8 @@ static void number_question(struct co_op *op)
 		op->read.request_number = co_new_request_number(op->sh);
 	while (*find_entry(co, op->read.request_number));
 	*find_entry(co, op->read.request_number) = op;
-	op->sh->replica[op->read.from].reads++;
 	op->read.node = op->sh->replica[op->read.from].node;
+	co->path[op->read.node].nreads++;
 	op->read.in_bursts = false;
 	op->read.arrived = (struct frag_set){0};
 }
@@ -134,42 +133,16 @@ static struct co_overlap find_overlap(const struct co_op *op)
 	return co_op_overlap(op->sh, op->block, op->count, op);
 }
 
-/* Twice the time that reads take at the fastest store: to ask again sooner is of no use. */
-static uint64_t least_wait_ns(const struct co_shard *sh)
-{
-	uint8_t able = co_slots_counting(sh) & co_slots_usable(sh);
-	uint64_t wait_ns = READ_MAX_NS;
-
-	FOR_SLOTS (sh, i)
-		if (able >> i & 1)
-			wait_ns =
-				min_u64(wait_ns, 2 * co_link_read_ns(sh->co, &sh->replica[i].link));
-	return able ? wait_ns : 0;
-}
-
-/* When all stores are slow the waits go on growing, from one to the next: else no answer would come
- * in time, and the repetitions would keep the disks as slow as they are. */
-static void wait_longer(struct co_op *op, bool new_source)
-{
-	struct co_op_read *r = &op->read;
-	uint64_t first_ns = READ_FIRST_NS + 2 * op->sh->replica[r->from].link.rto_ns;
-
-	if (r->timeouts >= SLOW_TIMEOUTS)
-		r->backoff_ns = backoff_next(r->backoff_ns, 0, READ_MAX_NS);
-	else
-		r->backoff_ns = new_source ? first_ns : backoff_next(r->backoff_ns, 0, RTO_MAX_NS);
-}
-
 /* The timer runs while an answer is due, and not while the read waits for the window. */
 static void send_question(struct co_op *op)
 {
-	uint64_t least_ns;
+	struct co_op_read *r = &op->read;
 
 	if (co_question_send(op)) {
-		least_ns = least_wait_ns(op->sh);
-		set_timer(op, max_u64(op->read.backoff_ns, least_ns));
-	} else if (!op->read.asked) {
-		op->read.at = UINT64_MAX;
+		r->may_hedge &= co_source_late_ns(op) < co_source_timeout_ns(op);
+		set_timer(op, r->may_hedge ? co_source_late_ns(op) : co_source_timeout_ns(op));
+	} else if (!r->asked) {
+		r->at = UINT64_MAX;
 	}
 }
 
@@ -198,14 +171,18 @@ static void ask_replica(struct co_op *op)
 		return;
 	}
 	if (co_question_is_for_data(op))
-		from = co_window_open_slots(op, from);
+		from = co_window_open_slots(op, co_source_fast(sh, from));
 	if (!from) {
 		wait_for_window(op, true);
 		return;
 	}
 	op->read.from = co_source_choose(sh, from);
 	number_question(op);
-	wait_longer(op, true);
+	co_source_back_off(op, true);
+	op->read.may_hedge = !op->read.tried && sh->co->path[op->read.node].read_at &&
+			     co_question_is_for_data(op);
+	if (!op->read.tried && co_question_is_for_data(op))
+		co_source_probe(op, able);
 	send_question(op);
 }
 
@@ -306,6 +283,7 @@ static void expect_rest(struct co_op *op, uint64_t stamp)
 	uint64_t took_ns = min_u64(co->now - co_stamp_time(co->now, stamp), READ_MAX_NS);
 
 	op->read.tries = 0;
+	op->read.may_hedge = false;
 	op->read.backoff_ns = l->rto_ns;
 	if (op->read.in_bursts) /* ... unless the disk has still to read it */
 		op->read.backoff_ns += max_u64(co_link_read_ns(co, l), took_ns);
@@ -400,6 +378,24 @@ void co_read_use_leases(struct co_shard *sh)
 	}
 }
 
+static void hedge(struct co_op *op)
+{
+	struct co_overlap o = find_overlap(op);
+	uint8_t others = co_source_candidates(op, &o) & (uint8_t)~bit8(op->read.from);
+	uint64_t waited_ns = op->sh->co->now - op->read.asked_at;
+
+	op->read.may_hedge = false;
+	if (co_window_may_be_queued(op, waited_ns) || !co_source_try_hedge(op, others)) {
+		set_timer(op,
+			  co_source_timeout_ns(op) - min_u64(waited_ns, co_source_timeout_ns(op)));
+		return;
+	}
+	co_source_note_late(op);
+	co_window_note_hedge(op);
+	op->read.tried |= bit8(op->read.from);
+	ask_replica(op);
+}
+
 static void check_timer(struct co_op *op)
 {
 	struct co *co = op->sh->co;
@@ -412,15 +408,18 @@ static void check_timer(struct co_op *op)
 	} else if (!op->sh->replica[r->from].link.alive) {
 		r->timeouts = 0;
 		ask_another(op);
-	} else if (co_window_may_be_queued(op)) {
+	} else if (r->may_hedge) {
+		hedge(op);
+	} else if (co_window_may_be_queued(op, r->backoff_ns)) {
 		set_timer(op, r->backoff_ns);
 	} else if (++r->tries % 3 == 0) {
 		r->timeouts++;
+		co_source_note_late(op);
 		ask_another(op);
 	} else {
 		co->n.read_retries++;
 		co_window_note_timeout(op);
-		wait_longer(op, false);
+		co_source_back_off(op, false);
 		send_question(op);
 	}
 }

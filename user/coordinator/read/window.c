@@ -130,16 +130,24 @@ void co_window_forget(struct co_op *op)
 	look_now(co);
 }
 
-bool co_window_may_be_queued(const struct co_op *op)
+bool co_window_may_be_queued(const struct co_op *op, uint64_t within_ns)
 {
 	const struct co *co = op->sh->co;
 	const struct co_op_read *r = &op->read;
 	const struct co_path *p = &co->path[r->node];
-	uint64_t since = co->now - min_u64(co->now, r->backoff_ns);
+	uint64_t since = co->now - min_u64(co->now, within_ns);
 
 	return r->asked &&
 	       ((p->read_answered <= r->asked_at && p->reads.progress_at > since) ||
 		(co->read_answered <= r->asked_at && co->all_reads.progress_at > since));
+}
+
+void co_window_note_hedge(const struct co_op *op)
+{
+	struct co *co = op->sh->co;
+
+	congestion_lost(&co->path[op->read.node].reads, co->now, co_blocks_bytes(op->read.asked),
+			op->read.asked_at);
 }
 
 void co_window_note_timeout(struct co_op *op)

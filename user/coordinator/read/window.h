@@ -19,7 +19,9 @@ void co_window_stop_waiting(struct co_op *op);
 /* A DATA with this stamp was taken. */
 void co_window_note_data(struct co_op *op, uint64_t stamp);
 /* Are answers to older requests still arriving, so that this one may only be queued? */
-bool co_window_may_be_queued(const struct co_op *op);
+bool co_window_may_be_queued(const struct co_op *op, uint64_t within_ns);
+/* The read moves to another node. That may hide a loss, so it counts as one for this node. */
+void co_window_note_hedge(const struct co_op *op);
 /* The blocks in flight are requested again. Whether they were lost, the answer will show. */
 void co_window_note_timeout(struct co_op *op);
 /* The blocks in flight are not expected any more. */

@@ -31,6 +31,18 @@ static bool is_epoch_needed_for_members(const struct co_shard *sh)
 	return co_record_changes_members(&sh->record);
 }
 
+static uint32_t find_last_written(const struct co_shard *sh)
+{
+	const struct co_standby_config *own = &sh->co->standby.cfg;
+	const struct co_recovery *rc = &sh->recovery;
+	/* the lineage begins with this epoch and the newest before it */
+	uint32_t epoch = rc->newest_written || rc->nlineage < 3 ? rc->newest : rc->lineage[2];
+
+	if (sh->index < own->nepochs && !rc->others_wrote)
+		return (uint32_t)min_u64(epoch, own->epochs[sh->index]);
+	return epoch;
+}
+
 static void begin_to_serve(struct co_shard *sh)
 {
 	struct co_recovery *rc = &sh->recovery;
@@ -41,11 +53,10 @@ static void begin_to_serve(struct co_shard *sh)
 	rc->gather_ns = GATHER_NS;
 	rc->stuck_ns = STUCK_NS;
 	rc->stuck_with = 0;
-	if (!rc->served) /* the lineage begins with this epoch and the newest before it */
-		rc->last_written =
-			rc->newest_written || rc->nlineage < 3 ? rc->newest : rc->lineage[2];
-	if (!rc->served)
+	if (!rc->served) {
+		rc->last_written = find_last_written(sh);
 		sh->co->owned_at = sh->co->now;
+	}
 	rc->served = true;
 	rc->served_epoch = sh->epoch;
 	rc->least_gen = sh->record.gen;

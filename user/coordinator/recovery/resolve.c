@@ -7,6 +7,7 @@
 #include "coordinator/resync/scan.h"
 #include "coordinator/state/acked.h"
 #include "coordinator/state/effects.h"
+#include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
 
 /* The records in the promises, newest first. */
@@ -216,25 +217,43 @@ static uint8_t find_left_behind(const struct co_shard *sh, const struct xbd_reco
 	return mask;
 }
 
+/* It has promised, so only its reads hang. */
+static bool has_hung_disk(const struct co_shard *sh, uint8_t slot)
+{
+	return slot != XBD_SLOT_WITNESS && co_has_promised(&sh->replica[slot]) &&
+	       sh->co->node[sh->replica[slot].node].disk.hung;
+}
+
+static uint8_t drop_if_spare(const struct co_shard *sh, uint8_t here, uint8_t slots,
+			     uint32_t newest)
+{
+	uint8_t rest = here & (uint8_t)~slots;
+	struct xbd_record rec;
+
+	return slots && choose_record(sh, rest, &rec) && find_newest_epoch(sh, &rec, rest) == newest
+		       ? rest
+		       : here;
+}
+
 /*
  * Whom to decide with. All that one voter lacks is compared before the volume serves: if the others
- * are enough, one that is far behind is taken for one that answered too late, and learns. Unless a
- * copy was missing the last time, which it may have.
+ * are enough, one that is far behind or has a hung disk is taken for one that answered too late,
+ * and learns. Unless a copy was missing the last time, which it may have.
  */
 static uint8_t choose_promises(const struct co_shard *sh)
 {
-	uint8_t here = co_slots_promised(sh), late, rest;
+	uint8_t here = co_slots_promised(sh), hung = 0;
 	struct xbd_record rec;
 	uint32_t newest;
 
 	if (!choose_record(sh, here, &rec) || sh->recovery.gather_ns > GATHER_NS)
 		return here;
 	newest = find_newest_epoch(sh, &rec, here);
-	late = find_left_behind(sh, &rec, newest);
-	rest = here & (uint8_t)~late;
-	return late && choose_record(sh, rest, &rec) && find_newest_epoch(sh, &rec, rest) == newest
-		       ? rest
-		       : here;
+	FOR_SLOTS (sh, i)
+		if (has_hung_disk(sh, i))
+			hung |= bit8(i);
+	here = drop_if_spare(sh, here, hung, newest);
+	return drop_if_spare(sh, here, find_left_behind(sh, &rec, newest), newest);
 }
 
 /* Returns their slots. */
@@ -245,7 +264,7 @@ static uint8_t name_voters(struct co_shard *sh, uint8_t here, uint32_t newest)
 
 	rc->newest = newest;
 	rc->commit_point = UINT64_MAX;
-	rc->newest_written = false;
+	rc->newest_written = rc->others_wrote = false;
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
 		const struct xbd_state *promised = &sh->replica[i].identity.promised;
 
@@ -298,6 +317,9 @@ bool co_resolve(struct co_shard *sh)
 			co_scan_voter(sh, i, voters, rc->commit_point);
 		else
 			co_resolve_learner(sh, i);
+		if (!(here >> i & 1) && has_hung_disk(sh, i) &&
+		    co_has_enough_members(sh, &rc->from, here))
+			co_link_fail(sh, i, FAILURE_HUNG);
 	}
 	return true;
 }

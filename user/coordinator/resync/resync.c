@@ -231,13 +231,8 @@ bool co_resync_is_stuck(const struct co_shard *sh)
 /* Are there enough members for the next record besides this one? */
 static bool can_spare(const struct co_shard *sh, uint8_t slot)
 {
-	const struct xbd_record *from = &sh->recovery.from;
-	uint8_t left = co_slots_usable(sh) & (uint8_t)~bit8(slot);
-	unsigned n = 0;
-
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
-		n += (left >> i & 1) && co_is_member(sh, from->member, &from->witness, i);
-	return n >= (rec_in_sync(from) ? rec_min_copies(from) : from->n / 2u + 1);
+	return co_has_enough_members(sh, &sh->recovery.from,
+				     co_slots_usable(sh) & (uint8_t)~bit8(slot));
 }
 
 static void go_on_without_target(struct co_shard *sh, uint8_t slot, uint8_t status)

@@ -15,9 +15,17 @@ void co_scan_clear(struct co_replica *r)
 
 void co_scan_voter(struct co_shard *sh, uint8_t slot, uint8_t voters, uint64_t since)
 {
+	const struct co_standby_config *own = &sh->co->standby.cfg;
+
 	XBD_ASSERT(voters >> slot & 1);
 	sh->replica[slot].scan[0] =
 		(struct co_scan){.needed = true, .ask = slot, .mark = voters, .since = since};
+	/* Marks nothing: has another host written since this one had the volume? */
+	if (!sh->recovery.served && sh->index < own->nepochs)
+		sh->replica[slot].scan[1] =
+			(struct co_scan){.needed = true,
+					 .ask = slot,
+					 .since = XBD_VER(own->epochs[sh->index], XBD_SEQ_MAX)};
 }
 
 void co_scan_learner(struct co_shard *sh, uint8_t slot, uint64_t since)
@@ -96,11 +104,11 @@ void co_scan_tick(struct co_shard *sh)
 
 			if (!sc->needed || sc->done || sh->co->now < sc->at)
 				continue;
-			if (w == 1 && !choose_voter(sh, sc)) {
+			if (w == 1 && sc->mark && !choose_voter(sh, sc)) {
 				sc->at = sh->co->now + CTL_FIRST_NS;
 				continue;
 			}
-			if (w == 1 && sc->next == 0)
+			if (w == 1 && sc->mark && sc->next == 0)
 				mark_what_it_lacks(sh, sc);
 			send_question(sh, sc);
 		}
@@ -137,11 +145,12 @@ static void take_answer(struct co_shard *sh, struct co_scan *sc, const struct xb
 	}
 	if (m->h.count && co_is_voter(&sh->replica[sc->ask]) && sc->mark >> sc->ask & 1)
 		sh->recovery.newest_written = true;
+	sh->recovery.others_wrote |= m->h.count && !sc->mark;
 	sh->resync.progress_at = sh->co->now;
 	sc->request_number = 0;
 	sc->backoff_ns = 0;
 	sc->at = sh->co->now;
-	if ((m->h.flags & XBD_F_MORE) && m->h.count)
+	if ((m->h.flags & XBD_F_MORE) && m->h.count && sc->mark)
 		sc->next = region + 1;
 	else
 		sc->done = true;

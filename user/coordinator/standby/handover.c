@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/standby/handover.h"
 
+#include "coordinator/standby/reach.h"
 #include "coordinator/state/awake.h"
+#include "coordinator/state/link.h"
 #include "core/epochs.h"
 
 #define HOLD_FIRST_MS 50u
@@ -27,19 +29,38 @@ uint32_t co_next_hold_ms(const struct co *co)
 	return (uint32_t)min_u64(hold_ms ? 2 * hold_ms : HOLD_FIRST_MS, HOLD_MAX_MS);
 }
 
+/* Some shard has no majority that this host can reach. */
+static bool is_stranded(const struct co *co)
+{
+	uint64_t nodes = 0;
+
+	for (uint32_t i = 0; i < CO_NODES_MAX; i++)
+		nodes |= (uint64_t)!co_link_is_unreachable(co, i) << i;
+	return !co_reach_all_shards(co, 0, nodes);
+}
+
+/* This host took the volume only because it was free, and no client has come since. */
+static bool is_unused(const struct co *co)
+{
+	return co->standby.cfg.follows_clients && !co->standby.wanted && !co->operations.arrivals;
+}
+
 void co_handover_receive(struct co *co, const struct xbd_msg *m)
 {
+	bool insists = m->h.commit & XBD_WANT_HANDOVER, able = m->h.commit & XBD_WANT_ABLE;
 	struct co_asked *a = &co->asked;
 
 	XBD_ASSERT(m->h.type == XBD_T_WANTED);
 	co_disturb(co); /* an owner that rests shows that it is there */
-	if (!(m->h.commit & XBD_WANT_HANDOVER) || !co_is_serving(co))
+	if (!(able && (is_unused(co) || is_stranded(co))) && !(insists && co_is_serving(co)))
 		return;
 	if (!a->until)
 		a->since = co->now;
 	/* a standby asks several times in this while */
 	a->until = co->now + co->lease_ns / 4;
 	a->wrote_in = (uint32_t)m->h.ver2;
+	a->insists = insists;
+	a->able = able;
 }
 
 void co_handover_tick(struct co *co)
@@ -60,7 +81,12 @@ enum co_handover co_handover_state(const struct co *co)
 {
 	const struct co_asked *a = &co->asked;
 
-	if (!a->until || !co_is_serving(co))
+	if (!a->until || co->fenced)
+		return CO_HANDOVER_NONE;
+	/* Not at once: the request may be the first packet after an outage of the whole network. */
+	if (a->able && co->now - a->since >= co->lease_ns && is_stranded(co))
+		return CO_HANDOVER_STRANDED;
+	if (!co_is_serving(co) || (!a->insists && !is_unused(co)))
 		return CO_HANDOVER_NONE;
 	/* Clients that have written go on only where they left off. */
 	if (a->wrote_in && XBD_RULE(S6_WRITTEN) &&

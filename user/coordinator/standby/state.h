@@ -26,6 +26,7 @@ struct co_standby {
 	bool on;     /* the volume is not ours yet ... */
 	bool taking; /* ... but promises for its first shard are asked for */
 	bool wanted;
+	bool able; /* a majority of every shard replies */
 	/* The stores' record under the last owner, read only while a store is unresponsive. */
 	uint32_t ballot;       /* 0 = not known */
 	uint8_t members, base; /* slots, with the witness */
@@ -41,6 +42,8 @@ struct co_standby {
 struct co_asked {
 	uint64_t until;	   /* a standby waits for the volume; 0 = none does */
 	uint64_t since;	   /* when it began to ask */
+	bool insists;	   /* XBD_WANT_HANDOVER */
+	bool able;	   /* XBD_WANT_ABLE */
 	uint32_t wrote_in; /* what it said of its clients */
 };
 

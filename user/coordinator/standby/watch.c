@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "coordinator/recovery/epoch.h"
+#include "coordinator/standby/reach.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/slots.h"
 
@@ -45,11 +46,13 @@ static bool is_fresh(const struct co *co, const struct co_sighting *s)
 static bool is_closed(const struct co *co, const struct co_sighting *s)
 {
 	const struct co_standby *w = &co->standby;
+	/* The other host may have to wait out a store that has missed the release. */
+	uint64_t leave_ns = (w->wanted_at ? 1 : 3) * grace_ns(co);
 
 	if (!s->closed_at || s->promised != w->highest)
 		return false;
 	/* the host that has asked for the volume comes first */
-	if (s->promised == w->cfg.released && co->now - w->released_at < grace_ns(co) &&
+	if (s->promised == w->cfg.released && co->now - w->released_at < leave_ns &&
 	    XBD_RULE(S5_RELEASED))
 		return false;
 	return s->at - s->closed_at >= yield_ns(co);
@@ -72,29 +75,40 @@ static bool is_silent(const struct co *co, const struct co_sighting *s)
 	       s->quiet_ns >= co->rest_every_ns + co->rest_every_ns / 5 + enough_ns;
 }
 
-static bool is_majority(uint8_t slots, uint8_t of)
-{
-	return 2 * count_bits(slots & of) > count_bits(of);
-}
-
 static bool most_stores(const struct co *co,
 			bool (*say)(const struct co *co, const struct co_sighting *s))
 {
 	const struct co_standby *w = &co->standby;
-	const struct co_members *m = &co->shards->members;
-	uint8_t slots = 0, all = 0;
+	uint8_t slots = 0;
 
-	FOR_SLOTS (co->shards, i) {
-		all |= bit8(i);
+	FOR_SLOTS (co->shards, i)
 		if (say(co, &w->store[i]))
 			slots |= bit8(i);
-	}
 	/* Disks that were declared lost stay in the catalogue, but have no vote. */
 	if (w->ballot && XBD_RULE(S8_MEMBERS))
-		return is_majority(slots, w->members) && is_majority(slots, w->base);
-	/* A move that the catalogue names may be done already. */
-	return is_majority(slots, all & (uint8_t)~m->joining) ||
-	       is_majority(slots, all & (uint8_t)~m->leaving);
+		return co_is_majority(slots, w->members) && co_is_majority(slots, w->base);
+	return co_reach_is_majority(co->shards, slots);
+}
+
+static uint64_t find_replying_nodes(const struct co *co, uint64_t within_ns)
+{
+	uint64_t nodes = 0;
+
+	for (uint32_t i = 0; i < co->cfg.nnodes; i++)
+		if (co->node[i].replied_at && co->now - co->node[i].replied_at <= within_ns)
+			nodes |= 1ull << i;
+	return nodes;
+}
+
+static bool reaches_other_shards(const struct co *co, uint64_t within_ns)
+{
+	return co->standby.cfg.only_watches ||
+	       co_reach_all_shards(co, 1, find_replying_nodes(co, within_ns));
+}
+
+static uint64_t longest_gap_ns(const struct co *co)
+{
+	return co->rest_every_ns / 5 + gap_ns(co);
 }
 
 static bool needs_record(const struct co *co)
@@ -148,7 +162,8 @@ static void ask_store(struct co *co, uint8_t slot)
 	m.type = XBD_T_WANT;
 	m.ver = XBD_VER(s->promised, 0);
 	m.ver2 = w->cfg.wrote_in;
-	m.commit = w->cfg.may_ask ? XBD_WANT_HANDOVER : 0;
+	m.commit = w->able && w->cfg.may_ask ? XBD_WANT_HANDOVER : 0;
+	m.commit |= w->able && w->cfg.follows_clients ? XBD_WANT_ABLE : 0;
 	co->effects.send(co->ctx, node, &m);
 	if (!s->poked_at)
 		s->poked_at = co->now;
@@ -193,7 +208,8 @@ void co_watch_receive(struct co *co, uint8_t slot, const struct xbd_msg *m)
 	s->quiet_ns = info.quiet_ms * NS_MS;
 	s->may_rest = info.flags & XBD_INFO_OWNED || unheard;
 	s->has_state = info.flags & XBD_INFO_STATES;
-	s->relays = info.flags & XBD_INFO_RELAYS && !unheard;
+	/* Clients that wait count for more than an idle owner that no node can wake. */
+	s->relays = info.flags & XBD_INFO_RELAYS && (!unheard || co->standby.cfg.follows_clients);
 	s->closed_at = !(info.flags & XBD_INFO_CLOSED) ? 0 : s->closed_at ? s->closed_at : co->now;
 }
 
@@ -275,7 +291,11 @@ static void open_other_shards(struct co *co)
 static void watch_stores(struct co *co)
 {
 	struct co_standby *w = &co->standby;
+	bool able = most_stores(co, is_fresh) && reaches_other_shards(co, gap_ns(co));
 
+	if (able && !w->able && w->wanted_at)
+		w->ask_at = co->now;
+	w->able = able;
 	if (is_wanted(co) && !w->wanted_at)
 		w->wanted_at = w->ask_at = co->now;
 	if (!is_wanted(co) && w->wanted_at) {
@@ -283,7 +303,7 @@ static void watch_stores(struct co *co)
 		for (unsigned i = 0; i < XBD_SLOTS; i++)
 			w->store[i].poked_at = 0;
 	}
-	if (!w->cfg.only_watches && most_stores(co, is_free)) {
+	if (!w->cfg.only_watches && able && most_stores(co, is_free)) {
 		take_volume(co);
 		return;
 	}
@@ -291,6 +311,7 @@ static void watch_stores(struct co *co)
 		return;
 	FOR_SLOTS (co->shards, i)
 		ask_store(co, i);
+	co_reach_probe(co, find_replying_nodes(co, longest_gap_ns(co)));
 	w->ask_at = co->now + choose_pause(co);
 }
 
@@ -336,7 +357,7 @@ void co_standby_set_wanted(struct co *co, bool wanted)
 
 static bool has_answered(const struct co *co, const struct co_sighting *s)
 {
-	return s->at && co->now - s->at <= co->rest_every_ns / 5 + gap_ns(co);
+	return s->at && co->now - s->at <= longest_gap_ns(co);
 }
 
 enum co_standby_state co_standby_state(const struct co *co)
@@ -345,7 +366,7 @@ enum co_standby_state co_standby_state(const struct co *co)
 
 	if (!co_watches(co))
 		return w->on ? CO_STANDBY_TAKING : CO_STANDBY_OFF;
-	if (!most_stores(co, has_answered))
+	if (!most_stores(co, has_answered) || !reaches_other_shards(co, longest_gap_ns(co)))
 		return CO_STANDBY_BLIND;
 	if (w->cfg.only_watches && most_stores(co, is_free))
 		return CO_STANDBY_TAKING;

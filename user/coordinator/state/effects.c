@@ -5,6 +5,20 @@
 #include "coordinator/state/headroom.h"
 #include "coordinator/state/link.h"
 
+#define PROBE_NS (50 * NS_MS)
+
+void co_send_probe(struct co_shard *sh, uint32_t node)
+{
+	struct co *co = sh->co;
+	const struct xbd_send s = {.type = XBD_T_INFO,
+				   .sender = XBD_SLOT_NONE,
+				   .shard = sh->id,
+				   .stamp = co->now & XBD_STAMP_MASK};
+
+	co->node[node].probe_at = co->now + PROBE_NS;
+	co->effects.send(co->ctx, 1ull << node, &s);
+}
+
 /*
  * Data is the same for all replicas. Everything else names the one it is for: addresses are not
  * signed, so anybody could send it to another.
@@ -17,15 +31,22 @@ void co_send_optional(struct co_shard *sh, uint8_t slots, const struct xbd_send 
 
 	XBD_ASSERT(slots && s->shard == sh->id);
 	FOR_SLOTS (sh, i) {
+		uint8_t node = sh->replica[i].node;
+
 		if (!(slots >> i & 1))
 			continue;
 		co->n.sends++;
 		if (s->type == XBD_T_WRITE) {
-			nodes |= 1ull << sh->replica[i].node;
+			nodes |= 1ull << node;
 			continue;
 		}
 		one.sender = i;
-		co->effects.send(co->ctx, 1ull << sh->replica[i].node, &one);
+		/* A host that sends but receives nothing must not look like an owner that serves.
+		 */
+		if (!co_link_is_unreachable(co, node) || s->type == XBD_T_RELEASE)
+			co->effects.send(co->ctx, 1ull << node, &one);
+		else if (co->now >= co->node[node].probe_at)
+			co_send_probe(sh, node);
 	}
 	if (nodes)
 		co->effects.send(co->ctx, nodes, s);

@@ -5,6 +5,8 @@
 
 #include "coordinator/state/state.h"
 
+/* INFO: a request that any node replies to, and that claims nothing. */
+void co_send_probe(struct co_shard *sh, uint32_t node);
 /* Send a message to each of these slots. Each has to answer it, or counts as silent after a while.
  */
 void co_send_to(struct co_shard *sh, uint8_t slots, const struct xbd_send *s);

@@ -21,6 +21,7 @@
 #define FAILED_NS      (5000 * NS_MS)  /* a failed store is tried again after that long */
 #define READ_FIRST_NS  (10 * NS_MS)    /* least patience with a read */
 #define READ_MAX_NS    (4000 * NS_MS)  /* most, when all stores are slow */
+#define SLOW_RATIO     4u    /* a replica whose latency exceeds that of others by more is slow */
 #define JOBS_MIN       16u   /* regions of a shard that can be compared and repaired at a time */
 #define HASH_SIZE      4096u /* region hash, power of two */
 #define DAMAGED_MAX    256u

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/state/link.h"
 
+#include <string.h>
+
 #include "proto/relay.h"
+
+#define READ_FRESH_NS (50 * NS_MS) /* an older latency is replaced, not smoothed */
 
 void co_link_clear(struct co_link *l)
 {
@@ -11,9 +15,38 @@ void co_link_clear(struct co_link *l)
 
 void co_link_note_questions(struct co_shard *sh, uint8_t slots)
 {
-	FOR_SLOTS (sh, i)
-		if ((slots >> i & 1) && !sh->replica[i].link.asked_at)
-			sh->replica[i].link.asked_at = sh->co->now;
+	FOR_SLOTS (sh, i) {
+		struct co_link *l = &sh->replica[i].link;
+		struct co_node *n = &sh->co->node[sh->replica[i].node];
+
+		if (!(slots >> i & 1))
+			continue;
+		l->asked_at = l->asked_at ?: sh->co->now;
+		n->unanswered_at = n->unanswered_at ?: sh->co->now;
+	}
+}
+
+bool co_link_note_reply(struct co *co, uint32_t node, const struct xbd_msg *m)
+{
+	struct co_node *n = &co->node[node];
+	bool was_unreachable = co_link_is_unreachable(co, node);
+	struct xbd_info info;
+
+	/* These arrive even if the node cannot hear this host: writes may be relayed. */
+	if (m->h.type == XBD_T_WANTED || m->h.type == XBD_T_ACK)
+		return false;
+	n->replied_at = co->now;
+	n->unanswered_at = 0;
+	if ((m->h.type == XBD_T_LEASED || m->h.type == XBD_T_LEASES_R) && m->h.commit) {
+		n->disk = disk_report_decode(m->h.commit);
+	} else if (m->h.type == XBD_T_PROMISED && m->h.ver2) {
+		n->disk = disk_report_decode(m->h.ver2);
+	} else if (m->h.type == XBD_T_INFO_R) {
+		memcpy(&info, m->body, sizeof(info));
+		n->disk.hung = info.flags & XBD_INFO_HUNG;
+		n->disk.failed = info.flags & XBD_INFO_FAILED;
+	}
+	return was_unreachable;
 }
 
 uint64_t co_link_silent_ns(const struct co *co, const struct co_link *l)
@@ -141,6 +174,12 @@ void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *an
 	if (answer->flags & XBD_F_PARTIAL && answer->type == XBD_T_ACK) { /* may come by a timer */
 		co_path_note_write_answer(p, co->now - rtt);
 		return;
+	}
+	if (answer->type == XBD_T_DATA && answer->nfrag &&
+	    !answer->frag) { /* zeroes need no disk */
+		p->read_ns =
+			co->now - p->read_at < READ_FRESH_NS ? (7 * p->read_ns + rtt) / 8 : rtt;
+		p->read_at = co->now;
 	}
 	if (was_reordered(co, p, answer, rtt))
 		return;

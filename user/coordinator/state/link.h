@@ -9,6 +9,8 @@
 void co_link_clear(struct co_link *l);
 /* A question was sent to these slots. */
 void co_link_note_questions(struct co_shard *sh, uint8_t slots);
+/* Any message from the node. True = it was unreachable until now. */
+bool co_link_note_reply(struct co *co, uint32_t node, const struct xbd_msg *m);
 /* The time since the first question that it has not answered, 0 = it has answered all. */
 uint64_t co_link_silent_ns(const struct co *co, const struct co_link *l);
 /* When to repeat a question that makes the disks of these slots work: not before they usually
@@ -28,6 +30,18 @@ void co_link_restart_path(struct co *co, uint32_t node);
 static inline uint64_t co_stamp_time(uint64_t now, uint64_t stamp)
 {
 	return now - ((now - stamp) & XBD_STAMP_MASK);
+}
+
+/* The node has replied to nothing for a while. It may still receive what this host sends. */
+static inline bool co_link_is_unreachable(const struct co *co, uint32_t node)
+{
+	return co->node[node].unanswered_at && co->now - co->node[node].unanswered_at >= DOWN_NS;
+}
+
+/* The recent round trip of the network alone; 0 = not measured yet. */
+static inline uint64_t co_link_network_ns(const struct congestion *c)
+{
+	return c->base_ns == UINT64_MAX ? 0 : c->base_ns + c->queue_ns + 1;
 }
 
 /* The replica has answered something, so it is not silent. */

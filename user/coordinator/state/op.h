@@ -66,6 +66,7 @@ struct co_op_read {
 	uint32_t suspect;	       /* of those: timed out, and may be lost. window.c */
 	uint64_t asked_at, suspect_at; /* last request for these. window.c */
 	uint8_t node;		       /* of `from` */
+	bool may_hedge;		       /* `at` is the time for that, before the timeout */
 	bool in_bursts;		       /* it takes several requests */
 	uint64_t request_number, at, backoff_ns;
 	uint8_t *scratch; /* OP_LOOKS: first and last block as they are, two blocks */

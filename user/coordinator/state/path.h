@@ -29,6 +29,9 @@ struct co_path {
 	/* Oldest first. No ACK is due for them: they leave the window with the next lease. */
 	struct co_burst burst[PATH_BURSTS];
 	uint8_t bursts;
+	uint32_t nreads;	   /* in flight. Owner: read/read.c */
+	uint64_t read_ns, read_at; /* smoothed latency of reads of data, and its last sample */
+	uint64_t read_probe_at;
 };
 
 /* One write on its way to one replica. Owner: write/flow.c */

@@ -112,6 +112,15 @@ bool co_has_base_majority(const struct co_shard *sh, const struct xbd_record *re
 	return has_majority(sh, rec->base, witness, slots) || !XBD_RULE(A13_JOINT);
 }
 
+bool co_has_enough_members(const struct co_shard *sh, const struct xbd_record *rec, uint8_t slots)
+{
+	unsigned n = 0;
+
+	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
+		n += (slots >> i & 1) && co_is_member(sh, rec->member, &rec->witness, i);
+	return n >= (rec_in_sync(rec) ? rec_min_copies(rec) : rec->n / 2u + 1);
+}
+
 bool co_has_lease(const struct co_shard *sh, uint64_t since)
 {
 	uint8_t valid = 0;

@@ -29,6 +29,8 @@ bool co_is_member(const struct co_shard *sh, const struct xbd_uuid *members,
 bool co_has_majority(const struct co_shard *sh, const struct xbd_record *rec, uint8_t slots);
 /* ... and a majority of those who were members before? */
 bool co_has_base_majority(const struct co_shard *sh, const struct xbd_record *rec, uint8_t slots);
+/* Are `slots` enough members to acknowledge a write, in this or the next epoch? */
+bool co_has_enough_members(const struct co_shard *sh, const struct xbd_record *rec, uint8_t slots);
 /* Did the leases of a majority last beyond `since`? Then no other owner had written by then, and a
  * request that began then may be answered. */
 bool co_has_lease(const struct co_shard *sh, uint64_t since);

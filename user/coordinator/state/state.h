@@ -19,14 +19,17 @@
 #include "coordinator/state/limits.h"
 #include "coordinator/state/op.h"
 #include "coordinator/state/replica.h"
+#include "core/disk_report.h"
 #include "core/lease_list.h"
 #include "core/record.h"
 #include "core/rules.h"
 
+#define FAILURE_HUNG 0xffu
+
 /* How a replica answers. Owner: state/link.c */
 struct co_link {
 	bool alive;
-	uint8_t failure;		     /* disk error that it reported: XBD_S_... */
+	uint8_t failure;		     /* XBD_S_... that it reported, or FAILURE_HUNG */
 	uint64_t failed_at;		     /* ... when; 0 = it has none */
 	uint64_t asked_at;		     /* first question without an answer; 0 = none */
 	uint64_t srtt_ns, rttvar_ns, rto_ns; /* RFC 6298 */
@@ -96,7 +99,6 @@ struct co_replica {
 	uint64_t grant_ns;	     /* how long that lease protects reads. The same */
 	uint64_t repaired_by; /* writes up to this version stand for repairs that were left out.
 			       * Owner: write/inflight.c */
-	uint32_t reads;	      /* on their way. Owner: read/read.c */
 	struct co_link link;
 	struct co_flow flow;
 	struct co_space space;
@@ -184,6 +186,7 @@ struct co_recovery {
 	uint32_t served_epoch;	/* the last one */
 	uint32_t sync_epoch;	/* the last one in which SYNC was sent */
 	uint32_t last_written;	/* as in co_last_written */
+	bool others_wrote;	/* after co_standby_config.epochs */
 	bool newest_written;	/* the voters hold writes of their epoch */
 	struct xbd_record from; /* the members' record that was resolved from */
 	uint32_t lineage[XBD_LINEAGE_MAX], nlineage;
@@ -234,6 +237,8 @@ struct co_shard {
 	struct co_resync resync;
 	struct co_leases leases;
 	struct co_relay_peers peers;
+	uint8_t seen_voters; /* slots in the record that a standby has read. Owner: standby/reach.c
+			      */
 };
 
 /* Owner: state/operation.c */
@@ -255,6 +260,7 @@ struct co_reads {
 	uint64_t timers_at;
 	uint8_t *scratch_mem, *scratch[SCRATCH_MAX];
 	uint32_t nscratch; /* free ones */
+	int32_t credit;	   /* for extra reads. Owner: read/source.c */
 };
 
 /* A copy that cannot be read. Owner: state/damaged.c */
@@ -271,6 +277,14 @@ struct co_host {
 	uint64_t late_since;		/* first question since its last answer; 0 = none */
 	uint64_t idle_ns;		/* when it answered */
 	bool no_data;			/* only small packets get through */
+};
+
+/* Replies of a node, for any shard. Owner: state/link.c */
+struct co_node {
+	uint64_t replied_at;	/* 0 = never */
+	uint64_t unanswered_at; /* first request since then; 0 = none */
+	uint64_t probe_at;
+	struct disk_report disk;
 };
 
 /* Without requests there are no leases. Owner: liveness/rest.c; co_disturb() writes busy_at */
@@ -325,6 +339,7 @@ struct co {
 	struct co_runs runs;
 	struct co_headroom headroom;
 	struct co_host host[CO_NODES_MAX];
+	struct co_node node[CO_NODES_MAX];
 	struct co_path path[CO_NODES_MAX];
 	struct co_queue write_queue, read_queue;
 	uint64_t backlogs;	     /* nodes (bits) that may have one. Owner: write/ */

@@ -2,6 +2,7 @@
 #include "coordinator/write/flow.h"
 
 #include "coordinator/state/awake.h"
+#include "coordinator/state/link.h"
 #include "coordinator/state/operation.h"
 #include "coordinator/state/slots.h"
 
@@ -242,6 +243,29 @@ bool co_flow_is_tight(const struct co_shard *sh, uint8_t slot)
 	c = &sh->co->path[sh->replica[slot].node].writes;
 	return f->inflight_bytes > f->wire_bytes || 2 * f->wire_bytes > most_bytes(sh, slot) ||
 	       2 * c->in_flight > c->window;
+}
+
+static uint64_t expected_latency_ns(const struct co_shard *sh, uint8_t slot)
+{
+	uint8_t node = sh->replica[slot].node;
+
+	return sh->co->node[node].disk.latency_ns + co_link_network_ns(&sh->co->path[node].writes);
+}
+
+uint8_t co_flow_slow_slots(const struct co_shard *sh)
+{
+	uint8_t usable = co_slots_usable(sh), slow = 0;
+
+	FOR_BITS (i, usable) {
+		unsigned faster = 0;
+
+		FOR_BITS (k, usable & co_slots_counting(sh))
+			faster += SLOW_RATIO * expected_latency_ns(sh, k) + sh->co->rto_min_ns <
+				  expected_latency_ns(sh, i);
+		if (faster >= sh->record.w)
+			slow |= bit8(i);
+	}
+	return slow;
 }
 
 uint64_t co_flow_defer_repetition(struct co_op *op, uint8_t slot)

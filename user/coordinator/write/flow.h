@@ -35,6 +35,8 @@ void co_flow_set_room(struct co_shard *sh, uint8_t slot, uint64_t bytes);
 /* Do writes wait for this slot, or will they soon? Then each acknowledgment must be known at once.
  */
 bool co_flow_is_tight(const struct co_shard *sh, uint8_t slot);
+/* Replicas whose disk or path is much slower than those of a quorum. A stall does not count. */
+uint8_t co_flow_slow_slots(const struct co_shard *sh);
 /*
  * An acknowledgment is late. Unless something newer was answered, the write may only be in a queue,
  * which repetitions would lengthen: then one write at a time probes the node. Returns when to look

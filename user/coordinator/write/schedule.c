@@ -62,7 +62,7 @@ static uint64_t rate_of(const struct co_op *op, uint8_t slot)
  * trip: an equally fast replica is about to acknowledge. */
 static uint8_t find_stragglers(const struct co_op *op, uint8_t late)
 {
-	uint8_t ready = op->write.together & (uint8_t)~late, found = 0;
+	uint8_t ready = op->write.together & (uint8_t)~late, found;
 	uint64_t slowest = UINT64_MAX, idle_at = 0;
 	struct co *co = op->sh->co;
 	bool idle = true;
@@ -70,6 +70,7 @@ static uint8_t find_stragglers(const struct co_op *op, uint8_t late)
 	ready &= co_slots_counting(op->sh);
 	if (count_bits(ready) < op->sh->record.w)
 		return 0;
+	found = late & co_flow_slow_slots(op->sh);
 	FOR_BITS (i, ready) {
 		const struct congestion *c = &co_flow_path(op, i)->writes;
 

@@ -15,6 +15,8 @@
 #include "coordinator/write/send.h"
 #include "coordinator/write/space.h"
 
+#define RELEASE_BATCH 64u
+
 /* Which replicas get this write now, and which only by repair later. */
 static void choose_replicas(struct co_op *op)
 {
@@ -224,6 +226,23 @@ static void relieve_pressure(struct co_shard *sh)
 			return;
 		if (op->phase == OP_COMPLETE)
 			leave_out_late(op);
+	}
+}
+
+/* The newest first: the older ones have been transmitted already. */
+void co_release_buffers(struct co *co)
+{
+	LIST_FOR_EACH (struct co_shard, sh, &co->awake, awake) {
+		uint8_t slow = sh->writes.count ? co_flow_slow_slots(sh) : 0;
+		struct co_op *op = LIST_LAST(struct co_op, &sh->writes.list, link), *older;
+
+		for (unsigned n = 0; slow && op && n < RELEASE_BATCH; op = older) {
+			older = LIST_PREV(struct co_op, op, &sh->writes.list, link);
+			if (op->phase == OP_COMPLETE && !(co_inflight_missing(op) & ~slow)) {
+				leave_out_late(op);
+				n++;
+			}
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "steady.h"
 
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -30,11 +31,15 @@ void steady_cluster(unsigned n, unsigned shards, uint64_t seed, void (*test)(str
 				  .delay_us = 5,
 				  .store_us = 5,
 				  .lease_ms = 600,
-				  .co_ops = 4096,
-				  .node_ops = 1024,
+				  .co_ops = shards == 1 ? 4096 : 32,
+				  .node_ops = shards == 1 ? 1024 : 32,
 				  .node_kib = shards == 1 ? 65536 : 1024,
 				  .thirds = 100};
 
+	/* Thousands of clusters are built: filling and faulting in their memory would cost most. */
+	mallopt(M_PERTURB, 0);
+	mallopt(M_TRIM_THRESHOLD, 1 << 30);
+	mallopt(M_MMAP_THRESHOLD, 32 << 20);
 	s = s ?: sim_new();
 	s->seed = seed;
 	current_test = test;

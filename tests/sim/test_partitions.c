@@ -22,7 +22,7 @@ enum variant {
 	VARIANTS
 };
 
-static struct client client;
+static struct client client, other;
 static enum variant variant;
 static uint32_t cuts; /* 4 bits per node: to and from the owner, to and from the standby */
 static uint32_t longest_us;
@@ -108,6 +108,27 @@ static void sampled_partitions_of_five_nodes(void **state)
 	print_message("longest wait: %u ms\n", longest_us / 1000);
 }
 
+static void cut_owner_beside_hung_disk(struct sim *s)
+{
+	start_hosts(s, s->seed, true);
+	s->host[0].hangs_until[0] = s->host[0].hangs_until[1] = 100000 * MS;
+	s->blocked[1] = 1ull << HOST_CO0;
+	client.kind = CO_WRITE;
+	steady_run(s, &client, 2000);
+	/* its write stays with the first host */
+	other = (struct client){
+		.host = &s->host[HOST_CO0 + 1], .kind = CO_READ, .depth = 1, .think_ns = 50 * MS};
+	steady_run(s, &other, 2000);
+	if (!other.done)
+		sim_fail(s, "the standby does not get the volume");
+}
+
+static void a_hung_disk_is_no_part_of_the_owners_majority(void **state)
+{
+	for (unsigned named = 0; named < 2; named++)
+		steady_cluster(3, 2, named, cut_owner_beside_hung_disk);
+}
+
 static void restart_nodes_of_dead_owner(struct sim *s)
 {
 	start_hosts(s, false, true);
@@ -149,15 +170,18 @@ static void a_writer_continues_if_nobody_else_wrote(void **state)
 	steady_cluster(3, 2, 0, take_over_without_writing);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_partition_of_three_nodes),
 		cmocka_unit_test(sampled_partitions_of_five_nodes),
+		cmocka_unit_test(a_hung_disk_is_no_part_of_the_owners_majority),
 		cmocka_unit_test(
 			clients_do_not_wait_for_an_owner_that_restarted_nodes_have_not_heard),
 		cmocka_unit_test(a_writer_continues_if_nobody_else_wrote),
 	};
 
+	if (argc > 1)
+		cmocka_set_test_filter(argv[1]);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -173,7 +173,10 @@ static void reopen_beside_hung_disk(struct sim *s)
 	cohost_kill(client.host, "restart");
 	client = (struct client){.host = cohost_start(s), .kind = CO_WRITE, .depth = 1};
 	expect_service(s, 3000);
-	expect_finding(s, FINDING_NODE_DISK_HUNG, culprit);
+	for (unsigned i = 0; i < 30; i++) { /* steadily, also while the volume is idle */
+		steady_run(s, NULL, 470);
+		expect_finding(s, FINDING_NODE_DISK_HUNG, culprit);
+	}
 }
 
 static void resync_and_opening_do_not_wait_for_a_hung_disk(void **state)

@@ -177,8 +177,10 @@ static bool has_dropped(const struct move *m, const struct move_progress *p, tim
 
 	if (!p->left)
 		return true;
-	/* A node that is permanently lost never drops its data: do not wait for it. */
-	if (clock_now_ms() / 1000 - moved_at < DROP_S && !node_query(m->cl, m->from, &info))
+	/* A node that is permanently lost, or whose disk has failed or hangs, never drops its data:
+	 * do not wait for it. */
+	if (clock_now_ms() / 1000 - moved_at < DROP_S && !node_query(m->cl, m->from, &info) &&
+	    !node_check_store(m->cl, m->from, &info))
 		return false;
 	cluster_note(
 		m->cl,

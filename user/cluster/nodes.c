@@ -11,6 +11,7 @@
 #include "base/minmax.h"
 #include "cluster/ask.h"
 #include "cluster/text.h"
+#include "health/finding.h"
 
 #define ASK_TIMEOUT_MS 1000u
 
@@ -185,6 +186,9 @@ int node_check_store(struct cluster *cl, const struct meta_node *n, const struct
 		return cluster_fail(cl, -XBD_EFAILED,
 				    "node %s (%s) is out of service after a disk error", n->name,
 				    n->addr);
+	if (info->flags & XBD_INFO_HUNG)
+		return cluster_fail(cl, -XBD_EFAILED, "%s",
+				    FINDING_LINE(NODE_DISK_HUNG, .node = n->name));
 	return 0;
 }
 

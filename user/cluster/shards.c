@@ -243,11 +243,10 @@ int shards_retire(struct cluster *cl, const struct nodes *nodes, const struct me
 static int check_node(struct requests *r, const struct meta_node *n, const struct wire_call *call,
 		      bool force)
 {
-	if (force && is_unreachable(call)) {
-		cluster_note(r->cl,
-			     "node %s (%s) does not respond: its replicas of volume %s remain on "
-			     "its disk",
-			     n->name, n->addr, r->v->name);
+	if (force && (is_unreachable(call) || (!call->err && call->info.flags & XBD_INFO_HUNG))) {
+		cluster_note(r->cl, "node %s (%s) %s: its replicas of volume %s remain on its disk",
+			     n->name, n->addr, call->err ? "does not respond" : "has a hung disk",
+			     r->v->name);
 		return 0;
 	}
 	return call->err ? explain_failure(r, n, call) : node_check_store(r->cl, n, &call->info);

@@ -34,6 +34,12 @@ static enum co_replica_condition find_condition(const struct co_shard *sh, uint8
 	return r->dirty.count ? CO_REPLICA_LAGGING : CO_REPLICA_SYNCED;
 }
 
+/* A node whose disk hangs may reply to nothing but probes. */
+static bool is_report_current(const struct co *co, uint8_t node)
+{
+	return !co->node[node].probed_at || co->now - co->node[node].probed_at < RTO_MAX_NS;
+}
+
 static struct co_replica_status describe_replica(const struct co_shard *sh, uint8_t slot)
 {
 	const struct co_replica *r = &sh->replica[slot];
@@ -48,7 +54,7 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 		.inflight_bytes = r->flow.inflight_bytes,
 	};
 
-	if (r->node != XBD_SLOT_NONE && !co_link_is_unreachable(sh->co, r->node)) {
+	if (r->node != XBD_SLOT_NONE && is_report_current(sh->co, r->node)) {
 		const struct disk_report *disk = &sh->co->node[r->node].disk;
 		const struct congestion *path = &sh->co->path[r->node].writes;
 

@@ -44,7 +44,9 @@ static void report_state(struct volume *vol, enum co_standby_state state)
 		report_wait(vol, !s->waiters_ns || now - s->waiters_ns < BLOCKED_MS * NS_MS,
 			    describe_state(state, s->waiters_ns));
 	else if (now - s->since_ns > FIRST_REPLIES_NS)
-		report_wait(vol, false, "too few nodes reply: no standby can take over");
+		report_wait(
+			vol, false,
+			"too few nodes reply or have working disks: this standby cannot take over");
 }
 
 static void stand_by(struct volume *vol)

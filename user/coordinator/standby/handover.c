@@ -29,14 +29,14 @@ uint32_t co_next_hold_ms(const struct co *co)
 	return (uint32_t)min_u64(hold_ms ? 2 * hold_ms : HOLD_FIRST_MS, HOLD_MAX_MS);
 }
 
-/* Some shard has no majority that this host can reach. */
+/* Some shard has no majority of working disks that this host can reach. */
 static bool is_stranded(const struct co *co)
 {
 	uint64_t nodes = 0;
 
 	for (uint32_t i = 0; i < CO_NODES_MAX; i++)
 		nodes |= (uint64_t)!co_link_is_unreachable(co, i) << i;
-	return !co_reach_all_shards(co, 0, nodes);
+	return !co_reach_all_shards(co, 0, nodes & ~co_reach_bad_disks(co));
 }
 
 /* This host took the volume only because it was free, and no client has come since. */

@@ -42,6 +42,15 @@ bool co_reach_all_shards(const struct co *co, uint32_t first, uint64_t nodes)
 	return true;
 }
 
+uint64_t co_reach_bad_disks(const struct co *co)
+{
+	uint64_t nodes = 0;
+
+	for (uint32_t i = 0; i < CO_NODES_MAX; i++)
+		nodes |= (uint64_t)(co->node[i].disk.hung || co->node[i].disk.failed) << i;
+	return nodes;
+}
+
 static void query_record(struct co_shard *sh, uint8_t slots)
 {
 	const struct xbd_send s = {.type = XBD_T_STATE, .sender = XBD_SLOT_NONE, .shard = sh->id};

@@ -26,7 +26,7 @@ struct co_standby {
 	bool on;     /* the volume is not ours yet ... */
 	bool taking; /* ... but promises for its first shard are asked for */
 	bool wanted;
-	bool able; /* a majority of every shard replies */
+	bool able; /* a majority of every shard replies, and has working disks */
 	/* The stores' record under the last owner, read only while a store is unresponsive. */
 	uint32_t ballot;       /* 0 = not known */
 	uint8_t members, base; /* slots, with the witness */

@@ -121,6 +121,14 @@ static bool needs_record(const struct co *co)
 	return false;
 }
 
+static bool is_working(const struct co *co, const struct co_sighting *s)
+{
+	const struct disk_report *disk =
+		&co->node[co->shards->replica[s - co->standby.store].node].disk;
+
+	return is_fresh(co, s) && !disk->hung && !disk->failed;
+}
+
 static bool is_free(const struct co *co, const struct co_sighting *s)
 {
 	return is_fresh(co, s) && (is_closed(co, s) || is_silent(co, s));
@@ -291,7 +299,9 @@ static void open_other_shards(struct co *co)
 static void watch_stores(struct co *co)
 {
 	struct co_standby *w = &co->standby;
-	bool able = most_stores(co, is_fresh) && reaches_other_shards(co, gap_ns(co));
+	bool able = most_stores(co, is_working) &&
+		    co_reach_all_shards(
+			    co, 1, find_replying_nodes(co, gap_ns(co)) & ~co_reach_bad_disks(co));
 
 	if (able && !w->able && w->wanted_at)
 		w->ask_at = co->now;
@@ -303,7 +313,9 @@ static void watch_stores(struct co *co)
 		for (unsigned i = 0; i < XBD_SLOTS; i++)
 			w->store[i].poked_at = 0;
 	}
-	if (!w->cfg.only_watches && able && most_stores(co, is_free)) {
+	/* Not only if able: a disk whose reads hang can still be a part of a majority. */
+	if (!w->cfg.only_watches && most_stores(co, is_free) &&
+	    reaches_other_shards(co, gap_ns(co))) {
 		take_volume(co);
 		return;
 	}
@@ -370,5 +382,8 @@ enum co_standby_state co_standby_state(const struct co *co)
 		return CO_STANDBY_BLIND;
 	if (w->cfg.only_watches && most_stores(co, is_free))
 		return CO_STANDBY_TAKING;
+	if (w->wanted_at && !w->able && w->cfg.follows_clients &&
+	    co->now - w->wanted_at > gap_ns(co))
+		return CO_STANDBY_BLIND;
 	return w->wanted_at && w->cfg.may_ask ? CO_STANDBY_ASKING : CO_STANDBY_WATCHING;
 }

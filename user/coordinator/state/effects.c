@@ -15,6 +15,7 @@ void co_send_probe(struct co_shard *sh, uint32_t node)
 				   .shard = sh->id,
 				   .stamp = co->now & XBD_STAMP_MASK};
 
+	co->node[node].probed_at = co->node[node].probed_at ?: co->now;
 	co->node[node].probe_at = co->now + PROBE_NS;
 	co->effects.send(co->ctx, 1ull << node, &s);
 }

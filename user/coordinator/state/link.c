@@ -36,10 +36,10 @@ bool co_link_note_reply(struct co *co, uint32_t node, const struct xbd_msg *m)
 	if (m->h.type == XBD_T_WANTED || m->h.type == XBD_T_ACK)
 		return false;
 	n->replied_at = co->now;
-	n->unanswered_at = 0;
+	n->unanswered_at = n->probed_at = 0;
 	if ((m->h.type == XBD_T_LEASED || m->h.type == XBD_T_LEASES_R) && m->h.commit) {
 		n->disk = disk_report_decode(m->h.commit);
-	} else if (m->h.type == XBD_T_PROMISED && m->h.ver2) {
+	} else if (m->h.type == XBD_T_PROMISED && XBD_STATUS(m->h.stamp) == XBD_S_OK) {
 		n->disk = disk_report_decode(m->h.ver2);
 	} else if (m->h.type == XBD_T_INFO_R) {
 		memcpy(&info, m->body, sizeof(info));

@@ -283,7 +283,8 @@ struct co_host {
 struct co_node {
 	uint64_t replied_at;	/* 0 = never */
 	uint64_t unanswered_at; /* first request since then; 0 = none */
-	uint64_t probe_at;
+	uint64_t probed_at;	/* first probe since then; 0 = none */
+	uint64_t probe_at;	/* the next one */
 	struct disk_report disk;
 };
 

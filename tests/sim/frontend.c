@@ -247,7 +247,7 @@ void front_check_status(struct host *h)
 		if (!q->r || s->now < q->submitted_at + 5000 * MS ||
 		    container_of(q->req.channel, struct sim_channel, ch)->left_at)
 			continue;
-		if (co_oldest_request(h->co, host_now(h)).age_ms < BLOCKED_MS)
+		if (blk_oldest_ns(&f->blk, host_now(h)) < BLOCKED_MS * MS)
 			sim_fail(s,
 				 "a client of host %u has waited 5 s, and the status does not show "
 				 "it",

@@ -216,6 +216,29 @@ void blk_run(struct blk *b)
 		b->trim_at = now_ns + TRIM_NS;
 }
 
+static uint64_t first_begin_ns(const struct list *requests, uint64_t since)
+{
+	const struct blk_request *req = LIST_FIRST(struct blk_request, requests, link);
+
+	return req ? min_u64(req->begin_ns, since) : since;
+}
+
+uint64_t blk_oldest_ns(const struct blk *b, uint64_t now_ns)
+{
+	uint64_t since = now_ns;
+
+	if (!b->pool.mem)
+		return 0;
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		since = first_begin_ns(&ch->queries, first_begin_ns(&ch->queue, since));
+	for (const struct blk_pool_class *c = b->pool.class; c < b->pool.class + BLK_CLASSES; c++)
+		for (const struct blk_part *p = c->parts; p < c->parts + c->made; p++)
+			if (p->in_flight)
+				since = min_u64(since, p->request->streams ? p->begin_ns
+									   : p->request->begin_ns);
+	return now_ns - since;
+}
+
 uint64_t blk_deadline(const struct blk *b)
 {
 	if (b->pool.freed || !list_is_empty(&b->ready))

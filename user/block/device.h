@@ -40,6 +40,8 @@ void blk_run(struct blk *b);
 /* When blk_run is due: 0 = now, UINT64_MAX = after the next event. */
 uint64_t blk_deadline(const struct blk *b);
 
+/* How long the oldest request has waited, also for buffers or behind others. Not for its client. */
+uint64_t blk_oldest_ns(const struct blk *b, uint64_t now_ns);
 /* A request waits for a buffer. */
 static inline bool blk_is_starved(const struct blk *b)
 {

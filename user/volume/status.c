@@ -3,6 +3,7 @@
 #include "admin/json.h"
 #include "admin/keys.h"
 #include "base/bits.h"
+#include "base/minmax.h"
 #include "base/time.h"
 #include "volume/private.h"
 #include "core/record.h"
@@ -104,6 +105,7 @@ static json_t *oldest_json(const struct volume *vol)
 	struct co_oldest o = co_oldest_request(vol->co, volume_now(vol));
 	json_t *nodes = json_array();
 
+	o.age_ms = max_u64(o.age_ms, blk_oldest_ns(&vol->blk, volume_now(vol)) / NS_MS);
 	FOR_BITS (node, o.nodes)
 		json_array_append_new(nodes, json_string(vol->node[node].name));
 	return json_pack("{s:I, s:b, s:o}", "age_ms", (json_int_t)o.age_ms, "is_read", o.is_read,

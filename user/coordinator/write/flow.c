@@ -183,7 +183,9 @@ void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
 	if (t->unsent)
 		return;
 	stop_waiting(op, slot);
-	op->write.again_at[slot] = now + sh->replica[slot].link.rto_ns;
+	/* The timeout also follows leases, which do not wait for the disk. */
+	op->write.again_at[slot] = now + sh->replica[slot].link.rto_ns +
+				   min_u64(2 * sh->co->node[t->node].disk.latency_ns, RTO_MAX_NS);
 	if (op->write.again_at[slot] < sh->writes.timers_at) {
 		sh->writes.timers_at = op->write.again_at[slot];
 		co_wake(sh);

@@ -269,6 +269,9 @@ void co_write_tick(struct co_shard *sh)
 	/* acknowledgements noted in memory are looked at for many writes together */
 	if (co->cfg.ackagg && next < co->now + co->rto_min_ns / 4)
 		next = co->now + co->rto_min_ns / 4;
+	/* A slow replica makes the list long, and each of its writes has another deadline. */
+	if (w->count > RELEASE_BATCH && co_flow_slow_slots(sh))
+		next = max_u64(next, co->now + co->rto_min_ns);
 	co_ack_complete_held(sh);
 	w->timers_at = min_u64(w->timers_at, next); /* space for what waits may have come up */
 }

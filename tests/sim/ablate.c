@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-uint64_t xbd_rules_off;
+xbd_rule_mask xbd_rules_off;
 
 static const char *const names[] = {
 #define X(name, text) #name,
@@ -18,7 +18,7 @@ void ablate_none(void)
 
 void ablate_only(enum xbd_rule rule)
 {
-	xbd_rules_off = 1ull << rule;
+	xbd_rules_off = (xbd_rule_mask)1 << rule;
 }
 
 bool ablate_by_name(const char *name)
@@ -26,7 +26,7 @@ bool ablate_by_name(const char *name)
 	for (unsigned i = 0; i < XBD_RULE_END; i++) {
 		if (strcmp(names[i], name) != 0)
 			continue;
-		xbd_rules_off |= 1ull << i;
+		xbd_rules_off |= (xbd_rule_mask)1 << i;
 		return true;
 	}
 	return false;

@@ -21,8 +21,8 @@ struct cli {
 	bool trace, ablations, verbose, fresh, latency;
 	const char *within[16]; /* bounds of latency, see latency_within */
 	unsigned nwithin;
-	const char *list;    /* file of scenario and seed per line */
-	uint64_t must_find;  /* rules */
+	const char *list; /* file of scenario and seed per line */
+	xbd_rule_mask must_find;
 	uint64_t stop_after; /* violations */
 	const char *set[64];
 	unsigned nset;

@@ -77,10 +77,10 @@ static const char *name_of(const char *path)
 }
 
 /* The rules that a script names, a bit each; 0 = there is none of that name. */
-static uint64_t rules_of(const struct script *sc)
+static xbd_rule_mask rules_of(const struct script *sc)
 {
 	char names[sizeof(sc->rules)], *save;
-	uint64_t rules;
+	xbd_rule_mask rules;
 	bool ok = true;
 
 	memcpy(names, sc->rules, sizeof(names));
@@ -166,8 +166,8 @@ static bool play_one(struct sim *s, struct script *sc, const struct mode *m)
 
 struct score {
 	unsigned played, failed;
-	bool all;	/* a directory was named */
-	uint64_t rules; /* that a script shows to be needed */
+	bool all;	     /* a directory was named */
+	xbd_rule_mask rules; /* that a script shows to be needed */
 };
 
 static void play_file(struct sim *s, const char *path, const struct mode *m, struct score *score)
@@ -190,7 +190,8 @@ static void play_file(struct sim *s, const char *path, const struct mode *m, str
 static void find_missing(struct score *score)
 {
 	for (unsigned i = 0; i < XBD_RULE_END; i++) {
-		if (score->rules >> i & 1)
+		/* Scripts have one shard: that rule is tested in unit/coordinator/test_leases.c. */
+		if (score->rules >> i & 1 || i == XBD_RULE_A21_ALL_SHARDS)
 			continue;
 		printf("no script for %s\n", ablate_name((enum xbd_rule)i));
 		score->failed++;

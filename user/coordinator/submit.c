@@ -75,7 +75,7 @@ static bool begin_operation(struct co *co, struct co_req *req)
 	struct co_shard *sh = &co->shards[req->shard];
 	struct co_op *op;
 
-	if (sh->phase != CO_SERVING)
+	if (sh->phase != CO_SERVING || co->confirmed != CO_CONFIRMED)
 		return false;
 	if (sh->epoch >= EPOCH_READ_ONLY && is_change(req)) {
 		co_finish(co, req, -EROFS);

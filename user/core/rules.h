@@ -48,6 +48,7 @@
 	X(A20_GENERATION, "a record from before disks were declared lost needs all stores")        \
 	X(B2_ORDER, "a lower version never replaces a higher one")                                 \
 	X(B3_CAS, "a repair applies only to the version it expects")                               \
+	X(A21_ALL_SHARDS, "requests start only once the owner has held all shards at one time")    \
 	X(B4_WHOLE, "an operation is applied only when all blocks are there and right")            \
 	X(C9_NACK, "a version is dropped only if enough stores never had it")                      \
 	X(C12_SOURCE, "repair data is checked against version and checksum at each step")          \
@@ -88,10 +89,12 @@ enum xbd_rule {
 		XBD_RULE_END
 };
 
-_Static_assert(XBD_RULE_END <= 64, "rules fit a 64-bit mask");
+typedef unsigned __int128 xbd_rule_mask; /* bit = enum xbd_rule */
+
+_Static_assert(XBD_RULE_END <= 128, "rules fit the mask");
 
 #ifdef XBD_ABLATE
-extern uint64_t xbd_rules_off; /* bit = enum xbd_rule */
+extern xbd_rule_mask xbd_rules_off;
 #define XBD_RULE(name) (!(xbd_rules_off >> XBD_RULE_##name & 1))
 #else
 #define XBD_RULE(name) 1

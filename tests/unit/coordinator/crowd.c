@@ -100,10 +100,14 @@ static void on_send(void *ctx, uint64_t mask, const struct xbd_send *s)
 	uint32_t node = (uint32_t)__builtin_ctzll(mask);
 	struct crowd_store *store = &c->store[node];
 
+	if (s->type == XBD_T_WRITE) {
+		c->writes++;
+		return;
+	}
 	assert_int_equal(mask, 1ull << node);
 	store->packets++;
 	store->lists += s->type == XBD_T_LEASES;
-	if (store->silent)
+	if (store->silent || (c->lost_first && s->type == XBD_T_LEASE && s->shard == FIRST_ID))
 		return;
 	if (s->type == XBD_T_INFO)
 		say(c, node,
@@ -157,7 +161,7 @@ static void set_shard(struct crowd *c, struct co_shard_config *sh, uint32_t i, u
 							       .rec = sh->rec};
 }
 
-struct crowd *crowd_new(uint32_t shards, uint32_t nodes, uint32_t blocks)
+struct crowd *crowd_start(uint32_t shards, uint32_t nodes, uint32_t blocks)
 {
 	static const struct co_effects effects = {
 		.send = on_send, .event = on_event, .ping = on_ping};
@@ -185,6 +189,13 @@ struct crowd *crowd_new(uint32_t shards, uint32_t nodes, uint32_t blocks)
 	XBD_ASSERT(c->co);
 	free(table);
 	co_open(c->co, c->now);
+	return c;
+}
+
+struct crowd *crowd_new(uint32_t shards, uint32_t nodes, uint32_t blocks)
+{
+	struct crowd *c = crowd_start(shards, nodes, blocks);
+
 	crowd_run(c, 1000 * MS);
 	assert_true(co_is_serving(c->co));
 	return c;

@@ -42,8 +42,12 @@ struct crowd {
 	uint32_t burst; /* the most answers that came together */
 	unsigned ticks; /* how often co_tick() was called */
 	unsigned notes[CO_EVENT_END];
+	bool lost_first; /* stores do not answer single leases of the first shard */
+	unsigned writes; /* messages; they are not answered */
 };
 
+/* As crowd_new, but no store has answered yet. */
+struct crowd *crowd_start(uint32_t shards, uint32_t nodes, uint32_t blocks);
 /* The volume is open. Shards have `blocks` blocks, which hold nothing. */
 struct crowd *crowd_new(uint32_t shards, uint32_t nodes, uint32_t blocks);
 void crowd_free(struct crowd *c);

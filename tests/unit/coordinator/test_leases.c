@@ -109,9 +109,40 @@ static void shards_without_writes_take_hardly_any_memory(void **state)
 	crowd_free(c);
 }
 
+static void ignore_request(struct co_req *req)
+{
+}
+
+/* Another host that opens at the same time has taken the first shard after it began to serve. */
+static void no_write_starts_before_all_shards_are_confirmed(void **state)
+{
+	static uint8_t data[XBD_BLOCK_SIZE] __attribute__((aligned(XBD_BLOCK_SIZE)));
+	struct crowd *c = crowd_start(2, 3, XBD_RANGE_BLOCKS);
+	struct co_req req = {.kind = CO_WRITE,
+			     .offset = (uint64_t)XBD_RANGE_BLOCKS * XBD_BLOCK_SIZE,
+			     .len = sizeof(data),
+			     .buf = data,
+			     .done = ignore_request,
+			     .release = ignore_request};
+
+	c->lost_first = true;
+	for (unsigned i = 0; i < 3; i++)
+		c->store[i].earlier = true;
+	crowd_run(c, 50 * MS);
+	assert_true(co_is_serving(c->co));
+	co_submit(c->co, c->now, &req);
+	crowd_run(c, 200 * MS);
+	assert_int_equal(c->writes, 0);
+	c->lost_first = false;
+	crowd_run(c, 1000 * MS);
+	assert_true(c->writes > 0);
+	crowd_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(no_write_starts_before_all_shards_are_confirmed),
 		cmocka_unit_test(an_idle_volume_costs_packets_by_its_stores),
 		cmocka_unit_test(a_list_that_is_full_is_followed_by_another),
 		cmocka_unit_test(a_single_lease_needs_no_list),

@@ -37,12 +37,52 @@ void co_lease_refresh(struct co_shard *sh)
 	co_wake(sh);
 }
 
+static void set_next_round(struct co *co, uint64_t at)
+{
+	co->renew_at = at;
+	for (uint32_t i = 0; i < co->cfg.nshards; i++)
+		if (co->shards[i].phase == CO_SERVING)
+			co->shards[i].leases.renew_at = at;
+}
+
+static bool is_confirmed(const struct co_shard *sh)
+{
+	uint8_t slots = 0;
+
+	FOR_SLOTS (sh, i)
+		if (sh->replica[i].leased_at >= sh->co->owned_at)
+			slots |= bit8(i);
+	return sh->phase == CO_SERVING && co_has_majority(sh, &sh->record, slots);
+}
+
+/*
+ * Two hosts that open at the same time can each take a shard that the other has just opened. Leases
+ * that were requested after the last shard opened prove that this host had all of them at that
+ * time.
+ */
+static void confirm_volume(struct co *co)
+{
+	while (co->confirmed < co->cfg.nshards && is_confirmed(&co->shards[co->confirmed]))
+		co->confirmed++;
+	if (co->confirmed == co->cfg.nshards)
+		co->confirmed = CO_CONFIRMED;
+}
+
+static void begin_confirmation(struct co *co)
+{
+	co->confirmed = co->cfg.nshards == 1 || !XBD_RULE(A21_ALL_SHARDS) ? CO_CONFIRMED : 0;
+	if (co->confirmed != CO_CONFIRMED && co_is_serving(co))
+		set_next_round(co, co->now);
+}
+
 void co_lease_begin(struct co_shard *sh)
 {
 	sh->leases.suspended = false;
 	sh->leases.renew_at = sh->leases.begun_at = sh->co->now; /* the first ones at once */
 	if (sh->co->renew_at == UINT64_MAX)
 		sh->co->renew_at = sh->co->now + sh->co->lease_every_ns;
+	if (sh->co->confirmed != CO_CONFIRMED)
+		begin_confirmation(sh->co);
 }
 
 void co_lease_end(struct co_shard *sh)
@@ -181,14 +221,6 @@ bool co_lease_tick(struct co_shard *sh)
 	return sh->new_epoch_wanted;
 }
 
-static void set_next_round(struct co *co, uint64_t at)
-{
-	co->renew_at = at;
-	for (uint32_t i = 0; i < co->cfg.nshards; i++)
-		if (co->shards[i].phase == CO_SERVING)
-			co->shards[i].leases.renew_at = at;
-}
-
 /* The leases have run out meanwhile: new ones at once. */
 static void end_rest(struct co *co)
 {
@@ -256,6 +288,7 @@ enum co_lease_answer co_lease_receive(struct co_shard *sh, uint8_t slot, const s
 	    m->h.block / XBD_REGION_BLOCKS < sh->nregions)
 		co_damaged_add(sh, slot, m->h.block, m->h.ver2); /* found by a scrub */
 	take_lease(sh, slot, m->h.ver, sent);
+	confirm_volume(sh->co);
 	if (slot != XBD_SLOT_WITNESS)
 		co_space_note_answer(sh, slot, &m->h, sent);
 	if (sh->leases.suspended)

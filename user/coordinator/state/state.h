@@ -318,6 +318,8 @@ struct co_pace {
 	uint64_t next_at;     /* the next region may be copied then */
 };
 
+#define CO_CONFIRMED UINT32_MAX
+
 struct co {
 	struct co_config cfg;
 	struct co_effects effects;
@@ -353,6 +355,9 @@ struct co {
 	uint64_t renew_at; /* leases of all shards; UINT64_MAX = none was served yet. Owner:
 			      liveness/lease.c */
 	uint64_t owned_at; /* when the last shard first served. Owner: recovery/recovery.c */
+	/* Leading shards that were still owned after owned_at; CO_CONFIRMED = all were, once.
+	 * Owner: liveness/lease.c */
+	uint32_t confirmed;
 	struct co_rest rest;
 	struct co_standby standby;
 	struct co_asked asked;

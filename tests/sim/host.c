@@ -68,6 +68,8 @@ void host_stall(struct host *h, uint64_t until)
 {
 	h->stalled_clock = host_now(h);
 	h->paused_until = until;
+	/* Completions stay deferred until then, even if the stall is ended early. */
+	h->disk_stalled |= until - h->sim->now >= DISK_HUNG_NS / 2;
 	TRACE(h->sim, "host %u stalls until %lu", h->id, (unsigned long)until);
 }
 

@@ -294,6 +294,8 @@ void sim_liveness(struct sim *s)
 	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
 		if (s->host[i].alive &&
 		    (&s->host[i] != h || prng_percent(&s->fault, 50) ||
+		     /* an old version never learns that its promises predate a move */
+		     (h->earlier && !h->served_at) ||
 		     (s->opt.old && (co_standby_state(h->co) != CO_STANDBY_OFF ||
 				     h->front->handover.role == HANDOVER_LEAVING))))
 			cohost_kill(&s->host[i], "end of the first phase");

@@ -404,6 +404,15 @@ struct xbd_info {
 #define XBD_INFO_RELAYS	 512u  /* passes WANT on */
 #define XBD_INFO_HUNG	 1024u /* the disk completes no requests */
 #define XBD_INFO_OWNER	 2048u /* if `ver2` of INFO had it: `name` is the owner's address */
+#define XBD_INFO_USED                                                                              \
+	4096u /* if `ver2` of INFO had it: `ended` is the shard's blocks with data                 \
+	       */
+#define XBD_INFO_DAMAGED 8192u	/* ... and some of them are known to be damaged */
+#define XBD_INFO_GROWN	 16384u /* the disk has grown since the daemon's start */
+#define XBD_INFO_BINDS	 32768u /* knows the two requests below */
+/* `block` of INFO, with a cluster's UUID in `ver2` and `commit`: */
+#define XBD_INFO_BIND	1u /* a store that belongs to no cluster shall belong to this one */
+#define XBD_INFO_UNBIND 2u /* a store of this cluster shall belong to none */
 /* The low 32 bits of `ver2` of INFO_R are the random part of the store's start (XBD_BOOT); older
  * versions send 0. */
 /* Of the shard that the question names; `ver2` of the header is then the epoch in which it was

@@ -13,6 +13,7 @@ net_prefix6=fd00:0:0:1
 steer=$build/tests/bpf/steer.bpf.o
 
 ns_of() {
+	[ "$1" != manager ] || set -- export
 	printf 'xbdlab-%s-%s' "$lab" "${1%-*}"
 }
 
@@ -20,7 +21,7 @@ ns_of() {
 net_number() {
 	case $1 in
 	witness) printf 100 ;;
-	export) printf 101 ;;
+	export | manager) printf 101 ;;
 	export2) printf 102 ;;
 	etcd*) printf '11%s' "${1#etcd}" ;;
 	*) printf '%s' "${1%-*}" ;;

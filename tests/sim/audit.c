@@ -261,7 +261,7 @@ const char *audit_converged(struct sim *s, struct host *h)
 		return "client requests are not answered";
 	if (!h || !co_is_serving(h->co))
 		return "the volume does not serve";
-	if (s->joining)
+	if (s->joining | s->adding | s->dropping)
 		return "a move is not done";
 	why = replicas_synced(s, h);
 	if (why)

@@ -12,13 +12,14 @@
 #include "mstore.h"
 
 #define GIVE_UP 8u /* one of so many moves */
+#define RESIZE	3u /* one of so many is an added replica, and later a dropped one */
 
 void moves_init(struct sim *s)
 {
 	unsigned n = s->opt.n - (s->opt.move_ms ? 1 : 0);
 
 	s->members = (uint8_t)((1u << n) - 1);
-	s->joining = s->leaving = 0;
+	s->joining = s->leaving = s->adding = s->dropping = 0;
 	for (unsigned i = 0; i < s->opt.n; i++)
 		s->store[i] = s->host[i].disk->uuid;
 }
@@ -37,10 +38,14 @@ void moves_config(const struct sim *s, struct co_shard_config *sh)
 	if (!s->opt.move_ms)
 		return;
 	r->d_mask = s->members;
+	r->n = (uint8_t)__builtin_popcount(s->members);
+	r->w = (uint8_t)(s->opt.insync ? r->n : r->n / 2 + 1);
 	memset(r->member, 0, sizeof(r->member));
 	for (uint8_t i = 0; i < s->opt.n; i++)
 		if (s->members >> i & 1)
 			r->member[i] = s->store[i];
+	if (s->adding) /* as in meta_add_begin() */
+		r->member[__builtin_ctz(s->adding)].b[0] ^= 0xff;
 	memcpy(r->base, r->member, sizeof(r->base));
 }
 
@@ -95,15 +100,44 @@ static void give_up(struct sim *s, struct host *h)
 	s->giving_up = false;
 }
 
+static void change_count(struct sim *s, struct host *h)
+{
+	uint8_t slot = (uint8_t)__builtin_ctz(s->adding | s->dropping);
+	bool all = true;
+
+	for (unsigned k = 0; k < s->opt.shards; k++) {
+		struct co_shard_status st;
+		enum co_replica_condition state;
+
+		all &= !(s->adding ? co_add_replica(h->co, host_now(h), k, slot, slot)
+				   : co_drop_replica(h->co, host_now(h), k, slot));
+		XBD_ASSERT(co_shard_status(h->co, k, &st));
+		state = st.replica[slot].state;
+		all &= st.phase == CO_SERVING &&
+		       (s->adding ? state == CO_REPLICA_SYNCED || state == CO_REPLICA_LAGGING
+				  : state == CO_REPLICA_NONE || state == CO_REPLICA_LEFT);
+	}
+	host_touch(h);
+	if (!all || somebody_opens(s))
+		return;
+	TRACE(s, "node %u was %s", slot, s->adding ? "added" : "dropped");
+	s->members &= (uint8_t)~s->dropping;
+	s->adding = s->dropping = 0;
+}
+
 void moves_go_on(struct sim *s)
 {
 	struct host *h;
 	uint8_t from, to;
 
-	if (!s->joining || cohost_count(s, &h) == 0 || co_is_fenced(h->co) ||
-	    h->paused_until > s->now)
+	if (!(s->joining | s->adding | s->dropping) || cohost_count(s, &h) == 0 ||
+	    co_is_fenced(h->co) || h->paused_until > s->now)
 		return;
 	co_tick(h->co, host_now(h)); /* it may have slept */
+	if (!s->joining) {
+		change_count(s, h);
+		return;
+	}
 	if (s->giving_up) {
 		give_up(s, h);
 		return;
@@ -121,24 +155,35 @@ void moves_go_on(struct sim *s)
 	s->joining = s->leaving = 0;
 }
 
+static void begin_change(struct sim *s)
+{
+	uint8_t rest = (uint8_t)(((1u << s->opt.n) - 1) & ~s->members), one;
+
+	do
+		one = (uint8_t)(1u << prng_below(&s->fault, s->opt.n));
+	while (!(one & s->members));
+	if (!rest) {
+		s->dropping = one;
+		TRACE(s, "node %u shall be dropped", __builtin_ctz(one));
+		return;
+	}
+	s->store[__builtin_ctz(rest)] = s->host[__builtin_ctz(rest)].disk->uuid;
+	if (prng_below(&s->fault, RESIZE) == 0) {
+		s->members |= s->adding = rest;
+		TRACE(s, "node %u shall be added", __builtin_ctz(rest));
+		return;
+	}
+	s->joining = rest;
+	s->leaving = one;
+	TRACE(s, "node %u shall take the place of node %u", __builtin_ctz(rest),
+	      __builtin_ctz(one));
+}
+
 void moves_fault(struct sim *s)
 {
-	uint8_t rest;
-
-	if (!s->joining && somebody_opens(s))
-		return;
-	if (!s->joining) {
-		rest = (uint8_t)(((1u << s->opt.n) - 1) & ~s->members);
-		XBD_ASSERT(rest);
-		s->joining = (uint8_t)(rest & -rest);
-		do
-			s->leaving = (uint8_t)(1u << prng_below(&s->fault, s->opt.n));
-		while (!(s->leaving & s->members));
-		s->store[__builtin_ctz(s->joining)] = s->host[__builtin_ctz(s->joining)].disk->uuid;
-		TRACE(s, "node %u shall take the place of node %u", __builtin_ctz(s->joining),
-		      __builtin_ctz(s->leaving));
-	}
-	if (s->opt.shards == 1 && prng_below(&s->fault, GIVE_UP) == 0)
+	if (!(s->joining | s->adding | s->dropping) && !somebody_opens(s))
+		begin_change(s);
+	if (s->joining && s->opt.shards == 1 && prng_below(&s->fault, GIVE_UP) == 0)
 		s->giving_up = true;
 	moves_go_on(s);
 }

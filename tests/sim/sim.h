@@ -176,6 +176,7 @@ struct sim {
 	uint8_t holder[XBD_SLOTS]; /* which node has a replica slot: its own, unless a script says
 				    * otherwise; XBD_SLOT_NONE = nobody any more */
 	bool giving_up;		   /* that move is not to be made after all */
+	uint8_t adding, dropping;  /* one of the members, while their number changes */
 	uint32_t uuids;		   /* store UUIDs given out */
 	uint32_t instances;
 	uint32_t ops_left;

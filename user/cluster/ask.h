@@ -13,6 +13,9 @@
  */
 void ask_run(struct cluster *cl, struct wire_call *calls, unsigned n, unsigned timeout_ms);
 
+/* The same in under half a second. Nodes that have just failed to respond are not asked again. */
+void ask_quickly(struct cluster *cl, struct wire_call *calls, unsigned n);
+
 /* Why a node with our keys is silent. */
 extern const char ask_late[];
 /*

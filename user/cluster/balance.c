@@ -2,269 +2,257 @@
 #include "cluster/balance.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "cluster/copies.h"
-#include "cluster/domains.h"
-#include "placement/moves.h"
+#include "base/minmax.h"
+#include "meta/move.h"
 
-static const char *reason_word(enum place_reason why)
-{
-	static const char *const words[] = {
-#define X(name, word, text) word,
-		PLACE_REASONS(X)
+#define SUCCESSOR_MS 2000u /* after a volume is closed: a host that waits for it comes first */
+
+static const char *const reasons[][2] = {
+#define X(name, word, text) {word, text},
+	PLACE_REASONS(X)
 #undef X
-	};
-
-	XBD_ASSERT(why < sizeof(words) / sizeof(words[0]));
-	return words[why];
-}
-
-/* All shards of the cluster, as user/placement sees them. */
-struct shards {
-	struct place_shard *shard;
-	struct place_move *moves;
-	uint32_t n;
 };
 
-/* The node in the first of these slots. NULL = there is none, or it is not known. */
-static const struct meta_node *find_in_slots(const struct nodes *nodes, const struct meta_shard *s,
-					     uint8_t slots)
+const char *balance_word(enum place_reason why)
 {
-	return slots ? nodes_find(nodes, s->member[__builtin_ctz(slots)].node) : NULL;
+	return reasons[why][0];
 }
 
-/* Where the copies will be when moves that were begun have ended. False = a node is not known. */
-static bool list_copies(const struct nodes *nodes, const struct meta_shard *s,
-			struct place_shard *out)
+const char *balance_reason(enum place_reason why)
 {
-	META_MEMBERS (s, i) {
-		const struct meta_node *n = nodes_find(nodes, s->member[i].node);
+	return reasons[why][1];
+}
 
-		if (s->leaving >> i & 1)
+const char *balance_name_step(const struct balance_step *s)
+{
+	static char text[3 * XBD_NAME_MAX + 32];
+
+	snprintf(text, sizeof(text), "volume %s, %s%s%s", s->volume->name,
+		 s->from ? s->from->name : "", s->from && s->to ? " to " : "",
+		 s->to ? s->to->name : "");
+	return text;
+}
+
+struct claim balance_claim(const struct balance_step *s)
+{
+	return (struct claim){CLAIM_STEP, s->volume->uuid, s->to ? s->to->name : NULL,
+			      s->why == PLACE_REASON_CANCEL ? 0 : s->bytes / XBD_BLOCK_SIZE};
+}
+
+/* Older nodes tell only their total: their shards are taken for alike. */
+static uint32_t estimate_data(const struct view *w, const struct place_shard *s)
+{
+	uint64_t most = 0;
+	bool known = false;
+
+	for (uint32_t k = 0; k < s->copies; k++) {
+		const struct place_store *at = &w->stores[s->store[k]];
+
+		if (!w->nodes.live[s->store[k]].here || !at->used)
 			continue;
+		known = true;
+		most = max_u64(most,
+			       (uint64_t)((unsigned __int128)s->blocks * at->filled / at->used));
+	}
+	return known ? (uint32_t)min_u64(most, s->blocks) : s->blocks;
+}
+
+/* False = a node is not known. */
+static bool describe_shard(const struct view *w, const struct copies *c, struct place_shard *out)
+{
+	const struct meta_shard *s = &c->v->shards[out->index];
+	uint8_t adding = meta_adding_slots(c->v, out->index);
+	int64_t used = copies_used(c, out->index);
+
+	META_MEMBERS (s, i) {
+		const struct meta_node *n = nodes_find(&w->nodes, s->member[i].node);
+		const struct copy *copy = &c->of[out->index][i];
+		uint8_t bit = (uint8_t)(1u << out->copies);
+
 		if (!n)
 			return false;
-		out->store[out->copies++] = (uint32_t)(n - nodes->node);
+		if (s->joining >> i & 1) {
+			out->target = (uint32_t)(n - w->nodes.node);
+			out->target_has = copy->used;
+			continue;
+		}
+		out->leaving |= s->leaving >> i & 1 ? bit : 0;
+		out->adding |= adding >> i & 1 ? bit : 0;
+		out->lacking |= copies_lacks(c, out->index, i) || copy->damaged ? bit : 0;
+		out->has[out->copies] = copy->used;
+		out->store[out->copies++] = (uint32_t)(n - w->nodes.node);
 	}
+	out->data = used < 0 ? estimate_data(w, out) : (uint32_t)used;
 	return true;
 }
 
-static struct balance_step *find_step(struct balance *b, const struct meta_volume *v,
-				      const struct meta_node *from, const struct meta_node *to,
-				      const char *why)
+/* A command tries, and says why it fails. A manager leaves alone what cannot be opened now. */
+static bool is_frozen(struct cluster *cl, const struct view *w, const struct copies *c,
+		      unsigned goals)
+{
+	int err = goals & PLACE_UNASKED ? copies_check_free(c, cl) : 0;
+
+	for (uint32_t k = 0; k < XBD_SLOTS && goals & PLACE_UNASKED && !err; k++)
+		if (c->of[0][k].closed && c->of[0][k].promised > 1 &&
+		    c->of[0][k].quiet_ms < SUCCESSOR_MS)
+			return true;
+	return (err && err != -EBUSY) ||
+	       meta_intents_find(&w->intents, INTENT_DELETE, &c->v->uuid) ||
+	       meta_intents_find(&w->intents, INTENT_RENAME, &c->v->uuid);
+}
+
+/* A step that is claimed takes its space before the volume's record shows it. */
+static void reserve_claimed(const struct view *w, const struct meta_volume *v,
+			    struct place_store *stores)
+{
+	struct claim claim = {CLAIM_STEP, v->uuid};
+	const struct meta_node *to =
+		claims_find(w->claims, &claim) ? nodes_find(&w->nodes, claim.to) : NULL;
+
+	for (uint32_t i = 0; to && i < v->nshards; i++) {
+		int slot = meta_find_slot(&v->shards[i], to->name);
+
+		if (slot >= 0 && (v->shards[i].joining | meta_adding_slots(v, i)) >> slot & 1)
+			return;
+	}
+	if (to)
+		stores[to - w->nodes.node].filled += claim.blocks;
+}
+
+/* Returns the number of shards. */
+static uint32_t list_shards(struct balance *b, struct cluster *cl, const struct view *w,
+			    const struct place_task *task, struct place_shard *shards)
+{
+	uint32_t n = 0;
+
+	for (uint32_t k = 0; k < w->nvolumes; k++) {
+		const struct meta_volume *v = &w->volumes[k];
+		struct place_shard all = {.volume = &v->uuid,
+					  .volume_no = k,
+					  .wanted = v->replicas,
+					  .served = copies_are_owned(&w->copies[k]),
+					  .frozen = is_frozen(cl, w, &w->copies[k], task->goals)};
+		bool whole = true;
+
+		for (uint32_t i = 0; i < v->nshards && whole; i++) {
+			shards[n + i] = all;
+			shards[n + i].index = i;
+			shards[n + i].blocks = meta_shard_blocks(v, i);
+			whole = describe_shard(w, &w->copies[k], &shards[n + i]);
+		}
+		n += whole ? v->nshards : 0;
+		b->broken = whole ? b->broken : v;
+		reserve_claimed(w, v, task->stores);
+	}
+	return n;
+}
+
+/* The steps of a volume are chained: `before` has, by step, the number of the one before it, + 1.
+ */
+static struct balance_step *find_step(struct balance *b, const struct balance_step *like,
+				      uint32_t *last, uint32_t *before)
 {
 	struct balance_step *s;
 
-	for (uint32_t i = 0; i < b->nsteps; i++) {
-		s = &b->steps[i];
-		if (s->volume == v && s->from == from && s->to == to)
+	for (uint32_t at = *last; at; at = before[at - 1]) {
+		s = &b->steps[at - 1];
+		if (s->from == like->from && s->to == like->to && s->why == like->why)
 			return s;
 	}
-	s = realloc(b->steps, (b->nsteps + 1) * sizeof(*s));
-	if (!s)
-		return NULL;
-	b->steps = s;
-	s += b->nsteps;
-	*s = (struct balance_step){
-		.volume = v, .from = from, .to = to, .why = why, .only = calloc(v->nshards, 1)};
-	if (!s->only)
-		return NULL;
-	b->nsteps++;
-	return s;
+	before[b->nsteps] = *last;
+	s = &b->steps[b->nsteps];
+	*last = ++b->nsteps;
+	*s = *like;
+	s->only = calloc(s->volume->nshards, sizeof(*s->only));
+	return s->only ? s : NULL;
 }
 
-static int add_shard(struct balance *b, const struct meta_volume *v, uint32_t index,
-		     const struct meta_node *from, const struct meta_node *to, const char *why)
+static uint32_t count_blocks_to_copy(const struct place_shard *s, const struct place_move *m)
 {
-	struct balance_step *s = find_step(b, v, from, to, why);
+	uint32_t has = m->why == PLACE_REASON_BEGUN ? s->target_has : 0;
 
-	if (!s)
-		return -ENOMEM;
-	if (s->only[index])
+	if (m->why == PLACE_REASON_DROP || m->why == PLACE_REASON_CANCEL)
 		return 0;
-	s->only[index] = true;
-	s->shards++;
-	s->blocks += meta_shard_blocks(v, index);
-	return 0;
+	if (m->from == PLACE_NONE && m->copy != PLACE_NONE)
+		has = s->has[m->copy];
+	return s->data - (uint32_t)min_u64(has, s->data);
 }
 
-/* Moves that were begun are steps as they are. */
-static int add_begun_moves(struct balance *b, const struct nodes *nodes)
+static int group_moves(struct balance *b, const struct view *w, const struct place_shard *shards,
+		       const struct place_move *moves, uint32_t n)
 {
-	for (size_t k = 0; k < b->nvolumes; k++) {
-		const struct meta_volume *v = &b->volumes[k];
-
-		for (uint32_t i = 0; i < v->nshards; i++) {
-			const struct meta_shard *s = &v->shards[i];
-			const struct meta_node *from = find_in_slots(nodes, s, s->leaving);
-			const struct meta_node *to = find_in_slots(nodes, s, s->joining);
-
-			if (from && to && add_shard(b, v, i, from, to, "begun"))
-				return -ENOMEM;
-		}
-	}
-	return 0;
-}
-
-/* Copies of a closed volume that lack something are steps, too. */
-static int add_repairs_of(struct balance *b, struct cluster *cl, const struct nodes *nodes,
-			  const struct meta_volume *v)
-{
-	struct copies copies;
-	int err = copies_ask(&copies, cl, nodes, v);
-
-	if (err || copies_are_owned(&copies)) {
-		copies_free(&copies);
-		return err;
-	}
-	for (uint32_t i = 0; i < v->nshards && !err; i++)
-		META_MEMBERS (&v->shards[i], k) {
-			const struct meta_node *n = nodes_find(nodes, v->shards[i].member[k].node);
-
-			if (n && !v->shards[i].joining && copies_lacks(&copies, i, k) &&
-			    add_shard(b, v, i, NULL, n, "repair"))
-				err = cluster_fail(cl, -ENOMEM, "out of memory");
-		}
-	copies_free(&copies);
-	return err;
-}
-
-static int add_repairs(struct balance *b, struct cluster *cl, const struct nodes *nodes)
-{
+	uint32_t *last = calloc(w->nvolumes + n + 1, sizeof(*last));
 	int err = 0;
 
-	for (size_t k = 0; k < b->nvolumes && !err; k++)
-		err = add_repairs_of(b, cl, nodes, &b->volumes[k]);
+	b->steps = calloc(n + 1, sizeof(*b->steps));
+	for (const struct place_move *m = moves; last && b->steps && m < moves + n && !err; m++) {
+		const struct place_shard *shard = &shards[m->shard];
+		const struct balance_step like = {
+			.volume = &w->volumes[shard->volume_no],
+			.from = m->from == PLACE_NONE ? NULL : &w->nodes.node[m->from],
+			.to = m->to == PLACE_NONE ? NULL : &w->nodes.node[m->to],
+			.why = m->why};
+		struct balance_step *s =
+			find_step(b, &like, &last[shard->volume_no], last + w->nvolumes);
+
+		if (!s) {
+			err = -ENOMEM;
+			break;
+		}
+		s->only[shard->index] = true;
+		s->shards++;
+		s->blocks += shard->blocks;
+		s->bytes += (uint64_t)count_blocks_to_copy(shard, m) * XBD_BLOCK_SIZE;
+	}
+	err = last && b->steps ? err : -ENOMEM;
+	free(last);
 	return err;
 }
 
-static int list_shards(struct cluster *cl, const struct balance *b, const struct nodes *nodes,
-		       struct shards *all)
+int balance_plan(struct balance *b, struct cluster *cl, const struct view *w, unsigned goals)
 {
-	size_t n = 0;
-
-	for (size_t k = 0; k < b->nvolumes; k++)
-		n += b->volumes[k].nshards;
-	all->shard = calloc(n + 1, sizeof(*all->shard));
-	all->moves = calloc(n + 1, XBD_REPLICAS_MAX * sizeof(*all->moves));
-	if (!all->shard || !all->moves)
-		return cluster_fail(cl, -ENOMEM, "out of memory");
-	for (size_t k = 0; k < b->nvolumes; k++) {
-		const struct meta_volume *v = &b->volumes[k];
-
-		for (uint32_t i = 0; i < v->nshards; i++) {
-			struct place_shard *s = &all->shard[all->n++];
-
-			*s = (struct place_shard){.volume = &v->uuid,
-						  .volume_no = (uint32_t)k,
-						  .index = i,
-						  .blocks = meta_shard_blocks(v, i)};
-			if (!list_copies(nodes, &v->shards[i], s))
-				return cluster_fail(cl, -ENOENT,
-						    "volume %s has replicas on a node that is not "
-						    "in the metadata: see \"xbd volume info %s\"",
-						    v->name, v->name);
-		}
-	}
-	return 0;
-}
-
-static void count_stores(const struct nodes *nodes, const struct shards *all,
-			 struct place_store *stores)
-{
-	domains_fill(nodes, NULL, 0, stores);
-	for (uint32_t i = 0; i < all->n; i++)
-		for (uint32_t k = 0; k < all->shard[i].copies; k++)
-			stores[all->shard[i].store[k]].used += all->shard[i].blocks;
-}
-
-static bool is_moving(const struct balance *b, const struct meta_volume *v, uint32_t index)
-{
-	for (uint32_t i = 0; i < b->nsteps; i++)
-		if (b->steps[i].volume == v && b->steps[i].only[index])
-			return true;
-	return false;
-}
-
-static int plan_moves(struct balance *b, struct cluster *cl, const struct nodes *nodes,
-		      struct shards *all, bool level)
-{
-	struct place_task task = {.shards = all->shard,
-				  .nstores = (uint32_t)nodes->n,
-				  .nshards = all->n,
-				  .nvolumes = (uint32_t)b->nvolumes,
-				  .level = level};
+	struct place_task task = {.stores = calloc(w->nodes.n + 1, sizeof(*task.stores)),
+				  .nstores = (uint32_t)w->nodes.n,
+				  .goals = goals,
+				  .full_percent = cl->conf->full_percent};
+	struct place_shard *shards;
+	struct place_move *moves;
+	size_t count = 1;
 	int n = -ENOMEM;
 
-	task.stores = calloc(nodes->n + 1, sizeof(*task.stores));
-	if (task.stores) {
-		count_stores(nodes, all, task.stores);
-		n = place_plan_moves(&task, all->moves, all->n * XBD_REPLICAS_MAX, &b->stuck);
-	}
-	free(task.stores);
-	for (int i = 0; i < n; i++) {
-		const struct place_move *m = &all->moves[i];
-		const struct place_shard *s = &all->shard[m->shard];
-		const struct meta_volume *v = &b->volumes[s->volume_no];
-
-		/* A shard moves one copy at a time: the next plan has the rest. */
-		if (is_moving(b, v, s->index))
-			continue;
-		if (add_shard(b, v, s->index, &nodes->node[m->from], &nodes->node[m->to],
-			      reason_word(m->why)))
-			n = -ENOMEM;
-	}
-	return n < 0 ? cluster_fail(cl, n, "out of memory") : 0;
-}
-
-/* Blocks that were never written are not copied. A node's shards are taken for alike. */
-static int estimate_bytes(struct balance *b, struct cluster *cl, const struct nodes *nodes)
-{
-	struct place_store *placed = calloc(nodes->n + 1, sizeof(*placed));
-
-	if (!placed)
-		return cluster_fail(cl, -ENOMEM, "out of memory");
-	if (b->nsteps)
-		domains_fill(nodes, b->volumes, b->nvolumes, placed);
-	for (uint32_t i = 0; i < b->nsteps; i++) {
-		struct balance_step *s = &b->steps[i];
-		size_t node = (size_t)((s->from ? s->from : s->to) - nodes->node);
-		const struct node_live *live = nodes->live ? &nodes->live[node] : NULL;
-		uint64_t blocks = s->blocks, of = placed[node].used;
-
-		if (live && live->here && live->blocks - live->free < of)
-			blocks = (uint64_t)((unsigned __int128)blocks *
-					    (live->blocks - live->free) / of);
-		s->bytes = blocks * XBD_BLOCK_SIZE;
-	}
-	free(placed);
-	return 0;
-}
-
-int balance_plan(struct balance *b, struct cluster *cl, const struct nodes *nodes, unsigned wanted)
-{
-	struct shards all = {0};
-	int err;
-
 	*b = (struct balance){0};
-	err = meta_volume_list(cl->meta, &b->volumes, &b->nvolumes);
-	if (err)
-		return cluster_fail_meta(cl, err);
-	err = list_shards(cl, b, nodes, &all);
-	if (!err && wanted & BALANCE_REPAIR)
-		err = add_repairs(b, cl, nodes);
-	if (!err && add_begun_moves(b, nodes))
-		err = cluster_fail(cl, -ENOMEM, "out of memory");
-	if (!err)
-		err = plan_moves(b, cl, nodes, &all, wanted & BALANCE_LEVEL);
-	if (!err)
-		err = estimate_bytes(b, cl, nodes);
-	free(all.shard);
-	free(all.moves);
-	return err;
+	for (size_t k = 0; k < w->nvolumes; k++)
+		count += w->volumes[k].nshards;
+	task.shards = shards = calloc(count, sizeof(*shards));
+	moves = calloc(PLACE_MOVES_MAX(count), sizeof(*moves));
+	if (task.stores && shards && moves) {
+		memcpy(task.stores, w->stores, w->nodes.n * sizeof(*task.stores));
+		task.nshards = list_shards(b, cl, w, &task, shards);
+		n = place_plan_moves(&task, moves);
+	}
+	if (n >= 0)
+		n = group_moves(b, w, shards, moves, (uint32_t)n);
+	b->stuck = task.stuck;
+	b->homeless = task.homeless;
+	free(task.stores);
+	free(shards);
+	free(moves);
+	return n ? cluster_fail(cl, n, "out of memory") : 0;
+}
+
+int balance_check(const struct balance *b, struct cluster *cl)
+{
+	if (!b->broken)
+		return 0;
+	return cluster_fail(
+		cl, -ENOENT,
+		"volume %s has replicas on a node that is not in the metadata: see \"xbd "
+		"volume info %s\"",
+		b->broken->name, b->broken->name);
 }
 
 void balance_free(struct balance *b)
@@ -272,22 +260,5 @@ void balance_free(struct balance *b)
 	for (uint32_t i = 0; i < b->nsteps; i++)
 		free(b->steps[i].only);
 	free(b->steps);
-	meta_volume_list_free(b->volumes, b->nvolumes);
 	*b = (struct balance){0};
-}
-
-int balance_set_drained(struct cluster *cl, const char *node, bool drained)
-{
-	struct meta_node n;
-	int err = meta_node_get(cl->meta, node, &n);
-
-	if (err)
-		return cluster_fail_meta(cl, err);
-	if (n.witness)
-		return cluster_fail(cl, -EINVAL, "node %s is a witness: it holds no data", node);
-	if (n.drained == drained)
-		return 0;
-	n.drained = drained;
-	err = meta_node_put(cl->meta, &n);
-	return err ? cluster_fail_meta(cl, err) : 0;
 }

@@ -1,29 +1,28 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include "cluster/balance_run.h"
+
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#include "cluster/balance.h"
-#include "io/clock.h"
+#include "base/error.h"
+#include "cluster/leftovers.h"
+#include "cluster/pending.h"
 
-#define POLL_MS	      200
-#define OWNER_POLL_MS 1000
-#define START_MS      30000 /* until a volume opened for maintenance serves */
+#define FOLLOW_MS    1000
+#define UNDO_WAIT_MS 15000 /* for whoever moves the volume to notice that the drain has ended */
+#define RESTARTS_MAX 20	   /* in a row, without a step that ends */
 
 struct run {
 	struct cluster *cl;
 	const struct balance_request *req;
-	struct nodes nodes;
-	const struct balance_step *step; /* in progress, or NULL */
-	bool remote;			 /* the current volume is owned by another host */
-	pid_t maintenance;		 /* 0 = none runs */
-	char maintained[XBD_NAME_MAX + 1];
-	char (*skipped)[XBD_NAME_MAX + 1];
-	int nskipped;
+	struct view view;
+	struct balance plan;
+	struct stepper stepper;
+	json_t *skipped, *repaired; /* sets of volume names */
+	uint32_t announced;	    /* steps of the last reported plan that are still to come */
+	unsigned restarts;
+	bool following;
 };
 
 static bool is_stopped(const struct run *r)
@@ -31,283 +30,208 @@ static bool is_stopped(const struct run *r)
 	return *r->req->stop;
 }
 
-static bool is_skipped(const struct run *r, const char *volume)
+static void skip_volume(struct run *r, const char *volume)
 {
-	for (int i = 0; i < r->nskipped; i++)
-		if (!strcmp(r->skipped[i], volume))
-			return true;
-	return false;
-}
-
-static int skip_volume(struct run *r, const char *volume)
-{
-	char(*more)[XBD_NAME_MAX + 1] =
-		reallocarray(r->skipped, (size_t)r->nskipped + 1, sizeof(*more));
-
-	if (!more)
-		return cluster_fail(r->cl, -ENOMEM, "out of memory");
-	r->skipped = more;
-	snprintf(more[r->nskipped++], sizeof(*more), "%s", volume);
+	json_object_set_new(r->skipped, volume, json_true());
 	r->req->ops->skipped(r->req->ctx);
-	return 0;
 }
 
-/* The status of the volume's export on this host, a new reference; NULL if there is none. */
-static int query_export(struct run *r, const struct meta_volume *v, struct daemon_status **status)
+static int set_drained(struct cluster *cl, const char *node, bool drained)
 {
-	struct move m = {.cl = r->cl, .v = *v};
+	struct meta_node n;
+	int err = -XBD_ESTALE;
 
-	return move_export_find(&m, status);
-}
-
-static int fork_maintenance(struct run *r, const struct copies *copies)
-{
-	pid_t parent = getpid(), pid;
-
-	fflush(NULL);
-	pid = fork();
-	if (pid < 0)
-		return cluster_fail(r->cl, -errno, "cannot open volume %s: fork failed: %s",
-				    copies->v->name, strerror(errno));
-	if (!pid) {
-		/* Ctrl-C is for the parent, which then stops this process; so does its death. */
-		setpgid(0, 0);
-		prctl(PR_SET_PDEATHSIG, SIGTERM);
-		if (getppid() == parent)
-			r->req->ops->maintain(r->req->ctx, copies);
-		fflush(NULL);
-		_exit(0);
+	for (int tries = 0; err == -XBD_ESTALE && tries < CLUSTER_PUT_TRIES; tries++) {
+		err = meta_node_get(cl->meta, node, &n);
+		if (!err && n.witness)
+			return cluster_fail(cl, -EINVAL, "node %s is a witness: it holds no data",
+					    node);
+		if (err || n.drained == drained)
+			break;
+		n.drained = drained;
+		err = meta_node_put(cl->meta, &n);
 	}
-	r->maintenance = pid;
-	memcpy(r->maintained, copies->v->name, sizeof(r->maintained));
-	return 0;
+	return err ? cluster_fail_meta(cl, err) : 0;
 }
 
-static bool maintenance_runs(struct run *r)
+static bool is_wanted(const struct run *r, const struct balance_step *s)
 {
-	if (r->maintenance && waitpid(r->maintenance, NULL, WNOHANG) == r->maintenance)
-		r->maintenance = 0;
-	return r->maintenance;
+	if (r->req->volume && strcmp(r->req->volume, s->volume->name))
+		return false;
+	/* what one repair leaves, another one will, too */
+	return s->why != PLACE_REASON_REPAIR || !json_object_get(r->repaired, s->volume->name);
 }
 
-/* Waits, while the volume is open for maintenance, until all reachable replicas are in sync. */
-static void await_resync(struct run *r, const struct meta_volume *v)
+static void keep_wanted_steps(struct run *r)
 {
-	uint32_t behind = 1;
+	struct balance *b = &r->plan;
+	uint32_t kept = 0;
 
-	while (behind && !is_stopped(r) && maintenance_runs(r)) {
-		struct move_progress p = {0};
-		struct daemon_status *status;
-
-		if (query_export(r, v, &status))
-			return;
-		behind = status ? move_export_behind(status, &p.regions, &p.bytes) : 1;
-		if (status && behind && r->step)
-			r->req->ops->progress(r->req->ctx, r->step, &p);
-		status_free(status);
-		if (behind)
-			clock_sleep_ms(POLL_MS);
-	}
+	for (uint32_t i = 0; i < b->nsteps; i++)
+		if (is_wanted(r, &b->steps[i]))
+			b->steps[kept++] = b->steps[i];
+		else
+			free(b->steps[i].only);
+	b->nsteps = kept;
+	b->stuck = r->req->volume ? 0 : b->stuck + b->homeless;
 }
 
-static void stop_maintenance(struct run *r)
+static int make_plan(struct run *r)
 {
-	struct meta_volume v;
-
-	if (maintenance_runs(r) && !meta_volume_get(r->cl->meta, r->maintained, &v)) {
-		await_resync(r, &v);
-		meta_volume_free(&v);
-	}
-	if (!maintenance_runs(r))
-		return;
-	kill(r->maintenance, SIGTERM);
-	while (waitpid(r->maintenance, NULL, 0) < 0 && errno == EINTR)
-		;
-	r->maintenance = 0;
-}
-
-/*
- * A host that did not close the volume may return, so wait for it. One that has just died still
- * counts as the owner until its next lease request is overdue.
- */
-static int await_free(struct run *r, const struct meta_volume *v, struct copies *copies)
-{
-	bool noted = false;
-
-	for (uint32_t ms = 0;; ms += OWNER_POLL_MS) {
-		int err = copies_ask(copies, r->cl, &r->nodes, v);
-
-		if (!err)
-			err = copies_check_free(copies, r->cl);
-		if (err == -EBUSY && (copies_quiet_ms(copies) < ms || ms >= COPIES_REST_MS))
-			return err; /* the owner has been active since the first query */
-		if ((err != -EAGAIN && err != -EBUSY) || is_stopped(r))
-			return err;
-		copies_free(copies);
-		if (err == -EAGAIN && !noted)
-			cluster_note(r->cl, "%s", r->cl->why);
-		noted |= err == -EAGAIN;
-		clock_sleep_ms(OWNER_POLL_MS);
-	}
-}
-
-static int start_maintenance(struct run *r, const struct meta_volume *v)
-{
-	struct copies copies;
-	bool serves = false;
-	int err = await_free(r, v, &copies);
-
-	if (!err)
-		err = fork_maintenance(r, &copies);
-	copies_free(&copies);
-	for (unsigned ms = 0; !err && !serves && !is_stopped(r); ms += POLL_MS) {
-		struct daemon_status *status;
-
-		clock_sleep_ms(POLL_MS);
-		err = query_export(r, v, &status);
-		serves = status && status->serving;
-		if (!err && !serves && ms >= START_MS)
-			err = cluster_fail(r->cl, -EAGAIN,
-					   "volume %s cannot be opened: too many of its replicas "
-					   "are unavailable",
-					   v->name);
-		if (!err && !status && !maintenance_runs(r))
-			err = cluster_fail(
-				r->cl, -EIO,
-				"volume %s could not be opened, or another host opened it first",
-				v->name);
-		status_free(status);
-	}
-	return err;
-}
-
-/* Opens the volume for maintenance unless it has an owner. -EBUSY: another host owns it. */
-static int open_volume(struct run *r, const struct meta_volume *v)
-{
-	struct daemon_status *status;
+	const struct balance_request *req = r->req;
+	unsigned goals = req->volume ? 0 : PLACE_APART;
+	const struct meta_node *n;
 	int err;
 
-	if (strcmp(r->maintained, v->name))
-		stop_maintenance(r);
-	err = query_export(r, v, &status);
-	if (!err && !status)
-		err = start_maintenance(r, v);
-	status_free(status);
-	return err;
+	balance_free(&r->plan);
+	view_free(&r->view);
+	err = view_load(&r->view, r->cl, 0);
+	if (err)
+		return err;
+	n = req->node ? nodes_find(&r->view.nodes, req->node) : NULL;
+	if (req->node && !n)
+		return cluster_fail(r->cl, -ENOENT, "no node \"%s\"; see \"xbd node list\"",
+				    req->node);
+	if (n && !n->drained && !req->dry_run)
+		return cluster_fail(r->cl, -ECANCELED,
+				    "the drain was cancelled by another command");
+	if (n) /* a dry run has not recorded it */
+		r->view.stores[n - r->view.nodes.node].closed = true;
+	if (!req->node && !req->volume)
+		goals |= PLACE_RELIEVE | PLACE_LEVEL;
+	err = balance_plan(&r->plan, r->cl, &r->view, goals);
+	keep_wanted_steps(r);
+	return err || req->volume ? err : balance_check(&r->plan, r->cl);
 }
 
-/* The same, but accepts an owner on another host that can be reached through etcd. */
-static int reach_volume(struct run *r, const struct meta_volume *v)
+/* *step: the first one that could be claimed; else *busy: one that another process has. */
+static int claim_step(struct run *r, const struct balance_step **step,
+		      const struct balance_step **busy)
 {
-	int err = open_volume(r, v);
+	for (const struct balance_step *s = r->plan.steps; s < r->plan.steps + r->plan.nsteps;
+	     s++) {
+		struct claim claim = balance_claim(s), other = claim;
+		int err;
 
-	r->remote = err == -EBUSY && move_is_remote(r->cl, &r->nodes, v);
-	return r->remote ? 0 : err;
-}
-
-/* Stops waiting when the maintenance process has yielded the volume to another host. */
-static bool watch_move(void *ctx, const struct move_progress *p)
-{
-	struct run *r = ctx;
-
-	if (p)
-		r->req->ops->progress(r->req->ctx, r->step, p);
-	return !is_stopped(r) && (p || r->remote || maintenance_runs(r));
-}
-
-static int move_replicas(struct run *r, const struct balance_step *s)
-{
-	struct daemon_status *status = NULL;
-	bool exported;
-	struct move m;
-	int err = move_begin(&m, r->cl, &r->nodes, s->volume->name, s->from->name, s->to->name,
-			     s->only, &exported);
-
-	if (!err && m.count)
-		err = move_finish(&m, watch_move, r);
-	if (err == -ECANCELED && !is_stopped(r))
-		cluster_fail(r->cl, err,
-			     "volume %s was opened by another host, which continues the move: run "
-			     "this command there to finish it",
-			     m.v.name);
-	else if (err == -ECANCELED && !move_export_find(&m, &status) && status)
-		(void)move_export_pause(&m); /* the export outlives this command */
-	status_free(status);
-	move_free(&m);
-	return err;
-}
-
-static int run_step(struct run *r, const struct balance_step *s)
-{
-	int err;
-
-	r->step = s;
-	err = s->from ? reach_volume(r, s->volume) : open_volume(r, s->volume);
-	if (!err && s->from)
-		err = move_replicas(r, s);
-	else if (!err)
-		await_resync(r, s->volume);
-	r->step = NULL;
-	if (is_stopped(r))
-		return -EINTR;
-	r->req->ops->step_ended(r->req->ctx, s, err);
-	return err;
-}
-
-/* Returns the number of completed steps, or an error. */
-static int run_steps(struct run *r, const struct balance *b)
-{
-	int done = 0;
-
-	for (uint32_t i = 0; i < b->nsteps && !is_stopped(r); i++) {
-		const struct balance_step *s = &b->steps[i];
-
-		if (is_skipped(r, s->volume->name))
+		if (json_object_get(r->skipped, s->volume->name))
 			continue;
-		if (!run_step(r, s))
-			done++;
-		else if (!is_stopped(r) && skip_volume(r, s->volume->name))
-			return -ENOMEM;
+		err = claims_find(r->view.claims, &other) ? -EBUSY : claim_take(r->cl, &claim, 0);
+		if (err != -EBUSY) {
+			*step = err ? NULL : s;
+			return err;
+		}
+		*busy = *busy && (*busy)->why == PLACE_REASON_BEGUN ? *busy : s;
 	}
-	return is_stopped(r) ? -EINTR : done;
+	return 0;
 }
 
-/* b: a plan without steps. The caller may remove the node, or its disk, when a drain succeeds. */
-static int check_drained(struct run *r, const struct balance *b)
+static void take_step(struct run *r, const struct balance_step *s)
 {
-	unsigned long long n = node_count_shards(r->req->node, b->volumes, b->nvolumes);
+	struct claim claim = balance_claim(s);
+	int err = step_run(&r->stepper, s);
+
+	claim_release(r->cl, &claim);
+	r->following = false;
+	if (err == -EINTR)
+		return;
+	r->req->ops->step_ended(r->req->ctx, s, err);
+	r->restarts = err == -ERESTART ? r->restarts + 1 : 0;
+	if (err == -ERESTART && r->restarts < RESTARTS_MAX)
+		return;
+	if (s->why == PLACE_REASON_REPAIR)
+		json_object_set_new(r->repaired, s->volume->name, json_true());
+	if (err)
+		skip_volume(r, s->volume->name);
+	r->announced -= !!r->announced;
+}
+
+static void follow_step(struct run *r, const struct balance_step *s)
+{
+	struct claim claim = balance_claim(s);
+	const char *holder = claims_find(r->view.claims, &claim);
+
+	if (holder && !r->following)
+		cluster_note(r->cl, "volume %s: waiting for %s", s->volume->name, holder);
+	r->following = holder;
+	step_follow(&r->stepper, s, r->req->limit);
+	cluster_sleep_ms(r->cl, FOLLOW_MS);
+}
+
+/* 1 = there is more to do; 0, or an error. */
+static int run_round(struct run *r)
+{
+	const struct balance_step *step = NULL, *busy = NULL;
+	struct claim planning;
+	int err = claim_plan(r->cl, &planning);
+
+	if (err)
+		return err;
+	err = make_plan(r);
+	if (!err)
+		err = claim_step(r, &step, &busy);
+	claim_release(r->cl, &planning);
+	if (err)
+		return err;
+	if (!r->announced || (!step && !busy)) {
+		r->req->ops->planned(r->req->ctx, &r->plan);
+		r->announced = r->plan.nsteps;
+	}
+	if (step)
+		take_step(r, step);
+	else if (busy)
+		follow_step(r, busy);
+	return is_stopped(r) ? -EINTR : step || busy;
+}
+
+/* The caller may remove the node, or its disk, when a drain succeeds. */
+static int check_drained(struct run *r)
+{
+	unsigned long long n = node_count_shards(r->req->node, r->view.volumes, r->view.nvolumes);
 
 	if (!n)
 		return 0;
-	return cluster_fail(r->cl, -ENOSPC,
-			    "node %s still holds %llu replica%s that no other node can take: add a "
-			    "node and run this command again, or cancel the drain with --undo",
-			    r->req->node, n, n == 1 ? "" : "s");
+	return cluster_fail(
+		r->cl, -ENOSPC,
+		"node %s still holds %llu replica%s that no other node can take: a target "
+		"must be running, hold no replica of the shard, and stay below %u %% full. Add a "
+		"node and run this command again, or cancel the drain with --undo",
+		r->req->node, n, n == 1 ? "" : "s", PLACE_LIMIT_ASKED);
 }
 
-/* A shard moves one replica at a time, so plans follow each other until nothing is left to do. */
-static int run_plans(struct run *r)
+static int check_count(struct run *r)
+{
+	for (const struct meta_volume *v = r->view.volumes; v < r->view.volumes + r->view.nvolumes;
+	     v++)
+		for (uint32_t i = 0; i < v->nshards && !strcmp(v->name, r->req->volume); i++) {
+			uint32_t members = 0;
+
+			META_MEMBERS (&v->shards[i], k)
+				members++;
+			if (members != v->replicas)
+				return cluster_fail(r->cl, -ENOSPC,
+						    "shard %u of volume %s has %u of %u replicas: "
+						    "no other node is running, "
+						    "in another failure domain, and has room. Add "
+						    "a node and repeat the "
+						    "command, or set a lower number",
+						    v->shards[i].id, v->name, members, v->replicas);
+		}
+	return 0;
+}
+
+static int run_rounds(struct run *r)
 {
 	const struct balance_request *req = r->req;
-	unsigned wanted = BALANCE_REPAIR | (req->node ? 0 : BALANCE_LEVEL);
-	int n;
+	int err;
 
-	for (size_t i = 0; i < r->nodes.n && req->node; i++) /* a dry run has not recorded it */
-		r->nodes.node[i].drained |= !strcmp(r->nodes.node[i].name, req->node);
-	do {
-		struct balance b;
-
-		n = balance_plan(&b, r->cl, &r->nodes, wanted);
-		if (!n)
-			req->ops->planned(req->ctx, &b);
-		if (!n && !req->dry_run)
-			n = run_steps(r, &b);
-		if (!n && !req->dry_run && req->node && !b.nsteps)
-			n = check_drained(r, &b);
-		balance_free(&b);
-		wanted &= ~BALANCE_REPAIR; /* opening a volume has repaired it */
-	} while (n > 0);
-	return n;
+	while ((err = run_round(r)) > 0)
+		;
+	if (err || r->plan.nsteps)
+		return err;
+	if (req->volume)
+		return check_count(r);
+	err = leftovers_free(r->cl, &r->view.nodes, req->node);
+	return err || !req->node ? err : check_drained(r);
 }
 
 static bool is_moving_from(const struct meta_volume *v, const char *node)
@@ -320,47 +244,79 @@ static bool is_moving_from(const struct meta_volume *v, const char *node)
 	return false;
 }
 
+static int undo_volume(struct run *r, const struct meta_volume *v)
+{
+	struct balance_step s = {.volume = v,
+				 .from = r->req->node ? nodes_find(&r->view.nodes, r->req->node)
+						      : NULL,
+				 .why = PLACE_REASON_CANCEL,
+				 .only = malloc(v->nshards)};
+	struct claim claim = balance_claim(&s);
+	int err = s.only ? claim_take(r->cl, &claim, UNDO_WAIT_MS)
+			 : cluster_fail(r->cl, -ENOMEM, "out of memory");
+
+	if (s.only && !err) {
+		memset(s.only, true, v->nshards);
+		err = step_run(&r->stepper, &s);
+		claim_release(r->cl, &claim);
+	}
+	free(s.only);
+	return err;
+}
+
 static int undo_moves(struct run *r)
 {
 	const struct balance_request *req = r->req;
-	struct meta_volume *v;
-	uint32_t cancelled;
-	size_t n;
-	int err = meta_volume_list(r->cl->meta, &v, &n);
+	int err = view_load(&r->view, r->cl, 0);
 
-	if (err)
-		return cluster_fail_meta(r->cl, err);
-	for (size_t i = 0; i < n && !err; i++) {
-		if (!is_moving_from(&v[i], req->node))
+	for (size_t i = 0; !err && i < r->view.nvolumes; i++) {
+		const struct meta_volume *v = &r->view.volumes[i];
+
+		if (!is_moving_from(v, req->node))
 			continue;
-		if (is_stopped(r))
-			err = -EINTR;
-		else if (reach_volume(r, &v[i]) ||
-			 move_cancel(r->cl, v[i].name, req->node, r->remote, &cancelled))
-			err = skip_volume(r, v[i].name);
-		else
-			req->ops->undone(req->ctx, v[i].name, cancelled);
+		if (!undo_volume(r, v))
+			req->ops->undone(req->ctx, v->name, r->stepper.cancelled);
+		else if (!is_stopped(r))
+			skip_volume(r, v->name);
+		err = is_stopped(r) ? -EINTR : 0;
 	}
-	meta_volume_list_free(v, n);
 	return err;
+}
+
+static int run_request(struct run *r)
+{
+	const struct balance_request *req = r->req;
+	int err;
+
+	if (req->dry_run && !req->undo) {
+		err = make_plan(r);
+		if (!err)
+			req->ops->planned(req->ctx, &r->plan);
+		return err;
+	}
+	if (req->dry_run)
+		return cluster_fail(r->cl, -EINVAL, "give --dry-run or --undo, not both");
+	err = claim_as_command(r->cl);
+	if (!err && req->node)
+		err = set_drained(r->cl, req->node, !req->undo);
+	if (err)
+		return err;
+	pending_settle(r->cl, NULL);
+	return req->undo ? undo_moves(r) : run_rounds(r);
 }
 
 int balance_run(struct cluster *cl, const struct balance_request *req)
 {
-	struct run r = {.cl = cl, .req = req};
-	char why[CLUSTER_WHY_MAX];
-	int err = req->node && !req->dry_run ? balance_set_drained(cl, req->node, !req->undo) : 0;
+	struct run r = {.cl = cl, .req = req, .skipped = json_object(), .repaired = json_object()};
+	int err;
 
+	r.stepper = (struct stepper){cl, &r.view.nodes, req->stop, &req->ops->step, req->ctx};
+	err = run_request(&r);
 	if (!err)
-		err = nodes_load(cl, &r.nodes);
-	if (!err)
-		err = nodes_ask(cl, &r.nodes);
-	if (!err)
-		err = req->undo ? undo_moves(&r) : run_plans(&r);
-	memcpy(why, cl->why, sizeof(why)); /* the caller wants the first failure */
-	stop_maintenance(&r);
-	memcpy(cl->why, why, sizeof(why));
-	nodes_free(&r.nodes);
-	free(r.skipped);
-	return err ? err : r.nskipped;
+		err = (int)json_object_size(r.skipped);
+	balance_free(&r.plan);
+	view_free(&r.view);
+	json_decref(r.skipped);
+	json_decref(r.repaired);
+	return err;
 }

@@ -8,6 +8,8 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "io/clock.h"
+#include "meta/lock.h"
 
 int cluster_open(struct cluster *cl, bool create)
 {
@@ -22,6 +24,22 @@ void cluster_close(struct cluster *cl)
 {
 	meta_close(cl->meta);
 	cl->meta = NULL;
+}
+
+int cluster_open_in_child(struct cluster *cl)
+{
+	cl->meta = NULL;
+	return cluster_open(cl, false);
+}
+
+void cluster_sleep_ms(struct cluster *cl, unsigned ms)
+{
+	for (unsigned part; ms; ms -= part) {
+		part = ms < 1000 ? ms : 1000;
+		if (cl->meta)
+			(void)meta_renew_locks(cl->meta);
+		clock_sleep_ms(part);
+	}
 }
 
 int cluster_fail(struct cluster *cl, int err, const char *fmt, ...)

@@ -10,7 +10,13 @@
  * From top to bottom, each file calls only those below it:
  *
  *   survey                            collects what health/ diagnoses
- *   balance_run, balance              drain and rebalance: execution and plan
+ *   manager                           the loop that acts unasked
+ *   balance_run                       the same loop for a command: drain, rebalance, replica count
+ *   step, replicas                    one step of a plan is carried out
+ *   balance                           the plan, by user/placement
+ *   maintenance                       whether a machine can be spared
+ *   view                              metadata and what the nodes say, as of now
+ *   pending, leftovers                what killed commands and absent nodes have left behind
  *   rebuild                           records that are lost or old are made anew
  *   volume, move, node, key_rotation  what is done, a function for each purpose
  *   look_up, reconcile, holdings      a volume's record against what the stores hold
@@ -26,6 +32,7 @@
  *   ask                               questions to nodes, with the keys of this machine
  *   wire_call                         questions to nodes, over UDP
  *   daemons                           questions to the daemons of this host, by their sockets
+ *   claim                             locks between commands and managers
  *   cluster                           metadata and texts, for all of them
  */
 #ifndef XBD_CLUSTER_H
@@ -34,8 +41,9 @@
 #include "config/config.h"
 #include "meta/meta.h"
 
-#define CLUSTER_WHY_MAX	  1024
-#define CLUSTER_PUT_TRIES 20 /* of a record that others change concurrently */
+#define CLUSTER_WHY_MAX	   1024
+#define CLUSTER_PUT_TRIES  20 /* of a record that others change concurrently */
+#define CLUSTER_SILENT_MAX 16
 
 struct cluster {
 	const struct xbd_conf *conf; /* borrowed: meta, etcd, key_file, run_dir, cluster are used */
@@ -45,6 +53,11 @@ struct cluster {
 	struct meta *meta;		  /* from cluster_open on */
 	char why[CLUSTER_WHY_MAX];	  /* of the last failure */
 	char keys_why[CONF_WHY_MAX + 32]; /* why the key file cannot be used */
+	const char *command;		  /* "node drain": shown to those who wait for its locks */
+	/* Addresses that did not respond a moment ago: see ask_quickly(). */
+	struct sockaddr_storage silent[CLUSTER_SILENT_MAX];
+	unsigned nsilent;
+	int64_t silent_ms;
 	/* The export that was last sent export.move_rate. */
 	struct xbd_uuid limited_volume;
 	int64_t limited_pid;
@@ -54,6 +67,12 @@ struct cluster {
 int cluster_open(struct cluster *cl, bool create);
 /* A cluster that was never opened is fine. */
 void cluster_close(struct cluster *cl);
+
+/* For a child process: opens the metadata anew, and leaves the parent's connection and locks alone.
+ */
+int cluster_open_in_child(struct cluster *cl);
+/* Sleeps, and keeps this process's locks meanwhile. */
+void cluster_sleep_ms(struct cluster *cl, unsigned ms);
 
 /*
  * Read a volume's record, edit it and write it back; repeats if another writer was faster. `edit`

@@ -15,12 +15,12 @@
 
 /* One question under way. */
 struct question {
+	struct copies *c;
 	const struct meta_node *node;
 	uint32_t shard, slot;
 };
 
 struct batch {
-	struct copies *c;
 	const struct nodes *nodes;
 	struct cluster *cl;
 	struct wire_call call[WIRE_CALLS_MAX];
@@ -50,6 +50,9 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 		.closed = info->flags & XBD_INFO_CLOSED,
 		.unheard = info->promised > 1 && info->quiet_ms >= info->alive_ms,
 		.has_state = info->flags & XBD_INFO_STATES,
+		.counted = info->flags & XBD_INFO_USED,
+		.damaged = info->flags & XBD_INFO_DAMAGED,
+		.used = info->flags & XBD_INFO_USED ? info->ended : 0,
 		.name = info->store,
 		.promised = info->promised,
 		.quiet_ms = info->quiet_ms,
@@ -87,11 +90,11 @@ static void send_batch(struct batch *b)
 		const struct question *q = &b->q[i];
 
 		if (!b->call[i].err && b->call[i].answer == XBD_T_INFO_R)
-			take_owner(b->c, &b->call[i].info);
+			take_owner(q->c, &b->call[i].info);
 		if (!b->call[i].err && b->call[i].answer == XBD_T_STATE_R)
-			take_state(b->c, q, &b->call[i]);
+			take_state(q->c, q, &b->call[i]);
 		else if (!b->call[i].err)
-			take_answer(&b->c->of[q->shard][q->slot], &b->call[i]);
+			take_answer(&q->c->of[q->shard][q->slot], &b->call[i]);
 		else if (b->nsilent < WIRE_CALLS_MAX && !is_silent(b, q->node))
 			b->silent[b->nsilent++] = q->node;
 	}
@@ -103,20 +106,21 @@ static const char *node_in(const struct meta_volume *v, uint32_t shard, uint32_t
 	return slot == XBD_SLOT_WITNESS ? v->witness.node : v->shards[shard].member[slot].node;
 }
 
-static void add_question(struct batch *b, uint32_t shard, uint32_t slot, uint8_t type)
+static void add_question(struct batch *b, struct copies *c, uint32_t shard, uint32_t slot,
+			 uint8_t type)
 {
 	const struct nodes *nodes = b->nodes;
-	const struct meta_node *n = nodes_find(nodes, node_in(b->c->v, shard, slot));
+	const struct meta_node *n = nodes_find(nodes, node_in(c->v, shard, slot));
 
 	if (!n || is_silent(b, n) || (nodes->live && !nodes->live[n - nodes->node].answers))
 		return;
 	b->call[b->n] =
-		(struct wire_call){.send = {.type = type, .shard = b->c->v->shards[shard].id},
+		(struct wire_call){.send = {.type = type, .shard = c->v->shards[shard].id},
 				   .answer = type == XBD_T_INFO ? XBD_T_INFO_R : XBD_T_STATE_R};
-	if (type == XBD_T_INFO && !shard)
-		b->call[b->n].send.ver2 = XBD_INFO_OWNER;
+	if (type == XBD_T_INFO)
+		b->call[b->n].send.ver2 = XBD_INFO_USED | (shard ? 0 : XBD_INFO_OWNER);
 	node_address(n, &b->call[b->n].addr);
-	b->q[b->n++] = (struct question){n, shard, slot};
+	b->q[b->n++] = (struct question){c, n, shard, slot};
 	if (b->n == WIRE_CALLS_MAX)
 		send_batch(b);
 }
@@ -146,34 +150,72 @@ static bool misses_replica(const struct copies *c, uint32_t shard)
 	return false;
 }
 
-int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
-	       const struct meta_volume *v)
+static void ask_records(struct batch *b, struct copies *c)
+{
+	for (uint32_t i = 0; i < c->v->nshards; i++) {
+		drop_duplicates(c, b->nodes, i);
+		for (uint32_t k = 0; k < XBD_SLOTS; k++)
+			if (c->of[i][k].has_state && c->of[i][k].held && misses_replica(c, i))
+				add_question(b, c, i, k, XBD_T_STATE);
+	}
+}
+
+int copies_ask_all(struct copies *c, struct cluster *cl, const struct nodes *nodes,
+		   const struct meta_volume *v, size_t n)
 {
 	struct batch *b = calloc(1, sizeof(*b));
+	bool ok = b;
 
-	*c = (struct copies){.v = v,
-			     .of = calloc(v->nshards, sizeof(*c->of)),
-			     .record = calloc(v->nshards, sizeof(*c->record))};
-	if (!b || !c->of || !c->record) {
+	for (size_t at = 0; at < n; at++) {
+		c[at] = (struct copies){.v = &v[at],
+					.of = calloc(v[at].nshards, sizeof(*c->of)),
+					.record = calloc(v[at].nshards, sizeof(*c->record))};
+		ok &= c[at].of && c[at].record;
+	}
+	if (!ok) {
 		free(b);
 		return cluster_fail(cl, -ENOMEM, "out of memory");
 	}
-	b->c = c;
 	b->nodes = nodes;
 	b->cl = cl;
-	for (uint32_t i = 0; i < v->nshards; i++)
-		for (uint32_t k = 0; k < XBD_SLOTS; k++)
-			add_question(b, i, k, XBD_T_INFO);
+	for (size_t at = 0; at < n; at++)
+		for (uint32_t i = 0; i < v[at].nshards; i++)
+			for (uint32_t k = 0; k < XBD_SLOTS; k++)
+				add_question(b, &c[at], i, k, XBD_T_INFO);
 	send_batch(b);
-	for (uint32_t i = 0; i < v->nshards; i++) {
-		drop_duplicates(c, nodes, i);
-		for (uint32_t k = 0; k < XBD_SLOTS; k++)
-			if (c->of[i][k].has_state && c->of[i][k].held && misses_replica(c, i))
-				add_question(b, i, k, XBD_T_STATE);
-	}
+	for (size_t at = 0; at < n; at++)
+		ask_records(b, &c[at]);
 	send_batch(b);
 	free(b);
 	return 0;
+}
+
+int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
+	       const struct meta_volume *v)
+{
+	return copies_ask_all(c, cl, nodes, v, 1);
+}
+
+int64_t copies_used(const struct copies *c, uint32_t shard)
+{
+	int64_t most = -1;
+
+	for (uint32_t k = 0; k < XBD_REPLICAS_MAX; k++)
+		if (c->of[shard][k].counted && c->of[shard][k].used > most)
+			most = c->of[shard][k].used;
+	return most;
+}
+
+int64_t copies_used_in_all(const struct copies *c)
+{
+	int64_t sum = 0;
+
+	for (uint32_t i = 0; i < c->v->nshards; i++) {
+		if (copies_used(c, i) < 0)
+			return -1;
+		sum += copies_used(c, i);
+	}
+	return sum;
 }
 
 void copies_free(struct copies *c)
@@ -182,6 +224,15 @@ void copies_free(struct copies *c)
 	free(c->record);
 	c->of = NULL;
 	c->record = NULL;
+}
+
+uint8_t copies_find_idle(const struct copies *c, uint32_t shard)
+{
+	const struct meta_shard *s = &c->v->shards[shard];
+	const struct copy *target = s->joining ? &c->of[shard][__builtin_ctz(s->joining)] : NULL;
+
+	return target && target->held && rec_names(&c->record[shard], &target->name) ? s->leaving
+										     : s->joining;
 }
 
 /* The record was read only if a replica is missing. */

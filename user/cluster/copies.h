@@ -14,13 +14,16 @@
 
 /* One replica, or the witness. */
 struct copy {
-	bool here;	      /* its node has answered ... */
-	bool says;	      /* ... and knows this question; older versions do not */
-	bool held;	      /* the store holds the shard */
-	bool owned;	      /* a host has it open */
-	bool closed;	      /* the last host has closed it */
-	bool unheard;	      /* it had an owner once, and has heard none since the store started */
-	bool has_state;	      /* its node answers STATE */
+	bool here;	/* its node has answered ... */
+	bool says;	/* ... and knows this question; older versions do not */
+	bool held;	/* the store holds the shard */
+	bool owned;	/* a host has it open */
+	bool closed;	/* the last host has closed it */
+	bool unheard;	/* it had an owner once, and has heard none since the store started */
+	bool has_state; /* its node answers STATE */
+	bool counted;	/* its node says `used` and `damaged` */
+	bool damaged;
+	uint32_t used;	      /* blocks with data */
 	struct xbd_uuid name; /* by which membership records know the store that answered */
 	uint32_t promised, quiet_ms;
 	uint32_t synced; /* epoch */
@@ -40,8 +43,17 @@ struct copies {
 /* Ask them all. Nodes that do not answer are no error. copies_free follows in any case. */
 int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,
 	       const struct meta_volume *v);
+/* The same for n volumes, in far fewer round trips. */
+int copies_ask_all(struct copies *c, struct cluster *cl, const struct nodes *nodes,
+		   const struct meta_volume *v, size_t n);
+/* Blocks with data in the fullest copy of a shard, or in all shards; -1 = no node says. */
+int64_t copies_used(const struct copies *c, uint32_t shard);
+int64_t copies_used_in_all(const struct copies *c);
 void copies_free(struct copies *c);
 
+/* The slots of a move that do not count: its target, or its source once the stores have finished
+ * it. */
+uint8_t copies_find_idle(const struct copies *c, uint32_t shard);
 /* Disks were declared lost, and none of the stores that answer has been opened since. */
 bool copies_are_superseded(const struct copies *c, uint32_t shard);
 /* This replica's disk was declared lost, and its node does not answer. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "cluster/domains.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* The address without its port, "10.0.0.1" or "[fd00::1]". */
@@ -49,7 +50,8 @@ static void number_racks_and_zones(const struct nodes *nodes, struct place_store
 
 		stores[i].rack = stores[i].zone = i;
 		for (uint32_t k = i; k-- > 0;) {
-			if (!strcmp(n->rack, nodes->node[k].rack))
+			if (!strcmp(n->rack, nodes->node[k].rack) &&
+			    !strcmp(n->zone, nodes->node[k].zone))
 				stores[i].rack = stores[k].rack;
 			if (!strcmp(n->zone, nodes->node[k].zone))
 				stores[i].zone = stores[k].zone;
@@ -64,7 +66,7 @@ static void count_volume(const struct nodes *nodes, const struct meta_volume *v,
 		META_MEMBERS (&v->shards[s], m) {
 			const struct meta_node *n = nodes_find(nodes, v->shards[s].member[m].node);
 
-			if (n)
+			if (n && !(v->shards[s].leaving >> m & 1))
 				stores[n - nodes->node].used += meta_shard_blocks(v, s);
 		}
 }
@@ -80,11 +82,32 @@ void domains_fill(const struct nodes *nodes, const struct meta_volume *volumes, 
 			stores[i].weight = 0;
 		else if (!n->blocks)
 			stores[i].weight = 1;
+		if (nodes->live)
+			stores[i].filled = nodes->live[i].info.flags & XBD_INFO_NOSPACE
+						   ? stores[i].weight
+						   : nodes->live[i].blocks - nodes->live[i].free;
 	}
 	number_hosts(nodes, stores);
 	number_racks_and_zones(nodes, stores);
 	for (size_t i = 0; i < nvolumes; i++)
 		count_volume(nodes, &volumes[i], stores);
+}
+
+uint64_t *domains_count_promised(const struct nodes *nodes, const struct meta_volume *volumes,
+				 size_t nvolumes)
+{
+	uint64_t *blocks = calloc(nodes->n + 1, sizeof(*blocks));
+
+	for (const struct meta_volume *v = volumes; blocks && v < volumes + nvolumes; v++)
+		for (uint32_t s = 0; s < v->nshards && !v->thin; s++)
+			META_MEMBERS (&v->shards[s], m) {
+				const struct meta_node *n =
+					nodes_find(nodes, v->shards[s].member[m].node);
+
+				if (n && !(v->shards[s].leaving >> m & 1))
+					blocks[n - nodes->node] += meta_shard_blocks(v, s);
+			}
+	return blocks;
 }
 
 static bool find_pair_of_shard(const struct nodes *nodes, const struct meta_shard *s,

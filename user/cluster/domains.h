@@ -20,6 +20,10 @@ bool node_shares_machine(const struct meta_node *a, const struct meta_node *b);
 void domains_fill(const struct nodes *nodes, const struct meta_volume *volumes, size_t nvolumes,
 		  struct place_store *stores);
 
+/* By node: the blocks of all shards of volumes that are not thin. For free(); NULL = no memory. */
+uint64_t *domains_count_promised(const struct nodes *nodes, const struct meta_volume *volumes,
+				 size_t nvolumes);
+
 /* Two nodes on one machine that both hold the same shard of a volume; false = there are none. */
 bool domains_find_pair(const struct nodes *nodes, const struct meta_volume *v,
 		       const struct meta_node **a, const struct meta_node **b);

@@ -13,6 +13,7 @@ struct batch {
 	struct xbd_keyring keys;
 	unsigned timeout_ms;
 	bool listing; /* a store's next shard will do, if it lacks the one asked for */
+	bool skips_silent;
 	struct wire_call call[WIRE_CALLS_MAX];
 	uint32_t node[WIRE_CALLS_MAX];
 	unsigned n;
@@ -111,8 +112,11 @@ static void list_stores(struct batch *b)
 	for (uint32_t next = 0; !b->err && (b->n || next < b->nodes->n);) {
 		unsigned asked;
 
-		while (b->n < WIRE_CALLS_MAX && next < b->nodes->n)
-			add_question(b, next++, 0);
+		for (; b->n < WIRE_CALLS_MAX && next < b->nodes->n; next++) {
+			b->h->silent[next] = b->skips_silent && !b->nodes->live[next].answers;
+			if (!b->h->silent[next])
+				add_question(b, next, 0);
+		}
 		send_batch(b);
 		asked = b->n;
 		b->n = 0;
@@ -147,6 +151,7 @@ int holdings_ask(struct holdings *h, struct cluster *cl, const struct nodes *nod
 	b->nodes = nodes;
 	b->timeout_ms = timeout_ms;
 	b->listing = !v;
+	b->skips_silent = nodes->live;
 	err = keys_load(cl->conf->key_file, &b->keys, cl->why, sizeof(cl->why));
 	if (!err && v)
 		ask_members(b, v);

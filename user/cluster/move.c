@@ -6,8 +6,11 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "cluster/copies.h"
+#include "cluster/text.h"
 #include "io/clock.h"
 #include "meta/move.h"
+#include "placement/moves.h"
 
 #define POLL_MS		300
 #define REMOTE_POLL_MS	5000u
@@ -31,6 +34,27 @@ static const struct meta_node *find_node(struct cluster *cl, const struct nodes 
 	return n && !n->witness ? n : NULL;
 }
 
+/* For a move that nobody has planned. */
+static int check_room(const struct move *m, const struct xbd_info *info)
+{
+	uint64_t need = 0, used = info->blocks - info->blocks_free;
+	struct copies c;
+	uint8_t from, to;
+	int err = copies_ask(&c, m->cl, m->nodes, &m->v);
+
+	for (uint32_t i = 0; !err && i < m->v.nshards; i++)
+		if (move_slots(m, i, &from, &to) && copies_used(&c, i) > c.of[i][to].used)
+			need += (uint64_t)copies_used(&c, i) - c.of[i][to].used;
+	copies_free(&c);
+	if (err || !need || (used + need) * 100 <= info->blocks * PLACE_LIMIT_ASKED)
+		return err;
+	return cluster_fail(
+		m->cl, -ENOSPC,
+		"not enough space: %s more would fill node %s to over %u %%; choose another "
+		"node",
+		SIZE_TEXT(need * XBD_BLOCK_SIZE), m->to->name, PLACE_LIMIT_ASKED);
+}
+
 /* The target must respond, have the registered store, and be large enough. */
 static int check_target(const struct move *m)
 {
@@ -41,8 +65,10 @@ static int check_target(const struct move *m)
 		err = node_query(m->cl, m->to, &info);
 	if (!err)
 		err = node_check_store(m->cl, m->to, &info);
-	return err ? err
-		   : node_check_size(m->cl, m->to->name, info.blocks, &m->v, "choose another node");
+	if (err || m->only) /* the planner goes by real use */
+		return err;
+	err = node_check_size(m->cl, m->to->name, info.blocks, &m->v, "choose another node");
+	return err ? err : check_room(m, &info);
 }
 
 /* Why meta_move_begin has refused. */
@@ -78,12 +104,19 @@ static int mark_replicas(struct move *m, const struct daemon_status *status, uin
 	for (uint32_t i = 0; i < m->v.nshards; i++) {
 		struct meta_shard *s = &m->v.shards[i];
 		bool begun = move_slots(m, i, &a, &b), leaves = false;
-		uint8_t taken = move_export_slots(status, i, m->to->name, &leaves);
+		uint8_t left, taken = move_export_slots(status, i, &left);
 		int err;
 
-		if (!begun && m->only && !m->only[i])
+		if (!begun && !move_includes(m->only, i))
 			continue;
+		for (uint8_t k = 0; k < XBD_REPLICAS_MAX; k++)
+			leaves |= left >> k & 1 &&
+				  !strcmp(status_replica(status, i, k)->node, to.node);
+		if (!begun && meta_adding_slots(&m->v, i) && meta_find_slot(s, m->from->name) >= 0)
+			return explain_refusal(m, i, -EBUSY);
 		err = begun ? 0 : meta_move_begin(s, m->from->name, &to, taken);
+		if (err == -ENOSPC && left) /* the export takes the slot from a node that is dead */
+			err = meta_move_begin(s, m->from->name, &to, taken & (uint8_t)~left);
 		if (err == -ENOENT)
 			continue;
 		if (err == -ENOSPC && m->replaced) {
@@ -112,21 +145,12 @@ static int put_volume(struct move *m)
 	return err ? cluster_fail_meta(m->cl, err) : 0;
 }
 
-/* As move_export_find, here or on another host. */
-static int locate_export(struct move *m, struct daemon_status **status)
-{
-	int err = move_export_find(m, status);
-
-	m->remote = !err && !*status && move_is_remote(m->cl, m->nodes, &m->v);
-	return m->remote ? move_export_find(m, status) : err;
-}
-
 /* Write the move into the metadata, and tell the export if one answers. */
 static int start_move(struct move *m, bool *exported)
 {
 	uint32_t fresh = 0;
 	struct daemon_status *status;
-	int err = locate_export(m, &status);
+	int err = move_export_locate(m, &status);
 
 	if (!err)
 		err = mark_replicas(m, status, &fresh);
@@ -142,7 +166,7 @@ static int start_move(struct move *m, bool *exported)
 }
 
 int move_begin(struct move *m, struct cluster *cl, const struct nodes *nodes, const char *volume,
-	       const char *from, const char *to, const bool *only, bool *exported)
+	       const char *from, const char *to, const struct move_shards *only, bool *exported)
 {
 	for (int tries = 0;; tries++) {
 		int err;
@@ -173,20 +197,17 @@ static int end_move(struct meta_volume *v, void *ctx)
 /* All replicas have moved, since `moved_at`. Is there nothing more to wait for? */
 static bool has_dropped(const struct move *m, const struct move_progress *p, time_t moved_at)
 {
+	const struct node_live *live = m->nodes->live;
+	bool worked = !live || node_works(&live[m->from - m->nodes->node]);
 	struct xbd_info info;
 
 	if (!p->left)
 		return true;
 	/* A node that is permanently lost, or whose disk has failed or hangs, never drops its data:
 	 * do not wait for it. */
-	if (clock_now_ms() / 1000 - moved_at < DROP_S && !node_query(m->cl, m->from, &info) &&
-	    !node_check_store(m->cl, m->from, &info))
+	if (worked && clock_now_ms() / 1000 - moved_at < DROP_S &&
+	    !node_query(m->cl, m->from, &info) && !node_check_store(m->cl, m->from, &info))
 		return false;
-	cluster_note(
-		m->cl,
-		"node %s has not deleted its old replicas yet: it does so if it becomes reachable "
-		"while this export runs; otherwise the data remains until its disk is formatted",
-		m->from->name);
 	return true;
 }
 
@@ -208,8 +229,11 @@ static bool observe_export(const struct move *m, const struct daemon_status *sta
 		return fn(ctx, &p);
 	}
 	o->moved_at = o->moved_at ? o->moved_at : clock_now_ms() / 1000;
-	if (has_dropped(m, &p, o->moved_at))
-		o->looks_left--;
+	if (has_dropped(m, &p, o->moved_at) && !--o->looks_left && p.left)
+		cluster_note(m->cl,
+			     "node %s has not deleted its old replicas yet: when it is back, this "
+			     "export, the manager or \"xbd rebalance\" frees them",
+			     m->from->name);
 	return true;
 }
 
@@ -222,7 +246,30 @@ static void pause_between_looks(const struct move *m, time_t begun)
 	if (m->remote)
 		ms += (unsigned)(clock_now_ms() / 1000 - begun) * 100;
 	ms = min_u64(ms, most);
-	clock_sleep_ms(ms);
+	cluster_sleep_ms(m->cl, ms);
+}
+
+/* 0 = the metadata still has the move; 1 = another process has finished it; or an error. */
+static int check_record(const struct move *m)
+{
+	bool marked = m->replaced, arrived = true;
+	struct meta_volume v;
+	uint8_t from, to;
+	int err = marked ? 0 : meta_volume_get(m->cl->meta, m->v.name, &v);
+
+	if (marked || err) /* the move goes on without the metadata */
+		return 0;
+	for (uint32_t i = 0; i < m->v.nshards && i < v.nshards; i++) {
+		if (!move_slots(m, i, &from, &to))
+			continue;
+		marked |= meta_move_slots(&v.shards[i], m->from->name, m->to->name, &from, &to);
+		arrived &= meta_find_slot(&v.shards[i], m->to->name) >= 0;
+	}
+	meta_volume_free(&v);
+	if (arrived)
+		return !marked;
+	return cluster_fail(m->cl, -ECANCELED,
+			    "the move was cancelled by another command or the manager");
 }
 
 static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
@@ -237,6 +284,8 @@ static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 		err = move_export_find(m, &status);
 		if (err)
 			return err;
+		if (!status && (err = check_record(m)))
+			return err < 0 ? err : 0;
 		if (!status && clock_now_ms() / 1000 - answered > SILENCE_S)
 			return cluster_fail(
 				m->cl, -ETIMEDOUT,
@@ -253,9 +302,9 @@ static int wait_for_export(struct move *m, move_progress_fn *fn, void *ctx)
 			continue;
 		/* it may have been started again with what the metadata said before */
 		told = clock_now_ms() / 1000;
-		err = o.looks_left ? move_export_tell(m) : 0;
+		err = o.looks_left ? check_record(m) ?: move_export_tell(m) : 0;
 		if (err)
-			return err;
+			return err < 0 ? err : 0;
 	}
 	return 0;
 }

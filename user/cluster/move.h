@@ -13,13 +13,24 @@
 #include "cluster/nodes.h"
 #include "health/status.h"
 
+/* Some of the shards that a volume had when they were chosen. */
+struct move_shards {
+	const bool *has;
+	uint32_t n;
+};
+
+static inline bool move_includes(const struct move_shards *only, uint32_t index)
+{
+	return !only || (index < only->n && only->has[index]);
+}
+
 struct move {
 	struct cluster *cl;
 	const struct nodes *nodes;	   /* borrowed */
 	bool remote;			   /* the export on another host does it */
 	struct meta_volume v;		   /* with the move begun */
 	const struct meta_node *from, *to; /* borrowed */
-	const bool *only;		   /* by shard, borrowed: which to begin; NULL = all */
+	const struct move_shards *only;	   /* borrowed: which to begin; NULL = all */
 	uint8_t *replaced;		   /* by shard: see move_replace.c */
 	const char *kind;		   /* of the export that does it: see move_export_find */
 	int64_t export_pid;		   /* its process id */
@@ -46,7 +57,7 @@ typedef bool move_progress_fn(void *ctx, const struct move_progress *p);
  * case.
  */
 int move_begin(struct move *m, struct cluster *cl, const struct nodes *nodes, const char *volume,
-	       const char *from, const char *to, const bool *only, bool *exported);
+	       const char *from, const char *to, const struct move_shards *only, bool *exported);
 /* Wait until the export has moved all replicas, then end the move in the metadata.
  * -ECANCELED: fn did not want to wait any longer. */
 int move_finish(struct move *m, move_progress_fn *fn, void *ctx);
@@ -55,8 +66,8 @@ int move_finish(struct move *m, move_progress_fn *fn, void *ctx);
  * all: the new stores drop what they have got. Its export does that; remote: as in struct move.
  * *cancelled: replicas; those that have moved already stay where they are.
  */
-int move_cancel(struct cluster *cl, const char *volume, const char *from, bool remote,
-		uint32_t *cancelled);
+int move_cancel(struct cluster *cl, const char *volume, const char *from,
+		const struct move_shards *only, bool remote, uint32_t *cancelled);
 void move_free(struct move *m);
 
 /*
@@ -85,13 +96,18 @@ bool move_is_remote(struct cluster *cl, const struct nodes *nodes, const struct 
  * not answer, or is not fit for a move.
  */
 int move_export_find(struct move *m, struct daemon_status **out);
+/* The same here or on another host; sets m->remote. */
+int move_export_locate(struct move *m, struct daemon_status **out);
 /* Slots of the replica of shard `index` that moves, the same one if it is replaced. False = none
  * does. */
 bool move_slots(const struct move *m, uint32_t index, uint8_t *from, uint8_t *to);
-/* Replica slots (bits) that shard `index` uses there. *leaves is set if `node` has left one of them
- * and still has to drop its data. */
-uint8_t move_export_slots(const struct daemon_status *status, uint32_t index, const char *node,
-			  bool *leaves);
+/* Replica slots (bits) that shard `index` uses there. *left: those whose node has left, and still
+ * has to drop its data. */
+uint8_t move_export_slots(const struct daemon_status *status, uint32_t index, uint8_t *left);
+/* Tell it only how fast to move. */
+int move_export_limit(struct move *m);
+/* Tell it to add these replicas on m->to, or without one to drop them; shards as for a cancel. */
+int move_export_set_replicas(struct move *m, json_t *shards);
 /* Tell it what to move and, the first time, how fast (export.move_rate): another command may have
  * changed that since. */
 int move_export_tell(struct move *m);

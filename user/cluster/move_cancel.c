@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "cluster/move.h"
-#include "io/clock.h"
 #include "meta/move.h"
 
 #define POLL_MS	     200
@@ -29,11 +28,12 @@ static int find_export(struct move *m, struct daemon_status **status)
 }
 
 /* The slot that joins shard `index` in place of a replica on `from`; -1 = no such move. */
-static int find_joining(const struct meta_volume *v, uint32_t index, const char *from)
+static int find_joining(const struct meta_volume *v, uint32_t index, const char *from,
+			const struct move_shards *only)
 {
 	const struct meta_shard *s = &v->shards[index];
 
-	if (!s->joining || !s->leaving)
+	if (!s->joining || !s->leaving || !move_includes(only, index))
 		return -1;
 	if (from && strcmp(s->member[__builtin_ctz(s->leaving)].node, from))
 		return -1;
@@ -66,7 +66,7 @@ static int ask_export(struct move *m, const char *from, uint32_t *going)
 	if (!err && !status->serving)
 		*going = 1; /* it may have lost the volume, and not know it yet */
 	for (uint32_t i = 0; !err && i < m->v.nshards; i++) {
-		int to = find_joining(&m->v, i, from);
+		int to = find_joining(&m->v, i, from, m->only);
 
 		if (to < 0 || find_fate(&m->v, status, i, (uint8_t)to) != FATE_GOES)
 			continue;
@@ -97,19 +97,23 @@ static int forget_moves(struct meta_volume *v, void *ctx)
 				   v->name);
 	c->cancelled = 0;
 	for (uint32_t i = 0; !err && i < v->nshards; i++) {
-		int to = find_joining(v, i, c->from);
+		int to = find_joining(v, i, c->from, c->m.only);
+		struct meta_shard *s = &v->shards[i], was = *s;
 
 		if (to >= 0 && find_fate(v, status, i, (uint8_t)to) != FATE_COUNTS)
-			c->cancelled += meta_move_cancel(&v->shards[i], (uint8_t)to);
+			c->cancelled += meta_move_cancel(s, (uint8_t)to);
+		else if (to >= 0)
+			meta_move_end(s, was.member[__builtin_ctz(was.leaving)].node,
+				      was.member[to].node);
 	}
 	status_free(status);
 	return err ? err : 1;
 }
 
-int move_cancel(struct cluster *cl, const char *volume, const char *from, bool remote,
-		uint32_t *cancelled)
+int move_cancel(struct cluster *cl, const char *volume, const char *from,
+		const struct move_shards *only, bool remote, uint32_t *cancelled)
 {
-	struct cancel c = {.m = {.cl = cl, .remote = remote}, .from = from};
+	struct cancel c = {.m = {.cl = cl, .remote = remote, .only = only}, .from = from};
 	unsigned looks = LOOKS;
 	uint32_t going = 1;
 	int err = meta_volume_get(cl->meta, volume, &c.m.v);
@@ -119,12 +123,12 @@ int move_cancel(struct cluster *cl, const char *volume, const char *from, bool r
 	for (unsigned ms = 0; !err && looks && ms < WAIT_MS; ms += POLL_MS) {
 		err = ask_export(&c.m, from, &going);
 		looks = going ? LOOKS : looks - 1;
-		clock_sleep_ms(POLL_MS);
+		cluster_sleep_ms(cl, POLL_MS);
 	}
 	if (!err && going)
 		cluster_note(cl,
 			     "a target node of the move of volume %s does not respond: its partial "
-			     "replicas remain until its disk is formatted",
+			     "replicas remain until the manager or \"xbd rebalance\" frees them",
 			     volume);
 	if (!err)
 		err = cluster_edit_volume(cl, volume, forget_moves, &c);

@@ -111,31 +111,72 @@ int move_export_find(struct move *m, struct daemon_status **out)
 	return err;
 }
 
-uint8_t move_export_slots(const struct daemon_status *status, uint32_t index, const char *node,
-			  bool *leaves)
+int move_export_locate(struct move *m, struct daemon_status **out)
+{
+	int err = move_export_find(m, out);
+
+	m->remote = !err && !*out && move_is_remote(m->cl, m->nodes, &m->v);
+	return m->remote ? move_export_find(m, out) : err;
+}
+
+uint8_t move_export_slots(const struct daemon_status *status, uint32_t index, uint8_t *left)
 {
 	uint8_t mask = 0;
 
+	*left = 0;
 	for (unsigned slot = 0; slot < XBD_SLOTS; slot++) {
 		const struct replica_status *r = status_replica(status, index, slot);
 
 		mask |= (uint8_t)((r->state != CO_REPLICA_NONE) << slot);
-		*leaves |= r->state == CO_REPLICA_LEFT && !strcmp(r->node, node);
+		*left |= (uint8_t)((r->state == CO_REPLICA_LEFT) << slot);
 	}
 	return mask;
 }
 
-static int send_batch(const struct move *m, json_t *shards)
+static int send_batch(const struct move *m, const char *cmd, json_t *shards)
 {
-	json_t *req = json_pack("{s:s, s:{s:s, s:s, s:s}, s:O}", "cmd", "move", "node", "name",
-				m->to->name, "addr", m->to->addr, "store", UUID_TEXT(&m->to->store),
-				"shards", shards);
+	json_t *req = json_pack("{s:s, s:O}", "cmd", cmd, "shards", shards);
+	struct cluster *cl = m->cl;
+	int err;
 
+	if (!m->to)
+		return call_export(m, req, NULL);
+	json_object_set_new(req, "node",
+			    json_pack("{s:s, s:s, s:s}", "name", m->to->name, "addr", m->to->addr,
+				      "store", UUID_TEXT(&m->to->store)));
 	/* Once per export, not per move: another command may have changed the limit since. */
-	if (m->cl->limited_pid != m->export_pid || !uuid_equal(&m->cl->limited_volume, &m->v.uuid))
+	if (cl->limited_pid != m->export_pid || !uuid_equal(&cl->limited_volume, &m->v.uuid))
 		json_object_set_new(req, "limit",
-				    json_integer((json_int_t)m->cl->conf->export.move_rate));
-	return call_export(m, req, NULL);
+				    json_integer((json_int_t)cl->conf->export.move_rate));
+	err = call_export(m, req, NULL);
+	if (!err) {
+		cl->limited_volume = m->v.uuid;
+		cl->limited_pid = m->export_pid;
+	}
+	return err;
+}
+
+int move_export_limit(struct move *m)
+{
+	json_t *none = json_array();
+	int err = send_batch(m, "move", none);
+
+	json_decref(none);
+	return err;
+}
+
+int move_export_set_replicas(struct move *m, json_t *shards)
+{
+	int err = send_batch(m, "set_replicas", shards);
+
+	if (err == -EPROTO && !json_array_size(shards))
+		cluster_fail(
+			m->cl, err,
+			"the export of volume %s cannot change the number of replicas: upgrade and "
+			"restart it, then repeat the command",
+			m->v.name);
+	json_decref(shards);
+	return err;
 }
 
 int move_export_pause(const struct move *m)
@@ -169,16 +210,12 @@ int move_export_tell(struct move *m)
 		json_array_append_new(shards, json_pack("[i,i,i]", (int)i, from, to));
 		if (m->remote || json_array_size(shards) < BATCH_SHARDS)
 			continue;
-		err = send_batch(m, shards);
+		err = send_batch(m, "move", shards);
 		json_array_clear(shards);
 	}
 	if (!err && json_array_size(shards))
-		err = send_batch(m, shards);
+		err = send_batch(m, "move", shards);
 	json_decref(shards);
-	if (!err) {
-		m->cl->limited_volume = m->v.uuid;
-		m->cl->limited_pid = m->export_pid;
-	}
 	return err;
 }
 

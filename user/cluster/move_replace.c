@@ -15,7 +15,6 @@
 #include "cluster/copies.h"
 #include "cluster/move.h"
 #include "cluster/shards.h"
-#include "io/clock.h"
 #include "meta/move.h"
 
 #define ASK_TIMEOUT_MS 1000u
@@ -64,14 +63,6 @@ int move_replace(struct move *m, const struct daemon_status *status, uint32_t in
 	return 0;
 }
 
-static int find_slot(const struct meta_shard *s, const char *node)
-{
-	META_MEMBERS (s, i)
-		if (!strcmp(s->member[i].node, node))
-			return (int)i;
-	return -1;
-}
-
 /* Has the old node still a copy of these shards, though it is no member? */
 static void ask_old_node(struct move *m, const uint32_t *index, unsigned n)
 {
@@ -84,7 +75,7 @@ static void ask_old_node(struct move *m, const uint32_t *index, unsigned n)
 	for (unsigned i = 0; i < n; i++)
 		if (!calls[i].err && calls[i].info.flags & XBD_INFO_HELD)
 			m->replaced[index[i]] =
-				(uint8_t)(find_slot(&m->v.shards[index[i]], m->to->name) + 1);
+				(uint8_t)(meta_find_slot(&m->v.shards[index[i]], m->to->name) + 1);
 }
 
 int move_find_replaced(struct move *m, const struct daemon_status *status)
@@ -97,9 +88,9 @@ int move_find_replaced(struct move *m, const struct daemon_status *status)
 		return cluster_fail(m->cl, -ENOMEM, "out of memory");
 	for (uint32_t i = 0; i < m->v.nshards; i++) {
 		const struct meta_shard *s = &m->v.shards[i];
-		int to = find_slot(s, m->to->name);
+		int to = meta_find_slot(s, m->to->name);
 
-		if (to < 0 || s->joining || find_slot(s, m->from->name) >= 0)
+		if (to < 0 || s->joining || meta_find_slot(s, m->from->name) >= 0)
 			continue;
 		if (!strcmp(status_replica(status, i, (uint8_t)to)->node, m->from->name)) {
 			m->replaced[i] = (uint8_t)(to + 1); /* the export was not told */
@@ -184,7 +175,7 @@ static int drop_copies(const struct move *m)
 	int err = shards_drop(m->cl, &m->v, m->from, m->replaced);
 
 	for (unsigned ms = 0; err == -EBUSY && ms < LEASE_MS; ms += PAUSE_MS) {
-		clock_sleep_ms(PAUSE_MS);
+		cluster_sleep_ms(m->cl, PAUSE_MS);
 		err = shards_drop(m->cl, &m->v, m->from, m->replaced);
 	}
 	return err;
@@ -198,7 +189,7 @@ void move_drop_replaced(const struct move *m)
 		any |= m->replaced[i];
 	if (any && drop_copies(m))
 		cluster_note(m->cl,
-			     "node %s has not deleted its old replicas: %s; repeat this command to "
-			     "retry; otherwise the data remains until its disk is formatted",
+			     "node %s has not deleted its old replicas: %s; the manager or "
+			     "\"xbd rebalance\" frees them later",
 			     m->from->name, m->cl->why);
 }

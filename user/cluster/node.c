@@ -5,12 +5,21 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "cluster/ask.h"
 #include "cluster/daemons.h"
 #include "cluster/identity.h"
+#include "cluster/leftovers.h"
 #include "cluster/text.h"
+#include "health/finding.h"
 #include "meta/addresses.h"
 
-/* The cluster's record, made if there is none yet. */
+#define OTHER_METADATA                                                                             \
+	"To use that cluster here, set \"meta\" to its metadata: see \"Adding a second exporting " \
+	"host\" in xbd(7). If its metadata is lost, run \"xbd meta rebuild --nodes "               \
+	"ADDRESS,...\". "                                                                          \
+	"To give the disk to this cluster, run \"xbd node remove\" in the other one, or format it"
+
+/* The cluster's record, or with version 0 the one to be made. */
 static int load_cluster(struct cluster *cl, struct meta_cluster *record)
 {
 	int err = meta_cluster_get(cl->meta, record);
@@ -21,14 +30,29 @@ static int load_cluster(struct cluster *cl, struct meta_cluster *record)
 		return cluster_fail_meta(cl, err);
 	*record = (struct meta_cluster){.uuid = cl->conf->cluster, .next_shard = 1};
 	err = uuid_zero(&record->uuid) ? xbd_uuid_random(&record->uuid) : 0;
-	if (err)
-		return cluster_fail(cl, err, "cannot get random numbers");
-	err = meta_cluster_put(cl->meta, record);
-	return err ? cluster_fail_meta(cl, err) : 0;
+	return err ? cluster_fail(cl, err, "cannot get random numbers") : 0;
+}
+
+/* A store that an older version registered belongs to no cluster: only its shards tell. */
+static int check_shards(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info,
+			const struct meta_cluster *record)
+{
+	int unknown =
+		info->shards && uuid_zero(&info->cluster) ? leftovers_count_unknown(cl, n) : 0;
+
+	if (unknown && record->next_shard <= 1)
+		return cluster_fail(cl, -EINVAL,
+				    "node %s holds volumes of another cluster. " OTHER_METADATA,
+				    n->name);
+	if (unknown)
+		cluster_note(cl, "%s",
+			     FINDING_LINE(SHARDS_UNKNOWN, .node = n->name, .n = NUMBER(unknown)));
+	return 0;
 }
 
 /* Is what answers the node that the user means, and one that can be added? */
-static int check_info(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info)
+static int check_info(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info,
+		      bool rebuilds)
 {
 	char other[XBD_NAME_MAX + 1];
 	struct meta_cluster record;
@@ -48,9 +72,15 @@ static int check_info(struct cluster *cl, const struct meta_node *n, const struc
 	if (!uuid_zero(&info->cluster) && !uuid_equal(&info->cluster, &record.uuid))
 		return cluster_fail(
 			cl, -EINVAL,
-			"the store of node %s belongs to cluster %s, but this is cluster %s",
-			n->name, UUID_TEXT(&info->cluster), UUID_TEXT(&record.uuid));
-	return 0;
+			"the store of node %s belongs to cluster %s, but %s is %s. " OTHER_METADATA,
+			n->name, UUID_TEXT(&info->cluster),
+			record.version ? "this" : "this host's metadata",
+			record.version ? "another cluster" : "empty");
+	err = rebuilds ? 0 : check_shards(cl, n, info, &record);
+	if (err || record.version)
+		return err;
+	err = meta_cluster_put(cl->meta, &record);
+	return err ? cluster_fail_meta(cl, err) : 0;
 }
 
 /* A new disk is where the old one was. With another address as well it is another machine, and its
@@ -150,6 +180,15 @@ static void keep_place(struct meta_node *n, const struct meta_node *old)
 	n->drained = old->drained;
 }
 
+static void forget_store(struct cluster *cl, const struct xbd_uuid *store)
+{
+	static const enum intent_kind kinds[] = {INTENT_MAINTENANCE, INTENT_DOWN, INTENT_OUT,
+						 INTENT_UNKNOWN};
+
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+		(void)meta_intent_clear(cl->meta, kinds[i], store);
+}
+
 static int store_node(struct cluster *cl, struct meta_node *n, enum change allowed)
 {
 	const struct meta_node *old;
@@ -167,6 +206,8 @@ static int store_node(struct cluster *cl, struct meta_node *n, enum change allow
 		cluster_fail_meta(cl, err);
 	if (!err)
 		tell_exports(cl, n);
+	if (!err && old && !uuid_equal(&old->store, &n->store))
+		forget_store(cl, &old->store);
 	for (size_t i = 0; i < nodes.n && !err; i++) {
 		struct meta_node *o = &nodes.node[i];
 
@@ -177,7 +218,7 @@ static int store_node(struct cluster *cl, struct meta_node *n, enum change allow
 	return err;
 }
 
-static int add_node(struct cluster *cl, struct meta_node *n, enum change allowed)
+static int add_node(struct cluster *cl, struct meta_node *n, enum change allowed, bool rebuilds)
 {
 	struct xbd_info info;
 	int err = node_query(cl, n, &info);
@@ -185,19 +226,22 @@ static int add_node(struct cluster *cl, struct meta_node *n, enum change allowed
 	if (!err)
 		err = cluster_open(cl, true);
 	if (!err)
-		err = check_info(cl, n, &info);
+		err = check_info(cl, n, &info, rebuilds);
 	if (err)
 		return err;
 	n->store = info.store;
 	n->witness = info.flags & XBD_INFO_WITNESS;
 	n->blocks = info.blocks;
 	n->machine = info.machine;
-	return store_node(cl, n, allowed);
+	err = store_node(cl, n, allowed);
+	if (!err && info.flags & XBD_INFO_BINDS && uuid_zero(&info.cluster))
+		node_bind(cl, n, true);
+	return err;
 }
 
 int node_add(struct cluster *cl, struct meta_node *n, bool replace)
 {
-	return add_node(cl, n, replace ? CHANGE_STORE : CHANGE_ADDRESS);
+	return add_node(cl, n, replace ? CHANGE_STORE : CHANGE_ADDRESS, false);
 }
 
 /* The node at n->addr, by the name that it says it has. */
@@ -214,7 +258,7 @@ static int add_by_address(struct cluster *cl, struct meta_node *n, bool may_move
 				    "the name of the node at %s is too long to be reported: "
 				    "register it with \"xbd node add NAME %s\"",
 				    n->addr, n->addr);
-	err = add_node(cl, n, may_move ? CHANGE_ADDRESS : CHANGE_NOTHING);
+	err = add_node(cl, n, may_move ? CHANGE_ADDRESS : CHANGE_NOTHING, may_move);
 	if (!err)
 		cluster_note(cl, "registered node %s at %s", n->name, n->addr);
 	return err;
@@ -255,6 +299,23 @@ int node_ask(struct cluster *cl, const char *name, struct meta_node *n, struct x
 	return err ? cluster_fail_meta(cl, err) : node_query(cl, n, info);
 }
 
+/* If its daemon runs, the store can join another cluster from now on. */
+static void release_store(struct cluster *cl, const struct meta_node *n)
+{
+	struct wire_call call = node_info_call(n, 0);
+	int unknown;
+
+	forget_store(cl, &n->store);
+	ask_quickly(cl, &call, 1);
+	if (call.err || !uuid_equal(&call.info.store, &n->store))
+		return;
+	unknown = leftovers_count_unknown(cl, n);
+	if (unknown)
+		cluster_note(cl, "%s",
+			     FINDING_LINE(SHARDS_UNKNOWN, .node = n->name, .n = NUMBER(unknown)));
+	node_bind(cl, n, false);
+}
+
 int node_remove(struct cluster *cl, const char *name)
 {
 	struct meta_volume *v;
@@ -277,5 +338,8 @@ int node_remove(struct cluster *cl, const char *name)
 	if (err)
 		return err;
 	err = meta_node_delete(cl->meta, name, n.version);
-	return err ? cluster_fail_meta(cl, err) : 0;
+	if (err)
+		return cluster_fail_meta(cl, err);
+	release_store(cl, &n);
+	return 0;
 }

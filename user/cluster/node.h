@@ -14,8 +14,8 @@
 int node_add(struct cluster *cl, struct meta_node *n, bool replace);
 /*
  * Make those nodes known that a list "a,b,10.0.0.3" names by an address which no record has. What
- * else is in the list is for nodes_next(). may_move: a known node gets the address even if it does
- * not answer at its old one, so that the store may be a clone.
+ * else is in the list is for nodes_next(). may_move, for a rebuild: a known node gets the address
+ * even if it does not answer at its old one, so that the store may be a clone.
  */
 int node_add_listed(struct cluster *cl, const char *list, bool may_move);
 /* Forget a node that no volume lies on. */

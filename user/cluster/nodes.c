@@ -44,10 +44,31 @@ static void take_answer(struct meta_node *n, struct node_live *live, const struc
 	if (!live->here)
 		return;
 	live->blocks = call->info.blocks;
+	if (n->blocks && live->blocks) /* the store may have grown */
+		n->blocks = live->blocks;
 	live->highest = call->block < XBD_SHARDS_MAX ? call->block : 0;
 	live->free = call->info.blocks_free;
 	if (call->info.machine)
 		n->machine = call->info.machine;
+}
+
+/* One dead node must not slow every command down; many silent ones may mean that this host is slow.
+ */
+static void ask_batch(struct cluster *cl, struct wire_call *call, unsigned n)
+{
+	unsigned silent = 0;
+	bool late = false;
+
+	ask_quickly(cl, call, n);
+	for (unsigned i = 0; i < n; i++) {
+		silent += call[i].err == -ETIMEDOUT;
+		late |= call[i].why == ask_late;
+	}
+	if (!late && silent * 2 < n)
+		return;
+	for (unsigned i = 0; i < n; i++)
+		call[i].why = NULL;
+	ask_run(cl, call, n, ASK_TIMEOUT_MS);
 }
 
 int nodes_ask(struct cluster *cl, struct nodes *nodes)
@@ -61,19 +82,44 @@ int nodes_ask(struct cluster *cl, struct nodes *nodes)
 		n = min_u64(nodes->n - at, WIRE_CALLS_MAX);
 		for (size_t i = 0; i < n; i++)
 			call[i] = node_info_call(&nodes->node[at + i], 0);
-		ask_run(cl, call, (unsigned)n, ASK_TIMEOUT_MS);
+		ask_batch(cl, call, (unsigned)n);
 		for (size_t i = 0; i < n; i++)
 			take_answer(&nodes->node[at + i], &nodes->live[at + i], &call[i]);
 	}
 	return 0;
 }
 
+int nodes_query(struct cluster *cl, struct nodes *nodes)
+{
+	int err;
+
+	*nodes = (struct nodes){0};
+	err = nodes_load(cl, nodes);
+	return err ? err : nodes_ask(cl, nodes);
+}
+
+bool node_works(const struct node_live *live)
+{
+	return live->here && !(live->info.flags & (XBD_INFO_FAILED | XBD_INFO_HUNG));
+}
+
+static int compare_name(const void *name, const void *node)
+{
+	return strcmp(name, ((const struct meta_node *)node)->name);
+}
+
+/* They are sorted, unless the caller has added some. */
 const struct meta_node *nodes_find(const struct nodes *nodes, const char *name)
 {
-	for (size_t i = 0; i < nodes->n; i++)
+	const struct meta_node *n;
+
+	if (!*name || !nodes->n)
+		return NULL;
+	n = bsearch(name, nodes->node, nodes->n, sizeof(*n), compare_name);
+	for (size_t i = 0; !n && i < nodes->n; i++)
 		if (!strcmp(nodes->node[i].name, name))
-			return &nodes->node[i];
-	return NULL;
+			n = &nodes->node[i];
+	return n;
 }
 
 const struct meta_node *nodes_find_store(const struct nodes *nodes, const struct meta_node *n,
@@ -171,6 +217,28 @@ int node_query(struct cluster *cl, const struct meta_node *n, struct xbd_info *i
 		return cluster_fail(cl, call.err, "%s %s", n->addr, wire_call_error(&call));
 	return cluster_fail(cl, call.err, "node %s (%s) %s", n->name, n->addr,
 			    wire_call_error(&call));
+}
+
+void node_bind(struct cluster *cl, const struct meta_node *n, bool bind)
+{
+	struct wire_call call = node_info_call(n, 0);
+	struct meta_cluster cluster;
+
+	if (meta_cluster_get(cl->meta, &cluster))
+		return;
+	call.send.block = bind ? XBD_INFO_BIND : XBD_INFO_UNBIND;
+	memcpy(&call.send.ver2, cluster.uuid.b, sizeof(call.send.ver2));
+	memcpy(&call.send.commit, cluster.uuid.b + sizeof(call.send.ver2),
+	       sizeof(call.send.commit));
+	ask_run(cl, &call, 1, ASK_TIMEOUT_MS);
+}
+
+void nodes_adopt(struct cluster *cl, const struct nodes *nodes)
+{
+	for (size_t i = 0; nodes->live && i < nodes->n; i++)
+		if (node_works(&nodes->live[i]) && nodes->live[i].info.flags & XBD_INFO_BINDS &&
+		    uuid_zero(&nodes->live[i].info.cluster))
+			node_bind(cl, &nodes->node[i], true);
 }
 
 int node_check_store(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info)

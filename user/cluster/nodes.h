@@ -33,6 +33,15 @@ void nodes_free(struct nodes *nodes);
  * which older versions could not read then.
  */
 int nodes_ask(struct cluster *cl, struct nodes *nodes);
+/* nodes_load and nodes_ask. nodes_free follows in any case. */
+int nodes_query(struct cluster *cl, struct nodes *nodes);
+/* It responds with the registered store, and its disk works. */
+bool node_works(const struct node_live *live);
+/* Tells a store that it belongs to this cluster, so that other metadata refuses it; or no longer.
+ */
+void node_bind(struct cluster *cl, const struct meta_node *n, bool bind);
+/* Binds the stores that older versions registered. */
+void nodes_adopt(struct cluster *cl, const struct nodes *nodes);
 /* NULL = there is none of this name. */
 const struct meta_node *nodes_find(const struct nodes *nodes, const char *name);
 /* Another node than `n` whose record names this store; NULL = none. */

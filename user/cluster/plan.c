@@ -11,6 +11,8 @@
 #include "cluster/domains.h"
 #include "cluster/shards.h"
 #include "cluster/text.h"
+#include "health/finding.h"
+#include "meta/intent.h"
 #include "placement/placement.h"
 
 /* The nodes, and which of them may hold a replica. */
@@ -19,12 +21,20 @@ struct candidates {
 	struct place_store *store; /* in the order of the nodes */
 	bool *allowed;		   /* the same */
 	uint32_t n;		   /* allowed ones */
+	struct meta_intents intents;
+	struct meta_volume *volumes;
+	size_t nvolumes;
 };
+
+/* Nodes that get new shards only if there are too few others. */
+enum avoid { AVOID_NONE, AVOID_DOWN, AVOID_MAINTENANCE };
 
 static void add_candidate(struct candidates *c, const struct meta_node *n)
 {
 	bool *allowed;
 
+	if (c->store[n - c->nodes->node].closed)
+		return;
 	XBD_ASSERT(c->allowed && n >= c->nodes->node);
 	allowed = &c->allowed[n - c->nodes->node];
 	c->n += !*allowed;
@@ -61,7 +71,7 @@ static uint32_t count_drained(const struct candidates *c, const struct meta_volu
 	uint32_t n = 0;
 
 	for (size_t i = 0; i < c->nodes->n; i++)
-		n += c->nodes->node[i].drained && node_count_shards(c->nodes->node[i].name, v, 1);
+		n += c->store[i].closed && node_count_shards(c->nodes->node[i].name, v, 1);
 	return n;
 }
 
@@ -83,17 +93,36 @@ static void choose_nodes(struct candidates *c, const struct meta_volume *v)
 	c->n = place_volume_stores(c->store, (uint32_t)c->nodes->n, &v->uuid, c->allowed, max);
 }
 
+static void close_stores(struct candidates *c, enum avoid avoid)
+{
+	for (size_t i = 0; i < c->nodes->n; i++) {
+		const struct meta_node *n = &c->nodes->node[i];
+
+		c->allowed[i] = false;
+		c->store[i].closed =
+			n->drained ||
+			(avoid >= AVOID_DOWN && c->nodes->live &&
+			 !node_works(&c->nodes->live[i])) ||
+			(avoid >= AVOID_MAINTENANCE &&
+			 meta_intents_find(&c->intents, INTENT_MAINTENANCE, &n->store));
+	}
+	c->n = 0;
+}
+
+/* A node that is down is chosen last, so that the failure names it. */
 static int find_candidates(struct cluster *cl, struct candidates *c, const struct meta_volume *v,
 			   const char *among)
 {
-	int err = among ? add_named_nodes(cl, c, among) : 0;
+	for (int avoid = AVOID_MAINTENANCE; avoid >= AVOID_NONE; avoid--) {
+		int err;
 
-	if (err)
-		return err;
-	if (!among)
-		choose_nodes(c, v);
-	if (c->n >= v->replicas)
-		return 0;
+		close_stores(c, (enum avoid)avoid);
+		err = among ? add_named_nodes(cl, c, among) : 0;
+		if (!among)
+			choose_nodes(c, v);
+		if (err || c->n >= v->replicas)
+			return err;
+	}
 	return cluster_fail(
 		cl, -ENOSPC,
 		"%u replicas need %u nodes, but %s %u; add nodes with \"xbd node add\" or use "
@@ -194,15 +223,37 @@ static int add_shards(struct cluster *cl, struct candidates *c, struct meta_volu
 /* What all volumes have placed on each node decides where there is space. */
 static int load_stores(struct cluster *cl, struct candidates *c)
 {
-	struct meta_volume *volumes;
-	size_t nvolumes;
-	int err = meta_volume_list(cl->meta, &volumes, &nvolumes);
+	int err = meta_volume_list(cl->meta, &c->volumes, &c->nvolumes);
 
+	if (!err)
+		err = meta_intents_load(cl->meta, &c->intents);
 	if (err)
 		return cluster_fail_meta(cl, err);
-	domains_fill(c->nodes, volumes, nvolumes, c->store);
-	meta_volume_list_free(volumes, nvolumes);
+	domains_fill(c->nodes, c->volumes, c->nvolumes, c->store);
 	return 0;
+}
+
+static void note_overcommitment(struct cluster *cl, struct candidates *c,
+				const struct meta_volume *v)
+{
+	uint64_t *others, *own = domains_count_promised(c->nodes, v, 1);
+
+	for (size_t i = 0; i < c->nvolumes; i++) /* its old size does not count */
+		c->volumes[i].thin |= uuid_equal(&c->volumes[i].uuid, &v->uuid);
+	others = domains_count_promised(c->nodes, c->volumes, c->nvolumes);
+	for (size_t i = 0; own && others && i < c->nodes->n; i++) {
+		const struct meta_node *n = &c->nodes->node[i];
+
+		if (!own[i] || !n->blocks || own[i] + others[i] <= n->blocks)
+			continue;
+		cluster_note(cl, "%s",
+			     FINDING_LINE(STORE_OVERCOMMITTED, .node = n->name,
+					  .n = SIZE_TEXT((own[i] + others[i]) * XBD_BLOCK_SIZE),
+					  .m = SIZE_TEXT(n->blocks * XBD_BLOCK_SIZE)));
+		break;
+	}
+	free(own);
+	free(others);
 }
 
 static void note_shared_machine(struct cluster *cl, const struct nodes *nodes,
@@ -239,8 +290,12 @@ int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 		err = find_candidates(cl, &c, v, among);
 	if (!err)
 		err = add_shards(cl, &c, v, want);
-	if (!err)
+	if (!err) {
 		note_shared_machine(cl, nodes, v);
+		note_overcommitment(cl, &c, v);
+	}
+	meta_volume_list_free(c.volumes, c.nvolumes);
+	free(c.intents.at);
 	free(c.store);
 	free(c.allowed);
 	return err;

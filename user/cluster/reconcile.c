@@ -19,6 +19,7 @@ struct work {
 	struct reconcile_report *report;
 	struct group *group; /* of this volume, by number */
 	size_t ngroups;
+	uint32_t replicas; /* the stores have more than the record wants */
 	bool changed;
 };
 
@@ -211,6 +212,8 @@ static bool correct_members(struct work *w, const struct group *g, struct meta_s
 		    find_node(w, g, &g->rec->member[i]) !=
 			    nodes_find(w->nodes, theirs.member[i].node))
 			return note_unknown(w, &g->rec->member[i], false);
+	if (g->rec->n > w->v->replicas && w->v->nshards) /* else the planner would drop some */
+		w->replicas = (uint32_t)max_u64(w->replicas, rec_wanted_replicas(g->rec));
 	keep_vacant(g, s, &theirs, w->v->replicas);
 	add_leaving(w, g, &theirs);
 	*s = theirs;
@@ -407,6 +410,7 @@ static enum reconcile_outcome correct_volume(struct work *w, const struct group 
 	}
 	if (deleted && !alive)
 		return RECONCILE_DELETED;
+	v->replicas = (uint32_t)max_u64(v->replicas, w->replicas);
 	outcome = add_shards(w, at);
 	if (outcome != RECONCILE_SAME)
 		return outcome;

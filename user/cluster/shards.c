@@ -240,16 +240,27 @@ int shards_retire(struct cluster *cl, const struct nodes *nodes, const struct me
 	return err;
 }
 
+/* skipped: NULL = every node must be usable. */
 static int check_node(struct requests *r, const struct meta_node *n, const struct wire_call *call,
-		      bool force)
+		      bool force, bool *skipped)
 {
-	if (force && (is_unreachable(call) || (!call->err && call->info.flags & XBD_INFO_HUNG))) {
-		cluster_note(r->cl, "node %s (%s) %s: its replicas of volume %s remain on its disk",
-			     n->name, n->addr, call->err ? "does not respond" : "has a hung disk",
-			     r->v->name);
-		return 0;
-	}
-	return call->err ? explain_failure(r, n, call) : node_check_store(r->cl, n, &call->info);
+	int err = call->err ? explain_failure(r, n, call) : node_check_store(r->cl, n, &call->info);
+	bool failed = !call->err && call->info.flags & XBD_INFO_FAILED;
+
+	if (!err || !skipped || !(failed || (force && (!call->err || is_unreachable(call)))))
+		return err;
+	cluster_note(
+		r->cl,
+		"node %s (%s) %s: its replicas of volume %s remain on its disk until it is back "
+		"and the manager or \"xbd rebalance\" frees them",
+		n->name, n->addr,
+		call->err			   ? "does not respond"
+		: failed			   ? "has a failed disk"
+		: call->info.flags & XBD_INFO_HUNG ? "has a hung disk"
+						   : "has another store",
+		r->v->name);
+	*skipped = true;
+	return 0;
 }
 
 int shards_drop(struct cluster *cl, const struct meta_volume *v, const struct meta_node *node,
@@ -310,8 +321,8 @@ int shards_first_epoch(struct cluster *cl, const struct nodes *nodes, uint32_t *
 	return err;
 }
 
-int shards_check_nodes(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
-		       uint32_t first, bool force)
+static int check_nodes(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
+		       uint32_t first, bool force, bool *skipped)
 {
 	const struct meta_node *each[WIRE_CALLS_MAX];
 	struct wire_call calls[WIRE_CALLS_MAX];
@@ -323,7 +334,20 @@ int shards_check_nodes(struct cluster *cl, const struct nodes *nodes, const stru
 		return err;
 	n = ask_nodes(&r, each, calls);
 	for (unsigned i = 0; i < n && !err; i++)
-		err = check_node(&r, each[i], &calls[i], force);
+		err = check_node(&r, each[i], &calls[i], force,
+				 skipped ? &skipped[each[i] - nodes->node] : NULL);
 	free(r.request);
 	return err;
+}
+
+int shards_check_nodes(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
+		       uint32_t first)
+{
+	return check_nodes(cl, nodes, v, first, false, NULL);
+}
+
+int shards_check_holders(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
+			 bool force, bool *skipped)
+{
+	return check_nodes(cl, nodes, v, 0, force, skipped);
 }

@@ -8,10 +8,15 @@
 /*
  * Ask every node that the shards [first, nshards) of v lie on who it is, and compare the UUID of
  * its store with the record: nothing may ever be done to a store that only has the same address.
- * With `force` nodes that do not answer are noted and passed over.
  */
 int shards_check_nodes(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
-		       uint32_t first, bool force);
+		       uint32_t first);
+/*
+ * The same before a deletion: stores that have failed, and with `force` all that cannot be used,
+ * are noted and marked in skipped[], by node.
+ */
+int shards_check_holders(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
+			 bool force, bool *skipped);
 /*
  * Make the shards [first, nshards) on all their members and the witness. If one fails, those that
  * this call has made are dropped again; what stays behind is noted.

@@ -9,13 +9,10 @@
 
 #include "base/assert.h"
 #include "cluster/ask.h"
-#include "cluster/balance.h"
 #include "cluster/copies.h"
 #include "cluster/identity.h"
 #include "cluster/text.h"
 #include "keys/keys.h"
-
-#define PROBE_MS 400u
 
 /* The results also go into the export's JSON, which commands print. */
 static void take_probe(struct peer_status *from, const struct wire_call *call)
@@ -54,7 +51,7 @@ static void probe_down_nodes(struct cluster *cl, struct daemon_status *s)
 				probed[n++] = p;
 		}
 	if (n)
-		ask_run(cl, calls, n, PROBE_MS);
+		ask_quickly(cl, calls, n);
 	for (unsigned i = 0; i < n; i++)
 		take_probe(probed[i], &calls[i]);
 }
@@ -126,7 +123,7 @@ static struct replica_count count_shard(const struct copies *c, uint32_t shard)
 	META_MEMBERS (s, k) {
 		const struct copy *copy = &c->of[shard][k];
 
-		if (s->joining >> k & 1)
+		if (copies_find_idle(c, shard) >> k & 1)
 			continue;
 		n.wanted++;
 		n.up += copy->here;
@@ -176,7 +173,7 @@ static void check_replicas(struct survey *s, const struct copies *c, const struc
 		META_MEMBERS (&c->v->shards[i], k) {
 			const struct copy *copy = &c->of[i][k];
 
-			if (c->v->shards[i].joining >> k & 1 ||
+			if (copies_find_idle(c, i) >> k & 1 ||
 			    strcmp(c->v->shards[i].member[k].node, node))
 				continue;
 			missing += copy->here && copy->says && !copy->held;
@@ -211,30 +208,44 @@ static void check_space(struct survey *s, const struct meta_volume *v)
 }
 
 /* An export of this host knows more than the nodes do. */
-void survey_volume(struct survey *s, const struct meta_volume *v)
+static void add_volume(struct survey *s, const struct copies *c, bool deleting)
 {
+	const struct meta_volume *v = c->v;
 	const struct report *r = reports_find(&s->daemons, "export", v->name);
 	struct volume_view view = {
 		.size = v->size, .replicas = v->replicas, .complete = v->replicas};
-	struct copies copies = {0};
 
 	memcpy(view.name, v->name, sizeof(view.name));
+	view.used = copies_used_in_all(c) < 0 ? -1 : copies_used_in_all(c) * XBD_BLOCK_SIZE;
 	if (r && r->status && !r->status->dead) {
 		diagnose_view_export(&view, r);
-	} else if (copies_ask(&copies, s->cl, &s->nodes, v)) {
-		view.state = VOLUME_UNKNOWN;
-		view.health = HEALTH_UNKNOWN;
+	} else if (deleting) { /* its replicas are missing on purpose */
+		view_copies(s, c, &view);
+		view.health = HEALTH_DEGRADED;
+		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
+		FINDINGS_ADD(&s->findings, VOLUME_DELETING, .other = v->name);
 	} else {
-		view_copies(s, &copies, &view);
+		view_copies(s, c, &view);
 		diagnose_volume(&s->findings, &view);
-		for (size_t i = 0; i < s->nodes.n; i++)
-			check_replicas(s, &copies, &view, s->nodes.node[i].name);
+		for (size_t i = 0; i < s->nodes.n && view.complete < v->replicas; i++)
+			check_replicas(s, c, &view, s->nodes.node[i].name);
 	}
-	copies_free(&copies);
 	check_space(s, v);
 	s->volumes.at = realloc(s->volumes.at, (s->volumes.n + 1) * sizeof(view));
 	XBD_ASSERT(s->volumes.at);
 	s->volumes.at[s->volumes.n++] = view;
+}
+
+void survey_volume(struct survey *s, const struct meta_volume *v)
+{
+	struct meta_intents intents;
+	struct copies c;
+
+	(void)meta_intents_load(s->cl->meta, &intents);
+	if (!copies_ask(&c, s->cl, &s->nodes, v))
+		add_volume(s, &c, meta_intents_find(&intents, INTENT_DELETE, &v->uuid));
+	copies_free(&c);
+	free(intents.at);
 }
 
 void survey_check_nodes(struct survey *s, const struct meta_volume *v, bool all)
@@ -251,44 +262,35 @@ void survey_check_nodes(struct survey *s, const struct meta_volume *v, bool all)
 	}
 }
 
-/* What "xbd rebalance" or "xbd node drain" would do. */
-static void check_step(struct findings *l, const struct balance_step *step)
-{
-	enum finding_code code = !strcmp(step->why, "apart")   ? FINDING_REPLICAS_COLOCATED
-				 : !strcmp(step->why, "drain") ? FINDING_DRAIN_UNFINISHED
-				 : !strcmp(step->why, "begun") ? FINDING_MOVE_UNFINISHED
-							       : FINDING_NONE;
-
-	findings_about(l, "volume", step->volume->name, HEALTH_GOOD);
-	if (code)
-		findings_add(l, code,
-			     &(struct finding_args){.node = step->from->name,
-						    .other = step->to->name,
-						    .n = NUMBER(step->shards)});
-}
-
 void survey_cluster(struct survey *s)
 {
 	struct balance b = {0};
+	struct view w = {0};
 	int err = cluster_open(s->cl, false);
 
 	if (err == -ENOENT)
 		return;
 	if (!err)
 		err = survey_query_nodes(s);
+	w.nodes = s->nodes;
 	if (!err)
-		err = balance_plan(&b, s->cl, &s->nodes, 0);
-	if (err)
+		err = view_complete(&w, s->cl, 0);
+	if (!err)
+		err = balance_plan(&b, s->cl, &w, PLACE_APART);
+	if (err || balance_check(&b, s->cl))
 		FINDINGS_ADD(survey_about_host(s), METADATA_UNAVAILABLE, .reason = s->cl->why);
-	for (size_t i = 0; i < b.nvolumes; i++)
-		survey_volume(s, &b.volumes[i]);
-	for (uint32_t i = 0; !err && i < b.nsteps; i++)
-		check_step(&s->findings, &b.steps[i]);
+	for (size_t i = 0; !err && i < w.nvolumes; i++)
+		add_volume(s, &w.copies[i],
+			   meta_intents_find(&w.intents, INTENT_DELETE, &w.volumes[i].uuid));
+	if (!err)
+		survey_upkeep(s, &w, &b);
 	if (s->nodes.live)
-		survey_check_nodes(s, b.volumes, true);
+		survey_check_nodes(s, w.volumes, true);
 	if (!err)
 		diagnose_exited_exports(&s->findings, &s->volumes);
 	balance_free(&b);
+	w.nodes = (struct nodes){0}; /* they stay with the survey */
+	view_free(&w);
 }
 
 enum health survey_health(const struct survey *s)
@@ -304,6 +306,7 @@ void survey_free(struct survey *s)
 {
 	reports_free(&s->daemons);
 	findings_free(&s->findings);
+	findings_free(&s->notes);
 	nodes_free(&s->nodes);
 	free(s->volumes.at);
 }

@@ -3,7 +3,7 @@
 #ifndef XBD_CLUSTER_SURVEY_H
 #define XBD_CLUSTER_SURVEY_H
 
-#include "cluster/nodes.h"
+#include "cluster/balance.h"
 #include "health/diagnose.h"
 
 /* Starts zeroed, except for `cl`. survey_free() follows. */
@@ -11,8 +11,9 @@ struct survey {
 	struct cluster *cl;
 	struct reports daemons; /* of this host: the caller queries them (daemons.h) */
 	struct findings findings;
-	struct nodes nodes; /* nodes.live is set once they were queried */
-	bool no_key;	    /* this host cannot read its key */
+	struct findings notes; /* about the cluster; they need no attention now */
+	struct nodes nodes;    /* nodes.live is set once they were queried */
+	bool no_key;	       /* this host cannot read its key */
 	struct volume_views volumes;
 	char host[XBD_NAME_MAX + 1];
 };
@@ -29,6 +30,8 @@ void survey_volume(struct survey *s, const struct meta_volume *v);
 void survey_check_nodes(struct survey *s, const struct meta_volume *v, bool all);
 /* All nodes and volumes. A host without metadata needs none: that is no finding. */
 void survey_cluster(struct survey *s);
+/* survey_upkeep.c: what the planner, the manager and the metadata's server have to report. */
+void survey_upkeep(struct survey *s, const struct view *w, const struct balance *b);
 /* Makes this host the subject of the next findings. */
 struct findings *survey_about_host(struct survey *s);
 enum health survey_health(const struct survey *s);

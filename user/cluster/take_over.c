@@ -9,9 +9,14 @@
 #include "base/error.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
+#include "cluster/holdings.h"
+#include "core/record.h"
 #include "io/clock.h"
 
-#define POLL_MS 5u
+#define POLL_MS		   5u
+#define MAINTENANCE_TRIES  5u
+#define MAINTENANCE_ASK_MS 200u
+
 static bool was_last_owner(const struct cluster *cl, const struct copies *c, enum line_kind kind)
 {
 	char path[CONF_PATH_MAX + XBD_NAME_MAX + 16];
@@ -45,6 +50,34 @@ static int check_owner(struct cluster *cl, const struct copies *c, int err)
 	return cluster_fail(cl, -XBD_EINUSE, "another process on this host uses volume %s", name);
 }
 
+/* Such an owner yields to any export. While it changes epochs, the stores cannot tell who is next.
+ */
+static bool is_in_maintenance(struct cluster *cl, const struct nodes *nodes,
+			      const struct meta_volume *v)
+{
+	struct meta_volume first = *v;
+
+	first.nshards = 1;
+	for (unsigned tries = 0; tries < MAINTENANCE_TRIES; tries++) {
+		struct xbd_record rec = {0};
+		struct holdings h;
+		uint32_t promised = 0;
+		int err = holdings_ask(&h, cl, nodes, &first, MAINTENANCE_ASK_MS);
+
+		for (size_t i = 0; !err && i < h.n; i++) {
+			promised = (uint32_t)max_u64(promised, h.all[i].promised);
+			rec = rec_is_newer(&h.all[i].rec, &rec) ? h.all[i].rec : rec;
+		}
+		holdings_free(&h);
+		if (!rec.idle_epoch || rec.idle_epoch != rec.epoch)
+			return false;
+		if (promised == rec.epoch)
+			return true;
+		clock_sleep_ms(MAINTENANCE_ASK_MS);
+	}
+	return false;
+}
+
 int take_over_query(struct cluster *cl, const struct meta_volume *v)
 {
 	struct copies copies = {0};
@@ -59,6 +92,8 @@ int take_over_query(struct cluster *cl, const struct meta_volume *v)
 		err = copies_check_free(&copies, cl);
 	if (err == -EBUSY || err == -EAGAIN)
 		err = check_owner(cl, &copies, err);
+	if (err == -EBUSY && is_in_maintenance(cl, &nodes, v))
+		err = 0;
 	if (err == -EAGAIN && copies_may_have_idle_owner(&copies))
 		err = cluster_fail(cl, -ENOTCONN,
 				   "the nodes of volume %s have just started and need up to %u s "

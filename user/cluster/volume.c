@@ -6,17 +6,20 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/assert.h"
 #include "base/error.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
 #include "cluster/look_up.h"
 #include "cluster/plan.h"
 #include "cluster/shards.h"
+#include "cluster/text.h"
 #include "io/clock.h"
+#include "meta/intent.h"
+#include "meta/lock.h"
 
 #define LOOK_EVERY_MS 50
 #define GROWTH_MS     5000
+#define GROWTH_TRIES  3
 
 /*
  * Is it certain that no record names the new shards, after the put of v failed with `err`? The
@@ -43,7 +46,8 @@ static bool shards_are_unreferenced(struct meta *m, const struct meta_volume *v,
 static int put_volume(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		      uint32_t first)
 {
-	int err = meta_volume_put(cl->meta, v);
+	/* without its claim, another command may have dropped the shards */
+	int err = meta_renew_locks(cl->meta) ?: meta_volume_put(cl->meta, v);
 	char why[CLUSTER_WHY_MAX];
 
 	if (!err && *meta_why(cl->meta))
@@ -60,17 +64,50 @@ static int put_volume(struct cluster *cl, const struct nodes *nodes, struct meta
 	return err;
 }
 
-int volume_add_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+/* After a failure the intent stays, and the next command drops what may be left. */
+static int create_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+			 uint32_t first)
+{
+	struct meta_intent intent = {.kind = INTENT_CREATE, .uuid = v->uuid};
+	int err;
+
+	memcpy(intent.name, v->name, sizeof(intent.name));
+	err = meta_intent_set(cl->meta, &intent);
+	if (err)
+		return cluster_fail_meta(cl, err);
+	err = shards_create(cl, nodes, v, first);
+	if (!err)
+		err = put_volume(cl, nodes, v, first);
+	if (!err)
+		(void)meta_intent_clear(cl->meta, INTENT_CREATE, &v->uuid);
+	return err;
+}
+
+static int add_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		      const char *among)
 {
 	uint32_t had = v->nshards;
 	int err = plan_shards(cl, nodes, v, among);
 
 	if (!err && v->nshards > had)
-		err = shards_check_nodes(cl, nodes, v, had, false);
-	if (!err && v->nshards > had)
-		err = shards_create(cl, nodes, v, had);
-	return err ? err : put_volume(cl, nodes, v, had);
+		err = shards_check_nodes(cl, nodes, v, had);
+	if (err)
+		return err;
+	return v->nshards > had ? create_shards(cl, nodes, v, had) : put_volume(cl, nodes, v, had);
+}
+
+int volume_create(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+		  const char *among)
+{
+	struct claim claim;
+	int err = claim_volume(cl, &claim, &v->uuid);
+
+	if (err)
+		return err;
+	nodes_adopt(cl, nodes);
+	err = add_shards(cl, nodes, v, among);
+	claim_release(cl, &claim);
+	return err;
 }
 
 /* New shards avoid the nodes whose disks were declared lost, like drained ones. */
@@ -91,25 +128,89 @@ static int add_shards_without_lost(struct cluster *cl, const struct nodes *nodes
 			if (n && copies_is_lost(c, i, k))
 				usable.node[n - nodes->node].drained = true;
 		}
-	err = volume_add_shards(cl, &usable, v, NULL);
+	err = add_shards(cl, &usable, v, NULL);
 	free(usable.node);
 	return err;
 }
 
-int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v, uint64_t size)
+static int grow_once(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+		     struct volume_growth *g)
 {
-	/* by an old record, empty shards would take the place of those added since */
-	int err = volume_check_record(cl, nodes, v->name);
+	uint64_t size = g->relative ? v->size + g->size : g->size;
 	struct copies c;
+	int err;
 
-	XBD_ASSERT(size >= v->size);
+	g->old_size = v->size;
+	if (size > INT64_MAX)
+		return cluster_fail(cl, -E2BIG, "volume %s would be larger than 8 EiB", v->name);
+	if (size < v->size)
+		return cluster_fail(
+			cl, -EINVAL,
+			"volume %s has a size of %s and cannot shrink: the data at its end "
+			"would be lost",
+			v->name, SIZE_TEXT(v->size));
+	if (size == v->size)
+		return 0;
+	/* by an old record, empty shards would take the place of those added since */
+	err = volume_check_record(cl, nodes, v->name);
 	if (err)
 		return err;
 	v->size = size;
+	v->thin |= g->thin;
 	err = copies_ask(&c, cl, nodes, v);
 	if (!err)
 		err = add_shards_without_lost(cl, nodes, v, &c);
 	copies_free(&c);
+	return err;
+}
+
+static int volume_reload(struct cluster *cl, struct meta_volume *v)
+{
+	struct meta_volume now;
+	int err = meta_volume_get(cl->meta, v->name, &now);
+
+	if (err)
+		return cluster_fail_meta(cl, err);
+	if (!uuid_equal(&now.uuid, &v->uuid)) {
+		meta_volume_free(&now);
+		return cluster_fail(cl, -XBD_EEXISTS,
+				    "another volume has taken the name %s meanwhile", v->name);
+	}
+	meta_volume_free(v);
+	*v = now;
+	return 0;
+}
+
+int volume_claim(struct cluster *cl, struct claim *claim, struct meta_volume *v)
+{
+	int err = claim_volume(cl, claim, &v->uuid);
+
+	if (err)
+		return err;
+	err = volume_reload(cl, v);
+	if (err)
+		claim_release(cl, claim);
+	return err;
+}
+
+/* A move may change the record meanwhile. */
+int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+		struct volume_growth *g)
+{
+	struct claim claim;
+	int err = volume_claim(cl, &claim, v);
+
+	if (err)
+		return err;
+	err = grow_once(cl, nodes, v, g);
+	for (int tries = 0; err == -XBD_ESTALE && tries < GROWTH_TRIES; tries++) {
+		uint64_t version = v->version;
+
+		if (volume_reload(cl, v) || v->version == version || v->size != g->old_size)
+			break;
+		err = grow_once(cl, nodes, v, g);
+	}
+	claim_release(cl, &claim);
 	return err;
 }
 
@@ -137,56 +238,4 @@ uint64_t volume_await_growth(struct cluster *cl, const struct meta_volume *v)
 	     ms += LOOK_EVERY_MS)
 		clock_sleep_ms(LOOK_EVERY_MS);
 	return size;
-}
-
-/* Drops the replicas from their stores, but for those whose disks were declared lost. */
-static int retire_volume(struct cluster *cl, const struct nodes *nodes, const struct copies *c,
-			 bool force)
-{
-	struct meta_volume rest = *c->v;
-	int err;
-
-	rest.shards = calloc(rest.nshards, sizeof(*rest.shards));
-	if (!rest.shards)
-		return cluster_fail(cl, -ENOMEM, "out of memory");
-	for (uint32_t i = 0; i < rest.nshards; i++) {
-		rest.shards[i] = c->v->shards[i];
-		META_MEMBERS (&c->v->shards[i], k)
-			if (copies_is_lost(c, i, k))
-				rest.shards[i].member[k] = (struct meta_member){0};
-	}
-	err = shards_check_nodes(cl, nodes, &rest, 0, force);
-	/* Nodes that were started a moment ago may not know of a host that uses the volume. So all
-	 * are asked before the first one drops anything. */
-	if (!err && copies_are_owned(c))
-		err = cluster_fail(cl, -EBUSY,
-				   "volume %s is in use: its nodes report that a host has it open; "
-				   "stop that export first",
-				   rest.name);
-	if (!err)
-		err = shards_retire(cl, nodes, &rest, 0, force);
-	free(rest.shards);
-	return err;
-}
-
-int volume_delete(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
-		  bool force)
-{
-	struct copies c;
-	json_t *status;
-	int err = daemon_call(cl, "export", v->name, "status", &status);
-
-	json_decref(status);
-	if (!err)
-		return cluster_fail(cl, -XBD_EINUSE,
-				    "volume %s is exported on this host: stop the export first",
-				    v->name);
-	err = copies_ask(&c, cl, nodes, v);
-	if (!err)
-		err = retire_volume(cl, nodes, &c, force);
-	copies_free(&c);
-	if (err)
-		return err;
-	err = meta_volume_delete(cl->meta, v->name, v->version);
-	return err ? cluster_fail_meta(cl, err) : 0;
 }

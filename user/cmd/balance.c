@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * node drain, rebalance. Progress is one line that is rewritten on a terminal, otherwise a line or
- * a JSON object every few seconds.
+ * node drain, rebalance, volume set. Progress is one line that is rewritten on a terminal,
+ * otherwise a line or a JSON object every few seconds.
  */
-#include "cluster/balance.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cluster/wire_call.h"
+#include "base/minmax.h"
+#include "cluster/balance_run.h"
+#include "cluster/replicas.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
 #include "io/clock.h"
@@ -23,7 +23,7 @@ struct progress {
 	bool terminal;
 	bool open;		    /* the terminal shows an unfinished line */
 	uint64_t total, ended;	    /* estimated bytes of all steps, and of those that have ended */
-	uint64_t regions;	    /* largest backlog of this step */
+	uint64_t first;		    /* the export's byte counter when this step began */
 	uint64_t copied, copied_ms; /* last sample of the export's byte counter */
 	uint64_t printed_ms;	    /* 0 = this step has not reported yet */
 	double rate;		    /* bytes per second */
@@ -36,7 +36,7 @@ static void on_signal(int signo)
 	stopped = 1;
 }
 
-static json_t *plan_json(const struct balance *b)
+json_t *plan_json(const struct balance *b)
 {
 	json_t *moves = json_array();
 
@@ -44,30 +44,33 @@ static json_t *plan_json(const struct balance *b)
 		const struct balance_step *s = &b->steps[i];
 
 		json_array_append_new(
-			moves, json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:s}", "volume",
-					 s->volume->name, "from", s->from ? s->from->name : "",
-					 "to", s->to->name, "shards", (json_int_t)s->shards, "size",
-					 (json_int_t)(s->blocks * XBD_BLOCK_SIZE), "bytes",
-					 (json_int_t)s->bytes, "why", s->why));
+			moves,
+			json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:s}", "volume", s->volume->name,
+				  "from", s->from ? s->from->name : "", "to",
+				  s->to ? s->to->name : "", "shards", (json_int_t)s->shards, "size",
+				  (json_int_t)(s->blocks * XBD_BLOCK_SIZE), "bytes",
+				  (json_int_t)s->bytes, "why", balance_word(s->why)));
 	}
 	return json_pack("{s:o, s:I}", "moves", moves, "stuck", (json_int_t)b->stuck);
 }
 
-static void print_plan(const struct balance *b, uint64_t bytes)
+void print_plan(const struct balance *b)
 {
 	static const char *const heads[] = {"VOLUME", "FROM", "TO", ">SHARDS",
 					    ">SIZE",  "WHY",  NULL};
 	struct out *o = out_new(heads);
+	uint64_t bytes = 0;
 
 	for (uint32_t i = 0; i < b->nsteps; i++) {
 		const struct balance_step *s = &b->steps[i];
 
 		out_cell(o, "%s", s->volume->name);
 		out_cell(o, "%s", s->from ? s->from->name : "");
-		out_cell(o, "%s", s->to->name);
+		out_cell(o, "%s", s->to ? s->to->name : "");
 		out_cell(o, "%u", s->shards);
 		out_cell(o, "%s", cli_cell(s->blocks * XBD_BLOCK_SIZE));
-		out_cell(o, "%s", s->why);
+		out_cell(o, "%s", balance_word(s->why));
+		bytes += s->bytes;
 	}
 	out_print(o, stdout);
 	if (b->nsteps)
@@ -86,10 +89,12 @@ static void on_planned(void *ctx, const struct balance *b)
 	*p = (struct progress){.c = p->c, .terminal = !p->c->line.json && isatty(STDOUT_FILENO)};
 	for (uint32_t i = 0; i < b->nsteps; i++)
 		p->total += b->steps[i].bytes;
+	if (p->c->line.cmd->id == CMD_volume_set && (p->c->line.json || !b->nsteps))
+		return;
 	if (p->c->line.json)
 		cli_json(plan_json(b));
 	else
-		print_plan(b, p->total);
+		print_plan(b);
 	fflush(stdout);
 }
 
@@ -146,52 +151,53 @@ static void print_line(struct progress *p, const char *step, uint64_t done,
 	p->open = p->terminal;
 }
 
-static const char *name_step(const struct balance_step *s)
-{
-	static char text[3 * XBD_NAME_MAX + 32];
-
-	snprintf(text, sizeof(text), "volume %s, %s%s%s", s->volume->name,
-		 s->from ? s->from->name : "", s->from ? " to " : "", s->to->name);
-	return text;
-}
-
 static void on_progress(void *ctx, const struct balance_step *s, const struct move_progress *now)
 {
 	struct progress *p = ctx;
 	uint64_t at = (uint64_t)clock_now_ms(), done = p->ended, seconds = 0;
 	char trouble[XBD_NAME_MAX + 64] = "";
 
-	p->regions = now->regions > p->regions ? now->regions : p->regions;
+	if (!p->printed_ms || now->bytes < p->first) /* or the export has restarted */
+		p->first = now->bytes;
 	measure_rate(p, now->bytes, at);
 	if (!p->printed_ms)
 		p->printed_ms = at; /* a short step prints no progress */
 	if (!p->terminal && at - p->printed_ms < PRINT_MS)
 		return;
 	p->printed_ms = at;
-	if (p->regions)
-		done += (uint64_t)((double)s->bytes * (double)(p->regions - now->regions) /
-				   (double)p->regions);
+	done = min_u64(done + now->bytes - p->first, p->total);
 	if (p->rate >= 1 && p->total > done)
 		seconds = (uint64_t)((double)(p->total - done) / p->rate);
-	if (now->trouble)
+	if (now->trouble && s->to)
 		snprintf(trouble, sizeof(trouble), "node %s %s, the move waits for it", s->to->name,
 			 now->trouble);
+	if (p->c->line.json && p->c->line.cmd->id == CMD_volume_set)
+		return;
 	if (p->c->line.json)
-		print_json(p, name_step(s), done, seconds, trouble);
+		print_json(p, balance_name_step(s), done, seconds, trouble);
 	else
-		print_line(p, name_step(s), done, seconds, trouble);
+		print_line(p, balance_name_step(s), done, seconds, trouble);
 	fflush(stdout);
+}
+
+static const char *name_result(enum place_reason why)
+{
+	return why == PLACE_REASON_REPAIR   ? "repaired"
+	       : why == PLACE_REASON_ADD    ? "added"
+	       : why == PLACE_REASON_DROP   ? "dropped"
+	       : why == PLACE_REASON_CANCEL ? "cancelled"
+					    : "moved";
 }
 
 static void on_step_ended(void *ctx, const struct balance_step *s, int err)
 {
 	struct progress *p = ctx;
 
-	p->ended += s->bytes;
-	p->regions = p->printed_ms = p->copied_ms = 0;
+	p->ended += err ? 0 : s->bytes;
+	p->printed_ms = p->copied_ms = 0;
 	clear_line(p);
 	if (!err && !p->c->line.json)
-		printf("%s: %s\n", name_step(s), s->from ? "moved" : "repaired");
+		printf("%s: %s\n", balance_name_step(s), name_result(s->why));
 	fflush(stdout);
 }
 
@@ -213,15 +219,16 @@ static void maintain(void *ctx, const struct copies *copies)
 	maintain_volume(((struct progress *)ctx)->c, copies);
 }
 
-int cmd_node_drain(struct cli *c)
+static int run_request(struct cli *c, const char *node, const char *volume)
 {
-	static const struct balance_ops ops = {on_planned, on_progress, on_step_ended,
-					       on_skipped, on_undone,	maintain};
-	const char *node = c->line.arg[0];
+	static const struct balance_ops ops = {
+		{on_progress, maintain}, on_planned, on_step_ended, on_skipped, on_undone};
 	struct progress p = {.c = c};
 	const struct balance_request request = {.node = node,
-						.undo = cmd_opt(&c->line, "undo"),
-						.dry_run = cmd_opt(&c->line, "dry-run"),
+						.volume = volume,
+						.undo = !volume && cmd_opt(&c->line, "undo"),
+						.dry_run = !volume && cmd_opt(&c->line, "dry-run"),
+						.limit = cmd_opt(&c->line, "limit"),
 						.stop = &stopped,
 						.ops = &ops,
 						.ctx = &p};
@@ -234,14 +241,40 @@ int cmd_node_drain(struct cli *c)
 	clear_line(&p);
 	if (err < 0 && err != -EINTR)
 		return cli_result(c, err);
-	if (err == -EINTR)
+	if (err == -EINTR && volume)
+		cli_note("interrupted: repeat the command to resume, or set the old number to "
+			 "cancel");
+	else if (err == -EINTR)
 		cli_note("interrupted: copied data is kept and the old replicas remain valid; run "
 			 "\"xbd %s%s%s\" to resume, or add --undo to cancel",
 			 c->line.cmd->words, node ? " " : "", node ? node : "");
 	return err ? CMD_FAILED : CMD_OK;
 }
 
+int cmd_node_drain(struct cli *c)
+{
+	return run_request(c, c->line.arg[0], NULL);
+}
+
 int cmd_rebalance(struct cli *c)
 {
-	return cmd_node_drain(c); /* without a node */
+	return run_request(c, NULL, NULL);
+}
+
+int cmd_volume_set(struct cli *c)
+{
+	uint32_t count = (uint32_t)cmd_opt_number(&c->line, "replicas", 0), old;
+	const char *volume = c->line.arg[0];
+
+	if (cli_open(c) || cli_result(c, replicas_set_count(&c->cluster, volume, count, &old)) ||
+	    run_request(c, NULL, volume))
+		return CMD_FAILED;
+	if (c->line.json)
+		return cli_json(json_pack("{s:s, s:i, s:i}", "name", volume, "replicas", (int)count,
+					  "old_replicas", (int)old));
+	printf("volume %s: %u replica%s\n", volume, count, count == 1 ? "" : "s");
+	if (count < 3 && count < old)
+		cli_note("volume %s is now unavailable whenever %s is down", volume,
+			 count == 1 ? "its node" : "one of its nodes");
+	return CMD_OK;
 }

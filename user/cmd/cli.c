@@ -141,3 +141,8 @@ json_t *cli_standbys_json(const struct meta_standbys *s)
 		json_array_append_new(list, json_string(s->host[i]));
 	return list;
 }
+
+json_t *cli_used_json(int64_t bytes)
+{
+	return bytes < 0 ? json_null() : json_integer(bytes);
+}

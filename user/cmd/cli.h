@@ -50,7 +50,12 @@ int cli_open(struct cli *c);
 /* The same, then load its nodes and, with `query`, query them. nodes_free() follows success. */
 int cli_load_nodes(struct cli *c, struct nodes *nodes, bool query);
 
-/* In run_export.c: the `maintain` callback of struct balance_ops. */
+/* In balance.c: a plan as a table or as JSON. */
+struct balance;
+void print_plan(const struct balance *b);
+json_t *plan_json(const struct balance *b);
+
+/* In run_export.c: the `maintain` callback of struct step_ops. */
 struct copies;
 void maintain_volume(struct cli *c, const struct copies *copies);
 
@@ -62,6 +67,8 @@ const char *cli_uuid(const struct xbd_uuid *u);
 /* "a,b" or "-"; lives until the next call. */
 const char *cli_standbys(const struct meta_standbys *s);
 json_t *cli_standbys_json(const struct meta_standbys *s);
+/* Bytes, or null if negative: not known. */
+json_t *cli_used_json(int64_t bytes);
 /* Size for humans, as cli_uuid. */
 const char *cli_size(uint64_t bytes);
 /* The same for a cell of a table, which programs may cut at blanks: "1.5GiB". */

@@ -82,8 +82,12 @@ int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct m
 			log_info("%s", said);
 			snprintf(status, sizeof(status), "STATUS=%s", said);
 			service_tell(status);
+			if (err ==
+			    -XBD_ENOTFOUND) /* a unit of a deleted volume must not block the boot */
+				service_tell("READY=1");
 			waiting_tell(fd, err == -EBUSY || err == -XBD_EINUSE, said);
 		}
+		service_tell("WATCHDOG=1");
 		if (err == -EBUSY && !watch_owner(c, v))
 			continue;
 		cluster_close(&c->cluster);

@@ -160,8 +160,10 @@ static int check_own_address(const struct cli *c, const char *listen)
 /* A file is a store of this machine once somebody says so; a disk always is. */
 static int add_store(struct cli *c, struct host *h, const char *path)
 {
-	const struct known_wish wish = {.name = cmd_opt(&c->line, "name"),
-					.listen = cmd_opt(&c->line, "listen")};
+	const struct known_wish wish = {.name = cmd_opt(&c->line, "replaces")
+							?: cmd_opt(&c->line, "name"),
+					.listen = cmd_opt(&c->line, "listen"),
+					.replace = cmd_opt(&c->line, "replaces")};
 	char why[CONF_WHY_MAX];
 
 	if (inventory_find_disk(&h->inv, path) < 0 && inventory_add_file(&h->inv, path) < 0)
@@ -192,11 +194,14 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 	struct apply a = {.tell = tell_line};
 	const struct server_seat *seat = NULL;
 	struct reports daemons;
+	struct known *before = calloc(1, sizeof(*before));
 	int err = CMD_FAILED;
 
 	a.host = start(c, &daemons);
-	if (a.host)
+	if (a.host && before) {
+		*before = a.host->known;
 		err = add_store(c, a.host, path);
+	}
 	if (!err && apply_plan(&a))
 		err = cli_fail(c, "%s", a.why);
 	if (!err)
@@ -207,11 +212,15 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 		memcpy(out->name, seat->name, sizeof(seat->name));
 		settings_listen(seat, out->listen, sizeof(out->listen));
 		out->store = seat->store;
+		for (size_t i = 0; i < before->seats; i++)
+			out->inherited |= !strcmp(before->seat[i].name, seat->name) &&
+					  !uuid_equal(&before->seat[i].store, &seat->store);
 		out->alone = a.host->plan.seats == 1;
 		a.changed[seat - a.host->plan.seat] = false; /* the caller starts it anew */
 		print_restarts(&a, &daemons);
 		print_away(&a.host->plan);
 	}
+	free(before);
 	end(a.host, &daemons);
 	return err;
 }

@@ -14,7 +14,8 @@ struct host_seat {
 	char name[XBD_NAME_MAX + 1];
 	char listen[SERVER_ADDRESS_MAX + 8];
 	struct xbd_uuid store;
-	bool alone; /* it is the only store here */
+	bool inherited; /* it has the name of a disk that is gone */
+	bool alone;	/* it is the only store here */
 };
 
 /*

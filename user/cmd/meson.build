@@ -10,7 +10,7 @@ foreach name : [
     'rebalance', 'stats', 'status', 'store-check',
     'store-format', 'store-info', 'trace', 'unmap', 'volume-create', 'volume-delete', 'volume-info', 'volume-move',
     'volume-handover', 'volume-resize', 'volume-standby', 'witness-run',
-    'node-join']
+    'node-join', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rename']
     man_texts += files('man/commands' / name + '.txt')
     man_pages += 'xbd-' + name + '.1'
     group = 'xbd-' + name.split('-')[0] + '.1'
@@ -27,7 +27,7 @@ lib_cli = static_library('xbd_cli', 'complete.c', 'help.c', 'man.c', 'mdoc.c', '
 cli = declare_dependency(link_with: lib_cli, include_directories: inc, dependencies: [config, health])
 
 xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_load.c', 'bench_show.c', 'cli.c', 'config_check.c', 'doctor.c', 'host.c', 'host_show.c', 'key.c', 'map.c',
-    'misc.c',
+    'df.c', 'manager.c', 'misc.c', 'node_maintenance.c',
     'status_show.c', 'meta.c', 'metrics.c',
     'node.c', 'offline.c', 'out.c', 'run_export.c', 'stats.c', 'status.c', 'store_check.c',
     'store_format.c', 'store_info.c', 'trace.c', 'trace_show.c', 'tracer.c', 'volume.c', 'volume_change.c',

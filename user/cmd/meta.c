@@ -2,12 +2,14 @@
 /* meta copy, meta backup, meta restore, meta rebuild */
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/error.h"
 #include "cluster/rebuild.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
 #include "meta/copy.h"
+#include "meta/intent.h"
 #include "meta/snapshot.h"
 
 /* "3 nodes and 1 volume" + what was done with them + where. */
@@ -43,6 +45,7 @@ int cmd_meta_backup(struct cli *c)
 {
 	struct meta *snapshot;
 	char why[META_WHY_MAX];
+	struct meta_intent made = {.kind = INTENT_BACKUP, .number = (uint64_t)time(NULL)};
 	struct meta_count n;
 	int err = cli_open(c);
 
@@ -55,6 +58,8 @@ int cmd_meta_backup(struct cli *c)
 	else if (meta_snapshot_save(snapshot, c->line.arg[0], why, sizeof(why)))
 		err = cli_fail(c, "%s", why);
 	meta_close(snapshot);
+	if (!err) /* for status; a backup needs only read access */
+		(void)meta_intent_set(c->cluster.meta, &made);
 	return err ? err : print_count(c, &n, "saved to", "file", c->line.arg[0]);
 }
 

@@ -4,9 +4,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/daemons.h"
+#include "cluster/node.h"
 #include "cmd/host.h"
 #include "cmd/node.h"
 #include "cmd/unit.h"
@@ -85,18 +87,74 @@ static int start_daemon(struct cli *c, const struct host_seat *seat)
 
 	if (err)
 		return err;
-	if (find_daemon(c, seat) == DAEMON_RIGHT) {
-		if (other)
-			cli_note("if this node is already registered, update it with \"xbd node "
-				 "add %s %s\"; add --replace for a new disk",
-				 seat->name, seat->listen);
+	if (find_daemon(c, seat) == DAEMON_RIGHT)
 		return 0;
-	}
 	return cli_fail(
 		c,
 		"xbdd@%s is running but does not serve this store at %s: see \"xbd status %s\". If "
 		"an xbdd of that name was started manually, stop it and run this command again",
 		seat->name, seat->listen, seat->name);
+}
+
+/* Before anything is formatted. A disk that works may hold the last copy of some data. */
+static int check_replaced(struct cli *c, const char *path)
+{
+	const char *name = cmd_opt(&c->line, "replaces");
+	struct xbd_conf conf = c->conf;
+	struct reports daemons;
+	struct stat a, b;
+	bool works = false;
+
+	if (!name)
+		return 0;
+	if (cmd_opt(&c->line, "name"))
+		return cli_usage(c, "give --name or --replaces, not both");
+	if (conf_load_node(c->line.config, name, &conf, NULL, 0) ||
+	    (!strcmp(conf.node.store, c->conf.node.store) && strcmp(conf.node.name, name)))
+		return cli_fail(c, "--replaces: this machine has no node %s; see \"xbd host plan\"",
+				name);
+	if (!stat(path, &a) && !stat(conf.node.store, &b) && a.st_dev == b.st_dev &&
+	    a.st_ino == b.st_ino && holds_store(path) && !cmd_opt(&c->line, "force"))
+		return 0; /* the command is repeated */
+	(void)daemons_query(&daemons, c->conf.run_dir, name, "status");
+	FOR_EACH (r, daemons)
+		works |= !r->export && r->status && !r->status->store.failed;
+	reports_free(&daemons);
+	if (works)
+		return cli_fail(c,
+				"--replaces: the disk of node %s has not failed: add the new disk "
+				"as another node "
+				"and drain this one, or run \"systemctl stop xbdd@%s\" first",
+				name, name);
+	unit_stop("xbdd", name);
+	return 0;
+}
+
+/* Only into metadata that exists: this machine must not start a set of its own. */
+static bool register_node(struct cli *c, const struct host_seat *seat)
+{
+	bool replace = cmd_opt(&c->line, "replaces"), has_metadata;
+	struct meta_cluster cluster;
+	struct meta_node n = {0}, old;
+
+	memcpy(n.name, seat->name, sizeof(n.name));
+	has_metadata = !cluster_open(&c->cluster, false) &&
+		       !meta_cluster_get(c->cluster.meta, &cluster) &&
+		       nodes_parse_address(seat->listen, n.addr);
+	/* a new disk in the same bay */
+	replace |= has_metadata && !meta_node_get(c->cluster.meta, n.name, &old) &&
+		   !strcmp(old.addr, n.addr);
+	if (has_metadata && !node_add(&c->cluster, &n, replace))
+		return true;
+	if (has_metadata)
+		cli_note("the node could not be registered: %s", c->cluster.why);
+	else
+		cli_note("to register the node, run this on a host that has the cluster's "
+			 "metadata%s:\n"
+			 "    xbd node add %s %s%s",
+			 replace ? "" : ", or give its address to \"xbd volume create --nodes\"",
+			 seat->name, seat->listen, replace || seat->inherited ? " --replace" : "");
+	return false;
 }
 
 static int join(struct cli *c, const char *path, struct host_seat *seat)
@@ -105,6 +163,8 @@ static int join(struct cli *c, const char *path, struct host_seat *seat)
 
 	if (!err)
 		err = check_key(c);
+	if (!err)
+		err = check_replaced(c, path);
 	if (!err && !cmd_opt(&c->line, "force") && holds_store(path))
 		printf("%s: keeping the existing store\n", path);
 	else if (!err)
@@ -142,12 +202,20 @@ int cmd_node_join(struct cli *c)
 	struct host_seat seat = {.alone = true};
 	const char *path = c->line.arg[0];
 	int err = c->line.json ? join_aside(c, path, &seat) : join(c, path, &seat);
+	bool registered;
 
 	if (err)
 		return err;
+	if (!c->line.json)
+		printf("node %s serves %s at %s and starts at boot\n", seat.name, path,
+		       seat.listen);
+	fflush(stdout);
+	registered = register_node(c, &seat);
 	if (c->line.json)
-		return cli_json(json_pack("{s:s, s:s, s:s, s:s}", "name", seat.name, "path", path,
-					  "listen", seat.listen, "store", cli_uuid(&seat.store)));
-	printf("node %s serves %s at %s and starts at boot\n", seat.name, path, seat.listen);
+		return cli_json(json_pack("{s:s, s:s, s:s, s:s, s:b}", "name", seat.name, "path",
+					  path, "listen", seat.listen, "store",
+					  cli_uuid(&seat.store), "registered", registered));
+	if (registered)
+		printf("node %s is registered in the cluster's metadata\n", seat.name);
 	return CMD_OK;
 }

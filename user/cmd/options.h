@@ -36,6 +36,8 @@ static const struct cmd_opt opts_node_join[] = {
 	 .text = "address to listen on; default: an address of the fastest NIC"},
 	{"size", "SIZE", OPT_SIZE,
 	 .text = "create a file of this size; not for block devices or existing files"},
+	{"replaces", "NODE", OPT_NAME,
+	 .text = "take the name and address of this node, whose disk is dead"},
 	{"force", NULL, OPT_FLAG, .text = "overwrite existing data, including an existing store"},
 	{NULL},
 };
@@ -92,7 +94,7 @@ static const struct cmd_opt opts_node_add[] = {
 	{                                                                                          \
 		"limit", "SIZE", OPT_CONF, "export.move_rate",                                     \
 			.text = "maximum copy rate in bytes per second, such as 100M; 0 = "        \
-				"unlimited; default: export.move_rate"                             \
+				"no cap; default: export.move_rate"                                \
 	}
 
 static const struct cmd_opt opts_node_drain[] = {
@@ -108,6 +110,28 @@ static const struct cmd_opt opts_rebalance[] = {
 	{"dry-run", NULL, OPT_FLAG, .text = "show the planned moves without executing them"},
 	OPT_LIMIT,
 	{"undo", NULL, OPT_FLAG, .text = "cancel all unfinished moves"},
+	{NULL},
+};
+
+static const struct cmd_opt opts_node_maintenance[] = {
+	{"end", NULL, OPT_FLAG, .text = "end the maintenance"},
+	{"dry-run", NULL, OPT_FLAG, .text = "only check whether the machine can be spared"},
+	{"force", NULL, OPT_FLAG, .text = "begin even if volumes will stop without the machine"},
+	{NULL},
+};
+
+static const struct cmd_opt opts_manager[] = {
+	{"dry-run", NULL, OPT_FLAG, .text = "show the active manager and the next steps, and exit"},
+	{"pause", NULL, OPT_FLAG, .text = "pause all managers of the cluster, and exit"},
+	{"resume", NULL, OPT_FLAG, .text = "end the pause, and exit"},
+	OPT_LIMIT,
+	{NULL},
+};
+
+static const struct cmd_opt opts_volume_set[] = {
+	{"replicas", "N", OPT_NUMBER, .required = true, .min = 1, .max = 5,
+	 .text = "number of replicas, 1 to 5"},
+	OPT_LIMIT,
 	{NULL},
 };
 
@@ -148,8 +172,8 @@ static const struct cmd_opt opts_volume_create[] = {
 };
 
 static const struct cmd_opt opts_volume_resize[] = {
-	{"size", "SIZE", OPT_SIZE, .required = true,
-	 .text = "new size, larger than the current size"},
+	{"size", "SIZE", OPT_GROWTH, .required = true,
+	 .text = "new size, or with a leading + the size to add"},
 	OPT_THIN,
 	{NULL},
 };
@@ -167,7 +191,7 @@ static const struct cmd_opt opts_volume_standby[] = {
 
 static const struct cmd_opt opts_volume_delete[] = {
 	{"force", NULL, OPT_FLAG,
-	 .text = "continue if nodes are unresponsive; their replicas remain on their disks"},
+	 .text = "continue if nodes are unresponsive; their replicas are freed when they are back"},
 	{NULL},
 };
 

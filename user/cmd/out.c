@@ -74,10 +74,15 @@ void out_print(struct out *o, FILE *f)
 	XBD_ASSERT(o->n % o->cols == 0);
 	for (size_t i = 0; i < o->cols && o->n; i++)
 		print_cell(o, i, o->heads[i] + (o->heads[i][0] == '>'), f);
-	for (size_t i = 0; i < o->n; i++) {
+	for (size_t i = 0; i < o->n; i++)
 		print_cell(o, i % o->cols, o->cell[i], f);
+	out_free(o);
+}
+
+void out_free(struct out *o)
+{
+	for (size_t i = 0; i < o->n; i++)
 		free(o->cell[i]);
-	}
 	free(o->cell);
 	free(o);
 }

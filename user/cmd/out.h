@@ -18,6 +18,7 @@ void out_print(struct out *o, FILE *f);
 
 /* The same behind an empty line. */
 void out_print_apart(struct out *o, FILE *f);
+void out_free(struct out *o);
 
 /* The rest of a line that is at column `at`; on a terminal it is broken at blanks, and what follows
  * is indented. Ends the line. */

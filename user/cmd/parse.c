@@ -292,6 +292,8 @@ static int check_value(const struct cmd_opt *o, const char *text, char *why, siz
 	switch (o->kind) {
 	case OPT_SIZE:
 		return text_size(text, &v, why, why_size);
+	case OPT_GROWTH:
+		return text_size(text + (*text == '+'), &v, why, why_size);
 	case OPT_NUMBER:
 		return text_number(text, o->min, o->max, &v, why, why_size);
 	case OPT_ADDR:
@@ -382,7 +384,7 @@ uint64_t cmd_opt_size(const struct cmd_line *line, const char *name, uint64_t ot
 {
 	const char *text = cmd_opt(line, name);
 	uint64_t v = otherwise;
-	int err = text ? text_size(text, &v, NULL, 0) : 0;
+	int err = text ? text_size(text + (*text == '+'), &v, NULL, 0) : 0;
 
 	XBD_ASSERT(!err); /* cmd_parse has checked it */
 	return v;

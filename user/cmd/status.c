@@ -166,11 +166,12 @@ static json_t *host_status_json(const struct survey *s, const struct waiting_lis
 	FOR_EACH (w, *waiting)
 		json_array_append_new(list, json_pack("{s:s, s:s, s:b}", "name", w->name, "why",
 						      w->why, "standby", w->standby));
-	return json_pack(
-		"{s:s, s:o, s:o, s:o, s:o, s:o, s:o*}", "health", health_words[survey_health(s)],
-		"exports", status_replies_json(&s->daemons, true), "waiting", list, "nodes",
-		status_replies_json(&s->daemons, false), "devices", map_list(), "warnings",
-		findings_json(&s->findings), "cluster", s->nodes.live ? cluster_json(s) : NULL);
+	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o*}", "health",
+			 health_words[survey_health(s)], "exports",
+			 status_replies_json(&s->daemons, true), "waiting", list, "nodes",
+			 status_replies_json(&s->daemons, false), "devices", map_list(), "warnings",
+			 findings_json(&s->findings), "notes", findings_json(&s->notes), "cluster",
+			 s->nodes.live ? cluster_json(s) : NULL);
 }
 
 /* Ends with the subjects that are worst off, as far as they fit. */
@@ -209,7 +210,7 @@ static void print_text(const struct survey *s, const struct waiting_list *waitin
 			printf("%s  %s: %s\n", heading, w->name, w->why);
 			heading = "";
 		}
-	status_print_notes(&s->daemons);
+	status_print_notes(s);
 }
 
 /* 0, or CMD_FAILED after a message. Leaves the daemons' status in *before for the next call. */

@@ -17,7 +17,7 @@ json_t *status_replies_json(const struct reports *daemons, bool exports);
 void status_print_findings(const struct findings *l);
 /* Exports, volumes and nodes. Each table starts with an empty line. */
 void status_print_tables(const struct survey *s);
-/* Where clients connect, and why a datapath is not the best one. */
-void status_print_notes(const struct reports *daemons);
+/* Where clients connect, why a datapath is not the best one, and the notes on the cluster. */
+void status_print_notes(const struct survey *s);
 
 #endif

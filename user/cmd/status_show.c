@@ -202,12 +202,12 @@ void status_print_tables(const struct survey *s)
 	out_print_apart(nodes, stdout);
 }
 
-void status_print_notes(const struct reports *daemons)
+void status_print_notes(const struct survey *s)
 {
 	const char *heading = "\nNBD clients connect to:\n";
 	struct findings notes = {0};
 
-	FOR_EACH (r, *daemons) {
+	FOR_EACH (r, s->daemons) {
 		if (!r->status)
 			continue;
 		diagnose_datapath(&notes, r);
@@ -219,5 +219,9 @@ void status_print_notes(const struct reports *daemons)
 	FOR_EACH (f, notes)
 		printf("%s  %s %s: %s [%s]\n", f == notes.at ? "\nnotes:\n" : "", f->kind, f->name,
 		       f->cause, finding_table[f->code].code);
+	if (s->notes.n && !notes.n)
+		puts("\nnotes:");
+	FOR_EACH (f, s->notes)
+		print_finding(&(struct findings){f, 1}, f);
 	findings_free(&notes);
 }

@@ -2,6 +2,8 @@
 /* xbd store format, known as xbd node init as well. */
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
 #include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,6 +74,19 @@ static int check_existing(struct init *in, const struct stat *st)
 	return 0;
 }
 
+/* A file there would take memory, and be gone after a reboot. */
+static bool is_device_path(const char *path)
+{
+	char dir[PATH_MAX], real[PATH_MAX];
+
+	snprintf(dir, sizeof(dir), "%s", path);
+	if (realpath(dirname(dir), real))
+		snprintf(dir, sizeof(dir), "%.*s/", PATH_MAX - 2, real);
+	else
+		snprintf(dir, sizeof(dir), "%s", path);
+	return !strncmp(dir, "/dev/", 5) && strncmp(dir, "/dev/shm/", 9);
+}
+
 static int prepare_path(struct init *in)
 {
 	uint64_t size = cmd_opt_size(&in->c->line, "size", 0);
@@ -81,6 +96,8 @@ static int prepare_path(struct init *in)
 		return check_existing(in, &st);
 	if (errno != ENOENT)
 		return cli_fail(in->c, "cannot open %s: %s", in->path, strerror(errno));
+	if (is_device_path(in->path))
+		return cli_fail(in->c, "no such device: %s; \"lsblk\" lists the disks", in->path);
 	if (!size)
 		return cli_fail(in->c, "%s does not exist; use --size to create a file", in->path);
 	if (size % XBD_BLOCK_SIZE || size > INT64_MAX)

@@ -33,6 +33,7 @@ enum opt_kind {
 	OPT_PATH,
 	OPT_NAME,
 	OPT_SIZE,
+	OPT_GROWTH, /* a size, or +SIZE */
 	OPT_NUMBER, /* min..max */
 	OPT_ADDR,
 	OPT_UUID,
@@ -75,12 +76,16 @@ struct cmd_arg {
 	X(node_info)                                                                               \
 	X(node_remove)                                                                             \
 	X(node_drain)                                                                              \
+	X(node_maintenance)                                                                        \
 	X(rebalance)                                                                               \
+	X(manager)                                                                                 \
 	X(witness_run)                                                                             \
 	X(volume_create)                                                                           \
 	X(volume_list)                                                                             \
 	X(volume_info)                                                                             \
 	X(volume_resize)                                                                           \
+	X(volume_set)                                                                              \
+	X(volume_rename)                                                                           \
 	X(volume_move)                                                                             \
 	X(volume_standby)                                                                          \
 	X(volume_handover)                                                                         \
@@ -89,6 +94,7 @@ struct cmd_arg {
 	X(map)                                                                                     \
 	X(unmap)                                                                                   \
 	X(status)                                                                                  \
+	X(df)                                                                                      \
 	X(stats)                                                                                   \
 	X(metrics)                                                                                 \
 	X(trace)                                                                                   \

@@ -7,6 +7,7 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -17,6 +18,9 @@
 #include "io/file.h"
 
 #define SYSTEMD_RUNS "/run/systemd/system" /* as sd_booted(3) says */
+#define UNITS_DIR    "/etc/systemd/system"
+#define WANTS_DIR    UNITS_DIR "/multi-user.target.wants/"
+#define MANAGER_UNIT "xbd-manager.service"
 #define NAME_BYTES   160
 #define STATUS_BYTES 256
 #define LINE_BYTES   (NAME_BYTES + STATUS_BYTES + 32)
@@ -175,4 +179,47 @@ int unit_start(const struct cli *c, const char *verb, const char *template, cons
 	if (err)
 		return cli_fail(c, "%s failed to start: see \"journalctl -u %s\"", unit, unit);
 	return 0;
+}
+
+void unit_start_manager(void)
+{
+	char target[16] = "";
+
+	if (readlink(UNITS_DIR "/" MANAGER_UNIT, target, sizeof(target) - 1) > 0 &&
+	    !strcmp(target, "/dev/null"))
+		return;
+	if (run_systemctl("enable", MANAGER_UNIT) || run_systemctl("start", MANAGER_UNIT))
+		cli_note(MANAGER_UNIT " did not start: see \"systemctl status xbd-manager\"");
+}
+
+void unit_stop(const char *template, const char *instance)
+{
+	char unit[NAME_BYTES];
+
+	snprintf(unit, sizeof(unit), "%s@%s.service", template, instance);
+	if (!access(SYSTEMD_RUNS, F_OK))
+		(void)run_systemctl("stop", unit);
+}
+
+void unit_disable_volume(const char *volume, const char *successor)
+{
+	static const char *const templates[] = {"xbd-map", "xbd-export", "xbd-standby"};
+	char unit[NAME_BYTES], link[NAME_BYTES + sizeof(WANTS_DIR)];
+	struct stat st;
+
+	for (size_t i = 0; i < sizeof(templates) / sizeof(templates[0]); i++) {
+		snprintf(unit, sizeof(unit), "%s@%s.service", templates[i], volume);
+		snprintf(link, sizeof(link), WANTS_DIR "%s", unit);
+		if (lstat(link, &st))
+			continue;
+		unit_stop(templates[i], volume);
+		cli_note("%s %s", run_systemctl("disable", unit) ? "could not disable" : "disabled",
+			 unit);
+		if (!successor)
+			continue;
+		snprintf(unit, sizeof(unit), "%s@%s.service", templates[i], successor);
+		cli_note(run_systemctl("enable", unit) ? "could not enable %s"
+						       : "enabled %s, which is not started yet",
+			 unit);
+	}
 }

@@ -11,6 +11,13 @@
  * message.
  */
 int unit_start(const struct cli *c, const char *verb, const char *template, const char *instance);
+/* Enables and starts the manager, unless its unit is masked. A failure is only noted. */
+void unit_start_manager(void);
+/* Disables and stops the units of a volume on this host; those of `successor`, unless that is NULL,
+ * are enabled in their place. */
+void unit_disable_volume(const char *volume, const char *successor);
+/* Stops TEMPLATE@INSTANCE, if systemd runs. */
+void unit_stop(const char *template, const char *instance);
 /*
  * Storage daemons that start from now on may share one XDP program, as those of several disks have
  * to. The kernel asks for CAP_SYS_ADMIN then, which a daemon that is alone does without. 0, or

@@ -62,19 +62,21 @@ static json_t *volume_json(const struct meta_volume *v)
 			 shards, "standbys", cli_standbys_json(&v->standbys));
 }
 
-static int list_json(const struct meta_volume *v, size_t n)
+static int list_json(const struct meta_volume *v, const int64_t *used, size_t n)
 {
 	json_t *list = json_array();
 
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
 		json_array_append_new(list, volume_json(&v[i]));
+		json_object_set_new(json_array_get(list, i), "used", cli_used_json(used[i]));
+	}
 	return cli_json(json_pack("{s:o}", "volumes", list));
 }
 
-static int list_text(const struct meta_volume *v, size_t n)
+static int list_text(const struct meta_volume *v, const int64_t *used, size_t n)
 {
 	static const char *const heads[] = {"NAME",    ">SIZE",	  ">REPLICAS", "MODE",
-					    ">SHARDS", "CREATED", NULL};
+					    ">SHARDS", "CREATED", ">USED",     NULL};
 	struct out *o = out_new(heads);
 	struct xbd_record rec;
 	char date[32];
@@ -88,6 +90,7 @@ static int list_text(const struct meta_volume *v, size_t n)
 		out_cell(o, "%s", rec_mode_text(&rec));
 		out_cell(o, "%u", v[i].nshards);
 		out_cell(o, "%s", date);
+		out_cell(o, "%s", used[i] < 0 ? "" : cli_cell((uint64_t)used[i]));
 	}
 	out_print(o, stdout);
 	if (!n)
@@ -111,9 +114,32 @@ static void warn_shared_machines(struct cli *c, const struct meta_volume *v, siz
 	nodes_free(&nodes);
 }
 
+/* Bytes, by volume; -1 where the nodes do not tell. For free(). */
+static int64_t *ask_used(struct cli *c, const struct meta_volume *v, size_t n)
+{
+	struct copies *copies = calloc(n + 1, sizeof(*copies));
+	int64_t *used = calloc(n + 1, sizeof(*used));
+	struct nodes nodes = {0};
+	bool known = copies && n && !nodes_query(&c->cluster, &nodes) &&
+		     !copies_ask_all(copies, &c->cluster, &nodes, v, n);
+
+	for (size_t i = 0; i < n; i++) {
+		int64_t blocks = known ? copies_used_in_all(&copies[i]) : -1;
+
+		if (used)
+			used[i] = blocks < 0 ? -1 : blocks * XBD_BLOCK_SIZE;
+		if (copies)
+			copies_free(&copies[i]);
+	}
+	nodes_free(&nodes);
+	free(copies);
+	return used;
+}
+
 int cmd_volume_list(struct cli *c)
 {
 	struct meta_volume *v;
+	int64_t *used;
 	size_t n;
 	int err = cli_open(c);
 
@@ -121,7 +147,12 @@ int cmd_volume_list(struct cli *c)
 		return err;
 	if (meta_volume_list(c->cluster.meta, &v, &n))
 		return cli_fail_meta(c);
-	err = c->line.json ? list_json(v, n) : list_text(v, n);
+	used = ask_used(c, v, n);
+	if (!used)
+		err = cli_fail(c, "out of memory");
+	else
+		err = c->line.json ? list_json(v, used, n) : list_text(v, used, n);
+	free(used);
 	if (!c->line.json)
 		warn_shared_machines(c, v, n);
 	meta_volume_list_free(v, n);
@@ -168,6 +199,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 		printf("owner       %s\n", live->owner);
 	printf("size        %s (%llu bytes)%s\n", cli_size(v->size), (unsigned long long)v->size,
 	       v->thin ? ", thin: may be larger than its stores" : "");
+	if (live && live->used >= 0)
+		printf("used        %s in each replica\n", cli_size((uint64_t)live->used));
 	printf("replicas    %u\n", v->replicas);
 	printf("mode        %s, a write needs at least %u cop%s\n", rec_mode_text(&rec),
 	       rec_least_acks(&rec), rec_least_acks(&rec) == 1 ? "y" : "ies");
@@ -192,6 +225,7 @@ static json_t *info_json(const struct meta_volume *v, const struct survey *s)
 						    volume_state_words[live->state], "health",
 						    health_words[live->health], "copies",
 						    (int)live->complete, "owner", live->owner));
+	json_object_set_new(o, "used", cli_used_json(live ? live->used : -1));
 	json_object_set_new(o, "warnings", findings_json(&s->findings));
 	return o;
 }

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* volume resize, volume standby, volume handover, volume delete */
+/* volume resize, volume standby, volume handover, volume delete, volume rename */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "volume/volume.h"
+#include "cluster/delete.h"
+#include "cluster/pending.h"
 #include "cluster/take_over.h"
 #include "cluster/volume.h"
-#include "cmd/cli.h"
+#include "cmd/unit.h"
 #include "device/device.h"
 
-/* Runs a command on the volume named by its first argument. query: as in cli_load_nodes. */
-static int with_volume(struct cli *c, bool query,
+/* Runs a command on the volume named by its first argument. */
+static int with_volume(struct cli *c,
 		       int (*fn)(struct cli *c, const struct nodes *nodes, struct meta_volume *v))
 {
 	struct meta_volume v;
@@ -21,9 +23,10 @@ static int with_volume(struct cli *c, bool query,
 
 	if (err)
 		return err;
+	pending_settle(&c->cluster, c->line.cmd->id == CMD_volume_delete ? c->line.arg[0] : NULL);
 	if (meta_volume_get(c->cluster.meta, c->line.arg[0], &v))
 		return cli_fail_meta(c);
-	err = cli_load_nodes(c, &nodes, query);
+	err = cli_load_nodes(c, &nodes, true);
 	if (!err) {
 		err = fn(c, &nodes, &v);
 		nodes_free(&nodes);
@@ -34,20 +37,16 @@ static int with_volume(struct cli *c, bool query,
 
 static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)
 {
-	uint64_t size = cmd_opt_size(&c->line, "size", 0), old = v->size, served;
-	int err;
+	struct volume_growth g = {cmd_opt_size(&c->line, "size", 0),
+				  *cmd_opt(&c->line, "size") == '+', cmd_opt(&c->line, "thin")};
+	uint64_t size, old, served;
 
-	if (!size || size % XBD_BLOCK_SIZE || size > INT64_MAX)
+	if (!g.size || g.size % XBD_BLOCK_SIZE || g.size > INT64_MAX)
 		return cli_usage(c, "--size: must be a multiple of 4 KiB and not 0");
-	if (size < old)
-		return cli_fail(c,
-				"volume %s has a size of %s and cannot shrink: the data at its end "
-				"would be lost",
-				v->name, cli_size(old));
-	v->thin |= cmd_opt(&c->line, "thin") != NULL;
-	err = size == old ? 0 : cli_result(c, volume_grow(&c->cluster, nodes, v, size));
-	if (err)
-		return err;
+	if (cli_result(c, volume_grow(&c->cluster, nodes, v, &g)))
+		return CMD_FAILED;
+	size = v->size;
+	old = g.old_size;
 	served = size == old ? 0 : volume_await_growth(&c->cluster, v);
 	if (c->line.json)
 		return cli_json(json_pack("{s:s, s:I, s:I, s:I}", "name", v->name, "size",
@@ -65,7 +64,7 @@ static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_v
 
 int cmd_volume_resize(struct cli *c)
 {
-	return with_volume(c, true, resize_volume);
+	return with_volume(c, resize_volume);
 }
 
 static int parse_hosts(struct cli *c, const char *list, struct meta_standbys *out)
@@ -133,15 +132,25 @@ int cmd_volume_handover(struct cli *c)
 	return CMD_OK;
 }
 
-static int delete_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)
+static int check_unmapped(struct cli *c, const char *volume)
 {
 	struct nbd_device device;
-	int err;
 
-	if (nbd_device_list(NBD_DEVICES, v->name, &device, 1))
-		return cli_fail(c, "volume %s is mapped to /dev/nbd%u: run \"xbd unmap %s\" first",
-				v->name, device.index, v->name);
+	if (!nbd_device_list(NBD_DEVICES, volume, &device, 1))
+		return 0;
+	return cli_fail(c, "volume %s is mapped to /dev/nbd%u: run \"xbd unmap %s\" first", volume,
+			device.index, volume);
+}
+
+static int delete_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)
+{
+	int err = check_unmapped(c, v->name);
+
+	if (err)
+		return err;
 	err = volume_delete(&c->cluster, nodes, v, cmd_opt(&c->line, "force"));
+	if (!err)
+		unit_disable_volume(v->name, NULL);
 	if (!cli_result(c, err) && c->line.json)
 		return cli_json(json_pack("{s:s, s:b}", "name", v->name, "deleted", true));
 	if (!err)
@@ -154,5 +163,27 @@ static int delete_volume(struct cli *c, const struct nodes *nodes, struct meta_v
 
 int cmd_volume_delete(struct cli *c)
 {
-	return with_volume(c, false, delete_volume);
+	return with_volume(c, delete_volume);
+}
+
+static int rename_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)
+{
+	const char *name = c->line.arg[1];
+
+	if (check_unmapped(c, v->name) || cli_result(c, volume_rename(&c->cluster, nodes, v, name)))
+		return CMD_FAILED;
+	unit_disable_volume(v->name, name);
+	if (c->line.json)
+		return cli_json(json_pack("{s:s, s:s}", "name", name, "old_name", v->name));
+	printf("volume %s: renamed to %s\n", v->name, name);
+	return CMD_OK;
+}
+
+int cmd_volume_rename(struct cli *c)
+{
+	if (cli_check_name(c, c->line.arg[1], "volume name"))
+		return CMD_USAGE;
+	if (!strcmp(c->line.arg[0], c->line.arg[1]))
+		return cli_usage(c, "the new name is the same as the old one");
+	return with_volume(c, rename_volume);
 }

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "cluster/node.h"
+#include "cluster/pending.h"
 #include "cluster/volume.h"
 #include "cmd/unit.h"
 #include "placement/placement.h"
@@ -154,7 +155,7 @@ static int make_volume(struct cli *c, struct meta_volume *v)
 		return err;
 	err = set_witness(c, &nodes, v);
 	if (!err)
-		err = cli_result(c, volume_add_shards(&c->cluster, &nodes, v, among));
+		err = cli_result(c, volume_create(&c->cluster, &nodes, v, among));
 	if (!err)
 		err = print_volume(c, v);
 	nodes_free(&nodes);
@@ -169,14 +170,18 @@ int cmd_volume_create(struct cli *c)
 
 	if (!err)
 		err = cli_result(c, cluster_open(&c->cluster, true));
-	if (!err)
+	if (!err) {
+		pending_settle(&c->cluster, NULL);
 		err = check_name(c, &v, &made);
+	}
 	if (err)
 		return err;
 	if (!made)
 		err = make_volume(c, &v);
 	if (!err && cmd_opt(&c->line, "export"))
 		err = unit_start(c, "start", "xbd-export", v.name);
+	if (!err && cmd_opt(&c->line, "export"))
+		unit_start_manager();
 	if (!err && cmd_opt(&c->line, "export") && !c->line.json)
 		printf("volume %s is served at nbd+unix:///%s?socket=%s/%s.nbd\n", v.name, v.name,
 		       c->conf.run_dir, v.name);

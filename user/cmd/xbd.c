@@ -136,6 +136,7 @@ static int run_command(struct cli *c)
 		return cli_fail(c, "%s", why);
 	if (cmd_apply(&c->line, &c->conf, why, sizeof(why)))
 		return usage_error(c, why);
+	c->cluster.command = c->line.cmd->words;
 	return commands[c->line.cmd->id](c);
 }
 

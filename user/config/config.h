@@ -94,6 +94,11 @@ struct conf_export {
 	uint32_t receive; /* enum net_transport */
 };
 
+struct conf_manager {
+	uint32_t replace_after_s;
+	bool balance;
+};
+
 struct conf_metrics {
 	char listen[XBD_ADDR_TEXT];
 };
@@ -116,6 +121,7 @@ struct xbd_conf {
 	uint32_t full_percent;
 	struct conf_node node;
 	struct conf_export export;
+	struct conf_manager manager;
 	struct conf_metrics metrics;
 	struct conf_etcd etcd;
 };
@@ -138,7 +144,7 @@ struct xbd_conf {
 	  "maximum time in microseconds that a daemon busy-polls before it sleeps. Polling is "    \
 	  "adaptive, and lowers latency on machines with idle CPUs; 0 = disabled")                 \
 	X("", "full_percent", full_percent, NUMBER, "80", 1, 100, NULL,                            \
-	  "store usage, in percent, at which xbd status and xbd volume info warn about a volume")  \
+	  "store usage, in percent, at which xbd status warns and the manager moves shards away")  \
 	X("node", "name", node.name, NAME, "", 0, 0, NULL, "name of this storage node")            \
 	X("node", "store", node.store, PATH, "", 0, 0, NULL,                                       \
 	  "block device or file that holds the store, formatted by xbd store format")              \
@@ -248,9 +254,9 @@ struct xbd_conf {
 	  "them after no_quorum_ms")                                                               \
 	X("export", "no_quorum_ms", export.no_quorum_ms, NUMBER, "30000", 100, 86400000, NULL,     \
 	  "time in milliseconds that requests wait for a majority before io-error fails them")     \
-	X("export", "move_rate", export.move_rate, SIZE, "8M", 0, 68719476736, NULL,               \
-	  "rate limit in bytes per second for moving replicas between nodes, to protect client "   \
-	  "I/O; 0 = unlimited")                                                                    \
+	X("export", "move_rate", export.move_rate, SIZE, "0", 0, 68719476736, NULL,                \
+	  "maximum rate in bytes per second for moving the replicas of a volume; 0 = no cap. "     \
+	  "Moves always slow down when they delay clients")                                        \
 	X("export", "fold", export.fold, CHOICE, "auto", 0, 0, "auto|xdp|tc|off",                  \
 	  "where a BPF program performs ACK aggregation: tc and auto use TC; xdp uses the "        \
 	  "driver's XDP hook and falls back to TC; off disables it")                               \
@@ -262,6 +268,10 @@ struct xbd_conf {
 	X("export", "relay", export.relay, CHOICE, "auto", 0, 0, "auto|on|off",                    \
 	  "send each write to one node, which forwards it to the other replicas; auto relays "     \
 	  "only while this host's link is loaded")                                                 \
+	X("manager", "replace_after_s", manager.replace_after_s, NUMBER, "600", 1, 31536000, NULL, \
+	  "time in seconds that a node must be down before its replicas are replaced")             \
+	X("manager", "balance", manager.balance, BOOL, "true", 0, 0, NULL,                         \
+	  "move shards off stores that are fuller than full_percent")                              \
 	X("metrics", "listen", metrics.listen, ADDR, "127.0.0.1:7117", 0, 0, NULL,                 \
 	  "address and TCP port on which xbd metrics listens; default port: 7117. There is no "    \
 	  "authentication")                                                                        \

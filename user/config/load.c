@@ -112,12 +112,13 @@ static const char *find_nearest(const char *group, const char *name)
 	return found;
 }
 
-static int refuse_unknown(const struct load *ld, const config_setting_t *s, const char *group,
-			  const char *dotted)
+static int refuse_unknown(const struct load *ld, const config_setting_t *s, const char *dotted)
 {
-	const char *near = find_nearest(group, config_setting_name(s));
-	char what[CONF_WHY_MAX];
+	const char *dot = strchr(dotted, '.'), *near;
+	char what[CONF_WHY_MAX], group[32];
 
+	snprintf(group, sizeof(group), "%.*s", dot ? (int)(dot - dotted) : 0, dotted);
+	near = find_nearest(group, dot ? dot + 1 : dotted);
 	snprintf(what, sizeof(what),
 		 near ? "no such setting; did you mean \"%s\"?"
 		      : "no such setting; see xbd.conf(5)",
@@ -133,9 +134,11 @@ static int load_setting(const struct load *ld, const config_setting_t *s, const 
 
 	snprintf(dotted, sizeof(dotted), "%s%s%s", group, *group ? "." : "",
 		 config_setting_name(s));
+	for (char *dot; (dot = strchr(dotted, TYPED_DOT));)
+		*dot = '.';
 	k = conf_find(dotted);
 	if (!k)
-		return refuse_unknown(ld, s, group, dotted);
+		return refuse_unknown(ld, s, dotted);
 	value = value_text(s, k->kind, number, sizeof(number));
 	if (!value) {
 		snprintf(what, sizeof(what), "must be %s, not %s", wanted_text(k->kind),

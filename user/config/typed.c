@@ -291,11 +291,14 @@ static int take_setting(struct typed *t)
 	size_t len = strspn(name, NAME_CHARS), quote;
 	unsigned line = t->line;
 
-	if (name[len] == '.')
-		return fail(t, line,
-			    "\"%.*s\" is a group: write its settings as GROUP = { NAME = VALUE; };",
-			    shown_len(len), name);
 	copy_text(t, len);
+	while (name[len] == '.') { /* libconfig allows no dot in a name */
+		size_t more = strspn(++t->p, NAME_CHARS);
+
+		put_text(t, (const char[]){TYPED_DOT}, 1);
+		copy_text(t, more);
+		len += 1 + more;
+	}
 	skip_blanks(t);
 	t->ended = t->after_text = false;
 	if (*t->p == '{')

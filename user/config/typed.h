@@ -11,6 +11,7 @@
 
 /* Bytes that `out` needs for a text of `len` bytes. */
 #define TYPED_BYTES(len) (2 * (len) + 16)
+#define TYPED_DOT	 '*' /* takes the place of the dot in GROUP.NAME */
 
 /* 0, or -EINVAL with the line of the mistake and what it is. */
 int typed_rewrite(const char *text, char *out, unsigned *line, char *why, size_t why_size);

@@ -191,6 +191,11 @@ static void receive_message(struct co *co, uint32_t node, const struct xbd_msg *
 		co->n.dups++;
 		return;
 	}
+	if (m->h.type == XBD_T_WANTED && co->cfg.yields) { /* clients come before maintenance */
+		co_close(co, co->now);
+		fence_volume(sh, sh->epoch);
+		return;
+	}
 	if (m->h.type == XBD_T_WANTED) {
 		co_handover_receive(co, m);
 		return;

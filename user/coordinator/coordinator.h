@@ -275,6 +275,13 @@ int co_move(struct co *co, uint64_t now_ns, uint32_t index, uint8_t from, uint8_
  */
 int co_move_cancel(struct co *co, uint64_t now_ns, uint32_t index, uint8_t to);
 /*
+ * One replica more, in a free slot, or one fewer. Both may be repeated, and must be until the
+ * status shows the result. -EBUSY: the shard is opening or changing its members, or, for a drop,
+ * the others cannot do without it; -EINVAL; -XBD_EFENCED.
+ */
+int co_add_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot, uint8_t node);
+int co_drop_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot);
+/*
  * The volume shall have this size and these shards: those that it has, of which the last may be
  * longer, and new ones that no owner has opened yet. -EINPROGRESS: call again after the next
  * co_tick. 0: the new size is served. -E2BIG: more than shards_spare allows; -EINVAL; -ENOMEM;

@@ -90,7 +90,7 @@ bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status
 		.phase = sh->phase == CO_SERVING && sh->leases.suspended ? CO_SUSPENDED : sh->phase,
 		.n = sh->record.n ? sh->record.n : sh->catalogue.n,
 		.w = sh->record.w ? sh->record.w : sh->catalogue.w,
-		.wanted = sh->catalogue.n,
+		.wanted = count_bits(sh->members.wanted),
 		.old_copy = waits_for_original(sh),
 		.superseded = sh->phase == CO_OPENING && co_resolve_is_superseded(sh),
 		.inflight = sh->writes.count,

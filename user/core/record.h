@@ -91,6 +91,12 @@ static inline unsigned rec_min_copies(const struct xbd_record *r)
 	return min_u64(least, r->n);
 }
 
+/* For n replicas: at least half of them, so that a minority of the disks can be lost. */
+static inline uint8_t rec_fit_min_copies(unsigned min_copies, unsigned n)
+{
+	return (uint8_t)min_u64(max_u64(min_copies, (n + 1) / 2), n);
+}
+
 static inline const char *rec_mode_text(const struct xbd_record *r)
 {
 	return rec_in_sync(r) ? "in-sync" : "majority";

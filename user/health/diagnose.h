@@ -89,6 +89,7 @@ struct volume_view {
 	uint64_t size;
 	enum volume_state state;
 	enum health health;
+	int64_t used;		     /* bytes with data in one replica; -1 = not known */
 	unsigned replicas, complete; /* in the worst shard */
 	/* From the nodes, unless VOLUME_HERE: */
 	unsigned remaining; /* replicas after disks were declared lost; 0 = none were */

@@ -61,7 +61,7 @@ const char *finding_number(long long n, char text[24]);
 struct finding {
 	enum finding_code code;
 	enum health level;
-	char kind[8]; /* of the subject: "export", "node", "volume" or "host" */
+	char kind[8]; /* of the subject: "export", "node", "volume", "host" or "cluster" */
 	char name[XBD_NAME_MAX + 1];
 	char node[XBD_NAME_MAX + 1]; /* the node concerned, or "" */
 	char cause[1024], remedy[384];

@@ -41,8 +41,7 @@
 	  "renew it; no restart is needed")                                                        \
 	X(STORE_OPENING, DEGRADED, "node", "its store is being opened ({reason}, {n} %)", "")      \
 	X(STORE_FAILED, DEGRADED, "node", "out of service after a disk error ({reason})",          \
-	  "stop its xbdd, swap the disk, run \"xbd node join DISK --name {node}\" there, and "     \
-	  "then \"xbd node add {node} {address} --replace\"")                                      \
+	  "put in a new disk, and run \"xbd node join DISK --replaces {node}\" there")             \
 	X(STORE_HUNG, DEGRADED, "node",                                                            \
 	  "the disk of node {node} has completed no request for {n} s",                            \
 	  "check \"journalctl -k\" there, and replace the disk if it stays hung; volumes use "     \
@@ -189,8 +188,8 @@
 	  "{other}",                                                                               \
 	  "stop the clone; if the original is at {other}, run \"xbd node add {node} {other}\"")    \
 	X(NODE_DOWN, DEGRADED, "node", "{address} {reason}",                                       \
-	  "if it does not come back, \"xbd node drain {node}\" creates new replicas on other "     \
-	  "nodes, if there are any")                                                               \
+	  "if it does not come back, the manager or \"xbd node drain {node}\" creates new "        \
+	  "replicas on other nodes, if there are any")                                             \
 	X(WITNESS_DOWN, DEGRADED, "node", "{address} {reason}",                                    \
 	  "bring it back; until then its volumes run without a witness")                           \
 	X(STORE_REPLACED, DEGRADED, "node",                                                        \
@@ -201,6 +200,54 @@
 	  "the store at its address {address} has the identity of node {other}, and is not "       \
 	  "resynced as a new disk",                                                                \
 	  "put the right disk back, or correct the addresses with \"xbd node add\"")
+
+#define CLUSTER_FINDINGS(X)                                                                        \
+	X(VOLUME_DELETING, DEGRADED, "volume", "its deletion was begun and is not finished",       \
+	  "run \"xbd volume delete {other}\" again, or let the manager finish it")                 \
+	X(REPLICA_COUNT_CHANGING, DEGRADED, "volume",                                              \
+	  "{n} of its shards do not have {m} replicas yet",                                        \
+	  "the manager or \"xbd rebalance\" changes that, if a node has room")                     \
+	X(STORE_OTHER_CLUSTER, DEGRADED, "node",                                                   \
+	  "its store belongs to cluster {other}: other metadata lists it, too",                    \
+	  "keep one set of metadata, and add the other's volumes to it with \"xbd meta rebuild\"") \
+	X(SHARDS_UNKNOWN, NOTE, "node",                                                            \
+	  "node {node} still holds {n} shards that are unknown to this metadata: it is outdated, " \
+	  "or other metadata uses the node",                                                       \
+	  "\"xbd meta rebuild\" adds their volumes, which can then be used or deleted")            \
+	X(STORE_OVERCOMMITTED, NOTE, "node",                                                       \
+	  "volumes without --thin can put {n} on node {node}, whose store has {m}",                \
+	  "writes fail when it is full: watch \"xbd df\", or add nodes and run \"xbd rebalance\"") \
+	X(STORE_CAN_GROW, NOTE, "node", "its disk is now larger than its store",                   \
+	  "restart its xbdd to use the new space")                                                 \
+	X(NODE_IN_MAINTENANCE, NOTE, "node", "in maintenance: its replicas are not replaced",      \
+	  "afterwards run \"xbd node maintenance {node} --end\"")                                  \
+	X(NODE_DRAINED, NOTE, "node", "drained: it gets no new replicas",                          \
+	  "when it is empty, run \"xbd node remove {node}\"")                                      \
+	X(NODE_GIVEN_UP, NOTE, "node", "given up by the manager, which replaces its replicas",     \
+	  "bring it back, or run \"xbd node remove {node}\" when it is empty")                     \
+	X(REPLICAS_NO_TARGET, NOTE, "cluster",                                                     \
+	  "{n} replicas cannot be placed: no other node is running, in a separate failure "        \
+	  "domain, and has room",                                                                  \
+	  "add a node, or free space")                                                             \
+	X(CLUSTER_OUTAGE, NOTE, "cluster",                                                         \
+	  "over a quarter of the machines, or a whole rack or zone, do not respond, so the "       \
+	  "manager gives up none of them",                                                         \
+	  "check the network and the power; \"xbd node drain\" replaces a node that is lost for "  \
+	  "good")                                                                                  \
+	X(MANAGER_NOT_RUNNING, NOTE, "cluster",                                                    \
+	  "no manager runs, so lost replicas are not replaced automatically",                      \
+	  "run \"systemctl enable --now xbd-manager\" on a host that has the metadata")            \
+	X(MANAGER_PAUSED, NOTE, "cluster", "the manager is paused",                                \
+	  "\"xbd manager --resume\" lets it continue")                                             \
+	X(METADATA_NO_BACKUP, NOTE, "cluster", "{n} volumes are in no backup of the metadata",     \
+	  "run \"xbd meta backup FILE\", and keep the file on another machine")                    \
+	X(ETCD_ALARM, DEGRADED, "cluster",                                                         \
+	  "etcd has raised the alarm {reason} and accepts no changes: volumes cannot be created, " \
+	  "moved or deleted",                                                                      \
+	  "for NOSPACE, compact and defragment etcd or raise its quota, then run \"etcdctl alarm " \
+	  "disarm\"; running exports are not affected")                                            \
+	X(ETCD_NEARLY_FULL, DEGRADED, "cluster", "etcd's database has {n} of its quota of {m}",    \
+	  "compact and defragment etcd, and set its --auto-compaction-retention")
 
 #define HOST_FINDINGS(X)                                                                           \
 	X(NO_DAEMONS, DEGRADED, "host",                                                            \
@@ -317,7 +364,8 @@
 
 #define FINDINGS(X)                                                                                \
 	DAEMON_FINDINGS(X)                                                                         \
-	VOLUME_FINDINGS(X) NODE_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X) NETWORK_FINDINGS(X)
+	VOLUME_FINDINGS(X)                                                                         \
+	NODE_FINDINGS(X) CLUSTER_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X) NETWORK_FINDINGS(X)
 
 enum finding_code {
 	FINDING_NONE,

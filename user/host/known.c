@@ -137,7 +137,8 @@ void known_add_settings(struct known *k, struct inventory *inv, const struct xbd
 
 /* What the store had, or the one before it in its place or of the wanted name; else a new seat. */
 static struct server_seat *find_seat(struct known *k, const struct inventory *inv,
-				     const struct server_seat *store, const char *name)
+				     const struct server_seat *store, const char *name,
+				     bool replace)
 {
 	for (size_t i = 0; i < k->seats; i++)
 		if (!uuid_zero(&store->store) && uuid_equal(&k->seat[i].store, &store->store))
@@ -147,7 +148,7 @@ static struct server_seat *find_seat(struct known *k, const struct inventory *in
 		bool same = name ? !strcmp(seat->name, name)
 				 : *store->place && !strcmp(seat->place, store->place);
 
-		if (same && !has_store(inv, &seat->store))
+		if (same && (replace || !has_store(inv, &seat->store)))
 			return seat;
 	}
 	return k->seats < SERVER_SEATS_MAX ? &k->seat[k->seats] : NULL;
@@ -189,7 +190,7 @@ int known_wish_store(struct known *k, struct inventory *inv, const char *path,
 
 	snprintf(conf.node.store, sizeof(conf.node.store), "%s", path);
 	store = read_seat(inv, &conf);
-	own = find_seat(k, inv, &store, wish->name);
+	own = find_seat(k, inv, &store, wish->name, wish->replace);
 	if (!own)
 		return text_why(why, why_size, -E2BIG, "this machine has too many stores");
 	want = own < k->seat + k->seats ? *own : store;
@@ -202,6 +203,13 @@ int known_wish_store(struct known *k, struct inventory *inv, const char *path,
 	err = check_wish(k, own, &want, why, why_size);
 	if (err)
 		return err;
+	if (wish->replace && own == k->seat + k->seats)
+		return text_why(why, why_size, -ENOENT, "this machine has no node %s to replace",
+				wish->name);
+	for (size_t i = 0; wish->replace && i < inv->disks; i++) /* or it would become a new node */
+		if (!uuid_equal(&own->store, &store.store) && inv->disk[i].kind == SERVER_STORE &&
+		    uuid_equal(&inv->disk[i].store, &own->store))
+			inv->disk[i].kind = SERVER_OTHER;
 	k->seats += own == k->seat + k->seats;
 	*own = want;
 	return 0;

@@ -34,6 +34,7 @@ void known_add_settings(struct known *k, struct inventory *inv, const struct xbd
 struct known_wish {
 	const char *name;
 	const char *listen; /* the port stays or is chosen if this names none */
+	bool replace; /* the store that has the name gives it up, even if its disk is still there */
 };
 
 /* 0, or -EEXIST with `why`: another store has that, or this one has another name. */

@@ -81,6 +81,8 @@ struct disk_watch *io_disk_watch(struct io_disk *d);
 /* Has the device become smaller, as a dead NVMe disk does? Checks once a second, and after errors.
  */
 bool io_disk_has_shrunk(struct io_disk *d);
+/* Its size in bytes at the last such check. */
+uint64_t io_disk_last_size(const struct io_disk *d);
 /* No op may be in flight. NULL is fine. */
 void io_disk_close(struct io_disk *d);
 

@@ -35,6 +35,7 @@ struct io_disk {
 	struct latencies latencies;
 	struct disk_watch watch;
 	uint64_t size_checked_at;
+	uint64_t last_size;
 	bool shrunk;
 	struct iovec areas[DISK_AREAS];
 	unsigned nareas;

@@ -37,6 +37,7 @@ static void check_size(struct io_disk *d)
 	off_t size = lseek(d->fd, 0, SEEK_END);
 
 	d->size_checked_at = loop_now(d->loop);
+	d->last_size = size > 0 ? (uint64_t)size : 0;
 	d->shrunk |= size >= 0 && (uint64_t)size < d->disk.size;
 }
 
@@ -45,6 +46,11 @@ bool io_disk_has_shrunk(struct io_disk *d)
 	if (loop_now(d->loop) - d->size_checked_at >= NS_S)
 		check_size(d);
 	return d->shrunk;
+}
+
+uint64_t io_disk_last_size(const struct io_disk *d)
+{
+	return d->last_size;
 }
 
 const struct latencies *io_disk_latencies(const struct io_disk *d)

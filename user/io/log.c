@@ -19,6 +19,7 @@ static const struct {
 } speakers[] = {
 	[LOG_NODE] = {"xbdd", "XBD_NODE"},
 	[LOG_EXPORT] = {"xbd-export", "XBD_VOLUME"},
+	[LOG_MANAGER] = {"xbd-manager", "XBD_MANAGER"},
 };
 
 #define KINDS_MAX 64u

@@ -20,10 +20,15 @@
 /* While a place has this key, changes fail with -EROFS, unless it was opened as `this_place`. */
 #define META_KEY_MOVED "moved"
 /* Keys that begin so are no records: see relay.h. */
-#define META_KEY_RELAY "relay/"
+#define META_KEY_RELAY	 "relay/"
+#define META_KIND_INTENT "intent" /* see intent.h */
+#define META_KIND_LOCK	 "lock"
 #define META_WHY_MOVED                                                                             \
 	"the metadata is being moved to another backend: retry the command; if this persists, "    \
 	"finish the move by running the same \"xbd meta copy\" again"
+
+/* The text is borrowed. */
+typedef int meta_found_fn(void *arg, const char *key, const char *text, uint64_t version);
 
 struct meta_backend_ops {
 	/* place: what follows the scheme. On failure why gets one line. */
@@ -42,6 +47,15 @@ struct meta_backend_ops {
 		      size_t why_size);
 	/* Appends the names below prefix ("node") to an array, sorted. */
 	int (*list)(void *ctx, const char *prefix, json_t *names, char *why, size_t why_size);
+	/* As `list` and a `get` for each, in fewer round trips. May be NULL. */
+	int (*scan)(void *ctx, const char *prefix, meta_found_fn *found, void *arg, char *why,
+		    size_t why_size);
+	/* As in lock.h; a NULL text releases the lock. All three are NULL if it is read-only. */
+	int (*lock)(void *ctx, const char *name, const char *text, char *why, size_t why_size);
+	int (*list_locks)(void *ctx, json_t *texts, char *why, size_t why_size);
+	int (*renew_locks)(void *ctx, char *why, size_t why_size);
+	/* As meta_check_server. May be NULL. */
+	void (*check)(void *ctx, struct meta_server *out);
 	/* As meta_watch. NULL = changes are only found by reading. */
 	int (*watch)(void *ctx, unsigned wait_ms, char *why, size_t why_size);
 };

@@ -191,6 +191,11 @@ static int fill_target(struct transfer *t, struct place *from, struct place *to,
 		err = transfer_all(t);
 		meta_close(t->from);
 	}
+	t->from = from->m; /* intents are in no snapshot */
+	if (!err)
+		err = transfer_listed(t, from->m, META_KIND_INTENT);
+	if (!err)
+		err = transfer_listed(t, to->m, META_KIND_INTENT);
 	if (err && from->forward.version) /* the cluster goes on where it was */
 		(void)set_forward(&(struct transfer){0}, from, NULL, false);
 	return err;

@@ -11,7 +11,7 @@
  * etcd takes no more than 1.5 MiB at once, so a longer text is put first, in pieces under
  * part/KEY/ID/NUMBER. It counts from the transaction on that puts the first line and deletes all
  * other pieces of this key. Every transaction also writes the key "changed", or "changed/relay" if
- * it is for relay/VOLUME: that is all that running exports watch.
+ * it is for relay/VOLUME: that is all that running exports watch. Intents are nothing to them.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -22,52 +22,21 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "meta/etcd_client.h"
+#include "meta/etcd.h"
 
 #define PART_BYTES    ((size_t)512 << 10)
 #define HEADER_FORMAT "xbd-meta 1 write=%016" PRIx64 " crc32c=%08x len=%zu\n"
 #define HEADER_MAX    80
 #define CHANGED	      "changed"
 #define RELAYED	      CHANGED "/relay"
-
-struct etcd {
-	struct etcd_client *client;
-	char prefix[sizeof(((struct conf_etcd *)NULL)->prefix)];
-	bool this_place;
-	uint64_t changed, relayed; /* versions of these keys when they were read last */
-	uint64_t revision;	   /* of etcd then; 0 = it is not known how things are */
-	char *why;		   /* of the call under way */
-	size_t why_size;
-};
+#define UNWATCHED     "noted"
+#define SCAN_KEYS     80 /* in one reply, which must fit even if all have PART_BYTES */
 
 struct header {
 	uint64_t id;
 	unsigned crc;
 	size_t len;
 };
-
-/* A key of etcd, without the prefix. */
-struct key {
-	char text[META_KEY_MAX + 48];
-};
-
-static struct etcd *begin_call(void *ctx, char *why, size_t why_size)
-{
-	struct etcd *e = ctx;
-
-	e->why = why;
-	e->why_size = why_size;
-	return e;
-}
-
-static json_t *pack_key(const struct etcd *e, const char *key, const char *tail)
-{
-	char text[sizeof(e->prefix) + sizeof(struct key) + 8];
-	int n = snprintf(text, sizeof(text), "%s%s%s", e->prefix, key, tail);
-
-	XBD_ASSERT(n < (int)sizeof(text));
-	return etcd_pack_bytes(text, (size_t)n);
-}
 
 /* What the keys of a record's pieces begin with: of all, of one put, and the key of one piece. */
 static struct key name_parts(const char *key)
@@ -93,30 +62,6 @@ static struct key name_part(const char *key, uint64_t id, size_t offset)
 	snprintf(k.text, sizeof(k.text), "part/%s/%016" PRIx64 "/%03zu", key, id,
 		 offset / PART_BYTES);
 	return k;
-}
-
-/* All keys below "KEY/": '0' is the character after '/'. */
-static json_t *pack_range(const struct etcd *e, const char *key)
-{
-	return json_pack("{s:o, s:o}", "key", pack_key(e, key, "/"), "range_end",
-			 pack_key(e, key, "0"));
-}
-
-static int call_etcd(struct etcd *e, const char *method, json_t *request, json_t **answer)
-{
-	struct etcd_call call = {.method = method, .request = request};
-	int err = etcd_client_call(e->client, &call, e->why, e->why_size);
-
-	if (answer)
-		*answer = call.answer;
-	else
-		json_decref(call.answer);
-	return err;
-}
-
-static json_t *first_pair(const json_t *range)
-{
-	return json_array_get(json_object_get(range, "kvs"), 0);
 }
 
 static uint64_t revision_of(const json_t *answer)
@@ -182,16 +127,17 @@ static int read_parts(struct etcd *e, const char *key, const struct header *h, u
 	return 0;
 }
 
-static int unpack_record(struct etcd *e, const char *key, const json_t *answer, char **out)
+static int unpack_record(struct etcd *e, const char *key, const json_t *pair, uint64_t revision,
+			 char **out)
 {
 	struct header h;
-	char *text = unpack_value(first_pair(answer), &h);
+	char *text = unpack_value(pair, &h);
 	int err = 0;
 
 	if (text && h.len > PART_BYTES) {
 		free(text);
 		text = calloc(1, h.len + 1);
-		err = text ? read_parts(e, key, &h, revision_of(answer), text) : -ENOMEM;
+		err = text ? read_parts(e, key, &h, revision, text) : -ENOMEM;
 	}
 	if (!err && (!text || strlen(text) != h.len || crc32c(0, text, h.len) != h.crc))
 		err = text_why(e->why, e->why_size, -XBD_ECORRUPT,
@@ -215,26 +161,13 @@ static int etcd_get(void *ctx, const char *key, char **text, uint64_t *version, 
 	if (err)
 		return err;
 	if (first_pair(answer))
-		err = unpack_record(e, key, answer, text);
+		err = unpack_record(e, key, first_pair(answer), revision_of(answer), text);
 	else
 		err = text_why(why, why_size, -XBD_ENOTFOUND, "no %s%s in etcd", e->prefix, key);
 	if (!err)
 		*version = version_of(first_pair(answer));
 	json_decref(answer);
 	return err;
-}
-
-static json_t *pack_put(const struct etcd *e, const char *key, const char *value, size_t len)
-{
-	return json_pack("{s:o, s:o}", "key", pack_key(e, key, ""), "value",
-			 etcd_pack_bytes(value, len));
-}
-
-static json_t *pack_compare(const struct etcd *e, const char *key, const char *result,
-			    uint64_t version)
-{
-	return json_pack("{s:o, s:s, s:s, s:o}", "key", pack_key(e, key, ""), "target", "MOD",
-			 "result", result, "mod_revision", etcd_pack_number(version));
 }
 
 static json_t *pack_record(const struct etcd *e, const char *key, const struct header *h,
@@ -252,6 +185,13 @@ static json_t *pack_record(const struct etcd *e, const char *key, const struct h
 	return o;
 }
 
+static const char *choose_news(const char *key)
+{
+	if (!strncmp(key, META_KIND_INTENT "/", sizeof(META_KIND_INTENT)))
+		return UNWATCHED;
+	return strncmp(key, META_KEY_RELAY, strlen(META_KEY_RELAY)) ? CHANGED : RELAYED;
+}
+
 /*
  * If the record has the expected version: put it, or delete it if text is NULL, and delete the
  * pieces of all other puts. Else read it. Whoever deleted any of this put's pieces has deleted the
@@ -266,7 +206,7 @@ static json_t *pack_change(const struct etcd *e, const char *key, const struct h
 	json_t *change =
 		text ? pack_record(e, key, h, text)
 		     : json_pack("{s:{s:o}}", "request_delete_range", "key", pack_key(e, key, ""));
-	const char *news = strncmp(key, META_KEY_RELAY, strlen(META_KEY_RELAY)) ? CHANGED : RELAYED;
+	const char *news = choose_news(key);
 	json_t *compare = json_pack("[o, o]", pack_compare(e, key, "EQUAL", expected), whole);
 	json_t *success =
 		json_pack("[o, {s:o}, {s:{s:o, s:o}}, {s:{s:o, s:o}}]", change, "request_put",
@@ -409,6 +349,53 @@ static int etcd_list(void *ctx, const char *prefix, json_t *names, char *why, si
 	return err;
 }
 
+static int scan_pair(struct etcd *e, const char *key, const json_t *pair, uint64_t revision,
+		     meta_found_fn *found, void *arg)
+{
+	char *text = NULL;
+	int err;
+
+	if (text_name(strchr(key, '/') + 1, "name", NULL, 0))
+		return 0;
+	err = unpack_record(e, key, pair, revision, &text);
+	if (!err)
+		err = found(arg, key, text, version_of(pair));
+	free(text);
+	return err;
+}
+
+static int etcd_scan(void *ctx, const char *prefix, meta_found_fn *found, void *arg, char *why,
+		     size_t why_size)
+{
+	struct etcd *e = begin_call(ctx, why, why_size);
+	json_t *request = pack_range(e, prefix), *answer, *pair;
+	int err = json_object_set_new(request, "limit", etcd_pack_number(SCAN_KEYS)) ? -ENOMEM : 0;
+	size_t i, len;
+
+	for (bool more = true; more && !err;) {
+		err = call_etcd(e, "kv/range", json_incref(request), &answer);
+		more = json_is_true(json_object_get(answer, "more"));
+		json_array_foreach(json_object_get(answer, "kvs"), i, pair)
+		{
+			char *key =
+				err ? NULL : etcd_unpack_bytes(json_object_get(pair, "key"), &len);
+
+			if (!key || len <= strlen(e->prefix) + strlen(prefix)) {
+				err = err ? err : -ENOMEM;
+			} else {
+				err = scan_pair(e, key + strlen(e->prefix), pair,
+						revision_of(answer), found, arg);
+				/* with its NUL: the first key after it */
+				json_object_set_new(request, "key", etcd_pack_bytes(key, len + 1));
+			}
+			free(key);
+		}
+		json_decref(answer);
+	}
+	json_decref(request);
+	return err;
+}
+
 /* Versions are compared for being other, not higher: etcd may have been restored from a backup. */
 static int etcd_watch(void *ctx, unsigned wait_ms, char *why, size_t why_size)
 {
@@ -467,6 +454,7 @@ static void etcd_close(void *ctx)
 {
 	struct etcd *e = ctx;
 
+	etcd_end_locks(e);
 	etcd_client_close(e->client);
 	free(e);
 }
@@ -477,5 +465,10 @@ const struct meta_backend_ops meta_backend_etcd = {
 	.get = etcd_get,
 	.change = etcd_change,
 	.list = etcd_list,
+	.scan = etcd_scan,
+	.lock = etcd_lock,
+	.list_locks = etcd_list_locks,
+	.renew_locks = etcd_renew_locks,
+	.check = etcd_check,
 	.watch = etcd_watch,
 };

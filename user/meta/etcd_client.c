@@ -256,7 +256,13 @@ static int post_request(struct etcd_client *c, struct etcd_call *call, unsigned 
 		note_failure(call, ETCD_IN_FLIGHT);
 	if (err)
 		return text_why(c->said, sizeof(c->said), err, "%s", a.why);
-	o = json_loads(a.body, 0, NULL);
+	o = json_loads(a.body, JSON_DISABLE_EOF_CHECK, NULL);
+	if (json_is_object(json_object_get(o, "result"))) { /* the first message of a stream */
+		json_t *stream = o;
+
+		o = json_incref(json_object_get(stream, "result"));
+		json_decref(stream);
+	}
 	if (a.status == 200 && json_object_get(o, "header")) {
 		call->answer = o;
 		return 0;
@@ -393,6 +399,17 @@ int etcd_client_call(struct etcd_client *c, struct etcd_call *call, char *why, s
 	json_decref(call->request);
 	call->request = NULL;
 	return err ? text_why(why, why_size, err, "%s", failure) : 0;
+}
+
+const char *etcd_client_metrics(struct etcd_client *c)
+{
+	char url[URL_MAX];
+	struct http_answer a;
+
+	snprintf(url, sizeof(url), "%s/metrics", c->member[c->current]);
+	if (http_post(c->calls, &(struct http_request){url, "", NULL, FIRST_TRY_MS}, &a))
+		return "";
+	return a.status == 200 ? a.body : "";
 }
 
 static bool begin_watch(struct etcd_client *c, const json_t *range, uint64_t revision)

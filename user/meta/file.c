@@ -29,6 +29,7 @@
 #include "io/clock.h"
 #include "io/file.h"
 #include "meta/backend.h"
+#include "meta/file_lock.h"
 
 #define HEADER_FORMAT "xbd-meta 1 version=%llu crc32c=%08x len=%zu\n"
 #define HEADER_MAX    80
@@ -37,6 +38,7 @@
 struct file_meta {
 	int dir; /* fd */
 	bool this_place;
+	json_t *locks; /* as in file_lock.h; NULL before the first */
 	char place[256];
 };
 
@@ -105,6 +107,10 @@ static void file_close(void *ctx)
 {
 	struct file_meta *fm = ctx;
 
+	while (json_object_size(fm->locks))
+		file_lock_release(fm->dir, fm->locks,
+				  json_object_iter_key(json_object_iter(fm->locks)));
+	json_decref(fm->locks);
 	close(fm->dir);
 	free(fm);
 }
@@ -256,6 +262,8 @@ static int replace_file(struct file_meta *fm, const char *key, const char *text,
 	int fd, err;
 
 	split_key(key, dir, &name);
+	if (!strcmp(dir, META_KIND_INTENT) && !mkdirat(fm->dir, dir, 0755))
+		(void)fsync(fm->dir);
 	fd = open_subdir(fm, dir);
 	if (fd < 0)
 		return fd;
@@ -318,10 +326,50 @@ static int file_list(void *ctx, const char *prefix, json_t *names, char *why, si
 	return err;
 }
 
+static int file_lock(void *ctx, const char *name, const char *text, char *why, size_t why_size)
+{
+	struct file_meta *fm = ctx;
+	int err = 0;
+
+	if (!fm->locks)
+		fm->locks = json_object();
+	if (text)
+		err = file_lock_take(fm->dir, fm->locks, name, text);
+	else
+		file_lock_release(fm->dir, fm->locks, name);
+	return err ? text_why(why, why_size, err, "cannot write to %s: %s", fm->place,
+			      strerror(-err))
+		   : 0;
+}
+
+static int file_list_locks(void *ctx, json_t *texts, char *why, size_t why_size)
+{
+	struct file_meta *fm = ctx;
+	int err = file_lock_list(fm->dir, texts);
+
+	return err ? text_why(why, why_size, err, "cannot read %s/" META_KIND_LOCK ": %s",
+			      fm->place, strerror(-err))
+		   : 0;
+}
+
+static int file_renew_locks(void *ctx, char *why, size_t why_size)
+{
+	struct file_meta *fm = ctx;
+	struct stat opened, named;
+
+	if (!json_object_size(fm->locks) ||
+	    (!fstat(fm->dir, &opened) && !stat(fm->place, &named) && opened.st_ino == named.st_ino))
+		return 0;
+	return text_why(why, why_size, -ENOLCK, "%s was removed or replaced", fm->place);
+}
+
 const struct meta_backend_ops meta_backend_file = {
 	.open = file_open,
 	.close = file_close,
 	.get = file_get,
 	.change = file_change,
 	.list = file_list,
+	.lock = file_lock,
+	.list_locks = file_list_locks,
+	.renew_locks = file_renew_locks,
 };

@@ -171,23 +171,30 @@ int meta_cluster_put(struct meta *m, struct meta_cluster *c)
 	return meta_put(m, "cluster", meta_cluster_encode(c), &c->version);
 }
 
+static int decode_node(struct meta *m, const char *key, const char *text, uint64_t version,
+		       struct meta_node *n)
+{
+	struct meta_node out = {.version = version};
+	int err = meta_node_decode(text, &out, m->why, sizeof(m->why));
+
+	err = err ? bad_record(m, key, err) : check_name(m, key, out.name);
+	if (!err)
+		*n = out;
+	return err;
+}
+
 int meta_node_get(struct meta *m, const char *name, struct meta_node *n)
 {
-	struct meta_node out = {0};
 	char key[META_KEY_MAX], *text;
+	uint64_t version;
 	int err = make_key(m, key, "node", name);
 
 	if (!err)
-		err = meta_get(m, key, &text, &out.version);
+		err = meta_get(m, key, &text, &version);
 	if (err)
 		return err;
-	err = meta_node_decode(text, &out, m->why, sizeof(m->why));
+	err = decode_node(m, key, text, version, n);
 	free(text);
-	if (err)
-		return bad_record(m, key, err);
-	err = check_name(m, key, out.name);
-	if (!err)
-		*n = out;
 	return err;
 }
 
@@ -212,18 +219,12 @@ int meta_node_delete(struct meta *m, const char *name, uint64_t version)
 	return remove_record(m, "node", name, version);
 }
 
-int meta_volume_get(struct meta *m, const char *name, struct meta_volume *v)
+static int decode_volume(struct meta *m, const char *key, const char *text, uint64_t version,
+			 struct meta_volume *v)
 {
-	struct meta_volume out = {0};
-	char key[META_KEY_MAX], *text;
-	int err = make_key(m, key, "volume", name);
+	struct meta_volume out = {.version = version};
+	int err = meta_volume_decode(text, &out, m->why, sizeof(m->why));
 
-	if (!err)
-		err = meta_get(m, key, &text, &out.version);
-	if (err)
-		return err;
-	err = meta_volume_decode(text, &out, m->why, sizeof(m->why));
-	free(text);
 	if (err)
 		return bad_record(m, key, err);
 	err = check_name(m, key, out.name);
@@ -231,6 +232,21 @@ int meta_volume_get(struct meta *m, const char *name, struct meta_volume *v)
 		meta_volume_free(&out);
 	else
 		*v = out;
+	return err;
+}
+
+int meta_volume_get(struct meta *m, const char *name, struct meta_volume *v)
+{
+	char key[META_KEY_MAX], *text;
+	uint64_t version;
+	int err = make_key(m, key, "volume", name);
+
+	if (!err)
+		err = meta_get(m, key, &text, &version);
+	if (err)
+		return err;
+	err = decode_volume(m, key, text, version, v);
+	free(text);
 	return err;
 }
 
@@ -259,52 +275,92 @@ int meta_volume_delete(struct meta *m, const char *name, uint64_t version)
 	return remove_record(m, "volume", name, version);
 }
 
+struct scan {
+	meta_found_fn *found;
+	void *arg;
+};
+
 /* A record of a list may be deleted by another host before it is read. */
-static int count_found(int err, size_t *found)
+static int scan_one(struct meta *m, const char *key, void *arg)
 {
-	*found += !err;
-	return err == -XBD_ENOTFOUND ? 0 : err;
+	const struct scan *s = arg;
+	uint64_t version;
+	char *text;
+	int err = meta_get_optional(m, key, &text, &version);
+
+	if (text)
+		err = s->found(s->arg, key, text, version);
+	free(text);
+	return err;
+}
+
+int meta_scan(struct meta *m, const char *kind, meta_found_fn *found, void *arg)
+{
+	m->why[0] = 0;
+	if (m->ops->scan)
+		return m->ops->scan(m->ctx, kind, found, arg, m->why, sizeof(m->why));
+	return meta_visit_all(m, kind, scan_one, &(struct scan){found, arg});
+}
+
+void *meta_list_add(struct meta_list *l, size_t size)
+{
+	if (l->n + 1 >= l->room) {
+		void *more = reallocarray(l->at, 2 * l->room + 8, size);
+
+		if (!more)
+			return NULL;
+		l->at = more;
+		l->room = 2 * l->room + 8;
+	}
+	return memset((char *)l->at + l->n * size, 0, size);
+}
+
+static int add_node(void *arg, const char *key, const char *text, uint64_t version)
+{
+	struct meta_list *l = arg;
+	struct meta_node *n = meta_list_add(l, sizeof(*n));
+	int err = n ? decode_node(l->m, key, text, version, n) : -ENOMEM;
+
+	l->n += !err;
+	return err;
 }
 
 int meta_node_list(struct meta *m, struct meta_node **out, size_t *count)
 {
-	json_t *names;
-	size_t found = 0;
-	int err = list_names(m, "node", &names);
-	struct meta_node *list = calloc(json_array_size(names) + 1, sizeof(*list));
+	struct meta_list l = {.m = m};
+	int err = meta_list_add(&l, sizeof(**out)) ? meta_scan(m, "node", add_node, &l) : -ENOMEM;
 
-	if (!list)
-		err = -ENOMEM;
-	for (size_t i = 0; !err && i < json_array_size(names); i++)
-		err = count_found(meta_node_get(m, name_at(names, i), &list[found]), &found);
-	json_decref(names);
 	if (err) {
-		free(list);
+		free(l.at);
 		return err;
 	}
-	*out = list;
-	*count = found;
+	*out = l.at;
+	*count = l.n;
 	return 0;
+}
+
+static int add_volume(void *arg, const char *key, const char *text, uint64_t version)
+{
+	struct meta_list *l = arg;
+	struct meta_volume *v = meta_list_add(l, sizeof(*v));
+	int err = v ? decode_volume(l->m, key, text, version, v) : -ENOMEM;
+
+	l->n += !err;
+	return err;
 }
 
 int meta_volume_list(struct meta *m, struct meta_volume **out, size_t *count)
 {
-	json_t *names;
-	size_t found = 0;
-	int err = list_names(m, "volume", &names);
-	struct meta_volume *list = calloc(json_array_size(names) + 1, sizeof(*list));
+	struct meta_list l = {.m = m};
+	int err =
+		meta_list_add(&l, sizeof(**out)) ? meta_scan(m, "volume", add_volume, &l) : -ENOMEM;
 
-	if (!list)
-		err = -ENOMEM;
-	for (size_t i = 0; !err && i < json_array_size(names); i++)
-		err = count_found(meta_volume_get(m, name_at(names, i), &list[found]), &found);
-	json_decref(names);
 	if (err) {
-		meta_volume_list_free(list, found);
+		meta_volume_list_free(l.at, l.n);
 		return err;
 	}
-	*out = list;
-	*count = found;
+	*out = l.at;
+	*count = l.n;
 	return 0;
 }
 

@@ -116,6 +116,14 @@ void meta_close(struct meta *m);
 const char *meta_why(const struct meta *m);
 /* Are the records with a server, which tells of changes? */
 bool meta_is_remote(const struct meta *m);
+/* Have the records moved to another place since they were opened? */
+bool meta_has_moved(struct meta *m);
+/* How the server of the metadata is; all zero for a directory, or if it does not tell. */
+struct meta_server {
+	char alarm[32];	      /* the name of one that is raised */
+	uint64_t size, quota; /* of its database, bytes */
+};
+void meta_check_server(struct meta *m, struct meta_server *out);
 /* What may have happened since the last call of meta_watch. */
 #define META_CHANGED 1 /* records have changed: read them again */
 #define META_RELAYED 2 /* a command has a request for some export: see relay.h */

@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <string.h>
 
-static int slot_of(const struct meta_shard *s, const char *node)
+#include "base/uuid.h"
+
+int meta_find_slot(const struct meta_shard *s, const char *node)
 {
 	META_MEMBERS (s, i)
 		if (!strcmp(s->member[i].node, node))
@@ -15,7 +17,7 @@ static int slot_of(const struct meta_shard *s, const char *node)
 bool meta_move_slots(const struct meta_shard *s, const char *from, const char *to,
 		     uint8_t *from_slot, uint8_t *to_slot)
 {
-	int out = slot_of(s, from), in = slot_of(s, to);
+	int out = meta_find_slot(s, from), in = meta_find_slot(s, to);
 
 	if (out < 0 || in < 0 || !(s->leaving >> out & 1) || !(s->joining >> in & 1))
 		return false;
@@ -27,7 +29,7 @@ bool meta_move_slots(const struct meta_shard *s, const char *from, const char *t
 int meta_move_begin(struct meta_shard *s, const char *from, const struct meta_member *to,
 		    uint8_t taken)
 {
-	int out = slot_of(s, from);
+	int out = meta_find_slot(s, from);
 	uint8_t a, b, slot = 0;
 
 	if (out < 0)
@@ -36,7 +38,7 @@ int meta_move_begin(struct meta_shard *s, const char *from, const struct meta_me
 		return 0;
 	if (s->joining | s->leaving)
 		return -EBUSY;
-	if (slot_of(s, to->node) >= 0)
+	if (meta_find_slot(s, to->node) >= 0)
 		return -EEXIST;
 	while (slot < XBD_REPLICAS_MAX && (s->member[slot].node[0] || (taken >> slot & 1)))
 		slot++;
@@ -50,13 +52,13 @@ int meta_move_begin(struct meta_shard *s, const char *from, const struct meta_me
 
 int meta_move_replace(struct meta_shard *s, const char *from, const struct meta_member *to)
 {
-	int slot = slot_of(s, from);
+	int slot = meta_find_slot(s, from);
 
 	if (slot < 0)
 		return slot;
 	if (s->joining | s->leaving)
 		return -EBUSY;
-	if (slot_of(s, to->node) >= 0)
+	if (meta_find_slot(s, to->node) >= 0)
 		return -EEXIST;
 	for (uint32_t i = 0; i < XBD_REPLICAS_MAX; i++)
 		if (!s->member[i].node[0])
@@ -66,6 +68,41 @@ int meta_move_replace(struct meta_shard *s, const char *from, const struct meta_
 	if (!memcmp(&s->member[slot].store, &to->store, sizeof(to->store)))
 		s->member[slot].store.b[0] ^= 0xff;
 	return slot;
+}
+
+static struct xbd_uuid make_up_store(const struct meta_volume *v, uint32_t slot)
+{
+	return uuid_xor(&v->uuid, &(struct xbd_uuid){{0, (uint8_t)(slot + 1)}});
+}
+
+int meta_add_begin(struct meta_volume *v, uint32_t index, const char *node, uint8_t taken)
+{
+	struct meta_shard *s = &v->shards[index];
+
+	if (meta_find_slot(s, node) >= 0)
+		return -EEXIST;
+	if (s->joining || meta_adding_slots(v, index))
+		return -EBUSY;
+	for (uint32_t slot = 0; slot < XBD_REPLICAS_MAX; slot++) {
+		if (s->member[slot].node[0] || taken >> slot & 1)
+			continue;
+		memcpy(s->member[slot].node, node, strlen(node) + 1);
+		s->member[slot].store = make_up_store(v, slot);
+		return (int)slot;
+	}
+	return -ENOSPC;
+}
+
+uint8_t meta_adding_slots(const struct meta_volume *v, uint32_t index)
+{
+	uint8_t slots = 0;
+
+	META_MEMBERS (&v->shards[index], i) {
+		struct xbd_uuid made_up = make_up_store(v, i);
+
+		slots |= (uint8_t)(uuid_equal(&v->shards[index].member[i].store, &made_up) << i);
+	}
+	return slots;
 }
 
 bool meta_move_end(struct meta_shard *s, const char *from, const char *to)

@@ -28,6 +28,16 @@ int meta_move_begin(struct meta_shard *s, const char *from, const struct meta_me
 int meta_move_replace(struct meta_shard *s, const char *from, const struct meta_member *to);
 /* The move in which slot `to` joins is given up. False if there was none. */
 bool meta_move_cancel(struct meta_shard *s, uint8_t to);
+/*
+ * One replica more, in a slot that is not `taken`. Until it is filled, the member has a made-up
+ * store UUID: a store refuses to be filled as a member that it already is. Its slot, or an error as
+ * above.
+ */
+int meta_add_begin(struct meta_volume *v, uint32_t index, const char *node, uint8_t taken);
+/* Slots (bits) for which that has been called. */
+uint8_t meta_adding_slots(const struct meta_volume *v, uint32_t index);
+/* The slot of a node, or -ENOENT. */
+int meta_find_slot(const struct meta_shard *s, const char *node);
 /* The move is done. False if there was none from `from` to `to`. */
 bool meta_move_end(struct meta_shard *s, const char *from, const char *to);
 

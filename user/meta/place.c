@@ -110,6 +110,20 @@ bool meta_is_remote(const struct meta *m)
 	return m->ops->watch;
 }
 
+bool meta_has_moved(struct meta *m)
+{
+	struct meta_forward f;
+
+	return !meta_forward_get(m, &f) && f.done;
+}
+
+void meta_check_server(struct meta *m, struct meta_server *out)
+{
+	*out = (struct meta_server){0};
+	if (m->ops->check)
+		m->ops->check(m->ctx, out);
+}
+
 int meta_watch(struct meta *m, unsigned wait_ms)
 {
 	char place[sizeof(m->place)];

@@ -29,6 +29,16 @@ int meta_delete(struct meta *m, const char *key, uint64_t version);
 typedef int meta_visit_fn(struct meta *m, const char *key, void *arg);
 int meta_visit(struct meta *m, const char *kind, const char *name, meta_visit_fn *visit, void *arg);
 int meta_visit_all(struct meta *m, const char *kind, meta_visit_fn *visit, void *arg);
+/* Calls `found` for each record of a kind, in the order of their names, until it fails. */
+int meta_scan(struct meta *m, const char *kind, meta_found_fn *found, void *arg);
+/* What a scan has collected. */
+struct meta_list {
+	struct meta *m;
+	void *at;
+	size_t n, room;
+};
+/* Element number l->n, zeroed; the caller counts it. NULL = no memory. */
+void *meta_list_add(struct meta_list *l, size_t size);
 /* All zero if the records are here to stay. */
 int meta_forward_get(struct meta *m, struct meta_forward *f);
 

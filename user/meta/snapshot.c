@@ -105,16 +105,29 @@ static int take_record(struct meta *m, const char *key, void *records)
 	return err;
 }
 
+static int add_record(void *records, const char *key, const char *text, uint64_t version)
+{
+	return json_object_set_new(records, key, json_string(text)) ? -EILSEQ : 0;
+}
+
+/* Only the slower way names a record that is not text. */
+static int take_all(struct meta *m, const char *kind, json_t *records)
+{
+	int err = meta_scan(m, kind, add_record, records);
+
+	return err == -EILSEQ ? meta_visit_all(m, kind, take_record, records) : err;
+}
+
 /* In this order, whatever is changed meanwhile, the nodes and shard numbers of all volumes are
  * there. */
 int meta_snapshot_take(struct meta *m, const char *volume, struct meta **out)
 {
 	json_t *records = json_object();
 	int err = volume ? meta_visit(m, "volume", volume, take_record, records)
-			 : meta_visit_all(m, "volume", take_record, records);
+			 : take_all(m, "volume", records);
 
 	if (!err)
-		err = meta_visit_all(m, "node", take_record, records);
+		err = take_all(m, "node", records);
 	if (!err && volume)
 		err = take_record(m, META_KEY_ADDRESSES, records);
 	if (!err && !volume)

@@ -41,6 +41,9 @@ struct node_daemon {
 	int store_err; /* how the opening or closing of the store ended, or STORE_RUNS */
 };
 
+/* The `administer` of struct replica_ops. */
+void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *info);
+
 static inline uint64_t node_now(const struct node_daemon *d)
 {
 	return daemon_now(&d->daemon);

@@ -2,6 +2,7 @@
 /* What the daemon does with its store besides the operations of volumes: it logs what the store has
  * found, has all data read and checked now and then (scrub), and scattered data put in order. */
 #include <errno.h>
+#include <string.h>
 
 #include "base/time.h"
 #include "io/log.h"
@@ -54,6 +55,13 @@ static void log_recovery(const struct node_daemon *d, uint64_t took_ns)
 		 (unsigned long long)i.recovery.records,
 		 i.recovery.clean ? "" : " (unclean shutdown)",
 		 (unsigned long long)(i.mem_bytes >> 20));
+	if (i.recovery.grown)
+		log_info("%s: the store has grown with its disk by %llu MiB", d->conf->node.store,
+			 (unsigned long long)(i.recovery.grown >> 20));
+	else if (io_disk_get(d->disk)->size >= i.disk_bytes + STORE_GROWTH_MIN)
+		log_warn("%s: the disk is larger than the store's format allows: to use all of it, "
+			 "drain the node and format the disk",
+			 d->conf->node.store);
 }
 
 void node_log_store(const struct node_daemon *d)
@@ -99,6 +107,45 @@ int node_store_opened(struct node_daemon *d, uint64_t took_ns)
 	if (scrub_init(&d->scrub, d->store, &cfg))
 		return -ENOMEM;
 	return defrag_init(&d->defrag, d->store, choose_defrag_rate(d));
+}
+
+static void bind_store(struct node_daemon *d, const struct xbd_hdr *request, struct xbd_info *info)
+{
+	const uint64_t halves[] = {request->ver2, request->commit};
+	bool bind = request->block == XBD_INFO_BIND;
+	char text[XBD_UUID_TEXT];
+	struct xbd_uuid cluster;
+
+	memcpy(&cluster, halves, sizeof(cluster));
+	if (uuid_zero(&cluster) || store_has_failed(d->store) ||
+	    (!uuid_zero(&d->conf->cluster) && !uuid_equal(&d->conf->cluster, &cluster)) ||
+	    !(bind ? uuid_zero(&info->cluster) : uuid_equal(&info->cluster, &cluster)))
+		return;
+	info->cluster = bind ? cluster : (struct xbd_uuid){{0}};
+	store_bind(d->store, &info->cluster);
+	xbd_uuid_text(&cluster, text);
+	log_info("%s: the store %s cluster %s", d->conf->node.store,
+		 bind ? "now belongs to" : "was removed from", text);
+}
+
+void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *info)
+{
+	struct node_daemon *d = ctx;
+	uint32_t block = 0;
+	uint64_t ver;
+
+	info->flags |= XBD_INFO_BINDS;
+	if (!io_disk_has_shrunk(d->disk) &&
+	    io_disk_last_size(d->disk) >= io_disk_get(d->disk)->size + STORE_GROWTH_MIN)
+		info->flags |= XBD_INFO_GROWN;
+	if (request->block == XBD_INFO_BIND || request->block == XBD_INFO_UNBIND)
+		bind_store(d, request, info);
+	if (request->block || !(request->ver2 & XBD_INFO_USED) || !(info->flags & XBD_INFO_HELD))
+		return;
+	info->flags |= XBD_INFO_USED;
+	info->ended = store_count_data(d->store, request->shard);
+	if (store_find_bad_block(d->store, request->shard, &block, &ver))
+		info->flags |= XBD_INFO_DAMAGED;
 }
 
 static void log_space(struct node_daemon *d)

@@ -170,6 +170,7 @@ const struct replica_ops node_replica_ops = {.send = send_message,
 					     .forward = forward_write,
 					     .now = read_clock,
 					     .address = copy_address,
+					     .administer = node_administer,
 					     .find_target = find_target};
 
 static void follow_keys(struct node_daemon *d)

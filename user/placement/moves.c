@@ -4,244 +4,345 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/assert.h"
+#include "base/minmax.h"
+#include "placement/target.h"
 
 /* How far a store may be off its share, in percent of it: levelling more would move data for
  * little. */
 #define TOLERANCE 4u
-/* So many stores may hold a volume besides those that it was made for; the exporting host can
- * use 64. */
-#define STORES_FOR_MOVES 8u
+/* Optional moves leave their target so many percent below full_percent, so that none comes back. */
+#define HYSTERESIS 5u
+
+#define FOR_COPIES(s, k) for (uint32_t k = 0; k < (s)->copies; k++)
+#define FOR_SHARDS(p, s)                                                                           \
+	for (const struct place_shard *s = (p)->task->shards;                                      \
+	     (s) < (p)->task->shards + (p)->task->nshards; (s)++)
 
 struct plan {
 	struct place_task *task;
+	struct place_store *stores;
+	struct place_targets targets;
 	struct place_move *moves;
-	uint32_t n, max;
-	uint32_t *held;	   /* by volume and store: copies of the volume's shards there */
-	uint32_t *nin_use; /* by volume: stores */
-	bool *allowed;	   /* by store, for the shard that is looked at */
-	uint64_t *share;   /* by store: blocks that it should hold */
+	uint32_t n;
+	bool *has_step;	 /* by shard */
+	uint64_t *share; /* by store: blocks that it should have in `used` */
+	uint64_t *freed; /* by store: blocks with data that are about to leave it */
+	enum place_apart possible[XBD_REPLICAS_MAX + 1]; /* by number of copies */
 };
 
-static uint32_t *held_by(const struct plan *p, const struct place_shard *s)
+static bool is_above(const struct place_store *s, uint64_t blocks, unsigned percent)
 {
-	return p->held + (size_t)s->volume_no * p->task->nstores;
+	return blocks * 100 > s->weight * percent;
 }
 
-static void add_copy(struct plan *p, const struct place_shard *s, uint32_t store)
+static bool is_target(const struct place_store *s)
 {
-	p->nin_use[s->volume_no] += !held_by(p, s)[store]++;
+	return s->weight && !s->closed && s->state == PLACE_UP;
 }
 
-static void remove_copy(struct plan *p, const struct place_shard *s, uint32_t store)
+static uint32_t wanted_copies(const struct place_shard *s)
 {
-	XBD_ASSERT(held_by(p, s)[store] > 0);
-	p->nin_use[s->volume_no] -= !--held_by(p, s)[store];
+	return s->wanted ? s->wanted : s->copies;
 }
 
-/* The other copies of a shard. */
-static uint32_t list_others(const struct place_shard *s, uint32_t copy, uint32_t *others)
+static uint8_t find_complete(const struct plan *p, const struct place_shard *s)
 {
-	uint32_t n = 0;
+	uint8_t up = 0;
 
-	for (uint32_t k = 0; k < s->copies; k++)
-		if (k != copy)
-			others[n++] = s->store[k];
-	return n;
+	FOR_COPIES (s, k)
+		up |= (uint8_t)((p->stores[s->store[k]].state == PLACE_UP) << k);
+	return up & (uint8_t) ~(s->lacking | s->adding);
 }
 
-/* The best store for this copy among those marked in p->allowed that its volume may use. */
-static uint32_t find_target(struct plan *p, const struct place_shard *s, uint32_t copy)
-{
-	struct place_demand d = {s->volume, s->index, s->blocks, p->allowed};
-	uint32_t others[XBD_REPLICAS_MAX], n = list_others(s, copy, others);
-
-	if (p->nin_use[s->volume_no] >= PLACE_VOLUME_STORES_MAX + STORES_FOR_MOVES) {
-		const uint32_t *held = held_by(p, s);
-
-		for (uint32_t i = 0; i < p->task->nstores; i++)
-			p->allowed[i] &= held[i] > 0;
-	}
-	return place_copy(p->task->stores, p->task->nstores, &d, others, n);
-}
-
-static void allow_all_stores(struct plan *p)
-{
-	for (uint32_t i = 0; i < p->task->nstores; i++)
-		p->allowed[i] = true;
-}
-
-static void add_move(struct plan *p, uint32_t shard, uint32_t copy, uint32_t to,
+static void add_step(struct plan *p, const struct place_shard *s, uint32_t copy, uint32_t to,
 		     enum place_reason why)
 {
-	struct place_shard *s = &p->task->shards[shard];
-	struct place_store *stores = p->task->stores;
-	uint32_t from = s->store[copy];
+	bool fills = why == PLACE_REASON_ADD || why == PLACE_REASON_REPAIR;
+	uint32_t shard = (uint32_t)(s - p->task->shards);
 
-	XBD_ASSERT(p->n < p->max && from != to);
-	XBD_ASSERT(stores[from].used >= s->blocks);
-	p->moves[p->n++] = (struct place_move){shard, copy, from, to, why};
-	stores[from].used -= s->blocks;
-	stores[to].used += s->blocks;
-	s->store[copy] = to;
-	remove_copy(p, s, from);
-	add_copy(p, s, to);
+	p->moves[p->n++] =
+		(struct place_move){shard, copy, fills ? PLACE_NONE : s->store[copy], to, why};
+	p->has_step[shard] |= why != PLACE_REASON_REPAIR;
 }
 
-static uint32_t drain_stores(struct plan *p)
+/* copy: the one that leaves, or PLACE_NONE. False = no store can take it. */
+static bool move_copy(struct plan *p, const struct place_shard *s, uint32_t copy,
+		      enum place_apart apart, enum place_reason why)
 {
-	struct place_task *t = p->task;
-	uint32_t stuck = 0;
+	uint32_t to = place_find_target(&p->targets, s, copy, apart);
 
-	for (uint32_t i = 0; i < t->nshards; i++) {
-		for (uint32_t k = 0; k < t->shards[i].copies && p->n < p->max; k++) {
-			uint32_t to;
-
-			if (!t->stores[t->shards[i].store[k]].closed)
-				continue;
-			allow_all_stores(p);
-			to = find_target(p, &t->shards[i], k);
-			if (to == UINT32_MAX)
-				stuck++;
-			else
-				add_move(p, i, k, to, PLACE_REASON_DRAIN);
-		}
-	}
-	return stuck;
-}
-
-/* Move the copy that gains most: one of a pair that is closest together. */
-static bool part_copies(struct plan *p, uint32_t shard, enum place_apart possible)
-{
-	struct place_shard *s = &p->task->shards[shard];
-	const struct place_store *stores = p->task->stores;
-	enum place_apart now = place_distance(stores, s->store, s->copies);
-
-	if (now >= possible)
+	if (to == PLACE_NONE)
 		return false;
-	for (uint32_t k = 0; k < s->copies; k++) {
-		uint32_t moved[XBD_REPLICAS_MAX], n = list_others(s, k, moved), to;
+	add_step(p, s, copy, to, why);
+	p->stores[to].used += s->blocks;
+	p->stores[to].filled += s->data;
+	if (copy != PLACE_NONE) {
+		struct place_store *from = &p->stores[s->store[copy]];
 
-		if (place_distance(stores, moved, n) <= now)
-			continue; /* two of the others are as close */
-		allow_all_stores(p);
-		to = find_target(p, s, k);
-		if (to == UINT32_MAX)
-			continue;
-		moved[n++] = to;
-		if (place_distance(stores, moved, n) <= now)
-			continue;
-		add_move(p, shard, k, to, PLACE_REASON_APART);
-		return true;
+		from->used -= min_u64(from->used, s->blocks);
+		p->freed[s->store[copy]] += s->data;
 	}
+	return true;
+}
+
+/* Copies that are being filled will need the rest of their data. */
+static void reserve_space(struct plan *p)
+{
+	FOR_SHARDS (p, s) {
+		FOR_COPIES (s, k) {
+			if ((s->lacking | s->adding) >> k & 1)
+				p->stores[s->store[k]].filled +=
+					s->data - min_u64(s->has[k], s->data);
+			if (s->leaving >> k & 1)
+				p->freed[s->store[k]] += s->data;
+		}
+		if (s->leaving)
+			p->stores[s->target].filled += s->data - min_u64(s->target_has, s->data);
+	}
+}
+
+/* --- steps that are needed --- */
+
+static bool is_hopeless(const struct plan *p, uint32_t store, uint32_t needs)
+{
+	const struct place_store *to = &p->stores[store];
+
+	return to->closed || to->state == PLACE_OUT ||
+	       (needs && is_above(to, to->filled, PLACE_LIMIT_BEGUN));
+}
+
+static bool must_wait_for(const struct plan *p, uint32_t store)
+{
+	return p->stores[store].state != PLACE_UP && p->task->goals & PLACE_UNASKED;
+}
+
+static void continue_move(struct plan *p, const struct place_shard *s)
+{
+	uint32_t copy = (uint32_t)__builtin_ctz(s->leaving);
+
+	if (is_hopeless(p, s->target, s->data > s->target_has))
+		add_step(p, s, copy, s->target, PLACE_REASON_CANCEL);
+	else if (!must_wait_for(p, s->target))
+		add_step(p, s, copy, s->target, PLACE_REASON_BEGUN);
+}
+
+static void continue_add(struct plan *p, const struct place_shard *s)
+{
+	uint32_t copy = (uint32_t)__builtin_ctz(s->adding), store = s->store[copy];
+
+	if (s->copies > wanted_copies(s) || is_hopeless(p, store, s->data > s->has[copy]))
+		add_step(p, s, copy, PLACE_NONE, PLACE_REASON_DROP);
+	else if (!must_wait_for(p, store))
+		add_step(p, s, copy, store, PLACE_REASON_ADD);
+}
+
+/* More is a better reason to drop this copy. */
+static uint64_t rate_drop(const struct plan *p, const struct place_shard *s, uint32_t copy)
+{
+	const struct place_store *at = &p->stores[s->store[copy]];
+	uint32_t others[XBD_REPLICAS_MAX], n = place_list_others(s, copy, others);
+
+	return (uint64_t)at->state << 44 | (uint64_t)(s->lacking >> copy & 1) << 43 |
+	       (uint64_t)at->closed << 42 | (uint64_t)place_distance(p->stores, others, n) << 40 |
+	       (at->filled - min_u64(at->filled, p->freed[s->store[copy]])) * 100 / (at->weight + 1)
+		       << 32 |
+	       min_u64(at->used * 1000 / (at->weight + 1), UINT32_MAX);
+}
+
+static void drop_copy(struct plan *p, const struct place_shard *s)
+{
+	uint32_t worst = 0;
+
+	FOR_COPIES (s, k)
+		if (rate_drop(p, s, k) > rate_drop(p, s, worst))
+			worst = k;
+	add_step(p, s, worst, PLACE_NONE, PLACE_REASON_DROP);
+	p->stores[s->store[worst]].used -= min_u64(p->stores[s->store[worst]].used, s->blocks);
+	p->freed[s->store[worst]] += s->data;
+}
+
+/* Only a drain may put two copies on one machine, and only if the cluster has no other. */
+static enum place_apart keep_distance(const struct plan *p, const struct place_shard *s, bool drain)
+{
+	enum place_apart now = place_distance(p->stores, s->store, s->copies);
+
+	return min_u64(now, max_u64(p->possible[s->copies], drain ? 0 : PLACE_OTHER_HOST));
+}
+
+/* A copy that is gone comes before one that is drained. */
+static bool evacuate(struct plan *p, const struct place_shard *s)
+{
+	for (int out = 1; out >= 0; out--)
+		FOR_COPIES (s, k) {
+			const struct place_store *at = &p->stores[s->store[k]];
+
+			if ((at->state == PLACE_OUT) != out || (!out && !at->closed))
+				continue;
+			if (move_copy(p, s, k, keep_distance(p, s, at->closed),
+				      at->closed ? PLACE_REASON_DRAIN : PLACE_REASON_REPLACE))
+				return true;
+			++*(at->closed ? &p->task->stuck : &p->task->homeless);
+		}
 	return false;
 }
 
-static void part_all(struct plan *p)
+static void plan_shard(struct plan *p, const struct place_shard *s)
 {
-	struct place_task *t = p->task;
-	enum place_apart possible[XBD_REPLICAS_MAX + 1];
+	FOR_COPIES (s, k)
+		if ((s->lacking & ~s->adding) >> k & 1 && !s->served && !s->leaving)
+			add_step(p, s, k, s->store[k], PLACE_REASON_REPAIR);
+	if (s->leaving)
+		continue_move(p, s);
+	else if (s->adding)
+		continue_add(p, s);
+	else if (s->copies > wanted_copies(s))
+		drop_copy(p, s);
+	else if (!evacuate(p, s) && s->copies < wanted_copies(s))
+		p->task->homeless +=
+			!move_copy(p, s, PLACE_NONE, p->possible[s->copies + 1], PLACE_REASON_ADD);
+}
 
-	for (uint32_t n = 0; n <= XBD_REPLICAS_MAX; n++)
-		possible[n] = place_possible_distance(t->stores, t->nstores, n);
-	for (uint32_t i = 0; i < t->nshards; i++)
-		while (p->n < p->max && part_copies(p, i, possible[t->shards[i].copies]))
-			;
+/* --- steps that only improve things --- */
+
+static bool is_settled(const struct plan *p, const struct place_shard *s)
+{
+	return !p->has_step[s - p->task->shards] && !s->frozen && !s->leaving &&
+	       (uint32_t)__builtin_popcount(find_complete(p, s)) == s->copies &&
+	       s->copies == wanted_copies(s);
+}
+
+/* Moves one of the pair that is closest together. */
+static void part_copies(struct plan *p, const struct place_shard *s)
+{
+	enum place_apart now = place_distance(p->stores, s->store, s->copies);
+
+	FOR_COPIES (s, k) {
+		uint32_t others[XBD_REPLICAS_MAX], n = place_list_others(s, k, others);
+
+		for (unsigned to = p->possible[s->copies]; to > now; to--)
+			if (place_distance(p->stores, others, n) > now &&
+			    move_copy(p, s, k, to, PLACE_REASON_APART))
+				return;
+	}
+}
+
+static bool is_too_full(const struct plan *p, uint32_t store)
+{
+	const struct place_store *s = &p->stores[store];
+
+	return is_above(s, s->filled - min_u64(s->filled, p->freed[store]), p->task->full_percent);
+}
+
+/* Takes the stores out of the pool that can get no more. */
+static void narrow_pool(struct plan *p, unsigned short_by)
+{
+	struct place_targets *t = &p->targets;
+
+	t->npool = 0;
+	for (uint32_t i = 0; i < p->task->nstores; i++) {
+		const struct place_store *s = &p->stores[i];
+
+		if (is_target(s) && !is_above(s, s->filled, t->limit) &&
+		    (!t->share || s->used * 100 < t->share[i] * (100 - short_by)))
+			t->pool[t->npool++] = i;
+	}
+}
+
+static void relieve_stores(struct plan *p)
+{
+	FOR_SHARDS (p, s)
+		FOR_COPIES (s, k)
+			if (s->data && is_too_full(p, s->store[k]) && is_settled(p, s))
+				move_copy(p, s, k, keep_distance(p, s, false), PLACE_REASON_FULL);
 }
 
 static void compute_shares(struct plan *p)
 {
-	const struct place_task *t = p->task;
 	unsigned __int128 used = 0, weight = 0;
 
-	for (uint32_t i = 0; i < t->nstores; i++) {
-		used += t->stores[i].used;
-		weight += t->stores[i].closed ? 0 : t->stores[i].weight;
-	}
-	for (uint32_t i = 0; i < t->nstores; i++)
-		p->share[i] = t->stores[i].closed || !weight
-				      ? 0
-				      : (uint64_t)(used * t->stores[i].weight / weight);
-}
-
-/* How far a store is above (1), below (-1) or near (0) its share. */
-static int compare_with_share(const struct plan *p, uint32_t store)
-{
-	uint64_t used = p->task->stores[store].used, share = p->share[store];
-
-	if (used * 100 > share * (100 + TOLERANCE))
-		return 1;
-	return used * 100 < share * (100 - TOLERANCE) ? -1 : 0;
-}
-
-/*
- * Give one copy of the shard to a store that has less than its share, if that helps: either the
- * store that gives has far too much, or the one that takes has far too little.
- */
-static void level_shard(struct plan *p, uint32_t shard, const int *at_start)
-{
-	struct place_shard *s = &p->task->shards[shard];
-	struct place_store *stores = p->task->stores;
-
-	for (uint32_t k = 0; k < s->copies && p->n < p->max; k++) {
-		uint32_t from = s->store[k], others[XBD_REPLICAS_MAX];
-		uint32_t n = list_others(s, k, others), to;
-		bool too_full;
-
-		if (stores[from].used < p->share[from] + s->blocks / 2)
-			continue;
-		too_full = compare_with_share(p, from) > 0;
-		for (uint32_t i = 0; i < p->task->nstores; i++)
-			p->allowed[i] = stores[i].used + s->blocks / 2 <= p->share[i] &&
-					(too_full || at_start[i] < 0);
-		to = find_target(p, s, k);
-		if (to == UINT32_MAX)
-			continue;
-		others[n++] = to;
-		if (place_distance(stores, others, n) >=
-		    place_distance(stores, s->store, s->copies))
-			add_move(p, shard, k, to, PLACE_REASON_LEVEL);
-	}
-}
-
-static void level_stores(struct plan *p, int *at_start)
-{
-	bool wanted = false;
-
-	compute_shares(p);
 	for (uint32_t i = 0; i < p->task->nstores; i++) {
-		at_start[i] = compare_with_share(p, i);
-		wanted |= at_start[i] != 0;
+		used += is_target(&p->stores[i]) ? p->stores[i].used : 0;
+		weight += is_target(&p->stores[i]) ? p->stores[i].weight : 0;
 	}
-	for (uint32_t i = 0; wanted && i < p->task->nshards && p->n < p->max; i++)
-		level_shard(p, i, at_start);
+	for (uint32_t i = 0; i < p->task->nstores && weight; i++)
+		p->share[i] = (uint64_t)(used * p->stores[i].weight / weight);
 }
 
-int place_plan_moves(struct place_task *t, struct place_move *moves, uint32_t max, uint32_t *stuck)
+/* From stores so many percent above their share to stores so many below theirs. */
+static void level_stores(struct plan *p, unsigned over_by, unsigned short_by)
 {
-	struct plan p = {.task = t, .moves = moves, .max = max};
-	int *at_start = calloc(t->nstores, sizeof(*at_start));
+	narrow_pool(p, short_by);
+	FOR_SHARDS (p, s)
+		FOR_COPIES (s, k) {
+			uint64_t used = p->stores[s->store[k]].used, share = p->share[s->store[k]];
 
-	p.held = calloc((size_t)t->nvolumes * t->nstores, sizeof(*p.held));
-	p.nin_use = calloc(t->nvolumes, sizeof(*p.nin_use));
-	p.allowed = calloc(t->nstores, sizeof(*p.allowed));
-	p.share = calloc(t->nstores, sizeof(*p.share));
-	*stuck = 0;
-	if (p.held && p.nin_use && p.allowed && p.share && at_start) {
-		for (uint32_t i = 0; i < t->nshards; i++)
-			for (uint32_t k = 0; k < t->shards[i].copies; k++)
-				add_copy(&p, &t->shards[i], t->shards[i].store[k]);
-		*stuck = drain_stores(&p);
-		part_all(&p);
-		if (t->level)
-			level_stores(&p, at_start);
-	} else {
-		p.n = (uint32_t)-ENOMEM;
-	}
-	free(at_start);
-	free(p.held);
-	free(p.nin_use);
-	free(p.allowed);
+			if (used >= share + s->blocks / 2 && used * 100 > share * (100 + over_by) &&
+			    is_settled(p, s))
+				move_copy(p, s, k, place_distance(p->stores, s->store, s->copies),
+					  PLACE_REASON_LEVEL);
+		}
+}
+
+static void improve(struct plan *p)
+{
+	const struct place_task *t = p->task;
+
+	FOR_SHARDS (p, s)
+		if (t->goals & PLACE_APART && is_settled(p, s))
+			part_copies(p, s);
+	p->targets.limit =
+		min_u64(p->targets.limit, t->full_percent - min_u64(t->full_percent, HYSTERESIS));
+	narrow_pool(p, 0);
+	if (t->goals & PLACE_RELIEVE)
+		relieve_stores(p);
+	if (!(t->goals & PLACE_LEVEL))
+		return;
+	compute_shares(p);
+	p->targets.share = p->share;
+	level_stores(p, TOLERANCE, TOLERANCE);
+	level_stores(p, 0, TOLERANCE);
+	level_stores(p, TOLERANCE, 0);
+}
+
+static void plan_all(struct plan *p)
+{
+	struct place_task *t = p->task;
+
+	for (uint32_t n = 0; n <= XBD_REPLICAS_MAX; n++)
+		p->possible[n] = place_possible_distance(t->stores, t->nstores, n);
+	reserve_space(p);
+	narrow_pool(p, 0);
+	for (int complete = 0; complete <= (int)XBD_REPLICAS_MAX; complete++)
+		FOR_SHARDS (p, s)
+			if (!s->frozen && __builtin_popcount(find_complete(p, s)) == complete)
+				plan_shard(p, s);
+	improve(p);
+}
+
+int place_plan_moves(struct place_task *t, struct place_move *moves)
+{
+	struct plan p = {
+		.task = t,
+		.stores = t->stores,
+		.targets = {.task = t,
+			    .limit = t->goals & PLACE_UNASKED ? PLACE_LIMIT_UNASKED
+							      : PLACE_LIMIT_ASKED,
+			    .pool = calloc(t->nstores + 1, sizeof(uint32_t)),
+			    .holds = calloc(t->nstores + 1, sizeof(uint32_t))},
+		.moves = moves,
+		.has_step = calloc(t->nshards + 1, sizeof(bool)),
+		.share = calloc(t->nstores + 1, sizeof(uint64_t)),
+		.freed = calloc(t->nstores + 1, sizeof(uint64_t)),
+	};
+	bool ok = p.targets.pool && p.targets.holds && p.has_step && p.share && p.freed;
+
+	t->stuck = t->homeless = 0;
+	if (ok)
+		plan_all(&p);
+	free(p.targets.pool);
+	free(p.targets.holds);
+	free(p.has_step);
 	free(p.share);
-	return (int)p.n;
+	free(p.freed);
+	return ok ? (int)p.n : -ENOMEM;
 }

@@ -15,6 +15,10 @@
 #define DRAWS_SHARD  8u
 #define DRAWS_VOLUME 32u
 
+/* Percent of a store that holds data. */
+#define ROOMY	    70u
+#define NEARLY_FULL 95u
+
 enum place_apart place_apart(const struct place_store *a, const struct place_store *b)
 {
 	if (a->zone != b->zone)
@@ -43,7 +47,7 @@ static uint64_t mix_uuid(uint64_t h, const struct xbd_uuid *u)
 
 static bool takes_shards(const struct place_store *s)
 {
-	return s->weight && !s->closed;
+	return s->weight && !s->closed && s->state != PLACE_OUT;
 }
 
 /*
@@ -67,9 +71,11 @@ static uint32_t rate_store(const struct place_store *stores, uint32_t at,
 		least = min_u64(apart, least);
 		sum += apart;
 	}
-	XBD_ASSERT(sum < 1u << 16);
+	XBD_ASSERT(sum < 1u << 15);
 	return 1u << 31 | (uint32_t)(least > PLACE_SAME_HOST) << 30 |
-	       (uint32_t)(s->used + d->blocks <= s->weight) << 29 | least << 16 | sum;
+	       (uint32_t)(s->filled * 100 < s->weight * NEARLY_FULL) << 29 |
+	       (uint32_t)(s->used + d->blocks <= s->weight) << 28 | least << 16 |
+	       (uint32_t)(s->filled * 100 < s->weight * ROOMY) << 15 | sum;
 }
 
 /* Is `a` emptier than `b`, in proportion to its size? */

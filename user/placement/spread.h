@@ -18,11 +18,19 @@
 
 #define PLACE_VOLUME_STORES_MAX 48u /* an exporting host can use 64: the rest is for moves */
 
+enum place_state {
+	PLACE_UP,
+	PLACE_ABSENT, /* not usable now, but expected back: its replicas stay */
+	PLACE_OUT,    /* its replicas are replaced */
+};
+
 struct place_store {
 	uint64_t weight;	   /* blocks that it can hold; 0 = it takes no new shard */
 	uint64_t used;		   /* blocks of all shards that were placed on it */
 	uint32_t host, rack, zone; /* numbers; equal ones are the same machine, rack, zone */
 	bool closed;		   /* it takes no new shard, because it is drained */
+	enum place_state state;
+	uint64_t filled; /* blocks that hold data, or are reserved for it */
 };
 
 /* How far two stores are apart. A rack is one only within its zone, a host within its rack. */

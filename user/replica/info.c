@@ -91,8 +91,10 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 	info.alive_ms = (r->now - r->start_ns) / NS_MS;
 	info_set_name(&info, r->cfg.name);
 	describe_shard(r, m->h.shard, &info, &s);
-	if (m->h.ver2 & XBD_INFO_OWNER && info.flags & XBD_INFO_OWNED)
+	if (!m->h.block && m->h.ver2 & XBD_INFO_OWNER && info.flags & XBD_INFO_OWNED)
 		describe_owner(r, replica_find_shard(r, m->h.shard), &info);
+	if (r->ops.administer)
+		r->ops.administer(r->ctx, &m->h, &info);
 	replica_send(r, m->from, &s);
 }
 

@@ -64,6 +64,8 @@ struct replica_ops {
 	uint64_t (*now)(void *ctx);
 	/* Writes the IP address of a peer: 4 or 16 bytes. Returns their number. NULL = unknown. */
 	uint8_t (*address)(void *ctx, uint32_t peer, uint8_t *out);
+	/* Acts on an INFO and adds to its reply what only serves administration. NULL = nothing. */
+	void (*administer)(void *ctx, const struct xbd_hdr *request, struct xbd_info *info);
 };
 
 struct replica_config {

@@ -81,7 +81,7 @@ void store_info(const struct store *st, struct store_info *out)
 
 	*out = (struct store_info){
 		.uuid = st->super->uuid,
-		.cluster = st->super->cluster,
+		.cluster = st->rebinding ? st->next_cluster : st->super->cluster,
 		.boot = st->super->boot,
 		.slots = fmt_slots(st->super) - st->super->spare,
 		.slots_free = nfree > st->super->spare ? nfree - st->super->spare : 0,

@@ -107,6 +107,8 @@ struct store {
 	bool delivering;   /* st_deliver is calling `done` of operations */
 	bool closing;	   /* the last checkpoint was started */
 	bool check_tables; /* see store_check_tables */
+	bool rebinding;	   /* the next superblock names `next_cluster` */
+	struct xbd_uuid next_cluster;
 	int fail_error;
 	struct fmt_super *super; /* last one written, or being written */
 	uint8_t *scratch[2];	 /* SCRATCH_BYTES each */
@@ -177,6 +179,8 @@ void st_add_finding(struct store *st, const struct store_finding *f);
 
 /* --- layout.c, superblock.c --- */
 int layout_plan(uint64_t bytes, const struct store_format_args *args, struct fmt_super *sb);
+/* Extends the data zone to the end of a larger disk. Returns the bytes gained. */
+uint64_t layout_grow(struct fmt_super *sb, uint64_t disk_bytes);
 int layout_check(const struct fmt_super *sb, uint64_t disk_bytes);
 uint32_t page_crc(uint64_t seed, const void *page);
 /* Gives the page its magic, UUID and checksum. */

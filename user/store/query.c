@@ -112,6 +112,16 @@ void store_usage(const struct store *st, uint32_t shard, struct store_usage *out
 		out->tables += sh->page.ext[i] ? extent_count_bytes(st, sh->page.ext[i] - 1) : 0;
 }
 
+uint32_t store_count_data(const struct store *st, uint32_t shard)
+{
+	const struct shard *sh = shard_find(st, shard);
+	uint32_t per = fmt_ext_blocks(st->super), blocks = 0;
+
+	for (uint32_t at = 0; sh && sh->held && at < XBD_SHARD_BLOCKS_MAX; at += per)
+		blocks += table_exists(st, sh, at) ? table_count_data(st, sh, at / per) : 0;
+	return blocks;
+}
+
 enum search { FOUND, NOT_FOUND, UNREAD };
 
 /* Looks for a damaged block from *at to `end`. UNREAD: the table page of *at is read now. */

@@ -110,9 +110,13 @@ struct store_recovery {
 	uint64_t records;
 	uint32_t table_extents; /* of 128 pages, read, in both copies */
 	uint32_t dropped;	/* blocks written last that were torn: never acknowledged */
+	uint64_t grown;		/* bytes: its disk was that much larger than before */
 	bool clean;		/* was closed in order */
 	bool summary;		/* ... and had saved what the tables would have told */
 };
+
+#define STORE_GROWTH_MIN                                                                           \
+	(16u << 20) /* store_open takes over so many new bytes of its disk, or more */
 
 struct store_info {
 	struct xbd_uuid uuid, cluster; /* store_open changes the UUID if metadata is lost */
@@ -225,6 +229,11 @@ struct store_usage {
 	uint64_t highest; /* number of the last block ever written, + 1 */
 };
 void store_usage(const struct store *st, uint32_t shard, struct store_usage *out);
+/* Blocks of a shard that take space. Until the next checkpoint, overwritten ones may count twice.
+ */
+uint32_t store_count_data(const struct store *st, uint32_t shard);
+/* From now on the store belongs to this cluster; zero = to none. Durable within a checkpoint. */
+void store_bind(struct store *st, const struct xbd_uuid *cluster);
 /*
  * The next damaged block of the shard from *block on, wrapping around; false = there is none, or it
  * is not known yet: then store_is_reading_tables, and the search goes on from *block later. Costs

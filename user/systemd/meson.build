@@ -4,7 +4,7 @@ systemd_dir = get_option('prefix') / 'lib/systemd/system'
 helper_dir = get_option('prefix') / 'lib/xbd'
 unit_paths = {'bindir': get_option('prefix') / get_option('bindir'), 'helperdir': helper_dir}
 
-foreach unit : ['xbdd@.service', 'xbd-host.service', 'xbd-map@.service', 'xbd-metrics.service',
+foreach unit : ['xbdd@.service', 'xbd-host.service', 'xbd-manager.service', 'xbd-map@.service', 'xbd-metrics.service',
     'xbd-stop-order@.service', 'xbd-witness@.service']
     configure_file(input: unit + '.in', output: unit, configuration: unit_paths, install: true,
         install_dir: systemd_dir)
@@ -15,7 +15,9 @@ foreach role, words : {
         'after_start': '# Reconnects the block device of the volume, if there is one.\n' +
             'ExecStartPost=-+' + unit_paths['bindir'] + '/xbd map --again %i'},
     'standby': {'options': '--wait --standby', 'other_unit': 'xbd-export@%i.service',
-        'after_start': '# A standby is ready once clients can connect, whichever host owns the volume.'}}
+        'after_start': '# Reconnects the block device, if there is one, once the standby has the volume again.\n' +
+            'ExecStartPost=-+/bin/sh -c \'for i in 1 2 3 4 5 6 7 8 9 10; do ' + unit_paths['bindir'] +
+            '/xbd map --again %i && break; sleep 1; done\''}}
     configure_file(input: 'xbd-export@.service.in', output: 'xbd-' + role + '@.service',
         configuration: unit_paths + words + {'role': role}, install: true, install_dir: systemd_dir)
 endforeach

@@ -112,6 +112,37 @@ json_t *volume_handle_move(void *ctx, const json_t *req)
 	return json_pack("{s:I}", "moving", (json_int_t)i);
 }
 
+/*
+ * {"cmd":"set_replicas","shards":[[INDEX,SLOT],...]} drops these replicas; with "node" and "limit"
+ * as in "move" it adds them. Shards that are busy are skipped: the caller repeats the request.
+ */
+json_t *volume_handle_replicas(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+	const json_t *node = json_object_get(req, "node");
+	const char *why = NULL;
+	int at = node ? volume_find_or_add_node(vol, node, &why) : 0, index, slot, busy = 0;
+	json_t *one;
+	size_t i;
+
+	if (at < 0)
+		return json_pack("{s:s}", "error", why);
+	set_limit(vol, json_object_get(req, "limit"));
+	json_array_foreach(json_object_get(req, "shards"), i, one)
+	{
+		if (json_unpack(one, "[i,i]", &index, &slot) || index < 0 ||
+		    (unsigned)slot >= XBD_REPLICAS_MAX)
+			return json_pack("{s:s}", "error", "invalid shard in the request");
+		busy += 0 != (node ? co_add_replica(vol->co, volume_now(vol), (uint32_t)index,
+						    (uint8_t)slot, (uint8_t)at)
+				   : co_drop_replica(vol->co, volume_now(vol), (uint32_t)index,
+						     (uint8_t)slot));
+	}
+	vol->has_input = true;
+	volume_set_places(vol);
+	return json_pack("{s:i}", "busy", busy);
+}
+
 json_t *volume_handle_relayed(void *ctx, const json_t *req)
 {
 	const char *cmd = json_string_value(json_object_get(req, "cmd"));

@@ -218,6 +218,7 @@ const struct admin_handler volume_handlers[] = {
 	{"move", volume_handle_move},
 	{"pause_moves", volume_handle_pause},
 	{"cancel_moves", volume_handle_cancel},
+	{"set_replicas", volume_handle_replicas},
 	{"read_records", handle_read_records},
 	{"take", volume_handle_take},
 	{"node", volume_handle_node},
@@ -235,5 +236,6 @@ const struct admin_handler volume_relay_handlers[] = {
 	{"move", volume_handle_move},
 	{"pause_moves", volume_handle_pause},
 	{"cancel_moves", volume_handle_cancel},
+	{"set_replicas", volume_handle_replicas},
 	{NULL, NULL},
 };

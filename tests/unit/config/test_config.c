@@ -177,7 +177,7 @@ static void mistakes_of_form_are_named(void **state)
 	refused("\nnode = {\n witness = true;\n", 2, "", "never closed");
 	refused("spin_us = 1;\n};", 2, "", "unmatched }");
 	refused("[node]\nname = a", 1, "", "not written in brackets");
-	refused("node.name = \"a\";", 1, "", "is a group");
+	refused("node.nmae = \"a\";", 1, "node.nmae", "did you mean \"name\"");
 	refused("spin_us =\nrun_dir = \"/a\";", 1, "", "\"spin_us\" has no value");
 	refused("spin_us = ;", 1, "", "\"spin_us\" has no value");
 	refused("run_dir = /a b;", 1, "", "need quotes");

@@ -5,3 +5,5 @@ test('placement-spread', executable('test_spread', 'test_spread.c', include_dire
     dependencies: [placement, dep_cmocka]), suite: slow_unit, timeout: 120)
 test('placement-server', executable('test_server', 'test_server.c', include_directories: inc,
     dependencies: [placement, dep_cmocka]), suite: 'unit')
+test('placement-planner', executable('test_planner', 'test_planner.c', 'cluster_model.c', include_directories: inc,
+    dependencies: [placement, dep_cmocka]), suite: slow_unit, timeout: 300)

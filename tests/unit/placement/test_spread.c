@@ -19,13 +19,12 @@
 #define SHARDS	    60000u
 #define COPIES	    3u
 #define SHARD	    100u /* blocks */
-#define MOVES_MAX   (SHARDS * COPIES)
 #define PERCENT_OFF 5u
 
 struct cluster {
 	struct place_store store[STORES + DISKS]; /* room for one host more */
 	struct place_shard shard[SHARDS];
-	struct place_move move[MOVES_MAX];
+	struct place_move move[PLACE_MOVES_MAX(SHARDS)];
 	struct xbd_uuid volume[VOLUMES];
 	uint32_t nstores;
 };
@@ -90,13 +89,17 @@ static void check_shares(const struct cluster *c)
 
 static uint32_t plan(struct cluster *c)
 {
-	struct place_task t = {c->store, c->shard, c->nstores, SHARDS, VOLUMES, true};
-	uint32_t stuck;
-	int n = place_plan_moves(&t, c->move, MOVES_MAX, &stuck);
+	struct place_task t = {c->store, c->shard, c->nstores, SHARDS, PLACE_APART | PLACE_LEVEL,
+			       80};
+	uint32_t all = 0;
 
-	assert_true(n >= 0);
-	assert_int_equal(stuck, 0);
-	return (uint32_t)n;
+	for (int n; (n = place_plan_moves(&t, c->move)); all += (uint32_t)n) {
+		assert_true(n > 0);
+		assert_int_equal(t.stuck, 0);
+		for (int i = 0; i < n; i++)
+			c->shard[c->move[i].shard].store[c->move[i].copy] = c->move[i].to;
+	}
+	return all;
 }
 
 static int setup(void **state)
@@ -239,17 +242,17 @@ static void test_replicas_are_in_store_order_if_there_is_no_choice(void **state)
 static void test_copies_that_are_too_close_are_parted(void **state)
 {
 	struct place_shard shard = {&volume, 0, 0, SHARD, 3, {0, 1, 2}};
-	struct place_task t = {small, &shard, 6, 1, 1, false};
-	struct place_move move[4];
-	uint32_t stuck;
+	struct place_task t = {small, &shard, 6, 1, PLACE_APART, 80};
+	struct place_move move[PLACE_MOVES_MAX(1)];
 
 	for (uint32_t i = 0; i < 6; i++)
 		small[i] = (struct place_store){.weight = 1000, .used = SHARD, .host = i / 2};
-	assert_int_equal(place_plan_moves(&t, move, 4, &stuck), 1);
+	assert_int_equal(place_plan_moves(&t, move), 1);
 	assert_int_equal(move[0].why, PLACE_REASON_APART);
 	assert_in_range(move[0].from, 0, 1);
 	assert_in_range(move[0].to, 4, 5);
-	assert_int_equal(place_plan_moves(&t, move, 4, &stuck), 0);
+	shard.store[move[0].copy] = move[0].to;
+	assert_int_equal(place_plan_moves(&t, move), 0);
 }
 
 int main(void)

@@ -32,8 +32,9 @@ static uint8_t find_wanted_slots(const struct co_shard *sh, const struct xbd_rec
 {
 	const struct co_members *m = &sh->members;
 	uint8_t arrived = m->planned & rec_slots(rec);
+	uint8_t wanted = m->wanted & (uint8_t)(~m->dropping | rec_slots(rec));
 
-	return arrived ? (m->wanted & (uint8_t)~m->leaving) | arrived : m->wanted;
+	return arrived ? (wanted & (uint8_t)~m->leaving) | arrived : wanted;
 }
 
 uint8_t co_member_vacant_slots(const struct co_shard *sh, const struct xbd_record *rec)
@@ -88,6 +89,44 @@ void co_member_plan_move(struct co_shard *sh, uint8_t from, uint8_t to, uint8_t 
 	sh->replica[to].node = node;
 }
 
+/* The stores' records say how many replicas there should be, for a rebuild of the metadata. */
+static void set_wanted(struct co_shard *sh, uint8_t wanted)
+{
+	struct xbd_record *c = &sh->catalogue;
+	unsigned n = count_bits(wanted);
+
+	sh->members.wanted = wanted;
+	c->marks = (uint8_t)((c->marks & ~REC_MARK_REPLICAS(7)) | REC_MARK_REPLICAS(n));
+	if (c->mode == XBD_MODE_IN_SYNC)
+		c->min_copies = rec_fit_min_copies(c->min_copies, n);
+}
+
+void co_member_plan_add(struct co_shard *sh, uint8_t slot, uint8_t node)
+{
+	set_wanted(sh, sh->members.wanted | bit8(slot));
+	sh->members.joining |= bit8(slot);
+	sh->members.planned |= bit8(slot);
+	sh->replica[slot].node = node;
+}
+
+bool co_member_can_be_dropped(const struct xbd_record *rec, uint8_t drop, uint8_t synced)
+{
+	uint8_t others = rec_slots(rec) & (uint8_t)~drop;
+
+	return count_bits(synced & others) > count_bits(others) / 2 &&
+	       !(synced & drop && others & ~synced);
+}
+
+void co_member_plan_drop(struct co_shard *sh, uint8_t slot)
+{
+	uint8_t wanted = sh->members.wanted;
+
+	set_wanted(sh, wanted & (uint8_t)~bit8(slot));
+	sh->members.wanted = wanted; /* until a record without it has been served */
+	sh->members.planned &= (uint8_t)~bit8(slot);
+	sh->members.dropping = bit8(slot);
+}
+
 void co_member_forget_move(struct co_shard *sh, uint8_t to)
 {
 	sh->members.planned &= (uint8_t)~bit8(to);
@@ -111,7 +150,12 @@ void co_member_note_resolved(struct co_shard *sh)
 
 void co_member_note_served(struct co_shard *sh)
 {
-	sh->members.wanted = find_wanted_slots(sh, &sh->record);
+	uint8_t wanted = find_wanted_slots(sh, &sh->record);
+
+	if (sh->members.dropping)
+		set_wanted(sh, wanted);
+	sh->members.wanted = wanted;
+	sh->members.dropping = 0;
 	sh->members.lost = 0;					 /* the record names them no more */
 	sh->members.planned &= (uint8_t)~rec_slots(&sh->record); /* and these for good */
 }

@@ -29,6 +29,10 @@ void co_member_set_former(struct co_shard *sh, uint8_t slot, bool former);
 /* The store on this node shall take the place of another, once it was filled in a free slot. */
 void co_member_plan_move(struct co_shard *sh, uint8_t from, uint8_t to, uint8_t node);
 /* The store in slot `to` shall not become a member after all. */
+void co_member_plan_add(struct co_shard *sh, uint8_t slot, uint8_t node);
+/* The others must keep a quorum, and a good replica must not go while a bad one stays. */
+bool co_member_can_be_dropped(const struct xbd_record *rec, uint8_t drop, uint8_t synced);
+void co_member_plan_drop(struct co_shard *sh, uint8_t slot);
 void co_member_forget_move(struct co_shard *sh, uint8_t to);
 /* The store has dropped its data: the slot can be used for another one. */
 void co_member_free_slot(struct co_shard *sh, uint8_t slot);

@@ -6,6 +6,7 @@
  */
 #include "coordinator/recovery/epoch.h"
 #include "coordinator/recovery/members.h"
+#include "coordinator/recovery/record.h"
 #include "coordinator/state/awake.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/slots.h"
@@ -52,6 +53,82 @@ static int replace_store(struct co_shard *sh, uint8_t slot, uint8_t node)
 	return 0;
 }
 
+/* A store that has left keeps its slot until it has dropped its data; a dead one never does. */
+static bool take_slot(struct co_shard *sh, uint8_t slot)
+{
+	if (sh->replica[slot].node != XBD_SLOT_NONE && co_member_has_left(sh, slot) &&
+	    (!sh->replica[slot].link.alive || sh->replica[slot].link.failed_at)) {
+		co_member_set_former(sh, slot, false);
+		co_member_free_slot(sh, slot);
+	}
+	return sh->replica[slot].node == XBD_SLOT_NONE;
+}
+
+static void begin_to_fill(struct co_shard *sh, uint8_t slot)
+{
+	co_epoch_forget_replica(sh, slot);
+	co_wake(sh);
+	/* Writes on their way were not sent to it, and no replica that is asked for what there is
+	 * may have them yet. */
+	FOR_WRITES (sh, op)
+		co_inflight_leave_out(op, slot);
+}
+
+static bool is_changing(const struct co_shard *sh)
+{
+	return sh->members.leaving | sh->members.planned | sh->members.dropping;
+}
+
+int co_add_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot, uint8_t node)
+{
+	struct co_shard *sh = index < co->cfg.nshards ? &co->shards[index] : NULL;
+
+	XBD_ASSERT(now_ns >= co->now);
+	co->now = now_ns;
+	if (co->fenced)
+		return -XBD_EFENCED;
+	if (!sh || slot >= XBD_REPLICAS_MAX || node >= CO_NODES_MAX)
+		return -EINVAL;
+	if (sh->replica[slot].node == node)
+		return sh->members.wanted >> slot & 1 ? 0 : -EBUSY;
+	FOR_SLOTS (sh, i)
+		if (sh->replica[i].node == node)
+			return -EBUSY;
+	if (sh->phase != CO_SERVING || is_changing(sh) || !take_slot(sh, slot))
+		return -EBUSY;
+	co_member_plan_add(sh, slot, node);
+	begin_to_fill(sh, slot);
+	return 0;
+}
+
+int co_drop_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot)
+{
+	struct co_shard *sh = index < co->cfg.nshards ? &co->shards[index] : NULL;
+	uint8_t synced;
+
+	XBD_ASSERT(now_ns >= co->now);
+	co->now = now_ns;
+	if (co->fenced)
+		return -XBD_EFENCED;
+	if (!sh || slot >= XBD_REPLICAS_MAX)
+		return -EINVAL;
+	if (!(sh->members.wanted >> slot & 1))
+		return 0;
+	if (sh->phase != CO_SERVING || sh->members.leaving || sh->members.dropping ||
+	    sh->members.planned & ~bit8(slot) || co_record_changes_members(&sh->record))
+		return -EBUSY;
+	synced = co_slots_counting(sh) & co_slots_usable(sh);
+	FOR_BITS (i, synced)
+		if (sh->replica[i].dirty.count)
+			synced &= (uint8_t)~bit8(i);
+	if (rec_slots(&sh->record) >> slot & 1 &&
+	    !co_member_can_be_dropped(&sh->record, bit8(slot), synced))
+		return -EBUSY;
+	co_member_plan_drop(sh, slot);
+	co_epoch_begin(sh);
+	return 0;
+}
+
 int co_move(struct co *co, uint64_t now_ns, uint32_t index, uint8_t from, uint8_t to, uint8_t node)
 {
 	struct co_shard *sh = index < co->cfg.nshards ? &co->shards[index] : NULL;
@@ -72,15 +149,10 @@ int co_move(struct co *co, uint64_t now_ns, uint32_t index, uint8_t from, uint8_
 			return -EINVAL; /* two replicas on one node */
 	if (from == to)
 		return replace_store(sh, to, node);
-	if (sh->replica[to].node != XBD_SLOT_NONE || sh->members.leaving)
+	if (is_changing(sh) || !take_slot(sh, to))
 		return -EBUSY;
 	co_member_plan_move(sh, from, to, node);
-	co_epoch_forget_replica(sh, to);
-	co_wake(sh);
-	/* Writes on their way were not sent to it, and no replica that is asked for what there is
-	 * may have them yet. */
-	FOR_WRITES (sh, op)
-		co_inflight_leave_out(op, to);
+	begin_to_fill(sh, to);
 	return 0;
 }
 

@@ -20,10 +20,13 @@ static void change_members(struct co_shard *sh, struct xbd_record *rec, uint8_t 
 	uint8_t in = sh->members.joining & synced & (uint8_t)~rec_slots(rec);
 	uint8_t out = co_member_leaving_slots(sh, rec);
 	uint8_t back = in & co_member_vacant_slots(sh, rec);
+	uint8_t drop = sh->members.dropping & rec_slots(rec);
 
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
 		if (here >> i & 1)
 			rec->member[i] = *store_in(sh, i);
+	if (drop && co_member_can_be_dropped(rec, drop, here))
+		rec->member[__builtin_ctz(drop)] = (struct xbd_uuid){{0}};
 	/* without the old witness it takes all stores to accept a new one */
 	if (co_has_new_witness(sh, rec) && here == rec_slots(rec))
 		rec->witness = *store_in(sh, XBD_SLOT_WITNESS);

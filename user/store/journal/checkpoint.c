@@ -43,7 +43,7 @@ bool checkpoint_is_due(const struct store *st)
 
 	if (!checkpoint_may_start(st))
 		return false;
-	if (c->wanted || table_wants_space_back(st))
+	if (c->wanted || st->rebinding || table_wants_space_back(st))
 		return true;
 	return j->durable > c->lsn &&
 	       (table_wants_checkpoint(st) || j->next_lsn + j->blocks - c->lsn > j->ring / 3 * 2);

@@ -65,6 +65,29 @@ static uint64_t plan_zones(struct fmt_super *sb, uint64_t bytes,
 	return at + 65 * FMT_PAGE > bytes ? 0 : (bytes - at) / FMT_PAGE - 1;
 }
 
+static void set_slots(struct fmt_super *sb, uint64_t slots)
+{
+	if (fmt_is_long(sb))
+		sb->slots_long = slots;
+	else
+		sb->slots = (uint32_t)slots;
+	sb->spare = (uint32_t)clamp_u64(slots / 32, min_u64(slots / 8, 1024), SPARE_MAX);
+}
+
+/* The other zones stay: tables that outgrow theirs continue in the data zone. */
+uint64_t layout_grow(struct fmt_super *sb, uint64_t disk_bytes)
+{
+	uint64_t most = fmt_is_long(sb) ? FMT_SLOTS_MAX_LONG : FMT_SLOTS_MAX - 1;
+	uint64_t slots = min_u64((disk_bytes - sb->data_at) / FMT_PAGE - 1, most);
+	uint64_t bytes = sb->data_at + (slots + 1) * FMT_PAGE, before = sb->bytes;
+
+	if (bytes < before + STORE_GROWTH_MIN || sb->slots_before)
+		return 0;
+	set_slots(sb, slots);
+	sb->bytes = bytes;
+	return bytes - before;
+}
+
 int layout_plan(uint64_t bytes, const struct store_format_args *args, struct fmt_super *sb)
 {
 	uint64_t slots;
@@ -79,16 +102,12 @@ int layout_plan(uint64_t bytes, const struct store_format_args *args, struct fmt
 	}
 	if (!slots)
 		return -XBD_ETOOSMALL;
-	if (fmt_is_long(sb))
-		sb->slots_long = slots = clamp_u64(slots, 0, FMT_SLOTS_MAX_LONG);
-	else
-		sb->slots = (uint32_t)slots;
+	set_slots(sb, min_u64(slots, FMT_SLOTS_MAX_LONG));
 	sb->slots_before = args->slots_before;
 	sb->bytes = bytes;
 	sb->uuid = args->uuid;
 	sb->cluster = args->cluster;
 	sb->seed = args->seed;
-	sb->spare = (uint32_t)clamp_u64(slots / 32, min_u64(slots / 8, 1024), SPARE_MAX);
 	XBD_ASSERT(!layout_check(sb, bytes));
 	return 0;
 }

@@ -62,9 +62,18 @@ static void write_next_copy(struct store *st, int res)
 		      write_next_copy);
 }
 
+void store_bind(struct store *st, const struct xbd_uuid *cluster)
+{
+	st->next_cluster = *cluster;
+	st->rebinding = true;
+}
+
 void super_write(struct store *st, void (*next)(struct store *st, int err))
 {
 	XBD_ASSERT(next && !st->read_only);
+	if (st->rebinding)
+		st->super->cluster = st->next_cluster;
+	st->rebinding = false;
 	st->super->seq++;
 	page_seal(st->super, st->super, FMT_SUPER_MAGIC);
 	st->super_copies.next = next;

@@ -280,6 +280,8 @@ static void use_super(struct store *st)
 		refuse_super(st, err);
 		return;
 	}
+	/* No new slot is used before all copies of the superblock have the new size. */
+	st->recovery.grown = st->read_only ? 0 : layout_grow(st->super, st->disk->size);
 	err = alloc_all(st);
 	if (err) {
 		st_fail_call(st, err, "tables");
@@ -289,8 +291,8 @@ static void use_super(struct store *st)
 		return;
 	}
 	st->recovery.clean = st->super->clean;
-	st->recover->summary =
-		summary_take_name(st, st->recover->chosen) && !st->read_only && !st->check_tables;
+	st->recover->summary = summary_take_name(st, st->recover->chosen) && !st->read_only &&
+			       !st->check_tables && !st->recovery.grown;
 	if (st->read_only) {
 		handle_super_written(st, 0);
 		return;

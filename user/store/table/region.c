@@ -63,6 +63,16 @@ void region_set_bad(struct store *st, uint32_t ext, uint32_t region, bool bad)
 	st->tables->bad_regions += bad ? 1 : -1u;
 }
 
+uint32_t table_count_data(const struct store *st, const struct shard *sh, uint32_t index)
+{
+	const uint8_t *data = &st->tables->region_data[region_of(sh->page.ext[index] - 1, 0)];
+	uint32_t blocks = 0;
+
+	for (uint32_t r = 0; r < FMT_EXT_REGIONS; r++)
+		blocks += data[r] < XBD_REGION_BLOCKS ? data[r] : XBD_REGION_BLOCKS;
+	return blocks;
+}
+
 void region_clear(struct store *st, uint32_t ext)
 {
 	uint64_t first = region_of(ext, 0);

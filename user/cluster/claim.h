@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * How commands and managers keep out of each other's way, on any number of hosts. Each plans for
+ * itself; what it is about to do becomes visible to the others before the next one plans.
+ */
+#ifndef XBD_CLUSTER_CLAIM_H
+#define XBD_CLUSTER_CLAIM_H
+
+#include <jansson.h>
+
+#include "cluster/cluster.h"
+
+enum claim_kind {
+	CLAIM_MANAGER, /* by the active one */
+	CLAIM_COMMAND, /* by each command that moves data: managers leave optional steps to it */
+	CLAIM_PLAN,    /* from looking at the cluster until a step is claimed */
+	CLAIM_STEP,    /* of a volume, while a step is carried out */
+	CLAIM_EDIT,    /* of a volume, while it is created, grown, renamed or deleted */
+};
+
+struct claim {
+	enum claim_kind kind;
+	struct xbd_uuid uuid; /* of the volume; for CLAIM_COMMAND any; else zero */
+	const char *to; /* CLAIM_STEP: the node that is about to get so many blocks, or NULL */
+	uint64_t blocks;
+};
+
+/* Waits for up to wait_ms. -EBUSY: cl->why names the holder. */
+int claim_take(struct cluster *cl, const struct claim *c, unsigned wait_ms);
+void claim_release(struct cluster *cl, const struct claim *c);
+/* The edit claim of a volume. Waits long enough for that of a killed command to expire. */
+int claim_volume(struct cluster *cl, struct claim *c, const struct xbd_uuid *volume);
+/* The same for CLAIM_PLAN. */
+int claim_plan(struct cluster *cl, struct claim *c);
+/* Held until the metadata is closed. */
+int claim_as_command(struct cluster *cl);
+
+/* *all: a new reference, also after an error. */
+int claims_load(struct cluster *cl, json_t **all);
+/* The holder, or NULL; *c gets `to` and `blocks`. All are valid as long as `all`. */
+const char *claims_find(const json_t *all, struct claim *c);
+bool claims_have_command(const json_t *all);
+
+#endif

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The manager plans and takes steps unasked. One is active at a time; the others wait for its
+ * claim. All that it must remember is in the metadata, so it may be killed at any moment, and no
+ * I/O waits for it. What it does, and why, goes to cluster.note.
+ */
+#ifndef XBD_CLUSTER_MANAGER_H
+#define XBD_CLUSTER_MANAGER_H
+
+#include "cluster/step.h"
+
+/* What the manager would do now. balance_free and view_free follow in any case. */
+int manager_plan(struct cluster *cl, struct view *w, struct balance *b);
+/* Who is active, or NULL; valid as long as the view. */
+const char *manager_find(const struct view *w);
+int manager_set_paused(struct cluster *cl, bool paused);
+/* Until *stop is set, by a signal handler without SA_RESTART. Opens the metadata itself. */
+void manager_run(struct cluster *cl, const struct step_ops *ops, void *ctx,
+		 const volatile sig_atomic_t *stop);
+
+#endif

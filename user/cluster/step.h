@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Carries out one step of a plan through the volume's export; a volume without one is opened for
+ * maintenance meanwhile. The caller holds the step's claim. A step that is interrupted at any point
+ * shows up in the next plan.
+ */
+#ifndef XBD_CLUSTER_STEP_H
+#define XBD_CLUSTER_STEP_H
+
+#include <signal.h>
+
+#include "cluster/balance.h"
+#include "cluster/move.h"
+
+struct step_ops {
+	/* Only regions, bytes and trouble are set. */
+	void (*progress)(void *ctx, const struct balance_step *s, const struct move_progress *p);
+	/*
+	 * Runs in a child process until SIGTERM: opens a volume that has no owner, to move and
+	 * repair its replicas. It accepts no clients and yields to any export.
+	 */
+	void (*maintain)(void *ctx, const struct copies *copies);
+};
+
+struct stepper {
+	struct cluster *cl;
+	const struct nodes *nodes;	   /* queried */
+	const volatile sig_atomic_t *stop; /* set by a signal handler without SA_RESTART */
+	const struct step_ops *ops;
+	void *ctx;
+	bool unasked; /* for a manager: waits for no absent target, and keeps the rate limit in
+			 force */
+
+	/* Results, and private. */
+	uint32_t cancelled; /* replicas, by a CANCEL step */
+	const struct balance_step *step;
+	bool remote;	   /* the volume is owned by another host */
+	bool obsolete;	   /* the plan would be another one now */
+	pid_t maintenance; /* 0 = none runs */
+	int64_t checked_ms;
+};
+
+/* 0; -EINTR: stopped; -ERESTART: the cluster has changed, plan again; or an error with cl->why. */
+int step_run(struct stepper *r, const struct balance_step *s);
+/* Reports the progress of a step that another process runs; limit: also sets its rate. */
+void step_follow(struct stepper *r, const struct balance_step *s, bool limit);
+
+#endif

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "cluster/view.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/minmax.h"
+#include "cluster/domains.h"
+
+const struct meta_intent *view_node_intent(const struct view *w, size_t node, enum intent_kind kind)
+{
+	return meta_intents_find(&w->intents, kind, &w->nodes.node[node].store);
+}
+
+static enum place_sign read_sign(const struct node_live *live)
+{
+	if (!live->answers)
+		return live->err == -ETIMEDOUT || live->err == -ECONNREFUSED ||
+				       live->err == -EHOSTUNREACH
+			       ? PLACE_SILENT
+			       : PLACE_UNUSABLE;
+	if (!live->here)
+		return PLACE_UNUSABLE;
+	if (live->info.flags & XBD_INFO_FAILED)
+		return PLACE_FAILED;
+	return live->info.flags & XBD_INFO_HUNG ? PLACE_HUNG : PLACE_WORKS;
+}
+
+static int judge_nodes(struct view *w, uint32_t replace_after_s)
+{
+	uint64_t now = (uint64_t)time(NULL);
+
+	domains_fill(&w->nodes, w->volumes, w->nvolumes, w->stores);
+	for (size_t i = 0; i < w->nodes.n; i++) {
+		const struct meta_intent *down = view_node_intent(w, i, INTENT_DOWN);
+
+		w->seen[i] = (struct place_sighting){
+			.sign = read_sign(&w->nodes.live[i]),
+			.maintenance = view_node_intent(w, i, INTENT_MAINTENANCE),
+			.given_up = view_node_intent(w, i, INTENT_OUT),
+			.down_s = down ? now - min_u64(now, down->number) : 0,
+		};
+	}
+	return place_judge_stores(w->stores, w->seen, (uint32_t)w->nodes.n,
+				  replace_after_s ? replace_after_s : UINT64_MAX);
+}
+
+/* Claims come first: a step is in the volume's record by the time that its claim ends. */
+int view_complete(struct view *w, struct cluster *cl, uint32_t replace_after_s)
+{
+	int err = claims_load(cl, &w->claims);
+
+	if (err)
+		return err;
+	err = meta_intents_load(cl->meta, &w->intents);
+	if (!err)
+		err = meta_volume_list(cl->meta, &w->volumes, &w->nvolumes);
+	if (err)
+		return cluster_fail_meta(cl, err);
+	w->copies = calloc(w->nvolumes + 1, sizeof(*w->copies));
+	w->stores = calloc(w->nodes.n + 1, sizeof(*w->stores));
+	w->seen = calloc(w->nodes.n + 1, sizeof(*w->seen));
+	err = w->copies && w->stores && w->seen ? judge_nodes(w, replace_after_s) : -ENOMEM;
+	if (err < 0)
+		return cluster_fail(cl, err, "out of memory");
+	w->outage = err;
+	return copies_ask_all(w->copies, cl, &w->nodes, w->volumes, w->nvolumes);
+}
+
+int view_load(struct view *w, struct cluster *cl, uint32_t replace_after_s)
+{
+	int err;
+
+	*w = (struct view){0};
+	err = nodes_query(cl, &w->nodes);
+	return err ? err : view_complete(w, cl, replace_after_s);
+}
+
+void view_free(struct view *w)
+{
+	for (size_t i = 0; w->copies && i < w->nvolumes; i++)
+		copies_free(&w->copies[i]);
+	free(w->copies);
+	meta_volume_list_free(w->volumes, w->nvolumes);
+	nodes_free(&w->nodes);
+	free(w->intents.at);
+	json_decref(w->claims);
+	free(w->stores);
+	free(w->seen);
+	*w = (struct view){0};
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The whole cluster at one moment: what the metadata wants, and what the nodes say. */
+#ifndef XBD_CLUSTER_VIEW_H
+#define XBD_CLUSTER_VIEW_H
+
+#include "cluster/claim.h"
+#include "cluster/copies.h"
+#include "meta/intent.h"
+#include "placement/outage.h"
+
+struct view {
+	struct nodes nodes;
+	struct meta_volume *volumes;
+	struct copies *copies; /* by volume */
+	size_t nvolumes;
+	struct meta_intents intents;
+	json_t *claims;
+	struct place_store *stores;  /* by node */
+	struct place_sighting *seen; /* the same */
+	bool outage;		     /* as in place_judge_stores() */
+};
+
+/*
+ * The metadata is open. Nodes that have been down for replace_after_s are given up; 0 = only those
+ * that a manager has given up. view_free follows in any case.
+ */
+int view_load(struct view *w, struct cluster *cl, uint32_t replace_after_s);
+/* The same for a view that is zeroed but for its nodes, which were queried. */
+int view_complete(struct view *w, struct cluster *cl, uint32_t replace_after_s);
+void view_free(struct view *w);
+/* What is recorded about the store of a node; NULL = nothing of this kind. */
+const struct meta_intent *view_node_intent(const struct view *w, size_t node,
+					   enum intent_kind kind);
+
+#endif

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include <stdio.h>
+
+#include "cluster/view.h"
+#include "cmd/cli.h"
+#include "cmd/out.h"
+
+/* In bytes. Of a node that does not work, `used` and `free` are -1. */
+struct space {
+	int64_t size, used, free, provisioned;
+};
+
+static struct space measure_node(const struct view *w, size_t i)
+{
+	const struct node_live *live = &w->nodes.live[i];
+	bool known = node_works(live);
+
+	return (struct space){
+		.size = (int64_t)w->nodes.node[i].blocks * XBD_BLOCK_SIZE,
+		.used = known ? (int64_t)(live->blocks - live->free) * XBD_BLOCK_SIZE : -1,
+		.free = known ? (int64_t)live->free * XBD_BLOCK_SIZE : -1,
+		.provisioned = (int64_t)w->stores[i].used * XBD_BLOCK_SIZE,
+	};
+}
+
+static void add_row(struct out *o, const char *name, const struct space *s)
+{
+	out_cell(o, "%s", name);
+	out_cell(o, "%s", cli_cell((uint64_t)s->size));
+	out_cell(o, "%s", s->used < 0 ? "" : cli_cell((uint64_t)s->used));
+	out_cell(o, "%s", s->free < 0 ? "" : cli_cell((uint64_t)s->free));
+	out_cell(o, s->used < 0 || !s->size ? "-" : "%.0f%%",
+		 (double)s->used * 100 / (double)(s->size ?: 1));
+	out_cell(o, "%s", cli_cell((uint64_t)s->provisioned));
+}
+
+static json_t *space_json(const char *name, const struct space *s)
+{
+	return json_pack("{s:s*, s:I, s:o, s:o, s:I}", "name", name, "size", (json_int_t)s->size,
+			 "used", cli_used_json(s->used), "free", cli_used_json(s->free),
+			 "provisioned", (json_int_t)s->provisioned);
+}
+
+/* Fills both the table and the JSON. */
+static void list_nodes(const struct view *w, struct out *o, json_t *result)
+{
+	json_t *list = json_array();
+	struct space total = {0};
+
+	for (size_t i = 0; i < w->nodes.n; i++) {
+		struct space s = measure_node(w, i);
+
+		if (w->nodes.node[i].witness)
+			continue;
+		add_row(o, w->nodes.node[i].name, &s);
+		json_array_append_new(list, space_json(w->nodes.node[i].name, &s));
+		total.provisioned += s.provisioned;
+		if (s.used < 0)
+			continue;
+		total.size += s.size;
+		total.used += s.used;
+		total.free += s.free;
+	}
+	add_row(o, "total", &total);
+	json_object_set_new(result, "total", space_json(NULL, &total));
+	json_object_set_new(result, "nodes", list);
+}
+
+static void list_volumes(const struct view *w, struct out *o, json_t *result)
+{
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < w->nvolumes; i++) {
+		const struct meta_volume *v = &w->volumes[i];
+		int64_t used = copies_used_in_all(&w->copies[i]) * XBD_BLOCK_SIZE;
+
+		out_cell(o, "%s", v->name);
+		out_cell(o, "%s", cli_cell(v->size));
+		out_cell(o, "%s", used < 0 ? "" : cli_cell((uint64_t)used));
+		out_cell(o, "%u", v->replicas);
+		out_cell(o, "%s", used < 0 ? "" : cli_cell((uint64_t)used * v->replicas));
+		out_cell(o, "%s", v->thin ? "yes" : "no");
+		json_array_append_new(
+			list, json_pack("{s:s, s:I, s:o, s:i, s:o, s:b}", "name", v->name, "size",
+					(json_int_t)v->size, "used", cli_used_json(used),
+					"replicas", (int)v->replicas, "raw",
+					cli_used_json(used * v->replicas), "thin", v->thin));
+	}
+	json_object_set_new(result, "volumes", list);
+}
+
+int cmd_df(struct cli *c)
+{
+	static const char *const node_heads[] = {"NODE", ">SIZE",	 ">USED", ">FREE",
+						 ">USE", ">PROVISIONED", NULL};
+	static const char *const volume_heads[] = {"VOLUME", ">SIZE", ">USED", ">REPLICAS",
+						   ">RAW",   "THIN",  NULL};
+	struct view w = {0};
+	struct out *nodes, *volumes;
+	json_t *result;
+
+	if (cli_open(c) || cli_result(c, view_load(&w, &c->cluster, 0))) {
+		view_free(&w);
+		return CMD_FAILED;
+	}
+	result = json_object();
+	list_nodes(&w, nodes = out_new(node_heads), result);
+	list_volumes(&w, volumes = out_new(volume_heads), result);
+	view_free(&w);
+	if (c->line.json) {
+		out_free(nodes);
+		out_free(volumes);
+		return cli_json(result);
+	}
+	json_decref(result);
+	out_print(nodes, stdout);
+	out_print_apart(volumes, stdout);
+	return CMD_OK;
+}

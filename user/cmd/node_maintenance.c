@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include <stdio.h>
+
+#include "cluster/maintenance.h"
+#include "cmd/cli.h"
+
+static void print_names(const char *kind, const json_t *names)
+{
+	printf("%s%s", kind, json_array_size(names) == 1 ? "" : "s");
+	for (size_t i = 0; i < json_array_size(names); i++)
+		printf("%s %s", i ? "," : "", json_string_value(json_array_get(names, i)));
+}
+
+static void print_result(const struct maintenance *m, bool begun)
+{
+	if (!m->end) {
+		print_names("node", m->nodes);
+		if (json_array_size(m->stopped))
+			print_names(" cannot be spared: I/O would stop on volume", m->stopped);
+		puts(json_array_size(m->stopped) ? "" : " can be spared: no volume stops");
+	}
+	if (m->dry_run || (!m->end && !begun))
+		return;
+	print_names("node", m->nodes);
+	if (m->end)
+		puts(": maintenance has ended");
+	else
+		printf(": in maintenance; afterwards run \"xbd node maintenance %s --end\"\n",
+		       m->node);
+}
+
+int cmd_node_maintenance(struct cli *c)
+{
+	struct maintenance m = {c->line.arg[0], cmd_opt(&c->line, "end"),
+				cmd_opt(&c->line, "force"), cmd_opt(&c->line, "dry-run")};
+	bool spared, begun;
+	int err;
+
+	if (m.end && (m.force || m.dry_run))
+		return cli_usage(c, "--end takes neither --force nor --dry-run");
+	err = cli_open(c) ?: cli_result(c, maintenance_change(&c->cluster, &m));
+	spared = !json_array_size(m.stopped);
+	begun = !m.end && !m.dry_run && (spared || m.force);
+	if (!err && c->line.json)
+		cli_json(json_pack("{s:O, s:b, s:O, s:b}", "nodes", m.nodes, "spared", spared,
+				   "stopped", m.stopped, "maintenance", begun));
+	else if (!err)
+		print_result(&m, begun);
+	fflush(stdout);
+	if (!err && !spared && !begun)
+		err = cli_fail(
+			c,
+			"the machine is needed: wait until \"xbd status\" shows the other replicas "
+			"in sync and no other node in maintenance, or use --force");
+	json_decref(m.nodes);
+	json_decref(m.stopped);
+	return err;
+}

@@ -397,16 +397,14 @@ struct xbd_info {
 	__u32 quiet_ms; /* 124 milliseconds since an owner was heard, or since the daemon's start */
 };
 #define XBD_INFO_WITNESS 1u
-#define XBD_INFO_FAILED	 2u    /* out of service after a disk error */
-#define XBD_INFO_NOSPACE 4u    /* the storage below the store is full */
-#define XBD_INFO_REUSES	 8u    /* takes shard numbers that were used before */
-#define XBD_INFO_STATES	 256u  /* answers STATE */
-#define XBD_INFO_RELAYS	 512u  /* passes WANT on */
-#define XBD_INFO_HUNG	 1024u /* the disk completes no requests */
-#define XBD_INFO_OWNER	 2048u /* if `ver2` of INFO had it: `name` is the owner's address */
-#define XBD_INFO_USED                                                                              \
-	4096u /* if `ver2` of INFO had it: `ended` is the shard's blocks with data                 \
-	       */
+#define XBD_INFO_FAILED	 2u	/* out of service after a disk error */
+#define XBD_INFO_NOSPACE 4u	/* the storage below the store is full */
+#define XBD_INFO_REUSES	 8u	/* takes shard numbers that were used before */
+#define XBD_INFO_STATES	 256u	/* answers STATE */
+#define XBD_INFO_RELAYS	 512u	/* passes WANT on */
+#define XBD_INFO_HUNG	 1024u	/* the disk completes no requests */
+#define XBD_INFO_OWNER	 2048u	/* if `ver2` of INFO had it: `name` is the owner's address */
+#define XBD_INFO_USED	 4096u	/* if `ver2` asked for it: `ended` is the blocks with data */
 #define XBD_INFO_DAMAGED 8192u	/* ... and some of them are known to be damaged */
 #define XBD_INFO_GROWN	 16384u /* the disk has grown since the daemon's start */
 #define XBD_INFO_BINDS	 32768u /* knows the two requests below */

@@ -38,6 +38,7 @@ placement() {
 }
 
 # All volumes have their number of replicas, in sync and on none of these nodes.
+# shellcheck disable=SC2120 # the list may be empty
 healed_without() {
 	x volume list --json | jq -e --args 'all(.volumes[]; .replicas as $n | all(.shards[].members;
 		length == $n and all(.[]; .node | IN($ARGS.positional[]) | not)))' "$@" >/dev/null &&

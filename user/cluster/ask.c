@@ -9,7 +9,6 @@
 #include "base/minmax.h"
 #include "io/clock.h"
 #include "keys/keys.h"
-#include "meta/lock.h"
 
 #define COMPARE_MS 400u
 #define QUICK_MS   300u
@@ -104,10 +103,8 @@ void ask_run(struct cluster *cl, struct wire_call *calls, unsigned n, unsigned t
 	struct xbd_keyring kr;
 	int err = keys_load(cl->conf->key_file, &kr, why, sizeof(why));
 
-	if (cl->meta)
-		(void)meta_renew_locks(cl->meta);
 	if (!err) {
-		wire_call_run(&kr, calls, n, timeout_ms);
+		wire_call_run_locked(&kr, calls, n, timeout_ms, cl->meta);
 		explain_silence(&kr, calls, n, (unsigned)min_u64(timeout_ms / 2, COMPARE_MS));
 		return;
 	}

@@ -168,7 +168,7 @@ static struct balance_step *find_step(struct balance *b, const struct balance_st
 	*last = ++b->nsteps;
 	*s = *like;
 	s->only = calloc(s->volume->nshards, sizeof(*s->only));
-	return s->only ? s : NULL;
+	return s;
 }
 
 static uint32_t count_blocks_to_copy(const struct place_shard *s, const struct place_move *m)
@@ -199,7 +199,7 @@ static int group_moves(struct balance *b, const struct view *w, const struct pla
 		struct balance_step *s =
 			find_step(b, &like, &last[shard->volume_no], last + w->nvolumes);
 
-		if (!s) {
+		if (!s || !s->only) {
 			err = -ENOMEM;
 			break;
 		}

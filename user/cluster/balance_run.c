@@ -210,10 +210,9 @@ static int check_count(struct run *r)
 			if (members != v->replicas)
 				return cluster_fail(r->cl, -ENOSPC,
 						    "shard %u of volume %s has %u of %u replicas: "
-						    "no other node is running, "
+						    "no other node is running, out of maintenance, "
 						    "in another failure domain, and has room. Add "
-						    "a node and repeat the "
-						    "command, or set a lower number",
+						    "one and retry, or set a lower number",
 						    v->shards[i].id, v->name, members, v->replicas);
 		}
 	return 0;

@@ -20,6 +20,11 @@ static int check_not_exported(struct cluster *cl, const struct meta_volume *v)
 	int err = daemon_call(cl, "export", v->name, "status", &status);
 
 	json_decref(status);
+	if (err == -ETIMEDOUT) /* its leases have run out, but it may continue at any time */
+		return cluster_fail(
+			cl, -XBD_EINUSE,
+			"the export of volume %s on this host is stopped or hung: end it first",
+			v->name);
 	return err ? 0
 		   : cluster_fail(cl, -XBD_EINUSE,
 				  "volume %s is exported on this host: stop the export first",
@@ -185,8 +190,6 @@ int volume_delete(struct cluster *cl, const struct nodes *nodes, struct meta_vol
 	err = meta_intents_load(cl->meta, &intents);
 	if (err)
 		cluster_fail_meta(cl, err);
-	else if (meta_intents_find(&intents, INTENT_RENAME, &v->uuid))
-		err = cluster_fail(cl, -EAGAIN, "volume %s is being renamed: retry", v->name);
 	else
 		err = delete_volume(cl, nodes, v, force,
 				    meta_intents_find(&intents, INTENT_DELETE, &v->uuid));

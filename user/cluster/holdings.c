@@ -12,6 +12,7 @@ struct batch {
 	const struct nodes *nodes;
 	struct xbd_keyring keys;
 	unsigned timeout_ms;
+	struct meta *meta;
 	bool listing; /* a store's next shard will do, if it lacks the one asked for */
 	bool skips_silent;
 	struct wire_call call[WIRE_CALLS_MAX];
@@ -64,7 +65,7 @@ static bool names_shard(const struct wire_call *call)
 
 static void send_batch(struct batch *b)
 {
-	wire_call_run(&b->keys, b->call, b->n, b->timeout_ms);
+	wire_call_run_locked(&b->keys, b->call, b->n, b->timeout_ms, b->meta);
 	for (unsigned i = 0; i < b->n; i++) {
 		const struct wire_call *call = &b->call[i];
 
@@ -150,6 +151,7 @@ int holdings_ask(struct holdings *h, struct cluster *cl, const struct nodes *nod
 	b->h = h;
 	b->nodes = nodes;
 	b->timeout_ms = timeout_ms;
+	b->meta = cl->meta;
 	b->listing = !v;
 	b->skips_silent = nodes->live;
 	err = keys_load(cl->conf->key_file, &b->keys, cl->why, sizeof(cl->why));

@@ -12,7 +12,8 @@
 #include "health/finding.h"
 #include "meta/move.h"
 
-#define ASK_TIMEOUT_MS 1000u
+#define ASK_TIMEOUT_MS	  1000u
+#define PURGE_IF_UNOPENED 1 /* `number` of a purge that no deletion has asked for */
 
 struct sweep {
 	struct cluster *cl;
@@ -121,11 +122,26 @@ static bool drop_excluded(struct sweep *s, const struct holding *h, const struct
 	return dropped;
 }
 
+/* Metadata that was restored from the moment of a creation has an intent, but no record. */
+static bool was_opened(const struct sweep *s, const struct xbd_uuid *volume)
+{
+	for (const struct holding *h = s->holdings.all; h < s->holdings.all + s->holdings.n; h++)
+		if (!h->retired && h->rec.bal > 1 && uuid_equal(&h->rec.volume, volume))
+			return true;
+	return false;
+}
+
+static const struct meta_intent *find_purge(const struct sweep *s, const struct xbd_uuid *volume)
+{
+	const struct meta_intent *purge = meta_intents_find(&s->intents, INTENT_PURGE, volume);
+
+	return purge && purge->number == PURGE_IF_UNOPENED && was_opened(s, volume) ? NULL : purge;
+}
+
 /* False = the metadata does not know it. */
 static bool sweep_holding(struct sweep *s, const struct holding *h, bool drop)
 {
-	const struct meta_intent *purge =
-		meta_intents_find(&s->intents, INTENT_PURGE, &h->rec.volume);
+	const struct meta_intent *purge = find_purge(s, &h->rec.volume);
 	const struct meta_volume *v = find_volume(s, &h->rec.volume);
 	const struct meta_shard *shard = find_shard(v, h);
 	const char *node = s->nodes->node[h->node].name;
@@ -206,10 +222,10 @@ static int undo_create(struct sweep *s, const struct meta_intent *intent)
 {
 	struct meta_volume *v = find_volume(s, &intent->uuid);
 	struct meta_intent purge = *intent;
-	bool fenced = !v;
+	bool fenced = !v, keep = !v && was_opened(s, &intent->uuid);
 	int err = 0;
 
-	for (size_t i = 0; i < s->holdings.n && !err; i++) {
+	for (size_t i = 0; i < s->holdings.n && !err && !keep; i++) {
 		const struct holding *h = &s->holdings.all[i];
 
 		if (h->retired || !uuid_equal(&h->rec.volume, &intent->uuid) || find_shard(v, h) ||
@@ -222,7 +238,8 @@ static int undo_create(struct sweep *s, const struct meta_intent *intent)
 		s->left += err || !drop_holding(s, h, intent->name, "its creation was interrupted");
 	}
 	purge.kind = INTENT_PURGE;
-	if (!err && !v && (s->left || !has_heard_all(s)))
+	purge.number = PURGE_IF_UNOPENED;
+	if (!err && !v && !keep && (s->left || !has_heard_all(s)))
 		err = meta_intent_set(s->cl->meta, &purge);
 	if (!err && (!v || !s->left))
 		err = meta_intent_clear(s->cl->meta, INTENT_CREATE, &intent->uuid);

@@ -226,7 +226,8 @@ void manager_run(struct cluster *cl, const struct step_ops *ops, void *ctx,
 				 : STANDBY_MS);
 		do
 			cluster_sleep_ms(cl, POLL_MS);
-		while (!*stop && !workers_reap(&m.workers) && clock_now_ms() < next);
+		while (!*stop && !workers_reap(&m.workers) && clock_now_ms() < next &&
+		       !(m.active && meta_renew_locks(cl->meta) == -ENOLCK));
 	}
 	step_down(&m);
 }

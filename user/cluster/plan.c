@@ -284,8 +284,12 @@ int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 	XBD_ASSERT(want >= v->nshards);
 	c.store = calloc(nodes->n + 1, sizeof(*c.store));
 	c.allowed = calloc(nodes->n + 1, sizeof(*c.allowed));
-	err = c.store && c.allowed ? load_stores(cl, &c)
-				   : cluster_fail(cl, -ENOMEM, "out of memory");
+	if (!c.store || !c.allowed) {
+		free(c.store);
+		free(c.allowed);
+		return cluster_fail(cl, -ENOMEM, "out of memory");
+	}
+	err = load_stores(cl, &c);
 	if (!err)
 		err = find_candidates(cl, &c, v, among);
 	if (!err)

@@ -181,13 +181,31 @@ static int volume_reload(struct cluster *cl, struct meta_volume *v)
 	return 0;
 }
 
+/* Halfway through a rename the volume has two records: a change to one would spoil the other. */
+static int check_not_renaming(struct cluster *cl, const struct meta_volume *v)
+{
+	struct meta_intents intents;
+	int err = meta_intents_load(cl->meta, &intents);
+
+	if (err)
+		cluster_fail_meta(cl, err);
+	else if (meta_intents_find(&intents, INTENT_RENAME, &v->uuid))
+		err = cluster_fail(
+			cl, -EAGAIN,
+			"a rename of volume %s was interrupted: repeat this command, which "
+			"finishes the rename first",
+			v->name);
+	free(intents.at);
+	return err;
+}
+
 int volume_claim(struct cluster *cl, struct claim *claim, struct meta_volume *v)
 {
 	int err = claim_volume(cl, claim, &v->uuid);
 
 	if (err)
 		return err;
-	err = volume_reload(cl, v);
+	err = check_not_renaming(cl, v) ?: volume_reload(cl, v);
 	if (err)
 		claim_release(cl, claim);
 	return err;

@@ -12,6 +12,7 @@
 #include "config/uuid.h"
 #include "io/clock.h"
 #include "keys/seal.h"
+#include "meta/lock.h"
 
 #define RESEND_MIN_MS 50
 #define RESEND_MAX_MS 500
@@ -146,6 +147,12 @@ static unsigned await_answers(struct wire_call *calls, unsigned n, const struct 
 void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsigned n,
 		   unsigned timeout_ms)
 {
+	wire_call_run_locked(kr, calls, n, timeout_ms, NULL);
+}
+
+void wire_call_run_locked(const struct xbd_keyring *kr, struct wire_call *calls, unsigned n,
+			  unsigned timeout_ms, struct meta *locks)
+{
 	struct keys k = {.ring = kr, .sealer = sealer_new()};
 	int64_t end_ms = clock_now_ms() + timeout_ms, next_ms;
 	unsigned wait_ms = RESEND_MIN_MS;
@@ -159,6 +166,8 @@ void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsign
 			calls[i].err = -ENOMEM;
 	}
 	while (n && clock_now_ms() < end_ms) {
+		if (locks)
+			(void)meta_renew_locks(locks);
 		for (unsigned i = 0; i < n; i++)
 			if (is_waiting(&calls[i]))
 				send_question(&calls[i], &k);

@@ -38,6 +38,10 @@ struct wire_call {
  */
 void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsigned n,
 		   unsigned timeout_ms);
+/* The same, and the locks held in this metadata do not expire meanwhile. */
+struct meta;
+void wire_call_run_locked(const struct xbd_keyring *kr, struct wire_call *calls, unsigned n,
+			  unsigned timeout_ms, struct meta *locks);
 /*
  * What went wrong with a call, to follow "NAME (ADDR) ": "does not answer: ...". If err is 0, the
  * text of the answer's status.

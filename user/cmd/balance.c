@@ -208,7 +208,7 @@ static void on_skipped(void *ctx)
 
 static void on_undone(void *ctx, const char *volume, uint32_t replicas)
 {
-	if (!((struct progress *)ctx)->c->line.json)
+	if (replicas && !((struct progress *)ctx)->c->line.json)
 		printf("volume %s: cancelled the move of %u replica%s\n", volume, replicas,
 		       replicas == 1 ? "" : "s");
 	fflush(stdout);

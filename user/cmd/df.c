@@ -66,6 +66,17 @@ static void list_nodes(const struct view *w, struct out *o, json_t *result)
 	json_object_set_new(result, "nodes", list);
 }
 
+/* By the replicas that exist, which are not always as many as are wanted. */
+static int64_t count_raw(const struct copies *c)
+{
+	int64_t blocks = 0;
+
+	for (uint32_t i = 0; i < c->v->nshards; i++)
+		META_MEMBERS (&c->v->shards[i], k)
+			blocks += copies_used(c, i);
+	return blocks * XBD_BLOCK_SIZE;
+}
+
 static void list_volumes(const struct view *w, struct out *o, json_t *result)
 {
 	json_t *list = json_array();
@@ -73,18 +84,19 @@ static void list_volumes(const struct view *w, struct out *o, json_t *result)
 	for (size_t i = 0; i < w->nvolumes; i++) {
 		const struct meta_volume *v = &w->volumes[i];
 		int64_t used = copies_used_in_all(&w->copies[i]) * XBD_BLOCK_SIZE;
+		int64_t raw = used < 0 ? -1 : count_raw(&w->copies[i]);
 
 		out_cell(o, "%s", v->name);
 		out_cell(o, "%s", cli_cell(v->size));
 		out_cell(o, "%s", used < 0 ? "" : cli_cell((uint64_t)used));
 		out_cell(o, "%u", v->replicas);
-		out_cell(o, "%s", used < 0 ? "" : cli_cell((uint64_t)used * v->replicas));
+		out_cell(o, "%s", used < 0 ? "" : cli_cell((uint64_t)raw));
 		out_cell(o, "%s", v->thin ? "yes" : "no");
-		json_array_append_new(
-			list, json_pack("{s:s, s:I, s:o, s:i, s:o, s:b}", "name", v->name, "size",
-					(json_int_t)v->size, "used", cli_used_json(used),
-					"replicas", (int)v->replicas, "raw",
-					cli_used_json(used * v->replicas), "thin", v->thin));
+		json_array_append_new(list,
+				      json_pack("{s:s, s:I, s:o, s:i, s:o, s:b}", "name", v->name,
+						"size", (json_int_t)v->size, "used",
+						cli_used_json(used), "replicas", (int)v->replicas,
+						"raw", cli_used_json(raw), "thin", v->thin));
 	}
 	json_object_set_new(result, "volumes", list);
 }

@@ -349,6 +349,8 @@ static void put_part(FILE *f, const struct page *p, const char *word)
 		put_settings(f, "node");
 	} else if (!strcmp(word, "export-settings")) {
 		put_settings(f, "export");
+	} else if (!strcmp(word, "manager-settings")) {
+		put_settings(f, "manager");
 	} else if (!strcmp(word, "metrics-settings")) {
 		put_settings(f, "metrics");
 	} else if (!strcmp(word, "etcd-settings")) {

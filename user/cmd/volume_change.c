@@ -41,7 +41,9 @@ static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_v
 				  *cmd_opt(&c->line, "size") == '+', cmd_opt(&c->line, "thin")};
 	uint64_t size, old, served;
 
-	if (!g.size || g.size % XBD_BLOCK_SIZE || g.size > INT64_MAX)
+	if (g.size > INT64_MAX)
+		return cli_usage(c, "--size: larger than 8 EiB");
+	if (!g.size || g.size % XBD_BLOCK_SIZE)
 		return cli_usage(c, "--size: must be a multiple of 4 KiB and not 0");
 	if (cli_result(c, volume_grow(&c->cluster, nodes, v, &g)))
 		return CMD_FAILED;
@@ -156,7 +158,8 @@ static int delete_volume(struct cli *c, const struct nodes *nodes, struct meta_v
 	if (!err)
 		printf("volume %s: deleted\n", v->name);
 	else if (err != -XBD_EINUSE)
-		cli_note("volume %s remains in the metadata; fix the problem and delete it again",
+		cli_note("volume %s remains in the metadata; fix the problem and delete it again; "
+			 "--force skips nodes that are down",
 			 v->name);
 	return err ? CMD_FAILED : CMD_OK;
 }

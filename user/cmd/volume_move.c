@@ -91,7 +91,9 @@ int cmd_volume_move(struct cli *c)
 
 	if (!strcmp(c->line.arg[1], c->line.arg[2]))
 		return cli_usage(c, "node %s is both source and target", c->line.arg[1]);
-	err = cli_open(c) ?: cli_result(c, claim_as_command(&c->cluster)) ?: cli_load_nodes(c, &nodes, true);
+	err = cli_open(c) ?: cli_result(c, claim_as_command(&c->cluster));
+	if (!err)
+		err = cli_load_nodes(c, &nodes, true);
 	if (err)
 		return err;
 	err = move_replicas(c, &nodes, &m);

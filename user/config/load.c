@@ -126,6 +126,14 @@ static int refuse_unknown(const struct load *ld, const config_setting_t *s, cons
 	return refuse_setting(ld, s, dotted, what);
 }
 
+static bool is_also_dotted(const config_setting_t *s, const char *group)
+{
+	char name[128];
+
+	snprintf(name, sizeof(name), "%s%c%s", group, TYPED_DOT, config_setting_name(s));
+	return config_setting_get_member(config_setting_parent(config_setting_parent(s)), name);
+}
+
 static int load_setting(const struct load *ld, const config_setting_t *s, const char *group)
 {
 	char dotted[128], number[32], what[CONF_WHY_MAX];
@@ -139,6 +147,9 @@ static int load_setting(const struct load *ld, const config_setting_t *s, const 
 	k = conf_find(dotted);
 	if (!k)
 		return refuse_unknown(ld, s, dotted);
+	if (*group && is_also_dotted(s, group))
+		return refuse_setting(ld, s, dotted,
+				      "is set twice: in its group and in dotted form");
 	value = value_text(s, k->kind, number, sizeof(number));
 	if (!value) {
 		snprintf(what, sizeof(what), "must be %s, not %s", wanted_text(k->kind),

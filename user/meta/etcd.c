@@ -22,7 +22,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "meta/etcd.h"
+#include "meta/etcd_request.h"
 
 #define PART_BYTES    ((size_t)512 << 10)
 #define HEADER_FORMAT "xbd-meta 1 write=%016" PRIx64 " crc32c=%08x len=%zu\n"

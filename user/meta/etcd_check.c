@@ -2,7 +2,7 @@
 /* The health of etcd itself. */
 #include <string.h>
 
-#include "meta/etcd.h"
+#include "meta/etcd_request.h"
 
 static uint64_t find_metric(const char *metrics, const char *line_start)
 {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "io/clock.h"
-#include "meta/etcd.h"
+#include "meta/etcd_request.h"
 #include "meta/lock.h"
 
 #define RENEW_MS (META_LOCK_TTL_S * 1000 / 5)

@@ -245,6 +245,22 @@ static void test_show_is_a_file(void **state)
 	assert_memory_equal(&c, &d, sizeof(c));
 }
 
+static void dotted_names_are_settings_of_their_group(void **state)
+{
+	char why[CONF_WHY_MAX];
+	struct xbd_conf c;
+
+	assert_int_equal(load("node.name = \"a.b\";\nexport.lease_ms = 500; # node.x = 1\n"
+			      "node = { witness = true; };\nmanager.balance = false;\n",
+			      &c, why),
+			 0);
+	assert_string_equal(c.node.name, "a.b");
+	assert_int_equal(c.export.lease_ms, 500);
+	assert_true(c.node.witness && !c.manager.balance);
+	assert_int_equal(load("node.name = \"a\";\nnode = { name = \"b\"; };", &c, why),
+			 -XBD_ECONFIG);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -258,6 +274,7 @@ int main(void)
 		cmocka_unit_test(correct_files_keep_their_meaning),
 		cmocka_unit_test(mistakes_of_form_are_named),
 		cmocka_unit_test(other_encodings_are_named),
+		cmocka_unit_test(dotted_names_are_settings_of_their_group),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,6 +5,8 @@ test('meta-names', executable('test_meta_names', 'test_names.c', include_directo
     dependencies: [meta, dep_cmocka]), suite: 'unit')
 test('meta-move', executable('test_meta_move', 'test_move.c', include_directories: inc,
     dependencies: [meta, dep_cmocka]), suite: 'unit')
+test('meta-coordination', executable('test_meta_coordination', 'test_coordination.c', include_directories: inc,
+    dependencies: [meta, dep_cmocka]), suite: 'unit')
 # Needs servers: tests/system/etcd_keeps_records_of_any_size runs it.
 executable('test_meta_etcd', 'test_etcd.c', include_directories: inc, dependencies: [meta, dep_cmocka])
 test('meta-copy', executable('test_meta_copy', 'test_copy.c', include_directories: inc,

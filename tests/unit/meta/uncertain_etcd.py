@@ -22,7 +22,7 @@ UNSURE = "may or may not have been changed"
 
 
 class Keys:
-    """The part of etcd's KV service that xbd uses."""
+    """The part of etcd's KV and lease services that xbd uses."""
 
     def __init__(self):
         self.pairs = {}
@@ -45,15 +45,30 @@ class Keys:
             del self.pairs[key]
 
     def txn(self, request):
-        def version(compare):
-            return next((pair["mod_revision"] for pair in self.range(compare)["kvs"]), "0")
+        def holds(compare):
+            field = "lease" if "lease" in compare else "mod_revision"
+            return next((pair[field] for pair in self.range(compare)["kvs"]), "0") == compare[field]
 
-        if any(version(c) != c["mod_revision"] for c in request["compare"]):
+        if not all(holds(c) for c in request["compare"]):
             return {"responses": [{"response_range": self.range(r["request_range"])} for r in request["failure"]]}
         for step in request["success"]:
             for name, arguments in step.items():
                 getattr(self, name.removeprefix("request_"))(arguments)
         return {"succeeded": True}
+
+    def grant(self, request):
+        self.revision += 1
+        return {**request, "ID": str(self.revision)}
+
+    def keepalive(self, request):
+        return {"result": {**request, "TTL": "10"}}
+
+    def revoke(self, request):
+        self.pairs = {key: pair for key, pair in self.pairs.items() if pair.get("lease") != request["ID"]}
+        return {}
+
+    def alarm(self, _):
+        return {}
 
     def serve(self, method, request):
         return 200, {**getattr(self, method)(request), "header": {"revision": str(self.revision)}}
@@ -178,8 +193,8 @@ class Outcomes(unittest.TestCase):
     def test_conflict_with_a_record_that_names_the_shards_keeps_them(self):
         self.expect(self.grow(lambda apply: (apply(), self.rewrite_record(), apply())[2]), False, "try again", 2)
 
-    def test_conflict_with_another_change_is_undone(self):
-        self.expect(self.grow(lambda apply: self.rewrite_record() or apply()), False, "try again", 1)
+    def test_conflict_with_another_change_is_undone_and_retried(self):
+        self.expect(self.grow(lambda apply: self.rewrite_record() or apply()), True, "256 MiB", 2)
 
     def test_refusal_by_one_member_leads_to_the_next(self):
         for refusal in LEARNER, UNKNOWN, (403, {"code": 7, "message": "etcdserver: permission denied"}):

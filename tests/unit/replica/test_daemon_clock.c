@@ -4,6 +4,12 @@
 
 #include "node/private.h"
 
+/* The sanitizers keep the daemon's table of callbacks, and with it this name. */
+void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *info)
+{
+	fail();
+}
+
 static void a_stall_backdates_no_lease(void **state)
 {
 	static struct node_daemon d;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Shared by the files of the etcd backend: its state, and the parts of requests. */
-#ifndef XBD_META_ETCD_H
-#define XBD_META_ETCD_H
+#ifndef XBD_META_ETCD_REQUEST_H
+#define XBD_META_ETCD_REQUEST_H
 
 #include <stdio.h>
 

@@ -23,15 +23,25 @@ struct keys {
 	struct sealer *sealer;
 };
 
-static void start_call(struct wire_call *c, uint64_t id)
+/*
+ * Calls to one address share a socket, which the first of them owns: a node keeps an entry for each
+ * source port, and ignores new ones while its table is full.
+ */
+static void start_call(struct wire_call *c, struct wire_call *first, uint64_t id)
 {
 	socklen_t len = c->addr.ss_family == AF_INET6 ? sizeof(struct sockaddr_in6)
 						      : sizeof(struct sockaddr_in);
 
 	c->send.sender = XBD_SLOT_NONE;
 	c->send.stamp = id & XBD_STAMP_MASK;
-	c->refusals = 0;
+	c->refusals = c->sends = 0;
 	c->err = -EINPROGRESS;
+	while (first < c && (first->err != -EINPROGRESS || memcmp(&first->addr, &c->addr, len)))
+		first++;
+	c->owns_fd = first == c;
+	c->fd = first->fd;
+	if (!c->owns_fd)
+		return;
 	c->fd = socket(c->addr.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&c->addr, len))
 		c->err = -errno;
@@ -42,10 +52,13 @@ static bool is_waiting(const struct wire_call *c)
 	return c->err == -EINPROGRESS;
 }
 
-static void note_refusal(struct wire_call *c)
+/* It counts for all calls of the socket, but only once per round. */
+static void note_refusal(struct wire_call *calls, unsigned n, int fd)
 {
-	if (++c->refusals >= REFUSALS_MAX)
-		c->err = -ECONNREFUSED;
+	for (struct wire_call *c = calls; c < calls + n; c++)
+		if (c->fd == fd && is_waiting(c) && c->refusals < c->sends &&
+		    ++c->refusals >= REFUSALS_MAX)
+			c->err = -ECONNREFUSED;
 }
 
 /* Header and body into pkt. */
@@ -62,7 +75,8 @@ static int pack_packet(const struct keys *k, struct codec_iter *it, const struct
 	return 0;
 }
 
-static void send_question(struct wire_call *c, const struct keys *k)
+/* False = the socket has reported a refusal. */
+static bool send_question(struct wire_call *c, const struct keys *k)
 {
 	uint8_t pkt[XBD_PACKET_MAX];
 	struct codec_iter it;
@@ -77,10 +91,11 @@ static void send_question(struct wire_call *c, const struct keys *k)
 		if (!is_waiting(c) || send(c->fd, pkt, len, 0) >= 0)
 			continue;
 		if (errno == ECONNREFUSED)
-			note_refusal(c);
-		else if (errno != EAGAIN && errno != ENOBUFS && errno != EINTR)
+			return false;
+		if (errno != EAGAIN && errno != ENOBUFS && errno != EINTR)
 			c->err = -errno;
 	}
+	return true;
 }
 
 static void take_answer(struct wire_call *c, const struct xbd_msg *m, uint8_t key)
@@ -101,21 +116,24 @@ static void take_answer(struct wire_call *c, const struct xbd_msg *m, uint8_t ke
 	c->err = 0;
 }
 
-static void receive_answers(struct wire_call *c, const struct keys *k)
+static void receive_answers(struct wire_call *calls, unsigned count, int fd, const struct keys *k)
 {
 	uint8_t pkt[XBD_PACKET_MAX];
 	struct xbd_msg m;
 	ssize_t n;
 
-	while (is_waiting(c)) {
-		n = recv(c->fd, pkt, sizeof(pkt), 0);
+	for (unsigned packets = 0; packets < WIRE_CALLS_MAX; packets++) {
+		n = recv(fd, pkt, sizeof(pkt), 0);
 		if (n < 0 && errno == ECONNREFUSED)
-			note_refusal(c);
+			note_refusal(calls, count, fd);
 		if (n < 0)
 			return;
-		if (codec_decode(&m, pkt, (size_t)n, k->ring, XBD_SIDE_CLIENT) == XBD_V_ACCEPTED &&
-		    seal_open(k->sealer, k->ring, &m) == XBD_V_ACCEPTED)
-			take_answer(c, &m, k->ring->use);
+		if (codec_decode(&m, pkt, (size_t)n, k->ring, XBD_SIDE_CLIENT) != XBD_V_ACCEPTED ||
+		    seal_open(k->sealer, k->ring, &m) != XBD_V_ACCEPTED)
+			continue;
+		for (struct wire_call *c = calls; c < calls + count; c++)
+			if (c->fd == fd && is_waiting(c))
+				take_answer(c, &m, k->ring->use);
 	}
 }
 
@@ -138,8 +156,8 @@ static unsigned await_answers(struct wire_call *calls, unsigned n, const struct 
 		if (!left || ms <= 0 || poll(p, n, (int)ms) == 0)
 			break;
 		for (unsigned i = 0; i < n; i++)
-			if (p[i].fd >= 0 && p[i].revents)
-				receive_answers(&calls[i], k);
+			if (p[i].fd >= 0 && p[i].revents && is_waiting(&calls[i]))
+				receive_answers(calls, n, p[i].fd, k);
 	}
 	return left;
 }
@@ -161,7 +179,7 @@ void wire_call_run_locked(const struct xbd_keyring *kr, struct wire_call *calls,
 	XBD_ASSERT(n <= WIRE_CALLS_MAX);
 	xbd_random(&id, sizeof(id));
 	for (unsigned i = 0; i < n; i++) {
-		start_call(&calls[i], id + i);
+		start_call(&calls[i], calls, id + i);
 		if (!k.sealer)
 			calls[i].err = -ENOMEM;
 	}
@@ -169,15 +187,17 @@ void wire_call_run_locked(const struct xbd_keyring *kr, struct wire_call *calls,
 		if (locks)
 			(void)meta_renew_locks(locks);
 		for (unsigned i = 0; i < n; i++)
-			if (is_waiting(&calls[i]))
-				send_question(&calls[i], &k);
+			calls[i].sends++;
+		for (unsigned i = 0; i < n; i++)
+			if (is_waiting(&calls[i]) && !send_question(&calls[i], &k))
+				note_refusal(calls, n, calls[i].fd);
 		next_ms = clock_now_ms() + wait_ms;
 		if (!await_answers(calls, n, &k, next_ms < end_ms ? next_ms : end_ms))
 			break;
 		wait_ms = backoff_next(wait_ms, RESEND_MIN_MS, RESEND_MAX_MS);
 	}
 	for (unsigned i = 0; i < n; i++) {
-		if (calls[i].fd >= 0)
+		if (calls[i].owns_fd && calls[i].fd >= 0)
 			close(calls[i].fd);
 		if (is_waiting(&calls[i]))
 			calls[i].err = calls[i].refusals ? -ECONNREFUSED : -ETIMEDOUT;

@@ -29,7 +29,8 @@ struct wire_call {
 	const char *why;	/* out: more than err says, or NULL */
 
 	int fd; /* private */
-	unsigned refusals;
+	unsigned refusals, sends;
+	bool owns_fd;
 };
 
 /*

@@ -68,14 +68,15 @@ class Lab(Target):
 
     def __init__(self, name: str, label: str, transport: str, mtu: int, nodes: int = 3,
                  backing: str | None = None, export_set: str = "", level: str = "mac",
-                 tree: str = TREE, disks: int = 1, size_mb: int = AREA_MB, replicas: int = 0) -> None:
+                 tree: str = TREE, disks: int = 1, size_mb: int = AREA_MB, replicas: int = 0,
+                 options: Collection[str] = ()) -> None:
         self.name = f"bench{os.getpid()}{name}"
         self.tree = tree
         Lab.running.append(self)
         if transport == "tc":
             transport, export_set = "udp", 'transport = "xdp"; ' + export_set
         up = ["up", "--nodes", str(nodes), "--size", f"{size_mb}M", "--mtu", str(mtu),
-              "--transport", transport, "--export-set", export_set, "--level", level]
+              "--transport", transport, "--export-set", export_set, "--level", level, *options]
         if disks > 1:  # labs of other commits may not know it
             up += ["--disks", str(disks)]
         if replicas:

@@ -2,6 +2,7 @@
 """A FUSE file whose reads and writes can be delayed at run time: IMAGE MOUNT-POINT DELAY-FILE
 
 DELAY-FILE holds the milliseconds of a read and of a write; `inf` hangs. Without it there is no delay.
+A third number limits the requests per second.
 Requests wait concurrently, and a change also applies to those that already wait.
 The structures are those of <linux/fuse.h>, protocol 7.28.
 """
@@ -59,12 +60,14 @@ def reply(fuse: int, image: int, request: bytes) -> None:
     os.writev(fuse, [struct.pack("=IiQ", 16 + len(data), -error, unique), data])
 
 
-def read_delays(path: str) -> list[float]:
+def read_delays(path: str) -> tuple[list[float], float]:
+    """Seconds of a read and of a write, and between two requests."""
     try:
         with open(path, "rb", buffering=0) as f:
-            return [float(ms) / 1000 for ms in f.read().split()]
+            numbers = [float(n) for n in f.read().split()]
     except FileNotFoundError:
-        return [0, 0]
+        return [0, 0], 0
+    return [ms / 1000 for ms in numbers[:2]], 1 / numbers[2] if numbers[2:] else 0
 
 
 def main(image_path: str, mount_point: str, delay_file: str) -> None:
@@ -73,14 +76,19 @@ def main(image_path: str, mount_point: str, delay_file: str) -> None:
                     "xbdlab", mount_point], pass_fds=[fuse], check=True)
     print("ready", flush=True)
     queues: dict[int, deque[tuple[float, bytes]]] = {READ: deque(), WRITE: deque()}
+    free_at = 0.0
     while True:
-        timeouts = []
-        for queue, delay in zip(queues.values(), read_delays(delay_file)):
-            while queue and queue[0][0] + delay <= time.monotonic():
-                reply(fuse, image, queue.popleft()[1])
-            if queue:  # wake up in time to notice a new delay
-                timeouts.append(max(0, min(0.05, queue[0][0] + delay - time.monotonic())))
-        if select.select([fuse], [], [], min(timeouts, default=None))[0]:
+        delays, gap = read_delays(delay_file)
+        timeout = None
+        while due := [(queue[0][0] + delay, opcode) for (opcode, queue), delay in zip(queues.items(), delays) if queue]:
+            at, opcode = min(due)
+            at = max(at, free_at) if gap else at
+            if at > time.monotonic():  # wake up in time to notice a new delay
+                timeout = max(0, min(0.05, at - time.monotonic()))
+                break
+            reply(fuse, image, queues[opcode].popleft()[1])
+            free_at = at + gap
+        if select.select([fuse], [], [], timeout)[0]:
             request = os.read(fuse, IO_MAX + 4096)
             opcode = struct.unpack_from("=4xI", request)[0]
             if opcode in queues:

@@ -237,8 +237,9 @@ def count_client_load(vm: Machine, mode: str, name: str) -> float:
     return (last[0] - first[0]) / (last[1] - first[1])
 
 
-def count_export(vm: Machine, workloads: list[str]) -> dict[str, Row]:
-    counts = {}
+@contextlib.contextmanager
+def outside_volume(vm: Machine) -> Iterator[None]:
+    """The volume `outside`, filled, on three nodes outside of the VM."""
     with contextlib.ExitStack() as nodes:
         for node, address in NODES.items():
             store = f"{vm.dir}/{node}.store"
@@ -250,6 +251,12 @@ def count_export(vm: Machine, workloads: list[str]) -> dict[str, Row]:
         with vm.exported("outside"):
             vm.fio("write", 128, 4, SIZE)
         vm.copy_to_guest("meta")
+        yield
+
+
+def count_export(vm: Machine, workloads: list[str]) -> dict[str, Row]:
+    counts = {}
+    with outside_volume(vm):
         for mode, setting in (("udp", 'transport = "udp"'), ("bpf", 'receive = "auto"')):
             vm.guest(f"sed -i /^export/d $config && echo 'export = {{ {setting}; }};' >>$config")
             counts[mode] = {name: count_client_load(vm, mode, name) for name in workloads}

@@ -95,11 +95,15 @@ cmd_disk() {
 	case ${*:2} in
 	ok) delays='0 0' ;;
 	hang) delays='inf inf' ;;
+	'iops '[1-9]*)
+		[[ ${*:3} =~ ^[0-9]{1,6}$ ]] || usage_error "iops must be 1..999999"
+		delays="0 0 $3"
+		;;
 	'hang reads') delays='inf 0' ;;
 	'hang writes') delays='0 inf' ;;
 	*)
 		[[ ${*:2} =~ ^slow\ ([0-9]{1,5}(\.[0-9]{1,3})?)(ms)?$ ]] ||
-			usage_error "disk needs a node and one of: slow MS (0..99999), hang [reads|writes], ok"
+			usage_error "disk needs a node and one of: slow MS (0..99999), iops N, hang [reads|writes], ok"
 		delays="${BASH_REMATCH[1]} ${BASH_REMATCH[1]}"
 		;;
 	esac
@@ -114,10 +118,10 @@ cmd_disk() {
 
 # For the status: prints nothing if the disk has no fault.
 disk_describe() {
-	local reads=0 writes=0
-	[ ! -f "$state/disk/$1.delay" ] || read -r reads writes <"$state/disk/$1.delay"
+	local reads=0 writes=0 iops=
+	[ ! -f "$state/disk/$1.delay" ] || read -r reads writes iops <"$state/disk/$1.delay"
 	case $reads,$writes in
-	0,0) ;;
+	0,0) printf '%s' "${iops:+, disk limited to $iops requests a second}" ;;
 	inf,inf) printf ', disk hangs' ;;
 	inf,0) printf ', disk reads hang' ;;
 	0,inf) printf ', disk writes hang' ;;

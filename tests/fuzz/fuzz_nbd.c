@@ -153,7 +153,7 @@ static void settle(void)
 		memory_release(&memory);
 		while (take_output(SIZE_MAX))
 			moved = true;
-		moved |= subs != stats.parts;
+		moved |= subs != stats.parts || !blk_deadline(env.blk);
 	}
 }
 
@@ -220,8 +220,9 @@ static void finish(const struct blk_share *share, const struct blk_pool *pool)
 		break;
 	}
 	nbd_conn_clear(&conn);
-	while (memory_run(&memory, 100))
-		;
+	do
+		blk_run(env.blk);
+	while (memory_run(&memory, 100) || !blk_deadline(env.blk));
 	memory_release(&memory);
 	XBD_ASSERT(nbd_conn_clear(&conn));
 	for (unsigned i = 0; i < BLK_CLASSES; i++)

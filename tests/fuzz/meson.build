@@ -5,6 +5,8 @@
 fuzz_targets = {
     'nbd': [files('fuzz_nbd.c', '../unit/block/memory.c', '../../user/io/pages.c'),
         nbd_proto_sources + block_src, [nbd_proto]],
+    'vhost': [files('fuzz_vhost.c', '../unit/vhost/guest.c', '../unit/block/memory.c', '../../user/io/pages.c'),
+        vhost_device_sources + block_src, [vhost_device]],
     'store': [files('fuzz_store.c', '../unit/store/audit.c', '../unit/store/fakedisk.c',
         '../unit/store/fakedisk_cut.c', '../unit/store/fakedisk_thin.c', '../unit/store/rig.c'), store_src, [store]],
     'packet': [files('fuzz_packet.c'), files('../../user/core/codec.c', '../../user/core/tags.c'), [core]],

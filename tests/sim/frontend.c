@@ -171,6 +171,7 @@ void front_start(struct host *h, uint64_t size, const struct co_standby_config *
 	f->h = h;
 	f->now_ns = host_now(h);
 	XBD_ASSERT(blk_init(&f->blk, &cfg) == 0);
+	blk_set_limits(&f->blk, &(struct rate_limits){.iops = s->play ? 0 : s->opt.max_iops});
 	f->handover = (struct handover){.blk = &f->blk, .is_pinned = is_pinned, .ctx = s};
 	if (standby)
 		f->handover.cfg = *standby;

@@ -215,9 +215,9 @@ static int run_seeds(const struct cli *c)
 static void take_sets(struct cli *c, char *rest)
 {
 	static const char *const later[] = {
-		"thirds=0",    "fold=0",     "fold_lost=0", "replay=0",	    "stray=0",
-		"narrow_ms=0", "wide=0",     "idle_ms=0",   "vary=0",	    "stall=0",
-		"relay=0",     "apart_ms=0", "link_mbit=0", "few_buffers=0"};
+		"thirds=0",    "fold=0",     "fold_lost=0", "replay=0",	     "stray=0",
+		"narrow_ms=0", "wide=0",     "idle_ms=0",   "vary=0",	     "stall=0",
+		"relay=0",     "apart_ms=0", "link_mbit=0", "few_buffers=0", "max_iops=0"};
 	struct options probe = {0};
 
 	c->nset = sizeof(later) / sizeof(later[0]);

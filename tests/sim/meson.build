@@ -51,7 +51,7 @@ foreach o : ['n=3', 'witness=0', 'insync=0', 'real_store=0', 'shards=1', 'blocks
         'max_blocks=4', 'delay_us=200', 'store_us=100', 'lease_ms=100', 'lag_ms=200', 'rto_us=2000',
         'loss=0', 'straggle=0', 'late_us=0', 'cut=0', 'part_ms=0', 'slow_ms=0', 'fail_ms=0',
         'full_ms=0', 'standby=0', 'fold=0', 'replay=0', 'node_pause_ms=0', 'co_pause_ms=0', 'node_crash_ms=0',
-        'vary=0', 'few_buffers=0', 'stall=0', 'link_mbit=0', 'co_take_ms=0', 'co_crash_ms=0', 'jump_ms=0', 'node_down_ms=200', 'pause_ms=200', 'heal_ms=200', 'safety_ms=2000']
+        'vary=0', 'few_buffers=0', 'max_iops=0', 'stall=0', 'link_mbit=0', 'co_take_ms=0', 'co_crash_ms=0', 'jump_ms=0', 'node_down_ms=200', 'pause_ms=200', 'heal_ms=200', 'safety_ms=2000']
     latency_args += ['--set', o]
 endforeach
 foreach name, faults : {
@@ -80,7 +80,7 @@ foreach name, link : {'deep buffers': ['link_mbit=10', 'link_kib=1500'],
         'a fifth of a slow link': ['link_mbit=2', 'link_kib=1500'],
         'shallow buffers': ['link_mbit=100', 'link_kib=32']}
     args = []
-    foreach o : link + ['steady=1', 'few_buffers=0', 'lease_ms=600', 'lag_ms=1000', 'rto_us=2000', 'blocks=256', 'depth=32',
+    foreach o : link + ['steady=1', 'few_buffers=0', 'max_iops=0', 'lease_ms=600', 'lag_ms=1000', 'rto_us=2000', 'blocks=256', 'depth=32',
             'max_blocks=32', 'hot=0', 'think_us=0', 'window=33554432', 'node_kib=16384', 'co_ops=64', 'node_ops=256',
             'delay_us=0', 'straggle=0', 'standby=0', 'old=0', 'ops=200', 'safety_ms=20000']
         args += ['--set', o]

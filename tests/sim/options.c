@@ -342,6 +342,7 @@ static void draw_links(struct options *o, uint64_t seed)
 	o->link_mbit = prng_percent(&p, 40) ? PICK(&p, 100, 1000, 10000) : 0;
 	o->link_kib = o->link_mbit ? PICK(&p, 16, 48, 512) : 0;
 	o->few_buffers = prng_percent(&p, 10);
+	o->max_iops = o->standby && prng_percent(&p, 15) ? 200 : 0; /* delays meet handovers */
 }
 
 static void draw_hangs(struct options *o, uint64_t seed, bool calm)

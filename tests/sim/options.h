@@ -54,6 +54,7 @@
 	X(maps, "map queries and flushes, of 100")                                                 \
 	X(nbd, "NBD connections per coordinator; 0 = its clients do without")                      \
 	X(hang_up, "commands before which an NBD client hangs up, of 1000")                        \
+	X(max_iops, "rate limit of each host; 0 = none")                                           \
 	X(few_buffers, "the block layer has only 2 MiB")                                           \
 	X(partial, "reads and writes of parts of blocks, of 100")                                  \
 	X(max_blocks, "longest operation, blocks")                                                 \

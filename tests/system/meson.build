@@ -51,6 +51,11 @@ system_tests = [
     ['a_standby_takes_over', 'a_standby_takes_over', []],
     ['a_standby_keeps_old_writers_out', 'a_standby_keeps_old_writers_out', []],
     ['a_machine_migrates_while_it_writes', 'a_machine_migrates_while_it_writes', []],
+    ['a_vhost_machine_migrates_while_it_writes', 'a_machine_migrates_while_it_writes', ['1', 'vhost-user']],
+    ['a_vhost_guest_outlives_kills_and_migrations', 'a_vhost_guest_outlives_kills_and_migrations', []],
+    ['qemu_grows_its_nbd_disk', 'qemu_grows_its_nbd_disk', []],
+    ['volumes_share_a_disk', 'volumes_share_a_disk', []],
+    ['rate_limits_hold', 'rate_limits_hold', []],
     ['clients_follow_a_floating_address', 'clients_follow_a_floating_address', []],
     ['a_wiped_replica_is_filled_again', 'a_wiped_replica_is_filled_again', []],
     ['a_refill_goes_from_node_to_node', 'a_refill_goes_from_node_to_node', ['--ipv6', '--level', 'aead']],
@@ -112,6 +117,7 @@ system_tests = [
 
 # These assert a latency or a CPU cost, so nothing else runs beside them.
 alone_tests = [
+    'volumes_share_a_disk',
     'a_standby_takes_over',
     'addresses_change_under_load',
     'another_host_takes_over_at_once',
@@ -121,7 +127,8 @@ alone_tests = [
 
 # Further suites, with the names of their tests.
 system_suites = {
-    'full': ['packages_are_upgraded_under_load', 'a_drain_is_steered_from_another_host',
+    'full': ['packages_are_upgraded_under_load', 'a_vhost_guest_outlives_kills_and_migrations', 'volumes_share_a_disk',
+        'a_drain_is_steered_from_another_host',
         'five_replicas_are_moved_from_another_host', 'a_refill_survives_kills_and_key_rotation',
         'refills_work_beside_nodes_of_74a02f9', 'the_manager_replaces_dead_nodes_with_etcd',
         'the_manager_holds_back_and_repairs', 'in_sync_replicas_are_added_and_dropped', 'commands_combine_through_etcd'],
@@ -145,7 +152,8 @@ foreach t : system_tests
         suite: suites,
         is_parallel: t[0] not in alone_tests,
         priority: 'packages' in suites ? 2 : 0, # the longest first
-        timeout: t[1] == 'thin_volumes_fill_a_store_only_with_their_bytes' ? 1600 : 300)
+        timeout: t[1] in ['thin_volumes_fill_a_store_only_with_their_bytes',
+            'a_vhost_guest_outlives_kills_and_migrations'] ? 1600 : 300)
 endforeach
 
 test('lint', find_program('../../scripts/lint'),
@@ -157,3 +165,5 @@ test('clang-tidy', by_length,
     suite: 'tidy',
     priority: 2,
     timeout: 1800)
+# The test builds it statically; this is for the compiler's warnings and clang-tidy.
+executable('vhost_guest', 'vhost_guest.c', dependencies: dependency('threads'))

@@ -92,6 +92,21 @@ answers_ping() {
 	on ex ping -c 1 -W 1 "$(address_of "$1")" >/dev/null
 }
 
+# Hosts on a bridge in `ex`, for tests in which only the exporting host's kernel matters: bridge_hosts HOST...
+bridge_hosts() {
+	local host
+	add_host ex
+	ip -n ex link add switch type bridge
+	give_address ex switch
+	for host; do
+		add_host "$host"
+		ip -n ex link add "port-$host" type veth peer name card0 netns "$host"
+		ip -n ex link set "port-$host" master switch up
+		give_address "$host" card0
+	done
+	wait_until 20 answers_ping "$host" || fail "no network"
+}
+
 # ---- daemons -----------------------------------------------------------------------------------
 
 configure() {

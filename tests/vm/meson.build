@@ -30,11 +30,18 @@ vm_tests = [
     ['matrix', 'auto_takes_xdp_only_where_it_pays', 'new', 'mixed', []],
 ]
 vm_tests += [
-    ['full', 'a_file_system_outlives_node_and_export', '6.1', 'none', ['ext4']],
-    ['matrix', 'a_file_system_outlives_node_and_export', '6.12', 'none', ['xfs']],
+    ['full', 'a_file_system_outlives_node_and_export', '6.1', 'none', ['ext4', 'nbd']],
+    ['matrix', 'a_file_system_outlives_node_and_export', '6.12', 'none', ['ext4', 'ublk', '20']],
+    ['matrix', 'a_file_system_outlives_node_and_export', '6.12', 'none', ['xfs', 'ublk', '20']],
+    ['matrix', 'a_file_system_outlives_node_and_export', 'new', 'none', ['ext4', 'ublk', '20']],
+    ['matrix', 'a_file_system_outlives_node_and_export', 'new', 'none', ['xfs', 'ublk', '20']],
+    ['full', 'ublk_needs_no_privileged_export', '6.12', 'none', []],
+    ['matrix', 'ublk_needs_no_privileged_export', 'new', 'none', []],
     ['matrix', 'the_kernels_client_follows_a_standby', '6.1', 'none', []],
     ['matrix', 'the_kernels_client_follows_a_standby', '6.12', 'none', []],
-    ['matrix', 'an_old_device_never_writes_again', '6.12', 'none', []],
+    ['matrix', 'an_old_device_never_writes_again', '6.12', 'none', ['nbd']],
+    ['matrix', 'an_old_device_never_writes_again', '6.12', 'none', ['ublk']],
+    ['matrix', 'an_old_device_never_writes_again', 'new', 'none', ['ublk']],
 ]
 vm_tests += [
     ['matrix', 'a_server_is_set_up_and_back', '6.12', 'igb', []],

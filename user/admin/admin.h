@@ -32,7 +32,8 @@ extern json_t *const admin_later;
 struct admin_handler {
 	const char *cmd;
 	/* Returns a new reference, which becomes the answer; NULL = {"error":"out of memory"}.
-	 * req: the whole request, borrowed. */
+	 * req: the whole request, borrowed. If a descriptor came with it, that is its member "fd",
+	 * also borrowed. */
 	json_t *(*fn)(void *ctx, const json_t *req);
 };
 
@@ -69,6 +70,7 @@ int admin_request(const char *path, const json_t *req, json_t **out, char *why, 
 struct admin_question {
 	const char *path;	 /* of the control socket */
 	const json_t *request;	 /* as for admin_request */
+	const int *fd;		 /* passed with it; NULL = none */
 	json_t *answer;		 /* a new reference; NULL after an error */
 	int err;		 /* as admin_request returns it */
 	char why[ADMIN_WHY_MAX]; /* if err: one line */

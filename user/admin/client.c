@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "config/text.h"
 #include "io/clock.h"
+#include "io/unix.h"
 
 #define ANSWER_MAX (64u << 20)
 #define RETRY_MS   10 /* a daemon with a full backlog is asked again after that */
@@ -69,19 +70,21 @@ int admin_pid(const char *path)
 
 /* A question under way: connect, send the line, receive until the daemon ends the connection. */
 struct exchange {
-	int fd;	 /* -1 = not connected yet */
-	int err; /* -EAGAIN = it goes on */
+	int fd;	       /* -1 = not connected yet */
+	int err;       /* -EAGAIN = it goes on */
+	int passed_fd; /* -1 = none */
 	char line[ADMIN_REQUEST_MAX + 1];
 	size_t len, sent;
 	char *answer;
 	size_t have, room;
 };
 
-static void begin_exchange(struct exchange *e, const json_t *req)
+static void begin_exchange(struct exchange *e, const struct admin_question *q)
 {
+	e->passed_fd = q->fd ? *q->fd : -1;
 	e->fd = -1;
 	e->err = -EAGAIN;
-	e->len = json_dumpb(req, e->line, sizeof(e->line) - 2, JSON_COMPACT);
+	e->len = json_dumpb(q->request, e->line, sizeof(e->line) - 2, JSON_COMPACT);
 	if (!e->len || e->len > sizeof(e->line) - 2)
 		e->err = e->len ? -EMSGSIZE : -ENOMEM;
 	else
@@ -91,7 +94,8 @@ static void begin_exchange(struct exchange *e, const json_t *req)
 static int send_line(struct exchange *e)
 {
 	while (e->sent < e->len) {
-		ssize_t n = send(e->fd, e->line + e->sent, e->len - e->sent, MSG_NOSIGNAL);
+		ssize_t n = unix_send(e->fd, e->line + e->sent, e->len - e->sent,
+				      e->sent ? -1 : e->passed_fd);
 
 		if (n < 0 && errno != EINTR)
 			return -errno;
@@ -235,7 +239,7 @@ void admin_ask(struct admin_question *q, unsigned n, unsigned timeout_ms)
 		q[i].answer = NULL;
 		q[i].err = -ENOMEM;
 		if (e && p)
-			begin_exchange(&e[i], q[i].request);
+			begin_exchange(&e[i], &q[i]);
 	}
 	if (e && p)
 		run_exchanges(e, p, q, n, timeout_ms);

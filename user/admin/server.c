@@ -21,6 +21,7 @@
 #include "config/paths.h"
 #include "config/text.h"
 #include "io/clofork.h"
+#include "io/unix.h"
 
 #define IDLE_NS	 (5 * NS_S) /* a client that is silent or slow for that long is dropped */
 #define CHECK_NS NS_S
@@ -32,7 +33,11 @@ json_t *const admin_later = &later;
 struct client {
 	struct loop_cb cb;
 	struct admin *a;
-	int fd; /* -1 = free */
+	int fd;	       /* -1 = free */
+	int passed_fd; /* -1 = none */
+	struct msghdr msg;
+	struct iovec iov;
+	union unix_control control;
 	uint64_t since_ns;
 	bool waits;  /* for its handler to know the answer */
 	size_t have; /* bytes of request */
@@ -77,6 +82,7 @@ static void close_client(struct client *c)
 {
 	XBD_ASSERT(c->fd >= 0);
 	clofork_close(c->fd);
+	clofork_close(c->passed_fd);
 	free(c->answer);
 	c->answer = NULL;
 	c->fd = -1;
@@ -87,7 +93,12 @@ static void arm_recv(struct client *c)
 {
 	struct io_uring_sqe *sqe = loop_sqe(c->a->l, &c->cb);
 
-	io_uring_prep_recv(sqe, c->fd, c->request + c->have, ADMIN_REQUEST_MAX - c->have, 0);
+	c->iov = (struct iovec){c->request + c->have, ADMIN_REQUEST_MAX - c->have};
+	c->msg = (struct msghdr){.msg_iov = &c->iov,
+				 .msg_iovlen = 1,
+				 .msg_control = &c->control,
+				 .msg_controllen = sizeof(c->control)};
+	io_uring_prep_recvmsg(sqe, c->fd, &c->msg, MSG_CMSG_CLOEXEC);
 	c->a->pending++;
 }
 
@@ -113,12 +124,15 @@ const struct admin_handler *admin_find_handler(const struct admin_handler *handl
 	return NULL;
 }
 
-static json_t *make_answer(struct admin *a, const char *request)
+static json_t *make_answer(struct admin *a, const char *request, int fd)
 {
 	json_t *req = json_loads(request, JSON_REJECT_DUPLICATES, NULL), *res = NULL;
 	const char *cmd = json_string_value(json_object_get(req, "cmd"));
 	const struct admin_handler *h = cmd ? admin_find_handler(a->handlers, cmd) : NULL;
 
+	json_object_del(req, "fd");
+	if (fd >= 0)
+		json_object_set_new(req, "fd", json_integer(fd));
 	if (!cmd)
 		res = error_json("the request is not a line of JSON with a \"cmd\"");
 	else if (!h)
@@ -131,7 +145,7 @@ static json_t *make_answer(struct admin *a, const char *request)
 
 static void start_answer(struct client *c)
 {
-	json_t *o = make_answer(c->a, c->request);
+	json_t *o = make_answer(c->a, c->request, c->passed_fd);
 	char *text;
 	int n;
 
@@ -187,6 +201,8 @@ static void on_client(struct loop_cb *cb, int res, unsigned cqe_flags)
 
 	XBD_ASSERT(c->a->pending > 0);
 	c->a->pending--;
+	if (res > 0 && !c->answer && unix_take_fds(&c->msg, &c->passed_fd, c->passed_fd < 0))
+		clofork_set(c->passed_fd);
 	if (c->a->closing)
 		res = -ECANCELED;
 	if (c->answer)
@@ -207,6 +223,7 @@ static void on_accept(struct loop_cb *cb, int res, unsigned cqe_flags)
 		close(res);
 	} else if (res >= 0) {
 		c->fd = clofork_set(res);
+		c->passed_fd = -1;
 		c->have = 0;
 		c->waits = false;
 		c->since_ns = loop_now(a->l);

@@ -19,3 +19,12 @@ void latency_count(struct latencies *l, enum latency_operation op, uint64_t ns)
 	l->of[op].sum_ns += ns;
 	l->of[op].count[class]++;
 }
+
+void latencies_add(struct latencies *sum, const struct latencies *l)
+{
+	for (unsigned op = 0; op < LATENCY_OPERATION_END; op++) {
+		sum->of[op].sum_ns += l->of[op].sum_ns;
+		for (unsigned i = 0; i <= LATENCY_BOUNDS; i++)
+			sum->of[op].count[i] += l->of[op].count[i];
+	}
+}

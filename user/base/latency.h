@@ -37,4 +37,6 @@ struct latencies {
 /* Nothing for LATENCY_OPERATION_END. */
 void latency_count(struct latencies *l, enum latency_operation op, uint64_t ns);
 
+void latencies_add(struct latencies *sum, const struct latencies *l);
+
 #endif

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The block layer: the interface between a volume and its front ends (NBD, libxbd). It is sans-I/O
- * and single-threaded.
+ * The block layer: the interface between a volume and its front ends (NBD, vhost-user, ublk,
+ * libxbd). It is sans-I/O and single-threaded.
  *
  * A front end opens a channel for each client and submits requests of any length and alignment.
  * The block layer checks them, splits them into parts that the volume accepts, provides buffers
- * fairly among the channels, and holds requests while another host owns the volume.
+ * fairly among the channels, applies the rate limits, and holds requests while another host owns
+ * the volume.
  *
  * Data moves in one of two ways:
  *   blk_submit   the request names the client's memory by iovecs. Writes are copied, because slow
@@ -21,6 +22,7 @@
 #include <sys/uio.h>
 
 #include "base/latency.h"
+#include "block/counters.h"
 #include "block/pool.h"
 
 struct blk;
@@ -85,6 +87,7 @@ struct blk_request {
 	uint64_t begin_ns;
 	bool empty; /* has no range, and its only part is not issued yet */
 	bool streams, cancelled;
+	bool counted; /* against the limit of requests */
 };
 
 enum blk_presence {
@@ -105,6 +108,7 @@ struct blk_channel_ops {
 /* Shared by the channels of a front end. */
 struct blk_stats {
 	uint64_t parts, failed_parts;
+	struct blk_counters count;
 	struct latencies whole;	   /* of requests; with blk_start, see blk_account */
 	struct latencies replicas; /* of parts */
 };
@@ -115,6 +119,10 @@ struct blk_channel {
 	uint64_t size;	      /* of the volume, as the client knows it */
 	uint32_t outstanding; /* parts that are issued and not complete */
 	bool fenced;	      /* the client is an old writer or has left: all requests fail */
+	bool wrote;	      /* read-only for the front end */
+	/* Set after opening: the client can change its memory at any time, so data is never checked
+	 * there. */
+	bool shares_memory;
 
 	/* private */
 	struct blk *blk;
@@ -126,11 +134,13 @@ struct blk_channel {
 	struct list queries;	 /* EXTENTS requests: they keep buffers, so only the first runs */
 	struct list held;	 /* parts */
 	uint64_t unconfirmed_ns; /* since when the probe fails; 0 = it succeeds */
-	bool wrote;
 };
 
 bool blk_is_read_only(const struct blk *b);
 uint64_t blk_now(const struct blk *b);
+uint64_t blk_size(const struct blk *b);
+/* Another host owns the volume, or is about to. */
+bool blk_is_holding(const struct blk *b);
 
 /* stats may be NULL. */
 void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_channel_ops *ops,
@@ -139,6 +149,9 @@ void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_ch
 uint64_t blk_channel_resize(struct blk_channel *ch);
 /* The client may have left: probe it now if it has held requests. */
 void blk_channel_recheck(struct blk_channel *ch);
+/* The client has written through an earlier process. is_old: and another host has written since.
+ * Not while the block layer is holding, and before any request of the channel has run. */
+void blk_channel_adopt_writer(struct blk_channel *ch, bool is_old);
 /* Requires that no part is outstanding, or that the volume is stopped. Idempotent. */
 void blk_channel_close(struct blk_channel *ch);
 

@@ -17,6 +17,8 @@ int blk_init(struct blk *b, const struct blk_config *cfg)
 	*b = (struct blk){.cfg = *cfg, .retry_at = UINT64_MAX, .trim_at = UINT64_MAX};
 	list_init(&b->channels);
 	list_init(&b->ready);
+	list_init(&b->limiter.delayed);
+	list_init(&b->run);
 	if (cfg->mem_bytes || mem < MEM_DEFAULT)
 		mem = cfg->mem_bytes ? cfg->mem_bytes : MEM_DEFAULT;
 	return blk_pool_init(&b->pool, cfg->pages, mem, cfg->channels_max);
@@ -35,6 +37,11 @@ bool blk_is_read_only(const struct blk *b)
 uint64_t blk_now(const struct blk *b)
 {
 	return *b->cfg.now_ns;
+}
+
+uint64_t blk_size(const struct blk *b)
+{
+	return b->cfg.size;
 }
 
 void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_channel_ops *ops,
@@ -102,7 +109,7 @@ void blk_start(struct blk_channel *ch, struct blk_request *req)
 	if (req->empty)
 		req->next = req->end;
 	req->streams = true;
-	req->cancelled = false;
+	req->cancelled = req->counted = false;
 }
 
 void blk_submit(struct blk_channel *ch, struct blk_request *req)
@@ -210,6 +217,8 @@ void blk_run(struct blk *b)
 			wake_waiters(b);
 		}
 	}
+	blk_limit_run(b);
+	blk_merge_run(b);
 	if (b->pool.refused && b->retry_at == UINT64_MAX)
 		b->retry_at = now_ns + RETRY_NS;
 	if (b->pool.touched_bytes && b->trim_at == UINT64_MAX)
@@ -223,6 +232,14 @@ static uint64_t first_begin_ns(const struct list *requests, uint64_t since)
 	return req ? min_u64(req->begin_ns, since) : since;
 }
 
+static uint64_t waiting_since(const struct blk *b, const struct blk_part *part)
+{
+	const struct blk_request *req = part->request;
+
+	return req->streams || req->begin_ns <= b->limiter.admitted_at ? part->begin_ns
+								       : req->begin_ns;
+}
+
 uint64_t blk_oldest_ns(const struct blk *b, uint64_t now_ns)
 {
 	uint64_t since = now_ns;
@@ -231,17 +248,19 @@ uint64_t blk_oldest_ns(const struct blk *b, uint64_t now_ns)
 		return 0;
 	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
 		since = first_begin_ns(&ch->queries, first_begin_ns(&ch->queue, since));
+	if (!list_is_empty(&b->limiter.delayed)) /* delayed parts have the buffers */
+		since = now_ns;
+	since = max_u64(since, b->limiter.admitted_at);
 	for (const struct blk_pool_class *c = b->pool.class; c < b->pool.class + BLK_CLASSES; c++)
 		for (const struct blk_part *p = c->parts; p < c->parts + c->made; p++)
 			if (p->in_flight)
-				since = min_u64(since, p->request->streams ? p->begin_ns
-									   : p->request->begin_ns);
+				since = min_u64(since, waiting_since(b, p));
 	return now_ns - since;
 }
 
 uint64_t blk_deadline(const struct blk *b)
 {
-	if (b->pool.freed || !list_is_empty(&b->ready))
+	if (b->pool.freed || !list_is_empty(&b->ready) || blk_merge_is_due(b))
 		return 0;
-	return min_u64(b->retry_at, b->trim_at);
+	return min_u64(min_u64(b->retry_at, b->trim_at), blk_limit_deadline(b));
 }

@@ -3,6 +3,7 @@
 #ifndef XBD_BLOCK_DEVICE_H
 #define XBD_BLOCK_DEVICE_H
 
+#include "base/rate_limits.h"
 #include "block/block.h"
 
 struct blk_config {
@@ -19,11 +20,22 @@ struct blk_config {
 	void *ctx;
 };
 
+struct blk_limiter {
+	struct rate_limits limits;
+	uint64_t requests_full_at, bytes_full_at;
+	struct list delayed;		  /* parts */
+	uint64_t admitted_at;		  /* when the last delay ended */
+	uint64_t parts_delayed, delay_ns; /* totals */
+};
+
 struct blk {
 	struct blk_config cfg;
 	struct blk_pool pool;
 	struct list channels, ready;
-	uint32_t in_flight; /* parts that the volume has; 0 after blk_hold = quiesced */
+	struct blk_limiter limiter;
+	struct list run;	    /* consecutive writes that are to be merged */
+	struct blk_part *run_ahead; /* the end of the previous run, while it is in flight */
+	uint32_t in_flight;	    /* parts that the volume has; 0 after blk_hold = quiesced */
 	bool holds;
 	/* Set by the volume: a part that fails with -XBD_EFENCED is held, as are all later ones. */
 	bool holds_when_fenced;
@@ -40,7 +52,11 @@ void blk_run(struct blk *b);
 /* When blk_run is due: 0 = now, UINT64_MAX = after the next event. */
 uint64_t blk_deadline(const struct blk *b);
 
-/* How long the oldest request has waited, also for buffers or behind others. Not for its client. */
+void blk_set_limits(struct blk *b, const struct rate_limits *limits);
+/* How long the request that is next in line for the rate limits has waited. */
+uint64_t blk_delayed_ns(const struct blk *b, uint64_t now_ns);
+/* How long the oldest request has waited, also for buffers or behind others. Not for its client or
+ * for the rate limits. */
 uint64_t blk_oldest_ns(const struct blk *b, uint64_t now_ns);
 /* A request waits for a buffer. */
 static inline bool blk_is_starved(const struct blk *b)

@@ -15,18 +15,6 @@
 /* A client whose probe fails for this long no longer counts as waiting. */
 #define UNRESPONSIVE_NS 500000000u
 
-static void pass_part(struct blk_channel *ch, struct blk_part *part)
-{
-	struct blk *b = ch->blk;
-	uint8_t kind = part->req.kind;
-
-	XBD_ASSERT(!b->holds && !ch->fenced);
-	ch->wrote |= kind == CO_WRITE || kind == CO_TRIM || kind == CO_ZERO;
-	part->in_flight = true;
-	b->in_flight++;
-	b->cfg.submit(b->cfg.ctx, &part->req);
-}
-
 void blk_dispatch(struct blk_part *part)
 {
 	struct blk_channel *ch = part->request->channel;
@@ -35,7 +23,7 @@ void blk_dispatch(struct blk_part *part)
 		list_append(&ch->held, &part->link);
 		blk_schedule(ch);
 	} else {
-		pass_part(ch, part);
+		blk_limit_part(ch->blk, part);
 	}
 }
 
@@ -45,15 +33,18 @@ bool blk_hold_if_fenced(struct blk_part *part)
 
 	if (!part->in_flight)
 		return false;
-	XBD_ASSERT(b->in_flight > 0);
+	XBD_ASSERT(b->in_flight > 0 || part->is_merged);
 	part->in_flight = false;
-	b->in_flight--;
+	b->in_flight -= !part->is_merged;
+	if (b->run_ahead == part)
+		b->run_ahead = NULL;
 	if (part->req.res != -XBD_EFENCED || !b->holds_when_fenced)
 		return false;
 	b->holds = true;
 	part->req.res = 0;
 	part->req.step = 0;
 	blk_dispatch(part);
+	blk_hold(b);
 	return true;
 }
 
@@ -65,7 +56,9 @@ static enum blk_presence probe_client(struct blk_channel *ch)
 		return BLK_GONE;
 	if (ch->ops->probe && XBD_RULE(H2_PRESENT))
 		presence = ch->ops->probe(ch);
-	ch->fenced = presence == BLK_GONE; /* it may have more requests that wait for buffers */
+	ch->fenced |= presence == BLK_GONE; /* it may have more requests that wait for buffers */
+	if (ch->fenced)
+		return BLK_GONE;
 	if (presence == BLK_PRESENT)
 		ch->unconfirmed_ns = 0;
 	else if (!ch->unconfirmed_ns)
@@ -84,7 +77,7 @@ void blk_run_held(struct blk_channel *ch)
 			continue;
 		list_remove(&part->link);
 		if (resumes) {
-			pass_part(ch, part);
+			blk_limit_part(ch->blk, part);
 		} else {
 			part->req.res = presence == BLK_GONE ? -ESHUTDOWN : 0;
 			part->req.done(&part->req);
@@ -92,9 +85,27 @@ void blk_run_held(struct blk_channel *ch)
 	}
 }
 
+/* Parts that the volume does not have yet are held too, so that both rules apply to them. */
 void blk_hold(struct blk *b)
 {
 	b->holds = true;
+	list_append_all(&b->run, &b->limiter.delayed);
+	LIST_FOR_EACH_SAFE (struct blk_part, part, &b->run, link) {
+		list_remove(&part->link);
+		blk_dispatch(part);
+	}
+}
+
+bool blk_is_holding(const struct blk *b)
+{
+	return b->holds;
+}
+
+void blk_channel_adopt_writer(struct blk_channel *ch, bool is_old)
+{
+	XBD_ASSERT(!ch->blk->holds);
+	ch->wrote = true;
+	ch->fenced |= is_old;
 }
 
 void blk_resume(struct blk *b)

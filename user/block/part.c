@@ -47,11 +47,30 @@ void blk_account(struct blk_channel *ch, enum blk_op op, uint64_t begin_ns)
 		latency_count(&ch->stats->whole, latency_of[op], *ch->blk->cfg.now_ns - begin_ns);
 }
 
+static void count_request(struct blk_counters *n, const struct blk_request *req)
+{
+	uint64_t *const requests[] = {[BLK_READ] = &n->reads,
+				      [BLK_WRITE] = &n->writes,
+				      [BLK_TRIM] = &n->trims,
+				      [BLK_ZERO] = &n->zeroes,
+				      [BLK_FLUSH] = &n->flushes};
+
+	if (req->result) {
+		n->errors++;
+	} else if (req->op != BLK_EXTENTS) {
+		++*requests[req->op];
+		n->read_bytes += req->op == BLK_READ ? req->len : 0;
+		n->write_bytes += req->op == BLK_WRITE ? req->len : 0;
+	}
+}
+
 void blk_complete(struct blk_request *req)
 {
 	XBD_ASSERT(!req->outstanding && !list_is_linked(&req->link));
-	if (!req->streams)
+	if (!req->streams && req->channel->stats) {
 		blk_account(req->channel, req->op, req->begin_ns);
+		count_request(&req->channel->stats->count, req);
+	}
 	req->channel->ops->done(req);
 }
 
@@ -184,7 +203,7 @@ static uint8_t *find_direct_buffer(const struct blk_request *req, uint32_t len)
 	uint8_t *data;
 
 	if (req->op != BLK_READ || req->streams || !req->channel->blk->cfg.direct_reads ||
-	    c->iov->iov_len - c->skip < len)
+	    req->channel->shares_memory || c->iov->iov_len - c->skip < len)
 		return NULL;
 	data = (uint8_t *)c->iov->iov_base + c->skip;
 	return ((uintptr_t)data | req->next | len) & BLK_BLOCK_MASK ? NULL : data;

@@ -48,6 +48,7 @@ struct blk_part {
 	uint8_t class;
 	bool touched; /* the buffer may be resident */
 	bool in_flight;
+	bool is_merged; /* in flight within a larger part */
 };
 
 struct blk_pool_class {

@@ -2,7 +2,9 @@
 /*
  * Shared by the files of the block layer. Each calls only those listed before it:
  *   pool      parts and their buffers
- *   hold      parts go to the volume, or wait for a handover; fencing of old writers
+ *   merge     parts go to the volume; misaligned writes are merged
+ *   limit     parts wait for the rate limits
+ *   hold      parts wait for a handover; fencing of old writers
  *   part      splitting, copying and completion
  *   extents   the EXTENTS request
  *   device    channels, their queues, and the loop iteration
@@ -20,6 +22,16 @@ static inline void blk_schedule(struct blk_channel *ch)
 	if (!list_is_linked(&ch->ready_link))
 		list_append(&ch->blk->ready, &ch->ready_link);
 }
+
+/* merge.c */
+void blk_merge_part(struct blk *b, struct blk_part *part);
+void blk_merge_run(struct blk *b);
+bool blk_merge_is_due(const struct blk *b);
+
+/* limit.c */
+void blk_limit_part(struct blk *b, struct blk_part *part);
+void blk_limit_run(struct blk *b);
+uint64_t blk_limit_deadline(const struct blk *b);
 
 /* hold.c */
 void blk_dispatch(struct blk_part *part);

@@ -12,6 +12,7 @@
 #include "cluster/replicas.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
+#include "cmd/volume_limits.h"
 #include "io/clock.h"
 
 #define PRINT_MS 5000 /* between progress lines, except on a terminal */
@@ -261,20 +262,56 @@ int cmd_rebalance(struct cli *c)
 	return run_request(c, NULL, NULL);
 }
 
-int cmd_volume_set(struct cli *c)
+static int set_replicas(struct cli *c, uint32_t count, json_t *result)
 {
-	uint32_t count = (uint32_t)cmd_opt_number(&c->line, "replicas", 0), old;
 	const char *volume = c->line.arg[0];
+	uint32_t old;
 
 	if (cli_open(c) || cli_result(c, replicas_set_count(&c->cluster, volume, count, &old)) ||
 	    run_request(c, NULL, volume))
 		return CMD_FAILED;
+	json_object_set_new(result, "replicas", json_integer(count));
+	json_object_set_new(result, "old_replicas", json_integer(old));
 	if (c->line.json)
-		return cli_json(json_pack("{s:s, s:i, s:i}", "name", volume, "replicas", (int)count,
-					  "old_replicas", (int)old));
+		return 0;
 	printf("volume %s: %u replica%s\n", volume, count, count == 1 ? "" : "s");
 	if (count < 3 && count < old)
 		cli_note("volume %s is now unavailable whenever %s is down", volume,
 			 count == 1 ? "its node" : "one of its nodes");
-	return CMD_OK;
+	return 0;
+}
+
+static int set_limits(struct cli *c, json_t *result)
+{
+	struct rate_limits limits;
+	int err = limits_set(c, &limits);
+
+	if (err)
+		return err;
+	json_object_set_new(result, "limits", limits_json(&limits));
+	if (!c->line.json)
+		printf("volume %s: limits: %s\n", c->line.arg[0], limits_text(&limits));
+	return 0;
+}
+
+int cmd_volume_set(struct cli *c)
+{
+	uint32_t count = (uint32_t)cmd_opt_number(&c->line, "replicas", 0);
+	json_t *result;
+	int err;
+
+	if (!count && cmd_opt(&c->line, "limit"))
+		return cli_usage(c,
+				 "--limit caps the copying for --replicas; to limit clients, use "
+				 "--max-iops or --max-bandwidth");
+	if (!count && !limits_are_given(c))
+		return cli_usage(c, "specify --replicas, --max-iops, --max-bandwidth or --burst");
+	result = json_pack("{s:s}", "name", c->line.arg[0]);
+	err = limits_are_given(c) ? set_limits(c, result) : 0;
+	if (!err && count)
+		err = set_replicas(c, count, result);
+	if (!err && c->line.json)
+		return cli_json(result);
+	json_decref(result);
+	return err;
 }

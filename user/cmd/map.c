@@ -6,7 +6,9 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "admin/admin.h"
 #include "cluster/daemons.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
@@ -14,15 +16,15 @@
 
 json_t *map_list(void)
 {
-	static struct nbd_device d[256];
-	unsigned n = nbd_device_list(NBD_DEVICES, NULL, d, 256);
+	static struct mapped_device d[256];
+	unsigned n = device_list(NULL, d, 256);
 	char device[128], kernel[32], mounted[PATH_MAX];
 	json_t *list = json_array();
 
 	for (unsigned i = 0; i < n && i < 256; i++) {
 		snprintf(device, sizeof(device), DEVICE_DIR "/%s", d[i].volume);
-		snprintf(kernel, sizeof(kernel), "/dev/nbd%u", d[i].index);
-		nbd_device_mount_point(d[i].index, mounted, sizeof(mounted));
+		snprintf(kernel, sizeof(kernel), "/dev/%s", d[i].name);
+		device_mount_point(&d[i], mounted, sizeof(mounted));
 		json_array_append_new(list,
 				      json_pack("{s:s, s:s, s:s, s:I, s:b, s:s}", "volume",
 						d[i].volume, "device", device, "kernel_device",
@@ -77,7 +79,10 @@ static int find_source(struct cli *c, struct device_source *s, struct daemon_sta
 				    .export_name = (*status)->export_name,
 				    .backend = (*status)->backend,
 				    .path = unix_path(*status),
-				    .serving = (*status)->serving};
+				    .size = (uint64_t)(*status)->volume.size,
+				    .serving = (*status)->serving,
+				    .read_only = (*status)->volume.read_only,
+				    .serves_ublk = *(*status)->ublk};
 	if (*(*status)->program)
 		return cli_fail(c,
 				"volume %s is in use by the program %s through libxbd: stop it, "
@@ -88,22 +93,90 @@ static int find_source(struct cli *c, struct device_source *s, struct daemon_sta
 				volume);
 	if (!(*status)->sockets.n)
 		return cli_fail(c, "volume %s is not open yet: see \"xbd status\"", volume);
-	if (!s->path)
-		return cli_fail(c,
-				"volume %s is exported over TCP only: restart its export with "
-				"--unix PATH added",
-				volume);
 	return 0;
+}
+
+/* Takes the reference to `request`. fd may be NULL. */
+static int control_export(struct cli *c, json_t *request, const int *fd, char *why)
+{
+	char path[ADMIN_PATH_MAX];
+	struct admin_question q = {.path = path, .request = request, .fd = fd};
+
+	q.err = admin_path(path, sizeof(path), c->conf.run_dir, "export", c->line.arg[0]);
+	json_object_set_new(request, "cmd", json_string("frontend"));
+	if (!q.err)
+		admin_ask(&q, 1, ADMIN_CALL_TIMEOUT_MS);
+	json_decref(request);
+	json_decref(q.answer);
+	return q.err ? text_why(why, DEVICE_WHY_MAX, q.err, "%s", q.why) : 0;
+}
+
+static int attach_export(void *ctx, const char *backend, int fd, unsigned queues, char *why)
+{
+	return control_export(ctx,
+			      json_pack("{s:s, s:s, s:i}", "action", "attach", "backend", backend,
+					"queues", (int)queues),
+			      &fd, why);
+}
+
+static int abort_export(void *ctx, char *why)
+{
+	return control_export(ctx, json_pack("{s:s}", "action", "abort"), NULL, why);
+}
+
+/* Asked again under the lock: another command may have attached the device meanwhile. */
+static int is_attached(void *ctx)
+{
+	struct cli *c = ctx;
+	struct daemon_status *status;
+	const char *state = export_query(&c->cluster, c->line.arg[0], &status) ? "" : status->ublk;
+	int attached = strcmp(state, "aborted") ? !strcmp(state, "attached") : -ECANCELED;
+
+	status_free(status);
+	return attached;
+}
+
+static struct device_request make_request(struct cli *c)
+{
+	return (struct device_request){&c->conf, {c, attach_export, abort_export, is_attached}};
+}
+
+/* 0, or CMD_FAILED after a message. */
+static int connect_device(struct cli *c, const struct device_source *s, bool read_only)
+{
+	struct device_request r = make_request(c);
+	char why[DEVICE_WHY_MAX];
+	int err;
+
+	r.read_only = read_only;
+	err = device_map(&r, s, why);
+	if (err > 0)
+		cli_note("%s", why);
+	return err < 0 ? cli_fail(c, "%s", why) : 0;
+}
+
+void map_grow(struct cli *c)
+{
+	struct daemon_status *status = NULL;
+	struct device_source s = {0};
+	struct mapped_device d;
+
+	if (!device_list(c->line.arg[0], &d, 1) || !d.is_ublk)
+		return;
+	if (geteuid())
+		cli_note("run \"xbd map %s\" as root to resize /dev/%s", d.volume, d.name);
+	else if (!find_source(c, &s, &status))
+		(void)connect_device(c, &s, false);
+	status_free(status);
 }
 
 static int map_volume(struct cli *c, const struct device_source *s)
 {
-	char why[DEVICE_WHY_MAX];
 	json_t *list, *d;
 	size_t i;
 
-	if (device_map(c->conf.run_dir, s, cmd_opt(&c->line, "read-only"), why))
-		return cli_fail(c, "%s", why);
+	if (connect_device(c, s, cmd_opt(&c->line, "read-only")))
+		return CMD_FAILED;
 	if (!c->line.json) {
 		printf(DEVICE_DIR "/%s\n", s->volume);
 		return CMD_OK;
@@ -115,13 +188,16 @@ static int map_volume(struct cli *c, const struct device_source *s)
 	return cli_json(d);
 }
 
-static int unmap_device(struct cli *c, const struct nbd_device *d, bool force)
+static int unmap_device(struct cli *c, const struct mapped_device *d, bool force)
 {
+	struct device_request r = make_request(c);
 	char why[DEVICE_WHY_MAX];
-	int err = device_unmap(c->conf.run_dir, d, force, why);
+	int err;
 
+	r.force = force;
+	err = device_unmap(&r, d, why);
 	if (err > 0)
-		cli_note("a process still has /dev/nbd%u open and gets I/O errors", d->index);
+		cli_note("a process still has /dev/%s open and gets I/O errors", d->name);
 	return err < 0 ? cli_fail(c, "%s", why) : CMD_OK;
 }
 
@@ -143,21 +219,21 @@ int cmd_map(struct cli *c)
 {
 	bool again = cmd_opt(&c->line, "again");
 	struct device_source s = {0};
-	struct nbd_device d;
+	struct mapped_device d;
 	struct daemon_status *status;
 	int err;
 
 	if (!c->line.nargs)
 		return list_devices(c);
-	if (again && !nbd_device_list(NBD_DEVICES, c->line.arg[0], &d, 1))
+	if (again && !device_list(c->line.arg[0], &d, 1))
 		return CMD_OK;
 	if (cli_check_name(c, c->line.arg[0], "volume name"))
 		return CMD_FAILED;
 	err = find_source(c, &s, &status);
 	if (!err && again && s.backend && strcmp(d.backend, s.backend)) {
-		cli_note("another host has used volume %s since /dev/nbd%u was connected: "
+		cli_note("another host has used volume %s since /dev/%s was connected: "
 			 "unmapping the device",
-			 s.volume, d.index);
+			 s.volume, d.name);
 		err = unmap_device(c, &d, true);
 	} else if (!err) {
 		err = map_volume(c, &s);
@@ -169,12 +245,12 @@ int cmd_map(struct cli *c)
 int cmd_unmap(struct cli *c)
 {
 	const char *volume = c->line.arg[0];
-	struct nbd_device d;
+	struct mapped_device d;
 	int err;
 
 	if (cli_check_name(c, volume, "volume name"))
 		return CMD_FAILED;
-	if (!nbd_device_list(NBD_DEVICES, volume, &d, 1)) {
+	if (!device_list(volume, &d, 1)) {
 		device_unlink(volume);
 		return cli_fail(c, "volume %s is not mapped on this host", volume);
 	}

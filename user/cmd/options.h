@@ -3,6 +3,7 @@
 #ifndef XBD_CMD_OPTIONS_H
 #define XBD_CMD_OPTIONS_H
 
+#include "base/rate_limits.h"
 #include "cmd/table.h"
 
 static const struct cmd_opt opts_witness_run[] = {
@@ -129,9 +130,14 @@ static const struct cmd_opt opts_manager[] = {
 };
 
 static const struct cmd_opt opts_volume_set[] = {
-	{"replicas", "N", OPT_NUMBER, .required = true, .min = 1, .max = 5,
-	 .text = "number of replicas, 1 to 5"},
+	{"replicas", "N", OPT_NUMBER, .min = 1, .max = 5, .text = "number of replicas, 1 to 5"},
 	OPT_LIMIT,
+	{"max-iops", "N", OPT_NUMBER, .max = RATE_IOPS_MAX,
+	 .text = "requests per second of all clients together; 0 = no limit"},
+	{"max-bandwidth", "SIZE", OPT_SIZE,
+	 .text = "bytes per second that clients read and write, such as 100M; 0 = no limit"},
+	{"burst", "SECONDS", OPT_NUMBER, .max = RATE_BURST_MAX_S,
+	 .text = "seconds of unused rate that clients can save and use at once; default: 0"},
 	{NULL},
 };
 
@@ -174,6 +180,9 @@ static const struct cmd_opt opts_volume_create[] = {
 static const struct cmd_opt opts_volume_resize[] = {
 	{"size", "SIZE", OPT_GROWTH, .required = true,
 	 .text = "new size, or with a leading + the size to add"},
+	{"reconnect", NULL, OPT_FLAG,
+	 .text = "make the NBD clients of this host's export reconnect, so that QEMU sees the "
+		 "size"},
 	OPT_THIN,
 	{NULL},
 };
@@ -206,10 +215,12 @@ static const struct cmd_opt opts_export[] = {
 	{"host", "NAME", OPT_CONF, "export.host",
 	 .text = "name of this host in the list of named standbys"},
 	{"unix", "PATH", OPT_CONF, "export.unix", .text = "Unix socket for NBD clients"},
+	{"vhost-user", "PATH", OPT_CONF, "export.vhost_user",
+	 .text = "Unix socket for vhost-user-blk clients, in addition to NBD"},
 	{"unix-group", "GROUP", OPT_CONF, "export.unix_group",
-	 .text = "group whose members may connect to the Unix socket"},
+	 .text = "group whose members may connect to the Unix sockets"},
 	{"unix-mode", "MODE", OPT_CONF, "export.unix_mode",
-	 .text = "permissions of the Unix socket; default: 0660"},
+	 .text = "permissions of the Unix sockets; default: 0660"},
 	{"tcp", "ADDR:PORT", OPT_CONF, "export.tcp",
 	 .text = "address and port for NBD over TCP; default port: 10809"},
 	{"allow", "NET,...", OPT_CONF, "export.allow",
@@ -264,6 +275,8 @@ static const struct cmd_opt opts_key_rotate[] = {
 
 static const struct cmd_opt opts_map[] = {
 	{"read-only", NULL, OPT_FLAG, .text = "create a read-only device"},
+	{"driver", "auto|ublk|nbd", OPT_CONF, "export.map_driver",
+	 .text = "kernel driver for a new device; default: ublk if the kernel has it, else nbd"},
 	{"again", NULL, OPT_FLAG,
 	 .text = "only reconnect an existing device to a restarted export; do not create one"},
 	{NULL},

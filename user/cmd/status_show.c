@@ -5,6 +5,7 @@
 
 #include "cmd/out.h"
 #include "cmd/status.h"
+#include "cmd/volume_limits.h"
 
 static bool is_same(const struct finding *a, const struct finding *b)
 {
@@ -202,9 +203,26 @@ void status_print_tables(const struct survey *s)
 	out_print_apart(nodes, stdout);
 }
 
+static void print_limits(const struct survey *s)
+{
+	const char *heading = "\nrate limits:\n";
+
+	FOR_EACH (r, s->daemons) {
+		const struct limits_status *l = r->status ? &r->status->limits : NULL;
+
+		if (!l || (!l->iops && !l->bandwidth))
+			continue;
+		printf("%s  %s  %s; %lld requests delayed so far\n", heading, r->name,
+		       limits_text(&(struct rate_limits){(uint64_t)l->bandwidth, (uint32_t)l->iops,
+							 (uint32_t)l->burst_s}),
+		       l->delayed);
+		heading = "";
+	}
+}
+
 void status_print_notes(const struct survey *s)
 {
-	const char *heading = "\nNBD clients connect to:\n";
+	const char *heading = "\nclients connect to:\n";
 	struct findings notes = {0};
 
 	FOR_EACH (r, s->daemons) {
@@ -216,6 +234,7 @@ void status_print_notes(const struct survey *s)
 			heading = "";
 		}
 	}
+	print_limits(s);
 	FOR_EACH (f, notes)
 		printf("%s  %s %s: %s [%s]\n", f == notes.at ? "\nnotes:\n" : "", f->kind, f->name,
 		       f->cause, finding_table[f->code].code);

@@ -6,10 +6,12 @@
 
 #include "base/error.h"
 #include "volume/volume.h"
+#include "cluster/daemons.h"
 #include "cluster/delete.h"
 #include "cluster/pending.h"
 #include "cluster/take_over.h"
 #include "cluster/volume.h"
+#include "cmd/map.h"
 #include "cmd/unit.h"
 #include "device/device.h"
 
@@ -35,10 +37,26 @@ static int with_volume(struct cli *c,
 	return err;
 }
 
+static int reconnect_clients(struct cli *c, const char *volume)
+{
+	json_t *request = json_pack("{s:s, s:s}", "cmd", "frontend", "action", "reconnect"), *reply;
+	int err = daemon_request(&c->cluster, "export", volume, request, &reply);
+
+	json_decref(request);
+	json_decref(reply);
+	if (!err)
+		return 0;
+	return cli_fail(c,
+			"volume %s has the new size, but its clients were not reconnected (%s): on "
+			"the host that exports it, repeat the command with the absolute size",
+			volume, c->cluster.why);
+}
+
 static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)
 {
 	struct volume_growth g = {cmd_opt_size(&c->line, "size", 0),
 				  *cmd_opt(&c->line, "size") == '+', cmd_opt(&c->line, "thin")};
+	bool reconnect = cmd_opt(&c->line, "reconnect");
 	uint64_t size, old, served;
 
 	if (g.size > INT64_MAX)
@@ -49,7 +67,11 @@ static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_v
 		return CMD_FAILED;
 	size = v->size;
 	old = g.old_size;
-	served = size == old ? 0 : volume_await_growth(&c->cluster, v);
+	served = size == old && !reconnect ? 0 : volume_await_growth(&c->cluster, v);
+	if (reconnect && reconnect_clients(c, v->name))
+		return CMD_FAILED;
+	if (served == size)
+		map_grow(c);
 	if (c->line.json)
 		return cli_json(json_pack("{s:s, s:I, s:I, s:I}", "name", v->name, "size",
 					  (json_int_t)size, "old_size", (json_int_t)old, "shards",
@@ -136,12 +158,12 @@ int cmd_volume_handover(struct cli *c)
 
 static int check_unmapped(struct cli *c, const char *volume)
 {
-	struct nbd_device device;
+	struct mapped_device device;
 
-	if (!nbd_device_list(NBD_DEVICES, volume, &device, 1))
+	if (!device_list(volume, &device, 1))
 		return 0;
-	return cli_fail(c, "volume %s is mapped to /dev/nbd%u: run \"xbd unmap %s\" first", volume,
-			device.index, volume);
+	return cli_fail(c, "volume %s is mapped to /dev/%s: run \"xbd unmap %s\" first", volume,
+			device.name, volume);
 }
 
 static int delete_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)

@@ -37,6 +37,7 @@ enum conf_kind {
 
 enum conf_tls { CONF_TLS_AUTO, CONF_TLS_OFF, CONF_TLS_ON, CONF_TLS_REQUIRE };
 enum conf_take_over { CONF_TAKE_ALWAYS, CONF_TAKE_IF_FREE };
+enum conf_map_driver { CONF_MAP_AUTO, CONF_MAP_UBLK, CONF_MAP_NBD };
 enum conf_on_no_quorum { CONF_SUSPEND, CONF_IO_ERROR };
 
 struct conf_node {
@@ -63,6 +64,8 @@ struct conf_node {
 
 struct conf_export {
 	char unix_socket[CONF_PATH_MAX];
+	char vhost_user[CONF_PATH_MAX];
+	uint32_t map_driver; /* enum conf_map_driver */
 	char unix_group[64];
 	uint32_t unix_mode;
 	char tcp[XBD_ADDR_TEXT];
@@ -192,10 +195,14 @@ struct xbd_conf {
 	  "directory on a bpffs in which BPF maps are pinned; empty = not pinned")                 \
 	X("export", "unix", export.unix_socket, PATH, "", 0, 0, NULL,                              \
 	  "Unix socket for NBD clients; empty = RUN_DIR/VOLUME.nbd, unless tcp is set")            \
+	X("export", "vhost_user", export.vhost_user, PATH, "", 0, 0, NULL,                         \
+	  "Unix socket for vhost-user-blk clients; empty = none")                                  \
+	X("export", "map_driver", export.map_driver, CHOICE, "auto", 0, 0, "auto|ublk|nbd",        \
+	  "kernel driver that xbd map uses; auto = ublk if the kernel has it, else nbd")           \
 	X("export", "unix_group", export.unix_group, TEXT, "", 0, 0, NULL,                         \
-	  "group whose members may connect to the Unix socket; empty = the group of the process")  \
+	  "group whose members may connect to the Unix sockets; empty = the group of the process") \
 	X("export", "unix_mode", export.unix_mode, MODE, "0660", 0, 0777, NULL,                    \
-	  "permissions of the Unix socket, in octal")                                              \
+	  "permissions of the Unix sockets, in octal")                                             \
 	X("export", "tcp", export.tcp, ADDR, "", 0, 0, NULL,                                       \
 	  "address and port for NBD over TCP; default port: 10809")                                \
 	X("export", "allow", export.allow, NETS, "", 0, 0, NULL,                                   \

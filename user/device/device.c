@@ -8,21 +8,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+#include "io/file.h"
 
 #define SECTOR_BYTES 512u
 #define KERNEL_MS    30000u /* what the kernel begins with */
 
-/* A file of one line, without its end. False if it cannot be read, or is longer. */
-static bool read_line(const char *sys, uint32_t index, const char *file, char *text, size_t size)
-{
-	char path[256];
-	ssize_t n;
-	int fd;
+#define UBLK_RECORD "%s/xbd/.ublk%u"
 
-	if (snprintf(path, sizeof(path), "%s/nbd%u/%s", sys, index, file) >= (int)sizeof(path))
-		return false;
-	fd = open(path, O_RDONLY | O_CLOEXEC);
+/* A file of one line, without its end. False if it cannot be read, or is longer. */
+static bool read_line(const char *path, char *text, size_t size)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t n;
+
 	if (fd < 0)
 		return false;
 	n = read(fd, text, size);
@@ -34,15 +35,16 @@ static bool read_line(const char *sys, uint32_t index, const char *file, char *t
 	return true;
 }
 
-static uint64_t read_number(const char *sys, uint32_t index, const char *file)
+static uint64_t read_number(const char *sys, const char *device, const char *file)
 {
-	char text[32];
+	char path[256], text[32];
 
-	return read_line(sys, index, file, text, sizeof(text)) ? strtoull(text, NULL, 10) : 0;
+	snprintf(path, sizeof(path), "%s/%s/%s", sys, device, file);
+	return read_line(path, text, sizeof(text)) ? strtoull(text, NULL, 10) : 0;
 }
 
 /* "xbd:VOLUME:LINE" */
-static bool is_ours(struct nbd_device *d)
+static bool is_ours(struct mapped_device *d)
 {
 	const char *name = d->backend + 4;
 	size_t len;
@@ -57,50 +59,119 @@ static bool is_ours(struct nbd_device *d)
 	return true;
 }
 
-/* Is /dev/nbdN a volume's device? */
-static bool look(const char *sys, uint32_t index, struct nbd_device *d)
+/* It differs if other software has deleted the device and used its number again. 0 = no device. */
+static unsigned long long ublk_inode(const char *dev, uint32_t index)
 {
-	*d = (struct nbd_device){.index = index};
-	if (!read_line(sys, index, "backend", d->backend, sizeof(d->backend)) || !is_ours(d))
+	char path[256];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "%s/ublkc%u", dev, index);
+	return stat(path, &st) ? 0 : st.st_ino;
+}
+
+int ublk_device_record(const char *dev, uint32_t index, const char *backend)
+{
+	char path[256];
+	struct new_file f;
+	int err;
+
+	snprintf(path, sizeof(path), UBLK_RECORD, dev, index);
+	if (!backend)
+		return unlink(path) ? -errno : 0;
+	err = file_begin(&f, AT_FDCWD, path, NULL, 0644);
+	if (err)
+		return err;
+	(void)fchmod(f.fd, 0644); /* the export reads it, whatever the umask */
+	fprintf(f.out, "%s:%llu\n", backend, ublk_inode(dev, index));
+	return file_commit(&f, FILE_NO_SYNC);
+}
+
+static bool read_ublk_backend(const char *dev, struct mapped_device *d)
+{
+	char path[256], text[DEVICE_BACKEND_MAX + 24], *inode;
+
+	snprintf(path, sizeof(path), UBLK_RECORD, dev, d->index);
+	inode = read_line(path, text, sizeof(text)) ? strrchr(text, ':') : NULL;
+	if (!inode || strtoull(inode + 1, NULL, 10) != ublk_inode(dev, d->index))
 		return false;
-	d->size = read_number(sys, index, "size") * SECTOR_BYTES;
-	d->read_only = read_number(sys, index, "ro") != 0;
+	snprintf(d->backend, sizeof(d->backend), "%.*s", (int)(inode - text), text);
 	return true;
 }
 
-static int is_device(const struct dirent *e)
+/* Is it a volume's device? d has is_ublk and index. */
+static bool look(const char *sys, const char *dev, struct mapped_device *d)
 {
-	return !strncmp(e->d_name, "nbd", 3) && e->d_name[3] >= '0' && e->d_name[3] <= '9' &&
-	       !e->d_name[3 + strspn(e->d_name + 3, "0123456789")];
+	char path[256];
+
+	snprintf(d->name, sizeof(d->name), "%s%u", d->is_ublk ? "ublkb" : "nbd", d->index);
+	snprintf(path, sizeof(path), "%s/%s/backend", sys, d->name);
+	if (!(d->is_ublk ? read_ublk_backend(dev, d)
+			 : read_line(path, d->backend, sizeof(d->backend))) ||
+	    !is_ours(d))
+		return false;
+	d->size = read_number(sys, d->name, "size") * SECTOR_BYTES;
+	d->read_only = read_number(sys, d->name, "ro") != 0;
+	return true;
 }
 
-unsigned nbd_device_list(const char *sys, const char *volume, struct nbd_device *d, unsigned max)
+static bool is_numbered(const char *name, const char *prefix)
 {
-	struct dirent **e = NULL;
-	int n = scandir(sys, &e, is_device, versionsort);
-	struct nbd_device one;
+	size_t len = strlen(prefix);
+
+	return !strncmp(name, prefix, len) && name[len] &&
+	       !name[len + strspn(name + len, "0123456789")];
+}
+
+static int is_nbd(const struct dirent *e)
+{
+	return is_numbered(e->d_name, "nbd");
+}
+
+static int is_ublk_record(const struct dirent *e)
+{
+	return is_numbered(e->d_name, ".ublk");
+}
+
+unsigned device_list_in(const char *sys, const char *dev, const char *volume,
+			struct mapped_device *d, unsigned max)
+{
+	char records[256];
 	unsigned found = 0;
 
-	for (int i = 0; i < n; i++) {
-		uint32_t index = (uint32_t)strtoul(e[i]->d_name + 3, NULL, 10);
+	snprintf(records, sizeof(records), "%s/xbd", dev);
+	for (int is_ublk = 0; is_ublk < 2; is_ublk++) {
+		struct dirent **e = NULL;
+		int n = scandir(is_ublk ? records : sys, &e, is_ublk ? is_ublk_record : is_nbd,
+				versionsort);
 
-		free(e[i]);
-		if (!look(sys, index, &one) || (volume && strcmp(volume, one.volume)))
-			continue;
-		if (found < max)
-			d[found] = one;
-		found++;
+		for (int i = 0; i < n; i++) {
+			struct mapped_device one = {
+				is_ublk,
+				(uint32_t)strtoul(strpbrk(e[i]->d_name, "0123456789"), NULL, 10)};
+
+			free(e[i]);
+			if (!look(sys, dev, &one) || (volume && strcmp(volume, one.volume)))
+				continue;
+			if (found < max)
+				d[found] = one;
+			found++;
+		}
+		free(e);
 	}
-	free(e);
 	return found;
 }
 
-int nbd_device_set_timeout(const char *sys, uint32_t index, unsigned ms)
+unsigned device_list(const char *volume, struct mapped_device *d, unsigned max)
+{
+	return device_list_in(SYS_BLOCK, "/dev", volume, d, max);
+}
+
+int device_set_timeout(const char *sys, const char *name, unsigned ms)
 {
 	char path[256], text[16];
 	int fd, len, err = 0;
 
-	snprintf(path, sizeof(path), "%s/nbd%u/queue/io_timeout", sys, index);
+	snprintf(path, sizeof(path), "%s/%s/queue/io_timeout", sys, name);
 	len = snprintf(text, sizeof(text), "%u", ms ? ms : KERNEL_MS);
 	fd = open(path, O_WRONLY | O_CLOEXEC);
 	if (fd < 0)
@@ -127,16 +198,16 @@ static void unescape(char *text)
 	*to = 0;
 }
 
-/* Is it /dev/nbdN or one of its partitions? */
-static bool is_on(const char *source, uint32_t index)
+/* Is it the device or one of its partitions? */
+static bool is_on(const char *source, const struct mapped_device *d)
 {
 	char name[32];
-	size_t len = (size_t)snprintf(name, sizeof(name), "/dev/nbd%u", index);
+	size_t len = (size_t)snprintf(name, sizeof(name), "/dev/%s", d->name);
 
 	return !strncmp(source, name, len) && (!source[len] || source[len] == 'p');
 }
 
-void nbd_device_mount_point(uint32_t index, char *buf, size_t size)
+void device_mount_point(const struct mapped_device *d, char *buf, size_t size)
 {
 	FILE *f = fopen("/proc/self/mountinfo", "re");
 	char *line = NULL, *point, *rest, source[256], real[PATH_MAX];
@@ -148,7 +219,7 @@ void nbd_device_mount_point(uint32_t index, char *buf, size_t size)
 		if (!rest || sscanf(rest, " - %*s %255s", source) != 1 || source[0] != '/')
 			continue;
 		*rest = 0;
-		if (!is_on(realpath(source, real) ? real : source, index) ||
+		if (!is_on(realpath(source, real) ? real : source, d) ||
 		    sscanf(line, "%*s %*s %*s %*s %ms", &point) != 1)
 			continue;
 		unescape(point);

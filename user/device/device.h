@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Devices of the kernel's NBD client that belong to volumes, as /sys/block shows them. The kernel
- * keeps an identifier with each, "xbd:VOLUME:LINE" (admin/line.h says what a line is). Nothing
- * else is remembered of a device.
+ * The kernel block devices that belong to volumes. Each has an identifier, "xbd:VOLUME:LINE"
+ * (admin/line.h says what a line is). The NBD driver stores it itself. For ublk it is in the file
+ * DEVICE_DIR/.ublkN, which ends with the host's uptime as the device does.
+ *
+ *   map            mapping and unmapping, with either driver
+ *   nbd, ublk      the steps for each driver
+ *   kernel         netlink messages to the NBD driver
+ *   ublk_control   commands to the ublk driver
  */
 #ifndef XBD_DEVICE_H
 #define XBD_DEVICE_H
@@ -13,29 +18,37 @@
 
 #include "base/name.h"
 
-#define NBD_DEVICES	"/sys/block"
-#define NBD_BACKEND_MAX (XBD_NAME_MAX + 32u) /* bytes of an identifier with its NUL */
+#define SYS_BLOCK	   "/sys/block"
+#define DEVICE_DIR	   "/dev/xbd"
+#define DEVICE_BACKEND_MAX (XBD_NAME_MAX + 32u) /* bytes of an identifier with its NUL */
 
-struct nbd_device {
-	uint32_t index; /* N of /dev/nbdN */
-	char backend[NBD_BACKEND_MAX];
+struct mapped_device {
+	bool is_ublk;
+	uint32_t index;
+	char name[24]; /* "nbd0", "ublkb0" */
+	char backend[DEVICE_BACKEND_MAX];
 	char volume[XBD_NAME_MAX + 1];
-	uint64_t size; /* bytes */
+	uint64_t size; /* bytes; 0 = its creation was interrupted */
 	bool read_only;
 };
 
 /*
  * Devices of the volume, or of every volume if that is NULL, by their numbers. Returns how many
- * there are; at most `max` are put into d. sys: NBD_DEVICES.
+ * there are; at most `max` are put into d.
  */
-unsigned nbd_device_list(const char *sys, const char *volume, struct nbd_device *d, unsigned max);
+unsigned device_list(const char *volume, struct mapped_device *d, unsigned max);
+/* As device_list, for other directories than SYS_BLOCK and /dev. */
+unsigned device_list_in(const char *sys, const char *dev, const char *volume,
+			struct mapped_device *d, unsigned max);
 
+/* 0 or negative errno. backend NULL removes the file. */
+int ublk_device_record(const char *dev, uint32_t index, const char *backend);
 /*
  * Set the interval at which the kernel checks unanswered requests and resends those whose
  * connection was replaced. 0 ms = the kernel's default. Returns 0 or a negative errno.
  */
-int nbd_device_set_timeout(const char *sys, uint32_t index, unsigned ms);
-/* The mount point of /dev/nbdN or one of its partitions, or "". */
-void nbd_device_mount_point(uint32_t index, char *buf, size_t size);
+int device_set_timeout(const char *sys, const char *name, unsigned ms);
+/* The mount point of the device or one of its partitions, or "". */
+void device_mount_point(const struct mapped_device *d, char *buf, size_t size);
 
 #endif

@@ -1,32 +1,47 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Maps the export of a volume to a kernel block device, DEVICE_DIR/VOLUME. All calls block and need
- * root. They lock run_dir until the process ends, so a process makes only one. On failure they
- * return a negative errno and write cause and remedy to `why` (DEVICE_WHY_MAX).
+ * root. They lock the volume until the process ends, so a process makes only one. On failure
+ * they return a negative errno and write cause and remedy to `why` (DEVICE_WHY_MAX).
  */
 #ifndef XBD_DEVICE_MAP_H
 #define XBD_DEVICE_MAP_H
 
+#include "config/config.h"
 #include "device/device.h"
 
-#define DEVICE_DIR     "/dev/xbd"
 #define DEVICE_WHY_MAX 512
 
 /* An export on this host. */
 struct device_source {
 	const char *volume, *export_name;
-	const char *backend; /* as in struct nbd_device */
-	const char *path;    /* Unix socket */
-	bool serving;
+	const char *backend; /* as in struct mapped_device */
+	const char *path;    /* Unix socket for NBD; NULL = none */
+	uint64_t size;
+	bool serving, read_only, serves_ublk;
 };
 
-/* Create the device, or reconnect and resize the existing one. */
-int device_map(const char *run_dir, const struct device_source *s, bool read_only, char *why);
-/*
- * Flush and remove the device; with `force`, also if it is in use, and without the flush. Returns 1
- * if a process still has the disconnected device open.
- */
-int device_unmap(const char *run_dir, const struct nbd_device *d, bool force, char *why);
+/* The export's ublk server. The functions return as admin_request does. */
+struct device_export {
+	void *ctx;
+	int (*attach)(void *ctx, const char *backend, int fd, unsigned queues, char *why);
+	int (*abort)(void *ctx, char *why);
+	/* 1, 0, or -ECANCELED: it has been aborted. */
+	int (*is_attached)(void *ctx);
+};
+
+struct device_request {
+	const struct xbd_conf *conf;
+	struct device_export export;
+	bool read_only; /* map */
+	bool force;	/* unmap: also if it is in use, and without a flush */
+};
+
+/* Creates the device, or reconnects and resizes the existing one. Returns 1 and `why` if it works
+ * but cannot grow. */
+int device_map(const struct device_request *r, const struct device_source *s, char *why);
+/* Flushes and removes the device. Returns 1 if a process still has it open. */
+int device_unmap(const struct device_request *r, const struct mapped_device *d, char *why);
 /* Remove the symbolic link in DEVICE_DIR. */
 void device_unlink(const char *volume);
 

@@ -55,12 +55,13 @@ static int check_directories(const char *path, const char *group, gid_t gid, cha
 	return 0;
 }
 
-static int plan_unix(struct client_access *c, const char *path, char *why, size_t why_size)
+int client_access_plan_unix(struct client_access *c, const struct conf_export *conf,
+			    const char *path, char *why, size_t why_size)
 {
-	const struct conf_export *conf = c->conf;
 	int err;
 
-	c->socket = (struct nbd_socket_access){.mode = conf->unix_mode, .group = (gid_t)-1};
+	c->conf = conf;
+	c->socket = (struct unix_access){.mode = conf->unix_mode, .group = (gid_t)-1};
 	if (!conf->unix_group[0])
 		return 0;
 	if (!path)
@@ -127,10 +128,13 @@ int client_access_plan(struct client_access *c, const struct conf_export *conf,
 	int err;
 
 	memset(c, 0, sizeof(*c));
-	c->conf = conf;
 	err = nets_parse(conf->allow, &c->allowed, why, why_size);
 	if (!err)
-		err = plan_unix(c, unix_path, why, why_size);
+		err = client_access_plan_unix(c, conf,
+					      unix_path
+						      ?: conf->vhost_user[0] ? conf->vhost_user
+									     : NULL,
+					      why, why_size);
 	if (!err)
 		err = plan_tls(c, why, why_size);
 	return err || !tcp ? err : check_exposure(c, tcp, why, why_size);

@@ -14,7 +14,7 @@ struct client_access {
 	struct nets allowed; /* n = 0: all */
 	struct nbd_credentials *credentials;
 	bool tls_required; /* over TCP */
-	struct nbd_socket_access socket;
+	struct unix_access socket;
 };
 
 /*
@@ -24,6 +24,9 @@ struct client_access {
 int client_access_plan(struct client_access *c, const struct conf_export *conf,
 		       const struct sockaddr_storage *tcp, const char *unix_path, char *why,
 		       size_t why_size);
+/* Only group and mode of a Unix socket. */
+int client_access_plan_unix(struct client_access *c, const struct conf_export *conf,
+			    const char *path, char *why, size_t why_size);
 void client_access_free(struct client_access *c);
 
 /* May this address connect over TCP? */

@@ -4,13 +4,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/json.h"
 #include "base/error.h"
 #include "export/private.h"
+#include "frontend/vhost/server.h"
 #include "io/log.h"
 
 #define STOP_MS 5000u /* timeout for requests in flight at shutdown */
 
-static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {&nbd_frontend};
+static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {
+	&nbd_frontend, &vhost_frontend, &ublk_frontend};
 
 #define FOR_FRONTENDS(f, x)                                                                        \
 	for (struct frontend *f = (x)->frontends; f < (x)->frontends + (x)->nfrontends; f++)
@@ -42,8 +45,8 @@ static int listen_for_clients(struct export *x)
 {
 	int err = 0;
 
-	FOR_FRONTENDS(f, x)
-	err = err ? err : f->ops->listen(f->state);
+	FOR_FRONTENDS (f, x)
+		err = err ? err : f->ops->listen(f->state);
 	return err;
 }
 
@@ -52,11 +55,10 @@ static void accept_clients(struct export *x)
 	char uri[EXPORT_URI_MAX];
 
 	x->accepts = true;
-	FOR_FRONTENDS(f, x)
-	{
+	FOR_FRONTENDS (f, x) {
 		f->ops->accept(f->state, uri, sizeof(uri));
-		log_ready(uri);
 	}
+	log_ready(uri);
 }
 
 static void handle_acquired(void *ctx)
@@ -95,18 +97,46 @@ static void report_wait(void *ctx, bool well, const char *text)
 static void add_status(void *ctx, json_t *reply)
 {
 	struct export *x = ctx;
-	char backend[NBD_BACKEND_MAX];
+	char backend[DEVICE_BACKEND_MAX];
+	unsigned clients = 0;
 
 	export_format_backend(x, backend, sizeof(backend));
 	json_object_set_new(reply, "backend", json_string(backend));
-	FOR_FRONTENDS(f, x)
-	f->ops->add_status(f->state, reply);
+	FOR_FRONTENDS (f, x) {
+		clients += f->ops->count_clients(f->state);
+		f->ops->add_status(f->state, reply);
+	}
+	json_object_set_new(reply, "clients", json_integer(clients));
 }
 
 static void add_stats(void *ctx, json_t *reply)
 {
-	FOR_FRONTENDS(f, (struct export *)ctx)
-	f->ops->add_stats(f->state, reply);
+	struct latencies whole = {0}, replicas = {0};
+	json_t *latency = admin_json_latency();
+
+	FOR_FRONTENDS (f, (struct export *)ctx) {
+		const struct blk_stats *stats = f->ops->get_stats(f->state);
+
+		f->ops->add_stats(f->state, reply);
+		if (stats) {
+			latencies_add(&whole, &stats->whole);
+			latencies_add(&replicas, &stats->replicas);
+		}
+	}
+	admin_json_add_latencies(latency, "whole", &whole);
+	admin_json_add_latencies(latency, "replicas", &replicas);
+	json_object_set_new(reply, "latency", latency);
+}
+
+static json_t *control_frontend(void *ctx, const json_t *req)
+{
+	const char *action = json_string_value(json_object_get(req, "action"));
+	json_t *reply = NULL;
+
+	FOR_FRONTENDS (f, (struct export *)ctx)
+		if (!reply && action && f->ops->control)
+			reply = f->ops->control(f->state, action, req);
+	return reply ?: json_pack("{s:s}", "error", "this export does not support this action");
 }
 
 static const struct volume_ops volume_callbacks = {
@@ -114,6 +144,7 @@ static const struct volume_ops volume_callbacks = {
 	.owned = export_own_epoch,
 	.add_status = add_status,
 	.add_stats = add_stats,
+	.control = control_frontend,
 	.acquired = handle_acquired,
 	.is_pinned = export_is_mapped,
 	.look_up = look_up_volume,
@@ -124,8 +155,8 @@ static bool has_work(struct export *x)
 {
 	bool work = volume_has_work(&x->vol);
 
-	FOR_FRONTENDS(f, x)
-	work |= f->ops->has_work(f->state);
+	FOR_FRONTENDS (f, x)
+		work |= f->ops->has_work(f->state);
 	return work;
 }
 
@@ -138,8 +169,8 @@ static int export_turn(struct daemon *d, bool may_sleep)
 	volume_receive(&x->vol);
 	/* Step: replies of nodes complete requests, which frees buffers for others. */
 	volume_step(&x->vol);
-	FOR_FRONTENDS(f, x)
-	f->ops->run(f->state);
+	FOR_FRONTENDS (f, x)
+		f->ops->run(f->state);
 	volume_step(&x->vol);
 	x->err = d->stopping ? x->err : volume_run_standby(&x->vol);
 	if (x->err && !d->stopping) {
@@ -167,7 +198,7 @@ static int start_all(struct export *x)
 	err = create_frontends(x);
 	if (err)
 		return err;
-	cfg.channels_max = cfg.conf->export.connections_max;
+	cfg.channels_max = cfg.conf->export.connections_max + VHOST_CLIENTS_MAX + 1; /* and ublk */
 	err = volume_open(&x->vol, &x->daemon.loop, &cfg, &volume_callbacks, x);
 	if (err) {
 		log_warn("%s", x->vol.why);
@@ -189,8 +220,8 @@ static bool drain_frontends(struct daemon *d)
 	struct export *x = container_of(d, struct export, daemon);
 	bool drained = true;
 
-	FOR_FRONTENDS(f, x)
-	drained &= f->ops->drain(f->state);
+	FOR_FRONTENDS (f, x)
+		drained &= f->ops->drain(f->state);
 	return drained;
 }
 
@@ -198,18 +229,18 @@ static int stop_all(struct export *x)
 {
 	int err = 0;
 
+	blk_set_limits(&x->vol.blk, &(struct rate_limits){0}); /* they would outlast STOP_MS */
 	if (x->accepts && volume_is_open(&x->vol) && !volume_is_fenced(&x->vol))
 		err = daemon_finish(&x->daemon, drain_frontends, STOP_MS);
 	if (err)
 		log_warn("stopped with requests unfinished");
 	volume_stop(&x->vol, !err);
-	FOR_FRONTENDS(f, x)
-	{
+	FOR_FRONTENDS (f, x)
 		f->ops->destroy(f->state);
-		free(f->state);
-	}
 	volume_close(&x->vol);
 	daemon_free(&x->daemon);
+	FOR_FRONTENDS (f, x)
+		free(f->state);
 	return err;
 }
 

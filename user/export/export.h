@@ -5,7 +5,7 @@
  *
  *   export     startup, loop iteration and shutdown
  *   frontend   the interface of a front end
- *   nbd        the NBD front end; client_access: which clients it accepts
+ *   nbd, vhost, ublk   the front ends; client_access: which clients they accept
  *   mapped     the block device that `xbd map` created
  */
 #ifndef XBD_EXPORT_H

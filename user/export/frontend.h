@@ -24,18 +24,34 @@ struct frontend_ops {
 	/* Checks the settings. */
 	int (*create)(void *state, const struct frontend_args *args);
 	int (*listen)(void *state);
-	/* Starts to accept clients, and writes the URI that they connect to. */
+	/* Starts to accept clients, and may write the URI that they connect to. */
 	void (*accept)(void *state, char *uri, size_t size);
 	/* Once per loop iteration, after the block layer. */
 	void (*run)(void *state);
 	bool (*has_work)(const void *state);
 	/* Takes no more requests. Is called repeatedly until it returns true: all are complete. */
 	bool (*drain)(void *state);
+	/* `state` is freed only after the loop. */
 	void (*destroy)(void *state);
+	unsigned (*count_clients)(const void *state);
+	/* NULL = it has none yet. */
+	const struct blk_stats *(*get_stats)(const void *state);
 	void (*add_status)(void *state, json_t *reply);
 	void (*add_stats)(void *state, json_t *reply);
+	/* The reply to a command on the control socket; NULL = not its action. May be NULL. */
+	json_t *(*control)(void *state, const char *action, const json_t *req);
 };
 
-extern const struct frontend_ops nbd_frontend;
+extern const struct frontend_ops nbd_frontend, ublk_frontend, vhost_frontend;
+
+static inline json_t *frontend_counters_json(const struct blk_counters *c)
+{
+	json_t *j = json_object();
+
+#define X(name, text) json_object_set_new(j, #name, json_integer((json_int_t)c->name));
+	BLK_COUNTERS(X)
+#undef X
+	return j;
+}
 
 #endif

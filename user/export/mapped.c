@@ -79,10 +79,9 @@ bool export_is_mapped(void *ctx)
 {
 	struct export *x = ctx;
 	uint64_t now = daemon_now(&x->daemon);
-	struct nbd_device d;
+	struct mapped_device d;
 
-	if (now >= x->mapped_until_ns &&
-	    nbd_device_list(NBD_DEVICES, x->args->volume.volume, &d, 1))
+	if (now >= x->mapped_until_ns && device_list(x->args->volume.volume, &d, 1))
 		x->mapped_until_ns = now + MAPPED_NS;
 	return now < x->mapped_until_ns;
 }
@@ -100,34 +99,38 @@ void export_own_epoch(void *ctx, uint32_t before, uint32_t epoch)
 
 void export_resume_device(struct export *x)
 {
-	char backend[NBD_BACKEND_MAX];
-	struct nbd_device d;
+	char backend[DEVICE_BACKEND_MAX];
+	struct mapped_device d;
 
-	if (!nbd_device_list(NBD_DEVICES, x->args->volume.volume, &d, 1))
+	if (!device_list(x->args->volume.volume, &d, 1))
 		return;
 	export_format_backend(x, backend, sizeof(backend));
 	if (!strcmp(d.backend, backend)) {
 		start_xbd(x, "map", NULL);
 		return;
 	}
-	log_warn("another host has used volume %s since /dev/nbd%u was connected: disconnecting "
+	log_warn("another host has used volume %s since /dev/%s was connected: disconnecting "
 		 "that device; unmount its file systems and run xbd map again",
-		 x->args->volume.volume, d.index);
+		 x->args->volume.volume, d.name);
 	start_xbd(x, "unmap", "--force");
+}
+
+void export_grow_device(struct export *x)
+{
+	start_xbd(x, "map", "--again");
 }
 
 void export_leave_device(struct export *x, bool fenced)
 {
-	struct nbd_device d;
+	struct mapped_device d;
 
-	if (!nbd_device_list(NBD_DEVICES, x->args->volume.volume, &d, 1)) {
+	if (!device_list(x->args->volume.volume, &d, 1)) {
 		unlink(x->line_path);
 	} else if (fenced) {
 		start_xbd(x, "unmap", "--force");
 		while (wait(NULL) > 0 || errno == EINTR)
 			;
 	} else {
-		log_info("I/O on /dev/nbd%u blocks until this host exports the volume again",
-			 d.index);
+		log_info("I/O on /dev/%s blocks until this host exports the volume again", d.name);
 	}
 }

@@ -6,7 +6,6 @@
 #include <time.h>
 
 #include "admin/admin.h"
-#include "admin/json.h"
 #include "base/error.h"
 #include "export/client_access.h"
 #include "export/frontend.h"
@@ -46,6 +45,9 @@ static int plan_sockets(struct nbd_front *x, char *why, size_t why_size)
 		return text_why(why, why_size, -ENAMETOOLONG,
 				"%s: the path of a Unix socket has at most %d characters",
 				x->unix_path, ADMIN_PATH_MAX - 1);
+	if (c->vhost_user[0] && !strcmp(c->vhost_user, x->unix_path))
+		return text_why(why, why_size, -EINVAL,
+				"%s is also the vhost-user socket: use another path", x->unix_path);
 	return client_access_plan(&x->clients, c, c->tcp[0] ? &x->tcp : NULL,
 				  x->unix_path[0] ? x->unix_path : NULL, why, why_size);
 }
@@ -242,7 +244,6 @@ static void add_status(void *state, json_t *reply)
 
 	for (size_t i = 0; i < json_array_size(access); i++)
 		json_array_append(listen, json_object_get(json_array_get(access, i), "address"));
-	json_object_set_new(reply, "clients", json_integer(x->nbd ? nbd_server_conns(x->nbd) : 0));
 	json_object_set_new(reply, "listen", listen);
 	json_object_set_new(reply, "export_name", json_string(x->args->name));
 	if (x->clients.credentials)
@@ -254,17 +255,35 @@ static void add_stats(void *state, json_t *reply)
 {
 	struct nbd_front *x = state;
 	const struct nbd_counters none = {0}, *c = x->nbd ? nbd_server_counters(x->nbd) : &none;
-	json_t *j = json_object(), *latency = admin_json_latency();
+	json_t *j = json_object();
 
 #define X(name, text) json_object_set_new(j, #name, json_integer((json_int_t)c->name));
 	NBD_COUNTERS(X)
 #undef X
-	if (x->nbd) {
-		admin_json_add_latencies(latency, "whole", &nbd_server_stats(x->nbd)->whole);
-		admin_json_add_latencies(latency, "replicas", &nbd_server_stats(x->nbd)->replicas);
-	}
 	json_object_set_new(reply, "nbd", j);
-	json_object_set_new(reply, "latency", latency);
+}
+
+static unsigned count_clients(const void *state)
+{
+	const struct nbd_front *x = state;
+
+	return x->nbd ? nbd_server_conns(x->nbd) : 0;
+}
+
+static const struct blk_stats *get_stats(const void *state)
+{
+	const struct nbd_front *x = state;
+
+	return x->nbd ? nbd_server_stats(x->nbd) : NULL;
+}
+
+static json_t *control_server(void *state, const char *action, const json_t *req)
+{
+	struct nbd_front *x = state;
+
+	if (strcmp(action, "reconnect") || !x->nbd)
+		return NULL;
+	return json_pack("{s:i}", "clients", (int)nbd_server_drop_outdated(x->nbd));
 }
 
 const struct frontend_ops nbd_frontend = {
@@ -276,6 +295,9 @@ const struct frontend_ops nbd_frontend = {
 	.has_work = has_work,
 	.drain = drain_server,
 	.destroy = destroy_front,
+	.count_clients = count_clients,
+	.get_stats = get_stats,
 	.add_status = add_status,
 	.add_stats = add_stats,
+	.control = control_server,
 };

@@ -10,7 +10,7 @@
 #include "io/daemon.h"
 
 #define EXPORT_URI_MAX	 1024
-#define EXPORT_FRONTENDS 1
+#define EXPORT_FRONTENDS 3
 
 struct frontend {
 	const struct frontend_ops *ops;
@@ -32,6 +32,11 @@ struct export
 	int err;		  /* why the process exits */
 };
 
+static inline struct export *export_of(const struct frontend_args *args)
+{
+	return container_of((struct frontend_args *)args, struct export, frontend_args);
+}
+
 /* mapped.c */
 int export_plan_line(struct export *x);
 /* See struct volume_ops. */
@@ -41,6 +46,8 @@ bool export_is_mapped(void *ctx);
 void export_format_backend(const struct export *x, char *buf, size_t size);
 /* Clients can connect: reconnects the volume's block device, if one is waiting. */
 void export_resume_device(struct export *x);
+/* The volume has grown: so does its ublk device, if the kernel can do that. */
+void export_grow_device(struct export *x);
 void export_leave_device(struct export *x, bool fenced);
 
 #endif

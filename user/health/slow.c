@@ -81,6 +81,12 @@ void diagnose_waiting(struct findings *l, const struct daemon_status *s,
 	enum health impact = l->impact;
 
 	check_oldest(l, &s->oldest_request);
+	if (s->limits.waiting_ms >= BLOCKED_MS)
+		FINDINGS_ADD(l, REQUESTS_THROTTLED, .n = NUMBER(s->limits.waiting_ms / 1000));
+	if (status_is_device_detached(s))
+		FINDINGS_ADD(l, DEVICE_DETACHED, .reason = s->ublk);
+	if (*s->vhost_error)
+		FINDINGS_ADD(l, VHOST_DEVICE_STOPPED, .reason = s->vhost_error);
 	FOR_EACH (t, *nodes)
 		compare_node(l, nodes, t, true);
 	l->impact = HEALTH_NOTE; /* a replica may be remote on purpose */

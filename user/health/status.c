@@ -212,3 +212,8 @@ void status_tally(const struct daemon_status *s, struct node_tallies *out)
 		}
 	}
 }
+
+bool status_is_device_detached(const struct daemon_status *s)
+{
+	return !strcmp(s->ublk, "detached") || !strcmp(s->ublk, "aborted");
+}

@@ -64,7 +64,10 @@ typedef enum finding_code code_field;
 #define DISK_FIELDS(X, L) X(number, hung_ms) X(number, latency_us)
 /* The request that has waited longest, and the nodes that it waits for. */
 #define OLDEST_FIELDS(X, L) X(number, age_ms) X(flag, is_read) L(text, nodes)
-#define VOLUME_FIELDS(X, L) X(text, uuid) X(number, size) X(text, mode)
+#define LIMITS_FIELDS(X, L)                                                                        \
+	X(number, iops) X(number, bandwidth) X(number, burst_s) X(number, waiting_ms)              \
+	X(number, delayed) X(number, delay_ms)
+#define VOLUME_FIELDS(X, L) X(text, uuid) X(number, size) X(text, mode) X(flag, read_only)
 #define MOVES_FIELDS(X, L) X(number, bytes) X(number, repaired)
 #define ACCESS_FIELDS(X, L) X(text, address) X(text, access) X(optional, certificate_days)
 #define TLS_FILE_FIELDS(X, L) X(text, file) X(number, seconds) X(flag, renew)
@@ -76,14 +79,14 @@ typedef enum finding_code code_field;
 	L(shard, shards) X(text, listen) X(flag, witness) X(store, store) X(volume, volume)        \
 	X(flag, serving) X(flag, dead) X(number, clients) X(text, program) X(text, export_name)    \
 	X(text, backend) L(peer, nodes) X(moves, moves) L(access, access) X(tls, tls)              \
-	X(disk, disk) X(oldest, oldest_request)
+	X(disk, disk) X(oldest, oldest_request) X(limits, limits) X(text, vhost_error) X(text, ublk)
 
 #define STATUS_OBJECTS(O)                                                                          \
 	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(peer, PEER_FIELDS)                     \
 	O(rung, RUNG_FIELDS) O(key, KEY_FIELDS) O(net, NET_FIELDS) O(opening, OPENING_FIELDS)      \
 	O(store, STORE_FIELDS) O(volume, VOLUME_FIELDS) O(moves, MOVES_FIELDS)                     \
 	O(access, ACCESS_FIELDS) O(tls_file, TLS_FILE_FIELDS) O(tls, TLS_FIELDS)                   \
-	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS)
+	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS) O(limits, LIMITS_FIELDS)
 /* clang-format on */
 
 #define STATUS_MEMBER(type, key) type##_field key;
@@ -149,6 +152,8 @@ void reports_free(struct reports *l);
 /* In state CO_REPLICA_NONE if the export has no such replica, or s is NULL. */
 const struct replica_status *status_replica(const struct daemon_status *s, size_t index,
 					    unsigned slot);
+/* The volume has a ublk device that the export does not serve. */
+bool status_is_device_detached(const struct daemon_status *s);
 /* The worst phase of an export's shards. */
 enum co_shard_phase status_phase(const struct daemon_status *s);
 

@@ -81,6 +81,13 @@
 	X(REQUESTS_BLOCKED, DOWN, "export", "a {other} has waited {n} s for {reason}",             \
 	  "fix the other problems listed; if there are none, check the load on the disks and "     \
 	  "links of those nodes")                                                                  \
+	X(REQUESTS_THROTTLED, DEGRADED, "export",                                                  \
+	  "a request has waited {n} s for the rate limits",                                        \
+	  "raise the limits with \"xbd volume set\", or lower the clients' queue depth")           \
+	X(VHOST_DEVICE_STOPPED, DEGRADED, "export", "a vhost-user device serves no I/O: {reason}", \
+	  "restart the VM")                                                                        \
+	X(DEVICE_DETACHED, DOWN, "export", "its ublk device is {reason} and serves no I/O",        \
+	  "unless \"xbd map\" is at work, run it for this volume")                                 \
 	X(VOLUME_UNREACHABLE, DOWN, "volume",                                                      \
 	  "no majority of its replicas responds to this host: requests wait, and it cannot be "    \
 	  "opened",                                                                                \

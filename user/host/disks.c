@@ -171,7 +171,8 @@ static bool is_real(const char *dir, const char *device)
 {
 	return (tree_exists("%s/device", dir) || tree_exists("%s/partition", dir)) &&
 	       !begins_with(device, "sr") && !begins_with(device, "fd") &&
-	       !begins_with(device, "nbd") && !begins_with(device, "rbd");
+	       !begins_with(device, "nbd") && !begins_with(device, "ublkb") &&
+	       !begins_with(device, "rbd");
 }
 
 static bool may_hold_store(const char *device)

@@ -239,6 +239,11 @@ static json_t *add_mode(json_t *o, const struct meta_volume *v)
 	for (uint32_t i = 0; i < v->standbys.n; i++)
 		json_array_append_new(json_object_get(o, "standbys"),
 				      json_string(v->standbys.host[i]));
+	if (rate_limits_are_set(&v->limits))
+		json_object_set_new(o, "limits",
+				    json_pack("{s:I, s:I, s:I}", "iops", (json_int_t)v->limits.iops,
+					      "bandwidth", (json_int_t)v->limits.bandwidth,
+					      "burst_s", (json_int_t)v->limits.burst_s));
 	return o;
 }
 
@@ -322,7 +327,7 @@ static const char *shard_decode(json_t *o, struct meta_shard *s)
 struct volume_fields {
 	const char *name, *uuid, *gen;
 	json_int_t size, shard_blocks, replicas, table_no, created;
-	json_t *witness, *shards, *standbys;
+	json_t *witness, *shards, *standbys, *limits;
 	const char *mode; /* NULL = majority */
 	json_int_t min_copies;
 	int thin;
@@ -342,6 +347,21 @@ static const char *standbys_decode(const json_t *list, struct meta_standbys *s)
 	return NULL;
 }
 
+static const char *limits_decode(json_t *o, struct rate_limits *l)
+{
+	json_int_t iops = 0, bandwidth = 0, burst_s = 0;
+
+	if (o && json_unpack_ex(o, NULL, JSON_STRICT, "{s:I, s:I, s:I}", "iops", &iops, "bandwidth",
+				&bandwidth, "burst_s", &burst_s))
+		return "limits has the wrong keys";
+	if ((uint64_t)iops > RATE_IOPS_MAX || (uint64_t)burst_s > RATE_BURST_MAX_S ||
+	    (uint64_t)bandwidth > RATE_BANDWIDTH_MAX ||
+	    (bandwidth && (uint64_t)bandwidth < RATE_BANDWIDTH_MIN))
+		return "a limit is out of range";
+	*l = (struct rate_limits){(uint64_t)bandwidth, (uint32_t)iops, (uint32_t)burst_s};
+	return NULL;
+}
+
 static const char *mode_check(const struct volume_fields *f, struct meta_volume *v)
 {
 	if (f->mode && strcmp(f->mode, "in-sync"))
@@ -351,7 +371,7 @@ static const char *mode_check(const struct volume_fields *f, struct meta_volume 
 	v->mode = f->mode ? XBD_MODE_IN_SYNC : XBD_MODE_MAJORITY;
 	v->min_copies = (uint8_t)f->min_copies;
 	v->thin = f->thin;
-	return standbys_decode(f->standbys, &v->standbys);
+	return limits_decode(f->limits, &v->limits) ?: standbys_decode(f->standbys, &v->standbys);
 }
 
 static const char *volume_check(const struct volume_fields *f, struct meta_volume *v)
@@ -389,12 +409,13 @@ static const char *volume_parse(json_t *o, void *out, json_error_t *e)
 	uint64_t want;
 
 	if (json_unpack_ex(o, NULL, JSON_STRICT,
-			   "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s?s, s?I, s?b, s?o}",
+			   "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s?s, s?I, s?b, s?o, "
+			   "s?o}",
 			   "name", &f.name, "uuid", &f.uuid, "gen", &f.gen, "size", &f.size,
 			   "shard_blocks", &f.shard_blocks, "replicas", &f.replicas, "table_no",
 			   &f.table_no, "created", &f.created, "witness", &f.witness, "shards",
 			   &f.shards, "mode", &f.mode, "min_copies", &f.min_copies, "thin", &f.thin,
-			   "standbys", &f.standbys))
+			   "standbys", &f.standbys, "limits", &f.limits))
 		return "keys are missing, unknown or of the wrong type";
 	bad = volume_check(&f, v);
 	if (bad)

@@ -21,6 +21,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/rate_limits.h"
 #include "config/config.h"
 #include "config/text.h"
 #include "config/uuid.h"
@@ -95,6 +96,7 @@ struct meta_volume {
 	uint32_t since;	  /* not stored: the numbers of new shards were used before, see wire.h */
 	struct meta_member witness; /* node[0] == 0: none */
 	struct meta_standbys standbys;
+	struct rate_limits limits;
 	uint32_t nshards;
 	struct meta_shard *shards; /* owned by the struct: meta_volume_free */
 };

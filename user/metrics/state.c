@@ -16,9 +16,17 @@
 	  "1: the export serves requests; 0: they wait")                                           \
 	X(volume_taken_over, "gauge", s->volume.json, s->dead,                                     \
 	  "1: another host has taken over the volume")                                             \
-	X(volume_clients, "gauge", s->volume.json, s->clients, "connections of NBD clients")       \
+	X(volume_clients, "gauge", s->volume.json, s->clients, "connections of clients")           \
 	X(volume_oldest_request_seconds, "gauge", s->oldest_request.json,                          \
 	  s->oldest_request.age_ms * 1e-3, "age of the request that has waited longest")           \
+	X(volume_limit_iops, "gauge", s->limits.json, s->limits.iops,                              \
+	  "limit of requests per second; 0: none")                                                 \
+	X(volume_limit_bytes_per_second, "gauge", s->limits.json, s->limits.bandwidth,             \
+	  "limit of bytes read and written per second; 0: none")                                   \
+	X(volume_throttled_total, "counter", s->limits.json, s->limits.delayed,                    \
+	  "requests that the rate limits delayed, counted per 128 KiB")                            \
+	X(volume_throttled_seconds_total, "counter", s->limits.json, s->limits.delay_ms * 1e-3,    \
+	  "sum of the delays by the rate limits")                                                  \
 	X(volume_tls_files_usable, "gauge", s->tls.json, s->tls.usable,                            \
 	  "0: the current TLS files are unreadable or invalid, and older ones are in use")         \
 	X(volume_moved_bytes_total, "counter", s->moves.json, s->moves.bytes,                      \

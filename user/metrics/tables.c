@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "metrics/tables.h"
 
+#include "block/counters.h"
 #include "coordinator/coordinator.h"
 #include "io/disk.h"
 #include "io/loop.h"
@@ -18,6 +19,7 @@ static const struct counter_row replica_rows[] = {REPLICA_COUNTERS(X){NULL}};
 static const struct counter_row co_rows[] = {CO_COUNTERS(X){NULL}};
 static const struct counter_row loop_rows[] = {LOOP_COUNTERS(X){NULL}};
 static const struct counter_row nbd_rows[] = {NBD_COUNTERS(X){NULL}};
+static const struct counter_row blk_rows[] = {BLK_COUNTERS(X){NULL}};
 const struct counter_row counter_fan_out[] = {XBD_FANOUT_RESULTS(X){NULL}};
 #undef X
 #define X(name, what, text) {#name, text},
@@ -28,6 +30,8 @@ const struct counter_row counter_fold[] = {XBD_ACKAGG_RESULTS(X){NULL}};
 const struct counter_section counter_sections[] = {
 	{"co", "coordinator", "coordinator", co_rows},
 	{"nbd", "nbd", "NBD", nbd_rows},
+	{"vhost", "vhost", "vhost-user", blk_rows},
+	{"ublk", "ublk", "ublk", blk_rows},
 	{"replica", "replica", "replica", replica_rows},
 	{"store", "store", "store", store_rows},
 	{"scrub", "scrub", "scrub", scrub_rows},

@@ -122,6 +122,6 @@ void replica_handle_copy(struct replica *r, struct replica_shard *sh, const stru
 		       req->count * sizeof(*order.block));
 		req->op.blocks = req->u.copy.held;
 		req->op.done = handle_read;
-		store_submit(r->store, &req->op);
+		replica_submit_shared(r, sh, req);
 	}
 }

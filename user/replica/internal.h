@@ -12,6 +12,7 @@
 #include "core/lease_list.h"
 #include "core/record.h"
 #include "core/rules.h"
+#include "replica/fair.h"
 #include "replica/replica.h"
 
 #define GAP_NS	      (4 * NS_MS)    /* missing fragments are asked for after that long */
@@ -76,6 +77,7 @@ struct replica_shard {
 	uint64_t refused_at;	   /* when a message of a wrong epoch was last answered */
 	uint32_t next_bad;	   /* where the search for damaged blocks goes on */
 	uint32_t replaces;	   /* number + 1 of the retired shard that is forgotten for it */
+	uint8_t flow;		   /* hint for fair_submit */
 	struct promise promise;
 	struct replica_peers peers;
 };
@@ -88,6 +90,7 @@ struct replica_request {
 	/* A change of state was written, or failed (op.res). Ends with replica_end_state_change. */
 	void (*state_written)(struct replica *r, struct replica_shard *sh,
 			      struct replica_request *req);
+	struct fair_op fair;
 	bool on_disk; /* WRITE, REPAIR: complete and handed to the store */
 	bool retried; /* WRITE: its last fragment had RETRY */
 	bool grouped; /* REPAIR: its reply is part of a struct repair_group */
@@ -168,6 +171,7 @@ struct replica {
 	uint32_t hash_mask;
 	struct list assembly; /* requests that lack fragments, oldest activity first */
 	struct buf_pool pool[BUF_CLASSES];
+	struct fair fair;
 
 	struct queued_ack acks[ACKS_QUEUED];
 	uint32_t nacks;
@@ -188,6 +192,9 @@ struct replica_request *replica_get_request(struct replica *r);
 void replica_put_request(struct replica *r, struct replica_request *req);
 /* False = all buffers of that size are in use. */
 bool replica_get_buffer(struct replica *r, struct replica_request *req, uint32_t count);
+/* Submits a read or write to the store when its volume's share of the disk allows. */
+void replica_submit_shared(struct replica *r, struct replica_shard *sh,
+			   struct replica_request *req);
 /* Bytes of writes that there are buffers for. */
 uint64_t replica_get_window(const struct replica *r);
 

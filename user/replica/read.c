@@ -160,7 +160,7 @@ void replica_handle_read(struct replica *r, struct replica_shard *sh, const stru
 		return;
 	req->op.blocks = req->u.blocks;
 	req->op.done = handle_read;
-	store_submit(r->store, &req->op);
+	replica_submit_shared(r, sh, req);
 }
 
 static void handle_listed(struct store_op *op)

@@ -218,6 +218,7 @@ void replica_flush(struct replica *r, uint64_t now_ns)
 	check_replica(r);
 	replica_flush_acks(r);
 	replica_flush_repaired(r);
+	fair_run(&r->fair, now_ns);
 	store_kick(r->store);
 	r->disk.failed = store_has_failed(r->store);
 	if (r->cfg.disk) {
@@ -231,7 +232,7 @@ uint64_t replica_deadline(const struct replica *r)
 {
 	uint64_t at = replica_get_assembly_deadline(r), reply_at = replica_get_repaired_deadline(r);
 
-	at = min_u64(reply_at, at);
+	at = min_u64(min_u64(reply_at, at), fair_deadline(&r->fair));
 	return min_u64(r->promises_at, at);
 }
 

@@ -22,6 +22,7 @@
  *   repaired           replies to REPAIR, combined
  *   ack, answer        what leaves the replica
  *   shard, request     the tables: shards; requests and their buffers
+ *   fair               shares the disk among volumes
  *
  * `internal.h` has the structs and what the files share.
  */
@@ -100,6 +101,7 @@ struct replica_config {
 	X(expired, "incomplete operations dropped after the reassembly timeout")                   \
 	X(crc_errors, "blocks rejected for a checksum mismatch")                                   \
 	X(no_buffer, "fragments dropped: all buffers in use")                                      \
+	X(deferred, "operations that waited for their volume's share of the disk")                 \
 	X(no_shard, "messages for a shard that this store does not hold")                          \
 	X(disk_errors, "disk errors")                                                              \
 	X(acks, "ACKs sent")                                                                       \

@@ -25,10 +25,27 @@ static int alloc_pool(struct buf_pool *p, uint32_t blocks, uint64_t bytes)
 	return 0;
 }
 
+static void submit_to_store(void *ctx, struct fair_op *op)
+{
+	struct replica *r = ctx;
+
+	store_submit(r->store, &container_of(op, struct replica_request, fair)->op);
+}
+
+void replica_submit_shared(struct replica *r, struct replica_shard *sh, struct replica_request *req)
+{
+	const struct xbd_state *state = store_state(r->store, sh->id);
+
+	fair_submit(&r->fair, r->now, &req->fair, &state->rec.volume,
+		    req->class < BUF_CLASSES ? req->count : 0, &sh->flow);
+	r->counters.deferred += list_is_linked(&req->fair.link);
+}
+
 int replica_alloc_requests(struct replica *r)
 {
 	static const uint32_t share[BUF_CLASSES] = {4, 4, 2}; /* 1/4, 1/4, 1/2 of the memory */
 
+	fair_init(&r->fair, submit_to_store, r);
 	for (unsigned c = 0; c < BUF_CLASSES; c++) {
 		int err = alloc_pool(&r->pool[c], class_blocks[c], r->cfg.data_bytes / share[c]);
 
@@ -73,6 +90,9 @@ struct replica_request *replica_get_request(struct replica *r)
 void replica_put_request(struct replica *r, struct replica_request *req)
 {
 	XBD_ASSERT(r->requests_used > 0 && !list_is_linked(&req->assembly));
+	if (req->fair.flow)
+		fair_complete(&r->fair, r->ops.now ? max_u64(r->now, r->ops.now(r->ctx)) : r->now,
+			      &req->fair);
 	if (req->class < BUF_CLASSES) {
 		struct buf_pool *p = &r->pool[req->class];
 

@@ -54,7 +54,7 @@ static void submit_request(struct replica *r, struct replica_shard *sh, struct r
 	sh->writing++;
 	if (req->type == XBD_T_REPAIR)
 		replica_group_repair(r, req, m->h.flags & XBD_F_MORE);
-	store_submit(r->store, op);
+	replica_submit_shared(r, sh, req);
 }
 
 /* A message without data: the blocks become zeroes. */

@@ -203,6 +203,7 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 			log_finding(vol, shard, diagnose_epoch(arg), NULL, 0);
 		break;
 	case CO_EVENT_SERVING:
+		vol->epochs_served++;
 		volume_log_info(vol, "shard %u: serving in epoch %llu", shard, n);
 		break;
 	case CO_EVENT_SUSPENDED:

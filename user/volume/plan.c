@@ -127,6 +127,7 @@ struct volume_config volume_plan_config(const struct volume_plan *p, const struc
 		.standby_named = place >= 0,
 		.standby_rank = place >= 0 ? (uint32_t)place : p->v.standbys.n,
 		.digest = meta_volume_digest(&p->v),
+		.limits = p->v.limits,
 		.conf = conf,
 		.volume = p->v.name,
 		.uuid = p->v.uuid,

@@ -39,6 +39,8 @@ struct shared {
 	struct volume_plan *grown; /* that the loop does not know yet */
 	bool numbers_reused;	   /* ... with it */
 	uint32_t digest;	   /* of the volume's record; atomic */
+	struct rate_limits limits;
+	bool limits_changed;
 	bool rests, woken, ended, thread_ended, abandoned;
 	int fd;	     /* wakes the loop */
 	int stop_fd; /* ends the thread's waiting for a server */
@@ -138,6 +140,17 @@ static void read_all_nodes(struct shared *s, struct meta *m)
 	pthread_mutex_unlock(&s->lock);
 }
 
+static void note_limits(struct shared *s, const struct meta_volume *v)
+{
+	if (!uuid_equal(&v->uuid, &s->uuid) || !memcmp(&s->limits, &v->limits, sizeof(s->limits)))
+		return;
+	pthread_mutex_lock(&s->lock);
+	s->limits = v->limits;
+	s->limits_changed = true;
+	(void)eventfd_write(s->fd, 1);
+	pthread_mutex_unlock(&s->lock);
+}
+
 /* The plan of the volume if it has grown. A record that cannot be used is read again next time. */
 static struct volume_plan *read_growth(struct shared *s, struct meta *m)
 {
@@ -149,6 +162,7 @@ static struct volume_plan *read_growth(struct shared *s, struct meta *m)
 	if (meta_volume_version(m, s->volume, &version) ||
 	    (version == s->version && !meta_is_snapshot(m)) || meta_volume_get(m, s->volume, &v))
 		return NULL;
+	note_limits(s, &v);
 	digest = meta_volume_digest(&v);
 	if (__atomic_exchange_n(&s->digest, digest, __ATOMIC_RELAXED) != digest)
 		(void)eventfd_write(s->fd, 1);
@@ -318,6 +332,9 @@ static void handle_changes(struct loop_cb *cb, int res, unsigned flags)
 	grown = s->grown;
 	numbers_reused = s->numbers_reused;
 	s->grown = NULL;
+	if (s->limits_changed)
+		r->ops.limits(r->ctx, &s->limits);
+	s->limits_changed = false;
 	pthread_mutex_unlock(&s->lock);
 	for (uint32_t i = 0; i < n; i++)
 		r->ops.node(r->ctx, &node[i]);
@@ -350,6 +367,7 @@ int record_watch_start(struct record_watch **out, struct loop *l, const struct v
 	s->conf = *args->conf;
 	s->uuid = args->uuid;
 	s->size = args->size;
+	s->limits = args->limits;
 	s->grows = ops->grown;
 	snprintf(s->volume, sizeof(s->volume), "%s", args->volume);
 	s->n = args->nnodes;

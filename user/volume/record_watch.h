@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Watches what the cluster's records say about the volume's nodes and size: they may be changed by
- * a command here or on another host, or by a new copy of their directory. A directory is read once
- * in a second, and seldom while the volume rests; etcd tells of changes. A thread of its own does
- * that: when their file system or server hangs, the volume stays in use. It also keeps this host's
- * last copy of what is in etcd up to date, and takes requests that come by etcd.
+ * Watches what the cluster's records say about the volume's nodes, size and limits: they may be
+ * changed by a command here or on another host, or by a new copy of their directory. A directory is
+ * read once in a second, and seldom while the volume rests; etcd tells of changes. A thread of its
+ * own does that: when their file system or server hangs, the volume stays in use. It also keeps
+ * this host's last copy of what is in etcd up to date, and takes requests that come by etcd.
  */
 #ifndef XBD_VOLUME_RECORD_WATCH_H
 #define XBD_VOLUME_RECORD_WATCH_H
@@ -22,6 +22,8 @@ struct record_watch_ops {
 	/* The volume is larger than before. numbers_reused: the cluster gives out numbers of shards
 	 * for the second time. NULL = of no interest. */
 	void (*grown)(void *ctx, const struct volume_plan *plan, bool numbers_reused);
+	/* The rate limits have changed. Only if `grown` is set. */
+	void (*limits)(void *ctx, const struct rate_limits *limits);
 	/* A command on another host asks for something. */
 	relay_fn *request;
 };

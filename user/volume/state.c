@@ -21,6 +21,18 @@ bool volume_is_fenced(const struct volume *vol)
 	return co_is_fenced(vol->co);
 }
 
+uint32_t volume_served_epoch(const struct volume *vol, uint32_t index)
+{
+	struct co_shard_status s;
+
+	return co_shard_status(vol->co, index, &s) ? s.served_epoch : 0;
+}
+
+bool volume_was_written_after(const struct volume *vol, uint32_t index, uint32_t epoch)
+{
+	return co_last_written(vol->co, index) > epoch;
+}
+
 bool volume_is_serving(const struct volume *vol)
 {
 	struct co_shard_status s;

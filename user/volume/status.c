@@ -112,6 +112,18 @@ static json_t *oldest_json(const struct volume *vol)
 			 "nodes", nodes);
 }
 
+static json_t *limits_json(const struct volume *vol)
+{
+	const struct blk_limiter *l = &vol->blk.limiter;
+
+	return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "iops", (json_int_t)l->limits.iops,
+			 "bandwidth", (json_int_t)l->limits.bandwidth, "burst_s",
+			 (json_int_t)l->limits.burst_s, "waiting_ms",
+			 (json_int_t)(blk_delayed_ns(&vol->blk, volume_now(vol)) / NS_MS),
+			 "delayed", (json_int_t)l->parts_delayed, "delay_ms",
+			 (json_int_t)(l->delay_ns / NS_MS));
+}
+
 /* limit: bytes per second, 0 = none */
 static json_t *moves_json(const struct volume *vol)
 {
@@ -154,6 +166,7 @@ static json_t *describe_client(struct volume *vol)
 	json_object_set_new(j, "shards", shards_json(vol));
 	json_object_set_new(j, "moves", moves_json(vol));
 	json_object_set_new(j, "oldest_request", oldest_json(vol));
+	json_object_set_new(j, "limits", limits_json(vol));
 	return diagnose_self(j, true);
 }
 
@@ -211,6 +224,15 @@ static json_t *handle_read_records(void *ctx, const json_t *req)
 	return json_pack("{s:b}", "grows", vol->records);
 }
 
+static json_t *handle_frontend(void *ctx, const json_t *req)
+{
+	struct volume *vol = ctx;
+
+	if (!vol->ops->control)
+		return json_pack("{s:s}", "error", "a program uses the volume through libxbd");
+	return vol->ops->control(vol->ctx, req);
+}
+
 const struct admin_handler volume_handlers[] = {
 	{"status", handle_status},
 	{"stats", handle_stats},
@@ -221,6 +243,7 @@ const struct admin_handler volume_handlers[] = {
 	{"set_replicas", volume_handle_replicas},
 	{"read_records", handle_read_records},
 	{"take", volume_handle_take},
+	{"frontend", handle_frontend},
 	{"node", volume_handle_node},
 	{NULL, NULL},
 };

@@ -221,11 +221,19 @@ static uint64_t rename_admin(struct volume *vol)
 	return vol->admin_at ? vol->admin_at : UINT64_MAX;
 }
 
+static void set_limits(void *ctx, const struct rate_limits *limits)
+{
+	struct volume *vol = ctx;
+
+	blk_set_limits(&vol->blk, limits);
+	volume_log_info(vol, "the rate limits have changed");
+}
+
 static int open_parts(struct volume *vol, struct loop *loop, const struct volume_config *cfg,
 		      const struct volume_ops *ops, void *ctx)
 {
-	struct record_watch_ops watch = {.node = volume_report_node,
-					 .request = volume_handle_relayed};
+	struct record_watch_ops watch = {
+		.node = volume_report_node, .limits = set_limits, .request = volume_handle_relayed};
 	int err;
 
 	XBD_ASSERT(!vol->co && ops->log);
@@ -236,6 +244,7 @@ static int open_parts(struct volume *vol, struct loop *loop, const struct volume
 	vol->loop = loop;
 	vol->start_ns = loop_now(loop);
 	vol->move_rate = cfg->conf->export.move_rate;
+	blk_set_limits(&vol->blk, &cfg->limits);
 	watch.grown = cfg->maintenance ? NULL : volume_report_growth;
 	err = plan_admin(vol);
 	if (!err)

@@ -51,8 +51,9 @@ struct volume_config {
 	const struct co_shard_config *shards; /* node[]: index into nodes, XBD_SLOT_NONE = none */
 	uint32_t nshards;
 	bool read_only;
-	uint32_t channels_max; /* as in struct blk_config */
-	size_t buffer_bytes;   /* its mem_bytes */
+	struct rate_limits limits; /* when it is opened */
+	uint32_t channels_max;	   /* as in struct blk_config */
+	size_t buffer_bytes;	   /* its mem_bytes */
 	/*
 	 * Open the volume for moves and repairs only: every other user goes first, which ends this
 	 * one by -XBD_EFENCED. Its control socket is of the kind "maintenance".
@@ -78,6 +79,8 @@ struct volume_ops {
 	/* Add to the answers "status" and "stats" of the control socket. */
 	void (*add_status)(void *ctx, json_t *answer);
 	void (*add_stats)(void *ctx, json_t *answer);
+	/* Answers the command "frontend", like struct admin_handler. May be NULL. */
+	json_t *(*control)(void *ctx, const json_t *req);
 
 	/* Only volume_run_standby calls the rest. */
 	/* The volume is served for the first time. */
@@ -153,6 +156,7 @@ struct volume {
 	struct blk blk;
 	struct handover handover;
 	struct volume_standby standby;
+	uint64_t epochs_served; /* counts the epochs in which a shard began to serve */
 };
 
 /*
@@ -194,6 +198,10 @@ bool volume_is_outdated(struct volume *vol);
 /* Every shard is open and has a majority of replicas. */
 bool volume_is_serving(const struct volume *vol);
 bool volume_is_fenced(const struct volume *vol);
+/* The last epoch in which this process served the shard. */
+uint32_t volume_served_epoch(const struct volume *vol, uint32_t index);
+/* May another owner have written to the shard after `epoch`, and before this one? */
+bool volume_was_written_after(const struct volume *vol, uint32_t index, uint32_t epoch);
 
 /* False after volume_stop, or if a standby could not continue. */
 static inline bool volume_is_open(const struct volume *vol)

@@ -66,9 +66,9 @@ static int teardown(void **state)
 
 static void only_devices_of_volumes_are_listed(void **state)
 {
-	struct nbd_device d[4];
+	struct mapped_device d[4];
 
-	assert_int_equal(nbd_device_list(sys, NULL, d, 4), 2);
+	assert_int_equal(device_list_in(sys, sys, NULL, d, 4), 2);
 	assert_int_equal(d[0].index, 2);
 	assert_string_equal(d[0].volume, "vol0");
 	assert_string_equal(d[0].backend, "xbd:vol0:0123456789abcdef");
@@ -81,12 +81,35 @@ static void only_devices_of_volumes_are_listed(void **state)
 
 static void a_volume_has_its_own_device_only(void **state)
 {
-	struct nbd_device d;
+	struct mapped_device d;
 
-	assert_int_equal(nbd_device_list(sys, "vol0", &d, 1), 1);
+	assert_int_equal(device_list_in(sys, sys, "vol0", &d, 1), 1);
 	assert_int_equal(d.index, 2);
-	assert_int_equal(nbd_device_list(sys, "vol", &d, 1), 0);
-	assert_int_equal(nbd_device_list("/nowhere", NULL, &d, 1), 0);
+	assert_int_equal(device_list_in(sys, sys, "vol", &d, 1), 0);
+	assert_int_equal(device_list_in("/nowhere", "/nowhere", NULL, &d, 1), 0);
+}
+
+static void a_ublk_device_is_listed_until_its_number_is_reused(void **state)
+{
+	char path[256], old[256];
+	struct mapped_device d;
+
+	put(".", "ublkc3", "");
+	put("ublkb3", "size", "16\n");
+	put("xbd", ".ublk4", "xbd:vol4:1:12345\n");
+	assert_int_equal(ublk_device_record(sys, 3, "xbd:vol3:00000000000000ab"), 0);
+	assert_int_equal(device_list_in(sys, sys, "vol4", &d, 1), 0);
+	assert_int_equal(device_list_in(sys, sys, "vol3", &d, 1), 1);
+	assert_true(d.is_ublk);
+	assert_string_equal(d.name, "ublkb3");
+	assert_string_equal(d.backend, "xbd:vol3:00000000000000ab");
+	assert_int_equal(d.size, 8192);
+
+	snprintf(path, sizeof(path), "%s/ublkc3", sys);
+	snprintf(old, sizeof(old), "%s/old", sys);
+	assert_int_equal(rename(path, old), 0);
+	put(".", "ublkc3", "");
+	assert_int_equal(device_list_in(sys, sys, "vol3", &d, 1), 0);
 }
 
 static void patience_is_written_in_ms(void **state)
@@ -94,11 +117,11 @@ static void patience_is_written_in_ms(void **state)
 	char path[256], text[16] = "";
 	FILE *f;
 
-	assert_int_equal(nbd_device_set_timeout(sys, 2, 5000), -ENOENT);
+	assert_int_equal(device_set_timeout(sys, "nbd2", 5000), -ENOENT);
 	snprintf(path, sizeof(path), "%s/nbd2/queue", sys);
 	assert_int_equal(mkdir(path, 0755), 0);
 	put("nbd2", "queue/io_timeout", "30000\n");
-	assert_int_equal(nbd_device_set_timeout(sys, 2, 5000), 0);
+	assert_int_equal(device_set_timeout(sys, "nbd2", 5000), 0);
 	snprintf(path, sizeof(path), "%s/nbd2/queue/io_timeout", sys);
 	f = fopen(path, "r");
 	assert_non_null(f);
@@ -112,6 +135,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_devices_of_volumes_are_listed),
 		cmocka_unit_test(a_volume_has_its_own_device_only),
+		cmocka_unit_test(a_ublk_device_is_listed_until_its_number_is_reused),
 		cmocka_unit_test(patience_is_written_in_ms),
 	};
 

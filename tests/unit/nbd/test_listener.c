@@ -103,8 +103,8 @@ static void an_address_not_allowed_is_refused_and_logged(void **state)
 
 static void the_socket_gets_its_group_and_mode(void **state)
 {
-	struct nbd_socket_access access = {.mode = 0600, .group = getgid()};
-	struct nbd_socket_file file;
+	struct unix_access access = {.mode = 0600, .group = getgid()};
+	struct unix_file file;
 	char dir[] = "/tmp/xbd-listener-XXXXXX", path[64], why[NBD_WHY];
 	struct stat st;
 	int fd;
@@ -113,13 +113,13 @@ static void the_socket_gets_its_group_and_mode(void **state)
 	snprintf(path, sizeof(path), "%s/sock", dir);
 	if (getuid() == 0)
 		access.group = 1;
-	fd = nbd_socket_listen_unix(path, &access, &file, why);
+	fd = unix_listen(path, &access, &file, why);
 	assert_true(fd >= 0);
 	assert_int_equal(stat(path, &st), 0);
 	assert_int_equal(st.st_mode & 07777, 0600);
 	assert_int_equal(st.st_gid, access.group);
 	close(fd);
-	nbd_socket_remove_file(&file);
+	unix_remove_file(&file);
 	rmdir(dir);
 }
 

@@ -176,7 +176,7 @@ static void ask_replica(struct co_op *op)
 		wait_for_window(op, true);
 		return;
 	}
-	op->read.from = co_source_choose(sh, from);
+	op->read.from = co_source_choose_for(op, from);
 	number_question(op);
 	co_source_back_off(op, true);
 	op->read.may_hedge = !op->read.tried && sh->co->path[op->read.node].read_at &&

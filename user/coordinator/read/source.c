@@ -7,10 +7,14 @@
 #include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
 
-#define SLOW_TIMEOUTS 3u /* after so many the stores are slow, rather than packets lost */
-#define EXTRA_COST    50 /* each read earns 1: hedges and probes add at most 2 % */
-#define HEDGE_BURST   32 /* that may be borrowed when a disk has just stalled */
-#define PROBE_NS      (100 * NS_MS)
+#define SLOW_TIMEOUTS	 3u /* after so many the stores are slow, rather than packets lost */
+#define EXTRA_COST	 50 /* each read earns 1: hedges and probes add at most 2 % */
+#define HEDGE_BURST	 32 /* that may be borrowed when a disk has just stalled */
+#define BATCH_BLOCKS	 2u
+#define BATCH_NS	 (50 * NS_US)
+#define BATCH_READS	 16u
+#define BATCH_LATENCY_NS (2 * NS_MS) /* slower disks gain more from working in parallel */
+#define PROBE_NS	 (100 * NS_MS)
 
 uint8_t co_source_candidates(const struct co_op *op, const struct co_overlap *o)
 {
@@ -76,6 +80,29 @@ uint8_t co_source_choose(struct co_shard *sh, uint8_t slots)
 			best = i;
 		}
 	}
+	return best;
+}
+
+/* Small reads that arrive together go to one node: one system call sends them, and one
+ * daemon wakes up. */
+uint8_t co_source_choose_for(const struct co_op *op, uint8_t slots)
+{
+	struct co_shard *sh = op->sh;
+	struct co_reads *rs = &sh->co->reads;
+	uint8_t best;
+
+	if (op->count > BATCH_BLOCKS || op->read.tried)
+		return co_source_choose(sh, slots);
+	FOR_BITS (i, rs->batch_left && sh->co->now < rs->batch_until ? slots : 0) {
+		if (sh->replica[i].node == rs->batch_node) {
+			rs->batch_left--;
+			return (uint8_t)i;
+		}
+	}
+	best = co_source_choose(sh, slots);
+	rs->batch_node = sh->replica[best].node;
+	rs->batch_left = latency_ns(path_of(sh, best)) < BATCH_LATENCY_NS ? BATCH_READS - 1 : 0;
+	rs->batch_until = sh->co->now + BATCH_NS;
 	return best;
 }
 

@@ -12,6 +12,8 @@ uint8_t co_source_candidates(const struct co_op *op, const struct co_overlap *o)
 uint8_t co_source_fast(const struct co_shard *sh, uint8_t slots);
 /* The one of `slots` that is expected to reply first; XBD_SLOT_NONE = there is none. */
 uint8_t co_source_choose(struct co_shard *sh, uint8_t slots);
+/* The same for a read, which may follow those just before it. */
+uint8_t co_source_choose_for(const struct co_op *op, uint8_t slots);
 /* A read of data begins. Now and then, idle ones of `slots` get an extra read, to be measured. */
 void co_source_probe(const struct co_op *op, uint8_t slots);
 /* How long to wait for the reply, and the next step of that backoff. */

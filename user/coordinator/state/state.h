@@ -256,6 +256,8 @@ struct co_operations {
 
 /* Owner: read/read.c */
 struct co_reads {
+	uint64_t batch_until; /* see co_source_choose_for */
+	uint8_t batch_node, batch_left;
 	struct list list;	  /* of struct co_op, oldest first */
 	struct co_op **by_number; /* by request number */
 	uint64_t timers_at;

@@ -106,8 +106,7 @@ static int open_sockets(struct nbd_server *s, const struct nbd_server_config *cf
 	if (cfg->tcp_tls)
 		s->listeners[1].tls = NBD_TLS_REQUIRED;
 	if (cfg->unix_path)
-		s->listeners[0].fd =
-			nbd_socket_listen_unix(cfg->unix_path, cfg->unix_access, &s->file, why);
+		s->listeners[0].fd = unix_listen(cfg->unix_path, cfg->unix_access, &s->file, why);
 	if (cfg->unix_path && s->listeners[0].fd < 0)
 		return s->listeners[0].fd;
 	if (cfg->tcp && !cfg->tcp_tls && !cfg->tcp_insecure && !nbd_address_is_loopback(cfg->tcp)) {
@@ -127,7 +126,7 @@ static void free_server(struct nbd_server *s)
 {
 	for (unsigned i = 0; i < 2; i++)
 		nbd_listener_close(&s->listeners[i]);
-	nbd_socket_remove_file(&s->file);
+	unix_remove_file(&s->file);
 	free(s->sessions);
 	free(s->tls_buffers);
 	free(s);
@@ -172,6 +171,21 @@ void nbd_server_accept(struct nbd_server *s)
 	nbd_listener_start(&s->listeners[1]);
 }
 
+/* An old writer would come back as a new client. */
+unsigned nbd_server_drop_outdated(struct nbd_server *s)
+{
+	unsigned n = 0;
+
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->sessions_max; ss++) {
+		if (ss->fd < 0 || !nbd_conn_in_transmission(&ss->conn) || !ss->conn.structured ||
+		    ss->channel.fenced || ss->channel.size == blk_size(s->env.blk))
+			continue;
+		nbd_conn_drain(&ss->conn);
+		n++;
+	}
+	return n;
+}
+
 static void stop_accepting(struct nbd_server *s)
 {
 	for (unsigned i = 0; i < 2; i++) {
@@ -185,7 +199,7 @@ static void stop_accepting(struct nbd_server *s)
 			nbd_listener_close(li);
 		}
 	}
-	nbd_socket_remove_file(&s->file);
+	unix_remove_file(&s->file);
 }
 
 void nbd_server_shutdown(struct nbd_server *s)

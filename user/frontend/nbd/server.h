@@ -46,7 +46,7 @@ struct nbd_callbacks {
 };
 
 struct nbd_credentials;
-struct nbd_socket_access;
+struct unix_access;
 
 struct nbd_export {
 	const char *name;	 /* 1..255 bytes; the empty name means this export too */
@@ -57,7 +57,7 @@ struct nbd_server_config {
 	struct nbd_export export; /* strings are copied */
 	const char *unix_path;	  /* NULL = none */
 	/* Group and mode of its socket; NULL = 0660: its group may connect too. */
-	const struct nbd_socket_access *unix_access;
+	const struct unix_access *unix_access;
 	const struct sockaddr_storage *tcp; /* NULL = none */
 	/* Clients may use TLS; it outlives the server. NULL = no TLS. */
 	struct nbd_credentials *credentials;
@@ -88,6 +88,12 @@ void nbd_server_accept(struct nbd_server *s);
 void nbd_server_run(struct nbd_server *s);
 /* Something has come since nbd_server_run: call it again before the loop sleeps. */
 bool nbd_server_has_work(const struct nbd_server *s);
+
+/*
+ * Closes the connections that know an old size, after their requests in flight, and returns their
+ * number. Clients without structured replies, such as the kernel, do not reconnect and are kept.
+ */
+unsigned nbd_server_drop_outdated(struct nbd_server *s);
 
 /*
  * Stops accepting and reading, and closes each connection once its issued requests are complete and

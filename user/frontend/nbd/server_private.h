@@ -61,7 +61,7 @@ struct nbd_server {
 	struct blk_stats stats;
 	struct nbd_callbacks callbacks;
 	struct nbd_listener listeners[2]; /* Unix, TCP */
-	struct nbd_socket_file file;
+	struct unix_file file;
 	struct nbd_refusals refusals;
 	struct nbd_credentials *credentials; /* NULL = no TLS */
 	uint8_t *tls_buffers;		     /* for each session */

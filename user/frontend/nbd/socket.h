@@ -7,29 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
-#include <sys/types.h>
 
-/* The file of a Unix socket. */
-struct nbd_socket_file {
-	char path[108];
-	dev_t dev;
-	ino_t ino;
-};
-
-/* Who may connect, besides the owner. */
-struct nbd_socket_access {
-	mode_t mode; /* 0 = 0660 */
-	gid_t group; /* (gid_t)-1 = that of the process */
-};
-
-/*
- * access: NULL = mode 0660. A socket file that nobody listens on is replaced; the directory is
- * locked meanwhile, so two servers that start at once cannot both take it.
- */
-int nbd_socket_listen_unix(const char *path, const struct nbd_socket_access *access,
-			   struct nbd_socket_file *file, char *why);
-/* Remove the file, if it is still the one that was made. */
-void nbd_socket_remove_file(const struct nbd_socket_file *file);
+#include "io/unix.h"
 
 /* Can only this machine reach the address? */
 bool nbd_address_is_loopback(const struct sockaddr_storage *addr);

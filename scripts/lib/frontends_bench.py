@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: BSD-2-Clause
+"""scripts/bench frontends: the front ends of one volume, beside libxbd, qemu-storage-daemon and nbdkit.
+
+Usage: scripts/bench frontends [--rounds N] [--seconds S] [--way LIST] [--json]      (needs root)
+       scripts/bench frontends --vm [--kernel NAME] [--rounds N] [--json]
+
+  --rounds N      rounds of each workload; figures are medians (default: 5)
+  --seconds S     approximate duration of each run (default: 3)
+  --way LIST      (default: all)
+                    library   fio with xbd's engine; see scripts/bench library --help
+                    vhost     qemu-img bench of Debian 13, by libblkio; it is downloaded first
+                    daemon    the same client, and qemu-storage-daemon between it and xbd's NBD
+                    nbd       fio with its NBD engine
+                    nbdkit    the same client, and nbdkit's memory plugin instead of xbd
+  --vm            instead, count the instructions per request of fio on a device of xbd map, with ublk and with NBD. The
+                  VM has one CPU and runs fio and the export; three nodes run outside
+  --kernel NAME   see tests/vm/run --help (default: 6.12)
+  --json          print JSON instead of a table
+
+Requests have 4 KiB, at depth 32. CPU time is in microseconds per request: of the whole machine, and of the export or
+nbdkit. Ratios are medians of the rounds.
+"""
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+
+from bench_lab import (AREA_MB, TREE, Lab, Options, Row, Summary, Target, choose_names, fio, machine_busy_us,
+                       machine_text, run, summary)
+from instructions_bench import Machine, outside_volume, started, wait_until
+
+WAYS = ("library", "vhost", "daemon", "nbd", "nbdkit")
+RATIOS = [("vhost", "library"), ("vhost", "daemon"), ("nbd", "nbdkit"), ("ublk", "nbd")]
+LOADS = ("randwrite", "randread")
+STRIDE = 4096 * 10007  # qemu-img bench has no random pattern
+Rows = dict[str, list[Row]]
+
+
+@contextlib.contextmanager
+def server(socket: str, *command: str) -> Iterator[int]:
+    with subprocess.Popen(command) as process:
+        try:
+            if not wait_until(socket, process, lambda: os.path.exists(socket)):
+                sys.exit(f"bench: {command[0]} did not start")
+            yield process.pid
+        finally:
+            process.terminate()
+
+
+def run_blkio(socket: str, rw: str, requests: int) -> float:
+    """Returns requests per second."""
+    root = run(os.path.join(TREE, "tests/vm/get"), "blkio").strip()
+    libs = f"{root}/usr/lib/x86_64-linux-gnu"
+    text = run("timeout", "120", "env", f"QEMU_MODULE_DIR={libs}/qemu", f"{libs}/ld-linux-x86-64.so.2", "--library-path", libs,
+               f"{root}/usr/bin/qemu-img", "bench", *(["-w", "--pattern=90"] if rw == "randwrite" else []), "-t", "none",
+               "-c", str(requests), "-d", "32", "-s", "4k", "-S", str(STRIDE), "--image-opts",
+               f"driver=virtio-blk-vhost-user,path={socket},cache.direct=on")
+    return requests / float(text.split()[-2])
+
+
+def measure(way: str, target: Target | str, pid: int | None, rw: str, seconds: int) -> Row:
+    """target: for fio, or a vhost-user socket."""
+    requests = 0 if isinstance(target, Target) else int(run_blkio(target, rw, 10000) * seconds)
+    busy, own = machine_busy_us(), Lab.process_us(pid) if pid else 0.0
+    if isinstance(target, Target):
+        result = fio(target, rw, "4k", 32, seconds)
+        rate, requests = result["iops"], result["total_ios"]
+    else:
+        rate = run_blkio(target, rw, requests)
+    row = {"per_second": rate, "machine_us": (machine_busy_us() - busy) / requests}
+    return row | ({} if way == "library" or not pid else {"server_us": (Lab.process_us(pid) - own) / requests})
+
+
+def measure_lab(ways: list[str], rounds: int, seconds: int, directory: str) -> Rows:
+    lab = Lab("frontends", "xbd", "auto", 9000, options=["--vhost-user"])
+    state = f"/run/xbd-lab/{lab.name}"
+    rows: Rows = {}
+    nbdkit = Target("nbdkit", ["fio", "--ioengine=nbd", f"--uri=nbd+unix:///?socket={directory}/nbdkit"])
+    with server(f"{directory}/nbdkit", "nbdkit", "-f", "-U", f"{directory}/nbdkit", "memory", f"{AREA_MB}M") as nbdkit_pid:
+        fio(lab, "write", "128k", 8)
+        fio(nbdkit, "write", "128k", 8)
+        for way in ways * rounds:
+            with contextlib.ExitStack() as stack:
+                lab.run("kill" if way == "library" else "start", "export")
+                stack.callback(lab.run, "start", "export")
+                pid = next(h["pid"] for h in json.loads(lab.run("status", "--json"))["hosts"] if h["name"] == "export")
+                targets: dict[str, Target | str] = {"vhost": f"{state}/export.vhost", "daemon": f"{directory}/daemon",
+                                                    "nbd": lab, "nbdkit": nbdkit}
+                if way == "daemon":
+                    stack.enter_context(server(
+                        f"{directory}/daemon", "qemu-storage-daemon",
+                        "--blockdev", f"nbd,node-name=d,server.type=unix,server.path={state}/nbd.sock", "--export",
+                        f"vhost-user-blk,id=e,node-name=d,addr.type=unix,addr.path={directory}/daemon,writable=on"))
+                target = targets.get(way) or Target(way, lab.library_words())
+                for rw in LOADS:
+                    rows.setdefault(f"{rw}, {way}", []).append(
+                        measure(way, target, nbdkit_pid if way == "nbdkit" else pid, rw, seconds))
+    return rows
+
+
+def count_request(vm: Machine, rw: str) -> Row:
+    """The difference between two runs leaves out the start of fio."""
+    counts = []
+    for requests in (1000, 7000):
+        before = vm.instructions()
+        vm.guest(f"fio --name=bench --filename=/dev/xbd/outside --direct=1 --ioengine=io_uring --iodepth=32 --rw={rw} "
+                 f"--bs=4k --norandommap --gtod_reduce=1 --io_size={4 * requests}k >/dev/null")
+        counts.append(vm.instructions() - before)
+    return {"instructions": (counts[1] - counts[0]) / 6000}
+
+
+def measure_vm(kernel: str, rounds: int, directory: str) -> Rows:
+    rows: Rows = {}
+    with started(f"{directory}/vm", os.path.join(TREE, "tests/vm/run"), "--kernel", kernel, "--cpus", "1", "--card", "virtio",
+                 "--seconds", "3600", "--control", directory, "take_commands") as process:
+        vm = Machine(directory, process)
+        with outside_volume(vm):
+            vm.guest("start_daemon n1 outside xbd --config $config export outside")
+            for driver in ("ublk", "nbd") * rounds:
+                vm.guest(f"xbd --config $config map outside --driver {driver}")
+                for rw in LOADS:
+                    rows.setdefault(f"{rw}, {driver}", []).append(count_request(vm, rw))
+                vm.guest("xbd --config $config unmap outside")
+    return rows
+
+
+def add_ratios(rows: Rows) -> None:
+    for rw in LOADS:
+        for a, b in RATIOS:
+            pairs = zip(rows.get(f"{rw}, {a}", []), rows.get(f"{rw}, {b}", []))
+            if ratios := [{k: x[k] / y[k] for k in x if y.get(k)} for x, y in pairs]:
+                rows[f"{rw}, {a} / {b}"] = ratios
+
+
+def print_figures(figures: dict[str, Summary]) -> None:
+    for name, row in figures.items():
+        digits = {k: 0 if m["median"] >= 100 else 2 for k, m in row.items()}
+        print(f"{name:30}" + "".join(
+            f"{k} {m['median']:.{digits[k]}f} ({m['min']:.{digits[k]}f}..{m['max']:.{digits[k]}f})".ljust(36)
+            for k, m in row.items()).rstrip())
+
+
+def main(arguments: list[str]) -> None:
+    p = Options(__doc__)
+    p.add_argument("--rounds", type=int, default=5)
+    p.add_argument("--seconds", type=int, default=3)
+    p.add_argument("--way", default=",".join(WAYS))
+    p.add_argument("--vm", action="store_true")
+    p.add_argument("--kernel", default="6.12")
+    options = p.read(arguments)
+    with tempfile.TemporaryDirectory(prefix="xbdbench.", dir="/dev/shm") as directory:
+        rows = (measure_vm(options.kernel, options.rounds, directory) if options.vm else
+                measure_lab(choose_names("way", options.way, WAYS), options.rounds, options.seconds, directory))
+    add_ratios(rows)
+    figures = {name: summary(r) for name, r in rows.items()}
+    if options.json:
+        print(json.dumps({"machine": machine_text(), "figures": figures}, indent=1))
+        return
+    print(f"{machine_text()}; medians (least..most) of {options.rounds} rounds")
+    print_figures(figures)

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Commands to the kernel's ublk driver. They block, and need CAP_SYS_ADMIN. */
+#ifndef XBD_DEVICE_UBLK_CONTROL_H
+#define XBD_DEVICE_UBLK_CONTROL_H
+
+#include <stdint.h>
+
+#include "frontend/ublk/abi.h"
+
+#define UBLK_NO_DEVICE UINT32_MAX
+
+struct ublk_command {
+	uint32_t op, index;
+	void *buffer;
+	uint16_t len;
+	uint64_t data;
+	unsigned timeout_ms; /* 0 = 30 s */
+};
+
+/* 0 or negative errno; -ENOENT: there is no driver; -ETIME: the command may still complete. */
+int ublk_control(const struct ublk_command *c);
+
+#endif

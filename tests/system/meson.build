@@ -131,6 +131,8 @@ system_suites = {
         'a_drain_is_steered_from_another_host',
         'five_replicas_are_moved_from_another_host', 'a_refill_survives_kills_and_key_rotation',
         'refills_work_beside_nodes_of_74a02f9', 'the_manager_replaces_dead_nodes_with_etcd',
+        'sealed_packets_show_no_contents', 'thin_volumes_fill_a_store_of_59fb146', 'years_of_operation_do_no_harm',
+        'memory_stays_flat_without_a_replica', 'five_replicas_move_under_load', 'data_survives_loss_mtu3498_sealed',
         'the_manager_holds_back_and_repairs', 'in_sync_replicas_are_added_and_dropped', 'commands_combine_through_etcd'],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
     'packages': ['packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],

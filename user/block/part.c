@@ -56,7 +56,7 @@ static void count_request(struct blk_counters *n, const struct blk_request *req)
 				      [BLK_FLUSH] = &n->flushes};
 
 	if (req->result) {
-		n->errors++;
+		n->errors += !req->cancelled;
 	} else if (req->op != BLK_EXTENTS) {
 		++*requests[req->op];
 		n->read_bytes += req->op == BLK_READ ? req->len : 0;

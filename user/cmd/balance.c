@@ -262,13 +262,11 @@ int cmd_rebalance(struct cli *c)
 	return run_request(c, NULL, NULL);
 }
 
-static int set_replicas(struct cli *c, uint32_t count, json_t *result)
+static int await_replicas(struct cli *c, uint32_t count, uint32_t old, json_t *result)
 {
 	const char *volume = c->line.arg[0];
-	uint32_t old;
 
-	if (cli_open(c) || cli_result(c, replicas_set_count(&c->cluster, volume, count, &old)) ||
-	    run_request(c, NULL, volume))
+	if (run_request(c, NULL, volume))
 		return CMD_FAILED;
 	json_object_set_new(result, "replicas", json_integer(count));
 	json_object_set_new(result, "old_replicas", json_integer(old));
@@ -296,7 +294,7 @@ static int set_limits(struct cli *c, json_t *result)
 
 int cmd_volume_set(struct cli *c)
 {
-	uint32_t count = (uint32_t)cmd_opt_number(&c->line, "replicas", 0);
+	uint32_t count = (uint32_t)cmd_opt_number(&c->line, "replicas", 0), old = 0;
 	json_t *result;
 	int err;
 
@@ -306,10 +304,17 @@ int cmd_volume_set(struct cli *c)
 				 "--max-iops or --max-bandwidth");
 	if (!count && !limits_are_given(c))
 		return cli_usage(c, "specify --replicas, --max-iops, --max-bandwidth or --burst");
+	err = limits_check(c);
+	if (!err && count)
+		err = cli_open(c)
+			      ?: cli_result(c, replicas_set_count(&c->cluster, c->line.arg[0],
+								  count, &old));
+	if (err)
+		return err;
 	result = json_pack("{s:s}", "name", c->line.arg[0]);
 	err = limits_are_given(c) ? set_limits(c, result) : 0;
 	if (!err && count)
-		err = set_replicas(c, count, result);
+		err = await_replicas(c, count, old, result);
 	if (!err && c->line.json)
 		return cli_json(result);
 	json_decref(result);

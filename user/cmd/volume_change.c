@@ -42,14 +42,20 @@ static int reconnect_clients(struct cli *c, const char *volume)
 	json_t *request = json_pack("{s:s, s:s}", "cmd", "frontend", "action", "reconnect"), *reply;
 	int err = daemon_request(&c->cluster, "export", volume, request, &reply);
 
+	if (!err)
+		cli_note("closed %lld NBD connections that knew an older size",
+			 daemon_number(reply, "clients"));
 	json_decref(request);
 	json_decref(reply);
 	if (!err)
 		return 0;
-	return cli_fail(c,
-			"volume %s has the new size, but its clients were not reconnected (%s): on "
-			"the host that exports it, repeat the command with the absolute size",
-			volume, c->cluster.why);
+	return cli_fail(
+		c,
+		"volume %s has the new size, but no client was reconnected (%s): if another host "
+		"owns the volume, repeat the command there with the absolute size",
+		volume,
+		err == -ENOENT || err == -ECONNREFUSED ? "this host does not own it"
+						       : c->cluster.why);
 }
 
 static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)

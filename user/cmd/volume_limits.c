@@ -34,15 +34,21 @@ static int edit_limits(struct meta_volume *v, void *ctx)
 	return 1;
 }
 
-int limits_set(struct cli *c, struct rate_limits *out)
+int limits_check(const struct cli *c)
 {
 	uint64_t bandwidth = cmd_opt_size(&c->line, "max-bandwidth", 0);
-	const char *volume = c->line.arg[0];
-	json_t *reply;
 
 	if (bandwidth && (bandwidth < RATE_BANDWIDTH_MIN || bandwidth > RATE_BANDWIDTH_MAX))
 		return cli_usage(c, "--max-bandwidth: must be 128K to 1T bytes per second, such as "
 				    "100M, or 0 for no limit");
+	return 0;
+}
+
+int limits_set(struct cli *c, struct rate_limits *out)
+{
+	const char *volume = c->line.arg[0];
+	json_t *reply;
+
 	if (cli_open(c) || cli_result(c, cluster_edit_volume(&c->cluster, volume, edit_limits,
 							     &(struct change){c, out})))
 		return CMD_FAILED;

@@ -6,6 +6,8 @@
 #include "cmd/cli.h"
 
 bool limits_are_given(const struct cli *c);
+/* 0, or CMD_USAGE after a message. */
+int limits_check(const struct cli *c);
 /* Stores the limits that are given, and returns all in *out. 0, or an exit code after a message. */
 int limits_set(struct cli *c, struct rate_limits *out);
 /* "1000 requests/s, 100 MiB/s" or "none", valid until the next call. */

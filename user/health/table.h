@@ -84,7 +84,7 @@
 	X(REQUESTS_THROTTLED, DEGRADED, "export",                                                  \
 	  "a request has waited {n} s for the rate limits",                                        \
 	  "raise the limits with \"xbd volume set\", or lower the clients' queue depth")           \
-	X(VHOST_DEVICE_STOPPED, DEGRADED, "export", "a vhost-user device serves no I/O: {reason}", \
+	X(VHOST_DEVICE_STOPPED, DOWN, "export", "a vhost-user device serves no I/O: {reason}",     \
 	  "restart the VM")                                                                        \
 	X(DEVICE_DETACHED, DOWN, "export", "its ublk device is {reason} and serves no I/O",        \
 	  "unless \"xbd map\" is at work, run it for this volume")                                 \

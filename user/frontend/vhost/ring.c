@@ -71,7 +71,11 @@ const char *vhost_ring_start(struct vhost_device *d, struct vhost_ring *r)
 	r->record =
 		index < d->area_queues ? &((struct vhost_area *)d->area.data)->queue[index] : NULL;
 	if (!r->desc) { /* the guest has chosen the addresses */
-		d->ring_error = "a ring is misaligned or outside of the guest's memory";
+		d->ring_error =
+			d->memory.count
+				? "a ring is misaligned or outside of the guest's shared memory"
+				: "the guest's memory is not shared: give QEMU a memory backend "
+				  "with share=on";
 		return NULL;
 	}
 	r->next_used = r->notified = LOAD(r->used->idx);

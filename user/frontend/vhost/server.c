@@ -22,7 +22,7 @@ struct client {
 	struct vhost_server *server; /* NULL = the slot is free */
 	int fd;
 	struct loop_request *poll, *kick[VHOST_RINGS_MAX];
-	bool readable;
+	bool readable, has_spoken;
 	size_t received; /* bytes of the message */
 	const char *logged;
 	struct vhost_device device;
@@ -164,6 +164,7 @@ static bool receive_bytes(struct client *c)
 		d->error = "the client does not speak vhost-user";
 	} else if (c->received >= header && c->received == header + m->header.size) {
 		c->received = 0;
+		c->has_spoken = true;
 		vhost_device_receive(d);
 		vhost_device_run(d);
 	}
@@ -216,21 +217,35 @@ static void set_flag(void *flag)
 	*(bool *)flag = true;
 }
 
+/* An NBD client on this socket waits for a greeting forever. */
+static struct client *find_slot(struct vhost_server *s)
+{
+	for (struct client *c = s->client; c < s->client + VHOST_CLIENTS_MAX; c++)
+		if (!c->server)
+			return c;
+	FOR_CLIENTS (c, s) {
+		if (c->has_spoken)
+			continue;
+		s->cfg.warn("closed a connection that has sent nothing: is it an NBD client?");
+		close_client(c, false);
+		return c;
+	}
+	return NULL;
+}
+
 static void open_client(struct vhost_server *s, int fd)
 {
-	struct client *c = s->client;
+	struct client *c = find_slot(s);
 
-	while (c < s->client + VHOST_CLIENTS_MAX && c->server)
-		c++;
-	if (c < s->client + VHOST_CLIENTS_MAX &&
-	    (c->poll = loop_request_poll(s->loop, fd, POLL_ENDS, set_flag, &c->readable))) {
+	if (c && (c->poll = loop_request_poll(s->loop, fd, POLL_ENDS, set_flag, &c->readable))) {
 		c->server = s;
 		c->fd = fd;
+		c->has_spoken = false;
 		c->received = 0;
 		vhost_device_open(&c->device, &s->cfg.export, &system_io);
 		return;
 	}
-	s->cfg.warn("refused a connection: too many are open");
+	s->cfg.warn("refused a connection: the socket takes 4 clients, and has them");
 	close(fd);
 }
 

@@ -220,20 +220,32 @@ static void print_limits(const struct survey *s)
 	}
 }
 
-void status_print_notes(const struct survey *s)
+static void print_sockets(const struct survey *s, bool vhost)
 {
-	const char *heading = "\nclients connect to:\n";
-	struct findings notes = {0};
+	const char *heading =
+		vhost ? "\nvhost-user clients connect to:\n" : "\nNBD clients connect to:\n";
 
 	FOR_EACH (r, s->daemons) {
 		if (!r->status)
 			continue;
-		diagnose_datapath(&notes, r);
 		FOR_EACH (a, r->status->access) {
+			if (vhost != !strncmp(a->address, "vhost-user:", strlen("vhost-user:")))
+				continue;
 			printf("%s  %s  %s: %s\n", heading, r->name, a->address, a->access);
 			heading = "";
 		}
 	}
+}
+
+void status_print_notes(const struct survey *s)
+{
+	struct findings notes = {0};
+
+	FOR_EACH (r, s->daemons)
+		if (r->status)
+			diagnose_datapath(&notes, r);
+	print_sockets(s, false);
+	print_sockets(s, true);
 	print_limits(s);
 	FOR_EACH (f, notes)
 		printf("%s  %s %s: %s [%s]\n", f == notes.at ? "\nnotes:\n" : "", f->kind, f->name,

@@ -94,7 +94,7 @@ uint8_t co_source_choose_for(const struct co_op *op, uint8_t slots)
 	if (op->count > BATCH_BLOCKS || op->read.tried)
 		return co_source_choose(sh, slots);
 	FOR_BITS (i, rs->batch_left && sh->co->now < rs->batch_until ? slots : 0) {
-		if (sh->replica[i].node == rs->batch_node) {
+		if (sh->replica[i].node == rs->batch_node && path_of(sh, i)->nreads) {
 			rs->batch_left--;
 			return (uint8_t)i;
 		}

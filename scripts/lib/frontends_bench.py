@@ -2,7 +2,7 @@
 """scripts/bench frontends: the front ends of one volume, beside libxbd, qemu-storage-daemon and nbdkit.
 
 Usage: scripts/bench frontends [--rounds N] [--seconds S] [--way LIST] [--json]      (needs root)
-       scripts/bench frontends --vm [--kernel NAME] [--rounds N] [--json]
+       scripts/bench frontends --vm [--kernel NAME] [--rounds N] [--profile N] [--json]
 
   --rounds N      rounds of each workload; figures are medians (default: 5)
   --seconds S     approximate duration of each run (default: 3)
@@ -15,6 +15,7 @@ Usage: scripts/bench frontends [--rounds N] [--seconds S] [--way LIST] [--json] 
   --vm            instead, count the instructions per request of fio on a device of xbd map, with ublk and with NBD. The
                   VM has one CPU and runs fio and the export; three nodes run outside
   --kernel NAME   see tests/vm/run --help (default: 6.12)
+  --profile N     with --vm, also list the N functions that execute most
   --json          print JSON instead of a table
 
 Requests have 4 KiB, at depth 32. CPU time is in microseconds per request: of the whole machine, and of the export or
@@ -31,6 +32,7 @@ from collections.abc import Iterator
 from bench_lab import (AREA_MB, TREE, Lab, Options, Row, Summary, Target, choose_names, fio, machine_busy_us,
                        machine_text, run, summary)
 from instructions_bench import Machine, outside_volume, started, wait_until
+from instructions_profile import print_profile
 
 WAYS = ("library", "vhost", "daemon", "nbd", "nbdkit")
 RATIOS = [("vhost", "library"), ("vhost", "daemon"), ("nbd", "nbdkit"), ("ublk", "nbd")]
@@ -101,29 +103,36 @@ def measure_lab(ways: list[str], rounds: int, seconds: int, directory: str) -> R
     return rows
 
 
-def count_request(vm: Machine, rw: str) -> Row:
+def count_request(vm: Machine, rw: str, name: str) -> Row:
     """The difference between two runs leaves out the start of fio."""
-    counts = []
+    counts, profiles = [], []
     for requests in (1000, 7000):
+        vm.start_profile()
         before = vm.instructions()
         vm.guest(f"fio --name=bench --filename=/dev/xbd/outside --direct=1 --ioengine=io_uring --iodepth=32 --rw={rw} "
                  f"--bs=4k --norandommap --gtod_reduce=1 --io_size={4 * requests}k >/dev/null")
         counts.append(vm.instructions() - before)
+        profiles.append(vm.blocks.per_request(6000) if vm.blocks else {})
+    vm.by_address[name] = {address: count - profiles[0].get(address, 0) for address, count in profiles[1].items()}
     return {"instructions": (counts[1] - counts[0]) / 6000}
 
 
-def measure_vm(kernel: str, rounds: int, directory: str) -> Rows:
+def measure_vm(kernel: str, rounds: int, lines: int, directory: str) -> Rows:
     rows: Rows = {}
     with started(f"{directory}/vm", os.path.join(TREE, "tests/vm/run"), "--kernel", kernel, "--cpus", "1", "--card", "virtio",
-                 "--seconds", "3600", "--control", directory, "take_commands") as process:
+                 "--seconds", "3600", "--control", directory, *(["--profile", f"{directory}/blocks"] if lines else []),
+                 "take_commands") as process:
         vm = Machine(directory, process)
         with outside_volume(vm):
             vm.guest("start_daemon n1 outside xbd --config $config export outside")
             for driver in ("ublk", "nbd") * rounds:
                 vm.guest(f"xbd --config $config map outside --driver {driver}")
                 for rw in LOADS:
-                    rows.setdefault(f"{rw}, {driver}", []).append(count_request(vm, rw))
+                    rows.setdefault(f"{rw}, {driver}", []).append(count_request(vm, rw, f"{rw}, {driver}"))
                 vm.guest("xbd --config $config unmap outside")
+            vm.name_functions("export", "outside")
+        for name, functions in sorted(vm.profiles.get("export", {}).items()):
+            print_profile(name, functions, lines)
     return rows
 
 
@@ -148,11 +157,12 @@ def main(arguments: list[str]) -> None:
     p.add_argument("--rounds", type=int, default=5)
     p.add_argument("--seconds", type=int, default=3)
     p.add_argument("--way", default=",".join(WAYS))
+    p.add_argument("--profile", type=int, default=0)
     p.add_argument("--vm", action="store_true")
     p.add_argument("--kernel", default="6.12")
     options = p.read(arguments)
     with tempfile.TemporaryDirectory(prefix="xbdbench.", dir="/dev/shm") as directory:
-        rows = (measure_vm(options.kernel, options.rounds, directory) if options.vm else
+        rows = (measure_vm(options.kernel, options.rounds, options.profile, directory) if options.vm else
                 measure_lab(choose_names("way", options.way, WAYS), options.rounds, options.seconds, directory))
     add_ratios(rows)
     figures = {name: summary(r) for name, r in rows.items()}

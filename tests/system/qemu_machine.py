@@ -61,13 +61,14 @@ class Qemu:
         self.process.kill()
         self.process.wait()
 
-    def switch_over(self, target, uri):
+    def switch_over(self, target, uri, meanwhile=lambda: None):
         """Up to the moment when this one has stopped, and the target may begin."""
         target.call("migrate-incoming", {"uri": uri})
         self.await_writes()
         self.call("migrate-set-capabilities",
                   {"capabilities": [{"capability": "pause-before-switchover", "state": True}]})
         self.call("migrate", {"uri": uri})
+        meanwhile()
         self.await_migration("pre-switchover")
         return target
 

@@ -46,17 +46,28 @@ class Guest(Qemu):
         super().await_writes(writes, seconds)
 
 
-def switch_over(source, to):
-    source.call("migrate-set-parameters", {"max-bandwidth": 1 << 30})
-    return source.switch_over(Guest(to, "-incoming", "defer"), f"unix:{directory}/migration{Guest.made}")
+def switch_over(source, to, fault=lambda: None):
+    def meanwhile():
+        source.await_migration("active")
+        source.await_writes(100)
+        fault()
+        source.call("migrate-set-parameters", {"max-bandwidth": 1 << 30})
+
+    source.call("migrate-set-parameters", {"max-bandwidth": 1 << 18})
+    return source.switch_over(Guest(to, "-incoming", "defer"), f"unix:{directory}/migration{Guest.made}", meanwhile)
+
+
+def restart_export():
+    lab("kill", host)
+    lab("start", host)
+    guest.await_writes(100)
 
 
 host, other = NBD
 guest = Guest(host)
 guest.await_writes()
 for _ in range(kills):
-    lab("kill", host)
-    lab("start", host)
+    restart_export()
     guest.await_writes()
 lab("kill", "2")
 guest.await_writes()
@@ -65,7 +76,7 @@ lab("xbd", host, "volume", "resize", "vol0", "--size", "96M")
 wait_until(lambda: guest.report()[1] == 96 << 20, "the guest does not see the new size")
 cancelled = 0
 for n in range(migrations):
-    target = switch_over(guest, other)
+    target = switch_over(guest, other, restart_export) if n % 3 == 2 else switch_over(guest, other)
     if n % 3 == 1:
         if Client(NBD[other]).request(READ, 0, 512)[0]:  # the volume is at the target already
             sys.exit("FAIL: the target cannot read")
@@ -73,6 +84,9 @@ for n in range(migrations):
         cancelled += 1
     else:
         guest, host, other = guest.finish_migration(target), other, host
+guest = guest.finish_migration(switch_over(guest, other, lambda: lab("kill", host)))
+lab("start", host)
+host, other = other, host
 print(f"{kills} kills, {migrations} migrations with {cancelled} cancelled, a node killed, a resize: {guest.count()} writes checked")
 
 lab("kill", host)

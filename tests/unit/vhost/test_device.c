@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "base/error.h"
 #include "base/time.h"
 #include "vhost/guest.h"
 
@@ -231,6 +232,66 @@ static void migration_sees_buffers_status_and_used_ring(void **state)
 	assert_int_equal(*log, 0x81);
 }
 
+static void start_logging(void)
+{
+	guest_send(VHOST_SET_FEATURES, &(union vhost_payload){1ull << VHOST_F_LOG_ALL}, -1);
+	guest_send(VHOST_SET_LOG_BASE, &(union vhost_payload){.area.size = LOG_BYTES}, FILE_LOG);
+}
+
+static void requests_wait_for_the_dirty_log(void **state)
+{
+	guest_send(VHOST_SET_FEATURES, &(union vhost_payload){1ull << VHOST_F_LOG_ALL}, -1);
+	guest_submit(0, VIRTIO_BLK_T_IN, 0, 2 * 4096, LEN);
+	guest_settle();
+	start_logging();
+	guest_settle();
+	assert_int_equal(guest.ring->used.idx, 1);
+	assert_int_equal(guest.files[FILE_LOG].data[GUEST_BASE / 4096 / 8], 0x05);
+}
+
+/* The second and third request finish; the first stays in flight. */
+static void finish_out_of_order(void)
+{
+	start_logging();
+	guest_submit(0, VIRTIO_BLK_T_IN, 0, AT, LEN);
+	vhost_device_run(&guest.device);
+	guest_submit(3, VIRTIO_BLK_T_GET_ID, 0, AT + LEN, 20);
+	guest_submit(6, 99, 0, AT + 2 * LEN, 512);
+	vhost_device_run(&guest.device);
+	assert_int_equal(guest.ring->used.idx, 0);
+}
+
+static void requests_complete_in_order_during_a_migration(void **state)
+{
+	finish_out_of_order();
+	guest_settle();
+	assert_int_equal(guest.ring->used.idx, 3);
+	for (unsigned i = 0; i < 3; i++)
+		assert_int_equal(guest.ring->used.ring[i].id, 3 * i);
+}
+
+static void a_stopping_export_leaves_no_gap_during_a_migration(void **state)
+{
+	finish_out_of_order();
+	guest.memory.fail_to = LEN;
+	guest.memory.fail_res = -XBD_ECLOSED;
+	guest_settle();
+	guest.memory.fail_to = 0;
+	assert_int_equal(guest.ring->used.idx, 0);
+	assert_true(vhost_device_drain(&guest.device));
+}
+
+static void the_target_repeats_what_a_dead_source_left(void **state)
+{
+	finish_out_of_order();
+	guest_disconnect();
+	memset(QUEUE_RECORD, 0, sizeof(*QUEUE_RECORD));
+	guest_connect(true);
+	guest_settle();
+	assert_int_equal(guest.ring->used.idx, 3);
+	assert_int_equal(guest.ring->status[0], VIRTIO_BLK_S_OK);
+}
+
 static void growth_is_announced_once(void **state)
 {
 	guest.blk.cfg.size = VOLUME_BYTES;
@@ -276,6 +337,10 @@ int main(void)
 		TEST(an_old_writer_stays_out_of_a_restarted_standby),
 		TEST(a_ring_stops_only_after_its_requests),
 		TEST(migration_sees_buffers_status_and_used_ring),
+		TEST(requests_wait_for_the_dirty_log),
+		TEST(requests_complete_in_order_during_a_migration),
+		TEST(a_stopping_export_leaves_no_gap_during_a_migration),
+		TEST(the_target_repeats_what_a_dead_source_left),
 		TEST(growth_is_announced_once),
 		TEST(requests_wait_while_a_region_is_replaced),
 	};

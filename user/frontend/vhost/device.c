@@ -100,6 +100,8 @@ static void serve_ring(struct vhost_device *d, struct vhost_ring *r)
 		d->ring_error = "the memory of a ring was removed";
 	if (!r->desc || d->stopping || d->ring_error)
 		return;
+	if (d->memory.logs && !d->memory.log.data) /* QEMU starts rings before it sends the log */
+		return;
 	while (n < r->size && vhost_request_start(d, r, only_inherited))
 		n++;
 	d->has_work |= n == r->size;

@@ -117,6 +117,7 @@ struct vhost_request {
 	struct blk_request req;
 	struct list_node link; /* active or free */
 	struct vhost_ring *ring;
+	bool finished; /* it waits for earlier ones */
 	struct vhost_chain chain;
 };
 
@@ -136,6 +137,7 @@ struct vhost_device {
 	struct vhost_message message;
 	bool has_message; /* it waits for requests in flight */
 	bool has_work, stopping, closing;
+	bool has_gap;		/* a request was left to the next export */
 	const char *ring_error; /* why the rings are not served */
 	const char *error;	/* why the connection must end; "" = the client has left */
 	struct list started, active, free;

@@ -100,6 +100,25 @@ static void free_request(struct vhost_device *d, struct vhost_request *q)
 	d->has_work = true;
 }
 
+static void complete(struct vhost_device *d, struct vhost_request *q)
+{
+	if (!d->has_gap || !d->memory.logs)
+		vhost_ring_complete(d, q->ring, q->chain.head, (uint32_t)q->chain.writable_bytes);
+	free_request(d, q);
+}
+
+static void complete_oldest(struct vhost_device *d)
+{
+	struct vhost_request *q;
+
+	while ((q = LIST_FIRST(struct vhost_request, &d->active, link)) && q->finished)
+		complete(d, q);
+}
+
+/*
+ * During a migration, requests complete in ring order. If this export dies, QEMU does not transfer
+ * the ring's record: the target repeats all requests from the used index on.
+ */
 static void finish(struct vhost_device *d, struct vhost_request *q, uint8_t status)
 {
 	const struct vhost_chain *c = &q->chain;
@@ -108,8 +127,10 @@ static void finish(struct vhost_device *d, struct vhost_request *q, uint8_t stat
 	((uint8_t *)last->iov_base)[last->iov_len - 1] = status;
 	for (unsigned i = c->readable; i < c->count; i++)
 		vhost_memory_log(&d->memory, c->guest_addr[i], c->iov[i].iov_len);
-	vhost_ring_complete(d, q->ring, c->head, (uint32_t)c->writable_bytes);
-	free_request(d, q);
+	q->finished = true;
+	if (!d->memory.logs)
+		complete(d, q);
+	complete_oldest(d);
 }
 
 bool vhost_request_start(struct vhost_device *d, struct vhost_ring *r, bool only_inherited)
@@ -128,6 +149,7 @@ bool vhost_request_start(struct vhost_device *d, struct vhost_ring *r, bool only
 	list_remove(&q->link);
 	list_append(&d->active, &q->link);
 	q->ring = r;
+	q->finished = false;
 	status = execute(d, q);
 	if (status != SUBMITTED)
 		finish(d, q, status);
@@ -140,17 +162,22 @@ void vhost_request_done(struct blk_request *req)
 	struct vhost_device *d = req->channel->ctx;
 
 	/* Such a request stays in the ring's record, and the next export repeats it. */
-	if (d->closing || d->error || req->result == -XBD_ECLOSED)
+	if (d->closing || d->error || req->result == -XBD_ECLOSED) {
+		d->has_gap = true;
 		free_request(d, q);
-	else
+		if (!d->closing && !d->error)
+			complete_oldest(d);
+	} else {
 		finish(d, q, req->result ? VIRTIO_BLK_S_IOERR : VIRTIO_BLK_S_OK);
+	}
 }
 
 void vhost_request_cancel_all(struct vhost_device *d)
 {
 	LIST_FOR_EACH_SAFE (struct vhost_request, q, &d->active, link) {
-		blk_cancel(&q->req);
-		if (!q->req.outstanding)
+		if (!q->finished)
+			blk_cancel(&q->req);
+		if (q->finished || !q->req.outstanding)
 			free_request(d, q);
 	}
 }

@@ -245,6 +245,8 @@ void vhost_ring_complete(struct vhost_device *d, struct vhost_ring *r, uint16_t 
 	bitmap_clear(r->busy, head);
 	r->in_flight--;
 	*entry = (vring_used_elem_t){head, len};
+	log_used(d, r, entry, sizeof(*entry));
+	log_used(d, r, &r->used->idx, sizeof(r->used->idx)); /* also before: this export may die */
 	if (r->record)
 		STORE(r->record->last_head, head);
 	STORE(r->used->idx, r->next_used);
@@ -252,7 +254,6 @@ void vhost_ring_complete(struct vhost_device *d, struct vhost_ring *r, uint16_t 
 		STORE(r->record->order[head], 0);
 		STORE(r->record->used_index, r->next_used);
 	}
-	log_used(d, r, entry, sizeof(*entry));
 	log_used(d, r, &r->used->idx, sizeof(r->used->idx));
 }
 

@@ -123,20 +123,25 @@ static uint32_t find_newest_epoch(const struct co_shard *sh, const struct xbd_re
 }
 
 /*
- * Epochs between the record's and the voters' were opened and never served: their record would be
- * here. They are left out, so that a row of failed openings does not push out the last served
- * epoch: a store that must roll back behind that one takes its copy of acknowledged writes out of
- * the quorum.
+ * Epochs between the newest record's and the voters' were opened and never served: their record
+ * would be here. They are left out, so that a row of failed openings does not push out the last
+ * served epoch: a store that must roll back behind that one takes its copy of acknowledged writes
+ * out of the quorum. A dead record counts here, because it may have replaced one that was served.
  */
 static void set_lineage(struct co_shard *sh, const struct xbd_state *st)
 {
 	struct co_recovery *rc = &sh->recovery;
+	uint32_t recorded = rc->from.epoch;
 
 	XBD_ASSERT(st->nlin <= XBD_LINEAGE_MAX);
+	FOR_SLOTS (sh, i)
+		if (co_has_promised(&sh->replica[i]))
+			recorded = (uint32_t)max_u64(recorded,
+						     sh->replica[i].identity.promised.rec.epoch);
 	rc->nlineage = 1;
 	rc->lineage[0] = sh->epoch;
 	for (unsigned i = 0; i < st->nlin && rc->nlineage < XBD_LINEAGE_MAX; i++)
-		if (st->lin[i] == st->synced || st->lin[i] <= rc->from.epoch)
+		if (st->lin[i] == st->synced || st->lin[i] <= recorded)
 			rc->lineage[rc->nlineage++] = st->lin[i];
 }
 

@@ -7,6 +7,7 @@
 #ifndef XBD_CHECK_H
 #define XBD_CHECK_H
 
+#include "book.h"
 #include "copy.h"
 #include "siphash.h"
 #include "verdict.h"
@@ -121,7 +122,7 @@ XBD_INLINE int xbd_check_blocks(const struct xbd_hdr *h)
 		return XBD_V_COUNT;
 	if (h->type == XBD_T_REPAIR && count != 1)
 		return XBD_V_COUNT;
-	if (h->block >= XBD_SHARD_BLOCKS_MAX || count > XBD_SHARD_BLOCKS_MAX - h->block)
+	if (h->block >= XBD_BLOCKS_END || count > XBD_BLOCKS_END - h->block)
 		return XBD_V_RANGE;
 	if (h->type == XBD_T_READ)
 		return h->len || h->nfrag || h->frag ? XBD_V_LENGTH : XBD_V_ACCEPTED;
@@ -190,10 +191,16 @@ XBD_INLINE int xbd_check_control(const struct xbd_hdr *h)
 		return XBD_BODY_IS(h->len == sizeof(struct xbd_info));
 	case XBD_T_KEYS_R:
 		return XBD_BODY_IS(h->len == (status ? 0 : sizeof(struct xbd_keys)));
+	case XBD_T_BOOK:
+		if (h->block >= XBD_BOOK_BLOCKS || h->count > XBD_BOOK_LIST)
+			return XBD_V_RANGE;
+		return XBD_BODY_IS(h->len == 0);
+	case XBD_T_BOOK_R:
+		return XBD_BODY_IS(h->len == (status ? 0 : XBD_BOOK_PART));
 	case XBD_T_COPY:
 		if (!h->count || h->count > XBD_OP_BLOCKS)
 			return XBD_V_COUNT;
-		if (h->block % XBD_REGION_BLOCKS || h->block >= XBD_SHARD_BLOCKS_MAX)
+		if (h->block % XBD_REGION_BLOCKS || h->block >= XBD_BLOCKS_END)
 			return XBD_V_RANGE;
 		return XBD_BODY_IS(h->len == XBD_COPY_LEN(h->count));
 	case XBD_T_LEASES:

@@ -140,7 +140,7 @@ struct xbd_queue {
 
 /* Exports of one host that share a program on an interface, and its version. */
 #define XBD_EXPORTS_MAX	    1024u
-#define XBD_EXPORTS_VERSION 1u
+#define XBD_EXPORTS_VERSION 2u
 
 /*
  * Row of the placement table, by shard. A WRITE that names replica slots in `ver2` leaves the

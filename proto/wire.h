@@ -43,6 +43,9 @@
 #define XBD_SLOT_NONE	     0xffu	/* sender is not a member: coordinator, admin tool */
 #define XBD_SHARDS_MAX	     65536u	/* shard ids are below this: bound of the fence map */
 #define XBD_SHARD_BLOCKS_MAX (1u << 24) /* 64 GiB */
+#define XBD_BOOK_AT	     XBD_SHARD_BLOCKS_MAX /* first block of the book: book.h */
+#define XBD_BOOK_BLOCKS	     8192u
+#define XBD_BLOCKS_END	     (XBD_BOOK_AT + XBD_BOOK_BLOCKS) /* block numbers are below this */
 #define XBD_LINEAGE_MAX	     32u
 #define XBD_HISTORY_MAX	     16u
 #define XBD_PEERS_SEEN	     6u
@@ -108,7 +111,9 @@
 	X(PEER, 40, 1, NONE, "address of another replica, for relayed writes")                     \
 	X(PEER_R, 41, 0, NONE, "the address is known")                                             \
 	X(COPY, 42, 1, COPY, "send REPAIRs of these blocks to another node")                       \
-	X(COPY_R, 43, 0, NONE, "blocks of a COPY that were not sent")
+	X(COPY_R, 43, 0, NONE, "blocks of a COPY that were not sent")                              \
+	X(BOOK, 44, 1, NONE, "read from a volume's book, outside of any epoch")                    \
+	X(BOOK_R, 45, 0, BOOK, "a part of a block of the book")
 
 enum xbd_type {
 #define X(name, value, to_store, body, text) XBD_T_##name = value,
@@ -297,8 +302,11 @@ struct xbd_record {
 	 * older version copies them into records of its own, whatever the size is by then. */
 	__u32 used, used_epoch; /* 248, 252 */
 };
-#define XBD_MARK_MORE 1u /* the volume has shards behind this one */
-#define XBD_MARK_THIN 2u /* it may be larger than its stores */
+#define XBD_MARK_MORE	   1u  /* the volume has shards behind this one */
+#define XBD_MARK_THIN	   2u  /* it may be larger than its stores */
+#define XBD_MARK_BOOK	   32u /* it has a book: versions that know none must not touch it */
+#define XBD_MARK_ENCRYPTED 64u /* its data is; the book has the keys */
+#define XBD_MARKS_FOR_GOOD (XBD_MARK_BOOK | XBD_MARK_ENCRYPTED) /* no record drops them */
 
 struct xbd_hist {
 	__u32 epoch; /* 0 an earlier value of A */
@@ -408,6 +416,7 @@ struct xbd_info {
 #define XBD_INFO_DAMAGED 8192u	/* ... and some of them are known to be damaged */
 #define XBD_INFO_GROWN	 16384u /* the disk has grown since the daemon's start */
 #define XBD_INFO_BINDS	 32768u /* knows the two requests below */
+#define XBD_INFO_BOOKS	 65536u /* can hold shards with XBD_MARK_BOOK */
 /* `block` of INFO, with a cluster's UUID in `ver2` and `commit`: */
 #define XBD_INFO_BIND	1u /* a store that belongs to no cluster shall belong to this one */
 #define XBD_INFO_UNBIND 2u /* a store of this cluster shall belong to none */

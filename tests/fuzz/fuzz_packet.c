@@ -70,7 +70,7 @@ static void check_rules(const struct xbd_msg *m)
 		XBD_ASSERT(h->nfrag == 0 && m->body_len <= XBD_CONTROL_MAX);
 		return;
 	}
-	XBD_ASSERT(h->count >= 1 && h->block + h->count <= XBD_SHARD_BLOCKS_MAX);
+	XBD_ASSERT(h->count >= 1 && h->block + h->count <= XBD_BLOCKS_END);
 	if (h->nfrag) {
 		struct xbd_units u = units_of(h);
 		uint32_t n = (uint32_t)(__builtin_popcountll(u.bits[0]) +

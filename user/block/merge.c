@@ -20,10 +20,16 @@ static bool is_change(const struct blk_part *part)
 	return part->req.kind == CO_WRITE || part->req.kind == CO_TRIM || part->req.kind == CO_ZERO;
 }
 
+/* A write that was held after fencing may be encrypted already. */
+static bool can_merge(const struct blk_part *part)
+{
+	return part->req.kind == CO_WRITE && !part->req.is_encrypted;
+}
+
 /* A block lies within one chunk, so a run does too. */
 static bool continues(const struct blk_part *part, const struct blk_part *before)
 {
-	return before && part->req.kind == CO_WRITE && part->offset == end_of(before) &&
+	return before && can_merge(part) && part->offset == end_of(before) &&
 	       part->offset & BLK_BLOCK_MASK && part->share == before->share;
 }
 
@@ -110,7 +116,7 @@ void blk_merge_part(struct blk *b, struct blk_part *part)
 
 	if (!joins && is_change(part))
 		pass_run(b);
-	if (joins || (part->req.kind == CO_WRITE && end_of(part) & BLK_BLOCK_MASK))
+	if (joins || (can_merge(part) && end_of(part) & BLK_BLOCK_MASK))
 		list_append(&b->run, &part->link);
 	else
 		pass_part(b, part);

@@ -12,6 +12,7 @@
  *   survey                            collects what health/ diagnoses
  *   manager                           the loop that acts unasked
  *   balance_run                       the same loop for a command: drain, rebalance, replica count
+ *   encryption                        the keys of encrypted volumes
  *   step, replicas                    one step of a plan is carried out
  *   balance                           the plan, by user/placement
  *   maintenance                       whether a machine can be spared
@@ -24,6 +25,7 @@
  *   take_over                         failover: standbys, handover, whether a volume is free
  *   lost                              disks that are declared lost
  *   copies                            what the nodes say of the copies of a volume
+ *   book                              a volume's book, read from its stores
  *   plan                              which nodes get the shards of a volume
  *   shards                            making and dropping shards on their nodes
  *   identity                          clones: two stores with one UUID

@@ -64,7 +64,8 @@ static int check_target(const struct move *m)
 	if (!err)
 		err = node_query(m->cl, m->to, &info);
 	if (!err)
-		err = node_check_store(m->cl, m->to, &info);
+		err = node_check_store(m->cl, m->to, &info)
+			      ?: node_check_version(m->cl, m->to, &info, &m->v);
 	if (err || m->only) /* the planner goes by real use */
 		return err;
 	err = node_check_size(m->cl, m->to->name, info.blocks, &m->v, "choose another node");

@@ -121,5 +121,7 @@ uint32_t move_export_behind(const struct daemon_status *status, uint64_t *region
 			    uint64_t *repaired);
 void move_export_progress(const struct move *m, const struct daemon_status *status,
 			  struct move_progress *out);
+/* Sends a request to the export that was found, and takes its reference. answer may be NULL. */
+int move_export_call(const struct move *m, json_t *req, json_t **answer);
 
 #endif

@@ -44,8 +44,7 @@ static int call_remote(const struct move *m, const json_t *req, json_t **answer)
 	return err;
 }
 
-/* Takes the request's reference. answer: NULL = of no interest. */
-static int call_export(const struct move *m, json_t *req, json_t **answer)
+int move_export_call(const struct move *m, json_t *req, json_t **answer)
 {
 	json_t *got = NULL;
 	int err = m->remote ? call_remote(m, req, &got)
@@ -78,7 +77,7 @@ static int check_export(const struct move *m, const struct daemon_status *status
 static int ask_export(const struct move *m, struct daemon_status **out)
 {
 	json_t *reply;
-	int err = call_export(m, json_pack("{s:s}", "cmd", "status"), &reply);
+	int err = move_export_call(m, json_pack("{s:s}", "cmd", "status"), &reply);
 
 	if (m->remote ? err == -ETIME : err == -ENOENT || err == -ECONNREFUSED)
 		return 0;
@@ -140,7 +139,7 @@ static int send_batch(const struct move *m, const char *cmd, json_t *shards)
 	int err;
 
 	if (!m->to)
-		return call_export(m, req, NULL);
+		return move_export_call(m, req, NULL);
 	json_object_set_new(req, "node",
 			    json_pack("{s:s, s:s, s:s}", "name", m->to->name, "addr", m->to->addr,
 				      "store", UUID_TEXT(&m->to->store)));
@@ -148,7 +147,7 @@ static int send_batch(const struct move *m, const char *cmd, json_t *shards)
 	if (cl->limited_pid != m->export_pid || !uuid_equal(&cl->limited_volume, &m->v.uuid))
 		json_object_set_new(req, "limit",
 				    json_integer((json_int_t)cl->conf->export.move_rate));
-	err = call_export(m, req, NULL);
+	err = move_export_call(m, req, NULL);
 	if (!err) {
 		cl->limited_volume = m->v.uuid;
 		cl->limited_pid = m->export_pid;
@@ -181,13 +180,13 @@ int move_export_set_replicas(struct move *m, json_t *shards)
 
 int move_export_pause(const struct move *m)
 {
-	return call_export(m, json_pack("{s:s}", "cmd", "pause_moves"), NULL);
+	return move_export_call(m, json_pack("{s:s}", "cmd", "pause_moves"), NULL);
 }
 
 int move_export_cancel(const struct move *m, json_t *shards)
 {
-	return call_export(m, json_pack("{s:s, s:o}", "cmd", "cancel_moves", "shards", shards),
-			   NULL);
+	return move_export_call(m, json_pack("{s:s, s:o}", "cmd", "cancel_moves", "shards", shards),
+				NULL);
 }
 
 bool move_slots(const struct move *m, uint32_t index, uint8_t *from, uint8_t *to)

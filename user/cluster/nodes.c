@@ -260,6 +260,17 @@ int node_check_store(struct cluster *cl, const struct meta_node *n, const struct
 	return 0;
 }
 
+int node_check_version(struct cluster *cl, const struct meta_node *n, const struct xbd_info *info,
+		       const struct meta_volume *v)
+{
+	if (!v->has_book || info->flags & XBD_INFO_BOOKS)
+		return 0;
+	return cluster_fail(cl, -EOPNOTSUPP,
+			    "node %s (%s) runs a version of xbd that supports neither encryption "
+			    "nor snapshots, which volume %s needs: upgrade it",
+			    n->name, n->addr, v->name);
+}
+
 struct meta_member node_member(const struct meta_node *n)
 {
 	struct meta_member m = {.store = n->store};

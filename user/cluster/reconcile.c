@@ -392,6 +392,22 @@ static enum reconcile_outcome add_shards(struct work *w, const struct group **at
 	return RECONCILE_SAME;
 }
 
+static void correct_marks(struct work *w)
+{
+	struct meta_volume *v = w->v;
+
+	for (uint32_t i = 0; i < v->nshards; i++) {
+		const struct group *g = find_group(w, v->shards[i].id);
+		bool encrypted = g && g->rec->marks & XBD_MARK_ENCRYPTED;
+
+		if (!g || !rec_has_book(g->rec))
+			continue;
+		w->changed |= !v->has_book || (encrypted && !v->encrypted);
+		v->has_book = true;
+		v->encrypted |= encrypted;
+	}
+}
+
 static enum reconcile_outcome correct_volume(struct work *w, const struct group **at)
 {
 	struct meta_volume *v = w->v;
@@ -419,6 +435,7 @@ static enum reconcile_outcome correct_volume(struct work *w, const struct group 
 		return RECONCILE_INCOMPLETE;
 	if (g)
 		correct_size(w, g, false);
+	correct_marks(w);
 	return w->changed ? RECONCILE_CORRECTED : RECONCILE_SAME;
 }
 

@@ -247,6 +247,8 @@ static int check_node(struct requests *r, const struct meta_node *n, const struc
 	int err = call->err ? explain_failure(r, n, call) : node_check_store(r->cl, n, &call->info);
 	bool failed = !call->err && call->info.flags & XBD_INFO_FAILED;
 
+	if (!err && !skipped)
+		return node_check_version(r->cl, n, &call->info, r->v);
 	if (!err || !skipped || !(failed || (force && (!call->err || is_unreachable(call)))))
 		return err;
 	cluster_note(

@@ -12,12 +12,16 @@
 #include "cluster/ask.h"
 #include "cluster/daemons.h"
 #include "cluster/replicas.h"
+#include "cluster/text.h"
 #include "io/clock.h"
 
 #define POLL_MS	      200
 #define OWNER_POLL_MS 1000
-#define CHECK_MS      1000  /* between checks that the step still makes sense */
-#define DAMAGE_MS     3000  /* without a repaired block: the rest cannot be repaired */
+#define CHECK_MS      1000 /* between checks that the step still makes sense */
+#define DAMAGE_MS     3000 /* without a repaired block: the rest cannot be repaired */
+#define OPEN_POLL_MS  10
+#define BOOK_POLL_MS  2
+#define BOOK_MS	      20000 /* longer than the owner tries */
 #define START_MS      30000 /* until a volume opened for maintenance serves */
 
 static bool is_stopped(const struct stepper *r)
@@ -30,8 +34,10 @@ static int query_export(struct stepper *r, const struct meta_volume *v,
 			struct daemon_status **status)
 {
 	struct move m = {.cl = r->cl, .v = *v};
+	int err = move_export_find(&m, status);
 
-	return move_export_find(&m, status);
+	r->kind = m.kind;
+	return err;
 }
 
 static int fork_maintenance(struct stepper *r, const struct copies *copies)
@@ -127,10 +133,10 @@ static int start_maintenance(struct stepper *r, const struct meta_volume *v)
 	if (!err)
 		err = fork_maintenance(r, &copies);
 	copies_free(&copies);
-	for (unsigned ms = 0; !err && !serves && !is_stopped(r); ms += POLL_MS) {
+	for (unsigned ms = 0; !err && !serves && !is_stopped(r); ms += OPEN_POLL_MS) {
 		struct daemon_status *status;
 
-		cluster_sleep_ms(r->cl, POLL_MS);
+		cluster_sleep_ms(r->cl, OPEN_POLL_MS);
 		err = query_export(r, v, &status);
 		serves = status && status->serving;
 		if (!err && !serves && ms >= START_MS)
@@ -312,6 +318,51 @@ int step_run(struct stepper *r, const struct balance_step *s)
 	if (is_stopped(r))
 		return -EINTR;
 	return err == -ECANCELED ? -ERESTART : err;
+}
+
+static int poll_owner(struct stepper *r, const struct meta_volume *v, json_t *request,
+		      json_t **reply)
+{
+	struct move m = {.cl = r->cl, .v = *v, .remote = r->remote, .kind = r->kind};
+	int64_t since_ms = clock_now_ms();
+
+	for (;;) {
+		int err = move_export_call(&m, json_incref(request), reply);
+
+		if (err == -EPROTO && (strstr(r->cl->why, "unknown command") ||
+				       strstr(r->cl->why, "does not support this command")))
+			return cluster_fail(r->cl, -EOPNOTSUPP,
+					    "the export of volume %s runs an older version of xbd: "
+					    "upgrade and restart it",
+					    v->name);
+		if (err || daemon_true(*reply, "done"))
+			return err;
+		json_decref(*reply);
+		*reply = NULL;
+		if (is_stopped(r) || clock_now_ms() - since_ms > BOOK_MS)
+			return cluster_fail(
+				r->cl, -ETIMEDOUT,
+				"volume %s has no quorum, and the change may still take effect: "
+				"see \"xbd status\", and repeat the command",
+				v->name);
+		cluster_sleep_ms(r->cl, BOOK_POLL_MS + (unsigned)(clock_now_ms() - since_ms) / 16);
+	}
+}
+
+int step_ask_owner(struct stepper *r, const struct meta_volume *v, json_t *request, json_t **reply)
+{
+	json_t *got = NULL;
+	int err = reach_volume(r, v);
+
+	json_object_set_new(request, "volume", json_string(UUID_TEXT(&v->uuid)));
+	err = err ?: poll_owner(r, v, request, &got);
+	stop_maintenance(r);
+	json_decref(request);
+	if (reply)
+		*reply = got;
+	else
+		json_decref(got);
+	return err;
 }
 
 void step_follow(struct stepper *r, const struct balance_step *s, bool limit)

@@ -35,6 +35,7 @@ struct stepper {
 	uint32_t cancelled; /* replicas, by a CANCEL step */
 	const struct balance_step *step;
 	bool remote;	   /* the volume is owned by another host */
+	const char *kind;  /* of the owner's control socket */
 	bool obsolete;	   /* the plan would be another one now */
 	pid_t maintenance; /* 0 = none runs */
 	int64_t checked_ms;
@@ -42,6 +43,11 @@ struct stepper {
 
 /* 0; -EINTR: stopped; -ERESTART: the cluster has changed, plan again; or an error with cl->why. */
 int step_run(struct stepper *r, const struct balance_step *s);
+/*
+ * Has the volume's owner change the book. Takes the reference of the request, which is repeated
+ * until the reply says "done". reply may be NULL. Needs no ops->progress.
+ */
+int step_ask_owner(struct stepper *r, const struct meta_volume *v, json_t *request, json_t **reply);
 /* Reports the progress of a step that another process runs; limit: also sets its rate. */
 void step_follow(struct stepper *r, const struct balance_step *s, bool limit);
 

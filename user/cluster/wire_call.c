@@ -109,6 +109,8 @@ static void take_answer(struct wire_call *c, const struct xbd_msg *m, uint8_t ke
 		memcpy(&c->keys, m->body, sizeof(c->keys));
 	if (m->h.type == XBD_T_STATE_R && m->body_len)
 		memcpy(&c->state, m->body, sizeof(c->state));
+	if (m->h.type == XBD_T_BOOK_R && m->body_len)
+		memcpy(c->book, m->body, sizeof(c->book));
 	c->block = m->h.block;
 	c->status = XBD_STATUS(m->h.stamp);
 	c->ver2 = m->h.ver2;

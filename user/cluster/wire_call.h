@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Requests to storage nodes that are not part of a volume's traffic: INFO, STATE, KEYS, CREATE,
- * RETIRE. Blocking, over UDP sockets of their own, repeated until they are answered or the time is
- * over. Many at once.
+ * Requests to storage nodes that are not part of a volume's traffic: INFO, STATE, BOOK, KEYS,
+ * CREATE, RETIRE. Blocking, over UDP sockets of their own, repeated until they are answered or the
+ * time is over. Many at once.
  */
 #ifndef XBD_CLUSTER_WIRE_CALL_H
 #define XBD_CLUSTER_WIRE_CALL_H
@@ -21,12 +21,15 @@ struct wire_call {
 
 	int err;	/* out: 0 = answered; -ETIMEDOUT, -ECONNREFUSED or another negative errno */
 	uint8_t status; /* out: enum xbd_status */
-	struct xbd_info info;	/* out: body of INFO_R */
-	struct xbd_keys keys;	/* out: body of KEYS_R */
-	struct xbd_state state; /* out: body of STATE_R */
-	uint32_t block;		/* out: of the answer's header */
-	uint64_t ver2, commit;	/* out: of the answer's header */
-	const char *why;	/* out: more than err says, or NULL */
+	struct xbd_info info; /* out: body of INFO_R */
+	struct xbd_keys keys; /* out: body of KEYS_R */
+	union {
+		struct xbd_state state;	     /* out: body of STATE_R */
+		uint8_t book[XBD_BOOK_PART]; /* out: body of BOOK_R */
+	};
+	uint32_t block;	       /* out: of the answer's header */
+	uint64_t ver2, commit; /* out: of the answer's header */
+	const char *why;       /* out: more than err says, or NULL */
 
 	int fd; /* private */
 	unsigned refusals, sends;

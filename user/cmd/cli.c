@@ -146,3 +146,13 @@ json_t *cli_used_json(int64_t bytes)
 {
 	return bytes < 0 ? json_null() : json_integer(bytes);
 }
+
+int cli_load_volume(struct cli *c, const char *name, struct nodes *nodes, struct meta_volume *v)
+{
+	int err = cli_check_name(c, name, "volume name") ?: cli_load_nodes(c, nodes, false);
+
+	if (err || !meta_volume_get(c->cluster.meta, name, v))
+		return err;
+	nodes_free(nodes);
+	return cli_fail_meta(c);
+}

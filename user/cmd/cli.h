@@ -19,7 +19,7 @@
 
 #include <jansson.h>
 
-#include "cluster/nodes.h"
+#include "cluster/step.h"
 #include "cmd/parse.h"
 
 struct cli {
@@ -49,6 +49,8 @@ void cli_note(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 int cli_open(struct cli *c);
 /* The same, then load its nodes and, with `query`, query them. nodes_free() follows success. */
 int cli_load_nodes(struct cli *c, struct nodes *nodes, bool query);
+/* The nodes, not queried, and a volume. The caller frees both on success. */
+int cli_load_volume(struct cli *c, const char *name, struct nodes *nodes, struct meta_volume *v);
 
 /* In balance.c: a plan as a table or as JSON. */
 struct balance;
@@ -58,6 +60,8 @@ json_t *plan_json(const struct balance *b);
 /* In run_export.c: the `maintain` callback of struct step_ops. */
 struct copies;
 void maintain_volume(struct cli *c, const struct copies *copies);
+/* For step_ask_owner(). */
+struct stepper cli_stepper(struct cli *c, const struct nodes *nodes);
 
 /* Print and release. */
 int cli_json(json_t *o);

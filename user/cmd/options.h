@@ -156,6 +156,27 @@ static const struct cmd_opt opts_store_check[] = {
 				"its stores; space is allocated on write"                          \
 	}
 
+#define OPT_VOLUME_KEY                                                                             \
+	{                                                                                          \
+		"volume-key", "FILE", OPT_CONF, "export.volume_key",                               \
+			.text = "key of the encrypted volume; default: "                           \
+				"/etc/xbd/volume-keys/VOLUME"                                      \
+	}
+#define OPT_VOLUME_KEY_COMMAND                                                                     \
+	{                                                                                          \
+		"volume-key-command", "COMMAND", OPT_CONF, "export.volume_key_command",            \
+			.text = "shell command that prints this key"                               \
+	}
+
+static const struct cmd_opt opts_volume_rekey[] = {
+	OPT_VOLUME_KEY,
+	OPT_VOLUME_KEY_COMMAND,
+	{"new-key", "FILE", OPT_PATH, .text = "the new key"},
+	{"new-key-command", "COMMAND", OPT_TEXT, .text = "shell command that prints the new key"},
+	{"keep-old", NULL, OPT_FLAG, .text = "add the new key, and keep the others valid"},
+	{NULL},
+};
+
 static const struct cmd_opt opts_volume_create[] = {
 	{"size", "SIZE", OPT_SIZE, .required = true, .text = "volume size, a multiple of 4 KiB"},
 	{"replicas", "N", OPT_NUMBER, .min = 1, .max = 5,
@@ -167,6 +188,10 @@ static const struct cmd_opt opts_volume_create[] = {
 		 "are added to the cluster"},
 	{"export", NULL, OPT_FLAG, .text = "export the volume on this host, now and at every boot"},
 	OPT_THIN,
+	{"encrypt", NULL, OPT_FLAG,
+	 .text = "encrypt the data on the exporting host, with AES-256-XTS"},
+	OPT_VOLUME_KEY,
+	OPT_VOLUME_KEY_COMMAND,
 	{"witness", "NODE", OPT_NAME, .text = "witness node that votes when the volume is opened"},
 	{"mode", "majority|in-sync", OPT_TEXT,
 	 .text = "replicas that must have a write before it is acknowledged: a majority, or all "
@@ -238,6 +263,8 @@ static const struct cmd_opt opts_export[] = {
 	{"tcp-without-tls", NULL, OPT_FLAG, "export.tcp_without_tls",
 	 .text = "serve remote clients without TLS; only for trusted networks"},
 	{"read-only", NULL, OPT_FLAG, .text = "reject writes"},
+	OPT_VOLUME_KEY,
+	OPT_VOLUME_KEY_COMMAND,
 	{"name", "EXPORTNAME", OPT_TEXT, .text = "NBD export name; default: the volume name"},
 	{"lost", "NODE,...", OPT_TEXT,
 	 .text = "declare the disks of these nodes permanently lost, and open the volume without "

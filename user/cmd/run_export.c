@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "volume/plan.h"
+#include "cluster/encryption.h"
 #include "cluster/look_up.h"
 #include "cluster/lost.h"
 #include "cluster/nodes.h"
@@ -18,6 +19,8 @@
 #include "export/export.h"
 #include "io/log.h"
 #include "io/service.h"
+
+#define KEYS_RETRY_MS 500
 
 /* Slots of shard `i` that are on this node. */
 static uint8_t slots_on(const struct volume_plan *p, uint32_t i, const char *node)
@@ -199,6 +202,23 @@ static bool needs_free_volume(struct cli *c, const struct meta_volume *v)
 	       !cmd_opt(&c->line, "lost") && volume_plan_find_standby(v, &c->conf) < 0;
 }
 
+/* Like an export of a plain volume, it waits for nodes that are not up yet. */
+static int unlock_volume(struct cli *c, struct volume_plan *p)
+{
+	int err;
+
+	if (!p->v.encrypted && cmd_opt(&c->line, "volume-key-command"))
+		return cli_fail(c, "--volume-key-command: volume %s is not encrypted", p->v.name);
+	for (bool noted = false;
+	     (err = encryption_unlock(&c->cluster, &p->v, &p->key)) == -ENOTCONN; noted = true) {
+		if (!noted)
+			cli_note("waiting for the keys: %s", c->cluster.why);
+		cluster_sleep_ms(&c->cluster, KEYS_RETRY_MS);
+	}
+	p->has_key = p->v.encrypted;
+	return cli_result(c, err);
+}
+
 /* 0, an error of export_run, or CMD_FAILED after a message. */
 static int export_once(struct cli *c, unsigned timeout_ms)
 {
@@ -214,6 +234,8 @@ static int export_once(struct cli *c, unsigned timeout_ms)
 		err = cli_result(c, volume_look_up(&c->cluster, c->line.arg[0], timeout_ms, &v));
 	if (!err)
 		err = load_plan(p, c, &v);
+	if (!err)
+		err = unlock_volume(c, p);
 	if (!err)
 		err = mark_lost(c, p);
 	if (!err && needs_free_volume(c, &p->v))
@@ -274,4 +296,18 @@ void maintain_volume(struct cli *c, const struct copies *copies)
 		(void)export_run(&args);
 	}
 	volume_plan_delete(p);
+}
+
+static void maintain(void *ctx, const struct copies *copies)
+{
+	maintain_volume(ctx, copies);
+}
+
+struct stepper cli_stepper(struct cli *c, const struct nodes *nodes)
+{
+	static const struct step_ops ops = {.maintain = maintain};
+	static const sig_atomic_t never;
+
+	return (struct stepper){
+		.cl = &c->cluster, .nodes = nodes, .stop = &never, .ops = &ops, .ctx = c};
 }

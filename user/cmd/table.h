@@ -14,7 +14,7 @@
 #include <stddef.h>
 
 #define CMD_ARGS_MAX 3
-#define CMD_OPTS_MAX 24
+#define CMD_OPTS_MAX 32
 
 /* The last two only by `status --health`. */
 enum { CMD_OK = 0, CMD_FAILED = 1, CMD_USAGE = 2, CMD_AT_RISK = 3, CMD_DOWN = 4 };
@@ -85,6 +85,7 @@ struct cmd_arg {
 	X(volume_info)                                                                             \
 	X(volume_resize)                                                                           \
 	X(volume_set)                                                                              \
+	X(volume_rekey)                                                                            \
 	X(volume_rename)                                                                           \
 	X(volume_move)                                                                             \
 	X(volume_standby)                                                                          \

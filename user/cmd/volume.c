@@ -53,7 +53,7 @@ static json_t *volume_json(const struct meta_volume *v)
 	meta_shard_record(v, 0, &rec);
 	for (uint32_t i = 0; i < v->nshards; i++)
 		json_array_append_new(shards, shard_json(v, i));
-	return json_pack("{s:s, s:s, s:I, s:I, s:s, s:I, s:I, s:I, s:b, s:o, s:o, s:o, s:o}",
+	return json_pack("{s:s, s:s, s:I, s:I, s:s, s:I, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:b}",
 			 "name", v->name, "uuid", cli_uuid(&v->uuid), "size", (json_int_t)v->size,
 			 "replicas", (json_int_t)v->replicas, "mode", rec_mode_text(&rec),
 			 "min_copies", (json_int_t)rec_least_acks(&rec), "shard_size",
@@ -61,7 +61,7 @@ static json_t *volume_json(const struct meta_volume *v)
 			 (json_int_t)v->created, "thin", v->thin, "witness",
 			 v->witness.node[0] ? member_json(&v->witness) : json_null(), "shards",
 			 shards, "standbys", cli_standbys_json(&v->standbys), "limits",
-			 limits_json(&v->limits));
+			 limits_json(&v->limits), "encrypted", v->encrypted);
 }
 
 static int list_json(const struct meta_volume *v, const int64_t *used, size_t n)
@@ -211,6 +211,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 		printf("standbys    %s\n", cli_standbys(&v->standbys));
 	if (rate_limits_are_set(&v->limits))
 		printf("limits      %s\n", limits_text(&v->limits));
+	if (v->encrypted)
+		puts("encryption  AES-256-XTS");
 	printf("shard size  %s\n", cli_size((uint64_t)v->shard_blocks * XBD_BLOCK_SIZE));
 	printf("created     %s\n\n", date);
 	for (uint32_t i = 0; i < v->nshards; i++)

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "cluster/encryption.h"
 #include "cluster/node.h"
 #include "cluster/pending.h"
 #include "cluster/volume.h"
@@ -13,10 +14,18 @@
 
 static int check_options(const struct cli *c, uint64_t size, uint64_t shard_size)
 {
+	bool names_key = cmd_opt(&c->line, "volume-key") || cmd_opt(&c->line, "volume-key-command");
+
 	if (!size || size % XBD_BLOCK_SIZE)
 		return cli_usage(c, "--size: must be a multiple of 4 KiB and not 0");
 	if (size > INT64_MAX)
 		return cli_usage(c, "--size: larger than 8 EiB");
+	if (names_key && !cmd_opt(&c->line, "encrypt"))
+		return cli_usage(c, "a key needs --encrypt");
+	if (names_key && cmd_opt(&c->line, "export"))
+		return cli_usage(
+			c, "--export: the unit would not find this key; put it into "
+			   "/etc/xbd/volume-keys/, or set export.volume_key_command in xbd.conf");
 	if (!shard_size || shard_size % PLACE_SHARD_UNIT || shard_size > PLACE_SHARD_MAX)
 		return cli_usage(c, "--shard-size: must be a multiple of 128M, at most 64G");
 	return 0;
@@ -72,6 +81,8 @@ static int read_options(struct cli *c, struct meta_volume *v)
 		.replicas = (uint32_t)cmd_opt_number(&c->line, "replicas", 3),
 		.table_no = 1,
 		.thin = cmd_opt(&c->line, "thin") != NULL,
+		.encrypted = cmd_opt(&c->line, "encrypt") != NULL,
+		.has_book = cmd_opt(&c->line, "encrypt") != NULL,
 		.created = (uint64_t)time(NULL),
 	};
 	if (cli_check_name(c, c->line.arg[0], "volume name"))
@@ -108,11 +119,53 @@ static int set_witness(struct cli *c, const struct nodes *nodes, struct meta_vol
 	return 0;
 }
 
+static bool lacks_keys(struct cli *c, const struct meta_volume *v)
+{
+	struct nodes nodes;
+	bool lacks;
+
+	if (!v->encrypted || nodes_load(&c->cluster, &nodes))
+		return false;
+	lacks = encryption_lacks_keys(&c->cluster, &nodes, v) == 1;
+	nodes_free(&nodes);
+	return lacks;
+}
+
+static int store_key(struct cli *c, const struct meta_volume *v, const struct wrapping_key *key)
+{
+	struct nodes nodes;
+	struct stepper r = cli_stepper(c, &nodes);
+	int err = cli_load_nodes(c, &nodes, false);
+
+	if (err)
+		return err;
+	if (encryption_init(&r, v, key))
+		err = cli_fail(c, "volume %s has no key yet; repeat the command: %s", v->name,
+			       c->cluster.why);
+	nodes_free(&nodes);
+	return err;
+}
+
+/* A key file for a plain volume would keep it from being exported. */
+static int load_key(struct cli *c, const struct meta_volume *v, struct wrapping_key *key)
+{
+	const struct key_source source = encryption_key_source(&c->cluster, v);
+	struct cluster *cl = &c->cluster;
+
+	if (v->encrypted)
+		return cli_result(c, wrapping_key_load(key, &source, cl->why, sizeof(cl->why)));
+	if (wrapping_key_has_file(&source))
+		return cli_fail(c, "volume %s has a key in %s: add --encrypt, or remove the key",
+				v->name, source.path);
+	return 0;
+}
+
 /*
- * The name is free? Asked first, so that nothing is done in vain. *made: with --export the command
- * has more to do than to make the volume, and may have been interrupted after that.
+ * The name is free? Asked first, so that nothing is done in vain. *made: with --export or --encrypt
+ * the command has more to do than to make the volume, and may have been interrupted after that.
+ * Then v is the existing one.
  */
-static int check_name(struct cli *c, const struct meta_volume *v, bool *made)
+static int check_name(struct cli *c, struct meta_volume *v, bool *made)
 {
 	struct meta_volume old;
 	int err = meta_volume_get(c->cluster.meta, v->name, &old);
@@ -122,8 +175,10 @@ static int check_name(struct cli *c, const struct meta_volume *v, bool *made)
 		return 0;
 	if (err)
 		return cli_fail_meta(c);
-	*made = cmd_opt(&c->line, "export") && old.size == v->size && old.replicas == v->replicas;
-	meta_volume_free(&old);
+	*made = old.size == v->size && old.replicas == v->replicas &&
+		old.encrypted == v->encrypted &&
+		(cmd_opt(&c->line, "export") || lacks_keys(c, &old));
+	*v = old;
 	if (!*made)
 		return cli_fail(c, "volume %s already exists", v->name);
 	cli_note("keeping the existing volume %s", v->name);
@@ -156,16 +211,15 @@ static int make_volume(struct cli *c, struct meta_volume *v)
 	err = set_witness(c, &nodes, v);
 	if (!err)
 		err = cli_result(c, volume_create(&c->cluster, &nodes, v, among));
-	if (!err)
-		err = print_volume(c, v);
 	nodes_free(&nodes);
 	return err;
 }
 
 int cmd_volume_create(struct cli *c)
 {
-	struct meta_volume v;
-	bool made;
+	struct wrapping_key key;
+	struct meta_volume v = {0};
+	bool made = false;
 	int err = read_options(c, &v);
 
 	if (!err)
@@ -174,10 +228,15 @@ int cmd_volume_create(struct cli *c)
 		pending_settle(&c->cluster, NULL);
 		err = check_name(c, &v, &made);
 	}
-	if (err)
-		return err;
-	if (!made)
+	if (!err)
+		err = load_key(c, &v, &key);
+	if (!err && !made)
 		err = make_volume(c, &v);
+	if (!err && v.encrypted && (!made || lacks_keys(c, &v)))
+		err = store_key(c, &v, &key);
+	wrapping_key_wipe(&key);
+	if (!err && !made)
+		err = print_volume(c, &v);
 	if (!err && cmd_opt(&c->line, "export"))
 		err = unit_start(c, "start", "xbd-export", v.name);
 	if (!err && cmd_opt(&c->line, "export"))

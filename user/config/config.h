@@ -65,6 +65,8 @@ struct conf_node {
 struct conf_export {
 	char unix_socket[CONF_PATH_MAX];
 	char vhost_user[CONF_PATH_MAX];
+	char volume_key[CONF_PATH_MAX];
+	char volume_key_command[512];
 	uint32_t map_driver; /* enum conf_map_driver */
 	char unix_group[64];
 	uint32_t unix_mode;
@@ -197,6 +199,12 @@ struct xbd_conf {
 	  "Unix socket for NBD clients; empty = RUN_DIR/VOLUME.nbd, unless tcp is set")            \
 	X("export", "vhost_user", export.vhost_user, PATH, "", 0, 0, NULL,                         \
 	  "Unix socket for vhost-user-blk clients; empty = none")                                  \
+	X("export", "volume_key", export.volume_key, PATH, "/etc/xbd/volume-keys/", 0, 0, NULL,    \
+	  "key file of an encrypted volume, or a directory with a key file named after each "      \
+	  "volume")                                                                                \
+	X("export", "volume_key_command", export.volume_key_command, TEXT, "", 0, 0, NULL,         \
+	  "shell command that prints the key of the volume in $XBD_VOLUME and $XBD_VOLUME_UUID; "  \
+	  "empty = use volume_key")                                                                \
 	X("export", "map_driver", export.map_driver, CHOICE, "auto", 0, 0, "auto|ublk|nbd",        \
 	  "kernel driver that xbd map uses; auto = ublk if the kernel has it, else nbd")           \
 	X("export", "unix_group", export.unix_group, TEXT, "", 0, 0, NULL,                         \

@@ -298,3 +298,10 @@ unsigned text_distance(const char *a, const char *b)
 	}
 	return d[la][lb];
 }
+
+void text_hex_format(const uint8_t *bytes, size_t len, char *text)
+{
+	*text = 0;
+	for (size_t i = 0; i < len; i++)
+		snprintf(text + 2 * i, 3, "%02x", bytes[i]);
+}

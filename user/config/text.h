@@ -47,6 +47,8 @@ int text_list(const char *text, text_item_fn *take, void *arg, char *why, size_t
 /* Decodes pairs of hexadecimal digits into at most `max` bytes. Returns their number or -EINVAL;
  * `out` may be changed even then. */
 int text_hex(const char *text, uint8_t *out, size_t max);
+/* The reverse: `text` gets 2 * len digits and a NUL. */
+void text_hex_format(const uint8_t *bytes, size_t len, char *text);
 
 /* Names: 1..XBD_NAME_MAX of A-Z a-z 0-9 . _ - and the first one a letter or digit. `what` is put
  * into the message: "volume name". */

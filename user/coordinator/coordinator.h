@@ -99,6 +99,9 @@ struct co_effects {
 	/* Fills in how node `source` reaches node `target`, all but the slot. False, or NULL: it
 	 * does not, and resync data passes this host. */
 	bool (*locate)(void *ctx, uint32_t source, uint32_t target, struct xbd_copy_target *out);
+	/* Encrypts or decrypts block number `block` of the volume; `in` may be `out`. Only called
+	 * with co_config.has_key. */
+	void (*crypt)(void *ctx, bool encrypt, uint64_t block, const uint8_t *in, uint8_t *out);
 };
 
 struct co_shard_config {
@@ -143,6 +146,9 @@ struct co_config {
 	/* For maintenance, without requests of clients. Gives way to every other owner: fenced as
 	 * soon as a store has promised an epoch above co_shard_config.after to another one. */
 	bool yields;
+	bool has_key; /* of an encrypted volume; without it, only its book can be read and written
+		       */
+	bool books;   /* the volume may have a book, or get one */
 	/* Table of aggregated acknowledgements (proto/ackagg.h), shared with the program that
 	 * fills it: XBD_ACKAGG_SLOTS slots, all closed at first. Nodes have the same numbers there.
 	 * NULL = every acknowledgement comes by co_receive. */
@@ -205,7 +211,8 @@ enum co_replica_condition {
 	X(HUNG, "hung", "its host responds, but the daemon is stalled")                            \
 	X(BUSY, "busy", "the daemon is running, but its replies are lost or late")                 \
 	X(DATA, "data", "it responds, but packets of the size of data packets are lost")           \
-	X(ALIEN, "alien", "its store holds another volume with the same shard number")
+	X(ALIEN, "alien", "its store holds another volume with the same shard number")             \
+	X(OLD, "old", "its version supports neither encryption nor snapshots: upgrade it")
 
 enum co_silence {
 #define X(name, word, text) CO_SILENCE_##name,

@@ -21,8 +21,10 @@ static void *take(struct area *a, size_t n, size_t each)
 	return p;
 }
 
-static uint32_t count_regions(uint32_t blocks)
+static uint32_t count_regions(const struct co_shard *sh, uint32_t blocks)
 {
+	if (co_has_room_for_book(sh))
+		return XBD_BLOCKS_END / XBD_REGION_BLOCKS;
 	return (blocks + XBD_REGION_BLOCKS - 1) / XBD_REGION_BLOCKS;
 }
 
@@ -36,7 +38,7 @@ static void divide_tables(struct co_shard *sh, struct area *a)
 	for (unsigned i = 0; i < XBD_SLOTS; i++)
 		sh->replica[i].dirty.map = take(a, words, 8);
 	sh->content.bound = take(a, sh->nregions, 8);
-	sh->content.version = take(a, sh->blocks, 8);
+	sh->content.version = take(a, sh->blocks + co_has_room_for_book(sh) * XBD_BOOK_BLOCKS, 8);
 }
 
 static void divide_area(struct co_shard *sh, struct area *a)
@@ -46,9 +48,12 @@ static void divide_area(struct co_shard *sh, struct area *a)
 	divide_tables(sh, a);
 }
 
-static size_t measure_tables(uint32_t blocks)
+static size_t measure_tables(const struct co_shard *of, uint32_t blocks)
 {
-	struct co_shard sh = {.blocks = blocks, .nregions = count_regions(blocks)};
+	struct co_shard sh = {.co = of->co,
+			      .index = of->index,
+			      .blocks = blocks,
+			      .nregions = count_regions(of, blocks)};
 	struct area a = {0};
 
 	divide_tables(&sh, &a);
@@ -56,20 +61,21 @@ static size_t measure_tables(uint32_t blocks)
 }
 
 /* Empty tables for a shard of that many blocks; NULL = no memory. */
-static uint8_t *co_tables_new(uint32_t blocks)
+static uint8_t *co_tables_new(const struct co_shard *sh, uint32_t blocks)
 {
-	return calloc(1, measure_tables(blocks));
+	return calloc(1, measure_tables(sh, blocks));
 }
 
 /* The shard has that many blocks from now on, and these tables. Its old ones are empty. */
 static void co_tables_replace(struct co_shard *sh, uint8_t *tables, uint32_t blocks)
 {
 	XBD_ASSERT(!sh->content.used && !sh->resync.njobs && blocks > sh->blocks);
-	sh->co->mem_bytes += measure_tables(blocks) - (sh->tables ? measure_tables(sh->blocks) : 0);
+	sh->co->mem_bytes +=
+		measure_tables(sh, blocks) - (sh->tables ? measure_tables(sh, sh->blocks) : 0);
 	free(sh->tables);
 	sh->tables = tables;
 	sh->blocks = blocks;
-	sh->nregions = count_regions(blocks);
+	sh->nregions = count_regions(sh, blocks);
 	divide_tables(sh, &(struct area){.at = tables});
 }
 
@@ -113,7 +119,7 @@ static int co_create_shard(struct co *co, uint32_t index, const struct co_shard_
 	sh->leases.renew_at = UINT64_MAX;
 	sh->recovery.gather_ns = GATHER_NS;
 	sh->recovery.stuck_ns = STUCK_NS;
-	sh->nregions = count_regions(cfg->blocks);
+	sh->nregions = count_regions(sh, cfg->blocks);
 	list_init(&sh->writes.list);
 	list_init(&sh->trims.looking);
 	list_init(&sh->repairs.watches);
@@ -319,7 +325,7 @@ void co_free(struct co *co)
 /* The new epoch compares the replicas up to the new end, and its record tells the stores. */
 static int extend_shard(struct co_shard *sh, const struct co_shard_config *cfg)
 {
-	uint8_t *tables = cfg->blocks > sh->blocks ? co_tables_new(cfg->blocks) : NULL;
+	uint8_t *tables = cfg->blocks > sh->blocks ? co_tables_new(sh, cfg->blocks) : NULL;
 
 	XBD_ASSERT(sh->id == cfg->id && cfg->blocks >= sh->blocks);
 	if (cfg->blocks > sh->blocks && !tables)
@@ -329,7 +335,7 @@ static int extend_shard(struct co_shard *sh, const struct co_shard_config *cfg)
 		co_tables_replace(sh, tables, cfg->blocks);
 	if (XBD_RULE(R3_GROWN))
 		sh->catalogue.used = cfg->rec.used;
-	sh->catalogue.marks = cfg->rec.marks;
+	sh->catalogue.marks = cfg->rec.marks | (sh->catalogue.marks & XBD_MARKS_FOR_GOOD);
 	return -EINPROGRESS;
 }
 
@@ -346,6 +352,7 @@ static int add_shards(struct co *co, const struct co_shard_config *shards, uint3
 			return -ENOMEM;
 		}
 		co->cfg.nshards++;
+		sh->catalogue.marks |= co->shards[0].catalogue.marks & XBD_MARKS_FOR_GOOD;
 		sh->recovery.served = true; /* so it is taken from nobody */
 		co_epoch_begin(sh);
 	}

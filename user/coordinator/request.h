@@ -43,15 +43,18 @@ struct co_run {
 #define CO_RUNS 512u /* most that buf takes; if there are fewer, a run of 0 blocks ends them */
 
 struct co_req {
-	uint8_t kind;	 /* enum co_kind */
-	uint8_t refs;	 /* 1 by the caller at submit */
-	uint8_t step;	 /* the coordinator's */
+	uint8_t kind; /* enum co_kind */
+	uint8_t refs; /* 1 by the caller at submit */
+	uint8_t step; /* the coordinator's */
+	bool in_book; /* `offset` is in the book (proto/book.h) */
+	/* WRITE: the coordinator has encrypted `buf`. False when the caller has filled it. */
+	bool is_encrypted;
 	uint32_t len;	 /* bytes; FLUSH 0 */
 	uint64_t offset; /* bytes, in the volume */
 	uint8_t *buf;	 /* 4096-aligned image of the whole blocks touched: the client's bytes start
 			  * at buf + offset % XBD_BLOCK_SIZE. MAP: one byte per block. EXTENTS:
 			  * CO_RUNS runs. NULL for TRIM, ZERO, FLUSH. */
-	int res;	 /* out: 0 or negative error: -EIO, -XBD_EFENCED, -ENOSPC, -EINVAL */
+	int res; /* out: 0 or negative error: -EIO, -XBD_EFENCED, -ENOSPC, -EINVAL, -ENOKEY */
 	void (*done)(struct co_req *req);
 	void (*release)(struct co_req *req); /* refs reached 0 */
 	void *owner;

@@ -8,6 +8,11 @@
 #include "coordinator/write/inflight.h"
 #include "coordinator/write/space.h"
 
+static bool is_unusable(const struct co_replica *r)
+{
+	return r->state == REPLICA_OTHER_VOLUME || r->identity.too_old;
+}
+
 static enum co_replica_condition find_condition(const struct co_shard *sh, uint8_t slot)
 {
 	const struct co_replica *r = &sh->replica[slot];
@@ -20,7 +25,7 @@ static enum co_replica_condition find_condition(const struct co_shard *sh, uint8
 		return CO_REPLICA_LEFT;
 	if (r->link.alive && r->link.failed_at && r->link.failure == XBD_S_NOSPACE)
 		return CO_REPLICA_FULL;
-	if (!r->link.alive || r->link.failed_at || r->state == REPLICA_OTHER_VOLUME)
+	if (!r->link.alive || r->link.failed_at || is_unusable(r))
 		return CO_REPLICA_DOWN;
 	if (slot == XBD_SLOT_WITNESS)
 		return (sh->recovery.accepted >> slot & 1) && !co_has_new_witness(sh, &sh->record)
@@ -63,7 +68,7 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 		s.disk_us = (disk->latency_ns + NS_US - 1) / NS_US;
 		s.path_us = (co_link_network_ns(path) + NS_US - 1) / NS_US;
 	}
-	if (s.state == CO_REPLICA_DOWN && (!r->link.alive || r->state == REPLICA_OTHER_VOLUME))
+	if (s.state == CO_REPLICA_DOWN && (!r->link.alive || is_unusable(r)))
 		s.silence = co_silence_reason(sh, slot, &s.idle_ms);
 	return s;
 }

@@ -41,8 +41,9 @@ void co_submit_blocked(struct co *co)
 static bool is_valid(const struct co *co, const struct co_req *req)
 {
 	uint64_t chunk = req->kind == CO_TRIM || req->kind == CO_ZERO ? CO_RANGE : CO_CHUNK;
+	uint64_t size = req->in_book ? (uint64_t)XBD_BOOK_BLOCKS * XBD_BLOCK_SIZE : co->cfg.size;
 
-	if (req->len == 0 || req->offset > co->cfg.size || req->len > co->cfg.size - req->offset)
+	if (req->len == 0 || req->offset > size || req->len > size - req->offset)
 		return false;
 	if (req->offset / chunk != (req->offset + req->len - 1) / chunk && req->kind != CO_EXTENTS)
 		return false;
@@ -56,9 +57,14 @@ static void find_blocks(struct co *co, struct co_req *req)
 	uint64_t first = req->offset >> XBD_BLOCK_SHIFT;
 	uint64_t last = (req->offset + req->len - 1) >> XBD_BLOCK_SHIFT;
 
+	req->count = (uint32_t)(last - first + 1);
+	if (req->in_book) {
+		req->shard = 0;
+		req->block = XBD_BOOK_AT + (uint32_t)first;
+		return;
+	}
 	req->shard = (uint32_t)(first / co->cfg.shard_blocks);
 	req->block = (uint32_t)(first % co->cfg.shard_blocks);
-	req->count = (uint32_t)(last - first + 1);
 	if (req->count >
 	    co->cfg.shard_blocks - req->block) /* EXTENTS: the rest is another shard's */
 		req->count = co->cfg.shard_blocks - req->block;
@@ -69,16 +75,28 @@ static bool is_change(const struct co_req *req)
 	return req->kind == CO_WRITE || req->kind == CO_TRIM || req->kind == CO_ZERO;
 }
 
+/* The record decides, not the metadata: plain text must never reach an encrypted volume. */
+static int check_access(const struct co_shard *sh, const struct co_req *req)
+{
+	if (req->in_book && (!co_has_room_for_book(sh) || !rec_has_book(&sh->record)))
+		return -EINVAL;
+	if (!req->in_book && sh->co->cfg.has_key != !!(sh->record.marks & XBD_MARK_ENCRYPTED))
+		return -ENOKEY;
+	return sh->epoch >= EPOCH_READ_ONLY && is_change(req) ? -EROFS : 0;
+}
+
 /* True = the request has become an operation, or has ended. */
 static bool begin_operation(struct co *co, struct co_req *req)
 {
 	struct co_shard *sh = &co->shards[req->shard];
 	struct co_op *op;
+	int err;
 
 	if (sh->phase != CO_SERVING || co->confirmed != CO_CONFIRMED)
 		return false;
-	if (sh->epoch >= EPOCH_READ_ONLY && is_change(req)) {
-		co_finish(co, req, -EROFS);
+	err = check_access(sh, req);
+	if (err) {
+		co_finish(co, req, err);
 		return true;
 	}
 	op = co_op_get(sh, req);

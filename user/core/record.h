@@ -71,6 +71,11 @@ static inline unsigned rec_wanted_replicas(const struct xbd_record *r)
 	return marked > r->n && marked <= XBD_REPLICAS_MAX ? marked : r->n;
 }
 
+static inline bool rec_has_book(const struct xbd_record *r)
+{
+	return r->marks & XBD_MARK_BOOK;
+}
+
 static inline bool rec_has_witness(const struct xbd_record *r)
 {
 	return !uuid_zero(&r->witness);

@@ -74,6 +74,7 @@
 	  "a shard that the stores know to be longer than the catalogue says is not opened")       \
 	X(R2_MEMBERS, "a member for which the catalogue has no node is noticed")                   \
 	X(R3_GROWN, "an owner tells the stores that its shard has grown")                          \
+	X(K14_MARK, "a shard with a book promises nothing to an owner that knows no books")        \
 	X(RELAY_HEAD, "only the head that a write names forwards it")                              \
 	X(RELAY_ONCE, "a head forwards only what comes from the owner's address")                  \
 	X(ANY_READ, "reads go only to stores known to hold the current version")                   \

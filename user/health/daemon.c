@@ -111,7 +111,8 @@ enum finding_code diagnose_silence(enum co_silence silence)
 						  [CO_SILENCE_HUNG] = FINDING_NODE_DAEMON_HUNG,
 						  [CO_SILENCE_BUSY] = FINDING_NODE_OVERLOADED,
 						  [CO_SILENCE_DATA] = FINDING_NODE_DROPS_DATA,
-						  [CO_SILENCE_ALIEN] = FINDING_NODE_DISK_FOREIGN};
+						  [CO_SILENCE_ALIEN] = FINDING_NODE_DISK_FOREIGN,
+						  [CO_SILENCE_OLD] = FINDING_NODE_TOO_OLD};
 
 	return codes[silence];
 }
@@ -124,7 +125,8 @@ static enum finding_code find_cause(const struct peer_status *p, enum co_silence
 		silence = CO_SILENCE_BUSY;
 	if (silence != CO_SILENCE_ALIEN && (p->failed || p->other_store))
 		return p->failed ? FINDING_NODE_DISK_FAILED : FINDING_NODE_DISK_CHANGED;
-	if (!p->reached || silence == CO_SILENCE_ALIEN || silence == CO_SILENCE_DATA)
+	if (!p->reached || silence == CO_SILENCE_ALIEN || silence == CO_SILENCE_DATA ||
+	    silence == CO_SILENCE_OLD)
 		return diagnose_silence(silence);
 	if (young || p->started)
 		return FINDING_NODE_CONNECTING;

@@ -6,6 +6,7 @@
 #include "admin/line.h"
 #include "base/assert.h"
 #include "base/error.h"
+#include "cluster/encryption.h"
 #include "cluster/look_up.h"
 #include "cluster/take_over.h"
 #include "lib/private.h"
@@ -111,8 +112,10 @@ static int load_plan(struct xbd_volume *v, const char *name, struct volume_plan 
 		err = volume_look_up(&cl, name, LOOK_UP_QUICK_MS, &record);
 	if (!err)
 		err = volume_plan_load(p, cl.meta, &record, cl.why, sizeof(cl.why));
-	if (!err && defer)
-		err = check_take_over(&cl, &p->v, defer);
+	if (!err && defer) {
+		err = encryption_unlock(&cl, &p->v, &p->key) ?: check_take_over(&cl, &p->v, defer);
+		p->has_key = p->v.encrypted;
+	}
 	cluster_close(&cl);
 	return err ? lib_fail(v, err, "%s", cl.why) : 0;
 }

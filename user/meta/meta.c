@@ -403,7 +403,9 @@ void meta_shard_record(const struct meta_volume *v, uint32_t index, struct xbd_r
 		.blocks = v->shard_blocks,
 		.min_copies = v->min_copies,
 		.marks = (index + 1 < v->nshards ? XBD_MARK_MORE : 0) |
-			 (v->thin ? XBD_MARK_THIN : 0) | REC_MARK_REPLICAS(v->replicas),
+			 (v->has_book ? XBD_MARK_BOOK : 0) |
+			 (v->encrypted ? XBD_MARK_ENCRYPTED : 0) | (v->thin ? XBD_MARK_THIN : 0) |
+			 REC_MARK_REPLICAS(v->replicas),
 		.place = (uint16_t)(index + 1),
 		.used = meta_shard_blocks(v, index),
 		.used_epoch = 1,

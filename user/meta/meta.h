@@ -91,6 +91,8 @@ struct meta_volume {
 	uint8_t mode;	    /* XBD_MODE_* */
 	uint8_t min_copies; /* in-sync mode: as in struct xbd_record; 0 = not said */
 	bool thin;	    /* may be larger than the stores that it lies on */
+	bool has_book;	    /* proto/book.h */
+	bool encrypted;	    /* implies has_book */
 	uint32_t table_no;
 	uint64_t created; /* seconds since 1970 */
 	uint32_t since;	  /* not stored: the numbers of new shards were used before, see wire.h */

@@ -86,7 +86,7 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 	info.blocks_free = now.slots_free;
 	info.flags = XBD_INFO_REUSES | XBD_INFO_STATES | (r->cfg.witness ? XBD_INFO_WITNESS : 0) |
 		     (now.failed ? XBD_INFO_FAILED : 0) | (now.no_space ? XBD_INFO_NOSPACE : 0);
-	info.flags |= r->disk.hung ? XBD_INFO_HUNG : 0;
+	info.flags |= XBD_INFO_BOOKS | (r->disk.hung ? XBD_INFO_HUNG : 0);
 	info.machine = r->cfg.machine;
 	info.alive_ms = (r->now - r->start_ns) / NS_MS;
 	info_set_name(&info, r->cfg.name);

@@ -325,6 +325,9 @@ void replica_handle_regions(struct replica *r, struct replica_shard *sh, const s
 struct replica_request *replica_prepare_read(struct replica *r, struct replica_shard *sh,
 					     const struct xbd_msg *m);
 
+/* --- book.c --- */
+void replica_handle_book(struct replica *r, const struct xbd_msg *m);
+
 /* --- copy.c --- */
 void replica_handle_copy(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
 

@@ -21,7 +21,7 @@ static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t
 		.sender = state.slot,
 		.shard = sh->id,
 		.ver = ver,
-		.ver2 = XBD_PROMISED_COPIES | disk_report_encode(r->disk),
+		.ver2 = XBD_PROMISED_COPIES | XBD_PROMISED_BOOKS | disk_report_encode(r->disk),
 		.commit = r->cfg.lease_ms,
 		.stamp = stamp,
 		.body = &state,
@@ -199,6 +199,10 @@ void replica_handle_promise(struct replica *r, const struct xbd_msg *m)
 	}
 	if (state->retired) {
 		answer_promise(r, sh, m->from, m->h.ver, m->h.stamp, XBD_S_MOVED);
+		return;
+	}
+	if (rec_has_book(&state->rec) && !(m->h.commit & XBD_KNOWS_BOOKS) && XBD_RULE(K14_MARK)) {
+		replica_answer(r, m, m->from, XBD_T_PROMISED, XBD_S_INVALID);
 		return;
 	}
 	conflict = find_conflict(sh, state, epoch, &body.owner);

@@ -167,6 +167,9 @@ static void handle_message(struct replica *r, const struct xbd_msg *m)
 	case XBD_T_STATE:
 		replica_handle_state(r, m);
 		break;
+	case XBD_T_BOOK:
+		replica_handle_book(r, m);
+		break;
 	default:
 		if (xbd_type_fenced(m->h.type))
 			handle_fenced(r, m);

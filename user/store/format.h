@@ -14,7 +14,8 @@
  *
  * Formats 4 and 5 are 2 and 3 with mapped extents: when zone T is used up, further table pages lie
  * in data slots, and a page directory says where (table/map.h). A store has one of these numbers
- * from its first mapped extent until a clean shutdown without any.
+ * from its first mapped extent or shard with a book (proto/book.h) until a clean shutdown without
+ * any.
  *
  * A block of a shard lives in any slot; the table says in which, with what version and checksum.
  * Data is never overwritten in place: a write goes to a free slot and a journal record moves the
@@ -91,7 +92,7 @@
 #define FMT_EXT_MAPPED UINT32_MAX /* in a shard page or EXTENT record: not in zone T */
 /* At most, in both formats: regions of an extent; extents of a shard. */
 #define FMT_EXT_REGIONS (FMT_EXT_PAGES * FMT_ENTRIES_SHORT / XBD_REGION_BLOCKS)
-#define FMT_SHARD_EXTS	((XBD_SHARD_BLOCKS_MAX - 1) / (FMT_EXT_PAGES * FMT_ENTRIES_LONG) + 1)
+#define FMT_SHARD_EXTS	((XBD_BLOCKS_END - 1) / (FMT_EXT_PAGES * FMT_ENTRIES_LONG) + 1)
 
 /*
  * Every page starts with this. crc covers bytes 8..4095 (journal blocks: ..3583, all but the

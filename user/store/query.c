@@ -13,7 +13,7 @@ static bool list_blocks(const struct store *st, const struct shard *sh, struct s
 		uint64_t block = (uint64_t)op->block + *from;
 		struct entry e = {0};
 
-		if (block < XBD_SHARD_BLOCKS_MAX && !table_find(st, sh, (uint32_t)block, &e))
+		if (block < XBD_BLOCKS_END && !table_find(st, sh, (uint32_t)block, &e))
 			return false;
 		op->list[*from] = (struct xbd_list_entry){0};
 		if (e.ver || e.slot)
@@ -77,7 +77,7 @@ static uint32_t region_flags(const struct table_region *r, const struct store_op
 int query_regions(struct store *st, struct store_op *op)
 {
 	const struct shard *sh = shard_find(st, op->shard);
-	uint32_t max = op->count, n = 0, end = XBD_SHARD_BLOCKS_MAX / XBD_REGION_BLOCKS;
+	uint32_t max = op->count, n = 0, end = XBD_BLOCKS_END / XBD_REGION_BLOCKS;
 	uint32_t per = fmt_ext_regions(st->super), more = 0;
 
 	if (!sh || !sh->held)
@@ -117,7 +117,7 @@ uint32_t store_count_data(const struct store *st, uint32_t shard)
 	const struct shard *sh = shard_find(st, shard);
 	uint32_t per = fmt_ext_blocks(st->super), blocks = 0;
 
-	for (uint32_t at = 0; sh && sh->held && at < XBD_SHARD_BLOCKS_MAX; at += per)
+	for (uint32_t at = 0; sh && sh->held && at < XBD_BLOCKS_END; at += per)
 		blocks += table_exists(st, sh, at) ? table_count_data(st, sh, at / per) : 0;
 	return blocks;
 }
@@ -129,7 +129,7 @@ static enum search find_bad(struct store *st, const struct shard *sh, uint32_t *
 {
 	uint32_t per = fmt_ext_blocks(st->super);
 
-	XBD_ASSERT(*at <= end && end <= XBD_SHARD_BLOCKS_MAX);
+	XBD_ASSERT(*at <= end && end <= XBD_BLOCKS_END);
 	while (*at < end) {
 		struct entry e;
 
@@ -157,8 +157,8 @@ bool store_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uin
 
 	if (!sh || !sh->held || st->failed)
 		return false;
-	at = from = *block < XBD_SHARD_BLOCKS_MAX ? *block : 0;
-	found = find_bad(st, sh, &at, XBD_SHARD_BLOCKS_MAX);
+	at = from = *block < XBD_BLOCKS_END ? *block : 0;
+	found = find_bad(st, sh, &at, XBD_BLOCKS_END);
 	if (found == NOT_FOUND) {
 		at = 0;
 		found = find_bad(st, sh, &at, from);

@@ -280,8 +280,8 @@ bool read_start(struct store *st, struct store_op *op)
 		st_finish_op(st, op, -XBD_ENOTFOUND);
 		return true;
 	}
-	if (!op->count || op->count > XBD_OP_BLOCKS || op->block >= XBD_SHARD_BLOCKS_MAX ||
-	    op->count > XBD_SHARD_BLOCKS_MAX - op->block) {
+	if (!op->count || op->count > XBD_OP_BLOCKS || op->block >= XBD_BLOCKS_END ||
+	    op->count > XBD_BLOCKS_END - op->block) {
 		st_finish_op(st, op, -EINVAL);
 		return true;
 	}

@@ -43,8 +43,8 @@ static bool find_data(const struct store *st, const struct shard *sh, uint32_t *
 {
 	uint32_t per = fmt_ext_blocks(st->super), end = (*block / per + 1) * per;
 
-	XBD_ASSERT(*block < XBD_SHARD_BLOCKS_MAX);
-	for (; *block < end && *block < XBD_SHARD_BLOCKS_MAX; ++*block) {
+	XBD_ASSERT(*block < XBD_BLOCKS_END);
+	for (; *block < end && *block < XBD_BLOCKS_END; ++*block) {
 		struct entry e;
 
 		if (!table_get_region(st, sh, *block / XBD_REGION_BLOCKS).data)
@@ -96,9 +96,9 @@ static bool find_next_data(struct scrub *s, uint64_t now_ns, bool *pass)
 	*pass = !sh;
 	if (!sh)
 		return false;
-	while (s->block < XBD_SHARD_BLOCKS_MAX && !table_exists(s->st, sh, s->block))
+	while (s->block < XBD_BLOCKS_END && !table_exists(s->st, sh, s->block))
 		s->block = (s->block / per + 1) * per;
-	if (s->block < XBD_SHARD_BLOCKS_MAX)
+	if (s->block < XBD_BLOCKS_END)
 		return !check_tables(s, sh, now_ns) && sh->held && find_data(s->st, sh, &s->block);
 	s->shard++;
 	s->block = s->extent = s->part = 0;
@@ -107,7 +107,7 @@ static bool find_next_data(struct scrub *s, uint64_t now_ns, bool *pass)
 
 static void submit_read(struct scrub *s, uint64_t now_ns)
 {
-	uint32_t n = XBD_SHARD_BLOCKS_MAX - s->block;
+	uint32_t n = XBD_BLOCKS_END - s->block;
 
 	n = min_u64(n, XBD_OP_BLOCKS);
 	s->op = (struct store_op){.kind = STORE_READ,

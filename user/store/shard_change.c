@@ -50,12 +50,18 @@ bool shard_start_state(struct store *st, struct store_op *op)
 {
 	struct shard *sh = shard_find(st, op->shard);
 	struct txn *t;
+	int err;
 
 	if (sh && sh->drop) {
 		txn_park_op(sh->drop, op);
 		return true;
 	}
-	if (st->txns.busy == TXN_MAX || !journal_make_space(st, state_record_len()))
+	err = shard_state_has_book(op->state) ? table_raise_format(st) : 0;
+	if (err && err != -EAGAIN) {
+		st_finish_op(st, op, err);
+		return true;
+	}
+	if (err || st->txns.busy == TXN_MAX || !journal_make_space(st, state_record_len()))
 		return false;
 	if (!sh) {
 		bool wait = false;

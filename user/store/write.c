@@ -119,7 +119,7 @@ static enum space find_space(struct store *st, struct shard *sh, struct store_op
 	uint64_t for_table = table_count_slots(st, sh, op->block, op->count);
 	uint64_t slots = for_table + (op_has_data(op) ? op->count : 0);
 
-	XBD_ASSERT(op->count && op->block + op->count <= XBD_SHARD_BLOCKS_MAX);
+	XBD_ASSERT(op->count && op->block + op->count <= XBD_BLOCKS_END);
 	if (space == SPACE_OK && slots && st->slots.nfree < slots + st->super->spare)
 		space = find_spare(st, sh, op, slots);
 	/* a sweep for spare slots may have lowered what the tables need, never raised it */
@@ -276,8 +276,8 @@ static int check_args(const struct store_op *op)
 		       : op->kind == STORE_REPAIR ? 1
 						  : XBD_OP_BLOCKS;
 
-	if (!op->count || op->count > max || op->block >= XBD_SHARD_BLOCKS_MAX ||
-	    op->count > XBD_SHARD_BLOCKS_MAX - op->block)
+	if (!op->count || op->count > max || op->block >= XBD_BLOCKS_END ||
+	    op->count > XBD_BLOCKS_END - op->block)
 		return -EINVAL;
 	if (!op->ver && op->kind != STORE_REPAIR)
 		return -EINVAL;

@@ -107,7 +107,7 @@ void volume_plan_free(struct volume_plan *p)
 {
 	free(p->shards);
 	meta_volume_free(&p->v);
-	memset(p, 0, sizeof(*p));
+	explicit_bzero(p, sizeof(*p));
 }
 
 int volume_plan_find_standby(const struct meta_volume *v, const struct xbd_conf *conf)
@@ -128,6 +128,7 @@ struct volume_config volume_plan_config(const struct volume_plan *p, const struc
 		.standby_rank = place >= 0 ? (uint32_t)place : p->v.standbys.n,
 		.digest = meta_volume_digest(&p->v),
 		.limits = p->v.limits,
+		.key = p->has_key ? &p->key : NULL,
 		.conf = conf,
 		.volume = p->v.name,
 		.uuid = p->v.uuid,

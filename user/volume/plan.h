@@ -11,6 +11,8 @@ struct volume_plan {
 	struct volume_node node[CO_NODES_MAX];
 	uint32_t nnodes;
 	struct co_shard_config *shards; /* v.nshards of them; may be changed */
+	struct volume_key key;		/* set by who opens the volume for clients */
+	bool has_key;
 };
 
 /* The plan takes over what v owns, and reads its nodes from m. 0 or negative errno and XBD_E*, with

@@ -16,6 +16,8 @@ __attribute__((format(printf, 3, 4))) void volume_log(const struct volume *vol, 
 						      const char *fmt, ...);
 #define volume_log_info(vol, ...) volume_log(vol, false, __VA_ARGS__)
 #define volume_log_warn(vol, ...) volume_log(vol, true, __VA_ARGS__)
+/* The error reply if this process does not own the volume that the request names; else NULL. */
+json_t *volume_check_book_request(const struct volume *vol, const json_t *req);
 
 /* volume.c */
 int volume_make_coordinator(struct volume *vol);
@@ -64,6 +66,9 @@ json_t *volume_handle_cancel(void *ctx, const json_t *req);
 json_t *volume_handle_replicas(void *ctx, const json_t *req);
 /* One that has come by way of the records: a relay_fn. */
 json_t *volume_handle_relayed(void *ctx, const json_t *req);
+
+/* book_keys.c */
+json_t *volume_handle_set_keys(void *ctx, const json_t *req);
 
 /* event_log.c */
 void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,

@@ -51,6 +51,7 @@ static void handle_done(struct co_req *copy)
 	if (r->original) {
 		r->original->shard = copy->shard;
 		r->original->block = copy->block;
+		r->original->is_encrypted = copy->is_encrypted;
 		end_original(r, copy->res);
 	}
 	co_req_put(copy);
@@ -100,6 +101,7 @@ void request_queue_submit(struct request_queue *q, uint64_t now_ns, struct co_re
 	r->copy = (struct co_req){
 		.kind = req->kind,
 		.refs = 1,
+		.is_encrypted = req->is_encrypted,
 		.len = req->len,
 		.offset = req->offset,
 		.buf = req->buf,

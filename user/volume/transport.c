@@ -60,11 +60,19 @@ static bool locate_node(void *ctx, uint32_t source, uint32_t target, struct xbd_
 	return net_describe_copy_target(vol->net, vol->peer[source], vol->peer[target], out);
 }
 
+static void crypt_block(void *ctx, bool encrypt, uint64_t block, const uint8_t *in, uint8_t *out)
+{
+	const struct volume *vol = ctx;
+
+	cipher_run(vol->cipher, encrypt, block, in, out);
+}
+
 const struct co_effects volume_co_ops = {.send = send_message,
 					 .event = handle_event,
 					 .ping = ping_host,
 					 .backlog = measure_backlog,
-					 .locate = locate_node};
+					 .locate = locate_node,
+					 .crypt = crypt_block};
 
 static void receive_message(void *ctx, const struct xbd_msg *m)
 {

@@ -132,6 +132,8 @@ int volume_make_coordinator(struct volume *vol)
 		.relay = (enum co_relay_mode)conf->relay,
 		.ackagg = net_ackagg_table(vol->net),
 		.yields = a->maintenance,
+		.has_key = vol->cipher,
+		.books = true,
 	};
 	int err = xbd_uuid_random(&cfg.owner);
 
@@ -277,7 +279,12 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 	};
 	int err = blk_init(&vol->blk, &blk);
 
-	return err ? fail(vol, err, "request buffers", NULL) : open_parts(vol, loop, cfg, ops, ctx);
+	if (err)
+		return fail(vol, err, "request buffers", NULL);
+	vol->cipher = cfg->key ? cipher_new(cfg->key) : NULL;
+	if (cfg->key && !vol->cipher)
+		return fail(vol, -EOPNOTSUPP, "encryption", "OpenSSL does not offer AES-256-XTS");
+	return open_parts(vol, loop, cfg, ops, ctx);
 }
 
 void volume_stop(struct volume *vol, bool finished)
@@ -299,6 +306,8 @@ static void close_parts(struct volume *vol)
 {
 	XBD_ASSERT(!vol->co && !vol->admin);
 	request_queue_free(&vol->queue);
+	free(vol->key_change);
+	vol->key_change = NULL;
 	free(vol->grown_shards);
 	vol->grown_shards = NULL;
 	net_close(vol->net);
@@ -310,6 +319,8 @@ void volume_close(struct volume *vol)
 	close_parts(vol);
 	handover_free(&vol->handover);
 	blk_free(&vol->blk);
+	cipher_free(vol->cipher);
+	vol->cipher = NULL;
 }
 
 int volume_reopen(struct volume *vol, const struct volume_config *cfg)

@@ -12,6 +12,7 @@
  *   relay           requests of commands on other hosts
  *   growth          the volume grows while it is open
  *   handover        sans-I/O: the volume moves between hosts; standby drives it
+ *   book_keys       the keys of an encrypted volume are replaced
  *   moves           replicas move to other nodes
  *   state           queries and logging; event_log: log messages for the coordinator's events
  *   status          replies on the control socket
@@ -27,6 +28,7 @@
 #include "config/config.h"
 #include "coordinator/standby.h"
 #include "io/log.h"
+#include "keys/cipher.h"
 #include "net/net.h"
 
 #define VOLUME_WHY_MAX	 1024
@@ -51,9 +53,10 @@ struct volume_config {
 	const struct co_shard_config *shards; /* node[]: index into nodes, XBD_SLOT_NONE = none */
 	uint32_t nshards;
 	bool read_only;
-	struct rate_limits limits; /* when it is opened */
-	uint32_t channels_max;	   /* as in struct blk_config */
-	size_t buffer_bytes;	   /* its mem_bytes */
+	const struct volume_key *key; /* NULL = none; only volume_open reads it */
+	struct rate_limits limits;    /* when it is opened */
+	uint32_t channels_max;	      /* as in struct blk_config */
+	size_t buffer_bytes;	      /* its mem_bytes */
 	/*
 	 * Open the volume for moves and repairs only: every other user goes first, which ends this
 	 * one by -XBD_EFENCED. Its control socket is of the kind "maintenance".
@@ -103,6 +106,7 @@ struct volume_standby {
 	const char *reported;
 };
 
+struct key_change;
 struct record_watch;
 
 struct volume {
@@ -136,7 +140,8 @@ struct volume {
 
 	struct request_queue queue; /* on_no_quorum = io-error only */
 	bool has_queue;
-	bool up_to_date; /* the stores have agreed with the record */
+	struct key_change *key_change; /* the last one */
+	bool up_to_date;	       /* the stores have agreed with the record */
 
 	/* What has happened since the coordinator's last step. */
 	bool has_input;	    /* requests or messages for it */
@@ -154,6 +159,7 @@ struct volume {
 
 	/* From here on, volume_reopen keeps everything. */
 	struct blk blk;
+	struct cipher *cipher; /* NULL = there is no key */
 	struct handover handover;
 	struct volume_standby standby;
 	uint64_t epochs_served; /* counts the epochs in which a shard began to serve */

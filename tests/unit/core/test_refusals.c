@@ -47,8 +47,8 @@ CHANGE(count_big, h->count = XBD_OP_BLOCKS + 1)
 CHANGE(count_two, h->count = 2)
 CHANGE(count_regions, h->count = XBD_REGIONS_MAX + 1)
 CHANGE(count_not_len, h->count = 4)
-CHANGE(beyond_shard, h->block = XBD_SHARD_BLOCKS_MAX)
-CHANGE(across_the_end, h->block = XBD_SHARD_BLOCKS_MAX - 31)
+CHANGE(beyond_shard, h->block = XBD_BLOCKS_END)
+CHANGE(across_the_end, h->block = XBD_BLOCKS_END - 31)
 CHANGE(not_a_region, h->block = 65)
 CHANGE(sender_six, h->sender = XBD_SLOTS)
 CHANGE(sender_254, h->sender = 254)
@@ -142,7 +142,7 @@ static void a_shard_ends_where_it_ends(void **state)
 	struct packet p;
 	struct xbd_msg m;
 
-	s.block = XBD_SHARD_BLOCKS_MAX - 32; /* the last that fits */
+	s.block = XBD_BLOCKS_END - 32; /* the last that fits */
 	p = sample_packet(&s, 4096);
 	assert_int_equal(sample_decode(&m, &p, XBD_SIDE_STORE), XBD_V_ACCEPTED);
 	s = (struct xbd_send){.type = XBD_T_WRITE,
@@ -150,7 +150,7 @@ static void a_shard_ends_where_it_ends(void **state)
 			      .sender = XBD_SLOT_NONE,
 			      .count = XBD_RANGE_BLOCKS,
 			      .ver = XBD_VER(1, 1)};
-	s.block = XBD_SHARD_BLOCKS_MAX - XBD_RANGE_BLOCKS;
+	s.block = XBD_BLOCKS_END - XBD_RANGE_BLOCKS;
 	p = sample_packet(&s, 4096);
 	assert_int_equal(sample_decode(&m, &p, XBD_SIDE_STORE), XBD_V_ACCEPTED);
 	s.block++;

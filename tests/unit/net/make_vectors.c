@@ -349,7 +349,7 @@ static void bad_fields(void)
 	BAD_WRITE(frag, 4, FRAGMENT, "a fragment behind the last");
 	BAD_WRITE(nfrag, 5, FRAGMENT, "more fragments than the blocks need");
 	BAD_WRITE(nfrag, 0, FRAGMENT, "data in no fragments");
-	BAD_WRITE(block, XBD_SHARD_BLOCKS_MAX, RANGE, "a write behind the largest shard");
+	BAD_WRITE(block, XBD_BLOCKS_END, RANGE, "a write behind the largest shard");
 	BAD_WRITE(block, 0xffffffff, RANGE, "a write whose end wraps around");
 	BAD_PROBE(nfrag, 0, FRAGMENT, "a long ping that is no fragment");
 	BAD_PROBE(frag, 1, FRAGMENT, "a long ping behind its end");

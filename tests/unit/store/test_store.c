@@ -308,7 +308,7 @@ static void unknown_shards_and_bad_arguments_are_refused(void **state)
 	assert_int_equal(rig_read(rig, 6, 0, &b), -XBD_ENOTFOUND);
 	assert_int_equal(rig_drop(rig, 6, 0), -XBD_ENOTFOUND);
 	assert_int_equal(rig_zero(rig, 5, 0, 0, 1, 0), -EINVAL);
-	assert_int_equal(rig_zero(rig, 5, XBD_SHARD_BLOCKS_MAX - 1, 2, 1, 0), -EINVAL);
+	assert_int_equal(rig_zero(rig, 5, XBD_BLOCKS_END - 1, 2, 1, 0), -EINVAL);
 	assert_int_equal(rig_state(rig, XBD_SHARDS_MAX, 0), -EINVAL);
 	for (uint32_t i = 0; i < 7; i++)
 		assert_int_equal(rig_state(rig, 100 + i, 0), 0);

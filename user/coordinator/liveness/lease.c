@@ -285,7 +285,7 @@ enum co_lease_answer co_lease_receive(struct co_shard *sh, uint8_t slot, const s
 		return LEASE_OF_OTHER_STORE;
 	}
 	if (m->h.flags & XBD_F_BAD && sh->phase == CO_SERVING && sh->record.n > 1 &&
-	    m->h.block / XBD_REGION_BLOCKS < sh->nregions)
+	    co_region_blocks(sh, m->h.block / XBD_REGION_BLOCKS))
 		co_damaged_add(sh, slot, m->h.block, m->h.ver2); /* found by a scrub */
 	take_lease(sh, slot, m->h.ver, sent);
 	confirm_volume(sh->co);

@@ -3,6 +3,7 @@
 
 #include "base/crc32c.h"
 #include "coordinator/read/answer.h"
+#include "coordinator/state/cipher.h"
 #include "coordinator/state/content.h"
 #include "coordinator/state/damaged.h"
 #include "coordinator/state/effects.h"
@@ -60,6 +61,8 @@ static enum co_read_answer take_fragment(struct co_op *op, const struct xbd_msg 
 		return READ_TAKEN; /* a fragment was wrong: asked again by the timer */
 	if (!co_content_is_current(op, idx, m->h.ver2))
 		return READ_USELESS;
+	if (co_cipher_applies(op))
+		co_cipher_run(op, false, idx, find_place(op, idx), find_place(op, idx));
 	r->todo &= ~(1u << idx);
 	return READ_TAKEN;
 }

@@ -6,6 +6,7 @@
 #include "coordinator/read/answer.h"
 #include "coordinator/read/source.h"
 #include "coordinator/read/window.h"
+#include "coordinator/state/cipher.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/link.h"
 #include "coordinator/state/operation.h"
@@ -233,19 +234,33 @@ void co_read_start(struct co_op *op)
 	ask_first(op, co_op_all_blocks(op));
 }
 
+/* Bytes from..to - 1 of the write's block `idx` keep their old content. */
+static void merge_block(struct co_op *op, uint32_t idx, uint32_t from, uint32_t to)
+{
+	const uint8_t *old = op->read.scratch + (idx ? XBD_BLOCK_SIZE : 0);
+	uint8_t *block = op->req->buf + (size_t)idx * XBD_BLOCK_SIZE, plain[XBD_BLOCK_SIZE];
+
+	if (!op->req->is_encrypted) {
+		memcpy(block + from, old + from, to - from);
+		return;
+	}
+	co_cipher_run(op, false, idx, block, plain);
+	memcpy(plain + from, old + from, to - from);
+	co_cipher_run(op, true, idx, plain, block);
+}
+
 /* The blocks that a write covers in part are here: it can be sent. */
 static void merge_write(struct co_op *op)
 {
 	struct co_req *req = op->req;
 	uint32_t head = req->offset % XBD_BLOCK_SIZE;
-	uint32_t end = head + req->len, tail = end % XBD_BLOCK_SIZE;
+	uint32_t tail = (head + req->len) % XBD_BLOCK_SIZE;
 
 	XBD_ASSERT(op->kind == CO_WRITE && !op->read.todo);
-	memcpy(req->buf, op->read.scratch, head);
+	if (head)
+		merge_block(op, 0, 0, head);
 	if (tail)
-		memcpy(req->buf + end,
-		       op->read.scratch + (op->count == 1 ? 0 : XBD_BLOCK_SIZE) + tail,
-		       XBD_BLOCK_SIZE - tail);
+		merge_block(op, op->count - 1, tail, XBD_BLOCK_SIZE);
 	put_scratch(op);
 	op->read.merged = true;
 	co_write_issue(op);

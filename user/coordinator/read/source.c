@@ -197,7 +197,7 @@ bool co_source_try_hedge(const struct co_op *op, uint8_t slots)
 
 bool co_source_is_damaged(const struct co_op *op, uint8_t slots)
 {
-	const uint64_t *version = op->sh->content.version;
+	const uint64_t *version = co_version_of(op->sh, op->block);
 
 	for (uint32_t i = 0; i < op->count && op->kind != CO_EXTENTS; i++) {
 		uint8_t good = slots;
@@ -205,7 +205,7 @@ bool co_source_is_damaged(const struct co_op *op, uint8_t slots)
 		if (!(op->read.todo >> i & 1))
 			continue;
 		for (uint8_t k = 0; k < XBD_REPLICAS_MAX; k++)
-			if (co_damaged_has(op->sh, k, op->block + i, version[op->block + i]))
+			if (co_damaged_has(op->sh, k, op->block + i, version[i]))
 				good &= (uint8_t)~bit8(k);
 		if (!good)
 			return true;

@@ -101,6 +101,7 @@ static void send_message(struct co_shard *sh, uint8_t slot, uint8_t type)
 	memcpy(accept.seen, rc->seen, sizeof(accept.seen));
 	if (type == XBD_T_PROMISE) {
 		s.ver2 = rec_volume_tag(&sh->catalogue.volume);
+		s.commit = sh->co->cfg.books ? XBD_KNOWS_BOOKS : 0;
 		s.body = &promise;
 		s.body_len = sizeof(promise);
 	} else if (type == XBD_T_CREATE) {

@@ -85,7 +85,9 @@ void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg 
 		take_refusal(sh, slot, status);
 		return;
 	}
-	if (!take_state(sh, slot, m))
+	r->identity.knows_books = m->h.ver2 & XBD_PROMISED_BOOKS;
+	r->identity.too_old = co_has_book(sh) && !r->identity.knows_books;
+	if (r->identity.too_old || !take_state(sh, slot, m))
 		return;
 	co_replica_advance(sh, slot, REPLICA_HAS_PROMISED);
 	r->identity.copies = m->h.ver2 & XBD_PROMISED_COPIES;

@@ -133,19 +133,21 @@ uint64_t co_scan_deadline(const struct co_shard *sh)
 static void take_answer(struct co_shard *sh, struct co_scan *sc, const struct xbd_msg *m)
 {
 	uint32_t region = 0;
+	bool has_data = false; /* clients do not write the book */
 
 	XBD_ASSERT(sc->needed && !sc->done);
 	for (uint32_t k = 0; k < m->h.count; k++) {
 		memcpy(&region, m->body + (size_t)k * 4, 4);
-		if (region >= sh->nregions)
+		has_data |= region < XBD_BOOK_AT / XBD_REGION_BLOCKS;
+		if (!co_region_blocks(sh, region))
 			continue;
 		FOR_SLOTS (sh, i)
 			if (sc->mark >> i & 1)
 				co_dirty_mark(sh, i, region * XBD_REGION_BLOCKS, 1);
 	}
-	if (m->h.count && co_is_voter(&sh->replica[sc->ask]) && sc->mark >> sc->ask & 1)
+	if (has_data && co_is_voter(&sh->replica[sc->ask]) && sc->mark >> sc->ask & 1)
 		sh->recovery.newest_written = true;
-	sh->recovery.others_wrote |= m->h.count && !sc->mark;
+	sh->recovery.others_wrote |= has_data && !sc->mark;
 	sh->resync.progress_at = sh->co->now;
 	sc->request_number = 0;
 	sc->backoff_ns = 0;

@@ -159,7 +159,7 @@ static bool decide_version(struct co_shard *sh, struct co_job *j)
  * cannot be synced without it. */
 static void leave_to_write(struct co_shard *sh, struct co_job *j, const struct co_overlap *o)
 {
-	uint64_t current = sh->content.version[co_job_block(j)];
+	uint64_t current = *co_version_of(sh, co_job_block(j));
 	uint8_t lack = j->fix & (uint8_t)~o->receivers;
 
 	if (o->newest >= current && lack)
@@ -173,7 +173,7 @@ static void leave_to_write(struct co_shard *sh, struct co_job *j, const struct c
 /* While the volume is in use the version is known, or the synced replicas know it. */
 static bool find_version(struct co_shard *sh, struct co_job *j)
 {
-	uint64_t current = sh->content.version[co_job_block(j)];
+	uint64_t current = *co_version_of(sh, co_job_block(j));
 	struct co_overlap o = co_op_overlap(sh, co_job_block(j), 1, NULL);
 	uint8_t trusted = co_slots_synced(sh) & j->ask;
 

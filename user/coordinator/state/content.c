@@ -12,10 +12,9 @@ void co_content_clear(struct co_shard *sh)
 	for (uint32_t w = 0; w < BITMAP_WORDS(sh->nregions); w++)
 		FOR_BITS (bit, c->known[w]) {
 			uint32_t region = w * 64 + (uint32_t)bit;
-			uint32_t first = region * XBD_REGION_BLOCKS, n = sh->blocks - first;
 
-			n = min_u64(n, XBD_REGION_BLOCKS);
-			memset(&c->version[first], 0, n * sizeof(*c->version));
+			memset(co_version_of(sh, region * XBD_REGION_BLOCKS), 0,
+			       co_region_blocks(sh, region) * sizeof(*c->version));
 			if (c->bound[region]) /* most of its pages are never touched */
 				c->bound[region] = 0;
 		}
@@ -30,7 +29,7 @@ static void set_version(struct co_shard *sh, uint32_t block, uint64_t version)
 	struct co_content *c = &sh->content;
 	uint32_t region = block / XBD_REGION_BLOCKS;
 
-	c->version[block] = version;
+	*co_version_of(sh, block) = version;
 	bitmap_set(c->known, region);
 	c->used = true;
 }
@@ -40,7 +39,7 @@ void co_content_note_sent(const struct co_op *op)
 	uint32_t end = op->block + op->count, first = op->block / XBD_REGION_BLOCKS;
 	struct co_content *c = &op->sh->content;
 
-	XBD_ASSERT(op->count > 0 && end <= op->sh->blocks);
+	XBD_ASSERT(op->count > 0 && co_block_exists(op->sh, end - 1));
 	c->used = true;
 	for (uint32_t r = first; r * XBD_REGION_BLOCKS < end; r++) {
 		if (op->kind == CO_WRITE) {
@@ -56,10 +55,10 @@ void co_content_note_sent(const struct co_op *op)
 
 void co_content_note_complete(const struct co_op *op)
 {
-	const uint64_t *version = op->sh->content.version;
+	const uint64_t *version = co_version_of(op->sh, op->block);
 
 	for (uint32_t i = 0; i < op->count; i++)
-		if (version[op->block + i] < op->version)
+		if (version[i] < op->version)
 			set_version(op->sh, op->block + i, op->version);
 }
 
@@ -70,13 +69,13 @@ static bool is_bound(const struct co_shard *sh, uint32_t block)
 	const struct co_content *c = &sh->content;
 
 	return c->bound[block / XBD_REGION_BLOCKS] >> block % XBD_REGION_BLOCKS & 1 ||
-	       (c->version[block] && sh->recovery.sync_epoch == sh->epoch);
+	       (*co_version_of(sh, block) && sh->recovery.sync_epoch == sh->epoch);
 }
 
 bool co_content_decide(struct co_shard *sh, uint32_t block, uint64_t version)
 {
-	XBD_ASSERT(sh->phase != CO_SERVING && block < sh->blocks);
-	if (version != sh->content.version[block] && is_bound(sh, block) && XBD_RULE(C13_FINAL))
+	XBD_ASSERT(sh->phase != CO_SERVING && co_block_exists(sh, block));
+	if (version != *co_version_of(sh, block) && is_bound(sh, block) && XBD_RULE(C13_FINAL))
 		return false;
 	set_version(sh, block, version);
 	return true;
@@ -90,7 +89,7 @@ void co_content_note_repair(struct co_shard *sh, uint32_t region, uint64_t block
 
 bool co_content_is_current(const struct co_op *op, uint32_t idx, uint64_t version)
 {
-	uint64_t current = op->sh->content.version[op->block + idx];
+	uint64_t current = *co_version_of(op->sh, op->block + idx);
 
 	if (!XBD_RULE(VAL_CHECK))
 		return true;

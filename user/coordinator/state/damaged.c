@@ -29,7 +29,7 @@ void co_damaged_add(struct co_shard *sh, uint8_t slot, uint32_t block, uint64_t 
 	struct co_damaged *d = find_copy(sh, slot, block);
 
 	/* a store that lost a page of its table knows no end of the shard */
-	if (block >= sh->blocks)
+	if (!co_block_exists(sh, block))
 		return;
 	if (d) {
 		d->version = version;

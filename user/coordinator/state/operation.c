@@ -39,7 +39,7 @@ struct co_op *co_op_get(struct co_shard *sh, struct co_req *req)
 	struct co_operations *ops = &sh->co->operations;
 	struct co_op *op;
 
-	XBD_ASSERT(req->count > 0 && req->count <= sh->blocks - req->block);
+	XBD_ASSERT(req->count > 0 && co_block_exists(sh, req->block + req->count - 1));
 	op = take_free(sh->co);
 	if (!op)
 		return NULL;

@@ -80,7 +80,9 @@ struct co_identity {
 	uint32_t ancestor;	   /* last epoch that it has in common with the voters */
 	bool foreign;		   /* its UUID is not the record's for this slot */
 	bool copies;		   /* it can be the source or target of a COPY */
-	bool old_copy;		   /* of itself: counts nowhere (recovery/starts.c) */
+	bool knows_books;
+	bool too_old;  /* its promise was ignored, because it does not */
+	bool old_copy; /* of itself: counts nowhere (recovery/starts.c) */
 };
 
 /* The control message on its way to a replica. Owner: recovery/control.c */
@@ -215,7 +217,9 @@ struct co_shard {
 	struct co *co;
 	struct list_node awake; /* Owner: state/awake.h */
 	uint64_t due_at; /* while it is awake; 0 = it was woken since the last tick. The same */
-	uint32_t index, id, blocks, nregions;
+	uint32_t index, id;
+	uint32_t blocks;	     /* of the volume */
+	uint32_t nregions;	     /* up to the end of the book, if it may have one */
 	struct xbd_record catalogue; /* as the cluster's records have it */
 	struct xbd_record record;    /* our own. Owner: recovery/record.c */
 	enum co_shard_phase phase;   /* Owner: recovery/ */
@@ -383,6 +387,38 @@ struct co {
 static inline uint8_t bit8(unsigned slot)
 {
 	return (uint8_t)(1u << slot);
+}
+
+static inline bool co_has_room_for_book(const struct co_shard *sh)
+{
+	return sh->co->cfg.books && !sh->index;
+}
+
+static inline bool co_has_book(const struct co_shard *sh)
+{
+	return rec_has_book(&sh->catalogue);
+}
+
+/* How many blocks of the region exist. There is a gap between the volume's last one and the book.
+ */
+static inline uint32_t co_region_blocks(const struct co_shard *sh, uint32_t region)
+{
+	uint32_t first = region * XBD_REGION_BLOCKS;
+
+	if (first >= XBD_BOOK_AT)
+		return region < sh->nregions ? XBD_REGION_BLOCKS : 0;
+	return first < sh->blocks ? (uint32_t)min_u64(sh->blocks - first, XBD_REGION_BLOCKS) : 0;
+}
+
+static inline bool co_block_exists(const struct co_shard *sh, uint32_t block)
+{
+	return block % XBD_REGION_BLOCKS < co_region_blocks(sh, block / XBD_REGION_BLOCKS);
+}
+
+/* The block's entry in co_content.version, which leaves the gap out. */
+static inline uint64_t *co_version_of(const struct co_shard *sh, uint32_t block)
+{
+	return &sh->content.version[block < XBD_BOOK_AT ? block : block - XBD_BOOK_AT + sh->blocks];
 }
 
 #endif

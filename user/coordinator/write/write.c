@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "coordinator/state/cipher.h"
 #include "coordinator/state/content.h"
 #include "coordinator/state/operation.h"
 #include "coordinator/state/slots.h"
@@ -93,10 +94,12 @@ void co_write_issue(struct co_op *op)
 	op->write.issued_at = sh->co->now;
 	clear_acks(&op->write);
 	co_inflight_add(op);
-	if (op->kind == CO_WRITE)
+	if (op->kind == CO_WRITE) {
+		co_cipher_encrypt_write(op);
 		for (uint32_t i = 0; i < op->count; i++)
 			op->write.crc[i] = crc32c_block(sh->id, op->block + i, op->version,
 							op->req->buf + (size_t)i * XBD_BLOCK_SIZE);
+	}
 	co_content_note_sent(op);
 	co_space_use(op);
 	choose_replicas(op);

@@ -122,8 +122,7 @@ static void apply_record(struct store *st, struct shard *sh, const struct fmt_re
 
 static bool has_valid_blocks(const struct store *st, const struct fmt_record *rec)
 {
-	if (!rec->count || rec->block >= XBD_SHARD_BLOCKS_MAX ||
-	    rec->count > XBD_SHARD_BLOCKS_MAX - rec->block)
+	if (!rec->count || rec->block >= XBD_BLOCKS_END || rec->count > XBD_BLOCKS_END - rec->block)
 		return false;
 	if (!record_slot(rec))
 		return rec->type != REC_WRITE && rec->len == sizeof(*rec);

@@ -36,6 +36,12 @@ struct shards {
 	struct store_forgotten forgotten;
 };
 
+/* Older versions must not open a store that holds such a shard. */
+static inline bool shard_state_has_book(const struct xbd_state *state)
+{
+	return state->rec.marks & XBD_MARK_BOOK && !state->retired;
+}
+
 int shard_alloc(struct store *st);
 void shard_free_memory(struct store *st);
 struct shard *shard_at(const struct store *st, uint32_t index);

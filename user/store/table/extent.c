@@ -29,8 +29,8 @@ static void handle_enabled(struct store *st, int err)
 		st->tables->fail(st, err, "superblock write");
 }
 
-/* Raises the format number so that extents may be mapped (format.h, invariant 12). */
-static int enable_map(struct store *st)
+/* Extents may be mapped from then on (format.h, invariant 12). */
+int table_raise_format(struct store *st)
 {
 	struct tables *t = st->tables;
 
@@ -59,6 +59,9 @@ void table_end_close(struct store *st)
 	for (uint32_t ext = st->super->extents; ext < t->end; ext++)
 		if (t->extents[ext].shard)
 			return;
+	for (uint32_t i = 0; i < st->shards.end; i++)
+		if (shard_at(st, i)->known && shard_state_has_book(&shard_at(st, i)->page.state))
+			return;
 	if (fmt_is_mapped(st->super) && !t->map.dirty) {
 		st->super->version -= FMT_VERSION_MAPPED;
 		st->super->dir = (struct fmt_dir_name){0};
@@ -67,7 +70,7 @@ void table_end_close(struct store *st)
 
 int extents_prepare(struct store *st, uint32_t count)
 {
-	int err = count > st->tables->nfree ? enable_map(st) : 0;
+	int err = count > st->tables->nfree ? table_raise_format(st) : 0;
 
 	return err || count <= st->tables->nfree ? err : table_grow(st, count);
 }

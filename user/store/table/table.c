@@ -13,7 +13,7 @@
 /* Where the block is: number of the extent + 1, 0 = the shard has none there; block in it. */
 static uint32_t extent_of(const struct store *st, const struct shard *sh, uint32_t block)
 {
-	XBD_ASSERT(block < XBD_SHARD_BLOCKS_MAX);
+	XBD_ASSERT(block < XBD_BLOCKS_END);
 	return sh->page.ext[fmt_page_of(st->super, block) / FMT_EXT_PAGES];
 }
 

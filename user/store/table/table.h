@@ -112,6 +112,8 @@ bool extents_are_free(struct store *st, uint32_t count);
 void extents_note_refusal(struct store *st, uint32_t count);
 /* ... and that is still how things are. */
 bool extents_are_short(const struct store *st);
+/* Gives the store format 4 or 5. -EAGAIN until that is durable. */
+int table_raise_format(struct store *st);
 /* Makes sure that `count` extents can be taken, mapped ones where zone T has none. 0, -ENOMEM, or
  * -EAGAIN while the format is being changed for that. */
 int extents_prepare(struct store *st, uint32_t count);
@@ -155,7 +157,7 @@ uint64_t table_count_gain(const struct store *st);
 bool table_wants_space_back(const struct store *st);
 bool table_wants_kicks(const struct store *st);
 void table_count_kick(struct store *st);
-/* The last checkpoint has ended. A store without mapped extents gets its old format back. */
+/* The last checkpoint has ended. A store that does not need format 4 or 5 gets its old one back. */
 void table_end_close(struct store *st);
 
 /* --- checkpoints --- */

@@ -94,8 +94,24 @@ static bool on_locate(void *ctx, uint32_t source, uint32_t target, struct xbd_co
 	return true;
 }
 
-static const struct co_effects cohost_ops = {
-	.send = on_send, .event = on_event, .ping = on_ping, .locate = on_locate};
+/* Cheap, but a wrong block number, a second pass or a merge with cipher text all yield garbage. */
+static void on_crypt(void *ctx, bool encrypt, uint64_t block, const uint8_t *in, uint8_t *out)
+{
+	uint64_t word[XBD_BLOCK_SIZE / 8], tweak = (block + 1) * 0x9e3779b97f4a7c15ull;
+
+	memcpy(word, in, sizeof(word));
+	for (size_t i = 0; i < XBD_BLOCK_SIZE / 8; i++) {
+		uint64_t w = word[XBD_BLOCK_SIZE / 8 - 1 - i] + (encrypt ? tweak : -tweak);
+
+		memcpy(out + 8 * i, &w, sizeof(w));
+	}
+}
+
+static const struct co_effects cohost_ops = {.send = on_send,
+					     .event = on_event,
+					     .ping = on_ping,
+					     .locate = on_locate,
+					     .crypt = on_crypt};
 
 static struct host *free_address(struct sim *s)
 {
@@ -126,6 +142,7 @@ void cohost_fill_config(struct sim *s, struct co_config *cfg, struct co_shard_co
 		cfg->size += (uint64_t)s->shard_blocks[i] * XBD_BLOCK_SIZE;
 	}
 	cfg->shards = shards;
+	cfg->books = cfg->has_key = s->opt.encrypt;
 	cfg->nshards = s->opt.shards;
 	cfg->shard_blocks = XBD_RANGE_BLOCKS;
 	cfg->nnodes = s->opt.n + s->opt.witness;

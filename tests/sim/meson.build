@@ -100,6 +100,11 @@ test('simulator, packets sent again by a stranger', by_length,
     args: [sim, '--seed-start', '200001', '--seeds', sanitized ? '100|300' : '500|1500', '--jobs', '2', '--set', 'replay=100',
         '--set', 'stray=50'],
     suite: 'sim', timeout: 600)
+# Partial writes are merged and encrypted again when they start over, in a new epoch or after a handover.
+test('simulator, encrypted volume', by_length,
+    args: [sim, '--seed-start', '300001', '--seeds', sanitized ? '40|200' : '200|2000', '--jobs', '2', '--set', 'encrypt=1',
+        '--set', 'old=0', '--set', 'cells=4', '--set', 'partial=50', '--set', 'standby=50'],
+    suite: 'sim', timeout: 600)
 test('simulator, real store', by_length,
     args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '40|100' : '400|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)

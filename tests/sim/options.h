@@ -18,6 +18,7 @@
 	X(insync, "in-sync mode")                                                                  \
 	X(real_store, "real store on a fake disk")                                                 \
 	X(cache, "the fake disk has a volatile cache")                                             \
+	X(encrypt, "the volume is encrypted; never drawn, and needs old=0")                        \
 	X(shards, "shards of the volume")                                                          \
 	X(blocks, "blocks that clients touch")                                                     \
 	X(cells, "parts of a block that clients write separately")                                 \

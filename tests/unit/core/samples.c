@@ -69,6 +69,8 @@ static uint32_t control_len(uint8_t type)
 		return sizeof(struct xbd_info);
 	case XBD_T_KEYS_R:
 		return sizeof(struct xbd_keys);
+	case XBD_T_BOOK_R:
+		return XBD_BOOK_PART;
 	case XBD_T_COPY:
 		return XBD_COPY_LEN(XBD_OP_BLOCKS);
 	case XBD_T_LEASES:

@@ -15,7 +15,8 @@
 #include "base/error.h"
 #include "io/clock.h"
 
-#define TIMEOUT_MS 30000
+#define TIMEOUT_MS   30000
+#define STRIPPED_MIN (WRAPPING_KEY_MIN - 4) /* random bytes may look like line ends */
 
 /* The names reach the command as data. */
 #define SCRIPT "export XBD_VOLUME=\"$1\" XBD_VOLUME_UUID=\"$2\"; exec /bin/sh -c \"$3\""
@@ -141,20 +142,22 @@ static int run_command(struct wrapping_key *k, const struct key_source *s, char 
 int wrapping_key_load(struct wrapping_key *k, const struct key_source *s, char *why,
 		      size_t why_size)
 {
+	size_t len;
 	int err;
 
 	k->len = 0;
 	err = *s->command ? run_command(k, s, why, why_size) : read_file(k, s, why, why_size);
 	if (err)
 		return err;
-	if (k->len < WRAPPING_KEY_MIN || k->len > WRAPPING_KEY_MAX)
+	len = k->len;
+	/* editors and secret stores add and drop line ends */
+	while (k->len && (k->b[k->len - 1] == '\n' || k->b[k->len - 1] == '\r'))
+		k->len--;
+	if (len < WRAPPING_KEY_MIN || len > WRAPPING_KEY_MAX || k->len < STRIPPED_MIN)
 		return text_why(why, why_size, -EINVAL,
 				"%s is not a key: it must have %u to %u random bytes, such as the "
 				"output of \"openssl rand -hex 32\"",
 				k->origin, WRAPPING_KEY_MIN, WRAPPING_KEY_MAX);
-	/* editors and secret stores add and drop line ends */
-	while (k->len && (k->b[k->len - 1] == '\n' || k->b[k->len - 1] == '\r'))
-		k->len--;
 	return 0;
 }
 

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The record's marks decide what an owner may do. The simulator's option `encrypt` tests the I/O.
+ */
+#include <errno.h>
+
+#include "world.h"
+
+/* The metadata knows nothing of the marks. */
+static void open_with(struct world *w, uint8_t marks, bool has_key)
+{
+	for (unsigned i = 0; i < NODES; i++)
+		w->store[i].st.rec.marks = marks;
+	w->cfg.books = true;
+	w->cfg.has_key = has_key;
+	world_new_co(w);
+	co_open(w->co, w->now);
+	world_run(w, 3000 * MS);
+	assert_true(co_is_serving(w->co));
+}
+
+static void expect_no_key(struct world *w)
+{
+	static const enum co_kind kinds[] = {CO_READ, CO_WRITE, CO_ZERO, CO_TRIM};
+
+	for (unsigned i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+		assert_int_equal(world_submit(w, kinds[i], 0, BLOCK, 1)->r.res, -ENOKEY);
+	assert_int_equal(w->store[0].got[XBD_T_WRITE], 0);
+}
+
+static void an_encrypted_volume_refuses_io_without_a_key(void **state)
+{
+	open_with(*state, XBD_MARKS_FOR_GOOD, false);
+	expect_no_key(*state);
+}
+
+static void a_plain_volume_refuses_io_with_a_key(void **state)
+{
+	open_with(*state, 0, true);
+	expect_no_key(*state);
+}
+
+static void a_store_that_knows_no_books_is_not_used_for_a_marked_shard(void **state)
+{
+	struct world *w = *state;
+
+	w->store[2].old = true;
+	open_with(w, XBD_MARK_BOOK, false);
+	world_do(w, CO_WRITE, 0, BLOCK, 1);
+	assert_true(store_is(&w->store[0], 0, 1));
+	assert_int_equal(w->store[0].st.rec.marks & XBD_MARK_BOOK, XBD_MARK_BOOK);
+	assert_int_equal(w->store[2].got[XBD_T_WRITE] + w->store[2].got[XBD_T_ACCEPT], 0);
+	assert_int_equal(world_status(w).replica[2].silence, CO_SILENCE_OLD);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(an_encrypted_volume_refuses_io_without_a_key),
+		TEST(a_plain_volume_refuses_io_with_a_key),
+		TEST(a_store_that_knows_no_books_is_not_used_for_a_marked_shard),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

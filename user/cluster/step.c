@@ -329,7 +329,7 @@ static int poll_owner(struct stepper *r, const struct meta_volume *v, json_t *re
 	for (;;) {
 		int err = move_export_call(&m, json_incref(request), reply);
 
-		if (err == -EPROTO && (strstr(r->cl->why, "unknown command") ||
+		if (err == -EPROTO && (strstr(r->cl->why, "does not know this command") ||
 				       strstr(r->cl->why, "does not support this command")))
 			return cluster_fail(r->cl, -EOPNOTSUPP,
 					    "the export of volume %s runs an older version of xbd: "

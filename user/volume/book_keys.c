@@ -10,8 +10,8 @@
 struct key_change {
 	uint8_t block[XBD_BLOCK_SIZE];
 	struct co_req req;
-	struct xbd_book_keys keys;
-	bool is_done; /* the coordinator has reported the result of `req` */
+	bool is_done;	  /* the coordinator has reported the result of `req` */
+	bool is_reported; /* a command has got its error; the next one reads again */
 };
 
 static void handle_done(struct co_req *req)
@@ -23,7 +23,7 @@ static void submit(struct volume *vol, uint8_t kind)
 {
 	struct key_change *c = vol->key_change;
 
-	c->is_done = false;
+	c->is_done = c->is_reported = false;
 	/* this reference is never dropped, so nothing is released */
 	c->req = (struct co_req){.kind = kind,
 				 .refs = 1,
@@ -36,29 +36,37 @@ static void submit(struct volume *vol, uint8_t kind)
 	vol->has_input = true;
 }
 
-static bool is_in_use(const struct key_change *c)
+static json_t *reply_error(int err)
 {
-	return c && (!c->is_done || c->req.refs > 1);
+	return json_pack("{s:o}", "error",
+			 json_sprintf("cannot change the keys: %s", xbd_strerror(err)));
 }
 
-/* The command repeats its request until it is done, and each repetition takes the next step. */
-static json_t *continue_change(struct volume *vol)
+/*
+ * Commands repeat their request until it is done, and each repetition takes the next step. Only
+ * this owner writes the book, so after a successful request `block` is current for all of them.
+ */
+static json_t *continue_change(struct volume *vol, const struct xbd_book_keys *keys)
 {
 	struct key_change *c = vol->key_change;
 	struct xbd_book_keys held;
-	int err = c->req.res;
 
-	memcpy(&held, c->block, sizeof(held));
-	if (!c->is_done || (!err && !memcmp(&held, &c->keys, sizeof(held))))
-		return json_pack("{s:b}", "done", c->is_done);
-	if (!err && held.changes + 1 == c->keys.changes) {
-		memcpy(c->block, &c->keys, sizeof(c->keys));
-		submit(vol, CO_WRITE);
+	if (!c->is_done)
 		return json_pack("{s:b}", "done", false);
+	if (c->req.res && !c->is_reported) {
+		c->is_reported = true;
+		return reply_error(c->req.res);
 	}
-	return json_pack(
-		"{s:o}", "error",
-		json_sprintf("cannot change the keys: %s", xbd_strerror(err ?: -XBD_ESTALE)));
+	memcpy(&held, c->block, sizeof(held));
+	if (!c->req.res && !memcmp(&held, keys, sizeof(held)))
+		return json_pack("{s:b}", "done", true);
+	if (!c->req.res && held.changes + 1 != keys->changes)
+		return reply_error(-XBD_ESTALE);
+	if (c->req.refs == 1) {
+		memcpy(c->block, keys, sizeof(*keys));
+		submit(vol, c->req.res ? CO_READ : CO_WRITE);
+	}
+	return json_pack("{s:b}", "done", false);
 }
 
 /* {"cmd":"set_keys","volume":UUID,"keys":HEX} */
@@ -73,14 +81,10 @@ json_t *volume_handle_set_keys(void *ctx, const json_t *req)
 		return refusal;
 	if (!hex || text_hex(hex, (uint8_t *)&keys, sizeof(keys)) != sizeof(keys))
 		return json_pack("{s:s}", "error", "invalid keys in the request");
-	if (vol->key_change && !memcmp(&keys, &vol->key_change->keys, sizeof(keys)))
-		return continue_change(vol);
-	if (is_in_use(vol->key_change))
-		return json_pack("{s:b}", "done", false);
-	if (!vol->key_change &&
-	    posix_memalign((void **)&vol->key_change, XBD_BLOCK_SIZE, sizeof(*vol->key_change)))
+	if (vol->key_change)
+		return continue_change(vol, &keys);
+	if (posix_memalign((void **)&vol->key_change, XBD_BLOCK_SIZE, sizeof(*vol->key_change)))
 		return NULL;
-	vol->key_change->keys = keys;
 	submit(vol, CO_READ);
 	return json_pack("{s:b}", "done", false);
 }

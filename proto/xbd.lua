@@ -53,6 +53,8 @@ local types = {
 	[41] = "PEER_R",
 	[42] = "COPY",
 	[43] = "COPY_R",
+	[44] = "BOOK",
+	[45] = "BOOK_R",
 }
 
 local statuses = {

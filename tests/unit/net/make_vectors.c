@@ -93,6 +93,23 @@ static void good_copies(void)
 	good(&s, 1024, 0, "two repairs done");
 }
 
+static void good_book(void)
+{
+	struct xbd_send s = message(XBD_T_BOOK);
+
+	s.block = XBD_BOOK_BLOCKS - 1;
+	s.count = XBD_BOOK_LIST;
+	good(&s, 1024, 0, "the request for the versions of the book's last region");
+	s = with_body(XBD_T_BOOK_R, zeroes, XBD_BOOK_PART);
+	good(&s, 1024, 0, "a part of the book");
+	s = message(XBD_T_BOOK_R);
+	s.status = XBD_S_NOTSYNCED;
+	good(&s, 1024, 0, "a read of the book refused");
+	s = with_data(XBD_T_WRITE, 1);
+	s.block = XBD_BLOCKS_END - 1;
+	good(&s, 1024, 0, "a write of the book's last block");
+}
+
 static void good_acks(void)
 {
 	static const struct xbd_units units = {{0x0f, 0}};
@@ -349,7 +366,7 @@ static void bad_fields(void)
 	BAD_WRITE(frag, 4, FRAGMENT, "a fragment behind the last");
 	BAD_WRITE(nfrag, 5, FRAGMENT, "more fragments than the blocks need");
 	BAD_WRITE(nfrag, 0, FRAGMENT, "data in no fragments");
-	BAD_WRITE(block, XBD_BLOCKS_END, RANGE, "a write behind the largest shard");
+	BAD_WRITE(block, XBD_BLOCKS_END, RANGE, "a write behind the book");
 	BAD_WRITE(block, 0xffffffff, RANGE, "a write whose end wraps around");
 	BAD_PROBE(nfrag, 0, FRAGMENT, "a long ping that is no fragment");
 	BAD_PROBE(frag, 1, FRAGMENT, "a long ping behind its end");
@@ -392,6 +409,18 @@ static void bad_sums(void)
 	emit(XBD_SIDE_CLIENT, XBD_V_DIRECTION, "a question sent to a client");
 }
 
+static void bad_book(void)
+{
+	struct xbd_send s = message(XBD_T_BOOK);
+
+	make(&s, 1024, 0);
+	hdr()->block = XBD_BOOK_BLOCKS;
+	refused(XBD_V_RANGE, "a read behind the book");
+	hdr()->block = 0;
+	hdr()->count = XBD_BOOK_LIST + 1;
+	refused(XBD_V_RANGE, "a part of the book that does not exist");
+}
+
 int main(void)
 {
 	vector_keyring(&kr);
@@ -404,8 +433,10 @@ int main(void)
 	good_relay();
 	good_probes();
 	good_seals();
+	good_book();
 	bad_lengths();
 	bad_fields();
 	bad_sums();
+	bad_book();
 	return 0;
 }

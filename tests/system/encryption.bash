@@ -4,6 +4,7 @@
 
 state=/run/xbd-lab/$lab_name
 keys=$tmp/keys
+# shellcheck disable=SC2034
 key_setting="volume_key = \"$keys\";"
 secret='a secret that no store may hold'
 mkdir -m 700 "$keys"
@@ -34,7 +35,7 @@ stop_daemon() {
 }
 
 store_of() {
-	printf '%s/node%s.store\n' "$(. "$state/lab.conf" && printf %s "$disks")" "$1"
+	printf '%s/node%s.store\n' "$(sed -n 's/^disks=//p' "$state/lab.conf")" "$1"
 }
 
 # write_secrets SIZE: the volume starts with the content of $tmp/image afterwards.

@@ -12,9 +12,12 @@ static int change_key(struct cli *c, const struct nodes *nodes, const struct met
 				      cmd_opt(&c->line, "new-key-command") ?: "", v->name, v->uuid};
 	struct stepper r = cli_stepper(c, nodes);
 	struct wrapping_key old, new;
-	int keys = wrapping_key_load(&old, &from, cl->why, sizeof(cl->why)) ?: wrapping_key_load(&new, &to, cl->why, sizeof(cl->why)) ?:
-		encryption_rekey(&r, v, &old, &new, cmd_opt(&c->line, "keep-old"));
+	int keys = wrapping_key_load(&old, &from, cl->why, sizeof(cl->why));
 
+	if (!keys)
+		keys = wrapping_key_load(&new, &to, cl->why, sizeof(cl->why));
+	if (!keys)
+		keys = encryption_rekey(&r, v, &old, &new, cmd_opt(&c->line, "keep-old"));
 	wrapping_key_wipe(&old);
 	wrapping_key_wipe(&new);
 	if (keys < 0)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "coordinator/read/answer.h"
+#include "coordinator/read/pending.h"
 #include "coordinator/read/source.h"
 #include "coordinator/read/window.h"
 #include "coordinator/state/cipher.h"
@@ -17,90 +18,6 @@
 
 #define PATIENCE_NS (5000 * NS_MS) /* with damaged copies while a replica is down */
 
-static struct co_op **find_entry(struct co *co, uint64_t request_number)
-{
-	return &co->reads.by_number[request_number & (co->ring_size - 1)];
-}
-
-/* The read that waits for this answer of the slot; NULL = none. */
-static struct co_op *find_read(struct co_shard *sh, uint8_t slot, uint64_t request_number)
-{
-	struct co_op *op = *find_entry(sh->co, request_number);
-
-	return op && op->read.request_number == request_number && op->sh == sh &&
-			       op->read.from == slot
-		       ? op
-		       : NULL;
-}
-
-/* The question on its way does not count any more. */
-static void forget_question(struct co_op *op)
-{
-	struct co_op **entry = find_entry(op->sh->co, op->read.request_number);
-
-	if (!op->read.request_number)
-		return;
-	XBD_ASSERT(*entry == op && op->sh->co->path[op->read.node].nreads > 0);
-	*entry = NULL;
-	co_window_forget(op);
-	op->sh->co->path[op->read.node].nreads--;
-	op->read.request_number = 0;
-}
-
-static void leave_list(struct co_op *op)
-{
-	forget_question(op);
-	co_window_stop_waiting(op);
-	list_remove(&op->link);
-}
-
-static void put_scratch(struct co_op *op)
-{
-	struct co_reads *rs = &op->sh->co->reads;
-
-	XBD_ASSERT(rs->nscratch < SCRATCH_MAX);
-	rs->scratch[rs->nscratch++] = op->read.scratch;
-	op->read.scratch = NULL;
-}
-
-static void finish_read(struct co_op *op, int res)
-{
-	struct co *co = op->sh->co;
-
-	leave_list(op);
-	if (op->phase == OP_LOOKS) {
-		put_scratch(op);
-		co_op_unlink(op);
-	} else if (!res && op->kind == CO_READ) {
-		co->n.reads++;
-		co->n.read_bytes += op->req->len;
-	}
-	co_finish(co, op->req, res);
-	co_op_put(co, op);
-}
-
-static void set_timer(struct co_op *op, uint64_t wait_ns)
-{
-	struct co *co = op->sh->co;
-
-	op->read.at = co->now + wait_ns;
-	co->reads.timers_at = min_u64(co->reads.timers_at, op->read.at);
-}
-
-static void number_question(struct co_op *op)
-{
-	struct co *co = op->sh->co;
-
-	do
-		op->read.request_number = co_new_request_number(op->sh);
-	while (*find_entry(co, op->read.request_number));
-	*find_entry(co, op->read.request_number) = op;
-	op->read.node = op->sh->replica[op->read.from].node;
-	co->path[op->read.node].nreads++;
-	op->read.in_bursts = false;
-	op->read.arrived = (struct frag_set){0};
-}
-
 /*
  * Nobody left to ask: wait for a replica to come back or for a repair (each may hold another
  * damaged block), unless a block is damaged everywhere.
@@ -111,18 +28,18 @@ static void wait_for_source(struct co_op *op, uint8_t able)
 	bool everywhere = co_source_is_damaged(op, rec_slots(&op->sh->record));
 
 	if (damaged && (everywhere || op->sh->co->now - op->req->start_ns >= PATIENCE_NS)) {
-		finish_read(op, -EIO);
+		co_pending_finish(op, -EIO);
 		return;
 	}
 	op->read.tried = op->read.bad = 0;
 	co_window_stop_waiting(op);
-	set_timer(op, READ_FIRST_NS);
+	co_pending_set_timer(op, READ_FIRST_NS);
 }
 
 /* Start over when an operation has ended. */
 static void wait_for_writes(struct co_op *op)
 {
-	leave_list(op);
+	co_pending_remove(op);
 	co_op_block(op);
 }
 
@@ -141,7 +58,8 @@ static void send_question(struct co_op *op)
 
 	if (co_question_send(op)) {
 		r->may_hedge &= co_source_late_ns(op) < co_source_timeout_ns(op);
-		set_timer(op, r->may_hedge ? co_source_late_ns(op) : co_source_timeout_ns(op));
+		co_pending_set_timer(op, r->may_hedge ? co_source_late_ns(op)
+						      : co_source_timeout_ns(op));
 	} else if (!r->asked) {
 		r->at = UINT64_MAX;
 	}
@@ -164,7 +82,7 @@ static void ask_replica(struct co_op *op)
 		wait_for_writes(op);
 		return;
 	}
-	forget_question(op);
+	co_pending_forget_request(op);
 	if (op->kind == CO_EXTENTS)
 		from = co_answer_choose_exact(op, from);
 	if (!from) {
@@ -178,7 +96,7 @@ static void ask_replica(struct co_op *op)
 		return;
 	}
 	op->read.from = co_source_choose_for(op, from);
-	number_question(op);
+	co_pending_number_request(op);
 	co_source_back_off(op, true);
 	op->read.may_hedge = !op->read.tried && sh->co->path[op->read.node].read_at &&
 			     co_question_is_for_data(op);
@@ -261,7 +179,7 @@ static void merge_write(struct co_op *op)
 		merge_block(op, 0, 0, head);
 	if (tail)
 		merge_block(op, op->count - 1, tail, XBD_BLOCK_SIZE);
-	put_scratch(op);
+	co_pending_put_scratch(op);
 	op->read.merged = true;
 	co_write_issue(op);
 }
@@ -269,17 +187,17 @@ static void merge_write(struct co_op *op)
 /* All that was asked for is here. */
 static void use_blocks(struct co_op *op)
 {
-	forget_question(op);
+	co_pending_forget_request(op);
 	co_window_stop_waiting(op);
 	if (!co_has_lease(op->sh, op->req->start_ns)) { /* the answer waits for the leases */
-		set_timer(op, READ_FIRST_NS);
+		co_pending_set_timer(op, READ_FIRST_NS);
 		return;
 	}
 	if (op->phase == OP_LOOKS) {
-		leave_list(op);
+		co_pending_remove(op);
 		merge_write(op);
 	} else {
-		finish_read(op, 0);
+		co_pending_finish(op, 0);
 	}
 }
 
@@ -303,7 +221,7 @@ static void expect_rest(struct co_op *op, uint64_t stamp)
 	if (op->read.in_bursts) /* ... unless the disk has still to read it */
 		op->read.backoff_ns += max_u64(co_link_read_ns(co, l), took_ns);
 	if (op->read.asked || !list_is_linked(&op->queue))
-		set_timer(op, op->read.backoff_ns);
+		co_pending_set_timer(op, op->read.backoff_ns);
 	else
 		op->read.at = UINT64_MAX;
 }
@@ -324,7 +242,7 @@ static void use_answer(struct co_op *op, const struct xbd_msg *m, enum co_read_a
 
 void co_read_receive_data(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
-	struct co_op *op = find_read(sh, slot, m->h.ver);
+	struct co_op *op = co_pending_find(sh, slot, m->h.ver);
 	enum co_read_answer answer;
 
 	if (!op || co_answer_is_list(op) || op->kind == CO_EXTENTS || m->h.block < op->block ||
@@ -339,7 +257,7 @@ void co_read_receive_data(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 
 void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
-	struct co_op *op = find_read(sh, slot, m->h.ver);
+	struct co_op *op = co_pending_find(sh, slot, m->h.ver);
 	enum co_read_answer answer;
 	uint32_t todo;
 	bool grows;
@@ -354,8 +272,8 @@ void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 		return;
 	}
 	/* it was asked for a write, which starts again */
-	leave_list(op);
-	put_scratch(op);
+	co_pending_remove(op);
+	co_pending_put_scratch(op);
 	co_space_note_list(op, grows);
 	todo = co_write_start(op);
 	if (todo)
@@ -364,7 +282,7 @@ void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 
 bool co_read_receive_regions(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
-	struct co_op *op = find_read(sh, slot, m->h.ver);
+	struct co_op *op = co_pending_find(sh, slot, m->h.ver);
 
 	if (!op || op->kind != CO_EXTENTS)
 		return false;
@@ -401,8 +319,8 @@ static void hedge(struct co_op *op)
 
 	op->read.may_hedge = false;
 	if (co_window_may_be_queued(op, waited_ns) || !co_source_try_hedge(op, others)) {
-		set_timer(op,
-			  co_source_timeout_ns(op) - min_u64(waited_ns, co_source_timeout_ns(op)));
+		co_pending_set_timer(op, co_source_timeout_ns(op) -
+						 min_u64(waited_ns, co_source_timeout_ns(op)));
 		return;
 	}
 	co_source_note_late(op);
@@ -426,7 +344,7 @@ static void check_timer(struct co_op *op)
 	} else if (r->may_hedge) {
 		hedge(op);
 	} else if (co_window_may_be_queued(op, r->backoff_ns)) {
-		set_timer(op, r->backoff_ns);
+		co_pending_set_timer(op, r->backoff_ns);
 	} else if (++r->tries % 3 == 0) {
 		r->timeouts++;
 		co_source_note_late(op);
@@ -492,9 +410,9 @@ void co_read_end_epoch(struct co_shard *sh)
 	LIST_FOR_EACH_SAFE (struct co_op, op, &sh->co->reads.list, link) {
 		if (op->sh != sh)
 			continue;
-		leave_list(op);
+		co_pending_remove(op);
 		if (op->phase == OP_LOOKS) {
-			put_scratch(op);
+			co_pending_put_scratch(op);
 			co_op_unlink(op);
 		}
 		co_op_enter(op, OP_BLOCKED);

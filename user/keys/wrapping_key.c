@@ -40,11 +40,14 @@ bool wrapping_key_has_file(const struct key_source *s)
 	return !*s->command && !access(path, F_OK);
 }
 
-/* Up to the end, or one byte more than a key can have. */
-static int read_all(struct wrapping_key *k, int fd)
+static int64_t deadline_ms(const struct key_source *s)
 {
-	int64_t until_ms = clock_now_ms() + TIMEOUT_MS;
+	return clock_now_ms() + (s->timeout_ms ?: TIMEOUT_MS);
+}
 
+/* Up to the end, or one byte more than a key can have. */
+static int read_all(struct wrapping_key *k, int fd, int64_t until_ms)
+{
 	while (k->len < sizeof(k->b)) {
 		struct pollfd p = {.fd = fd, .events = POLLIN};
 		int64_t left_ms = until_ms - clock_now_ms();
@@ -74,7 +77,7 @@ static int read_file(struct wrapping_key *k, const struct key_source *s, char *w
 				"no key for volume %s: %s does not exist; see \"Encrypting a "
 				"volume\" in xbd(7)",
 				s->volume, k->origin);
-	err = fd < 0 || fstat(fd, &st) ? -errno : read_all(k, fd);
+	err = fd < 0 || fstat(fd, &st) ? -errno : read_all(k, fd, deadline_ms(s));
 	if (fd >= 0)
 		close(fd);
 	if (err)
@@ -111,23 +114,43 @@ static int spawn_command(const struct key_source *s, int out, pid_t *pid)
 	return -err;
 }
 
+/* A command may close its output long before it ends. The caller reaps it. */
+static int wait_for_exit(pid_t pid, int64_t until_ms)
+{
+	siginfo_t info = {0};
+
+	while (!waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) && !info.si_pid) {
+		if (clock_now_ms() >= until_ms)
+			return -ETIMEDOUT;
+		clock_sleep_ms(2);
+	}
+	return 0;
+}
+
 static int run_command(struct wrapping_key *k, const struct key_source *s, char *why,
 		       size_t why_size)
 {
 	int fd[2], status = 0, err = pipe2(fd, O_CLOEXEC) ? -errno : 0;
+	int64_t until_ms = deadline_ms(s);
 	pid_t pid = 0;
 
 	snprintf(k->origin, sizeof(k->origin), "the output of the key command");
 	if (!err) {
 		err = spawn_command(s, fd[1], &pid);
 		close(fd[1]);
-		err = err ?: read_all(k, fd[0]);
+		err = err ?: read_all(k, fd[0], until_ms);
 		close(fd[0]);
 	}
+	if (!err && k->len <= WRAPPING_KEY_MAX)
+		err = wait_for_exit(pid, until_ms);
 	if (pid > 0 && (err || k->len > WRAPPING_KEY_MAX))
 		kill(-pid, SIGKILL);
 	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
+	if (err == -ETIMEDOUT)
+		return text_why(why, why_size, err,
+				"the key command for volume %s did not finish within %u seconds",
+				s->volume, (s->timeout_ms ?: TIMEOUT_MS) / 1000);
 	if (err)
 		return text_why(why, why_size, err, "the key command for volume %s failed: %s",
 				s->volume, xbd_strerror(err));

@@ -22,6 +22,7 @@ struct key_source {
 	const char *command; /* takes precedence unless it is empty */
 	const char *volume;
 	struct xbd_uuid uuid;
+	uint32_t timeout_ms; /* 0 = 30 s */
 };
 
 /* Is there a file with a key for this volume? */

@@ -9,10 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
+#include "io/clock.h"
 #include "keys/cipher.h"
 
 #define TEXT_KEY "0123456789abcdef0123456789abcdef"
@@ -181,6 +183,24 @@ static void failing_and_endless_key_commands_are_refused(void **state)
 	expect_refusal("yes", -EINVAL, "is not a key");
 }
 
+static void a_key_command_that_hangs_times_out_with_or_without_its_output(void **state)
+{
+	const char *commands[] = {"sleep 10", "echo " TEXT_KEY "; exec >&-; sleep 10"};
+
+	for (size_t i = 0; i < sizeof(commands) / sizeof(*commands); i++) {
+		const struct key_source source = {dir, commands[i], "vol0", .timeout_ms = 200};
+		int64_t start_ms = clock_now_ms();
+		struct wrapping_key k;
+
+		assert_int_equal(wrapping_key_load(&k, &source, why, sizeof(why)), -ETIMEDOUT);
+		assert_non_null(strstr(why, "did not finish within"));
+		assert_in_range(clock_now_ms() - start_ms, 200, 9000);
+		assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* no child is left */
+	}
+	expect_key(dir, "echo " TEXT_KEY "; exec >&-; sleep 0.1", "vol0", TEXT_KEY);
+	expect_refusal("echo " TEXT_KEY "; exec >&-; sleep 0.1; exit 3", -ENOKEY, "exit status 3");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -192,6 +212,7 @@ int main(void)
 		cmocka_unit_test(line_ends_do_not_make_a_short_key_long_enough),
 		cmocka_unit_test(a_key_command_gets_the_name_and_uuid_as_data),
 		cmocka_unit_test(failing_and_endless_key_commands_are_refused),
+		cmocka_unit_test(a_key_command_that_hangs_times_out_with_or_without_its_output),
 	};
 	int failed;
 

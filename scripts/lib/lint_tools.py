@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "37f63f3f41c48f322120a0c21b35095aa2ac0d6c"  # all of its C has passed clang-tidy
+TIDY_BASELINE = "4c839a098214dc2c8578baa4fd6805956ec968de"  # all of its C has passed clang-tidy
 
 
 class Finding(NamedTuple):

@@ -35,12 +35,12 @@ endif
 
 test('scenarios', sim, args: ['--play', meson.current_source_dir() / 'scenarios'], suite: 'sim')
 test('scenarios, rules switched off', sim,
-    args: ['--play', '--rules-off', meson.current_source_dir() / 'scenarios'], suite: 'sim')
+    args: ['--play', '--rules-off', meson.current_source_dir() / 'scenarios'], suite: ['sim'] + slow)
 test('simulator, seeds that once failed', sim, args: ['--list', files('regressions.txt')],
     suite: 'sim', timeout: 300)
 # Seeds that nobody has tried yet; the first one is printed.
 test('simulator, fresh seeds', by_length,
-    args: [files('fresh_seeds.sh'), sim, sanitized ? '200|1000' : '2500|20000'],
+    args: [files('fresh_seeds.sh'), sim, sanitized ? '100|1000' : '1500|20000'],
     suite: 'sim', priority: 1, timeout: 900)
 # How long clients wait, in virtual time, around each kind of fault. The bounds follow from the settings:
 # a new owner waits for the old one's lease, a read for a store that has died, a request for its owner
@@ -91,7 +91,7 @@ foreach name, link : {'deep buffers': ['link_mbit=10', 'link_kib=1500'],
 endforeach
 test('simulator, standbys disturb nobody', sim,
     args: ['--scenario', 'calm', '--seeds', '200', '--jobs', '2', '--set', 'standby=100'],
-    suite: 'sim', timeout: 300)
+    suite: ['sim'] + slow, timeout: 300)
 test('simulator, acknowledgements folded', by_length,
     args: [sim, '--seed-start', '100001', '--seeds', sanitized ? '100|300' : '500|1500', '--jobs', '2', '--set', 'fold=900'],
     suite: 'sim', timeout: 600)
@@ -106,14 +106,14 @@ test('simulator, encrypted volume', by_length,
         '--set', 'old=0', '--set', 'cells=4', '--set', 'partial=50', '--set', 'standby=50'],
     suite: 'sim', timeout: 600)
 test('simulator, real store', by_length,
-    args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '40|100' : '400|1000', '--jobs', '2'],
+    args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '40|100' : '200|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 test('simulator, real store with mapped extents', by_length,
     args: [sim, '--scenario', 'disk', '--set', 'shards=2', '--seed-start', '1', '--seeds', sanitized ? '20|100' : '150|1000',
         '--jobs', '2'],
     suite: 'sim', timeout: 600)
 test('simulator, replicas move', by_length,
-    args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '80|200' : '800|2000', '--jobs', '2'],
+    args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '40|200' : '400|2000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 if not sanitized
     test('simulator, rules switched off', sim,

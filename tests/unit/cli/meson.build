@@ -4,10 +4,11 @@ test('cli-parse', executable('test_cli_parse', 'test_parse.c', include_directori
 test('cli-complete', executable('test_cli_complete', 'test_complete.c', include_directories: inc,
     dependencies: [cli, dep_cmocka]), suite: 'unit')
 foreach name : ['metrics_are_served', 'man_pages_are_well_formed', 'errors_are_clear', 'stores_are_checked']
-    test('cli-' + name, find_program(name + '.sh'), args: [xbd], suite: 'unit', timeout: 120)
+    test('cli-' + name, find_program(name + '.sh'), args: [xbd], timeout: 120,
+        suite: name == 'metrics_are_served' ? slow_unit : 'unit')
 endforeach
 test('cli-documented_paths_are_packaged', find_program('documented_paths_are_packaged.sh'),
     args: [meson.project_build_root()], depends: man_targets, suite: 'unit')
-test('cli-disks_become_nodes', find_program('disks_become_nodes.sh'), args: [xbd, xbdd], suite: 'unit', timeout: 120)
+test('cli-disks_become_nodes', find_program('disks_become_nodes.sh'), args: [xbd, xbdd], suite: slow_unit, timeout: 120)
 test('cli-volumes_live_and_die', find_program('volumes_live_and_die.sh'), args: [xbd, xbdd], suite: slow_unit,
     timeout: 120)

@@ -4,5 +4,5 @@ foreach name : ['codec', 'congestion', 'disk_watch', 'name', 'record', 'refusals
     test('core-' + name,
         executable('test_core_' + name, 'test_' + name + '.c', link_with: core_samples,
             dependencies: [core, dep_cmocka]),
-        suite: 'unit')
+        suite: name == 'congestion' ? slow_unit : 'unit')
 endforeach

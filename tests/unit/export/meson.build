@@ -6,12 +6,13 @@ test('export-line',
 foreach name : ['start_serve_stop', 'loopback', 'full_store', 'map_costs_what_there_is', 'replicas_move', 'thin_store', 'volumes_are_looked_after',
     'waiting_exports_disturb_nobody', 'status_tells_all', 'clones_are_refused', 'lost_disks_have_no_vote', 'lost_disks_that_return_open_nothing']
     test('export-' + name, find_program(name), args: [xbd, xbdd], timeout: 120,
-        suite: name in ['replicas_move', 'lost_disks_that_return_open_nothing'] ? slow_unit : 'unit')
+        suite: name in ['start_serve_stop', 'loopback', 'waiting_exports_disturb_nobody', 'status_tells_all'] ? 'unit' : slow_unit)
 endforeach
 test('export-lost_disks_block_no_command', find_program('lost_disks_block_no_command'), args: [xbd, xbdd],
     suite: ['unit', 'full'], timeout: 120)
 test('export-tls_files', find_program('tls_files'), args: [xbd, xbdd], suite: 'unit', timeout: 120)
-test('export-thin_device', find_program('thin_store'), args: [xbd, xbdd, 'device'], suite: slow_unit, timeout: 120)
+test('export-thin_device', find_program('thin_store'), args: [xbd, xbdd, 'device'], suite: ['unit', 'full'],
+    timeout: 120)
 test('export-clients',
     executable('test_export_clients', 'test_clients.c', include_directories: inc,
         dependencies: [clients, dep_cmocka]),

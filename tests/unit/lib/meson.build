@@ -4,7 +4,7 @@ test_library = executable('test_library', 'test_library.c', include_directories:
 test('lib-on_loopback', find_program('on_loopback'), args: [xbd, xbdd, test_library], suite: 'unit', timeout: 120)
 test_owners = executable('test_library_owners', 'test_owners.c', include_directories: include_directories('../../../include'),
     dependencies: dep_cmocka, link_with: libxbd)
-test('lib-owners', find_program('on_loopback'), args: [xbd, xbdd, test_owners], suite: 'unit', timeout: 120)
+test('lib-owners', find_program('on_loopback'), args: [xbd, xbdd, test_owners], suite: slow_unit, timeout: 120)
 # A checked load, for the system tests.
 executable('xbd-lib-load', 'load.c', include_directories: include_directories('../../../include'), link_with: libxbd)
 test('lib-bench', find_program('on_loopback'), args: [xbd, xbdd, files('bench')], suite: slow_unit, timeout: 120)

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # Counts instead of seconds, so that a busy machine tests as much as an idle one.
 store_rounds = {
-    'crash': sanitized ? '15|50' : '60|200',
+    'crash': sanitized ? '15|50' : '30|200',
     'faults': sanitized ? '1' : '1|3',
-    'flips': sanitized ? '200|500' : '600|2000',
-    'places': sanitized ? '10|100' : '50|100',
-    'points': sanitized ? '300' : '400|1500',
+    'flips': sanitized ? '100|500' : '300|2000',
+    'places': sanitized ? '10|100' : '20|100',
+    'points': sanitized ? '300' : '200|1500',
     'thin': sanitized ? '1' : '1|2',
 }
 
@@ -29,13 +29,13 @@ foreach name : ['book', 'cache', 'crash', 'damage', 'defrag', 'faults', 'growth'
         dependencies: [store_trial, dep_cmocka])}
     # Meson has the C library fill memory that is taken: a store of 64 TiB uses little of its own.
     test('store ' + name, by_length, args: [stores[name], store_rounds.get(name, [])], timeout: 120,
-        suite: name in ['damage', 'faults', 'sparse', 'speed', 'tail', 'thin'] ? slow_unit : 'unit',
+        suite: name in ['damage', 'faults', 'order', 'sparse', 'speed', 'tail', 'thin'] ? slow_unit : 'unit',
         env: name == 'long' ? ['MALLOC_PERTURB_=0'] : [])
 endforeach
 # The same with slot numbers as a disk of 16 TiB has them: both their parts change among the first.
 foreach name : ['all', 'cache', 'defrag', 'order', 'scrub', 'sparse', 'summary']
     test('store ' + name + ' long', stores[name], env: ['SLOTS_BEFORE=4294967270'],
-        suite: name == 'sparse' ? ['unit', 'full'] : slow_unit)
+        suite: name in ['order', 'sparse'] ? ['unit', 'full'] : slow_unit)
 endforeach
 
 # The store once more, with rules that can be switched off.

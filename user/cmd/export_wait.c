@@ -8,6 +8,7 @@
 
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "cluster/encryption.h"
 #include "cluster/look_up.h"
 #include "cluster/take_over.h"
 #include "cmd/waiting.h"
@@ -67,11 +68,26 @@ static int watch_owner(struct cli *c, const struct meta_volume *v)
 	return err;
 }
 
+/* A missing or wrong key must show now, and not when the owner has died. Frees *v if it fails. */
+static int check_key(struct cli *c, struct meta_volume *v, bool *is_checked)
+{
+	struct volume_key key;
+	int err = *is_checked ? 0 : encryption_unlock(&c->cluster, v, &key);
+
+	volume_key_wipe(&key);
+	*is_checked = !err;
+	if (!err || err == -ENOTCONN)
+		return 0;
+	meta_volume_free(v);
+	return err;
+}
+
 int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct meta_volume *v)
 {
 	static uint32_t notes[NOTES_MAX];
 	char said[CLUSTER_WHY_MAX] = "", status[CLUSTER_WHY_MAX + 8];
 	int err, fd = waiting_begin(c->conf.run_dir, volume);
+	bool is_key_checked = false;
 
 	log_open(LOG_EXPORT, volume, cmd_opt(&c->line, "quiet") != NULL);
 	c->cluster.note = log_note;
@@ -88,6 +104,8 @@ int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct m
 			waiting_tell(fd, err == -EBUSY || err == -XBD_EINUSE, said);
 		}
 		service_tell("WATCHDOG=1");
+		if (err == -EBUSY && check_key(c, v, &is_key_checked))
+			break;
 		if (err == -EBUSY && !watch_owner(c, v))
 			continue;
 		cluster_close(&c->cluster);
@@ -96,7 +114,7 @@ int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct m
 	waiting_end(fd, c->conf.run_dir, volume);
 	if (*said)
 		service_tell("STATUS=");
-	return 0;
+	return err ? cli_fail(c, "%s", c->cluster.why) : 0;
 }
 
 int export_check_free(struct cli *c, const struct meta_volume *v)

@@ -213,6 +213,7 @@ static int unlock_volume(struct cli *c, struct volume_plan *p)
 	     (err = encryption_unlock(&c->cluster, &p->v, &p->key)) == -ENOTCONN; noted = true) {
 		if (!noted)
 			cli_note("waiting for the keys: %s", c->cluster.why);
+		service_tell("WATCHDOG=1");
 		cluster_sleep_ms(&c->cluster, KEYS_RETRY_MS);
 	}
 	p->has_key = p->v.encrypted;

@@ -80,7 +80,7 @@ def bad_packets():
         "LENGTH": packet(block, len=2048),
         "FRAGMENT": packet(block, frag=4),
         "COUNT": packet(block, count=33),
-        "RANGE": packet(block, block=(1 << 24) - 1, count=2, nfrag=8),
+        "RANGE": packet(block, block=(1 << 24) + 8192 - 1, count=2, nfrag=8),  # past the end of the book
         "SENDER": packet(block, sender=6),
         "KEY": packet(block, key=3),
         "PUBLIC_KEY": packet(block, key=0),

@@ -67,7 +67,7 @@ static int read_all(struct wrapping_key *k, int fd, int64_t until_ms)
 
 static int read_file(struct wrapping_key *k, const struct key_source *s, char *why, size_t why_size)
 {
-	struct stat st;
+	struct stat st = {0};
 	int fd, err;
 
 	find_file(s, k->origin, sizeof(k->origin));

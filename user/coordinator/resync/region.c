@@ -120,6 +120,8 @@ static void choose_versions(struct co_shard *sh, struct co_job *j, uint64_t bloc
 void co_region_take_list(struct co_shard *sh, struct co_job *j, uint8_t slot,
 			 const struct xbd_msg *m)
 {
+	uint32_t blocks = co_region_blocks(sh, j->region);
+
 	if (XBD_STATUS(m->h.stamp) != XBD_S_OK)
 		return;
 	memcpy(j->list[slot], m->body, sizeof(j->list[slot]));
@@ -127,7 +129,7 @@ void co_region_take_list(struct co_shard *sh, struct co_job *j, uint8_t slot,
 	if (j->have != j->ask)
 		return;
 	j->step = JOB_REPAIR;
-	choose_versions(sh, j, bit_range(0, co_region_blocks(sh, j->region)));
+	choose_versions(sh, j, blocks ? bit_range(0, blocks) : 0);
 }
 
 static bool is_urgent(const struct co_shard *sh, const struct co_job *j)

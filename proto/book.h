@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /*
  * The book of a volume: XBD_BOOK_BLOCKS blocks of its first shard, behind the largest possible
- * data. They are written, replicated and fenced like all others, but clients never see them. Block
- * 0 holds the keys of an encrypted volume. Unused blocks and bytes are zero.
+ * data. They are written, replicated and fenced like all others, but clients never see them. Unused
+ * blocks and bytes are zero. One write of a block decides for the whole volume.
  */
 #ifndef XBD_BOOK_H
 #define XBD_BOOK_H
 
-#include "wire.h"
+#include "history.h"
 
 #define XBD_KNOWS_BOOKS	   1u /* `commit` of PROMISE: required for a shard with XBD_MARK_BOOK */
 #define XBD_PROMISED_BOOKS 2u /* `ver2` of PROMISED: the store enforces that */
@@ -16,6 +16,13 @@
 #define XBD_BOOK_PART  1024u /* bytes */
 #define XBD_BOOK_PARTS (XBD_BLOCK_SIZE / XBD_BOOK_PART)
 #define XBD_BOOK_LIST  XBD_BOOK_PARTS /* instead of a part: the block's region, as in LIST_R */
+
+#define XBD_BOOK_KEYS	   0u  /* struct xbd_book_keys, if the volume is encrypted */
+#define XBD_BOOK_HEAD	   1u  /* struct xbd_book_head */
+#define XBD_BOOK_RECEIVE   2u  /* the progress of an unfinished `xbd receive` */
+#define XBD_BOOK_SNAPSHOTS 64u /* XBD_SNAPSHOTS_MAX of struct xbd_book_snapshot, in any order */
+#define XBD_BOOK_BASES	   (XBD_BOOK_SNAPSHOTS + XBD_SNAPSHOTS_MAX) /* struct xbd_book_base */
+#define XBD_BOOK_PINS	   (XBD_BOOK_BASES + 2048u) /* the clones that depend on snapshots */
 
 #define XBD_BOOK_KEYS_MAGIC 0x314b4258u /* "XBK1": AES-256-XTS, the tweak is the block number */
 #define XBD_VOLUME_KEY	    64u		/* bytes */
@@ -36,6 +43,49 @@ struct xbd_book_keys {
 	struct xbd_key_slot slot[XBD_KEY_SLOTS];
 };
 
+#define XBD_BOOK_SHARDS 480u /* of a volume with snapshots */
+#define XBD_BASES_DEEP	8u
+
+#define XBD_BOOK_HEAD_MAGIC 0x31484258u /* "XBH1" */
+struct xbd_book_head {
+	__u32 magic;
+	__u32 base; /* book block of the live volume's base; 0 = none */
+};
+
+#define XBD_BOOK_SNAPSHOT_MAGIC 0x31534258u /* "XBS1" */
+#define XBD_SNAPSHOT_HIDDEN	1u	    /* deleted, but a base still needs it */
+#define XBD_SNAPSHOT_SCHEDULED	2u	    /* taken by a schedule, whose retention deletes it */
+struct xbd_book_snapshot {
+	__u32 magic;
+	__u32 flags;	       /* XBD_SNAPSHOT_* */
+	struct xbd_uuid id;    /* random; a received snapshot keeps that of its source */
+	struct xbd_uuid group; /* zero: reserved for snapshots of several volumes */
+	__u64 time_ns;	       /* since 1970 */
+	__u64 size;	       /* of the volume, bytes */
+	__u32 nshards;
+	__u32 base;    /* as in struct xbd_book_head, when it was taken */
+	char name[64]; /* NUL-terminated */
+	__u8 pad[128];
+	__u64 cut[XBD_BOOK_SHARDS]; /* snapshots are ordered by cut[0] */
+};
+
+/*
+ * A block whose version is at most upto[shard] is read from a snapshot: of the parent for a clone,
+ * where all of these are 0, or of the volume itself after a rollback. Beyond the size of that
+ * snapshot it reads as zeroes. A base never changes.
+ */
+#define XBD_BOOK_BASE_MAGIC 0x31424258u /* "XBB1" */
+struct xbd_book_base {
+	__u32 magic;
+	__u32 block; /* of the snapshot, in the book of `volume` */
+	struct xbd_uuid volume;
+	struct xbd_uuid snapshot;
+	__u8 pad[216];
+	__u64 upto[XBD_BOOK_SHARDS];
+};
+
+_Static_assert(sizeof(struct xbd_book_snapshot) == XBD_BLOCK_SIZE, "snapshot");
+_Static_assert(sizeof(struct xbd_book_base) == XBD_BLOCK_SIZE, "base");
 _Static_assert(sizeof(struct xbd_book_keys) == 464, "keys");
 _Static_assert(XBD_BOOK_PART <= XBD_CONTROL_MAX, "BOOK_R");
 _Static_assert(XBD_REGION_BLOCKS * sizeof(struct xbd_list_entry) == XBD_BOOK_PART, "BOOK_R");

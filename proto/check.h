@@ -9,6 +9,7 @@
 
 #include "book.h"
 #include "copy.h"
+#include "history.h"
 #include "siphash.h"
 #include "verdict.h"
 #include "wire.h"
@@ -44,6 +45,8 @@ XBD_INLINE __u8 xbd_type_flags(__u8 type)
 		return XBD_F_TRIM | XBD_F_ZERO | XBD_F_RETRY;
 	case XBD_T_REPAIR:
 		return XBD_F_TRIM | XBD_F_ZERO | XBD_F_RETRY | XBD_F_MORE | XBD_F_COPIED;
+	case XBD_T_KEEP:
+		return XBD_F_TRIM | XBD_F_ZERO | XBD_F_BAD;
 	case XBD_T_ACK:
 		return XBD_F_VOTER | XBD_F_PARTIAL;
 	case XBD_T_READ:
@@ -55,6 +58,7 @@ XBD_INLINE __u8 xbd_type_flags(__u8 type)
 	case XBD_T_LEASED:
 		return XBD_F_BAD;
 	case XBD_T_REGIONS_R:
+	case XBD_T_CUTS_R:
 		return XBD_F_MORE;
 	default:
 		return 0;
@@ -77,6 +81,8 @@ XBD_INLINE int xbd_type_fenced(__u8 type)
 	case XBD_T_PEER:
 	case XBD_T_LEASE:
 	case XBD_T_RELEASE:
+	case XBD_T_CUT:
+	case XBD_T_KEEP:
 		return 1;
 	default:
 		return 0;
@@ -120,11 +126,11 @@ XBD_INLINE int xbd_check_blocks(const struct xbd_hdr *h)
 		empty = 1;
 	if (count == 0 || count > (empty ? XBD_RANGE_BLOCKS : XBD_OP_BLOCKS))
 		return XBD_V_COUNT;
-	if (h->type == XBD_T_REPAIR && count != 1)
+	if ((h->type == XBD_T_REPAIR || h->type == XBD_T_KEEP) && count != 1)
 		return XBD_V_COUNT;
 	if (h->block >= XBD_BLOCKS_END || count > XBD_BLOCKS_END - h->block)
 		return XBD_V_RANGE;
-	if (h->type == XBD_T_READ)
+	if (h->type == XBD_T_READ || h->type == XBD_T_PEEK)
 		return h->len || h->nfrag || h->frag ? XBD_V_LENGTH : XBD_V_ACCEPTED;
 	if (empty)
 		return h->len || h->nfrag || h->frag ? XBD_V_LENGTH : XBD_V_ACCEPTED;
@@ -197,6 +203,10 @@ XBD_INLINE int xbd_check_control(const struct xbd_hdr *h)
 		return XBD_BODY_IS(h->len == 0);
 	case XBD_T_BOOK_R:
 		return XBD_BODY_IS(h->len == (status ? 0 : XBD_BOOK_PART));
+	case XBD_T_CUTS_R:
+		if (h->count > XBD_CUTS_MAX)
+			return XBD_V_COUNT;
+		return XBD_BODY_IS(h->len == h->count * sizeof(struct xbd_cut));
 	case XBD_T_COPY:
 		if (!h->count || h->count > XBD_OP_BLOCKS)
 			return XBD_V_COUNT;
@@ -244,9 +254,9 @@ XBD_INLINE int xbd_check(const struct xbd_hdr *h, __u32 body_len, enum xbd_side 
 	if (h->len + xbd_seal_len(h) != body_len)
 		return XBD_V_LENGTH;
 	if (h->type == XBD_T_WRITE || h->type == XBD_T_READ || h->type == XBD_T_DATA ||
-	    h->type == XBD_T_REPAIR)
+	    h->type == XBD_T_REPAIR || h->type == XBD_T_KEEP || h->type == XBD_T_PEEK)
 		return xbd_check_blocks(h);
-	if (h->type == XBD_T_LIST && h->block % XBD_REGION_BLOCKS)
+	if ((h->type == XBD_T_LIST || h->type == XBD_T_PEEK_LIST) && h->block % XBD_REGION_BLOCKS)
 		return XBD_V_RANGE;
 	if (xbd_is_probe(h))
 		return xbd_check_probe(h);

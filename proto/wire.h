@@ -110,7 +110,17 @@
 	X(COPY, 42, 1, COPY, "send REPAIRs of these blocks to another node")                       \
 	X(COPY_R, 43, 0, NONE, "blocks of a COPY that were not sent")                              \
 	X(BOOK, 44, 1, NONE, "read from a volume's book, outside of any epoch")                    \
-	X(BOOK_R, 45, 0, BOOK, "a part of a block of the book")
+	X(BOOK_R, 45, 0, BOOK, "a part of a block of the book")                                    \
+	X(CUT, 46, 1, NONE, "add, seal or drop the cut of a snapshot")                             \
+	X(CUT_R, 47, 0, NONE, "outcome of CUT")                                                    \
+	X(CUTS, 48, 1, NONE, "query the cuts of a shard, outside of any epoch")                    \
+	X(CUTS_R, 49, 0, CUTS, "cuts of a shard")                                                  \
+	X(KEEP, 50, 1, FRAG, "set one block in the view of a cut")                                 \
+	X(VIEW, 51, 1, NONE, "request a ticket for the view of a cut")                             \
+	X(VIEW_R, 52, 0, NONE, "the ticket")                                                       \
+	X(PEEK, 53, 1, NONE, "READ from a view, with a ticket")                                    \
+	X(PEEK_LIST, 54, 1, NONE, "LIST of a view, with a ticket")                                 \
+	X(PEEK_REGIONS, 55, 1, NONE, "REGIONS, with a ticket")
 
 enum xbd_type {
 #define X(name, value, to_store, body, text) XBD_T_##name = value,
@@ -150,7 +160,8 @@ enum xbd_type {
 	X(EXISTS, 6, "the shard exists with other members")                                        \
 	X(MOVED, 7, "the shard has moved from this store; PROMISED lists its members")             \
 	X(CONFLICT, 8, "the block's version is not the expected one")                              \
-	X(INVALID, 9, "the request is invalid for this store")
+	X(INVALID, 9, "the request is invalid for this store")                                     \
+	X(NOTWHOLE, 10, "the store does not hold the complete snapshot")
 
 enum xbd_status {
 #define X(name, value, text) XBD_S_##name = value,

@@ -102,6 +102,9 @@ struct co_effects {
 	/* Encrypts or decrypts block number `block` of the volume; `in` may be `out`. Only called
 	 * with co_config.has_key. */
 	void (*crypt)(void *ctx, bool encrypt, uint64_t block, const uint8_t *in, uint8_t *out);
+	/* The lowest cut above `after` that the book has for shard `index`; 0 = none. Only called
+	 * after co_cuts_changed (history.h). NULL: the volume has no snapshots. */
+	uint64_t (*next_cut)(void *ctx, uint32_t index, uint64_t after);
 };
 
 struct co_shard_config {
@@ -178,6 +181,7 @@ struct co_config {
 	X(repairs, "blocks repaired on a replica")                                                 \
 	X(moved, "repaired data blocks that moves copied to new stores")                           \
 	X(direct_repairs, "blocks repaired directly from another node")                            \
+	X(kept_repairs, "blocks of snapshots repaired on a replica")                               \
 	X(lagged, "operations that a replica missed and receives by resync")                       \
 	X(folded, "ACKs collected by in-kernel aggregation")                                       \
 	X(opens, "epochs opened")                                                                  \
@@ -229,6 +233,7 @@ struct co_replica_status {
 	bool no_space; /* ... because the storage below its store is full */
 	struct xbd_uuid store;
 	uint64_t lag_regions; /* regions that may differ */
+	bool lacks_history;   /* it is not known to be whole for all snapshots */
 	uint64_t rtt_us;
 	uint64_t inflight_bytes;
 	bool disk_hung, disk_failed;
@@ -248,9 +253,10 @@ struct co_shard_status {
 	uint32_t served_epoch; /* the last one in which it served; 0 = none */
 	enum co_shard_phase phase;
 	uint8_t n, w;
-	uint8_t wanted;	 /* replicas; more than n after disks were declared lost */
-	bool old_copy;	 /* it cannot open because a store is a clone or an old copy */
-	bool superseded; /* ... or because only disks from before a declaration of loss answer */
+	uint8_t wanted;	    /* replicas; more than n after disks were declared lost */
+	bool old_copy;	    /* it cannot open because a store is a clone or an old copy */
+	bool superseded;    /* ... or because only disks from before a declaration of loss answer */
+	uint32_t lost_cuts; /* snapshots for which no member is whole */
 	uint64_t inflight;
 	struct co_replica_status replica[XBD_SLOTS];
 };

@@ -42,7 +42,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "proto/wire.h"
+#include "proto/history.h"
 #include "store/disk.h"
 #include "store/finding.h"
 
@@ -60,12 +60,28 @@ enum store_kind {
 		      * of a retired shard that may be forgotten if there is no space for one more
 		      */
 	STORE_DROP,  /* drop the shard's blocks; state becomes the one given (a tombstone) */
+	/*
+	 * Adds the cut `cut`, not whole; with STORE_F_SEAL marks it whole (-ENODATA: there is no
+	 * such cut), with STORE_F_DROP removes it. Repeating any of them changes nothing. Changes
+	 * that are submitted after the end of an addition keep the versions that the cut sees.
+	 */
+	STORE_CUT,
+	/*
+	 * One block: the view of `cut` gets version `ver`, and all other versions between the two
+	 * are removed; `ver` 0 removes all up to the cut. Content and flags as for REPAIR, or
+	 * STORE_F_BAD, which never replaces a good copy of `ver`. -ENODATA: no such cut. -ESTALE:
+	 * the live version is another one and not above the cut.
+	 */
+	STORE_KEEP,
 };
 
 #define STORE_F_TRIM   0x01 /* ZERO, REPAIR: space is given back, flag kept in the table */
 #define STORE_F_ZERO   0x02 /* REPAIR: content is zeroes, no buf */
 #define STORE_F_DATA   0x04 /* REGIONS: those with data, whatever their versions */
 #define STORE_F_DEFRAG 0x08 /* READ, REPAIR: the store's own, which moves a block (defrag.h) */
+#define STORE_F_SEAL   0x10 /* CUT */
+#define STORE_F_DROP   0x20 /* CUT */
+#define STORE_F_BAD    0x40 /* KEEP: no good copy exists, no buf */
 
 /* Outcome of one block of a STORE_READ. */
 struct store_block {
@@ -87,8 +103,9 @@ struct store_op {
 	uint32_t block;	 /* first block (REGIONS: first region) */
 	uint64_t ver;	 /* version (REGIONS: since) */
 	uint64_t expect; /* REPAIR: version that must be held; out: version held afterwards */
-	uint64_t slot;	 /* REPAIR with STORE_F_DEFRAG: the slot to take if it is free */
-	uint8_t *buf;	 /* WRITE, READ, REPAIR: count * XBD_BLOCK_SIZE bytes, 4096-aligned */
+	uint64_t cut;  /* CUT, KEEP; READ, LIST: the view of this cut (-ENODATA), 0 = live blocks */
+	uint64_t slot; /* REPAIR with STORE_F_DEFRAG: the slot to take if it is free */
+	uint8_t *buf;  /* WRITE, READ, REPAIR: count * XBD_BLOCK_SIZE bytes, 4096-aligned */
 	union {
 		const uint32_t *crc;	       /* WRITE, REPAIR: checksum of each block, verified by
 						* the caller already (crc32c_block) */
@@ -241,6 +258,9 @@ void store_bind(struct store *st, const struct xbd_uuid *cluster);
  */
 bool store_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uint64_t *ver);
 bool store_is_reading_tables(const struct store *st);
+/* Fills in up to `max` cuts of the shard from `from` on, in ascending order; returns how many. */
+size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, struct xbd_cut *out,
+		       size_t max);
 /* What is still known of the retired shards whose place was given to others: the highest number,
  * and the highest epoch that any of them had promised. */
 struct store_forgotten {

@@ -107,3 +107,16 @@ const char *store_error_text(const struct store *st)
 {
 	return st->error_text;
 }
+
+size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, struct xbd_cut *out,
+		       size_t max)
+{
+	(void)st, (void)shard, (void)from, (void)out, (void)max;
+	return 0;
+}
+
+bool store_has_damaged_history(const struct store *st, uint32_t shard)
+{
+	(void)st, (void)shard;
+	return false;
+}

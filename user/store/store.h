@@ -261,6 +261,8 @@ bool store_is_reading_tables(const struct store *st);
 /* Fills in up to `max` cuts of the shard from `from` on, in ascending order; returns how many. */
 size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, struct xbd_cut *out,
 		       size_t max);
+/* Does any cut of the shard have XBD_CUT_F_DAMAGED? Cheap. */
+bool store_has_damaged_history(const struct store *st, uint32_t shard);
 /* What is still known of the retired shards whose place was given to others: the highest number,
  * and the highest epoch that any of them had promised. */
 struct store_forgotten {

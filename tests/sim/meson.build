@@ -9,7 +9,7 @@ lib_store_renamed = static_library('store_renamed', store_src, '../unit/store/au
     include_directories: inc)
 sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'checker.c', 'client.c', 'cohost.c', 'coordinators.c',
     'create.c', 'event.c', 'faults.c', 'fdisk.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
-    'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c', 'ondisk.c', 'options.c',
+    'mhistory.c', 'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c', 'ondisk.c', 'options.c',
     'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c', 'play_main.c', 'play_net.c', 'play_script.c',
     'play_watch.c', 'rdamage.c', 'relay.c', 'rstore.c', 'run.c', 'shim.c', 'startup.c', 'version.c',
     '../../user/volume/handover.c')

@@ -33,10 +33,16 @@ struct mdisk *mdisk_new(struct sim *s, uint8_t host)
 		struct mshard *sh = &d->shard[i];
 
 		sh->nregions = (s->shard_blocks[i] + XBD_REGION_BLOCKS - 1) / XBD_REGION_BLOCKS;
-		sh->region = arena_zero(&s->arena, sh->nregions * sizeof(*sh->region));
+		sh->region = arena_zero(&s->arena,
+					(sh->nregions + MSTORE_BOOK_REGIONS) * sizeof(*sh->region));
 		audit_touch_all(s, i);
 	}
 	return d;
+}
+
+static void *duplicate(struct sim *s, const void *from, size_t size)
+{
+	return from ? memcpy(arena_get(&s->arena, size), from, size) : NULL;
 }
 
 static struct mregion *region_copy(struct sim *s, const struct mregion *from)
@@ -44,12 +50,11 @@ static struct mregion *region_copy(struct sim *s, const struct mregion *from)
 	struct mregion *to = arena_get(&s->arena, sizeof(*to));
 
 	*to = *from;
-	for (unsigned i = 0; i < XBD_REGION_BLOCKS; i++) {
-		if (!from->b[i].data)
-			continue;
-		to->b[i].data = arena_get(&s->arena, XBD_BLOCK_SIZE);
-		memcpy(to->b[i].data, from->b[i].data, XBD_BLOCK_SIZE);
-	}
+	for (unsigned i = 0; i < XBD_REGION_BLOCKS; i++)
+		for (struct mblock *b = &to->b[i]; b; b = b->older) {
+			b->data = duplicate(s, b->data, XBD_BLOCK_SIZE);
+			b->older = duplicate(s, b->older, sizeof(*b));
+		}
 	return to;
 }
 
@@ -64,32 +69,47 @@ struct mdisk *mdisk_copy(const struct mdisk *d)
 
 		to->shard[i].used = sh->used;
 		to->shard[i].state = sh->state;
-		for (uint32_t r = 0; r < sh->nregions; r++)
+		to->shard[i].cut = duplicate(d->sim, sh->cut, sh->cuts_max * sizeof(*sh->cut));
+		to->shard[i].ncuts = sh->ncuts;
+		to->shard[i].cuts_max = sh->cuts_max;
+		to->shard[i].nkept = sh->nkept;
+		for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++)
 			if (sh->region[r])
 				to->shard[i].region[r] = region_copy(d->sim, sh->region[r]);
 	}
 	return to;
 }
 
+uint32_t mshard_region_start(const struct mshard *sh, uint32_t index)
+{
+	return index < sh->nregions ? index * XBD_REGION_BLOCKS
+				    : XBD_BOOK_AT + (index - sh->nregions) * XBD_REGION_BLOCKS;
+}
+
+/* NULL = the block is outside the shard and its book. */
+static struct mregion **region_of(const struct mshard *sh, uint32_t block)
+{
+	if (block / XBD_REGION_BLOCKS < sh->nregions)
+		return &sh->region[block / XBD_REGION_BLOCKS];
+	if (block < XBD_BOOK_AT || block >= XBD_BLOCKS_END)
+		return NULL;
+	return &sh->region[sh->nregions + (block - XBD_BOOK_AT) / XBD_REGION_BLOCKS];
+}
+
 const struct mblock *mdisk_block(const struct mdisk *d, unsigned shard, uint32_t block)
 {
 	const struct mshard *sh = &d->shard[shard];
-	const struct mregion *r;
+	struct mregion **r = sh->used ? region_of(sh, block) : NULL;
 
-	if (!sh->used || block / XBD_REGION_BLOCKS >= sh->nregions)
-		return NULL;
-	r = sh->region[block / XBD_REGION_BLOCKS];
-	return r ? &r->b[block % XBD_REGION_BLOCKS] : NULL;
+	return r && *r ? &(*r)->b[block % XBD_REGION_BLOCKS] : NULL;
 }
 
 struct mblock *mdisk_block_make(struct mdisk *d, unsigned shard, uint32_t block)
 {
-	struct mshard *sh = &d->shard[shard];
-	struct mregion **r;
+	struct mregion **r = region_of(&d->shard[shard], block);
 
-	if (block / XBD_REGION_BLOCKS >= sh->nregions)
+	if (!r)
 		return NULL;
-	r = &sh->region[block / XBD_REGION_BLOCKS];
 	if (!*r)
 		*r = arena_zero(&d->sim->arena, sizeof(**r));
 	return &(*r)->b[block % XBD_REGION_BLOCKS];
@@ -106,22 +126,26 @@ void mdisk_set_state(struct mdisk *d, unsigned shard, const struct xbd_state *st
 	sh->state = *st;
 }
 
-static void set_block(struct mdisk *d, unsigned shard, struct mblock *b, const struct store_op *op,
-		      uint32_t i)
+void mblock_free_data(struct mdisk *d, struct mblock *b)
 {
-	bool zero = op->kind == STORE_ZERO || (op->kind == STORE_REPAIR && op->flags);
+	if (b->data) {
+		*(void **)b->data = d->free_data;
+		d->free_data = b->data;
+	}
+	b->data = NULL;
+}
 
-	audit_touch(d->sim, shard, op->block + i);
+void mblock_set(struct mdisk *d, struct mblock *b, const struct store_op *op, uint32_t i)
+{
+	bool zero = op->kind == STORE_ZERO || (op->kind != STORE_WRITE && op->flags);
+
 	b->ver = op->ver;
-	b->rot = b->bad = false;
+	b->rot = b->bad = op->flags & STORE_F_BAD;
+	d->any_bad |= b->bad;
 	b->flags = op->flags & STORE_F_TRIM ? XBD_F_TRIM : 0;
 	b->crc = zero ? 0 : op->crc[i];
-	if (zero) {
-		if (b->data) {
-			*(void **)b->data = d->free_data;
-			d->free_data = b->data;
-		}
-		b->data = NULL;
+	if (zero || d->fd) { /* a shadow has no contents */
+		mblock_free_data(d, b);
 		return;
 	}
 	if (!b->data && d->free_data) {
@@ -138,11 +162,17 @@ static void apply_write(struct mdisk *d, unsigned shard, struct store_op *op, bo
 	for (uint32_t i = 0; i < op->count; i++) {
 		struct mblock *b = mdisk_block_make(d, shard, op->block + i);
 
-		if (!b || (b->ver >= op->ver && XBD_RULE(B2_ORDER)) ||
-		    (torn && prng_percent(&d->sim->fault, 50)))
+		if (!b)
+			continue;
+		if (b->ver >= op->ver && XBD_RULE(B2_ORDER)) {
+			if (d->shard[shard].ncuts && !(torn && prng_percent(&d->sim->fault, 50)))
+				mhistory_put_late(d, shard, op, i);
+			continue;
+		}
+		if (torn && prng_percent(&d->sim->fault, 50))
 			continue;
 		invariants_write(d, shard, op->block + i, op->ver);
-		set_block(d, shard, b, op, i);
+		mhistory_put(d, shard, op, i);
 	}
 }
 
@@ -160,7 +190,7 @@ static void apply_repair(struct mdisk *d, unsigned shard, struct store_op *op)
 		return;
 	}
 	invariants_repair(d, shard, op->block, op->ver);
-	set_block(d, shard, b, op, 0);
+	mhistory_put(d, shard, op, 0);
 	op->expect = op->ver;
 }
 
@@ -168,14 +198,14 @@ static void apply_read(struct mdisk *d, unsigned shard, struct store_op *op)
 {
 	for (uint32_t i = 0; i < op->count; i++) {
 		uint8_t *to = op->buf + (size_t)i * XBD_BLOCK_SIZE;
-		struct mblock *b = (struct mblock *)mdisk_block(d, shard, op->block + i);
+		struct mblock *b = mhistory_view(d, shard, op->block + i, op->cut);
 
 		op->blocks[i] = (struct store_block){.flags = XBD_F_ZERO};
 		if (!b || !b->data) {
 			memset(to, 0, XBD_BLOCK_SIZE);
 			if (b) {
 				op->blocks[i].ver = b->ver;
-				op->blocks[i].flags |= b->flags;
+				op->blocks[i].flags = b->bad ? XBD_F_BAD : XBD_F_ZERO | b->flags;
 			}
 			continue;
 		}
@@ -191,15 +221,15 @@ static void apply_read(struct mdisk *d, unsigned shard, struct store_op *op)
 static void apply_list(struct mdisk *d, unsigned shard, struct store_op *op)
 {
 	for (uint32_t i = 0; i < XBD_REGION_BLOCKS; i++) {
-		const struct mblock *b = mdisk_block(d, shard, op->block + i);
+		const struct mblock *b = mhistory_view(d, shard, op->block + i, op->cut);
 
 		op->list[i] = (struct xbd_list_entry){0};
 		if (b)
 			op->list[i] = (struct xbd_list_entry){
 				.ver = b->ver,
 				.crc = b->crc,
-				.flags = (b->ver && !b->data ? XBD_F_ZERO : 0) | b->flags |
-					 (b->bad ? XBD_F_BAD : 0),
+				.flags = (b->ver && !b->data && !b->bad ? XBD_F_ZERO : 0) |
+					 b->flags | (b->bad ? XBD_F_BAD : 0),
 			};
 	}
 }
@@ -216,10 +246,14 @@ static bool is_asked_for(const struct mregion *r, const struct store_op *op)
 static void apply_regions(struct mdisk *d, unsigned shard, struct store_op *op)
 {
 	const struct mshard *sh = &d->shard[shard];
-	uint32_t n = 0, r = op->block;
+	uint32_t n = 0;
 
-	for (op->more = 0; r < sh->nregions; r++) {
-		if (!is_asked_for(sh->region[r], op))
+	op->more = 0;
+	for (uint32_t i = min_u32(op->block, sh->nregions); i < sh->nregions + MSTORE_BOOK_REGIONS;
+	     i++) {
+		uint32_t r = mshard_region_start(sh, i) / XBD_REGION_BLOCKS;
+
+		if (r < op->block || !is_asked_for(sh->region[i], op))
 			continue;
 		if (n == op->count) {
 			op->more = 1;
@@ -232,7 +266,8 @@ static void apply_regions(struct mdisk *d, unsigned shard, struct store_op *op)
 
 static void drop_blocks(struct mshard *sh)
 {
-	memset(sh->region, 0, sh->nregions * sizeof(*sh->region));
+	memset(sh->region, 0, (sh->nregions + MSTORE_BOOK_REGIONS) * sizeof(*sh->region));
+	sh->ncuts = sh->nkept = 0;
 }
 
 void store_trace(const struct sim *s, unsigned node, const struct store_op *op,
@@ -246,6 +281,12 @@ void store_trace(const struct sim *s, unsigned node, const struct store_op *op,
 			  op->block, XBD_VER_EPOCH(op->ver), (unsigned long)XBD_VER_SEQ(op->ver),
 			  op->res, XBD_VER_EPOCH(op->expect),
 			  (unsigned long)XBD_VER_SEQ(op->expect));
+	else if (op->kind == STORE_CUT || op->kind == STORE_KEEP)
+		sim_trace(s, "store %u %s shard %u cut %u.%lu flags %#x block %u ver %u.%lu res %d",
+			  node, op->kind == STORE_CUT ? "CUT" : "KEEP", op->shard,
+			  XBD_VER_EPOCH(op->cut), (unsigned long)XBD_VER_SEQ(op->cut), op->flags,
+			  op->block, XBD_VER_EPOCH(op->ver), (unsigned long)XBD_VER_SEQ(op->ver),
+			  op->res);
 	else if (op->kind == STORE_STATE)
 		sim_trace(s, "store %u STATE prom %u synced %u comp %u.%lu rec %u/%u d %#x w %u",
 			  node, st->prom, st->synced, XBD_VER_EPOCH(st->comp),
@@ -253,22 +294,34 @@ void store_trace(const struct sim *s, unsigned node, const struct store_op *op,
 			  st->rec.d_mask, st->rec.w);
 }
 
-/* Overwriting is always possible. */
+/* Overwriting is always possible, unless a cut sees the old version. */
 static bool has_room(struct mdisk *d, unsigned shard, const struct store_op *op)
 {
-	uint32_t n = 0, room = op->kind == STORE_REPAIR ? d->room + MSTORE_SPARE : d->room;
+	bool repairs = op->kind == STORE_REPAIR || op->kind == STORE_KEEP;
+	uint32_t n = 0, room = repairs ? d->room + MSTORE_SPARE : d->room;
 
-	if (!d->full || (op->kind != STORE_WRITE && (op->kind != STORE_REPAIR || op->flags)))
+	if (!d->full || (op->kind != STORE_WRITE && (!repairs || op->flags)))
 		return true;
 	for (uint32_t i = 0; i < op->count; i++) {
-		const struct mblock *b = mdisk_block(d, shard, op->block + i);
+		const struct mblock *b = mhistory_view(d, shard, op->block + i, op->cut);
 
-		n += !b || !b->data;
+		if (!b || !b->data)
+			n++;
+		else if (op->kind == STORE_KEEP)
+			n += b->ver != op->ver;
+		else
+			n += mhistory_sees(&d->shard[shard], op->block + i, b->ver, op->ver);
 	}
 	if (n > room)
 		return false;
 	d->room = d->room > n ? d->room - n : 0;
 	return true;
+}
+
+static bool needs_cut(const struct store_op *op)
+{
+	return op->kind == STORE_KEEP ||
+	       (op->cut && (op->kind == STORE_READ || op->kind == STORE_LIST));
 }
 
 static void apply(struct sim *s, struct mop *m)
@@ -295,12 +348,18 @@ static void apply(struct sim *s, struct mop *m)
 		op->res = -XBD_ENOTFOUND;
 		return;
 	}
-	if (!has_room(m->disk, (unsigned)i, op))
+	if (op->kind == STORE_CUT)
+		op->res = mhistory_cut(m->disk, (unsigned)i, op);
+	else if (needs_cut(op) && !mhistory_find_cut(sh, op->cut))
+		op->res = -ENODATA;
+	else if (!has_room(m->disk, (unsigned)i, op))
 		op->res = -ENOSPC;
 	else if (op->kind == STORE_WRITE || op->kind == STORE_ZERO)
 		apply_write(m->disk, (unsigned)i, op, false);
 	else if (op->kind == STORE_REPAIR)
 		apply_repair(m->disk, (unsigned)i, op);
+	else if (op->kind == STORE_KEEP)
+		op->res = mhistory_keep(m->disk, (unsigned)i, op);
 	else if (op->kind == STORE_READ)
 		apply_read(m->disk, (unsigned)i, op);
 	else if (op->kind == STORE_LIST)
@@ -364,9 +423,10 @@ void mstore_submit(struct store *st, struct store_op *op)
 	st->host->disk_stalled |= at - s->now >= DISK_HUNG_NS / 2;
 	m->begun_at = host_now(st->host);
 	disk_watch_begin(&st->host->watch, disk_kind(op), m->begun_at);
-	if (op->kind == STORE_STATE || op->kind == STORE_DROP) {
+	if (op->kind == STORE_STATE || op->kind == STORE_DROP || op->kind == STORE_CUT) {
 		XBD_ASSERT(i >= 0);
-		m->state = *op->state;
+		if (op->kind != STORE_CUT)
+			m->state = *op->state;
 		if (at <= d->shard[i].state_at)
 			at = d->shard[i].state_at + 1;
 		d->shard[i].state_at = at;
@@ -396,7 +456,8 @@ void mstore_crash(struct mdisk *d)
 		if (!m->applied && !d->failed && i >= 0 && prng_percent(&d->sim->fault, 50)) {
 			if (op->kind == STORE_WRITE || op->kind == STORE_ZERO)
 				apply_write(d, (unsigned)i, op, true);
-			else if (op->kind == STORE_REPAIR || op->kind == STORE_STATE)
+			else if (op->kind == STORE_REPAIR || op->kind == STORE_STATE ||
+				 op->kind == STORE_CUT || op->kind == STORE_KEEP)
 				mstore_apply(d->sim, m);
 		}
 		m->op = NULL; /* its event finds nothing to do */

@@ -16,15 +16,18 @@
 /* Blocks that repairs may still fill on a full disk. */
 #define MSTORE_SPARE 64u
 
+#define MSTORE_BOOK_REGIONS (XBD_BOOK_BLOCKS / XBD_REGION_BLOCKS)
+
 struct mblock {
 	uint64_t ver;
 	uint8_t *data; /* NULL = zeroes */
 	uint32_t crc;
-	uint8_t flags; /* XBD_F_TRIM */
-	bool rot;      /* content damaged */
-	bool bad;      /* ... and the store knows */
-	bool unsure;   /* shadow: a crash may have changed it */
-	uint64_t at;   /* shadow: when it was written */
+	uint8_t flags;	      /* XBD_F_TRIM */
+	bool rot;	      /* content damaged */
+	bool bad;	      /* ... and the store knows */
+	bool unsure;	      /* shadow: a crash may have changed it */
+	uint64_t at;	      /* shadow: when it was written */
+	struct mblock *older; /* the versions that cuts see, in descending order */
 };
 
 struct mregion {
@@ -32,12 +35,15 @@ struct mregion {
 };
 
 struct mshard {
-	bool used, want; /* want: shadow of `used`, while an operation runs */
-	bool kept;	 /* shadow: the store must hold what it held before its restart */
-	uint32_t nregions;
+	bool used, want;   /* want: shadow of `used`, while an operation runs */
+	bool kept;	   /* shadow: the store must hold what it held before its restart */
+	uint32_t nregions; /* of data; MSTORE_BOOK_REGIONS follow them in `region` */
 	uint64_t state_at; /* when the last change of state takes effect */
 	struct xbd_state state;
 	struct mregion **region;
+	struct xbd_cut *cut; /* in ascending order, without `kept` and XBD_CUT_F_DAMAGED */
+	uint32_t ncuts, cuts_max;
+	uint32_t nkept; /* older versions */
 };
 
 struct mop {
@@ -80,10 +86,31 @@ struct mdisk *mdisk_copy(const struct mdisk *d);
 /* The block on the medium; NULL = shard not held or never written. */
 const struct mblock *mdisk_block(const struct mdisk *d, unsigned shard, uint32_t block);
 struct mblock *mdisk_block_make(struct mdisk *d, unsigned shard, uint32_t block);
+/* The first block of sh->region[index]. */
+uint32_t mshard_region_start(const struct mshard *sh, uint32_t index);
+/* The block gets the version and content of block i of the operation. */
+void mblock_set(struct mdisk *d, struct mblock *b, const struct store_op *op, uint32_t i);
+void mblock_free_data(struct mdisk *d, struct mblock *b);
 /* The state of a shard becomes durable. */
 void mdisk_set_state(struct mdisk *d, unsigned shard, const struct xbd_state *st);
 /* Shard index by id, or -1. */
 int sim_shard_index(const struct sim *s, uint32_t id);
+
+/* mhistory.c: cuts and the versions that they see. */
+struct xbd_cut *mhistory_find_cut(const struct mshard *sh, uint64_t cut);
+/* Does a cut see version `ver` of this block, if `next` is the one above it? */
+bool mhistory_sees(const struct mshard *sh, uint32_t block, uint64_t ver, uint64_t next);
+/* The version in the view of the cut (0 = live); NULL = none. */
+struct mblock *mhistory_view(const struct mdisk *d, unsigned shard, uint32_t block, uint64_t cut);
+/* Block i of a WRITE or ZERO, or a REPAIR that has found the version it expects. */
+void mhistory_put(struct mdisk *d, unsigned shard, const struct store_op *op, uint32_t i);
+/* A write that is older than the live version. */
+void mhistory_put_late(struct mdisk *d, unsigned shard, const struct store_op *op, uint32_t i);
+int mhistory_cut(struct mdisk *d, unsigned shard, const struct store_op *op);
+int mhistory_keep(struct mdisk *d, unsigned shard, const struct store_op *op);
+size_t mhistory_list_cuts(const struct mshard *sh, uint64_t from, struct xbd_cut *out, size_t max);
+bool mhistory_is_damaged(const struct mshard *sh);
+bool store_has_damaged_history(const struct store *st, uint32_t shard);
 
 /* The model as a store. */
 void store_trace(const struct sim *s, unsigned node, const struct store_op *op,

@@ -15,6 +15,9 @@ void rstore_kick(struct store *st);
 bool rstore_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uint64_t *ver);
 uint64_t rstore_free_space(const struct store *st);
 const struct xbd_state *rstore_state(const struct store *st, uint32_t shard);
+__attribute__((weak)) size_t real_store_list_cuts(const struct rstore *st, uint32_t shard,
+						  uint64_t from, struct xbd_cut *out, size_t max);
+__attribute__((weak)) bool real_store_has_damaged_history(const struct rstore *st, uint32_t shard);
 /* The event loop turns now and then though nothing happens. */
 void rstore_idle(struct sim *s);
 /* EV_DISK */

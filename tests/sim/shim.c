@@ -11,9 +11,10 @@
 
 static void audit_submit(struct store *st, const struct store_op *op)
 {
-	bool zero = op->kind == STORE_ZERO || (op->kind == STORE_REPAIR && op->flags);
+	bool zero = op->kind == STORE_ZERO || (op->kind != STORE_WRITE && op->flags);
 
-	if (op->kind != STORE_WRITE && op->kind != STORE_REPAIR && op->kind != STORE_ZERO)
+	if (op->kind != STORE_WRITE && op->kind != STORE_REPAIR && op->kind != STORE_ZERO &&
+	    (op->kind != STORE_KEEP || op->flags & STORE_F_BAD))
 		return;
 	for (uint32_t i = 0; i < op->count; i++)
 		audit_content(st->sim, op->shard, op->block + i, op->ver, zero ? 0 : op->crc[i]);
@@ -86,6 +87,27 @@ bool store_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uin
 		return rstore_find_bad_block(st, shard, block, ver);
 	return model_bad(st, shard, from, end, block, ver) ||
 	       model_bad(st, shard, 0, from < end ? from : end, block, ver);
+}
+
+size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, struct xbd_cut *out,
+		       size_t max)
+{
+	int k = sim_shard_index(st->sim, shard);
+
+	if (st->real)
+		return real_store_list_cuts ? real_store_list_cuts(st->real, shard, from, out, max)
+					    : 0;
+	return k < 0 ? 0 : mhistory_list_cuts(&st->disk->shard[k], from, out, max);
+}
+
+bool store_has_damaged_history(const struct store *st, uint32_t shard)
+{
+	int k = sim_shard_index(st->sim, shard);
+
+	if (st->real)
+		return real_store_has_damaged_history &&
+		       real_store_has_damaged_history(st->real, shard);
+	return k >= 0 && st->disk->any_bad && mhistory_is_damaged(&st->disk->shard[k]);
 }
 
 struct store_forgotten store_forgotten(const struct store *st)

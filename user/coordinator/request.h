@@ -28,9 +28,10 @@
 enum co_kind { CO_READ, CO_WRITE, CO_TRIM, CO_ZERO, CO_FLUSH, CO_MAP, CO_EXTENTS };
 
 /* CO_MAP: one byte per block. */
-#define CO_MAP_ZERO 0x01 /* reads as zeroes */
-#define CO_MAP_HOLE 0x02 /* takes no space */
-#define CO_MAP_ASK  0x04 /* only in a struct co_run: some of it may hold data; CO_MAP tells */
+#define CO_MAP_ZERO    0x01 /* reads as zeroes */
+#define CO_MAP_HOLE    0x02 /* takes no space */
+#define CO_MAP_ASK     0x04 /* only in a struct co_run: some of it may hold data; CO_MAP tells */
+#define CO_MAP_CHANGED 0x08 /* only in a struct co_run of a request with `older` */
 
 /*
  * CO_EXTENTS: what the range holds, run by run, at a cost that follows the data in it. The runs may
@@ -49,6 +50,7 @@ struct co_req {
 	bool in_book; /* `offset` is in the book (proto/book.h) */
 	/* WRITE: the coordinator has encrypted `buf`. False when the caller has filled it. */
 	bool is_encrypted;
+	uint16_t older;	 /* EXTENTS of a snapshot: compare with that one (view/view.h); 0 = no */
 	uint32_t len;	 /* bytes; FLUSH 0 */
 	uint64_t offset; /* bytes, in the volume */
 	uint8_t *buf;	 /* 4096-aligned image of the whole blocks touched: the client's bytes start

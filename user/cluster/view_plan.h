@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* All that a reader (view/view.h) needs to know of a snapshot, from the metadata and the books. */
+#ifndef XBD_CLUSTER_VIEW_PLAN_H
+#define XBD_CLUSTER_VIEW_PLAN_H
+
+#include "cluster/book_records.h"
+#include "view/view.h"
+
+struct view_plan {
+	struct view_config config;
+	struct meta_volume v;	  /* the snapshot's volume */
+	struct book_block record; /* the snapshot */
+	/* By node index. One without a name is in use by nobody. */
+	struct meta_node node[VIEW_NODES_MAX];
+	uint32_t nnodes;
+};
+
+/* Splits VOLUME@NAME. 1 = done, 0 = it has no "@", -EINVAL with cl->why. */
+int view_plan_parse(struct cluster *cl, const char *text, char volume[XBD_NAME_MAX + 1],
+		    char name[XBD_NAME_MAX + 1]);
+
+/*
+ * These open the metadata if need be. -XBD_ENOTFOUND: there is no such volume or snapshot. Every
+ * error has its cl->why, and leaves *out NULL.
+ */
+
+/* with_older: config.snapshot also has all older snapshots of the volume: see view_plan_find. */
+int view_plan_load(struct cluster *cl, const char *volume, const char *name, bool with_older,
+		   struct view_plan **out);
+/* The snapshot that a base names, hidden or not. Its volume is found by UUID. */
+int view_plan_load_base(struct cluster *cl, const struct xbd_book_base *base,
+			struct view_plan **out);
+void view_plan_free(struct view_plan *p);
+
+/* For co_req.older: the index of the older snapshot of this name; 0 = there is none. */
+uint16_t view_plan_find(const struct view_plan *p, const char *name);
+
+#endif

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Runs the reader of a snapshot (view/view.h) on an event loop: in an export of the snapshot, in an
+ * open volume for its base, or in a command. A thread reads the metadata and the books whenever the
+ * stores seem to have changed, so the loop never blocks.
+ */
+#ifndef XBD_VOLUME_READER_H
+#define XBD_VOLUME_READER_H
+
+#include "cluster/view_plan.h"
+#include "keys/cipher.h"
+#include "net/net.h"
+
+struct reader;
+
+/* Borrowed until reader_close, except for `plan` and `base`. */
+struct reader_config {
+	const struct xbd_conf *conf;
+	struct loop *loop;
+	/* Its owner passes messages to reader_receive, and flushes. NULL: a UDP socket of its own.
+	 */
+	struct net *net;
+	/* One of these two, which is copied. Requests wait until the thread has looked up a base.
+	 */
+	const struct view_plan *plan;
+	const struct xbd_book_base *base;
+	struct cipher *cipher; /* NULL: blocks are returned as stored */
+	uint32_t timeout_ms;   /* as in struct view_config */
+	void (*log)(void *ctx, bool warning, const char *text); /* may be NULL */
+	void *ctx;
+};
+
+/* An error leaves one line in `why`. */
+int reader_open(struct reader **out, const struct reader_config *cfg, char *why, size_t why_size);
+/* Unfinished requests end with -ESHUTDOWN. NULL is fine. */
+void reader_close(struct reader *r);
+
+/* As view_submit. Requests fail with -XBD_ENOTFOUND once the snapshot has been deleted. */
+void reader_submit(struct reader *r, struct co_req *req);
+/* With a shared net: takes a message for which view_is_reply() holds. */
+void reader_receive(struct reader *r, const struct xbd_msg *m);
+/* Once in each turn, after messages were received and before the flush. Calls `done`. */
+void reader_step(struct reader *r);
+/* When reader_step is due; 0 = now. */
+uint64_t reader_deadline(const struct reader *r);
+/* For a command whose reader has its own socket: one whole turn of the loop, which may wait. */
+int reader_turn(struct reader *r);
+
+struct view_status reader_status(const struct reader *r);
+/* Why requests fail or wait, in one line; "" = they do not. */
+const char *reader_why(struct reader *r);
+
+#endif

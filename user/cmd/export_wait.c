@@ -95,13 +95,14 @@ int export_wait(struct cli *c, const char *volume, unsigned timeout_ms, struct m
 	while ((err = try_once(c, volume, timeout_ms, v))) {
 		if (strcmp(said, c->cluster.why)) {
 			memcpy(said, c->cluster.why, sizeof(said));
+			/* first, so that status agrees with a log line as soon as that appears */
+			waiting_tell(fd, err == -EBUSY || err == -XBD_EINUSE, said);
 			log_info("%s", said);
 			snprintf(status, sizeof(status), "STATUS=%s", said);
 			service_tell(status);
 			if (err ==
 			    -XBD_ENOTFOUND) /* a unit of a deleted volume must not block the boot */
 				service_tell("READY=1");
-			waiting_tell(fd, err == -EBUSY || err == -XBD_EINUSE, said);
 		}
 		service_tell("WATCHDOG=1");
 		if (err == -EBUSY && check_key(c, v, &is_key_checked))

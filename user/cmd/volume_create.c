@@ -133,7 +133,7 @@ static bool lacks_keys(struct cli *c, const struct meta_volume *v)
 
 static int store_key(struct cli *c, const struct meta_volume *v, const struct wrapping_key *key)
 {
-	struct nodes nodes;
+	struct nodes nodes = {0};
 	struct stepper r = cli_stepper(c, &nodes);
 	int err = cli_load_nodes(c, &nodes, false);
 

@@ -137,6 +137,7 @@ ok 'no volumes' volume list
 ok '2 replicas' volume create $claim --size 10M --replicas 2 --nodes n1,n2
 mkdir "$dir/run2"
 cp -p "$dir/key" "$dir/key2" # a file of its own, which misses the steps of a rotation
+: >"$dir/ready"
 "$xbd" --meta "$dir/meta" --run-dir "$dir/run2" --key-file "$dir/key2" export $claim --transport udp >"$dir/ready" 2>"$dir/log" &
 pid[export]=$!
 for _ in $(seq 100); do

@@ -30,13 +30,28 @@ cli() {
 	"$xbd" --meta "$dir/meta" --run-dir "$dir/run" "$@"
 }
 
+# spawn NAME COMMAND...: a background job opens its files at some later time, so the output of a
+# predecessor is removed here.
+spawn() {
+	: >"$dir/$1.out"
+	"${@:2}" >"$dir/$1.out" 2>>"$dir/$1.log" </dev/null &
+	pid[$1]=$!
+}
+
+# await_line FILE TEXT
+await_line() {
+	local i
+	for ((i = 0; i < 300; i++)); do
+		! grep -qs "$2" "$dir/$1" || return 0
+		sleep 0.1
+	done
+	fail "no \"$2\" in $1"
+}
+
 # Start a daemon: start NAME COMMAND..., and wait for its line.
 start() {
 	local name=$1 i
-	shift
-	: >"$dir/$name.out"
-	"$@" >"$dir/$name.out" 2>>"$dir/$name.log" </dev/null &
-	pid[$name]=$!
+	spawn "$@"
 	for ((i = 0; i < 400; i++)); do
 		! grep -q '^ready ' "$dir/$name.out" || return 0
 		kill -0 "${pid[$name]}" 2>/dev/null || fail "$name ended during start"

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* What a change asks of the coordinator, besides writes. */
+#include "base/error.h"
+#include "book/private.h"
+#include "core/rules.h"
+
+int ledger_add_book(struct ledger *l)
+{
+	int err = co_add_book(l->co, l->now);
+
+	if (err == -EINPROGRESS && l->now - l->running->since_ns >= LEDGER_WAIT_NS)
+		return -ETIMEDOUT;
+	if (err || l->has_book)
+		return err;
+	l->has_book = l->has_called = true;
+	co_cuts_changed(l->co, l->now);
+	return 0;
+}
+
+int ledger_take(struct ledger *l, const struct co_take **take)
+{
+	int err = l->taking == TAKE_NONE ? ledger_add_book(l) : 0;
+
+	*take = &l->take;
+	if (err)
+		return err;
+	if (l->taking == TAKE_NONE && l->take.res != -EINPROGRESS) {
+		l->take = (struct co_take){.res = -EINPROGRESS};
+		l->taking = TAKE_RUNS;
+		l->take_since = l->now;
+		l->has_called = l->cuts_changed = true;
+		co_take_cuts(l->co, l->now, &l->take);
+	}
+	if (l->taking == TAKE_NONE ||
+	    (l->take.res == -EINPROGRESS && (XBD_RULE(K7_SEALED) || !l->take.nshards)))
+		return -EINPROGRESS;
+	if (l->taking == TAKE_RUNS)
+		l->running->take_ns = l->now - l->take_since;
+	l->taking = TAKE_DONE;
+	return l->take.res == -EINPROGRESS ? 0 : l->take.res;
+}

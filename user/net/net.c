@@ -60,7 +60,7 @@ static void deliver_message(struct net *n, struct xbd_msg *m)
 	n->count.data_bytes += m->h.nfrag && !xbd_is_probe(&m->h) ? m->body_len : 0;
 	if (signing_take_message(n, m) || ping_take_message(n, m))
 		return;
-	if (m->h.type == XBD_T_READ)
+	if (m->h.type == XBD_T_READ || m->h.type == XBD_T_PEEK)
 		pmtu_note_read(n, m);
 	offload_acked(n, m);
 	n->delivered = true;

@@ -142,7 +142,7 @@ static void note_data_sent(struct net *n, uint32_t peer, uint8_t type)
 {
 	struct pmtu_search *p;
 
-	if (type != XBD_T_WRITE && type != XBD_T_READ && type != XBD_T_REPAIR)
+	if (type != XBD_T_WRITE && type != XBD_T_READ && type != XBD_T_REPAIR && type != XBD_T_PEEK)
 		return;
 	if (!is_searched(n, peer))
 		return;
@@ -166,6 +166,10 @@ void pmtu_send(struct net *n, const uint32_t *peers, unsigned count, const struc
 	if (s->type == XBD_T_READ && count == 1 && longest_fragment(n, peers[0])) {
 		read = *s;
 		read.commit = longest_fragment(n, peers[0]);
+		s = &read;
+	} else if (s->type == XBD_T_PEEK && count == 1) {
+		read = *s;
+		read.stamp = longest_fragment(n, peers[0]);
 		s = &read;
 	}
 	send_message(n, peers, count, s);
@@ -211,9 +215,9 @@ bool pmtu_offers_thirds(const struct net *n, const struct xbd_msg *m)
 
 void pmtu_note_read(struct net *n, const struct xbd_msg *m)
 {
-	uint8_t step = pmtu_step_of((uint32_t)m->h.commit);
+	uint8_t step = pmtu_step_of((uint32_t)(m->h.type == XBD_T_PEEK ? m->h.stamp : m->h.commit));
 
-	XBD_ASSERT(m->h.type == XBD_T_READ && m->from < PEERS_MAX);
+	XBD_ASSERT(m->from < PEERS_MAX);
 	n->peers.peer[m->from].frag_len = step == PMTU_NONE ? 0 : pmtu_step_bytes(step);
 }
 

@@ -202,6 +202,8 @@ static int start_replica(struct node_daemon *d)
 	struct store_info info;
 	int err = xbd_random(&cfg.start_id, sizeof(cfg.start_id));
 
+	if (!err)
+		err = xbd_random(&cfg.secret, sizeof(cfg.secret));
 	if (err)
 		return log_failed(err, "random number generator", NULL);
 	store_info(d->store, &info);

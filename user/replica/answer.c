@@ -49,6 +49,8 @@ uint8_t replica_status_of(int err)
 		return XBD_S_NOSPACE;
 	case -ESTALE:
 		return XBD_S_CONFLICT;
+	case -ENODATA:
+		return XBD_S_NOTWHOLE;
 	case -XBD_ENOTFOUND:
 		return XBD_S_NOSHARD;
 	default:

@@ -36,6 +36,7 @@ struct buf_pool {
 	uint8_t *mem;
 	uint32_t blocks; /* per buffer */
 	uint32_t total, nfree;
+	uint32_t peeks; /* in use by readers of snapshots */
 	uint32_t *free; /* stack of indices */
 };
 
@@ -94,12 +95,14 @@ struct replica_request {
 	bool on_disk; /* WRITE, REPAIR: complete and handed to the store */
 	bool retried; /* WRITE: its last fragment had RETRY */
 	bool grouped; /* REPAIR: its reply is part of a struct repair_group */
+	bool is_peek; /* of a reader of snapshots, not of the owner */
 	uint8_t type; /* of the message that asked */
 	uint8_t flags;
 	uint8_t class; /* buffer class, BUF_CLASSES = none */
 	uint32_t buf_index;
 	uint32_t shard, block, count;
 	uint64_t ver, expect, content; /* request's ver; REPAIR: expected and content versions */
+	uint64_t whole_for; /* a read or listing is refused unless whole for this cut; 0 = none */
 	uint64_t stamp;
 	uint32_t peer;
 	struct frag_set have; /* fragments present */
@@ -166,7 +169,7 @@ struct replica {
 	uint64_t promises_at;
 
 	struct replica_request *requests, *free_requests;
-	uint32_t requests_max, requests_used;
+	uint32_t requests_max, requests_used, peeks;
 	struct replica_request **hash; /* of writes, repairs and reads */
 	uint32_t hash_mask;
 	struct list assembly; /* requests that lack fragments, oldest activity first */
@@ -189,6 +192,7 @@ int replica_alloc_requests(struct replica *r);
 void replica_free_requests(struct replica *r);
 /* NULL = all are in use. */
 struct replica_request *replica_get_request(struct replica *r);
+struct replica_request *replica_get_peek_request(struct replica *r);
 void replica_put_request(struct replica *r, struct replica_request *req);
 /* False = all buffers of that size are in use. */
 bool replica_get_buffer(struct replica *r, struct replica_request *req, uint32_t count);
@@ -324,6 +328,18 @@ void replica_handle_regions(struct replica *r, struct replica_shard *sh, const s
 /* A request that reads the blocks of m, ready to be submitted; NULL = drop the message. */
 struct replica_request *replica_prepare_read(struct replica *r, struct replica_shard *sh,
 					     const struct xbd_msg *m);
+
+/* Is the store whole for this cut? */
+bool replica_answers_for(const struct replica *r, uint32_t shard, uint64_t cut);
+/* READ, LIST and REGIONS, or their PEEK forms, after the request has been admitted. */
+void replica_start_read(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
+void replica_start_list(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
+void replica_start_regions(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m,
+			   uint64_t whole_for);
+
+/* --- peek.c --- */
+void replica_handle_view(struct replica *r, const struct xbd_msg *m);
+void replica_handle_peek(struct replica *r, const struct xbd_msg *m);
 
 /* --- book.c --- */
 void replica_handle_book(struct replica *r, const struct xbd_msg *m);

@@ -4,6 +4,26 @@
 
 #include "replica/internal.h"
 
+static bool is_peek(uint8_t type)
+{
+	return type == XBD_T_PEEK || type == XBD_T_PEEK_LIST || type == XBD_T_PEEK_REGIONS;
+}
+
+bool replica_answers_for(const struct replica *r, uint32_t shard, uint64_t cut)
+{
+	struct xbd_cut c;
+
+	return store_list_cuts(r->store, shard, cut, &c, 1) && c.ver == cut &&
+	       (c.flags & XBD_CUT_F_WHOLE || !XBD_RULE(K8_WHOLE));
+}
+
+/* The cut may have been dropped, or have lost a version, while the request waited for the disk. */
+static void check_still_whole(const struct replica *r, struct replica_request *req)
+{
+	if (req->whole_for && !req->op.res && !replica_answers_for(r, req->shard, req->whole_for))
+		req->op.res = -ENODATA;
+}
+
 /* NULL = none is free, or the disk works on this question already: a busy disk that did each
  * repetition would only get busier. */
 static struct replica_request *new_request(struct replica *r, struct replica_shard *sh,
@@ -16,7 +36,7 @@ static struct replica_request *new_request(struct replica *r, struct replica_sha
 		r->counters.duplicates++;
 		return NULL;
 	}
-	req = replica_get_request(r);
+	req = is_peek(m->h.type) ? replica_get_peek_request(r) : replica_get_request(r);
 	if (!req) {
 		r->counters.no_buffer++;
 		return NULL;
@@ -28,7 +48,7 @@ static struct replica_request *new_request(struct replica *r, struct replica_sha
 	req->ver = m->h.ver;
 	req->stamp = m->h.stamp;
 	req->active_at = r->now;
-	req->peer = replica_get_owner_peer(sh, m);
+	req->peer = req->is_peek ? m->from : replica_get_owner_peer(sh, m);
 	req->op.shard = req->shard;
 	req->op.block = req->block;
 	req->op.owner = r;
@@ -93,10 +113,12 @@ static void handle_read(struct store_op *op)
 {
 	struct replica_request *req = container_of(op, struct replica_request, op);
 	struct replica *r = op->owner;
-	struct xbd_send s = begin_answer(r, req, XBD_T_DATA);
 	struct xbd_units skip = {{0, 0}};
 	uint64_t vers[XBD_OP_BLOCKS];
+	struct xbd_send s;
 
+	check_still_whole(r, req);
+	s = begin_answer(r, req, XBD_T_DATA);
 	if (op->res) {
 		r->counters.disk_errors += s.status == XBD_S_IO;
 		replica_send(r, req->peer, &s);
@@ -149,26 +171,36 @@ struct replica_request *replica_prepare_read(struct replica *r, struct replica_s
 	return req;
 }
 
-void replica_handle_read(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+void replica_start_read(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
 {
-	struct replica_request *req;
+	struct replica_request *req = replica_prepare_read(r, sh, m);
 
-	if (!(m->h.flags & XBD_F_RECOVER) && refuse_unsynced(r, sh, m, XBD_T_DATA))
-		return;
-	req = replica_prepare_read(r, sh, m);
 	if (!req)
 		return;
+	req->op.cut = req->whole_for = m->h.ver2;
 	req->op.blocks = req->u.blocks;
 	req->op.done = handle_read;
 	replica_submit_shared(r, sh, req);
+}
+
+void replica_handle_read(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+{
+	if (!(m->h.flags & XBD_F_RECOVER) && refuse_unsynced(r, sh, m, XBD_T_DATA))
+		return;
+	if (m->h.ver2 && !replica_answers_for(r, sh->id, m->h.ver2))
+		replica_answer(r, m, replica_get_owner_peer(sh, m), XBD_T_DATA, XBD_S_NOTWHOLE);
+	else
+		replica_start_read(r, sh, m);
 }
 
 static void handle_listed(struct store_op *op)
 {
 	struct replica_request *req = container_of(op, struct replica_request, op);
 	struct replica *r = op->owner;
-	struct xbd_send s = begin_answer(r, req, XBD_T_LIST_R);
+	struct xbd_send s;
 
+	check_still_whole(r, req);
+	s = begin_answer(r, req, XBD_T_LIST_R);
 	s.count = XBD_REGION_BLOCKS;
 	if (!op->res) {
 		s.body = req->u.list;
@@ -178,16 +210,14 @@ static void handle_listed(struct store_op *op)
 	replica_remove_request(r, req);
 }
 
-void replica_handle_list(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+void replica_start_list(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
 {
-	struct replica_request *req;
+	struct replica_request *req = new_request(r, sh, m);
 
-	if (m->h.commit & XBD_LIST_SYNCED && XBD_RULE(E4_SYNCED) &&
-	    refuse_unsynced(r, sh, m, XBD_T_LIST_R))
-		return;
-	req = new_request(r, sh, m);
 	if (!req)
 		return;
+	req->op.cut = m->h.ver2;
+	req->whole_for = req->is_peek ? m->h.ver2 : 0; /* the owner lists a view to complete it */
 	memset(req->u.list, 0, sizeof(req->u.list));
 	req->op.kind = STORE_LIST;
 	req->op.count = XBD_REGION_BLOCKS;
@@ -196,12 +226,22 @@ void replica_handle_list(struct replica *r, struct replica_shard *sh, const stru
 	store_submit(r->store, &req->op);
 }
 
+void replica_handle_list(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+{
+	if (m->h.commit & XBD_LIST_SYNCED && XBD_RULE(E4_SYNCED) &&
+	    refuse_unsynced(r, sh, m, XBD_T_LIST_R))
+		return;
+	replica_start_list(r, sh, m);
+}
+
 static void handle_regions_listed(struct store_op *op)
 {
 	struct replica_request *req = container_of(op, struct replica_request, op);
 	struct replica *r = op->owner;
-	struct xbd_send s = begin_answer(r, req, XBD_T_REGIONS_R);
+	struct xbd_send s;
 
+	check_still_whole(r, req);
+	s = begin_answer(r, req, XBD_T_REGIONS_R);
 	s.count = 0;
 	if (!op->res) {
 		XBD_ASSERT(op->count <= XBD_REGIONS_MAX);
@@ -214,21 +254,27 @@ static void handle_regions_listed(struct store_op *op)
 	replica_remove_request(r, req);
 }
 
-void replica_handle_regions(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+void replica_start_regions(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m,
+			   uint64_t whole_for)
 {
-	struct replica_request *req;
+	struct replica_request *req = new_request(r, sh, m);
 
-	if (m->h.commit & XBD_REGIONS_DATA && XBD_RULE(E4_SYNCED) &&
-	    refuse_unsynced(r, sh, m, XBD_T_REGIONS_R))
-		return;
-	req = new_request(r, sh, m);
 	if (!req)
 		return;
+	req->whole_for = whole_for;
 	req->op.kind = STORE_REGIONS;
 	req->op.count = XBD_REGIONS_MAX;
-	req->op.flags = m->h.commit & XBD_REGIONS_DATA ? STORE_F_DATA : 0;
+	req->op.flags = !req->is_peek && m->h.commit & XBD_REGIONS_DATA ? STORE_F_DATA : 0;
 	req->op.ver = m->h.ver2;
 	req->op.regions = req->u.regions;
 	req->op.done = handle_regions_listed;
 	store_submit(r->store, &req->op);
+}
+
+void replica_handle_regions(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+{
+	if (m->h.commit & XBD_REGIONS_DATA && XBD_RULE(E4_SYNCED) &&
+	    refuse_unsynced(r, sh, m, XBD_T_REGIONS_R))
+		return;
+	replica_start_regions(r, sh, m, 0);
 }

@@ -167,6 +167,14 @@ static void handle_message(struct replica *r, const struct xbd_msg *m)
 	case XBD_T_STATE:
 		replica_handle_state(r, m);
 		break;
+	case XBD_T_VIEW:
+		replica_handle_view(r, m);
+		break;
+	case XBD_T_PEEK:
+	case XBD_T_PEEK_LIST:
+	case XBD_T_PEEK_REGIONS:
+		replica_handle_peek(r, m);
+		break;
 	case XBD_T_BOOK:
 		replica_handle_book(r, m);
 		break;

@@ -17,6 +17,7 @@
  *   change             answers to changes of state
  *   promise            which owner may write: one at a time
  *   assembly           operations whose data comes in fragments
+ *   peek               snapshots for any host, with tickets
  *   read, info         what the store holds, and what it is
  *   state              writes the durable state of a shard
  *   repaired           replies to REPAIR, combined
@@ -80,6 +81,7 @@ struct replica_config {
 	uint64_t data_bytes;	 /* memory for data of operations; 0 = 64 MiB */
 	bool witness;		 /* epoch records only, never data */
 	uint32_t start_id;	 /* random: tells this start from any other (XBD_BOOT) */
+	struct xbd_key secret;	 /* random: makes the tickets for snapshots */
 	char name[XBD_NAME_MAX + 1];
 	uint64_t machine; /* for INFO: the same for all nodes of one; 0 = not known */
 };

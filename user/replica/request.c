@@ -4,6 +4,8 @@
 
 #include "replica/internal.h"
 
+#define PEEK_SHARE 4u /* readers of snapshots get one in so many requests and buffers */
+
 static const uint32_t class_blocks[BUF_CLASSES] = {1, 8, XBD_OP_BLOCKS};
 
 static int alloc_pool(struct buf_pool *p, uint32_t blocks, uint64_t bytes)
@@ -87,6 +89,18 @@ struct replica_request *replica_get_request(struct replica *r)
 	return req;
 }
 
+struct replica_request *replica_get_peek_request(struct replica *r)
+{
+	struct replica_request *req =
+		r->peeks * PEEK_SHARE < r->requests_max ? replica_get_request(r) : NULL;
+
+	if (req) {
+		req->is_peek = true;
+		r->peeks++;
+	}
+	return req;
+}
+
 void replica_put_request(struct replica *r, struct replica_request *req)
 {
 	XBD_ASSERT(r->requests_used > 0 && !list_is_linked(&req->assembly));
@@ -98,7 +112,9 @@ void replica_put_request(struct replica *r, struct replica_request *req)
 
 		XBD_ASSERT(p->nfree < p->total);
 		p->free[p->nfree++] = req->buf_index;
+		p->peeks -= req->is_peek;
 	}
+	r->peeks -= req->is_peek;
 	req->class = BUF_CLASSES;
 	req->next_free = r->free_requests;
 	r->free_requests = req;
@@ -114,6 +130,9 @@ bool replica_get_buffer(struct replica *r, struct replica_request *req, uint32_t
 
 		if (p->blocks < count || p->nfree == 0)
 			continue;
+		if (req->is_peek && (p->peeks + 1) * PEEK_SHARE > p->total)
+			continue;
+		p->peeks += req->is_peek;
 		req->class = (uint8_t)c;
 		req->buf_index = p->free[--p->nfree];
 		req->op.buf = p->mem + (size_t)req->buf_index * p->blocks * XBD_BLOCK_SIZE;

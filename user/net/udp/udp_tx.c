@@ -344,6 +344,11 @@ static void queue_bundle(struct udp *u, const struct peer *const *to, unsigned c
 			queue_packets(u, to[i], b, at, min_u64(b->n - at, per));
 }
 
+static bool is_read(uint8_t type)
+{
+	return type == XBD_T_READ || type == XBD_T_PEEK;
+}
+
 /* The message to this peer that holds the READs of this turn, if it has room for one more. */
 static struct msghdr *find_reads(struct udp_tx *tx, const struct peer *to)
 {
@@ -351,7 +356,7 @@ static struct msghdr *find_reads(struct udp_tx *tx, const struct peer *to)
 		struct msghdr *m = &tx->msg[i].msg_hdr;
 		const struct xbd_hdr *h = m->msg_iov->iov_base;
 
-		if (m->msg_name == &to->sa && m->msg_iovlen == 1 && h->type == XBD_T_READ)
+		if (m->msg_name == &to->sa && m->msg_iovlen == 1 && is_read(h->type))
 			return count_packets(m) < READS_PER_SEND ? m : NULL;
 	}
 	return NULL;
@@ -391,7 +396,7 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 	b = encode_message(u, s, kr, frag_len);
 	if (!b.n)
 		return;
-	if (s->type == XBD_T_READ && tx->gso && b.step == 1 && count == 1) {
+	if (is_read(s->type) && tx->gso && b.step == 1 && count == 1) {
 		tx->last = b;
 		queue_read(u, *to, &b);
 		return;

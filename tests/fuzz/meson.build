@@ -9,6 +9,7 @@ fuzz_targets = {
         vhost_device_sources + block_src, [vhost_device]],
     'store': [files('fuzz_store.c', '../unit/store/audit.c', '../unit/store/fakedisk.c',
         '../unit/store/fakedisk_cut.c', '../unit/store/fakedisk_thin.c', '../unit/store/rig.c'), store_src, [store]],
+    'stream': [files('fuzz_stream.c'), stream_format_src, [stream_format]],
     'packet': [files('fuzz_packet.c'), files('../../user/core/codec.c', '../../user/core/tags.c'), [core]],
 }
 fuzz_inc = include_directories('../unit')
@@ -19,6 +20,7 @@ fuzz_extra = {'store': ['-fno-sanitize-coverage=trace-cmp', '-O2',
     '-Dcalloc=pool_calloc', '-Daligned_alloc=pool_aligned_alloc', '-Drealloc=pool_realloc',
     '-Dfree=pool_free']}
 fuzz_more = {'store': files('pool.c')}
+fuzz_libs = {'stream': [config, dep_crypto]}
 
 foreach name, target : fuzz_targets
     corpus = meson.current_source_dir() / 'corpus' / name
@@ -32,7 +34,7 @@ foreach name, target : fuzz_targets
         run_command('mkdir', '-p', found, check: true)
         fuzzer = executable('libfuzzer_' + name, target[0], target[1], fuzz_more.get(name, []),
             c_args: fuzz_args + fuzz_extra.get(name, []), link_args: fuzz_args, include_directories: [inc, fuzz_inc],
-            dependencies: base)
+            dependencies: [base, fuzz_libs.get(name, [])])
         test('libfuzzer-' + name, by_length,
             # its own exit status for a crash, 77, would be taken for a skipped test
             args: [fuzzer, '-error_exitcode=1', '-max_total_time=10|-max_total_time=40', '-print_final_stats=1',

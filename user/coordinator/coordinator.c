@@ -3,6 +3,7 @@
  */
 #include "coordinator/coordinator.h"
 
+#include "coordinator/flatten.h"
 #include "coordinator/liveness/alive.h"
 #include "coordinator/liveness/batch.h"
 #include "coordinator/liveness/lease.h"
@@ -35,8 +36,11 @@
 /* Every request ends with an error: this coordinator may not touch the volume any more. */
 static void fail_requests(struct co *co)
 {
-	struct co_req *req = QUEUE_TAKE_ALL(&co->waiting);
+	struct co_req *req;
 
+	if (co->base.held.first)
+		QUEUE_PREPEND_ALL(&co->waiting, &co->base.held);
+	req = QUEUE_TAKE_ALL(&co->waiting);
 	while (req) {
 		struct co_req *next = req->next;
 
@@ -312,6 +316,15 @@ static void renew_leases(struct co *co)
 			co_epoch_begin(&co->shards[i]);
 }
 
+static void tick_base(struct co *co)
+{
+	if (!co->base.is_due)
+		return;
+	co_read_use_base(co);
+	co_flatten_tick(co);
+	co->base.is_due = co->base.fetches && co->base.fetches->done.first;
+}
+
 void co_tick(struct co *co, uint64_t now_ns)
 {
 	XBD_ASSERT(now_ns >= co->now);
@@ -325,6 +338,7 @@ void co_tick(struct co *co, uint64_t now_ns)
 		tick_awake(co);
 		co_batch_send(co);
 		co_silence_tick(co);
+		tick_base(co);
 		co_read_tick(co);
 		co_submit_blocked(co);
 		co_submit_waiting(co);
@@ -345,6 +359,8 @@ uint64_t co_deadline(const struct co *co)
 		return UINT64_MAX;
 	if (co_watches(co))
 		return co_watch_deadline(co);
+	if (co->base.is_due)
+		return 0;
 	at = min_u64(co_read_deadline(co), min_u64(co_lease_deadline(co), co_turn_deadline(co)));
 	at = min_u64(at, min_u64(co_watch_deadline(co), co_handover_deadline(co)));
 	at = min_u64(at, min_u64(co->write_queue.look_at, co->read_queue.look_at));

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "coordinator/read/fetch.h"
 #include "coordinator/recovery/epoch.h"
 #include "coordinator/state/state.h"
 
@@ -37,6 +38,8 @@ static void divide_tables(struct co_shard *sh, struct area *a)
 	sh->content.empty = take(a, words, 8);
 	for (unsigned i = 0; i < XBD_SLOTS; i++)
 		sh->replica[i].dirty.map = take(a, words, 8);
+	sh->content.inherits = take(a, words, 8);
+	sh->content.inherited = take(a, sh->nregions, 8);
 	sh->content.bound = take(a, sh->nregions, 8);
 	sh->content.version = take(a, sh->blocks + co_has_room_for_book(sh) * XBD_BOOK_BLOCKS, 8);
 }
@@ -307,6 +310,8 @@ void co_free(struct co *co)
 		free(co->shards[i].area);
 		free(co->shards[i].tables);
 	}
+	co_fetches_free(co->base.fetches);
+	free(co->base.copier);
 	free(co->shards);
 	free(co->index);
 	free(co->relay.path);

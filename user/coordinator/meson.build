@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 coordinator_src = files(
+    'base.c', 'flatten.c', 'read/fetch.c',
     'coordinator.c', 'create.c', 'status.c', 'submit.c',
     'liveness/alive.c', 'liveness/batch.c', 'liveness/lease.c', 'liveness/rest.c', 'liveness/silence.c',
     'read/data.c', 'read/extents.c', 'read/pending.c', 'read/read.c', 'read/source.c', 'read/trim.c',

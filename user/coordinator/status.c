@@ -120,7 +120,7 @@ static uint64_t find_awaited_nodes(const struct co_op *op)
 
 struct co_oldest co_oldest_request(const struct co *co, uint64_t now_ns)
 {
-	const struct co_req *req = co->waiting.first;
+	const struct co_req *req = co->base.held.first ?: co->waiting.first;
 	uint64_t nodes = 0;
 
 	for (uint32_t i = 0; i < co->operations.touched; i++) {
@@ -157,7 +157,7 @@ bool co_is_idle(const struct co *co)
 			return false;
 	return !co->operations.used && co->reads.nscratch == SCRATCH_MAX &&
 	       list_is_empty(&co->operations.blocked) && list_is_empty(&co->reads.list) &&
-	       !co->waiting.first && !co->done.first;
+	       !co->waiting.first && !co->base.held.first && !co->done.first;
 }
 
 void co_counters(const struct co *co, struct co_counters *out)

@@ -80,12 +80,25 @@ static int check_access(const struct co_shard *sh, const struct co_req *req)
 {
 	if (req->in_book && (!co_has_room_for_book(sh) || !rec_has_book(&sh->record)))
 		return -EINVAL;
-	if (!req->in_book && sh->co->cfg.has_key != !!(sh->record.marks & XBD_MARK_ENCRYPTED))
+	if (!req->in_book && req->step == REQ_OF_CLIENT &&
+	    sh->co->cfg.has_key != !!(sh->record.marks & XBD_MARK_ENCRYPTED))
 		return -ENOKEY;
 	return sh->epoch >= EPOCH_READ_ONLY && is_change(req) ? -EROFS : 0;
 }
 
-/* True = the request has become an operation, or has ended. */
+/* Only a volume with a book can have a base, and one that gets its book now has none. */
+static bool waits_for_base(struct co_shard *sh, const struct co_req *req)
+{
+	struct co *co = sh->co;
+
+	if (req->in_book || req->step != REQ_OF_CLIENT)
+		return false;
+	if (co->base.is_expected && !co_has_book(sh) && !co_has_book(co->shards))
+		co->base.is_expected = false;
+	return co->base.is_expected || co->base.rolls_back;
+}
+
+/* True = the request has become an operation, has ended, or is held. */
 static bool begin_operation(struct co *co, struct co_req *req)
 {
 	struct co_shard *sh = &co->shards[req->shard];
@@ -97,6 +110,10 @@ static bool begin_operation(struct co *co, struct co_req *req)
 	err = check_access(sh, req);
 	if (err) {
 		co_finish(co, req, err);
+		return true;
+	}
+	if (waits_for_base(sh, req)) {
+		QUEUE_PUSH(&co->base.held, req);
 		return true;
 	}
 	op = co_op_get(sh, req);
@@ -118,11 +135,9 @@ void co_submit_waiting(struct co *co)
 	}
 }
 
-void co_submit(struct co *co, uint64_t now_ns, struct co_req *req)
+void co_submit_own(struct co *co, struct co_req *req)
 {
-	XBD_ASSERT(now_ns >= co->now);
-	co->now = now_ns;
-	req->start_ns = now_ns;
+	req->start_ns = co->now;
 	req->refs++;
 	if (co->fenced) {
 		co_finish(co, req, -XBD_EFENCED);
@@ -139,4 +154,12 @@ void co_submit(struct co *co, uint64_t now_ns, struct co_req *req)
 		if (co->waiting.first || co_op_has_unblocked(co) || !begin_operation(co, req))
 			QUEUE_PUSH(&co->waiting, req);
 	}
+}
+
+void co_submit(struct co *co, uint64_t now_ns, struct co_req *req)
+{
+	XBD_ASSERT(now_ns >= co->now);
+	co->now = now_ns;
+	req->step = REQ_OF_CLIENT;
+	co_submit_own(co, req);
 }

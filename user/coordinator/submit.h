@@ -5,6 +5,8 @@
 
 #include "coordinator/state/state.h"
 
+/* Like co_submit, for a request that has its `step`. */
+void co_submit_own(struct co *co, struct co_req *req);
 /* Start blocked operations once more if one has ended. */
 void co_submit_blocked(struct co *co);
 /* Give operations to the requests that wait for one. */

@@ -37,7 +37,7 @@ static bool is_shard_quiet(const struct co_shard *sh)
 
 static bool is_quiet(const struct co *co)
 {
-	if (co->operations.used || co->waiting.first || co->cfg.yields)
+	if (co->operations.used || co->waiting.first || co->base.held.first || co->cfg.yields)
 		return false;
 	for (uint32_t i = 0; i < co->cfg.nshards; i++)
 		if (!is_shard_quiet(&co->shards[i]))

@@ -3,15 +3,15 @@
 
 #include "base/crc32c.h"
 #include "coordinator/read/answer.h"
+#include "coordinator/read/fetch.h"
 #include "coordinator/state/cipher.h"
 #include "coordinator/state/content.h"
 #include "coordinator/state/damaged.h"
 #include "coordinator/state/effects.h"
 
-/* Where block `idx` of the operation is read to. */
-static uint8_t *find_place(const struct co_op *op, uint32_t idx)
+uint8_t *co_answer_place(const struct co_op *op, uint32_t idx)
 {
-	if (op->phase == OP_LOOKS)
+	if (op->phase == OP_LOOKS && op->req->step == REQ_OF_CLIENT)
 		return op->read.scratch + (idx == 0 ? 0 : XBD_BLOCK_SIZE);
 	return op->req->buf + (size_t)idx * XBD_BLOCK_SIZE;
 }
@@ -33,7 +33,8 @@ static enum co_read_answer take_bodyless(struct co_op *op, const struct xbd_msg 
 		}
 		if (!co_content_is_current(op, i, m->h.ver2))
 			return READ_USELESS;
-		memset(find_place(op, i), 0, XBD_BLOCK_SIZE);
+		if (!co_fetch_note_version(op, i, m->h.ver2))
+			memset(co_answer_place(op, i), 0, XBD_BLOCK_SIZE);
 		op->read.todo &= ~(1u << i);
 	}
 	return READ_TAKEN;
@@ -53,16 +54,17 @@ static enum co_read_answer take_fragment(struct co_op *op, const struct xbd_msg 
 	}
 	at.block = idx;
 	(void)frag_set_add(&r->arrived, at, m->h.len);
-	codec_copy_body(find_place(op, idx) + at.offset, m);
+	codec_copy_body(co_answer_place(op, idx) + at.offset, m);
 	if (!(r->arrived.complete >> idx & 1))
 		return READ_TAKEN;
 	frag_set_forget(&r->arrived, idx);
-	if (crc32c_block(op->sh->id, op->block + idx, m->h.ver2, find_place(op, idx)) != m->h.crc)
+	if (crc32c_block(op->sh->id, op->block + idx, m->h.ver2, co_answer_place(op, idx)) !=
+	    m->h.crc)
 		return READ_TAKEN; /* a fragment was wrong: asked again by the timer */
 	if (!co_content_is_current(op, idx, m->h.ver2))
 		return READ_USELESS;
-	if (co_cipher_applies(op))
-		co_cipher_run(op, false, idx, find_place(op, idx), find_place(op, idx));
+	if (!co_fetch_note_version(op, idx, m->h.ver2) && co_cipher_applies(op))
+		co_cipher_run(op, false, idx, co_answer_place(op, idx), co_answer_place(op, idx));
 	r->todo &= ~(1u << idx);
 	return READ_TAKEN;
 }

@@ -9,9 +9,37 @@
 #include <string.h>
 
 #include "coordinator/read/answer.h"
+#include "coordinator/read/fetch.h"
 #include "coordinator/state/content.h"
+#include "coordinator/state/damaged.h"
 
-#define HOLE (CO_MAP_ZERO | CO_MAP_HOLE)
+/* Overwriting a version that a snapshot sees frees nothing. */
+static bool is_kept(const struct co_op *op, uint64_t version)
+{
+	const struct co *co = op->sh->co;
+
+	return !op->req->in_book && co->effects.next_cut && rec_has_book(&op->sh->record) &&
+	       !co->base.is_expected && co->effects.next_cut(co->ctx, op->sh->index, version - 1);
+}
+
+/* A damaged table does not know the versions of its blocks. */
+static bool has_version(const struct co_op *op, uint32_t idx, const struct xbd_list_entry *e)
+{
+	return (e->ver || !(e->flags & XBD_F_BAD)) && co_content_is_current(op, idx, e->ver);
+}
+
+static bool check_entry(struct co_op *op, uint32_t idx, const struct xbd_list_entry *e)
+{
+	if (has_version(op, idx, e))
+		return true;
+	if (!(e->flags & XBD_F_BAD))
+		return false;
+	if (op->req->step != REQ_FLATTENS)
+		return true;
+	op->read.bad |= bit8(op->read.from);
+	co_damaged_add(op->sh, op->read.from, op->block + idx, e->ver);
+	return false;
+}
 
 enum co_read_answer co_answer_take_list(struct co_op *op, const struct xbd_msg *m, bool *grows)
 {
@@ -21,15 +49,22 @@ enum co_read_answer co_answer_take_list(struct co_op *op, const struct xbd_msg *
 	if (XBD_STATUS(m->h.stamp) != XBD_S_OK)
 		return READ_USELESS;
 	memcpy(list, m->body, sizeof(list));
-	for (uint32_t i = 0; i < op->count; i++) {
+	FOR_BITS (i, op->read.todo)
+		if (!check_entry(op, i, &list[(op->block + i) % XBD_REGION_BLOCKS]))
+			return READ_USELESS;
+	FOR_BITS (i, op->read.todo) {
 		const struct xbd_list_entry *e = &list[(op->block + i) % XBD_REGION_BLOCKS];
 		bool zero = e->ver == 0 || (e->flags & (XBD_F_ZERO | XBD_F_TRIM));
 
-		if (!(e->flags & XBD_F_BAD) && !co_content_is_current(op, i, e->ver))
-			return READ_USELESS;
+		if (op->write.space == SPACE_ASKED) {
+			*grows |= zero || is_kept(op, e->ver);
+			continue;
+		}
 		if (op->kind == CO_MAP)
-			op->req->buf[i] = zero ? HOLE : 0;
-		*grows |= zero;
+			op->req->buf[i] = zero ? CO_HOLE : 0;
+		op->read.held |= (uint32_t)!zero << i;
+		if (has_version(op, i, e) && co_fetch_note_version(op, i, e->ver))
+			op->read.to_copy |= 1u << i;
 	}
 	op->read.todo = 0;
 	return READ_TAKEN;
@@ -56,7 +91,8 @@ uint8_t co_answer_choose_exact(struct co_op *op, uint8_t able)
 /* The answer as it grows. */
 struct answer {
 	struct co_run *run;
-	uint32_t n, at, end; /* runs; blocks of the shard: answered up to, and to be answered */
+	const uint64_t *changed; /* regions (bits) of which the replica may lack a change */
+	uint32_t n, at, end;	 /* runs; blocks of the shard: answered up to, and to be answered */
 };
 
 /* The first block of the range that is being zeroed, or its end. */
@@ -91,10 +127,10 @@ static void add_run(struct answer *a, uint32_t to, uint32_t state)
 }
 
 /* Regions up to `to` hold no data, says the replica. */
-static void add_gap(struct answer *a, const struct co_shard *sh, uint32_t from, uint32_t to)
+static void add_gap(struct answer *a, uint32_t from, uint32_t to)
 {
 	for (uint32_t r = from; r < to && a->at < a->end; r++) {
-		uint64_t left = sh->content.written[r / 64] >> (r % 64);
+		uint64_t left = a->changed[r / 64] >> (r % 64);
 
 		if (!left) { /* none up to the next word */
 			r |= 63;
@@ -103,10 +139,10 @@ static void add_gap(struct answer *a, const struct co_shard *sh, uint32_t from, 
 		r += (uint32_t)__builtin_ctzll(left);
 		if (r >= to)
 			break;
-		add_run(a, r * XBD_REGION_BLOCKS, HOLE);
+		add_run(a, r * XBD_REGION_BLOCKS, CO_HOLE);
 		add_run(a, (r + 1) * XBD_REGION_BLOCKS, CO_MAP_ASK);
 	}
-	add_run(a, to * XBD_REGION_BLOCKS, HOLE);
+	add_run(a, to * XBD_REGION_BLOCKS, CO_HOLE);
 }
 
 /* False = no correct replica says that. */
@@ -124,19 +160,23 @@ static bool take_regions(struct answer *a, const struct co_op *op, const struct 
 			return false;
 		if (region >= op->sh->nregions) /* a damaged table knows no end of the shard */
 			break;
-		add_gap(a, op->sh, next, region);
+		add_gap(a, next, region);
 		next = region + 1;
 		add_run(a, next * XBD_REGION_BLOCKS,
 			exact && no & XBD_REGION_FULL ? 0 : CO_MAP_ASK);
 	}
 	if (!(m->h.flags & XBD_F_MORE))
-		add_gap(a, op->sh, next, op->sh->nregions);
+		add_gap(a, next, op->sh->nregions);
 	return a->n > 0;
 }
 
 enum co_read_answer co_answer_take_extents(struct co_op *op, const struct xbd_msg *m)
 {
-	struct answer a = {(struct co_run *)op->req->buf, 0, op->block, find_unsettled(op)};
+	const struct co_content *c = &op->sh->content;
+	struct answer a = {.run = (struct co_run *)op->req->buf,
+			   .changed = co_fetch_wants_changes(op) ? c->known : c->written,
+			   .at = op->block,
+			   .end = find_unsettled(op)};
 
 	if (a.end == a.at)
 		return READ_TOO_EARLY;
@@ -145,5 +185,39 @@ enum co_read_answer co_answer_take_extents(struct co_op *op, const struct xbd_ms
 	if (a.n < CO_RUNS)
 		a.run[a.n].blocks = 0;
 	op->read.todo = 0;
+	op->read.inherited = co_has_base(op) && !co_fetch_wants_changes(op);
 	return READ_TAKEN;
+}
+
+/* Only versions tell whether a hole was trimmed, or data is older than a rollback. */
+static uint32_t merge_states(uint32_t own, uint32_t base, bool hides)
+{
+	if (own == CO_HOLE && base == CO_HOLE)
+		return CO_HOLE;
+	return !own && !hides ? 0 : CO_MAP_ASK;
+}
+
+void co_answer_add_base(struct co_op *op, const struct co_run *base, uint32_t n, bool hides)
+{
+	struct answer a = {.run = (struct co_run *)op->req->buf, .end = op->count};
+	uint32_t i = 0, k = 0, own_at = 0, base_at = 0;
+	struct co_run own[CO_RUNS];
+
+	memcpy(own, a.run, sizeof(own));
+	while (i < CO_RUNS && own[i].blocks && k < n) {
+		uint32_t own_end = own_at + own[i].blocks, base_end = base_at + base[k].blocks;
+
+		add_run(&a, (uint32_t)min_u64(own_end, base_end),
+			merge_states(own[i].state, base[k].state, hides));
+		if (own_end <= base_end) {
+			own_at = own_end;
+			i++;
+		} else {
+			base_at = base_end;
+			k++;
+		}
+	}
+	XBD_ASSERT(a.n > 0);
+	if (a.n < CO_RUNS)
+		a.run[a.n].blocks = 0;
 }

@@ -37,6 +37,7 @@ void co_pending_remove(struct co_op *op)
 {
 	co_pending_forget_request(op);
 	co_window_stop_waiting(op);
+	op->read.fetch = NULL;
 	list_remove(&op->link);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "coordinator/read/answer.h"
+#include "coordinator/read/fetch.h"
 #include "coordinator/read/pending.h"
 #include "coordinator/read/source.h"
 #include "coordinator/read/window.h"
@@ -105,14 +106,28 @@ static void ask_replica(struct co_op *op)
 	send_question(op);
 }
 
+static bool may_skip_replica(const struct co_op *op)
+{
+	return co_has_base(op) && op->kind != CO_EXTENTS && op->req->step == REQ_OF_CLIENT &&
+	       op->write.space != SPACE_ASKED;
+}
+
 static void ask_first(struct co_op *op, uint32_t todo)
 {
-	op->read.todo = todo;
+	op->read.inherited = may_skip_replica(op) ? co_fetch_find_known(op, todo) : 0;
+	op->read.todo = todo & ~op->read.inherited;
+	op->read.to_copy = op->read.held = 0;
 	op->read.tried = op->read.bad = 0;
 	op->read.tries = op->read.timeouts = 0;
 	op->read.request_number = 0;
 	memset(op->read.version, 0, sizeof(op->read.version));
 	list_append(&op->sh->co->reads.list, &op->link);
+	if (op->read.inherited)
+		co_fetch_start(op);
+	if (!op->read.todo) {
+		op->read.at = UINT64_MAX;
+		return;
+	}
 	if (list_is_empty(&op->sh->co->read_queue.ops) || !co_question_is_for_data(op)) {
 		ask_replica(op);
 		return;
@@ -184,16 +199,61 @@ static void merge_write(struct co_op *op)
 	co_write_issue(op);
 }
 
-/* All that was asked for is here. */
+/*
+ * A write of the coordinator's own shrinks to the first run of blocks that need data, or zeroes.
+ * The request's `count` then says how many blocks are settled, and `cookie` the bytes of data
+ * written.
+ */
+static void copy_blocks(struct co_op *op)
+{
+	struct co_req *req = op->req;
+	bool all = req->step == REQ_REWRITES;
+	uint64_t data = 0, zeroes = 0, run;
+
+	FOR_BITS (i, all ? co_op_all_blocks(op) : op->read.to_copy) {
+		if (!co_is_zero_block(co_answer_place(op, i)))
+			data |= 1ull << i;
+		else if (all || op->read.held >> i & 1)
+			zeroes |= 1ull << i;
+	}
+	if (!(data | zeroes)) {
+		co_pending_finish(op, 0);
+		return;
+	}
+	op->kind = data >> first_bit(data | zeroes) & 1 ? CO_WRITE : CO_TRIM;
+	run = take_bit_range(op->kind == CO_WRITE ? &data : &zeroes);
+	co_pending_remove(op);
+	co_pending_put_scratch(op);
+	co_op_unlink(op);
+	op->block += first_bit(run);
+	op->count = count_bits(run);
+	co_op_link(op);
+	co_op_unblock(op->sh->co);
+	memmove(req->buf, req->buf + (size_t)first_bit(run) * XBD_BLOCK_SIZE, co_op_bytes(op));
+	if (data | zeroes)
+		req->count = first_bit(data | zeroes);
+	req->cookie = co_op_bytes(op);
+	op->read.merged = op->read.copied = true;
+	co_write_issue(op);
+}
+
+/* All that a replica was asked for is here. */
 static void use_blocks(struct co_op *op)
 {
 	co_pending_forget_request(op);
 	co_window_stop_waiting(op);
+	if (op->read.inherited) {
+		op->read.at = UINT64_MAX;
+		co_fetch_start(op);
+		return;
+	}
 	if (!co_has_lease(op->sh, op->req->start_ns)) { /* the answer waits for the leases */
 		co_pending_set_timer(op, READ_FIRST_NS);
 		return;
 	}
-	if (op->phase == OP_LOOKS) {
+	if (op->phase == OP_LOOKS && op->req->step != REQ_OF_CLIENT) {
+		copy_blocks(op);
+	} else if (op->phase == OP_LOOKS) {
 		co_pending_remove(op);
 		merge_write(op);
 	} else {
@@ -263,7 +323,7 @@ void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 	bool grows;
 
 	if (!op || !co_answer_is_list(op)) {
-		sh->co->n.dups++;
+		sh->co->n.dups += !co_fetch_receive_list(sh, slot, m);
 		return;
 	}
 	answer = co_answer_take_list(op, m, &grows);
@@ -405,20 +465,47 @@ uint64_t co_read_deadline(const struct co *co)
 	return list_is_empty(&co->reads.list) ? UINT64_MAX : co->reads.timers_at;
 }
 
+void co_read_use_base(struct co *co)
+{
+	int res = 0;
+
+	for (struct co_op *op; (op = co_fetch_take_done(co, &res));) {
+		if (op->kind == CO_TRIM || op->kind == CO_ZERO)
+			co_op_unblock(co);
+		else if (res)
+			co_pending_finish(op, res);
+		else if (!op->read.todo)
+			use_blocks(op);
+	}
+}
+
+static void start_over(struct co_op *op)
+{
+	co_pending_remove(op);
+	if (op->phase == OP_LOOKS) {
+		co_pending_put_scratch(op);
+		co_op_unlink(op);
+	}
+	co_op_enter(op, OP_BLOCKED);
+	if (op->was_sent)
+		co_inflight_start_over(op);
+	else
+		co_op_block(op);
+}
+
+void co_read_forget_base(struct co *co)
+{
+	LIST_FOR_EACH_SAFE (struct co_op, op, &co->reads.list, link)
+		if (!op->req->in_book)
+			start_over(op);
+	for (uint32_t i = 0; i < co->operations.touched; i++)
+		co->operations.all[i].read.fetch = NULL;
+	co_op_unblock(co);
+}
+
 void co_read_end_epoch(struct co_shard *sh)
 {
-	LIST_FOR_EACH_SAFE (struct co_op, op, &sh->co->reads.list, link) {
-		if (op->sh != sh)
-			continue;
-		co_pending_remove(op);
-		if (op->phase == OP_LOOKS) {
-			co_pending_put_scratch(op);
-			co_op_unlink(op);
-		}
-		co_op_enter(op, OP_BLOCKED);
-		if (op->was_sent)
-			co_inflight_start_over(op);
-		else
-			co_op_block(op);
-	}
+	LIST_FOR_EACH_SAFE (struct co_op, op, &sh->co->reads.list, link)
+		if (op->sh == sh)
+			start_over(op);
 }

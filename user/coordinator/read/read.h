@@ -24,6 +24,10 @@ void co_read_stop_waiting_for(struct co_shard *sh, uint8_t slot);
 void co_read_use_leases(struct co_shard *sh);
 /* Reads of this shard start over in the next epoch. */
 void co_read_end_epoch(struct co_shard *sh);
+/* Operations continue with what the base has answered. */
+void co_read_use_base(struct co *co);
+/* The base is gone: operations that still need it start over. */
+void co_read_forget_base(struct co *co);
 void co_read_tick(struct co *co);
 /* Reads that waited for a congestion window go on. */
 void co_read_serve_queue(struct co *co);

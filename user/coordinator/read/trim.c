@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "coordinator/read/fetch.h"
 #include "coordinator/read/source.h"
 #include "coordinator/state/awake.h"
 #include "coordinator/state/content.h"
@@ -38,14 +39,43 @@ static bool is_known(const struct co_op *op)
 /* Leave out what holds no data at both ends. False = nothing is left. */
 static bool narrow(struct co_op *op)
 {
-	uint32_t from = first_region(op), to = end_region(op), end = op->block + op->count;
+	uint32_t from = first_region(op), to = end_region(op), first = UINT32_MAX, end = 0;
 
-	if (!co_content_find_data(op->sh, &from, &to))
+	if (co_content_find_data(op->sh, &from, &to)) {
+		first = from * XBD_REGION_BLOCKS;
+		end = to * XBD_REGION_BLOCKS;
+	}
+	if (op->read.base_from < op->read.base_to) {
+		first = min_u64(first, op->read.base_from);
+		end = max_u64(end, op->read.base_to);
+	}
+	first = max_u64(first, op->block);
+	end = min_u64(end, op->block + op->count);
+	if (first >= end)
 		return false;
-	end = min_u64(end, to * XBD_REGION_BLOCKS);
-	op->block = max_u64(op->block, from * XBD_REGION_BLOCKS);
-	XBD_ASSERT(end > op->block);
-	op->count = end - op->block;
+	op->block = first;
+	op->count = end - first;
+	return true;
+}
+
+/* Inherited data must be trimmed too. True = the base has still to say where it has some. */
+static bool waits_for_base(struct co_op *op)
+{
+	struct co_op_read *r = &op->read;
+
+	if (!co_has_base(op) || !XBD_RULE(K13_TRIM))
+		return false;
+	if (!r->base_asked) {
+		r->base_from = op->block;
+		r->base_to = op->block + op->count;
+		if (!covers_region(op))
+			return false;
+		co_fetch_start(op);
+		r->base_asked = r->fetch;
+	}
+	if (r->base_asked && !r->fetch)
+		return false;
+	co_op_block(op);
 	return true;
 }
 
@@ -159,8 +189,10 @@ bool co_trim_start(struct co_op *op)
 	bool known;
 
 	if (op->kind == CO_WRITE || sh->phase != CO_SERVING || op->phase == OP_LOOKS ||
-	    comes_second(op))
+	    op->req->step != REQ_OF_CLIENT || comes_second(op))
 		return false;
+	if (waits_for_base(op))
+		return true;
 	known = is_known(op);
 	if (known ? narrow(op) : !covers_region(op))
 		return false;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/read/window.h"
 
+#include "coordinator/read/fetch.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/link.h"
 
@@ -204,7 +205,10 @@ bool co_question_send(struct co_op *op)
 	if (op->kind == CO_EXTENTS) {
 		s.type = XBD_T_REGIONS;
 		s.block = op->block / XBD_REGION_BLOCKS;
-		s.commit = XBD_REGIONS_DATA;
+		if (co_fetch_wants_changes(op))
+			s.ver2 = co_fetch_lowest(op->sh) - 1;
+		else
+			s.commit = XBD_REGIONS_DATA;
 	} else {
 		s.type = XBD_T_LIST;
 		s.block = op->block / XBD_REGION_BLOCKS * XBD_REGION_BLOCKS;

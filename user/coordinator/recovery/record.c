@@ -100,6 +100,7 @@ void co_record_make(struct co_shard *sh)
 {
 	const struct xbd_record *from = &sh->recovery.from;
 	bool settled = !co_record_changes_members(from) || from->bal == sh->recovery.agreed;
+	bool is_idle = sh->co->cfg.yields && !sh->co->base.was_rolled_back;
 	struct xbd_record rec = *from;
 
 	XBD_ASSERT(sh->phase == CO_RESOLVING);
@@ -110,8 +111,8 @@ void co_record_make(struct co_shard *sh)
 	rec.mode = sh->catalogue.mode;
 	rec.min_copies = sh->catalogue.min_copies;
 	set_extent(sh, &rec);
-	rec.idle_epoch = sh->co->cfg.yields ? sh->epoch : 0;
-	rec.idle_since = sh->co->cfg.yields ? co_record_last_used(sh) : 0;
+	rec.idle_epoch = is_idle ? sh->epoch : 0;
+	rec.idle_since = is_idle ? co_record_last_used(sh) : 0;
 	if (settled) {
 		memcpy(rec.base, from->member, sizeof(rec.base));
 		rec.base_witness = from->witness;

@@ -10,7 +10,7 @@
 
 static inline bool co_cipher_applies(const struct co_op *op)
 {
-	return op->sh->co->cfg.has_key && !op->req->in_book;
+	return op->sh->co->cfg.has_key && !op->req->in_book && op->req->step == REQ_OF_CLIENT;
 }
 
 /* Block `idx` of the operation. */

@@ -3,6 +3,26 @@
 
 #include <string.h>
 
+void co_content_note_inherited(struct co_shard *sh, uint32_t region, uint64_t blocks)
+{
+	sh->content.inherited[region] |= blocks;
+	bitmap_set(sh->content.inherits, region);
+	sh->content.used = true;
+}
+
+void co_content_forget_inherited(struct co_shard *sh)
+{
+	struct co_content *c = &sh->content;
+
+	for (uint32_t w = 0; w < BITMAP_WORDS(sh->nregions); w++) {
+		if (!c->inherits[w])
+			continue;
+		FOR_BITS (bit, c->inherits[w])
+			c->inherited[w * 64 + bit] = 0;
+		c->inherits[w] = 0;
+	}
+}
+
 void co_content_clear(struct co_shard *sh)
 {
 	struct co_content *c = &sh->content;
@@ -18,6 +38,8 @@ void co_content_clear(struct co_shard *sh)
 			if (c->bound[region]) /* most of its pages are never touched */
 				c->bound[region] = 0;
 		}
+	if (sh->co->base.fetches)
+		co_content_forget_inherited(sh);
 	memset(c->known, 0, BITMAP_BYTES(sh->nregions));
 	memset(c->written, 0, BITMAP_BYTES(sh->nregions));
 	memset(c->empty, 0, BITMAP_BYTES(sh->nregions));

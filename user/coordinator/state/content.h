@@ -20,6 +20,10 @@ void co_content_note_repair(struct co_shard *sh, uint32_t region, uint64_t block
 /* Is `version` the one that block `idx` of the operation must have? */
 bool co_content_is_current(const struct co_op *op, uint32_t idx, uint64_t version);
 
+/* A current replica says that these blocks of the region are inherited. */
+void co_content_note_inherited(struct co_shard *sh, uint32_t region, uint64_t blocks);
+void co_content_forget_inherited(struct co_shard *sh);
+
 /* A synced store says that the regions from..to - 1 hold no data, but for those that are named by
  * co_content_note_data() next. It cannot know of writes that it lacks, so this does not count for
  * regions that were written in this epoch. */

@@ -70,7 +70,7 @@ void co_finish(struct co *co, struct co_req *req, int res)
 {
 	XBD_ASSERT(res <= 0 && req->refs > 0);
 	req->res = res;
-	if (!res && (req->kind == CO_READ || req->kind == CO_WRITE))
+	if (!res && req->step == REQ_OF_CLIENT && (req->kind == CO_READ || req->kind == CO_WRITE))
 		co_headroom_note_request(co, req);
 	QUEUE_PUSH(&co->done, req);
 }

@@ -6,6 +6,7 @@
 #include "coordinator/state/path.h"
 #include "coordinator/state/relay.h"
 
+struct co_fetch;
 struct co_op;
 struct co_shard;
 
@@ -71,6 +72,13 @@ struct co_op_read {
 	uint64_t request_number, at, backoff_ns;
 	uint8_t *scratch; /* OP_LOOKS: first and last block as they are, two blocks */
 	struct frag_set arrived;
+	struct co_fetch *fetch; /* its request to the base; NULL = none */
+	uint32_t inherited;	/* bit per block still to come from the base; EXTENTS: 1 */
+	uint32_t to_copy,
+		held; /* flattening: blocks that are inherited; that the stores have data for */
+	uint32_t base_from, base_to; /* TRIM, ZERO: the blocks that may have data in the base */
+	bool base_asked, run_by_run;
+	bool copied; /* a write of the coordinator's own has its data */
 	uint64_t version[XBD_OP_BLOCKS];
 };
 

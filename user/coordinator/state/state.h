@@ -16,6 +16,7 @@
 #include "coordinator/coordinator.h"
 #include "coordinator/resync/state.h"
 #include "coordinator/standby/state.h"
+#include "coordinator/state/base.h"
 #include "coordinator/state/limits.h"
 #include "coordinator/state/op.h"
 #include "coordinator/state/replica.h"
@@ -124,7 +125,10 @@ struct co_content {
 			    * were not zeroed whole since: a store may not have it yet */
 	uint64_t *empty;   /* bitmap of regions that hold no data for certain */
 	uint64_t *bound;   /* bitmap of blocks for which the opening has sent a repair */
-	bool used;	   /* something was noted in this epoch */
+	/* Bitmap of blocks that are inherited unless `version` knows better, and one of the regions
+	 * that have such. */
+	uint64_t *inherited, *inherits;
+	bool used; /* something was noted in this epoch */
 };
 
 struct co_acked_write {
@@ -341,6 +345,7 @@ struct co {
 	struct list awake; /* shards that have more to do than to renew leases */
 	struct co_operations operations;
 	struct co_reads reads;
+	struct co_base_state base;
 	QUEUE(struct co_req) waiting; /* no operation free, or shard not serving. Owner: submit.c */
 	QUEUE(struct co_req) done;    /* Owner: state/effects.c */
 	struct co_damaged damaged[DAMAGED_MAX];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Writes when stores are full. Every store keeps room for overwriting, so what matters is whether a
- * write goes to blocks that hold no data yet.
+ * write goes to blocks that hold no data yet, or data that a snapshot keeps.
  *
  * Stores say in each LEASED how much free space they have. As long as that is more than was written
  * since, on as many stores as a write needs, nothing else happens. Else a write is preceded by a

@@ -116,6 +116,8 @@ static uint32_t partial_blocks(const struct co_op *op)
 
 	if (op->kind != CO_WRITE)
 		return 0;
+	if (req->step != REQ_OF_CLIENT && !op->read.copied)
+		return co_op_all_blocks(op);
 	if (req->offset % XBD_BLOCK_SIZE)
 		todo |= 1u;
 	if ((req->offset + req->len) % XBD_BLOCK_SIZE)
@@ -149,7 +151,7 @@ uint32_t co_write_start(struct co_op *op)
 	if (space == SPACE_IS_SHORT)
 		return 0;
 	if (partial)
-		sh->co->n.rmw++;
+		sh->co->n.rmw += op->req->step == REQ_OF_CLIENT;
 	else
 		co_write_issue(op);
 	return partial;

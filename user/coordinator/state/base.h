@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* What is known of the volume's base (coordinator/base.h). */
+#ifndef XBD_CO_STATE_BASE_H
+#define XBD_CO_STATE_BASE_H
+
+#include "base/queue.h"
+#include "coordinator/base.h"
+
+#define FETCHES_MAX 256u /* requests to the base at a time */
+#define HINTS_MAX   64u
+
+/* co_req.step: whose request it is. The coordinator's own ones work on ciphertext. */
+enum co_req_step {
+	REQ_OF_CLIENT,
+	REQ_FLATTENS, /* WRITE: copies the first run of inherited blocks; EXTENTS: finds such */
+	REQ_REWRITES, /* WRITE of one block with the data that it has */
+};
+
+/* A request to the base. It has its own buffer, because its operation may end before it. */
+struct co_fetch {
+	struct co_req req;
+	struct co_op *op; /* valid while that points back */
+	uint32_t blocks;  /* of the operation (bits) that it is for */
+	uint64_t sent_at;
+	bool in_use;
+	struct co_fetch *next;
+};
+
+/* A LIST that no operation waits for. */
+struct co_hint {
+	uint64_t request_number; /* 0 = none */
+	uint32_t shard, region;
+	uint8_t slot;
+};
+
+/* Exists while the volume has a base. Owner: read/fetch.c */
+struct co_fetches {
+	struct co_base base;
+	struct co_fetch all[FETCHES_MAX], *free;
+	QUEUE(struct co_fetch) done;
+	bool starved; /* an operation found none free */
+	uint8_t *buffers;
+	struct co_hint hint[HINTS_MAX];
+};
+
+struct co_copier;
+
+/* Owner: base.c */
+struct co_base_state {
+	struct co_fetches *fetches; /* NULL = the volume has no base */
+	struct co_copier *copier;   /* Owner: flatten.c */
+	bool is_expected, rolls_back;
+	bool was_rolled_back;	   /* so its epochs count as used, even in maintenance */
+	bool is_due;		   /* the next tick has something to do */
+	QUEUE(struct co_req) held; /* of clients. Owner: submit.c */
+};
+
+#endif

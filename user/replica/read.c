@@ -177,7 +177,8 @@ void replica_start_read(struct replica *r, struct replica_shard *sh, const struc
 
 	if (!req)
 		return;
-	req->op.cut = req->whole_for = m->h.ver2;
+	req->op.cut = m->h.ver2;
+	req->whole_for = req->is_peek ? m->h.ver2 : 0;
 	req->op.blocks = req->u.blocks;
 	req->op.done = handle_read;
 	replica_submit_shared(r, sh, req);
@@ -185,12 +186,10 @@ void replica_start_read(struct replica *r, struct replica_shard *sh, const struc
 
 void replica_handle_read(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
 {
-	if (!(m->h.flags & XBD_F_RECOVER) && refuse_unsynced(r, sh, m, XBD_T_DATA))
+	/* With a cut, the owner knows which versions it wants. */
+	if (!(m->h.flags & XBD_F_RECOVER) && !m->h.ver2 && refuse_unsynced(r, sh, m, XBD_T_DATA))
 		return;
-	if (m->h.ver2 && !replica_answers_for(r, sh->id, m->h.ver2))
-		replica_answer(r, m, replica_get_owner_peer(sh, m), XBD_T_DATA, XBD_S_NOTWHOLE);
-	else
-		replica_start_read(r, sh, m);
+	replica_start_read(r, sh, m);
 }
 
 static void handle_listed(struct store_op *op)
@@ -217,7 +216,7 @@ void replica_start_list(struct replica *r, struct replica_shard *sh, const struc
 	if (!req)
 		return;
 	req->op.cut = m->h.ver2;
-	req->whole_for = req->is_peek ? m->h.ver2 : 0; /* the owner lists a view to complete it */
+	req->whole_for = req->is_peek || m->h.commit & XBD_LIST_SYNCED ? m->h.ver2 : 0;
 	memset(req->u.list, 0, sizeof(req->u.list));
 	req->op.kind = STORE_LIST;
 	req->op.count = XBD_REGION_BLOCKS;

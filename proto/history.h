@@ -23,6 +23,10 @@
 #define XBD_CUT_ADD  1u /* keep the versions that this cut sees */
 #define XBD_CUT_SEAL 2u /* the store is whole: it holds exactly the view */
 #define XBD_CUT_DROP 3u
+#define XBD_CUT_NEW  4u /* ADD, but refused if less than a tenth of the store is free */
+
+/* `block` of a LEASED with XBD_F_BAD: the damage is in the history, and CUTS tells where. */
+#define XBD_BAD_HISTORY XBD_BLOCKS_END
 
 /* An element of CUTS_R, in ascending order. XBD_F_MORE: there are further ones. */
 struct xbd_cut {

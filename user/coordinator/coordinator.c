@@ -4,6 +4,10 @@
 #include "coordinator/coordinator.h"
 
 #include "coordinator/flatten.h"
+#include "coordinator/history/fill.h"
+#include "coordinator/history/history.h"
+#include "coordinator/history/sync.h"
+#include "coordinator/history/take.h"
 #include "coordinator/liveness/alive.h"
 #include "coordinator/liveness/batch.h"
 #include "coordinator/liveness/lease.h"
@@ -98,6 +102,8 @@ static void receive_promised(struct co_shard *sh, uint8_t slot, const struct xbd
 
 static void receive_answer(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
+	if (m->h.type != XBD_T_ACK && co_fill_receive(sh, slot, m))
+		return;
 	switch (m->h.type) {
 	case XBD_T_ACK:
 		co_ack_receive(sh, slot, m);
@@ -122,6 +128,10 @@ static void receive_answer(struct co_shard *sh, uint8_t slot, const struct xbd_m
 		break;
 	case XBD_T_LEASED:
 		receive_leased(sh, slot, m);
+		break;
+	case XBD_T_CUT_R:
+	case XBD_T_CUTS_R:
+		co_cut_sync_receive(sh, slot, m);
 		break;
 	case XBD_T_PEER_R:
 		co_relay_peers_receive(sh, slot, m);
@@ -276,7 +286,7 @@ static uint64_t find_deadline(const struct co_shard *sh)
 {
 	uint64_t at = min_u64(co_recovery_deadline(sh), co_scan_deadline(sh));
 
-	at = min_u64(at, co_trim_deadline(sh));
+	at = min_u64(at, min_u64(co_trim_deadline(sh), co_history_deadline(sh)));
 	return min_u64(at, min_u64(co_write_deadline(sh), co_resync_deadline(sh)));
 }
 
@@ -291,6 +301,7 @@ static void tick_shard(struct co_shard *sh)
 	co_trim_tick(sh);
 	co_write_tick(sh);
 	co_resync_tick(sh);
+	co_history_tick(sh);
 	check_shard(sh);
 	sh->due_at = find_deadline(sh);
 	if (sh->due_at == UINT64_MAX && sh->phase == CO_SERVING && !sh->writes.count)
@@ -346,6 +357,7 @@ void co_tick(struct co *co, uint64_t now_ns)
 		co_read_serve_queue(co);
 		co_resync_start_runs(co);
 	}
+	co_take_tick(co);
 	co_deliver_outcomes(co);
 }
 
@@ -356,7 +368,7 @@ uint64_t co_deadline(const struct co *co)
 	if (co->done.first || co_op_has_unblocked(co))
 		return 0;
 	if (co->fenced)
-		return UINT64_MAX;
+		return co_take_deadline(co);
 	if (co_watches(co))
 		return co_watch_deadline(co);
 	if (co->base.is_due)
@@ -364,7 +376,7 @@ uint64_t co_deadline(const struct co *co)
 	at = min_u64(co_read_deadline(co), min_u64(co_lease_deadline(co), co_turn_deadline(co)));
 	at = min_u64(at, min_u64(co_watch_deadline(co), co_handover_deadline(co)));
 	at = min_u64(at, min_u64(co->write_queue.look_at, co->read_queue.look_at));
-	at = min_u64(at, co_resync_start_deadline(co));
+	at = min_u64(at, min_u64(co_resync_start_deadline(co), co_take_deadline(co)));
 	LIST_FOR_EACH (struct co_shard, sh, &co->awake, awake)
 		at = min_u64(at, sh->due_at ? sh->due_at : find_deadline(sh));
 	return at;

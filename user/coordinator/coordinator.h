@@ -15,6 +15,7 @@
  *
  *	coordinator.c  what each message and each tick leads to; submit.c: requests of clients
  *	standby/       waits until the volume is free; an owner is asked for it (standby.h)
+ *	history/       cuts of snapshots are taken, and given to replicas that lack them (history.h)
  *	recovery/      a shard is opened in a new epoch: promises, records, control messages
  *	liveness/      leases; which replicas answer
  *	resync/        replicas that lack something are filled

@@ -48,6 +48,8 @@ static void divide_area(struct co_shard *sh, struct area *a)
 {
 	sh->resync.pool = take(a, sh->resync.size, sizeof(struct co_job));
 	sh->writes.by_seq = take(a, sh->co->ring_size, sizeof(struct co_op *));
+	if (sh->co->fill && sh->index < XBD_BOOK_SHARDS)
+		sh->history.cut = take(a, XBD_SHARD_CUTS_MAX, sizeof(struct co_cut));
 	divide_tables(sh, a);
 }
 
@@ -240,8 +242,9 @@ static int create_tables(struct co *co)
 	co->shards = calloc(co->shards_room, sizeof(*co->shards));
 	co->index = calloc(XBD_SHARDS_MAX, sizeof(*co->index));
 	co->relay.path = calloc((size_t)CO_NODES_MAX * CO_NODES_MAX, sizeof(*co->relay.path));
-	if (!co->shards || !co->index || !co->relay.path || create_operations(co) ||
-	    create_reads(co) || create_runs(co))
+	co->fill = co->effects.next_cut ? calloc(1, sizeof(*co->fill)) : NULL;
+	if (!co->shards || !co->index || !co->relay.path || (co->effects.next_cut && !co->fill) ||
+	    create_operations(co) || create_reads(co) || create_runs(co))
 		return -ENOMEM;
 	co->mem_bytes =
 		cfg->nshards * sizeof(*co->shards) + cfg->ops_max * sizeof(*co->operations.all);
@@ -315,6 +318,7 @@ void co_free(struct co *co)
 	free(co->shards);
 	free(co->index);
 	free(co->relay.path);
+	free(co->fill);
 	free(co->operations.all);
 	free(co->operations.table);
 	free(co->reads.by_number);

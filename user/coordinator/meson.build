@@ -2,6 +2,7 @@
 coordinator_src = files(
     'base.c', 'flatten.c', 'read/fetch.c',
     'coordinator.c', 'create.c', 'status.c', 'submit.c',
+    'history/fill.c', 'history/history.c', 'history/sync.c', 'history/take.c', 'history/views.c',
     'liveness/alive.c', 'liveness/batch.c', 'liveness/lease.c', 'liveness/rest.c', 'liveness/silence.c',
     'read/data.c', 'read/extents.c', 'read/pending.c', 'read/read.c', 'read/source.c', 'read/trim.c',
     'read/window.c',
@@ -11,7 +12,7 @@ coordinator_src = files(
     'resync/pace.c', 'resync/region.c', 'resync/resync.c', 'resync/route.c', 'resync/run.c', 'resync/scan.c',
     'resync/version.c',
     'standby/handover.c', 'standby/reach.c', 'standby/watch.c',
-    'state/acked.c', 'state/content.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/link.c',
+    'state/acked.c', 'state/content.c', 'state/cuts.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/link.c',
     'state/headroom.c', 'state/operation.c', 'state/replica.c', 'state/slots.c',
     'write/ack.c', 'write/ackagg.c', 'write/flow.c', 'write/inflight.c', 'write/schedule.c', 'write/send.c',
     'write/relay.c', 'write/relay_paths.c', 'write/relay_peers.c', 'write/relay_switch.c',

@@ -3,6 +3,7 @@
 #include "coordinator/liveness/silence.h"
 #include "coordinator/recovery/members.h"
 #include "coordinator/recovery/resolve.h"
+#include "coordinator/state/cuts.h"
 #include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
 #include "coordinator/write/inflight.h"
@@ -68,6 +69,10 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 		s.disk_us = (disk->latency_ns + NS_US - 1) / NS_US;
 		s.path_us = (co_link_network_ns(path) + NS_US - 1) / NS_US;
 	}
+	s.lacks_history = slot != XBD_SLOT_WITNESS && s.state > CO_REPLICA_UNKNOWN &&
+			  s.state != CO_REPLICA_LEFT && !(co_cuts_healthy_slots(sh) >> slot & 1);
+	if (s.state == CO_REPLICA_SYNCED && s.lacks_history)
+		s.state = CO_REPLICA_LAGGING;
 	if (s.state == CO_REPLICA_DOWN && (!r->link.alive || is_unusable(r)))
 		s.silence = co_silence_reason(sh, slot, &s.idle_ms);
 	return s;
@@ -98,6 +103,7 @@ bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status
 		.wanted = count_bits(sh->members.wanted),
 		.old_copy = waits_for_original(sh),
 		.superseded = sh->phase == CO_OPENING && co_resolve_is_superseded(sh),
+		.lost_cuts = co_cuts_count_lost(sh),
 		.inflight = sh->writes.count,
 	};
 	for (uint8_t i = 0; i < XBD_SLOTS; i++)

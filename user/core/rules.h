@@ -78,7 +78,6 @@
 	X(K2_CLEAN, "a store is whole only if it was never dirty from the jump to the cut")        \
 	X(K3_SIDES, "only a version on the same side of all cuts supersedes a write")              \
 	X(K4_JUMP, "all shards jump past their cuts at one instant")                               \
-	X(K6_EPOCH, "a cut is sealed only in the epoch of its jump")                               \
 	X(K7_SEALED, "a snapshot enters the book only when W stores of each shard are whole")      \
 	X(K8_WHOLE, "only a whole store answers for a cut")                                        \
 	X(K9_BETWEEN, "KEEP removes all other versions between its own and the cut")               \
@@ -86,7 +85,7 @@
 	X(K11_MOVE, "a move ends only when the new store is whole for all cuts")                   \
 	X(K12_PIN, "a snapshot is pinned before a base names it")                                  \
 	X(K13_TRIM, "a trim is left out only where the base is empty too")                         \
-	X(K15_ORDER, "CUT and KEEP are obeyed only with rising request numbers")                   \
+	X(K15_ORDER, "CUT is obeyed only with rising request numbers")                             \
 	X(K14_MARK, "a shard with a book promises nothing to an owner that knows no books")        \
 	X(RELAY_HEAD, "only the head that a write names forwards it")                              \
 	X(RELAY_ONCE, "a head forwards only what comes from the owner's address")                  \

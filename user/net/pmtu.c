@@ -142,7 +142,8 @@ static void note_data_sent(struct net *n, uint32_t peer, uint8_t type)
 {
 	struct pmtu_search *p;
 
-	if (type != XBD_T_WRITE && type != XBD_T_READ && type != XBD_T_REPAIR && type != XBD_T_PEEK)
+	if (type != XBD_T_WRITE && type != XBD_T_READ && type != XBD_T_REPAIR &&
+	    type != XBD_T_PEEK && type != XBD_T_KEEP)
 		return;
 	if (!is_searched(n, peer))
 		return;

@@ -96,7 +96,7 @@ void probe_note_sent(struct net *n, uint32_t peer, uint8_t type)
 	struct peer *p;
 
 	if (type != XBD_T_WRITE && type != XBD_T_READ && type != XBD_T_REPAIR &&
-	    type != XBD_T_LIST && type != XBD_T_PING && type != XBD_T_PEEK)
+	    type != XBD_T_KEEP && type != XBD_T_LIST && type != XBD_T_PING && type != XBD_T_PEEK)
 		return;
 	if (peer >= PEERS_MAX || !n->ops->offload_changed)
 		return;

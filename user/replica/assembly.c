@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * WRITE and REPAIR messages that carry data come in fragments. These are gathered per operation
- * until all are there and every block's checksum is right. They may come in any order and more than
- * once. What is missing is asked for.
+ * WRITE, REPAIR and KEEP messages that carry data come in fragments. These are gathered per
+ * operation until all are there and every block's checksum is right. They may come in any order and
+ * more than once. What is missing is asked for.
  */
 #include "base/crc32c.h"
 #include "replica/internal.h"
@@ -40,7 +40,8 @@ struct replica_request *replica_add_request(struct replica *r, struct replica_sh
 {
 	struct replica_request *req = replica_get_request(r);
 
-	XBD_ASSERT(m->h.type == XBD_T_WRITE || m->h.type == XBD_T_REPAIR);
+	XBD_ASSERT(m->h.type == XBD_T_WRITE || m->h.type == XBD_T_REPAIR ||
+		   m->h.type == XBD_T_KEEP);
 	if (!req) {
 		r->counters.no_buffer++;
 		return NULL;
@@ -51,13 +52,13 @@ struct replica_request *replica_add_request(struct replica *r, struct replica_sh
 		return NULL;
 	}
 	req->type = m->h.type;
-	req->flags = m->h.flags & (XBD_F_TRIM | XBD_F_ZERO);
+	req->flags = m->h.flags & (XBD_F_TRIM | XBD_F_ZERO | XBD_F_BAD);
 	req->shard = m->h.shard;
 	req->block = m->h.block;
 	req->count = m->h.count;
 	req->ver = m->h.ver;
-	req->content = m->h.type == XBD_T_REPAIR ? m->h.commit : m->h.ver;
-	req->expect = m->h.type == XBD_T_REPAIR ? m->h.ver2 : 0;
+	req->content = m->h.type != XBD_T_WRITE ? m->h.commit : m->h.ver;
+	req->expect = m->h.type != XBD_T_WRITE ? m->h.ver2 : 0;
 	req->stamp = m->h.stamp;
 	req->peer = replica_get_owner_peer(sh, m);
 	req->active_at = r->now;
@@ -91,8 +92,7 @@ static bool copy_fragment(struct replica *r, struct replica_request *req, const 
 	struct frag_place at = frag_locate(m->h.frag, m->h.len);
 
 	if (m->h.count != req->count || req->class == BUF_CLASSES ||
-	    (req->type == XBD_T_REPAIR &&
-	     (m->h.commit != req->content || m->h.ver2 != req->expect)))
+	    (req->type != XBD_T_WRITE && (m->h.commit != req->content || m->h.ver2 != req->expect)))
 		return false;
 	XBD_ASSERT(at.block < req->count);
 	if (!frag_set_add(&req->have, at, m->h.len)) {

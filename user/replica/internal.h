@@ -58,6 +58,13 @@ struct replica_peers {
 	uint64_t ver[XBD_REPLICAS_MAX]; /* of the PEER that said so */
 };
 
+/* The last CUT. */
+struct replica_cut {
+	uint64_t ver;
+	bool is_busy;
+	uint8_t status;
+};
+
 /* What is known of a shard besides its durable state. */
 struct replica_shard {
 	uint32_t id;
@@ -81,6 +88,7 @@ struct replica_shard {
 	uint8_t flow;		   /* hint for fair_submit */
 	struct promise promise;
 	struct replica_peers peers;
+	struct replica_cut cut;
 };
 
 struct replica;
@@ -343,6 +351,10 @@ void replica_handle_peek(struct replica *r, const struct xbd_msg *m);
 
 /* --- book.c --- */
 void replica_handle_book(struct replica *r, const struct xbd_msg *m);
+
+/* --- cuts.c --- */
+void replica_handle_cut(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);
+void replica_handle_cuts(struct replica *r, const struct xbd_msg *m);
 
 /* --- copy.c --- */
 void replica_handle_copy(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);

@@ -67,6 +67,10 @@ static void answer_lease(struct replica *r, struct replica_shard *sh, const stru
 	} else {
 		sh->next_bad = s.block; /* the store may not know yet whether this one is */
 		s.block = 0;
+		if (status == XBD_S_OK && store_has_damaged_history(r->store, sh->id)) {
+			s.flags = XBD_F_BAD;
+			s.block = XBD_BAD_HISTORY;
+		}
 	}
 	if (!r->cfg.witness) {
 		uint64_t space = store_free_space(r->store);

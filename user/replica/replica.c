@@ -55,7 +55,11 @@ static void handle_admitted(struct replica *r, struct replica_shard *sh, const s
 		replica_handle_peer(r, sh, m);
 		break;
 	case XBD_T_REPAIR:
+	case XBD_T_KEEP:
 		replica_handle_repair(r, sh, m);
+		break;
+	case XBD_T_CUT:
+		replica_handle_cut(r, sh, m);
 		break;
 	case XBD_T_READ:
 		replica_handle_read(r, sh, m);
@@ -174,6 +178,9 @@ static void handle_message(struct replica *r, const struct xbd_msg *m)
 	case XBD_T_PEEK_LIST:
 	case XBD_T_PEEK_REGIONS:
 		replica_handle_peek(r, m);
+		break;
+	case XBD_T_CUTS:
+		replica_handle_cuts(r, m);
 		break;
 	case XBD_T_BOOK:
 		replica_handle_book(r, m);

@@ -155,6 +155,8 @@ void replica_handle_accept(struct replica *r, struct replica_shard *sh, const st
 
 	XBD_ASSERT(m->h.type == XBD_T_ACCEPT && m->body_len == sizeof(a));
 	memcpy(&a, m->body, sizeof(a));
+	if (a.rec.bal == state->rec.bal) /* a late ACCEPT from before the shard was marked */
+		a.rec.marks |= state->rec.marks & XBD_MARKS_FOR_GOOD;
 	if (memcmp(&state->rec, &a.rec, sizeof(a.rec)) == 0 &&
 	    memcmp(state->seen, a.seen, sizeof(a.seen)) == 0) {
 		replica_answer(r, m, m->from, XBD_T_ACCEPTED, XBD_S_OK);

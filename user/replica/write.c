@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * WRITE and REPAIR: once an operation is complete (assembly.c) it goes to the store as a whole, and
- * it is acknowledged when it is durable.
+ * WRITE, REPAIR and KEEP: once an operation is complete (assembly.c) it goes to the store as a
+ * whole, and it is acknowledged when it is durable.
  */
 #include "replica/internal.h"
 
@@ -48,6 +48,11 @@ static void submit_request(struct replica *r, struct replica_shard *sh, struct r
 	op->block = req->block;
 	op->ver = req->content;
 	op->expect = req->expect;
+	if (req->type == XBD_T_KEEP) {
+		op->kind = STORE_KEEP;
+		op->cut = req->expect;
+		op->flags |= req->flags & XBD_F_BAD ? STORE_F_BAD : 0;
+	}
 	op->crc = req->crc;
 	op->done = handle_written;
 	op->owner = r;

@@ -6,6 +6,7 @@
 #include "coordinator/liveness/rest.h"
 #include "coordinator/read/read.h"
 #include "coordinator/state/awake.h"
+#include "coordinator/state/cuts.h"
 #include "coordinator/state/damaged.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/link.h"
@@ -91,22 +92,6 @@ void co_lease_end(struct co_shard *sh)
 	sh->leases.record_change_at = 0;
 }
 
-/* Invariant 12: all writes up to it are complete, and this replica acknowledged each of them. */
-static uint64_t find_commit_point(const struct co_shard *sh, uint8_t slot)
-{
-	const struct co_replica *r = &sh->replica[slot];
-
-	if (!co_is_synced(r))
-		return 0;
-	if ((r->dirty.count || co_inflight_owes_repair(sh, slot)) && XBD_RULE(D4_COMPLETE))
-		return 0;
-	FOR_WRITES (sh, op)
-		if (op->phase != OP_COMPLETE ||
-		    (!(op->write.acked >> slot & 1) && XBD_RULE(D4_COMPLETE)))
-			return op->version - 1;
-	return XBD_VER(sh->epoch, sh->writes.seq);
-}
-
 static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 {
 	struct xbd_send s = {
@@ -114,7 +99,7 @@ static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 		.sender = XBD_SLOT_NONE,
 		.shard = sh->id,
 		.ver = co_new_request_number(sh),
-		.commit = slot == XBD_SLOT_WITNESS ? 0 : find_commit_point(sh, slot),
+		.commit = slot == XBD_SLOT_WITNESS ? 0 : co_inflight_commit_point(sh, slot),
 		.stamp = sh->co->now & XBD_STAMP_MASK,
 	};
 
@@ -287,6 +272,8 @@ enum co_lease_answer co_lease_receive(struct co_shard *sh, uint8_t slot, const s
 	if (m->h.flags & XBD_F_BAD && sh->phase == CO_SERVING && sh->record.n > 1 &&
 	    co_region_blocks(sh, m->h.block / XBD_REGION_BLOCKS))
 		co_damaged_add(sh, slot, m->h.block, m->h.ver2); /* found by a scrub */
+	if (m->h.flags & XBD_F_BAD && m->h.block == XBD_BAD_HISTORY)
+		co_cuts_note_damage(sh, slot);
 	take_lease(sh, slot, m->h.ver, sent);
 	confirm_volume(sh->co);
 	if (slot != XBD_SLOT_WITNESS)

@@ -11,6 +11,7 @@
 #include "coordinator/resync/scan.h"
 #include "coordinator/state/awake.h"
 #include "coordinator/state/content.h"
+#include "coordinator/state/cuts.h"
 #include "coordinator/state/dirty.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/link.h"
@@ -35,6 +36,7 @@ void co_epoch_forget_replica(struct co_shard *sh, uint8_t slot)
 	co_control_clear(sh, slot);
 	co_scan_clear(r);
 	co_dirty_clear(sh, slot);
+	co_cuts_forget_replica(sh, slot);
 	co_flow_clear(&r->flow);
 	co_inflight_forget_repairs(r);
 }
@@ -60,6 +62,7 @@ void co_epoch_begin(struct co_shard *sh)
 	struct co_recovery *rc = &sh->recovery;
 
 	XBD_ASSERT(sh->seen_epoch >= sh->epoch && sh->seen_epoch <= XBD_EPOCH_MAX);
+	co_cuts_end_epoch(sh);
 	co_inflight_end_epoch(sh);
 	co_read_end_epoch(sh);
 	co_trim_end_epoch(sh);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/recovery/members.h"
 
+#include "coordinator/state/cuts.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/slots.h"
 
@@ -19,7 +20,7 @@ bool co_member_can_be_named(const struct co_shard *sh, uint8_t slot)
 		return false;
 	return !(sh->members.joining >> slot & 1) ||
 	       (co_member_vacant_slots(sh, &sh->record) >> slot & 1) ||
-	       co_member_leaving_slots(sh, &sh->record);
+	       (co_member_leaving_slots(sh, &sh->record) && co_cuts_complete_slots(sh) >> slot & 1);
 }
 
 uint8_t co_member_leaving_slots(const struct co_shard *sh, const struct xbd_record *rec)

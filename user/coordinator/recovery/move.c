@@ -8,6 +8,7 @@
 #include "coordinator/recovery/members.h"
 #include "coordinator/recovery/record.h"
 #include "coordinator/state/awake.h"
+#include "coordinator/state/cuts.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/slots.h"
 #include "coordinator/write/inflight.h"
@@ -34,6 +35,7 @@ static bool can_do_without(const struct co_shard *sh, uint8_t slot)
 	const unsigned copies = rec_in_sync(rec) ? rec_min_copies(rec) : rec->w;
 	uint8_t others = co_slots_counting(sh) & co_slots_usable(sh) & (uint8_t)~bit8(slot);
 
+	others &= co_cuts_complete_slots(sh);
 	FOR_SLOTS (sh, i)
 		if (sh->replica[i].dirty.count || co_inflight_owes_repair(sh, i))
 			others &= (uint8_t)~bit8(i);
@@ -117,7 +119,7 @@ int co_drop_replica(struct co *co, uint64_t now_ns, uint32_t index, uint8_t slot
 	if (sh->phase != CO_SERVING || sh->members.leaving || sh->members.dropping ||
 	    sh->members.planned & ~bit8(slot) || co_record_changes_members(&sh->record))
 		return -EBUSY;
-	synced = co_slots_counting(sh) & co_slots_usable(sh);
+	synced = co_slots_counting(sh) & co_slots_usable(sh) & co_cuts_complete_slots(sh);
 	FOR_BITS (i, synced)
 		if (sh->replica[i].dirty.count)
 			synced &= (uint8_t)~bit8(i);

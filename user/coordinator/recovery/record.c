@@ -5,6 +5,7 @@
 
 #include "coordinator/recovery/members.h"
 #include "coordinator/recovery/starts.h"
+#include "coordinator/state/cuts.h"
 #include "coordinator/state/slots.h"
 
 static const struct xbd_uuid *store_in(const struct co_shard *sh, unsigned slot)
@@ -21,11 +22,12 @@ static void change_members(struct co_shard *sh, struct xbd_record *rec, uint8_t 
 	uint8_t out = co_member_leaving_slots(sh, rec);
 	uint8_t back = in & co_member_vacant_slots(sh, rec);
 	uint8_t drop = sh->members.dropping & rec_slots(rec);
+	uint8_t filled = co_cuts_filled_slots(sh);
 
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
 		if (here >> i & 1)
 			rec->member[i] = *store_in(sh, i);
-	if (drop && co_member_can_be_dropped(rec, drop, here))
+	if (drop && co_member_can_be_dropped(rec, drop, here & filled))
 		rec->member[__builtin_ctz(drop)] = (struct xbd_uuid){{0}};
 	/* without the old witness it takes all stores to accept a new one */
 	if (co_has_new_witness(sh, rec) && here == rec_slots(rec))
@@ -33,7 +35,7 @@ static void change_members(struct co_shard *sh, struct xbd_record *rec, uint8_t 
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
 		if (back >> i & 1)
 			rec->member[i] = *store_in(sh, i);
-	in &= (uint8_t)~back;
+	in &= filled & (uint8_t)~back;
 	while (in && out) {
 		unsigned to = (unsigned)__builtin_ctz(in), from = (unsigned)__builtin_ctz(out);
 

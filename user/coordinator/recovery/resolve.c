@@ -217,7 +217,7 @@ static uint8_t find_left_behind(const struct co_shard *sh, const struct xbd_reco
 	}
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
 		if ((members >> i & 1) && synced_epoch(sh, i) == newest &&
-		    most - sh->replica[i].identity.promised.comp > sh->co->cfg.behind)
+		    (most - sh->replica[i].identity.promised.comp) % CUT_JUMP > sh->co->cfg.behind)
 			mask |= bit8(i);
 	return mask;
 }
@@ -299,6 +299,8 @@ bool co_resolve_finds_larger(const struct co_shard *sh)
 static bool adopt_marks(struct co_shard *sh)
 {
 	sh->catalogue.marks |= sh->recovery.from.marks & XBD_MARKS_FOR_GOOD;
+	FOR_BITS (i, co_slots_promised(sh))
+		sh->catalogue.marks |= sh->replica[i].identity.promised.rec.marks & XBD_MARK_BOOK;
 	FOR_SLOTS (sh, i)
 		if (co_has_book(sh) && co_has_promised(&sh->replica[i]) &&
 		    !sh->replica[i].identity.knows_books) {

@@ -64,3 +64,15 @@ void co_pace_count(struct co_shard *sh, struct co_job *j, uint8_t target)
 	if (j->moved < XBD_REGION_BLOCKS)
 		j->moved++;
 }
+
+void co_pace_note_block(struct co_shard *sh, uint8_t target)
+{
+	struct co_pace *p = &sh->co->pace;
+
+	if (!(find_new_slots(sh) >> target & 1))
+		return;
+	sh->co->n.moved++;
+	if (p->bytes_per_s && p->bytes_per_s != CO_MOVES_PAUSED)
+		p->next_at =
+			max_u64(p->next_at + SLACK_NS, sh->co->now) - SLACK_NS + time_for(p, 1);
+}

@@ -16,5 +16,7 @@ void co_pace_begin(struct co_shard *sh, struct co_job *j);
 void co_pace_end(struct co *co, const struct co_job *j);
 /* One more block was repaired with data. */
 void co_pace_count(struct co_shard *sh, struct co_job *j, uint8_t target);
+/* One block of a snapshot is copied to the target. */
+void co_pace_note_block(struct co_shard *sh, uint8_t target);
 
 #endif

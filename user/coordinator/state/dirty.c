@@ -11,6 +11,7 @@ void co_dirty_mark(struct co_shard *sh, uint8_t slot, uint32_t block, uint32_t c
 	uint32_t last = (block + count - 1) / XBD_REGION_BLOCKS;
 
 	XBD_ASSERT(slot < XBD_REPLICAS_MAX && last < sh->nregions);
+	d->was_marked = true;
 	for (uint32_t r = block / XBD_REGION_BLOCKS; r <= last; r++) {
 		if (!co_dirty_has(d, r)) {
 			bitmap_set(d->map, r);

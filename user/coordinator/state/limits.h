@@ -27,6 +27,9 @@
 #define DAMAGED_MAX    256u
 #define SCRATCH_MAX    64u /* read-modify-writes at a time */
 #define OPENINGS       32u /* the answers of so many shards fit a socket's buffer */
+#define CUT_JUMP                                                                                   \
+	(1u << 20) /* a snapshot skips so many sequence numbers: a multiple of any ring            \
+		    */
 #define LEASE_MS       600u
 #define LEASE_EVERY_MS 100u
 #define REST_AFTER_MS  3000u

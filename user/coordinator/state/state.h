@@ -17,6 +17,7 @@
 #include "coordinator/resync/state.h"
 #include "coordinator/standby/state.h"
 #include "coordinator/state/base.h"
+#include "coordinator/state/history.h"
 #include "coordinator/state/limits.h"
 #include "coordinator/state/op.h"
 #include "coordinator/state/replica.h"
@@ -43,6 +44,7 @@ struct co_dirty {
 	uint64_t *map; /* bit per region */
 	uint64_t count, cursor;
 	uint64_t repaired; /* blocks, since it began to lag */
+	bool was_marked;   /* since history/take.c cleared this */
 };
 
 /* Data of writes on its way to a replica. Owner: write/flow.c */
@@ -244,6 +246,7 @@ struct co_shard {
 	uint64_t reads_blocked_in; /* pass over co.read_queue. Owner: read/read.c */
 	struct co_trims trims;
 	struct co_resync resync;
+	struct co_history history; /* Owner: history/ and state/cuts.c */
 	struct co_leases leases;
 	struct co_relay_peers peers;
 	uint8_t seen_voters; /* slots in the record that a standby has read. Owner: standby/reach.c
@@ -352,6 +355,8 @@ struct co {
 	uint32_t ndamaged;
 	struct co_pace pace;
 	struct co_runs runs;
+	struct co_taking taking;
+	struct co_fill *fill; /* NULL without co_effects.next_cut. Owner: history/fill.c */
 	struct co_headroom headroom;
 	struct co_host host[CO_NODES_MAX];
 	struct co_node node[CO_NODES_MAX];

@@ -4,6 +4,7 @@
 #include "coordinator/state/awake.h"
 #include "coordinator/state/dirty.h"
 #include "coordinator/state/operation.h"
+#include "coordinator/state/slots.h"
 #include "coordinator/write/ackagg.h"
 #include "coordinator/write/flow.h"
 
@@ -107,6 +108,21 @@ bool co_inflight_owes_repair(const struct co_shard *sh, uint8_t slot)
 			return true;
 	}
 	return false;
+}
+
+uint64_t co_inflight_commit_point(const struct co_shard *sh, uint8_t slot)
+{
+	const struct co_replica *r = &sh->replica[slot];
+
+	if (!co_is_synced(r))
+		return 0;
+	if ((r->dirty.count || co_inflight_owes_repair(sh, slot)) && XBD_RULE(D4_COMPLETE))
+		return 0;
+	FOR_WRITES (sh, op)
+		if (op->phase != OP_COMPLETE ||
+		    (!(op->write.acked >> slot & 1) && XBD_RULE(D4_COMPLETE)))
+			return op->version - 1;
+	return XBD_VER(sh->epoch, sh->writes.seq);
 }
 
 void co_inflight_start_over(struct co_op *op)

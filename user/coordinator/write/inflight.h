@@ -41,6 +41,8 @@ void co_inflight_repairs(struct co_shard *sh, uint8_t slots, uint64_t version);
 void co_inflight_forget_repairs(struct co_replica *r);
 /* Is such an acknowledgement still missing? */
 bool co_inflight_owes_repair(const struct co_shard *sh, uint8_t slot);
+/* Invariant 12: all writes up to it are complete, and this replica acknowledged each of them. */
+uint64_t co_inflight_commit_point(const struct co_shard *sh, uint8_t slot);
 
 /* A write of an epoch that is over starts again, before all that are blocked. */
 void co_inflight_start_over(struct co_op *op);

@@ -2,17 +2,29 @@
 #include "config/paths.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "config/config.h"
 
+int path_make_dir_at(int at, const char *dir)
+{
+	struct stat made;
+
+	if (mkdirat(at, dir, 0755))
+		return -errno;
+	if (!fstatat(at, dir, &made, 0)) /* an inherited set-group-ID bit stays */
+		(void)fchmodat(at, dir, (made.st_mode & 07777) | 0755, 0);
+	return 0;
+}
+
 static int make_one(const char *dir)
 {
 	struct stat st;
 
-	if (!mkdir(dir, 0755))
+	if (!path_make_dir_at(AT_FDCWD, dir))
 		return 0;
 	/* a directory that exists may be in a place where nothing can be made */
 	return !stat(dir, &st) && S_ISDIR(st.st_mode) ? 0 : -errno;

@@ -90,7 +90,7 @@ static int file_open(void **ctx, const char *place, const struct meta_options *o
 	if (fm->dir < 0)
 		goto fail;
 	for (unsigned i = 0; create && i < sizeof(sub) / sizeof(sub[0]); i++) {
-		if (mkdirat(fm->dir, sub[i], 0755) && errno != EEXIST) {
+		if (path_make_dir_at(fm->dir, sub[i]) && errno != EEXIST) {
 			close(fm->dir);
 			goto fail;
 		}
@@ -240,6 +240,7 @@ static int write_record(int dir, const char *name, const char *text, uint64_t ve
 
 	if (err)
 		return err;
+	(void)fchmod(f.fd, 0644); /* whatever the umask: the service reads what root writes */
 	fprintf(f.out, "%.*s%s", n, head, text);
 	err = file_commit(&f, 0);
 	*visible = f.visible;
@@ -262,7 +263,7 @@ static int replace_file(struct file_meta *fm, const char *key, const char *text,
 	int fd, err;
 
 	split_key(key, dir, &name);
-	if (!strcmp(dir, META_KIND_INTENT) && !mkdirat(fm->dir, dir, 0755))
+	if (!strcmp(dir, META_KIND_INTENT) && !path_make_dir_at(fm->dir, dir))
 		(void)fsync(fm->dir);
 	fd = open_subdir(fm, dir);
 	if (fd < 0)

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/paths.h"
 #include "meta/backend.h"
 
 #define TEXT_MAX 512
@@ -39,11 +40,12 @@ int file_lock_take(int dir, json_t *held, const char *name, const char *text)
 	int fd;
 
 	snprintf(path, sizeof(path), META_KIND_LOCK "/%s", name);
-	if (mkdirat(dir, META_KIND_LOCK, 0755) && errno != EEXIST)
+	if (path_make_dir_at(dir, META_KIND_LOCK) && errno != EEXIST)
 		return -errno;
 	fd = open_locked(dir, path);
 	if (fd < 0)
 		return fd;
+	(void)fchmod(fd, 0644);
 	if (!ftruncate(fd, 0)) /* the lock holds without its text, as on a full file system */
 		dprintf(fd, "%s", text);
 	if (!json_object_set_new(held, name, json_integer(fd)))

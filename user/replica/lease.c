@@ -103,8 +103,14 @@ void replica_handle_release(struct replica *r, const struct xbd_msg *m)
 	struct replica_shard *sh = replica_find_shard(r, m->h.shard);
 
 	XBD_ASSERT(sh);
-	if (sh->lease_epoch != XBD_VER_EPOCH(m->h.ver))
+	if (sh->lease_epoch != XBD_VER_EPOCH(m->h.ver)) {
+		/* No lease of this epoch has arrived since the start, so any other one runs on. */
+		if (replica_get_state(r, sh->id)->prom == XBD_VER_EPOCH(m->h.ver)) {
+			sh->rests_until = 0;
+			sh->closed = true;
+		}
 		return;
+	}
 	sh->lease_until = sh->rests_until = 0;
 	sh->leased_at = r->now;
 	sh->closed = true;

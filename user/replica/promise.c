@@ -79,6 +79,8 @@ void replica_continue_promise(struct replica *r, struct replica_shard *sh)
 		p->phase = PROMISE_NONE;
 		sh->heard_at = r->now;
 		sh->closed = false;
+		if (sh->lease_epoch != p->epoch) /* whoever rested in an older epoch is fenced */
+			sh->rests_until = 0;
 		(void)replica_set_owner_peer(sh, p->ver, p->peer);
 		answer_promise(r, sh, p->peer, p->ver, p->stamp, XBD_S_OK);
 	}

@@ -123,6 +123,40 @@ static void a_store_that_starts_again_is_no_longer_closed_to_a_new_owner(void **
 	rig_sent(g, XBD_T_PROMISED, BOB); /* no more time has passed */
 }
 
+/* Bob has opened and closed the shard with the other stores before this one could promise. */
+static void a_store_that_starts_again_takes_no_departed_owner_for_resting(void **state)
+{
+	struct rig *g = *state;
+	struct xbd_send release = rig_ask(g, XBD_T_RELEASE, 6);
+	const struct sent *a;
+
+	rig_own(g, ALICE, 5, true);
+	rig_restart(g);
+	rig_pass(g, GRACE);
+	rig_promise(g, BOB, 6);
+	fake_end_all(g->st);
+	rig_sent(g, XBD_T_PROMISED, BOB);
+	assert_false(ask_info(g, SHARD, &a).flags & (XBD_INFO_OWNED | XBD_INFO_CLOSED));
+	rig_send(g, BOB, &release);
+	assert_true(ask_info(g, SHARD, &a).flags & XBD_INFO_CLOSED);
+}
+
+static void a_store_that_starts_again_hears_the_release_of_an_owner_that_rested(void **state)
+{
+	struct rig *g = *state;
+	struct xbd_send older = rig_ask(g, XBD_T_RELEASE, 4), last = rig_ask(g, XBD_T_RELEASE, 5);
+	const struct sent *a;
+
+	rig_own(g, ALICE, 5, true);
+	rig_restart(g);
+	rig_pass(g, GRACE);
+	rig_send(g, ALICE, &older);
+	assert_int_equal(ask_to_retire(g), XBD_S_BUSY);
+	rig_send(g, ALICE, &last);
+	assert_true(ask_info(g, SHARD, &a).flags & XBD_INFO_CLOSED);
+	assert_int_equal(ask_to_retire(g), XBD_S_OK);
+}
+
 static void a_store_names_its_next_shard_and_promises_nothing(void **state)
 {
 	struct rig *g = *state;
@@ -155,6 +189,12 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			a_store_that_starts_again_is_no_longer_closed_to_a_new_owner, rig_setup,
 			rig_teardown),
+		cmocka_unit_test_setup_teardown(
+			a_store_that_starts_again_takes_no_departed_owner_for_resting, rig_setup,
+			rig_teardown),
+		cmocka_unit_test_setup_teardown(
+			a_store_that_starts_again_hears_the_release_of_an_owner_that_rested,
+			rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(an_owner_that_rests_has_the_shard_but_no_lease,
 						rig_setup, rig_teardown),
 		cmocka_unit_test_setup_teardown(a_store_says_whether_a_host_has_the_shard,

@@ -15,7 +15,8 @@ static int step(struct ledger *l, struct ledger_change *c)
 	if (keys->magic != XBD_BOOK_KEYS_MAGIC)
 		return -EINVAL;
 	if (keys->changes != (held ? held->changes : 0) + 1)
-		return -XBD_ESTALE;
+		return SET_WHY(c->why, -XBD_ESTALE,
+			       "its keys were modified concurrently by another process");
 	return ledger_write(l, XBD_BOOK_KEYS, keys, sizeof(*keys));
 }
 

@@ -2,7 +2,6 @@
 /* What a change asks of the coordinator, besides writes. */
 #include "base/error.h"
 #include "book/private.h"
-#include "core/rules.h"
 
 int ledger_add_book(struct ledger *l)
 {
@@ -24,18 +23,15 @@ int ledger_take(struct ledger *l, const struct co_take **take)
 	*take = &l->take;
 	if (err)
 		return err;
-	if (l->taking == TAKE_NONE && l->take.res != -EINPROGRESS) {
-		l->take = (struct co_take){.res = -EINPROGRESS};
+	if (l->taking == TAKE_NONE) {
 		l->taking = TAKE_RUNS;
 		l->take_since = l->now;
 		l->has_called = l->cuts_changed = true;
 		co_take_cuts(l->co, l->now, &l->take);
 	}
-	if (l->taking == TAKE_NONE ||
-	    (l->take.res == -EINPROGRESS && (XBD_RULE(K7_SEALED) || !l->take.nshards)))
-		return -EINPROGRESS;
-	if (l->taking == TAKE_RUNS)
+	if (l->taking == TAKE_RUNS && l->take.res != -EINPROGRESS) {
+		l->taking = TAKE_DONE;
 		l->running->take_ns = l->now - l->take_since;
-	l->taking = TAKE_DONE;
-	return l->take.res == -EINPROGRESS ? 0 : l->take.res;
+	}
+	return l->take.res;
 }

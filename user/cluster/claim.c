@@ -14,11 +14,9 @@
 #define POLL_MS 50u
 #define WAIT_MS (META_LOCK_TTL_S * 3000u)
 
-static const char *const words[] = {[CLAIM_MANAGER] = "manager",
-				    [CLAIM_COMMAND] = "command",
-				    [CLAIM_PLAN] = "plan",
-				    [CLAIM_STEP] = "step",
-				    [CLAIM_EDIT] = "edit"};
+static const char *const words[] = {
+	[CLAIM_MANAGER] = "manager", [CLAIM_COMMAND] = "command", [CLAIM_PLAN] = "plan",
+	[CLAIM_STEP] = "step",	     [CLAIM_EDIT] = "edit",	  [CLAIM_BOOK] = "book"};
 
 struct name {
 	char text[XBD_NAME_MAX + 1];

@@ -16,6 +16,7 @@ enum claim_kind {
 	CLAIM_PLAN,    /* from looking at the cluster until a step is claimed */
 	CLAIM_STEP,    /* of a volume, while a step is carried out */
 	CLAIM_EDIT,    /* of a volume, while it is created, grown, renamed or deleted */
+	CLAIM_BOOK,    /* of a volume, while a command opens it to change its book */
 };
 
 struct claim {

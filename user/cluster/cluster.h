@@ -13,6 +13,7 @@
  *   manager                           the loop that acts unasked
  *   balance_run                       the same loop for a command: drain, rebalance, replica count
  *   encryption                        the keys of encrypted volumes
+ *   owner                             a volume's owner changes its book
  *   step, replicas                    one step of a plan is carried out
  *   balance                           the plan, by user/placement
  *   maintenance                       whether a machine can be spared

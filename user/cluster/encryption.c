@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "cluster/book.h"
+#include "cluster/owner.h"
 
 struct key_source encryption_key_source(const struct cluster *cl, const struct meta_volume *v)
 {
@@ -89,7 +90,7 @@ static int store_keys(struct stepper *r, const struct meta_volume *v, struct xbd
 	keys->magic = XBD_BOOK_KEYS_MAGIC;
 	keys->changes++;
 	text_hex_format((const uint8_t *)keys, sizeof(*keys), hex);
-	return step_ask_owner(r, v, json_pack("{s:s, s:s}", "cmd", "set_keys", "keys", hex), NULL);
+	return owner_change(r, v, "keys", json_pack("{s:s}", "keys", hex), NULL);
 }
 
 static int add_slot(struct cluster *cl, struct xbd_book_keys *keys, const struct volume_key *key,

@@ -16,13 +16,16 @@
 #include "io/clock.h"
 
 #define POLL_MS	      200
-#define OWNER_POLL_MS 1000
-#define CHECK_MS      1000 /* between checks that the step still makes sense */
-#define DAMAGE_MS     3000 /* without a repaired block: the rest cannot be repaired */
-#define OPEN_POLL_MS  10
-#define BOOK_POLL_MS  2
-#define BOOK_MS	      20000 /* longer than the owner tries */
+#define OWNER_POLL_MS 1000  /* at most */
+#define CLOCKS_MS     20    /* rounding and drift between two clocks */
+#define CHECK_MS      1000  /* between checks that the step still makes sense */
+#define DAMAGE_MS     3000  /* without a repaired block: the rest cannot be repaired */
 #define START_MS      30000 /* until a volume opened for maintenance serves */
+
+unsigned step_poll_ms(int64_t since_ms)
+{
+	return (unsigned)min_u64(1 + (uint64_t)(clock_now_ms() - since_ms) / 16, POLL_MS);
+}
 
 static bool is_stopped(const struct stepper *r)
 {
@@ -89,7 +92,7 @@ static void await_resync(struct stepper *r, const struct meta_volume *v)
 	}
 }
 
-static void stop_maintenance(struct stepper *r)
+void step_leave(struct stepper *r)
 {
 	if (!maintenance_runs(r))
 		return;
@@ -105,14 +108,18 @@ static void stop_maintenance(struct stepper *r)
  */
 static int await_free(struct stepper *r, const struct meta_volume *v, struct copies *copies)
 {
+	int64_t since_ms = 0;
 	bool noted = false;
 
-	for (uint32_t ms = 0;; ms += OWNER_POLL_MS) {
+	for (;;) {
+		uint32_t ms = since_ms ? (uint32_t)(clock_now_ms() - since_ms) : 0;
 		int err = copies_ask(copies, r->cl, r->nodes, v);
 
+		since_ms = since_ms ?: clock_now_ms();
 		if (!err)
 			err = copies_check_free(copies, r->cl);
-		if (err == -EBUSY && (copies_quiet_ms(copies) < ms || ms >= COPIES_REST_MS))
+		if (err == -EBUSY &&
+		    (copies_quiet_ms(copies) + CLOCKS_MS < ms || ms >= COPIES_REST_MS))
 			return err; /* the owner has been active since the first query */
 		if ((err != -EAGAIN && err != -EBUSY) || is_stopped(r))
 			return err;
@@ -120,7 +127,7 @@ static int await_free(struct stepper *r, const struct meta_volume *v, struct cop
 		if (err == -EAGAIN && !noted)
 			cluster_note(r->cl, "%s", r->cl->why);
 		noted |= err == -EAGAIN;
-		cluster_sleep_ms(r->cl, OWNER_POLL_MS);
+		cluster_sleep_ms(r->cl, (unsigned)clamp_u64(ms / 2, 2, OWNER_POLL_MS));
 	}
 }
 
@@ -133,10 +140,11 @@ static int start_maintenance(struct stepper *r, const struct meta_volume *v)
 	if (!err)
 		err = fork_maintenance(r, &copies);
 	copies_free(&copies);
-	for (unsigned ms = 0; !err && !serves && !is_stopped(r); ms += OPEN_POLL_MS) {
+	for (int64_t since_ms = clock_now_ms(); !err && !serves && !is_stopped(r);) {
+		int64_t ms = clock_now_ms() - since_ms;
 		struct daemon_status *status;
 
-		cluster_sleep_ms(r->cl, OPEN_POLL_MS);
+		cluster_sleep_ms(r->cl, step_poll_ms(since_ms));
 		err = query_export(r, v, &status);
 		serves = status && status->serving;
 		if (!err && !serves && ms >= START_MS)
@@ -154,8 +162,7 @@ static int start_maintenance(struct stepper *r, const struct meta_volume *v)
 	return err;
 }
 
-/* Finds the volume's owner, here or through etcd, or else opens it. -EBUSY: it is out of reach. */
-static int reach_volume(struct stepper *r, const struct meta_volume *v)
+int step_reach(struct stepper *r, const struct meta_volume *v)
 {
 	struct daemon_status *status;
 	int err = query_export(r, v, &status);
@@ -307,62 +314,17 @@ int step_run(struct stepper *r, const struct balance_step *s)
 	r->step = s;
 	r->obsolete = false;
 	r->checked_ms = clock_now_ms();
-	err = reach_volume(r, s->volume);
+	err = step_reach(r, s->volume);
 	if (!err && !is_stopped(r))
 		err = carry_out(r, s);
 	memcpy(why, r->cl->why, sizeof(why)); /* the caller wants the first failure */
 	if (!err && s->why != PLACE_REASON_CANCEL)
 		await_resync(r, s->volume);
-	stop_maintenance(r);
+	step_leave(r);
 	memcpy(r->cl->why, why, sizeof(why));
 	if (is_stopped(r))
 		return -EINTR;
 	return err == -ECANCELED ? -ERESTART : err;
-}
-
-static int poll_owner(struct stepper *r, const struct meta_volume *v, json_t *request,
-		      json_t **reply)
-{
-	struct move m = {.cl = r->cl, .v = *v, .remote = r->remote, .kind = r->kind};
-	int64_t since_ms = clock_now_ms();
-
-	for (;;) {
-		int err = move_export_call(&m, json_incref(request), reply);
-
-		if (err == -EPROTO && (strstr(r->cl->why, "does not know this command") ||
-				       strstr(r->cl->why, "does not support this command")))
-			return cluster_fail(r->cl, -EOPNOTSUPP,
-					    "the export of volume %s runs an older version of xbd: "
-					    "upgrade and restart it",
-					    v->name);
-		if (err || daemon_true(*reply, "done"))
-			return err;
-		json_decref(*reply);
-		*reply = NULL;
-		if (is_stopped(r) || clock_now_ms() - since_ms > BOOK_MS)
-			return cluster_fail(
-				r->cl, -ETIMEDOUT,
-				"volume %s has no quorum, and the change may still take effect: "
-				"see \"xbd status\", and repeat the command",
-				v->name);
-		cluster_sleep_ms(r->cl, BOOK_POLL_MS + (unsigned)(clock_now_ms() - since_ms) / 16);
-	}
-}
-
-int step_ask_owner(struct stepper *r, const struct meta_volume *v, json_t *request, json_t **reply)
-{
-	json_t *got = NULL;
-	int err = reach_volume(r, v);
-
-	json_object_set_new(request, "volume", json_string(UUID_TEXT(&v->uuid)));
-	err = err ?: poll_owner(r, v, request, &got);
-	stop_maintenance(r);
-	json_decref(request);
-	if (reply)
-		*reply = got;
-	else
-		json_decref(got);
-	return err;
 }
 
 void step_follow(struct stepper *r, const struct balance_step *s, bool limit)

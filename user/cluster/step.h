@@ -38,16 +38,19 @@ struct stepper {
 	const char *kind;  /* of the owner's control socket */
 	bool obsolete;	   /* the plan would be another one now */
 	pid_t maintenance; /* 0 = none runs */
+	bool holds;	   /* between owner_hold and owner_release */
+	bool has_claim;	   /* CLAIM_BOOK */
 	int64_t checked_ms;
 };
 
 /* 0; -EINTR: stopped; -ERESTART: the cluster has changed, plan again; or an error with cl->why. */
 int step_run(struct stepper *r, const struct balance_step *s);
-/*
- * Has the volume's owner change the book. Takes the reference of the request, which is repeated
- * until the reply says "done". reply may be NULL. Needs no ops->progress.
- */
-int step_ask_owner(struct stepper *r, const struct meta_volume *v, json_t *request, json_t **reply);
+/* Finds the volume's owner, here or through etcd, or else opens it. -EBUSY: it is out of reach. */
+int step_reach(struct stepper *r, const struct meta_volume *v);
+/* Closes the volume if step_reach has opened it. */
+void step_leave(struct stepper *r);
+/* The pause before the next look at something that usually ends soon. */
+unsigned step_poll_ms(int64_t since_ms);
 /* Reports the progress of a step that another process runs; limit: also sets its rate. */
 void step_follow(struct stepper *r, const struct balance_step *s, bool limit);
 

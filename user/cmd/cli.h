@@ -60,7 +60,7 @@ json_t *plan_json(const struct balance *b);
 /* In run_export.c: the `maintain` callback of struct step_ops. */
 struct copies;
 void maintain_volume(struct cli *c, const struct copies *copies);
-/* For step_ask_owner(). */
+/* For cluster/owner.h. */
 struct stepper cli_stepper(struct cli *c, const struct nodes *nodes);
 
 /* Print and release. */

@@ -3,6 +3,7 @@
 #ifndef XBD_VOLUME_PRIVATE_H
 #define XBD_VOLUME_PRIVATE_H
 
+#include "book/ledger.h"
 #include "volume/volume.h"
 #include "volume/record_watch.h"
 
@@ -16,11 +17,10 @@ __attribute__((format(printf, 3, 4))) void volume_log(const struct volume *vol, 
 						      const char *fmt, ...);
 #define volume_log_info(vol, ...) volume_log(vol, false, __VA_ARGS__)
 #define volume_log_warn(vol, ...) volume_log(vol, true, __VA_ARGS__)
-/* The error reply if this process does not own the volume that the request names; else NULL. */
-json_t *volume_check_book_request(const struct volume *vol, const json_t *req);
 
 /* volume.c */
 int volume_make_coordinator(struct volume *vol);
+void volume_free_coordinator(struct volume *vol);
 /* Like volume_close and volume_open, but front ends stay connected. No request is in flight. */
 int volume_reopen(struct volume *vol, const struct volume_config *cfg);
 
@@ -67,8 +67,10 @@ json_t *volume_handle_replicas(void *ctx, const json_t *req);
 /* One that has come by way of the records: a relay_fn. */
 json_t *volume_handle_relayed(void *ctx, const json_t *req);
 
-/* book_keys.c */
-json_t *volume_handle_set_keys(void *ctx, const json_t *req);
+/* book.c */
+json_t *volume_handle_book(void *ctx, const json_t *req);
+/* After co_tick. */
+void volume_run_ledger(struct volume *vol);
 
 /* event_log.c */
 void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,

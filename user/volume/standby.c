@@ -96,8 +96,7 @@ static int replace_coordinator(struct volume *vol, bool releases)
 		volume_log_info(vol, "handed the volume over to a standby: standing by");
 	}
 	co_leave(vol->co);
-	co_free(vol->co);
-	vol->co = NULL;
+	volume_free_coordinator(vol);
 	request_queue_free(&vol->queue);
 	if (vol->grown_size > vol->config.size) /* its shards are those of that size already */
 		volume_set_size(vol, vol->grown_size);

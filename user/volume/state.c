@@ -72,17 +72,3 @@ struct volume_replicas volume_count_replicas(const struct volume *vol)
 	}
 	return n;
 }
-
-json_t *volume_check_book_request(const struct volume *vol, const json_t *req)
-{
-	const char *text = json_string_value(json_object_get(req, "volume"));
-	struct xbd_uuid uuid;
-
-	if (!text || xbd_uuid_parse(text, &uuid) || !uuid_equal(&uuid, &vol->cfg->uuid))
-		return json_pack("{s:s}", "error",
-				 "this export serves another volume of that name");
-	if (vol->cfg->stands_by || co_is_fenced(vol->co))
-		return json_pack("{s:s}", "error",
-				 "another host has taken over the volume: repeat the command");
-	return NULL;
-}

@@ -241,7 +241,7 @@ const struct admin_handler volume_handlers[] = {
 	{"pause_moves", volume_handle_pause},
 	{"cancel_moves", volume_handle_cancel},
 	{"set_replicas", volume_handle_replicas},
-	{"set_keys", volume_handle_set_keys},
+	{"book", volume_handle_book},
 	{"read_records", handle_read_records},
 	{"take", volume_handle_take},
 	{"frontend", handle_frontend},
@@ -261,6 +261,6 @@ const struct admin_handler volume_relay_handlers[] = {
 	{"pause_moves", volume_handle_pause},
 	{"cancel_moves", volume_handle_cancel},
 	{"set_replicas", volume_handle_replicas},
-	{"set_keys", volume_handle_set_keys},
+	{"book", volume_handle_book},
 	{NULL, NULL},
 };

@@ -67,12 +67,20 @@ static void crypt_block(void *ctx, bool encrypt, uint64_t block, const uint8_t *
 	cipher_run(vol->cipher, encrypt, block, in, out);
 }
 
+static uint64_t find_next_cut(void *ctx, uint32_t index, uint64_t after)
+{
+	const struct volume *vol = ctx;
+
+	return ledger_next_cut(vol->ledger, index, after);
+}
+
 const struct co_effects volume_co_ops = {.send = send_message,
 					 .event = handle_event,
 					 .ping = ping_host,
 					 .backlog = measure_backlog,
 					 .locate = locate_node,
-					 .crypt = crypt_block};
+					 .crypt = crypt_block,
+					 .next_cut = find_next_cut};
 
 static void receive_message(void *ctx, const struct xbd_msg *m)
 {

@@ -113,6 +113,14 @@ static int start_net(struct volume *vol)
 	return err;
 }
 
+void volume_free_coordinator(struct volume *vol)
+{
+	co_free(vol->co);
+	ledger_free(vol->ledger);
+	vol->co = NULL;
+	vol->ledger = NULL;
+}
+
 int volume_make_coordinator(struct volume *vol)
 {
 	const struct volume_config *a = vol->cfg;
@@ -145,6 +153,11 @@ int volume_make_coordinator(struct volume *vol)
 	if (!vol->co)
 		return fail(vol, -ENOMEM, a->volume,
 			    "out of memory, or its metadata exceeds the limits of this version");
+	vol->ledger = ledger_new(vol->co, &a->uuid);
+	if (!vol->ledger) {
+		volume_free_coordinator(vol);
+		return fail(vol, -ENOMEM, a->volume, NULL);
+	}
 	vol->has_queue = conf->on_no_quorum == CONF_IO_ERROR && !a->maintenance;
 	if (vol->has_queue) {
 		err = request_queue_init(&vol->queue, vol->co,
@@ -298,16 +311,13 @@ void volume_stop(struct volume *vol, bool finished)
 		net_flush(vol->net);
 		(void)loop_turn(vol->loop, false);
 	}
-	co_free(vol->co);
-	vol->co = NULL;
+	volume_free_coordinator(vol);
 }
 
 static void close_parts(struct volume *vol)
 {
 	XBD_ASSERT(!vol->co && !vol->admin);
 	request_queue_free(&vol->queue);
-	free(vol->key_change);
-	vol->key_change = NULL;
 	free(vol->grown_shards);
 	vol->grown_shards = NULL;
 	net_close(vol->net);
@@ -354,6 +364,7 @@ void volume_step(struct volume *vol)
 			co_release_buffers(vol->co);
 		co_tick(vol->co, volume_now(vol));
 	}
+	volume_run_ledger(vol);
 	if (vol->wanted_size && vol->up_to_date)
 		volume_continue_growth(vol);
 	blk_run(&vol->blk);
@@ -403,6 +414,7 @@ uint64_t volume_send(struct volume *vol)
 	net_flush(vol->net);
 	deadline = min_u64(deadline, follow_keys(vol));
 	deadline = min_u64(deadline, blk_deadline(&vol->blk));
+	deadline = min_u64(deadline, ledger_deadline(vol->ledger));
 	return min_u64(deadline, co_deadline(vol->co));
 }
 

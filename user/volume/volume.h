@@ -12,7 +12,7 @@
  *   relay           requests of commands on other hosts
  *   growth          the volume grows while it is open
  *   handover        sans-I/O: the volume moves between hosts; standby drives it
- *   book_keys       the keys of an encrypted volume are replaced
+ *   book            drives the ledger: snapshots, keys
  *   moves           replicas move to other nodes
  *   state           queries and logging; event_log: log messages for the coordinator's events
  *   status          replies on the control socket
@@ -106,7 +106,7 @@ struct volume_standby {
 	const char *reported;
 };
 
-struct key_change;
+struct ledger;
 struct record_watch;
 
 struct volume {
@@ -119,6 +119,7 @@ struct volume {
 	void *ctx;
 	struct loop *loop;
 	struct co *co;
+	struct ledger *ledger; /* lives as long as `co` */
 	struct net *net;
 	struct key_watch key_watch;
 	struct admin *admin;
@@ -140,8 +141,7 @@ struct volume {
 
 	struct request_queue queue; /* on_no_quorum = io-error only */
 	bool has_queue;
-	struct key_change *key_change; /* the last one */
-	bool up_to_date;	       /* the stores have agreed with the record */
+	bool up_to_date; /* the stores have agreed with the record */
 
 	/* What has happened since the coordinator's last step. */
 	bool has_input;	    /* requests or messages for it */
@@ -151,6 +151,7 @@ struct volume {
 	/* What the log has said. */
 	const struct log_subject *about; /* of the lines that come now */
 	bool fenced;
+	int book_state;
 	uint8_t silence[CO_NODES_MAX]; /* enum co_silence by node index */
 	/* By node index: longest fragments that got through so far, and whether it says that they
 	 * do not now. */

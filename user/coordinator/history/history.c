@@ -63,6 +63,14 @@ void co_cuts_changed(struct co *co, uint64_t now_ns)
 	}
 }
 
+bool co_is_syncing_cuts(const struct co *co)
+{
+	for (const struct co_shard *sh = co->shards; sh < co->shards + co->cfg.nshards; sh++)
+		if (is_active(sh) && co_cut_sync_deadline(sh) != UINT64_MAX)
+			return true;
+	return false;
+}
+
 int co_find_book(const struct co *co)
 {
 	return co->confirmed == CO_CONFIRMED ? co_has_book(co->shards) : -EAGAIN;

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Drives the ledger, and passes it the changes that commands ask for:
+ *
+ *   {"cmd":"book", "volume":UUID, "change":KIND, "id":UUID, ...}
+ *
+ * A command repeats that until the reply is {"done":true, "result":0 or -errno, "why":TEXT,
+ * "take_us":N, ...}. Without "change" the reply only shows that this version knows books.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/time.h"
+#include "book/changes.h"
+#include "volume/private.h"
+
+#define SETTLE_NS (3 * NS_S)
+
+static const char *get_text(const json_t *req, const char *key)
+{
+	return json_string_value(json_object_get(req, key)) ?: "";
+}
+
+static bool get_name(const json_t *req, char name[XBD_NAME_MAX + 1])
+{
+	const char *text = get_text(req, "name");
+
+	if (text_name(text, "name", NULL, 0))
+		return false;
+	memcpy(name, text, strlen(text));
+	return true;
+}
+
+static bool get_optional_uuid(const json_t *req, const char *key, struct xbd_uuid *uuid)
+{
+	return !json_object_get(req, key) || !xbd_uuid_parse(get_text(req, key), uuid);
+}
+
+static bool parse_create(const json_t *req, struct ledger_change *c)
+{
+	struct ledger_create *create = container_of(c, struct ledger_create, change);
+
+	create->time_ns = (uint64_t)json_integer_value(json_object_get(req, "time_ns"));
+	create->flags =
+		json_is_true(json_object_get(req, "scheduled")) ? XBD_SNAPSHOT_SCHEDULED : 0;
+	return get_name(req, create->name) && get_optional_uuid(req, "snapshot", &create->snapshot);
+}
+
+static bool parse_delete(const json_t *req, struct ledger_change *c)
+{
+	struct ledger_delete *d = container_of(c, struct ledger_delete, change);
+
+	return get_name(req, d->name) && get_optional_uuid(req, "snapshot", &d->snapshot);
+}
+
+static void describe_delete(const struct ledger_change *c, json_t *reply)
+{
+	const struct ledger_delete *d = (const void *)c;
+
+	json_object_set_new(reply, "hidden", json_boolean(d->is_hidden));
+}
+
+static bool parse_keys(const json_t *req, struct ledger_change *c)
+{
+	struct xbd_book_keys *keys = &container_of(c, struct ledger_keys, change)->keys;
+
+	return text_hex(get_text(req, "keys"), (uint8_t *)keys, sizeof(*keys)) == sizeof(*keys);
+}
+
+static const struct request_kind {
+	const char *name;
+	const struct ledger_kind *kind;
+	bool (*parse)(const json_t *req, struct ledger_change *c);
+	void (*describe)(const struct ledger_change *c, json_t *reply); /* may be NULL */
+} kinds[] = {
+	{"create", &ledger_create_kind, parse_create, NULL},
+	{"delete", &ledger_delete_kind, parse_delete, describe_delete},
+	{"keys", &ledger_keys_kind, parse_keys, NULL},
+};
+
+/* An opening for maintenance ends with the reply, and the stores must have freed their space. */
+static bool is_settling(const struct volume *vol, const struct ledger_change *c)
+{
+	return vol->cfg->maintenance && volume_now(vol) - c->since_ns < SETTLE_NS &&
+	       (!ledger_is_idle(vol->ledger) || co_is_syncing_cuts(vol->co));
+}
+
+static json_t *describe_change(const struct volume *vol, const struct request_kind *k,
+			       const struct ledger_change *c)
+{
+	json_t *reply;
+
+	if (!c || c->res == -EINPROGRESS || is_settling(vol, c))
+		return json_pack("{s:b}", "done", false);
+	reply = json_pack("{s:b, s:i, s:s, s:I}", "done", true, "result", c->res, "why", c->why,
+			  "take_us", (json_int_t)(c->take_ns / NS_US));
+	if (k->describe && !c->res)
+		k->describe(c, reply);
+	return reply;
+}
+
+static json_t *submit_change(struct volume *vol, const struct request_kind *k, const json_t *req)
+{
+	struct ledger_change *c = calloc(1, k->kind->size);
+	json_t *reply;
+
+	if (!c)
+		return NULL;
+	c->kind = k->kind;
+	loop_update_clock(vol->loop);
+	if (xbd_uuid_parse(get_text(req, "id"), &c->id) || !k->parse(req, c))
+		reply = json_pack("{s:s}", "error", "the request is not valid");
+	else
+		reply = describe_change(vol, k, ledger_submit(vol->ledger, volume_now(vol), c));
+	vol->has_input = true;
+	free(c);
+	return reply;
+}
+
+json_t *volume_handle_book(void *ctx, const json_t *req)
+{
+	const char *change = get_text(req, "change");
+	struct volume *vol = ctx;
+	struct xbd_uuid uuid;
+
+	if (xbd_uuid_parse(get_text(req, "volume"), &uuid) || !uuid_equal(&uuid, &vol->cfg->uuid))
+		return json_pack("{s:s}", "error",
+				 "this export serves another volume of that name");
+	if (!vol->co || vol->cfg->stands_by || co_is_fenced(vol->co))
+		return json_pack("{s:b, s:i}", "done", true, "result", -XBD_EFENCED);
+	if (!change[0])
+		return json_pack("{s:b}", "done", true);
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++)
+		if (!strcmp(change, kinds[i].name))
+			return submit_change(vol, &kinds[i], req);
+	return json_pack("{s:s}", "error", "the export does not support this command");
+}
+
+void volume_run_ledger(struct volume *vol)
+{
+	int state;
+
+	vol->has_input |= ledger_tick(vol->ledger, volume_now(vol));
+	state = ledger_state(vol->ledger);
+	if (state == vol->book_state)
+		return;
+	vol->book_state = state;
+	if (state == -XBD_EFORMAT)
+		volume_log_warn(vol,
+				"a newer version of xbd has written the volume's book: upgrade "
+				"this host to repair, move or change its snapshots");
+	else if (state && state != -EAGAIN && state != -XBD_EFENCED)
+		volume_log_warn(
+			vol,
+			"cannot read the volume's book (%s): until it can be read, snapshots "
+			"are not repaired, moved or changed",
+			xbd_strerror(state));
+}

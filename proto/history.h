@@ -10,7 +10,7 @@
  *	READ, LIST	cut, or 0	as without	DATA, LIST_R
  *	VIEW		cut		volume tag	VIEW_R, with the ticket in `commit`
  *	PEEK, PEEK_LIST	cut		ticket		DATA, LIST_R
- *	PEEK_REGIONS	since		ticket		REGIONS_R
+ *	PEEK_REGIONS	since		ticket		REGIONS_R; `ver` is the cut
  */
 #ifndef XBD_HISTORY_H
 #define XBD_HISTORY_H

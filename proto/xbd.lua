@@ -55,6 +55,16 @@ local types = {
 	[43] = "COPY_R",
 	[44] = "BOOK",
 	[45] = "BOOK_R",
+	[46] = "CUT",
+	[47] = "CUT_R",
+	[48] = "CUTS",
+	[49] = "CUTS_R",
+	[50] = "KEEP",
+	[51] = "VIEW",
+	[52] = "VIEW_R",
+	[53] = "PEEK",
+	[54] = "PEEK_LIST",
+	[55] = "PEEK_REGIONS",
 }
 
 local statuses = {
@@ -68,6 +78,7 @@ local statuses = {
 	[7] = "MOVED",
 	[8] = "CONFLICT",
 	[9] = "INVALID",
+	[10] = "NOTWHOLE",
 }
 
 local flags = {

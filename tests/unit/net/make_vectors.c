@@ -110,6 +110,44 @@ static void good_book(void)
 	good(&s, 1024, 0, "a write of the book's last block");
 }
 
+static void good_history(void)
+{
+	static const struct xbd_cut cuts[] = {{XBD_VER(3, 1 << 20), 7, XBD_CUT_F_WHOLE},
+					      {XBD_VER(3, 2 << 20), 0, 0}};
+	static const struct {
+		uint8_t type, count, commit;
+		const char *text;
+	} plain[] = {
+		{XBD_T_CUT, 0, XBD_CUT_SEAL, "a cut is sealed"},
+		{XBD_T_CUT_R, 0, 0, "the cut has changed"},
+		{XBD_T_CUTS, 0, 0, "the request for the cuts of a shard"},
+		{XBD_T_VIEW, 0, 9, "the request for a ticket"},
+		{XBD_T_VIEW_R, 0, 9, "a ticket"},
+		{XBD_T_PEEK, XBD_OP_BLOCKS, 9, "the longest read of a view"},
+		{XBD_T_PEEK_LIST, XBD_REGION_BLOCKS, 9, "the request for the versions in a view"},
+		{XBD_T_PEEK_REGIONS, 0, 9, "the request for changed regions, with a ticket"},
+	};
+	struct xbd_send s;
+
+	for (size_t i = 0; i < sizeof(plain) / sizeof(*plain); i++) {
+		s = message(plain[i].type);
+		s.block = 0;
+		s.count = plain[i].count;
+		s.ver2 = cuts[0].ver;
+		s.commit = plain[i].commit;
+		good(&s, 1024, 0, plain[i].text);
+	}
+	s = with_body(XBD_T_CUTS_R, cuts, sizeof(cuts));
+	s.count = 2;
+	good(&s, 1024, 0, "two cuts, of which the first is whole");
+	s = with_data(XBD_T_KEEP, 1);
+	good(&s, 1024, 1, "second of four fragments of a block of a view");
+	s = message(XBD_T_KEEP);
+	s.count = 1;
+	s.flags = XBD_F_BAD;
+	good(&s, 1024, 0, "a block of a view without any good copy");
+}
+
 static void good_acks(void)
 {
 	static const struct xbd_units units = {{0x0f, 0}};
@@ -421,6 +459,18 @@ static void bad_book(void)
 	refused(XBD_V_RANGE, "a part of the book that does not exist");
 }
 
+static void bad_history(void)
+{
+	struct xbd_send s = with_data(XBD_T_KEEP, 2);
+
+	make(&s, 1024, 0);
+	refused(XBD_V_COUNT, "two blocks of a view at once");
+	s = message(XBD_T_CUTS_R);
+	s.count = 1;
+	make(&s, 1024, 0);
+	emit(XBD_SIDE_CLIENT, XBD_V_LENGTH, "a list of cuts that is shorter than its count");
+}
+
 int main(void)
 {
 	vector_keyring(&kr);
@@ -434,9 +484,11 @@ int main(void)
 	good_probes();
 	good_seals();
 	good_book();
+	good_history();
 	bad_lengths();
 	bad_fields();
 	bad_sums();
 	bad_book();
+	bad_history();
 	return 0;
 }

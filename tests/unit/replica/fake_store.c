@@ -53,6 +53,22 @@ bool store_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uin
 	return st->bad_ver != 0;
 }
 
+size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, struct xbd_cut *out,
+		       size_t max)
+{
+	size_t n = 0;
+
+	for (unsigned i = 0; i < st->ncuts && n < max; i++)
+		if (st->cut[i].ver >= from)
+			out[n++] = st->cut[i];
+	return n;
+}
+
+bool store_has_damaged_history(const struct store *st, uint32_t shard)
+{
+	return st->has_damaged_history;
+}
+
 struct store_forgotten store_forgotten(const struct store *st)
 {
 	return (struct store_forgotten){0};
@@ -83,7 +99,7 @@ void store_submit(struct store *st, struct store_op *op)
 	struct fake_op *f = &st->ops[st->nops];
 
 	XBD_ASSERT(st->nops < FAKE_HELD);
-	XBD_ASSERT(op->kind <= STORE_DROP && op->shard < FAKE_SHARDS && op->done);
+	XBD_ASSERT(op->kind <= STORE_KEEP && op->shard < FAKE_SHARDS && op->done);
 	XBD_ASSERT(op->kind == STORE_STATE || st->held[op->shard]);
 	f->op = op;
 	if (op->kind == STORE_STATE || op->kind == STORE_DROP)
@@ -172,6 +188,9 @@ static int apply(struct store *st, struct fake_op *f)
 		return 0;
 	case STORE_REGIONS:
 		regions(st, op);
+		return 0;
+	case STORE_CUT:
+	case STORE_KEEP:
 		return 0;
 	default:
 		st->held[op->shard] = true;

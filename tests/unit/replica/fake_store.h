@@ -11,6 +11,7 @@
 
 #define FAKE_SHARDS 3u
 #define FAKE_BLOCKS 256u /* per shard, 4 regions */
+#define FAKE_CUTS   80u
 #define FAKE_HELD   512u
 
 struct fake_block {
@@ -29,11 +30,14 @@ struct store {
 		struct xbd_state state;
 	} ops[FAKE_HELD]; /* submitted and not ended, oldest first */
 	unsigned nops;
-	unsigned submitted[STORE_DROP + 1]; /* by kind */
+	unsigned submitted[STORE_KEEP + 1]; /* by kind */
 	uint64_t room;			    /* bytes */
 	uint64_t bad_ver;		    /* 0 = no damaged block */
 	uint32_t bad_block;
 	unsigned kicks;
+	struct xbd_cut cut[FAKE_CUTS]; /* of every shard; set by the test */
+	unsigned ncuts;
+	bool has_damaged_history;
 };
 
 struct store *fake_new(void);

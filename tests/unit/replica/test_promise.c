@@ -279,6 +279,10 @@ static void an_older_epoch_gets_stale_and_changes_nothing(void **state)
 			s = rig_write(XBD_VER(4, 9), 3, 1);
 		if (type == XBD_T_REPAIR)
 			s = rig_repair(g, 4, 3, 0, XBD_VER(4, 9));
+		if (type == XBD_T_KEEP) {
+			s = rig_repair(g, 4, 3, XBD_VER(4, 10), XBD_VER(4, 9));
+			s.type = type;
+		}
 		if (type == XBD_T_JOIN || type == XBD_T_SYNC || type == XBD_T_ACCEPT)
 			s.body = type == XBD_T_ACCEPT ? (void *)&accept : zero;
 		if (s.body && !s.crc)
@@ -299,7 +303,7 @@ static void an_older_epoch_gets_stale_and_changes_nothing(void **state)
 		assert_int_equal(g->st->nops, 0);
 		reads++;
 	}
-	assert_int_equal(reads, 11);
+	assert_int_equal(reads, 13);
 	assert_memory_equal(rig_state(g), &before, sizeof(before));
 	assert_true(replica_lease_left(g->r, SHARD, g->now) == 0);
 }

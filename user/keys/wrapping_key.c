@@ -40,9 +40,9 @@ bool wrapping_key_has_file(const struct key_source *s)
 	return !*s->command && !access(path, F_OK);
 }
 
-static int64_t deadline_ms(const struct key_source *s)
+static unsigned timeout_ms(const struct key_source *s)
 {
-	return clock_now_ms() + (s->timeout_ms ?: TIMEOUT_MS);
+	return s->timeout_ms ?: TIMEOUT_MS;
 }
 
 /* Up to the end, or one byte more than a key can have. */
@@ -77,7 +77,7 @@ static int read_file(struct wrapping_key *k, const struct key_source *s, char *w
 				"no key for volume %s: %s does not exist; see \"Encrypting a "
 				"volume\" in xbd(7)",
 				s->volume, k->origin);
-	err = fd < 0 || fstat(fd, &st) ? -errno : read_all(k, fd, deadline_ms(s));
+	err = fd < 0 || fstat(fd, &st) ? -errno : read_all(k, fd, clock_now_ms() + timeout_ms(s));
 	if (fd >= 0)
 		close(fd);
 	if (err)
@@ -131,7 +131,7 @@ static int run_command(struct wrapping_key *k, const struct key_source *s, char 
 		       size_t why_size)
 {
 	int fd[2], status = 0, err = pipe2(fd, O_CLOEXEC) ? -errno : 0;
-	int64_t until_ms = deadline_ms(s);
+	int64_t until_ms = clock_now_ms() + timeout_ms(s);
 	pid_t pid = 0;
 
 	snprintf(k->origin, sizeof(k->origin), "the output of the key command");
@@ -150,7 +150,7 @@ static int run_command(struct wrapping_key *k, const struct key_source *s, char 
 	if (err == -ETIMEDOUT)
 		return text_why(why, why_size, err,
 				"the key command for volume %s did not finish within %u seconds",
-				s->volume, (s->timeout_ms ?: TIMEOUT_MS) / 1000);
+				s->volume, timeout_ms(s) / 1000);
 	if (err)
 		return text_why(why, why_size, err, "the key command for volume %s failed: %s",
 				s->volume, xbd_strerror(err));

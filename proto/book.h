@@ -22,7 +22,7 @@
 #define XBD_BOOK_RECEIVE   2u  /* the progress of an unfinished `xbd receive` */
 #define XBD_BOOK_SNAPSHOTS 64u /* XBD_SNAPSHOTS_MAX of struct xbd_book_snapshot, in any order */
 #define XBD_BOOK_BASES	   (XBD_BOOK_SNAPSHOTS + XBD_SNAPSHOTS_MAX) /* struct xbd_book_base */
-#define XBD_BOOK_PINS	   (XBD_BOOK_BASES + 2048u) /* the clones that depend on snapshots */
+#define XBD_BOOK_PINS	   (XBD_BOOK_BASES + 2048u) /* the rest: struct xbd_book_pins */
 
 #define XBD_BOOK_KEYS_MAGIC 0x314b4258u /* "XBK1": AES-256-XTS, the tweak is the block number */
 #define XBD_VOLUME_KEY	    64u		/* bytes */
@@ -47,9 +47,14 @@ struct xbd_book_keys {
 #define XBD_BASES_DEEP	8u
 
 #define XBD_BOOK_HEAD_MAGIC 0x31484258u /* "XBH1" */
+#define XBD_HEAD_FLATTENS   1u		/* the owner copies the base's blocks, then drops it */
+#define XBD_HEAD_DELETED    2u		/* the volume stays only for its pinned snapshots */
 struct xbd_book_head {
 	__u32 magic;
-	__u32 base; /* book block of the live volume's base; 0 = none */
+	__u32 base;  /* book block of the live volume's base; 0 = none */
+	__u32 flags; /* XBD_HEAD_* */
+	__u32 pad;
+	struct xbd_uuid rollback; /* the last one's request, so that a repetition is recognized */
 };
 
 #define XBD_BOOK_SNAPSHOT_MAGIC 0x31534258u /* "XBS1" */
@@ -80,12 +85,29 @@ struct xbd_book_base {
 	__u32 block; /* of the snapshot, in the book of `volume` */
 	struct xbd_uuid volume;
 	struct xbd_uuid snapshot;
-	__u8 pad[216];
+	__u64 size;  /* of the snapshot, bytes */
+	__u32 depth; /* bases in the chain, with this one */
+	__u8 pad[204];
 	__u64 upto[XBD_BOOK_SHARDS];
+};
+
+/* A clone needs a snapshot: its pin is written before its base, and removed after it. */
+struct xbd_book_pin {
+	struct xbd_uuid clone;
+	__u32 block; /* of the snapshot; 0 = no pin */
+};
+
+#define XBD_BOOK_PINS_MAGIC 0x31504258u /* "XBP1" */
+#define XBD_BLOCK_PINS	    204u
+struct xbd_book_pins {
+	__u32 magic;
+	__u32 pad[3];
+	struct xbd_book_pin pin[XBD_BLOCK_PINS];
 };
 
 _Static_assert(sizeof(struct xbd_book_snapshot) == XBD_BLOCK_SIZE, "snapshot");
 _Static_assert(sizeof(struct xbd_book_base) == XBD_BLOCK_SIZE, "base");
+_Static_assert(sizeof(struct xbd_book_pins) == XBD_BLOCK_SIZE, "pins");
 _Static_assert(sizeof(struct xbd_book_keys) == 464, "keys");
 _Static_assert(XBD_BOOK_PART <= XBD_CONTROL_MAX, "BOOK_R");
 _Static_assert(XBD_REGION_BLOCKS * sizeof(struct xbd_list_entry) == XBD_BOOK_PART, "BOOK_R");

@@ -14,7 +14,8 @@ static bool is_valid_head(const void *data)
 {
 	const struct xbd_book_head *head = data;
 
-	return is_base_or_none(head->base);
+	return is_base_or_none(head->base) &&
+	       !(head->flags & ~(XBD_HEAD_FLATTENS | XBD_HEAD_DELETED));
 }
 
 static bool is_valid_snapshot(const void *data)
@@ -41,6 +42,7 @@ static const struct area {
 	{XBD_BOOK_HEAD, XBD_BOOK_HEAD + 1, XBD_BOOK_HEAD_MAGIC, is_valid_head},
 	{XBD_BOOK_SNAPSHOTS, XBD_BOOK_BASES, XBD_BOOK_SNAPSHOT_MAGIC, is_valid_snapshot},
 	{XBD_BOOK_BASES, XBD_BOOK_PINS, XBD_BOOK_BASE_MAGIC, is_valid_base},
+	{XBD_BOOK_PINS, XBD_BOOK_BLOCKS, XBD_BOOK_PINS_MAGIC, NULL},
 };
 
 int ledger_check_block(uint32_t no, const void *data)

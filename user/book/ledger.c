@@ -149,16 +149,19 @@ bool ledger_is_idle(const struct ledger *l)
 bool ledger_tick(struct ledger *l, uint64_t now_ns)
 {
 	l->is_due = l->has_called = false;
-	if (ledger_is_idle(l))
-		return false;
 	l->now = now_ns;
+	if (ledger_is_idle(l)) {
+		ledger_follow_base(l);
+		return l->has_called;
+	}
 	if (l->load != LOAD_DONE)
 		ledger_load(l);
 	else if (l->io && l->io->is_done)
 		end_write(l);
 	end_hopeless(l);
-	while (l->load == LOAD_DONE && !l->io && advance(l))
-		;
+	do
+		ledger_follow_base(l);
+	while (l->load == LOAD_DONE && !l->io && advance(l));
 	return l->has_called;
 }
 
@@ -170,6 +173,8 @@ uint64_t ledger_deadline(const struct ledger *l)
 		return 0;
 	if (!l->io && !l->running && (l->needs_sweep || l->load_err))
 		at = l->retry_at;
+	if (l->live.retry_at && !co_is_fenced(l->co))
+		at = min_u64(at, l->live.retry_at);
 	LIST_FOR_EACH (struct ledger_change, c, &l->queued, link)
 		if (c->since_ns + LEDGER_WAIT_NS > l->now)
 			return min_u64(at, c->since_ns + LEDGER_WAIT_NS);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A deleted snapshot stays, hidden, for as long as something is read from it. */
+#include "base/bitmap.h"
 #include "base/uuid.h"
-#include "book/ledger.h"
+#include "book/bases.h"
 
 static bool is_base_on(const struct ledger *l, const struct xbd_book_base *base, uint32_t no)
 {
@@ -14,16 +15,53 @@ bool ledger_is_needed(const struct ledger *l, uint32_t no)
 		if (is_base_on(l, ledger_get(l, at), no) ||
 		    is_base_on(l, ledger_get_doubtful(l, at), no))
 			return true;
-	return false;
+	return ledger_is_pinned(l, no);
+}
+
+/* The head and the snapshots name bases, also by writes that failed. 0 = all are named. */
+static uint32_t find_unused_base(const struct ledger *l)
+{
+	const void *(*const get[])(const struct ledger *l, uint32_t no) = {ledger_get,
+									   ledger_get_doubtful};
+	uint64_t used[BITMAP_WORDS(XBD_BOOK_PINS)] = {0};
+
+	for (unsigned k = 0; k < 2; k++) {
+		const struct xbd_book_head *head = get[k](l, XBD_BOOK_HEAD);
+
+		bitmap_set(used, head ? head->base : 0);
+		for (uint32_t no = XBD_BOOK_SNAPSHOTS; no < XBD_BOOK_BASES; no++) {
+			const struct xbd_book_snapshot *s = get[k](l, no);
+
+			bitmap_set(used, s ? s->base : 0);
+		}
+	}
+	for (uint32_t no = XBD_BOOK_BASES; no < XBD_BOOK_PINS; no++)
+		if (ledger_get(l, no) && !bitmap_test(used, no))
+			return no;
+	return 0;
 }
 
 int ledger_sweep(struct ledger *l)
 {
-	for (uint32_t i = 0, no; (no = ledger_snapshot_at(l, i)); i++) {
-		const struct xbd_book_snapshot *s = ledger_get(l, no);
+	const struct xbd_book_head *head = ledger_get(l, XBD_BOOK_HEAD);
+	bool is_deleted = head && head->flags & XBD_HEAD_DELETED;
+	uint32_t no = find_unused_base(l);
 
-		if (s->flags & XBD_SNAPSHOT_HIDDEN && !ledger_is_needed(l, no))
+	if (no)
+		return ledger_write(l, no, NULL, 0);
+	for (uint32_t i = 0; (no = ledger_snapshot_at(l, i)); i++) {
+		const struct xbd_book_snapshot *s = ledger_get(l, no);
+		struct xbd_book_snapshot hidden;
+
+		if (!(s->flags & XBD_SNAPSHOT_HIDDEN) && !is_deleted)
+			continue;
+		if (!ledger_is_needed(l, no))
 			return ledger_write(l, no, NULL, 0);
+		if (s->flags & XBD_SNAPSHOT_HIDDEN)
+			continue;
+		hidden = *s;
+		hidden.flags |= XBD_SNAPSHOT_HIDDEN;
+		return ledger_write(l, no, &hidden, sizeof(hidden));
 	}
 	return 0;
 }

@@ -4,7 +4,7 @@
 #define XBD_BOOK_PRIVATE_H
 
 #include "base/time.h"
-#include "book/ledger.h"
+#include "book/bases.h"
 
 #define LEDGER_RETRY_NS NS_S
 #define LEDGER_WAIT_NS	(10 * NS_S) /* for a change to begin */
@@ -27,12 +27,25 @@ struct ledger_doubt {
 enum ledger_load { LOAD_FIND, LOAD_HEAD, LOAD_BASE, LOAD_EXTENTS, LOAD_BLOCKS, LOAD_DONE };
 enum ledger_taking { TAKE_NONE, TAKE_RUNS, TAKE_DONE };
 
+/* What the coordinator was told of the base. */
+struct live_base {
+	struct ledger_base_config cfg;
+	uint64_t generation; /* of the ledger, when it was compared */
+	uint64_t retry_at;   /* 0 = nothing waits */
+	uint64_t drops;
+	uint32_t block;
+	bool is_set, is_open, has_paused;
+	const struct ledger_change *rollback; /* that holds the clients; it may have ended */
+};
+
 struct ledger {
 	struct co *co;
 	struct xbd_uuid volume;
 	uint64_t now, generation;
 	uint64_t retry_at; /* of a read, or of cleaning up */
 	bool has_called;   /* the coordinator, in this tick */
+
+	struct live_base live;
 
 	struct list ios;
 	struct ledger_io *io;	   /* the one whose outcome is awaited */
@@ -82,6 +95,11 @@ int ledger_check_block(uint32_t no, const void *data);
 /* cuts.c */
 void ledger_order_add(struct ledger *l, uint32_t no);
 void ledger_order_remove(struct ledger *l, uint32_t no);
+
+/* live_base.c */
+/* An empty one if the book has none. */
+struct xbd_book_head ledger_head(const struct ledger *l);
+void ledger_follow_base(struct ledger *l);
 
 /* load.c */
 void ledger_load(struct ledger *l);

@@ -5,8 +5,8 @@
 #include "coordinator/flatten.h"
 #include "coordinator/read/fetch.h"
 #include "coordinator/read/read.h"
+#include "coordinator/recovery/epoch.h"
 #include "coordinator/state/content.h"
-#include "coordinator/state/effects.h"
 
 void co_expect_base(struct co *co)
 {
@@ -71,14 +71,17 @@ int co_prepare_rollback(struct co *co, uint64_t now_ns, uint64_t upto[XBD_BOOK_S
 	err = co_copier_create(co);
 	if (err)
 		return err;
-	co->base.rolls_back = co->base.was_rolled_back = true;
+	if (!co->base.rolls_back)
+		co->base.rollback_after = first->epoch;
+	co->base.rolls_back = true;
 	if (!co_is_serving(co) || has_data_requests(co))
 		return -EINPROGRESS;
-	/* Other hosts detect writes by the record's last used epoch, and by changed data. */
-	if (first->record.idle_epoch == first->record.epoch) {
-		co_want_new_epoch(first);
+	/* Writes of another host are detected by a later epoch with clients, and changed data. */
+	if (first->epoch == co->base.rollback_after) {
+		co_epoch_begin(first);
 		return -EINPROGRESS;
 	}
+	first->recovery.last_written = first->epoch;
 	err = co_flatten_rewrite(co);
 	if (err)
 		return err;
@@ -102,7 +105,9 @@ void co_cancel_rollback(struct co *co)
 struct co_base_status co_base_status(const struct co *co)
 {
 	const struct co_fetches *fs = co->base.fetches;
-	struct co_base_status st = {.is_expected = co->base.is_expected, .has_base = fs};
+	struct co_base_status st = {.is_expected = co->base.is_expected,
+				    .has_base = fs,
+				    .rolls_back = co->base.rolls_back};
 
 	for (uint32_t i = 0; fs && i < FETCHES_MAX; i++)
 		if (fs->all[i].in_use)

@@ -46,7 +46,7 @@ void co_flatten(struct co *co, uint64_t now_ns);
 
 struct co_base_status {
 	bool is_expected; /* clients wait for co_set_base */
-	bool has_base;
+	bool has_base, rolls_back;
 	uint64_t waited_ms; /* age of the oldest request to the base */
 	/* -ENOENT: not started for this base; -EINPROGRESS; 0: the base can be dropped; else the
 	 * error that has stopped it. */

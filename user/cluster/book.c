@@ -6,8 +6,10 @@
 #include "base/minmax.h"
 #include "cluster/ask.h"
 #include "core/record.h"
+#include "io/clock.h"
 
-#define BATCH (WIRE_CALLS_MAX / XBD_REPLICAS_MAX)
+#define ABSENT_MS 5000 /* for which a node is asked only if the others are too few */
+#define BATCH	  (WIRE_CALLS_MAX / XBD_REPLICAS_MAX)
 
 struct readers {
 	struct cluster *cl;
@@ -45,6 +47,39 @@ static void take_reply(struct book_query *q, const struct wire_call *c)
 	}
 }
 
+static bool is_absent(const struct cluster *cl, const struct sockaddr_storage *addr)
+{
+	for (unsigned i = 0; i < cl->nabsent; i++)
+		if (!memcmp(&cl->absent[i], addr, sizeof(*addr)))
+			return true;
+	return false;
+}
+
+/* A long book takes many batches: only the first waits for a node that is down. */
+static void ask_present(struct cluster *cl, struct wire_call *calls, unsigned n)
+{
+	struct wire_call asked[WIRE_CALLS_MAX];
+	unsigned at[WIRE_CALLS_MAX], k = 0;
+
+	if (clock_now_ms() - cl->absent_ms > ABSENT_MS)
+		cl->nabsent = 0;
+	for (unsigned i = 0; i < n; i++) {
+		calls[i].err = -ETIMEDOUT;
+		asked[k] = calls[i];
+		at[k] = i;
+		k += !is_absent(cl, &calls[i].addr);
+	}
+	ask_quickly(cl, asked, k);
+	for (unsigned i = 0; i < k; i++) {
+		calls[at[i]] = asked[i];
+		if (!asked[i].err || is_absent(cl, &asked[i].addr) ||
+		    cl->nabsent == CLUSTER_SILENT_MAX)
+			continue;
+		cl->absent[cl->nabsent++] = asked[i].addr;
+		cl->absent_ms = clock_now_ms();
+	}
+}
+
 /* Returns the fewest replies that one of the queries got. */
 static unsigned ask_batch(const struct readers *r, struct book_query *q, size_t n, bool patient)
 {
@@ -65,7 +100,10 @@ static unsigned ask_batch(const struct readers *r, struct book_query *q, size_t 
 	if (patient)
 		ask_run(r->cl, calls, count, WIRE_TIMEOUT_MS);
 	else
-		ask_quickly(r->cl, calls, count);
+		ask_present(r->cl, calls, count);
+	for (unsigned i = 0; patient && i < count; i++)
+		if (!calls[i].err && is_absent(r->cl, &calls[i].addr))
+			r->cl->nabsent = 0;
 	for (size_t i = 0; i < n; i++) {
 		q[i].replies = q[i].synced = 0;
 		for (unsigned k = 0; k < r->n; k++)

@@ -35,6 +35,7 @@ int book_read_range(struct cluster *cl, const struct nodes *nodes, const struct 
 /* All valid snapshot records, hidden ones too, oldest first. None if the volume has no book. */
 int book_read_snapshots(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 			struct book_blocks *out);
+bool book_is_snapshot(const struct book_block *b);
 /* The one of this name that is not hidden; NULL = none. */
 const struct book_block *book_find_snapshot(const struct book_blocks *list, const char *name);
 

@@ -26,6 +26,7 @@
  *   take_over                         failover: standbys, handover, whether a volume is free
  *   lost                              disks that are declared lost
  *   copies                            what the nodes say of the copies of a volume
+ *   view_plan, book_records           snapshots and bases, for their readers
  *   book                              a volume's book, read from its stores
  *   plan                              which nodes get the shards of a volume
  *   shards                            making and dropping shards on their nodes
@@ -61,6 +62,10 @@ struct cluster {
 	struct sockaddr_storage silent[CLUSTER_SILENT_MAX];
 	unsigned nsilent;
 	int64_t silent_ms;
+	/* The same for book_read(), which also remembers nodes that refuse. */
+	struct sockaddr_storage absent[CLUSTER_SILENT_MAX];
+	unsigned nabsent;
+	int64_t absent_ms;
 	/* The export that was last sent export.move_rate. */
 	struct xbd_uuid limited_volume;
 	int64_t limited_pid;

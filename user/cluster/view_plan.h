@@ -30,6 +30,13 @@ int view_plan_load(struct cluster *cl, const char *volume, const char *name, boo
 /* The snapshot that a base names, hidden or not. Its volume is found by UUID. */
 int view_plan_load_base(struct cluster *cl, const struct xbd_book_base *base,
 			struct view_plan **out);
+/* A copy that has the volumes and nodes only, for view_plan_refresh. NULL = no memory. */
+struct view_plan *view_plan_copy_places(const struct view_plan *p);
+/*
+ * Reads again where the shards are; nodes that stay keep their indexes. -XBD_ENOTFOUND: the volume
+ * is not in the metadata. -ENODATA: its book no longer has the snapshot.
+ */
+int view_plan_refresh(struct cluster *cl, struct view_plan *p);
 void view_plan_free(struct view_plan *p);
 
 /* For co_req.older: the index of the older snapshot of this name; 0 = there is none. */

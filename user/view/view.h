@@ -7,7 +7,8 @@
  *	view.c     requests of the caller, and the public calls
  *	extents.c  which regions may hold data or changes; runs of blocks
  *	locate.c   which snapshot of the chain has each block of a region; the cache of that
- *	query.c    one question to the stores of a shard: tickets, retries, checksums, windows
+ *	reply.c    checks the replies of the stores
+ *	query.c    one question to the stores of a shard: their choice, tickets, retries, windows
  */
 #ifndef XBD_VIEW_H
 #define XBD_VIEW_H

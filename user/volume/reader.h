@@ -39,7 +39,8 @@ void reader_close(struct reader *r);
 void reader_submit(struct reader *r, struct co_req *req);
 /* With a shared net: takes a message for which view_is_reply() holds. */
 void reader_receive(struct reader *r, const struct xbd_msg *m);
-/* Once in each turn, after messages were received and before the flush. Calls `done`. */
+/* Once in each turn, after messages were received and before the flush. Calls `done`.
+ * With a socket of its own, it does these two itself. */
 void reader_step(struct reader *r);
 /* When reader_step is due; 0 = now. */
 uint64_t reader_deadline(const struct reader *r);
@@ -47,6 +48,8 @@ uint64_t reader_deadline(const struct reader *r);
 int reader_turn(struct reader *r);
 
 struct view_status reader_status(const struct reader *r);
+/* The name of the node with this index; "" = none. */
+const char *reader_node_name(const struct reader *r, uint32_t node);
 /* Why requests fail or wait, in one line; "" = they do not. */
 const char *reader_why(struct reader *r);
 

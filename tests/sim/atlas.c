@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/uuid.h"
-#include "mstore.h"
+#include "snapshots.h"
 
 static uint32_t last_epoch(const struct sim *s, uint32_t shard)
 {
@@ -42,7 +42,8 @@ bool atlas_may_rot(struct sim *s, uint8_t node, uint32_t shard, uint32_t block)
 	const struct mblock *me = mdisk_block(s->host[node].disk, shard, block);
 	uint32_t epoch = last_epoch(s, shard), intact = 0, same_ver = 0, synced = 0;
 
-	if (s->opt.n < 3 || !me || !me->crc || me->rot || me->bad || me->unsure)
+	if (s->opt.n < 3 || !me || !me->crc || me->rot || me->bad || me->unsure ||
+	    !cuts_may_harm(s, node))
 		return false;
 	for (uint32_t i = 0; i < s->opt.n; i++) {
 		const struct xbd_state *st = state_of(s, i, shard);
@@ -161,7 +162,7 @@ static bool quorums_left(const struct sim *s, uint32_t shard, const struct xbd_r
 
 bool atlas_may_lose(struct sim *s, uint8_t node)
 {
-	if (s->opt.n + s->opt.witness < 3 || any_rot(s, node))
+	if (s->opt.n + s->opt.witness < 3 || any_rot(s, node) || !cuts_may_harm(s, node))
 		return false;
 	/* A record on its way may name this store as the only one that counts. */
 	for (uint32_t i = HOST_CO0; i < HOSTS_MAX && (s->opt.witness || s->opt.insync); i++)

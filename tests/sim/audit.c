@@ -172,8 +172,8 @@ void audit_stores(struct sim *s)
 	memset(s->audit->changed, 0, s->audit->words * 8);
 }
 
-/* Does this node hold a replica, as the administrator wants it? A script moves them by itself. */
-static bool is_member(const struct sim *s, uint32_t node)
+/* A script moves replicas by itself. */
+bool audit_is_member(const struct sim *s, uint32_t node)
 {
 	if (node >= s->opt.n)
 		return false;
@@ -185,7 +185,7 @@ static const char *tables_equal(struct sim *s)
 	struct audit *a = s->audit;
 	uint32_t first = 0;
 
-	while (!is_member(s, first))
+	while (!audit_is_member(s, first))
 		first++;
 	for (uint32_t b = 0; b < s->opt.blocks; b++) {
 		uint32_t shard = b >= s->chk.boundary;
@@ -196,7 +196,7 @@ static const char *tables_equal(struct sim *s)
 			const struct mblock *y = mdisk_block(s->host[i].disk, shard, block);
 			uint64_t xv = x ? x->ver : 0, yv = y ? y->ver : 0;
 
-			if (!is_member(s, i) || (xv == yv && (!xv || x->crc == y->crc)))
+			if (!audit_is_member(s, i) || (xv == yv && (!xv || x->crc == y->crc)))
 				continue;
 			snprintf(a->text, sizeof(a->text),
 				 "block %u: node %u has %u.%lu, node %u has %u.%lu", b, first,
@@ -222,15 +222,17 @@ static const char *replicas_synced(struct sim *s, struct host *h)
 		for (unsigned i = 0; i < XBD_SLOTS; i++) {
 			const struct co_replica_status *r = &st.replica[i];
 
-			bool counts =
-				is_member(s, s->holder[i]) || (i == HOST_WITNESS && s->opt.witness);
+			bool counts = audit_is_member(s, s->holder[i]) ||
+				      (i == HOST_WITNESS && s->opt.witness);
 
-			if (counts ? r->state == CO_REPLICA_SYNCED && r->lag_regions == 0
+			if (counts ? r->state == CO_REPLICA_SYNCED && r->lag_regions == 0 &&
+					     !r->lacks_history
 				   : r->state == CO_REPLICA_NONE || s->play)
 				continue;
 			snprintf(a->text, sizeof(a->text),
-				 "shard %u slot %u: state %d, %lu regions lag", k, i, r->state,
-				 (unsigned long)r->lag_regions);
+				 "shard %u slot %u: state %d, %lu regions lag%s", k, i, r->state,
+				 (unsigned long)r->lag_regions,
+				 r->lacks_history ? ", lacks history" : "");
 			return a->text;
 		}
 	}
@@ -245,7 +247,7 @@ static bool damaged(const struct sim *s)
 			uint32_t block = 0;
 			uint64_t ver;
 
-			if (is_member(s, i) &&
+			if (audit_is_member(s, i) &&
 			    store_find_bad_block(s->host[i].store, s->shard_id[k], &block, &ver) &&
 			    block < s->shard_blocks[k])
 				return true;

@@ -5,44 +5,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "checker_parts.h"
 #include "pattern.h"
-
-#define NEVER UINT64_MAX
-
-/* One write in one block. */
-struct part {
-	struct cwrite *w;
-	struct part *older;
-	uint64_t id; /* what its content says; 0 = zeroes */
-	uint32_t block;
-	uint8_t mask; /* cells */
-	uint8_t weak; /* cells that were zero before these zeroes: to see them proves nothing */
-	bool seen;    /* in effect for certain */
-	uint64_t first;
-	uint64_t last[CELLS_MAX];
-	uint64_t over[CELLS_MAX]; /* not current any more since then, for certain; 0 = not so */
-};
-
-struct cwrite {
-	uint64_t id, inv;
-	uint32_t inst, block, n;
-	const struct cinst
-		*before[CHECKER_SHARDS]; /* the last instance that had it and served; NULL = none */
-	uint64_t lost;			 /* its client hung up; 0 = no */
-	bool zero, pending;
-	struct cwrite *next, *prev; /* pending of its instance */
-	struct part part[];
-};
-
-struct cblock {
-	struct part *newest;
-	uint32_t pending, reads;
-	bool settled; /* nothing under way: cur is the content for certain */
-	bool solo;    /* the pending write is the only one since it was settled */
-	struct cwrite *zlock;
-	uint64_t change; /* last begin or end of a write */
-	struct part *cur[CELLS_MAX];
-};
 
 static uint32_t shard_of(const struct checker *c, uint32_t block)
 {
@@ -79,13 +43,12 @@ void checker_init(struct checker *c, struct arena *a, uint32_t blocks, uint32_t 
 	c->part = arena_get(a, c->parts_max * sizeof(struct part *));
 	c->nparts = c->nwrites = 0;
 	c->nserves = 0;
-	c->init = init;
 	memset(c->inst, 0, sizeof(c->inst));
 	memset(c->last_serve, 0, sizeof(c->last_serve));
 	memset(c->last_server, 0xff, sizeof(c->last_server));
 	init->n = blocks;
 	init->zero = true;
-	init->inst = UINT32_MAX;
+	init->inst = NO_INSTANCE;
 	for (uint32_t b = 0; b < blocks; b++) {
 		struct part *p = &init->part[b];
 
@@ -197,13 +160,12 @@ void checker_serving(struct checker *c, uint32_t inst, uint32_t shard, uint32_t 
 		c->last_server[shard] = inst;
 }
 
-/* Latest moment at which a pending write may take effect. */
-static uint64_t cap_of(const struct checker *c, const struct part *p)
+uint64_t part_cap(const struct checker *c, const struct part *p)
 {
 	uint32_t shard = shard_of(c, p->block);
 	const struct cinst *in;
 
-	if (p->w == c->init)
+	if (p->w->inst == NO_INSTANCE)
 		return NEVER;
 	in = &c->inst[p->w->inst];
 	if (in->ended && !in->epoch[shard] && p->w->before[shard])
@@ -294,7 +256,7 @@ void checker_fill(const struct checker *c, const struct cwrite *w, uint8_t *buf)
 	}
 }
 
-static uint64_t last_of(const struct part *p, uint32_t cell)
+uint64_t part_last(const struct part *p, uint32_t cell)
 {
 	return p->last[cell] > p->w->inv ? p->last[cell] : p->w->inv;
 }
@@ -302,7 +264,7 @@ static uint64_t last_of(const struct part *p, uint32_t cell)
 /* Do p and q contradict each other in this cell? */
 static bool clash(const struct part *p, const struct part *q, uint32_t cell)
 {
-	uint64_t pf = p->first, pl = last_of(p, cell), qf = q->first, ql = last_of(q, cell);
+	uint64_t pf = p->first, pl = part_last(p, cell), qf = q->first, ql = part_last(q, cell);
 
 	if (pf < pl && qf < ql)
 		return (pf > qf ? pf : qf) < (pl < ql ? pl : ql);
@@ -323,7 +285,7 @@ static void compare(struct checker *c, struct part *p, uint32_t cell)
 /* Something proves p in effect at `at`. */
 static void prove(struct checker *c, struct part *p, uint64_t at)
 {
-	uint64_t cap = cap_of(c, p);
+	uint64_t cap = part_cap(c, p);
 
 	if (cap <= p->w->inv)
 		fail(c, p, p, 0, "a dead write took effect");
@@ -332,6 +294,14 @@ static void prove(struct checker *c, struct part *p, uint64_t at)
 	if (at < p->first)
 		p->first = at;
 	p->seen = true;
+}
+
+void part_was_read(struct checker *c, struct part *p, uint32_t cell, uint64_t inv, uint64_t end)
+{
+	prove(c, p, end);
+	if (inv > p->last[cell])
+		p->last[cell] = inv;
+	compare(c, p, cell);
 }
 
 void checker_write_lost(struct checker *c, struct cwrite *w)
@@ -401,7 +371,7 @@ static struct part *zero_part(struct checker *c, uint32_t block, uint32_t cell)
 {
 	struct part *p = c->block[block].newest;
 
-	while (!(p->w->zero && p->mask >> cell & 1 && cap_of(c, p) > p->w->inv))
+	while (!(p->w->zero && p->mask >> cell & 1 && part_cap(c, p) > p->w->inv))
 		p = p->older;
 	return p;
 }

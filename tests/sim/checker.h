@@ -22,6 +22,10 @@
  * Blocks are split into cells so that writes of parts of blocks can be told apart; a write of
  * several cells of one block is still atomic. Zeroes have no author: a ZERO is only allowed where
  * no confusion can come of it (checker_may_zero).
+ *
+ * A snapshot is a read of all blocks at one instant, whose result becomes known later. Each cell
+ * of it confines that instant: not before its write was issued, and before any later write to the
+ * cell was in effect. Some instant must remain.
  */
 #ifndef SIM_CHECKER_H
 #define SIM_CHECKER_H
@@ -64,7 +68,6 @@ struct checker {
 	struct cblock *block;
 	struct part **part; /* by id - 1 */
 	uint32_t nparts, parts_max, nwrites;
-	struct cwrite *init;
 	struct cinst inst[CHECKER_INSTANCES];
 	struct cserve serve[1024];
 	uint32_t nserves;
@@ -104,5 +107,27 @@ void checker_read_done(struct checker *c, uint32_t inst, uint64_t inv, uint32_t 
 void checker_read_end(struct checker *c, uint64_t inv, uint32_t block, uint32_t n);
 /* A map query said that the block is zero. */
 void checker_map_zero(struct checker *c, uint32_t inst, uint64_t inv, uint32_t block);
+
+struct csnapshot {
+	uint64_t inv, end;
+	uint64_t after, before;		    /* its instant lies between these */
+	uint32_t after_block, before_block; /* which say so */
+	uint32_t known;			    /* blocks that were read */
+	struct csnapshot_block {
+		bool known;
+		uint32_t id[CELLS_MAX];
+	} block[];
+};
+
+/* A snapshot is requested; it exists. Only the first call of the second function counts. */
+struct csnapshot *checker_snapshot(struct checker *c);
+void checker_snapshot_taken(struct checker *c, struct csnapshot *snap);
+void checker_snapshot_read(struct checker *c, struct csnapshot *snap, uint32_t block,
+			   const uint8_t *data);
+/* Are both known to differ in this block? */
+bool checker_snapshots_differ(const struct csnapshot *a, const struct csnapshot *b, uint32_t block);
+/* A rollback or a clone: all blocks get the content of a snapshot that was read completely. No
+ * request may be pending. */
+void checker_restore(struct checker *c, const struct csnapshot *snap);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "mishap.h"
 #include "nbdc.h"
+#include "snapshots.h"
 
 #define POOL	 96u
 #define PAGE	 XBD_BLOCK_SIZE
@@ -109,14 +110,6 @@ static void check_map(struct sim *s, struct creq *q)
 
 static const char *const kind_names[] = {"READ", "WRITE", "TRIM", "ZERO", "FLUSH", "MAP"};
 
-static bool was_full(const struct sim *s, uint64_t since)
-{
-	for (unsigned i = 0; i < s->opt.n; i++)
-		if (s->host[i].disk->full)
-			return true;
-	return s->full_last && s->full_last >= since;
-}
-
 /* Errors: being fenced is one; no room for a write while a disk is full; a damaged block may be
  * another while faults last, or when the coordinator has waited as long as it does for a store that
  * may have a good copy. */
@@ -127,7 +120,7 @@ static void check_error(struct sim *s, const struct creq *q)
 
 	bool grows = q->r.kind == CO_WRITE || (q->r.kind == CO_ZERO && q->host->nbd);
 
-	if (q->r.res == -ENOSPC && grows && was_full(s, q->since))
+	if (q->r.res == -ENOSPC && grows && mishap_was_full(s, q->since))
 		return;
 	if (q->r.res == -XBD_EFENCED || (q->r.res == -ENOTCONN && q->host->nbd))
 		return;
@@ -365,6 +358,7 @@ void clients_act(struct host *h)
 	}
 	s->ops_left--;
 	random_op(h, q);
+	commands_may_follow(s);
 }
 
 void clients_start(struct host *h)

@@ -4,12 +4,14 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "startup.h"
 #include "invariants.h"
 #include "mishap.h"
 #include "mstore.h"
 #include "nbdc.h"
 #include "play.h"
+#include "snapshots.h"
 
 /* Does the node itself have the address? A host asks before it gives it a blank shard. */
 static bool cohost_is_there(const struct host *h, uint32_t node)
@@ -95,7 +97,7 @@ static bool on_locate(void *ctx, uint32_t source, uint32_t target, struct xbd_co
 }
 
 /* Cheap, but a wrong block number, a second pass or a merge with cipher text all yield garbage. */
-static void on_crypt(void *ctx, bool encrypt, uint64_t block, const uint8_t *in, uint8_t *out)
+void cohost_crypt(void *ctx, bool encrypt, uint64_t block, const uint8_t *in, uint8_t *out)
 {
 	uint64_t word[XBD_BLOCK_SIZE / 8], tweak = (block + 1) * 0x9e3779b97f4a7c15ull;
 
@@ -111,7 +113,8 @@ static const struct co_effects cohost_ops = {.send = on_send,
 					     .event = on_event,
 					     .ping = on_ping,
 					     .locate = on_locate,
-					     .crypt = on_crypt};
+					     .crypt = cohost_crypt,
+					     .next_cut = books_next_cut};
 
 static struct host *free_address(struct sim *s)
 {
@@ -142,7 +145,8 @@ void cohost_fill_config(struct sim *s, struct co_config *cfg, struct co_shard_co
 		cfg->size += (uint64_t)s->shard_blocks[i] * XBD_BLOCK_SIZE;
 	}
 	cfg->shards = shards;
-	cfg->books = cfg->has_key = s->opt.encrypt;
+	cfg->books = s->opt.encrypt || s->opt.history;
+	cfg->has_key = s->opt.encrypt;
 	cfg->nshards = s->opt.shards;
 	cfg->shard_blocks = XBD_RANGE_BLOCKS;
 	cfg->nnodes = s->opt.n + s->opt.witness;
@@ -217,6 +221,7 @@ static uint64_t make_coordinator(struct host *h)
 	h->co = co_new(&cfg, &cohost_ops, h);
 	startup_end();
 	XBD_ASSERT(h->co);
+	books_start(h);
 	relay_tell_addresses(h);
 	TRACE(s, "co %u starts on host %u", h->inst, h->id);
 	checker_instance(&s->chk, h->inst);
@@ -250,6 +255,8 @@ void cohost_kill(struct host *h, const char *why)
 	checker_ends(&h->sim->chk, h->inst);
 	co_free(h->co);
 	h->co = NULL;
+	books_stop(h);
+	commands_lost(h);
 	front_stop(h);
 	if (h->sim->play)
 		play_lost(h);
@@ -298,7 +305,7 @@ uint64_t cohost_deadline(const struct host *h)
 {
 	uint64_t co = co_deadline(h->co), blk = blk_deadline(&h->front->blk);
 
-	return co < blk ? co : blk;
+	return min_u64(min_u64(co, blk), books_deadline(h));
 }
 
 static void replace_coordinator(struct host *h, bool releases)
@@ -315,6 +322,8 @@ static void replace_coordinator(struct host *h, bool releases)
 	co_leave(h->co);
 	co_free(h->co);
 	h->co = NULL;
+	books_stop(h);
+	commands_lost(h);
 	make_coordinator(h);
 	checker_move(&s->chk, old, h->inst);
 	checker_ends(&s->chk, old);
@@ -330,6 +339,7 @@ void cohost_turn(struct host *h)
 	if (blk_is_starved(&h->front->blk))
 		co_release_buffers(h->co);
 	co_tick(h->co, host_now(h));
+	books_turn(h);
 	if (h->nbd)
 		nbdc_run(h);
 	event = front_run(h);

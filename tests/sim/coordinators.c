@@ -3,6 +3,7 @@
  * Looks into coordinators: what they believe a store to hold, it holds; what they have under way is
  * within its bounds, and nothing but what clients asked for.
  */
+#include "coordinator/history/history.h"
 #include "coordinator/read/trim.h"
 #include "coordinator/recovery/recovery.h"
 #include "coordinator/resync/resync.h"
@@ -50,7 +51,7 @@ void __wrap_co_finish(struct co *co, struct co_req *req, int res)
 				continue;
 			invariants_complete(h->sim, k, op->block, op->count, op->version);
 			check_votes(h, op, k);
-			if (op->kind == CO_WRITE && !h->sim->play)
+			if (op->kind == CO_WRITE && !req->in_book && !h->sim->play)
 				lines_completed(h, k);
 		}
 	__real_co_finish(co, req, res);
@@ -107,12 +108,18 @@ static void check_window(const struct host *h, const struct co_shard *sh, uint8_
 			 (unsigned long)most);
 }
 
+/* Not one of the ledger, or of the coordinator itself. */
+static bool is_of_client(const struct co_req *req)
+{
+	return !req->in_book;
+}
+
 static uint32_t chain_length(const struct co_req *req)
 {
 	uint32_t n = 0;
 
 	for (; req; req = req->next)
-		n++;
+		n += is_of_client(req);
 	return n;
 }
 
@@ -125,7 +132,8 @@ static void check_requests(const struct host *h)
 	for (uint32_t i = 0; i < co->cfg.ops_max; i++) {
 		used += co->operations.all[i].phase != OP_FREE;
 		n += co->operations.all[i].phase != OP_FREE &&
-		     co->operations.all[i].phase != OP_COMPLETE;
+		     co->operations.all[i].phase != OP_COMPLETE &&
+		     is_of_client(co->operations.all[i].req);
 	}
 	if (used != co->operations.used)
 		sim_fail(h->sim, "co %u: %u operations in use, counted %u", h->inst, used,
@@ -144,7 +152,7 @@ static void check_deadlines(const struct host *h)
 		bool awake = list_is_linked(&sh->awake);
 
 		at = min_u64(at, min_u64(co_write_deadline(sh), co_resync_deadline(sh)));
-		at = min_u64(at, co_trim_deadline(sh));
+		at = min_u64(at, min_u64(co_trim_deadline(sh), co_history_deadline(sh)));
 		if (sh->phase != CO_DEAD && at < (awake ? sh->due_at : UINT64_MAX))
 			sim_fail(h->sim, "co %u: shard %u has something to do earlier than it %s",
 				 h->inst, sh->id, awake ? "is looked at" : "wakes");

@@ -25,6 +25,7 @@ static void make_record(struct sim *s)
 	r->w = (uint8_t)(s->opt.insync ? n : n / 2 + 1);
 	r->mode = (uint8_t)s->opt.insync;
 	r->marks = s->opt.encrypt ? XBD_MARK_BOOK | XBD_MARK_ENCRYPTED : 0;
+	r->marks |= s->opt.history && s->opt.book ? XBD_MARK_BOOK : 0;
 	for (unsigned i = 0; i < n; i++)
 		r->member[i] = r->base[i] = s->host[i].disk->uuid;
 	if (s->opt.witness)

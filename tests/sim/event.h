@@ -25,6 +25,7 @@ enum event_kind {
 	EV_HOST_ANSWER, /* a host tells of its daemon; arg: the storage node */
 	EV_MTU,		/* ways on which long packets are lost; arg: mtu.c's */
 	EV_CREATE,	/* the administrator makes sure that the shards exist */
+	EV_COMMAND,	/* ... or does something with snapshots */
 };
 
 struct event {

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "mishap.h"
 #include "rstore.h"
+#include "snapshots.h"
 
 /* X(name, option with the mean distance) */
 #define FAULTS(X)                                                                                  \
@@ -64,6 +65,16 @@ static void companion(struct sim *s)
 
 	if (mean_ms(s, kind) && prng_percent(&s->fault, 60))
 		sim_after(s, prng_exp(&s->fault, 20 * MS), EV_FAULT, 0, 0, kind | COMPANION, NULL);
+}
+
+void faults_soon(struct sim *s, uint64_t delay)
+{
+	enum fault_kind kind = (enum fault_kind)prng_below(&s->fault, F_hang);
+
+	for (unsigned i = 0; i < F_hang && !mean_ms(s, kind); i++)
+		kind = (enum fault_kind)prng_below(&s->fault, F_hang);
+	if (mean_ms(s, kind))
+		sim_after(s, delay, EV_FAULT, 0, 0, kind | COMPANION, NULL);
 }
 
 static uint32_t node_count(const struct sim *s)
@@ -220,12 +231,13 @@ static void rot_fault(struct sim *s)
 		struct mdisk *d = s->host[node].disk;
 		struct mblock *m;
 
+		cuts_rot(s, node);
 		if (!atlas_may_rot(s, node, shard, block))
 			continue;
 		m = mdisk_block_make(d, shard, block);
 		if (d->fd && !rstore_rot(d, shard, block))
 			continue;
-		m->rot = true;
+		m->rot = d->was_damaged = true;
 		s->total.corruptions++;
 		TRACE(s, "rot: node %u shard %u block %u", node, shard, block);
 	}
@@ -240,6 +252,7 @@ static void lose_fault(struct sim *s)
 	s->total.losses++;
 	TRACE(s, "node %u loses its disk", h->id);
 	faults_crash(h);
+	cuts_note_loss(s, h->id);
 	mishap_room(s, h->disk);
 	if (h->disk->fd && prng_percent(&s->fault, 50))
 		rstore_damage(h->disk);

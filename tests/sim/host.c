@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "core/rules.h"
 #include "play.h"
+#include "snapshots.h"
 
 #define FAR (1000000 * MS) /* no deadline is looked at earlier than that */
 
@@ -89,6 +90,8 @@ bool is_node(uint8_t host)
 
 static uint64_t deadline(const struct host *h)
 {
+	if (h->id == HOST_READER)
+		return readers_deadline(h);
 	return is_node(h->id) ? node_deadline(h) : cohost_deadline(h);
 }
 
@@ -161,6 +164,8 @@ void host_tick(struct host *h, const struct event *ev)
 	h->tick_at = NEVER;
 	if (is_node(h->id))
 		node_event(h, false);
+	else if (h->id == HOST_READER)
+		readers_turn(h);
 	else
 		cohost_turn(h);
 	host_touch(h);
@@ -173,6 +178,8 @@ void host_turn(struct host *h, const struct event *ev)
 	h->turn_set = false;
 	if (is_node(h->id))
 		node_event(h, true);
+	else if (h->id == HOST_READER)
+		readers_turn(h);
 	else
 		cohost_turn(h);
 	if (h->paused_until <= h->sim->now)

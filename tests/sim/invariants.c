@@ -87,13 +87,15 @@ static void check_step(const struct mdisk *d, const struct xbd_state *was,
 static void check_record(struct mdisk *d, unsigned shard, const struct xbd_record *rec)
 {
 	struct epoch *e = epoch_at(d->sim, shard, rec->bal);
+	struct xbd_record marked = *rec;
 	unsigned synced = 0;
 
-	if (e && e->recorded && memcmp(&e->rec, rec, sizeof(*rec)) != 0)
+	marked.marks |= XBD_MARK_BOOK; /* which may be added within a ballot */
+	if (e && e->recorded && memcmp(&e->rec, &marked, sizeof(marked)) != 0)
 		sim_fail(d->sim, "invariant 4: two records of ballot %u", rec->bal);
 	if (e) {
 		e->recorded = true;
-		e->rec = *rec;
+		e->rec = marked;
 	}
 	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++) {
 		const struct mdisk *m;

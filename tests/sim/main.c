@@ -195,6 +195,12 @@ static int run_seeds(const struct cli *c)
 	       (unsigned long)r.t.reads, (unsigned long)r.t.writes, (unsigned long)r.t.fenced,
 	       (unsigned long)r.t.handovers, (unsigned long)r.t.nbd, (unsigned long)r.t.forwarded,
 	       (unsigned long)r.t.copied);
+	if (r.t.snapshots)
+		printf("snapshots taken %lu, read %lu, rollbacks %lu, clones %lu, bases dropped "
+		       "%lu\n",
+		       (unsigned long)r.t.snapshots, (unsigned long)r.t.views,
+		       (unsigned long)r.t.rollbacks, (unsigned long)r.t.clones,
+		       (unsigned long)r.t.flattenings);
 	ok = check_latency(c, &r.latency);
 	printf("seeds %lu, events %lu, client ops %lu, opens %lu, crashes %lu, disk losses %lu, "
 	       "corruptions %lu, seeds/s %.0f, violations %lu",
@@ -215,12 +221,12 @@ static int run_seeds(const struct cli *c)
 static void take_sets(struct cli *c, char *rest)
 {
 	static const char *const later[] = {
-		"thirds=0",    "fold=0",     "fold_lost=0", "replay=0",	     "stray=0",
-		"narrow_ms=0", "wide=0",     "idle_ms=0",   "vary=0",	     "stall=0",
-		"relay=0",     "apart_ms=0", "link_mbit=0", "few_buffers=0", "max_iops=0"};
+		"thirds=0",    "fold=0",	"fold_lost=0", "replay=0", "stray=0", "narrow_ms=0",
+		"wide=0",      "idle_ms=0",	"vary=0",      "stall=0",  "relay=0", "apart_ms=0",
+		"link_mbit=0", "few_buffers=0", "max_iops=0",  "history=0"};
 	struct options probe = {0};
 
-	c->nset = sizeof(later) / sizeof(later[0]);
+	c->nset = c->sc == SC_history ? 0 : sizeof(later) / sizeof(later[0]);
 	memcpy(c->set, later, sizeof(later));
 	for (char *save, *w = strtok_r(rest, " \t\n", &save); w;
 	     w = strtok_r(NULL, " \t\n", &save)) {

@@ -1,18 +1,20 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # The state machines are compiled again here, with rules that can be switched off; the store too,
 # under other names, beside the model of it.
-test('checker', executable('test_checker', 'test_checker.c', 'arena.c', 'checker.c', 'pattern.c',
+test('checker', executable('test_checker', 'test_checker.c', 'arena.c', 'checker.c', 'checker_snapshot.c', 'pattern.c',
         include_directories: inc, dependencies: [core, dep_cmocka]), suite: 'unit')
 
 lib_store_renamed = static_library('store_renamed', store_src, '../unit/store/audit.c',
     c_args: ['-O2', '-include', meson.current_source_dir() / 'rename.h'],
     include_directories: inc)
-sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'checker.c', 'client.c', 'cohost.c', 'coordinators.c',
-    'create.c', 'event.c', 'faults.c', 'fdisk.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
+sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c', 'cohost.c', 'commands.c',
+    'coordinators.c',
+    'create.c', 'cuts.c', 'event.c', 'faults.c', 'fdisk.c', 'finale.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
     'mhistory.c', 'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c', 'ondisk.c', 'options.c',
     'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c', 'play_main.c', 'play_net.c', 'play_script.c',
-    'play_watch.c', 'rdamage.c', 'relay.c', 'rstore.c', 'run.c', 'shim.c', 'startup.c', 'version.c',
-    '../../user/volume/handover.c')
+    'play_watch.c', 'rdamage.c', 'readers.c', 'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'shim.c',
+    'snapshots.c', 'startup.c', 'version.c',
+    '../../user/volume/handover.c') + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
 lib_machines = static_library('machines', replica_src, coordinator_src, block_src,
     c_args: ['-DXBD_ABLATE', '-O2', '-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',

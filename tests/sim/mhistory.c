@@ -100,7 +100,10 @@ void mhistory_put(struct mdisk *d, unsigned shard, const struct store_op *op, ui
 	audit_touch(d->sim, shard, block);
 	if (op->ver < b->ver && block < XBD_BOOK_AT) {
 		lower(d, sh, b, op->ver);
-	} else if (mhistory_sees(sh, block, b->ver, op->ver)) {
+	} else if (op->kind == STORE_REPAIR && op->ver > b->ver && block < XBD_BOOK_AT) {
+		clear_whole(sh, op->ver, UINT64_MAX);
+	}
+	if (mhistory_sees(sh, block, b->ver, op->ver)) {
 		struct mblock was = *b;
 
 		*insert_older(d, sh, b) = was;

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "rstore.h"
+#include "snapshots.h"
 
 /* Every message sent, operation submitted and request answered asks this first. What a process did
  * before it died stands, the rest never happens. */
@@ -57,6 +58,7 @@ void mishap_roll(struct sim *s)
 	s->total.losses++;
 	TRACE(s, "node %u falls back to an old copy of its disk", h->id);
 	faults_crash(h);
+	cuts_note_loss(s, h->id);
 	atlas_rolled(s, old);
 	mishap_room(s, h->disk);
 	h->disk = old;
@@ -75,6 +77,14 @@ void mishap_full(struct sim *s)
 	d->full = true;
 	d->room = s->now / US % 3 ? 0 : (uint32_t)(s->now / US % 64);
 	TRACE(s, "node %u: disk full, room for %u blocks", d->host, d->room);
+}
+
+bool mishap_was_full(const struct sim *s, uint64_t since)
+{
+	for (unsigned i = 0; i < s->opt.n; i++)
+		if (s->host[i].disk->full)
+			return true;
+	return s->full_last && s->full_last >= since;
 }
 
 void mishap_room(struct sim *s, struct mdisk *d)

@@ -25,5 +25,7 @@ void faults_co_crash(struct host *h);
 /* Its disk failed: somebody starts it again some time. */
 void faults_out_of_service(struct host *h);
 void faults_heal_part(struct sim *s, uint64_t delay);
+/* Has any disk been full since then? */
+bool mishap_was_full(const struct sim *s, uint64_t since);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/minmax.h"
 #include "core/rules.h"
 #include "invariants.h"
+#include "snapshots.h"
 
 int sim_shard_index(const struct sim *s, uint32_t id)
 {
@@ -64,6 +65,7 @@ struct mdisk *mdisk_copy(const struct mdisk *d)
 
 	to->uuid = d->uuid;
 	to->boot = d->boot;
+	to->was_damaged = d->was_damaged;
 	for (unsigned i = 0; i < d->sim->opt.shards; i++) {
 		const struct mshard *sh = &d->shard[i];
 
@@ -142,6 +144,7 @@ void mblock_set(struct mdisk *d, struct mblock *b, const struct store_op *op, ui
 	b->ver = op->ver;
 	b->rot = b->bad = op->flags & STORE_F_BAD;
 	d->any_bad |= b->bad;
+	d->was_damaged |= b->bad;
 	b->flags = op->flags & STORE_F_TRIM ? XBD_F_TRIM : 0;
 	b->crc = zero ? 0 : op->crc[i];
 	if (zero || d->fd) { /* a shadow has no contents */
@@ -249,8 +252,8 @@ static void apply_regions(struct mdisk *d, unsigned shard, struct store_op *op)
 	uint32_t n = 0;
 
 	op->more = 0;
-	for (uint32_t i = min_u32(op->block, sh->nregions); i < sh->nregions + MSTORE_BOOK_REGIONS;
-	     i++) {
+	for (uint32_t i = (uint32_t)min_u64(op->block, sh->nregions);
+	     i < sh->nregions + MSTORE_BOOK_REGIONS; i++) {
 		uint32_t r = mshard_region_start(sh, i) / XBD_REGION_BLOCKS;
 
 		if (r < op->block || !is_asked_for(sh->region[i], op))
@@ -373,6 +376,8 @@ void mstore_apply(struct sim *s, struct mop *m)
 	apply(s, m);
 	if (s->trace)
 		store_trace(s, m->disk->host, m->op, &m->state);
+	if (!m->op->res)
+		cuts_note_change(m->disk, (unsigned)sim_shard_index(s, m->op->shard), m->op);
 }
 
 static struct mop *mop_get(struct sim *s)

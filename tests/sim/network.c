@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "play.h"
-#include "sim.h"
+#include "snapshots.h"
 
 #define SMALL	   (sizeof(struct xbd_hdr) + XBD_CONTROL_MAX)
 #define BIG	   (sizeof(struct xbd_hdr) + XBD_BODY_MAX)
@@ -405,11 +405,13 @@ void network_arrive(struct sim *s, const struct event *ev)
 	if (v == XBD_V_ACCEPTED && version_understands(h, p->from_earlier, &m.h)) {
 		if (s->trace)
 			trace_message(s, "recv", p->from, 1ull << ev->host, &m.h);
-		if (side == XBD_SIDE_CLIENT && cohost_folds(h, p->from, &m)) {
+		if (h->co && cohost_folds(h, p->from, &m)) {
 			packet_put(s, p);
 			return; /* nobody wakes up */
 		}
-		if (side == XBD_SIDE_CLIENT)
+		if (h->id == HOST_READER)
+			readers_packet(h, p->from, &m);
+		else if (side == XBD_SIDE_CLIENT)
 			cohost_packet(h, p->from, &m);
 		else if (!fenced(s, h, &m))
 			node_packet(h, &m);

@@ -80,6 +80,7 @@ static void ready(struct host *h)
 		.start_id = (uint32_t)prng_next(&s->fault),
 	};
 
+	cfg.secret.k[0] = (uint64_t)h->id << 32 | cfg.start_id;
 	snprintf(cfg.name, sizeof(cfg.name), "node%u", h->id);
 	startup_begin();
 	h->rep = replica_new(&cfg, &node_ops, h, host_now(h));

@@ -233,7 +233,7 @@ static void draw_scenario(struct options *o, uint64_t seed, enum scenario sc)
 
 	*o = (struct options){0};
 	if (sc == SC_any)
-		sc = (enum scenario)prng_range(&p, SC_any + 1, SC_END - 1);
+		sc = (enum scenario)prng_range(&p, SC_any + 1, SC_history - 1);
 	draw_base(o, &p);
 	if (sc == SC_calm)
 		return;
@@ -355,9 +355,46 @@ static void draw_hangs(struct options *o, uint64_t seed, bool calm)
 	o->safety_ms += 6000; /* long enough to be detected, and for clients to wait over 5 s */
 }
 
+/* Faults that the scenarios keep apart meet here: history is filled, moved and damaged at once. */
+static void add_history(struct options *o, struct prng *p)
+{
+	o->history = 1;
+	o->encrypt = prng_percent(p, 5);
+	o->ops = prng_range(p, 40, 160);
+	o->rest_ms = o->rest_ms ? o->safety_ms * 16 / o->ops + 1 : 0;
+	o->max_blocks = PICK(p, 1, 1, 2, 4, 8);
+	o->reads /= 2;
+	if (o->shards == 1 && prng_percent(p, 40))
+		draw_two(o, p);
+	if (o->n >= 3 && !o->move_ms && prng_percent(p, 20)) {
+		o->n = prng_range(p, 4, 5);
+		o->move_ms = often(o, p);
+	}
+	if (!o->rot_ms && prng_percent(p, 15))
+		o->rot_ms = often(o, p);
+	if (!o->lose_ms && prng_percent(p, 20))
+		o->lose_ms = often(o, p);
+	if (!o->full_ms && prng_percent(p, 10))
+		o->full_ms = often(o, p);
+}
+
+/* `--set history=1` works in every seed. */
+static void draw_history(struct options *o, uint64_t seed, enum scenario sc)
+{
+	struct prng p = prng_make(seed, 71);
+
+	o->book = prng_percent(&p, 30);
+	o->commands = PICK(&p, 5, 10, 10, 25);
+	o->deletes = PICK(&p, 0, 20, 40);
+	if (sc == SC_history)
+		add_history(o, &p);
+	else if (sc == SC_any)
+		o->history = 0;
+}
+
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 {
-	draw_scenario(o, seed, sc);
+	draw_scenario(o, seed, sc == SC_history ? SC_any : sc);
 	draw_store(o, seed, sc == SC_calm);
 	draw_strangers(o, seed, sc == SC_calm);
 	draw_path(o, seed, sc == SC_calm);
@@ -369,6 +406,7 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 	draw_hosts(o, seed, sc == SC_calm);
 	draw_relay(o, seed, sc == SC_calm);
 	draw_hangs(o, seed, sc == SC_calm);
+	draw_history(o, seed, sc);
 }
 
 bool options_set(struct options *o, const char *text)

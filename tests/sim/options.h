@@ -19,6 +19,10 @@
 	X(real_store, "real store on a fake disk")                                                 \
 	X(cache, "the fake disk has a volatile cache")                                             \
 	X(encrypt, "the volume is encrypted; never drawn, and needs old=0")                        \
+	X(history, "snapshots are taken, read and deleted")                                        \
+	X(book, "... the volume has a book from the start")                                        \
+	X(commands, "... client operations that a command follows, of 100")                        \
+	X(deletes, "... commands that delete, of 100")                                             \
 	X(shards, "shards of the volume")                                                          \
 	X(blocks, "blocks that clients touch")                                                     \
 	X(cells, "parts of a block that clients write separately")                                 \
@@ -125,7 +129,8 @@ struct options {
 	X(two, "two shards")                                                                       \
 	X(storm, "everything")                                                                     \
 	X(disk, "the real store on a disk that forgets")                                           \
-	X(move, "replicas move to another store")
+	X(move, "replicas move to another store")                                                  \
+	X(history, "snapshots, clones and rollbacks, in short runs of the others")
 
 enum scenario {
 #define X(name, text) SC_##name,

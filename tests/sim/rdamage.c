@@ -5,10 +5,10 @@
 #include "ondisk.h"
 #include "rstore.h"
 
-/* The last page before `end` with the content of the block, or npages. */
-static uint32_t find_page(const struct mdisk *d, unsigned shard, uint32_t block, uint32_t end)
+/* The last page before `end` with this version of the block, or npages. */
+static uint32_t find_version(const struct mdisk *d, unsigned shard, uint32_t block,
+			     const struct mblock *b, uint32_t end)
 {
-	const struct mblock *b = mdisk_block(d, shard, block);
 	uint32_t id = d->sim->shard_id[shard];
 
 	for (uint32_t p = end; b && p-- > 0;)
@@ -16,6 +16,11 @@ static uint32_t find_page(const struct mdisk *d, unsigned shard, uint32_t block,
 		    crc32c_block(id, block, b->ver, d->fd->page[p].now) == b->crc)
 			return p;
 	return d->fd->npages;
+}
+
+static uint32_t find_page(const struct mdisk *d, unsigned shard, uint32_t block, uint32_t end)
+{
+	return find_version(d, shard, block, mdisk_block(d, shard, block), end);
 }
 
 /* Which blocks has damage to the disk hit? */
@@ -62,6 +67,18 @@ bool rstore_rot(struct mdisk *d, unsigned shard, uint32_t block)
 	return true;
 }
 
+bool rstore_rot_version(struct mdisk *d, unsigned shard, uint32_t block,
+			const struct xbd_list_entry *e)
+{
+	const struct mblock b = {.ver = e->ver, .crc = e->crc};
+	uint32_t n = d->fd->npages, page = find_version(d, shard, block, &b, n);
+
+	if (page == n || find_version(d, shard, block, &b, page) != n)
+		return false;
+	fdisk_rot(d->fd, page);
+	return true;
+}
+
 /*
  * A bit in each of many pages: a store must mend that or see it, wherever it is. Two in one page of
  * the journal's tail cannot be told from a write that the crash tore, so no page is hit again
@@ -72,7 +89,7 @@ void rstore_damage(struct mdisk *d)
 {
 	uint32_t hits = prng_range(&d->sim->fault, 1, 400), n = d->fd->npages;
 
-	d->damaged = d->rot_unknown = true;
+	d->damaged = d->was_damaged = d->rot_unknown = true;
 	while (hits--) {
 		uint32_t page = prng_below(&d->sim->fault, n / 2);
 

@@ -8,7 +8,8 @@
 #include "fdisk.h"
 #include "invariants.h"
 
-#define DISK_BYTES (11u << 20)
+#define DISK_BYTES	   (11u << 20)
+#define HISTORY_DISK_BYTES (16u << 20)
 
 /* The real store under its changed names (rename.h). */
 struct rstore *real_store_new(struct disk *disk);
@@ -16,7 +17,6 @@ void real_store_free(struct rstore *st);
 void real_store_format(struct rstore *st, const struct store_format_args *args,
 		       void (*done)(void *ctx, int err), void *ctx);
 void real_store_open(struct rstore *st, void (*done)(void *ctx, int err), void *ctx);
-void real_store_submit(struct rstore *st, struct store_op *op);
 void real_store_kick(struct rstore *st);
 const struct xbd_state *real_store_state(const struct rstore *st, uint32_t shard);
 bool real_store_find_bad_block(struct rstore *st, uint32_t shard, uint32_t *block, uint64_t *ver);
@@ -136,7 +136,7 @@ static void shadow_drop(struct mdisk *d, unsigned k, bool unsure)
 {
 	struct mshard *sh = &d->shard[k];
 
-	for (uint32_t r = 0; r < sh->nregions; r++)
+	for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++)
 		for (uint32_t i = 0; sh->region[r] && i < XBD_REGION_BLOCKS; i++)
 			if (unsure)
 				sh->region[r]->b[i].unsure = true;
@@ -181,6 +181,9 @@ static void shadow(struct wop *w)
 	} else if (w->op.kind == STORE_LIST && !w->orig) {
 		shadow_list(st->disk, (unsigned)k, &w->op);
 	}
+	if (w->op.kind == STORE_CUT || w->op.kind == STORE_KEEP || w->op.kind == STORE_REPAIR ||
+	    w->op.kind == STORE_DROP)
+		rstore_learn_cuts(st, (unsigned)k);
 }
 
 static void is_ready(struct store *st)
@@ -250,6 +253,14 @@ uint64_t rstore_free_space(const struct store *st)
 	return real_store_free_space(st->real);
 }
 
+uint64_t rstore_count_slots(const struct store *st)
+{
+	struct store_info info;
+
+	real_store_info(st->real, &info);
+	return info.slots;
+}
+
 const struct xbd_state *rstore_state(const struct store *st, uint32_t shard)
 {
 	return real_store_state(st->real, shard);
@@ -259,7 +270,7 @@ static void list_regions(struct store *st, unsigned k)
 {
 	struct mshard *sh = &st->disk->shard[k];
 
-	for (uint32_t r = 0; r < sh->nregions; r++) {
+	for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++) {
 		struct wop *w;
 
 		if (!sh->region[r])
@@ -268,7 +279,7 @@ static void list_regions(struct store *st, unsigned k)
 		w->op = (struct store_op){.kind = STORE_LIST,
 					  .count = XBD_REGION_BLOCKS,
 					  .shard = st->sim->shard_id[k],
-					  .block = r * XBD_REGION_BLOCKS,
+					  .block = mshard_region_start(sh, r),
 					  .list = w->list,
 					  .done = op_done};
 		boot_of(st)->lists++;
@@ -283,7 +294,8 @@ static void forget_shadow(struct mdisk *d)
 		struct mshard *sh = &d->shard[k];
 
 		sh->used = false;
-		for (uint32_t r = 0; r < sh->nregions; r++)
+		sh->ncuts = 0;
+		for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++)
 			for (uint32_t i = 0; sh->region[r] && i < XBD_REGION_BLOCKS; i++)
 				sh->region[r]->b[i] = (struct mblock){.unsure = true};
 	}
@@ -347,6 +359,8 @@ static void opened(void *ctx, int err)
 		if (renamed) /* it may lack versions, and counts for nothing until it is filled */
 			st->disk->rolled[k] = state->synced;
 		list_regions(st, k);
+		st->disk->shard[k].ncuts = 0; /* all views are compared again */
+		rstore_learn_cuts(st, k);
 	}
 	is_ready(st);
 	host_touch(st->host);
@@ -392,7 +406,8 @@ void rstore_boot(struct store *st, void (*ready)(struct host *h))
 		/* shards beyond the first then have mapped extents */
 		if (s->opt.shards > 1 && (s->seed / 2 + st->host->id) % 2)
 			args.extents = 1;
-		d->fd = fdisk_new(s, d->host, DISK_BYTES, s->opt.cache);
+		d->fd = fdisk_new(s, d->host, s->history ? HISTORY_DISK_BYTES : DISK_BYTES,
+				  s->opt.cache);
 	}
 	if (d->formatted) {
 		open_store(st);

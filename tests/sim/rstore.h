@@ -15,15 +15,25 @@ void rstore_kick(struct store *st);
 bool rstore_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uint64_t *ver);
 uint64_t rstore_free_space(const struct store *st);
 const struct xbd_state *rstore_state(const struct store *st, uint32_t shard);
+void real_store_submit(struct rstore *st, struct store_op *op);
 __attribute__((weak)) size_t real_store_list_cuts(const struct rstore *st, uint32_t shard,
 						  uint64_t from, struct xbd_cut *out, size_t max);
 __attribute__((weak)) bool real_store_has_damaged_history(const struct rstore *st, uint32_t shard);
+uint64_t rstore_count_slots(const struct store *st);
+/* rhistory.c: the shadow learns the cuts of a shard; the views of those that have become whole
+ * are compared. */
+void rstore_learn_cuts(struct store *st, unsigned shard);
+/* Compares all views of all running real stores. */
+void rstore_check_views(struct sim *s);
+bool rstore_keeps_versions(const struct store *st, unsigned shard);
 /* The event loop turns now and then though nothing happens. */
 void rstore_idle(struct sim *s);
 /* EV_DISK */
 void rstore_event(struct sim *s, const struct event *ev);
 /* The content of a block on the disk is damaged. False: it is not there. */
 bool rstore_rot(struct mdisk *d, unsigned shard, uint32_t block);
+bool rstore_rot_version(struct mdisk *d, unsigned shard, uint32_t block,
+			const struct xbd_list_entry *e);
 /* Metadata is damaged: the store may come up as another one, or not at all. */
 void rstore_damage(struct mdisk *d);
 /* Which blocks has it hit? The shadow learns it. */

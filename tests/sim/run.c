@@ -12,6 +12,7 @@
 #include "mishap.h"
 #include "frontend.h"
 #include "rstore.h"
+#include "snapshots.h"
 
 #define AUDIT_EVERY  (10 * MS)
 #define LIVENESS_MAX (120000 * MS) /* virtual time until all must be well */
@@ -87,6 +88,18 @@ static void init_checker(struct sim *s)
 		     s->opt.shards == 2 ? s->opt.blocks / 2 : s->opt.blocks, s->opt.ops + 100);
 }
 
+static void init_history(struct sim *s)
+{
+	if (!s->opt.history)
+		return;
+	s->opt.old = 0; /* those hosts know no books */
+	s->history = arena_zero(&s->arena, sizeof(*s->history));
+	s->history->prng = prng_make(s->seed, 70);
+	cuts_init(s);
+	commands_init(s);
+	readers_init(s);
+}
+
 static void set_up(struct sim *s)
 {
 	s->net = prng_make(s->seed, 2);
@@ -110,6 +123,7 @@ static void set_up(struct sim *s)
 	s->total = (struct totals){0};
 	s->lines = (struct lines){0};
 	layout(s);
+	init_history(s);
 	for (uint8_t i = 0; i < HOSTS_MAX; i++)
 		host_init(s, i);
 	network_init(s);
@@ -136,12 +150,15 @@ static void tear_down(struct sim *s)
 
 		if (h->co)
 			co_free(h->co);
+		books_stop(h);
 		front_stop(h);
 		replica_free(h->rep);
 		h->co = NULL;
 		h->rep = NULL;
 		h->alive = false;
 	}
+	readers_stop(s);
+	s->history = NULL;
 	rstore_cleanup(s);
 }
 
@@ -217,6 +234,7 @@ static void step(struct sim *s, const struct event *ev)
 	case EV_AUDIT:
 		audit_states(s);
 		audit_stores(s);
+		cuts_audit(s);
 		coordinators_check(s);
 		for (unsigned i = HOST_CO0; i < HOSTS_MAX && !s->play; i++)
 			if (s->host[i].alive)
@@ -232,6 +250,9 @@ static void step(struct sim *s, const struct event *ev)
 		break;
 	case EV_CREATE:
 		create_event(s, ev);
+		break;
+	case EV_COMMAND:
+		commands_event(s);
 		break;
 	}
 }
@@ -290,6 +311,8 @@ void sim_liveness(struct sim *s)
 	s->liveness = true;
 	s->quiet_at = s->now + LIVENESS_MAX;
 	faults_stop(s);
+	if (s->history)
+		commands_event(s);
 	cohost_count(s, &h);
 	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
 		if (s->host[i].alive &&
@@ -310,6 +333,8 @@ void sim_liveness(struct sim *s)
 		moves_go_on(s);
 		cohost_count(s, &h);
 		why = audit_converged(s, h);
+		if (!why && s->history)
+			why = finale_continue(h);
 		if (why && s->now > s->quiet_at)
 			sim_fail(s, "liveness: %s", why);
 	} while (why);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "mishap.h"
 #include "rstore.h"
+#include "snapshots.h"
 
 static void audit_submit(struct store *st, const struct store_op *op)
 {
@@ -26,6 +27,7 @@ void store_submit(struct store *st, struct store_op *op)
 	if (host_dies(st->host))
 		return;
 	audit_submit(st, op);
+	cuts_note_write(st->sim, op);
 	if (st->real)
 		rstore_submit(st, op);
 	else
@@ -140,7 +142,7 @@ void store_info(const struct store *st, struct store_info *out)
 	*out = (struct store_info){
 		.uuid = st->disk->uuid,
 		.boot = st->disk->boot,
-		.slots = 1u << 20,
+		.slots = st->real && st->sim->history ? rstore_count_slots(st) : 1u << 20,
 		.slots_free = 1u << 19,
 		.shards = (uint32_t)store_list_shards(st, NULL, 0),
 		.shards_max = SHARDS_MAX + 2,
@@ -170,6 +172,8 @@ void shim_boot(struct host *h, void (*ready)(struct host *h))
 		return;
 	}
 	h->disk->boot++;
+	for (unsigned k = 0; k < h->sim->opt.shards; k++)
+		cuts_note_list(h->disk, k);
 	ready(h);
 }
 

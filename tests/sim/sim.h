@@ -27,6 +27,7 @@
 
 #define NODES_MAX	6u
 #define HOST_WITNESS	XBD_SLOT_WITNESS
+#define HOST_READER	6u /* of snapshots */
 #define HOST_CO0	8u
 #define COS_MAX		6u /* addresses of coordinators */
 #define HOSTS_MAX	(HOST_CO0 + COS_MAX)
@@ -59,6 +60,11 @@ struct play;
 	X(forwarded, "packets forwarded")                                                          \
 	X(copied, "repairs from node to node")                                                     \
 	X(fenced, "fenced")                                                                        \
+	X(snapshots, "snapshots taken")                                                            \
+	X(views, "snapshots read")                                                                 \
+	X(rollbacks, "rollbacks")                                                                  \
+	X(flattenings, "bases dropped")                                                            \
+	X(clones, "clones")                                                                        \
 	X(nbd, "NBD commands")
 
 struct totals {
@@ -101,6 +107,8 @@ struct host {
 
 	/* coordinator */
 	struct co *co;
+	struct ledger *ledger;		  /* opt.history */
+	uint64_t ledger_seen, started_at; /* its generation; when it was made */
 	struct front *front;
 	uint64_t written_at;  /* when its newest acknowledged write of data was issued */
 	struct nbd_side *nbd; /* opt.nbd: its clients speak NBD */
@@ -191,7 +199,8 @@ struct sim {
 	struct audit *audit;
 	struct invariants *invariants;
 	struct atlas *atlas;
-	struct play *play; /* a script is played: nothing is left to chance */
+	struct history *history; /* NULL without opt.history */
+	struct play *play;	 /* a script is played: nothing is left to chance */
 	jmp_buf failed;
 	char why[512];
 };
@@ -263,6 +272,8 @@ void cohost_kill(struct host *h, const char *why);
 void cohost_packet(struct host *h, uint8_t from, const struct xbd_msg *m);
 /* An acknowledgement that ends in shared memory. */
 bool cohost_folds(struct host *h, uint8_t from, const struct xbd_msg *m);
+/* co_effects.crypt */
+void cohost_crypt(void *ctx, bool encrypt, uint64_t block, const uint8_t *in, uint8_t *out);
 /* What the coordinators call a storage node. */
 uint32_t cohost_node_number(const struct host *h, uint8_t node);
 /* It learns that a store has another address. */
@@ -332,6 +343,8 @@ bool clients_done(const struct sim *s);
 /* faults.c, atlas.c */
 void faults_init(struct sim *s);
 void faults_event(struct sim *s, const struct event *ev);
+/* One more fault, of any kind that the seed has. */
+void faults_soon(struct sim *s, uint64_t delay);
 void faults_stop(struct sim *s);
 /* May the copy of this block on that node rot, may that node's disk be lost? */
 bool atlas_may_rot(struct sim *s, uint8_t node, uint32_t shard, uint32_t block);
@@ -352,6 +365,8 @@ void audit_states(struct sim *s);
 /* An old copy was put in the place of this node's disk: its promise may fall. */
 void audit_forget(struct sim *s, uint8_t node);
 void audit_stores(struct sim *s);
+/* Does this node hold a replica, as the administrator wants it? */
+bool audit_is_member(const struct sim *s, uint32_t node);
 /* Everything converged? NULL = yes, else what is missing. */
 const char *audit_converged(struct sim *s, struct host *h);
 

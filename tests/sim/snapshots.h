@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Snapshots in the simulator (opt.history).
+ *
+ *	commands.c   an administrator asks owners for changes of the book
+ *	finale.c     the last phase: everything is read, deleted, and must be gone
+ *	readers.c    another host reads snapshots; the checker judges what it gets
+ *	books.c      each owner's ledger
+ *	snapshots.c  which snapshots exist, as far as commands and ledgers have told
+ *	cuts.c       invariants 20 and 21, from the disks; what faults may do to history
+ */
+#ifndef SIM_SNAPSHOTS_H
+#define SIM_SNAPSHOTS_H
+
+#include "book/ledger.h"
+#include "mstore.h"
+#include "view/view.h"
+
+#define SNAPSHOTS_MAX 96u /* ever requested in a seed */
+
+struct snapshot {
+	struct xbd_uuid id;
+	char name[16];
+	struct csnapshot *content;
+	/* Virtual times; 0 = not yet. */
+	uint64_t exists_at;  /* a ledger had it */
+	uint64_t doomed_at;  /* its deletion was first requested ... */
+	uint64_t deleted_at; /* ... and confirmed */
+	uint64_t read_at;    /* a reader that got all of it started */
+	/* From the book, once it exists. */
+	uint64_t size, cut[SHARDS_MAX], upto[SHARDS_MAX];
+	uint32_t nshards;
+	const struct snapshot *base;
+};
+
+struct history {
+	struct prng prng;
+	struct snapshot snapshot[SNAPSHOTS_MAX];
+	uint32_t nsnapshots;
+	struct commands *commands;
+	struct reader *reader;
+	struct cuts *cuts;
+	unsigned stage; /* of the finale */
+	uint64_t stage_at;
+};
+
+#define FOR_SNAPSHOTS(s, snap)                                                                     \
+	for (struct snapshot *snap = (s)->history->snapshot;                                       \
+	     snap < (s)->history->snapshot + (s)->history->nsnapshots; snap++)
+
+static inline bool snapshot_is_live(const struct snapshot *snap)
+{
+	return snap->exists_at && !snap->doomed_at;
+}
+
+/* snapshots.c */
+/* One that is about to be requested; NULL = too many. */
+struct snapshot *snapshots_add(struct sim *s);
+/* One for which `fits` is true, at random; NULL = none. */
+struct snapshot *snapshots_pick(struct sim *s, bool (*fits)(const struct snapshot *snap));
+/* The ledger of this host is loaded, and may have changed. */
+void snapshots_compare(struct host *h);
+
+/* books.c */
+void books_start(struct host *h);
+/* After its coordinator was freed. */
+void books_stop(struct host *h);
+void books_turn(struct host *h);
+uint64_t books_deadline(const struct host *h);
+uint64_t books_next_cut(void *ctx, uint32_t index, uint64_t after);
+
+/* commands.c */
+enum command_kind { COMMAND_CREATE, COMMAND_DELETE };
+void commands_init(struct sim *s);
+/* False = too many are running. */
+bool commands_begin(struct host *h, enum command_kind kind, struct snapshot *snap);
+/* A client has issued a request: perhaps a command follows soon. */
+void commands_may_follow(struct sim *s);
+/* EV_COMMAND */
+void commands_event(struct sim *s);
+/* After the turn of this host's ledger; when that ledger is gone. */
+void commands_poll(struct host *h);
+void commands_lost(struct host *h);
+bool commands_are_done(const struct sim *s);
+
+/* readers.c */
+void readers_init(struct sim *s);
+/* Reads all of it, and what has changed since `older` unless that is NULL. Ends an earlier read. */
+void readers_begin(struct sim *s, struct snapshot *snap, const struct snapshot *older);
+/* Begins to read any snapshot, if the reader is idle. */
+void readers_begin_any(struct sim *s);
+void readers_stop(struct sim *s);
+bool readers_are_idle(const struct sim *s);
+void readers_packet(struct host *h, uint8_t from, const struct xbd_msg *m);
+void readers_turn(struct host *h);
+uint64_t readers_deadline(const struct host *h);
+
+/* finale.c: NULL = all is done, else what is still missing. The volume has converged. */
+const char *finale_continue(struct host *owner);
+
+/* cuts.c */
+void cuts_init(struct sim *s);
+/* An operation has taken effect on a model store. */
+void cuts_note_change(struct mdisk *d, unsigned shard, const struct store_op *op);
+/* The cuts of a store, or their flags, may have changed. */
+void cuts_note_list(struct mdisk *d, unsigned shard);
+/* A store that is whole for the cut has this in its view. */
+void cuts_note_view(struct mdisk *d, unsigned shard, uint64_t cut, uint32_t block,
+		    const struct xbd_list_entry *e);
+/* A write is submitted to a store: it may put a snapshot into the book. */
+void cuts_note_write(struct sim *s, const struct store_op *op);
+void cuts_audit(struct sim *s);
+/* NULL = each member is whole for exactly the cuts of this host's book, and has no damage. */
+const char *cuts_converged(struct host *owner);
+/* What the view of the cut has in a block that clients touch; NULL = not known. */
+const struct xbd_list_entry *cuts_find_entry(const struct sim *s, unsigned shard, uint64_t cut,
+					     uint32_t block);
+/* Does every snapshot keep a good copy if this node's disk is lost, or a block on it rots? */
+bool cuts_may_harm(const struct sim *s, uint8_t node);
+void cuts_note_loss(struct sim *s, uint8_t node);
+/* Damages a kept version on this node, if that is allowed. */
+void cuts_rot(struct sim *s, uint8_t node);
+
+#endif

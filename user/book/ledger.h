@@ -62,6 +62,8 @@ int ledger_state(const struct ledger *l);
 int ledger_head_state(const struct ledger *l);
 /* No change is queued or running, and nothing is left to clean up. */
 bool ledger_is_idle(const struct ledger *l);
+/* How long the last ledger_take lasted. */
+uint64_t ledger_take_ns(const struct ledger *l);
 /* Rises whenever ledger_get or one of the states has a new answer. */
 uint64_t ledger_generation(const struct ledger *l);
 

@@ -64,7 +64,7 @@ struct ledger {
 	struct ledger_change *running;
 	bool is_due, needs_sweep, cuts_changed;
 	enum ledger_taking taking;
-	uint64_t take_since;
+	uint64_t take_since, take_ns;
 	struct co_take take;
 
 	bool is_unordered; /* a shard's cuts are not in the order of the first one's */

@@ -31,7 +31,12 @@ int ledger_take(struct ledger *l, const struct co_take **take)
 	}
 	if (l->taking == TAKE_RUNS && l->take.res != -EINPROGRESS) {
 		l->taking = TAKE_DONE;
-		l->running->take_ns = l->now - l->take_since;
+		l->running->take_ns = l->take_ns = l->now - l->take_since;
 	}
 	return l->take.res;
+}
+
+uint64_t ledger_take_ns(const struct ledger *l)
+{
+	return l->take_ns;
 }

@@ -67,6 +67,7 @@ static bool describe_shard(const struct view *w, const struct copies *c, struct 
 	const struct meta_shard *s = &c->v->shards[out->index];
 	uint8_t adding = meta_adding_slots(c->v, out->index);
 	int64_t used = copies_used(c, out->index);
+	uint64_t kept = 0; /* history moves with the shard */
 
 	META_MEMBERS (s, i) {
 		const struct meta_node *n = nodes_find(&w->nodes, s->member[i].node);
@@ -83,10 +84,12 @@ static bool describe_shard(const struct view *w, const struct copies *c, struct 
 		out->leaving |= s->leaving >> i & 1 ? bit : 0;
 		out->adding |= adding >> i & 1 ? bit : 0;
 		out->lacking |= copies_lacks(c, out->index, i) || copy->damaged ? bit : 0;
-		out->has[out->copies] = copy->used;
+		kept = max_u64(kept, copy->kept);
+		out->has[out->copies] = (uint32_t)min_u64(copy->used + copy->kept, UINT32_MAX);
 		out->store[out->copies++] = (uint32_t)(n - w->nodes.node);
 	}
-	out->data = used < 0 ? estimate_data(w, out) : (uint32_t)used;
+	out->data = used < 0 ? estimate_data(w, out)
+			     : (uint32_t)min_u64((uint64_t)used + kept, UINT32_MAX);
 	return true;
 }
 

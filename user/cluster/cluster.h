@@ -13,6 +13,7 @@
  *   manager                           the loop that acts unasked
  *   balance_run                       the same loop for a command: drain, rebalance, replica count
  *   encryption                        the keys of encrypted volumes
+ *   schedule, snapshot                snapshots are taken, deleted and compared
  *   owner                             a volume's owner changes its book
  *   step, replicas                    one step of a plan is carried out
  *   balance                           the plan, by user/placement
@@ -25,6 +26,7 @@
  *   move_export                       the part of a move that the volume's export does
  *   take_over                         failover: standbys, handover, whether a volume is free
  *   lost                              disks that are declared lost
+ *   cuts                              which replicas have which snapshots
  *   copies                            what the nodes say of the copies of a volume
  *   view_plan, book_records           snapshots and bases, for their readers
  *   book                              a volume's book, read from its stores

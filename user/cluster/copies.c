@@ -218,6 +218,22 @@ int64_t copies_used_in_all(const struct copies *c)
 	return sum;
 }
 
+uint64_t copies_kept(const struct copies *c, const char *node)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < c->v->nshards; i++) {
+		uint64_t most = 0;
+
+		META_MEMBERS (&c->v->shards[i], k)
+			if (c->of[i][k].kept > most &&
+			    (!node || !strcmp(node, node_in(c->v, i, k))))
+				most = c->of[i][k].kept;
+		sum += most;
+	}
+	return sum;
+}
+
 void copies_free(struct copies *c)
 {
 	free(c->of);
@@ -397,7 +413,7 @@ bool copies_lacks(const struct copies *c, uint32_t shard, uint32_t slot)
 
 	if (!copy->here || !copy->says || slot == XBD_SLOT_WITNESS)
 		return false;
-	if (!copy->held)
+	if (!copy->held || copy->lacks_history || copy->has_stray_cuts)
 		return true;
 	for (uint32_t k = 0; k < XBD_REPLICAS_MAX; k++) {
 		const struct copy *other = &c->of[shard][k];

@@ -28,6 +28,11 @@ struct copy {
 	uint32_t promised, quiet_ms;
 	uint32_t synced; /* epoch */
 	uint64_t commit; /* up to this version it has everything */
+
+	/* Only after cuts_survey(). */
+	bool lacks_history;  /* of a snapshot that another replica has */
+	bool has_stray_cuts; /* of snapshots that were deleted */
+	uint64_t kept;	     /* blocks that only snapshots hold */
 };
 
 struct copies {
@@ -38,6 +43,7 @@ struct copies {
 	struct xbd_record *record;
 	char owner[46]; /* IP address of the newest owner of the first shard, or "" */
 	uint32_t owner_epoch;
+	uint32_t lost_snapshots; /* only after cuts_survey() */
 };
 
 /* Ask them all. Nodes that do not answer are no error. copies_free follows in any case. */
@@ -49,6 +55,8 @@ int copies_ask_all(struct copies *c, struct cluster *cl, const struct nodes *nod
 /* Blocks with data in the fullest copy of a shard, or in all shards; -1 = no node says. */
 int64_t copies_used(const struct copies *c, uint32_t shard);
 int64_t copies_used_in_all(const struct copies *c);
+/* Blocks that only snapshots hold: in the fullest copy of each shard, or on one node. */
+uint64_t copies_kept(const struct copies *c, const char *node);
 void copies_free(struct copies *c);
 
 /* The slots of a move that do not count: its target, or its source once the stores have finished

@@ -7,6 +7,7 @@
 
 #include "base/minmax.h"
 #include "cluster/manager_nodes.h"
+#include "cluster/manager_schedules.h"
 #include "cluster/manager_workers.h"
 #include "cluster/pending.h"
 #include "health/finding.h"
@@ -27,6 +28,7 @@ enum topic { TOPIC_ROLE, TOPIC_ERROR, TOPIC_HOLD, TOPIC_STUCK, TOPICS };
 struct manager {
 	struct cluster *cl;
 	struct workers workers;
+	struct schedulers schedulers;
 	bool active;
 	int64_t swept_ms;
 	unsigned sweep_after_ms;
@@ -151,6 +153,7 @@ static int act(struct manager *m, const struct view *w, const struct balance *b)
 static void step_down(struct manager *m)
 {
 	workers_stop(&m->workers);
+	schedulers_stop(&m->schedulers);
 	cluster_close(m->cl);
 	m->active = false;
 }
@@ -197,6 +200,7 @@ static int run_pass(struct manager *m)
 	}
 	if (err)
 		return err;
+	schedulers_start(&m->schedulers, &m->workers.stepper);
 	err = manager_plan(m->cl, &w, &b);
 	if (!err) {
 		nodes_adopt(m->cl, &w.nodes);
@@ -224,10 +228,12 @@ void manager_run(struct cluster *cl, const struct step_ops *ops, void *ctx,
 		       (m.active ? (int64_t)max_u64(every_ms,
 						    next > 1000 ? (uint64_t)next * PASS_SHARE : 0)
 				 : STANDBY_MS);
-		do
+		do {
 			cluster_sleep_ms(cl, POLL_MS);
-		while (!*stop && !workers_reap(&m.workers) && clock_now_ms() < next &&
-		       !(m.active && meta_renew_locks(cl->meta) == -ENOLCK));
+			if (schedulers_reap(&m.schedulers))
+				schedulers_start(&m.schedulers, &m.workers.stepper);
+		} while (!*stop && !workers_reap(&m.workers) && clock_now_ms() < next &&
+			 !(m.active && meta_renew_locks(cl->meta) == -ENOLCK));
 	}
 	step_down(&m);
 }

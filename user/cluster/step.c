@@ -20,6 +20,7 @@
 #define CLOCKS_MS     20    /* rounding and drift between two clocks */
 #define CHECK_MS      1000  /* between checks that the step still makes sense */
 #define DAMAGE_MS     3000  /* without a repaired block: the rest cannot be repaired */
+#define HISTORY_MS    60000 /* without a repaired block of a snapshot */
 #define START_MS      30000 /* until a volume opened for maintenance serves */
 
 unsigned step_poll_ms(int64_t since_ms)
@@ -72,24 +73,38 @@ static bool maintenance_runs(struct stepper *r)
 	return r->maintenance;
 }
 
-/* Waits, while the volume is open for maintenance, until all reachable replicas are in sync. */
-static void await_resync(struct stepper *r, const struct meta_volume *v)
+/*
+ * Waits, while the volume is open for maintenance, until all reachable replicas are in sync and
+ * have all snapshots. The only replica that has a snapshot may be down, so that part can stall.
+ */
+static int await_resync(struct stepper *r, const struct meta_volume *v)
 {
-	uint32_t behind = 1;
+	int64_t since_ms = clock_now_ms(), repaired = 0;
+	bool is_behind = true;
 
-	while (behind && !is_stopped(r) && maintenance_runs(r)) {
+	while (is_behind && !is_stopped(r) && maintenance_runs(r)) {
 		struct move_progress p = {0};
 		struct daemon_status *status;
 
 		if (query_export(r, v, &status))
-			return;
-		behind = status ? move_export_behind(status, &p.regions, &p.bytes) : 1;
-		if (status && behind)
+			return 0;
+		is_behind = !status || move_export_behind(status, &p.regions, &p.bytes) ||
+			    status->book.busy;
+		if (status && is_behind)
 			r->ops->progress(r->ctx, r->step, &p);
+		if (!v->has_book || !status || p.regions || status->book.repaired != repaired)
+			since_ms = clock_now_ms();
+		repaired = status ? status->book.repaired : repaired;
 		status_free(status);
-		if (behind)
+		if (is_behind && clock_now_ms() - since_ms > HISTORY_MS)
+			return cluster_fail(r->cl, -EAGAIN,
+					    "the snapshots of volume %s cannot be resynced now: "
+					    "see \"xbd snapshot list %s\"",
+					    v->name, v->name);
+		if (is_behind)
 			cluster_sleep_ms(r->cl, POLL_MS);
 	}
+	return 0;
 }
 
 void step_leave(struct stepper *r)
@@ -262,8 +277,10 @@ static bool is_damaged(struct stepper *r, const struct meta_volume *v)
 static int await_repair(struct stepper *r, const struct meta_volume *v)
 {
 	int64_t repaired = 0, since_ms;
+	int err = await_resync(r, v);
 
-	await_resync(r, v);
+	if (err)
+		return err;
 	for (since_ms = clock_now_ms();
 	     !is_stopped(r) && maintenance_runs(r) && is_damaged(r, v);) {
 		struct daemon_status *status;
@@ -319,7 +336,7 @@ int step_run(struct stepper *r, const struct balance_step *s)
 		err = carry_out(r, s);
 	memcpy(why, r->cl->why, sizeof(why)); /* the caller wants the first failure */
 	if (!err && s->why != PLACE_REASON_CANCEL)
-		await_resync(r, s->volume);
+		(void)await_resync(r, s->volume);
 	step_leave(r);
 	memcpy(r->cl->why, why, sizeof(why));
 	if (is_stopped(r))

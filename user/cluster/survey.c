@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "cluster/ask.h"
 #include "cluster/copies.h"
 #include "cluster/identity.h"
+#include "cluster/schedule.h"
 #include "cluster/text.h"
 #include "keys/keys.h"
 
@@ -167,7 +169,7 @@ static void view_copies(const struct survey *s, const struct copies *c, struct v
 static void check_replicas(struct survey *s, const struct copies *c, const struct volume_view *view,
 			   const char *node)
 {
-	unsigned missing = 0, behind = 0;
+	unsigned missing = 0, behind = 0, history = 0;
 
 	for (uint32_t i = 0; i < c->v->nshards; i++)
 		META_MEMBERS (&c->v->shards[i], k) {
@@ -178,16 +180,35 @@ static void check_replicas(struct survey *s, const struct copies *c, const struc
 				continue;
 			missing += copy->here && copy->says && !copy->held;
 			behind += copy->held && copies_lacks(c, i, k);
+			history += copy->lacks_history || copy->has_stray_cuts;
 		}
-	diagnose_replicas(&s->findings, view, node, missing, behind);
+	diagnose_replicas(&s->findings, view, node, missing, behind > history ? behind : 0);
+	if (history && !missing && behind == history)
+		FINDINGS_ADD(&s->findings, SNAPSHOTS_INCOMPLETE, .node = node,
+			     .n = NUMBER(history));
 }
 
-static void check_space(struct survey *s, const struct meta_volume *v)
+static void check_schedules(struct survey *s, const struct meta_volume *v)
 {
+	const struct meta_schedule *late = NULL;
+	struct book_blocks book = {0};
+
+	if (v->schedules.n && !book_read_snapshots(s->cl, &s->nodes, v, &book))
+		late = schedule_find_overdue(v, &book, (uint64_t)time(NULL));
+	free(book.at);
+	findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
+	if (late)
+		FINDINGS_ADD(&s->findings, SCHEDULE_OVERDUE, .other = SCHEDULE_TEXT(late->every_s));
+}
+
+static void check_space(struct survey *s, const struct copies *c)
+{
+	const struct meta_volume *v = c->v;
 	char names[512];
 	uint64_t most = 0;
 	size_t at = 0;
 
+	findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
 	for (size_t i = 0; i < s->nodes.n; i++) {
 		const struct node_live *live = &s->nodes.live[i];
 		const struct meta_node *n = &s->nodes.node[i];
@@ -198,11 +219,14 @@ static void check_space(struct survey *s, const struct meta_volume *v)
 		    !node_count_shards(n->name, v, 1))
 			continue;
 		most = percent > most ? percent : most;
+		if (copies_kept(c, n->name))
+			FINDINGS_ADD(&s->findings, SNAPSHOTS_HOLD_SPACE, .node = n->name,
+				     .m = NUMBER(percent),
+				     .n = SIZE_TEXT(copies_kept(c, n->name) * XBD_BLOCK_SIZE));
 		if (at < sizeof(names))
 			at += (size_t)snprintf(names + at, sizeof(names) - at, "%s%s",
 					       at ? ", " : "", n->name);
 	}
-	findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
 	if (most)
 		FINDINGS_ADD(&s->findings, STORE_NEARLY_FULL, .n = NUMBER(most), .other = names);
 }
@@ -227,10 +251,13 @@ static void add_volume(struct survey *s, const struct copies *c, bool deleting)
 	} else {
 		view_copies(s, c, &view);
 		diagnose_volume(&s->findings, &view);
+		if (c->lost_snapshots)
+			FINDINGS_ADD(&s->findings, SNAPSHOTS_LOST, .n = NUMBER(c->lost_snapshots));
 		for (size_t i = 0; i < s->nodes.n && view.complete < v->replicas; i++)
 			check_replicas(s, c, &view, s->nodes.node[i].name);
 	}
-	check_space(s, v);
+	check_space(s, c);
+	check_schedules(s, v);
 	s->volumes.at = realloc(s->volumes.at, (s->volumes.n + 1) * sizeof(view));
 	XBD_ASSERT(s->volumes.at);
 	s->volumes.at[s->volumes.n++] = view;
@@ -242,7 +269,7 @@ void survey_volume(struct survey *s, const struct meta_volume *v)
 	struct copies c;
 
 	(void)meta_intents_load(s->cl->meta, &intents);
-	if (!copies_ask(&c, s->cl, &s->nodes, v))
+	if (!copies_ask(&c, s->cl, &s->nodes, v) && !cuts_survey(&c, s->cl, &s->nodes))
 		add_volume(s, &c, meta_intents_find(&intents, INTENT_DELETE, &v->uuid));
 	copies_free(&c);
 	free(intents.at);

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/minmax.h"
+#include "cluster/cuts.h"
 #include "cluster/domains.h"
 
 const struct meta_intent *view_node_intent(const struct view *w, size_t node, enum intent_kind kind)
@@ -64,7 +65,10 @@ int view_complete(struct view *w, struct cluster *cl, uint32_t replace_after_s)
 	if (err < 0)
 		return cluster_fail(cl, err, "out of memory");
 	w->outage = err;
-	return copies_ask_all(w->copies, cl, &w->nodes, w->volumes, w->nvolumes);
+	err = copies_ask_all(w->copies, cl, &w->nodes, w->volumes, w->nvolumes);
+	for (size_t i = 0; !err && i < w->nvolumes; i++)
+		err = cuts_survey(&w->copies[i], cl, &w->nodes);
+	return err;
 }
 
 int view_load(struct view *w, struct cluster *cl, uint32_t replace_after_s)

@@ -107,10 +107,10 @@ static void take_answer(struct wire_call *c, const struct xbd_msg *m, uint8_t ke
 		memcpy(&c->info, m->body, sizeof(c->info));
 	if (m->h.type == XBD_T_KEYS_R && m->body_len)
 		memcpy(&c->keys, m->body, sizeof(c->keys));
-	if (m->h.type == XBD_T_STATE_R && m->body_len)
-		memcpy(&c->state, m->body, sizeof(c->state));
-	if (m->h.type == XBD_T_BOOK_R && m->body_len)
-		memcpy(c->book, m->body, sizeof(c->book));
+	if (m->body_len) /* the members of the union */
+		memcpy(c->book, m->body, min_u64(m->body_len, sizeof(c->book)));
+	c->count = m->h.count;
+	c->flags = m->h.flags;
 	c->block = m->h.block;
 	c->status = XBD_STATUS(m->h.stamp);
 	c->ver2 = m->h.ver2;

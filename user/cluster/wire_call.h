@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Requests to storage nodes that are not part of a volume's traffic: INFO, STATE, BOOK, KEYS,
- * CREATE, RETIRE. Blocking, over UDP sockets of their own, repeated until they are answered or the
- * time is over. Many at once.
+ * CREATE, RETIRE, and those about snapshots. Blocking, over UDP sockets of their own, repeated
+ * until they are answered or the time is over. Many at once.
  */
 #ifndef XBD_CLUSTER_WIRE_CALL_H
 #define XBD_CLUSTER_WIRE_CALL_H
@@ -24,9 +24,13 @@ struct wire_call {
 	struct xbd_info info; /* out: body of INFO_R */
 	struct xbd_keys keys; /* out: body of KEYS_R */
 	union {
-		struct xbd_state state;	     /* out: body of STATE_R */
-		uint8_t book[XBD_BOOK_PART]; /* out: body of BOOK_R */
+		struct xbd_state state;			       /* out: body of STATE_R */
+		uint8_t book[XBD_BOOK_PART];		       /* out: body of BOOK_R */
+		struct xbd_cut cuts[XBD_CUTS_MAX];	       /* out: body of CUTS_R */
+		uint32_t regions[XBD_REGIONS_MAX];	       /* out: body of REGIONS_R */
+		struct xbd_list_entry list[XBD_REGION_BLOCKS]; /* out: body of LIST_R */
 	};
+	uint16_t count, flags; /* out: of the answer's header */
 	uint32_t block;	       /* out: of the answer's header */
 	uint64_t ver2, commit; /* out: of the answer's header */
 	const char *why;       /* out: more than err says, or NULL */

@@ -52,6 +52,13 @@ int cli_load_nodes(struct cli *c, struct nodes *nodes, bool query);
 /* The nodes, not queried, and a volume. The caller frees both on success. */
 int cli_load_volume(struct cli *c, const char *name, struct nodes *nodes, struct meta_volume *v);
 
+/*
+ * In snapshot.c: the same for the first argument, VOLUME@NAME. `name` is "" if the argument has no
+ * "@", which is a usage error unless is_optional.
+ */
+int cli_load_snapshot(struct cli *c, bool is_optional, struct nodes *nodes, struct meta_volume *v,
+		      char name[XBD_NAME_MAX + 1]);
+
 /* In balance.c: a plan as a table or as JSON. */
 struct balance;
 void print_plan(const struct balance *b);

@@ -73,7 +73,7 @@ static int64_t count_raw(const struct copies *c)
 
 	for (uint32_t i = 0; i < c->v->nshards; i++)
 		META_MEMBERS (&c->v->shards[i], k)
-			blocks += copies_used(c, i);
+			blocks += copies_used(c, i) + (int64_t)c->of[i][k].kept;
 	return blocks * XBD_BLOCK_SIZE;
 }
 
@@ -85,6 +85,7 @@ static void list_volumes(const struct view *w, struct out *o, json_t *result)
 		const struct meta_volume *v = &w->volumes[i];
 		int64_t used = copies_used_in_all(&w->copies[i]) * XBD_BLOCK_SIZE;
 		int64_t raw = used < 0 ? -1 : count_raw(&w->copies[i]);
+		uint64_t held = copies_kept(&w->copies[i], NULL) * XBD_BLOCK_SIZE;
 
 		out_cell(o, "%s", v->name);
 		out_cell(o, "%s", cli_cell(v->size));
@@ -92,11 +93,12 @@ static void list_volumes(const struct view *w, struct out *o, json_t *result)
 		out_cell(o, "%u", v->replicas);
 		out_cell(o, "%s", used < 0 ? "" : cli_cell((uint64_t)raw));
 		out_cell(o, "%s", v->thin ? "yes" : "no");
-		json_array_append_new(list,
-				      json_pack("{s:s, s:I, s:o, s:i, s:o, s:b}", "name", v->name,
-						"size", (json_int_t)v->size, "used",
-						cli_used_json(used), "replicas", (int)v->replicas,
-						"raw", cli_used_json(raw), "thin", v->thin));
+		out_cell(o, "%s", held ? cli_cell(held) : "");
+		json_array_append_new(
+			list, json_pack("{s:s, s:I, s:o, s:i, s:o, s:b, s:I}", "name", v->name,
+					"size", (json_int_t)v->size, "used", cli_used_json(used),
+					"replicas", (int)v->replicas, "raw", cli_used_json(raw),
+					"thin", v->thin, "snapshots_held", (json_int_t)held));
 	}
 	json_object_set_new(result, "volumes", list);
 }
@@ -105,8 +107,8 @@ int cmd_df(struct cli *c)
 {
 	static const char *const node_heads[] = {"NODE", ">SIZE",	 ">USED", ">FREE",
 						 ">USE", ">PROVISIONED", NULL};
-	static const char *const volume_heads[] = {"VOLUME", ">SIZE", ">USED", ">REPLICAS",
-						   ">RAW",   "THIN",  NULL};
+	static const char *const volume_heads[] = {"VOLUME", ">SIZE", ">USED",	    ">REPLICAS",
+						   ">RAW",   "THIN",  ">SNAPSHOTS", NULL};
 	struct view w = {0};
 	struct out *nodes, *volumes;
 	json_t *result;

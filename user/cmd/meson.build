@@ -10,6 +10,7 @@ foreach name : [
     'rebalance', 'stats', 'status', 'store-check',
     'store-format', 'store-info', 'trace', 'unmap', 'volume-create', 'volume-delete', 'volume-info', 'volume-move',
     'volume-handover', 'volume-resize', 'volume-standby', 'witness-run',
+    'snapshot-create', 'snapshot-delete', 'snapshot-list', 'snapshot-schedule', 'snapshot-verify',
     'node-join', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
     man_texts += files('man/commands' / name + '.txt')
     man_pages += 'xbd-' + name + '.1'
@@ -31,6 +32,7 @@ xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_load.c', 'bench_show.c', 
     'status_show.c', 'meta.c', 'metrics.c',
     'node.c', 'offline.c', 'out.c', 'run_export.c', 'stats.c', 'status.c', 'store_check.c',
     'store_format.c', 'store_info.c', 'trace.c', 'trace_show.c', 'tracer.c', 'volume.c', 'volume_change.c',
+    'snapshot.c', 'snapshot_list.c',
     'volume_limits.c', 'volume_rekey.c',
     'volume_create.c', 'volume_move.c', 'xbd.c', bpf_skel['trace'],
     'export_wait.c', 'node_join.c', 'unit.c', 'waiting.c',

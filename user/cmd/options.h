@@ -223,7 +223,24 @@ static const struct cmd_opt opts_volume_standby[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_snapshot_list[] = {
+	{"all", NULL, OPT_FLAG,
+	 .text = "include deleted snapshots that a clone or rollback still needs"},
+	{NULL},
+};
+
+static const struct cmd_opt opts_snapshot_schedule[] = {
+	{"every", "INTERVAL", OPT_TEXT,
+	 .text = "time between snapshots, such as 15m, 1h, 1d or 1w"},
+	{"retain", "N", OPT_NUMBER, .min = 1, .max = 4095,
+	 .text = "number of this schedule's snapshots to keep"},
+	{"off", NULL, OPT_FLAG,
+	 .text = "remove the schedule of --every, or all; their snapshots stay"},
+	{NULL},
+};
+
 static const struct cmd_opt opts_volume_delete[] = {
+	{"with-snapshots", NULL, OPT_FLAG, .text = "delete the volume's snapshots, too"},
 	{"force", NULL, OPT_FLAG,
 	 .text = "continue if nodes are unresponsive; their replicas are freed when they are back"},
 	{NULL},

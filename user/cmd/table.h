@@ -91,6 +91,11 @@ struct cmd_arg {
 	X(volume_standby)                                                                          \
 	X(volume_handover)                                                                         \
 	X(volume_delete)                                                                           \
+	X(snapshot_create)                                                                         \
+	X(snapshot_list)                                                                           \
+	X(snapshot_delete)                                                                         \
+	X(snapshot_verify)                                                                         \
+	X(snapshot_schedule)                                                                       \
 	X(export)                                                                                  \
 	X(map)                                                                                     \
 	X(unmap)                                                                                   \

@@ -2,10 +2,12 @@
 /* volume resize, volume standby, volume handover, volume delete, volume rename */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "volume/volume.h"
+#include "cluster/book_records.h"
 #include "cluster/daemons.h"
 #include "cluster/delete.h"
 #include "cluster/pending.h"
@@ -172,9 +174,33 @@ static int check_unmapped(struct cli *c, const char *volume)
 			device.name, volume);
 }
 
+static int check_no_snapshots(struct cli *c, const struct nodes *nodes, const struct meta_volume *v)
+{
+	struct book_blocks book = {0};
+	unsigned n = 0;
+	int unsure;
+
+	if (cmd_opt(&c->line, "with-snapshots"))
+		return 0;
+	unsure = book_read_snapshots(&c->cluster, nodes, v, &book);
+	for (size_t i = 0; unsure >= 0 && i < book.n; i++)
+		n += !(book.at[i].snapshot.flags & XBD_SNAPSHOT_HIDDEN);
+	free(book.at);
+	if (n)
+		return cli_fail(c,
+				"volume %s has %u snapshot%s: add --with-snapshots to delete all",
+				v->name, n, n == 1 ? "" : "s");
+	if (unsure)
+		return cli_fail(c,
+				"volume %s may have snapshots (%s): add --with-snapshots to delete "
+				"it anyway",
+				v->name, c->cluster.why);
+	return 0;
+}
+
 static int delete_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)
 {
-	int err = check_unmapped(c, v->name);
+	int err = check_unmapped(c, v->name) ?: check_no_snapshots(c, nodes, v);
 
 	if (err)
 		return err;

@@ -191,6 +191,12 @@ static void check_node(struct findings *l, const struct daemon_status *s,
 		FINDINGS_ADD(l, STORE_FULL, .node = t->node);
 	if (!t->behind || *p->stranger)
 		return;
+	if (t->behind == t->lack_history) {
+		if (!*s->book.error) /* else that is the cause */
+			FINDINGS_ADD(l, SNAPSHOTS_RESYNCING, .node = t->node,
+				     .n = NUMBER(t->behind));
+		return;
+	}
 	f = FINDINGS_ADD(l, REPLICAS_RESYNCING, .node = t->node, .n = NUMBER(t->behind),
 			 .m = NUMBER(t->lag_regions));
 	if (f)
@@ -225,6 +231,14 @@ static void check_lost_disks(struct findings *l, const struct daemon_status *s)
 			}
 }
 
+static void check_snapshots(struct findings *l, const struct daemon_status *s)
+{
+	if (*s->book.error)
+		FINDINGS_ADD(l, BOOK_UNREADABLE, .reason = s->book.error);
+	if (status_lost_snapshots(s))
+		FINDINGS_ADD(l, SNAPSHOTS_LOST, .n = NUMBER(status_lost_snapshots(s)));
+}
+
 static void check_export(struct findings *l, const struct daemon_status *s)
 {
 	enum co_shard_phase phase = status_phase(s);
@@ -241,6 +255,7 @@ static void check_export(struct findings *l, const struct daemon_status *s)
 		return;
 	check_phase(l, s, phase);
 	check_lost_disks(l, s);
+	check_snapshots(l, s);
 	if (*s->net.address_why) { /* the cause of every replica's state */
 		FINDINGS_ADD(l, EXPORT_ADDRESS_GONE, .reason = s->net.address_why);
 	} else if (phase != CO_DEAD) {

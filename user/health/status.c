@@ -182,6 +182,15 @@ static struct node_tally *find_tally(struct node_tallies *l, const char *node)
 	return &l->at[l->n++];
 }
 
+long long status_lost_snapshots(const struct daemon_status *s)
+{
+	long long most = 0;
+
+	FOR_EACH (shard, s->shards)
+		most = shard->lost_cuts > most ? shard->lost_cuts : most;
+	return most;
+}
+
 void status_tally(const struct daemon_status *s, struct node_tallies *out)
 {
 	out->n = 0;
@@ -197,6 +206,8 @@ void status_tally(const struct daemon_status *s, struct node_tallies *out)
 			t->in[r->state]++;
 			t->behind += open && (r->state == CO_REPLICA_LAGGING ||
 					      r->state == CO_REPLICA_LEARNER);
+			t->lack_history += open && r->state == CO_REPLICA_LAGGING &&
+					   r->lacks_history && !r->lag_regions;
 			t->full |= r->full || r->state == CO_REPLICA_FULL;
 			t->no_space |= r->no_space;
 			t->lag_regions += r->lag_regions;

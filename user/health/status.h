@@ -23,12 +23,13 @@ typedef enum finding_code code_field;
 #define REPLICA_VALUES(X)                                                                          \
 	X(state, state) X(silence, silence) X(number, idle_ms) X(flag, full) X(flag, no_space)     \
 	X(number, lag_regions) X(number, rtt_us) X(number, inflight_bytes) X(flag, disk_hung)      \
-	X(flag, disk_failed) X(number, disk_us) X(number, path_us)
+	X(flag, disk_failed) X(number, disk_us) X(number, path_us) X(flag, lacks_history)
 #define REPLICA_FIELDS(X, L) REPLICA_VALUES(X) X(number, slot) X(text, node) X(flag, witness)
 
 #define SHARD_VALUES(X)                                                                            \
 	X(number, id) X(number, epoch) X(phase, phase) X(number, n) X(number, w)                   \
-	X(number, wanted) X(flag, old_copy) X(flag, superseded) X(number, inflight)
+	X(number, wanted) X(flag, old_copy) X(flag, superseded) X(number, inflight)                   \
+	X(number, lost_cuts)
 #define SHARD_FIELDS(X, L) SHARD_VALUES(X) L(replica, replicas)
 
 /* A node as an export sees it. The probe's results are added by the command that asks. */
@@ -69,6 +70,10 @@ typedef enum finding_code code_field;
 	X(number, delayed) X(number, delay_ms)
 #define VOLUME_FIELDS(X, L) X(text, uuid) X(number, size) X(text, mode) X(flag, read_only)
 #define MOVES_FIELDS(X, L) X(number, bytes) X(number, repaired)
+/* newest: seconds since 1970. busy: it is being read or changed, or replicas have yet to follow. */
+#define BOOK_FIELDS(X, L)                                                                          \
+	X(number, snapshots) X(number, newest) X(number, take_us) X(number, repaired)              \
+	X(flag, busy) X(text, error)
 #define ACCESS_FIELDS(X, L) X(text, address) X(text, access) X(optional, certificate_days)
 #define TLS_FILE_FIELDS(X, L) X(text, file) X(number, seconds) X(flag, renew)
 #define TLS_FIELDS(X, L) X(flag, usable) X(text, error) L(tls_file, files)
@@ -79,14 +84,15 @@ typedef enum finding_code code_field;
 	L(shard, shards) X(text, listen) X(flag, witness) X(store, store) X(volume, volume)        \
 	X(flag, serving) X(flag, dead) X(number, clients) X(text, program) X(text, export_name)    \
 	X(text, backend) L(peer, nodes) X(moves, moves) L(access, access) X(tls, tls)              \
-	X(disk, disk) X(oldest, oldest_request) X(limits, limits) X(text, vhost_error) X(text, ublk)
+	X(disk, disk) X(oldest, oldest_request) X(limits, limits) X(text, vhost_error)               \
+	X(text, ublk) X(book, book)
 
 #define STATUS_OBJECTS(O)                                                                          \
 	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(peer, PEER_FIELDS)                     \
 	O(rung, RUNG_FIELDS) O(key, KEY_FIELDS) O(net, NET_FIELDS) O(opening, OPENING_FIELDS)      \
 	O(store, STORE_FIELDS) O(volume, VOLUME_FIELDS) O(moves, MOVES_FIELDS)                     \
 	O(access, ACCESS_FIELDS) O(tls_file, TLS_FILE_FIELDS) O(tls, TLS_FIELDS)                   \
-	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS) O(limits, LIMITS_FIELDS)
+	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS) O(limits, LIMITS_FIELDS) O(book, BOOK_FIELDS)
 /* clang-format on */
 
 #define STATUS_MEMBER(type, key) type##_field key;
@@ -162,6 +168,7 @@ struct node_tally {
 	const char *node;
 	unsigned in[CO_REPLICA_LEFT + 1]; /* by state */
 	unsigned behind;		  /* lagging or learning, in shards that are open */
+	unsigned lack_history;		  /* those of them that have all of the live volume */
 	bool full, no_space, disk_hung, disk_failed;
 	enum co_silence silence;
 	long long idle_ms, lag_regions, rtt_us, disk_us, path_us;
@@ -174,5 +181,7 @@ struct node_tallies {
 
 /* Nodes appear in the order of their first replica. */
 void status_tally(const struct daemon_status *s, struct node_tallies *out);
+/* At least so many: shards may have lost different ones. */
+long long status_lost_snapshots(const struct daemon_status *s);
 
 #endif

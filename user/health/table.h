@@ -56,7 +56,7 @@
 	  "add space; xbdd detects it automatically")                                              \
 	X(STORE_FULL, DEGRADED, "export or node",                                                  \
 	  "node {node} is full: writes that need more space fail or skip this node",               \
-	  "delete or trim volumes, or give the node a larger disk")                                \
+	  "delete snapshots or volumes, trim data, or give the node a larger disk")                \
 	X(STORE_NEARLY_FULL, DEGRADED, "node or volume", "stores are up to {n} % full ({other})",  \
 	  "add nodes and run \"xbd rebalance\", or delete or trim data, before writes fail")       \
 	X(DISK_ERROR, DEGRADED, "node", "disk error: {reason}",                                    \
@@ -120,6 +120,23 @@
 	  "node {node} is out of date (replicas missing: {n}, behind: {m}), and no host has the "  \
 	  "volume open to resync it",                                                              \
 	  "run \"xbd rebalance\"")                                                                 \
+	X(SNAPSHOTS_RESYNCING, DEGRADED, "export",                                                 \
+	  "node {node} is catching up on snapshots (replicas behind: {n})", "")                    \
+	X(SNAPSHOTS_INCOMPLETE, DEGRADED, "volume",                                                \
+	  "node {node} has missed changes to its snapshots (replicas: {n})",                       \
+	  "the volume's owner or the manager resyncs it; without either, run \"xbd rebalance\"")   \
+	X(SNAPSHOTS_LOST, DEGRADED, "export or volume", "no replica has {n} of its snapshots",     \
+	  "\"xbd snapshot list\" shows which: delete them")                                        \
+	X(SNAPSHOTS_HOLD_SPACE, DEGRADED, "volume",                                                \
+	  "its snapshots hold {n} on node {node}, which is {m} % full",                            \
+	  "\"xbd snapshot list\" shows what each holds: delete some")                              \
+	X(SCHEDULE_OVERDUE, DEGRADED, "volume",                                                    \
+	  "the snapshot that is due every {other} was not taken",                                  \
+	  "check that a manager runs, and read its log")                                           \
+	X(BOOK_UNREADABLE, DEGRADED, "export",                                                     \
+	  "cannot read the list of the volume's snapshots, so they are not repaired, moved or "    \
+	  "changed: {reason}",                                                                     \
+	  "bring back nodes that are down; if the format is not supported, upgrade this host")     \
 	X(REPLICAS_COLOCATED, DEGRADED, "volume",                                                  \
 	  "replicas on node {node} share a machine, rack or zone with another replica (shards: "   \
 	  "{n}), although there is room elsewhere",                                                \

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "meta/codec.h"
+#include "meta/schedules.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -238,6 +239,8 @@ static json_t *add_mode(json_t *o, const struct meta_volume *v)
 		json_object_set_new(o, "book", json_true());
 	if (v->encrypted)
 		json_object_set_new(o, "encrypted", json_true());
+	if (v->schedules.n)
+		json_object_set_new(o, "schedules", meta_schedules_encode(&v->schedules));
 	if (v->standbys.n)
 		json_object_set_new(o, "standbys", json_array());
 	for (uint32_t i = 0; i < v->standbys.n; i++)
@@ -331,7 +334,7 @@ static const char *shard_decode(json_t *o, struct meta_shard *s)
 struct volume_fields {
 	const char *name, *uuid, *gen;
 	json_int_t size, shard_blocks, replicas, table_no, created;
-	json_t *witness, *shards, *standbys, *limits;
+	json_t *witness, *shards, *standbys, *limits, *schedules;
 	const char *mode; /* NULL = majority */
 	json_int_t min_copies;
 	int thin, book, encrypted;
@@ -377,6 +380,8 @@ static const char *mode_check(const struct volume_fields *f, struct meta_volume 
 	v->thin = f->thin;
 	v->encrypted = f->encrypted;
 	v->has_book = f->book || f->encrypted;
+	if (f->schedules && !meta_schedules_decode(f->schedules, &v->schedules))
+		return "schedules is not valid";
 	return limits_decode(f->limits, &v->limits) ?: standbys_decode(f->standbys, &v->standbys);
 }
 
@@ -416,13 +421,13 @@ static const char *volume_parse(json_t *o, void *out, json_error_t *e)
 
 	if (json_unpack_ex(o, NULL, JSON_STRICT,
 			   "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s?s, s?I, s?b, s?o, "
-			   "s?o, s?b, s?b}",
+			   "s?o, s?b, s?b, s?o}",
 			   "name", &f.name, "uuid", &f.uuid, "gen", &f.gen, "size", &f.size,
 			   "shard_blocks", &f.shard_blocks, "replicas", &f.replicas, "table_no",
 			   &f.table_no, "created", &f.created, "witness", &f.witness, "shards",
 			   &f.shards, "mode", &f.mode, "min_copies", &f.min_copies, "thin", &f.thin,
 			   "standbys", &f.standbys, "limits", &f.limits, "book", &f.book,
-			   "encrypted", &f.encrypted))
+			   "encrypted", &f.encrypted, "schedules", &f.schedules))
 		return "keys are missing, unknown or of the wrong type";
 	bad = volume_check(&f, v);
 	if (bad)

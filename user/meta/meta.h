@@ -80,6 +80,20 @@ struct meta_standbys {
 	char host[META_STANDBYS_MAX][XBD_NAME_MAX + 1];
 };
 
+#define META_SCHEDULES_MAX 4u
+#define META_EVERY_MAX_S   (366u * 86400)
+
+/* A snapshot is due at each multiple of every_s since 1970; the newest `retain` of them stay. */
+struct meta_schedule {
+	uint32_t every_s, retain;
+	uint64_t since; /* seconds since 1970: when it was set */
+};
+
+struct meta_schedules {
+	uint32_t n;
+	struct meta_schedule at[META_SCHEDULES_MAX];
+};
+
 struct meta_volume {
 	uint64_t version;
 	char name[XBD_NAME_MAX + 1];
@@ -99,6 +113,7 @@ struct meta_volume {
 	struct meta_member witness; /* node[0] == 0: none */
 	struct meta_standbys standbys;
 	struct rate_limits limits;
+	struct meta_schedules schedules;
 	uint32_t nshards;
 	struct meta_shard *shards; /* owned by the struct: meta_volume_free */
 };

@@ -33,6 +33,13 @@
 	  "data copied by moves to other nodes")                                                   \
 	X(volume_repaired_bytes_total, "counter", s->moves.json, s->moves.repaired,                \
 	  "data copied to replicas that lacked it, moves included")                                \
+	X(volume_snapshots, "gauge", s->book.json, s->book.snapshots, "snapshots of the volume")   \
+	X(volume_snapshots_lost, "gauge", s->book.json, status_lost_snapshots(s),                  \
+	  "snapshots that no replica has")                                                         \
+	X(volume_newest_snapshot_timestamp_seconds, "gauge", s->book.json, s->book.newest,         \
+	  "when the newest snapshot was taken; 0: there is none")                                  \
+	X(volume_snapshot_take_seconds, "gauge", s->book.json, s->book.take_us * 1e-6,             \
+	  "time that this export needed to take its last snapshot")                                \
 	X(store_size_bytes, "gauge", s->store.slots, s->store.slots *XBD_BLOCK_SIZE,               \
 	  "data capacity of the store")                                                            \
 	X(store_free_bytes, "gauge", s->store.slots, s->store.slots_free *XBD_BLOCK_SIZE,          \

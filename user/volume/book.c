@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "book/changes.h"
+#include "health/finding.h"
 #include "volume/private.h"
 
 #define SETTLE_NS (3 * NS_S)
@@ -137,6 +138,40 @@ json_t *volume_handle_book(void *ctx, const json_t *req)
 	return json_pack("{s:s}", "error", "the export does not support this command");
 }
 
+static bool is_read_error(int state)
+{
+	return state && state != -EAGAIN && state != -XBD_EFENCED;
+}
+
+static const char *describe_error(int state)
+{
+	return state == -XBD_EFORMAT ? "its format is not supported by this version"
+				     : xbd_strerror(state);
+}
+
+json_t *volume_describe_book(const struct volume *vol)
+{
+	int state = ledger_state(vol->ledger), n = 0;
+	struct co_counters counters;
+	uint64_t newest = 0;
+
+	for (uint32_t i = 0, no; (no = ledger_snapshot_at(vol->ledger, i)); i++) {
+		const struct xbd_book_snapshot *s = ledger_get(vol->ledger, no);
+
+		if (s->flags & XBD_SNAPSHOT_HIDDEN)
+			continue;
+		n++;
+		newest = max_u64(newest, s->time_ns / NS_S);
+	}
+	co_counters(vol->co, &counters);
+	return json_pack("{s:i, s:I, s:I, s:I, s:b, s:s}", "snapshots", n, "newest",
+			 (json_int_t)newest, "take_us",
+			 (json_int_t)(ledger_take_ns(vol->ledger) / NS_US), "repaired",
+			 (json_int_t)(counters.kept_repairs * XBD_BLOCK_SIZE), "busy",
+			 !ledger_is_idle(vol->ledger) || co_is_syncing_cuts(vol->co), "error",
+			 is_read_error(state) ? describe_error(state) : "");
+}
+
 void volume_run_ledger(struct volume *vol)
 {
 	int state;
@@ -146,14 +181,7 @@ void volume_run_ledger(struct volume *vol)
 	if (state == vol->book_state)
 		return;
 	vol->book_state = state;
-	if (state == -XBD_EFORMAT)
-		volume_log_warn(vol,
-				"a newer version of xbd has written the volume's book: upgrade "
-				"this host to repair, move or change its snapshots");
-	else if (state && state != -EAGAIN && state != -XBD_EFENCED)
-		volume_log_warn(
-			vol,
-			"cannot read the volume's book (%s): until it can be read, snapshots "
-			"are not repaired, moved or changed",
-			xbd_strerror(state));
+	if (is_read_error(state))
+		volume_log_warn(vol, "%s",
+				FINDING_LINE(BOOK_UNREADABLE, .reason = describe_error(state)));
 }

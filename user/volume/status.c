@@ -165,6 +165,7 @@ static json_t *describe_client(struct volume *vol)
 	json_object_set_new(j, "nodes", nodes_json(vol));
 	json_object_set_new(j, "shards", shards_json(vol));
 	json_object_set_new(j, "moves", moves_json(vol));
+	json_object_set_new(j, "book", volume_describe_book(vol));
 	json_object_set_new(j, "oldest_request", oldest_json(vol));
 	json_object_set_new(j, "limits", limits_json(vol));
 	return diagnose_self(j, true);

@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "cluster/cuts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/minmax.h"
+#include "cluster/ask.h"
+#include "core/record.h"
+
+const char *const snapshot_state_words[] = {
+#define X(name, word) word,
+	SNAPSHOT_STATES(X)
+#undef X
+};
+
+struct batch {
+	struct cluster *cl;
+	struct wire_call call[WIRE_CALLS_MAX];
+	struct cut_list *list[WIRE_CALLS_MAX];
+	unsigned n;
+};
+
+/* 1 = there are more, and the call asks for them. */
+static int take_reply(struct cut_list *list, struct wire_call *call)
+{
+	struct xbd_cut *at;
+
+	if (call->err || !call->count) {
+		list->is_known = !call->err;
+		list->n = call->err ? 0 : list->n;
+		return 0;
+	}
+	at = realloc(list->at, (list->n + call->count) * sizeof(*at));
+	if (!at)
+		return -ENOMEM;
+	memcpy(at + list->n, call->cuts, call->count * sizeof(*at));
+	list->at = at;
+	list->n += call->count;
+	list->is_known = true;
+	call->send.commit = at[list->n - 1].ver + 1;
+	return call->flags & XBD_F_MORE && list->n < XBD_SHARD_CUTS_MAX;
+}
+
+static int run_batch(struct batch *b)
+{
+	while (b->n) {
+		unsigned asked = b->n;
+
+		ask_quickly(b->cl, b->call, asked);
+		b->n = 0;
+		for (unsigned i = 0; i < asked; i++) {
+			int more = take_reply(b->list[i], &b->call[i]);
+
+			if (more < 0)
+				return more;
+			b->list[b->n] = b->list[i];
+			b->call[b->n] = b->call[i];
+			b->n += (unsigned)more;
+		}
+	}
+	return 0;
+}
+
+static int add_call(struct batch *b, struct cuts *c, const struct nodes *nodes, uint32_t shard,
+		    uint32_t slot)
+{
+	const struct meta_shard *s = &c->v->shards[shard];
+	const struct meta_node *n = nodes_find(nodes, s->member[slot].node);
+
+	if (!n || (nodes->live && !nodes->live[n - nodes->node].answers))
+		return 0;
+	b->call[b->n] = (struct wire_call){
+		.send = {.type = XBD_T_CUTS, .shard = s->id, .ver2 = rec_volume_tag(&c->v->uuid)},
+		.answer = XBD_T_CUTS_R};
+	node_address(n, &b->call[b->n].addr);
+	b->list[b->n++] = &c->of[shard][slot];
+	return b->n == WIRE_CALLS_MAX ? run_batch(b) : 0;
+}
+
+int cuts_ask(struct cuts *c, struct cluster *cl, const struct nodes *nodes,
+	     const struct meta_volume *v)
+{
+	struct batch *b = calloc(1, sizeof(*b));
+	int err;
+
+	*c = (struct cuts){.v = v, .of = calloc(v->nshards, sizeof(*c->of))};
+	err = b && c->of ? 0 : -ENOMEM;
+	if (b)
+		b->cl = cl;
+	for (uint32_t i = 0; !err && v->has_book && i < v->nshards; i++)
+		META_MEMBERS (&v->shards[i], k)
+			err = err ?: add_call(b, c, nodes, i, k);
+	err = err ?: run_batch(b);
+	free(b);
+	return err ? cluster_fail(cl, err, "out of memory") : 0;
+}
+
+void cuts_free(struct cuts *c)
+{
+	for (uint32_t i = 0; c->of && i < c->v->nshards; i++)
+		for (uint32_t k = 0; k < XBD_REPLICAS_MAX; k++)
+			free(c->of[i][k].at);
+	free(c->of);
+	c->of = NULL;
+}
+
+static int compare_cut(const void *key, const void *element)
+{
+	uint64_t a = *(const uint64_t *)key, b = ((const struct xbd_cut *)element)->ver;
+
+	return (a > b) - (a < b);
+}
+
+static const struct xbd_cut *find_cut(const struct cut_list *list, uint64_t cut)
+{
+	return list->n ? bsearch(&cut, list->at, list->n, sizeof(*list->at), compare_cut) : NULL;
+}
+
+const struct xbd_cut *cuts_find_whole(const struct cuts *c, uint32_t shard, uint32_t slot,
+				      uint64_t cut)
+{
+	const struct xbd_cut *found = find_cut(&c->of[shard][slot], cut);
+
+	return found && found->flags & XBD_CUT_F_WHOLE ? found : NULL;
+}
+
+/* Slots (bits) of one shard for one cut. A store that is still joining is not missed. */
+struct holders {
+	uint8_t wanted, silent, whole, good;
+	uint32_t kept;
+};
+
+static struct holders find_holders(const struct cuts *c, uint32_t shard, uint64_t cut)
+{
+	struct holders h = {0};
+
+	META_MEMBERS (&c->v->shards[shard], k) {
+		const struct xbd_cut *found = cuts_find_whole(c, shard, k, cut);
+		uint8_t bit = (uint8_t)(1u << k);
+
+		h.wanted |= bit & ~c->v->shards[shard].joining;
+		h.silent |= c->of[shard][k].is_known ? 0 : bit;
+		if (!found)
+			continue;
+		h.whole |= bit;
+		h.good |= found->flags & XBD_CUT_F_DAMAGED ? 0 : bit;
+		h.kept = (uint32_t)max_u64(h.kept, found->kept);
+	}
+	return h;
+}
+
+static enum snapshot_state judge_shard(const struct holders *h)
+{
+	if (!h->whole)
+		return h->silent ? SNAPSHOT_UNAVAILABLE : SNAPSHOT_LOST;
+	if (!h->good)
+		return SNAPSHOT_DAMAGED;
+	return __builtin_popcount(h->good) < __builtin_popcount(h->wanted) ? SNAPSHOT_DEGRADED
+									   : SNAPSHOT_COMPLETE;
+}
+
+struct snapshot_health cuts_judge(const struct cuts *c, const struct xbd_book_snapshot *s)
+{
+	struct snapshot_health all = {.replicas = c->v->replicas};
+
+	for (uint32_t i = 0; i < s->nshards && i < c->v->nshards; i++) {
+		struct holders h = find_holders(c, i, s->cut[i]);
+
+		all.state = judge_shard(&h) > all.state ? judge_shard(&h) : all.state;
+		all.replicas =
+			(unsigned)min_u64(all.replicas, (unsigned)__builtin_popcount(h.whole));
+		all.held += (uint64_t)h.kept * XBD_BLOCK_SIZE;
+	}
+	return all;
+}
+
+/* Are all replicas that reply whole for the same cuts? */
+static bool is_unanimous(const struct cuts *c, uint32_t shard)
+{
+	for (uint32_t k = 0; k < XBD_REPLICAS_MAX; k++)
+		for (uint32_t i = 0; i < c->of[shard][k].n; i++) {
+			struct holders h = find_holders(c, shard, c->of[shard][k].at[i].ver);
+
+			if (h.wanted & ~h.silent & ~h.good || !h.good)
+				return false;
+		}
+	return true;
+}
+
+/* Only what an opening would correct counts, or the manager would open the volume for ever. */
+static void judge_copies(struct copies *copies, const struct cuts *c, uint32_t shard,
+			 const struct book_blocks *book, bool is_current)
+{
+	uint32_t named[XBD_REPLICAS_MAX] = {0};
+
+	for (const struct book_block *b = book->at; b < book->at + book->n; b++) {
+		struct holders h;
+
+		if (shard >= b->snapshot.nshards)
+			continue;
+		h = find_holders(c, shard, b->snapshot.cut[shard]);
+		META_MEMBERS (&c->v->shards[shard], k) {
+			named[k] += find_cut(&c->of[shard][k], b->snapshot.cut[shard]) != NULL;
+			copies->of[shard][k].lacks_history |=
+				h.whole && !((h.silent | (h.good ?: h.whole)) >> k & 1);
+		}
+	}
+	META_MEMBERS (&c->v->shards[shard], k)
+		copies->of[shard][k].has_stray_cuts = is_current && named[k] < c->of[shard][k].n;
+}
+
+static void consult_book(struct copies *copies, const struct cuts *c, struct cluster *cl,
+			 const struct nodes *nodes)
+{
+	struct book_blocks book;
+	int unsure = book_read_snapshots(cl, nodes, c->v, &book);
+	bool is_current = !unsure && !copies_are_owned(copies);
+
+	for (uint32_t i = 0; unsure >= 0 && i < c->v->nshards; i++)
+		judge_copies(copies, c, i, &book, is_current);
+	for (size_t i = 0; !unsure && i < book.n; i++)
+		copies->lost_snapshots +=
+			cuts_judge(c, &book.at[i].snapshot).state == SNAPSHOT_LOST;
+	free(book.at);
+}
+
+int cuts_survey(struct copies *copies, struct cluster *cl, const struct nodes *nodes)
+{
+	bool is_settled = true;
+	struct cuts c;
+	int err;
+
+	if (!copies->v->has_book)
+		return 0;
+	err = cuts_ask(&c, cl, nodes, copies->v);
+	for (uint32_t i = 0; !err && i < c.v->nshards; i++) {
+		is_settled &= is_unanimous(&c, i);
+		META_MEMBERS (&c.v->shards[i], k)
+			for (uint32_t at = 0; at < c.of[i][k].n; at++)
+				copies->of[i][k].kept += c.of[i][k].at[at].kept;
+	}
+	if (!is_settled)
+		consult_book(copies, &c, cl, nodes);
+	cuts_free(&c);
+	return err;
+}

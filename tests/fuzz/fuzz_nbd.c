@@ -170,7 +170,7 @@ static void handshake(bool structured, bool extended)
 	}
 	feed((const uint8_t *)"IHAVEOPT\0\0\0\7\0\0\0\6\0\0\0\0\0\0", 22);
 	settle();
-	XBD_ASSERT(nbd_conn_in_transmission(&conn) && conn.context == structured);
+	XBD_ASSERT(nbd_conn_in_transmission(&conn) && conn.ncontexts == structured);
 	output.check = structured;
 }
 

@@ -33,8 +33,9 @@ enum blk_op { BLK_READ, BLK_WRITE, BLK_TRIM, BLK_ZERO, BLK_FLUSH, BLK_EXTENTS };
 
 #define BLK_KEEP_SPACE 0x1u /* ZERO: allocate the range */
 
-#define BLK_EXTENT_HOLE 0x1u /* takes no space */
-#define BLK_EXTENT_ZERO 0x2u /* reads as zeroes */
+#define BLK_EXTENT_HOLE	   0x1u /* takes no space */
+#define BLK_EXTENT_ZERO	   0x2u /* reads as zeroes */
+#define BLK_EXTENT_CHANGED 0x1u /* the only flag of a list with `older` */
 
 struct blk_extent {
 	uint64_t len; /* bytes */
@@ -52,6 +53,7 @@ struct blk_run_cursor {
 struct blk_extent_list {
 	struct blk_extent *extents; /* set by the front end, as is max */
 	uint32_t max, count;
+	uint16_t older; /* set by the front end: find the changes since that snapshot; 0 = no */
 
 	/* private */
 	uint32_t queries;
@@ -139,6 +141,8 @@ struct blk_channel {
 bool blk_is_read_only(const struct blk *b);
 uint64_t blk_now(const struct blk *b);
 uint64_t blk_size(const struct blk *b);
+/* Snapshots 1 and up, which this one can be compared with. "" = a gap; NULL = past the last. */
+const char *blk_older_name(const struct blk *b, uint32_t older);
 /* Another host owns the volume, or is about to. */
 bool blk_is_holding(const struct blk *b);
 

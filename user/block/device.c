@@ -44,6 +44,11 @@ uint64_t blk_size(const struct blk *b)
 	return b->cfg.size;
 }
 
+const char *blk_older_name(const struct blk *b, uint32_t older)
+{
+	return b->cfg.older_name ? b->cfg.older_name(b->cfg.ctx, older) : NULL;
+}
+
 void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_channel_ops *ops,
 		      struct blk_stats *stats, void *ctx)
 {

@@ -17,6 +17,7 @@ struct blk_config {
 	const uint64_t *now_ns;
 	/* As co_submit(): see coordinator/request.h. */
 	void (*submit)(void *ctx, struct co_req *req);
+	const char *(*older_name)(void *ctx, uint32_t older); /* see block.h; may be NULL */
 	void *ctx;
 };
 

@@ -26,6 +26,8 @@ static bool add_extent(struct blk_request *req, uint64_t end, uint32_t state)
 	uint32_t flags = (state & CO_MAP_ZERO ? BLK_EXTENT_ZERO : 0) |
 			 (state & CO_MAP_HOLE ? BLK_EXTENT_HOLE : 0);
 
+	if (l->older)
+		flags = state & CO_MAP_CHANGED ? BLK_EXTENT_CHANGED : 0;
 	end = min_u64(end, req->end);
 	if (end <= l->known_to)
 		return true;
@@ -112,7 +114,7 @@ static bool take_runs(struct blk_extent_list *l, struct blk_part *part)
 		return true;
 	}
 	if (!has_failed(part))
-		begin_single_run(l, part->offset, part->len, 0);
+		begin_single_run(l, part->offset, part->len, CO_MAP_CHANGED);
 	blk_part_put(part);
 	return l->runs;
 }
@@ -146,6 +148,7 @@ static bool query_range(struct blk_request *req, enum co_kind kind, uint64_t off
 
 	if (!part)
 		return false;
+	part->req.older = req->list->older;
 	req->list->queries++;
 	blk_part_send(part);
 	return true;
@@ -156,10 +159,13 @@ static bool query_runs(struct blk_request *req)
 {
 	uint64_t offset = req->list->known_to & ~BLK_BLOCK_MASK;
 	uint64_t end = (req->end + BLK_BLOCK_MASK) & ~BLK_BLOCK_MASK;
+	uint64_t most = RUNS_BYTES;
 
-	if (offset / CO_CHUNK != (end - 1) / CO_CHUNK)
-		return query_range(req, CO_EXTENTS, offset,
-				   end - offset > RUNS_BYTES ? offset + RUNS_BYTES : end);
+	/* Changes take work to find, and a single extent often ends soon. */
+	if (req->list->older && req->list->max == 1)
+		most = min_u64(most, CO_CHUNK << min_u64(2ull * req->list->queries + 1, 20));
+	if (req->list->older || offset / CO_CHUNK != (end - 1) / CO_CHUNK)
+		return query_range(req, CO_EXTENTS, offset, min_u64(end, offset + most));
 	begin_single_run(req->list, offset, end - offset, CO_MAP_ASK);
 	return true;
 }
@@ -199,5 +205,5 @@ void blk_extents_start(struct blk_request *req)
 
 	XBD_ASSERT(l->max > 0 && req->len > 0);
 	*l = (struct blk_extent_list){
-		.extents = l->extents, .max = l->max, .known_to = req->offset};
+		.extents = l->extents, .max = l->max, .older = l->older, .known_to = req->offset};
 }

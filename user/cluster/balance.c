@@ -44,7 +44,7 @@ struct claim balance_claim(const struct balance_step *s)
 }
 
 /* Older nodes tell only their total: their shards are taken for alike. */
-static uint32_t estimate_data(const struct view *w, const struct place_shard *s)
+static uint32_t estimate_data(const struct cluster_view *w, const struct place_shard *s)
 {
 	uint64_t most = 0;
 	bool known = false;
@@ -62,7 +62,8 @@ static uint32_t estimate_data(const struct view *w, const struct place_shard *s)
 }
 
 /* False = a node is not known. */
-static bool describe_shard(const struct view *w, const struct copies *c, struct place_shard *out)
+static bool describe_shard(const struct cluster_view *w, const struct copies *c,
+			   struct place_shard *out)
 {
 	const struct meta_shard *s = &c->v->shards[out->index];
 	uint8_t adding = meta_adding_slots(c->v, out->index);
@@ -94,7 +95,7 @@ static bool describe_shard(const struct view *w, const struct copies *c, struct 
 }
 
 /* A command tries, and says why it fails. A manager leaves alone what cannot be opened now. */
-static bool is_frozen(struct cluster *cl, const struct view *w, const struct copies *c,
+static bool is_frozen(struct cluster *cl, const struct cluster_view *w, const struct copies *c,
 		      unsigned goals)
 {
 	int err = goals & PLACE_UNASKED ? copies_check_free(c, cl) : 0;
@@ -109,7 +110,7 @@ static bool is_frozen(struct cluster *cl, const struct view *w, const struct cop
 }
 
 /* A step that is claimed takes its space before the volume's record shows it. */
-static void reserve_claimed(const struct view *w, const struct meta_volume *v,
+static void reserve_claimed(const struct cluster_view *w, const struct meta_volume *v,
 			    struct place_store *stores)
 {
 	struct claim claim = {CLAIM_STEP, v->uuid};
@@ -127,7 +128,7 @@ static void reserve_claimed(const struct view *w, const struct meta_volume *v,
 }
 
 /* Returns the number of shards. */
-static uint32_t list_shards(struct balance *b, struct cluster *cl, const struct view *w,
+static uint32_t list_shards(struct balance *b, struct cluster *cl, const struct cluster_view *w,
 			    const struct place_task *task, struct place_shard *shards)
 {
 	uint32_t n = 0;
@@ -185,8 +186,8 @@ static uint32_t count_blocks_to_copy(const struct place_shard *s, const struct p
 	return s->data - (uint32_t)min_u64(has, s->data);
 }
 
-static int group_moves(struct balance *b, const struct view *w, const struct place_shard *shards,
-		       const struct place_move *moves, uint32_t n)
+static int group_moves(struct balance *b, const struct cluster_view *w,
+		       const struct place_shard *shards, const struct place_move *moves, uint32_t n)
 {
 	uint32_t *last = calloc(w->nvolumes + n + 1, sizeof(*last));
 	int err = 0;
@@ -216,7 +217,8 @@ static int group_moves(struct balance *b, const struct view *w, const struct pla
 	return err;
 }
 
-int balance_plan(struct balance *b, struct cluster *cl, const struct view *w, unsigned goals)
+int balance_plan(struct balance *b, struct cluster *cl, const struct cluster_view *w,
+		 unsigned goals)
 {
 	struct place_task task = {.stores = calloc(w->nodes.n + 1, sizeof(*task.stores)),
 				  .nstores = (uint32_t)w->nodes.n,

@@ -26,7 +26,8 @@ struct balance {
 };
 
 /* goals: as in struct place_task. balance_free follows in any case. */
-int balance_plan(struct balance *b, struct cluster *cl, const struct view *w, unsigned goals);
+int balance_plan(struct balance *b, struct cluster *cl, const struct cluster_view *w,
+		 unsigned goals);
 /* Fails if a volume was left out. */
 int balance_check(const struct balance *b, struct cluster *cl);
 void balance_free(struct balance *b);

@@ -16,7 +16,7 @@
 struct run {
 	struct cluster *cl;
 	const struct balance_request *req;
-	struct view view;
+	struct cluster_view view;
 	struct balance plan;
 	struct stepper stepper;
 	json_t *skipped, *repaired; /* sets of volume names */
@@ -84,7 +84,7 @@ static int make_plan(struct run *r)
 	int err;
 
 	balance_free(&r->plan);
-	view_free(&r->view);
+	cluster_view_free(&r->view);
 	err = view_load(&r->view, r->cl, 0);
 	if (err)
 		return err;
@@ -314,7 +314,7 @@ int balance_run(struct cluster *cl, const struct balance_request *req)
 	if (!err)
 		err = (int)json_object_size(r.skipped);
 	balance_free(&r.plan);
-	view_free(&r.view);
+	cluster_view_free(&r.view);
 	json_decref(r.skipped);
 	json_decref(r.repaired);
 	return err;

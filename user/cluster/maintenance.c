@@ -10,7 +10,7 @@
 #include "core/record.h"
 
 /* Slots of a shard on nodes that are in maintenance, and on those that are about to be. */
-static void find_slots(const struct view *w, const struct meta_volume *v, uint32_t index,
+static void find_slots(const struct cluster_view *w, const struct meta_volume *v, uint32_t index,
 		       uint32_t host, uint8_t *away, uint8_t *going)
 {
 	*away = *going = 0;
@@ -47,7 +47,7 @@ static bool can_serve(const struct copies *c, const struct daemon_status *status
 	return here > votes / 2 && complete >= rec_least_acks(&rec);
 }
 
-static bool would_stop(struct cluster *cl, const struct view *w, const struct copies *c,
+static bool would_stop(struct cluster *cl, const struct cluster_view *w, const struct copies *c,
 		       uint32_t host)
 {
 	struct move m = {.cl = cl, .nodes = &w->nodes, .v = *c->v};
@@ -80,7 +80,7 @@ static int record_node(struct cluster *cl, const struct meta_node *n, bool end)
 	return err ? cluster_fail_meta(cl, err) : 0;
 }
 
-static int change_machine(struct cluster *cl, const struct view *w, struct maintenance *m)
+static int change_machine(struct cluster *cl, const struct cluster_view *w, struct maintenance *m)
 {
 	const struct meta_node *named = nodes_find(&w->nodes, m->node);
 	uint32_t host;
@@ -107,7 +107,7 @@ static int change_machine(struct cluster *cl, const struct view *w, struct maint
 int maintenance_change(struct cluster *cl, struct maintenance *m)
 {
 	struct claim claim = {CLAIM_PLAN};
-	struct view w = {0};
+	struct cluster_view w = {0};
 	int err = m->dry_run ? 0 : claim_plan(cl, &claim);
 
 	m->nodes = json_array();
@@ -117,6 +117,6 @@ int maintenance_change(struct cluster *cl, struct maintenance *m)
 	if (!err)
 		err = change_machine(cl, &w, m);
 	claim_release(cl, &claim);
-	view_free(&w);
+	cluster_view_free(&w);
 	return err;
 }

@@ -42,7 +42,7 @@ static void say_once(struct manager *m, enum topic topic, const char *text)
 	snprintf(m->said[topic], sizeof(m->said[topic]), "%.*s", CLUSTER_WHY_MAX - 1, text);
 }
 
-int manager_plan(struct cluster *cl, struct view *w, struct balance *b)
+int manager_plan(struct cluster *cl, struct cluster_view *w, struct balance *b)
 {
 	const struct conf_manager *conf = &cl->conf->manager;
 	int err = view_load(w, cl, conf->replace_after_s);
@@ -54,7 +54,7 @@ int manager_plan(struct cluster *cl, struct view *w, struct balance *b)
 					  (conf->balance ? PLACE_RELIEVE | PLACE_APART : 0));
 }
 
-const char *manager_find(const struct view *w)
+const char *manager_find(const struct cluster_view *w)
 {
 	return claims_find(w->claims, &(struct claim){CLAIM_MANAGER});
 }
@@ -69,7 +69,8 @@ int manager_set_paused(struct cluster *cl, bool paused)
 }
 
 /* A command that runs may have a rate limit, so it gets all steps that can wait. */
-static bool is_due(const struct manager *m, const struct view *w, const struct balance_step *s)
+static bool is_due(const struct manager *m, const struct cluster_view *w,
+		   const struct balance_step *s)
 {
 	bool urgent = s->why == PLACE_REASON_REPLACE || s->why == PLACE_REASON_REPAIR ||
 		      (s->from && w->stores[s->from - w->nodes.node].state == PLACE_OUT);
@@ -84,7 +85,7 @@ static int start_steps(struct manager *m)
 {
 	struct claim claim;
 	struct balance b;
-	struct view w;
+	struct cluster_view w;
 	int err = claim_plan(m->cl, &claim);
 
 	if (err)
@@ -95,12 +96,12 @@ static int start_steps(struct manager *m)
 			err = workers_start(&m->workers, &w, &b.steps[i]);
 	claim_release(m->cl, &claim);
 	balance_free(&b);
-	view_free(&w);
+	cluster_view_free(&w);
 	return err;
 }
 
 /* Stores that have just started refuse to drop anything, so what is left is tried again soon. */
-static void sweep(struct manager *m, const struct view *w, bool now)
+static void sweep(struct manager *m, const struct cluster_view *w, bool now)
 {
 	int left;
 
@@ -118,7 +119,7 @@ static void sweep(struct manager *m, const struct view *w, bool now)
 					    SWEEP_AGAIN_MS, SWEEP_MS - 1);
 }
 
-static int act(struct manager *m, const struct view *w, const struct balance *b)
+static int act(struct manager *m, const struct cluster_view *w, const struct balance *b)
 {
 	bool paused = meta_intents_find(&w->intents, INTENT_PAUSE, NULL);
 	int back = manager_track_nodes(m->cl, w);
@@ -186,7 +187,7 @@ static int try_to_lead(struct manager *m)
 static int run_pass(struct manager *m)
 {
 	struct balance b;
-	struct view w;
+	struct cluster_view w;
 	int err = m->active ? 0 : try_to_lead(m);
 
 	if (err || !m->active)
@@ -207,7 +208,7 @@ static int run_pass(struct manager *m)
 		err = act(m, &w, &b);
 	}
 	balance_free(&b);
-	view_free(&w);
+	cluster_view_free(&w);
 	return err;
 }
 

@@ -9,10 +9,10 @@
 
 #include "cluster/step.h"
 
-/* What the manager would do now. balance_free and view_free follow in any case. */
-int manager_plan(struct cluster *cl, struct view *w, struct balance *b);
+/* What the manager would do now. balance_free and cluster_view_free follow in any case. */
+int manager_plan(struct cluster *cl, struct cluster_view *w, struct balance *b);
 /* Who is active, or NULL; valid as long as the view. */
-const char *manager_find(const struct view *w);
+const char *manager_find(const struct cluster_view *w);
 int manager_set_paused(struct cluster *cl, bool paused);
 /* Until *stop is set, by a signal handler without SA_RESTART. Opens the metadata itself. */
 void manager_run(struct cluster *cl, const struct step_ops *ops, void *ctx,

@@ -9,8 +9,8 @@
 #include "health/finding.h"
 
 /* 1 = it was changed. number: 0 clears the intent. */
-static int record(struct cluster *cl, const struct view *w, size_t node, enum intent_kind kind,
-		  uint64_t number)
+static int record(struct cluster *cl, const struct cluster_view *w, size_t node,
+		  enum intent_kind kind, uint64_t number)
 {
 	const struct meta_node *n = &w->nodes.node[node];
 	const struct meta_intent *old = view_node_intent(w, node, kind);
@@ -25,7 +25,7 @@ static int record(struct cluster *cl, const struct view *w, size_t node, enum in
 }
 
 /* Time in maintenance or in an outage does not count: afterwards each node gets the whole wait. */
-static int track_node(struct cluster *cl, const struct view *w, size_t i)
+static int track_node(struct cluster *cl, const struct cluster_view *w, size_t i)
 {
 	const struct place_sighting *seen = &w->seen[i];
 	const char *name = w->nodes.node[i].name;
@@ -55,7 +55,7 @@ static int track_node(struct cluster *cl, const struct view *w, size_t i)
 	return (out || down) && seen->sign == PLACE_WORKS;
 }
 
-int manager_track_nodes(struct cluster *cl, const struct view *w)
+int manager_track_nodes(struct cluster *cl, const struct cluster_view *w)
 {
 	int back = 0;
 
@@ -69,7 +69,7 @@ int manager_track_nodes(struct cluster *cl, const struct view *w)
 	return back;
 }
 
-int manager_sweep_nodes(struct cluster *cl, const struct view *w)
+int manager_sweep_nodes(struct cluster *cl, const struct cluster_view *w)
 {
 	int *unknown = calloc(w->nodes.n + 1, sizeof(*unknown));
 	int left;

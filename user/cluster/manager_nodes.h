@@ -6,8 +6,8 @@
 #include "cluster/view.h"
 
 /* Returns the number of nodes that have come back, or an error. */
-int manager_track_nodes(struct cluster *cl, const struct view *w);
+int manager_track_nodes(struct cluster *cl, const struct cluster_view *w);
 /* Frees leftovers and records unknown shards. Returns how many leftovers remain, or an error. */
-int manager_sweep_nodes(struct cluster *cl, const struct view *w);
+int manager_sweep_nodes(struct cluster *cl, const struct cluster_view *w);
 
 #endif

@@ -40,7 +40,7 @@ static int find_free(const struct workers *all)
 	return -1;
 }
 
-bool workers_can_start(const struct workers *all, const struct view *w,
+bool workers_can_start(const struct workers *all, const struct cluster_view *w,
 		       const struct balance_step *s)
 {
 	const json_t *delay =
@@ -71,7 +71,7 @@ static enum outcome run_worker(struct stepper *r, const struct balance_step *s)
 	return err == -EINTR || err == -ERESTART ? INTERRUPTED : FAILED;
 }
 
-int workers_start(struct workers *all, const struct view *w, const struct balance_step *s)
+int workers_start(struct workers *all, const struct cluster_view *w, const struct balance_step *s)
 {
 	struct worker *k = &all->at[find_free(all)];
 	struct cluster *cl = all->stepper.cl;

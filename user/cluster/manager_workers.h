@@ -19,10 +19,10 @@ struct workers {
 };
 
 /* Is a worker free, the volume unclaimed, and the delay after its last failure over? */
-bool workers_can_start(const struct workers *all, const struct view *w,
+bool workers_can_start(const struct workers *all, const struct cluster_view *w,
 		       const struct balance_step *s);
 /* The caller holds the plan's claim. */
-int workers_start(struct workers *all, const struct view *w, const struct balance_step *s);
+int workers_start(struct workers *all, const struct cluster_view *w, const struct balance_step *s);
 /* Releases the claims of those that have ended. Returns how many. */
 unsigned workers_reap(struct workers *all);
 /* Ends them all; what they have copied stays. */

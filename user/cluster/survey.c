@@ -292,7 +292,7 @@ void survey_check_nodes(struct survey *s, const struct meta_volume *v, bool all)
 void survey_cluster(struct survey *s)
 {
 	struct balance b = {0};
-	struct view w = {0};
+	struct cluster_view w = {0};
 	int err = cluster_open(s->cl, false);
 
 	if (err == -ENOENT)
@@ -317,7 +317,7 @@ void survey_cluster(struct survey *s)
 		diagnose_exited_exports(&s->findings, &s->volumes);
 	balance_free(&b);
 	w.nodes = (struct nodes){0}; /* they stay with the survey */
-	view_free(&w);
+	cluster_view_free(&w);
 }
 
 enum health survey_health(const struct survey *s)

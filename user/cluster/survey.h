@@ -31,7 +31,7 @@ void survey_check_nodes(struct survey *s, const struct meta_volume *v, bool all)
 /* All nodes and volumes. A host without metadata needs none: that is no finding. */
 void survey_cluster(struct survey *s);
 /* survey_upkeep.c: what the planner, the manager and the metadata's server have to report. */
-void survey_upkeep(struct survey *s, const struct view *w, const struct balance *b);
+void survey_upkeep(struct survey *s, const struct cluster_view *w, const struct balance *b);
 /* Makes this host the subject of the next findings. */
 struct findings *survey_about_host(struct survey *s);
 enum health survey_health(const struct survey *s);

@@ -46,7 +46,7 @@ static void check_count(struct findings *l, const struct meta_volume *v)
 			     .m = NUMBER(v->replicas));
 }
 
-static void check_node(struct survey *s, const struct view *w, size_t i, uint64_t promised,
+static void check_node(struct survey *s, const struct cluster_view *w, size_t i, uint64_t promised,
 		       const struct xbd_uuid *cluster)
 {
 	const struct meta_intent *unknown = view_node_intent(w, i, INTENT_UNKNOWN);
@@ -75,7 +75,7 @@ static void check_node(struct survey *s, const struct view *w, size_t i, uint64_
 			     .m = SIZE_TEXT(n->blocks * XBD_BLOCK_SIZE));
 }
 
-static void check_metadata(struct survey *s, const struct view *w)
+static void check_metadata(struct survey *s, const struct cluster_view *w)
 {
 	const struct meta_intent *backup = meta_intents_find(&w->intents, INTENT_BACKUP, NULL);
 	struct meta_server server;
@@ -95,7 +95,7 @@ static void check_metadata(struct survey *s, const struct view *w)
 		FINDINGS_ADD(&s->notes, METADATA_NO_BACKUP, .n = NUMBER(unsaved));
 }
 
-static void check_manager(struct findings *l, const struct view *w, const struct balance *b)
+static void check_manager(struct findings *l, const struct cluster_view *w, const struct balance *b)
 {
 	findings_about(l, "cluster", "manager", HEALTH_GOOD);
 	if (meta_intents_find(&w->intents, INTENT_PAUSE, NULL))
@@ -108,7 +108,7 @@ static void check_manager(struct findings *l, const struct view *w, const struct
 		FINDINGS_ADD(l, REPLICAS_NO_TARGET, .n = NUMBER(b->homeless + b->stuck));
 }
 
-void survey_upkeep(struct survey *s, const struct view *w, const struct balance *b)
+void survey_upkeep(struct survey *s, const struct cluster_view *w, const struct balance *b)
 {
 	uint64_t *promised = domains_count_promised(&w->nodes, w->volumes, w->nvolumes);
 	struct meta_cluster cluster = {0};

@@ -8,7 +8,8 @@
 #include "cluster/cuts.h"
 #include "cluster/domains.h"
 
-const struct meta_intent *view_node_intent(const struct view *w, size_t node, enum intent_kind kind)
+const struct meta_intent *view_node_intent(const struct cluster_view *w, size_t node,
+					   enum intent_kind kind)
 {
 	return meta_intents_find(&w->intents, kind, &w->nodes.node[node].store);
 }
@@ -27,7 +28,7 @@ static enum place_sign read_sign(const struct node_live *live)
 	return live->info.flags & XBD_INFO_HUNG ? PLACE_HUNG : PLACE_WORKS;
 }
 
-static int judge_nodes(struct view *w, uint32_t replace_after_s)
+static int judge_nodes(struct cluster_view *w, uint32_t replace_after_s)
 {
 	uint64_t now = (uint64_t)time(NULL);
 
@@ -47,7 +48,7 @@ static int judge_nodes(struct view *w, uint32_t replace_after_s)
 }
 
 /* Claims come first: a step is in the volume's record by the time that its claim ends. */
-int view_complete(struct view *w, struct cluster *cl, uint32_t replace_after_s)
+int view_complete(struct cluster_view *w, struct cluster *cl, uint32_t replace_after_s)
 {
 	int err = claims_load(cl, &w->claims);
 
@@ -71,16 +72,16 @@ int view_complete(struct view *w, struct cluster *cl, uint32_t replace_after_s)
 	return err;
 }
 
-int view_load(struct view *w, struct cluster *cl, uint32_t replace_after_s)
+int view_load(struct cluster_view *w, struct cluster *cl, uint32_t replace_after_s)
 {
 	int err;
 
-	*w = (struct view){0};
+	*w = (struct cluster_view){0};
 	err = nodes_query(cl, &w->nodes);
 	return err ? err : view_complete(w, cl, replace_after_s);
 }
 
-void view_free(struct view *w)
+void cluster_view_free(struct cluster_view *w)
 {
 	for (size_t i = 0; w->copies && i < w->nvolumes; i++)
 		copies_free(&w->copies[i]);
@@ -91,5 +92,5 @@ void view_free(struct view *w)
 	json_decref(w->claims);
 	free(w->stores);
 	free(w->seen);
-	*w = (struct view){0};
+	*w = (struct cluster_view){0};
 }

@@ -8,7 +8,7 @@
 #include "meta/intent.h"
 #include "placement/outage.h"
 
-struct view {
+struct cluster_view {
 	struct nodes nodes;
 	struct meta_volume *volumes;
 	struct copies *copies; /* by volume */
@@ -22,14 +22,14 @@ struct view {
 
 /*
  * The metadata is open. Nodes that have been down for replace_after_s are given up; 0 = only those
- * that a manager has given up. view_free follows in any case.
+ * that a manager has given up. cluster_view_free follows in any case.
  */
-int view_load(struct view *w, struct cluster *cl, uint32_t replace_after_s);
+int view_load(struct cluster_view *w, struct cluster *cl, uint32_t replace_after_s);
 /* The same for a view that is zeroed but for its nodes, which were queried. */
-int view_complete(struct view *w, struct cluster *cl, uint32_t replace_after_s);
-void view_free(struct view *w);
+int view_complete(struct cluster_view *w, struct cluster *cl, uint32_t replace_after_s);
+void cluster_view_free(struct cluster_view *w);
 /* What is recorded about the store of a node; NULL = nothing of this kind. */
-const struct meta_intent *view_node_intent(const struct view *w, size_t node,
+const struct meta_intent *view_node_intent(const struct cluster_view *w, size_t node,
 					   enum intent_kind kind);
 
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bits.h"
+#include "base/crc32c.h"
 #include "base/error.h"
 #include "base/minmax.h"
 #include "base/uuid.h"
@@ -49,6 +50,17 @@ int view_plan_parse(struct cluster *cl, const char *text, char volume[XBD_NAME_M
 	memcpy(volume, first, strlen(first) + 1);
 	memcpy(name, at + 1, strlen(at + 1) + 1);
 	return 1;
+}
+
+void view_plan_label(const char *text, char label[XBD_NAME_MAX + 1])
+{
+	int volume_len = (int)min_u64(strcspn(text, "@"), XBD_NAME_MAX - 9);
+
+	if (strlen(text) <= XBD_NAME_MAX)
+		snprintf(label, XBD_NAME_MAX + 1, "%s", text);
+	else
+		snprintf(label, XBD_NAME_MAX + 1, "%.*s@%08x", volume_len, text,
+			 crc32c(0, text, strlen(text)));
 }
 
 /* Its index; XBD_SLOT_NONE = the metadata lacks it; or an error. */

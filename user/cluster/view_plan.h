@@ -19,6 +19,9 @@ struct view_plan {
 int view_plan_parse(struct cluster *cl, const char *text, char volume[XBD_NAME_MAX + 1],
 		    char name[XBD_NAME_MAX + 1]);
 
+/* The name of its export's sockets and device: VOLUME@NAME, or a short form if that is too long. */
+void view_plan_label(const char *text, char label[XBD_NAME_MAX + 1]);
+
 /*
  * These open the metadata if need be. -XBD_ENOTFOUND: there is no such volume or snapshot. Every
  * error has its cl->why, and leaves *out NULL.

@@ -10,7 +10,7 @@ struct space {
 	int64_t size, used, free, provisioned;
 };
 
-static struct space measure_node(const struct view *w, size_t i)
+static struct space measure_node(const struct cluster_view *w, size_t i)
 {
 	const struct node_live *live = &w->nodes.live[i];
 	bool known = node_works(live);
@@ -42,7 +42,7 @@ static json_t *space_json(const char *name, const struct space *s)
 }
 
 /* Fills both the table and the JSON. */
-static void list_nodes(const struct view *w, struct out *o, json_t *result)
+static void list_nodes(const struct cluster_view *w, struct out *o, json_t *result)
 {
 	json_t *list = json_array();
 	struct space total = {0};
@@ -77,7 +77,7 @@ static int64_t count_raw(const struct copies *c)
 	return blocks * XBD_BLOCK_SIZE;
 }
 
-static void list_volumes(const struct view *w, struct out *o, json_t *result)
+static void list_volumes(const struct cluster_view *w, struct out *o, json_t *result)
 {
 	json_t *list = json_array();
 
@@ -109,18 +109,18 @@ int cmd_df(struct cli *c)
 						 ">USE", ">PROVISIONED", NULL};
 	static const char *const volume_heads[] = {"VOLUME", ">SIZE", ">USED",	    ">REPLICAS",
 						   ">RAW",   "THIN",  ">SNAPSHOTS", NULL};
-	struct view w = {0};
+	struct cluster_view w = {0};
 	struct out *nodes, *volumes;
 	json_t *result;
 
 	if (cli_open(c) || cli_result(c, view_load(&w, &c->cluster, 0))) {
-		view_free(&w);
+		cluster_view_free(&w);
 		return CMD_FAILED;
 	}
 	result = json_object();
 	list_nodes(&w, nodes = out_new(node_heads), result);
 	list_volumes(&w, volumes = out_new(volume_heads), result);
-	view_free(&w);
+	cluster_view_free(&w);
 	if (c->line.json) {
 		out_free(nodes);
 		out_free(volumes);

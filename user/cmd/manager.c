@@ -49,7 +49,7 @@ static int run_manager(struct cli *c)
 }
 
 /* What happens to a node that does not work; *seconds: until it is given up, or -1. */
-static const char *describe_node(const struct cli *c, const struct view *w, size_t i,
+static const char *describe_node(const struct cli *c, const struct cluster_view *w, size_t i,
 				 int64_t *seconds)
 {
 	const struct place_sighting *seen = &w->seen[i];
@@ -67,7 +67,7 @@ static const char *describe_node(const struct cli *c, const struct view *w, size
 	return "down";
 }
 
-static int show_plan(struct cli *c, const struct view *w, const struct balance *b)
+static int show_plan(struct cli *c, const struct cluster_view *w, const struct balance *b)
 {
 	bool paused = meta_intents_find(&w->intents, INTENT_PAUSE, NULL);
 	json_t *nodes = json_array(), *o;
@@ -103,14 +103,14 @@ static int show_plan(struct cli *c, const struct view *w, const struct balance *
 static int preview(struct cli *c)
 {
 	struct balance b;
-	struct view w;
+	struct cluster_view w;
 	int err = cli_result(c, manager_plan(&c->cluster, &w, &b));
 
 	b.stuck += b.homeless;
 	if (!err)
 		err = show_plan(c, &w, &b);
 	balance_free(&b);
-	view_free(&w);
+	cluster_view_free(&w);
 	return err;
 }
 

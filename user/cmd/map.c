@@ -10,6 +10,7 @@
 
 #include "admin/admin.h"
 #include "cluster/daemons.h"
+#include "cluster/view_plan.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
 #include "device/map.h"
@@ -214,6 +215,19 @@ static int list_devices(const struct cli *c)
 	return CMD_OK;
 }
 
+static int check_name(struct cli *c, const char *text)
+{
+	char volume[XBD_NAME_MAX + 1], name[XBD_NAME_MAX + 1], label[XBD_NAME_MAX + 1];
+	int is_snapshot = view_plan_parse(&c->cluster, text, volume, name);
+
+	if (is_snapshot <= 0)
+		return is_snapshot ? cli_result(c, is_snapshot)
+				   : cli_check_name(c, text, "volume name");
+	view_plan_label(text, label);
+	return strcmp(text, label) ? cli_fail(c, "the name is too long for a device: use %s", label)
+				   : 0;
+}
+
 /* --again is for systemd: it does what an export without root cannot do for its device. */
 int cmd_map(struct cli *c)
 {
@@ -227,7 +241,7 @@ int cmd_map(struct cli *c)
 		return list_devices(c);
 	if (again && !device_list(c->line.arg[0], &d, 1))
 		return CMD_OK;
-	if (cli_check_name(c, c->line.arg[0], "volume name"))
+	if (check_name(c, c->line.arg[0]))
 		return CMD_FAILED;
 	err = find_source(c, &s, &status);
 	if (!err && again && s.backend && strcmp(d.backend, s.backend)) {
@@ -248,7 +262,7 @@ int cmd_unmap(struct cli *c)
 	struct mapped_device d;
 	int err;
 
-	if (cli_check_name(c, volume, "volume name"))
+	if (check_name(c, volume))
 		return CMD_FAILED;
 	if (!device_list(volume, &d, 1)) {
 		device_unlink(volume);

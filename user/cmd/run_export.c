@@ -114,7 +114,7 @@ static struct volume_config make_config(struct cli *c, const struct volume_plan 
 {
 	struct volume_config cfg = volume_plan_config(p, &c->conf);
 
-	cfg.read_only = cmd_opt(&c->line, "read-only") != NULL;
+	cfg.read_only |= cmd_opt(&c->line, "read-only") != NULL;
 	cfg.stands_by = cmd_opt(&c->line, "standby") != NULL;
 	return cfg;
 }
@@ -185,6 +185,8 @@ static int run_export(struct cli *c, const struct volume_plan *p)
 	s->c = c;
 	s->first = p;
 	s->waiting_fd = -1;
+	if (p->snapshot && !args.export_name)
+		args.export_name = c->line.arg[0];
 	if (cmd_opt(&c->line, "lost")) /* holds once: a standby looks the volume up again */
 		args.volume.digest = 0;
 	err = export_run(&args);
@@ -248,6 +250,35 @@ static int export_once(struct cli *c, unsigned timeout_ms)
 	return err;
 }
 
+static int export_snapshot(struct cli *c)
+{
+	static const char *const owners_only[] = {"standby", "take-over", "lost"};
+	struct volume_plan *p;
+	int err;
+
+	for (size_t i = 0; i < sizeof(owners_only) / sizeof(owners_only[0]); i++)
+		if (cmd_opt(&c->line, owners_only[i]))
+			return cli_usage(c, "--%s does not apply to a snapshot, which has no owner",
+					 owners_only[i]);
+	p = calloc(1, sizeof(*p));
+	if (!p)
+		return cli_fail(c, "out of memory");
+	for (bool noted = false;; noted = true) {
+		err = volume_plan_load_snapshot(p, &c->cluster, c->line.arg[0], true);
+		if ((err != -ENOTCONN && err != META_EUNREACHABLE) || !cmd_opt(&c->line, "wait"))
+			break;
+		if (!noted)
+			cli_note("waiting for the snapshot: %s", c->cluster.why);
+		service_tell("WATCHDOG=1");
+		cluster_sleep_ms(&c->cluster, KEYS_RETRY_MS);
+	}
+	err = cli_result(c, err) ?: unlock_volume(c, p);
+	cluster_close(&c->cluster);
+	err = err ?: run_export(c, p);
+	volume_plan_delete(p);
+	return err ? CMD_FAILED : CMD_OK;
+}
+
 static bool are_options_at_odds(struct cli *c)
 {
 	static const char *const pairs[][2] = {
@@ -266,6 +297,8 @@ int cmd_export(struct cli *c)
 
 	if (are_options_at_odds(c))
 		return CMD_USAGE;
+	if (strchr(c->line.arg[0], '@'))
+		return export_snapshot(c);
 	sigprocmask(SIG_SETMASK, NULL, &signals);
 	err = export_once(c, LOOK_UP_QUICK_MS);
 	if (err == -XBD_ESTALE) { /* no request has run, and the nodes answer by now */

@@ -122,7 +122,10 @@ static void export_cells(struct out *o, const struct daemon_status *s)
 		high = shard->epoch > high ? shard->epoch : high;
 	}
 	out_cell(o, "%s", status_phases[status_phase(s)]);
-	out_cell(o, low == high ? "%lld" : "%lld-%lld", low, high);
+	if (s->snapshot.json)
+		out_cell(o, "%s", "-");
+	else
+		out_cell(o, low == high ? "%lld" : "%lld-%lld", low, high);
 	out_cell(o, "%s", cli_cell((uint64_t)s->volume.size));
 	out_cell(o, "%s", *s->program ? s->program : NUMBER(s->clients));
 	out_cell(o, "%s", s->net.mode);

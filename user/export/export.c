@@ -172,7 +172,7 @@ static int export_turn(struct daemon *d, bool may_sleep)
 	FOR_FRONTENDS (f, x)
 		f->ops->run(f->state);
 	volume_step(&x->vol);
-	x->err = d->stopping ? x->err : volume_run_standby(&x->vol);
+	x->err = d->stopping || x->vol.snapshot ? x->err : volume_run_standby(&x->vol);
 	if (x->err && !d->stopping) {
 		if (x->vol.why[0])
 			log_warn("%s", x->vol.why);
@@ -212,6 +212,8 @@ static int start_all(struct export *x)
 	volume_start(&x->vol);
 	if (cfg.stands_by)
 		accept_clients(x);
+	if (cfg.snapshot)
+		handle_acquired(x);
 	return 0;
 }
 

@@ -65,6 +65,8 @@ int export_plan_line(struct export *x)
 {
 	x->line.path = x->line_path;
 	x->line.volume = x->args->volume.uuid;
+	if (x->args->volume.snapshot) /* its content is the same in every export */
+		memcpy(&x->line.id, &x->line.volume, sizeof(x->line.id));
 	return line_path(x->line_path, sizeof(x->line_path), x->args->volume.conf->run_dir,
 			 LINE_EXPORT, x->args->volume.volume);
 }

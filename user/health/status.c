@@ -165,6 +165,8 @@ enum co_shard_phase status_phase(const struct daemon_status *s)
 					[CO_OPENING] = 3, [CO_SUSPENDED] = 4, [CO_DEAD] = 5};
 	enum co_shard_phase worst = s->dead ? CO_DEAD : CO_SERVING;
 
+	if (s->snapshot.json && !s->serving)
+		return CO_SUSPENDED;
 	FOR_EACH (shard, s->shards)
 		if (rank[shard->phase] > rank[worst])
 			worst = shard->phase;

@@ -69,6 +69,7 @@ typedef enum finding_code code_field;
 	X(number, iops) X(number, bandwidth) X(number, burst_s) X(number, waiting_ms)              \
 	X(number, delayed) X(number, delay_ms)
 #define VOLUME_FIELDS(X, L) X(text, uuid) X(number, size) X(text, mode) X(flag, read_only)
+#define SNAPSHOT_FIELDS(X, L) X(text, volume) X(text, name) X(text, why)
 #define MOVES_FIELDS(X, L) X(number, bytes) X(number, repaired)
 /* newest: seconds since 1970. busy: it is being read or changed, or replicas have yet to follow. */
 #define BOOK_FIELDS(X, L)                                                                          \
@@ -85,14 +86,15 @@ typedef enum finding_code code_field;
 	X(flag, serving) X(flag, dead) X(number, clients) X(text, program) X(text, export_name)    \
 	X(text, backend) L(peer, nodes) X(moves, moves) L(access, access) X(tls, tls)              \
 	X(disk, disk) X(oldest, oldest_request) X(limits, limits) X(text, vhost_error)               \
-	X(text, ublk) X(book, book)
+	X(text, ublk) X(book, book) X(snapshot, snapshot)
 
 #define STATUS_OBJECTS(O)                                                                          \
 	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(peer, PEER_FIELDS)                     \
 	O(rung, RUNG_FIELDS) O(key, KEY_FIELDS) O(net, NET_FIELDS) O(opening, OPENING_FIELDS)      \
 	O(store, STORE_FIELDS) O(volume, VOLUME_FIELDS) O(moves, MOVES_FIELDS)                     \
 	O(access, ACCESS_FIELDS) O(tls_file, TLS_FILE_FIELDS) O(tls, TLS_FIELDS)                   \
-	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS) O(limits, LIMITS_FIELDS) O(book, BOOK_FIELDS)
+	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS) O(limits, LIMITS_FIELDS) O(book, BOOK_FIELDS) \
+	O(snapshot, SNAPSHOT_FIELDS)
 /* clang-format on */
 
 #define STATUS_MEMBER(type, key) type##_field key;

@@ -107,15 +107,18 @@ static int load_plan(struct xbd_volume *v, const char *name, struct volume_plan 
 
 	if (err)
 		return err;
-	err = text_name(name, "volume name", cl.why, sizeof(cl.why));
-	if (!err)
-		err = volume_look_up(&cl, name, LOOK_UP_QUICK_MS, &record);
-	if (!err)
-		err = volume_plan_load(p, cl.meta, &record, cl.why, sizeof(cl.why));
+	if (strchr(name, '@'))
+		err = volume_plan_load_snapshot(p, &cl, name, false);
+	else
+		err = text_name(name, "volume name", cl.why, sizeof(cl.why))
+			      ?: volume_look_up(&cl, name, LOOK_UP_QUICK_MS, &record)
+			      ?: volume_plan_load(p, cl.meta, &record, cl.why, sizeof(cl.why));
 	if (!err && defer) {
-		err = encryption_unlock(&cl, &p->v, &p->key) ?: check_take_over(&cl, &p->v, defer);
+		err = encryption_unlock(&cl, &p->v, &p->key);
 		p->has_key = p->v.encrypted;
 	}
+	if (!err && defer && !p->snapshot)
+		err = check_take_over(&cl, &p->v, defer);
 	cluster_close(&cl);
 	return err ? lib_fail(v, err, "%s", cl.why) : 0;
 }
@@ -129,7 +132,7 @@ int xbd_look_up(struct xbd_volume *v, const char *name, uint64_t *size)
 		return lib_fail(v, -ENOMEM, "out of memory");
 	err = load_plan(v, name, p, NULL);
 	if (!err)
-		*size = p->v.size;
+		*size = p->snapshot ? p->snapshot->record.snapshot.size : p->v.size;
 	volume_plan_free(p);
 	free(p);
 	return err;
@@ -222,7 +225,7 @@ static int start_volume(struct xbd_volume *v, const char *name)
 	if (err)
 		return err;
 	v->config = volume_plan_config(&v->plan, &v->conf);
-	v->config.read_only = v->read_only;
+	v->config.read_only = v->read_only |= v->plan.snapshot != NULL;
 	v->config.admin_optional = true;
 	v->config.waits = defer;
 	v->config.buffer_bytes = POOL_BYTES;

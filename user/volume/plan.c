@@ -103,8 +103,33 @@ int volume_plan_load(struct volume_plan *p, struct meta *m, const struct meta_vo
 	return err;
 }
 
+int volume_plan_load_snapshot(struct volume_plan *p, struct cluster *cl, const char *text,
+			      bool with_older)
+{
+	char volume[XBD_NAME_MAX + 1], name[XBD_NAME_MAX + 1];
+	int err = view_plan_parse(cl, text, volume, name);
+
+	memset(p, 0, sizeof(*p));
+	XBD_ASSERT(err);
+	err = err < 0 ? err : view_plan_load(cl, volume, name, with_older, &p->snapshot);
+	if (err)
+		return err;
+	p->v = p->snapshot->v;
+	p->snapshot->v.shards = NULL;
+	view_plan_label(text, p->label);
+	for (uint32_t i = 0; i < p->snapshot->nnodes; i++) {
+		struct volume_node *n = &p->node[p->nnodes];
+
+		if (!text_addr(p->snapshot->node[i].addr, XBD_PORT, &n->addr, &n->addr_len, NULL,
+			       0))
+			p->nnodes++;
+	}
+	return 0;
+}
+
 void volume_plan_free(struct volume_plan *p)
 {
+	view_plan_free(p->snapshot);
 	free(p->shards);
 	meta_volume_free(&p->v);
 	explicit_bzero(p, sizeof(*p));
@@ -123,6 +148,16 @@ struct volume_config volume_plan_config(const struct volume_plan *p, const struc
 {
 	int place = volume_plan_find_standby(&p->v, conf);
 
+	if (p->snapshot)
+		return (struct volume_config){.conf = conf,
+					      .volume = p->label,
+					      .uuid = p->snapshot->record.snapshot.id,
+					      .size = p->snapshot->record.snapshot.size,
+					      .nodes = p->node,
+					      .nnodes = p->nnodes,
+					      .snapshot = p->snapshot,
+					      .read_only = true,
+					      .key = p->has_key ? &p->key : NULL};
 	return (struct volume_config){
 		.standby_named = place >= 0,
 		.standby_rank = place >= 0 ? (uint32_t)place : p->v.standbys.n,

@@ -3,6 +3,7 @@
 #ifndef XBD_VOLUME_PLAN_H
 #define XBD_VOLUME_PLAN_H
 
+#include "cluster/view_plan.h"
 #include "volume/volume.h"
 #include "meta/meta.h"
 
@@ -13,12 +14,17 @@ struct volume_plan {
 	struct co_shard_config *shards; /* v.nshards of them; may be changed */
 	struct volume_key key;		/* set by who opens the volume for clients */
 	bool has_key;
+	struct view_plan *snapshot;   /* NULL = the volume itself is used */
+	char label[XBD_NAME_MAX + 1]; /* VOLUME@NAME, shortened if need be */
 };
 
 /* The plan takes over what v owns, and reads its nodes from m. 0 or negative errno and XBD_E*, with
  * one line for people in `why`. *p needs volume_plan_free either way. */
 int volume_plan_load(struct volume_plan *p, struct meta *m, const struct meta_volume *v, char *why,
 		     size_t why_size);
+/* The same for VOLUME@NAME; errors are explained in cl->why. with_older: as in view_plan_load. */
+int volume_plan_load_snapshot(struct volume_plan *p, struct cluster *cl, const char *text,
+			      bool with_older);
 void volume_plan_free(struct volume_plan *p);
 /* The same for a plan from malloc(), which is freed too. NULL is fine. */
 void volume_plan_delete(struct volume_plan *p);

@@ -5,6 +5,7 @@
 
 #include "book/ledger.h"
 #include "volume/volume.h"
+#include "volume/reader.h"
 #include "volume/record_watch.h"
 
 static inline uint64_t volume_now(const struct volume *vol)
@@ -23,6 +24,12 @@ int volume_make_coordinator(struct volume *vol);
 void volume_free_coordinator(struct volume *vol);
 /* Like volume_close and volume_open, but front ends stay connected. No request is in flight. */
 int volume_reopen(struct volume *vol, const struct volume_config *cfg);
+
+/* snapshot.c */
+/* Opens the network and the reader. An error leaves one line in vol->why. */
+int volume_open_snapshot(struct volume *vol);
+const char *volume_name_older(void *ctx, uint32_t older);
+extern const struct admin_handler volume_snapshot_handlers[];
 
 /* standby.c */
 json_t *volume_handle_take(void *ctx, const json_t *req);
@@ -80,6 +87,9 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 void volume_log_path(struct volume *vol, uint8_t node, uint32_t frag_len);
 
 /* status.c */
+json_t *volume_handle_stats(void *ctx, const json_t *req);
+json_t *volume_handle_load_keys(void *ctx, const json_t *req);
+json_t *volume_handle_frontend(void *ctx, const json_t *req);
 extern const struct admin_handler volume_handlers[];
 /* What commands on other hosts can ask for. */
 extern const struct admin_handler volume_relay_handlers[];

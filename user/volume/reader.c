@@ -190,9 +190,9 @@ void reader_close(struct reader *r)
 	if (!r)
 		return;
 	while (r->early.first)
-		fail_early(r, -ESHUTDOWN);
+		fail_early(r, -XBD_ECLOSED);
 	if (r->view)
-		view_fail(r->view, -ESHUTDOWN);
+		view_fail(r->view, -XBD_ECLOSED);
 	while (r->view && !view_is_idle(r->view))
 		view_tick(r->view, now_of(r));
 	view_free(r->view);

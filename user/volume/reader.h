@@ -32,7 +32,7 @@ struct reader_config {
 
 /* An error leaves one line in `why`. */
 int reader_open(struct reader **out, const struct reader_config *cfg, char *why, size_t why_size);
-/* Unfinished requests end with -ESHUTDOWN. NULL is fine. */
+/* Unfinished requests end with -XBD_ECLOSED. NULL is fine. */
 void reader_close(struct reader *r);
 
 /* As view_submit. Requests fail with -XBD_ENOTFOUND once the snapshot has been deleted. */

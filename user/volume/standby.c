@@ -62,6 +62,8 @@ void volume_start(struct volume *vol)
 {
 	const struct volume_config *cfg = vol->cfg;
 
+	if (vol->snapshot)
+		return;
 	vol->standby.digest = cfg->digest;
 	vol->handover = (struct handover){
 		.blk = &vol->blk, .is_pinned = vol->ops->is_pinned, .ctx = vol->ctx};

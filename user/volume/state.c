@@ -18,7 +18,7 @@ void volume_log(const struct volume *vol, bool warning, const char *fmt, ...)
 
 bool volume_is_fenced(const struct volume *vol)
 {
-	return co_is_fenced(vol->co);
+	return !vol->snapshot && co_is_fenced(vol->co);
 }
 
 uint32_t volume_served_epoch(const struct volume *vol, uint32_t index)
@@ -37,6 +37,8 @@ bool volume_is_serving(const struct volume *vol)
 {
 	struct co_shard_status s;
 
+	if (vol->snapshot)
+		return !*reader_why(vol->snapshot);
 	/* co_is_serving() ignores the current quorum. */
 	for (uint32_t i = 0; i < vol->cfg->nshards; i++)
 		if (co_shard_status(vol->co, i, &s) && s.phase != CO_SERVING)
@@ -46,7 +48,7 @@ bool volume_is_serving(const struct volume *vol)
 
 bool volume_is_outdated(struct volume *vol)
 {
-	if (vol->up_to_date)
+	if (vol->up_to_date || vol->snapshot)
 		return false;
 	if (co_is_outdated(vol->co))
 		return true;
@@ -59,6 +61,7 @@ struct volume_replicas volume_count_replicas(const struct volume *vol)
 	struct volume_replicas n = {0};
 	struct co_shard_status s;
 
+	n.suspended_shards = vol->snapshot && !volume_is_serving(vol);
 	for (uint32_t i = 0; i < vol->cfg->nshards && co_shard_status(vol->co, i, &s); i++) {
 		n.suspended_shards += s.phase == CO_SUSPENDED;
 		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++) {

@@ -187,7 +187,18 @@ static json_t *loop_json(const struct volume *vol)
 	return j;
 }
 
-static json_t *handle_stats(void *ctx, const json_t *req)
+static void count_snapshot(const struct volume *vol, struct co_counters *out)
+{
+	struct view_counters n = reader_status(vol->snapshot).counters;
+
+	*out = (struct co_counters){.reads = n.reads,
+				    .read_bytes = n.read_bytes,
+				    .sends = n.sends,
+				    .read_retries = n.read_retries,
+				    .bad_blocks = n.bad_blocks};
+}
+
+json_t *volume_handle_stats(void *ctx, const json_t *req)
 {
 	struct volume *vol = ctx;
 	json_t *j = admin_json_head("export", vol->cfg->volume, uptime_ms(vol)), *co, *net;
@@ -197,11 +208,15 @@ static json_t *handle_stats(void *ctx, const json_t *req)
 
 	net_get_info(vol->net, &info);
 	net_get_counters(vol->net, &nc);
-	co_counters(vol->co, &cc);
+	if (vol->snapshot)
+		count_snapshot(vol, &cc);
+	else
+		co_counters(vol->co, &cc);
 	net = admin_json_net(&info, &nc);
 	json_object_set_new(net, "strangers", json_integer((json_int_t)vol->strangers));
 	co = admin_json_co(&cc);
-	json_object_set_new(co, "mem_bytes", json_integer((json_int_t)co_mem_bytes(vol->co)));
+	json_object_set_new(co, "mem_bytes",
+			    json_integer(vol->co ? (json_int_t)co_mem_bytes(vol->co) : 0));
 	json_object_set_new(j, "net", net);
 	json_object_set_new(j, "co", co);
 	vol->ops->add_stats(vol->ctx, j);
@@ -209,7 +224,7 @@ static json_t *handle_stats(void *ctx, const json_t *req)
 	return j;
 }
 
-static json_t *handle_load_keys(void *ctx, const json_t *req)
+json_t *volume_handle_load_keys(void *ctx, const json_t *req)
 {
 	struct volume *vol = ctx;
 
@@ -225,7 +240,7 @@ static json_t *handle_read_records(void *ctx, const json_t *req)
 	return json_pack("{s:b}", "grows", vol->records);
 }
 
-static json_t *handle_frontend(void *ctx, const json_t *req)
+json_t *volume_handle_frontend(void *ctx, const json_t *req)
 {
 	struct volume *vol = ctx;
 
@@ -236,8 +251,8 @@ static json_t *handle_frontend(void *ctx, const json_t *req)
 
 const struct admin_handler volume_handlers[] = {
 	{"status", handle_status},
-	{"stats", handle_stats},
-	{"load_keys", handle_load_keys},
+	{"stats", volume_handle_stats},
+	{"load_keys", volume_handle_load_keys},
 	{"move", volume_handle_move},
 	{"pause_moves", volume_handle_pause},
 	{"cancel_moves", volume_handle_cancel},
@@ -245,7 +260,7 @@ const struct admin_handler volume_handlers[] = {
 	{"book", volume_handle_book},
 	{"read_records", handle_read_records},
 	{"take", volume_handle_take},
-	{"frontend", handle_frontend},
+	{"frontend", volume_handle_frontend},
 	{"node", volume_handle_node},
 	{NULL, NULL},
 };

@@ -203,8 +203,9 @@ static int start_admin(struct volume *vol)
 
 	remove_dead_socket(vol);
 	do
-		err = admin_open(&vol->admin, vol->loop, vol->admin_path, volume_handlers, vol, why,
-				 sizeof(why));
+		err = admin_open(&vol->admin, vol->loop, vol->admin_path,
+				 vol->snapshot ? volume_snapshot_handlers : volume_handlers, vol,
+				 why, sizeof(why));
 	while (patience(err, &tries));
 	if (!err || !vol->cfg->admin_optional || err == -XBD_EINUSE)
 		return err ? fail(vol, err, "control socket", why) : 0;
@@ -261,6 +262,10 @@ static int open_parts(struct volume *vol, struct loop *loop, const struct volume
 	vol->move_rate = cfg->conf->export.move_rate;
 	blk_set_limits(&vol->blk, &cfg->limits);
 	watch.grown = cfg->maintenance ? NULL : volume_report_growth;
+	if (cfg->snapshot && cfg->admin_optional) /* any number of programs may read it */
+		return volume_open_snapshot(vol);
+	if (cfg->snapshot)
+		return plan_admin(vol) ?: volume_open_snapshot(vol) ?: start_admin(vol);
 	err = plan_admin(vol);
 	if (!err)
 		err = start_net(vol);
@@ -288,6 +293,7 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 		.pages = &system_pages,
 		.now_ns = &loop->now_ns,
 		.submit = volume_submit,
+		.older_name = volume_name_older,
 		.ctx = vol,
 	};
 	int err = blk_init(&vol->blk, &blk);
@@ -306,6 +312,8 @@ void volume_stop(struct volume *vol, bool finished)
 	vol->admin = NULL;
 	record_watch_stop(vol->records);
 	vol->records = NULL;
+	reader_close(vol->snapshot);
+	vol->snapshot = NULL;
 	if (vol->co && finished && !co_is_fenced(vol->co)) {
 		co_close(vol->co, volume_now(vol));
 		net_flush(vol->net);
@@ -358,6 +366,11 @@ void volume_receive(struct volume *vol)
 
 void volume_step(struct volume *vol)
 {
+	if (vol->snapshot) {
+		reader_step(vol->snapshot);
+		blk_run(&vol->blk);
+		return;
+	}
 	if (vol->has_input || co_deadline(vol->co) <= volume_now(vol)) {
 		vol->has_input = false;
 		if (blk_is_starved(&vol->blk))
@@ -407,8 +420,14 @@ static uint64_t follow_keys(struct volume *vol)
 
 uint64_t volume_send(struct volume *vol)
 {
-	uint64_t deadline = min_u64(run_request_queue(vol), volume_ask_nodes(vol));
+	uint64_t deadline;
 
+	if (vol->snapshot) {
+		net_flush(vol->net);
+		deadline = min_u64(follow_keys(vol), blk_deadline(&vol->blk));
+		return min_u64(deadline, reader_deadline(vol->snapshot));
+	}
+	deadline = min_u64(run_request_queue(vol), volume_ask_nodes(vol));
 	deadline = min_u64(deadline, rename_admin(vol));
 	record_watch_set_rest(vol->records, co_is_resting(vol->co));
 	net_flush(vol->net);
@@ -420,13 +439,18 @@ uint64_t volume_send(struct volume *vol)
 
 bool volume_has_work(const struct volume *vol)
 {
-	return vol->has_input || net_has_work(vol->net) || !blk_deadline(&vol->blk);
+	return vol->has_input || net_has_work(vol->net) || !blk_deadline(&vol->blk) ||
+	       (vol->snapshot && !reader_deadline(vol->snapshot));
 }
 
 void volume_submit(void *ctx, struct co_req *req)
 {
 	struct volume *vol = ctx;
 
+	if (vol->snapshot) {
+		reader_submit(vol->snapshot, req);
+		return;
+	}
 	/* After a stall, the time of this iteration would revive leases that have expired. */
 	loop_update_clock(vol->loop);
 	if (vol->has_queue)

@@ -13,6 +13,7 @@
  *   growth          the volume grows while it is open
  *   handover        sans-I/O: the volume moves between hosts; standby drives it
  *   book            drives the ledger: snapshots, keys
+ *   snapshot        a snapshot is served in place of the volume, by reader and view_lookup
  *   moves           replicas move to other nodes
  *   state           queries and logging; event_log: log messages for the coordinator's events
  *   status          replies on the control socket
@@ -34,6 +35,9 @@
 #define VOLUME_WHY_MAX	 1024
 #define VOLUME_SUMMON_MS 10000u /* how long a standby tries to get the volume when told to */
 
+struct reader;
+struct view_plan;
+
 struct volume_node {
 	char name[XBD_NAME_MAX + 1];
 	struct sockaddr_storage addr; /* with port */
@@ -52,6 +56,7 @@ struct volume_config {
 	uint32_t nnodes;		      /* 1..CO_NODES_MAX */
 	const struct co_shard_config *shards; /* node[]: index into nodes, XBD_SLOT_NONE = none */
 	uint32_t nshards;
+	const struct view_plan *snapshot; /* it is read instead of the volume, without shards */
 	bool read_only;
 	const struct volume_key *key; /* NULL = none; only volume_open reads it */
 	struct rate_limits limits;    /* when it is opened */
@@ -119,7 +124,8 @@ struct volume {
 	void *ctx;
 	struct loop *loop;
 	struct co *co;
-	struct ledger *ledger; /* lives as long as `co` */
+	struct ledger *ledger;	 /* lives as long as `co` */
+	struct reader *snapshot; /* takes the place of `co` and `ledger` */
 	struct net *net;
 	struct key_watch key_watch;
 	struct admin *admin;
@@ -213,7 +219,7 @@ bool volume_was_written_after(const struct volume *vol, uint32_t index, uint32_t
 /* False after volume_stop, or if a standby could not continue. */
 static inline bool volume_is_open(const struct volume *vol)
 {
-	return vol->co;
+	return vol->co || vol->snapshot;
 }
 
 /* Totals over all shards. */

@@ -311,21 +311,21 @@ static void contexts_are_listed_and_set(void **state)
 	peer_context(&p, NBD_OPT_LIST_META_CONTEXT, EXPORT_NAME, 1, all);
 	expect_rep(&p, NBD_OPT_LIST_META_CONTEXT, NBD_REP_META_CONTEXT, NULL);
 	expect_rep(&p, NBD_OPT_LIST_META_CONTEXT, NBD_REP_ACK, NULL);
-	assert_false(p.conn->context);
+	assert_false(p.conn->ncontexts);
 
 	peer_context(&p, NBD_OPT_SET_META_CONTEXT, EXPORT_NAME, 2, right);
 	b = expect_rep(&p, NBD_OPT_SET_META_CONTEXT, NBD_REP_META_CONTEXT, &len);
 	assert_memory_equal(b, "\0\0\0\1base:allocation", 19);
 	expect_rep(&p, NBD_OPT_SET_META_CONTEXT, NBD_REP_ACK, NULL);
-	assert_true(p.conn->context);
+	assert_true(p.conn->ncontexts);
 
 	peer_context(&p, NBD_OPT_SET_META_CONTEXT, EXPORT_NAME, 3, wrong);
 	expect_rep(&p, NBD_OPT_SET_META_CONTEXT, NBD_REP_ACK, NULL);
-	assert_false(p.conn->context);
+	assert_false(p.conn->ncontexts);
 
 	peer_context(&p, NBD_OPT_SET_META_CONTEXT, "nothing", 2, right);
 	expect_rep(&p, NBD_OPT_SET_META_CONTEXT, NBD_REP_ERR_UNKNOWN, NULL);
-	assert_false(p.conn->context);
+	assert_false(p.conn->ncontexts);
 	expect_nothing(&p);
 	peer_close(&p);
 }
@@ -353,10 +353,10 @@ static void malformed_contexts_are_refused_and_unset(void **state)
 		peer_context(&p, NBD_OPT_SET_META_CONTEXT, EXPORT_NAME, 1, right);
 		peer_settle(&p);
 		p.seen = p.nout;
-		assert_true(p.conn->context);
+		assert_true(p.conn->ncontexts);
 		peer_option(&p, NBD_OPT_SET_META_CONTEXT, bad[i].data, bad[i].len);
 		expect_rep(&p, NBD_OPT_SET_META_CONTEXT, NBD_REP_ERR_INVALID, NULL);
-		assert_false(p.conn->context);
+		assert_false(p.conn->ncontexts);
 	}
 	assert_int_equal(p.count.e_option_invalid, sizeof(bad) / sizeof(bad[0]));
 	peer_close(&p);

@@ -370,7 +370,7 @@ static void the_struct_can_be_used_again(void **state)
 		peer_option(&p, NBD_OPT_STRUCTURED_REPLY, NULL, 0);
 		peer_go(&p, NBD_OPT_GO, "", 0, NULL);
 		expect_state(&p, NBD_COMMAND);
-		assert_true(p.conn->structured && !p.conn->context);
+		assert_true(p.conn->structured && !p.conn->ncontexts);
 	}
 	peer_close(&p);
 }

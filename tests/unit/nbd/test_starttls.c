@@ -92,11 +92,11 @@ static void what_was_agreed_before_tls_is_void(void **state)
 	open_with_rule(&p, NBD_TLS_OFFERED);
 	peer_option(&p, NBD_OPT_STRUCTURED_REPLY, NULL, 0);
 	peer_context(&p, NBD_OPT_SET_META_CONTEXT, EXPORT_NAME, 1, queries);
-	assert_true(p.conn->structured && p.conn->context);
+	assert_true(p.conn->structured && p.conn->ncontexts);
 	peer_settle(&p);
 	p.seen = p.nout;
 	finish_tls(&p);
-	assert_false(p.conn->structured || p.conn->context);
+	assert_false(p.conn->structured || p.conn->ncontexts);
 	peer_go(&p, NBD_OPT_GO, EXPORT_NAME, 0, NULL);
 	peer_settle(&p);
 	p.seen = p.nout;

@@ -23,7 +23,7 @@ struct header {
 	uint64_t handle, offset, len;
 	uint32_t bytes;	   /* of the input that it takes */
 	uint64_t payload;  /* bytes of data behind it */
-	bool bad_contexts; /* it names other metadata contexts than there are */
+	uint32_t contexts; /* as nbd_block_status.todo; 0 = none, or one that is not selected */
 };
 
 static void count_command(struct nbd_conn *c, const struct nbd_command *cmd)
@@ -91,7 +91,7 @@ static uint32_t check_command(struct nbd_conn *c, struct nbd_command *cmd, const
 		NBD_COUNT(c, e_read_only);
 		return NBD_EPERM;
 	}
-	if (h->type == NBD_CMD_BLOCK_STATUS && (!c->context || h->bad_contexts)) {
+	if (h->type == NBD_CMD_BLOCK_STATUS && !h->contexts) {
 		NBD_COUNT(c, e_context);
 		return NBD_EINVAL;
 	}
@@ -138,6 +138,22 @@ static struct header parse_header(const struct nbd_conn *c)
 	return h;
 }
 
+static uint32_t find_contexts(const struct nbd_conn *c, const uint8_t *id, const uint8_t *end)
+{
+	uint32_t found = 0;
+
+	for (; id < end; id += 4) {
+		unsigned k = 0;
+
+		while (k < c->ncontexts && NBD_CONTEXT_ID + c->context[k] != nbd_get32(id))
+			k++;
+		if (k == c->ncontexts || found >> k & 1)
+			return 0;
+		found |= 1u << k;
+	}
+	return found;
+}
+
 /*
  * BLOCK_STATUS may come with data: u64 length, and the u32 ids of the metadata contexts that it is
  * about. False: that data is not all here yet.
@@ -146,15 +162,14 @@ static bool parse_contexts(const struct nbd_conn *c, struct header *h)
 {
 	const uint8_t *p = c->in + c->in_head + h->bytes;
 
-	if (h->type != NBD_CMD_BLOCK_STATUS || !h->payload)
-		return true;
-	h->bad_contexts = h->payload != 12; /* there is one context */
-	if (h->bad_contexts)
+	h->contexts = h->payload ? 0 : (1u << c->ncontexts) - 1;
+	if (h->type != NBD_CMD_BLOCK_STATUS || h->payload < 12 || h->payload % 4 ||
+	    h->payload > 8 + 4u * c->ncontexts)
 		return true;
 	if (nbd_input_bytes(c) < h->bytes + h->payload)
 		return false;
 	h->len = nbd_get64(p);
-	h->bad_contexts = nbd_get32(p + 8) != NBD_CONTEXT_ID;
+	h->contexts = find_contexts(c, p + 8, p + h->payload);
 	h->bytes += (uint32_t)h->payload;
 	h->payload = 0;
 	return true;
@@ -190,7 +205,7 @@ static void execute_command(struct nbd_conn *c, struct nbd_command *cmd, const s
 	if (error || cmd->type == NBD_CMD_CACHE) /* which is advice, and there is no cache */
 		reply_at_once(c, cmd, h->payload, error);
 	else
-		nbd_issue_start(c, cmd);
+		nbd_issue_start(c, cmd, h->contexts);
 }
 
 enum nbd_step nbd_step_command(struct nbd_conn *c)

@@ -43,6 +43,7 @@
 #define NBD_NAME_MAX	 255u	      /* bytes of the export's name and description */
 #define NBD_TEXT_BYTES	 4096u	      /* replies to options that are not sent yet */
 #define NBD_EXTENTS_MAX	 512u	      /* in one reply to BLOCK_STATUS */
+#define NBD_CONTEXTS_MAX 16u	      /* metadata contexts that one connection has selected */
 #define NBD_RECV_IOV	 2u
 
 struct nbd_conn;
@@ -127,6 +128,7 @@ enum nbd_state {
 /* The BLOCK_STATUS in progress; there is one at a time. */
 struct nbd_block_status {
 	struct nbd_command *command; /* until its reply is sent; NULL = none */
+	uint32_t todo; /* bits: those of nbd_conn.context that are still to be reported */
 	struct blk_extent_list list;
 	struct blk_extent extents[NBD_EXTENTS_MAX];
 	uint8_t body[8 + 16 * NBD_EXTENTS_MAX]; /* of the reply */
@@ -140,10 +142,14 @@ struct nbd_conn {
 	bool begun;    /* its first command was executed */
 
 	/* Agreed in the handshake. */
-	bool fixed, no_zeroes, structured, extended, context;
-	uint8_t tls;		 /* enum nbd_tls_rule */
-	bool secure;		 /* the stream is a TLS one */
-	uint32_t options;	 /* how many came so far */
+	bool fixed, no_zeroes, structured, extended;
+	uint8_t ncontexts;
+	uint16_t context[NBD_CONTEXTS_MAX]; /* as blk_extent_list.older; 0 = base:allocation */
+	uint32_t next_listed; /* the option at in_head is answered up to this context; 0 = it is new
+			       */
+	uint8_t tls;	      /* enum nbd_tls_rule */
+	bool secure;	      /* the stream is a TLS one */
+	uint32_t options;     /* how many came so far */
 	uint32_t skipped_option; /* OPTION_SKIP: which one */
 	uint64_t skip;		 /* OPTION_SKIP, SKIP: bytes to throw away */
 

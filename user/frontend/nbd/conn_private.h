@@ -44,6 +44,8 @@ struct nbd_command *nbd_command_new(struct nbd_conn *c);
 void nbd_command_free(struct nbd_command *cmd);
 /* It gets no reply, and is freed as soon as no part is outstanding. */
 void nbd_command_abandon(struct nbd_command *cmd);
+/* Queries the next context of the BLOCK_STATUS in progress. */
+void nbd_command_query_status(struct nbd_conn *c);
 
 /* output.c */
 /* Append to the output; `cmd` is the command it answers, NULL in the handshake. */
@@ -66,7 +68,8 @@ void nbd_read_advance(struct nbd_command *cmd);
 void nbd_reply_completed(struct blk_request *req);
 
 /* issue.c: commands go to the block layer */
-void nbd_issue_start(struct nbd_conn *c, struct nbd_command *cmd);
+/* contexts: of a BLOCK_STATUS, as nbd_block_status.todo. */
+void nbd_issue_start(struct nbd_conn *c, struct nbd_command *cmd, uint32_t contexts);
 enum nbd_step nbd_step_payload(struct nbd_conn *c);
 enum nbd_step nbd_step_issue(struct nbd_conn *c);
 /* PAYLOAD: `bytes` have been received straight into the buffer of c->payload. */

@@ -115,6 +115,10 @@ enum nbd_step nbd_step_option(struct nbd_conn *c)
 	c->options++;
 	c->in_head += NBD_OPT_BYTES + len;
 	handle_option(c, opt, header + NBD_OPT_BYTES, len);
+	if (c->next_listed) { /* the rest of its replies follows when these have been sent */
+		c->options--;
+		c->in_head -= NBD_OPT_BYTES + len;
+	}
 	return NBD_AGAIN;
 }
 
@@ -135,7 +139,7 @@ enum nbd_step nbd_step_option_skip(struct nbd_conn *c)
 		return NBD_AGAIN;
 	}
 	if (opt == NBD_OPT_SET_META_CONTEXT)
-		c->context = false;
+		c->ncontexts = 0;
 	nbd_option_reply(c, opt, NBD_REP_ERR_TOO_BIG, NULL, 0);
 	c->state = NBD_OPTION;
 	return NBD_AGAIN;

@@ -45,3 +45,13 @@ void nbd_command_abandon(struct nbd_command *cmd)
 	if (cmd->req.outstanding == 0)
 		nbd_command_free(cmd);
 }
+
+void nbd_command_query_status(struct nbd_conn *c)
+{
+	struct nbd_block_status *s = &c->status;
+
+	s->list.older = c->context[__builtin_ctz(s->todo)];
+	s->todo &= s->todo - 1;
+	s->command->issued = false;
+	blk_submit(c->channel, &s->command->req);
+}

@@ -2,21 +2,22 @@
 /* Passes commands to the block layer. The data of a WRITE is received straight into its parts. */
 #include "frontend/nbd/conn_private.h"
 
-static void start_block_status(struct nbd_conn *c, struct nbd_command *cmd)
+static void start_block_status(struct nbd_conn *c, struct nbd_command *cmd, uint32_t contexts)
 {
 	XBD_ASSERT(!c->status.command);
 	c->status.command = cmd;
 	c->status.list.extents = c->status.extents;
 	c->status.list.max = cmd->flags & NBD_F_REQ_ONE ? 1 : NBD_EXTENTS_MAX;
 	cmd->req.list = &c->status.list;
-	blk_submit(c->channel, &cmd->req);
+	c->status.todo = contexts;
+	nbd_command_query_status(c);
 }
 
-void nbd_issue_start(struct nbd_conn *c, struct nbd_command *cmd)
+void nbd_issue_start(struct nbd_conn *c, struct nbd_command *cmd, uint32_t contexts)
 {
 	cmd->started = true;
 	if (cmd->type == NBD_CMD_BLOCK_STATUS) {
-		start_block_status(c, cmd);
+		start_block_status(c, cmd, contexts);
 		return;
 	}
 	if (cmd->type == NBD_CMD_WRITE)

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The options LIST_META_CONTEXT and SET_META_CONTEXT: there is one context, base:allocation. */
+/*
+ * The options LIST_META_CONTEXT and SET_META_CONTEXT. The contexts are base:allocation and, for a
+ * snapshot, qemu:dirty-bitmap:NAME of each older one.
+ */
+#include <stdio.h>
+
 #include "frontend/nbd/conn_private.h"
 
-static const char context_name[] = "base:allocation";
+#define CONTEXT_NAME_MAX 128u
 
 struct cursor {
 	const uint8_t *p;
@@ -23,50 +28,77 @@ static bool take_string(struct cursor *in, const uint8_t **s, uint32_t *len)
 	return true;
 }
 
-static bool is_text(const uint8_t *s, uint32_t len, const char *text, size_t n)
+static bool are_queries_valid(struct cursor in, uint32_t n)
 {
-	return len == n && !memcmp(s, text, n);
-}
-
-/* True if any of the n queries selects the context. *ok = they are well-formed, and nothing follows
- * them. */
-static bool take_queries(struct cursor *in, uint32_t n, bool list, bool *ok)
-{
-	bool found = list && n == 0;
 	const uint8_t *s;
 	uint32_t len;
 
-	*ok = false;
-	while (n-- > 0) {
-		if (!take_string(in, &s, &len))
+	while (n-- > 0)
+		if (!take_string(&in, &s, &len))
 			return false;
-		found |= is_text(s, len, context_name, sizeof(context_name) - 1);
-		/* A whole name space can be listed, but not set. */
-		found |= list && is_text(s, len, context_name, sizeof("base:") - 1);
-	}
-	*ok = in->left == 0;
-	return found;
+	return in.left == 0;
 }
 
-static void reply_context(struct nbd_conn *c, uint32_t opt)
+/* All contexts that begin alike can be listed by a query that ends with a colon, but not set. */
+static bool is_selected(struct cursor in, const char *name, bool list)
 {
-	uint8_t data[4 + sizeof(context_name) - 1];
+	size_t name_len = strlen(name);
+	const uint8_t *s;
+	uint32_t len;
 
-	nbd_put32(data, opt == NBD_OPT_SET_META_CONTEXT ? NBD_CONTEXT_ID : 0);
-	memcpy(data + 4, context_name, sizeof(context_name) - 1);
-	nbd_option_reply(c, opt, NBD_REP_META_CONTEXT, data, sizeof(data));
+	if (list && !in.left)
+		return true;
+	while (take_string(&in, &s, &len))
+		if (len && len <= name_len && !memcmp(s, name, len) &&
+		    (len == name_len || (list && s[len - 1] == ':')))
+			return true;
+	return false;
+}
+
+/* False: there is no such context, nor any further one. A gap has the name "". */
+static bool name_context(const struct nbd_conn *c, uint32_t older, char name[CONTEXT_NAME_MAX])
+{
+	const char *snapshot = older ? blk_older_name(c->env->blk, older) : "base:allocation";
+
+	if (snapshot)
+		snprintf(name, CONTEXT_NAME_MAX, "%s%s",
+			 older && *snapshot ? "qemu:dirty-bitmap:" : "", snapshot);
+	return snapshot;
+}
+
+/* Leaves c->next_listed above 0 if the output has no space for all of them. */
+static void reply_contexts(struct nbd_conn *c, uint32_t opt, struct cursor queries)
+{
+	bool set = opt == NBD_OPT_SET_META_CONTEXT;
+	uint8_t data[4 + CONTEXT_NAME_MAX];
+	char *name = (char *)data + 4;
+
+	for (uint32_t i = c->next_listed; name_context(c, i, name); i++) {
+		if (!*name || !is_selected(queries, name, !set))
+			continue;
+		if (set && c->ncontexts == NBD_CONTEXTS_MAX)
+			break;
+		c->next_listed = i;
+		if (NBD_TEXT_BYTES - c->text_piece.body_len < 2 * NBD_REP_BYTES + sizeof(data))
+			return;
+		if (set)
+			c->context[c->ncontexts++] = (uint16_t)i;
+		nbd_put32(data, set ? NBD_CONTEXT_ID + i : 0);
+		nbd_option_reply(c, opt, NBD_REP_META_CONTEXT, data, 4 + (uint32_t)strlen(name));
+	}
+	c->next_listed = 0;
+	nbd_option_reply(c, opt, NBD_REP_ACK, NULL, 0);
 }
 
 /* u32 length of export name, name, u32 number of queries, each u32 length and text */
 void nbd_option_meta_context(struct nbd_conn *c, uint32_t opt, const uint8_t *data, uint32_t len)
 {
 	struct cursor in = {data, len};
-	bool set = opt == NBD_OPT_SET_META_CONTEXT, found, ok;
 	const uint8_t *name;
 	uint32_t name_len, n;
 
-	if (set)
-		c->context = false;
+	if (opt == NBD_OPT_SET_META_CONTEXT && !c->next_listed)
+		c->ncontexts = 0;
 	if (!c->structured || !take_string(&in, &name, &name_len) || in.left < 4) {
 		nbd_option_reply_invalid(c, opt);
 		return;
@@ -74,8 +106,7 @@ void nbd_option_meta_context(struct nbd_conn *c, uint32_t opt, const uint8_t *da
 	n = nbd_get32(in.p);
 	in.p += 4;
 	in.left -= 4;
-	found = take_queries(&in, n, !set, &ok);
-	if (!ok) {
+	if (!are_queries_valid(in, n)) {
 		nbd_option_reply_invalid(c, opt);
 		return;
 	}
@@ -84,9 +115,5 @@ void nbd_option_meta_context(struct nbd_conn *c, uint32_t opt, const uint8_t *da
 		nbd_option_reply(c, opt, NBD_REP_ERR_UNKNOWN, NULL, 0);
 		return;
 	}
-	if (found)
-		reply_context(c, opt);
-	if (set)
-		c->context = found;
-	nbd_option_reply(c, opt, NBD_REP_ACK, NULL, 0);
+	reply_contexts(c, opt, in);
 }

@@ -60,7 +60,7 @@ static uint16_t transmission_flags(const struct nbd_conn *c)
 
 	if (c->structured)
 		flags |= NBD_SEND_DF;
-	if (c->extended && c->context)
+	if (c->extended && c->ncontexts)
 		flags |= NBD_STATUS_PAYLOAD;
 	if (blk_is_read_only(c->env->blk))
 		return flags | NBD_READ_ONLY;
@@ -224,7 +224,8 @@ void nbd_option_starttls(struct nbd_conn *c, uint32_t opt, const uint8_t *data, 
 		nbd_conn_kill(c);
 		return;
 	}
-	c->structured = c->extended = c->context = false;
+	c->structured = c->extended = false;
+	c->ncontexts = 0;
 	nbd_option_reply(c, opt, NBD_REP_ACK, NULL, 0);
 	c->state = NBD_STARTTLS;
 }

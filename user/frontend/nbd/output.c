@@ -81,7 +81,11 @@ static void release_piece(struct nbd_conn *c, struct nbd_piece *p)
 		blk_part_put((struct blk_part *)((char *)p - offsetof(struct blk_part, scratch)));
 		break;
 	case NBD_PIECE_COMMAND:
-		nbd_command_free(container_of(p, struct nbd_command, reply));
+		if (c->status.command && p == &c->status.command->reply && c->status.todo &&
+		    !c->status.command->error && c->state != NBD_DEAD)
+			nbd_command_query_status(c);
+		else
+			nbd_command_free(container_of(p, struct nbd_command, reply));
 		break;
 	}
 }

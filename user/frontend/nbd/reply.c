@@ -182,7 +182,7 @@ static void reply_extents(struct nbd_conn *c, struct nbd_command *cmd)
 	unsigned type = c->extended ? NBD_CHUNK_STATUS_EXT : NBD_CHUNK_BLOCK_STATUS;
 	struct nbd_block_status *s = &c->status;
 	struct nbd_piece *reply = &cmd->reply;
-	uint8_t *p = nbd_put32(s->body, NBD_CONTEXT_ID);
+	uint8_t *p = nbd_put32(s->body, NBD_CONTEXT_ID + s->list.older);
 
 	if (c->extended)
 		p = nbd_put32(p, s->list.count);
@@ -197,7 +197,7 @@ static void reply_extents(struct nbd_conn *c, struct nbd_command *cmd)
 	cmd->issued = true;
 	reply->body = s->body;
 	reply->body_len = (uint32_t)(p - s->body);
-	p = put_chunk(reply->head, cmd, NBD_CHUNK_DONE, type, reply->body_len);
+	p = put_chunk(reply->head, cmd, s->todo ? 0 : NBD_CHUNK_DONE, type, reply->body_len);
 	reply->head_len = (uint8_t)(p - reply->head);
 	reply->kind = NBD_PIECE_COMMAND;
 	nbd_output_append(c, cmd, reply);

@@ -127,7 +127,7 @@ enum nbd_cmd {
 #define NBD_CHUNK_STATUS_EXT   6u /* BLOCK_STATUS with extended headers */
 #define NBD_CHUNK_ERROR	       0x8001u
 
-#define NBD_CONTEXT_ID 1u /* of base:allocation */
+#define NBD_CONTEXT_ID 1u /* of base:allocation; those of the dirty bitmaps follow */
 
 /* base:allocation */
 #define NBD_STATE_HOLE 1u

@@ -37,7 +37,12 @@ enum finding_class {
 	X(TAIL_TORN, 405, NOTE, "most recent data: torn, never acknowledged, dropped")             \
 	X(DATA_DAMAGED, 501, LOST, "block: its checksum does not match")                           \
 	X(DATA_UNREADABLE, 502, LOST, "block: read error from the disk")                           \
-	X(DATA_KNOWN_BAD, 503, LOST, "block: marked as damaged, not yet repaired")
+	X(DATA_KNOWN_BAD, 503, LOST, "block: marked as damaged, not yet repaired")                 \
+	X(HISTORY_COPY, 601, REPAIRABLE,                                                           \
+	  "snapshot history: one of two copies of a page is damaged")                              \
+	X(HISTORY_LOST, 602, LOST, "snapshot history: the older versions of some blocks are lost") \
+	X(CUTS_COPY, 603, REPAIRABLE, "snapshot list: one of two copies of a page is damaged")     \
+	X(CUTS_LOST, 604, LOST, "snapshot list: both copies of a page are damaged")
 
 enum store_finding_kind {
 #define X(name, number, class, text) FINDING_##name,

@@ -14,8 +14,8 @@
  *
  * Formats 4 and 5 are 2 and 3 with mapped extents: when zone T is used up, further table pages lie
  * in data slots, and a page directory says where (table/map.h). A store has one of these numbers
- * from its first mapped extent or shard with a book (proto/book.h) until a clean shutdown without
- * any.
+ * from its first mapped extent or shard with a book (proto/book.h) or cut (history_format.h) until
+ * a clean shutdown without any.
  *
  * A block of a shard lives in any slot; the table says in which, with what version and checksum.
  * Data is never overwritten in place: a write goes to a free slot and a journal record moves the
@@ -112,6 +112,13 @@ struct fmt_dir_name {
 	uint32_t pad;
 };
 
+/* Names a page of a chain (history_format.h), and so all before it. All zeroes = none. */
+struct fmt_link {
+	uint64_t slot[2]; /* of both copies */
+	uint32_t crc;	  /* of the page */
+	uint32_t pages;	  /* this one and those before */
+};
+
 struct fmt_super {
 	uint32_t magic, crc;	 /*   0 */
 	uint64_t uuid8;		 /*   8 */
@@ -139,7 +146,9 @@ struct fmt_super {
 	uint64_t slots_before;	 /* 264 format 3: the first slot has the number after this one; 0,
 				  *     but in tests, whose small disks have long numbers so */
 	struct fmt_dir_name dir; /* 272 formats 4 and 5 */
-	uint8_t pad3[FMT_PAGE - 304];
+	struct fmt_link cuts;	 /* 304 formats 4 and 5 */
+	uint32_t unsealed; /* 328 1 = metadata was lost: no cut is whole, whatever `cuts` says */
+	uint8_t pad3[FMT_PAGE - 332];
 };
 
 /* Table entry. entry.h has what it is in memory. */
@@ -160,8 +169,8 @@ struct fmt_table {
 	uint64_t lsn;	     /* 16 */
 	uint64_t gen;	     /* 24 */
 	uint32_t shard;	     /* 32 */
-	uint32_t index;	 /* 36 number of the page in the shard: first block / FMT_ENTRIES_SHORT */
-	uint8_t pad[24]; /* 40 zero */
+	uint32_t index; /* 36 number of the page in the shard: first block / FMT_ENTRIES_SHORT */
+	struct fmt_link history; /* 40 formats 4 and 5 */
 	union {
 		struct fmt_entry entry[FMT_ENTRIES_SHORT]; /* 64 */
 		struct {
@@ -260,6 +269,8 @@ enum fmt_record_type {
 	REC_EXTENT,    /* table extent `slot` becomes number `block` of the shard, empty */
 	REC_STATE,     /* state of the shard in shard page `slot`, created if absent */
 	REC_DROP,      /* extents given back, state replaced */
+	REC_CUT,       /* changes cuts: `block` is an enum fmt_cut_change */
+	REC_KEEP,      /* like REPAIR, for the view of the cut that follows in `more` */
 };
 
 /* A record: this, then more checksums (WRITE of count > 2) or struct xbd_state (STATE, DROP). */
@@ -275,7 +286,9 @@ struct fmt_record {
 	uint32_t crc[2]; /* 24 of the first two blocks */
 	uint32_t more[]; /* 32 */
 };
-#define FMT_HIGH_SHIFT 2u			    /* in fmt_record.flags */
+#define FMT_KEEP_LEN   40u
+#define FMT_KEEP_BAD   1u /* crc[1] of a KEEP record: no good copy exists */
+#define FMT_HIGH_SHIFT 2u /* in fmt_record.flags */
 #define FMT_SLOT_HIGHS (1u << (8 - FMT_HIGH_SHIFT)) /* that many values */
 
 _Static_assert(sizeof(struct fmt_super) == FMT_PAGE, "superblock");

@@ -111,12 +111,17 @@ const char *store_error_text(const struct store *st)
 size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, struct xbd_cut *out,
 		       size_t max)
 {
-	(void)st, (void)shard, (void)from, (void)out, (void)max;
-	return 0;
+	const struct cuts *c = store_state(st, shard) ? shard_find(st, shard)->cuts : NULL;
+	size_t n = 0;
+
+	for (uint32_t i = c ? cuts_search(c, from) : 0; c && i < c->count && n < max; i++)
+		out[n++] = (struct xbd_cut){c->at[i].ver, c->at[i].kept, cut_flags(&c->at[i])};
+	return n;
 }
 
 bool store_has_damaged_history(const struct store *st, uint32_t shard)
 {
-	(void)st, (void)shard;
-	return false;
+	const struct cuts *c = store_state(st, shard) ? shard_find(st, shard)->cuts : NULL;
+
+	return c && (c->damaged || c->lost);
 }

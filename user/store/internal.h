@@ -6,6 +6,7 @@
  *   .          the public calls: reads, writes, queries, scrub and defragmentation
  *   recovery/  formatting, opening and journal replay; the summary of a clean shutdown
  *   journal/   transactions, the journal, commit and checkpoints
+ *   history/   versions that cuts keep: lookups, their part of checkpoints, walks
  *   table/     the block tables and their cache
  *   ondisk/    zones, page checksums, the superblock, sequential I/O steps
  *   space/     free slots, discards, thin provisioning
@@ -30,6 +31,7 @@
 #include "base/time.h"
 #include "store/journal/checkpoint.h"
 #include "store/format.h"
+#include "store/history/history.h"
 #include "store/journal/journal.h"
 #include "store/journal/parity.h"
 #include "store/recovery/recover.h"
@@ -131,6 +133,7 @@ struct store {
 	struct thin thin;
 	struct checkpoint checkpoint;
 	struct summary summary;
+	struct history history;
 
 	struct store_call call;
 	struct step step;
@@ -203,10 +206,17 @@ bool read_start(struct store *st, struct store_op *op);
 bool list_start(struct store *st, struct store_op *op);
 int query_regions(struct store *st, struct store_op *op);
 
+/* It has its block to itself. */
+static inline bool op_is_repair(const struct store_op *op)
+{
+	return op->kind == STORE_REPAIR || op->kind == STORE_KEEP;
+}
+
 static inline bool op_has_data(const struct store_op *op)
 {
-	return op->kind == STORE_WRITE || (op->kind == STORE_REPAIR && op->ver &&
-					   !(op->flags & (STORE_F_TRIM | STORE_F_ZERO)));
+	return op->kind == STORE_WRITE ||
+	       (op_is_repair(op) && op->ver &&
+		!(op->flags & (STORE_F_TRIM | STORE_F_ZERO | STORE_F_BAD)));
 }
 
 static inline bool op_is_change(const struct store_op *op)

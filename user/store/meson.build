@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: BSD-2-Clause
 store_src = files(
-    'defrag.c', 'info.c', 'query.c', 'read.c', 'scatter.c', 'scrub.c', 'shard_change.c', 'store.c', 'thin_space.c',
-    'write.c',
+    'cut_change.c', 'defrag.c', 'info.c', 'query.c', 'read.c', 'scatter.c', 'scrub.c', 'shard_change.c', 'store.c',
+    'thin_space.c', 'view.c', 'write.c',
+    'history/cut_list.c', 'history/lookup.c', 'history/merge.c', 'history/walk.c',
     'journal/checkpoint.c', 'journal/commit.c', 'journal/failure.c', 'journal/journal.c', 'journal/parity.c',
     'journal/txn.c',
-    'ondisk/layout.c', 'ondisk/step.c', 'ondisk/superblock.c',
+    'ondisk/chain.c', 'ondisk/layout.c', 'ondisk/step.c', 'ondisk/superblock.c',
     'recovery/format.c', 'recovery/load.c', 'recovery/open.c', 'recovery/parity_repair.c', 'recovery/provision.c',
     'recovery/rebuild.c', 'recovery/replay.c', 'recovery/summary.c', 'recovery/summary_load.c',
     'recovery/summary_save.c',
     'space/claims.c', 'space/discard.c', 'space/slots.c', 'space/thin.c',
-    'state/completion.c', 'state/finding.c', 'state/pace.c', 'state/resources.c', 'state/shard.c',
+    'state/completion.c', 'state/cuts.c', 'state/finding.c', 'state/items.c', 'state/pace.c',
+    'state/resources.c', 'state/shard.c',
     'table/cache.c', 'table/check.c', 'table/delta.c', 'table/dir.c', 'table/disk.c', 'table/extent.c',
-    'table/map.c', 'table/pack.c', 'table/pool.c', 'table/region.c', 'table/table.c')
+    'table/keep.c', 'table/kept.c', 'table/map.c', 'table/pack.c', 'table/pool.c', 'table/region.c', 'table/table.c')
 lib_store = static_library('xbd_store', store_src, include_directories: inc)
 store = declare_dependency(link_with: lib_store, include_directories: inc, dependencies: base)

@@ -41,7 +41,14 @@
 	X(OPEN_CKPT, "opening ends with a checkpoint: what was dropped can never come back")       \
 	X(OPEN_SKIP, "no number of a journal block is used twice, even if it was torn")            \
 	X(OPEN_NAME, "a store that lost metadata has its new UUID before it is repaired")          \
-	X(FORMAT_WIPE, "formatting begins with wiping the old superblocks")
+	X(FORMAT_WIPE, "formatting begins with wiping the old superblocks")                        \
+	X(H1_DURABLE, "history is durable before the table page that names it")                    \
+	X(H1_FROZEN, "... and that page does not change until both its copies are written")        \
+	X(H2_RETIRE, "slots that history names are free when no table page leads to them")         \
+	X(H3_LATE_CUT, "a cut added below held versions counts only with a checkpoint")            \
+	X(H4_REMOVE, "a repair that lowers a version removes all above it")                        \
+	X(H4_UNSEAL, "a cut whose view was changed or lost is not whole")                          \
+	X(K3_SIDES, "only a version on the same side of all cuts supersedes a write")
 
 enum store_rule {
 #define X(name, text) STORE_RULE_##name,
@@ -51,7 +58,7 @@ enum store_rule {
 };
 
 #ifdef STORE_ABLATE
-extern uint32_t store_rules_off; /* bit = enum store_rule */
+extern uint64_t store_rules_off; /* bit = enum store_rule */
 #define STORE_RULE(name) (!(store_rules_off >> STORE_RULE_##name & 1))
 #else
 #define STORE_RULE(name) 1

@@ -83,11 +83,23 @@ bool shard_start_state(struct store *st, struct store_op *op)
 	return true;
 }
 
+bool shard_start_alone(struct store *st, struct shard *sh, struct store_op *op)
+{
+	uint32_t waits = sh->inflight;
+	struct txn *t = txn_get(st, op, sh);
+
+	if (!t)
+		return false;
+	sh->drop = t;
+	t->waits = waits;
+	if (!waits)
+		list_append(&st->txns.startable, &t->step);
+	return true;
+}
+
 bool shard_start_drop(struct store *st, struct store_op *op)
 {
 	struct shard *sh = shard_find(st, op->shard);
-	uint32_t waits;
-	struct txn *t;
 
 	if (!sh) {
 		st_finish_op(st, op, -XBD_ENOTFOUND);
@@ -97,15 +109,7 @@ bool shard_start_drop(struct store *st, struct store_op *op)
 		txn_park_op(sh->drop, op);
 		return true;
 	}
-	waits = sh->inflight;
-	t = txn_get(st, op, sh);
-	if (!t)
-		return false;
-	sh->drop = t;
-	t->waits = waits;
-	if (!waits)
-		list_append(&st->txns.startable, &t->step);
-	return true;
+	return shard_start_alone(st, sh, op);
 }
 
 bool shard_log_drop(struct store *st, struct txn *t)

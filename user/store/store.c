@@ -19,7 +19,10 @@ static bool start_op(struct store *st, struct store_op *op)
 	case STORE_ZERO:
 		return write_start(st, op);
 	case STORE_REPAIR:
+	case STORE_KEEP:
 		return repair_start(st, op);
+	case STORE_CUT:
+		return cut_start(st, op);
 	case STORE_STATE:
 		return shard_start_state(st, op);
 	case STORE_DROP:
@@ -57,6 +60,8 @@ void store_submit(struct store *st, struct store_op *op)
 		QUEUE_PUSH(&st->finished, op);
 	} else if (st->failed) {
 		st_finish_op(st, op, -XBD_EFAILED);
+	} else if (op->cut && (op->kind == STORE_READ || op->kind == STORE_LIST)) {
+		view_submit(st, op);
 	} else if ((in_order && (q->first || !list_is_empty(&st->txns.startable))) ||
 		   !start_op(st, op)) {
 		QUEUE_PUSH(q, op);
@@ -79,16 +84,25 @@ static void start_queued(struct store *st, struct op_queue *q)
 	}
 }
 
+static bool continue_txn(struct store *st, struct txn *t)
+{
+	if (t->op->kind == STORE_CUT)
+		return cut_log(st, t);
+	return t->op->kind == STORE_DROP ? shard_log_drop(st, t) : repair_continue(st, t);
+}
+
 /* REPAIRs and DROPs that need not wait for other operations any more. */
 static void start_waiting(struct store *st)
 {
 	struct txn *t;
 
 	while (!st->failed && !thin_holds_changes(st) && (t = txn_pop(&st->txns.startable))) {
-		if (t->op->kind == STORE_DROP ? shard_log_drop(st, t) : repair_continue(st, t))
-			continue;
-		list_prepend(&st->txns.startable, &t->step); /* no space: it stays the first */
-		return;
+		if (!continue_txn(st, t)) {
+			list_prepend(&st->txns.startable,
+				     &t->step); /* no space: it stays the first */
+			return;
+		}
+		history_run(st);
 	}
 }
 
@@ -98,6 +112,7 @@ static void start_all(struct store *st)
 
 	do {
 		st_deliver(st);
+		view_kick(st);
 		start_waiting(st);
 		all_started = list_is_empty(&st->txns.startable);
 		if (all_started)
@@ -138,7 +153,8 @@ static bool is_quiet(const struct store *st)
 {
 	return !st->ios && !st->txns.busy && !st->changes.first && !st->reads.first &&
 	       !st->checkpoint.running && !journal_is_busy(st) &&
-	       st->journal.flushed == st->journal.written;
+	       st->journal.flushed == st->journal.written && !st->history.lookups &&
+	       !st->history.waiting.first && !st->history.seals.first;
 }
 
 static void continue_close(struct store *st)
@@ -146,7 +162,7 @@ static void continue_close(struct store *st)
 	if (st->call.ended || st->closing)
 		return;
 	if (st->failed) {
-		if (!st->ios)
+		if (!st->ios && !st->history.lookups)
 			st_end_call(st, PHASE_CLOSED, -XBD_EFAILED);
 		return;
 	}
@@ -175,11 +191,23 @@ static void check_store(const struct store *st)
 	XBD_ASSERT(st->slots.nfree + st->slots.held <= st->slots.count);
 }
 
+static void kick_history(struct store *st)
+{
+	struct history *h = &st->history;
+
+	if (h->no_memory)
+		st_fail(st, -ENOMEM, "keeping an overwritten version");
+	history_post_all(st, &h->starved);
+	history_walk_kick(st);
+	history_run(st);
+}
+
 void store_kick(struct store *st)
 {
 	if (st->delivering || (st->phase != PHASE_OPEN && st->phase != PHASE_CLOSING))
 		return;
 	table_kick(st);
+	kick_history(st);
 	start_all(st);
 	if (!st->failed) {
 		check_store(st);
@@ -193,6 +221,7 @@ void store_kick(struct store *st)
 			checkpoint_start(st, NULL);
 		if (st->phase == PHASE_OPEN) {
 			extents_sweep(st, SWEEP_PAGES);
+			history_run(st);
 			discard_start(st);
 		}
 	}
@@ -205,6 +234,9 @@ bool store_wants_kicks(const struct store *st)
 {
 	return st->phase == PHASE_OPEN && !st->failed &&
 	       (thin_wants_kicks(st) || extents_are_dropped(st) || table_wants_kicks(st) ||
+		history_is_walking(st) || st->history.seals.first ||
+		!list_is_empty(&st->history.ready) ||
+		(st->checkpoint.wanted && checkpoint_may_start(st)) ||
 		(!journal_is_busy(st) && journal_is_unsealed(st)));
 }
 
@@ -244,6 +276,7 @@ struct store *store_new(struct disk *disk)
 	st->disk = disk;
 	st->mem_bytes = sizeof(*st);
 	st->table_cache.bytes = TABLE_CACHE_BYTES;
+	history_init(st);
 	if (alloc_fixed(st)) {
 		store_free(st);
 		return NULL;
@@ -273,6 +306,7 @@ void store_free(struct store *st)
 	if (!st)
 		return;
 	txn_free_all(st);
+	history_free(st);
 	claims_free_memory(st);
 	shard_free_memory(st);
 	table_free(st);

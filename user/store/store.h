@@ -3,12 +3,12 @@
  * The store: versioned, checksummed 4 KiB blocks of many shards on one disk (see format.h).
  *
  * Pure logic over `struct disk`: no system calls, no clock, and after store_open no allocation
- * except for tables that grow into the data zone (table/map.h). All of
- * an op's memory belongs to its caller; the store uses it from store_submit until `done`, which is
- * called exactly once and never from inside store_submit. Completed changes are durable: they are
- * on stable storage. Ops on the same block are ordered by their versions, not by submission:
- * STORE_WRITE and STORE_ZERO take effect per block only where `ver` is higher than the version
- * held. Where it is not, nothing changes, and the op ends with 0 once the higher version is
+ * except for tables that grow into the data zone (table/map.h) and for history (history/history.h).
+ * All of an op's memory belongs to its caller; the store uses it from store_submit until `done`,
+ * which is called exactly once and never from inside store_submit. Completed changes are durable:
+ * they are on stable storage. Ops on the same block are ordered by their versions, not by
+ * submission: STORE_WRITE and STORE_ZERO take effect per block only where `ver` is higher than the
+ * version held. Where it is not, nothing changes, and the op ends with 0 once the higher version is
  * durable.
  *
  * The files, in the order in which a write meets them; each calls only files further down in this
@@ -19,6 +19,7 @@
  *   store                          public calls: submit, kick, close
  *   summary_save                   what spares the next opening the tables (summary.h)
  *   write, read, query             the operations on blocks
+ *   view, cut_change               the operations on cuts (history/history.h)
  *   shard_change                   the operations on a shard's state
  *   journal                        records, written in groups
  *   commit                         from "written" to "durable"
@@ -63,7 +64,9 @@ enum store_kind {
 	/*
 	 * Adds the cut `cut`, not whole; with STORE_F_SEAL marks it whole (-ENODATA: there is no
 	 * such cut), with STORE_F_DROP removes it. Repeating any of them changes nothing. Changes
-	 * that are submitted after the end of an addition keep the versions that the cut sees.
+	 * that are submitted after the end of an addition keep the versions that the cut sees. A
+	 * cut that is added below versions already held may vanish in a crash until it is sealed,
+	 * and its seal waits for a checkpoint. -ENOSPC: XBD_SHARD_CUTS_MAX, or the store is full.
 	 */
 	STORE_CUT,
 	/*
@@ -243,6 +246,8 @@ struct store_usage {
 	uint64_t zeroes;  /* blocks written as zeroes or given back, without space */
 	uint64_t bad;	  /* of all these, known as damaged */
 	uint64_t tables;  /* bytes of tables */
+	uint64_t kept;	  /* overwritten blocks with data that cuts see */
+	uint64_t history; /* bytes of the pages that list the overwritten versions */
 	uint64_t highest; /* number of the last block ever written, + 1 */
 };
 void store_usage(const struct store *st, uint32_t shard, struct store_usage *out);
@@ -261,7 +266,8 @@ bool store_is_reading_tables(const struct store *st);
 /* Fills in up to `max` cuts of the shard from `from` on, in ascending order; returns how many. */
 size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, struct xbd_cut *out,
 		       size_t max);
-/* Does any cut of the shard have XBD_CUT_F_DAMAGED? Cheap. */
+/* Does any cut of the shard have XBD_CUT_F_DAMAGED, or is not whole since opening found that
+ * metadata was lost? Cheap. */
 bool store_has_damaged_history(const struct store *st, uint32_t shard);
 /* What is still known of the retired shards whose place was given to others: the highest number,
  * and the highest epoch that any of them had promised. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * WRITE, ZERO and REPAIR, the first half: take slots, table extents and space in the journal (all
- * or none), log the records, submit the data. commit.c goes on when these are written.
+ * WRITE, ZERO, REPAIR and KEEP, the first half: take slots, table extents and space in the journal
+ * (all or none), log the records, submit the data. commit.c goes on when these are written.
  */
 #include <string.h>
 
@@ -17,6 +17,8 @@ static bool is_superseded(const struct store *st, const struct shard *sh, const 
 		struct entry e;
 
 		if (!table_find(st, sh, op->block + i, &e) || e.ver < op->ver)
+			return false;
+		if (cuts_separate(sh, op->block + i, op->ver, e.ver) && STORE_RULE(K3_SIDES))
 			return false;
 	}
 	return true;
@@ -39,7 +41,9 @@ static enum growth {
 			table_read_ahead(st, sh, op->block + op->more);
 			return GROWTH_UNKNOWN;
 		}
-		if (!slot_is_real(e.slot))
+		if (!slot_is_real(e.slot) || op->kind == STORE_KEEP ||
+		    cuts_separate(sh, op->block + op->more, min_u64(e.ver, op->ver),
+				  max_u64(e.ver, op->ver)))
 			return GROWTH_SOME;
 	}
 	return GROWTH_NONE;
@@ -66,6 +70,18 @@ static uint32_t count_zero_floor(const struct store *st, const struct shard *sh,
 	return st->thin.full && floor > SLOTS_READY / 2 ? SLOTS_READY / 2 : floor;
 }
 
+/* While there is history, some slots stay free for compacting it: so dropping a cut always works.
+ */
+static uint32_t count_history_floor(const struct store *st, const struct shard *sh,
+				    const struct store_op *op)
+{
+	uint32_t floor = st->super->spare / (sh->cuts && op->kind == STORE_ZERO ? 2 : 4);
+
+	if (!st->history.shards)
+		return 0;
+	return st->thin.full ? min_u64(floor, SLOTS_READY / 4) : floor;
+}
+
 /* There are few free slots: may the operation have `slots`, some of them spare ones? */
 static enum space find_spare(struct store *st, struct shard *sh, struct store_op *op,
 			     uint64_t slots)
@@ -81,11 +97,12 @@ static enum space find_spare(struct store *st, struct shard *sh, struct store_op
 		spare /= 2;
 	if (op->kind == STORE_ZERO)
 		spare = count_zero_floor(st, sh, op);
+	spare = max_u64(spare, count_history_floor(st, sh, op));
 	if (st->slots.nfree < slots + spare)
 		extents_sweep(st, UINT32_MAX);
 	if (st->slots.nfree >= slots + spare)
 		return SPACE_OK;
-	held_back = table_count_held_back(st) + table_count_gain(st);
+	held_back = table_count_held_back(st) + table_count_gain(st) + history_count_owed(st);
 	merge_helps = held_back && st->slots.nfree + held_back >= slots + spare;
 	if (merge_helps)
 		st->checkpoint.wanted = true;
@@ -120,6 +137,9 @@ static enum space find_space(struct store *st, struct shard *sh, struct store_op
 	uint64_t slots = for_table + (op_has_data(op) ? op->count : 0);
 
 	XBD_ASSERT(op->count && op->block + op->count <= XBD_BLOCKS_END);
+	if (st->history.shards && (slots || sh->cuts))
+		slots += history_count_slots(st, sh, op) + history_count_owed(st) +
+			 history_count_list(&st->history);
 	if (space == SPACE_OK && slots && st->slots.nfree < slots + st->super->spare)
 		space = find_spare(st, sh, op, slots);
 	/* a sweep for spare slots may have lowered what the tables need, never raised it */
@@ -136,6 +156,8 @@ static uint32_t max_log_len(const struct store *st, const struct shard *sh,
 	uint32_t records =
 		(guards ? guards : 1) + table_count_missing(st, sh, op->block, op->count);
 
+	if (sh->cuts && op_is_repair(op)) /* the longer record of a KEEP, and a CUT_UNSEAL */
+		records += 2;
 	return records * (uint32_t)sizeof(struct fmt_record) +
 	       guards * (uint32_t)(sizeof(struct fmt_guard) + FMT_GUARD_MIN);
 }
@@ -188,6 +210,25 @@ static void log_zeroes(struct store *st, const struct store_op *op)
 	r->count = op->count;
 	r->block = op->block;
 	r->ver = op->ver;
+}
+
+static void log_keep(struct store *st, const struct txn *t)
+{
+	const struct store_op *op = t->op;
+	struct fmt_record *r = journal_add_record(st, REC_KEEP, op->shard, FMT_KEEP_LEN);
+
+	r->count = 1;
+	r->block = op->block;
+	r->ver = op->ver;
+	memcpy(r->more, &op->cut, sizeof(op->cut));
+	if (!t->runs) {
+		r->flags = op->flags & STORE_F_TRIM;
+		r->crc[1] = op->flags & STORE_F_BAD ? FMT_KEEP_BAD : 0;
+		return;
+	}
+	record_set_slot(r, t->runs->slot);
+	r->crc[0] = op->crc[0];
+	journal_add_guards(st, op->buf, 1);
 }
 
 /* Only with the rule switched off: the slot that the block has already. */
@@ -251,8 +292,14 @@ static void log_and_submit(struct store *st, struct txn *t)
 	XBD_ASSERT(!t->runs && !t->logged);
 	log_extents(st, t);
 	table_pin(st, t->sh, t->op, true);
-	if (op_has_data(t->op)) {
+	t->history = history_count_slots(st, t->sh, t->op);
+	st->history.owed_open += t->history;
+	cut_log_unseal(st, t);
+	if (op_has_data(t->op))
 		take_slots(st, t);
+	if (t->op->kind == STORE_KEEP) {
+		log_keep(st, t);
+	} else if (t->runs) {
 		for (struct run *run = t->runs; run; run = run->next)
 			log_run(st, t->op, run);
 	} else {
@@ -272,14 +319,16 @@ static struct txn *find_repair(const struct shard *sh, const struct store_op *op
 
 static int check_args(const struct store_op *op)
 {
-	uint32_t max = op->kind == STORE_ZERO	  ? XBD_RANGE_BLOCKS
-		       : op->kind == STORE_REPAIR ? 1
-						  : XBD_OP_BLOCKS;
+	uint32_t max = op->kind == STORE_ZERO ? XBD_RANGE_BLOCKS
+		       : op_is_repair(op)     ? 1
+					      : XBD_OP_BLOCKS;
 
 	if (!op->count || op->count > max || op->block >= XBD_BLOCKS_END ||
 	    op->count > XBD_BLOCKS_END - op->block)
 		return -EINVAL;
-	if (!op->ver && op->kind != STORE_REPAIR)
+	if (!op->ver && !op_is_repair(op))
+		return -EINVAL;
+	if (op->kind == STORE_KEEP && (op->ver > op->cut || op->block >= XBD_BOOK_AT))
 		return -EINVAL;
 	return 0;
 }
@@ -343,8 +392,14 @@ bool repair_start(struct store *st, struct store_op *op)
 	struct shard *sh;
 	struct txn *t;
 
+	if (op->kind == STORE_KEEP)
+		op->count = 1;
 	if (refuse_or_park(st, op, &sh))
 		return true;
+	if (op->kind == STORE_KEEP && !cuts_find(sh, op->cut)) {
+		st_finish_op(st, op, -ENODATA);
+		return true;
+	}
 	t = txn_get(st, op, sh);
 	if (!t)
 		return false;
@@ -362,7 +417,8 @@ bool repair_start(struct store *st, struct store_op *op)
 static void go_on(struct store *st, struct table_wait *w);
 
 /* Has the block the version that the REPAIR names? Once it has, nothing else changes it until the
- * REPAIR has ended. False = the operation has ended, or waits for the block's table page. */
+ * REPAIR has ended. False = the operation has ended, or waits for the block's table page or
+ * history. */
 static bool find_expected(struct store *st, struct txn *t)
 {
 	struct store_op *op = t->op;
@@ -376,13 +432,16 @@ static bool find_expected(struct store *st, struct txn *t)
 		table_wait(st, t->sh, op->block, &t->wait);
 		return false;
 	}
-	t->is_expected =
-		e.ver == op->expect || (op->flags & STORE_F_DEFRAG && !STORE_RULE(DEFRAG_EXPECT));
-	if (!t->is_expected) {
-		op->expect = e.ver;
-		txn_finish(st, t, -ESTALE);
-	}
-	return t->is_expected;
+	if (op->kind == STORE_KEEP)
+		t->is_expected = e.ver > op->cut;
+	else
+		t->is_expected = e.ver == op->expect ||
+				 (op->flags & STORE_F_DEFRAG && !STORE_RULE(DEFRAG_EXPECT));
+	if (t->is_expected)
+		return cut_find_changed(st, t, e.ver);
+	op->expect = e.ver;
+	txn_finish(st, t, op->kind == STORE_KEEP && e.ver == op->ver ? 0 : -ESTALE);
+	return false;
 }
 
 static void go_on(struct store *st, struct table_wait *w)
@@ -394,6 +453,7 @@ static void go_on(struct store *st, struct table_wait *w)
 		txn_finish(st, t, -XBD_EFAILED);
 	else if (find_expected(st, t))
 		list_append(&st->txns.startable, &t->step);
+	history_run(st);
 }
 
 bool repair_continue(struct store *st, struct txn *t)
@@ -401,7 +461,7 @@ bool repair_continue(struct store *st, struct txn *t)
 	struct store_op *op = t->op;
 	enum space space;
 
-	XBD_ASSERT(op->kind == STORE_REPAIR && !t->waits);
+	XBD_ASSERT(op_is_repair(op) && !t->waits);
 	if (!find_expected(st, t))
 		return true;
 	space = find_space(st, t->sh, op);

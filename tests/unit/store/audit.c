@@ -103,7 +103,7 @@ static const char *audit_extent(const struct store *st, uint32_t ext, uint8_t *s
 			why = audit_deltas(st, ext, page, &t, seen, data);
 		if (why)
 			return why;
-		delta_show((struct store *)st, cache_deltas(st, ext, page), &t);
+		delta_show((struct store *)st, cache_deltas(st, ext, page), &t, NULL);
 		for (uint32_t i = 0; i < entries; i++) {
 			uint64_t *m = &max[(page * entries + i) / XBD_REGION_BLOCKS];
 

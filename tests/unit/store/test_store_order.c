@@ -397,11 +397,11 @@ static void a_block_written_while_it_is_being_moved_keeps_what_was_written(void 
 }
 
 #ifdef STORE_ABLATE
-uint32_t store_rules_off;
+uint64_t store_rules_off;
 
 static void rule_off(const char *name)
 {
-#define X(rule, text) store_rules_off |= (uint32_t)!strcmp(name, #rule) << STORE_RULE_##rule;
+#define X(rule, text) store_rules_off |= (uint64_t)!strcmp(name, #rule) << STORE_RULE_##rule;
 	STORE_RULES(X)
 #undef X
 }

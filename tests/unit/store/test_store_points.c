@@ -23,9 +23,10 @@
 #include "store/internal.h"
 #include "trial.h"
 
-#define ULL unsigned long long
+#define ULL   unsigned long long
+#define RULES STORE_RULE_H1_DURABLE /* those of history follow: test_store_views */
 
-uint32_t store_rules_off;
+uint64_t store_rules_off;
 
 static const char *const names[] = {
 #define X(name, text) #name,
@@ -119,7 +120,7 @@ static bool fails(const char *program, const char *arg)
 
 static void without_rule(unsigned rule, uint64_t seeds)
 {
-	store_rules_off = 1u << rule;
+	store_rules_off = 1ull << rule;
 	for (uint64_t seed = 1; seed <= seeds; seed++) {
 		one_life(seed);
 		if (seed % 4 == 0)
@@ -161,10 +162,10 @@ static int all_rules(const char *order, uint64_t seeds)
 		printf("%s fails with all rules on\n", order);
 		return 1;
 	}
-	for (unsigned i = 0; i < STORE_RULE_END; i++)
+	for (unsigned i = 0; i < RULES; i++)
 		n += noticed(i, seeds, order);
-	printf("the absence of %u of %d rules is noticed\n", n, STORE_RULE_END);
-	return n != STORE_RULE_END;
+	printf("the absence of %u of %d rules is noticed\n", n, RULES);
+	return n != RULES;
 }
 
 static unsigned rule_number(const char *name)
@@ -204,7 +205,7 @@ int main(int argc, char **argv)
 		} else if (!strcmp(argv[i], "--paged")) {
 			paged = strcmp(value, "0") != 0;
 		} else if (!strcmp(argv[i], "--rule")) {
-			store_rules_off |= 1u << rule_number(value);
+			store_rules_off |= 1ull << rule_number(value);
 		}
 	}
 	for (; total.crashes < states && since(start) < seconds; seed++)

@@ -45,8 +45,8 @@ bool checkpoint_is_due(const struct store *st)
 		return false;
 	if (c->wanted || st->rebinding || table_wants_space_back(st))
 		return true;
-	return j->durable > c->lsn &&
-	       (table_wants_checkpoint(st) || j->next_lsn + j->blocks - c->lsn > j->ring / 3 * 2);
+	return j->durable > c->lsn && (table_wants_checkpoint(st) || history_wants_checkpoint(st) ||
+				       j->next_lsn + j->blocks - c->lsn > j->ring / 3 * 2);
 }
 
 static void end_checkpoint(struct store *st, int err)
@@ -62,6 +62,7 @@ static void end_checkpoint(struct store *st, int err)
 		c->lsn = c->next_lsn;
 		st->counters.checkpoints++;
 		table_end_checkpoint(st);
+		history_end_checkpoint(st);
 		end_refused(st);
 	}
 	if (c->done)
@@ -83,7 +84,25 @@ static void fail_checkpoint(struct store *st)
 	end_checkpoint(st, st->phase == PHASE_OPENING ? st->fail_error : -XBD_EFAILED);
 }
 
-/* Begins with the first copies when the next table pages are in memory. */
+static void handle_history_durable(struct store *st, int err)
+{
+	if (err)
+		end_checkpoint(st, err);
+	else if (st->failed)
+		fail_checkpoint(st);
+	else
+		start_copy(st, 0);
+}
+
+static void handle_history_written(struct store *st, int err)
+{
+	if (!err && st->history.merge.written && st->disk->volatile_cache && STORE_RULE(H1_DURABLE))
+		st_start_step(st, DISK_FLUSH, 0, NULL, 0, handle_history_durable);
+	else
+		handle_history_durable(st, err);
+}
+
+/* Begins with the history, then the first copies, when the next table pages are in memory. */
 static void start_batch(struct store *st, struct table_wait *w)
 {
 	struct checkpoint *c = &st->checkpoint;
@@ -101,7 +120,10 @@ static void start_batch(struct store *st, struct table_wait *w)
 		end_checkpoint(st, -ENOSPC);
 		return;
 	}
-	start_copy(st, 0);
+	if (fmt_is_mapped(st->super))
+		history_merge(st, &c->batch, &c->end, c->last, handle_history_written);
+	else
+		start_copy(st, 0);
 }
 
 static void start_next_copy(struct store *st, int res)
@@ -117,6 +139,7 @@ static void start_next_copy(struct store *st, int res)
 		return;
 	}
 	table_end_batch(st);
+	chain_give_slots(st, &st->history.retired);
 	if (c->last) {
 		pace_end(st);
 		st->super->ckpt_lsn = c->next_lsn;
@@ -127,11 +150,13 @@ static void start_next_copy(struct store *st, int res)
 	start_batch(st, &c->wait);
 }
 
-/* The flush after the last batch is for the second copies of all. */
+/* The flush after the last batch is for the second copies of all. A batch that frees history has
+ * its own. */
 static void flush_copy(struct store *st)
 {
-	bool rule = st->checkpoint.copy ? STORE_RULE(CKPT_PAGES) && st->checkpoint.last
-					: STORE_RULE(CKPT_COPIES);
+	bool needed = st->checkpoint.last || st->history.retired.count;
+	bool rule =
+		st->checkpoint.copy ? STORE_RULE(CKPT_PAGES) && needed : STORE_RULE(CKPT_COPIES);
 
 	XBD_ASSERT(!st->checkpoint.inflight && st->checkpoint.copy < 2);
 	if (st->disk->volatile_cache && rule)
@@ -254,6 +279,7 @@ void checkpoint_start(struct store *st, void (*done)(struct store *st, int err))
 		c->lsn = c->next_lsn;
 	c->batch = c->end = (struct table_cursor){0, 0};
 	c->wait.go = start_batch;
+	history_start_checkpoint(st);
 	pace_start(st, table_start_checkpoint(st), table_count_changes(st));
 	for (uint32_t i = 0; i < st->shards.end; i++) {
 		struct shard *sh = shard_at(st, i);

@@ -4,7 +4,8 @@
  *
  *   data and records are written -> [flush, if the disk's cache is volatile] -> applied, ended
  *
- * A REPAIR or DROP is applied later: when everything journalled before it is durable, too.
+ * A REPAIR, KEEP, CUT or DROP is applied later: when everything journalled before it is durable,
+ * too.
  */
 #include "store/internal.h"
 
@@ -45,10 +46,37 @@ static void apply_zeroes(struct store *st, struct txn *t)
 			     (op->kind == STORE_REPAIR ? TABLE_ALWAYS : 0));
 }
 
+static void apply_keep(struct store *st, struct txn *t)
+{
+	const struct store_op *op = t->op;
+	struct entry e = {.ver = op->ver};
+
+	if (t->runs)
+		e = (struct entry){t->runs->slot, op->crc[0], op->ver};
+	else if (op->flags & (STORE_F_BAD | STORE_F_TRIM))
+		e.slot = op->flags & STORE_F_BAD ? SLOT_BAD : SLOT_TRIM;
+	table_keep(st, t->sh, op->block, op->cut, &e);
+	if (e.slot & SLOT_BAD)
+		cuts_set_damaged(st, t->sh->cuts, t->changed_from, t->changed_to);
+}
+
+/* A KEEP or REPAIR has replaced versions that cuts may have seen. */
+static void change_views(struct store *st, const struct txn *t)
+{
+	struct cuts *c = t->sh->cuts;
+
+	if (!c || !t->changed_to)
+		return;
+	cuts_unseal(st, c, t->changed_from, t->changed_to);
+	if (c->damaged)
+		cuts_want_walk(st, c, 0);
+}
+
 static void apply_drop(struct store *st, struct txn *t)
 {
 	XBD_ASSERT(t->sh->drop == t && t->sh->inflight == 1);
 	extents_drop(st, t->sh);
+	cuts_free(st, t->sh);
 	t->sh->page.gen = t->lsn;
 	shard_set_state(st, t->sh, t->op->state);
 }
@@ -65,14 +93,20 @@ static void apply_txn(struct store *st, struct txn *t)
 	case STORE_DROP:
 		apply_drop(st, t);
 		return;
+	case STORE_CUT:
+		cuts_change(st, t->sh, t->cut_change, t->op->cut, t->lsn);
+		return;
 	default:
 		break;
 	}
 	set_extents_live(st, t);
-	if (op_has_data(t->op))
+	if (t->op->kind == STORE_KEEP)
+		apply_keep(st, t);
+	else if (op_has_data(t->op))
 		apply_data(st, t);
 	else
 		apply_zeroes(st, t);
+	change_views(st, t);
 }
 
 void commit_data_written(struct disk_op *io)
@@ -147,8 +181,8 @@ static void apply_and_end(struct store *st, struct txn *t)
 static void make_durable(struct store *st, struct txn *t)
 {
 	struct journal *j = &st->journal;
-	bool in_order = (t->op->kind == STORE_REPAIR && STORE_RULE(REPAIR_LATE)) ||
-			t->op->kind == STORE_DROP;
+	bool in_order = (op_is_repair(t->op) && STORE_RULE(REPAIR_LATE)) ||
+			t->op->kind == STORE_DROP || t->op->kind == STORE_CUT;
 	uint64_t lsn = t->lsn;
 
 	XBD_ASSERT(t->logged && t->records_written && !t->ios);

@@ -47,5 +47,7 @@ void st_fail(struct store *st, int err, const char *what)
 		st_finish_op(st, op, -XBD_EFAILED);
 	for (struct store_op *op; (op = QUEUE_POP(&st->reads));)
 		st_finish_op(st, op, -XBD_EFAILED);
+	for (struct store_op *op; (op = QUEUE_POP(&st->history.seals));)
+		st_finish_op(st, op, -XBD_EFAILED);
 	fail_txns(st);
 }

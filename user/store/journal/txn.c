@@ -5,7 +5,8 @@
  *    applied as when they are replayed.
  *  - A REPAIR waits until earlier changes of its block have ended, later ones wait for it. It is
  *    applied when everything journalled before it is durable (format.h, invariant 6).
- *  - A DROP does the same with its whole shard.
+ *    So does a KEEP.
+ *  - A DROP or CUT does the same with its whole shard.
  */
 #include <stdlib.h>
 
@@ -160,7 +161,9 @@ static void end_change(struct store *st, struct txn *t)
 	st->txns.writers--;
 	st->commit.logged -= t->logged;
 	table_unreserve(st, t->deltas);
-	if (t->logged && !op_has_state(t->op))
+	st->history.owed_open -= t->history;
+	st->history.owed += t->history;
+	if (t->logged && !op_has_state(t->op) && t->op->kind != STORE_CUT)
 		table_pin(st, sh, t->op, false);
 	if (!st->failed)
 		release_waiting(st, t);

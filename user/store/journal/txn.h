@@ -56,11 +56,14 @@ struct txn {
 	uint32_t runs_reserved;	       /* READ: until all its blocks are looked up */
 	uint32_t looked_up;	       /* READ, LIST: blocks whose entries have been looked at */
 	uint32_t deltas;	       /* memory that it has reserved for its changes */
-	bool is_expected;	       /* REPAIR: the block has the version that it names */
-	bool logged;		       /* its records are in the journal's buffer */
-	bool records_written;	       /* ... and on the disk */
-	bool refused;		       /* its data found no space (thin.h) */
-	bool answered;		       /* a rule is switched off: the operation has ended already */
+	uint32_t history;	       /* slots that its history may need */
+	uint64_t changed_from, changed_to; /* REPAIR, KEEP: the cuts whose view it changes */
+	uint8_t cut_change;		   /* CUT: enum fmt_cut_change */
+	bool is_expected;		   /* REPAIR: the block has the version that it names */
+	bool logged;			   /* its records are in the journal's buffer */
+	bool records_written;		   /* ... and on the disk */
+	bool refused;			   /* its data found no space (thin.h) */
+	bool answered; /* a rule is switched off: the operation has ended already */
 };
 
 struct txns {

@@ -67,7 +67,7 @@ static void handle_summary(struct store *st, int err)
 		rebuild_from_summary(st, handle_rebuilt);
 }
 
-static void use_shards(struct store *st, int err)
+static void use_cuts(struct store *st, int err)
 {
 	if (err)
 		st_fail_call(st, err, "tables");
@@ -75,6 +75,14 @@ static void use_shards(struct store *st, int err)
 		summary_load(st, handle_summary);
 	else
 		load_tables(st, replay);
+}
+
+static void use_shards(struct store *st, int err)
+{
+	if (err)
+		use_cuts(st, err);
+	else
+		cut_list_load(st, use_cuts);
 }
 
 /* --- shard pages: both copies of many at a time --- */

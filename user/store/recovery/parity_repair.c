@@ -13,7 +13,7 @@
 #include "store/internal.h"
 
 struct repair {
-	uint32_t shard, block;
+	uint32_t shard, block, crc;
 	uint64_t slot, ver;
 	uint16_t at, len; /* the damaged piece, bytes */
 	uint8_t diff[FMT_GUARD_MAX] __attribute__((aligned(8)));
@@ -107,6 +107,7 @@ bool parity_repair_data(struct store *st, const struct fmt_journal *b, const str
 	r = repair_at(st, st->recover->nrepairs++);
 	*r = (struct repair){.shard = rec->shard,
 			     .block = rec->block + i,
+			     .crc = i < 2 ? rec->crc[i] : rec->more[i - 2],
 			     .slot = record_slot(rec) + i,
 			     .at = (uint16_t)(piece * b->guard),
 			     .len = b->guard,
@@ -174,9 +175,10 @@ static void repair_next(struct store *st)
 			table_wait(st, sh, r->block, &all->wait);
 			return;
 		}
-		if (!sh || !is_current(r, &e))
+		/* history may name the slot: it is written only if the correction verifies */
+		if (!sh || !(is_current(r, &e) || (sh->cuts && !slots_is_free(st, r->slot))))
 			continue;
-		all->repair_crc = e.crc;
+		all->repair_crc = r->crc;
 		recover_read(st, slot_offset(st, r->slot), FMT_PAGE, st->verify, handle_slot_read);
 		return;
 	}

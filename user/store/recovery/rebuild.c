@@ -40,7 +40,7 @@ static void visit_page(struct store *st, uint32_t ext, uint32_t page, const stru
 		memcpy(copy, t, FMT_PAGE);
 	else
 		page_make(st, x, page, copy);
-	delta_show(st, cache_deltas(st, ext, page), copy);
+	delta_show(st, cache_deltas(st, ext, page), copy, NULL);
 	st->recover->walk.page(st, shard_at(st, x->shard - 1), ext, page, copy);
 }
 
@@ -299,6 +299,8 @@ static bool demote_damaged(struct store *st, bool *lost)
 		*lost |= sh->damaged;
 		if (sh->known && (sh->damaged || st->recover->lost_blocks))
 			shard_demote(st, sh);
+		if (sh->cuts && st->super->unsealed)
+			cuts_lose_seals(st, sh->cuts);
 		sh->damaged = false;
 		changed |= sh->dirty;
 	}
@@ -310,7 +312,7 @@ static void finish_rebuild(struct store *st, int err)
 	struct recover *r = st->recover;
 	bool lost = r->lost_blocks || r->lost_pages || r->lost_shards, changed;
 
-	if (!err && st->tables->deltas.no_memory)
+	if (!err && (st->tables->deltas.no_memory || st->history.no_memory))
 		err = -ENOMEM;
 	if (err) {
 		end_rebuild(st, err);
@@ -323,9 +325,12 @@ static void finish_rebuild(struct store *st, int err)
 	changed = r->replay.last > st->super->ckpt_lsn ||
 		  (!st->recovery.clean && STORE_RULE(OPEN_SKIP));
 	changed |= demote_damaged(st, &lost);
-	changed |= extents_find_free(st);
+	changed |= extents_find_free(st) || st->history.cuts_changed;
 	if (!st->read_only && lost) {
 		change_uuid(st);
+		/* until the checkpoint has written the cuts: it may repair the evidence before */
+		st->super->unsealed = st->history.shards != 0;
+		st->history.cuts_changed |= st->super->unsealed;
 		if (STORE_RULE(OPEN_NAME))
 			super_write(st, write_checkpoint);
 		else
@@ -340,9 +345,17 @@ static void finish_rebuild(struct store *st, int err)
 
 /* --- slots that two entries name: only one of them can verify --- */
 
+static void handle_history(struct store *st, int err)
+{
+	if (err)
+		finish_rebuild(st, err);
+	else
+		parity_repair_slots(st, finish_rebuild);
+}
+
 static void repair_slots(struct store *st)
 {
-	parity_repair_slots(st, finish_rebuild);
+	history_recover(st, handle_history);
 }
 
 static void forget_sums(struct store *st)

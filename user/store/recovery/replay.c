@@ -86,6 +86,18 @@ static void drop_record(struct store *st, struct shard *sh)
 		st->recover->lost_blocks++;
 }
 
+static void apply_keep(struct store *st, struct shard *sh, const struct fmt_record *rec,
+		       struct entry *e)
+{
+	uint64_t cut;
+
+	memcpy(&cut, rec->more, sizeof(cut));
+	if (rec->crc[1] == FMT_KEEP_BAD && !record_slot(rec))
+		e->slot = SLOT_BAD;
+	if (sh->cuts)
+		table_keep(st, sh, rec->block, cut, e);
+}
+
 /* Block `i` of the record; one without data stands for `count` blocks of a table page. */
 static void apply_blocks(struct store *st, struct shard *sh, const struct fmt_record *rec,
 			 uint32_t i, uint32_t count)
@@ -105,7 +117,10 @@ static void apply_blocks(struct store *st, struct shard *sh, const struct fmt_re
 	} else if (rec->flags & STORE_F_TRIM && rec->ver) {
 		e.slot = SLOT_TRIM;
 	}
-	table_change(st, sh, block, count, &e, rec->type == REC_REPAIR ? TABLE_ALWAYS : 0);
+	if (rec->type == REC_KEEP)
+		apply_keep(st, sh, rec, &e);
+	else
+		table_change(st, sh, block, count, &e, rec->type == REC_REPAIR ? TABLE_ALWAYS : 0);
 }
 
 /* All of the record. */
@@ -124,6 +139,9 @@ static bool has_valid_blocks(const struct store *st, const struct fmt_record *re
 {
 	if (!rec->count || rec->block >= XBD_BLOCKS_END || rec->count > XBD_BLOCKS_END - rec->block)
 		return false;
+	if (rec->type == REC_KEEP)
+		return rec->count == 1 && rec->len == FMT_KEEP_LEN && rec->block < XBD_BOOK_AT &&
+		       (!record_slot(rec) || slots_exists(st, record_slot(rec)));
 	if (!record_slot(rec))
 		return rec->type != REC_WRITE && rec->len == sizeof(*rec);
 	return rec->type != REC_ZERO && rec->count <= XBD_OP_BLOCKS &&
@@ -136,7 +154,8 @@ static void pass_record(struct replay *r, const struct fmt_record *rec)
 	XBD_ASSERT(rec->len >= sizeof(*rec) && r->offset);
 	r->offset += rec->len;
 	r->i++;
-	if (record_slot(rec) && (rec->type == REC_WRITE || rec->type == REC_REPAIR))
+	if (record_slot(rec) &&
+	    (rec->type == REC_WRITE || rec->type == REC_REPAIR || rec->type == REC_KEEP))
 		r->guard += rec->count;
 }
 
@@ -177,7 +196,7 @@ static void verify_data(struct store *st)
 	replay_blocks(st);
 }
 
-/* WRITE, ZERO, REPAIR. True = goes on in verify_data. */
+/* WRITE, ZERO, REPAIR, KEEP. True = goes on in verify_data. */
 static bool replay_change(struct store *st, const struct fmt_record *rec)
 {
 	struct replay *r = &st->recover->replay;
@@ -223,6 +242,28 @@ static void replay_extent(struct store *st, const struct fmt_record *rec)
 	extent_set_live(st, rec->slot);
 }
 
+static void replay_cut(struct store *st, const struct fmt_record *rec)
+{
+	struct shard *sh = shard_find(st, rec->shard);
+	bool adds = rec->block == CUT_ADD || rec->block == CUT_ADD_LATE;
+	uint64_t to;
+
+	if (!sh || rec->block > CUT_UNSEAL || !fmt_is_mapped(st->super)) {
+		drop_record(st, sh);
+		return;
+	}
+	if (st->recover->replay.lsn <= sh->page.gen)
+		return;
+	memcpy(&to, rec->crc, sizeof(to));
+	/* a late cut is gone, but the tables may name what was kept for it */
+	if (adds && !cuts_prepare(st, sh))
+		st->recover->no_memory = true;
+	else if (rec->block == CUT_UNSEAL && sh->cuts)
+		cuts_unseal(st, sh->cuts, rec->ver, to);
+	else if (rec->block != CUT_ADD_LATE || !STORE_RULE(H3_LATE_CUT))
+		cuts_change(st, sh, rec->block, rec->ver, st->recover->replay.lsn);
+}
+
 /* If the record makes a new shard that has got the page of a retired one, the old one goes. */
 static void forget_former(struct store *st, const struct fmt_record *rec)
 {
@@ -256,6 +297,7 @@ static void replay_state(struct store *st, const struct fmt_record *rec)
 	if (rec->type == REC_DROP) {
 		for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++)
 			extent_forget(st, sh, i);
+		cuts_free(st, sh);
 		sh->page.gen = r->lsn;
 	}
 	shard_note_forgotten(st, sh, (uint32_t)rec->ver, (uint32_t)(rec->ver >> 32));
@@ -269,7 +311,11 @@ static bool replay_record(struct store *st, const struct fmt_record *rec)
 	case REC_WRITE:
 	case REC_ZERO:
 	case REC_REPAIR:
+	case REC_KEEP:
 		return replay_change(st, rec);
+	case REC_CUT:
+		replay_cut(st, rec);
+		return false;
 	case REC_EXTENT:
 		replay_extent(st, rec);
 		return false;

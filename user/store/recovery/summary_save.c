@@ -241,7 +241,8 @@ static bool is_whole(const struct store *st)
 {
 	const struct tables *t = st->tables;
 
-	if (t->dropped || t->deltas.busy || st->slots.held || t->map.retired.count)
+	if (st->history.leaked || t->dropped || t->deltas.busy || st->slots.held ||
+	    t->map.retired.count)
 		return false;
 	for (uint32_t i = 0; i < st->tables->end; i++) {
 		const struct extent *x = &t->extents[i];

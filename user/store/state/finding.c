@@ -34,6 +34,8 @@ static void write_place(const struct store_finding *f, char *text, size_t size)
 
 	if (number / 100 == 1)
 		snprintf(text, size, "copy %llu", at);
+	else if (f->kind == FINDING_CUTS_COPY || f->kind == FINDING_CUTS_LOST)
+		snprintf(text, size, "all shards");
 	else if (number / 100 == 2 || f->kind == FINDING_DIRECTORY_COPY ||
 		 f->kind == FINDING_DIRECTORY_LOST)
 		snprintf(text, size, "page %llu", at);

@@ -20,6 +20,8 @@ int shard_alloc(struct store *st)
 
 void shard_free_memory(struct store *st)
 {
+	for (uint32_t i = 0; i < st->shards.end; i++)
+		cuts_free(st, shard_at(st, i));
 	free(st->shards.by_id);
 	free(st->shards.pages);
 }
@@ -80,6 +82,7 @@ void shard_forget(struct store *st, struct shard *sh)
 	XBD_ASSERT(!sh->inflight && list_is_empty(&sh->changes) && !sh->drop);
 	shard_note_forgotten(st, sh, sh->page.shard, sh->page.state.prom);
 	st->shards.by_id[sh->page.shard] = 0;
+	cuts_free(st, sh);
 	*sh = blank;
 }
 
@@ -119,5 +122,7 @@ void shard_demote(struct store *st, struct shard *sh)
 	s->nhist = 0;
 	memset(s->lin, 0, sizeof(s->lin));
 	memset(s->hist, 0, sizeof(s->hist));
+	if (sh->cuts)
+		cuts_lose_seals(st, sh->cuts);
 	sh->dirty = true;
 }

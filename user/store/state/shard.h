@@ -12,6 +12,7 @@
 #include "store/format.h"
 #include "store/store.h"
 
+struct cuts;
 struct txn;
 
 struct shard {
@@ -24,7 +25,8 @@ struct shard {
 	uint32_t inflight;	/* operations that change it */
 	struct list changes;	/* ... these: txn.in_shard. Only while `known` */
 	struct list repairs;	/* REPAIRs among them: txn.in_repairs */
-	struct txn *drop;	/* DROP that waits or is in flight */
+	struct txn *drop;	/* DROP or CUT that waits or is in flight */
+	struct cuts *cuts;	/* NULL = it has no history */
 	struct store_usage usage;
 	struct fmt_shard page; /* ext[] may name extents that are not live yet */
 };
@@ -64,6 +66,8 @@ void shard_demote(struct store *st, struct shard *sh);
 /* True = started or ended; false = no space now, try again later. */
 bool shard_start_state(struct store *st, struct store_op *op);
 bool shard_start_drop(struct store *st, struct store_op *op);
+/* `op` becomes sh->drop: it waits for all earlier changes, and later ones wait for it. */
+bool shard_start_alone(struct store *st, struct shard *sh, struct store_op *op);
 /* All earlier changes of the shard have ended. */
 bool shard_log_drop(struct store *st, struct txn *t);
 

@@ -171,6 +171,10 @@ struct frame *cache_change(struct store *st, uint32_t ext, uint32_t page)
 	struct tables *t = st->tables;
 	struct frame *f = cache_find(st, ext, page);
 
+	if (f && f->frozen && STORE_RULE(H1_FROZEN))
+		return NULL;
+	if (st->history.list_bytes > HISTORY_LIST_BYTES && keep_cuts(st, ext))
+		return NULL;
 	if (f && f->counted)
 		return f;
 	if (t->changed == t->changed_max || (f && f->reading))
@@ -195,6 +199,7 @@ void cache_forget(struct store *st, uint32_t ext, uint32_t page)
 	if (!f)
 		return;
 	XBD_ASSERT(!f->reading && !f->waking);
+	keep_free_list(st, f);
 	t->changed -= f->counted;
 	f->counted = f->changed = false;
 	if (list_is_linked(&f->busy))
@@ -350,6 +355,15 @@ void cache_set_busy(struct store *st, struct frame *f)
 	t->reads += f->reading;
 }
 
+void cache_freeze(struct store *st, struct frame *f)
+{
+	XBD_ASSERT(list_is_linked(&f->busy) && !f->reading);
+	delta_fold(st, &f->deltas, f->ext, f->page, cache_page(st, f));
+	cache_page(st, f)->lsn = st->journal.durable;
+	f->copied = false;
+	f->frozen = true;
+}
+
 void cache_end_batch(struct store *st)
 {
 	struct tables *t = st->tables;
@@ -358,6 +372,7 @@ void cache_end_batch(struct store *st)
 	while ((f = LIST_FIRST(struct frame, &t->busy, busy))) {
 		XBD_ASSERT(!f->reading);
 		list_remove(&f->busy);
+		f->frozen = false;
 		if (f->changed)
 			continue;
 		t->changed -= f->counted;

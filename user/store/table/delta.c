@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Deltas: changes of blocks whose table page is not in memory. Those of a page are a list, the
- * newest first. A block has at most one delta of its own in it; longer ones are of zeroes.
+ * newest first. A block has at most one delta of its own in it; longer ones are of zeroes. In a
+ * shard with history it may have several: they are folded in order, as if each had met its page.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -156,11 +157,81 @@ static void put_zeroes(struct store *st, uint32_t *head, uint32_t ext, uint32_t 
 	add(st, head, new);
 }
 
+/* With nothing but a higher version on the same side of all cuts, `new` can take the place of `d`.
+ */
+static bool may_replace(const struct cuts *c, const struct delta *d, const struct delta *new)
+{
+	return d->first == new->first && d->count == new->count && !d->always && !new->always &&
+	       d->packed.ver < new->packed.ver &&slot_is_real(delta_entry(d).slot) ==
+		       slot_is_real(delta_entry(new).slot) &&
+	       !(c && cuts_between(c, d->packed.ver, new->packed.ver));
+}
+
+/* Regions count one slot for all deltas of a block, however many cuts lie between them. */
+static void put_ordered(struct store *st, uint32_t *head, uint32_t ext, uint32_t in,
+			const struct delta *new)
+{
+	const struct entry e = delta_entry(new);
+	struct delta last = *new;
+	bool newest = true;
+
+	for (uint32_t no = *head; no && !last.uncounted; no = delta_at(st, no)->next) {
+		struct delta *d = delta_at(st, no);
+
+		if (d->first >= new->first + new->count ||
+		    d->first + max_u64(d->count, 1) <= new->first)
+			continue;
+		if (newest && d->ordered && may_replace(keep_cuts(st, ext), d, new)) {
+			region_name_slot(st, ext, in, e.slot);
+			region_forget_slot(st, ext, in, delta_entry(d).slot, false, new->trim);
+			delta_set_entry(d, &e);
+			d->final |= new->final;
+			d->trim |= new->trim;
+			return;
+		}
+		if (!slot_is_real(e.slot))
+			break;
+		newest = false;
+		last.uncounted = d->count && slot_is_real(delta_entry(d).slot);
+	}
+	last.ordered = true;
+	if (!last.uncounted)
+		region_name_slot(st, ext, in, e.slot);
+	add(st, head, &last);
+}
+
+/* A REMOVE has its upper end where others have slot and checksum. */
+void delta_put_item(struct store *st, uint32_t *head, const struct fmt_kept *k)
+{
+	struct delta d = {.first = k->entry, .ordered = true, .kept = k->kind & 3};
+
+	delta_set_entry(&d, &(struct entry){k->slot, k->crc, k->ver});
+	if (k->kind == KEPT_REMOVE)
+		d.packed = (struct fmt_entry){(uint32_t)k->cut, (uint32_t)(k->cut >> 32), k->ver};
+	add(st, head, &d);
+}
+
+static void keep_delta(struct store *st, const struct keeper *to, const struct delta *d)
+{
+	const struct entry e = delta_entry(d);
+	struct fmt_kept k = {e.ver, e.slot, .crc = e.crc, .entry = d->first, .kind = d->kept};
+
+	if (d->kept == KEPT_REMOVE) {
+		k.cut = (uint64_t)d->packed.crc << 32 | d->packed.slot;
+		k.slot = k.crc = 0;
+	}
+	keep_item(st, to, &k);
+}
+
 void delta_put(struct store *st, uint32_t *head, uint32_t ext, uint32_t page, const struct delta *d)
 {
 	uint32_t in = page * fmt_entries(st->super) + d->first;
 
 	XBD_ASSERT(d->count && d->first + d->count <= fmt_entries(st->super));
+	if (keep_cuts(st, ext) || (*head && delta_at(st, *head)->ordered)) {
+		put_ordered(st, head, ext, in, d);
+		return;
+	}
 	if (d->count > 1) {
 		put_zeroes(st, head, ext, page, d);
 		return;
@@ -214,47 +285,50 @@ static bool is_winner(const struct delta *d, const struct entry *old)
 	return d->final || d->packed.ver > old->ver;
 }
 
-static void fold_one(struct store *st, const struct delta *d, uint32_t ext, uint32_t page,
+/* With a log, `t` is a copy and nothing else changes. */
+static void fold_one(struct store *st, const struct delta *d, const struct keeper *to,
 		     struct fmt_table *t)
 {
 	const struct entry e = delta_entry(d);
 
+	if (!d->count)
+		keep_delta(st, to, d);
 	for (uint32_t i = d->first; i < d->first + d->count; i++) {
-		uint32_t in = page * fmt_entries(st->super) + i;
+		uint32_t in = to->page * fmt_entries(st->super) + i;
 		const struct entry old = entry_get(st->super, t, i);
+		bool wins = is_winner(d, &old), kept = wins && slot_is_same(old.slot, e.slot);
+		const struct entry *loser = wins ? &old : &e;
 
-		if (!is_winner(d, &old)) {
-			region_forget_slot(st, ext, in, e.slot, false, false);
+		if (wins)
+			entry_set(st->super, t, i, &e);
+		kept |= to->cuts && keep_loser(st, to, i, loser, wins ? e.ver : old.ver, !wins);
+		if (to->log)
 			continue;
-		}
-		entry_set(st->super, t, i, &e);
-		region_forget_slot(st, ext, in, old.slot, slot_is_same(old.slot, e.slot), d->trim);
+		if (d->uncounted)
+			region_name_slot(st, to->ext, in, e.slot);
+		region_forget_slot(st, to->ext, in, loser->slot, kept, wins && d->trim);
 	}
 }
 
 void delta_fold(struct store *st, uint32_t *head, uint32_t ext, uint32_t page, struct fmt_table *t)
 {
+	const struct keeper to = {keep_cuts(st, ext), ext, page};
+
 	turn_round(st, head);
 	while (*head) {
-		fold_one(st, delta_at(st, *head), ext, page, t);
+		fold_one(st, delta_at(st, *head), &to, t);
 		take_out(st, head);
 	}
 }
 
-void delta_show(struct store *st, uint32_t *head, struct fmt_table *copy)
+void delta_show(struct store *st, uint32_t *head, struct fmt_table *copy, const struct keeper *to)
 {
+	struct items unused = {0};
+	const struct keeper nothing = {.log = &unused};
+
 	turn_round(st, head);
-	for (uint32_t no = *head; no; no = delta_at(st, no)->next) {
-		const struct delta *d = delta_at(st, no);
-		const struct entry e = delta_entry(d);
-
-		for (uint32_t i = d->first; i < d->first + d->count; i++) {
-			const struct entry old = entry_get(st->super, copy, i);
-
-			if (is_winner(d, &old))
-				entry_set(st->super, copy, i, &e);
-		}
-	}
+	for (uint32_t no = *head; no; no = delta_at(st, no)->next)
+		fold_one(st, delta_at(st, no), to ? to : &nothing, copy);
 	turn_round(st, head);
 }
 

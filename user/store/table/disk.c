@@ -100,6 +100,19 @@ static bool is_before(const struct table_cursor *c, const struct table_cursor *e
 	return c->ext < end->ext || (c->ext == end->ext && c->page < end->page);
 }
 
+bool table_find_changed(const struct store *st, struct table_cursor *c,
+			const struct table_cursor *end)
+{
+	return find_next(st, c) && is_before(c, end);
+}
+
+void table_freeze_batch(struct store *st, const struct shard *sh)
+{
+	LIST_FOR_EACH (struct frame, f, &st->tables->busy, busy)
+		if (!f->reading && !f->frozen && st->tables->extents[f->ext].shard == sh->index + 1)
+			cache_freeze(st, f);
+}
+
 bool table_settle_batch(struct store *st, const struct table_cursor *first,
 			const struct table_cursor *end)
 {
@@ -116,19 +129,22 @@ static void copy_contents(struct store *st, uint32_t ext, uint32_t page, uint32_
 	struct extent *x = &st->tables->extents[ext];
 	struct frame *f = cache_find(st, ext, page);
 
-	if (!f) {
+	/* a frame that the page has got since it was gathered may hold history that is not written
+	 */
+	if (!f || (keep_cuts(st, ext) && !list_is_linked(&f->busy) && page_is_known(x, page))) {
 		page_make(st, x, page, to);
 		to->lsn = st->checkpoint.next_lsn; /* it has got deltas since, perhaps */
 		return;
 	}
 	XBD_ASSERT(!f->reading);
 	cache_set_busy(st, f);
-	if (f->deltas && STORE_RULE(DELTA_FOLD)) {
+	if (f->deltas && !f->frozen && STORE_RULE(DELTA_FOLD)) {
 		delta_fold(st, &f->deltas, ext, page, cache_page(st, f));
 		f->copied = false;
 	}
 	memcpy(to, cache_page(st, f), FMT_PAGE);
-	to->lsn = STORE_RULE(PAGE_LSN) ? st->journal.durable : st->journal.next_lsn - 1;
+	if (!f->frozen || !STORE_RULE(H1_FROZEN))
+		to->lsn = STORE_RULE(PAGE_LSN) ? st->journal.durable : st->journal.next_lsn - 1;
 	if (copy == 1) {
 		bitmap_clear(x->uneven, page);
 		bitmap_clear(x->empty, page);
@@ -200,7 +216,7 @@ static bool is_empty_page(const struct store *st, const struct fmt_table *t)
 		if (e.ver || e.slot || e.crc)
 			return false;
 	}
-	return true;
+	return !t->history.pages;
 }
 
 static void note_lsn(struct store *st, uint32_t ext, uint32_t page, uint64_t lsn)

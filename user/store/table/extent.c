@@ -62,7 +62,8 @@ void table_end_close(struct store *st)
 	for (uint32_t i = 0; i < st->shards.end; i++)
 		if (shard_at(st, i)->known && shard_state_has_book(&shard_at(st, i)->page.state))
 			return;
-	if (fmt_is_mapped(st->super) && !t->map.dirty) {
+	if (fmt_is_mapped(st->super) && !t->map.dirty && !st->history.shards &&
+	    !st->super->cuts.pages) {
 		st->super->version -= FMT_VERSION_MAPPED;
 		st->super->dir = (struct fmt_dir_name){0};
 	}
@@ -204,6 +205,7 @@ void extents_drop(struct store *st, struct shard *sh)
 		 * write them does not stop half way */
 		x->shard = x->swept = 0;
 		x->live = false;
+		x->had_cuts = sh->cuts;
 		memset(x->dirty, 0, sizeof(x->dirty));
 		t->map.dirty |= extent_is_mapped(st, ext - 1);
 		x->next = t->dropped;
@@ -211,12 +213,17 @@ void extents_drop(struct store *st, struct shard *sh)
 	}
 }
 
-/* Does an entry or a delta of the page name a slot? */
+/* May an entry, a delta or the history of the page name a slot? */
 static bool names_slots(const struct store *st, uint32_t ext, uint32_t page)
 {
+	const struct extent *x = &st->tables->extents[ext];
 	const uint8_t *data = &st->tables->region_data[(uint64_t)ext * FMT_EXT_REGIONS];
 	uint32_t first = page * fmt_entries(st->super), end = first + fmt_entries(st->super);
 
+	if (x->had_cuts && (!page_is_known(x, page) || cache_find(st, ext, page)))
+		return true;
+	if (*cache_deltas(st, ext, page) && fmt_is_mapped(st->super))
+		return true;
 	for (uint32_t r = first / XBD_REGION_BLOCKS; r <= (end - 1) / XBD_REGION_BLOCKS; r++)
 		if (data[r])
 			return true;
@@ -243,14 +250,19 @@ static bool sweep_page(struct store *st, uint32_t ext, uint32_t page)
 	struct fmt_table *t;
 
 	XBD_ASSERT(!st->tables->extents[ext].shard);
-	if (f && f->reading)
+	if (f && (f->reading || f->merging))
 		return false;
 	if (names_slots(st, ext, page)) {
 		f = get_frame(st, ext, page);
 		if (!f)
 			return false;
 		t = cache_page(st, f);
+		if (t->history.pages && st->history.sweeping)
+			return false;
+		if (t->history.pages)
+			keep_drop_chain(st, &t->history);
 		delta_fold(st, &f->deltas, ext, page, t);
+		keep_drop_list(st, f);
 		for (uint32_t i = 0; i < per; i++)
 			region_forget_slot(st, ext, page * per + i, entry_get(st->super, t, i).slot,
 					   false, true);
@@ -296,7 +308,7 @@ void extents_sweep(struct store *st, uint32_t pages)
 
 bool extents_are_dropped(const struct store *st)
 {
-	return st->tables->dropped;
+	return st->tables->dropped || st->history.sweeping;
 }
 
 /* --- thin storage --- */

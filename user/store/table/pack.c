@@ -97,6 +97,13 @@ static void set_packed(struct store *st, uint32_t ext, uint32_t page, struct fra
 		f->changed = false;
 }
 
+/* Only a placed page can name a chain. */
+static bool may_have_history(const struct store *st, const struct frame *f)
+{
+	return f->frozen || f->history || cache_page(st, f)->history.pages ||
+	       (f->deltas && keep_cuts(st, f->ext));
+}
+
 bool map_settle_page(struct store *st, uint32_t ext, uint32_t page)
 {
 	struct extent *x = &st->tables->extents[ext];
@@ -112,6 +119,10 @@ bool map_settle_page(struct store *st, uint32_t ext, uint32_t page)
 	}
 	if (p->placed && changing && STORE_RULE(MAP_RESERVE))
 		return true;
+	if (f && keep_cuts(st, ext) && !list_is_linked(&f->busy))
+		f = NULL; /* it has got the frame since it was gathered */
+	if (f && may_have_history(st, f))
+		return p->placed || place(st, ext, page);
 	if (f) {
 		cache_set_busy(st, f);
 		delta_fold(st, &f->deltas, ext, page, cache_page(st, f));

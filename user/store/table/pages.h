@@ -43,20 +43,27 @@ struct extent {
 							   * this one */
 	uint64_t second_first[PAGE_BITS]; /* bit per page: its second copy is written first */
 	uint64_t uneven[PAGE_BITS];	  /* bit per page: only the copy written last counts */
-	uint64_t empty[PAGE_BITS];  /* bit per page: nothing was written there; it is not read */
-	uint64_t lost[PAGE_BITS];   /* bit per page: opening found no valid copy; it is not read */
-	uint64_t packed[PAGE_BITS]; /* bit per page: it is made from its runs (map.h) */
-	uint64_t bad[8];	    /* bit per region: holds or held a bad block */
+	uint64_t empty[PAGE_BITS];   /* bit per page: nothing was written there; it is not read */
+	uint64_t lost[PAGE_BITS];    /* bit per page: opening found no valid copy; it is not read */
+	uint64_t packed[PAGE_BITS];  /* bit per page: it is made from its runs (map.h) */
+	uint64_t compact[PAGE_BITS]; /* bit per page: the next checkpoint compacts its chain */
+	uint64_t severed[PAGE_BITS]; /* bit per page: opening has given up its chain */
+	bool had_cuts;		     /* of a dropped shard: its pages may name chains */
+	uint64_t bad[8];	     /* bit per region: holds or held a bad block */
 };
 
 /* Blocks of a table page became an entry: delta_entry(). */
 struct delta {
 	uint32_t next; /* older one of the page: number + 1 */
 	uint8_t first, count;
-	bool final : 1;	 /* whatever the page says */
-	bool trim : 1;	 /* the slots that they had are discarded */
-	bool marked : 1; /* the slot is the page's own: only what is said of it changed */
-	uint8_t high;	 /* of the slot, as in a table page */
+	bool final : 1;	    /* whatever the page says */
+	bool trim : 1;	    /* the slots that they had are discarded */
+	bool marked : 1;    /* the slot is the page's own: only what is said of it changed */
+	bool always : 1;    /* it may lower the version */
+	bool ordered : 1;   /* of a shard with history: so are all newer ones of the page */
+	bool uncounted : 1; /* by its region, because an older delta of the block is */
+	uint8_t kept : 2;   /* count 0: it is an item for the history, of this enum fmt_kept_kind */
+	uint8_t high;	    /* of the slot, as in a table page */
 	struct fmt_entry packed;
 };
 
@@ -91,20 +98,23 @@ struct deltas {
 
 /* A place in memory for a table page. */
 struct frame {
-	struct disk_op io;     /* first: its done finds the frame */
-	struct list waiting;   /* struct table_wait. Only while the page is being read */
-	struct list_node busy; /* tables.busy */
-	uint32_t ext;	       /* NO_EXTENT = free */
-	uint32_t deltas;       /* newest one: number + 1; of a released frame: the next one */
+	struct disk_op io;	       /* first: its done finds the frame */
+	struct list waiting;	       /* struct table_wait. Only while the page is being read */
+	struct list_node busy;	       /* tables.busy */
+	struct frame_history *history; /* NULL = nothing is kept that its chain lacks */
+	uint32_t ext;		       /* NO_EXTENT = free */
+	uint32_t deltas; /* newest one: number + 1; of a released frame: the next one */
 	uint8_t page;
 	uint8_t copy; /* the one that is being read: the scrub may change which one is next */
 	bool reading;
-	bool again;   /* the other copy is being read */
-	bool waking;  /* those that wait for it are being called */
-	bool used;    /* since the search for a frame came by */
-	bool counted; /* in tables.changed, until the checkpoint has written it */
-	bool changed; /* since the copy written last */
-	bool copied;  /* not changed since the copy written first */
+	bool again;	  /* the other copy is being read */
+	bool waking;	  /* those that wait for it are being called */
+	bool used;	  /* since the search for a frame came by */
+	bool counted;	  /* in tables.changed, until the checkpoint has written it */
+	bool changed;	  /* since the copy written last */
+	bool copied;	  /* not changed since the copy written first */
+	bool frozen : 1;  /* until the checkpoint has written it; its header has its LSN */
+	bool merging : 1; /* the checkpoint replaces its chain */
 };
 
 struct tables {
@@ -148,6 +158,25 @@ int table_grow(struct store *st, uint32_t count);
 /* From now on not all pages fit into the cache. 0 or -ENOMEM. */
 int table_limit_cache(struct store *st);
 
+/* --- keep.c --- */
+/* Where the history of a page goes: to the list of its frame, or only to `log`. */
+struct keeper {
+	struct cuts *cuts; /* NULL = nothing is kept */
+	uint32_t ext, page;
+	struct items *log;
+};
+/* NULL = the extent's shard has no history, or was dropped. */
+struct cuts *keep_cuts(const struct store *st, uint32_t ext);
+/* Entry `i` has version `winner` instead; `late`: it had that before. True = the loser is kept,
+ * with its slot. to->cuts is not NULL. */
+bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const struct entry *loser,
+		uint64_t winner, bool late);
+void keep_item(struct store *st, const struct keeper *to, const struct fmt_kept *k);
+void keep_free_list(struct store *st, struct frame *f);
+/* Of a dropped shard: these free the slots, too. One chain at a time: history.sweeping. */
+void keep_drop_list(struct store *st, struct frame *f);
+void keep_drop_chain(struct store *st, const struct fmt_link *chain);
+
 /* --- extent.c --- */
 /* The number of an unused mapped extent; table_grow has made sure that there is one. */
 uint32_t extent_take_number(struct store *st);
@@ -180,8 +209,10 @@ bool delta_find(const struct store *st, uint32_t head, uint32_t i, struct entry 
 bool delta_are_many(const struct store *st, uint32_t head);
 /* Changes the page as the deltas say, which are gone then. */
 void delta_fold(struct store *st, uint32_t *head, uint32_t ext, uint32_t page, struct fmt_table *t);
-/* The same on a copy: nothing else changes. */
-void delta_show(struct store *st, uint32_t *head, struct fmt_table *copy);
+/* The same on a copy: nothing else changes. `to`, unless NULL, has a log for what would be kept. */
+void delta_show(struct store *st, uint32_t *head, struct fmt_table *copy, const struct keeper *to);
+/* An item for the history waits in line with the changes of the page. */
+void delta_put_item(struct store *st, uint32_t *head, const struct fmt_kept *k);
 void delta_free_all(struct store *st, uint32_t *head);
 
 /* --- cache.c --- */
@@ -208,6 +239,8 @@ void cache_forget(struct store *st, uint32_t ext, uint32_t page);
 void cache_wait(struct store *st, uint32_t ext, uint32_t page, struct table_wait *w);
 /* The frame belongs to the checkpoint's batch. */
 void cache_set_busy(struct store *st, struct frame *f);
+/* Folds the deltas of a busy frame. Until the end of the batch all changes are deltas. */
+void cache_freeze(struct store *st, struct frame *f);
 void cache_end_batch(struct store *st);
 /* Contents of a page without the disk: empty, lost or packed ones. */
 static inline bool page_is_known(const struct extent *x, uint32_t page)

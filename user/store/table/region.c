@@ -73,6 +73,22 @@ uint32_t table_count_data(const struct store *st, const struct shard *sh, uint32
 	return blocks;
 }
 
+bool table_holds_above(const struct store *st, const struct shard *sh, uint64_t ver)
+{
+	uint32_t per = fmt_ext_regions(st->super), end = XBD_BOOK_AT / XBD_REGION_BLOCKS;
+
+	for (uint32_t first = 0; first < end; first += per) {
+		uint32_t ext = sh->page.ext[first / per], n = min_u64(per, end - first);
+		const uint64_t *highest =
+			&st->tables->region_highest[region_of(ext ? ext - 1 : 0, 0)];
+
+		for (uint32_t r = 0; ext && r < n; r++)
+			if (highest[r] > ver)
+				return true;
+	}
+	return false;
+}
+
 void region_clear(struct store *st, uint32_t ext)
 {
 	uint64_t first = region_of(ext, 0);

@@ -283,21 +283,24 @@ static void note_change(struct store *st, uint32_t ext, uint32_t in, const struc
 		recount_region(st, ext, region);
 }
 
-/* Entry `i` of page `page`, which is `t`, becomes `e`. */
-static void set_entry(struct store *st, uint32_t ext, uint32_t page, struct fmt_table *t,
-		      uint32_t i, const struct entry *e, unsigned how)
+/* Entry `i` of the page, which is `t`, becomes `e`. */
+static void set_entry(struct store *st, const struct keeper *to, struct fmt_table *t, uint32_t i,
+		      const struct entry *e, unsigned how)
 {
 	const struct entry was = entry_get(st->super, t, i);
-	uint32_t in = page * fmt_entries(st->super) + i;
+	uint32_t ext = to->ext, in = to->page * fmt_entries(st->super) + i;
 	bool same = slot_is_same(was.slot, e->slot);
 
 	region_name_slot(st, ext, in, e->slot);
 	if (!(how & TABLE_ALWAYS) && e->ver <= was.ver) {
-		st->counters.superseded += st->phase != PHASE_OPENING;
-		region_forget_slot(st, ext, in, e->slot, same, false);
+		bool kept = to->cuts && keep_loser(st, to, i, e, was.ver, true);
+
+		st->counters.superseded += st->phase != PHASE_OPENING && !kept;
+		region_forget_slot(st, ext, in, e->slot, same || kept, false);
 		return;
 	}
 	entry_set(st->super, t, i, e);
+	same |= to->cuts && keep_loser(st, to, i, &was, e->ver, false);
 	region_forget_slot(st, ext, in, was.slot, same, how & TABLE_TRIM);
 	note_change(st, ext, in, &was, e);
 }
@@ -327,6 +330,7 @@ static void add_delta(struct store *st, uint32_t ext, uint32_t in, uint32_t coun
 		.final = how & TABLE_ALWAYS || is_newest(st, ext, in, count, e->ver),
 		.trim = how & TABLE_TRIM,
 		.marked = how & TABLE_MARK,
+		.always = how & TABLE_ALWAYS,
 	};
 
 	delta_set_entry(&d, e);
@@ -337,29 +341,36 @@ static void add_delta(struct store *st, uint32_t ext, uint32_t in, uint32_t coun
 		note_change(st, ext, i, &unknown, e);
 }
 
-/* `count` blocks from `in` on, all in one page. */
-static void change_page(struct store *st, uint32_t ext, uint32_t in, uint32_t count,
-			const struct entry *e, unsigned how)
+/* The page, without deltas, if it may be changed in memory; NULL = a delta has to do. */
+static struct fmt_table *begin_change(struct store *st, uint32_t ext, uint32_t page)
 {
-	uint32_t page = in / fmt_entries(st->super), first = in % fmt_entries(st->super);
 	struct frame *f = cache_change(st, ext, page);
-	struct fmt_table *t;
 
 	bitmap_set(st->tables->extents[ext].dirty, page);
 	if (st->phase == PHASE_OPENING)
 		map_reserve_page(st, ext, page);
 	st->tables->changes++;
-	if (!f) {
-		add_delta(st, ext, in, count, e, how);
-		return;
-	}
-	t = cache_page(st, f);
+	if (!f)
+		return NULL;
 	if (f->deltas)
-		delta_fold(st, &f->deltas, ext, page, t);
-	for (uint32_t i = 0; i < count; i++)
-		set_entry(st, ext, page, t, first + i, e, how);
+		delta_fold(st, &f->deltas, ext, page, cache_page(st, f));
 	f->changed = true;
 	f->copied = false;
+	return cache_page(st, f);
+}
+
+/* `count` blocks from `in` on, all in one page. */
+static void change_page(struct store *st, uint32_t ext, uint32_t in, uint32_t count,
+			const struct entry *e, unsigned how)
+{
+	uint32_t page = in / fmt_entries(st->super), first = in % fmt_entries(st->super);
+	const struct keeper to = {keep_cuts(st, ext), ext, page};
+	struct fmt_table *t = begin_change(st, ext, page);
+
+	if (!t)
+		add_delta(st, ext, in, count, e, how);
+	for (uint32_t i = 0; t && i < count; i++)
+		set_entry(st, &to, t, first + i, e, how);
 }
 
 void table_change(struct store *st, struct shard *sh, uint32_t block, uint32_t count,
@@ -380,12 +391,47 @@ void table_change(struct store *st, struct shard *sh, uint32_t block, uint32_t c
 	}
 }
 
-bool table_mark(struct store *st, struct shard *sh, uint32_t block, bool bad)
+static bool has_room_for_mark(const struct store *st)
 {
 	const struct deltas *d = &st->tables->deltas;
+
+	return st->tables->all_fit || st->read_only || d->busy + d->reserved < d->max;
+}
+
+static void add_item(struct store *st, const struct shard *sh, uint32_t block, struct fmt_kept k)
+{
+	uint32_t ext = extent_of(st, sh, block) - 1, in = block_in_extent(st, block);
+	const struct keeper to = {sh->cuts, ext, in / fmt_entries(st->super)};
+
+	k.entry = (uint8_t)(in % fmt_entries(st->super));
+	if (begin_change(st, ext, to.page))
+		keep_item(st, &to, &k);
+	else
+		delta_put_item(st, cache_deltas(st, ext, to.page), &k);
+}
+
+void table_keep(struct store *st, struct shard *sh, uint32_t block, uint64_t cut,
+		const struct entry *e)
+{
+	add_item(st, sh, block, (struct fmt_kept){.ver = e->ver, .cut = cut, .kind = KEPT_REMOVE});
+	if (e->ver)
+		add_item(st, sh, block,
+			 (struct fmt_kept){e->ver, e->slot, .crc = e->crc, .kind = KEPT_PUT});
+}
+
+bool table_mark_kept(struct store *st, struct shard *sh, uint32_t block, const struct entry *e)
+{
+	if (!has_room_for_mark(st))
+		return false;
+	add_item(st, sh, block, (struct fmt_kept){e->ver, e->slot, .kind = KEPT_MARK});
+	return true;
+}
+
+bool table_mark(struct store *st, struct shard *sh, uint32_t block, bool bad)
+{
 	struct entry e = table_get(st, sh, block);
 
-	if (!st->tables->all_fit && !st->read_only && d->busy + d->reserved >= d->max)
+	if (!has_room_for_mark(st))
 		return false;
 	XBD_ASSERT(slot_is_real(e.slot) && bad == !(e.slot & SLOT_BAD));
 	e.slot ^= SLOT_BAD;
@@ -398,7 +444,9 @@ bool table_mark(struct store *st, struct shard *sh, uint32_t block, bool bad)
 uint32_t table_reserve(struct store *st, const struct store_op *op)
 {
 	struct deltas *d = &st->tables->deltas;
-	uint32_t n = op_has_data(op) ? op->count : op->count / fmt_entries(st->super) + 2;
+	uint32_t n = op_has_data(op) && op->kind != STORE_KEEP
+			     ? op->count
+			     : op->count / fmt_entries(st->super) + 2;
 
 	if (st->tables->all_fit)
 		return 1;

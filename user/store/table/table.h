@@ -8,6 +8,7 @@
  *   disk.c     pages written by checkpoints; pages read when a store is opened
  *   extent.c   table extents: taken by shards that grow, given back by shards that are dropped
  *   table.c    entries: what a block is, and its changes
+ *   keep.c     versions that lose, but that a cut sees
  *   cache.c    the pages that are in memory
  *   delta.c    changes of blocks whose pages are not
  *   region.c   what is known of each region of 64 blocks
@@ -69,6 +70,13 @@ void table_change(struct store *st, struct shard *sh, uint32_t block, uint32_t c
 		  const struct entry *e, unsigned how);
 /* The block, which is known, is damaged or is not; false = there was no memory to note that. */
 bool table_mark(struct store *st, struct shard *sh, uint32_t block, bool bad);
+/* The view of `cut` gets `e`, and loses all versions between the two. Reserved like a change. */
+void table_keep(struct store *st, struct shard *sh, uint32_t block, uint64_t cut,
+		const struct entry *e);
+/* The kept version `e` is damaged; false = there was no memory to note that. */
+bool table_mark_kept(struct store *st, struct shard *sh, uint32_t block, const struct entry *e);
+/* May a block below the book have a higher version? */
+bool table_holds_above(const struct store *st, const struct shard *sh, uint64_t ver);
 /* Memory for all changes of an operation; 0 = not now, a checkpoint will free some. */
 uint32_t table_reserve(struct store *st, const struct store_op *op);
 void table_unreserve(struct store *st, uint32_t count);
@@ -175,6 +183,11 @@ uint64_t table_start_checkpoint(struct store *st);
  */
 bool table_gather_batch(struct store *st, struct table_cursor *end, struct table_wait *w);
 bool table_is_end(const struct store *st, const struct table_cursor *c);
+/* Moves on to the next of these pages in front of `end`. False = there is none. */
+bool table_find_changed(const struct store *st, struct table_cursor *c,
+			const struct table_cursor *end);
+/* The shard gets its first cut: its pages in the batch are written as they are now. */
+void table_freeze_batch(struct store *st, const struct shard *sh);
 /* Decides where the mapped pages of the batch go. False = there is no space for them. */
 bool table_settle_batch(struct store *st, const struct table_cursor *first,
 			const struct table_cursor *end);

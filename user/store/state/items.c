@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Growing arrays and tasks, for history (history/history.h). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "store/internal.h"
+
+void items_add(struct items *l, const union fmt_item *item, uint32_t count)
+{
+	if (!count)
+		return;
+	if (l->count + count > l->max) {
+		uint32_t max = l->count + count + l->count / 2 + 3;
+		union fmt_item *at = realloc(l->at, max * sizeof(*at));
+
+		l->failed |= !at;
+		if (!at)
+			return;
+		l->at = at;
+		l->max = max;
+	}
+	memcpy(&l->at[l->count], item, count * sizeof(*item));
+	l->count += count;
+}
+
+void items_add_kept(struct items *l, const struct fmt_kept *k)
+{
+	const union fmt_item item = {.kept = *k};
+
+	items_add(l, &item, 1);
+}
+
+void items_free(struct items *l)
+{
+	free(l->at);
+	*l = (struct items){0};
+}
+
+void slot_vec_add(struct slot_vec *v, uint64_t slot)
+{
+	if (v->count == v->max) {
+		uint64_t max = v->max + v->max / 2 + 8;
+		uint64_t *at = realloc(v->at, max * sizeof(*at));
+
+		v->failed |= !at;
+		if (!at)
+			return;
+		v->at = at;
+		v->max = max;
+	}
+	v->at[v->count++] = slot;
+}
+
+void slot_vec_free(struct slot_vec *v)
+{
+	free(v->at);
+	*v = (struct slot_vec){0};
+}
+
+void history_post(struct store *st, struct table_wait *task)
+{
+	list_append(&st->history.ready, &task->node);
+}
+
+void history_post_all(struct store *st, struct list *tasks)
+{
+	list_append_all(&st->history.ready, tasks);
+}
+
+void history_run(struct store *st)
+{
+	struct history *h = &st->history;
+	struct table_wait *task;
+
+	if (h->running)
+		return;
+	h->running = true;
+	while ((task = LIST_FIRST(struct table_wait, &h->ready, node))) {
+		list_remove(&task->node);
+		task->go(st, task);
+	}
+	h->running = false;
+}

@@ -12,6 +12,7 @@
  *   survey                            collects what health/ diagnoses
  *   manager                           the loop that acts unasked
  *   balance_run                       the same loop for a command: drain, rebalance, replica count
+ *   clone                             makes a clone; pins: releases parents that it no longer needs
  *   encryption                        the keys of encrypted volumes
  *   schedule, snapshot                snapshots are taken, deleted and compared
  *   owner                             a volume's owner changes its book
@@ -29,6 +30,7 @@
  *   cuts                              which replicas have which snapshots
  *   copies                            what the nodes say of the copies of a volume
  *   view_plan, book_records           snapshots and bases, for their readers
+ *   ancestry                          what the books say of clones and parents
  *   book                              a volume's book, read from its stores
  *   plan                              which nodes get the shards of a volume
  *   shards                            making and dropping shards on their nodes

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "cluster/ancestry.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
 #include "cluster/shards.h"
@@ -141,6 +142,8 @@ static int drop_volume(struct cluster *cl, struct deletion *d)
 	 * are asked before the first one drops anything. */
 	if (!err && copies_are_owned(&d->copies))
 		err = refuse_owned(cl, v);
+	if (!err && meta_is_clone(v))
+		err = ancestry_note(cl, v);
 	if (!err && !d->recorded)
 		err = set_intent(cl, INTENT_DELETE, v, "", copies_epoch(&d->copies, 0));
 	if (err)
@@ -176,26 +179,6 @@ static int delete_volume(struct cluster *cl, const struct nodes *nodes, const st
 	free(d.rest.shards);
 	free(d.skipped);
 	copies_free(&d.copies);
-	return err;
-}
-
-int volume_delete(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v, bool force)
-{
-	struct meta_intents intents;
-	struct claim claims[2];
-	int err = claim_whole(cl, claims, v);
-
-	if (err)
-		return err;
-	err = meta_intents_load(cl->meta, &intents);
-	if (err)
-		cluster_fail_meta(cl, err);
-	else
-		err = delete_volume(cl, nodes, v, force,
-				    meta_intents_find(&intents, INTENT_DELETE, &v->uuid));
-	free(intents.at);
-	claim_release(cl, &claims[1]);
-	claim_release(cl, &claims[0]);
 	return err;
 }
 
@@ -306,12 +289,63 @@ static int rename_volume(struct cluster *cl, const struct nodes *nodes, const st
 int volume_rename(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		  const char *name)
 {
+	struct meta_volume renamed = *v;
 	struct claim claims[2];
+	int err;
+
+	snprintf(renamed.name, sizeof(renamed.name), "%s", name);
+	if (meta_is_hidden(v) || meta_is_hidden(&renamed))
+		return cluster_fail(cl, -EINVAL,
+				    "%s is the name of a deleted volume that clones need",
+				    meta_is_hidden(v) ? v->name : name);
+	err = claim_whole(cl, claims, v);
+	if (err)
+		return err;
+	err = rename_volume(cl, nodes, v, name);
+	claim_release(cl, &claims[1]);
+	claim_release(cl, &claims[0]);
+	return err;
+}
+
+static int hide_volume(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+{
+	char name[XBD_NAME_MAX + 1];
+
+	if (meta_is_hidden(v))
+		return 1;
+	meta_hidden_name(v, name);
+	return ancestry_note(cl, v) ?: rename_volume(cl, nodes, v, name) ?: 1;
+}
+
+static int delete_or_hide(struct cluster *cl, const struct nodes *nodes,
+			  const struct meta_volume *v, bool force)
+{
+	struct meta_intents intents;
+	int err = ancestry_is_pinned(cl, nodes, v);
+
+	if (err)
+		return err < 0 ? err : hide_volume(cl, nodes, v);
+	err = meta_intents_load(cl->meta, &intents);
+	if (err)
+		cluster_fail_meta(cl, err);
+	else
+		err = delete_volume(cl, nodes, v, force,
+				    meta_intents_find(&intents, INTENT_DELETE, &v->uuid));
+	free(intents.at);
+	return err;
+}
+
+/* The claim of the book keeps out new pins. */
+int volume_delete(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v, bool force)
+{
+	struct claim claims[2], book = {CLAIM_BOOK, v->uuid};
 	int err = claim_whole(cl, claims, v);
 
 	if (err)
 		return err;
-	err = rename_volume(cl, nodes, v, name);
+	err = (v->has_book ? claim_take(cl, &book, STEP_WAIT_MS) : 0)
+		      ?: delete_or_hide(cl, nodes, v, force);
+	claim_release(cl, &book);
 	claim_release(cl, &claims[1]);
 	claim_release(cl, &claims[0]);
 	return err;

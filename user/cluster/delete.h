@@ -9,7 +9,8 @@
 /*
  * Delete it with its data; the nodes were queried. force: nodes that do not answer are noted and
  * passed over. -XBD_EINUSE: it is exported on this host; -EBUSY: on another one. After other errors
- * it stays in the metadata, and can be deleted again.
+ * it stays in the metadata, and can be deleted again. 1: clones need it, so it was only hidden.
+ * Then, and after the deletion of a clone, pins_review has the rest to do.
  */
 int volume_delete(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v, bool force);
 /* Only while no host has it open. Errors as above. */

@@ -149,6 +149,11 @@ int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, st
 
 	if (!err)
 		err = read_volume(cl, name, v);
+	if (!err && meta_is_hidden(v)) {
+		meta_volume_free(v);
+		return cluster_fail(cl, -EINVAL,
+				    "volume %s was deleted, and is kept only for its clones", name);
+	}
 	if (err || nodes_load(cl, &nodes)) /* the damaged record need not be one of its nodes' */
 		return err;
 	err = compare_with_stores(cl, &nodes, name, timeout_ms, v);

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/minmax.h"
+#include "cluster/manager_clones.h"
 #include "cluster/manager_nodes.h"
 #include "cluster/manager_schedules.h"
 #include "cluster/manager_workers.h"
@@ -31,6 +32,7 @@ struct manager {
 	struct schedulers schedulers;
 	bool active;
 	int64_t swept_ms;
+	struct clone_worker clones;
 	unsigned sweep_after_ms;
 	char said[TOPICS][CLUSTER_WHY_MAX];
 };
@@ -132,6 +134,7 @@ static int act(struct manager *m, const struct cluster_view *w, const struct bal
 			     : "");
 	if (paused) {
 		workers_stop(&m->workers);
+		clone_worker_stop(&m->clones);
 		return 0;
 	}
 	if (balance_check(b, m->cl))
@@ -148,6 +151,7 @@ static int act(struct manager *m, const struct cluster_view *w, const struct bal
 		}
 	pending_settle(m->cl, NULL);
 	sweep(m, w, back);
+	clone_worker_run(&m->clones, &m->workers.stepper, w);
 	return 0;
 }
 
@@ -156,6 +160,7 @@ static void step_down(struct manager *m)
 	workers_stop(&m->workers);
 	schedulers_stop(&m->schedulers);
 	cluster_close(m->cl);
+	clone_worker_stop(&m->clones);
 	m->active = false;
 }
 

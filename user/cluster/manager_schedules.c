@@ -79,7 +79,7 @@ void schedulers_start(struct schedulers *all, const struct stepper *base)
 	if (meta_volume_list(base->cl->meta, &list, &n))
 		return; /* the manager's pass reports it */
 	for (size_t i = 0; i < n; i++)
-		if (list[i].schedules.n)
+		if (list[i].schedules.n && !meta_is_hidden(&list[i]))
 			next = min_u64(next, start_if_due(all, base, &list[i], now));
 	all->next = next == UINT64_MAX ? 0 : next;
 	meta_volume_list_free(list, n);

@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "base/minmax.h"
+#include "cluster/ancestry.h"
 #include "cluster/look_up.h"
 #include "cluster/node.h"
 #include "cluster/reconcile.h"
@@ -266,6 +267,37 @@ static void rebuild_volumes(struct rebuild *r)
 	}
 }
 
+/* Only the books know which volumes are clones, and which were deleted. */
+static int restore_ancestry(struct rebuild *r)
+{
+	struct cluster *cl = r->cl;
+	struct meta_volume *all;
+	size_t n;
+	int err = meta_volume_list(cl->meta, &all, &n);
+
+	if (err)
+		return cluster_fail_meta(cl, err);
+	for (size_t i = 0; i < n; i++) {
+		struct meta_volume v = all[i];
+
+		err = ancestry_restore(cl, &r->nodes, &v, all, n);
+		if (err > 0 && strcmp(v.name, all[i].name)) {
+			all[i].origin = v.origin;
+			cluster_note(cl, "volume %s was deleted, and is kept for its clones as %s",
+				     all[i].name, v.name);
+			err = rename_volume(cl, &all[i], v.name);
+		} else if (err > 0 && (err = meta_volume_put(cl->meta, &v))) {
+			cluster_fail_meta(cl, err);
+		}
+		if (err)
+			cluster_note(cl, "cannot restore the origin of volume %s: %s", v.name,
+				     cl->why);
+		r->failed += err && !r->request->force;
+	}
+	meta_volume_list_free(all, n);
+	return 0;
+}
+
 /* A typing error must not pass for a name that was given. */
 static int check_names_given(struct cluster *cl, const char *list)
 {
@@ -301,8 +333,10 @@ int cluster_rebuild(struct cluster *cl, const struct rebuild_request *request)
 		cluster_fail_meta(cl, err);
 	if (!err)
 		err = ask_stores(&r);
-	if (!err)
+	if (!err) {
 		rebuild_volumes(&r);
+		err = restore_ancestry(&r);
+	}
 	meta_volume_list_free(r.known, r.nknown);
 	holdings_free(&r.holdings);
 	nodes_free(&r.nodes);

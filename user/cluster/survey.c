@@ -193,7 +193,8 @@ static void check_schedules(struct survey *s, const struct meta_volume *v)
 	const struct meta_schedule *late = NULL;
 	struct book_blocks book = {0};
 
-	if (v->schedules.n && !book_read_snapshots(s->cl, &s->nodes, v, &book))
+	if (v->schedules.n && !meta_is_hidden(v) &&
+	    !book_read_snapshots(s->cl, &s->nodes, v, &book))
 		late = schedule_find_overdue(v, &book, (uint64_t)time(NULL));
 	free(book.at);
 	findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);

@@ -96,6 +96,13 @@ static int add_shards(struct cluster *cl, const struct nodes *nodes, struct meta
 	return v->nshards > had ? create_shards(cl, nodes, v, had) : put_volume(cl, nodes, v, had);
 }
 
+int volume_create_claimed(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+			  const char *among)
+{
+	nodes_adopt(cl, nodes);
+	return add_shards(cl, nodes, v, among);
+}
+
 int volume_create(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		  const char *among)
 {
@@ -104,8 +111,7 @@ int volume_create(struct cluster *cl, const struct nodes *nodes, struct meta_vol
 
 	if (err)
 		return err;
-	nodes_adopt(cl, nodes);
-	err = add_shards(cl, nodes, v, among);
+	err = volume_create_claimed(cl, nodes, v, among);
 	claim_release(cl, &claim);
 	return err;
 }

@@ -12,6 +12,9 @@
  */
 int volume_create(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		  const char *among);
+/* The same for the holder of its edit claim. */
+int volume_create_claimed(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
+			  const char *among);
 
 struct volume_growth {
 	uint64_t size; /* bytes */

@@ -202,6 +202,21 @@ static const struct cmd_opt opts_volume_create[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_volume_clone[] = {
+	{"size", "SIZE", OPT_SIZE,
+	 .text = "volume size; default and minimum: that of the snapshot"},
+	{"replicas", "N", OPT_NUMBER, .min = 1, .max = 5,
+	 .text = "number of replicas, 1 to 5; default: as the parent"},
+	{"shard-size", "SIZE", OPT_SIZE,
+	 .text = "unit of placement, a multiple of 128M up to 64G; default: as the parent"},
+	{"nodes", "NODE,...", OPT_TEXT, .text = "place replicas only on these nodes"},
+	{"export", NULL, OPT_FLAG, .text = "export the volume on this host, now and at every boot"},
+	{"witness", "NODE", OPT_NAME, .text = "as for xbd volume create"},
+	{"mode", "majority|in-sync", OPT_TEXT, .text = "as for xbd volume create"},
+	{"min-copies", "N", OPT_NUMBER, .min = 1, .max = 5, .text = "as for xbd volume create"},
+	{NULL},
+};
+
 static const struct cmd_opt opts_volume_resize[] = {
 	{"size", "SIZE", OPT_GROWTH, .required = true,
 	 .text = "new size, or with a leading + the size to add"},

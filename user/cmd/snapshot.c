@@ -5,6 +5,7 @@
 
 #include "base/time.h"
 #include "cluster/claim.h"
+#include "cluster/pins.h"
 #include "cluster/schedule.h"
 #include "cluster/view_plan.h"
 #include "cmd/cli.h"
@@ -71,6 +72,9 @@ static int delete_snapshot(struct cli *c, struct stepper *r, const struct meta_v
 
 	if (is_needed < 0)
 		return cli_result(c, is_needed);
+	if (meta_is_clone(v) &&
+	    (nodes_ask(&c->cluster, (struct nodes *)r->nodes) || pins_review(r, v, false)))
+		cli_note("the parent's snapshot is released later: %s", c->cluster.why);
 	if (c->line.json)
 		return cli_json(json_pack("{s:s, s:s, s:b, s:b}", "volume", v->name, "name", name,
 					  "deleted", true, "still_needed", is_needed));

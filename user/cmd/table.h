@@ -81,6 +81,8 @@ struct cmd_arg {
 	X(manager)                                                                                 \
 	X(witness_run)                                                                             \
 	X(volume_create)                                                                           \
+	X(volume_clone)                                                                            \
+	X(volume_flatten)                                                                          \
 	X(volume_list)                                                                             \
 	X(volume_info)                                                                             \
 	X(volume_resize)                                                                           \
@@ -94,6 +96,7 @@ struct cmd_arg {
 	X(snapshot_create)                                                                         \
 	X(snapshot_list)                                                                           \
 	X(snapshot_delete)                                                                         \
+	X(snapshot_rollback)                                                                       \
 	X(snapshot_verify)                                                                         \
 	X(snapshot_schedule)                                                                       \
 	X(export)                                                                                  \

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "admin/admin.h"
+#include "cluster/ancestry.h"
 #include "cluster/daemons.h"
 #include "cluster/domains.h"
 #include "cmd/cli.h"
@@ -64,26 +65,58 @@ static json_t *volume_json(const struct meta_volume *v)
 			 limits_json(&v->limits), "encrypted", v->encrypted);
 }
 
-static int list_json(const struct meta_volume *v, const int64_t *used, size_t n)
-{
-	json_t *list = json_array();
+/* All volumes, in which a clone's parent has its current name. */
+struct volume_list {
+	struct meta_volume *at;
+	size_t n;
+};
 
-	for (size_t i = 0; i < n; i++) {
-		json_array_append_new(list, volume_json(&v[i]));
-		json_object_set_new(json_array_get(list, i), "used", cli_used_json(used[i]));
-	}
-	return cli_json(json_pack("{s:o}", "volumes", list));
+static const char *name_parent(const struct volume_list *all, const struct meta_volume *v)
+{
+	const struct meta_volume *parent = ancestry_find(all->at, all->n, &v->origin.volume);
+
+	return parent ? parent->name : cli_uuid(&v->origin.volume);
 }
 
-static int list_text(const struct meta_volume *v, const int64_t *used, size_t n)
+static json_t *add_origin(json_t *o, const struct volume_list *all, const struct meta_volume *v)
 {
-	static const char *const heads[] = {"NAME",    ">SIZE",	  ">REPLICAS", "MODE",
-					    ">SHARDS", "CREATED", ">USED",     NULL};
-	struct out *o = out_new(heads);
-	struct xbd_record rec;
-	char date[32];
+	json_object_set_new(o, "origin",
+			    meta_is_clone(v)
+				    ? json_pack("{s:s, s:s, s:s}", "volume", name_parent(all, v),
+						"uuid", cli_uuid(&v->origin.volume), "snapshot",
+						v->origin.snapshot)
+				    : json_null());
+	return o;
+}
+
+static int list_json(struct meta_volume *v, const int64_t *used, size_t n)
+{
+	json_t *list = json_array(), *deleted = json_array();
 
 	for (size_t i = 0; i < n; i++) {
+		json_t *o = add_origin(volume_json(&v[i]), &(struct volume_list){v, n}, &v[i]);
+
+		json_object_set_new(o, "used", cli_used_json(used[i]));
+		json_array_append_new(meta_is_hidden(&v[i]) ? deleted : list, o);
+	}
+	return cli_json(json_pack("{s:o, s:o}", "volumes", list, "deleted", deleted));
+}
+
+static int list_text(struct meta_volume *v, const int64_t *used, size_t n)
+{
+	const char *heads[] = {"NAME",	  ">SIZE", ">REPLICAS", "MODE", ">SHARDS",
+			       "CREATED", ">USED", NULL,	NULL};
+	const char **origin = &heads[sizeof(heads) / sizeof(*heads) - 2];
+	struct xbd_record rec;
+	char date[32];
+	struct out *o;
+
+	for (size_t i = 0; i < n; i++)
+		*origin = meta_is_clone(&v[i]) ? "ORIGIN" : *origin;
+	o = out_new(heads);
+	for (size_t i = 0; i < n; i++) {
+		if (meta_is_hidden(&v[i]))
+			continue;
 		meta_shard_record(&v[i], 0, &rec);
 		date_text(v[i].created, date);
 		out_cell(o, "%s", v[i].name);
@@ -93,8 +126,16 @@ static int list_text(const struct meta_volume *v, const int64_t *used, size_t n)
 		out_cell(o, "%u", v[i].nshards);
 		out_cell(o, "%s", date);
 		out_cell(o, "%s", used[i] < 0 ? "" : cli_cell((uint64_t)used[i]));
+		if (meta_is_clone(&v[i]))
+			out_cell(o, "%s@%s", name_parent(&(struct volume_list){v, n}, &v[i]),
+				 v[i].origin.snapshot);
+		else if (*origin)
+			out_cell(o, "%s", "");
 	}
 	out_print(o, stdout);
+	for (size_t i = 0; i < n; i++)
+		if (meta_is_hidden(&v[i]))
+			cli_note("a deleted volume is kept for its clones as %s", v[i].name);
 	if (!n)
 		puts("no volumes; create one with \"xbd volume create\"");
 	return CMD_OK;
@@ -180,7 +221,8 @@ static void shard_row(struct out *o, const struct meta_volume *v, uint32_t i)
 	out_cell(o, "%s", nodes);
 }
 
-static int info_text(const struct meta_volume *v, const struct volume_view *live)
+static int info_text(const struct meta_volume *v, const struct volume_view *live,
+		     const struct volume_list *all)
 {
 	static const char *const heads[] = {">SHARD", ">AT", ">SIZE", "NODES", NULL};
 	struct out *o = out_new(heads);
@@ -203,6 +245,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 	       v->thin ? ", thin: may be larger than its stores" : "");
 	if (live && live->used >= 0)
 		printf("used        %s in each replica\n", cli_size((uint64_t)live->used));
+	if (meta_is_clone(v))
+		printf("origin      %s@%s\n", name_parent(all, v), v->origin.snapshot);
 	printf("replicas    %u\n", v->replicas);
 	printf("mode        %s, a write needs at least %u cop%s\n", rec_mode_text(&rec),
 	       rec_least_acks(&rec), rec_least_acks(&rec) == 1 ? "y" : "ies");
@@ -239,6 +283,7 @@ static json_t *info_json(const struct meta_volume *v, const struct survey *s)
 int cmd_volume_info(struct cli *c)
 {
 	struct survey s = {.cl = &c->cluster};
+	struct volume_list all = {0};
 	struct meta_volume v;
 	int err = cli_open(c);
 
@@ -246,6 +291,8 @@ int cmd_volume_info(struct cli *c)
 		return err;
 	if (meta_volume_get(c->cluster.meta, c->line.arg[0], &v))
 		return cli_fail_meta(c);
+	if (meta_is_clone(&v) && meta_volume_list(c->cluster.meta, &all.at, &all.n))
+		all = (struct volume_list){0};
 	(void)daemons_query(&s.daemons, c->conf.run_dir, v.name, "status");
 	survey_daemons(&s);
 	if (survey_query_nodes(&s)) {
@@ -255,13 +302,14 @@ int cmd_volume_info(struct cli *c)
 		survey_check_nodes(&s, &v, false);
 	}
 	if (c->line.json) {
-		err = cli_json(info_json(&v, &s));
+		err = cli_json(add_origin(info_json(&v, &s), &all, &v));
 	} else {
-		err = info_text(&v, s.volumes.at);
+		err = info_text(&v, s.volumes.at, &all);
 		warn_shared_machines(c, &v, 1);
 		status_print_findings(&s.findings);
 	}
 	survey_free(&s);
+	meta_volume_list_free(all.at, all.n);
 	meta_volume_free(&v);
 	return err;
 }

@@ -11,6 +11,7 @@
 #include "cluster/daemons.h"
 #include "cluster/delete.h"
 #include "cluster/pending.h"
+#include "cluster/pins.h"
 #include "cluster/take_over.h"
 #include "cluster/volume.h"
 #include "cmd/map.h"
@@ -198,13 +199,45 @@ static int check_no_snapshots(struct cli *c, const struct nodes *nodes, const st
 	return 0;
 }
 
+static int report_hidden(struct cli *c, const struct meta_volume *v)
+{
+	char name[XBD_NAME_MAX + 1];
+	uint64_t version;
+
+	if (meta_is_hidden(v) &&
+	    meta_volume_version(c->cluster.meta, v->name, &version) != -XBD_ENOTFOUND)
+		return cli_fail(c,
+				"clones still need volume %s: delete or flatten them (see \"xbd "
+				"volume list\"); "
+				"--force releases it from clones that no longer exist",
+				v->name);
+	meta_hidden_name(v, name);
+	unit_disable_volume(v->name, NULL);
+	if (c->line.json)
+		return cli_json(json_pack("{s:s, s:b, s:s*}", "name", v->name, "deleted", true,
+					  "kept_as", meta_is_hidden(v) ? NULL : name));
+	if (meta_is_hidden(v))
+		printf("volume %s: deleted\n", v->name);
+	else
+		printf("volume %s: deleted; what its clones need stays as %s\n", v->name, name);
+	return CMD_OK;
+}
+
 static int delete_volume(struct cli *c, const struct nodes *nodes, struct meta_volume *v)
 {
+	struct stepper r = cli_stepper(c, nodes);
 	int err = check_unmapped(c, v->name) ?: check_no_snapshots(c, nodes, v);
 
 	if (err)
 		return err;
 	err = volume_delete(&c->cluster, nodes, v, cmd_opt(&c->line, "force"));
+	if (err >= 0 && (err || meta_is_clone(v)) &&
+	    pins_review(&r, v, err && cmd_opt(&c->line, "force")))
+		cli_note("some space is freed later: %s", c->cluster.why);
+	if (err >= 0)
+		pins_settle(&r);
+	if (err > 0)
+		return report_hidden(c, v);
 	if (!err)
 		unit_disable_volume(v->name, NULL);
 	if (!cli_result(c, err) && c->line.json)

@@ -10,6 +10,7 @@
 #include "cluster/pending.h"
 #include "cluster/volume.h"
 #include "cmd/unit.h"
+#include "cmd/volume_create.h"
 #include "placement/placement.h"
 
 static int check_options(const struct cli *c, uint64_t size, uint64_t shard_size)
@@ -71,23 +72,25 @@ static int set_mode(const struct cli *c, struct meta_volume *v)
 	return set_min_copies(c, v, v->mode == XBD_MODE_IN_SYNC);
 }
 
-static int read_options(struct cli *c, struct meta_volume *v)
+int create_read_options(struct cli *c, struct meta_volume *v, const char *name,
+			const struct meta_volume *like)
 {
-	uint64_t shard_size = cmd_opt_size(&c->line, "shard-size", PLACE_SHARD_MAX);
+	uint64_t shard_size =
+		cmd_opt_size(&c->line, "shard-size", (uint64_t)like->shard_blocks * XBD_BLOCK_SIZE);
 	int err;
 
 	*v = (struct meta_volume){
-		.size = cmd_opt_size(&c->line, "size", 0),
-		.replicas = (uint32_t)cmd_opt_number(&c->line, "replicas", 3),
+		.size = cmd_opt_size(&c->line, "size", like->size),
+		.replicas = (uint32_t)cmd_opt_number(&c->line, "replicas", like->replicas),
 		.table_no = 1,
 		.thin = cmd_opt(&c->line, "thin") != NULL,
 		.encrypted = cmd_opt(&c->line, "encrypt") != NULL,
 		.has_book = cmd_opt(&c->line, "encrypt") != NULL,
 		.created = (uint64_t)time(NULL),
 	};
-	if (cli_check_name(c, c->line.arg[0], "volume name"))
+	if (cli_check_name(c, name, "volume name"))
 		return CMD_USAGE;
-	snprintf(v->name, sizeof(v->name), "%s", c->line.arg[0]);
+	snprintf(v->name, sizeof(v->name), "%s", name);
 	err = check_options(c, v->size, shard_size);
 	if (!err)
 		err = set_mode(c, v);
@@ -176,7 +179,7 @@ static int check_name(struct cli *c, struct meta_volume *v, bool *made)
 	if (err)
 		return cli_fail_meta(c);
 	*made = old.size == v->size && old.replicas == v->replicas &&
-		old.encrypted == v->encrypted &&
+		old.encrypted == v->encrypted && !meta_is_clone(&old) &&
 		(cmd_opt(&c->line, "export") || lacks_keys(c, &old));
 	*v = old;
 	if (!*made)
@@ -198,29 +201,53 @@ static int print_volume(const struct cli *c, const struct meta_volume *v)
 	return CMD_OK;
 }
 
-static int make_volume(struct cli *c, struct meta_volume *v)
+int create_load_nodes(struct cli *c, struct meta_volume *v, struct nodes *nodes)
 {
 	const char *among = cmd_opt(&c->line, "nodes");
-	struct nodes nodes;
 	int err = among ? cli_result(c, node_add_listed(&c->cluster, among, false)) : 0;
 
 	if (!err)
-		err = cli_load_nodes(c, &nodes, true);
+		err = cli_load_nodes(c, nodes, true);
 	if (err)
 		return err;
-	err = set_witness(c, &nodes, v);
-	if (!err)
-		err = cli_result(c, volume_create(&c->cluster, &nodes, v, among));
+	err = set_witness(c, nodes, v);
+	if (err)
+		nodes_free(nodes);
+	return err;
+}
+
+static int make_volume(struct cli *c, struct meta_volume *v)
+{
+	struct nodes nodes;
+	int err = create_load_nodes(c, v, &nodes);
+
+	if (err)
+		return err;
+	err = cli_result(c, volume_create(&c->cluster, &nodes, v, cmd_opt(&c->line, "nodes")));
 	nodes_free(&nodes);
+	return err;
+}
+
+int create_export(struct cli *c, const char *name)
+{
+	int err = unit_start(c, "start", "xbd-export", name);
+
+	if (!err)
+		unit_start_manager();
+	if (!err && !c->line.json)
+		printf("volume %s is served at nbd+unix:///%s?socket=%s/%s.nbd\n", name, name,
+		       c->conf.run_dir, name);
 	return err;
 }
 
 int cmd_volume_create(struct cli *c)
 {
+	static const struct meta_volume defaults = {
+		.replicas = 3, .shard_blocks = PLACE_SHARD_MAX / XBD_BLOCK_SIZE};
 	struct wrapping_key key;
 	struct meta_volume v = {0};
 	bool made = false;
-	int err = read_options(c, &v);
+	int err = create_read_options(c, &v, c->line.arg[0], &defaults);
 
 	if (!err)
 		err = cli_result(c, cluster_open(&c->cluster, true));
@@ -238,12 +265,7 @@ int cmd_volume_create(struct cli *c)
 	if (!err && !made)
 		err = print_volume(c, &v);
 	if (!err && cmd_opt(&c->line, "export"))
-		err = unit_start(c, "start", "xbd-export", v.name);
-	if (!err && cmd_opt(&c->line, "export"))
-		unit_start_manager();
-	if (!err && cmd_opt(&c->line, "export") && !c->line.json)
-		printf("volume %s is served at nbd+unix:///%s?socket=%s/%s.nbd\n", v.name, v.name,
-		       c->conf.run_dir, v.name);
+		err = create_export(c, v.name);
 	meta_volume_free(&v);
 	return err;
 }

@@ -86,9 +86,9 @@ enum health health_of_daemon(const struct report *r)
 		       : s->disk.hung_ms   ? HEALTH_DEGRADED
 					   : HEALTH_GOOD;
 	if (s->dead || !s->serving || s->oldest_request.age_ms >= BLOCKED_MS ||
-	    status_is_device_detached(s) || *s->vhost_error)
+	    status_is_device_detached(s) || *s->vhost_error || *s->base_error)
 		return HEALTH_DOWN;
-	if (diagnose_has_slow_disk(s) || s->limits.waiting_ms >= BLOCKED_MS)
+	if (diagnose_has_slow_disk(s) || *s->flatten_error || s->limits.waiting_ms >= BLOCKED_MS)
 		worst = HEALTH_DEGRADED;
 	FOR_EACH (shard, s->shards) {
 		struct replica_count n = health_count_replicas(shard);

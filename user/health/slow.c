@@ -80,7 +80,12 @@ void diagnose_waiting(struct findings *l, const struct daemon_status *s,
 {
 	enum health impact = l->impact;
 
-	check_oldest(l, &s->oldest_request);
+	if (*s->base_error)
+		FINDINGS_ADD(l, BASE_UNREADABLE, .reason = s->base_error);
+	else
+		check_oldest(l, &s->oldest_request);
+	if (*s->flatten_error)
+		FINDINGS_ADD(l, FLATTEN_STALLED, .reason = s->flatten_error);
 	if (s->limits.waiting_ms >= BLOCKED_MS)
 		FINDINGS_ADD(l, REQUESTS_THROTTLED, .n = NUMBER(s->limits.waiting_ms / 1000));
 	if (status_is_device_detached(s))

@@ -86,7 +86,7 @@ typedef enum finding_code code_field;
 	X(flag, serving) X(flag, dead) X(number, clients) X(text, program) X(text, export_name)    \
 	X(text, backend) L(peer, nodes) X(moves, moves) L(access, access) X(tls, tls)              \
 	X(disk, disk) X(oldest, oldest_request) X(limits, limits) X(text, vhost_error)               \
-	X(text, ublk) X(book, book) X(snapshot, snapshot)
+	X(text, ublk) X(book, book) X(snapshot, snapshot) X(text, base_error) X(text, flatten_error)
 
 #define STATUS_OBJECTS(O)                                                                          \
 	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(peer, PEER_FIELDS)                     \

@@ -83,6 +83,10 @@
 	X(REQUESTS_BLOCKED, DOWN, "export", "a {other} has waited {n} s for {reason}",             \
 	  "fix the other problems listed; if there are none, check the load on the disks and "     \
 	  "links of those nodes")                                                                  \
+	X(BASE_UNREADABLE, DOWN, "export", "requests wait or fail: {reason}",                      \
+	  "see \"Clones and rollback\" in xbd(7)")                                                 \
+	X(FLATTEN_STALLED, DEGRADED, "export", "flattening has stopped, and is retried: {reason}", \
+	  "free space on full stores, or check the base with \"xbd snapshot verify\"")             \
 	X(REQUESTS_THROTTLED, DEGRADED, "export",                                                  \
 	  "a request has waited {n} s for the rate limits",                                        \
 	  "raise the limits with \"xbd volume set\", or lower the clients' queue depth")           \

@@ -241,6 +241,10 @@ static json_t *add_mode(json_t *o, const struct meta_volume *v)
 		json_object_set_new(o, "encrypted", json_true());
 	if (v->schedules.n)
 		json_object_set_new(o, "schedules", meta_schedules_encode(&v->schedules));
+	if (meta_is_clone(v))
+		json_object_set_new(o, "origin",
+				    json_pack("{s:o, s:s}", "volume", uuid_json(&v->origin.volume),
+					      "snapshot", v->origin.snapshot));
 	if (v->standbys.n)
 		json_object_set_new(o, "standbys", json_array());
 	for (uint32_t i = 0; i < v->standbys.n; i++)
@@ -334,7 +338,7 @@ static const char *shard_decode(json_t *o, struct meta_shard *s)
 struct volume_fields {
 	const char *name, *uuid, *gen;
 	json_int_t size, shard_blocks, replicas, table_no, created;
-	json_t *witness, *shards, *standbys, *limits, *schedules;
+	json_t *witness, *shards, *standbys, *limits, *schedules, *origin;
 	const char *mode; /* NULL = majority */
 	json_int_t min_copies;
 	int thin, book, encrypted;
@@ -369,6 +373,18 @@ static const char *limits_decode(json_t *o, struct rate_limits *l)
 	return NULL;
 }
 
+static const char *origin_decode(json_t *o, struct meta_origin *origin)
+{
+	const char *volume, *snapshot;
+
+	if (o &&
+	    (json_unpack_ex(o, NULL, JSON_STRICT, "{s:s, s:s}", "volume", &volume, "snapshot",
+			    &snapshot) ||
+	     xbd_uuid_parse(volume, &origin->volume) || !copy_name(origin->snapshot, snapshot)))
+		return "origin is not valid";
+	return NULL;
+}
+
 static const char *mode_check(const struct volume_fields *f, struct meta_volume *v)
 {
 	if (f->mode && strcmp(f->mode, "in-sync"))
@@ -379,10 +395,10 @@ static const char *mode_check(const struct volume_fields *f, struct meta_volume 
 	v->min_copies = (uint8_t)f->min_copies;
 	v->thin = f->thin;
 	v->encrypted = f->encrypted;
-	v->has_book = f->book || f->encrypted;
+	v->has_book = f->book || f->encrypted || f->origin;
 	if (f->schedules && !meta_schedules_decode(f->schedules, &v->schedules))
 		return "schedules is not valid";
-	return limits_decode(f->limits, &v->limits) ?: standbys_decode(f->standbys, &v->standbys);
+	return origin_decode(f->origin, &v->origin) ?: limits_decode(f->limits, &v->limits) ?: standbys_decode(f->standbys, &v->standbys);
 }
 
 static const char *volume_check(const struct volume_fields *f, struct meta_volume *v)
@@ -421,13 +437,14 @@ static const char *volume_parse(json_t *o, void *out, json_error_t *e)
 
 	if (json_unpack_ex(o, NULL, JSON_STRICT,
 			   "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s?s, s?I, s?b, s?o, "
-			   "s?o, s?b, s?b, s?o}",
+			   "s?o, s?b, s?b, s?o, s?o}",
 			   "name", &f.name, "uuid", &f.uuid, "gen", &f.gen, "size", &f.size,
 			   "shard_blocks", &f.shard_blocks, "replicas", &f.replicas, "table_no",
 			   &f.table_no, "created", &f.created, "witness", &f.witness, "shards",
 			   &f.shards, "mode", &f.mode, "min_copies", &f.min_copies, "thin", &f.thin,
 			   "standbys", &f.standbys, "limits", &f.limits, "book", &f.book,
-			   "encrypted", &f.encrypted, "schedules", &f.schedules))
+			   "encrypted", &f.encrypted, "schedules", &f.schedules, "origin",
+			   &f.origin))
 		return "keys are missing, unknown or of the wrong type";
 	bad = volume_check(&f, v);
 	if (bad)

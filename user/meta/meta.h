@@ -94,6 +94,12 @@ struct meta_schedules {
 	struct meta_schedule at[META_SCHEDULES_MAX];
 };
 
+/* The snapshot that a clone has pinned. It only caches the books. */
+struct meta_origin {
+	struct xbd_uuid volume; /* zero = none */
+	char snapshot[XBD_NAME_MAX + 1];
+};
+
 struct meta_volume {
 	uint64_t version;
 	char name[XBD_NAME_MAX + 1];
@@ -114,6 +120,7 @@ struct meta_volume {
 	struct meta_standbys standbys;
 	struct rate_limits limits;
 	struct meta_schedules schedules;
+	struct meta_origin origin;
 	uint32_t nshards;
 	struct meta_shard *shards; /* owned by the struct: meta_volume_free */
 };
@@ -188,6 +195,11 @@ int meta_volume_delete(struct meta *m, const char *name, uint64_t version);
 int meta_volume_list(struct meta *m, struct meta_volume **out, size_t *count);
 void meta_volume_list_free(struct meta_volume *list, size_t count);
 void meta_volume_free(struct meta_volume *v);
+
+bool meta_is_clone(const struct meta_volume *v);
+/* A deleted volume whose snapshots are pinned stays, under a name of this form. */
+void meta_hidden_name(const struct meta_volume *v, char name[XBD_NAME_MAX + 1]);
+bool meta_is_hidden(const struct meta_volume *v);
 
 /* "joining" or "leaving"; NULL for a member that does not move. */
 const char *meta_move_text(const struct meta_shard *s, uint32_t slot);

@@ -12,6 +12,7 @@
 
 #include "base/error.h"
 #include "base/time.h"
+#include "book/bases.h"
 #include "book/changes.h"
 #include "health/finding.h"
 #include "volume/private.h"
@@ -78,6 +79,12 @@ static const struct request_kind {
 	{"create", &ledger_create_kind, parse_create, NULL},
 	{"delete", &ledger_delete_kind, parse_delete, describe_delete},
 	{"keys", &ledger_keys_kind, parse_keys, NULL},
+	{"pin", &ledger_pin_kind, volume_parse_pin, NULL},
+	{"unpin", &ledger_unpin_kind, volume_parse_pin, NULL},
+	{"base", &ledger_set_base_kind, volume_parse_base, NULL},
+	{"rollback", &ledger_rollback_kind, volume_parse_rollback, NULL},
+	{"flatten", &ledger_flatten_kind, volume_parse_nothing, volume_describe_flatten},
+	{"retire", &ledger_retire_kind, volume_parse_nothing, volume_describe_flatten},
 };
 
 /* An opening for maintenance ends with the reply, and the stores must have freed their space. */

@@ -4,6 +4,7 @@
 
 #include "base/minmax.h"
 #include "health/diagnose.h"
+#include "coordinator/base.h"
 #include "volume/private.h"
 
 static const char *const event_names[CO_EVENT_END] = {
@@ -185,8 +186,10 @@ static void report_ownership(struct volume *vol, uint32_t shard, uint32_t before
 {
 	struct co_shard_status s;
 
+	/* A rollback counts as use by another host, in an epoch that this one has not had yet. */
 	if (co_shard_status(vol->co, 0, &s) && s.id == shard)
-		vol->ops->owned(vol->ctx, before, s.epoch);
+		vol->ops->owned(vol->ctx, co_base_status(vol->co).rolls_back ? s.epoch : before,
+				s.epoch);
 }
 
 void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,

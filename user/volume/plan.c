@@ -9,21 +9,21 @@
 #include "base/assert.h"
 #include "base/error.h"
 
-struct reader {
+struct loader {
 	struct volume_plan *p;
 	struct meta *m;
 	char *why;
 	size_t why_size;
 };
 
-static int fail_meta(const struct reader *r, int err)
+static int fail_meta(const struct loader *r, int err)
 {
 	const char *why = meta_why(r->m);
 
 	return text_why(r->why, r->why_size, err, "%s", *why ? why : "out of memory");
 }
 
-static int read_node(const struct reader *r, const char *name, struct volume_node *out)
+static int read_node(const struct loader *r, const char *name, struct volume_node *out)
 {
 	struct meta_node n;
 	int err = meta_node_get(r->m, name, &n);
@@ -43,7 +43,7 @@ static int read_node(const struct reader *r, const char *name, struct volume_nod
 }
 
 /* Index of a member's node among those of the plan, or an error. */
-static int find_or_add_node(const struct reader *r, const char *name)
+static int find_or_add_node(const struct loader *r, const char *name)
 {
 	struct volume_plan *p = r->p;
 	int err;
@@ -59,7 +59,7 @@ static int find_or_add_node(const struct reader *r, const char *name)
 	return err ? err : (int)p->nnodes++;
 }
 
-static int fill_shard(const struct reader *r, uint32_t i)
+static int fill_shard(const struct loader *r, uint32_t i)
 {
 	const struct volume_plan *p = r->p;
 	const struct meta_shard *s = &p->v.shards[i];
@@ -90,7 +90,7 @@ static int fill_shard(const struct reader *r, uint32_t i)
 int volume_plan_load(struct volume_plan *p, struct meta *m, const struct meta_volume *v, char *why,
 		     size_t why_size)
 {
-	const struct reader r = {.p = p, .m = m, .why = why, .why_size = why_size};
+	const struct loader r = {.p = p, .m = m, .why = why, .why_size = why_size};
 	int err = 0;
 
 	memset(p, 0, sizeof(*p));
@@ -164,6 +164,7 @@ struct volume_config volume_plan_config(const struct volume_plan *p, const struc
 		.digest = meta_volume_digest(&p->v),
 		.limits = p->v.limits,
 		.key = p->has_key ? &p->key : NULL,
+		.is_clone = meta_is_clone(&p->v),
 		.conf = conf,
 		.volume = p->v.name,
 		.uuid = p->v.uuid,

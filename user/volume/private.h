@@ -80,6 +80,17 @@ json_t *volume_describe_book(const struct volume *vol);
 /* After co_tick. */
 void volume_run_ledger(struct volume *vol);
 
+/* base.c */
+struct ledger_change;
+void volume_use_bases(struct volume *vol);
+void volume_close_base(struct volume *vol);
+void volume_add_base_status(struct volume *vol, json_t *status);
+bool volume_parse_pin(const json_t *req, struct ledger_change *c);
+bool volume_parse_base(const json_t *req, struct ledger_change *c);
+bool volume_parse_rollback(const json_t *req, struct ledger_change *c);
+bool volume_parse_nothing(const json_t *req, struct ledger_change *c);
+void volume_describe_flatten(const struct ledger_change *c, json_t *reply);
+
 /* event_log.c */
 void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,
 		      uint64_t arg);

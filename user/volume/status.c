@@ -168,6 +168,7 @@ static json_t *describe_client(struct volume *vol)
 	json_object_set_new(j, "book", volume_describe_book(vol));
 	json_object_set_new(j, "oldest_request", oldest_json(vol));
 	json_object_set_new(j, "limits", limits_json(vol));
+	volume_add_base_status(vol, j);
 	return diagnose_self(j, true);
 }
 

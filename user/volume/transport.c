@@ -4,6 +4,7 @@
 #include "base/bits.h"
 #include "health/finding.h"
 #include "volume/private.h"
+#include "volume/reader.h"
 
 static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s)
 {
@@ -87,6 +88,11 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 	struct volume *vol = ctx;
 	uint8_t node = m->from < NET_PEERS_MAX ? vol->node_of_peer[m->from] : UINT8_MAX;
 
+	if (view_is_reply(&m->h)) {
+		if (vol->base)
+			reader_receive(vol->base, m);
+		return;
+	}
 	if (m->h.type == XBD_T_INFO_R) {
 		volume_take_node_info(vol, m);
 		node = m->from < NET_PEERS_MAX ? vol->node_of_peer[m->from] : UINT8_MAX;

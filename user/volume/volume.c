@@ -12,6 +12,7 @@
 #include "base/minmax.h"
 #include "health/finding.h"
 #include "volume/private.h"
+#include "volume/reader.h"
 #include "io/patience.h"
 #include "keys/keys.h"
 
@@ -115,6 +116,7 @@ static int start_net(struct volume *vol)
 
 void volume_free_coordinator(struct volume *vol)
 {
+	volume_close_base(vol);
 	co_free(vol->co);
 	ledger_free(vol->ledger);
 	vol->co = NULL;
@@ -158,6 +160,7 @@ int volume_make_coordinator(struct volume *vol)
 		volume_free_coordinator(vol);
 		return fail(vol, -ENOMEM, a->volume, NULL);
 	}
+	volume_use_bases(vol);
 	vol->has_queue = conf->on_no_quorum == CONF_IO_ERROR && !a->maintenance;
 	if (vol->has_queue) {
 		err = request_queue_init(&vol->queue, vol->co,
@@ -371,6 +374,8 @@ void volume_step(struct volume *vol)
 		blk_run(&vol->blk);
 		return;
 	}
+	if (vol->base)
+		reader_step(vol->base);
 	if (vol->has_input || co_deadline(vol->co) <= volume_now(vol)) {
 		vol->has_input = false;
 		if (blk_is_starved(&vol->blk))
@@ -434,6 +439,8 @@ uint64_t volume_send(struct volume *vol)
 	deadline = min_u64(deadline, follow_keys(vol));
 	deadline = min_u64(deadline, blk_deadline(&vol->blk));
 	deadline = min_u64(deadline, ledger_deadline(vol->ledger));
+	if (vol->base)
+		deadline = min_u64(deadline, reader_deadline(vol->base));
 	return min_u64(deadline, co_deadline(vol->co));
 }
 

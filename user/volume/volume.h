@@ -14,6 +14,7 @@
  *   handover        sans-I/O: the volume moves between hosts; standby drives it
  *   book            drives the ledger: snapshots, keys
  *   snapshot        a snapshot is served in place of the volume, by reader and view_lookup
+ *   base            the snapshot that a clone or a rollback reads from
  *   moves           replicas move to other nodes
  *   state           queries and logging; event_log: log messages for the coordinator's events
  *   status          replies on the control socket
@@ -58,6 +59,7 @@ struct volume_config {
 	uint32_t nshards;
 	const struct view_plan *snapshot; /* it is read instead of the volume, without shards */
 	bool read_only;
+	bool is_clone;		      /* it is not served before its book has a head */
 	const struct volume_key *key; /* NULL = none; only volume_open reads it */
 	struct rate_limits limits;    /* when it is opened */
 	uint32_t channels_max;	      /* as in struct blk_config */
@@ -112,6 +114,7 @@ struct volume_standby {
 };
 
 struct ledger;
+struct reader;
 struct record_watch;
 
 struct volume {
@@ -126,6 +129,7 @@ struct volume {
 	struct co *co;
 	struct ledger *ledger;	 /* lives as long as `co` */
 	struct reader *snapshot; /* takes the place of `co` and `ledger` */
+	struct reader *base;	 /* NULL = the volume has none */
 	struct net *net;
 	struct key_watch key_watch;
 	struct admin *admin;

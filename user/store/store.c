@@ -61,7 +61,7 @@ void store_submit(struct store *st, struct store_op *op)
 	} else if (st->failed) {
 		st_finish_op(st, op, -XBD_EFAILED);
 	} else if (op->cut && (op->kind == STORE_READ || op->kind == STORE_LIST)) {
-		view_submit(st, op);
+		view_op_submit(st, op);
 	} else if ((in_order && (q->first || !list_is_empty(&st->txns.startable))) ||
 		   !start_op(st, op)) {
 		QUEUE_PUSH(q, op);

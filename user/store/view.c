@@ -241,7 +241,7 @@ void view_kick(struct store *st)
 	}
 }
 
-void view_submit(struct store *st, struct store_op *op)
+void view_op_submit(struct store *st, struct store_op *op)
 {
 	QUEUE_PUSH(&st->history.waiting, op);
 	view_kick(st);

@@ -267,7 +267,7 @@ bool cut_find_changed(struct store *st, struct txn *t, uint64_t live);
 void cut_log_unseal(struct store *st, const struct txn *t);
 
 /* --- view.c --- */
-void view_submit(struct store *st, struct store_op *op);
+void view_op_submit(struct store *st, struct store_op *op);
 void view_kick(struct store *st);
 
 #endif

@@ -29,6 +29,13 @@ static void fail(struct checker *c, const struct part *p, const struct part *q, 
 	c->fail(c->ctx, text);
 }
 
+void checker_forget_owners(struct checker *c)
+{
+	c->nserves = 0;
+	memset(c->last_serve, 0, sizeof(c->last_serve));
+	memset(c->last_server, 0xff, sizeof(c->last_server));
+}
+
 void checker_init(struct checker *c, struct arena *a, uint32_t blocks, uint32_t boundary,
 		  uint32_t writes_max)
 {
@@ -42,10 +49,8 @@ void checker_init(struct checker *c, struct arena *a, uint32_t blocks, uint32_t 
 	c->parts_max = writes_max * CHECKER_WRITE_BLOCKS;
 	c->part = arena_get(a, c->parts_max * sizeof(struct part *));
 	c->nparts = c->nwrites = 0;
-	c->nserves = 0;
 	memset(c->inst, 0, sizeof(c->inst));
-	memset(c->last_serve, 0, sizeof(c->last_serve));
-	memset(c->last_server, 0xff, sizeof(c->last_server));
+	checker_forget_owners(c);
 	init->n = blocks;
 	init->zero = true;
 	init->inst = NO_INSTANCE;

@@ -85,6 +85,9 @@ void checker_ends(struct checker *c, uint32_t inst);
 void checker_move(struct checker *c, uint32_t from, uint32_t to);
 void checker_serving(struct checker *c, uint32_t inst, uint32_t shard, uint32_t epoch);
 
+/* Another volume takes the place of this one: its epochs begin again. */
+void checker_forget_owners(struct checker *c);
+
 /* May a write / a zero of this block be issued now? */
 bool checker_may_write(const struct checker *c, uint32_t block);
 bool checker_may_zero(const struct checker *c, uint32_t inst, uint32_t block);

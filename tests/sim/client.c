@@ -52,9 +52,15 @@ void clients_init(struct sim *s)
 		c->req[i].next = c->free;
 		c->free = &c->req[i];
 	}
-	c->errors = c->scan = c->active = 0;
-	c->finale = false;
-	s->ops_left = s->opt.ops;
+	c->errors = c->active = 0;
+	clients_begin(s, s->opt.ops);
+}
+
+void clients_begin(struct sim *s, uint32_t ops)
+{
+	s->clients->scan = 0;
+	s->clients->finale = false;
+	s->ops_left = ops;
 }
 
 void clients_free(struct sim *s)
@@ -237,21 +243,22 @@ static bool writable(const struct host *h, const struct creq *q, bool zero)
 	return true;
 }
 
-static void place(struct sim *s, struct creq *q)
+static void place(struct host *h, struct creq *q)
 {
+	struct sim *s = h->sim;
 	struct prng *p = &s->work;
 	bool hot = s->opt.hot && prng_percent(p, 80);
-	uint32_t room, start = s->first_block;
+	uint32_t room, start = s->first_block, blocks = s->opt.blocks - h->missing;
 
-	q->block = prng_below(p, hot ? s->opt.hot : s->opt.blocks);
+	q->block = prng_below(p, hot ? s->opt.hot : blocks);
 	if (hot && s->opt.shards == 2) /* around the border of the shards */
 		q->block = s->chk.boundary - s->opt.hot / 2 + q->block;
 	q->n = 1;
 	if (prng_percent(p, 60))
 		q->n = prng_range(p, 1, s->opt.max_blocks);
 	room = XBD_OP_BLOCKS - (start + q->block) % XBD_OP_BLOCKS;
-	if (room > s->opt.blocks - q->block || prng_percent(&s->fronts, 50)) /* may be split */
-		room = s->opt.blocks - q->block;
+	if (room > blocks - q->block || prng_percent(&s->fronts, 50)) /* may be split */
+		room = blocks - q->block;
 	if (q->n > room)
 		q->n = room;
 	q->from = 0;
@@ -266,7 +273,8 @@ static void place(struct sim *s, struct creq *q)
 static void widen(struct host *h, struct creq *q)
 {
 	struct sim *s = h->sim;
-	uint32_t at = (s->first_block + q->block) % XBD_REGION_BLOCKS, end = s->opt.blocks;
+	uint32_t at = (s->first_block + q->block) % XBD_REGION_BLOCKS,
+		 end = s->opt.blocks - h->missing;
 
 	q->block -= at < q->block ? at : q->block;
 	if (s->opt.shards == 2 && q->block < s->chk.boundary)
@@ -296,7 +304,7 @@ static void random_op(struct host *h, struct creq *q)
 	struct sim *s = h->sim;
 	uint32_t dice = prng_below(&s->work, 100);
 
-	place(s, q);
+	place(h, q);
 	if (dice < s->opt.maps) {
 		q->from = 0;
 		q->to = s->chk.cells;
@@ -347,7 +355,9 @@ void clients_act(struct host *h)
 		return;
 	if (scanning && co_is_fenced(h->co) && !h->front->blk.holds_when_fenced)
 		return; /* failed reads are repeated, and would keep the host from ending */
-	q = take(s);
+	if (s->history && s->history->holds_clients)
+		return;
+	q = scanning && h->missing ? NULL : take(s);
 	if (!q) {
 		plan_next(h);
 		return;

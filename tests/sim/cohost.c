@@ -135,14 +135,14 @@ void cohost_fill_config(struct sim *s, struct co_config *cfg, struct co_shard_co
 		struct co_shard_config *sh = &shards[i];
 
 		*sh = (struct co_shard_config){
-			.id = s->shard_id[i], .blocks = s->shard_blocks[i], .rec = s->rec};
-		sh->rec.blocks = sh->rec.used = s->shard_blocks[i];
+			.id = s->shard_id[i], .blocks = sim_shard_size(s, i), .rec = s->rec};
+		sh->rec.blocks = sh->rec.used = sh->blocks;
 		moves_config(s, sh);
 		if (s->opt.witness)
 			sh->node[XBD_SLOT_WITNESS] = (uint8_t)s->opt.n;
 		if (s->play)
 			play_config(s->play, sh);
-		cfg->size += (uint64_t)s->shard_blocks[i] * XBD_BLOCK_SIZE;
+		cfg->size += (uint64_t)sh->blocks * XBD_BLOCK_SIZE;
 	}
 	cfg->shards = shards;
 	cfg->books = s->opt.encrypt || s->opt.history;
@@ -217,6 +217,7 @@ static uint64_t make_coordinator(struct host *h)
 	memcpy(cfg.owner.b, &h->inst, sizeof(h->inst));
 	version_choose(h);
 	h->served_at = 0;
+	h->missing = s->missing;
 	startup_begin();
 	h->co = co_new(&cfg, &cohost_ops, h);
 	startup_end();
@@ -312,6 +313,7 @@ static void replace_coordinator(struct host *h, bool releases)
 {
 	struct sim *s = h->sim;
 	uint32_t old = h->inst;
+	uint64_t size;
 
 	s->total.handovers += releases;
 	if (releases)
@@ -324,11 +326,31 @@ static void replace_coordinator(struct host *h, bool releases)
 	h->co = NULL;
 	books_stop(h);
 	commands_lost(h);
-	make_coordinator(h);
+	size = make_coordinator(h);
+	if (s->history && !s->play)
+		front_resize(h, size);
 	checker_move(&s->chk, old, h->inst);
 	checker_ends(&s->chk, old);
 	handover_stand_by(&h->front->handover, h->co, host_now(h));
 	host_touch(h);
+}
+
+/* False: the stores know that the volume has grown, so this host must start again. */
+static bool follow_growth(struct host *h)
+{
+	struct co_shard_config shards[SHARDS_MAX];
+	struct co_config cfg = {0};
+
+	if (h->missing == h->sim->missing || !co_is_serving(h->co))
+		return h->missing == h->sim->missing || !co_is_outdated(h->co);
+	cohost_fill_config(h->sim, &cfg, shards);
+	startup_begin();
+	if (!co_grow(h->co, host_now(h), cfg.size, shards, cfg.nshards)) {
+		h->missing = 0;
+		front_resize(h, cfg.size);
+	}
+	startup_end();
+	return true;
 }
 
 void cohost_turn(struct host *h)
@@ -336,6 +358,10 @@ void cohost_turn(struct host *h)
 	struct sim *s = h->sim;
 	enum handover_event event;
 
+	if (!follow_growth(h)) {
+		faults_co_crash(h);
+		return;
+	}
 	if (blk_is_starved(&h->front->blk))
 		co_release_buffers(h->co);
 	co_tick(h->co, host_now(h));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The administrator takes and deletes snapshots, by any host that has the volume or believes so.
+ * The administrator asks for changes of the book, by any host that has the volume or believes so.
  * Like a real command, it may repeat its request to the next owner.
  */
 #include <errno.h>
@@ -8,12 +8,14 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "book/bases.h"
 #include "book/changes.h"
 #include "frontend.h"
 #include "mishap.h"
 #include "snapshots.h"
 
 #define RUNNING_MAX 3u
+#define QUIET_NS    (300 * MS) /* a rollback waits that long for the clients' requests to end */
 
 struct command {
 	bool is_running;
@@ -21,11 +23,15 @@ struct command {
 	struct snapshot *snap;
 	struct host *host; /* NULL = it looks for an owner */
 	uint64_t since;
-	bool is_repeated;
+	bool is_repeated; /* an earlier attempt may have had its effect */
 	union {
 		struct ledger_change change;
 		struct ledger_create create;
 		struct ledger_delete delete;
+		struct ledger_rollback rollback;
+		struct ledger_flatten flatten;
+		struct ledger_pin pin;
+		struct ledger_set_base set_base;
 	};
 };
 
@@ -38,48 +44,74 @@ struct commands {
 	for (struct command *c = (s)->history->commands->all;                                      \
 	     c < (s)->history->commands->all + RUNNING_MAX; c++)
 
-static const char *const kind_names[] = {"create", "delete"};
+static const struct {
+	const char *name;
+	const struct ledger_kind *kind;
+	bool is_exclusive; /* runs alone, and is repeated until its outcome is known */
+} kinds[] = {
+	[COMMAND_CREATE] = {"create", &ledger_create_kind},
+	[COMMAND_DELETE] = {"delete", &ledger_delete_kind},
+	[COMMAND_ROLLBACK] = {"rollback", &ledger_rollback_kind, true},
+	[COMMAND_FLATTEN] = {"flatten", &ledger_flatten_kind},
+	[COMMAND_PIN] = {"pin", &ledger_pin_kind, true},
+	[COMMAND_RETIRE] = {"retire", &ledger_retire_kind, true},
+	[COMMAND_SET_BASE] = {"set base", &ledger_set_base_kind, true},
+};
 
 void commands_init(struct sim *s)
 {
 	s->history->commands = arena_zero(&s->arena, sizeof(struct commands));
 }
 
-static void fill_request(struct sim *s, struct command *c)
+static void choose_id(struct sim *s, struct command *c)
 {
-	if (c->kind == COMMAND_CREATE) {
-		c->create = (struct ledger_create){.change.kind = &ledger_create_kind,
-						   .snapshot = c->snap->id};
-		memcpy(c->create.name, c->snap->name, sizeof(c->snap->name));
-	} else {
-		c->delete = (struct ledger_delete){.change.kind = &ledger_delete_kind,
-						   .snapshot = c->snap->id};
-		c->snap->doomed_at = c->snap->doomed_at ?: s->now;
-	}
 	s->history->commands->issued++;
 	memcpy(c->change.id.b, &s->history->commands->issued, sizeof(uint32_t));
 }
 
+static void fill_request(struct sim *s, struct command *c)
+{
+	c->change.kind = kinds[c->kind].kind;
+	choose_id(s, c);
+	if (c->kind == COMMAND_CREATE) {
+		c->create.snapshot = c->snap->id;
+		memcpy(c->create.name, c->snap->name, sizeof(c->snap->name));
+	} else if (c->kind == COMMAND_DELETE) {
+		c->delete.snapshot = c->snap->id;
+		c->snap->doomed_at = c->snap->doomed_at ?: s->now;
+	} else if (c->kind == COMMAND_ROLLBACK) {
+		c->rollback.snapshot = c->snap->id;
+		s->history->holds_clients = true;
+	} else if (c->kind == COMMAND_PIN) {
+		c->pin.snapshot = c->snap->id;
+		c->pin.clone.b[0] = 1;
+	} else if (c->kind == COMMAND_SET_BASE) {
+		c->set_base.base = s->history->base;
+	}
+}
+
 static void send_to(struct command *c, struct host *h)
 {
-	TRACE(h->sim, "co %u is asked to %s %s", h->inst, kind_names[c->kind],
+	TRACE(h->sim, "co %u is asked: %s %s", h->inst, kinds[c->kind].name,
 	      c->snap ? c->snap->name : "");
 	c->host = h;
 	host_touch(h);
 }
 
-bool commands_begin(struct host *h, enum command_kind kind, struct snapshot *snap)
+bool commands_begin(struct sim *s, struct host *h, enum command_kind kind, struct snapshot *snap)
 {
-	struct sim *s = h->sim;
-
 	FOR_COMMANDS(s, c)
 	{
 		if (c->is_running)
 			continue;
-		*c = (struct command){
-			.is_running = true, .kind = kind, .snap = snap, .since = s->now};
+		memset(c, 0, sizeof(*c));
+		c->is_running = true;
+		c->kind = kind;
+		c->snap = snap;
+		c->since = s->now;
 		fill_request(s, c);
-		send_to(c, h);
+		if (h)
+			send_to(c, h);
 		return true;
 	}
 	return false;
@@ -97,25 +129,52 @@ static bool may_fail_with(const struct sim *s, const struct command *c, int res)
 		return mishap_was_full(s, c->since);
 	if (res == -EIO)
 		return !s->history->stage && (s->total.corruptions || s->opt.fail_ms || s->opt.eio);
-	return res == -XBD_EFENCED || (res == -ETIMEDOUT && is_disturbed);
+	if (res == -ELOOP)
+		return c->kind == COMMAND_ROLLBACK && c->snap->base;
+	return res == -XBD_EFENCED || ((res == -ETIMEDOUT || res == -EAGAIN) && is_disturbed);
 }
 
-static void end_command(struct sim *s, struct command *c, int res)
+static void finish(struct sim *s, struct command *c)
 {
-	TRACE(s, "co %u answers %s %s: %d", c->host->inst, kind_names[c->kind],
-	      c->snap ? c->snap->name : "", res);
 	c->is_running = false;
-	if (res && !may_fail_with(s, c, res))
-		sim_fail(s, "co %u: the command %s failed with %d", c->host->inst,
-			 kind_names[c->kind], res);
-	if (res)
+	if (c->kind != COMMAND_ROLLBACK)
 		return;
+	s->history->holds_clients = false;
+	for (struct host *h = s->host + HOST_CO0; h < s->host + HOSTS_MAX; h++)
+		if (h->alive && !s->play)
+			clients_start(h);
+}
+
+static void note_success(struct sim *s, struct command *c)
+{
 	if (c->kind == COMMAND_CREATE && !c->snap->exists_at)
 		sim_fail(s, "snapshot %s is reported, and not in the book", c->snap->name);
 	if (c->kind == COMMAND_DELETE && !c->snap->deleted_at)
 		c->snap->deleted_at = s->now;
+	if (c->kind == COMMAND_ROLLBACK) {
+		checker_restore(&s->chk, c->snap->content);
+		s->total.rollbacks++;
+	}
 	if (!s->liveness && !s->play)
 		readers_begin_any(s);
+}
+
+static void take_answer(struct sim *s, struct command *c, int res)
+{
+	TRACE(s, "co %u answers %s %s: %d", c->host->inst, kinds[c->kind].name,
+	      c->snap ? c->snap->name : "", res);
+	if (res && !may_fail_with(s, c, res))
+		sim_fail(s, "co %u: the command %s failed with %d", c->host->inst,
+			 kinds[c->kind].name, res);
+	c->host = NULL;
+	c->is_repeated |= res == -ENOSPC || res == -EIO || res == -XBD_EFENCED;
+	if (res && kinds[c->kind].is_exclusive && (c->is_repeated || c->kind != COMMAND_ROLLBACK)) {
+		choose_id(s, c); /* the ledger remembers the failure */
+		return;
+	}
+	if (!res)
+		note_success(s, c);
+	finish(s, c);
 }
 
 void commands_poll(struct host *h)
@@ -129,7 +188,7 @@ void commands_poll(struct host *h)
 		state = ledger_submit(h->ledger, host_now(h), &c->change);
 		XBD_ASSERT(state);
 		if (state->res != -EINPROGRESS)
-			end_command(h->sim, c, state->res);
+			take_answer(h->sim, c, state->res);
 	}
 }
 
@@ -145,16 +204,23 @@ void commands_lost(struct host *h)
 			continue;
 		c->host = NULL;
 		c->is_repeated = true;
-		c->is_running = !s->play && !s->liveness && prng_percent(&s->history->prng, 50);
+		c->is_running = kinds[c->kind].is_exclusive ||
+				(!s->play && prng_percent(&s->history->prng, 50));
 	}
+}
+
+static unsigned count_running(const struct sim *s)
+{
+	unsigned n = 0;
+
+	FOR_COMMANDS(s, c)
+	n += c->is_running;
+	return n;
 }
 
 bool commands_are_done(const struct sim *s)
 {
-	FOR_COMMANDS(s, c)
-	if (c->is_running && c->host)
-		return false;
-	return true;
+	return !count_running(s);
 }
 
 static struct host *pick_owner(struct sim *s)
@@ -169,58 +235,81 @@ static struct host *pick_owner(struct sim *s)
 	return chosen;
 }
 
+static bool is_quiet(const struct sim *s)
+{
+	for (const struct host *h = s->host + HOST_CO0; h < s->host + HOSTS_MAX; h++)
+		if (h->alive && h->inflight)
+			return false;
+	return count_running(s) == 1;
+}
+
+void commands_tick(struct sim *s)
+{
+	if (!s->history)
+		return;
+	FOR_COMMANDS(s, c)
+	{
+		struct host *h = c->is_running && !c->host ? pick_owner(s) : NULL;
+
+		if (h && (c->kind != COMMAND_ROLLBACK || is_quiet(s)))
+			send_to(c, h);
+		else if (h && !c->is_repeated && s->now >= c->since + QUIET_NS)
+			finish(s, c);
+	}
+}
+
 static bool may_be_deleted(const struct snapshot *snap)
 {
-	return snap->exists_at && !snap->deleted_at;
+	return snap->exists_at && !snap->deleted_at && !snap->is_of_parent;
 }
 
 /* A repeated create would take a deleted snapshot again. */
-static bool is_being_created(const struct sim *s, const struct snapshot *snap)
+static bool may_begin(const struct sim *s, const struct snapshot *snap)
 {
 	FOR_COMMANDS(s, c)
-	if (c->is_running && c->kind == COMMAND_CREATE && c->snap == snap)
-		return true;
-	return false;
-}
-
-static bool has_room(const struct sim *s)
-{
-	FOR_COMMANDS(s, c)
-	if (!c->is_running)
-		return true;
-	return false;
+	if (c->is_running &&
+	    (kinds[c->kind].is_exclusive || (c->kind == COMMAND_CREATE && c->snap == snap)))
+		return false;
+	return count_running(s) < RUNNING_MAX;
 }
 
 static void begin_any(struct host *h)
 {
 	struct sim *s = h->sim;
-	bool deletes = prng_percent(&s->history->prng, s->opt.deletes);
-	struct snapshot *snap = deletes ? snapshots_pick(s, may_be_deleted) : snapshots_add(s);
+	struct prng *p = &s->history->prng;
+	struct snapshot *snap;
 
-	if (snap && !is_being_created(s, snap))
-		commands_begin(h, deletes ? COMMAND_DELETE : COMMAND_CREATE, snap);
+	/* the request of a client that has hung up may still come after a rollback */
+	if (!s->opt.hang_up && prng_percent(p, s->opt.rollbacks) &&
+	    (snap = snapshots_pick(s, snapshot_was_read))) {
+		commands_begin(s, NULL, COMMAND_ROLLBACK, snap);
+	} else if (s->history->is_clone && prng_percent(p, 10)) {
+		commands_begin(s, h, COMMAND_FLATTEN, NULL);
+	} else if (s->missing && prng_percent(p, 25)) {
+		TRACE(s, "the volume grows");
+		s->missing = 0;
+	} else if (prng_percent(p, s->opt.deletes)) {
+		snap = snapshots_pick(s, may_be_deleted);
+		if (snap && may_begin(s, snap))
+			commands_begin(s, h, COMMAND_DELETE, snap);
+	} else if ((snap = snapshots_add(s))) {
+		commands_begin(s, h, COMMAND_CREATE, snap);
+	}
 }
 
 void commands_event(struct sim *s)
 {
 	struct host *h = pick_owner(s);
+	struct prng *p = &s->history->prng;
 
-	if (s->liveness) {
-		FOR_COMMANDS(s, c)
-		c->is_running &= c->host != NULL;
+	if (s->liveness)
 		return;
-	}
 	readers_begin_any(s);
-	if (!h)
-		return;
-	FOR_COMMANDS(s, c)
-	if (c->is_running && !c->host)
-		send_to(c, h);
-	if (has_room(s))
+	if (h && may_begin(s, NULL))
 		begin_any(h);
-	if (prng_percent(&s->history->prng, 25))
-		faults_soon(s, prng_exp(&s->history->prng,
-					6 * US * (s->opt.delay_us + s->opt.store_us)));
+	commands_tick(s);
+	if (prng_percent(p, 25))
+		faults_soon(s, prng_exp(p, 6 * US * (s->opt.delay_us + s->opt.store_us)));
 }
 
 void commands_may_follow(struct sim *s)

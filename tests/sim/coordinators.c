@@ -21,6 +21,12 @@
 void __wrap_co_finish(struct co *co, struct co_req *req, int res);
 void __real_co_finish(struct co *co, struct co_req *req, int res);
 
+/* Not one of the ledger, or of the coordinator itself. */
+static bool is_of_client(const struct co *co, const struct co_req *req)
+{
+	return !req->in_book && req->owner != co;
+}
+
 /* 13: a replica that is said to have voted for the write has it. */
 static void check_votes(const struct host *h, const struct co_op *op, unsigned k)
 {
@@ -51,7 +57,7 @@ void __wrap_co_finish(struct co *co, struct co_req *req, int res)
 				continue;
 			invariants_complete(h->sim, k, op->block, op->count, op->version);
 			check_votes(h, op, k);
-			if (op->kind == CO_WRITE && !req->in_book && !h->sim->play)
+			if (op->kind == CO_WRITE && is_of_client(co, req) && !h->sim->play)
 				lines_completed(h, k);
 		}
 	__real_co_finish(co, req, res);
@@ -108,18 +114,12 @@ static void check_window(const struct host *h, const struct co_shard *sh, uint8_
 			 (unsigned long)most);
 }
 
-/* Not one of the ledger, or of the coordinator itself. */
-static bool is_of_client(const struct co_req *req)
-{
-	return !req->in_book;
-}
-
-static uint32_t chain_length(const struct co_req *req)
+static uint32_t chain_length(const struct co *co, const struct co_req *req)
 {
 	uint32_t n = 0;
 
 	for (; req; req = req->next)
-		n += is_of_client(req);
+		n += is_of_client(co, req);
 	return n;
 }
 
@@ -127,13 +127,15 @@ static uint32_t chain_length(const struct co_req *req)
 static void check_requests(const struct host *h)
 {
 	const struct co *co = h->co;
-	uint32_t n = chain_length(co->waiting.first) + chain_length(co->done.first), used = 0;
+	uint32_t n = chain_length(co, co->waiting.first) + chain_length(co, co->done.first) +
+		     chain_length(co, co->base.held.first),
+		 used = 0;
 
 	for (uint32_t i = 0; i < co->cfg.ops_max; i++) {
 		used += co->operations.all[i].phase != OP_FREE;
 		n += co->operations.all[i].phase != OP_FREE &&
 		     co->operations.all[i].phase != OP_COMPLETE &&
-		     is_of_client(co->operations.all[i].req);
+		     is_of_client(co, co->operations.all[i].req);
 	}
 	if (used != co->operations.used)
 		sim_fail(h->sim, "co %u: %u operations in use, counted %u", h->inst, used,
@@ -152,7 +154,9 @@ static void check_deadlines(const struct host *h)
 		bool awake = list_is_linked(&sh->awake);
 
 		at = min_u64(at, min_u64(co_write_deadline(sh), co_resync_deadline(sh)));
-		at = min_u64(at, min_u64(co_trim_deadline(sh), co_history_deadline(sh)));
+		at = min_u64(at, co_trim_deadline(sh));
+		if (!sh->history.waiting || sh->history.waiting & co_slots_usable(sh))
+			at = min_u64(at, co_history_deadline(sh)); /* else it waits for a replica */
 		if (sh->phase != CO_DEAD && at < (awake ? sh->due_at : UINT64_MAX))
 			sim_fail(h->sim, "co %u: shard %u has something to do earlier than it %s",
 				 h->inst, sh->id, awake ? "is looked at" : "wakes");
@@ -198,7 +202,7 @@ void coordinators_check_promise(const struct host *node, const struct xbd_send *
 	unsigned k = (unsigned)sim_shard_index(s, promised->shard);
 
 	/* an old copy of a disk may not know that it ever had an owner */
-	if (s->blind || !atlas_whole(node->disk))
+	if (s->blind || k >= SHARDS_MAX || !atlas_whole(node->disk))
 		return;
 	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
 		if (s->host[i].alive && s->host[i].co &&

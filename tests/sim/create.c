@@ -8,7 +8,7 @@
 #define HOST_ADMIN 7u /* nobody answers there */
 #define EVERY	   (20 * MS)
 
-static void make_record(struct sim *s)
+void create_record(struct sim *s)
 {
 	struct xbd_record *r = &s->rec;
 	unsigned n;
@@ -35,7 +35,7 @@ static void make_record(struct sim *s)
 
 void create_init(struct sim *s)
 {
-	make_record(s);
+	create_record(s);
 	s->since = 0;
 	sim_after(s, 1 * MS, EV_CREATE, 0, 0, 0, NULL);
 }
@@ -57,7 +57,7 @@ static void create(struct host *h, unsigned shard)
 		.from = HOST_ADMIN,
 	};
 
-	rec.blocks = s->shard_blocks[shard];
+	rec.blocks = sim_shard_size(s, shard);
 	if (s->since) /* for another volume than coordinators know */
 		memset(rec.volume.b, 0x99, sizeof(rec.volume.b));
 	TRACE(s, "admin creates shard %u on node %u", s->shard_id[shard], h->id);

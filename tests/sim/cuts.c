@@ -71,7 +71,7 @@ static void compare_entry(struct mdisk *d, struct cut *c, uint32_t block,
 	struct sim *s = d->sim;
 	uint32_t n = s->shard_base[c->shard] + block - s->first_block;
 
-	if (n >= s->opt.blocks || (n >= s->chk.boundary) != c->shard)
+	if (n >= s->opt.blocks || (n >= s->chk.boundary) != c->shard % SHARDS_MAX)
 		return;
 	if (c->is_known[n] && c->view[n].ver != e->ver && !s->blind)
 		sim_fail(s,
@@ -119,8 +119,8 @@ static bool is_whole(const struct mshard *sh, uint64_t ver)
 static void check_copies(struct sim *s, const struct cut *c, uint8_t node)
 {
 	FOR_SNAPSHOTS(s, snap)
-	if (snapshot_is_live(snap) && snap->cut[c->shard] == c->ver && !s->blind &&
-	    (unsigned)__builtin_popcount(c->whole) + c->lost < c->copies)
+	if (snapshot_is_live(snap) && c->shard < SHARDS_MAX && snap->cut[c->shard] == c->ver &&
+	    !s->blind && (unsigned)__builtin_popcount(c->whole) + c->lost < c->copies)
 		sim_fail(s,
 			 "invariant 21: without node %u, shard %u of snapshot %s is whole on %d "
 			 "stores; %u were lost",
@@ -197,6 +197,12 @@ void cuts_note_write(struct sim *s, const struct store_op *op)
 	}
 }
 
+void cuts_freeze(struct sim *s)
+{
+	FOR_KNOWN_CUTS(s, c)
+	c->shard += SHARDS_MAX;
+}
+
 /* Once all members are whole, earlier losses are made good. */
 void cuts_audit(struct sim *s)
 {
@@ -204,7 +210,7 @@ void cuts_audit(struct sim *s)
 		return;
 	FOR_KNOWN_CUTS(s, c)
 	{
-		bool is_safe = (c->whole & s->members) == s->members;
+		bool is_safe = c->shard < SHARDS_MAX && (c->whole & s->members) == s->members;
 
 		for (unsigned i = 0; is_safe && i < s->opt.n; i++)
 			is_safe = !(s->members >> i & 1) || atlas_whole(s->host[i].disk);
@@ -257,7 +263,7 @@ const char *cuts_converged(struct host *owner)
 
 static bool has_damage(const struct sim *s, const struct mdisk *d)
 {
-	if (d->fd)
+	if (d->fd || s->history->is_clone)
 		return d->was_damaged;
 	for (uint32_t n = 0; d->was_damaged && n < s->opt.blocks; n++) {
 		unsigned k = n >= s->chk.boundary;
@@ -300,7 +306,8 @@ static bool rot_version(struct mdisk *d, const struct cut *c, uint32_t n)
 	const struct mblock *live = mdisk_block(d, c->shard, block);
 	struct mblock *b = mhistory_view(d, c->shard, block, c->ver);
 
-	if (!c->is_known[n] || !c->view[n].crc || !live || live->unsure || live->ver <= c->ver)
+	if (!c->is_known[n] || !c->view[n].crc || !live || live->unsure ||
+	    (live->ver <= c->ver && c->shard < SHARDS_MAX))
 		return false;
 	if (d->fd)
 		return rstore_rot_version(d, c->shard, block, &c->view[n]);

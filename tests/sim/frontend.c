@@ -178,6 +178,14 @@ void front_start(struct host *h, uint64_t size, const struct co_standby_config *
 	front_reconnect(h);
 }
 
+void front_resize(struct host *h, uint64_t size)
+{
+	h->front->blk.cfg.size = size;
+	for (struct sim_channel *c = h->front->channel; c < h->front->channel + FRONT_CHANNELS; c++)
+		if (c->ch.blk)
+			(void)blk_channel_resize(&c->ch);
+}
+
 void front_stop(struct host *h)
 {
 	if (!h->front)

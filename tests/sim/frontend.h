@@ -41,6 +41,7 @@ struct front {
 };
 
 void front_start(struct host *h, uint64_t size, const struct co_standby_config *standby);
+void front_resize(struct host *h, uint64_t size);
 void front_stop(struct host *h);
 /* Like co_submit, for any range. */
 void front_submit(struct host *h, struct co_req *r);

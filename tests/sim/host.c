@@ -91,7 +91,7 @@ bool is_node(uint8_t host)
 static uint64_t deadline(const struct host *h)
 {
 	if (h->id == HOST_READER)
-		return readers_deadline(h);
+		return viewers_deadline(h);
 	return is_node(h->id) ? node_deadline(h) : cohost_deadline(h);
 }
 

@@ -7,13 +7,13 @@ test('checker', executable('test_checker', 'test_checker.c', 'arena.c', 'checker
 lib_store_renamed = static_library('store_renamed', store_src, '../unit/store/audit.c',
     c_args: ['-O2', '-include', meson.current_source_dir() / 'rename.h'],
     include_directories: inc)
-sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c', 'cohost.c', 'commands.c',
+sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c', 'clones.c', 'cohost.c', 'commands.c',
     'coordinators.c',
     'create.c', 'cuts.c', 'event.c', 'faults.c', 'fdisk.c', 'finale.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
     'mhistory.c', 'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c', 'ondisk.c', 'options.c',
     'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c', 'play_main.c', 'play_net.c', 'play_script.c',
     'play_watch.c', 'rdamage.c', 'readers.c', 'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'shim.c',
-    'snapshots.c', 'startup.c', 'version.c',
+    'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
     '../../user/volume/handover.c') + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
 lib_machines = static_library('machines', replica_src, coordinator_src, block_src,

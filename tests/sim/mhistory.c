@@ -6,6 +6,8 @@
 #include "core/rules.h"
 #include "mstore.h"
 
+#define CUT_F_VOLATILE 0x100u /* added below versions that were held, and not sealed since */
+
 /* The index of the first cut that is not below `ver`. */
 static uint32_t first_cut(const struct mshard *sh, uint64_t ver)
 {
@@ -155,6 +157,15 @@ int mhistory_keep(struct mdisk *d, unsigned shard, const struct store_op *op)
 	return 0;
 }
 
+static bool holds_above(const struct mshard *sh, uint64_t cut)
+{
+	for (uint32_t r = 0; r < sh->nregions; r++)
+		for (uint32_t i = 0; sh->region[r] && i < XBD_REGION_BLOCKS; i++)
+			if (sh->region[r]->b[i].ver > cut)
+				return true;
+	return false;
+}
+
 static int add_cut(struct mdisk *d, struct mshard *sh, uint64_t cut)
 {
 	uint32_t at = first_cut(sh, cut);
@@ -171,7 +182,8 @@ static int add_cut(struct mdisk *d, struct mshard *sh, uint64_t cut)
 		sh->cut = more;
 	}
 	memmove(&sh->cut[at + 1], &sh->cut[at], (sh->ncuts++ - at) * sizeof(*sh->cut));
-	sh->cut[at] = (struct xbd_cut){.ver = cut};
+	sh->cut[at] =
+		(struct xbd_cut){.ver = cut, .flags = holds_above(sh, cut) ? CUT_F_VOLATILE : 0};
 	return 0;
 }
 
@@ -197,9 +209,17 @@ int mhistory_cut(struct mdisk *d, unsigned shard, const struct store_op *op)
 		return cut ? 0 : add_cut(d, sh, op->cut);
 	if (!cut)
 		return -ENODATA;
-	cut->flags |= XBD_CUT_F_WHOLE;
+	cut->flags = XBD_CUT_F_WHOLE;
 	audit_touch_all(d->sim, shard);
 	return 0;
+}
+
+void mhistory_crash(struct mdisk *d)
+{
+	for (struct mshard *sh = d->shard; sh < d->shard + SHARDS_HELD; sh++)
+		for (uint32_t i = sh->ncuts; i--;)
+			if (sh->cut[i].flags & CUT_F_VOLATILE && prng_percent(&d->sim->fault, 50))
+				drop_cut(d, sh, &sh->cut[i]);
 }
 
 /* Adds the older versions of one block to the n cuts in `out`, which begin with sh->cut[first]. */
@@ -223,7 +243,8 @@ size_t mhistory_list_cuts(const struct mshard *sh, uint64_t from, struct xbd_cut
 	size_t n = 0;
 
 	for (; n < max && first + n < sh->ncuts; n++)
-		out[n] = sh->cut[first + n];
+		out[n] = (struct xbd_cut){.ver = sh->cut[first + n].ver,
+					  .flags = sh->cut[first + n].flags & XBD_CUT_F_WHOLE};
 	for (uint32_t r = 0; sh->nkept && r < sh->nregions; r++)
 		for (uint32_t i = 0; sh->region[r] && i < XBD_REGION_BLOCKS; i++)
 			count_block(sh, &sh->region[r]->b[i], first, out, n);

@@ -14,10 +14,23 @@
 
 int sim_shard_index(const struct sim *s, uint32_t id)
 {
-	for (unsigned i = 0; i < s->opt.shards; i++)
+	for (unsigned i = 0; id && i < SHARDS_HELD; i++)
 		if (s->shard_id[i] == id)
 			return (int)i;
 	return -1;
+}
+
+static void make_regions(struct sim *s, struct mshard *sh, uint32_t nregions)
+{
+	*sh = (struct mshard){.nregions = nregions};
+	sh->region = arena_zero(&s->arena, (nregions + MSTORE_BOOK_REGIONS) * sizeof(*sh->region));
+}
+
+void mdisk_clear_shard(struct mdisk *d, unsigned shard)
+{
+	make_regions(d->sim, &d->shard[shard],
+		     (d->sim->shard_blocks[shard] + XBD_REGION_BLOCKS - 1) / XBD_REGION_BLOCKS);
+	audit_touch_all(d->sim, shard);
 }
 
 struct mdisk *mdisk_new(struct sim *s, uint8_t host)
@@ -30,14 +43,8 @@ struct mdisk *mdisk_new(struct sim *s, uint8_t host)
 	d->witness = host == HOST_WITNESS;
 	memset(d->uuid.b, 0xd0 + host, sizeof(d->uuid.b));
 	memcpy(d->uuid.b, &n, sizeof(n));
-	for (unsigned i = 0; i < s->opt.shards; i++) {
-		struct mshard *sh = &d->shard[i];
-
-		sh->nregions = (s->shard_blocks[i] + XBD_REGION_BLOCKS - 1) / XBD_REGION_BLOCKS;
-		sh->region = arena_zero(&s->arena,
-					(sh->nregions + MSTORE_BOOK_REGIONS) * sizeof(*sh->region));
-		audit_touch_all(s, i);
-	}
+	for (unsigned i = 0; i < s->opt.shards; i++)
+		mdisk_clear_shard(d, i);
 	return d;
 }
 
@@ -66,9 +73,12 @@ struct mdisk *mdisk_copy(const struct mdisk *d)
 	to->uuid = d->uuid;
 	to->boot = d->boot;
 	to->was_damaged = d->was_damaged;
-	for (unsigned i = 0; i < d->sim->opt.shards; i++) {
+	for (unsigned i = 0; i < SHARDS_HELD; i++) {
 		const struct mshard *sh = &d->shard[i];
 
+		if (!sh->region)
+			continue;
+		make_regions(d->sim, &to->shard[i], sh->nregions);
 		to->shard[i].used = sh->used;
 		to->shard[i].state = sh->state;
 		to->shard[i].cut = duplicate(d->sim, sh->cut, sh->cuts_max * sizeof(*sh->cut));
@@ -121,7 +131,8 @@ void mdisk_set_state(struct mdisk *d, unsigned shard, const struct xbd_state *st
 {
 	struct mshard *sh = &d->shard[shard];
 
-	invariants_state(d, shard, st);
+	if (shard < SHARDS_MAX)
+		invariants_state(d, shard, st);
 	if (!sh->used || sh->state.synced != st->synced || sh->state.comp != st->comp)
 		audit_touch_all(d->sim, shard);
 	sh->used = true;
@@ -468,4 +479,5 @@ void mstore_crash(struct mdisk *d)
 		m->op = NULL; /* its event finds nothing to do */
 		unlink_mop(m);
 	}
+	mhistory_crash(d);
 }

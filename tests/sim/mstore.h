@@ -72,7 +72,7 @@ struct mdisk {
 	uint32_t rolled[SHARDS_MAX]; /* an old copy: synced again only above this epoch */
 	uint32_t pending;
 	struct mop *head;
-	struct mshard shard[SHARDS_MAX];
+	struct mshard shard[SHARDS_HELD];
 	struct fdisk *fd; /* real store: its disk; NULL = the model is the store */
 	bool formatted;
 	bool was_damaged; /* at any time, in any way */
@@ -82,6 +82,8 @@ struct mdisk {
 };
 
 struct mdisk *mdisk_new(struct sim *s, uint8_t host);
+/* The disk does not hold the shard, and never did. */
+void mdisk_clear_shard(struct mdisk *d, unsigned shard);
 /* What is on it now, on another disk. For real stores: their shadow, see rstore_copy. */
 struct mdisk *mdisk_copy(const struct mdisk *d);
 /* The block on the medium; NULL = shard not held or never written. */
@@ -110,8 +112,8 @@ void mhistory_put_late(struct mdisk *d, unsigned shard, const struct store_op *o
 int mhistory_cut(struct mdisk *d, unsigned shard, const struct store_op *op);
 int mhistory_keep(struct mdisk *d, unsigned shard, const struct store_op *op);
 size_t mhistory_list_cuts(const struct mshard *sh, uint64_t from, struct xbd_cut *out, size_t max);
+void mhistory_crash(struct mdisk *d);
 bool mhistory_is_damaged(const struct mshard *sh);
-bool store_has_damaged_history(const struct store *st, uint32_t shard);
 
 /* The model as a store. */
 void store_trace(const struct sim *s, unsigned node, const struct store_op *op,

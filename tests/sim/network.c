@@ -409,11 +409,9 @@ void network_arrive(struct sim *s, const struct event *ev)
 			packet_put(s, p);
 			return; /* nobody wakes up */
 		}
-		if (h->id == HOST_READER)
-			readers_packet(h, p->from, &m);
-		else if (side == XBD_SIDE_CLIENT)
+		if (side == XBD_SIDE_CLIENT && !viewers_receive(h, p->from, &m))
 			cohost_packet(h, p->from, &m);
-		else if (!fenced(s, h, &m))
+		else if (side == XBD_SIDE_STORE && !fenced(s, h, &m))
 			node_packet(h, &m);
 		host_touch(h);
 	}

@@ -386,6 +386,9 @@ static void draw_history(struct options *o, uint64_t seed, enum scenario sc)
 	o->book = prng_percent(&p, 30);
 	o->commands = PICK(&p, 5, 10, 10, 25);
 	o->deletes = PICK(&p, 0, 20, 40);
+	o->rollbacks = PICK(&p, 0, 25, 50, 50);
+	o->clone = prng_percent(&p, 25);
+	o->grow = prng_percent(&p, 20) ? prng_range(&p, 1, 40) : 0;
 	if (sc == SC_history)
 		add_history(o, &p);
 	else if (sc == SC_any)

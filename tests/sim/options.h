@@ -23,6 +23,9 @@
 	X(book, "... the volume has a book from the start")                                        \
 	X(commands, "... client operations that a command follows, of 100")                        \
 	X(deletes, "... commands that delete, of 100")                                             \
+	X(rollbacks, "... and that roll back, of 100")                                             \
+	X(clone, "... the run is repeated on a clone")                                             \
+	X(grow, "... blocks that the volume gets only later")                                      \
 	X(shards, "shards of the volume")                                                          \
 	X(blocks, "blocks that clients touch")                                                     \
 	X(cells, "parts of a block that clients write separately")                                 \

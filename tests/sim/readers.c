@@ -3,35 +3,23 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/minmax.h"
-#include "mishap.h"
 #include "snapshots.h"
-
-#define LAYERS_MAX (2 * VIEW_VOLUMES_MAX)
 
 enum reader_step { READ_DATA, READ_MAP, READ_CHANGES, READ_END };
 
 struct reader {
 	struct sim *sim;
-	struct view *view; /* NULL = idle */
 	struct snapshot *snap;
 	const struct snapshot *older;
 	uint16_t older_index;
 	uint64_t since;
 	enum reader_step step;
 	uint32_t next, pending; /* the next block to ask for; requests */
-	bool has_failed, must_look_up;
+	bool has_failed;
 	struct co_req *req; /* one for each chunk */
 	uint8_t *data;
 	struct co_run run[CO_RUNS];
-};
-
-struct plan {
-	struct view_config cfg;
-	struct view_shard shard[SHARDS_MAX];
-	struct view_snapshot layer[LAYERS_MAX];
-	uint64_t cut[LAYERS_MAX][SHARDS_MAX], upto[LAYERS_MAX][SHARDS_MAX];
 };
 
 void readers_init(struct sim *s)
@@ -42,53 +30,6 @@ void readers_init(struct sim *s)
 	r->sim = s;
 	r->data = mem + -(uintptr_t)mem % XBD_BLOCK_SIZE;
 	r->req = arena_get(&s->arena, (s->opt.blocks / XBD_OP_BLOCKS + 2) * sizeof(*r->req));
-}
-
-/* What the catalogue says now. A node's number is that of its host. */
-static struct view_volume look_up_volume(const struct sim *s, struct view_shard *shards)
-{
-	for (unsigned k = 0; k < s->opt.shards; k++) {
-		shards[k].id = s->shard_id[k];
-		for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
-			shards[k].node[i] =
-				(s->play ? i < s->opt.n : (s->members | s->joining) >> i & 1)
-					? i
-					: XBD_SLOT_NONE;
-	}
-	return (struct view_volume){s->rec.volume, XBD_RANGE_BLOCKS, s->opt.shards, shards};
-}
-
-static void plan_chain(struct plan *p, const struct snapshot *snap)
-{
-	for (; snap; snap = snap->base) {
-		uint32_t i = p->cfg.nsnapshots++;
-
-		XBD_ASSERT(i < LAYERS_MAX);
-		p->layer[i] = (struct view_snapshot){
-			.id = snap->id,
-			.size = snap->size,
-			.nshards = snap->nshards,
-			.base = snap->base ? i + 1 : VIEW_NO_BASE,
-			.cut = memcpy(p->cut[i], snap->cut, sizeof(snap->cut)),
-			.upto = memcpy(p->upto[i], snap->upto, sizeof(snap->upto))};
-	}
-}
-
-static void on_send(void *ctx, uint32_t node, const struct xbd_send *m)
-{
-	struct reader *r = ctx;
-
-	network_send(r->sim, HOST_READER, 1ull << r->sim->at[node], m);
-}
-
-static void on_decrypt(void *ctx, uint64_t block, uint8_t *data)
-{
-	cohost_crypt(NULL, false, block, data, data);
-}
-
-static void on_look_up(void *ctx)
-{
-	((struct reader *)ctx)->must_look_up = true;
 }
 
 static bool is_zero(const struct reader *r, uint32_t block)
@@ -185,7 +126,7 @@ static void submit(struct reader *r, struct co_req *req, uint8_t kind, uint32_t 
 			       .release = on_release,
 			       .owner = r};
 	r->pending++;
-	view_submit(r->view, host_now(&r->sim->host[HOST_READER]), req);
+	view_submit(r->sim->host[HOST_READER].view, host_now(&r->sim->host[HOST_READER]), req);
 }
 
 static void ask_for_rest(struct reader *r)
@@ -224,11 +165,8 @@ static void continue_reading(struct reader *r)
 
 void readers_begin(struct sim *s, struct snapshot *snap, const struct snapshot *older)
 {
-	const struct view_effects effects = {on_send, s->opt.encrypt ? on_decrypt : NULL,
-					     on_look_up};
 	struct host *h = &s->host[HOST_READER];
 	struct reader *r = s->history->reader;
-	struct plan p = {.cfg = {.nvolumes = 1, .seed = prng_next(&s->history->prng)}};
 
 	readers_stop(s);
 	TRACE(s, "reader of %s starts, older: %s", snap->name, older ? older->name : "none");
@@ -237,15 +175,8 @@ void readers_begin(struct sim *s, struct snapshot *snap, const struct snapshot *
 	r->since = s->now;
 	r->step = READ_DATA;
 	r->next = r->pending = 0;
-	r->has_failed = r->must_look_up = false;
-	p.cfg.snapshot = p.layer;
-	p.cfg.cache_regions = 1 + (uint32_t)(p.cfg.seed % 4);
-	p.cfg.volume[0] = look_up_volume(s, p.shard);
-	plan_chain(&p, snap);
-	r->older_index = (uint16_t)p.cfg.nsnapshots;
-	plan_chain(&p, r->older);
-	r->view = view_new(&p.cfg, &effects, r);
-	XBD_ASSERT(r->view);
+	r->has_failed = false;
+	r->older_index = viewers_open(h, snap, r->older);
 	h->alive = true;
 	host_touch(h);
 }
@@ -255,66 +186,35 @@ static bool is_unread(const struct snapshot *snap)
 	return snapshot_is_live(snap) && !snap->read_at;
 }
 
-static bool was_read(const struct snapshot *snap)
-{
-	return snapshot_is_live(snap) && snap->read_at;
-}
-
 void readers_begin_any(struct sim *s)
 {
 	struct reader *r = s->history->reader;
 	struct snapshot *snap = snapshots_pick(s, is_unread);
 
-	if (r->view && !(r->snap->deleted_at && prng_percent(&s->history->prng, 50)))
+	if (!readers_are_idle(s) && !(r->snap->deleted_at && prng_percent(&s->history->prng, 50)))
 		return;
 	if (!snap && prng_percent(&s->history->prng, 25))
-		snap = snapshots_pick(s, was_read);
+		snap = snapshots_pick(s, snapshot_was_read);
 	if (snap)
-		readers_begin(s, snap, snapshots_pick(s, was_read));
+		readers_begin(s, snap, snapshots_pick(s, snapshot_was_read));
 }
 
 void readers_stop(struct sim *s)
 {
-	struct reader *r = s->history ? s->history->reader : NULL;
-
-	if (!r || !r->view)
+	if (readers_are_idle(s))
 		return;
-	view_free(r->view);
-	r->view = NULL;
+	viewers_close(&s->host[HOST_READER]);
 	host_stop(&s->host[HOST_READER]);
 }
 
 bool readers_are_idle(const struct sim *s)
 {
-	return !s->history->reader->view;
-}
-
-void readers_packet(struct host *h, uint8_t from, const struct xbd_msg *m)
-{
-	if (view_is_reply(&m->h))
-		view_receive(h->sim->history->reader->view, host_now(h),
-			     cohost_node_number(h, from), m);
+	return !s->host[HOST_READER].view;
 }
 
 void readers_turn(struct host *h)
 {
-	struct reader *r = h->sim->history->reader;
-
-	if (r->must_look_up) {
-		struct view_shard shards[SHARDS_MAX];
-		struct view_volume volume = look_up_volume(h->sim, shards);
-
-		r->must_look_up = false;
-		view_move(r->view, &volume);
-	}
-	view_tick(r->view, host_now(h));
-	if (!r->pending)
-		continue_reading(r);
-}
-
-uint64_t readers_deadline(const struct host *h)
-{
-	const struct reader *r = h->sim->history->reader;
-
-	return r->must_look_up ? 0 : view_deadline(r->view);
+	viewers_turn(h);
+	if (!h->sim->history->reader->pending)
+		continue_reading(h->sim->history->reader);
 }

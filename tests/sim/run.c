@@ -59,11 +59,13 @@ static void layout(struct sim *s)
 {
 	const struct options *o = &s->opt;
 
+	memset(s->shard_id, 0, sizeof(s->shard_id));
 	s->shard_id[0] = prng_range(&s->work, 1, 40000);
-	s->shard_id[1] = s->shard_id[0] + 1;
+	s->missing = o->history && !o->nbd ? o->grow : 0; /* NBD clients keep their size */
 	s->shard_base[0] = s->first_block = 0;
 	s->shard_blocks[0] = o->blocks;
 	if (o->shards == 2) {
+		s->shard_id[1] = s->shard_id[0] + 1;
 		s->shard_blocks[0] = s->shard_base[1] = XBD_RANGE_BLOCKS;
 		s->first_block = XBD_RANGE_BLOCKS - o->blocks / 2;
 		s->shard_blocks[1] = o->blocks - o->blocks / 2;
@@ -235,6 +237,7 @@ static void step(struct sim *s, const struct event *ev)
 		audit_states(s);
 		audit_stores(s);
 		cuts_audit(s);
+		commands_tick(s);
 		coordinators_check(s);
 		for (unsigned i = HOST_CO0; i < HOSTS_MAX && !s->play; i++)
 			if (s->host[i].alive)
@@ -288,7 +291,8 @@ void sim_create(struct sim *s)
 {
 	while (!created(s))
 		sim_next(s);
-	sim_after(s, AUDIT_EVERY, EV_AUDIT, 0, 0, 0, NULL);
+	if (!s->history || !s->history->is_clone)
+		sim_after(s, AUDIT_EVERY, EV_AUDIT, 0, 0, 0, NULL);
 }
 
 static void safety(struct sim *s)
@@ -311,8 +315,7 @@ void sim_liveness(struct sim *s)
 	s->liveness = true;
 	s->quiet_at = s->now + LIVENESS_MAX;
 	faults_stop(s);
-	if (s->history)
-		commands_event(s);
+	s->missing = 0;
 	cohost_count(s, &h);
 	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
 		if (s->host[i].alive &&
@@ -359,6 +362,17 @@ void sim_free(struct sim *s)
 
 static void both_phases(struct sim *s)
 {
+	const struct options drawn = s->opt;
+
+	if (s->history && s->opt.clone)
+		clients_begin(s, s->opt.ops / 3);
+	safety(s);
+	sim_liveness(s);
+	if (!clones_switch(s))
+		return;
+	s->opt = drawn;
+	s->liveness = false;
+	clients_begin(s, s->opt.ops - s->opt.ops / 3);
 	safety(s);
 	sim_liveness(s);
 }

@@ -53,8 +53,8 @@ size_t store_list_shards(const struct store *st, uint32_t *ids, size_t max)
 {
 	size_t n = 0;
 
-	for (unsigned i = 0; i < st->sim->opt.shards; i++) {
-		if (!store_state(st, st->sim->shard_id[i]))
+	for (unsigned i = 0; i < SHARDS_HELD; i++) {
+		if (!st->sim->shard_id[i] || !store_state(st, st->sim->shard_id[i]))
 			continue;
 		if (n < max)
 			ids[n] = st->sim->shard_id[i];
@@ -97,8 +97,7 @@ size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, st
 	int k = sim_shard_index(st->sim, shard);
 
 	if (st->real)
-		return real_store_list_cuts ? real_store_list_cuts(st->real, shard, from, out, max)
-					    : 0;
+		return real_store_list_cuts(st->real, shard, from, out, max);
 	return k < 0 ? 0 : mhistory_list_cuts(&st->disk->shard[k], from, out, max);
 }
 
@@ -107,8 +106,7 @@ bool store_has_damaged_history(const struct store *st, uint32_t shard)
 	int k = sim_shard_index(st->sim, shard);
 
 	if (st->real)
-		return real_store_has_damaged_history &&
-		       real_store_has_damaged_history(st->real, shard);
+		return real_store_has_damaged_history(st->real, shard);
 	return k >= 0 && st->disk->any_bad && mhistory_is_damaged(&st->disk->shard[k]);
 }
 
@@ -145,7 +143,7 @@ void store_info(const struct store *st, struct store_info *out)
 		.slots = st->real && st->sim->history ? rstore_count_slots(st) : 1u << 20,
 		.slots_free = 1u << 19,
 		.shards = (uint32_t)store_list_shards(st, NULL, 0),
-		.shards_max = SHARDS_MAX + 2,
+		.shards_max = SHARDS_HELD,
 		.failed = st->disk->failed,
 	};
 }

@@ -32,6 +32,7 @@
 #define COS_MAX		6u /* addresses of coordinators */
 #define HOSTS_MAX	(HOST_CO0 + COS_MAX)
 #define SHARDS_MAX	2u
+#define SHARDS_HELD	(2 * SHARDS_MAX)  /* with those of a clone's parent */
 #define INSTANCES_MAX	CHECKER_INSTANCES /* coordinators ever started in a seed */
 #define MS		1000000ull
 #define US		1000ull
@@ -95,7 +96,7 @@ struct host {
 	struct replica *rep;
 	struct store *store;
 	struct mdisk *disk; /* survives crashes */
-	uint32_t fence[SHARDS_MAX];
+	uint32_t fence[SHARDS_HELD];
 	uint32_t slow;		 /* factor of its disk's times */
 	uint64_t disk_least_ns;	 /* ... and what is added to each */
 	uint64_t hangs_until[2]; /* its disk completes no reads, or nothing else, before then */
@@ -109,6 +110,9 @@ struct host {
 	struct co *co;
 	struct ledger *ledger;		  /* opt.history */
 	uint64_t ledger_seen, started_at; /* its generation; when it was made */
+	struct view *view;		  /* of its base; or on HOST_READER */
+	bool must_look_up;
+	uint32_t missing; /* blocks by which its volume has yet to grow */
 	struct front *front;
 	uint64_t written_at;  /* when its newest acknowledged write of data was issued */
 	struct nbd_side *nbd; /* opt.nbd: its clients speak NBD */
@@ -172,9 +176,10 @@ struct sim {
 	struct recorded tape[TAPE]; /* opt.replay: any of the packets so far */
 	uint32_t taped;		    /* how many there were */
 	struct mop *free_mops;
-	uint32_t shard_id[SHARDS_MAX];
-	uint32_t shard_base[SHARDS_MAX]; /* volume block of the shard's first block */
+	uint32_t shard_id[SHARDS_HELD];
+	uint32_t shard_base[SHARDS_HELD]; /* volume block of the shard's first block */
 	uint32_t shard_blocks[SHARDS_MAX];
+	uint32_t missing;      /* blocks of the last shard that the catalogue does not have yet */
 	uint32_t first_block;  /* volume block of the first block clients touch */
 	struct xbd_record rec; /* of the catalogue */
 	uint32_t since;	       /* create.c: shard numbers are used again from this epoch on */
@@ -204,6 +209,12 @@ struct sim {
 	jmp_buf failed;
 	char why[512];
 };
+
+/* Blocks of the volume in this shard, as the catalogue has them now. */
+static inline uint32_t sim_shard_size(const struct sim *s, unsigned shard)
+{
+	return s->shard_blocks[shard] - (shard == s->opt.shards - 1 ? s->missing : 0);
+}
 
 /* Ends the seed with a violation. */
 _Noreturn void sim_fail(struct sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -331,6 +342,8 @@ void network_release(struct sim *s, struct packet *p, uint8_t to);
 
 /* client.c */
 void clients_init(struct sim *s);
+/* The first phase begins, with so many operations. */
+void clients_begin(struct sim *s, uint32_t ops);
 void clients_free(struct sim *s);
 void clients_act(struct host *h);
 void clients_start(struct host *h);
@@ -381,6 +394,8 @@ void moves_fault(struct sim *s);
 
 /* create.c: the administrator. */
 void create_init(struct sim *s);
+/* The record of a new volume. */
+void create_record(struct sim *s);
 void create_event(struct sim *s, const struct event *ev);
 
 #endif

@@ -32,7 +32,7 @@ struct snapshot *snapshots_pick(struct sim *s, bool (*fits)(const struct snapsho
 	return chosen;
 }
 
-static const struct snapshot *find_by_id(struct sim *s, const struct xbd_uuid *id)
+struct snapshot *snapshots_find(struct sim *s, const struct xbd_uuid *id)
 {
 	FOR_SNAPSHOTS(s, snap)
 	if (uuid_equal(&snap->id, id))
@@ -47,6 +47,10 @@ static void note_record(struct host *h, struct snapshot *snap, const struct xbd_
 
 	if (rec->base && !base)
 		sim_fail(s, "the book of co %u lacks the base of snapshot %s", h->inst, snap->name);
+	if (base && uuid_equal(&base->volume, &s->rec.volume) &&
+	    !ledger_find_id(h->ledger, &base->snapshot))
+		sim_fail(s, "the book of co %u lacks what snapshot %s is based on", h->inst,
+			 snap->name);
 	if (snap->exists_at) {
 		if (memcmp(snap->cut, rec->cut, sizeof(snap->cut)) != 0 || !base != !snap->base ||
 		    (base && memcmp(snap->upto, base->upto, sizeof(snap->upto)) != 0))
@@ -64,7 +68,7 @@ static void note_record(struct host *h, struct snapshot *snap, const struct xbd_
 	memcpy(snap->cut, rec->cut, sizeof(snap->cut));
 	if (!base)
 		return;
-	snap->base = find_by_id(s, &base->snapshot);
+	snap->base = snapshots_find(s, &base->snapshot);
 	memcpy(snap->upto, base->upto, sizeof(snap->upto));
 }
 

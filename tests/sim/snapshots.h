@@ -4,8 +4,10 @@
  *
  *	commands.c   an administrator asks owners for changes of the book
  *	finale.c     the last phase: everything is read, deleted, and must be gone
+ *	clones.c     the volume becomes the parent of a clone, which takes its place
  *	readers.c    another host reads snapshots; the checker judges what it gets
- *	books.c      each owner's ledger
+ *	books.c      each owner's ledger, and its base
+ *	viewers.c    the real reader on a host
  *	snapshots.c  which snapshots exist, as far as commands and ledgers have told
  *	cuts.c       invariants 20 and 21, from the disks; what faults may do to history
  */
@@ -31,6 +33,7 @@ struct snapshot {
 	uint64_t size, cut[SHARDS_MAX], upto[SHARDS_MAX];
 	uint32_t nshards;
 	const struct snapshot *base;
+	bool is_of_parent;
 };
 
 struct history {
@@ -40,6 +43,12 @@ struct history {
 	struct commands *commands;
 	struct reader *reader;
 	struct cuts *cuts;
+	bool holds_clients;	   /* for a rollback */
+	bool is_retired;	   /* the volume is deleted, but for the origin */
+	struct snapshot *origin;   /* of the clone, once it is pinned */
+	struct xbd_book_base base; /* ... and what names it */
+	bool is_clone;		   /* the volume is that clone by now */
+	uint8_t parent_nodes;
 	unsigned stage; /* of the finale */
 	uint64_t stage_at;
 };
@@ -53,13 +62,28 @@ static inline bool snapshot_is_live(const struct snapshot *snap)
 	return snap->exists_at && !snap->doomed_at;
 }
 
+static inline bool snapshot_was_read(const struct snapshot *snap)
+{
+	return snapshot_is_live(snap) && snap->read_at;
+}
+
 /* snapshots.c */
 /* One that is about to be requested; NULL = too many. */
 struct snapshot *snapshots_add(struct sim *s);
 /* One for which `fits` is true, at random; NULL = none. */
 struct snapshot *snapshots_pick(struct sim *s, bool (*fits)(const struct snapshot *snap));
+struct snapshot *snapshots_find(struct sim *s, const struct xbd_uuid *id);
 /* The ledger of this host is loaded, and may have changed. */
 void snapshots_compare(struct host *h);
+
+/* viewers.c */
+/* Makes h->view. Returns the index of `older` in it. */
+uint16_t viewers_open(struct host *h, const struct snapshot *snap, const struct snapshot *older);
+void viewers_close(struct host *h);
+/* False = the message is not for a reader. */
+bool viewers_receive(struct host *h, uint8_t from, const struct xbd_msg *m);
+void viewers_turn(struct host *h);
+uint64_t viewers_deadline(const struct host *h);
 
 /* books.c */
 void books_start(struct host *h);
@@ -70,14 +94,24 @@ uint64_t books_deadline(const struct host *h);
 uint64_t books_next_cut(void *ctx, uint32_t index, uint64_t after);
 
 /* commands.c */
-enum command_kind { COMMAND_CREATE, COMMAND_DELETE };
+enum command_kind {
+	COMMAND_CREATE,
+	COMMAND_DELETE,
+	COMMAND_ROLLBACK,
+	COMMAND_FLATTEN,
+	COMMAND_PIN,
+	COMMAND_RETIRE,
+	COMMAND_SET_BASE
+};
 void commands_init(struct sim *s);
-/* False = too many are running. */
-bool commands_begin(struct host *h, enum command_kind kind, struct snapshot *snap);
+/* False = too many are running. Without a host, it looks for one. */
+bool commands_begin(struct sim *s, struct host *h, enum command_kind kind, struct snapshot *snap);
 /* A client has issued a request: perhaps a command follows soon. */
 void commands_may_follow(struct sim *s);
 /* EV_COMMAND */
 void commands_event(struct sim *s);
+/* Sends the commands that have no host. */
+void commands_tick(struct sim *s);
 /* After the turn of this host's ledger; when that ledger is gone. */
 void commands_poll(struct host *h);
 void commands_lost(struct host *h);
@@ -91,9 +125,13 @@ void readers_begin(struct sim *s, struct snapshot *snap, const struct snapshot *
 void readers_begin_any(struct sim *s);
 void readers_stop(struct sim *s);
 bool readers_are_idle(const struct sim *s);
-void readers_packet(struct host *h, uint8_t from, const struct xbd_msg *m);
 void readers_turn(struct host *h);
-uint64_t readers_deadline(const struct host *h);
+
+/* clones.c */
+/* Pins a snapshot, if the seed has a clone. */
+void clones_pin(struct host *owner);
+/* The last phase has ended. True = the clone is now the volume, and has its own two phases. */
+bool clones_switch(struct sim *s);
 
 /* finale.c: NULL = all is done, else what is still missing. The volume has converged. */
 const char *finale_continue(struct host *owner);
@@ -109,6 +147,8 @@ void cuts_note_view(struct mdisk *d, unsigned shard, uint64_t cut, uint32_t bloc
 		    const struct xbd_list_entry *e);
 /* A write is submitted to a store: it may put a snapshot into the book. */
 void cuts_note_write(struct sim *s, const struct store_op *op);
+/* The shards so far are now those of a parent. */
+void cuts_freeze(struct sim *s);
 void cuts_audit(struct sim *s);
 /* NULL = each member is whole for exactly the cuts of this host's book, and has no damage. */
 const char *cuts_converged(struct host *owner);

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# shellcheck shell=bash
+# Snapshots in a lab. A test sources lib.bash first, then this.
+
+# shellcheck source=tests/system/commands.bash
+. "$tree/tests/system/commands.bash"
+
+declare -A sums=()
+
+# sum_of VOLUME[@NAME]: the SHA-256 of its content, through an export of its own.
+sum_of() {
+	local pid status=0
+	: >"$tmp/sum.log"
+	nsenter --net="/run/netns/xbdlab-$lab_name-export" -- "$build/user/cmd/xbd" --config "$state/xbd.conf" \
+		export "$1" --name sum --unix "$tmp/sum.sock" --transport udp >"$tmp/sum.log" 2>&1 &
+	pid=$!
+	wait_until 60 grep -q ^ready "$tmp/sum.log" || fail "no export of $1: $(cat "$tmp/sum.log")" >&2
+	nbdcopy "nbd+unix:///sum?socket=$tmp/sum.sock" - | sha256sum || status=1
+	kill "$pid"
+	wait "$pid" && return $status
+}
+
+# take_snapshot NAME: of vol0, which is exported and idle. check_snapshots expects what vol0 holds now.
+take_snapshot() {
+	sums[$1]=$(nbdcopy "$uri" - | sha256sum)
+	xbd snapshot create "vol0@$1"
+}
+
+delete_snapshot() {
+	xbd snapshot delete "vol0@$1"
+	unset "sums[$1]"
+}
+
+# check_snapshots WHEN [VOLUME]
+check_snapshots() {
+	local name
+	for name in "${!sums[@]}"; do
+		[ "$(sum_of "${2:-vol0}@$name")" = "${sums[$name]}" ] || fail "$1: snapshot $name has changed"
+	done
+}
+
+# snapshots_are FILTER: a jq condition on the list of all snapshots.
+snapshots_are() {
+	xbd snapshot list --json | jq -e ".snapshots | $1" >/dev/null
+}
+
+all_are_complete() {
+	snapshots_are 'length > 0 and all(.state == "complete")'
+}
+
+has_finding() {
+	xbd status --json | jq -e --arg code "$1" 'any(.warnings[]; .code == $code)' >/dev/null
+}
+
+# uses_at_most BYTES: every store.
+uses_at_most() {
+	xbd df --json | jq -e "all(.nodes[]; .used != null and .used <= $1)" >/dev/null
+}

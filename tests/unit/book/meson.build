@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# The test is the ledger's coordinator, so it does not link the real one.
+test('book-ledger',
+    executable('test_book_ledger', 'test_ledger.c', 'fake_coordinator.c', link_with: lib_book,
+        include_directories: inc, dependencies: [core, dep_cmocka]),
+    suite: 'unit')

@@ -96,7 +96,7 @@ int cuts_ask(struct cuts *c, struct cluster *cl, const struct nodes *nodes,
 	return err ? cluster_fail(cl, err, "out of memory") : 0;
 }
 
-void cuts_free(struct cuts *c)
+void cuts_release(struct cuts *c)
 {
 	for (uint32_t i = 0; c->of && i < c->v->nshards; i++)
 		for (uint32_t k = 0; k < XBD_REPLICAS_MAX; k++)
@@ -242,6 +242,6 @@ int cuts_survey(struct copies *copies, struct cluster *cl, const struct nodes *n
 	}
 	if (!is_settled)
 		consult_book(copies, &c, cl, nodes);
-	cuts_free(&c);
+	cuts_release(&c);
 	return err;
 }

@@ -17,10 +17,10 @@ struct cuts {
 	struct cut_list (*of)[XBD_REPLICAS_MAX]; /* by shard and slot */
 };
 
-/* Nodes that do not reply are no error. cuts_free follows in any case. */
+/* Nodes that do not reply are no error. cuts_release follows in any case. */
 int cuts_ask(struct cuts *c, struct cluster *cl, const struct nodes *nodes,
 	     const struct meta_volume *v);
-void cuts_free(struct cuts *c);
+void cuts_release(struct cuts *c);
 /* NULL unless that replica is whole for the cut. */
 const struct xbd_cut *cuts_find_whole(const struct cuts *c, uint32_t shard, uint32_t slot,
 				      uint64_t cut);

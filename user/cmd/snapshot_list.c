@@ -34,7 +34,7 @@ static void free_volume(struct listing *l)
 {
 	free(l->book.at);
 	l->book = (struct book_blocks){0};
-	cuts_free(&l->cuts);
+	cuts_release(&l->cuts);
 }
 
 static int finish_listing(struct listing *l, int err)

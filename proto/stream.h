@@ -29,9 +29,8 @@ struct xbd_stream_header {
 };
 
 #define XBD_STREAM_DATA 1u /* the blocks follow */
-#define XBD_STREAM_ZERO 2u /* the blocks read as zeroes, and are allocated */
-#define XBD_STREAM_HOLE 3u /* the blocks read as zeroes, and are not */
-#define XBD_STREAM_END	4u
+#define XBD_STREAM_ZERO 2u /* the blocks read as zeroes, and take no space */
+#define XBD_STREAM_END	3u
 
 #define XBD_STREAM_DATA_MAX (128u << 10) /* bytes in one record */
 

@@ -24,6 +24,7 @@ struct ledger_base_config {
 	const struct ledger_base_effects *effects;
 	void *ctx;
 	bool is_clone;	  /* clients wait until the book has a head */
+	bool receives;	  /* the only client is `xbd receive` */
 	bool maintenance; /* there are no clients, so a deleted volume may be trimmed */
 };
 
@@ -35,6 +36,7 @@ enum ledger_hold {
 	LEDGER_HOLDS_FOR_BOOK,
 	LEDGER_HOLDS_UNFINISHED, /* a clone that has not got its base */
 	LEDGER_HOLDS_DELETED,
+	LEDGER_HOLDS_RECEIVING, /* for an unfinished receive */
 };
 /* Why clients wait, if they do. */
 enum ledger_hold ledger_hold(const struct ledger *l);

@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "book/private.h"
+#include "proto/stream.h"
 
 static bool is_base_or_none(uint32_t no)
 {
@@ -34,12 +35,20 @@ static bool is_valid_base(const void *data)
 	return is_snapshot_block(base->block);
 }
 
+static bool is_valid_receive(const void *data)
+{
+	const struct xbd_book_receive *r = data;
+
+	return memchr(r->name, 0, sizeof(r->name)) && memchr(r->from_name, 0, sizeof(r->from_name));
+}
+
 static const struct area {
 	uint32_t first, end, magic;
 	bool (*is_valid)(const void *data); /* may be NULL */
 } areas[] = {
 	{XBD_BOOK_KEYS, XBD_BOOK_KEYS + 1, XBD_BOOK_KEYS_MAGIC, NULL},
 	{XBD_BOOK_HEAD, XBD_BOOK_HEAD + 1, XBD_BOOK_HEAD_MAGIC, is_valid_head},
+	{XBD_BOOK_RECEIVE, XBD_BOOK_RECEIVE + 1, XBD_BOOK_RECEIVE_MAGIC, is_valid_receive},
 	{XBD_BOOK_SNAPSHOTS, XBD_BOOK_BASES, XBD_BOOK_SNAPSHOT_MAGIC, is_valid_snapshot},
 	{XBD_BOOK_BASES, XBD_BOOK_PINS, XBD_BOOK_BASE_MAGIC, is_valid_base},
 	{XBD_BOOK_PINS, XBD_BOOK_BLOCKS, XBD_BOOK_PINS_MAGIC, NULL},

@@ -4,7 +4,7 @@
 
 #include "base/error.h"
 #include "base/uuid.h"
-#include "book/changes.h"
+#include "book/receive.h"
 
 static int write_snapshot(struct ledger *l, const struct ledger_create *create,
 			  const struct co_take *take)
@@ -29,6 +29,7 @@ static int write_snapshot(struct ledger *l, const struct ledger_create *create,
 int ledger_create_step(struct ledger *l, struct ledger_change *c, struct ledger_create *create)
 {
 	uint32_t named = ledger_find_name(l, create->name);
+	const struct xbd_book_receive *receive = ledger_get_receive(l);
 	const struct xbd_book_snapshot *same;
 	const struct co_take *take;
 
@@ -38,6 +39,8 @@ int ledger_create_step(struct ledger *l, struct ledger_change *c, struct ledger_
 	same = create->block ? ledger_get(l, create->block) : NULL;
 	if (same && (named == create->block || same->flags & create->flags & XBD_SNAPSHOT_HIDDEN))
 		return 0;
+	if (receive && !uuid_equal(&receive->snapshot, &create->snapshot))
+		return SET_WHY(c->why, -EUCLEAN, LEDGER_WHY_RECEIVING);
 	if (named && !(create->flags & XBD_SNAPSHOT_HIDDEN))
 		return SET_WHY(c->why, -XBD_EEXISTS, "a snapshot of this name exists");
 	if (same)

@@ -2,7 +2,7 @@
 /* Deletes a snapshot. Its cuts are dropped once its block is zero. */
 #include "base/error.h"
 #include "base/uuid.h"
-#include "book/changes.h"
+#include "book/receive.h"
 
 static int step(struct ledger *l, struct ledger_change *c)
 {
@@ -18,6 +18,8 @@ static int step(struct ledger *l, struct ledger_change *c)
 		s = *(const struct xbd_book_snapshot *)ledger_get(l, no);
 	if (!no || s.flags & XBD_SNAPSHOT_HIDDEN)
 		return SET_WHY(c->why, -XBD_ENOTFOUND, "there is no such snapshot");
+	if (ledger_get_receive(l) && uuid_equal(&ledger_get_receive(l)->from, &s.id))
+		return SET_WHY(c->why, -EUCLEAN, LEDGER_WHY_RECEIVING);
 	d->is_hidden = ledger_is_needed(l, no);
 	s.flags |= XBD_SNAPSHOT_HIDDEN;
 	return ledger_write(l, no, &s, d->is_hidden ? sizeof(s) : 0);

@@ -41,6 +41,8 @@ static enum ledger_hold find_hold(const struct ledger *l)
 		return LEDGER_HOLDS_FOR_BOOK;
 	if (l->live.cfg.is_clone && !l->block[XBD_BOOK_HEAD])
 		return LEDGER_HOLDS_UNFINISHED;
+	if (!is_deleted && l->block[XBD_BOOK_RECEIVE] && !l->live.cfg.receives)
+		return LEDGER_HOLDS_RECEIVING;
 	return is_deleted ? LEDGER_HOLDS_DELETED : LEDGER_SERVES;
 }
 

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "book/private.h"
+#include "book/receive.h"
 
 static int write_head(struct ledger *l, const struct xbd_book_head *head)
 {
@@ -46,6 +47,8 @@ static int begin_rollback(struct ledger *l, struct ledger_rollback *r)
 
 	if (!s || s->flags & XBD_SNAPSHOT_HIDDEN)
 		return SET_WHY(c->why, -XBD_ENOTFOUND, "there is no such snapshot");
+	if (ledger_hold(l) == LEDGER_HOLDS_RECEIVING)
+		return SET_WHY(c->why, -EUCLEAN, LEDGER_WHY_RECEIVING);
 	if (!cfg->effects || ledger_hold(l) || l->live.rollback)
 		return SET_WHY(c->why, -EAGAIN, "it is not ready: see \"xbd status\"");
 	if (cfg->effects->has_clients(cfg->ctx))

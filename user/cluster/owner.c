@@ -75,7 +75,7 @@ void owner_release(struct stepper *r, const struct meta_volume *v)
 	r->holds = r->has_claim = false;
 }
 
-static const char *explain_result(int err)
+const char *owner_explain(int err)
 {
 	switch (err) {
 	case -ETIMEDOUT:
@@ -103,7 +103,7 @@ static int check_reply(struct cluster *cl, const struct meta_volume *v, const js
 
 	if (!err)
 		return 0;
-	return cluster_fail(cl, err, "volume %s: %s", v->name, *why ? why : explain_result(err));
+	return cluster_fail(cl, err, "volume %s: %s", v->name, *why ? why : owner_explain(err));
 }
 
 static int poll_owner(struct stepper *r, const struct meta_volume *v, json_t *request,

@@ -21,6 +21,9 @@ int owner_change(struct stepper *r, const struct meta_volume *v, const char *cha
  */
 int owner_allow_book(struct stepper *r, const struct meta_volume *v);
 
+/* The cause and remedy for the error of a change. */
+const char *owner_explain(int err);
+
 /* Optional, around several calls for one volume: it is opened only once. */
 void owner_hold(struct stepper *r);
 void owner_release(struct stepper *r, const struct meta_volume *v);

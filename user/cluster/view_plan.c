@@ -310,18 +310,27 @@ int view_plan_load(struct cluster *cl, const char *volume, const char *name, boo
 	return end(&l, err ?: add_bases(&l), out);
 }
 
-int view_plan_load_base(struct cluster *cl, const struct xbd_book_base *base,
-			struct view_plan **out)
+int view_plan_load_pair(struct cluster *cl, const struct xbd_book_base *base,
+			const struct xbd_book_base *older, struct view_plan **out)
 {
 	struct loader l = {.cl = cl};
+	struct book_block record;
 	int err = begin(&l);
 
 	err = err ?: add_target(&l, base, &l.p->record);
-	if (err)
+	if (!err && older)
+		err = add_target(&l, older, &record);
+	if (err < 0)
 		return end(&l, err, out);
 	l.p->v = *l.v[0];
 	l.p->v.shards = copy_of(l.v[0]->shards, l.v[0]->nshards * sizeof(*l.p->v.shards));
 	return end(&l, l.p->v.shards ? add_bases(&l) : fail_memory(cl), out);
+}
+
+int view_plan_load_base(struct cluster *cl, const struct xbd_book_base *base,
+			struct view_plan **out)
+{
+	return view_plan_load_pair(cl, base, NULL, out);
 }
 
 struct view_plan *view_plan_copy_places(const struct view_plan *p)

@@ -40,6 +40,10 @@ struct view_plan *view_plan_copy_places(const struct view_plan *p);
  * is not in the metadata. -ENODATA: its book no longer has the snapshot.
  */
 int view_plan_refresh(struct cluster *cl, struct view_plan *p);
+/* Likewise, with another snapshot of that volume as co_req.older VIEW_PLAN_OLDER. */
+#define VIEW_PLAN_OLDER 1u
+int view_plan_load_pair(struct cluster *cl, const struct xbd_book_base *base,
+			const struct xbd_book_base *older, struct view_plan **out);
 void view_plan_free(struct view_plan *p);
 
 /* For co_req.older: the index of the older snapshot of this name; 0 = there is none. */

@@ -4,6 +4,7 @@ man_texts = files('man/xbd.1.in', 'man/xbd.conf.5.in', 'man/xbd-findings.7.in', 
 man_pages = ['xbd.1', 'xbd.conf.5', 'xbd-findings.7', 'xbdd.8']
 # Each command has a text, and a page: xbd-volume-create.1. So has each group: xbd-volume.1.
 foreach name : [
+    'send', 'receive',
     'bench', 'config-check', 'config-show', 'detach', 'doctor', 'export', 'help', 'host-apply', 'host-plan', 'host-undo', 'key-load', 'key-new', 'key-rotate',
     'meta-backup', 'meta-copy', 'meta-rebuild', 'meta-restore', 'metrics', 'version', 'volume-list',
     'key-status', 'map', 'node-add', 'node-drain', 'node-info', 'node-list', 'node-remove', 'node-run',
@@ -37,9 +38,10 @@ xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_load.c', 'bench_show.c', 
     'volume_clone.c', 'volume_limits.c', 'volume_rekey.c',
     'volume_create.c', 'volume_move.c', 'xbd.c', bpf_skel['trace'],
     'export_wait.c', 'node_join.c', 'unit.c', 'waiting.c',
+    'stream.c',
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
-    dependencies: [cli, metrics, cluster, host, store, io, export, library_static, trace, dep_bpf],
+    dependencies: [cli, metrics, cluster, host, store, io, export, library_static, stream, trace, dep_bpf],
     install: true)
 
 man_targets = []

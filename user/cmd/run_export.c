@@ -13,6 +13,7 @@
 #include "cluster/look_up.h"
 #include "cluster/lost.h"
 #include "cluster/nodes.h"
+#include "cluster/receiving.h"
 #include "cmd/cli.h"
 #include "cmd/export_wait.h"
 #include "cmd/waiting.h"
@@ -237,6 +238,8 @@ static int export_once(struct cli *c, unsigned timeout_ms)
 		err = cli_result(c, volume_look_up(&c->cluster, c->line.arg[0], timeout_ms, &v));
 	if (!err)
 		err = load_plan(p, c, &v);
+	if (!err)
+		err = cli_result(c, receiving_check_none(&c->cluster, &p->v));
 	if (!err)
 		err = unlock_volume(c, p);
 	if (!err)

@@ -2,6 +2,7 @@
 #include "cmd/table.h"
 
 #include "cmd/options.h"
+#include "cmd/options_stream.h"
 
 #define USAGE_TEXT "Usage error; nothing was changed."
 
@@ -263,6 +264,18 @@ const struct cmd cmd_table[CMD_ID_END] = {
 	 {{"VOLUME", false, COMPLETE_VOLUME}},
 	 opts_snapshot_schedule,
 	 "take snapshots periodically, and delete old ones"},
+	{"send",
+	 CMD_send,
+	 false,
+	 {{"VOLUME@NAME", false, COMPLETE_VOLUME}},
+	 opts_send,
+	 "write a snapshot, or its changes, as a stream for backup"},
+	{"receive",
+	 CMD_receive,
+	 true,
+	 {{"VOLUME", false, COMPLETE_VOLUME}},
+	 opts_receive,
+	 "restore a volume and its snapshot from a stream"},
 	{"export",
 	 CMD_export,
 	 false,

@@ -99,6 +99,8 @@ struct cmd_arg {
 	X(snapshot_rollback)                                                                       \
 	X(snapshot_verify)                                                                         \
 	X(snapshot_schedule)                                                                       \
+	X(send)                                                                                    \
+	X(receive)                                                                                 \
 	X(export)                                                                                  \
 	X(map)                                                                                     \
 	X(unmap)                                                                                   \

@@ -12,6 +12,7 @@
 #include "cmd/unit.h"
 #include "cmd/volume_create.h"
 #include "placement/placement.h"
+#include "proto/book.h"
 
 static int check_options(const struct cli *c, uint64_t size, uint64_t shard_size)
 {
@@ -240,10 +241,28 @@ int create_export(struct cli *c, const char *name)
 	return err;
 }
 
+static const struct meta_volume defaults = {.replicas = 3,
+					    .shard_blocks = PLACE_SHARD_MAX / XBD_BLOCK_SIZE};
+
+int create_for_stream(struct cli *c, uint64_t size, bool encrypted)
+{
+	struct meta_volume like = defaults, v;
+	int err;
+
+	like.size = size;
+	err = create_read_options(c, &v, c->line.arg[0], &like);
+	if (!err && size > (uint64_t)XBD_BOOK_SHARDS * v.shard_blocks * XBD_BLOCK_SIZE)
+		err = cli_fail(c, "--shard-size: a volume with snapshots has at most %u shards",
+			       XBD_BOOK_SHARDS);
+	v.encrypted = encrypted;
+	v.has_book = true;
+	err = err ?: make_volume(c, &v);
+	meta_volume_free(&v);
+	return err;
+}
+
 int cmd_volume_create(struct cli *c)
 {
-	static const struct meta_volume defaults = {
-		.replicas = 3, .shard_blocks = PLACE_SHARD_MAX / XBD_BLOCK_SIZE};
 	struct wrapping_key key;
 	struct meta_volume v = {0};
 	bool made = false;

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "cluster/encryption.h"
 #include "cluster/look_up.h"
+#include "cluster/receiving.h"
 #include "cluster/take_over.h"
 #include "lib/private.h"
 
@@ -118,7 +119,7 @@ static int load_plan(struct xbd_volume *v, const char *name, struct volume_plan 
 		p->has_key = p->v.encrypted;
 	}
 	if (!err && defer && !p->snapshot)
-		err = check_take_over(&cl, &p->v, defer);
+		err = receiving_check_none(&cl, &p->v) ?: check_take_over(&cl, &p->v, defer);
 	cluster_close(&cl);
 	return err ? lib_fail(v, err, "%s", cl.why) : 0;
 }

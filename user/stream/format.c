@@ -56,9 +56,8 @@ static bool is_valid_run(const struct stream *s, const struct stream_run *run)
 
 	if (run->type == XBD_STREAM_END)
 		return run->offset == size && !run->len;
-	if (run->type == XBD_STREAM_DATA
-		    ? run->len > XBD_STREAM_DATA_MAX
-		    : run->type != XBD_STREAM_ZERO && run->type != XBD_STREAM_HOLE)
+	if (run->type == XBD_STREAM_DATA ? run->len > XBD_STREAM_DATA_MAX
+					 : run->type != XBD_STREAM_ZERO)
 		return false;
 	return run->len && !((run->offset | run->len) % XBD_BLOCK_SIZE) &&
 	       run->offset >= s->offset && run->offset < size && run->len <= size - run->offset;
@@ -112,7 +111,7 @@ int stream_write_run(struct stream *s, const struct stream_run *run, uint8_t *ou
 	if (zeroes->type)
 		before = write_record(s, zeroes, out);
 	zeroes->type = 0;
-	if (before < 0 || run->type == XBD_STREAM_ZERO || run->type == XBD_STREAM_HOLE) {
+	if (before < 0 || run->type == XBD_STREAM_ZERO) {
 		*zeroes = *run;
 		return before;
 	}

@@ -4,3 +4,8 @@ lib_stream_format = static_library('xbd_stream_format', stream_format_src,
     include_directories: inc, dependencies: [config, dep_crypto])
 stream_format = declare_dependency(link_with: lib_stream_format, include_directories: inc,
     dependencies: [config, dep_crypto])
+
+stream_deps = [stream_format, open_volume, cluster]
+lib_stream = static_library('xbd_stream', 'abort.c', 'admit.c', 'changes.c', 'compare.c', 'pipe.c', 'receive.c',
+    'send.c', 'target.c', include_directories: inc, dependencies: stream_deps)
+stream = declare_dependency(link_with: lib_stream, include_directories: inc, dependencies: stream_deps)

@@ -61,7 +61,7 @@ void volume_use_bases(struct volume *vol)
 
 	ledger_use_bases(vol->ledger,
 			 &(struct ledger_base_config){&effects, vol, vol->cfg->is_clone,
-						      vol->cfg->maintenance});
+						      vol->cfg->receives, vol->cfg->maintenance});
 }
 
 void volume_close_base(struct volume *vol)
@@ -82,6 +82,9 @@ static const char *explain_hold(struct volume *vol, char *buf, size_t size)
 	case LEDGER_HOLDS_UNFINISHED:
 		return "\"xbd volume clone\" has not finished: if it was interrupted, stop this "
 		       "export and repeat it";
+	case LEDGER_HOLDS_RECEIVING:
+		return "\"xbd receive\" has not finished: stop this export, then resume or abort "
+		       "it";
 	case LEDGER_HOLDS_DELETED:
 		return "the volume was deleted, and is kept only for its clones";
 	default:

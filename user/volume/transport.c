@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The coordinator's messages to the nodes, and all that comes from them. */
+#include <string.h>
+
 #include "base/assert.h"
 #include "base/bits.h"
 #include "health/finding.h"
@@ -65,7 +67,10 @@ static void crypt_block(void *ctx, bool encrypt, uint64_t block, const uint8_t *
 {
 	const struct volume *vol = ctx;
 
-	cipher_run(vol->cipher, encrypt, block, in, out);
+	if (vol->cipher)
+		cipher_run(vol->cipher, encrypt, block, in, out);
+	else if (in != out) /* is_raw */
+		memcpy(out, in, XBD_BLOCK_SIZE);
 }
 
 static uint64_t find_next_cut(void *ctx, uint32_t index, uint64_t after)

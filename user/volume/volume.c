@@ -142,7 +142,7 @@ int volume_make_coordinator(struct volume *vol)
 		.relay = (enum co_relay_mode)conf->relay,
 		.ackagg = net_ackagg_table(vol->net),
 		.yields = a->maintenance,
-		.has_key = vol->cipher,
+		.has_key = vol->cipher || a->is_raw,
 		.books = true,
 	};
 	int err = xbd_uuid_random(&cfg.owner);

@@ -69,6 +69,8 @@ struct volume_config {
 	 * one by -XBD_EFENCED. Its control socket is of the kind "maintenance".
 	 */
 	bool maintenance;
+	bool receives; /* for `xbd receive`: its unfinished work does not keep this client out */
+	bool is_raw;   /* of an encrypted volume without its key: data is ciphertext */
 	/* Whoever may not make the control socket does without: no error. */
 	bool admin_optional;
 	bool stands_by;	       /* its control socket is of the kind "standby" */

@@ -17,3 +17,6 @@ test('export-clients',
     executable('test_export_clients', 'test_clients.c', include_directories: inc,
         dependencies: [clients, dep_cmocka]),
     suite: 'unit')
+foreach name : ['streams_copy_snapshots', 'streams_resume_or_are_refused']
+    test('export-' + name, find_program(name), args: [xbd, xbdd], suite: 'unit', timeout: 180)
+endforeach

@@ -25,10 +25,10 @@ static const struct xbd_stream_header header = {.snapshot = {{2}},
 						.name = "tuesday",
 						.from_name = "monday"};
 static uint8_t data[XBD_STREAM_DATA_MAX], bytes[1 << 20];
-static const struct stream_run sample[] = {{XBD_STREAM_HOLE, BLOCK, 2 * BLOCK, NULL},
-					   {XBD_STREAM_ZERO, 3 * BLOCK, BLOCK, NULL},
+static const struct stream_run sample[] = {{XBD_STREAM_ZERO, BLOCK, 2 * BLOCK, NULL},
+					   {XBD_STREAM_ZERO, 4 * BLOCK, BLOCK, NULL},
 					   {XBD_STREAM_DATA, 9 * BLOCK, BLOCK, data},
-					   {XBD_STREAM_HOLE, SIZE / 2, SIZE / 2, NULL}};
+					   {XBD_STREAM_ZERO, SIZE / 2, SIZE / 2, NULL}};
 static struct stream_run parsed[256];
 static size_t nparsed;
 static char why[STREAM_WHY_MAX];
@@ -123,11 +123,11 @@ static void single_blocks_cost_less_than_two_percent(void **state)
 	assert_true(write_stream(&header, runs, 100) <= 102 * BLOCK);
 }
 
-static void adjacent_holes_become_one_record(void **state)
+static void adjacent_zeroes_become_one_record(void **state)
 {
-	const struct stream_run runs[] = {{XBD_STREAM_HOLE, BLOCK, BLOCK, NULL},
-					  {XBD_STREAM_HOLE, 2 * BLOCK, BLOCK, NULL},
-					  {XBD_STREAM_HOLE, 4 * BLOCK, BLOCK, NULL}};
+	const struct stream_run runs[] = {{XBD_STREAM_ZERO, BLOCK, BLOCK, NULL},
+					  {XBD_STREAM_ZERO, 2 * BLOCK, BLOCK, NULL},
+					  {XBD_STREAM_ZERO, 4 * BLOCK, BLOCK, NULL}};
 
 	assert_int_equal(parse(write_stream(&header, runs, 3), 100), 0);
 	assert_int_equal(nparsed, 3);
@@ -194,9 +194,9 @@ static void invalid_headers_with_a_correct_sum_are_refused(void **state)
 
 static void invalid_records_with_a_correct_crc_are_refused(void **state)
 {
-	struct xbd_stream_record r[] = {{0, XBD_STREAM_HOLE, 0, BLOCK},
-					{0, XBD_STREAM_HOLE, BLOCK, 0},
-					{0, XBD_STREAM_HOLE, BLOCK, -BLOCK},
+	struct xbd_stream_record r[] = {{0, XBD_STREAM_ZERO, 0, BLOCK},
+					{0, XBD_STREAM_ZERO, BLOCK, 0},
+					{0, XBD_STREAM_ZERO, BLOCK, -BLOCK},
 					{0, XBD_STREAM_ZERO, SIZE, BLOCK},
 					{0, XBD_STREAM_DATA, BLOCK + 1, BLOCK},
 					{0, XBD_STREAM_DATA, BLOCK, XBD_STREAM_DATA_MAX + BLOCK},
@@ -218,7 +218,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(version_1_is_still_written_the_same),
 		cmocka_unit_test(the_stream_ends_with_the_sha_256_of_the_rest),
 		cmocka_unit_test(single_blocks_cost_less_than_two_percent),
-		cmocka_unit_test(adjacent_holes_become_one_record),
+		cmocka_unit_test(adjacent_zeroes_become_one_record),
 		cmocka_unit_test(any_changed_byte_is_found_before_its_record_is_used),
 		cmocka_unit_test(any_truncation_is_reported_as_one),
 		cmocka_unit_test(missing_records_and_trailing_bytes_are_refused),

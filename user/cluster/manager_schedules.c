@@ -9,8 +9,11 @@
 #include "base/minmax.h"
 #include "cluster/schedule.h"
 #include "cluster/text.h"
+#include "io/clock.h"
 
-#define RETRY_S 20u
+#define RETRY_S	     20u
+#define STOP_MS	     3000
+#define STOP_POLL_MS 20
 
 static uint64_t get_note(const struct schedulers *all, const struct xbd_uuid *volume, size_t i)
 {
@@ -106,9 +109,21 @@ bool schedulers_reap(struct schedulers *all)
 	return all->next && (uint64_t)time(NULL) >= all->next;
 }
 
-/* A change of the book that is cut short is harmless, and an opening ends with its parent. */
+static bool is_any_running(const struct schedulers *all)
+{
+	for (const struct scheduler *k = all->at; k < all->at + SCHEDULERS_MAX; k++)
+		if (k->pid)
+			return true;
+	return false;
+}
+
+/* Killing one is safe, but a volume whose opening is cut short counts as in use for a while. */
 void schedulers_stop(struct schedulers *all)
 {
+	for (int64_t end = clock_now_ms() + STOP_MS; is_any_running(all) && clock_now_ms() < end;) {
+		clock_sleep_ms(STOP_POLL_MS);
+		(void)schedulers_reap(all);
+	}
 	for (struct scheduler *k = all->at; k < all->at + SCHEDULERS_MAX; k++)
 		if (k->pid && !kill(k->pid, SIGKILL))
 			(void)waitpid(k->pid, NULL, 0);

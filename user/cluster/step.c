@@ -21,6 +21,7 @@
 #define CHECK_MS      1000  /* between checks that the step still makes sense */
 #define DAMAGE_MS     3000  /* without a repaired block: the rest cannot be repaired */
 #define HISTORY_MS    60000 /* without a repaired block of a snapshot */
+#define STARTED_MS    5000
 #define START_MS      30000 /* until a volume opened for maintenance serves */
 
 unsigned step_poll_ms(int64_t since_ms)
@@ -73,6 +74,24 @@ static bool maintenance_runs(struct stepper *r)
 	return r->maintenance;
 }
 
+/* A node that has just started promises only when all leases from before may have expired. */
+static bool awaits_started_node(const struct stepper *r, const struct daemon_status *status)
+{
+	if (!r->nodes->live || status->uptime_ms > STARTED_MS)
+		return false;
+	FOR_EACH (shard, status->shards)
+		FOR_EACH (replica, shard->replicas) {
+			const struct meta_node *n = nodes_find(r->nodes, replica->node);
+			const struct node_live *live =
+				n ? &r->nodes->live[n - r->nodes->node] : NULL;
+
+			if (replica->state == CO_REPLICA_DOWN && live && node_works(live) &&
+			    live->info.alive_ms < STARTED_MS)
+				return true;
+		}
+	return false;
+}
+
 /*
  * Waits, while the volume is open for maintenance, until all reachable replicas are in sync and
  * have all snapshots. The only replica that has a snapshot may be down, so that part can stall.
@@ -89,7 +108,7 @@ static int await_resync(struct stepper *r, const struct meta_volume *v)
 		if (query_export(r, v, &status))
 			return 0;
 		is_behind = !status || move_export_behind(status, &p.regions, &p.bytes) ||
-			    status->book.busy;
+			    status->book.busy || awaits_started_node(r, status);
 		if (status && is_behind)
 			r->ops->progress(r->ctx, r->step, &p);
 		if (!v->has_book || !status || p.regions || status->book.repaired != repaired)

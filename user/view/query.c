@@ -248,6 +248,17 @@ static int wait_for_other_stores(struct view *v, struct view_query *q)
 	return 0;
 }
 
+static bool has_timed_out(struct view *v, const struct view_query *q, uint8_t slots)
+{
+	if (!v->timeout_ns || v->now - q->op->req->start_ns < v->timeout_ns)
+		return false;
+	slots &= (uint8_t)~query_part(q)->refused;
+	FOR_BITS (k, slots)
+		if (!node_of(v, q, k)->silent)
+			return false;
+	return slots;
+}
+
 /* False: the list has changed, since a query has failed. */
 static bool send_unsent(struct view *v)
 {
@@ -262,6 +273,8 @@ static bool send_unsent(struct view *v)
 			err = wait_for_other_stores(v, q);
 		else if (!err && slot == XBD_REPLICAS_MAX)
 			err = -EIO;
+		else if (!err && has_timed_out(v, q, slots))
+			err = -ETIMEDOUT;
 		else if (!err)
 			try_slot(v, q, slots, slot, &full);
 		if (err) {
@@ -270,14 +283,6 @@ static bool send_unsent(struct view *v)
 		}
 	}
 	return true;
-}
-
-static bool has_timed_out(struct view *v, const struct view_query *q)
-{
-	FOR_BITS (k, willing_slots(q))
-		if (!node_of(v, q, k)->silent)
-			return false;
-	return v->timeout_ns && v->now - q->op->req->start_ns >= v->timeout_ns;
 }
 
 static void expire(struct view *v, struct view_query *q)
@@ -314,8 +319,7 @@ static bool is_queued(const struct view *v, const struct view_query *q)
 	       v->now - q->sent_at < WAIT_MAX_NS;
 }
 
-/* False as for send_unsent. */
-static bool check_timers(struct view *v)
+static void check_timers(struct view *v)
 {
 	LIST_FOR_EACH_SAFE (struct view_query, q, &v->timed, link) {
 		if (q->due_at <= v->now && is_queued(v, q))
@@ -326,15 +330,10 @@ static bool check_timers(struct view *v)
 		}
 		if (!v->error)
 			expire(v, q);
-		if (q->state != QUERY_PAUSED && has_timed_out(v, q)) {
-			query_end(v, q, -ETIMEDOUT);
-			return false;
-		}
 		if (q->tries >= LOOK_UP_TRIES) /* a store that has refused may be whole by now */
 			q->refused = 0;
 		query_again(v, q);
 	}
-	return true;
 }
 
 void query_run(struct view *v)
@@ -342,8 +341,7 @@ void query_run(struct view *v)
 	if (v->timer_at <= v->now) {
 		v->timer_at = UINT64_MAX;
 		v->may_send = true;
-		while (!check_timers(v))
-			;
+		check_timers(v);
 	}
 	while (v->may_send && !send_unsent(v))
 		;

@@ -126,7 +126,9 @@ static void list_extents(struct memory *m, const struct co_req *req)
 		uint32_t state = CO_MAP_ASK;
 
 		next = next < end ? next : end;
-		if (is_uniform(m, at, next))
+		if (req->older) /* since snapshot n, region n has changed */
+			state = at / XBD_REGION_BLOCKS == req->older ? CO_MAP_CHANGED : 0;
+		else if (is_uniform(m, at, next))
 			state = m->state[at];
 		if (!n || run[n - 1].state != state) {
 			if (n == max)

@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The reader and stores that are slow, dead, damaged, restarted or gone. */
+#include "model.h"
+
+#define MANY 300u /* more requests than the reader works on at a time */
+
+static uint8_t buf[MANY][CO_CHUNK];
+static struct co_req reqs[MANY];
+
+static struct model *open_full(void **state)
+{
+	struct model *m = *state;
+
+	model_write(m, 0, BLOCKS, false);
+	model_open(m, model_snapshot(m));
+	return m;
+}
+
+static void submit_many(struct model *m)
+{
+	for (uint32_t i = 0; i < MANY; i++) {
+		reqs[i] = (struct co_req){
+			.kind = CO_READ, .offset = i * CO_CHUNK, .len = CO_CHUNK, .buf = buf[i]};
+		model_submit(m, &reqs[i]);
+	}
+}
+
+static void check_many(struct model *m)
+{
+	model_run(m, 600 * NS_S);
+	assert_int_equal(m->pending, 0);
+	for (uint32_t i = 0; i < MANY; i++)
+		model_check(m, &reqs[i]);
+}
+
+static void many_reads_use_all_replicas(void **state)
+{
+	struct model *m = open_full(state);
+
+	submit_many(m);
+	check_many(m);
+	for (unsigned i = 0; i < 3; i++)
+		assert_true(m->node[i].peeks > MANY / 6);
+	assert_int_equal(view_status(m->view, m->now).counters.read_retries, 0);
+}
+
+static void reads_survive_loss_and_wrong_checksums(void **state)
+{
+	struct model *m = open_full(state);
+
+	m->loss_percent = 10;
+	m->frag_len = XBD_FRAG_MIN;
+	m->node[0].corrupts = true;
+	submit_many(m);
+	check_many(m);
+}
+
+static void one_slow_and_one_dead_node_delay_few_reads_and_only_briefly(void **state)
+{
+	struct model *m = open_full(state);
+	unsigned late = 0;
+
+	for (uint32_t i = 0; i < 10000; i++) {
+		uint64_t begin = m->now;
+
+		m->node[0].dead = i >= 100;
+		m->node[1].delay_ns = i >= 100 ? 400 * NS_MS : 100 * NS_US;
+		assert_int_equal(model_read(m, i, 1), 0);
+		assert_in_range(m->now - begin, 0, 30 * NS_MS);
+		late += m->now - begin > NS_MS;
+	}
+	assert_in_range(late, 1, 10);
+	assert_int_equal(view_status(m->view, m->now).silent_nodes, 3);
+}
+
+static void a_long_path_causes_few_retries(void **state)
+{
+	struct model *m = open_full(state);
+	uint64_t retries;
+
+	for (unsigned i = 0; i < 3; i++)
+		m->node[i].delay_ns = 150 * NS_MS;
+	submit_many(m);
+	check_many(m);
+	assert_in_range(m->node[0].peeks + m->node[1].peeks + m->node[2].peeks, MANY, 2 * MANY);
+	retries = view_status(m->view, m->now).counters.read_retries;
+	submit_many(m);
+	check_many(m);
+	assert_int_equal(view_status(m->view, m->now).counters.read_retries, retries);
+}
+
+static void damaged_blocks_come_from_other_replicas(void **state)
+{
+	struct model *m = open_full(state);
+
+	for (uint32_t i = 0; i < 3; i++)
+		m->node[i].bad_block = 10 + i;
+	assert_int_equal(model_read(m, 0, XBD_OP_BLOCKS), 0);
+	m->node[1].bad_block = m->node[2].bad_block = 10;
+	assert_int_equal(model_read(m, 0, XBD_OP_BLOCKS), -EIO);
+	assert_int_equal(model_read(m, 11, 5), 0);
+	m->node[0].status = m->node[1].status = XBD_S_IO;
+	assert_int_equal(model_read(m, 11, 5), 0);
+}
+
+static void tickets_are_renewed_after_restarts(void **state)
+{
+	struct model *m = open_full(state);
+
+	for (unsigned round = 0; round < 20; round++) {
+		uint64_t begin = m->now;
+
+		for (unsigned i = 0; i < 3; i++)
+			m->node[i].start++;
+		assert_int_equal(model_read(m, 0, 1), 0);
+		assert_in_range(m->now - begin, 0, 2 * NS_MS);
+	}
+}
+
+static void reads_follow_a_move(void **state)
+{
+	struct model *m = open_full(state);
+
+	for (unsigned i = 0; i < 3; i++)
+		m->node[i].status = XBD_S_NOSHARD;
+	submit_many(m);
+	model_run(m, NS_S / 2);
+	assert_int_equal(m->pending, MANY);
+	assert_int_equal(m->look_ups, 1);
+	for (unsigned i = 0; i < SHARDS; i++)
+		m->shards[PARENT][i].node[0] = NODES - 1;
+	view_move(m->view, &m->cfg.volume[PARENT]);
+	check_many(m);
+}
+
+static void a_snapshot_that_is_whole_nowhere_fails_until_it_is_whole_again(void **state)
+{
+	struct model *m = open_full(state);
+	uint64_t begin = m->now;
+
+	for (unsigned i = 0; i < 3; i++)
+		m->node[i].status = XBD_S_NOTWHOLE;
+	assert_int_equal(model_read(m, 0, 1), -ENODATA);
+	assert_int_equal(model_read(m, 1, 1), -ENODATA);
+	assert_in_range(m->now - begin, NS_S, 4 * NS_S);
+	assert_int_equal(view_status(m->view, m->now).error, -ENODATA);
+	m->node[2].status = XBD_S_OK;
+	assert_int_equal(model_read(m, 0, 1), 0);
+	assert_int_equal(view_status(m->view, m->now).error, 0);
+}
+
+static void reads_wait_for_the_only_whole_store_unless_they_are_failed(void **state)
+{
+	struct model *m = open_full(state);
+
+	m->node[0].status = m->node[1].status = XBD_S_NOTWHOLE;
+	m->node[2].dead = true;
+	submit_many(m);
+	model_run(m, 20 * NS_S);
+	assert_int_equal(m->pending, MANY);
+	assert_true(m->look_ups > 1);
+	m->node[1].status = XBD_S_OK;
+	check_many(m);
+	m->node[1].dead = true;
+	submit_many(m);
+	model_run(m, NS_S);
+	view_fail(m->view, -ENOENT);
+	model_run(m, NS_MS);
+	assert_int_equal(m->pending, 0);
+	for (uint32_t i = 0; i < MANY; i++)
+		assert_int_equal(reqs[i].res, -ENOENT);
+}
+
+static void reads_time_out_if_configured(void **state)
+{
+	struct model *m = *state;
+	uint64_t begin = m->now;
+
+	m->cfg.timeout_ms = 5000;
+	open_full(state);
+	m->node[0].status = XBD_S_NOTWHOLE;
+	m->node[1].dead = m->node[2].dead = true;
+	submit_many(m);
+	model_run(m, 60 * NS_S);
+	assert_in_range(m->now - begin, 5 * NS_S, 10 * NS_S);
+	for (uint32_t i = 0; i < MANY; i++)
+		assert_int_equal(reqs[i].res, -ETIMEDOUT);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(many_reads_use_all_replicas),
+		TEST(reads_survive_loss_and_wrong_checksums),
+		TEST(one_slow_and_one_dead_node_delay_few_reads_and_only_briefly),
+		TEST(a_long_path_causes_few_retries),
+		TEST(damaged_blocks_come_from_other_replicas),
+		TEST(tickets_are_renewed_after_restarts),
+		TEST(reads_follow_a_move),
+		TEST(a_snapshot_that_is_whole_nowhere_fails_until_it_is_whole_again),
+		TEST(reads_wait_for_the_only_whole_store_unless_they_are_failed),
+		TEST(reads_time_out_if_configured),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

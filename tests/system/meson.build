@@ -10,6 +10,8 @@ system_tests = [
     ['nbd_clients_work', 'nbd_clients_work', []],
     ['clients_on_other_hosts_prove_themselves', 'clients_on_other_hosts_prove_themselves', []],
     ['programs_use_a_volume_without_nbd', 'programs_use_a_volume_without_nbd', []],
+    ['snapshots_are_exported_while_the_volume_is_in_use', 'snapshots_are_exported_while_the_volume_is_in_use',
+        ['encrypted', '--mtu', '1500', '--level', 'aead']],
     ['fio_verifies_without_nbd', 'fio_verifies_without_nbd', []],
     ['real_fs_survives_node_kill', 'real_fs_survives_node_kill', []],
     ['data_survives_loss_mtu1500', 'data_survives_loss', ['--mtu', '1500']],

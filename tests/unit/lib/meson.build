@@ -11,3 +11,5 @@ test('lib-bench', find_program('on_loopback'), args: [xbd, xbdd, files('bench')]
 # The compatibility test compiles this with each release's header; here it is for warnings and clang-tidy.
 executable('xbd-lib-interface', 'interface.c', include_directories: include_directories('../../../include'),
     link_with: libxbd)
+# Compares a snapshot with an image, for the system tests.
+executable('xbd-lib-compare', 'compare.c', include_directories: include_directories('../../../include'), link_with: libxbd)

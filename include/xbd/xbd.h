@@ -80,6 +80,7 @@ int xbd_look_up(struct xbd_volume *v, const char *name, uint64_t *size);
 /*
  * Opens a volume. Returns as soon as this host is set up; xbd_run completes the open with the
  * storage nodes. Requests can be submitted immediately and wait until the volume is available.
+ * "VOLUME@NAME" opens a snapshot, read-only and without taking the volume over.
  */
 #define XBD_READ_ONLY 0x1u /* reject requests that modify the volume */
 int xbd_open(struct xbd_volume *v, const char *name, unsigned flags);

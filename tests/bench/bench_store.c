@@ -8,6 +8,7 @@
  * writes as are in flight are followed by one fdatasync.
  *
  *   bench_store FILE SECONDS ROUNDS [LOAD]
+ *   bench_store FILE SECONDS ROUNDS history    the store with cuts against the store without
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -56,7 +57,8 @@ static struct job jobs[QD_MAX];
 static struct loop_cb sync_cb;
 static int raw;
 static uint64_t half, finished, version = 1, rng = 1, at;
-static uint32_t area; /* blocks of the volume and of the raw half */
+static uint32_t area;	    /* blocks of the volume and of the raw half */
+static uint32_t stride = 1; /* of loads that are not random */
 static bool syncing;
 
 static const struct load *again; /* what ended starts anew at once; NULL = it does not */
@@ -83,7 +85,7 @@ static uint32_t next_block(const struct load *l)
 	rng ^= rng << 13;
 	rng ^= rng >> 7;
 	rng ^= rng << 17;
-	at = (at + l->blocks) % ((uint64_t)area / l->blocks * l->blocks);
+	at = (at + (uint64_t)l->blocks * stride) % ((uint64_t)area / l->blocks * l->blocks);
 	return l->random ? (uint32_t)(rng % (area / l->blocks)) * l->blocks : (uint32_t)at;
 }
 
@@ -178,18 +180,15 @@ static void go_on(void)
 	turn(any_busy());
 }
 
-/* The area is written once, so that reads have something to read. */
-static void fill(void)
+static void run_ops(const struct load *l, uint32_t count)
 {
-	const struct load l = {"fill", true, false, XBD_OP_BLOCKS, 8};
-
 	finished = 0;
-	for (uint32_t n = 0; n < area / XBD_OP_BLOCKS || any_busy();) {
-		for (unsigned i = 0; i < l.qd && n < area / XBD_OP_BLOCKS; i++) {
+	for (uint32_t n = 0; n < count || any_busy();) {
+		for (unsigned i = 0; i < l->qd && n < count; i++) {
 			if (jobs[i].busy)
 				continue;
 			jobs[i].busy = true;
-			store_start(&jobs[i], &l);
+			store_start(&jobs[i], l);
 			n++;
 		}
 		go_on();
@@ -265,6 +264,94 @@ static void compare(const struct load *l, double seconds, unsigned rounds)
 	       (double)(b.disk_flushes - a.disk_flushes) / ops,
 	       (unsigned long long)(b.checkpoints - a.checkpoints));
 	fflush(stdout);
+}
+
+/* --- history --- */
+
+static void change_cut(uint64_t cut, uint8_t flags)
+{
+	jobs[0].op = (struct store_op){.kind = STORE_CUT,
+				       .flags = flags,
+				       .shard = 1,
+				       .cut = cut,
+				       .done = store_done,
+				       .owner = jobs};
+	jobs[0].busy = true;
+	store_submit(st, &jobs[0].op);
+	while (any_busy())
+		go_on();
+}
+
+/* Until a checkpoint has written all, and all that dropped cuts kept is free. */
+static void settle(void)
+{
+	for (st->checkpoint.wanted = true;
+	     st->checkpoint.wanted || st->ios || history_is_walking(st);)
+		turn(st->ios);
+}
+
+/* Each block once, in scattered order, with the checkpoint that follows: operations per second. */
+static double overwrite_all(bool with_cut)
+{
+	const struct load l = {"overwrite", true, false, 1, QD_MAX};
+	uint64_t cut = ++version;
+	double start, took;
+
+	change_cut(cut, with_cut ? 0 : STORE_F_DROP);
+	start = now();
+	run_ops(&l, area);
+	settle();
+	took = now() - start;
+	change_cut(cut, STORE_F_DROP);
+	settle();
+	return area / took;
+}
+
+static void compare_overwrites(unsigned rounds)
+{
+	double rate[2][ROUNDS_MAX], ratio[ROUNDS_MAX];
+
+	stride = 1000003; /* a prime */
+	for (unsigned i = 0; i < rounds; i++) {
+		rate[i & 1][i] = overwrite_all(i & 1);
+		rate[~i & 1][i] = overwrite_all(~i & 1);
+		ratio[i] = rate[1][i] / rate[0][i];
+	}
+	printf(" \"ratio_first_overwrites\": %.3f,\n \"overwrite_ops\": %.0f,\n",
+	       median(ratio, rounds), median(rate[0], rounds));
+}
+
+static double measure_reads(double seconds, unsigned rounds)
+{
+	double rate[ROUNDS_MAX];
+
+	settle();
+	for (unsigned i = 0; i < rounds; i++)
+		rate[i] = measure(&loads[2], true, seconds);
+	return median(rate, rounds);
+}
+
+static void compare_many_cuts(double seconds, unsigned rounds)
+{
+	double without = measure_reads(seconds, rounds), with, took;
+	uint64_t cuts[1000], nfree = st->slots.nfree + st->slots.held, written;
+
+	for (unsigned i = 0; i < 1000; i++) {
+		change_cut(cuts[i] = ++version, 0);
+		run_ops(&loads[3], area / 1250);
+	}
+	with = measure_reads(seconds, rounds);
+	written = st->counters.blocks_written;
+	took = now();
+	for (unsigned i = 0; i < 1000; i++)
+		change_cut(cuts[i * 617 % 1000], STORE_F_DROP);
+	settle();
+	printf(" \"drop_1000_cuts\": {\"seconds\": %.3f, \"slots_lost\": %lld, \"blocks_moved\": "
+	       "%llu},\n",
+	       now() - took, (long long)(nfree - st->slots.nfree - st->slots.held),
+	       (unsigned long long)(st->counters.blocks_written - written));
+	without = (without + measure_reads(seconds, rounds)) / 2;
+	printf(" \"ratio_reads_1000_cuts\": %.3f,\n", with / without);
 }
 
 static void open_store(void)
@@ -371,15 +458,21 @@ int main(int argc, char **argv)
 {
 	double seconds = argc > 2 ? strtod(argv[2], NULL) : 1;
 	unsigned rounds = argc > 3 ? (unsigned)strtoul(argv[3], NULL, 0) : 5;
+	bool history = argc > 4 && !strcmp(argv[4], "history");
 	struct store_info info;
 
 	if (argc < 2 || !rounds || rounds > ROUNDS_MAX || !(seconds > 0)) {
-		fprintf(stderr, "usage: bench_store FILE [SECONDS [ROUNDS]]\n");
+		fprintf(stderr, "usage: bench_store FILE [SECONDS [ROUNDS [LOAD|history]]]\n");
 		return 2;
 	}
 	set_up(argv[1]);
-	fill();
+	area /= history ? 2 : 1;
+	run_ops(&loads[0], area / XBD_OP_BLOCKS); /* so that reads have something to read */
 	printf("{\n");
+	if (history) {
+		compare_overwrites(rounds);
+		compare_many_cuts(seconds, rounds);
+	}
 	for (unsigned i = 0; i < LOADS; i++)
 		if (argc < 5 || !strcmp(argv[4], loads[i].name))
 			compare(&loads[i], seconds, rounds);

@@ -21,26 +21,47 @@ _Static_assert((FIRST + BLOCKS / 2) % FMT_ENTRIES_LONG == 0, "so there, too");
 
 /* One change; `len` bytes follow. */
 struct change {
-	uint8_t zone;	   /* % 4: superblock, shard page, table page, journal */
-	uint8_t how;	   /* enum how */
-	uint8_t page;	   /* in the zone */
-	uint8_t len;	   /* of the bytes written */
-	uint16_t at;	   /* where in the page, in units of 4 bytes */
-	uint8_t mapped;	   /* % 2, of the first change: the image has mapped extents */
-	uint8_t directory; /* % 2: in that image the page directory, whatever the zone */
+	uint8_t zone;	/* % 4: superblock, shard page, table page, journal */
+	uint8_t how;	/* enum how */
+	uint8_t page;	/* in the zone */
+	uint8_t len;	/* of the bytes written */
+	uint16_t at;	/* where in the page, in units of 4 bytes */
+	uint8_t mapped; /* % 2, of the first change: the image has mapped extents; & 2: history */
+	uint8_t directory; /* % 2: in that image the page directory, whatever the zone; & 2: a page
+			      of history, or of the cuts if `page` is odd */
 };
 
 enum how { SEAL = 1, ALL_COPIES = 2 };
 
 /* Sound images: of a store with short slot numbers, and of one with long ones; then both with
- * mapped extents. */
+ * mapped extents; then all these with history. */
 static struct image {
 	struct rig rig;
 	struct fmt_super super;
 	uint32_t journal_first;
-} images[4], *image;
+} images[8], *image;
 
-static void make_image(uint64_t slots_before, bool mapped)
+static void change_cut(struct rig *rig, uint32_t shard, uint64_t cut, uint8_t flags)
+{
+	struct store_op op = {.kind = STORE_CUT, .flags = flags, .shard = shard, .cut = cut};
+
+	(void)rig_do(rig, &op);
+}
+
+static void keep_zeroes(struct rig *rig, uint32_t shard, uint64_t cut)
+{
+	struct store_op op = {.kind = STORE_KEEP,
+			      .flags = STORE_F_ZERO,
+			      .shard = shard,
+			      .block = FIRST + 4,
+			      .count = 1,
+			      .ver = 3,
+			      .cut = cut};
+
+	(void)rig_do(rig, &op);
+}
+
+static void make_image(uint64_t slots_before, bool mapped, bool history)
 {
 	const struct rig_opts opts = {
 		.disk = {.size = (uint64_t)DISK_BYTES, .seed = 1, .order = FAKEDISK_IN_ORDER},
@@ -57,11 +78,20 @@ static void make_image(uint64_t slots_before, bool mapped)
 	for (uint32_t s = 0; s < 2; s++) {
 		XBD_ASSERT(!rig_state(base, s, 5));
 		XBD_ASSERT(!rig_write(base, s, FIRST, BLOCKS / 2, 10));
+		if (!history)
+			continue;
+		change_cut(base, s, 12, 0);
+		change_cut(base, s, 12, STORE_F_SEAL);
+		XBD_ASSERT(!rig_write(base, s, FIRST + 2, 5, 13));
 	}
 	if (mapped) /* a packed page */
 		XBD_ASSERT(!rig_zero(base, 1, FIRST + BLOCKS / 2, 5, 11, STORE_F_TRIM));
 	XBD_ASSERT(!rig_close(base) && !rig_open(base));
 	image->journal_first = (uint32_t)(base->st->journal.next_lsn % base->st->journal.ring);
+	if (history) {
+		change_cut(base, 0, 15, 0);
+		keep_zeroes(base, 1, 12);
+	}
 	XBD_ASSERT(!rig_write(base, 0, FIRST + 3, 30, 20));
 	XBD_ASSERT(!rig_zero(base, 1, FIRST, 7, 21, STORE_F_TRIM));
 	XBD_ASSERT(!rig_repair(base, 1, FIRST + 9, 10, 9, 0, NULL));
@@ -70,6 +100,40 @@ static void make_image(uint64_t slots_before, bool mapped)
 	if (mapped)
 		XBD_ASSERT(!rig_write(base, 3, FIRST, 2, 22));
 	image->super = *base->st->super;
+}
+
+/* The chain of the cuts, or of the first table page of shard 0. */
+static struct fmt_link find_chain(const struct change *c)
+{
+	const struct store *st = image->rig.st;
+	struct fmt_table t;
+
+	fakedisk_peek(image->rig.fd,
+		      page_offset(st, shard_at(st, 0)->page.ext[0] - 1,
+				  FIRST / fmt_entries(st->super), 0),
+		      FMT_PAGE, &t);
+	return c->page & 1 ? image->super.cuts : t.history;
+}
+
+/* A link has the checksum of its page, so what has the link is forged, too. */
+static void forge_link(struct fakedisk *fd, const struct change *c, uint32_t crc)
+{
+	const struct store *st = image->rig.st;
+	union {
+		struct fmt_super super;
+		struct fmt_table table;
+	} page;
+
+	for (uint32_t copy = 0; copy < (c->page & 1 ? FMT_SUPER_COPIES : 2); copy++) {
+		uint64_t offset = c->page & 1 ? super_offset(image->super.bytes, copy)
+					      : page_offset(st, shard_at(st, 0)->page.ext[0] - 1,
+							    FIRST / fmt_entries(st->super), copy);
+
+		fakedisk_peek(fd, offset, FMT_PAGE, &page);
+		(c->page & 1 ? &page.super.cuts : &page.table.history)->crc = crc;
+		page_seal(&image->super, &page, c->page & 1 ? FMT_SUPER_MAGIC : FMT_TABLE_MAGIC);
+		fakedisk_poke(fd, offset, &page, FMT_PAGE);
+	}
 }
 
 /* Where the page is, and how far its next copy; 0 = there is none. */
@@ -81,6 +145,13 @@ static uint64_t place(const struct change *c, uint32_t *magic, uint64_t *next)
 	uint32_t page = FIRST / fmt_entries(super) + (c->page >> 1) % 2;
 
 	*next = 0;
+	if (c->directory & 2 && super->cuts.pages) {
+		const struct fmt_link link = find_chain(c);
+
+		*magic = FMT_CHAIN_MAGIC;
+		*next = slot_offset(st, link.slot[1]) - slot_offset(st, link.slot[0]);
+		return slot_offset(st, link.slot[0]);
+	}
 	if (c->directory % 2 && super->dir.pages) {
 		*magic = FMT_DIR_MAGIC;
 		*next = slot_offset(st, super->dir.slot[1]) - slot_offset(st, super->dir.slot[0]);
@@ -139,6 +210,8 @@ static void change(struct fakedisk *fd, const struct change *c, const uint8_t *b
 	if (c->how & SEAL)
 		seal(page, magic);
 	fakedisk_poke(fd, offset, page, FMT_PAGE);
+	if (c->how & SEAL && magic == FMT_CHAIN_MAGIC)
+		forge_link(fd, c, ((const struct fmt_page *)page)->crc);
 	if (!(c->how & ALL_COPIES))
 		return;
 	if (next)
@@ -154,11 +227,42 @@ static bool harmless(const char *why)
 	       !strcmp(why, "slot without version or checksum");
 }
 
+/* Each view can be read and changed; then all history goes, so that the audit can count the slots.
+ */
+static void use_history(struct rig *rig)
+{
+	static uint8_t buf[XBD_OP_BLOCKS * FMT_PAGE] __attribute__((aligned(4096)));
+	struct store_block b[XBD_OP_BLOCKS];
+	struct xbd_cut cut;
+
+	for (uint32_t i = 0; rig->st->history.shards && i < rig->st->shards.end; i++) {
+		uint32_t s = shard_at(rig->st, i)->page.shard;
+
+		while (store_list_cuts(rig->st, s, 0, &cut, 1)) {
+			struct store_op op = {.kind = STORE_READ,
+					      .shard = s,
+					      .block = FIRST,
+					      .count = XBD_OP_BLOCKS,
+					      .cut = cut.ver,
+					      .buf = buf,
+					      .blocks = b};
+
+			XBD_ASSERT(!rig_do(rig, &op));
+			keep_zeroes(rig, s, cut.ver);
+			change_cut(rig, s, cut.ver, STORE_F_DROP);
+		}
+	}
+	for (unsigned i = 0; i < 10 && rig->st->history.shards; i++)
+		rig_settle(rig);
+}
+
 /* It is a store: so it works like one. */
 static void use(struct rig *rig)
 {
-	const char *why = audit(rig->st, true);
+	const char *why;
 
+	use_history(rig);
+	why = rig->st->history.shards || rig->st->history.leaked ? NULL : audit(rig->st, true);
 	if (why && !harmless(why)) {
 		fprintf(stderr, "tables: %s\n", why);
 		abort();
@@ -192,11 +296,12 @@ static void peek(const struct disk *disk, uint64_t offset, void *buf)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	bool mapped = size >= sizeof(struct change) && data[offsetof(struct change, mapped)] % 2;
+	bool history = size >= sizeof(struct change) && data[offsetof(struct change, mapped)] & 2;
 	struct rig rig = {0};
 
-	image = &images[size / 3 % 2 + (mapped ? 2 : 0)];
+	image = &images[size / 3 % 2 + (mapped ? 2 : 0) + (history ? 4 : 0)];
 	if (!image->rig.fd)
-		make_image(size / 3 % 2 ? 2ull * FMT_SLOT_LOWS - 30 : 0, mapped);
+		make_image(size / 3 % 2 ? 2ull * FMT_SLOT_LOWS - 30 : 0, mapped, history);
 	audit_peek = peek;
 	rig_cache = (struct rig_cache){size % 3 ? 2 + (uint32_t)size % 7 : 0, 16};
 	rig.fd = fakedisk_after_cut(image->rig.fd, FAKEDISK_CUT_NONE, 1);

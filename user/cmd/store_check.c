@@ -67,6 +67,18 @@ static bool find_known(struct check *k, uint32_t shard, uint32_t *at, uint64_t *
 	return true;
 }
 
+static void print_damaged_cuts(struct check *k, uint32_t shard)
+{
+	struct store_finding f = {.kind = FINDING_CUT_KNOWN_BAD, .shard = shard};
+	struct xbd_cut cut;
+
+	while (store_list_cuts(k->o.store, shard, f.ver + 1, &cut, 1)) {
+		f.ver = cut.ver;
+		if (cut.flags & XBD_CUT_F_DAMAGED)
+			print_finding(k, &f);
+	}
+}
+
 /* Damage that the tables know of already: a read tells nothing new about it. */
 static void tell_known(struct check *k)
 {
@@ -80,6 +92,7 @@ static void tell_known(struct check *k)
 			f.at = at;
 			print_finding(k, &f);
 		}
+		print_damaged_cuts(k, f.shard);
 	}
 }
 

@@ -43,13 +43,16 @@ static json_t *info_json(const struct store *st, const char *path, const struct 
 		store_usage(st, s->id[k], &u);
 		json_array_append_new(
 			list,
-			json_pack("{s:I,s:I,s:I,s:b,s:I,s:I,s:I,s:I,s:I}", "shard",
+			json_pack("{s:I,s:I,s:I,s:b,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "shard",
 				  (json_int_t)s->id[k], "promised", (json_int_t)state->prom,
 				  "synced", (json_int_t)state->synced, "retired", state->retired,
 				  "data_bytes", (json_int_t)(u.data * XBD_BLOCK_SIZE),
 				  "zero_blocks", (json_int_t)u.zeroes, "damaged_blocks",
 				  (json_int_t)u.bad, "table_bytes", (json_int_t)u.tables,
-				  "end_bytes", (json_int_t)(u.highest * XBD_BLOCK_SIZE)));
+				  "end_bytes", (json_int_t)(u.highest * XBD_BLOCK_SIZE),
+				  "snapshots", (json_int_t)u.cuts, "snapshot_bytes",
+				  (json_int_t)(u.kept * XBD_BLOCK_SIZE), "history_bytes",
+				  (json_int_t)u.history));
 	}
 	return json_pack("{s:s,s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:b,s:I,s:I,s:I,s:o}", "path", path,
 			 "uuid", cli_uuid(&i.uuid), "cluster", cli_uuid(&i.cluster), "format",
@@ -82,6 +85,20 @@ static void print_shards(const struct store *st, const struct shards *s)
 		out_cell(o, "%s", state->retired ? "retired" : " ");
 	}
 	out_print(o, stdout);
+}
+
+static void print_history(const struct store *st, const struct shards *s)
+{
+	for (size_t k = 0; k < s->n; k++) {
+		struct store_usage u;
+
+		store_usage(st, s->id[k], &u);
+		if (u.cuts)
+			printf("shard %u: %llu %s %s of overwritten data, with %s of tables\n",
+			       s->id[k], (unsigned long long)u.cuts,
+			       u.cuts == 1 ? "snapshot keeps" : "snapshots keep",
+			       cli_size(u.kept * XBD_BLOCK_SIZE), cli_size(u.history));
+	}
 }
 
 static void print_info(const struct store *st, const char *path)
@@ -118,6 +135,7 @@ int cmd_store_info(struct cli *c)
 	else {
 		print_info(o.store, path);
 		print_shards(o.store, &s);
+		print_history(o.store, &s);
 	}
 	free(s.id);
 	offline_free(&o);

@@ -3,7 +3,6 @@
  * The operation CUT, and what other operations do to cuts. Like a DROP, a CUT waits for the earlier
  * changes of its shard, and later ones wait for it: replay meets them in the same order.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "store/internal.h"
@@ -24,7 +23,7 @@ static int check_cut(const struct store_op *op, const struct shard *sh)
 {
 	const struct cut *cut = cuts_find(sh, op->cut);
 
-	if (!op->cut || op->cut == UINT64_MAX)
+	if (!cut_is_valid(op->cut))
 		return -EINVAL;
 	if (op->flags & STORE_F_DROP)
 		return cut != NULL;
@@ -140,7 +139,12 @@ static void handle_found(struct store *st, struct lookup *l, const struct fmt_ta
 	} else {
 		txn_finish(st, t, l->err);
 	}
-	free(c);
+	work_free(c);
+}
+
+static void release(void *work)
+{
+	lookup_free(&((struct change_lookup *)work)->lookup);
 }
 
 bool cut_find_changed(struct store *st, struct txn *t, uint64_t live)
@@ -154,7 +158,7 @@ bool cut_find_changed(struct store *st, struct txn *t, uint64_t live)
 		t->changed_to = UINT64_MAX;
 		return true;
 	}
-	c = calloc(1, sizeof(*c));
+	c = work_alloc(st, sizeof(*c), release);
 	if (!c) {
 		txn_finish(st, t, -ENOMEM);
 		return false;

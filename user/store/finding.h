@@ -42,7 +42,9 @@ enum finding_class {
 	  "snapshot history: one of two copies of a page is damaged")                              \
 	X(HISTORY_LOST, 602, LOST, "snapshot history: the older versions of some blocks are lost") \
 	X(CUTS_COPY, 603, REPAIRABLE, "snapshot list: one of two copies of a page is damaged")     \
-	X(CUTS_LOST, 604, LOST, "snapshot list: both copies of a page are damaged")
+	X(CUTS_LOST, 604, LOST, "snapshot list: both copies of a page are damaged")                \
+	X(CUT_KNOWN_BAD, 605, LOST,                                                                \
+	  "snapshot: has a block that is marked as damaged, not yet repaired")
 
 enum store_finding_kind {
 #define X(name, number, class, text) FINDING_##name,

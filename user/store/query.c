@@ -108,6 +108,7 @@ void store_usage(const struct store *st, uint32_t shard, struct store_usage *out
 	const struct shard *sh = shard_find(st, shard);
 
 	*out = sh ? sh->usage : (struct store_usage){0};
+	out->cuts = sh && sh->cuts ? sh->cuts->count : 0;
 	for (uint32_t i = 0; sh && i < FMT_SHARD_EXTS; i++)
 		out->tables += sh->page.ext[i] ? extent_count_bytes(st, sh->page.ext[i] - 1) : 0;
 }

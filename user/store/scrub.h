@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Scrub: reads everything a store holds, a little at a time, so that damage is found while there
- * are other copies: the data of all blocks, and both copies of the block tables. Damage becomes a
- * finding of the store (finding.h), as for any other read. Pure: the caller passes the time, and
- * reads go through store_submit, one of at most 128 KiB at a time.
+ * are other copies: the data of all blocks, also of the versions that cuts keep, and both copies of
+ * the block tables and of history. Damage becomes a finding of the store (finding.h), as for any
+ * other read. Pure: the caller passes the time, and reads go through store_submit, one of at most
+ * 128 KiB at a time.
  */
 #ifndef XBD_STORE_SCRUB_H
 #define XBD_STORE_SCRUB_H
 
+#include "store/history/history.h"
 #include "store/store.h"
 #include "store/table/check.h"
 
@@ -38,6 +40,9 @@ struct scrub {
 	struct table_check check;
 	uint32_t shard, block; /* next to look at */
 	uint32_t extent, part; /* of the shard's tables: the next part to check */
+	struct lookup lookup;  /* the shard's history comes after its data */
+	struct items kept;     /* of the table page looked up last: with data, by cut */
+	uint32_t page, item;   /* the next ones */
 	bool busy;
 	uint64_t next_ns, pass_ns;
 	struct scrub_counters counters;

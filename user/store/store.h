@@ -242,10 +242,11 @@ bool store_wants_kicks(const struct store *st);
 
 /* What a shard holds, counted from its tables by store_open_read_only. */
 struct store_usage {
-	uint64_t data;	  /* blocks with data: 4 KiB each */
-	uint64_t zeroes;  /* blocks written as zeroes or given back, without space */
-	uint64_t bad;	  /* of all these, known as damaged */
-	uint64_t tables;  /* bytes of tables */
+	uint64_t data;	 /* blocks with data: 4 KiB each */
+	uint64_t zeroes; /* blocks written as zeroes or given back, without space */
+	uint64_t bad;	 /* of all these, known as damaged */
+	uint64_t tables; /* bytes of tables */
+	uint64_t cuts;
 	uint64_t kept;	  /* overwritten blocks with data that cuts see */
 	uint64_t history; /* bytes of the pages that list the overwritten versions */
 	uint64_t highest; /* number of the last block ever written, + 1 */

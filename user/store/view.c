@@ -3,7 +3,6 @@
  * READ and LIST of a cut. As for live blocks, slots are not locked: a block that does not verify
  * is looked up again, and is damaged only if it is still in the same place.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "store/internal.h"
@@ -29,12 +28,17 @@ struct view {
 	struct view_io io[XBD_OP_BLOCKS];
 };
 
+static void release(void *work)
+{
+	lookup_free(&((struct view *)work)->lookup);
+}
+
 static void finish(struct store *st, struct view *v, int err)
 {
 	st->counters.reads += !err && v->op->kind == STORE_READ;
 	st_finish_op(st, v->op, err);
 	st->history.views--;
-	free(v);
+	work_free(v);
 }
 
 static void look_up(struct store *st, struct view *v)
@@ -217,7 +221,7 @@ static void start(struct store *st, struct store_op *op)
 {
 	struct shard *sh = shard_find(st, op->shard);
 	int err = check_args(st, op, sh);
-	struct view *v = err ? NULL : calloc(1, sizeof(*v));
+	struct view *v = err ? NULL : work_alloc(st, sizeof(*v), release);
 
 	if (!v) {
 		st_finish_op(st, op, err ? err : -ENOMEM);

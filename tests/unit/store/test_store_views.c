@@ -231,7 +231,7 @@ static uint64_t settle(struct views *v)
 			rig_settle(&v->rig);
 		}
 	}
-	return st->slots.nfree + st->tables->map.owned;
+	return st->slots.nfree + st->tables->map.pool.count;
 }
 
 /* Recovery counts all slots anew. */

@@ -20,6 +20,8 @@ static int load_item(struct store *st, const struct fmt_cut *item)
 			cuts_want_walk(st, sh->cuts, item->ver);
 		return 0;
 	}
+	if (!cut_is_valid(item->ver) || sh->cuts->count == XBD_SHARD_CUTS_MAX)
+		return 0;
 	cuts_change(st, sh, CUT_ADD, item->ver, 0);
 	cut = cuts_find(sh, item->ver);
 	cut->kept = item->kept;

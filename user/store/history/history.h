@@ -158,6 +158,7 @@ struct history {
 	 * those that the running checkpoint covers, and for its compactions. */
 	uint64_t owed_open, owed, owed_running, owed_jobs;
 
+	struct list work;	 /* see work_alloc */
 	struct list ready;	 /* tasks */
 	struct list blocked;	 /* ... lookups that wait for memory, or for a checkpoint */
 	struct list starved;	 /* ... writes that wait for slots */
@@ -188,6 +189,12 @@ void items_add_kept(struct items *l, const struct fmt_kept *k);
 void items_free(struct items *l);
 void slot_vec_add(struct slot_vec *v, uint64_t slot);
 void slot_vec_free(struct slot_vec *v);
+/* Zeroed memory for work in progress: store_free gives it back, after `release`, if that has not
+ * ended. NULL = no memory. */
+void *work_alloc(struct store *st, size_t bytes, void (*release)(void *work));
+/* Calls its `release`. */
+void work_free(void *work);
+void work_free_all(struct store *st);
 /* Tasks run one after the other, never inside each other, when an event calls history_run. */
 void history_post(struct store *st, struct table_wait *task);
 void history_post_all(struct store *st, struct list *tasks);
@@ -215,6 +222,8 @@ const struct fmt_kept *kept_find(const struct kept_set *set, uint32_t entry, uin
 
 /* --- history/lookup.c --- */
 void lookup_start(struct store *st, struct lookup *l);
+/* For one that will not end. */
+void lookup_free(struct lookup *l);
 /* The next checkpoint compacts the chain of the block's table page. */
 void lookup_want_compaction(struct store *st, const struct shard *sh, uint32_t block);
 /* Opening: the chain of the lookup's table page is given up, and its shard is damaged. */

@@ -32,6 +32,11 @@ void lookup_want_compaction(struct store *st, const struct shard *sh, uint32_t b
 	bitmap_set(st->tables->extents[p.ext].dirty, p.page);
 }
 
+void lookup_free(struct lookup *l)
+{
+	chain_read_free(&l->read);
+}
+
 static void release(struct store *st, struct lookup *l)
 {
 	chain_read_free(&l->read);

@@ -23,6 +23,7 @@ struct job {
 void history_init(struct store *st)
 {
 	st->history.page_items = FMT_CHAIN_ITEMS;
+	list_init(&st->history.work);
 	list_init(&st->history.ready);
 	list_init(&st->history.blocked);
 	list_init(&st->history.starved);
@@ -34,6 +35,12 @@ void history_free(struct store *st)
 
 	for (uint32_t i = 0; st->tables && i < st->tables->frames_used; i++)
 		keep_free_list(st, &st->tables->frames[i]);
+	work_free_all(st);
+	for (uint32_t i = 0; i < WALK_LOOKUPS; i++)
+		lookup_free(&h->walk.lookups[i]);
+	chain_read_free(&h->sweep);
+	chain_read_free(&h->list.read);
+	free(h->list.write.buf);
 	chain_free_cache(st);
 	slot_vec_free(&h->retired);
 	slot_vec_free(&h->list.slots);
@@ -70,6 +77,15 @@ bool history_wants_checkpoint(const struct store *st)
 
 /* --- one page --- */
 
+static void release_job(void *work)
+{
+	struct job *j = work;
+
+	chain_read_free(&j->read);
+	kept_free(&j->set);
+	free(j->write.buf);
+}
+
 static void end_job(struct store *st, struct job *j, int err)
 {
 	struct history *h = &st->history;
@@ -80,9 +96,7 @@ static void end_job(struct store *st, struct job *j, int err)
 	h->merge.jobs--;
 	h->merge.pages -= j->pages;
 	h->owed_jobs -= j->owed;
-	chain_read_free(&j->read);
-	kept_free(&j->set);
-	free(j);
+	work_free(j);
 	history_post_all(st, &h->blocked);
 	if (!list_is_linked(&h->merge.task.node))
 		history_post(st, &h->merge.task);
@@ -207,9 +221,8 @@ static bool start_job(struct store *st, struct frame *f)
 	bitmap_clear(x->compact, f->page);
 	if (!f->history && !(compact && pages))
 		return true;
-	j = calloc(1, sizeof(*j));
-	if (!j || st->history.no_memory) {
-		free(j);
+	j = st->history.no_memory ? NULL : work_alloc(st, sizeof(*j), release_job);
+	if (!j) {
 		m->err = -ENOMEM;
 		return true;
 	}

@@ -172,6 +172,8 @@ void chain_read_free(struct chain_read *r)
 {
 	items_free(&r->items);
 	slot_vec_free(&r->slots);
+	free(r->buf);
+	r->buf = NULL;
 }
 
 /* --- writing --- */

@@ -248,7 +248,8 @@ static void replay_cut(struct store *st, const struct fmt_record *rec)
 	bool adds = rec->block == CUT_ADD || rec->block == CUT_ADD_LATE;
 	uint64_t to;
 
-	if (!sh || rec->block > CUT_UNSEAL || !fmt_is_mapped(st->super)) {
+	if (!sh || rec->block > CUT_UNSEAL || (adds && !cut_is_valid(rec->ver)) ||
+	    !fmt_is_mapped(st->super)) {
 		drop_record(st, sh);
 		return;
 	}

@@ -31,6 +31,11 @@ struct cuts {
 	bool ending;		/* nothing is kept once the running checkpoint has ended */
 };
 
+static inline bool cut_is_valid(uint64_t ver)
+{
+	return ver && ver != NO_WALK;
+}
+
 static inline uint32_t cut_flags(const struct cut *cut)
 {
 	return (cut->whole ? XBD_CUT_F_WHOLE : 0) | (cut->damaged ? XBD_CUT_F_DAMAGED : 0);

@@ -57,6 +57,38 @@ void slot_vec_free(struct slot_vec *v)
 	*v = (struct slot_vec){0};
 }
 
+struct work {
+	struct list_node node;
+	void (*release)(void *work);
+	max_align_t data[];
+};
+
+void *work_alloc(struct store *st, size_t bytes, void (*release)(void *work))
+{
+	struct work *w = calloc(1, sizeof(*w) + bytes);
+
+	if (!w)
+		return NULL;
+	w->release = release;
+	list_append(&st->history.work, &w->node);
+	return w->data;
+}
+
+void work_free(void *work)
+{
+	struct work *w = (struct work *)((char *)work - offsetof(struct work, data));
+
+	list_remove(&w->node);
+	w->release(work);
+	free(w);
+}
+
+void work_free_all(struct store *st)
+{
+	LIST_FOR_EACH_SAFE (struct work, w, &st->history.work, node)
+		work_free(w->data);
+}
+
 void history_post(struct store *st, struct table_wait *task)
 {
 	list_append(&st->history.ready, &task->node);

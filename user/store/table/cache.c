@@ -372,7 +372,7 @@ void cache_end_batch(struct store *st)
 	while ((f = LIST_FIRST(struct frame, &t->busy, busy))) {
 		XBD_ASSERT(!f->reading);
 		list_remove(&f->busy);
-		f->frozen = false;
+		f->frozen = f->written = false;
 		if (f->changed)
 			continue;
 		t->changed -= f->counted;

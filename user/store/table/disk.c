@@ -109,7 +109,8 @@ bool table_find_changed(const struct store *st, struct table_cursor *c,
 void table_freeze_batch(struct store *st, const struct shard *sh)
 {
 	LIST_FOR_EACH (struct frame, f, &st->tables->busy, busy)
-		if (!f->reading && !f->frozen && st->tables->extents[f->ext].shard == sh->index + 1)
+		if (!f->reading && !f->frozen && !f->written &&
+		    st->tables->extents[f->ext].shard == sh->index + 1)
 			cache_freeze(st, f);
 }
 
@@ -152,6 +153,7 @@ static void copy_contents(struct store *st, uint32_t ext, uint32_t page, uint32_
 		if (!f->copied)
 			bitmap_set(x->uneven, page);
 		f->changed = false;
+		f->written = true;
 	}
 	f->copied = true;
 }

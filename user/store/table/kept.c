@@ -28,7 +28,7 @@ static void apply(struct kept_set *set, uint32_t first, struct fmt_kept k)
 			discard(set, &at[end].kept);
 		memmove(&at[i], &at[end], (n - end) * sizeof(*at));
 		set->kept.count -= end - i;
-	} else if (k.kind == KEPT_MARK) {
+	} else if (k.kind >= KEPT_MARK) {
 		if (same && slot_is_same(same->slot, k.slot))
 			same->slot |= SLOT_BAD;
 	} else if (!same) {

@@ -93,8 +93,10 @@ static void set_packed(struct store *st, uint32_t ext, uint32_t page, struct fra
 	bitmap_clear(x->uneven, page);
 	bitmap_clear(x->checkpoint, page);
 	pace_step(st, 2);
-	if (f)
-		f->changed = false;
+	if (!f)
+		return;
+	f->changed = false;
+	f->written = true;
 }
 
 /* Only a placed page can name a chain. */

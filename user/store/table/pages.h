@@ -114,6 +114,7 @@ struct frame {
 	bool changed;	  /* since the copy written last */
 	bool copied;	  /* not changed since the copy written first */
 	bool frozen : 1;  /* until the checkpoint has written it; its header has its LSN */
+	bool written : 1; /* the checkpoint has taken its last copy; it is still busy */
 	bool merging : 1; /* the checkpoint replaces its chain */
 };
 

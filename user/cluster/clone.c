@@ -31,17 +31,22 @@ static int describe_base(struct stepper *r, const struct view_plan *source, json
 	return 0;
 }
 
+/* Many clones of a closed template are pinned by one opening. */
+static int pin_snapshot(struct stepper r, const struct view_plan *source,
+			const struct meta_volume *v)
+{
+	json_t *request = json_pack("{s:s, s:s}", "clone", UUID_TEXT(&v->uuid), "snapshot",
+				    UUID_TEXT(&source->record.snapshot.id));
+
+	r.shares = true;
+	return owner_change(&r, &source->v, "pin", request, NULL);
+}
+
 static int take_steps(struct stepper *r, const struct view_plan *source, struct meta_volume *v,
 		      const char *among, json_t *base)
 {
 	struct cluster *cl = r->cl;
-	int err = ancestry_note(cl, v)
-			  ?: owner_change(r, &source->v, "pin",
-					  json_pack("{s:s, s:s}", "clone", UUID_TEXT(&v->uuid), "snapshot",
-						    UUID_TEXT(&source->record.snapshot.id)),
-					  NULL)
-			  ?: volume_create_claimed(cl, r->nodes, v, among)
-			  ?: owner_change(r, v, "base", json_incref(base), NULL);
+	int err = ancestry_note(cl, v) ?: pin_snapshot(*r, source, v) ?: volume_create_claimed(cl, r->nodes, v, among) ?: owner_change(r, v, "base", json_incref(base), NULL);
 
 	if (err)
 		return err;

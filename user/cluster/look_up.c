@@ -10,11 +10,11 @@
 #include "meta/snapshot.h"
 
 /* Go on with a snapshot of what the volume needs, and keep it for the day when etcd is gone. */
-static int keep_last_copy(struct cluster *cl, const char *name)
+static int keep_last_copy(struct cluster *cl, const char *name, bool of_all)
 {
 	char why[META_WHY_MAX];
 	struct meta *snapshot;
-	int err = meta_snapshot_take(cl->meta, name, &snapshot);
+	int err = meta_snapshot_take(cl->meta, of_all ? NULL : name, &snapshot);
 
 	if (err) /* a damaged record need not be one of this volume */
 		return err == -XBD_ECORRUPT ? 0 : cluster_fail_meta(cl, err);
@@ -28,13 +28,13 @@ static int keep_last_copy(struct cluster *cl, const char *name)
 	return 0;
 }
 
-static int open_records(struct cluster *cl, const char *name)
+static int open_records(struct cluster *cl, const char *name, bool of_all)
 {
 	struct meta *copy;
 	int err = cluster_open(cl, false);
 
 	if (!err && meta_is_remote(cl->meta))
-		err = keep_last_copy(cl, name);
+		err = keep_last_copy(cl, name, of_all);
 	if (err != META_EUNREACHABLE || meta_last_copy_load(&copy, cl->conf, name))
 		return err;
 	cluster_note(cl, "%s", cl->why);
@@ -42,6 +42,11 @@ static int open_records(struct cluster *cl, const char *name)
 	cluster_close(cl);
 	cl->meta = copy;
 	return 0;
+}
+
+int volume_open_all_records(struct cluster *cl, const struct xbd_uuid *volume)
+{
+	return open_records(cl, UUID_TEXT(volume), true);
 }
 
 int volume_explain_outcome(struct cluster *cl, const char *name, int outcome,
@@ -145,7 +150,7 @@ int volume_check_record(struct cluster *cl, const struct nodes *nodes, const cha
 int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, struct meta_volume *v)
 {
 	struct nodes nodes;
-	int err = open_records(cl, name), cloned;
+	int err = open_records(cl, name, false), cloned;
 
 	if (!err)
 		err = read_volume(cl, name, v);

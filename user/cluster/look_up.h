@@ -18,6 +18,9 @@
 int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms,
 		   struct meta_volume *v);
 
+/* Opens the metadata likewise, with all volumes, to find this one and its ancestors by UUID. */
+int volume_open_all_records(struct cluster *cl, const struct xbd_uuid *volume);
+
 /* Fails if the stores know more of the volume than its record says. */
 int volume_check_record(struct cluster *cl, const struct nodes *nodes, const char *name);
 

@@ -42,12 +42,19 @@ static int read_clone_options(struct cli *c, const struct view_plan *source, str
 	return err;
 }
 
-/* Asked first, so that nothing is pinned in vain. */
-static int check_name_is_free(struct cli *c, const char *name)
+/* Asked first, so that nothing is pinned in vain. An unfinished clone gives way. */
+static int check_name_is_free(struct cli *c, struct stepper *r, const char *name)
 {
+	struct meta_volume old;
 	uint64_t version;
-	int err = meta_volume_version(c->cluster.meta, name, &version);
+	int err = meta_volume_get(c->cluster.meta, name, &old);
 
+	if (!err) {
+		if (meta_is_clone(&old) && pins_review(r, &old, false))
+			cli_note("%s", c->cluster.why);
+		meta_volume_free(&old);
+		err = meta_volume_version(c->cluster.meta, name, &version);
+	}
 	if (err == -XBD_ENOTFOUND)
 		return 0;
 	return err ? cli_fail_meta(c) : cli_fail(c, "volume %s already exists", name);
@@ -79,8 +86,7 @@ static int make_clone(struct cli *c, const struct view_plan *source, struct meta
 	if (err)
 		return err;
 	pending_settle(&c->cluster, NULL);
-	pins_settle(&r);
-	err = check_name_is_free(c, v->name)
+	err = check_name_is_free(c, &r, v->name)
 		      ?: cli_result(c, clone_create(&r, source, v, cmd_opt(&c->line, "nodes")));
 	nodes_free(&nodes);
 	return err ?: print_clone(c, v, &source->v);

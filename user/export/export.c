@@ -10,7 +10,8 @@
 #include "frontend/vhost/server.h"
 #include "io/log.h"
 
-#define STOP_MS 5000u /* timeout for requests in flight at shutdown */
+#define STOP_MS	 5000u /* timeout for requests in flight at shutdown */
+#define LEAVE_MS 1000
 
 static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {
 	&nbd_frontend, &vhost_frontend, &ublk_frontend};
@@ -227,6 +228,11 @@ static bool drain_frontends(struct daemon *d)
 	return drained;
 }
 
+static bool may_leave(struct daemon *d)
+{
+	return volume_may_leave(&container_of(d, struct export, daemon)->vol);
+}
+
 static int stop_all(struct export *x)
 {
 	int err = 0;
@@ -236,6 +242,9 @@ static int stop_all(struct export *x)
 		err = daemon_finish(&x->daemon, drain_frontends, STOP_MS);
 	if (err)
 		log_warn("stopped with requests unfinished");
+	/* Only a shard that is open can be released. Otherwise the next command waits 30 s. */
+	if (x->args->volume.maintenance && x->daemon.stopping && volume_is_open(&x->vol))
+		(void)daemon_finish(&x->daemon, may_leave, LEAVE_MS);
 	volume_stop(&x->vol, !err);
 	FOR_FRONTENDS (f, x)
 		f->ops->destroy(f->state);

@@ -244,7 +244,7 @@ int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, cons
 	char path[PATH_MAX], key[META_KEY_MAX];
 
 	snprintf(key, sizeof(key), "volume/%s", volume);
-	if (!json_object_get(snapshot->ctx, key))
+	if (!json_object_get(snapshot->ctx, key) && !json_object_get(snapshot->ctx, "cluster"))
 		return 0;
 	name_last_copy(conf, volume, path);
 	(void)path_make_dir(conf->etcd.copy_dir); /* else the file says what is wrong */

@@ -17,7 +17,7 @@ int meta_snapshot_save(const struct meta *snapshot, const char *path, char *why,
 int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t why_size);
 
 /* This host's last copy of what a volume needs, in etcd.copy_dir. A snapshot without the volume is
- * not kept. */
+ * not kept, unless it is of all volumes: then the name is only a label. */
 int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, const char *volume,
 			char *why, size_t why_size);
 int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const char *volume);

@@ -4,9 +4,12 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/time.h"
 #include "book/bases.h"
 #include "volume/private.h"
 #include "volume/reader.h"
+
+#define SHARED_NS (30 * NS_MS) /* longer than commands pause between polls */
 
 static void log_reader(void *ctx, bool warning, const char *text)
 {
@@ -30,6 +33,7 @@ static int open_base(void *ctx, const struct xbd_book_base *base)
 
 	if (err)
 		volume_log_warn(vol, "cannot read the volume's base: %s", why);
+	vol->base_runs = !err && !vol->cfg->maintenance;
 	return err;
 }
 
@@ -44,7 +48,10 @@ static void close_base(void *ctx)
 
 static void submit_to_base(void *ctx, struct co_req *req)
 {
-	reader_submit(((struct volume *)ctx)->base, req);
+	struct volume *vol = ctx;
+
+	vol->base_runs = true;
+	reader_submit(vol->base, req);
 }
 
 static bool has_clients(void *ctx)
@@ -68,6 +75,7 @@ void volume_close_base(struct volume *vol)
 {
 	reader_close(vol->base);
 	vol->base = NULL;
+	vol->base_runs = false;
 }
 
 /* --- status --- */
@@ -121,6 +129,22 @@ void volume_add_base_status(struct volume *vol, json_t *status)
 static bool get_uuid(const json_t *req, const char *key, struct xbd_uuid *uuid)
 {
 	return !xbd_uuid_parse(json_string_value(json_object_get(req, key)) ?: "", uuid);
+}
+
+void volume_note_change(struct volume *vol, const struct ledger_change *c)
+{
+	if (c->kind != &ledger_pin_kind)
+		return;
+	if (uuid_zero(&vol->first_pin))
+		vol->first_pin = c->id;
+	else if (!uuid_equal(&vol->first_pin, &c->id))
+		vol->shared_until = volume_now(vol) + SHARED_NS;
+}
+
+bool volume_may_leave(const struct volume *vol)
+{
+	return co_is_fenced(vol->co) ||
+	       (co_is_serving(vol->co) && volume_now(vol) >= vol->shared_until);
 }
 
 bool volume_parse_pin(const json_t *req, struct ledger_change *c)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/look_up.h"
 #include "io/clock.h"
 
 #define END_NS NS_S
@@ -30,7 +31,7 @@ static void *look_up(void *arg)
 	struct cluster cl = {.conf = &l->conf};
 
 	l->err = l->plan ? view_plan_refresh(&cl, l->plan)
-			 : view_plan_load_base(&cl, &l->base, &l->plan);
+			 : volume_open_all_records(&cl, &l->base.volume) ?: view_plan_load_base(&cl, &l->base, &l->plan);
 	memcpy(l->why, cl.why, sizeof(l->why));
 	cluster_close(&cl);
 	if (__atomic_exchange_n(&l->has_ended, true, __ATOMIC_ACQ_REL))

@@ -374,7 +374,7 @@ void volume_step(struct volume *vol)
 		blk_run(&vol->blk);
 		return;
 	}
-	if (vol->base)
+	if (vol->base_runs)
 		reader_step(vol->base);
 	if (vol->has_input || co_deadline(vol->co) <= volume_now(vol)) {
 		vol->has_input = false;
@@ -439,7 +439,9 @@ uint64_t volume_send(struct volume *vol)
 	deadline = min_u64(deadline, follow_keys(vol));
 	deadline = min_u64(deadline, blk_deadline(&vol->blk));
 	deadline = min_u64(deadline, ledger_deadline(vol->ledger));
-	if (vol->base)
+	if (vol->shared_until > volume_now(vol))
+		deadline = min_u64(deadline, vol->shared_until);
+	if (vol->base_runs)
 		deadline = min_u64(deadline, reader_deadline(vol->base));
 	return min_u64(deadline, co_deadline(vol->co));
 }

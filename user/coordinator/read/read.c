@@ -232,6 +232,7 @@ static void copy_blocks(struct co_op *op)
 	memmove(req->buf, req->buf + (size_t)first_bit(run) * XBD_BLOCK_SIZE, co_op_bytes(op));
 	if (data | zeroes)
 		req->count = first_bit(data | zeroes);
+	req->len = op->count * XBD_BLOCK_SIZE;
 	req->cookie = co_op_bytes(op);
 	op->read.merged = op->read.copied = true;
 	co_write_issue(op);

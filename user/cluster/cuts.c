@@ -188,6 +188,15 @@ static bool is_unanimous(const struct cuts *c, uint32_t shard)
 	return true;
 }
 
+static uint32_t count_cuts(const struct cuts *c, uint32_t shard)
+{
+	uint32_t most = 0;
+
+	for (uint32_t k = 0; k < XBD_REPLICAS_MAX; k++)
+		most = (uint32_t)max_u64(most, c->of[shard][k].n);
+	return most;
+}
+
 /* Only what an opening would correct counts, or the manager would open the volume for ever. */
 static void judge_copies(struct copies *copies, const struct cuts *c, uint32_t shard,
 			 const struct book_blocks *book, bool is_current)
@@ -235,7 +244,7 @@ int cuts_survey(struct copies *copies, struct cluster *cl, const struct nodes *n
 		return 0;
 	err = cuts_ask(&c, cl, nodes, copies->v);
 	for (uint32_t i = 0; !err && i < c.v->nshards; i++) {
-		is_settled &= is_unanimous(&c, i);
+		is_settled &= is_unanimous(&c, i) && count_cuts(&c, i) == count_cuts(&c, 0);
 		META_MEMBERS (&c.v->shards[i], k)
 			for (uint32_t at = 0; at < c.of[i][k].n; at++)
 				copies->of[i][k].kept += c.of[i][k].at[at].kept;

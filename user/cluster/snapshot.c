@@ -13,6 +13,8 @@ int snapshot_create(struct stepper *r, const struct meta_volume *v, const char *
 	json_t *reply = NULL;
 	int err = xbd_uuid_random(&out->id);
 
+	if (meta_is_hidden(v))
+		return cluster_fail(r->cl, -XBD_ENOTFOUND, "volume %s was deleted", v->name);
 	if (err)
 		return cluster_fail(r->cl, err, "cannot get random numbers");
 	owner_hold(r);

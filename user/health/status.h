@@ -28,7 +28,7 @@ typedef enum finding_code code_field;
 
 #define SHARD_VALUES(X)                                                                            \
 	X(number, id) X(number, epoch) X(phase, phase) X(number, n) X(number, w)                   \
-	X(number, wanted) X(flag, old_copy) X(flag, superseded) X(number, inflight)                   \
+	X(number, wanted) X(flag, old_copy) X(flag, superseded) X(number, inflight)                \
 	X(number, lost_cuts)
 #define SHARD_FIELDS(X, L) SHARD_VALUES(X) L(replica, replicas)
 
@@ -85,16 +85,17 @@ typedef enum finding_code code_field;
 	L(shard, shards) X(text, listen) X(flag, witness) X(store, store) X(volume, volume)        \
 	X(flag, serving) X(flag, dead) X(number, clients) X(text, program) X(text, export_name)    \
 	X(text, backend) L(peer, nodes) X(moves, moves) L(access, access) X(tls, tls)              \
-	X(disk, disk) X(oldest, oldest_request) X(limits, limits) X(text, vhost_error)               \
-	X(text, ublk) X(book, book) X(snapshot, snapshot) X(text, base_error) X(text, flatten_error)
+	X(disk, disk) X(oldest, oldest_request) X(limits, limits) X(text, vhost_error)             \
+	X(text, ublk) X(book, book) X(snapshot, snapshot) X(text, base_error)                      \
+	X(text, flatten_error)
 
 #define STATUS_OBJECTS(O)                                                                          \
 	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(peer, PEER_FIELDS)                     \
 	O(rung, RUNG_FIELDS) O(key, KEY_FIELDS) O(net, NET_FIELDS) O(opening, OPENING_FIELDS)      \
 	O(store, STORE_FIELDS) O(volume, VOLUME_FIELDS) O(moves, MOVES_FIELDS)                     \
 	O(access, ACCESS_FIELDS) O(tls_file, TLS_FILE_FIELDS) O(tls, TLS_FIELDS)                   \
-	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS) O(limits, LIMITS_FIELDS) O(book, BOOK_FIELDS) \
-	O(snapshot, SNAPSHOT_FIELDS)
+	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS) O(limits, LIMITS_FIELDS)                     \
+	O(book, BOOK_FIELDS) O(snapshot, SNAPSHOT_FIELDS)
 /* clang-format on */
 
 #define STATUS_MEMBER(type, key) type##_field key;

@@ -102,7 +102,38 @@ bool co_is_fenced(const struct co *co)
 	return false;
 }
 
-/* Takes the place of book/live_base.c: these tests read no blocks from a base. */
-void ledger_follow_base(struct ledger *l)
+void co_expect_base(struct co *co)
 {
+	co->holds_clients = true;
+}
+
+int co_set_base(struct co *co, uint64_t now_ns, const struct co_base *base)
+{
+	co->base = base ? *base : (struct co_base){0};
+	co->status = (struct co_base_status){.has_base = base, .flatten = -ENOENT};
+	co->holds_clients = false;
+	return 0;
+}
+
+int co_prepare_rollback(struct co *co, uint64_t now_ns, uint64_t upto[XBD_BOOK_SHARDS])
+{
+	co->holds_clients = true;
+	for (uint32_t i = 0; i < XBD_BOOK_SHARDS; i++)
+		upto[i] = i < FAKE_SHARDS ? co->last_cut + 50 : 0;
+	return 0;
+}
+
+void co_cancel_rollback(struct co *co)
+{
+	co->holds_clients = false;
+}
+
+void co_flatten(struct co *co, uint64_t now_ns)
+{
+	co->status.flatten = -EINPROGRESS;
+}
+
+struct co_base_status co_base_status(const struct co *co)
+{
+	return co->status;
 }

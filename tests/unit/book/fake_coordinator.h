@@ -4,6 +4,7 @@
 #define XBD_TEST_FAKE_COORDINATOR_H
 
 #include "book/ledger.h"
+#include "coordinator/base.h"
 
 #define FAKE_SHARDS 2u
 
@@ -15,7 +16,9 @@ struct co {
 	struct co_take *take;
 	uint64_t last_cut;
 	int read_err, write_err, trim_err, take_err;
-	bool failed_writes_surface;
+	bool failed_writes_surface, holds_clients;
+	struct co_base base;
+	struct co_base_status status; /* the test ends flattening */
 	unsigned reads, takes, announcements;
 	unsigned cuts; /* of the first shard, at the last co_cuts_changed */
 };

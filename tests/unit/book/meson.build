@@ -4,3 +4,7 @@ test('book-ledger',
     executable('test_book_ledger', 'test_ledger.c', 'fake_coordinator.c', link_with: lib_book,
         include_directories: inc, dependencies: [core, dep_cmocka]),
     suite: 'unit')
+test('book-bases',
+    executable('test_book_bases', 'test_bases.c', 'fake_coordinator.c', link_with: lib_book,
+        include_directories: inc, dependencies: [core, dep_cmocka]),
+    suite: 'unit')

@@ -91,9 +91,18 @@ void co_space_note_list(struct co_op *op, bool grows)
 	co_op_enter(op, OP_BLOCKED);
 }
 
+/* Flattening onto an empty base only trims. */
+static bool needs_no_space(const struct co_op *op)
+{
+	const struct co_fetches *fs = op->sh->co->base.fetches;
+
+	return op->kind != CO_WRITE ||
+	       (op->req->step == REQ_FLATTENS && !op->read.copied && fs && !fs->base.size);
+}
+
 enum co_space_answer co_space_check(struct co_op *op, bool writing)
 {
-	if (op->kind != CO_WRITE)
+	if (needs_no_space(op))
 		return SPACE_IS_THERE;
 	if (op->write.space == SPACE_ASKED) /* in an epoch that is over */
 		op->write.space = SPACE_UNKNOWN;

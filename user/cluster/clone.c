@@ -46,8 +46,12 @@ static int take_steps(struct stepper *r, const struct view_plan *source, struct 
 		      const char *among, json_t *base)
 {
 	struct cluster *cl = r->cl;
-	int err = ancestry_note(cl, v) ?: pin_snapshot(*r, source, v) ?: volume_create_claimed(cl, r->nodes, v, among) ?: owner_change(r, v, "base", json_incref(base), NULL);
+	int err = ancestry_note(cl, v) ?: pin_snapshot(*r, source, v);
 
+	if (!err)
+		err = volume_create_claimed(cl, r->nodes, v, among);
+	if (!err)
+		err = owner_change(r, v, "base", json_incref(base), NULL);
 	if (err)
 		return err;
 	/* without the claim, another command may have taken this one for dead */

@@ -97,10 +97,12 @@ int cmd_volume_clone(struct cli *c)
 	char volume[XBD_NAME_MAX + 1], name[XBD_NAME_MAX + 1];
 	struct view_plan *source = NULL;
 	struct meta_volume v = {0};
-	int err = parse_snapshot(c, volume, name) ?: cli_check_name(c, c->line.arg[1], "volume name")
-			  ?: cli_open(c)
-			  ?: cli_result(c, view_plan_load(&c->cluster, volume, name, false, &source));
+	int err = parse_snapshot(c, volume, name);
 
+	if (!err)
+		err = cli_check_name(c, c->line.arg[1], "volume name") ?: cli_open(c);
+	if (!err)
+		err = cli_result(c, view_plan_load(&c->cluster, volume, name, false, &source));
 	if (!err && source)
 		err = read_clone_options(c, source, &v) ?: make_clone(c, source, &v);
 	if (!err && cmd_opt(&c->line, "export"))

@@ -373,16 +373,16 @@ static const char *limits_decode(json_t *o, struct rate_limits *l)
 	return NULL;
 }
 
-static const char *origin_decode(json_t *o, struct meta_origin *origin)
+static bool origin_decode(json_t *o, struct meta_origin *origin)
 {
 	const char *volume, *snapshot;
 
-	if (o &&
-	    (json_unpack_ex(o, NULL, JSON_STRICT, "{s:s, s:s}", "volume", &volume, "snapshot",
-			    &snapshot) ||
-	     xbd_uuid_parse(volume, &origin->volume) || !copy_name(origin->snapshot, snapshot)))
-		return "origin is not valid";
-	return NULL;
+	if (!o)
+		return true;
+	if (json_unpack_ex(o, NULL, JSON_STRICT, "{s:s, s:s}", "volume", &volume, "snapshot",
+			   &snapshot))
+		return false;
+	return !xbd_uuid_parse(volume, &origin->volume) && copy_name(origin->snapshot, snapshot);
 }
 
 static const char *mode_check(const struct volume_fields *f, struct meta_volume *v)
@@ -398,7 +398,9 @@ static const char *mode_check(const struct volume_fields *f, struct meta_volume 
 	v->has_book = f->book || f->encrypted || f->origin;
 	if (f->schedules && !meta_schedules_decode(f->schedules, &v->schedules))
 		return "schedules is not valid";
-	return origin_decode(f->origin, &v->origin) ?: limits_decode(f->limits, &v->limits) ?: standbys_decode(f->standbys, &v->standbys);
+	if (!origin_decode(f->origin, &v->origin))
+		return "origin is not valid";
+	return limits_decode(f->limits, &v->limits) ?: standbys_decode(f->standbys, &v->standbys);
 }
 
 static const char *volume_check(const struct volume_fields *f, struct meta_volume *v)

@@ -30,8 +30,10 @@ static void *look_up(void *arg)
 	struct view_lookup *l = arg;
 	struct cluster cl = {.conf = &l->conf};
 
-	l->err = l->plan ? view_plan_refresh(&cl, l->plan)
-			 : volume_open_all_records(&cl, &l->base.volume) ?: view_plan_load_base(&cl, &l->base, &l->plan);
+	if (l->plan)
+		l->err = view_plan_refresh(&cl, l->plan);
+	else if (!(l->err = volume_open_all_records(&cl, &l->base.volume)))
+		l->err = view_plan_load_base(&cl, &l->base, &l->plan);
 	memcpy(l->why, cl.why, sizeof(l->why));
 	cluster_close(&cl);
 	if (__atomic_exchange_n(&l->has_ended, true, __ATOMIC_ACQ_REL))

@@ -3,7 +3,7 @@
 
 #include "base/crc32c.h"
 #include "coordinator/read/answer.h"
-#include "coordinator/read/fetch.h"
+#include "coordinator/read/inherited.h"
 #include "coordinator/state/cipher.h"
 #include "coordinator/state/content.h"
 #include "coordinator/state/damaged.h"
@@ -33,7 +33,7 @@ static enum co_read_answer take_bodyless(struct co_op *op, const struct xbd_msg 
 		}
 		if (!co_content_is_current(op, i, m->h.ver2))
 			return READ_USELESS;
-		if (!co_fetch_note_version(op, i, m->h.ver2))
+		if (!co_inherited_note_version(op, i, m->h.ver2))
 			memset(co_answer_place(op, i), 0, XBD_BLOCK_SIZE);
 		op->read.todo &= ~(1u << i);
 	}
@@ -63,7 +63,7 @@ static enum co_read_answer take_fragment(struct co_op *op, const struct xbd_msg 
 		return READ_TAKEN; /* a fragment was wrong: asked again by the timer */
 	if (!co_content_is_current(op, idx, m->h.ver2))
 		return READ_USELESS;
-	if (!co_fetch_note_version(op, idx, m->h.ver2) && co_cipher_applies(op))
+	if (!co_inherited_note_version(op, idx, m->h.ver2) && co_cipher_applies(op))
 		co_cipher_run(op, false, idx, co_answer_place(op, idx), co_answer_place(op, idx));
 	r->todo &= ~(1u << idx);
 	return READ_TAKEN;

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "coordinator/read/answer.h"
-#include "coordinator/read/fetch.h"
+#include "coordinator/read/inherited.h"
 #include "coordinator/state/content.h"
 #include "coordinator/state/damaged.h"
 
@@ -63,7 +63,7 @@ enum co_read_answer co_answer_take_list(struct co_op *op, const struct xbd_msg *
 		if (op->kind == CO_MAP)
 			op->req->buf[i] = zero ? CO_HOLE : 0;
 		op->read.held |= (uint32_t)!zero << i;
-		if (has_version(op, i, e) && co_fetch_note_version(op, i, e->ver))
+		if (has_version(op, i, e) && co_inherited_note_version(op, i, e->ver))
 			op->read.to_copy |= 1u << i;
 	}
 	op->read.todo = 0;
@@ -174,7 +174,7 @@ enum co_read_answer co_answer_take_extents(struct co_op *op, const struct xbd_ms
 {
 	const struct co_content *c = &op->sh->content;
 	struct answer a = {.run = (struct co_run *)op->req->buf,
-			   .changed = co_fetch_wants_changes(op) ? c->known : c->written,
+			   .changed = co_inherited_wants_changes(op) ? c->known : c->written,
 			   .at = op->block,
 			   .end = find_unsettled(op)};
 
@@ -185,7 +185,7 @@ enum co_read_answer co_answer_take_extents(struct co_op *op, const struct xbd_ms
 	if (a.n < CO_RUNS)
 		a.run[a.n].blocks = 0;
 	op->read.todo = 0;
-	op->read.inherited = co_has_base(op) && !co_fetch_wants_changes(op);
+	op->read.inherited = co_has_base(op) && !co_inherited_wants_changes(op);
 	return READ_TAKEN;
 }
 

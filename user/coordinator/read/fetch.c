@@ -6,11 +6,7 @@
 
 #include "coordinator/read/answer.h"
 #include "coordinator/state/cipher.h"
-#include "coordinator/state/content.h"
-#include "coordinator/state/dirty.h"
-#include "coordinator/state/effects.h"
 #include "coordinator/state/operation.h"
-#include "coordinator/state/slots.h"
 
 _Static_assert(CO_RUNS * sizeof(struct co_run) <= CO_CHUNK, "the buffer of a fetch");
 
@@ -38,94 +34,6 @@ void co_fetches_free(struct co_fetches *fs)
 	if (fs)
 		free(fs->buffers);
 	free(fs);
-}
-
-/* --- which blocks are inherited --- */
-
-uint64_t co_fetch_lowest(const struct co_shard *sh)
-{
-	return sh->index < XBD_BOOK_SHARDS ? sh->co->base.fetches->base.from[sh->index] : 0;
-}
-
-static uint64_t find_highest(const struct co_shard *sh)
-{
-	return sh->index < XBD_BOOK_SHARDS ? sh->co->base.fetches->base.upto[sh->index] : 0;
-}
-
-static bool is_inherited(const struct co_shard *sh, uint64_t version)
-{
-	return version >= co_fetch_lowest(sh) && version <= find_highest(sh);
-}
-
-/* The neighbors are likely to be read next. */
-static void ask_for_region(struct co_shard *sh, uint8_t slot, uint32_t region)
-{
-	struct xbd_send s = {.type = XBD_T_LIST,
-			     .sender = XBD_SLOT_NONE,
-			     .shard = sh->id,
-			     .block = region * XBD_REGION_BLOCKS,
-			     .commit = XBD_LIST_SYNCED,
-			     .stamp = sh->co->now & XBD_STAMP_MASK};
-
-	if (!((co_slots_counting(sh) & co_slots_usable(sh)) >> slot & 1) ||
-	    co_dirty_has(&sh->replica[slot].dirty, region))
-		return;
-	s.ver = co_new_request_number(sh);
-	sh->co->base.fetches->hint[s.ver % HINTS_MAX] =
-		(struct co_hint){s.ver, sh->index, region, slot};
-	co_send_optional(sh, bit8(slot), &s);
-}
-
-bool co_fetch_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
-{
-	struct co_fetches *fs = sh->co->base.fetches;
-	struct co_hint *h = fs ? &fs->hint[m->h.ver % HINTS_MAX] : NULL;
-	struct xbd_list_entry list[XBD_REGION_BLOCKS];
-	uint64_t blocks = 0;
-
-	if (!h || h->request_number != m->h.ver || h->shard != sh->index || h->slot != slot)
-		return false;
-	h->request_number = 0;
-	if (XBD_STATUS(m->h.stamp) != XBD_S_OK)
-		return true;
-	memcpy(list, m->body, sizeof(list));
-	for (uint32_t i = 0; i < XBD_REGION_BLOCKS; i++)
-		if (!(list[i].flags & XBD_F_BAD) && is_inherited(sh, list[i].ver))
-			blocks |= 1ull << i;
-	co_content_note_inherited(sh, h->region, blocks);
-	return true;
-}
-
-bool co_fetch_note_version(struct co_op *op, uint32_t idx, uint64_t version)
-{
-	uint32_t block = op->block + idx, region = block / XBD_REGION_BLOCKS;
-	struct co_shard *sh = op->sh;
-
-	if (!co_has_base(op) || !is_inherited(sh, version))
-		return false;
-	op->read.inherited |= 1u << idx;
-	if (op->req->step != REQ_OF_CLIENT)
-		return true;
-	if (!sh->content.inherited[region])
-		ask_for_region(sh, op->read.from, region);
-	co_content_note_inherited(sh, region, 1ull << block % XBD_REGION_BLOCKS);
-	return true;
-}
-
-uint32_t co_fetch_find_known(const struct co_op *op, uint32_t blocks)
-{
-	const struct co_shard *sh = op->sh;
-	uint32_t known = 0;
-
-	FOR_BITS (i, blocks) {
-		uint32_t block = op->block + (uint32_t)i;
-		uint64_t version = *co_version_of(sh, block);
-		uint64_t mask = sh->content.inherited[block / XBD_REGION_BLOCKS];
-
-		if (version ? is_inherited(sh, version) : mask >> block % XBD_REGION_BLOCKS & 1)
-			known |= 1u << i;
-	}
-	return known;
 }
 
 /* --- requests --- */
@@ -261,7 +169,8 @@ static int take_answer(struct co_op *op, const struct co_fetch *f)
 		return op->read.run_by_run ? 0 : -EIO;
 	}
 	if (op->kind == CO_EXTENTS) {
-		co_answer_add_base(op, run, complete_runs(op, f), find_highest(op->sh) != 0);
+		co_answer_add_base(op, run, complete_runs(op, f),
+				   co_inherited_highest(op->sh) != 0);
 		op->read.inherited = 0;
 	} else {
 		take_blocks(op, f);

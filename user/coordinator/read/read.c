@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "coordinator/read/answer.h"
+#include "coordinator/read/copy.h"
 #include "coordinator/read/fetch.h"
 #include "coordinator/read/pending.h"
 #include "coordinator/read/source.h"
@@ -114,7 +115,7 @@ static bool may_skip_replica(const struct co_op *op)
 
 static void ask_first(struct co_op *op, uint32_t todo)
 {
-	op->read.inherited = may_skip_replica(op) ? co_fetch_find_known(op, todo) : 0;
+	op->read.inherited = may_skip_replica(op) ? co_inherited_find_known(op, todo) : 0;
 	op->read.todo = todo & ~op->read.inherited;
 	op->read.to_copy = op->read.held = 0;
 	op->read.tried = op->read.bad = 0;
@@ -199,45 +200,6 @@ static void merge_write(struct co_op *op)
 	co_write_issue(op);
 }
 
-/*
- * A write of the coordinator's own shrinks to the first run of blocks that need data, or zeroes.
- * The request's `count` then says how many blocks are settled, and `cookie` the bytes of data
- * written.
- */
-static void copy_blocks(struct co_op *op)
-{
-	struct co_req *req = op->req;
-	bool all = req->step == REQ_REWRITES;
-	uint64_t data = 0, zeroes = 0, run;
-
-	FOR_BITS (i, all ? co_op_all_blocks(op) : op->read.to_copy) {
-		if (!co_is_zero_block(co_answer_place(op, i)))
-			data |= 1ull << i;
-		else if (all || op->read.held >> i & 1)
-			zeroes |= 1ull << i;
-	}
-	if (!(data | zeroes)) {
-		co_pending_finish(op, 0);
-		return;
-	}
-	op->kind = data >> first_bit(data | zeroes) & 1 ? CO_WRITE : CO_TRIM;
-	run = take_bit_range(op->kind == CO_WRITE ? &data : &zeroes);
-	co_pending_remove(op);
-	co_pending_put_scratch(op);
-	co_op_unlink(op);
-	op->block += first_bit(run);
-	op->count = count_bits(run);
-	co_op_link(op);
-	co_op_unblock(op->sh->co);
-	memmove(req->buf, req->buf + (size_t)first_bit(run) * XBD_BLOCK_SIZE, co_op_bytes(op));
-	if (data | zeroes)
-		req->count = first_bit(data | zeroes);
-	req->len = op->count * XBD_BLOCK_SIZE;
-	req->cookie = co_op_bytes(op);
-	op->read.merged = op->read.copied = true;
-	co_write_issue(op);
-}
-
 /* All that a replica was asked for is here. */
 static void use_blocks(struct co_op *op)
 {
@@ -253,7 +215,7 @@ static void use_blocks(struct co_op *op)
 		return;
 	}
 	if (op->phase == OP_LOOKS && op->req->step != REQ_OF_CLIENT) {
-		copy_blocks(op);
+		co_copy_blocks(op);
 	} else if (op->phase == OP_LOOKS) {
 		co_pending_remove(op);
 		merge_write(op);
@@ -324,7 +286,7 @@ void co_read_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_ms
 	bool grows;
 
 	if (!op || !co_answer_is_list(op)) {
-		sh->co->n.dups += !co_fetch_receive_list(sh, slot, m);
+		sh->co->n.dups += !co_inherited_receive_list(sh, slot, m);
 		return;
 	}
 	answer = co_answer_take_list(op, m, &grows);

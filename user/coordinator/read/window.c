@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/read/window.h"
 
-#include "coordinator/read/fetch.h"
+#include "coordinator/read/inherited.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/link.h"
 
@@ -205,8 +205,8 @@ bool co_question_send(struct co_op *op)
 	if (op->kind == CO_EXTENTS) {
 		s.type = XBD_T_REGIONS;
 		s.block = op->block / XBD_REGION_BLOCKS;
-		if (co_fetch_wants_changes(op))
-			s.ver2 = co_fetch_lowest(op->sh) - 1;
+		if (co_inherited_wants_changes(op))
+			s.ver2 = co_inherited_lowest(op->sh) - 1;
 		else
 			s.commit = XBD_REGIONS_DATA;
 	} else {

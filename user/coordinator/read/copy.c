@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "coordinator/read/copy.h"
+
+#include "coordinator/read/answer.h"
+#include "coordinator/read/pending.h"
+#include "coordinator/state/operation.h"
+#include "coordinator/write/write.h"
+
+void co_copy_blocks(struct co_op *op)
+{
+	struct co_req *req = op->req;
+	bool all = req->step == REQ_REWRITES;
+	uint64_t data = 0, zeroes = 0, run;
+
+	FOR_BITS (i, all ? co_op_all_blocks(op) : op->read.to_copy) {
+		if (!co_is_zero_block(co_answer_place(op, i)))
+			data |= 1ull << i;
+		else if (all || op->read.held >> i & 1)
+			zeroes |= 1ull << i;
+	}
+	if (!(data | zeroes)) {
+		co_pending_finish(op, 0);
+		return;
+	}
+	op->kind = data >> first_bit(data | zeroes) & 1 ? CO_WRITE : CO_TRIM;
+	run = take_bit_range(op->kind == CO_WRITE ? &data : &zeroes);
+	co_pending_remove(op);
+	co_pending_put_scratch(op);
+	co_op_unlink(op);
+	op->block += first_bit(run);
+	op->count = count_bits(run);
+	co_op_link(op);
+	co_op_unblock(op->sh->co);
+	memmove(req->buf, req->buf + (size_t)first_bit(run) * XBD_BLOCK_SIZE, co_op_bytes(op));
+	if (data | zeroes)
+		req->count = first_bit(data | zeroes);
+	req->len = op->count * XBD_BLOCK_SIZE;
+	req->cookie = co_op_bytes(op);
+	op->read.merged = op->read.copied = true;
+	co_write_issue(op);
+}

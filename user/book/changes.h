@@ -5,6 +5,7 @@
 
 #include "base/name.h"
 #include "book/ledger.h"
+#include "proto/stream.h"
 
 /*
  * Takes a snapshot. Succeeds at once if one has this id and name. -XBD_EEXISTS: another one has
@@ -37,5 +38,13 @@ struct ledger_keys {
 	struct xbd_book_keys keys;
 };
 extern const struct ledger_kind ledger_keys_kind;
+
+/* The note of an unfinished receive, or NULL. */
+static inline const struct xbd_book_receive *ledger_get_receive(const struct ledger *l)
+{
+	return ledger_get(l, XBD_BOOK_RECEIVE);
+}
+
+#define LEDGER_WHY_RECEIVING "a receive is unfinished: resume it, or run \"xbd receive --abort\""
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "base/error.h"
 #include "base/uuid.h"
-#include "book/receive.h"
+#include "book/changes.h"
 
 static int write_snapshot(struct ledger *l, const struct ledger_create *create,
 			  const struct co_take *take)

@@ -2,7 +2,7 @@
 /* Deletes a snapshot. Its cuts are dropped once its block is zero. */
 #include "base/error.h"
 #include "base/uuid.h"
-#include "book/receive.h"
+#include "book/changes.h"
 
 static int step(struct ledger *l, struct ledger_change *c)
 {

@@ -4,8 +4,8 @@
 
 #include "base/error.h"
 #include "base/uuid.h"
+#include "book/changes.h"
 #include "book/private.h"
-#include "book/receive.h"
 
 static int write_head(struct ledger *l, const struct xbd_book_head *head)
 {

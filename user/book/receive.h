@@ -24,12 +24,4 @@ struct ledger_scratch {
 };
 extern const struct ledger_kind ledger_scratch_kind;
 
-/* The note of an unfinished receive, or NULL. */
-static inline const struct xbd_book_receive *ledger_get_receive(const struct ledger *l)
-{
-	return ledger_get(l, XBD_BOOK_RECEIVE);
-}
-
-#define LEDGER_WHY_RECEIVING "a receive is unfinished: resume it, or run \"xbd receive --abort\""
-
 #endif

@@ -12,6 +12,7 @@
 #include "cluster/ask.h"
 #include "cluster/copies.h"
 #include "cluster/identity.h"
+#include "cluster/receiving.h"
 #include "cluster/schedule.h"
 #include "cluster/text.h"
 #include "keys/keys.h"
@@ -233,6 +234,17 @@ static void check_space(struct survey *s, const struct copies *c)
 }
 
 /* An export of this host knows more than the nodes do. */
+static void check_receive(struct survey *s, const struct meta_volume *v)
+{
+	struct xbd_book_receive note;
+
+	if (meta_is_hidden(v) || receiving_read(s->cl, &s->nodes, v, &note) || !note.magic)
+		return;
+	findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
+	FINDINGS_ADD(&s->findings, RECEIVE_UNFINISHED, .reason = note.name, .n = NUMBER(note.done),
+		     .other = v->name);
+}
+
 static void add_volume(struct survey *s, const struct copies *c, bool deleting)
 {
 	const struct meta_volume *v = c->v;
@@ -256,6 +268,8 @@ static void add_volume(struct survey *s, const struct copies *c, bool deleting)
 			FINDINGS_ADD(&s->findings, SNAPSHOTS_LOST, .n = NUMBER(c->lost_snapshots));
 		for (size_t i = 0; i < s->nodes.n && view.complete < v->replicas; i++)
 			check_replicas(s, c, &view, s->nodes.node[i].name);
+		if (view.state == VOLUME_CLOSED)
+			check_receive(s, v);
 	}
 	check_space(s, c);
 	check_schedules(s, v);

@@ -14,6 +14,7 @@
 #include "stream/stream.h"
 
 #define TERMINAL_MS 500 /* between progress reports */
+#define STOP_S	    5	/* from a signal until the process ends, even if the nodes hang */
 #define LOG_MS	    10000
 
 static volatile sig_atomic_t stop;
@@ -26,6 +27,8 @@ static struct {
 
 static void handle_signal(int signo)
 {
+	if (!stop)
+		alarm(STOP_S);
 	stop = 1;
 }
 
@@ -48,8 +51,7 @@ static void show_progress(struct transfer *t)
 
 static int begin_transfer(struct cli *c, struct transfer *t, const char *volume, int fd)
 {
-	/* A second signal ends the process at once. */
-	const struct sigaction action = {.sa_handler = handle_signal, .sa_flags = SA_RESETHAND};
+	const struct sigaction action = {.sa_handler = handle_signal};
 
 	*t = (struct transfer){&c->cluster, volume, fd, &stop, show_progress};
 	progress.c = c;

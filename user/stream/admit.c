@@ -73,10 +73,9 @@ static int check_name(struct target *t, const struct xbd_stream_header *h)
 static int check_empty(struct target *t, const struct xbd_stream_header *h)
 {
 	const struct xbd_book_keys *keys = ledger_get(t->vol.ledger, XBD_BOOK_KEYS);
-	uint64_t offset;
-	int err = target_find_data(t, &offset);
+	int err = target_has_data(t);
 
-	if (!err && offset < t->plan.v.size)
+	if (err > 0)
 		return cluster_fail(
 			t->transfer->cl, -XBD_EEXISTS,
 			"volume %s has data, and this is a full stream: receive it into "

@@ -13,6 +13,7 @@
 #include "cluster/take_over.h"
 
 #define TIMEOUT_NS    (TRANSFER_TIMEOUT_MS * NS_MS)
+#define SETTLE_NS     (10 * NS_S)
 #define FREE_POLL_MS  200u
 #define FREE_MS	      20000u /* longer than nodes remember an owner that has died */
 #define BUSY_MS	      1000u  /* longer than the lease of such an owner */
@@ -111,31 +112,33 @@ int target_turn(struct target *t, uint64_t deadline_ns)
 	return retire_writes(t);
 }
 
+static int check_free(struct cluster *cl, const struct meta_volume *v)
+{
+	char path[ADMIN_PATH_MAX];
+
+	if (!admin_path(path, sizeof(path), cl->conf->run_dir, "export", v->name) &&
+	    admin_pid(path) > 0)
+		return cluster_fail(cl, -XBD_EINUSE, "volume %s is in use on this host", v->name);
+	return take_over_query(cl, v);
+}
+
+/* The lease and the control socket of an owner that was killed outlast it for a moment. */
 static int await_free(struct transfer *transfer, const struct meta_volume *v)
 {
 	struct cluster *cl = transfer->cl;
 
 	for (unsigned ms = 0;; ms += FREE_POLL_MS) {
-		int err = take_over_query(cl, v);
+		int err = check_free(cl, v);
+		bool is_used = err == -XBD_EINUSE || err == -EBUSY;
 
-		if (err == -XBD_EINUSE || (err == -EBUSY && ms >= BUSY_MS))
-			return cluster_fail(cl, err, "%s: stop it first", cl->why);
-		if (!err || ms >= FREE_MS || *transfer->stop ||
-		    (err != -EBUSY && err != -EAGAIN && err != -ENOTCONN))
+		if (is_used && ms >= BUSY_MS)
+			return cluster_fail(cl, err, "%s: stop that export or program first",
+					    cl->why);
+		if (ms >= FREE_MS || *transfer->stop ||
+		    (!is_used && err != -EAGAIN && err != -ENOTCONN))
 			return err;
 		cluster_sleep_ms(cl, FREE_POLL_MS);
 	}
-}
-
-static int check_unexported(struct cluster *cl, const char *volume)
-{
-	char path[ADMIN_PATH_MAX];
-
-	if (admin_path(path, sizeof(path), cl->conf->run_dir, "export", volume) ||
-	    admin_pid(path) <= 0)
-		return 0;
-	return cluster_fail(cl, -XBD_EINUSE, "volume %s is in use on this host: stop that first",
-			    volume);
 }
 
 static int await_book(struct target *t)
@@ -159,8 +162,7 @@ static int start_volume(struct target *t)
 	struct cluster *cl = t->transfer->cl;
 	struct volume_config cfg;
 	struct meta_volume v;
-	int err = check_unexported(cl, t->transfer->volume)
-			  ?: volume_look_up(cl, t->transfer->volume, LOOK_UP_PATIENT_MS, &v);
+	int err = volume_look_up(cl, t->transfer->volume, LOOK_UP_PATIENT_MS, &v);
 
 	if (!err)
 		err = volume_plan_load(&t->plan, cl->meta, &v, cl->why, sizeof(cl->why))
@@ -200,15 +202,15 @@ int target_open(struct transfer *transfer, struct loop *loop, struct target **ou
 	return err;
 }
 
-/* Slow replicas get a moment for the last writes and cuts; after that, resync has to do it. */
+/* A closed volume is only repaired by a manager, so slow replicas get time to catch up. */
 static void settle(struct target *t)
 {
-	uint64_t until = loop_now(t->loop) + NS_S;
+	uint64_t until = loop_now(t->loop) + SETTLE_NS;
+	struct volume *vol = &t->vol;
 
-	while (!t->has_failed && loop_now(t->loop) < until && volume_is_serving(&t->vol) &&
-	       (!co_is_idle(t->vol.co) || !ledger_is_idle(t->vol.ledger) ||
-		co_is_syncing_cuts(t->vol.co)))
-		(void)target_turn(t, loop_now(t->loop) + NS_MS);
+	while (!t->has_failed && !*t->transfer->stop && loop_now(t->loop) < until &&
+	       volume_is_serving(vol) && !volume_is_settled(vol))
+		(void)target_turn(t, loop_now(t->loop) + 10 * NS_MS);
 }
 
 void target_close(struct target *t)
@@ -279,28 +281,53 @@ void target_end_writes(struct target *t)
 	blk_channel_close(&t->channel);
 }
 
-int target_find_data(struct target *t, uint64_t *offset)
+/* The results of these two are in the slot's buffer, because a failed call may leave it in use. */
+static int query_extent(struct target *t, uint64_t offset, struct blk_extent *out)
 {
-	/* In the slot's buffer, because the request may outlive this call if it fails. */
-	struct query {
+	struct target_write *w = add_request(t, BLK_EXTENTS, offset,
+					     min_u64(t->plan.v.size - offset, EXTENTS_BYTES));
+	struct {
 		struct blk_extent_list list;
 		struct blk_extent extent;
-	} * q;
+	} *q = w->iov.iov_base;
+	int err;
 
-	for (*offset = 0; *offset < t->plan.v.size; *offset += q->extent.len) {
-		struct target_write *w = add_request(
-			t, BLK_EXTENTS, *offset, min_u64(t->plan.v.size - *offset, EXTENTS_BYTES));
-		int err;
+	memset(q, 0, sizeof(*q));
+	q->list.extents = &q->extent;
+	q->list.max = 1;
+	w->req.list = &q->list;
+	submit_request(t, w);
+	err = target_drain(t);
+	*out = q->extent;
+	return err;
+}
 
-		q = w->iov.iov_base;
-		q->list = (struct blk_extent_list){.extents = &q->extent, .max = 1};
-		w->req.list = &q->list;
-		submit_request(t, w);
-		err = target_drain(t);
-		if (err || !(q->extent.flags & BLK_EXTENT_ZERO))
-			return err;
+/* 1 = the range has a byte that is not zero. */
+static int read_range(struct target *t, uint64_t offset, uint64_t len)
+{
+	struct target_write *w = add_request(t, BLK_READ, offset, len);
+	const uint8_t *data = w->iov.iov_base;
+
+	submit_request(t, w);
+	return target_drain(t) ?: data[0] || memcmp(data, data + 1, len - 1) != 0;
+}
+
+/* An extent that is not marked as zeroes may still be zeroes. */
+int target_has_data(struct target *t)
+{
+	struct blk_extent e = {0};
+	int res = 0;
+
+	for (uint64_t offset = 0; !res && offset < t->plan.v.size; offset += e.len) {
+		if (*t->transfer->stop)
+			return cluster_fail(t->transfer->cl, -EINTR, "interrupted");
+		res = query_extent(t, offset, &e);
+		if (res || e.flags & BLK_EXTENT_ZERO)
+			continue;
+		e.len = min_u64(e.len, XBD_STREAM_DATA_MAX);
+		res = read_range(t, offset, e.len);
 	}
-	return 0;
+	return res;
 }
 
 const struct ledger_change *target_submit(struct target *t, struct ledger_change *change)

@@ -52,8 +52,8 @@ uint64_t target_first_unwritten(const struct target *t, uint64_t otherwise);
 int target_drain(struct target *t);
 /* The receive no longer counts as a client, which a rollback requires. */
 void target_end_writes(struct target *t);
-/* The offset of the first block with data, or the size. No write may be in flight. */
-int target_find_data(struct target *t, uint64_t *offset);
+/* 1, or 0 if the whole volume reads as zeroes, or an error. */
+int target_has_data(struct target *t);
 
 /* Queues a change of the book. Gives it an id; later calls with it return its state. */
 const struct ledger_change *target_submit(struct target *t, struct ledger_change *change);

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "book/ledger.h"
 #include "volume/private.h"
 
 void volume_log(const struct volume *vol, bool warning, const char *fmt, ...)
@@ -74,4 +75,22 @@ struct volume_replicas volume_count_replicas(const struct volume *vol)
 		}
 	}
 	return n;
+}
+
+static bool has_lagging_replica(const struct volume *vol)
+{
+	struct co_shard_status s;
+
+	for (uint32_t i = 0; co_shard_status(vol->co, i, &s); i++)
+		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++)
+			if (s.replica[k].state == CO_REPLICA_LAGGING ||
+			    s.replica[k].state == CO_REPLICA_LEARNER)
+				return true;
+	return false;
+}
+
+bool volume_is_settled(const struct volume *vol)
+{
+	return co_is_idle(vol->co) && ledger_is_idle(vol->ledger) && !co_is_syncing_cuts(vol->co) &&
+	       !has_lagging_replica(vol);
 }

@@ -221,6 +221,8 @@ bool volume_is_outdated(struct volume *vol);
 bool volume_is_serving(const struct volume *vol);
 /* An opening for maintenance can be closed: all shards are open, and no command waits for it. */
 bool volume_may_leave(const struct volume *vol);
+/* Nothing is in flight, and every replica that responds has all data and snapshots. */
+bool volume_is_settled(const struct volume *vol);
 bool volume_is_fenced(const struct volume *vol);
 /* The last epoch in which this process served the shard. */
 uint32_t volume_served_epoch(const struct volume *vol, uint32_t index);

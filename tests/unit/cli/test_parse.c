@@ -168,7 +168,7 @@ static void test_examples(void **state)
 
 			if (strncmp(p, "xbd ", 4))
 				continue;
-			snprintf(text, sizeof(text), "%.*s", (int)strcspn(p, "\n&") - 4, p + 4);
+			snprintf(text, sizeof(text), "%.*s", (int)strcspn(p, "\n&|<>") - 4, p + 4);
 			if (parse(text))
 				fail_msg("%s: %s", text, why);
 			assert_ptr_equal(line.cmd, &cmd_table[i]);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154
 # Two clusters for xbd send and receive: `cli` is the source with nodes n1 to n3, `far` has n4 to n6.
 # A test sources lib.bash first.
 

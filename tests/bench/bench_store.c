@@ -28,6 +28,7 @@
 
 #define QD_MAX	   32u
 #define ROUNDS_MAX 99u
+#define STRIDE	   1000003u /* a prime: each block is met once */
 
 struct load {
 	const char *name;
@@ -59,7 +60,9 @@ static int raw;
 static uint64_t half, finished, version = 1, rng = 1, at;
 static uint32_t area;	    /* blocks of the volume and of the raw half */
 static uint32_t stride = 1; /* of loads that are not random */
+static uint32_t shard = 1;
 static bool syncing;
+static double run_end;
 
 static const struct load *again; /* what ended starts anew at once; NULL = it does not */
 static void store_start(struct job *j, const struct load *l);
@@ -71,7 +74,8 @@ static void raw_start(struct job *j, const struct load *l);
  */
 static void restart(struct job *j, void (*start)(struct job *j, const struct load *l))
 {
-	finished++;
+	if (++finished % 1024 == 0 && now() > run_end) /* in memory, a turn lasts as long as this */
+		again = NULL;
 	j->busy = again;
 	if (!again)
 		return;
@@ -103,7 +107,7 @@ static void store_start(struct job *j, const struct load *l)
 	uint32_t block = next_block(l);
 
 	j->op = (struct store_op){.kind = l->write ? STORE_WRITE : STORE_READ,
-				  .shard = 1,
+				  .shard = shard,
 				  .count = (uint16_t)l->blocks,
 				  .block = block,
 				  .ver = ++version,
@@ -111,8 +115,8 @@ static void store_start(struct job *j, const struct load *l)
 				  .done = store_done,
 				  .owner = j};
 	for (uint32_t i = 0; l->write && i < l->blocks; i++)
-		j->crc[i] =
-			crc32c_block(1, block + i, version, j->buf + (size_t)i * XBD_BLOCK_SIZE);
+		j->crc[i] = crc32c_block(shard, block + i, version,
+					 j->buf + (size_t)i * XBD_BLOCK_SIZE);
 	if (l->write)
 		j->op.crc = j->crc;
 	else
@@ -199,10 +203,11 @@ static void run_ops(const struct load *l, uint32_t count)
 static double measure(const struct load *l, bool of_store, double seconds)
 {
 	bool batches = !of_store && l->write && io_disk_get(disk)->volatile_cache;
-	double start = now(), end = start + seconds;
+	double start = now();
 
+	run_end = start + seconds;
 	finished = 0;
-	while (now() < end) {
+	while (now() < run_end) {
 		if (batches) {
 			raw_batch(l);
 			continue;
@@ -220,19 +225,6 @@ static double measure(const struct load *l, bool of_store, double seconds)
 	while (any_busy())
 		go_on();
 	return (double)finished / (now() - start);
-}
-
-static int by_size(const void *a, const void *b)
-{
-	double x = *(const double *)a, y = *(const double *)b;
-
-	return x < y ? -1 : x > y;
-}
-
-static double median(double *v, unsigned n)
-{
-	qsort(v, n, sizeof(*v), by_size);
-	return n % 2 ? v[n / 2] : (v[n / 2 - 1] + v[n / 2]) / 2;
 }
 
 static void compare(const struct load *l, double seconds, unsigned rounds)
@@ -266,20 +258,31 @@ static void compare(const struct load *l, double seconds, unsigned rounds)
 	fflush(stdout);
 }
 
-/* --- history --- */
-
-static void change_cut(uint64_t cut, uint8_t flags)
+static void run_op(struct store_op op)
 {
-	jobs[0].op = (struct store_op){.kind = STORE_CUT,
-				       .flags = flags,
-				       .shard = 1,
-				       .cut = cut,
-				       .done = store_done,
-				       .owner = jobs};
+	jobs[0].op = op;
+	jobs[0].op.done = store_done;
+	jobs[0].op.owner = jobs;
 	jobs[0].busy = true;
 	store_submit(st, &jobs[0].op);
 	while (any_busy())
 		go_on();
+}
+
+static void add_shard(uint32_t id)
+{
+	struct xbd_state state = {.prom = 1};
+
+	run_op((struct store_op){.kind = STORE_STATE, .shard = id, .state = &state});
+	shard = id;
+	at = 0;
+}
+
+/* --- history --- */
+
+static void change_cut(uint64_t cut, uint8_t flags)
+{
+	run_op((struct store_op){.kind = STORE_CUT, .flags = flags, .shard = 1, .cut = cut});
 }
 
 /* Until a checkpoint has written all, and all that dropped cuts kept is free. */
@@ -311,7 +314,7 @@ static void compare_overwrites(unsigned rounds)
 {
 	double rate[2][ROUNDS_MAX], ratio[ROUNDS_MAX];
 
-	stride = 1000003; /* a prime */
+	stride = STRIDE;
 	for (unsigned i = 0; i < rounds; i++) {
 		rate[i & 1][i] = overwrite_all(i & 1);
 		rate[~i & 1][i] = overwrite_all(~i & 1);
@@ -321,37 +324,41 @@ static void compare_overwrites(unsigned rounds)
 	       median(ratio, rounds), median(rate[0], rounds));
 }
 
-static double measure_reads(double seconds, unsigned rounds)
-{
-	double rate[ROUNDS_MAX];
-
-	settle();
-	for (unsigned i = 0; i < rounds; i++)
-		rate[i] = measure(&loads[2], true, seconds);
-	return median(rate, rounds);
-}
-
+/* Shard 1 has the cuts; shard 2 gets the same writes without any. */
 static void compare_many_cuts(double seconds, unsigned rounds)
 {
-	double without = measure_reads(seconds, rounds), with, took;
-	uint64_t cuts[1000], nfree = st->slots.nfree + st->slots.held, written;
+	uint64_t cuts[1000], nfree, written;
+	double ratio[ROUNDS_MAX], took;
 
+	add_shard(2);
+	stride = 1;
+	run_ops(&loads[0], area / XBD_OP_BLOCKS);
+	stride = STRIDE;
+	(void)overwrite_all(false);
+	nfree = st->slots.nfree + st->slots.held;
 	for (unsigned i = 0; i < 1000; i++) {
 		change_cut(cuts[i] = ++version, 0);
-		run_ops(&loads[3], area / 1250);
+		for (shard = 1; shard <= 2; shard++)
+			run_ops(&loads[3], area / 1250);
 	}
-	with = measure_reads(seconds, rounds);
+	settle();
+	for (unsigned i = 0; i < 2 * rounds; i++) {
+		double rate;
+
+		shard = 1 + (i ^ i >> 1) % 2;
+		rate = measure(&loads[2], true, seconds);
+		ratio[i / 2] = (i % 2 ? ratio[i / 2] : 1) * (shard == 1 ? rate : 1 / rate);
+	}
 	written = st->counters.blocks_written;
 	took = now();
 	for (unsigned i = 0; i < 1000; i++)
 		change_cut(cuts[i * 617 % 1000], STORE_F_DROP);
 	settle();
-	printf(" \"drop_1000_cuts\": {\"seconds\": %.3f, \"slots_lost\": %lld, \"blocks_moved\": "
-	       "%llu},\n",
-	       now() - took, (long long)(nfree - st->slots.nfree - st->slots.held),
+	printf(" \"ratio_reads_1000_cuts\": %.3f,\n \"drop_1000_cuts\": {\"seconds\": %.3f, "
+	       "\"slots_lost\": %lld, \"blocks_moved\": %llu},\n",
+	       median(ratio, rounds), now() - took,
+	       (long long)(nfree - st->slots.nfree - st->slots.held),
 	       (unsigned long long)(st->counters.blocks_written - written));
-	without = (without + measure_reads(seconds, rounds)) / 2;
-	printf(" \"ratio_reads_1000_cuts\": %.3f,\n", with / without);
 }
 
 static void open_store(void)
@@ -405,20 +412,10 @@ static void recovery(uint64_t n, bool last)
 static void make_store(void)
 {
 	struct store_format_args args = {.uuid = {{9}}, .seed = 1};
-	struct xbd_state state = {.prom = 1};
-	struct store_op op = {.kind = STORE_STATE,
-			      .shard = 1,
-			      .state = &state,
-			      .done = store_done,
-			      .owner = jobs};
 
 	format_store(&args);
 	open_store();
-	jobs[0].busy = true;
-	store_submit(st, &op);
-	turn(false);
-	while (jobs[0].busy)
-		turn(true);
+	add_shard(1);
 }
 
 static void set_up(const char *path)
@@ -466,7 +463,7 @@ int main(int argc, char **argv)
 		return 2;
 	}
 	set_up(argv[1]);
-	area /= history ? 2 : 1;
+	area /= history ? 3 : 1;
 	run_ops(&loads[0], area / XBD_OP_BLOCKS); /* so that reads have something to read */
 	printf("{\n");
 	if (history) {

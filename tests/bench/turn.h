@@ -20,12 +20,29 @@ static struct io_disk *disk;
 static struct store *st;
 static int result; /* of a call of the store: 1 = it has not ended */
 
+/* With BENCH_CPU in the environment, processor time: for a disk in memory on a busy machine. */
 static inline double now(void)
 {
+	static int clock = -1;
 	struct timespec t;
 
-	clock_gettime(CLOCK_MONOTONIC, &t);
+	if (clock < 0)
+		clock = getenv("BENCH_CPU") ? CLOCK_PROCESS_CPUTIME_ID : CLOCK_MONOTONIC;
+	clock_gettime(clock, &t);
 	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+}
+
+static inline int by_size(const void *a, const void *b)
+{
+	double x = *(const double *)a, y = *(const double *)b;
+
+	return x < y ? -1 : x > y;
+}
+
+static inline double median(double *v, unsigned n)
+{
+	qsort(v, n, sizeof(*v), by_size);
+	return n % 2 ? v[n / 2] : (v[n / 2 - 1] + v[n / 2]) / 2;
 }
 
 static inline void die(const char *what, int err)

@@ -252,7 +252,7 @@ static void use_history(struct rig *rig)
 			change_cut(rig, s, cut.ver, STORE_F_DROP);
 		}
 	}
-	for (unsigned i = 0; i < 10 && rig->st->history.shards; i++)
+	for (unsigned i = 0; i < 100 && rig->st->history.shards; i++)
 		rig_settle(rig);
 }
 

@@ -294,6 +294,8 @@ static void log_and_submit(struct store *st, struct txn *t)
 	table_pin(st, t->sh, t->op, true);
 	t->history = history_count_slots(st, t->sh, t->op);
 	st->history.owed_open += t->history;
+	if (t->history)
+		table_prefetch_history(st, t->sh, t->op->block);
 	cut_log_unseal(st, t);
 	if (op_has_data(t->op))
 		take_slots(st, t);

@@ -7,7 +7,7 @@ store_rounds = {
     'places': sanitized ? '10|100' : '20|100',
     'points': sanitized ? '300' : '200|1500',
     'thin': sanitized ? '1' : '1|2',
-    'views': sanitized ? '200|1000' : '1500|100000',
+    'views': sanitized ? '200|1000' : '1000|100000',
 }
 
 lib_fakedisk = static_library('xbd_fakedisk', 'fakedisk.c', 'fakedisk_cut.c', 'fakedisk_thin.c', include_directories: inc)

@@ -254,11 +254,15 @@ static void dropping_a_cut_frees_full_thin_storage(void **state)
 	n = overwrite_until_full(4096, 11);
 	assert_true(store_is_full(rig.st));
 	expect(10, n - 1, 1, 0);
+	for (uint64_t ver = 12; ver < 20; ver++)
+		assert_int_equal(rig_write(&rig, SHARD, 0, 4, ver), 0);
+	rig_crash(&rig);
+	expect(10, n - 1, 1, 0);
 	assert_int_equal(cut(10, STORE_F_DROP), 0);
 	for (unsigned i = 0; i < 100; i++)
 		rig_settle(&rig);
 	for (uint32_t block = n; block < 4096; block += 4)
-		assert_int_equal(rig_write(&rig, SHARD, block, 4, 12), 0);
+		assert_int_equal(rig_write(&rig, SHARD, block, 4, 20), 0);
 }
 
 /* --- damage --- */

@@ -29,8 +29,10 @@ static void handle_done(struct store_op *op)
 	struct view_op *o = container_of(op, struct view_op, op);
 	struct views *v = op->owner;
 
-	o->busy = false;
 	v->busy--;
+	o->busy = op->res == -XBD_EFAILED; /* it may have taken effect */
+	if (o->busy)
+		return;
 	views_check(v, !op->res || op->res == -ENODATA || op->res == -ESTALE,
 		    xbd_strerror(op->res));
 	if (!op->res)
@@ -198,6 +200,18 @@ static void crash(struct views *v)
 	states++;
 }
 
+/* All operations end, and so does closing. */
+static void fail_disk(struct views *v)
+{
+	const unsigned kinds = 1u << DISK_WRITE | 1u << DISK_FLUSH;
+
+	fakedisk_fail(v->rig.fd, 1 + views_rand(v, 20), kinds, -EIO, true);
+	(void)rig_close(&v->rig);
+	views_check(v, !v->busy, "an operation has not ended");
+	fakedisk_fail(v->rig.fd, 0, 0, 0, false);
+	crash(v);
+}
+
 /* Until all operations have ended; checkpoints and walks go on into the next round. */
 static void run_round(struct views *v)
 {
@@ -215,6 +229,8 @@ static void run_round(struct views *v)
 			check_state(v);
 		if (!views_rand(v, 1500))
 			crash(v);
+		else if (!views_rand(v, 2000))
+			fail_disk(v);
 	}
 }
 

@@ -17,10 +17,11 @@
  * when they are folded. So deltas of a shard with cuts stay in order, and none replaces another
  * that a cut may see.
  *
- * Memory, none of it before the first cut: 24 MiB for the lists (beyond that, changes stay deltas
- * and a checkpoint begins), 8 MiB of cached pages, 16 MiB for chains that are being read or
- * compacted, 4 MiB for slots that wait to be freed, and 24 to 30 bytes for each cut. A single chain
- * that is larger than its share is handled alone.
+ * Memory, none of it before the first cut: 24 MiB for the lists (beyond that, changes are deltas
+ * until the next checkpoint), 8 MiB of cached pages, 16 MiB for chains that are being read or
+ * compacted, 4 MiB for slots that wait to be freed, and 30 bytes for each cut (80 while the list of
+ * cuts is written). A single chain that is larger than its share is handled alone. A store whose
+ * tables fit into the cache gets deltas, too, like any store of format 4 or 5.
  */
 #ifndef XBD_STORE_HISTORY_H
 #define XBD_STORE_HISTORY_H
@@ -114,6 +115,7 @@ struct lookup {
 };
 
 #define WALK_LOOKUPS 16u
+#define WALK_DELAY   16u
 
 struct history_walk {
 	struct lookup lookups[WALK_LOOKUPS];
@@ -122,6 +124,7 @@ struct history_walk {
 	uint64_t gen;
 	uint32_t turn;	  /* shards take turns */
 	uint32_t page;	  /* the next one */
+	uint32_t delay;	  /* kicks until a walk may begin: more drops may follow */
 	uint32_t budget;  /* until the next kick */
 	uint64_t garbage; /* slots that the next checkpoint frees */
 	void (*recovered)(struct store *st, int err);
@@ -157,6 +160,7 @@ struct history {
 	/* Slots that checkpoints may need: for operations in flight, for those that have ended, for
 	 * those that the running checkpoint covers, and for its compactions. */
 	uint64_t owed_open, owed, owed_running, owed_jobs;
+	uint64_t owed_items; /* these add to `owed` */
 
 	struct list work;	 /* see work_alloc */
 	struct list ready;	 /* tasks */
@@ -168,6 +172,7 @@ struct history {
 
 	struct fmt_chain *cache;
 	uint64_t *cached;	 /* first slot of each page there */
+	uint32_t refusals;	 /* opening: writes that thin storage had no space for */
 	uint64_t far_cursor;	 /* for second copies */
 	struct slot_vec retired; /* free when the checkpoint's batch is durable */
 	struct fmt_table *live;	 /* for lookup.done */

@@ -34,7 +34,7 @@ void history_free(struct store *st)
 	struct history *h = &st->history;
 
 	for (uint32_t i = 0; st->tables && i < st->tables->frames_used; i++)
-		keep_free_list(st, &st->tables->frames[i]);
+		cache_free_list(st, &st->tables->frames[i]);
 	work_free_all(st);
 	for (uint32_t i = 0; i < WALK_LOOKUPS; i++)
 		lookup_free(&h->walk.lookups[i]);
@@ -59,20 +59,24 @@ uint32_t history_count_slots(const struct store *st, const struct shard *sh,
 
 	if (!sh->cuts || op->block >= XBD_BOOK_AT)
 		return 0;
-	return 2 * pages + (uint32_t)chain_count_slots(st, op->count + 1);
+	return 4 * pages + (uint32_t)chain_count_slots(st, op->count + 1);
+}
+
+static uint64_t count_owed_next(const struct store *st)
+{
+	return st->history.owed + chain_count_slots(st, st->history.owed_items);
 }
 
 uint64_t history_count_owed(const struct store *st)
 {
 	const struct history *h = &st->history;
 
-	return h->owed_open + h->owed + h->owed_running + h->owed_jobs;
+	return h->owed_open + count_owed_next(st) + h->owed_running + h->owed_jobs;
 }
 
 bool history_wants_checkpoint(const struct store *st)
 {
-	return st->history.list_bytes > HISTORY_LIST_BYTES / 2 ||
-	       st->history.owed > st->slots.nfree / 2;
+	return count_owed_next(st) > st->slots.nfree / 2;
 }
 
 /* --- one page --- */
@@ -123,7 +127,7 @@ static void handle_written(struct store *st, struct table_wait *task)
 
 	if (!j->write.err) {
 		cache_page(st, j->frame)->history = j->write.link;
-		keep_free_list(st, j->frame);
+		cache_free_list(st, j->frame);
 		if (j->compact)
 			account(st, j);
 		for (uint64_t i = 0; i < j->read.slots.count; i++)
@@ -281,8 +285,8 @@ void history_start_checkpoint(struct store *st)
 {
 	struct history *h = &st->history;
 
-	h->owed_running = h->owed;
-	h->owed = h->walk.garbage = 0;
+	h->owed_running = count_owed_next(st);
+	h->owed = h->owed_items = h->walk.garbage = 0;
 	for (uint32_t i = 0; h->shards && i < st->shards.end; i++) {
 		const struct shard *sh = shard_at(st, i);
 		struct cuts *c = sh->cuts;

@@ -65,6 +65,8 @@ static bool begin_shard(struct store *st)
 {
 	struct history_walk *w = &st->history.walk;
 
+	if (w->delay && !w->recovered)
+		return false;
 	for (uint32_t n = 0; st->history.walk_wanted && n < st->shards.end; n++) {
 		struct shard *sh = shard_at(st, w->turn++ % st->shards.end);
 		struct cuts *c = sh->cuts;
@@ -151,6 +153,7 @@ void history_walk_kick(struct store *st)
 {
 	if (!history_is_walking(st))
 		return;
+	st->history.walk.delay -= st->history.walk.delay != 0;
 	st->history.walk.budget = PAGES_PER_KICK;
 	walk_on(st);
 }

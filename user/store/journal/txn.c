@@ -162,7 +162,6 @@ static void end_change(struct store *st, struct txn *t)
 	st->commit.logged -= t->logged;
 	table_unreserve(st, t->deltas);
 	st->history.owed_open -= t->history;
-	st->history.owed += t->history;
 	if (t->logged && !op_has_state(t->op) && t->op->kind != STORE_CUT)
 		table_pin(st, sh, t->op, false);
 	if (!st->failed)

@@ -5,7 +5,8 @@
 
 #include "store/internal.h"
 
-#define CACHE_PAGES 2048u
+#define CACHE_PAGES  2048u
+#define REFUSALS_MAX 65536u
 
 /* --- the cache: pages never change, and their links have their checksums --- */
 
@@ -186,14 +187,27 @@ static void end_write(struct store *st, struct chain_write *w, int err)
 	history_post(st, &w->done);
 }
 
-/* The second copy lies far from the first. On thin storage the last slots are the reserve. */
-static void take_pair(struct store *st, uint64_t slot[2])
+static uint64_t take_slot(struct store *st, bool last)
 {
-	(void)slots_take(st, 1, &slot[0]);
-	if (!st->disk->thin && slots_hold_last(st, &st->history.far_cursor, 1, &slot[1]))
+	uint64_t slot;
+
+	if (last && slots_hold_last(st, &st->history.far_cursor, 1, &slot))
 		slots_keep(st, 1);
 	else
-		(void)slots_take(st, 1, &slot[1]);
+		(void)slots_take(st, 1, &slot);
+	return slot;
+}
+
+/*
+ * The second copy lies far from the first. On thin storage the last slots are the reserve. Opening
+ * does not know which free slots have space, so it searches from both ends in turn.
+ */
+static void take_pair(struct store *st, uint64_t slot[2])
+{
+	bool last = st->phase == PHASE_OPENING && st->history.refusals % 2;
+
+	slot[0] = take_slot(st, last);
+	slot[1] = take_slot(st, last || !st->disk->thin);
 }
 
 static void handle_written(struct disk_op *io);
@@ -246,8 +260,10 @@ static void end_page(struct store *st, struct chain_write *w)
 
 	for (unsigned i = 0; i < 2; i++)
 		slots_set_provisioned(st, w->slot[i], 1, !w->io[i].op.res);
-	if (is_no_space(err) && st->phase != PHASE_OPENING) {
-		thin_set_full(st);
+	if (is_no_space(err) &&
+	    (st->phase != PHASE_OPENING || ++st->history.refusals < REFUSALS_MAX)) {
+		if (st->phase != PHASE_OPENING)
+			thin_set_full(st);
 		slots_give(st, w->slot[0], 1);
 		slots_give(st, w->slot[1], 1);
 	} else if (err) {

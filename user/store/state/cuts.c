@@ -88,6 +88,7 @@ bool cuts_separate(const struct shard *sh, uint32_t block, uint64_t loser, uint6
 void cuts_want_walk(struct store *st, struct cuts *c, uint64_t from)
 {
 	c->walk_from = min_u64(c->walk_from, from);
+	st->history.walk.delay = WALK_DELAY;
 	st->history.walk_wanted = st->history.cuts_changed = true;
 }
 

@@ -190,6 +190,16 @@ struct frame *cache_change(struct store *st, uint32_t ext, uint32_t page)
 	return f;
 }
 
+void cache_free_list(struct store *st, struct frame *f)
+{
+	if (!f->history)
+		return;
+	st->history.list_bytes -= f->history->items.max * sizeof(union fmt_item);
+	items_free(&f->history->items);
+	free(f->history);
+	f->history = NULL;
+}
+
 void cache_forget(struct store *st, uint32_t ext, uint32_t page)
 {
 	struct tables *t = st->tables;
@@ -199,7 +209,7 @@ void cache_forget(struct store *st, uint32_t ext, uint32_t page)
 	if (!f)
 		return;
 	XBD_ASSERT(!f->reading && !f->waking);
-	keep_free_list(st, f);
+	cache_free_list(st, f);
 	t->changed -= f->counted;
 	f->counted = f->changed = false;
 	if (list_is_linked(&f->busy))

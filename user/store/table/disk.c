@@ -23,6 +23,7 @@ uint64_t table_start_checkpoint(struct store *st)
 		struct extent *x = &st->tables->extents[i];
 
 		memset(x->checkpoint, 0, sizeof(x->checkpoint));
+		memset(x->owing, 0, sizeof(x->owing));
 		if (!x->live)
 			continue;
 		memcpy(x->checkpoint, x->dirty, sizeof(x->checkpoint));

@@ -32,14 +32,14 @@ static void add_to_frame(struct store *st, struct frame *f, const struct fmt_kep
 	f->history->untidy |= untidy;
 }
 
-void keep_free_list(struct store *st, struct frame *f)
+/* The newest page of the chain is written anew, and the last new one may be nearly empty. */
+void keep_note_change(struct store *st, uint32_t ext, uint32_t page, uint32_t count)
 {
-	if (!f->history)
-		return;
-	st->history.list_bytes -= f->history->items.max * sizeof(union fmt_item);
-	items_free(&f->history->items);
-	free(f->history);
-	f->history = NULL;
+	uint64_t *owing = st->tables->extents[ext].owing;
+
+	st->history.owed += bitmap_test(owing, page) ? 0 : 4;
+	st->history.owed_items += count;
+	bitmap_set(owing, page);
 }
 
 /* The shard was dropped. */
@@ -106,7 +106,7 @@ void keep_drop_list(struct store *st, struct frame *f)
 {
 	for (uint32_t i = 0; f->history && i < f->history->items.count; i++)
 		give_data(st, &f->history->items.at[i].kept);
-	keep_free_list(st, f);
+	cache_free_list(st, f);
 }
 
 static void handle_swept(struct store *st, struct table_wait *task)

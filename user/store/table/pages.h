@@ -47,6 +47,7 @@ struct extent {
 	uint64_t lost[PAGE_BITS];    /* bit per page: opening found no valid copy; it is not read */
 	uint64_t packed[PAGE_BITS];  /* bit per page: it is made from its runs (map.h) */
 	uint64_t compact[PAGE_BITS]; /* bit per page: the next checkpoint compacts its chain */
+	uint64_t owing[PAGE_BITS];   /* bit per page: history.owed has slots for its chain */
 	uint64_t severed[PAGE_BITS]; /* bit per page: opening has given up its chain */
 	bool had_cuts;		     /* of a dropped shard: its pages may name chains */
 	uint64_t bad[8];	     /* bit per region: holds or held a bad block */
@@ -159,6 +160,12 @@ int table_grow(struct store *st, uint32_t count);
 /* From now on not all pages fit into the cache. 0 or -ENOMEM. */
 int table_limit_cache(struct store *st);
 
+/* The page, without deltas, if `count` of its entries may be changed in memory; NULL = a delta has
+ * to do. */
+struct fmt_table *table_begin_change(struct store *st, uint32_t ext, uint32_t page, uint32_t count);
+/* Is there memory for a delta that no operation has reserved? */
+bool table_has_room_for_mark(const struct store *st);
+
 /* --- keep.c --- */
 /* Where the history of a page goes: to the list of its frame, or only to `log`. */
 struct keeper {
@@ -173,7 +180,8 @@ struct cuts *keep_cuts(const struct store *st, uint32_t ext);
 bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const struct entry *loser,
 		uint64_t winner, bool late);
 void keep_item(struct store *st, const struct keeper *to, const struct fmt_kept *k);
-void keep_free_list(struct store *st, struct frame *f);
+/* `count` entries of the page change: the next checkpoint may need slots for their history. */
+void keep_note_change(struct store *st, uint32_t ext, uint32_t page, uint32_t count);
 /* Of a dropped shard: these free the slots, too. One chain at a time: history.sweeping. */
 void keep_drop_list(struct store *st, struct frame *f);
 void keep_drop_chain(struct store *st, const struct fmt_link *chain);
@@ -242,6 +250,7 @@ void cache_wait(struct store *st, uint32_t ext, uint32_t page, struct table_wait
 void cache_set_busy(struct store *st, struct frame *f);
 /* Folds the deltas of a busy frame. Until the end of the batch all changes are deltas. */
 void cache_freeze(struct store *st, struct frame *f);
+void cache_free_list(struct store *st, struct frame *f);
 void cache_end_batch(struct store *st);
 /* Contents of a page without the disk: empty, lost or packed ones. */
 static inline bool page_is_known(const struct extent *x, uint32_t page)

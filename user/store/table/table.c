@@ -341,8 +341,7 @@ static void add_delta(struct store *st, uint32_t ext, uint32_t in, uint32_t coun
 		note_change(st, ext, i, &unknown, e);
 }
 
-/* The page, without deltas, if it may be changed in memory; NULL = a delta has to do. */
-static struct fmt_table *begin_change(struct store *st, uint32_t ext, uint32_t page)
+struct fmt_table *table_begin_change(struct store *st, uint32_t ext, uint32_t page, uint32_t count)
 {
 	struct frame *f = cache_change(st, ext, page);
 
@@ -350,6 +349,8 @@ static struct fmt_table *begin_change(struct store *st, uint32_t ext, uint32_t p
 	if (st->phase == PHASE_OPENING)
 		map_reserve_page(st, ext, page);
 	st->tables->changes++;
+	if (keep_cuts(st, ext))
+		keep_note_change(st, ext, page, count);
 	if (!f)
 		return NULL;
 	if (f->deltas)
@@ -365,7 +366,7 @@ static void change_page(struct store *st, uint32_t ext, uint32_t in, uint32_t co
 {
 	uint32_t page = in / fmt_entries(st->super), first = in % fmt_entries(st->super);
 	const struct keeper to = {keep_cuts(st, ext), ext, page};
-	struct fmt_table *t = begin_change(st, ext, page);
+	struct fmt_table *t = table_begin_change(st, ext, page, count);
 
 	if (!t)
 		add_delta(st, ext, in, count, e, how);
@@ -391,47 +392,18 @@ void table_change(struct store *st, struct shard *sh, uint32_t block, uint32_t c
 	}
 }
 
-static bool has_room_for_mark(const struct store *st)
+bool table_has_room_for_mark(const struct store *st)
 {
 	const struct deltas *d = &st->tables->deltas;
 
 	return st->tables->all_fit || st->read_only || d->busy + d->reserved < d->max;
 }
 
-static void add_item(struct store *st, const struct shard *sh, uint32_t block, struct fmt_kept k)
-{
-	uint32_t ext = extent_of(st, sh, block) - 1, in = block_in_extent(st, block);
-	const struct keeper to = {sh->cuts, ext, in / fmt_entries(st->super)};
-
-	k.entry = (uint8_t)(in % fmt_entries(st->super));
-	if (begin_change(st, ext, to.page))
-		keep_item(st, &to, &k);
-	else
-		delta_put_item(st, cache_deltas(st, ext, to.page), &k);
-}
-
-void table_keep(struct store *st, struct shard *sh, uint32_t block, uint64_t cut,
-		const struct entry *e)
-{
-	add_item(st, sh, block, (struct fmt_kept){.ver = e->ver, .cut = cut, .kind = KEPT_REMOVE});
-	if (e->ver)
-		add_item(st, sh, block,
-			 (struct fmt_kept){e->ver, e->slot, .crc = e->crc, .kind = KEPT_PUT});
-}
-
-bool table_mark_kept(struct store *st, struct shard *sh, uint32_t block, const struct entry *e)
-{
-	if (!has_room_for_mark(st))
-		return false;
-	add_item(st, sh, block, (struct fmt_kept){e->ver, e->slot, .kind = KEPT_MARK});
-	return true;
-}
-
 bool table_mark(struct store *st, struct shard *sh, uint32_t block, bool bad)
 {
 	struct entry e = table_get(st, sh, block);
 
-	if (!has_room_for_mark(st))
+	if (!table_has_room_for_mark(st))
 		return false;
 	XBD_ASSERT(slot_is_real(e.slot) && bad == !(e.slot & SLOT_BAD));
 	e.slot ^= SLOT_BAD;

@@ -7,6 +7,7 @@
  *   rebuild.c  the check of all entries when a store is opened
  *   disk.c     pages written by checkpoints; pages read when a store is opened
  *   extent.c   table extents: taken by shards that grow, given back by shards that are dropped
+ *   keep_change.c changes of kept versions
  *   table.c    entries: what a block is, and its changes
  *   keep.c     versions that lose, but that a cut sees
  *   cache.c    the pages that are in memory
@@ -75,6 +76,8 @@ void table_keep(struct store *st, struct shard *sh, uint32_t block, uint64_t cut
 		const struct entry *e);
 /* The kept version `e` is damaged; false = there was no memory to note that. */
 bool table_mark_kept(struct store *st, struct shard *sh, uint32_t block, const struct entry *e);
+/* The block is about to change: brings the end of its history list into the processor's cache. */
+void table_prefetch_history(const struct store *st, const struct shard *sh, uint32_t block);
 /* May a block below the book have a higher version? */
 bool table_holds_above(const struct store *st, const struct shard *sh, uint64_t ver);
 /* Memory for all changes of an operation; 0 = not now, a checkpoint will free some. */

@@ -84,6 +84,7 @@ struct replica_shard {
 	uint64_t state_written_at; /* ns */
 	uint64_t refused_at;	   /* when a message of a wrong epoch was last answered */
 	uint32_t next_bad;	   /* where the search for damaged blocks goes on */
+	bool reported_history;	   /* as damaged, in the last LEASED */
 	uint32_t replaces;	   /* number + 1 of the retired shard that is forgotten for it */
 	uint8_t flow;		   /* hint for fair_submit */
 	struct promise promise;

@@ -39,25 +39,34 @@ void co_dirty_clear(struct co_shard *sh, uint8_t slot)
 	d->count = d->cursor = d->repaired = 0;
 }
 
+/* A book makes the map as long as that of the largest shard, so empty words must be cheap. */
+static uint32_t skip_empty_words(const uint64_t *map, uint32_t w, uint32_t end)
+{
+	while (w + 4 <= end && !(map[w] | map[w + 1] | map[w + 2] | map[w + 3]))
+		w += 4;
+	while (w < end && !map[w])
+		w++;
+	return w;
+}
+
 uint32_t co_dirty_next(struct co_dirty *d, uint32_t nregions)
 {
-	uint32_t words = BITMAP_WORDS(nregions);
+	uint32_t words = BITMAP_WORDS(nregions), first = d->cursor / 64, w = first, region;
+	uint64_t bits = d->map[w] & UINT64_MAX << (d->cursor % 64);
 
-	for (uint32_t n = 0; n < words; n++) {
-		uint32_t w = (uint32_t)((d->cursor / 64 + n) % words);
-		uint64_t bits = d->map[w];
-
-		if (n == 0)
-			bits &= UINT64_MAX << (d->cursor % 64);
-		if (bits) {
-			uint32_t region = w * 64 + (uint32_t)__builtin_ctzll(bits);
-
-			d->cursor = region + 1 < nregions ? region + 1 : 0;
-			return region;
+	if (!bits) {
+		w = skip_empty_words(d->map, first + 1, words);
+		if (w == words)
+			w = skip_empty_words(d->map, 0, first);
+		if (w == first) {
+			d->cursor = 0;
+			return UINT32_MAX;
 		}
+		bits = d->map[w];
 	}
-	d->cursor = 0;
-	return UINT32_MAX;
+	region = w * 64 + (uint32_t)__builtin_ctzll(bits);
+	d->cursor = region + 1 < nregions ? region + 1 : 0;
+	return region;
 }
 
 void co_dirty_count_repair(struct co_dirty *d)

@@ -76,6 +76,7 @@ static void apply_drop(struct store *st, struct txn *t)
 {
 	XBD_ASSERT(t->sh->drop == t && t->sh->inflight == 1);
 	extents_drop(st, t->sh);
+	st->checkpoint.wanted |= t->sh->cuts != NULL; /* frees the pages that list them */
 	cuts_free(st, t->sh);
 	t->sh->page.gen = t->lsn;
 	shard_set_state(st, t->sh, t->op->state);

@@ -7,6 +7,7 @@
 #include "mstore.h"
 #include "frontend.h"
 #include "ondisk.h"
+#include "snapshots.h"
 
 #define CONTENTS (1u << 16)
 
@@ -278,7 +279,8 @@ const char *audit_converged(struct sim *s, struct host *h)
 		if (s->host[i].disk && !replica_idle(s->host[i].rep))
 			return "a replica has operations";
 	}
-	why = ondisk_audit(s); /* first: the search for damage may start to read a table page */
+	/* first: the search for damage may start to read a table page */
+	why = finale_keeps_history(s) ? NULL : ondisk_audit(s);
 	if (!why && s->opt.n > 2 && damaged(s))
 		return "a damaged block is not repaired";
 	return why ? why : tables_equal(s);

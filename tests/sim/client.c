@@ -357,7 +357,11 @@ void clients_act(struct host *h)
 		return; /* failed reads are repeated, and would keep the host from ending */
 	if (s->history && s->history->holds_clients)
 		return;
-	q = scanning && h->missing ? NULL : take(s);
+	if (scanning && h->missing) {
+		sim_after(s, MS, EV_CLIENT, h->id, h->gen, 0, NULL);
+		return;
+	}
+	q = take(s);
 	if (!q) {
 		plan_next(h);
 		return;

@@ -78,6 +78,7 @@ static void fill_request(struct sim *s, struct command *c)
 		memcpy(c->create.name, c->snap->name, sizeof(c->snap->name));
 	} else if (c->kind == COMMAND_DELETE) {
 		c->delete.snapshot = c->snap->id;
+		c->snap->deletes++;
 		c->snap->doomed_at = c->snap->doomed_at ?: s->now;
 	} else if (c->kind == COMMAND_ROLLBACK) {
 		c->rollback.snapshot = c->snap->id;
@@ -123,8 +124,7 @@ static bool may_fail_with(const struct sim *s, const struct command *c, int res)
 	bool is_disturbed = s->play || (s->scenario != SC_calm && !s->history->stage);
 
 	if (res == -XBD_ENOTFOUND)
-		return c->kind == COMMAND_DELETE &&
-		       (c->is_repeated || c->snap->doomed_at < c->since);
+		return c->kind == COMMAND_DELETE && (c->is_repeated || c->snap->deletes > 1);
 	if (res == -ENOSPC)
 		return mishap_was_full(s, c->since);
 	if (res == -EIO)

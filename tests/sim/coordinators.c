@@ -155,8 +155,10 @@ static void check_deadlines(const struct host *h)
 
 		at = min_u64(at, min_u64(co_write_deadline(sh), co_resync_deadline(sh)));
 		at = min_u64(at, co_trim_deadline(sh));
-		if (!sh->history.waiting || sh->history.waiting & co_slots_usable(sh))
-			at = min_u64(at, co_history_deadline(sh)); /* else it waits for a replica */
+		/* otherwise it waits for the book, or for a replica */
+		if (h->co->taking.knows_cuts &&
+		    (!sh->history.waiting || sh->history.waiting & co_slots_usable(sh)))
+			at = min_u64(at, co_history_deadline(sh));
 		if (sh->phase != CO_DEAD && at < (awake ? sh->due_at : UINT64_MAX))
 			sim_fail(h->sim, "co %u: shard %u has something to do earlier than it %s",
 				 h->inst, sh->id, awake ? "is looked at" : "wakes");

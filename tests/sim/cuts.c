@@ -237,7 +237,7 @@ static const char *compare_with_book(struct host *owner, const struct host *node
 			 i < sh->ncuts ? sh->cut[i].flags : 0);
 		return text;
 	}
-	if (!sh->ncuts && (node->disk->fd ? rstore_keeps_versions(node->store, k) : sh->nkept))
+	if (!sh->ncuts && sh->nkept)
 		return "a store without cuts keeps old versions";
 	if (store_has_damaged_history(node->store, owner->sim->shard_id[k]))
 		return "damage in a snapshot is not repaired";

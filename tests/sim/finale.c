@@ -120,6 +120,11 @@ static void enter_next_stage(struct host *h)
 		retire(h);
 }
 
+bool finale_keeps_history(const struct sim *s)
+{
+	return s->history && (s->history->stage != STAGE_END || s->history->origin);
+}
+
 const char *finale_continue(struct host *owner)
 {
 	struct sim *s = owner->sim;

@@ -359,6 +359,7 @@ static void draw_hangs(struct options *o, uint64_t seed, bool calm)
 static void add_history(struct options *o, struct prng *p)
 {
 	o->history = 1;
+	o->real_store &= prng_percent(p, 40); /* it takes much longer */
 	o->encrypt = prng_percent(p, 5);
 	o->ops = prng_range(p, 40, 160);
 	o->rest_ms = o->rest_ms ? o->safety_ms * 16 / o->ops + 1 : 0;
@@ -392,7 +393,7 @@ static void draw_history(struct options *o, uint64_t seed, enum scenario sc)
 	if (sc == SC_history)
 		add_history(o, &p);
 	else if (sc == SC_any)
-		o->history = 0;
+		o->history = prng_percent(&p, 8);
 }
 
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)

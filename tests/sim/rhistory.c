@@ -90,8 +90,3 @@ void rstore_check_views(struct sim *s)
 			rstore_learn_cuts(h->store, k);
 		}
 }
-
-bool rstore_keeps_versions(const struct store *st, unsigned shard)
-{
-	return false;
-}

@@ -25,7 +25,6 @@ uint64_t rstore_count_slots(const struct store *st);
 void rstore_learn_cuts(struct store *st, unsigned shard);
 /* Compares all views of all running real stores. */
 void rstore_check_views(struct sim *s);
-bool rstore_keeps_versions(const struct store *st, unsigned shard);
 /* The event loop turns now and then though nothing happens. */
 void rstore_idle(struct sim *s);
 /* EV_DISK */

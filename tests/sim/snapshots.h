@@ -34,6 +34,7 @@ struct snapshot {
 	uint32_t nshards;
 	const struct snapshot *base;
 	bool is_of_parent;
+	unsigned deletes; /* requests */
 };
 
 struct history {
@@ -135,6 +136,8 @@ bool clones_switch(struct sim *s);
 
 /* finale.c: NULL = all is done, else what is still missing. The volume has converged. */
 const char *finale_continue(struct host *owner);
+/* False once every slot of a real store must be free or hold live data. */
+bool finale_keeps_history(const struct sim *s);
 
 /* cuts.c */
 void cuts_init(struct sim *s);

@@ -214,7 +214,9 @@ static void check_phase(struct findings *l, const struct daemon_status *s,
 			code = FINDING_VOLUME_SUPERSEDED;
 		else if (shard->old_copy && code != FINDING_VOLUME_SUPERSEDED)
 			code = FINDING_VOLUME_WRITES_MISSING;
-	if (*s->snapshot.why)
+	if (s->snapshot.deleted)
+		FINDINGS_ADD(l, SNAPSHOT_DELETED, 0);
+	else if (*s->snapshot.why)
 		FINDINGS_ADD(l, SNAPSHOT_UNREADABLE, .reason = s->snapshot.why);
 	else if (phase != CO_SERVING)
 		findings_add(l, phase == CO_DEAD ? FINDING_EXPORT_FENCED : code,

@@ -69,7 +69,7 @@ typedef enum finding_code code_field;
 	X(number, iops) X(number, bandwidth) X(number, burst_s) X(number, waiting_ms)              \
 	X(number, delayed) X(number, delay_ms)
 #define VOLUME_FIELDS(X, L) X(text, uuid) X(number, size) X(text, mode) X(flag, read_only)
-#define SNAPSHOT_FIELDS(X, L) X(text, volume) X(text, name) X(text, why)
+#define SNAPSHOT_FIELDS(X, L) X(text, volume) X(text, name) X(text, why) X(flag, deleted)
 #define MOVES_FIELDS(X, L) X(number, bytes) X(number, repaired)
 /* newest: seconds since 1970. busy: it is being read or changed, or replicas have yet to follow. */
 #define BOOK_FIELDS(X, L)                                                                          \

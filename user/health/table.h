@@ -70,8 +70,9 @@
 	X(EXPORT_FENCED, DOWN, "export",                                                           \
 	  "another host has taken over this volume, and this export serves no more I/O",           \
 	  "stop it, or restart it to take the volume back")                                        \
-	X(SNAPSHOT_UNREADABLE, DOWN, "export", "{reason}",                                         \
-	  "bring back the nodes that are down; if the snapshot is gone, stop this export")         \
+	X(SNAPSHOT_UNREADABLE, DOWN, "export", "{reason}", "bring back the nodes that are down")   \
+	X(SNAPSHOT_DELETED, DOWN, "export", "its snapshot has been deleted, so reads fail",        \
+	  "stop the export")                                                                       \
 	X(EXPORT_ADDRESS_GONE, DEGRADED, "export", "{reason} (export.listen)",                     \
 	  "assign the address to an interface again, or remove the setting and restart the "       \
 	  "export")                                                                                \

@@ -59,6 +59,7 @@ struct view_query {
 	uint8_t refused; /* slots */
 	bool is_repeated;
 	bool has_data; /* some has arrived for the last attempt */
+	bool has_tail; /* so has the end of its reply: what is missing is lost */
 	uint32_t tries;
 	uint32_t index; /* of the shard */
 	uint32_t block; /* in the shard; PEEK_REGIONS: the region */

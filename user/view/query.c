@@ -225,7 +225,7 @@ static void try_slot(struct view *v, struct view_query *q, uint8_t slots, unsign
 	q->node = node;
 	q->asked = asked;
 	q->bytes = bytes;
-	q->has_data = false;
+	q->has_data = q->has_tail = false;
 	q->sent_at = v->now;
 	set_timer(v, q, has_ticket ? QUERY_SENT : QUERY_TICKET, patience_ns(v, q, slots));
 	n->used_at = v->now;
@@ -295,17 +295,24 @@ static void expire(struct view *v, struct view_query *q)
 		q->refused = 0;
 		return;
 	}
-	if (q->has_data && is_overtaken)
-		congestion_lost(&n->window, v->now, count_bits(q->todo & q->asked) * XBD_BLOCK_SIZE,
-				q->sent_at);
-	else if (is_overtaken)
+	if (q->has_data) {
+		uint32_t lost = count_bits(q->todo & q->asked) * XBD_BLOCK_SIZE;
+		uint32_t arrived = q->bytes - (uint32_t)min_u64(lost, q->bytes);
+
+		congestion_acked(&n->window, v->now, arrived);
+		congestion_lost(&n->window, v->now, lost, q->sent_at);
+		q->bytes -= arrived;
+		q->tries = arrived ? 0 : q->tries;
+		q->has_data = arrived; /* else another node is tried: this one may damage it */
+	} else if (is_overtaken) {
 		congestion_lost(&n->window, v->now, min_u64(q->bytes, XBD_BLOCK_SIZE), q->sent_at);
-	else
+	} else {
 		n->rtt_ns = clamp_u64(waited_ns, n->rtt_ns, WAIT_MAX_NS);
+	}
 	if (n->heard_at <= q->sent_at)
 		n->silent = true;
 	v->counters.read_retries++;
-	if (++q->tries >= LOOK_UP_TRIES)
+	if (++q->tries >= LOOK_UP_TRIES || q->refused)
 		query_look_up(v);
 }
 
@@ -314,7 +321,7 @@ static bool is_queued(const struct view *v, const struct view_query *q)
 {
 	const struct view_node *n = &v->node[q->node];
 
-	return q->state == QUERY_SENT && n->newest_sent_at <= q->sent_at &&
+	return q->state == QUERY_SENT && !q->has_tail && n->newest_sent_at <= q->sent_at &&
 	       n->heard_at > q->sent_at && v->now - n->heard_at < WAIT_MIN_NS + n->rtt_ns &&
 	       v->now - q->sent_at < WAIT_MAX_NS;
 }

@@ -3,6 +3,7 @@
 #include "base/crc32c.h"
 #include "view/private.h"
 
+#define REORDER_NS   (300 * NS_US)
 #define TICKET_TRIES 8u /* of a store that refuses its own tickets */
 
 static struct view_query *find_query(struct view *v, const struct xbd_hdr *h)
@@ -124,6 +125,21 @@ static void take_regions(struct view_query *q, const struct xbd_msg *m)
 		q->todo = 0;
 }
 
+/* Data is sent in order, after the blocks without any. So the last block reveals losses at once. */
+static void note_tail(struct view *v, struct view_query *q, const struct xbd_msg *m)
+{
+	uint32_t block = m->h.block - q->block + frag_locate(m->h.frag, m->h.len).block;
+	struct view_node *n = &v->node[q->node];
+
+	if (q->has_tail || block >= XBD_OP_BLOCKS || q->asked >> block != 1)
+		return;
+	q->has_tail = true;
+	q->due_at = min_u64(q->due_at, v->now + REORDER_NS + n->rtt_ns / 8);
+	v->timer_at = min_u64(v->timer_at, q->due_at);
+	if (!q->is_repeated && m->h.commit && q->asked & q->todo)
+		(void)congestion_sample(&n->window, v->now, v->now - q->sent_at + 1, m->h.commit);
+}
+
 static void take_content(struct view *v, struct view_query *q, unsigned slot,
 			 const struct xbd_msg *m)
 {
@@ -141,6 +157,8 @@ static void take_content(struct view *v, struct view_query *q, unsigned slot,
 	query_part(q)->refused &= (uint8_t) ~(1u << slot);
 	v->is_nowhere = false;
 	q->has_data |= is_awaited;
+	if (is_awaited && m->h.nfrag && m->h.frag + 1 == m->h.nfrag)
+		note_tail(v, q, m);
 	is_awaited = is_awaited && !(q->asked & q->todo & ~q->bad[slot]);
 	if (is_awaited)
 		account(v, q, q->type == XBD_T_PEEK ? m->h.commit : 0);

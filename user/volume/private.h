@@ -29,7 +29,7 @@ int volume_reopen(struct volume *vol, const struct volume_config *cfg);
 /* Opens the network and the reader. An error leaves one line in vol->why. */
 int volume_open_snapshot(struct volume *vol);
 const char *volume_name_older(void *ctx, uint32_t older);
-extern const struct admin_handler volume_snapshot_handlers[];
+json_t *volume_describe_snapshot(void *ctx, const json_t *req);
 
 /* standby.c */
 json_t *volume_handle_take(void *ctx, const json_t *req);
@@ -100,10 +100,7 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 void volume_log_path(struct volume *vol, uint8_t node, uint32_t frag_len);
 
 /* status.c */
-json_t *volume_handle_stats(void *ctx, const json_t *req);
-json_t *volume_handle_load_keys(void *ctx, const json_t *req);
-json_t *volume_handle_frontend(void *ctx, const json_t *req);
-extern const struct admin_handler volume_handlers[];
+extern const struct admin_handler volume_handlers[], volume_snapshot_handlers[];
 /* What commands on other hosts can ask for. */
 extern const struct admin_handler volume_relay_handlers[];
 

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A snapshot behind the block layer: a reader instead of a coordinator, so nobody is fenced. */
+#include <string.h>
+
 #include "admin/json.h"
 #include "base/bits.h"
 #include "base/error.h"
@@ -86,25 +88,45 @@ const char *volume_name_older(void *ctx, uint32_t older)
 static json_t *snapshot_json(const struct volume *vol, const char *why)
 {
 	const struct view_plan *p = vol->cfg->snapshot;
+	struct view_status status = reader_status(vol->snapshot);
 	json_t *silent = json_array();
 
-	FOR_BITS (node, reader_status(vol->snapshot).silent_nodes)
+	FOR_BITS (node, status.silent_nodes)
 		json_array_append_new(silent,
 				      json_string(reader_node_name(vol->snapshot, (uint32_t)node)));
-	return json_pack("{s:s, s:s, s:s, s:o}", "volume", p->v.name, "name",
-			 p->record.snapshot.name, "why", why, "silent_nodes", silent);
+	return json_pack("{s:s, s:s, s:s, s:b, s:o}", "volume", p->v.name, "name",
+			 p->record.snapshot.name, "why", why, "deleted",
+			 status.error == -XBD_ENOTFOUND, "silent_nodes", silent);
 }
 
-static json_t *handle_status(void *ctx, const json_t *req)
+/* The offloads for writes do not apply. */
+static json_t *net_json(const struct volume *vol)
+{
+	struct net_info info;
+	json_t *j, *rungs;
+
+	net_get_info(vol->net, &info);
+	info.ackagg_why = info.ackagg_xdp_why = info.fanout_why = (struct reason){0};
+	j = admin_json_net_info(&info);
+	rungs = json_object_get(j, "rungs");
+	for (size_t i = json_array_size(rungs); i-- > 0;) {
+		const char *part =
+			json_string_value(json_object_get(json_array_get(rungs, i), "part"));
+
+		if (part && strcmp(part, "receiving"))
+			json_array_remove(rungs, i);
+	}
+	return j;
+}
+
+json_t *volume_describe_snapshot(void *ctx, const json_t *req)
 {
 	struct volume *vol = ctx;
 	json_t *j = admin_json_head("export", vol->cfg->volume,
 				    (volume_now(vol) - vol->start_ns) / NS_MS);
 	const char *why = reader_why(vol->snapshot);
 	char uuid[XBD_UUID_TEXT];
-	struct net_info net;
 
-	net_get_info(vol->net, &net);
 	xbd_uuid_text(&vol->cfg->uuid, uuid);
 	json_object_set_new(j, "volume",
 			    json_pack("{s:s, s:s, s:I, s:b, s:s}", "name", vol->cfg->volume, "uuid",
@@ -114,23 +136,8 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	json_object_set_new(j, "serving", json_boolean(!*why));
 	json_object_set_new(j, "dead", json_false());
 	vol->ops->add_status(vol->ctx, j);
-	json_object_set_new(j, "net", admin_json_net_info(&net));
+	json_object_set_new(j, "net", net_json(vol));
 	json_object_set_new(j, "nodes", json_array());
 	json_object_set_new(j, "shards", json_array());
 	return diagnose_self(j, true);
 }
-
-/* The reader looks a node up by itself when it does not reply. */
-static json_t *handle_node(void *ctx, const json_t *req)
-{
-	return json_pack("{s:b}", "used", false);
-}
-
-const struct admin_handler volume_snapshot_handlers[] = {
-	{"status", handle_status},
-	{"stats", volume_handle_stats},
-	{"load_keys", volume_handle_load_keys},
-	{"frontend", volume_handle_frontend},
-	{"node", handle_node},
-	{NULL, NULL},
-};

@@ -199,7 +199,7 @@ static void count_snapshot(const struct volume *vol, struct co_counters *out)
 				    .bad_blocks = n.bad_blocks};
 }
 
-json_t *volume_handle_stats(void *ctx, const json_t *req)
+static json_t *handle_stats(void *ctx, const json_t *req)
 {
 	struct volume *vol = ctx;
 	json_t *j = admin_json_head("export", vol->cfg->volume, uptime_ms(vol)), *co, *net;
@@ -225,7 +225,7 @@ json_t *volume_handle_stats(void *ctx, const json_t *req)
 	return j;
 }
 
-json_t *volume_handle_load_keys(void *ctx, const json_t *req)
+static json_t *handle_load_keys(void *ctx, const json_t *req)
 {
 	struct volume *vol = ctx;
 
@@ -241,7 +241,7 @@ static json_t *handle_read_records(void *ctx, const json_t *req)
 	return json_pack("{s:b}", "grows", vol->records);
 }
 
-json_t *volume_handle_frontend(void *ctx, const json_t *req)
+static json_t *handle_frontend(void *ctx, const json_t *req)
 {
 	struct volume *vol = ctx;
 
@@ -252,8 +252,8 @@ json_t *volume_handle_frontend(void *ctx, const json_t *req)
 
 const struct admin_handler volume_handlers[] = {
 	{"status", handle_status},
-	{"stats", volume_handle_stats},
-	{"load_keys", volume_handle_load_keys},
+	{"stats", handle_stats},
+	{"load_keys", handle_load_keys},
 	{"move", volume_handle_move},
 	{"pause_moves", volume_handle_pause},
 	{"cancel_moves", volume_handle_cancel},
@@ -261,7 +261,7 @@ const struct admin_handler volume_handlers[] = {
 	{"book", volume_handle_book},
 	{"read_records", handle_read_records},
 	{"take", volume_handle_take},
-	{"frontend", volume_handle_frontend},
+	{"frontend", handle_frontend},
 	{"node", volume_handle_node},
 	{NULL, NULL},
 };
@@ -279,5 +279,20 @@ const struct admin_handler volume_relay_handlers[] = {
 	{"cancel_moves", volume_handle_cancel},
 	{"set_replicas", volume_handle_replicas},
 	{"book", volume_handle_book},
+	{NULL, NULL},
+};
+
+/* The reader looks a node up by itself when it does not reply. */
+static json_t *ignore_node(void *ctx, const json_t *req)
+{
+	return json_pack("{s:b}", "used", false);
+}
+
+const struct admin_handler volume_snapshot_handlers[] = {
+	{"status", volume_describe_snapshot},
+	{"stats", handle_stats},
+	{"load_keys", handle_load_keys},
+	{"frontend", handle_frontend},
+	{"node", ignore_node},
 	{NULL, NULL},
 };

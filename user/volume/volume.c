@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "config/nets.h"
 #include "base/minmax.h"
+#include "base/time.h"
 #include "health/finding.h"
 #include "volume/private.h"
 #include "volume/reader.h"
@@ -430,6 +431,8 @@ uint64_t volume_send(struct volume *vol)
 	if (vol->snapshot) {
 		net_flush(vol->net);
 		deadline = min_u64(follow_keys(vol), blk_deadline(&vol->blk));
+		/* No node knows of an idle reader, so a key rotation does not wait for it. */
+		deadline = min_u64(deadline, (volume_now(vol) / NS_S + 1) * NS_S);
 		return min_u64(deadline, reader_deadline(vol->snapshot));
 	}
 	deadline = min_u64(run_request_queue(vol), volume_ask_nodes(vol));

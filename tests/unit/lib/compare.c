@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Usage: compare CONFIG VOLUME@NAME IMAGE. Two handles read the snapshot in turn; none may write. */
+/* Usage: compare CONFIG VOLUME@NAME IMAGE. Two handles read it in turn; none may write. */
 #include <err.h>
 #include <stdio.h>
 #include <string.h>
@@ -33,7 +33,8 @@ int main(int argc, char **argv)
 		return 2;
 	v[0] = open_snapshot(argv);
 	v[1] = open_snapshot(argv);
-	for (size_t n; !feof(image) && !ferror(image) && (n = fread(want, 1, BYTES, image)); at += n)
+	for (size_t n; !feof(image) && !ferror(image) && (n = fread(want, 1, BYTES, image));
+	     at += n)
 		if (read_now(v[at / BYTES % 2], got, n, at) || memcmp(want, got, n))
 			errx(1, "it differs at %llu", (unsigned long long)at);
 	if (xbd_look_up(v[0], argv[2], &size) || size != at)

@@ -8,7 +8,8 @@ Usage: scripts/bench store [--file FILE] [--size SIZE] [--rounds N] [--seconds S
   --size SIZE    size of that file in MiB (default: 1024)
   --rounds N     pairs of runs, alternating store and raw; figures are medians (default: 15)
   --seconds S    duration of each run (default: 0.3)
-  --load NAME    run only this workload, by its name in the table
+  --load NAME    run only this workload, by its name in the table; "history" compares the store
+                 with snapshots against the store without, and prints JSON
   --tables MIB   measure only the cost of the block tables, in a sparse file of this size
   --writes N     with --tables: number of 4 KiB writes (default: 20000)
   --cache KIB    with --tables: size of the block table cache (default: 256)
@@ -176,7 +177,7 @@ def main(words: list[str]) -> int:
     if done.returncode:
         return done.returncode
     result = json.loads(done.stdout)
-    if options.json:
+    if options.json or options.load == "history":
         print(json.dumps(result | {"tables": tables}, indent=1))
         return 0
     print_table(result)

@@ -51,6 +51,7 @@ system_tests = [
     ['shards_spread_over_five_nodes', 'shards_spread_over_five_nodes', []],
     ['snapshots_are_taken_and_deleted', 'snapshots_are_taken_and_deleted', []],
     ['damaged_and_lost_snapshots_are_named', 'damaged_and_lost_snapshots_are_named', []],
+    ['store_check_covers_snapshots', 'store_check_covers_snapshots', []],
     ['snapshots_can_fill_a_store', 'snapshots_can_fill_a_store', []],
     ['snapshots_outlive_every_disk', 'snapshots_outlive_every_disk', []],
     ['snapshots_are_taken_from_another_host', 'snapshots_are_taken_from_another_host', []],

@@ -66,9 +66,9 @@ static const char *audit_deltas(const struct store *st, uint32_t ext, uint32_t p
 		uint32_t in = page * fmt_entries(st->super) + d->first;
 		const char *why = NULL;
 
-		if (slot_is_real(e.slot)) {
-			data[in / XBD_REGION_BLOCKS]++;
-			if (!slot_is_same(old.slot, e.slot))
+		if (slot_is_real(e.slot) && (d->count || d->kept == KEPT_PUT)) {
+			data[in / XBD_REGION_BLOCKS] += d->count && !d->uncounted;
+			if (!slot_is_same(old.slot, e.slot) && !(d->ordered && d->marked))
 				why = audit_entry(st, &e, seen);
 		}
 		if (why)
@@ -79,6 +79,53 @@ static const char *audit_deltas(const struct store *st, uint32_t ext, uint32_t p
 			return "the deltas of a page have no end";
 	}
 	return NULL;
+}
+
+static const char *audit_table_slots(const struct store *st, const uint64_t *slot, uint64_t first,
+				     uint64_t end, uint8_t *seen)
+{
+	const char *why = NULL;
+
+	for (uint64_t i = first; i < end && !why; i++)
+		why = audit_entry(st, &(struct entry){slot[i], 1, 1}, seen);
+	return why;
+}
+
+static const char *audit_kept(const struct store *st, const union fmt_item *at, uint32_t count,
+			      uint8_t *seen)
+{
+	const char *why = NULL;
+
+	for (const union fmt_item *i = at; count-- && !why; i++)
+		if (kept_has_data(&i->kept))
+			why = audit_entry(
+				st, &(struct entry){i->kept.slot, i->kept.crc, i->kept.ver}, seen);
+	return why;
+}
+
+/* The chain of a table page, and the list of its frame. */
+static const char *audit_history(const struct store *st, const struct frame *f,
+				 struct fmt_link link, uint8_t *seen)
+{
+	static struct fmt_chain page;
+	const char *why = NULL;
+
+	if (f && f->history)
+		why = audit_kept(st, f->history->items.at, f->history->items.count, seen);
+	for (; link.pages && !why; link = page.older) {
+		why = audit_table_slots(st, link.slot, 0, 2, seen);
+		for (unsigned copy = 0; !why; copy++) {
+			if (copy == 2)
+				return "a page of history is damaged";
+			audit_peek(st->disk, slot_offset(st, link.slot[copy]), &page);
+			if (page_is_valid(st->super, &page, FMT_CHAIN_MAGIC) &&
+			    page.crc == link.crc)
+				break;
+		}
+		if (!why)
+			why = audit_kept(st, page.item, page.items, seen);
+	}
+	return why;
 }
 
 static const char *audit_extent(const struct store *st, uint32_t ext, uint8_t *seen)
@@ -101,6 +148,8 @@ static const char *audit_extent(const struct store *st, uint32_t ext, uint8_t *s
 		}
 		if (!why)
 			why = audit_deltas(st, ext, page, &t, seen, data);
+		if (!why)
+			why = audit_history(st, cache_find(st, ext, page), t.history, seen);
 		if (why)
 			return why;
 		delta_show((struct store *)st, cache_deltas(st, ext, page), &t, NULL);
@@ -117,16 +166,6 @@ static const char *audit_extent(const struct store *st, uint32_t ext, uint8_t *s
 			return "region maximum is wrong";
 	}
 	return NULL;
-}
-
-static const char *audit_table_slots(const struct store *st, const uint64_t *slot, uint64_t first,
-				     uint64_t end, uint8_t *seen)
-{
-	const char *why = NULL;
-
-	for (uint64_t i = first; i < end && !why; i++)
-		why = audit_entry(st, &(struct entry){slot[i], 1, 1}, seen);
-	return why;
 }
 
 /* The slots that mapped extents own, and rule 1 of table/map.h. */
@@ -188,7 +227,8 @@ static const char *audit_free(const struct store *st, const uint8_t *seen)
 	if (nfree != st->slots.nfree)
 		return "free count is wrong";
 	/* a dropped shard's slots come back bit by bit, a discard's when it is done */
-	if (!st->tables->dropped && nfree + aside + used + st->slots.held != st->slots.count)
+	if (!extents_are_dropped(st) && !st->history.leaked &&
+	    nfree + aside + used + st->slots.held != st->slots.count)
 		return "slots leaked";
 	return NULL;
 }
@@ -227,6 +267,9 @@ const char *audit(const struct store *st, enum audit_bad bad)
 	}
 	if (!why)
 		why = audit_map(st, seen);
+	if (!why)
+		why = audit_table_slots(st, st->history.list.slots.at, 0,
+					st->history.list.slots.count, seen);
 	if (!why)
 		why = audit_free(st, seen);
 	for (uint32_t e = t->unprovisioned; e; e = t->extents[e - 1].next)

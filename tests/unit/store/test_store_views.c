@@ -236,11 +236,28 @@ static void run_round(struct views *v)
 
 /* --- space --- */
 
+static void peek(const struct disk *disk, uint64_t offset, void *buf)
+{
+	fakedisk_peek((const struct fakedisk *)disk, offset, FMT_PAGE, buf);
+}
+
+/* Each slot is free, or named once. */
+static void audit_slots(struct views *v)
+{
+	const char *why;
+
+	rig_settle(&v->rig);
+	audit_peek = peek;
+	why = audit(v->rig.st, AUDIT_NO_BAD);
+	views_check(v, !why, why);
+}
+
 static uint64_t settle(struct views *v)
 {
 	struct store *st = v->rig.st;
 
 	for (unsigned i = 0; i < 2; i++) {
+		audit_slots(v);
 		st->checkpoint.wanted = true;
 		for (unsigned n = 0; !n || store_wants_kicks(st); n++) {
 			views_check(v, n < 10000, "the store does not come to rest");
@@ -268,15 +285,8 @@ static void check_space(struct views *v)
 	views_check(v, settle(v) == nfree, "slots are leaked");
 }
 
-static void peek(const struct disk *disk, uint64_t offset, void *buf)
-{
-	fakedisk_peek((const struct fakedisk *)disk, offset, FMT_PAGE, buf);
-}
-
 static void drop_all(struct views *v)
 {
-	const char *why;
-
 	for (uint32_t i = 0; i < VIEW_SHARDS * VIEW_CUTS; i++) {
 		struct store_op op = {.kind = STORE_CUT,
 				      .flags = STORE_F_DROP,
@@ -288,9 +298,6 @@ static void drop_all(struct views *v)
 	}
 	(void)settle(v);
 	views_check(v, !v->rig.st->history.shards, "history remains without cuts");
-	audit_peek = peek;
-	why = audit(v->rig.st, AUDIT_NO_BAD);
-	views_check(v, !why, why);
 }
 
 static void set_up(struct views *v)

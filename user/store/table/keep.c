@@ -7,13 +7,6 @@
 
 #include "store/table/pages.h"
 
-struct cuts *keep_cuts(const struct store *st, uint32_t ext)
-{
-	uint32_t shard = st->history.shards ? st->tables->extents[ext].shard : 0;
-
-	return shard ? shard_at(st, shard - 1)->cuts : NULL;
-}
-
 static void add_to_frame(struct store *st, struct frame *f, const struct fmt_kept *k, bool untidy)
 {
 	struct items *l;

@@ -174,7 +174,12 @@ struct keeper {
 	struct items *log;
 };
 /* NULL = the extent's shard has no history, or was dropped. */
-struct cuts *keep_cuts(const struct store *st, uint32_t ext);
+static inline struct cuts *keep_cuts(const struct store *st, uint32_t ext)
+{
+	uint32_t shard = st->history.shards ? st->tables->extents[ext].shard : 0;
+
+	return shard ? shard_at(st, shard - 1)->cuts : NULL;
+}
 /* Entry `i` has version `winner` instead; `late`: it had that before. True = the loser is kept,
  * with its slot. to->cuts is not NULL. */
 bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const struct entry *loser,

@@ -43,13 +43,17 @@ enum ledger_hold ledger_hold(const struct ledger *l);
 /* The live volume's base; NULL = none. */
 const struct xbd_book_base *ledger_live_base(const struct ledger *l);
 
+#define LEDGER_MORE_PINS 32u
+
 /* Keeps a snapshot for a clone. -XBD_ENOTFOUND: it was deleted. */
 struct ledger_pin {
 	struct ledger_change change;
 	struct xbd_uuid clone, snapshot;
+	struct xbd_uuid more[LEDGER_MORE_PINS]; /* further clones of the same snapshot */
+	uint32_t nmore;
 };
 extern const struct ledger_kind ledger_pin_kind;
-/* Removes the pin of `clone`, if it has one. `snapshot` is not used. */
+/* Removes the pin of `clone`, if it has one. The rest is not used. */
 extern const struct ledger_kind ledger_unpin_kind;
 /* Of the snapshot in block `no`, including those that a failed write may have left. */
 bool ledger_is_pinned(const struct ledger *l, uint32_t no);

@@ -51,24 +51,34 @@ static int write_pin(struct ledger *l, uint32_t at, uint32_t i, const struct xbd
 	return ledger_write(l, at, &pins, is_used ? sizeof(pins) : 0);
 }
 
-static int step_pin(struct ledger *l, struct ledger_change *c)
+static int add_pin(struct ledger *l, struct ledger_pin *p, const struct xbd_uuid *clone)
 {
-	const struct ledger_pin *p = container_of(c, struct ledger_pin, change);
 	const struct xbd_book_head *head = ledger_get(l, XBD_BOOK_HEAD);
 	uint32_t no = ledger_find_id(l, &p->snapshot), at, i;
 	const struct xbd_book_snapshot *s = no ? ledger_get(l, no) : NULL;
 
-	if (uuid_zero(&p->clone))
+	if (uuid_zero(clone))
 		return -EINVAL;
-	if (find_pin(l, &p->clone, &i))
+	if (find_pin(l, clone, &i))
 		return 0;
 	if (!s || s->flags & XBD_SNAPSHOT_HIDDEN || (head && head->flags & XBD_HEAD_DELETED))
-		return SET_WHY(c->why, -XBD_ENOTFOUND, "the snapshot was deleted");
+		return SET_WHY(p->change.why, -XBD_ENOTFOUND, "the snapshot was deleted");
 	at = find_pin(l, &(struct xbd_uuid){{0}}, &i)
 		     ?: ledger_find_free(l, XBD_BOOK_PINS, XBD_BOOK_BLOCKS - XBD_BOOK_PINS);
 	if (!at)
-		return SET_WHY(c->why, -EMLINK, "it has too many clones: flatten or delete some");
-	return write_pin(l, at, i, &(struct xbd_book_pin){p->clone, no});
+		return SET_WHY(p->change.why, -EMLINK,
+			       "it has too many clones: flatten or delete some");
+	return write_pin(l, at, i, &(struct xbd_book_pin){*clone, no});
+}
+
+static int step_pin(struct ledger *l, struct ledger_change *c)
+{
+	struct ledger_pin *p = container_of(c, struct ledger_pin, change);
+	int err = add_pin(l, p, &p->clone);
+
+	for (uint32_t i = 0; !err && i < p->nmore; i++)
+		err = add_pin(l, p, &p->more[i]);
+	return err;
 }
 
 const struct ledger_kind ledger_pin_kind = {sizeof(struct ledger_pin), step_pin};

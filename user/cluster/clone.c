@@ -5,6 +5,7 @@
 
 #include "cluster/ancestry.h"
 #include "cluster/owner.h"
+#include "cluster/pin_queue.h"
 #include "cluster/pins.h"
 #include "cluster/text.h"
 #include "cluster/volume.h"
@@ -31,22 +32,12 @@ static int describe_base(struct stepper *r, const struct view_plan *source, json
 	return 0;
 }
 
-/* Many clones of a closed template are pinned by one opening. */
-static int pin_snapshot(struct stepper r, const struct view_plan *source,
-			const struct meta_volume *v)
-{
-	json_t *request = json_pack("{s:s, s:s}", "clone", UUID_TEXT(&v->uuid), "snapshot",
-				    UUID_TEXT(&source->record.snapshot.id));
-
-	r.shares = true;
-	return owner_change(&r, &source->v, "pin", request, NULL);
-}
-
 static int take_steps(struct stepper *r, const struct view_plan *source, struct meta_volume *v,
 		      const char *among, json_t *base)
 {
 	struct cluster *cl = r->cl;
-	int err = ancestry_note(cl, v) ?: pin_snapshot(*r, source, v);
+	int err = ancestry_note(cl, v)
+			  ?: pin_queue_pin(r, &source->v, &source->record.snapshot.id, v);
 
 	if (!err)
 		err = volume_create_claimed(cl, r->nodes, v, among);

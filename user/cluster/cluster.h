@@ -13,6 +13,7 @@
  *   manager                           the loop that acts unasked
  *   balance_run                       the same loop for a command: drain, rebalance, replica count
  *   clone                             makes a clone; pins: releases parents that it no longer needs
+ *   pin_queue                         concurrent clones are pinned by one request
  *   encryption                        the keys of encrypted volumes
  *   schedule, snapshot                snapshots are taken, deleted and compared
  *   owner                             a volume's owner changes its book

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 cluster_deps = [config, meta, keys, admin, core, placement]
-lib_cluster = static_library('xbd_cluster', 'ancestry.c', 'clone.c', 'manager_clones.c', 'pins.c',
+lib_cluster = static_library('xbd_cluster', 'ancestry.c', 'clone.c', 'manager_clones.c', 'pin_queue.c', 'pins.c',
     'ask.c', 'balance.c', 'balance_run.c', 'book.c', 'book_records.c', 'claim.c', 'cluster.c', 'copies.c',
     'daemons.c', 'delete.c', 'domains.c', 'encryption.c', 'holdings.c', 'identity.c', 'key_rotation.c', 'key_survey.c', 'leftovers.c',
     'look_up.c', 'lost.c', 'maintenance.c', 'manager.c', 'manager_nodes.c', 'manager_workers.c', 'move.c', 'move_cancel.c',

@@ -12,12 +12,10 @@
 #include "io/clock.h"
 #include "meta/relay.h"
 
-#define CHANGE_MS     30000 /* longer than the owner tries */
-#define CLAIM_MS      60000u
-#define PROBE_MS      1500u
-#define SHARE_POLL_MS 5u
-#define SHARE_POLLS   400u
-#define OWNERS	      4 /* that one change follows */
+#define CHANGE_MS 30000 /* longer than the owner tries */
+#define CLAIM_MS  60000u
+#define PROBE_MS  1500u
+#define OWNERS	  4 /* that one change follows */
 
 static json_t *make_request(const struct meta_volume *v, json_t *args)
 {
@@ -26,11 +24,11 @@ static json_t *make_request(const struct meta_volume *v, json_t *args)
 	return args;
 }
 
-static bool is_open_here(const struct cluster *cl, const struct meta_volume *v, const char *kind)
+static bool is_exported_here(const struct cluster *cl, const struct meta_volume *v)
 {
 	char path[ADMIN_PATH_MAX];
 
-	return !admin_path(path, sizeof(path), cl->conf->run_dir, kind, v->name) &&
+	return !admin_path(path, sizeof(path), cl->conf->run_dir, "export", v->name) &&
 	       admin_pid(path) > 0;
 }
 
@@ -46,34 +44,15 @@ static bool is_answered_remotely(struct stepper *r, const struct meta_volume *v)
 	return answered;
 }
 
-/* True: another command has opened the volume. Else this one has the claim, or must wait for it. */
-static bool find_shared_opening(struct stepper *r, const struct meta_volume *v)
-{
-	for (unsigned i = 0; i < SHARE_POLLS; i++) {
-		if (is_open_here(r->cl, v, "maintenance"))
-			return true;
-		r->has_claim =
-			i % 8 == 0 && !claim_take(r->cl, &(struct claim){CLAIM_BOOK, v->uuid}, 0);
-		if (r->has_claim)
-			break;
-		cluster_sleep_ms(r->cl, SHARE_POLL_MS);
-	}
-	return false;
-}
-
 /* Commands take turns on a closed volume: each would end the opening that the other one uses. */
-static int reach_owner(struct stepper *r, const struct meta_volume *v, int tries)
+static int reach_owner(struct stepper *r, const struct meta_volume *v, bool is_retry)
 {
 	int err;
 
 	r->remote = false;
 	r->kind = "export";
-	if (!tries && is_open_here(r->cl, v, "export"))
+	if (!is_retry && is_exported_here(r->cl, v))
 		return 0;
-	if (r->shares && !r->has_claim && tries < OWNERS / 2 && find_shared_opening(r, v)) {
-		r->kind = "maintenance";
-		return 0;
-	}
 	err = r->has_claim ? 0 : claim_take(r->cl, &(struct claim){CLAIM_BOOK, v->uuid}, CLAIM_MS);
 	if (err)
 		return err;

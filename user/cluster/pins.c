@@ -206,7 +206,7 @@ static int review_listed(struct review *w)
 	int err;
 
 	if (v) {
-		w->parent = v->origin.volume;
+		w->parent = meta_is_clone(v) ? v->origin.volume : w->parent;
 		err = meta_is_hidden(v) ? review_hidden(w, v, &a) : review_visible(w, v, &a);
 	} else {
 		err = uuid_zero(&w->parent) ? 0 : is_alive(w->r, &w->uuid);

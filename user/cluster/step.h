@@ -38,9 +38,8 @@ struct stepper {
 	const char *kind;  /* of the owner's control socket */
 	bool obsolete;	   /* the plan would be another one now */
 	pid_t maintenance; /* 0 = none runs */
-	bool shares; /* its changes may be repeated at will, so it uses another command's opening */
-	bool holds;  /* between owner_hold and owner_release */
-	bool has_claim; /* CLAIM_BOOK */
+	bool holds;	   /* between owner_hold and owner_release */
+	bool has_claim;	   /* CLAIM_BOOK */
 	int64_t checked_ms;
 };
 

@@ -230,7 +230,9 @@ static bool drain_frontends(struct daemon *d)
 
 static bool may_leave(struct daemon *d)
 {
-	return volume_may_leave(&container_of(d, struct export, daemon)->vol);
+	const struct volume *vol = &container_of(d, struct export, daemon)->vol;
+
+	return volume_is_fenced(vol) || volume_is_serving(vol);
 }
 
 static int stop_all(struct export *x)

@@ -4,12 +4,9 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/time.h"
 #include "book/bases.h"
 #include "volume/private.h"
 #include "volume/reader.h"
-
-#define SHARED_NS (30 * NS_MS) /* longer than commands pause between polls */
 
 static void log_reader(void *ctx, bool warning, const char *text)
 {
@@ -131,26 +128,16 @@ static bool get_uuid(const json_t *req, const char *key, struct xbd_uuid *uuid)
 	return !xbd_uuid_parse(json_string_value(json_object_get(req, key)) ?: "", uuid);
 }
 
-void volume_note_change(struct volume *vol, const struct ledger_change *c)
-{
-	if (c->kind != &ledger_pin_kind)
-		return;
-	if (uuid_zero(&vol->first_pin))
-		vol->first_pin = c->id;
-	else if (!uuid_equal(&vol->first_pin, &c->id))
-		vol->shared_until = volume_now(vol) + SHARED_NS;
-}
-
-bool volume_may_leave(const struct volume *vol)
-{
-	return co_is_fenced(vol->co) ||
-	       (co_is_serving(vol->co) && volume_now(vol) >= vol->shared_until);
-}
-
 bool volume_parse_pin(const json_t *req, struct ledger_change *c)
 {
 	struct ledger_pin *p = container_of(c, struct ledger_pin, change);
+	const json_t *more = json_object_get(req, "more");
 
+	for (; p->nmore < json_array_size(more); p->nmore++)
+		if (p->nmore == LEDGER_MORE_PINS ||
+		    xbd_uuid_parse(json_string_value(json_array_get(more, p->nmore)) ?: "",
+				   &p->more[p->nmore]))
+			return false;
 	return get_uuid(req, "clone", &p->clone) &&
 	       (c->kind == &ledger_unpin_kind || get_uuid(req, "snapshot", &p->snapshot));
 }

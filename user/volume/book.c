@@ -121,7 +121,6 @@ static json_t *submit_change(struct volume *vol, const struct request_kind *k, c
 		reply = json_pack("{s:s}", "error", "the request is not valid");
 	else
 		reply = describe_change(vol, k, ledger_submit(vol->ledger, volume_now(vol), c));
-	volume_note_change(vol, c);
 	vol->has_input = true;
 	free(c);
 	return reply;

@@ -85,8 +85,6 @@ struct ledger_change;
 void volume_use_bases(struct volume *vol);
 void volume_close_base(struct volume *vol);
 void volume_add_base_status(struct volume *vol, json_t *status);
-/* A command has asked for this change, or for its result. */
-void volume_note_change(struct volume *vol, const struct ledger_change *c);
 bool volume_parse_pin(const json_t *req, struct ledger_change *c);
 bool volume_parse_base(const json_t *req, struct ledger_change *c);
 bool volume_parse_rollback(const json_t *req, struct ledger_change *c);

@@ -442,8 +442,6 @@ uint64_t volume_send(struct volume *vol)
 	deadline = min_u64(deadline, follow_keys(vol));
 	deadline = min_u64(deadline, blk_deadline(&vol->blk));
 	deadline = min_u64(deadline, ledger_deadline(vol->ledger));
-	if (vol->shared_until > volume_now(vol))
-		deadline = min_u64(deadline, vol->shared_until);
 	if (vol->base_runs)
 		deadline = min_u64(deadline, reader_deadline(vol->base));
 	return min_u64(deadline, co_deadline(vol->co));

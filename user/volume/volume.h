@@ -129,12 +129,10 @@ struct volume {
 	void *ctx;
 	struct loop *loop;
 	struct co *co;
-	struct ledger *ledger;	   /* lives as long as `co` */
-	struct reader *snapshot;   /* takes the place of `co` and `ledger` */
-	struct reader *base;	   /* NULL = the volume has none */
-	struct xbd_uuid first_pin; /* the change that a maintenance opening was made for */
-	uint64_t shared_until;	   /* other commands pin too, and poll for their replies */
-	bool base_runs;		   /* in maintenance, it starts only with its first request */
+	struct ledger *ledger;	 /* lives as long as `co` */
+	struct reader *snapshot; /* takes the place of `co` and `ledger` */
+	struct reader *base;	 /* NULL = the volume has none */
+	bool base_runs;		 /* in maintenance, it starts only with its first request */
 	struct net *net;
 	struct key_watch key_watch;
 	struct admin *admin;
@@ -219,8 +217,6 @@ bool volume_is_outdated(struct volume *vol);
 #define VOLUME_WHY_OUTDATED "the metadata of the volume is older than its stores"
 /* Every shard is open and has a majority of replicas. */
 bool volume_is_serving(const struct volume *vol);
-/* An opening for maintenance can be closed: all shards are open, and no command waits for it. */
-bool volume_may_leave(const struct volume *vol);
 /* Nothing is in flight, and every replica that responds has all data and snapshots. */
 bool volume_is_settled(const struct volume *vol);
 bool volume_is_fenced(const struct volume *vol);

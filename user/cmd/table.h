@@ -81,12 +81,12 @@ struct cmd_arg {
 	X(manager)                                                                                 \
 	X(witness_run)                                                                             \
 	X(volume_create)                                                                           \
-	X(volume_clone)                                                                            \
-	X(volume_flatten)                                                                          \
 	X(volume_list)                                                                             \
 	X(volume_info)                                                                             \
 	X(volume_resize)                                                                           \
 	X(volume_set)                                                                              \
+	X(volume_clone)                                                                            \
+	X(volume_flatten)                                                                          \
 	X(volume_rekey)                                                                            \
 	X(volume_rename)                                                                           \
 	X(volume_move)                                                                             \

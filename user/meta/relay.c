@@ -9,7 +9,7 @@
 #include "io/clock.h"
 #include "meta/private.h"
 
-#define POLL_MS 50u
+#define POLL_MS 20u
 
 struct relay_key {
 	char text[META_KEY_MAX];

@@ -19,6 +19,8 @@
 #define READ_EVERY_MS  1000u
 #define REST_EVERY_MS  60000u
 #define WATCH_PAUSE_MS 250u /* between two changes that a server tells of */
+#define RELAY_PAUSE_MS 10u  /* after a relayed request: its command has several */
+#define RELAY_PASSES   4u   /* ... and each changes the key three times */
 #define END_MS	       1000u
 #define STACK_BYTES    (512u << 10)
 
@@ -51,7 +53,8 @@ struct shared {
 	struct relay relay;
 
 	/* The thread's. */
-	struct meta *meta;	/* NULL = not open */
+	struct meta *meta; /* NULL = not open */
+	unsigned quick_passes;
 	uint64_t size, version; /* of the volume and its record, as last read */
 };
 
@@ -231,8 +234,10 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 {
 	const struct meta_options o = {.etcd = &s->conf.etcd, .stop_fd = &s->stop_fd};
 	int err = s->meta ? 0 : meta_open_with(&s->meta, s->conf.meta, &o, NULL, 0);
+	json_int_t seen = s->relay.seen;
 	int news = err ? err : meta_watch(s->meta, failed ? 0 : wait_ms);
 
+	s->quick_passes -= s->quick_passes > 0;
 	if (news < 0)
 		return news;
 	if (failed || news & META_CHANGED)
@@ -240,6 +245,8 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 	if (!err && meta_is_remote(s->meta) &&
 	    (failed || news & META_RELAYED || !s->relay.has_looked))
 		err = relay_serve(&s->relay, s->meta, s->volume, s->fd);
+	if (s->relay.seen && s->relay.seen != seen)
+		s->quick_passes = RELAY_PASSES;
 	return err;
 }
 
@@ -247,7 +254,7 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 static unsigned choose_pause(const struct shared *s, unsigned failures)
 {
 	if (!failures && s->meta && meta_is_remote(s->meta))
-		return WATCH_PAUSE_MS;
+		return s->quick_passes ? RELAY_PAUSE_MS : WATCH_PAUSE_MS;
 	if (!s->rests)
 		return READ_EVERY_MS;
 	return failures && failures < 6 ? READ_EVERY_MS << (failures - 1) : REST_EVERY_MS;

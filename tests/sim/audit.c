@@ -250,7 +250,7 @@ static bool damaged(const struct sim *s)
 
 			if (audit_is_member(s, i) &&
 			    store_find_bad_block(s->host[i].store, s->shard_id[k], &block, &ver) &&
-			    block < s->shard_blocks[k])
+			    (block < s->shard_blocks[k] || block >= XBD_BOOK_AT))
 				return true;
 		}
 	return false;

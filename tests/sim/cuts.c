@@ -261,16 +261,24 @@ const char *cuts_converged(struct host *owner)
 	return why;
 }
 
+static bool has_rot(const struct mregion *r)
+{
+	for (uint32_t i = 0; i < XBD_REGION_BLOCKS; i++)
+		for (const struct mblock *b = &r->b[i]; b; b = b->older)
+			if (b->rot || b->bad)
+				return true;
+	return false;
+}
+
 static bool has_damage(const struct sim *s, const struct mdisk *d)
 {
 	if (d->fd || s->history->is_clone)
 		return d->was_damaged;
-	for (uint32_t n = 0; d->was_damaged && n < s->opt.blocks; n++) {
-		unsigned k = n >= s->chk.boundary;
+	for (unsigned k = 0; d->was_damaged && k < s->opt.shards; k++) {
+		const struct mshard *sh = &d->shard[k];
 
-		for (const struct mblock *b = mdisk_block(d, k, block_in_shard(s, k, n)); b;
-		     b = b->older)
-			if (b->rot || b->bad)
+		for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++)
+			if (sh->region[r] && has_rot(sh->region[r]))
 				return true;
 	}
 	return false;

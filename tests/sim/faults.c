@@ -220,6 +220,15 @@ static void part_fault(struct sim *s)
 	faults_heal_part(s, MS + prng_exp(&s->fault, ms * MS));
 }
 
+/* One of those that are used first. */
+static uint32_t pick_book_block(struct sim *s)
+{
+	static const uint32_t blocks[] = {XBD_BOOK_HEAD, XBD_BOOK_SNAPSHOTS, XBD_BOOK_SNAPSHOTS + 1,
+					  XBD_BOOK_SNAPSHOTS + 2, XBD_BOOK_BASES};
+
+	return XBD_BOOK_AT + blocks[prng_below(&s->fault, sizeof(blocks) / sizeof(*blocks))];
+}
+
 static void rot_fault(struct sim *s)
 {
 	uint32_t times = prng_range(&s->fault, 1, 8);
@@ -231,6 +240,10 @@ static void rot_fault(struct sim *s)
 		struct mdisk *d = s->host[node].disk;
 		struct mblock *m;
 
+		if (s->history && prng_percent(&s->fault, 20)) {
+			shard = 0;
+			block = pick_book_block(s);
+		}
 		cuts_rot(s, node);
 		if (!atlas_may_rot(s, node, shard, block))
 			continue;

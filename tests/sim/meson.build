@@ -7,13 +7,13 @@ test('checker', executable('test_checker', 'test_checker.c', 'arena.c', 'checker
 lib_store_renamed = static_library('store_renamed', store_src, '../unit/store/audit.c',
     c_args: ['-O2', '-include', meson.current_source_dir() / 'rename.h'],
     include_directories: inc)
-sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c', 'clones.c', 'cohost.c', 'commands.c',
-    'coordinators.c',
-    'create.c', 'cuts.c', 'event.c', 'faults.c', 'fdisk.c', 'finale.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
-    'mhistory.c', 'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c', 'ondisk.c', 'options.c',
-    'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c', 'play_main.c', 'play_net.c', 'play_script.c',
-    'play_watch.c', 'rdamage.c', 'readers.c', 'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'shim.c',
-    'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
+sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c',
+    'clones.c', 'cohost.c', 'commands.c', 'coordinators.c', 'create.c', 'cuts.c', 'event.c', 'faults.c', 'fdisk.c',
+    'finale.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
+    'mhistory.c', 'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c',
+    'ondisk.c', 'options.c', 'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c',
+    'play_main.c', 'play_net.c', 'play_script.c', 'play_snapshots.c', 'play_watch.c', 'rdamage.c', 'readers.c',
+    'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'shim.c', 'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
     '../../user/volume/handover.c') + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
 lib_machines = static_library('machines', replica_src, coordinator_src, block_src,
@@ -117,7 +117,21 @@ test('simulator, real store with mapped extents', by_length,
 test('simulator, replicas move', by_length,
     args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '40|200' : '400|2000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
+test('simulator, snapshots, clones and rollbacks', by_length,
+    args: [sim, '--scenario', 'history', '--seeds', sanitized ? '30|300' : '300|5000', '--jobs', '2'],
+    suite: 'sim', timeout: 600)
+test('simulator, history in the real store with mapped extents', by_length,
+    args: [sim, '--scenario', 'history', '--set', 'real_store=1', '--set', 'shards=2', '--set', 'blocks=128',
+        '--seeds', sanitized ? '10|100' : '60|1000', '--jobs', '2'],
+    suite: 'sim', timeout: 600)
 if not sanitized
+    args = []
+    foreach rule : ['K1_CONFIRMED', 'K2_CLEAN', 'K3_SIDES', 'K4_JUMP', 'K7_SEALED', 'K8_WHOLE', 'K10_BOOK', 'K11_MOVE',
+            'K12_PIN', 'K13_TRIM', 'K15_ORDER']
+        args += ['--must-find', rule]
+    endforeach
+    test('simulator, rules of snapshots switched off', sim, args: ['--scenario', 'history', '--seeds', '8000'] + args,
+        suite: ['sim', 'full'], timeout: 600)
     test('simulator, rules switched off', sim,
         args: ['--seeds', '8000', '--must-find', 'A3_COPY', '--must-find', 'A4_LOWER',
             '--must-find', 'A10_OWNER', '--must-find', 'A12_UUID', '--must-find', 'A15_DATA',

@@ -6,6 +6,7 @@
 #include "core/rules.h"
 #include "mstore.h"
 
+#define WALK_NS	       (200 * MS)
 #define CUT_F_VOLATILE 0x100u /* added below versions that were held, and not sealed since */
 
 /* The index of the first cut that is not below `ver`. */
@@ -187,12 +188,25 @@ static int add_cut(struct mdisk *d, struct mshard *sh, uint64_t cut)
 	return 0;
 }
 
+/* As in the real store, its versions go later: a cut that is added meanwhile may see them. */
 static void drop_cut(struct mdisk *d, struct mshard *sh, struct xbd_cut *cut)
 {
 	memmove(cut, cut + 1, (size_t)(&sh->cut[--sh->ncuts] - cut) * sizeof(*cut));
-	for (uint32_t r = 0; sh->nkept && r < sh->nregions; r++)
-		for (uint32_t i = 0; sh->region[r] && i < XBD_REGION_BLOCKS; i++)
-			remove_unseen(d, sh, &sh->region[r]->b[i]);
+	if (sh->nkept)
+		sh->walk_at =
+			d->sim->now + 1 + prng_exp(&d->sim->fault, d->sim->liveness ? MS : WALK_NS);
+}
+
+void mhistory_tick(struct mdisk *d)
+{
+	for (struct mshard *sh = d->shard; sh < d->shard + SHARDS_HELD; sh++) {
+		if (!sh->walk_at || d->sim->now < sh->walk_at)
+			continue;
+		sh->walk_at = 0;
+		for (uint32_t r = 0; r < sh->nregions; r++)
+			for (uint32_t i = 0; sh->region[r] && i < XBD_REGION_BLOCKS; i++)
+				remove_unseen(d, sh, &sh->region[r]->b[i]);
+	}
 }
 
 int mhistory_cut(struct mdisk *d, unsigned shard, const struct store_op *op)

@@ -85,6 +85,7 @@ struct mdisk *mdisk_copy(const struct mdisk *d)
 		to->shard[i].ncuts = sh->ncuts;
 		to->shard[i].cuts_max = sh->cuts_max;
 		to->shard[i].nkept = sh->nkept;
+		to->shard[i].walk_at = sh->walk_at;
 		for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++)
 			if (sh->region[r])
 				to->shard[i].region[r] = region_copy(d->sim, sh->region[r]);

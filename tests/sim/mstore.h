@@ -43,7 +43,8 @@ struct mshard {
 	struct mregion **region;
 	struct xbd_cut *cut; /* in ascending order, without `kept` and XBD_CUT_F_DAMAGED */
 	uint32_t ncuts, cuts_max;
-	uint32_t nkept; /* older versions */
+	uint32_t nkept;	  /* older versions */
+	uint64_t walk_at; /* then those go that no cut sees; 0 = there are none */
 };
 
 struct mop {
@@ -112,6 +113,7 @@ void mhistory_put_late(struct mdisk *d, unsigned shard, const struct store_op *o
 int mhistory_cut(struct mdisk *d, unsigned shard, const struct store_op *op);
 int mhistory_keep(struct mdisk *d, unsigned shard, const struct store_op *op);
 size_t mhistory_list_cuts(const struct mshard *sh, uint64_t from, struct xbd_cut *out, size_t max);
+void mhistory_tick(struct mdisk *d);
 void mhistory_crash(struct mdisk *d);
 bool mhistory_is_damaged(const struct mshard *sh);
 

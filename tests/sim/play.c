@@ -5,9 +5,9 @@
 
 #include "base/assert.h"
 #include "coordinator/state/state.h"
-#include "mstore.h"
 #include "frontend.h"
 #include "player.h"
+#include "snapshots.h"
 
 void play_wrong(struct play *p, const char *fmt, ...)
 {
@@ -219,6 +219,8 @@ static void give_up(struct play *p)
 {
 	p->lost = (uint8_t)p->a.hosts[0];
 	p->s->rec.gen += p->lost != 0;
+	FOR_HOSTS (p, h)
+		cuts_note_loss(p->s, h->id);
 }
 
 static bool has_left(struct play *p)
@@ -353,6 +355,16 @@ static void still_hold(struct play *p)
 	X("NAME return NAME", play_check_content, NULL, "the read, which is complete")             \
 	X("NAME fail", play_check_failed, NULL, "the request, which was answered")                 \
 	X("NAME still wait", play_check_waits, NULL, "the request has no answer")                  \
+	X("CO take snapshot NAME", play_take, play_snapshot_exists, "and it exists")               \
+	X("CO begin to take snapshot NAME", play_take, NULL, "does not wait")                      \
+	X("snapshot NAME does not exist", play_check_no_snapshot, NULL, "in any book so far")      \
+	X("CO delete snapshot NAME", play_delete, play_commands_end, "and it is gone")             \
+	X("CO roll back to NAME", play_roll_back, play_commands_end, "a snapshot that was read")   \
+	X("snapshot NAME hold NAME at BLOCK", play_view, play_view_has_content, "R reads it")      \
+	X("R begin to read snapshot NAME", play_view, NULL, "does not wait")                       \
+	X("NODES is whole for NAME", NULL, play_are_whole, "at last")                              \
+	X("NODES is not whole for NAME", play_check_not_whole, NULL, "now")                        \
+	X("CO report NUMBER lost snapshots", NULL, play_reports_lost, "at last")                   \
 	X("hold TYPES from HOSTS to HOSTS", play_hold, NULL, "until they are released")            \
 	X("TYPES from HOSTS to HOSTS is held", NULL, play_some_held, "one at least")               \
 	X("pass TYPES from HOSTS to HOSTS", play_pass, NULL, "later ones; held ones stay")         \

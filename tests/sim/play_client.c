@@ -42,7 +42,7 @@ static const char *cells_read(const struct play *p, uint32_t block, const uint8_
 }
 
 /* "a+b": the halves differ. */
-static const char *content_read(const struct play *p, uint32_t block, const uint8_t *data)
+const char *play_content_read(const struct play *p, uint32_t block, const uint8_t *data)
 {
 	static char both[40];
 	uint32_t cells = p->s->chk.cells;
@@ -73,7 +73,7 @@ const char *play_content(struct play *p, uint32_t block, uint64_t ver, uint32_t 
 				memcpy(page + half, page_of(swap ? q : o, block) + half,
 				       PAGE - half);
 				if (crc32c_block(p->s->shard_id[0], block, ver, page) == crc)
-					return content_read(p, block, page);
+					return play_content_read(p, block, page);
 			}
 		}
 	return "something else";
@@ -104,7 +104,8 @@ static void tell_read(struct play_req *q)
 	for (uint32_t b = q->block; b < q->block + q->count; b++) {
 		char what[60];
 
-		snprintf(what, sizeof(what), "read %s", content_read(q->play, b, page_of(q, b)));
+		snprintf(what, sizeof(what), "read %s",
+			 play_content_read(q->play, b, page_of(q, b)));
 		play_block_effect(q->play, 1u << q->host->id, what, b, 1);
 	}
 }
@@ -285,7 +286,7 @@ void play_check_content(struct play *p)
 		return;
 	}
 	for (uint32_t i = 0; i < q->count; i++) {
-		const char *got = content_read(p, q->block + i, q->mem + (size_t)i * PAGE);
+		const char *got = play_content_read(p, q->block + i, q->mem + (size_t)i * PAGE);
 
 		if (strcmp(got, want) != 0)
 			play_wrong(p, "block %u: read %s", q->block + i, got);

@@ -2,6 +2,7 @@
 /* What happens to hosts and their disks. */
 #include "mstore.h"
 #include "player.h"
+#include "snapshots.h"
 
 void play_fall_asleep(struct play *p)
 {
@@ -90,6 +91,7 @@ void play_lose_disk(struct play *p)
 	play_crash(p);
 	p->s->shard_blocks[0] = p->s->opt.blocks; /* room for a volume that grows */
 	FOR_HOSTS (p, h) {
+		cuts_note_loss(p->s, h->id);
 		p->old[h->id] = h->disk;
 		h->disk = mdisk_new(p->s, h->id);
 	}

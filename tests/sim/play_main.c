@@ -190,9 +190,10 @@ static void play_file(struct sim *s, const char *path, const struct mode *m, str
 static void find_missing(struct score *score)
 {
 	for (unsigned i = 0; i < XBD_RULE_END; i++) {
-		/* Scripts have one shard: that rule is tested in unit/coordinator/test_leases.c.
-		 * They have no owner that ignores marks: see k14 in elsewhere.txt. */
-		if (score->rules >> i & 1 || i == XBD_RULE_A21_ALL_SHARDS || i == XBD_RULE_K14_MARK)
+		/* Scripts have one shard: A21 is tested in unit/coordinator/test_leases.c, K4 by
+		 * seeds. They have no owner that ignores marks: see k14 in elsewhere.txt. */
+		if (score->rules >> i & 1 || i == XBD_RULE_A21_ALL_SHARDS ||
+		    i == XBD_RULE_K4_JUMP || i == XBD_RULE_K14_MARK)
 			continue;
 		printf("no script for %s\n", ablate_name((enum xbd_rule)i));
 		score->failed++;

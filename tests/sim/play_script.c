@@ -120,6 +120,8 @@ static uint32_t host_by_name(const char *word)
 		return 1u << (HOST_CO0 + (uint32_t)(word[0] - 'A'));
 	if (word[0] == 'r' && word[1] >= '1' && word[1] <= '5' && !word[2])
 		return 1u << (word[1] - '1');
+	if (strcmp(word, "R") == 0)
+		return 1u << HOST_READER;
 	if (strcmp(word, "w") == 0)
 		return 1u << HOST_WITNESS;
 	return strcmp(word, "all") == 0 ? HOSTS_ALL : 0;
@@ -181,7 +183,7 @@ static bool take_block(const char *word, struct play_args *a)
 static unsigned match_word(const char *pattern, char *const *word, struct play_args *a)
 {
 	if (strcmp(pattern, "CO") == 0)
-		return take_hosts(word, a, HOSTS_ALL & ~HOSTS_NODES) == 1;
+		return take_hosts(word, a, HOSTS_ALL >> HOST_CO0 << HOST_CO0) == 1;
 	if (strcmp(pattern, "NODES") == 0)
 		return take_hosts(word, a, HOSTS_NODES);
 	if (strcmp(pattern, "HOSTS") == 0)

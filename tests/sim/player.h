@@ -9,7 +9,7 @@
  *   sentences                    see the table in play.c, or `sim --play --help`
  *	what they caused             indented: written by --update, compared without it
  *
- * Stores are called r1 to r5 and w (the witness), coordinators A to F.
+ * Stores are called r1 to r5 and w (the witness), coordinators A to F, the reader of snapshots R.
  */
 #ifndef SIM_PLAYER_H
 #define SIM_PLAYER_H
@@ -174,6 +174,21 @@ void play_check_failed(struct play *p);
 void play_check_waits(struct play *p);
 /* Name of the content that has this checksum as version `ver` of a block. */
 const char *play_content(struct play *p, uint32_t block, uint64_t ver, uint32_t crc);
+/* The same for a block that was read. */
+const char *play_content_read(const struct play *p, uint32_t block, const uint8_t *data);
+
+/* play_snapshots.c */
+void play_take(struct play *p);
+void play_delete(struct play *p);
+void play_roll_back(struct play *p);
+bool play_commands_end(struct play *p);
+bool play_snapshot_exists(struct play *p);
+void play_check_no_snapshot(struct play *p);
+void play_view(struct play *p);
+bool play_view_has_content(struct play *p);
+bool play_are_whole(struct play *p);
+void play_check_not_whole(struct play *p);
+bool play_reports_lost(struct play *p);
 
 /* play_net.c */
 void play_hold(struct play *p);

@@ -19,6 +19,7 @@ struct reader {
 	bool has_failed;
 	struct co_req *req; /* one for each chunk */
 	uint8_t *data;
+	uint8_t *map;
 	struct co_run run[CO_RUNS];
 };
 
@@ -29,6 +30,7 @@ void readers_init(struct sim *s)
 
 	r->sim = s;
 	r->data = mem + -(uintptr_t)mem % XBD_BLOCK_SIZE;
+	r->map = arena_get(&s->arena, s->opt.blocks);
 	r->req = arena_get(&s->arena, (s->opt.blocks / XBD_OP_BLOCKS + 2) * sizeof(*r->req));
 }
 
@@ -125,6 +127,8 @@ static void submit(struct reader *r, struct co_req *req, uint8_t kind, uint32_t 
 			       .done = on_done,
 			       .release = on_release,
 			       .owner = r};
+	if (kind == CO_MAP)
+		req->buf = r->map + r->next;
 	r->pending++;
 	view_submit(r->sim->host[HOST_READER].view, host_now(&r->sim->host[HOST_READER]), req);
 }
@@ -210,6 +214,11 @@ void readers_stop(struct sim *s)
 bool readers_are_idle(const struct sim *s)
 {
 	return !s->host[HOST_READER].view;
+}
+
+const uint8_t *readers_get_block(const struct sim *s, uint32_t block)
+{
+	return s->history->reader->data + (size_t)block * XBD_BLOCK_SIZE;
 }
 
 void readers_turn(struct host *h)

@@ -236,6 +236,8 @@ static void step(struct sim *s, const struct event *ev)
 	case EV_AUDIT:
 		audit_states(s);
 		audit_stores(s);
+		for (unsigned i = 0; s->history && i < s->opt.n; i++)
+			mhistory_tick(s->host[i].disk);
 		cuts_audit(s);
 		commands_tick(s);
 		coordinators_check(s);

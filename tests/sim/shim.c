@@ -63,32 +63,30 @@ size_t store_list_shards(const struct store *st, uint32_t *ids, size_t max)
 	return n;
 }
 
-static bool model_bad(const struct store *st, uint32_t shard, uint32_t from, uint32_t end,
-		      uint32_t *block, uint64_t *ver)
+/* The first one from `from` on. */
+static bool model_bad(const struct mshard *sh, uint32_t from, uint32_t *block, uint64_t *ver)
 {
-	int k = sim_shard_index(st->sim, shard);
-
-	for (uint32_t i = from; k >= 0 && st->disk->any_bad && i < end; i++) {
-		const struct mblock *b = mdisk_block(st->disk, (unsigned)k, i);
-
-		if (!b || !b->bad)
-			continue;
-		*block = i;
-		*ver = b->ver;
-		return true;
-	}
+	for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++)
+		for (uint32_t i = 0; sh->region[r] && i < XBD_REGION_BLOCKS; i++) {
+			if (!sh->region[r]->b[i].bad || mshard_region_start(sh, r) + i < from)
+				continue;
+			*block = mshard_region_start(sh, r) + i;
+			*ver = sh->region[r]->b[i].ver;
+			return true;
+		}
 	return false;
 }
 
 bool store_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uint64_t *ver)
 {
 	int k = sim_shard_index(st->sim, shard);
-	uint32_t end = k < 0 ? 0 : st->disk->shard[k].nregions * XBD_REGION_BLOCKS, from = *block;
 
 	if (st->real)
 		return rstore_find_bad_block(st, shard, block, ver);
-	return model_bad(st, shard, from, end, block, ver) ||
-	       model_bad(st, shard, 0, from < end ? from : end, block, ver);
+	if (k < 0 || !st->disk->any_bad || !st->disk->shard[k].used)
+		return false;
+	return model_bad(&st->disk->shard[k], *block, block, ver) ||
+	       model_bad(&st->disk->shard[k], 0, block, ver);
 }
 
 size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, struct xbd_cut *out,

@@ -126,6 +126,8 @@ void readers_begin(struct sim *s, struct snapshot *snap, const struct snapshot *
 void readers_begin_any(struct sim *s);
 void readers_stop(struct sim *s);
 bool readers_are_idle(const struct sim *s);
+/* What the last read has returned. */
+const uint8_t *readers_get_block(const struct sim *s, uint32_t block);
 void readers_turn(struct host *h);
 
 /* clones.c */

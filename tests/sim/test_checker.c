@@ -321,6 +321,73 @@ static void a_write_whose_client_has_gone_may_come_late(void **state)
 	assert_violation(read_now(0));
 }
 
+static void write_block(uint32_t block)
+{
+	struct cwrite *w = checker_write(&f.c, 0, block, 1, 0, 2, false);
+
+	checker_fill(&f.c, w, f.disk[block]);
+	checker_write_done(&f.c, w, true);
+}
+
+static struct csnapshot *take_snapshot(void)
+{
+	struct csnapshot *snap = checker_snapshot(&f.c);
+
+	checker_snapshot_taken(&f.c, snap);
+	return snap;
+}
+
+static const uint8_t zeroes[PATTERN_BLOCK];
+
+static void a_snapshot_has_earlier_writes_and_no_later_ones(void **state)
+{
+	uint8_t old[PATTERN_BLOCK];
+	struct csnapshot *snap[3];
+
+	write_block(0);
+	memcpy(old, f.disk[0], sizeof(old));
+	for (unsigned i = 0; i < 3; i++)
+		snap[i] = take_snapshot();
+	write_block(0);
+	assert_fine(checker_snapshot_read(&f.c, snap[0], 0, old));
+	assert_violation(checker_snapshot_read(&f.c, snap[1], 0, zeroes));
+	assert_violation(checker_snapshot_read(&f.c, snap[2], 0, f.disk[0]));
+}
+
+static void a_snapshot_is_of_one_instant_and_never_changes(void **state)
+{
+	struct csnapshot *good = checker_snapshot(&f.c), *torn = checker_snapshot(&f.c);
+
+	write_block(0);
+	write_block(1);
+	checker_snapshot_taken(&f.c, good);
+	checker_snapshot_taken(&f.c, torn);
+	assert_fine(checker_snapshot_read(&f.c, good, 0, f.disk[0]));
+	assert_fine(checker_snapshot_read(&f.c, good, 1, zeroes));
+	assert_violation(checker_snapshot_read(&f.c, good, 1, f.disk[1]));
+	assert_fine(checker_snapshot_read(&f.c, torn, 0, zeroes));
+	assert_violation(checker_snapshot_read(&f.c, torn, 1, f.disk[1]));
+}
+
+static void a_rollback_writes_all_blocks(void **state)
+{
+	uint8_t old[PATTERN_BLOCK], undone[PATTERN_BLOCK];
+	struct csnapshot *snap;
+
+	write_block(0);
+	memcpy(old, f.disk[0], sizeof(old));
+	snap = take_snapshot();
+	for (uint32_t block = 0; block < 4; block++)
+		assert_fine(checker_snapshot_read(&f.c, snap, block, f.disk[block]));
+	write_block(0);
+	memcpy(undone, f.disk[0], sizeof(undone));
+	checker_restore(&f.c, snap);
+	memcpy(f.disk[0], old, sizeof(old));
+	assert_fine(read_now(0));
+	memcpy(f.disk[0], undone, sizeof(undone));
+	assert_violation(read_now(0));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -345,6 +412,9 @@ int main(void)
 		T(zeroes_that_end_before_a_read_does_may_be_missed_by_it),
 		T(a_write_whose_client_has_gone_undoes_nothing),
 		T(a_write_whose_client_has_gone_may_come_late),
+		T(a_snapshot_has_earlier_writes_and_no_later_ones),
+		T(a_snapshot_is_of_one_instant_and_never_changes),
+		T(a_rollback_writes_all_blocks),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

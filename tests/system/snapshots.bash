@@ -52,7 +52,7 @@ has_finding() {
 	xbd status --json | jq -e --arg code "$1" 'any(.warnings[]; .code == $code)' >/dev/null
 }
 
-# uses_at_most BYTES: every store.
-uses_at_most() {
-	xbd df --json | jq -e "all(.nodes[]; .used != null and .used <= $1)" >/dev/null
+# The stores hold nothing but live data, and the two copies of their list of cuts, which go with a checkpoint.
+space_is_back() {
+	xbd df --json | jq -e '([.volumes[].used] | add // 0) as $live | all(.nodes[]; .used != null and .used <= $live + 8192)' >/dev/null
 }

@@ -60,7 +60,8 @@ typedef enum finding_code code_field;
 	X(number, shards_max) X(number, mem_bytes) X(number, disk_bytes) X(flag, no_space)         \
 	X(flag, failed) X(number, fail_error)
 #define STORE_FIELDS(X, L)                                                                         \
-	STORE_VALUES(X) X(text, path) X(text, uuid) X(text, fail_text) X(opening, opening)
+	STORE_VALUES(X) X(text, path) X(text, uuid) X(text, fail_text) X(opening, opening)         \
+	X(number, slots_kept)
 
 #define DISK_FIELDS(X, L) X(number, hung_ms) X(number, latency_us)
 /* The request that has waited longest, and the nodes that it waits for. */

@@ -44,6 +44,8 @@
 	  "data capacity of the store")                                                            \
 	X(store_free_bytes, "gauge", s->store.slots, s->store.slots_free *XBD_BLOCK_SIZE,          \
 	  "unused data capacity of the store")                                                     \
+	X(store_snapshot_bytes, "gauge", s->store.slots, s->store.slots_kept *XBD_BLOCK_SIZE,      \
+	  "data in the store that only snapshots hold")                                            \
 	X(store_shards, "gauge", *s->store.uuid, s->store.shards, "shards in the store")           \
 	X(store_shards_max, "gauge", *s->store.uuid, s->store.shards_max,                          \
 	  "shards that the store can hold")                                                        \

@@ -70,7 +70,21 @@ static json_t *loop_counters(const struct node_daemon *d)
 	return j;
 }
 
-static json_t *shards_json(const struct node_daemon *d)
+static uint64_t count_kept(const struct store *st, uint32_t shard)
+{
+	struct xbd_cut cuts[XBD_CUTS_MAX];
+	uint64_t sum = 0;
+	size_t n;
+
+	for (uint64_t from = 0; (n = store_list_cuts(st, shard, from, cuts, XBD_CUTS_MAX));
+	     from = cuts[n - 1].ver + 1)
+		for (size_t i = 0; i < n; i++)
+			sum += cuts[i].kept;
+	return sum;
+}
+
+/* *kept: blocks that only snapshots hold. */
+static json_t *shards_json(const struct node_daemon *d, uint64_t *kept)
 {
 	size_t n = store_list_shards(d->store, NULL, 0);
 	uint32_t *ids = calloc(n + 1, sizeof(*ids));
@@ -87,6 +101,7 @@ static json_t *shards_json(const struct node_daemon *d)
 
 		if (s)
 			json_array_append_new(j, admin_json_state(ids[i], s, left / NS_MS));
+		*kept += count_kept(d->store, ids[i]);
 	}
 	free(ids);
 	return j;
@@ -120,6 +135,7 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	json_t *j;
 	struct store_info store;
 	struct net_info net;
+	uint64_t kept = 0;
 
 	if (!d->replica)
 		return diagnose_self(opening_json(d), false);
@@ -131,7 +147,9 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	json_object_set_new(j, "store", admin_json_store_info(d->conf->node.store, &store));
 	json_object_set_new(j, "disk", disk_json(d));
 	json_object_set_new(j, "net", admin_json_net_info(&net));
-	json_object_set_new(j, "shards", shards_json(d));
+	json_object_set_new(j, "shards", shards_json(d, &kept));
+	json_object_set_new(json_object_get(j, "store"), "slots_kept",
+			    json_integer((json_int_t)kept));
 	return diagnose_self(j, false);
 }
 

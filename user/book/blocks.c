@@ -179,3 +179,13 @@ void ledger_free_blocks(struct ledger *l)
 	free(l->next);
 	free(l->copy);
 }
+
+uint64_t ledger_generation(const struct ledger *l)
+{
+	return l->generation;
+}
+
+const struct xbd_uuid *ledger_volume(const struct ledger *l)
+{
+	return &l->volume;
+}

@@ -2,14 +2,9 @@
 #include "book/ledger.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/error.h"
-#include "base/uuid.h"
 #include "book/private.h"
-
-#define QUEUED_MAX 64u
-#define ENDED_MAX  256u /* remembered for repetitions */
 
 struct ledger *ledger_new(struct co *co, const struct xbd_uuid *volume)
 {
@@ -36,41 +31,6 @@ void ledger_free(struct ledger *l)
 		free(c);
 	ledger_free_blocks(l);
 	free(l);
-}
-
-static struct ledger_change *find_change(const struct list *list, const struct ledger_change *like)
-{
-	LIST_FOR_EACH (struct ledger_change, c, list, link)
-		if (c->kind == like->kind && uuid_equal(&c->id, &like->id))
-			return c;
-	return NULL;
-}
-
-const struct ledger_change *ledger_submit(struct ledger *l, uint64_t now_ns,
-					  const struct ledger_change *request)
-{
-	struct ledger_change *c =
-		find_change(&l->queued, request) ?: find_change(&l->ended, request);
-
-	if (c || l->nqueued == QUEUED_MAX)
-		return c;
-	if (l->nended >= ENDED_MAX) {
-		c = LIST_FIRST(struct ledger_change, &l->ended, link);
-		list_remove(&c->link);
-		free(c);
-		l->nended--;
-	}
-	c = malloc(request->kind->size);
-	if (!c)
-		return NULL;
-	memcpy(c, request, request->kind->size);
-	c->res = -EINPROGRESS;
-	c->since_ns = now_ns;
-	c->link = (struct list_node){0};
-	list_append(&l->queued, &c->link);
-	l->nqueued++;
-	l->is_due = true;
-	return c;
 }
 
 static void end_change(struct ledger *l, struct ledger_change *c, int res)
@@ -179,14 +139,4 @@ uint64_t ledger_deadline(const struct ledger *l)
 		if (c->since_ns + LEDGER_WAIT_NS > l->now)
 			return min_u64(at, c->since_ns + LEDGER_WAIT_NS);
 	return at;
-}
-
-uint64_t ledger_generation(const struct ledger *l)
-{
-	return l->generation;
-}
-
-const struct xbd_uuid *ledger_volume(const struct ledger *l)
-{
-	return &l->volume;
 }

@@ -3,7 +3,7 @@
  * The owner's copy of a volume's book (proto/book.h). It loads the book, tells the coordinator
  * which cuts exist, and runs changes one at a time. Sans-I/O, on top of the coordinator.
  *
- *	ledger.c	the queue of changes
+ *	ledger.c	runs the changes; queue.c: accepts them
  *	load.c		reads the book; check.c: refuses what this version does not know
  *	blocks.c	the copy, and writes to it; cuts.c: the snapshots in order
  *	take.c		adds a book, takes cuts

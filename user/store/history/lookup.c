@@ -104,7 +104,6 @@ static bool check_chain(struct store *st, struct lookup *l, const struct place *
 		return false;
 	if (l->read.err) {
 		lookup_lose_chain(st, l);
-		chain_read_free(&l->read);
 	} else if (l->read.one_copy && !bitmap_test(x->compact, p->page)) {
 		st_add_finding(st, &f);
 		lookup_want_compaction(st, l->sh, l->block);
@@ -161,12 +160,10 @@ static void use_page(struct store *st, struct lookup *l, const struct place *p)
 	struct items log = {0};
 	const struct keeper to = {l->sh->cuts, p->ext, p->page, &log};
 
-	if (bitmap_test(st->tables->extents[p->ext].severed, p->page))
-		root = (struct fmt_link){0};
 	delta_show(st, cache_deltas(st, p->ext, p->page), live, &to);
 	if (l->loaded && memcmp(&root, &l->root, sizeof(root)) != 0)
 		release(st, l);
-	if (!needs_history(l, p, live))
+	if (!needs_history(l, p, live) || bitmap_test(st->tables->extents[p->ext].severed, p->page))
 		finish(st, l, 0);
 	else if (f && f->merging)
 		wait_blocked(st, l);
@@ -174,6 +171,8 @@ static void use_page(struct store *st, struct lookup *l, const struct place *p)
 		load(st, l, p, &root);
 	else if (l->loaded && !check_chain(st, l, p))
 		fail(st, l, l->read.err);
+	else if (l->loaded && l->read.err)
+		finish(st, l, 0);
 	else
 		resolve(st, l, f, &log);
 	items_free(&log);

@@ -34,7 +34,7 @@ void history_free(struct store *st)
 	struct history *h = &st->history;
 
 	for (uint32_t i = 0; st->tables && i < st->tables->frames_used; i++)
-		cache_free_list(st, &st->tables->frames[i]);
+		keep_free_list(st, &st->tables->frames[i]);
 	work_free_all(st);
 	for (uint32_t i = 0; i < WALK_LOOKUPS; i++)
 		lookup_free(&h->walk.lookups[i]);
@@ -127,7 +127,7 @@ static void handle_written(struct store *st, struct table_wait *task)
 
 	if (!j->write.err) {
 		cache_page(st, j->frame)->history = j->write.link;
-		cache_free_list(st, j->frame);
+		keep_free_list(st, j->frame);
 		if (j->compact)
 			account(st, j);
 		for (uint64_t i = 0; i < j->read.slots.count; i++)
@@ -141,11 +141,7 @@ static void handle_written(struct store *st, struct table_wait *task)
 static void read_chain(struct store *st, struct job *j)
 {
 	const struct frame *f = j->frame;
-	struct extent *x = &st->tables->extents[f->ext];
 
-	if (bitmap_test(x->severed, f->page))
-		cache_page(st, f)->history = (struct fmt_link){0};
-	bitmap_clear(x->severed, f->page);
 	j->read.link = cache_page(st, f)->history;
 	j->read.head_only = !j->compact;
 	chain_read(st, &j->read);
@@ -223,6 +219,12 @@ static bool start_job(struct store *st, struct frame *f)
 		return false;
 	cache_freeze(st, f);
 	bitmap_clear(x->compact, f->page);
+	if (bitmap_test(x->severed, f->page)) {
+		bitmap_clear(x->severed, f->page);
+		cache_page(st, f)->history = (struct fmt_link){0};
+		keep_free_list(st, f);
+		return true;
+	}
 	if (!f->history && !(compact && pages))
 		return true;
 	j = st->history.no_memory ? NULL : work_alloc(st, sizeof(*j), release_job);

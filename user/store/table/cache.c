@@ -190,16 +190,6 @@ struct frame *cache_change(struct store *st, uint32_t ext, uint32_t page)
 	return f;
 }
 
-void cache_free_list(struct store *st, struct frame *f)
-{
-	if (!f->history)
-		return;
-	st->history.list_bytes -= f->history->items.max * sizeof(union fmt_item);
-	items_free(&f->history->items);
-	free(f->history);
-	f->history = NULL;
-}
-
 void cache_forget(struct store *st, uint32_t ext, uint32_t page)
 {
 	struct tables *t = st->tables;
@@ -209,7 +199,7 @@ void cache_forget(struct store *st, uint32_t ext, uint32_t page)
 	if (!f)
 		return;
 	XBD_ASSERT(!f->reading && !f->waking);
-	cache_free_list(st, f);
+	keep_free_list(st, f);
 	t->changed -= f->counted;
 	f->counted = f->changed = false;
 	if (list_is_linked(&f->busy))
@@ -368,7 +358,7 @@ void cache_set_busy(struct store *st, struct frame *f)
 void cache_freeze(struct store *st, struct frame *f)
 {
 	XBD_ASSERT(list_is_linked(&f->busy) && !f->reading);
-	delta_fold(st, &f->deltas, f->ext, f->page, cache_page(st, f));
+	delta_fold(st, f, cache_page(st, f));
 	cache_page(st, f)->lsn = st->journal.durable;
 	f->copied = false;
 	f->frozen = true;

@@ -310,9 +310,10 @@ static void fold_one(struct store *st, const struct delta *d, const struct keepe
 	}
 }
 
-void delta_fold(struct store *st, uint32_t *head, uint32_t ext, uint32_t page, struct fmt_table *t)
+void delta_fold(struct store *st, struct frame *f, struct fmt_table *t)
 {
-	const struct keeper to = {keep_cuts(st, ext), ext, page};
+	const struct keeper to = {keep_cuts(st, f->ext), f->ext, f->page, .frame = f};
+	uint32_t *head = &f->deltas;
 
 	turn_round(st, head);
 	while (*head) {

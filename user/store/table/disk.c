@@ -141,7 +141,7 @@ static void copy_contents(struct store *st, uint32_t ext, uint32_t page, uint32_
 	XBD_ASSERT(!f->reading);
 	cache_set_busy(st, f);
 	if (f->deltas && !f->frozen && STORE_RULE(DELTA_FOLD)) {
-		delta_fold(st, &f->deltas, ext, page, cache_page(st, f));
+		delta_fold(st, f, cache_page(st, f));
 		f->copied = false;
 	}
 	memcpy(to, cache_page(st, f), FMT_PAGE);

@@ -261,7 +261,7 @@ static bool sweep_page(struct store *st, uint32_t ext, uint32_t page)
 			return false;
 		if (t->history.pages)
 			keep_drop_chain(st, &t->history);
-		delta_fold(st, &f->deltas, ext, page, t);
+		delta_fold(st, f, t);
 		keep_drop_list(st, f);
 		for (uint32_t i = 0; i < per; i++)
 			region_forget_slot(st, ext, page * per + i, entry_get(st->super, t, i).slot,

@@ -35,6 +35,16 @@ void keep_note_change(struct store *st, uint32_t ext, uint32_t page, uint32_t co
 	bitmap_set(owing, page);
 }
 
+void keep_free_list(struct store *st, struct frame *f)
+{
+	if (!f->history)
+		return;
+	st->history.list_bytes -= f->history->items.max * sizeof(union fmt_item);
+	items_free(&f->history->items);
+	free(f->history);
+	f->history = NULL;
+}
+
 /* The shard was dropped. */
 static void give_data(struct store *st, const struct fmt_kept *k)
 {
@@ -50,7 +60,7 @@ static void add(struct store *st, const struct keeper *to, const struct fmt_kept
 		items_add_kept(to->log, k);
 		return;
 	}
-	add_to_frame(st, cache_find(st, to->ext, to->page), k, untidy);
+	add_to_frame(st, to->frame, k, untidy);
 	if (st->phase != PHASE_OPENING)
 		cuts_count(st, to->cuts, k, true);
 }
@@ -99,7 +109,7 @@ void keep_drop_list(struct store *st, struct frame *f)
 {
 	for (uint32_t i = 0; f->history && i < f->history->items.count; i++)
 		give_data(st, &f->history->items.at[i].kept);
-	cache_free_list(st, f);
+	keep_free_list(st, f);
 }
 
 static void handle_swept(struct store *st, struct table_wait *task)

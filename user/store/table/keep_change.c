@@ -5,13 +5,15 @@
 static void add_item(struct store *st, const struct shard *sh, uint32_t block, struct fmt_kept k)
 {
 	uint32_t page = fmt_page_of(st->super, block), ext = sh->page.ext[page / FMT_EXT_PAGES] - 1;
-	const struct keeper to = {sh->cuts, ext, page % FMT_EXT_PAGES};
+	struct keeper to = {sh->cuts, ext, page % FMT_EXT_PAGES};
 
 	k.entry = (uint8_t)(block % fmt_entries(st->super));
-	if (table_begin_change(st, ext, to.page, 1))
-		keep_item(st, &to, &k);
-	else
+	if (!table_begin_change(st, ext, to.page, 1)) {
 		delta_put_item(st, cache_deltas(st, ext, to.page), &k);
+		return;
+	}
+	to.frame = cache_find(st, ext, to.page);
+	keep_item(st, &to, &k);
 }
 
 void table_keep(struct store *st, struct shard *sh, uint32_t block, uint64_t cut,

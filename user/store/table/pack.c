@@ -127,7 +127,7 @@ bool map_settle_page(struct store *st, uint32_t ext, uint32_t page)
 		return p->placed || place(st, ext, page);
 	if (f) {
 		cache_set_busy(st, f);
-		delta_fold(st, &f->deltas, ext, page, cache_page(st, f));
+		delta_fold(st, f, cache_page(st, f));
 		packed = try_pack(st, p, cache_page(st, f), st->journal.durable);
 	} else if (!p->nruns) {
 		page_make(st, x, page, &t);

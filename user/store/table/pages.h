@@ -48,7 +48,7 @@ struct extent {
 	uint64_t packed[PAGE_BITS];  /* bit per page: it is made from its runs (map.h) */
 	uint64_t compact[PAGE_BITS]; /* bit per page: the next checkpoint compacts its chain */
 	uint64_t owing[PAGE_BITS];   /* bit per page: history.owed has slots for its chain */
-	uint64_t severed[PAGE_BITS]; /* bit per page: opening has given up its chain */
+	uint64_t severed[PAGE_BITS]; /* bit per page: opening has given up its history */
 	bool had_cuts;		     /* of a dropped shard: its pages may name chains */
 	uint64_t bad[8];	     /* bit per region: holds or held a bad block */
 };
@@ -172,6 +172,7 @@ struct keeper {
 	struct cuts *cuts; /* NULL = nothing is kept */
 	uint32_t ext, page;
 	struct items *log;
+	struct frame *frame;
 };
 /* NULL = the extent's shard has no history, or was dropped. */
 static inline struct cuts *keep_cuts(const struct store *st, uint32_t ext)
@@ -187,6 +188,7 @@ bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const str
 void keep_item(struct store *st, const struct keeper *to, const struct fmt_kept *k);
 /* `count` entries of the page change: the next checkpoint may need slots for their history. */
 void keep_note_change(struct store *st, uint32_t ext, uint32_t page, uint32_t count);
+void keep_free_list(struct store *st, struct frame *f);
 /* Of a dropped shard: these free the slots, too. One chain at a time: history.sweeping. */
 void keep_drop_list(struct store *st, struct frame *f);
 void keep_drop_chain(struct store *st, const struct fmt_link *chain);
@@ -221,8 +223,8 @@ void delta_put(struct store *st, uint32_t *head, uint32_t ext, uint32_t page,
 bool delta_find(const struct store *st, uint32_t head, uint32_t i, struct entry *e, bool *any);
 /* Is it time to read the page? */
 bool delta_are_many(const struct store *st, uint32_t head);
-/* Changes the page as the deltas say, which are gone then. */
-void delta_fold(struct store *st, uint32_t *head, uint32_t ext, uint32_t page, struct fmt_table *t);
+/* Changes the page of the frame as its deltas say, which are gone then. */
+void delta_fold(struct store *st, struct frame *f, struct fmt_table *t);
 /* The same on a copy: nothing else changes. `to`, unless NULL, has a log for what would be kept. */
 void delta_show(struct store *st, uint32_t *head, struct fmt_table *copy, const struct keeper *to);
 /* An item for the history waits in line with the changes of the page. */
@@ -255,7 +257,6 @@ void cache_wait(struct store *st, uint32_t ext, uint32_t page, struct table_wait
 void cache_set_busy(struct store *st, struct frame *f);
 /* Folds the deltas of a busy frame. Until the end of the batch all changes are deltas. */
 void cache_freeze(struct store *st, struct frame *f);
-void cache_free_list(struct store *st, struct frame *f);
 void cache_end_batch(struct store *st);
 /* Contents of a page without the disk: empty, lost or packed ones. */
 static inline bool page_is_known(const struct extent *x, uint32_t page)

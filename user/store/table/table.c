@@ -354,7 +354,7 @@ struct fmt_table *table_begin_change(struct store *st, uint32_t ext, uint32_t pa
 	if (!f)
 		return NULL;
 	if (f->deltas)
-		delta_fold(st, &f->deltas, ext, page, cache_page(st, f));
+		delta_fold(st, f, cache_page(st, f));
 	f->changed = true;
 	f->copied = false;
 	return cache_page(st, f);
@@ -365,8 +365,9 @@ static void change_page(struct store *st, uint32_t ext, uint32_t in, uint32_t co
 			const struct entry *e, unsigned how)
 {
 	uint32_t page = in / fmt_entries(st->super), first = in % fmt_entries(st->super);
-	const struct keeper to = {keep_cuts(st, ext), ext, page};
 	struct fmt_table *t = table_begin_change(st, ext, page, count);
+	const struct keeper to = {keep_cuts(st, ext), ext, page,
+				  .frame = cache_find(st, ext, page)};
 
 	if (!t)
 		add_delta(st, ext, in, count, e, how);

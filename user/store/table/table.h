@@ -9,9 +9,9 @@
  *   extent.c   table extents: taken by shards that grow, given back by shards that are dropped
  *   keep_change.c changes of kept versions
  *   table.c    entries: what a block is, and its changes
- *   keep.c     versions that lose, but that a cut sees
  *   cache.c    the pages that are in memory
  *   delta.c    changes of blocks whose pages are not
+ *   keep.c     versions that lose, but that a cut sees
  *   region.c   what is known of each region of 64 blocks
  *
  * Tables that have outgrown zone T lie in the data zone: see map.h.

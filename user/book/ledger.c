@@ -73,7 +73,7 @@ static void clean_up(struct ledger *l)
 
 	if (!l->needs_sweep || l->now < l->retry_at)
 		return;
-	err = ledger_undo(l) ?: ledger_sweep(l);
+	err = ledger_undo(l) ?: ledger_drop_base(l) ?: ledger_sweep(l);
 	l->needs_sweep = err;
 	if (err && err != -EINPROGRESS)
 		l->retry_at = l->now + LEDGER_RETRY_NS;

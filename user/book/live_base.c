@@ -128,7 +128,7 @@ static void follow_book(struct ledger *l)
 		set_base(l, block, is_deleted);
 }
 
-static int step_drop(struct ledger *l, struct ledger_change *c)
+int ledger_drop_base(struct ledger *l)
 {
 	struct xbd_book_head head = ledger_head(l);
 
@@ -139,11 +139,8 @@ static int step_drop(struct ledger *l, struct ledger_change *c)
 	return ledger_write(l, XBD_BOOK_HEAD, &head, sizeof(head));
 }
 
-static const struct ledger_kind drop_kind = {sizeof(struct ledger_change), step_drop};
-
 static void continue_flattening(struct ledger *l)
 {
-	struct ledger_change drop = {.kind = &drop_kind};
 	struct live_base *b = &l->live;
 	struct co_base_status st = co_base_status(l->co);
 
@@ -158,9 +155,7 @@ static void continue_flattening(struct ledger *l)
 		co_flatten(l->co, l->now);
 		return;
 	} else {
-		b->drops++;
-		memcpy(&drop.id, &b->drops, sizeof(b->drops));
-		(void)ledger_submit(l, l->now, &drop);
+		l->needs_sweep = true;
 	}
 	b->retry_at = l->now + LEDGER_RETRY_NS;
 }

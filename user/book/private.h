@@ -32,7 +32,6 @@ struct live_base {
 	struct ledger_base_config cfg;
 	uint64_t generation; /* of the ledger, when it was compared */
 	uint64_t retry_at;   /* 0 = nothing waits */
-	uint64_t drops;
 	uint32_t block;
 	bool is_set, is_open, has_paused;
 	const struct ledger_change *rollback; /* that holds the clients; it may have ended */
@@ -99,6 +98,8 @@ void ledger_order_remove(struct ledger *l, uint32_t no);
 /* live_base.c */
 /* An empty one if the book has none. */
 struct xbd_book_head ledger_head(const struct ledger *l);
+/* Starts the write that ends a finished flattening; 0 = there is none. */
+int ledger_drop_base(struct ledger *l);
 void ledger_follow_base(struct ledger *l);
 
 /* load.c */

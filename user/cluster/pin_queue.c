@@ -4,15 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "book/bases.h"
 #include "cluster/claim.h"
 #include "cluster/owner.h"
 #include "cluster/text.h"
 #include "io/clock.h"
 #include "meta/intent.h"
 
-#define POLL_MS 25u
-#define WAIT_MS 60000
+#define POLL_MS	 25u
+#define WAIT_MS	 60000
+#define MORE_MAX 32u /* that an owner takes with one request */
 
 #define PINNED 1u /* `number` of an intent; that of one that waits is made of the snapshot's id */
 
@@ -77,13 +77,12 @@ static int await_turn(struct queue *q)
  */
 static int pin_waiting(struct queue *q)
 {
-	struct meta_intent *waiting[LEDGER_MORE_PINS];
+	struct meta_intent *waiting[MORE_MAX];
 	json_t *more = json_array();
 	size_t n = 0;
 	int err;
 
-	for (struct meta_intent *i = q->all.at; i < q->all.at + q->all.n && n < LEDGER_MORE_PINS;
-	     i++) {
+	for (struct meta_intent *i = q->all.at; i < q->all.at + q->all.n && n < MORE_MAX; i++) {
 		if (i->kind != INTENT_PINS || i->number != q->own.number ||
 		    strcmp(i->target, q->own.target))
 			continue;

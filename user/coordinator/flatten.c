@@ -117,7 +117,7 @@ static bool take_chunk(struct co_copier *c, struct copy_job *j)
 		struct co_run *run = &c->run[c->next_run];
 		uint64_t bytes = (uint64_t)run->blocks * XBD_BLOCK_SIZE;
 
-		if (!bytes || run->state != CO_MAP_ASK) {
+		if (!bytes || run->state & CO_MAP_HOLE) {
 			c->at += bytes;
 			continue;
 		}

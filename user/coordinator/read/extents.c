@@ -190,8 +190,11 @@ enum co_read_answer co_answer_take_extents(struct co_op *op, const struct xbd_ms
 }
 
 /* Only versions tell whether a hole was trimmed, or data is older than a rollback. */
-static uint32_t merge_states(uint32_t own, uint32_t base, bool hides)
+static uint32_t merge_states(const struct co_op *op, uint32_t own, uint32_t base, bool hides)
 {
+	/* A store may call a region full that is not, so flattening does not rely on that. */
+	if (op->req->step == REQ_FLATTENS)
+		return base == CO_HOLE && (own == CO_HOLE || !hides) ? CO_HOLE : CO_MAP_ASK;
 	if (own == CO_HOLE && base == CO_HOLE)
 		return CO_HOLE;
 	return !own && !hides ? 0 : CO_MAP_ASK;
@@ -208,7 +211,7 @@ void co_answer_add_base(struct co_op *op, const struct co_run *base, uint32_t n,
 		uint32_t own_end = own_at + own[i].blocks, base_end = base_at + base[k].blocks;
 
 		add_run(&a, (uint32_t)min_u64(own_end, base_end),
-			merge_states(own[i].state, base[k].state, hides));
+			merge_states(op, own[i].state, base[k].state, hides));
 		if (own_end <= base_end) {
 			own_at = own_end;
 			i++;

@@ -273,7 +273,8 @@ static int add_named(struct loader *l, const char *name, bool with_older)
 	int unsure = book_read_snapshots(l->cl, &l->nodes, v, &list), err;
 	const struct book_block *b = book_find_snapshot(&list, name);
 
-	if (!b) {
+	/* a minority may know a deleted snapshot under a name that is in use again */
+	if (!b || unsure) {
 		free(list.at);
 		if (unsure)
 			return unsure < 0 ? unsure : -ENOTCONN;
@@ -281,9 +282,6 @@ static int add_named(struct loader *l, const char *name, bool with_older)
 				    "volume %s has no snapshot %s: see \"xbd snapshot list %s\"",
 				    v->name, name, v->name);
 	}
-	if (unsure)
-		cluster_note(l->cl, "%s; snapshot %s may have been deleted or replaced meanwhile",
-			     l->cl->why, name);
 	l->p->record = *b;
 	err = add_snapshot(l, 0, &b->snapshot);
 	for (const struct book_block *o = list.at; !err && with_older && o < b; o++)

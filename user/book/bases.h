@@ -55,8 +55,6 @@ struct ledger_pin {
 extern const struct ledger_kind ledger_pin_kind;
 /* Removes the pin of `clone`, if it has one. The rest is not used. */
 extern const struct ledger_kind ledger_unpin_kind;
-/* Of the snapshot in block `no`, including those that a failed write may have left. */
-bool ledger_is_pinned(const struct ledger *l, uint32_t no);
 
 /* Makes a new volume a clone of a pinned snapshot. No effect if the book has a head already. */
 struct ledger_set_base {

@@ -2,11 +2,29 @@
 /* A deleted snapshot stays, hidden, for as long as something is read from it. */
 #include "base/bitmap.h"
 #include "base/uuid.h"
-#include "book/bases.h"
+#include "book/ledger.h"
+#include "core/rules.h"
 
 static bool is_base_on(const struct ledger *l, const struct xbd_book_base *base, uint32_t no)
 {
 	return base && base->block == no && uuid_equal(&base->volume, ledger_volume(l));
+}
+
+static bool names_snapshot(const struct xbd_book_pins *pins, uint32_t no)
+{
+	for (uint32_t i = 0; pins && i < XBD_BLOCK_PINS; i++)
+		if (pins->pin[i].block == no)
+			return true;
+	return false;
+}
+
+static bool is_pinned(const struct ledger *l, uint32_t no)
+{
+	for (uint32_t at = XBD_BOOK_PINS; at < XBD_BOOK_BLOCKS && XBD_RULE(K12_PIN); at++)
+		if (names_snapshot(ledger_get(l, at), no) ||
+		    names_snapshot(ledger_get_doubtful(l, at), no))
+			return true;
+	return false;
 }
 
 bool ledger_is_needed(const struct ledger *l, uint32_t no)
@@ -15,7 +33,7 @@ bool ledger_is_needed(const struct ledger *l, uint32_t no)
 		if (is_base_on(l, ledger_get(l, at), no) ||
 		    is_base_on(l, ledger_get_doubtful(l, at), no))
 			return true;
-	return ledger_is_pinned(l, no);
+	return is_pinned(l, no);
 }
 
 /* The head and the snapshots name bases, also by writes that failed. 0 = all are named. */

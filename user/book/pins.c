@@ -5,24 +5,6 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "book/bases.h"
-#include "core/rules.h"
-
-static bool names_snapshot(const struct xbd_book_pins *pins, uint32_t no)
-{
-	for (uint32_t i = 0; pins && i < XBD_BLOCK_PINS; i++)
-		if (pins->pin[i].block == no)
-			return true;
-	return false;
-}
-
-bool ledger_is_pinned(const struct ledger *l, uint32_t no)
-{
-	for (uint32_t at = XBD_BOOK_PINS; at < XBD_BOOK_BLOCKS && XBD_RULE(K12_PIN); at++)
-		if (names_snapshot(ledger_get(l, at), no) ||
-		    names_snapshot(ledger_get_doubtful(l, at), no))
-			return true;
-	return false;
-}
 
 /* The block that has the pin of this clone, at place *i; 0 = none. A zero UUID finds a free one. */
 static uint32_t find_pin(const struct ledger *l, const struct xbd_uuid *clone, uint32_t *i)

@@ -27,13 +27,21 @@ static void handle_changed(struct store_op *op)
 	replica_continue_promise(r, sh);
 }
 
+/* By the figures that `xbd df` shows. */
+static bool is_nearly_full(const struct replica *r)
+{
+	struct store_info info;
+
+	store_info(r->store, &info);
+	return info.slots_free < info.slots / FREE_SHARE || !store_free_space(r->store);
+}
+
 static uint8_t check_cut(const struct replica *r, const struct xbd_msg *m)
 {
 	if (r->cfg.witness || !rec_has_book(&replica_get_state(r, m->h.shard)->rec) || !m->h.ver2 ||
 	    m->h.commit < XBD_CUT_ADD || m->h.commit > XBD_CUT_NEW)
 		return XBD_S_INVALID;
-	if (m->h.commit == XBD_CUT_NEW &&
-	    store_free_space(r->store) < r->info.slots * XBD_BLOCK_SIZE / FREE_SHARE)
+	if (m->h.commit == XBD_CUT_NEW && is_nearly_full(r))
 		return XBD_S_NOSPACE;
 	return XBD_S_OK;
 }

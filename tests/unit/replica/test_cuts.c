@@ -69,12 +69,13 @@ static void only_a_new_snapshot_needs_a_tenth_of_the_store(void **state)
 	struct xbd_send s;
 
 	own_marked_shard(g);
-	g->st->room = g->st->info.slots / 10 * XBD_BLOCK_SIZE - 1;
+	g->st->room = XBD_BLOCK_SIZE;
+	g->st->info.slots_free = g->st->info.slots / 10 - 1;
 	s = make_cut(g, XBD_CUT_NEW);
 	assert_int_equal(carry_out(g, &s), XBD_S_NOSPACE);
 	s = make_cut(g, XBD_CUT_ADD);
 	assert_int_equal(carry_out(g, &s), XBD_S_OK);
-	g->st->room++;
+	g->st->info.slots_free++;
 	s = make_cut(g, XBD_CUT_NEW);
 	assert_int_equal(carry_out(g, &s), XBD_S_OK);
 }

@@ -280,7 +280,7 @@ const char *audit_converged(struct sim *s, struct host *h)
 			return "a replica has operations";
 	}
 	/* first: the search for damage may start to read a table page */
-	why = finale_keeps_history(s) ? NULL : ondisk_audit(s);
+	why = finale_audits_disks(s) ? ondisk_audit(s) : NULL;
 	if (!why && s->opt.n > 2 && damaged(s))
 		return "a damaged block is not repaired";
 	return why ? why : tables_equal(s);

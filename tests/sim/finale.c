@@ -120,9 +120,9 @@ static void enter_next_stage(struct host *h)
 		retire(h);
 }
 
-bool finale_keeps_history(const struct sim *s)
+bool finale_audits_disks(const struct sim *s)
 {
-	return s->history && (s->history->stage != STAGE_END || s->history->origin);
+	return !s->history || s->history->stage == STAGE_TAKE || s->history->stage == STAGE_END;
 }
 
 const char *finale_continue(struct host *owner)

@@ -9,6 +9,7 @@
 /* tests/unit/store/audit.c, which is compiled with the real store. */
 const char *audit(const struct rstore *st, int bad);
 extern void (*audit_peek)(const struct disk *disk, uint64_t offset, void *buf);
+extern uint32_t audit_pages_with_history;
 #define BAD_TABLE 2 /* its AUDIT_BAD_TABLE */
 
 static void peek(const struct disk *disk, uint64_t offset, void *buf)
@@ -54,6 +55,14 @@ bool ondisk_table(const struct fdisk *fd, uint32_t page)
 		     t->magic == FMT_SUPER_MAGIC);
 }
 
+static bool has_cuts(const struct mdisk *d)
+{
+	for (unsigned k = 0; k < SHARDS_HELD; k++)
+		if (d->shard[k].ncuts)
+			return true;
+	return false;
+}
+
 const char *ondisk_audit(const struct sim *s)
 {
 	audit_peek = peek;
@@ -63,6 +72,8 @@ const char *ondisk_audit(const struct sim *s)
 
 		if (why)
 			return why;
+		if (st && st->real && audit_pages_with_history && !has_cuts(st->disk))
+			return "a store without cuts keeps old versions";
 	}
 	return NULL;
 }

@@ -138,8 +138,8 @@ bool clones_switch(struct sim *s);
 
 /* finale.c: NULL = all is done, else what is still missing. The volume has converged. */
 const char *finale_continue(struct host *owner);
-/* False once every slot of a real store must be free or hold live data. */
-bool finale_keeps_history(const struct sim *s);
+/* That takes long, so it is done only with all snapshots, and without any. */
+bool finale_audits_disks(const struct sim *s);
 
 /* cuts.c */
 void cuts_init(struct sim *s);

@@ -103,6 +103,8 @@ static const char *audit_kept(const struct store *st, const union fmt_item *at, 
 	return why;
 }
 
+uint32_t audit_pages_with_history;
+
 /* The chain of a table page, and the list of its frame. */
 static const char *audit_history(const struct store *st, const struct frame *f,
 				 struct fmt_link link, uint8_t *seen)
@@ -110,6 +112,7 @@ static const char *audit_history(const struct store *st, const struct frame *f,
 	static struct fmt_chain page;
 	const char *why = NULL;
 
+	audit_pages_with_history += link.pages || (f && f->history && f->history->items.count);
 	if (f && f->history)
 		why = audit_kept(st, f->history->items.at, f->history->items.count, seen);
 	for (; link.pages && !why; link = page.older) {
@@ -241,7 +244,7 @@ const char *audit(const struct store *st, enum audit_bad bad)
 	const char *why = NULL;
 
 	XBD_ASSERT(seen);
-	used = 0;
+	used = audit_pages_with_history = 0;
 	bad_allowed = bad;
 	for (uint32_t i = 0; i < st->shards.end && !why; i++) {
 		const struct shard *sh = shard_at(st, i);

@@ -14,6 +14,9 @@ enum audit_bad {
 /* Reads a page of the store's disk at once; to be set where not all tables are in memory. */
 extern void (*audit_peek)(const struct disk *disk, uint64_t offset, void *buf);
 
+/* Out: how many table pages had history in the last audit. */
+extern uint32_t audit_pages_with_history;
+
 /* NULL = all well, else what is wrong. Nothing may be in flight. */
 const char *audit(const struct store *st, enum audit_bad bad);
 

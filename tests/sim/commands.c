@@ -123,6 +123,9 @@ static bool may_fail_with(const struct sim *s, const struct command *c, int res)
 {
 	bool is_disturbed = s->play || (s->scenario != SC_calm && !s->history->stage);
 
+	if (res == -XBD_ENOTFOUND && !co_find_book(c->host->co))
+		return true; /* an owner from before the first snapshot, which has no book to read
+			      */
 	if (res == -XBD_ENOTFOUND)
 		return c->kind == COMMAND_DELETE && (c->is_repeated || c->snap->deletes > 1);
 	if (res == -ENOSPC)

@@ -43,6 +43,7 @@ static void end_change(struct ledger *l, struct ledger_change *c, int res)
 	if (c != l->running)
 		return;
 	l->running = NULL;
+	l->has_written = false;
 	l->taking = TAKE_NONE;
 	l->needs_sweep = l->has_book;
 }
@@ -60,10 +61,37 @@ static void end_write(struct ledger *l)
 {
 	int err = ledger_end_write(l);
 
+	l->has_written = l->running;
 	if (err && l->running)
 		end_change(l, l->running, err);
 	else if (err)
 		l->retry_at = co_is_fenced(l->co) ? UINT64_MAX : l->now + LEDGER_RETRY_NS;
+}
+
+/*
+ * An owner that has lost the volume without knowing it has an old copy of the book. So a result
+ * that comes from the copy alone waits for a read, which needs valid leases.
+ */
+static int confirm_result(struct ledger *l, int res)
+{
+	bool is_from_copy =
+		!res || res == -XBD_ENOTFOUND || res == -XBD_EEXISTS || res == -XBD_ESTALE;
+
+	if (!is_from_copy || l->has_written || !l->has_book)
+		return res;
+	l->verdict = res;
+	res = ledger_start_read(l, CO_READ, XBD_BOOK_HEAD, 1);
+	l->confirms = res == -EINPROGRESS;
+	return res;
+}
+
+static void end_confirmation(struct ledger *l)
+{
+	int res = l->io->req.res == -XBD_EFENCED ? -XBD_EFENCED : l->verdict;
+
+	ledger_end_io(l);
+	l->confirms = false;
+	end_change(l, l->running, res);
 }
 
 /* After a failure it pauses, so that changes that free space get their turn. */
@@ -95,7 +123,7 @@ static bool advance(struct ledger *l)
 	}
 	if (!l->running)
 		return false;
-	res = l->running->kind->step(l, l->running);
+	res = confirm_result(l, l->running->kind->step(l, l->running));
 	if (res != -EINPROGRESS)
 		end_change(l, l->running, res);
 	return res != -EINPROGRESS;
@@ -116,6 +144,8 @@ bool ledger_tick(struct ledger *l, uint64_t now_ns)
 	}
 	if (l->load != LOAD_DONE)
 		ledger_load(l);
+	else if (l->confirms && l->io->is_done)
+		end_confirmation(l);
 	else if (l->io && l->io->is_done)
 		end_write(l);
 	end_hopeless(l);

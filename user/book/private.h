@@ -61,6 +61,9 @@ struct ledger {
 	struct list queued, ended;
 	uint32_t nqueued, nended;
 	struct ledger_change *running;
+	bool has_written; /* for the running change */
+	bool confirms;	  /* `io` is the read that `verdict` waits for */
+	int verdict;
 	bool is_due, needs_sweep, cuts_changed;
 	enum ledger_taking taking;
 	uint64_t take_since, take_ns;

@@ -95,6 +95,57 @@ const struct meta_volume *ancestry_find(const struct meta_volume *all, size_t n,
 	return NULL;
 }
 
+int ancestry_check_visible(struct cluster *cl, const struct meta_volume *v)
+{
+	if (!meta_is_hidden(v))
+		return 0;
+	return cluster_fail(cl, -EINVAL, "volume %s was deleted, and is kept only for its clones",
+			    v->name);
+}
+
+static bool has_hidden(const struct book_blocks *book, const struct xbd_uuid *id)
+{
+	for (size_t i = 0; i < book->n; i++)
+		if (uuid_equal(&book->at[i].snapshot.id, id))
+			return book->at[i].snapshot.flags & XBD_SNAPSHOT_HIDDEN;
+	return false;
+}
+
+/* Each parent's book is read once. */
+static void mark_clones(struct cluster *cl, const struct nodes *nodes, struct meta_volume *all,
+			size_t n, const struct meta_volume *parent)
+{
+	struct book_blocks book = {0};
+	bool is_read = meta_is_hidden(parent);
+
+	for (size_t i = 0; i < n; i++) {
+		if (!uuid_equal(&all[i].origin.volume, &parent->uuid))
+			continue;
+		if (!is_read && book_read_snapshots(cl, nodes, parent, &book) < 0)
+			break;
+		is_read = true;
+		all[i].origin.is_deleted =
+			meta_is_hidden(parent) || has_hidden(&book, &all[i].origin.id);
+	}
+	free(book.at);
+}
+
+void ancestry_mark_deleted(struct cluster *cl, struct meta_volume *all, size_t n,
+			   const struct xbd_uuid *parent)
+{
+	struct nodes nodes;
+	bool has_clones = false;
+
+	for (size_t i = 0; i < n; i++)
+		has_clones |= meta_is_clone(&all[i]);
+	if (!has_clones || nodes_load(cl, &nodes))
+		return;
+	for (size_t i = 0; i < n; i++)
+		if (all[i].has_book && (!parent || uuid_equal(&all[i].uuid, parent)))
+			mark_clones(cl, &nodes, all, n, &all[i]);
+	nodes_free(&nodes);
+}
+
 static void restore_origin(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 			   const struct xbd_book_base *base, const struct meta_volume *parent)
 {
@@ -105,6 +156,7 @@ static void restore_origin(struct cluster *cl, const struct nodes *nodes, struct
 			!text_name(b.snapshot.name, "name", NULL, 0);
 
 	v->origin.volume = base->volume;
+	v->origin.id = base->snapshot;
 	snprintf(v->origin.snapshot, sizeof(v->origin.snapshot), "%s",
 		 is_named ? b.snapshot.name : "unknown");
 }

@@ -35,6 +35,11 @@ int ancestry_note(struct cluster *cl, const struct meta_volume *v);
  */
 int ancestry_restore(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		     const struct meta_volume *all, size_t n);
+/* Sets origin.is_deleted in those of `all` whose parent is `parent`, or in every clone if NULL. */
+void ancestry_mark_deleted(struct cluster *cl, struct meta_volume *all, size_t n,
+			   const struct xbd_uuid *parent);
+/* -EINVAL if the volume is hidden. */
+int ancestry_check_visible(struct cluster *cl, const struct meta_volume *v);
 /* NULL = none. */
 const struct meta_volume *ancestry_find(const struct meta_volume *all, size_t n,
 					const struct xbd_uuid *uuid);

@@ -71,6 +71,7 @@ int clone_create(struct stepper *r, const struct view_plan *source, struct meta_
 	v->thin = v->has_book = true;
 	v->encrypted = source->v.encrypted;
 	v->origin.volume = source->v.uuid;
+	v->origin.id = source->record.snapshot.id;
 	memcpy(v->origin.snapshot, source->record.snapshot.name, sizeof(v->origin.snapshot));
 	err = describe_base(r, source, &base) ?: claim_volume(cl, &claim, &v->uuid);
 	if (err) {

@@ -2,10 +2,12 @@
 #include "cluster/delete.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/admin.h"
 #include "base/error.h"
 #include "cluster/ancestry.h"
 #include "cluster/copies.h"
@@ -30,6 +32,27 @@ static int check_not_exported(struct cluster *cl, const struct meta_volume *v)
 		   : cluster_fail(cl, -XBD_EINUSE,
 				  "volume %s is exported on this host: stop the export first",
 				  v->name);
+}
+
+/* Nodes do not know of readers, so only those of this host are found. */
+static int check_snapshots_not_exported(struct cluster *cl, const struct meta_volume *v)
+{
+	char name[XBD_NAME_MAX + 3], pattern[ADMIN_PATH_MAX];
+	bool is_exported = false;
+	glob_t found;
+
+	snprintf(name, sizeof(name), "%s@*", v->name);
+	if (admin_path(pattern, sizeof(pattern), cl->conf->run_dir, "export", name) ||
+	    glob(pattern, 0, NULL, &found))
+		return 0;
+	for (size_t i = 0; i < found.gl_pathc; i++)
+		is_exported |= admin_pid(found.gl_pathv[i]) > 0;
+	globfree(&found);
+	if (!is_exported)
+		return 0;
+	return cluster_fail(
+		cl, -XBD_EINUSE,
+		"a snapshot of volume %s is exported on this host: stop the export first", v->name);
 }
 
 static int refuse_owned(struct cluster *cl, const struct meta_volume *v)
@@ -298,7 +321,7 @@ int volume_rename(struct cluster *cl, const struct nodes *nodes, struct meta_vol
 		return cluster_fail(cl, -EINVAL,
 				    "%s is the name of a deleted volume that clones need",
 				    meta_is_hidden(v) ? v->name : name);
-	err = claim_whole(cl, claims, v);
+	err = check_snapshots_not_exported(cl, v) ?: claim_whole(cl, claims, v);
 	if (err)
 		return err;
 	err = rename_volume(cl, nodes, v, name);

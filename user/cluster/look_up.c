@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "cluster/ancestry.h"
 #include "cluster/identity.h"
 #include "cluster/reconcile.h"
 #include "cluster/text.h"
@@ -154,10 +155,9 @@ int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, st
 
 	if (!err)
 		err = read_volume(cl, name, v);
-	if (!err && meta_is_hidden(v)) {
+	if (!err && ancestry_check_visible(cl, v)) {
 		meta_volume_free(v);
-		return cluster_fail(cl, -EINVAL,
-				    "volume %s was deleted, and is kept only for its clones", name);
+		return -EINVAL;
 	}
 	if (err || nodes_load(cl, &nodes)) /* the damaged record need not be one of its nodes' */
 		return err;

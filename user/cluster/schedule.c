@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "cluster/ancestry.h"
 #include "base/time.h"
 
 #define LATE_S 60u /* the manager notices a new schedule, opens the volume, and retries */
@@ -73,7 +74,7 @@ int schedule_set(struct stepper *r, const struct meta_volume *v, uint32_t every_
 		 struct meta_schedules *out)
 {
 	struct schedule_edit e = {r->cl, {every_s, retain, (uint64_t)time(NULL)}, out};
-	int err = retain ? owner_allow_book(r, v) : 0;
+	int err = ancestry_check_visible(r->cl, v) ?: retain ? owner_allow_book(r, v) : 0;
 
 	return err ?: cluster_edit_volume(r->cl, v->name, edit_schedules, &e);
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "cluster/ancestry.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
 #include "cluster/look_up.h"
@@ -222,7 +223,7 @@ int volume_grow(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 		struct volume_growth *g)
 {
 	struct claim claim;
-	int err = volume_claim(cl, &claim, v);
+	int err = ancestry_check_visible(cl, v) ?: volume_claim(cl, &claim, v);
 
 	if (err)
 		return err;

@@ -82,9 +82,11 @@ static json_t *add_origin(json_t *o, const struct volume_list *all, const struct
 {
 	json_object_set_new(o, "origin",
 			    meta_is_clone(v)
-				    ? json_pack("{s:s, s:s, s:s}", "volume", name_parent(all, v),
-						"uuid", cli_uuid(&v->origin.volume), "snapshot",
-						v->origin.snapshot)
+				    ? json_pack("{s:s, s:s, s:s, s:s, s:b}", "volume",
+						name_parent(all, v), "uuid",
+						cli_uuid(&v->origin.volume), "snapshot",
+						v->origin.snapshot, "id", cli_uuid(&v->origin.id),
+						"deleted", v->origin.is_deleted)
 				    : json_null());
 	return o;
 }
@@ -127,8 +129,8 @@ static int list_text(struct meta_volume *v, const int64_t *used, size_t n)
 		out_cell(o, "%s", date);
 		out_cell(o, "%s", used[i] < 0 ? "" : cli_cell((uint64_t)used[i]));
 		if (meta_is_clone(&v[i]))
-			out_cell(o, "%s@%s", name_parent(&(struct volume_list){v, n}, &v[i]),
-				 v[i].origin.snapshot);
+			out_cell(o, "%s@%s%s", name_parent(&(struct volume_list){v, n}, &v[i]),
+				 v[i].origin.snapshot, v[i].origin.is_deleted ? "(deleted)" : "");
 		else if (*origin)
 			out_cell(o, "%s", "");
 	}
@@ -190,6 +192,7 @@ int cmd_volume_list(struct cli *c)
 		return err;
 	if (meta_volume_list(c->cluster.meta, &v, &n))
 		return cli_fail_meta(c);
+	ancestry_mark_deleted(&c->cluster, v, n, NULL);
 	used = ask_used(c, v, n);
 	if (!used)
 		err = cli_fail(c, "out of memory");
@@ -246,7 +249,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 	if (live && live->used >= 0)
 		printf("used        %s in each replica\n", cli_size((uint64_t)live->used));
 	if (meta_is_clone(v))
-		printf("origin      %s@%s\n", name_parent(all, v), v->origin.snapshot);
+		printf("origin      %s@%s%s\n", name_parent(all, v), v->origin.snapshot,
+		       v->origin.is_deleted ? " (deleted)" : "");
 	printf("replicas    %u\n", v->replicas);
 	printf("mode        %s, a write needs at least %u cop%s\n", rec_mode_text(&rec),
 	       rec_least_acks(&rec), rec_least_acks(&rec) == 1 ? "y" : "ies");
@@ -280,6 +284,17 @@ static json_t *info_json(const struct meta_volume *v, const struct survey *s)
 	return o;
 }
 
+static void find_origin(struct cli *c, struct meta_volume *v, struct volume_list *all)
+{
+	const struct meta_volume *listed;
+
+	if (meta_volume_list(c->cluster.meta, &all->at, &all->n))
+		*all = (struct volume_list){0};
+	ancestry_mark_deleted(&c->cluster, all->at, all->n, &v->origin.volume);
+	listed = ancestry_find(all->at, all->n, &v->uuid);
+	v->origin.is_deleted = listed && listed->origin.is_deleted;
+}
+
 int cmd_volume_info(struct cli *c)
 {
 	struct survey s = {.cl = &c->cluster};
@@ -291,8 +306,8 @@ int cmd_volume_info(struct cli *c)
 		return err;
 	if (meta_volume_get(c->cluster.meta, c->line.arg[0], &v))
 		return cli_fail_meta(c);
-	if (meta_is_clone(&v) && meta_volume_list(c->cluster.meta, &all.at, &all.n))
-		all = (struct volume_list){0};
+	if (meta_is_clone(&v))
+		find_origin(c, &v, &all);
 	(void)daemons_query(&s.daemons, c->conf.run_dir, v.name, "status");
 	survey_daemons(&s);
 	if (survey_query_nodes(&s)) {

@@ -199,6 +199,31 @@ static int check_no_snapshots(struct cli *c, const struct nodes *nodes, const st
 	return 0;
 }
 
+static int refuse_hidden(struct cli *c, const struct meta_volume *v)
+{
+	const struct meta_volume *first = NULL;
+	struct meta_volume *all;
+	size_t n, clones = 0;
+
+	if (meta_volume_list(c->cluster.meta, &all, &n))
+		return cli_fail_meta(c);
+	for (size_t i = 0; i < n; i++)
+		if (uuid_equal(&all[i].origin.volume, &v->uuid) && !clones++)
+			first = &all[i];
+	if (first)
+		cli_fail(c, "clones still need volume %s: delete or flatten %s%s", v->name,
+			 first->name, clones > 1 ? " and the others in \"xbd volume list\"" : "");
+	else
+		cli_fail(c,
+			 "volume %s is pinned by clones that the metadata does not have: run \"xbd "
+			 "meta rebuild\"%s",
+			 v->name,
+			 cmd_opt(&c->line, "force") ? ""
+						    : ", or add --force if they no longer exist");
+	meta_volume_list_free(all, n);
+	return CMD_FAILED;
+}
+
 static int report_hidden(struct cli *c, const struct meta_volume *v)
 {
 	char name[XBD_NAME_MAX + 1];
@@ -206,11 +231,7 @@ static int report_hidden(struct cli *c, const struct meta_volume *v)
 
 	if (meta_is_hidden(v) &&
 	    meta_volume_version(c->cluster.meta, v->name, &version) != -XBD_ENOTFOUND)
-		return cli_fail(c,
-				"clones still need volume %s: delete or flatten them (see \"xbd "
-				"volume list\"); "
-				"--force releases it from clones that no longer exist",
-				v->name);
+		return refuse_hidden(c, v);
 	meta_hidden_name(v, name);
 	unit_disable_volume(v->name, NULL);
 	if (c->line.json)

@@ -62,6 +62,10 @@ static int check_name_is_free(struct cli *c, struct stepper *r, const char *name
 
 static int print_clone(struct cli *c, const struct meta_volume *v, const struct meta_volume *parent)
 {
+	if (parent->replicas < v->replicas)
+		cli_note("until it is flattened, volume %s depends on volume %s, which has only %u "
+			 "replica%s",
+			 v->name, parent->name, parent->replicas, parent->replicas == 1 ? "" : "s");
 	if (c->line.json)
 		return cli_json(json_pack("{s:s, s:s, s:I, s:I, s:I, s:{s:s, s:s, s:s}}", "name",
 					  v->name, "uuid", cli_uuid(&v->uuid), "size",
@@ -77,6 +81,31 @@ static int print_clone(struct cli *c, const struct meta_volume *v, const struct 
 	return CMD_OK;
 }
 
+static void explain_nodes(const struct nodes *nodes, const struct meta_volume *v)
+{
+	uint32_t working = 0;
+
+	for (size_t i = 0; i < nodes->n; i++)
+		working += !nodes->node[i].witness && !nodes->node[i].drained &&
+			   node_works(&nodes->live[i]);
+	if (working && working < v->replicas)
+		cli_note("each replica of a new volume needs a working node: use --replicas %u "
+			 "now, and \"xbd volume set %s --replicas %u\" later",
+			 working, v->name, v->replicas);
+}
+
+static int check_parent(struct cli *c, const char *name)
+{
+	struct meta_volume v;
+	int err;
+
+	if (meta_volume_get(c->cluster.meta, name, &v))
+		return cli_fail_meta(c);
+	err = cli_result(c, ancestry_check_visible(&c->cluster, &v));
+	meta_volume_free(&v);
+	return err;
+}
+
 static int make_clone(struct cli *c, const struct view_plan *source, struct meta_volume *v)
 {
 	struct nodes nodes = {0};
@@ -88,6 +117,8 @@ static int make_clone(struct cli *c, const struct view_plan *source, struct meta
 	pending_settle(&c->cluster, NULL);
 	err = check_name_is_free(c, &r, v->name)
 		      ?: cli_result(c, clone_create(&r, source, v, cmd_opt(&c->line, "nodes")));
+	if (err)
+		explain_nodes(&nodes, v);
 	nodes_free(&nodes);
 	return err ?: print_clone(c, v, &source->v);
 }
@@ -101,6 +132,8 @@ int cmd_volume_clone(struct cli *c)
 
 	if (!err)
 		err = cli_check_name(c, c->line.arg[1], "volume name") ?: cli_open(c);
+	if (!err)
+		err = check_parent(c, volume);
 	if (!err)
 		err = cli_result(c, view_plan_load(&c->cluster, volume, name, false, &source));
 	if (!err && source)

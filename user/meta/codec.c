@@ -242,9 +242,10 @@ static json_t *add_mode(json_t *o, const struct meta_volume *v)
 	if (v->schedules.n)
 		json_object_set_new(o, "schedules", meta_schedules_encode(&v->schedules));
 	if (meta_is_clone(v))
-		json_object_set_new(o, "origin",
-				    json_pack("{s:o, s:s}", "volume", uuid_json(&v->origin.volume),
-					      "snapshot", v->origin.snapshot));
+		json_object_set_new(
+			o, "origin",
+			json_pack("{s:o, s:o, s:s}", "volume", uuid_json(&v->origin.volume), "id",
+				  uuid_json(&v->origin.id), "snapshot", v->origin.snapshot));
 	if (v->standbys.n)
 		json_object_set_new(o, "standbys", json_array());
 	for (uint32_t i = 0; i < v->standbys.n; i++)
@@ -375,14 +376,15 @@ static const char *limits_decode(json_t *o, struct rate_limits *l)
 
 static bool origin_decode(json_t *o, struct meta_origin *origin)
 {
-	const char *volume, *snapshot;
+	const char *volume, *id, *snapshot;
 
 	if (!o)
 		return true;
-	if (json_unpack_ex(o, NULL, JSON_STRICT, "{s:s, s:s}", "volume", &volume, "snapshot",
-			   &snapshot))
+	if (json_unpack_ex(o, NULL, JSON_STRICT, "{s:s, s:s, s:s}", "volume", &volume, "id", &id,
+			   "snapshot", &snapshot))
 		return false;
-	return !xbd_uuid_parse(volume, &origin->volume) && copy_name(origin->snapshot, snapshot);
+	return !xbd_uuid_parse(volume, &origin->volume) && !xbd_uuid_parse(id, &origin->id) &&
+	       copy_name(origin->snapshot, snapshot);
 }
 
 static const char *mode_check(const struct volume_fields *f, struct meta_volume *v)

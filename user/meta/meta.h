@@ -97,7 +97,9 @@ struct meta_schedules {
 /* The snapshot that a clone has pinned. It only caches the books. */
 struct meta_origin {
 	struct xbd_uuid volume; /* zero = none */
+	struct xbd_uuid id;	/* of the snapshot */
 	char snapshot[XBD_NAME_MAX + 1];
+	bool is_deleted; /* not stored: see ancestry_mark_deleted */
 };
 
 struct meta_volume {

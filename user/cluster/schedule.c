@@ -7,8 +7,8 @@
 #include <time.h>
 
 #include "base/error.h"
-#include "cluster/ancestry.h"
 #include "base/time.h"
+#include "cluster/ancestry.h"
 
 #define LATE_S 60u /* the manager notices a new schedule, opens the volume, and retries */
 

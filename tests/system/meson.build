@@ -49,6 +49,7 @@ system_tests = [
     ['a_card_without_flow_rules_is_left_alone', 'a_card_without_flow_rules_is_left_alone', []],
     ['copies_are_on_different_machines', 'copies_are_on_different_machines', []],
     ['shards_spread_over_five_nodes', 'shards_spread_over_five_nodes', []],
+    ['a_refused_deletion_drops_nothing', 'a_refused_deletion_drops_nothing', []],
     ['snapshots_are_taken_and_deleted', 'snapshots_are_taken_and_deleted', []],
     ['damaged_and_lost_snapshots_are_named', 'damaged_and_lost_snapshots_are_named', []],
     ['store_check_covers_snapshots', 'store_check_covers_snapshots', []],

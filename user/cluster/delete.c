@@ -64,6 +64,23 @@ static int refuse_owned(struct cluster *cl, const struct meta_volume *v)
 		v->name);
 }
 
+/* Such a node would keep its replica, after the others have dropped theirs. */
+static int check_none_just_started(struct cluster *cl, const struct copies *c)
+{
+	for (uint32_t i = 0; i < c->v->nshards; i++)
+		for (uint32_t k = 0; k < XBD_SLOTS; k++) {
+			const struct copy *one = &c->of[i][k];
+
+			if (one->here && one->held && one->unheard && !one->closed &&
+			    one->quiet_ms < XBD_HEARD_REST_MS)
+				return shards_refuse_just_started(
+					cl, c->v,
+					k == XBD_SLOT_WITNESS ? c->v->witness.node
+							      : c->v->shards[i].member[k].node);
+		}
+	return 0;
+}
+
 /* Both claims, so that no step opens the volume or changes its record. */
 static int claim_whole(struct cluster *cl, struct claim claims[2], struct meta_volume *v)
 {
@@ -165,6 +182,8 @@ static int drop_volume(struct cluster *cl, struct deletion *d)
 	 * are asked before the first one drops anything. */
 	if (!err && copies_are_owned(&d->copies))
 		err = refuse_owned(cl, v);
+	if (!err)
+		err = check_none_just_started(cl, &d->copies);
 	if (!err && meta_is_clone(v))
 		err = ancestry_note(cl, v);
 	if (!err && !d->recorded)

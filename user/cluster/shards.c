@@ -65,16 +65,21 @@ static int list_requests(struct requests *r, struct cluster *cl, const struct no
 	return err;
 }
 
+int shards_refuse_just_started(struct cluster *cl, const struct meta_volume *v, const char *node)
+{
+	return cluster_fail(cl, -EBUSY,
+			    "volume %s may be in use: node %s has just started and has no "
+			    "lease information yet; retry in %u s",
+			    v->name, node, XBD_HEARD_REST_MS / 1000);
+}
+
 static int explain_failure(const struct requests *r, const struct meta_node *n,
 			   const struct wire_call *call)
 {
 	bool busy = !call->err && call->answer == XBD_T_RETIRED && call->status == XBD_S_BUSY;
 
 	if (busy && call->send.commit < XBD_HEARD_REST_MS)
-		return cluster_fail(r->cl, -EBUSY,
-				    "volume %s may be in use: node %s has just started and has no "
-				    "lease information yet; retry in %u s",
-				    r->v->name, n->name, XBD_HEARD_REST_MS / 1000);
+		return shards_refuse_just_started(r->cl, r->v, n->name);
 	if (busy)
 		return cluster_fail(r->cl, -EBUSY,
 				    "volume %s is in use: node %s reports an active lease; stop "

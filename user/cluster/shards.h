@@ -29,6 +29,8 @@ int shards_create(struct cluster *cl, const struct nodes *nodes, const struct me
  */
 int shards_retire(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 		  uint32_t first, bool force);
+/* Returns -EBUSY: the node does not know yet whether a host has the volume open. */
+int shards_refuse_just_started(struct cluster *cl, const struct meta_volume *v, const char *node);
 /* Drop what `node` holds of the shards that `which` marks (by index). It must be no member of them
  * any more. */
 int shards_drop(struct cluster *cl, const struct meta_volume *v, const struct meta_node *node,

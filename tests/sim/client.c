@@ -133,6 +133,10 @@ static void check_error(struct sim *s, const struct creq *q)
 	if (q->r.res == -EIO && damage && (!s->liveness || waited) &&
 	    (q->r.kind == CO_READ || q->w))
 		return;
+	/* the reader of a base does not wait for failed disks */
+	if (q->r.res == -EIO && damage && s->total.rollbacks + s->total.clones &&
+	    (!s->liveness || q->since <= s->liveness_at))
+		return;
 	sim_fail(s, "co %u: %s of blocks %u+%u failed with %d", q->host->inst,
 		 kind_names[q->r.kind], q->block, q->n, q->r.res);
 }

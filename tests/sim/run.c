@@ -315,6 +315,7 @@ void sim_liveness(struct sim *s)
 
 	TRACE(s, "liveness");
 	s->liveness = true;
+	s->liveness_at = s->now;
 	s->quiet_at = s->now + LIVENESS_MAX;
 	faults_stop(s);
 	s->missing = 0;

@@ -195,6 +195,7 @@ struct sim {
 	uint32_t ops_left;
 	uint64_t rest_until; /* clients are quiet */
 	bool liveness;
+	uint64_t liveness_at;
 	uint64_t quiet_at; /* end of the first phase */
 	bool trace;
 	bool blind; /* invariants.c is quiet: what do clients and the other checks see? */

@@ -164,8 +164,11 @@ bool atlas_may_lose(struct sim *s, uint8_t node)
 {
 	if (s->opt.n + s->opt.witness < 3 || any_rot(s, node) || !cuts_may_harm(s, node))
 		return false;
-	/* A record on its way may name this store as the only one that counts. */
-	for (uint32_t i = HOST_CO0; i < HOSTS_MAX && (s->opt.witness || s->opt.insync); i++)
+	/* A record on its way may name this store as the only one that counts, or as a new member.
+	 */
+	for (uint32_t i = HOST_CO0;
+	     i < HOSTS_MAX && (s->opt.witness || s->opt.insync || (s->history && s->opt.move_ms));
+	     i++)
 		if (s->host[i].alive && !co_is_serving(s->host[i].co))
 			return false;
 	for (uint32_t k = 0; k < s->opt.shards; k++) {

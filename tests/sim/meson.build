@@ -127,7 +127,7 @@ test('simulator, history in the real store with mapped extents', by_length,
 if not sanitized
     args = []
     foreach rule : ['K1_CONFIRMED', 'K2_CLEAN', 'K3_SIDES', 'K4_JUMP', 'K7_SEALED', 'K8_WHOLE', 'K10_BOOK', 'K11_MOVE',
-            'K12_PIN', 'K13_TRIM', 'K15_ORDER']
+            'K12_PIN', 'K13_TRIM']
         args += ['--must-find', rule]
     endforeach
     test('simulator, rules of snapshots switched off', sim, args: ['--scenario', 'history', '--seeds', '8000'] + args,

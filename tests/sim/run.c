@@ -373,6 +373,7 @@ static void both_phases(struct sim *s)
 	sim_liveness(s);
 	if (!clones_switch(s))
 		return;
+	sim_create(s);
 	s->opt = drawn;
 	s->liveness = false;
 	clients_begin(s, s->opt.ops - s->opt.ops / 3);

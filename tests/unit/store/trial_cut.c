@@ -8,7 +8,7 @@
 #include "store/internal.h"
 #include "trial.h"
 
-struct cut {
+struct power_cut {
 	struct trial *r;
 	struct fakedisk *fd;
 	struct store *st;
@@ -17,11 +17,11 @@ struct cut {
 
 static void opened(void *ctx, int err)
 {
-	((struct cut *)ctx)->err = err;
+	((struct power_cut *)ctx)->err = err;
 }
 
 /* steps: disk ops that are let end. */
-static void start(struct cut *c, uint64_t steps)
+static void start(struct power_cut *c, uint64_t steps)
 {
 	c->st = rig_new_store(c->fd);
 	c->err = 1;
@@ -30,8 +30,8 @@ static void start(struct cut *c, uint64_t steps)
 		;
 }
 
-static void check_block(struct cut *c, uint32_t shard, uint32_t i, const struct store_block *b,
-			const uint8_t *data)
+static void check_block(struct power_cut *c, uint32_t shard, uint32_t i,
+			const struct store_block *b, const uint8_t *data)
 {
 	const struct model_block *m = &c->r->block[shard][i];
 	char text[200];
@@ -62,7 +62,7 @@ static void read_done(struct store_op *op)
 	*(bool *)op->owner = true;
 }
 
-static void check_shard(struct cut *c, uint32_t shard)
+static void check_shard(struct power_cut *c, uint32_t shard)
 {
 	static uint8_t buf[XBD_OP_BLOCKS * XBD_BLOCK_SIZE] __attribute__((aligned(4096)));
 	const struct xbd_state *state = store_state(c->st, shard);
@@ -98,7 +98,7 @@ static void check_shard(struct cut *c, uint32_t shard)
 
 void trial_check_cut(struct trial *r, struct fakedisk *fd, unsigned tries)
 {
-	struct cut c = {.r = r, .fd = fd};
+	struct power_cut c = {.r = r, .fd = fd};
 	const char *why;
 
 	total.crashes++;

@@ -5,6 +5,7 @@
 vm_run = find_program('run')
 cards = {
     'none': [],
+    'none-long': ['--seconds', '1400'],
     'virtio': ['--card', 'virtio', '--card', 'virtio', '--card', 'virtio'],
     'virtio-zc': ['--cpus', '4', '--card', 'virtio-zc', '--card', 'virtio-zc'],
     'mixed': ['--cpus', '4', '--card', 'virtio-zc', '--card', 'virtio', '--card', 'virtio'],
@@ -35,6 +36,7 @@ vm_tests += [
     ['matrix', 'a_file_system_outlives_node_and_export', '6.12', 'none', ['xfs', 'ublk', '20']],
     ['matrix', 'a_file_system_outlives_node_and_export', 'new', 'none', ['ext4', 'ublk', '20']],
     ['matrix', 'a_file_system_outlives_node_and_export', 'new', 'none', ['xfs', 'ublk', '20']],
+    ['full', 'snapshots_of_a_busy_file_system_are_consistent', '6.1', 'none-long', []],
     ['full', 'ublk_needs_no_privileged_export', '6.12', 'none', []],
     ['matrix', 'ublk_needs_no_privileged_export', 'new', 'none', []],
     ['matrix', 'the_kernels_client_follows_a_standby', '6.1', 'none', []],

@@ -30,9 +30,10 @@ enum xbd_side sample_side(uint8_t type)
 
 static void give_data(struct xbd_send *s, uint16_t blocks)
 {
-	uint64_t content = s->type == XBD_T_REPAIR ? s->commit : s->ver;
+	bool is_single = s->type == XBD_T_REPAIR || s->type == XBD_T_KEEP;
+	uint64_t content = is_single ? s->commit : s->ver;
 
-	s->count = s->type == XBD_T_REPAIR ? 1 : blocks;
+	s->count = is_single ? 1 : blocks;
 	for (uint32_t i = 0; i < s->count; i++) {
 		vers[i] = s->type == XBD_T_DATA ? XBD_VER(SAMPLE_EPOCH - 1, 10 + i) : content;
 		crc[i] = crc32c_block(s->shard, s->block + i, vers[i], data + i * XBD_BLOCK_SIZE);
@@ -71,6 +72,8 @@ static uint32_t control_len(uint8_t type)
 		return sizeof(struct xbd_keys);
 	case XBD_T_BOOK_R:
 		return XBD_BOOK_PART;
+	case XBD_T_CUTS_R:
+		return 5 * sizeof(struct xbd_cut);
 	case XBD_T_COPY:
 		return XBD_COPY_LEN(XBD_OP_BLOCKS);
 	case XBD_T_LEASES:
@@ -85,9 +88,11 @@ static uint16_t control_count(uint8_t type)
 {
 	switch (type) {
 	case XBD_T_READ:
+	case XBD_T_PEEK:
 	case XBD_T_COPY:
 		return XBD_OP_BLOCKS;
 	case XBD_T_REGIONS_R:
+	case XBD_T_CUTS_R:
 		return 5;
 	case XBD_T_LEASES:
 	case XBD_T_LEASES_R:
@@ -113,7 +118,8 @@ struct xbd_send sample(uint8_t type, uint16_t blocks)
 	};
 
 	sample_data();
-	if (type == XBD_T_WRITE || type == XBD_T_DATA || type == XBD_T_REPAIR) {
+	if (type == XBD_T_WRITE || type == XBD_T_DATA || type == XBD_T_REPAIR ||
+	    type == XBD_T_KEEP) {
 		give_data(&s, blocks);
 	} else if (control_len(type)) {
 		s.body = body;

@@ -30,7 +30,8 @@ static void check_header(const struct xbd_msg *m, const struct xbd_send *s)
 
 static bool has_data(uint8_t type)
 {
-	return type == XBD_T_WRITE || type == XBD_T_DATA || type == XBD_T_REPAIR;
+	return type == XBD_T_WRITE || type == XBD_T_DATA || type == XBD_T_REPAIR ||
+	       type == XBD_T_KEEP;
 }
 
 static void every_control_message_arrives_as_it_was_sent(void **state)

@@ -169,10 +169,11 @@ static int receive_stream(struct cli *c, struct receive *r)
 	if (err == -ECANCELED) /* by create_volume, which has printed the cause */
 		return CMD_FAILED;
 	if (err && r->is_unfinished)
-		return cli_fail(c,
-				"%s; volume %s serves no clients until you repeat the send with "
-				"--resume-at %" PRIu64 ", or run \"xbd receive %s --abort\"",
-				c->cluster.why, t->volume, t->offset, t->volume);
+		return cli_fail(
+			c,
+			"%s; volume %s serves no clients until you repeat the same send, adding "
+			"--resume-at %" PRIu64 ", or run \"xbd receive %s --abort\"",
+			c->cluster.why, t->volume, t->offset, t->volume);
 	if (err)
 		return cli_result(c, err);
 	if (c->line.json)

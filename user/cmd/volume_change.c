@@ -13,6 +13,7 @@
 #include "cluster/pending.h"
 #include "cluster/pins.h"
 #include "cluster/take_over.h"
+#include "cluster/receiving.h"
 #include "cluster/volume.h"
 #include "cmd/map.h"
 #include "cmd/unit.h"
@@ -72,7 +73,9 @@ static int resize_volume(struct cli *c, const struct nodes *nodes, struct meta_v
 		return cli_usage(c, "--size: larger than 8 EiB");
 	if (!g.size || g.size % XBD_BLOCK_SIZE)
 		return cli_usage(c, "--size: must be a multiple of 4 KiB and not 0");
-	if (cli_result(c, volume_grow(&c->cluster, nodes, v, &g)))
+	/* a volume that is larger than the stream could never take the rest of it */
+	if (cli_result(c, receiving_check_none(&c->cluster, v)
+				  ?: volume_grow(&c->cluster, nodes, v, &g)))
 		return CMD_FAILED;
 	size = v->size;
 	old = g.old_size;

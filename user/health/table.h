@@ -139,7 +139,7 @@
 	  "\"xbd snapshot list\" shows what each holds: delete some")                              \
 	X(RECEIVE_UNFINISHED, DEGRADED, "volume",                                                  \
 	  "it serves no clients, because the receive of snapshot {reason} has stopped",            \
-	  "repeat \"xbd send\" with --resume-at {n}, or run \"xbd receive {other} --abort\"")      \
+	  "repeat the same send, adding --resume-at {n}, or run \"xbd receive {other} --abort\"")  \
 	X(SCHEDULE_OVERDUE, DEGRADED, "volume",                                                    \
 	  "the snapshot that is due every {other} was not taken",                                  \
 	  "check that a manager runs, and read its log")                                           \

@@ -113,8 +113,7 @@ static const struct co_effects cohost_ops = {.send = on_send,
 					     .event = on_event,
 					     .ping = on_ping,
 					     .locate = on_locate,
-					     .crypt = cohost_crypt,
-					     .next_cut = books_next_cut};
+					     .crypt = cohost_crypt};
 
 static struct host *free_address(struct sim *s)
 {
@@ -204,6 +203,7 @@ struct host *cohost_start(struct sim *s)
 /* Returns the size of the volume. */
 static uint64_t make_coordinator(struct host *h)
 {
+	struct co_effects effects = cohost_ops;
 	struct sim *s = h->sim;
 	struct co_shard_config shards[SHARDS_MAX];
 	struct co_config cfg = {0};
@@ -219,7 +219,8 @@ static uint64_t make_coordinator(struct host *h)
 	h->served_at = 0;
 	h->missing = s->missing;
 	startup_begin();
-	h->co = co_new(&cfg, &cohost_ops, h);
+	effects.next_cut = s->history ? books_next_cut : NULL;
+	h->co = co_new(&cfg, &effects, h);
 	startup_end();
 	XBD_ASSERT(h->co);
 	books_start(h);

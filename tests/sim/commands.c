@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "book/bases.h"
 #include "book/changes.h"
+#include "book/private.h"
 #include "frontend.h"
 #include "mishap.h"
 #include "snapshots.h"
@@ -23,6 +24,7 @@ struct command {
 	struct snapshot *snap;
 	struct host *host; /* NULL = it looks for an owner */
 	uint64_t since;
+	bool had_book;	  /* its host, when it was asked */
 	bool is_repeated; /* an earlier attempt may have had its effect */
 	union {
 		struct ledger_change change;
@@ -96,6 +98,7 @@ static void send_to(struct command *c, struct host *h)
 	TRACE(h->sim, "co %u is asked: %s %s", h->inst, kinds[c->kind].name,
 	      c->snap ? c->snap->name : "");
 	c->host = h;
+	c->had_book = h->ledger->has_book;
 	host_touch(h);
 }
 
@@ -123,7 +126,7 @@ static bool may_fail_with(const struct sim *s, const struct command *c, int res)
 {
 	bool is_disturbed = s->play || (s->scenario != SC_calm && !s->history->stage);
 
-	if (res == -XBD_ENOTFOUND && !co_find_book(c->host->co))
+	if (res == -XBD_ENOTFOUND && !c->had_book)
 		return true; /* an owner from before the first snapshot, which has no book to read
 			      */
 	if (res == -XBD_ENOTFOUND)

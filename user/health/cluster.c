@@ -45,14 +45,31 @@ void diagnose_view_export(struct volume_view *v, const struct report *export)
 	}
 }
 
+static bool is_exited_export(const struct finding *f)
+{
+	return f->code == FINDING_DAEMON_EXITED && !strcmp(f->kind, "export");
+}
+
+/* A killed `xbd receive` leaves the control socket of an export, but has a finding of its own. */
+static bool was_receive(const struct findings *l, const struct finding *exited)
+{
+	FOR_EACH (f, *l)
+		if (f->code == FINDING_RECEIVE_UNFINISHED && !strcmp(f->name, exited->name))
+			return true;
+	return false;
+}
+
 void diagnose_exited_exports(struct findings *l, const struct volume_views *all)
 {
+	for (size_t i = l->n; i--;)
+		if (is_exited_export(&l->at[i]) && was_receive(l, &l->at[i]))
+			memmove(l->at + i, l->at + i + 1, (--l->n - i) * sizeof(*l->at));
 	FOR_EACH (f, *l) {
 		bool unserved = false;
 
 		FOR_EACH (v, *all)
 			unserved |= !strcmp(v->name, f->name) && v->state != VOLUME_ELSEWHERE;
-		if (f->code == FINDING_DAEMON_EXITED && !strcmp(f->kind, "export") && !unserved)
+		if (is_exited_export(f) && !unserved)
 			f->level = HEALTH_DEGRADED;
 	}
 }

@@ -65,6 +65,7 @@ system_tests = [
     ['a_machine_migrates_while_it_writes', 'a_machine_migrates_while_it_writes', []],
     ['a_vhost_machine_migrates_while_it_writes', 'a_machine_migrates_while_it_writes', ['1', 'vhost-user']],
     ['a_vhost_guest_outlives_kills_and_migrations', 'a_vhost_guest_outlives_kills_and_migrations', []],
+    ['libvirt_guests_migrate', 'libvirt_guests_migrate', []],
     ['qemu_grows_its_nbd_disk', 'qemu_grows_its_nbd_disk', []],
     ['volumes_share_a_disk', 'volumes_share_a_disk', []],
     ['rate_limits_hold', 'rate_limits_hold', []],
@@ -153,7 +154,7 @@ system_suites = {
     'full': ['packages_are_upgraded_under_load', 'a_vhost_guest_outlives_kills_and_migrations', 'volumes_share_a_disk',
         'a_drain_is_steered_from_another_host', 'an_encrypted_volume_is_maintained_without_its_key',
         '59fb146_refuses_encrypted_volumes', '74a02f9_refuses_encrypted_volumes',
-        'damaged_and_lost_snapshots_are_named',
+        'damaged_and_lost_snapshots_are_named', 'libvirt_guests_migrate',
         'snapshots_outlive_every_disk', 'snapshots_are_taken_from_another_host', '74a02f9_refuses_snapshots',
         'encrypted_clones_share_their_parent', 'clones_are_made_at_once_and_cleaned_up', '74a02f9_refuses_clones',
         'clones_are_made_at_once_through_etcd', 'a_clone_fills_its_store_cleanly',
@@ -191,7 +192,7 @@ foreach t : system_tests
         suite: suites,
         is_parallel: t[0] not in alone_tests,
         priority: 'packages' in suites ? 2 : 0, # the longest first
-        timeout: t[1] in ['thin_volumes_fill_a_store_only_with_their_bytes',
+        timeout: t[1] in ['thin_volumes_fill_a_store_only_with_their_bytes', 'libvirt_guests_migrate',
             'a_vhost_guest_outlives_kills_and_migrations'] ? 1600 : 300)
 endforeach
 

@@ -13,6 +13,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 mkdir "$dir/man1" "$dir/man3" "$dir/man5" "$dir/man7" "$dir/man8"
 cp "$(dirname "$0")/../../../user/cmd/man/"*.7 "$dir/man7"
+cp "$(dirname "$0")/../../../user/pve/xbd-pve.7" "$dir/man7"
 cp "$(dirname "$0")/../../../user/lib/libxbd.3" "$dir/man3"
 # Each command that --help lists has a page.
 commands=$("$xbd" --help | sed -n '/^commands:/,/^$/s/^  \([a-z]\+\( [a-z]\+\)\?\).*/\1/p' | tr ' ' -)

@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# Stands in for Proxmox's list of guests.
+package PVE::Cluster;
+use v5.36;
+
+sub get_vmlist () {
+    return { ids => { 100 => { type => 'qemu' }, 200 => { type => 'lxc' } } };
+}
+
+1;

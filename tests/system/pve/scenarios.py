@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: BSD-2-Clause
+"""Usage: scenarios.py DIRECTORY SCENARIO...; see proxmox_uses_the_plugin."""
+import json
+import mmap
+import os
+import socket
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+from proxmox import Guest, Host, expect
+
+MIB = 1 << 20
+directory = sys.argv[1]
+one, two = Host(f"{directory}/1"), Host(f"{directory}/2")
+
+
+def start_guest(release):
+    disk = one.call("alloc_image", 100, "raw", None, 8192)
+    one.io(disk, f"write -q -s {directory}/guest 0 512", "write -q -P 1 1M 1M")
+    guest = Guest(one, disk, release)
+    guest.await_writes()
+    return disk, guest
+
+
+def grow(host, disk, guest, size):
+    host.call("volume_resize", disk, size, 1)
+    inserted = guest.call("query-block")[0]["inserted"]
+    guest.call("block_resize", {"node-name": inserted["node-name"], "size": size})
+    expect(guest.call("query-block")[0]["inserted"]["image"]["virtual-size"], size + -size % 4096, "size in QEMU")
+
+
+def life_cycle():
+    disk, guest = start_guest(9)
+    one.call("volume_snapshot", disk, "before")
+    grow(one, disk, guest, 16 * MIB)
+    guest.await_writes()
+    guest.end()
+    one.io(disk, "write -q -P 2 1M 15M")
+    one.call("volume_snapshot_rollback", disk, "before")
+    base = one.call("create_base", disk)
+    expect(base, "base-100-disk-0", "template")
+    clone = two.call("clone_image", base, 101)
+    expect(two.call("rename_volume", clone, 102), "tank:vm-102-disk-0", "new name")
+    expect(one.list_names(), [base, "vm-102-disk-0"], "disks")
+    one.call("free_image", base)
+    two.io("vm-102-disk-0", "read -q -P 1 1M 1M", "read -q -P 0 2M 14M")
+    two.call("free_image", "vm-102-disk-0")
+
+
+def names():
+    for api, wanted in (11, 11), (15, 15), (16, 15):
+        expect(one.call_raw("api", api=api)["results"], [wanted], "API version")
+    odd = Host(one.directory, "a.storage-with-a-long-name")
+    asked = ["vm-100-cloudinit", "vm-100-fleece-0", "vm-100-state-" + "x" * 40, "vm-100-state-" + "x" * 39 + "y",
+             f"vm-100-$(touch {directory}/shell); 'ä@\n", "vm-100-a+b", "vm-100-a_b"]
+    given = [odd.call("alloc_image", 100, "raw", name, 527) for name in asked]
+    expect(given[:2], asked[:2], "ordinary names")
+    expect(given[5], "vm-100-a_b-d79330f3", "a mapped name, which must never change")
+    expect(odd.list_names(100), sorted(given), "disks")
+    expect(odd.list_names(None, [f"{odd.storage}:{given[2]}"]), [given[2]], "chosen disks")
+    expect(odd.list_names(10) + one.list_names(), [], "disks of another guest and storage")
+    expect(odd.call("volume_size_info", asked[4]), 528 << 10, "size")
+    for pattern, snapshot in enumerate(["__replicate_100-0_1__", "--help", "s" * 40], 1):
+        odd.io(given[2], f"write -q -P {pattern} 0 4k")
+        odd.call("volume_snapshot", given[2], snapshot)
+        odd.io(given[2], f"read -q -P {pattern} 0 4k", snapshot=snapshot)
+    odd.call("volume_snapshot_delete", given[2], "--help")
+    odd.refuses("no snapshot", "volume_snapshot_rollback", given[2], "--help")
+    odd.refuses("cannot start", "activate_volume", given[2], "--help")
+    odd.refuses("exists", "alloc_image", 100, "raw", asked[0], 4)
+    odd.refuses("exists", "rename_volume", given[1], 100, asked[0])
+    odd.refuses("must start with", "alloc_image", 100, "raw", "vm-101-disk-0", 4)
+    odd.refuses("only the format raw", "alloc_image", 100, "qcow2", None, 4)
+    odd.refuses("no volume", "activate_volume", "vm-100-disk-9")
+    odd.refuses("not the name of a disk", "path", "vol0")
+    odd.refuses("snapshot", "volume_resize", given[0], MIB, 0, "s")
+    for name in asked:
+        odd.call("free_image", name)
+    expect(os.path.exists(f"{directory}/shell"), False, "a name reached a shell")
+
+
+def space():
+    total, free, used, _ = one.call_for_all("status")
+    stores = json.loads(one.run("xbd", "--json", "df"))["nodes"]
+    expect(abs(total - stores[0]["size"]) < MIB, True, f"capacity {total} with three replicas")
+    single = Host(one.directory, "single", {"xbd-replicas": 1, "xbd-nodes": "node1,node2"})
+    expect(abs(single.call("status") - 2 * total) < MIB, True, "capacity of two nodes with one replica")
+    disk = one.call("alloc_image", 100, "raw", None, 1 << 20)
+    one.io(disk, "write -q 0 32M")
+    _, free_now, used_now, _ = one.call_for_all("status")
+    for change in free - free_now, used_now - used, one.call_for_all("volume_size_info", disk)[2]:
+        expect(20 * MIB < change < 36 * MIB, True, f"32 MiB count as {change}")  # one replica may lag
+    with socket.socket(socket.AF_UNIX) as client:
+        client.connect(one.call("qemu_blockdev_options", disk)["server"]["path"])
+        client.recv(1)
+        one.refuses("in use", "free_image", disk)
+    two.refuses("a host has it open", "free_image", disk)
+    one.call("free_image", disk)
+    disk = single.call("alloc_image", 100, "raw", None, 4)
+    expect(json.loads(one.run("xbd", "--json", "volume", "info", f"single.{disk}"))["replicas"], 1, "replicas")
+    single.call("free_image", disk)
+
+
+def clones():
+    disk = one.call("alloc_image", 100, "raw", None, 4096)
+    one.run("xbd", "snapshot", "create", f"tank.{disk}@pve.template")  # as an interrupted create_base leaves it
+    one.io(disk, "write -q -P 3 0 1M")
+    one.refuses("no template", "clone_image", disk, 101)
+    base = one.call("create_base", disk)
+    one.refuses("template", "volume_resize", base, 8 * MIB, 0)
+    for host in one, two:
+        host.io(base, "read -q -P 3 0 1M")
+    with ThreadPoolExecutor(20) as pool:  # two for each guest, from different hosts
+        made = list(pool.map(lambda i: (one, two)[i % 2].call("clone_image", base, 300 + i // 2), range(20)))
+    expect(sorted(made), [f"vm-{300 + i // 2}-disk-{i % 2}" for i in range(20)], "clones")
+    one.io(made[0], "write -q -P 4 0 4k", "read -q -P 3 4k 4k")
+    one.io(made[1], "read -q -P 3 0 1M")
+    two.call("deactivate_volume", base)
+    for name in [*made, base]:
+        one.call("free_image", name)
+
+
+def migration():
+    for release in 8, 9:
+        disk, guest = start_guest(release)
+        grow(one, disk, guest, 12 * MIB)
+        target = Guest(two, disk, release, "-incoming", "defer")
+        guest = guest.finish_migration(guest.switch_over(target, f"unix:{directory}/migration{release}"))
+        one.call("deactivate_volume", disk)
+        guest.await_writes()
+        guest.call("stop")
+        grow(two, disk, guest, 16 * MIB + 1024)
+        expect(guest.call("query-status")["running"], False, "a paused guest runs after a resize")
+        guest.call("cont")
+        guest.await_writes()
+        if release == 9:
+            two.run("systemctl", "--quiet", "restart", f"xbd-standby@tank.{disk}.service")
+            guest.await_writes()
+        guest.call("stop")
+        count = guest.count()
+        guest.end()
+        with open(f"{two.directory}/xbd-standby@tank.{disk}.service.pid", encoding="ascii") as file:
+            os.kill(int(file.read()), 9)  # the host fails, and HA starts the guest on the other one
+        one.call("activate_volume", disk)
+        one.run("qemu-img", "dd", "-f", "raw", "count=128", f"if={one.call('path', disk)}", f"of={directory}/copy")
+        with open(f"{directory}/copy", "rb") as file:
+            sector = file.read()[(64 + (count - 1) % 64) * 512:]
+        expect(int.from_bytes(sector[:4], "little"), count, "the last acknowledged write")
+        two.call("deactivate_volume", disk)
+        one.call("free_image", disk)
+
+
+def tpm_state():
+    """swtpm maps its file, on both hosts during a migration."""
+    disk = one.call("alloc_image", 100, "raw", None, 4096)
+    with open(one.call("map_volume", disk), "r+b") as source, mmap.mmap(source.fileno(), 0) as before:
+        before[:5] = b"first"
+        before.flush()
+        with open(two.call("map_volume", disk), "r+b") as target, mmap.mmap(target.fileno(), 0) as after:
+            expect(after[:5], b"first", "state on the target")
+            after[:5] = b"later"
+            after.flush()
+    for host in one, two:
+        host.call("deactivate_volume", disk)
+    with open(one.call("map_volume", disk), "rb") as file:
+        expect(file.read(5), b"later", "state after the migration")
+    one.call("free_image", disk)
+
+
+try:
+    for scenario in sys.argv[2:]:
+        globals()[scenario]()
+        expect(one.list_units() + two.list_units(), [], f"units after {scenario}")
+        expect([volume["name"] for volume in json.loads(one.run("xbd", "--json", "df"))["volumes"]], ["vol0"],
+               f"volumes after {scenario}")
+        print(f"{scenario}: ok", flush=True)
+finally:
+    one.stop_units()
+    two.stop_units()

@@ -1,0 +1,315 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# The storage type "xbd" of Proxmox VE 8 and 9; see xbd-pve(7). Proxmox passes more arguments with
+# each version of its API, so the methods end in "@".
+package PVE::Storage::Custom::XbdPlugin;
+
+use v5.36;
+
+use parent 'PVE::Storage::Plugin';
+
+use List::Util qw(min sum0);
+use POSIX qw(ceil);
+use PVE::Cluster;
+
+use Xbd::Command qw(query xbd);
+use Xbd::Host;
+use Xbd::Names;
+use Xbd::Qemu;
+
+use constant { API_MAX => 15, BLOCK_SIZE => 4096, REPLICAS => 3, LOCK_TIMEOUT => 60 };
+
+# In seconds: as long as QEMU allows, so that a guest waits for an export as it does for a quorum.
+use constant RECONNECT_DELAY => 2**32 - 1;
+
+push @PVE::Storage::Plugin::SHARED_STORAGE, 'xbd';
+
+# Proxmox refuses a newer version than its own, and warns about an older one.
+sub api (@) {
+    return min(PVE::Storage::APIVER(), API_MAX);
+}
+
+sub type (@) {
+    return 'xbd';
+}
+
+sub plugindata (@) {
+    return {
+        content => [{ images => 1, rootdir => 1 }, { images => 1, rootdir => 1 }],
+        format => [{ raw => 1 }, 'raw'],
+        'sensitive-properties' => {},
+    };
+}
+
+sub properties (@) {
+    my $name = '[A-Za-z0-9][A-Za-z0-9._-]*';
+    return {
+        'xbd-prefix' => {
+            description => 'Start of the names of the xbd volumes. Default: the storage ID.',
+            type => 'string',
+        },
+        'xbd-replicas' => {
+            description => 'Number of replicas of new disks.',
+            type => 'integer',
+            minimum => 1,
+            maximum => 5,
+            default => REPLICAS,
+        },
+        'xbd-nodes' => {
+            description => 'The xbd nodes for new disks, separated by commas. Default: all.',
+            type => 'string',
+            pattern => "$name(,$name)*",
+        },
+        'xbd-witness' => {
+            description => 'The witness of new disks with two replicas.',
+            type => 'string',
+            pattern => $name,
+        },
+    };
+}
+
+sub options (@) {
+    my @optional = qw(xbd-replicas xbd-nodes xbd-witness content nodes disable shared bwlimit);
+    return { 'xbd-prefix' => { optional => 1, fixed => 1 }, map { $_ => { optional => 1 } } @optional };
+}
+
+my sub pass_options ($scfg, @names) {
+    return map { ("--$_", $scfg->{"xbd-$_"}) } grep { defined $scfg->{"xbd-$_"} } @names;
+}
+
+my sub round_up ($bytes) {
+    return ceil($bytes / BLOCK_SIZE) * BLOCK_SIZE;
+}
+
+# xbd's commands can run at the same time. Under one lock per storage, parallel clones time out.
+sub cluster_lock_storage ($class, $storeid, $shared, $timeout, $func, @arguments) {
+    return $func->(@arguments);
+}
+
+# Only the choice of a disk's name needs a lock, and that name contains the guest's ID.
+my sub lock_guest ($class, $storeid, $vmid, $func) {
+    return $class->SUPER::cluster_lock_storage("$storeid-guest-$vmid", 1, LOCK_TIMEOUT, $func);
+}
+
+sub parse_volname ($class, $volname, @) {
+    my ($vmid, $is_base) = Xbd::Names::parse($volname)
+        or die "'$volname' is not the name of a disk: use vm-ID-NAME\n";
+    return ('images', $volname, $vmid, undef, undef, $is_base, 'raw');
+}
+
+my sub check_writable ($class, $volname) {
+    die "'$volname' belongs to a template and cannot be changed\n" if ($class->parse_volname($volname))[5];
+    return;
+}
+
+my sub choose_name ($class, $storeid, $scfg, $vmid, $name) {
+    return $class->find_free_diskname($storeid, $scfg, $vmid, 'raw') if !length $name;
+    die "illegal name '$name': it must start with 'vm-$vmid-'\n" if $name !~ /\Avm-\Q$vmid\E-./s;
+    return Xbd::Names::disk($name);
+}
+
+sub path ($class, $scfg, $volname, $storeid, $snap = undef, @) {
+    my ($vtype, undef, $vmid) = $class->parse_volname($volname);
+    my $path = 'nbd+unix:///?socket=' . Xbd::Host::socket_path(Xbd::Names::source($storeid, $scfg, $volname, $snap));
+    return wantarray ? ($path, $vmid, $vtype) : $path;
+}
+
+sub qemu_blockdev_options ($class, $scfg, $storeid, $volname, $machine = undef, $options = undef, @) {
+    my $source = Xbd::Names::source($storeid, $scfg, $volname, $options->{'snapshot-name'});
+    return {
+        driver => 'nbd',
+        server => { type => 'unix', path => Xbd::Host::socket_path($source) },
+        'reconnect-delay' => int(RECONNECT_DELAY),
+    };
+}
+
+sub list_images ($class, $storeid, $scfg, $vmid = undef, $vollist = undef, $cache = undef, @) {
+    my $prefix = Xbd::Names::prefix($storeid, $scfg);
+    my %wanted = map { $_ => 1 } @{ $vollist // [] };
+    my @images;
+    for my $volume (@{ $cache->{xbd_volumes} //= query('volume', 'list')->{volumes} }) {
+        my ($name) = $volume->{name} =~ /\A\Q$prefix\E(.+)\z/ or next;
+        my ($owner) = Xbd::Names::parse($name) or next;
+        next if $name ne Xbd::Names::disk($name);
+        next if $vollist ? !$wanted{"$storeid:$name"} : defined $vmid && $owner ne $vmid;
+        push @images, {
+            volid => "$storeid:$name",
+            vmid => int($owner),
+            format => 'raw',
+            size => $volume->{size},
+            ctime => $volume->{created},
+            defined $volume->{used} ? (used => $volume->{used}) : (),
+        };
+    }
+    return \@images;
+}
+
+# How much data fits if each of its replicas needs another store. The largest stores may not fill.
+my sub count_usable ($replicas, @free) {
+    @free = sort { $b <=> $a } @free;
+    return int(min(map { sum0(@free[$_ .. $#free]) / ($replicas - $_) } 0 .. $replicas - 1));
+}
+
+sub status ($class, $storeid, $scfg, @) {
+    my %chosen = map { $_ => 1 } split(/,/, $scfg->{'xbd-nodes'} // '');
+    my @nodes = grep { defined $_->{free} && (!%chosen || $chosen{ $_->{name} }) } query('df')->{nodes}->@*;
+    die "no xbd node of storage '$storeid' responds: see \"xbd status\"\n" if !@nodes;
+    my $replicas = min($scfg->{'xbd-replicas'} // REPLICAS, scalar @nodes);
+    my $free = count_usable($replicas, map { $_->{free} } @nodes);
+    my $used = int(sum0(map { $_->{used} } @nodes) / $replicas);
+    return ($used + $free, $free, $used, 1);
+}
+
+sub volume_size_info ($class, $scfg, $storeid, $volname, @) {
+    my $info = query('volume', 'info', Xbd::Names::volume($storeid, $scfg, $volname));
+    my ($size) = $info->{size} =~ /\A([0-9]+)\z/;
+    return wantarray ? (int($size), 'raw', $info->{used} // 0, undef, $info->{created}) : int($size);
+}
+
+sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @) {
+    die "xbd stores only the format raw, not $format\n" if $format ne 'raw';
+    return lock_guest($class, $storeid, $vmid, sub {
+        my $disk = choose_name($class, $storeid, $scfg, $vmid, $name);
+        xbd('volume', 'create', Xbd::Names::volume($storeid, $scfg, $disk), '--thin',
+            '--size', sprintf('%.0f', round_up($kib * 1024)), '--replicas', $scfg->{'xbd-replicas'} // REPLICAS,
+            pass_options($scfg, qw(nodes witness)));
+        return $disk;
+    });
+}
+
+# The name does not mention the template, because xbd keeps what a clone needs if that is deleted.
+sub clone_image ($class, $scfg, $storeid, $volname, $vmid, $snap = undef, @) {
+    die "'$volname' is no template: clone one of its snapshots\n"
+        if !length $snap && !($class->parse_volname($volname))[5];
+    return lock_guest($class, $storeid, $vmid, sub {
+        my $disk = choose_name($class, $storeid, $scfg, $vmid, undef);
+        xbd('volume', 'clone', Xbd::Names::source($storeid, $scfg, $volname, $snap),
+            Xbd::Names::volume($storeid, $scfg, $disk), pass_options($scfg, 'nodes'));
+        return $disk;
+    });
+}
+
+sub free_image ($class, $storeid, $scfg, $volname, @) {
+    my $volume = Xbd::Names::volume($storeid, $scfg, $volname);
+    lock_guest($class, $storeid, ($class->parse_volname($volname))[2], sub {
+        Xbd::Host::deactivate_with_snapshots($volume);
+        xbd('volume', 'delete', $volume, '--with-snapshots');
+    });
+    return undef;
+}
+
+sub create_base ($class, $storeid, $scfg, $volname, @) {
+    check_writable($class, $volname);
+    my $volume = Xbd::Names::volume($storeid, $scfg, $volname);
+    my $base = Xbd::Names::disk(Xbd::Names::disk($volname) =~ s/\Avm-/base-/r);
+    my $snap = Xbd::Names::TEMPLATE_SNAPSHOT();
+    return lock_guest($class, $storeid, ($class->parse_volname($volname))[2], sub {
+        Xbd::Host::deactivate_with_snapshots($volume);
+        # An interrupted call has left this snapshot, and the guest may have run since.
+        xbd('snapshot', 'delete', "$volume\@$snap")
+            if grep { $_->{name} eq $snap } xbd('snapshot', 'list', $volume)->{snapshots}->@*;
+        xbd('snapshot', 'create', "$volume\@$snap");
+        xbd('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $base));
+        return $base;
+    });
+}
+
+sub rename_volume ($class, $scfg, $storeid, $volname, $vmid, $name = undef, @) {
+    check_writable($class, $volname);
+    my $volume = Xbd::Names::volume($storeid, $scfg, $volname);
+    $vmid = ($class->parse_volname($name))[2] if length $name;
+    return lock_guest($class, $storeid, $vmid, sub {
+        my $disk = choose_name($class, $storeid, $scfg, $vmid, $name);
+        Xbd::Host::deactivate_with_snapshots($volume);
+        xbd('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $disk));
+        return "$storeid:$disk";
+    });
+}
+
+sub volume_resize ($class, $scfg, $storeid, $volname, $bytes, $running = 0, $snap = undef, @) {
+    die "a snapshot cannot be resized\n" if length $snap;
+    check_writable($class, $volname);
+    my $volume = Xbd::Names::volume($storeid, $scfg, $volname);
+    my $vmid = ($class->parse_volname($volname))[2];
+    my $size = round_up($bytes);
+    my @nodes = $running ? Xbd::Qemu::find_nodes($vmid, Xbd::Host::socket_path($volume)) : ();
+    my @resize = ('volume', 'resize', $volume, '--thin', '--size', sprintf('%.0f', $size));
+    xbd(@resize);
+    Xbd::Host::grow_device($volume, $size);
+    return 1 if !$running;
+    xbd('volume', 'handover', $volume); # only the owner's clients can be reconnected
+    Xbd::Qemu::reconnect($vmid, \@nodes, $size, sub { xbd(@resize, '--reconnect') });
+    return 1;
+}
+
+sub volume_snapshot ($class, $scfg, $storeid, $volname, $snap, @) {
+    xbd('snapshot', 'create', Xbd::Names::snapshot($storeid, $scfg, $volname, $snap));
+    return undef;
+}
+
+sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snap, @) {
+    check_writable($class, $volname);
+    Xbd::Host::deactivate(Xbd::Names::volume($storeid, $scfg, $volname));
+    xbd('snapshot', 'rollback', Xbd::Names::snapshot($storeid, $scfg, $volname, $snap));
+    return undef;
+}
+
+sub volume_snapshot_delete ($class, $scfg, $storeid, $volname, $snap, @) {
+    my $snapshot = Xbd::Names::snapshot($storeid, $scfg, $volname, $snap);
+    Xbd::Host::deactivate($snapshot);
+    xbd('snapshot', 'delete', $snapshot);
+    return undef;
+}
+
+sub volume_snapshot_needs_fsfreeze (@) {
+    return 1;
+}
+
+sub rename_snapshot (@) {
+    die "xbd cannot rename snapshots\n";
+}
+
+sub volume_has_feature ($class, $scfg, $feature, $storeid, $volname, $snap = undef, @) {
+    state %features = (
+        snapshot => { current => 1, snap => 1 },
+        clone => { base => 1, snap => 1 },
+        copy => { base => 1, current => 1, snap => 1 },
+        sparseinit => { base => 1, current => 1 },
+        template => { current => 1 },
+        rename => { current => 1 },
+    );
+    my $state = length $snap ? 'snap' : ($class->parse_volname($volname))[5] ? 'base' : 'current';
+    return ($features{$feature} // {})->{$state};
+}
+
+sub activate_storage (@) {
+    return 1;
+}
+
+sub deactivate_storage (@) {
+    return 1;
+}
+
+sub activate_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
+    Xbd::Host::activate(Xbd::Names::source($storeid, $scfg, $volname, $snap));
+    return 1;
+}
+
+sub deactivate_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
+    Xbd::Host::deactivate(Xbd::Names::source($storeid, $scfg, $volname, $snap));
+    return 1;
+}
+
+# Of a VM's disks, Proxmox maps only the TPM state.
+sub map_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
+    my $source = Xbd::Names::source($storeid, $scfg, $volname, $snap);
+    my $guest = PVE::Cluster::get_vmlist()->{ids}{ ($class->parse_volname($volname))[2] };
+    Xbd::Host::activate($source);
+    return $guest && $guest->{type} eq 'qemu' ? Xbd::Host::map_file($source) : Xbd::Host::map_device($source);
+}
+
+sub unmap_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
+    Xbd::Host::unmap(Xbd::Names::source($storeid, $scfg, $volname, $snap));
+    return 1;
+}
+
+1;

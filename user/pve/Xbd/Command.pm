@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# Runs xbd and systemctl: without a shell, and without output in Proxmox's task log.
+package Xbd::Command;
+
+use v5.36;
+
+use Exporter qw(import);
+use JSON qw(decode_json);
+use PVE::Tools;
+use Time::HiRes qw(clock_gettime sleep CLOCK_MONOTONIC);
+
+our @EXPORT_OK = qw(query systemctl untaint wait_until xbd);
+
+# In seconds. Proxmox aborts a change after 60, and polls the status every 10.
+use constant { CHANGE_TIMEOUT => 45, QUERY_TIMEOUT => 8 };
+
+# Proxmox's daemons run in taint mode.
+sub untaint ($text) {
+    return ($text =~ /\A(.*)\z/s)[0];
+}
+
+my sub run ($timeout, @words) {
+    my ($output, @errors) = ('');
+    return $output if eval {
+        PVE::Tools::run_command(
+            [map { untaint($_) } @words],
+            timeout => $timeout,
+            outfunc => sub ($line) { $output .= $line },
+            errfunc => sub ($line) { push @errors, $line },
+        );
+        1;
+    };
+    push @errors, $@ =~ s/\n\z//r if !@errors || $@ !~ /exit code/;
+    die join('; ', @errors) . "\n";
+}
+
+sub xbd (@words) {
+    return decode_json(run(CHANGE_TIMEOUT, 'xbd', '--json', @words));
+}
+
+sub query (@words) {
+    return decode_json(run(QUERY_TIMEOUT, 'xbd', '--json', @words));
+}
+
+sub systemctl (@words) {
+    run(CHANGE_TIMEOUT, 'systemctl', '--quiet', @words);
+    return;
+}
+
+sub wait_until ($seconds, $holds) {
+    my $end = clock_gettime(CLOCK_MONOTONIC) + $seconds;
+    until ($holds->()) {
+        return 0 if clock_gettime(CLOCK_MONOTONIC) > $end;
+        sleep(0.05);
+    }
+    return 1;
+}
+
+1;

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# Exports, block devices and files on this host. A source is VOLUME or VOLUME@SNAPSHOT.
+# No unit is enabled: after a reboot, a host must not serve the disks of guests that have moved.
+package Xbd::Host;
+
+use v5.36;
+
+use List::Util qw(head);
+use Sys::Hostname qw(hostname);
+
+use Xbd::Command qw(query systemctl untaint wait_until xbd);
+
+use constant { STANDBYS_MAX => 16, DISCONNECT_TIMEOUT => 2, MOUNT_TIMEOUT => 10 };
+
+our $FILE_DIR = '/run/xbd-pve'; # as in xbd-pve-file@.service
+
+my sub settings () {
+    return state $settings //= query('config', 'show');
+}
+
+my sub is_snapshot ($source) {
+    return $source =~ /@/;
+}
+
+my sub unit ($source) {
+    return (is_snapshot($source) ? 'xbd-export' : 'xbd-standby') . "\@$source.service";
+}
+
+my sub file_path ($source) {
+    return "$FILE_DIR/$source/data";
+}
+
+my sub list_devices () {
+    return query('map')->@*;
+}
+
+my sub count_clients ($source) {
+    return eval { query('status', $source)->{clients} } // 0;
+}
+
+sub socket_path ($source) {
+    return untaint(settings()->{run_dir} . "/$source.nbd");
+}
+
+# The latest hosts come first, so the source of a migration stays in a full list.
+my sub name_standby ($volume) {
+    my $host = settings()->{export}{host} || hostname() =~ s/\..*//r;
+    my @hosts = query('volume', 'standby', $volume)->{standbys}->@*;
+    return if @hosts && $hosts[0] eq $host;
+    xbd('volume', 'standby', $volume, join(',', head(STANDBYS_MAX, $host, grep { $_ ne $host } @hosts)));
+    return;
+}
+
+my sub start_unit ($unit, $is_ready = sub { 1 }) {
+    return if eval {
+        systemctl('start', $unit);
+        wait_until(MOUNT_TIMEOUT, $is_ready) or die "timed out\n";
+    };
+    my $error = $@ =~ s/\n\z//r;
+    systemctl('stop', $unit); # else it retries forever
+    die "cannot start $unit ($error): see \"xbd status\" and \"journalctl -u $unit\"\n";
+}
+
+sub activate ($source) {
+    name_standby($source) if !is_snapshot($source);
+    start_unit(unit($source));
+    return;
+}
+
+# With NBD, because ublk devices cannot grow on the kernels of Proxmox VE 8 and 9.0.
+sub map_device ($source) {
+    xbd('volume', 'handover', $source) if !is_snapshot($source);
+    return untaint(xbd('map', $source, '--driver', 'nbd')->{device});
+}
+
+# A volume with a block device is never handed over, but both hosts of a migration open the TPM state.
+sub map_file ($source) {
+    start_unit("xbd-pve-file\@$source.service", sub { -f file_path($source) });
+    return file_path($source);
+}
+
+sub unmap ($source) {
+    systemctl('stop', "xbd-pve-file\@$source.service") if -d "$FILE_DIR/$source";
+    xbd('unmap', $source) if grep { $_->{volume} eq $source } list_devices();
+    return;
+}
+
+# The kernel's NBD client learns a new size only when the export restarts; its I/O waits meanwhile.
+sub grow_device ($volume, $size) {
+    return if !grep { $_->{volume} eq $volume && $_->{size} < $size } list_devices();
+    systemctl('restart', unit($volume));
+    map_device($volume);
+    return;
+}
+
+sub deactivate ($source) {
+    unmap($source);
+    if (wait_until(DISCONNECT_TIMEOUT, sub { !count_clients($source) })) {
+        systemctl('stop', unit($source));
+    } elsif (!is_snapshot($source)) { # several tasks may read a snapshot; the last one stops it
+        die "volume $source is in use: a program is connected to " . socket_path($source) . "\n";
+    }
+    return;
+}
+
+# Proxmox leaves snapshots active after it has copied them.
+sub deactivate_with_snapshots ($volume) {
+    deactivate($volume);
+    opendir(my $dir, settings()->{run_dir}) or return;
+    deactivate($_) for map { /\A(\Q$volume\E@.+)\.nbd\z/ } readdir($dir);
+    return;
+}
+
+1;

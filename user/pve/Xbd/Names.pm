@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# Maps Proxmox's names to xbd's. The results must never change: existing disks are found by them.
+package Xbd::Names;
+
+use v5.36;
+
+use Digest::SHA qw(sha256_hex);
+
+# PREFIX.DISK@SNAPSHOT has at most 63 characters, so xbd uses it unchanged for sockets and devices.
+use constant { PREFIX_MAX => 12, DISK_MAX => 29, SNAPSHOT_MAX => 20, HASH_DIGITS => 8 };
+
+# No mapped name has a dot, so this is no user's snapshot.
+use constant TEMPLATE_SNAPSHOT => 'pve.template';
+
+# A result maps to itself. Proxmox can therefore use it in place of the name that it asked for.
+sub fit ($name, $max) {
+    return $1 if length($name) <= $max && $name =~ /\A([A-Za-z0-9][A-Za-z0-9_-]*)\z/;
+    utf8::encode($name) if utf8::is_utf8($name);
+    my $start = $name =~ s/[^A-Za-z0-9_-]/_/gr =~ s/\A(?![A-Za-z0-9])/x/r;
+    return substr($start, 0, $max - HASH_DIGITS - 1) . '-' . substr(sha256_hex($name), 0, HASH_DIGITS);
+}
+
+sub prefix ($storeid, $scfg) {
+    return fit($scfg->{'xbd-prefix'} // $storeid, PREFIX_MAX) . '.';
+}
+
+sub disk ($volname) {
+    return fit($volname, DISK_MAX);
+}
+
+# Returns the guest's ID and whether the disk is a template's, or nothing if this is no disk's name.
+sub parse ($volname) {
+    my ($kind, $vmid) = $volname =~ /\A(vm|base)-([0-9]{1,9})-./s or return;
+    return ($vmid, $kind eq 'base' ? 1 : undef);
+}
+
+sub volume ($storeid, $scfg, $volname) {
+    return prefix($storeid, $scfg) . disk($volname);
+}
+
+sub snapshot ($storeid, $scfg, $volname, $snap) {
+    return volume($storeid, $scfg, $volname) . '@' . fit($snap, SNAPSHOT_MAX);
+}
+
+# What clients open. A template is read from its snapshot, which many hosts can export at once.
+sub source ($storeid, $scfg, $volname, $snap) {
+    return snapshot($storeid, $scfg, $volname, $snap) if length $snap;
+    my (undef, $is_base) = parse($volname);
+    return volume($storeid, $scfg, $volname) . ($is_base ? '@' . TEMPLATE_SNAPSHOT : '');
+}
+
+1;

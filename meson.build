@@ -72,6 +72,7 @@ subdir('user/metrics')
 subdir('user/cmd')
 subdir('user/systemd')
 subdir('user/pve')
+subdir('user/csi')
 install_data('scripts/monitoring/alerts.yml', 'scripts/monitoring/dashboard.json', 'scripts/monitoring/prometheus.yml',
     install_dir: get_option('datadir') / 'xbd/monitoring')
 if get_option('tests')

@@ -21,6 +21,10 @@ fuzz_extra = {'store': ['-fno-sanitize-coverage=trace-cmp', '-O2',
     '-Dfree=pool_free']}
 fuzz_more = {'store': files('pool.c')}
 fuzz_libs = {'stream': [config, dep_crypto]}
+if has_csi
+    fuzz_targets += {'csi': [files('fuzz_csi.c'), [csi_parser_src, csi_messages[0]], [csi_parser]]}
+    fuzz_libs += {'csi': [csi_libs]}
+endif
 
 foreach name, target : fuzz_targets
     corpus = meson.current_source_dir() / 'corpus' / name

@@ -136,6 +136,7 @@ system_tests = [
     ['lab_links_have_a_rate_and_a_delay', 'lab_links_have_a_rate_and_a_delay', []],
     ['down_leaves_nothing', 'down_leaves_nothing', []],
     ['exports_stop_before_local_stores', 'exports_stop_before_local_stores', []],
+    ['csi_exports_run_only_where_attached', 'csi_exports_run_only_where_attached', []],
     ['packages_leave_data_alone', 'packages_leave_data_alone', []],
     ['machines_come_back_after_a_power_cut', 'machines_come_back_after_a_power_cut', []],
     ['packages_are_upgraded_under_load', 'packages_are_upgraded_under_load', []],
@@ -154,6 +155,7 @@ alone_tests = [
 # Further suites, with the names of their tests.
 system_suites = {
     'full': ['packages_are_upgraded_under_load', 'a_vhost_guest_outlives_kills_and_migrations', 'volumes_share_a_disk',
+        'csi_exports_run_only_where_attached',
         'a_drain_is_steered_from_another_host', 'an_encrypted_volume_is_maintained_without_its_key',
         '59fb146_refuses_encrypted_volumes', '74a02f9_refuses_encrypted_volumes',
         'damaged_and_lost_snapshots_are_named', 'libvirt_guests_migrate',
@@ -174,7 +176,8 @@ system_suites = {
         'a_dead_daemon_is_told_from_a_dead_host', 'a_half_cut_owner_lets_go', 'a_disk_of_30_tib_works',
         'a_replica_moves_under_load', 'a_machine_migrates_while_it_writes', 'prometheus_knows_the_cluster'],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
-    'packages': ['packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
+    'packages': ['csi_exports_run_only_where_attached',
+        'packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
     'releases': ['what_was_released_keeps_working', 'what_74a02f9_released_keeps_working', 'released_commands_and_files_remain',
         'refills_work_beside_nodes_of_74a02f9', '59fb146_refuses_encrypted_volumes', '74a02f9_refuses_encrypted_volumes',
         '74a02f9_refuses_snapshots',

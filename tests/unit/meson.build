@@ -27,4 +27,7 @@ subdir('volume')
 subdir('export')
 subdir('lib')
 subdir('host')
+if has_csi
+    subdir('csi')
+endif
 subdir('scripts')

@@ -60,6 +60,14 @@ foreach kernel : ['6.1', '6.12', 'new']
 endforeach
 vm_tests += [['matrix', 'data_passes_whatever_has_the_address', 'new', 'virtio', []]]
 
+if has_csi
+    foreach t : [['full', '6.12'], ['matrix', '6.1'], ['matrix', 'new']]
+        test('kubernetes_volumes_are_mounted_' + t[1], vm_run,
+            args: ['--kernel', t[1], '--seconds', '1400', '--csi', 'kubernetes_volumes_are_mounted'],
+            env: system_env, depends: [xbd_csi, csi_python], suite: ['system', 'vm', t[0]], priority: 1, timeout: 1500)
+    endforeach
+endif
+
 foreach t : vm_tests
     test('_'.join([t[1]] + t[4] + [t[2], t[3]]), vm_run,
         args: ['--kernel', t[2]] + cards[t[3]] + [t[1]] + t[4],

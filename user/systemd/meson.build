@@ -19,7 +19,8 @@ foreach role, words : {
             'ExecStartPost=-+/bin/sh -c \'for i in 1 2 3 4 5 6 7 8 9 10; do ' + unit_paths['bindir'] +
             '/xbd map --again %i && break; sleep 1; done\''}}
     configure_file(input: 'xbd-export@.service.in', output: 'xbd-' + role + '@.service',
-        configuration: unit_paths + words + {'role': role}, install: true, install_dir: systemd_dir)
+        configuration: unit_paths + words + {'role': role, 'start_timeout': 'infinity'},
+        install: true, install_dir: systemd_dir)
 endforeach
 configure_file(input: 'prepare.in', output: 'prepare', configuration: unit_paths, install: true,
     install_dir: helper_dir, install_mode: 'rwxr-xr-x')

@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: BSD-2-Clause
+"""Repeats, error codes and bad input, for all calls that need no kernel device.
+
+Arguments: XBD-CSI DIRECTORY PID-OF-A-NODE
+"""
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+
+from client import BLOCK, MIB, SECRET, Driver, creation, file_system, pairs, wait_until
+
+program, folder, node_pid = sys.argv[1:]
+CONFIG = ["--config", folder + "/xbd.conf"]
+d = Driver([program, *CONFIG, "--state-dir", folder + "/csi", "--registration", folder + "/reg.sock"],
+           folder + "/csi.sock")
+
+
+def xbd(*words):
+    return json.loads(subprocess.check_output(["xbd", "--json", *CONFIG, *words]))
+
+
+def list_ids(**fields):
+    return [e.snapshot.snapshot_id for e in d.call("ListSnapshots", **fields).entries]
+
+
+def test_driver_describes_itself():
+    assert d.call("GetPluginInfo").name == d.call("GetInfo").name == "csi.xbd"
+    assert d.call("GetInfo").endpoint == d.socket and os.stat(folder + "/reg.sock").st_mode & 0o777 == 0o600
+    assert d.call("GetPluginCapabilities").capabilities[1].volume_expansion.value == 1
+    assert d.call("Probe").ready.value == 1
+    assert d.call("NodeGetInfo").id == "xbd/worker1"
+    d.refuses("UNIMPLEMENTED", "ListVolumes")
+
+
+def test_capacity_counts_replicas():
+    free = [node["free"] for node in xbd("df")["nodes"]]
+    assert d.call("GetCapacity").value == min(free)
+    assert d.call("GetCapacity", parameters=pairs(replicas=1)).value == sum(free)
+    assert d.call("GetCapacity", parameters=pairs(replicas=4)).value == 0
+
+
+def test_bad_requests_create_nothing():
+    for fields in (creation(""), {"name": "v"}, creation("v", -1), creation("a\0b"), creation("v" * 5000),
+                   creation("v", capability=file_system(mode=5)), creation("v", capability=file_system("../sh")),
+                   creation("v", parameters=pairs(replicas="1 --thin")), creation("v", parameters=pairs(color=1)),
+                   creation("v", parameters=pairs(encrypted="true")),
+                   creation("v", parameters=pairs(replicas=1, mode="in-sync"))):
+        d.refuses("INVALID_ARGUMENT", "CreateVolume", **fields)
+    d.refuses("INVALID_ARGUMENT", "CreateVolume", raw=b"\x0a\x7fshort")
+    d.refuses("RESOURCE_EXHAUSTED", "CreateVolume", raw=bytes(MIB))
+    d.refuses("OUT_OF_RANGE", "CreateVolume", **creation("v", 1 << 40))
+    d.refuses("NOT_FOUND", "CreateVolume", **creation("v", volume_content_source={"snapshot": {"id": "a@b"}}))
+    d.refuses("NOT_FOUND", "CreateVolume", **creation("v", volume_content_source={"volume": {"id": "a"}}))
+    assert not xbd("volume", "list")["volumes"]
+
+
+def test_names_stay_data():
+    for name in (f"$(touch {folder}/injected); ü", "--help", "x" * 128):
+        volume = d.twice("CreateVolume", **creation(name)).volume.volume_id
+        assert [v["name"] for v in xbd("volume", "list")["volumes"]] == [volume]
+        d.twice("DeleteVolume", id=volume)
+    d.call("DeleteVolume", id="--help")
+    d.refuses("NOT_FOUND", "ControllerGetVolume", id="--help")
+    assert not os.path.exists(folder + "/injected")
+
+
+def test_parameters_reach_the_volume():
+    wanted = {"replicas": 2, "thin": "true", "encrypted": "true", "maxIops": 500, "maxBandwidth": "10M"}
+    request = creation("secret", (1 << 30) + 1, parameters=pairs(**wanted), secrets=SECRET)
+    assert d.twice("CreateVolume", **request).volume.capacity_bytes == (1 << 30) + 4096
+    v = xbd("volume", "info", "secret")
+    assert (v["replicas"], v["thin"], v["encrypted"]) == (2, True, True)
+    assert (v["limits"]["iops"], v["limits"]["bandwidth"]) == (500, 10 * MIB)
+    assert not os.listdir(folder + "/csi/keys")
+    for change in ({"replicas": 3}, {"encrypted": "false"}, {"maxIops": 9}, {"thin": "false"}):
+        d.refuses("ALREADY_EXISTS", "CreateVolume", **request | {"parameters": pairs(**wanted | change)})
+    d.refuses("ALREADY_EXISTS", "CreateVolume", "size", **request | creation("secret", 2 << 30))
+    d.refuses("INVALID_ARGUMENT", "CreateVolume", "encrypted",
+              **creation("plain", 0, volume_content_source={"volume": {"id": "secret"}}))
+
+
+def test_volume_is_attached_to_one_node():
+    def is_attached():
+        return subprocess.call([program, *CONFIG, "--is-attached", "a"])
+
+    d.call("CreateVolume", **creation("a"))
+    here, there = ({"volume_id": "a", "node_id": "xbd/" + host} for host in ("worker1", "worker2"))
+    d.refuses("NOT_FOUND", "ControllerPublishVolume", volume_id="a", node_id="other", volume_capability=BLOCK)
+    d.twice("ControllerPublishVolume", **here, volume_capability=BLOCK)
+    d.refuses("FAILED_PRECONDITION", "ControllerPublishVolume", "worker1", **there, volume_capability=BLOCK)
+    d.refuses("FAILED_PRECONDITION", "DeleteVolume", id="a")
+    d.call("ControllerUnpublishVolume", **there)
+    assert is_attached() == 0
+    d.twice("ControllerUnpublishVolume", **here)
+    d.call("ControllerPublishVolume", **there, volume_capability=BLOCK)
+    assert is_attached() == 1
+    d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "worker2", volume_id="a", staging_target_path=folder,
+              volume_capability=BLOCK)
+    d.call("ControllerUnpublishVolume", volume_id="a")
+
+
+def test_volumes_only_grow():
+    grow = {"volume_id": "a", "capacity_range": {"required_bytes": 16 * MIB}}
+    assert d.twice("ControllerExpandVolume", **grow).capacity_bytes == 16 * MIB
+    assert d.call("ControllerExpandVolume", volume_id="a", capacity_range={"required_bytes": 1}).capacity_bytes == 16 * MIB
+    d.refuses("OUT_OF_RANGE", "ControllerExpandVolume", volume_id="a", capacity_range={"limit_bytes": MIB})
+    assert d.call("ValidateVolumeCapabilities", volume_id="a", volume_capabilities=[BLOCK]).HasField("confirmed")
+    assert "one node" in d.call("ValidateVolumeCapabilities", volume_id="a",
+                                volume_capabilities=[file_system(mode=5)]).message
+
+
+def test_snapshots_and_clones():
+    s = d.twice("CreateSnapshot", source_volume_id="a", name="s1").snapshot
+    assert s.ready_to_use and s.size_bytes == 16 * MIB and abs(s.creation_time.value - time.time()) < 600
+    d.refuses("ALREADY_EXISTS", "CreateSnapshot", source_volume_id="secret", name="s1")
+    d.refuses("NOT_FOUND", "CreateSnapshot", source_volume_id="none", name="s2")
+    d.refuses("FAILED_PRECONDITION", "DeleteVolume", "s1", id="a")
+    restore = creation("b", volume_content_source={"snapshot": {"id": s.snapshot_id}})
+    d.refuses("OUT_OF_RANGE", "CreateVolume", **restore | {"capacity_range": {"limit_bytes": MIB}})
+    assert d.twice("CreateVolume", **restore).volume.capacity_bytes == 16 * MIB
+    d.refuses("ALREADY_EXISTS", "CreateVolume", "source", **creation("b"))
+    d.twice("CreateVolume", **creation("c", 32 * MIB, volume_content_source={"volume": {"id": "b"}}))
+    assert not xbd("snapshot", "list", "b")["snapshots"]
+    d.call("CreateSnapshot", source_volume_id="c", name="s2")
+    page = d.call("ListSnapshots", max_entries=1)
+    assert list_ids(max_entries=1) + list_ids(starting_token=page.next_token) == ["a@s1", "c@s2"]
+    assert list_ids(snapshot_id="c@s2") == list_ids(source_volume_id="c") == ["c@s2"]
+    assert not list_ids(snapshot_id="c@s1") + list_ids(source_volume_id="none")
+    d.refuses("ABORTED", "ListSnapshots", starting_token="x")
+    d.twice("DeleteSnapshot", id="a@s1")
+    d.call("CreateVolume", **restore)
+
+
+def test_interrupted_call_is_completed_by_its_repetition():
+    os.kill(int(node_pid), signal.SIGSTOP)
+    calls = [d.begin("CreateVolume", **creation("slow")) for _ in range(2)]
+    wait_until(lambda: any(call.done() for call in calls))
+    assert [call.code().name for call in calls if call.done()] == ["ABORTED"]
+    assert d.call("Probe").ready.value == 1
+    d.kill()
+    os.kill(int(node_pid), signal.SIGCONT)
+    d.start()
+    d.call("CreateVolume", **creation("slow"))
+    assert not d.call("ControllerGetVolume", id="slow").status.volume_condition.abnormal
+
+
+def test_condition_reports_a_missing_replica():
+    os.kill(int(node_pid), signal.SIGKILL)
+    condition = d.call("ControllerGetVolume", id="slow").status.volume_condition
+    assert condition.abnormal and "n3" in condition.message, condition
+
+
+try:
+    for test in [f for name, f in globals().items() if name.startswith("test_")]:
+        began = time.monotonic()
+        test()
+        print(f"{test.__name__}: {time.monotonic() - began:.1f} s", flush=True)
+finally:
+    d.kill()

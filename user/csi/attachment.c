@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "csi/attachment.h"
+
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "csi/volumes.h"
+#include "device/device.h"
+#include "io/clock.h"
+
+#define UBLK_GROWS_SINCE "6.16"
+#define GROW_TIMEOUT_MS	 10000
+#define GROW_BACKOFF_MS	 250
+
+struct block_device attachment_find(const char *id)
+{
+	struct block_device d = {0};
+	struct mapped_device mapped;
+	struct stat st;
+
+	if (!name_is_valid(id) || !device_list(id, &mapped, 1))
+		return d;
+	snprintf(d.path, sizeof(d.path), "/dev/%s", mapped.name);
+	d.number = stat(d.path, &st) ? 0 : st.st_rdev;
+	d.size = (int64_t)mapped.size;
+	d.is_ublk = mapped.is_ublk;
+	return d;
+}
+
+static int control_unit(struct call *c, const char *verb, const char *id)
+{
+	char unit[XBD_NAME_MAX + 32];
+	int code;
+
+	snprintf(unit, sizeof(unit), "xbd-csi-export@%s.service", id);
+	code = run_program(c, RUN_TIMEOUT_S, WORDS("systemctl", verb, unit));
+	return code ? FAIL(c, code, "%s; see \"journalctl -u %s\" on the node", c->why, unit) : 0;
+}
+
+static int map_volume(struct call *c, const char *id, struct block_device *d)
+{
+	struct utsname kernel;
+	bool ublk_grows = !uname(&kernel) && strverscmp(kernel.release, UBLK_GROWS_SINCE) >= 0;
+	int code = run_xbd(c, NULL, WORDS("map", id, ublk_grows ? NULL : "--driver", "nbd"));
+
+	*d = attachment_find(id);
+	return code ?: d->number ? GRPC_OK : FAIL(c, GRPC_INTERNAL, "volume %s has no device", id);
+}
+
+/*
+ * The attachment is checked again once the device exists. A node that is attached later then also
+ * opens the volume later, which fences this device for good.
+ */
+int attachment_open(struct call *c, const char *id, struct block_device *d)
+{
+	return control_unit(c, "start", id) ?: map_volume(c, id, d) ?: host_check_attached(c, id);
+}
+
+int attachment_set_read_only(struct call *c, const struct block_device *d, bool is_read_only)
+{
+	int fd = open(d->path, O_RDONLY | O_CLOEXEC), flag = is_read_only;
+	int code = fd < 0 || ioctl(fd, BLKROSET, &flag)
+			   ? call_fail_errno(c, "set the access mode of", d->path)
+			   : GRPC_OK;
+
+	if (fd >= 0)
+		close(fd);
+	return code;
+}
+
+static int unmap_volume(struct call *c, const char *id, const struct block_device *d)
+{
+	/* The flag would pass to the next volume that gets this device. */
+	int code = attachment_set_read_only(c, d, false) ?: run_xbd(c, NULL, WORDS("unmap", id));
+	struct call check = {.settings = c->settings};
+	int attached = code ? host_check_attached(&check, id) : GRPC_OK;
+
+	/* A node that has lost the volume cannot flush, and must not. */
+	if (attached == GRPC_FAILED_PRECONDITION || attached == GRPC_NOT_FOUND)
+		return run_xbd(c, NULL, WORDS("unmap", id, "--force"));
+	return code;
+}
+
+int attachment_close(struct call *c, const char *id)
+{
+	struct block_device d = attachment_find(id);
+
+	return (d.number ? unmap_volume(c, id, &d) : GRPC_OK) ?: control_unit(c, "stop", id);
+}
+
+int attachment_grow(struct call *c, const char *id, int64_t size, struct block_device *d)
+{
+	int64_t deadline;
+	int code;
+
+	if (d->size >= size)
+		return GRPC_OK;
+	/* An NBD connection keeps the size that it started with. I/O waits during the restart. */
+	code = d->is_ublk ? GRPC_OK : control_unit(c, "restart", id);
+	for (deadline = clock_now_ms() + GROW_TIMEOUT_MS; !code; clock_sleep_ms(GROW_BACKOFF_MS)) {
+		if (!attachment_find(id).number)
+			return FAIL(c, GRPC_FAILED_PRECONDITION, "this node has lost volume %s",
+				    id);
+		code = map_volume(c, id, d);
+		if (d->size >= size)
+			break;
+		if (!code && clock_now_ms() > deadline)
+			code = FAIL(c, GRPC_UNAVAILABLE, "the export of %s has its old size still",
+				    id);
+	}
+	return code;
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * A volume's export and block device on this host. The export is the host's unit
+ * xbd-csi-export@VOLUME, so it does not depend on the driver.
+ */
+#ifndef XBD_CSI_ATTACHMENT_H
+#define XBD_CSI_ATTACHMENT_H
+
+#include "csi/call.h"
+
+struct block_device {
+	dev_t number; /* 0 = the volume is not mapped */
+	int64_t size;
+	bool is_ublk;
+	char path[32];
+};
+
+struct block_device attachment_find(const char *id);
+/* Fences the previous owner, and maps the volume. */
+int attachment_open(struct call *c, const char *id, struct block_device *d);
+int attachment_close(struct call *c, const char *id);
+/* Makes the device at least this large, while it is in use. */
+int attachment_grow(struct call *c, const char *id, int64_t size, struct block_device *d);
+int attachment_set_read_only(struct call *c, const struct block_device *d, bool is_read_only);
+
+#endif

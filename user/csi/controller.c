@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The controller's methods for existing volumes, and capacity. */
+#include "csi/methods.h"
+#include "csi/parameters.h"
+#include "csi/volumes.h"
+
+static int lock_volume(struct call *c, const char *id, json_t **info)
+{
+	*info = NULL;
+	return REQUIRE(c, *id, "volume_id")
+		       ?: call_lock(c, "controller", id)
+		       ?: volume_get(c, id, info);
+}
+
+/* Removes what abandoned clones have left; any other snapshot keeps the volume. */
+static int release_snapshots(struct call *c, const char *id)
+{
+	json_t *list;
+	int code = snapshots_get(c, id, &list);
+
+	for (size_t i = 0; !code && i < json_array_size(list); i++) {
+		const char *name = get_text(json_array_get(list, i), "name");
+
+		code = name_is_clone_source(name)
+			       ? snapshot_remove(c, id, name)
+			       : FAIL(c, GRPC_FAILED_PRECONDITION,
+				      "volume %s has the snapshot %s: delete that first", id, name);
+	}
+	return code;
+}
+
+int controller_delete(struct call *c)
+{
+	const char *id = ((const Csi__Id *)c->request)->id;
+	json_t *info;
+	int code = lock_volume(c, id, &info);
+
+	if (!code && *volume_attached_host(info))
+		return FAIL(c, GRPC_FAILED_PRECONDITION, "volume %s is attached to node %s", id,
+			    volume_attached_host(info));
+	if (!code &&
+	    (*get_text(info, "owner") || !strcmp(get_text(info, "state"), "open elsewhere")))
+		return FAIL(c, GRPC_FAILED_PRECONDITION,
+			    "volume %s is still exported: see \"xbd volume info %s\"", id, id);
+	code = code ?: release_snapshots(c, id);
+	/* An interrupted deletion has no snapshots to list, and xbd checks for them too. */
+	if (info && (!code || code == GRPC_UNAVAILABLE))
+		code = run_xbd(c, NULL, WORDS("volume", "delete", id));
+	return code == GRPC_NOT_FOUND ? GRPC_OK : code;
+}
+
+/* NULL if no instance of the driver can have reported this ID. */
+static const char *parse_node_id(const char *id)
+{
+	size_t n = strlen(NODE_ID_PREFIX);
+
+	return !strncmp(id, NODE_ID_PREFIX, n) && name_is_valid(id + n) ? id + n : NULL;
+}
+
+int controller_attach(struct call *c)
+{
+	const Csi__Attach *r = c->request;
+	const char *host = parse_node_id(r->node_id), *attached;
+	json_t *info = NULL;
+	int code = REQUIRE(c, *r->node_id, "node_id")
+			   ?: capability_check(c, r->volume_capability)
+			   ?: lock_volume(c, r->volume_id, &info);
+
+	if (code)
+		return code;
+	if (!host)
+		return FAIL(c, GRPC_NOT_FOUND, "no node \"%s\"", r->node_id);
+	attached = volume_attached_host(info);
+	if (*attached && strcmp(attached, host))
+		return FAIL(c, GRPC_FAILED_PRECONDITION,
+			    "volume %s is attached to node " NODE_ID_PREFIX "%s", r->volume_id,
+			    attached);
+	return run_xbd(c, NULL, WORDS("volume", "standby", r->volume_id, host));
+}
+
+int controller_detach(struct call *c)
+{
+	const Csi__Detach *r = c->request;
+	const char *host = parse_node_id(r->node_id);
+	json_t *info;
+	int code = lock_volume(c, r->volume_id, &info);
+
+	if (!code && (!*r->node_id || (host && !strcmp(host, volume_attached_host(info)))))
+		code = run_xbd(c, NULL, WORDS("volume", "standby", r->volume_id, "--none"));
+	return code == GRPC_NOT_FOUND ? GRPC_OK : code;
+}
+
+/* Parameters are not confirmed, which tells the caller that they were not checked. */
+int controller_validate(struct call *c)
+{
+	const Csi__Validate *r = c->request;
+	Csi__ValidateReply reply = CSI__VALIDATE_REPLY__INIT;
+	Csi__Confirmed confirmed = CSI__CONFIRMED__INIT;
+	json_t *info;
+	int code = REQUIRE(c, *r->volume_id, "volume_id")
+			   ?: REQUIRE(c, r->n_volume_capabilities, "volume_capabilities")
+			   ?: volume_get(c, r->volume_id, &info);
+
+	if (code)
+		return code;
+	confirmed.volume_capabilities = r->volume_capabilities;
+	confirmed.n_volume_capabilities = r->n_volume_capabilities;
+	if (capabilities_check(c, r->volume_capabilities, r->n_volume_capabilities))
+		reply.message = c->why;
+	else
+		reply.confirmed = &confirmed;
+	return call_reply(c, &reply.base);
+}
+
+/* A store holds at most one replica of a block, so space beyond `size` on it does not count. */
+static bool has_room(const json_t *stores, int64_t size, int64_t replicas)
+{
+	int64_t usable = 0;
+
+	for (size_t i = 0; i < json_array_size(stores); i++) {
+		int64_t free_bytes = get_number(json_array_get(stores, i), "free");
+
+		usable += free_bytes < size ? free_bytes : size;
+	}
+	return usable / replicas >= size;
+}
+
+int controller_get_capacity(struct call *c)
+{
+	const Csi__Capacity *r = c->request;
+	Csi__Number reply = CSI__NUMBER__INIT;
+	struct parameters p;
+	json_t *df = NULL;
+	int code = parameters_parse(c, r->parameters, r->n_parameters, &p)
+			   ?: run_xbd(c, &df, WORDS("df"));
+
+	if (code)
+		return code;
+	if (capabilities_check(c, r->volume_capabilities, r->n_volume_capabilities))
+		return call_reply(c, &reply.base);
+	for (int64_t step = 1ll << 56; step >= (int64_t)XBD_BLOCK_SIZE; step /= 2)
+		if (has_room(json_object_get(df, "nodes"), reply.value + step,
+			     (int64_t)p.replicas ?: DEFAULT_REPLICAS))
+			reply.value += step;
+	return call_reply(c, &reply.base);
+}
+
+int controller_expand(struct call *c)
+{
+	const Csi__Expand *r = c->request;
+	Csi__ExpandReply reply = CSI__EXPAND_REPLY__INIT;
+	json_t *info = NULL;
+	char size[24];
+	int code = REQUIRE(c, r->capacity_range, "capacity_range")
+			   ?: lock_volume(c, r->volume_id, &info)
+			   ?: range_choose(c, r->capacity_range, get_number(info, "size"),
+					   &reply.capacity_bytes);
+
+	if (code)
+		return code;
+	snprintf(size, sizeof(size), "%lld", (long long)reply.capacity_bytes);
+	reply.node_expansion_required = true;
+	return run_xbd(c, NULL,
+		       WORDS("volume", "resize", r->volume_id, "--size", size,
+			     get_flag(info, "thin") ? "--thin" : NULL))
+		       ?: call_reply(c, &reply.base);
+}
+
+int controller_get_volume(struct call *c)
+{
+	char *id = ((const Csi__Id *)c->request)->id;
+	Csi__VolumeStatus status = CSI__VOLUME_STATUS__INIT;
+	Csi__VolumeReply reply = CSI__VOLUME_REPLY__INIT;
+	Csi__Volume volume = CSI__VOLUME__INIT;
+	Csi__Condition condition;
+	json_t *info = NULL;
+	int code = REQUIRE(c, *id, "volume_id") ?: volume_get(c, id, &info);
+
+	if (code)
+		return code;
+	condition = volume_condition(info);
+	status.volume_condition = &condition;
+	volume.volume_id = id;
+	volume.capacity_bytes = get_number(info, "size");
+	reply.volume = &volume;
+	reply.status = &status;
+	return call_reply(c, &reply.base);
+}

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "csi/run.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+
+#define XBD_EXIT_USAGE 2
+
+/* xbd has one exit status for all failures, so its messages select the code. */
+static const struct {
+	const char *text;
+	enum grpc_code code;
+} xbd_errors[] = {
+	{": no volume \"", GRPC_NOT_FOUND},
+	{": no snapshot ", GRPC_NOT_FOUND},
+	{" already exists", GRPC_ALREADY_EXISTS},
+	{"use --thin", GRPC_OUT_OF_RANGE},
+	{"stop the export", GRPC_FAILED_PRECONDITION},
+	{" is in use", GRPC_FAILED_PRECONDITION},
+};
+
+static int spawn(const char *const *words, int out, int errors, pid_t *pid)
+{
+	posix_spawn_file_actions_t files;
+	int err = posix_spawn_file_actions_init(&files);
+
+	if (err)
+		return err;
+	err = posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO)
+		      ?: posix_spawn_file_actions_adddup2(&files, errors, STDERR_FILENO)
+		      ?: posix_spawnp(pid, words[0], &files, NULL, (char *const *)words, environ);
+	posix_spawn_file_actions_destroy(&files);
+	return err;
+}
+
+static void interrupt_wait(int signo)
+{
+}
+
+/* Returns false after the timeout. */
+static bool await_exit(pid_t pid, int timeout_s, int *status)
+{
+	const struct sigaction action = {.sa_handler = interrupt_wait};
+	bool has_ended;
+
+	sigaction(SIGALRM, &action, NULL);
+	alarm((unsigned)timeout_s);
+	has_ended = waitpid(pid, status, 0) == pid;
+	alarm(0);
+	if (!has_ended)
+		kill(pid, SIGKILL);
+	return has_ended;
+}
+
+/* The end of the output has the error; notes precede it. */
+static void read_errors(struct call *c, const char *program, int fd)
+{
+	char text[GRPC_ERROR_MAX - 64];
+	off_t skip = lseek(fd, 0, SEEK_END) - (off_t)sizeof(text) + 1;
+	ssize_t n = pread(fd, text, sizeof(text) - 1, skip > 0 ? skip : 0);
+
+	while (n > 0 && text[n - 1] == '\n')
+		n--;
+	text[n > 0 ? n : 0] = 0;
+	call_explain(c, "%s failed: %s", program, text);
+}
+
+static int run(struct call *c, int timeout_s, const char *const *words, json_t **result,
+	       int *status)
+{
+	int out = memfd_create("stdout", MFD_CLOEXEC), errors = memfd_create("stderr", MFD_CLOEXEC);
+	int code = GRPC_INTERNAL;
+	pid_t pid = 0;
+	int err = out < 0 || errors < 0 ? errno : spawn(words, out, errors, &pid);
+
+	if (err || !pid)
+		call_explain(c, "cannot run %s: %s", words[0], strerror(err));
+	else if (!await_exit(pid, timeout_s, status))
+		code = FAIL(c, GRPC_DEADLINE_EXCEEDED, "%s did not finish within %d s", words[0],
+			    timeout_s);
+	else if (*status)
+		read_errors(c, words[0], errors);
+	else
+		code = GRPC_OK;
+	if (result)
+		*result = out < 0 || lseek(out, 0, SEEK_SET) ? NULL : json_loadfd(out, 0, NULL);
+	if (out >= 0)
+		close(out);
+	if (errors >= 0)
+		close(errors);
+	return code;
+}
+
+int run_program(struct call *c, int timeout_s, const char *const *words)
+{
+	int status;
+
+	return run(c, timeout_s, words, NULL, &status);
+}
+
+int run_xbd(struct call *c, json_t **result, const char *const *words)
+{
+	const char *all[WORDS_MAX + 5] = {"xbd", "--json"};
+	int code, status = 0;
+	unsigned n = 2;
+
+	if (c->settings->config) {
+		all[n++] = "--config";
+		all[n++] = c->settings->config;
+	}
+	for (; *words; words++) {
+		XBD_ASSERT(n + 1 < COUNT(all));
+		all[n++] = *words;
+	}
+	code = run(c, RUN_TIMEOUT_S, all, result, &status);
+	if (!code && result && !*result)
+		return FAIL(c, GRPC_INTERNAL, "xbd printed no JSON");
+	if (code != GRPC_INTERNAL || !status)
+		return code;
+	if (WIFEXITED(status) && WEXITSTATUS(status) == XBD_EXIT_USAGE)
+		return GRPC_INVALID_ARGUMENT;
+	for (size_t i = 0; i < COUNT(xbd_errors); i++)
+		if (strstr(strrchr(c->why, '\n') ?: c->why, xbd_errors[i].text))
+			return xbd_errors[i].code;
+	return GRPC_UNAVAILABLE;
+}
+
+const char *get_text(const json_t *object, const char *key)
+{
+	return json_string_value(json_object_get(object, key)) ?: "";
+}
+
+int64_t get_number(const json_t *object, const char *key)
+{
+	return json_integer_value(json_object_get(object, key));
+}
+
+bool get_flag(const json_t *object, const char *key)
+{
+	return json_is_true(json_object_get(object, key));
+}

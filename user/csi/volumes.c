@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "csi/volumes.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "config/paths.h"
+#include "io/file.h"
+
+#define KEY_MIN 32u
+
+static int check_id(struct call *c, const char *id)
+{
+	return name_is_valid(id) ? GRPC_OK : FAIL(c, GRPC_NOT_FOUND, "no volume \"%s\"", id);
+}
+
+int volume_get(struct call *c, const char *id, json_t **info)
+{
+	*info = NULL;
+	return check_id(c, id) ?: run_xbd(c, info, WORDS("volume", "info", id));
+}
+
+const char *volume_attached_host(const json_t *info)
+{
+	return json_string_value(json_array_get(json_object_get(info, "standbys"), 0)) ?: "";
+}
+
+Csi__Condition volume_condition(const json_t *info)
+{
+	const char *warning =
+		get_text(json_array_get(json_object_get(info, "warnings"), 0), "text");
+	Csi__Condition condition = CSI__CONDITION__INIT;
+
+	condition.abnormal = get_number(info, "copies") < get_number(info, "replicas") ||
+			     !strcmp(get_text(info, "health"), "down");
+	if (!condition.abnormal)
+		condition.message = "all replicas are in sync";
+	else
+		condition.message =
+			*warning ? (char *)warning : "replicas are missing: see xbd status";
+	return condition;
+}
+
+int snapshots_get(struct call *c, const char *volume, json_t **list)
+{
+	json_t *result = NULL;
+	int code = check_id(c, volume) ?: run_xbd(c, &result, WORDS("snapshot", "list", volume));
+
+	*list = json_object_get(result, "snapshots");
+	return code;
+}
+
+json_t *snapshots_find(const json_t *list, const char *name)
+{
+	for (size_t i = 0; i < json_array_size(list); i++)
+		if (!strcmp(get_text(json_array_get(list, i), "name"), name))
+			return json_array_get(list, i);
+	return NULL;
+}
+
+int snapshot_remove(struct call *c, const char *volume, const char *name)
+{
+	char id[SNAPSHOT_ID_MAX];
+	int code;
+
+	snprintf(id, sizeof(id), "%s@%s", volume, name);
+	code = run_xbd(c, NULL, WORDS("snapshot", "delete", id));
+	return code == GRPC_NOT_FOUND ? GRPC_OK : code;
+}
+
+int host_get_name(struct call *c, struct name *host)
+{
+	char system_name[HOST_NAME_MAX + 1] = "";
+	const char *name;
+	json_t *config;
+	int code = run_xbd(c, &config, WORDS("config", "show"));
+
+	if (code)
+		return code;
+	if (gethostname(system_name, sizeof(system_name) - 1))
+		return call_fail_errno(c, "get", "the host name");
+	system_name[strcspn(system_name, ".")] = 0;
+	name = get_text(json_object_get(config, "export"), "host");
+	*host = name_map(*name ? name : system_name);
+	return GRPC_OK;
+}
+
+int host_check_attached(struct call *c, const char *id)
+{
+	struct name host = {""};
+	json_t *info = NULL;
+	int code = check_id(c, id)
+			   ?: host_get_name(c, &host)
+			   ?: run_xbd(c, &info, WORDS("volume", "standby", id));
+	const char *attached = volume_attached_host(info);
+
+	if (code || !strcmp(attached, host.text))
+		return code;
+	return FAIL(c, GRPC_FAILED_PRECONDITION,
+		    "volume %s is attached to %s, not to this node, %s", id,
+		    *attached ? attached : "no node", host.text);
+}
+
+void key_path(const struct call *c, const char *name, char path[PATH_MAX])
+{
+	snprintf(path, PATH_MAX, "%s/keys/%s", c->settings->state_dir, name);
+}
+
+int key_store(struct call *c, Csi__Pair *const *secrets, size_t n, const char *name)
+{
+	const char *key = "";
+	char path[PATH_MAX];
+	struct new_file file;
+	int err;
+
+	for (size_t i = 0; i < n; i++)
+		key = strcmp(secrets[i]->key, "key") ? key : secrets[i]->value;
+	if (strlen(key) < KEY_MIN)
+		return FAIL(
+			c, GRPC_INVALID_ARGUMENT,
+			"an encrypted volume needs a secret with the entry \"key\", of at least "
+			"%u characters: see xbd-csi(8)",
+			KEY_MIN);
+	key_path(c, name, path);
+	err = path_make_dir_of(path) ?: file_begin(&file, AT_FDCWD, path, NULL, 0600);
+	if (!err) {
+		fputs(key, file.out);
+		err = file_commit(&file, FILE_NO_SYNC);
+	}
+	return err ? FAIL(c, GRPC_INTERNAL, "cannot write %s: %s", path, strerror(-err)) : GRPC_OK;
+}
+
+void key_remove(const struct call *c, const char *name)
+{
+	char path[PATH_MAX];
+
+	key_path(c, name, path);
+	unlink(path);
+}

@@ -22,7 +22,7 @@ def expect(got, wanted, what):
 class Host:
     def __init__(self, directory, storage="tank", settings=None):
         self.directory, self.storage, self.settings = directory, storage, settings or {}
-        self.env = {**os.environ, "PVE_DIR": directory, "PATH": f"{HERE}/bin:/usr/bin:/bin"}
+        self.env = {**os.environ, "PVE_DIR": directory, "PATH": f"{HERE}/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
 
     def run(self, *words):
         return subprocess.run(words, env=self.env, check=True, stdout=subprocess.PIPE, text=True).stdout
@@ -65,6 +65,9 @@ class Host:
                       key=lambda unit: "file" not in unit)
 
     def stop_units(self):
+        for file in glob.glob(f"{self.directory}/files/*/data"):
+            for device in self.run("losetup", "-nO", "NAME", "-j", file).split():
+                self.run("losetup", "--detach", device)
         for unit in self.list_units():
             self.run("systemctl", "--quiet", "stop", unit)
 

@@ -151,15 +151,16 @@ def migration():
 
 
 def tpm_state():
-    """swtpm maps its file, on both hosts during a migration."""
+    """swtpm maps its device, on both hosts during a migration."""
     disk = one.call("alloc_image", 100, "raw", None, 4096)
-    with open(one.call("map_volume", disk), "r+b") as source, mmap.mmap(source.fileno(), 0) as before:
+    with open(one.call("map_volume", disk), "r+b") as source, mmap.mmap(source.fileno(), 4096) as before:
         before[:5] = b"first"
         before.flush()
-        with open(two.call("map_volume", disk), "r+b") as target, mmap.mmap(target.fileno(), 0) as after:
+        with open(two.call("map_volume", disk), "r+b") as target, mmap.mmap(target.fileno(), 4096) as after:
             expect(after[:5], b"first", "state on the target")
             after[:5] = b"later"
             after.flush()
+            before.flush()
     for host in one, two:
         host.call("deactivate_volume", disk)
     with open(one.call("map_volume", disk), "rb") as file:

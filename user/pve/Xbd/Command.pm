@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# Runs xbd and systemctl: without a shell, and without output in Proxmox's task log.
+# Runs programs: without a shell, and without output in Proxmox's task log.
 package Xbd::Command;
 
 use v5.36;
@@ -9,7 +9,7 @@ use JSON qw(decode_json);
 use PVE::Tools;
 use Time::HiRes qw(clock_gettime sleep CLOCK_MONOTONIC);
 
-our @EXPORT_OK = qw(query systemctl untaint wait_until xbd);
+our @EXPORT_OK = qw(losetup query systemctl untaint wait_until xbd);
 
 # In seconds. Proxmox aborts a change after 60, and polls the status every 10.
 use constant { CHANGE_TIMEOUT => 45, QUERY_TIMEOUT => 8 };
@@ -25,7 +25,7 @@ my sub run ($timeout, @words) {
         PVE::Tools::run_command(
             [map { untaint($_) } @words],
             timeout => $timeout,
-            outfunc => sub ($line) { $output .= $line },
+            outfunc => sub ($line) { $output .= "$line\n" },
             errfunc => sub ($line) { push @errors, $line },
         );
         1;
@@ -45,6 +45,10 @@ sub query (@words) {
 sub systemctl (@words) {
     run(CHANGE_TIMEOUT, 'systemctl', '--quiet', @words);
     return;
+}
+
+sub losetup (@words) {
+    return map { untaint($_) } split(' ', run(CHANGE_TIMEOUT, 'losetup', @words));
 }
 
 sub wait_until ($seconds, $holds) {

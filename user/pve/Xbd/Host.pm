@@ -8,7 +8,7 @@ use v5.36;
 use List::Util qw(head);
 use Sys::Hostname qw(hostname);
 
-use Xbd::Command qw(query systemctl untaint wait_until xbd);
+use Xbd::Command qw(losetup query systemctl untaint wait_until xbd);
 
 use constant { STANDBYS_MAX => 16, DISCONNECT_TIMEOUT => 2, MOUNT_TIMEOUT => 10 };
 
@@ -32,6 +32,10 @@ my sub file_path ($source) {
 
 my sub list_devices () {
     return query('map')->@*;
+}
+
+my sub list_loop_devices ($source) {
+    return losetup('--noheadings', '--output', 'NAME', '--associated', file_path($source));
 }
 
 my sub count_clients ($source) {
@@ -73,14 +77,18 @@ sub map_device ($source) {
     return untaint(xbd('map', $source, '--driver', 'nbd')->{device});
 }
 
-# A volume with a block device is never handed over, but both hosts of a migration open the TPM state.
-sub map_file ($source) {
+# A volume of "xbd map" is never handed over, but both hosts of a migration open the TPM state.
+# The file alone would not do: swtpm_setup deletes a regular file to clear it.
+sub map_loop_device ($source) {
     start_unit("xbd-pve-file\@$source.service", sub { -f file_path($source) });
-    return file_path($source);
+    return (list_loop_devices($source))[0] // (losetup('--find', '--show', file_path($source)))[0];
 }
 
 sub unmap ($source) {
-    systemctl('stop', "xbd-pve-file\@$source.service") if -d "$FILE_DIR/$source";
+    if (-d "$FILE_DIR/$source") {
+        losetup('--detach', $_) for list_loop_devices($source);
+        systemctl('stop', "xbd-pve-file\@$source.service");
+    }
     xbd('unmap', $source) if grep { $_->{volume} eq $source } list_devices();
     return;
 }

@@ -304,7 +304,8 @@ sub map_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
     my $source = Xbd::Names::source($storeid, $scfg, $volname, $snap);
     my $guest = PVE::Cluster::get_vmlist()->{ids}{ ($class->parse_volname($volname))[2] };
     Xbd::Host::activate($source);
-    return $guest && $guest->{type} eq 'qemu' ? Xbd::Host::map_file($source) : Xbd::Host::map_device($source);
+    return Xbd::Host::map_loop_device($source) if $guest && $guest->{type} eq 'qemu';
+    return Xbd::Host::map_device($source);
 }
 
 sub unmap_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {

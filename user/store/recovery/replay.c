@@ -370,7 +370,8 @@ static bool replay_records(struct store *st, const struct fmt_journal *b)
 		const struct fmt_record *rec =
 			(const struct fmt_record *)((const uint8_t *)b + r->offset);
 
-		if (r->offset + sizeof(*rec) > FMT_JOURNAL_END || rec->len < sizeof(*rec) ||
+		if (r->offset % _Alignof(struct fmt_record) ||
+		    r->offset + sizeof(*rec) > FMT_JOURNAL_END || rec->len < sizeof(*rec) ||
 		    r->offset + rec->len > FMT_JOURNAL_END) {
 			st->recover->lost_blocks++;
 			return true;

@@ -104,12 +104,12 @@ static unsigned ask_batch(const struct readers *r, struct book_query *q, size_t 
 	for (unsigned i = 0; patient && i < count; i++)
 		if (!calls[i].err && is_absent(r->cl, &calls[i].addr))
 			r->cl->nabsent = 0;
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0; i < n; i++)
 		q[i].replies = q[i].synced = 0;
-		for (unsigned k = 0; k < r->n; k++)
-			take_reply(&q[i], &calls[i * r->n + k]);
+	for (unsigned i = 0; i < count; i++)
+		take_reply(&q[i / r->n], &calls[i]);
+	for (size_t i = 0; i < n; i++)
 		fewest = (unsigned)min_u64(fewest, q[i].replies);
-	}
 	return fewest;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/bits.h"
 #include "base/crc32c.h"
 #include "base/error.h"
@@ -320,6 +321,7 @@ int view_plan_load_pair(struct cluster *cl, const struct xbd_book_base *base,
 		err = add_target(&l, older, &record);
 	if (err < 0)
 		return end(&l, err, out);
+	XBD_ASSERT(l.v[0]);
 	l.p->v = *l.v[0];
 	l.p->v.shards = copy_of(l.v[0]->shards, l.v[0]->nshards * sizeof(*l.p->v.shards));
 	return end(&l, l.p->v.shards ? add_bases(&l) : fail_memory(cl), out);

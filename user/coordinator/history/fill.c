@@ -28,9 +28,9 @@ static uint8_t find_needy_slots(const struct co_shard *sh, const struct co_cut *
 
 static uint8_t choose_at_random(struct co *co, uint8_t slots)
 {
-	XBD_ASSERT(slots);
 	for (uint64_t skip = co_random(co) % count_bits(slots); skip; skip--)
 		slots &= (uint8_t)(slots - 1);
+	XBD_ASSERT(first_bit(slots) < XBD_REPLICAS_MAX);
 	return (uint8_t)first_bit(slots);
 }
 

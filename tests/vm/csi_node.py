@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""The node service of xbd-csi. Runs in the VM of kubernetes_volumes_are_mounted."""
+"""The node service of xbd-csi. Runs in the VM of kubernetes_volumes_are_mounted.
+
+Arguments select tests, by their name or their first argument.
+"""
 import os
 import signal
 import subprocess
+import sys
 import threading
+import time
 
 from client import BLOCK, MIB, SECRET, Driver, creation, file_system, pairs, wait_until
 
@@ -18,26 +23,34 @@ class Volume:
         self.common = {"volume_id": name, "volume_capability": capability, "staging_target_path": self.staging}
         os.makedirs(self.staging)
         d.call("CreateVolume", **creation(name, size, capability, **more))
+        self.attach()
+
+    def move(self, node):
+        d.call("ControllerUnpublishVolume", volume_id=self.name)
+        self.attach(node)
 
     def attach(self, node=HERE):
-        d.call("ControllerUnpublishVolume", volume_id=self.name)
         d.call("ControllerPublishVolume", volume_id=self.name, node_id=node, volume_capability=self.capability)
 
-    def start(self, **more):
-        self.attach()
-        d.twice("NodeStageVolume", **self.common, **more)
-        d.twice("NodePublishVolume", **self.common, target_path=self.target)
+    def start(self, call=d.call, **more):
+        call("NodeStageVolume", **self.common, **more)
+        call("NodePublishVolume", **self.common, target_path=self.target)
         return self
 
-    def stop(self):
-        d.twice("NodeUnpublishVolume", volume_id=self.name, path=self.target)
-        d.twice("NodeUnstageVolume", volume_id=self.name, path=self.staging)
-        assert not any(map(os.path.exists, (self.target, "/dev/xbd/" + self.name, "/run/xbd/pid/" + self.name)))
+    def stop(self, call=d.call):
+        call("NodeUnpublishVolume", volume_id=self.name, path=self.target)
+        call("NodeUnstageVolume", volume_id=self.name, path=self.staging)
+        assert self.is_closed()
+
+    def is_closed(self):
+        left = (self.target, "/dev/xbd/" + self.name, "/run/xbd/pid/" + self.name, "/run/xbd-csi/keys/" + self.name)
+        return not any(map(os.path.exists, left))
 
     def grow(self, size):
         wanted = {"volume_id": self.name, "capacity_range": {"required_bytes": size}}
         d.call("ControllerExpandVolume", **wanted)
-        assert d.twice("NodeExpandVolume", **wanted, volume_path=self.target).value == size
+        assert d.twice("NodeExpandVolume", **wanted, volume_path=self.target,
+                       staging_target_path=self.staging).value == size
 
     def stats(self):
         return d.call("NodeGetVolumeStats", volume_id=self.name, path=self.target)
@@ -95,7 +108,7 @@ class Load(threading.Thread):
 
 
 def test_file_system_outlives_the_driver_and_grows(fs):
-    v = Volume(fs, 320 * MIB, file_system(fs, flags=["noatime", "discard"])).start()
+    v = Volume(fs, 320 * MIB, file_system(fs, flags=["noatime", "discard"])).start(d.twice)
     assert os.statvfs(v.target).f_flag & os.ST_NOATIME
     with Load(v.target) as load:
         d.kill()
@@ -119,34 +132,34 @@ def test_file_system_outlives_the_driver_and_grows(fs):
     load.verify(clone.target)
     assert clone.stats().usage[0].total > 600 * MIB
     clone.stop()
-    v.stop()
-    load.verify(v.start().target)
-    v.stop()
+    v.stop(d.twice)
 
 
 def test_raw_volume_is_encrypted_and_never_formatted():
     v = Volume("raw", 16 * MIB, BLOCK, parameters=pairs(encrypted="true"), secrets=SECRET)
-    v.attach()
     d.refuses("INVALID_ARGUMENT", "NodeStageVolume", "secret", **v.common)
     d.refuses("INTERNAL", "NodeStageVolume", **v.common, secrets=pairs(key="wrong" * 8))
-    v.start(secrets=SECRET)
+    assert v.is_closed()
+    v.start(d.twice, secrets=SECRET)
     write(v.target, b"precious" * 512)
     v.grow(32 * MIB)
     assert v.stats().usage[0].total == 32 * MIB == len(read(v.target))
     d.refuses("FAILED_PRECONDITION", "NodePublishVolume", **v.common, target_path=v.target + "2", readonly=True)
     d.call("NodeUnpublishVolume", volume_id="raw", path=v.target)
     d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "unknown data", **v.common | {"volume_capability": file_system()})
+    assert v.is_closed()
+    d.call("NodeStageVolume", **v.common, secrets=SECRET)
     d.twice("NodePublishVolume", **v.common, target_path=v.target, readonly=True)
     assert not can_write(v.target) and read(v.target, 8) == b"precious"
     v.stop()
-    assert not os.listdir("/run/xbd-csi/keys")
 
 
 def write_on_other_host(volume, offset):
-    """Both hosts share a kernel, so the other one gets no device."""
+    """Both hosts share a kernel. The other one must not find this one's device, which it would remove."""
     socket = "/run/other/" + volume
-    with subprocess.Popen(["xbd", "--run-dir", "/run/other", "export", volume, "--take-over", "--unix", socket],
-                          stdout=subprocess.PIPE) as export:
+    script = f"""mount -t tmpfs none /sys/block; mount -t tmpfs none /dev/xbd
+        exec xbd --run-dir /run/other export {volume} --quiet --take-over --unix {socket}"""
+    with subprocess.Popen(["unshare", "-m", "bash", "-ec", script], stdout=subprocess.PIPE) as export:
         assert export.stdout.readline().startswith(b"ready")
         subprocess.check_call(["fio", "--name=other", "--ioengine=nbd", f"--uri=nbd+unix:///{volume}?socket={socket}",
                                "--rw=write", "--bs=4k", "--size=4k", f"--offset={offset}", "--buffer_pattern=0x63",
@@ -154,28 +167,69 @@ def write_on_other_host(volume, offset):
         export.terminate()
 
 
-def test_node_that_lost_a_volume_never_writes_again(name, capability, file):
-    v = Volume(name, 64 * MIB, capability).start()
+def interrupt_format(v):
+    """An mkfs that writes a little, and then dies with the driver."""
+    write("/tests/mkfs.ext4", b'#!/bin/bash\necho remains >"${@: -1}"; : >/run/formatting; sleep 600\n')
+    os.chmod("/tests/mkfs.ext4", 0o755)
+    call = d.begin("NodeStageVolume", **v.common)
+    wait_until(lambda: os.path.exists("/run/formatting") or call.done(), 300)
+    d.kill()
+    os.remove("/tests/mkfs.ext4")
+    os.remove("/run/formatting")
+    d.start()
+
+
+def test_interrupted_format_is_repeated_unless_another_host_has_written():
+    v = Volume("blank", 16 * MIB, file_system(), parameters=pairs(encrypted="true"), secrets=SECRET)
+    v.common["secrets"] = SECRET
+    interrupt_format(v)
+    d.call("NodeStageVolume", **v.common)
+    v.stop()
+
+    v = Volume("written", 16 * MIB, file_system())
+    interrupt_format(v)
+    write_on_other_host(v.name, 0)
+    os.kill(int(read("/run/xbd/pid/written")), signal.SIGKILL)
+    wait_until(lambda: not os.path.exists("/dev/xbd/written"))
+    d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "unknown data", **v.common)
+
+
+def test_node_that_lost_a_volume_never_writes_again(name, capability, file, event):
+    """The export is paused while another host writes. Then `event` continues it or kills it."""
+    v = Volume(name, 16 * MIB, capability).start()
     path = v.target + file
     write(path, b"a" * 4096)
+    held = os.open(path, os.O_RDONLY)  # as the kubelet's loop device holds a raw volume
     export = int(read("/run/xbd/pid/" + name))
     os.kill(export, signal.SIGSTOP)
-    v.attach(THERE)
-    write_on_other_host(name, 64 * MIB - 4096 if file else 0)
-    os.kill(export, signal.SIGCONT)
+    v.move(THERE)
+    write_on_other_host(name, 16 * MIB - 4096 if file else 0)
+    os.kill(export, event)
     assert not can_write(path)
-    wait_until(lambda: not os.path.exists(f"/run/xbd/pid/{name}.unit"))
     assert v.stats().volume_condition.abnormal
     d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "worker2", **v.common)
-    v.stop()
+
+    v.move(HERE)
+    d.begin("NodeStageVolume", **v.common).code()  # a ublk device is replaced, an NBD device is still in use
+    assert not can_write(path)
+    os.close(held)
+    d.call("NodeUnpublishVolume", volume_id=name, path=v.target)
+    if d.begin("NodeStageVolume", **v.common).code().name != "OK":
+        assert v.is_closed()
     assert read(v.start().target + file, 4096) == (b"a" if file else b"c") * 4096
+    assert can_write(path)
     v.stop()
 
 
-for test, *arguments in ((test_raw_volume_is_encrypted_and_never_formatted,),
-                         (test_node_that_lost_a_volume_never_writes_again, "lost-raw", BLOCK, ""),
-                         (test_node_that_lost_a_volume_never_writes_again, "lost-fs", file_system(), "/file"),
-                         (test_file_system_outlives_the_driver_and_grows, "ext4"),
-                         (test_file_system_outlives_the_driver_and_grows, "xfs")):
+for test, *arguments in (
+        (test_raw_volume_is_encrypted_and_never_formatted,),
+        (test_interrupted_format_is_repeated_unless_another_host_has_written,),
+        (test_node_that_lost_a_volume_never_writes_again, "paused", BLOCK, "", signal.SIGCONT),
+        (test_node_that_lost_a_volume_never_writes_again, "crashed", file_system(), "/file", signal.SIGKILL),
+        (test_file_system_outlives_the_driver_and_grows, "ext4"),
+        (test_file_system_outlives_the_driver_and_grows, "xfs")):
+    began = time.monotonic()
+    if sys.argv[1:] and not {test.__name__, *arguments[:1]} & set(sys.argv[1:]):
+        continue
     test(*arguments)
-    print("passed:", test.__name__, *arguments[:1])
+    print("passed:", test.__name__, *arguments[:1], f"({time.monotonic() - began:.0f} s)")

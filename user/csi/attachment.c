@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "csi/volumes.h"
-#include "device/device.h"
 #include "io/clock.h"
 
 #define UBLK_GROWS_SINCE "6.16"
@@ -28,6 +27,7 @@ struct block_device attachment_find(const char *id)
 	d.number = stat(d.path, &st) ? 0 : st.st_rdev;
 	d.size = (int64_t)mapped.size;
 	d.is_ublk = mapped.is_ublk;
+	memcpy(d.backend, mapped.backend, sizeof(d.backend));
 	return d;
 }
 
@@ -57,7 +57,16 @@ static int map_volume(struct call *c, const char *id, struct block_device *d)
  */
 int attachment_open(struct call *c, const char *id, struct block_device *d)
 {
-	return control_unit(c, "start", id) ?: map_volume(c, id, d) ?: host_check_attached(c, id);
+	int code = control_unit(c, "start", id);
+	bool has_device = attachment_find(id).number;
+
+	if (code)
+		return code;
+	code = map_volume(c, id, d);
+	/* A disconnected NBD device remains for as long as it is mounted or open. */
+	if (code == GRPC_UNAVAILABLE && has_device)
+		return GRPC_FAILED_PRECONDITION;
+	return code ?: host_check_attached(c, id);
 }
 
 int attachment_set_read_only(struct call *c, const struct block_device *d, bool is_read_only)
@@ -72,17 +81,30 @@ int attachment_set_read_only(struct call *c, const struct block_device *d, bool 
 	return code;
 }
 
+int attachment_abort(struct call *c, const char *id)
+{
+	return attachment_find(id).number ? run_xbd(c, NULL, WORDS("unmap", id, "--force"))
+					  : GRPC_OK;
+}
+
+static bool has_lost_volume(const struct settings *settings, const char *id)
+{
+	struct call c = {.settings = settings};
+	int code = host_check_attached(&c, id);
+	json_t *info = NULL;
+
+	(void)volume_get(&c, id, &info);
+	return code == GRPC_FAILED_PRECONDITION || code == GRPC_NOT_FOUND ||
+	       volume_is_fenced_here(info);
+}
+
 static int unmap_volume(struct call *c, const char *id, const struct block_device *d)
 {
 	/* The flag would pass to the next volume that gets this device. */
 	int code = attachment_set_read_only(c, d, false) ?: run_xbd(c, NULL, WORDS("unmap", id));
-	struct call check = {.settings = c->settings};
-	int attached = code ? host_check_attached(&check, id) : GRPC_OK;
 
 	/* A node that has lost the volume cannot flush, and must not. */
-	if (attached == GRPC_FAILED_PRECONDITION || attached == GRPC_NOT_FOUND)
-		return run_xbd(c, NULL, WORDS("unmap", id, "--force"));
-	return code;
+	return code && has_lost_volume(c->settings, id) ? attachment_abort(c, id) : code;
 }
 
 int attachment_close(struct call *c, const char *id)

@@ -12,7 +12,7 @@ static int lock_volume(struct call *c, const char *id, json_t **info)
 		       ?: volume_get(c, id, info);
 }
 
-/* Removes what abandoned clones have left; any other snapshot keeps the volume. */
+/* Removes what abandoned clones have left. With any other snapshot, nothing may be changed. */
 static int release_snapshots(struct call *c, const char *id)
 {
 	json_t *list;
@@ -21,11 +21,12 @@ static int release_snapshots(struct call *c, const char *id)
 	for (size_t i = 0; !code && i < json_array_size(list); i++) {
 		const char *name = get_text(json_array_get(list, i), "name");
 
-		code = name_is_clone_source(name)
-			       ? snapshot_remove(c, id, name)
-			       : FAIL(c, GRPC_FAILED_PRECONDITION,
-				      "volume %s has the snapshot %s: delete that first", id, name);
+		if (!name_is_clone_source(name))
+			return FAIL(c, GRPC_FAILED_PRECONDITION,
+				    "volume %s has the snapshot %s: delete that first", id, name);
 	}
+	for (size_t i = 0; !code && i < json_array_size(list); i++)
+		code = snapshot_remove(c, id, get_text(json_array_get(list, i), "name"));
 	return code;
 }
 
@@ -35,18 +36,20 @@ int controller_delete(struct call *c)
 	json_t *info;
 	int code = lock_volume(c, id, &info);
 
-	if (!code && *volume_attached_host(info))
+	if (code)
+		return code == GRPC_NOT_FOUND ? GRPC_OK : code;
+	if (*volume_attached_host(info))
 		return FAIL(c, GRPC_FAILED_PRECONDITION, "volume %s is attached to node %s", id,
 			    volume_attached_host(info));
-	if (!code &&
-	    (*get_text(info, "owner") || !strcmp(get_text(info, "state"), "open elsewhere")))
+	if (*get_text(info, "owner") || !strcmp(get_text(info, "state"), "open elsewhere"))
 		return FAIL(c, GRPC_FAILED_PRECONDITION,
 			    "volume %s is still exported: see \"xbd volume info %s\"", id, id);
-	code = code ?: release_snapshots(c, id);
+	code = release_snapshots(c, id);
 	/* An interrupted deletion has no snapshots to list, and xbd checks for them too. */
-	if (info && (!code || code == GRPC_UNAVAILABLE))
+	if (!code || code == GRPC_UNAVAILABLE)
 		code = run_xbd(c, NULL, WORDS("volume", "delete", id));
-	return code == GRPC_NOT_FOUND ? GRPC_OK : code;
+	/* What is missing may be another volume, such as a parent. The next call finds out. */
+	return code == GRPC_NOT_FOUND ? GRPC_UNAVAILABLE : code;
 }
 
 /* NULL if no instance of the driver can have reported this ID. */

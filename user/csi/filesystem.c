@@ -7,11 +7,15 @@
 #include <unistd.h>
 
 #include "csi/run.h"
+#include "io/file.h"
 
 #define BLANK_BYTES (1u << 20)
 #define TYPE_MAX    32
 
-/* The file exists while mkfs runs: whatever an interrupted one has written may be overwritten. */
+/*
+ * This link exists while mkfs runs, so that the remains of an interrupted one may be overwritten.
+ * Its target is the device's backend, so it does not count after another host has had the volume.
+ */
 static void marker_path(const struct call *c, const char *id, char path[PATH_MAX])
 {
 	snprintf(path, PATH_MAX, "%s/%s.mkfs", c->settings->state_dir, id);
@@ -25,21 +29,27 @@ void filesystem_forget(const struct call *c, const char *id)
 	unlink(marker);
 }
 
-static int format(struct call *c, const char *marker, const char *device, const char *fs)
+static bool is_format_unfinished(const char *marker, const struct block_device *d)
 {
-	int fd = open(marker, O_WRONLY | O_CREAT | O_CLOEXEC, 0600), code;
+	char backend[sizeof(d->backend)] = "";
 
-	if (fd < 0)
-		return call_fail_errno(c, "create", marker);
-	close(fd);
+	return readlink(marker, backend, sizeof(backend) - 1) > 0 && !strcmp(backend, d->backend);
+}
+
+static int format(struct call *c, const char *marker, const struct block_device *d, const char *fs)
+{
+	int err = file_symlink(d->backend, marker), code;
+
+	if (err)
+		return FAIL(c, GRPC_INTERNAL, "cannot create %s: %s", marker, strerror(-err));
 	code = run_program(c, RUN_LONG_TIMEOUT_S,
-			   strcmp(fs, "xfs") ? WORDS("mkfs.ext4", "-q", "-F", "-m0", device)
-					     : WORDS("mkfs.xfs", "-q", "-f", device));
+			   strcmp(fs, "xfs") ? WORDS("mkfs.ext4", "-q", "-F", "-m0", d->path)
+					     : WORDS("mkfs.xfs", "-q", "-f", d->path));
 	return code ?: unlink(marker) ? call_fail_errno(c, "remove", marker) : GRPC_OK;
 }
 
 /* type is "" only if the device has no signature and starts with zeroes. */
-static int identify(struct call *c, int fd, const char *device, char type[TYPE_MAX])
+static int identify(struct call *c, int fd, const struct block_device *d, char type[TYPE_MAX])
 {
 	static char start[BLANK_BYTES];
 	ssize_t n = pread(fd, start, sizeof(start), 0);
@@ -47,8 +57,8 @@ static int identify(struct call *c, int fd, const char *device, char type[TYPE_M
 	blkid_probe probe;
 	int res;
 
-	if (n <= 0)
-		return call_fail_errno(c, "read", device);
+	if (n <= 0 || (n < d->size && n < (ssize_t)sizeof(start)))
+		return FAIL(c, GRPC_INTERNAL, "cannot read %s: see dmesg", d->path);
 	probe = blkid_new_probe();
 	res = !probe || blkid_probe_set_device(probe, fd, 0, 0) ? -1 : blkid_do_safeprobe(probe);
 	if (!res)
@@ -57,21 +67,21 @@ static int identify(struct call *c, int fd, const char *device, char type[TYPE_M
 		found = "";
 	snprintf(type, TYPE_MAX, "%s", found);
 	blkid_free_probe(probe);
-	return res == -1 ? FAIL(c, GRPC_INTERNAL, "cannot probe %s", device) : GRPC_OK;
+	return res == -1 ? FAIL(c, GRPC_INTERNAL, "cannot probe %s", d->path) : GRPC_OK;
 }
 
-int filesystem_prepare(struct call *c, const char *id, const char *device, const char *fs,
+int filesystem_prepare(struct call *c, const char *id, const struct block_device *d, const char *fs,
 		       bool may_format)
 {
 	char marker[PATH_MAX], type[TYPE_MAX] = "";
 	int fd, code;
 
 	marker_path(c, id, marker);
-	if (access(marker, F_OK)) {
-		fd = open(device, O_RDONLY | O_CLOEXEC);
+	if (!is_format_unfinished(marker, d)) {
+		fd = open(d->path, O_RDONLY | O_CLOEXEC);
 		if (fd < 0)
-			return call_fail_errno(c, "open", device);
-		code = identify(c, fd, device, type);
+			return call_fail_errno(c, "open", d->path);
+		code = identify(c, fd, d, type);
 		close(fd);
 		if (code || !strcmp(type, fs))
 			return code;
@@ -82,7 +92,7 @@ int filesystem_prepare(struct call *c, const char *id, const char *device, const
 			    type, fs);
 	if (!may_format)
 		return FAIL(c, GRPC_FAILED_PRECONDITION, "volume %s is read-only and blank", id);
-	return format(c, marker, device, fs);
+	return format(c, marker, d, fs);
 }
 
 int filesystem_grow(struct call *c, const char *device, const char *path, const char *fs)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "config/paths.h"
+#include "csi/attachment.h"
 #include "csi/server.h"
 #include "csi/volumes.h"
 #include "io/clock.h"
@@ -18,7 +19,7 @@
 
 static const char usage[] =
 	"Usage: xbd-csi --endpoint SOCKET [OPTION...]\n"
-	"       xbd-csi --is-attached VOLUME [--config FILE]\n"
+	"       xbd-csi --may-export VOLUME [--config FILE]\n"
 	"\n"
 	"The CSI driver of xbd for Kubernetes. See xbd-csi(8).\n"
 	"\n"
@@ -28,7 +29,8 @@ static const char usage[] =
 	"  --config FILE          configuration file for the xbd command\n"
 	"  --state-dir DIR        directory for locks and keys; default: /run/xbd-csi\n"
 	"  --verbose              also log successful calls\n"
-	"  --is-attached VOLUME   exit with 0 if the volume is attached to this host, else 1\n"
+	"  --may-export VOLUME    for the export units: exit with 0 if the volume is attached to\n"
+	"                         this host, else remove its block device and exit with 1\n"
 	"  --help, --version\n";
 
 static const struct option options[] = {{"endpoint", required_argument, NULL, 'e'},
@@ -37,12 +39,12 @@ static const struct option options[] = {{"endpoint", required_argument, NULL, 'e
 					{"config", required_argument, NULL, 'c'},
 					{"state-dir", required_argument, NULL, 's'},
 					{"verbose", no_argument, NULL, 'v'},
-					{"is-attached", required_argument, NULL, 'a'},
+					{"may-export", required_argument, NULL, 'a'},
 					{"help", no_argument, NULL, 'h'},
 					{"version", no_argument, NULL, 'V'},
 					{NULL}};
 
-static int check_attached(const struct settings *settings, const char *volume)
+static int check_export(const struct settings *settings, const char *volume)
 {
 	struct call c = {.settings = settings};
 	int code = host_check_attached(&c, volume);
@@ -50,8 +52,12 @@ static int check_attached(const struct settings *settings, const char *volume)
 	if (!code)
 		return EXIT_SUCCESS;
 	fprintf(stderr, "xbd-csi: %s\n", c.why);
-	if (code == GRPC_FAILED_PRECONDITION || code == GRPC_NOT_FOUND)
-		return EXIT_FAILURE;
+	if (code == GRPC_FAILED_PRECONDITION || code == GRPC_NOT_FOUND) {
+		/* No export will return for the device: its I/O and unmount would wait forever. */
+		if (!attachment_abort(&c, volume))
+			return EXIT_FAILURE;
+		fprintf(stderr, "xbd-csi: %s\n", c.why);
+	}
 	clock_sleep_ms(RETRY_BACKOFF_MS);
 	return EXIT_RETRY;
 }
@@ -121,7 +127,7 @@ int main(int argc, char **argv)
 		}
 	}
 	if (optind == argc && volume)
-		return check_attached(&settings, volume);
+		return check_export(&settings, volume);
 	if (optind == argc && settings.endpoint && *settings.endpoint == '/')
 		return serve(&settings, enters_host);
 	fputs(usage, stderr);

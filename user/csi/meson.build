@@ -30,9 +30,9 @@ configure_file(input: '../systemd/xbd-export@.service.in', output: 'xbd-csi-expo
         'other_unit': 'xbd-export@%i.service xbd-standby@%i.service',
         'after_start': '\n'.join([
             '# Only the node to which the volume is attached may open it; every retry checks that again.',
-            'ExecCondition=+' + unit_paths['bindir'] + '/xbd-csi --is-attached %i',
+            'ExecCondition=+' + unit_paths['bindir'] + '/xbd-csi --may-export %i',
             '# Again after the backoff.',
-            'ExecStartPre=+' + unit_paths['bindir'] + '/xbd-csi --is-attached %i',
+            'ExecStartPre=+' + unit_paths['bindir'] + '/xbd-csi --may-export %i',
             '# Reconnects the block device, or removes it if another host has used the volume.',
             'ExecStartPost=-+' + unit_paths['bindir'] + '/xbd map --again %i'])},
     install: true, install_dir: systemd_dir)

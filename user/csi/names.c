@@ -16,7 +16,9 @@ bool name_is_valid(const char *text)
 
 bool name_is_clone_source(const char *snapshot)
 {
-	return !strncmp(snapshot, CLONE_PREFIX, strlen(CLONE_PREFIX));
+	size_t n = strlen(CLONE_PREFIX);
+
+	return !strncmp(snapshot, CLONE_PREFIX, n) && strlen(snapshot + n) == HASH_DIGITS;
 }
 
 static void append_hash(struct name *name, const char *text)

@@ -25,9 +25,9 @@ static bool is_mount_of(const struct mount *m, const struct block_device *d)
 	return d->number && m->device == d->number;
 }
 
-static bool is_exported_here(const json_t *info)
+static bool is_served_here(const json_t *info)
 {
-	return !strcmp(get_text(info, "state"), "exported here");
+	return !strcmp(get_text(info, "state"), "exported here") && !volume_is_fenced_here(info);
 }
 
 static int stage_file_system(struct call *c, const Csi__Stage *r, const struct block_device *d)
@@ -46,59 +46,87 @@ static int stage_file_system(struct call *c, const Csi__Stage *r, const struct b
 		return FAIL(c, GRPC_ALREADY_EXISTS, "volume %s is staged as %s, %s", r->volume_id,
 			    m.fs, m.is_read_only ? "read-only" : "writable");
 	if (!code && !m.exists)
-		code = filesystem_prepare(c, r->volume_id, d->path, fs, !is_read_only)
+		code = attachment_set_read_only(c, d, false)
+			       ?: filesystem_prepare(c, r->volume_id, d, fs, !is_read_only)
 			       ?: mount_file_system(c, d->path, path, r->volume_capability);
 	/* A clone can be larger than the file system that it has inherited. */
 	return code || is_read_only ? code : filesystem_grow(c, d->path, path, fs);
 }
 
+static int unstage(struct call *c, const char *id, const char *path)
+{
+	struct block_device d = attachment_find(id);
+	struct mount user = {0};
+	int code = d.number ? mount_find_user(c, d.number, path, &user) : GRPC_OK;
+
+	if (user.exists)
+		return FAIL(c, GRPC_FAILED_PRECONDITION,
+			    "volume %s is still published: delete the pods that use it here", id);
+	code = code ?: mount_remove(c, path) ?: attachment_close(c, id);
+	if (!code) {
+		key_remove(c, id);
+		filesystem_forget(c, id);
+	}
+	return code;
+}
+
+static int stage(struct call *c, const Csi__Stage *r, const json_t *info)
+{
+	const char *id = r->volume_id;
+	struct block_device d = {0};
+	int code = volume_is_fenced_here(info) ? unstage(c, id, r->staging_target_path) : GRPC_OK;
+
+	/* A running export needs its key again if it restarts, so that is not replaced. */
+	if (!code && get_flag(info, "encrypted") && !is_served_here(info))
+		code = key_store(c, r->secrets, r->n_secrets, id);
+	if (r->volume_capability->block)
+		filesystem_forget(c, id);
+	code = code ?: attachment_open(c, id, &d);
+	code = code ?: attachment_grow(c, id, get_number(info, "size"), &d);
+	return code || r->volume_capability->block ? code : stage_file_system(c, r, &d);
+}
+
+/*
+ * The kubelet does not unstage a volume after these errors, and an export that kept running would
+ * prevent its deletion. FAILED_PRECONDITION also means that an earlier staging is useless now.
+ */
+static bool needs_rollback(int code, bool was_mounted)
+{
+	return code == GRPC_FAILED_PRECONDITION ||
+	       (!was_mounted && (code == GRPC_INTERNAL || code == GRPC_INVALID_ARGUMENT));
+}
+
 int node_stage(struct call *c)
 {
 	const Csi__Stage *r = c->request;
-	const char *id = r->volume_id;
-	struct block_device before, d = {0};
+	const char *id = r->volume_id, *path = r->staging_target_path;
+	struct call cleanup = {.settings = c->settings};
+	struct mount staged = {0};
 	json_t *info = NULL;
 	int code = capability_check(c, r->volume_capability)
-			   ?: lock_volume(c, id, r->staging_target_path, "staging_target_path")
+			   ?: lock_volume(c, id, path, "staging_target_path")
 			   ?: host_check_attached(c, id)
-			   ?: volume_get(c, id, &info);
+			   ?: volume_get(c, id, &info)
+			   ?: mount_find(c, path, &staged);
 
-	/* A running export needs its key again if it restarts, so that is not replaced. */
-	if (!code && get_flag(info, "encrypted") && !is_exported_here(info))
-		code = key_store(c, r->secrets, r->n_secrets, id);
 	if (code)
 		return code;
-	before = attachment_find(id);
-	if (!is_exported_here(info) || !before.number)
-		filesystem_forget(c, id);
-	code = attachment_open(c, id, &d) ?: attachment_grow(c, id, get_number(info, "size"), &d);
-	if (!code && d.number != before.number)
-		code = attachment_set_read_only(c, &d, false);
-	return code || r->volume_capability->block ? code : stage_file_system(c, r, &d);
+	if (staged.device && r->volume_capability->block)
+		return FAIL(c, GRPC_ALREADY_EXISTS, "volume %s is staged as %s", id, staged.fs);
+	code = stage(c, r, info);
+	if (needs_rollback(code, staged.device) && unstage(&cleanup, id, path))
+		fprintf(stderr, "xbd-csi: volume %s stays open: %s\n", id, cleanup.why);
+	return code;
 }
 
 int node_unstage(struct call *c)
 {
 	const Csi__VolumePath *r = c->request;
-	struct block_device d;
-	struct mount user = {0};
 	int code = lock_volume(c, r->volume_id, r->path, "staging_target_path");
 
-	if (code)
-		return code;
-	if (!name_is_valid(r->volume_id))
+	if (!code && !name_is_valid(r->volume_id))
 		return FAIL(c, GRPC_NOT_FOUND, "no volume \"%s\"", r->volume_id);
-	d = attachment_find(r->volume_id);
-	code = d.number ? mount_find_user(c, d.number, r->path, &user) : GRPC_OK;
-	if (user.exists)
-		return FAIL(c, GRPC_FAILED_PRECONDITION, "volume %s is still published",
-			    r->volume_id);
-	code = code ?: mount_remove(c, r->path) ?: attachment_close(c, r->volume_id);
-	if (!code) {
-		key_remove(c, r->volume_id);
-		filesystem_forget(c, r->volume_id);
-	}
-	return code;
+	return code ?: unstage(c, r->volume_id, r->path);
 }
 
 static int publish_block(struct call *c, const Csi__Publish *r, const struct block_device *d,
@@ -230,7 +258,7 @@ int node_get_stats(struct call *c)
 	reply.usage = list;
 	usage[0] = make_usage(USAGE_BYTES, (uint64_t)d.size, (uint64_t)d.size, 0);
 	reply.n_usage = 1;
-	if (!is_mount_of(&m, &d) || !is_exported_here(info)) {
+	if (!is_mount_of(&m, &d) || !is_served_here(info)) {
 		condition.abnormal = true;
 		condition.message = "this node does not serve the volume: see xbd status there";
 	} else if (!m.is_block && (statvfs(r->path, &fs) || access(r->path, F_OK))) {
@@ -267,7 +295,11 @@ int node_expand(struct call *c)
 			    (long long)reply.value);
 	code = host_check_attached(c, r->volume_id)
 		       ?: attachment_grow(c, r->volume_id, reply.value, &d);
+	/* The pod's mount can be read-only. */
 	if (!code && !m.is_block)
-		code = filesystem_grow(c, d.path, r->volume_path, m.fs);
+		code = filesystem_grow(c, d.path,
+				       *r->staging_target_path == '/' ? r->staging_target_path
+								      : r->volume_path,
+				       m.fs);
 	return code ?: call_reply(c, &reply.base);
 }

@@ -26,6 +26,16 @@ const char *volume_attached_host(const json_t *info)
 	return json_string_value(json_array_get(json_object_get(info, "standbys"), 0)) ?: "";
 }
 
+bool volume_is_fenced_here(const json_t *info)
+{
+	const json_t *warnings = json_object_get(info, "warnings");
+
+	for (size_t i = 0; i < json_array_size(warnings); i++)
+		if (!strcmp(get_text(json_array_get(warnings, i), "code"), "EXPORT_FENCED"))
+			return true;
+	return false;
+}
+
 Csi__Condition volume_condition(const json_t *info)
 {
 	const char *warning =

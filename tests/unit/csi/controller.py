@@ -84,7 +84,7 @@ def test_parameters_reach_the_volume():
 
 def test_volume_is_attached_to_one_node():
     def is_attached():
-        return subprocess.call([program, *CONFIG, "--is-attached", "a"])
+        return subprocess.call([program, *CONFIG, "--may-export", "a"])
 
     d.call("CreateVolume", **creation("a"))
     here, there = ({"volume_id": "a", "node_id": "xbd/" + host} for host in ("worker1", "worker2"))
@@ -131,6 +131,8 @@ def test_snapshots_and_clones():
     assert not list_ids(snapshot_id="c@s1") + list_ids(source_volume_id="none")
     d.refuses("ABORTED", "ListSnapshots", starting_token="x")
     d.twice("DeleteSnapshot", id="a@s1")
+    xbd("snapshot", "create", "b@csi-clone-by-hand")
+    d.refuses("FAILED_PRECONDITION", "DeleteVolume", "by-hand", id="b")
     d.call("CreateVolume", **restore)
 
 

@@ -173,7 +173,7 @@ void co_take_tick(struct co *co)
 	struct co_taking *t = &co->taking;
 	bool failed;
 
-	/* A volume without a book has no cuts, also if a mark turns up later and nobody reads it. */
+	/* A volume without a book has no cuts, also if a mark turns up later. */
 	t->knows_cuts = co_cuts_are_known(co);
 	if (!t->take)
 		return;

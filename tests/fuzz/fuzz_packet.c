@@ -42,7 +42,8 @@ static void make_right(uint8_t *pkt, size_t len, uint8_t how)
 
 static bool is_data(uint8_t type)
 {
-	return type == XBD_T_WRITE || type == XBD_T_DATA || type == XBD_T_REPAIR;
+	return type == XBD_T_WRITE || type == XBD_T_DATA || type == XBD_T_REPAIR ||
+	       type == XBD_T_KEEP;
 }
 
 static struct xbd_units units_of(const struct xbd_hdr *h)
@@ -66,7 +67,7 @@ static void check_rules(const struct xbd_msg *m)
 		XBD_ASSERT(h->nfrag == 1 && m->body_len >= XBD_FRAG_MIN);
 		return;
 	}
-	if (!is_data(h->type) && h->type != XBD_T_READ) {
+	if (!is_data(h->type) && h->type != XBD_T_READ && h->type != XBD_T_PEEK) {
 		XBD_ASSERT(h->nfrag == 0 && m->body_len <= XBD_CONTROL_MAX);
 		return;
 	}

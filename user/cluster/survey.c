@@ -268,7 +268,7 @@ static void add_volume(struct survey *s, const struct copies *c, bool deleting)
 			FINDINGS_ADD(&s->findings, SNAPSHOTS_LOST, .n = NUMBER(c->lost_snapshots));
 		for (size_t i = 0; i < s->nodes.n && view.complete < v->replicas; i++)
 			check_replicas(s, c, &view, s->nodes.node[i].name);
-		if (view.state == VOLUME_CLOSED || (r && r->err == -ECONNREFUSED))
+		if (view.state == VOLUME_CLOSED || (r && report_has_exited(r)))
 			check_receive(s, v);
 	}
 	check_space(s, c);

@@ -67,19 +67,13 @@ enum finding_code diagnose_epoch(uint64_t epoch)
 	return epoch >= EPOCH_WARN ? FINDING_EPOCHS_LOW : FINDING_NONE;
 }
 
-static bool has_exited(const struct report *r)
-{
-	return !r->status &&
-	       (r->err == -ECONNREFUSED || r->err == -ECONNRESET || r->err == -ENOENT);
-}
-
 enum health health_of_daemon(const struct report *r)
 {
 	const struct daemon_status *s = r->status;
 	enum health worst = HEALTH_GOOD;
 
 	if (!s)
-		return has_exited(r) ? HEALTH_DOWN : HEALTH_UNKNOWN;
+		return report_has_exited(r) ? HEALTH_DOWN : HEALTH_UNKNOWN;
 	if (!r->export)
 		return s->store.failed	   ? HEALTH_DOWN
 		       : s->store.no_space ? HEALTH_AT_RISK
@@ -318,12 +312,12 @@ static void check_tls(struct findings *l, const struct daemon_status *s)
 /* A node that has exited stops no I/O by itself: diagnose_node() rates it by its volumes. */
 static void explain_no_status(struct findings *l, const struct report *r, bool others_run)
 {
-	enum finding_code code = has_exited(r)		? FINDING_DAEMON_EXITED
+	enum finding_code code = report_has_exited(r)	? FINDING_DAEMON_EXITED
 				 : r->err == -EACCES	? FINDING_DAEMON_DENIED
 				 : r->err == -ETIMEDOUT ? FINDING_DAEMON_UNRESPONSIVE
 							: FINDING_DAEMON_QUERY_FAILED;
 
-	if (has_exited(r) && (r->export || !others_run))
+	if (report_has_exited(r) && (r->export || !others_run))
 		l->impact = HEALTH_DOWN;
 	findings_add(l, code, &(struct finding_args){.path = r->path, .reason = r->why});
 }
@@ -333,7 +327,7 @@ void diagnose_daemons(struct findings *l, const struct reports *daemons)
 	bool any_runs = false, keyless = false;
 
 	FOR_EACH (r, *daemons)
-		any_runs |= !has_exited(r);
+		any_runs |= !report_has_exited(r);
 	FOR_EACH (r, *daemons) {
 		const struct daemon_status *s = r->status;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "health/status.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -126,6 +127,13 @@ void status_free(struct daemon_status *s)
 	}
 	json_decref(s->json);
 	free(s);
+}
+
+/* The socket of a killed process accepts for a moment longer, until its io_uring is torn down. */
+bool report_has_exited(const struct report *r)
+{
+	return !r->status &&
+	       (r->err == -ECONNREFUSED || r->err == -ECONNRESET || r->err == -ENOENT);
 }
 
 const struct report *reports_find(const struct reports *l, const char *kind, const char *name)

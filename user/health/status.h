@@ -155,6 +155,7 @@ struct reports {
 	} absent; /* nodes that are configured on this host and have no control socket */
 };
 
+bool report_has_exited(const struct report *r);
 /* NULL = there is none. */
 const struct report *reports_find(const struct reports *l, const char *kind, const char *name);
 void reports_free(struct reports *l);

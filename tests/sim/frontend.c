@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/minmax.h"
+#include "coordinator/state/state.h"
 #include "health/diagnose.h"
 
 #define POOL_BYTES	 (48u << 20)
@@ -117,6 +118,7 @@ void front_note_departure(struct host *h, struct sim_channel *c)
 void front_note_write(struct host *h, uint64_t issued_at)
 {
 	h->written_at = max_u64(h->written_at, issued_at);
+	h->written_epoch = h->co->shards[0].epoch;
 }
 
 static bool has_requests(const struct sim_channel *c)
@@ -234,8 +236,9 @@ enum handover_event front_run(struct host *h)
 	do
 		event = handover_step(&f->handover, h->co, h->sim->opt.shards);
 	while (event == HANDOVER_ABANDONED && !h->dies);
+	/* A host that was paused may finish opening an epoch that has ended: stores fence it. */
 	for (unsigned i = HOST_CO0; event == HANDOVER_ACQUIRED && i < HOSTS_MAX; i++)
-		if (i != h->id)
+		if (i != h->id && h->sim->host[i].written_epoch <= h->co->shards[0].epoch)
 			f->foreign_write_at =
 				max_u64(f->foreign_write_at, h->sim->host[i].written_at);
 	return event;

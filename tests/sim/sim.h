@@ -114,7 +114,8 @@ struct host {
 	bool must_look_up;
 	uint32_t missing; /* blocks by which its volume has yet to grow */
 	struct front *front;
-	uint64_t written_at;  /* when its newest acknowledged write of data was issued */
+	uint64_t written_at; /* when its newest acknowledged write of data was issued */
+	uint32_t written_epoch;
 	struct nbd_side *nbd; /* opt.nbd: its clients speak NBD */
 	uint32_t inst;	      /* instance number */
 	uint32_t inflight;

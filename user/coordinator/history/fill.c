@@ -54,8 +54,7 @@ static void begin_fill(struct co_shard *sh, uint8_t source, uint8_t target)
 	bool has_all = true, has_any = false;
 	uint64_t since = 0;
 
-	FOR_CUTS(sh, c)
-	{
+	FOR_CUTS (sh, c) {
 		c->filling = (c->whole >> source & find_needy_slots(sh, c) >> target) & 1;
 		has_any |= c->filling;
 		if (!has_any && (c->whole & ~c->damaged) >> target & 1)
@@ -84,8 +83,8 @@ static void look_for_work(struct co_shard *sh)
 	uint8_t listed = 0, targets = 0;
 
 	h->waiting = 0;
-	FOR_CUTS(sh, c)
-	h->waiting |= find_needy_slots(sh, c) & co_slots_of_members(sh);
+	FOR_CUTS (sh, c)
+		h->waiting |= find_needy_slots(sh, c) & co_slots_of_members(sh);
 	h->look_at = h->waiting ? sh->co->now + LOOK_NS : UINT64_MAX;
 	FOR_BITS (i, co_slots_usable(sh) & co_slots_synced(sh)) {
 		if (co_member_can_be_named(sh, i))
@@ -120,8 +119,7 @@ static void end_fill(struct co_fill *f)
 			co_cuts_relist(sh, f->slot[side], 0);
 		return;
 	}
-	FOR_CUTS(sh, c)
-	{
+	FOR_CUTS (sh, c) {
 		if (!c->filling)
 			continue;
 		c->damaged &= (uint8_t)~target; /* the store reports again what is left */

@@ -64,8 +64,7 @@ void co_take_seal(struct co_shard *sh)
 /* The sequence still jumps, so that no later cut has the same version. */
 static void abandon_attempt(struct co *co)
 {
-	FOR_TAKEN_SHARDS(co, sh)
-	{
+	FOR_TAKEN_SHARDS (co, sh) {
 		if (!sh->history.taken)
 			continue;
 		jump(sh);
@@ -106,8 +105,10 @@ static void begin_attempt(struct co *co)
 			end_take(co, -ENOSPC);
 			return;
 		}
-		if (h->clean)
+		if (h->clean) {
 			h->look_at = co->now;
+			co_wake(sh);
+		}
 		h->taken = t->take->cut[t->nshards++] = cut;
 		h->clean = h->full = 0;
 		h->has_jumped = false;
@@ -132,8 +133,7 @@ static void continue_announcing(struct co *co)
 	struct co_taking *t = &co->taking;
 	bool has_enough = true, has_all = true;
 
-	FOR_TAKEN_SHARDS(co, sh)
-	{
+	FOR_TAKEN_SHARDS (co, sh) {
 		struct co_history *h = &sh->history;
 		struct co_cut *c = co_cuts_find(sh, h->taken);
 		uint8_t able = find_clean_slots(sh) & (uint8_t)~h->full;
@@ -152,8 +152,8 @@ static void continue_announcing(struct co *co)
 	t->jump_at = has_enough ? t->jump_at ?: co->now + CONFIRM_NS : 0;
 	if (!has_enough || (!has_all && co->now < t->jump_at))
 		return;
-	FOR_TAKEN_SHARDS(co, sh)
-	jump(sh);
+	FOR_TAKEN_SHARDS (co, sh)
+		jump(sh);
 	t->has_jumped = true;
 	t->jump_at = 0;
 	t->take->nshards = t->nshards;
@@ -162,10 +162,22 @@ static void continue_announcing(struct co *co)
 
 static bool is_sealed(const struct co *co)
 {
-	FOR_TAKEN_SHARDS(co, sh)
-	if (!is_quorum(sh, co_cuts_find(sh, sh->history.taken)->whole) && XBD_RULE(K7_SEALED))
-		return false;
+	FOR_TAKEN_SHARDS (co, sh)
+		if (!is_quorum(sh, co_cuts_find(sh, sh->history.taken)->whole) &&
+		    XBD_RULE(K7_SEALED))
+			return false;
 	return true;
+}
+
+/* A volume without a book has no cuts, also if a mark turns up later. */
+static void note_cuts_known(struct co *co)
+{
+	if (co->taking.knows_cuts || !co_cuts_are_known(co))
+		return;
+	co->taking.knows_cuts = true;
+	for (struct co_shard *sh = co->shards; sh < co->shards + co->cfg.nshards; sh++)
+		if (co_has_history(sh))
+			co_wake(sh);
 }
 
 void co_take_tick(struct co *co)
@@ -173,8 +185,7 @@ void co_take_tick(struct co *co)
 	struct co_taking *t = &co->taking;
 	bool failed;
 
-	/* A volume without a book has no cuts, also if a mark turns up later. */
-	t->knows_cuts = co_cuts_are_known(co);
+	note_cuts_known(co);
 	if (!t->take)
 		return;
 	if (co->fenced || co->now >= t->ends_at) {
@@ -183,8 +194,8 @@ void co_take_tick(struct co *co)
 	}
 	co_disturb(co);
 	failed = t->nshards != co->cfg.nshards && !t->has_jumped;
-	FOR_TAKEN_SHARDS(co, sh)
-	failed |= has_failed(sh);
+	FOR_TAKEN_SHARDS (co, sh)
+		failed |= has_failed(sh);
 	if (failed)
 		abandon_attempt(co);
 	if (!t->nshards && co_is_serving(co))

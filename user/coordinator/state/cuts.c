@@ -127,8 +127,7 @@ static uint8_t find_whole_slots(const struct co_shard *sh, bool counts_sealing)
 		return slots;
 	if (!co_cuts_are_known(sh->co))
 		return 0;
-	FOR_CUTS(sh, c)
-	{
+	FOR_CUTS (sh, c) {
 		uint8_t whole = c->whole;
 
 		if (counts_sealing && c->version == h->taken)
@@ -153,8 +152,8 @@ uint32_t co_cuts_count_lost(const struct co_shard *sh)
 	uint8_t listed = find_listed_slots(sh);
 	uint32_t n = 0;
 
-	FOR_CUTS(sh, c)
-	n += sh->phase == CO_SERVING && is_lost(sh, c, listed);
+	FOR_CUTS (sh, c)
+		n += sh->phase == CO_SERVING && is_lost(sh, c, listed);
 	return n;
 }
 
@@ -179,8 +178,7 @@ void co_cuts_forget_replica(struct co_shard *sh, uint8_t slot)
 		return;
 	h->sync[slot] = (struct co_cut_sync){.must_list = true};
 	h->clean &= others;
-	FOR_CUTS(sh, c)
-	{
+	FOR_CUTS (sh, c) {
 		c->present &= others;
 		c->whole &= others;
 		c->damaged &= others;

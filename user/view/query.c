@@ -122,19 +122,23 @@ static uint64_t cost_of(struct view *v, const struct view_query *q, unsigned slo
 	return cost;
 }
 
-/* XBD_REPLICAS_MAX: some block has no good copy. */
+/*
+ * XBD_REPLICAS_MAX: some block has no good copy. Of equal nodes the least recently used is taken:
+ * between long timeouts all are due for a trial, and two dead ones must not get every turn.
+ */
 static unsigned choose_slot(struct view *v, const struct view_query *q, uint8_t slots)
 {
-	uint64_t least = UINT64_MAX;
+	uint64_t least = UINT64_MAX, oldest = 0;
 	unsigned best = XBD_REPLICAS_MAX;
 	uint32_t lost = q->todo;
 
 	FOR_BITS (k, slots) {
-		uint64_t cost = cost_of(v, q, (unsigned)k);
+		uint64_t cost = cost_of(v, q, (unsigned)k), used_at = node_of(v, q, k)->used_at;
 
 		lost &= q->bad[k];
-		if (q->todo & ~q->bad[k] && cost < least) {
+		if (q->todo & ~q->bad[k] && (cost < least || (cost == least && used_at < oldest))) {
 			least = cost;
+			oldest = used_at;
 			best = (unsigned)k;
 		}
 	}

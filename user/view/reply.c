@@ -160,8 +160,11 @@ static void take_content(struct view *v, struct view_query *q, unsigned slot,
 	if (is_awaited && m->h.nfrag && m->h.frag + 1 == m->h.nfrag)
 		note_tail(v, q, m);
 	is_awaited = is_awaited && !(q->asked & q->todo & ~q->bad[slot]);
-	if (is_awaited)
+	if (is_awaited) {
 		account(v, q, q->type == XBD_T_PEEK ? m->h.commit : 0);
+		/* The remaining blocks start afresh: no backoff, and their reply is timed. */
+		q->tries = q->tried = 0;
+	}
 	if (!q->todo)
 		query_end(v, q, 0);
 	else if (is_awaited)

@@ -73,6 +73,24 @@ static void one_slow_and_one_dead_node_delay_few_reads_and_only_briefly(void **s
 	assert_int_equal(view_status(m->view, m->now).silent_nodes, 3);
 }
 
+static void any_node_that_returns_after_a_long_outage_is_found(void **state)
+{
+	struct model *m = open_full(state);
+
+	for (unsigned back = 0; back < 3; back++) {
+		for (unsigned i = 0; i < 3; i++)
+			m->node[i].dead = true;
+		reqs[0] = (struct co_req){.kind = CO_READ, .len = CO_CHUNK, .buf = buf[0]};
+		model_submit(m, &reqs[0]);
+		model_run(m, 60 * NS_S);
+		assert_int_equal(m->pending, 1);
+		m->node[back].dead = false;
+		model_run(m, 6 * NS_S); /* two rounds of the longest timeout */
+		assert_int_equal(m->pending, 0);
+		model_check(m, &reqs[0]);
+	}
+}
+
 static void a_long_path_causes_few_retries(void **state)
 {
 	struct model *m = open_full(state);
@@ -193,6 +211,7 @@ int main(void)
 		TEST(many_reads_use_all_replicas),
 		TEST(reads_survive_loss_and_wrong_checksums),
 		TEST(one_slow_and_one_dead_node_delay_few_reads_and_only_briefly),
+		TEST(any_node_that_returns_after_a_long_outage_is_found),
 		TEST(a_long_path_causes_few_retries),
 		TEST(damaged_blocks_come_from_other_replicas),
 		TEST(tickets_are_renewed_after_restarts),

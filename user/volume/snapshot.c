@@ -90,12 +90,14 @@ static json_t *snapshot_json(const struct volume *vol, const char *why)
 	const struct view_plan *p = vol->cfg->snapshot;
 	struct view_status status = reader_status(vol->snapshot);
 	json_t *silent = json_array();
+	char id[XBD_UUID_TEXT];
 
 	FOR_BITS (node, status.silent_nodes)
 		json_array_append_new(silent,
 				      json_string(reader_node_name(vol->snapshot, (uint32_t)node)));
-	return json_pack("{s:s, s:s, s:s, s:b, s:o}", "volume", p->v.name, "name",
-			 p->record.snapshot.name, "why", why, "deleted",
+	xbd_uuid_text(&p->record.snapshot.id, id);
+	return json_pack("{s:s, s:s, s:s, s:s, s:b, s:o}", "volume", p->v.name, "name",
+			 p->record.snapshot.name, "id", id, "why", why, "deleted",
 			 status.error == -XBD_ENOTFOUND, "silent_nodes", silent);
 }
 

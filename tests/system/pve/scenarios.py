@@ -120,6 +120,23 @@ def clones():
         one.call("free_image", name)
 
 
+def reused_names():
+    """The second host still exports the template and the snapshot that had these names before."""
+    clones = []
+    for pattern in 5, 6:
+        disk = one.call("alloc_image", 100, "raw", None, 4096)
+        one.io(disk, f"write -q -P {pattern} 0 4k")
+        one.call("volume_snapshot", disk, "s")
+        two.io(disk, f"read -q -P {pattern} 0 4k", snapshot="s")
+        base = one.call("create_base", disk)
+        clones.append(one.call("clone_image", base, 101))
+        two.io(base, f"read -q -P {pattern} 0 4k")
+        one.call("free_image", base)
+    two.stop_units()
+    for clone in clones:
+        one.call("free_image", clone)
+
+
 def migration():
     for release in 8, 9:
         disk, guest = start_guest(release)

@@ -65,8 +65,19 @@ my sub start_unit ($unit, $is_ready = sub { 1 }) {
     die "cannot start $unit ($error): see \"xbd status\" and \"journalctl -u $unit\"\n";
 }
 
+# An export keeps serving its snapshot after another host has deleted it and reused the name.
+my sub stop_outdated_export ($source) {
+    return if !-e socket_path($source);
+    my $status = eval { query('status', $source) } or return;
+    my ($volume) = split(/@/, $source);
+    return if grep { $_->{id} eq $status->{snapshot}{id} } query('snapshot', 'list', $volume)->{snapshots}->@*;
+    deactivate($source);
+    die "a deleted snapshot is still in use as $source: stop the tasks that read it\n" if count_clients($source);
+    return;
+}
+
 sub activate ($source) {
-    name_standby($source) if !is_snapshot($source);
+    is_snapshot($source) ? stop_outdated_export($source) : name_standby($source);
     start_unit(unit($source));
     return;
 }

@@ -167,11 +167,12 @@ sub volume_size_info ($class, $scfg, $storeid, $volname, @) {
 
 sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @) {
     die "xbd stores only the format raw, not $format\n" if $format ne 'raw';
+    my $replicas = $scfg->{'xbd-replicas'} // REPLICAS;
     return lock_guest($class, $storeid, $vmid, sub {
         my $disk = choose_name($class, $storeid, $scfg, $vmid, $name);
         xbd('volume', 'create', Xbd::Names::volume($storeid, $scfg, $disk), '--thin',
-            '--size', sprintf('%.0f', round_up($kib * 1024)), '--replicas', $scfg->{'xbd-replicas'} // REPLICAS,
-            pass_options($scfg, qw(nodes witness)));
+            '--size', sprintf('%.0f', round_up($kib * 1024)), '--replicas', $replicas,
+            pass_options($scfg, 'nodes', $replicas == 2 ? 'witness' : ()));
         return $disk;
     });
 }

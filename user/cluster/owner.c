@@ -58,7 +58,7 @@ static int reach_owner(struct stepper *r, const struct meta_volume *v, bool is_r
 		return err;
 	r->has_claim = true;
 	r->remote = !r->maintenance && is_answered_remotely(r, v);
-	err = r->remote ? 0 : step_reach(r, v);
+	err = r->remote ? 0 : step_reach(r, v, r->keeps_owner || r->unasked);
 	return err ?: *r->stop ? cluster_fail(r->cl, -EINTR, "interrupted") : 0;
 }
 

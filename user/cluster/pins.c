@@ -112,10 +112,16 @@ static int is_alive(struct stepper *r, const struct xbd_uuid *uuid)
 	return res;
 }
 
+/* Freeing space can wait, so it never fences the parent's owner. */
 static int unpin(struct stepper *r, const struct meta_volume *parent, const struct xbd_uuid *clone)
 {
-	return owner_change(r, parent, "unpin", json_pack("{s:s}", "clone", UUID_TEXT(clone)),
-			    NULL);
+	bool before = r->keeps_owner;
+	int err;
+
+	r->keeps_owner = true;
+	err = owner_change(r, parent, "unpin", json_pack("{s:s}", "clone", UUID_TEXT(clone)), NULL);
+	r->keeps_owner = before;
+	return err;
 }
 
 static int unpin_unknown(struct review *w, const struct meta_volume *v)

@@ -12,6 +12,7 @@
 #include "cluster/ask.h"
 #include "cluster/daemons.h"
 #include "cluster/replicas.h"
+#include "cluster/take_over.h"
 #include "cluster/text.h"
 #include "io/clock.h"
 
@@ -140,7 +141,8 @@ void step_leave(struct stepper *r)
  * A host that did not close the volume may return, so wait for it. One that has just died still
  * counts as the owner until its next lease request is overdue.
  */
-static int await_free(struct stepper *r, const struct meta_volume *v, struct copies *copies)
+static int await_free(struct stepper *r, const struct meta_volume *v, bool keeps_owner,
+		      struct copies *copies)
 {
 	int64_t since_ms = 0;
 	bool noted = false;
@@ -152,6 +154,8 @@ static int await_free(struct stepper *r, const struct meta_volume *v, struct cop
 		since_ms = since_ms ?: clock_now_ms();
 		if (!err)
 			err = copies_check_free(copies, r->cl);
+		if (keeps_owner && (!err || err == -EAGAIN))
+			err = take_over_check_silent(r->cl, r->nodes, copies) ?: err;
 		if (err == -EBUSY &&
 		    (copies_quiet_ms(copies) + CLOCKS_MS < ms || ms >= COPIES_REST_MS))
 			return err; /* the owner has been active since the first query */
@@ -165,11 +169,11 @@ static int await_free(struct stepper *r, const struct meta_volume *v, struct cop
 	}
 }
 
-static int start_maintenance(struct stepper *r, const struct meta_volume *v)
+static int start_maintenance(struct stepper *r, const struct meta_volume *v, bool keeps_owner)
 {
 	struct copies copies;
 	bool serves = false;
-	int err = await_free(r, v, &copies);
+	int err = await_free(r, v, keeps_owner, &copies);
 
 	if (!err)
 		err = fork_maintenance(r, &copies);
@@ -196,13 +200,13 @@ static int start_maintenance(struct stepper *r, const struct meta_volume *v)
 	return err;
 }
 
-int step_reach(struct stepper *r, const struct meta_volume *v)
+int step_reach(struct stepper *r, const struct meta_volume *v, bool keeps_owner)
 {
 	struct daemon_status *status;
 	int err = query_export(r, v, &status);
 
 	if (!err && !status)
-		err = start_maintenance(r, v);
+		err = start_maintenance(r, v, keeps_owner);
 	status_free(status);
 	r->remote = err == -EBUSY && move_is_remote(r->cl, r->nodes, v);
 	return r->remote ? 0 : err;
@@ -350,7 +354,7 @@ int step_run(struct stepper *r, const struct balance_step *s)
 	r->step = s;
 	r->obsolete = false;
 	r->checked_ms = clock_now_ms();
-	err = step_reach(r, s->volume);
+	err = step_reach(r, s->volume, false);
 	if (!err && !is_stopped(r))
 		err = carry_out(r, s);
 	memcpy(why, r->cl->why, sizeof(why)); /* the caller wants the first failure */

@@ -30,6 +30,8 @@ struct stepper {
 	void *ctx;
 	bool unasked; /* for a manager: waits for no absent target, and keeps the rate limit in
 			 force */
+	/* As in step_reach, for changes of the book; implied by unasked. */
+	bool keeps_owner;
 
 	/* Results, and private. */
 	uint32_t cancelled; /* replicas, by a CANCEL step */
@@ -45,8 +47,11 @@ struct stepper {
 
 /* 0; -EINTR: stopped; -ERESTART: the cluster has changed, plan again; or an error with cl->why. */
 int step_run(struct stepper *r, const struct balance_step *s);
-/* Finds the volume's owner, here or through etcd, or else opens it. -EBUSY: it is out of reach. */
-int step_reach(struct stepper *r, const struct meta_volume *v);
+/*
+ * Finds the volume's owner, here or through etcd, or else opens it. -EBUSY: it is out of reach.
+ * keeps_owner: fails with -EHOSTDOWN instead of fencing an owner that has gone silent.
+ */
+int step_reach(struct stepper *r, const struct meta_volume *v, bool keeps_owner);
 /* Closes the volume if step_reach has opened it. */
 void step_leave(struct stepper *r);
 /* The pause before the next look at something that usually ends soon. */

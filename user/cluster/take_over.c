@@ -7,7 +7,6 @@
 #include "admin/admin.h"
 #include "admin/line.h"
 #include "base/error.h"
-#include "cluster/copies.h"
 #include "cluster/daemons.h"
 #include "cluster/holdings.h"
 #include "core/record.h"
@@ -114,6 +113,33 @@ int take_over_check(struct cluster *cl, const struct meta_volume *v)
 		err = take_over_query(cl, v);
 	}
 	return err == -EAGAIN ? 0 : err;
+}
+
+/* Stores forget in a restart whether the volume was closed, so only those that heard it count. */
+static bool was_left_open(const struct copies *c)
+{
+	uint32_t epoch = copies_epoch(c, 0);
+	bool was_heard = false;
+
+	for (const struct copy *one = c->of[0]; one < c->of[0] + XBD_SLOTS; one++) {
+		if (!one->held || one->promised != epoch)
+			continue;
+		if (one->closed)
+			return false;
+		was_heard |= !one->unheard;
+	}
+	return was_heard && epoch > 1;
+}
+
+int take_over_check_silent(struct cluster *cl, const struct nodes *nodes, const struct copies *c)
+{
+	if (meta_is_hidden(c->v) || !was_left_open(c) || !check_owner(cl, c, -EAGAIN) ||
+	    is_in_maintenance(cl, nodes, c->v))
+		return 0;
+	return cluster_fail(cl, -EHOSTDOWN,
+			    "the owner of volume %s does not respond, and opening the volume would "
+			    "fence it: bring it back, or export the volume on another host",
+			    c->v->name);
 }
 
 static int replace_standbys(struct meta_volume *v, void *hosts)

@@ -3,7 +3,7 @@
 #ifndef XBD_CLUSTER_TAKE_OVER_H
 #define XBD_CLUSTER_TAKE_OVER_H
 
-#include "cluster/cluster.h"
+#include "cluster/copies.h"
 
 #define TAKE_OVER_SILENCE_MS 5000u /* many times the longest lease */
 
@@ -19,6 +19,11 @@ int take_over_query(struct cluster *cl, const struct meta_volume *v);
  * -EAGAIN. Blocks for up to a second while the lease of a dead owner expires.
  */
 int take_over_check(struct cluster *cl, const struct meta_volume *v);
+/*
+ * For a volume without a live owner. -EHOSTDOWN: an export on another host has gone silent without
+ * closing it, so its clients may still be waiting. Else 0.
+ */
+int take_over_check_silent(struct cluster *cl, const struct nodes *nodes, const struct copies *c);
 
 /* Replace the hosts that are named as standbys of the volume. */
 int take_over_set_standbys(struct cluster *cl, const char *volume, struct meta_standbys *hosts);

@@ -214,6 +214,7 @@ static const struct cmd_opt opts_volume_clone[] = {
 	{"witness", "NODE", OPT_NAME, .text = "as for xbd volume create"},
 	{"mode", "majority|in-sync", OPT_TEXT, .text = "as for xbd volume create"},
 	{"min-copies", "N", OPT_NUMBER, .min = 1, .max = 5, .text = "as for xbd volume create"},
+	{"keep-owner", NULL, OPT_FLAG, .text = "as for xbd snapshot create, for the parent"},
 	{NULL},
 };
 
@@ -235,6 +236,12 @@ static const struct cmd_opt opts_volume_move[] = {
 
 static const struct cmd_opt opts_volume_standby[] = {
 	{"none", NULL, OPT_FLAG, .text = "clear the list of named standbys"},
+	{NULL},
+};
+
+static const struct cmd_opt opts_snapshot_change[] = {
+	{"keep-owner", NULL, OPT_FLAG,
+	 .text = "fail instead of fencing another host that has the volume open but is silent"},
 	{NULL},
 };
 

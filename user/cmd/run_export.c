@@ -345,6 +345,10 @@ struct stepper cli_stepper(struct cli *c, const struct nodes *nodes)
 	static const struct step_ops ops = {.maintain = maintain};
 	static const sig_atomic_t never;
 
-	return (struct stepper){
-		.cl = &c->cluster, .nodes = nodes, .stop = &never, .ops = &ops, .ctx = c};
+	return (struct stepper){.cl = &c->cluster,
+				.nodes = nodes,
+				.stop = &never,
+				.ops = &ops,
+				.ctx = c,
+				.keeps_owner = cmd_opt(&c->line, "keep-owner")};
 }

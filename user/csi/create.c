@@ -145,7 +145,7 @@ static int clone_snapshot(struct creation *n)
 			    n->p.is_encrypted ? "false" : "true");
 	snprintf(id, sizeof(id), "%s@%s", n->parent.text, n->snapshot.text);
 	if (!code && n->is_from_volume && !n->existing)
-		code = run_xbd(n->c, NULL, WORDS("snapshot", "create", id));
+		code = snapshot_take(n->c, n->parent.text, id);
 	if (!code || code == GRPC_ALREADY_EXISTS)
 		code = snapshots_get(n->c, n->parent.text, &list);
 	if (code)
@@ -154,13 +154,15 @@ static int clone_snapshot(struct creation *n)
 	if (!snapshot)
 		return FAIL(n->c, GRPC_NOT_FOUND, "no snapshot %s", id);
 	return run_creation(n, get_number(snapshot, "size"),
-			    WORDS("volume", "clone", id, n->name.text));
+			    WORDS("volume", "clone", id, n->name.text,
+				  volume_owner_option(n->c, n->parent.text)));
 }
 
 static int create_clone(struct creation *n)
 {
 	struct call cleanup = {.settings = n->c->settings};
 	int code = clone_snapshot(n);
+	json_t *clone;
 
 	if (code == GRPC_NOT_FOUND && n->existing)
 		return GRPC_OK; /* the source was deleted after an earlier call */
@@ -168,8 +170,8 @@ static int create_clone(struct creation *n)
 		return code;
 	if (!code)
 		return snapshot_remove(n->c, n->parent.text, n->snapshot.text);
-	/* After other errors the clone may be unfinished, and the next call needs the snapshot. */
-	if (code == GRPC_INVALID_ARGUMENT || code == GRPC_OUT_OF_RANGE)
+	/* If the clone exists, it may be unfinished, and the next call needs the snapshot. */
+	if (volume_get(&cleanup, n->name.text, &clone) == GRPC_NOT_FOUND)
 		(void)snapshot_remove(&cleanup, n->parent.text, n->snapshot.text);
 	return code;
 }

@@ -22,6 +22,10 @@ static const struct {
 	{": no snapshot ", GRPC_NOT_FOUND},
 	{" already exists", GRPC_ALREADY_EXISTS},
 	{"use --thin", GRPC_OUT_OF_RANGE},
+	{" exceeds the limit of ", GRPC_OUT_OF_RANGE},
+	{" less than a tenth free", GRPC_RESOURCE_EXHAUSTED},
+	{" stores are too full", GRPC_RESOURCE_EXHAUSTED},
+	{" replicas need ", GRPC_RESOURCE_EXHAUSTED},
 	{"stop the export", GRPC_FAILED_PRECONDITION},
 	{" is in use", GRPC_FAILED_PRECONDITION},
 };
@@ -59,7 +63,14 @@ static bool await_exit(pid_t pid, int timeout_s, int *status)
 	return has_ended;
 }
 
-/* The end of the output has the error; notes precede it. */
+/* xbd's error is the last line that starts with its name. Logs precede it, and hints follow. */
+static const char *skip_logs(const char *text)
+{
+	for (const char *next; (next = strstr(text, "\nxbd "));)
+		text = next + 1;
+	return text;
+}
+
 static void read_errors(struct call *c, const char *program, int fd)
 {
 	char text[GRPC_ERROR_MAX - 64];
@@ -69,7 +80,7 @@ static void read_errors(struct call *c, const char *program, int fd)
 	while (n > 0 && text[n - 1] == '\n')
 		n--;
 	text[n > 0 ? n : 0] = 0;
-	call_explain(c, "%s failed: %s", program, text);
+	call_explain(c, "%s failed: %s", program, skip_logs(text));
 }
 
 static int run(struct call *c, int timeout_s, const char *const *words, json_t **result,
@@ -127,7 +138,8 @@ int run_xbd(struct call *c, json_t **result, const char *const *words)
 	if (WIFEXITED(status) && WEXITSTATUS(status) == XBD_EXIT_USAGE)
 		return GRPC_INVALID_ARGUMENT;
 	for (size_t i = 0; i < COUNT(xbd_errors); i++)
-		if (strstr(strrchr(c->why, '\n') ?: c->why, xbd_errors[i].text))
+		if (memmem(c->why, strcspn(c->why, "\n"), xbd_errors[i].text,
+			   strlen(xbd_errors[i].text)))
 			return xbd_errors[i].code;
 	return GRPC_UNAVAILABLE;
 }

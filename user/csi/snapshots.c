@@ -52,7 +52,7 @@ static int take_snapshot(struct call *c, const char *volume, const char *name, j
 		return code;
 	snprintf(id, sizeof(id), "%s@%s", volume, name);
 	return check_name_is_free(c, name, volume)
-		       ?: run_xbd(c, NULL, WORDS("snapshot", "create", id))
+		       ?: snapshot_take(c, volume, id)
 		       ?: snapshots_get(c, volume, list);
 }
 

@@ -69,13 +69,28 @@ json_t *snapshots_find(const json_t *list, const char *name)
 	return NULL;
 }
 
+/* Only Kubernetes decides that a node is gone. Until then its pods wait for the network. */
+const char *volume_owner_option(const struct call *c, const char *volume)
+{
+	struct call query = {.settings = c->settings};
+	json_t *info = NULL;
+	int code = run_xbd(&query, &info, WORDS("volume", "standby", volume));
+
+	return code || *volume_attached_host(info) ? "--keep-owner" : NULL;
+}
+
+int snapshot_take(struct call *c, const char *volume, const char *id)
+{
+	return run_xbd(c, NULL, WORDS("snapshot", "create", id, volume_owner_option(c, volume)));
+}
+
 int snapshot_remove(struct call *c, const char *volume, const char *name)
 {
 	char id[SNAPSHOT_ID_MAX];
 	int code;
 
 	snprintf(id, sizeof(id), "%s@%s", volume, name);
-	code = run_xbd(c, NULL, WORDS("snapshot", "delete", id));
+	code = run_xbd(c, NULL, WORDS("snapshot", "delete", id, volume_owner_option(c, volume)));
 	return code == GRPC_NOT_FOUND ? GRPC_OK : code;
 }
 

@@ -24,6 +24,10 @@ Csi__Condition volume_condition(const json_t *info);
 int snapshots_get(struct call *c, const char *volume, json_t **list);
 /* `list` may be NULL. Returns NULL if the name is missing. */
 json_t *snapshots_find(const json_t *list, const char *name);
+/* The last word of a command that opens the volume: an option that protects its node, or NULL. */
+const char *volume_owner_option(const struct call *c, const char *volume);
+/* `id` is VOLUME@NAME. */
+int snapshot_take(struct call *c, const char *volume, const char *id);
 /* GRPC_OK also if the snapshot does not exist. */
 int snapshot_remove(struct call *c, const char *volume, const char *name);
 

@@ -107,6 +107,7 @@ def test_volumes_only_grow():
     assert d.twice("ControllerExpandVolume", **grow).capacity_bytes == 16 * MIB
     assert d.call("ControllerExpandVolume", volume_id="a", capacity_range={"required_bytes": 1}).capacity_bytes == 16 * MIB
     d.refuses("OUT_OF_RANGE", "ControllerExpandVolume", volume_id="a", capacity_range={"limit_bytes": MIB})
+    d.refuses("OUT_OF_RANGE", "ControllerExpandVolume", volume_id="secret", capacity_range={"required_bytes": 1 << 62})
     assert d.call("ValidateVolumeCapabilities", volume_id="a", volume_capabilities=[BLOCK]).HasField("confirmed")
     assert "one node" in d.call("ValidateVolumeCapabilities", volume_id="a",
                                 volume_capabilities=[file_system(mode=5)]).message
@@ -122,6 +123,9 @@ def test_snapshots_and_clones():
     d.refuses("OUT_OF_RANGE", "CreateVolume", **restore | {"capacity_range": {"limit_bytes": MIB}})
     assert d.twice("CreateVolume", **restore).volume.capacity_bytes == 16 * MIB
     d.refuses("ALREADY_EXISTS", "CreateVolume", "source", **creation("b"))
+    d.refuses("RESOURCE_EXHAUSTED", "CreateVolume", "4 nodes",
+              **creation("c", parameters=pairs(replicas=4), volume_content_source={"volume": {"id": "b"}}))
+    assert not xbd("snapshot", "list", "b")["snapshots"]
     d.twice("CreateVolume", **creation("c", 32 * MIB, volume_content_source={"volume": {"id": "b"}}))
     assert not xbd("snapshot", "list", "b")["snapshots"]
     d.call("CreateSnapshot", source_volume_id="c", name="s2")
@@ -134,6 +138,17 @@ def test_snapshots_and_clones():
     xbd("snapshot", "create", "b@csi-clone-by-hand")
     d.refuses("FAILED_PRECONDITION", "DeleteVolume", "by-hand", id="b")
     d.call("CreateVolume", **restore)
+
+
+def test_attached_volume_is_not_taken_from_its_node():
+    d.call("CreateVolume", **creation("far"))
+    d.call("ControllerPublishVolume", volume_id="far", node_id="xbd/worker2", volume_capability=BLOCK)
+    with subprocess.Popen(["xbd", *CONFIG, "export", "far", "--run-dir", folder + "/worker2"],
+                          stdout=subprocess.PIPE) as export:
+        line = export.stdout.readline()
+        export.kill()
+    assert line.startswith(b"ready"), line
+    d.refuses("UNAVAILABLE", "CreateSnapshot", "would fence it", source_volume_id="far", name="s3")
 
 
 def test_interrupted_call_is_completed_by_its_repetition():

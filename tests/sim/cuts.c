@@ -182,12 +182,14 @@ void cuts_note_change(struct mdisk *d, unsigned shard, const struct store_op *op
 void cuts_note_write(struct sim *s, const struct store_op *op)
 {
 	const struct xbd_book_snapshot *rec = (const void *)op->buf;
+	/* A write to a parent's book can arrive after its clone has become the volume. */
+	unsigned first = sim_shard_index(s, op->shard) >= (int)SHARDS_MAX ? SHARDS_MAX : 0;
 
 	if (!s->history || s->blind || op->kind != STORE_WRITE || op->block < XBD_BOOK_AT ||
 	    rec->magic != XBD_BOOK_SNAPSHOT_MAGIC)
 		return;
 	for (unsigned k = 0; k < rec->nshards; k++) {
-		const struct cut *c = find_cut(s, k, rec->cut[k]);
+		const struct cut *c = find_cut(s, first + k, rec->cut[k]);
 
 		if (!c || (unsigned)__builtin_popcount(c->sealed) + c->lost < c->copies)
 			sim_fail(s,

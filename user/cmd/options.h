@@ -202,6 +202,11 @@ static const struct cmd_opt opts_volume_create[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_volume_list[] = {
+	{"names", NULL, OPT_FLAG, .text = "print only the names, without querying the nodes"},
+	{NULL},
+};
+
 static const struct cmd_opt opts_volume_clone[] = {
 	{"size", "SIZE", OPT_SIZE,
 	 .text = "volume size; default and minimum: that of the snapshot"},

@@ -159,7 +159,7 @@ const struct cmd cmd_table[CMD_ID_END] = {
 	 {{"NAME", false, COMPLETE_NONE}},
 	 opts_volume_create,
 	 "create a replicated volume"},
-	{"volume list", CMD_volume_list, true, {{NULL}}, NULL, "list volumes"},
+	{"volume list", CMD_volume_list, true, {{NULL}}, opts_volume_list, "list volumes"},
 	{"volume info",
 	 CMD_volume_info,
 	 true,

@@ -181,17 +181,26 @@ static int64_t *ask_used(struct cli *c, const struct meta_volume *v, size_t n)
 	return used;
 }
 
-int cmd_volume_list(struct cli *c)
+static int list_names(const struct cli *c, const struct meta_volume *v, size_t n)
 {
-	struct meta_volume *v;
-	int64_t *used;
-	size_t n;
-	int err = cli_open(c);
+	json_t *list;
 
-	if (err)
-		return err;
-	if (meta_volume_list(c->cluster.meta, &v, &n))
-		return cli_fail_meta(c);
+	if (!c->line.json) {
+		for (size_t i = 0; i < n; i++)
+			puts(v[i].name);
+		return CMD_OK;
+	}
+	list = json_array();
+	for (size_t i = 0; i < n; i++)
+		json_array_append_new(list, json_pack("{s:s}", "name", v[i].name));
+	return cli_json(json_pack("{s:o}", "volumes", list));
+}
+
+static int list_details(struct cli *c, struct meta_volume *v, size_t n)
+{
+	int64_t *used;
+	int err;
+
 	ancestry_mark_deleted(&c->cluster, v, n, NULL);
 	used = ask_used(c, v, n);
 	if (!used)
@@ -201,6 +210,20 @@ int cmd_volume_list(struct cli *c)
 	free(used);
 	if (!c->line.json)
 		warn_shared_machines(c, v, n);
+	return err;
+}
+
+int cmd_volume_list(struct cli *c)
+{
+	struct meta_volume *v;
+	size_t n;
+	int err = cli_open(c);
+
+	if (err)
+		return err;
+	if (meta_volume_list(c->cluster.meta, &v, &n))
+		return cli_fail_meta(c);
+	err = cmd_opt(&c->line, "names") ? list_names(c, v, n) : list_details(c, v, n);
 	meta_volume_list_free(v, n);
 	return err;
 }

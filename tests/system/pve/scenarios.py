@@ -107,6 +107,8 @@ def clones():
     one.io(disk, "write -q -P 3 0 1M")
     one.refuses("no template", "clone_image", disk, 101)
     base = one.call("create_base", disk)
+    expect(one.call("alloc_image", 100, "raw", None, 4), "vm-100-disk-1", "a disk beside base-100-disk-0")
+    one.call("free_image", "vm-100-disk-1")
     one.refuses("template", "volume_resize", base, 8 * MIB, 0)
     for host in one, two:
         host.io(base, "read -q -P 3 0 1M")

@@ -101,6 +101,16 @@ my sub check_writable ($class, $volname) {
     return;
 }
 
+# The inherited method lists all disks with their sizes, which slows parallel clones.
+sub find_free_diskname ($class, $storeid, $scfg, $vmid, @) {
+    my $prefix = Xbd::Names::prefix($storeid, $scfg);
+    my %taken = map { $_->{name} =~ /\A\Q$prefix\E(?:vm|base)-\Q$vmid\E-disk-([0-9]+)\z/ ? ($1 => 1) : () }
+        query('volume', 'list', '--names')->{volumes}->@*;
+    my $number = 0;
+    $number++ while $taken{$number};
+    return "vm-$vmid-disk-$number";
+}
+
 my sub choose_name ($class, $storeid, $scfg, $vmid, $name) {
     return $class->find_free_diskname($storeid, $scfg, $vmid, 'raw') if !length $name;
     die "illegal name '$name': it must start with 'vm-$vmid-'\n" if $name !~ /\Avm-\Q$vmid\E-./s;

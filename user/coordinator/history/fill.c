@@ -86,9 +86,11 @@ static void look_for_work(struct co_shard *sh)
 	FOR_CUTS (sh, c)
 		h->waiting |= find_needy_slots(sh, c) & co_slots_of_members(sh);
 	h->look_at = h->waiting ? sh->co->now + LOOK_NS : UINT64_MAX;
-	FOR_BITS (i, co_slots_usable(sh) & co_slots_synced(sh)) {
+	/* Also for one that is unusable just now: nothing looks again when it recovers. */
+	FOR_BITS (i, co_slots_synced(sh))
 		if (co_member_can_be_named(sh, i))
 			co_want_new_epoch(sh);
+	FOR_BITS (i, co_slots_usable(sh) & co_slots_synced(sh)) {
 		if (!h->sync[i].is_listed || !h->sync[i].was_synced)
 			continue;
 		listed |= bit8(i);

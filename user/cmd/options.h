@@ -203,7 +203,7 @@ static const struct cmd_opt opts_volume_create[] = {
 };
 
 static const struct cmd_opt opts_volume_list[] = {
-	{"names", NULL, OPT_FLAG, .text = "print only the names, without querying the nodes"},
+	{"brief", NULL, OPT_FLAG, .text = "print only the names, without querying the nodes"},
 	{NULL},
 };
 

@@ -223,7 +223,7 @@ int cmd_volume_list(struct cli *c)
 		return err;
 	if (meta_volume_list(c->cluster.meta, &v, &n))
 		return cli_fail_meta(c);
-	err = cmd_opt(&c->line, "names") ? list_names(c, v, n) : list_details(c, v, n);
+	err = cmd_opt(&c->line, "brief") ? list_names(c, v, n) : list_details(c, v, n);
 	meta_volume_list_free(v, n);
 	return err;
 }

@@ -113,9 +113,9 @@ ok 'majority, a write needs at least 2 copies' volume info v1
 ok '3 replicas' volume create v6 --size 10M --mode in-sync --min-copies 3
 ok 'in-sync, a write needs at least 3 copies' volume info v6
 ok '"mode": "in-sync"' volume list --json
-ok '"name": "v6"' volume list --names --json
-run volume list --names
-[ "$(cat "$dir/out")" = $'v1\nv6' ] || fail 'volume list --names prints more than the names'
+ok '"name": "v6"' volume list --brief --json
+run volume list --brief
+[ "$(cat "$dir/out")" = $'v1\nv6' ] || fail 'volume list --brief prints more than the names'
 ok 'deleted' volume delete v6
 
 # A store that is full takes back what the others made.

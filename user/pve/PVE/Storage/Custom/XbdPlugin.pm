@@ -105,7 +105,7 @@ my sub check_writable ($class, $volname) {
 sub find_free_diskname ($class, $storeid, $scfg, $vmid, @) {
     my $prefix = Xbd::Names::prefix($storeid, $scfg);
     my %taken = map { $_->{name} =~ /\A\Q$prefix\E(?:vm|base)-\Q$vmid\E-disk-([0-9]+)\z/ ? ($1 => 1) : () }
-        query('volume', 'list', '--names')->{volumes}->@*;
+        query('volume', 'list', '--brief')->{volumes}->@*;
     my $number = 0;
     $number++ while $taken{$number};
     return "vm-$vmid-disk-$number";

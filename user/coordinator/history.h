@@ -21,7 +21,7 @@ int co_find_book(const struct co *co);
  * is dropped or filled, and no move of a volume with a book ends.
  */
 void co_cuts_changed(struct co *co, uint64_t now_ns);
-/* A replica that is up has yet to list, add, seal or drop a cut. */
+/* A replica that is not known to be down has yet to list, add, seal or drop a cut. */
 bool co_is_syncing_cuts(const struct co *co);
 
 struct co_take {

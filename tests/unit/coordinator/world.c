@@ -115,9 +115,15 @@ static bool on_locate(void *ctx, uint32_t source, uint32_t target, struct xbd_co
 	return true;
 }
 
+static uint64_t on_next_cut(void *ctx, uint32_t index, uint64_t after)
+{
+	return 0;
+}
+
 void world_new_co(struct world *w)
 {
-	static const struct co_effects ops = {on_send, on_event, on_ping, on_backlog, on_locate};
+	static const struct co_effects ops = {on_send,	  on_event,  on_ping,
+					      on_backlog, on_locate, .next_cut = on_next_cut};
 
 	co_free(w->co);
 	w->co = co_new(&w->cfg, &ops, w);

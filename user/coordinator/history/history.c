@@ -66,7 +66,7 @@ void co_cuts_changed(struct co *co, uint64_t now_ns)
 bool co_is_syncing_cuts(const struct co *co)
 {
 	for (const struct co_shard *sh = co->shards; sh < co->shards + co->cfg.nshards; sh++)
-		if (is_active(sh) && co_cut_sync_deadline(sh) != UINT64_MAX)
+		if (is_active(sh) && co_cut_sync_is_busy(sh))
 			return true;
 	return false;
 }

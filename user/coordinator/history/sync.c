@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "coordinator/history/query.h"
+#include "coordinator/liveness/silence.h"
 #include "coordinator/state/cuts.h"
 #include "coordinator/state/slots.h"
 
@@ -85,6 +86,22 @@ uint64_t co_cut_sync_deadline(const struct co_shard *sh)
 			at = min_u64(at, s->query.at);
 	}
 	return at;
+}
+
+/* A shard opens with a majority, so a healthy store may be a few round trips behind. */
+static bool is_arriving(const struct co_shard *sh, uint8_t slot)
+{
+	return co_slots_of_members(sh) >> slot & 1 && !is_reachable(sh, slot) &&
+	       !sh->replica[slot].link.failed_at && !co_silence_is_too_long(sh, slot) &&
+	       sh->co->now < sh->recovery.majority_at + STUCK_NS;
+}
+
+bool co_cut_sync_is_busy(const struct co_shard *sh)
+{
+	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
+		if (is_arriving(sh, i))
+			return true;
+	return co_cut_sync_deadline(sh) != UINT64_MAX;
 }
 
 static void set_slot(uint8_t *slots, uint8_t slot, bool value)

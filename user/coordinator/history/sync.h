@@ -7,6 +7,7 @@
 
 void co_cut_sync_tick(struct co_shard *sh);
 uint64_t co_cut_sync_deadline(const struct co_shard *sh);
+bool co_cut_sync_is_busy(const struct co_shard *sh);
 /* CUT_R or CUTS_R. */
 void co_cut_sync_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
 

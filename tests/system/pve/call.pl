@@ -8,7 +8,7 @@ my ($version, $method, $arguments) = map { /(.*)/s } @ARGV;
 %ENV = map { /(.*)/s } %ENV;
 $Xbd::Host::FILE_DIR = "$ENV{PVE_DIR}/files";
 
-sub PVE::Storage::APIVER () { return $version }
+sub PVE::Storage::APIVER () { return 0 + $version }
 
 my @results = eval { PVE::Storage::Custom::XbdPlugin->$method(decode_json($arguments)->@*) };
 print encode_json({ error => $@, results => \@results });

@@ -88,6 +88,8 @@ static void run_job(const struct cli *c, unsigned job, struct result *r)
 
 		if (c->seconds && seconds() > end)
 			break;
+		/* Filling memory exposes uninitialized reads, but doubles the time of a seed. */
+		mallopt(M_PERTURB, (c->start + i) % 8 ? 0 : 0x5a);
 		make_options(c, c->start + i, &o);
 		r->seeds++;
 		if (!sim_run(s, c->start + i, c->sc, &o)) {

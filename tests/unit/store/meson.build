@@ -7,7 +7,7 @@ store_rounds = {
     'places': sanitized ? '10|100' : '20|100',
     'points': sanitized ? '300' : '200|1500',
     'thin': sanitized ? '1' : '1|2',
-    'views': sanitized ? '200|1000' : '1000|100000',
+    'views': sanitized ? '200|1000' : '1000',
 }
 
 lib_fakedisk = static_library('xbd_fakedisk', 'fakedisk.c', 'fakedisk_cut.c', 'fakedisk_thin.c', include_directories: inc)
@@ -51,11 +51,15 @@ order = executable('test_store_order_ablated', 'test_store_order.c', 'order_mapp
 test('store points', by_length, args: [points, '--states', store_rounds['points']], suite: slow_unit, timeout: 120)
 views = executable('test_store_views', 'test_store_views.c', 'views_model.c', 'audit.c', c_args: '-O2',
     include_directories: inc, dependencies: ablated)
-test('store views', by_length, args: [views, store_rounds['views']], suite: 'unit', timeout: 1800)
+test('store views', by_length, args: [views, store_rounds['views']], suite: 'unit', timeout: 300)
 # Some need thousands of power cuts: too many for the sanitizers' pace.
 if not sanitized
     test('store rules', points, args: ['--rules', order], suite: ['sim', 'full'], priority: 2, timeout: 1800)
-    test('store history rules', views, args: '--rules', suite: ['sim', 'full'], timeout: 1800)
+    # Filling the memory of every store that is opened would triple the time.
+    foreach name, args : {'rules': ['--rules'], 'crash states': ['100000', '1000']}
+        test('store history ' + name, views, args: args, env: ['MALLOC_PERTURB_=0'], suite: ['sim', 'full'],
+            priority: 2, timeout: 1800)
+    endforeach
 endif
 flips = executable('test_store_flips', 'test_store_flips.c', 'trial_cut.c', c_args: '-O2', dependencies: store_trial)
 test('store flips', by_length, args: [flips, store_rounds['flips']], suite: 'unit', timeout: 120)

@@ -127,7 +127,7 @@ int main(int argc, char **argv)
 		}
 	}
 	if (optind == argc && volume)
-		return check_export(&settings, volume);
+		_exit(check_export(&settings, volume)); /* a call does not free its memory */
 	if (optind == argc && settings.endpoint && *settings.endpoint == '/')
 		return serve(&settings, enters_host);
 	fputs(usage, stderr);

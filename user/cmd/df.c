@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "cluster/view.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
+#include "placement/capacity.h"
 
 /* In bytes. Of a node that does not work, `used` and `free` are -1. */
 struct space {
@@ -103,31 +106,90 @@ static void list_volumes(const struct cluster_view *w, struct out *o, json_t *re
 	json_object_set_new(result, "volumes", list);
 }
 
+/* Closes the stores that the list does not name. */
+static int restrict_stores(struct cluster *cl, struct cluster_view *w, const char *list)
+{
+	for (size_t i = 0; i < w->nodes.n; i++)
+		w->stores[i].closed = true;
+	do {
+		const struct meta_node *n = nodes_next(cl, &w->nodes, "nodes", &list);
+
+		if (!n)
+			return -ENOENT;
+		w->stores[n - w->nodes.node].closed = n->drained;
+	} while (*list);
+	return 0;
+}
+
+/* In bytes, by the number of replicas - 1. */
+static int count_usable(struct cluster *cl, struct cluster_view *w, const char *among,
+			uint64_t usable[XBD_REPLICAS_MAX])
+{
+	struct place_room *stores;
+	uint32_t count = 0;
+
+	if (among && restrict_stores(cl, w, among))
+		return -ENOENT;
+	stores = calloc(w->nodes.n + 1, sizeof(*stores));
+	if (!stores)
+		return cluster_fail(cl, -ENOMEM, "out of memory");
+	for (size_t i = 0; i < w->nodes.n; i++) {
+		const struct node_live *live = &w->nodes.live[i];
+		uint64_t blocks = live->info.flags & XBD_INFO_NOSPACE ? 0 : live->free;
+
+		if (node_works(live) && !w->nodes.node[i].witness && !w->stores[i].closed)
+			stores[count++] = (struct place_room){blocks, w->stores[i].host};
+	}
+	for (uint32_t i = 0; i < XBD_REPLICAS_MAX; i++)
+		usable[i] = place_count_usable(stores, count, i + 1) * XBD_BLOCK_SIZE;
+	free(stores);
+	return 0;
+}
+
+static void list_usable(const uint64_t *usable, struct out *o, json_t *result)
+{
+	json_t *list = json_array();
+
+	for (int i = 0; i < (int)XBD_REPLICAS_MAX; i++) {
+		json_array_append_new(list, json_pack("{s:i, s:I}", "replicas", i + 1, "free",
+						      (json_int_t)usable[i]));
+		out_cell(o, "%d", i + 1);
+		out_cell(o, "%s", cli_cell(usable[i]));
+	}
+	json_object_set_new(result, "usable", list);
+}
+
 int cmd_df(struct cli *c)
 {
 	static const char *const node_heads[] = {"NODE", ">SIZE",	 ">USED", ">FREE",
 						 ">USE", ">PROVISIONED", NULL};
 	static const char *const volume_heads[] = {"VOLUME", ">SIZE", ">USED",	    ">REPLICAS",
 						   ">RAW",   "THIN",  ">SNAPSHOTS", NULL};
+	static const char *const usable_heads[] = {">REPLICAS", ">USABLE", NULL};
+	uint64_t usable[XBD_REPLICAS_MAX] = {0};
+	struct out *nodes, *volumes, *capacity;
 	struct cluster_view w = {0};
-	struct out *nodes, *volumes;
 	json_t *result;
 
-	if (cli_open(c) || cli_result(c, view_load(&w, &c->cluster, 0))) {
+	if (cli_open(c) || cli_result(c, view_load(&w, &c->cluster, 0)) ||
+	    cli_result(c, count_usable(&c->cluster, &w, cmd_opt(&c->line, "nodes"), usable))) {
 		cluster_view_free(&w);
 		return CMD_FAILED;
 	}
 	result = json_object();
 	list_nodes(&w, nodes = out_new(node_heads), result);
 	list_volumes(&w, volumes = out_new(volume_heads), result);
+	list_usable(usable, capacity = out_new(usable_heads), result);
 	cluster_view_free(&w);
 	if (c->line.json) {
 		out_free(nodes);
 		out_free(volumes);
+		out_free(capacity);
 		return cli_json(result);
 	}
 	json_decref(result);
 	out_print(nodes, stdout);
 	out_print_apart(volumes, stdout);
+	out_print_apart(capacity, stdout);
 	return CMD_OK;
 }

@@ -202,6 +202,11 @@ static const struct cmd_opt opts_volume_create[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_df[] = {
+	{"nodes", "NODE,...", OPT_TEXT, .text = "count only these nodes as usable space"},
+	{NULL},
+};
+
 static const struct cmd_opt opts_volume_list[] = {
 	{"brief", NULL, OPT_FLAG, .text = "print only the names, without querying the nodes"},
 	{NULL},

@@ -300,7 +300,7 @@ const struct cmd cmd_table[CMD_ID_END] = {
 	 {{"NAME", true, COMPLETE_DAEMON}},
 	 opts_status,
 	 "show the health of the cluster, its nodes and volumes"},
-	{"df", CMD_df, true, {{NULL}}, NULL, "show the space usage of nodes and volumes"},
+	{"df", CMD_df, true, {{NULL}}, opts_df, "show the space usage of nodes and volumes"},
 	{"stats",
 	 CMD_stats,
 	 true,

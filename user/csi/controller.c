@@ -115,25 +115,12 @@ int controller_validate(struct call *c)
 	return call_reply(c, &reply.base);
 }
 
-/* A store holds at most one replica of a block, so space beyond `size` on it does not count. */
-static bool has_room(const json_t *stores, int64_t size, int64_t replicas)
-{
-	int64_t usable = 0;
-
-	for (size_t i = 0; i < json_array_size(stores); i++) {
-		int64_t free_bytes = get_number(json_array_get(stores, i), "free");
-
-		usable += free_bytes < size ? free_bytes : size;
-	}
-	return usable / replicas >= size;
-}
-
 int controller_get_capacity(struct call *c)
 {
 	const Csi__Capacity *r = c->request;
 	Csi__Number reply = CSI__NUMBER__INIT;
 	struct parameters p;
-	json_t *df = NULL;
+	json_t *df = NULL, *usable;
 	int code = parameters_parse(c, r->parameters, r->n_parameters, &p)
 			   ?: run_xbd(c, &df, WORDS("df"));
 
@@ -141,10 +128,9 @@ int controller_get_capacity(struct call *c)
 		return code;
 	if (capabilities_check(c, r->volume_capabilities, r->n_volume_capabilities))
 		return call_reply(c, &reply.base);
-	for (int64_t step = 1ll << 56; step >= (int64_t)XBD_BLOCK_SIZE; step /= 2)
-		if (has_room(json_object_get(df, "nodes"), reply.value + step,
-			     (int64_t)p.replicas ?: DEFAULT_REPLICAS))
-			reply.value += step;
+	usable = json_object_get(df, "usable");
+	reply.value =
+		get_number(json_array_get(usable, (p.replicas ?: DEFAULT_REPLICAS) - 1), "free");
 	return call_reply(c, &reply.base);
 }
 

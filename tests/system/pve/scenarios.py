@@ -85,6 +85,8 @@ def space():
     expect(abs(total - stores[0]["size"]) < MIB, True, f"capacity {total} with three replicas")
     single = Host(one.directory, "single", {"xbd-replicas": 1, "xbd-nodes": "node1,node2"})
     expect(abs(single.call("status") - 2 * total) < MIB, True, "capacity of two nodes with one replica")
+    short = Host(one.directory, "short", {"xbd-nodes": "node1,node2,removed"})
+    expect(short.call_for_all("status")[1], 0, "free space of two nodes with three replicas")
     disk = one.call("alloc_image", 100, "raw", None, 1 << 20)
     one.io(disk, "write -q 0 32M")
     _, free_now, used_now, _ = one.call_for_all("status")

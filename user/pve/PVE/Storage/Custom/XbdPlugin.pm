@@ -153,18 +153,19 @@ sub list_images ($class, $storeid, $scfg, $vmid = undef, $vollist = undef, $cach
     return \@images;
 }
 
-# How much data fits if each of its replicas needs another store. The largest stores may not fill.
-my sub count_usable ($replicas, @free) {
-    @free = sort { $b <=> $a } @free;
-    return int(min(map { sum0(@free[$_ .. $#free]) / ($replicas - $_) } 0 .. $replicas - 1));
-}
-
 sub status ($class, $storeid, $scfg, @) {
     my %chosen = map { $_ => 1 } split(/,/, $scfg->{'xbd-nodes'} // '');
-    my @nodes = grep { defined $_->{free} && (!%chosen || $chosen{ $_->{name} }) } query('df')->{nodes}->@*;
+    my $df = query('df');
+    my @known = grep { !%chosen || $chosen{ $_->{name} } } $df->{nodes}->@*;
+    my @nodes = grep { defined $_->{free} } @known;
     die "no xbd node of storage '$storeid' responds: see \"xbd status\"\n" if !@nodes;
-    my $replicas = min($scfg->{'xbd-replicas'} // REPLICAS, scalar @nodes);
-    my $free = count_usable($replicas, map { $_->{free} } @nodes);
+    # The option may name a node that was removed, which xbd would refuse.
+    my %responds = map { $_->{name} => 1 } @nodes;
+    $df = query('df', '--nodes', join(',', grep { $responds{$_} } keys %chosen)) if %chosen;
+    # Disks are still written while a node is down, so the storage must not look full then.
+    my $wanted = $scfg->{'xbd-replicas'} // REPLICAS;
+    my $replicas = min($wanted, scalar @nodes);
+    my $free = @known < $wanted ? 0 : $df->{usable}[$replicas - 1]{free};
     my $used = int(sum0(map { $_->{used} } @nodes) / $replicas);
     return ($used + $free, $free, $used, 1);
 }

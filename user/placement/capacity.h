@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* How much data fits into the free space of some stores if its replicas are spread (spread.h). */
+#ifndef XBD_PLACEMENT_CAPACITY_H
+#define XBD_PLACEMENT_CAPACITY_H
+
+#include <stdint.h>
+
+struct place_room {
+	uint64_t free;
+	uint32_t host; /* as in struct place_store */
+};
+
+/* In the unit of `free`. An upper bound, because shards are not split across stores. */
+uint64_t place_count_usable(const struct place_room *stores, uint32_t count, uint32_t replicas);
+
+#endif

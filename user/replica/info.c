@@ -18,6 +18,18 @@ static uint32_t find_last_ended(const struct replica *r)
 	return epoch;
 }
 
+static uint32_t count_held(const struct replica *r)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < r->nshards; i++) {
+		const struct xbd_state *state = replica_get_state(r, r->shards[i].id);
+
+		count += state && !state->retired;
+	}
+	return count;
+}
+
 static uint32_t find_highest_shard(const struct replica *r)
 {
 	uint32_t id = store_forgotten(r->store).shard;
@@ -65,7 +77,7 @@ static void describe_owner(struct replica *r, const struct replica_shard *sh, st
 void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 {
 	struct xbd_info info = {
-		.boot = r->info.boot, .shards = r->nshards, .ended = find_last_ended(r)};
+		.boot = r->info.boot, .shards = count_held(r), .ended = find_last_ended(r)};
 	struct store_info now;
 	struct xbd_send s = {
 		.type = XBD_T_INFO_R,

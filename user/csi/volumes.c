@@ -8,7 +8,8 @@
 #include "config/paths.h"
 #include "io/file.h"
 
-#define KEY_MIN 32u
+#define KEY_MIN	      32u
+#define CONDITION_MAX 1024u
 
 static int check_id(struct call *c, const char *id)
 {
@@ -26,29 +27,44 @@ const char *volume_attached_host(const json_t *info)
 	return json_string_value(json_array_get(json_object_get(info, "standbys"), 0)) ?: "";
 }
 
-bool volume_is_fenced_here(const json_t *info)
+static bool has_warning(const json_t *info, const char *code)
 {
 	const json_t *warnings = json_object_get(info, "warnings");
 
 	for (size_t i = 0; i < json_array_size(warnings); i++)
-		if (!strcmp(get_text(json_array_get(warnings, i), "code"), "EXPORT_FENCED"))
+		if (!strcmp(get_text(json_array_get(warnings, i), "code"), code))
 			return true;
 	return false;
 }
 
+bool volume_is_fenced_here(const json_t *info)
+{
+	return has_warning(info, "EXPORT_FENCED");
+}
+
+static bool is_abnormal(const json_t *info)
+{
+	return get_number(info, "copies") < get_number(info, "replicas") ||
+	       !strcmp(get_text(info, "health"), "down") || has_warning(info, "STORE_FULL") ||
+	       has_warning(info, "STORE_NEARLY_FULL") || has_warning(info, "STORE_NO_SPACE");
+}
+
 Csi__Condition volume_condition(const json_t *info)
 {
-	const char *warning =
-		get_text(json_array_get(json_object_get(info, "warnings"), 0), "text");
+	static char message[CONDITION_MAX];
+	const json_t *warnings = json_object_get(info, "warnings");
 	Csi__Condition condition = CSI__CONDITION__INIT;
+	size_t at = 0;
 
-	condition.abnormal = get_number(info, "copies") < get_number(info, "replicas") ||
-			     !strcmp(get_text(info, "health"), "down");
+	/* All of them, because the first one need not be the cause. */
+	for (size_t i = 0; i < json_array_size(warnings) && at < sizeof(message); i++)
+		at += (size_t)snprintf(message + at, sizeof(message) - at, "%s%s", at ? "; " : "",
+				       get_text(json_array_get(warnings, i), "text"));
+	condition.abnormal = is_abnormal(info);
 	if (!condition.abnormal)
 		condition.message = "all replicas are in sync";
 	else
-		condition.message =
-			*warning ? (char *)warning : "replicas are missing: see xbd status";
+		condition.message = at ? message : "replicas are missing: see xbd status";
 	return condition;
 }
 

@@ -17,7 +17,7 @@ int volume_get(struct call *c, const char *id, json_t **info);
 const char *volume_attached_host(const json_t *info);
 /* Does this host run an export that another host has fenced? */
 bool volume_is_fenced_here(const json_t *info);
-/* The message is valid as long as `info`. */
+/* The message is valid until the next call. */
 Csi__Condition volume_condition(const json_t *info);
 
 /* The result of "xbd snapshot list", for one volume. */

@@ -42,6 +42,12 @@ def test_capacity_counts_replicas():
     assert d.call("GetCapacity", parameters=pairs(replicas=4)).value == 0
 
 
+def test_capacity_excludes_drained_nodes():
+    xbd("node", "drain", "n3")
+    assert d.call("GetCapacity").value == 0
+    subprocess.check_call(["xbd", *CONFIG, "node", "drain", "--undo", "n3"])
+
+
 def test_bad_requests_create_nothing():
     for fields in (creation(""), {"name": "v"}, creation("v", -1), creation("a\0b"), creation("v" * 5000),
                    creation("v", capability=file_system(mode=5)), creation("v", capability=file_system("../sh")),
@@ -65,6 +71,10 @@ def test_names_stay_data():
     d.call("DeleteVolume", id="--help")
     d.refuses("NOT_FOUND", "ControllerGetVolume", id="--help")
     assert not os.path.exists(folder + "/injected")
+
+
+def test_deleted_volumes_leave_no_shards():
+    assert [node["shards"] for node in xbd("status")["cluster"]["nodes"]] == [0, 0, 0]
 
 
 def test_parameters_reach_the_volume():
@@ -162,6 +172,19 @@ def test_interrupted_call_is_completed_by_its_repetition():
     d.start()
     d.call("CreateVolume", **creation("slow"))
     assert not d.call("ControllerGetVolume", id="slow").status.volume_condition.abnormal
+
+
+def test_condition_reports_a_full_store():
+    xbd("volume", "create", "filler", "--size", "1G", "--thin", "--replicas", "1", "--nodes", "n1")
+    with subprocess.Popen(["xbd", *CONFIG, "export", "filler", "--unix", folder + "/filler"],
+                          stdout=subprocess.PIPE) as export:
+        export.stdout.readline()
+        write = subprocess.run(["qemu-io", "-f", "raw", "-c", "write 0 256M", f"nbd+unix:///?socket={folder}/filler"],
+                               capture_output=True, text=True, check=False)
+        export.terminate()
+    assert "No space left" in write.stdout, write
+    condition = d.call("ControllerGetVolume", id="slow").status.volume_condition
+    assert condition.abnormal and "full (n1)" in condition.message, condition
 
 
 def test_condition_reports_a_missing_replica():

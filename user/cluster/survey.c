@@ -11,11 +11,15 @@
 #include "base/assert.h"
 #include "cluster/ask.h"
 #include "cluster/copies.h"
+#include "cluster/daemons.h"
 #include "cluster/identity.h"
 #include "cluster/receiving.h"
 #include "cluster/schedule.h"
 #include "cluster/text.h"
+#include "io/clock.h"
 #include "keys/keys.h"
+
+#define RECONNECT_MS 300 /* a busy export retries a node that is down every 200 ms */
 
 /* The results also go into the export's JSON, which commands print. */
 static void take_probe(struct peer_status *from, const struct wire_call *call)
@@ -59,11 +63,41 @@ static void probe_down_nodes(struct cluster *cl, struct daemon_status *s)
 		take_probe(probed[i], &calls[i]);
 }
 
+static bool misses_working_node(const struct daemon_status *s)
+{
+	FOR_EACH (p, s->nodes)
+		if (p->reached && !p->failed && !p->started)
+			return true;
+	return false;
+}
+
+/* The node may just have returned. Idle exports contact it because of the first query. */
+static void query_again(struct survey *s)
+{
+	bool has_waited = false;
+
+	FOR_EACH (r, s->daemons) {
+		struct daemon_status *fresh;
+
+		if (!r->status || !misses_working_node(r->status))
+			continue;
+		if (!has_waited)
+			clock_sleep_ms(RECONNECT_MS);
+		has_waited = true;
+		if (export_query(s->cl, r->name, &fresh))
+			continue;
+		status_free(r->status);
+		r->status = fresh;
+		probe_down_nodes(s->cl, fresh);
+	}
+}
+
 void survey_daemons(struct survey *s)
 {
 	FOR_EACH (r, s->daemons)
 		if (r->status)
 			probe_down_nodes(s->cl, r->status);
+	query_again(s);
 	diagnose_daemons(&s->findings, &s->daemons);
 }
 

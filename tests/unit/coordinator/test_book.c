@@ -7,7 +7,7 @@
 #include "world.h"
 
 /* The metadata knows nothing of the marks. */
-static void open_with(struct world *w, uint8_t marks, bool has_key)
+static void begin_open(struct world *w, uint8_t marks, bool has_key)
 {
 	for (unsigned i = 0; i < NODES; i++)
 		w->store[i].st.rec.marks = marks;
@@ -15,6 +15,11 @@ static void open_with(struct world *w, uint8_t marks, bool has_key)
 	w->cfg.has_key = has_key;
 	world_new_co(w);
 	co_open(w->co, w->now);
+}
+
+static void open_with(struct world *w, uint8_t marks, bool has_key)
+{
+	begin_open(w, marks, has_key);
 	world_run(w, 3000 * MS);
 	assert_true(co_is_serving(w->co));
 }
@@ -70,14 +75,10 @@ static void list_no_cuts(struct world *w)
 /* Opens without the last store, which gets no further than `step`. */
 static void open_without_last(struct world *w, uint8_t step)
 {
-	for (uint32_t i = 0; i < NODES; i++) {
-		w->store[i].st.rec.marks = XBD_MARK_BOOK;
+	for (uint32_t i = 0; i < NODES; i++)
 		world_hold(w, i, XBD_T_CUTS);
-	}
 	world_hold(w, NODES - 1, step);
-	w->cfg.books = true;
-	world_new_co(w);
-	co_open(w->co, w->now);
+	begin_open(w, XBD_MARK_BOOK, false);
 	for (unsigned ms = 0; ms < 400 && !co_is_serving(w->co); ms++)
 		world_run(w, MS);
 	assert_true(co_is_serving(w->co));

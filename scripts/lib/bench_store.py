@@ -18,6 +18,9 @@ Usage: scripts/bench store [--file FILE] [--size SIZE] [--rounds N] [--seconds S
   --keep MIB     with --steady: keep only the last MIB of data and one copy of the tables in the file,
                  which then occupies 1/240 of the store's size
   --journal MIB  with --steady: journal size, instead of the default
+  --snapshots N  peak memory of a store of --tables MiB, without and with N snapshots: --writes blocks
+                 are written, and overwritten while the snapshots are taken; then these are deleted.
+                 --file must be a regular file
   --json         print JSON instead of a table
 
 Raw I/O is io_uring with O_DIRECT at the same depth. If the disk has a volatile write cache, raw writes
@@ -125,6 +128,19 @@ def print_steady(result: dict[str, Any]) -> None:
           f"{crash['records']} journal records merged")
 
 
+def measure_memory(path: str, options: argparse.Namespace) -> dict[str, Any]:
+    """The writes are spread over nine tenths of the store."""
+    command = [os.path.join(BUILD, "tests", "bench", "bench_memory"), path, str(options.tables * 9 // 10),
+               str(options.writes), str(options.cache)]
+    return {name: json.loads(subprocess.check_output([*command, str(count)]))
+            for name, count in (("without", 0), ("with", options.snapshots))}
+
+
+def print_memory(result: dict[str, Any]) -> None:
+    print(f"peak memory: {result['without']['peak_mib']} MiB without snapshots, {result['with']['peak_mib']} MiB with; "
+          f"their deletion freed {result['with']['freed_mib']} MiB on the disk")
+
+
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(usage=__doc__, add_help=False)
     parser.add_argument("--file")
@@ -136,13 +152,14 @@ def main(words: list[str]) -> int:
     parser.add_argument("--writes", type=int, default=20000)
     parser.add_argument("--cache", type=int, default=256)
     parser.add_argument("--steady", type=int)
+    parser.add_argument("--snapshots", type=int)
     parser.add_argument("--keep", type=int, default=0)
     parser.add_argument("--journal", type=int, default=0)
     parser.add_argument("--json", action="store_true")
     parser.add_argument("-h", "--help", action="store_true")
     options = parser.parse_args(words)
-    if options.steady and not options.tables:
-        parser.exit(2, "bench: --steady needs the size of the store: --tables MIB\n")
+    if (options.steady or options.snapshots) and not options.tables:
+        parser.exit(2, "bench: --steady and --snapshots need the size of the store: --tables MIB\n")
     if options.help:
         print((__doc__ or "").strip())
         return 0
@@ -155,14 +172,16 @@ def main(words: list[str]) -> int:
             if not options.file:
                 with open(path, "wb") as f:
                     f.truncate(options.tables << 20)
-            if options.steady:
-                tables = measure_steady(path, options)
+            if options.snapshots:
+                tables, show = measure_memory(path, options), print_memory
+            elif options.steady:
+                tables, show = measure_steady(path, options), print_steady
             else:
-                tables = measure_tables(path, options.tables, options.writes, options.cache)
+                tables, show = measure_tables(path, options.tables, options.writes, options.cache), print_tables
             if options.json:
                 print(json.dumps(tables, indent=1))
             else:
-                (print_steady if options.steady else print_tables)(tables)
+                show(tables)
             return 0
         if not options.file:
             make_file(path, options.size)

@@ -178,17 +178,14 @@ static inline double close_store(void)
 	return now() - began;
 }
 
-static inline void make_shards(uint64_t blocks)
+/* For each shard of a volume of `blocks`. */
+static inline void change_shards(uint64_t blocks, struct store_op op)
 {
-	const struct xbd_state state = {.prom = 1};
-
-	for (uint32_t i = 0; i < (blocks + SHARD_BLOCKS - 1) / SHARD_BLOCKS; i++) {
+	op.done = op_done;
+	op.owner = jobs;
+	for (; op.shard < (blocks + SHARD_BLOCKS - 1) / SHARD_BLOCKS; op.shard++) {
 		jobs[0].busy = true;
-		jobs[0].op = (struct store_op){.kind = STORE_STATE,
-					       .shard = i,
-					       .state = &state,
-					       .done = op_done,
-					       .owner = jobs};
+		jobs[0].op = op;
 		store_submit(st, &jobs[0].op);
 		turn(false);
 		while (jobs[0].busy)
@@ -200,6 +197,7 @@ static inline void make_shards(uint64_t blocks)
 static inline void set_up(const char *path, uint64_t blocks, uint64_t journal, uint64_t cache)
 {
 	struct store_format_args args = {.uuid = {{9}}, .seed = 1, .journal_bytes = journal};
+	const struct xbd_state state = {.prom = 1};
 	const char *why = NULL;
 	int err = loop_init(&loop, 256, 8);
 
@@ -216,7 +214,7 @@ static inline void set_up(const char *path, uint64_t blocks, uint64_t journal, u
 	loop_hook_add(&loop, &hook);
 	format_store(&args);
 	open_store(cache);
-	make_shards(blocks);
+	change_shards(blocks, (struct store_op){.kind = STORE_STATE, .state = &state});
 }
 
 static inline void tear_down(void)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # Measures, tests nothing: run by scripts/bench store.
 executable('bench_store', 'bench_store.c', include_directories: inc, dependencies: [store, io])
-foreach name : ['bench_tables', 'bench_steady']
+foreach name : ['bench_tables', 'bench_steady', 'bench_memory']
     executable(name, name + '.c', include_directories: inc, dependencies: [store, io, trace])
 endforeach
 # For scripts/bench budget.

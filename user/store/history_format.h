@@ -23,6 +23,8 @@
  *     record, and it is sealed only then (rule H3).
  * 19. A whole cut stops being whole when a REPAIR that lowers a version or a KEEP changes its view,
  *     or when metadata of its shard is lost (rule H4).
+ * 20. Recovery erases a torn table page that names a chain before it writes to any free slot. A
+ *     second torn write could otherwise complete that page, after its chain was overwritten.
  */
 #ifndef XBD_STORE_HISTORY_FORMAT_H
 #define XBD_STORE_HISTORY_FORMAT_H

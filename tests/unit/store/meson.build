@@ -52,6 +52,7 @@ test('store points', by_length, args: [points, '--states', store_rounds['points'
 views = executable('test_store_views', 'test_store_views.c', 'views_model.c', 'audit.c', c_args: '-O2',
     include_directories: inc, dependencies: ablated)
 test('store views', by_length, args: [views, store_rounds['views']], suite: 'unit', timeout: 300)
+test('store views, a table page is torn twice', views, args: ['1', '2565'], suite: 'unit')
 # Some need thousands of power cuts: too many for the sanitizers' pace.
 if not sanitized
     test('store rules', points, args: ['--rules', order], suite: ['sim', 'full'], priority: 2, timeout: 1800)

@@ -175,6 +175,7 @@ struct history {
 	uint32_t refusals;	 /* opening: writes that thin storage had no space for */
 	uint64_t far_cursor;	 /* for second copies */
 	struct slot_vec retired; /* free when the checkpoint's batch is durable */
+	struct slot_vec torn;	 /* opening: disk offsets of table pages to erase */
 	struct fmt_table *live;	 /* for lookup.done */
 	struct chain_read sweep; /* a chain of a dropped shard */
 	bool sweeping;

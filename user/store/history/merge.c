@@ -43,6 +43,7 @@ void history_free(struct store *st)
 	free(h->list.write.buf);
 	chain_free_cache(st);
 	slot_vec_free(&h->retired);
+	slot_vec_free(&h->torn);
 	slot_vec_free(&h->list.slots);
 	slot_vec_free(&h->list.old_slots);
 	items_free(&h->list.items);

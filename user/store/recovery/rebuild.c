@@ -280,12 +280,20 @@ static void start_checkpoint(struct store *st, int err)
 	checkpoint_start(st, end_rebuild);
 }
 
+/* Torn table pages are erased first, one per call: history_format.h, invariant 20. */
 static void write_checkpoint(struct store *st, int err)
 {
-	if (err)
-		end_rebuild(st, err);
-	else
+	struct slot_vec *torn = &st->history.torn;
+
+	if (err || torn->failed) {
+		end_rebuild(st, err ?: -ENOMEM);
+	} else if (torn->count) {
+		memset(st->verify, 0, FMT_PAGE);
+		st_start_step(st, DISK_WRITE, torn->at[--torn->count], st->verify, FMT_PAGE,
+			      write_checkpoint);
+	} else {
 		recover_provision_pool(st, start_checkpoint);
+	}
 }
 
 /* Shards that lost something are demoted. True = a shard page must be written. */

@@ -249,6 +249,12 @@ static void keep_page(struct store *st, uint32_t ext, uint32_t page, const struc
 	memcpy(cache_page(st, f), t, FMT_PAGE);
 }
 
+static bool is_torn_with_chain(const struct store *st, const struct fmt_table *t)
+{
+	return fmt_is_mapped(st->super) && t->magic == FMT_TABLE_MAGIC && t->history.pages &&
+	       !page_is_valid(st->super, t, FMT_TABLE_MAGIC);
+}
+
 /*
  * Takes the newest valid copy. If the copies differ, the checkpoint that ends the opening makes
  * them equal. It writes the other copy first, because this one may be the only good one.
@@ -267,6 +273,8 @@ static void load_page(struct store *st, uint32_t ext, uint32_t page, const struc
 		ok[i] = page_is_copy(st, ext, page, c[i]);
 		if (ok[i] && (!best || c[i]->lsn > best->lsn))
 			best = c[i];
+		if (!ok[i] && is_torn_with_chain(st, c[i]))
+			slot_vec_add(&st->history.torn, page_offset(st, ext, page, i));
 	}
 	if (!ok[0] || !ok[1] || c[0]->lsn != c[1]->lsn || c[0]->crc != c[1]->crc) {
 		bitmap_set(x->dirty, page);

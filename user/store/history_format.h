@@ -25,6 +25,7 @@
  *     or when metadata of its shard is lost (rule H4).
  * 20. Recovery erases a torn table page that names a chain before it writes to any free slot. A
  *     second torn write could otherwise complete that page, after its chain was overwritten.
+ *     A copy that cannot be read is not erased; an overwritten chain is reported as lost history.
  */
 #ifndef XBD_STORE_HISTORY_FORMAT_H
 #define XBD_STORE_HISTORY_FORMAT_H

@@ -52,11 +52,14 @@ static void list_nodes(const struct cluster_view *w, struct out *o, json_t *resu
 
 	for (size_t i = 0; i < w->nodes.n; i++) {
 		struct space s = measure_node(w, i);
+		json_t *node;
 
 		if (w->nodes.node[i].witness)
 			continue;
 		add_row(o, w->nodes.node[i].name, &s);
-		json_array_append_new(list, space_json(w->nodes.node[i].name, &s));
+		node = space_json(w->nodes.node[i].name, &s);
+		json_object_set_new(node, "drained", json_boolean(w->nodes.node[i].drained));
+		json_array_append_new(list, node);
 		total.provisioned += s.provisioned;
 		if (s.used < 0)
 			continue;

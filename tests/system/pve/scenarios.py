@@ -7,7 +7,7 @@ import socket
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from proxmox import Guest, Host, expect
+from proxmox import HERE, Guest, Host, expect
 
 MIB = 1 << 20
 directory = sys.argv[1]
@@ -101,6 +101,18 @@ def space():
     disk = single.call("alloc_image", 100, "raw", None, 4)
     expect(json.loads(one.run("xbd", "--json", "volume", "info", f"single.{disk}"))["replicas"], 1, "replicas")
     single.call("free_image", disk)
+
+
+def space_in_an_outage():
+    pair = Host(one.directory, "pair", {"xbd-replicas": 2})
+    drained, down, last = sorted(json.loads(one.run("xbd", "--json", "df"))["nodes"], key=lambda n: n["provisioned"])
+    lab = [f"{HERE}/../../../scripts/lab", "--name", os.environ["PVE_LAB"]]
+    one.run("xbd", "node", "drain", drained["name"])
+    one.run(*lab, "pause", down["name"][-1])
+    free = pair.call_for_all("status")[1]
+    expect(abs(free - last["free"]) < MIB, True, f"{free} bytes free with a node drained and another down")
+    one.run(*lab, "resume", down["name"][-1])
+    one.run("xbd", "node", "drain", "--undo", drained["name"])
 
 
 def clones():

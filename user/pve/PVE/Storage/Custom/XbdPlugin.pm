@@ -164,9 +164,10 @@ sub status ($class, $storeid, $scfg, @) {
     $df = query('df', '--nodes', join(',', grep { $responds{$_} } keys %chosen)) if %chosen;
     # Disks are still written while a node is down, so the storage must not look full then.
     my $wanted = $scfg->{'xbd-replicas'} // REPLICAS;
-    my $replicas = min($wanted, scalar @nodes);
-    my $free = @known < $wanted ? 0 : $df->{usable}[$replicas - 1]{free};
-    my $used = int(sum0(map { $_->{used} } @nodes) / $replicas);
+    my $eligible = grep { !$_->{drained} } @known;
+    my $replicas = min($wanted, scalar grep { !$_->{drained} } @nodes);
+    my $free = $eligible < $wanted || !$replicas ? 0 : $df->{usable}[$replicas - 1]{free};
+    my $used = int(sum0(map { $_->{used} } @nodes) / min($wanted, scalar @nodes));
     return ($used + $free, $free, $used, 1);
 }
 

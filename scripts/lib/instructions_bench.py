@@ -1,21 +1,25 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """scripts/bench instructions: what a node and an exporting host execute per request, with real NIC drivers.
 
-Usage: scripts/bench instructions [--card LIST] [--side LIST] [--workload LIST] [--kernel NAME] [--profile N]
-                                  [--json]   (needs root)
+Usage: scripts/bench instructions [--card LIST] [--side LIST] [--workload LIST] [--transport LIST] [--mtu N]
+                                  [--against COMMIT] [--kernel NAME] [--profile N] [--json]   (needs root)
 
   --card LIST       NICs, each in a VM of its own (default: virtio-zc,virtio,igb). The NIC decides the XDP mode:
                     virtio-zc and igb have zero-copy, virtio copies, e1000e has generic XDP
   --side LIST       what runs in the VM (default: node,export)
                       node     a storage node, by UDP and by XDP; the exporting host and fio run outside
+                      relay    three storage nodes, added up, with export.relay = "on"; only writes
                       export   xbd bench with libxbd, without BPF and with it and export.receive = "auto"; three nodes
                                run outside
   --workload LIST   names of workloads (default: all)
+  --transport LIST  udp, xdp (default: both)
+  --mtu N           of the NICs and the switch (default: 1500)
+  --against COMMIT  also run that commit's programs in the VM; ratios are then relative to its first transport
   --kernel NAME     see tests/vm/run --help (default: new; older ones lack zero-copy for these NICs)
   --profile N       also list the N functions that execute most, for each mode and workload; with --json, all
   --json            print JSON instead of a table
 
-The VM has one CPU and an MTU of 1500. QEMU counts all instructions that it executes, those of the kernel, the driver and
+The VM has one CPU. QEMU counts all instructions that it executes, those of the kernel, the driver and
 interrupts included. Instructions are not time: a cache miss is free, and a string copy counts once per repetition. Small
 requests depend on how many arrive together, so use an idle machine. Each NIC takes a few minutes.
 """
@@ -32,6 +36,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from bench_lab import BUILD, TREE, Options, Row, choose_names, run
+from compare_bench import build_commit
 from instructions_profile import Blocks, by_function, kernel_symbols, print_profile, process_symbols
 
 WORKLOADS = {  # fio's --rw, KiB, depth, requests that are counted
@@ -43,9 +48,11 @@ WORKLOADS = {  # fio's --rw, KiB, depth, requests that are counted
 }
 CARDS = ("virtio-zc", "virtio", "igb", "e1000e")
 XBD, XBDD = (os.path.join(BUILD, "user/cmd", name) for name in ("xbd", "xbdd"))
-GUEST, NODES = "10.9.0.1", {"out1": "10.9.0.101", "out2": "10.9.0.102", "out3": "10.9.0.103"}
+NODES = {"out1": "10.9.0.101", "out2": "10.9.0.102", "out3": "10.9.0.103"}
 SIZE = "32M"
 TIMEOUT = 600  # seconds for any one step
+
+Variant = tuple[str, str, str]  # prefix of its label, build directory, transport
 
 
 def wait_until(what: str, process: subprocess.Popen[bytes], condition: Callable[[], bool]) -> bool:
@@ -84,8 +91,9 @@ def send_line(stream: Any, line: str) -> None:
 class Machine:
     """A running VM, and the network namespace of its switch, where everything outside of the VM runs."""
 
-    def __init__(self, directory: str, process: subprocess.Popen[bytes]) -> None:
+    def __init__(self, directory: str, process: subprocess.Popen[bytes], mtu: int = 1500, hosts: int = 1) -> None:
         self.dir, self.process = directory, process
+        self.build = BUILD  # of the programs in the VM
         self.outside = ["nsenter", "--target", str(process.pid), "--net"]
         self.config = ["--config", f"{directory}/xbd.conf"]
         self.shell, self.monitor = self.connect("commands"), self.connect("qmp")
@@ -93,7 +101,7 @@ class Machine:
         self.by_address: dict[str, dict[int, float]] = {}  # by workload, until name_functions()
         self.profiles: dict[str, dict[str, Row]] = {}  # by mode and workload
         self.query("qmp_capabilities")
-        for setting in ["link set lo up", "link set switch mtu 1500",
+        for setting in ["link set lo up", f"link set switch mtu {mtu}",
                         *(f"addr add {address}/24 dev switch" for address in NODES.values())]:
             run(*self.outside, "ip", *setting.split())
         run(*self.outside, "ethtool", "-K", "switch", "tx-udp-segmentation", "off")  # a wire carries single frames
@@ -101,9 +109,11 @@ class Machine:
             os.mkdir(f"{directory}/{name}")
         with open(self.config[1], "w", encoding="utf-8") as f:
             f.write(f'run_dir = "{directory}/run"; meta = "{directory}/meta"; key_file = "{directory}/key";\n'
-                    'export = { transport = "udp"; };\n')
+                    'export = { transport = "udp"; relay = "on"; };\n')
         self.xbd("key", "new")
-        self.guest("add_host n1 card0 && give_address n1 card0 && configure")
+        for i in range(hosts):
+            self.guest(f"ip link set card{i} mtu {mtu} && add_host n{i + 1} card{i} && give_address n{i + 1} card{i}")
+        self.guest("echo 0 >/proc/sys/kernel/randomize_va_space && configure")  # all daemons have the same symbols
         self.copy_to_guest("key")
 
     def connect(self, name: str) -> Any:
@@ -138,18 +148,31 @@ class Machine:
             return
         self.guest(f"kill -STOP $(cat $run/pid/{daemon})")  # its load would slow down what follows
         with open(f"{self.dir}/kallsyms", "w+", encoding="utf-8") as f:  # too long for the serial port
-            with subprocess.Popen([*self.outside, "busybox", "nc", "-l", "-p", "9000"], stdin=subprocess.PIPE, stdout=f) as nc:
-                try:
-                    self.guest(f"wait_until 30 on n1 bash -c 'cat /proc/kallsyms >/dev/tcp/{NODES['out1']}/9000'")
-                    nc.wait(TIMEOUT)
-                finally:
-                    nc.kill()
+            self.transfer("cat /proc/kallsyms >", subprocess.PIPE, f)
             f.seek(0)
-            symbols = kernel_symbols(f.read()) + process_symbols(self.guest(f"cat /proc/$(cat $run/pid/{daemon})/maps"))
+            symbols = kernel_symbols(f.read())
+        symbols += process_symbols(self.guest(f"cat /proc/$(cat $run/pid/{daemon})/maps"), self.build)
         self.guest(f"kill -CONT $(cat $run/pid/{daemon})")
         while self.by_address:
             workload, counts = self.by_address.popitem()
             self.profiles.setdefault(mode, {})[workload] = by_function(counts, symbols)
+
+    def transfer(self, command: str, source: Any, sink: Any) -> None:
+        """Run a command in the VM whose last redirection is completed by a TCP connection to these files."""
+        with subprocess.Popen([*self.outside, "busybox", "nc", "-l", "-p", "9000"], stdin=source, stdout=sink) as nc:
+            try:
+                self.guest(f"wait_until 30 on n1 bash -c '{command}/dev/tcp/{NODES['out1']}/9000'")
+                nc.wait(TIMEOUT)
+            finally:
+                nc.kill()
+
+    def install(self, build: str) -> None:
+        """Replace xbd and xbdd in the VM."""
+        for name in ("xbd", "xbdd") if build != self.build else ():
+            run("strip", "-o", f"{self.dir}/program", os.path.join(build, "user/cmd", name))
+            with open(f"{self.dir}/program", "rb") as f:
+                self.transfer(f"cat >/tests/{name} <", f, subprocess.DEVNULL)
+        self.build = build
 
     def guest(self, command: str) -> str:
         """Run a line of bash in the VM, with the functions of tests/vm/lib.bash."""
@@ -179,18 +202,22 @@ class Machine:
         return started(f"{self.dir}/export", *self.outside, XBD, *self.config, "export", volume, "--unix", f"{self.dir}/nbd")
 
 
-def count_node(vm: Machine, workloads: list[str]) -> dict[str, Row]:
+def count_nodes(vm: Machine, variants: list[Variant], workloads: list[str], hosts: int = 1) -> dict[str, Row]:
     """Instructions per request, by mode and workload."""
-    counts = {}
-    for transport in ("udp", "xdp"):
-        vm.guest(f"start_node n1 --transport {transport}")
-        if transport == "udp":
-            # Otherwise the first mode alone would pay for allocating the pages of the store.
-            vm.guest("fallocate -l $(stat -c %s /dev/shm/n1) /dev/shm/n1")
-            vm.xbd("node", "add", "n1", GUEST)
-            vm.xbd("volume", "create", "inside", "--size", SIZE, "--replicas", "1")
+    nodes, volume = [f"n{i + 1}" for i in range(hosts)], f"inside{hosts}"
+    counts: dict[str, Row] = {}
+    for label, build, transport in variants:
+        vm.install(build)
+        for node in nodes:
+            vm.guest(f"start_node {node} --transport {transport}")
+            if f'"{node}"' not in vm.xbd("node", "list", "--json"):
+                # Otherwise the first mode alone would pay for allocating the pages of the store.
+                vm.guest(f"fallocate -l $(stat -c %s /dev/shm/{node}) /dev/shm/{node}")
+                vm.xbd("node", "add", node, vm.guest(f"address_of {node}"), "--host", node)
+        if f'"{volume}"' not in vm.xbd("volume", "list", "--json"):
+            vm.xbd("volume", "create", volume, "--size", SIZE, "--replicas", str(hosts), "--nodes", ",".join(nodes))
         row = {}
-        with vm.exported("inside"):
+        with vm.exported(volume):
             vm.fio("write", 128, 4, SIZE)
             for name in workloads:
                 rw, kib, depth, requests = WORKLOADS[name]
@@ -199,11 +226,16 @@ def count_node(vm: Machine, workloads: list[str]) -> dict[str, Row]:
                 vm.fio(rw, kib, depth, f"{kib * requests}k")
                 row[name] = (vm.instructions() - before) / requests
                 vm.end_profile(name, requests)
-        mode = vm.guest("on n1 xbd --config $config stats n1 --json | jq -r .net.mode")
+        mode = label + vm.guest("on n1 xbd --config $config stats n1 --json | jq -r .net.mode")
         counts[mode] = row
         vm.name_functions(mode, "n1")
-        vm.guest("stop_daemon n1")
+        for node in nodes:
+            vm.guest(f"stop_daemon {node}")
     return counts
+
+
+def count_relay(vm: Machine, variants: list[Variant], workloads: list[str]) -> dict[str, Row]:
+    return count_nodes(vm, variants, [name for name in workloads if "write" in name], 3)
 
 
 def count_client_load(vm: Machine, mode: str, name: str) -> float:
@@ -254,53 +286,67 @@ def outside_volume(vm: Machine) -> Iterator[None]:
         yield
 
 
-def count_export(vm: Machine, workloads: list[str]) -> dict[str, Row]:
-    counts = {}
+def count_client(vm: Machine, variant: Variant, workloads: list[str]) -> tuple[str, Row]:
+    label, build, transport = variant
+    mode, setting = (label + "udp", 'transport = "udp"') if transport == "udp" else (label + "bpf", 'receive = "auto"')
+    vm.install(build)
+    vm.guest(f"sed -i /^export/d $config && echo 'export = {{ {setting}; }};' >>$config")
+    return mode, {name: count_client_load(vm, mode, name) for name in workloads}
+
+
+def count_export(vm: Machine, variants: list[Variant], workloads: list[str]) -> dict[str, Row]:
     with outside_volume(vm):
-        for mode, setting in (("udp", 'transport = "udp"'), ("bpf", 'receive = "auto"')):
-            vm.guest(f"sed -i /^export/d $config && echo 'export = {{ {setting}; }};' >>$config")
-            counts[mode] = {name: count_client_load(vm, mode, name) for name in workloads}
-    return counts
+        return dict(count_client(vm, variant, workloads) for variant in variants)
 
 
-SIDES = {"node": count_node, "export": count_export}
+SIDES: dict[str, Callable[[Machine, list[Variant], list[str]], dict[str, Row]]] = {
+    "node": count_nodes, "relay": count_relay, "export": count_export}
 
 
 def print_result(card: str, side: str, counts: dict[str, Row], profiles: dict[str, dict[str, Row]], lines: int) -> None:
-    (_, udp), (mode, other) = counts.items()
-    print(f"\n{side + ', ' + card:22}{'udp':>8}{mode:>22}{'ratio':>7}")
-    for name in udp:
-        print(f"  {name:20}{udp[name] / 1000:8.1f}{other[name] / 1000:22.1f}{other[name] / udp[name]:7.2f}", flush=True)
+    first = next(iter(counts.values()))
+    print(f"\n{side + ', ' + card:32}" + "".join(f"{name:>19}" for name in first))
+    for mode, row in counts.items():
+        print(f"  {mode:30}" + "".join(f"{row[name] / 1000:12.1f} ({row[name] / first[name]:.2f})" for name in first),
+              flush=True)
     for mode, by_workload in profiles.items():
-        for name in udp:
+        for name in first:
             print_profile(f"{side}, {card}, {mode}, {name}", by_workload[name], lines)
 
 
 def main(arguments: list[str]) -> None:
     p = Options(__doc__)
     p.add_argument("--card", default=",".join(CARDS[:3]))
-    p.add_argument("--side", default=",".join(SIDES))
+    p.add_argument("--side", default="node,export")
+    p.add_argument("--transport", default="udp,xdp")
+    p.add_argument("--mtu", type=int, default=1500)
+    p.add_argument("--against")
     p.add_argument("--workload", default=",".join(WORKLOADS))
     p.add_argument("--kernel", default="new")
     p.add_argument("--profile", type=int, default=0)
     options = p.read(arguments)
     cards, sides = choose_names("card", options.card, CARDS), choose_names("side", options.side, SIDES)
     workloads = choose_names("workload", options.workload, WORKLOADS)
+    builds = [(options.against + " ", os.path.join(build_commit(options.against), "build"))] if options.against else []
+    variants = [(label, build, transport) for label, build in [*builds, ("", BUILD)]
+                for transport in choose_names("transport", options.transport, ("udp", "xdp"))]
+    hosts = 3 if "relay" in sides else 1
     results = []
     for card in cards:
         print(f"bench: booting a VM with {card}", file=sys.stderr)
         with tempfile.TemporaryDirectory(prefix="xbdbench.", dir="/dev/shm") as directory, \
                 started(f"{directory}/vm", os.path.join(TREE, "tests/vm/run"), "--kernel", options.kernel, "--cpus", "1",
-                        "--card", card, "--seconds", "3600", "--control", directory,
+                        *["--card", card] * hosts, "--seconds", "3600", "--control", directory,
                         *(["--profile", f"{directory}/blocks"] if options.profile else []), "take_commands") as process:
-            vm = Machine(directory, process)
+            vm = Machine(directory, process, options.mtu, hosts)
             kernel = vm.guest("uname -r")
             if card == "igb":  # QEMU's igb offers UDP segmentation and gets it wrong
-                vm.guest("on n1 ethtool -K card0 tx-udp-segmentation off")
+                for i in range(hosts):
+                    vm.guest(f"on n{i + 1} ethtool -K card{i} tx-udp-segmentation off")
             if not options.json:
-                print(f"Linux {kernel}; thousands of instructions per request")
+                print(f"Linux {kernel}, MTU {options.mtu}; thousands of instructions per request (ratio to the first row)")
             for side in sides:
-                counts = SIDES[side](vm, workloads)
+                counts = SIDES[side](vm, variants, workloads)
                 profiles, vm.profiles = vm.profiles, {}
                 results.append({"card": card, "kernel": kernel, "side": side, "instructions": counts, "profile": profiles})
                 if not options.json:

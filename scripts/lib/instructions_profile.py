@@ -6,7 +6,7 @@ import itertools
 import mmap
 import os
 
-from bench_lab import BUILD, Row, run
+from bench_lab import Row, run
 
 Symbols = list[tuple[int, str]]  # address, `part: function`
 PARTS = ("kernel", "driver", "bpf", "xbd", "library")
@@ -46,7 +46,7 @@ def kernel_symbols(kallsyms: str) -> Symbols:
     return symbols
 
 
-def process_symbols(maps: str) -> Symbols:
+def process_symbols(maps: str, build: str) -> Symbols:
     """Functions of xbd and xbdd. Libraries have no symbols for their inner functions, so each counts as one."""
     symbols = []
     for line in maps.splitlines():
@@ -56,7 +56,7 @@ def process_symbols(maps: str) -> Symbols:
         if name not in ("xbd", "xbdd"):
             symbols += [(begin, f"library: {name}"), (end - 1, "library: other processes")]
         elif int(offset, 16) == 0:
-            listing = run("nm", "--defined-only", os.path.join(BUILD, "user/cmd", name)).splitlines()
+            listing = run("nm", "--defined-only", os.path.join(build, "user/cmd", name)).splitlines()
             symbols += [(begin + int(address, 16), "xbd: " + function.split(".")[0])
                         for address, kind, function in map(str.split, listing) if kind in "tT"]
     return symbols

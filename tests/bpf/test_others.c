@@ -258,7 +258,7 @@ static int load_foreign_filter(void)
 static void filters_of_others_keep_their_qdisc(void **state)
 {
 	unsigned s0 = if_nametoindex("s0");
-	struct clsact_filter ours, foreign;
+	struct clsact_filter ours, *foreign;
 	int prog = load_foreign_filter();
 	struct fanout_bpf *skel = attach_ours(&ours, 5001);
 	LIBBPF_OPTS(bpf_tc_hook, hook, .ifindex = (int)s0, .attach_point = BPF_TC_INGRESS);
@@ -268,8 +268,9 @@ static void filters_of_others_keep_their_qdisc(void **state)
 	assert_int_equal(bpf_tc_attach(&hook, &opts), 0);
 	assert_int_equal(detach(), 1);
 	assert_string_equal(said, "xbd_fan_out on s0\n");
-	assert_int_equal(clsact_list(s0, TCX_INGRESS, &foreign, 1), 1);
-	assert_int_equal(foreign.prog_id, opts.prog_id);
+	assert_int_equal(clsact_list(s0, TCX_INGRESS, &foreign), 1);
+	assert_int_equal(foreign->prog_id, opts.prog_id);
+	free(foreign);
 	fanout_bpf__destroy(skel);
 
 	/* it came first; its qdisc stays even when it has no filter for a while */
@@ -319,6 +320,32 @@ static void the_missing_capability_is_named(void **state)
 	assert_int_equal(status, 0);
 }
 
+static void many_dead_filters_are_removed_without_sys_admin(void **state)
+{
+	struct clsact_filter first, f;
+	struct fanout_bpf *skel = attach_ours(&first, 5000);
+	int status;
+	pid_t pid;
+
+	for (uint16_t port = 5001; port < 5070; port++) {
+		struct xbd_endpoint at = endpoint(port);
+
+		assert_int_equal(clsact_attach(&f, bpf_program__fd(skel->progs.xbd_fan_out),
+					       first.ifindex, TCX_EGRESS, &at),
+				 0);
+	}
+	assert_true(clsact_attached(&first) && clsact_attached(&f));
+	pid = fork();
+	if (!pid) {
+		drop(RIGHT(CAP_SYS_ADMIN));
+		_exit(leave(6000));
+	}
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	assert_int_equal(WEXITSTATUS(status), 70);
+	assert_false(there_is_a_qdisc());
+	fanout_bpf__destroy(skel);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -328,6 +355,7 @@ int main(void)
 		cmocka_unit_test(a_program_is_known_by_what_it_takes),
 		cmocka_unit_test(filters_of_the_dead_go_and_those_of_the_living_stay),
 		cmocka_unit_test(filters_of_others_keep_their_qdisc),
+		cmocka_unit_test(many_dead_filters_are_removed_without_sys_admin),
 		cmocka_unit_test(the_missing_capability_is_named),
 		cmocka_unit_test(folding_says_where_it_is_done_and_why_not_better),
 	};

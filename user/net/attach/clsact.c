@@ -6,6 +6,8 @@
 #include <linux/pkt_cls.h>
 #include <linux/pkt_sched.h>
 #include <linux/rtnetlink.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -18,7 +20,6 @@
  * with the last filter. A filter that is added next to one with this bit gets it, too.
  */
 #define HANDLE_MADE 0x80000000u
-#define FILTERS_MAX 64u
 
 static uint32_t owner_handle(const struct xbd_endpoint *at)
 {
@@ -41,16 +42,26 @@ uint16_t clsact_port(const struct clsact_filter *f)
 
 struct filter_list {
 	struct clsact_filter *out;
-	unsigned max, count;
+	int count, err;
 	enum tcx_side side;
 };
+
+/* libbpf names a filter "PROGRAM:[ID]". To ask the program itself needs CAP_SYS_ADMIN. */
+static void read_program(struct clsact_filter *f, const struct nlattr *options)
+{
+	const struct nlattr *name = netlink_nested(options, TCA_BPF_NAME);
+
+	netlink_copy(&f->prog_id, sizeof(f->prog_id), netlink_nested(options, TCA_BPF_ID));
+	if (name)
+		(void)sscanf(mnl_attr_get_str(name), "%15[^:]", f->name);
+}
 
 static void add_filter(void *ctx, const struct nlmsghdr *h)
 {
 	struct filter_list *l = ctx;
 	const struct tcmsg *tc = mnl_nlmsg_get_payload(h);
 	const struct nlattr *kind = netlink_attr(h, sizeof(*tc), TCA_KIND);
-	struct clsact_filter f = {.side = l->side};
+	struct clsact_filter f = {.side = l->side}, *grown;
 
 	/* handle 0: the list that holds the filters */
 	if (h->nlmsg_type != RTM_NEWTFILTER || !tc->tcm_handle)
@@ -59,24 +70,39 @@ static void add_filter(void *ctx, const struct nlmsghdr *h)
 	f.handle = tc->tcm_handle;
 	f.priority = tc->tcm_info >> 16;
 	if (kind && !strcmp(mnl_attr_get_str(kind), "bpf"))
-		netlink_copy(&f.prog_id, sizeof(f.prog_id),
-			     netlink_nested(netlink_attr(h, sizeof(*tc), TCA_OPTIONS), TCA_BPF_ID));
-	if (l->count < l->max)
-		l->out[l->count] = f;
-	l->count++;
+		read_program(&f, netlink_attr(h, sizeof(*tc), TCA_OPTIONS));
+	grown = reallocarray(l->out, (size_t)l->count + 1, sizeof(f));
+	if (!grown) {
+		l->err = -ENOMEM;
+		return;
+	}
+	l->out = grown;
+	l->out[l->count++] = f;
 }
 
-int clsact_list(unsigned ifindex, enum tcx_side side, struct clsact_filter *out, unsigned max)
+int clsact_list(unsigned ifindex, enum tcx_side side, struct clsact_filter **out)
 {
 	union netlink_request r;
 	struct tcmsg *tc = netlink_start(&r, RTM_GETTFILTER, NLM_F_DUMP, sizeof(*tc));
-	struct filter_list l = {.out = out, .max = max, .side = side};
+	struct filter_list l = {.side = side};
+	int err;
 
 	XBD_ASSERT(ifindex);
 	tc->tcm_ifindex = (int)ifindex;
 	tc->tcm_parent =
 		TC_H_MAKE(TC_H_CLSACT, side == TCX_INGRESS ? TC_H_MIN_INGRESS : TC_H_MIN_EGRESS);
-	return netlink_call_route(&r, add_filter, &l) ?: (int)l.count;
+	err = netlink_call_route(&r, add_filter, &l) ?: l.err;
+	*out = l.out;
+	return err ?: l.count;
+}
+
+static bool is_unused(unsigned ifindex, enum tcx_side side)
+{
+	struct clsact_filter *all;
+	int n = clsact_list(ifindex, side, &all);
+
+	free(all);
+	return !n;
 }
 
 static struct bpf_tc_hook tc_hook(unsigned ifindex, enum bpf_tc_attach_point at)
@@ -92,26 +118,24 @@ static enum bpf_tc_attach_point tc_attach_point(enum tcx_side side)
 
 static bool qdisc_came_with_ours(unsigned ifindex)
 {
-	struct clsact_filter f[FILTERS_MAX];
-	char name[BPF_OBJ_NAME_LEN];
+	bool made = false;
 
 	for (enum tcx_side side = TCX_INGRESS; side <= TCX_EGRESS; side++) {
-		int n = clsact_list(ifindex, side, f, FILTERS_MAX);
+		struct clsact_filter *all;
+		int n = clsact_list(ifindex, side, &all);
 
-		for (int i = 0; i < n && i < (int)FILTERS_MAX; i++)
-			if (f[i].prog_id && f[i].handle & HANDLE_MADE &&
-			    !read_prog_name(f[i].prog_id, name) && prog_is_ours(name))
-				return true;
+		for (int i = 0; i < n; i++)
+			made |= all[i].handle & HANDLE_MADE && prog_is_ours(all[i].name);
+		free(all);
 	}
-	return false;
+	return made;
 }
 
 static void remove_unused_qdisc(unsigned ifindex)
 {
 	struct bpf_tc_hook all = tc_hook(ifindex, BPF_TC_INGRESS | BPF_TC_EGRESS);
 
-	if (!clsact_list(ifindex, TCX_INGRESS, NULL, 0) &&
-	    !clsact_list(ifindex, TCX_EGRESS, NULL, 0))
+	if (is_unused(ifindex, TCX_INGRESS) && is_unused(ifindex, TCX_EGRESS))
 		(void)bpf_tc_hook_destroy(&all);
 }
 
@@ -142,14 +166,15 @@ int clsact_attach(struct clsact_filter *f, int prog_fd, unsigned ifindex, enum t
 
 bool clsact_attached(const struct clsact_filter *f)
 {
-	struct clsact_filter all[FILTERS_MAX];
-	int n = clsact_list(f->ifindex, f->side, all, FILTERS_MAX);
+	struct clsact_filter *all;
+	int n = clsact_list(f->ifindex, f->side, &all);
+	bool found = false;
 
-	for (int i = 0; i < n && i < (int)FILTERS_MAX; i++)
-		if (all[i].prog_id == f->prog_id && all[i].priority == f->priority &&
-		    all[i].handle == f->handle)
-			return true;
-	return false;
+	for (int i = 0; i < n; i++)
+		found |= all[i].prog_id == f->prog_id && all[i].priority == f->priority &&
+			 all[i].handle == f->handle;
+	free(all);
+	return found;
 }
 
 int clsact_detach(const struct clsact_filter *f)

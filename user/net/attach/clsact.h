@@ -6,6 +6,7 @@
 #ifndef XBD_NET_CLSACT_H
 #define XBD_NET_CLSACT_H
 
+#include <linux/bpf.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -17,7 +18,8 @@ struct clsact_filter {
 	unsigned ifindex; /* 0 = none */
 	enum tcx_side side;
 	uint32_t handle, priority;
-	uint32_t prog_id; /* 0 = not a BPF program */
+	uint32_t prog_id;	     /* 0 = not a BPF program */
+	char name[BPF_OBJ_NAME_LEN]; /* of the program; set only in listed filters */
 };
 
 /*
@@ -34,7 +36,7 @@ uint16_t clsact_port(const struct clsact_filter *f);
 int clsact_detach(const struct clsact_filter *f);
 bool clsact_attached(const struct clsact_filter *f);
 
-/* All filters of one side. Returns their number, which may be more than max, or negative errno. */
-int clsact_list(unsigned ifindex, enum tcx_side side, struct clsact_filter *out, unsigned max);
+/* Returns the number of filters of one side, or negative errno. The caller frees *out. */
+int clsact_list(unsigned ifindex, enum tcx_side side, struct clsact_filter **out);
 
 #endif

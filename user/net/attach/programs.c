@@ -5,14 +5,13 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 #include <xdp/libxdp.h>
 
 #include "net/peer/address.h"
 #include "net/peer/peers.h"
-
-#define FILTERS_MAX 64u
 
 uint32_t find_xdp_prog(unsigned ifindex)
 {
@@ -146,21 +145,21 @@ bool prog_is_orphan(uint32_t id, unsigned ifindex, const struct xbd_endpoint *mi
 int detach_filters(unsigned ifindex, enum tcx_side side, const struct xbd_endpoint *mine,
 		   detached_fn *report, void *ctx)
 {
-	struct clsact_filter f[FILTERS_MAX];
-	int n = clsact_list(ifindex, side, f, FILTERS_MAX), left = 0;
+	struct clsact_filter *f;
+	int n = clsact_list(ifindex, side, &f), left = 0;
 
-	for (int i = 0; i < n && i < (int)FILTERS_MAX; i++) {
+	for (int i = 0; i < n; i++) {
 		struct xbd_endpoint at = {.port = clsact_port(&f[i])};
-		char name[BPF_OBJ_NAME_LEN];
 
-		if (!f[i].prog_id || read_prog_name(f[i].prog_id, name) || !prog_is_ours(name) ||
+		if (!prog_is_ours(f[i].name) ||
 		    (mine && !clsact_is_of(&f[i], mine) && endpoint_is_bound(&at, ifindex)) ||
 		    clsact_detach(&f[i]))
 			continue;
 		left++;
 		if (report)
-			report(ctx, name);
+			report(ctx, f[i].name);
 	}
+	free(f);
 	return left;
 }
 

@@ -331,18 +331,19 @@ struct xbd_info {
 	__u32 quiet_ms; /* 124 milliseconds since an owner was heard, or since the daemon's start */
 };
 #define XBD_INFO_WITNESS 1u
-#define XBD_INFO_FAILED	 2u	/* out of service after a disk error */
-#define XBD_INFO_NOSPACE 4u	/* the storage below the store is full */
-#define XBD_INFO_REUSES	 8u	/* takes shard numbers that were used before */
-#define XBD_INFO_STATES	 256u	/* answers STATE */
-#define XBD_INFO_RELAYS	 512u	/* passes WANT on */
-#define XBD_INFO_HUNG	 1024u	/* the disk completes no requests */
-#define XBD_INFO_OWNER	 2048u	/* if `ver2` of INFO had it: `name` is the owner's address */
-#define XBD_INFO_USED	 4096u	/* if `ver2` asked for it: `ended` is the blocks with data */
-#define XBD_INFO_DAMAGED 8192u	/* ... and some of them are known to be damaged */
-#define XBD_INFO_GROWN	 16384u /* the disk has grown since the daemon's start */
-#define XBD_INFO_BINDS	 32768u /* knows the two requests below */
-#define XBD_INFO_BOOKS	 65536u /* can hold shards with XBD_MARK_BOOK */
+#define XBD_INFO_FAILED	 2u	 /* out of service after a disk error */
+#define XBD_INFO_NOSPACE 4u	 /* the storage below the store is full */
+#define XBD_INFO_REUSES	 8u	 /* takes shard numbers that were used before */
+#define XBD_INFO_STATES	 256u	 /* answers STATE */
+#define XBD_INFO_RELAYS	 512u	 /* passes WANT on */
+#define XBD_INFO_HUNG	 1024u	 /* the disk completes no requests */
+#define XBD_INFO_OWNER	 2048u	 /* if `ver2` of INFO had it: `name` is the owner's address */
+#define XBD_INFO_USED	 4096u	 /* if `ver2` asked for it: `ended` is the blocks with data */
+#define XBD_INFO_DAMAGED 8192u	 /* ... and some of them are known to be damaged */
+#define XBD_INFO_GROWN	 16384u	 /* the disk has grown since the daemon's start */
+#define XBD_INFO_BINDS	 32768u	 /* knows the two requests below */
+#define XBD_INFO_BOOKS	 65536u	 /* can hold shards with XBD_MARK_BOOK */
+#define XBD_INFO_LOAD	 131072u /* if `ver2` asked for it: the body ends with struct xbd_load */
 /* `block` of INFO, with a cluster's UUID in `ver2` and `commit`: */
 #define XBD_INFO_BIND	1u /* a store that belongs to no cluster shall belong to this one */
 #define XBD_INFO_UNBIND 2u /* a store of this cluster shall belong to none */
@@ -354,6 +355,21 @@ struct xbd_info {
 #define XBD_INFO_HELD	32u  /* ... and holds it */
 #define XBD_INFO_OWNED	64u  /* the lease of an owner is running, or one waits for a promise */
 #define XBD_INFO_CLOSED 128u /* the last owner has given it up, or there was none */
+
+/* Replaces `name` and all later fields of struct xbd_info. Sums are since the daemon's start. */
+#define XBD_LOAD_AT 72u
+struct xbd_load {
+	__u64 cpu_ns;	   /*  0 for which the event loop has run */
+	__u64 cpu_wait_ns; /*  8 ... and has waited for a CPU */
+	__u64 disk_ns;	   /* 16 sum of the latencies of disk_ops */
+	__u64 disk_ops;	   /* 24 reads, writes and flushes completed */
+	__u64 rx_bytes;	   /* 32 */
+	__u64 tx_bytes;	   /* 40 */
+	__u32 flags;	   /* 48 XBD_LOAD_* */
+	__u32 datapath;	   /* 52 0 = XDP zero-copy, 1 = XDP copy, 2 = generic XDP, 3 = UDP */
+};
+#define XBD_LOAD_DISK_BUSY 1u /* the disk has requests in flight */
+#define XBD_LOAD_POLLS	   2u /* cpu_ns includes busy polling */
 
 /* LEASED, `commit`: bytes that new data may take, a multiple of 4096, and */
 #define XBD_ROOM_SAID	 1u /* ... always, since 0 says nothing */
@@ -403,6 +419,8 @@ _Static_assert(sizeof(struct xbd_accept) == 352, "accept");
 _Static_assert(sizeof(struct xbd_sync) == 152, "sync");
 _Static_assert(sizeof(struct xbd_list_entry) == 16, "list entry");
 _Static_assert(sizeof(struct xbd_info) == 128, "info");
+XBD_AT(struct xbd_info, name, XBD_LOAD_AT);
+_Static_assert(XBD_LOAD_AT + sizeof(struct xbd_load) == sizeof(struct xbd_info), "load");
 _Static_assert(sizeof(struct xbd_keys) == 168, "keys");
 _Static_assert(sizeof(struct xbd_seal) == 36, "seal");
 _Static_assert(sizeof(struct xbd_state) <= XBD_CONTROL_MAX, "state fits a control message");

@@ -43,6 +43,8 @@ struct node_daemon {
 
 /* The `administer` of struct replica_ops. */
 void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *info);
+/* load.c: puts struct xbd_load into the reply. */
+void node_report_load(struct node_daemon *d, struct xbd_info *info);
 
 static inline uint64_t node_now(const struct node_daemon *d)
 {

@@ -140,6 +140,10 @@ void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *
 		info->flags |= XBD_INFO_GROWN;
 	if (request->block == XBD_INFO_BIND || request->block == XBD_INFO_UNBIND)
 		bind_store(d, request, info);
+	if (!request->block && request->ver2 & XBD_INFO_LOAD) {
+		node_report_load(d, info);
+		return;
+	}
 	if (request->block || !(request->ver2 & XBD_INFO_USED) || !(info->flags & XBD_INFO_HELD))
 		return;
 	info->flags |= XBD_INFO_USED;

@@ -106,6 +106,7 @@ static bool is_frozen(struct cluster *cl, const struct cluster_view *w, const st
 			return true;
 	return (err && err != -EBUSY) ||
 	       meta_intents_find(&w->intents, INTENT_DELETE, &c->v->uuid) ||
+	       meta_intents_find(&w->intents, INTENT_SCRATCH, &c->v->uuid) ||
 	       meta_intents_find(&w->intents, INTENT_RENAME, &c->v->uuid);
 }
 

@@ -16,7 +16,8 @@
 
 static const char *const words[] = {
 	[CLAIM_MANAGER] = "manager", [CLAIM_COMMAND] = "command", [CLAIM_PLAN] = "plan",
-	[CLAIM_STEP] = "step",	     [CLAIM_EDIT] = "edit",	  [CLAIM_BOOK] = "book"};
+	[CLAIM_STEP] = "step",	     [CLAIM_EDIT] = "edit",	  [CLAIM_BOOK] = "book",
+	[CLAIM_SCRATCH] = "scratch"};
 
 struct name {
 	char text[XBD_NAME_MAX + 1];

@@ -17,6 +17,7 @@ enum claim_kind {
 	CLAIM_STEP,    /* of a volume, while a step is carried out */
 	CLAIM_EDIT,    /* of a volume, while it is created, grown, renamed or deleted */
 	CLAIM_BOOK,    /* of a volume, while a command opens it to change its book */
+	CLAIM_SCRATCH, /* by the one command that has scratch volumes */
 };
 
 struct claim {

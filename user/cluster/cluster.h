@@ -21,6 +21,7 @@
  *   balance                           the plan, by user/placement
  *   maintenance                       whether a machine can be spared
  *   view                              metadata and what the nodes say, as of now
+ *   scratch                           temporary volumes on all nodes, for benchmarks
  *   pending, leftovers                what killed commands and absent nodes have left behind
  *   rebuild                           records that are lost or old are made anew
  *   volume, move, node, key_rotation  what is done, a function for each purpose

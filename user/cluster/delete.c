@@ -6,14 +6,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "admin/admin.h"
+#include "admin/line.h"
 #include "base/error.h"
 #include "cluster/ancestry.h"
 #include "cluster/copies.h"
 #include "cluster/daemons.h"
 #include "cluster/shards.h"
 #include "cluster/volume.h"
+#include "meta/snapshot.h"
 
 #define STEP_WAIT_MS 12000u /* longer than a short step, or the claim of a killed command */
 
@@ -276,6 +279,34 @@ int volume_finish_delete(struct cluster *cl, const struct nodes *nodes, const st
 	}
 	meta_volume_free(&v);
 	return err;
+}
+
+/* Names of scratch volumes are never reused, so their files would pile up on this host. */
+static void remove_local_files(const struct xbd_conf *conf, const char *name)
+{
+	char path[ADMIN_PATH_MAX];
+
+	if (!line_path(path, sizeof(path), conf->run_dir, LINE_PROGRAM, name))
+		unlink(path);
+	if (!admin_path(path, sizeof(path), conf->run_dir, "export", name))
+		unlink(path);
+	meta_last_copy_remove(conf, name);
+}
+
+int volume_delete_scratch(struct cluster *cl, const struct nodes *nodes,
+			  const struct meta_intent *i)
+{
+	struct meta_volume v;
+	int err = read_record(cl, i->name, &i->uuid, &v);
+
+	if (err)
+		return err < 0 ? err : clear_intent(cl, INTENT_SCRATCH, &i->uuid);
+	if (v.has_book) /* clones may depend on it */
+		cluster_note(cl, "scratch volume %s is kept: a snapshot of it was taken", v.name);
+	else if (!(err = delete_volume(cl, nodes, &v, true, true)))
+		remove_local_files(cl->conf, v.name);
+	meta_volume_free(&v);
+	return err ?: clear_intent(cl, INTENT_SCRATCH, &i->uuid);
 }
 
 /* The new record comes first, so that the volume always has one. -XBD_EEXISTS: the name is taken.

@@ -21,5 +21,8 @@ int volume_rename(struct cluster *cl, const struct nodes *nodes, struct meta_vol
 int volume_finish_delete(struct cluster *cl, const struct nodes *nodes,
 			 const struct meta_intent *i);
 int volume_finish_rename(struct cluster *cl, const struct meta_intent *i);
+/* Deletes only the volume with the UUID of the intent. -EBUSY: a host still has it open. */
+int volume_delete_scratch(struct cluster *cl, const struct nodes *nodes,
+			  const struct meta_intent *i);
 
 #endif

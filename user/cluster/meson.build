@@ -7,6 +7,6 @@ lib_cluster = static_library('xbd_cluster', 'ancestry.c', 'clone.c', 'manager_cl
     'move_export.c', 'move_replace.c', 'node.c', 'nodes.c', 'owner.c',
     'cuts.c', 'manager_schedules.c', 'schedule.c', 'snapshot.c', 'snapshot_verify.c',
     'pending.c', 'plan.c', 'rebuild.c', 'receiving.c', 'reconcile.c', 'replicas.c',
-    'shards.c', 'step.c', 'survey.c', 'survey_upkeep.c', 'take_over.c', 'view.c', 'view_plan.c', 'volume.c', 'wire_call.c',
+    'scratch.c', 'shards.c', 'step.c', 'survey.c', 'survey_upkeep.c', 'take_over.c', 'view.c', 'view_plan.c', 'volume.c', 'wire_call.c',
     include_directories: inc, dependencies: cluster_deps)
 cluster = declare_dependency(link_with: lib_cluster, include_directories: inc, dependencies: cluster_deps)

@@ -8,6 +8,15 @@
 #include "cluster/delete.h"
 #include "cluster/leftovers.h"
 
+/* Right after a kill the volume's leases still run, which is not worth a note. */
+static int settle_scratch(struct cluster *cl, const struct nodes *nodes,
+			  const struct meta_intent *i)
+{
+	int err = volume_delete_scratch(cl, nodes, i);
+
+	return err == -EBUSY ? 0 : err;
+}
+
 /* Its command may have ended between the listing and the claim. */
 static int settle(struct cluster *cl, const struct nodes *nodes, const struct meta_intent *listed)
 {
@@ -21,6 +30,8 @@ static int settle(struct cluster *cl, const struct nodes *nodes, const struct me
 		err = leftovers_undo_create(cl, nodes, i);
 	else if (i && i->kind == INTENT_DELETE)
 		err = volume_finish_delete(cl, nodes, i);
+	else if (i && i->kind == INTENT_SCRATCH)
+		err = settle_scratch(cl, nodes, i);
 	else if (i && !(err = volume_finish_rename(cl, i)))
 		cluster_note(cl, "finished the interrupted rename of volume %s to %s", i->name,
 			     i->target);
@@ -39,8 +50,9 @@ void pending_settle(struct cluster *cl, const char *deleting)
 		struct claim claim = {CLAIM_EDIT, i->uuid};
 
 		if ((i->kind != INTENT_CREATE && i->kind != INTENT_DELETE &&
-		     i->kind != INTENT_RENAME) ||
-		    (i->kind == INTENT_DELETE && deleting && !strcmp(deleting, i->name)) ||
+		     i->kind != INTENT_RENAME && i->kind != INTENT_SCRATCH) ||
+		    ((i->kind == INTENT_DELETE || i->kind == INTENT_SCRATCH) && deleting &&
+		     !strcmp(deleting, i->name)) ||
 		    claim_take(cl, &claim, 0))
 			continue;
 		if (!nodes.live)

@@ -15,7 +15,8 @@
 	X(DELETE, "delete") /* volume; number: its epoch, which shows whether it was used since */ \
 	X(PURGE, "purge")   /* volume: it has no record any more, but some stores have shards */   \
 	X(RENAME, "rename") /* volume: from `name` to `target` */                                  \
-	X(PINS, "pins")	    /* volume: see cluster/pins.h; target: the UUID of its parent */       \
+	X(SCRATCH, "scratch") /* volume: deleted once its edit claim ends */                       \
+	X(PINS, "pins")	      /* volume: see cluster/pins.h; target: the UUID of its parent */     \
 	X(MAINTENANCE, "maintenance") /* store; number: since when */                              \
 	X(DOWN, "down")		      /* store; number: since when */                              \
 	X(OUT, "out")		      /* store: it was given up; number: when */                   \

@@ -260,3 +260,11 @@ int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const ch
 	name_last_copy(conf, volume, path);
 	return meta_snapshot_load(out, path, NULL, 0);
 }
+
+void meta_last_copy_remove(const struct xbd_conf *conf, const char *volume)
+{
+	char path[PATH_MAX];
+
+	name_last_copy(conf, volume, path);
+	(void)remove(path);
+}

@@ -21,5 +21,6 @@ int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t wh
 int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, const char *volume,
 			char *why, size_t why_size);
 int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const char *volume);
+void meta_last_copy_remove(const struct xbd_conf *conf, const char *volume);
 
 #endif

@@ -239,7 +239,9 @@ struct co_replica_status {
 	uint64_t inflight_bytes;
 	bool disk_hung, disk_failed;
 	uint64_t disk_us,
-		path_us; /* least recent latencies of its disk and the network; 0 = unknown */
+		path_us;   /* least recent latencies of its disk and the network; 0 = unknown */
+	uint64_t queue_ns; /* queuing delay on the path to its node */
+	bool congested;	   /* loss or delay has just reduced a congestion window of that path */
 };
 
 /* The request that has waited longest. */

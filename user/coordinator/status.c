@@ -9,6 +9,8 @@
 #include "coordinator/write/inflight.h"
 #include "coordinator/write/space.h"
 
+#define CONGESTED_NS (200 * NS_MS)
+
 static bool is_unusable(const struct co_replica *r)
 {
 	return r->state == REPLICA_OTHER_VOLUME || r->identity.too_old;
@@ -63,11 +65,15 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 	if (r->node != XBD_SLOT_NONE && is_report_current(sh->co, r->node)) {
 		const struct disk_report *disk = &sh->co->node[r->node].disk;
 		const struct congestion *path = &sh->co->path[r->node].writes;
+		const struct congestion *reads = &sh->co->path[r->node].reads;
+		uint64_t cut_at = max_u64(path->cut_at, reads->cut_at);
 
 		s.disk_hung = disk->hung;
 		s.disk_failed = disk->failed;
 		s.disk_us = (disk->latency_ns + NS_US - 1) / NS_US;
 		s.path_us = (co_link_network_ns(path) + NS_US - 1) / NS_US;
+		s.queue_ns = max_u64(path->queue_ns, reads->queue_ns);
+		s.congested = cut_at && sh->co->now - cut_at < CONGESTED_NS;
 	}
 	s.lacks_history = slot != XBD_SLOT_WITNESS && s.state > CO_REPLICA_UNKNOWN &&
 			  s.state != CO_REPLICA_LEFT && !(co_cuts_healthy_slots(sh) >> slot & 1);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/internal.h"
 #include "lib/private.h"
 
 const char *xbd_why(const struct xbd_volume *v)
@@ -61,4 +62,15 @@ void xbd_get_health(const struct xbd_volume *v, struct xbd_health *out)
 		snprintf(out->bpf_why, sizeof(out->bpf_why), "%s", net.fanout_why.text);
 	else if (!net.ackagg)
 		snprintf(out->bpf_why, sizeof(out->bpf_why), "%s", net.ackagg_why.text);
+}
+
+void lib_set_conf(struct xbd_volume *v, const struct xbd_conf *conf)
+{
+	v->conf = *conf;
+	v->has_conf = true;
+}
+
+bool lib_shard_status(const struct xbd_volume *v, uint32_t index, struct co_shard_status *out)
+{
+	return volume_shard_status(&v->vol, index, out);
 }

@@ -77,6 +77,11 @@ struct volume_replicas volume_count_replicas(const struct volume *vol)
 	return n;
 }
 
+bool volume_shard_status(const struct volume *vol, uint32_t index, struct co_shard_status *out)
+{
+	return index < vol->cfg->nshards && co_shard_status(vol->co, index, out);
+}
+
 static bool has_lagging_replica(const struct volume *vol)
 {
 	struct co_shard_status s;

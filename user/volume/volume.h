@@ -236,5 +236,7 @@ struct volume_replicas {
 	uint32_t total, down, suspended_shards;
 };
 struct volume_replicas volume_count_replicas(const struct volume *vol);
+/* False = there is no such shard. */
+bool volume_shard_status(const struct volume *vol, uint32_t index, struct co_shard_status *out);
 
 #endif

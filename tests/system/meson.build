@@ -28,6 +28,8 @@ system_tests = [
     ['a_disk_of_30_tib_works', 'a_disk_of_30_tib_works', []],
     ['a_failed_disk_stops_only_its_store', 'a_failed_disk_stops_only_its_store', []],
     ['sick_disks_are_bypassed_and_named', 'sick_disks_are_bypassed_and_named', []],
+    ['bench_names_the_limit_and_cleans_up', 'bench_names_the_limit_and_cleans_up', []],
+    ['bench_cleans_up_through_etcd', 'bench_names_the_limit_and_cleans_up', ['--records', 'etcd']],
     ['status_sees_a_node_return', 'status_sees_a_node_return', []],
     ['a_half_cut_owner_lets_go', 'a_half_cut_owner_lets_go', []],
     ['killed_daemons_lose_nothing', 'killed_daemons_lose_nothing', []],
@@ -159,7 +161,7 @@ alone_tests = [
 # Further suites, with the names of their tests.
 system_suites = {
     'full': ['packages_are_upgraded_under_load', 'a_vhost_guest_outlives_kills_and_migrations', 'volumes_share_a_disk',
-        'csi_exports_run_only_where_attached', 'status_sees_a_node_return',
+        'csi_exports_run_only_where_attached', 'status_sees_a_node_return', 'bench_cleans_up_through_etcd',
         'a_drain_is_steered_from_another_host', 'an_encrypted_volume_is_maintained_without_its_key',
         '59fb146_refuses_encrypted_volumes', '74a02f9_refuses_encrypted_volumes',
         'damaged_and_lost_snapshots_are_named', 'snapshots_do_not_fence_a_silent_owner', 'libvirt_guests_migrate',

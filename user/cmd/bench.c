@@ -7,13 +7,13 @@
 #include <unistd.h>
 
 #include "cluster/copies.h"
+#include "cmd/bench_cluster.h"
 #include "cmd/bench_show.h"
 #include "cmd/cli.h"
+#include "placement/placement.h"
 
 #define SECONDS	    5u
-#define CASES_MAX   6u
 #define OPEN_MS	    100
-#define CLEAR_LINE  "\r\033[K"
 #define BLOCK_LEAST 512u
 
 static volatile sig_atomic_t stopped;
@@ -22,8 +22,8 @@ struct bench {
 	struct cli *c;
 	const char *name;
 	struct xbd_volume *v;
-	struct bench_case cases[CASES_MAX];
-	unsigned ncases, nresults;
+	struct bench_case cases[BENCH_CASES_MAX];
+	unsigned ncases, nresults, seconds;
 	struct bench_result *results;
 	bool live; /* a line on the terminal is renewed */
 };
@@ -33,39 +33,71 @@ static void handle_signal(int signo)
 	stopped = 1;
 }
 
-/* What is measured: --rw, --block-size and --depth, or a row of typical loads. */
+/* A bit for each pattern that --rw selects; 0 = it is invalid. */
+static unsigned parse_patterns(const char *rw, bool has_volume)
+{
+	if (!rw)
+		return has_volume ? 1u << BENCH_READ : ~0u;
+	if (!strcmp(rw, "both"))
+		return 1u << BENCH_READ | 1u << BENCH_WRITE;
+	for (enum bench_pattern p = 0; p < BENCH_FILL; p++)
+		if (!strcmp(rw, bench_pattern_word(p)))
+			return 1u << p;
+	return 0;
+}
+
+/* With --block-size or --depth, each pattern runs once. */
+static void list_cases(struct bench *b, unsigned patterns)
+{
+	/* Heavy writes come last: a slow node may need long to resync after them. */
+	static const struct bench_case typical[BENCH_CASES_MAX] = {
+		{BENCH_READ, 4096, 1},	   {BENCH_READ, 4096, 32},     {BENCH_READ, 128 << 10, 8},
+		{BENCH_DATABASE, 8192, 1}, {BENCH_MIXED, 4096, 32},    {BENCH_WRITE, 4096, 1},
+		{BENCH_WRITE, 4096, 32},   {BENCH_WRITE, 128 << 10, 8}};
+	const struct cmd_line *line = &b->c->line;
+
+	for (unsigned i = 0; i < BENCH_CASES_MAX; i++) {
+		struct bench_case c = typical[i];
+
+		if (!(patterns >> c.pattern & 1))
+			continue;
+		if (cmd_opt(line, "block-size") || cmd_opt(line, "depth")) {
+			c.block_size = (uint32_t)cmd_opt_size(line, "block-size", c.block_size);
+			c.depth = (uint32_t)cmd_opt_number(line, "depth",
+							   c.pattern == BENCH_DATABASE ? 1 : 32);
+			patterns &= ~(1u << c.pattern);
+		}
+		b->cases[b->ncases++] = c;
+	}
+}
+
 static int plan_cases(struct bench *b)
 {
-	static const struct bench_case typical[] = {
-		{false, 4096, 1}, {false, 4096, 32}, {false, 128 << 10, 8}};
 	const struct cmd_line *line = &b->c->line;
-	const char *rw = cmd_opt(line, "rw") ?: "read";
+	const char *rw = cmd_opt(line, "rw");
+	unsigned patterns = parse_patterns(rw, b->name);
 	uint64_t bytes = cmd_opt_size(line, "block-size", 4096);
-	struct bench_case own = {false, (uint32_t)bytes,
-				 (uint32_t)cmd_opt_number(line, "depth", 32)};
-	bool given = cmd_opt(line, "block-size") || cmd_opt(line, "depth");
+	uint64_t size = cmd_opt_size(line, "size", SCRATCH_SIZE_MIN);
 
-	if (strcmp(rw, "read") && strcmp(rw, "write") && strcmp(rw, "both")) {
-		cli_fail(b->c, "--rw must be read, write or both, not \"%s\"", rw);
-		return CMD_USAGE;
-	}
-	if (bytes < BLOCK_LEAST || bytes > 32 << 20 || bytes % BLOCK_LEAST) {
-		cli_fail(b->c, "--block-size must be a multiple of 512 bytes, at most 32M");
-		return CMD_USAGE;
-	}
-	if (strcmp(rw, "read") && !cmd_opt(line, "destroy-data"))
+	if (!patterns)
+		return cli_usage(
+			b->c, "--rw must be read, write, both, mixed or database, not \"%s\"", rw);
+	if (bytes < BLOCK_LEAST || bytes > 32 << 20 || bytes % BLOCK_LEAST)
+		return cli_usage(b->c, "--block-size must be a multiple of 512 bytes, at most 32M");
+	if (b->name && (cmd_opt(line, "size") || cmd_opt(line, "replicas")))
+		return cli_usage(b->c,
+				 "--size and --replicas are for scratch volumes: omit VOLUME");
+	if (!b->name && (cmd_opt(line, "force") || cmd_opt(line, "destroy-data")))
+		return cli_usage(b->c, "--force and --destroy-data need a VOLUME");
+	if (size < SCRATCH_SIZE_MIN || size > PLACE_SHARD_MAX)
+		return cli_usage(b->c, "--size must be between 4M and 64G");
+	if (b->name && patterns != 1u << BENCH_READ && !cmd_opt(line, "destroy-data"))
 		return cli_fail(
 			b->c,
 			"--rw %s overwrites the data on volume %s: add --destroy-data to confirm",
 			rw, b->name);
-	for (unsigned write = 0; write < 2; write++) {
-		if (!strcmp(rw, write ? "read" : "write"))
-			continue;
-		for (unsigned i = 0; i < (given ? 1 : 3); i++) {
-			b->cases[b->ncases] = given ? own : typical[i];
-			b->cases[b->ncases++].write = write;
-		}
-	}
+	list_cases(b, patterns);
+	b->seconds = (unsigned)cmd_opt_number(line, "seconds", SECONDS);
 	return CMD_OK;
 }
 
@@ -113,7 +145,7 @@ static int set_up(struct bench *b)
 
 static int open_volume(struct bench *b)
 {
-	bool writes = b->cases[b->ncases - 1].write;
+	bool writes = b->cases[b->ncases - 1].pattern != BENCH_READ;
 	struct xbd_health h = {.phase = XBD_OPENING};
 	int n = set_up(b);
 
@@ -154,7 +186,6 @@ static bool show_progress(void *ctx, const struct bench_result *r)
 
 static int measure(struct bench *b)
 {
-	unsigned seconds = (unsigned)cmd_opt_number(&b->c->line, "seconds", SECONDS);
 	const struct bench_watch watch = {.tick = show_progress, .ctx = b};
 	struct xbd_limits limits;
 	int err = 0;
@@ -163,7 +194,7 @@ static int measure(struct bench *b)
 	if (limits.size < b->cases[0].block_size)
 		return cli_fail(b->c, "the volume is smaller than --block-size");
 	for (unsigned i = 0; i < b->ncases && !err && !stopped; i++) {
-		err = bench_run(b->v, &b->cases[i], seconds, &watch, &b->results[i]);
+		err = bench_run(b->v, &b->cases[i], b->seconds, &watch, &b->results[i]);
 		b->nresults += !err;
 	}
 	if (b->live)
@@ -204,25 +235,33 @@ static int run(struct bench *b, FILE *svg)
 	return err ? err : show(b, svg);
 }
 
+static int bench_volume(struct bench *b, FILE *svg)
+{
+	int err;
+
+	b->live = !b->c->line.json && isatty(STDOUT_FILENO);
+	b->v = xbd_new();
+	b->results = calloc(BENCH_CASES_MAX, sizeof(*b->results));
+	err = b->v && b->results ? run(b, svg) : cli_fail(b->c, "out of memory");
+	xbd_close(b->v);
+	free(b->results);
+	return err;
+}
+
 int cmd_bench(struct cli *c)
 {
-	struct bench b = {.c = c, .name = c->line.arg[0]};
+	struct bench b = {.c = c, .name = c->line.nargs ? c->line.arg[0] : NULL};
 	const char *path = cmd_opt(&c->line, "svg");
 	FILE *svg = NULL;
 	int err = plan_cases(&b);
 
-	if (!err)
+	if (!err && b.name)
 		err = check_free(c, b.name);
 	if (err)
 		return err;
 	if (path && !(svg = fopen(path, "we")))
 		return cli_fail(c, "cannot write %s: %s", path, strerror(errno));
-	b.live = !c->line.json && isatty(STDOUT_FILENO);
-	b.v = xbd_new();
-	b.results = calloc(CASES_MAX, sizeof(*b.results));
-	err = b.v && b.results ? run(&b, svg) : cli_fail(c, "out of memory");
-	xbd_close(b.v);
-	free(b.results);
+	err = b.name ? bench_volume(&b, svg) : bench_cluster(c, b.cases, b.ncases, b.seconds, svg);
 	if (svg && (ferror(svg) | fclose(svg)) && !err)
 		err = cli_fail(c, "cannot write %s", path);
 	return err;

@@ -10,10 +10,24 @@
 #define ROWS_MAX 8u
 #define PANEL_H	 30 /* the heading of a panel */
 
+static const struct {
+	const char *word, *heading, *colour;
+} patterns[BENCH_FILL] = {
+	[BENCH_READ] = {"read", "Reads", "#2f6db3"},
+	[BENCH_WRITE] = {"write", "Writes", "#c8741a"},
+	[BENCH_MIXED] = {"mixed", "Mixed: 70 % reads", "#7a5aa6"},
+	[BENCH_DATABASE] = {"database", "Database: synchronous sequential writes", "#3d8b5f"},
+};
+
+const char *bench_pattern_word(enum bench_pattern pattern)
+{
+	return patterns[pattern].word;
+}
+
 const char *bench_case_text(const struct bench_case *c, char *text)
 {
 	snprintf(text, BENCH_CASE_TEXT, "%s %s, depth %u", cli_size(c->block_size),
-		 c->write ? "write" : "read", c->depth);
+		 patterns[c->pattern].word, c->depth);
 	return text;
 }
 
@@ -22,7 +36,7 @@ double bench_per_second(const struct bench_result *r)
 	return r->seconds > 0 ? (double)r->hist.count / r->seconds : 0;
 }
 
-static double mib_per_second(const struct bench_result *r)
+double bench_mib_per_second(const struct bench_result *r)
 {
 	return bench_per_second(r) * r->of.block_size / (1 << 20);
 }
@@ -45,7 +59,7 @@ void bench_print(const struct bench_result *results, unsigned n)
 
 		out_cell(o, "%s", bench_case_text(&r->of, text));
 		out_cell(o, "%.0f", bench_per_second(r));
-		out_cell(o, "%.1f", mib_per_second(r));
+		out_cell(o, "%.1f", bench_mib_per_second(r));
 		out_cell(o, "%s", trace_time_text(trace_hist_mean(&r->hist), time));
 		for (unsigned k = 0; k < 3; k++)
 			out_cell(o, "%s",
@@ -68,7 +82,7 @@ json_t *bench_json(const struct bench_result *results, unsigned n)
 		json_array_append_new(
 			list,
 			json_pack("{s:s, s:I, s:I, s:f, s:I, s:f, s:I, s:I, s:I, s:I, s:I, s:I}",
-				  "rw", r->of.write ? "write" : "read", "block_size",
+				  "rw", patterns[r->of.pattern].word, "block_size",
 				  (json_int_t)r->of.block_size, "depth", (json_int_t)r->of.depth,
 				  "seconds", r->seconds, "operations", (json_int_t)h->count,
 				  "per_second", bench_per_second(r), "mean_ns",
@@ -81,9 +95,9 @@ json_t *bench_json(const struct bench_result *results, unsigned n)
 	return list;
 }
 
-/* Reads or writes. Returns the height. */
-static double draw_panel(FILE *f, const struct bench_result *results, unsigned n, bool write,
-			 double y)
+/* Returns the height. */
+static double draw_panel(FILE *f, const struct bench_result *results, unsigned n,
+			 enum bench_pattern pattern, double y)
 {
 	struct chart_row rows[ROWS_MAX];
 	char name[ROWS_MAX][32], note[ROWS_MAX][32];
@@ -92,7 +106,7 @@ static double draw_panel(FILE *f, const struct bench_result *results, unsigned n
 	for (unsigned i = 0; i < n && k < ROWS_MAX; i++) {
 		const struct bench_result *r = &results[i];
 
-		if (r->of.write != write || !r->hist.count)
+		if (r->of.pattern != pattern || !r->hist.count)
 			continue;
 		snprintf(name[k], sizeof(name[k]), "%s x %u", cli_size(r->of.block_size),
 			 r->of.depth);
@@ -100,28 +114,34 @@ static double draw_panel(FILE *f, const struct bench_result *results, unsigned n
 		rows[k] = (struct chart_row){.hist = &r->hist,
 					     .name = name[k],
 					     .note = note[k],
-					     .colour = write ? "#c8741a" : "#2f6db3"};
+					     .colour = patterns[pattern].colour};
 		k++;
 	}
 	if (!k)
 		return 0;
 	if (f) {
-		chart_text(f, CHART_LEFT, y + 18, "panel", write ? "Writes" : "Reads");
+		chart_text(f, CHART_LEFT, y + 18, "panel", patterns[pattern].heading);
 		chart_rows(f, rows, k, y + PANEL_H);
 	}
 	return PANEL_H + chart_rows_height(k);
 }
 
+double bench_draw(FILE *f, const struct bench_result *results, unsigned n, double y)
+{
+	double height = 0;
+
+	for (enum bench_pattern p = 0; p < BENCH_FILL; p++)
+		height += draw_panel(f, results, n, p, y + height);
+	return height;
+}
+
 void bench_svg(FILE *f, const char *title, const struct bench_result *results, unsigned n)
 {
 	static const char what[] = "block size x queue depth, random offsets";
-	double reads = draw_panel(NULL, results, n, false, 0);
-	double writes = draw_panel(NULL, results, n, true, 0);
 
-	chart_begin(f, CHART_TOP + reads + writes, title);
+	chart_begin(f, CHART_TOP + bench_draw(NULL, results, n, 0), title);
 	chart_text(f, CHART_LEFT, 60, "legend", what);
 	chart_legend_of_lines(f, CHART_LEFT + (double)strlen(what) * LETTER_W, 60);
-	(void)draw_panel(f, results, n, false, CHART_TOP);
-	(void)draw_panel(f, results, n, true, CHART_TOP + reads);
+	(void)bench_draw(f, results, n, CHART_TOP);
 	chart_end(f);
 }

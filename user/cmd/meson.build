@@ -29,7 +29,7 @@ lib_cli = static_library('xbd_cli', 'complete.c', 'help.c', 'man.c', 'mdoc.c', '
     include_directories: inc, dependencies: [config, health])
 cli = declare_dependency(link_with: lib_cli, include_directories: inc, dependencies: [config, health])
 
-xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_load.c', 'bench_show.c', 'cli.c', 'config_check.c', 'doctor.c', 'host.c', 'host_show.c', 'key.c', 'map.c',
+xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_cluster.c', 'bench_report.c', 'bench_show.c', 'cli.c', 'config_check.c', 'doctor.c', 'host.c', 'host_show.c', 'key.c', 'map.c',
     'df.c', 'manager.c', 'misc.c', 'node_maintenance.c',
     'status_show.c', 'meta.c', 'metrics.c',
     'node.c', 'offline.c', 'out.c', 'run_export.c', 'stats.c', 'status.c', 'store_check.c',
@@ -41,7 +41,7 @@ xbd = executable('xbd', 'balance.c', 'bench.c', 'bench_load.c', 'bench_show.c', 
     'stream.c',
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
-    dependencies: [cli, metrics, cluster, host, store, io, export, library_static, stream, trace, dep_bpf],
+    dependencies: [benchmarks, cli, metrics, cluster, host, store, io, export, library_static, stream, trace, dep_bpf],
     install: true)
 
 man_targets = []

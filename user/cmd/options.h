@@ -390,13 +390,16 @@ static const struct cmd_opt opts_trace[] = {
 };
 
 static const struct cmd_opt opts_bench[] = {
-	{"rw", "read|write|both", OPT_TEXT,
-	 .text = "workload; default: read, because writes destroy data"},
+	{"rw", "read|write|both|mixed|database", OPT_TEXT,
+	 .text = "workload; default: read on a VOLUME, all of them on the cluster"},
 	{"destroy-data", NULL, OPT_FLAG, .text = "allow the benchmark to overwrite the volume"},
 	{"block-size", "SIZE", OPT_SIZE, .text = "request size; default: 4K"},
 	{"depth", "N", OPT_NUMBER, .min = 1, .max = 1024, .text = "queue depth; default: 32"},
 	{"seconds", "N", OPT_NUMBER, .min = 1, .max = 86400,
 	 .text = "duration of each workload; default: 5"},
+	{"replicas", "N", OPT_NUMBER, .min = 1, .max = 5,
+	 .text = "replicas of each scratch volume; default: 3"},
+	{"size", "SIZE", OPT_SIZE, .text = "maximum size of each scratch volume; default: 1G"},
 	{"svg", "FILE", OPT_PATH, .text = "write the latency distributions to an SVG file"},
 	{"force", NULL, OPT_FLAG, .text = "take over the volume even if another host owns it"},
 	{NULL},

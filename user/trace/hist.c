@@ -12,6 +12,14 @@ const struct trace_stage trace_stages[XBD_TRACE_STAGE_END] = {
 #undef X
 };
 
+void trace_hist_count(struct xbd_trace_hist *h, __u64 ns)
+{
+	h->count++;
+	h->sum += ns;
+	h->max = ns > h->max ? ns : h->max;
+	h->bucket[xbd_trace_bucket(ns)]++;
+}
+
 void trace_hist_add(struct xbd_trace_hist *to, const struct xbd_trace_hist *more)
 {
 	to->count += more->count;

@@ -21,6 +21,7 @@ struct trace_stage {
 };
 extern const struct trace_stage trace_stages[XBD_TRACE_STAGE_END];
 
+void trace_hist_count(struct xbd_trace_hist *h, __u64 ns);
 void trace_hist_add(struct xbd_trace_hist *to, const struct xbd_trace_hist *more);
 
 /* The value that `parts` of 1000 are not above, nanoseconds, to 3 per cent; 0 = no values. */

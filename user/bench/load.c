@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "cmd/bench_load.h"
+#include "bench/load.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -7,9 +7,12 @@
 
 #include "base/assert.h"
 #include "io/clock.h"
+#include "trace/hist.h"
 
-#define TICK_MS 200
-#define ALIGN	4096u
+#define TICK_MS		   100
+#define STALL_MS	   10000
+#define MIXED_READ_PERCENT 70u
+#define ALIGN		   4096u
 
 struct load {
 	struct xbd_volume *v;
@@ -41,23 +44,22 @@ static void start_request(struct slot *s)
 {
 	struct load *l = s->load;
 	const struct bench_case *c = &l->out->of;
-	uint64_t at = next_random(l) % l->places * c->block_size;
+	bool is_sequential = c->pattern == BENCH_DATABASE || c->pattern == BENCH_FILL;
+	bool write = c->pattern == BENCH_MIXED ? next_random(l) % 100 >= MIXED_READ_PERCENT
+					       : c->pattern != BENCH_READ;
+	uint64_t at =
+		(is_sequential ? l->out->submitted : next_random(l)) % l->places * c->block_size;
 	int err;
 
+	if (c->pattern == BENCH_FILL && l->out->submitted == l->places)
+		return;
+	l->out->submitted++;
 	s->began_ns = clock_read_ns(CLOCK_MONOTONIC);
-	err = c->write ? xbd_write(l->v, s->buffer, c->block_size, at, handle_end, s)
-		       : xbd_read(l->v, s->buffer, c->block_size, at, handle_end, s);
+	err = write ? xbd_write(l->v, s->buffer, c->block_size, at, handle_end, s)
+		    : xbd_read(l->v, s->buffer, c->block_size, at, handle_end, s);
 	if (err && !l->error)
 		l->error = err;
 	l->under_way += !err;
-}
-
-static void note_time(struct xbd_trace_hist *h, uint64_t ns)
-{
-	h->count++;
-	h->sum += ns;
-	h->max = ns > h->max ? ns : h->max;
-	h->bucket[xbd_trace_bucket(ns)]++;
 }
 
 static void handle_end(void *arg, int result)
@@ -71,7 +73,7 @@ static void handle_end(void *arg, int result)
 		l->error = result;
 	if (l->ending || l->error)
 		return;
-	note_time(&l->out->hist, clock_read_ns(CLOCK_MONOTONIC) - s->began_ns);
+	trace_hist_count(&l->out->hist, clock_read_ns(CLOCK_MONOTONIC) - s->began_ns);
 	start_request(s);
 }
 
@@ -83,7 +85,7 @@ static void run_load(struct load *l, unsigned seconds, const struct bench_watch 
 	uint64_t now = began, said = began, until = began + seconds * NS_S;
 	bool goes_on = true;
 
-	while (!l->error && goes_on && now < until) {
+	while (!l->error && goes_on && l->under_way && now < until) {
 		int n = xbd_run(l->v, TICK_MS);
 
 		l->error = n < 0 ? n : l->error;
@@ -96,8 +98,12 @@ static void run_load(struct load *l, unsigned seconds, const struct bench_watch 
 		goes_on = w->tick(w->ctx, l->out);
 	}
 	l->ending = true;
-	while (l->under_way && xbd_run(l->v, -1) > 0)
+	while (l->under_way && xbd_run(l->v, w->abandon ? STALL_MS : -1) > 0)
 		;
+	if (l->under_way && w->abandon) { /* the library must let go of the buffers */
+		l->error = l->error ?: -ETIMEDOUT;
+		w->abandon(w->ctx);
+	}
 }
 
 int bench_run(struct xbd_volume *v, const struct bench_case *c, unsigned seconds,
@@ -111,12 +117,13 @@ int bench_run(struct xbd_volume *v, const struct bench_case *c, unsigned seconds
 
 	*out = (struct bench_result){.of = *c};
 	xbd_get_limits(v, &limits);
-	l.places = limits.size / c->block_size;
+	l.places = (c->span ?: limits.size) / c->block_size;
 	XBD_ASSERT(l.places);
 	if (!slots || !buffers)
 		l.error = -ENOMEM;
 	/* Data that no disk makes smaller. */
-	for (size_t i = 0; !l.error && c->write && i < bytes * c->depth; i += sizeof(uint64_t))
+	for (size_t i = 0; !l.error && c->pattern != BENCH_READ && i < bytes * c->depth;
+	     i += sizeof(uint64_t))
 		*(uint64_t *)(buffers + i) = next_random(&l);
 	for (unsigned i = 0; !l.error && i < c->depth; i++) {
 		slots[i] = (struct slot){.load = &l, .buffer = buffers + i * bytes};

@@ -1,21 +1,31 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The load of `xbd bench`: requests of one kind to random places, as many at once as asked for. */
-#ifndef XBD_CMD_BENCH_LOAD_H
-#define XBD_CMD_BENCH_LOAD_H
+/* The load of `xbd bench`: one workload on one volume. */
+#ifndef XBD_BENCH_LOAD_H
+#define XBD_BENCH_LOAD_H
 
 #include <stdbool.h>
 
 #include "proto/trace.h"
 #include "xbd/xbd.h"
 
+enum bench_pattern {
+	BENCH_READ,
+	BENCH_WRITE,
+	BENCH_MIXED,	/* 70 % reads */
+	BENCH_DATABASE, /* sequential writes, as to a log; each is durable, so none needs a flush */
+	BENCH_FILL,	/* writes the volume once, from its start */
+};
+
 struct bench_case {
-	bool write;
+	enum bench_pattern pattern;
 	uint32_t block_size, depth;
+	uint64_t span; /* bytes at the start of the volume that are used; 0 = all */
 };
 
 struct bench_result {
 	struct bench_case of;
 	struct xbd_trace_hist hist; /* how long requests took */
+	uint64_t submitted;	    /* includes requests that completed too late to count */
 	double seconds;
 	uint64_t cpu_ns; /* processor time of this process */
 };
@@ -23,6 +33,8 @@ struct bench_result {
 struct bench_watch {
 	/* Now and then. Returns false to end the case early: what was measured counts. */
 	bool (*tick)(void *ctx, const struct bench_result *so_far);
+	/* Must close the volume, whose last requests do not complete. NULL = wait forever. */
+	void (*abandon)(void *ctx);
 	void *ctx;
 };
 

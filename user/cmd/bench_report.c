@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The results of a cluster's benchmark, as tables, as JSON and as a chart. */
+#include <string.h>
+
+#include "cmd/bench_cluster.h"
+#include "cmd/bench_show.h"
+#include "cmd/out.h"
+#include "trace/chart.h"
+
+#define TIME(ns)       trace_time_text(ns, (char[TRACE_TIME_TEXT]){0})
+#define WORKLOAD(b, i) bench_case_text(&(b)->results[i].of, (char[BENCH_CASE_TEXT]){0})
+#define MIB	       (1 << 20)
+#define ROW_H	       22
+#define BAR_X	       200
+#define BAR_W	       130
+#define COLUMN_W       250
+
+static const struct {
+	const char *word, *text;
+} kinds[] = {
+#define X(name, word, text) {word, text},
+	LIMIT_KINDS(X)
+#undef X
+};
+
+struct line {
+	char text[256];
+};
+
+static struct line __attribute__((format(printf, 1, 2))) format_line(const char *fmt, ...)
+{
+	struct line l;
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(l.text, sizeof(l.text), fmt, ap);
+	va_end(ap);
+	return l;
+}
+
+static const char *limit_node_name(const struct cluster_bench *b, size_t i)
+{
+	return limit_has_node(&b->limits[i]) ? b->scratch.nodes.node[b->limits[i].node].name : NULL;
+}
+
+static struct line name_limit(const struct cluster_bench *b, size_t i)
+{
+	return format_line("%s%s", kinds[b->limits[i].kind].text, limit_node_name(b, i) ?: "");
+}
+
+static struct line describe_host(const struct limit_evidence *e)
+{
+	return format_line("CPUs %.0f%% busy; the busiest thread ran %.0f%% of the time and waited "
+			   "%.0f%% for a CPU",
+			   100 * e->host_busy, 100 * e->cpu.run, 100 * e->cpu.wait);
+}
+
+static struct line explain_limit(const struct cluster_bench *b, size_t i)
+{
+	const struct limit_evidence *e = &b->evidence[i];
+	const struct limit_node *n = &e->nodes[b->limits[i].node];
+
+	switch (b->limits[i].kind) {
+	case LIMIT_DISK:
+		return format_line("%.0f%% busy, %s per request", 100 * n->disk_busy,
+				   TIME(n->disk_ns));
+	case LIMIT_LINK:
+		return format_line("packets queue for %s, congested %.0f%% of the time",
+				   TIME(n->queue_ns), 100 * n->congested);
+	case LIMIT_NODE_CPU:
+		return format_line("the daemon ran %.0f%% of the time and waited %.0f%% for a CPU",
+				   100 * n->cpu.run, 100 * n->cpu.wait);
+	case LIMIT_HOST_LINK:
+		return format_line("packets to or from most nodes are queued or dropped, here or "
+				   "in the network that they share");
+	case LIMIT_HOST_CPU:
+		return describe_host(e);
+	case LIMIT_NONE:
+		break;
+	}
+	for (size_t k = 0; k < e->nnodes; k++)
+		if (!b->scratch.use[k].skipped && !e->nodes[k].has_load)
+			return format_line("nothing that was measured is saturated, but the load "
+					   "of node %s is unknown",
+					   b->scratch.nodes.node[k].name);
+	return format_line("nothing is saturated; a higher --depth may reach a limit");
+}
+
+static struct line describe_volumes(const struct cluster_bench *b)
+{
+	const struct scratch *s = &b->scratch;
+
+	return format_line(
+		"%u scratch volume%s with %u replica%s and %s of data; the depth is per volume",
+		s->nvolumes, s->nvolumes == 1 ? "" : "s", s->replicas, s->replicas == 1 ? "" : "s",
+		cli_size(b->data_bytes));
+}
+
+static void print_workloads(const struct cluster_bench *b)
+{
+	static const char *const heads[] = {"workload", ">per second", ">MiB/s", ">mean",
+					    ">p50",	">p99",	       "limit",	 NULL};
+	struct out *o = out_new(heads);
+
+	for (unsigned i = 0; i < b->nresults; i++) {
+		const struct bench_result *r = &b->results[i];
+
+		out_cell(o, "%s", WORKLOAD(b, i));
+		out_cell(o, "%.0f", bench_per_second(r));
+		out_cell(o, "%.1f", bench_mib_per_second(r));
+		out_cell(o, "%s", TIME(trace_hist_mean(&r->hist)));
+		out_cell(o, "%s", TIME(trace_hist_part(&r->hist, 500)));
+		out_cell(o, "%s", TIME(trace_hist_part(&r->hist, 990)));
+		out_cell(o, "%s", name_limit(b, i).text);
+	}
+	out_print_apart(o, stdout);
+}
+
+static void print_nodes(const struct cluster_bench *b, const struct limit_evidence *e)
+{
+	static const char *const heads[] = {"node",  "datapath",  ">disk time", ">disk busy",
+					    ">CPU",  ">CPU wait", ">MiB/s",	">link queue",
+					    "state", NULL};
+	struct out *o = out_new(heads);
+
+	for (size_t i = 0; i < e->nnodes; i++) {
+		const struct limit_node *n = &e->nodes[i];
+		const char *skipped = b->scratch.use[i].skipped,
+			   *unknown = skipped ? "" : "unknown";
+		const struct line load[] = {
+			format_line("%s", TIME(n->disk_ns)),
+			format_line("%.0f%%", 100 * n->disk_busy),
+			format_line("%.0f%%", 100 * n->cpu.run),
+			format_line("%.0f%%", 100 * n->cpu.wait),
+			format_line("%.1f", (n->rx_rate + n->tx_rate) / MIB),
+		};
+
+		out_cell(o, "%s", b->scratch.nodes.node[i].name);
+		out_cell(o, "%s", b->datapaths[i] ?: unknown);
+		for (size_t k = 0; k < sizeof(load) / sizeof(load[0]); k++)
+			out_cell(o, "%s", n->has_load ? load[k].text : unknown);
+		out_cell(o, "%s", n->has_path ? TIME(n->queue_ns) : unknown);
+		out_cell(o, "%s",
+			 skipped
+				 ?: n->lags ? "lagging"
+			    : n->has_path   ? "synced"
+					    : unknown);
+	}
+	out_print(o, stdout);
+}
+
+void bench_report_print(const struct cluster_bench *b)
+{
+	size_t at = limit_choose(b->limits, b->nresults);
+
+	puts(describe_volumes(b).text);
+	print_workloads(b);
+	printf("\nduring %s:\n", WORKLOAD(b, at));
+	print_nodes(b, &b->evidence[at]);
+	printf("this host: %s\n", describe_host(&b->evidence[at]).text);
+	if (b->health.bpf_why[0])
+		printf("using plain UDP sockets instead of BPF offloads: %s\n", b->health.bpf_why);
+	out_text(explain_limit(b, at).text, printf("\nlimit: %s: ", name_limit(b, at).text), 2);
+	if (b->limits[at].is_straggler)
+		puts("Writes need only a majority, so their rates can exceed what this node "
+		     "sustains.");
+}
+
+static json_t *limit_json(const struct cluster_bench *b, size_t i)
+{
+	return json_pack("{s:s, s:s?, s:s}", "kind", kinds[b->limits[i].kind].word, "node",
+			 limit_node_name(b, i), "why", explain_limit(b, i).text);
+}
+
+static json_t *node_json(const char *name, const struct limit_node *n)
+{
+	json_t *load = NULL, *link = NULL;
+
+	if (n->has_load)
+		load = json_pack("{s:I, s:f, s:f, s:f, s:I, s:I}", "disk_ns",
+				 (json_int_t)n->disk_ns, "disk_busy", n->disk_busy, "cpu",
+				 n->cpu.run, "cpu_wait", n->cpu.wait, "rx_bytes_per_second",
+				 (json_int_t)n->rx_rate, "tx_bytes_per_second",
+				 (json_int_t)n->tx_rate);
+	if (n->has_path)
+		link = json_pack("{s:I, s:f}", "queue_ns", (json_int_t)n->queue_ns, "congested",
+				 n->congested);
+	return json_pack("{s:s, s:o?, s:o?, s:b}", "name", name, "load", load, "link", link,
+			 "lagging", n->lags);
+}
+
+static void add_evidence(json_t *result, const struct cluster_bench *b, size_t i)
+{
+	const struct limit_evidence *e = &b->evidence[i];
+	json_t *nodes = json_array();
+
+	for (size_t k = 0; k < e->nnodes; k++)
+		if (!b->scratch.use[k].skipped)
+			json_array_append_new(
+				nodes, node_json(b->scratch.nodes.node[k].name, &e->nodes[k]));
+	json_object_set_new(result, "limit", limit_json(b, i));
+	json_object_set_new(result, "host",
+			    json_pack("{s:f, s:f, s:f}", "cpu", e->cpu.run, "cpu_wait", e->cpu.wait,
+				      "all_cpus", e->host_busy));
+	json_object_set_new(result, "nodes", nodes);
+}
+
+json_t *bench_report_json(const struct cluster_bench *b)
+{
+	const struct scratch *s = &b->scratch;
+	json_t *results = bench_json(b->results, b->nresults), *nodes = json_array();
+
+	for (size_t i = 0; i < b->nresults; i++)
+		add_evidence(json_array_get(results, i), b, i);
+	for (size_t i = 0; i < s->nodes.n; i++)
+		json_array_append_new(
+			nodes, json_pack("{s:s, s:s?, s:i, s:s?}", "name", s->nodes.node[i].name,
+					 "datapath", b->datapaths[i], "replicas",
+					 (int)s->use[i].replicas, "skipped", s->use[i].skipped));
+	return json_pack("{s:i, s:I, s:i, s:I, s:s, s:o, s:o, s:o}", "volumes", (int)s->nvolumes,
+			 "size", (json_int_t)s->size, "replicas", (int)s->replicas, "data_bytes",
+			 (json_int_t)b->data_bytes, "network_why", b->health.bpf_why, "limit",
+			 limit_json(b, limit_choose(b->limits, b->nresults)), "nodes", nodes,
+			 "results", results);
+}
+
+static void draw_bar(FILE *f, unsigned column, double y, double share, bool is_limit,
+		     const char *text)
+{
+	double x = BAR_X + column * COLUMN_W;
+
+	chart_box(f, x, y - 11, BAR_W, 13, "#e3e6ea");
+	chart_box(f, x, y - 11, BAR_W * (share < 1 ? share : 1), 13,
+		  is_limit ? "#c0392b" : "#7d8794");
+	chart_text(f, x + BAR_W + 6, y, is_limit ? "strong" : "name", text);
+}
+
+static void draw_node(FILE *f, const struct cluster_bench *b, size_t at, size_t node, double y)
+{
+	const struct limit_evidence *e = &b->evidence[at];
+	const struct limit_node *n = &e->nodes[node];
+	const struct limit *l = &b->limits[at];
+	enum limit_kind kind = !limit_has_node(l) || l->node == node ? l->kind : LIMIT_NONE;
+
+	chart_text(f, CHART_LEFT, y, "name", b->scratch.nodes.node[node].name);
+	if (n->has_load) {
+		draw_bar(f, 0, y, n->cpu.run, kind == LIMIT_NODE_CPU,
+			 format_line("%.0f%%", 100 * n->cpu.run).text);
+		draw_bar(f, 1, y, n->disk_busy, kind == LIMIT_DISK,
+			 format_line("%.0f%%, %s", 100 * n->disk_busy, TIME(n->disk_ns)).text);
+	} else {
+		chart_text(f, BAR_X, y, "legend", b->scratch.use[node].skipped ?: "unknown");
+	}
+	if (n->has_path)
+		draw_bar(f, 2, y, (double)n->queue_ns / (double)(e->latency_ns + 1),
+			 kind == LIMIT_LINK || kind == LIMIT_HOST_LINK, TIME(n->queue_ns));
+}
+
+void bench_report_svg(FILE *f, const struct cluster_bench *b)
+{
+	static const char *const heads[] = {"CPU", "disk busy, time per request",
+					    "link queue, as a part of the latency"};
+	size_t at = limit_choose(b->limits, b->nresults);
+	const struct limit_evidence *e = &b->evidence[at];
+	double y = CHART_TOP + 18, panels = y + ROW_H * (double)(e->nnodes + 3);
+	struct line legend = describe_volumes(b);
+
+	chart_begin(f, panels + bench_draw(NULL, b->results, b->nresults, 0),
+		    format_line("Limit of the cluster: %s", name_limit(b, at).text).text);
+	chart_text(f, CHART_LEFT, 60, "legend", legend.text);
+	chart_legend_of_lines(f, CHART_LEFT + (double)strlen(legend.text) * LETTER_W, 60);
+	chart_text(f, CHART_LEFT, y, "panel", format_line("Load during %s", WORKLOAD(b, at)).text);
+	y += ROW_H;
+	for (unsigned i = 0; i < 3; i++)
+		chart_text(f, BAR_X + i * COLUMN_W, y, "legend", heads[i]);
+	for (size_t i = 0; i < e->nnodes; i++)
+		draw_node(f, b, at, i, y += ROW_H);
+	chart_text(f, CHART_LEFT, y += ROW_H, "name", "this host");
+	draw_bar(f, 0, y, e->host_busy > e->cpu.run ? e->host_busy : e->cpu.run,
+		 b->limits[at].kind == LIMIT_HOST_CPU, describe_host(e).text);
+	(void)bench_draw(f, b->results, b->nresults, panels);
+	chart_end(f);
+}

@@ -7,8 +7,8 @@ endforeach
 # For scripts/bench budget.
 executable('floor', 'floor.c', 'floor_nbd.c', include_directories: inc)
 # For scripts/bench cost.
-if cc.has_header('valgrind/callgrind.h')
-    lockstep = shared_library('lockstep', 'lockstep.c', 'lockstep_bpf.c', include_directories: inc,
-        dependencies: [dep_uring, dep_bpf], override_options: ['b_sanitize=none'])
-    executable('cost_load', 'cost_load.c', include_directories: inc, link_with: [lockstep, libxbd])
-endif
+has_valgrind = cc.has_header('valgrind/callgrind.h')
+lockstep = shared_library('lockstep', 'lockstep.c', 'lockstep_bpf.c', include_directories: inc,
+    dependencies: [dep_uring, dep_bpf], build_by_default: has_valgrind)
+executable('cost_load', 'cost_load.c', include_directories: inc, link_with: [lockstep, libxbd],
+    build_by_default: has_valgrind)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Several exports of one host share a program on their interface, and none depends on another. */
 #include <bpf/bpf.h>
+#include <linux/securebits.h>
 #include <signal.h>
 #include <sys/syscall.h>
 
@@ -8,6 +9,7 @@
 
 #include "ackagg.skel.h"
 #include "net/attach/attach.h"
+#include "net/attach/fd_offer.h"
 #include "net/attach/programs.h"
 #include "net/attach/rights.h"
 #include "net/attach/shared.h"
@@ -134,28 +136,34 @@ static void all_exports_share_one_program(void **state)
 	assert_int_equal(programs(TCX_EGRESS), 0);
 }
 
-/* An export in a process of its own, killed after it has begun. */
-static void live_and_die(uint16_t port)
+/* An export in a process of its own. It stops once it has begun. */
+static pid_t start_stopped(uint16_t port)
 {
 	struct exporter e;
-	int status, ready[2];
-	pid_t pid;
-	char c;
+	pid_t pid = fork();
+	int status;
 
-	assert_int_equal(pipe(ready), 0);
-	pid = fork();
 	if (!pid) {
+		(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 		open_exporter(&e, port);
-		(void)!write(ready[1], "", 1);
+		raise(SIGSTOP);
 		pause();
 		_exit(0);
 	}
-	close(ready[1]);
-	assert_int_equal(read(ready[0], &c, 1), 1);
-	close(ready[0]);
+	assert_int_equal(waitpid(pid, &status, WUNTRACED), pid);
+	assert_true(WIFSTOPPED(status));
+	return pid;
+}
+
+static void kill_export(pid_t pid)
+{
 	assert_int_equal(kill(pid, SIGKILL), 0);
-	assert_int_equal(waitpid(pid, &status, 0), pid);
-	assert_true(WIFSIGNALED(status));
+	assert_int_equal(waitpid(pid, NULL, 0), pid);
+}
+
+static void live_and_die(uint16_t port)
+{
+	kill_export(start_stopped(port));
 }
 
 static bool has_entry(uint32_t port)
@@ -229,25 +237,103 @@ static void set_effective(uint64_t caps, bool on)
 	assert_int_equal(syscall(SYS_capset, &head, set), 0);
 }
 
-/* Exports of the first release have one, too. */
+static int drop_sys_admin(void **state)
+{
+	set_effective(RIGHT(CAP_SYS_ADMIN), false);
+	return 0;
+}
+
+static int restore_rights(void **state)
+{
+	set_effective(RIGHT(CAP_SYS_ADMIN) | RIGHT(CAP_NET_ADMIN), true);
+	return 0;
+}
+
+static void exports_share_without_sys_admin_when_the_first_stops_or_dies(void **state)
+{
+	pid_t first = start_stopped(4001);
+	struct exporter e[3];
+
+	kill(first, SIGCONT);
+	open_exporter(&e[0], 4002);
+	kill(first, SIGSTOP);
+	open_exporter(&e[1], 4003);
+	kill_export(first);
+	open_exporter(&e[2], 4004);
+	for (unsigned i = 0; i < 3; i++) {
+		assert_int_equal(programs(TCX_EGRESS), 1);
+		assert_int_equal(nodes_reached(&e[i]), 7);
+		close_exporter(&e[i]);
+	}
+	assert_int_equal(programs(TCX_EGRESS), 0);
+}
+
+/* A stopped export offers nothing, like one of an older release. */
 static void an_export_with_a_program_of_its_own_does_no_harm(void **state)
 {
-	struct exporter a, b, alone;
+	pid_t first = start_stopped(4001);
+	struct exporter a, alone;
 
-	open_exporter(&a, 4001);
-	set_effective(RIGHT(CAP_SYS_ADMIN), false); /* it may not look at the programs of others */
+	drop_sys_admin(state);
 	open_exporter(&alone, 4002);
-	set_effective(RIGHT(CAP_SYS_ADMIN), true);
-	open_exporter(&b, 4003);
+	restore_rights(state);
+	open_exporter(&a, 4003);
+	kill_export(first);
 	assert_int_equal(programs(TCX_EGRESS), 2);
 	assert_int_equal(nodes_reached(&a), 7);
 	assert_int_equal(nodes_reached(&alone), 7);
+	close_exporter(&alone);
+	assert_int_equal(nodes_reached(&a), 7);
+	close_exporter(&a);
+	assert_int_equal(programs(TCX_EGRESS), 0);
+}
+
+static void a_detached_program_is_not_joined(void **state)
+{
+	struct exporter a, b;
+	int link;
+
+	open_exporter(&a, 4001);
+	link = shared_find_link(the_program(), a.cfg.iface.index);
+	assert_int_equal(bpf_link_detach(link), 0);
+	close(link);
+	open_exporter(&b, 4002);
 	assert_int_equal(nodes_reached(&b), 7);
 	close_exporter(&a);
-	close_exporter(&alone);
-	assert_int_equal(nodes_reached(&b), 7);
 	close_exporter(&b);
-	assert_int_equal(programs(TCX_EGRESS), 0);
+}
+
+static bool take_any(void *ctx, const int fds[OFFER_FDS])
+{
+	return true;
+}
+
+static bool child_gets_offer(uid_t uid, bool is_capable)
+{
+	pid_t pid = fork();
+	int status;
+
+	if (!pid) {
+		if (prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) || seteuid(uid))
+			abort();
+		set_effective(RIGHT(CAP_NET_ADMIN), is_capable);
+		_exit(fd_offer_find("test", take_any, NULL));
+	}
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	assert_true(WIFEXITED(status));
+	return WEXITSTATUS(status);
+}
+
+static void offers_need_one_user_and_capabilities_on_both_sides(void **state)
+{
+	struct fd_offer *offer = fd_offer_open("test", (int[]){client_ns, client_ns, client_ns});
+
+	assert_true(child_gets_offer(0, true));
+	assert_false(child_gets_offer(0, false));
+	assert_false(child_gets_offer(65534, true));
+	set_effective(RIGHT(CAP_NET_ADMIN), false);
+	assert_false(child_gets_offer(0, true));
+	fd_offer_close(offer);
 }
 
 /* XDP has room for one program: only by sharing it all exports can have theirs there. */
@@ -285,6 +371,12 @@ int main(void)
 		cmocka_unit_test(a_killed_export_harms_nobody_and_the_next_one_cleans_up),
 		cmocka_unit_test(a_newer_program_takes_the_place_of_an_older_one),
 		cmocka_unit_test(an_export_with_a_program_of_its_own_does_no_harm),
+		cmocka_unit_test_setup_teardown(
+			exports_share_without_sys_admin_when_the_first_stops_or_dies,
+			drop_sys_admin, restore_rights),
+		cmocka_unit_test(a_detached_program_is_not_joined),
+		cmocka_unit_test_teardown(offers_need_one_user_and_capabilities_on_both_sides,
+					  restore_rights),
 		cmocka_unit_test(exports_share_xdp_too),
 	};
 	int failed;

@@ -22,6 +22,8 @@ vm_tests = [
     ['full', 'data_passes_whatever_has_the_address', '6.12', 'virtio', []],
     ['full', 'stores_share_a_dispatcher', '6.1', 'none', []],
     ['full', 'a_daemon_with_few_rights_uses_xdp', '6.1', 'virtio', []],
+    ['full', 'packaged_exports_share_their_programs', '6.1', 'none', []],
+    ['matrix', 'packaged_exports_share_their_programs', '6.12', 'none', []],
     ['matrix', 'programs_of_others_share_the_interface', '6.1', 'virtio', []],
     ['matrix', 'the_kernel_forwards_relayed_writes', '6.1', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio', []],

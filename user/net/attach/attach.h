@@ -4,8 +4,7 @@
  * all exports of this host share (exports.h), if that is possible.
  *
  * If the kernel has BPF links, the program ends with its process. Linux before 6.6 has none for TC:
- * there each export has a filter of its own, which stays if the process is killed, and
- * net_detach_orphans() removes it later.
+ * there a filter stays if its last process is killed, and net_detach_orphans() removes it later.
  */
 #ifndef XBD_NET_ATTACH_H
 #define XBD_NET_ATTACH_H

@@ -177,6 +177,20 @@ bool clsact_attached(const struct clsact_filter *f)
 	return found;
 }
 
+bool clsact_find(struct clsact_filter *f, unsigned ifindex, enum tcx_side side,
+		 const struct xbd_endpoint *at)
+{
+	struct clsact_filter *all;
+	int n = clsact_list(ifindex, side, &all), i = 0;
+
+	while (i < n && !(clsact_is_of(&all[i], at) && prog_is_ours(all[i].name)))
+		i++;
+	if (i < n)
+		*f = all[i];
+	free(all);
+	return i < n;
+}
+
 int clsact_detach(const struct clsact_filter *f)
 {
 	struct bpf_tc_hook hook = tc_hook(f->ifindex, tc_attach_point(f->side));

@@ -30,6 +30,9 @@ int clsact_attach(struct clsact_filter *f, int prog_fd, unsigned ifindex, enum t
 		  const struct xbd_endpoint *at);
 /* Does the filter, which is one of xbd's, belong to a process that listens at `at`? */
 bool clsact_is_of(const struct clsact_filter *f, const struct xbd_endpoint *at);
+/* Finds the filter that was attached for `at`. */
+bool clsact_find(struct clsact_filter *f, unsigned ifindex, enum tcx_side side,
+		 const struct xbd_endpoint *at);
 /* UDP port of its process, network byte order. */
 uint16_t clsact_port(const struct clsact_filter *f);
 /* Takes the qdisc away as well if it came with one of ours and nobody uses it any more. */

@@ -6,17 +6,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/if_link.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "exports.skel.h"
 #include "io/clofork.h"
-#include "net/attach/clsact.h"
+#include "net/attach/fd_offer.h"
 #include "net/attach/programs.h"
 #include "net/attach/shared.h"
+#include "net/peer/address.h"
 
-#define PROGS_MAX 64u
+#define PROGS_MAX  64u
+#define LOCK_TRIES 10u
 
 static const struct {
 	const char *program;
@@ -27,9 +30,24 @@ static const struct {
 	[EXPORTS_WRITES] = {"xbd_fan_out", (enum bpf_attach_type)TCX_EGRESS},
 };
 
+/* The arguments of exports_enter(). */
+struct request {
+	struct exports_entry *entry;
+	enum exports_hook hook;
+	int prog;
+	unsigned ifindex;
+	const struct xbd_endpoint *at;
+	char topic[48];
+};
+
 static void close_entry(struct exports_entry *e)
 {
+	struct xbd_endpoint holder = {.port = clsact_port(&e->filter)};
+
+	fd_offer_close(e->offer);
 	clofork_close(e->link);
+	if (e->filter.ifindex && !endpoint_is_bound(&holder, e->filter.ifindex))
+		(void)clsact_detach(&e->filter);
 	clofork_close(e->by_port);
 	clofork_close(e->exports);
 	*e = EXPORTS_NO_ENTRY;
@@ -102,23 +120,53 @@ static int note_version(int exports)
 	return bpf_map_update_elem(exports, &nobody, &value, BPF_ANY);
 }
 
-/* Put the program of this version in the place of an older one. If that fails the older one stays.
- */
-static void upgrade_shared(const struct exports_entry *e, enum exports_hook hook)
+static bool is_outdated(const struct exports_entry *e)
 {
-	struct exports_bpf *skel;
 	struct xbd_address value;
 	const uint32_t nobody = 0;
 	uint32_t version = 0;
 
 	if (!bpf_map_lookup_elem(e->exports, &nobody, &value))
 		memcpy(&version, value.b, sizeof(version));
-	if (version >= XBD_EXPORTS_VERSION)
-		return;
-	skel = load_shared(hook, e);
+	return version < XBD_EXPORTS_VERSION;
+}
+
+/* Replaces an older program with that of this version. If that fails the older one stays. */
+static void upgrade_shared(const struct exports_entry *e, enum exports_hook hook)
+{
+	struct exports_bpf *skel = load_shared(hook, e);
+
 	if (skel && !bpf_link_update(e->link, program_of(skel, hook), NULL))
 		(void)note_version(e->exports);
 	exports_bpf__destroy(skel);
+}
+
+/* False if fd is not a socket. */
+static bool find_endpoint(int fd, struct xbd_endpoint *at)
+{
+	struct sockaddr_storage sa = {0};
+	socklen_t len = sizeof(sa);
+
+	if (getsockname(fd, (struct sockaddr *)&sa, &len))
+		return false;
+	*at = address_endpoint(&sa);
+	return true;
+}
+
+static int attach_shared_filter(struct exports_entry *e, int prog, unsigned ifindex,
+				enum tcx_side side)
+{
+	struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+	struct xbd_endpoint holder;
+	const int one = 1;
+
+	e->link = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (e->link < 0)
+		return -errno;
+	(void)setsockopt(e->link, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one)); /* lo may be down */
+	if (bind(e->link, (struct sockaddr *)&sa, sizeof(sa)) || !find_endpoint(e->link, &holder))
+		return -errno;
+	return clsact_attach(&e->filter, prog, ifindex, side, &holder);
 }
 
 static int attach_shared(struct exports_entry *e, enum exports_hook hook, unsigned ifindex)
@@ -138,6 +186,9 @@ static int attach_shared(struct exports_entry *e, enum exports_hook hook, unsign
 					  &opts);
 		err = e->link < 0 ? e->link : 0;
 	}
+	if (e->link == -EINVAL && hook != EXPORTS_ACKS_XDP) /* no tcx */
+		err = attach_shared_filter(e, program_of(skel, hook), ifindex,
+					   (enum tcx_side)hooks[hook].type);
 	exports_bpf__destroy(skel);
 	if (err)
 		close_entry(e);
@@ -185,25 +236,65 @@ static int add_port(struct exports_entry *e, int prog, const struct xbd_endpoint
 	return err;
 }
 
+/* Enters the program into the entry's maps, or closes the entry. */
+static bool join(const struct request *r)
+{
+	struct exports_entry *e = r->entry;
+
+	if (is_outdated(e))
+		upgrade_shared(e, r->hook);
+	remove_dead(e, r->at, r->ifindex);
+	if (!add_port(e, r->prog, r->at))
+		return true;
+	close_entry(e);
+	return false;
+}
+
+/* The offered program may have been detached. That of a filter cannot be upgraded. */
+static bool is_usable(const struct request *r)
+{
+	struct exports_entry *e = r->entry;
+	struct xbd_endpoint holder;
+
+	if (!find_endpoint(e->link, &holder))
+		return shared_link_is_attached(e->link);
+	return !is_outdated(e) &&
+	       clsact_find(&e->filter, r->ifindex, (enum tcx_side)hooks[r->hook].type, &holder);
+}
+
+static bool join_offered(void *ctx, const int fds[OFFER_FDS])
+{
+	const struct request *r = ctx;
+
+	*r->entry = (struct exports_entry){.link = fds[0], .by_port = fds[1], .exports = fds[2]};
+	if (is_usable(r))
+		return join(r);
+	close_entry(r->entry);
+	return false;
+}
+
 int exports_enter(struct exports_entry *e, enum exports_hook hook, int prog,
 		  const struct iface *iface, const struct xbd_endpoint *at)
 {
-	/* Without the lock two exports may attach a program each, which costs a little time for
-	 * each packet: so nobody waits for it for long. */
-	int lock = shared_lock(SHARED_LOCK_SHORT_MS), err = -ENOENT;
+	struct request r = {e, hook, prog, iface->index, at};
+	int lock = -EBUSY, err = 0;
+	bool joined = false;
 
 	*e = EXPORTS_NO_ENTRY;
-	if (find_shared(e, hook, iface->index)) {
-		upgrade_shared(e, hook);
-		remove_dead(e, at, iface->index);
-		err = add_port(e, prog, at);
-		if (err)
-			close_entry(e);
+	snprintf(r.topic, sizeof(r.topic), "exports_1/%u/%s", iface->index, hooks[hook].program);
+	/* The lock's holder may be about to attach the program. But it may also be stopped, and a
+	 * second program only costs a little time for each packet. */
+	for (unsigned i = 0; i < LOCK_TRIES && lock == -EBUSY && !joined; i++) {
+		lock = shared_lock(SHARED_LOCK_SHORT_MS);
+		joined = (find_shared(e, hook, iface->index) && join(&r)) ||
+			 fd_offer_find(r.topic, join_offered, &r);
 	}
-	if (err)
+	if (!joined)
 		err = attach_shared(e, hook, iface->index) ?: add_port(e, prog, at);
 	if (err)
 		close_entry(e);
+	else
+		e->offer = fd_offer_open(r.topic, (int[]){e->link, e->by_port, e->exports});
 	clofork_set(e->link);
 	clofork_set(e->by_port);
 	clofork_set(e->exports);
@@ -213,14 +304,20 @@ int exports_enter(struct exports_entry *e, enum exports_hook hook, int prog,
 
 void exports_leave(struct exports_entry *e)
 {
+	/* The qdisc must not be removed while another export attaches a filter. */
+	int lock = e->filter.ifindex ? shared_lock(SHARED_LOCK_SHORT_MS) : -1;
+
 	if (e->link >= 0)
 		remove_port(e, e->port);
 	close_entry(e);
+	shared_unlock(lock);
 }
 
 bool exports_is_entered(const struct exports_entry *e)
 {
 	uint32_t id;
 
-	return shared_link_is_attached(e->link) && !bpf_map_lookup_elem(e->by_port, &e->port, &id);
+	return (e->filter.ifindex ? clsact_attached(&e->filter)
+				  : shared_link_is_attached(e->link)) &&
+	       !bpf_map_lookup_elem(e->by_port, &e->port, &id);
 }

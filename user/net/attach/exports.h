@@ -5,13 +5,20 @@
  * the shared one is attached: so that is there for as long as any export lives, however the others
  * end, and is gone with the last one. Nothing is pinned.
  *
- * A newer export replaces the program in its place. One with other maps, or one that may not look
- * at the programs of others (CAP_SYS_ADMIN), attaches a program of its own next to it. XDP has room
- * for one only.
+ * An export with CAP_SYS_ADMIN opens link and maps by their IDs. Others get them from any running
+ * export of the same user (fd_offer.h).
+ *
+ * Linux before 6.6 has no links for TC. There a bound UDP socket stands in for the link: the shared
+ * filter's handle names its port, and every version keeps a filter for as long as its port is
+ * bound.
+ *
+ * A newer export replaces the program of a link. One that has other maps, or finds no program that
+ * it can join, attaches another next to it. XDP has room for one only.
  */
 #ifndef XBD_NET_EXPORTS_H
 #define XBD_NET_EXPORTS_H
 
+#include "net/attach/clsact.h"
 #include "net/netlink/iface.h"
 #include "proto/maps.h"
 
@@ -23,6 +30,8 @@ struct exports_entry {
 	int by_port; /* its maps */
 	int exports;
 	uint32_t port;
+	struct clsact_filter filter; /* if `link` is a socket */
+	struct fd_offer *offer;
 };
 #define EXPORTS_NO_ENTRY ((struct exports_entry){.link = -1, .by_port = -1, .exports = -1})
 

@@ -53,14 +53,25 @@ void rights_text(uint64_t set, char *text, size_t size)
 	}
 }
 
-uint64_t rights_missing(uint64_t wanted)
+/* pid 0 = this thread. */
+static uint64_t read_effective(pid_t pid, uint64_t if_unknown)
 {
-	struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3, .pid = pid};
 	struct __user_cap_data_struct set[_LINUX_CAPABILITY_U32S_3] = {{0}};
 
 	if (syscall(SYS_capget, &head, set))
-		return 0;
-	return rights_lacking(wanted, set[0].effective | (uint64_t)set[1].effective << 32);
+		return if_unknown;
+	return set[0].effective | (uint64_t)set[1].effective << 32;
+}
+
+uint64_t rights_missing(uint64_t wanted)
+{
+	return rights_lacking(wanted, read_effective(0, wanted));
+}
+
+bool rights_are_held_by(pid_t pid, uint64_t wanted)
+{
+	return pid > 0 && !rights_lacking(wanted, read_effective(pid, 0));
 }
 
 /* Capabilities over a user namespace are none over the host's BPF. */

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "net/reason.h"
 
@@ -25,6 +26,8 @@ uint64_t rights_lacking(uint64_t wanted, uint64_t have);
 void rights_text(uint64_t caps, char *text, size_t size);
 /* Those of `wanted` that this process lacks. */
 uint64_t rights_missing(uint64_t wanted);
+/* False also if there is no such process. */
+bool rights_are_held_by(pid_t pid, uint64_t wanted);
 
 /* Line for something that was refused with -EPERM or -EACCES. Returns err. */
 int rights_refused(int err, const char *what, uint64_t wanted, struct reason *why);

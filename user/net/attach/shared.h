@@ -6,7 +6,7 @@
  *
  * Pins could do the same, but they need a BPF file system, outlive killed processes, and their
  * names would have to tell apart the interfaces of all network namespaces. The price: only
- * processes with CAP_SYS_ADMIN may open what others have loaded.
+ * processes with CAP_SYS_ADMIN may open what others have loaded. Exports pass it on (fd_offer.h).
  */
 #ifndef XBD_NET_SHARED_H
 #define XBD_NET_SHARED_H

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Passes BPF objects between processes that lack CAP_SYS_ADMIN and so cannot open them by ID.
+ *
+ * An offer is an abstract Unix socket: it belongs to the network namespace, like the interfaces,
+ * and ends with its process. Its name has a random suffix, so nobody can occupy it in advance. A
+ * thread serves it, because a program that links libxbd may not run its event loop for a long time.
+ *
+ * Any process can connect to such a socket or create one. Both sides therefore require that the
+ * peer has the same user ID, is visible in their PID namespace, and has the capabilities for BPF.
+ */
+#ifndef XBD_NET_FD_OFFER_H
+#define XBD_NET_FD_OFFER_H
+
+#include <stdbool.h>
+
+#define OFFER_FDS 3u
+
+struct fd_offer;
+
+/* The descriptors must stay open until fd_offer_close(). NULL on failure. */
+struct fd_offer *fd_offer_open(const char *topic, const int fds[OFFER_FDS]);
+/* o may be NULL. */
+void fd_offer_close(struct fd_offer *o);
+
+/* Owns the descriptors, also if it returns false to get those of the next offer. */
+typedef bool fd_offer_fn(void *ctx, const int fds[OFFER_FDS]);
+/* Returns whether `take` has accepted an offer. Stopped processes delay it by up to a second. */
+bool fd_offer_find(const char *topic, fd_offer_fn *take, void *ctx);
+
+#endif

@@ -10,8 +10,9 @@
 struct table {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(max_entries, 1);
-	__type(key, __u32); /* shard */
-	__type(value, struct xbd_place);
+	/* Sizes, not types: Linux 6.1 refuses a table without BTF in place of one with BTF. */
+	__uint(key_size, sizeof(__u32)); /* shard */
+	__uint(value_size, sizeof(struct xbd_place));
 } table0 SEC(".maps");
 
 struct {

@@ -9,7 +9,7 @@ cc = meson.get_compiler('c')
 add_project_arguments(cc.get_supported_arguments([
     '-D_GNU_SOURCE', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
     '-Wpointer-arith', '-Wno-unused-parameter', '-Wno-missing-field-initializers',
-    '-fno-strict-aliasing', '-fno-common']), language: 'c')
+    '-fno-strict-aliasing', '-fno-common', '-fno-semantic-interposition']), language: 'c')
 add_project_arguments('-DXBD_VERSION_TEXT="' + meson.project_version() + '"', language: 'c')
 
 if get_option('probes')

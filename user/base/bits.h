@@ -18,6 +18,11 @@ static inline uint64_t bit_range(unsigned first, unsigned count)
 
 static inline unsigned count_bits(uint64_t set)
 {
+	const uint64_t nibbles = 0x4332322132212110;
+
+	/* Most sets are of replica slots, and on baseline x86-64 the builtin is a library call. */
+	if (set < 16)
+		return nibbles >> 4 * set & 15;
 	return (unsigned)__builtin_popcountll(set);
 }
 

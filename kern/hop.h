@@ -14,8 +14,7 @@
 /* The destination of a packet, and where it stands in it. */
 struct destination {
 	struct xbd_endpoint now; /* destination */
-	struct xbd_endpoint from;
-	__u32 udp; /* offset */
+	__u32 udp;		 /* offset */
 	bool ip6;
 };
 
@@ -110,9 +109,6 @@ static __always_inline bool find_destination(struct __sk_buff *skb, struct desti
 	s->now.a = f.dst;
 	s->now.port = f.dst_port;
 	s->now.pad = 0;
-	s->from.a = f.src;
-	s->from.port = f.src_port;
-	s->from.pad = 0;
 	s->udp = f.head + f.ip_head;
 	s->ip6 = f.ip_head == sizeof(struct ipv6hdr);
 	return !bpf_skb_load_bytes(skb, s->udp + sizeof(struct udphdr), h, sizeof(*h));

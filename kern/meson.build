@@ -18,7 +18,7 @@ bpf_command += ['-MD', '-MF', '@DEPFILE@', '-c', '@INPUT@', '-o', '@OUTPUT@']
 
 bpf_skel = {}
 foreach name, skeleton : {'xdp_node': 'xdp_node', 'ackagg': 'ackagg_bpf', 'fanout': 'fanout_bpf', 'exports': 'exports_bpf',
-    'relay': 'relay_bpf', 'trace': 'trace_bpf'}
+    'trace': 'trace_bpf'}
     obj = custom_target(name, input: name + '.bpf.c', output: name + '.bpf.o', depfile: name + '.bpf.d',
         command: bpf_command)
     bpf_skel += {name: custom_target(name + '_skel', input: obj, output: name + '.skel.h',

@@ -14,8 +14,6 @@
 #include "pong.h"
 #include "sequel.h"
 
-#include "proto/relay.h"
-
 /*
  * Of the stale packets of a shard, one in 2^20 ns (a millisecond) is given to the daemon. The
  * daemon answers it, and so a deposed writer learns that it is deposed. XDP could send this answer
@@ -104,8 +102,6 @@ static __always_inline int judge_frame(struct xdp_md *ctx, struct receiver *r, s
 		return sender;
 	if (v != XBD_V_STEERED)
 		return v;
-	if (xbd_relay_is_head(&h, &f.dst, f.dst_port))
-		v = XBD_V_NO_SOCKET; /* only TC can clone it: relay.bpf.c */
 	if (r->store->gated)
 		expect_sequel(next, ctx, &f, &h, r->number, v);
 	return v;

@@ -16,7 +16,7 @@ XBD_INLINE __u64 xbd_mark_stamp(__u64 stamp, enum xbd_sent how)
 	return ((stamp - XBD_SENT_BITS) & ~(__u64)XBD_SENT_BITS) | how;
 }
 
-/* Port and last four address bytes: by them XDP tells the head's packet from its copies. */
+/* Port and last four address bytes: by them older nodes pass the head's packet to TC. */
 XBD_INLINE __u64 xbd_relay_hint(const struct xbd_address *a, __u16 port)
 {
 	__u32 low;
@@ -42,11 +42,6 @@ XBD_INLINE __u8 xbd_relay_targets(const struct xbd_hdr *h)
 	return h->type == XBD_T_WRITE && h->nfrag ? h->commit & ((1u << XBD_REPLICAS_MAX) - 1) : 0;
 }
 
-XBD_INLINE int xbd_relay_is_head(const struct xbd_hdr *h, const struct xbd_address *a, __u16 port)
-{
-	return xbd_relay_targets(h) && h->commit >> 16 == xbd_relay_hint(a, port);
-}
-
 /* The address in a PEER. */
 XBD_INLINE struct xbd_endpoint xbd_peer_address(const struct xbd_hdr *h)
 {
@@ -56,19 +51,5 @@ XBD_INLINE struct xbd_endpoint xbd_peer_address(const struct xbd_hdr *h)
 	__builtin_memcpy(&at.a.b[8], &h->commit, sizeof(h->commit));
 	return at;
 }
-
-/* Map `routes` of a head, by shard: writes that the kernel forwards without asking the daemon. */
-struct xbd_route {
-	__u64 until_ns; /* CLOCK_BOOTTIME */
-	struct xbd_key key;
-	__u32 epoch;
-	__u8 slot; /* of this store */
-	__u8 key_id;
-	__u16 pad;
-	struct xbd_endpoint owner;
-	struct xbd_place place;
-};
-#define XBD_ROUTE_NS   250000000ull /* that a route lasts */
-#define XBD_ROUTES_MAX 4096u
 
 #endif

@@ -32,9 +32,6 @@ test('write-fan-out-damage', executable('test-fanout-damage', 'test_fanout_damag
     bpf_skel['xdp_node'], bpf_skel['fanout'], include_directories: inc, dependencies: [net, dep_cmocka]),
     suite: 'bpf', timeout: 180)
 
-test('write-relay', executable('test-relay', 'test_relay.c', 'node_prog.c', bpf_skel['xdp_node'], bpf_skel['relay'],
-    include_directories: inc, dependencies: [net, dep_cmocka]), suite: 'bpf', timeout: 180)
-
 foreach t : [['test_fanout', 'write-fan-out'], ['test_fanout_table', 'write-placement']]
     test(t[1], executable(t[0].replace('_', '-'), t[0] + '.c', bpf_skel['fanout'], include_directories: inc,
         dependencies: [net, dep_cmocka, dep_bpf, dependency('threads')]), suite: 'net', is_parallel: false,

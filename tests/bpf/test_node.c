@@ -42,7 +42,7 @@ static void golden_packets_meet_their_verdicts(void **state)
 	}
 }
 
-static void a_write_goes_to_tc_at_its_head_only(void **state)
+static void a_relayed_write_is_steered_at_head_and_targets(void **state)
 {
 	struct vector v = *seed("a write of one block in one packet");
 	struct xbd_endpoint head = {.port = node_port(0)};
@@ -58,7 +58,7 @@ static void a_write_goes_to_tc_at_its_head_only(void **state)
 		h.tag = xbd_siphash56(&kr.key[h.key], (const __u64 *)&h);
 		memcpy(v.bytes, &h, sizeof(h));
 		wrap(&frame, WRAP_IP4, v.bytes, v.len);
-		expect(other ? XBD_V_STEERED : XBD_V_NO_SOCKET);
+		expect(XBD_V_STEERED);
 	}
 }
 
@@ -413,7 +413,7 @@ int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(golden_packets_meet_their_verdicts),
-		cmocka_unit_test(a_write_goes_to_tc_at_its_head_only),
+		cmocka_unit_test(a_relayed_write_is_steered_at_head_and_targets),
 		cmocka_unit_test(without_a_socket_the_kernel_gets_it),
 		cmocka_unit_test(merged_datagrams_go_to_the_kernel),
 		cmocka_unit_test(what_is_too_long_for_the_socket_goes_to_the_kernel),

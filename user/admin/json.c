@@ -73,9 +73,6 @@ static json_t *levels_json(const struct net_info *info)
 
 		add_level(list, "receiving", modes[m], m == info->level, why);
 	}
-	if (info->relays)
-		add_level(list, "relayed writes", "relay-tc", !info->relay_why.text[0],
-			  &info->relay_why);
 	return list;
 }
 

@@ -369,7 +369,7 @@
 	X(TC_UNAVAILABLE, NOTE, "export", "ACK aggregation or fan-out by TC is not available",     \
 	  "needs all nodes behind one interface (export.listen)")                                  \
 	X(RELAY_TC_UNAVAILABLE, NOTE, "node", "the kernel does not forward relayed writes",        \
-	  "needs TC programs on the interface that leads to the exporting host")
+	  "upgrade the node: only older releases need TC programs for this")
 
 #define NETWORK_FINDINGS(X)                                                                        \
 	X(OFFLOAD_BROKEN, NOTE, "export or node", "an offload is not used: {reason}",              \

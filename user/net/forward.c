@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "net/offload/relay.h"
+#include "net/private.h"
 #include "proto/relay.h"
 
 static bool is_this_host(const struct peer_key *key)
@@ -55,7 +55,6 @@ void net_forward(struct net *n, const struct xbd_msg *m, const struct xbd_place 
 		else
 			n->count.tx_dropped++;
 	}
-	relay_offload(n, m, place);
 	if (count)
 		udp_forward(n->udp, to, count, m, &n->kr);
 }

@@ -8,12 +8,11 @@ lib_net = static_library('xbd_net',
     'af_xdp/node_maps.c', 'af_xdp/store_entry.c', 'af_xdp/queue_share.c', 'af_xdp/xdp_health.c',
     'af_xdp/xsk.c', 'af_xdp/frame.c',
     'offload/offload.c', 'offload/ackagg.c', 'offload/fanout.c', 'offload/breaker.c', 'offload/own_address.c',
-    'offload/relay.c',
     'attach/attach.c', 'attach/clsact.c', 'attach/programs.c', 'attach/pins.c', 'attach/detach.c',
     'attach/rights.c', 'attach/shared.c', 'attach/admit_maps.c', 'attach/exports.c', 'attach/fd_offer.c',
     'netlink/iface.c', 'netlink/link.c', 'netlink/netlink_watch.c',
     'netlink/steering.c',
-    bpf_skel['xdp_node'], bpf_skel['ackagg'], bpf_skel['fanout'], bpf_skel['exports'], bpf_skel['relay'],
+    bpf_skel['xdp_node'], bpf_skel['ackagg'], bpf_skel['fanout'], bpf_skel['exports'],
     include_directories: inc, dependencies: [base, core, io, config, keys, dep_uring, dep_bpf, dep_xdp])
 net = declare_dependency(link_with: lib_net, include_directories: inc,
     dependencies: [base, core, io, config, keys, dep_uring, dep_bpf, dep_xdp])

@@ -17,7 +17,6 @@
 #include "net/offload/ackagg.h"
 #include "net/offload/offload.h"
 #include "net/offload/own_address.h"
-#include "net/offload/relay.h"
 #include "net/packet_path.h"
 #include "net/peer/frag_len.h"
 #include "net/ping.h"
@@ -25,7 +24,6 @@
 #include "net/probe.h"
 #include "net/send.h"
 #include "net/signing.h"
-#include "proto/relay.h"
 
 _Static_assert(NET_PEERS_MAX == PEERS_MAX, "one table");
 
@@ -94,7 +92,6 @@ static void on_udp_packet(void *ctx, const struct udp_arrival *a, const void *pk
 	if (v != XBD_V_ACCEPTED)
 		return;
 	n->count.rx_udp++;
-	n->count.forwarded_by_tc += !key.port && xbd_relay_targets(&m.h);
 	stranger = signing_is_stranger(n, &m);
 	m.from = stranger ? peers_lend(&n->peers, &key) : find_sender(n, &key);
 	if (m.from != PEER_NONE && stranger)
@@ -239,7 +236,6 @@ static void free_net(struct net *n)
 	netlink_watch_close(n->route_watch);
 	port_unreachable_close(n->port_unreachable);
 	packet_path_close(n);
-	relay_close(n);
 	udp_close(n->udp);
 	sealer_free(n->sealer);
 	free(n);
@@ -407,7 +403,6 @@ void net_raise_fence(struct net *n, uint32_t shard, uint32_t epoch)
 {
 	XBD_ASSERT(shard < XBD_SHARDS_MAX);
 	xdp_ports_raise_fence(n->xdp, shard, epoch);
-	relay_forget(n, shard);
 }
 
 void net_set_keyring(struct net *n, const struct xbd_keyring *kr)
@@ -434,7 +429,6 @@ void net_get_info(const struct net *n, struct net_info *out)
 	}
 	own_address_info(n, out);
 	offload_info(n, out);
-	relay_info(n, out);
 	signing_info(n, out);
 	pmtu_info(n, out);
 	probe_info(n, out);

@@ -24,8 +24,7 @@
  *			for the XDP program that all stores of a machine share, store_entry.c for
  *			this store's place in its maps
  *	offload/	BPF programs that save an exporting host work: ackagg.c aggregates
- *			acknowledgements, fanout.c sends a write once for all replicas; and the one
- *			of a node that forwards writes, relay.c
+ *			acknowledgements, fanout.c sends a write once for all replicas
  *	attach/		attaching BPF programs, sharing them with other processes (shared.h), and
  *			detaching those that dead processes have left
  *	netlink/	what the kernel says about interfaces, addresses and neighbours
@@ -162,9 +161,7 @@ struct net_info {
 	bool ackagg_xdp; /* ... by XDP in the driver, not by TC behind it */
 	bool fanout;	 /* a write is sent once for all replicas */
 	struct reason ackagg_why, ackagg_xdp_why, fanout_why;
-	char address_why[160];	 /* side CLIENT: why nothing can be sent though the network works */
-	bool relays;		 /* side STORE: it has been the head of a relay ... */
-	struct reason relay_why; /* ... and why the kernel does not forward for it; "" = it does */
+	char address_why[160]; /* side CLIENT: why nothing can be sent though the network works */
 	char offload_why[OFFLOAD_WAYS][NET_OFFLOAD_WHY]; /* why it is not used; "" = it is */
 	struct net_key key[XBD_KEYS];
 	uint64_t not_allowed; /* packets refused for their source address */
@@ -177,7 +174,7 @@ struct net_info {
 	X(rx_bytes, "bytes received")                                                              \
 	X(rx_xsk, "packets received by AF_XDP")                                                    \
 	X(rx_udp, "packets received by the UDP socket")                                            \
-	X(forwarded_by_tc, "received packets that TC relayed to other replicas")                   \
+	X(forwarded_by_tc, "packets that TC relayed (obsolete, always 0)")                         \
 	X(tx_packets, "packets sent")                                                              \
 	X(tx_bytes, "bytes sent")                                                                  \
 	X(tx_xsk, "packets sent by AF_XDP")                                                        \

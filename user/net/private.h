@@ -43,11 +43,10 @@ struct net {
 	struct xdp_ports *xdp;
 	struct ackagg *ackagg;
 	struct fanout *fanout;
-	struct relay *relay; /* offload/relay.h */
-	bool no_bpf;	     /* transport UDP was asked for */
-	bool zerocopy;	     /* AF_XDP sends without copies */
-	bool uses_xdp;	     /* packets can come by AF_XDP */
-	int epoll;	     /* of all sockets, if net_fd() has needed it; else -1 */
+	bool no_bpf;   /* transport UDP was asked for */
+	bool zerocopy; /* AF_XDP sends without copies */
+	bool uses_xdp; /* packets can come by AF_XDP */
+	int epoll;     /* of all sockets, if net_fd() has needed it; else -1 */
 
 	/* host_stack.h */
 	uint16_t port;			   /* of the UDP socket, network byte order */

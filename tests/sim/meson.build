@@ -97,6 +97,11 @@ test('simulator, standbys disturb nobody', sim,
 test('simulator, acknowledgements folded', by_length,
     args: [sim, '--seed-start', '100001', '--seeds', sanitized ? '100|300' : '500|1500', '--jobs', '2', '--set', 'fold=900'],
     suite: 'sim', timeout: 600)
+foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
+    test('simulator, runs of fragments' + name, by_length,
+        args: [sim, '--seed-start', '400001', '--seeds', sanitized ? '20|100' : '150|2000', '--jobs', '2', '--set', 'runs=90'] + args,
+        suite: 'sim', timeout: 600)
+endforeach
 # Somebody records packets and sends them again, to other hosts and in other names too.
 test('simulator, packets sent again by a stranger', by_length,
     args: [sim, '--seed-start', '200001', '--seeds', sanitized ? '100|300' : '500|1500', '--jobs', '2', '--set', 'replay=100',

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "core/run.h"
 #include "play.h"
 #include "snapshots.h"
 
@@ -14,7 +15,7 @@
 #define FLYING_MAX 20000u /* packets; more are lost, as in any router */
 
 struct packet {
-	struct packet *next;
+	struct packet *next; /* free, or the packet that travels with this one */
 	uint32_t len;
 	uint16_t refs;
 	uint8_t from;
@@ -39,6 +40,7 @@ static struct packet *packet_get(struct sim *s, uint32_t len)
 		*list = p->next;
 	else
 		p = arena_get(&s->arena, sizeof(*p) + (big ? BIG : SMALL));
+	p->next = NULL;
 	p->len = len;
 	p->refs = 1;
 	p->big = big;
@@ -48,12 +50,13 @@ static struct packet *packet_get(struct sim *s, uint32_t len)
 
 static void packet_put(struct sim *s, struct packet *p)
 {
-	struct packet **list = p->big ? &s->free_big : &s->free_small;
+	while (p && !--p->refs) {
+		struct packet **list = p->big ? &s->free_big : &s->free_small, *next = p->next;
 
-	if (--p->refs)
-		return;
-	p->next = *list;
-	*list = p;
+		p->next = *list;
+		*list = p;
+		p = next;
+	}
 }
 
 void network_init(struct sim *s)
@@ -275,25 +278,54 @@ static void carry(struct sim *s, struct packet *p, uint8_t to)
 		launch(s, p, to);
 }
 
+static struct packet *make_packet(struct sim *s, uint8_t from, struct codec_iter *it)
+{
+	const uint8_t *body;
+	struct xbd_hdr h;
+	struct packet *p;
+	uint32_t len;
+
+	if (!codec_next(it, &h, &body, &len))
+		return NULL;
+	p = packet_get(s, (uint32_t)sizeof(h) + len);
+	memcpy(p->mem, &h, sizeof(h));
+	if (len)
+		memcpy(p->mem + sizeof(h), body, len);
+	p->from = from;
+	p->from_earlier = s->host[from].earlier;
+	return p;
+}
+
+/* The next packets arrive in one batch with `last`, unless they are lost. */
+static void add_batch(struct sim *s, struct packet *last, struct codec_iter *it)
+{
+	struct packet *p;
+
+	for (unsigned n = 1; n < RUN_BATCH && prng_percent(&s->net, s->opt.runs) &&
+			     (p = make_packet(s, last->from, it));
+	     n++) {
+		if (prng_below(&s->net, 10000) < s->opt.flip) {
+			last = last->next = damage(s, p);
+		} else if (!prng_permille(&s->net, s->opt.loss)) {
+			last = last->next = p;
+			p->refs++;
+		}
+		packet_put(s, p);
+	}
+}
+
 static void send_cut(struct sim *s, uint8_t from, uint64_t mask, uint32_t frag_len,
 		     const struct xbd_send *m)
 {
 	struct codec_iter it;
-	struct xbd_hdr h;
-	const uint8_t *body;
-	uint32_t len;
+	struct packet *p;
 
 	if (frag_len == XBD_FRAG_MIN && prng_percent(&s->thirds, s->opt.thirds))
 		frag_len = XBD_FRAG_THIRD;
 	codec_begin(&it, m, &ring, frag_len);
-	while (codec_next(&it, &h, &body, &len)) {
-		struct packet *p = packet_get(s, (uint32_t)sizeof(h) + len);
-
-		memcpy(p->mem, &h, sizeof(h));
-		if (len)
-			memcpy(p->mem + sizeof(h), body, len);
-		p->from = from;
-		p->from_earlier = s->host[from].earlier;
+	while ((p = make_packet(s, from, &it))) {
+		if (s->opt.runs)
+			add_batch(s, p, &it);
 		for (uint64_t left = mask; left; left &= left - 1)
 			carry(s, p, (uint8_t)__builtin_ctzll(left));
 		packet_put(s, p);
@@ -302,14 +334,19 @@ static void send_cut(struct sim *s, uint8_t from, uint64_t mask, uint32_t frag_l
 
 void network_forward(struct sim *s, uint8_t from, uint8_t to, const struct xbd_msg *m)
 {
-	struct packet *p = packet_get(s, (uint32_t)sizeof(m->h) + m->body_len);
+	for (uint32_t i = 0; i <= m->more; i++) {
+		struct packet *p = packet_get(s, (uint32_t)sizeof(m->h) + m->body_len);
+		struct xbd_msg one = run_fragment(m, i);
 
-	memcpy(p->mem, &m->h, sizeof(m->h));
-	codec_copy_body(p->mem + sizeof(m->h), m);
-	p->from = from;
-	p->from_earlier = false;
-	carry(s, p, to);
-	packet_put(s, p);
+		memcpy(p->mem, &one.h, sizeof(one.h));
+		codec_copy_body(p->mem + sizeof(one.h), &one);
+		p->from = from;
+		p->from_earlier = false;
+		/* a damaged tag inside a block is found only if that fragment arrives by itself */
+		p->damaged = i && xbd_check_tag(&one.h, ring.key, ring.live) != XBD_V_ACCEPTED;
+		carry(s, p, to);
+		packet_put(s, p);
+	}
 }
 
 static const char *type_name(uint8_t type)
@@ -379,41 +416,49 @@ static bool fenced(struct sim *s, const struct host *h, const struct xbd_msg *m)
 	return false;
 }
 
-void network_arrive(struct sim *s, const struct event *ev)
+/* p: the first packet of the reader's next message. */
+static void deliver(struct sim *s, struct host *h, const struct packet *p, struct run_reader *r)
 {
-	struct packet *p = ev->ptr;
-	struct host *h = &s->host[ev->host];
-	enum xbd_side side = is_node(ev->host) ? XBD_SIDE_STORE : XBD_SIDE_CLIENT;
+	enum xbd_side side = is_node(h->id) ? XBD_SIDE_STORE : XBD_SIDE_CLIENT;
 	struct xbd_msg m;
-	int v;
+	int v = run_next(r, &m, side);
 
-	if (h->alive && host_asleep(h, ev))
-		return;
-	s->flying--;
-	if (!h->alive || s->blocked[p->from] >> ev->host & 1) {
-		packet_put(s, p);
-		return;
-	}
-	v = codec_decode(&m, p->mem, p->len, &ring, side);
 	m.from = p->from;
 	if (v == XBD_V_ACCEPTED && p->damaged && !m.h.nfrag)
 		sim_fail(s, "a damaged packet was accepted");
 	/* a store that refuses a relayed write tells the head, which ignores that */
 	if (v != XBD_V_ACCEPTED && !p->damaged && !(v == XBD_V_DIRECTION && is_node(p->from)))
 		sim_fail(s, "packet %s from %u to %u refused with verdict %d", type_name(p->mem[2]),
-			 p->from, ev->host, v);
-	if (v == XBD_V_ACCEPTED && version_understands(h, p->from_earlier, &m.h)) {
-		if (s->trace)
-			trace_message(s, "recv", p->from, 1ull << ev->host, &m.h);
-		if (h->co && cohost_folds(h, p->from, &m)) {
-			packet_put(s, p);
-			return; /* nobody wakes up */
-		}
-		if (side == XBD_SIDE_CLIENT && !viewers_receive(h, p->from, &m))
-			cohost_packet(h, p->from, &m);
-		else if (side == XBD_SIDE_STORE && !fenced(s, h, &m))
-			node_packet(h, &m);
-		host_touch(h);
+			 p->from, h->id, v);
+	if (v != XBD_V_ACCEPTED || !version_understands(h, p->from_earlier, &m.h))
+		return;
+	if (s->trace)
+		trace_message(s, "recv", p->from, 1ull << h->id, &m.h);
+	if (h->co && cohost_folds(h, p->from, &m))
+		return; /* nobody wakes up */
+	if (side == XBD_SIDE_CLIENT && !viewers_receive(h, p->from, &m))
+		cohost_packet(h, p->from, &m);
+	else if (side == XBD_SIDE_STORE && !fenced(s, h, &m))
+		node_packet(h, &m);
+	host_touch(h);
+}
+
+void network_arrive(struct sim *s, const struct event *ev)
+{
+	struct packet *first = ev->ptr, *all[RUN_BATCH];
+	struct host *h = &s->host[ev->host];
+	struct xbd_packet batch[RUN_BATCH];
+	struct run_reader r;
+	unsigned n = 0;
+
+	if (h->alive && host_asleep(h, ev))
+		return;
+	s->flying--;
+	for (struct packet *p = first; p && !(s->blocked[p->from] >> ev->host & 1); p = p->next) {
+		all[n] = p;
+		batch[n++] = (struct xbd_packet){.bytes = p->mem, .len = p->len};
 	}
-	packet_put(s, p);
+	for (run_begin(&r, batch, n, &ring); h->alive && r.at < n;)
+		deliver(s, h, all[r.at], &r);
+	packet_put(s, first);
 }

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "mishap.h"
 #include "snapshots.h"
+#include "core/run.h"
 
 #define LAYERS_MAX (2 * VIEW_VOLUMES_MAX)
 
@@ -101,8 +102,11 @@ bool viewers_receive(struct host *h, uint8_t from, const struct xbd_msg *m)
 {
 	if (!h->sim->history || !view_is_reply(&m->h))
 		return h->id == HOST_READER;
-	if (h->view)
-		view_receive(h->view, host_now(h), cohost_node_number(h, from), m);
+	for (uint32_t i = 0; h->view && i <= m->more; i++) {
+		struct xbd_msg one = run_fragment(m, i);
+
+		view_receive(h->view, host_now(h), cohost_node_number(h, from), &one);
+	}
 	return true;
 }
 

@@ -36,6 +36,7 @@
 #include "coordinator/write/relay_peers.h"
 #include "coordinator/write/schedule.h"
 #include "coordinator/write/write.h"
+#include "core/run.h"
 
 /* Every request ends with an error: this coordinator may not touch the volume any more. */
 static void fail_requests(struct co *co)
@@ -228,6 +229,22 @@ static void receive_message(struct co *co, uint32_t node, const struct xbd_msg *
 	receive_answer(sh, slot, m);
 }
 
+/* Only client reads take a run whole; resync and the filling of views take single fragments. */
+static void receive_run(struct co *co, uint32_t node, const struct xbd_msg *m)
+{
+	const struct co_shard *sh = find_shard(co, m->h.shard);
+
+	if (sh && !sh->resync.nreading && !co->fill) {
+		receive_message(co, node, m);
+		return;
+	}
+	for (uint32_t i = 0; i <= m->more; i++) {
+		struct xbd_msg one = run_fragment(m, i);
+
+		receive_message(co, node, &one);
+	}
+}
+
 static void receive_leases(struct co *co, uint32_t node, const struct xbd_msg *m)
 {
 	struct lease_list list;
@@ -266,6 +283,8 @@ void co_receive(struct co *co, uint64_t now_ns, uint32_t node, const struct xbd_
 	}
 	if (m->h.type == XBD_T_LEASES_R)
 		receive_leases(co, node, m);
+	else if (m->more)
+		receive_run(co, node, m);
 	else
 		receive_message(co, node, m);
 }

@@ -196,7 +196,7 @@ uint64_t codec_check_tags(const void *const *pkt, unsigned count, const struct x
 	uint64_t right = 0, tag[TAGS_AT_ONCE];
 
 	XBD_ASSERT(count <= 64);
-	for (unsigned at = 0; at + 1 < count; at += TAGS_AT_ONCE) {
+	for (unsigned at = 0; at < count; at += TAGS_AT_ONCE) {
 		const uint8_t *const *p = (const uint8_t *const *)pkt + at;
 		unsigned n = min_u64(count - at, TAGS_AT_ONCE);
 		uint8_t id = p[0][offsetof(struct xbd_hdr, key)];
@@ -229,6 +229,7 @@ int codec_decode_checked(struct xbd_msg *m, const void *pkt, size_t len,
 	m->body_len = m->h.len;
 	m->body = (const uint8_t *)pkt + sizeof(m->h);
 	m->rest = NULL;
+	m->more = 0;
 	v = xbd_check(&m->h, (uint32_t)(len - sizeof(m->h)), side);
 	if (v != XBD_V_ACCEPTED)
 		return v;

@@ -41,6 +41,15 @@ struct xbd_send {
 	uint8_t via;
 };
 
+/* A received datagram. A long fragment may lie in two buffers. */
+struct xbd_packet {
+	const uint8_t *bytes;
+	const uint8_t *rest; /* the second buffer; NULL = none */
+	const void *source;  /* the transport's; equal only for packets of one sender */
+	uint32_t len;
+	uint32_t first; /* with `rest`: the length of `bytes` */
+};
+
 /* What was received. `body` points into the packet: valid during the step call only. */
 struct xbd_msg {
 	struct xbd_hdr h;
@@ -51,6 +60,9 @@ struct xbd_msg {
 	 * NULL = all are at body. */
 	const uint8_t *rest;
 	uint32_t first;
+	/* The next `more` fragments of the operation are in run[1], run[2] and so on: see run.h. */
+	uint32_t more;
+	const struct xbd_packet *run;
 };
 
 struct xbd_keyring {

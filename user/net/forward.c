@@ -55,6 +55,9 @@ void net_forward(struct net *n, const struct xbd_msg *m, const struct xbd_place 
 		else
 			n->count.tx_dropped++;
 	}
-	if (count)
-		udp_forward(n->udp, to, count, m, &n->kr);
+	for (uint32_t i = 0; count && i <= m->more; i++) {
+		struct xbd_msg one = run_fragment(m, i);
+
+		udp_forward(n->udp, to, count, &one, &n->kr);
+	}
 }

@@ -10,7 +10,6 @@
 #include "base/container.h"
 #include "base/error.h"
 #include "base/minmax.h"
-#include "base/probe.h"
 #include "net/attach/detach.h"
 #include "net/host_stack.h"
 #include "net/netlink/route.h"
@@ -22,91 +21,17 @@
 #include "net/ping.h"
 #include "net/pmtu.h"
 #include "net/probe.h"
+#include "net/receive.h"
 #include "net/send.h"
 #include "net/signing.h"
 
 _Static_assert(NET_PEERS_MAX == PEERS_MAX, "one table");
-
-/* AF_XDP queue of a packet, or UINT32_MAX; the packet from our header on. */
-XBD_PROBE_DEFINE(net_packet);
 
 static const char *const level_texts[] = {
 #define X(name, text) text,
 	NET_LEVELS(X)
 #undef X
 };
-
-/* Handle of a sender. Most packets have the same sender as the one before. */
-static uint32_t find_sender(struct net *n, const struct peer_key *key)
-{
-	n->peers.now_ns = loop_now(n->l);
-	if (n->last == PEER_NONE || memcmp(&n->peers.peer[n->last].key, key, sizeof(*key)))
-		n->last = peers_get(&n->peers, key, false);
-	if (n->last != PEER_NONE)
-		n->peers.peer[n->last].seen_ns = n->peers.now_ns;
-	return n->last;
-}
-
-static void deliver_message(struct net *n, struct xbd_msg *m)
-{
-	if (m->from == PEER_NONE) {
-		n->count.verdict[XBD_V_NO_BUFFER]++;
-		return;
-	}
-	n->count.rx_packets++;
-	n->count.rx_bytes += sizeof(m->h) + m->body_len;
-	n->count.data_bytes += m->h.nfrag && !xbd_is_probe(&m->h) ? m->body_len : 0;
-	if (signing_take_message(n, m) || ping_take_message(n, m))
-		return;
-	if (m->h.type == XBD_T_READ || m->h.type == XBD_T_PEEK)
-		pmtu_note_read(n, m);
-	offload_acked(n, m);
-	n->delivered = true;
-	n->ops->rx(n->ctx, m);
-}
-
-static bool is_allowed(const struct net *n, const struct peer_key *key)
-{
-	return !n->allow.n ||
-	       nets_have(&n->allow, (const struct sockaddr *)&(struct sockaddr_in6){
-					    .sin6_family = AF_INET6, .sin6_addr = key->addr});
-}
-
-static void on_udp_packet(void *ctx, const struct udp_arrival *a, const void *pkt, size_t len)
-{
-	struct net *n = ctx;
-	struct xbd_msg m;
-	struct peer_key key;
-	bool stranger;
-	int v;
-
-	XBD_PROBE(net_packet, UINT32_MAX, pkt);
-	if (peer_key_of(&key, (const struct sockaddr *)&a->from))
-		return;
-	v = is_allowed(n, &key)
-		    ? codec_decode_checked(&m, pkt, len, &n->kr, n->side, a->tag_checked)
-		    : XBD_V_SOURCE;
-	if (v == XBD_V_ACCEPTED)
-		v = signing_check(n, &m);
-	n->count.verdict[v]++;
-	if (v != XBD_V_ACCEPTED)
-		return;
-	n->count.rx_udp++;
-	stranger = signing_is_stranger(n, &m);
-	m.from = stranger ? peers_lend(&n->peers, &key) : find_sender(n, &key);
-	if (m.from != PEER_NONE && stranger)
-		n->peers.peer[m.from].link.local = a->to;
-	else if (m.from != PEER_NONE)
-		host_stack_received(n, &n->peers.peer[m.from], a);
-	deliver_message(n, &m);
-}
-
-static uint64_t check_tags(void *ctx, const void *const *pkt, unsigned count)
-{
-	const struct net *n = ctx;
-
-	return codec_check_tags(pkt, count, &n->kr);
-}
 
 static void on_udp_refused(void *ctx, const struct sockaddr *to)
 {
@@ -118,46 +43,8 @@ static void on_udp_refused(void *ctx, const struct sockaddr *to)
 		host_stack_refused(n, &n->peers.peer[peer]);
 }
 
-/* The XDP program has counted the packet; only what it should have refused is counted here. */
-static void take_datagram(struct net *n, const struct datagram *d, bool tag_checked)
-{
-	const struct peer_key *key = &d->from;
-	struct xbd_msg m;
-	int v = codec_decode_checked(&m, d->pkt, d->len, &n->kr, n->side, tag_checked);
-
-	XBD_PROBE(net_packet, (uint32_t)d->link.queue, d->pkt);
-	if (d->rest && d->len > d->first) {
-		m.rest = d->rest;
-		m.first = d->first - (uint32_t)sizeof(m.h);
-	}
-	if (v == XBD_V_ACCEPTED)
-		v = is_allowed(n, key) ? signing_check(n, &m) : XBD_V_SOURCE;
-	if (v != XBD_V_ACCEPTED) {
-		n->count.verdict[v]++;
-		return;
-	}
-	n->count.rx_xsk++;
-	m.from = signing_is_stranger(n, &m) ? peers_lend(&n->peers, key) : find_sender(n, key);
-	if (m.from != PEER_NONE)
-		host_stack_bypassed(&n->peers.peer[m.from], &d->link);
-	deliver_message(n, &m);
-}
-
-static void on_xdp_packets(void *ctx, const struct datagram *d, unsigned count)
-{
-	const void *pkt[XSK_BATCH];
-	uint64_t checked;
-
-	for (unsigned i = 0; i < count; i++)
-		pkt[i] = d[i].pkt;
-	checked = count > 1 ? check_tags(ctx, pkt, count) : 0;
-	for (unsigned i = 0; i < count; i++)
-		take_datagram(ctx, &d[i], checked >> i & 1);
-}
-
-static const struct xdp_ops xdp_callbacks = {.rx = on_xdp_packets, .opened = packet_path_watch};
-static const struct udp_ops udp_callbacks = {
-	.rx = on_udp_packet, .check_tags = check_tags, .refused = on_udp_refused};
+static const struct xdp_ops xdp_callbacks = {.rx = receive_from_xdp, .opened = packet_path_watch};
+static const struct udp_ops udp_callbacks = {.rx = receive_from_udp, .refused = on_udp_refused};
 
 void net_receive(struct net *n)
 {

@@ -7,7 +7,8 @@
  *
  * The files, in the order in which a packet meets them:
  *
- *	net.c		opens and closes all others; hands over received messages
+ *	net.c		opens and closes all others
+ *	receive.c	turns batches of packets into messages, and hands them over
  *	packet_path.c	chooses the path when the process starts: read this first
  *	send.c		chooses the path of each message that is sent
  *	forward.c	forwards relayed writes to other nodes
@@ -96,6 +97,7 @@ struct net_config {
 struct net_ops {
 	/* A packet that passed all checks. m is valid during the call. */
 	void (*rx)(void *ctx, const struct xbd_msg *m);
+	bool takes_runs; /* rx handles xbd_msg.more; otherwise it gets single fragments */
 	/* A batch of packets has been handed over. May be NULL. */
 	void (*rx_end)(void *ctx);
 	/*
@@ -230,7 +232,7 @@ bool net_has_work(const struct net *n);
 uint64_t net_backlog(const struct net *n);
 /* Side CLIENT: the address of a peer, to be told to others; port 0 if it is on this host. */
 struct xbd_endpoint net_remote_address(const struct net *n, uint32_t peer);
-/* Side STORE: queue a received fragment of a relayed write for its targets. */
+/* Side STORE: queue the received fragments of a relayed write for its targets. */
 void net_forward(struct net *n, const struct xbd_msg *m, const struct xbd_place *place);
 /* Readable when a socket has packets. Only to be polled: the event loop reads them. */
 int net_fd(struct net *n);

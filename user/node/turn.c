@@ -26,10 +26,6 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 
 	if (!d->replica || d->daemon.stopping)
 		return;
-	/* The process may have stalled in this iteration: its old time would backdate a lease. The
-	 * later fragments of data, which are most packets, extend none. */
-	if (!m->h.frag)
-		loop_update_clock(&d->daemon.loop);
 	replica_receive(d->replica, node_now(d), m);
 }
 
@@ -60,8 +56,10 @@ static void log_offload(void *ctx, const char *why, bool delivers)
 		log_warn("%s", FINDING_LINE(OFFLOAD_BROKEN, .reason = why));
 }
 
-const struct net_ops node_net_ops = {
-	.rx = receive_message, .level_changed = handle_net_change, .offload_changed = log_offload};
+const struct net_ops node_net_ops = {.rx = receive_message,
+				     .takes_runs = true,
+				     .level_changed = handle_net_change,
+				     .offload_changed = log_offload};
 
 static void send_message(void *ctx, uint32_t to, const struct xbd_send *s)
 {

@@ -4,7 +4,7 @@
  * operation until all are there and every block's checksum is right. They may come in any order and
  * more than once. What is missing is asked for.
  */
-#include "base/crc32c.h"
+#include "core/run.h"
 #include "replica/internal.h"
 
 #define TICK_REQUESTS 64u /* of the oldest ones are looked at per tick */
@@ -86,42 +86,37 @@ static bool has_all_fragments(const struct replica_request *req)
 	return req->have.complete == (1ull << req->count) - 1;
 }
 
-/* Copies one fragment. False = it does not fit the operation it names. */
-static bool copy_fragment(struct replica *r, struct replica_request *req, const struct xbd_msg *m)
+/* A block that is complete but wrong is forgotten, so that it is requested again. */
+static void copy_piece(struct replica *r, struct replica_request *req, const struct xbd_msg *m,
+		       const struct run_piece *p)
 {
-	struct frag_place at = frag_locate(m->h.frag, m->h.len);
+	uint8_t *block = req->op.buf + (size_t)p->at.block * XBD_BLOCK_SIZE;
 
+	XBD_ASSERT(p->at.block < req->count);
+	if (!frag_set_add(&req->have, p->at, p->len)) {
+		r->counters.duplicates += p->count;
+		return;
+	}
+	r->counters.copied_bytes += p->len;
+	r->counters.fragments += p->count;
+	req->crc[p->at.block] = p->crc;
+	if (!(req->have.complete >> p->at.block & 1)) {
+		run_copy(block, m, p);
+	} else if (!run_copy_last(block, m, p, req->content) && XBD_RULE(B4_WHOLE)) {
+		frag_set_forget(&req->have, p->at.block);
+		r->counters.crc_errors++;
+	}
+}
+
+/* False = they do not fit the operation that they name. */
+static bool copy_fragments(struct replica *r, struct replica_request *req, const struct xbd_msg *m)
+{
 	if (m->h.count != req->count || req->class == BUF_CLASSES ||
 	    (req->type != XBD_T_WRITE && (m->h.commit != req->content || m->h.ver2 != req->expect)))
 		return false;
-	XBD_ASSERT(at.block < req->count);
-	if (!frag_set_add(&req->have, at, m->h.len)) {
-		r->counters.duplicates++;
-		return true;
-	}
-	codec_copy_body(req->op.buf + (size_t)at.block * XBD_BLOCK_SIZE + at.offset, m);
-	r->counters.copied_bytes += m->h.len;
-	req->crc[at.block] = m->h.crc;
-	r->counters.fragments++;
+	for (struct run_piece p = {0}; run_next_piece(m, &p);)
+		copy_piece(r, req, m, &p);
 	return true;
-}
-
-/* Blocks that are all there but wrong are forgotten, so that they are asked for again. */
-static bool verify_blocks(struct replica *r, struct replica_request *req)
-{
-	bool good = true;
-
-	for (uint32_t b = 0; b < req->count; b++) {
-		const uint8_t *data = req->op.buf + (size_t)b * XBD_BLOCK_SIZE;
-
-		if (crc32c_block(req->shard, req->block + b, req->content, data) == req->crc[b] ||
-		    !XBD_RULE(B4_WHOLE))
-			continue;
-		frag_set_forget(&req->have, b);
-		r->counters.crc_errors++;
-		good = false;
-	}
-	return good;
 }
 
 struct replica_request *replica_assemble(struct replica *r, struct replica_shard *sh,
@@ -131,7 +126,7 @@ struct replica_request *replica_assemble(struct replica *r, struct replica_shard
 
 	XBD_ASSERT(m->h.nfrag);
 	if (req && req->on_disk) {
-		r->counters.duplicates++; /* on its way to disk: the answer comes by itself */
+		r->counters.duplicates += 1 + m->more; /* the ACK follows the disk write */
 		return NULL;
 	}
 	if (!req) {
@@ -147,11 +142,11 @@ struct replica_request *replica_assemble(struct replica *r, struct replica_shard
 	req->gap_ns = GAP_NS;
 	req->gap_at = r->now + req->gap_ns;
 	list_append(&r->assembly, &req->assembly);
-	if (!copy_fragment(r, req, m))
+	if (!copy_fragments(r, req, m))
 		return NULL;
 	req->stamp = m->h.stamp;
 	req->retried = m->h.flags & XBD_F_RETRY;
-	if (!has_all_fragments(req) || !verify_blocks(r, req)) {
+	if (!has_all_fragments(req)) {
 		if (m->h.flags & XBD_F_RETRY)
 			replica_send_partial_ack(r, req);
 		return NULL;

@@ -38,6 +38,6 @@ void replica_forward(struct replica *r, const struct replica_shard *sh, const st
 	/* A copy is the same packet. If a peer's address leads back here, it would loop. */
 	if (m->from != sh->owner_peer && XBD_RULE(RELAY_ONCE))
 		return;
-	r->counters.forwarded++;
+	r->counters.forwarded += 1 + m->more;
 	r->ops.forward(r->ctx, m, &sh->peers.place);
 }

@@ -93,7 +93,7 @@ static void handle_operation(struct replica *r, struct replica_shard *sh, const 
 void replica_handle_write(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
 {
 	if (replica_is_done(r, &m->h)) {
-		r->counters.duplicates++;
+		r->counters.duplicates += 1 + m->more;
 		if ((m->h.flags & XBD_F_RETRY) || m->h.nfrag == 0)
 			replica_repeat_ack(r, sh, m);
 		return;

@@ -7,6 +7,7 @@
 #include "health/finding.h"
 #include "volume/private.h"
 #include "volume/reader.h"
+#include "core/run.h"
 
 static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s)
 {
@@ -94,8 +95,11 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 	uint8_t node = m->from < NET_PEERS_MAX ? vol->node_of_peer[m->from] : UINT8_MAX;
 
 	if (view_is_reply(&m->h)) {
-		if (vol->base)
-			reader_receive(vol->base, m);
+		for (uint32_t i = 0; vol->base && i <= m->more; i++) {
+			struct xbd_msg one = run_fragment(m, i);
+
+			reader_receive(vol->base, &one);
+		}
 		return;
 	}
 	if (m->h.type == XBD_T_INFO_R) {
@@ -180,6 +184,7 @@ static void log_own_address(void *ctx, bool there)
 
 const struct net_ops volume_net_ops = {
 	.rx = receive_message,
+	.takes_runs = true,
 	.host_alive = handle_idle,
 	.pmtu_changed = handle_path,
 	.fanout_changed = log_fanout,

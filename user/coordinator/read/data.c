@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <string.h>
 
-#include "base/crc32c.h"
 #include "coordinator/read/answer.h"
 #include "coordinator/read/inherited.h"
 #include "coordinator/state/cipher.h"
 #include "coordinator/state/content.h"
 #include "coordinator/state/damaged.h"
 #include "coordinator/state/effects.h"
+#include "core/run.h"
 
 uint8_t *co_answer_place(const struct co_op *op, uint32_t idx)
 {
@@ -40,31 +40,32 @@ static enum co_read_answer take_bodyless(struct co_op *op, const struct xbd_msg 
 	return READ_TAKEN;
 }
 
-static enum co_read_answer take_fragment(struct co_op *op, const struct xbd_msg *m, uint32_t first)
+static enum co_read_answer take_piece(struct co_op *op, const struct xbd_msg *m,
+				      const struct run_piece *p, uint32_t idx)
 {
 	struct co_op_read *r = &op->read;
-	struct frag_place at = frag_locate(m->h.frag, m->h.len);
-	uint32_t idx = first + at.block;
+	uint8_t *block;
 
 	if (idx >= op->count || !(r->todo >> idx & 1))
 		return READ_TAKEN;
-	if (r->version[idx] != m->h.ver2) {
+	if (r->version[idx] != p->ver2) {
 		frag_set_forget(&r->arrived, idx);
-		r->version[idx] = m->h.ver2;
+		r->version[idx] = p->ver2;
 	}
-	at.block = idx;
-	(void)frag_set_add(&r->arrived, at, m->h.len);
-	codec_copy_body(co_answer_place(op, idx) + at.offset, m);
-	if (!(r->arrived.complete >> idx & 1))
+	block = co_answer_place(op, idx);
+	(void)frag_set_add(&r->arrived, (struct frag_place){idx, p->at.offset, p->at.units},
+			   p->len);
+	if (!(r->arrived.complete >> idx & 1)) {
+		run_copy(block, m, p);
 		return READ_TAKEN;
+	}
 	frag_set_forget(&r->arrived, idx);
-	if (crc32c_block(op->sh->id, op->block + idx, m->h.ver2, co_answer_place(op, idx)) !=
-	    m->h.crc)
+	if (!run_copy_last(block, m, p, p->ver2))
 		return READ_TAKEN; /* a fragment was wrong: asked again by the timer */
-	if (!co_content_is_current(op, idx, m->h.ver2))
+	if (!co_content_is_current(op, idx, p->ver2))
 		return READ_USELESS;
-	if (!co_inherited_note_version(op, idx, m->h.ver2) && co_cipher_applies(op))
-		co_cipher_run(op, false, idx, co_answer_place(op, idx), co_answer_place(op, idx));
+	if (!co_inherited_note_version(op, idx, p->ver2) && co_cipher_applies(op))
+		co_cipher_run(op, false, idx, block, block);
 	r->todo &= ~(1u << idx);
 	return READ_TAKEN;
 }
@@ -76,5 +77,10 @@ enum co_read_answer co_answer_take_data(struct co_op *op, const struct xbd_msg *
 	XBD_ASSERT(m->h.block >= op->block && first + m->h.count <= op->count);
 	if (XBD_STATUS(m->h.stamp) != XBD_S_OK)
 		return READ_USELESS;
-	return m->h.nfrag == 0 ? take_bodyless(op, m, first) : take_fragment(op, m, first);
+	if (!m->h.nfrag)
+		return take_bodyless(op, m, first);
+	for (struct run_piece p = {0}; run_next_piece(m, &p);)
+		if (take_piece(op, m, &p, first + p.at.block) != READ_TAKEN)
+			return READ_USELESS;
+	return READ_TAKEN;
 }

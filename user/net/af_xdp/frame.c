@@ -10,28 +10,67 @@
 
 _Static_assert(sizeof(struct xbd_address) == sizeof(struct in6_addr), "same bytes");
 
-bool frame_parse(const struct xsk_frame *frame, unsigned ifindex, struct datagram *d)
+/* The frame that was parsed last. */
+struct parsed {
+	const uint8_t *bytes;
+	uint32_t frame_len, head, len; /* of all, of the headers up to UDP, of the datagram */
+};
+
+static bool parse_one(const struct xbd_packet *frame, unsigned ifindex, struct frame_source *s,
+		      struct parsed *out)
 {
-	struct xbd_cursor c = {frame->data, frame->data + frame->len};
+	struct xbd_cursor c = {frame->bytes, frame->bytes + frame->first};
 	struct xbd_frame f;
 
-	if (xbd_parse(&c, &f) != XBD_V_ACCEPTED)
+	if (xbd_parse(&c, &f) != XBD_V_ACCEPTED || !xbd_datagram(&f, frame->len) ||
+	    (const uint8_t *)c.pos + sizeof(struct xbd_hdr) > (const uint8_t *)c.end)
 		return false;
-	d->pkt = c.pos;
-	d->len = xbd_datagram(&f, frame->len + frame->rest_len);
-	d->first = (uint32_t)(frame->data + frame->len - d->pkt);
-	d->rest = frame->rest;
-	memcpy(&d->from.addr, f.src.b, sizeof(d->from.addr));
-	d->from.scope = IN6_IS_ADDR_LINKLOCAL(&d->from.addr) ? ifindex : 0;
-	d->from.port = f.src_port;
-	d->from.pad = 0;
-	memcpy(&d->link.local, f.dst.b, sizeof(d->link.local));
-	memcpy(d->link.local_mac, frame->data, ETH_ALEN);
-	memcpy(d->link.mac, frame->data + ETH_ALEN, ETH_ALEN);
-	d->link.tci = f.tci;
-	d->link.tagged = f.tagged;
-	d->link.known = true;
-	return d->len && d->first >= sizeof(struct xbd_hdr);
+	*out = (struct parsed){frame->bytes, frame->len,
+			       (uint32_t)((const uint8_t *)c.pos - frame->bytes),
+			       xbd_datagram(&f, frame->len)};
+	memcpy(&s->from.addr, f.src.b, sizeof(s->from.addr));
+	s->from.scope = IN6_IS_ADDR_LINKLOCAL(&s->from.addr) ? ifindex : 0;
+	s->from.port = f.src_port;
+	s->from.pad = 0;
+	memcpy(&s->link.local, f.dst.b, sizeof(s->link.local));
+	memcpy(s->link.local_mac, frame->bytes, ETH_ALEN);
+	memcpy(s->link.mac, frame->bytes + ETH_ALEN, ETH_ALEN);
+	s->link.tci = f.tci;
+	s->link.tagged = f.tagged;
+	return true;
+}
+
+/* Same link, addresses, ports and length? The IPv4 ID and the checksums differ within a run. */
+static bool is_like(const struct xbd_packet *frame, const struct parsed *last)
+{
+	const uint8_t *a = frame->bytes, *b = last->bytes;
+	uint32_t end = last->head - 2; /* before the UDP checksum */
+
+	if (!b || frame->len != last->frame_len)
+		return false;
+	if (last->head > FRAME_HEAD_MAX - 20)
+		return !memcmp(a, b, end);
+	return !memcmp(a, b, 16) && !memcmp(a + end - 14, b + end - 14, 8) &&
+	       !memcmp(a + end - 8, b + end - 8, 8);
+}
+
+unsigned frame_parse(struct xbd_packet *frames, unsigned count, unsigned ifindex,
+		     const struct peer_link *arrival, struct frame_source *sources)
+{
+	struct xbd_packet *out = frames;
+	struct parsed last = {0};
+
+	for (const struct xbd_packet *f = frames; f < frames + count; f++) {
+		if (!is_like(f, &last)) {
+			sources->link = *arrival;
+			if (!parse_one(f, ifindex, sources, &last))
+				continue;
+			sources++;
+		}
+		*out++ = (struct xbd_packet){f->bytes + last.head, f->rest, sources - 1, last.len,
+					     f->first - last.head};
+	}
+	return (unsigned)(out - frames);
 }
 
 /* Sum of 16-bit words as they lie in memory, not folded. */

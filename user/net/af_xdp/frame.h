@@ -13,21 +13,19 @@
 #define FRAME_HEAD_MAX (14u + 4u + 40u + 8u)
 #define FRAME_MAX      (FRAME_HEAD_MAX + (unsigned)XBD_PACKET_MAX)
 
-/* A received datagram. Only long fragments lie in two pieces. */
-struct datagram {
+/* The sender of received frames. */
+struct frame_source {
 	struct peer_key from;
 	struct peer_link link; /* how to answer */
-	const uint8_t *pkt;
-	uint32_t len;
-	uint32_t first;	     /* bytes of the frame from `pkt` on */
-	const uint8_t *rest; /* the others; NULL = none */
 };
 
 /*
- * Parses a received frame into *d, except for link.port and link.queue. False = it holds no
- * datagram with a whole header. ifindex: scope of link-local addresses.
+ * Strips frames down to their datagrams, in place, and drops those without a whole header. Returns
+ * how many are left. Their sources are put into `sources`; port, queue and `known` of the links are
+ * those of `arrival`. ifindex: scope of link-local addresses.
  */
-bool frame_parse(const struct xsk_frame *frame, unsigned ifindex, struct datagram *d);
+unsigned frame_parse(struct xbd_packet *frames, unsigned count, unsigned ifindex,
+		     const struct peer_link *arrival, struct frame_source *sources);
 
 /* The headers of the last frame of a message. All zero before its first. */
 struct frame_head {

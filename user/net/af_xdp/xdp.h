@@ -49,8 +49,8 @@ struct xdp_info {
 };
 
 struct xdp_ops {
-	/* Datagrams, at most XSK_BATCH; valid during the call. */
-	void (*rx)(void *ctx, const struct datagram *d, unsigned count);
+	/* Datagrams, at most XSK_BATCH, each with a struct frame_source; valid during the call. */
+	void (*rx)(void *ctx, const struct xbd_packet *p, unsigned count);
 	/* An AF_XDP socket was opened. */
 	void (*opened)(void *ctx, int fd);
 };

@@ -16,26 +16,18 @@
 #define PAUSE_MIN_NS (100 * NS_MS) /* between attempts to open a queue that others hold */
 #define PAUSE_MAX_NS (10 * NS_S)
 
-static void on_frames(void *ctx, const struct xsk_frame *f, unsigned count)
+static void on_frames(void *ctx, struct xbd_packet *frames, unsigned count, uint32_t copied)
 {
 	struct xdp_queue *q = ctx;
 	struct xdp *x = q->x;
-	struct datagram all[XSK_BATCH], *d = all;
+	struct peer_link arrival = {.port = x->number, .queue = q->index, .known = !q->given_up_ns};
+	struct frame_source sources[XSK_BATCH];
+	unsigned left = frame_parse(frames, count, x->scope, &arrival, sources);
 
-	for (unsigned i = 0; i < count; i++) {
-		if (f[i].copied)
-			x->count->copied_bytes += f[i].len;
-		if (!frame_parse(&f[i], x->scope, d)) {
-			x->count->verdict[XBD_V_SHORT]++;
-			continue;
-		}
-		d->link.port = x->number;
-		d->link.queue = q->index;
-		d->link.known = !q->given_up_ns;
-		d++;
-	}
+	x->count->copied_bytes += copied;
+	x->count->verdict[XBD_V_SHORT] += count - left;
 	q->received += count;
-	x->ops->rx(x->ctx, all, (unsigned)(d - all));
+	x->ops->rx(x->ctx, frames, left);
 }
 
 void xdp_receive_queue(struct xdp_queue *q)

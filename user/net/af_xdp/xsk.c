@@ -204,13 +204,15 @@ static bool append_part(struct xskq *q, const uint8_t *data, uint32_t len, bool 
 }
 
 /* Frames go back to the kernel as soon as they have been looked at, so it never runs out. */
-static void return_frames(struct xskq *q, const uint64_t *addr, unsigned n)
+static void return_frames(struct xskq *q, uint32_t from, unsigned n)
 {
 	uint32_t at, got = xsk_ring_prod__reserve(&q->fill, n, &at);
 
 	XBD_ASSERT(got == n); /* a frame that came back has left its place in the ring */
 	for (unsigned i = 0; i < n; i++)
-		*xsk_ring_prod__fill_addr(&q->fill, at + i) = addr[i];
+		*xsk_ring_prod__fill_addr(&q->fill, at + i) =
+			xsk_ring_cons__rx_desc(&q->rx, from + i)->addr & ~(uint64_t)(XSK_FRAME - 1);
+	xsk_ring_cons__release(&q->rx, n);
 	xsk_ring_prod__submit(&q->fill, n);
 	if (xsk_ring_prod__needs_wakeup(&q->fill))
 		(void)recvfrom(q->fd, NULL, 0, MSG_DONTWAIT, NULL, NULL);
@@ -228,40 +230,43 @@ static bool is_pair(const struct xdp_desc *d, const struct xdp_desc *next)
 /* Hands over the frames in `n` buffers from `at` on. */
 static void receive_buffers(struct xskq *q, uint32_t at, uint32_t n, xskq_rx rx, void *ctx)
 {
-	struct xsk_frame f[XSK_BATCH];
-	unsigned count = 0;
+	const struct xsk_ring_cons ring = q->rx;
+	bool begins = !q->part_len && !q->part_bad;
+	struct xbd_packet all[XSK_BATCH], *f = all;
 
-	for (uint32_t i = 0; i < n; i++) {
-		const struct xdp_desc *d = xsk_ring_cons__rx_desc(&q->rx, at + i);
-		const struct xdp_desc *next = xsk_ring_cons__rx_desc(&q->rx, at + i + 1);
-		bool more = d->options & XDP_PKT_CONTD, begins = !q->part_len && !q->part_bad;
+	for (uint32_t end = at + n; at != end; at++) {
+		const struct xdp_desc *d = xsk_ring_cons__rx_desc(&ring, at), *next;
 		const uint8_t *data = q->area + d->addr;
+		bool more = d->options & XDP_PKT_CONTD;
 
 		if (begins && !more) {
-			f[count++] = (struct xsk_frame){.data = data, .len = d->len};
+			*f++ = (struct xbd_packet){.bytes = data, .len = d->len, .first = d->len};
 			continue;
 		}
-		if (begins && i + 1 < n && is_pair(d, next)) {
-			f[count++] =
-				(struct xsk_frame){data, d->len, q->area + next->addr, next->len};
-			i++;
+		next = xsk_ring_cons__rx_desc(&ring, at + 1);
+		if (begins && at + 1 != end && is_pair(d, next)) {
+			*f++ = (struct xbd_packet){data, q->area + next->addr, NULL,
+						   d->len + next->len, d->len};
+			at++;
 			continue;
 		}
 		if (append_part(q, data, d->len, more)) {
-			f[count++] = (struct xsk_frame){q->part, q->part_len, .copied = true};
-			rx(ctx, f, count); /* before q->part is used again */
-			count = 0;
+			*f++ = (struct xbd_packet){
+				.bytes = q->part, .len = q->part_len, .first = q->part_len};
+			rx(ctx, all, (unsigned)(f - all),
+			   q->part_len); /* before q->part is used again */
+			f = all;
 		}
-		if (!more)
+		begins = !more;
+		if (begins)
 			q->part_len = 0;
 	}
-	if (count)
-		rx(ctx, f, count);
+	if (f != all)
+		rx(ctx, all, (unsigned)(f - all), 0);
 }
 
 unsigned xskq_receive(struct xskq *q, unsigned budget, xskq_rx rx, void *ctx)
 {
-	uint64_t addr[XSK_BATCH];
 	unsigned done = 0;
 
 	while (done < budget) {
@@ -270,12 +275,8 @@ unsigned xskq_receive(struct xskq *q, unsigned budget, xskq_rx rx, void *ctx)
 		n = xsk_ring_cons__peek(&q->rx, n, &at);
 		if (!n)
 			break;
-		for (uint32_t i = 0; i < n; i++)
-			addr[i] = xsk_ring_cons__rx_desc(&q->rx, at + i)->addr &
-				  ~(uint64_t)(XSK_FRAME - 1);
 		receive_buffers(q, at, n, rx, ctx);
-		xsk_ring_cons__release(&q->rx, n);
-		return_frames(q, addr, n);
+		return_frames(q, at, n);
 		done += n;
 	}
 	return done;

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "core/run.h"
 #include "net/af_xdp/xsk_layout.h"
 #include "net/net.h"
 #include "net/peer/peers.h"
@@ -17,17 +18,12 @@
 struct frame_head;
 struct xskq;
 
-/* A frame; its end may be in a second buffer. The first then has at least XSK_SPLIT_MIN bytes. */
-struct xsk_frame {
-	const uint8_t *data;
-	uint32_t len;
-	const uint8_t *rest; /* NULL = none */
-	uint32_t rest_len;
-	bool copied; /* it came in pieces, which were put together */
-};
+/* Of a frame in two buffers, the first has at least this many bytes. */
 #define XSK_SPLIT_MIN 2048u
-#define XSK_BATCH     64u
-typedef void (*xskq_rx)(void *ctx, const struct xsk_frame *f, unsigned count);
+#define XSK_BATCH     RUN_BATCH
+
+/* Whole frames, with `first` always set. copied: bytes that had to be put together. */
+typedef void (*xskq_rx)(void *ctx, struct xbd_packet *frames, unsigned count, uint32_t copied);
 
 struct xskq_config {
 	const char *interface;

@@ -108,7 +108,7 @@ void offload_acked(struct net *n, const struct xbd_msg *m)
 {
 	uint64_t now = loop_now(n->l), age = (now - m->h.stamp) & XBD_STAMP_MASK;
 
-	if (!n->fanout || m->h.type != XBD_T_ACK || !n->peers.peer[m->from].added)
+	if (!n->fanout || !n->peers.peer[m->from].added)
 		return;
 	switch (m->h.stamp & XBD_SENT_BITS) {
 	case XBD_SENT_SHARED:

@@ -20,14 +20,12 @@ struct udp_arrival {
 	/* zero without udp_report_arrival(): */
 	struct in6_addr to; /* IPv4 mapped */
 	unsigned ifindex;
-	bool tag_checked; /* its bit from udp_ops.check_tags */
 };
 
 struct udp_ops {
-	/* One datagram, valid during the call. */
-	void (*rx)(void *ctx, const struct udp_arrival *a, const void *pkt, size_t len);
-	/* As codec_check_tags(), for datagrams that came merged. */
-	uint64_t (*check_tags)(void *ctx, const void *const *pkt, unsigned count);
+	/* Datagrams that came together, at most RUN_BATCH; valid during the call. */
+	void (*rx)(void *ctx, const struct udp_arrival *a, const struct xbd_packet *p,
+		   unsigned count);
 	/* The firewall of this host has dropped a datagram. Must not send. */
 	void (*refused)(void *ctx, const struct sockaddr *to);
 };

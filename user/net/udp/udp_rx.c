@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 
 #include "base/assert.h"
+#include "core/run.h"
 #include "net/udp/udp_private.h"
 
 #define CONTROL_BYTES (CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in6_pktinfo)))
@@ -96,24 +97,10 @@ static size_t read_control(struct io_uring_recvmsg_out *o, struct msghdr *msg,
 	return size > 0 ? (size_t)size : 0;
 }
 
-/* Of the first datagrams in `len` bytes, which are `seg` bytes apart. */
-static uint64_t check_tags(struct udp *u, const uint8_t *p, size_t len, size_t seg)
-{
-	const void *pkt[64];
-	unsigned n = 0;
-
-	if (seg < sizeof(struct xbd_hdr))
-		return 0;
-	for (size_t at = 0; n < 64 && at + sizeof(struct xbd_hdr) <= len; at += seg)
-		pkt[n++] = p + at;
-	return u->ops->check_tags(u->ctx, pkt, n);
-}
-
 static void hand_over_datagrams(struct udp *u, struct udp_rx_op *op, void *buf, int res)
 {
 	struct io_uring_recvmsg_out *o = io_uring_recvmsg_validate(buf, res, &op->msg);
 	struct udp_arrival a = {0};
-	uint64_t checked;
 	size_t len, seg;
 	const uint8_t *p;
 
@@ -123,15 +110,18 @@ static void hand_over_datagrams(struct udp *u, struct udp_rx_op *op, void *buf, 
 	p = io_uring_recvmsg_payload(o, &op->msg);
 	len = io_uring_recvmsg_payload_length(o, res, &op->msg);
 	seg = read_control(o, &op->msg, &a);
-	checked = check_tags(u, p, len, seg);
 	do {
-		size_t n = seg && seg < len ? seg : len;
+		struct xbd_packet batch[RUN_BATCH];
+		unsigned count = 0;
 
-		a.tag_checked = checked & 1;
-		checked >>= 1;
-		u->ops->rx(u->ctx, &a, p, n);
-		p += n;
-		len -= n;
+		do {
+			size_t n = seg && seg < len ? seg : len;
+
+			batch[count++] = (struct xbd_packet){.bytes = p, .len = (uint32_t)n};
+			p += n;
+			len -= n;
+		} while (len && count < RUN_BATCH);
+		u->ops->rx(u->ctx, &a, batch, count);
 	} while (len && op->op.owner);
 }
 

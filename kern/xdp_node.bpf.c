@@ -79,8 +79,8 @@ static __always_inline int judge_frame(struct xdp_md *ctx, struct receiver *r, s
 	len = xbd_datagram(&f, frame_len);
 	if (!len || bpf_xdp_load_bytes(ctx, payload_offset(&f), &h, sizeof(h)))
 		return XBD_V_SHORT;
-	if (!r->store->side && h.type != XBD_T_DATA) /* an export's ACKs are aggregated in TC */
-		return XBD_V_NOT_OURS;
+	if (!r->store->side && !r->store->all_replies && h.type != XBD_T_DATA)
+		return XBD_V_NOT_OURS; /* this export's ACKs are aggregated in TC */
 	if (xbd_body_is_merged(&h, len - sizeof(h)))
 		return XBD_V_MERGED;
 	v = xbd_check(&h, len - sizeof(h), r->store->side ? XBD_SIDE_STORE : XBD_SIDE_CLIENT);

@@ -69,7 +69,8 @@ struct xbd_store {
 	__u64 wanted;  /* receive queues that it was told to take, a bit each; 0 = a fair share */
 	__u64 left_ns; /* CLOCK_BOOTTIME when its daemon ended; 0 = it has not */
 	__u32 gated;   /* 1 = its daemon maintains `flows` and `sources`; older ones do not */
-	__u32 pad[3];
+	__u32 all_replies; /* of an export: 1 = all are steered; 0 = only DATA */
+	__u32 pad[2];
 };
 
 #define XBD_LEN_ANY 0xffffffffu /* len_max of sockets that take frames of several buffers */

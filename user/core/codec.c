@@ -41,33 +41,8 @@ static uint32_t count_separate_acks(const struct xbd_send *s, const struct xbd_k
 	return n <= CODEC_ACKS_APART ? n : 0;
 }
 
-void codec_begin(struct codec_iter *it, const struct xbd_send *s, const struct xbd_keyring *kr,
-		 uint32_t frag_len)
+static void fill_header(struct xbd_hdr *h, const struct xbd_send *s, uint8_t key)
 {
-	XBD_ASSERT(xbd_frags_per_block(frag_len));
-	XBD_ASSERT(!carries_data(s) || s->body_len == s->count * XBD_BLOCK_SIZE);
-	XBD_ASSERT(carries_data(s) ||
-		   s->body_len <= (is_probe(s) ? XBD_BODY_MAX : XBD_CONTROL_MAX));
-	it->s = s;
-	it->kr = kr;
-	it->frag_len = frag_len;
-	it->next = it->crc = it->taken = it->signed_ahead = 0;
-	it->nfrag = carries_data(s) ? s->count * xbd_frags_per_block(frag_len)
-				    : 1 + count_separate_acks(s, kr);
-}
-
-/* A fragment is sent unless the receiver has all of its units. */
-static bool is_wanted(const struct xbd_units *skip, struct frag_place at)
-{
-	uint32_t first = at.block * FRAG_UNITS;
-
-	return !skip || (skip->bits[first / 64] >> first % 64 & at.units) != at.units;
-}
-
-static void fill_header(const struct codec_iter *it, struct xbd_hdr *h)
-{
-	const struct xbd_send *s = it->s;
-
 	*h = (struct xbd_hdr){
 		.magic = XBD_MAGIC,
 		.version = XBD_VERSION,
@@ -76,22 +51,13 @@ static void fill_header(const struct codec_iter *it, struct xbd_hdr *h)
 		.shard = s->shard,
 		.ver = s->ver,
 		.block = s->block,
-		.key = it->kr->use,
+		.key = key,
 		.sender = s->sender,
 		.count = s->count,
 		.ver2 = s->ver2,
 		.commit = s->commit,
 		.stamp = XBD_STAMP(s->stamp, s->status),
 	};
-}
-
-static void sign_header(struct codec_iter *it, struct xbd_hdr *h)
-{
-	XBD_ASSERT(h->key < XBD_KEYS);
-	it->crc = h->crc;
-	if (xbd_seal_len(h)) /* a checksum would tell something about the contents */
-		h->crc = 0;
-	h->tag = xbd_siphash56(&it->kr->key[h->key], (const __u64 *)h);
 }
 
 static void set_ack(struct xbd_hdr *h, const struct xbd_ack *a)
@@ -117,77 +83,101 @@ static uint64_t tag_body(const struct xbd_key *key, const uint8_t *body, uint32_
 	return tag;
 }
 
-static bool next_control_packet(struct codec_iter *it, struct xbd_hdr *h, const uint8_t **body,
-				uint32_t *len)
+static struct xbd_hdr *add_packet(struct codec_iter *it, uint32_t n, const struct xbd_hdr *like,
+				  const uint8_t *body, uint32_t crc)
 {
-	uint32_t k = it->next++;
+	struct xbd_hdr *h = &it->headers[n];
 
-	if (k >= it->nfrag)
-		return false;
-	fill_header(it, h);
-	*body = it->s->body;
-	*len = it->nfrag > 1 ? 0 : it->s->body_len;
-	if (k)
-		set_ack(h, (const struct xbd_ack *)it->s->body + k - 1);
-	h->len = (uint16_t)*len;
-	h->nfrag = is_probe(it->s); /* a fragment of nothing: only its length counts */
-	h->crc = *len && !h->nfrag ? crc32c(0, *body, *len) : 0;
-	if (h->type == XBD_T_COPY)
-		h->ver2 = tag_body(&it->kr->key[h->key], *body, *len);
-	sign_header(it, h);
-	return true;
+	*h = *like;
+	h->crc = like->key & XBD_KEY_SEALS ? 0
+					   : crc; /* it would tell something about the contents */
+	it->header[n] = h;
+	it->body[n] = body;
+	it->crcs[n] = crc;
+	return h;
 }
 
-/* Fills it->ahead. The headers there differ only in the fields that are set here. */
-static void sign_fragments(struct codec_iter *it)
+static void encode_control(struct codec_iter *it, const struct xbd_send *s,
+			   const struct xbd_keyring *kr)
 {
-	const struct xbd_send *s = it->s;
-	struct xbd_hdr *h = it->ahead;
-	const void *header[TAGS_AT_ONCE] = {h, h + 1, h + 2, h + 3};
-	uint64_t tag[TAGS_AT_ONCE];
-	unsigned n = 0;
+	struct xbd_hdr h;
 
-	if (!it->next) {
-		fill_header(it, h);
-		h->nfrag = (uint8_t)it->nfrag;
-		h->len = (uint16_t)it->frag_len;
-		for (unsigned i = 1; i < TAGS_AT_ONCE; i++)
-			h[i] = *h;
-	}
-	for (; it->next < it->nfrag && n < TAGS_AT_ONCE; it->next++) {
-		struct frag_place at = frag_locate(it->next, it->frag_len);
+	XBD_ASSERT(s->body_len <= (is_probe(s) ? XBD_BODY_MAX : XBD_CONTROL_MAX));
+	it->nfrag = 1 + count_separate_acks(s, kr);
+	it->len = it->nfrag > 1 ? 0 : s->body_len;
+	fill_header(&h, s, kr->use);
+	h.len = (uint16_t)it->len;
+	h.nfrag = is_probe(s); /* a fragment of nothing: only its length counts */
+	if (h.type == XBD_T_COPY)
+		h.ver2 = tag_body(&kr->key[h.key], s->body, h.len);
+	add_packet(it, 0, &h, s->body, h.len && !h.nfrag ? crc32c(0, s->body, h.len) : 0);
+	for (uint32_t k = 1; k < it->nfrag; k++)
+		set_ack(add_packet(it, k, &h, s->body, 0), (const struct xbd_ack *)s->body + k - 1);
+}
 
-		if (!is_wanted(s->skip, at))
+/* A fragment is sent unless the receiver has all of its units. */
+static void encode_data(struct codec_iter *it, const struct xbd_send *s, uint8_t key,
+			uint32_t frag_len)
+{
+	uint32_t per_block = xbd_frags_per_block(frag_len), n = 0;
+	struct frag_place place[FRAG_UNITS];
+	struct xbd_hdr like;
+
+	XBD_ASSERT(s->count <= XBD_OP_BLOCKS && s->body_len == s->count * XBD_BLOCK_SIZE);
+	fill_header(&like, s, key);
+	like.nfrag = (uint8_t)(s->count * per_block);
+	like.len = (uint16_t)frag_len;
+	for (uint32_t i = 0; i < per_block; i++)
+		place[i] = frag_locate(i, frag_len);
+	for (uint32_t b = 0; b < s->count; b++) {
+		const uint8_t *block = (const uint8_t *)s->body + (size_t)b * XBD_BLOCK_SIZE;
+		uint64_t missing =
+			s->skip ? ~s->skip->bits[b * FRAG_UNITS / 64] >> b * FRAG_UNITS % 64
+				: FRAG_UNITS_ALL;
+
+		if (!(missing & FRAG_UNITS_ALL))
 			continue;
-		h[n].frag = (uint8_t)it->next;
-		h[n].crc = xbd_seal_len(h) ? 0 : s->crc[at.block];
-		h[n].ver2 = s->vers ? s->vers[at.block] : s->ver2;
-		n++;
+		if (s->vers)
+			like.ver2 = s->vers[b];
+		for (uint32_t i = 0; i < per_block; i++)
+			if (missing & place[i].units)
+				add_packet(it, n++, &like, block + place[i].offset, s->crc[b])
+					->frag = (uint8_t)(b * per_block + i);
 	}
-	XBD_ASSERT(h->key < XBD_KEYS);
-	tags_compute(&it->kr->key[h->key], header, n, tag);
-	for (unsigned i = 0; i < n; i++)
-		h[i].tag = tag[i];
-	it->taken = 0;
-	it->signed_ahead = n;
+	it->nfrag = n;
+	it->len = frag_len;
+}
+
+void codec_begin(struct codec_iter *it, const struct xbd_send *s, const struct xbd_keyring *kr,
+		 uint32_t frag_len)
+{
+	XBD_ASSERT(xbd_frags_per_block(frag_len) && kr->use < XBD_KEYS);
+	it->next = it->crc = 0;
+	if (carries_data(s))
+		encode_data(it, s, kr->use, frag_len);
+	else
+		encode_control(it, s, kr);
+	for (uint32_t at = 0; at < it->nfrag; at += TAGS_AT_ONCE) {
+		unsigned n = min_u64(it->nfrag - at, TAGS_AT_ONCE);
+		uint64_t tag[TAGS_AT_ONCE];
+
+		tags_compute(&kr->key[kr->use], it->header + at, n, tag);
+		for (unsigned i = 0; i < n; i++)
+			it->headers[at + i].tag = tag[i];
+	}
 }
 
 bool codec_next(struct codec_iter *it, struct xbd_hdr *h, const uint8_t **body, uint32_t *len)
 {
-	const struct xbd_send *s = it->s;
-	struct frag_place at;
+	uint32_t n = it->next;
 
-	if (!carries_data(s))
-		return next_control_packet(it, h, body, len);
-	if (it->taken == it->signed_ahead && it->next < it->nfrag)
-		sign_fragments(it);
-	if (it->taken == it->signed_ahead)
+	if (n == it->nfrag)
 		return false;
-	*h = it->ahead[it->taken++];
-	at = frag_locate(h->frag, it->frag_len);
-	it->crc = s->crc[at.block];
-	*body = (const uint8_t *)s->body + (size_t)at.block * XBD_BLOCK_SIZE + at.offset;
-	*len = it->frag_len;
+	it->next++;
+	it->crc = it->crcs[n];
+	*h = it->headers[n];
+	*body = it->body[n];
+	*len = it->len;
 	return true;
 }
 

@@ -4,8 +4,9 @@
  * daemons, the simulator, the tests and the fuzzers use the same code.
  *
  * A state machine says what to send in a struct xbd_send: one message, or a whole operation with up
- * to 128 KiB of data. codec_next() cuts it into packets for one fragment size. Received packets are
- * checked (proto/check.h, tag, body checksum) and handed to the state machines as struct xbd_msg.
+ * to 128 KiB of data. codec_begin() cuts it into packets for one fragment size. Received packets
+ * are checked (proto/check.h, tag, body checksum) and handed to the state machines as struct
+ * xbd_msg.
  *
  * Beside this file: lease_list.h has many leases in one message, record.h the questions that are
  * asked of a membership record, rules.h the safety rules of the protocol.
@@ -78,18 +79,18 @@ void codec_keyring_public(struct xbd_keyring *kr);
 
 #define CODEC_ACKS_APART 3u /* at most so many acks leave in headers of their own */
 
+/* The signed packets of one message. All have bodies of `len` bytes, which are borrowed. */
 struct codec_iter {
-	const struct xbd_send *s;
-	const struct xbd_keyring *kr;
-	uint32_t frag_len;    /* bytes */
-	uint32_t next, nfrag; /* nfrag: packets at most */
-	uint32_t crc;	      /* of the last packet: goes into its seal, if it has one */
-	/* Fragments are signed several at a time: ahead[taken, signed_ahead) are next. */
-	uint32_t taken, signed_ahead;
-	struct xbd_hdr ahead[TAGS_AT_ONCE];
+	uint32_t nfrag, len;
+	uint32_t next; /* for codec_next() */
+	uint32_t crc;  /* of its last packet: goes into the seal, if there is one */
+	const void *header[XBD_OP_UNITS];
+	const uint8_t *body[XBD_OP_UNITS];
+	uint32_t crcs[XBD_OP_UNITS];
+	struct xbd_hdr headers[XBD_OP_UNITS];
 };
 
-/* frag_len: 1024, 1368, 2048 or 4096. */
+/* Encodes all packets. frag_len: 1024, 1368, 2048 or 4096. */
 void codec_begin(struct codec_iter *it, const struct xbd_send *s, const struct xbd_keyring *kr,
 		 uint32_t frag_len);
 /*

@@ -3,7 +3,8 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "net/private.h"
+#include "base/bits.h"
+#include "net/send.h"
 #include "proto/relay.h"
 
 static bool is_this_host(const struct peer_key *key)
@@ -26,8 +27,8 @@ struct xbd_endpoint net_remote_address(const struct net *n, uint32_t peer)
 }
 
 /* A link-local address is on the owner's link. NULL = the socket cannot send there. */
-static const struct peer *find_target(struct net *n, const struct xbd_endpoint *at,
-				      const struct peer *owner)
+static struct peer *find_target(struct net *n, const struct xbd_endpoint *at,
+				const struct peer *owner)
 {
 	struct peer_key key = {.port = at->port};
 	uint32_t i;
@@ -39,6 +40,14 @@ static const struct peer *find_target(struct net *n, const struct xbd_endpoint *
 	return i == PEER_NONE ? NULL : &n->peers.peer[i];
 }
 
+static bool forward_by_xdp(struct net *n, struct peer *to, const struct xbd_msg *m)
+{
+	bool suits = n->data_by_xdp && !n->info.offload_why[OFFLOAD_AF_XDP_BACK][0];
+	struct xdp *x = suits ? send_find_xdp(n, to, m->body_len) : NULL;
+
+	return x && xdp_forward(x, to, m, &n->kr);
+}
+
 void net_forward(struct net *n, const struct xbd_msg *m, const struct xbd_place *place)
 {
 	const struct peer *to[XBD_REPLICAS_MAX], *owner = &n->peers.peer[m->from];
@@ -46,14 +55,15 @@ void net_forward(struct net *n, const struct xbd_msg *m, const struct xbd_place 
 	unsigned count = 0;
 
 	XBD_ASSERT(n->side == XBD_SIDE_STORE && m->from < PEERS_MAX);
-	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++) {
-		if (!(targets >> i & 1))
-			continue;
-		to[count] = find_target(n, &place->to[i], owner);
-		if (to[count])
-			count++;
-		else
-			n->count.tx_dropped++;
+	FOR_BITS (i, targets) {
+		struct peer *p = find_target(n, &place->to[i], owner);
+
+		if (!p) {
+			n->count.tx_dropped += 1 + m->more;
+		} else if (!forward_by_xdp(n, p, m)) {
+			p->flow.socket_next = false;
+			to[count++] = p;
+		}
 	}
 	for (uint32_t i = 0; count && i <= m->more; i++) {
 		struct xbd_msg one = run_fragment(m, i);

@@ -10,6 +10,7 @@
 #define ROUTE_NS    NS_S	 /* between lookups: changes of neighbours are not watched */
 #define DOUBTFUL_NS (50 * NS_MS) /* ... while the route is in doubt */
 #define ADMIT_NS    (50 * NS_MS) /* between updates of a flow's entry */
+#define SAMPLED_NS  (3 * XBD_FLOW_RENEW_NS)
 #define REFUSED_NS  (2 * NS_S)
 /* IPv6, UDP, our header and a seal. */
 #define OVERHEAD (40u + 8u + sizeof(struct xbd_hdr) + sizeof(struct xbd_seal))
@@ -94,6 +95,10 @@ bool host_stack_may_bypass(struct net *n, struct peer *p, uint32_t body_len)
 	struct peer_flow *f = &p->flow;
 
 	if (!p->link.known || f->socket_next || loop_now(n->l) < f->socket_until_ns)
+		return false;
+	/* A relay's target may have stopped sending: then nothing would take the socket any more.
+	 */
+	if (f->admitted_ns && loop_now(n->l) - f->admitted_ns > SAMPLED_NS)
 		return false;
 	follow_route(n, p);
 	return f->routed && (!f->mtu || body_len + OVERHEAD <= f->mtu);

@@ -10,6 +10,7 @@
 #include "base/container.h"
 #include "base/error.h"
 #include "base/minmax.h"
+#include "net/af_xdp/ports.h"
 #include "net/attach/detach.h"
 #include "net/host_stack.h"
 #include "net/netlink/route.h"
@@ -26,6 +27,8 @@
 #include "net/signing.h"
 
 _Static_assert(NET_PEERS_MAX == PEERS_MAX, "one table");
+
+#define FLUSH_RETRY_NS (50 * NS_US) /* less than a full NIC ring takes to drain */
 
 static const char *const level_texts[] = {
 #define X(name, text) text,
@@ -63,6 +66,11 @@ static void run_hook(struct loop_hook *h)
 {
 	net_receive(container_of(h, struct net, hook));
 	net_flush(container_of(h, struct net, hook));
+}
+
+static void retry_flush(struct loop_timer *t)
+{
+	net_flush(container_of(t, struct net, flush_timer));
 }
 
 static bool is_hook_busy(struct loop_hook *h)
@@ -117,6 +125,7 @@ static void info_from_xdp(struct net_info *i, const struct xdp_info *x)
 /* Opened in part or in whole, but not on the loop's list of hooks. */
 static void free_net(struct net *n)
 {
+	loop_timer_cancel(n->l, &n->flush_timer);
 	loop_timer_cancel(n->l, &n->pmtu_timer);
 	loop_timer_cancel(n->l, &n->probe_timer);
 	own_address_close(n);
@@ -194,6 +203,7 @@ int net_open(struct net **out, struct loop *l, const struct net_config *cfg,
 		return text_why(why, NET_WHY, -ENOMEM, "out of memory");
 	n->l = l;
 	n->epoll = -1;
+	n->flush_timer.fn = retry_flush;
 	n->ops = ops;
 	n->ctx = ctx;
 	err = init_net(n, cfg, why);
@@ -277,13 +287,19 @@ void net_send(struct net *n, const uint32_t *peers, unsigned count, const struct
 
 void net_flush(struct net *n)
 {
-	xdp_ports_flush(n->xdp);
+	if (xdp_ports_flush(n->xdp))
+		loop_timer_set(n->l, &n->flush_timer, loop_now(n->l) + FLUSH_RETRY_NS);
 	udp_flush(n->udp);
 }
 
 uint64_t net_backlog(const struct net *n)
 {
-	return udp_backlog(n->udp);
+	uint64_t bytes = udp_backlog(n->udp);
+
+	for (unsigned i = 0; n->data_by_xdp && i < PORTS_MAX; i++)
+		if (xdp_ports_get(n->xdp, i))
+			bytes += xdp_backlog(xdp_ports_get(n->xdp, i));
+	return bytes;
 }
 
 void net_raise_fence(struct net *n, uint32_t shard, uint32_t epoch)

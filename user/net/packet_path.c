@@ -48,7 +48,7 @@ static void adapt_to_level(struct net *n)
 	n->frag.longest = x.level < NET_LEVEL_UDP && !x.multibuf ? 2048 : XBD_FRAG_MAX;
 	/* generic XDP cannot take datagrams that the kernel has merged for our socket */
 	udp_merge(n->udp, x.level != NET_LEVEL_XDP_GENERIC);
-	n->zerocopy = x.level == NET_LEVEL_XDP_ZEROCOPY;
+	n->data_by_xdp = x.level < NET_LEVEL_UDP && x.sends_data;
 	n->uses_xdp = x.level < NET_LEVEL_UDP;
 	if (n->uses_xdp)
 		host_stack_open(n);
@@ -140,7 +140,7 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 	if (cfg->side == XBD_SIDE_STORE)
 		return cfg->transport == NET_XDP ? err : 0;
 
-	/* An exporting host sends by the UDP socket. BPF programs can save it work. */
+	/* BPF programs can save an exporting host work on its UDP socket. */
 	i->ackagg_why = no_offload.text[0]
 				? no_offload
 				: (struct reason){FINDING_MODE_CONFIGURED, "not asked for"};

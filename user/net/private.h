@@ -25,6 +25,7 @@ struct net_key_use {
 struct net {
 	struct loop *l;
 	struct loop_hook hook;
+	struct loop_timer flush_timer;
 	const struct net_ops *ops;
 	void *ctx;
 	enum xbd_side side;
@@ -43,10 +44,10 @@ struct net {
 	struct xdp_ports *xdp;
 	struct ackagg *ackagg;
 	struct fanout *fanout;
-	bool no_bpf;   /* transport UDP was asked for */
-	bool zerocopy; /* AF_XDP sends without copies */
-	bool uses_xdp; /* packets can come by AF_XDP */
-	int epoll;     /* of all sockets, if net_fd() has needed it; else -1 */
+	bool no_bpf;	  /* transport UDP was asked for */
+	bool data_by_xdp; /* AF_XDP also sends data, not only short replies */
+	bool uses_xdp;	  /* packets can come by AF_XDP */
+	int epoll;	  /* of all sockets, if net_fd() has needed it; else -1 */
 
 	/* host_stack.h */
 	uint16_t port;			   /* of the UDP socket, network byte order */

@@ -13,10 +13,25 @@
 
 static const uint8_t fill[XBD_FRAG_MAX];
 
+/* Does the way test what the node sends? */
+static bool is_back(unsigned way)
+{
+	return way == OFFLOAD_SEGMENT_BACK || way == OFFLOAD_AF_XDP_BACK;
+}
+
+/* False = not all of it could leave by AF_XDP. */
+static bool send_train_by_xdp(struct net *n, uint32_t peer, const struct xbd_send *s)
+{
+	for (unsigned i = 0; i < OFFLOAD_TRAIN; i++)
+		if (send_by_xdp(n, &peer, 1, s, XBD_FRAG_MIN))
+			return false;
+	return true;
+}
+
 static void describe(const struct net *n, unsigned way, const struct peer_key *key, char *text)
 {
-	const char *offload = way == OFFLOAD_AF_XDP_BACK ? "AF_XDP" : "UDP segmentation offload";
-	bool ours = (way == OFFLOAD_SEGMENT_OUT) == (n->side == XBD_SIDE_CLIENT);
+	const char *offload = way >= OFFLOAD_AF_XDP_BACK ? "AF_XDP" : "UDP segmentation offload";
+	bool ours = is_back(way) == (n->side == XBD_SIDE_STORE);
 	char peer[XBD_ADDR_TEXT];
 
 	peer_text(peer, key);
@@ -45,8 +60,9 @@ static void set_broken(struct net *n, unsigned way, const struct peer_key *blame
 
 /* ---- exporting host ---- */
 
-static void send_train(struct net *n, const struct peer *p, uint8_t way)
+static void send_train(struct net *n, uint32_t peer, uint8_t way)
 {
+	const struct peer *p = &n->peers.peer[peer];
 	struct xbd_send s = {
 		.type = XBD_T_PING,
 		.sender = XBD_SLOT_NONE,
@@ -58,8 +74,11 @@ static void send_train(struct net *n, const struct peer *p, uint8_t way)
 		.body_stays = true,
 	};
 
-	udp_send_train(n->udp, p, &s, &n->kr, way <= OFFLOAD_SEGMENT_OUT ? OFFLOAD_TRAIN : 1,
-		       way == OFFLOAD_SEGMENT_OUT);
+	if (way != OFFLOAD_AF_XDP_OUT)
+		udp_send_train(n->udp, p, &s, &n->kr, is_back(way) ? 1 : OFFLOAD_TRAIN,
+			       way == OFFLOAD_SEGMENT_OUT);
+	else if (!n->data_by_xdp || !send_train_by_xdp(n, peer, &s))
+		offload_check_skip(&n->peers.peer[peer].offloads, way);
 }
 
 static void on_timer(struct loop_timer *t)
@@ -78,7 +97,7 @@ static void on_timer(struct loop_timer *t)
 		/* the control goes last, where a full queue is most likely to drop it */
 		for (uint8_t way = OFFLOAD_WAYS; way-- > 0;) {
 			if (ways >> way & 1)
-				send_train(n, p, way);
+				send_train(n, i, way);
 			if (p->offloads.broken >> way & 1)
 				blamed_by[way] = &p->key;
 		}
@@ -116,15 +135,14 @@ static void take_answer(struct net *n, const struct xbd_msg *m, uint8_t way)
 	struct offload_check *c = &n->peers.peer[m->from].offloads;
 
 	if (!((m->h.stamp ^ c->sent_ns) & XBD_STAMP_MASK))
-		offload_check_take_answer(c, loop_now(n->l), way,
-					  way <= OFFLOAD_SEGMENT_OUT || m->h.block);
+		offload_check_take_answer(c, loop_now(n->l), way, !is_back(way) || m->h.block);
 }
 
 /* ---- node ---- */
 
 static void follow_reports(struct net *n, const struct xbd_msg *m)
 {
-	for (unsigned way = OFFLOAD_SEGMENT_BACK; way < OFFLOAD_WAYS; way++) {
+	for (unsigned way = OFFLOAD_SEGMENT_BACK; is_back(way); way++) {
 		if (m->h.ver && m->h.block >> way & 1) {
 			n->avoid_until_ns[way] = loop_now(n->l) + AVOID_NS;
 			set_broken(n, way, &n->peers.peer[m->from].key);
@@ -148,13 +166,10 @@ static void answer_train(struct net *n, const struct xbd_msg *m, uint8_t way)
 		.body_len = m->h.len,
 		.body_stays = true,
 	};
-	unsigned sent = 0;
 
 	signing_choose_key(n, m->from);
 	if (way == OFFLOAD_AF_XDP_BACK) {
-		while (sent < OFFLOAD_TRAIN && send_by_xdp(n, p, &pong))
-			sent++;
-		if (sent == OFFLOAD_TRAIN)
+		if (send_train_by_xdp(n, m->from, &pong))
 			return;
 		pong.block = 0;
 	}

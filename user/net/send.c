@@ -1,75 +1,97 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "net/send.h"
 
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "base/probe.h"
 #include "net/host_stack.h"
 #include "net/offload/offload.h"
 #include "net/peer/frag_len.h"
+#include "proto/relay.h"
 
 #define PEERS_PER_SEND 16u
 
 /* What is to be sent: type, flags << 8, shard << 16, block << 32; version; body and its length. */
 XBD_PROBE_DEFINE(net_send);
 
-/*
- * Data leaves by AF_XDP only without copies. Else it goes by the UDP socket, where all data of a
- * turn for one peer is one large send (GSO): on veth that takes as long as AF_XDP in copy mode for
- * 2 packets, and a sixth of that for 128. Probes of a length go the way that data does.
- */
+/* Probes of a length go the way that data does. An export's retransmissions take the socket. */
 static bool suits_xdp(const struct net *n, const struct xbd_send *s)
 {
 	bool is_long = s->crc || (s->type == XBD_T_PONG && s->body_len);
 
-	return (n->zerocopy || !is_long) && !n->info.offload_why[OFFLOAD_AF_XDP_BACK][0];
+	if (n->side == XBD_SIDE_CLIENT)
+		return n->data_by_xdp && !n->info.offload_why[OFFLOAD_AF_XDP_OUT][0] &&
+		       (s->type == XBD_T_WRITE || s->type == XBD_T_READ) &&
+		       !(s->flags & XBD_F_RETRY);
+	return (is_long ? n->data_by_xdp : n->uses_xdp) &&
+	       !n->info.offload_why[OFFLOAD_AF_XDP_BACK][0];
 }
 
-bool send_by_xdp(struct net *n, struct peer *to, const struct xbd_send *s)
+struct xdp *send_find_xdp(struct net *n, struct peer *to, uint32_t body_len)
 {
-	const struct peer *one = to;
-	uint32_t frag_len;
+	return n->uses_xdp && host_stack_may_bypass(n, to, body_len)
+		       ? xdp_ports_get(n->xdp, to->link.port)
+		       : NULL;
+}
 
-	if (!n->uses_xdp || n->side == XBD_SIDE_CLIENT) /* fan-out and relay need the socket */
-		return false;
-	frag_len = frag_len_for(&n->frag, &one, 1);
-	return host_stack_may_bypass(n, to, s->crc ? frag_len : s->body_len) &&
-	       xdp_ports_send(n->xdp, to, s, &n->kr, frag_len);
+unsigned send_by_xdp(struct net *n, uint32_t *peers, unsigned count, const struct xbd_send *s,
+		     uint32_t frag_len)
+{
+	bool is_encoded = false;
+	struct codec_iter it;
+	unsigned left = 0;
+
+	for (unsigned i = 0; i < count; i++) {
+		struct peer *p = &n->peers.peer[peers[i]];
+		struct xdp *x = send_find_xdp(n, p, s->crc ? frag_len : s->body_len);
+
+		if (x && !is_encoded) {
+			codec_begin(&it, s, &n->kr, frag_len);
+			is_encoded = true;
+		}
+		if (!x || !xdp_send(x, p, &it, &n->kr))
+			peers[left++] = peers[i];
+	}
+	return left;
 }
 
 /*
- * To at most PEERS_PER_SEND peers. The ways, best first: one packet for several replicas, which a
- * BPF program copies; AF_XDP, for each peer by itself; the UDP socket, for all that are left.
+ * To at most PEERS_PER_SEND peers. The ways, best first: AF_XDP; one packet for several replicas,
+ * which a BPF program copies; the UDP socket, for all that are left.
  */
-static void send_to_some(struct net *n, const uint32_t *all, unsigned count,
+static void send_to_some(struct net *n, const uint32_t *all, unsigned listed,
 			 const struct xbd_send *s)
 {
 	const struct peer *to[PEERS_PER_SEND];
-	uint32_t peers[PEERS_PER_SEND];
+	uint32_t peers[PEERS_PER_SEND], frag_len;
+	bool to_head = s->relayed && s->commit;
 	struct xbd_send own = *s;
-	unsigned left = 0;
+	unsigned count = 0, left;
 
-	XBD_ASSERT(count <= PEERS_PER_SEND);
-	memcpy(peers, all, count * sizeof(*peers));
-	count = offload_send(n, peers, count, &own);
-	for (unsigned i = 0; i < count; i++) {
-		struct peer *p;
-
-		if (peers[i] >= PEERS_MAX || !n->peers.peer[peers[i]].used) {
+	XBD_ASSERT(listed <= PEERS_PER_SEND);
+	for (unsigned i = 0; i < listed; i++) {
+		if (all[i] >= PEERS_MAX || !n->peers.peer[all[i]].used) {
 			n->count.tx_dropped++;
 			continue;
 		}
-		p = &n->peers.peer[peers[i]];
-		if (suits_xdp(n, s) && send_by_xdp(n, p, &own))
-			continue;
-		p->flow.socket_next = false;
-		to[left++] = p;
+		to[count] = &n->peers.peer[all[i]];
+		peers[count++] = all[i];
 	}
+	frag_len = s->crc ? frag_len_for(&n->frag, to, count) : XBD_FRAG_MIN;
+	left = to_head ? min_u64(count, 1) : count;
+	if (suits_xdp(n, s)) {
+		if (s->type == XBD_T_WRITE && !s->relayed)
+			own.stamp = xbd_mark_stamp(s->stamp, XBD_SENT_ALONE);
+		left = send_by_xdp(n, peers, left, &own, frag_len);
+		own.stamp = s->stamp;
+	}
+	for (unsigned i = 0; i < left; i++)
+		n->peers.peer[peers[i]].flow.socket_next = false;
+	left = left ? offload_send(n, peers, left, &own) : 0;
+	for (unsigned i = 0; i < left; i++)
+		to[i] = &n->peers.peer[peers[i]];
 	if (left)
-		udp_send(n->udp, to, s->relayed && s->commit ? 1 : left, &own, &n->kr,
-			 frag_len_for(&n->frag, to, left));
+		udp_send(n->udp, to, left, &own, &n->kr, frag_len);
 }
 
 void send_message(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s)

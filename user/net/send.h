@@ -7,7 +7,10 @@
 
 /* As net_send(), signed with the key n->kr.use. */
 void send_message(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s);
-/* False = the message cannot leave by AF_XDP now. The peer's own packets must come that way. */
-bool send_by_xdp(struct net *n, struct peer *to, const struct xbd_send *s);
+/* NULL = AF_XDP cannot send this to the peer now. The peer's own packets must come that way. */
+struct xdp *send_find_xdp(struct net *n, struct peer *to, uint32_t body_len);
+/* Leaves in `peers` those that AF_XDP cannot send to, and returns their number. */
+unsigned send_by_xdp(struct net *n, uint32_t *peers, unsigned count, const struct xbd_send *s,
+		     uint32_t frag_len);
 
 #endif

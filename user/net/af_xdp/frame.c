@@ -156,8 +156,8 @@ static uint8_t *write_ip6(uint8_t *at, const struct peer *p, uint32_t udp_len)
 }
 
 /* UDP over IPv6 must have a checksum; over IPv4 it may be left out, and our own ones cover all. */
-static uint16_t udp6_checksum(const struct peer *p, const struct udphdr *udp,
-			      const struct xbd_hdr *h, const void *body, uint32_t body_len)
+static uint16_t udp6_checksum(const struct peer *p, const struct udphdr *udp, const void *h,
+			      const void *body, uint32_t body_len)
 {
 	uint64_t acc = (uint64_t)udp->len + XBD_NTOHS(IPPROTO_UDP);
 	uint16_t check;
@@ -165,15 +165,15 @@ static uint16_t udp6_checksum(const struct peer *p, const struct udphdr *udp,
 	acc = add_words(acc, &p->link.local, sizeof(p->link.local));
 	acc = add_words(acc, &p->key.addr, sizeof(p->key.addr));
 	acc = add_words(acc, udp, sizeof(*udp));
-	acc = add_words(acc, h, sizeof(*h));
+	acc = add_words(acc, h, sizeof(struct xbd_hdr));
 	check = finish_checksum(add_words(acc, body, body_len));
 	return check ? check : 0xffff;
 }
 
-void frame_build(struct frame_head *head, const struct peer *p, uint16_t port,
-		 const struct xbd_hdr *h, const void *body, uint32_t body_len)
+void frame_build(struct frame_head *head, const struct peer *p, uint16_t port, const void *h,
+		 const void *body, uint32_t body_len)
 {
-	uint32_t udp_len = (uint32_t)(sizeof(struct udphdr) + sizeof(*h)) + body_len;
+	uint32_t udp_len = (uint32_t)(sizeof(struct udphdr) + sizeof(struct xbd_hdr)) + body_len;
 	bool v4 = peer_key_is_ipv4(&p->key);
 	struct udphdr udp = {
 		.source = port,
@@ -182,12 +182,11 @@ void frame_build(struct frame_head *head, const struct peer *p, uint16_t port,
 	};
 	uint8_t *at;
 
-	XBD_ASSERT(p->link.known && body_len + sizeof(*h) <= XBD_PACKET_MAX);
+	XBD_ASSERT(p->link.known && body_len + sizeof(struct xbd_hdr) <= XBD_PACKET_MAX);
 	at = write_eth(head->bytes, p, v4 ? ETH_P_IP : ETH_P_IPV6);
 	at = v4 ? write_ip4(at, p, udp_len) : write_ip6(at, p, udp_len);
 	if (!v4)
 		udp.check = udp6_checksum(p, &udp, h, body, body_len);
 	memcpy(at, &udp, sizeof(udp));
 	head->len = (uint32_t)(at + sizeof(udp) - head->bytes);
-	head->body_len = v4 ? body_len : 0; /* the checksum of IPv6 covers the body */
 }

@@ -27,10 +27,9 @@ struct frame_source {
 unsigned frame_parse(struct xbd_packet *frames, unsigned count, unsigned ifindex,
 		     const struct peer_link *arrival, struct frame_source *sources);
 
-/* The headers of the last frame of a message. All zero before its first. */
+/* The headers below ours. */
 struct frame_head {
 	uint32_t len;
-	uint32_t body_len; /* that they fit as they are; 0 = none */
 	uint8_t bytes[FRAME_HEAD_MAX];
 };
 
@@ -38,7 +37,7 @@ struct frame_head {
  * Makes *head fit a datagram of `body_len` bytes behind the xbd header h. port: our UDP port,
  * network byte order.
  */
-void frame_build(struct frame_head *head, const struct peer *p, uint16_t port,
-		 const struct xbd_hdr *h, const void *body, uint32_t body_len);
+void frame_build(struct frame_head *head, const struct peer *p, uint16_t port, const void *h,
+		 const void *body, uint32_t body_len);
 
 #endif

@@ -318,6 +318,11 @@ uint64_t store_entry_seen(const struct store_entry *e)
 	return seen;
 }
 
+void store_entry_steer_replies(struct store_entry *e, bool all)
+{
+	e->stores[e->number].all_replies = all;
+}
+
 void store_entry_set_len_max(struct store_entry *e, uint32_t len_max)
 {
 	__atomic_store_n(&e->stores[e->number].len_max, len_max, __ATOMIC_RELEASE);

@@ -295,6 +295,11 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 		xdp_close(x, cfg->waits);
 		return err;
 	}
+	/* A NIC that segments takes up to 64 KiB per send, and copy mode makes an skb per packet.
+	 */
+	info->sends_data = x->zerocopy ||
+			   (info->level == NET_LEVEL_XDP_COPY && !iface_segments_udp(x->port.name));
+	store_entry_steer_replies(x->entry, info->sends_data);
 	if (cfg->pin_dir)
 		pin_maps(x, cfg->pin_dir, info);
 	*out = x;
@@ -309,49 +314,10 @@ void xdp_close(struct xdp *x, bool waits)
 	free(x);
 }
 
-bool xdp_send(struct xdp *x, const struct peer *to, const struct xbd_send *s,
-	      const struct xbd_keyring *kr, uint32_t frag_len)
-{
-	uint32_t seal = kr->use & XBD_KEY_SEALS ? sizeof(struct xbd_seal) : 0;
-	uint32_t body_len = (s->crc ? frag_len : s->body_len) + seal, len;
-	struct frame_head head = {0};
-	struct codec_iter it;
-	const uint8_t *body;
-	struct xbd_hdr h;
-	struct xskq *q;
-
-	XBD_ASSERT(to->link.known && to->link.queue < XBD_QUEUES_MAX);
-	if (!x->by_index[to->link.queue]) /* another store has it now */
-		return false;
-	q = x->by_index[to->link.queue]->q;
-	codec_begin(&it, s, kr, frag_len);
-	if (!xskq_room(q, it.nfrag, body_len, x->count))
-		return false;
-	while (codec_next(&it, &h, &body, &len)) {
-		seal = xbd_seal_len(&h);
-		if (seal && seal_body(x->sealer, kr, &h, it.crc, body, x->sealed)) {
-			x->count->tx_dropped++;
-			continue;
-		}
-		body = seal ? x->sealed : body;
-		len += seal;
-		if (!len || len != head.body_len)
-			frame_build(&head, to, x->at.port, &h, body, len);
-		xskq_send(q, &head, &h, body, len, x->count);
-	}
-	return true;
-}
-
 void xdp_receive(struct xdp *x)
 {
 	for (unsigned i = 0; i < x->nqueues; i++)
 		xdp_receive_queue(x->queue[i]);
-}
-
-void xdp_flush(struct xdp *x)
-{
-	for (unsigned i = 0; i < x->nqueues; i++)
-		xskq_flush(x->queue[i]->q, x->count);
 }
 
 bool xdp_busy(struct xdp *x)

@@ -46,6 +46,7 @@ struct xdp_info {
 	char steering[128]; /* command that a card needs whose packets come on others' queues; "" */
 	uint32_t queues;
 	bool dispatcher, multibuf;
+	bool sends_data; /* by AF_XDP, because the UDP socket would cost more */
 };
 
 struct xdp_ops {
@@ -67,11 +68,16 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 void xdp_close(struct xdp *x, bool waits);
 
 /* Queue a message to a peer whose link is known. False: no room, nothing queued. */
-bool xdp_send(struct xdp *x, const struct peer *to, const struct xbd_send *s,
-	      const struct xbd_keyring *kr, uint32_t frag_len);
-/* Look at the receive rings once more, send what is queued. */
+bool xdp_send(struct xdp *x, const struct peer *to, const struct codec_iter *it,
+	      const struct xbd_keyring *kr);
+/* As xdp_send(), for fragments that run_next() has returned. */
+bool xdp_forward(struct xdp *x, const struct peer *to, const struct xbd_msg *m,
+		 const struct xbd_keyring *kr);
+/* Look at the receive rings once more. */
 void xdp_receive(struct xdp *x);
-void xdp_flush(struct xdp *x);
+/* Sends what is queued. True = some is left, and the call must be repeated soon. */
+bool xdp_flush(struct xdp *x);
+uint64_t xdp_backlog(const struct xdp *x);
 bool xdp_busy(struct xdp *x);
 
 /*

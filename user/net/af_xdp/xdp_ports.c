@@ -378,17 +378,13 @@ void xdp_ports_close(struct xdp_ports *s)
 }
 
 #define EACH_PORT(s, p)                                                                            \
-	for (struct xdp_port *p = (struct xdp_port *)(s)->port; p < (s)->port + PORTS_MAX; p++)    \
+	for (struct xdp_port *p = (struct xdp_port *)(s)->port; p < (s)->port + (s)->ports.n; p++) \
 		if (p->xdp)
 
-bool xdp_ports_send(struct xdp_ports *s, const struct peer *to, const struct xbd_send *m,
-		    const struct xbd_keyring *kr, uint32_t frag_len)
+struct xdp *xdp_ports_get(const struct xdp_ports *s, unsigned port)
 {
-	struct xdp *x;
-
-	XBD_ASSERT(to->link.known && to->link.port < PORTS_MAX);
-	x = s->port[to->link.port].xdp;
-	return x && xdp_send(x, to, m, kr, frag_len);
+	XBD_ASSERT(port < PORTS_MAX);
+	return s->port[port].xdp;
 }
 
 void xdp_ports_report_sockets(const struct xdp_ports *s)
@@ -409,12 +405,15 @@ void xdp_ports_receive(struct xdp_ports *s)
 	}
 }
 
-void xdp_ports_flush(struct xdp_ports *s)
+bool xdp_ports_flush(struct xdp_ports *s)
 {
+	bool stalled = false;
+
 	if (!s)
-		return;
+		return false;
 	EACH_PORT(s, port)
-	xdp_flush(port->xdp);
+	stalled |= xdp_flush(port->xdp);
+	return stalled;
 }
 
 bool xdp_ports_busy(struct xdp_ports *s)

@@ -30,9 +30,8 @@ int xdp_ports_open(struct xdp_ports **out, struct loop *l, const struct xdp_port
 		   const struct xdp_ops *ops, void *ctx, struct net_counters *count, char *why);
 void xdp_ports_close(struct xdp_ports *s);
 
-/* As the functions of xdp.h, for the port that the peer's link names. */
-bool xdp_ports_send(struct xdp_ports *s, const struct peer *to, const struct xbd_send *m,
-		    const struct xbd_keyring *kr, uint32_t frag_len);
+/* XDP on one of PORTS_MAX ports, such as the one that a peer's link names; NULL = none. */
+struct xdp *xdp_ports_get(const struct xdp_ports *s, unsigned port);
 /* Steers a sender's packets to our sockets on all ports; flow NULL: leaves them to the kernel. */
 void xdp_ports_set_flow(struct xdp_ports *s, const struct peer_key *from,
 			const struct xbd_flow *flow);
@@ -41,7 +40,7 @@ void xdp_ports_report_sockets(const struct xdp_ports *s);
 /* As the functions of xdp.h and store_entry.h, for all ports. s NULL = there are none, and nothing
  * happens. */
 void xdp_ports_receive(struct xdp_ports *s);
-void xdp_ports_flush(struct xdp_ports *s);
+bool xdp_ports_flush(struct xdp_ports *s);
 bool xdp_ports_busy(struct xdp_ports *s);
 void xdp_ports_raise_fence(struct xdp_ports *s, uint32_t shard, uint32_t epoch);
 void xdp_ports_set_keys(struct xdp_ports *s, const struct xbd_keyring *kr);

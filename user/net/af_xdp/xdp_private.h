@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Shared by xdp_ports.c, xdp.c and xdp_queue.c. */
+/* Shared by xdp_ports.c, xdp.c, xdp_queue.c and xdp_send.c. */
 #ifndef XBD_NET_XDP_PRIVATE_H
 #define XBD_NET_XDP_PRIVATE_H
 

@@ -140,7 +140,6 @@ int xskq_open(struct xskq **out, const struct xskq_config *cfg)
 	int err;
 
 	XBD_ASSERT(cfg->frames >= 256 && (cfg->frames & (cfg->frames - 1)) == 0);
-	XBD_ASSERT(!cfg->zerocopy || !cfg->multibuf);
 	if (!q)
 		return -ENOMEM;
 	q->frames = cfg->frames;
@@ -318,43 +317,34 @@ bool xskq_room(struct xskq *q, unsigned packets, uint32_t body_len, struct net_c
 	return q->nfree >= need && xsk_prod_nb_free(&q->tx, need) >= need;
 }
 
-static inline void queue_descriptor(struct xskq *q, uint64_t addr, uint32_t len, uint32_t options)
+/* The next frame to send, with `len` bytes. */
+static inline uint8_t *queue_frame(struct xskq *q, uint32_t at, uint32_t len, uint32_t options)
 {
-	uint32_t at, got = xsk_ring_prod__reserve(&q->tx, 1, &at);
+	uint64_t addr = q->free_tx[--q->nfree];
 
-	XBD_ASSERT(got == 1); /* xskq_room() has made sure of it */
 	*xsk_ring_prod__tx_desc(&q->tx, at) = (struct xdp_desc){addr, len, options};
-	q->queued++;
+	return q->area + addr;
 }
 
-void xskq_send(struct xskq *q, const struct frame_head *below, const struct xbd_hdr *h,
-	       const void *body, uint32_t body_len, struct net_counters *count)
+void xskq_send(struct xskq *q, const struct frame_head *below, const void *const *header,
+	       const uint8_t *const *body, unsigned n, uint32_t body_len)
 {
-	uint64_t addr, addr2;
-	uint32_t head, first;
-	uint8_t *frame;
+	uint32_t head = below->len + (uint32_t)sizeof(struct xbd_hdr), at = 0;
+	uint32_t first = min_u64(body_len, XSK_FRAME - head), rest = body_len - first;
+	uint32_t frames = rest ? 2 * n : n, got = xsk_ring_prod__reserve(&q->tx, frames, &at);
 
-	XBD_ASSERT(q->nfree);
-	addr = q->free_tx[--q->nfree];
-	frame = q->area + addr;
-	memcpy(frame, below->bytes, sizeof(below->bytes));
-	memcpy(frame + below->len, h, sizeof(*h));
-	head = below->len + (uint32_t)sizeof(*h);
-	first = head + body_len <= XSK_FRAME ? body_len : XSK_FRAME - head;
-	if (first)
-		memcpy(frame + head, body, first);
-	queue_descriptor(q, addr, head + first, first < body_len ? XDP_PKT_CONTD : 0);
-	if (first < body_len) {
-		XBD_ASSERT(q->multibuf && q->nfree);
-		addr2 = q->free_tx[--q->nfree];
-		memcpy(q->area + addr2, (const uint8_t *)body + first, body_len - first);
-		queue_descriptor(q, addr2, body_len - first, 0);
+	XBD_ASSERT(got == frames && q->nfree >= frames && (!rest || q->multibuf));
+	q->queued += frames;
+	for (unsigned i = 0; i < n; i++) {
+		uint8_t *frame = queue_frame(q, at++, head + first, rest ? XDP_PKT_CONTD : 0);
+
+		memcpy(frame, below->bytes, sizeof(below->bytes));
+		memcpy(frame + below->len, header[i], sizeof(struct xbd_hdr));
+		if (first)
+			memcpy(frame + head, body[i], first);
+		if (rest)
+			memcpy(queue_frame(q, at++, rest, 0), body[i] + first, rest);
 	}
-	count->tx_packets++;
-	count->tx_xsk++;
-	count->tx_bytes += sizeof(*h) + body_len;
-	count->data_bytes += h->nfrag ? h->len : 0;
-	count->copied_bytes += h->nfrag ? h->len : 0;
 }
 
 static uint32_t count_unsent(const struct xskq *q)
@@ -371,6 +361,7 @@ void xskq_flush(struct xskq *q, struct net_counters *count)
 	q->queued = 0;
 	q->again = false;
 	for (unsigned i = 0; i < KICKS_MAX && xsk_ring_prod__needs_wakeup(&q->tx); i++) {
+		uint32_t unsent = count_unsent(q);
 		ssize_t n = sendto(q->fd, NULL, 0, MSG_DONTWAIT, NULL, 0);
 		int err = n < 0 ? errno : 0;
 
@@ -384,11 +375,24 @@ void xskq_flush(struct xskq *q, struct net_counters *count)
 		}
 		if (err && err != EAGAIN && err != EINTR)
 			return; /* interface down: goes out or is dropped when it is back */
+		if (count_unsent(q) ==
+		    unsent) /* the NIC's ring is full, or its driver sends later */
+			break;
 	}
 	q->again = count_unsent(q) && xsk_ring_prod__needs_wakeup(&q->tx);
 }
 
 bool xskq_pending(const struct xskq *q)
 {
-	return q->queued || q->again;
+	return q->queued;
+}
+
+bool xskq_is_stalled(const struct xskq *q)
+{
+	return q->again;
+}
+
+uint64_t xskq_backlog(const struct xskq *q)
+{
+	return (uint64_t)count_unsent(q) * XBD_FRAG_THIRD;
 }

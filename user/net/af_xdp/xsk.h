@@ -47,12 +47,16 @@ bool xskq_ready(struct xskq *q);
 
 /* Is there room for `packets` with bodies of up to body_len bytes? Makes some if it can. */
 bool xskq_room(struct xskq *q, unsigned packets, uint32_t body_len, struct net_counters *count);
-/* Queue a packet; room has been asked for. body: with its seal. */
-void xskq_send(struct xskq *q, const struct frame_head *below, const struct xbd_hdr *h,
-	       const void *body, uint32_t body_len, struct net_counters *count);
+/* Queue n packets of one length; room has been asked for. Bodies include their seals. */
+void xskq_send(struct xskq *q, const struct frame_head *below, const void *const *header,
+	       const uint8_t *const *body, unsigned n, uint32_t body_len);
 /* Make the kernel send what is queued. */
 void xskq_flush(struct xskq *q, struct net_counters *count);
-/* Are there queued frames that the kernel does not know of yet, or has refused for now? */
+/* Are there queued frames that the kernel does not know of yet? */
 bool xskq_pending(const struct xskq *q);
+/* The kernel has not taken all frames, and needs another xskq_flush() soon. */
+bool xskq_is_stalled(const struct xskq *q);
+/* Bytes that wait for room in the NIC's ring, roughly. */
+uint64_t xskq_backlog(const struct xskq *q);
 
 #endif

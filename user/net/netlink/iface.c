@@ -15,6 +15,8 @@
 
 #include "net/peer/address.h"
 
+#define FEATURES_MAX 256u
+
 static int call(unsigned long command, void *arg)
 {
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), err;
@@ -97,6 +99,38 @@ bool iface_strips_vlan(const char *name)
 	struct ethtool_value flags = {.cmd = ETHTOOL_GFLAGS};
 
 	return !iface_ethtool(name, &flags) && flags.data & ETH_FLAG_RXVLAN;
+}
+
+/* Features are known by their names only. Returns the number of this one, or -1. */
+static int find_feature(const char *name, const char *feature)
+{
+	union {
+		struct ethtool_sset_info set;
+		struct ethtool_gstrings names;
+		char room[sizeof(struct ethtool_gstrings) + (size_t)FEATURES_MAX * ETH_GSTRING_LEN];
+	} u = {.set = {.cmd = ETHTOOL_GSSET_INFO, .sset_mask = 1u << ETH_SS_FEATURES}};
+
+	if (iface_ethtool(name, &u) || !u.set.sset_mask || u.set.data[0] > FEATURES_MAX)
+		return -1;
+	u.names = (struct ethtool_gstrings){.cmd = ETHTOOL_GSTRINGS, .string_set = ETH_SS_FEATURES};
+	if (iface_ethtool(name, &u))
+		return -1;
+	for (size_t i = 0; i < u.names.len; i++)
+		if (!strncmp((char *)u.names.data + i * ETH_GSTRING_LEN, feature, ETH_GSTRING_LEN))
+			return (int)i;
+	return -1;
+}
+
+bool iface_segments_udp(const char *name)
+{
+	union {
+		struct ethtool_gfeatures get;
+		struct ethtool_get_features_block room[1 + FEATURES_MAX / 32];
+	} u = {.get = {.cmd = ETHTOOL_GFEATURES, .size = FEATURES_MAX / 32}};
+	int bit = find_feature(name, "tx-udp-segmentation");
+
+	return bit >= 0 && !iface_ethtool(name, &u) &&
+	       u.get.features[bit / 32].active >> bit % 32 & 1;
 }
 
 bool iface_hides_vlan(const struct iface *i, const struct sockaddr *addr)

@@ -43,6 +43,8 @@ bool iface_hides_vlan(const struct iface *i, const struct sockaddr *addr);
 /* Does the driver take VLAN tags out of frames before XDP sees them? */
 bool iface_strips_vlan(const char *name);
 
+/* Is UDP segmentation offload active? */
+bool iface_segments_udp(const char *name);
 /* MTU of the route to an address, 0 if unknown. */
 uint32_t iface_path_mtu(const struct sockaddr *addr, socklen_t len);
 

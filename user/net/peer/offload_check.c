@@ -101,7 +101,7 @@ void offload_check_take_answer(struct offload_check *c, uint64_t now, uint8_t wa
 	XBD_ASSERT(way < OFFLOAD_WAYS);
 	c->rtt_ns = now - c->sent_ns + 1;
 	if (!as_asked)
-		c->unused |= (uint8_t)(1u << way);
+		offload_check_skip(c, way);
 	else if (!is_whole(c, way))
 		c->back[way]++;
 }

@@ -20,6 +20,7 @@ enum offload_way {
 	OFFLOAD_SEGMENT_OUT,  /* this host's UDP segmentation */
 	OFFLOAD_SEGMENT_BACK, /* the peer's */
 	OFFLOAD_AF_XDP_BACK,  /* the peer's transmission by AF_XDP */
+	OFFLOAD_AF_XDP_OUT,   /* this host's */
 	OFFLOAD_WAYS
 };
 
@@ -42,6 +43,12 @@ struct offload_check {
 void offload_check_want(struct offload_check *c, uint64_t now);
 /* Judges the open round, and returns the ways to send a train by now, with `now` as stamp. */
 uint8_t offload_check_next(struct offload_check *c, uint64_t now);
+/* This host has not sent the open round's train, because it does not use that offload. */
+static inline void offload_check_skip(struct offload_check *c, uint8_t way)
+{
+	c->unused |= (uint8_t)(1u << way);
+}
+
 /* An answer to a train of the open round. as_asked: false if the peer does not use that offload. */
 void offload_check_take_answer(struct offload_check *c, uint64_t now, uint8_t way, bool as_asked);
 

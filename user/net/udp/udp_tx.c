@@ -176,14 +176,14 @@ static const void *keep_body(struct udp *u, const struct xbd_send *s, const stru
 }
 
 /* The sealed body, in the arena; NULL = it cannot be sealed. */
-static const uint8_t *seal_into_arena(struct udp *u, const struct codec_iter *it,
+static const uint8_t *seal_into_arena(struct udp *u, const struct xbd_keyring *kr, uint32_t crc,
 				      const struct xbd_hdr *h, const uint8_t *body)
 {
 	struct udp_tx *tx = &u->tx;
 	uint8_t *to = tx->arena + tx->used;
 
 	XBD_ASSERT(tx->sealer && tx->used + h->len + sizeof(struct xbd_seal) <= UDP_ARENA);
-	if (seal_body(tx->sealer, it->kr, h, it->crc, body, to))
+	if (seal_body(tx->sealer, kr, h, crc, body, to))
 		return NULL;
 	tx->used += h->len + sizeof(struct xbd_seal);
 	u->count->copied_bytes += h->nfrag ? h->len : 0;
@@ -197,28 +197,30 @@ static struct bundle encode_message(struct udp *u, const struct xbd_send *s,
 	struct xbd_send kept = *s;
 	struct bundle b = {.first = tx->niov};
 	struct codec_iter it;
-	const uint8_t *body;
-	uint32_t len;
+	uint32_t seal;
 
 	kept.body = keep_body(u, s, kr);
 	codec_begin(&it, &kept, kr, frag_len);
-	while (codec_next(&it, &tx->hdr[tx->nhdrs], &body, &len)) {
-		uint32_t seal = xbd_seal_len(&tx->hdr[tx->nhdrs]);
+	seal = it.nfrag ? xbd_seal_len(it.headers) : 0;
+	b.step = it.len ? 2 : 1;
+	b.packet_len = (uint32_t)sizeof(struct xbd_hdr) + it.len + seal;
+	for (uint32_t i = 0; i < it.nfrag; i++) {
+		struct xbd_hdr *h = &tx->hdr[tx->nhdrs + b.n];
+		struct iovec *iov = &tx->iov[b.first + b.n * b.step];
+		const uint8_t *body = it.body[i];
 
-		if (seal)
-			body = seal_into_arena(u, &it, &tx->hdr[tx->nhdrs], body);
-		if (seal && !body) {
+		*h = it.headers[i];
+		if (seal && !(body = seal_into_arena(u, kr, it.crcs[i], h, body))) {
 			u->count->tx_dropped++;
 			continue;
 		}
-		len += seal;
-		tx->iov[tx->niov++] = (struct iovec){&tx->hdr[tx->nhdrs++], sizeof(struct xbd_hdr)};
-		if (len)
-			tx->iov[tx->niov++] = (struct iovec){(void *)body, len};
-		b.step = len ? 2 : 1;
-		b.packet_len = (uint32_t)sizeof(struct xbd_hdr) + len;
+		iov[0] = (struct iovec){h, sizeof(*h)};
+		if (it.len)
+			iov[1] = (struct iovec){(void *)body, it.len + seal};
 		b.n++;
 	}
+	tx->nhdrs += b.n;
+	tx->niov += b.n * b.step;
 	return b;
 }
 

@@ -103,17 +103,16 @@ static __always_inline int judge_frame(struct xdp_md *ctx, struct receiver *r, s
 	if (v != XBD_V_STEERED)
 		return v;
 	if (r->store->gated)
-		expect_sequel(next, ctx, &f, &h, r->number, v);
+		expect_sequel(next, ctx, r, &h, frame_len);
 	return v;
 }
 
 /* Give the frame to the store's socket if it came on a queue of that store. */
-static __always_inline int steer(const struct receiver *r, struct xbd_queue *queue, __u32 index,
-				 int *verdict)
+static __always_inline int steer(__u32 number, struct xbd_queue *queue, __u32 index, int *verdict)
 {
 	int action;
 
-	if (queue->owner != r->number + 1) {
+	if (queue->owner != number + 1) {
 		*verdict = XBD_V_OTHER_QUEUE;
 		return XDP_PASS;
 	}
@@ -131,18 +130,20 @@ int xbd_node(struct xdp_md *ctx)
 	__u32 index = ctx->rx_queue_index, zero = 0;
 	struct xbd_queue *queue = bpf_map_lookup_elem(&queues, &index);
 	struct sequel *next = bpf_map_lookup_elem(&sequels, &zero);
-	struct receiver r = {.number = XBD_STORES_MAX};
+	struct receiver r;
 	int v, action;
 
 	if (!queue || !next) /* no socket for queues beyond the table's end */
 		return XDP_PASS;
 	queue->seen++;
 	if (take_sequel(next, ctx)) {
-		r.number = next->number;
-		v = next->verdict;
-	} else {
-		v = judge_frame(ctx, &r, next);
+		v = XBD_V_STEERED;
+		action = steer(next->number, queue, index, &v);
+		count_verdict(next->number, v);
+		return action;
 	}
+	r = (struct receiver){.number = XBD_STORES_MAX};
+	v = judge_frame(ctx, &r, next);
 	switch (v) {
 	case XBD_V_NOT_OURS:
 	case XBD_V_IP_FRAGMENT:
@@ -153,7 +154,7 @@ int xbd_node(struct xdp_md *ctx)
 		break;
 	case XBD_V_STEERED:
 	case XBD_V_STALE_NOTIFY:
-		action = steer(&r, queue, index, &v);
+		action = steer(r.number, queue, index, &v);
 		break;
 	case XBD_V_PONG:
 		action = XDP_TX;

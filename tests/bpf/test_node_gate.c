@@ -79,15 +79,21 @@ static void expect_fragment(enum wrap how, uint8_t k, bool authentic, int verdic
 	expect(verdict);
 }
 
-/* A wrong tag shows whether XDP has checked it. */
-static void only_the_next_fragment_is_steered_unchecked(void **state)
+static void stay_on_this_cpu(void)
 {
 	cpu_set_t here;
-	int action;
 
 	CPU_ZERO(&here);
 	CPU_SET(sched_getcpu(), &here);
 	assert_int_equal(sched_setaffinity(0, sizeof(here), &here), 0);
+}
+
+/* A wrong tag shows whether XDP has checked it. */
+static void only_the_next_fragment_is_steered_unchecked(void **state)
+{
+	int action;
+
+	stay_on_this_cpu();
 	for (enum wrap how = 0; how < WRAP_END; how++) {
 		uint32_t head = wrap_head(how), addresses = head - 8 - (head > 60 ? 32 : 8);
 
@@ -115,6 +121,49 @@ static void only_the_next_fragment_is_steered_unchecked(void **state)
 		}
 		wrap_fragment(how, 0, true);
 		set_flow(NULL);
+	}
+}
+
+static void compare_after_first(enum wrap how, struct vector v, uint32_t bit, bool signs)
+{
+	struct xbd_keyring kr;
+	struct xbd_hdr h;
+	int action;
+
+	wrap(&frame, how, v.bytes, v.len);
+	expect(XBD_V_STEERED);
+	vector_keyring(&kr);
+	v.bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
+	memcpy(&h, v.bytes, sizeof(h));
+	if (signs)
+		h.tag = xbd_siphash56(&kr.key[h.key % XBD_KEYS], (const __u64 *)&h);
+	memcpy(v.bytes, &h, sizeof(h));
+	wrap(&frame, how, v.bytes, v.len);
+	assert_int_equal(node_run(&frame, &action) == XBD_V_STEERED,
+			 node_native(&frame) == XBD_V_STEERED);
+}
+
+static void a_request_after_a_similar_one_is_authenticated_validated_and_fenced(void **state)
+{
+	static const char *const names[] = {"the longest read",
+					    "a write of one block in one packet"};
+
+	stay_on_this_cpu();
+	for (unsigned i = 0; i < 2 * WRAP_END; i++) {
+		struct vector v = *seed(names[i % 2]);
+		struct xbd_hdr h;
+
+		allow("");
+		memcpy(&h, v.bytes, sizeof(h));
+		node_set_fence(h.shard, XBD_VER_EPOCH(h.ver));
+		wrap(&frame, i / 2, v.bytes, v.len);
+		set_flow(&(struct xbd_flow){.admitted_ns = START});
+		for (uint32_t bit = 0; bit < 8 * sizeof(h); bit++) {
+			compare_after_first(i / 2, v, bit, true);
+			compare_after_first(i / 2, v, bit, false);
+		}
+		set_flow(NULL);
+		node_set_fence(h.shard, 0);
 	}
 }
 
@@ -167,6 +216,8 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_flow_is_steered_while_its_samples_reach_the_daemon),
 		cmocka_unit_test(only_the_next_fragment_is_steered_unchecked),
+		cmocka_unit_test(
+			a_request_after_a_similar_one_is_authenticated_validated_and_fenced),
 		cmocka_unit_test(sources_that_are_not_allowed_are_dropped),
 		cmocka_unit_test(an_older_daemon_is_not_gated_by_what_a_newer_one_left),
 		cmocka_unit_test(the_answer_for_a_hung_daemon_goes_to_the_next_hop),

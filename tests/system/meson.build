@@ -107,6 +107,8 @@ system_tests = [
     ['exports_of_a_host_share_its_interface', 'exports_of_a_host_share_its_interface', []],
     ['writes_get_by_where_copies_do_not', 'writes_get_by_where_copies_do_not', []],
     ['nodes_relay_writes', 'nodes_relay_writes', []],
+    ['data_leaves_by_af_xdp', 'data_leaves_by_af_xdp', ['--mtu', '1500']],
+    ['sealed_jumbo_frames_leave_by_af_xdp', 'data_leaves_by_af_xdp', ['--ipv6', '--level', 'aead']],
     ['an_export_receives_reads_by_af_xdp', 'an_export_receives_reads_by_af_xdp', []],
     ['a_full_link_drops_little_and_loses_no_replica', 'a_full_link_drops_little_and_loses_no_replica', []],
     ['wireshark_understands_the_packets', 'wireshark_understands_the_packets', []],

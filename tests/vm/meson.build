@@ -25,12 +25,12 @@ vm_tests = [
     ['full', 'packaged_exports_share_their_programs', '6.1', 'none', []],
     ['matrix', 'packaged_exports_share_their_programs', '6.12', 'none', []],
     ['matrix', 'programs_of_others_share_the_interface', '6.1', 'virtio', []],
-    ['matrix', 'the_kernel_forwards_relayed_writes', '6.1', 'virtio', []],
+    ['full', 'heads_forward_by_af_xdp', '6.1', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio-zc', ['xdp-native-zerocopy']],
     ['matrix', 'xdp_carries_the_data', 'new', 'igb', []],
     ['matrix', 'broken_segmentation_is_done_without', 'new', 'igb', []],
-    ['matrix', 'auto_takes_xdp_only_where_it_pays', 'new', 'mixed', []],
+    ['matrix', 'auto_takes_native_xdp', 'new', 'mixed', []],
 ]
 vm_tests += [
     ['full', 'a_file_system_outlives_node_and_export', '6.1', 'none', ['ext4', 'nbd']],

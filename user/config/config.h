@@ -161,7 +161,7 @@ struct xbd_conf {
 	X("node", "interface", node.interface, TEXT, "", 0, 0, NULL,                               \
 	  "network interface for XDP; empty = the interface that has the listen address")          \
 	X("node", "transport", node.transport, CHOICE, "auto", 0, 0, "auto|xdp|udp",               \
-	  "datapath: auto uses XDP where it needs less CPU time than UDP; xdp uses any XDP mode "  \
+	  "datapath: auto uses native XDP on physical and virtio NICs; xdp uses any XDP mode "     \
 	  "and fails if none works; udp uses only a UDP socket")                                   \
 	X("node", "prefer_xdp", node.prefer_xdp, BOOL, "false", 0, 0, NULL,                        \
 	  "with transport auto, use any XDP mode that works, even if it needs more CPU time than " \
@@ -248,9 +248,9 @@ struct xbd_conf {
 	X("export", "transport", export.transport, CHOICE, "auto", 0, 0, "auto|xdp|udp",           \
 	  "use of BPF: udp disables all BPF offloads; auto and xdp use them where possible")       \
 	X("export", "receive", export.receive, CHOICE, "udp", 0, 0, "auto|xdp|udp",                \
-	  "how read data is received: udp uses the UDP socket; auto uses AF_XDP in zero-copy "     \
-	  "mode, xdp in any mode, and both fall back to the socket. AF_XDP saves CPU time, but "   \
-	  "takes the NIC's receive queues; see xbd(7)")                                            \
+	  "datapath for blocks: udp uses the UDP socket; auto uses AF_XDP with native XDP, xdp "   \
+	  "in any mode, and both fall back to the socket. AF_XDP saves CPU time, but takes the "   \
+	  "NIC's receive queues; see xbd(7)")                                                      \
 	X("export", "lease_ms", export.lease_ms, NUMBER, "600", 50, 60000, NULL,                   \
 	  "lease timeout in milliseconds. If leases are not renewed for this long, the volume is " \
 	  "suspended and standbys can take over")                                                  \

@@ -40,9 +40,20 @@ static void a_standard_mtu_keeps_zero_copy(void **state)
 	assert_true(xsk_zerocopy_mtu_max() >= 1500);
 }
 
+static void jumbo_frames_are_zero_copy_only_where_that_is_known_to_be_safe(void **state)
+{
+	assert_true(xsk_zerocopy_spans_buffers("i40e", "7.3.8+deb13-amd64"));
+	assert_true(xsk_zerocopy_spans_buffers("i40e", "7.10.0"));
+	assert_false(xsk_zerocopy_spans_buffers("i40e", "7.3.0-12-generic"));
+	assert_false(xsk_zerocopy_spans_buffers("i40e", "7.4.0-rc1"));
+	assert_false(xsk_zerocopy_spans_buffers("i40e", "6.12.117+deb13-amd64"));
+	assert_false(xsk_zerocopy_spans_buffers("ice", "7.3.8"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(jumbo_frames_are_zero_copy_only_where_that_is_known_to_be_safe),
 		cmocka_unit_test(a_rounded_up_buffer_ends_within_its_frame),
 		cmocka_unit_test(
 			a_packet_of_the_largest_mtu_needs_one_buffer_and_spares_the_tailroom),

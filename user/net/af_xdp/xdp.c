@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/utsname.h>
+#include <linux/ethtool.h>
 
 #include "base/assert.h"
 #include "base/error.h"
@@ -19,9 +21,6 @@
 /* How long others may take to attach, join or leave the XDP program: a card may start anew. */
 #define LOCK_START_MS 10000u
 #define LOCK_MS	      100u
-/* The lowest level at which all requests take fewer instructions than by UDP. Copy mode saves
- * nothing on reads (scripts/figures.md). */
-#define LEVEL_CHEAPER_MIN NET_LEVEL_XDP_ZEROCOPY
 
 /* ---- the program, and our entry in its maps ---- */
 
@@ -144,7 +143,7 @@ static int bind_level(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	int err;
 
 	x->zerocopy = level == NET_LEVEL_XDP_ZEROCOPY;
-	err = open_queues(x, !x->zerocopy, cfg->waits);
+	err = open_queues(x, !x->zerocopy || x->port.mtu > xsk_zerocopy_mtu_max(), cfg->waits);
 	if (!x->zerocopy && (err == -EINVAL || err == -EOPNOTSUPP))
 		err = open_queues(x, false, cfg->waits);
 	/* Checked last: another store may have joined and changed the shares meanwhile. */
@@ -155,6 +154,16 @@ static int bind_level(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	if (err)
 		explain_refusal(x, err, &info->level_why[level]);
 	return err;
+}
+
+static bool is_zerocopy_safe(const struct iface *port)
+{
+	struct ethtool_drvinfo info = {.cmd = ETHTOOL_GDRVINFO};
+	struct utsname system;
+
+	return port->mtu <= xsk_zerocopy_mtu_max() ||
+	       (!iface_ethtool(port->name, &info) && !uname(&system) &&
+		xsk_zerocopy_spans_buffers(info.driver, system.release));
 }
 
 /* An error that every lower level would end with as well. */
@@ -174,7 +183,7 @@ static int try_levels(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	bool native = last != NET_LEVEL_XDP_GENERIC;
 	int err;
 
-	if (level == NET_LEVEL_XDP_ZEROCOPY && x->port.mtu > xsk_zerocopy_mtu_max()) {
+	if (level == NET_LEVEL_XDP_ZEROCOPY && !is_zerocopy_safe(&x->port)) {
 		EXPLAIN(&info->level_why[level], NONE,
 			"no zero-copy AF_XDP above MTU %u, and %s has %u: some drivers corrupt "
 			"packets that span buffers",
@@ -214,17 +223,15 @@ static bool is_virtual(const struct xdp *x, struct xdp_info *info)
 	return true;
 }
 
-/* The levels below LEVEL_CHEAPER_MIN are left out on purpose. */
-static int decline_levels(struct xdp_info *info)
+/* Generic XDP is left out on purpose. */
+static int decline_generic(struct xdp_info *info)
 {
-	EXPLAIN(&info->level_why[NET_LEVEL_XDP_COPY], XDP_NO_GAIN,
-		"copy mode saves no CPU time on reads");
+	const char *native = info->level_why[NET_LEVEL_XDP_COPY].text;
+
 	EXPLAIN(&info->level_why[NET_LEVEL_XDP_GENERIC], XDP_NO_GAIN,
 		"generic XDP costs more CPU time than UDP");
-	EXPLAIN(&info->why, XDP_NO_GAIN,
-		"%.160s%scopy mode saves little, and generic XDP costs more CPU time than UDP",
-		info->level_why[LEVEL_CHEAPER_MIN].text,
-		info->level_why[LEVEL_CHEAPER_MIN].text[0] ? "; " : "");
+	EXPLAIN(&info->why, XDP_NO_GAIN, "%.200s%sgeneric XDP costs more CPU time than UDP", native,
+		native[0] ? "; " : "");
 	return XDP_COSTS_MORE;
 }
 
@@ -235,10 +242,9 @@ static int choose_level(struct xdp *x, const struct xdp_config *cfg, struct xdp_
 
 	if (cfg->only_cheaper && is_virtual(x, info))
 		return XDP_COSTS_MORE;
-	err = try_levels(x, cfg, NET_LEVEL_XDP_ZEROCOPY,
-			 cfg->only_cheaper ? LEVEL_CHEAPER_MIN : NET_LEVEL_XDP_COPY, info);
+	err = try_levels(x, cfg, NET_LEVEL_XDP_ZEROCOPY, NET_LEVEL_XDP_COPY, info);
 	if (err && !is_final(err) && cfg->only_cheaper)
-		return decline_levels(info);
+		return decline_generic(info);
 	if (err && !is_final(err))
 		err = try_levels(x, cfg, NET_LEVEL_XDP_GENERIC, NET_LEVEL_XDP_GENERIC, info);
 	for (int level = NET_LEVEL_UDP; level-- > 0;)

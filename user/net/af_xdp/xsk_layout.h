@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #define XSK_FRAME	    4096u
 #define XSK_KERNEL_HEADROOM 256u /* XDP_PACKET_HEADROOM */
@@ -35,14 +36,21 @@ static inline uint32_t xsk_buffer_len(bool zerocopy)
 	return XSK_FRAME - XSK_KERNEL_HEADROOM - xsk_headroom(zerocopy);
 }
 
-/*
- * The largest MTU for zero-copy. When a packet spans buffers, i40e and ice put skb_shared_info over
- * the end of the first one, unless the kernel has commit 1ee1605138fc. No headroom avoids that, and
- * user space cannot detect the fix, so with zero-copy every packet must fit one buffer.
- */
+/* The largest MTU at which every packet fits one buffer of a zero-copy driver. */
 static inline uint32_t xsk_zerocopy_mtu_max(void)
 {
 	return xsk_buffer_len(true) - XSK_SHARED_INFO - XSK_LINK_OVERHEAD;
+}
+
+/*
+ * May zero-copy packets span buffers? Few drivers offer it. Without commit 1ee1605138fc, i40e and
+ * ice put skb_shared_info over the data, and in 6.12 their XDP_PASS corrupts such packets. Neither
+ * fix can be probed. The source of 7.3.8 shows i40e to be safe, but not ice and idpf.
+ */
+static inline bool xsk_zerocopy_spans_buffers(const char *driver, const char *kernel_release)
+{
+	return !strcmp(driver, "i40e") && strverscmp(kernel_release, "7.3.8") >= 0 &&
+	       !strstr(kernel_release, "-rc");
 }
 
 #endif

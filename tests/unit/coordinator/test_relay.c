@@ -32,13 +32,23 @@ static int set_up(void **state)
 	return 0;
 }
 
+/* The stores reply at once, so the earlier writes that make up a backlog are simulated. */
+static void write_behind_others(struct world *w, uint64_t offset, uint32_t len)
+{
+	for (uint32_t i = 0; i < NODES; i++)
+		w->co->path[i].writes.in_flight += BLOCK;
+	world_do(w, CO_WRITE, offset, len, 1);
+	for (uint32_t i = 0; i < NODES; i++)
+		w->co->path[i].writes.in_flight -= BLOCK;
+}
+
 /* A write each millisecond, counted from zero. Each must be complete without a retransmission. */
 static void write_for(struct world *w, unsigned ms)
 {
 	memset(w->headed, 0, sizeof(w->headed));
 	w->direct = 0;
 	for (unsigned i = 0; i < ms; i++) {
-		world_do(w, CO_WRITE, (uint64_t)(i % 64) * BLOCK, BLOCK, 1);
+		write_behind_others(w, (uint64_t)(i % 64) * BLOCK, BLOCK);
 		world_run(w, MS);
 	}
 }
@@ -55,13 +65,24 @@ static void writes_go_directly_while_the_link_has_room(void **state)
 	assert_int_equal(w->store[0].got[XBD_T_PEER], 0);
 }
 
+static void the_backlog_is_not_queried_at_depth_1(void **state)
+{
+	struct world *w = *state;
+
+	for (unsigned i = 0; i < 20; i++) {
+		world_do(w, CO_WRITE, 0, BLOCK, 1);
+		world_run(w, MS);
+	}
+	assert_int_equal(w->backlog_calls, 0);
+}
+
 static void a_short_queue_counts_only_for_a_slow_writer(void **state)
 {
 	struct world *w = *state;
 
 	w->backlog = 3 * BLOCK;
 	for (unsigned i = 0; i < 20; i++) { /* on a fast NIC, not yet reported as sent */
-		world_do(w, CO_WRITE, 0, 8 * BLOCK, 1);
+		write_behind_others(w, 0, 8 * BLOCK);
 		world_run(w, MS);
 	}
 	assert_int_equal(world_counters(w)->relayed, 0);
@@ -298,6 +319,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, world_teardown)
 		T(writes_go_directly_while_the_link_has_room),
+		T(the_backlog_is_not_queried_at_depth_1),
 		T(a_short_queue_counts_only_for_a_slow_writer),
 		T(under_load_each_write_is_sent_once_and_heads_rotate),
 		T(relaying_ends_a_second_after_the_queue_is_gone),

@@ -104,8 +104,9 @@ static void on_ping(void *ctx, uint32_t node)
 
 static uint64_t on_backlog(void *ctx)
 {
-	const struct world *w = ctx;
+	struct world *w = ctx;
 
+	w->backlog_calls++;
 	return w->backlog;
 }
 

@@ -79,7 +79,8 @@ struct world {
 	unsigned pings[ALL];  /* questions to the host of a node */
 	unsigned headed[ALL]; /* WRITEs that a node was to forward */
 	unsigned direct;      /* WRITEs to a replica itself */
-	uint64_t backlog;     /* bytes that wait for the link */
+	unsigned backlog_calls;
+	uint64_t backlog; /* bytes that wait for the link */
 	unsigned notes[CO_EVENT_END];
 	uint64_t note_arg[CO_EVENT_END];
 	struct co_counters n;

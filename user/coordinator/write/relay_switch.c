@@ -19,10 +19,12 @@
 static bool has_backlog(const struct co_shard *sh, uint8_t slots)
 {
 	struct co *co = sh->co;
-	uint64_t bytes = co->effects.backlog
-				 ? co->effects.backlog(co->ctx)
-				 : sh->replica[__builtin_ctz(slots)].flow.inflight_bytes;
+	uint64_t bytes = sh->replica[__builtin_ctz(slots)].flow.inflight_bytes, in_flight = 0;
 
+	FOR_BITS (i, slots)
+		in_flight += co->path[sh->replica[i].node].writes.in_flight;
+	if (co->effects.backlog) /* a system call */
+		bytes = in_flight > BACKLOG_LEAST ? co->effects.backlog(co->ctx) : 0;
 	/* One of many volumes has only its share of the queue: a sample's worth of its writes. */
 	return bytes >= min_u64(max_u64(co->relay.mode.sent, BACKLOG_LEAST), BACKLOG_BYTES);
 }

@@ -86,6 +86,10 @@ enum co_event {
 	CO_EVENT_END
 };
 
+struct co_cpu_time {
+	uint64_t run_ns, wait_ns; /* on a CPU, and waiting for one */
+};
+
 struct co_effects {
 	/* Send s to the nodes in node_mask (bit = number of the node, as in co_shard_config.node).
 	 * Send a CREATE only if the node is known to have the address: another store there would
@@ -106,6 +110,10 @@ struct co_effects {
 	/* The lowest cut above `after` that the book has for shard `index`; 0 = none. Only called
 	 * after co_cuts_changed (history.h). NULL: the volume has no snapshots. */
 	uint64_t (*next_cut)(void *ctx, uint32_t index, uint64_t after);
+	/* Of the calling thread, since its start. NULL = not known. */
+	struct co_cpu_time (*cpu_time)(void *ctx);
+	/* Like ping, but sent at once. Returns the time, read afterwards. */
+	uint64_t (*probe)(void *ctx, uint32_t node);
 };
 
 struct co_shard_config {
@@ -351,6 +359,8 @@ bool co_is_path_broken(const struct co *co, uint32_t from, uint32_t to);
 /* Deadlines that passed. Also calls the done functions of requests that ended in this or an earlier
  * co_submit: call it once after a batch of submits and messages. */
 void co_tick(struct co *co, uint64_t now_ns);
+/* All messages have been passed to the kernel. Optional; needs the effects backlog and probe. */
+void co_note_flushed(struct co *co);
 /* When co_tick must be called next; UINT64_MAX = not before an event; 0 = now. */
 uint64_t co_deadline(const struct co *co);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* CPU accounting of the kernel. Reads /proc, so it is not for the datapath. */
+/* CPU accounting of the kernel. Reads /proc, so it is too slow to call per request. */
 #ifndef XBD_IO_CPU_H
 #define XBD_IO_CPU_H
 

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/bits.h"
 #include "health/finding.h"
+#include "io/cpu.h"
 #include "volume/private.h"
 #include "volume/reader.h"
 #include "core/run.h"
@@ -50,6 +51,22 @@ static void ping_host(void *ctx, uint32_t node)
 	net_ping(vol->net, vol->peer[node]);
 }
 
+static uint64_t probe_path(void *ctx, uint32_t node)
+{
+	struct volume *vol = ctx;
+
+	net_ping(vol->net, vol->peer[node]);
+	net_flush(vol->net);
+	return loop_clock();
+}
+
+static struct co_cpu_time read_cpu_time(void *ctx)
+{
+	struct cpu_thread t = cpu_read_thread();
+
+	return (struct co_cpu_time){t.run_ns, t.wait_ns};
+}
+
 static uint64_t measure_backlog(void *ctx)
 {
 	const struct volume *vol = ctx;
@@ -87,7 +104,9 @@ const struct co_effects volume_co_ops = {.send = send_message,
 					 .backlog = measure_backlog,
 					 .locate = locate_node,
 					 .crypt = crypt_block,
-					 .next_cut = find_next_cut};
+					 .next_cut = find_next_cut,
+					 .cpu_time = read_cpu_time,
+					 .probe = probe_path};
 
 static void receive_message(void *ctx, const struct xbd_msg *m)
 {

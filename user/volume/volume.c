@@ -439,6 +439,7 @@ uint64_t volume_send(struct volume *vol)
 	deadline = min_u64(deadline, rename_admin(vol));
 	record_watch_set_rest(vol->records, co_is_resting(vol->co));
 	net_flush(vol->net);
+	co_note_flushed(vol->co);
 	deadline = min_u64(deadline, follow_keys(vol));
 	deadline = min_u64(deadline, blk_deadline(&vol->blk));
 	deadline = min_u64(deadline, ledger_deadline(vol->ledger));

@@ -166,6 +166,86 @@ static void a_faster_relay_ends_with_the_load(void **state)
 	assert_int_equal(w->direct, 10 * NODES);
 }
 
+/* All paths have a queuing delay, whatever its cause. */
+static struct delay {
+	uint64_t queue_ms, pong_ms;
+	unsigned run_percent, wait_percent; /* of this host's thread */
+	uint64_t flushed_backlog;	    /* drains before the next write */
+} delay;
+static uint64_t pong_at;
+
+static struct co_cpu_time on_cpu_time(void *ctx)
+{
+	const struct world *w = ctx;
+
+	return (struct co_cpu_time){w->now / 100 * delay.run_percent,
+				    w->now / 100 * delay.wait_percent};
+}
+
+static uint64_t on_probe(void *ctx, uint32_t node)
+{
+	const struct world *w = ctx;
+
+	assert_int_equal(node, 0);
+	pong_at = w->now + delay.pong_ms * MS;
+	return w->now;
+}
+
+static bool starts_the_relay(struct world *w, struct delay d)
+{
+	delay = d;
+	pong_at = 0;
+	w->co->effects.cpu_time = on_cpu_time;
+	w->co->effects.probe = on_probe;
+	for (unsigned ms = 0; ms < 200; ms++) {
+		w->backlog = 0;
+		for (uint32_t node = 0; node < NODES; node++)
+			w->co->path[node].writes.queue_ns = d.queue_ms * MS;
+		world_submit(w, CO_WRITE, 0, 8 * BLOCK, 1);
+		w->backlog = d.flushed_backlog;
+		co_note_flushed(w->co);
+		if (w->now == pong_at)
+			co_host_answered(w->co, w->now, 0, 0);
+		world_run(w, MS);
+	}
+	return world_counters(w)->relayed;
+}
+
+static void a_busy_host_does_not_start_the_relay(void **state)
+{
+	struct delay d = {.queue_ms = 8, .pong_ms = 8, .run_percent = 30, .wait_percent = 65};
+
+	d.flushed_backlog = 8 * BLOCK; /* on a fast NIC, not yet reported as sent */
+	assert_false(starts_the_relay(*state, d));
+}
+
+static void busy_nodes_do_not_start_the_relay(void **state)
+{
+	assert_false(starts_the_relay(*state, (struct delay){.queue_ms = 20, .run_percent = 10}));
+}
+
+static void the_full_link_of_a_busy_host_starts_the_relay(void **state)
+{
+	struct delay d = {.queue_ms = 2, .pong_ms = 2, .run_percent = 30, .wait_percent = 70};
+
+	d.flushed_backlog = 24 * BLOCK;
+	assert_true(starts_the_relay(*state, d));
+}
+
+static void a_remote_bottleneck_starts_the_relay(void **state)
+{
+	struct delay d = {.queue_ms = 2, .pong_ms = 2, .run_percent = 30};
+
+	assert_true(starts_the_relay(*state, d));
+}
+
+static void a_remote_bottleneck_starts_the_relay_of_a_polling_host(void **state)
+{
+	struct delay d = {.queue_ms = 10, .pong_ms = 10, .run_percent = 100};
+
+	assert_true(starts_the_relay(*state, d));
+}
+
 static void the_setting_overrides_the_load(void **state)
 {
 	struct world *w = *state;
@@ -326,6 +406,11 @@ int main(void)
 		T(a_relay_that_is_faster_starts_at_once_and_stays),
 		T(a_relay_that_is_not_faster_is_tried_ever_less_often),
 		T(a_faster_relay_ends_with_the_load),
+		T(a_busy_host_does_not_start_the_relay),
+		T(busy_nodes_do_not_start_the_relay),
+		T(the_full_link_of_a_busy_host_starts_the_relay),
+		T(a_remote_bottleneck_starts_the_relay),
+		T(a_remote_bottleneck_starts_the_relay_of_a_polling_host),
 		T(the_setting_overrides_the_load),
 		T(an_old_node_is_a_target_but_no_head),
 		T(a_replica_on_this_host_is_sent_its_copy_directly),

@@ -9,6 +9,7 @@
 #include "coordinator/state/link.h"
 #include "coordinator/state/slots.h"
 #include "coordinator/write/ack.h"
+#include "coordinator/write/relay_switch.h"
 #include "coordinator/write/write.h"
 
 void co_alive_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *answer)
@@ -126,6 +127,7 @@ void co_host_answered(struct co *co, uint64_t now_ns, uint32_t node, uint64_t id
 {
 	XBD_ASSERT(now_ns >= co->now && node < CO_NODES_MAX);
 	co->now = now_ns;
+	co_relay_switch_note_pong(co, node);
 	if (!co->fenced)
 		reconsider_node(co, node, co_silence_note_host(co, node, idle_ns));
 }

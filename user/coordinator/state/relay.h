@@ -26,6 +26,20 @@ struct co_relay_path {
 	bool needs_control;    /* that run passes this host, to tell the path from its nodes */
 };
 
+/* Does this thread cause the queuing delay? */
+struct co_relay_cpu {
+	uint64_t read_at, busy_ns; /* the last reading; 0 = none */
+	uint64_t idle_percent;	   /* between the last two */
+};
+
+/* Do the nodes' daemons cause it? */
+struct co_relay_probe {
+	uint64_t sent_at;
+	uint8_t node;
+	bool pending;
+	uint8_t prompt; /* recent replies that met no queue, minus those that did */
+};
+
 /* Whether writes are relayed. */
 struct co_relay_switch {
 	uint64_t until;			/* the link counts as full */
@@ -33,11 +47,18 @@ struct co_relay_switch {
 	uint64_t sent;			/* bytes of writes since then */
 	uint8_t queued;			/* samples in a row that found a backlog */
 	uint8_t delayed;		/* ... and a long queue on all paths */
+	int score;			/* rises with each queue that no CPU explains */
+	bool has_queue;			/* the last sample found a queue on all paths */
+	uint8_t node;			/* ... on the path to this node, among others */
+	uint64_t unchecked;		/* bytes written into it since co_note_flushed() looked */
 	uint32_t samples, short_queues; /* of the period in which a rate is measured */
+	uint64_t peak_backlog;		/* right after a flush */
 	uint64_t period_at, period_bytes;
 	uint64_t direct_rate;	       /* bytes per ms that a trial has to beat; 0 = no trial */
 	uint64_t trial_at;	       /* the trial ends, or the next may start */
 	uint64_t trial_ns, backoff_ns; /* grow while trials are won, or lost */
+	struct co_relay_cpu cpu;
+	struct co_relay_probe probe;
 };
 
 struct co_relay {

@@ -108,21 +108,45 @@ bool slots_is_free(const struct store *st, uint64_t slot)
 	return is_free(&st->slots, place_of(st, slot));
 }
 
-static void take_slot(struct slots *s, uint64_t at)
+/* The place of the first of `count` slots. */
+static inline uint64_t place_of_run(const struct store *st, uint64_t slot, uint32_t count)
 {
-	XBD_ASSERT(is_free(s, at));
-	touch(s, at / 64);
-	bitmap_set(s->taken, at);
-	if (!~s->taken[at / 64])
-		bitmap_set(s->full, at / 64);
-	s->nfree--;
+	uint64_t at = slot - st->slots.before;
+
+	XBD_ASSERT(!count || (slots_exists(st, slot) && at + count - 1 <= st->slots.count));
+	return at;
+}
+
+/* Of the places from `at` to before `end`, the bits in the word of `at`. */
+static uint64_t word_bits(uint64_t at, uint64_t end)
+{
+	return bit_range(at % 64, (unsigned)min_u64(end - at, 64 - at % 64));
+}
+
+static uint64_t next_word(uint64_t at)
+{
+	return (at | 63) + 1;
+}
+
+static void take_run(struct slots *s, uint64_t at, uint32_t count)
+{
+	for (uint64_t end = at + count; at < end; at = next_word(at)) {
+		uint64_t w = at / 64, bits = word_bits(at, end);
+
+		XBD_ASSERT(!(bits & ~free_bits(s, w)));
+		touch(s, w);
+		s->taken[w] |= bits;
+		if (!~s->taken[w])
+			bitmap_set(s->full, w);
+	}
+	s->nfree -= count;
 }
 
 bool slots_take_if_free(struct store *st, uint64_t slot)
 {
 	if (!slots_is_free(st, slot))
 		return false;
-	take_slot(&st->slots, place_of(st, slot));
+	take_run(&st->slots, place_of(st, slot), 1);
 	return true;
 }
 
@@ -173,13 +197,18 @@ static uint64_t find_last_free(const struct slots *s, uint64_t to)
 	return bits ? w * 64 + 63 - (uint64_t)__builtin_clzll(bits) : 0;
 }
 
-static uint32_t count_free_run(const struct slots *s, uint64_t at, uint32_t want)
+/* `first` is free. */
+static uint32_t count_free_run(const struct slots *s, uint64_t first, uint32_t want)
 {
-	uint32_t n = 1;
+	uint64_t end = min_u64(first + want, s->count + 1);
 
-	while (n < want && at + n <= s->count && is_free(s, at + n))
-		n++;
-	return n;
+	for (uint64_t at = first + 1; at < end; at = next_word(at)) {
+		uint64_t taken = word_bits(at, end) & ~free_bits(s, at / 64);
+
+		if (taken)
+			end = at / 64 * 64 + first_bit(taken);
+	}
+	return (uint32_t)(end - first);
 }
 
 uint32_t slots_take(struct store *st, uint32_t want, uint64_t *slot)
@@ -205,42 +234,52 @@ uint32_t slots_take(struct store *st, uint32_t want, uint64_t *slot)
 			break;
 		from = at + n;
 	}
-	for (uint32_t i = 0; i < best_n; i++)
-		take_slot(s, best + i);
+	take_run(s, best, best_n);
 	s->cursor = best + best_n;
 	*slot = s->before + best;
 	return best_n;
 }
 
-void slots_give(struct store *st, uint64_t slot, uint32_t count)
+static inline void give_bits(struct store *st, uint64_t w, uint64_t bits)
 {
 	struct slots *s = &st->slots;
 
-	for (; count; slot++, count--) {
-		uint64_t at = place_of(st, slot);
-
-		XBD_ASSERT(!is_free(s, at));
-		if (st->thin.full && !bitmap_test(s->provisioned, at)) {
-			bitmap_set(s->aside, at);
-			continue;
-		}
-		bitmap_clear(s->taken, at);
-		bitmap_clear(s->full, at / 64);
-		s->nfree++;
+	XBD_ASSERT(!(bits & free_bits(s, w)));
+	if (st->thin.full) {
+		s->aside[w] |= bits & ~s->provisioned[w];
+		bits &= s->provisioned[w];
 	}
+	if (!bits)
+		return;
+	s->taken[w] &= ~bits;
+	bitmap_clear(s->full, w);
+	s->nfree += bits & (bits - 1) ? count_bits(bits) : 1;
+}
+
+void slots_give(struct store *st, uint64_t slot, uint32_t count)
+{
+	uint64_t at = place_of_run(st, slot, count);
+
+	if (count == 1) {
+		give_bits(st, at / 64, bit64(at % 64));
+		return;
+	}
+	for (uint64_t end = at + count; at < end; at = next_word(at))
+		give_bits(st, at / 64, word_bits(at, end));
 }
 
 void slots_set_provisioned(struct store *st, uint64_t slot, uint32_t count, bool yes)
 {
-	uint64_t *words = st->slots.provisioned;
+	struct slots *s = &st->slots;
+	uint64_t at = place_of_run(st, slot, count);
 
-	for (; count; slot++, count--) {
-		uint64_t at = place_of(st, slot);
-
-		bitmap_assign(words, at, yes);
-		if (yes)
-			touch(&st->slots,
-			      at / 64); /* it may be free: not set aside with the rest */
+	for (uint64_t end = at + count; at < end; at = next_word(at)) {
+		if (yes) {
+			s->provisioned[at / 64] |= word_bits(at, end);
+			touch(s, at / 64); /* they may be free: not set aside with the rest */
+		} else {
+			s->provisioned[at / 64] &= ~word_bits(at, end);
+		}
 	}
 }
 
@@ -325,8 +364,7 @@ static bool find_aside(struct slots *s, uint64_t *w)
 
 void slots_hold(struct store *st, uint64_t slot, uint32_t count)
 {
-	for (uint32_t i = 0; i < count; i++)
-		take_slot(&st->slots, place_of(st, slot + i));
+	take_run(&st->slots, place_of_run(st, slot, count), count);
 	st->slots.held += count;
 }
 
@@ -360,7 +398,7 @@ uint32_t slots_hold_last(struct store *st, uint64_t *cursor, uint32_t max, uint6
 	XBD_ASSERT(at <= s->count);
 	at = find_last_free(s, at);
 	for (; at && n < max && is_free(s, at); at--, n++)
-		take_slot(s, at);
+		take_run(s, at, 1);
 	*slot = s->before + at + 1;
 	*cursor = at;
 	s->held += n;

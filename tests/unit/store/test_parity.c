@@ -34,6 +34,18 @@ static void sums_stay_what_they_are(void **state)
 	assert_int_equal(parity_sum(0, page + 8, 8), SUM_WORD);
 }
 
+static void skipping_zero_padding_keeps_the_sum(void **state)
+{
+	for (size_t len = sizeof(page) - 24; len <= sizeof(page); len += 8) {
+		fill();
+		for (size_t used = len; used--;) {
+			page[used] = 0;
+			assert_int_equal(parity_sum_padded(5, page, used, len),
+					 parity_sum(5, page, len));
+		}
+	}
+}
+
 static void parity_is_the_xor_of_all_pieces(void **state)
 {
 	static const size_t pieces[] = {8, 24, 32, 64, 128, 256, 512};
@@ -90,6 +102,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(sums_stay_what_they_are),
+		cmocka_unit_test(skipping_zero_padding_keeps_the_sum),
 		cmocka_unit_test(parity_is_the_xor_of_all_pieces),
 		cmocka_unit_test(both_at_once_are_the_same),
 		cmocka_unit_test(a_damaged_piece_is_found_and_mended),

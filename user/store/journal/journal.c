@@ -199,6 +199,17 @@ static void write_guards(struct fmt_journal *b, const struct guarded *g, uint32_
 	}
 }
 
+/* The body is zero behind its records and guards, and at low load that is most of it. */
+static void write_checksums(const struct store *st, struct fmt_journal *b, uint32_t guards)
+{
+	size_t used = b->used + guards * (sizeof(struct fmt_guard) + b->guard);
+	size_t sectors = (offsetof(struct fmt_journal, body) + used + FMT_SECTOR - 1) / FMT_SECTOR;
+
+	b->sum = parity_sum_padded(0, b->body, used, sizeof(b->body));
+	page_seal(st->super, b, FMT_JOURNAL_MAGIC);
+	parity_add(b->parity, FMT_SECTOR, b, sectors * FMT_SECTOR);
+}
+
 static void seal_blocks(struct store *st)
 {
 	struct journal *j = &st->journal;
@@ -217,9 +228,7 @@ static void seal_blocks(struct store *st)
 		b->durable = STORE_RULE(DURABLE_DATA) ? thin_durable_lsn(st) : j->written;
 		b->boot = st->super->boot;
 		b->chain = j->chain;
-		b->sum = parity_sum(0, b->body, sizeof(b->body));
-		page_seal(st->super, b, FMT_JOURNAL_MAGIC);
-		parity_add(b->parity, FMT_SECTOR, b, FMT_JOURNAL_END);
+		write_checksums(st, b, n);
 		j->chain = (uint64_t)b->crc << 32 | (uint32_t)b->lsn;
 	}
 	XBD_ASSERT(g == end);

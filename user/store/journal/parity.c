@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 
 typedef uint64_t word __attribute__((may_alias));
 /* Two words at once, as every x86-64 and arm64 can: all that is written goes through here. */
@@ -15,17 +16,23 @@ static void xor_words(word *to, const word *from, size_t words)
 		to[i] ^= from[i];
 }
 
-/* Four words of all pieces after another: what they come to stays in registers. */
+/* Eight words of all pieces after another: what they come to stays in registers. */
 static void add_column(word *to, const word *from, size_t step, size_t pieces)
 {
-	pair a = *(pair *)to, b = *(pair *)(to + 2);
+	pair *sum = (pair *)to, a = sum[0], b = sum[1], c = sum[2], d = sum[3];
 
 	for (; pieces; pieces--, from += step) {
-		a ^= *(const pair *)from;
-		b ^= *(const pair *)(from + 2);
+		const pair *piece = (const pair *)from;
+
+		a ^= piece[0];
+		b ^= piece[1];
+		c ^= piece[2];
+		d ^= piece[3];
 	}
-	*(pair *)to = a;
-	*(pair *)(to + 2) = b;
+	sum[0] = a;
+	sum[1] = b;
+	sum[2] = c;
+	sum[3] = d;
 }
 
 void parity_add(uint8_t *parity, size_t piece, const void *buf, size_t len)
@@ -35,7 +42,7 @@ void parity_add(uint8_t *parity, size_t piece, const void *buf, size_t len)
 	size_t words = piece / 8, i = 0;
 
 	XBD_ASSERT(piece && piece <= PARITY_MAX && piece % 8 == 0 && len % piece == 0);
-	for (; i + 4 <= words; i += 4)
+	for (; i + 8 <= words; i += 8)
 		add_column(to + i, from + i, words, len / piece);
 	for (; i < words; i++)
 		for (size_t at = i; at < len / 8; at += words)
@@ -56,22 +63,30 @@ static uint64_t mix_lanes(uint64_t sum, const uint64_t a[4], const uint64_t b[4]
 }
 
 /* Sums of sums, in four lanes so that the processor can work on them at the same time. */
-uint64_t parity_sum(uint64_t sum, const void *buf, size_t len)
+uint64_t parity_sum_padded(uint64_t sum, const void *buf, size_t used, size_t len)
 {
 	const word *w = buf;
 	pair a = {sum, ~sum}, a2 = {sum * 3, sum * 5}, b = {0}, b2 = {0};
+	uint64_t rows = min_u64(used + 31, len) / 32, zero_rows = len / 32 - rows;
 
-	XBD_ASSERT(len % 8 == 0);
-	for (size_t i = 0; i + 4 <= len / 8; i += 4) {
+	XBD_ASSERT(len % 8 == 0 && used <= len);
+	for (size_t i = 0; i < 4 * rows; i += 4) {
 		a += *(const pair *)(w + i);
 		a2 += *(const pair *)(w + i + 2);
 		b += a;
 		b2 += a2;
 	}
+	b += a * zero_rows;
+	b2 += a2 * zero_rows;
 	for (size_t i = len / 32 * 4; i < len / 8; i++)
 		b[0] += a[0] += w[i];
 	return mix_lanes(sum, (uint64_t[]){a[0], a[1], a2[0], a2[1]},
 			 (uint64_t[]){b[0], b[1], b2[0], b2[1]});
+}
+
+uint64_t parity_sum(uint64_t sum, const void *buf, size_t len)
+{
+	return parity_sum_padded(sum, buf, len, len);
 }
 
 #ifdef __x86_64__

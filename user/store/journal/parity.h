@@ -23,6 +23,8 @@ void parity_add(uint8_t *parity, size_t piece, const void *buf, size_t len);
  * tries for a damaged buffer 32 bits are not enough to be sure.
  */
 uint64_t parity_sum(uint64_t sum, const void *buf, size_t len);
+/* parity_sum of a buffer that is zero from byte `used` on. */
+uint64_t parity_sum_padded(uint64_t sum, const void *buf, size_t used, size_t len);
 
 /* parity_add and parity_sum from 0, faster than one after the other. piece: a power of two from 32
  * on; len: a multiple of PARITY_MAX. */

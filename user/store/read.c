@@ -17,16 +17,15 @@ static void handle_read(struct disk_op *io);
 static void go_on_with_run(struct store *st, struct table_wait *w);
 
 /* Describe block `i`, which is `e`. Returns its slot, 0 = nothing to read. */
-static uint64_t describe_block(struct store_op *op, uint32_t i, const struct entry *e)
+static inline uint64_t describe_block(struct store_op *op, uint32_t i, const struct entry *e)
 {
 	struct store_block *b = &op->blocks[i];
 
 	XBD_ASSERT(i < op->count);
-	*b = (struct store_block){e->ver, e->crc, table_flags(e)};
-	if (slot_is_real(e->slot)) {
-		b->flags = 0; /* even if it was found damaged once: this read decides */
+	*b = (struct store_block){e->ver, e->crc, 0};
+	if (slot_is_real(e->slot)) /* even if it was found damaged once: this read decides */
 		return e->slot & ~SLOT_BAD;
-	}
+	b->flags = table_flags(e);
 	memset(op->buf + (size_t)i * FMT_PAGE, 0, FMT_PAGE);
 	return 0;
 }
@@ -87,8 +86,13 @@ static enum verdict verify_block(struct store *st, struct run *r, uint32_t i, ui
 	uint8_t *data = op->buf + (size_t)(r->first + i) * FMT_PAGE;
 	uint32_t crc = res ? 0 : crc32c_block(op->shard, block, b->ver, data);
 	struct entry e;
-	bool known = table_find(st, r->txn->sh, block, &e);
+	bool known;
 
+	if (!res && crc == b->crc && !table_has_bad_regions(st)) { /* no mark to clear */
+		st->counters.blocks_read++;
+		return BLOCK_GOOD;
+	}
+	known = table_find(st, r->txn->sh, block, &e);
 	if (!known && (res || crc != b->crc))
 		return BLOCK_UNKNOWN;
 	if (!res && crc != b->crc && parity_repair_read(st, r->txn->sh, block, data))
@@ -233,20 +237,24 @@ static void look_up_blocks(struct store *st, struct txn *t)
 	struct store_op *op = t->op;
 	uint32_t runs = 0;
 
-	for (; t->looked_up < op->count; t->looked_up++) {
+	while (t->looked_up < op->count) {
+		struct entry e[XBD_OP_BLOCKS];
 		uint32_t i = t->looked_up;
-		uint64_t slot;
-		struct entry e;
+		uint32_t n = table_find_run(st, t->sh, op->block + i, op->count - i, e);
 
-		if (!table_find(st, t->sh, op->block + i, &e)) {
+		if (!n) {
 			t->ios++;
 			t->wait.go = go_on_with_txn;
 			table_wait(st, t->sh, op->block + i, &t->wait);
 			return;
 		}
-		slot = describe_block(op, i, &e);
-		if (slot)
-			add_to_runs(st, t, i, slot);
+		for (uint32_t k = 0; k < n; k++) {
+			uint64_t slot = describe_block(op, i + k, &e[k]);
+
+			if (slot)
+				add_to_runs(st, t, i + k, slot);
+		}
+		t->looked_up += n;
 	}
 	txn_reserve_runs(st, t, 0);
 	for (struct run *r = t->runs; r; r = r->next, runs++)

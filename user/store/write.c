@@ -16,7 +16,7 @@ static bool is_superseded(const struct store *st, const struct shard *sh, const 
 	for (uint32_t i = 0; i < op->count; i++) {
 		struct entry e;
 
-		if (!table_find(st, sh, op->block + i, &e) || e.ver < op->ver)
+		if (!table_find_run(st, sh, op->block + i, 1, &e) || e.ver < op->ver)
 			return false;
 		if (cuts_separate(sh, op->block + i, op->ver, e.ver) && STORE_RULE(K3_SIDES))
 			return false;

@@ -284,6 +284,38 @@ static void changes_of_a_page_in_memory_begin_a_checkpoint(void **state)
 	assert_int_equal(rig->st->counters.checkpoints, checkpoints + 1);
 }
 
+/* Across a page and two regions, over holes and over older, newer and trimmed blocks. */
+static void a_run_changes_like_its_single_blocks(void **state)
+{
+	struct rig *rig = *state;
+	const struct shard *sh = shard_find(rig->st, 5);
+	uint32_t first = fmt_entries(rig->st->super) - 70, x = 1;
+	uint64_t want[128] = {[77] = 100};
+
+	for (uint32_t round = 0; round < 400; round++) {
+		uint32_t at = (x = x * 1664525 + 1013904223) / 256 % 96, count = 1 + (x >> 27), n;
+		uint64_t ver = 1000 + (round ^ 3);
+		struct entry run[XBD_OP_BLOCKS];
+		struct store_block b;
+
+		assert_int_equal(round % 5 ? rig_write(rig, 5, first + at, count, ver)
+					   : rig_zero(rig, 5, first + at, count, ver, STORE_F_TRIM),
+				 0);
+		n = table_find_run(rig->st, sh, first + at, count, run);
+		for (uint32_t i = 0; i < n; i++) {
+			const struct entry e = table_get(rig->st, sh, first + at + i);
+
+			assert_true(e.slot == run[i].slot && e.crc == run[i].crc &&
+				    e.ver == run[i].ver);
+		}
+		for (uint32_t i = at; i < at + count; i++) {
+			want[i] = max_u64(want[i], ver);
+			assert_int_equal(rig_read(rig, 5, first + i, &b), 0);
+			assert_int_equal(b.ver, want[i]);
+		}
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -299,6 +331,7 @@ int main(void)
 		T(many_reads_wait_for_one_page),
 		T(dropped_shards_give_their_slots_back),
 		T(changes_of_a_page_in_memory_begin_a_checkpoint),
+		T(a_run_changes_like_its_single_blocks),
 #undef T
 	};
 

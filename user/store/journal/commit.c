@@ -24,13 +24,8 @@ static void apply_data(struct store *st, struct txn *t)
 
 	XBD_ASSERT(t->runs);
 	st->counters.blocks_written += op->count + st->counters.superseded;
-	for (const struct run *run = t->runs; run; run = run->next) {
-		for (uint32_t i = 0; i < run->count; i++) {
-			struct entry e = {run->slot + i, op->crc[run->first + i], op->ver};
-
-			table_change(st, t->sh, op->block + run->first + i, 1, &e, how);
-		}
-	}
+	for (const struct run *run = t->runs; run; run = run->next)
+		table_write_run(st, t->sh, op, run, how);
 	st->counters.blocks_written -= st->counters.superseded;
 }
 

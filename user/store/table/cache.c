@@ -50,31 +50,6 @@ void cache_free_memory(struct store *st)
 	free(st->tables->where);
 }
 
-static uint32_t *where_is(const struct store *st, uint32_t ext, uint32_t page)
-{
-	XBD_ASSERT(ext < st->tables->count && page < FMT_EXT_PAGES);
-	return &st->tables->where[(uint64_t)ext * FMT_EXT_PAGES + page];
-}
-
-struct frame *cache_find(const struct store *st, uint32_t ext, uint32_t page)
-{
-	uint32_t at = *where_is(st, ext, page);
-
-	return at & FRAME_BIT ? &st->tables->frames[at & ~FRAME_BIT] : NULL;
-}
-
-struct fmt_table *cache_page(const struct store *st, const struct frame *f)
-{
-	return &st->tables->pages[f - st->tables->frames];
-}
-
-uint32_t *cache_deltas(const struct store *st, uint32_t ext, uint32_t page)
-{
-	struct frame *f = cache_find(st, ext, page);
-
-	return f ? &f->deltas : where_is(st, ext, page);
-}
-
 static bool is_fixed(const struct frame *f)
 {
 	bool busy = list_is_linked(&f->busy) && STORE_RULE(FRAME_BUSY);
@@ -88,7 +63,7 @@ static void evict(struct store *st, struct frame *f)
 	XBD_ASSERT(!is_fixed(f) && f->ext != NO_EXTENT);
 	if (list_is_linked(&f->busy)) /* only with a rule switched off */
 		list_remove(&f->busy);
-	*where_is(st, f->ext, f->page) = f->deltas;
+	*cache_where(st, f->ext, f->page) = f->deltas;
 	f->ext = NO_EXTENT;
 	f->deltas = 0;
 }
@@ -132,7 +107,7 @@ static void take_frame(struct store *st, struct frame *f)
 struct frame *cache_add(struct store *st, uint32_t ext, uint32_t page)
 {
 	struct frame *f = find_free(st);
-	uint32_t *where = where_is(st, ext, page);
+	uint32_t *where = cache_where(st, ext, page);
 
 	XBD_ASSERT(!(*where & FRAME_BIT));
 	if (!f)

@@ -206,6 +206,8 @@ void load_copy(struct store *st, uint32_t ext, uint32_t copy, uint8_t *buf,
 /* --- region.c: what is known of regions, and slots named in them; `in` = block in `ext` ---
  */
 void region_name_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot);
+/* In an open store, blocks of the region got version `ver`; `added` of them had no slot before. */
+void region_note_write(struct store *st, uint32_t ext, uint32_t in, uint32_t added, uint64_t ver);
 /* An entry or delta names it no more; `keep`: another one still does. */
 void region_forget_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot, bool keep,
 			bool trim);
@@ -236,11 +238,34 @@ int cache_alloc(struct store *st);
 /* Rule 4: sets the limits for a cache that does not hold all pages. */
 void cache_set_limits(struct store *st);
 void cache_free_memory(struct store *st);
+
+static inline uint32_t *cache_where(const struct store *st, uint32_t ext, uint32_t page)
+{
+	XBD_ASSERT(ext < st->tables->count && page < FMT_EXT_PAGES);
+	return &st->tables->where[(uint64_t)ext * FMT_EXT_PAGES + page];
+}
+
 /* The frame of the page, which may be just being read; NULL = it has none. */
-struct frame *cache_find(const struct store *st, uint32_t ext, uint32_t page);
-struct fmt_table *cache_page(const struct store *st, const struct frame *f);
+static inline struct frame *cache_find(const struct store *st, uint32_t ext, uint32_t page)
+{
+	uint32_t at = *cache_where(st, ext, page);
+
+	return at & FRAME_BIT ? &st->tables->frames[at & ~FRAME_BIT] : NULL;
+}
+
+static inline struct fmt_table *cache_page(const struct store *st, const struct frame *f)
+{
+	return &st->tables->pages[f - st->tables->frames];
+}
+
 /* Where the page's list of deltas begins. */
-uint32_t *cache_deltas(const struct store *st, uint32_t ext, uint32_t page);
+static inline uint32_t *cache_deltas(const struct store *st, uint32_t ext, uint32_t page)
+{
+	struct frame *f = cache_find(st, ext, page);
+
+	return f ? &f->deltas : cache_where(st, ext, page);
+}
+
 /* A frame for a page that has none, without contents yet; NULL = none can be had now. */
 struct frame *cache_add(struct store *st, uint32_t ext, uint32_t page);
 /* The same for a page whose contents are known without the disk. */

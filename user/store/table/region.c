@@ -33,6 +33,16 @@ void region_name_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot
 		claims_name(st, slot & ~SLOT_BAD);
 }
 
+void region_note_write(struct store *st, uint32_t ext, uint32_t in, uint32_t added, uint64_t ver)
+{
+	uint8_t *data = &st->tables->region_data[region_of(ext, in)];
+	uint64_t *highest = &st->tables->region_highest[region_of(ext, in)];
+
+	XBD_ASSERT(*data + added <= 2 * XBD_REGION_BLOCKS);
+	*data += added;
+	*highest = max_u64(*highest, ver);
+}
+
 void region_forget_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot, bool keep,
 			bool trim)
 {

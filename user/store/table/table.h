@@ -8,6 +8,7 @@
  *   disk.c     pages written by checkpoints; pages read when a store is opened
  *   extent.c   table extents: taken by shards that grow, given back by shards that are dropped
  *   keep_change.c changes of kept versions
+ *   run.c      look-ups and writes of consecutive blocks
  *   table.c    entries: what a block is, and its changes
  *   cache.c    the pages that are in memory
  *   delta.c    changes of blocks whose pages are not
@@ -28,6 +29,7 @@
 #include "base/list.h"
 #include "store/table/entry.h"
 
+struct run;
 struct store;
 struct store_op;
 struct shard;
@@ -46,6 +48,9 @@ bool table_exists(const struct store *st, const struct shard *sh, uint32_t block
 bool table_find(const struct store *st, const struct shard *sh, uint32_t block, struct entry *e);
 /* The same where table_find says yes. */
 struct entry table_get(const struct store *st, const struct shard *sh, uint32_t block);
+/* table_find for the first blocks of a run. Returns for how many; 0 = a page must be read. */
+uint32_t table_find_run(const struct store *st, const struct shard *sh, uint32_t block,
+			uint32_t count, struct entry *restrict e);
 
 /* Somebody who waits for a table page. */
 struct table_wait {
@@ -69,6 +74,9 @@ void table_read_ahead(struct store *st, const struct shard *sh, uint32_t block);
  */
 void table_change(struct store *st, struct shard *sh, uint32_t block, uint32_t count,
 		  const struct entry *e, unsigned how);
+/* table_change for each block that the operation has written to the slots of `run`. */
+void table_write_run(struct store *st, struct shard *sh, const struct store_op *op,
+		     const struct run *run, unsigned how);
 /* The block, which is known, is damaged or is not; false = there was no memory to note that. */
 bool table_mark(struct store *st, struct shard *sh, uint32_t block, bool bad);
 /* The view of `cut` gets `e`, and loses all versions between the two. Reserved like a change. */

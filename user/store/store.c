@@ -106,12 +106,20 @@ static void start_waiting(struct store *st)
 	}
 }
 
+static bool has_queued(const struct store *st)
+{
+	return st->changes.first || st->reads.first || st->history.waiting.first ||
+	       !list_is_empty(&st->txns.startable);
+}
+
 static void start_all(struct store *st)
 {
 	bool all_started;
 
 	do {
 		st_deliver(st);
+		if (!has_queued(st) && !st->finished.first)
+			return;
 		view_kick(st);
 		start_waiting(st);
 		all_started = list_is_empty(&st->txns.startable);
@@ -197,7 +205,8 @@ static void kick_history(struct store *st)
 
 	if (h->no_memory)
 		st_fail(st, -ENOMEM, "keeping an overwritten version");
-	history_post_all(st, &h->starved);
+	if (!list_is_empty(&h->starved))
+		history_post_all(st, &h->starved);
 	history_walk_kick(st);
 	history_run(st);
 }
@@ -222,7 +231,8 @@ void store_kick(struct store *st)
 		if (st->phase == PHASE_OPEN) {
 			extents_sweep(st, SWEEP_PAGES);
 			history_run(st);
-			discard_start(st);
+			if (st->discards.nwaiting)
+				discard_start(st);
 		}
 	}
 	if (st->phase == PHASE_CLOSING)

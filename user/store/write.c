@@ -292,7 +292,7 @@ static void log_and_submit(struct store *st, struct txn *t)
 	XBD_ASSERT(!t->runs && !t->logged);
 	log_extents(st, t);
 	table_pin(st, t->sh, t->op, true);
-	t->history = history_count_slots(st, t->sh, t->op);
+	t->history = t->sh->cuts ? history_count_slots(st, t->sh, t->op) : 0;
 	st->history.owed_open += t->history;
 	if (t->history)
 		table_prefetch_history(st, t->sh, t->op->block);

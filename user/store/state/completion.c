@@ -80,7 +80,7 @@ void st_deliver(struct store *st)
 {
 	struct store_op *op;
 
-	if (st->delivering)
+	if ((!st->finished.first && !st->call.ended) || st->delivering)
 		return;
 	st->delivering = true;
 	while ((op = QUEUE_POP(&st->finished)))

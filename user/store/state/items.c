@@ -104,7 +104,7 @@ void history_run(struct store *st)
 	struct history *h = &st->history;
 	struct table_wait *task;
 
-	if (h->running)
+	if (list_is_empty(&h->ready) || h->running)
 		return;
 	h->running = true;
 	while ((task = LIST_FIRST(struct table_wait, &h->ready, node))) {

@@ -14,10 +14,10 @@
 uint32_t table_count_missing(const struct store *st, const struct shard *sh, uint32_t block,
 			     uint32_t count)
 {
-	uint32_t per = fmt_ext_blocks(st->super), n = 0, last = (block + count - 1) / per;
+	uint32_t n = 0, last = fmt_page_of(st->super, block + count - 1) / FMT_EXT_PAGES;
 
 	XBD_ASSERT(count && last < FMT_SHARD_EXTS);
-	for (uint32_t i = block / per; i <= last; i++)
+	for (uint32_t i = fmt_page_of(st->super, block) / FMT_EXT_PAGES; i <= last; i++)
 		n += !sh->page.ext[i];
 	return n;
 }

@@ -133,6 +133,8 @@ void table_pin(struct store *st, const struct shard *sh, const struct store_op *
 	uint32_t last = fmt_page_of(st->super, op->block + op->count - 1);
 	struct table_map *m = &st->tables->map;
 
+	if (st->tables->count == st->super->extents) /* no extent is mapped */
+		return;
 	for (uint32_t i = fmt_page_of(st->super, op->block); i <= last; i++) {
 		uint32_t ext = sh->page.ext[i / FMT_EXT_PAGES] - 1, page = i % FMT_EXT_PAGES;
 		struct map_page *p = map_page(st, ext, page);

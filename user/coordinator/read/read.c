@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/zero.h"
 #include "coordinator/read/answer.h"
 #include "coordinator/read/copy.h"
 #include "coordinator/read/fetch.h"
@@ -121,7 +122,7 @@ static void ask_first(struct co_op *op, uint32_t todo)
 	op->read.tried = op->read.bad = 0;
 	op->read.tries = op->read.timeouts = 0;
 	op->read.request_number = 0;
-	memset(op->read.version, 0, sizeof(op->read.version));
+	zero_bytes(op->read.version, sizeof(op->read.version));
 	list_append(&op->sh->co->reads.list, &op->link);
 	if (op->read.inherited)
 		co_fetch_start(op);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "coordinator/state/operation.h"
 
-#include <string.h>
+#include "base/zero.h"
 
 #define BIT(phase) (1u << OP_##phase)
 
@@ -44,7 +44,7 @@ struct co_op *co_op_get(struct co_shard *sh, struct co_req *req)
 	if (!op)
 		return NULL;
 	ops->used++;
-	memset(op, 0, sizeof(*op));
+	zero_bytes(op, sizeof(*op));
 	op->req = req;
 	op->kind = req->kind;
 	op->sh = sh;

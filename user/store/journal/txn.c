@@ -10,6 +10,7 @@
  */
 #include <stdlib.h>
 
+#include "base/zero.h"
 #include "store/internal.h"
 
 int txn_alloc(struct store *st)
@@ -45,7 +46,10 @@ struct txn *txn_get(struct store *st, struct store_op *op, struct shard *sh)
 	else
 		return NULL;
 	all->busy++;
-	*t = (struct txn){.op = op, .sh = sh, .start_order = ++all->started};
+	zero_bytes(t, sizeof(*t));
+	t->op = op;
+	t->sh = sh;
+	t->start_order = ++all->started;
 	if (!op_is_change(op))
 		return t;
 	all->writers++;
@@ -93,7 +97,9 @@ struct run *run_get(struct store *st, struct txn *t)
 	else
 		return NULL;
 	all->runs_busy++;
-	*r = (struct run){.txn = t, .next = t->runs};
+	zero_bytes(r, sizeof(*r));
+	r->txn = t;
+	r->next = t->runs;
 	t->runs = r;
 	return r;
 }

@@ -26,7 +26,7 @@ uint8_t co_source_candidates(const struct co_op *op, const struct co_overlap *o)
 		return mask;
 	mask &= o->holders;
 	for (uint32_t r = op->block / XBD_REGION_BLOCKS; r <= last; r++)
-		FOR_SLOTS (sh, i)
+		FOR_SLOTS_UNROLLED (sh, i)
 			if (co_dirty_has(&sh->replica[i].dirty, r))
 				mask &= (uint8_t)~bit8(i);
 	return mask;
@@ -54,12 +54,14 @@ static uint64_t least_latency_ns(const struct co_shard *sh, uint8_t slots)
 
 uint8_t co_source_fast(const struct co_shard *sh, uint8_t slots)
 {
-	uint64_t limit_ns = SLOW_RATIO * least_latency_ns(sh, slots) + sh->co->rto_min_ns;
-	uint8_t fast = 0;
+	uint8_t fast = slots;
 
-	FOR_BITS (i, slots)
-		if (latency_ns(path_of(sh, i)) <= limit_ns)
-			fast |= bit8(i);
+	FOR_BITS (i, slots) {
+		uint64_t ns = latency_ns(path_of(sh, i)), margin_ns = sh->co->rto_min_ns;
+
+		if (ns > margin_ns && ns - margin_ns > SLOW_RATIO * least_latency_ns(sh, slots))
+			fast &= (uint8_t)~bit8(i);
+	}
 	return fast ?: slots;
 }
 
@@ -68,14 +70,11 @@ uint8_t co_source_choose(struct co_shard *sh, uint8_t slots)
 	uint8_t best = XBD_SLOT_NONE, start = (uint8_t)(co_random(sh->co) % XBD_REPLICAS_MAX);
 	uint64_t least = UINT64_MAX;
 
-	for (uint8_t k = 0; k < XBD_REPLICAS_MAX; k++) {
-		uint8_t i = (uint8_t)((start + k) % XBD_REPLICAS_MAX);
-		uint64_t cost;
+	FOR_BITS (i, slots & bit_range(0, XBD_REPLICAS_MAX)) {
+		uint64_t cost = latency_ns(path_of(sh, i)) * (path_of(sh, i)->nreads + 1);
 
-		if (!(slots >> i & 1))
-			continue;
-		cost = latency_ns(path_of(sh, i)) * (path_of(sh, i)->nreads + 1);
-		if (cost < least) {
+		/* Of equal ones, the first from `start` on wins. */
+		if (cost < least || (cost == least && best < start && i >= start)) {
 			least = cost;
 			best = i;
 		}
@@ -147,10 +146,8 @@ uint64_t co_source_timeout_ns(const struct co_op *op)
 	uint8_t able = co_slots_counting(sh) & co_slots_usable(sh);
 	uint64_t wait_ns = READ_MAX_NS;
 
-	FOR_SLOTS (sh, i)
-		if (able >> i & 1)
-			wait_ns =
-				min_u64(wait_ns, 2 * co_link_read_ns(sh->co, &sh->replica[i].link));
+	FOR_BITS (i, able)
+		wait_ns = min_u64(wait_ns, 2 * co_link_read_ns(sh->co, &sh->replica[i].link));
 	return max_u64(op->read.backoff_ns, able ? wait_ns : 0);
 }
 

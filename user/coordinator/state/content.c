@@ -46,7 +46,7 @@ void co_content_clear(struct co_shard *sh)
 	c->used = false;
 }
 
-static void set_version(struct co_shard *sh, uint32_t block, uint64_t version)
+static inline void set_version(struct co_shard *sh, uint32_t block, uint64_t version)
 {
 	struct co_content *c = &sh->content;
 	uint32_t region = block / XBD_REGION_BLOCKS;

@@ -31,10 +31,10 @@ void co_send_optional(struct co_shard *sh, uint8_t slots, const struct xbd_send 
 	uint64_t nodes = 0;
 
 	XBD_ASSERT(slots && s->shard == sh->id);
-	FOR_SLOTS (sh, i) {
+	FOR_BITS (i, slots & bit_range(0, XBD_SLOTS)) {
 		uint8_t node = sh->replica[i].node;
 
-		if (!(slots >> i & 1))
+		if (node == XBD_SLOT_NONE)
 			continue;
 		co->n.sends++;
 		if (s->type == XBD_T_WRITE) {

@@ -15,7 +15,7 @@ void co_link_clear(struct co_link *l)
 
 void co_link_note_questions(struct co_shard *sh, uint8_t slots)
 {
-	FOR_SLOTS (sh, i) {
+	FOR_SLOTS_UNROLLED (sh, i) {
 		struct co_link *l = &sh->replica[i].link;
 		struct co_node *n = &sh->co->node[sh->replica[i].node];
 
@@ -82,11 +82,6 @@ void co_link_fail(struct co_shard *sh, uint8_t slot, uint8_t status)
 void co_link_end_failure(struct co_link *l)
 {
 	l->failed_at = 0;
-}
-
-uint64_t co_link_read_ns(const struct co *co, const struct co_link *l)
-{
-	return co->now - l->read_at < READ_MAX_NS ? l->read_ns : 0;
 }
 
 void co_link_restart_path(struct co *co, uint32_t node)

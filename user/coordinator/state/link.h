@@ -20,8 +20,13 @@ void co_link_set_alive(struct co_link *l, bool alive);
 /* The replica reported a disk error, or behaves as if it had one: do not use it for FAILED_NS. */
 void co_link_fail(struct co_shard *sh, uint8_t slot, uint8_t status);
 void co_link_end_failure(struct co_link *l);
+
 /* How long its reads take of late; 0 = there were none. */
-uint64_t co_link_read_ns(const struct co *co, const struct co_link *l);
+static inline uint64_t co_link_read_ns(const struct co *co, const struct co_link *l)
+{
+	return co->now - l->read_at < READ_MAX_NS ? l->read_ns : 0;
+}
+
 /* Learn the round-trip time from an answer. */
 void co_link_measure(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *answer);
 /* The path to the node may be another one from now on. */

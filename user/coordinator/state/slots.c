@@ -35,7 +35,7 @@ uint8_t co_slots_usable(const struct co_shard *sh)
 {
 	uint8_t mask = 0;
 
-	FOR_SLOTS (sh, i) {
+	FOR_SLOTS_UNROLLED (sh, i) {
 		const struct co_replica *r = &sh->replica[i];
 
 		if (i != XBD_SLOT_WITNESS && r->state >= REPLICA_VOTER && r->link.alive &&
@@ -49,15 +49,9 @@ uint8_t co_slots_counting(const struct co_shard *sh)
 {
 	uint8_t mask = 0;
 
-	FOR_SLOTS (sh, i) {
-		const struct co_replica *r = &sh->replica[i];
-
-		if (i != XBD_SLOT_WITNESS && (sh->record.d_mask >> i & 1) &&
-		    (co_is_synced(r) || (co_has_promised(r) && !XBD_RULE(A7_VOTERS))) &&
-		    (uuid_equal(&r->identity.promised.store, &sh->record.member[i]) ||
-		     !XBD_RULE(ACK_UUID)))
+	FOR_SLOTS_UNROLLED (sh, i)
+		if (co_is_counting(sh, i))
 			mask |= bit8(i);
-	}
 	return mask;
 }
 
@@ -65,7 +59,7 @@ uint8_t co_slots_of_members(const struct co_shard *sh)
 {
 	uint8_t mask = 0;
 
-	FOR_SLOTS (sh, i)
+	FOR_SLOTS_UNROLLED (sh, i)
 		if (i != XBD_SLOT_WITNESS && !(sh->members.former >> i & 1))
 			mask |= bit8(i);
 	return mask;
@@ -93,9 +87,8 @@ static bool has_majority(const struct co_shard *sh, const struct xbd_uuid *membe
 		used |= bit8(XBD_SLOT_WITNESS);
 		all++;
 	}
-	for (uint8_t i = 0; i < XBD_SLOTS; i++)
-		if ((used & slots) >> i & 1)
-			here += co_is_member(sh, members, witness, i);
+	FOR_BITS (i, used & slots)
+		here += co_is_member(sh, members, witness, i);
 	return here >= all / 2 + 1;
 }
 
@@ -125,7 +118,7 @@ bool co_has_lease(const struct co_shard *sh, uint64_t since)
 {
 	uint8_t valid = 0;
 
-	FOR_SLOTS (sh, i) {
+	FOR_SLOTS_UNROLLED (sh, i) {
 		const struct co_replica *r = &sh->replica[i];
 
 		if (r->leased_at && r->leased_at + r->grant_ns > since)

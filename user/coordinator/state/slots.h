@@ -60,6 +60,18 @@ static inline bool co_is_synced(const struct co_replica *r)
 	return r->state >= REPLICA_SYNCED_VOTER;
 }
 
+/* Is the slot one of co_slots_counting()? */
+static inline bool co_is_counting(const struct co_shard *sh, uint8_t slot)
+{
+	const struct co_replica *r = &sh->replica[slot];
+
+	return r->node != XBD_SLOT_NONE && slot != XBD_SLOT_WITNESS &&
+	       (sh->record.d_mask >> slot & 1) &&
+	       (co_is_synced(r) || (co_has_promised(r) && !XBD_RULE(A7_VOTERS))) &&
+	       (uuid_equal(&r->identity.promised.store, &sh->record.member[slot]) ||
+		!XBD_RULE(ACK_UUID));
+}
+
 /* The versions of blocks are still being decided. */
 static inline bool co_is_resolving(const struct co_shard *sh)
 {

@@ -389,6 +389,10 @@ struct co {
 	for (uint8_t i = 0; i < XBD_SLOTS; i++)                                                    \
 		if ((sh)->replica[i].node != XBD_SLOT_NONE)
 
+/* FOR_SLOTS for a short body that runs for every request: the loop would cost more than the body.
+ */
+#define FOR_SLOTS_UNROLLED(sh, i) _Pragma("GCC unroll 8") FOR_SLOTS (sh, i)
+
 /* Oldest first. */
 #define FOR_WRITES(sh, op) LIST_FOR_EACH (struct co_op, op, &(sh)->writes.list, link)
 /* The body may end the write. */

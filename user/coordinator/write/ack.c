@@ -55,7 +55,7 @@ static void count_ack(struct co_op *op, uint8_t slot, bool voter)
 		co_relay_paths_note_ack(op, slot);
 		op->write.acked |= bit8(slot);
 	}
-	if (voter && (co_slots_counting(sh) >> slot & 1))
+	if (voter && co_is_counting(sh, slot))
 		op->write.voted |= bit8(slot);
 }
 
@@ -120,9 +120,7 @@ bool co_ack_take_noted(struct co_op *op)
 
 	if (!slots)
 		return false;
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
-		if (!((slots & op->write.sent & ~op->write.lagged) >> i & 1))
-			continue;
+	FOR_BITS (i, slots & op->write.sent & ~op->write.lagged) {
 		co_link_note_answer(&op->sh->replica[i].link);
 		op->sh->co->n.folded += !(op->write.acked >> i & 1);
 		count_ack(op, i, votes >> i & 1);

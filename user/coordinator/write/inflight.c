@@ -28,9 +28,8 @@ static void leave_list(struct co_op *op)
 
 	co_ackagg_close(op);
 	co_inflight_release(op);
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
-		if (missing >> i & 1)
-			co_flow_remove(op, i);
+	FOR_BITS (i, missing)
+		co_flow_remove(op, i);
 	*co_inflight_slot(sh, XBD_VER_SEQ(op->version)) = NULL;
 	list_remove(&op->link);
 	sh->writes.count--;

@@ -61,17 +61,21 @@ void co_space_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hd
 static bool is_short(const struct co_op *op, bool certain)
 {
 	const struct co_shard *sh = op->sh;
-	uint8_t there = co_slots_counting(sh) & co_slots_usable(sh), room = there;
+	uint8_t there, full = 0;
 
-	FOR_SLOTS (sh, i) {
+	FOR_SLOTS_UNROLLED (sh, i) {
 		const struct co_space *s = &sh->replica[i].space;
 		uint64_t used = certain ? 0 : sh->writes.new_bytes - s->counted;
 
 		if (s->at && s->free_bytes < used + co_op_bytes(op) &&
 		    (!certain || s->at >= op->req->start_ns))
-			room &= (uint8_t)~bit8(i);
+			full |= bit8(i);
 	}
-	return count_bits(there) >= fewest_copies(sh) && count_bits(room) < fewest_copies(sh);
+	if (!full)
+		return false;
+	there = co_slots_counting(sh) & co_slots_usable(sh);
+	return count_bits(there) >= fewest_copies(sh) &&
+	       count_bits(there & ~full) < fewest_copies(sh);
 }
 
 static void refuse_write(struct co_op *op)

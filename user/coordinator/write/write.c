@@ -25,19 +25,17 @@ static void choose_replicas(struct co_op *op)
 	uint8_t live = co_slots_usable(sh), all = co_slots_of_members(sh);
 	uint8_t counting = co_slots_counting(sh), votes = counting & live;
 
-	FOR_SLOTS (sh, i) {
+	FOR_BITS (i, live) {
 		bool full = sh->replica[i].flow.inflight_bytes >=
 			    sh->co->cfg.window_bytes + sh->writes.queued_bytes;
 
-		if ((live >> i & 1) && full && count_bits(votes & ~bit8(i)) >= sh->record.w) {
+		if (full && count_bits(votes & ~bit8(i)) >= sh->record.w) {
 			live &= (uint8_t)~bit8(i);
 			votes &= (uint8_t)~bit8(i);
 		}
 	}
 	op->write.sent = live;
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
-		if (!((all & ~live) >> i & 1))
-			continue;
+	FOR_BITS (i, all & ~live) {
 		if (count_bits(votes) >= sh->record.w || !(counting >> i & 1))
 			co_inflight_leave_out(op, i);
 		else /* its vote is needed: it gets the write when it is back */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "core/congestion.h"
 
-#include "base/assert.h"
 #include "base/time.h"
 #include "proto/wire.h"
 
@@ -57,13 +56,6 @@ uint32_t congestion_burst(const struct congestion *c)
 	uint64_t blocks = min_u64(max_u64(c->window / parts / BLOCK, 1), XBD_OP_BLOCKS);
 
 	return (uint32_t)(BLOCK << (63 - __builtin_clzll(blocks)));
-}
-
-uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes, uint32_t extra)
-{
-	if (c->cut_for_delay) /* the link does not idle, and a message more may take long on it */
-		extra = 0;
-	return c->in_flight && c->in_flight + bytes > c->window + extra ? UINT64_MAX : c->send_at;
 }
 
 void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes)
@@ -124,12 +116,6 @@ static void grow(struct congestion *c, uint32_t bytes)
 	step = c->growth / c->window;
 	c->growth %= c->window;
 	c->window += step;
-}
-
-void congestion_forget(struct congestion *c, uint32_t bytes)
-{
-	XBD_ASSERT(c->in_flight >= bytes);
-	c->in_flight -= bytes;
 }
 
 void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes)

@@ -15,6 +15,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/assert.h"
+
 enum congestion_class {
 	CONGESTION_FOREGROUND,
 	CONGESTION_BACKGROUND, /* low delay target: yields to all other traffic */
@@ -50,16 +52,30 @@ void congestion_restart(struct congestion *c);
 
 /* The most that should be sent at once: a power of two of blocks, at most one operation. */
 uint32_t congestion_burst(const struct congestion *c);
+
 /*
  * When `bytes` may be sent; UINT64_MAX = not before an acknowledgment. `extra` bytes may be in
  * flight beyond the window: the part of a message that is acknowledged only with its last burst.
  */
-uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes, uint32_t extra);
+static inline uint64_t congestion_send_at(const struct congestion *c, uint32_t bytes,
+					  uint32_t extra)
+{
+	if (c->cut_for_delay) /* the link does not idle, and a message more may take long on it */
+		extra = 0;
+	return c->in_flight && c->in_flight + bytes > c->window + extra ? UINT64_MAX : c->send_at;
+}
+
 void congestion_sent(struct congestion *c, uint64_t now_ns, uint32_t bytes);
 
 /* Each byte that was sent leaves the flight by one of these two. */
 void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes);
-void congestion_forget(struct congestion *c, uint32_t bytes);
+
+static inline void congestion_forget(struct congestion *c, uint32_t bytes)
+{
+	XBD_ASSERT(c->in_flight >= bytes);
+	c->in_flight -= bytes;
+}
+
 /* Bytes sent at sent_ns are known to be lost. A timeout alone does not prove that. */
 void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns);
 /* An answer took rtt_ns, of which the peer held it for held_ns. Returns its queuing delay. */

@@ -7,18 +7,22 @@
 
 #define PROBE_TRIES 2u
 
-static uint32_t next_burst(const struct co_op *op, const struct congestion *node)
+static inline uint32_t next_burst(const struct co_op *op, const struct congestion *node)
 {
-	uint64_t bytes = min_u64(congestion_burst(node), congestion_burst(&op->sh->co->all_reads));
+	uint32_t blocks = op->read.todo & ~op->read.asked;
+	uint64_t bytes;
 
 	/* A shaper with a small queue drops a long reply whole, and would do so each time. */
 	if (op->read.tries >= PROBE_TRIES)
 		return op->read.asked ? 0 : co_first_blocks(op->read.todo, 1);
-	return co_first_blocks(op->read.todo & ~op->read.asked, (unsigned)bytes / XBD_BLOCK_SIZE);
+	if (co_fits_any_burst(blocks))
+		return blocks;
+	bytes = min_u64(congestion_burst(node), congestion_burst(&op->sh->co->all_reads));
+	return co_first_blocks(blocks, (unsigned)bytes / XBD_BLOCK_SIZE);
 }
 
 /* The window for all nodes is not paced: their round trips differ. */
-static bool may_request(struct co *co, const struct congestion *node, uint32_t bytes)
+static inline bool may_request(struct co *co, const struct congestion *node, uint32_t bytes)
 {
 	uint64_t at = congestion_send_at(node, bytes, 0);
 

@@ -69,6 +69,12 @@ static inline uint32_t co_first_blocks(uint32_t blocks, unsigned count)
 	return blocks & ~rest;
 }
 
+/* congestion_burst() is at least one block. */
+static inline bool co_fits_any_burst(uint32_t blocks)
+{
+	return !(blocks & (blocks - 1));
+}
+
 static inline struct xbd_units co_skip_all_but(uint32_t blocks)
 {
 	struct xbd_units skip = {{UINT64_MAX, UINT64_MAX}};

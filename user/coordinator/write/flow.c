@@ -44,7 +44,7 @@ void co_flow_resume(struct co_op *op)
 			enter_backlog(op, i);
 }
 
-static void leave_queue(struct co_op *op, uint8_t slots)
+static inline void leave_queue(struct co_op *op, uint8_t slots)
 {
 	if (!(op->write.together & slots))
 		return;
@@ -55,7 +55,7 @@ static void leave_queue(struct co_op *op, uint8_t slots)
 	op->sh->writes.queued_bytes -= co_op_bytes(op);
 }
 
-static void stop_waiting(struct co_op *op, uint8_t slot)
+static inline void stop_waiting(struct co_op *op, uint8_t slot)
 {
 	op->write.waiting &= (uint8_t)~bit8(slot);
 	leave_queue(op, bit8(slot));
@@ -107,6 +107,7 @@ static void forget_bursts(struct co_path *p, uint32_t shard)
 void co_flow_remove(struct co_op *op, uint8_t slot)
 {
 	struct co_flow *f = &op->sh->replica[slot].flow;
+	struct co_path *p = co_flow_path(op, slot);
 	uint32_t bytes = co_op_bytes(op);
 
 	XBD_ASSERT(f->inflight_bytes >= bytes);
@@ -114,12 +115,11 @@ void co_flow_remove(struct co_op *op, uint8_t slot)
 	if (op->write.begun >> slot & 1) {
 		XBD_ASSERT(f->wire_bytes >= bytes);
 		f->wire_bytes -= bytes;
-		if (!f->wire_bytes)
-			forget_bursts(co_flow_path(op, slot), op->sh->id);
+		if (!f->wire_bytes && p->bursts)
+			forget_bursts(p, op->sh->id);
 	}
 	op->write.begun &= (uint8_t)~bit8(slot);
-	congestion_forget(&co_flow_path(op, slot)->writes,
-			  op->write.to[slot].flying * XBD_BLOCK_SIZE);
+	congestion_forget(&p->writes, op->write.to[slot].flying * XBD_BLOCK_SIZE);
 	op->write.to[slot].flying = 0;
 	stop_waiting(op, slot);
 	look_now(op->sh->co);
@@ -166,6 +166,8 @@ void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
 {
 	struct co_transfer *t = &op->write.to[slot];
 	struct co_shard *sh = op->sh;
+	struct congestion *c = &co_flow_path(op, slot)->writes;
+	unsigned count = count_bits(blocks);
 	uint64_t now = sh->co->now;
 
 	if (!(op->write.begun >> slot & 1))
@@ -173,12 +175,12 @@ void co_flow_note_sent(struct co_op *op, uint8_t slot, uint32_t blocks)
 	op->write.begun |= bit8(slot);
 	op->write.touched |= bit8(slot);
 	if (blocks)
-		congestion_sent(&co_flow_path(op, slot)->writes, now, co_blocks_bytes(blocks));
+		congestion_sent(c, now, count * XBD_BLOCK_SIZE);
 	t->unsent &= ~blocks;
-	if (t->unsent && congestion_is_strict(&co_flow_path(op, slot)->writes))
+	if (t->unsent && congestion_is_strict(c))
 		follow_with_lease(op, slot, blocks);
 	else
-		t->flying += count_bits(blocks);
+		t->flying += count;
 	t->sent_at = now;
 	if (t->unsent)
 		return;
@@ -196,8 +198,8 @@ void co_flow_note_arrived(struct co_op *op, uint8_t slot, uint32_t end)
 {
 	struct co_transfer *t = &op->write.to[slot];
 	struct co_path *p = co_flow_path(op, slot);
-	uint64_t later = (uint64_t)(co_op_all_blocks(op) & ~t->unsent) >> end;
-	uint8_t left = count_bits(later);
+	uint8_t left =
+		end < XBD_OP_BLOCKS ? count_bits((co_op_all_blocks(op) & ~t->unsent) >> end) : 0;
 
 	if (t->flying <= left)
 		return;

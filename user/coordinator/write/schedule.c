@@ -14,13 +14,15 @@ static void look_again_at(struct co *co, uint64_t at)
 	co->write_queue.look_at = min_u64(co->write_queue.look_at, at);
 }
 
-static uint32_t next_burst(const struct co_op *op, uint8_t slots)
+static uint32_t next_burst(const struct co_op *op, uint8_t slots, uint32_t unsent)
 {
 	uint32_t bytes = UINT32_MAX;
 
+	if (co_fits_any_burst(unsent))
+		return unsent;
 	FOR_BITS (i, slots)
 		bytes = (uint32_t)min_u64(bytes, congestion_burst(&co_flow_path(op, i)->writes));
-	return bytes / XBD_BLOCK_SIZE;
+	return co_first_blocks(unsent, bytes / XBD_BLOCK_SIZE);
 }
 
 /*
@@ -28,9 +30,8 @@ static uint32_t next_burst(const struct co_op *op, uint8_t slots)
  * the bursts of the previous one that have arrived by then, and pacing spreads the rest of it.
  * A strict window applies to every burst instead.
  */
-static bool may_send(const struct co_op *op, uint8_t slot, uint32_t blocks)
+static inline bool may_send(const struct co_op *op, uint8_t slot, uint32_t bytes)
 {
-	uint32_t bytes = co_blocks_bytes(blocks);
 	const struct congestion *c = &co_flow_path(op, slot)->writes;
 	bool begun = op->write.begun >> slot & 1;
 	uint64_t at;
@@ -96,12 +97,12 @@ static bool send_burst_together(struct co_op *op)
 {
 	struct co_op_write *w = &op->write;
 	uint32_t unsent = w->to[__builtin_ctz(w->together)].unsent;
-	uint32_t blocks = co_first_blocks(unsent, next_burst(op, w->together));
+	uint32_t blocks = next_burst(op, w->together, unsent), bytes = co_blocks_bytes(blocks);
 	uint8_t blocked = 0, behind = 0,
 		leave = w->together & (w->resent | (uint8_t)~co_slots_usable(op->sh));
 
 	FOR_BITS (i, w->together) {
-		if (!may_send(op, i, blocks))
+		if (!may_send(op, i, bytes))
 			blocked |= bit8(i);
 		if (!(w->begun >> i & 1) && !list_is_empty(&co_flow_path(op, i)->backlog))
 			behind |= bit8(i);
@@ -147,14 +148,15 @@ static void send_backlog(struct co_path *p, bool any)
 
 	while ((t = LIST_FIRST(struct co_transfer, &p->backlog, link))) {
 		struct co_op *op = op_of(t);
-		uint32_t blocks = co_first_blocks(t->unsent, next_burst(op, bit8(t->slot)));
+		uint32_t blocks = next_burst(op, bit8(t->slot), t->unsent);
 		bool begun = op->write.begun >> t->slot & 1;
 
 		if (!(co_slots_usable(op->sh) >> t->slot & 1)) {
 			list_remove(&t->link); /* until co_flow_resume() */
 			continue;
 		}
-		if (!(begun || any || p->backlog_turn) || !may_send(op, t->slot, blocks))
+		if (!(begun || any || p->backlog_turn) ||
+		    !may_send(op, t->slot, co_blocks_bytes(blocks)))
 			return;
 		p->backlog_turn &= begun;
 		if (!begun && op->write.touched >> t->slot & 1)

@@ -303,8 +303,10 @@ static void check_shard(const struct co_shard *sh)
 /* When it has something to do besides renewing its leases. */
 static uint64_t find_deadline(const struct co_shard *sh)
 {
-	uint64_t at = min_u64(co_recovery_deadline(sh), co_scan_deadline(sh));
+	uint64_t at = co_scan_deadline(sh);
 
+	if (!co_recovery_is_idle(sh))
+		at = min_u64(at, co_recovery_deadline(sh));
 	at = min_u64(at, min_u64(co_trim_deadline(sh), co_history_deadline(sh)));
 	return min_u64(at, min_u64(co_write_deadline(sh), co_resync_deadline(sh)));
 }
@@ -313,8 +315,10 @@ static void tick_shard(struct co_shard *sh)
 {
 	if (sh->phase == CO_DEAD)
 		return;
-	co_recovery_tick(sh);
-	co_scan_tick(sh);
+	if (!co_recovery_is_idle(sh))
+		co_recovery_tick(sh);
+	if (co_scan_deadline(sh) <= sh->co->now)
+		co_scan_tick(sh);
 	if (co_lease_tick(sh))
 		co_epoch_begin(sh);
 	co_trim_tick(sh);
@@ -359,7 +363,7 @@ void co_tick(struct co *co, uint64_t now_ns)
 {
 	XBD_ASSERT(now_ns >= co->now);
 	co->now = now_ns;
-	if (!co->fenced)
+	if (!co->fenced && (co->standby.on || co->standby.taking))
 		co_watch_tick(co);
 	if (!co->fenced && !co_watches(co)) {
 		co_handover_tick(co);
@@ -380,6 +384,16 @@ void co_tick(struct co *co, uint64_t now_ns)
 	co_deliver_outcomes(co);
 }
 
+/* Of opening, takeover, handover and snapshots, which are rarely in progress. */
+static uint64_t find_rare_deadline(const struct co *co)
+{
+	if (list_is_empty(&co->turns.waiting) && !co->standby.taking && !co->asked.until &&
+	    !co->taking.take)
+		return UINT64_MAX;
+	return min_u64(min_u64(co_turn_deadline(co), co_watch_deadline(co)),
+		       min_u64(co_handover_deadline(co), co_take_deadline(co)));
+}
+
 uint64_t co_deadline(const struct co *co)
 {
 	uint64_t at;
@@ -392,10 +406,9 @@ uint64_t co_deadline(const struct co *co)
 		return co_watch_deadline(co);
 	if (co->base.is_due)
 		return 0;
-	at = min_u64(co_read_deadline(co), min_u64(co_lease_deadline(co), co_turn_deadline(co)));
-	at = min_u64(at, min_u64(co_watch_deadline(co), co_handover_deadline(co)));
+	at = min_u64(co_read_deadline(co), min_u64(co_lease_deadline(co), find_rare_deadline(co)));
 	at = min_u64(at, min_u64(co->write_queue.look_at, co->read_queue.look_at));
-	at = min_u64(at, min_u64(co_resync_start_deadline(co), co_take_deadline(co)));
+	at = min_u64(at, co_resync_start_deadline(co));
 	LIST_FOR_EACH (struct co_shard, sh, &co->awake, awake)
 		at = min_u64(at, sh->due_at ? sh->due_at : find_deadline(sh));
 	return at;

@@ -424,11 +424,6 @@ void co_read_serve_queue(struct co *co)
 	}
 }
 
-uint64_t co_read_deadline(const struct co *co)
-{
-	return list_is_empty(&co->reads.list) ? UINT64_MAX : co->reads.timers_at;
-}
-
 void co_read_use_base(struct co *co)
 {
 	int res = 0;

@@ -31,6 +31,10 @@ void co_read_forget_base(struct co *co);
 void co_read_tick(struct co *co);
 /* Reads that waited for a congestion window go on. */
 void co_read_serve_queue(struct co *co);
-uint64_t co_read_deadline(const struct co *co);
+
+static inline uint64_t co_read_deadline(const struct co *co)
+{
+	return list_is_empty(&co->reads.list) ? UINT64_MAX : co->reads.timers_at;
+}
 
 #endif

@@ -240,6 +240,17 @@ static void check_progress(struct co_shard *sh)
 	}
 }
 
+bool co_recovery_is_idle(const struct co_shard *sh)
+{
+	if (sh->phase != CO_SERVING || sh->recovery.retry_at ||
+	    sh->co->now < sh->recovery.not_before)
+		return false;
+	FOR_SLOTS_UNROLLED (sh, i)
+		if (!co_control_is_done(sh, i))
+			return false;
+	return true;
+}
+
 void co_recovery_tick(struct co_shard *sh)
 {
 	if (co_turn_is_awaited(sh) || sh->co->now < sh->recovery.not_before)

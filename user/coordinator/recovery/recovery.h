@@ -20,5 +20,7 @@
 void co_recovery_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
 void co_recovery_tick(struct co_shard *sh);
 uint64_t co_recovery_deadline(const struct co_shard *sh);
+/* The shard serves, the tick would do nothing, and there is no deadline. */
+bool co_recovery_is_idle(const struct co_shard *sh);
 
 #endif

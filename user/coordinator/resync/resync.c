@@ -388,19 +388,15 @@ void co_resync_start_runs(struct co *co)
 			start_runs(sh);
 }
 
-uint64_t co_resync_start_deadline(const struct co *co)
-{
-	return list_is_empty(&co->runs.waiting) ? UINT64_MAX : co->runs.start_at;
-}
-
 static bool has_work_left(const struct co_shard *sh)
 {
 	uint32_t cursor = 0;
 	uint8_t slot;
 
-	if (sh->phase == CO_SERVING && co_damaged_next(sh, &slot, &cursor) != UINT32_MAX)
+	if (sh->co->ndamaged && sh->phase == CO_SERVING &&
+	    co_damaged_next(sh, &slot, &cursor) != UINT32_MAX)
 		return true;
-	FOR_SLOTS (sh, i)
+	FOR_SLOTS_UNROLLED (sh, i)
 		if (sh->replica[i].dirty.count && (co_slots_usable(sh) >> i & 1))
 			return true;
 	return false;

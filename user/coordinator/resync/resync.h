@@ -31,6 +31,10 @@ void co_resync_tick(struct co_shard *sh);
 uint64_t co_resync_deadline(const struct co_shard *sh);
 /* For all shards, since they share the windows: starts the runs for which there is room. */
 void co_resync_start_runs(struct co *co);
-uint64_t co_resync_start_deadline(const struct co *co);
+
+static inline uint64_t co_resync_start_deadline(const struct co *co)
+{
+	return list_is_empty(&co->runs.waiting) ? UINT64_MAX : co->runs.start_at;
+}
 
 #endif

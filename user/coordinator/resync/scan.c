@@ -114,19 +114,21 @@ void co_scan_tick(struct co_shard *sh)
 		}
 }
 
+static uint64_t due_at(const struct co_scan *sc)
+{
+	return sc->needed && !sc->done ? sc->at : UINT64_MAX;
+}
+
 uint64_t co_scan_deadline(const struct co_shard *sh)
 {
 	uint64_t at = UINT64_MAX;
 
 	if (sh->phase == CO_OPENING || sh->phase == CO_DEAD)
 		return at;
-	FOR_SLOTS (sh, i)
-		for (unsigned w = 0; w < 2; w++) {
-			const struct co_scan *sc = &sh->replica[i].scan[w];
-
-			if (sc->needed && !sc->done)
-				at = min_u64(at, sc->at);
-		}
+	FOR_SLOTS_UNROLLED (sh, i) {
+		at = min_u64(at, due_at(&sh->replica[i].scan[0]));
+		at = min_u64(at, due_at(&sh->replica[i].scan[1]));
+	}
 	return at;
 }
 

@@ -63,12 +63,6 @@ void co_handover_receive(struct co *co, const struct xbd_msg *m)
 	a->able = able;
 }
 
-void co_handover_tick(struct co *co)
-{
-	if (co->now >= co->asked.until)
-		co->asked.until = 0;
-}
-
 uint64_t co_handover_deadline(const struct co *co)
 {
 	if (!co->asked.until)

@@ -7,7 +7,13 @@
 
 /* WANTED, in the epoch of the first shard. */
 void co_handover_receive(struct co *co, const struct xbd_msg *m);
-void co_handover_tick(struct co *co);
+
+static inline void co_handover_tick(struct co *co)
+{
+	if (co->now >= co->asked.until)
+		co->asked.until = 0;
+}
+
 uint64_t co_handover_deadline(const struct co *co);
 
 #endif

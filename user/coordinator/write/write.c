@@ -216,11 +216,6 @@ static void check_timers(struct co_op *op, uint64_t *next)
 		*next = min_u64(*next, op->write.leave_out_at);
 }
 
-bool co_write_is_under_pressure(const struct co *co)
-{
-	return co->operations.used > co->cfg.ops_max - co->cfg.ops_max / 8;
-}
-
 /* Under pressure the oldest complete writes do not wait for slow replicas any more. */
 static void relieve_pressure(struct co_shard *sh)
 {
@@ -277,9 +272,4 @@ void co_write_tick(struct co_shard *sh)
 		next = max_u64(next, co->now + co->rto_min_ns);
 	co_ack_complete_held(sh);
 	w->timers_at = min_u64(w->timers_at, next); /* space for what waits may have come up */
-}
-
-uint64_t co_write_deadline(const struct co_shard *sh)
-{
-	return sh->phase == CO_SERVING ? sh->writes.timers_at : UINT64_MAX;
 }

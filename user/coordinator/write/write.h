@@ -33,8 +33,16 @@ void co_write_use_replica(struct co_shard *sh, uint8_t slot);
 uint8_t co_write_send_also(struct co_shard *sh, uint64_t version, uint8_t slots);
 
 /* Few operations are free: a tick of any shard may free some. */
-bool co_write_is_under_pressure(const struct co *co);
+static inline bool co_write_is_under_pressure(const struct co *co)
+{
+	return co->operations.used > co->cfg.ops_max - co->cfg.ops_max / 8;
+}
+
 void co_write_tick(struct co_shard *sh);
-uint64_t co_write_deadline(const struct co_shard *sh);
+
+static inline uint64_t co_write_deadline(const struct co_shard *sh)
+{
+	return sh->phase == CO_SERVING ? sh->writes.timers_at : UINT64_MAX;
+}
 
 #endif

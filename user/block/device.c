@@ -222,8 +222,10 @@ void blk_run(struct blk *b)
 			wake_waiters(b);
 		}
 	}
-	blk_limit_run(b);
-	blk_merge_run(b);
+	if (!list_is_empty(&b->limiter.delayed))
+		blk_limit_run(b);
+	if (!list_is_empty(&b->run))
+		blk_merge_run(b);
 	if (b->pool.refused && b->retry_at == UINT64_MAX)
 		b->retry_at = now_ns + RETRY_NS;
 	if (b->pool.touched_bytes && b->trim_at == UINT64_MAX)

@@ -134,12 +134,21 @@ bool ledger_is_idle(const struct ledger *l)
 	return l->load == LOAD_DONE && !l->nqueued && !l->needs_sweep && !l->cuts_changed;
 }
 
+/* The volume has no base, and its book has not changed. */
+static bool is_base_idle(const struct ledger *l)
+{
+	const struct live_base *b = &l->live;
+
+	return !b->block && b->generation == l->generation && !b->retry_at && !b->rollback;
+}
+
 bool ledger_tick(struct ledger *l, uint64_t now_ns)
 {
 	l->is_due = l->has_called = false;
 	l->now = now_ns;
 	if (ledger_is_idle(l)) {
-		ledger_follow_base(l);
+		if (!is_base_idle(l))
+			ledger_follow_base(l);
 		return l->has_called;
 	}
 	if (l->load != LOAD_DONE)

@@ -32,7 +32,8 @@ static int run_turn(struct xbd_volume *v, bool may_sleep)
 		v->resized(v->resize_arg, v->channel.size);
 	/* Callbacks may submit new requests. */
 	n = lib_requests_complete(v);
-	volume_step(&v->vol);
+	if (n || v->channel.size != size || v->vol.has_input)
+		volume_step(&v->vol);
 	/* Send what all of these have for the nodes. */
 	deadline = volume_send(&v->vol);
 	if (deadline == UINT64_MAX)

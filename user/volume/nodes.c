@@ -121,15 +121,18 @@ void volume_report_node(void *ctx, const struct volume_node *n)
 
 uint64_t volume_ask_nodes(struct volume *vol)
 {
-	struct xbd_send s = {.type = XBD_T_INFO, .sender = XBD_SLOT_NONE};
-	uint64_t now = volume_now(vol), stamp;
+	uint64_t now = volume_now(vol), at = node_address_deadline(&vol->addresses), stamp;
 	uint32_t peer;
 	bool in_vain;
 
+	if (now < at)
+		return at;
 	while (node_address_next_question(&vol->addresses, now, &peer, &stamp, &in_vain)) {
+		const struct xbd_send s = {
+			.type = XBD_T_INFO, .sender = XBD_SLOT_NONE, .stamp = stamp};
+
 		if (in_vain)
 			net_peer_forget_neighbour(vol->net, peer);
-		s.stamp = stamp;
 		net_send(vol->net, &peer, 1, &s);
 	}
 	return node_address_deadline(&vol->addresses);

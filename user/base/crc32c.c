@@ -50,11 +50,11 @@ FUSED static inline uint64_t copy_words(uint64_t crc, uint8_t *to, const uint8_t
 
 		memcpy(&word, from + at, 8);
 		crc = _mm_crc32_u64(crc, word);
+		if (len < 32)
+			memcpy(to + at, &word, 8);
 	}
 	if (len == 32)
 		_mm256_storeu_si256((__m256i_u *)to, _mm256_loadu_si256((const __m256i_u *)from));
-	else
-		memcpy(to, from, len);
 	return crc;
 }
 
@@ -94,7 +94,7 @@ uint32_t crc32c_copy_block(uint32_t shard, uint32_t block, uint64_t ver, uint8_t
 		return copy_fused((uint64_t)block << 32 | shard, ver, to, thirds) ?: 1;
 #endif
 	memcpy(to, thirds[0], XBD_FRAG_THIRD);
-	memcpy(to + XBD_FRAG_THIRD, thirds[1], XBD_FRAG_THIRD);
-	memcpy(to + LAST_AT, thirds[2], XBD_FRAG_THIRD);
+	memcpy(to + XBD_FRAG_THIRD, thirds[1], LAST_AT - XBD_FRAG_THIRD);
+	memmove(to + LAST_AT, thirds[2], XBD_FRAG_THIRD);
 	return crc32c_block(shard, block, ver, to);
 }

@@ -18,7 +18,8 @@ uint32_t crc32c_seed(uint32_t shard, uint32_t block, uint64_t ver);
 /* crc32c(crc32c_seed(...), data, XBD_BLOCK_SIZE). Never 0: 0 is stored as 1 (0 means "zeroes"). */
 uint32_t crc32c_block(uint32_t shard, uint32_t block, uint64_t ver, const void *data);
 
-/* Copies a block from its fragments of XBD_FRAG_THIRD bytes, and returns its crc32c_block(). */
+/* Copies a block from its fragments of XBD_FRAG_THIRD bytes, and returns its crc32c_block(). The
+ * last one may already be in its place. */
 uint32_t crc32c_copy_block(uint32_t shard, uint32_t block, uint64_t ver, uint8_t *to,
 			   const uint8_t *const thirds[3]);
 

@@ -139,21 +139,27 @@ void run_copy(uint8_t *block, const struct xbd_msg *m, const struct run_piece *p
 	}
 }
 
-/* False = the piece is not a whole block whose thirds each lie in one buffer. */
-static bool find_thirds(const struct xbd_msg *m, const struct run_piece *p, const uint8_t *third[3])
+static bool find_thirds(const struct xbd_packet *packet, const uint8_t *third[3])
 {
-	if (p->count == 3) {
-		const struct xbd_packet *packet = &m->run[p->first];
+	for (unsigned i = 0; i < 3; i++)
+		third[i] = packet[i].bytes + HEADER;
+	return !packet[0].rest && !packet[1].rest && !packet[2].rest;
+}
 
-		for (unsigned i = 0; i < 3; i++)
-			third[i] = packet[i].bytes + HEADER;
-		return !packet[0].rest && !packet[1].rest && !packet[2].rest;
-	}
-	if (m->h.len != XBD_BLOCK_SIZE || (p->first ? m->run[p->first].rest : m->rest))
+/* A block in one packet. If its last third spans two buffers, that is joined in `block`. */
+static bool cut_in_thirds(const struct xbd_msg *m, uint8_t *block, const uint8_t *third[3])
+{
+	const uint32_t last = XBD_BLOCK_SIZE - XBD_FRAG_THIRD;
+
+	third[0] = m->body;
+	third[1] = m->body + XBD_FRAG_THIRD;
+	third[2] = (m->rest ? block : m->body) + last;
+	if (!m->rest)
+		return true;
+	if (m->first < 2 * XBD_FRAG_THIRD)
 		return false;
-	third[0] = p->first ? m->run[p->first].bytes + HEADER : m->body;
-	third[1] = third[0] + XBD_FRAG_THIRD;
-	third[2] = third[0] + XBD_BLOCK_SIZE - XBD_FRAG_THIRD;
+	memcpy(block + last, m->body + last, m->first - last);
+	memcpy(block + m->first, m->rest, XBD_BLOCK_SIZE - m->first);
 	return true;
 }
 
@@ -161,8 +167,14 @@ bool run_copy_last(uint8_t *block, const struct xbd_msg *m, const struct run_pie
 {
 	uint32_t number = m->h.block + p->at.block;
 	const uint8_t *third[3];
+	bool in_thirds = p->count == 3 && find_thirds(&m->run[p->first], third);
 
-	if (find_thirds(m, p, third))
+	if (m->h.len == XBD_BLOCK_SIZE) {
+		struct xbd_msg one = run_fragment(m, p->first);
+
+		in_thirds = cut_in_thirds(&one, block, third);
+	}
+	if (in_thirds)
 		return crc32c_copy_block(m->h.shard, number, ver, block, third) == p->crc;
 	run_copy(block, m, p);
 	return crc32c_block(m->h.shard, number, ver, block) == p->crc;

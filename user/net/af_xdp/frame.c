@@ -74,12 +74,13 @@ unsigned frame_parse(struct xbd_packet *frames, unsigned count, unsigned ifindex
 }
 
 /* Sum of 16-bit words as they lie in memory, not folded. */
-static uint64_t add_words(uint64_t acc, const void *data, uint32_t len)
+static inline uint64_t add_words(uint64_t acc, const void *data, uint32_t len)
 {
 	const uint8_t *p = data;
 	uint32_t w;
 	uint16_t h = 0;
 
+#pragma GCC unroll 5
 	for (; len >= 4; len -= 4, p += 4) {
 		memcpy(&w, p, 4);
 		acc += w;

@@ -65,6 +65,7 @@ static int make_umem(struct xskq *q, bool zerocopy)
 	if (p == MAP_FAILED)
 		return -errno;
 	q->area = p;
+	(void)madvise(p, q->area_bytes, MADV_HUGEPAGE); /* otherwise each packet is a TLB miss */
 	return xsk_umem__create(&q->umem, q->area, q->area_bytes, &q->fill, &q->comp, &cfg);
 }
 

@@ -232,6 +232,17 @@ static void the_full_link_of_a_busy_host_starts_the_relay(void **state)
 	assert_true(starts_the_relay(*state, d));
 }
 
+/* One of many volumes gains little by relaying alone, so it would lose a trial. */
+static void a_long_queue_on_a_busy_host_needs_no_trial(void **state)
+{
+	struct world *w = *state;
+	struct delay d = {.queue_ms = 8, .pong_ms = 8, .wait_percent = 90};
+
+	d.flushed_backlog = 24 * BLOCK;
+	assert_true(starts_the_relay(w, d));
+	assert_in_range(world_counters(w)->relayed, 140, 200);
+}
+
 static void a_remote_bottleneck_starts_the_relay(void **state)
 {
 	struct delay d = {.queue_ms = 2, .pong_ms = 2, .run_percent = 30};
@@ -409,6 +420,7 @@ int main(void)
 		T(a_busy_host_does_not_start_the_relay),
 		T(busy_nodes_do_not_start_the_relay),
 		T(the_full_link_of_a_busy_host_starts_the_relay),
+		T(a_long_queue_on_a_busy_host_needs_no_trial),
 		T(a_remote_bottleneck_starts_the_relay),
 		T(a_remote_bottleneck_starts_the_relay_of_a_polling_host),
 		T(the_setting_overrides_the_load),

@@ -52,7 +52,8 @@ struct co_relay_switch {
 	uint8_t node;			/* ... on the path to this node, among others */
 	uint64_t unchecked;		/* bytes written into it since co_note_flushed() looked */
 	uint32_t samples, short_queues; /* of the period in which a rate is measured */
-	uint64_t peak_backlog;		/* right after a flush */
+	uint64_t last_rate;		/* bytes per ms in the last period of direct writes */
+	uint64_t own_until;		/* queues count as those of this host's link */
 	uint64_t period_at, period_bytes;
 	uint64_t direct_rate;	       /* bytes per ms that a trial has to beat; 0 = no trial */
 	uint64_t trial_at;	       /* the trial ends, or the next may start */

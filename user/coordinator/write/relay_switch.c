@@ -16,6 +16,7 @@
 #define BACKOFF_NS     (200 * NS_MS)
 #define LONGEST_NS     (16000 * NS_MS) /* until the slower mode is measured again */
 #define CHECK_NS       (10 * NS_MS)    /* between probes, and between readings of CPU time */
+#define OWN_NS	       (20 * NS_MS)
 #define PROBE_LOST_NS  (1000 * NS_MS)
 #define PROMPT_MAX     4u
 #define SCORE_TRIAL    16
@@ -29,7 +30,7 @@ static bool has_backlog(const struct co_shard *sh, uint8_t slots)
 	FOR_BITS (i, slots)
 		in_flight += co->path[sh->replica[i].node].writes.in_flight;
 	if (co->effects.backlog) /* a system call */
-		bytes = in_flight > BACKLOG_LEAST ? co->effects.backlog(co->ctx) : 0;
+		bytes = in_flight >= BACKLOG_LEAST ? co->effects.backlog(co->ctx) : 0;
 	/* One of many volumes has only its share of the queue: a sample's worth of its writes. */
 	return bytes >= min_u64(max_u64(co->relay.mode.sent, BACKLOG_LEAST), BACKLOG_BYTES);
 }
@@ -78,7 +79,12 @@ void co_note_flushed(struct co *co)
 	if (s->unchecked < BACKLOG_LEAST)
 		return;
 	s->unchecked = 0;
-	s->peak_backlog = max_u64(s->peak_backlog, co->effects.backlog(co->ctx));
+	/* About a millisecond of copies waits for the link, however busy the CPUs are. */
+	if (s->last_rate &&
+	    co->effects.backlog(co->ctx) >= max_u64(2 * s->last_rate, BACKLOG_LEAST)) {
+		s->own_until = co->now + OWN_NS + 2 * co->path[s->node].writes.queue_ns;
+		return;
+	}
 	if (co->now < p->sent_at + (p->pending ? PROBE_LOST_NS : CHECK_NS))
 		return;
 	if (p->pending)
@@ -119,7 +125,6 @@ static void start_period(struct co *co)
 	s->period_at = co->now;
 	s->period_bytes = co->n.write_bytes;
 	s->samples = s->short_queues = 0;
-	s->peak_backlog = 0;
 }
 
 static void end_period(struct co *co)
@@ -128,11 +133,9 @@ static void end_period(struct co *co)
 	uint64_t rate = (co->n.write_bytes - s->period_bytes) * NS_MS / (co->now - s->period_at);
 
 	if (!s->direct_rate) {
-		/* About a millisecond of copies waited for the link, however busy the CPUs are. */
-		bool own_link = s->peak_backlog >= max_u64(2 * rate, BACKLOG_BYTES);
-
+		s->last_rate = rate;
 		if (4 * s->short_queues >= 3 * s->samples &&
-		    (own_link || s->score >= SCORE_TRIAL) && co->now >= s->trial_at) {
+		    (co->now < s->own_until || s->score >= SCORE_TRIAL) && co->now >= s->trial_at) {
 			s->direct_rate = rate;
 			s->trial_at = co->now + max_u64(s->trial_ns, HOLD_NS);
 			s->backoff_ns = min_u64(max_u64(8 * s->backoff_ns, BACKOFF_NS), LONGEST_NS);
@@ -180,7 +183,9 @@ static void take_sample(const struct co_shard *sh, uint8_t slots)
 {
 	struct co_relay_switch *s = &sh->co->relay.mode;
 	uint64_t queue_ns = common_queue_ns(sh, slots);
-	uint64_t link_ns = discount_own_cpu(sh->co, s->probe.prompt ? 0 : queue_ns);
+	uint64_t link_ns = sh->co->now < s->own_until
+				   ? queue_ns
+				   : discount_own_cpu(sh->co, s->probe.prompt ? 0 : queue_ns);
 
 	s->has_queue = queue_ns >= SHORT_QUEUE_NS;
 	s->node = sh->replica[__builtin_ctz(slots)].node;

@@ -3,6 +3,7 @@
  * Answers PINGs for a daemon that hangs: the frame is sent back to its sender, with the time since
  * the daemon last turned its event loop. A daemon that runs gets the PING and answers it by itself,
  * since some drivers drop what XDP sends. If the daemon has ended, the kernel answers by ICMP.
+ * A PING that measures the path is answered here too, so that a busy daemon does not delay it.
  */
 #ifndef XBD_KERN_PONG_H
 #define XBD_KERN_PONG_H
@@ -91,18 +92,20 @@ static __always_inline int answer_ping(struct xdp_md *ctx, struct xbd_frame *f, 
 	const struct xbd_key_entry *e = find_key(r->number, h->key);
 	struct xbd_alive *a = bpf_map_lookup_elem(&alive, &r->number);
 	const struct xbd_flow *flow;
+	bool runs;
 
 	if (!a || !e)
 		return XBD_V_STEERED;
 	turned = *(volatile __u64 *)&a->turned_ns;
-	if (now < turned + XBD_HUNG_NS || !is_process_alive(r))
+	runs = now < turned + XBD_HUNG_NS;
+	if ((runs && h->count != XBD_PING_AT_ONCE) || !is_process_alive(r))
 		return XBD_V_STEERED;
 	flow = r->store->gated ? find_flow(r, f) : NULL;
 	if (flow && !flow->routed) /* XDP sends only by the interface that it is on */
 		return XBD_V_STEERED;
 	if (!may_answer(a, now))
-		return XBD_V_PING_LIMIT;
-	xbd_pong(h, now - turned, &e->key);
+		return runs ? XBD_V_STEERED : XBD_V_PING_LIMIT;
+	xbd_pong(h, now > turned ? now - turned : 0, &e->key);
 	return send_back(ctx, f, h, flow);
 }
 

@@ -7,6 +7,8 @@
 
 /* A daemon turns its loop ten times a second. One that has not for that long hangs. */
 #define XBD_HUNG_NS 300000000ull
+/* `count` of a PING without a body: XDP replies, also while the daemon runs. */
+#define XBD_PING_AT_ONCE 1u
 
 /*
  * Turn a PING without a body that was checked into its PONG, signed with the key that it was signed

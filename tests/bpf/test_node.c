@@ -381,6 +381,22 @@ static void a_daemon_that_runs_answers_itself(void **state)
 	expect(XBD_V_PONG);
 }
 
+static void a_ping_that_measures_the_path_does_not_wait_for_the_daemon(void **state)
+{
+	struct vector v = *seed("the question whether a daemon runs");
+	struct xbd_keyring kr;
+	struct xbd_hdr h;
+
+	reset();
+	vector_keyring(&kr);
+	memcpy(&h, v.bytes, sizeof(h));
+	h.count = XBD_PING_AT_ONCE;
+	h.tag = xbd_siphash56(&kr.key[h.key], (const __u64 *)&h);
+	wrap(&frame, WRAP_IP4, &h, sizeof(h));
+	node_set_turned(boottime());
+	expect(XBD_V_PONG);
+}
+
 /* Its program may stay in a dispatcher: the kernel answers then, that the port is unreachable. */
 static void nobody_answers_for_a_daemon_that_is_dead(void **state)
 {
@@ -427,6 +443,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(strangers_may_ask_for_keys_once_a_millisecond),
 		cmocka_unit_test(a_ping_is_answered_with_the_time_since_the_daemon_ran),
 		cmocka_unit_test(headers_outside_of_the_linear_part_are_read),
+		cmocka_unit_test(a_ping_that_measures_the_path_does_not_wait_for_the_daemon),
 		cmocka_unit_test(a_daemon_that_runs_answers_itself),
 		cmocka_unit_test(nobody_answers_for_a_daemon_that_is_dead),
 		cmocka_unit_test(a_flood_of_pings_is_not_answered),

@@ -272,6 +272,8 @@ uint32_t net_find_copy_target(struct net *n, uint32_t owner, const struct xbd_co
 
 /* Ask the host of a peer whether its daemon runs: net_ops.host_alive gets the answer. */
 void net_ping(struct net *n, uint32_t peer);
+/* As net_ping(), but XDP replies where it can. Some drivers drop such a reply. */
+void net_ping_path(struct net *n, uint32_t peer);
 
 /* XDP drops packets of a shard that are from older epochs. Never lowers; no-op without XDP. */
 void net_raise_fence(struct net *n, uint32_t shard, uint32_t epoch);

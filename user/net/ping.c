@@ -5,6 +5,7 @@
 #include "net/pmtu.h"
 #include "net/send.h"
 #include "net/signing.h"
+#include "proto/pong.h"
 
 static void on_port_unreachable(void *ctx, const struct peer_key *to)
 {
@@ -26,15 +27,25 @@ void ping_open(struct net *n)
 	(void)port_unreachable_open(&n->port_unreachable, n->l, &cfg);
 }
 
-void net_ping(struct net *n, uint32_t peer)
+static void send_ping(struct net *n, uint32_t peer, uint16_t count)
 {
-	struct xbd_send s = {.type = XBD_T_PING, .sender = XBD_SLOT_NONE};
+	struct xbd_send s = {.type = XBD_T_PING, .sender = XBD_SLOT_NONE, .count = count};
 
 	if (peer >= PEERS_MAX || !n->peers.peer[peer].used)
 		return;
 	s.stamp = n->peers.peer[peer].pinged = loop_now(n->l) & XBD_STAMP_MASK;
 	send_message(n, &peer, 1, &s);
 	probe_note_sent(n, peer, s.type);
+}
+
+void net_ping(struct net *n, uint32_t peer)
+{
+	send_ping(n, peer, 0);
+}
+
+void net_ping_path(struct net *n, uint32_t peer)
+{
+	send_ping(n, peer, XBD_PING_AT_ONCE);
 }
 
 /* The answer says that the event loop runs. It is as long as the PING, so that the sender learns

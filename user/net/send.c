@@ -14,14 +14,15 @@
 /* What is to be sent: type, flags << 8, shard << 16, block << 32; version; body and its length. */
 XBD_PROBE_DEFINE(net_send);
 
-/* Probes of a length go the way that data does. An export's retransmissions take the socket. */
+/* Probes of length and delay go the way that data does. An export retransmits by its socket. */
 static bool suits_xdp(const struct net *n, const struct xbd_send *s)
 {
 	bool is_long = s->crc || (s->type == XBD_T_PONG && s->body_len);
 
 	if (n->side == XBD_SIDE_CLIENT)
 		return n->data_by_xdp && !n->info.offload_why[OFFLOAD_AF_XDP_OUT][0] &&
-		       (s->type == XBD_T_WRITE || s->type == XBD_T_READ) &&
+		       (s->type == XBD_T_WRITE || s->type == XBD_T_READ ||
+			(s->type == XBD_T_PING && s->count)) &&
 		       !(s->flags & XBD_F_RETRY);
 	return (is_long ? n->data_by_xdp : n->uses_xdp) &&
 	       !n->info.offload_why[OFFLOAD_AF_XDP_BACK][0];

@@ -55,7 +55,7 @@ static uint64_t probe_path(void *ctx, uint32_t node)
 {
 	struct volume *vol = ctx;
 
-	net_ping(vol->net, vol->peer[node]);
+	net_ping_path(vol->net, vol->peer[node]);
 	net_flush(vol->net);
 	return loop_clock();
 }

@@ -80,6 +80,8 @@ static int one_call(struct io_disk *d, const struct disk_op *op, struct iovec *i
 			       ? -errno
 			       : 0;
 	default:
+		if (n == 1)
+			return transfer_op(d, op);
 		do
 			res = op->kind == DISK_READ ? preadv(d->fd, iov, (int)n, at)
 						    : pwritev(d->fd, iov, (int)n, at);

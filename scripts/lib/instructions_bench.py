@@ -2,7 +2,7 @@
 """scripts/bench instructions: what a node and an exporting host execute per request, with real NIC drivers.
 
 Usage: scripts/bench instructions [--card LIST] [--side LIST] [--workload LIST] [--transport LIST] [--mtu N]
-                                  [--against COMMIT] [--kernel NAME] [--profile N] [--json]   (needs root)
+                                  [--relay MODE] [--against COMMIT] [--kernel NAME] [--profile N] [--json]   (needs root)
 
   --card LIST       NICs, each in a VM of its own (default: virtio-zc,virtio,igb). The NIC decides the XDP mode:
                     virtio-zc and igb have zero-copy, virtio copies, e1000e has generic XDP
@@ -11,6 +11,8 @@ Usage: scripts/bench instructions [--card LIST] [--side LIST] [--workload LIST] 
                       relay    three storage nodes, added up, with export.relay = "on"; only writes
                       export   xbd bench with libxbd, without BPF and with it and export.receive = "auto"; three nodes
                                run outside
+  --relay MODE      export.relay of the side export (default: auto). An emulated NIC is a full link for some
+                    workloads and not for others; on and off compare like with like
   --workload LIST   names of workloads (default: all)
   --transport LIST  udp, xdp (default: both)
   --mtu N           of the NICs and the switch (default: 1500)
@@ -94,6 +96,7 @@ class Machine:
     def __init__(self, directory: str, process: subprocess.Popen[bytes], mtu: int = 1500, hosts: int = 1) -> None:
         self.dir, self.process = directory, process
         self.build = BUILD  # of the programs in the VM
+        self.relay = "auto"  # of an export in the VM
         self.outside = ["nsenter", "--target", str(process.pid), "--net"]
         self.config = ["--config", f"{directory}/xbd.conf"]
         self.shell, self.monitor = self.connect("commands"), self.connect("qmp")
@@ -193,6 +196,10 @@ class Machine:
     def xbd(self, *words: str) -> str:
         return run(*self.outside, XBD, *self.config, *words)
 
+    def is_synced(self, volume: str) -> bool:
+        shards = json.loads(self.xbd("status", volume, "--json"))["shards"]
+        return all(r["state"] == "synced" and not r["lag_regions"] for shard in shards for r in shard["replicas"])
+
     def fio(self, rw: str, kib: int, depth: int, size: str) -> None:
         run(*self.outside, "timeout", str(TIMEOUT), "fio", "--name=bench", "--ioengine=nbd",
             f"--uri=nbd+unix:///?socket={self.dir}/nbd", f"--size={SIZE}", "--norandommap", f"--rw={rw}", f"--bs={kib}k",
@@ -221,6 +228,7 @@ def count_nodes(vm: Machine, variants: list[Variant], workloads: list[str], host
             vm.fio("write", 128, 4, SIZE)
             for name in workloads:
                 rw, kib, depth, requests = WORKLOADS[name]
+                wait_until("end of the resync", vm.process, lambda: vm.is_synced(volume))
                 vm.start_profile()
                 before = vm.instructions()
                 vm.fio(rw, kib, depth, f"{kib * requests}k")
@@ -290,7 +298,7 @@ def count_client(vm: Machine, variant: Variant, workloads: list[str]) -> tuple[s
     label, build, transport = variant
     mode, setting = (label + "udp", 'transport = "udp"') if transport == "udp" else (label + "bpf", 'receive = "auto"')
     vm.install(build)
-    vm.guest(f"sed -i /^export/d $config && echo 'export = {{ {setting}; }};' >>$config")
+    vm.guest(f"sed -i /^export/d $config && echo 'export = {{ {setting}; relay = \"{vm.relay}\"; }};' >>$config")
     return mode, {name: count_client_load(vm, mode, name) for name in workloads}
 
 
@@ -321,6 +329,7 @@ def main(arguments: list[str]) -> None:
     p.add_argument("--transport", default="udp,xdp")
     p.add_argument("--mtu", type=int, default=1500)
     p.add_argument("--against")
+    p.add_argument("--relay", choices=["auto", "on", "off"], default="auto")
     p.add_argument("--workload", default=",".join(WORKLOADS))
     p.add_argument("--kernel", default="new")
     p.add_argument("--profile", type=int, default=0)
@@ -339,6 +348,7 @@ def main(arguments: list[str]) -> None:
                         *["--card", card] * hosts, "--seconds", "3600", "--control", directory,
                         *(["--profile", f"{directory}/blocks"] if options.profile else []), "take_commands") as process:
             vm = Machine(directory, process, options.mtu, hosts)
+            vm.relay = options.relay
             kernel = vm.guest("uname -r")
             if card == "igb":  # QEMU's igb offers UDP segmentation and gets it wrong
                 for i in range(hosts):

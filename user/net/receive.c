@@ -64,10 +64,6 @@ static bool is_allowed(const struct net *n, const struct peer_key *key)
 static void begin_batch(struct net *n, struct run_reader *r, const struct xbd_packet *p,
 			unsigned count)
 {
-	/* After a stall in this iteration, a time before the packets' arrival would backdate
-	 * leases. */
-	if (n->side == XBD_SIDE_STORE)
-		loop_update_clock(n->l);
 	for (unsigned i = 0; XBD_PROBED(net_packet) && i < count; i++)
 		XBD_PROBE(net_packet,
 			  p[i].source ? ((const struct frame_source *)p[i].source)->link.queue
@@ -116,6 +112,10 @@ void receive_from_xdp(void *net, const struct xbd_packet *p, unsigned count)
 	struct net *n = net;
 	struct run_reader r;
 
+	/* The ring fills during an iteration, and a store reports how long it has held a request.
+	 */
+	if (n->side == XBD_SIDE_STORE)
+		loop_update_clock(n->l);
 	for (begin_batch(n, &r, p, count); r.at < count;) {
 		const struct frame_source *s = p[r.at].source;
 		struct xbd_msg m;

@@ -26,6 +26,10 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 
 	if (!d->replica || d->daemon.stopping)
 		return;
+	/* The process may have stalled in this iteration: its old time would backdate a lease.
+	 * Reads and writes extend none. */
+	if (m->h.type != XBD_T_WRITE && m->h.type != XBD_T_READ)
+		loop_update_clock(&d->daemon.loop);
 	replica_receive(d->replica, node_now(d), m);
 }
 

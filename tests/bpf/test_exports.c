@@ -308,7 +308,7 @@ static bool take_any(void *ctx, const int fds[OFFER_FDS])
 	return true;
 }
 
-static bool child_gets_offer(uid_t uid, bool is_capable)
+static bool child_gets_offer(uid_t uid, bool is_capable, int namespaces)
 {
 	pid_t pid = fork();
 	int status;
@@ -317,6 +317,7 @@ static bool child_gets_offer(uid_t uid, bool is_capable)
 		if (prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) || seteuid(uid))
 			abort();
 		set_effective(RIGHT(CAP_NET_ADMIN), is_capable);
+		(void)unshare(namespaces);
 		_exit(fd_offer_find("test", take_any, NULL));
 	}
 	assert_int_equal(waitpid(pid, &status, 0), pid);
@@ -328,11 +329,12 @@ static void offers_need_one_user_and_capabilities_on_both_sides(void **state)
 {
 	struct fd_offer *offer = fd_offer_open("test", (int[]){client_ns, client_ns, client_ns});
 
-	assert_true(child_gets_offer(0, true));
-	assert_false(child_gets_offer(0, false));
-	assert_false(child_gets_offer(65534, true));
+	assert_true(child_gets_offer(0, true, 0));
+	assert_false(child_gets_offer(0, false, 0));
+	assert_false(child_gets_offer(0, false, CLONE_NEWUSER));
+	assert_false(child_gets_offer(65534, true, 0));
 	set_effective(RIGHT(CAP_NET_ADMIN), false);
-	assert_false(child_gets_offer(0, true));
+	assert_false(child_gets_offer(0, true, 0));
 	fd_offer_close(offer);
 }
 

@@ -69,23 +69,29 @@ uint64_t rights_missing(uint64_t wanted)
 	return rights_lacking(wanted, read_effective(0, wanted));
 }
 
-bool rights_are_held_by(pid_t pid, uint64_t wanted)
-{
-	return pid > 0 && !rights_lacking(wanted, read_effective(pid, 0));
-}
-
 /* Capabilities over a user namespace are none over the host's BPF. */
-static bool in_user_namespace(void)
+static bool in_user_namespace(const char *uid_map, bool if_unknown)
 {
-	FILE *f = fopen("/proc/self/uid_map", "re");
+	FILE *f = fopen(uid_map, "re");
 	unsigned long inside = 0, outside = 0, count = UINT32_MAX;
 
 	if (!f)
-		return false;
+		return if_unknown;
 	if (fscanf(f, "%lu %lu %lu", &inside, &outside, &count) != 3)
 		count = 0;
 	fclose(f);
 	return inside || outside || count != UINT32_MAX;
+}
+
+bool rights_are_held_by(pid_t pid, uint64_t wanted)
+{
+	bool has_namespaces = !access("/proc/self/uid_map", F_OK);
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d/uid_map", pid);
+	/* in this order, because a process can enter a user namespace but not leave it */
+	return pid > 0 && !rights_lacking(wanted, read_effective(pid, 0)) &&
+	       !in_user_namespace(path, has_namespaces);
 }
 
 int rights_refused(int err, const char *what, uint64_t wanted, struct reason *why)
@@ -97,7 +103,7 @@ int rights_refused(int err, const char *what, uint64_t wanted, struct reason *wh
 	if (missing)
 		EXPLAIN(why, BPF_NO_CAPABILITY, "no permission for %s: this process lacks %s", what,
 			names);
-	else if (in_user_namespace())
+	else if (in_user_namespace("/proc/self/uid_map", false))
 		EXPLAIN(why, BPF_USER_NAMESPACE,
 			"no permission for %s: capabilities in a user namespace do not count for "
 			"it",

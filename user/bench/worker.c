@@ -24,6 +24,7 @@ static void open_volume(struct worker *w)
 	int n;
 
 	lib_set_conf(w->v, w->conf);
+	lib_set_scratch(w->v);
 	n = xbd_open(w->v, w->name, 0);
 	while (n >= 0 && !w->cancel && w->health.phase != XBD_SERVING && clock_now_ms() < end_ms) {
 		n = xbd_run(w->v, POLL_MS);

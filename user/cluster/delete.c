@@ -6,10 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "admin/admin.h"
-#include "admin/line.h"
 #include "base/error.h"
 #include "cluster/ancestry.h"
 #include "cluster/copies.h"
@@ -281,18 +279,6 @@ int volume_finish_delete(struct cluster *cl, const struct nodes *nodes, const st
 	return err;
 }
 
-/* Names of scratch volumes are never reused, so their files would pile up on this host. */
-static void remove_local_files(const struct xbd_conf *conf, const char *name)
-{
-	char path[ADMIN_PATH_MAX];
-
-	if (!line_path(path, sizeof(path), conf->run_dir, LINE_PROGRAM, name))
-		unlink(path);
-	if (!admin_path(path, sizeof(path), conf->run_dir, "export", name))
-		unlink(path);
-	meta_last_copy_remove(conf, name);
-}
-
 int volume_delete_scratch(struct cluster *cl, const struct nodes *nodes,
 			  const struct meta_intent *i)
 {
@@ -304,7 +290,7 @@ int volume_delete_scratch(struct cluster *cl, const struct nodes *nodes,
 	if (v.has_book) /* clones may depend on it */
 		cluster_note(cl, "scratch volume %s is kept: a snapshot of it was taken", v.name);
 	else if (!(err = delete_volume(cl, nodes, &v, true, true)))
-		remove_local_files(cl->conf, v.name);
+		meta_last_copy_remove(cl->conf, v.name); /* its name is never reused */
 	meta_volume_free(&v);
 	return err ?: clear_intent(cl, INTENT_SCRATCH, &i->uuid);
 }

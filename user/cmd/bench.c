@@ -18,6 +18,8 @@
 
 static volatile sig_atomic_t stopped;
 
+#define SCRATCH_BUFFERS_MAX (128u << 20)
+
 struct bench {
 	struct cli *c;
 	const char *name;
@@ -255,6 +257,12 @@ int cmd_bench(struct cli *c)
 	FILE *svg = NULL;
 	int err = plan_cases(&b);
 
+	if (!err && !b.name &&
+	    (uint64_t)b.cases[0].block_size * b.cases[0].depth > SCRATCH_BUFFERS_MAX)
+		err = cli_fail(c,
+			       "each scratch volume would need more than %s of buffers: lower "
+			       "--block-size or --depth",
+			       cli_size(SCRATCH_BUFFERS_MAX));
 	if (!err && b.name)
 		err = check_free(c, b.name);
 	if (err)

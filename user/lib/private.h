@@ -43,6 +43,7 @@ struct xbd_volume {
 	char why[VOLUME_WHY_MAX];
 	struct xbd_conf conf;
 	bool has_conf; /* the file was read */
+	bool is_scratch;
 	xbd_log_fn *log;
 	void *log_arg;
 	xbd_resize_fn *resized;

@@ -74,3 +74,9 @@ bool lib_shard_status(const struct xbd_volume *v, uint32_t index, struct co_shar
 {
 	return volume_shard_status(&v->vol, index, out);
 }
+
+void lib_set_scratch(struct xbd_volume *v)
+{
+	v->is_scratch = true;
+	v->conf.export.receive = NET_UDP;
+}

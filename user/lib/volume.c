@@ -228,6 +228,7 @@ static int start_volume(struct xbd_volume *v, const char *name)
 	v->config = volume_plan_config(&v->plan, &v->conf);
 	v->config.read_only = v->read_only |= v->plan.snapshot != NULL;
 	v->config.admin_optional = true;
+	v->config.no_admin = v->is_scratch;
 	v->config.waits = defer;
 	v->config.buffer_bytes = POOL_BYTES;
 	err = volume_open(&v->vol, &v->loop, &v->config, &client_callbacks, v);

@@ -277,7 +277,7 @@ static int open_parts(struct volume *vol, struct loop *loop, const struct volume
 		err = volume_make_coordinator(vol);
 	if (err || cfg->only_watches)
 		return err;
-	err = start_admin(vol);
+	err = cfg->no_admin ? 0 : start_admin(vol);
 	if (!err && record_watch_start(&vol->records, loop, cfg, &watch, vol))
 		volume_log_warn(vol, "cannot start a thread: node addresses changed on another "
 				     "host will not be detected");

@@ -73,6 +73,7 @@ struct volume_config {
 	bool is_raw;   /* of an encrypted volume without its key: data is ciphertext */
 	/* Whoever may not make the control socket does without: no error. */
 	bool admin_optional;
+	bool no_admin;	       /* no control socket */
 	bool stands_by;	       /* its control socket is of the kind "standby" */
 	bool waits;	       /* opens the volume only when it is free */
 	bool only_watches;     /* set by volume_watch_owner */

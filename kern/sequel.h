@@ -40,14 +40,14 @@ struct {
 /* Unrolled: a loop would cost twice as much. */
 #define FOR_WORDS(i, from, to) _Pragma("unroll") for (__u32 i = (from); i < (to); i++)
 
-static __always_inline bool are_same(const __u32 *a, const __u32 *b, const __u32 from,
-				     const __u32 to)
-{
-	FOR_WORDS (i, 0, 16)
-		if (i >= from && i < to && a[i] != b[i])
-			return false;
-	return true;
-}
+/* A macro, because clang 19 unrolls only with bounds that are constant before inlining. */
+#define ARE_SAME(a, b, from, to)                                                                   \
+	({                                                                                         \
+		bool same = true;                                                                  \
+		FOR_WORDS (i, from, to)                                                            \
+			same = same && (a)[i] == (b)[i];                                           \
+		same;                                                                              \
+	})
 
 static __always_inline bool is_same_half(const __u32 *a, const __u32 *b, __u32 i)
 {
@@ -111,11 +111,11 @@ static __always_inline const __u32 *find_sequel(const struct sequel *s, const st
 	if ((was[0] & 0xf0) == 0x40) {
 		if (!is_same_half(ip, was, 3) || !is_same_half(ip, was, 4))
 			return NULL;
-		return are_same(ip, was, 3, 6) && is_same_half(ip, was, 12) ? ip + 7 : NULL;
+		return ARE_SAME(ip, was, 3, 6) && is_same_half(ip, was, 12) ? ip + 7 : NULL;
 	}
 	if ((void *)(ip + 12 + 16) > (void *)(long)ctx->data_end)
 		return NULL;
-	return are_same(ip, was, 1, 11) && is_same_half(ip, was, 22) ? ip + 12 : NULL;
+	return ARE_SAME(ip, was, 1, 11) && is_same_half(ip, was, 22) ? ip + 12 : NULL;
 }
 
 static __always_inline bool take_fragment(struct sequel *s, const __u32 *h)
@@ -123,8 +123,8 @@ static __always_inline bool take_fragment(struct sequel *s, const __u32 *h)
 	if (s->h.frag + 1 >= s->h.nfrag)
 		return false;
 	s->h.frag++;
-	return are_same(h, s->words, 0, WORD_OF(crc)) &&
-	       are_same(h, s->words, WORD_OF(crc) + 1, WORD_OF(tag));
+	return ARE_SAME(h, s->words, 0, WORD_OF(crc)) &&
+	       ARE_SAME(h, s->words, WORD_OF(crc) + 1, WORD_OF(tag));
 }
 
 /*

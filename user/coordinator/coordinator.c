@@ -234,7 +234,7 @@ static void receive_run(struct co *co, uint32_t node, const struct xbd_msg *m)
 {
 	const struct co_shard *sh = find_shard(co, m->h.shard);
 
-	if (sh && !sh->resync.nreading && !co->fill) {
+	if (sh && !sh->resync.nreading && (!co->fill || co->fill->sh != sh)) {
 		receive_message(co, node, m);
 		return;
 	}

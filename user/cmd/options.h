@@ -376,6 +376,8 @@ static const struct cmd_opt opts_status[] = {
 static const struct cmd_opt opts_metrics[] = {
 	SETTING("listen", "ADDR[:PORT]", "metrics.listen",
 		"address and TCP port to listen on; default: 127.0.0.1:7117"),
+	SETTING("page-hosts", "HOST,...", "metrics.page_hosts",
+		"also serve the status page to other machines, under these names or addresses"),
 	FLAG("once", "print the metrics once and exit"),
 	{NULL},
 };

@@ -159,7 +159,7 @@ struct cmd_arg {
 	X(df, "df", JSON, opts_df, "show the space usage of nodes and volumes")                    \
 	X(stats, "stats", JSON, NULL, "show packet, I/O and disk counters",                        \
 	  OPTIONAL("NAME", DAEMON))                                                                \
-	X(metrics, "metrics", TEXT, opts_metrics, "serve Prometheus metrics for monitoring")       \
+	X(metrics, "metrics", TEXT, opts_metrics, "serve Prometheus metrics and a status page")    \
 	X(trace, "trace", JSON, opts_trace, "break down read and write latency by stage",          \
 	  OPTIONAL("NAME", DAEMON), OPTIONAL("NAME", DAEMON), OPTIONAL("NAME", DAEMON))            \
 	X(bench, "bench", JSON, opts_bench,                                                        \

@@ -18,6 +18,9 @@
 #define CONF_PATH_MAX 256
 #define CONF_WHY_MAX  512 /* enough for every message of conf_*() */
 
+#define CONF_CLUSTER_DIR  "/etc/xbd/cluster"		   /* written by xbd cluster */
+#define CONF_CLUSTER_FILE CONF_CLUSTER_DIR "/cluster.conf" /* overrides CONF_FILE */
+
 /* What the value of a key is; the C type of its field follows from it. */
 enum conf_kind {
 	CONF_TEXT,   /* char[] */
@@ -106,6 +109,7 @@ struct conf_manager {
 
 struct conf_metrics {
 	char listen[XBD_ADDR_TEXT];
+	char page_hosts[256];
 };
 
 struct conf_etcd {
@@ -115,6 +119,8 @@ struct conf_etcd {
 	char password_file[CONF_PATH_MAX];
 	uint32_t timeout_ms;
 	char copy_dir[CONF_PATH_MAX];
+	/* Set by conf_load, so that daemons can read these settings again; "" = no file. */
+	char source[CONF_PATH_MAX], source_meta[CONF_PATH_MAX]; /* its path, and its `meta` */
 };
 
 struct xbd_conf {
@@ -290,6 +296,10 @@ struct xbd_conf {
 	X("metrics", "listen", metrics.listen, ADDR, "127.0.0.1:7117", 0, 0, NULL,                 \
 	  "address and TCP port on which xbd metrics listens; default port: 7117. There is no "    \
 	  "authentication")                                                                        \
+	X("metrics", "page_hosts", metrics.page_hosts, TEXT, "", 0, 0, NULL,                       \
+	  "comma-separated host names or addresses, as in a browser's URL, under which the "       \
+	  "status page is also served on metrics.listen, without authentication; by default it "   \
+	  "is served on loopback only")                                                            \
 	X("etcd", "prefix", etcd.prefix, TEXT, "/xbd/", 0, 0, NULL,                                \
 	  "key prefix of this cluster; clusters that share an etcd need distinct prefixes")        \
 	X("etcd", "ca_file", etcd.ca_file, PATH, "", 0, 0, NULL,                                   \
@@ -324,8 +334,8 @@ const struct conf_key *conf_find(const char *dotted);
 void conf_defaults(struct xbd_conf *c);
 /*
  * Read a file over what *c holds (call conf_defaults before). path NULL: CONF_FILE, and no error if
- * that does not exist. 0, -XBD_ECONFIG or negative errno; why gets one line "FILE:LINE: KEY: what
- * is wrong", and *c is untouched.
+ * that does not exist. CONF_FILE is followed by CONF_CLUSTER_FILE. 0, -XBD_ECONFIG or negative
+ * errno; why gets one line "FILE:LINE: KEY: what is wrong", and *c is untouched.
  */
 int conf_load(const char *path, struct xbd_conf *c, char *why, size_t why_size);
 /*

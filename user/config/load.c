@@ -248,18 +248,17 @@ static int load_stream(const struct load *ld, FILE *f)
 	return err;
 }
 
-int conf_load(const char *path, struct xbd_conf *c, char *why, size_t why_size)
+static int load_file(const char *path, bool optional, struct xbd_conf *c, char *why,
+		     size_t why_size)
 {
 	struct xbd_conf copy = *c;
-	struct load ld = {path ? path : CONF_FILE, &copy, why, why_size};
+	struct load ld = {path, &copy, why, why_size};
 	struct stat st;
 	FILE *f;
 	int err;
 
-	if (path && !strcmp(path, "/dev/null")) /* defaults only */
-		return 0;
 	f = fopen(ld.path, "re");
-	if (!f && errno == ENOENT && !path)
+	if (!f && errno == ENOENT && optional)
 		return 0;
 	if (!f)
 		return text_why(why, why_size, -errno, "cannot read %s: %s", ld.path,
@@ -272,6 +271,36 @@ int conf_load(const char *path, struct xbd_conf *c, char *why, size_t why_size)
 	if (!err)
 		*c = copy;
 	return err;
+}
+
+static void note_source(struct xbd_conf *c, const char *path)
+{
+	char cwd[CONF_PATH_MAX] = "";
+
+	if ((*path != '/' && !getcwd(cwd, sizeof(cwd))) ||
+	    snprintf(c->etcd.source, CONF_PATH_MAX, "%s%s%s", cwd, *cwd ? "/" : "", path) >=
+		    CONF_PATH_MAX)
+		c->etcd.source[0] = 0;
+	memcpy(c->etcd.source_meta, c->meta, sizeof(c->meta));
+}
+
+int conf_load(const char *path, struct xbd_conf *c, char *why, size_t why_size)
+{
+	const char *file = path ?: CONF_FILE;
+	bool is_default = !strcmp(file, CONF_FILE);
+	struct xbd_conf copy = *c;
+	int err;
+
+	if (!strcmp(file, "/dev/null")) /* defaults only */
+		return 0;
+	err = load_file(file, is_default, &copy, why, why_size);
+	if (!err && is_default)
+		err = load_file(CONF_CLUSTER_FILE, true, &copy, why, why_size);
+	if (err)
+		return err;
+	note_source(&copy, file);
+	*c = copy;
+	return 0;
 }
 
 int conf_node_dir(const char *config, char *buf, size_t size)
@@ -293,5 +322,5 @@ int conf_load_node(const char *config, const char *name, struct xbd_conf *c, cha
 	if (conf_node_dir(config, dir, sizeof(dir)))
 		return 0;
 	snprintf(path, sizeof(path), "%s/%s.conf", dir, name);
-	return access(path, F_OK) ? 0 : conf_load(path, c, why, why_size);
+	return access(path, F_OK) ? 0 : load_file(path, false, c, why, why_size);
 }

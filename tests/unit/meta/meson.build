@@ -11,6 +11,8 @@ test('meta-coordination', executable('test_meta_coordination', 'test_coordinatio
     dependencies: [meta, dep_cmocka]), suite: 'unit')
 # Needs servers: tests/system/etcd_keeps_records_of_any_size runs it.
 executable('test_meta_etcd', 'test_etcd.c', include_directories: inc, dependencies: [meta, dep_cmocka])
+# tests/system/etcd_members_are_managed runs it.
+executable('test_meta_etcd_members', 'test_etcd_members.c', include_directories: inc, dependencies: [meta, dep_cmocka])
 test('meta-copy', executable('test_meta_copy', 'test_copy.c', include_directories: inc,
     link_args: '-Wl,--wrap=meta_cluster_get', dependencies: [meta, dep_cmocka]), suite: 'unit', timeout: 120)
 test('meta-failed-sync', executable('test_meta_failed_sync', 'test_failed_sync.c', include_directories: inc,

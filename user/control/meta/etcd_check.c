@@ -2,6 +2,7 @@
 /* The health of etcd itself. */
 #include <string.h>
 
+#include "control/meta/etcd_members.h"
 #include "control/meta/etcd_request.h"
 
 static uint64_t find_metric(const char *metrics, const char *line_start)
@@ -15,14 +16,9 @@ static uint64_t find_metric(const char *metrics, const char *line_start)
 void etcd_check(void *ctx, struct meta_server *out)
 {
 	struct etcd *e = begin_call(ctx, NULL, 0);
-	const char *alarm, *metrics;
-	json_t *answer;
+	const char *metrics;
 
-	(void)call_etcd(e, "maintenance/alarm", json_pack("{s:s}", "action", "GET"), &answer);
-	alarm = json_string_value(
-		json_object_get(json_array_get(json_object_get(answer, "alarms"), 0), "alarm"));
-	snprintf(out->alarm, sizeof(out->alarm), "%s", alarm ? alarm : "");
-	json_decref(answer);
+	(void)etcd_find_alarm(e->client, out->alarm, sizeof(out->alarm), NULL, 0);
 	metrics = etcd_client_metrics(e->client);
 	out->size = find_metric(metrics, "\netcd_mvcc_db_total_size_in_bytes ");
 	out->quota = find_metric(metrics, "\netcd_server_quota_backend_bytes ");

@@ -11,9 +11,8 @@
 #include <unistd.h>
 
 #include "io/clock.h"
-#include "control/meta/http.h"
+#include "control/meta/etcd_private.h"
 
-#define MEMBERS_MAX  9u
 #define FIRST_TRY_MS 1000u
 #define PAUSE_MS     200
 #define PASSWORD_MAX 256
@@ -22,20 +21,6 @@
 
 /* Status codes of gRPC. */
 enum { CODE_DENIED = 7, CODE_UNAUTHENTICATED = 16 };
-
-struct etcd_client {
-	struct conf_etcd conf;
-	int stop_fd;
-	char urls[CONF_PATH_MAX]; /* cut into the members */
-	const char *member[MEMBERS_MAX];
-	unsigned nmembers, current;
-	struct http *calls, *watch;
-	bool watching;
-	unsigned watched; /* member */
-	bool logged_in;
-	char *token;	/* NULL: none is needed */
-	char said[256]; /* by the last member that was tried */
-};
 
 json_t *etcd_pack_bytes(const char *bytes, size_t len)
 {
@@ -80,7 +65,7 @@ uint64_t etcd_unpack_number(const json_t *o)
 	return json_is_string(o) ? strtoull(json_string_value(o), NULL, 10) : 0;
 }
 
-static bool is_url(const char *url)
+bool etcd_is_url(const char *url)
 {
 	size_t scheme = !strncmp(url, "http://", 7) ? 7 : !strncmp(url, "https://", 8) ? 8 : 0;
 
@@ -89,24 +74,24 @@ static bool is_url(const char *url)
 
 static int parse_members(struct etcd_client *c, const char *urls, char *why, size_t why_size)
 {
-	char *rest = c->urls, *url;
+	char text[CONF_PATH_MAX], *rest = text, *url;
 
 	if (strchr(urls, '@')) /* not repeated: it may hold a password */
 		return text_why(why, why_size, -EINVAL,
 				"an etcd URL contains a user name: remove it, and set etcd.user "
 				"and etcd.password_file");
-	snprintf(c->urls, sizeof(c->urls), "%s", urls);
+	snprintf(text, sizeof(text), "%s", urls);
 	while ((url = strsep(&rest, ","))) {
 		url += strspn(url, " ");
 		if (*url && url[strlen(url) - 1] == '/')
 			url[strlen(url) - 1] = 0;
-		if (!is_url(url) || c->nmembers == MEMBERS_MAX)
+		if (!etcd_is_url(url) || c->urls.n == ETCD_URLS_MAX)
 			return text_why(why, why_size, -EINVAL,
 					"invalid metadata location \"etcd:%s\": use "
 					"etcd:http://HOST:2379,http://HOST:2379 or https URLs, "
 					"with up to %u members",
-					urls, MEMBERS_MAX);
-		c->member[c->nmembers++] = url;
+					urls, ETCD_URLS_MAX);
+		memcpy(c->urls.at[c->urls.n++], url, strlen(url) + 1);
 	}
 	return 0;
 }
@@ -181,6 +166,10 @@ static const struct {
 	{"too many requests", -ETIMEDOUT, ETCD_NOT_APPLIED},
 	{"not supported for learner", -ECONNREFUSED, ETCD_NOT_APPLIED},
 	{"not capable", -ECONNREFUSED, ETCD_NOT_APPLIED},
+	{"unhealthy cluster", -EIO, ETCD_NOT_APPLIED},
+	{"not enough started members", -EIO, ETCD_NOT_APPLIED},
+	{"can only promote", -EIO, ETCD_NOT_APPLIED},
+	{"membership: ", -EIO, ETCD_NOT_APPLIED},
 	{"request is too large", -EIO, ETCD_NOT_APPLIED},
 	{"larger than max", -EIO, ETCD_NOT_APPLIED},
 	{"too many operations", -EIO, ETCD_NOT_APPLIED},
@@ -237,40 +226,58 @@ static void note_failure(struct etcd_call *call, enum etcd_effect effect)
 		call->failed = effect;
 }
 
-/* One request to the current member. Errors as of http_wait and classify_refusal. */
-static int post_request(struct etcd_client *c, struct etcd_call *call, unsigned timeout_ms)
+int etcd_send(struct etcd_client *c, const char *member, const struct etcd_call *call,
+	      struct http_request r)
 {
 	char url[URL_MAX], *body = json_dumps(call->request, JSON_COMPACT);
-	struct http_request r = {url, body, c->token, timeout_ms, call->tracked};
-	struct http_answer a;
-	enum etcd_effect effect = ETCD_IN_FLIGHT;
-	json_t *o;
 	int err;
 
-	if (!body)
-		return text_why(c->said, sizeof(c->said), -ENOMEM, "out of memory");
-	snprintf(url, sizeof(url), "%s/v3/%s", c->member[c->current], call->method);
-	err = http_post(c->calls, &r, &a);
+	snprintf(url, sizeof(url), "%s/v3/%s", member, call->method);
+	r.url = url;
+	r.body = body;
+	err = body ? http_begin(c->calls, &r) : -ENOMEM;
 	free(body);
+	return err ? text_why(c->said, sizeof(c->said), err, "out of memory") : 0;
+}
+
+int etcd_take_reply(struct etcd_client *c, struct etcd_call *call, int err,
+		    const struct http_answer *a)
+{
+	enum etcd_effect effect = ETCD_IN_FLIGHT;
+	json_t *o;
+
 	if (err == -ECONNRESET || err == -ECANCELED)
 		note_failure(call, ETCD_IN_FLIGHT);
 	if (err)
-		return text_why(c->said, sizeof(c->said), err, "%s", a.why);
-	o = json_loads(a.body, JSON_DISABLE_EOF_CHECK, NULL);
+		return text_why(c->said, sizeof(c->said), err, "%s", a->why);
+	o = json_loads(a->body, JSON_DISABLE_EOF_CHECK, NULL);
 	if (json_is_object(json_object_get(o, "result"))) { /* the first message of a stream */
 		json_t *stream = o;
 
 		o = json_incref(json_object_get(stream, "result"));
 		json_decref(stream);
 	}
-	if (a.status == 200 && json_object_get(o, "header")) {
+	if (a->status == 200 &&
+	    (json_object_get(o, "header") || (json_is_object(o) && call->lacks_header))) {
 		call->answer = o;
 		return 0;
 	}
-	err = classify_refusal(c, &a, o, &effect);
+	err = classify_refusal(c, a, o, &effect);
 	note_failure(call, effect);
 	json_decref(o);
 	return err;
+}
+
+static int post_request(struct etcd_client *c, const char *member, struct etcd_call *call,
+			unsigned timeout_ms)
+{
+	struct http_answer a;
+	int err = etcd_send(c, member, call,
+			    (struct http_request){.token = c->token,
+						  .timeout_ms = timeout_ms,
+						  .at_most_once = call->tracked});
+
+	return err ?: etcd_take_reply(c, call, http_finish(c->calls, &a), &a);
 }
 
 /* The first line of its file; read each time, so that it can be changed. */
@@ -287,7 +294,7 @@ static json_t *read_password(const char *path)
 	return o;
 }
 
-static int log_in(struct etcd_client *c, unsigned timeout_ms)
+static int log_in(struct etcd_client *c, const char *member, unsigned timeout_ms)
 {
 	json_t *request = json_pack("{s:s, s:o}", "name", c->conf.user, "password",
 				    read_password(c->conf.password_file));
@@ -300,7 +307,7 @@ static int log_in(struct etcd_client *c, unsigned timeout_ms)
 				"cannot read a password from the first line of etcd.password_file");
 	free(c->token);
 	c->token = NULL;
-	err = post_request(c, &call, timeout_ms);
+	err = post_request(c, member, &call, timeout_ms);
 	json_decref(request);
 	if (err == -EIO && strstr(c->said, "not enabled")) /* hosts are set up before etcd is */
 		err = 0;
@@ -313,14 +320,15 @@ static int log_in(struct etcd_client *c, unsigned timeout_ms)
 }
 
 /* A token ends when it is not used for a while, and with the member that gave it. */
-static int try_member(struct etcd_client *c, struct etcd_call *call, unsigned timeout_ms)
+int etcd_try_member(struct etcd_client *c, const char *member, struct etcd_call *call,
+		    unsigned timeout_ms)
 {
 	int err = -EKEYEXPIRED;
 
 	for (int tries = 0; tries < 3 && err == -EKEYEXPIRED; tries++) {
-		err = c->conf.user[0] && !c->logged_in ? log_in(c, timeout_ms) : 0;
+		err = c->conf.user[0] && !c->logged_in ? log_in(c, member, timeout_ms) : 0;
 		if (!err)
-			err = post_request(c, call, timeout_ms);
+			err = post_request(c, member, call, timeout_ms);
 		if (err == -EKEYEXPIRED)
 			c->logged_in = false;
 	}
@@ -330,14 +338,14 @@ static int try_member(struct etcd_client *c, struct etcd_call *call, unsigned ti
 /* How long one member may take in the first round; twice as long in each further one. */
 static int64_t choose_patience(const struct etcd_client *c)
 {
-	if (c->nmembers == 1)
+	if (c->urls.n == 1)
 		return c->conf.timeout_ms;
 	return (int64_t)max_u64(c->conf.timeout_ms / 10, FIRST_TRY_MS);
 }
 
 static int explain_failure(const struct etcd_client *c, int err, char *why, size_t why_size)
 {
-	const char *member = c->member[c->current];
+	const char *member = c->urls.at[c->current];
 
 	if (err == META_EUNREACHABLE)
 		return text_why(why, why_size, err,
@@ -365,8 +373,9 @@ static int try_members(struct etcd_client *c, struct etcd_call *call, char *why,
 	for (int64_t each = choose_patience(c);; each *= each < end - clock_now_ms() ? 2 : 1) {
 		bool hope = false;
 
-		for (unsigned i = 0; i < c->nmembers && (left = end - clock_now_ms()) > 0; i++) {
-			int err = try_member(c, call, (unsigned)(each < left ? each : left));
+		for (unsigned i = 0; i < c->urls.n && (left = end - clock_now_ms()) > 0; i++) {
+			int err = etcd_try_member(c, c->urls.at[c->current], call,
+						  (unsigned)(each < left ? each : left));
 
 			if (!err)
 				return 0;
@@ -377,7 +386,7 @@ static int try_members(struct etcd_client *c, struct etcd_call *call, char *why,
 			else if (result == META_EUNREACHABLE)
 				explain_failure(c, result, why, why_size);
 			hope |= err != -ECONNREFUSED;
-			c->current = (c->current + 1) % c->nmembers;
+			c->current = (c->current + 1) % c->urls.n;
 		}
 		if (result != META_EUNREACHABLE || !hope || end - clock_now_ms() < 2L * PAUSE_MS)
 			return result;
@@ -406,8 +415,9 @@ const char *etcd_client_metrics(struct etcd_client *c)
 	char url[URL_MAX];
 	struct http_answer a;
 
-	snprintf(url, sizeof(url), "%s/metrics", c->member[c->current]);
-	if (http_post(c->calls, &(struct http_request){url, "", NULL, FIRST_TRY_MS}, &a))
+	snprintf(url, sizeof(url), "%s/metrics", c->urls.at[c->current]);
+	if (http_begin(c->calls, &(struct http_request){url, "", NULL, FIRST_TRY_MS}) ||
+	    http_finish(c->calls, &a))
 		return "";
 	return a.status == 200 ? a.body : "";
 }
@@ -421,7 +431,7 @@ static bool begin_watch(struct etcd_client *c, const json_t *range, uint64_t rev
 	char url[URL_MAX], *body = o ? json_dumps(o, JSON_COMPACT) : NULL;
 	struct http_request r = {url, body, c->token, 0};
 
-	snprintf(url, sizeof(url), "%s/v3/watch", c->member[c->current]);
+	snprintf(url, sizeof(url), "%s/v3/watch", c->urls.at[c->current]);
 	c->watched = c->current;
 	c->watching = body && (c->watch || !http_open(&c->watch, &c->conf, c->stop_fd, NULL, 0)) &&
 		      !http_begin(c->watch, &r);
@@ -456,5 +466,5 @@ void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revi
 		c->watching =
 			http_wait(c->watch, (unsigned)left, &a) == -EAGAIN && !has_news(a.body);
 	if (!c->watching && has_failed(a.body))
-		c->current = (c->current + 1) % c->nmembers;
+		c->current = (c->current + 1) % c->urls.n;
 }

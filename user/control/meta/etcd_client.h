@@ -29,6 +29,7 @@ struct etcd_call {
 	const char *method;	 /* "kv/range" */
 	json_t *request;	 /* the reference is taken; NULL = no memory */
 	bool tracked;		 /* `failed` has to account for every attempt */
+	bool lacks_header;	 /* as etcd 3.4's replies about alarms and defragmentation do */
 	json_t *answer;		 /* out, on success: a new reference */
 	enum etcd_effect failed; /* out, also on success: the most uncertain failed attempt */
 };

@@ -1,5 +1,12 @@
 # SPDX-License-Identifier: BSD-2-Clause
+page_files = custom_target('page_files', output: 'page_files.c', capture: true,
+    input: files('page/index.html', 'page/icon.svg', 'page/page.css', 'page/chart.js', 'page/dom.js',
+        'page/format.js', 'page/health.js', 'page/main.js', 'page/rates.js', 'page/servers.js', 'page/source.js',
+        'page/volumes.js'),
+    command: [files('page/embed.py'), '@INPUT@'])
+
 metrics_deps = [observe, dep_jansson]
 lib_metrics = static_library('xbd_metrics', 'tables.c', 'family.c', 'counters.c', 'state.c',
-    'metrics.c', 'http.c', 'server.c', include_directories: inc, dependencies: metrics_deps)
+    'metrics.c', 'http.c', 'server.c', 'page.c', 'page_command.c', 'page_load.c', page_files,
+    include_directories: inc, dependencies: metrics_deps)
 metrics = declare_dependency(link_with: lib_metrics, include_directories: inc, dependencies: metrics_deps)

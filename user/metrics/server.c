@@ -2,6 +2,7 @@
 #include "metrics/server.h"
 
 #include <errno.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,19 +11,13 @@
 
 #include "config/text.h"
 #include "io/clock.h"
-#include "metrics/http.h"
 #include "metrics/metrics.h"
+#include "metrics/page.h"
 
 #define REQUEST_MS 5000	 /* for sending a request ... */
 #define ANSWER_MS  10000 /* ... and for taking the answer */
 #define DRAIN_MS   1000 /* what the client still sends is read so long, or it may lose the answer */
-
-/* The metrics of one turn, which several clients get. */
-struct page {
-	char *text;
-	size_t len;
-	unsigned users;
-};
+#define LISTENERS  2u
 
 enum client_state { CLIENT_NONE, CLIENT_SENDS, CLIENT_WAITS, CLIENT_TAKES, CLIENT_ENDS };
 
@@ -31,17 +26,17 @@ struct client {
 	int fd;
 	int64_t deadline_ms;
 	bool head; /* wants no body */
+	bool from_loopback;
 	char request[HTTP_REQUEST_MAX];
 	size_t have;
 	char start[HTTP_HEAD_MAX]; /* of the answer: status and headers */
 	size_t start_len, sent;
-	const char *body;
-	size_t body_len;
-	struct page *page; /* that has the body, or NULL */
+	struct http_answer answer;
 };
 
 struct metrics_server {
-	int fd;
+	int fd[LISTENERS]; /* for metrics.listen; for the page on loopback, or -1 */
+	struct page *page;
 	struct collector collector;
 	struct client client[METRICS_CLIENTS_MAX];
 };
@@ -52,19 +47,11 @@ static void enter_state(struct client *c, enum client_state state, int ms)
 	c->deadline_ms = clock_now_ms() + ms;
 }
 
-static void drop_page(struct page *p)
-{
-	if (!p || --p->users)
-		return;
-	free(p->text);
-	free(p);
-}
-
 static void end_client(struct client *c)
 {
 	close(c->fd);
-	drop_page(c->page);
-	c->page = NULL;
+	http_body_release(c->answer.shared);
+	c->answer.shared = NULL;
 	c->state = CLIENT_NONE;
 }
 
@@ -84,58 +71,14 @@ static struct client *find_place(struct metrics_server *s)
 	return slowest;
 }
 
-static void begin_answer(struct client *c, unsigned status, const char *body, size_t len)
-{
-	c->start_len = http_write_head(c->start, status, len);
-	c->body = body;
-	c->body_len = c->head ? 0 : len;
-	enter_state(c, CLIENT_TAKES, ANSWER_MS);
-}
-
-static void read_request(struct client *c)
-{
-	ssize_t n = recv(c->fd, c->request + c->have, sizeof(c->request) - c->have, 0);
-	unsigned status;
-
-	if (n <= 0) {
-		if (n == 0 || (errno != EAGAIN && errno != EINTR))
-			end_client(c);
-		return;
-	}
-	c->have += (size_t)n;
-	status = http_judge(c->request, c->have, &c->head);
-	if (status == 200)
-		enter_state(c, CLIENT_WAITS, 0);
-	else if (status)
-		begin_answer(c, status, http_text(status), strlen(http_text(status)));
-}
-
-static void accept_clients(struct metrics_server *s)
-{
-	for (unsigned i = 0; i < METRICS_CLIENTS_MAX; i++) {
-		int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-		struct client *c = fd >= 0 ? find_place(s) : NULL;
-
-		if (fd < 0)
-			return;
-		if (!c) {
-			close(fd);
-			return;
-		}
-		c->fd = fd;
-		c->have = c->sent = 0;
-		enter_state(c, CLIENT_SENDS, REQUEST_MS);
-		read_request(c); /* most have sent it by now */
-	}
-}
-
 static void send_answer(struct client *c)
 {
-	while (c->sent < c->start_len + c->body_len) {
+	while (c->sent < c->start_len + c->answer.len) {
 		bool start = c->sent < c->start_len;
-		const char *from = start ? c->start + c->sent : c->body + (c->sent - c->start_len);
+		const char *from =
+			start ? c->start + c->sent : c->answer.text + (c->sent - c->start_len);
 		size_t len =
-			start ? c->start_len - c->sent : c->body_len - (c->sent - c->start_len);
+			start ? c->start_len - c->sent : c->answer.len - (c->sent - c->start_len);
 		ssize_t n = send(c->fd, from, len, MSG_NOSIGNAL);
 
 		if (n < 0) {
@@ -157,10 +100,73 @@ static void drain_client(struct client *c)
 		end_client(c);
 }
 
-static struct page *make_page(struct metrics_server *s)
+/* Most answers are sent at once, so that their places are the first to be reused. */
+static void answer_client(struct client *c, struct http_answer answer)
 {
-	struct page *p = calloc(1, sizeof(*p));
-	FILE *f = p ? open_memstream(&p->text, &p->len) : NULL;
+	c->start_len = http_write_head(c->start, &answer);
+	c->answer = answer;
+	if (c->head)
+		c->answer.len = 0;
+	enter_state(c, CLIENT_TAKES, ANSWER_MS);
+	send_answer(c);
+}
+
+static struct http_answer ask_page(struct metrics_server *s, const struct client *c)
+{
+	struct http_target t = http_find_target(c->request, c->have);
+
+	if (!s->page || !page_has(t.path))
+		return http_refuse(404);
+	if (!http_may_see_page(t.host, c->from_loopback, s->collector.conf->metrics.page_hosts))
+		return http_refuse(403);
+	return page_answer(s->page, t.path);
+}
+
+static void read_request(struct metrics_server *s, struct client *c)
+{
+	ssize_t n = recv(c->fd, c->request + c->have, sizeof(c->request) - c->have, 0);
+	unsigned status;
+
+	if (n <= 0) {
+		if (n == 0 || (errno != EAGAIN && errno != EINTR))
+			end_client(c);
+		return;
+	}
+	c->have += (size_t)n;
+	status = http_judge(c->request, c->have, &c->head);
+	if (status == 200)
+		enter_state(c, CLIENT_WAITS, 0);
+	else if (status)
+		answer_client(c, status == 404 ? ask_page(s, c) : http_refuse(status));
+}
+
+static void accept_clients(struct metrics_server *s, int listener)
+{
+	for (unsigned i = 0; i < METRICS_CLIENTS_MAX; i++) {
+		struct sockaddr_storage peer = {0};
+		int fd = accept4(listener, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)},
+				 SOCK_CLOEXEC | SOCK_NONBLOCK);
+		struct client *c = fd >= 0 ? find_place(s) : NULL;
+
+		if (fd < 0)
+			return;
+		if (!c) {
+			close(fd);
+			return;
+		}
+		c->fd = fd;
+		c->from_loopback = http_is_loopback(&peer);
+		c->have = c->sent = 0;
+		enter_state(c, CLIENT_SENDS, REQUEST_MS);
+		read_request(s, c); /* most have sent it by now */
+	}
+}
+
+static struct http_body *collect_metrics(struct metrics_server *s)
+{
+	char *text = NULL;
+	size_t len = 0;
+	FILE *f = open_memstream(&text, &len);
 	int err = -1;
 
 	if (f) {
@@ -168,84 +174,69 @@ static struct page *make_page(struct metrics_server *s)
 		err |= ferror(f);
 		err |= fclose(f);
 	}
-	if (!err) {
-		p->users = 1; /* the caller */
-		return p;
-	}
-	if (p)
-		free(p->text);
-	free(p);
+	if (!err)
+		return http_body_adopt(text, len);
+	free(text);
 	return NULL;
 }
 
-static void answer_client(struct client *c, struct page *p)
-{
-	if (p) {
-		p->users++;
-		c->page = p;
-		begin_answer(c, 200, p->text, p->len);
-	} else {
-		begin_answer(c, 500, http_text(500), strlen(http_text(500)));
-	}
-	send_answer(c);
-}
-
-/* Ask the daemons once for all clients that wait. The page stays until each has got it: the first
+/* Ask the daemons once for all clients that wait. The text stays until each has got it: the first
  * ones may have gone by then. */
 static void answer_waiting(struct metrics_server *s)
 {
-	struct page *p = NULL;
+	struct http_body *b = NULL;
 	bool asked = false;
 
 	for (struct client *c = s->client; c < s->client + METRICS_CLIENTS_MAX; c++) {
 		if (c->state != CLIENT_WAITS)
 			continue;
 		if (!asked)
-			p = make_page(s);
+			b = collect_metrics(s);
 		asked = true;
-		answer_client(c, p);
+		answer_client(c, b ? http_share(b, NULL) : http_refuse(500));
 	}
-	drop_page(p);
+	http_body_release(b);
 }
 
-static void step_client(struct client *c)
+static void step_client(struct metrics_server *s, struct client *c)
 {
 	if (c->state == CLIENT_SENDS)
-		read_request(c);
+		read_request(s, c);
 	else if (c->state == CLIENT_ENDS)
 		drain_client(c);
-	if (c->state == CLIENT_TAKES)
+	else if (c->state == CLIENT_TAKES)
 		send_answer(c);
 }
 
 void metrics_server_turn(struct metrics_server *s)
 {
-	struct pollfd p[METRICS_CLIENTS_MAX + 1] = {{.fd = s->fd, .events = POLLIN}};
+	struct pollfd p[LISTENERS + METRICS_CLIENTS_MAX] = {{s->fd[0], POLLIN}, {s->fd[1], POLLIN}};
 	int64_t now = clock_now_ms(), until = INT64_MAX;
 
 	for (unsigned i = 0; i < METRICS_CLIENTS_MAX; i++) {
 		const struct client *c = &s->client[i];
 
-		p[i + 1].fd = c->state == CLIENT_NONE ? -1 : c->fd;
-		p[i + 1].events = c->state == CLIENT_TAKES ? POLLOUT : POLLIN;
+		p[LISTENERS + i].fd = c->state == CLIENT_NONE ? -1 : c->fd;
+		p[LISTENERS + i].events = c->state == CLIENT_TAKES ? POLLOUT : POLLIN;
 		if (c->state != CLIENT_NONE && c->deadline_ms < until)
 			until = c->deadline_ms;
 	}
-	(void)poll(p, METRICS_CLIENTS_MAX + 1,
+	(void)poll(p, LISTENERS + METRICS_CLIENTS_MAX,
 		   until == INT64_MAX ? -1
 		   : until > now      ? (int)(until - now)
 				      : 0);
 	for (unsigned i = 0; i < METRICS_CLIENTS_MAX; i++) {
 		struct client *c = &s->client[i];
 
-		if (p[i + 1].revents)
-			step_client(c);
+		if (p[LISTENERS + i].revents)
+			step_client(s, c);
 		if (c->state != CLIENT_NONE && c->state != CLIENT_WAITS &&
 		    c->deadline_ms <= clock_now_ms())
 			end_client(c);
 	}
-	if (p[0].revents)
-		accept_clients(s);
+	for (unsigned i = 0; i < LISTENERS; i++)
+		if (p[i].revents)
+			accept_clients(s, s->fd[i]);
 	answer_waiting(s);
 }
 
@@ -284,9 +275,45 @@ int metrics_server_open(struct metrics_server **out, const char *listen,
 		free(s);
 		return fd;
 	}
-	s->fd = fd;
+	s->fd[0] = fd;
+	s->fd[1] = -1;
 	s->collector = (struct collector){.conf = conf, .config = config, .in_background = true};
 	*out = s;
+	return 0;
+}
+
+int metrics_server_add_page(struct metrics_server *s, const char *const *options, char *text,
+			    size_t size)
+{
+	union {
+		struct sockaddr_storage all;
+		struct sockaddr any;
+		struct sockaddr_in four;
+		struct sockaddr_in6 six;
+	} addr;
+	char at[XBD_ADDR_TEXT];
+	bool is_any;
+
+	s->page = page_open(s->collector.conf, options);
+	if (!s->page)
+		return text_why(text, size, -ENOMEM, "out of memory");
+	memset(&addr, 0, sizeof(addr));
+	(void)getsockname(s->fd[0], &addr.any, &(socklen_t){sizeof(addr)});
+	is_any = addr.any.sa_family == AF_INET ? !addr.four.sin_addr.s_addr
+					       : IN6_IS_ADDR_UNSPECIFIED(&addr.six.sin6_addr);
+	/* Both families have the port in the same place. */
+	snprintf(at, sizeof(at), "%s:%u", is_any ? "localhost" : "127.0.0.1",
+		 ntohs(addr.four.sin_port));
+	if (http_is_loopback(&addr.all)) {
+		text_addr_format(&addr.any, at, sizeof(at));
+	} else if (!is_any) {
+		int fd = open_listener(at, text, size);
+
+		if (fd < 0)
+			return fd;
+		s->fd[1] = fd;
+	}
+	snprintf(text, size, "http://%s/", at);
 	return 0;
 }
 
@@ -296,6 +323,9 @@ void metrics_server_close(struct metrics_server *s)
 		if (c->state != CLIENT_NONE)
 			end_client(c);
 	metrics_free_collector(&s->collector);
-	close(s->fd);
+	page_close(s->page);
+	for (unsigned i = 0; i < LISTENERS; i++)
+		if (s->fd[i] >= 0)
+			close(s->fd[i]);
 	free(s);
 }

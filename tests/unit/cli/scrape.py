@@ -41,7 +41,7 @@ def timed(what: str, count: int) -> None:
 
 timed("one scrape", 1)
 timed("20 scrapes at once", 20)
-check("another path is found", scrape("/")[0] == 404)
+check("another path is found", scrape("/other")[0] == 404)
 
 # Clients that say nothing, that say half, that leave at once, and one that never reads.
 idle = [socket.create_connection(("127.0.0.1", PORT)) for _ in range(100)]

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: BSD-2-Clause
+// Polls while the page is visible, and draws it.
+import {activity} from './chart.js';
+import {el, show, showFewer, showMore} from './dom.js';
+import {duration} from './format.js';
+import {notes, problems, repairs, summary} from './health.js';
+import {record} from './rates.js';
+import {etcd, listNodes, servers} from './servers.js';
+import {documents, isStale, poll, server} from './source.js';
+import {listVolumes, volumeTable} from './volumes.js';
+
+const POLL_MS = 1000, FIRST_POLL_MS = 300;
+
+const filter = document.getElementById('filter'), order = document.getElementById('order');
+let cluster = null, selected = null;
+
+function describeCluster() {
+	const status = documents.status.data, nodes = listNodes(status, documents.load.data);
+	const [list, df] = status.cluster ? [documents.volumes.data, documents.df.data] : [];
+
+	return {status, df, nodes, volumes: listVolumes(status, list, nodes)};
+}
+
+const ageOf = d => duration(Math.max(0, Date.now() - d.at) / 1000);
+
+// One line for each reason why the page is out of date.
+function explainStaleness() {
+	const {status, load} = documents;
+	const used = cluster?.status.cluster ? Object.values(documents) : [status, load];
+
+	if (server.isLost)
+		return isStale(status) ? ['"xbd metrics" does not respond. Check "systemctl status xbd-metrics" on its host, ' +
+			'and your connection to it.'] : [];
+	return used.filter(d => d.data ? isStale(d) : d.error).map(d =>
+		d.error ? `${d.title} has failed: ${d.error}` : `${d.title} has had no result for ${ageOf(d)}.`);
+}
+
+// Runs on its own timer, as a request may hang.
+function drawAge() {
+	const {status, load} = documents, reasons = explainStaleness(), isOld = isStale(status);
+
+	show('host', server.host && `as seen from ${server.host}`);
+	show('age', cluster ? `Updated ${ageOf(status)} ago` : 'Loading…');
+	show('stale', reasons.length > 0 && el('div',
+		el('b', !cluster ? 'No data' : isOld ? `Stale: this data is ${ageOf(status)} old` : 'Some data is stale'),
+		reasons.map(reason => el('p', reason))));
+	if (!cluster)
+		return;
+	document.title = `${isOld ? 'stale' : cluster.status.health} · xbd on ${server.host}`;
+	document.body.classList.toggle('stale', isOld);
+	document.body.classList.toggle('stale-load', !!load.data && isStale(load));
+	show('summary', summary(cluster, server.meanings, isOld));
+}
+
+function draw() {
+	drawAge();
+	if (!cluster)
+		return;
+	document.querySelector('main').hidden = false;
+	for (const [id, section] of Object.entries({problems, repairs, servers, etcd, notes}))
+		show(id, section(cluster));
+	show('activity', activity(documents.load.data, selected));
+	show('volumes', volumeTable(cluster, {filter: filter.value, order: order.value, selected}));
+}
+
+async function refresh() {
+	try {
+		if (document.hidden || !await poll())
+			return;
+		record(documents.load);
+		cluster = documents.status.data && describeCluster();
+		draw();
+	} finally {
+		setTimeout(refresh, cluster || performance.now() > 3000 ? POLL_MS : FIRST_POLL_MS);
+	}
+}
+
+document.addEventListener('click', event => {
+	const {more, fewer, select} = event.target.dataset;
+
+	if (more)
+		showMore(more);
+	else if (fewer)
+		showFewer(fewer);
+	else if (select !== undefined)
+		selected = select && select !== selected ? select : null;
+	else
+		return;
+	draw();
+	if (select && selected)
+		document.getElementById('activity').scrollIntoView({block: 'nearest'});
+});
+filter.addEventListener('input', draw);
+order.addEventListener('change', draw);
+setInterval(drawAge, POLL_MS);
+drawAge();
+refresh();

@@ -28,9 +28,16 @@ machines_prepare() {
 	flock "$cache_lock" # other tests may use the same system
 	chroot "$base" dpkg-query -W "${deps[@]}" >/dev/null 2>&1 || {
 		chroot "$base" apt-get -qq update
-		DEBIAN_FRONTEND=noninteractive chroot "$base" apt-get -qq install -y --no-install-recommends "${deps[@]}"
+		DEBIAN_FRONTEND=noninteractive chroot "$base" apt-get -qq install -y --no-install-recommends "${deps[@]}" &&
+			chroot "$base" systemctl disable etcd.service # only the test that wants it runs it
 	} >"$machines/log" 2>&1 || fail "cannot install ${deps[*]}: $(tail -n 20 "$machines/log")"
 	exec {cache_lock}>&-
+}
+
+# readme_block HEADING NUMBER: the lines of a block of commands in that section.
+readme_block() {
+	awk -v heading="## $1" -v want="$2" '/^## /{on = $0 == heading} !on {next}
+		/^    /{if (!within) n++; within = 1; if (n == want) print substr($0, 5); next} {within = 0}' "$tree/README.md"
 }
 
 root_of() {

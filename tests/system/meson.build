@@ -175,6 +175,10 @@ system_tests = [
     ['csi_exports_run_only_where_attached', 'csi_exports_run_only_where_attached', []],
     ['packages_leave_data_alone', 'packages_leave_data_alone', []],
     ['machines_come_back_after_a_power_cut', 'machines_come_back_after_a_power_cut', []],
+    ['three_servers_become_a_cluster', 'three_servers_become_a_cluster', []],
+    ['a_managed_cluster_outlives_its_servers', 'a_managed_cluster_outlives_its_servers', []],
+    ['joins_are_checked_and_can_be_repeated', 'joins_are_checked_and_can_be_repeated', []],
+    ['a_directory_becomes_a_managed_cluster', 'a_directory_becomes_a_managed_cluster', []],
     ['standbys_work_on_nodes_of_74a02f9', 'standbys_work_on_nodes_of_74a02f9', []],
     ['packages_are_upgraded_under_load', 'packages_are_upgraded_under_load', []],
 ]
@@ -199,6 +203,7 @@ system_suites = {
         'damaged_and_lost_snapshots_are_named', 'snapshots_do_not_fence_a_silent_owner', 'libvirt_guests_migrate',
         'proxmox_hosts_share_the_storage', 'proxmox_guests_migrate',
         'holds_outlast_an_etcd_outage',
+        'a_managed_cluster_outlives_its_servers', 'joins_are_checked_and_can_be_repeated', 'a_directory_becomes_a_managed_cluster',
         'snapshots_outlive_every_disk', 'snapshots_are_taken_from_another_host', '74a02f9_refuses_snapshots',
         'encrypted_clones_share_their_parent', 'clones_are_made_at_once_and_cleaned_up', '74a02f9_refuses_clones',
         'clones_are_made_at_once_through_etcd', 'a_clone_fills_its_store_cleanly',
@@ -225,6 +230,8 @@ system_suites = {
         'a_replica_moves_under_load', 'a_machine_migrates_while_it_writes', 'prometheus_knows_the_cluster'],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
     'packages': ['csi_exports_run_only_where_attached',
+        'three_servers_become_a_cluster', 'a_managed_cluster_outlives_its_servers',
+        'joins_are_checked_and_can_be_repeated', 'a_directory_becomes_a_managed_cluster',
         'packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
     'releases': ['what_was_released_keeps_working', 'what_74a02f9_released_keeps_working', 'released_commands_and_files_remain',
         'standbys_work_on_nodes_of_74a02f9', 'restored_metadata_deletes_nothing',
@@ -252,7 +259,7 @@ foreach t : system_tests
         is_parallel: t[0] not in alone_tests,
         priority: 'packages' in suites ? 2 : 0, # the longest first
         timeout: t[1] in ['thin_volumes_fill_a_store_only_with_their_bytes', 'libvirt_guests_migrate',
-            'a_vhost_guest_outlives_kills_and_migrations'] ? 1600 : 300)
+            'a_managed_cluster_outlives_its_servers', 'a_vhost_guest_outlives_kills_and_migrations'] ? 1600 : 300)
 endforeach
 
 # The packages in a VM: suite, script, and its arguments, of which the first is the kernel.

@@ -180,7 +180,7 @@ readme() {
 # Ends with the device /dev/xbd/vol0.
 server_install() {
 	local n
-	readme 'apt install'
+	readme 'apt install ./xbd_'
 	readme 'xbd key new'
 	readme 'xbd node join'
 	(umask 077 && server 'cat /etc/xbd/key' >"$tmp/key")
@@ -190,7 +190,7 @@ server_install() {
 		(outside $n xbd store format "$machines/store$n" >/dev/null)
 	done
 	nodes_start
-	readme 'xbd volume create'
+	readme 'xbd volume create .* --export'
 	readme 'systemctl enable --now xbd-map'
 }
 

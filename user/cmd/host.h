@@ -23,6 +23,9 @@ struct host_seat {
  */
 int host_seat_store(struct cli *c, const char *path, struct host_seat *out);
 
+/* "xbd node join" without the registration. 0, or CMD_FAILED after a message. */
+int node_join_disk(struct cli *c, struct host_seat *seat);
+
 /* Adds how this host differs from what "xbd host apply" has set up, if it ever ran. */
 void host_find_problems(struct cli *c, const struct reports *daemons, struct findings *l);
 

@@ -2,6 +2,7 @@
 /* key new, key load, key status, key rotate */
 #include "ops/node/key_rotation.h"
 #include "control/query/key_survey.h"
+#include "cmd/cluster.h"
 #include "cmd/status.h"
 
 /* Daemons that reload the keys are printed, and added to `done`. */
@@ -157,6 +158,22 @@ static json_t *step_json(const struct key_rotation *r, const char *path, json_t 
 			 (int)r->new_id, "old_key", (int)r->old_id, "file", path, "loaded", loaded);
 }
 
+/* The agents take all three steps, on all hosts. */
+static int rotate_everywhere(struct cli *c, const char *level)
+{
+	AUTO(site) s = {0};
+	int err = cli_open_site(c, &s)
+			  ?: cli_site_result(c, &s,
+					     members_rotate(&s, level, cmd_opt(&c->line, "force")));
+	int id = (int)get_number(s.roster, "key_id");
+
+	if (err)
+		return err;
+	cli_print(c, "key %d and a new CA are in use; the old ones are rejected\n", id);
+	return cli_pack(c, "{s:s, s:i, s:s}", "step", "retired", "new_key", id, "file",
+			keys_path(c->conf.key_file));
+}
+
 int cmd_key_rotate(struct cli *c)
 {
 	struct key_rotation r;
@@ -164,6 +181,8 @@ int cmd_key_rotate(struct cli *c)
 	json_t *loaded;
 	int err = key_level(c, &level);
 
+	if (!err && cli_is_managed(c))
+		return rotate_everywhere(c, level);
 	err = err ?: cli_result(c, key_rotate(&c->cluster, level, cmd_opt(&c->line, "force"), &r));
 	if (err)
 		return err;

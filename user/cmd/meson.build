@@ -4,6 +4,7 @@ man_texts = files('man/xbd.1.in', 'man/xbd.conf.5.in', 'man/xbd-findings.7.in', 
 man_pages = ['xbd.1', 'xbd.conf.5', 'xbd-findings.7', 'xbdd.8']
 # Each command has a text, and a page: xbd-volume-create.1. So has each group: xbd-volume.1.
 foreach name : [
+    'cluster-init', 'cluster-invite', 'cluster-join', 'cluster-list', 'cluster-remove', 'cluster-recover', 'cluster-agent',
     'send', 'receive', 'host-release',
     'bench', 'config-check', 'config-show', 'detach', 'doctor', 'export', 'help', 'host-apply', 'host-plan', 'host-undo', 'key-load', 'key-new', 'key-rotate',
     'meta-backup', 'meta-copy', 'meta-rebuild', 'meta-restore', 'metrics', 'version', 'volume-list',
@@ -37,6 +38,8 @@ commands_src = files(
     'bench_report.c',
     'bench_show.c',
     'cli.c',
+    'cluster.c',
+    'cluster_join.c',
     'config_check.c',
     'df.c',
     'doctor.c',
@@ -78,7 +81,7 @@ commands_src = files(
 xbd = executable('xbd', commands_src, bpf_skel['trace'],
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
-    dependencies: [benchmarks, cli, metrics, observe, host, store, io, export, library_static, stream, trace, dep_bpf],
+    dependencies: [benchmarks, cli, members, metrics, observe, host, store, io, export, library_static, stream, trace, dep_bpf],
     install: true)
 
 man_targets = []

@@ -154,8 +154,9 @@ static bool register_node(struct cli *c, const struct host_seat *seat)
 	return false;
 }
 
-static int join(struct cli *c, const char *path, struct host_seat *seat)
+int node_join_disk(struct cli *c, struct host_seat *seat)
 {
+	const char *path = c->line.arg[0];
 	int err = check_daemon(c) ?: check_key(c) ?: check_replaced(c, path);
 
 	if (!err && !cmd_opt(&c->line, "force") && holds_store(path))
@@ -169,7 +170,7 @@ static int join(struct cli *c, const char *path, struct host_seat *seat)
 }
 
 /* Standard output is kept for the JSON: what the steps tell goes to standard error. */
-static int join_aside(struct cli *c, const char *path, struct host_seat *seat)
+static int join_aside(struct cli *c, struct host_seat *seat)
 {
 	int out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0), err;
 
@@ -177,7 +178,7 @@ static int join_aside(struct cli *c, const char *path, struct host_seat *seat)
 		return cli_error(c, -errno, "standard output: %s", strerror(errno));
 	dup2(STDERR_FILENO, STDOUT_FILENO);
 	c->line.json = false;
-	err = join(c, path, seat);
+	err = node_join_disk(c, seat);
 	c->line.json = true;
 	fflush(stdout);
 	dup2(out, STDOUT_FILENO);
@@ -189,7 +190,7 @@ int cmd_node_join(struct cli *c)
 {
 	struct host_seat seat = {.alone = true};
 	const char *path = c->line.arg[0];
-	int err = c->line.json ? join_aside(c, path, &seat) : join(c, path, &seat);
+	int err = c->line.json ? join_aside(c, &seat) : node_join_disk(c, &seat);
 	bool registered;
 
 	if (err)

@@ -44,6 +44,47 @@
 		OPTION("min-copies", "N", OPT_NUMBER, "as for xbd volume create", .min = 1,        \
 		       .max = 5)
 
+#define OPTS_TOKEN(default_uses)                                                                   \
+	OPTION("uses", "N", OPT_NUMBER,                                                            \
+	       "number of hosts that the token admits; default: " default_uses, .min = 1,          \
+	       .max = 256),                                                                        \
+		OPTION("expires", "SECONDS", OPT_NUMBER,                                           \
+		       "lifetime of the token, at most a week; default: 3600", .min = 1,           \
+		       .max = 604800)
+#define OPTS_NEWCOMER                                                                              \
+	OPTION("size", "SIZE", OPT_SIZE,                                                           \
+	       "create each DISK that does not exist as a file of this size"),                     \
+		FLAG("force", "overwrite existing data, except the stores of this cluster")
+
+static const struct cmd_opt opts_cluster_init[] = {
+	OPTION("listen", "ADDR", OPT_TEXT,
+	       "address of this host in the cluster; default: an address of the fastest NIC"),
+	OPTS_NEWCOMER,
+	OPTS_TOKEN("5"),
+	{NULL},
+};
+
+static const struct cmd_opt opts_cluster_invite[] = {
+	OPTS_TOKEN("1"),
+	{NULL},
+};
+
+static const struct cmd_opt opts_cluster_join[] = {
+	OPTION("listen", "ADDR", OPT_TEXT,
+	       "address of this host in the cluster; default: that of the route to the inviting "
+	       "host"),
+	OPTS_NEWCOMER,
+	FLAG("vote-only", "run a witness, which votes but holds no data"),
+	FLAG("replace", "take the place of a lost host that had this name and another address"),
+	FLAG("any-mtu", "join although the MTUs of the hosts or of the path differ"),
+	{NULL},
+};
+
+static const struct cmd_opt opts_cluster_remove[] = {
+	FLAG("force", "also if its nodes hold replicas; the volumes lose those replicas"),
+	{NULL},
+};
+
 static const struct cmd_opt opts_witness_run[] = {
 	SETTING("name", "NAME", "node.name", "node name; default: witness"),
 	SETTING("store", "PATH", "node.store",
@@ -203,6 +244,9 @@ static const struct cmd_opt opts_volume_create[] = {
 	       "place replicas only on these nodes, given by name or address; unregistered nodes "
 	       "are added to the cluster"),
 	FLAG("export", "export the volume on this host, now and at every boot"),
+	OPTION("standbys", "HOST,...", OPT_TEXT,
+	       "serve the volume by standbys on these hosts of a managed cluster, now and at every "
+	       "boot"),
 	OPT_THIN,
 	FLAG("encrypt", "encrypt the data on the exporting host, with AES-256-XTS"),
 	OPT_VOLUME_KEY,

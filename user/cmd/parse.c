@@ -232,6 +232,8 @@ static int take_args(struct parse *p, unsigned used)
 			line->arg[line->nargs++] = p->word[used++];
 		else if (!a->optional && !line->help)
 			return REFUSE(p, "%s is missing", a->name);
+		while (cmd_arg_repeats(a) && used < p->nwords)
+			line->arg[line->nargs++] = p->word[used++];
 	}
 	if (used < p->nwords)
 		return REFUSE(p, "unexpected argument \"%s\"", p->word[used]);

@@ -10,7 +10,7 @@
 #include "config/config.h"
 
 #define CMD_WHY_MAX   512
-#define CMD_WORDS_MAX 8
+#define CMD_WORDS_MAX 136 /* with the disks of a server */
 
 struct cmd_value {
 	const struct cmd_opt *opt;
@@ -20,7 +20,7 @@ struct cmd_value {
 struct cmd_line {
 	const struct cmd *cmd; /* NULL: no words were given, or only `group` */
 	const char *group;     /* with --help: the word of several commands ("volume"), or NULL */
-	const char *arg[CMD_ARGS_MAX]; /* NULL = not given */
+	const char *arg[CMD_WORDS_MAX]; /* NULL = not given */
 	unsigned nargs;
 	struct cmd_value value[CMD_OPTS_MAX + 8];
 	unsigned nvalues;

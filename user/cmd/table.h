@@ -12,6 +12,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <string.h>
 
 #define CMD_ARGS_MAX 3
 #define CMD_OPTS_MAX 32
@@ -68,9 +69,24 @@ struct cmd_arg {
 /*
  * X(ID, words, kind, options, summary, arguments...), in the order of the help. The kind is JSON if
  * --json applies, ALIAS for an old name of such a command, else TEXT. An argument is ARG or
- * OPTIONAL, with its name and what completes it.
+ * OPTIONAL, with its name and what completes it. The last one repeats if its name is "DISK...".
  */
 #define COMMANDS(X)                                                                                \
+	X(cluster_init, "cluster init", JSON, opts_cluster_init,                                   \
+	  "found a cluster on this host, or convert one to managed etcd",                          \
+	  OPTIONAL("DISK...", FILE))                                                               \
+	X(cluster_invite, "cluster invite", JSON, opts_cluster_invite,                             \
+	  "print a token with which other hosts can join")                                         \
+	X(cluster_join, "cluster join", JSON, opts_cluster_join,                                   \
+	  "add this host to a cluster, or replace a dead server", ARG("TOKEN", FILE),              \
+	  OPTIONAL("DISK...", FILE))                                                               \
+	X(cluster_list, "cluster list", JSON, NULL, "list the hosts and the members of etcd")      \
+	X(cluster_remove, "cluster remove", JSON, opts_cluster_remove,                             \
+	  "remove a host and revoke its credentials", ARG("HOST", NONE))                           \
+	X(cluster_recover, "cluster recover", JSON, NULL,                                          \
+	  "restart etcd on this host after its majority is lost")                                  \
+	X(cluster_agent, "cluster agent", TEXT, NULL,                                              \
+	  "run the daemon that maintains this host's membership")                                  \
 	X(node_init, "node init", ALIAS, opts_store_format, "same as xbd store format",            \
 	  ARG("PATH", FILE))                                                                       \
 	X(node_join, "node join", JSON, opts_node_join,                                            \
@@ -207,6 +223,14 @@ enum cmd_id {
 #undef X
 		CMD_ID_END
 };
+
+/* "HOST,..." is one word. */
+static inline bool cmd_arg_repeats(const struct cmd_arg *a)
+{
+	const char *dots = a->name ? strstr(a->name, "...") : NULL;
+
+	return dots && dots[-1] != ',';
+}
 
 struct cmd {
 	const char *words; /* "volume create" */

@@ -21,7 +21,7 @@
 #define SYSTEMD_RUNS "/run/systemd/system" /* as sd_booted(3) says */
 #define UNITS_DIR    "/etc/systemd/system"
 #define WANTS_DIR    UNITS_DIR "/multi-user.target.wants/"
-#define MANAGER_UNIT "xbd-manager.service"
+#define WORDS_MAX    10
 #define NAME_BYTES   160
 #define STATUS_BYTES 256
 #define LINE_BYTES   (NAME_BYTES + STATUS_BYTES + 32)
@@ -67,16 +67,25 @@ static int wait_systemctl(pid_t pid, int flags, int *result)
 	return 0;
 }
 
-/* 0, or the exit status of systemctl, or negative errno if there is none. */
-static int run_systemctl(const char *verb, const char *unit)
+int unit_run(const char *const *words)
 {
-	const char *const words[] = {"systemctl", "--quiet", verb, unit, NULL};
+	const char *all[WORDS_MAX + 1] = {"systemctl", "--quiet"};
 	pid_t pid;
-	int err = spawn_systemctl(&pid, -1, words);
+	int err;
 
+	for (size_t n = 2; *words; n++) {
+		XBD_ASSERT(n < WORDS_MAX);
+		all[n] = *words++;
+	}
+	err = spawn_systemctl(&pid, -1, all);
 	if (!err)
 		wait_systemctl(pid, 0, &err);
 	return err;
+}
+
+static int run_systemctl(const char *verb, const char *unit)
+{
+	return unit_run((const char *[]){verb, unit, NULL});
 }
 
 char *unit_query(const char *const *words)
@@ -194,15 +203,16 @@ int unit_start(struct cli *c, const char *verb, const char *template, const char
 	return 0;
 }
 
-void unit_start_manager(void)
+void unit_start_optional(const char *name)
 {
+	const char *unit = FORMAT("%s.service", name);
 	char target[16] = "";
 
-	if (readlink(UNITS_DIR "/" MANAGER_UNIT, target, sizeof(target) - 1) > 0 &&
+	if (readlink(FORMAT(UNITS_DIR "/%s", unit), target, sizeof(target) - 1) > 0 &&
 	    !strcmp(target, "/dev/null"))
 		return;
-	if (run_systemctl("enable", MANAGER_UNIT) || run_systemctl("start", MANAGER_UNIT))
-		cli_note(MANAGER_UNIT " did not start: see \"systemctl status xbd-manager\"");
+	if (run_systemctl("enable", unit) || run_systemctl("start", unit))
+		cli_note("%s did not start: see \"systemctl status %s\"", unit, name);
 }
 
 void unit_stop(const char *template, const char *instance)

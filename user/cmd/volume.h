@@ -18,6 +18,8 @@ json_t *limits_json(const struct rate_limits *l);
 /* "a,b" or "-" */
 #define STANDBYS_TEXT(hosts) standbys_format(hosts, (char[FORMAT_MAX]){0})
 const char *standbys_format(const struct meta_standbys *s, char *text);
+/* Appends the hosts of a list "a,b". 0, or CMD_USAGE after a message. */
+int standbys_parse(struct cli *c, const char *list, struct meta_standbys *out);
 json_t *standbys_json(const struct meta_standbys *s);
 
 #endif

@@ -34,7 +34,7 @@ int cmd_volume_resize(struct cli *c)
 			"old_size", (json_int_t)old, "shards", (json_int_t)r.nshards);
 }
 
-static int parse_hosts(struct cli *c, const char *list, struct meta_standbys *out)
+int standbys_parse(struct cli *c, const char *list, struct meta_standbys *out)
 {
 	char name[2 * XBD_NAME_MAX];
 
@@ -67,7 +67,7 @@ int cmd_volume_standby(struct cli *c)
 
 	if (list && none)
 		return cli_usage(c, "specify hosts or --none, not both");
-	if (list && parse_hosts(c, list, &hosts))
+	if (list && standbys_parse(c, list, &hosts))
 		return CMD_USAGE;
 	if (list || none) {
 		err = volume_set_standbys(&c->cluster, volume, &hosts);

@@ -2,6 +2,7 @@
 /* volume create, volume clone, volume flatten, volume discard-lost, snapshot rollback */
 #include "cmd/volume.h"
 
+#include "cmd/cluster.h"
 #include "cmd/unit.h"
 #include "control/query/view_plan.h"
 #include "ops/node/node.h"
@@ -24,6 +25,9 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 {
 	const struct cmd_line *line = &c->line;
 	bool names_key = cmd_opt(line, "volume-key") || cmd_opt(line, "volume-key-command");
+	const char *unit_option = cmd_opt(line, "export")     ? "export"
+				  : cmd_opt(line, "standbys") ? "standbys"
+							      : NULL;
 
 	*r = (struct volume_request){
 		.name = name,
@@ -36,17 +40,19 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 		.witness = cmd_opt(line, "witness"),
 		.thin = cmd_opt(line, "thin"),
 		.encrypted = cmd_opt(line, "encrypt"),
-		.may_exist = cmd_opt(line, "export"),
+		.may_exist = unit_option,
 		.keeps_owner = cmd_opt(line, "keep-owner"),
 	};
 	if (cli_check_name(c, name, "volume name") || create_check_size(c))
 		return CMD_USAGE;
 	if (names_key && !r->encrypted)
 		return cli_usage(c, "a key needs --encrypt");
-	if (names_key && cmd_opt(line, "export"))
+	if (names_key && unit_option)
 		return cli_usage(
-			c, "--export: the unit would not find this key; put it into "
-			   "/etc/xbd/volume-keys/, or set export.volume_key_command in xbd.conf");
+			c,
+			"--%s: the unit would not find this key; put it into "
+			"/etc/xbd/volume-keys/, or set export.volume_key_command in xbd.conf",
+			unit_option);
 	if (cmd_opt(line, "shard-size") &&
 	    (!r->shard_size || r->shard_size % PLACE_SHARD_UNIT || r->shard_size > PLACE_SHARD_MAX))
 		return cli_usage(c, "--shard-size: must be a multiple of 128M, at most 64G");
@@ -93,20 +99,46 @@ static int finish_creation(struct cli *c, int res, const struct meta_volume *v, 
 		return res;
 	res = unit_start(c, "start", "xbd-export", v->name);
 	if (!res)
-		unit_start_manager();
+		unit_start_optional("xbd-manager");
 	if (!res && !c->line.json)
 		printf("volume %s is served at nbd+unix:///%s?socket=%s/%s.nbd\n", v->name, v->name,
 		       c->conf.run_dir, v->name);
 	return res;
 }
 
-int cmd_volume_create(struct cli *c)
+static int create(struct cli *c)
 {
 	struct volume_request r;
 	struct meta_volume v;
 	int err = create_read_request(c, c->line.arg[0], &r);
 
 	return err ?: finish_creation(c, volume_create(&c->cluster, &r, &v), &v, NULL);
+}
+
+static int create_with_standbys(struct cli *c, const char *list)
+{
+	const char *name = c->line.arg[0];
+	struct meta_standbys hosts = {0};
+	AUTO(site) s = {0};
+	int err;
+
+	if (cmd_opt(&c->line, "export"))
+		return cli_usage(c, "give --export or --standbys, not both");
+	err = standbys_parse(c, list, &hosts) ?: cli_open_site(c, &s)
+	 ?: cli_site_result(c, &s, members_check_hosts(&s, &hosts)) ?: create(c)
+	 ?: cli_result(c, volume_set_standbys(&c->cluster, name, &hosts))
+	 ?: cli_site_result(c, &s, members_start_standbys(&s, name));
+	if (!err)
+		cli_print(c, "volume %s is served on %s at nbd+unix:///%s?socket=%s/%s.nbd\n", name,
+			  STANDBYS_TEXT(&hosts), name, c->conf.run_dir, name);
+	return err;
+}
+
+int cmd_volume_create(struct cli *c)
+{
+	const char *standbys = cmd_opt(&c->line, "standbys");
+
+	return standbys ? create_with_standbys(c, standbys) : create(c);
 }
 
 static int parse_snapshot(struct cli *c, char volume[XBD_NAME_MAX + 1], char name[XBD_NAME_MAX + 1])

@@ -56,7 +56,8 @@
 	X(HAS_SNAPSHOTS, "the volume has snapshots")                                               \
 	X(HAS_CLONES, "clones still need the deleted volume")                                      \
 	X(METADATA_OUTDATED, "the metadata is older than what the stores know")                    \
-	X(STALLED, "a step made no progress")
+	X(STALLED, "a step made no progress")                                                      \
+	X(NOT_MANAGED, "this host is not a member of a managed cluster")
 
 enum {
 	ERR_BEFORE_FIRST = 2000,

@@ -20,6 +20,7 @@ static const struct {
 	[LOG_NODE] = {"xbdd", "XBD_NODE"},
 	[LOG_EXPORT] = {"xbd-export", "XBD_VOLUME"},
 	[LOG_MANAGER] = {"xbd-manager", "XBD_MANAGER"},
+	[LOG_AGENT] = {"xbd-agent", "XBD_AGENT"},
 };
 
 #define KINDS_MAX 64u

@@ -38,6 +38,7 @@ static int load(const char *text, struct xbd_conf *c, char *why)
 	why[0] = 0;
 	err = conf_load(path, c, why, CONF_WHY_MAX);
 	unlink(path);
+	memset(c->etcd.source, 0, sizeof(c->etcd.source)); /* the name is random */
 	return err;
 }
 

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# shellcheck shell=bash
+# Machines in a cluster that "xbd cluster" manages. A test sources lib.bash first, then this.
+
+command -v systemd-nspawn >/dev/null || skip "no systemd-nspawn: run scripts/deps"
+# shellcheck source=machines.bash
+. "$tree/tests/system/machines.bash"
+trap 'machines_end $?' EXIT
+
+disk=/dev/nvme0n1p4
+token=
+mapfile -t readme_lines < <(readme_block 'Three real machines' 1)
+create_line=$(readme_block 'Three real machines' 2)
+[ ${#readme_lines[@]} = 3 ] || fail "README has other commands than this test knows"
+
+# on MACHINE LINE: it must succeed; the output is in $tmp/said.
+on() {
+	note "[$SECONDS s] host$1# $2"
+	machine_run "$1" bash -ec "cd; $2" >"$tmp/said" 2>&1 || fail "it failed: $(tail -n 20 "$tmp/said")"
+	tail -n 8 "$tmp/said"
+}
+
+# refused MACHINE LINE PATTERN
+refused() {
+	! machine_run "$1" bash -ec "cd; $2" >"$tmp/said" 2>&1 || fail "host$1 accepts: $2"
+	grep -- "$3" "$tmp/said" || fail "host$1# $2: $(cat "$tmp/said")"
+}
+
+socket_of() {
+	printf '%s' "$tmp/nbd$1.sock"
+}
+
+await_boot() {
+	local m
+	for m; do
+		wait_until 120 machine_is_up "$m" || fail "machine $m does not boot: $(tail -n 20 "$machines/$m/console")"
+		ln -sfn "/proc/$(machine_leader "$m")/root/run/xbd/vol0.nbd" "$(socket_of "$m")"
+	done
+}
+
+boot() {
+	local m
+	for m; do
+		machine_boot "$m"
+	done
+	await_boot "$@"
+}
+
+# New servers, with a disk and the packages.
+add_servers() {
+	local m installs=()
+	for m; do
+		machine_add_root "$m"
+		[ -e "/run/netns/$(ns_of "$m")" ] || net_add_host "$m"
+		machine_add_disk "$m"
+	done
+	boot "$@"
+	for m; do
+		machine_run "$m" bash -ec "cd; ${readme_lines[0]}" >"$tmp/apt$m" 2>&1 &
+		installs[m]=$!
+	done
+	for m; do
+		wait "${installs[m]}" || fail "${readme_lines[0]}: $(tail -n 20 "$tmp/apt$m")"
+	done
+}
+
+# The machine is gone, with its system and its disk.
+destroy() {
+	local m
+	machines_cut_power "$@"
+	for m; do
+		umount "$(root_of "$m")"
+		losetup -d "$(cat "$machines/$m/loop")"
+		rm -rf --one-file-system "${machines:?}/$m"
+	done
+}
+
+take_token() {
+	token=$(grep -o 'xbd1-[A-Za-z0-9_-]*' "$tmp/said")
+}
+
+# invite MACHINE [OPTIONS]
+invite() {
+	on "$1" "xbd cluster invite ${2:-}"
+	take_token
+}
+
+# README's lines, on the servers 1 to 3.
+follow_readme() {
+	on 1 "${readme_lines[1]}"
+	take_token
+	on 2 "${readme_lines[2]/TOKEN/$token}"
+	on 3 "${readme_lines[2]/TOKEN/$token}"
+	on 1 "$create_line"
+}
+
+# cluster_is MACHINE JQ-CONDITION
+cluster_is() {
+	machine_run "$1" xbd cluster list --json 2>&1 | jq -e "$2" >/dev/null 2>&1
+}
+
+# expect_cluster MACHINE WHAT JQ-CONDITION
+expect_cluster() {
+	wait_until 180 cluster_is "$1" "$3" || fail "$2: $(machine_run "$1" xbd cluster list 2>&1)"
+}
+
+# expect_voters MACHINE COUNT: so many members vote and respond, and etcd has no others.
+expect_voters() {
+	expect_cluster "$1" "expected $2 voters" '.quorum and (.rotating | not) and
+		([.hosts[] | select(.seat)] | length == '"$2"' and all(.seat == "voter" and (.etcd == "up" or .etcd == "leader")))'
+}
+
+is_healthy() {
+	machine_run "$1" xbd status --health >/dev/null 2>&1
+}
+
+is_unhealthy() {
+	! is_healthy "$1"
+}
+
+expect_healthy() {
+	local m
+	for m; do
+		wait_until 240 is_healthy "$m" || fail "host$m is not healthy: $(machine_run "$m" xbd status 2>&1)"
+	done
+}
+
+# expect_lost LOST MACHINE...: each of them reports it.
+expect_lost() {
+	local m
+	for m in "${@:2}"; do
+		expect_cluster "$m" "host$1 is not listed as down" \
+			'.quorum and (.hosts[] | select(.name == "host'"$1"'") | .agent == "down" and .etcd == "down")'
+		wait_until 120 is_unhealthy "$m" || fail "host$m is healthy without host$1"
+	done
+}
+
+machines_prepare
+net_add_switch

@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* cluster init, cluster join: from an installed package to a running member */
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "cmd/cluster.h"
+#include "cmd/host.h"
+#include "cmd/unit.h"
+#include "ops/node/node.h"
+
+#define INIT_USES 5u
+
+static int read_address(struct cli *c, struct newcomer *n)
+{
+	const char *text = cmd_opt(&c->line, "listen");
+	int family = text && strchr(text, ':') ? AF_INET6 : AF_INET;
+	struct in6_addr addr = IN6ADDR_ANY_INIT;
+
+	if (text && (inet_pton(family, text, &addr) != 1 || IN6_IS_ADDR_UNSPECIFIED(&addr) ||
+		     (family == AF_INET6 && IN6_IS_ADDR_LINKLOCAL(&addr))))
+		return cli_usage(c, "--listen: must be an IP address of this host, without a port");
+	if (text)
+		inet_ntop(family, &addr, n->address, sizeof(n->address));
+	return 0;
+}
+
+static int read_newcomer(struct cli *c, unsigned first_disk, struct newcomer *n)
+{
+	bool is_witness = cmd_opt(&c->line, "vote-only");
+	char xbdd[PATH_MAX];
+
+	*n = (struct newcomer){
+		.disks = c->line.arg + first_disk,
+		.ndisks = c->line.nargs - first_disk,
+		.file_size = cmd_opt_size(&c->line, "size", 0),
+		.force = cmd_opt(&c->line, "force"),
+		.replace = cmd_opt(&c->line, "replace"),
+		.any_mtu = cmd_opt(&c->line, "any-mtu"),
+	};
+	n->role = is_witness ? ROLE_WITNESS : n->ndisks ? ROLE_STORAGE : ROLE_CLIENT;
+	if (is_witness && n->ndisks)
+		return cli_usage(c, "a witness has no disks");
+	if (n->ndisks > NEWCOMER_DISKS_MAX)
+		return cli_usage(c, "a host has at most %d disks", NEWCOMER_DISKS_MAX);
+	if (read_address(c, n))
+		return CMD_USAGE;
+	if (n->role != ROLE_CLIENT && !node_find_xbdd(xbdd, sizeof(xbdd)))
+		return cli_fail(c, "the storage daemon is missing: install the package xbd-node");
+	return 0;
+}
+
+/* No message quotes the argument, which may be most of a valid token. */
+static int read_token(struct cli *c, struct token *t)
+{
+	const char *word = c->line.arg[0];
+	char text[2 * TOKEN_TEXT_MAX] = "";
+	FILE *f;
+
+	if (strncmp(word, TOKEN_PREFIX, strlen(TOKEN_PREFIX))) {
+		f = strcmp(word, "-") ? fopen(word, "re") : stdin;
+		if (!f)
+			return cli_usage(c, "TOKEN is neither a token nor a readable file: get one "
+					    "with \"xbd cluster invite\"");
+		/* The file may hold the whole output of the inviting command. */
+		for (int words = 0; words < 1000 && fscanf(f, "%191s", text) == 1; words++)
+			if (!strncmp(text, TOKEN_PREFIX, strlen(TOKEN_PREFIX)))
+				break;
+		if (f != stdin)
+			fclose(f);
+		word = text;
+	}
+	return token_parse(word, t)
+		       ? 0
+		       : cli_error(c, -EKEYREJECTED,
+				   "the token is mistyped or incomplete: copy it again");
+}
+
+/* Runs "xbd node join", with the new settings. */
+static int join_disk(struct cli *c, const struct site *s, const struct newcomer *n, unsigned i,
+		     struct meta_node *node)
+{
+	struct cli sub = {.conf = s->conf};
+	char *argv[8] = {"xbd", "node", "join"}, why[CMD_WHY_MAX], size[32];
+	struct host_seat seat = {.alone = true};
+	int argc = 3, err;
+
+	snprintf(size, sizeof(size), "--size=%llu", (unsigned long long)n->file_size);
+	if (access(n->disks[i], F_OK))
+		argv[argc++] = size;
+	if (n->overwrites[i])
+		argv[argc++] = "--force";
+	argv[argc++] = "--";
+	argv[argc++] = (char *)n->disks[i];
+	if (cmd_parse(argc, argv, &sub.line, why, sizeof(why)))
+		return cli_usage(c, "%s", why);
+	sub.line.cmd = c->line.cmd; /* for messages */
+	sub.cluster = (struct cluster){.conf = &sub.conf, .note = c->cluster.note};
+	snprintf(sub.conf.node.listen, sizeof(sub.conf.node.listen), "%s", n->address);
+	err = node_join_disk(&sub, &seat);
+	c->error = sub.error;
+	cluster_close(&sub.cluster);
+	memcpy(node->name, seat.name, sizeof(node->name));
+	nodes_parse_address(seat.listen, node->addr);
+	return err;
+}
+
+static int start_witness(struct cli *c, const struct newcomer *n, struct meta_node *node)
+{
+	snprintf(node->name, sizeof(node->name), SITE_WITNESS);
+	nodes_parse_address(n->address, node->addr);
+	return unit_start(c, "start", "xbd-witness", n->address);
+}
+
+/* The store of the same name and address is lost: it was on this host's predecessor. */
+static int register_node(struct site *s, const struct newcomer *n, struct meta_node *node)
+{
+	struct meta_node old;
+	int err = site_load(s) ?: site_connect(s);
+
+	return err
+		       ?: node_add(&s->cl, node,
+				   n->replace || (!meta_node_get(s->cl.meta, node->name, &old) &&
+						  !strcmp(old.addr, node->addr)));
+}
+
+static int start_nodes(struct cli *c, struct site *s, const struct newcomer *n, json_t *names)
+{
+	for (unsigned i = 0; i < (n->role == ROLE_WITNESS ? 1 : n->ndisks); i++) {
+		struct meta_node node = {0};
+		int err = n->ndisks ? join_disk(c, s, n, i, &node) : start_witness(c, n, &node);
+
+		err = err ?: cli_site_result(c, s, register_node(s, n, &node));
+		if (err)
+			return err;
+		printf("node %s runs at %s and is registered\n", node.name, node.addr);
+		json_array_append_new(names, json_string(node.name));
+	}
+	return 0;
+}
+
+static int start_daemons(struct cli *c, struct site *s, const struct newcomer *n, json_t *nodes)
+{
+	int err;
+
+	if (SYSTEMCTL(s, "enable", UNIT_ETCD, UNIT_AGENT) || SYSTEMCTL(s, "restart", UNIT_AGENT))
+		return cli_fail(c, UNIT_AGENT " failed to start: see \"journalctl -u xbd-agent\"");
+	err = start_nodes(c, s, n, nodes);
+	if (err)
+		return err;
+	unit_start_optional("xbd-manager");
+	unit_start_optional("xbd-metrics");
+	if (!n->can_vote && n->role != ROLE_CLIENT)
+		cli_note("this host cannot vote in etcd: install the package xbd-cluster, and "
+			 "repeat the command");
+	if (cli_site_result(c, s, members_await_voters(s)))
+		return CMD_FAILED;
+	printf("host %s at %s is a member of cluster %s\n", get_text(s->self, "name"), n->address,
+	       get_text(s->roster, "uuid"));
+	return 0;
+}
+
+/* With --json, what the steps print goes to standard error. *result: a new object. */
+static int finish(struct cli *c, struct site *s, const struct newcomer *n, json_t **result)
+{
+	int out = c->line.json ? fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0) : -1, err;
+	json_auto_t *nodes = json_array();
+
+	if (out >= 0)
+		dup2(STDERR_FILENO, STDOUT_FILENO);
+	err = start_daemons(c, s, n, nodes);
+	fflush(stdout);
+	if (out >= 0) {
+		dup2(out, STDOUT_FILENO);
+		close(out);
+	}
+	*result =
+		err ? NULL
+		    : json_pack("{s:s, s:s, s:s, s:O}", "uuid", get_text(s->roster, "uuid"), "name",
+				get_text(s->self, "name"), "address", n->address, "nodes", nodes);
+	return err;
+}
+
+int cmd_cluster_init(struct cli *c)
+{
+	AUTO(site) s = {0};
+	struct newcomer n;
+	json_t *result;
+
+	return cli_open_site(c, &s) ?: read_newcomer(c, 0, &n) ?: cli_lock_host(c)
+	 ?: cli_site_result(c, &s, members_init(&s, &n)) ?: finish(c, &s, &n, &result)
+	 ?: cli_invite(c, &s, INIT_USES, result);
+}
+
+int cmd_cluster_join(struct cli *c)
+{
+	AUTO(site) s = {0};
+	struct newcomer n;
+	struct token t;
+	json_t *result;
+
+	return cli_open_site(c, &s) ?: read_newcomer(c, 1, &n) ?: read_token(c, &t) ?: cli_lock_host(c)
+	 ?: cli_site_result(c, &s, members_join(&s, &n, &t)) ?: finish(c, &s, &n, &result)
+	 ?: cli_json(c, result);
+}

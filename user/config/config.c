@@ -217,6 +217,8 @@ int conf_set(struct xbd_conf *c, const char *dotted, const char *value, char *wh
 		return text_why(why, why_size, -XBD_ECONFIG, "%s: no such setting", dotted);
 	if (set_key(c, k, value, what, sizeof(what)))
 		return text_why(why, why_size, -XBD_ECONFIG, "%s: %s", dotted, what);
+	if (!strcmp(k->group, "etcd")) /* reading the file again would undo this */
+		c->etcd.source[0] = 0;
 	return 0;
 }
 

@@ -7,7 +7,8 @@
 
 int cluster_open(struct cluster *cl, bool create)
 {
-	const struct meta_options o = {.etcd = &cl->conf->etcd, .create = create};
+	const struct meta_options o = {
+		.etcd = &cl->conf->etcd, .create = create, .run_dir = cl->conf->run_dir};
 	int err = cl->meta
 			  ? 0
 			  : meta_open_with(&cl->meta, cl->conf->meta, &o, cl->why, sizeof(cl->why));

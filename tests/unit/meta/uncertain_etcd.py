@@ -8,6 +8,7 @@ import base64
 import http.server
 import json
 import random
+import socket
 import subprocess
 import sys
 import tempfile
@@ -201,6 +202,13 @@ class Outcomes(unittest.TestCase):
             self.members[0].serve = lambda *_, reply=refusal: reply
             self.xbd("volume", "list")
             self.rewrite_record()
+
+    def test_members_that_hang_cost_no_timeout(self):
+        hung = [self.enterContext(socket.create_server(("127.0.0.1", 0))) for _ in range(2)]
+        ports = [s.getsockname()[1] for s in hung] + [self.members[0].server_port]
+        with open(f"{self.dir}/conf", "w", encoding="ascii") as conf:  # a member may take 6 minutes
+            conf.write('etcd.timeout_ms = 3600000; meta = "etcd:%s";' % ",".join(f"http://127.0.0.1:{p}" for p in ports))
+        self.assertIn("128 MiB", self.xbd("volume", "list", "--run-dir", f"{self.dir}/run", "--key-file", f"{self.dir}/key"))
 
     def test_refused_watch_moves_to_the_next_member(self):
         watched = threading.Event()

@@ -19,7 +19,7 @@ void etcd_check(void *ctx, struct meta_server *out)
 	const char *metrics;
 
 	(void)etcd_find_alarm(e->client, out->alarm, sizeof(out->alarm), NULL, 0);
-	metrics = etcd_client_metrics(e->client);
+	metrics = etcd_client_metrics(e->client, NULL);
 	out->size = find_metric(metrics, "\netcd_mvcc_db_total_size_in_bytes ");
 	out->quota = find_metric(metrics, "\netcd_server_quota_backend_bytes ");
 }

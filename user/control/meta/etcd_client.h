@@ -36,8 +36,8 @@ struct etcd_call {
 
 /* 0, META_EUNREACHABLE, -EACCES, -EIO if etcd refuses it, -ECANCELED or -ENOMEM. */
 int etcd_client_call(struct etcd_client *c, struct etcd_call *call, char *why, size_t why_size);
-/* The Prometheus metrics of the member that was used last, valid until the next call; "" = none. */
-const char *etcd_client_metrics(struct etcd_client *c);
+/* A member's Prometheus metrics, until the next call; "" = none. NULL: the last one used. */
+const char *etcd_client_metrics(struct etcd_client *c, const char *member);
 /*
  * Wait until a key in `range` ("key" and "range_end") changes after `revision`, or wait_ms are
  * over, or the watch breaks: which of them it was is found out by reading. A watch that saw nothing

@@ -329,7 +329,7 @@ int etcd_member_defragment(struct etcd_client *c, const struct etcd_member *m, u
 {
 	struct etcd_call call = {
 		.method = "maintenance/defragment", .request = json_object(), .lacks_header = true};
-	int err = etcd_try_member(c, m->client_url, &call, timeout_ms);
+	int err = etcd_try_member(c, m->client_url, &call, timeout_ms, clock_now_ms() + timeout_ms);
 
 	json_decref(call.request);
 	json_decref(call.answer);

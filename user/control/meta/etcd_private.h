@@ -5,8 +5,10 @@
 
 #include "control/meta/etcd_client.h"
 #include "control/meta/http.h"
+#include "io/clock.h"
 
-#define ETCD_URLS_MAX 9u
+#define ETCD_URLS_MAX	     9u
+#define ETCD_REQUEST_URL_MAX (CONF_PATH_MAX + 32)
 
 struct etcd_urls {
 	char at[ETCD_URLS_MAX][CONF_PATH_MAX];
@@ -18,6 +20,12 @@ struct etcd_client {
 	int stop_fd;
 	struct etcd_urls urls;
 	unsigned current;
+	bool is_chosen; /* the current member has served, or one before it */
+	char run_dir[CONF_PATH_MAX];
+	bool follows_meta;
+	struct etcd_urls offered; /* by the settings, and not taken yet */
+	uint32_t files;		  /* a digest of the user and of the files' times */
+	int64_t reload_at;
 	struct http *calls, *watch;
 	bool watching;
 	unsigned watched; /* member */
@@ -25,6 +33,14 @@ struct etcd_client {
 	char *token;	/* NULL: none is needed */
 	char said[256]; /* by the last member that was tried */
 };
+
+/* At least 1, since 0 stands for no timeout. */
+static inline unsigned etcd_time_left(int64_t end)
+{
+	int64_t left = end - clock_now_ms();
+
+	return left > 0 ? (unsigned)left : 1;
+}
 
 /* Sends call->request to a member, as r says; its URL and body are filled in. 0 or -ENOMEM. */
 int etcd_send(struct etcd_client *c, const char *member, const struct etcd_call *call,
@@ -36,9 +52,19 @@ int etcd_send(struct etcd_client *c, const char *member, const struct etcd_call 
  */
 int etcd_take_reply(struct etcd_client *c, struct etcd_call *call, int err,
 		    const struct http_answer *a);
-/* One request to one member, after a login if that is needed. Errors as above. */
+/* Both steps. */
+int etcd_post(struct etcd_client *c, const char *member, struct etcd_call *call,
+	      unsigned timeout_ms);
+/* The same after a login, if one is needed; both end by `end`. */
 int etcd_try_member(struct etcd_client *c, const char *member, struct etcd_call *call,
-		    unsigned timeout_ms);
+		    unsigned timeout_ms, int64_t end);
+/* Replaces c->token. Errors as above. */
+int etcd_log_in(struct etcd_client *c, const char *member, unsigned timeout_ms);
+
 bool etcd_is_url(const char *url);
+int etcd_take_settings(struct etcd_client *c, const char *urls, const struct meta_options *o,
+		       char *why, size_t why_size);
+/* has_failed: no member serves. True if members or credentials have changed. */
+bool etcd_follow_settings(struct etcd_client *c, bool has_failed);
 
 #endif

@@ -104,6 +104,8 @@ static void set_tls(struct slot *s, const struct conf_etcd *tls)
 		curl.easy_setopt(s->easy, CURLOPT_SSLCERT, tls->cert_file);
 	if (tls->key_file[0])
 		curl.easy_setopt(s->easy, CURLOPT_SSLKEY, tls->key_file);
+	/* A resumed session would stand for a certificate that has been replaced since. */
+	curl.easy_setopt(s->easy, CURLOPT_SSL_SESSIONID_CACHE, 0L);
 	curl.easy_setopt(s->easy, CURLOPT_KEYPASSWD, ""); /* never ask on the terminal */
 }
 
@@ -162,7 +164,7 @@ void http_cancel(struct http *h)
 }
 
 /* After fork() the connections are the parent's: even closing them would speak on them. */
-static void drop_handles(struct http *h)
+void http_reset(struct http *h)
 {
 	http_cancel(h);
 	for (struct slot *s = h->slot; s < h->slot + HTTP_SLOTS; s++) {
@@ -181,7 +183,7 @@ static void drop_handles(struct http *h)
 void http_close(struct http *h)
 {
 	if (h)
-		drop_handles(h);
+		http_reset(h);
 	free(h);
 }
 
@@ -215,7 +217,7 @@ int http_begin(struct http *h, const struct http_request *r)
 	struct slot *s = &h->slot[r->slot];
 
 	if (h->pid != getpid())
-		drop_handles(h);
+		http_reset(h);
 	h->multi = h->multi ?: curl.multi_init();
 	if (!h->multi || (!s->easy && make_handle(s, h->tls)))
 		return -ENOMEM;

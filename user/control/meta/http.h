@@ -48,5 +48,7 @@ int http_wait(struct http *h, unsigned wait_ms, struct http_answer *a);
 int http_finish(struct http *h, struct http_answer *a);
 /* Cancels all requests in flight. */
 void http_cancel(struct http *h);
+/* Also closes the connections, and forgets the certificates that libcurl has read. */
+void http_reset(struct http *h);
 
 #endif

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: BSD-2-Clause
 meta_deps = [config, io_file, dep_jansson, dep_crypto, dependency('threads'), dependency('dl')]
 lib_meta = static_library('xbd_meta', 'addresses.c', 'codec.c', 'copy.c', 'etcd.c', 'etcd_check.c', 'etcd_client.c',
-    'etcd_lock.c', 'etcd_members.c', 'fields.c', 'file.c', 'file_lock.c', 'http.c', 'intent.c', 'lock.c', 'meta.c',
-    'move.c', 'origin.c', 'place.c', 'relay.c', 'revision.c', 'schedules.c', 'shard_ids.c', 'snapshot.c',
+    'etcd_lock.c', 'etcd_login.c', 'etcd_members.c', 'etcd_message.c', 'etcd_settings.c',
+    'fields.c', 'file.c', 'file_lock.c', 'http.c', 'intent.c', 'lock.c', 'meta.c',
+    'move.c', 'origin.c', 'place.c', 'relay.c', 'revision.c', 'schedules.c', 'shard_ids.c', 'snapshot.c', 'settings.c',
     include_directories: inc, dependencies: [meta_deps, dep_curl])
 meta = declare_dependency(link_with: lib_meta, include_directories: inc, dependencies: meta_deps)

@@ -140,7 +140,19 @@ struct meta_options {
 	unsigned lock_ttl_s; /* 0 = META_LOCK_TTL_S */
 	const int *stop_fd;  /* waiting for a server ends by -ECANCELED when it is readable; NULL =
 				none */
+	const char
+		*run_dir;  /* borrowed: where processes share a login to etcd; NULL = they do not */
+	bool follows_meta; /* for backends: the location is the setting `meta`, and changes with it
+			    */
 };
+
+#define META_RELOAD_MS 1000 /* how often a running process reads the settings below again */
+
+bool meta_names_etcd(const char *location);
+/* Reads the credentials and source_meta from e->source again. True if source_meta has changed. */
+bool meta_reload_settings(struct conf_etcd *e);
+/* The etcd that the settings name now in place of `location`, from which they began; else that. */
+const char *meta_update_location(const char *location, struct conf_etcd *e);
 
 /* location: "/path", "file:/path" or "etcd:URL,URL". why: META_WHY_MAX. */
 int meta_open_with(struct meta **out, const char *location, const struct meta_options *o, char *why,

@@ -4,7 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
+#include "base/uuid.h"
 #include "control/meta/private.h"
+#include "io/clock.h"
 
 #define MOVES_MAX 8
 
@@ -42,8 +45,88 @@ static int open_backend(struct meta *m, const char *location, bool create)
 		m->ops->close(m->ctx);
 	m->ops = ops;
 	m->ctx = ctx;
+	snprintf(m->location, sizeof(m->location), "%s", location);
 	snprintf(m->place, sizeof(m->place), "%s", ops == &meta_backend_etcd ? "etcd" : place);
 	return 0;
+}
+
+static void reload_settings(struct meta *m)
+{
+	if (!*m->etcd.source || m->options.this_place || clock_now_ms() < m->reload_at)
+		return;
+	m->reload_at = clock_now_ms() + META_RELOAD_MS;
+	m->has_new_setting |= meta_reload_settings(&m->etcd);
+}
+
+/* The etcd that the settings name by now, if m was opened with their directory. */
+static const char *find_new_setting(const struct meta *m)
+{
+	return m->options.follows_meta && m->ops != &meta_backend_etcd &&
+			       meta_names_etcd(m->etcd.source_meta)
+		       ? m->etcd.source_meta
+		       : NULL;
+}
+
+/* The settings may be changed before the records are copied. */
+static bool is_replaced_by(struct meta *m, const char *location)
+{
+	struct meta_cluster ours, theirs;
+	struct meta other = {.options = m->options};
+	int err = meta_cluster_get(m, &ours);
+	bool is_same;
+
+	if (err)
+		return err == -XBD_ENOTFOUND;
+	if (open_backend(&other, location, false))
+		return false;
+	is_same = !meta_cluster_get(&other, &theirs) && uuid_equal(&ours.uuid, &theirs.uuid);
+	other.ops->close(other.ctx);
+	return is_same;
+}
+
+/*
+ * f->done: the records are at f->to by now. The settings know better than a directory: it names the
+ * members that etcd had at the time of the move, and its copies on other hosts name none.
+ */
+static int find_successor(struct meta *m, struct meta_forward *f)
+{
+	int err = meta_forward_get(m, f);
+	const char *setting;
+
+	reload_settings(m);
+	setting = find_new_setting(m);
+	if (!err && setting && (f->version ? f->done : is_replaced_by(m, setting))) {
+		snprintf(f->to, sizeof(f->to), "%s", setting);
+		f->done = true;
+	}
+	return err;
+}
+
+/* A directory may be deleted after the move, or never have existed on this host. */
+static int open_location(struct meta *m, const char *location, bool create)
+{
+	int err = open_backend(m, location, create && !find_new_setting(m));
+
+	if (err != -ENOENT)
+		return err;
+	reload_settings(m);
+	return find_new_setting(m) ? open_backend(m, find_new_setting(m), false) : err;
+}
+
+static int open_first(struct meta *m, const char *location, const struct meta_options *o)
+{
+	m->options = *o;
+	if (o->etcd && !o->this_place) {
+		const char *now;
+
+		m->etcd = *o->etcd;
+		m->options.etcd = &m->etcd;
+		m->options.follows_meta = !strcmp(location, m->etcd.source_meta);
+		now = meta_update_location(location, &m->etcd);
+		location = meta_names_etcd(location) ? now : location;
+		m->reload_at = *m->etcd.source ? clock_now_ms() + META_RELOAD_MS : 0;
+	}
+	return open_location(m, location, o->create);
 }
 
 static int follow_moves(struct meta *m)
@@ -52,7 +135,7 @@ static int follow_moves(struct meta *m)
 	char why[META_WHY_MAX];
 
 	for (int moves = 0; moves < MOVES_MAX; moves++) {
-		int err = meta_forward_get(m, &f);
+		int err = find_successor(m, &f);
 
 		if (err || !f.done)
 			return err;
@@ -77,8 +160,7 @@ int meta_open_with(struct meta **out, const char *location, const struct meta_op
 
 	if (!m)
 		return text_why(why, why_size, -ENOMEM, "out of memory");
-	m->options = *o;
-	err = open_backend(m, location, o->create);
+	err = open_first(m, location, o);
 	if (!err && !o->this_place)
 		err = follow_moves(m);
 	if (err) {
@@ -114,7 +196,7 @@ bool meta_has_moved(struct meta *m)
 {
 	struct meta_forward f;
 
-	return !meta_forward_get(m, &f) && f.done;
+	return !find_successor(m, &f) && f.done;
 }
 
 void meta_check_server(struct meta *m, struct meta_server *out)
@@ -133,7 +215,11 @@ int meta_watch(struct meta *m, unsigned wait_ms)
 	if (m->ops->watch)
 		news = m->ops->watch(m->ctx, wait_ms, m->why, sizeof(m->why));
 	else
-		err = open_backend(m, place, false);
+		err = open_location(m, place, false);
+	reload_settings(m);
+	if (news >= 0 && m->has_new_setting) /* cached copies are named after it */
+		news |= META_CHANGED;
+	m->has_new_setting = false;
 	if (!err && news > 0 && news & META_CHANGED)
 		err = follow_moves(m);
 	return err ? err : news;

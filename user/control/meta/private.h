@@ -12,8 +12,12 @@ struct meta {
 	const struct meta_backend_ops *ops;
 	void *ctx;
 	char place[CONF_PATH_MAX]; /* for messages */
+	char location[CONF_PATH_MAX];
 	struct meta_options options;
-	bool is_unrevised; /* see meta_take_unrevised */
+	struct conf_etcd etcd; /* of the options, as the settings are now */
+	int64_t reload_at;
+	bool has_new_setting; /* `meta` has changed since meta_watch last returned */
+	bool is_unrevised;    /* see meta_take_unrevised */
 	char why[META_WHY_MAX];
 };
 

@@ -250,11 +250,16 @@ int meta_snapshot_save(const struct meta *snapshot, const char *path, char *why,
 	return save_file(snapshot, path, false, why, why_size);
 }
 
-/* Clusters that are used on one host may have volumes of the same name. */
+/*
+ * Clusters that are used on one host may have volumes of the same name. The copy is named after the
+ * present settings, which the next start will read.
+ */
 static void name_last_copy(const struct xbd_conf *conf, const char *volume, char path[PATH_MAX])
 {
-	uint32_t cluster = crc32c(crc32c(0, conf->meta, strlen(conf->meta) + 1), conf->etcd.prefix,
-				  strlen(conf->etcd.prefix));
+	struct conf_etcd etcd = conf->etcd;
+	const char *meta = meta_update_location(conf->meta, &etcd);
+	uint32_t cluster =
+		crc32c(crc32c(0, meta, strlen(meta) + 1), etcd.prefix, strlen(etcd.prefix));
 
 	snprintf(path, PATH_MAX, "%s/%s.%08x.records", conf->etcd.copy_dir, volume, cluster);
 }

@@ -41,7 +41,7 @@ static void on_note(void *ctx, enum replica_event what, uint32_t shard, uint64_t
 	struct host *h = ctx;
 
 	TRACE(h->sim, "node %u note %s shard %u %lu", h->id, names[what], shard,
-	      (unsigned long)arg);
+	      (unsigned long)(what == REPLICA_EVENT_PROMISED ? (uint32_t)arg : arg));
 }
 
 /* The port is the address that coordinators know for the node, plus one. */

@@ -51,6 +51,8 @@ static int read_settings(const struct cmd_line *line, struct xbd_conf *c, char *
 	if (!err && c->node.name[0])
 		err = conf_load_node(line->config, c->node.name, c, why, size);
 	err = err ?: cmd_apply(line, c, why, size);
+	if (cmd_opt(line, "allow")) /* then the files are not read again */
+		c->etcd.source[0] = 0;
 	err = err ?: require(c->node.name, "a name", "name", why, size);
 	err = err ?: require(c->node.store, "a store", "store", why, size);
 	return err ?: require(c->node.listen, "an address", "listen", why, size);

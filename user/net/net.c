@@ -319,6 +319,12 @@ void net_set_keyring(struct net *n, const struct xbd_keyring *kr)
 		(void)ackagg_set_keys(n->ackagg, kr);
 }
 
+int net_set_allow(struct net *n, const struct nets *allow)
+{
+	n->allow = *allow;
+	return n->xdp ? xdp_ports_update_sources(n->xdp) : 0;
+}
+
 void net_get_info(const struct net *n, struct net_info *out)
 {
 	struct net_counters count;

@@ -280,6 +280,8 @@ void net_raise_fence(struct net *n, uint32_t shard, uint32_t epoch);
 /* Use these keys from now on. A storage node answers with the key it was asked with, as long as
  * that is known. */
 void net_set_keyring(struct net *n, const struct xbd_keyring *kr);
+/* Replaces net_config.allow. After an error, XDP may drop sources that are listed. */
+int net_set_allow(struct net *n, const struct nets *allow);
 
 /* Side CLIENT: where the replicas of a shard are. */
 struct net_place {

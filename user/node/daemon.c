@@ -162,6 +162,7 @@ static int start_net(struct node_daemon *d)
 	err = nets_parse(n->allow, &allow, why, sizeof(why));
 	if (err)
 		return log_failed(err, "node.allow", why);
+	memcpy(d->allow, n->allow, sizeof(d->allow));
 	err = text_addr(n->listen, XBD_PORT, &cfg.listen, &len, why, sizeof(why));
 	if (!err) {
 		text_addr_format((const struct sockaddr *)&cfg.listen, d->listen,

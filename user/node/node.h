@@ -6,6 +6,7 @@
  *   daemon   start and end of the process
  *   turn     what it does in each turn of the loop, in order
  *   store    what the store has found goes to the log; scrub
+ *   allow    follows changes of node.allow
  *   admin    answers on the control socket
  *
  * Messages are handled in replica/ and store/. When the disk fails: store/journal/failure.c.

@@ -29,7 +29,8 @@ struct node_daemon {
 	struct admin *admin;
 	char admin_path[ADMIN_PATH_MAX];
 	struct xbd_keyring keys; /* as they were at the start */
-	struct key_watch key_watch;
+	struct key_watch key_watch, allow_watch;
+	char allow[sizeof(((struct conf_node *)NULL)->allow)]; /* in effect */
 	uint64_t replica_deadline_ns;
 	char net_said[512];	  /* the last line of node_log_net() */
 	uint64_t opening_said_ns; /* when the log last said how far the store is */
@@ -50,6 +51,9 @@ static inline uint64_t node_now(const struct node_daemon *d)
 {
 	return daemon_now(&d->daemon);
 }
+
+/* allow.c: called in each turn. */
+void node_follow_allow(struct node_daemon *d);
 
 /* turn.c */
 int node_turn(struct daemon *daemon, bool may_sleep);

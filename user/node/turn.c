@@ -100,6 +100,16 @@ static void log_full(struct node_daemon *d)
 				    .node = d->conf->node.name));
 }
 
+static const char *describe_peer(struct node_daemon *d, uint32_t peer, char text[XBD_ADDR_TEXT])
+{
+	struct sockaddr_storage sa;
+
+	if (!net_peer_addr(d->net, peer, &sa))
+		return "an unknown address";
+	text_addr_format((const struct sockaddr *)&sa, text, XBD_ADDR_TEXT);
+	return text;
+}
+
 static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64_t arg)
 {
 	static const char *const names[] = {
@@ -109,11 +119,13 @@ static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64
 	};
 	struct log_subject about = {.event = names[what], .shard = shard};
 	unsigned long long n = arg;
+	char from[XBD_ADDR_TEXT];
 
 	log_about(&about);
 	switch (what) {
 	case REPLICA_EVENT_PROMISED:
-		log_info("shard %u: promised epoch %llu", shard, n);
+		log_info("shard %u: promised epoch %u to %s", shard, (uint32_t)arg,
+			 describe_peer(ctx, (uint32_t)(arg >> 32), from));
 		break;
 	case REPLICA_EVENT_SYNCED:
 		log_info("shard %u: synced in epoch %llu", shard, n);
@@ -122,7 +134,7 @@ static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64
 		log_info("shard %u: created", shard);
 		break;
 	case REPLICA_EVENT_RETIRED:
-		log_info("shard %u: retired", shard);
+		log_info("shard %u: retired by %s", shard, describe_peer(ctx, (uint32_t)arg, from));
 		break;
 	case REPLICA_EVENT_BAD_BLOCK: /* the store has told more, and only once */
 		break;
@@ -218,6 +230,7 @@ int node_turn(struct daemon *daemon, bool may_sleep)
 	/* Reply. */
 	net_flush(d->net);
 	follow_keys(d);
+	node_follow_allow(d);
 	daemon_wake_at(daemon, next_deadline(d));
 	return err;
 }

@@ -39,7 +39,7 @@ static void report_change(struct replica *r, const struct replica_request *req)
 	else if (req->type == XBD_T_CREATE)
 		replica_report(r, REPLICA_EVENT_CREATED, req->shard, 0);
 	else if (req->type == XBD_T_RETIRE)
-		replica_report(r, REPLICA_EVENT_RETIRED, req->shard, 0);
+		replica_report(r, REPLICA_EVENT_RETIRED, req->shard, req->peer);
 }
 
 static void finish_change(struct replica *r, struct replica_shard *sh, struct replica_request *req)

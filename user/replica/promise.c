@@ -44,7 +44,8 @@ static void finish_write(struct replica *r, struct replica_shard *sh, struct rep
 	} else {
 		XBD_ASSERT(replica_get_state(r, sh->id)->prom == p->epoch);
 		r->ops.fence(r->ctx, sh->id, p->epoch);
-		replica_report(r, REPLICA_EVENT_PROMISED, sh->id, p->epoch);
+		replica_report(r, REPLICA_EVENT_PROMISED, sh->id,
+			       (uint64_t)p->peer << 32 | p->epoch);
 		replica_drop_assembly(r, sh->id);
 		p->phase = PROMISE_LEASE;
 		replica_continue_promise(r, sh);

@@ -42,10 +42,10 @@
 struct replica;
 
 enum replica_event {
-	REPLICA_EVENT_PROMISED, /* arg: epoch, durable */
+	REPLICA_EVENT_PROMISED, /* arg: the owner's peer << 32 | epoch, durable */
 	REPLICA_EVENT_SYNCED,	/* arg: epoch */
 	REPLICA_EVENT_CREATED,
-	REPLICA_EVENT_RETIRED,
+	REPLICA_EVENT_RETIRED,	 /* arg: the peer that asked for it */
 	REPLICA_EVENT_BAD_BLOCK, /* arg: block */
 	REPLICA_EVENT_DISK,	 /* disk error; arg: -error */
 };

@@ -129,18 +129,31 @@ static enum key_news take_keys(const struct xbd_conf *conf, struct net *n, char 
 	return KEYS_TAKEN;
 }
 
-enum key_news admin_follow_keys(struct key_watch *w, uint64_t now_ns, const struct xbd_conf *conf,
-				struct net *n, char *text, size_t size)
+bool admin_files_have_changed(struct key_watch *w, uint64_t now_ns, const char *const *paths)
 {
 	struct key_file_stamp before = w->seen;
 
 	if (now_ns < w->look_at_ns)
-		return KEYS_SAME;
+		return false;
 	w->look_at_ns = now_ns + LOOK_NS;
-	w->seen = stamp_file(keys_path(conf->key_file));
+	for (w->seen = (struct key_file_stamp){0}; *paths; paths++) {
+		struct key_file_stamp one = stamp_file(*paths);
+
+		w->seen.inode += one.inode;
+		w->seen.changed_ns += one.changed_ns;
+	}
 	if (!is_same_stamp(w->seen, before) || is_same_stamp(w->seen, w->read))
-		return KEYS_SAME;
+		return false;
 	w->read = w->seen;
+	return true;
+}
+
+enum key_news admin_follow_keys(struct key_watch *w, uint64_t now_ns, const struct xbd_conf *conf,
+				struct net *n, char *text, size_t size)
+{
+	if (now_ns < w->look_at_ns ||
+	    !admin_files_have_changed(w, now_ns, (const char *[]){keys_path(conf->key_file), NULL}))
+		return KEYS_SAME;
 	return w->seen.inode ? take_keys(conf, n, text, size) : KEYS_SAME;
 }
 

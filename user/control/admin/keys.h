@@ -28,6 +28,9 @@ struct key_watch {
 	struct key_file_stamp seen, read;
 };
 
+/* Looks at the files, up to a NULL, twice a second. True once they have changed and then stayed. */
+bool admin_files_have_changed(struct key_watch *w, uint64_t now_ns, const char *const *paths);
+
 #define KEY_NEWS_MAX (CONF_WHY_MAX + 128)
 enum key_news { KEYS_SAME, KEYS_TAKEN, KEYS_REFUSED };
 

@@ -328,6 +328,11 @@ void store_entry_set_len_max(struct store_entry *e, uint32_t len_max)
 	__atomic_store_n(&e->stores[e->number].len_max, len_max, __ATOMIC_RELEASE);
 }
 
+int store_entry_set_sources(struct store_entry *e, const struct nets *allow)
+{
+	return node_maps_set_sources(e->maps, e->number, allow);
+}
+
 int store_entry_set_keys(struct store_entry *e, const struct xbd_keyring *kr)
 {
 	int err = 0;

@@ -62,6 +62,7 @@ void store_entry_set_len_max(struct store_entry *e, uint32_t len_max);
 /* An export gets all replies by AF_XDP, or only DATA. */
 void store_entry_steer_replies(struct store_entry *e, bool all);
 int store_entry_set_keys(struct store_entry *e, const struct xbd_keyring *kr);
+int store_entry_set_sources(struct store_entry *e, const struct nets *allow);
 /* As node_maps_set_flow(). */
 void store_entry_set_flow(struct store_entry *e, const struct peer_key *from,
 			  const struct xbd_flow *flow);

@@ -19,44 +19,6 @@
 #define SETTLE_NS (300 * NS_MS) /* a port that changes may change again at once */
 #define TRIES_MAX 20u		/* for queues whose last socket was closed just now */
 
-/* XDP on one network port. */
-struct xdp_port {
-	struct xdp *xdp; /* NULL = packets from this port come by the UDP socket */
-	struct xdp_info info;
-	struct port_watch watch;
-};
-
-struct xdp_ports {
-	struct loop *l;
-	struct xdp_ports_config cfg;
-	const struct xdp_ops *ops;
-	void *ctx;
-	struct net_counters *count;
-	struct xbd_keyring keys;
-
-	/* as they were when they were opened last */
-	struct ports ports;
-	char top[IF_NAMESIZE]; /* interface that has our address */
-	struct xdp_port port[PORTS_MAX];
-	uint64_t opened_ns;
-	struct reason why; /* why there are none */
-
-	struct loop_timer timer;
-	uint64_t look_at;    /* when to look at the interfaces next */
-	uint64_t changed_ns; /* when the ports were first seen to differ; 0 = they do not */
-	uint64_t reopen_at;  /* the kernel had not released the old sockets yet; 0 = no need */
-	unsigned tries;
-
-	enum net_level best;	  /* better levels have failed lately */
-	struct reason failed;	  /* how; "" = none has */
-	struct level_retry retry; /* when the better levels are tried again */
-	bool detached;		  /* somebody took our program off: it is not put back */
-	bool denied;		  /* for lack of rights, which does not change */
-
-	uint32_t *epoch;	    /* by shard: programs that are loaded later get these fences */
-	uint64_t closed[XBD_V_END]; /* counters of programs that are gone */
-};
-
 static void close_ports(struct xdp_ports *s)
 {
 	for (unsigned i = 0; i < PORTS_MAX; i++) {
@@ -450,6 +412,15 @@ void xdp_ports_set_keys(struct xdp_ports *s, const struct xbd_keyring *kr)
 	s->keys = *kr;
 	EACH_PORT(s, port) /* the map exists and its keys are in range: this cannot fail */
 	(void)store_entry_set_keys(port->xdp->entry, kr);
+}
+
+int xdp_ports_update_sources(struct xdp_ports *s)
+{
+	int err = 0;
+
+	EACH_PORT(s, port)
+	err = store_entry_set_sources(port->xdp->entry, s->cfg.port.allow) ?: err;
+	return err;
 }
 
 void xdp_ports_counters(const struct xdp_ports *s, uint64_t *out)

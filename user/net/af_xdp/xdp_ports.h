@@ -44,6 +44,8 @@ bool xdp_ports_flush(struct xdp_ports *s);
 bool xdp_ports_busy(struct xdp_ports *s);
 void xdp_ports_raise_fence(struct xdp_ports *s, uint32_t shard, uint32_t epoch);
 void xdp_ports_set_keys(struct xdp_ports *s, const struct xbd_keyring *kr);
+/* The configuration's `allow` has changed. 0 or negative errno. */
+int xdp_ports_update_sources(struct xdp_ports *s);
 void xdp_ports_counters(const struct xdp_ports *s, uint64_t *out);
 
 /* How packets come in now: the lowest level that any port has. */

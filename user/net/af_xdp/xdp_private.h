@@ -7,6 +7,7 @@
 #include "net/af_xdp/store_entry.h"
 #include "net/af_xdp/xdp.h"
 #include "net/af_xdp/xdp_health.h"
+#include "net/af_xdp/xdp_ports.h"
 #include "net/af_xdp/xdp_prog.h"
 #include "net/af_xdp/xsk.h"
 
@@ -44,6 +45,44 @@ struct xdp {
 	struct xdp_queue *by_index[XBD_QUEUES_MAX]; /* ... and by number; NULL = not open */
 	uint64_t other_queue, other_queue_ns; /* packets that came on queues of others; when last */
 	uint64_t take_at, pause_ns;	      /* a queue could not be had: when to try again */
+};
+
+/* XDP on one network port. */
+struct xdp_port {
+	struct xdp *xdp; /* NULL = packets from this port come by the UDP socket */
+	struct xdp_info info;
+	struct port_watch watch;
+};
+
+struct xdp_ports {
+	struct loop *l;
+	struct xdp_ports_config cfg;
+	const struct xdp_ops *ops;
+	void *ctx;
+	struct net_counters *count;
+	struct xbd_keyring keys;
+
+	/* as they were when they were opened last */
+	struct ports ports;
+	char top[IF_NAMESIZE]; /* interface that has our address */
+	struct xdp_port port[PORTS_MAX];
+	uint64_t opened_ns;
+	struct reason why; /* why there are none */
+
+	struct loop_timer timer;
+	uint64_t look_at;    /* when to look at the interfaces next */
+	uint64_t changed_ns; /* when the ports were first seen to differ; 0 = they do not */
+	uint64_t reopen_at;  /* the kernel had not released the old sockets yet; 0 = no need */
+	unsigned tries;
+
+	enum net_level best;	  /* better levels have failed lately */
+	struct reason failed;	  /* how; "" = none has */
+	struct level_retry retry; /* when the better levels are tried again */
+	bool detached;		  /* somebody took our program off: it is not put back */
+	bool denied;		  /* for lack of rights, which does not change */
+
+	uint32_t *epoch;	    /* by shard: programs that are loaded later get these fences */
+	uint64_t closed[XBD_V_END]; /* counters of programs that are gone */
 };
 
 /*

@@ -127,7 +127,7 @@ static int check_replaced(struct cli *c, const char *path)
 	return 0;
 }
 
-/* Only into metadata that exists: this machine must not start a set of its own. */
+/* Only into etcd, or a directory with metadata: this machine must not start a set of its own. */
 static bool register_node(struct cli *c, const struct host_seat *seat)
 {
 	bool replace = cmd_opt(&c->line, "replaces"), has_metadata;
@@ -135,9 +135,10 @@ static bool register_node(struct cli *c, const struct host_seat *seat)
 	struct meta_node n = {0}, old;
 
 	memcpy(n.name, seat->name, sizeof(n.name));
-	has_metadata = !cluster_open(&c->cluster, false) &&
-		       !meta_cluster_get(c->cluster.meta, &cluster) &&
-		       nodes_parse_address(seat->listen, n.addr);
+	has_metadata =
+		!cluster_open(&c->cluster, false) &&
+		(meta_is_remote(c->cluster.meta) || !meta_cluster_get(c->cluster.meta, &cluster)) &&
+		nodes_parse_address(seat->listen, n.addr);
 	/* a new disk in the same bay */
 	replace |= has_metadata && !meta_node_get(c->cluster.meta, n.name, &old) &&
 		   !strcmp(old.addr, n.addr);

@@ -182,8 +182,32 @@ groups:
           summary: 'The TLS files of volume {{ $labels.volume }} are unreadable or invalid'
           description: 'Older ones stay in use, but a restart would fail. "xbd status" on {{ $labels.instance }} names the file.'
           findings: 'TLS_FILES_INVALID'
+      - alert: XbdMetadataUnusable
+        expr: max by (code) (xbd_finding{code=~"ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The metadata is not fully usable: {{ $labels.code }}'
+          description: 'Running exports continue, but lost replicas are not replaced. "xbd status" shows the cause and remedy.'
+          findings: 'ETCD_NO_QUORUM METADATA_EMPTY METADATA_OUTDATED ETCD_ALARM'
+      - alert: XbdEtcdMemberDown
+        expr: max(xbd_finding{code="ETCD_MEMBER_DOWN"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A member of etcd does not work'
+          description: '"xbd status" on any host that has the metadata shows the cause and remedy.'
+          findings: 'ETCD_MEMBER_DOWN'
+      - alert: XbdEtcdAtRisk
+        expr: max(xbd_finding{code="ETCD_NO_SPARE"})
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The loss of one more member ends the quorum of etcd'
+          description: 'Bring the missing members back, or add members until three work.'
+          findings: 'ETCD_NO_SPARE'
       - alert: XbdFinding
-        expr: xbd_finding{code!~"DAEMON_EXITED|DAEMON_UNRESPONSIVE|DAEMON_DENIED|DAEMON_QUERY_FAILED|VOLUME_OPENING|VOLUME_NO_QUORUM|VOLUME_WRITES_MISSING|VOLUME_SUPERSEDED|REQUESTS_BLOCKED|STORE_HUNG|NODE_DISK_HUNG|EXPORT_FENCED|REPLICAS_RESYNCING|STORE_FAILED|STORE_NO_SPACE|STORE_NEARLY_FULL|BLOCK_DAMAGED|DISK_ERROR|PACKETS_UNAUTHENTIC|CERTIFICATE_EXPIRING|CERTIFICATE_EXPIRED|CRL_EXPIRED|TLS_FILES_INVALID|EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK"} unless xbd_finding{scope='cluster'}
+        expr: xbd_finding{code!~"DAEMON_EXITED|DAEMON_UNRESPONSIVE|DAEMON_DENIED|DAEMON_QUERY_FAILED|VOLUME_OPENING|VOLUME_NO_QUORUM|VOLUME_WRITES_MISSING|VOLUME_SUPERSEDED|REQUESTS_BLOCKED|STORE_HUNG|NODE_DISK_HUNG|EXPORT_FENCED|REPLICAS_RESYNCING|STORE_FAILED|STORE_NO_SPACE|STORE_NEARLY_FULL|BLOCK_DAMAGED|DISK_ERROR|PACKETS_UNAUTHENTIC|CERTIFICATE_EXPIRING|CERTIFICATE_EXPIRED|CRL_EXPIRED|TLS_FILES_INVALID|EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE"} unless xbd_finding{scope='cluster'}
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -191,7 +215,7 @@ groups:
           description: '"xbd status" on {{ $labels.instance }} and xbd-findings(7) show the cause and remedy.'
       # Every host that has the metadata reports these.
       - alert: XbdClusterFinding
-        expr: max by (volume, node, code) (xbd_finding{scope="cluster", code!~"EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK"})
+        expr: max by (volume, node, code) (xbd_finding{scope="cluster", code!~"EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE"})
         for: 15m
         labels: {severity: warning}
         annotations:

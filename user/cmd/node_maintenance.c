@@ -11,11 +11,22 @@ static void print_names(const char *kind, const json_t *names)
 
 static void print_result(const struct maintenance *m, bool begun)
 {
-	if (!m->end) {
+	if (!m->end && json_array_size(m->stopped)) {
 		print_names("node", m->nodes);
-		if (json_array_size(m->stopped))
-			print_names(" cannot be spared: I/O would stop on volume", m->stopped);
-		puts(json_array_size(m->stopped) ? "" : " can be spared: no volume stops");
+		print_names(" cannot be spared: I/O would stop on volume", m->stopped);
+		putchar('\n');
+	}
+	if (m->ends_quorum) {
+		print_names("node", m->nodes);
+		print_names(" cannot be spared: etcd would lose its quorum without member",
+			    m->members);
+		putchar('\n');
+	} else if (!m->end && !json_array_size(m->stopped)) {
+		print_names("node", m->nodes);
+		fputs(" can be spared: no volume stops", stdout);
+		if (json_array_size(m->members))
+			print_names(", and etcd keeps its quorum without member", m->members);
+		putchar('\n');
 	}
 	if (m->dry_run || (!m->end && !begun))
 		return;
@@ -37,20 +48,25 @@ int cmd_node_maintenance(struct cli *c)
 	if (m.end && (m.force || m.dry_run))
 		return cli_usage(c, "--end takes neither --force nor --dry-run");
 	err = cli_open(c) ?: cli_result(c, maintenance_change(&c->cluster, &m));
-	spared = !json_array_size(m.stopped);
+	spared = !json_array_size(m.stopped) && !m.ends_quorum;
 	begun = !m.end && !m.dry_run && (spared || m.force);
 	if (!err && c->line.json)
-		cli_pack(c, "{s:O, s:b, s:O, s:b}", "nodes", m.nodes, "spared", spared, "stopped",
-			 m.stopped, "maintenance", begun);
+		cli_pack(c, "{s:O, s:b, s:O, s:b, s:O, s:b}", "nodes", m.nodes, "spared", spared,
+			 "stopped", m.stopped, "maintenance", begun, "etcd_members", m.members,
+			 "ends_etcd_quorum", m.ends_quorum);
 	else if (!err)
 		print_result(&m, begun);
 	fflush(stdout);
 	if (!err && !spared && !begun)
-		err = cli_error(
-			c, -ERR_UNSAFE,
-			"the machine is needed: wait until \"xbd status\" shows the other replicas "
-			"in sync and no other node in maintenance, or use --force");
+		err = cli_error(c, -ERR_UNSAFE,
+				"the machine is needed: wait until \"xbd status\" shows the other "
+				"%s and no "
+				"other node in maintenance, or use --force",
+				json_array_size(m.stopped)
+					? "replicas in sync"
+					: "members of etcd working (it takes three to spare one)");
 	json_decref(m.nodes);
 	json_decref(m.stopped);
+	json_decref(m.members);
 	return err;
 }

@@ -135,6 +135,18 @@ static void remote_node_row(struct out *o, const struct survey *s, size_t i)
 		UUID_TEXT(&n->store));
 }
 
+static void print_members(const struct etcd_members *all)
+{
+	struct out *o = OUT_NEW("ETCD", "STATE", "ADDRESS", ">USED", ">SIZE");
+
+	FOR_EACH (m, *all)
+		OUT_ROW(o, m->name, etcd_member_state(m),
+			*m->client_url ? m->client_url : m->peer_url,
+			m->responds ? SIZE_CELL(m->db_in_use) : "",
+			m->responds ? SIZE_CELL(m->db_size) : "");
+	out_print_apart(o);
+}
+
 void status_print_tables(const struct survey *s)
 {
 	struct out *exports = OUT_NEW("EXPORT", "STATE", ">EPOCH", ">SIZE", ">CLIENTS", "MODE",
@@ -158,6 +170,7 @@ void status_print_tables(const struct survey *s)
 			remote_node_row(nodes, s, i);
 	out_print_apart(exports);
 	out_print_apart(nodes);
+	print_members(&s->etcd);
 }
 
 static void print_limits(const struct survey *s)

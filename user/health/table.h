@@ -10,6 +10,8 @@
 #ifndef XBD_HEALTH_TABLE_H
 #define XBD_HEALTH_TABLE_H
 
+#include "health/table_metadata.h"
+
 #define DAEMON_FINDINGS(X)                                                                         \
 	X(DAEMON_EXITED, DEGRADED, "export or node",                                               \
 	  "stale socket: the daemon is not running ({path})",                                      \
@@ -361,13 +363,7 @@
 	  "\"xbd manager --resume\" lets it continue")                                             \
 	X(METADATA_NO_BACKUP, NOTE, "cluster", "{n} volumes are in no backup of the metadata",     \
 	  "run \"xbd meta backup FILE\", and keep the file on another machine")                    \
-	X(ETCD_ALARM, DEGRADED, "cluster",                                                         \
-	  "etcd has raised the alarm {reason} and accepts no changes: volumes cannot be created, " \
-	  "moved or deleted",                                                                      \
-	  "for NOSPACE, compact and defragment etcd or raise its quota, then run \"etcdctl alarm " \
-	  "disarm\"; running exports are not affected")                                            \
-	X(ETCD_NEARLY_FULL, DEGRADED, "cluster", "etcd's database has {n} of its quota of {m}",    \
-	  "compact and defragment etcd, and set its --auto-compaction-retention")
+	ETCD_FINDINGS(X)
 
 #define HOST_FINDINGS(X)                                                                           \
 	X(NO_DAEMONS, DEGRADED, "host",                                                            \

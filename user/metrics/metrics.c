@@ -32,6 +32,7 @@ static void *run_survey(void *arg)
 	(void)daemons_query(&s.daemons, c->conf->run_dir, NULL, "status");
 	survey_all(&s, NULL, c->config);
 	c->next = s.findings;
+	c->next_etcd = s.etcd;
 	s.findings = (struct findings){0};
 	survey_free(&s);
 	cluster_close(&cl);
@@ -47,16 +48,20 @@ static void join_survey(struct collector *c, unsigned ms)
 	c->is_running = false;
 	findings_free(&c->last);
 	c->last = c->next;
+	c->last_etcd = c->next_etcd;
 }
 
-static void add_cluster_findings(struct collector *c, struct findings *l)
+static void add_cluster_survey(struct collector *c, struct survey *s)
 {
+	struct findings *l = &s->findings;
+
 	join_survey(c, 0);
 	if (!c->is_running && clock_now_ms() >= c->next_ms) {
 		c->next_ms = clock_now_ms() + SURVEY_EVERY_MS;
 		c->is_running = !pthread_create(&c->thread, NULL, run_survey, c);
 		join_survey(c, SURVEY_WAIT_MS);
 	}
+	s->etcd = c->last_etcd;
 	FOR_EACH (f, c->last) {
 		struct finding *copy;
 
@@ -80,7 +85,7 @@ int metrics_collect(FILE *f, struct collector *c)
 	if (!err) {
 		survey_all(&s, NULL, c->config);
 		if (c->in_background)
-			add_cluster_findings(c, &s.findings);
+			add_cluster_survey(c, &s);
 		metrics_print(f, &s);
 	}
 	survey_free(&s);

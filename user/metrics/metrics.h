@@ -36,6 +36,7 @@ struct collector {
 	bool is_running;
 	int64_t next_ms;
 	struct findings last, next; /* `next` is the thread's */
+	struct etcd_members last_etcd, next_etcd;
 };
 
 /* Surveys this host and the cluster, and prints. -EACCES: this user may query no daemon. */

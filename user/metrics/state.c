@@ -264,6 +264,28 @@ static enum health health_with_bases(const struct survey *s, const struct report
 	return health;
 }
 
+static void print_etcd(FILE *f, const struct etcd_members *all)
+{
+	struct etcd_quorum q = etcd_count_quorum(all);
+	const struct labels none = {""};
+	struct family m;
+
+	family_begin(&m, f, "gauge", "etcd_quorum", "1: a majority of etcd's voting members works");
+	if (all->n)
+		family_sample(&m, "", &none, q.holds);
+	family_begin(&m, f, "gauge", "etcd_spare_members",
+		     "voting members that etcd can lose and keep its quorum");
+	if (all->n)
+		family_sample(&m, "", &none, q.spare);
+	family_begin(&m, f, "gauge", "etcd_member_up", "1: the member of etcd works");
+	FOR_EACH (e, *all)
+		sample_with(&m, &none, "member", etcd_member_name(e), etcd_member_works(e));
+	family_begin(&m, f, "gauge", "etcd_database_bytes", "size of the member's database");
+	FOR_EACH (e, *all)
+		if (e->responds)
+			sample_with(&m, &none, "member", etcd_member_name(e), (double)e->db_size);
+}
+
 void metrics_print_state(FILE *f, const struct survey *s)
 {
 	const struct reports *daemons = &s->daemons;
@@ -285,6 +307,7 @@ void metrics_print_state(FILE *f, const struct survey *s)
 			sample_health(&m, &l, HEALTH_DOWN);
 	}
 	print_findings(f, &s->findings);
+	print_etcd(f, &s->etcd);
 	for (size_t i = 0; i < sizeof(families) / sizeof(families[0]); i++) {
 		family_begin(&m, f, families[i].type, families[i].name, families[i].help);
 		FOR_EACH (r, *daemons)

@@ -310,8 +310,10 @@ void survey_cluster(struct survey *s)
 	struct balance b = {0};
 	struct cluster_view w = {0};
 	size_t first = s->findings.n;
-	int err = cluster_open(s->cl, false);
+	int err;
 
+	survey_begin_etcd(s);
+	err = cluster_open(s->cl, false);
 	if (err == -ENOENT)
 		return;
 	if (!err)
@@ -325,6 +327,7 @@ void survey_cluster(struct survey *s)
 		FINDINGS_ADD(survey_about_host(s), METADATA_UNAVAILABLE, .reason = s->cl->why);
 	for (size_t i = 0; !err && i < w.nvolumes; i++)
 		add_volume(s, &w.copies[i], &w.intents);
+	survey_etcd(s, err != META_EUNREACHABLE);
 	if (!err) {
 		survey_books(s, w.copies, w.nvolumes);
 		survey_upkeep(s, &w, &b);
@@ -354,6 +357,8 @@ enum health survey_health(const struct survey *s)
 
 void survey_free(struct survey *s)
 {
+	survey_await_etcd(s);
+	meta_close(s->server);
 	reports_free(&s->daemons);
 	findings_free(&s->findings);
 	findings_free(&s->notes);

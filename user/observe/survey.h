@@ -3,9 +3,12 @@
 #ifndef XBD_OBSERVE_SURVEY_H
 #define XBD_OBSERVE_SURVEY_H
 
+#include <pthread.h>
+
 #include "control/query/waiting.h"
 #include "ops/move/balance.h"
 #include "health/diagnose.h"
+#include "health/etcd.h"
 
 /* Starts zeroed, except for `cl`. survey_free() follows. */
 struct survey {
@@ -19,6 +22,10 @@ struct survey {
 	bool no_key;	       /* this host cannot read its key */
 	struct volume_views volumes;
 	char host[XBD_NAME_MAX + 1];
+	struct etcd_members etcd; /* after survey_cluster(); none for a directory */
+	struct meta *server;	  /* the lister's */
+	pthread_t lister;
+	bool is_listing;
 };
 
 /* Fills s->daemons, like daemons_query(). */
@@ -49,6 +56,12 @@ enum health survey_damage(struct survey *s, const struct copies *all, size_t n,
 			  const struct copies *c);
 /* survey_upkeep.c: what the planner, the manager and the metadata's server have to report. */
 void survey_upkeep(struct survey *s, const struct cluster_view *w, const struct balance *b);
+/* survey_etcd.c: begins to query etcd's members, once; waits for that; and diagnoses them. */
+void survey_begin_etcd(struct survey *s);
+void survey_await_etcd(struct survey *s);
+void survey_etcd(struct survey *s, bool is_served);
+/* On a host that "xbd cluster" has set up. */
+void survey_agent(struct survey *s);
 /* Makes this host the subject of the next findings. */
 struct findings *survey_about_host(struct survey *s);
 enum health survey_health(const struct survey *s);

@@ -69,10 +69,13 @@ static bool misses_working_node(const struct daemon_status *s)
 int survey_query_daemons(struct survey *s, const char *name)
 {
 	const char *run_dir = s->cl->conf->run_dir, *cmd = "status";
-	int err = name ? 0 : daemons_query_all(&s->daemons, run_dir, NULL, &cmd, 1, PROMPT_MS);
 	AUTO(nodes) nodes = {0};
 	bool is_late = false;
+	int err;
 
+	if (!name)
+		survey_begin_etcd(s);
+	err = name ? 0 : daemons_query_all(&s->daemons, run_dir, NULL, &cmd, 1, PROMPT_MS);
 	FOR_EACH (r, s->daemons)
 		is_late |= r->err == -ETIMEDOUT;
 	if (!name && !is_late)
@@ -128,12 +131,15 @@ static void check_certificate(struct survey *s, const char *setting, const char 
 /* What only the whole host's status covers. */
 static void check_host(struct survey *s)
 {
+	struct conf_etcd etcd = s->cl->conf->etcd;
+	const char *location = meta_update_location(s->cl->conf->meta, &etcd);
 	enum health impact = HEALTH_DOWN;
 
 	survey_cluster(s);
-	if (s->cl->meta ? meta_is_remote(s->cl->meta) : !strncmp(s->cl->conf->meta, "etcd:", 5)) {
-		check_certificate(s, "etcd.ca_file", s->cl->conf->etcd.ca_file);
-		check_certificate(s, "etcd.cert_file", s->cl->conf->etcd.cert_file);
+	survey_agent(s);
+	if (s->cl->meta ? meta_is_remote(s->cl->meta) : meta_names_etcd(location)) {
+		check_certificate(s, "etcd.ca_file", etcd.ca_file);
+		check_certificate(s, "etcd.cert_file", etcd.cert_file);
 	}
 	if (s->daemons.n || s->waiting.n)
 		return;

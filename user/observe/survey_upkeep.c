@@ -2,6 +2,7 @@
 /* The part of a survey that is about pending work, the manager and the metadata. */
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "control/query/domains.h"
 #include "control/query/revision.h"
 #include "ops/manager/manager.h"
@@ -116,6 +117,10 @@ static void check_metadata(struct survey *s, const struct cluster_view *w)
 
 	meta_check_server(s->cl->meta, &server);
 	findings_about(&s->findings, "cluster", "metadata", HEALTH_GOOD);
+	FOR_EACH (m, s->etcd)
+		server.size = max_u64(server.size, m->db_size);
+	if (meta_is_remote(s->cl->meta) && !w->nodes.n && !w->nvolumes)
+		FINDINGS_ADD(&s->findings, METADATA_EMPTY, .path = s->cl->conf->etcd.prefix);
 	if (is_outdated(s->cl, w))
 		FINDINGS_ADD(&s->findings, METADATA_OUTDATED, 0);
 	if (*server.alarm)

@@ -10,11 +10,11 @@ import subprocess
 import sys
 
 TREE = pathlib.Path(__file__).resolve().parents[3]
-TABLE = TREE / "user/health/table.h"
 
 
 def main() -> None:
-    codes = set(re.findall(r"^\tX\((\w+),", TABLE.read_text(encoding="utf-8"), re.M))
+    table = "".join(p.read_text(encoding="utf-8") for p in TREE.glob("user/health/table*.h"))
+    codes = set(re.findall(r"^\tX\((\w+),", table, re.M))
     page = subprocess.run([sys.argv[1], "--man", "xbd-findings.7"], capture_output=True, text=True, check=True).stdout
     alerts = (TREE / "scripts/monitoring/alerts.yml").read_text(encoding="utf-8")
     sources = "".join(p.read_text(encoding="utf-8") for p in TREE.glob("user/**/*.c"))

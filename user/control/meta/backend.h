@@ -56,6 +56,9 @@ struct meta_backend_ops {
 	int (*renew_locks)(void *ctx, char *why, size_t why_size);
 	/* As meta_check_server. May be NULL. */
 	void (*check)(void *ctx, struct meta_server *out);
+	/* As meta_list_members. May be NULL. */
+	int (*list_members)(void *ctx, unsigned timeout_ms, struct etcd_members *out, char *why,
+			    size_t why_size);
 	/* As meta_watch. NULL = changes are only found by reading. */
 	int (*watch)(void *ctx, unsigned wait_ms, char *why, size_t why_size);
 };

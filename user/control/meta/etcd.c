@@ -24,14 +24,16 @@
 #include "base/error.h"
 #include "control/meta/etcd_request.h"
 #include "control/meta/lock.h"
+#include "io/clock.h"
 
-#define PART_BYTES    ((size_t)512 << 10)
-#define HEADER_FORMAT "xbd-meta 1 write=%016" PRIx64 " crc32c=%08x len=%zu\n"
-#define HEADER_MAX    80
-#define CHANGED	      "changed"
-#define RELAYED	      CHANGED "/relay"
-#define UNWATCHED     "noted"
-#define SCAN_KEYS     80 /* in one reply, which must fit even if all have PART_BYTES */
+#define PART_BYTES     ((size_t)512 << 10)
+#define HEADER_FORMAT  "xbd-meta 1 write=%016" PRIx64 " crc32c=%08x len=%zu\n"
+#define HEADER_MAX     80
+#define CHANGED	       "changed"
+#define RELAYED	       CHANGED "/relay"
+#define UNWATCHED      "noted"
+#define BACKOFF_MAX_MS 2000u
+#define SCAN_KEYS      80 /* in one reply, which must fit even if all have PART_BYTES */
 
 struct header {
 	uint64_t id;
@@ -161,6 +163,7 @@ static int etcd_get(void *ctx, const char *key, char **text, uint64_t *version, 
 
 	if (err)
 		return err;
+	etcd_keep_locks(e);
 	if (first_pair(answer))
 		err = unpack_record(e, key, first_pair(answer), revision_of(answer), text);
 	else
@@ -303,11 +306,23 @@ static int commit_change(struct etcd *e, const char *key, const struct header *h
 	return err;
 }
 
+/* Callers retry a conflict at once. Among many writers, nearly all attempts would be wasted. */
+static void back_off(struct etcd *e, int err, int64_t began_ms, uint64_t random)
+{
+	uint64_t took_ms = min_u64((uint64_t)(clock_now_ms() - began_ms) + 1, BACKOFF_MAX_MS);
+
+	e->backoff_ms =
+		err == -XBD_ESTALE ? backoff_next(e->backoff_ms, took_ms, BACKOFF_MAX_MS) : 0;
+	if (e->backoff_ms)
+		clock_sleep_ms(random % e->backoff_ms);
+}
+
 static int etcd_change(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
 		       size_t why_size)
 {
 	struct etcd *e = begin_call(ctx, why, why_size);
 	struct header h = {.len = text ? strlen(text) : 0};
+	int64_t began_ms = clock_now_ms();
 	int err = xbd_random(&h.id, sizeof(h.id));
 
 	if (err)
@@ -324,6 +339,7 @@ static int etcd_change(void *ctx, const char *key, const char *text, uint64_t *v
 	if (h.len > PART_BYTES && (err == -XBD_ESTALE || err == -XBD_EEXISTS || err == -EIO))
 		(void)call_etcd(begin_call(e, NULL, 0), "kv/deleterange",
 				pack_range(e, name_parts_of(key, h.id).text), NULL);
+	back_off(e, err, began_ms, h.id);
 	return err;
 }
 
@@ -472,5 +488,6 @@ const struct meta_backend_ops meta_backend_etcd = {
 	.list_locks = etcd_list_locks,
 	.renew_locks = etcd_renew_locks,
 	.check = etcd_check,
+	.list_members = etcd_list_members,
 	.watch = etcd_watch,
 };

@@ -44,6 +44,15 @@ static int renew_lease(struct etcd *e)
 	return err;
 }
 
+void etcd_keep_locks(struct etcd *e)
+{
+	char *why = e->why;
+	size_t why_size = e->why_size;
+
+	(void)renew_lease(begin_call(e, NULL, 0));
+	begin_call(e, why, why_size);
+}
+
 int etcd_renew_locks(void *ctx, char *why, size_t why_size)
 {
 	struct etcd *e = begin_call(ctx, why, why_size);

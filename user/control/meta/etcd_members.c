@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/meta/etcd_members.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "control/meta/etcd_private.h"
-#include "health/finding.h"
 #include "io/clock.h"
 
 #define LIST_MS 2000u
@@ -133,6 +133,8 @@ static void take_reply(struct roll_call *r, int err, const struct http_answer *a
 static void take_state(const struct roll_call *r, uint64_t cluster_id, struct etcd_member *m)
 {
 	snprintf(m->why, sizeof(m->why), m->started ? "no usable URL" : "it has never started");
+	for (unsigned i = 0; i < r->c->urls.n; i++)
+		m->configured |= !strcmp(r->c->urls.at[i], m->client_url);
 	FOR_EACH (t, *r) {
 		if (get_header(t->status, "member_id") != m->id ||
 		    get_header(t->status, "cluster_id") != cluster_id) {
@@ -220,6 +222,28 @@ static int finish(int err, const char *cause, char *why, size_t why_size)
 	return err ? text_why(why, why_size, err, "%s", cause) : 0;
 }
 
+/* A member may work although this host cannot reach it, as behind a proxy. */
+static void ask_peers(struct etcd_client *c, struct etcd_members *all)
+{
+	const struct etcd_member *peer = NULL;
+	const char *metrics = NULL;
+	char line[160];
+
+	FOR_EACH (m, *all)
+		if (m->has_leader && (!peer || m->leader))
+			peer = m;
+	FOR_EACH (m, *all) {
+		if (!peer || m->responds || !m->started)
+			continue;
+		metrics = metrics ?: etcd_client_metrics(c, peer->client_url);
+		snprintf(line, sizeof(line),
+			 "\netcd_network_active_peers{Local=\"%" PRIx64 "\",Remote=\"%" PRIx64
+			 "\"} 1",
+			 peer->id, m->id);
+		m->connected = strstr(metrics, line);
+	}
+}
+
 /* A login needs a quorum, and only recent versions of etcd require one for these queries. */
 int etcd_members_list(struct etcd_client *c, unsigned timeout_ms, struct etcd_members *out,
 		      char *why, size_t why_size)
@@ -232,6 +256,8 @@ int etcd_members_list(struct etcd_client *c, unsigned timeout_ms, struct etcd_me
 	if (err == -EKEYEXPIRED)
 		err = call_any(c, "cluster/member/list", json_object(), NULL, cause)
 			      ?: call_roll(c, c->token, timeout_ms, out, cause, sizeof(cause));
+	if (!err)
+		ask_peers(c, out);
 	return finish(err == -EKEYEXPIRED ? -EACCES : err, cause, why, why_size);
 }
 

@@ -17,6 +17,9 @@ int etcd_members_list(struct etcd_client *c, unsigned timeout_ms, struct etcd_me
 		      char *why, size_t why_size);
 /* NULL = none has this peer URL. */
 const struct etcd_member *etcd_members_find(const struct etcd_members *all, const char *peer_url);
+/* hosts[i]: the member runs on the machine of nodes[i], by their addresses or names. Uses DNS. */
+void etcd_member_find_nodes(const struct etcd_member *m, const struct meta_node *nodes, size_t n,
+			    bool *hosts);
 
 /*
  * *out: the members with the new one, for its --initial-cluster; their state is not queried. 0 also

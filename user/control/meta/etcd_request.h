@@ -18,7 +18,8 @@ struct etcd {
 	int64_t renewed_ms;
 	unsigned lock_ttl_s;
 	bool lease_lost;
-	char *why; /* of the call under way */
+	uint64_t backoff_ms; /* after the last change, if it met a conflict */
+	char *why;	     /* of the call under way */
 	size_t why_size;
 };
 
@@ -31,9 +32,13 @@ struct key {
 int etcd_lock(void *ctx, const char *name, const char *text, char *why, size_t why_size);
 int etcd_list_locks(void *ctx, json_t *texts, char *why, size_t why_size);
 int etcd_renew_locks(void *ctx, char *why, size_t why_size);
+/* Keeps the locks of a command that a busy etcd slows down. */
+void etcd_keep_locks(struct etcd *e);
 void etcd_end_locks(struct etcd *e);
 /* etcd_check.c */
 void etcd_check(void *ctx, struct meta_server *out);
+int etcd_list_members(void *ctx, unsigned timeout_ms, struct etcd_members *out, char *why,
+		      size_t why_size);
 
 static inline struct etcd *begin_call(void *ctx, char *why, size_t why_size)
 {

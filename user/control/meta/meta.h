@@ -32,6 +32,7 @@
 #define META_EUNREACHABLE (-EHOSTUNREACH) /* no server serves the records; nothing was changed */
 #define META_EUNSURE	  (-EINPROGRESS)  /* a put or delete may have been done, or be done yet */
 
+struct etcd_members;
 struct meta;
 
 struct meta_cluster {
@@ -169,6 +170,12 @@ struct meta_server {
 	uint64_t size, quota; /* of its database, bytes */
 };
 void meta_check_server(struct meta *m, struct meta_server *out);
+/* As etcd_members_list. A directory has none. */
+int meta_list_members(struct meta *m, unsigned timeout_ms, struct etcd_members *out);
+/* For meta_list_members alone: it needs no quorum. NULL = the records are with no such server. */
+struct meta *meta_open_server(const char *location, const struct meta_options *o);
+/* Where the records were found, after any moves. */
+const char *meta_location(const struct meta *m);
 /* What may have happened since the last call of meta_watch. */
 #define META_CHANGED 1 /* records have changed: read them again */
 #define META_RELAYED 2 /* a command has a request for some export: see relay.h */

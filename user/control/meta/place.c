@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "control/meta/private.h"
+#include "health/etcd.h"
 #include "io/clock.h"
 
 #define MOVES_MAX 8
@@ -171,6 +172,33 @@ int meta_open_with(struct meta **out, const char *location, const struct meta_op
 	m->why[0] = 0;
 	*out = m;
 	return 0;
+}
+
+struct meta *meta_open_server(const char *location, const struct meta_options *o)
+{
+	struct meta *m = calloc(1, sizeof(*m));
+	int err = m ? open_first(m, location, o) : -ENOMEM;
+	struct meta_forward f = {.done = true};
+
+	for (int moves = 0; !err && !meta_is_remote(m) && f.done && moves < MOVES_MAX; moves++)
+		err = find_successor(m, &f) ?: f.done ? open_backend(m, f.to, false) : 0;
+	if (!err && m->ops->list_members)
+		return m;
+	meta_close(m);
+	return NULL;
+}
+
+int meta_list_members(struct meta *m, unsigned timeout_ms, struct etcd_members *out)
+{
+	out->n = 0;
+	return m->ops->list_members
+		       ? m->ops->list_members(m->ctx, timeout_ms, out, m->why, sizeof(m->why))
+		       : 0;
+}
+
+const char *meta_location(const struct meta *m)
+{
+	return m->location;
 }
 
 void meta_close(struct meta *m)

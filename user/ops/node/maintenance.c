@@ -3,10 +3,13 @@
 
 #include <time.h>
 
+#include "control/meta/etcd_members.h"
 #include "control/query/bases.h"
 #include "control/query/view.h"
 #include "core/record.h"
 #include "ops/owner.h"
+
+#define MEMBERS_MS 2000u
 
 static bool is_away(const struct cluster_view *w, size_t node)
 {
@@ -97,6 +100,32 @@ static int list_stopped(struct cluster *cl, const struct cluster_view *w, uint32
 	return err;
 }
 
+static int check_etcd(struct cluster *cl, const struct cluster_view *w, uint32_t host,
+		      struct maintenance *m)
+{
+	bool *hosts = calloc(w->nodes.n, sizeof(*hosts));
+	uint32_t going = 0, away = 0;
+	struct etcd_members all;
+
+	if (!hosts)
+		return cluster_fail_memory(cl);
+	if (meta_list_members(cl->meta, MEMBERS_MS, &all))
+		cluster_note(cl, "etcd's quorum is not checked: %s", meta_why(cl->meta));
+	for (size_t k = 0; k < all.n; k++) {
+		etcd_member_find_nodes(&all.at[k], w->nodes.node, w->nodes.n, hosts);
+		for (size_t i = 0; i < w->nodes.n; i++) {
+			going |= (uint32_t)(hosts[i] && w->stores[i].host == host) << k;
+			away |= (uint32_t)(hosts[i] && w->seen[i].maintenance) << k;
+		}
+		if (going >> k & 1)
+			json_array_append_new(m->members,
+					      json_string(etcd_member_name(&all.at[k])));
+	}
+	m->ends_quorum = !etcd_can_spare(&all, going, away);
+	free(hosts);
+	return 0;
+}
+
 static int record_node(struct cluster *cl, const struct meta_node *n, bool end)
 {
 	struct meta_intent i = {
@@ -120,8 +149,8 @@ static int change_machine(struct cluster *cl, const struct cluster_view *w, stru
 				    m->node);
 	host = w->stores[named - w->nodes.node].host;
 	if (!m->end)
-		err = list_stopped(cl, w, host, m->stopped);
-	records = !m->dry_run && (m->force || !json_array_size(m->stopped));
+		err = list_stopped(cl, w, host, m->stopped) ?: check_etcd(cl, w, host, m);
+	records = !m->dry_run && (m->force || (!json_array_size(m->stopped) && !m->ends_quorum));
 	for (size_t i = 0; i < w->nodes.n && !err; i++) {
 		if (w->stores[i].host != host)
 			continue;
@@ -140,6 +169,7 @@ int maintenance_change(struct cluster *cl, struct maintenance *m)
 
 	m->nodes = json_array();
 	m->stopped = json_array();
+	m->members = json_array();
 	err = err ?: view_load(&w, cl, 0) ?: change_machine(cl, &w, m);
 	claim_release(cl, &claim);
 	return err;

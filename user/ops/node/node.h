@@ -37,11 +37,13 @@ struct maintenance {
 	const char *node; /* stands for all nodes of its machine */
 	bool end, force, dry_run;
 	/* Results: new arrays of names, also after an error. */
-	json_t *nodes;	 /* of the machine */
-	json_t *stopped; /* volumes that cannot be served without them */
+	json_t *nodes;	  /* of the machine */
+	json_t *stopped;  /* volumes that cannot be served without them */
+	json_t *members;  /* of etcd, on the machine */
+	bool ends_quorum; /* of etcd */
 };
 
-/* Changes nothing if a volume would stop, unless forced; that is no error. */
+/* Changes nothing if a volume or etcd would stop, unless forced; that is no error. */
 int maintenance_change(struct cluster *cl, struct maintenance *m);
 
 /* rebuild.c: the records are made anew, or corrected, by what the stores hold. */

@@ -37,15 +37,20 @@ static bool is_pending(const struct meta_intent *i, const char *deleting)
 void pending_settle(struct cluster *cl, const char *deleting)
 {
 	AUTO(meta_intents) all = {0};
+	json_auto_t *held = NULL;
 	struct op op;
 	int err = meta_intents_load(cl->meta, &all);
 
 	op_init(&op, cl, OP_KEEP_OWNER);
 	for (size_t k = 0; !err && k < all.n; k++) {
 		struct meta_intent *i = &all.at[k];
-		const struct claim lock = {CLAIM_EDIT, i->uuid};
+		struct claim lock = {CLAIM_EDIT, i->uuid};
 
-		if (!is_pending(i, deleting) || claim_take(cl, &lock, 0))
+		if (!is_pending(i, deleting))
+			continue;
+		if (!held) /* trying a lock is a write, and most belong to commands that run */
+			(void)claims_load(cl, &held);
+		if (claims_find(held, &lock) || claim_take(cl, &lock, 0))
 			continue;
 		if (settle(&op, i))
 			cluster_note(

@@ -55,7 +55,10 @@ static bool add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
 	return ok;
 }
 
-/* It starts a day ago, for hosts whose clocks are behind. */
+/*
+ * It starts a day ago, for hosts whose clocks are behind. It has no common name, about which etcd
+ * would log a warning for every request.
+ */
 static bool describe(X509 *cert, EVP_PKEY *key, const char *name, X509 *issuer, int days)
 {
 	uint64_t serial;
@@ -65,7 +68,7 @@ static bool describe(X509 *cert, EVP_PKEY *key, const char *name, X509 *issuer, 
 	       ASN1_INTEGER_set_uint64(X509_get_serialNumber(cert), serial >> 1 | 1) &&
 	       X509_time_adj_ex(X509_getm_notBefore(cert), -1, 0, NULL) &&
 	       X509_time_adj_ex(X509_getm_notAfter(cert), days, 0, NULL) &&
-	       X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "CN", MBSTRING_ASC,
+	       X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "OU", MBSTRING_ASC,
 					  (const uint8_t *)name, -1, -1, 0) &&
 	       X509_set_issuer_name(cert, X509_get_subject_name(issuer)) &&
 	       X509_set_pubkey(cert, key) &&

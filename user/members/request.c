@@ -128,6 +128,16 @@ static int check_names(const json_t *roster, const struct request *r, const stru
 	return 0;
 }
 
+static void forget_removal(json_t *roster, const char *name, const char *address)
+{
+	json_t *former = json_object_get(roster, "shut_out");
+
+	for (size_t i = json_array_size(former); i--;)
+		if (!strcmp(get_text(json_array_get(former, i), "name"), name) ||
+		    !strcmp(get_text(json_array_get(former, i), "address"), address))
+			json_array_remove(former, i);
+}
+
 int request_admit(json_t *roster, const struct request *r, const struct applicant *a, char *why,
 		  size_t why_size)
 {
@@ -140,6 +150,7 @@ int request_admit(json_t *roster, const struct request *r, const struct applican
 	err = err ?: check_names(roster, r, a, why, why_size) ?: check_host(r, a, why, why_size);
 	if (err)
 		return err;
+	forget_removal(roster, r->name, a->address);
 	if (!host) {
 		host = json_pack("{s:s}", "name", r->name);
 		if (json_array_append_new(json_object_get(roster, "hosts"), host))

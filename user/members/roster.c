@@ -65,11 +65,13 @@ void host_clear_seat(json_t *host)
 void roster_shut_out(json_t *roster, const char *name)
 {
 	const json_t *host = roster_find(roster, "name", name);
-	json_t *hosts = json_object_get(roster, "hosts");
+	json_t *hosts = json_object_get(roster, "hosts"),
+	       *former = json_object_get(roster, "shut_out");
 
-	json_array_append_new(
-		json_object_get(roster, "shut_out"),
-		json_pack("{s:s, s:s}", "name", name, "address", get_text(host, "address")));
+	if (json_array_size(former) >= ROSTER_HOSTS_MAX)
+		json_array_remove(former, 0);
+	json_array_append_new(former, json_pack("{s:s, s:s}", "name", name, "address",
+						get_text(host, "address")));
 	SET_FIELDS(roster, "{s:b}", "rotate", true);
 	for (size_t i = json_array_size(hosts); i--;)
 		if (json_array_get(hosts, i) == host)

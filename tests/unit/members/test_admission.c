@@ -141,6 +141,19 @@ static void only_a_lost_host_is_replaced_and_loses_its_seat(void **state)
 	assert_null(roster_find(roster, "key", "key-a"));
 }
 
+static void a_removed_host_is_remembered_until_it_joins_again(void **state)
+{
+	const struct applicant b = {"10.0.0.2", "key-b"};
+	json_auto_t *roster = make_roster(2);
+
+	assert_int_equal(admit(roster, make_request("b"), b), 0);
+	roster_shut_out(roster, "b");
+	assert_true(get_flag(roster, "rotate") && !roster_find(roster, "name", "b"));
+	assert_int_equal(json_array_size(json_object_get(roster, "shut_out")), 1);
+	assert_int_equal(admit(roster, make_request("b"), b), 0);
+	assert_int_equal(json_array_size(json_object_get(roster, "shut_out")), 0);
+}
+
 static void malformed_requests_are_refused(void **state)
 {
 	static const char *const changes[] = {
@@ -189,6 +202,7 @@ int main(void)
 		cmocka_unit_test(spent_tokens_make_room_before_valid_ones),
 		cmocka_unit_test(a_wrong_clock_or_mtu_is_refused),
 		cmocka_unit_test(only_a_lost_host_is_replaced_and_loses_its_seat),
+		cmocka_unit_test(a_removed_host_is_remembered_until_it_joins_again),
 		cmocka_unit_test(malformed_requests_are_refused),
 		cmocka_unit_test(nodes_belong_to_a_host_by_name_or_address),
 	};

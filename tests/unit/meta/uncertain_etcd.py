@@ -208,7 +208,7 @@ class Outcomes(unittest.TestCase):
         ports = [s.getsockname()[1] for s in hung] + [self.members[0].server_port]
         with open(f"{self.dir}/conf", "w", encoding="ascii") as conf:  # a member may take 6 minutes
             conf.write('etcd.timeout_ms = 3600000; meta = "etcd:%s";' % ",".join(f"http://127.0.0.1:{p}" for p in ports))
-        self.assertIn("128 MiB", self.xbd("volume", "list", "--run-dir", f"{self.dir}/run", "--key-file", f"{self.dir}/key"))
+        self.assertIn("128MiB", self.xbd("volume", "list", "--run-dir", f"{self.dir}/run", "--key-file", f"{self.dir}/key"))
 
     def test_refused_watch_moves_to_the_next_member(self):
         watched = threading.Event()

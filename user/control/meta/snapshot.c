@@ -261,19 +261,20 @@ static void name_last_copy(const struct xbd_conf *conf, const char *volume, char
 	uint32_t cluster =
 		crc32c(crc32c(0, meta, strlen(meta) + 1), etcd.prefix, strlen(etcd.prefix));
 
-	snprintf(path, PATH_MAX, "%s/%s.%08x.records", conf->etcd.copy_dir, volume, cluster);
+	snprintf(path, PATH_MAX, "%s/%s.%08x.records", etcd.copy_dir, volume, cluster);
 }
 
 int meta_last_copy_save(struct meta *snapshot, const struct xbd_conf *conf, const char *volume,
 			char *why, size_t why_size)
 {
-	char path[PATH_MAX], key[META_KEY_MAX];
+	char path[PATH_MAX], dir[CONF_PATH_MAX], key[META_KEY_MAX];
 
 	snprintf(key, sizeof(key), "volume/%s", volume);
 	if (!json_object_get(snapshot->ctx, key) && !json_object_get(snapshot->ctx, "cluster"))
 		return 0;
 	name_last_copy(conf, volume, path);
-	(void)path_make_dir(conf->etcd.copy_dir); /* else the file says what is wrong */
+	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path), path);
+	(void)path_make_dir(dir); /* else the file says what is wrong */
 	return save_file(snapshot, path, true, why, why_size);
 }
 

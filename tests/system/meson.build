@@ -37,6 +37,7 @@ system_tests = [
     ['a_dead_daemon_is_told_from_a_dead_host', 'a_dead_daemon_is_told_from_a_dead_host', []],
     ['status_names_what_is_wrong', 'status_names_what_is_wrong', []],
     ['status_knows_other_hosts', 'status_knows_other_hosts', []],
+    ['the_status_page_shows_the_cluster', 'the_status_page_shows_the_cluster', []],
     ['prometheus_knows_the_cluster', 'prometheus_knows_the_cluster', []],
     ['a_drained_node_is_emptied_under_load', 'a_drained_node_is_emptied_under_load', []],
     ['a_volume_that_nobody_exports_is_moved', 'a_volume_that_nobody_exports_is_moved', []],
@@ -229,7 +230,7 @@ system_suites = {
         'data_survives_a_terrible_network', 'a_volume_that_nobody_exports_is_moved', 'down_leaves_nothing',
         'a_drain_keeps_to_its_limit_and_can_be_given_up', 'clients_follow_a_floating_address',
         'a_dead_daemon_is_told_from_a_dead_host', 'a_half_cut_owner_lets_go', 'a_disk_of_30_tib_works',
-        'the_cost_of_a_request_is_repeatable',
+        'the_cost_of_a_request_is_repeatable', 'the_status_page_shows_the_cluster',
         'a_replica_moves_under_load', 'a_machine_migrates_while_it_writes', 'prometheus_knows_the_cluster'],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
     'packages': ['csi_exports_run_only_where_attached',
@@ -262,6 +263,7 @@ foreach t : system_tests
         is_parallel: t[0] not in alone_tests,
         priority: 'packages' in suites ? 2 : 0, # the longest first
         timeout: t[1] in ['thin_volumes_fill_a_store_only_with_their_bytes', 'libvirt_guests_migrate',
+            'the_status_page_shows_the_cluster',
             'a_managed_cluster_outlives_its_servers', 'a_vhost_guest_outlives_kills_and_migrations'] ? 1600 : 300)
 endforeach
 

@@ -12,7 +12,7 @@ import {listVolumes, volumeTable} from './volumes.js';
 const POLL_MS = 1000, FIRST_POLL_MS = 300;
 
 const filter = document.getElementById('filter'), order = document.getElementById('order');
-let cluster = null, selected = null;
+let cluster = null, selected = null, drawError = null;
 
 function describeCluster() {
 	const status = documents.status.data, nodes = listNodes(status, documents.load.data);
@@ -28,6 +28,8 @@ function explainStaleness() {
 	const {status, load} = documents;
 	const used = cluster?.status.cluster ? Object.values(documents) : [status, load];
 
+	if (drawError)
+		return [`This page cannot show the newest data (${drawError}). Reload it, or use "xbd status".`];
 	if (server.isLost)
 		return isStale(status) ? ['"xbd metrics" does not respond. Check "systemctl status xbd-metrics" on its host, ' +
 			'and your connection to it.'] : [];
@@ -37,12 +39,12 @@ function explainStaleness() {
 
 // Runs on its own timer, as a request may hang.
 function drawAge() {
-	const {status, load} = documents, reasons = explainStaleness(), isOld = isStale(status);
+	const {status, load} = documents, reasons = explainStaleness(), isOld = isStale(status) || !!drawError;
 
 	show('host', server.host && `as seen from ${server.host}`);
 	show('age', cluster ? `Updated ${ageOf(status)} ago` : 'Loading…');
 	show('stale', reasons.length > 0 && el('div',
-		el('b', !cluster ? 'No data' : isOld ? `Stale: this data is ${ageOf(status)} old` : 'Some data is stale'),
+		el('b', !cluster ? 'No data' : isStale(status) ? `Stale: this data is ${ageOf(status)} old` : 'Some data is stale'),
 		reasons.map(reason => el('p', reason))));
 	if (!cluster)
 		return;
@@ -69,7 +71,11 @@ async function refresh() {
 			return;
 		record(documents.load);
 		cluster = documents.status.data && describeCluster();
+		drawError = null;
 		draw();
+	} catch (error) { // as after an upgrade of the server
+		drawError = error;
+		throw error;
 	} finally {
 		setTimeout(refresh, cluster || performance.now() > 3000 ? POLL_MS : FIRST_POLL_MS);
 	}

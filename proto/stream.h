@@ -29,6 +29,7 @@ struct xbd_stream_header {
 		struct {
 			char no_name;
 			__u8 sector_shift; /* log2 of the volume's sector size; 0 = it has none */
+			__u8 padding;	   /* sectors of 512 bytes at the end of `size` */
 		} full;
 	};
 	struct xbd_book_keys keys; /* zero unless the data is ciphertext */

@@ -232,7 +232,8 @@ static const struct cmd_opt opts_volume_rekey[] = {
 };
 
 static const struct cmd_opt opts_volume_create[] = {
-	OPTION("size", "SIZE", OPT_SIZE, "volume size, a multiple of 4 KiB", .required = true),
+	OPTION("size", "SIZE", OPT_SIZE, "volume size, a multiple of the sector size",
+	       .required = true),
 	OPTION("sector-size", "512|4096", OPT_SIZE,
 	       "logical sector size, for VMs and mapped devices; default: 512"),
 	OPTION("replicas", "N", OPT_NUMBER,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/sector.h"
 #include "base/time.h"
 #include "control/query/bases.h"
 #include "control/query/view_plan.h"
@@ -127,9 +128,10 @@ static void list_snapshot(struct listing *l, const struct base_link *link)
 		reasons);
 	PACK_ITEM(l->json, "{s:s, s:s, s:s, s:I, s:I, s:I, s:i, s:s, s:b, s:b, s:o}", "volume",
 		  v->name, "name", s->name, "id", UUID_TEXT(&s->id), "created", (json_int_t)created,
-		  "size", (json_int_t)s->size, "held", (json_int_t)h.held, "replicas",
-		  (int)h.replicas, "state", snapshot_state_words[h.state], "scheduled",
-		  book_is_scheduled(s), "deleted", is_hidden, "holds", holds);
+		  "size", (json_int_t)size_without_padding(&v->uuid, s->size), "held",
+		  (json_int_t)h.held, "replicas", (int)h.replicas, "state",
+		  snapshot_state_words[h.state], "scheduled", book_is_scheduled(s), "deleted",
+		  is_hidden, "holds", holds);
 }
 
 static int list_volume(struct listing *l, const struct meta_volume *v)

@@ -82,9 +82,10 @@ static json_t *volume_json(const struct meta_volume *v)
 		json_array_append_new(shards, shard_json(v, i));
 	return json_pack("{s:s, s:s, s:I, s:I, s:s, s:I, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:b, "
 			 "s:o}",
-			 "name", v->name, "uuid", UUID_TEXT(&v->uuid), "size", (json_int_t)v->size,
-			 "replicas", (json_int_t)v->replicas, "mode", rec_mode_text(&rec),
-			 "min_copies", (json_int_t)rec_least_acks(&rec), "shard_size",
+			 "name", v->name, "uuid", UUID_TEXT(&v->uuid), "size",
+			 (json_int_t)size_without_padding(&v->uuid, v->size), "replicas",
+			 (json_int_t)v->replicas, "mode", rec_mode_text(&rec), "min_copies",
+			 (json_int_t)rec_least_acks(&rec), "shard_size",
 			 (json_int_t)v->shard_blocks * XBD_BLOCK_SIZE, "created",
 			 (json_int_t)v->created, "thin", v->thin, "witness", witness, "shards",
 			 shards, "standbys", standbys_json(&v->standbys), "limits",
@@ -277,7 +278,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 		       v->replicas);
 	if (live && *live->owner)
 		printf("owner       %s\n", live->owner);
-	printf("size        %s (%llu bytes)%s\n", SIZE_TEXT(v->size), (unsigned long long)v->size,
+	printf("size        %s (%llu bytes)%s\n", SIZE_TEXT(v->size),
+	       (unsigned long long)size_without_padding(&v->uuid, v->size),
 	       v->thin ? ", thin: may be larger than its stores" : "");
 	if (live && live->used >= 0)
 		printf("used        %s in each replica\n", SIZE_TEXT((uint64_t)live->used));

@@ -15,11 +15,15 @@ int cmd_volume_resize(struct cli *c)
 	struct volume_resize r = {{cmd_opt_size(&c->line, "size", 0),
 				   *cmd_opt(&c->line, "size") == '+', cmd_opt(&c->line, "thin")},
 				  cmd_opt(&c->line, "reconnect")};
-	int err = create_check_size(c) ?: cli_result(c, volume_resize(&c->cluster, name, &r));
-	uint64_t old = r.growth.old_size;
+	uint64_t old;
+	int err;
 
+	if (create_check_size(c))
+		return CMD_USAGE;
+	err = volume_resize(&c->cluster, name, &r);
 	if (err)
-		return err;
+		return err == -EDOM ? cli_usage(c, "%s", c->cluster.why) : cli_result(c, err);
+	old = r.growth.old_size;
 	if (r.served == r.size)
 		map_grow(c);
 	if (r.size == old)

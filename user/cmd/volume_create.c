@@ -2,6 +2,7 @@
 /* volume create, volume clone, volume flatten, volume discard-lost, snapshot rollback */
 #include "cmd/volume.h"
 
+#include "base/sector.h"
 #include "cmd/cluster.h"
 #include "cmd/unit.h"
 #include "control/query/view_plan.h"
@@ -14,10 +15,12 @@ int create_check_size(struct cli *c)
 {
 	uint64_t size = cmd_opt_size(&c->line, "size", XBD_BLOCK_SIZE);
 
-	if (size > INT64_MAX)
+	if (size > INT64_MAX - XBD_BLOCK_SIZE + 1)
 		return cli_usage(c, "--size: larger than 8 EiB");
-	if (!size || size % XBD_BLOCK_SIZE)
-		return cli_usage(c, "--size: must be a multiple of 4 KiB and not 0");
+	if (!size || size % SECTOR_SMALL)
+		return cli_usage(
+			c,
+			"--size: must be a multiple of 4 KiB, or at least of 512 bytes, and not 0");
 	return 0;
 }
 
@@ -74,7 +77,8 @@ static int print_volume(struct cli *c, const struct meta_volume *v, const char *
 				   UUID_TEXT(&v->origin.volume), "snapshot", v->origin.snapshot);
 	if (c->line.json)
 		return cli_pack(c, "{s:s, s:s, s:I, s:I, s:I, s:o*}", "name", v->name, "uuid",
-				UUID_TEXT(&v->uuid), "size", (json_int_t)v->size, "replicas",
+				UUID_TEXT(&v->uuid), "size",
+				(json_int_t)size_without_padding(&v->uuid, v->size), "replicas",
 				(json_int_t)v->replicas, "shards", (json_int_t)v->nshards, "origin",
 				origin);
 	printf("volume %s: %s, ", v->name, SIZE_TEXT(v->size));

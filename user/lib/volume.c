@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/sector.h"
 #include "lib/private.h"
 
 #define RING_ENTRIES 256u
@@ -106,7 +107,8 @@ int xbd_look_up(struct xbd_volume *v, const char *name, uint64_t *size)
 		return lib_fail(v, -ENOMEM, "out of memory");
 	err = load_plan(v, name, p, NULL);
 	if (!err)
-		*size = p->snapshot ? p->snapshot->record.snapshot.size : p->v.size;
+		*size = size_without_padding(
+			&p->v.uuid, p->snapshot ? p->snapshot->record.snapshot.size : p->v.size);
 	volume_plan_free(p);
 	free(p);
 	return err;

@@ -80,7 +80,8 @@ void volume_report_growth(void *ctx, const struct volume_plan *p, bool numbers_r
 
 void volume_set_size(struct volume *vol, uint64_t size)
 {
-	vol->config.size = vol->blk.cfg.size = size;
+	vol->config.size = size;
+	vol->blk.cfg.size = size - vol->config.padding;
 	vol->wanted_size = 0;
 }
 

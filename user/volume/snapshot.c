@@ -132,8 +132,8 @@ json_t *volume_describe_snapshot(void *ctx, const json_t *req)
 	xbd_uuid_text(&vol->cfg->uuid, uuid);
 	json_object_set_new(j, "volume",
 			    json_pack("{s:s, s:s, s:I, s:b, s:s, s:i}", "name", vol->cfg->volume,
-				      "uuid", uuid, "size", (json_int_t)vol->cfg->size, "read_only",
-				      true, "mode", "snapshot", "sector_size",
+				      "uuid", uuid, "size", (json_int_t)blk_size(&vol->blk),
+				      "read_only", true, "mode", "snapshot", "sector_size",
 				      (int)vol->cfg->sector_size));
 	json_object_set_new(j, "snapshot", snapshot_json(vol, why));
 	json_object_set_new(j, "serving", json_boolean(!*why));

@@ -34,7 +34,7 @@ static json_t *volume_json(const struct volume *vol)
 
 	xbd_uuid_text(&vol->cfg->uuid, uuid);
 	return json_pack("{s:s,s:s,s:I,s:b,s:s,s:I,s:i}", "name", vol->cfg->volume, "uuid", uuid,
-			 "size", (json_int_t)vol->cfg->size, "read_only", vol->cfg->read_only,
+			 "size", (json_int_t)blk_size(&vol->blk), "read_only", vol->cfg->read_only,
 			 "mode", rec_mode_text(rec), "min_copies", (json_int_t)rec_least_acks(rec),
 			 "sector_size", (int)vol->cfg->sector_size);
 }

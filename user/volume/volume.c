@@ -289,7 +289,7 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 		const struct volume_ops *ops, void *ctx)
 {
 	const struct blk_config blk = {
-		.size = cfg->size,
+		.size = cfg->size - cfg->padding,
 		.sector_size = cfg->sector_size,
 		.read_only = cfg->read_only,
 		/* Otherwise the coordinator may still fill the buffer of a read that has failed. */
@@ -363,7 +363,7 @@ int volume_reopen(struct volume *vol, const struct volume_config *cfg)
 	volume_stop(vol, true);
 	close_parts(vol);
 	memset(vol, 0, offsetof(struct volume, blk));
-	vol->blk.cfg.size = cfg->size;
+	vol->blk.cfg.size = cfg->size - cfg->padding;
 	err = open_parts(vol, loop, cfg, ops, ctx);
 	if (err)
 		volume_stop(vol, false);

@@ -55,6 +55,7 @@ struct volume_config {
 	struct xbd_uuid uuid;	     /* of the volume */
 	uint64_t size;		     /* bytes, multiple of XBD_BLOCK_SIZE */
 	uint32_t sector_size;	     /* see base/sector.h */
+	uint32_t padding;	     /* likewise; `size` includes it */
 	uint32_t shard_blocks;	     /* as in struct co_config */
 	const struct volume_node *nodes;
 	uint32_t nnodes;		      /* 1..CO_NODES_MAX */

@@ -85,6 +85,11 @@ static int check_empty(struct target *t, const struct xbd_stream_header *h)
 				    "volume %s has a sector size of %u, and the stream of %u: "
 				    "receive into a new volume",
 				    t->plan.v.name, own, sent);
+	if (!err && padding_of(&t->plan.v.uuid) > h->full.padding * SECTOR_SMALL)
+		return cluster_fail(t->transfer->cl, -EINVAL,
+				    "volume %s would hide the end of the stream's last block: "
+				    "receive into a new volume",
+				    t->plan.v.name);
 	if (!err && keys && !keyring_is_related(keys, &h->keys))
 		return cluster_fail(t->transfer->cl, -EKEYREJECTED,
 				    "volume %s has a key of its own: receive into a new volume",

@@ -154,7 +154,8 @@ static bool is_valid_header(const struct xbd_stream_header *h)
 
 	if (uuid_zero(&h->snapshot) || uuid_equal(&h->snapshot, &h->from) || !is_name(h->name))
 		return false;
-	if (uuid_zero(&h->from) ? h->from_name[0] != 0 : !is_name(h->from_name))
+	if (uuid_zero(&h->from) ? h->from_name[0] != 0 || h->full.padding > 7
+				: !is_name(h->from_name))
 		return false;
 	if (h->keys.magic ? !h->keys.nslots || h->keys.nslots > XBD_KEY_SLOTS
 			  : memcmp(&h->keys, &none, sizeof(none)) != 0)

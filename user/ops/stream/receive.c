@@ -269,8 +269,8 @@ static int create_volume(struct receiver *x)
 				    "there is no volume %s, and the stream is %s: receive a full "
 				    "stream first",
 				    x->t->volume, h->start ? "a resumed one" : "incremental");
-	r.size = h->size;
 	r.sector_size = r.sector_size ?: sector_size_of_shift(h->full.sector_shift);
+	r.size = h->size - (r.sector_size == SECTOR_SMALL ? h->full.padding * SECTOR_SMALL : 0);
 	r.encrypted = h->keys.magic;
 	r.for_stream = true;
 	op_init(&op, x->t->cl, 0);

@@ -57,6 +57,7 @@ static int make_header(struct sender *s, const char *from, struct xbd_stream_hea
 		snprintf(h->from_name, sizeof(h->from_name), "%s", from);
 	} else {
 		h->full.sector_shift = sector_shift(sector_size_of(&s->plan->v.uuid));
+		h->full.padding = (uint8_t)(padding_of(&s->plan->v.uuid) / SECTOR_SMALL);
 	}
 	return s->plan->v.encrypted ? read_keys(cl, &s->plan->v, &h->keys) : 0;
 }

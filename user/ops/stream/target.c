@@ -164,6 +164,7 @@ static int start_volume(struct target *t)
 	cfg.program = "xbd receive";
 	cfg.receives = cfg.admin_optional = true;
 	cfg.only_checks = t->transfer->only_checks;
+	cfg.padding = 0; /* a stream has whole blocks */
 	cfg.is_raw = t->plan.v.encrypted;
 	cfg.buffer_bytes = BUFFER_BYTES;
 	loop_update_clock(t->loop);

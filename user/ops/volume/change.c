@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/change.h"
 
+#include "base/sector.h"
 #include "control/query/ancestry.h"
 #include "control/query/daemons.h"
 #include "control/query/receiving.h"
@@ -104,7 +105,8 @@ static uint64_t await_growth(struct cluster *cl, const struct meta_volume *v)
 
 		size = export_query(cl, v->name, &s) || s->dead ? 0 : (uint64_t)s->volume.size;
 		status_free(s);
-	} while (size && size < v->size && grows && !cluster_wait(cl, &d));
+	} while (size && size < size_without_padding(&v->uuid, v->size) && grows &&
+		 !cluster_wait(cl, &d));
 	return size;
 }
 
@@ -127,15 +129,31 @@ static int reconnect_clients(struct cluster *cl, const char *name)
 			    name, is_elsewhere ? "this host does not own it" : cl->why);
 }
 
+/* Converts the size that clients must at least see to whole blocks. */
+static int add_padding(struct op *op, struct volume_growth *g)
+{
+	uint32_t padding = padding_of(&op->v.uuid);
+
+	if (!padding && padding_for(g->size))
+		return cluster_fail(op->cl, -EDOM,
+				    "--size: must be a multiple of 4 KiB for volume %s",
+				    op->v.name);
+	g->size += g->relative ? 0 : padding;
+	g->size += padding_for(g->size);
+	return 0;
+}
+
 int volume_resize(struct cluster *cl, const char *name, struct volume_resize *r)
 {
 	struct op op;
 	int err = begin_edit(&op, cl, name, OP_NODES);
 
+	err = err ?: add_padding(&op, &r->growth);
 	/* a volume that is larger than the stream could never take the rest of it */
 	err = err ?: receiving_check_none(cl, &op.v) ?: volume_grow(&op, &r->growth);
 	op_unlock(&op);
-	r->size = op.v.size;
+	r->size = size_without_padding(&op.v.uuid, op.v.size);
+	r->growth.old_size = size_without_padding(&op.v.uuid, r->growth.old_size);
 	r->nshards = op.v.nshards;
 	if (!err && (r->size != r->growth.old_size || r->reconnects))
 		r->served = await_growth(cl, &op.v);

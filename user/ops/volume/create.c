@@ -115,8 +115,9 @@ static int check_name(struct op *op, const struct volume_request *r)
 
 	if (err)
 		return err == -XBD_ENOTFOUND ? 0 : err;
-	if (v->size != want.size || v->replicas != want.replicas ||
-	    v->encrypted != want.encrypted || meta_is_clone(v) || r->for_stream ||
+	if (v->size != want.size || padding_of(&v->uuid) != padding_of(&want.uuid) ||
+	    v->replicas != want.replicas || v->encrypted != want.encrypted || meta_is_clone(v) ||
+	    r->for_stream ||
 	    (r->sector_size && r->sector_size != (sector_size_of(&v->uuid) ?: SECTOR_LARGE)) ||
 	    !(r->may_exist || lacks_keys(op)))
 		return cluster_fail(op->cl, -XBD_EEXISTS, "volume %s already exists", v->name);

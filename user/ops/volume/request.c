@@ -58,10 +58,12 @@ int request_describe(struct cluster *cl, const struct volume_request *r,
 		.replicas = 3, .shard_blocks = PLACE_SHARD_MAX / XBD_BLOCK_SIZE};
 	const struct meta_volume *like = parent ?: &defaults;
 	uint32_t sector_size = parent || r->for_stream ? sector_size_of(&like->uuid) : SECTOR_SMALL;
+	uint64_t least = size_without_padding(&like->uuid, like->size);
+	uint64_t size = r->size ?: r->sector_size == SECTOR_LARGE ? like->size : least;
 
 	meta_volume_free(v);
 	*v = (struct meta_volume){
-		.size = r->size ?: like->size,
+		.size = size + padding_for(size),
 		.shard_blocks = (uint32_t)(r->shard_size / XBD_BLOCK_SIZE) ?: like->shard_blocks,
 		.replicas = r->replicas ?: like->replicas,
 		.table_no = 1,
@@ -74,7 +76,12 @@ int request_describe(struct cluster *cl, const struct volume_request *r,
 	if (xbd_uuid_random(&v->uuid) || xbd_random(&v->gen, sizeof(v->gen)))
 		return cluster_fail(cl, -EIO, "cannot get random numbers");
 	sector_size_set(&v->uuid, r->sector_size ?: sector_size);
-	if (v->size < like->size)
+	if (padding_for(size) && sector_size_of(&v->uuid) != SECTOR_SMALL)
+		return cluster_fail(
+			cl, -EDOM,
+			"--size: must be a multiple of 4 KiB, unless the sector size is 512");
+	padding_set(&v->uuid, padding_for(size));
+	if (size < least)
 		return cluster_fail(cl, -EDOM, "--size: must be at least that of the snapshot, %s",
 				    SIZE_TEXT(like->size));
 	if (r->for_stream && v->size > (uint64_t)XBD_BOOK_SHARDS * v->shard_blocks * XBD_BLOCK_SIZE)

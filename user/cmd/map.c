@@ -3,6 +3,7 @@
 #include "cmd/map.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -71,11 +72,33 @@ static uint32_t find_sector_size(const struct volume_status *v)
 	return (uint32_t)v->sector_size ?: sector_size_of(&uuid);
 }
 
+/* The daemon renames its control socket with each handover, so it can be missed once. */
+static int query_export_or_standby(struct cli *c, struct daemon_status **status, bool *is_standby)
+{
+	int err = -ENOENT;
+
+	for (unsigned i = 0; i < 4 && (err == -ENOENT || err == -ECONNREFUSED); i++) {
+		json_t *reply;
+
+		*is_standby = i % 2;
+		err = daemon_call(&c->cluster, *is_standby ? "standby" : "export", c->line.arg[0],
+				  "status", &reply);
+		*status = status_decode(reply);
+	}
+	if (err || *status)
+		return err;
+	(void)cluster_fail_memory(&c->cluster);
+	return -ENOMEM;
+}
+
 /* `s` borrows from *status. Returns 0, or CMD_FAILED after a message. */
-static int find_source(struct cli *c, struct device_source *s, struct daemon_status **status)
+static int find_source(struct cli *c, bool is_shared, struct device_source *s,
+		       struct daemon_status **status)
 {
 	const char *volume = c->line.arg[0];
-	int err = export_query(&c->cluster, volume, status);
+	bool is_standby = false;
+	int err = is_shared ? query_export_or_standby(c, status, &is_standby)
+			    : export_query(&c->cluster, volume, status);
 
 	if (err == -ENOENT || err == -ECONNREFUSED)
 		return cli_error(
@@ -93,6 +116,7 @@ static int find_source(struct cli *c, struct device_source *s, struct daemon_sta
 				    .sector_size = find_sector_size(&(*status)->volume),
 				    .serving = (*status)->serving,
 				    .read_only = (*status)->volume.read_only,
+				    .is_standby = is_standby,
 				    .serves_ublk = *(*status)->ublk};
 	if (*(*status)->program)
 		return cli_error(c, -XBD_EINUSE,
@@ -165,19 +189,14 @@ static struct device_request make_request(struct cli *c)
 }
 
 /* 0, or CMD_FAILED after a message. */
-static int connect_device(struct cli *c, const struct device_source *s, bool read_only,
-			  uint32_t sector_size)
+static int connect_device(struct cli *c, const struct device_source *s, struct device_request r)
 {
-	struct device_request r = make_request(c);
 	char why[DEVICE_WHY_MAX];
-	int err;
+	int err = device_map(&r, s, why);
 
-	r.read_only = read_only;
-	r.sector_size = sector_size;
-	err = device_map(&r, s, why);
 	if (err > 0)
 		cli_note("%s", why);
-	if (err >= 0) /* only for the export's status; older exports reject it */
+	if (err >= 0) /* older exports reject it */
 		(void)control_export(c, json_pack("{s:s}", "action", "connected"), NULL, why);
 	return err < 0 ? cli_error(c, err, "%s", why) : 0;
 }
@@ -192,20 +211,18 @@ void map_grow(struct cli *c)
 		return;
 	if (geteuid())
 		cli_note("run \"xbd map %s\" as root to resize /dev/%s", d.volume, d.name);
-	else if (!find_source(c, &s, &status))
-		(void)connect_device(c, &s, false, 0);
+	else if (!find_source(c, false, &s, &status))
+		(void)connect_device(c, &s, make_request(c));
 	status_free(status);
 }
 
-static int map_volume(struct cli *c, const struct device_source *s, uint32_t sector_size)
+static int print_device(struct cli *c)
 {
 	json_t *list, *d;
 	size_t i;
 
-	if (connect_device(c, s, cmd_opt(&c->line, "read-only"), sector_size))
-		return CMD_FAILED;
 	if (!c->line.json) {
-		printf(DEVICE_DIR "/%s\n", s->volume);
+		printf(DEVICE_DIR "/%s\n", c->line.arg[0]);
 		return CMD_OK;
 	}
 	list = map_list();
@@ -213,6 +230,51 @@ static int map_volume(struct cli *c, const struct device_source *s, uint32_t sec
 	d = json_incref(json_array_get(list, i));
 	json_decref(list);
 	return cli_json(c, d);
+}
+
+static int map_volume(struct cli *c, const struct device_source *s, uint32_t sector_size)
+{
+	struct device_request r = make_request(c);
+
+	r.read_only = cmd_opt(&c->line, "read-only");
+	r.is_shared = cmd_opt(&c->line, "shared");
+	r.sector_size = sector_size;
+	return connect_device(c, s, r) ?: print_device(c);
+}
+
+/* A standby has no line yet, so a shared device begins one, which the export adopts. */
+static int map_shared(struct cli *c, struct device_source s, const struct daemon_status *status,
+		      uint32_t sector_size)
+{
+	char backend[DEVICE_BACKEND_MAX];
+	struct mapped_device d;
+	uint64_t line;
+
+	if (!json_object_get(status->json, "shares_devices"))
+		return cli_error(c, -EOPNOTSUPP,
+				 "the export of volume %s runs an older version: restart it",
+				 s.volume);
+	if (status->device_stale)
+		return cli_error(c, -XBD_EFENCED,
+				 "another host has taken volume %s from its device here: close the "
+				 "device and run \"xbd unmap --force %s\" first",
+				 s.volume, s.volume);
+	if (device_list(s.volume, &d, 1)) {
+		/* Only an owner knows whether the device may have a new connection. */
+		if (!s.is_standby)
+			return map_volume(c, &s, sector_size);
+		if (d.is_shared && !status->nbd_detached)
+			return print_device(c);
+		return cli_error(
+			c, -EAGAIN,
+			"/dev/%s waits until this host owns volume %s again: see \"xbd status\"",
+			d.name, s.volume);
+	}
+	if (xbd_random(&line, sizeof(line)))
+		return cli_error(c, -EIO, "cannot get random numbers");
+	snprintf(backend, sizeof(backend), "xbd:%s:%016" PRIx64, s.volume, line | 1);
+	s.backend = backend;
+	return map_volume(c, &s, sector_size);
 }
 
 int map_remove(struct cli *c, const struct mapped_device *d, bool force)
@@ -258,7 +320,7 @@ static int check_name(struct cli *c, const char *text)
 /* --again is for systemd: it does what an export without root cannot do for its device. */
 int cmd_map(struct cli *c)
 {
-	bool again = cmd_opt(&c->line, "again");
+	bool again = cmd_opt(&c->line, "again"), is_shared = !again && cmd_opt(&c->line, "shared");
 	struct device_source s = {0};
 	struct mapped_device d;
 	struct daemon_status *status = NULL;
@@ -275,14 +337,15 @@ int cmd_map(struct cli *c)
 	is_stale = cmd_opt(&c->line, "wait") && map_wait(c, again);
 	if (again && !device_list(c->line.arg[0], &d, 1))
 		return CMD_OK;
-	err = again && is_stale ? 0 : find_source(c, &s, &status);
+	err = again && is_stale ? 0 : find_source(c, is_shared, &s, &status);
 	if (!err && again && (is_stale || (s.backend && strcmp(d.backend, s.backend)))) {
 		cli_note("another host has used volume %s since /dev/%s was connected: "
 			 "unmapping the device",
 			 d.volume, d.name);
 		err = map_remove(c, &d, true);
 	} else if (!err) {
-		err = map_volume(c, &s, sector_size);
+		err = is_shared ? map_shared(c, s, status, sector_size)
+				: map_volume(c, &s, sector_size);
 	}
 	status_free(status);
 	return err;

@@ -304,6 +304,8 @@ static const struct cmd_opt opts_volume_move[] = {
 
 static const struct cmd_opt opts_volume_standby[] = {
 	FLAG("none", "clear the list of named standbys"),
+	OPTION("expect", "HOST,...", OPT_TEXT,
+	       "change the list only if it is this one; - is the empty list"),
 	{NULL},
 };
 
@@ -398,6 +400,7 @@ static const struct cmd_opt opts_map[] = {
 	       "logical sector size of a new device; default: that of the volume"),
 	SETTING("driver", "auto|ublk|nbd", "export.map_driver",
 		"kernel driver for a new device; default: ublk where it is safe, else nbd"),
+	FLAG("shared", "let the volume follow its clients between hosts, as live migration needs"),
 	FLAG("again", "only reconnect an existing device to a restarted export; do not create one"),
 	FLAG("wait", "wait until this host serves the volume; a standby gets it if its owner does "
 		     "not use it"),

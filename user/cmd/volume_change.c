@@ -64,17 +64,21 @@ int standbys_parse(struct cli *c, const char *list, struct meta_standbys *out)
 int cmd_volume_standby(struct cli *c)
 {
 	const char *volume = c->line.arg[0], *list = c->line.arg[1];
+	const char *expect = cmd_opt(&c->line, "expect");
 	bool none = cmd_opt(&c->line, "none");
-	struct meta_standbys hosts = {0};
+	struct meta_standbys hosts = {0}, old = {0};
 	struct meta_volume v;
 	int err;
 
 	if (list && none)
 		return cli_usage(c, "specify hosts or --none, not both");
-	if (list && standbys_parse(c, list, &hosts))
+	if (expect && !list && !none)
+		return cli_usage(c, "--expect needs hosts or --none");
+	if ((list && standbys_parse(c, list, &hosts)) ||
+	    (expect && strcmp(expect, "-") && standbys_parse(c, expect, &old)))
 		return CMD_USAGE;
 	if (list || none) {
-		err = volume_set_standbys(&c->cluster, volume, &hosts);
+		err = volume_set_standbys(&c->cluster, volume, &hosts, expect ? &old : NULL);
 	} else {
 		err = cluster_get_volume(&c->cluster, volume, &v);
 		hosts = v.standbys;

@@ -130,7 +130,7 @@ static int create_with_standbys(struct cli *c, const char *list)
 		return cli_usage(c, "give --export or --standbys, not both");
 	err = standbys_parse(c, list, &hosts) ?: cli_open_site(c, &s)
 	 ?: cli_site_result(c, &s, members_check_hosts(&s, &hosts)) ?: create(c)
-	 ?: cli_result(c, volume_set_standbys(&c->cluster, name, &hosts))
+	 ?: cli_result(c, volume_set_standbys(&c->cluster, name, &hosts, NULL))
 	 ?: cli_site_result(c, &s, members_start_standbys(&s, name));
 	if (!err)
 		cli_print(c, "volume %s is served on %s at nbd+unix:///%s?socket=%s/%s.nbd\n", name,

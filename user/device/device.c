@@ -48,6 +48,7 @@ static uint64_t read_number(const char *sys, const char *device, const char *fil
 static bool is_ours(struct mapped_device *d)
 {
 	const char *name = d->backend + 4;
+	char *mark = strstr(d->backend, DEVICE_SHARED);
 	size_t len;
 
 	if (strncmp(d->backend, "xbd:", 4))
@@ -57,6 +58,9 @@ static bool is_ours(struct mapped_device *d)
 		return false;
 	memcpy(d->volume, name, len);
 	d->volume[len] = 0;
+	d->is_shared = mark;
+	if (mark)
+		*mark = 0;
 	return true;
 }
 

@@ -22,6 +22,7 @@
 
 #define SYS_BLOCK	   "/sys/block"
 #define DEVICE_DIR	   "/dev/xbd"
+#define DEVICE_SHARED	   "+shared" /* follows the identifier of a shared device in the kernel */
 #define DEVICE_BACKEND_MAX (XBD_NAME_MAX + 32u) /* bytes of an identifier with its NUL */
 
 struct mapped_device {
@@ -33,6 +34,7 @@ struct mapped_device {
 	uint64_t size; /* bytes; 0 = its creation was interrupted */
 	uint32_t sector_size;
 	bool read_only;
+	bool is_shared; /* it does not keep the volume on this host: see xbd-map(1) */
 };
 
 /*

@@ -91,6 +91,11 @@ static int resume(const struct device_request *r, const struct device_source *s,
 				   "another host has used volume %s since /dev/%s was connected: "
 				   "unmount the device and run \"xbd unmap --force %s\" first",
 				   s->volume, d->name, s->volume);
+	if (r->is_shared && !d->is_shared)
+		return DEVICE_FAIL(-EEXIST,
+				   "volume %s is already mapped to /dev/%s without --shared: run "
+				   "\"xbd unmap %s\" first",
+				   s->volume, d->name, s->volume);
 	if (r->read_only && !d->read_only)
 		return DEVICE_FAIL(
 			-EEXIST,
@@ -113,13 +118,13 @@ static int create(const struct device_request *r, const struct device_source *s,
 	bool is_ublk_safe = !uname(&kernel) && ublk_recovers_safely(kernel.release);
 	int err;
 
-	if (!s->serving)
+	if (!s->serving && !s->is_standby)
 		return DEVICE_FAIL(-EAGAIN,
 				   "volume %s has no majority of its replicas: see \"xbd status\"",
 				   s->volume);
-	if (driver == CONF_MAP_AUTO && !is_ublk_safe && s->path)
+	if (r->is_shared || (driver == CONF_MAP_AUTO && !is_ublk_safe && s->path))
 		driver = CONF_MAP_NBD;
-	*d = (struct mapped_device){.size = s->size};
+	*d = (struct mapped_device){.size = s->size, .is_shared = r->is_shared};
 	d->sector_size = r->sector_size ?: s->sector_size ?: SECTOR_LARGE;
 	snprintf(d->volume, sizeof(d->volume), "%s", s->volume);
 	err = driver == CONF_MAP_NBD ? -ENODEV : ublk_create(r, s, d, why);

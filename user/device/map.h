@@ -20,6 +20,7 @@ struct device_source {
 	uint64_t size;
 	uint32_t sector_size; /* see base/sector.h */
 	bool serving, read_only, serves_ublk;
+	bool is_standby; /* enough for a new shared device */
 };
 
 /* The export's ublk server. The functions return as admin_request does. */
@@ -38,6 +39,7 @@ struct device_request {
 	struct device_export export;
 	uint32_t sector_size; /* map; 0 = as the existing device, or else as the volume */
 	bool read_only;	      /* map */
+	bool is_shared;	      /* map */
 	bool force;	      /* unmap: also if it is in use, and without a flush */
 };
 

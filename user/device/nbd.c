@@ -77,19 +77,27 @@ static int dial(struct nbd_kernel *k, const struct device_source *s, struct nbd_
 	return fd;
 }
 
+static void format_identifier(const struct device_source *s, const struct mapped_device *d,
+			      char id[DEVICE_BACKEND_MAX])
+{
+	snprintf(id, DEVICE_BACKEND_MAX, "%s%s", s->backend, d->is_shared ? DEVICE_SHARED : "");
+}
+
 /* A connection that still works is kept. */
 int nbd_resume(const struct device_source *s, const struct mapped_device *d, char *why)
 {
 	struct nbd_kernel k = {.fd = -1};
 	struct nbd_offer offer = {0};
 	int fd = dial(&k, s, &offer, why), err;
+	char id[DEVICE_BACKEND_MAX];
 
 	if (fd < 0)
 		return fd;
-	err = nbd_kernel_reconnect(&k, d->index, d->backend, fd);
+	format_identifier(s, d, id);
+	err = nbd_kernel_reconnect(&k, d->index, id, fd);
 	close(fd);
 	if (!err && offer.size != d->size)
-		err = nbd_kernel_resize(&k, d->index, d->backend, offer.size);
+		err = nbd_kernel_resize(&k, d->index, id, offer.size);
 	close(k.fd);
 	if (err == -EINVAL)
 		return DEVICE_FAIL(err, "/dev/%s was unmapped but is still in use: unmount it",
@@ -119,12 +127,14 @@ int nbd_create(const struct device_request *r, const struct device_source *s,
 	struct nbd_kernel k = {.fd = -1};
 	struct nbd_offer offer = {0};
 	int fd = dial(&k, s, &offer, why), err;
+	char id[DEVICE_BACKEND_MAX];
 
 	if (fd < 0)
 		return fd;
+	format_identifier(s, d, id);
 	if (r->read_only)
 		offer.flags |= NBD_READ_ONLY;
-	err = nbd_kernel_connect(&k, fd, &offer, d->sector_size, s->backend, &d->index);
+	err = nbd_kernel_connect(&k, fd, &offer, d->sector_size, id, &d->index);
 	close(fd);
 	err = err ? DEVICE_FAIL(err, "cannot create an NBD device: %s", strerror(-err))
 		  : finish_device(&k, d, why);

@@ -152,7 +152,7 @@ static json_t *control_frontend(void *ctx, const json_t *req)
 
 	/* The connection of the kernel's NBD client looks like any other. */
 	if (action && !strcmp(action, "connected")) {
-		x->awaits_reconnect = false;
+		export_connect_device(x);
 		return json_object();
 	}
 	FOR_FRONTENDS (f, x)

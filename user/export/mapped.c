@@ -3,6 +3,9 @@
  * The block device that `xbd map` made of the volume outlives its export: it waits for the next
  * one, which gives it a new connection. If another host has written to the volume since, the device
  * is taken away: its cached data is old, and its writes would destroy what that host wrote.
+ *
+ * A shared device does not pin the volume. While it is connected it is a client like any other, so
+ * its line continues until the block layer fences it as an old writer.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -10,6 +13,7 @@
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -96,6 +100,12 @@ static bool find_device(const struct export *x, struct mapped_device *d)
 	return device_list(x->args->volume.volume, d, 1) && strcmp(d->backend, x->stale_backend);
 }
 
+/* Until it is reconnected, the block layer does not know whether the device has written. */
+static bool follows_handovers(const struct export *x, const struct mapped_device *d)
+{
+	return d->is_shared && !x->awaits_reconnect;
+}
+
 static uint64_t generation_of(const struct export *x)
 {
 	return x->vol.cfg->shards[0].rec.gen;
@@ -108,7 +118,7 @@ bool export_is_mapped(void *ctx)
 	uint64_t now = daemon_now(&x->daemon);
 	struct mapped_device d;
 
-	if (now >= x->mapped_until_ns && find_device(x, &d))
+	if (now >= x->mapped_until_ns && find_device(x, &d) && !follows_handovers(x, &d))
 		x->mapped_until_ns = now + MAPPED_NS;
 	return now < x->mapped_until_ns;
 }
@@ -124,8 +134,10 @@ static bool has_served_device(const struct export *x)
 bool export_has_device(void *ctx)
 {
 	const struct export *x = ctx;
+	struct mapped_device d;
 
-	return !x->awaits_reconnect && has_served_device(x);
+	return !x->awaits_reconnect && find_device(x, &d) && !d.is_shared &&
+	       is_of_line(x, &d, x->served.id);
 }
 
 static void log_line_error(const struct export *x, int err)
@@ -163,6 +175,7 @@ static void remove_stale_device(struct export *x, const struct mapped_device *d)
 		 "that device; unmount its file systems and run xbd map again",
 		 x->args->volume.volume, d->name);
 	memcpy(x->stale_backend, d->backend, sizeof(x->stale_backend));
+	x->awaits_reconnect = false;
 	start_xbd(x, "unmap", "--force");
 }
 
@@ -199,12 +212,55 @@ void export_adopt_device(struct export *x)
 	}
 }
 
+static bool is_owner(const struct export *x)
+{
+	return x->vol.handover.role == HANDOVER_SERVING || x->vol.handover.role == HANDOVER_LEAVING;
+}
+
+static void adopt_line(struct export *x, const struct mapped_device *d)
+{
+	x->line.id = strtoull(strrchr(d->backend, ':') + 1, NULL, 16);
+	save_epochs(x);
+}
+
+void export_connect_device(struct export *x)
+{
+	bool was_detached = x->awaits_reconnect;
+	struct mapped_device d;
+
+	x->awaits_reconnect = false;
+	if (!find_device(x, &d) || !d.is_shared)
+		return;
+	if (was_detached)
+		blk_mark_all_writers(&x->vol.blk);
+	else if (is_owner(x))
+		adopt_line(x, &d);
+}
+
+/* A host that is no longer named must not take the volume back, even before another has written. */
+static void check_shared_device(struct export *x)
+{
+	struct handover *h = &x->vol.handover;
+	bool is_unwanted = h->role == HANDOVER_STANDBY && !x->vol.cfg->standby_named &&
+			   blk_waiters(&x->vol.blk).any;
+	struct mapped_device d;
+
+	if ((h->fenced_clients || is_unwanted) && find_device(x, &d) && follows_handovers(x, &d) &&
+	    !has_local_owner(x)) {
+		blk_mark_all_writers(&x->vol.blk);
+		(void)blk_fence_writers(&x->vol.blk);
+		remove_stale_device(x, &d);
+	}
+	h->fenced_clients = 0;
+}
+
 void export_follow_device(struct export *x)
 {
 	struct handover *h = &x->vol.handover;
 	struct mapped_device d;
 
-	if (h->role == HANDOVER_SERVING || h->role == HANDOVER_LEAVING) {
+	check_shared_device(x);
+	if (is_owner(x)) {
 		if (x->saved_epochs != x->vol.epochs_served)
 			save_epochs(x);
 	} else if (h->device == HANDOVER_DEVICE_STALE) {
@@ -225,6 +281,11 @@ void export_resume_device(struct export *x)
 	char backend[DEVICE_BACKEND_MAX];
 	struct mapped_device d;
 
+	check_shared_device(x);
+	if (find_device(x, &d) && follows_handovers(x, &d)) {
+		adopt_line(x, &d);
+		return;
+	}
 	if (h->device == HANDOVER_DEVICE_RESUMES && x->served.gen == generation_of(x))
 		x->line.id = x->served.id;
 	h->device = HANDOVER_DEVICE_NONE;
@@ -246,6 +307,7 @@ void export_add_device_status(const struct export *x, json_t *reply)
 	bool exists = device_list(x->args->volume.volume, &d, 1);
 	bool stale = exists && !strcmp(d.backend, x->stale_backend);
 
+	json_object_set_new(reply, "shares_devices", json_true());
 	json_object_set_new(reply, "device_stale", json_boolean(stale));
 	json_object_set_new(reply, "nbd_detached",
 			    json_boolean(exists && !stale && !d.is_ublk && x->awaits_reconnect));

@@ -52,6 +52,8 @@ bool export_is_mapped(void *ctx);
 bool export_has_device(void *ctx);
 /* Before volume_start: a device of an earlier export waits for the volume. */
 void export_adopt_device(struct export *x);
+/* "xbd map" has created or reconnected the device. */
+void export_connect_device(struct export *x);
 /* After each volume_run_standby. */
 void export_follow_device(struct export *x);
 void export_add_device_status(const struct export *x, json_t *reply);

@@ -171,7 +171,7 @@ static void check_devices(struct survey *s, const char *name)
 		findings_about(&s->findings, "export", d->volume, HEALTH_GOOD);
 		if (daemon_true(standby, "device_stale"))
 			FINDINGS_ADD(&s->findings, DEVICE_STALE, 0);
-		else
+		else if (!d->is_shared || !standby || daemon_true(standby, "nbd_detached"))
 			FINDINGS_ADD(&s->findings, DEVICE_WAITING, 0);
 		json_decref(standby);
 	}

@@ -251,17 +251,38 @@ int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *
 	return op_end(&op, err);
 }
 
-static int replace_standbys(struct meta_volume *v, void *hosts)
+struct standby_change {
+	struct cluster *cl;
+	const struct meta_standbys *hosts, *expected;
+};
+
+static bool has_standbys(const struct meta_volume *v, const struct meta_standbys *s)
 {
-	v->standbys = *(struct meta_standbys *)hosts;
+	for (uint32_t i = 0; i < s->n; i++)
+		if (meta_standby_find(&v->standbys, s->host[i]) != (int)i)
+			return false;
+	return v->standbys.n == s->n;
+}
+
+static int replace_standbys(struct meta_volume *v, void *ctx)
+{
+	const struct standby_change *s = ctx;
+
+	if (s->expected && !has_standbys(v, s->expected) && !has_standbys(v, s->hosts))
+		return cluster_fail(s->cl, -XBD_ESTALE,
+				    "volume %s has other standbys than expected: read them again",
+				    v->name);
+	v->standbys = *s->hosts;
 	return 1;
 }
 
 /* One compare-and-swap needs no lock, and a migration should not wait for one. */
-int volume_set_standbys(struct cluster *cl, const char *name, struct meta_standbys *hosts)
+int volume_set_standbys(struct cluster *cl, const char *name, const struct meta_standbys *hosts,
+			const struct meta_standbys *expected)
 {
+	struct standby_change change = {cl, hosts, expected};
 	struct op op;
 	int err = op_begin(&op, cl, name, 0);
 
-	return op_end(&op, err ?: cluster_edit_volume(cl, name, replace_standbys, hosts));
+	return op_end(&op, err ?: cluster_edit_volume(cl, name, replace_standbys, &change));
 }

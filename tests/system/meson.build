@@ -87,7 +87,7 @@ system_tests = [
     ['proxmox_uses_the_plugin', 'proxmox_uses_the_plugin', []],
     ['proxmox_hosts_share_the_storage', 'proxmox_uses_the_plugin',
         ['space_in_an_outage', 'names', 'space', 'clones', 'reused_names', 'start_before_etcd']],
-    ['proxmox_guests_migrate', 'proxmox_uses_the_plugin', ['migration', 'tpm_state']],
+    ['proxmox_guests_migrate', 'proxmox_uses_the_plugin', ['migration', 'tpm_state', 'odd_sizes']],
     ['volumes_share_a_disk', 'volumes_share_a_disk', []],
     ['rate_limits_hold', 'rate_limits_hold', []],
     ['clients_follow_a_floating_address', 'clients_follow_a_floating_address', []],
@@ -171,7 +171,8 @@ system_tests = [
     # Its scenario "space" expects an unused standby on another host to block a deletion.
     ['proxmox_plugin_of_07cf2a32_keeps_working', 'proxmox_uses_the_plugin',
         ['--plugin', '07cf2a32', 'life_cycle', 'names', 'clones', 'reused_names']],
-    ['proxmox_disks_of_07cf2a32_keep_working', 'proxmox_uses_the_plugin', ['--from', '07cf2a32', 'upgrade']],
+    ['proxmox_disks_of_07cf2a32_keep_working', 'proxmox_uses_the_plugin',
+        ['--from', '07cf2a32', 'upgrade', 'odd_sizes_and_the_release']],
     ['years_of_operation_do_no_harm', 'years_of_operation_do_no_harm', []],
     ['lab_links_have_a_rate_and_a_delay', 'lab_links_have_a_rate_and_a_delay', []],
     ['down_leaves_nothing', 'down_leaves_nothing', []],

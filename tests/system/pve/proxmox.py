@@ -11,7 +11,7 @@ from qemu_machine import Qemu
 HERE = os.path.dirname(os.path.abspath(__file__))
 # Proxmox passes the storage's ID and its settings in either order.
 ID_FIRST = {"alloc_image", "free_image", "list_images", "status", "create_base", "activate_volume",
-            "deactivate_volume", "map_volume", "unmap_volume"}
+            "deactivate_volume", "map_volume", "unmap_volume", "find_free_diskname"}
 
 
 def expect(got, wanted, what):

@@ -8,6 +8,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor, wait
 
 from proxmox import HERE, Guest, Host, expect
+from qemu_machine import Qemu, wait_until
 
 MIB = 1 << 20
 directory = sys.argv[1]
@@ -220,6 +221,59 @@ def migration():
         expect(int.from_bytes(sector[:4], "little"), count, "the last acknowledged write")
         two.call("deactivate_volume", disk)
         one.call("free_image", disk)
+
+
+def measure(host, disk, snapshot=None):
+    host.call("activate_volume", disk, snapshot)
+    return int(host.run("nbdinfo", "--size", host.call("path", disk, snapshot)))
+
+
+def odd_sizes():
+    """A running VM's disk is moved in, and keeps its size wherever it is used."""
+    size = 8 * MIB + 512
+    with open(f"{directory}/source", "wb") as file:
+        file.seek(size - 1024)
+        file.write(b"\7" * 1024)
+    disk = one.call("alloc_image", 100, "raw", None, size / 1024)
+    one.call("activate_volume", disk)
+    vm = Qemu("-m", "16", "-S", "-blockdev", f"driver=file,node-name=old,filename={directory}/source",
+              "-blockdev", json.dumps({**one.call("qemu_blockdev_options", disk), "node-name": "new"}))
+    vm.call("blockdev-mirror", {"job-id": "j", "device": "old", "target": "new", "sync": "full", "auto-dismiss": False})
+    wait_until(lambda: vm.call("query-jobs")[0]["status"] in ("ready", "concluded"), "the mirror does not end")
+    expect(vm.call("query-jobs")[0].get("error"), None, "error of the mirror")
+    vm.end()
+    tail = f"read -q -P 7 {size - 1024} 1024"
+    two.io(disk, tail)
+    sizes = [measure(two, disk), one.call("volume_size_info", disk), one.call("list_images")[0]["size"]]
+    expect(sizes, [size] * 3, "sizes")
+    two.call("deactivate_volume", disk)
+    one.call("volume_snapshot", disk, "s")
+    one.run("sh", "-c", f"xbd send tank.{disk}@s | xbd receive copy --thin")
+    expect(json.loads(one.run("xbd", "--json", "volume", "info", "copy"))["size"], size, "size of a received copy")
+    one.run("xbd", "volume", "delete", "copy", "--with-snapshots")
+    for asked, wanted in (size + MIB, size + MIB), (10 * MIB, 10 * MIB + 512), (10 * MIB + 1024, 10 * MIB + 4608):
+        one.call("volume_resize", disk, asked, 0)
+        expect(measure(one, disk), wanted, f"size after a resize to {asked}")
+    one.io(disk, tail, f"read -q -P 0 {size} 2M")
+    expect(measure(one, disk, "s"), size, "size of the snapshot")
+    clone = one.call("clone_image", disk, 101, "s")
+    clone = one.call("rename_volume", clone, 102).split(":")[1]
+    expect((clone, measure(one, clone)), ("vm-102-disk-0.exact", size), "the renamed clone")
+    one.io(clone, tail)
+    base = one.call("create_base", disk)
+    expect(one.call("find_free_diskname", 100), "vm-100-disk-1", f"a name beside {base}")
+    for name in clone, base:
+        one.call("free_image", name)
+
+
+def odd_sizes_and_the_release():
+    """The release would let a guest write beyond the end of such a disk."""
+    old = Host(two.directory, release=os.environ["PVE_RELEASE"])
+    odd, even = (one.call("alloc_image", 100, "raw", None, kib) for kib in (4097, 4096))
+    old.refuses("no volume", "activate_volume", odd)
+    expect(old.list_names(), [even], "the disks that the release can use")
+    for name in odd, even:
+        one.call("free_image", name)
 
 
 def tpm_state():

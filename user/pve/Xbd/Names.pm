@@ -12,6 +12,11 @@ use constant { PREFIX_MAX => 12, DISK_MAX => 29, SNAPSHOT_MAX => 20, HASH_DIGITS
 # No mapped name has a dot, so this is no user's snapshot.
 use constant TEMPLATE_SNAPSHOT => 'pve.template';
 
+# Ends the name of a disk whose size is no multiple of 4 KiB. Releases up to 07cf2a32 would show a guest
+# the rest of its last block, and newer ones would hide what it wrote there. Their plugin maps such
+# a name to a volume that does not exist, so it cannot start the guest.
+use constant EXACT => '.exact';
+
 # A result maps to itself. Proxmox can therefore use it in place of the name that it asked for.
 sub fit ($name, $max) {
     return $1 if length($name) <= $max && $name =~ /\A([A-Za-z0-9][A-Za-z0-9_-]*)\z/;
@@ -24,8 +29,13 @@ sub prefix ($storeid, $scfg) {
     return fit($scfg->{'xbd-prefix'} // $storeid, PREFIX_MAX) . '.';
 }
 
+sub is_exact ($volname) {
+    return substr($volname, -length(EXACT)) eq EXACT;
+}
+
 sub disk ($volname) {
-    return fit($volname, DISK_MAX);
+    return fit($volname, DISK_MAX) if !is_exact($volname);
+    return fit(substr($volname, 0, -length(EXACT)), DISK_MAX - length(EXACT)) . EXACT;
 }
 
 # Returns the guest's ID and whether the disk is a template's, or nothing if this is no disk's name.

@@ -16,7 +16,7 @@ use Xbd::Host;
 use Xbd::Names;
 use Xbd::Qemu;
 
-use constant { API_MAX => 15, BLOCK_SIZE => 4096, REPLICAS => 3, LOCK_TIMEOUT => 60 };
+use constant { API_MAX => 15, BLOCK_SIZE => 4096, SECTOR_SIZE => 512, REPLICAS => 3, LOCK_TIMEOUT => 60 };
 
 # In seconds: as long as QEMU allows, so that a guest waits for an export as it does for a quorum.
 use constant RECONNECT_DELAY => 2**32 - 1;
@@ -76,8 +76,9 @@ my sub pass_options ($scfg, @names) {
     return map { ("--$_", $scfg->{"xbd-$_"}) } grep { defined $scfg->{"xbd-$_"} } @names;
 }
 
-my sub round_up ($bytes) {
-    return ceil($bytes / BLOCK_SIZE) * BLOCK_SIZE;
+my sub round_up ($bytes, $is_exact) {
+    my $unit = $is_exact ? SECTOR_SIZE : BLOCK_SIZE;
+    return sprintf('%.0f', ceil($bytes / $unit) * $unit);
 }
 
 # xbd's commands can run at the same time. Under one lock per storage, parallel clones time out.
@@ -104,16 +105,17 @@ my sub check_writable ($class, $volname) {
 # The inherited method lists all disks with their sizes, which slows parallel clones.
 sub find_free_diskname ($class, $storeid, $scfg, $vmid, @) {
     my $prefix = Xbd::Names::prefix($storeid, $scfg);
-    my %taken = map { $_->{name} =~ /\A\Q$prefix\E(?:vm|base)-\Q$vmid\E-disk-([0-9]+)\z/ ? ($1 => 1) : () }
+    my %taken = map { $_->{name} =~ /\A\Q$prefix\E(?:vm|base)-\Q$vmid\E-disk-([0-9]+)(?:\.|\z)/ ? ($1 => 1) : () }
         query('volume', 'list', '--brief')->{volumes}->@*;
     my $number = 0;
     $number++ while $taken{$number};
     return "vm-$vmid-disk-$number";
 }
 
-my sub choose_name ($class, $storeid, $scfg, $vmid, $name) {
-    return $class->find_free_diskname($storeid, $scfg, $vmid, 'raw') if !length $name;
+my sub choose_name ($class, $storeid, $scfg, $vmid, $name, $is_exact) {
+    $name = $class->find_free_diskname($storeid, $scfg, $vmid, 'raw') if !length $name;
     die "illegal name '$name': it must start with 'vm-$vmid-'\n" if $name !~ /\Avm-\Q$vmid\E-./s;
+    $name .= Xbd::Names::EXACT() if $is_exact && !Xbd::Names::is_exact($name);
     return Xbd::Names::disk($name);
 }
 
@@ -177,10 +179,12 @@ sub volume_size_info ($class, $scfg, $storeid, $volname, @) {
 sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @) {
     die "xbd stores only the format raw, not $format\n" if $format ne 'raw';
     my $replicas = $scfg->{'xbd-replicas'} // REPLICAS;
+    # QEMU mirrors only to a disk of the same size. Proxmox finds its other images by the name that it chose.
+    my $is_exact = round_up($kib * 1024, 1) % BLOCK_SIZE && (!length $name || $name =~ /-disk-[0-9]+(?:\.|\z)/);
     return lock_guest($class, $storeid, $vmid, sub {
-        my $disk = choose_name($class, $storeid, $scfg, $vmid, $name);
+        my $disk = choose_name($class, $storeid, $scfg, $vmid, $name, $is_exact);
         xbd('volume', 'create', Xbd::Names::volume($storeid, $scfg, $disk), '--thin',
-            '--size', sprintf('%.0f', round_up($kib * 1024)), '--replicas', $replicas,
+            '--size', round_up($kib * 1024, $is_exact), '--replicas', $replicas,
             pass_options($scfg, 'nodes', $replicas == 2 ? 'witness' : ()));
         return $disk;
     });
@@ -191,7 +195,7 @@ sub clone_image ($class, $scfg, $storeid, $volname, $vmid, $snap = undef, @) {
     die "'$volname' is no template: clone one of its snapshots\n"
         if !length $snap && !($class->parse_volname($volname))[5];
     return lock_guest($class, $storeid, $vmid, sub {
-        my $disk = choose_name($class, $storeid, $scfg, $vmid, undef);
+        my $disk = choose_name($class, $storeid, $scfg, $vmid, undef, Xbd::Names::is_exact($volname));
         xbd('volume', 'clone', Xbd::Names::source($storeid, $scfg, $volname, $snap),
             Xbd::Names::volume($storeid, $scfg, $disk), pass_options($scfg, 'nodes'));
         return $disk;
@@ -228,7 +232,7 @@ sub rename_volume ($class, $scfg, $storeid, $volname, $vmid, $name = undef, @) {
     my $volume = Xbd::Names::volume($storeid, $scfg, $volname);
     $vmid = ($class->parse_volname($name))[2] if length $name;
     return lock_guest($class, $storeid, $vmid, sub {
-        my $disk = choose_name($class, $storeid, $scfg, $vmid, $name);
+        my $disk = choose_name($class, $storeid, $scfg, $vmid, $name, Xbd::Names::is_exact($volname));
         Xbd::Host::deactivate_with_snapshots($volume);
         xbd('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $disk));
         return "$storeid:$disk";
@@ -240,10 +244,10 @@ sub volume_resize ($class, $scfg, $storeid, $volname, $bytes, $running = 0, $sna
     check_writable($class, $volname);
     my $volume = Xbd::Names::volume($storeid, $scfg, $volname);
     my $vmid = ($class->parse_volname($volname))[2];
-    my $size = round_up($bytes);
+    my $wanted = round_up($bytes, Xbd::Names::is_exact($volname));
     my @nodes = $running ? Xbd::Qemu::find_nodes($vmid, Xbd::Host::socket_path($volume)) : ();
-    my @resize = ('volume', 'resize', $volume, '--thin', '--size', sprintf('%.0f', $size));
-    xbd(@resize);
+    my @resize = ('volume', 'resize', $volume, '--thin', '--size', $wanted);
+    my ($size) = xbd(@resize)->{size} =~ /\A([0-9]+)\z/;
     Xbd::Host::grow_device($volume, $size);
     return 1 if !$running;
     xbd('volume', 'handover', $volume); # only the owner's clients can be reconnected

@@ -3,9 +3,10 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: xbd-csi-controller, namespace: xbd-csi}
 spec:
-  # Calls for a volume are serialized within one host, so there must be only one controller.
-  replicas: 1
-  strategy: {type: Recreate}
+  # Each sidecar elects a leader, and the other pod takes over when that lease expires.
+  replicas: 2
+  # An update must not wait for a pod that has no node, or whose node is dead.
+  strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 0, maxUnavailable: 100%}}
   selector:
     matchLabels: {app: xbd-csi-controller}
   template:
@@ -17,6 +18,13 @@ spec:
       hostNetwork: true
       hostPID: true
       nodeSelector: {kubernetes.io/os: linux}
+      affinity:
+        podAntiAffinity: # two pods on one node would also share the socket
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: xbd-csi-controller}}}
+      tolerations: # replace a lost pod sooner than after the default of 300 s
+        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       volumes:
         - name: socket
           hostPath: {path: /run/xbd-csi/controller, type: DirectoryOrCreate}
@@ -55,7 +63,7 @@ rules:
   - {apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [patch]}
   - {apiGroups: [""], resources: [nodes, pods], verbs: [get, list, watch]}
   - {apiGroups: [""], resources: [events], verbs: [list, watch, create, update, patch]}
-  - {apiGroups: [storage.k8s.io], resources: [storageclasses, csinodes], verbs: [get, list, watch]}
+  - {apiGroups: [storage.k8s.io], resources: [storageclasses, csinodes, volumeattributesclasses], verbs: [get, list, watch]}
   - {apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [get, list, watch, patch]}
   - {apiGroups: [storage.k8s.io], resources: [volumeattachments/status], verbs: [patch]}
   - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots, volumesnapshotclasses], verbs: [get, list, watch]}

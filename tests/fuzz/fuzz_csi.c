@@ -5,6 +5,7 @@
  */
 #include "base/minmax.h"
 #include "csi/methods.h"
+#include "csi/mount_options.h"
 #include "csi/names.h"
 #include "csi/parameters.h"
 #include "csi/request.h"
@@ -31,7 +32,9 @@ static void check_creation(const Csi__Create *r)
 		XBD_ASSERT(p.replicas <= XBD_REPLICAS_MAX);
 	if (capabilities_check(&c, r->volume_capabilities, r->n_volume_capabilities))
 		XBD_ASSERT(*c.why);
-	if (!range_choose(&c, r->capacity_range, 0, &size))
+	else if (r->n_volume_capabilities)
+		(void)mount_wants_read_only(r->volume_capabilities[0]);
+	if (!range_choose_new(&c, r, &size))
 		XBD_ASSERT(size > 0 && !(size % XBD_BLOCK_SIZE) &&
 			   range_contains(r->capacity_range, size));
 }

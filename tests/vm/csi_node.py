@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 
-from client import BLOCK, MIB, SECRET, Driver, creation, file_system, pairs, wait_until
+from client import BLOCK, MIB, SECRET, SHARED, Driver, creation, file_system, pairs, wait_until
 
 d = Driver(["xbd-csi"], "/run/csi.sock")
 HERE, THERE = d.call("NodeGetInfo").id, "xbd/worker2"
@@ -154,17 +154,111 @@ def test_raw_volume_is_encrypted_and_never_formatted():
     v.stop()
 
 
-def write_on_other_host(volume, offset):
+class OtherHost:
     """Both hosts share a kernel. The other one must not find this one's device, which it would remove."""
-    socket = "/run/other/" + volume
-    script = f"""mount -t tmpfs none /sys/block; mount -t tmpfs none /dev/xbd
-        exec xbd --run-dir /run/other export {volume} --quiet --take-over --unix {socket}"""
-    with subprocess.Popen(["unshare", "-m", "bash", "-ec", script], stdout=subprocess.PIPE) as export:
-        assert export.stdout.readline().startswith(b"ready")
-        subprocess.check_call(["fio", "--name=other", "--ioengine=nbd", f"--uri=nbd+unix:///{volume}?socket={socket}",
-                               "--rw=write", "--bs=4k", "--size=4k", f"--offset={offset}", "--buffer_pattern=0x63",
-                               "--output=/run/fio"])
-        export.terminate()
+
+    def __init__(self, volume, role):
+        self.uri = f"nbd+unix:///{volume}?socket=/run/other/{volume}"
+        script = f"""mount -t tmpfs none /sys/block; mount -t tmpfs none /dev/xbd; hostname worker2
+            exec xbd --run-dir /run/other export {volume} --quiet {role} --unix /run/other/{volume}"""
+        self.export = subprocess.Popen(["unshare", "-mu", "bash", "-ec", script], stdout=subprocess.PIPE)
+        assert self.export.stdout.readline().startswith(b"ready")
+
+    def run(self, *options):
+        subprocess.check_call(["fio", "--name=other", "--ioengine=nbd", "--uri=" + self.uri, "--bs=4k", "--size=4k",
+                               "--output=/run/fio", "--eta=never", *options])
+
+    def write(self, byte, offset=0):
+        self.run("--rw=write", f"--offset={offset}", f"--buffer_pattern=0x{byte.hex()}")
+
+    def expect(self, byte):
+        self.run("--rw=read", "--verify=pattern", f"--verify_pattern=0x{byte.hex()}")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *error):
+        self.export.terminate()
+        self.export.wait()
+
+
+def write_on_other_host(volume, offset):
+    with OtherHost(volume, "--take-over") as other:
+        other.write(b"c", offset)
+
+
+def restart_export(name):
+    pid = read("/run/xbd/pid/" + name)
+    os.kill(int(pid), signal.SIGKILL)
+    wait_until(lambda: read("/run/xbd/pid/" + name) != pid and os.path.exists(f"/run/xbd/pid/{name}.active"))
+
+
+def test_shared_volume_migrates_with_one_writer():
+    v = Volume("vm", 16 * MIB, SHARED).start(d.twice)
+    v.grow(32 * MIB)
+    write(v.target, b"a" * 4096)
+    held = os.open(v.target, os.O_RDONLY)
+    v.attach(THERE)
+    with OtherHost("vm", "--standby") as other:
+        other.expect(b"a")  # a target reads before the guest moves
+        assert not v.stats().volume_condition.abnormal
+        write(v.target, b"b" * 4096)
+        other.expect(b"b")
+        other.write(b"c")
+        assert not can_write(v.target) and v.stats().volume_condition.abnormal
+        restart_export("vm")
+        assert not can_write(v.target)
+        os.close(held)
+        v.stop()
+
+        other.expect(b"c")  # and back
+        v.start(d.twice)
+        assert read(v.target, 4096) == b"c" * 4096
+        other.write(b"d")
+        assert read(v.target, 4096) == b"d" * 4096
+        write(v.target, b"e" * 4096)
+
+    held = os.open(v.target, os.O_RDONLY)
+    restart_export("vm")  # the new connection writes nothing, and is an old writer's all the same
+    os.posix_fadvise(held, 0, 0, os.POSIX_FADV_DONTNEED)
+    assert os.read(held, 4096) == b"e" * 4096
+    with OtherHost("vm", "--standby") as other:
+        other.write(b"f")
+        assert not can_write(v.target)
+        other.expect(b"f")
+        os.close(held)
+        v.stop()
+
+        v.start()
+        write(v.target, b"g" * 4096)
+        held = os.open(v.target, os.O_RDONLY)
+        d.call("ControllerUnpublishVolume", volume_id="vm", node_id=HERE)  # as for a node that does not respond
+        wait_until(lambda: other.run("--rw=read") or not can_write(v.target), 300)
+        os.close(held)
+        v.stop()
+
+
+def test_file_system_is_checked_before_it_is_mounted():
+    def record_error():
+        with open(f"/sys/fs/ext4/{os.path.basename(os.readlink('/dev/xbd/checked'))}/trigger_fs_error", "wb") as f:
+            f.write(b"test")
+
+    v = Volume("checked", MIB, file_system(flags=["_netdev,nofail", "lazytime,nodev"])).start()
+    assert os.statvfs(v.target).f_flag & os.ST_NODEV
+    write(v.target + "/file", b"data")
+    record_error()
+    wanted = {"volume_id": v.name, "capacity_range": {"required_bytes": 48 * MIB}}
+    d.call("ControllerExpandVolume", **wanted)
+    d.refuses("INTERNAL", "NodeExpandVolume", "stop its pods", **wanted, volume_path=v.target)
+    v.stop()
+    assert read(v.start().target + "/file") == b"data" and v.stats().usage[0].total > 32 * MIB
+
+    record_error()
+    v.stop()
+    with OtherHost(v.name, "--take-over") as other:
+        other.run("--rw=write", "--offset=8k", "--size=1M", "--buffer_pattern=0x63")
+    d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "manual repair", **v.common)
+    assert v.is_closed()
 
 
 def interrupt_format(v):
@@ -223,6 +317,8 @@ def test_node_that_lost_a_volume_never_writes_again(name, capability, file, even
 
 for test, *arguments in (
         (test_raw_volume_is_encrypted_and_never_formatted,),
+        (test_shared_volume_migrates_with_one_writer,),
+        (test_file_system_is_checked_before_it_is_mounted,),
         (test_interrupted_format_is_repeated_unless_another_host_has_written,),
         (test_node_that_lost_a_volume_never_writes_again, "paused", BLOCK, "", signal.SIGCONT),
         (test_node_that_lost_a_volume_never_writes_again, "crashed", file_system(), "/file", signal.SIGKILL),

@@ -26,6 +26,7 @@ struct call {
 	const void *request;
 	uint8_t *reply;
 	size_t reply_size;
+	int exit_status; /* of the last program; -1 = it did not exit */
 	char why[GRPC_ERROR_MAX];
 };
 

@@ -4,6 +4,8 @@
 #include "csi/parameters.h"
 #include "csi/volumes.h"
 
+#define SHARED_NODES_MAX 2u /* the source and the target of a migration */
+
 static int lock_volume(struct call *c, const char *id, json_t **info)
 {
 	*info = NULL;
@@ -63,7 +65,7 @@ static const char *parse_node_id(const char *id)
 int controller_attach(struct call *c)
 {
 	const Csi__Attach *r = c->request;
-	const char *host = parse_node_id(r->node_id), *attached;
+	const char *host = parse_node_id(r->node_id);
 	json_t *info = NULL;
 	int code = REQUIRE(c, *r->node_id, "node_id")
 			   ?: capability_check(c, r->volume_capability)
@@ -73,12 +75,19 @@ int controller_attach(struct call *c)
 		return code;
 	if (!host)
 		return FAIL(c, GRPC_NOT_FOUND, "no node \"%s\"", r->node_id);
-	attached = volume_attached_host(info);
-	if (*attached && strcmp(attached, host))
+	if (volume_is_attached(info, host))
+		return GRPC_OK;
+	if (capability_is_shared(r->volume_capability) &&
+	    volume_count_attached(info) >= SHARED_NODES_MAX)
+		return FAIL(c, GRPC_FAILED_PRECONDITION,
+			    "volume %s is attached to two nodes already: ReadWriteMany is only for "
+			    "live migration",
+			    r->volume_id);
+	if (!capability_is_shared(r->volume_capability) && volume_count_attached(info))
 		return FAIL(c, GRPC_FAILED_PRECONDITION,
 			    "volume %s is attached to node " NODE_ID_PREFIX "%s", r->volume_id,
-			    attached);
-	return run_xbd(c, NULL, WORDS("volume", "standby", r->volume_id, host));
+			    volume_attached_host(info));
+	return volume_change_hosts(c, r->volume_id, info, NULL, host);
 }
 
 int controller_detach(struct call *c)
@@ -88,8 +97,8 @@ int controller_detach(struct call *c)
 	json_t *info;
 	int code = lock_volume(c, r->volume_id, &info);
 
-	if (!code && (!*r->node_id || (host && !strcmp(host, volume_attached_host(info)))))
-		code = run_xbd(c, NULL, WORDS("volume", "standby", r->volume_id, "--none"));
+	if (!code && (!*r->node_id || (host && volume_is_attached(info, host))))
+		code = volume_change_hosts(c, r->volume_id, info, host ?: "", NULL);
 	return code == GRPC_NOT_FOUND ? GRPC_OK : code;
 }
 

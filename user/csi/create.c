@@ -94,14 +94,17 @@ static int check_existing(struct creation *n)
 	return code == GRPC_NOT_FOUND ? GRPC_OK : code;
 }
 
-/* Runs `command` with the options that new volumes and clones share. */
+/* Runs `command` with the options that new volumes and clones share. least: 0 = no clone. */
 static int run_creation(struct creation *n, int64_t least, const char *const *command)
 {
 	char size_text[NUMBER_TEXT], replicas[NUMBER_TEXT];
 	const char *words[WORDS_MAX] = {NULL}, **at = words;
 	int64_t size = get_number(n->existing, "size");
-	int code = size ? GRPC_OK : range_choose(n->c, n->request->capacity_range, least, &size);
+	int code = GRPC_OK;
 
+	if (!size)
+		code = least ? range_choose(n->c, n->request->capacity_range, least, &size)
+			     : range_choose_new(n->c, n->request, &size);
 	if (code)
 		return code;
 	while (*command)

@@ -13,7 +13,7 @@ csi_messages = custom_target('csi_messages', input: csi_proto, output: ['csi.pb-
     command: [protoc, '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
 
 # All that reads a request before a method acts on it.
-csi_parser_src = files('call.c', 'grpc.c', 'names.c', 'parameters.c', 'request.c')
+csi_parser_src = files('call.c', 'grpc.c', 'mount_options.c', 'names.c', 'parameters.c', 'request.c')
 csi_libs = declare_dependency(sources: csi_messages[1], include_directories: [inc, include_directories('.')],
     dependencies: [config, dep_crypto, dep_nghttp2, dep_protobuf])
 csi_parser = declare_dependency(dependencies: csi_libs,
@@ -26,10 +26,13 @@ install_man('xbd-csi.8')
 
 configure_file(input: '../systemd/xbd-export@.service.in', output: 'xbd-csi-export@.service',
     configuration: unit_paths + {'role': 'CSI export', 'start_timeout': '60',
-        'options': '--take-over --volume-key /run/xbd-csi/keys/',
+        'options': '$XBD_CSI_ROLE --volume-key /run/xbd-csi/keys/',
         'other_unit': 'xbd-export@%i.service xbd-standby@%i.service',
         'after_start': '\n'.join([
-            '# Only the node to which the volume is attached may open it; every retry checks that again.',
+            '# The driver replaces this with --standby for a volume that two nodes may have.',
+            'Environment=XBD_CSI_ROLE=--take-over',
+            'EnvironmentFile=-/run/xbd-csi/%i.role',
+            '# Only a node to which the volume is attached may open it; every retry checks that again.',
             'ExecCondition=+' + unit_paths['bindir'] + '/xbd-csi --may-export %i',
             '# Again after the backoff.',
             'ExecStartPre=+' + unit_paths['bindir'] + '/xbd-csi --may-export %i',

@@ -13,22 +13,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "csi/mount_options.h"
 #include "csi/parameters.h"
 
-#define MOUNTS	    "/proc/self/mounts"
-#define OPTIONS_MAX 4096
-
-/* All other options go to the file system. */
-static const struct {
-	const char *name;
-	unsigned long flag;
-} generic_options[] = {
-	{"defaults", 0},	   {"rw", 0},
-	{"ro", MS_RDONLY},	   {"nosuid", MS_NOSUID},
-	{"nodev", MS_NODEV},	   {"noexec", MS_NOEXEC},
-	{"noatime", MS_NOATIME},   {"nodiratime", MS_NODIRATIME},
-	{"relatime", MS_RELATIME}, {"strictatime", MS_STRICTATIME},
-};
+#define MOUNTS "/proc/self/mounts"
 
 static struct mount describe(const struct mntent *e)
 {
@@ -92,52 +80,20 @@ int mount_find_user(struct call *c, dev_t device, const char *staging, struct mo
 	return scan(c, staging, device, m);
 }
 
-static bool take_generic_option(const char *option, unsigned long *flags)
-{
-	for (size_t i = 0; i < COUNT(generic_options); i++)
-		if (!strcmp(option, generic_options[i].name)) {
-			*flags |= generic_options[i].flag;
-			return true;
-		}
-	return false;
-}
-
-/* Returns false if the options do not fit. */
-static bool parse_options(const Csi__Capability *capability, unsigned long *flags,
-			  char data[OPTIONS_MAX])
-{
-	const Csi__Mount *mount = capability->mount;
-	/* A clone has the UUID of its parent. */
-	int at = snprintf(data, OPTIONS_MAX, "%s",
-			  strcmp(capability_fs(capability), "xfs") ? "" : "nouuid");
-
-	*flags = capability->access_mode->value == SINGLE_NODE_READER_ONLY ? MS_RDONLY : 0;
-	for (size_t i = 0; mount && i < mount->n_mount_flags && at < OPTIONS_MAX; i++)
-		if (!take_generic_option(mount->mount_flags[i], flags))
-			at += snprintf(data + at, (size_t)(OPTIONS_MAX - at), "%s%s", at ? "," : "",
-				       mount->mount_flags[i]);
-	return at < OPTIONS_MAX;
-}
-
-bool mount_wants_read_only(const Csi__Capability *capability)
-{
-	char data[OPTIONS_MAX];
-	unsigned long flags;
-
-	(void)parse_options(capability, &flags, data);
-	return flags & MS_RDONLY;
-}
-
 int mount_file_system(struct call *c, const char *device, const char *path,
 		      const Csi__Capability *capability)
 {
-	char data[OPTIONS_MAX];
-	unsigned long flags;
+	struct mount_options o;
 
-	if (!parse_options(capability, &flags, data))
+	if (!mount_options_parse(capability, &o))
 		return FAIL(c, GRPC_INVALID_ARGUMENT, "the mount options are too long");
-	if (!mount(device, path, capability_fs(capability), flags, data))
+	if (!mount(device, path, capability_fs(capability), o.flags, o.data))
 		return GRPC_OK;
+	if (errno == EUCLEAN || errno == EBADMSG)
+		return FAIL(c, GRPC_FAILED_PRECONDITION,
+			    "the file system on %s is damaged: see dmesg, and \"File systems\" in "
+			    "xbd-csi(8)",
+			    device);
 	return FAIL(c, GRPC_INTERNAL,
 		    "cannot mount %s at %s: %s; check the mount options and dmesg", device, path,
 		    strerror(errno));

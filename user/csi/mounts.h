@@ -21,7 +21,6 @@ int mount_find(struct call *c, const char *path, struct mount *m);
  */
 int mount_find_user(struct call *c, dev_t device, const char *staging, struct mount *m);
 
-bool mount_wants_read_only(const Csi__Capability *capability);
 int mount_file_system(struct call *c, const char *device, const char *path,
 		      const Csi__Capability *capability);
 int mount_bind(struct call *c, const char *source, const char *path, bool is_read_only);

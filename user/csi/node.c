@@ -9,6 +9,7 @@
 #include "csi/attachment.h"
 #include "csi/filesystem.h"
 #include "csi/methods.h"
+#include "csi/mount_options.h"
 #include "csi/mounts.h"
 #include "csi/parameters.h"
 #include "csi/volumes.h"
@@ -25,9 +26,22 @@ static bool is_mount_of(const struct mount *m, const struct block_device *d)
 	return d->number && m->device == d->number;
 }
 
-static bool is_served_here(const json_t *info)
+static bool is_served_here(const char *id, const json_t *info)
 {
-	return !strcmp(get_text(info, "state"), "exported here") && !volume_is_fenced_here(info);
+	if (volume_is_fenced_here(info))
+		return false;
+	if (attachment_find(id).is_shared) /* the other node may own the volume for now */
+		return !volume_has_warning(info, "DEVICE_WAITING");
+	return !strcmp(get_text(info, "state"), "exported here");
+}
+
+/* The export restarts for this, which the device on the target of a migration would not survive. */
+static int grow_device(struct call *c, const char *id, const json_t *info, struct block_device *d)
+{
+	if (d->size < get_number(info, "size") && volume_count_attached(info) > 1)
+		return FAIL(c, GRPC_UNAVAILABLE,
+			    "volume %s grows once it is attached to one node only", id);
+	return attachment_grow(c, id, get_number(info, "size"), d);
 }
 
 static int stage_file_system(struct call *c, const Csi__Stage *r, const struct block_device *d)
@@ -77,12 +91,12 @@ static int stage(struct call *c, const Csi__Stage *r, const json_t *info)
 	int code = volume_is_fenced_here(info) ? unstage(c, id, r->staging_target_path) : GRPC_OK;
 
 	/* A running export needs its key again if it restarts, so that is not replaced. */
-	if (!code && get_flag(info, "encrypted") && !is_served_here(info))
+	if (!code && get_flag(info, "encrypted") && !is_served_here(id, info))
 		code = key_store(c, r->secrets, r->n_secrets, id);
 	if (r->volume_capability->block)
 		filesystem_forget(c, id);
-	code = code ?: attachment_open(c, id, &d);
-	code = code ?: attachment_grow(c, id, get_number(info, "size"), &d);
+	code = code ?: attachment_open(c, id, capability_is_shared(r->volume_capability), &d);
+	code = code ?: grow_device(c, id, info, &d);
 	return code || r->volume_capability->block ? code : stage_file_system(c, r, &d);
 }
 
@@ -106,7 +120,7 @@ int node_stage(struct call *c)
 	int code = capability_check(c, r->volume_capability)
 			   ?: lock_volume(c, id, path, "staging_target_path")
 			   ?: host_check_attached(c, id)
-			   ?: volume_get(c, id, &info)
+			   ?: attachment_get_volume(c, id, &info)
 			   ?: mount_find(c, path, &staged);
 
 	if (code)
@@ -249,7 +263,7 @@ int node_get_stats(struct call *c)
 	/* The lock keeps calls from piling up behind a volume that hangs. */
 	int code = find_mounted(c, r->volume_id, r->path, &d, &m)
 			   ?: call_lock(c, "stats", r->path)
-			   ?: volume_get(c, r->volume_id, &info);
+			   ?: attachment_get_volume(c, r->volume_id, &info);
 
 	if (code)
 		return code;
@@ -258,7 +272,7 @@ int node_get_stats(struct call *c)
 	reply.usage = list;
 	usage[0] = make_usage(USAGE_BYTES, (uint64_t)d.size, (uint64_t)d.size, 0);
 	reply.n_usage = 1;
-	if (!is_mount_of(&m, &d) || !is_served_here(info)) {
+	if (!is_mount_of(&m, &d) || !is_served_here(r->volume_id, info)) {
 		condition.abnormal = true;
 		condition.message = "this node does not serve the volume: see xbd status there";
 	} else if (!m.is_block && (statvfs(r->path, &fs) || access(r->path, F_OK))) {
@@ -293,8 +307,7 @@ int node_expand(struct call *c)
 	if (!range_contains(r->capacity_range, reply.value))
 		return FAIL(c, GRPC_OUT_OF_RANGE, "volume %s has %lld bytes", r->volume_id,
 			    (long long)reply.value);
-	code = host_check_attached(c, r->volume_id)
-		       ?: attachment_grow(c, r->volume_id, reply.value, &d);
+	code = host_check_attached(c, r->volume_id) ?: grow_device(c, r->volume_id, info, &d);
 	/* The pod's mount can be read-only. */
 	if (!code && !m.is_block)
 		code = filesystem_grow(c, d.path,

@@ -8,6 +8,8 @@
 #include "config/text.h"
 
 #define DEFAULT_SIZE (1ll << 30)
+#define XFS_MIN	     (300ll << 20)
+#define EXT4_MIN     (8ll << 20)
 #define BLOCK	     ((int64_t)XBD_BLOCK_SIZE)
 
 bool parameter_is_foreign(const char *key)
@@ -78,6 +80,16 @@ const char *capability_fs(const Csi__Capability *capability)
 								: DEFAULT_FS;
 }
 
+bool capability_is_shared(const Csi__Capability *capability)
+{
+	return capability->block && capability->access_mode->value == MULTI_NODE_MULTI_WRITER;
+}
+
+int64_t fs_min_size(const char *fs)
+{
+	return strcmp(fs, "xfs") ? EXT4_MIN : XFS_MIN;
+}
+
 int capability_check(struct call *c, const Csi__Capability *capability)
 {
 	const char *fs;
@@ -89,10 +101,12 @@ int capability_check(struct call *c, const Csi__Capability *capability)
 			    "required");
 	mode = capability->access_mode->value;
 	if (mode != SINGLE_NODE_WRITER && mode != SINGLE_NODE_READER_ONLY &&
-	    mode != SINGLE_NODE_SINGLE_WRITER && mode != SINGLE_NODE_MULTI_WRITER)
+	    mode != SINGLE_NODE_SINGLE_WRITER && mode != SINGLE_NODE_MULTI_WRITER &&
+	    !capability_is_shared(capability))
 		return FAIL(c, GRPC_INVALID_ARGUMENT,
 			    "a volume is used by one node at a time: use ReadWriteOnce or "
-			    "ReadWriteOncePod");
+			    "ReadWriteOncePod, or for live migration ReadWriteMany with volumeMode "
+			    "Block");
 	fs = capability_fs(capability);
 	if (strcmp(fs, "ext4") && strcmp(fs, "xfs"))
 		return FAIL(c, GRPC_INVALID_ARGUMENT, "file system %s: use ext4 or xfs", fs);
@@ -132,4 +146,20 @@ int range_choose(struct call *c, const Csi__Range *range, int64_t least, int64_t
 	return FAIL(c, GRPC_OUT_OF_RANGE,
 		    "capacity_range has no multiple of 4096 bytes that is at least %lld",
 		    (long long)required);
+}
+
+int range_choose_new(struct call *c, const Csi__Create *r, int64_t *size)
+{
+	int code = range_choose(c, r->capacity_range, 0, size);
+
+	for (size_t i = 0; i < r->n_volume_capabilities && !code; i++) {
+		const char *fs = capability_fs(r->volume_capabilities[i]);
+
+		if (r->volume_capabilities[i]->mount && *size < fs_min_size(fs) &&
+		    range_choose(c, r->capacity_range, fs_min_size(fs), size))
+			code = FAIL(c, GRPC_OUT_OF_RANGE,
+				    "%s needs at least %lld MiB: raise the claim's limit", fs,
+				    (long long)fs_min_size(fs) >> 20);
+	}
+	return code;
 }

@@ -99,6 +99,9 @@ static int run(struct call *c, int timeout_s, const char *const *words, json_t *
 		code = choose_code(read_errors(c, words[0], errors), failure);
 	else
 		code = GRPC_OK;
+	c->exit_status = pid && code != GRPC_DEADLINE_EXCEEDED && WIFEXITED(status)
+				 ? WEXITSTATUS(status)
+				 : -1;
 	if (result)
 		*result = out < 0 || lseek(out, 0, SEEK_SET) ? NULL : json_loadfd(out, 0, NULL);
 	if (out >= 0)

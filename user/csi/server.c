@@ -17,10 +17,10 @@
 #include "csi/request.h"
 #include "io/unix.h"
 
-#define CONNECTIONS_MAX 256u /* the kubelet opens one for each call */
-#define WORKERS_MAX	128u
-#define RESULT_FD	3   /* in a worker */
-#define EXIT_BASE	100 /* a worker exits with this plus the grpc_code */
+#define CONNECTIONS_MAX 256u		       /* the kubelet opens one for each call */
+#define WORKERS_MAX	(4 * GRPC_STREAMS_MAX) /* all calls of the four sidecars */
+#define RESULT_FD	3		       /* in a worker */
+#define EXIT_BASE	100		       /* a worker exits with this plus the grpc_code */
 
 enum { POLL_SIGNALS, POLL_ENDPOINT, POLL_REGISTRATION, POLL_CONNECTIONS };
 

@@ -8,8 +8,9 @@
 #include "config/paths.h"
 #include "io/file.h"
 
-#define KEY_MIN	      32u
-#define CONDITION_MAX 1024u
+#define KEY_MIN	       32u
+#define CONDITION_MAX  1024u
+#define HOSTS_TEXT_MAX 2048u /* more than xbd permits */
 
 static int check_id(struct call *c, const char *id)
 {
@@ -22,12 +23,53 @@ int volume_get(struct call *c, const char *id, json_t **info)
 	return check_id(c, id) ?: run_xbd(c, info, WORDS("volume", "info", id));
 }
 
-const char *volume_attached_host(const json_t *info)
+size_t volume_count_attached(const json_t *info)
 {
-	return json_string_value(json_array_get(json_object_get(info, "standbys"), 0)) ?: "";
+	return json_array_size(json_object_get(info, "standbys"));
 }
 
-static bool has_warning(const json_t *info, const char *code)
+static const char *get_host(const json_t *info, size_t i)
+{
+	return json_string_value(json_array_get(json_object_get(info, "standbys"), i)) ?: "";
+}
+
+const char *volume_attached_host(const json_t *info)
+{
+	return get_host(info, 0);
+}
+
+bool volume_is_attached(const json_t *info, const char *host)
+{
+	for (size_t i = 0; i < volume_count_attached(info); i++)
+		if (!strcmp(get_host(info, i), host))
+			return true;
+	return false;
+}
+
+static void append_host(char list[HOSTS_TEXT_MAX], const char *host)
+{
+	size_t at = strlen(list);
+
+	snprintf(list + at, HOSTS_TEXT_MAX - at, "%s%s", at ? "," : "", host);
+}
+
+int volume_change_hosts(struct call *c, const char *id, const json_t *info, const char *removed,
+			const char *added)
+{
+	char old[HOSTS_TEXT_MAX] = "", hosts[HOSTS_TEXT_MAX] = "", expect[HOSTS_TEXT_MAX + 16];
+
+	for (size_t i = 0; i < volume_count_attached(info); i++) {
+		append_host(old, get_host(info, i));
+		if (!removed || (*removed && strcmp(get_host(info, i), removed)))
+			append_host(hosts, get_host(info, i));
+	}
+	if (added)
+		append_host(hosts, added);
+	snprintf(expect, sizeof(expect), "--expect=%s", *old ? old : "-");
+	return run_xbd(c, NULL, WORDS("volume", "standby", id, *hosts ? hosts : "--none", expect));
+}
+
+bool volume_has_warning(const json_t *info, const char *code)
 {
 	const json_t *warnings = json_object_get(info, "warnings");
 
@@ -39,14 +81,17 @@ static bool has_warning(const json_t *info, const char *code)
 
 bool volume_is_fenced_here(const json_t *info)
 {
-	return has_warning(info, "EXPORT_FENCED");
+	return volume_has_warning(info, "EXPORT_FENCED") ||
+	       volume_has_warning(info, "DEVICE_STALE");
 }
 
 static bool is_abnormal(const json_t *info)
 {
 	return get_number(info, "copies") < get_number(info, "replicas") ||
-	       !strcmp(get_text(info, "health"), "down") || has_warning(info, "STORE_FULL") ||
-	       has_warning(info, "STORE_NEARLY_FULL") || has_warning(info, "STORE_NO_SPACE");
+	       !strcmp(get_text(info, "health"), "down") ||
+	       volume_has_warning(info, "STORE_FULL") ||
+	       volume_has_warning(info, "STORE_NEARLY_FULL") ||
+	       volume_has_warning(info, "STORE_NO_SPACE");
 }
 
 Csi__Condition volume_condition(const json_t *info)
@@ -136,7 +181,7 @@ int host_check_attached(struct call *c, const char *id)
 			   ?: run_xbd(c, &info, WORDS("volume", "standby", id));
 	const char *attached = volume_attached_host(info);
 
-	if (code || !strcmp(attached, host.text))
+	if (code || volume_is_attached(info, host.text))
 		return code;
 	return FAIL(c, GRPC_FAILED_PRECONDITION,
 		    "volume %s is attached to %s, not to this node, %s", id,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * What the controller and the node both know about a volume. The driver keeps no database: the node
- * to which a volume is attached is the volume's only named standby in the cluster's metadata.
+ * What the controller and the node both know about a volume. The driver keeps no database: the
+ * nodes to which a volume is attached are the volume's named standbys in the cluster's metadata.
  */
 #ifndef XBD_CSI_VOLUMES_H
 #define XBD_CSI_VOLUMES_H
@@ -13,9 +13,18 @@
 
 /* *info is the result of "xbd volume info". */
 int volume_get(struct call *c, const char *id, json_t **info);
-/* "" = none. */
+/* The first one; "" = none. */
 const char *volume_attached_host(const json_t *info);
-/* Does this host run an export that another host has fenced? */
+size_t volume_count_attached(const json_t *info);
+bool volume_is_attached(const json_t *info, const char *host);
+/*
+ * Keeps the hosts of `info` other than `removed` ("" = all), and appends `added`. Both may be NULL.
+ * Fails if another controller has changed the hosts since `info` was read.
+ */
+int volume_change_hosts(struct call *c, const char *id, const json_t *info, const char *removed,
+			const char *added);
+bool volume_has_warning(const json_t *info, const char *code);
+/* Has another host fenced this host's export or device? */
 bool volume_is_fenced_here(const json_t *info);
 /* The message is valid until the next call. */
 Csi__Condition volume_condition(const json_t *info);

@@ -36,6 +36,7 @@ METHODS = {
 }
 MIB = 1 << 20
 BLOCK = {"block": {}, "access_mode": {"value": 7}}
+SHARED = {"block": {}, "access_mode": {"value": 5}}
 SECRET = [{"key": "key", "value": "0123456789abcdef" * 4}]
 
 

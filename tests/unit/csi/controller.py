@@ -10,7 +10,7 @@ import subprocess
 import sys
 import time
 
-from client import BLOCK, MIB, SECRET, Driver, creation, file_system, pairs, wait_until
+from client import BLOCK, MIB, SECRET, SHARED, Driver, creation, file_system, pairs, wait_until
 
 program, folder, node_pid = sys.argv[1:]
 CONFIG = ["--config", folder + "/xbd.conf"]
@@ -119,6 +119,48 @@ def test_volume_is_attached_to_one_node():
     d.refuses("FAILED_PRECONDITION", "NodeStageVolume", "worker2", volume_id="a", staging_target_path=folder,
               volume_capability=BLOCK)
     d.call("ControllerUnpublishVolume", volume_id="a")
+
+
+def test_shared_volume_is_attached_to_two_nodes():
+    def attachment(host):
+        return {"volume_id": "vm", "node_id": "xbd/" + host}
+
+    d.call("CreateVolume", **creation("vm", capability=SHARED))
+    for host in "worker2", "worker1":
+        d.twice("ControllerPublishVolume", **attachment(host), volume_capability=SHARED)
+    d.refuses("FAILED_PRECONDITION", "ControllerPublishVolume", "two nodes", **attachment("worker3"),
+              volume_capability=SHARED)
+    subprocess.check_call([program, *CONFIG, "--may-export", "vm"])
+    d.twice("ControllerUnpublishVolume", **attachment("worker2"))
+    assert xbd("volume", "standby", "vm")["standbys"] == ["worker1"]
+    d.call("ControllerUnpublishVolume", volume_id="vm")
+    d.call("DeleteVolume", id="vm")
+
+
+def test_late_call_of_another_controller_changes_no_attachment():
+    """Its xbd command stops between reading the attachment and changing it."""
+    os.mkdir(folder + "/bin")
+    with open(os.open(folder + "/bin/xbd", os.O_WRONLY | os.O_CREAT, 0o755), "w", encoding="ascii") as script:
+        script.write(f'#!/bin/sh\ncase $* in *worker2*) cat {folder}/gate;; esac\nPATH=${{PATH#*:}} exec xbd "$@"\n')
+    os.mkfifo(folder + "/gate")
+    old = Driver(["env", f"PATH={folder}/bin:{os.environ['PATH']}", program, *CONFIG, "--state-dir", folder + "/old"],
+                 folder + "/old.sock")
+    try:
+        late = old.begin("ControllerPublishVolume", volume_id="a", node_id="xbd/worker2", volume_capability=BLOCK)
+        with open(folder + "/gate", "wb"):
+            d.call("ControllerPublishVolume", volume_id="a", node_id="xbd/worker1", volume_capability=BLOCK)
+        assert late.code().name == "UNAVAILABLE" and "other standbys" in late.details(), late.details()
+    finally:
+        old.kill()
+    assert xbd("volume", "standby", "a")["standbys"] == ["worker1"]
+    d.call("ControllerUnpublishVolume", volume_id="a")
+
+
+def test_new_volume_fits_its_file_system():
+    request = creation("small", 100 * MIB, file_system("xfs"), parameters=pairs(thin="true"))
+    d.refuses("OUT_OF_RANGE", "CreateVolume", "300 MiB", **request | {"capacity_range": {"limit_bytes": 100 * MIB}})
+    assert d.twice("CreateVolume", **request).volume.capacity_bytes == 300 * MIB
+    d.call("DeleteVolume", id="small")
 
 
 def test_volumes_only_grow():

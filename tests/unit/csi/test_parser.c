@@ -5,7 +5,9 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <sys/mount.h>
 
+#include "csi/mount_options.h"
 #include "csi/names.h"
 #include "csi/parameters.h"
 #include "csi/request.h"
@@ -87,6 +89,37 @@ static void sizes_are_whole_blocks_within_the_range(void **state)
 	assert_int_equal(choose(-1, 0, 0), -GRPC_INVALID_ARGUMENT);
 }
 
+static void check_options(char *first, char *second, unsigned long flags, const char *data)
+{
+	Csi__Mount mount = {
+		.fs_type = "xfs", .n_mount_flags = 2, .mount_flags = (char *[]){first, second}};
+	Csi__Number mode = {.value = SINGLE_NODE_WRITER};
+	Csi__Capability capability = {.mount = &mount, .access_mode = &mode};
+	struct mount_options o;
+
+	assert_int_equal(mount_options_parse(&capability, &o), data != NULL);
+	if (!data)
+		return;
+	assert_int_equal(o.flags, flags);
+	assert_string_equal(o.data, data);
+	mode.value = SINGLE_NODE_READER_ONLY;
+	assert_true(mount_wants_read_only(&capability));
+}
+
+static void mount_options_are_those_of_mount(void **state)
+{
+	char large[MOUNT_DATA_MAX] = "";
+
+	check_options("noatime,discard", "nodiratime", MS_NOATIME | MS_NODIRATIME,
+		      "nouuid,discard");
+	check_options("_netdev,nofail,,defaults", "x-systemd.automount", 0, "nouuid");
+	check_options("ro,noatime,sync", "rw,relatime,async", MS_RELATIME, "nouuid");
+	check_options("users,exec", "usrquota,r", MS_NOSUID | MS_NODEV, "nouuid,usrquota,r");
+	check_options("context=\"a:c1,ro,c2\"", "ro", MS_RDONLY, "nouuid,context=\"a:c1,ro,c2\"");
+	memset(large, 'a', sizeof(large) - strlen("nouuid,"));
+	check_options(large, "", 0, NULL);
+}
+
 static void count_request(void *ctx, const struct grpc_request *r)
 {
 	assert_string_equal(r->path, "/m");
@@ -138,6 +171,7 @@ int main(void)
 		cmocka_unit_test(limits_are_exact),
 		cmocka_unit_test(mapped_names_are_stable_and_distinct),
 		cmocka_unit_test(sizes_are_whole_blocks_within_the_range),
+		cmocka_unit_test(mount_options_are_those_of_mount),
 		cmocka_unit_test(only_whole_plain_messages_reach_a_method),
 	};
 

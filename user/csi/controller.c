@@ -35,8 +35,8 @@ static int release_snapshots(struct call *c, const char *id)
 int controller_delete(struct call *c)
 {
 	const char *id = ((const Csi__Id *)c->request)->id;
-	json_t *info;
-	int code = lock_volume(c, id, &info);
+	json_t *info = NULL;
+	int code = REQUIRE(c, *id, "volume_id") ?: call_lock(c, "controller", id) ?: run_await_slot(c) ?: volume_get(c, id, &info);
 
 	if (code)
 		return code == GRPC_NOT_FOUND ? GRPC_OK : code;

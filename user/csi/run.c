@@ -2,6 +2,7 @@
 #include "csi/run.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
 #include <string.h>
@@ -10,8 +11,18 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "io/clock.h"
 
-#define MESSAGE_MAX ((int)GRPC_ERROR_MAX - 64)
+#define MESSAGE_MAX  ((int)GRPC_ERROR_MAX - 64)
+#define SLOTS	     8
+#define SLOT_POLL_MS 10
+
+/*
+ * A call keeps its place after the provisioner's timeout of 150 s, and its repetition finds the
+ * work done. The provisioner starts 100 calls per timeout, so this still leaves workers for other
+ * calls.
+ */
+#define SLOT_TIMEOUT_S 450
 
 /* The codes of xbd(1) that are not worth a retry as they are. */
 static const struct {
@@ -55,6 +66,44 @@ static bool await_exit(pid_t pid, int timeout_s, int *status)
 	if (!has_ended)
 		kill(pid, SIGKILL);
 	return has_ended;
+}
+
+static bool lock_byte(int fd, int command, short type, off_t at)
+{
+	return !fcntl(fd, command, &(struct flock){.l_type = type, .l_start = at, .l_len = 1});
+}
+
+/* The calls queue for the byte after the slots, so that only one of them polls. */
+static bool take_slot(int fd)
+{
+	const struct sigaction action = {.sa_handler = interrupt_wait};
+	int64_t deadline = clock_now_ms() + SLOT_TIMEOUT_S * 1000ll;
+	bool is_first;
+
+	sigaction(SIGALRM, &action, NULL);
+	alarm(SLOT_TIMEOUT_S);
+	is_first = lock_byte(fd, F_OFD_SETLKW, F_WRLCK, SLOTS);
+	alarm(0);
+	for (; is_first && clock_now_ms() < deadline; clock_sleep_ms(SLOT_POLL_MS))
+		for (off_t i = 0; i < SLOTS; i++)
+			if (lock_byte(fd, F_OFD_SETLK, F_WRLCK, i))
+				return lock_byte(fd, F_OFD_SETLK, F_UNLCK, SLOTS);
+	return false;
+}
+
+int run_await_slot(struct call *c)
+{
+	char path[PATH_MAX];
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/slots.lock", c->settings->state_dir);
+	fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return call_fail_errno(c, "open", path);
+	if (take_slot(fd))
+		return GRPC_OK;
+	return FAIL(c, GRPC_UNAVAILABLE, "waited %d s for other volumes to be created or deleted",
+		    SLOT_TIMEOUT_S);
 }
 
 /* Returns the object in the last line, which xbd prints, or NULL. */

@@ -13,6 +13,12 @@
 #define RUN_TIMEOUT_S	   120
 #define RUN_LONG_TIMEOUT_S 3600 /* for work that depends on the size of a volume */
 
+/*
+ * Waits until few other calls create or delete volumes on this host. Hundreds at once would starve
+ * each other until their locks in etcd expire. The slot is held until the call ends.
+ */
+int run_await_slot(struct call *c);
+
 int run_program(struct call *c, int timeout_s, const char *const *words);
 /* Runs "xbd --json WORDS". *result (optional) is what it printed, even if it failed, or NULL. */
 int run_xbd(struct call *c, json_t **result, const char *const *words);

@@ -137,14 +137,34 @@ def test_shared_volume_is_attached_to_two_nodes():
     d.call("DeleteVolume", id="vm")
 
 
+def start_slow_driver(name, pattern, command):
+    """Runs `command` before each xbd command that matches."""
+    os.mkdir(f"{folder}/{name}")
+    with open(os.open(f"{folder}/{name}/xbd", os.O_WRONLY | os.O_CREAT, 0o755), "w", encoding="ascii") as script:
+        script.write(f'#!/bin/sh\ncase $* in {pattern}) {command};; esac\nPATH=${{PATH#*:}} exec xbd "$@"\n')
+    return Driver(["env", f"PATH={folder}/{name}:{os.environ['PATH']}", program, *CONFIG, "--state-dir",
+                   f"{folder}/{name}"], f"{folder}/{name}.sock")
+
+
+def test_many_calls_are_queued():
+    os.mkdir(folder + "/running")
+    busy = start_slow_driver("busy", "*queued*", f"cd {folder}; touch running/$$; "
+                             "until [ -e go ]; do sleep 0.2; done; echo ran >&2; exit 1")
+    try:
+        calls = [busy.begin("CreateVolume", **creation(f"queued{i}")) for i in range(40)]
+        wait_until(lambda: len(os.listdir(folder + "/running")) >= 8)
+        assert busy.call("Probe").ready.value == 1
+        assert len(os.listdir(folder + "/running")) == 8
+        os.mkdir(folder + "/go")
+        assert all(call.details() == "xbd failed: ran" for call in calls)
+    finally:
+        busy.kill()
+
+
 def test_late_call_of_another_controller_changes_no_attachment():
     """Its xbd command stops between reading the attachment and changing it."""
-    os.mkdir(folder + "/bin")
-    with open(os.open(folder + "/bin/xbd", os.O_WRONLY | os.O_CREAT, 0o755), "w", encoding="ascii") as script:
-        script.write(f'#!/bin/sh\ncase $* in *worker2*) cat {folder}/gate;; esac\nPATH=${{PATH#*:}} exec xbd "$@"\n')
     os.mkfifo(folder + "/gate")
-    old = Driver(["env", f"PATH={folder}/bin:{os.environ['PATH']}", program, *CONFIG, "--state-dir", folder + "/old"],
-                 folder + "/old.sock")
+    old = start_slow_driver("old", "*worker2*", f"cat {folder}/gate")
     try:
         late = old.begin("ControllerPublishVolume", volume_id="a", node_id="xbd/worker2", volume_capability=BLOCK)
         with open(folder + "/gate", "wb"):

@@ -91,12 +91,12 @@ exec_in_cgroups() {
 }
 
 machine_boot() {
-	local dir=$machines/$1 disk=()
-	[ ! -e "$dir/device" ] || disk=(--bind="$dir/device:$(cat "$dir/loop")")
+	local dir=$machines/$1 binds=()
+	[ ! -e "$dir/device" ] || binds=(--bind="$dir/device:$(cat "$dir/loop")")
 	exec_in_cgroups "$1" systemd-nspawn --quiet --keep-unit --register=no --console=pipe --link-journal=no \
 		--resolv-conf=off --timezone=off --machine="$lab_name-$1" --hostname="host$1" --directory="$dir/root" \
 		--network-namespace-path="/run/netns/$(ns_of "$1")" \
-		--capability=all --system-call-filter='bpf @aio perf_event_open' "${disk[@]}" --boot \
+		--capability=all --system-call-filter='bpf @aio perf_event_open' "${binds[@]}" --boot \
 		>>"$dir/console" 2>&1 </dev/null &
 	booted[$1]=$!
 }

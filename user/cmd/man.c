@@ -27,6 +27,7 @@ struct page {
 static const struct {
 	const char *word, *what;
 } groups[] = {
+	{"cluster", "set up an xbd cluster, and add, replace and remove its hosts"},
 	{"config", "show and validate the xbd configuration"},
 	{"host", "configure ports, NIC queues and CPUs on a server with many disks"},
 	{"key", "manage the authentication and encryption keys of an xbd cluster"},

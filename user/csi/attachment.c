@@ -151,8 +151,9 @@ static int unmap_volume(struct call *c, const char *id, const struct block_devic
 int attachment_close(struct call *c, const char *id)
 {
 	struct block_device d = attachment_find(id);
+	int code = d.number ? unmap_volume(c, id, &d) : GRPC_OK;
 
-	return (d.number ? unmap_volume(c, id, &d) : GRPC_OK) ?: control_unit(c, "stop", id) ?: set_role(c, id, false);
+	return code ?: control_unit(c, "stop", id) ?: set_role(c, id, false);
 }
 
 int attachment_grow(struct call *c, const char *id, int64_t size, struct block_device *d)

@@ -36,8 +36,9 @@ int controller_delete(struct call *c)
 {
 	const char *id = ((const Csi__Id *)c->request)->id;
 	json_t *info = NULL;
-	int code = REQUIRE(c, *id, "volume_id") ?: call_lock(c, "controller", id) ?: run_await_slot(c) ?: volume_get(c, id, &info);
+	int code = REQUIRE(c, *id, "volume_id") ?: call_lock(c, "controller", id);
 
+	code = code ?: run_await_slot(c) ?: volume_get(c, id, &info);
 	if (code)
 		return code == GRPC_NOT_FOUND ? GRPC_OK : code;
 	if (*volume_attached_host(info))

@@ -230,7 +230,8 @@ int controller_create(struct call *c)
 	int code = check_request(&n) ?: parse_source(&n);
 	json_t *info = NULL;
 
-	code = code ?: call_lock(c, "controller", n.name.text) ?: run_await_slot(c) ?: check_existing(&n);
+	code = code ?: call_lock(c, "controller", n.name.text) ?: run_await_slot(c);
+	code = code ?: check_existing(&n);
 	code = code ?: r->volume_content_source ? create_clone(&n) : create_empty(&n);
 	code = code ?: set_limits(&n) ?: volume_get(c, n.name.text, &info);
 	if (code)

@@ -37,7 +37,6 @@ struct etcd_quorum etcd_count_quorum(const struct etcd_members *all)
 	return q;
 }
 
-/* A member that this host uses must respond: its peers need seconds to notice that it is gone. */
 bool etcd_can_spare(const struct etcd_members *all, uint32_t going, uint32_t away)
 {
 	unsigned left = 0;
@@ -49,8 +48,7 @@ bool etcd_can_spare(const struct etcd_members *all, uint32_t going, uint32_t awa
 		if (m->learner)
 			continue;
 		loses_voter |= going >> i & 1;
-		left += !((going | away) >> i & 1) && etcd_member_works(m) &&
-			(m->responds || !m->configured);
+		left += !((going | away) >> i & 1) && etcd_member_works(m);
 	}
 	return !loses_voter || left > etcd_count_quorum(all).voters / 2;
 }

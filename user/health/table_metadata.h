@@ -35,7 +35,7 @@
 	X(ETCD_MEMBER_UNREACHABLE, NOTE, "cluster",                                                \
 	  "etcd member {other} does not respond to this host at {address} ({reason}), but is "     \
 	  "connected to its peers",                                                                \
-	  "check the network, if this host should reach it; peers notice a loss within seconds")   \
+	  "check the member and the network, if this host should reach it")                        \
 	X(AGENT_NOT_RUNNING, DEGRADED, "host",                                                     \
 	  "xbd-agent does not run, so this host renews no certificate and follows no change of "   \
 	  "the cluster's members or key",                                                          \

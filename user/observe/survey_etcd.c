@@ -6,7 +6,7 @@
 #include "io/clock.h"
 #include "observe/survey.h"
 
-#define MEMBERS_MS   500u
+#define MEMBERS_MS   600u
 #define AGENT_REPORT "/run/xbd/agent.json"
 #define AGENT_AGE_S  300
 

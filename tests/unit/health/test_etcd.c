@@ -11,7 +11,7 @@
 
 /*
  * A letter for each member. v: works; n: responds, but has no leader; d: down; p: only its peers
- * reach it; c: the same, but the settings name it. Capitals are learners.
+ * reach it. Capitals are learners.
  */
 static const struct etcd_members *make(const char *letters)
 {
@@ -24,8 +24,7 @@ static const struct etcd_members *make(const char *letters)
 						     .learner = kind != letters[all.n],
 						     .responds = kind == 'v' || kind == 'n',
 						     .has_leader = kind == 'v',
-						     .connected = kind == 'p' || kind == 'c',
-						     .configured = kind != 'p'};
+						     .connected = kind == 'p'};
 	}
 	return &all;
 }
@@ -90,7 +89,6 @@ static void maintenance_leaves_a_majority(void **state)
 	assert_true(etcd_can_spare(make("dvv"), 1, 0));
 	assert_true(etcd_can_spare(make("vvd"), 0, 1));
 	assert_true(etcd_can_spare(make("vvp"), 1, 0));
-	assert_false(etcd_can_spare(make("vvc"), 1, 0));
 }
 
 int main(void)

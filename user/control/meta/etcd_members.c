@@ -222,7 +222,10 @@ static int finish(int err, const char *cause, char *why, size_t why_size)
 	return err ? text_why(why, why_size, err, "%s", cause) : 0;
 }
 
-/* A member may work although this host cannot reach it, as behind a proxy. */
+/*
+ * A member may work although this host cannot reach it, as behind a proxy. One that the settings
+ * name must respond: the peers of etcd 3.5 stay connected to a member that hangs.
+ */
 static void ask_peers(struct etcd_client *c, struct etcd_members *all)
 {
 	const struct etcd_member *peer = NULL;
@@ -233,7 +236,7 @@ static void ask_peers(struct etcd_client *c, struct etcd_members *all)
 		if (m->has_leader && (!peer || m->leader))
 			peer = m;
 	FOR_EACH (m, *all) {
-		if (!peer || m->responds || !m->started)
+		if (!peer || m->responds || !m->started || m->configured)
 			continue;
 		metrics = metrics ?: etcd_client_metrics(c, peer->client_url);
 		snprintf(line, sizeof(line),

@@ -103,14 +103,18 @@ static int list_stopped(struct cluster *cl, const struct cluster_view *w, uint32
 static int check_etcd(struct cluster *cl, const struct cluster_view *w, uint32_t host,
 		      struct maintenance *m)
 {
-	bool *hosts = calloc(w->nodes.n, sizeof(*hosts));
 	uint32_t going = 0, away = 0;
 	struct etcd_members all;
+	int err = meta_list_members(cl->meta, MEMBERS_MS, &all);
+	bool *hosts;
 
+	if (err && !m->force)
+		return cluster_fail(cl, err,
+				    "cannot check etcd's quorum: %s; retry, or use --force",
+				    meta_why(cl->meta));
+	hosts = calloc(w->nodes.n, sizeof(*hosts));
 	if (!hosts)
 		return cluster_fail_memory(cl);
-	if (meta_list_members(cl->meta, MEMBERS_MS, &all))
-		cluster_note(cl, "etcd's quorum is not checked: %s", meta_why(cl->meta));
 	for (size_t k = 0; k < all.n; k++) {
 		etcd_member_find_nodes(&all.at[k], w->nodes.node, w->nodes.n, hosts);
 		for (size_t i = 0; i < w->nodes.n; i++) {

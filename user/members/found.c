@@ -176,8 +176,7 @@ static int fill_etcd(struct site *s, const char *directory)
 		err = meta_copy(directory, s->conf.meta, &s->conf.etcd, false, &count, s->cl.why,
 				sizeof(s->cl.why));
 		if (!err)
-			cluster_note(&s->cl,
-				     "moved the metadata of %zu nodes and %zu volumes to etcd",
+			cluster_note(&s->cl, "moved the metadata to etcd; nodes: %zu, volumes: %zu",
 				     count.nodes, count.volumes);
 	} else if (!err) {
 		xbd_uuid_parse(get_text(s->roster, "uuid"), &record.uuid);

@@ -55,10 +55,7 @@ static bool add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
 	return ok;
 }
 
-/*
- * It starts a day ago, for hosts whose clocks are behind. It has no common name, about which etcd
- * would log a warning for every request.
- */
+/* It starts a day ago, for hosts whose clocks are behind. etcd's gateway wants no common name. */
 static bool describe(X509 *cert, EVP_PKEY *key, const char *name, X509 *issuer, int days)
 {
 	uint64_t serial;

@@ -60,8 +60,6 @@ void survey_upkeep(struct survey *s, const struct cluster_view *w, const struct 
 void survey_begin_etcd(struct survey *s);
 void survey_await_etcd(struct survey *s);
 void survey_etcd(struct survey *s, bool is_served);
-/* On a host that "xbd cluster" has set up. */
-void survey_agent(struct survey *s);
 /* Makes this host the subject of the next findings. */
 struct findings *survey_about_host(struct survey *s);
 enum health survey_health(const struct survey *s);

@@ -1,14 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The part of a survey that is about etcd's members. A thread waits for them beside the nodes. */
-#include <unistd.h>
-
-#include "control/query/daemons.h"
-#include "io/clock.h"
 #include "observe/survey.h"
 
-#define MEMBERS_MS   600u
-#define AGENT_REPORT "/run/xbd/agent.json"
-#define AGENT_AGE_S  300
+#define MEMBERS_MS 600u
 
 static void *list_members(void *arg)
 {
@@ -48,20 +42,4 @@ void survey_etcd(struct survey *s, bool is_served)
 	    strcmp(meta_location(m), meta_location(s->server)))
 		(void)meta_list_members(m, MEMBERS_MS, &s->etcd);
 	diagnose_etcd(&s->findings, &s->notes, &s->etcd);
-}
-
-void survey_agent(struct survey *s)
-{
-	json_auto_t *report = NULL;
-
-	if (strcmp(s->cl->conf->etcd.source, CONF_FILE) || access(CONF_CLUSTER_FILE, F_OK))
-		return;
-	report = json_load_file(AGENT_REPORT, 0, NULL);
-	if (!report ||
-	    clock_now_ms() / 1000 - json_integer_value(json_object_get(report, "uptime")) >
-		    AGENT_AGE_S)
-		FINDINGS_ADD(survey_about_host(s), AGENT_NOT_RUNNING, 0);
-	else if (*daemon_text(report, "problem") && etcd_count_quorum(&s->etcd).holds)
-		FINDINGS_ADD(survey_about_host(s), AGENT_PROBLEM,
-			     .reason = daemon_text(report, "problem"));
 }

@@ -15,11 +15,14 @@
 #include "frontend/nbd/credentials.h"
 #include "frontend/nbd/server.h"
 #include "control/query/cuts.h"
+#include "io/clock.h"
 #include "observe/survey.h"
 
 #define RECONNECT_MS 300 /* a busy export retries a node that is down every 200 ms */
 #define PROMPT_MS    50u
 #define DEVICES_MAX  1024u
+#define AGENT_REPORT "/run/xbd/agent.json"
+#define AGENT_AGE_S  300
 
 /* The results also go into the export's JSON, which commands print. */
 static int take_probe(void *ctx, struct wire_call *call)
@@ -128,6 +131,23 @@ static void check_certificate(struct survey *s, const char *setting, const char 
 		diagnose_expiry(survey_about_host(s), file, expiry.at - now);
 }
 
+/* On a host that "xbd cluster" has set up. */
+static void check_agent(struct survey *s)
+{
+	json_auto_t *report = NULL;
+
+	if (strcmp(s->cl->conf->etcd.source, CONF_FILE) || access(CONF_CLUSTER_FILE, F_OK))
+		return;
+	report = json_load_file(AGENT_REPORT, 0, NULL);
+	if (!report ||
+	    clock_now_ms() / 1000 - json_integer_value(json_object_get(report, "uptime")) >
+		    AGENT_AGE_S)
+		FINDINGS_ADD(survey_about_host(s), AGENT_NOT_RUNNING, 0);
+	else if (*daemon_text(report, "problem") && etcd_count_quorum(&s->etcd).holds)
+		FINDINGS_ADD(survey_about_host(s), AGENT_PROBLEM,
+			     .reason = daemon_text(report, "problem"));
+}
+
 /* What only the whole host's status covers. */
 static void check_host(struct survey *s)
 {
@@ -136,7 +156,7 @@ static void check_host(struct survey *s)
 	enum health impact = HEALTH_DOWN;
 
 	survey_cluster(s);
-	survey_agent(s);
+	check_agent(s);
 	if (s->cl->meta ? meta_is_remote(s->cl->meta) : meta_names_etcd(location)) {
 		check_certificate(s, "etcd.ca_file", etcd.ca_file);
 		check_certificate(s, "etcd.cert_file", etcd.cert_file);

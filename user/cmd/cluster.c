@@ -185,8 +185,9 @@ int cmd_cluster_recover(struct cli *c)
 {
 	bool from_backup = false, is_outdated;
 	AUTO(site) s = {0};
-	int err = cli_open_site(c, &s) ?: cli_lock_host(c) ?: cli_site_result(c, &s, members_recover(&s, &from_backup));
+	int err = cli_open_site(c, &s) ?: cli_lock_host(c);
 
+	err = err ?: cli_site_result(c, &s, members_recover(&s, &from_backup));
 	err = err ?: unit_start(c, "start", "xbd-agent", NULL);
 	if (err)
 		return err;

@@ -198,8 +198,8 @@ int cmd_cluster_join(struct cli *c)
 	struct newcomer n;
 	struct token t;
 	json_t *result;
+	int err = cli_open_site(c, &s) ?: read_newcomer(c, 1, &n) ?: read_token(c, &t);
 
-	return cli_open_site(c, &s) ?: read_newcomer(c, 1, &n) ?: read_token(c, &t) ?: cli_lock_host(c)
-	 ?: cli_site_result(c, &s, members_join(&s, &n, &t)) ?: finish(c, &s, &n, &result)
-	 ?: cli_json(c, result);
+	err = err ?: cli_lock_host(c) ?: cli_site_result(c, &s, members_join(&s, &n, &t));
+	return err ?: finish(c, &s, &n, &result) ?: cli_json(c, result);
 }

@@ -110,6 +110,29 @@ static int finish_creation(struct cli *c, int res, const struct meta_volume *v, 
 	return res;
 }
 
+int standbys_parse(struct cli *c, const char *list, struct meta_standbys *out)
+{
+	char name[2 * XBD_NAME_MAX];
+
+	for (bool more = true; more; list += strcspn(list, ",") + 1) {
+		size_t len = strcspn(list, ",");
+
+		more = list[len];
+		snprintf(name, sizeof(name), "%.*s", (int)len, list);
+		if (cli_check_name(c, name, "host name"))
+			return CMD_USAGE;
+		if (meta_standby_find(out, name) >= 0)
+			return cli_usage(c, "host %s is listed twice", name);
+		if (out->n == META_STANDBYS_MAX)
+			return cli_usage(c,
+					 "at most %u hosts can be listed; other hosts can still "
+					 "run a standby",
+					 META_STANDBYS_MAX);
+		memcpy(out->host[out->n++], name, strlen(name) + 1);
+	}
+	return 0;
+}
+
 static int create(struct cli *c)
 {
 	struct volume_request r;

@@ -158,8 +158,10 @@ static int request_rotation(struct site *s, json_t *roster, void *wish)
 
 int members_rotate(struct site *s, const char *level, bool force)
 {
-	return site_load_member(s) ?: site_edit(s, request_rotation, &(struct rotation_wish){level, force})
-	 ?: await_roster(s, is_rotated, NULL, STALL_MS, FORCE_REMEDY);
+	struct rotation_wish wish = {level, force};
+	int err = site_load_member(s) ?: site_edit(s, request_rotation, &wish);
+
+	return err ?: await_roster(s, is_rotated, NULL, STALL_MS, FORCE_REMEDY);
 }
 
 static int check_quorum_without(struct site *s, const json_t *host)

@@ -44,7 +44,7 @@ static int run_standby_unit(struct site *s, const char *verb, const char *volume
 	char unit[XBD_NAME_MAX + 32];
 
 	snprintf(unit, sizeof(unit), "xbd-standby@%s.service", volume);
-	if (SYSTEMCTL(s, "--no-block", "--no-reload", verb, unit))
+	if (SYSTEMCTL(s, "--no-block", verb, unit))
 		return site_fail(s, -EIO, "cannot %s %s", verb, unit);
 	return 0;
 }

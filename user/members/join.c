@@ -158,6 +158,7 @@ static int make_identity(struct site *s)
 static int install(struct site *s, const json_t *reply, bool is_member)
 {
 	json_t *roster = json_object_get(reply, "roster");
+	const char *path = keys_path(s->conf.key_file);
 	int err = 0;
 
 	if (!roster_is_valid(roster) || !roster_find(roster, "key", PKI_PUBLIC(s->key)) ||
@@ -167,10 +168,9 @@ static int install(struct site *s, const json_t *reply, bool is_member)
 			"the cluster's reply is not understood: install the version of xbd "
 			"that the other hosts have");
 	/* A member's agent maintains these itself. */
-	if (!is_member || !site_exists() || access(keys_path(s->conf.key_file), F_OK) ||
-	    access(SITE_CA_KEY, F_OK))
+	if (!is_member || !site_exists() || access(path, F_OK) || access(SITE_CA_KEY, F_OK))
 		err = key_make_directory(&s->cl)
-			      ?: site_write(s, keys_path(s->conf.key_file), get_text(reply, "keys"), SITE_DAEMONS)
+			      ?: site_write(s, path, get_text(reply, "keys"), SITE_DAEMONS)
 			      ?: site_write(s, SITE_CA_KEY, get_text(reply, "ca_key"), SITE_ROOT);
 	return err ?: site_adopt(s, roster) ?: apply_files(s);
 }

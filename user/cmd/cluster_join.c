@@ -124,6 +124,20 @@ static int register_node(struct site *s, const struct newcomer *n, struct meta_n
 						  !strcmp(old.addr, node->addr)));
 }
 
+/* Under another name, a store would be taken for empty space, and its replicas freed. */
+static int reseat_stores(struct cli *c, struct site *s, const struct newcomer *n)
+{
+	struct cli sub = {.line = c->line, .conf = s->conf};
+	AUTO(nodes) nodes = {0};
+	int err = cli_site_result(c, s, site_load(s) ?: site_connect(s) ?: nodes_load(&s->cl, &nodes));
+
+	snprintf(sub.conf.node.listen, sizeof(sub.conf.node.listen), "%s", n->address);
+	if (err || !(err = host_reseat_stores(&sub, &nodes, n->disks, n->ndisks)))
+		return err;
+	c->error = sub.error;
+	return err;
+}
+
 static int start_nodes(struct cli *c, struct site *s, const struct newcomer *n, json_t *names)
 {
 	for (unsigned i = 0; i < (n->role == ROLE_WITNESS ? 1 : n->ndisks); i++) {
@@ -145,7 +159,7 @@ static int start_daemons(struct cli *c, struct site *s, const struct newcomer *n
 
 	if (SYSTEMCTL(s, "enable", UNIT_ETCD, UNIT_AGENT) || SYSTEMCTL(s, "restart", UNIT_AGENT))
 		return cli_fail(c, UNIT_AGENT " failed to start: see \"journalctl -u xbd-agent\"");
-	err = start_nodes(c, s, n, nodes);
+	err = (n->ndisks ? reseat_stores(c, s, n) : 0) ?: start_nodes(c, s, n, nodes);
 	if (err)
 		return err;
 	unit_start_optional("xbd-manager");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* xbd host: this machine as a storage server with several disks. */
+#include <arpa/inet.h>
 #include <sched.h>
 #include <stdlib.h>
 
@@ -133,6 +134,15 @@ static void print_away(const struct server_plan *p)
 	}
 }
 
+/* Stores keep their addresses. */
+static int plan_kept(struct host *h, char why[CONF_WHY_MAX])
+{
+	for (size_t i = 0; i < h->known.seats; i++)
+		inventory_add_address(&h->inv, h->known.seat[i].address);
+	h->keep = true;
+	return host_plan(h, why, CONF_WHY_MAX);
+}
+
 /* A file is a store of this machine once somebody says so; a disk always is. */
 static int add_store(struct cli *c, struct host *h, const char *path)
 {
@@ -150,10 +160,7 @@ static int add_store(struct cli *c, struct host *h, const char *path)
 	if ((wish.name || wish.listen) &&
 	    known_wish_store(&h->known, &h->inv, path, &wish, why, sizeof(why)))
 		return cli_fail(c, "%s", why);
-	for (size_t i = 0; i < h->known.seats; i++)
-		inventory_add_address(&h->inv, h->known.seat[i].address);
-	h->keep = true;
-	return host_plan(h, why, sizeof(why)) ? cli_fail(c, "%s", why) : 0;
+	return plan_kept(h, why) ? cli_fail(c, "%s", why) : 0;
 }
 
 static const struct server_seat *find_seat(const struct host *h, const char *path)
@@ -194,6 +201,61 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 	}
 	free(before);
 	end(a.host, &daemons);
+	return err;
+}
+
+static bool has_seat(const struct known *k, const struct xbd_uuid *store)
+{
+	for (size_t i = 0; i < k->seats; i++)
+		if (uuid_equal(&k->seat[i].store, store))
+			return true;
+	return false;
+}
+
+/* The port may be taken if the disk comes from another machine. */
+static int reseat_store(struct cli *c, struct host *h, const char *path, const struct meta_node *n)
+{
+	char listen[XBD_ADDR_TEXT], why[CONF_WHY_MAX];
+	struct sockaddr_storage was, now;
+
+	node_address(n, &was);
+	(void)text_addr(c->conf.node.listen, ntohs(((struct sockaddr_in *)&was)->sin_port), &now,
+			NULL, NULL, 0);
+	text_addr_format((struct sockaddr *)&now, listen, sizeof(listen));
+	if (known_wish_store(&h->known, &h->inv, path, &(struct known_wish){n->name, listen}, NULL,
+			     0) &&
+	    known_wish_store(&h->known, &h->inv, path,
+			     &(struct known_wish){n->name, c->conf.node.listen}, why, sizeof(why)))
+		return cli_fail(c, "%s holds the store of node %s: %s", path, n->name, why);
+	return 0;
+}
+
+/* All at once: a plan names every disk that has a store. */
+int host_reseat_stores(struct cli *c, const struct nodes *nodes, const char *const *files, size_t n)
+{
+	struct apply a = {.tell = tell_line};
+	struct reports daemons;
+	char why[CONF_WHY_MAX];
+	int err = start(c, &a.host, &daemons);
+	struct host *h = a.host;
+	bool has_any = false;
+
+	for (size_t i = 0; !err && i < n; i++)
+		if (inventory_find_disk(&h->inv, files[i]) < 0)
+			(void)inventory_add_file(&h->inv, files[i]);
+	for (size_t i = 0; !err && i < h->inv.disks; i++) {
+		const struct server_disk *d = &h->inv.disk[i];
+		const struct meta_node *node =
+			nodes_find_store(nodes, &(struct meta_node){0}, &d->store);
+
+		if (d->kind == SERVER_STORE && node && !has_seat(&h->known, &d->store)) {
+			err = reseat_store(c, h, d->path, node);
+			has_any = true;
+		}
+	}
+	if (!err && has_any)
+		err = plan_kept(h, why) ? cli_fail(c, "%s", why) : apply(c, &a);
+	end(h, &daemons);
 	return err;
 }
 

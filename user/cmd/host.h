@@ -4,6 +4,7 @@
 #define XBD_CMD_HOST_H
 
 #include "cmd/cli.h"
+#include "control/query/nodes.h"
 #include "ops/host/host.h"
 
 int host_show(struct cli *c, const struct host *h);
@@ -22,6 +23,13 @@ struct host_seat {
  * file. --listen of the command line names the address. 0, or CMD_FAILED after a message.
  */
 int host_seat_store(struct cli *c, const char *path, struct host_seat *out);
+
+/*
+ * Give the stores of this machine that are registered as nodes their names and ports again, as
+ * after a reinstallation. files: stores that are no disks. 0, or CMD_FAILED after a message.
+ */
+int host_reseat_stores(struct cli *c, const struct nodes *nodes, const char *const *files,
+		       size_t n);
 
 /* "xbd node join" without the registration. 0, or CMD_FAILED after a message. */
 int node_join_disk(struct cli *c, struct host_seat *seat);

@@ -183,7 +183,7 @@ int cmd_cluster_remove(struct cli *c)
 
 int cmd_cluster_recover(struct cli *c)
 {
-	bool from_backup = false, is_outdated;
+	bool from_backup = cmd_opt(&c->line, "from-backup"), is_outdated;
 	AUTO(site) s = {0};
 	int err = cli_open_site(c, &s) ?: cli_lock_host(c);
 

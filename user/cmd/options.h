@@ -85,6 +85,11 @@ static const struct cmd_opt opts_cluster_remove[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_cluster_recover[] = {
+	FLAG("from-backup", "use this host's latest backup, because its etcd data is damaged"),
+	{NULL},
+};
+
 static const struct cmd_opt opts_witness_run[] = {
 	SETTING("name", "NAME", "node.name", "node name; default: witness"),
 	SETTING("store", "PATH", "node.store",

@@ -83,7 +83,7 @@ struct cmd_arg {
 	X(cluster_list, "cluster list", JSON, NULL, "list the hosts and the members of etcd")      \
 	X(cluster_remove, "cluster remove", JSON, opts_cluster_remove,                             \
 	  "remove a host and revoke its credentials", ARG("HOST", NONE))                           \
-	X(cluster_recover, "cluster recover", JSON, NULL,                                          \
+	X(cluster_recover, "cluster recover", JSON, opts_cluster_recover,                          \
 	  "restart etcd on this host after its majority is lost")                                  \
 	X(cluster_agent, "cluster agent", TEXT, NULL,                                              \
 	  "run the daemon that maintains this host's membership")                                  \

@@ -236,18 +236,20 @@ static int check_lost(struct site *s)
 	return 0;
 }
 
-static int begin_recovery(struct site *s)
+static int begin_recovery(struct site *s, bool from_backup)
 {
 	json_auto_t *roster = json_deep_copy(s->roster);
 	json_auto_t *log = json_sprintf(SITE_ETCD_DIR "/%s/member/wal", get_text(s->self, "seat"));
 	json_t *self = roster_find(roster, "name", get_text(s->self, "name"));
-	bool has_data = get_flag(self, "voter") && !access(json_string_value(log), F_OK);
+	bool has_data =
+		!from_backup && get_flag(self, "voter") && !access(json_string_value(log), F_OK);
 
 	if (!get_flag(self, "can_vote"))
 		return site_fail(s, -ENOENT,
 				 "this host has no etcd: run the command on another one");
 	if (!has_data && access(SITE_BACKUP, R_OK))
-		return site_fail(s, -ENOENT, "this host has neither etcd's data nor " SITE_BACKUP);
+		return site_fail(s, -ENOENT,
+				 "this host has neither usable data of etcd nor " SITE_BACKUP);
 	FOR_HOSTS (h, roster)
 		if (h != self || !has_data)
 			host_clear_seat(h);
@@ -265,7 +267,9 @@ int members_recover(struct site *s, bool *from_backup)
 	int err = site_load(s);
 
 	if (!err && (!s->self || strcmp(get_text(s->roster, "unfinished"), "recover")))
-		err = site_load_member(s) ?: check_lost(s) ?: begin_recovery(s);
+		err = site_load_member(s) ?: check_lost(s) ?: begin_recovery(s, *from_backup);
+	else if (!err && *from_backup && strcmp(get_text(s->roster, "start"), "new"))
+		err = begin_recovery(s, true);
 	if (err)
 		return err;
 	*from_backup = !strcmp(get_text(s->roster, "start"), "new");
@@ -273,6 +277,9 @@ int members_recover(struct site *s, bool *from_backup)
 		return site_fail(s, -EIO, "cannot stop " UNIT_AGENT " and " UNIT_ETCD);
 	site_disconnect(s);
 	err = start_alone(s, &id);
+	if (err && !*from_backup)
+		return site_fail(s, err, "%s; if its data is damaged, add --from-backup",
+				 s->cl.why);
 	if (!err && *from_backup)
 		err = backup_restore(&s->cl, SITE_BACKUP, false, &count);
 	return err ?: finish(s, id);

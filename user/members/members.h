@@ -17,6 +17,7 @@
 /* Founds a cluster on this host, with the metadata of its directory if there is any. */
 int members_init(struct site *s, struct newcomer *n);
 /* Makes this host the only voter. *from_backup: its etcd had no data. */
+/* *from_backup: in, it is requested; out, it was used. */
 int members_recover(struct site *s, bool *from_backup);
 /* Admits this host, and installs its credentials. */
 int members_join(struct site *s, struct newcomer *n, const struct token *t);

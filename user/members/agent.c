@@ -97,8 +97,7 @@ static int run_chores(struct agent *a)
 	if (age_ms < (a->has_news ? CHORES_MS : CHORES_IDLE_MS) && a->chores_ms)
 		return 0;
 	a->chores_ms = clock_now_ms();
-	err = chores_follow_standbys(a->s);
-	err = chores_back_up(a->s) ?: err;
+	err = chores_run(a->s);
 	a->has_news = err;
 	return err;
 }

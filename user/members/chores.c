@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "config/paths.h"
+#include "control/query/revision.h"
 #include "ops/node/node.h"
 
 #define HOUR_S 3600
@@ -23,7 +24,7 @@ static int keep_backup(struct site *s, const char *text, const char *format, tim
 	return site_write(s, path, text, SITE_ROOT);
 }
 
-int chores_back_up(struct site *s)
+static int back_up(struct site *s)
 {
 	AUTO_TEXT *text = NULL;
 	struct meta_count n;
@@ -76,7 +77,7 @@ static int apply_standbys(struct site *s, json_t *wanted)
 						  : site_write(s, SITE_STANDBYS, text, SITE_PUBLIC);
 }
 
-int chores_follow_standbys(struct site *s)
+static int follow_standbys(struct site *s)
 {
 	const json_t *managed = json_object_get(s->roster, "standbys");
 	json_auto_t *wanted = json_object();
@@ -88,6 +89,18 @@ int chores_follow_standbys(struct site *s)
 		    meta_standby_find(&v->standbys, get_text(s->self, "name")) >= 0)
 			SET_FIELDS(wanted, "{s:s}", v->name, UUID_TEXT(&v->uuid));
 	return err ?: apply_standbys(s, wanted);
+}
+
+/* Empty or restored metadata must neither replace the good backups nor disable standbys. */
+int chores_run(struct site *s)
+{
+	AUTO(nodes) nodes = {0};
+	int err = nodes_query(&s->cl, &nodes);
+
+	if (err || !nodes.n || (err = revision_check(&s->cl, &nodes)))
+		return err;
+	err = follow_standbys(s);
+	return back_up(s) ?: err;
 }
 
 void chores_drop_standbys(struct site *s)

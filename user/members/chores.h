@@ -5,11 +5,12 @@
 
 #include "members/site.h"
 
-/* Saves the metadata as SITE_BACKUP, and keeps one backup for each hour and each weekday. */
-int chores_back_up(struct site *s);
-/* Enables the standby units that "volume create --standbys" has asked for, and disables them. */
-int chores_follow_standbys(struct site *s);
-/* Disables all of them. */
+/*
+ * Saves the metadata as SITE_BACKUP, and keeps one backup for each hour and each weekday. Enables
+ * the standby units that "volume create --standbys" has asked for, and disables the others.
+ */
+int chores_run(struct site *s);
+/* Disables all of those units. */
 void chores_drop_standbys(struct site *s);
 
 #endif

@@ -81,7 +81,7 @@ static const struct cmd_opt opts_cluster_join[] = {
 };
 
 static const struct cmd_opt opts_cluster_remove[] = {
-	FLAG("force", "also if its nodes hold replicas; the volumes lose those replicas"),
+	FLAG("force", "also if it serves volumes, or its nodes hold replicas, which are lost"),
 	{NULL},
 };
 

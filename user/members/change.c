@@ -3,6 +3,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "control/query/copies.h"
 #include "io/clock.h"
 #include "members/members.h"
 #include "members/plan.h"
@@ -220,6 +221,25 @@ static int remove_nodes(struct site *s, const json_t *host, bool force)
 	return err;
 }
 
+static int check_not_owner(struct site *s, const json_t *host)
+{
+	AUTO(meta_volumes) all = {0};
+	AUTO(nodes) nodes = {0};
+	int err = nodes_query(&s->cl, &nodes) ?: cluster_list_volumes(&s->cl, &all);
+
+	FOR_EACH (v, all) {
+		AUTO(copies) c = {0};
+
+		err = err ?: copies_ask(&c, &s->cl, &nodes, v);
+		if (!err && copies_are_owned(&c) && !strcmp(c.owner, get_text(host, "address")))
+			err = site_fail(s, -ERR_UNSAFE,
+					"%s still serves volume %s: move its clients and stop that "
+					"export, or add --force to end their I/O",
+					get_text(host, "name"), v->name);
+	}
+	return err;
+}
+
 static int mark_leaving(struct site *s, json_t *roster, void *name)
 {
 	SET_FIELDS(roster_find(roster, "name", name), "{s:b}", "leaving", true);
@@ -244,8 +264,9 @@ int members_remove(struct site *s, const char *name, bool force)
 		return site_fail(s, -EINVAL,
 				 "a host cannot remove itself: run this on another one");
 	if (host && !get_flag(host, "leaving"))
-		err = check_quorum_without(s, host) ?: remove_nodes(s, host, force)
-		 ?: site_edit(s, mark_leaving, (void *)name);
+		err = check_quorum_without(s, host) ?: force ? 0 : check_not_owner(s, host);
+	if (!err && host && !get_flag(host, "leaving"))
+		err = remove_nodes(s, host, force) ?: site_edit(s, mark_leaving, (void *)name);
 	return err ?: await_roster(s, is_rotated, name, STALL_MS, FORCE_REMEDY);
 }
 

@@ -5,6 +5,7 @@
 #include "cmd/volume.h"
 #include "control/query/take_over.h"
 #include "device/device.h"
+#include "members/members.h"
 #include "ops/volume/change.h"
 #include "ops/volume/encryption.h"
 #include "volume/volume.h"
@@ -38,6 +39,16 @@ int cmd_volume_resize(struct cli *c)
 			"old_size", (json_int_t)old, "shards", (json_int_t)r.nshards);
 }
 
+/* No error: a host may export volumes without having joined. */
+static void note_unknown_hosts(struct cli *c, const struct meta_standbys *hosts)
+{
+	AUTO(site) s = {0};
+
+	site_init(&s, &c->cluster, unit_run);
+	if (members_check_hosts(&s, hosts) == -XBD_ENOTFOUND)
+		cli_note("%s", s.cl.why);
+}
+
 int cmd_volume_standby(struct cli *c)
 {
 	const char *volume = c->line.arg[0], *list = c->line.arg[1];
@@ -63,6 +74,8 @@ int cmd_volume_standby(struct cli *c)
 	}
 	if (err)
 		return cli_result(c, err);
+	if (list && !c->line.json && site_exists())
+		note_unknown_hosts(c, &hosts);
 	cli_print(c, "volume %s: named standbys: %s\n", volume, STANDBYS_TEXT(&hosts));
 	return cli_pack(c, "{s:s, s:o}", "name", volume, "standbys", standbys_json(&hosts));
 }

@@ -21,9 +21,8 @@
 	  "bring the missing members back, or add members until three work")                       \
 	X(ETCD_MEMBER_DOWN, DEGRADED, "cluster",                                                   \
 	  "etcd member {other} at {address} does not work: {reason}",                              \
-	  "start it, or check its network; if its machine is lost, use \"xbd cluster remove\" "    \
-	  "and "                                                                                   \
-	  "\"xbd cluster join\", or \"etcdctl member\" for an etcd of your own")                   \
+	  "start it, or check its network; if its machine is lost, join a new one under its "      \
+	  "name with \"xbd cluster join\", or use \"etcdctl member\" for an etcd of your own")     \
 	X(ETCD_LEARNER_STUCK, DEGRADED, "cluster",                                                 \
 	  "etcd member {other} at {address} is a learner that cannot catch up, and keeps others "  \
 	  "from joining: {reason}",                                                                \

@@ -126,7 +126,11 @@ static int iterate(struct agent *a)
 	if (err || unreachable || !s->self)
 		return err ?: unreachable ? site_fail(s, unreachable, "%s", why) : 0;
 	err = site_connect(s) ?: host_has_seat(s->self) ? lead_step(s, &a->lead) : 0;
-	return err ?: run_chores(a);
+	err = err ?: run_chores(a);
+	if (!err && host_has_seat(s->self) && !preflight_has_etcd())
+		return site_fail(s, -ENOENT,
+				 "etcd cannot start again: install the package xbd-cluster");
+	return err;
 }
 
 static void report(struct agent *a, int err)

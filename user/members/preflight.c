@@ -19,8 +19,7 @@
 #define UDP_WAIT_MS 2000
 #define HEADERS_MAX 48 /* IPv6 and UDP */
 
-/* Where the unit's PATH finds it. */
-static bool has_etcd(void)
+bool preflight_has_etcd(void)
 {
 	return !access("/usr/bin/etcd", X_OK) || !access("/usr/local/bin/etcd", X_OK);
 }
@@ -40,7 +39,7 @@ int preflight_host(struct site *s, struct newcomer *n)
 	if (err)
 		return err;
 	http_close(http);
-	n->can_vote = has_etcd();
+	n->can_vote = preflight_has_etcd();
 	(void)gethostname(host, sizeof(host) - 1);
 	host[strcspn(host, ".")] = 0;
 	if (text_name(*s->conf.export.host ? s->conf.export.host : host, "host name", s->cl.why,

@@ -24,6 +24,8 @@ struct newcomer {
 int preflight_host(struct site *s, struct newcomer *n);
 /* cluster: NULL = not known yet, so any store passes. Fills in `overwrites`. */
 int preflight_disks(struct site *s, struct newcomer *n, const struct xbd_uuid *cluster);
+/* Where the unit's PATH finds it. */
+bool preflight_has_etcd(void);
 bool preflight_runs_node(struct site *s);
 /* The address that "xbd node join" would choose. */
 int preflight_choose_address(struct site *s, struct newcomer *n);

@@ -97,6 +97,7 @@ static int check_names(const json_t *roster, const struct request *r, const stru
 	const json_t *known = roster_find(roster, "key", a->key);
 	const json_t *named = roster_find(roster, "name", r->name);
 	const json_t *there = roster_find(roster, "address", a->address);
+	const char *role = get_text(known, "role");
 
 	if (known && known != named)
 		return text_why(why, size, -XBD_EEXISTS,
@@ -122,6 +123,11 @@ static int check_names(const json_t *roster, const struct request *r, const stru
 			"the cluster has a host named %s at %s: change this host's name, or "
 			"add --replace if this host takes its place",
 			r->name, get_text(named, "address"));
+	if (known && r->role != ROLE_CLIENT && strcmp(role, role_names[ROLE_CLIENT]) &&
+	    strcmp(role, role_names[r->role]))
+		return text_why(why, size, -XBD_EEXISTS,
+				"host %s has the role %s: to change that, remove it and join again",
+				r->name, role);
 	if (!named && json_array_size(json_object_get(roster, "hosts")) == ROSTER_HOSTS_MAX)
 		return text_why(why, size, -E2BIG, "a cluster has at most %u hosts",
 				ROSTER_HOSTS_MAX);

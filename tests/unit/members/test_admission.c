@@ -92,6 +92,8 @@ static void a_token_expires_and_is_used_up_but_a_repeat_needs_none(void **state)
 	r.time = b.now = NOW + 3600;
 	assert_int_equal(admit(roster, r, b), 0);
 	assert_int_equal(json_array_size(json_object_get(roster, "hosts")), 2);
+	r.role = ROLE_WITNESS;
+	assert_int_equal(admit(roster, r, b), -XBD_EEXISTS);
 }
 
 static void spent_tokens_make_room_before_valid_ones(void **state)

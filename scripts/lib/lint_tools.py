@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "e1697d373d921a70cf22ba0f47a8b6474934be95"  # all of its C has passed clang-tidy
+TIDY_BASELINE = "f72e39ed1e465f5b94f97590f93e81f6be9c3908"  # all of its C has passed clang-tidy
 
 
 class Finding(NamedTuple):

@@ -7,6 +7,7 @@ command -v systemd-nspawn >/dev/null || skip "no systemd-nspawn: run scripts/dep
 . "$tree/tests/system/machines.bash"
 trap 'machines_end $?' EXIT
 
+# shellcheck disable=SC2034 # for the tests
 disk=/dev/nvme0n1p4
 token=
 mapfile -t readme_lines < <(readme_block 'Three real machines' 1)

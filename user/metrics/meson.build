@@ -3,7 +3,7 @@ page_files = custom_target('page_files', output: 'page_files.c', capture: true,
     input: files('page/index.html', 'page/icon.svg', 'page/page.css', 'page/chart.js', 'page/dom.js',
         'page/format.js', 'page/health.js', 'page/main.js', 'page/rates.js', 'page/servers.js', 'page/source.js',
         'page/volumes.js'),
-    command: [files('page/embed.py'), '@INPUT@'])
+    command: [files('page/embed_page.py'), '@INPUT@'])
 
 metrics_deps = [observe, dep_jansson]
 lib_metrics = static_library('xbd_metrics', 'tables.c', 'family.c', 'counters.c', 'state.c',

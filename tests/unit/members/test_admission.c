@@ -17,11 +17,12 @@ static char why[512];
 
 static json_t *make_roster(unsigned uses)
 {
-	json_t *roster =
-		json_pack("{s:i, s:s, s:s, s:[], s:[], s:[], s:[{s:s, s:s, s:s, s:s, s:s, s:b}]}",
-			  "format", 1, "uuid", "00000000-0000-4000-8000-000000000001", "ca", "pem",
-			  "tokens", "standbys", "shut_out", "hosts", "name", "a", "address",
-			  "10.0.0.1", "key", "key-a", "seat", "seat-1", "etcd", "1", "voter", true);
+	json_t *roster = json_pack(
+		"{s:i, s:s, s:s, s:[], s:[], s:[], s:[{s:s, s:s, s:s, s:s, s:s, s:s, s:b}]}",
+		"format", 1, "uuid", "00000000-0000-4000-8000-000000000001", "ca", "pem", "tokens",
+		"standbys", "shut_out", "hosts", "name", "a", "address", "10.0.0.1", "role",
+		role_names[ROLE_STORAGE], "key", "key-a", "seat", "seat-1", "etcd", "1", "voter",
+		true);
 
 	token_add(roster, secret, NOW, NOW + 60, uses);
 	return roster;

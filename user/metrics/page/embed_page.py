@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: BSD-2-Clause
-"""Makes C strings of the status page's files, unchanged. Usage: embed.py FILE... >page_files.c"""
+"""Makes C strings of the status page's files, unchanged. Usage: embed_page.py FILE... >page_files.c"""
 import os
 import sys
 

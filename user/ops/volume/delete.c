@@ -142,6 +142,20 @@ static int finish_rename(struct op *op, const char *name)
 	return res ?: intent_clear(op, INTENT_RENAME) ?: err;
 }
 
+/* The volume has kept its name, so it may have got data or snapshots that nobody has deleted. */
+static int withdraw_hiding(struct op *op, const char *name)
+{
+	AUTO(meta_volume) hidden = {0};
+	int err = meta_volume_get(op->cl->meta, name, &hidden);
+
+	if (!err && uuid_equal(&hidden.uuid, &op->v.uuid))
+		err = op_check_locks(op) ?: meta_volume_delete(op->cl->meta, name, hidden.version);
+	if (err && err != -XBD_ENOTFOUND)
+		return cluster_result(op->cl, err);
+	cluster_note(op->cl, "volume %s is kept: its deletion was interrupted", op->v.name);
+	return intent_clear(op, INTENT_RENAME);
+}
+
 /* An owner knows the volume by name, so a rename that has changed nothing yet gives way to it. */
 static int resume_rename(struct op *op, const char *name)
 {
@@ -387,6 +401,7 @@ static int delete_scratch(struct op *op)
 
 int delete_finish_intent(struct cluster *cl, const struct meta_intent *i)
 {
+	char hidden[XBD_NAME_MAX + 1];
 	struct op op;
 	int err;
 
@@ -396,6 +411,9 @@ int delete_finish_intent(struct cluster *cl, const struct meta_intent *i)
 	err = op_read(&op, i->name, &i->uuid);
 	if (err && err != -XBD_ENOTFOUND && err != -XBD_ESTALE)
 		return op_end(&op, err);
+	meta_hidden_name(&op.v, hidden);
+	if (i->kind == INTENT_RENAME && !err && !strcmp(i->target, hidden))
+		return op_end(&op, withdraw_hiding(&op, hidden));
 	if (i->kind == INTENT_RENAME)
 		return op_end(&op, resume_rename(&op, i->target));
 	err = err ? 0 : i->kind == INTENT_DELETE ? finish_delete(&op, i) : delete_scratch(&op);

@@ -351,7 +351,10 @@ static int review_listed(struct review *w)
 	return err;
 }
 
-/* Under the claim, no command is creating or renaming the volume: its absence is real. */
+/*
+ * Under the claim, no command is creating or renaming the volume: its absence is real. 1 = not now:
+ * after an interrupted deletion it may have a hidden record and still be in use.
+ */
 static int list_volumes(struct review *w)
 {
 	struct claim claim = {CLAIM_EDIT, w->uuid};
@@ -360,7 +363,7 @@ static int list_volumes(struct review *w)
 
 	if (err)
 		return err == -ERR_LOCKED && !w->waits ? 1 : err;
-	err = cluster_list_volumes(cl, &w->all);
+	err = intent_find(cl, INTENT_RENAME, &w->uuid, NULL) ?: cluster_list_volumes(cl, &w->all);
 	claim_release(cl, &claim);
 	return err;
 }

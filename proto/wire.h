@@ -354,6 +354,7 @@ struct xbd_info {
 #define XBD_INFO_WRITTEN 524288u   /* the shard has data above `ver` of the request */
 #define XBD_INFO_REVISES 1048576u  /* answers REVISION */
 #define XBD_INFO_JOINING 2097152u  /* the replica does not count for every majority yet */
+#define XBD_INFO_OPENING 4194304u  /* if `ver2` asked for it: `ended` is the progress, in % */
 #define XBD_INFO_RESERVE 16777216u /* for shard 0: `commit` is the free blocks kept for clients */
 /* `block` of INFO, with a cluster's UUID in `ver2` and `commit`: */
 #define XBD_INFO_BIND	1u /* a store that belongs to no cluster shall belong to this one */

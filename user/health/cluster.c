@@ -9,7 +9,8 @@
 const char *const node_state_words[] = {
 	[NODE_RUNNING] = "running",	    [NODE_UNKNOWN] = "unknown",
 	[NODE_NO_ANSWER] = "no answer",	    [NODE_FAILED] = "failed",
-	[NODE_OTHER_STORE] = "other store", [NODE_NO_SPACE] = "no space"};
+	[NODE_OTHER_STORE] = "other store", [NODE_NO_SPACE] = "no space",
+	[NODE_OPENING] = "opening"};
 const char *const volume_state_words[] = {[VOLUME_HERE] = "exported here",
 					  [VOLUME_ELSEWHERE] = "open elsewhere",
 					  [VOLUME_CLOSED] = "not exported",
@@ -30,7 +31,8 @@ enum finding_code node_state_code(enum node_state state)
 	static const enum finding_code codes[] = {[NODE_NO_ANSWER] = FINDING_NODE_DOWN,
 						  [NODE_FAILED] = FINDING_STORE_FAILED,
 						  [NODE_OTHER_STORE] = FINDING_STORE_REPLACED,
-						  [NODE_NO_SPACE] = FINDING_STORE_NO_SPACE};
+						  [NODE_NO_SPACE] = FINDING_STORE_NO_SPACE,
+						  [NODE_OPENING] = FINDING_STORE_OPENING};
 
 	return codes[state];
 }
@@ -116,6 +118,10 @@ void diagnose_node(struct findings *l, const struct node_view *n, enum health im
 	if (diagnose_identity(l, n) || is_reported(l, n->name, impact) || !code)
 		return;
 	findings_about(l, "node", n->name, impact);
+	if (code == FINDING_STORE_OPENING) {
+		FINDINGS_ADD(l, STORE_OPENING, .reason = n->address, .n = NUMBER(n->opened));
+		return;
+	}
 	findings_add(l, code,
 		     &(struct finding_args){.node = n->name,
 					    .address = n->address,

@@ -56,7 +56,8 @@ enum node_state {
 	NODE_NO_ANSWER,
 	NODE_FAILED,
 	NODE_OTHER_STORE,
-	NODE_NO_SPACE
+	NODE_NO_SPACE,
+	NODE_OPENING
 };
 extern const char *const node_state_words[];
 
@@ -70,6 +71,7 @@ struct node_view {
 	const char *why;  /* NODE_UNKNOWN and NODE_NO_ANSWER */
 	bool rejects_key; /* NODE_UNKNOWN; otherwise this host cannot read its key */
 	bool witness, hung;
+	unsigned opened;      /* NODE_OPENING: percent */
 	const char *clone_at; /* address of a second store with its identity, or "" */
 	const char *store_of; /* the other node whose store responds at its address, or NULL */
 };

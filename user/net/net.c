@@ -142,6 +142,7 @@ static int init_net(struct net *n, const struct net_config *cfg, char *why)
 {
 	n->side = cfg->side;
 	n->no_bpf = cfg->transport == NET_UDP;
+	n->is_opening = cfg->is_opening;
 	n->last = PEER_NONE;
 	if (cfg->allow)
 		n->allow = *cfg->allow;

@@ -71,6 +71,7 @@ enum net_level {
 struct net_config {
 	enum net_transport transport;
 	bool prefer_xdp;       /* with AUTO: XDP also where it saves little or costs more */
+	bool is_opening;       /* side STORE, with UDP: PONGs say that there is no daemon yet */
 	bool reads_by_xdp;     /* side CLIENT: receive DATA by AF_XDP, as a store does with AUTO */
 	enum xbd_side side;    /* which messages are received */
 	const char *interface; /* for XDP; NULL = the one that has the listen address */

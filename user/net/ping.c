@@ -58,6 +58,7 @@ static void answer_ping(struct net *n, const struct xbd_msg *m)
 		.sender = XBD_SLOT_NONE,
 		.count = pmtu_offers_thirds(n, m) ? XBD_PONG_THIRDS : 0,
 		.ver = m->h.ver,
+		.ver2 = n->is_opening ? NET_NO_DAEMON : 0,
 		.commit = XBD_FRAG_MAX,
 		.stamp = m->h.stamp,
 		.body = m->h.len ? fill : NULL,

@@ -44,7 +44,8 @@ struct net {
 	struct xdp_ports *xdp;
 	struct ackagg *ackagg;
 	struct fanout *fanout;
-	bool no_bpf;	  /* transport UDP was asked for */
+	bool no_bpf; /* transport UDP was asked for */
+	bool is_opening;
 	bool data_by_xdp; /* AF_XDP also sends data, not only short replies */
 	bool uses_xdp;	  /* packets can come by AF_XDP */
 	int epoll;	  /* of all sockets, if net_fd() has needed it; else -1 */

@@ -29,18 +29,6 @@ static void note_store_end(void *ctx, int err)
 	d->store_err = err;
 }
 
-/* A turn in which only the store has work: it is being opened. */
-static int take_store_turn(struct node_daemon *d, bool may_sleep)
-{
-	int err = loop_receive(&d->daemon.loop, may_sleep);
-
-	node_log_opening(d);
-	do
-		store_kick(d->store);
-	while (io_disk_run(d->disk));
-	return err;
-}
-
 /* Turns until the store has been opened or closed. The first one gets it going, and must not sleep:
  * there may be nothing that wakes it. */
 static int wait_for_store(struct node_daemon *d)
@@ -48,7 +36,7 @@ static int wait_for_store(struct node_daemon *d)
 	int err = 0;
 
 	for (bool first = true; d->store_err == STORE_RUNS && !err; first = false)
-		err = d->replica ? node_turn(&d->daemon, !first) : take_store_turn(d, !first);
+		err = d->replica ? node_turn(&d->daemon, !first) : node_turn_opening(d, !first);
 	return err ? err : d->store_err;
 }
 
@@ -137,18 +125,19 @@ static int start_store(struct node_daemon *d)
 	return err ? err : check_role(d);
 }
 
-static int start_net(struct node_daemon *d)
+int node_start_net(struct node_daemon *d, bool is_opening)
 {
 	const struct conf_node *n = &d->conf->node;
 	struct nets allow;
 	struct net_config cfg = {
-		.transport = (enum net_transport)n->transport,
+		.transport = is_opening ? NET_UDP : (enum net_transport)n->transport,
+		.is_opening = is_opening,
 		.prefer_xdp = n->prefer_xdp,
 		.side = XBD_SIDE_STORE,
 		.interface = n->interface[0] ? n->interface : NULL,
 		.frames = n->frames,
 		.queues = n->queues,
-		.pin_dir = n->pin_dir[0] ? n->pin_dir : NULL,
+		.pin_dir = n->pin_dir[0] && !is_opening ? n->pin_dir : NULL,
 		.keys = &d->keys,
 		.allow = &allow,
 	};
@@ -168,7 +157,8 @@ static int start_net(struct node_daemon *d)
 		text_addr_format((const struct sockaddr *)&cfg.listen, d->listen,
 				 sizeof(d->listen));
 		do
-			err = net_open(&d->net, &d->daemon.loop, &cfg, &node_net_ops, d, why);
+			err = net_open(&d->net, &d->daemon.loop, &cfg,
+				       is_opening ? &node_opening_ops : &node_net_ops, d, why);
 		while (patience(err, &tries));
 	}
 	if (err)
@@ -242,8 +232,10 @@ static int start_all(struct node_daemon *d)
 		err = node_plan_admin(d);
 	if (!err)
 		err = start_store(d);
+	net_close(d->net); /* the one that reported the progress */
+	d->net = NULL;
 	if (!err)
-		err = start_net(d);
+		err = node_start_net(d, false);
 	if (!err)
 		err = start_replica(d);
 	return err;
@@ -260,7 +252,7 @@ static int stop_all(struct node_daemon *d)
 {
 	int err = 0;
 
-	d->daemon.stopping = true;
+	d->daemon.stopping = d->net_tried = true;
 	admin_close(d->admin);
 	if (d->replica) {
 		err = daemon_finish(&d->daemon, is_idle, STOP_MS);

@@ -36,10 +36,11 @@ struct node_daemon {
 	uint64_t opening_said_ns; /* when the log last said how far the store is */
 	uint64_t full_said_ns;	  /* when the log last said that the store is full */
 	bool store_open;
-	bool no_space; /* the storage below the store is full, and the log says so */
-	bool hung;     /* the disk completes no requests, and the log says so */
-	bool failed;   /* the store is out of service, and the log says so */
-	int store_err; /* how the opening or closing of the store ended, or STORE_RUNS */
+	bool net_tried; /* while the store was being opened */
+	bool no_space;	/* the storage below the store is full, and the log says so */
+	bool hung;	/* the disk completes no requests, and the log says so */
+	bool failed;	/* the store is out of service, and the log says so */
+	int store_err;	/* how the opening or closing of the store ended, or STORE_RUNS */
 };
 
 /* The `administer` of struct replica_ops. */
@@ -55,6 +56,14 @@ static inline uint64_t node_now(const struct node_daemon *d)
 /* allow.c: called in each turn. */
 void node_follow_allow(struct node_daemon *d);
 
+/* opening.c */
+extern const struct net_ops node_opening_ops;
+/* A turn in which only the store has work. */
+int node_turn_opening(struct node_daemon *d, bool may_sleep);
+
+/* daemon.c: an error is logged. */
+int node_start_net(struct node_daemon *d, bool is_opening);
+
 /* turn.c */
 int node_turn(struct daemon *daemon, bool may_sleep);
 extern const struct net_ops node_net_ops;
@@ -62,9 +71,7 @@ extern const struct replica_ops node_replica_ops;
 /* One line on how packets come in, and why not in a better way; nothing if it was said already. */
 void node_log_net(struct node_daemon *d);
 
-/* store.c: says now and then how far the opening of the store is. */
-void node_log_opening(struct node_daemon *d);
-/* After the store was opened; 0 or -ENOMEM. */
+/* store.c: after the store was opened; 0 or -ENOMEM. */
 int node_store_opened(struct node_daemon *d, uint64_t took_ns);
 /* One line on what the store is. */
 void node_log_store(const struct node_daemon *d);

@@ -9,23 +9,7 @@
 #include "health/finding.h"
 #include "node/private.h"
 
-#define OPENING_EVERY_NS (5 * NS_S)
-#define FIRST_SCRUB_NS	 (600 * NS_S) /* after the start: volumes are resynced by then */
-
-void node_log_opening(struct node_daemon *d)
-{
-	uint64_t now = node_now(d);
-	const char *step;
-	uint32_t percent;
-
-	if (!d->opening_said_ns)
-		d->opening_said_ns = now;
-	if (now < d->opening_said_ns + OPENING_EVERY_NS)
-		return;
-	d->opening_said_ns = now;
-	step = store_opening_step(d->store, &percent);
-	log_info("%s: opening: %s, %u %% done", d->conf->node.store, step, percent);
-}
+#define FIRST_SCRUB_NS (600 * NS_S) /* after the start: volumes are resynced by then */
 
 static void log_findings(struct node_daemon *d)
 {

@@ -53,7 +53,10 @@ struct node_view survey_node(const struct survey *s, size_t i)
 				 .clone_at = live->clone_at};
 
 	view.state = s->no_key || view.rejects_key ? NODE_UNKNOWN : NODE_NO_ANSWER;
-	if (live->answers) {
+	if (live->err == -EINPROGRESS) {
+		view.state = NODE_OPENING;
+		view.opened = live->opened;
+	} else if (live->answers) {
 		view.state = node_state_of(&live->info, &n->store);
 		view.hung = live->info.flags & XBD_INFO_HUNG;
 		other = nodes_find_store(&s->nodes, n, &live->info.store);

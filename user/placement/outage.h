@@ -10,7 +10,7 @@ enum place_sign {
 	PLACE_SILENT,
 	PLACE_HUNG,	/* its daemon responds, its disk does not */
 	PLACE_FAILED,	/* its daemon says so */
-	PLACE_UNUSABLE, /* it may be healthy: wrong keys, another store at its address */
+	PLACE_UNUSABLE, /* it may be healthy: opening, wrong keys, another store at its address */
 };
 
 struct place_sighting {

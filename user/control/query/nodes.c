@@ -19,6 +19,13 @@ void nodes_free(struct nodes *nodes)
 
 static void take_answer(struct meta_node *n, struct node_live *live, const struct wire_call *call)
 {
+	if (!call->err && call->info.flags & XBD_INFO_OPENING) {
+		live->err = -EINPROGRESS;
+		live->opened = call->info.ended;
+		snprintf(live->why, sizeof(live->why), "is opening its store (%u %%)",
+			 live->opened);
+		return;
+	}
 	live->answers = !call->err;
 	live->err = call->err;
 	live->here = !call->err && uuid_equal(&call->info.store, &n->store);
@@ -49,8 +56,10 @@ int nodes_ask(struct cluster *cl, struct nodes *nodes)
 		free(call);
 		return cluster_fail_memory(cl);
 	}
-	for (size_t i = 0; i < nodes->n; i++)
+	for (size_t i = 0; i < nodes->n; i++) {
 		call[i] = node_info_call(&nodes->node[i], 0);
+		call[i].send.ver2 = XBD_INFO_OPENING;
+	}
 	ask_quickly(cl, call, nodes->n);
 	for (size_t i = 0; i < nodes->n; i++) {
 		silent += call[i].err == -ETIMEDOUT;

@@ -23,6 +23,7 @@ static inline const char *node_in(const struct meta_volume *v, uint32_t shard, u
 struct node_live {
 	bool answers;
 	int err;		      /* why not */
+	uint32_t opened;	      /* with -EINPROGRESS, it is opening its store: percent */
 	bool here;		      /* ... with the store that its record names */
 	uint64_t blocks, free;	      /* of its store */
 	uint64_t reserve;	      /* blocks that background copying leaves free */

@@ -9,7 +9,10 @@
 #include "cmd/host.h"
 #include "cmd/unit.h"
 #include "ops/host/content.h"
+#include "ops/host/flush_time.h"
 #include "keys/keys.h"
+
+#define SLOW_FLUSH_MS 0.5
 
 /* Every machine of a cluster has the same key: one made here would only fit the first of them. */
 static int check_key(struct cli *c)
@@ -155,6 +158,26 @@ static bool register_node(struct cli *c, const struct host_seat *seat)
 	return false;
 }
 
+/* Only on a store that was just formatted, which no daemon uses yet. */
+static int report_flush_time(struct cli *c, const char *path)
+{
+	int64_t ns = flush_time_measure(path);
+	double ms = (double)ns / 1e6;
+
+	if (ns < 0)
+		return cli_error(c, (int)ns, "%s: a test write failed: %s; check the disk", path,
+				 strerror((int)-ns));
+	printf("%s: a write and its flush take %.2f ms\n", path, ms);
+	if (ms >= SLOW_FLUSH_MS)
+		printf("%s: expect at most %.0f writes/s from a client that waits for each, such "
+		       "as "
+		       "a database's log. That is usual for consumer SSDs and hard disks; SSDs "
+		       "with "
+		       "power-loss protection need about 0.1 ms\n",
+		       path, 1000 / ms);
+	return 0;
+}
+
 int node_join_disk(struct cli *c, struct host_seat *seat)
 {
 	const char *path = c->line.arg[0];
@@ -163,7 +186,7 @@ int node_join_disk(struct cli *c, struct host_seat *seat)
 	if (!err && !cmd_opt(&c->line, "force") && holds_store(path))
 		printf("%s: keeping the existing store\n", path);
 	else if (!err)
-		err = cmd_store_format(c);
+		err = cmd_store_format(c) ?: report_flush_time(c, path);
 	err = err ?: host_seat_store(c, path, seat);
 	if (!err && !seat->alone)
 		err = unit_let_share(c);

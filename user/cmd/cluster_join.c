@@ -129,8 +129,9 @@ static int reseat_stores(struct cli *c, struct site *s, const struct newcomer *n
 {
 	struct cli sub = {.line = c->line, .conf = s->conf};
 	AUTO(nodes) nodes = {0};
-	int err = cli_site_result(c, s, site_load(s) ?: site_connect(s) ?: nodes_load(&s->cl, &nodes));
+	int err = site_load(s) ?: site_connect(s) ?: nodes_load(&s->cl, &nodes);
 
+	err = cli_site_result(c, s, err);
 	snprintf(sub.conf.node.listen, sizeof(sub.conf.node.listen), "%s", n->address);
 	if (err || !(err = host_reseat_stores(&sub, &nodes, n->disks, n->ndisks)))
 		return err;

@@ -158,6 +158,7 @@ void cohost_fill_config(struct sim *s, struct co_config *cfg, struct co_shard_co
 static void fill_settings(const struct options *o, struct co_config *cfg)
 {
 	cfg->ops_max = o->co_ops;
+	cfg->version_regions = o->co_regions;
 	cfg->lease_ms = o->lease_ms;
 	cfg->lease_every_ms = o->renew_ms ? o->renew_ms : o->lease_ms / 6;
 	cfg->lease_min_ms = LEASE_LEAST_MS;

@@ -12,6 +12,7 @@
 #include "coordinator/state/effects.h"
 #include "coordinator/state/operation.h"
 #include "coordinator/state/slots.h"
+#include "coordinator/state/versions.h"
 #include "coordinator/write/inflight.h"
 #include "coordinator/write/write.h"
 #include "invariants.h"
@@ -85,16 +86,18 @@ static void check_holdings(const struct host *h, unsigned k, uint8_t slot)
 		return;
 	for (uint32_t b = 0; b < s->opt.blocks; b++) {
 		uint32_t block = s->first_block + b - s->shard_base[k];
+		uint64_t version;
 
-		if ((b >= s->chk.boundary) != k || block >= sh->blocks ||
-		    !sh->content.version[block] ||
-		    invariants_holds(d, k, block, sh->content.version[block]) ||
-		    may_lack(sh, slot, block))
+		if ((b >= s->chk.boundary) != k || block >= sh->blocks)
+			continue;
+		version = co_version_is_forgotten(sh, block)
+				  ? invariants_last_write(s, k, block, sh->epoch)
+				  : co_version_of(sh, block);
+		if (!version || invariants_holds(d, k, block, version) || may_lack(sh, slot, block))
 			continue;
 		sim_fail(h->sim,
 			 "invariant 13: node %u is taken for synced, and lacks %u.%lu of block %u",
-			 d->host, XBD_VER_EPOCH(sh->content.version[block]),
-			 (unsigned long)XBD_VER_SEQ(sh->content.version[block]), b);
+			 d->host, XBD_VER_EPOCH(version), (unsigned long)XBD_VER_SEQ(version), b);
 	}
 }
 

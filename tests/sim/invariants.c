@@ -62,6 +62,14 @@ bool invariants_holds(const struct mdisk *d, unsigned shard, uint32_t block, uin
 	return b && (b->ver >= ver || b->unsure);
 }
 
+uint64_t invariants_last_write(const struct sim *s, unsigned shard, uint32_t block, uint32_t epoch)
+{
+	uint64_t ver =
+		s->invariants->committed[shard][block + s->shard_base[shard] - s->first_block];
+
+	return XBD_VER_EPOCH(ver) == epoch ? ver : 0;
+}
+
 /* 1, 2: what may become of promise and synced epoch. */
 static void check_step(const struct mdisk *d, const struct xbd_state *was,
 		       const struct xbd_state *st)

@@ -20,6 +20,8 @@ void invariants_serving(struct sim *s, unsigned shard, uint32_t epoch);
 /* A write was completed. 5 */
 void invariants_complete(struct sim *s, unsigned shard, uint32_t block, uint32_t count,
 			 uint64_t ver);
+/* The last write of the block that was completed, if that was in this epoch; else 0. */
+uint64_t invariants_last_write(const struct sim *s, unsigned shard, uint32_t block, uint32_t epoch);
 
 /* The disk with the store that a record calls so; NULL = it is gone, or not what it was. */
 const struct mdisk *invariants_find(const struct sim *s, unsigned shard,

@@ -113,6 +113,12 @@ test('simulator, encrypted volume', by_length,
     args: [sim, '--seed-start', '300001', '--seeds', sanitized ? '40|200' : '200|2000', '--jobs', '2', '--set', 'encrypt=1',
         '--set', 'old=0', '--set', 'cells=4', '--set', 'partial=50', '--set', 'standby=50'],
     suite: 'sim', timeout: 600)
+foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
+    test('simulator, versions forgotten all the time' + name, by_length,
+        args: [sim, '--seed-start', '500001', '--seeds', sanitized ? '20|100' : '150|3000', '--jobs', '2', '--set', 'co_regions=1',
+            '--set', 'blocks=256', '--set', 'hot=0'] + args,
+        suite: 'sim', timeout: 600)
+endforeach
 test('simulator, real store', by_length,
     args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '40|100' : '200|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
@@ -130,8 +136,10 @@ test('simulator, history in the real store with mapped extents', by_length,
     args: [sim, '--scenario', 'history', '--set', 'real_store=1', '--set', 'shards=2', '--set', 'blocks=128',
         '--seeds', sanitized ? '10|100' : '60|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
+# The ranges of seeds that must find a rule were chosen with these options.
+pinned = ['--set', 'co_regions=64']
 # K15 matters only if a CUT arrives after its snapshot was deleted. Replayed packets do that in one seed of seven.
-args = ['--scenario', 'calm', '--seeds', '200', '--must-find', 'K15_ORDER']
+args = ['--scenario', 'calm', '--seeds', '200', '--must-find', 'K15_ORDER'] + pinned
 foreach o : ['history=1', 'real_store=0', 'commands=25', 'deletes=50', 'rollbacks=0', 'clone=0', 'ops=80', 'replay=100', 'stray=0']
     args += ['--set', o]
 endforeach
@@ -142,7 +150,7 @@ if not sanitized
             'K12_PIN', 'K13_TRIM', 'K20_BELOW']
         args += ['--must-find', rule]
     endforeach
-    test('simulator, rules of snapshots switched off', sim, args: ['--scenario', 'history', '--seeds', '8000'] + args,
+    test('simulator, rules of snapshots switched off', sim, args: ['--scenario', 'history', '--seeds', '8000'] + pinned + args,
         suite: ['sim', 'full'], timeout: 600)
     test('simulator, rules switched off', sim,
         args: ['--seeds', '8000', '--must-find', 'A3_COPY', '--must-find', 'A4_LOWER',
@@ -151,12 +159,12 @@ if not sanitized
             '--must-find', 'C12_SOURCE', '--must-find', 'D3_INFLIGHT', '--must-find', 'D4_COMPLETE',
             '--must-find', 'E1_WRITTEN', '--must-find', 'LINE_ENDS',
             '--must-find', 'H1_WRITERS', '--must-find', 'H2_PRESENT',
-            '--must-find', 'A9_WAIT', '--must-find', 'A9_GRANTED', '--must-find', 'A9_CLOCK'],
+            '--must-find', 'A9_WAIT', '--must-find', 'A9_GRANTED', '--must-find', 'A9_CLOCK'] + pinned,
         suite: ['sim', 'full'], timeout: 600)
     # Among seeds of all kinds, only one in thousands restarts a node that fast with a shorter lease.
     test('simulator, rules switched off, fast restarts', sim,
         args: ['--seeds', '2000', '--scenario', 'crash', '--set', 'vary=100', '--set', 'lease_ms=200',
             '--set', 'node_crash_ms=100', '--set', 'node_down_ms=5', '--set', 'co_take_ms=200',
-            '--must-find', 'A9_RESTART'],
+            '--must-find', 'A9_RESTART'] + pinned,
         suite: ['sim', 'full'], timeout: 600)
 endif

@@ -404,6 +404,14 @@ static void draw_dead_ends(struct options *o, uint64_t seed)
 	o->brim_ms = prng_percent(&p, 10) ? often(o, &p) : 0;
 }
 
+/* Clients touch a few regions, so only the smallest tables forget. */
+static void draw_version_table(struct options *o, uint64_t seed)
+{
+	struct prng p = prng_make(seed, 91);
+
+	o->co_regions = PICK(&p, 1, 1, 2, 64, 64, 64);
+}
+
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 {
 	draw_scenario(o, seed, sc == SC_history ? SC_any : sc);
@@ -419,6 +427,7 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 	draw_relay(o, seed, sc == SC_calm);
 	draw_hangs(o, seed, sc == SC_calm);
 	draw_history(o, seed, sc);
+	draw_version_table(o, seed);
 	if (sc != SC_calm && sc != SC_crash) /* latencies are measured in those */
 		draw_dead_ends(o, seed);
 }

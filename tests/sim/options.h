@@ -108,6 +108,7 @@
 	X(behind, "writes that a replica may lack to count when a volume is opened")               \
 	X(window, "window per replica, bytes")                                                     \
 	X(co_ops, "operations a coordinator has room for")                                         \
+	X(co_regions, "regions whose versions a coordinator remembers; 0 = its default")           \
 	X(node_ops, "operations a replica has room for")                                           \
 	X(node_kib, "memory for data in a replica")
 

@@ -6,7 +6,6 @@
 #include "coordinator/read/fetch.h"
 #include "coordinator/read/read.h"
 #include "coordinator/recovery/epoch.h"
-#include "coordinator/state/content.h"
 
 void co_expect_base(struct co *co)
 {
@@ -23,7 +22,7 @@ static void resume_clients(struct co *co)
 
 int co_set_base(struct co *co, uint64_t now_ns, const struct co_base *base)
 {
-	struct co_fetches *fs = base && !co_copier_create(co) ? co_fetches_new(base) : NULL;
+	struct co_fetches *fs = base && !co_copier_create(co) ? co_fetches_new(co, base) : NULL;
 
 	XBD_ASSERT(now_ns >= co->now);
 	co->now = now_ns;
@@ -32,8 +31,6 @@ int co_set_base(struct co *co, uint64_t now_ns, const struct co_base *base)
 	if (co->base.fetches) {
 		co_read_forget_base(co);
 		co_fetches_free(co->base.fetches);
-		for (uint32_t i = 0; i < co->cfg.nshards; i++)
-			co_content_forget_inherited(&co->shards[i]);
 	}
 	co->base.fetches = fs;
 	co->base.is_expected = false;

@@ -143,6 +143,7 @@ struct co_config {
 	const struct co_shard_config *shards; /* copied */
 	struct xbd_uuid owner;		      /* random per start */
 	uint32_t ops_max;		      /* operations in flight; 0 = 4096 */
+	uint32_t version_regions;	      /* whose versions are remembered; 0 = 16384 */
 	uint32_t lease_ms;		      /* 0 = 600 */
 	uint32_t lease_every_ms;	      /* 0 = 100 */
 	uint32_t lease_min_ms;		      /* that any store grants; 0 = XBD_LEASE_MIN_MS */

@@ -5,7 +5,7 @@
 
 #include "coordinator/read/fetch.h"
 #include "coordinator/recovery/epoch.h"
-#include "coordinator/state/state.h"
+#include "coordinator/state/versions.h"
 
 /* One area for all that grows with the shard's size. Fresh memory is zero and takes no room until
  * something is written to it: so a shard that is not used costs next to nothing. */
@@ -38,10 +38,6 @@ static void divide_tables(struct co_shard *sh, struct area *a)
 	sh->content.empty = take(a, words, 8);
 	for (unsigned i = 0; i < XBD_SLOTS; i++)
 		sh->replica[i].dirty.map = take(a, words, 8);
-	sh->content.inherits = take(a, words, 8);
-	sh->content.inherited = take(a, sh->nregions, 8);
-	sh->content.bound = take(a, sh->nregions, 8);
-	sh->content.version = take(a, sh->blocks + co_has_room_for_book(sh) * XBD_BOOK_BLOCKS, 8);
 }
 
 static void divide_area(struct co_shard *sh, struct area *a)
@@ -125,6 +121,7 @@ static int co_create_shard(struct co *co, uint32_t index, const struct co_shard_
 	sh->recovery.gather_ns = GATHER_NS;
 	sh->recovery.stuck_ns = STUCK_NS;
 	sh->nregions = count_regions(sh, cfg->blocks);
+	co_versions_clear(sh);
 	list_init(&sh->writes.list);
 	list_init(&sh->trims.looking);
 	list_init(&sh->repairs.watches);
@@ -180,6 +177,18 @@ static int create_operations(struct co *co)
 	ops->all = calloc(n, sizeof(*ops->all));
 	ops->table = calloc(HASH_SIZE, sizeof(struct co_region_link *));
 	return ops->all && ops->table ? 0 : -ENOMEM;
+}
+
+static int create_versions(struct co *co)
+{
+	size_t n = co->cfg.version_regions + VERSIONS_SPARE;
+	struct co_versions *t = &co->versions;
+
+	t->entry = malloc(n * sizeof(*t->entry));
+	t->version = malloc(n * XBD_REGION_BLOCKS * sizeof(*t->version));
+	t->bucket = calloc(1u << VERSIONS_HASH_BITS, sizeof(struct co_region_versions *));
+	co->mem_bytes += n * (sizeof(*t->entry) + XBD_REGION_BLOCKS * sizeof(*t->version));
+	return t->entry && t->version && t->bucket ? 0 : -ENOMEM;
 }
 
 static int create_reads(struct co *co)
@@ -242,9 +251,9 @@ static int create_tables(struct co *co)
 	co->relay.path = calloc((size_t)CO_NODES_MAX * CO_NODES_MAX, sizeof(*co->relay.path));
 	co->fill = co->effects.next_cut ? calloc(1, sizeof(*co->fill)) : NULL;
 	if (!co->shards || !co->index || !co->relay.path || (co->effects.next_cut && !co->fill) ||
-	    create_operations(co) || create_reads(co) || create_runs(co))
+	    create_operations(co) || create_versions(co) || create_reads(co) || create_runs(co))
 		return -ENOMEM;
-	co->mem_bytes =
+	co->mem_bytes +=
 		cfg->nshards * sizeof(*co->shards) + cfg->ops_max * sizeof(*co->operations.all);
 	for (uint32_t i = 0; i < cfg->nshards; i++) {
 		int err = co_create_shard(co, i, &cfg->shards[i]);
@@ -261,6 +270,8 @@ static void set_defaults(struct co *co)
 
 	if (!cfg->ops_max)
 		cfg->ops_max = 4096;
+	if (!cfg->version_regions) /* 9 MiB */
+		cfg->version_regions = 16384;
 	if (!cfg->behind) /* at most 4 MiB: clients wait while it is copied */
 		cfg->behind = 32;
 	if (!cfg->window_bytes)
@@ -319,6 +330,9 @@ void co_free(struct co *co)
 	free(co->fill);
 	free(co->operations.all);
 	free(co->operations.table);
+	free(co->versions.entry);
+	free(co->versions.version);
+	free(co->versions.bucket);
 	free(co->reads.by_number);
 	free(co->reads.scratch_mem);
 	free(co->runs.pool);

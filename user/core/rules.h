@@ -68,6 +68,11 @@
 	X(E2_ORDER, "a trim leaves nothing out while older writes to its blocks go on")            \
 	X(E3_LEASE, "a trim of nothing ends only if a majority of leases is valid")                \
 	X(E4_SYNCED, "only a store that is synced says what is empty")                             \
+	X(F1_COMPLETE, "a block whose version was forgotten is read only from complete writes")    \
+	X(F2_QUORUM, "resync takes a forgotten version from lists that meet every write quorum")   \
+	X(F3_OVERTAKEN, "a region stays dirty if a forgotten write may be newer than its repair")  \
+	X(F4_INHERITED, "a block whose version was forgotten is not assumed to be inherited")      \
+	X(F5_CHOICE, "an opening repeats a forgotten choice only if a resolved voter holds it")    \
 	X(S1_SILENT, "a standby takes over only from an owner that is silent for a lease")         \
 	X(S2_WATCHED, "silence counts only while the standby itself heard the store")              \
 	X(S3_REST, "an owner that may rest is silent only once it was called")                     \

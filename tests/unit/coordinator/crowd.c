@@ -94,6 +94,23 @@ static void answer_list(struct crowd *c, uint32_t node, const struct xbd_send *s
 	say(c, node, &a, &leased.u);
 }
 
+static void acknowledge(struct crowd *c, uint64_t mask, const struct xbd_send *s)
+{
+	struct xbd_hdr a = {.type = XBD_T_ACK,
+			    .flags = XBD_F_VOTER,
+			    .shard = s->shard,
+			    .ver = s->ver,
+			    .ver2 = UINT32_MAX,
+			    .stamp = s->stamp};
+
+	for (a.sender = 0; a.sender < CROWD_REPLICAS; a.sender++) {
+		uint32_t node = crowd_node(c, s->shard - FIRST_ID, a.sender);
+
+		if (mask >> node & 1 && !c->store[node].silent)
+			say(c, node, &a, NULL);
+	}
+}
+
 static void on_send(void *ctx, uint64_t mask, const struct xbd_send *s)
 {
 	struct crowd *c = ctx;
@@ -102,6 +119,8 @@ static void on_send(void *ctx, uint64_t mask, const struct xbd_send *s)
 
 	if (s->type == XBD_T_WRITE) {
 		c->writes++;
+		if (c->acknowledges)
+			acknowledge(c, mask, s);
 		return;
 	}
 	assert_int_equal(mask, 1ull << node);

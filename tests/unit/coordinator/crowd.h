@@ -42,8 +42,9 @@ struct crowd {
 	uint32_t burst; /* the most answers that came together */
 	unsigned ticks; /* how often co_tick() was called */
 	unsigned notes[CO_EVENT_END];
-	bool lost_first; /* stores do not answer single leases of the first shard */
-	unsigned writes; /* messages; they are not answered */
+	bool lost_first;   /* stores do not answer single leases of the first shard */
+	unsigned writes;   /* messages */
+	bool acknowledges; /* else they are not answered */
 };
 
 /* As crowd_new, but no store has answered yet. */

@@ -99,7 +99,6 @@ static long memory(void)
 	return usage.ru_maxrss >> 10;
 }
 
-/* A shard of 64 GiB needs 128 MiB for the versions of its blocks, once they are written. */
 static void shards_without_writes_take_hardly_any_memory(void **state)
 {
 	long before = memory();
@@ -111,6 +110,34 @@ static void shards_without_writes_take_hardly_any_memory(void **state)
 
 static void ignore_request(struct co_req *req)
 {
+}
+
+/* No version is ever on all stores, because one is down. */
+static void writes_all_over_a_tebibyte_take_bounded_memory(void **state)
+{
+	static uint8_t data[XBD_BLOCK_SIZE] __attribute__((aligned(XBD_BLOCK_SIZE)));
+	struct crowd *c = crowd_new(16, CROWD_REPLICAS, XBD_SHARD_BLOCKS_MAX);
+	long before = memory();
+
+	c->acknowledges = c->store[2].silent = true;
+	crowd_run(c, SECOND);
+	for (uint64_t offset = 0; offset < 1ull << 40; offset += 8 << 20) {
+		struct co_req req = {.kind = CO_WRITE,
+				     .refs = 1,
+				     .res = 1,
+				     .offset = offset,
+				     .len = sizeof(data),
+				     .buf = data,
+				     .done = ignore_request,
+				     .release = ignore_request};
+
+		co_submit(c->co, c->now, &req);
+		crowd_run(c, MS / 10);
+		assert_int_equal(req.res, 0);
+		assert_int_equal(req.refs, 1);
+	}
+	assert_in_range(memory() - before, 0, 40);
+	crowd_free(c);
 }
 
 /* Another host that opens at the same time has taken the first shard after it began to serve. */
@@ -151,6 +178,7 @@ int main(void)
 		cmocka_unit_test(an_idle_volume_is_woken_for_its_leases_alone),
 		cmocka_unit_test(shards_are_opened_some_at_a_time),
 		cmocka_unit_test(shards_without_writes_take_hardly_any_memory),
+		cmocka_unit_test(writes_all_over_a_tebibyte_take_bounded_memory),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

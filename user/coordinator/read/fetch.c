@@ -10,13 +10,15 @@
 
 _Static_assert(CO_RUNS * sizeof(struct co_run) <= CO_CHUNK, "the buffer of a fetch");
 
-struct co_fetches *co_fetches_new(const struct co_base *base)
+struct co_fetches *co_fetches_new(const struct co *co, const struct co_base *base)
 {
-	struct co_fetches *fs = calloc(1, sizeof(*fs));
+	uint32_t n = co->cfg.version_regions * INHERITED_PER_ENTRY;
+	struct co_fetches *fs = calloc(1, sizeof(*fs) + n * sizeof(*fs->inherited));
 
 	if (!fs)
 		return NULL;
 	fs->base = *base;
+	fs->ninherited = n;
 	fs->buffers = aligned_alloc(XBD_BLOCK_SIZE, FETCHES_MAX * CO_CHUNK);
 	if (!fs->buffers) {
 		free(fs);

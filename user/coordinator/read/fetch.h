@@ -6,7 +6,7 @@
 #include "coordinator/read/inherited.h"
 
 /* NULL = no memory. */
-struct co_fetches *co_fetches_new(const struct co_base *base);
+struct co_fetches *co_fetches_new(const struct co *co, const struct co_base *base);
 void co_fetches_free(struct co_fetches *fs);
 
 /*

@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "coordinator/state/content.h"
 #include "coordinator/state/dirty.h"
 #include "coordinator/state/effects.h"
 #include "coordinator/state/slots.h"
+#include "coordinator/state/versions.h"
 
 uint64_t co_inherited_lowest(const struct co_shard *sh)
 {
@@ -29,6 +29,27 @@ static bool needs_base(const struct co_op *op, uint64_t version)
 	if (op->req->step == REQ_FLATTENS && version < co_inherited_lowest(op->sh))
 		return false;
 	return op->req->step != REQ_COMPARES && is_inherited(op->sh, version);
+}
+
+static struct co_inherited *find_entry(const struct co_shard *sh, uint32_t region)
+{
+	uint32_t per_shard = (sh->co->cfg.shard_blocks + XBD_REGION_BLOCKS - 1) / XBD_REGION_BLOCKS;
+	struct co_fetches *fs = sh->co->base.fetches;
+
+	return &fs->inherited[(sh->index * per_shard + region) % fs->ninherited];
+}
+
+static uint64_t get_inherited(const struct co_shard *sh, uint32_t region)
+{
+	const struct co_inherited *e = find_entry(sh, region);
+
+	return e->key == co_region_key(sh, region) ? e->blocks : 0;
+}
+
+static void add_inherited(struct co_shard *sh, uint32_t region, uint64_t blocks)
+{
+	blocks |= get_inherited(sh, region);
+	*find_entry(sh, region) = (struct co_inherited){co_region_key(sh, region), blocks};
 }
 
 /* The neighbors are likely to be read next. */
@@ -66,7 +87,7 @@ bool co_inherited_receive_list(struct co_shard *sh, uint8_t slot, const struct x
 	for (uint32_t i = 0; i < XBD_REGION_BLOCKS; i++)
 		if (!(list[i].flags & XBD_F_BAD) && is_inherited(sh, list[i].ver))
 			blocks |= 1ull << i;
-	co_content_note_inherited(sh, h->region, blocks);
+	add_inherited(sh, h->region, blocks);
 	return true;
 }
 
@@ -80,24 +101,29 @@ bool co_inherited_note_version(struct co_op *op, uint32_t idx, uint64_t version)
 	op->read.inherited |= 1u << idx;
 	if (op->req->step != REQ_OF_CLIENT)
 		return true;
-	if (!sh->content.inherited[region])
+	if (!get_inherited(sh, region))
 		ask_for_region(sh, op->read.from, region);
-	co_content_note_inherited(sh, region, 1ull << block % XBD_REGION_BLOCKS);
+	add_inherited(sh, region, 1ull << block % XBD_REGION_BLOCKS);
 	return true;
+}
+
+/* The cache does not follow writes: the version table overrules it. */
+static bool is_known_inherited(const struct co_shard *sh, uint32_t block)
+{
+	uint64_t version = co_version_of(sh, block);
+
+	if (version)
+		return is_inherited(sh, version);
+	return get_inherited(sh, block / XBD_REGION_BLOCKS) >> block % XBD_REGION_BLOCKS & 1 &&
+	       !(co_version_is_forgotten(sh, block) && XBD_RULE(F4_INHERITED));
 }
 
 uint32_t co_inherited_find_known(const struct co_op *op, uint32_t blocks)
 {
-	const struct co_shard *sh = op->sh;
 	uint32_t known = 0;
 
-	FOR_BITS (i, blocks) {
-		uint32_t block = op->block + (uint32_t)i;
-		uint64_t version = *co_version_of(sh, block);
-		uint64_t mask = sh->content.inherited[block / XBD_REGION_BLOCKS];
-
-		if (version ? is_inherited(sh, version) : mask >> block % XBD_REGION_BLOCKS & 1)
+	FOR_BITS (i, blocks)
+		if (is_known_inherited(op->sh, op->block + (uint32_t)i))
 			known |= 1u << i;
-	}
 	return known;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Which blocks are inherited: a replica's answer shows that by their versions. What was learned is
- * kept for the epoch, so that later reads go straight to the base.
+ * cached for the epoch, so that later reads go straight to the base.
  */
 #ifndef XBD_CO_INHERITED_H
 #define XBD_CO_INHERITED_H

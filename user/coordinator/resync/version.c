@@ -7,6 +7,7 @@
 #include "coordinator/state/effects.h"
 #include "coordinator/state/operation.h"
 #include "coordinator/state/slots.h"
+#include "coordinator/state/versions.h"
 #include "coordinator/write/inflight.h"
 #include "coordinator/write/write.h"
 
@@ -32,6 +33,27 @@ static uint8_t find_good_copies(const struct co_shard *sh, const struct co_job *
 uint8_t co_version_find_copies(const struct co_shard *sh, const struct co_job *j)
 {
 	return find_good_copies(sh, j, j->want[j->block]);
+}
+
+/* The slots whose LIST shows the block's version. A store that lost the table entry cannot. */
+static uint8_t find_informed(const struct co_job *j)
+{
+	uint8_t slots = j->ask;
+
+	FOR_BITS (i, j->ask)
+		if (!j->list[i][j->block].ver && j->list[i][j->block].flags & XBD_F_BAD)
+			slots &= (uint8_t)~bit8(i);
+	return slots;
+}
+
+static uint8_t find_holders(const struct co_job *j)
+{
+	uint8_t slots = 0;
+
+	FOR_BITS (i, find_informed(j))
+		if (j->list[i][j->block].ver == j->want[j->block])
+			slots |= bit8(i);
+	return slots;
 }
 
 static uint64_t find_highest_below(const struct co_job *j, uint8_t mask, uint64_t limit)
@@ -203,21 +225,30 @@ static bool decide_version(struct co_shard *sh, struct co_job *j)
  * cannot be synced without it. */
 static void leave_to_write(struct co_shard *sh, struct co_job *j, const struct co_overlap *o)
 {
-	uint64_t current = *co_version_of(sh, co_job_block(j));
+	bool is_last = o->newest >= co_version_of(sh, co_job_block(j));
 	uint8_t lack = j->fix & (uint8_t)~o->receivers;
 
-	if (o->newest >= current && lack)
+	if (co_version_is_forgotten(sh, co_job_block(j)) && XBD_RULE(F3_OVERTAKEN))
+		is_last = o->writing;
+	if (is_last && lack)
 		lack &= (uint8_t)~co_write_send_also(sh, o->newest, lack);
-	if (o->newest < current || lack)
+	if (!is_last || lack)
 		j->again = true;
 	else
 		co_inflight_repairs(sh, j->fix, o->newest);
 }
 
+/* Could the last complete write of the block be only on stores that have not listed it? */
+static bool may_miss_write(const struct co_shard *sh, const struct co_job *j)
+{
+	return co_version_is_forgotten(sh, co_job_block(j)) && XBD_RULE(F2_QUORUM) &&
+	       count_bits(sh->record.d_mask & (uint8_t)~find_informed(j)) >= sh->record.w;
+}
+
 /* While the volume is in use the version is known, or the synced replicas know it. */
 static bool find_version(struct co_shard *sh, struct co_job *j)
 {
-	uint64_t current = *co_version_of(sh, co_job_block(j));
+	uint64_t current = co_version_of(sh, co_job_block(j));
 	struct co_overlap o = co_op_overlap(sh, co_job_block(j), 1, NULL);
 	uint8_t trusted = co_slots_synced(sh) & j->ask;
 
@@ -227,7 +258,7 @@ static bool find_version(struct co_shard *sh, struct co_job *j)
 		leave_to_write(sh, j, &o);
 		return false;
 	}
-	if (!current && !trusted) {
+	if (!current && (!trusted || may_miss_write(sh, j))) {
 		j->again = true; /* no synced replica is here that could say it */
 		return false;
 	}
@@ -262,7 +293,7 @@ enum co_version_choice co_version_choose(struct co_shard *sh, struct co_job *j)
 	if (co_is_resolving(sh)) {
 		if (!decide_version(sh, j))
 			return VERSION_MISSING;
-		if (!co_content_decide(sh, co_job_block(j), j->want[j->block])) {
+		if (!co_content_decide(sh, co_job_block(j), j->want[j->block], find_holders(j))) {
 			co_want_new_epoch(sh);
 			return VERSION_MISSING;
 		}

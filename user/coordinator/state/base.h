@@ -6,8 +6,9 @@
 #include "base/queue.h"
 #include "coordinator/base.h"
 
-#define FETCHES_MAX 256u /* requests to the base at a time */
-#define HINTS_MAX   64u
+#define FETCHES_MAX	    256u /* requests to the base at a time */
+#define HINTS_MAX	    64u
+#define INHERITED_PER_ENTRY 16u /* regions in co_fetches.inherited, for each one in co_versions */
 
 /* co_req.step: whose request it is. The coordinator's own ones work on ciphertext. */
 enum co_req_step {
@@ -45,6 +46,12 @@ struct co_hint {
 	uint8_t slot;
 };
 
+/* Blocks of a region that a current replica has shown to be inherited. Owner: read/inherited.c */
+struct co_inherited {
+	uint64_t key; /* co_region_key() */
+	uint64_t blocks;
+};
+
 /* Exists while the volume has a base. Owner: read/fetch.c */
 struct co_fetches {
 	struct co_base base;
@@ -53,6 +60,8 @@ struct co_fetches {
 	bool starved; /* an operation found none free */
 	uint8_t *buffers;
 	struct co_hint hint[HINTS_MAX];
+	uint32_t ninherited;
+	struct co_inherited inherited[]; /* a direct-mapped cache */
 };
 
 struct co_copier;

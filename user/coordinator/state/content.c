@@ -3,57 +3,24 @@
 
 #include <string.h>
 
-void co_content_note_inherited(struct co_shard *sh, uint32_t region, uint64_t blocks)
-{
-	sh->content.inherited[region] |= blocks;
-	bitmap_set(sh->content.inherits, region);
-	sh->content.used = true;
-}
-
-void co_content_forget_inherited(struct co_shard *sh)
-{
-	struct co_content *c = &sh->content;
-
-	for (uint32_t w = 0; w < BITMAP_WORDS(sh->nregions); w++) {
-		if (!c->inherits[w])
-			continue;
-		FOR_BITS (bit, c->inherits[w])
-			c->inherited[w * 64 + bit] = 0;
-		c->inherits[w] = 0;
-	}
-}
+#include "coordinator/state/versions.h"
 
 void co_content_clear(struct co_shard *sh)
 {
 	struct co_content *c = &sh->content;
 
+	co_versions_clear(sh);
 	if (!c->used)
 		return;
-	for (uint32_t w = 0; w < BITMAP_WORDS(sh->nregions); w++)
-		FOR_BITS (bit, c->known[w]) {
-			uint32_t region = w * 64 + (uint32_t)bit;
-
-			memset(co_version_of(sh, region * XBD_REGION_BLOCKS), 0,
-			       co_region_blocks(sh, region) * sizeof(*c->version));
-			if (c->bound[region]) /* most of its pages are never touched */
-				c->bound[region] = 0;
-		}
-	if (sh->co->base.fetches)
-		co_content_forget_inherited(sh);
 	memset(c->known, 0, BITMAP_BYTES(sh->nregions));
 	memset(c->written, 0, BITMAP_BYTES(sh->nregions));
 	memset(c->empty, 0, BITMAP_BYTES(sh->nregions));
 	c->used = false;
 }
 
-static inline void set_version(struct co_shard *sh, uint32_t block, uint64_t version)
+static struct co_region_versions *get_versions(struct co_shard *sh, uint32_t region)
 {
-	struct co_content *c = &sh->content;
-	uint32_t region = block / XBD_REGION_BLOCKS;
-
-	*co_version_of(sh, block) = version;
-	bitmap_set(c->known, region);
-	c->used = true;
+	return co_versions_find(sh, region) ?: co_versions_add(sh, region);
 }
 
 void co_content_note_sent(const struct co_op *op)
@@ -75,50 +42,86 @@ void co_content_note_sent(const struct co_op *op)
 	}
 }
 
+/* Writes to a block complete in the order of their versions. */
 void co_content_note_complete(const struct co_op *op)
 {
-	const uint64_t *version = co_version_of(op->sh, op->block);
+	for (uint32_t block = op->block, end = block + op->count; block < end;) {
+		struct co_region_versions *e = get_versions(op->sh, block / XBD_REGION_BLOCKS);
+		uint32_t first = block % XBD_REGION_BLOCKS;
+		uint32_t count = (uint32_t)min_u64(end - block, XBD_REGION_BLOCKS - first);
 
-	for (uint32_t i = 0; i < op->count; i++)
-		if (version[i] < op->version)
-			set_version(op->sh, op->block + i, op->version);
+		XBD_ASSERT(count > 0);
+		for (uint32_t i = 0; i < count; i++)
+			e->version[first + i] = op->version;
+		e->valid |= bit_range(first, count);
+		block += count;
+	}
 }
 
 /* A repair that was sent can arrive at any time in this epoch, and a store that was sent SYNC
  * counts with the version that it holds. */
-static bool is_bound(const struct co_shard *sh, uint32_t block)
+static bool is_bound(const struct co_shard *sh, const struct co_region_versions *e, uint32_t block)
 {
-	const struct co_content *c = &sh->content;
-
-	return c->bound[block / XBD_REGION_BLOCKS] >> block % XBD_REGION_BLOCKS & 1 ||
-	       (*co_version_of(sh, block) && sh->recovery.sync_epoch == sh->epoch);
+	return e->bound >> block % XBD_REGION_BLOCKS & 1 ||
+	       (co_version_of(sh, block) && sh->recovery.sync_epoch == sh->epoch);
 }
 
-bool co_content_decide(struct co_shard *sh, uint32_t block, uint64_t version)
+bool co_content_decide(struct co_shard *sh, uint32_t block, uint64_t version, uint8_t holders)
 {
+	uint32_t region = block / XBD_REGION_BLOCKS, i = block % XBD_REGION_BLOCKS;
+	struct co_region_versions *e = get_versions(sh, region);
+	uint8_t resolved = co_versions_resolved_voters(sh, region);
+
 	XBD_ASSERT(sh->phase != CO_SERVING && co_block_exists(sh, block));
-	if (version != *co_version_of(sh, block) && is_bound(sh, block) && XBD_RULE(C13_FINAL))
+	if (co_version_is_forgotten(sh, block) && XBD_RULE(F5_CHOICE)) {
+		if (!(resolved & holders) || sh->content.forgot_choice)
+			return false;
+		e->bound |= bit64(i);
+	} else if (version != co_version_of(sh, block) && is_bound(sh, e, block) &&
+		   XBD_RULE(C13_FINAL)) {
 		return false;
-	set_version(sh, block, version);
+	}
+	e->overrides |= resolved && !(resolved & holders);
+	e->version[i] = version;
+	e->valid |= bit64(i);
 	return true;
 }
 
 void co_content_note_repair(struct co_shard *sh, uint32_t region, uint64_t blocks)
 {
-	if (sh->phase != CO_SERVING)
-		sh->content.bound[region] |= blocks;
+	struct co_region_versions *e = co_versions_find(sh, region);
+
+	if (e && sh->phase != CO_SERVING)
+		e->bound |= blocks;
+}
+
+/* A write of this epoch stays in flight at least until it is complete. */
+static bool is_complete(struct co_shard *sh, uint64_t version)
+{
+	const struct co_op *op = *co_inflight_slot(sh, XBD_VER_SEQ(version));
+
+	return version <= XBD_VER(sh->epoch, sh->writes.seq) &&
+	       (!op || op->version != version || op->phase == OP_COMPLETE);
+}
+
+/* Not inlined: the usual check would pay for its registers. */
+static __attribute__((noinline)) bool is_forgotten_write(struct co_shard *sh, uint32_t block,
+							 uint64_t version)
+{
+	return co_version_is_forgotten(sh, block) &&
+	       (is_complete(sh, version) || !XBD_RULE(F1_COMPLETE));
 }
 
 bool co_content_is_current(const struct co_op *op, uint32_t idx, uint64_t version)
 {
-	uint64_t current = *co_version_of(op->sh, op->block + idx);
+	uint64_t current = co_version_of(op->sh, op->block + idx);
 
 	if (!XBD_RULE(VAL_CHECK))
 		return true;
 	if (current)
 		return version == current;
-	/* of this epoch, but not complete: too new */
-	return XBD_VER_EPOCH(version) < op->sh->epoch;
+	return XBD_VER_EPOCH(version) < op->sh->epoch ||
+	       is_forgotten_write(op->sh, op->block + idx, version);
 }
 
 /* The bits of word w that stand for regions from..to - 1. */

@@ -10,19 +10,15 @@
 void co_content_clear(struct co_shard *sh);
 /* A write, trim or zero is sent. */
 void co_content_note_sent(const struct co_op *op);
-/* The operation is complete: its blocks have this version now, unless a later one is complete. */
+/* The operation is complete: its blocks have this version now. */
 void co_content_note_complete(const struct co_op *op);
-/* The opening has found out which version the block has. False = it has acted on another one,
- * which only a new epoch can revoke. */
-bool co_content_decide(struct co_shard *sh, uint32_t block, uint64_t version);
+/* The opening has found out which version the block has; the slots `holders` list it. False = it
+ * may have acted on another one, which only a new epoch can revoke. */
+bool co_content_decide(struct co_shard *sh, uint32_t block, uint64_t version, uint8_t holders);
 /* A REPAIR or COPY is sent for these blocks of the region. */
 void co_content_note_repair(struct co_shard *sh, uint32_t region, uint64_t blocks);
 /* Is `version` the one that block `idx` of the operation must have? */
 bool co_content_is_current(const struct co_op *op, uint32_t idx, uint64_t version);
-
-/* A current replica says that these blocks of the region are inherited. */
-void co_content_note_inherited(struct co_shard *sh, uint32_t region, uint64_t blocks);
-void co_content_forget_inherited(struct co_shard *sh);
 
 /* A synced store says that the regions from..to - 1 hold no data, but for those that are named by
  * co_content_note_data() next. It cannot know of writes that it lacks, so this does not count for

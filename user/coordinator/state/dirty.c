@@ -5,6 +5,12 @@
 
 #include "coordinator/state/awake.h"
 
+void co_repairs_note_change(struct co_shard *sh, uint32_t first, uint32_t last)
+{
+	LIST_FOR_EACH (struct co_watch, w, &sh->repairs.watches, link)
+		w->marked |= w->region >= first && w->region <= last;
+}
+
 void co_dirty_mark(struct co_shard *sh, uint8_t slot, uint32_t block, uint32_t count)
 {
 	struct co_dirty *d = &sh->replica[slot].dirty;
@@ -18,8 +24,7 @@ void co_dirty_mark(struct co_shard *sh, uint8_t slot, uint32_t block, uint32_t c
 			d->count++;
 		}
 	}
-	LIST_FOR_EACH (struct co_watch, w, &sh->repairs.watches, link)
-		w->marked |= w->region >= block / XBD_REGION_BLOCKS && w->region <= last;
+	co_repairs_note_change(sh, block / XBD_REGION_BLOCKS, last);
 	co_repairs_look_at(sh, sh->co->now);
 }
 

@@ -23,6 +23,8 @@ void co_repairs_look_at(struct co_shard *sh, uint64_t at);
 /* A job works on this region until co_repairs_end, which returns whether it was marked since. */
 void co_repairs_begin(struct co_shard *sh, struct co_watch *w, uint32_t region);
 bool co_repairs_end(struct co_watch *w);
+/* The jobs that work on the regions first..last leave them dirty. */
+void co_repairs_note_change(struct co_shard *sh, uint32_t first, uint32_t last);
 
 static inline bool co_dirty_has(const struct co_dirty *d, uint32_t region)
 {

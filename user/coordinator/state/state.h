@@ -126,18 +126,24 @@ struct co_repairs {
 	uint64_t look_at; /* for regions to repair, not before */
 };
 
-/* What is known of the blocks of a shard. Owner: state/content.c */
+/* What is known of the blocks of a shard. Owners: state/content.c and state/versions.c */
 struct co_content {
-	uint64_t *version; /* per block: the current one if known in this epoch, else 0 */
-	uint64_t *known;   /* bitmap of regions in which a version is known */
-	uint64_t *written; /* bitmap of regions that were written in this epoch, or hold data, and
-			    * were not zeroed whole since: a store may not have it yet */
-	uint64_t *empty;   /* bitmap of regions that hold no data for certain */
-	uint64_t *bound;   /* bitmap of blocks for which the opening has sent a repair */
-	/* Bitmap of blocks that are inherited unless `version` knows better, and one of the regions
-	 * that have such. */
-	uint64_t *inherited, *inherits;
-	bool used; /* something was noted in this epoch */
+	uint64_t first_key; /* of its regions in co_versions; another one in each epoch */
+	uint64_t *known;    /* bitmap of regions that got a version in this epoch */
+	uint64_t *written;  /* bitmap of regions that were written in this epoch, or hold data, and
+			     * were not zeroed whole since: a store may not have it yet */
+	uint64_t *empty;    /* bitmap of regions that hold no data for certain */
+	bool used;	    /* something was noted in this epoch */
+	bool forgot_choice; /* the only record of a version that the opening chose was evicted */
+};
+
+/* Owner: state/versions.c */
+struct co_versions {
+	struct co_region_versions *entry, **bucket;
+	uint64_t *version;
+	uint32_t touched; /* entries from there on were never used, and take no memory */
+	uint32_t oldest;
+	uint64_t next_key;
 };
 
 struct co_acked_write {
@@ -354,6 +360,7 @@ struct co {
 	uint16_t *index;   /* by id of a shard: its place in `shards` + 1, 0 = it has none */
 	struct list awake; /* shards that have more to do than to renew leases */
 	struct co_operations operations;
+	struct co_versions versions;
 	struct co_reads reads;
 	struct co_base_state base;
 	QUEUE(struct co_req) waiting; /* no operation free, or shard not serving. Owner: submit.c */
@@ -441,10 +448,10 @@ static inline bool co_block_exists(const struct co_shard *sh, uint32_t block)
 	return block % XBD_REGION_BLOCKS < co_region_blocks(sh, block / XBD_REGION_BLOCKS);
 }
 
-/* The block's entry in co_content.version, which leaves the gap out. */
-static inline uint64_t *co_version_of(const struct co_shard *sh, uint32_t block)
+/* Where the write with this sequence number is, if it is in flight. */
+static inline struct co_op **co_inflight_slot(struct co_shard *sh, uint64_t seq)
 {
-	return &sh->content.version[block < XBD_BOOK_AT ? block : block - XBD_BOOK_AT + sh->blocks];
+	return &sh->writes.by_seq[seq & (sh->co->ring_size - 1)];
 }
 
 #endif

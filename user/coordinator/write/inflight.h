@@ -8,12 +8,6 @@
 
 #include "coordinator/state/state.h"
 
-/* Where the write with this sequence number is, if it is in flight. */
-static inline struct co_op **co_inflight_slot(struct co_shard *sh, uint64_t seq)
-{
-	return &sh->writes.by_seq[seq & (sh->co->ring_size - 1)];
-}
-
 /* Slots that were sent the write, and have neither acknowledged it nor been left out. */
 static inline uint8_t co_inflight_missing(const struct co_op *op)
 {

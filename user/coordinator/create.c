@@ -43,7 +43,6 @@ static void divide_tables(struct co_shard *sh, struct area *a)
 static void divide_area(struct co_shard *sh, struct area *a)
 {
 	sh->resync.pool = take(a, sh->resync.size, sizeof(struct co_job));
-	sh->writes.by_seq = take(a, sh->co->ring_size, sizeof(struct co_op *));
 	if (sh->co->fill && sh->index < XBD_BOOK_SHARDS)
 		sh->history.cut = take(a, XBD_SHARD_CUTS_MAX, sizeof(struct co_cut));
 	divide_tables(sh, a);
@@ -122,6 +121,7 @@ static int co_create_shard(struct co *co, uint32_t index, const struct co_shard_
 	sh->recovery.stuck_ns = STUCK_NS;
 	sh->nregions = count_regions(sh, cfg->blocks);
 	co_versions_clear(sh);
+	sh->writes.offset = index * 2654435761u;
 	list_init(&sh->writes.list);
 	list_init(&sh->trims.looking);
 	list_init(&sh->repairs.watches);
@@ -176,7 +176,8 @@ static int create_operations(struct co *co)
 	list_init(&ops->blocked);
 	ops->all = calloc(n, sizeof(*ops->all));
 	ops->table = calloc(HASH_SIZE, sizeof(struct co_region_link *));
-	return ops->all && ops->table ? 0 : -ENOMEM;
+	ops->by_seq = calloc(co->ring_size, sizeof(struct co_op *));
+	return ops->all && ops->table && ops->by_seq ? 0 : -ENOMEM;
 }
 
 static int create_versions(struct co *co)
@@ -330,6 +331,7 @@ void co_free(struct co *co)
 	free(co->fill);
 	free(co->operations.all);
 	free(co->operations.table);
+	free(co->operations.by_seq);
 	free(co->versions.entry);
 	free(co->versions.version);
 	free(co->versions.bucket);

@@ -96,6 +96,7 @@ struct co_op {
 	uint8_t nregions;
 	struct list_node wide_link; /* covers many regions */
 	struct co_op *next_free;
+	struct co_op *next_by_seq; /* of another shard. Owner: write/inflight.c */
 	struct co_op_write write;
 	struct co_op_read read;
 };

@@ -159,12 +159,12 @@ struct co_acked {
 
 /* Writes in flight. Owner: write/ */
 struct co_writes {
-	uint64_t seq;	       /* of the last write in this epoch */
-	struct co_op **by_seq; /* a ring */
-	struct list list;      /* of struct co_op, oldest first */
+	uint64_t seq;	  /* of the last write in this epoch */
+	struct list list; /* of struct co_op, oldest first */
 	uint64_t count;
-	uint32_t nheld;	       /* of them: acknowledged, wait for an older one */
-	bool ended;	       /* one was completed since the held ones were looked at */
+	uint32_t offset; /* in co_operations.by_seq: shards that are written alike do not collide */
+	uint32_t nheld;	 /* of them: acknowledged, wait for an older one */
+	bool ended;	 /* one was completed since the held ones were looked at */
 	uint64_t timers_at;    /* next look at the retransmission timers */
 	uint64_t queued_bytes; /* of those in co.write_queue: flow.c */
 	uint64_t blocked_in;   /* pass over that queue in which one had to wait: schedule.c */
@@ -276,6 +276,7 @@ struct co_operations {
 	uint32_t used;
 	uint64_t arrivals;
 	struct co_region_link **table; /* hash by region */
+	struct co_op **by_seq; /* writes in flight, of all shards. Owner: write/inflight.c */
 	struct list wide;
 	struct list blocked;
 	bool unblock; /* something ended: look at the blocked ones */
@@ -354,7 +355,7 @@ struct co {
 	uint64_t now;
 	uint32_t shards_room; /* elements of `shards`, which never move */
 	uint64_t lease_ns, lease_every_ns, rest_after_ns, rest_every_ns, rto_min_ns, lag_ns;
-	uint32_t ring_size; /* of co_writes.by_seq and co_reads.by_number: a power of two */
+	uint32_t ring_size; /* of by_seq and by_number: a power of two */
 	struct co_counters n;
 	struct co_shard *shards;
 	uint16_t *index;   /* by id of a shard: its place in `shards` + 1, 0 = it has none */
@@ -448,10 +449,17 @@ static inline bool co_block_exists(const struct co_shard *sh, uint32_t block)
 	return block % XBD_REGION_BLOCKS < co_region_blocks(sh, block / XBD_REGION_BLOCKS);
 }
 
-/* Where the write with this sequence number is, if it is in flight. */
+/* The link to the shard's write whose sequence number equals this one modulo ring_size. It is NULL
+ * if no such write is in flight. */
 static inline struct co_op **co_inflight_slot(struct co_shard *sh, uint64_t seq)
 {
-	return &sh->writes.by_seq[seq & (sh->co->ring_size - 1)];
+	const struct co *co = sh->co;
+	struct co_op **link =
+		&co->operations.by_seq[(seq + sh->writes.offset) & (co->ring_size - 1)];
+
+	while (*link && (*link)->sh != sh)
+		link = &(*link)->next_by_seq;
+	return link;
 }
 
 #endif

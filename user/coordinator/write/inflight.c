@@ -15,6 +15,7 @@ void co_inflight_add(struct co_op *op)
 
 	XBD_ASSERT(!*slot && sh->writes.seq <= XBD_SEQ_MAX);
 	op->version = XBD_VER(sh->epoch, sh->writes.seq);
+	op->next_by_seq = NULL;
 	*slot = op;
 	list_append(&sh->writes.list, &op->link);
 	co_wake(sh);
@@ -30,7 +31,7 @@ static void leave_list(struct co_op *op)
 	co_inflight_release(op);
 	FOR_BITS (i, missing)
 		co_flow_remove(op, i);
-	*co_inflight_slot(sh, XBD_VER_SEQ(op->version)) = NULL;
+	*co_inflight_slot(sh, XBD_VER_SEQ(op->version)) = op->next_by_seq;
 	list_remove(&op->link);
 	sh->writes.count--;
 	co_op_unlink(op);

@@ -74,11 +74,11 @@ static void clear_acks(struct co_op_write *w)
 void co_write_issue(struct co_op *op)
 {
 	struct co_shard *sh = op->sh;
-	struct co_op **slot = co_inflight_slot(sh, sh->writes.seq + 1);
+	struct co_op *older = *co_inflight_slot(sh, sh->writes.seq + 1);
 
-	if (*slot && (*slot)->phase == OP_COMPLETE)
-		leave_out_late(*slot);
-	if (*slot) {
+	if (older && older->phase == OP_COMPLETE)
+		leave_out_late(older);
+	if (older && *co_inflight_slot(sh, sh->writes.seq + 1)) {
 		co_op_block(op);
 		return;
 	}

@@ -19,7 +19,7 @@ static json_t *key_json(const struct xbd_conf *conf, const struct conf_key *k, c
 	if (k->kind == CONF_NUMBER)
 		return json_integer(*(const uint32_t *)field);
 	if (k->kind == CONF_SIZE)
-		return json_integer((json_int_t) * (const uint64_t *)field);
+		return json_integer((json_int_t)conf_size(*(const uint64_t *)field));
 	return json_string(value);
 }
 

@@ -126,8 +126,13 @@ static int set_size(uint64_t *field, const struct conf_key *k, const char *value
 {
 	char min[24], max[24];
 	uint64_t v;
-	int err = text_size(value, &v, why, why_size);
+	int err;
 
+	if (!strcmp(k->def, "auto") && !strcasecmp(value, "auto")) {
+		*field = CONF_AUTO;
+		return 0;
+	}
+	err = text_size(value, &v, why, why_size);
 	if (err)
 		return err;
 	if (v < k->min || v > k->max) {
@@ -255,7 +260,10 @@ void conf_value_text(const struct xbd_conf *c, const struct conf_key *k, char *b
 		snprintf(buf, size, "%" PRIu32, *(const uint32_t *)field);
 		break;
 	case CONF_SIZE:
-		text_size_exact(*(const uint64_t *)field, buf, size);
+		if (*(const uint64_t *)field == CONF_AUTO)
+			snprintf(buf, size, "auto");
+		else
+			text_size_exact(*(const uint64_t *)field, buf, size);
 		break;
 	case CONF_MODE:
 		snprintf(buf, size, "%04" PRIo32, *(const uint32_t *)field);

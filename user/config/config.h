@@ -21,6 +21,14 @@
 #define CONF_CLUSTER_DIR  "/etc/xbd/cluster"		   /* written by xbd cluster */
 #define CONF_CLUSTER_FILE CONF_CLUSTER_DIR "/cluster.conf" /* overrides CONF_FILE */
 
+#define CONF_AUTO UINT64_MAX /* a rate whose default is "auto" has that value */
+
+/* An automatic rate starts at 8 MiB/s. */
+static inline uint64_t conf_size(uint64_t value)
+{
+	return value == CONF_AUTO ? 8u << 20 : value;
+}
+
 /* What the value of a key is; the C type of its field follows from it. */
 enum conf_kind {
 	CONF_TEXT,   /* char[] */
@@ -58,7 +66,7 @@ struct conf_node {
 	uint64_t queues;
 	uint32_t ops_max;
 	uint64_t data_memory; /* bytes */
-	uint64_t scrub_rate;  /* bytes per second */
+	uint64_t scrub_rate;  /* bytes per second, or CONF_AUTO */
 	uint32_t scrub_hours;
 	uint64_t defrag_rate; /* bytes per second */
 	uint64_t table_cache; /* bytes */
@@ -189,11 +197,12 @@ struct xbd_conf {
 	  "maximum number of operations in reassembly or in disk I/O")                             \
 	X("node", "data_memory", node.data_memory, SIZE, "64M", 4194304, 68719476736, NULL,        \
 	  "buffer memory for the data of operations in flight")                                    \
-	X("node", "scrub_rate", node.scrub_rate, SIZE, "8M", 0, 68719476736, NULL,                 \
-	  "scrub rate in bytes per second. Scrubbing reads the store in the background to detect " \
-	  "corruption early; 0 = disabled")                                                        \
+	X("node", "scrub_rate", node.scrub_rate, SIZE, "auto", 0, 68719476736, NULL,               \
+	  "limit in bytes per second for the scrub, which reads the store to detect corruption "   \
+	  "early; auto = 8M, or more if a pass needs it to end within scrub_hours; 0 = disabled")  \
 	X("node", "scrub_hours", node.scrub_hours, NUMBER, "168", 0, 8760, NULL,                   \
-	  "interval between the starts of two scrub passes, in hours")                             \
+	  "interval between the starts of two scrub passes, in hours; a pass that takes longer "   \
+	  "is reported as overdue")                                                                \
 	X("node", "defrag_rate", node.defrag_rate, SIZE, "8M", 0, 68719476736, NULL,               \
 	  "defragmentation rate in bytes per second, for data that reads found fragmented; 0 = "   \
 	  "disabled")                                                                              \

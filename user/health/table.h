@@ -64,6 +64,11 @@
 	  "delete snapshots or volumes, trim data, or add nodes; copying then continues")          \
 	X(STORE_NEARLY_FULL, DEGRADED, "node or volume", "stores are up to {n} % full ({other})",  \
 	  "add nodes and run \"xbd rebalance\", or delete or trim data, before writes fail")       \
+	X(SCRUB_OVERDUE, DEGRADED, "node",                                                         \
+	  "the scrub of node {node} has checked {n} % of its data in {m} hours, so damage may go " \
+	  "unnoticed",                                                                             \
+	  "set node.scrub_rate to \"auto\"; if the disk is too busy or slow, raise "               \
+	  "node.scrub_hours")                                                                      \
 	X(DISK_ERROR, DEGRADED, "node", "disk error: {reason}",                                    \
 	  "check \"journalctl -k\"; replace the disk if errors recur")                             \
 	X(BLOCK_DAMAGED, DEGRADED, "export or node", "block {n} is damaged on node {node}",        \

@@ -13,10 +13,6 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/queue.h"
-#include "io/clock.h"
-
-#define REST	    4u		  /* times as long as a discard took */
-#define REST_MAX_NS (500 * NS_MS) /* some disks take seconds */
 
 struct discarder {
 	struct loop_cb cb;
@@ -32,16 +28,6 @@ struct discarder {
 	QUEUE(struct disk_op) todo, ended;
 	bool stop;
 };
-
-/* With the lock; woken early only to stop. */
-static void pause_between(struct discarder *d, uint64_t ns)
-{
-	uint64_t until = clock_now_ns() + min_u64(ns, REST_MAX_NS);
-	struct timespec t = timespec_from_ns(until);
-
-	while (!d->stop && clock_now_ns() < until)
-		pthread_cond_timedwait(&d->changed, &d->lock, &t);
-}
 
 static void discard_range(struct discarder *d, struct disk_op *op)
 {
@@ -63,7 +49,6 @@ static void *run_thread(void *arg)
 	pthread_mutex_lock(&d->lock);
 	while (!d->stop) {
 		struct disk_op *op = QUEUE_POP(&d->todo);
-		uint64_t began = clock_now_ns();
 
 		if (!op) {
 			pthread_cond_wait(&d->changed, &d->lock);
@@ -72,7 +57,6 @@ static void *run_thread(void *arg)
 		pthread_mutex_unlock(&d->lock);
 		discard_range(d, op);
 		pthread_mutex_lock(&d->lock);
-		pause_between(d, (clock_now_ns() - began) * REST);
 	}
 	pthread_mutex_unlock(&d->lock);
 	return NULL;
@@ -130,7 +114,6 @@ int discarder_new(struct discarder **out, struct loop *l, int fd,
 		  void (*done)(void *ctx, struct disk_op *op), void *ctx)
 {
 	struct discarder *d = calloc(1, sizeof(*d));
-	pthread_condattr_t attr;
 	int err;
 
 	if (!d)
@@ -141,10 +124,7 @@ int discarder_new(struct discarder **out, struct loop *l, int fd,
 	d->done = done;
 	d->ctx = ctx;
 	pthread_mutex_init(&d->lock, NULL);
-	pthread_condattr_init(&attr);
-	pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-	pthread_cond_init(&d->changed, &attr);
-	pthread_condattr_destroy(&attr);
+	pthread_cond_init(&d->changed, NULL);
 	d->event = eventfd(0, EFD_CLOEXEC);
 	err = d->event < 0 ? -errno : start_thread(d);
 	if (err) {

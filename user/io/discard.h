@@ -2,8 +2,7 @@
 /*
  * Discards on a block device. io_uring has none before Linux 6.12 (its FALLOCATE makes zeroes,
  * which most SATA disks cannot without writing them), and the system call blocks for as long as the
- * disk takes: so a thread of its own does them. It rests between them, that the disk has time for
- * others.
+ * disk takes: so a thread of its own does them.
  */
 #ifndef XBD_IO_DISCARD_H
 #define XBD_IO_DISCARD_H

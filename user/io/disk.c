@@ -253,6 +253,7 @@ static void init_disk(struct io_disk *d, struct loop *l, int fd, const struct di
 		.discard_unit = p->discard_unit,
 		.discard_phase = p->discard_phase,
 		.thin = p->thin,
+		.rotational = p->rotational,
 	};
 	d->loop = l;
 	d->fd = fd;

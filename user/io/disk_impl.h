@@ -58,7 +58,7 @@ struct disk_probe {
 	uint64_t size;
 	uint32_t block_size, mem_align;
 	uint32_t discard_unit, discard_phase;
-	bool direct, block_device, volatile_cache, discard, thin;
+	bool direct, block_device, volatile_cache, discard, thin, rotational;
 	bool memory; /* tmpfs */
 };
 

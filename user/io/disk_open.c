@@ -167,6 +167,7 @@ static int probe_block_device(struct open_ctx *c, int fd, dev_t dev)
 	 * the device has none. */
 	p->volatile_cache = true;
 	p->discard = number_attr(dev, "queue/discard_max_bytes") > 0;
+	p->rotational = number_attr(dev, "queue/rotational");
 	probe_discard_unit(p, dev);
 	return 0;
 }
@@ -186,6 +187,7 @@ static int probe_file(struct open_ctx *c, int fd, const struct stat *st)
 	p->mem_align = tmpfs || !p->direct ? 1 : BLOCK_MAX;
 	p->volatile_cache = !tmpfs;
 	p->memory = tmpfs;
+	p->rotational = number_attr(st->st_dev, "queue/rotational");
 	p->thin = (uint64_t)st->st_blocks * 512 < p->size;
 	/* A file that has all its space keeps it: what it gave back others could take for good.
 	 * Past its end a hole changes nothing, but tells whether the file system can make any. */

@@ -54,6 +54,8 @@
 	  "1: out of service after a disk error")                                                  \
 	X(store_no_space, "gauge", *s->store.uuid, s->store.no_space,                              \
 	  "1: the storage below the store is full, and new data is refused")                       \
+	X(store_scrubbed_timestamp_seconds, "gauge", *s->store.uuid && s->store.scrub_ended >= 0,  \
+	  s->store.scrub_ended, "when the last complete scrub pass ended; 0: none is known")       \
 	X(disk_hung_seconds, "gauge", s->disk.json, s->disk.hung_ms * 1e-3,                        \
 	  "time for which the disk has completed no request; 0 below one second")                  \
 	X(disk_least_latency_seconds, "gauge", s->disk.json, s->disk.latency_us * 1e-6,            \

@@ -41,7 +41,7 @@ static json_t *scrub_counters(const struct node_daemon *d)
 	json_t *j = json_object();
 
 #define X(name, text)                                                                              \
-	json_object_set_new(j, #name, json_integer((json_int_t)d->scrub.counters.name));
+	json_object_set_new(j, #name, json_integer((json_int_t)d->background.scrub.counters.name));
 	SCRUB_COUNTERS(X)
 #undef X
 	return j;
@@ -107,6 +107,17 @@ static json_t *shards_json(const struct node_daemon *d, uint64_t *kept)
 	return j;
 }
 
+static void add_scrub_status(const struct node_daemon *d, json_t *store)
+{
+	const struct scrub *s = &d->background.scrub;
+
+	json_object_set_new(store, "scrub_percent", json_integer(scrub_percent(s)));
+	json_object_set_new(store, "scrub_ended",
+			    json_integer((json_int_t)(s->pass.ended_ns / NS_S)));
+	json_object_set_new(store, "scrub_overdue_s",
+			    json_integer((json_int_t)(scrub_overdue_ns(s, node_now(d)) / NS_S)));
+}
+
 /* The store is being opened: there is little else to say yet. */
 static json_t *opening_json(const struct node_daemon *d)
 {
@@ -150,6 +161,7 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	json_object_set_new(j, "shards", shards_json(d, &kept));
 	json_object_set_new(json_object_get(j, "store"), "slots_kept",
 			    json_integer((json_int_t)kept));
+	add_scrub_status(d, json_object_get(j, "store"));
 	return diagnose_self(j, false);
 }
 

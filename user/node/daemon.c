@@ -269,8 +269,7 @@ static int stop_all(struct node_daemon *d)
 	net_close(d->net);
 	replica_free(d->replica);
 	store_free(d->store);
-	scrub_free(&d->scrub);
-	defrag_free(&d->defrag);
+	background_free(&d->background);
 	io_disk_close(d->disk);
 	daemon_free(&d->daemon);
 	return err;

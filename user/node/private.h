@@ -11,8 +11,7 @@
 #include "net/net.h"
 #include "node/node.h"
 #include "replica/replica.h"
-#include "store/defrag.h"
-#include "store/scrub.h"
+#include "store/background.h"
 
 #define STORE_RUNS 1 /* node_daemon.store_err: the store is being opened or closed */
 
@@ -22,8 +21,7 @@ struct node_daemon {
 	char listen[XBD_ADDR_TEXT]; /* with port */
 	struct io_disk *disk;
 	struct store *store;
-	struct scrub scrub;
-	struct defrag defrag;
+	struct background background;
 	struct replica *replica;
 	struct net *net;
 	struct admin *admin;
@@ -75,7 +73,7 @@ void node_log_net(struct node_daemon *d);
 int node_store_opened(struct node_daemon *d, uint64_t took_ns);
 /* One line on what the store is. */
 void node_log_store(const struct node_daemon *d);
-/* Called in each turn: logs findings, lets the scrub and defragmentation go on. */
+/* Called in each turn: logs findings, and drives the background work. */
 void node_tend_store(struct node_daemon *d);
 /* When that is wanted next. */
 uint64_t node_store_deadline(const struct node_daemon *d);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/time.h"
+#include "io/clock.h"
 #include "io/log.h"
 #include "health/finding.h"
 #include "node/private.h"
@@ -77,9 +78,11 @@ static uint64_t choose_defrag_rate(const struct node_daemon *d)
 int node_store_opened(struct node_daemon *d, uint64_t took_ns)
 {
 	const struct conf_node *n = &d->conf->node;
-	uint64_t every = n->scrub_hours * NS_HOUR;
+	uint64_t every = n->scrub_hours * NS_HOUR, wall_ns = clock_read_ns(CLOCK_REALTIME);
 	struct scrub_config cfg = {
-		.rate = n->scrub_rate,
+		.rate = conf_size(n->scrub_rate),
+		.keeps_up = n->scrub_rate == CONF_AUTO,
+		.epoch_ns = max_u64(wall_ns, node_now(d)) - node_now(d),
 		.every_ns = every,
 		.first_ns = node_now(d) + min_u64(every, FIRST_SCRUB_NS),
 	};
@@ -88,9 +91,7 @@ int node_store_opened(struct node_daemon *d, uint64_t took_ns)
 	log_findings(d);
 	if (!n->scrub_rate)
 		cfg.first_ns = UINT64_MAX;
-	if (scrub_init(&d->scrub, d->store, &cfg))
-		return -ENOMEM;
-	return defrag_init(&d->defrag, d->store, choose_defrag_rate(d));
+	return background_init(&d->background, d->store, &cfg, choose_defrag_rate(d));
 }
 
 static void bind_store(struct node_daemon *d, const struct xbd_hdr *request, struct xbd_info *info)
@@ -179,17 +180,11 @@ void node_tend_store(struct node_daemon *d)
 	log_failure(d);
 	log_hang(d);
 	log_space(d);
-	if (d->daemon.stopping)
-		return;
-	scrub_tick(&d->scrub, node_now(d));
-	defrag_tick(&d->defrag, node_now(d));
+	if (!d->daemon.stopping)
+		background_tick(&d->background, node_now(d));
 }
 
 uint64_t node_store_deadline(const struct node_daemon *d)
 {
-	uint64_t scrub = scrub_deadline(&d->scrub), defrag = defrag_deadline(&d->defrag);
-
-	if (d->daemon.stopping)
-		return UINT64_MAX;
-	return min_u64(scrub, defrag);
+	return d->daemon.stopping ? UINT64_MAX : background_deadline(&d->background, node_now(d));
 }

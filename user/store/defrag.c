@@ -11,7 +11,7 @@
 
 int defrag_init(struct defrag *d, struct store *st, uint64_t rate)
 {
-	*d = (struct defrag){.st = st, .rate = rate};
+	*d = (struct defrag){.st = st, .rate = rate, .limits_wear = !st->disk->rotational};
 	d->buf = aligned_alloc(FMT_PAGE, CHUNK_BLOCKS * FMT_PAGE);
 	return d->buf ? 0 : -ENOMEM;
 }
@@ -27,6 +27,11 @@ static bool has_space(const struct store *st)
 {
 	return !st->failed && !st->thin.full &&
 	       st->slots.nfree >= (uint64_t)st->super->spare + CHUNK_BLOCKS;
+}
+
+static bool may_move(const struct defrag *d)
+{
+	return has_space(d->st) && (!d->limits_wear || d->st->scatter.credit >= CHUNK_BLOCKS);
 }
 
 /*
@@ -76,7 +81,7 @@ static void read_next_chunk(struct defrag *d, uint64_t now_ns)
 
 	for (uint32_t i = 0; i < LOOKS_MAX && scatter_take_chunk(&d->st->scatter, &shard, &block);
 	     i++) {
-		if (!has_space(d->st) || count_runs(d->st, shard, block) <= CHUNK_RUNS_MAX)
+		if (!may_move(d) || count_runs(d->st, shard, block) <= CHUNK_RUNS_MAX)
 			continue;
 		d->read = (struct store_op){.kind = STORE_READ,
 					    .flags = STORE_F_DEFRAG,
@@ -145,8 +150,10 @@ static void move_chunk(struct defrag *d)
 	uint32_t n = prepare_moves(d), runs = count_runs(d->st, d->read.shard, d->read.block);
 
 	d->is_read = false;
-	if (!n || runs <= CHUNK_RUNS_MAX || !has_space(d->st) || choose_slots(d, n) >= runs)
+	if (!n || runs <= CHUNK_RUNS_MAX || !may_move(d) ||
+	    choose_slots(d, n) > (d->limits_wear ? runs / 2 : runs - 1))
 		return;
+	d->st->scatter.credit -= min_u64(d->st->scatter.credit, n);
 	d->busy = n;
 	for (uint32_t i = 0; i < n; i++)
 		store_submit(d->st, &d->move[i]);

@@ -11,6 +11,9 @@
  *
  * The fuller a store is, the shorter are its free runs, and the more often a chunk is moved until
  * it lies in order. A chunk stays where it is if the free runs are no better than its own.
+ *
+ * Flash wears, and gains less. There the scrub notes no chunks, a move must halve a chunk's runs,
+ * and no more blocks are moved than clients have written in small requests (scatter.credit).
  */
 #ifndef XBD_STORE_DEFRAG_H
 #define XBD_STORE_DEFRAG_H
@@ -21,6 +24,7 @@
 struct defrag {
 	struct store *st;
 	uint64_t rate; /* bytes per second that are read, and at most written; 0 = none */
+	bool limits_wear;
 	uint64_t next_ns;
 	uint32_t busy; /* operations in flight */
 	bool is_read;  /* the chunk is in `buf`, and its blocks are not written yet */

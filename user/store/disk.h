@@ -39,7 +39,8 @@ struct disk {
 	uint8_t discard;	/* 1 = DISK_DISCARD gives space back */
 	uint32_t discard_unit;	/* bytes that are given back together, 0 = any number */
 	uint32_t discard_phase; /* where the first such unit begins, bytes */
-	uint8_t thin; /* 1 = a first write to a place may find no space: -ENOSPC, -EDQUOT */
+	uint8_t thin;	    /* 1 = a first write to a place may find no space: -ENOSPC, -EDQUOT */
+	uint8_t rotational; /* 1 = seeks are slow, and writes cause no wear */
 };
 
 static inline void disk_submit(struct disk *disk, struct disk_op *op)

@@ -124,6 +124,24 @@ struct fmt_link {
 	uint32_t pages;	  /* this one and those before */
 };
 
+enum fmt_scrub_state { FMT_SCRUB_NONE, FMT_SCRUB_RUNNING, FMT_SCRUB_ENDED };
+
+/* Times are nanoseconds since 1970. */
+struct fmt_scrub {
+	uint64_t began_ns;	     /*  0 of the latest pass */
+	uint64_t ended_ns;	     /*  8 of the last complete pass; 0 = none is known */
+	uint64_t blocks;	     /* 16 with data, that the running pass has read */
+	uint32_t state;		     /* 24 of the latest pass: enum fmt_scrub_state */
+	uint32_t shard, block, page; /* 28 next to read; page: of the shard's history */
+};
+
+/* Of background work. Only hints: any values are safe, and older versions preserve them. */
+struct fmt_progress {
+	struct fmt_scrub scrub;		     /*  0 */
+	uint64_t move_credit;		     /* 40 see scatter.h */
+	uint64_t discard_first, discard_end; /* 48 slots / 64: discards were waiting in between */
+};
+
 struct fmt_super {
 	uint32_t magic, crc;	 /*   0 */
 	uint64_t uuid8;		 /*   8 */
@@ -153,7 +171,8 @@ struct fmt_super {
 	struct fmt_dir_name dir; /* 272 formats 4 and 5 */
 	struct fmt_link cuts;	 /* 304 formats 4 and 5 */
 	uint32_t unsealed; /* 328 1 = metadata was lost: no cut is whole, whatever `cuts` says */
-	uint8_t pad3[1024 - 332];
+	uint8_t pad3[960 - 332];
+	struct fmt_progress progress; /*  960 in all formats */
 	struct xbd_revision revision; /* 1024 in all formats; older versions preserve it */
 	uint8_t pad4[FMT_PAGE - 2048];
 };

@@ -3,7 +3,7 @@
  * The store from inside: its struct, and the functions that all parts use. Each part has a header
  * of its own for its struct and functions. Each directory calls only those below it:
  *
- *   .          the public calls: reads, writes, queries, scrub and defragmentation
+ *   .          the public calls: reads, writes, queries; background work
  *   recovery/  formatting, opening and journal replay; the summary of a clean shutdown
  *   journal/   transactions, the journal, commit and checkpoints
  *   history/   versions that cuts keep: lookups, their part of checkpoints, walks
@@ -114,6 +114,10 @@ struct store {
 	struct xbd_uuid next_cluster;
 	bool revising; /* the next superblock has `next_revision` */
 	struct xbd_revision next_revision;
+	bool paced;	      /* a struct background drives the background work */
+	bool progress_wanted; /* ... and wants a superblock with its progress */
+	struct fmt_scrub scrubbed;
+	uint64_t submitted; /* operations */
 	int fail_error;
 	struct fmt_super *super; /* last one written, or being written */
 	uint8_t *scratch[2];	 /* SCRATCH_BYTES each */
@@ -147,6 +151,14 @@ struct store {
 	struct store_counters counters;
 	char error_text[160];
 };
+
+/* Freeing slots is left to the background's budget unless clients may soon need them. */
+static inline bool st_paces_freeing(const struct store *st)
+{
+	const struct slots *s = &st->slots;
+
+	return st->paced && !st->thin.full && s->nfree + s->held > st->super->spare + s->count / 32;
+}
 
 /* --- resources.c --- */
 void *st_alloc(struct store *st, uint64_t bytes); /* zeroed */

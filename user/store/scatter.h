@@ -25,6 +25,8 @@ struct chunk_range {
 struct scatter {
 	struct chunk_range range[SCATTER_RANGES]; /* the oldest first */
 	uint32_t count;
+	/* Blocks that writes of less than a chunk have written, less those moved since. */
+	uint64_t credit;
 };
 
 /* A read of these blocks needed `runs` reads of the disk. */

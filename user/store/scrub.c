@@ -15,7 +15,6 @@ static void handle_checked(struct table_check *c)
 int scrub_init(struct scrub *s, struct store *st, const struct scrub_config *cfg)
 {
 	*s = (struct scrub){.st = st, .cfg = *cfg, .next_ns = cfg->first_ns};
-	s->pass_ns = cfg->first_ns;
 	s->buf = aligned_alloc(FMT_PAGE, XBD_OP_BLOCKS * FMT_PAGE);
 	s->check = (struct table_check){.buf = s->buf, .done = handle_checked};
 	return s->buf ? 0 : -ENOMEM;
@@ -29,6 +28,88 @@ void scrub_free(struct scrub *s)
 	lookup_free(&s->lookup);
 }
 
+static bool is_running(const struct scrub *s)
+{
+	return s->pass.state == FMT_SCRUB_RUNNING;
+}
+
+static void begin_pass(struct scrub *s, uint64_t at_ns)
+{
+	s->pass.state = FMT_SCRUB_RUNNING;
+	s->pass.began_ns = at_ns + s->cfg.epoch_ns;
+}
+
+/* The earliest time from `at_ns` on for the pass after the latest one. */
+static uint64_t find_next_pass(const struct scrub *s, uint64_t at_ns)
+{
+	uint64_t due_ns = s->pass.began_ns + s->cfg.every_ns;
+
+	return due_ns > at_ns + s->cfg.epoch_ns ? due_ns - s->cfg.epoch_ns : at_ns;
+}
+
+void scrub_resume(struct scrub *s, const struct fmt_scrub *from)
+{
+	uint64_t first_ns = s->cfg.first_ns;
+
+	XBD_ASSERT(!s->busy && s->pass.state == FMT_SCRUB_NONE);
+	if (first_ns == UINT64_MAX) { /* time without a scrub does not make a later pass overdue */
+		s->pass.ended_ns = from->ended_ns;
+		return;
+	}
+	s->pass = *from;
+	/* The clock may have been set back. */
+	s->pass.began_ns = min_u64(from->began_ns, first_ns + s->cfg.epoch_ns);
+	if (is_running(s)) {
+		s->shard = from->shard;
+		s->block = from->block;
+		s->page = from->page;
+		s->next_ns = max_u64(s->pass.began_ns, s->cfg.epoch_ns) - s->cfg.epoch_ns;
+		return;
+	}
+	if (from->state == FMT_SCRUB_ENDED)
+		s->next_ns = find_next_pass(s, first_ns);
+	if (s->next_ns == first_ns) /* on record, so that further restarts do not postpone it */
+		begin_pass(s, first_ns);
+}
+
+struct fmt_scrub scrub_position(const struct scrub *s)
+{
+	struct fmt_scrub at = s->pass;
+
+	at.shard = s->shard;
+	at.block = s->block;
+	at.page = s->page - (s->item < s->kept.count);
+	return at;
+}
+
+/* An estimate: data is written and freed on both sides of the position. */
+static uint64_t count_blocks_left(const struct scrub *s)
+{
+	const struct slots *slots = &s->st->slots;
+	uint64_t used = slots->count - slots->nfree - slots->held;
+
+	return used - min_u64(s->pass.blocks, used);
+}
+
+uint32_t scrub_percent(const struct scrub *s)
+{
+	if (!is_running(s))
+		return s->pass.state == FMT_SCRUB_ENDED ? 100 : 0;
+	return (uint32_t)(s->pass.blocks * 100 / (s->pass.blocks + count_blocks_left(s) + 1));
+}
+
+static uint64_t find_pass_age(const struct scrub *s, uint64_t now_ns)
+{
+	return max_u64(now_ns + s->cfg.epoch_ns, s->pass.began_ns) - s->pass.began_ns;
+}
+
+uint64_t scrub_overdue_ns(const struct scrub *s, uint64_t now_ns)
+{
+	uint64_t age_ns = find_pass_age(s, now_ns);
+
+	return is_running(s) && s->cfg.every_ns && age_ns > s->cfg.every_ns ? age_ns : 0;
+}
+
 static void handle_read(struct store_op *op)
 {
 	struct scrub *s = op->owner;
@@ -36,6 +117,7 @@ static void handle_read(struct store_op *op)
 	s->busy = false;
 	for (uint32_t i = 0; i < op->count && !op->res; i++) {
 		s->counters.blocks += !(s->blocks[i].flags & XBD_F_ZERO);
+		s->pass.blocks += !(s->blocks[i].flags & XBD_F_ZERO);
 		s->counters.bad += (s->blocks[i].flags & XBD_F_BAD) != 0;
 	}
 }
@@ -61,10 +143,18 @@ static bool find_data(const struct store *st, const struct shard *sh, uint32_t *
 /* `blocks` are being read: when may more be? */
 static void begin_read(struct scrub *s, uint64_t now_ns, uint32_t blocks)
 {
+	uint64_t wait_ns = s->cfg.rate ? blocks * (uint64_t)FMT_PAGE * NS_S / s->cfg.rate : 0;
+
 	XBD_ASSERT(blocks && !s->busy);
+	if (s->cfg.keeps_up && s->cfg.every_ns) {
+		/* The last quarter of the interval is the reserve for busy times and downtime. */
+		uint64_t aim_ns = s->cfg.every_ns / 4 * 3;
+		uint64_t left_ns = aim_ns - min_u64(find_pass_age(s, now_ns), aim_ns);
+
+		wait_ns = min_u64(wait_ns, left_ns / (count_blocks_left(s) + blocks) * blocks);
+	}
 	s->busy = true;
-	if (s->cfg.rate)
-		s->next_ns = now_ns + blocks * (uint64_t)FMT_PAGE * NS_S / s->cfg.rate;
+	s->next_ns = now_ns + wait_ns;
 }
 
 /* The tables of a part of the shard come before its data. False = they are checked. */
@@ -90,6 +180,7 @@ static void submit_read(struct scrub *s, uint64_t now_ns, uint32_t block, uint32
 			uint64_t cut)
 {
 	s->op = (struct store_op){.kind = STORE_READ,
+				  .flags = s->st->disk->rotational ? 0 : STORE_F_DEFRAG,
 				  .shard = s->shard,
 				  .block = block,
 				  .count = (uint16_t)count,
@@ -187,6 +278,8 @@ void scrub_tick(struct scrub *s, uint64_t now_ns)
 		s->next_ns = UINT64_MAX;
 		return;
 	}
+	if (!is_running(s))
+		begin_pass(s, now_ns);
 	if (find_next_data(s, now_ns, &pass)) {
 		uint32_t n = min_u64(XBD_BLOCKS_END - s->block, XBD_OP_BLOCKS);
 
@@ -201,8 +294,10 @@ void scrub_tick(struct scrub *s, uint64_t now_ns)
 		s->st); /* rewritten instead of read: a damaged copy does not stay */
 	s->st->history.cuts_changed |= s->st->history.shards != 0; /* likewise */
 	s->shard = s->block = s->extent = s->part = s->page = 0;
-	s->next_ns = max_u64(now_ns, s->pass_ns + s->cfg.every_ns);
-	s->pass_ns = s->next_ns;
+	s->pass = (struct fmt_scrub){.began_ns = s->pass.began_ns,
+				     .ended_ns = now_ns + s->cfg.epoch_ns,
+				     .state = FMT_SCRUB_ENDED};
+	s->next_ns = find_next_pass(s, now_ns);
 }
 
 uint64_t scrub_deadline(const struct scrub *s)

@@ -28,7 +28,9 @@ struct scrub_counters {
 struct scrub_config {
 	uint64_t rate;	   /* bytes per second, 0 = as fast as the disk gives them */
 	uint64_t every_ns; /* from the start of one pass to that of the next; 0 = no pause */
-	uint64_t first_ns; /* time of the first pass */
+	uint64_t first_ns; /* no new pass begins earlier; UINT64_MAX = no scrub at all */
+	uint64_t epoch_ns; /* added to the caller's time, gives the time since 1970 */
+	bool keeps_up;	   /* exceeds `rate` as far as needed to end a pass within `every_ns` */
 };
 
 struct scrub {
@@ -44,12 +46,21 @@ struct scrub {
 	struct items kept;     /* of the table page looked up last: with data, by cut */
 	uint32_t page, item;   /* the next ones */
 	bool busy;
-	uint64_t next_ns, pass_ns;
+	uint64_t next_ns;
+	struct fmt_scrub pass; /* without the position: see scrub_position */
 	struct scrub_counters counters;
 };
 
 /* The store is borrowed, and must be open. 0 or -ENOMEM. */
 int scrub_init(struct scrub *s, struct store *st, const struct scrub_config *cfg);
+/* Before the first tick: continues the pass, or the schedule, of an earlier scrub_position. */
+void scrub_resume(struct scrub *s, const struct fmt_scrub *from);
+/* All before it has been checked, unless scrub_busy. */
+struct fmt_scrub scrub_position(const struct scrub *s);
+/* How much of the running pass is done; 100 between passes. */
+uint32_t scrub_percent(const struct scrub *s);
+/* For how long the running pass has lasted if that exceeds `every_ns`, else 0. */
+uint64_t scrub_overdue_ns(const struct scrub *s, uint64_t now_ns);
 /* No read of it may be in flight: the store is closed, or scrub_busy says no. */
 void scrub_free(struct scrub *s);
 /* Starts the next read if it is due. */

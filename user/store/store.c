@@ -55,6 +55,7 @@ void store_submit(struct store *st, struct store_op *op)
 	int err = check_submit(st, op);
 
 	XBD_ASSERT(st->phase == PHASE_OPEN && op->done);
+	st->submitted++;
 	if (err) {
 		op->res = err;
 		QUEUE_PUSH(&st->finished, op);
@@ -209,10 +210,12 @@ static void kick_history(struct store *st)
 		st_fail(st, -ENOMEM, "keeping an overwritten version");
 	if (!list_is_empty(&h->starved))
 		history_post_all(st, &h->starved);
-	history_walk_kick(st);
+	if (!st_paces_freeing(st))
+		history_walk_kick(st);
 	if (h->unfolded || h->folding)
 		table_fold_history(st);
-	reclaim_kick(st);
+	if (!st_paces_freeing(st))
+		reclaim_kick(st);
 	history_run(st);
 }
 
@@ -240,11 +243,12 @@ void store_kick(struct store *st)
 		if (!st->closing && checkpoint_is_due(st))
 			checkpoint_start(st, NULL);
 		if (st->phase == PHASE_OPEN) {
-			if (st->revising && checkpoint_may_start(st))
+			if ((st->revising || st->progress_wanted) && checkpoint_may_start(st))
 				super_write(st, handle_revision_written);
-			extents_sweep(st, SWEEP_PAGES);
+			if (!st_paces_freeing(st))
+				extents_sweep(st, SWEEP_PAGES);
 			history_run(st);
-			if (st->discards.nwaiting)
+			if (!st->paced)
 				discard_start(st);
 		}
 	}
@@ -259,8 +263,9 @@ bool store_wants_kicks(const struct store *st)
 	       (thin_wants_kicks(st) || extents_are_dropped(st) || table_wants_kicks(st) ||
 		history_is_walking(st) || reclaim_is_pending(st) || st->history.unfolded ||
 		st->history.folding || st->history.seals.first ||
-		!list_is_empty(&st->history.ready) ||
-		((st->checkpoint.wanted || st->revising) && checkpoint_may_start(st)) ||
+		!list_is_empty(&st->history.ready) || discard_is_pending(st) ||
+		((st->checkpoint.wanted || st->revising || st->progress_wanted) &&
+		 checkpoint_may_start(st)) ||
 		(!journal_is_busy(st) && journal_is_unsealed(st)));
 }
 
@@ -336,7 +341,7 @@ void store_free(struct store *st)
 	table_free(st);
 	slots_free_memory(st);
 	journal_free_memory(st);
-	free(st->discards.waiting);
+	free(st->discards.marked);
 	free(st->super);
 	free(st->scratch[0]);
 	free(st->scratch[1]);

@@ -14,6 +14,7 @@
  * The files, in the order in which a write meets them; each calls only files further down in this
  * list, or in the same line from left to right:
  *
+ *   background                     one budget of disk time for all background work
  *   scrub, table_check             read everything now and then, to find damage in time
  *   defrag                         puts scattered blocks in order
  *   store                          public calls: submit, kick, close
@@ -83,7 +84,7 @@ enum store_kind {
 #define STORE_F_TRIM	0x01 /* ZERO, REPAIR: space is given back, flag kept in the table */
 #define STORE_F_ZERO	0x02 /* REPAIR: content is zeroes, no buf */
 #define STORE_F_DATA	0x04 /* REGIONS: those with data, whatever their versions */
-#define STORE_F_DEFRAG	0x08 /* READ, REPAIR: the store's own, which moves a block (defrag.h) */
+#define STORE_F_DEFRAG	0x08 /* REPAIR: moves a block (defrag.h); READ: asks for no such move */
 #define STORE_F_SEAL	0x10 /* CUT */
 #define STORE_F_DROP	0x20 /* CUT */
 #define STORE_F_BAD	0x40 /* REPAIR, KEEP: no good copy exists, no buf */

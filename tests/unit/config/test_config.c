@@ -222,6 +222,10 @@ static void test_set(void **state)
 	assert_int_equal(conf_set(&c, "node.nam", "n1", why, sizeof(why)), -XBD_ECONFIG);
 	assert_int_equal(conf_set(&c, "node.transport", "x", why, sizeof(why)), -XBD_ECONFIG);
 	assert_int_equal(strncmp(why, "node.transport: ", 16), 0);
+	assert_int_equal(c.node.scrub_rate, CONF_AUTO);
+	assert_int_equal(conf_set(&c, "node.scrub_rate", "8M", why, sizeof(why)), 0);
+	assert_int_equal(c.node.scrub_rate, 8u << 20);
+	assert_int_equal(conf_set(&c, "node.defrag_rate", "auto", why, sizeof(why)), -XBD_ECONFIG);
 }
 
 /* What `config show` prints is what the file means. */

@@ -156,6 +156,9 @@ static void test_nodes(void **state)
 	      "/s: the storage below the store of node a is full", NULL);
 	warns(NODE("\"slots\":9,\"slots_free\":9,\"failed\":true,\"fail_text\":\"EIO\""),
 	      "disk error (EIO)", NULL);
+	warns(NODE("\"scrub_percent\":40,\"scrub_overdue_s\":0"), NULL);
+	warns(NODE("\"scrub_percent\":40,\"scrub_overdue_s\":720000"),
+	      "scrub of node a has checked 40 % of its data in 200 hours", NULL);
 	warns("[" FAILED("node", "a", EPROTO) "]", "[DAEMON_QUERY_FAILED]", NULL);
 	warns(NODE("\"opening\":{\"step\":\"reading\",\"percent\":40}"), "(reading, 40 %)", NULL);
 	warns("[{\"kind\":\"node\",\"name\":\"a\",\"status\":{\"version\":\"0.0\"}}]",

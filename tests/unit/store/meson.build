@@ -18,6 +18,8 @@ store_rig = declare_dependency(link_with: lib_rig, dependencies: [store, fakedis
 
 stores = {'all': executable('test_store', 'test_store.c', dependencies: [store_rig, dep_cmocka])}
 test('store', stores['all'], suite: 'unit')
+test('store background', executable('test_store_background', 'test_store_background.c',
+    dependencies: [store_rig, dep_cmocka]), suite: 'unit', timeout: 120)
 test('store parity', executable('test_store_parity', 'test_parity.c', dependencies: [store, dep_cmocka]),
     suite: 'unit')
 lib_trial = static_library('xbd_store_trial', 'audit.c', 'model.c', 'trial.c', 'trial_setup.c',

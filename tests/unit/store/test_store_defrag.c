@@ -30,6 +30,7 @@ static struct world *scatter_store(uint32_t percent)
 	uint64_t rng = 1, ver = 20;
 
 	rig_init(&w->rig, &rig_small);
+	fakedisk_get(w->rig.fd)->rotational = 1; /* flash: test_store_background.c */
 	assert_int_equal(rig_state(&w->rig, SHARD, 9), 0);
 	w->blocks = (uint32_t)w->rig.st->slots.count * percent / 100 / CHUNK_BLOCKS * CHUNK_BLOCKS;
 	assert_in_range(w->blocks, 8 * CHUNK_BLOCKS, sizeof(w->ver) / sizeof(w->ver[0]));

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "store/internal.h"
 #include "trial.h"
 
 #define WRITES	  (1u << DISK_WRITE)
@@ -168,7 +169,9 @@ static void full_store(void)
 		rig_settle(&rig);
 	need(n < TURNS_MAX, "does not go on when there is space");
 	need(!fakedisk_stats(rig.fd)->discards, "gives back what others may take");
-	need(!rig_zero(&rig, 1, 64, 128, v++, STORE_F_TRIM), "cannot be trimmed");
+	/* more than the last free slots, which stay provisioned */
+	for (uint32_t k = 64; k < 64 + 128 + rig.st->super->spare; k += 64)
+		need(!rig_zero(&rig, 1, k, 64, v++, STORE_F_TRIM), "cannot be trimmed");
 	rig_settle(&rig);
 	need(fakedisk_stats(rig.fd)->discards, "gives nothing back");
 	rig_free(&rig);

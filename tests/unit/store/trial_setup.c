@@ -38,6 +38,7 @@ void trial_defrag(struct trial *r)
 		return;
 	if (!d->buf)
 		trial_check(r, !defrag_init(d, r->rig.st, UINT64_MAX), "out of memory");
+	d->limits_wear = false;	   /* as many moves as possible */
 	d->st = r->rig.st;	   /* a new one after each opening */
 	if (!d->st->scatter.count) /* reads alone would seldom ask for it */
 		scatter_note_read(&d->st->scatter, (uint32_t)(r->version % MODEL_SHARDS),

@@ -89,7 +89,10 @@ void super_write(struct store *st, void (*next)(struct store *st, int err))
 	if (st->revising)
 		st->super->revision = st->next_revision;
 	st->super_copies.has_new_revision = st->revising;
-	st->rebinding = st->revising = false;
+	if (st->paced)
+		st->super->progress = (struct fmt_progress){st->scrubbed, st->scatter.credit,
+							    st->discards.first, st->discards.end};
+	st->rebinding = st->revising = st->progress_wanted = false;
 	st->super->seq++;
 	page_seal(st->super, st->super, FMT_SUPER_MAGIC);
 	st->super_copies.next = next;

@@ -1,38 +1,46 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Slots freed by a trim are discarded on the disk a little later, while they are still free. A slot
- * under discard is held: nothing is written to it meanwhile.
+ * Slots freed by a trim are discarded on the disk a little later, while they are still free. A trim
+ * only marks the slot's word of the bitmap, and a sweep discards the free runs in marked words. So
+ * nothing is dropped, and scattered slots join their free neighbours in one discard. A slot under
+ * discard is held: nothing is written to it meanwhile.
  */
 #include "store/internal.h"
 
+#define SEARCH_MAX  4096u /* words of `marked` in one search, so that it is short */
+#define RUNS_MAX    256u  /* likewise: looked at in one call */
+#define RESUMED_MIN 16u	  /* slots: a shorter run is not discarded on a guess */
+
 int discard_alloc(struct store *st)
 {
-	XBD_ASSERT(!st->discards.waiting);
-	st->discards.waiting = st_alloc(st, DISCARD_RANGES * sizeof(struct slot_range));
-	return st->discards.waiting ? 0 : -ENOMEM;
+	XBD_ASSERT(!st->discards.marked && st->slots.words);
+	st->discards.marked = st_alloc(st, BITMAP_BYTES(st->slots.words));
+	return st->discards.marked ? 0 : -ENOMEM;
+}
+
+static void mark_word(struct discards *d, uint64_t word)
+{
+	if (bitmap_test(d->marked, word))
+		return;
+	bitmap_set(d->marked, word);
+	d->nwaiting++;
+	d->first = d->end ? min_u64(d->first, word) : word;
+	d->end = max_u64(d->end, word + 1);
 }
 
 void discard_add(struct store *st, uint64_t slot)
 {
-	struct discards *d = &st->discards;
-	struct slot_range *last;
+	XBD_ASSERT(slots_exists(st, slot));
+	if (st->disk->discard && !st->discards.off)
+		mark_word(&st->discards, (slot - st->slots.before) / 64);
+}
 
-	XBD_ASSERT(d->nwaiting <= DISCARD_RANGES);
-	if (!st->disk->discard || d->off)
-		return;
-	XBD_ASSERT(d->waiting);
-	last = d->nwaiting ? &d->waiting[d->nwaiting - 1] : NULL;
-	if (last && last->count < DISCARD_SLOTS && slot == last->slot + last->count) {
-		last->count++;
-		return;
+void discard_resume(struct store *st, uint64_t first, uint64_t end)
+{
+	for (uint64_t w = first; st->disk->discard && w < min_u64(end, st->slots.words); w++) {
+		mark_word(&st->discards, w);
+		st->discards.resumed = true;
 	}
-	if (last && last->count < DISCARD_SLOTS && slot + 1 == last->slot) {
-		last->slot--;
-		last->count++;
-		return;
-	}
-	if (d->nwaiting < DISCARD_RANGES)
-		d->waiting[d->nwaiting++] = (struct slot_range){slot, 1};
 }
 
 static void discard_done(struct disk_op *io)
@@ -52,6 +60,8 @@ static void discard_done(struct disk_op *io)
 /* Is there something to be given back? */
 static bool has_provisioned(const struct store *st, const struct slot_range *r)
 {
+	if (st->discards.resumed && r->count >= RESUMED_MIN)
+		return true;
 	for (uint64_t slot = r->slot; slot < r->slot + r->count; slot++)
 		if (slots_is_provisioned(st, slot))
 			return true;
@@ -81,32 +91,102 @@ static struct slot_range fit_to_units(const struct store *st, struct slot_range 
 		first++;
 	while ((base + end) % per && end > first)
 		end--;
-	r = (struct slot_range){first, (uint32_t)(end - first)};
-	if (!has_provisioned(st, &r))
-		r.count = 0;
-	return r;
+	return (struct slot_range){first, (uint32_t)(end - first)};
 }
 
-/* The part of the newest range that is still free; count 0 = nothing is left of it. */
-static struct slot_range take_range(struct store *st)
+/* On thin storage the last free slots stay provisioned (thin.h, rule 3). Returns the end of the
+ * slots from `first` to before `end` that are not among them. */
+static uint64_t spare_last_free(const struct store *st, uint64_t first, uint64_t end)
 {
-	struct slot_range *r = &st->discards.waiting[st->discards.nwaiting - 1];
-	struct slot_range out = {0, 0};
+	uint64_t want = st->disk->thin ? min_u64(st->super->spare, SLOTS_READY) : 0;
 
-	XBD_ASSERT(st->discards.nwaiting);
-	while (r->count && !slots_is_free(st, r->slot)) {
-		r->slot++;
-		r->count--;
+	for (uint64_t slot = end; want && (slot = slots_find_free(st, slot, true));) {
+		uint64_t at = slot - st->slots.before;
+
+		want -= min_u64(want, count_bits(slots_get_free(st, at / 64) >> at % 64));
+		slot += 64 - at % 64;
 	}
-	out.slot = r->slot;
-	while (r->count && slots_is_free(st, r->slot)) {
-		r->slot++;
-		r->count--;
-		out.count++;
+	for (; want && end > first; end--)
+		want -= slots_is_free(st, end - 1);
+	return end;
+}
+
+/* Moves the cursor on, and wraps around; true = to a marked word. */
+static bool find_mark(struct discards *d)
+{
+	/* A restart need not repeat what is done. */
+	for (uint32_t i = 0; i < 64 && d->first + 1 < d->end && !bitmap_test(d->marked, d->first);
+	     i++)
+		d->first++;
+	for (uint32_t i = 0; d->nwaiting && i < SEARCH_MAX; i++) {
+		uint64_t bits;
+
+		if (d->cursor < d->first || d->cursor >= d->end)
+			d->cursor = d->first;
+		bits = d->marked[d->cursor / 64] >> d->cursor % 64;
+		d->cursor += bits ? first_bit(bits) : 64 - d->cursor % 64;
+		if (bits)
+			return true;
 	}
-	if (!r->count)
-		st->discards.nwaiting--;
-	return fit_to_units(st, out);
+	return false;
+}
+
+/* The next neighbouring marked words become the sweep's. False = none was found yet. */
+static bool take_marks(struct store *st)
+{
+	struct discards *d = &st->discards;
+	uint64_t word, first, end;
+
+	if (!find_mark(d))
+		return false;
+	word = d->cursor;
+	do {
+		bitmap_clear(d->marked, d->cursor++);
+		d->nwaiting--;
+	} while (d->cursor < d->end && d->cursor - word < DISCARD_SLOTS / 64 &&
+		 bitmap_test(d->marked, d->cursor));
+	first = st->slots.before + max_u64(word * 64, 1);
+	end = st->slots.before + min_u64(d->cursor * 64, st->slots.count + 1);
+	d->sweep = (struct slot_range){first, (uint32_t)(spare_last_free(st, first, end) - first)};
+	return true;
+}
+
+/* The sweep's next free run; count 0 = it has none left. */
+static struct slot_range take_run(struct store *st)
+{
+	struct slot_range *r = &st->discards.sweep, run = {0, 0};
+
+	for (; r->count && !slots_is_free(st, r->slot); r->count--)
+		r->slot++;
+	run.slot = r->slot;
+	for (; r->count && slots_is_free(st, r->slot); r->count--, run.count++)
+		r->slot++;
+	return run;
+}
+
+/* False = nothing to discard was found yet. */
+static bool find_range(struct store *st, struct slot_range *out)
+{
+	for (uint32_t i = 0; i < RUNS_MAX && (st->discards.sweep.count || take_marks(st)); i++) {
+		*out = fit_to_units(st, take_run(st));
+		if (has_provisioned(st, out))
+			return true;
+	}
+	return false;
+}
+
+bool discard_is_pending(const struct store *st)
+{
+	return (st->discards.nwaiting || st->discards.sweep.count) && !st->discards.off &&
+	       !st->read_only;
+}
+
+bool discard_is_busy(const struct store *st)
+{
+	for (unsigned i = 0; i < DISCARDS_MAX; i++)
+		if (st->discards.running[i].busy)
+			return true;
+	return false;
 }
 
 /*
@@ -115,15 +195,14 @@ static struct slot_range take_range(struct store *st)
  */
 void discard_start(struct store *st)
 {
-	if (st->thin.full)
-		return;
-	for (unsigned i = 0; i < DISCARDS_MAX && st->discards.nwaiting && !st->discards.off; i++) {
-		struct discard *d = &st->discards.running[i];
+	struct discards *all = &st->discards;
 
-		if (d->busy)
-			continue;
-		d->range = take_range(st);
-		if (!d->range.count)
+	if (st->thin.full || !discard_is_pending(st))
+		return;
+	for (unsigned i = 0; i < DISCARDS_MAX; i++) {
+		struct discard *d = &all->running[i];
+
+		if (d->busy || !find_range(st, &d->range))
 			continue;
 		slots_hold(st, d->range.slot, d->range.count);
 		d->busy = true;
@@ -136,4 +215,8 @@ void discard_start(struct store *st)
 		};
 		st_submit_io(st, &d->io);
 	}
+	if (discard_is_pending(st))
+		return;
+	all->first = all->end = 0;
+	all->resumed = false;
 }

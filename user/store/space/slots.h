@@ -17,9 +17,8 @@
 #include "store/table/entry.h"
 #include "store/store.h"
 
-#define DISCARD_RANGES 1024u /* waiting for discard */
-#define DISCARDS_MAX   2u    /* in flight */
-#define DISCARD_SLOTS  1024u /* slots in one discard: 4 MiB */
+#define DISCARDS_MAX  2u    /* in flight */
+#define DISCARD_SLOTS 1024u /* slots in one discard: 4 MiB */
 
 struct slots {
 	uint64_t *taken, *full; /* bit per slot: it is not free; per word of `taken`: none is */
@@ -52,8 +51,12 @@ struct discard {
 };
 
 struct discards {
-	struct slot_range *waiting;
-	uint32_t nwaiting;
+	uint64_t *marked;    /* bit per word of the slots' bitmaps: a trim has freed a slot there */
+	uint64_t nwaiting;   /* such words */
+	uint64_t first, end; /* words: all that waits lies in between */
+	uint64_t cursor;     /* word where the search for marks continues */
+	struct slot_range sweep; /* slots whose marks are cleared, still to be looked at */
+	bool resumed;		 /* marks from before a restart: what is provisioned is not known */
 	struct discard running[DISCARDS_MAX];
 	bool off; /* the disk has refused one */
 };
@@ -111,6 +114,10 @@ void pair_spread(struct store *st, uint64_t slot[2]);
 int discard_alloc(struct store *st);
 /* A slot was freed by a trim: it is discarded later, if it is still free then. Best effort. */
 void discard_add(struct store *st, uint64_t slot);
+/* After opening: `first` and `end` of struct discards, as saved. */
+void discard_resume(struct store *st, uint64_t first, uint64_t end);
 void discard_start(struct store *st);
+bool discard_is_pending(const struct store *st);
+bool discard_is_busy(const struct store *st);
 
 #endif

@@ -66,6 +66,8 @@ void st_finish_op(struct store *st, struct store_op *op, int res)
 		put_state_copy(st, op);
 	if (!res) {
 		st->counters.writes += op->kind == STORE_WRITE;
+		if (op->kind == STORE_WRITE && op->count < CHUNK_BLOCKS)
+			st->scatter.credit += op->count;
 		st->counters.zeroes += op->kind == STORE_ZERO;
 		if (op->kind == STORE_REPAIR) {
 			op->expect = op->ver;

@@ -164,10 +164,11 @@ struct fmt_super {
 	uint32_t spare;		 /* 136 slots kept back for overwriting, half of them for REPAIR */
 	uint32_t placed;	 /* 140 1 = the journal is provisioned (thin.h) */
 	uint64_t ckpt_lsn;	 /* 144 the pages contain every record up to here */
-	uint8_t pad2[104];	 /* 152 zero */
-	uint64_t slots_long;	 /* 256 format 3: how many slots there are; `slots` is 0 */
-	uint64_t slots_before;	 /* 264 format 3: the first slot has the number after this one; 0,
-				  *     but in tests, whose small disks have long numbers so */
+	uint64_t recovered;    /* 152 `boot`, once no recovery runs in it (history_format.h, 22) */
+	uint8_t pad2[96];      /* 160 zero */
+	uint64_t slots_long;   /* 256 format 3: how many slots there are; `slots` is 0 */
+	uint64_t slots_before; /* 264 format 3: the first slot has the number after this one; 0,
+				*     but in tests, whose small disks have long numbers so */
 	struct fmt_dir_name dir; /* 272 formats 4 and 5 */
 	struct fmt_link cuts;	 /* 304 formats 4 and 5 */
 	uint32_t unsealed; /* 328 1 = metadata was lost: no cut is whole, whatever `cuts` says */

@@ -29,6 +29,10 @@
  * 21. A chain with a page that has no good copy is lost, and no cut below the highest version in
  * its table page is whole. The new chain begins with a tombstone until a checkpoint has recorded
  *     that in the list of cuts (rule H5). Older versions take a tombstone for a lost chain.
+ * 22. Only recovery uses a slot again that a chain on the disk names: that of a version which no
+ * cut sees, in a chain that it is about to compact. So if the last recovery has ended, the next one
+ *     may leave such versions to a walk. Otherwise it compacts all chains that hold any.
+ *     Older versions raise fmt_super.boot and preserve `recovered`, which reads as "not ended".
  */
 #ifndef XBD_STORE_HISTORY_FORMAT_H
 #define XBD_STORE_HISTORY_FORMAT_H

@@ -204,6 +204,9 @@ uint32_t page_crc(uint64_t seed, const void *page);
 /* Gives the page its magic, UUID and checksum. */
 void page_seal(const struct fmt_super *sb, void *page, uint32_t magic);
 bool page_is_valid(const struct fmt_super *sb, const void *page, uint32_t magic);
+/* Do two valid copies of a table or shard page differ at most in their LSN? A checkpoint under load
+ * leaves them so, and either one gives the same contents with the journal. */
+bool page_copies_agree(const void *a, const void *b);
 /* Copies that do not carry the current superblock will be written first. */
 void super_set_order(struct store *st, const bool *current);
 /* Writes st->super to all copies; next(err) once the last one is durable. */

@@ -3,7 +3,8 @@
  * History: the versions that cuts see after they were overwritten (history_format.h).
  *
  *   cut_change.c, view.c   the operations CUT and KEEP; READ and LIST of a cut
- *   history/walk.c         visits all history of a shard: after a drop, and when the store opens
+ *   history/recount.c      after a crash: claims the slots of changed table pages and of chains
+ *   history/walk.c         visits all history of a shard: after a drop, and to check the store
  *   history/reclaim.c      frees the slots that lost chains named
  *   history/merge.c        a checkpoint moves the lists of its table pages to their chains
  *   history/cut_list.c     the cuts on the disk
@@ -161,6 +162,14 @@ struct reclaim {
 	bool busy;
 };
 
+struct recount {
+	struct table_cursor changed; /* the next changed table page */
+	uint64_t chain;		     /* the next one of the claims */
+	uint64_t visited;
+	uint32_t jobs, pages;
+	bool owns_garbage; /* chains still own the slots of versions that no cut sees */
+};
+
 /* Each start and end of a checkpoint moves on by one. */
 enum loss_state { LOSS_NONE, LOSS_FOUND, LOSS_RECORDING, LOSS_RECORDED, LOSS_CLEANING };
 
@@ -204,6 +213,7 @@ struct history {
 	bool sweeping;
 	struct history_walk walk;
 	struct reclaim reclaim;
+	struct recount recount;
 	struct history_merge merge;
 	struct cut_list list;
 };
@@ -312,7 +322,15 @@ static inline uint64_t history_count_list(const struct history *h)
 }
 bool history_wants_checkpoint(const struct store *st);
 
+/* --- history/recount.c --- */
+/* Completes deferred claims (space/claims.h), and counts what cuts keep. `owns_garbage`: no earlier
+ * recovery was interrupted (history_format.h, invariant 22). */
+void history_recount(struct store *st, bool owns_garbage, void (*done)(struct store *st, int err));
+
 /* --- history/walk.c --- */
+/* Notes the damage that the lookup of a table page has found, and whether its chain needs
+ * compaction. */
+void history_review_page(struct store *st, const struct lookup *l, const struct fmt_table *live);
 /* The tables have claimed their slots: claims those of history, and counts what cuts keep. */
 void history_recover(struct store *st, void (*done)(struct store *st, int err));
 /* Has a walk find the chains with close copies, if there is room to move one. */

@@ -297,6 +297,8 @@ void history_start_checkpoint(struct store *st)
 		c->ending =
 			!c->count && !sh->drop && c->walk_from == NO_WALK && c->walking == NO_WALK;
 		c->repaired = false;
+		h->cuts_changed |= c->walked != NO_WALK;
+		c->walked = NO_WALK;
 	}
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * A walk looks at the history of a shard's table pages, and has the next checkpoint compact the
- * chains that hold versions which no cut sees. One walk serves all drops before it. Recovery walks
- * through all history, to find the slots that it uses.
+ * chains that hold versions which no cut sees. One walk serves all drops before it. If recovery
+ * cannot count the slots that history uses (recount.c), it walks through all history.
  */
 #include "store/internal.h"
 
@@ -72,20 +72,25 @@ void history_plan_spread(struct store *st)
 		st->checkpoint.wanted |= !pair_is_apart(&h->list.slots.at[i]);
 }
 
+void history_review_page(struct store *st, const struct lookup *l, const struct fmt_table *live)
+{
+	for (uint32_t i = 0; i < l->set.kept.count; i++)
+		if (l->set.kept.at[i].kept.slot & SLOT_BAD)
+			cuts_set_damaged(st, l->sh->cuts, l->set.kept.at[i].kept.ver,
+					 kept_next_version(&l->set, i, live));
+	if (l->set.differs || l->tombstone || (l->close && may_spread(st, l))) {
+		lookup_want_compaction(st, l->sh, l->block);
+		st->history.walk.garbage += l->set.gone.count + l->chain_slots.count + 1;
+	}
+}
+
 static void handle_page(struct store *st, struct lookup *l, const struct fmt_table *live)
 {
 	struct history_walk *w = &st->history.walk;
 
 	w->busy &= ~(1u << (l - w->lookups));
 	if (live && l->sh->cuts) {
-		for (uint32_t i = 0; i < l->set.kept.count; i++)
-			if (l->set.kept.at[i].kept.slot & SLOT_BAD)
-				cuts_set_damaged(st, l->sh->cuts, l->set.kept.at[i].kept.ver,
-						 kept_next_version(&l->set, i, live));
-		if (l->set.differs || l->tombstone || (l->close && may_spread(st, l))) {
-			lookup_want_compaction(st, l->sh, l->block);
-			w->garbage += l->set.gone.count + l->chain_slots.count + 1;
-		}
+		history_review_page(st, l, live);
 		if (w->recovered)
 			claim_page(st, l);
 	}
@@ -125,6 +130,7 @@ static void end_shard(struct store *st, struct cuts *c)
 			c->damaged--;
 		}
 	}
+	c->walked = min_u64(c->walked, c->walking);
 	c->walking = NO_WALK;
 	st->history.cuts_changed = true;
 	st->checkpoint.wanted |= st->history.walk.garbage || !c->count;

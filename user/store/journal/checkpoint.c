@@ -152,6 +152,7 @@ static void start_next_copy(struct store *st, int res)
 	if (c->last) {
 		pace_end(st);
 		st->super->ckpt_lsn = c->next_lsn;
+		st->super->recovered = st->super->boot;
 		super_write(st, end_checkpoint);
 		return;
 	}

@@ -175,3 +175,12 @@ bool page_is_valid(const struct fmt_super *sb, const void *page, uint32_t magic)
 	return p->magic == magic && !memcmp(&p->uuid8, sb->uuid.b, 8) &&
 	       p->crc == page_crc(sb->seed, page);
 }
+
+bool page_copies_agree(const void *a, const void *b)
+{
+	const size_t from = offsetof(struct fmt_table, gen);
+
+	_Static_assert(offsetof(struct fmt_shard, gen) == offsetof(struct fmt_table, gen),
+		       "header");
+	return !memcmp((const uint8_t *)a + from, (const uint8_t *)b + from, FMT_PAGE - from);
+}

@@ -177,6 +177,14 @@ static void count_extents(struct store *st)
 			st->recover->extents += shard_at(st, i)->page.ext[k] != 0;
 }
 
+/* A check also verifies both copies of all history. */
+static bool may_count(const struct store *st)
+{
+	if (fmt_is_mapped(st->super))
+		return !st->check_tables && !st->recover->lost_pages && !st->recover->lost_cuts;
+	return !st->tables->all_fit;
+}
+
 void load_tables(struct store *st, void (*next)(struct store *st))
 {
 	struct recover *r = st->recover;
@@ -184,6 +192,7 @@ void load_tables(struct store *st, void (*next)(struct store *st))
 	r->shard = r->ext = 0;
 	r->tables_loaded = next;
 	count_extents(st);
-	claims_start(st, !st->tables->all_fit && !fmt_is_mapped(st->super));
+	claims_start(st, may_count(st));
+	map_claim_slots(st);
 	read_more(st);
 }

@@ -73,11 +73,23 @@ static void replay(struct store *st)
 	replay_journal(st, handle_replayed);
 }
 
+static void read_tables(struct store *st, int err)
+{
+	if (err) {
+		st_fail_call(st, err, "superblock write");
+	} else if (!st->read_only && st->super->recovered == st->super->boot) {
+		st->super->recovered = 0; /* the summary is of no use, so there is a recovery */
+		super_write(st, read_tables);
+	} else {
+		load_tables(st, replay);
+	}
+}
+
 static void handle_summary(struct store *st, int err)
 {
 	st->recovery.summary = !err;
 	if (err)
-		load_tables(st, replay);
+		read_tables(st, 0);
 	else
 		rebuild_from_summary(st, handle_rebuilt);
 }
@@ -89,7 +101,7 @@ static void use_cuts(struct store *st, int err)
 	else if (st->recover->summary)
 		summary_load(st, handle_summary);
 	else
-		load_tables(st, replay);
+		read_tables(st, 0);
 }
 
 static void use_shards(struct store *st, int err)
@@ -134,7 +146,7 @@ static void load_shard(struct store *st, uint32_t index, const struct fmt_shard 
 	sh->page = *best;
 	shard_note_forgotten(st, sh, best->gone_shard, best->gone_epoch);
 	sh->held = true;
-	sh->dirty = !ok_a || !ok_b || a->lsn != b->lsn;
+	sh->dirty = !ok_a || !ok_b || !page_copies_agree(a, b);
 	sh->second_first = best == a;
 	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++) {
 		bool mapped = sh->page.ext[i] == FMT_EXT_MAPPED && fmt_is_mapped(st->super);
@@ -320,7 +332,10 @@ static void use_super(struct store *st)
 		handle_super_written(st, 0);
 		return;
 	}
+	st->recover->interrupted = !st->super->clean && st->super->recovered != st->super->boot;
 	st->super->boot++;
+	if (st->recover->summary && fmt_is_mapped(st->super))
+		st->super->recovered = st->super->boot;
 	st->super->clean = 0;
 	super_write(st, handle_super_written);
 }

@@ -438,6 +438,14 @@ static void check_tables(struct store *st)
 	start_walk(st, check_page, check_doubles);
 }
 
+static void handle_recounted(struct store *st, int err)
+{
+	if (claims_end(st) || err)
+		handle_history(st, err);
+	else
+		check_tables(st);
+}
+
 void rebuild_store(struct store *st, void (*next)(struct store *st, int err))
 {
 	struct recover *r = st->recover;
@@ -455,6 +463,10 @@ void rebuild_store(struct store *st, void (*next)(struct store *st, int err))
 	for (uint32_t i = 0; i < st->shards.end; i++)
 		if (shard_at(st, i)->known)
 			check_owner(st, shard_at(st, i));
+	if (claims_are_deferred(st)) {
+		history_recount(st, !r->interrupted, handle_recounted);
+		return;
+	}
 	r->claims_count = claims_are_counted(st);
 	if (r->claims_count)
 		repair_slots(st);

@@ -102,6 +102,7 @@ struct recover {
 	bool super_valid[FMT_SUPER_COPIES];
 	uint64_t provisioned;		/* blocks of the journal */
 	bool summary;			/* the superblock names one */
+	bool interrupted;		/* the previous recovery may not have ended */
 	uint32_t shard, ext;		/* where loading is */
 	uint32_t extents, extents_done; /* to be loaded and checked */
 	struct extent_read reads[EXTENT_READS];

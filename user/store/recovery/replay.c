@@ -278,8 +278,11 @@ static void forget_former(struct store *st, const struct fmt_record *rec)
 	struct shard *old = shard_at(st, rec->slot);
 
 	if (old->known && old->page.state.retired && rec->ver &&
-	    st->recover->replay.lsn > old->page.lsn)
+	    st->recover->replay.lsn > old->page.lsn) {
+		for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++) /* it has none, unless damaged */
+			extent_forget(st, old, i);
 		shard_forget(st, old);
+	}
 }
 
 static void replay_state(struct store *st, const struct fmt_record *rec)

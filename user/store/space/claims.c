@@ -21,11 +21,17 @@ bool claims_are_counted(const struct store *st)
 	return st->recover->slot_claims.counting;
 }
 
+bool claims_are_deferred(const struct store *st)
+{
+	return claims_are_counted(st) && fmt_is_mapped(st->super);
+}
+
 void claims_give_up(struct store *st)
 {
 	struct claims *c = &st->recover->slot_claims;
 
 	free(c->more);
+	free(c->chains);
 	*c = (struct claims){0};
 }
 
@@ -105,7 +111,8 @@ void claims_name(struct store *st, uint64_t slot)
 {
 	struct claims *c = &st->recover->slot_claims;
 
-	XBD_ASSERT(c->counting);
+	if (!c->counting)
+		return;
 	if (!slots_exists(st, slot))
 		claims_give_up(st);
 	else if (slots_claim(st, slot))
@@ -118,13 +125,16 @@ void claims_name(struct store *st, uint64_t slot)
 
 void claims_forget(struct store *st, uint64_t slot)
 {
-	XBD_ASSERT(st->recover->slot_claims.counting);
-	if (take(&st->recover->slot_claims, slot))
+	if (!claims_are_counted(st) || take(&st->recover->slot_claims, slot))
 		return;
-	if (slots_is_free(st, slot))
+	if (slots_is_free(st, slot)) {
 		claims_give_up(st);
-	else
-		slots_give(st, slot, 1);
+		return;
+	}
+	slots_give(st, slot, 1);
+	if (claims_are_deferred(
+		    st)) /* it may have been discarded, and the checkpoint may take it */
+		slots_set_provisioned(st, slot, 1, false);
 }
 
 void claims_add_page(struct store *st, const struct fmt_table *t)
@@ -135,4 +145,24 @@ void claims_add_page(struct store *st, const struct fmt_table *t)
 		if (slot_is_real(slot))
 			claims_name(st, slot & ~SLOT_BAD);
 	}
+}
+
+void claims_add_chain(struct store *st, uint32_t ext, uint32_t page, const struct fmt_link *link)
+{
+	struct claims *c = &st->recover->slot_claims;
+
+	if (!link->pages || !claims_are_deferred(st))
+		return;
+	if (c->nchains == c->max_chains) {
+		uint64_t max = c->max_chains + c->max_chains / 2 + SIZE_MIN;
+		struct claimed_chain *chains = realloc(c->chains, max * sizeof(*chains));
+
+		if (!chains) {
+			claims_give_up(st);
+			return;
+		}
+		c->chains = chains;
+		c->max_chains = max;
+	}
+	c->chains[c->nchains++] = (struct claimed_chain){*link, ext, page};
 }

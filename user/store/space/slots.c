@@ -87,7 +87,12 @@ void slots_set_all_free(struct store *st)
 
 	if (s->nfree == s->count)
 		return;
-	memset(s->taken, 0, s->words * 8);
+	for (uint64_t w = 0; w < s->words; w += 64) {
+		if (!is_touched(s, w))
+			continue;
+		memset(&s->taken[w], 0, min_u64(64, s->words - w) * 8);
+		memset(&s->provisioned[w], 0, min_u64(64, s->words - w) * 8);
+	}
 	memset(s->full, 0, s->full_words * 8);
 	memset(s->touched, 0, (s->full_words / 64 + 1) * 8);
 	set_ends(s);

@@ -14,7 +14,7 @@ bool cuts_prepare(struct store *st, struct shard *sh)
 		c = sh->cuts = calloc(1, sizeof(*c));
 		if (!c)
 			return false;
-		c->walk_from = c->walking = NO_WALK;
+		c->walk_from = c->walking = c->walked = NO_WALK;
 		st->history.shards++;
 		st->history.cuts_changed = true;
 	}

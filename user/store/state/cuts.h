@@ -29,6 +29,7 @@ struct cuts {
 	uint32_t damaged, lost; /* cuts */
 	uint64_t walk_from;	/* the next walk visits blocks with higher versions, or NO_WALK */
 	uint64_t walking;	/* the same of the current walk */
+	uint64_t walked;	/* ... and of those that ended after the last checkpoint began */
 	uint64_t lost_below;	/* for tombstones */
 	bool repaired; /* since the last checkpoint began: `kept` is exact after the next one */
 	bool ending;   /* nothing is kept once the running checkpoint has ended */

@@ -152,6 +152,8 @@ struct frame *cache_change(struct store *st, uint32_t ext, uint32_t page)
 		return NULL;
 	if (f && f->counted)
 		return f;
+	if (st->phase == PHASE_OPENING && claims_are_deferred(st))
+		return NULL;
 	if (t->changed == t->changed_max || (f && f->reading))
 		return NULL;
 	/* nothing is evicted while a store is opened: its pages are walked through */

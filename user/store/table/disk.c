@@ -276,7 +276,7 @@ static void load_page(struct store *st, uint32_t ext, uint32_t page, const struc
 		if (!ok[i] && is_torn_with_chain(st, c[i]))
 			slot_vec_add(&st->history.torn, page_offset(st, ext, page, i));
 	}
-	if (!ok[0] || !ok[1] || c[0]->lsn != c[1]->lsn || c[0]->crc != c[1]->crc) {
+	if (!ok[0] || !ok[1] || !page_copies_agree(c[0], c[1])) {
 		bitmap_set(x->dirty, page);
 		bitmap_set(x->uneven, page);
 	}
@@ -290,6 +290,7 @@ static void load_page(struct store *st, uint32_t ext, uint32_t page, const struc
 		if (claims_are_counted(st)) {
 			claims_add_page(st, best);
 			region_add_page(st, ext, page, best);
+			claims_add_chain(st, ext, page, &best->history);
 		}
 		keep_page(st, ext, page, best);
 	}
@@ -316,7 +317,11 @@ void table_load_extent(struct store *st, struct shard *sh, uint32_t index, const
 			bitmap_clear(st->tables->extents[ext].empty, page);
 			load_page(st, ext, page, copies);
 		} else if (p->nruns) {
+			struct fmt_table t;
+
 			note_lsn(st, ext, page, p->lsn);
+			page_make(st, &st->tables->extents[ext], page, &t);
+			region_add_page(st, ext, page, &t);
 		}
 	}
 }

@@ -211,6 +211,9 @@ void region_note_write(struct store *st, uint32_t ext, uint32_t in, uint32_t add
 /* An entry or delta names it no more; `keep`: another one still does. */
 void region_forget_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot, bool keep,
 			bool trim);
+/* Deferred claims: the page, which is known or in memory, is `live` with its deltas. */
+void region_claim_changes(struct store *st, uint32_t ext, uint32_t page,
+			  const struct fmt_table *live);
 void region_set_bad(struct store *st, uint32_t ext, uint32_t region, bool bad);
 /* Adds up what the page says. Begins with region_clear for the extent. */
 void region_clear(struct store *st, uint32_t ext);

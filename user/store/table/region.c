@@ -11,7 +11,9 @@
 /* Rule 6 of pages.h. */
 static bool is_counting(const struct store *st)
 {
-	return st->phase == PHASE_OPENING ? claims_are_counted(st) : !st->read_only;
+	if (st->phase == PHASE_OPENING)
+		return claims_are_counted(st) && !claims_are_deferred(st);
+	return !st->read_only;
 }
 
 static uint64_t region_of(uint32_t ext, uint32_t in)
@@ -59,6 +61,28 @@ void region_forget_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t sl
 	slots_give(st, slot & ~SLOT_BAD, 1);
 	if (trim)
 		discard_add(st, slot & ~SLOT_BAD);
+}
+
+void region_claim_changes(struct store *st, uint32_t ext, uint32_t page,
+			  const struct fmt_table *live)
+{
+	const struct frame *f = cache_find(st, ext, page);
+	uint32_t n = fmt_entries(st->super);
+
+	XBD_ASSERT(f ? !f->reading && !f->changed : page_is_known(&st->tables->extents[ext], page));
+	for (uint32_t i = 0; i < n; i++) {
+		uint64_t was = f ? entry_get(st->super, cache_page(st, f), i).slot : SLOT_NONE;
+		uint64_t slot = entry_get(st->super, live, i).slot;
+
+		if (was == slot)
+			continue;
+		st->tables->region_data[region_of(ext, page * n + i)] +=
+			slot_is_real(slot) - slot_is_real(was);
+		if (slot_is_real(was))
+			claims_forget(st, was & ~SLOT_BAD);
+		if (slot_is_real(slot))
+			claims_name(st, slot & ~SLOT_BAD);
+	}
 }
 
 void region_set_bad(struct store *st, uint32_t ext, uint32_t region, bool bad)

@@ -219,6 +219,105 @@ static void a_slot_that_two_chains_name_costs_the_seal(void **state)
 	assert_true(cuts_find(shard_find(rig.st, 1), cut)->whole);
 }
 
+/* --- expiry --- */
+
+#define KEPT 12u
+
+static uint64_t cuts[KEPT];
+
+/* Each cut keeps `blocks` in the first page of each shard. */
+static void take_snapshots(uint32_t blocks)
+{
+	for (uint32_t i = 0; i < KEPT; i++) {
+		cuts[i] = snapshot();
+		write_pages(1, blocks);
+	}
+	checkpoint();
+}
+
+static uint64_t count_free(void)
+{
+	return rig.st->slots.nfree + rig.st->slots.held;
+}
+
+/* Returns the slots that it frees. */
+static uint64_t expire(uint32_t i)
+{
+	uint64_t before = count_free();
+
+	change_cut(cuts[i], STORE_F_DROP);
+	rig_idle(&rig);
+	return count_free() - before;
+}
+
+static void one_walk_and_one_checkpoint_serve_several_expiries(void **state)
+{
+	uint64_t reads, checkpoints;
+
+	take_snapshots(1);
+	reads = fakedisk_stats(rig.fd)->reads;
+	checkpoints = rig.st->counters.checkpoints;
+	assert_int_equal(expire(0) + expire(1), 0);
+	assert_int_equal(fakedisk_stats(rig.fd)->reads, reads);
+	assert_int_equal(expire(2), 3 * SHARDS);
+	assert_int_equal(rig.st->counters.checkpoints, checkpoints + 1);
+}
+
+static void a_snapshot_that_keeps_much_is_freed_at_once(void **state)
+{
+	take_snapshots(PAGES * BLOCKS / 50);
+	assert_in_range(expire(0), SHARDS * (PAGES * BLOCKS / 50), UINT32_MAX);
+}
+
+static void a_chain_that_is_written_anyway_loses_expired_versions(void **state)
+{
+	uint64_t before;
+
+	take_snapshots(1);
+	assert_int_equal(expire(0), 0);
+	before = count_free();
+	(void)snapshot();
+	write_pages(1, 1);
+	checkpoint();
+	assert_int_equal(count_free(), before);
+}
+
+static void a_postponed_walk_begins_when_space_is_short(void **state)
+{
+	struct slot_vec taken = {0};
+	uint64_t before;
+
+	take_snapshots(1);
+	assert_int_equal(expire(0), 0);
+	before = count_free();
+	while (rig.st->slots.nfree > rig.st->super->spare + rig.st->slots.count / 20) {
+		uint64_t slot;
+
+		(void)slots_take(rig.st, 1, &slot);
+		slot_vec_add(&taken, slot);
+	}
+	rig_idle(&rig);
+	chain_give_slots(rig.st, &taken);
+	assert_int_equal(count_free(), before + SHARDS);
+}
+
+static void a_postponed_walk_survives_a_restart(void **state)
+{
+	take_snapshots(1);
+	for (uint32_t i = 0; i < 2; i++) {
+		uint64_t before = count_free();
+
+		assert_int_equal(expire(i), 0);
+		checkpoint();
+		if (i)
+			rig_crash(&rig);
+		else
+			assert_int_equal(rig_close(&rig) ?: rig_open(&rig), 0);
+		rig_idle(&rig);
+		assert_int_equal(count_free(), before + SHARDS);
+	}
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -230,6 +329,11 @@ int main(void)
 		TEST(recovery_leaves_dropped_versions_to_the_background),
 		TEST(dropped_versions_do_not_survive_an_interrupted_recovery),
 		TEST(a_slot_that_two_chains_name_costs_the_seal),
+		TEST(one_walk_and_one_checkpoint_serve_several_expiries),
+		TEST(a_snapshot_that_keeps_much_is_freed_at_once),
+		TEST(a_chain_that_is_written_anyway_loses_expired_versions),
+		TEST(a_postponed_walk_begins_when_space_is_short),
+		TEST(a_postponed_walk_survives_a_restart),
 	};
 
 	audit_peek = peek;

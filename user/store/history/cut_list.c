@@ -93,7 +93,8 @@ void cut_list_load(struct store *st, void (*done)(struct store *st, int err))
 static void save_shard(struct store *st, const struct shard *sh, struct items *to)
 {
 	const struct cuts *c = sh->cuts;
-	union fmt_item item = {.cut = {.ver = min_u64(min_u64(c->walk_from, c->walking), c->walked),
+	union fmt_item item = {.cut = {.ver = min_u64(min_u64(c->walk_from, c->postponed),
+						      min_u64(c->walking, c->walked)),
 				       .gen = sh->page.gen,
 				       .flags = FMT_CUT_SHARD,
 				       .shard = (uint16_t)sh->page.shard}};

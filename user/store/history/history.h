@@ -133,6 +133,8 @@ struct history_walk {
 	uint32_t delay;	  /* kicks until a walk may begin: more drops may follow */
 	uint32_t budget;  /* until the next kick */
 	uint64_t garbage; /* slots that the next checkpoint frees */
+	bool emptied;	  /* ... and it ends the history of a shard */
+	bool postponed;	  /* the walk of some shard is */
 	void (*recovered)(struct store *st, int err);
 };
 

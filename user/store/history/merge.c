@@ -231,7 +231,9 @@ static bool start_job(struct store *st, struct frame *f)
 		return true;
 	}
 	j->frame = f;
-	j->compact = compact || f->history->untidy;
+	/* appending replaces a single page as well, and the walk then finds nothing to do there */
+	j->compact = compact || f->history->untidy ||
+		     (pages == 1 && keep_cuts(st, f->ext)->postponed != NO_WALK);
 	j->pages = j->compact ? min_u64(pages, HISTORY_LOAD_PAGES) : 1;
 	j->read.done.go = handle_read;
 	f->merging = true;
@@ -287,6 +289,7 @@ void history_start_checkpoint(struct store *st)
 
 	h->owed_running = history_count_owed_next(st);
 	h->owed = h->owed_items = h->walk.garbage = 0;
+	h->walk.emptied = false;
 	loss_start_checkpoint(st);
 	for (uint32_t i = 0; h->shards && i < st->shards.end; i++) {
 		const struct shard *sh = shard_at(st, i);

@@ -3,12 +3,22 @@
  * A walk looks at the history of a shard's table pages, and has the next checkpoint compact the
  * chains that hold versions which no cut sees. One walk serves all drops before it. If recovery
  * cannot count the slots that history uses (recount.c), it walks through all history.
+ *
+ * A walk may read all tables of the shard, however little a drop frees. So while space is
+ * plentiful, a shard with many cuts collects several drops for one walk, and one checkpoint serves
+ * the walks of all shards.
  */
 #include "store/internal.h"
 
 #define PAGES_PER_KICK 256u
 #define PACED_LOOKUPS  4u	  /* at a time while the store serves */
 #define GARBAGE_MAX    (1u << 18) /* slots for one checkpoint */
+
+#define PLENTY_PART 16u /* more than this part of the slots is free */
+/* Drops wait while they are less than this part of the shard's cuts, and kept less than this part
+ * of its data. */
+#define POSTPONED_CUTS_PART 3u
+#define POSTPONED_DATA_PART 100u
 
 static void walk_on(struct store *st);
 
@@ -97,6 +107,44 @@ static void handle_page(struct store *st, struct lookup *l, const struct fmt_tab
 	walk_on(st);
 }
 
+static bool has_plenty(const struct store *st)
+{
+	return !st->thin.full && st->slots.nfree > st->super->spare + st->slots.count / PLENTY_PART;
+}
+
+static bool may_postpone(const struct store *st, const struct shard *sh)
+{
+	const struct cuts *c = sh->cuts;
+	uint64_t data = 0;
+
+	if (c->must_walk || c->dropped >= c->count / POSTPONED_CUTS_PART || !has_plenty(st))
+		return false;
+	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++)
+		data += sh->page.ext[i] ? table_count_data(st, sh, i) : 0;
+	return c->dropped_kept * POSTPONED_DATA_PART < data;
+}
+
+static bool must_resume(const struct store *st)
+{
+	return st->history.walk.postponed && !has_plenty(st);
+}
+
+static void resume_walks(struct store *st)
+{
+	st->history.walk.postponed = false;
+	for (uint32_t i = 0; i < st->shards.end; i++) {
+		struct cuts *c = shard_at(st, i)->cuts;
+
+		if (c && c->postponed != NO_WALK)
+			cuts_want_walk(st, c, c->postponed);
+	}
+}
+
+static void want_checkpoint(struct store *st)
+{
+	st->checkpoint.wanted |= st->history.walk.garbage || st->history.walk.emptied;
+}
+
 static bool begin_shard(struct store *st)
 {
 	struct history_walk *w = &st->history.walk;
@@ -109,8 +157,16 @@ static bool begin_shard(struct store *st)
 
 		if (!c || c->walk_from == NO_WALK)
 			continue;
-		c->walking = c->walk_from;
+		c->postponed = min_u64(c->postponed, c->walk_from);
 		c->walk_from = NO_WALK;
+		if (may_postpone(st, sh)) {
+			w->postponed = true;
+			continue;
+		}
+		c->walking = c->postponed;
+		c->postponed = NO_WALK;
+		c->dropped_kept = c->dropped = 0;
+		c->must_walk = false;
 		for (uint32_t i = 0; i < c->count; i++)
 			c->at[i].damage_found = false;
 		w->sh = sh;
@@ -119,6 +175,7 @@ static bool begin_shard(struct store *st)
 		return true;
 	}
 	st->history.walk_wanted = false;
+	want_checkpoint(st);
 	return false;
 }
 
@@ -133,7 +190,9 @@ static void end_shard(struct store *st, struct cuts *c)
 	c->walked = min_u64(c->walked, c->walking);
 	c->walking = NO_WALK;
 	st->history.cuts_changed = true;
-	st->checkpoint.wanted |= st->history.walk.garbage || !c->count;
+	st->history.walk.emptied |= !c->count;
+	if (!has_plenty(st))
+		want_checkpoint(st);
 }
 
 static bool may_go_on(const struct store *st)
@@ -190,6 +249,8 @@ void history_walk_kick(struct store *st)
 {
 	if (!history_is_walking(st))
 		return;
+	if (must_resume(st))
+		resume_walks(st);
 	st->history.walk.delay -= st->history.walk.delay != 0;
 	st->history.walk.budget = PAGES_PER_KICK;
 	walk_on(st);
@@ -197,7 +258,8 @@ void history_walk_kick(struct store *st)
 
 bool history_is_walking(const struct store *st)
 {
-	return !st->read_only && (st->history.walk.sh || st->history.walk_wanted);
+	return !st->read_only &&
+	       (st->history.walk.sh || st->history.walk_wanted || must_resume(st));
 }
 
 void history_recover(struct store *st, void (*done)(struct store *st, int err))

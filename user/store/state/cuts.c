@@ -14,7 +14,7 @@ bool cuts_prepare(struct store *st, struct shard *sh)
 		c = sh->cuts = calloc(1, sizeof(*c));
 		if (!c)
 			return false;
-		c->walk_from = c->walking = c->walked = NO_WALK;
+		c->walk_from = c->walking = c->walked = c->postponed = NO_WALK;
 		st->history.shards++;
 		st->history.cuts_changed = true;
 	}
@@ -85,11 +85,17 @@ bool cuts_separate(const struct shard *sh, uint32_t block, uint64_t loser, uint6
 	return sh->cuts && block < XBD_BOOK_AT && loser && cuts_between(sh->cuts, loser, winner);
 }
 
-void cuts_want_walk(struct store *st, struct cuts *c, uint64_t from)
+static void plan_walk(struct store *st, struct cuts *c, uint64_t from)
 {
 	c->walk_from = min_u64(c->walk_from, from);
 	st->history.walk.delay = WALK_DELAY;
 	st->history.walk_wanted = st->history.cuts_changed = true;
+}
+
+void cuts_want_walk(struct store *st, struct cuts *c, uint64_t from)
+{
+	plan_walk(st, c, from);
+	c->must_walk = true;
 }
 
 static void add(struct store *st, struct cuts *c, uint64_t ver, uint64_t lsn, bool late)
@@ -106,7 +112,9 @@ static void add(struct store *st, struct cuts *c, uint64_t ver, uint64_t lsn, bo
 
 static void drop(struct store *st, struct cuts *c, struct cut *cut)
 {
-	cuts_want_walk(st, c, cut->ver);
+	plan_walk(st, c, cut->ver);
+	c->dropped++;
+	c->dropped_kept += cut->kept;
 	c->damaged -= cut->damaged;
 	c->count--;
 	memmove(cut, cut + 1, (size_t)(&c->at[c->count] - cut) * sizeof(*cut));

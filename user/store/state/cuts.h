@@ -30,7 +30,12 @@ struct cuts {
 	uint64_t walk_from;	/* the next walk visits blocks with higher versions, or NO_WALK */
 	uint64_t walking;	/* the same of the current walk */
 	uint64_t walked;	/* ... and of those that ended after the last checkpoint began */
-	uint64_t lost_below;	/* for tombstones */
+	uint64_t postponed;	/* ... and of drops that wait for more (history/walk.c) */
+	uint64_t
+		dropped_kept; /* blocks that the cuts kept which were dropped since the last walk */
+	uint32_t dropped;     /* these cuts */
+	bool must_walk;	      /* the next walk is not only for drops */
+	uint64_t lost_below;  /* for tombstones */
 	bool repaired; /* since the last checkpoint began: `kept` is exact after the next one */
 	bool ending;   /* nothing is kept once the running checkpoint has ended */
 };

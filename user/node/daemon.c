@@ -29,14 +29,60 @@ static void note_store_end(void *ctx, int err)
 	d->store_err = err;
 }
 
+static int start_net(struct node_daemon *d, bool is_opening)
+{
+	const struct conf_node *n = &d->conf->node;
+	struct nets allow;
+	struct net_config cfg = {
+		.transport = is_opening ? NET_UDP : (enum net_transport)n->transport,
+		.is_opening = is_opening,
+		.prefer_xdp = n->prefer_xdp,
+		.side = XBD_SIDE_STORE,
+		.interface = n->interface[0] ? n->interface : NULL,
+		.frames = n->frames,
+		.queues = n->queues,
+		.pin_dir = n->pin_dir[0] && !is_opening ? n->pin_dir : NULL,
+		.keys = &d->keys,
+		.allow = &allow,
+	};
+	char why[CONF_WHY_MAX] = "";
+	unsigned tries = 0;
+	socklen_t len;
+	int err = keys_load(d->conf->key_file, &d->keys, why, sizeof(why));
+
+	if (err)
+		return log_failed(err, "keys", why);
+	err = nets_parse(n->allow, &allow, why, sizeof(why));
+	if (err)
+		return log_failed(err, "node.allow", why);
+	memcpy(d->allow, n->allow, sizeof(d->allow));
+	err = text_addr(n->listen, XBD_PORT, &cfg.listen, &len, why, sizeof(why));
+	if (!err) {
+		text_addr_format((const struct sockaddr *)&cfg.listen, d->listen,
+				 sizeof(d->listen));
+		do
+			err = net_open(&d->net, &d->daemon.loop, &cfg,
+				       is_opening ? &node_opening_ops : &node_net_ops, d, why);
+		while (patience(err, &tries));
+	}
+	if (err)
+		return log_failed(err, n->listen, why);
+	return 0;
+}
+
 /* Turns until the store has been opened or closed. The first one gets it going, and must not sleep:
  * there may be nothing that wakes it. */
 static int wait_for_store(struct node_daemon *d)
 {
 	int err = 0;
 
-	for (bool first = true; d->store_err == STORE_RUNS && !err; first = false)
+	for (bool first = true; d->store_err == STORE_RUNS && !err; first = false) {
+		if (node_opening_needs_net(d)) {
+			d->net_tried = true;
+			(void)start_net(d, true); /* it is tried again once the store is open */
+		}
 		err = d->replica ? node_turn(&d->daemon, !first) : node_turn_opening(d, !first);
+	}
 	return err ? err : d->store_err;
 }
 
@@ -125,47 +171,6 @@ static int start_store(struct node_daemon *d)
 	return err ? err : check_role(d);
 }
 
-int node_start_net(struct node_daemon *d, bool is_opening)
-{
-	const struct conf_node *n = &d->conf->node;
-	struct nets allow;
-	struct net_config cfg = {
-		.transport = is_opening ? NET_UDP : (enum net_transport)n->transport,
-		.is_opening = is_opening,
-		.prefer_xdp = n->prefer_xdp,
-		.side = XBD_SIDE_STORE,
-		.interface = n->interface[0] ? n->interface : NULL,
-		.frames = n->frames,
-		.queues = n->queues,
-		.pin_dir = n->pin_dir[0] && !is_opening ? n->pin_dir : NULL,
-		.keys = &d->keys,
-		.allow = &allow,
-	};
-	char why[CONF_WHY_MAX] = "";
-	unsigned tries = 0;
-	socklen_t len;
-	int err = keys_load(d->conf->key_file, &d->keys, why, sizeof(why));
-
-	if (err)
-		return log_failed(err, "keys", why);
-	err = nets_parse(n->allow, &allow, why, sizeof(why));
-	if (err)
-		return log_failed(err, "node.allow", why);
-	memcpy(d->allow, n->allow, sizeof(d->allow));
-	err = text_addr(n->listen, XBD_PORT, &cfg.listen, &len, why, sizeof(why));
-	if (!err) {
-		text_addr_format((const struct sockaddr *)&cfg.listen, d->listen,
-				 sizeof(d->listen));
-		do
-			err = net_open(&d->net, &d->daemon.loop, &cfg,
-				       is_opening ? &node_opening_ops : &node_net_ops, d, why);
-		while (patience(err, &tries));
-	}
-	if (err)
-		return log_failed(err, n->listen, why);
-	return 0;
-}
-
 static void log_start(struct node_daemon *d)
 {
 	struct net_info info;
@@ -235,7 +240,7 @@ static int start_all(struct node_daemon *d)
 	net_close(d->net); /* the one that reported the progress */
 	d->net = NULL;
 	if (!err)
-		err = node_start_net(d, false);
+		err = start_net(d, false);
 	if (!err)
 		err = start_replica(d);
 	return err;

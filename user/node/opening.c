@@ -46,18 +46,18 @@ static void report_progress(void *ctx, const struct xbd_msg *m)
 
 const struct net_ops node_opening_ops = {.rx = report_progress};
 
+bool node_opening_needs_net(const struct node_daemon *d)
+{
+	return !d->net_tried && node_now(d) >= d->daemon.start_ns + NET_AFTER_NS;
+}
+
 int node_turn_opening(struct node_daemon *d, bool may_sleep)
 {
-	uint64_t net_at = d->daemon.start_ns + NET_AFTER_NS;
 	int err;
 
-	daemon_wake_at(&d->daemon, d->net_tried ? UINT64_MAX : net_at);
+	daemon_wake_at(&d->daemon, d->net_tried ? UINT64_MAX : d->daemon.start_ns + NET_AFTER_NS);
 	err = loop_receive(&d->daemon.loop, may_sleep && !(d->net && net_has_work(d->net)));
 	disk_watch_tick(io_disk_watch(d->disk), node_now(d));
-	if (!d->net_tried && node_now(d) >= net_at) {
-		d->net_tried = true;
-		(void)node_start_net(d, true); /* it is tried again once the store is open */
-	}
 	if (d->net) {
 		net_receive(d->net);
 		net_flush(d->net);

@@ -56,11 +56,10 @@ void node_follow_allow(struct node_daemon *d);
 
 /* opening.c */
 extern const struct net_ops node_opening_ops;
+/* Has opening taken so long that other hosts should see its progress? */
+bool node_opening_needs_net(const struct node_daemon *d);
 /* A turn in which only the store has work. */
 int node_turn_opening(struct node_daemon *d, bool may_sleep);
-
-/* daemon.c: an error is logged. */
-int node_start_net(struct node_daemon *d, bool is_opening);
 
 /* turn.c */
 int node_turn(struct daemon *daemon, bool may_sleep);

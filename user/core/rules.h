@@ -40,6 +40,7 @@
 	X(A16_SYNC_FIRST, "stores are synced before the record is accepted")                       \
 	X(A17_BOOT, "a store whose boot counter went back counts as blank")                        \
 	X(A17_START, "a store obeys no epoch that it promised before it started")                  \
+	X(A17_SYNC, "a store is synced only in the incarnation that the owner compared")           \
 	X(A17_KNOWN, "a store counts once a majority remembers its last start")                    \
 	X(A17_ACKED, "an owner does not resolve from stores that lack a write it acknowledged")    \
 	X(A17_SUCCESSOR, "an owner is fenced by a store that a later owner has synced")            \
@@ -62,6 +63,7 @@
 	X(C19_SKIP, "flattening skips a lost block of the base, and keeps the base")               \
 	X(C20_UNSERVED,                                                                            \
 	  "stores synced in an epoch that may not have served are compared from before")           \
+	X(C21_LATER, "an opening starts over to adopt the later write of a lost block")            \
 	X(D3_INFLIGHT, "blocks with writes in flight are not repaired")                            \
 	X(D4_COMPLETE, "the commit point of a store passes only writes it acknowledged")           \
 	X(E1_WRITTEN, "a region written in this epoch is empty on no store's word")                \

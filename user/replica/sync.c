@@ -102,13 +102,16 @@ static void prune_history(struct xbd_state *state, const struct xbd_sync *sync)
 
 /* Can the shard be in sync from now on? Returns a status. */
 static uint8_t check_sync(const struct replica *r, const struct xbd_state *state,
-			  const struct xbd_sync *sync, uint32_t epoch)
+			  const struct xbd_sync *sync, uint32_t epoch, uint64_t boot)
 {
 	struct xbd_uuid name = replica_get_name(r, state);
 
 	/* If metadata was lost, the store has taken a new name since it promised. What it was given
 	 * before may be gone, and the owner does not know. */
 	if (!uuid_equal(&sync->store, &name) && XBD_RULE(SYNC_UUID))
+		return XBD_S_CONFLICT;
+	/* An older copy of the store can promise the same epoch again. Older owners send 0. */
+	if (boot && boot != r->boot && XBD_RULE(A17_SYNC))
 		return XBD_S_CONFLICT;
 	if (sync->nlin == 0 || sync->nlin > XBD_LINEAGE_MAX || sync->lin[0] != epoch ||
 	    r->cfg.witness)
@@ -130,7 +133,7 @@ void replica_handle_sync(struct replica *r, struct replica_shard *sh, const stru
 		return;
 	}
 	memcpy(&sync, m->body, sizeof(sync));
-	status = check_sync(r, state, &sync, epoch);
+	status = check_sync(r, state, &sync, epoch, m->h.ver2);
 	if (status != XBD_S_OK) {
 		replica_answer(r, m, m->from, XBD_T_SYNCED, status);
 		return;

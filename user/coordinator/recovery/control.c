@@ -113,6 +113,7 @@ static void send_message(struct co_shard *sh, uint8_t slot, uint8_t type)
 		s.body = &join;
 		s.body_len = sizeof(join);
 	} else if (type == XBD_T_SYNC) {
+		s.ver2 = id->promised.boot;
 		s.body = &sync;
 		s.body_len = sizeof(sync);
 	} else if (type == XBD_T_ACCEPT) {

@@ -236,12 +236,11 @@ static void check_progress(struct co_shard *sh)
 	if (sh->phase != CO_RESOLVING && sh->phase != CO_ACCEPTING)
 		return;
 	stuck = co_resync_is_stuck(sh);
-	if (stuck && has_late_voter(sh)) {
-		/* it may hold the copy that is missing: decide with it, and have more patience */
+	if (stuck && (has_late_voter(sh) || sh->new_epoch_wanted)) {
+		/* A late store may hold the missing copy, so have more patience. A new epoch also
+		 * fences the repairs and the SYNC of a version that is to be replaced. */
 		rc->gather_ns = min_u64(rc->gather_ns * 2, GATHER_MAX_NS);
 		co_epoch_begin(sh);
-	} else if (stuck && sh->new_epoch_wanted) {
-		co_epoch_begin(sh); /* it fences the repairs of a version that is to be dropped */
 	} else if (stuck && has_failed_store(sh)) {
 		if (sh->co->now - rc->progress_at >= rc->stuck_ns)
 			start_over(sh); /* only a new promise tells whether its disk works again */

@@ -147,17 +147,29 @@ static unsigned count_unheard(const struct co_shard *sh, const struct co_job *j,
 
 /*
  * Of `v` there are damaged copies only. A store that does not vote may hold a later write of the
- * last epoch that served: no client got an error for it, so it may take effect,
- * unless a store has been synced without it. 0 = none.
+ * last epoch that served: no client got an error for it, so it may take effect. 0 = none.
  */
 static uint64_t find_later_write(const struct co_shard *sh, const struct co_job *j, uint64_t v)
 {
 	uint64_t u = UINT64_MAX;
 
-	while (!co_slots_synced(sh) && (u = find_highest_below(j, j->ask, u)) > v)
+	while ((u = find_highest_below(j, j->ask, u)) > v)
 		if (XBD_VER_EPOCH(u) == sh->recovery.from.epoch && find_good_copies(sh, j, u))
 			return u;
 	return 0;
+}
+
+/* An opening that has started over for a missing copy also waits, briefly, for the learners. */
+static bool awaits_learner(const struct co_shard *sh, const struct co_job *j)
+{
+	const struct co_recovery *rc = &sh->recovery;
+
+	if (rc->gather_ns == GATHER_NS || sh->co->now >= rc->majority_at + rc->gather_ns + STUCK_NS)
+		return false;
+	FOR_BITS (i, co_slots_promised(sh) & co_slots_of_members(sh))
+		if (!(j->ask >> i & 1) && !sh->replica[i].link.failed_at)
+			return true;
+	return false;
 }
 
 static bool has_damaged_copy(const struct co_shard *sh, const struct co_job *j, uint8_t mask)
@@ -202,10 +214,17 @@ static bool decide_version(struct co_shard *sh, struct co_job *j)
 		uint64_t later = find_later_write(sh, j, v);
 		unsigned without = count_without(sh, j, v);
 
-		if (later) {
+		if (later && sh->recovery.sync_epoch != sh->epoch) {
 			v = later;
 			break;
 		}
+		/* A store that was sent SYNC counts with v in this epoch. */
+		if (later && sh->recovery.gather_ns < GATHER_MAX_NS && XBD_RULE(C21_LATER)) {
+			co_want_new_epoch(sh);
+			return false;
+		}
+		if (awaits_learner(sh, j))
+			return false;
 		if (is_known_complete(sh, v) && XBD_RULE(C9_NACK))
 			break;
 		if (without < to_drop && XBD_RULE(C9_NACK)) {

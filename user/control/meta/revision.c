@@ -38,12 +38,17 @@ char *meta_revision_encode(const struct xbd_revision *r)
 	return asprintf(&text, "{\"revision\":\"%s\"}", hex) < 0 ? NULL : text;
 }
 
+void revision_advance(struct xbd_revision *r)
+{
+	r->number++;
+	xbd_random(&r->stamp[r->number % XBD_REVISION_STAMPS], sizeof(*r->stamp));
+}
+
 int meta_revision_put_next(struct meta *m, struct meta_revision *r)
 {
 	if (uuid_zero(&r->at.cluster)) /* there are no stores yet */
 		return 0;
-	r->at.number++;
-	xbd_random(&r->at.stamp[r->at.number % XBD_REVISION_STAMPS], sizeof(*r->at.stamp));
+	revision_advance(&r->at);
 	m->is_unrevised = false;
 	return meta_update(m, &meta_revision_schema, META_KEY_REVISION,
 			   meta_revision_encode(&r->at), &r->version);

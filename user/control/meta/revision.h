@@ -22,6 +22,8 @@ int meta_revision_put_next(struct meta *m, struct meta_revision *r);
 int meta_revision_raise(struct meta *m, const struct xbd_uuid *renamed, const char *name);
 /* Was a volume's record changed through this handle since the last call or raise? */
 bool meta_take_unrevised(struct meta *m);
+
+void revision_advance(struct xbd_revision *r);
 /* The caller frees the text. */
 char *meta_revision_encode(const struct xbd_revision *r);
 

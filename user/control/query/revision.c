@@ -23,15 +23,13 @@ static int take_revision(void *ctx, struct wire_call *call)
 	return 0;
 }
 
-/* Each query offers our revision, so stores that were down or are new catch up. */
-static int offer_revision(struct cluster *cl, const struct nodes *nodes, struct revisions *r)
+static int send_ours(struct cluster *cl, const struct nodes *nodes, struct revisions *r)
 {
 	struct ask a = {cl, REPLY_MS, take_revision, r};
 	const struct xbd_send offer = {
 		.type = XBD_T_REVISION, .body = &r->ours.at, .body_len = sizeof(r->ours.at)};
-	int err = meta_revision_get(cl->meta, &r->ours);
 
-	for (size_t i = 0; !err && i < nodes->n; i++) {
+	for (size_t i = 0; i < nodes->n; i++) {
 		struct node_live *live = &nodes->live[i];
 
 		r->nodes += live->answers || !nodes->node[i].drained;
@@ -41,7 +39,14 @@ static int offer_revision(struct cluster *cl, const struct nodes *nodes, struct 
 		else
 			r->replies += live->answers;
 	}
-	err = ask_finish(&a) ?: err;
+	return ask_finish(&a);
+}
+
+/* Each query offers our revision, so stores that were down or are new catch up. */
+static int offer_revision(struct cluster *cl, const struct nodes *nodes, struct revisions *r)
+{
+	int err = meta_revision_get(cl->meta, &r->ours) ?: send_ours(cl, nodes, r);
+
 	if (!err && r->lost.number) /* another command may have raised it meanwhile */
 		err = meta_revision_get(cl->meta, &r->ours);
 	if (xbd_revision_includes(&r->ours.at, &r->lost) || !XBD_RULE(O2_RESTORE))
@@ -166,6 +171,19 @@ int revision_raise(struct cluster *cl, const struct nodes *nodes, const struct x
 	return err;
 }
 
+/* Else a copy with the stores' revision would pass for current, though it lacks the change. */
+static void advance_stores(struct cluster *cl)
+{
+	AUTO(nodes) all = {0};
+	struct revisions found, next = {0};
+
+	if (nodes_query(cl, &all) || revisions_query(cl, &all, &found) || !found.lost.number)
+		return;
+	next.ours.at = found.lost;
+	revision_advance(&next.ours.at);
+	(void)send_ours(cl, &all, &next);
+}
+
 void revision_commit(struct cluster *cl, const struct nodes *nodes)
 {
 	char why[CLUSTER_WHY_MAX];
@@ -173,7 +191,9 @@ void revision_commit(struct cluster *cl, const struct nodes *nodes)
 
 	memcpy(why, cl->why, sizeof(why));
 	err = cl->meta && meta_take_unrevised(cl->meta) ? revision_raise(cl, nodes, NULL, NULL) : 0;
-	if (err && err != -ERR_METADATA_OUTDATED)
+	if (err == -ERR_METADATA_OUTDATED)
+		advance_stores(cl);
+	else if (err)
 		cluster_note(cl, "the stores were not notified of this change: %s", cl->why);
 	memcpy(cl->why, why, sizeof(why));
 }

@@ -66,7 +66,9 @@ int move_edit(struct move *m, int (*edit)(struct move *m))
 			return res;
 		res = meta_volume_put(m->cl->meta, &m->op.v);
 	}
-	return cluster_result(m->cl, res);
+	res = cluster_result(m->cl, res);
+	revision_commit(m->cl, &m->op.nodes); /* a restore during the copy must be noticed */
+	return res;
 }
 
 static int send_batch(struct move *m, const char *cmd, json_t *shards)

@@ -186,6 +186,8 @@ static void keep_vacant(const struct group *g, const struct meta_shard *old, str
 {
 	uint32_t n = g->rec->n;
 
+	if (!lost_may_precede(g->rec->epoch)) /* replicas were dropped: the planner adds others */
+		return;
 	META_MEMBERS (old, i) {
 		if (n >= replicas || s->member[i].node[0] || count_slots_on(s, old->member[i].node))
 			continue;

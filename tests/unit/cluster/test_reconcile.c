@@ -157,6 +157,15 @@ static void a_replica_that_moved_is_followed(void **state)
 	expect(RECONCILE_SAME, "ab-d");
 }
 
+static void a_replica_that_was_dropped_leaves_the_record(void **state)
+{
+	record_has("abc");
+	v.replicas = 3;
+	stores_hold("Abc", 1, make_record(5, "-bc"));
+	expect(RECONCILE_CORRECTED, "-bc");
+	assert_int_equal(v.replicas, 3);
+}
+
 static void a_store_that_missed_a_move_does_not_undo_it(void **state)
 {
 	record_has("ab-d");
@@ -337,6 +346,7 @@ int main(void)
 		TEST(a_store_that_missed_the_creation_keeps_its_placeholder),
 		TEST(a_volume_is_deleted_with_its_first_shard),
 		TEST(a_replica_that_moved_is_followed),
+		TEST(a_replica_that_was_dropped_leaves_the_record),
 		TEST(a_store_that_missed_a_move_does_not_undo_it),
 		TEST(replicas_are_followed_into_each_others_slots),
 		TEST(a_change_that_is_not_agreed_yet_is_a_move_under_way),

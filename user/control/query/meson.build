@@ -19,6 +19,7 @@ control_src += files(
     'read_hold.c',
     'receiving.c',
     'reconcile.c',
+    'reconcile_group.c',
     'revision.c',
     'take_over.c',
     'unlock.c',

@@ -169,11 +169,9 @@ static int report_flush_time(struct cli *c, const char *path)
 				 strerror((int)-ns));
 	printf("%s: a write and its flush take %.2f ms\n", path, ms);
 	if (ms >= SLOW_FLUSH_MS)
-		printf("%s: expect at most %.0f writes/s from a client that waits for each, such "
-		       "as "
-		       "a database's log. That is usual for consumer SSDs and hard disks; SSDs "
-		       "with "
-		       "power-loss protection need about 0.1 ms\n",
+		printf("%s: expect at most %.0f writes/s from a client that waits for each, "
+		       "such as a database's log. That is usual for consumer SSDs and hard "
+		       "disks; SSDs with power-loss protection need about 0.1 ms\n",
 		       path, 1000 / ms);
 	return 0;
 }

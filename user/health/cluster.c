@@ -119,7 +119,8 @@ void diagnose_node(struct findings *l, const struct node_view *n, enum health im
 		return;
 	findings_about(l, "node", n->name, impact);
 	if (code == FINDING_STORE_OPENING) {
-		FINDINGS_ADD(l, STORE_OPENING, .reason = n->address, .n = NUMBER(n->opened));
+		FINDINGS_ADD(l, STORE_OPENING, .reason = "its daemon responds",
+			     .n = NUMBER(n->opened));
 		return;
 	}
 	findings_add(l, code,

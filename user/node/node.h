@@ -4,6 +4,7 @@
  *
  * The files of this directory:
  *   daemon   start and end of the process
+ *   opening  answers while the store is being opened
  *   turn     what it does in each turn of the loop, in order
  *   store    what the store has found goes to the log; scrub
  *   allow    follows changes of node.allow

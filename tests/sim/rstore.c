@@ -21,6 +21,7 @@ void real_store_kick(struct rstore *st);
 const struct xbd_state *real_store_state(const struct rstore *st, uint32_t shard);
 bool real_store_find_bad_block(struct rstore *st, uint32_t shard, uint32_t *block, uint64_t *ver);
 void real_store_set_table_cache(struct rstore *st, uint64_t bytes, uint32_t deltas);
+void real_store_force_spacemap(struct rstore *st);
 uint64_t real_store_free_space(const struct rstore *st);
 bool real_store_take_finding(struct rstore *st, struct store_finding *out);
 const char *real_store_error_text(const struct rstore *st);
@@ -376,6 +377,8 @@ static void open_store(struct store *st)
 	XBD_ASSERT(st->real);
 	if (pages >= 2)
 		real_store_set_table_cache(st->real, pages * FD_PAGE, 16);
+	if (pages >= 6)
+		real_store_force_spacemap(st->real);
 	real_store_open(st->real, opened, st);
 }
 

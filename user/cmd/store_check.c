@@ -140,7 +140,8 @@ static void print_summary(const struct check *k)
 
 	store_info(k->o.store, &i);
 	if (!i.recovery.clean)
-		printf("%s: unclean shutdown; %llu journal blocks %s\n", path,
+		printf("%s: %s shutdown; %llu journal blocks %s\n", path,
+		       i.recovery.stopped ? "clean" : "unclean",
 		       (unsigned long long)i.recovery.journal_blocks,
 		       k->repair ? "were replayed" : "will be replayed when the daemon opens it");
 	if (mended)

@@ -85,7 +85,9 @@ static int show_store(struct cli *c, const struct store *st, const struct shards
 	cli_print(c, "used: %s, free: %s\n", SIZE_TEXT((i.slots - i.slots_free) * XBD_BLOCK_SIZE),
 		  SIZE_TEXT(i.slots_free * XBD_BLOCK_SIZE));
 	cli_print(c, "journal: %s; %s\n", SIZE_TEXT(i.journal_bytes),
-		  i.recovery.clean ? "clean shutdown" : "unclean shutdown, will be replayed");
+		  i.recovery.clean     ? "clean shutdown"
+		  : i.recovery.stopped ? "clean shutdown, will be replayed"
+				       : "unclean shutdown, will be replayed");
 	cli_print(c, "shards: %u of %u\n", i.shards, i.shards_max);
 	cli_print(c, "daemon memory: up to %s\n", SIZE_TEXT(i.mem_bytes));
 	list = show_shards(c, st, s);

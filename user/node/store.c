@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "base/time.h"
 #include "io/clock.h"
 #include "io/log.h"
@@ -35,10 +36,12 @@ static void log_recovery(const struct node_daemon *d, uint64_t took_ns)
 	log_info("%s: opened in %.3f s: %u MiB of tables read%s, %llu journal blocks with %llu "
 		 "records replayed%s; memory use up to %llu MiB",
 		 d->conf->node.store, seconds, i.recovery.table_extents,
-		 i.recovery.summary ? " (summary saved at the last shutdown)" : "",
+		 i.recovery.summary    ? " (summary saved at the last shutdown)"
+		 : i.recovery.spacemap ? " (they are verified in the background)"
+				       : "",
 		 (unsigned long long)i.recovery.journal_blocks,
 		 (unsigned long long)i.recovery.records,
-		 i.recovery.clean ? "" : " (unclean shutdown)",
+		 i.recovery.clean || i.recovery.stopped ? "" : " (unclean shutdown)",
 		 (unsigned long long)(i.mem_bytes >> 20));
 	if (i.recovery.grown)
 		log_info("%s: the store has grown with its disk by %llu MiB", d->conf->node.store,
@@ -152,9 +155,18 @@ static void log_space(struct node_daemon *d)
 
 static void log_failure(struct node_daemon *d)
 {
+	struct store_info i;
+
 	if (d->failed || !store_has_failed(d->store))
 		return;
 	d->failed = true;
+	store_info(d->store, &i);
+	if (i.unverified && i.fail_error == -XBD_ECORRUPT) {
+		log_warn("%s: %s; exiting, so that the next start repairs the tables",
+			 d->conf->node.store, store_error_text(d->store));
+		daemon_stop(&d->daemon);
+		return;
+	}
 	log_warn("%s: %s [%s]", d->conf->node.store, store_error_text(d->store),
 		 FINDING_CODE(STORE_FAILED));
 }

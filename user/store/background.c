@@ -56,8 +56,6 @@ static void step_expiry(struct background *b, uint64_t now_ns)
 {
 	struct history *h = &b->st->history;
 
-	if (!fmt_is_mapped(b->st->super))
-		return;
 	history_walk_kick(b->st);
 	reclaim_kick(b->st);
 	if (now_ns >= b->idle_ns)

@@ -34,14 +34,17 @@ static int check_cut(const struct store_op *op, const struct shard *sh)
 	return sh->cuts && sh->cuts->count >= XBD_SHARD_CUTS_MAX ? -ENOSPC : 1;
 }
 
-/* history_format.h, invariants 18 and 21 */
+/* Invariants 18, 21 and 24. */
 static bool needs_checkpoint(const struct store *st, const struct store_op *op,
 			     const struct shard *sh)
 {
 	const struct cut *cut = cuts_find(sh, op->cut);
 
-	if (op->flags & STORE_F_DROP || !cut)
+	if (op->flags & STORE_F_DROP)
 		return false;
+	if (!cut)
+		return st->unmerged && table_holds_above(st, sh, op->cut) &&
+		       STORE_RULE(M4_LATE_CUT);
 	return (cut->late && cut->lsn > st->checkpoint.lsn && STORE_RULE(H3_LATE_CUT)) ||
 	       (cut->lost && st->history.loss != LOSS_NONE);
 }

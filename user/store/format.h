@@ -19,9 +19,9 @@
  *
  * A block of a shard lives in any slot; the table says in which, with what version and checksum.
  * Data is never overwritten in place: a write goes to a free slot and a journal record moves the
- * table entry. Table and shard pages are written by checkpoints. Which slots are free is
- * stored only by an orderly close (summary.h): a slot is free if no table entry names it, and
- * store_open finds out which ones are.
+ * table entry. Table and shard pages are written by checkpoints. A slot is free if no table entry
+ * names it. store_open learns which ones are from the summary of an orderly close (summary.h), from
+ * the space map of a large store (table/spacemap.h), or else from the tables.
  *
  * Invariants
  *  1. entry -> slot is one-to-one; a slot is free iff no entry and no operation in flight names it,
@@ -47,7 +47,7 @@
  *     older than the shard.
  *  9. Recovery ends with a checkpoint at an lsn above all that the journal may have: the highest
  *     one seen, and a ring's length for blocks that are torn. Records that did not count can never
- *     come back, and no lsn is used twice.
+ *     come back, and no lsn is used twice. With a space map, invariant 26 has the same effect.
  * 10. A shard page names an extent only when its EXTENT record is durable; all pages of the extent
  *     are written by the next checkpoint, and until then replaying the record makes them empty.
  * 11. A retired shard's page is given to a new shard only when a checkpoint covers its DROP. So the
@@ -142,6 +142,17 @@ struct fmt_progress {
 	uint64_t discard_first, discard_end; /* 48 slots / 64: discards were waiting in between */
 };
 
+/* Names the space map (table/spacemap.h). Older versions preserve this, but raise fmt_super.boot.
+ */
+struct fmt_spacemap {
+	uint64_t boot;	  /*  0 the map is valid if this is fmt_super.boot */
+	uint64_t gen;	  /*  8 raised by each checkpoint that writes the map */
+	uint64_t cursor;  /* 16 place of the slot where the search for free ones goes on */
+	uint32_t extents; /* 24 that the map describes */
+	uint16_t crashes; /* 28 openings by the map since the tables were verified */
+	uint16_t stopped; /* 30 1 = closed in order, but without a checkpoint */
+};
+
 struct fmt_super {
 	uint32_t magic, crc;	 /*   0 */
 	uint64_t uuid8;		 /*   8 */
@@ -172,7 +183,9 @@ struct fmt_super {
 	struct fmt_dir_name dir; /* 272 formats 4 and 5 */
 	struct fmt_link cuts;	 /* 304 formats 4 and 5 */
 	uint32_t unsealed; /* 328 1 = metadata was lost: no cut is whole, whatever `cuts` says */
-	uint8_t pad3[960 - 332];
+	uint32_t pad3;
+	struct fmt_spacemap spacemap; /*  336 in all formats */
+	uint8_t pad5[960 - 368];
 	struct fmt_progress progress; /*  960 in all formats */
 	struct xbd_revision revision; /* 1024 in all formats; older versions preserve it */
 	uint8_t pad4[FMT_PAGE - 2048];
@@ -298,6 +311,8 @@ enum fmt_record_type {
 	REC_DROP,      /* extents given back, state replaced */
 	REC_CUT,       /* changes cuts: `block` is an enum fmt_cut_change */
 	REC_KEEP,      /* like REPAIR, for the view of the cut that follows in `more` */
+	REC_VOID, /* torn data: the blocks in mask `slot` of the record at byte `block` of block
+		     `ver` */
 };
 
 /* A record: this, then more checksums (WRITE of count > 2) or struct xbd_state (STATE, DROP). */
@@ -322,6 +337,7 @@ _Static_assert(sizeof(struct fmt_super) == FMT_PAGE, "superblock");
 XBD_AT(struct fmt_super, ckpt_lsn, 144);
 XBD_AT(struct fmt_super, slots_long, 256);
 XBD_AT(struct fmt_super, dir, 272);
+XBD_AT(struct fmt_super, spacemap, 336);
 XBD_AT(struct fmt_super, revision, 1024);
 _Static_assert(sizeof(struct fmt_dir) == FMT_PAGE, "directory page");
 _Static_assert(sizeof(struct fmt_entry) == 16, "entry");

@@ -94,6 +94,7 @@ void store_info(const struct store *st, struct store_info *out)
 		.failed = st->failed,
 		.fail_error = st->fail_error,
 		.no_space = st->thin.full,
+		.unverified = st->unverified,
 		.recovery = st->recovery,
 	};
 }

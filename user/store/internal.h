@@ -41,6 +41,7 @@
 #include "store/space/slots.h"
 #include "store/store.h"
 #include "store/recovery/summary.h"
+#include "store/table/spacemap.h"
 #include "store/table/table.h"
 #include "store/space/thin.h"
 #include "store/journal/txn.h"
@@ -107,10 +108,11 @@ struct store {
 	struct disk *disk;
 	enum store_phase phase;
 	bool read_only, failed;
-	bool delivering;   /* st_deliver is calling `done` of operations */
-	bool closing;	   /* the last checkpoint was started */
-	bool check_tables; /* see store_check_tables */
-	bool rebinding;	   /* the next superblock names `next_cluster` */
+	bool delivering;	   /* st_deliver is calling `done` of operations */
+	bool closing;		   /* the last checkpoint was started */
+	bool unmerged, unverified; /* see table/spacemap.h */
+	bool check_tables;	   /* see store_check_tables */
+	bool rebinding;		   /* the next superblock names `next_cluster` */
 	struct xbd_uuid next_cluster;
 	bool revising; /* the next superblock has `next_revision` */
 	struct xbd_revision next_revision;
@@ -141,6 +143,7 @@ struct store {
 	struct checkpoint checkpoint;
 	struct summary summary;
 	struct history history;
+	struct spacemap spacemap;
 
 	struct store_call call;
 	struct step step;
@@ -158,6 +161,17 @@ static inline bool st_paces_freeing(const struct store *st)
 	const struct slots *s = &st->slots;
 
 	return st->paced && !st->thin.full && s->nfree + s->held > st->super->spare + s->count / 32;
+}
+
+static inline bool st_has_spacemap(const struct store *st)
+{
+	return st->super->spacemap.boot;
+}
+
+/* May the slot of a version that loses have been freed already? */
+static inline bool st_has_stale_slots(const struct store *st)
+{
+	return st->phase == PHASE_OPENING || (st->unmerged && STORE_RULE(M2_UNMERGED));
 }
 
 /* --- resources.c --- */
@@ -213,6 +227,11 @@ void super_set_order(struct store *st, const bool *current);
 void super_write(struct store *st, void (*next)(struct store *st, int err));
 bool super_is_valid(const struct fmt_super *sb);
 uint64_t super_offset(uint64_t bytes, uint32_t copy);
+
+/* --- write_space.c --- */
+/* Is there space? WAIT: operations in flight may free some. */
+enum space { SPACE_OK, SPACE_WAIT, SPACE_NONE };
+enum space write_find_space(struct store *st, struct shard *sh, struct store_op *op);
 
 /* --- write.c, read.c, query.c: true = started or ended; false = no space now, try again later ---
  */

@@ -51,7 +51,16 @@
 	X(K3_SIDES, "only a version on the same side of all cuts supersedes a write")              \
 	X(H5_TOMBSTONE, "a table page records the loss of its chain until the list of cuts does")  \
 	X(H6_REFILL, "the first seal after a loss is refused: its fill may be older")              \
-	X(H7_MOVED, "the old chain of a moved table page is free when the directory is durable")
+	X(H7_MOVED, "the old chain of a moved table page is free when the directory is durable")   \
+	X(M1_CHAINS, "the space map marks new chains before a table page names them")              \
+	X(M1_RECORDS, "the slots of replayed records are in use")                                  \
+	X(M2_UNMERGED, "an unmerged store frees no slot of a version that loses")                  \
+	X(M3_COMPACT, "... and leaves no version in a chain that no cut sees")                     \
+	X(M4_LATE_CUT, "... and adds no cut below held versions")                                  \
+	X(M5_COPIES, "the copies of all table pages are equal before unnamed slots are freed")     \
+	X(M6_FILL, "a journal that continues has overwritten all blocks that may be torn")         \
+	X(M7_VOID, "... and says which writes were torn")                                          \
+	X(M8_TOMBSTONE, "the space map is invalid before a table page has a tombstone")
 
 enum store_rule {
 #define X(name, text) STORE_RULE_##name,

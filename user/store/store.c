@@ -144,12 +144,18 @@ static void mark_clean(struct store *st, int err)
 		end_close(st, err);
 		return;
 	}
-	st->super->clean = 1;
+	st->super->clean = !st->checkpoint.stopped;
+	st->super->spacemap.stopped = st->checkpoint.stopped;
+	st->super->spacemap.crashes = 0;
 	super_write(st, end_close);
 }
 
 static void save_summary(struct store *st, int err)
 {
+	if (st->checkpoint.stopped) {
+		mark_clean(st, 0);
+		return;
+	}
 	if (err) {
 		end_close(st, err);
 		return;
@@ -158,12 +164,16 @@ static void save_summary(struct store *st, int err)
 	summary_save(st, mark_clean);
 }
 
+static bool has_operations(const struct store *st)
+{
+	return st->txns.busy || st->changes.first || st->reads.first || st->history.waiting.first ||
+	       st->history.seals.first;
+}
+
 static bool is_quiet(const struct store *st)
 {
-	return !st->ios && !st->txns.busy && !st->changes.first && !st->reads.first &&
-	       !st->checkpoint.running && !journal_is_busy(st) &&
-	       st->journal.flushed == st->journal.written && !st->history.lookups &&
-	       !st->history.waiting.first && !st->history.seals.first;
+	return !st->ios && !has_operations(st) && !st->checkpoint.running && !journal_is_busy(st) &&
+	       st->journal.flushed == st->journal.written && !st->history.lookups;
 }
 
 static void continue_close(struct store *st)
@@ -175,10 +185,14 @@ static void continue_close(struct store *st)
 			st_end_call(st, PHASE_CLOSED, -XBD_EFAILED);
 		return;
 	}
-	if (is_quiet(st)) {
-		st->closing = true;
+	st->checkpoint.may_stop = !has_operations(st);
+	if (!is_quiet(st))
+		return;
+	st->closing = true;
+	if (st->checkpoint.stopped)
+		mark_clean(st, 0);
+	else
 		checkpoint_start(st, save_summary);
-	}
 }
 
 /*
@@ -204,7 +218,7 @@ static void kick_history(struct store *st)
 {
 	struct history *h = &st->history;
 
-	if (!fmt_is_mapped(st->super))
+	if (!fmt_is_mapped(st->super) && !st->unverified)
 		return;
 	if (h->no_memory)
 		st_fail(st, -ENOMEM, "keeping an overwritten version");
@@ -324,6 +338,12 @@ void store_set_table_cache(struct store *st, uint64_t bytes, uint32_t deltas)
 	st->table_cache = (struct table_cache){bytes, deltas};
 }
 
+void store_force_spacemap(struct store *st)
+{
+	XBD_ASSERT(st->phase == PHASE_NEW);
+	st->spacemap.forced = true;
+}
+
 void store_check_tables(struct store *st)
 {
 	XBD_ASSERT(st->phase == PHASE_NEW);
@@ -335,13 +355,7 @@ void store_free(struct store *st)
 	if (!st)
 		return;
 	txn_free_all(st);
-	history_free(st);
-	claims_free_memory(st);
-	shard_free_memory(st);
-	table_free(st);
-	slots_free_memory(st);
-	journal_free_memory(st);
-	free(st->discards.marked);
+	open_free_memory(st);
 	free(st->super);
 	free(st->scratch[0]);
 	free(st->scratch[1]);

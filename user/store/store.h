@@ -137,6 +137,8 @@ struct store_recovery {
 	uint64_t grown;		/* bytes: its disk was that much larger than before */
 	bool clean;		/* was closed in order */
 	bool summary;		/* ... and had saved what the tables would have told */
+	bool stopped;		/* was closed in order, but without a checkpoint */
+	bool spacemap;		/* the tables are checked in the background instead */
 };
 
 #define STORE_GROWTH_MIN                                                                           \
@@ -153,7 +155,8 @@ struct store_info {
 	uint32_t format; /* version */
 	bool failed;	 /* a disk error took the store out of service */
 	int fail_error;
-	bool no_space; /* see store_is_full */
+	bool no_space;	 /* see store_is_full */
+	bool unverified; /* that check has not ended: some free slots count as used */
 	struct store_recovery recovery;
 };
 
@@ -214,6 +217,8 @@ struct store *store_new(struct disk *disk);
  * and by 9 KiB with each mapped extent.
  */
 void store_set_table_cache(struct store *st, uint64_t bytes, uint32_t deltas);
+/* Before store_open, for tests: even a small store gets a space map. */
+void store_force_spacemap(struct store *st);
 /* Before store_open: all block tables shall be read and checked, even after an orderly close. */
 void store_check_tables(struct store *st);
 void store_free(struct store *st);
@@ -227,7 +232,8 @@ void store_open(struct store *st, void (*done)(void *ctx, int err), void *ctx);
  * store_free follows, without store_close.
  */
 void store_open_read_only(struct store *st, void (*done)(void *ctx, int err), void *ctx);
-/* Checkpoint and mark clean; after done only store_free may follow. */
+/* Checkpoint and mark clean; a store with a space map leaves a long checkpoint to its next start.
+ * After done only store_free may follow. */
 void store_close(struct store *st, void (*done)(void *ctx, int err), void *ctx);
 
 /* What a store that is being opened is doing, and how much of all is done. */

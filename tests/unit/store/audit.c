@@ -49,6 +49,9 @@ static const char *get_page(const struct store *st, uint32_t ext, uint32_t page,
 	}
 	XBD_ASSERT(audit_peek);
 	audit_peek(st->disk, page_offset(st, ext, page, !bitmap_test(x->second_first, page)), t);
+	if (x->estimated && !bitmap_test(x->uneven, page) && !page_is_copy(st, ext, page, t))
+		audit_peek(st->disk, page_offset(st, ext, page, bitmap_test(x->second_first, page)),
+			   t);
 	return page_is_copy(st, ext, page, t) ? NULL : "a table page is damaged";
 }
 
@@ -144,15 +147,18 @@ static const char *audit_extent(const struct store *st, uint32_t ext, uint8_t *s
 		static struct fmt_table t;
 		const char *why = get_page(st, ext, page, &t);
 
+		/* what the deltas of an unmerged store replace may name any slot */
+		if (st->unmerged)
+			delta_show((struct store *)st, cache_deltas(st, ext, page), &t, NULL);
 		for (uint32_t i = 0; i < entries && !why; i++) {
 			const struct entry e = entry_get(st->super, &t, i);
 
 			data[(page * entries + i) / XBD_REGION_BLOCKS] += slot_is_real(e.slot);
 			why = audit_entry(st, &e, seen);
 		}
-		if (!why)
+		if (!why && !st->unmerged)
 			why = audit_deltas(st, ext, page, &t, seen, data);
-		if (!why)
+		if (!why && !st->unmerged)
 			why = audit_history(st, cache_find(st, ext, page), t.history, seen);
 		if (why)
 			return why;
@@ -164,7 +170,9 @@ static const char *audit_extent(const struct store *st, uint32_t ext, uint8_t *s
 		}
 	}
 	for (uint32_t r = 0; r < FMT_EXT_REGIONS; r++) {
-		if (data[r] != count[r])
+		if (st->unmerged || st->tables->extents[ext].estimated
+			    ? min_u64(data[r], XBD_REGION_BLOCKS) > count[r]
+			    : data[r] != count[r])
 			return "slots of a region are counted wrong";
 		if (max[r] > highest[r] || (st->tables->all_fit && max[r] != highest[r]))
 			return "region maximum is wrong";
@@ -283,6 +291,7 @@ const char *audit(const struct store *st, enum audit_bad bad)
 		why = audit_free(st, seen);
 	for (uint32_t e = t->unprovisioned; e; e = t->extents[e - 1].next)
 		extents++;
+	extents += st->spacemap.reserved;
 	if (!why && !t->dropped && extents + t->nfree + t->map.nfree != t->count)
 		why = "extents leaked";
 	if (!why && (st->tables->reading || !list_is_empty(&st->tables->starved) ||

@@ -69,6 +69,8 @@ test('store points on a device', points, args: ['--states', '200'], env: like_de
 copies = executable('test_store_copies', 'test_store_copies.c', 'audit.c', c_args: '-O2', include_directories: inc,
     dependencies: ablated)
 test('store copies', by_length, args: [copies, sanitized ? '10|100' : '40|1000'], suite: 'unit', timeout: 600)
+test('store space map', executable('test_store_spacemap', 'test_store_spacemap.c', 'audit.c', include_directories: inc,
+    dependencies: ablated), suite: 'unit')
 # Some need thousands of power cuts: too many for the sanitizers' pace.
 if not sanitized
     test('store rules', points, args: ['--rules', order], suite: ['sim', 'full'], priority: 2, timeout: 1800)

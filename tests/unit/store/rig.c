@@ -42,6 +42,8 @@ struct store *rig_new_store(struct fakedisk *fd)
 	XBD_ASSERT(st);
 	if (rig_cache.pages)
 		store_set_table_cache(st, rig_cache.pages * 4096ull, rig_cache.deltas);
+	if (rig_cache.spacemap)
+		store_force_spacemap(st);
 	return st;
 }
 

@@ -24,6 +24,7 @@ struct rig_opts {
 /* Of stores that are opened from now on: store_set_table_cache; pages 0 = all that there are. */
 struct rig_cache {
 	uint32_t pages, deltas;
+	bool spacemap; /* however small the store is */
 };
 extern struct rig_cache rig_cache;
 /* What io/disk_open.c reports of every block device. */

@@ -36,9 +36,12 @@ int main(int argc, char **argv)
 		one_run(seed++);
 	printf("%llu runs, %llu crash states checked (%llu inside recovery), %llu operations "
 	       "(%llu acknowledged), %llu block states verified, %llu checkpoints, %llu table "
-	       "pages read, %llu blocks moved, %llu openings without reading the tables\n",
+	       "pages read, %llu blocks moved, %llu openings by a summary, %llu by a space map\n",
 	       (ULL)total.runs, (ULL)total.crashes, (ULL)total.in_recovery, (ULL)total.ops,
 	       (ULL)total.acked, (ULL)total.blocks, (ULL)total.checkpoints, (ULL)total.table_reads,
-	       (ULL)total.moved, (ULL)total.by_summary);
-	return total.crashes && total.table_reads && total.moved && total.by_summary ? 0 : 1;
+	       (ULL)total.moved, (ULL)total.by_summary, (ULL)total.by_spacemap);
+	return total.crashes && total.table_reads && total.moved && total.by_summary &&
+			       total.by_spacemap
+		       ? 0
+		       : 1;
 }

@@ -4,7 +4,8 @@
  * what a power cut would leave, and all views are compared with the model.
  *
  *   test_store_views STATES [SEED]   so many crash states
- *   test_store_views --rules         the absence of each rule of history must be noticed
+ *   test_store_views --rules         the absence of each rule of history must be noticed, and of
+ *                                    the first ones of the space map
  */
 #include <malloc.h>
 #include <stdio.h>
@@ -20,7 +21,8 @@
 #define RULE_STATES 100000u
 
 uint64_t store_rules_off;
-static uint64_t states, in_recovery;
+static bool always_spacemap;
+static uint64_t states, in_recovery, by_spacemap;
 
 /* --- operations --- */
 
@@ -169,6 +171,8 @@ static void submit_one(struct views *v, struct view_op *o)
 
 /* --- power cuts --- */
 
+static uint64_t settle(struct views *v, struct rig *rig);
+
 static void check_state(struct views *v)
 {
 	struct rig first = {
@@ -182,6 +186,9 @@ static void check_state(struct views *v)
 		last.fd = fakedisk_after_cut(first.fd, FAKEDISK_CUT_ANY, views_rand(v, UINT32_MAX));
 	}
 	views_open(v, &last, UINT64_MAX);
+	by_spacemap += last.st->unverified;
+	if (last.st->unverified && !views_rand(v, 3))
+		(void)settle(v, &last);
 	views_compare(v, &last, false);
 	rig_free(&last);
 	if (first.st)
@@ -193,6 +200,7 @@ static void crash(struct views *v)
 	fakedisk_crash(v->rig.fd);
 	store_free(v->rig.st);
 	views_open(v, &v->rig, UINT64_MAX);
+	by_spacemap += v->rig.st->unverified;
 	views_compare(v, &v->rig, true);
 	for (uint32_t i = 0; i < VIEW_OPS; i++)
 		v->ops[i].busy = false;
@@ -242,26 +250,26 @@ static void peek(const struct disk *disk, uint64_t offset, void *buf)
 }
 
 /* Each slot is free, or named once. */
-static void audit_slots(struct views *v)
+static void audit_slots(struct views *v, struct rig *rig)
 {
 	const char *why;
 
-	rig_settle(&v->rig);
+	rig_settle(rig);
 	audit_peek = peek;
-	why = audit(v->rig.st, AUDIT_NO_BAD);
+	why = audit(rig->st, AUDIT_NO_BAD);
 	views_check(v, !why, why);
 }
 
-static uint64_t settle(struct views *v)
+static uint64_t settle(struct views *v, struct rig *rig)
 {
-	struct store *st = v->rig.st;
+	struct store *st = rig->st;
 
 	for (unsigned i = 0; i < 2; i++) {
-		audit_slots(v);
+		audit_slots(v, rig);
 		st->checkpoint.wanted = true;
 		for (unsigned n = 0; !n || store_wants_kicks(st); n++) {
 			views_check(v, n < 10000, "the store does not come to rest");
-			rig_settle(&v->rig);
+			rig_settle(rig);
 		}
 	}
 	return st->slots.nfree + st->tables->map.pool.count;
@@ -273,7 +281,7 @@ static void check_space(struct views *v)
 	uint64_t nfree;
 
 	views_compare(v, &v->rig, true);
-	nfree = settle(v);
+	nfree = settle(v, &v->rig);
 	views_compare_space(v);
 	if (views_rand(v, 2)) {
 		views_check(v, !rig_close(&v->rig), "closing has failed");
@@ -281,8 +289,10 @@ static void check_space(struct views *v)
 	} else {
 		crash(v);
 	}
+	if (v->rig.st->unverified)
+		(void)settle(v, &v->rig);
 	views_compare_space(v);
-	views_check(v, settle(v) == nfree, "slots are leaked");
+	views_check(v, settle(v, &v->rig) == nfree, "slots are leaked");
 }
 
 static void drop_all(struct views *v)
@@ -296,7 +306,7 @@ static void drop_all(struct views *v)
 		if (op.cut && op.cut != UINT64_MAX)
 			views_check(v, !rig_do(&v->rig, &op), "a cut cannot be dropped");
 	}
-	(void)settle(v);
+	(void)settle(v, &v->rig);
 	views_check(v, !v->rig.st->history.shards, "history remains without cuts");
 }
 
@@ -312,8 +322,8 @@ static void set_up(struct views *v)
 	opts.format.journal_bytes = (16 + views_rand(v, 100)) * FMT_PAGE;
 	opts.format.extents = 1 + (uint32_t)views_rand(v, 6);
 	opts.format.slots_before = views_rand(v, 4) ? 0 : FMT_SLOT_LOWS - 100;
-	rig_cache =
-		(struct rig_cache){views_rand(v, 3) ? 2 + (uint32_t)views_rand(v, 12) : 1000, 200};
+	rig_cache = (struct rig_cache){views_rand(v, 3) ? 2 + (uint32_t)views_rand(v, 12) : 1000,
+				       200, always_spacemap || v->seed % 5 >= 3};
 	v->page_items = views_rand(v, 3) ? 16 : FMT_CHAIN_ITEMS;
 	rig_init(&v->rig, &opts);
 	v->rig.st->history.page_items = v->page_items;
@@ -364,15 +374,19 @@ static int test_rules(void)
 	};
 	int missed = 0;
 
-	for (unsigned rule = STORE_RULE_H1_DURABLE; rule <= STORE_RULE_K3_SIDES; rule++) {
+	for (unsigned rule = STORE_RULE_H1_DURABLE; rule <= STORE_RULE_M3_COMPACT; rule++) {
 		int status = 0;
 		pid_t pid;
 
+		if (rule > STORE_RULE_K3_SIDES &&
+		    rule < STORE_RULE_M1_CHAINS) /* test_store_copies */
+			continue;
 		printf("without %s: ", names[rule]);
 		fflush(stdout);
 		pid = fork();
 		if (!pid) {
 			store_rules_off = 1ull << rule;
+			always_spacemap = rule >= STORE_RULE_M1_CHAINS;
 			(void)run_until(RULE_STATES, 1);
 			_exit(0);
 		}
@@ -394,8 +408,9 @@ int main(int argc, char **argv)
 	if (argc > 1 && !strcmp(argv[1], "--rules"))
 		return test_rules();
 	end = run_until(argc > 1 ? strtoull(argv[1], NULL, 0) : 1000, seed);
-	printf("%llu crash states with history checked in %llu runs, %llu inside recovery\n",
+	printf("%llu crash states with history checked in %llu runs, %llu inside recovery, %llu "
+	       "opened by a space map\n",
 	       (unsigned long long)states, (unsigned long long)(end - seed),
-	       (unsigned long long)in_recovery);
+	       (unsigned long long)in_recovery, (unsigned long long)by_spacemap);
 	return 0;
 }

@@ -382,6 +382,7 @@ void trial_crash(struct trial *r)
 {
 	trial_cut(r);
 	recover(r);
+	total.by_spacemap += r->rig.st->recovery.spacemap;
 	trial_check_all(r);
 }
 

@@ -50,7 +50,7 @@ struct trial {
 struct trial_total {
 	uint64_t crashes, in_recovery, ops, acked, reads, runs, failed, bad, blocks;
 	uint64_t checkpoints, table_reads, moved;
-	uint64_t by_summary; /* opened without reading the tables */
+	uint64_t by_summary, by_spacemap; /* opened without reading the tables */
 };
 
 extern struct trial_total total;

@@ -121,5 +121,12 @@ void trial_check_cut(struct trial *r, struct fakedisk *fd, unsigned tries)
 	total.by_summary += c.st->recovery.summary;
 	for (uint32_t s = 0; s < MODEL_SHARDS; s++)
 		check_shard(&c, s);
+	total.by_spacemap += c.st->recovery.spacemap;
+	if (c.st->unverified && trial_rand(r, 2)) {
+		rig_idle(&(struct rig){fd, c.st});
+		why = c.st->unverified ? "the tables are not verified"
+				       : audit(c.st, r->faults ? AUDIT_BAD : AUDIT_NO_BAD);
+		trial_check(r, !why, why);
+	}
 	store_free(c.st);
 }

@@ -27,7 +27,8 @@ void trial_set_cache(struct trial *r)
 	rig_cache = (struct rig_cache){0};
 	if (trial_is_paged(r->seed))
 		rig_cache = (struct rig_cache){.pages = 2 + (uint32_t)trial_rand(r, 7),
-					       .deltas = 1 + (uint32_t)trial_rand(r, 24)};
+					       .deltas = 1 + (uint32_t)trial_rand(r, 24),
+					       .spacemap = r->seed % 7 >= 3};
 }
 
 void trial_defrag(struct trial *r)

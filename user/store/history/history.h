@@ -5,7 +5,7 @@
  *   cut_change.c, view.c   the operations CUT and KEEP; READ and LIST of a cut
  *   history/recount.c      after a crash: claims the slots of changed table pages and of chains
  *   history/walk.c         visits all history of a shard: after a drop, and to check the store
- *   history/reclaim.c      frees the slots that lost chains named
+ *   history/reclaim.c      frees the slots that nothing names
  *   history/merge.c        a checkpoint moves the lists of its table pages to their chains
  *   history/cut_list.c     the cuts on the disk
  *   history/lookup.c       all that is kept of some blocks
@@ -31,6 +31,7 @@
 
 #include "store/journal/txn.h"
 #include "store/state/cuts.h"
+#include "store/table/survey.h"
 
 #define HISTORY_LIST_BYTES (24u << 20)
 #define HISTORY_LOAD_PAGES 512u /* of chains in memory: for lookups, and again for a checkpoint */
@@ -105,6 +106,7 @@ struct lookup {
 	uint32_t block, count; /* in one table page */
 	uint64_t cut;	       /* not 0: no history is needed if no live version is above it */
 	bool verify;	       /* both copies of the chain */
+	bool recounts;	       /* cuts_recount for what the page has kept so far */
 	/* Runs as a task. `live` is the table page, valid during the call; NULL = see `err`. */
 	void (*done)(struct store *st, struct lookup *l, const struct fmt_table *live);
 	struct kept_set set;	     /* out: valid during `done`, */
@@ -159,9 +161,12 @@ struct cut_list {
 
 struct reclaim {
 	struct lookup lookup;
-	struct table_cursor next;
-	uint32_t budget; /* pages until the next kick */
+	struct survey survey;
+	struct table_cursor next; /* zero while no pass runs */
+	uint32_t budget;	  /* pages until the next kick */
 	bool busy;
+	bool surveyed;	      /* the extent of `next` */
+	uint64_t checkpoints; /* the pass ends when so many have; 0 = not known yet */
 };
 
 struct recount {

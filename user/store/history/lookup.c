@@ -151,6 +151,8 @@ static void resolve(struct store *st, struct lookup *l, const struct frame *f,
 
 	if (f && f->history)
 		items_add(all, f->history->items.at, f->history->items.count);
+	for (uint32_t i = 0; l->recounts && l->sh->cuts && i < all->count; i++)
+		cuts_recount(l->sh->cuts, &all->at[i].kept, true);
 	items_add(all, log->at, log->count);
 	l->chain_slots = l->read.slots;
 	l->read.slots = (struct slot_vec){0};
@@ -247,6 +249,7 @@ void lookup_start(struct store *st, struct lookup *l)
 		.count = l->count,
 		.cut = l->cut,
 		.verify = l->verify,
+		.recounts = l->recounts,
 		.done = l->done,
 		.read.done.go = handle_chain,
 		.task.go = handle_task,

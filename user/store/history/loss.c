@@ -21,7 +21,7 @@ void loss_note_cuts(struct store *st, struct cuts *c, uint64_t ver)
 		c->at[i].stale_seal = STORE_RULE(H6_REFILL);
 		/* reads in flight fail, and the walk has its space counted again */
 		c->at[i].tag++;
-		c->at[i].kept = 0;
+		c->at[i].kept = c->at[i].recounted = 0;
 		cuts_want_walk(st, c, 0);
 	}
 }
@@ -40,6 +40,8 @@ void loss_note_chain(struct store *st, uint32_t ext, uint32_t page, const struct
 				  (x->index * FMT_EXT_PAGES + page) * per};
 	struct cuts *c = keep_cuts(st, ext);
 
+	if (st->unmerged) /* without the chain, a replayed version may look like one that is kept */
+		st->tables->fail(st, -XBD_ECORRUPT, "history read");
 	bitmap_set(x->severed, page);
 	st->history.leaked |= !st->history.walk.recovered;
 	if (!c)

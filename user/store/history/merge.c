@@ -39,6 +39,7 @@ void history_free(struct store *st)
 	for (uint32_t i = 0; i < WALK_LOOKUPS; i++)
 		lookup_free(&h->walk.lookups[i]);
 	lookup_free(&h->reclaim.lookup);
+	free(h->reclaim.survey.buf);
 	chain_read_free(&h->sweep);
 	chain_read_free(&h->list.read);
 	free(h->list.write.buf);
@@ -99,16 +100,16 @@ static void end_job(struct store *st, struct job *j, int err)
 /* Recovery has claimed and counted only what remains. */
 static void account(struct store *st, const struct job *j)
 {
-	struct cuts *c = keep_cuts(st, j->frame->ext);
+	const struct keeper to = {keep_cuts(st, j->frame->ext), j->frame->ext, j->frame->page};
 
 	if (st->phase == PHASE_OPENING)
 		return;
-	for (uint32_t i = 0; i < j->set.gone.count; i++)
+	for (uint32_t i = 0; i < j->set.gone.count && !st_has_stale_slots(st); i++)
 		slot_vec_add(&st->history.retired, j->set.gone.at[i].kept.slot & ~SLOT_BAD);
-	for (uint32_t i = 0; c && i < j->set.kept.count; i++)
-		cuts_count(st, c, &j->set.kept.at[i].kept, true);
-	for (uint32_t i = 0; c && i < j->read.items.count; i++)
-		cuts_count(st, c, &j->read.items.at[i].kept, false);
+	for (uint32_t i = 0; to.cuts && i < j->set.kept.count; i++)
+		keep_count(st, &to, &j->set.kept.at[i].kept, true);
+	for (uint32_t i = 0; to.cuts && i < j->read.items.count; i++)
+		keep_count(st, &to, &j->read.items.at[i].kept, false);
 }
 
 static void handle_written(struct store *st, struct table_wait *task)
@@ -142,7 +143,7 @@ static bool has_space(const struct store *st, const struct job *j, uint64_t slot
 {
 	const struct frame_history *list = j->frame->history;
 
-	return st->phase == PHASE_OPENING ||
+	return st->phase == PHASE_OPENING || st->unmerged ||
 	       slots <= (list ? chain_count_slots(st, list->items.count) : 0) ||
 	       st->slots.nfree >= slots + history_count_owed(st) + history_count_list(&st->history);
 }
@@ -211,7 +212,7 @@ static bool start_job(struct store *st, struct frame *f)
 	struct history_merge *m = &st->history.merge;
 	struct extent *x = &st->tables->extents[f->ext];
 	uint32_t pages = cache_page(st, f)->history.pages;
-	bool compact = bitmap_test(x->compact, f->page);
+	bool compact = bitmap_test(x->compact, f->page) || st->unmerged;
 	struct job *j;
 
 	if (m->jobs == JOBS_MAX || m->pages >= HISTORY_LOAD_PAGES)
@@ -236,6 +237,7 @@ static bool start_job(struct store *st, struct frame *f)
 		     (pages == 1 && keep_cuts(st, f->ext)->postponed != NO_WALK);
 	j->pages = j->compact ? min_u64(pages, HISTORY_LOAD_PAGES) : 1;
 	j->read.done.go = handle_read;
+	j->compact &= !st->unmerged || STORE_RULE(M3_COMPACT);
 	f->merging = true;
 	m->jobs++;
 	m->pages += j->pages;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Nothing tells which slots a lost chain named. So all slots in use are marked, and a pass through
- * the tables unmarks those that are named; freeing a slot unmarks it too. The rest are freed. This
- * works beside other operations because a slot never changes its table page without being freed.
+ * Nothing tells which slots a lost chain named, nor which ones an unverified store holds in vain
+ * (table/spacemap.h). So all slots in use are marked, and a pass through the tables unmarks those
+ * that are named; freeing a slot unmarks it too. The rest are freed. This works beside other
+ * operations because a slot never changes its table page without being freed.
  */
 #include <stdlib.h>
 
@@ -10,22 +11,16 @@
 
 #define PAGES_PER_KICK 64u
 
-static void unmark(struct store *st, uint64_t slot)
-{
-	if (slots_exists(st, slot & ~SLOT_BAD))
-		bitmap_clear(st->slots.unnamed, (slot & ~SLOT_BAD) - st->slots.before);
-}
-
 static void unmark_all(struct store *st, const uint64_t *slot, uint64_t count)
 {
 	for (uint64_t i = 0; i < count; i++)
-		unmark(st, slot[i]);
+		slots_name(st, slot[i]);
 }
 
 static void unmark_items(struct store *st, const struct items *l)
 {
 	for (uint32_t i = 0; i < l->count; i++)
-		unmark(st, l->at[i].kept.slot);
+		slots_name(st, l->at[i].kept.slot & ~SLOT_BAD);
 }
 
 /* The slots that no table page names. */
@@ -42,86 +37,112 @@ static void unmark_others(struct store *st)
 		unmark_all(st, m->pages[i].slot, m->pages[i].placed ? 2 : 0);
 	for (uint32_t i = 0; i < st->txns.used; i++)
 		for (const struct run *run = st->txns.all[i].runs; run; run = run->next)
-			for (uint32_t k = 0; k < run->count; k++)
-				unmark(st, run->slot + k);
+			for (uint32_t k = 0; k < run->count && op_is_change(run->txn->op); k++)
+				slots_name(st, run->slot + k);
 }
+
+static void handle_survey(struct store *st, bool is_done);
 
 static void begin_pass(struct store *st)
 {
-	struct slots *s = &st->slots;
+	struct survey *survey = &st->history.reclaim.survey;
 
-	s->unnamed = calloc(s->words, sizeof(*s->unnamed));
-	if (!s->unnamed)
+	survey->ended = handle_survey;
+	if (!survey->buf)
+		survey->buf = aligned_alloc(FMT_PAGE, FMT_EXT_BYTES);
+	if (!survey->buf || !slots_begin_naming(st))
 		return;
-	s->watched = true;
-	for (uint64_t w = 0; w < s->words; w++)
-		if (slots_get_used(st, w)) /* other words take no memory */
-			s->unnamed[w] = slots_get_used(st, w);
 	unmark_others(st);
 	st->history.leaked = false;
-	st->history.reclaim.next = (struct table_cursor){0};
+}
+
+static void adopt_counts(struct store *st)
+{
+	for (uint32_t i = 0; i < st->shards.end; i++) {
+		struct cuts *c = shard_at(st, i)->cuts;
+
+		for (uint32_t k = 0; c && k < c->count; k++) {
+			st->history.cuts_changed |= c->at[k].kept != c->at[k].recounted;
+			c->at[k].kept = c->at[k].recounted;
+			c->at[k].recounted = 0;
+		}
+	}
 }
 
 static void end_pass(struct store *st)
 {
-	struct slots *s = &st->slots;
-
-	for (uint64_t w = 0; w < s->words; w++) {
-		for (uint64_t bits = s->unnamed[w]; bits; bits &= bits - 1) {
-			uint64_t slot = s->before + w * 64 + first_bit(bits);
-
-			if (slots_exists(st, slot))
-				slots_give(st, slot, 1);
-		}
-	}
-	free(s->unnamed);
-	s->unnamed = NULL;
-	s->watched = s->rest_aside;
+	slots_free_unnamed(st);
+	adopt_counts(st);
+	free(st->history.reclaim.survey.buf);
+	st->history.reclaim = (struct reclaim){0};
+	st->progress_wanted |= st->super->spacemap.crashes != 0;
+	st->super->spacemap.crashes = 0;
+	st->unverified = false;
 }
 
 static void visit_next(struct store *st);
 
-/* `live` lacks the slots that deltas replace, which are in use until these are folded. */
+static void handle_survey(struct store *st, bool is_done)
+{
+	st->history.reclaim.busy = false;
+	st->history.reclaim.surveyed = is_done;
+	visit_next(st);
+}
+
 static void handle_page(struct store *st, struct lookup *l, const struct fmt_table *live)
 {
 	struct reclaim *r = &st->history.reclaim;
-	const struct frame *f = cache_find(st, r->next.ext, r->next.page);
-	const struct delta *all = st->tables->deltas.all;
 
 	if (live) {
-		for (uint32_t i = 0; f && i < fmt_entries(st->super); i++)
-			unmark(st, entry_get(st->super, cache_page(st, f), i).slot);
-		for (uint32_t no = *cache_deltas(st, r->next.ext, r->next.page); no;
-		     no = all[no - 1].next)
-			if (all[no - 1].count || all[no - 1].kept == KEPT_PUT)
-				unmark(st, delta_entry(&all[no - 1]).slot);
 		unmark_items(st, &l->set.kept);
 		unmark_items(st, &l->set.gone);
 		unmark_all(st, l->chain_slots.at, l->chain_slots.count);
 	}
+	if (live && l->sh->cuts && st->unverified)
+		history_review_page(st, l, live);
 	r->busy = false;
 	r->next.page++;
 	visit_next(st);
+}
+
+/* False = the extent has no further page that may have history. */
+static bool look_up_next(struct store *st, const struct extent *x)
+{
+	struct reclaim *r = &st->history.reclaim;
+	struct table_cursor *c = &r->next;
+
+	while (c->page < FMT_EXT_PAGES && page_is_known(x, c->page) &&
+	       !cache_find(st, c->ext, c->page))
+		c->page++;
+	if (c->page == FMT_EXT_PAGES || !keep_cuts(st, c->ext))
+		return false;
+	lookup_init_page(st, &r->lookup, shard_at(st, x->shard - 1),
+			 x->index * FMT_EXT_PAGES + c->page);
+	r->lookup.recounts = true;
+	r->lookup.done = handle_page;
+	r->budget--;
+	lookup_start(st, &r->lookup);
+	return true;
 }
 
 static void visit_next(struct store *st)
 {
 	struct reclaim *r = &st->history.reclaim;
 
-	if (!r->budget || st->failed || st->phase != PHASE_OPEN)
-		return;
-	for (; r->next.ext < st->tables->end; r->next.ext++, r->next.page = 0) {
+	while (!r->busy && r->budget && !st->failed && st->phase == PHASE_OPEN &&
+	       r->next.ext < st->tables->end) {
 		const struct extent *x = &st->tables->extents[r->next.ext];
 
-		if (!x->shard || r->next.page == FMT_EXT_PAGES)
-			continue;
-		lookup_init_page(st, &r->lookup, shard_at(st, x->shard - 1),
-				 x->index * FMT_EXT_PAGES + r->next.page);
-		r->lookup.done = handle_page;
-		r->busy = true;
-		r->budget--;
-		lookup_start(st, &r->lookup);
-		return;
+		if (x->shard && !r->surveyed) {
+			r->busy = survey_start(st, &r->survey, r->next.ext);
+			r->surveyed = !r->busy;
+			r->budget = r->busy ? 0 : r->budget - 1;
+		} else if (x->shard && look_up_next(st, x)) {
+			r->busy = true;
+		} else {
+			r->next = (struct table_cursor){r->next.ext + 1};
+			r->surveyed = false;
+		}
 	}
 }
 
@@ -129,7 +150,7 @@ static void visit_next(struct store *st)
 static bool is_settled(const struct store *st)
 {
 	return !st->checkpoint.running && !extents_are_dropped(st) && !st->slots.held &&
-	       st->history.loss == LOSS_NONE && !st->history.list.slots.failed;
+	       !st->unmerged && st->history.loss == LOSS_NONE && !st->history.list.slots.failed;
 }
 
 bool reclaim_is_pending(const struct store *st)
@@ -149,6 +170,12 @@ void reclaim_kick(struct store *st)
 		return;
 	r->budget = PAGES_PER_KICK;
 	visit_next(st);
-	if (!r->busy && is_settled(st))
+	if (r->busy || r->next.ext < st->tables->end || st->failed || !is_settled(st))
+		return;
+	if (st->unverified && !r->checkpoints) { /* for the pages whose copies differ */
+		r->checkpoints = st->counters.checkpoints + 1;
+		st->checkpoint.wanted = true;
+	}
+	if (st->counters.checkpoints >= r->checkpoints)
 		end_pass(st);
 }

@@ -5,12 +5,15 @@
  * the start. Operations go on meanwhile: a page is copied at the moment it is written, and is
  * written again by the next checkpoint if it changes later.
  *
- * Table pages are written in batches: as many as are in memory or find space there. Shard pages and
- * the page directory go with the last one.
+ * Table pages are written in batches: as many as are in memory or find space there. Shard pages,
+ * the page directory and the space map go with the last one.
  */
 #include <string.h>
 
-#include "store/internal.h"
+#include "store/table/pages.h"
+
+#define STOP_PAGES     32768u
+#define STOP_SEEK_COST 64u
 
 /* Fails the refused operations whose records this checkpoint covers (thin.h, rule 2). */
 static void end_refused(struct store *st)
@@ -33,7 +36,8 @@ static void write_more(struct store *st);
 
 bool checkpoint_may_start(const struct store *st)
 {
-	return !st->checkpoint.running && !st->step.next && !st->read_only;
+	return !st->checkpoint.running && !st->checkpoint.stopped && !st->step.next &&
+	       !st->read_only;
 }
 
 bool checkpoint_is_due(const struct store *st)
@@ -67,6 +71,7 @@ static void end_checkpoint(struct store *st, int err)
 		XBD_ASSERT(c->next_lsn >= c->lsn);
 		c->lsn = c->next_lsn;
 		st->counters.checkpoints++;
+		st->unmerged = false;
 		table_end_checkpoint(st);
 		history_end_checkpoint(st);
 		end_refused(st);
@@ -92,7 +97,7 @@ static void fail_checkpoint(struct store *st)
 	end_checkpoint(st, st->phase == PHASE_OPENING ? st->fail_error : -XBD_EFAILED);
 }
 
-static void handle_history_durable(struct store *st, int err)
+static void handle_prepared(struct store *st, int err)
 {
 	if (err)
 		end_checkpoint(st, err);
@@ -100,6 +105,14 @@ static void handle_history_durable(struct store *st, int err)
 		fail_checkpoint(st);
 	else
 		start_copy(st, 0);
+}
+
+static void handle_history_durable(struct store *st, int err)
+{
+	if (err || st->failed)
+		handle_prepared(st, err);
+	else
+		spacemap_prepare_batch(st, handle_prepared);
 }
 
 static void handle_history_written(struct store *st, int err)
@@ -134,6 +147,30 @@ static void start_batch(struct store *st, struct table_wait *w)
 		start_copy(st, 0);
 }
 
+/* A store that is closing writes only as many pages as take a few seconds. */
+static bool is_too_long(const struct store *st)
+{
+	uint64_t most = min_u64(st->tables->frames_max / 2, STOP_PAGES);
+
+	return st->checkpoint.may_stop && st_has_spacemap(st) &&
+	       pace_count_pages_left(st) > most / (st->disk->rotational ? STOP_SEEK_COST : 1);
+}
+
+static void start_next_batch(struct store *st)
+{
+	struct checkpoint *c = &st->checkpoint;
+
+	c->batch = c->end;
+	if (!is_too_long(st)) {
+		start_batch(st, &c->wait);
+		return;
+	}
+	c->running = false;
+	c->stopped = true;
+	if (c->done)
+		c->done(st, -ECANCELED);
+}
+
 static void start_next_copy(struct store *st, int res)
 {
 	struct checkpoint *c = &st->checkpoint;
@@ -153,11 +190,11 @@ static void start_next_copy(struct store *st, int res)
 		pace_end(st);
 		st->super->ckpt_lsn = c->next_lsn;
 		st->super->recovered = st->super->boot;
+		spacemap_end_checkpoint(st);
 		super_write(st, end_checkpoint);
 		return;
 	}
-	c->batch = c->end;
-	start_batch(st, &c->wait);
+	start_next_batch(st);
 }
 
 /* The flush after the last batch is for the second copies of all. A batch that frees history has
@@ -180,6 +217,10 @@ static void handle_written(struct disk_op *io)
 	struct store *st = io->owner;
 	struct checkpoint_buf *b = container_of(io, struct checkpoint_buf, io);
 
+	if (b->optional && is_no_space(io->res)) {
+		st->spacemap.saving = false;
+		io->res = 0;
+	}
 	if (thin_stall_write(st, io))
 		return;
 	XBD_ASSERT(b->busy && st->checkpoint.inflight && st->ios);
@@ -254,6 +295,9 @@ static bool write_next(struct store *st, struct checkpoint_buf *b)
 		n = copy_next_shard(st, b->buf, &offset);
 	if (!n && c->last && c->copy == 1)
 		n = table_copy_directory(st, b->buf, &offset);
+	b->optional = !n;
+	if (!n && c->last && c->copy == 1)
+		n = spacemap_copy_changed(st, b->buf, CHECKPOINT_PAGES, &offset);
 	if (n)
 		submit_pages(st, b, offset, n);
 	return n;
@@ -287,9 +331,10 @@ void checkpoint_start(struct store *st, void (*done)(struct store *st, int err))
 	c->next_lsn = st->journal.durable;
 	if (!STORE_RULE(CKPT_RING))
 		c->lsn = c->next_lsn;
-	c->batch = c->end = (struct table_cursor){0, 0};
+	c->end = (struct table_cursor){0, 0};
 	c->wait.go = start_batch;
 	history_start_checkpoint(st);
+	spacemap_start_checkpoint(st);
 	pace_start(st, table_start_checkpoint(st), table_count_changes(st));
 	for (uint32_t i = 0; i < st->shards.end; i++) {
 		struct shard *sh = shard_at(st, i);
@@ -298,5 +343,5 @@ void checkpoint_start(struct store *st, void (*done)(struct store *st, int err))
 		if (sh->checkpoint)
 			sh->dirty = false;
 	}
-	start_batch(st, &c->wait);
+	start_next_batch(st);
 }

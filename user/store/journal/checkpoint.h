@@ -14,12 +14,15 @@ struct checkpoint_buf {
 	struct disk_op io; /* first: its done finds the buffer */
 	uint8_t *buf;
 	bool busy;
+	bool optional; /* its pages are of the space map */
 };
 
 struct checkpoint {
 	uint64_t lsn; /* the journal is needed only after this block */
 	bool running;
 	bool wanted;			/* a shard waits for the page of a retired one */
+	bool may_stop;			/* the store is closing, and no operation waits */
+	bool stopped;			/* ... so the rest was left to the next start */
 	uint64_t next_lsn;		/* will be `lsn` when this checkpoint has ended */
 	uint32_t copy;			/* of the pages, that is being written: 0, then 1 */
 	struct table_cursor table;	/* next page of this copy */
@@ -39,7 +42,8 @@ bool checkpoint_may_start(const struct store *st);
 bool checkpoint_is_due(const struct store *st);
 /* Starts moving the pages whose two copies are close, if there is room. */
 void checkpoint_plan_spread(struct store *st);
-/* done(err) is called from an event, or at once when there is nothing to write; may be NULL. */
+/* done(err) is called from an event, or at once when there is nothing to write; may be NULL.
+ * -ECANCELED: see `stopped`. */
 void checkpoint_start(struct store *st, void (*done)(struct store *st, int err));
 
 #endif

@@ -50,4 +50,6 @@ void st_fail(struct store *st, int err, const char *what)
 	for (struct store_op *op; (op = QUEUE_POP(&st->history.seals));)
 		st_finish_op(st, op, -XBD_EFAILED);
 	fail_txns(st);
+	if (!st->closing)
+		spacemap_invalidate(st);
 }

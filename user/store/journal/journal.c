@@ -57,6 +57,8 @@ static bool has_free_block(const struct store *st)
 	uint64_t next = j->next_lsn + j->blocks;
 
 	XBD_ASSERT(next > st->checkpoint.lsn);
+	if (st->spacemap.reserved && next - j->flushed > spacemap_count_unflushed(st))
+		return false;
 	return j->blocks < GROUP_MAX && j->blocks < j->ring / 4 &&
 	       (j->blocks == 0 || next % j->ring != 0) && next - st->checkpoint.lsn < j->ring &&
 	       pace_allows_block(st, next);
@@ -210,26 +212,33 @@ static void write_checksums(const struct store *st, struct fmt_journal *b, uint3
 	parity_add(b->parity, FMT_SECTOR, b, sectors * FMT_SECTOR);
 }
 
+void journal_seal_block(struct store *st, struct fmt_journal *b, uint64_t lsn, uint64_t durable,
+			const struct guarded *g, uint32_t n)
+{
+	b->used = (uint16_t)sum_record_lens(b);
+	write_guards(b, g, n);
+	b->lsn = lsn;
+	b->durable = durable;
+	b->boot = st->super->boot;
+	b->chain = st->journal.chain;
+	write_checksums(st, b, n);
+	st->journal.chain = (uint64_t)b->crc << 32 | (uint32_t)b->lsn;
+}
+
 static void seal_blocks(struct store *st)
 {
 	struct journal *j = &st->journal;
 	const struct guarded *g = j->guarded, *end = g + j->nguarded;
 
 	for (uint32_t i = 0; i < j->blocks; i++) {
-		struct fmt_journal *b = block_at(j, i);
 		uint32_t n = 0;
 
 		while (g + n < end && g[n].at == i)
 			n++;
-		b->used = (uint16_t)sum_record_lens(b);
-		write_guards(b, g, n);
+		journal_seal_block(st, block_at(j, i), j->next_lsn + i,
+				   STORE_RULE(DURABLE_DATA) ? thin_durable_lsn(st) : j->written, g,
+				   n);
 		g += n;
-		b->lsn = j->next_lsn + i;
-		b->durable = STORE_RULE(DURABLE_DATA) ? thin_durable_lsn(st) : j->written;
-		b->boot = st->super->boot;
-		b->chain = j->chain;
-		write_checksums(st, b, n);
-		j->chain = (uint64_t)b->crc << 32 | (uint32_t)b->lsn;
 	}
 	XBD_ASSERT(g == end);
 	j->nguarded = 0;
@@ -283,12 +292,13 @@ void journal_kick(struct store *st)
 		write_blocks(st);
 		return;
 	}
-	/* a store that closes writes a checkpoint, which proves more */
-	if (!journal_is_unsealed(st) || st->phase != PHASE_OPEN) {
+	/* without a space map, a store that closes writes a checkpoint, which proves more */
+	if (!journal_is_unsealed(st) || st->closing ||
+	    (st->phase != PHASE_OPEN && !st_has_spacemap(st))) {
 		j->idle_kicks = 0;
 		return;
 	}
-	if (++j->idle_kicks < SEAL_KICKS || !has_free_block(st))
+	if ((++j->idle_kicks < SEAL_KICKS && st->phase == PHASE_OPEN) || !has_free_block(st))
 		return;
 	j->idle_kicks = 0;
 	memset(block_at(j, 0), 0, FMT_PAGE);

@@ -66,6 +66,9 @@ uint32_t journal_record_len(uint32_t count);
 void journal_add_guards(struct store *st, const uint8_t *data, uint32_t count);
 /* The records added last are all of `t`'s: it is durable when their block and its data are. */
 void journal_add_txn(struct store *st, struct txn *t);
+/* Completes a block whose records have `n` blocks of data, as the successor of the last one. */
+void journal_seal_block(struct store *st, struct fmt_journal *b, uint64_t lsn, uint64_t durable,
+			const struct guarded *g, uint32_t n);
 /* Writes what has gathered; once per turn of the event loop. */
 void journal_kick(struct store *st);
 bool journal_is_busy(const struct store *st);

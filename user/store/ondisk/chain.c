@@ -273,6 +273,7 @@ static void take_pair(struct store *st, uint64_t slot[2])
 	}
 	if (!pair_is_apart(slot))
 		chain_note_close(st, 2);
+	pair_note_chain(st, slot);
 }
 
 static void handle_written(struct disk_op *io);

@@ -3,12 +3,22 @@
  * store_open: superblock, shard pages and table pages, then the journal (replay.c) and the check of
  * it all (rebuild.c). What cannot be read counts as damaged and is taken from the second copy.
  */
+#include <stdlib.h>
 #include <string.h>
 
-#include "store/internal.h"
+#include "store/table/pages.h"
+
+#define CRASHES_MAX 3u /* of an unverified store: its tables may be the cause */
 
 static void load_shards(struct store *st);
 static void read_super(struct store *st);
+
+static void free_recovery(struct recover *r)
+{
+	slot_vec_free(&r->replay.voids);
+	free(r->before);
+	r->before = NULL;
+}
 
 /* Without space for the journal the store can be read all the same. */
 static void end_open(struct store *st, int err)
@@ -19,9 +29,11 @@ static void end_open(struct store *st, int err)
 		return;
 	}
 	table_end_open(st);
+	free_recovery(st->recover);
 	if (!st->read_only) {
 		memset(st->scratch[1], 0, SCRATCH_BYTES); /* for thin_space.c */
 		checkpoint_plan_spread(st);
+		st->checkpoint.wanted |= spacemap_plan(st) && !st_has_spacemap(st);
 	}
 	st_end_call(st, PHASE_OPEN, 0);
 }
@@ -77,8 +89,10 @@ static void read_tables(struct store *st, int err)
 {
 	if (err) {
 		st_fail_call(st, err, "superblock write");
-	} else if (!st->read_only && st->super->recovered == st->super->boot) {
-		st->super->recovered = 0; /* the summary is of no use, so there is a recovery */
+	} else if (!st->read_only &&
+		   (st->super->recovered == st->super->boot || st_has_spacemap(st))) {
+		/* there is a recovery after all */
+		st->super->recovered = st->super->spacemap.boot = 0;
 		super_write(st, read_tables);
 	} else {
 		load_tables(st, replay);
@@ -88,11 +102,86 @@ static void read_tables(struct store *st, int err)
 static void handle_summary(struct store *st, int err)
 {
 	st->recovery.summary = !err;
+	if (!err && st_has_spacemap(st))
+		spacemap_adopt(st);
 	if (err)
 		read_tables(st, 0);
 	else
 		rebuild_from_summary(st, handle_rebuilt);
 }
+
+/* --- by the space map --- */
+
+void open_free_memory(struct store *st)
+{
+	history_free(st);
+	claims_free_memory(st);
+	shard_free_memory(st);
+	table_free(st);
+	slots_free_memory(st);
+	journal_free_memory(st);
+	free(st->discards.marked);
+	if (st->recover)
+		free_recovery(st->recover);
+}
+
+/* Begins again, and reads the tables. */
+static void retry(struct store *st)
+{
+	struct store *before = st->recover->before;
+
+	st->recover->before = NULL;
+	open_free_memory(st);
+	*st = *before;
+	free(before);
+	memset(st->recover, 0, sizeof(*st->recover));
+	read_super(st);
+}
+
+static void handle_resumed(struct store *st, int err)
+{
+	if (err)
+		retry(st);
+	else
+		end_open(st, 0);
+}
+
+static void resume(struct store *st)
+{
+	resume_store(st, handle_resumed);
+}
+
+static void handle_spacemap(struct store *st, int err)
+{
+	if (err)
+		retry(st);
+	else
+		replay_journal(st, resume);
+}
+
+static void use_spacemap(struct store *st)
+{
+	const struct recover *r = st->recover;
+
+	st->unmerged = st->unverified = true;
+	if (r->lost_shards || r->lost_pages || r->lost_cuts || extents_assign_all(st) == UINT32_MAX)
+		retry(st);
+	else
+		spacemap_load(st, handle_spacemap);
+}
+
+static bool trusts_spacemap(const struct store *st)
+{
+	const struct fmt_super *sb = st->super;
+
+	return sb->spacemap.boot && sb->spacemap.boot == sb->boot && st->recover->before &&
+	       sb->spacemap.crashes < CRASHES_MAX &&
+	       sb->spacemap.extents <= spacemap_max_extents(st) && !sb->unsealed &&
+	       (sb->placed || !st->disk->thin) && !st->read_only && !st->check_tables &&
+	       !st->recovery.grown && !st->tables->all_fit;
+}
+
+/* --- what follows the shard pages --- */
 
 static void use_cuts(struct store *st, int err)
 {
@@ -100,6 +189,8 @@ static void use_cuts(struct store *st, int err)
 		st_fail_call(st, err, "tables");
 	else if (st->recover->summary)
 		summary_load(st, handle_summary);
+	else if (st_has_spacemap(st))
+		use_spacemap(st);
 	else
 		read_tables(st, 0);
 }
@@ -309,6 +400,7 @@ static void refuse_super(struct store *st, int err)
 /* All copies were read. */
 static void use_super(struct store *st)
 {
+	struct fmt_spacemap *map = &st->super->spacemap;
 	int err = choose_super(st);
 
 	if (err) {
@@ -328,13 +420,17 @@ static void use_super(struct store *st)
 	st->recovery.clean = st->super->clean;
 	st->recover->summary = summary_take_name(st, st->recover->chosen) && !st->read_only &&
 			       !st->check_tables && !st->recovery.grown;
+	st->recovery.stopped = map->stopped && map->boot == st->super->boot;
+	map->boot = trusts_spacemap(st) ? map->boot + 1 : 0;
+	map->stopped = 0;
+	map->crashes = map->boot && !st->recover->summary ? map->crashes + 1 : 0;
 	if (st->read_only) {
 		handle_super_written(st, 0);
 		return;
 	}
 	st->recover->interrupted = !st->super->clean && st->super->recovered != st->super->boot;
 	st->super->boot++;
-	if (st->recover->summary && fmt_is_mapped(st->super))
+	if ((st->recover->summary || map->boot) && fmt_is_mapped(st->super))
 		st->super->recovered = st->super->boot;
 	st->super->clean = 0;
 	super_write(st, handle_super_written);
@@ -383,5 +479,8 @@ void store_open(struct store *st, void (*done)(void *ctx, int err), void *ctx)
 		st_deliver(st);
 		return;
 	}
+	st->recover->before = malloc(sizeof(*st));
+	if (st->recover->before)
+		*st->recover->before = *st;
 	read_super(st);
 }

@@ -168,9 +168,9 @@ static void repair_next(struct store *st)
 	for (; all->repair < all->nrepairs; all->repair++) {
 		const struct repair *r = repair_at(st, all->repair);
 		const struct shard *sh = shard_find(st, r->shard);
-		struct entry e;
+		struct entry e = {r->slot, r->crc, r->ver};
 
-		if (sh && !table_find(st, sh, r->block, &e)) {
+		if (sh && !st->unmerged && !table_find(st, sh, r->block, &e)) {
 			all->wait.go = go_on;
 			table_wait(st, sh, r->block, &all->wait);
 			return;

@@ -456,7 +456,7 @@ void rebuild_store(struct store *st, void (*next)(struct store *st, int err))
 		next(st, -EIO);
 		return;
 	}
-	if (r->no_memory) {
+	if (r->no_memory || r->replay.voids.failed) {
 		next(st, -ENOMEM);
 		return;
 	}

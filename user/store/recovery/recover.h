@@ -5,6 +5,7 @@
  *   open.c            superblock, shard pages
  *   table/dir.c       the page directory
  *   summary_load.c    after a close in order: what the table pages would tell
+ *   spacemap_load.c   else the space map, and resume.c in place of rebuild.c
  *   load.c            else the table pages
  *   claims.c          counts from then on which slots are in use
  *   replay.c          the journal: its records are applied to the tables
@@ -16,6 +17,7 @@
 
 #include "store/space/claims.h"
 #include "store/format.h"
+#include "store/history/history.h"
 #include "store/store.h"
 #include "store/table/table.h"
 
@@ -79,6 +81,11 @@ struct replay {
 	uint64_t lsn;	    /* block being replayed */
 	uint32_t offset, i; /* record in it: bytes, number. 0 = the block was not looked at yet */
 	uint32_t guard;	    /* the record's first guard */
+	uint64_t counted;   /* the last block that was applied */
+	/* Two numbers for each REC_VOID: `ver`, and `block` << 32 | `slot`. */
+	struct slot_vec voids;
+	uint64_t old_voids;   /* so many are in the journal already */
+	uint64_t void_lsn[2]; /* ... for blocks from the first to the second of these */
 	uint64_t chain;
 	bool chained; /* `chain` is known */
 	void (*next)(struct store *st);
@@ -102,6 +109,7 @@ struct recover {
 	bool super_valid[FMT_SUPER_COPIES];
 	uint64_t provisioned;		/* blocks of the journal */
 	bool summary;			/* the superblock names one */
+	struct store *before;		/* for a retry without the space map; NULL = this is one */
 	bool interrupted;		/* the previous recovery may not have ended */
 	uint32_t shard, ext;		/* where loading is */
 	uint32_t extents, extents_done; /* to be loaded and checked */
@@ -129,6 +137,10 @@ struct recover {
 	void (*next)(struct store *st, int err);
 };
 
+/* --- open.c --- */
+/* All that store_open has allocated. */
+void open_free_memory(struct store *st);
+
 /* --- format.c --- */
 /* On thin storage writes all of the journal once, if that was never done. Nothing in the journal
  * may be needed any more. */
@@ -148,6 +160,12 @@ void load_tables(struct store *st, void (*next)(struct store *st));
 
 /* --- replay.c --- */
 void replay_journal(struct store *st, void (*next)(struct store *st));
+
+/* --- spacemap_load.c, resume.c: after an error the store can only be opened anew --- */
+/* The extents are assigned. */
+void spacemap_load(struct store *st, void (*next)(struct store *st, int err));
+/* The journal is replayed. */
+void resume_store(struct store *st, void (*next)(struct store *st, int err));
 
 /* --- rebuild.c --- */
 /* Checks the tables, finds the free space, and ends with a checkpoint. */

@@ -31,6 +31,37 @@ static struct fmt_journal *block_at(const struct store *st, uint64_t i)
 
 /* --- first pass: where does the journal end, and what is durable? --- */
 
+static void add_void(struct replay *r, uint64_t lsn, uint32_t offset, uint32_t blocks)
+{
+	slot_vec_add(&r->voids, lsn);
+	slot_vec_add(&r->voids, (uint64_t)offset << 32 | blocks);
+}
+
+/* A block that has any holds no other records. */
+static void scan_voids(struct replay *r, const struct fmt_journal *b)
+{
+	const struct fmt_record *rec = (const struct fmt_record *)b->body;
+
+	for (uint32_t i = 0; i < b->used / sizeof(*rec) && rec[i].type == REC_VOID; i++) {
+		r->void_lsn[0] = min_u64(r->void_lsn[0], rec[i].ver);
+		r->void_lsn[1] = max_u64(r->void_lsn[1], rec[i].ver);
+		add_void(r, rec[i].ver, rec[i].block, rec[i].slot);
+	}
+	r->old_voids = r->voids.count / 2;
+}
+
+/* The blocks of the current record that an earlier recovery has found torn. */
+static uint32_t find_void(const struct replay *r)
+{
+	uint32_t blocks = 0;
+
+	if (r->lsn < r->void_lsn[0] || r->lsn > r->void_lsn[1] || !STORE_RULE(M7_VOID))
+		return 0;
+	for (const uint64_t *v = r->voids.at; v < r->voids.at + 2 * r->old_voids; v += 2)
+		blocks |= v[0] == r->lsn && v[1] >> 32 == r->offset ? (uint32_t)v[1] : 0;
+	return blocks;
+}
+
 static void scan_blocks(struct store *st)
 {
 	struct replay *r = &st->recover->replay;
@@ -42,6 +73,7 @@ static void scan_blocks(struct store *st)
 			continue;
 		r->last = max_u64(r->last, b->lsn);
 		r->durable = max_u64(r->durable, b->durable);
+		scan_voids(r, b);
 	}
 	r->first += r->n;
 	scan_next(st);
@@ -67,8 +99,8 @@ void replay_journal(struct store *st, void (*next)(struct store *st))
 {
 	struct replay *r = &st->recover->replay;
 
-	*r = (struct replay){
-		.last = st->super->ckpt_lsn, .durable = st->super->ckpt_lsn, .next = next};
+	*r = (struct replay){.void_lsn[0] = UINT64_MAX, .next = next};
+	r->last = r->durable = r->counted = st->super->ckpt_lsn;
 	scan_next(st);
 }
 
@@ -117,6 +149,8 @@ static void apply_blocks(struct store *st, struct shard *sh, const struct fmt_re
 	if (record_slot(rec)) {
 		e.slot = record_slot(rec) + i;
 		e.crc = i < 2 ? rec->crc[i] : rec->more[i - 2];
+		if (st->unmerged && STORE_RULE(M1_RECORDS))
+			(void)slots_claim(st, e.slot);
 	} else if (is_placeholder(rec)) {
 		e.slot = SLOT_BAD;
 	} else if (rec->flags & STORE_F_TRIM && rec->ver) {
@@ -132,11 +166,13 @@ static void apply_blocks(struct store *st, struct shard *sh, const struct fmt_re
 static void apply_record(struct store *st, struct shard *sh, const struct fmt_record *rec)
 {
 	uint32_t per = fmt_entries(st->super);
+	uint32_t torn = record_slot(rec) ? find_void(&st->recover->replay) : 0;
 
 	for (uint32_t i = 0, n; i < rec->count; i += n) {
 		n = record_slot(rec) ? 1 : per - (rec->block + i) % (FMT_EXT_PAGES * per) % per;
 		n = min_u64(n, rec->count - i);
-		apply_blocks(st, sh, rec, i, n);
+		if (!torn || !(torn >> i & 1))
+			apply_blocks(st, sh, rec, i, n);
 	}
 }
 
@@ -185,6 +221,7 @@ static void verify_data(struct store *st)
 	const struct fmt_journal *b = block_at(st, r->lsn % st->super->journal_blocks - r->first);
 	const struct fmt_record *rec = (const struct fmt_record *)((const uint8_t *)b + r->offset);
 	struct shard *sh = shard_find(st, rec->shard);
+	uint32_t torn = find_void(r);
 
 	XBD_ASSERT(sh && rec->count <= XBD_OP_BLOCKS);
 	for (uint32_t i = 0; i < rec->count; i++) {
@@ -192,13 +229,20 @@ static void verify_data(struct store *st)
 		bool unread = all->read.unread >> i & 1;
 		struct store_finding f = {FINDING_TAIL_TORN, rec->shard, rec->block + i, rec->ver};
 
+		if (torn >> i & 1)
+			continue;
 		if (unread || parity_repair_data(st, b, rec, i)) {
 			apply_blocks(st, sh, rec, i, 1);
-		} else if (is_torn(st, sh, rec, i)) {
+			continue;
+		}
+		torn |= 1u << i;
+		if (is_torn(st, sh, rec, i)) {
 			st->recovery.dropped++;
 			st_add_finding(st, &f);
 		}
 	}
+	if (torn)
+		add_void(r, r->lsn, r->offset, torn);
 	pass_record(r, rec);
 	replay_blocks(st);
 }
@@ -334,6 +378,8 @@ static bool replay_record(struct store *st, const struct fmt_record *rec)
 	case REC_DROP:
 		replay_state(st, rec);
 		return false;
+	case REC_VOID:
+		return false;
 	}
 	st->recover->lost_blocks++;
 	return false;
@@ -355,6 +401,7 @@ static bool enter_block(struct store *st, struct fmt_journal *b, uint64_t pos, b
 	if (ok) {
 		r->chain = (uint64_t)b->crc << 32 | (uint32_t)b->lsn;
 		r->chained = true;
+		r->counted = b->lsn;
 		st->recovery.journal_blocks++;
 		st->recovery.records += b->records;
 		f.kind = FINDING_JOURNAL_REPAIRED;

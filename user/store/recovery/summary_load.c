@@ -218,38 +218,13 @@ static void read_places(struct store *st, uint64_t offset)
 		end_load(st, -XBD_ECORRUPT);
 }
 
-/* The extents that the shards name. Both copies of all their pages are the same. */
-static uint32_t assign_extents(struct store *st)
-{
-	uint32_t n = 0;
-
-	for (uint32_t i = 0; i < st->shards.end; i++) {
-		struct shard *sh = shard_at(st, i);
-
-		for (uint32_t k = 0; sh->known && k < FMT_SHARD_EXTS; k++) {
-			uint32_t ext = sh->page.ext[k];
-			struct extent *x = &st->tables->extents[ext ? ext - 1 : 0];
-
-			if (!ext)
-				continue;
-			if (x->shard)
-				return UINT32_MAX; /* two shards name it */
-			extent_assign(st, ext - 1, sh, k);
-			x->live = true;
-			memset(x->second_first, 0xff, sizeof(x->second_first));
-			n++;
-		}
-	}
-	return n;
-}
-
 void summary_load(struct store *st, void (*next)(struct store *st, int err))
 {
 	struct summary *s = &st->summary;
 
 	*s = (struct summary){.name = s->name, .next = next};
 	slots_set_all_free(st);
-	if (assign_extents(st) == s->name.extents && !st->recover->lost_shards)
+	if (extents_assign_all(st) == s->name.extents && !st->recover->lost_shards)
 		read_places(st, s->name.places);
 	else
 		end_load(st, -XBD_ECORRUPT);

@@ -63,3 +63,16 @@ void pair_spread(struct store *st, uint64_t slot[2])
 			exchange(st, &slot[1], other);
 	}
 }
+
+void pair_note_chain(struct store *st, const uint64_t slot[2])
+{
+	struct spacemap *m = &st->spacemap;
+
+	for (unsigned i = 0; i < 2; i++) {
+		uint64_t word = (slot[i] - st->slots.before) / 64;
+		uint64_t range = word / spacemap_range_words(st->slots.words);
+
+		m->chains_changed |= !bitmap_test(m->chains, range);
+		bitmap_set(m->chains, range);
+	}
+}

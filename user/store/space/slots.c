@@ -36,6 +36,7 @@ static bool is_touched(const struct slots *s, uint64_t w)
 static void touch(struct slots *s, uint64_t w)
 {
 	bitmap_set(s->touched, w / 64);
+	bitmap_set(s->changed, w / 64);
 }
 
 /* All slots are free, but there is none at 0, nor behind the last one. */
@@ -63,9 +64,10 @@ int slots_alloc(struct store *st)
 	s->taken = st_alloc(st, s->words * 8);
 	s->full = st_alloc(st, s->full_words * 8);
 	s->touched = st_alloc(st, (s->full_words / 64 + 1) * 8);
+	s->changed = st_alloc(st, (s->full_words / 64 + 1) * 8);
 	s->provisioned = st_alloc(st, s->words * 8);
 	s->aside = st_alloc(st, s->words * 8);
-	if (!s->taken || !s->full || !s->touched || !s->provisioned || !s->aside)
+	if (!s->taken || !s->full || !s->touched || !s->changed || !s->provisioned || !s->aside)
 		return -ENOMEM;
 	set_ends(s);
 	return 0;
@@ -76,9 +78,11 @@ void slots_free_memory(struct store *st)
 	free(st->slots.taken);
 	free(st->slots.full);
 	free(st->slots.touched);
+	free(st->slots.changed);
 	free(st->slots.provisioned);
 	free(st->slots.aside);
 	free(st->slots.unnamed);
+	free(st->slots.named);
 }
 
 void slots_set_all_free(struct store *st)
@@ -262,8 +266,11 @@ static inline void give_bits(struct store *st, uint64_t w, uint64_t bits)
 	struct slots *s = &st->slots;
 
 	XBD_ASSERT(!(bits & free_bits(s, w)));
-	if (s->watched && s->unnamed)
+	bitmap_set(s->changed, w / 64);
+	if (s->watched && s->unnamed) {
 		s->unnamed[w] &= ~bits;
+		s->named[w] &= ~bits;
+	}
 	if (s->watched && st->thin.full) {
 		s->aside[w] |= bits & ~s->provisioned[w];
 		bits &= s->provisioned[w];

@@ -4,6 +4,7 @@
  *
  *   slots.c     the bitmap of free slots. Slot numbers are 64 bits wide; only there are they places
  *               in the bitmap
+ *   names.c     finds slots that are in use, but that nothing names
  *   pairs.c     slots for the two copies of a page
  *   discard.c   freed slots given back to the disk
  *
@@ -27,10 +28,12 @@ struct slots {
 	 * other parts are as they were, so that their bits above and below take no memory.
 	 */
 	uint64_t *touched;
+	uint64_t *changed;     /* bit per part: since the space map has saved it */
 	bool rest_aside;       /* the slots of all other parts are set aside */
 	uint64_t *provisioned; /* bit per slot: written since it was discarded */
 	uint64_t *aside;       /* bit per slot: free, but the storage below has no space for it */
 	uint64_t *unnamed;     /* bit per slot, or NULL: history/reclaim.c. Freeing clears it */
+	uint64_t *named;       /* the same, for the slots that an entry was found to name */
 	bool watched;	       /* `rest_aside` or `unnamed` is set: one test when a slot is freed */
 	uint64_t words, full_words;
 	uint64_t count, nfree;
@@ -102,6 +105,16 @@ void slots_count(struct store *st);
 /* Place of a slot on the disk, bytes. */
 uint64_t slot_offset(const struct store *st, uint64_t slot);
 
+/* --- names.c --- */
+/* No slot in use is known to be named. False = no memory. */
+bool slots_begin_naming(struct store *st);
+/* Something names the slot. */
+void slots_name(struct store *st, uint64_t slot);
+/* The same for a table entry. False = the slot is free, or another entry names it. */
+bool slots_name_once(struct store *st, uint64_t slot);
+/* Ends it. */
+void slots_free_unnamed(struct store *st);
+
 /* --- pairs.c --- */
 bool pair_is_apart(const uint64_t slot[2]);
 /* At least two must be free. *cursor: for second copies; it begins with 0. */
@@ -109,6 +122,8 @@ void pair_take(struct store *st, uint64_t *cursor, uint64_t slot[2]);
 /* Exchanges the second of two close slots for one of the last free ones, if any is far enough and
  * is sure to be writable. */
 void pair_spread(struct store *st, uint64_t slot[2]);
+/* A page of a chain lies there: for the space map. */
+void pair_note_chain(struct store *st, const uint64_t slot[2]);
 
 /* --- discard.c --- */
 int discard_alloc(struct store *st);

@@ -193,3 +193,11 @@ void cuts_count(struct store *st, struct cuts *c, const struct fmt_kept *k, bool
 	cut->kept += add ? 1 : -1u;
 	st->history.cuts_changed = true;
 }
+
+void cuts_recount(struct cuts *c, const struct fmt_kept *k, bool add)
+{
+	struct cut *cut = kept_has_data(k) ? find(c, k->cut) : NULL;
+
+	if (cut && cut->tag == k->tag && (add || cut->recounted))
+		cut->recounted += add ? 1 : -1u;
+}

@@ -14,6 +14,7 @@ struct cut {
 	uint64_t ver;
 	uint64_t lsn; /* of the record that added it, 0 = a checkpoint covers that */
 	uint32_t kept;
+	uint32_t recounted; /* `kept` in the table pages that history/reclaim.c has visited */
 	uint16_t tag;
 	bool whole : 1, damaged : 1;
 	bool late : 1;	       /* added below versions already held */
@@ -74,6 +75,8 @@ void cuts_lose_view(struct cuts *c, struct cut *cut);
 void cuts_lose_seals(struct store *st, struct cuts *c);
 /* Adds the item's space to that of its cut, or subtracts it. */
 void cuts_count(struct store *st, struct cuts *c, const struct fmt_kept *k, bool add);
+/* The same for `recounted`. */
+void cuts_recount(struct cuts *c, const struct fmt_kept *k, bool add);
 /* A walk from 0 also finds out anew which cuts are damaged. */
 void cuts_want_walk(struct store *st, struct cuts *c, uint64_t from);
 

@@ -26,6 +26,13 @@ void pace_end(struct store *st)
 	st->checkpoint.pace.done = st->checkpoint.pace.steps;
 }
 
+uint64_t pace_count_pages_left(const struct store *st)
+{
+	const struct pace *p = &st->checkpoint.pace;
+
+	return (p->steps - min_u64(p->done, p->steps)) / STEPS;
+}
+
 /* The part of `all` that may be in use by now. Some is there from the start, for a short burst, and
  * some is kept for the time in which the superblock is written. */
 static uint64_t find_share(const struct pace *p, uint64_t all)

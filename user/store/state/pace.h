@@ -25,6 +25,7 @@ void pace_start(struct store *st, uint64_t pages, uint64_t changes);
 void pace_step(struct store *st, uint64_t pages);
 /* All pages are written. */
 void pace_end(struct store *st);
+uint64_t pace_count_pages_left(const struct store *st);
 /* May the journal get the block `lsn` now? Only by the pace: the caller knows where the ring ends.
  */
 bool pace_allows_block(const struct store *st, uint64_t lsn);

@@ -350,6 +350,7 @@ void cache_end_batch(struct store *st)
 		XBD_ASSERT(!f->reading);
 		list_remove(&f->busy);
 		f->frozen = f->written = false;
+		t->extents[f->ext].rewritten = true;
 		if (f->changed)
 			continue;
 		t->changed -= f->counted;

@@ -28,6 +28,7 @@ uint64_t table_start_checkpoint(struct store *st)
 			continue;
 		memcpy(x->checkpoint, x->dirty, sizeof(x->checkpoint));
 		memset(x->dirty, 0, sizeof(x->dirty));
+		x->unsaved |= x->checkpoint[0] || x->checkpoint[1];
 		for (uint32_t k = 0; k < PAGE_BITS; k++)
 			pages += count_bits(x->checkpoint[k]);
 	}

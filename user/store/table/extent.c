@@ -83,6 +83,35 @@ bool extents_are_free(struct store *st, uint32_t count)
 	return count <= st->tables->nfree;
 }
 
+/* Counts the extents of a list from `first` on, and takes them out if `removes`. */
+static uint32_t find_last(struct tables *t, uint32_t *link, uint32_t first, bool removes)
+{
+	uint32_t n = 0;
+
+	while (*link) {
+		uint32_t *next = &t->extents[*link - 1].next;
+
+		n += *link > first;
+		if (*link > first && removes)
+			*link = *next;
+		else
+			link = next;
+	}
+	return n;
+}
+
+bool extents_reserve_last(struct store *st, uint32_t first)
+{
+	struct tables *t = st->tables;
+
+	if (find_last(t, &t->free, first, false) + find_last(t, &t->unprovisioned, first, false) !=
+	    st->super->extents - first)
+		return false;
+	t->nfree -= find_last(t, &t->free, first, true);
+	(void)find_last(t, &t->unprovisioned, first, true);
+	return true;
+}
+
 void extents_note_refusal(struct store *st, uint32_t count)
 {
 	XBD_ASSERT(count > st->tables->nfree);
@@ -113,6 +142,9 @@ void extent_assign(struct store *st, uint32_t ext, struct shard *sh, uint32_t in
 		.index = index,
 		.id = sh->page.shard,
 		.gen = sh->page.gen,
+		.unsaved = true,
+		.estimated = st->unmerged && st->phase == PHASE_OPENING,
+		.rewritten = true,
 		.empty = {~0ull, ~0ull},
 	};
 	if (extent_is_mapped(st, ext))
@@ -206,6 +238,7 @@ void extents_drop(struct store *st, struct shard *sh)
 		x->shard = x->swept = 0;
 		x->live = false;
 		x->had_cuts = sh->cuts;
+		x->abandoned = st_has_stale_slots(st);
 		memset(x->dirty, 0, sizeof(x->dirty));
 		t->map.dirty |= extent_is_mapped(st, ext - 1);
 		x->next = t->dropped;
@@ -220,6 +253,8 @@ static bool names_slots(const struct store *st, uint32_t ext, uint32_t page)
 	const uint8_t *data = &st->tables->region_data[(uint64_t)ext * FMT_EXT_REGIONS];
 	uint32_t first = page * fmt_entries(st->super), end = first + fmt_entries(st->super);
 
+	if (x->abandoned)
+		return false;
 	if (x->had_cuts && (!page_is_known(x, page) || cache_find(st, ext, page)))
 		return true;
 	if (*cache_deltas(st, ext, page) && fmt_is_mapped(st->super))
@@ -343,6 +378,30 @@ void extent_set_provisioned(struct store *st)
 
 /* --- opening a store --- */
 
+uint32_t extents_assign_all(struct store *st)
+{
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < st->shards.end; i++) {
+		struct shard *sh = shard_at(st, i);
+
+		for (uint32_t k = 0; sh->known && k < FMT_SHARD_EXTS; k++) {
+			uint32_t ext = sh->page.ext[k];
+			struct extent *x = &st->tables->extents[ext ? ext - 1 : 0];
+
+			if (!ext)
+				continue;
+			if (x->shard)
+				return UINT32_MAX;
+			extent_assign(st, ext - 1, sh, k);
+			x->live = true;
+			memset(x->second_first, 0xff, sizeof(x->second_first));
+			n++;
+		}
+	}
+	return n;
+}
+
 void extent_forget(struct store *st, struct shard *sh, uint32_t index)
 {
 	uint32_t ext;
@@ -355,11 +414,10 @@ void extent_forget(struct store *st, struct shard *sh, uint32_t index)
 	claims_give_up(st);
 	for (uint32_t page = 0; page < FMT_EXT_PAGES; page++)
 		cache_forget(st, ext - 1, page);
+	region_clear(st, ext - 1);
 	memset(&st->tables->extents[ext - 1], 0, sizeof(struct extent));
-	if (extent_is_mapped(st, ext - 1)) {
-		region_clear(st, ext - 1);
+	if (extent_is_mapped(st, ext - 1))
 		release_mapped(st, ext - 1);
-	}
 }
 
 bool extent_replay_mapped(struct store *st, struct shard *sh, uint32_t index)
@@ -383,7 +441,7 @@ bool extents_find_free(struct store *st)
 
 		if (x->shard) {
 			changed |= (x->dirty[0] | x->dirty[1]) != 0;
-		} else if (extent_is_mapped(st, i)) {
+		} else if (i >= st->super->extents - st->spacemap.reserved) {
 			continue;
 		} else if (st->disk->thin && !st->read_only) {
 			x->next = t->unprovisioned;

@@ -48,10 +48,19 @@ void keep_free_list(struct store *st, struct frame *f)
 /* The shard was dropped. */
 static void give_data(struct store *st, const struct fmt_kept *k)
 {
-	if (!kept_has_data(k))
+	if (!kept_has_data(k) || st_has_stale_slots(st))
 		return;
 	slots_give(st, k->slot & ~SLOT_BAD, 1);
 	discard_add(st, k->slot & ~SLOT_BAD);
+}
+
+void keep_count(struct store *st, const struct keeper *to, const struct fmt_kept *k, bool add)
+{
+	const struct table_cursor *next = &st->history.reclaim.next;
+
+	cuts_count(st, to->cuts, k, add);
+	if (to->ext < next->ext || (to->ext == next->ext && to->page < next->page))
+		cuts_recount(to->cuts, k, add);
 }
 
 static void add(struct store *st, const struct keeper *to, const struct fmt_kept *k, bool untidy)
@@ -62,14 +71,14 @@ static void add(struct store *st, const struct keeper *to, const struct fmt_kept
 	}
 	add_to_frame(st, to->frame, k, untidy);
 	if (st->phase != PHASE_OPENING)
-		cuts_count(st, to->cuts, k, true);
+		keep_count(st, to, k, true);
 }
 
 void keep_item(struct store *st, const struct keeper *to, const struct fmt_kept *k)
 {
 	if (to->cuts)
 		add(st, to, k, true);
-	else if (!to->log && st->phase != PHASE_OPENING)
+	else if (!to->log)
 		give_data(st, k);
 }
 

@@ -39,6 +39,11 @@ struct extent {
 	uint32_t saved; /* closing: number + 1 of the extent that the next opening numbers so */
 	uint16_t swept; /* of a dropped shard: pages whose slots are freed */
 	bool live;	/* its EXTENT record is durable */
+	bool unsaved;	/* its regions have changed since the space map has saved them */
+	bool estimated; /* its regions count too many slots, until a survey */
+	bool rewritten; /* since its survey began */
+	bool abandoned; /* dropped by an unmerged store: history/reclaim.c frees its slots */
+	uint8_t unread; /* opening: bit per enum spacemap_kind that the space map lacks */
 	uint64_t dirty[PAGE_BITS], checkpoint[PAGE_BITS]; /* bit per page: changed; to be written by
 							   * this one */
 	uint64_t second_first[PAGE_BITS]; /* bit per page: its second copy is written first */
@@ -188,6 +193,8 @@ bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const str
 void keep_item(struct store *st, const struct keeper *to, const struct fmt_kept *k);
 /* `count` entries of the page change: the next checkpoint may need slots for their history. */
 void keep_note_change(struct store *st, uint32_t ext, uint32_t page, uint32_t count);
+/* cuts_count for an item of this page. */
+void keep_count(struct store *st, const struct keeper *to, const struct fmt_kept *k, bool add);
 void keep_free_list(struct store *st, struct frame *f);
 /* Of a dropped shard: these free the slots, too. One chain at a time: history.sweeping. */
 void keep_drop_list(struct store *st, struct frame *f);

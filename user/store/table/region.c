@@ -16,6 +16,11 @@ static bool is_counting(const struct store *st)
 	return !st->read_only;
 }
 
+static bool is_estimated(const struct store *st, uint32_t ext)
+{
+	return st->unverified && st->tables->extents[ext].estimated;
+}
+
 static uint64_t region_of(uint32_t ext, uint32_t in)
 {
 	XBD_ASSERT(in < FMT_EXT_PAGES * FMT_ENTRIES_SHORT);
@@ -26,7 +31,13 @@ void region_name_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot
 {
 	uint8_t *data = &st->tables->region_data[region_of(ext, in)];
 
-	if (!slot_is_real(slot) || !is_counting(st))
+	if (!slot_is_real(slot))
+		return;
+	if (is_estimated(st, ext)) {
+		*data += *data < XBD_REGION_BLOCKS;
+		return;
+	}
+	if (!is_counting(st))
 		return;
 	/* by the page and by a delta; the delta that it replaces still counts for a moment */
 	XBD_ASSERT(*data <= 2 * XBD_REGION_BLOCKS);
@@ -40,6 +51,8 @@ void region_note_write(struct store *st, uint32_t ext, uint32_t in, uint32_t add
 	uint8_t *data = &st->tables->region_data[region_of(ext, in)];
 	uint64_t *highest = &st->tables->region_highest[region_of(ext, in)];
 
+	if (is_estimated(st, ext))
+		added = (uint32_t)min_u64(added, XBD_REGION_BLOCKS - *data);
 	XBD_ASSERT(*data + added <= 2 * XBD_REGION_BLOCKS);
 	*data += added;
 	*highest = max_u64(*highest, ver);
@@ -52,11 +65,13 @@ void region_forget_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t sl
 
 	if (!slot_is_real(slot) || !is_counting(st))
 		return;
-	XBD_ASSERT(*data);
-	--*data;
+	if (!is_estimated(st, ext)) {
+		XBD_ASSERT(*data);
+		--*data;
+	}
 	if (st->phase == PHASE_OPENING)
 		claims_forget(st, slot & ~SLOT_BAD);
-	if (keep || st->phase == PHASE_OPENING)
+	if (keep || st_has_stale_slots(st))
 		return;
 	slots_give(st, slot & ~SLOT_BAD, 1);
 	if (trim)

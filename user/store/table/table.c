@@ -273,7 +273,7 @@ static void note_change(struct store *st, uint32_t ext, uint32_t in, const struc
 	uint32_t region = in / XBD_REGION_BLOCKS;
 	uint64_t *highest = &highest_of(st, ext)[region];
 
-	if (st->phase == PHASE_OPENING && !claims_are_counted(st))
+	if (st->phase == PHASE_OPENING && !claims_are_counted(st) && !st->unmerged)
 		return;
 	if (e->ver > *highest)
 		*highest = e->ver;

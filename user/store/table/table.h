@@ -15,7 +15,8 @@
  *   keep.c     versions that lose, but that a cut sees
  *   region.c   what is known of each region of 64 blocks
  *
- * Tables that have outgrown zone T lie in the data zone: see map.h.
+ * Tables that have outgrown zone T lie in the data zone: see map.h. For opening without reading
+ * them see spacemap.h.
  *
  * A bounded number of pages is in memory (store_set_table_cache). Who needs an entry asks
  * table_find, and if it is not known waits by table_wait. Changes never wait.
@@ -130,6 +131,8 @@ uint64_t extent_count_bytes(const struct store *st, uint32_t ext);
 /* Are `count` extents of zone T free? Finishes the work on dropped shards if that is needed for it.
  */
 bool extents_are_free(struct store *st, uint32_t count);
+/* Takes those from `first` on out of the free ones. False = some are in use. */
+bool extents_reserve_last(struct store *st, uint32_t first);
 /* An operation was refused because it needed `count` extents ... */
 void extents_note_refusal(struct store *st, uint32_t count);
 /* ... and that is still how things are. */
@@ -245,6 +248,9 @@ bool table_lacks(const struct store *st, const struct shard *sh, uint32_t block,
 void extent_assign(struct store *st, uint32_t ext, struct shard *sh, uint32_t index);
 /* The shard has no extent `index` any more. It is free, unless another shard has taken it. */
 void extent_forget(struct store *st, struct shard *sh, uint32_t index);
+/* Assigns the extents that the shards name, without reading them. Returns how many; UINT32_MAX =
+ * two shards name the same. */
+uint32_t extents_assign_all(struct store *st);
 /* Everything is loaded: finds the free extents. True = pages must be written. */
 bool extents_find_free(struct store *st);
 /* The store is about to be open: memory that only opening needs is given back. */

@@ -21,6 +21,8 @@ Usage: scripts/bench store [--file FILE] [--size SIZE] [--rounds N] [--seconds S
   --snapshots N  peak memory of a store of --tables MiB, without and with N snapshots: --writes blocks
                  are written, and overwritten while the snapshots are taken; then these are deleted.
                  --file must be a regular file
+  --aged GIB     a full and aged store of this size on a model disk, scaled up to --tables MIB (default:
+                 8 TiB): crash recovery, shutdown, background work and snapshots. 32 takes a minute
   --json         print JSON instead of a table
 
 Raw I/O is io_uring with O_DIRECT at the same depth. If the disk has a volatile write cache, raw writes
@@ -141,6 +143,36 @@ def print_memory(result: dict[str, Any]) -> None:
           f"their deletion freed {result['with']['freed_mib']} MiB on the disk")
 
 
+AGED = {
+    "crash_read_gib": "opening after a crash: GiB read",
+    "crash_written_gib": "... GiB written",
+    "crash_seconds": "... seconds, SATA",
+    "crash_snapshots_read_gib": "the same with 24 snapshots: GiB read",
+    "crash_snapshots_written_gib": "... GiB written",
+    "stop_seconds": "clean shutdown under load, worst of 8: seconds, SATA",
+    "scrub_hours": "scrub pass, restarted daily, limit 168: hours",
+    "client_percent": "client beside the scrub on a hard disk: % of its rate",
+    "defrag_ratio": "defragmentation on flash, per byte that clients write",
+    "snapshot_reads": "4 KiB write with hourly snapshots: reads",
+    "snapshot_kib": "... KiB written",
+    "discarded_percent": "freed space that is discarded: %",
+}
+
+
+def run_aged(gib: int, larger_gib: int, as_json: bool) -> int:
+    done = subprocess.run([os.path.join(BUILD, "tests", "bench", "bench_aged"), str(gib), str(larger_gib)],
+                          stdout=subprocess.PIPE, check=False)
+    if done.returncode:
+        return done.returncode
+    result = json.loads(done.stdout)
+    if as_json:
+        print(json.dumps(result, indent=1))
+        return 0
+    for name, text in AGED.items():
+        print(f"{text:56} {result[name]:8.2f}")
+    return 0
+
+
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(usage=__doc__, add_help=False)
     parser.add_argument("--file")
@@ -153,6 +185,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--cache", type=int, default=256)
     parser.add_argument("--steady", type=int)
     parser.add_argument("--snapshots", type=int)
+    parser.add_argument("--aged", type=int)
     parser.add_argument("--keep", type=int, default=0)
     parser.add_argument("--journal", type=int, default=0)
     parser.add_argument("--json", action="store_true")
@@ -166,6 +199,8 @@ def main(words: list[str]) -> int:
     program = os.path.join(BUILD, "tests", "bench", "bench_store")
     if not os.path.exists(program):
         subprocess.run([os.path.join(TREE, "scripts", "build")], check=True, stdout=sys.stderr)
+    if options.aged:
+        return run_aged(options.aged, (options.tables or 8 << 20) >> 10, options.json)
     path = options.file or os.path.join(BUILD, f"bench-store-{os.getpid()}")
     try:
         if options.tables:

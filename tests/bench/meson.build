@@ -4,6 +4,9 @@ executable('bench_store', 'bench_store.c', include_directories: inc, dependencie
 foreach name : ['bench_tables', 'bench_steady', 'bench_memory']
     executable(name, name + '.c', include_directories: inc, dependencies: [store, io, trace])
 endforeach
+# The model disk keeps no data, so the checksums of data are constants.
+executable('bench_aged', 'bench_aged.c', 'model_disk.c', include_directories: inc, dependencies: store,
+    link_args: '-Wl,--wrap=crc32c_block,--wrap=parity_add_and_sum')
 # For scripts/bench budget.
 executable('floor', 'floor.c', 'floor_nbd.c', include_directories: inc)
 # For scripts/bench cost.

@@ -118,6 +118,14 @@ XBD_INLINE __u32 xbd_frags_per_block(__u32 len)
 	}
 }
 
+/* A REPAIR that raises several blocks of one region to a version of zeroes. */
+XBD_INLINE int xbd_is_range_repair(const struct xbd_hdr *h)
+{
+	return h->type == XBD_T_REPAIR && h->flags & XBD_F_ZERO && !(h->flags & XBD_F_BAD) &&
+	       h->count <= XBD_OP_BLOCKS &&
+	       h->block % XBD_REGION_BLOCKS + h->count <= XBD_REGION_BLOCKS && h->ver2 < h->commit;
+}
+
 /* Length, fragment and count rules of messages that carry blocks. */
 XBD_INLINE int xbd_check_blocks(const struct xbd_hdr *h)
 {
@@ -128,7 +136,8 @@ XBD_INLINE int xbd_check_blocks(const struct xbd_hdr *h)
 		empty = 1;
 	if (count == 0 || count > (empty ? XBD_RANGE_BLOCKS : XBD_OP_BLOCKS))
 		return XBD_V_COUNT;
-	if ((h->type == XBD_T_REPAIR || h->type == XBD_T_KEEP) && count != 1)
+	if ((h->type == XBD_T_REPAIR || h->type == XBD_T_KEEP) && count != 1 &&
+	    !xbd_is_range_repair(h))
 		return XBD_V_COUNT;
 	if (h->block >= XBD_BLOCKS_END || count > XBD_BLOCKS_END - h->block)
 		return XBD_V_RANGE;

@@ -32,6 +32,10 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 		m->commit = 0;
 	if (m->type == XBD_T_PROMISED && (h->earlier || sender_is_earlier))
 		m->ver2 = 0;
+	if (m->type == XBD_T_PROMISED && !h->sim->opt.ranges)
+		m->ver2 &= ~(uint64_t)XBD_PROMISED_RANGES;
+	if (m->type == XBD_T_REPAIR && m->count > 1 && h->earlier)
+		return false;
 	if (m->type == XBD_T_REPAIR && m->flags & XBD_F_COPIED && h->earlier)
 		return false;
 	if (m->type == XBD_T_LEASE && h->earlier)

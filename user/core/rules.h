@@ -51,6 +51,7 @@
 	X(B3_CAS, "a repair applies only to the version it expects")                               \
 	X(A21_ALL_SHARDS, "requests start only once the owner has held all shards at one time")    \
 	X(B4_WHOLE, "an operation is applied only when all blocks are there and right")            \
+	X(B3_LIMIT, "a repair of a range replaces no version above the highest one listed")        \
 	X(C9_NACK, "a version is dropped only if enough stores never had it")                      \
 	X(C12_SOURCE, "repair data is checked against version and checksum at each step")          \
 	X(C13_FINAL, "an opening changes a version that it has acted on only in a new epoch")      \

@@ -110,11 +110,12 @@ struct replica_request {
 	void (*state_written)(struct replica *r, struct replica_shard *sh,
 			      struct replica_request *req);
 	struct fair_op fair;
-	bool on_disk; /* WRITE, REPAIR: complete and handed to the store */
-	bool retried; /* WRITE: its last fragment had RETRY */
-	bool grouped; /* REPAIR: its reply is part of a struct repair_group */
-	bool is_peek; /* of a reader of snapshots, not of the owner */
-	uint8_t type; /* of the message that asked */
+	bool on_disk;	  /* WRITE, REPAIR: complete and handed to the store */
+	bool retried;	  /* WRITE: its last fragment had RETRY */
+	bool grouped;	  /* REPAIR: its reply is part of a struct repair_group */
+	bool is_of_range; /* REPAIR: one block of a message with several */
+	bool is_peek;	  /* of a reader of snapshots, not of the owner */
+	uint8_t type;	  /* of the message that asked */
 	uint8_t flags;
 	uint8_t class; /* buffer class, BUF_CLASSES = none */
 	uint32_t buf_index;

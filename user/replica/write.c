@@ -5,6 +5,14 @@
  */
 #include "replica/internal.h"
 
+/* A range's expected version is an upper limit. A block without a version may have lost its table
+ * entry, and with it a newer write. */
+static bool is_within_limit(const struct replica_request *req)
+{
+	return req->is_of_range && req->op.res == -ESTALE && req->op.expect &&
+	       (req->op.expect < req->expect || !XBD_RULE(B3_LIMIT));
+}
+
 static void handle_written(struct store_op *op)
 {
 	struct replica_request *req = container_of(op, struct replica_request, op);
@@ -13,6 +21,10 @@ static void handle_written(struct store_op *op)
 	uint8_t status = replica_status_of(op->res);
 
 	XBD_ASSERT(sh && sh->writing > 0 && req->on_disk);
+	if (is_within_limit(req)) {
+		store_submit(r->store, op); /* it now expects the version that it found */
+		return;
+	}
 	sh->writing--;
 	if (status == XBD_S_IO || status == XBD_S_NOSPACE) {
 		r->counters.disk_errors++;
@@ -64,7 +76,8 @@ static void submit_request(struct replica *r, struct replica_shard *sh, struct r
 }
 
 /* A message without data: the blocks become zeroes. */
-static void handle_zeroes(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+static void handle_zeroes(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m,
+			  bool is_of_range)
 {
 	struct replica_request *req;
 
@@ -73,8 +86,10 @@ static void handle_zeroes(struct replica *r, struct replica_shard *sh, const str
 		return;
 	}
 	req = replica_add_request(r, sh, m);
-	if (req)
-		submit_request(r, sh, req, m);
+	if (!req)
+		return;
+	req->is_of_range = is_of_range;
+	submit_request(r, sh, req, m);
 }
 
 static void handle_operation(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
@@ -83,7 +98,7 @@ static void handle_operation(struct replica *r, struct replica_shard *sh, const 
 
 	XBD_ASSERT(m->h.shard == sh->id && m->h.count && m->h.count <= XBD_RANGE_BLOCKS);
 	if (m->h.nfrag == 0) {
-		handle_zeroes(r, sh, m);
+		handle_zeroes(r, sh, m, false);
 		return;
 	}
 	req = replica_assemble(r, sh, m);
@@ -102,7 +117,22 @@ void replica_handle_write(struct replica *r, struct replica_shard *sh, const str
 	handle_operation(r, sh, m);
 }
 
+/* The store repairs one block at a time. All blocks share one reply. */
+static void handle_range(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+{
+	struct xbd_msg one = *m;
+
+	one.h.count = 1;
+	for (uint32_t left = m->h.count; left--; one.h.block++) {
+		one.h.flags = m->h.flags | (left ? XBD_F_MORE : 0);
+		handle_zeroes(r, sh, &one, true);
+	}
+}
+
 void replica_handle_repair(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
 {
-	handle_operation(r, sh, m);
+	if (m->h.count > 1)
+		handle_range(r, sh, m);
+	else
+		handle_operation(r, sh, m);
 }

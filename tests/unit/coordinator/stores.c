@@ -115,6 +115,7 @@ static void promise(struct world *w, uint32_t node, const struct held *h)
 	p->st.owner = req.owner;
 	p->st.slot = req.slot;
 	a.ver2 = (p->copies ? XBD_PROMISED_COPIES : 0) | (p->old ? 0 : XBD_PROMISED_BOOKS);
+	a.ver2 |= p->ranges ? XBD_PROMISED_RANGES : 0;
 	a.commit = p->old ? 0 : p->lease_ms ? p->lease_ms : XBD_LEASE_MAX_MS;
 	a.len = sizeof(p->st);
 	world_say(w, node, &a, &p->st);
@@ -168,6 +169,19 @@ static void read_blocks(struct world *w, uint32_t node, const struct held *h)
 		a.crc = b->crc;
 		world_say(w, node, &a, b->data);
 	}
+}
+
+static void repair_range(struct world *w, uint32_t node, const struct held *h)
+{
+	struct xbd_hdr a = world_reply_to(h, XBD_T_REPAIRED, XBD_S_OK);
+
+	assert_true(w->store[node].ranges);
+	for (uint32_t b = h->s.block; b < h->s.block + h->s.count; b++) {
+		assert_in_range(w->store[node].block[b].ver, !!h->s.ver2, h->s.ver2);
+		put(&w->store[node], b, h->s.commit, NULL, h->s.flags);
+		a.commit |= 1ull << b % XBD_REGION_BLOCKS;
+	}
+	world_say(w, node, &a, NULL);
 }
 
 static void repair(struct world *w, uint32_t node, const struct held *h)
@@ -332,7 +346,7 @@ static void inside(struct world *w, uint32_t node, const struct held *h)
 		read_blocks(w, node, h);
 		break;
 	case XBD_T_REPAIR:
-		repair(w, node, h);
+		(h->s.count > 1 ? repair_range : repair)(w, node, h);
 		break;
 	case XBD_T_LIST:
 		list(w, node, h);

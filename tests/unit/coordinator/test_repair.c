@@ -48,6 +48,34 @@ static void a_store_that_was_away_gets_what_it_missed(void **state)
 	assert_int_equal(w->store[0].got[XBD_T_REPAIR], 0);
 }
 
+/* Store 2 misses the trim of a region whose blocks all had different versions. */
+static unsigned count_repairs_of_a_trim(struct world *w, bool ranges)
+{
+	w->store[2].ranges = ranges;
+	co_open(w->co, w->now);
+	world_run(w, 100 * MS);
+	for (uint64_t i = 0; i < 64; i++)
+		world_do(w, CO_WRITE, i * BLOCK, BLOCK, 1);
+	w->store[2].silent = true;
+	world_do(w, CO_TRIM, 0, 64 * BLOCK, 0);
+	world_run(w, 1000 * MS);
+	w->store[2].silent = false;
+	world_run(w, 1000 * MS);
+	for (uint32_t i = 0; i < 64; i++)
+		assert_true(w->store[2].block[i].ver == w->store[0].block[i].ver);
+	return w->store[2].got[XBD_T_REPAIR];
+}
+
+static void a_trimmed_region_takes_two_repairs(void **state)
+{
+	assert_int_equal(count_repairs_of_a_trim(*state, true), 2);
+}
+
+static void an_older_store_gets_a_repair_for_each_trimmed_block(void **state)
+{
+	assert_int_equal(count_repairs_of_a_trim(*state, false), 64);
+}
+
 static void damage_that_a_store_tells_of_is_repaired(void **state)
 {
 	struct world *w = *state;
@@ -423,6 +451,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_store_that_was_away_gets_what_it_missed),
+		FRESH(a_trimmed_region_takes_two_repairs),
+		FRESH(an_older_store_gets_a_repair_for_each_trimmed_block),
 		TEST(damage_that_a_store_tells_of_is_repaired),
 		TEST(the_complete_point_stays_while_a_store_lags),
 		TEST(a_repair_does_not_undo_a_write_in_between),

@@ -46,6 +46,7 @@ struct pstore {
 	bool silent;	   /* hears nothing, says nothing */
 	bool old;	   /* does not know XBD_REGIONS_DATA or books, and states no lease */
 	bool copies;	   /* says that it knows COPY; the test has to hold and perform those */
+	bool ranges;	   /* says that it takes a REPAIR of a range */
 	uint32_t lease_ms; /* that it grants; 0 = the default */
 	uint64_t hold;	   /* bit per type: kept for the test */
 	bool shard;	   /* it holds the shard */

@@ -173,6 +173,49 @@ static void a_reply_names_only_what_is_durable_and_does_not_wait_for_a_lost_end(
 	rig_silent(g);
 }
 
+static void send_range(struct rig *g, uint32_t block, uint16_t count, uint64_t limit)
+{
+	struct xbd_send s = rig_ask(g, XBD_T_REPAIR, 5);
+
+	s.flags = XBD_F_ZERO | XBD_F_TRIM;
+	s.block = block;
+	s.count = count;
+	s.ver2 = limit;
+	s.commit = XBD_VER(5, 9);
+	rig_send(g, ALICE, &s);
+	while (g->st->nops)
+		fake_end(g->st, 0);
+	rig_flush(g);
+}
+
+static void a_range_of_unwritten_blocks_is_trimmed_with_one_reply(void **state)
+{
+	struct rig *g = *state;
+
+	send_range(g, FIRST + 32, 32, 0);
+	assert_true(rig_sent(g, XBD_T_REPAIRED, ALICE)->s.commit == UINT64_MAX << 32);
+	rig_silent(g);
+	for (uint32_t i = 32; i < 64; i++)
+		assert_true(rig_block(g, FIRST + i)->ver == XBD_VER(5, 9));
+}
+
+static void a_range_replaces_only_known_versions_up_to_its_limit(void **state)
+{
+	struct rig *g = *state;
+
+	send_range(g, FIRST + 6, 3, HELD + 1); /* the last block has no version */
+	assert_int_equal(rig_sent(g, XBD_T_REPAIRED, ALICE)->s.status, XBD_S_CONFLICT);
+	assert_true(rig_sent(g, XBD_T_REPAIRED, ALICE)->s.commit == 3u << 6);
+	assert_true(rig_block(g, FIRST + 7)->ver == XBD_VER(5, 9));
+	assert_true(rig_block(g, FIRST + 8)->ver == 0);
+	send_range(g, FIRST, 2, HELD - 1);
+	for (uint32_t i = 0; i < 2; i++) {
+		assert_int_equal(rig_sent(g, XBD_T_REPAIRED, ALICE)->s.status, XBD_S_CONFLICT);
+		assert_true(rig_block(g, FIRST + i)->ver == HELD);
+	}
+	rig_silent(g);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
 
 int main(void)
@@ -181,6 +224,8 @@ int main(void)
 		TEST(the_source_sends_the_named_blocks_and_nothing_to_the_owner),
 		TEST(damaged_and_changed_blocks_are_reported_to_the_owner_not_sent),
 		TEST(a_copy_that_cannot_be_done_is_refused),
+		TEST(a_range_of_unwritten_blocks_is_trimmed_with_one_reply),
+		TEST(a_range_replaces_only_known_versions_up_to_its_limit),
 		TEST(a_run_gets_one_reply_when_all_of_it_is_durable),
 		TEST(a_reply_names_only_what_is_durable_and_does_not_wait_for_a_lost_end),
 	};

@@ -206,6 +206,8 @@ static struct co_run_plan plan_run(struct co_shard *sh, struct co_job *j, uint8_
 			plan.source =
 				plan.flags ? XBD_SLOT_NONE : choose_source(sh, j, copies, target);
 			plan.final = final;
+			if (co_run_has_ranges(sh, target, plan.flags))
+				room = XBD_OP_BLOCKS;
 		} else if (find_flags(j, copies) != plan.flags ||
 			   (!plan.flags && (!(copies >> plan.source & 1) || final != plan.final))) {
 			continue;

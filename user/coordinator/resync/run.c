@@ -74,6 +74,38 @@ static void send_repair(struct co_shard *sh, const struct co_repair_run *run, un
 	co_send_to(sh, bit8(run->target), &s);
 }
 
+/* Can the same REPAIR as for block `first` raise block b? */
+static bool is_in_range(const struct co_repair_run *run, unsigned first, unsigned b)
+{
+	const struct co_job *j = run->job;
+	const struct xbd_list_entry *held = j->list[run->target];
+
+	return b < XBD_REGION_BLOCKS && run->pending >> b & 1 && j->want[b] == j->want[first] &&
+	       held[b].ver < j->want[b] && !held[b].ver == !held[first].ver;
+}
+
+static void send_ranges(struct co_shard *sh, const struct co_repair_run *run)
+{
+	for (uint64_t left = run->pending, blocks; left; left &= ~blocks) {
+		unsigned first = first_bit(left), end = first;
+		struct xbd_send s = make_message(sh, run, XBD_T_REPAIR, first);
+
+		for (; is_in_range(run, first, end); end++)
+			s.ver2 = max_u64(s.ver2, run->job->list[run->target][end].ver);
+		if (end == first) {
+			blocks = bit64(first);
+			send_repair(sh, run, first);
+			continue;
+		}
+		blocks = bit_range(first, end - first);
+		s.flags = run->flags;
+		s.count = (uint16_t)(end - first);
+		s.commit = run->job->want[first];
+		co_content_note_repair(sh, run->job->region, blocks);
+		co_send_to(sh, bit8(run->target), &s);
+	}
+}
+
 static void send_reads(struct co_shard *sh, const struct co_repair_run *run)
 {
 	bool recovers = co_is_resolving(sh) || !co_is_synced(&sh->replica[run->source]);
@@ -120,6 +152,10 @@ static void send_pending(struct co_shard *sh, struct co_repair_run *run)
 	set_timer(sh, run);
 	if (run->direct) {
 		send_copy(sh, run);
+		return;
+	}
+	if (co_run_has_ranges(sh, run->target, run->flags)) {
+		send_ranges(sh, run);
 		return;
 	}
 	FOR_BITS (b, run->pending & ~co_run_unread(run))

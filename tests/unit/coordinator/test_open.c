@@ -122,6 +122,15 @@ static void an_epoch_for_maintenance_is_none_of_a_writer(void **state)
 	world_new_co(w);
 	open_now(w);
 	assert_int_equal(w->note_arg[CO_EVENT_OWNED], 5);
+	/* nor has an opening that ended between SYNC and ACCEPT */
+	for (unsigned i = 0; i < 3; i++) {
+		w->store[i].st.prom = w->store[i].st.synced = w->store[i].st.lin[0] = 7;
+		w->store[i].st.comp = XBD_VER(7, 0);
+	}
+	w->shard.after = 7;
+	world_new_co(w);
+	open_now(w);
+	assert_int_equal(w->note_arg[CO_EVENT_OWNED], 6);
 }
 
 static void fail_all_kinds(struct world *w)

@@ -80,14 +80,27 @@ static void set_extent(const struct co_shard *sh, struct xbd_record *rec)
 	rec->used_epoch = rec->used ? rec->epoch : 0;
 }
 
+/* An epoch that has served has left its record with a majority, unless that was declared lost. */
+static uint32_t find_last_served(const struct co_shard *sh)
+{
+	const struct co_recovery *rc = &sh->recovery;
+
+	FOR_BITS (i, co_slots_promised(sh)) {
+		const struct co_identity *id = &sh->replica[i].identity;
+
+		if (id->promised.rec.epoch > rc->from.epoch || id->old_copy)
+			return rc->newest;
+	}
+	return sh->members.lost ? rc->newest : rc->from.epoch;
+}
+
 uint32_t co_record_last_used(const struct co_shard *sh)
 {
 	const struct xbd_record *from = &sh->recovery.from;
+	uint32_t served = find_last_served(sh);
 
 	/* An older version copies `idle_epoch` into records of its own, whose epoch is another. */
-	if (from->idle_epoch == from->epoch && from->epoch == sh->recovery.newest)
-		return from->idle_since;
-	return sh->recovery.newest;
+	return from->idle_epoch == from->epoch && from->epoch == served ? from->idle_since : served;
 }
 
 bool co_record_changes_members(const struct xbd_record *rec)

@@ -13,12 +13,11 @@
 #include "store/background.h"
 #include "store/table/pages.h"
 
-#define GIB	       1073741824.0
-#define DEPTH_MAX      32u
-#define WRITES_AN_HOUR (500u * 3600)
-#define SNAPSHOTS      24u
-#define SCRUB_HOURS    168u
-#define DEFAULT_RATE   (8u << 20) /* of scrub and defragmentation */
+#define GIB	     1073741824.0
+#define DEPTH_MAX    32u
+#define SNAPSHOTS    24u
+#define SCRUB_HOURS  168u
+#define DEFAULT_RATE (8u << 20) /* of scrub and defragmentation */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 uint32_t __wrap_crc32c_block(uint32_t shard, uint32_t block, uint64_t ver, const void *data);
@@ -173,6 +172,12 @@ static void for_all_shards(struct store_op op)
 	await_depth(0);
 }
 
+/* 500 a second for 8 TiB. */
+static uint64_t count_hourly_writes(void)
+{
+	return (disk.disk.size >> 20) * 500 * 3600 >> 23;
+}
+
 static void pass_hour(void)
 {
 	uint64_t *cut = &cuts[hours++ % SNAPSHOTS];
@@ -183,7 +188,7 @@ static void pass_hour(void)
 	for_all_shards((struct store_op){STORE_CUT, .cut = *cut});
 	for_all_shards((struct store_op){STORE_CUT, STORE_F_SEAL, .cut = *cut});
 	settle();
-	load(STORE_WRITE, 1, WRITES_AN_HOUR / scale, 4);
+	load(STORE_WRITE, 1, count_hourly_writes(), 4);
 }
 
 /* --- measurements --- */
@@ -297,7 +302,7 @@ static void measure_defrag(void)
 
 static void measure_snapshots(void)
 {
-	const double writes = SNAPSHOTS * (double)WRITES_AN_HOUR / (double)scale;
+	const double writes = (double)(SNAPSHOTS * count_hourly_writes());
 	struct model_disk before;
 
 	while (hours < SNAPSHOTS + SNAPSHOTS / 3)

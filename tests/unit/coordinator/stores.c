@@ -346,7 +346,7 @@ static void inside(struct world *w, uint32_t node, const struct held *h)
 		read_blocks(w, node, h);
 		break;
 	case XBD_T_REPAIR:
-		(h->s.count > 1 ? repair_range : repair)(w, node, h);
+		(h->s.count > 1 && h->s.flags & XBD_F_ZERO ? repair_range : repair)(w, node, h);
 		break;
 	case XBD_T_LIST:
 		list(w, node, h);

@@ -84,6 +84,14 @@ static const struct fmt_guard *find_guard(const struct store *st, const struct f
 	return (const struct fmt_guard *)(b->body + at);
 }
 
+/* A later record names the slot, whose new data may differ from the old in only one piece. */
+static void forget_repairs(struct store *st, uint64_t slot)
+{
+	for (uint32_t i = st->recover->nrepairs; i-- > 0;)
+		if (repair_at(st, i)->slot == slot)
+			*repair_at(st, i) = *repair_at(st, --st->recover->nrepairs);
+}
+
 bool parity_repair_data(struct store *st, const struct fmt_journal *b, const struct fmt_record *rec,
 			uint32_t i)
 {
@@ -95,6 +103,7 @@ bool parity_repair_data(struct store *st, const struct fmt_journal *b, const str
 	int piece;
 
 	XBD_ASSERT(i < rec->count && i < XBD_OP_BLOCKS);
+	forget_repairs(st, record_slot(rec) + i);
 	if (is_crc_right(&t))
 		return true;
 	if (!t.guard || st->recover->nrepairs == REPAIRS_MAX)

@@ -161,8 +161,8 @@ static void log_failure(struct node_daemon *d)
 		return;
 	d->failed = true;
 	store_info(d->store, &i);
-	if (i.unverified && i.fail_error == -XBD_ECORRUPT) {
-		log_warn("%s: %s; exiting, so that the next start repairs the tables",
+	if (i.unverified && (i.fail_error == -XBD_ECORRUPT || i.fail_error == -ENOSPC)) {
+		log_warn("%s: %s; exiting, so that the next start reads all tables",
 			 d->conf->node.store, store_error_text(d->store));
 		daemon_stop(&d->daemon);
 		return;

@@ -111,6 +111,7 @@ struct store {
 	bool delivering;	   /* st_deliver is calling `done` of operations */
 	bool closing;		   /* the last checkpoint was started */
 	bool unmerged, unverified; /* see table/spacemap.h */
+	bool has_voids;		   /* the journal had such records when the store was opened */
 	bool check_tables;	   /* see store_check_tables */
 	bool rebinding;		   /* the next superblock names `next_cluster` */
 	struct xbd_uuid next_cluster;

@@ -307,6 +307,17 @@ static uint64_t rot_place(struct trial *r, const struct store *st, uint64_t *twi
 	}
 }
 
+/* A store that has opened by its space map finds lost table pages later; its daemon restarts. */
+static int read_rotten(struct trial *r, uint32_t shard, uint32_t block, struct store_block *b)
+{
+	int err = rig_read(&r->rig, shard, block, b);
+
+	if (!err || !r->rig.st->unverified || r->rig.st->fail_error != -XBD_ECORRUPT)
+		return err;
+	trial_cut(r);
+	return trial_open(r) ?: rig_read(&r->rig, shard, block, b);
+}
+
 static void check_rotten_shard(struct trial *r, uint32_t shard)
 {
 	const struct xbd_state *s = store_state(r->rig.st, shard);
@@ -322,7 +333,8 @@ static void check_rotten_shard(struct trial *r, uint32_t shard)
 		struct states may;
 
 		/* content that is not of the version told stops the test in there */
-		trial_check(r, rig_read(&r->rig, shard, block, &b) == 0, "read failed");
+		trial_check(r, read_rotten(r, shard, block, &b) == 0, "read failed");
+		s = store_state(r->rig.st, shard);
 		model_now(&r->block[shard][i], &may);
 		bad |= b.flags & XBD_F_BAD;
 		if (s->synced && !(b.flags & XBD_F_BAD && !b.ver))

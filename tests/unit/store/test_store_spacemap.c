@@ -42,17 +42,32 @@ static void checkpoint(void)
 	rig_idle(&rig);
 }
 
-static void make_store(void)
+static void make_store_with(struct rig_opts opts, uint32_t cache_pages)
 {
-	struct rig_opts opts = rig_small;
-
-	opts.format.journal_bytes = 1u << 20;
-	rig_cache = (struct rig_cache){.pages = 16, .deltas = 1000, .spacemap = true};
+	rig_cache = (struct rig_cache){.pages = cache_pages, .deltas = 1000, .spacemap = true};
 	audit_peek = peek;
 	rig_init(&rig, &opts);
 	assert_int_equal(rig_state(&rig, SHARD, 9), 0);
 	write_all(10);
 	checkpoint();
+}
+
+static void make_store(void)
+{
+	struct rig_opts opts = rig_small;
+
+	opts.format.journal_bytes = 1u << 20;
+	make_store_with(opts, 16);
+}
+
+static void make_thin_store(uint64_t size, uint32_t cache_pages)
+{
+	struct rig_opts opts = rig_small;
+
+	opts.disk.size = size;
+	opts.disk.thin = opts.disk.discard = true;
+	opts.format.journal_bytes = size / 64;
+	make_store_with(opts, cache_pages);
 }
 
 static int setup(void **state)
@@ -242,11 +257,129 @@ static void a_full_store_waits_for_the_slots_that_it_holds_in_vain(void **state)
 	assert_int_equal(rig_write(&rig, SHARD, block, 1, 10), -ENOSPC);
 }
 
-/* --- rules: each function says whether all went well --- */
-
 static void ignore(struct store_op *op)
 {
 }
+
+/* The disk asserts that no buffer changes in flight. */
+static void the_verification_does_not_end_inside_a_superblock_write(void **state)
+{
+	write_all(20);
+	rig_crash(&rig);
+	rig.st->paced = true;
+	for (rig_settle(&rig); !rig.st->history.reclaim.checkpoints; rig_settle(&rig)) {
+		reclaim_kick(rig.st);
+		history_run(rig.st);
+	}
+	rig.st->progress_wanted = true;
+	store_kick(rig.st);
+	reclaim_kick(rig.st);
+	assert_true(rig.st->unverified);
+	rig.st->paced = false;
+	check_all(20);
+}
+
+/* The blocks differ in one byte. */
+static void submit_write(uint32_t block, uint64_t ver)
+{
+	static uint8_t buf[4][FMT_PAGE] __attribute__((aligned(4096)));
+	static struct store_op op[4];
+	static uint32_t crc[4];
+	unsigned i = ver % 4;
+
+	buf[i][7] = (uint8_t)ver;
+	crc[i] = crc32c_block(SHARD, block, ver, buf[i]);
+	op[i] = (struct store_op){.kind = STORE_WRITE,
+				  .shard = SHARD,
+				  .block = block,
+				  .count = 1,
+				  .ver = ver,
+				  .buf = buf[i],
+				  .crc = &crc[i],
+				  .done = ignore};
+	store_submit(rig.st, &op[i]);
+	rig_settle(&rig);
+}
+
+static void parity_does_not_restore_the_former_data_of_a_slot(void **state)
+{
+	uint8_t data[FMT_PAGE];
+	uint64_t place;
+
+	assert_true(holds(0, 10));
+	fakedisk_hold(rig.fd, slot_offset(rig.st, rig.st->slots.before + rig.st->slots.cursor),
+		      FMT_PAGE);
+	submit_write(1, 20); /* it hangs, so that recovery verifies all that follow */
+	place = rig.st->slots.cursor;
+	submit_write(0, 21);
+	submit_write(0, 22);
+	rig.st->slots.cursor = place;
+	submit_write(2, 23);
+	fakedisk_crash(rig.fd);
+	fakedisk_hold(rig.fd, 0, 0);
+	rig_crash(&rig);
+	rig_idle(&rig);
+	fakedisk_peek(rig.fd, slot_offset(rig.st, rig.st->slots.before + place), FMT_PAGE, data);
+	assert_int_equal(data[7], 23);
+}
+
+static void zero_pages(uint32_t pages, uint32_t blocks, uint64_t ver)
+{
+	for (uint32_t page = 0; page < pages; page++)
+		assert_int_equal(rig_zero(&rig, SHARD, block_of(page), blocks, ver, 0), 0);
+}
+
+static void a_merge_without_space_ends_the_store_until_it_is_read(void **state)
+{
+	make_thin_store(1024u << 20, 4096);
+	for (uint64_t ver = 20; ver < 70; ver += 10) { /* long chains */
+		zero_pages(800, FMT_ENTRIES_SHORT, ver);
+		assert_int_equal(rig_cut(&rig, SHARD, ver + 5, 0), 0);
+		checkpoint();
+	}
+	zero_pages(400, 1, 70);
+	rig_idle(&rig);
+	fakedisk_space(rig.fd, 0);
+	rig_crash(&rig);
+	for (unsigned i = 0; i < 3000 && !store_has_failed(rig.st); i++)
+		rig_settle(&rig);
+	assert_true(rig.st->unverified && rig.st->fail_error == -ENOSPC);
+	rig_crash(&rig);
+	assert_false(rig.st->recovery.spacemap);
+	assert_int_equal(rig_cut(&rig, SHARD, 25, STORE_F_DROP), 0);
+}
+
+static void space_that_is_freed_before_the_merge_is_discarded(void **state)
+{
+	uint64_t before;
+
+	make_thin_store(64u << 20, 16);
+	for (uint32_t block = 0; block < 4096; block += 8)
+		assert_int_equal(rig_write(&rig, SHARD, block, 8, 15), 0);
+	checkpoint();
+	write_all(20);
+	rig_crash(&rig);
+	before = fakedisk_stats(rig.fd)->discards;
+	hold_tables(true);
+	assert_int_equal(rig_drop(&rig, SHARD, 10), 0);
+	fakedisk_hold(rig.fd, 0, 0);
+	rig_idle(&rig);
+	assert_true(fakedisk_stats(rig.fd)->discards > before);
+}
+
+static void a_stop_leaves_no_record_that_older_versions_lack(void **state)
+{
+	write_all(20);
+	fakedisk_rot(rig.fd, slot_offset(rig.st, rig.st->slots.before + rig.st->slots.cursor - 1),
+		     FMT_PAGE);
+	rig_crash(&rig);
+	assert_int_equal(rig.st->recovery.dropped, 1);
+	assert_int_equal(rig_close(&rig), 0);
+	assert_int_equal(rig_open(&rig), 0);
+	assert_false(rig.st->recovery.stopped);
+}
+
+/* --- rules: each function says whether all went well --- */
 
 static bool a_late_cut_keeps_no_freed_slot(void)
 {
@@ -398,6 +531,13 @@ int main(void)
 		TEST(the_fourth_crash_in_a_row_reads_the_tables),
 		TEST(a_map_from_an_earlier_start_does_not_count),
 		TEST(a_full_store_waits_for_the_slots_that_it_holds_in_vain),
+		TEST(the_verification_does_not_end_inside_a_superblock_write),
+		TEST(parity_does_not_restore_the_former_data_of_a_slot),
+		cmocka_unit_test_teardown(a_merge_without_space_ends_the_store_until_it_is_read,
+					  teardown),
+		cmocka_unit_test_teardown(space_that_is_freed_before_the_merge_is_discarded,
+					  teardown),
+		TEST(a_stop_leaves_no_record_that_older_versions_lack),
 		cmocka_unit_test(each_rule_is_needed),
 	};
 

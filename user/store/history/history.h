@@ -160,6 +160,8 @@ struct cut_list {
 };
 
 struct reclaim {
+	enum { RECLAIM_MARK, RECLAIM_VISIT, RECLAIM_FREE } phase;
+	uint64_t word; /* of the slots' bitmap: the next to be marked or freed */
 	struct lookup lookup;
 	struct survey survey;
 	struct table_cursor next; /* zero while no pass runs */

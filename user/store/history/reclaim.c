@@ -50,10 +50,8 @@ static void begin_pass(struct store *st)
 	survey->ended = handle_survey;
 	if (!survey->buf)
 		survey->buf = aligned_alloc(FMT_PAGE, FMT_EXT_BYTES);
-	if (!survey->buf || !slots_begin_naming(st))
-		return;
-	unmark_others(st);
-	st->history.leaked = false;
+	if (survey->buf && slots_begin_naming(st))
+		st->history.leaked = false;
 }
 
 static void adopt_counts(struct store *st)
@@ -71,8 +69,6 @@ static void adopt_counts(struct store *st)
 
 static void end_pass(struct store *st)
 {
-	slots_free_unnamed(st);
-	adopt_counts(st);
 	free(st->history.reclaim.survey.buf);
 	st->history.reclaim = (struct reclaim){0};
 	st->progress_wanted |= st->super->spacemap.crashes != 0;
@@ -158,16 +154,22 @@ bool reclaim_is_pending(const struct store *st)
 	return !st->read_only && (st->history.leaked || st->slots.unnamed);
 }
 
-void reclaim_kick(struct store *st)
+static void mark_slots(struct store *st)
 {
 	struct reclaim *r = &st->history.reclaim;
 
-	if (!reclaim_is_pending(st) || r->busy || st->failed || st->phase != PHASE_OPEN)
-		return;
 	if (!st->slots.unnamed && is_settled(st))
 		begin_pass(st);
-	if (!st->slots.unnamed)
+	if (!st->slots.unnamed || !slots_mark_unnamed(st, &r->word) || !is_settled(st))
 		return;
+	unmark_others(st);
+	r->phase = RECLAIM_VISIT;
+}
+
+static void visit_tables(struct store *st)
+{
+	struct reclaim *r = &st->history.reclaim;
+
 	r->budget = PAGES_PER_KICK;
 	visit_next(st);
 	if (r->busy || r->next.ext < st->tables->end || st->failed || !is_settled(st))
@@ -176,6 +178,25 @@ void reclaim_kick(struct store *st)
 		r->checkpoints = st->counters.checkpoints + 1;
 		st->checkpoint.wanted = true;
 	}
-	if (st->counters.checkpoints >= r->checkpoints)
+	if (st->counters.checkpoints < r->checkpoints)
+		return;
+	adopt_counts(st);
+	r->next = (struct table_cursor){0};
+	r->word = 0;
+	r->phase = RECLAIM_FREE;
+}
+
+void reclaim_kick(struct store *st)
+{
+	struct reclaim *r = &st->history.reclaim;
+
+	if (!reclaim_is_pending(st) || r->busy || st->failed || st->phase != PHASE_OPEN)
+		return;
+	if (r->phase == RECLAIM_MARK)
+		mark_slots(st);
+	if (r->phase == RECLAIM_VISIT)
+		visit_tables(st);
+	/* The end changes the superblock, which a step may be writing. */
+	if (r->phase == RECLAIM_FREE && !st->step.next && slots_free_unnamed(st, &r->word))
 		end_pass(st);
 }

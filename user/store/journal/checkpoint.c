@@ -147,12 +147,15 @@ static void start_batch(struct store *st, struct table_wait *w)
 		start_copy(st, 0);
 }
 
-/* A store that is closing writes only as many pages as take a few seconds. */
+/*
+ * A store that is closing writes only as many pages as take a few seconds. But it leaves no
+ * REC_VOID behind, which older versions take for damage.
+ */
 static bool is_too_long(const struct store *st)
 {
 	uint64_t most = min_u64(st->tables->frames_max / 2, STOP_PAGES);
 
-	return st->checkpoint.may_stop && st_has_spacemap(st) &&
+	return st->checkpoint.may_stop && st_has_spacemap(st) && !(st->unmerged && st->has_voids) &&
 	       pace_count_pages_left(st) > most / (st->disk->rotational ? STOP_SEEK_COST : 1);
 }
 

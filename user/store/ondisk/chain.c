@@ -313,7 +313,7 @@ static void write_on(struct store *st, struct table_wait *task)
 		end_write(st, w, -ENOMEM);
 	else if (st->slots.nfree >= 2)
 		write_page(st, w);
-	else if (st->phase == PHASE_OPEN && (st->thin.full || st->slots.held))
+	else if (st->phase == PHASE_OPEN && ((st->thin.full && !st->unmerged) || st->slots.held))
 		list_append(&st->history.starved, &task->node);
 	else
 		end_write(st, w, -ENOSPC);

@@ -63,6 +63,7 @@ static void start_serving(struct store *st)
 	st->checkpoint.lsn = st->super->ckpt_lsn;
 	st->checkpoint.wanted = st->history.leaked = true;
 	st->recovery.spacemap = true;
+	st->has_voids = r->voids.count;
 	for (uint32_t i = 0; i < st->shards.end; i++) {
 		struct cuts *c = shard_at(st, i)->cuts;
 

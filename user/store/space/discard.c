@@ -35,6 +35,12 @@ void discard_add(struct store *st, uint64_t slot)
 		mark_word(&st->discards, (slot - st->slots.before) / 64);
 }
 
+void discard_guess(struct store *st, uint64_t slot)
+{
+	discard_add(st, slot);
+	st->discards.resumed |= st->discards.nwaiting != 0;
+}
+
 void discard_resume(struct store *st, uint64_t first, uint64_t end)
 {
 	for (uint64_t w = first; st->disk->discard && w < min_u64(end, st->slots.words); w++) {

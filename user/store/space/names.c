@@ -4,6 +4,8 @@
 
 #include "store/internal.h"
 
+#define SLICE_WORDS 16384u /* take a few milliseconds */
+
 static void free_marks(struct slots *s)
 {
 	free(s->unnamed);
@@ -23,10 +25,17 @@ bool slots_begin_naming(struct store *st)
 		return false;
 	}
 	s->watched = true;
-	for (uint64_t w = 0; w < s->words; w++)
-		if (slots_get_used(st, w)) /* other words take no memory */
-			s->unnamed[w] = slots_get_used(st, w);
 	return true;
+}
+
+bool slots_mark_unnamed(struct store *st, uint64_t *word)
+{
+	struct slots *s = &st->slots;
+
+	for (uint64_t end = min_u64(*word + SLICE_WORDS, s->words); *word < end; ++*word)
+		if (slots_get_used(st, *word)) /* other words take no memory */
+			s->unnamed[*word] = slots_get_used(st, *word);
+	return *word == s->words;
 }
 
 void slots_name(struct store *st, uint64_t slot)
@@ -45,20 +54,24 @@ bool slots_name_once(struct store *st, uint64_t slot)
 	return true;
 }
 
-void slots_free_unnamed(struct store *st)
+static void free_slot(struct store *st, uint64_t slot)
+{
+	if (st->unverified) { /* it may never have been written, or have been trimmed */
+		slots_set_provisioned(st, slot, 1, false);
+		discard_guess(st, slot);
+	}
+	slots_give(st, slot, 1);
+}
+
+bool slots_free_unnamed(struct store *st, uint64_t *word)
 {
 	struct slots *s = &st->slots;
 
-	for (uint64_t w = 0; w < s->words; w++) {
-		for (uint64_t bits = s->unnamed[w]; bits; bits &= bits - 1) {
-			uint64_t slot = s->before + w * 64 + first_bit(bits);
-
-			if (!slots_exists(st, slot))
-				continue;
-			if (st->unverified) /* it may never have been written */
-				slots_set_provisioned(st, slot, 1, false);
-			slots_give(st, slot, 1);
-		}
-	}
-	free_marks(s);
+	for (uint64_t end = min_u64(*word + SLICE_WORDS, s->words); *word < end; ++*word)
+		FOR_BITS (bit, s->unnamed[*word])
+			if (slots_exists(st, s->before + *word * 64 + bit))
+				free_slot(st, s->before + *word * 64 + bit);
+	if (*word == s->words)
+		free_marks(s);
+	return !s->unnamed;
 }

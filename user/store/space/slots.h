@@ -106,14 +106,16 @@ void slots_count(struct store *st);
 uint64_t slot_offset(const struct store *st, uint64_t slot);
 
 /* --- names.c --- */
-/* No slot in use is known to be named. False = no memory. */
+/* False = no memory. */
 bool slots_begin_naming(struct store *st);
+/* Marks the slots in use, one slice from *word on. True = that was the last one. */
+bool slots_mark_unnamed(struct store *st, uint64_t *word);
 /* Something names the slot. */
 void slots_name(struct store *st, uint64_t slot);
 /* The same for a table entry. False = the slot is free, or another entry names it. */
 bool slots_name_once(struct store *st, uint64_t slot);
-/* Ends it. */
-void slots_free_unnamed(struct store *st);
+/* Frees those that are still marked, in slices too. The last one ends the naming. */
+bool slots_free_unnamed(struct store *st, uint64_t *word);
 
 /* --- pairs.c --- */
 bool pair_is_apart(const uint64_t slot[2]);
@@ -129,6 +131,8 @@ void pair_note_chain(struct store *st, const uint64_t slot[2]);
 int discard_alloc(struct store *st);
 /* A slot was freed by a trim: it is discarded later, if it is still free then. Best effort. */
 void discard_add(struct store *st, uint64_t slot);
+/* The same if it is not known whether the slot was ever written. */
+void discard_guess(struct store *st, uint64_t slot);
 /* After opening: `first` and `end` of struct discards, as saved. */
 void discard_resume(struct store *st, uint64_t first, uint64_t end);
 void discard_start(struct store *st);

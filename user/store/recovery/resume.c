@@ -57,8 +57,10 @@ static bool has_room(const struct store *st)
 static void start_serving(struct store *st)
 {
 	const struct replay *r = &st->recover->replay;
+	uint64_t chain = st->journal.chain;
 
 	journal_start(st, r->lsn - 1);
+	st->journal.chain = chain;
 	st->journal.durable_on_disk = r->durable;
 	st->checkpoint.lsn = st->super->ckpt_lsn;
 	st->checkpoint.wanted = st->history.leaked = true;

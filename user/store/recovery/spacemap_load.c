@@ -48,7 +48,7 @@ static void take_data(struct store *st, uint64_t saved_as, const struct spacemap
 
 static void take_slots(struct store *st, uint64_t first, const struct spacemap_page *p)
 {
-	uint64_t per = spacemap_range_words(st->slots.words);
+	uint64_t per = pair_count_range_words(st);
 
 	for (uint64_t w = first; w < min_u64(first + SPACEMAP_PARTS * 64ull, st->slots.words); w++)
 		slots_set_used(st, w,
@@ -90,7 +90,7 @@ static void handle_read(struct store *st)
 
 static void end_load(struct store *st)
 {
-	uint64_t per = spacemap_range_words(st->slots.words);
+	uint64_t per = pair_count_range_words(st);
 
 	slots_count(st);
 	spacemap_adopt(st);

@@ -64,13 +64,18 @@ void pair_spread(struct store *st, uint64_t slot[2])
 	}
 }
 
+uint64_t pair_count_range_words(const struct store *st)
+{
+	return st->slots.words / (SPACEMAP_WORDS * 64ull) + 1;
+}
+
 void pair_note_chain(struct store *st, const uint64_t slot[2])
 {
 	struct spacemap *m = &st->spacemap;
 
 	for (unsigned i = 0; i < 2; i++) {
 		uint64_t word = (slot[i] - st->slots.before) / 64;
-		uint64_t range = word / spacemap_range_words(st->slots.words);
+		uint64_t range = word / pair_count_range_words(st);
 
 		m->chains_changed |= !bitmap_test(m->chains, range);
 		bitmap_set(m->chains, range);

@@ -124,6 +124,8 @@ void pair_take(struct store *st, uint64_t *cursor, uint64_t slot[2]);
 /* Exchanges the second of two close slots for one of the last free ones, if any is far enough and
  * is sure to be writable. */
 void pair_spread(struct store *st, uint64_t slot[2]);
+/* For how many words of the bitmap does a bit of SPACEMAP_CHAINS stand? */
+uint64_t pair_count_range_words(const struct store *st);
 /* A page of a chain lies there: for the space map. */
 void pair_note_chain(struct store *st, const uint64_t slot[2]);
 

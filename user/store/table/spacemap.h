@@ -90,12 +90,6 @@ struct spacemap {
 	struct disk_op io;
 };
 
-/* Of so many words of the slots' bitmap, how many does a bit of SPACEMAP_CHAINS stand for? */
-static inline uint64_t spacemap_range_words(uint64_t words)
-{
-	return words / (SPACEMAP_WORDS * 64ull) + 1;
-}
-
 /* --- where it lies --- */
 uint32_t spacemap_first_extent(const struct store *st);
 /* Of a map with so many extents. */

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "f72e39ed1e465f5b94f97590f93e81f6be9c3908"  # all of its C has passed clang-tidy
+TIDY_BASELINE = "6fb0840b00442df5cb152f85ab98c42e729b4c7e"  # all of its C has passed clang-tidy
 
 
 class Finding(NamedTuple):

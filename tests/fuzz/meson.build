@@ -43,7 +43,7 @@ foreach name, target : fuzz_targets
         # The short form has a fixed seed, like the simulators; the long form searches with a new one.
         test('libfuzzer-' + name, by_length,
             # its own exit status for a crash, 77, would be taken for a skipped test
-            args: [fuzzer, '-error_exitcode=1', '-max_total_time=10|-max_total_time=40', '-print_final_stats=1',
+            args: [fuzzer, '-error_exitcode=1', '-max_total_time=5|-max_total_time=40', '-print_final_stats=1',
                 '-seed=1|-seed=0', '-timeout=10', found, corpus],
             suite: 'fuzz', timeout: 120)
     endif

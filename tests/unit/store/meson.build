@@ -69,8 +69,9 @@ test('store points on a device', points, args: ['--states', '200'], env: like_de
 copies = executable('test_store_copies', 'test_store_copies.c', 'audit.c', c_args: '-O2', include_directories: inc,
     dependencies: ablated)
 test('store copies', by_length, args: [copies, sanitized ? '10|100' : '40|1000'], suite: 'unit', timeout: 600)
-test('store space map', executable('test_store_spacemap', 'test_store_spacemap.c', 'audit.c', include_directories: inc,
-    dependencies: ablated), suite: 'unit')
+foreach name, file : {'store space map': 'test_store_spacemap', 'store space map rules': 'test_store_spacemap_rules'}
+    test(name, executable(file, file + '.c', 'audit.c', include_directories: inc, dependencies: ablated), suite: 'unit')
+endforeach
 # Some need thousands of power cuts: too many for the sanitizers' pace.
 if not sanitized
     test('store rules', points, args: ['--rules', order], suite: ['sim', 'full'], priority: 2, timeout: 1800)

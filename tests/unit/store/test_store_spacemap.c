@@ -1,64 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/*
- * Opening by the space map (table/spacemap.h): what it costs, when it is not trusted, and the rules
- * that random power cuts seldom reach.
- */
-#include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
-#include "audit.h"
-#include "rig.h"
-#include "store/table/pages.h"
-
-#define PAGES 40u /* table pages with data */
-#define SHARD 5u
-
-uint64_t store_rules_off;
-static struct rig rig;
-
-static void peek(const struct disk *disk, uint64_t offset, void *buf)
-{
-	fakedisk_peek((const struct fakedisk *)disk, offset, FMT_PAGE, buf);
-}
-
-static uint32_t block_of(uint32_t page)
-{
-	return page * FMT_ENTRIES_SHORT;
-}
-
-static void write_all(uint64_t ver)
-{
-	for (uint32_t page = 0; page < PAGES; page++)
-		assert_int_equal(rig_write(&rig, SHARD, block_of(page), 1, ver), 0);
-}
-
-static void checkpoint(void)
-{
-	rig.st->checkpoint.wanted = true;
-	rig_idle(&rig);
-}
-
-static void make_store_with(struct rig_opts opts, uint32_t cache_pages)
-{
-	rig_cache = (struct rig_cache){.pages = cache_pages, .deltas = 1000, .spacemap = true};
-	audit_peek = peek;
-	rig_init(&rig, &opts);
-	assert_int_equal(rig_state(&rig, SHARD, 9), 0);
-	write_all(10);
-	checkpoint();
-}
-
-static void make_store(void)
-{
-	struct rig_opts opts = rig_small;
-
-	opts.format.journal_bytes = 1u << 20;
-	make_store_with(opts, 16);
-}
+/* Opening by the space map (table/spacemap.h): what it costs, and when it is not trusted. */
+#include "spacemap_rig.h"
 
 static void make_thin_store(uint64_t size, uint32_t cache_pages)
 {
@@ -82,13 +24,6 @@ static int teardown(void **state)
 	return 0;
 }
 
-static bool holds(uint32_t page, uint64_t ver)
-{
-	struct store_block b;
-
-	return !rig_read(&rig, SHARD, block_of(page), &b) && b.ver == ver && !b.flags;
-}
-
 static void check_all(uint64_t ver)
 {
 	for (uint32_t page = 0; page < PAGES; page++)
@@ -96,16 +31,6 @@ static void check_all(uint64_t ver)
 	rig_idle(&rig);
 	assert_false(rig.st->unverified);
 	assert_string_equal(audit(rig.st, AUDIT_NO_BAD) ?: "", "");
-}
-
-static uint64_t table_offset(uint32_t page, uint32_t copy)
-{
-	return page_offset(rig.st, shard_find(rig.st, SHARD)->page.ext[0] - 1, page, copy);
-}
-
-static void hold_tables(bool on)
-{
-	fakedisk_hold(rig.fd, table_offset(0, 0), on ? FMT_EXT_BYTES : 0);
 }
 
 static void serves_without_touching_the_tables(void **state)
@@ -257,10 +182,6 @@ static void a_full_store_waits_for_the_slots_that_it_holds_in_vain(void **state)
 	assert_int_equal(rig_write(&rig, SHARD, block, 1, 10), -ENOSPC);
 }
 
-static void ignore(struct store_op *op)
-{
-}
-
 /* The disk asserts that no buffer changes in flight. */
 static void the_verification_does_not_end_inside_a_superblock_write(void **state)
 {
@@ -379,143 +300,6 @@ static void a_stop_leaves_no_record_that_older_versions_lack(void **state)
 	assert_false(rig.st->recovery.stopped);
 }
 
-/* --- rules: each function says whether all went well --- */
-
-static bool a_late_cut_keeps_no_freed_slot(void)
-{
-	struct store_op late = {.kind = STORE_CUT, .shard = SHARD, .cut = 15, .done = ignore};
-
-	assert_int_equal(rig_cut(&rig, SHARD, 5, 0), 0);
-	checkpoint();
-	assert_true(holds(0, 10));
-	assert_int_equal(rig_write(&rig, SHARD, 0, 1, 20), 0);
-	rig.st->slots.cursor = 1;
-	assert_int_equal(rig_write(&rig, SHARD, 1, 1, 20), 0); /* takes the slot of version 10 */
-	hold_tables(true);
-	rig_crash(&rig);
-	store_submit(rig.st, &late);
-	rig_settle(&rig);
-	hold_tables(false);
-	rig_idle(&rig);
-	return !late.res && !audit(rig.st, AUDIT_NO_BAD);
-}
-
-static bool copies_become_equal(void)
-{
-	struct fmt_table t[2];
-
-	fakedisk_peek(rig.fd, table_offset(3, 0), FMT_PAGE, &t[0]);
-	t[0].entry[0].slot |= FMT_LOW_BAD; /* such a mark has no record */
-	page_seal(rig.st->super, &t[0], FMT_TABLE_MAGIC);
-	fakedisk_poke(rig.fd, table_offset(3, 1), &t[0], FMT_PAGE);
-	rig_crash(&rig);
-	rig_idle(&rig);
-	for (uint32_t copy = 0; copy < 2; copy++)
-		fakedisk_peek(rig.fd, table_offset(3, copy), FMT_PAGE, &t[copy]);
-	return page_copies_agree(&t[0], &t[1]);
-}
-
-static bool no_lsn_is_used_twice(void)
-{
-	uint64_t last;
-
-	for (uint32_t i = 0; i < 3; i++)
-		assert_int_equal(rig_write(&rig, SHARD, i, 1, 20), 0);
-	last = rig.st->journal.written;
-	for (uint64_t lsn = last - 2; lsn <= last; lsn++) /* as if all three were torn */
-		fakedisk_rot(rig.fd,
-			     rig.st->super->journal_at + lsn % rig.st->journal.ring * FMT_PAGE,
-			     FMT_PAGE);
-	rig_crash(&rig);
-	return rig.st->recovery.spacemap && rig.st->journal.next_lsn > last;
-}
-
-static bool a_torn_write_stays_dropped(void)
-{
-	bool ok = true;
-
-	for (unsigned is_read = 0; is_read < 2 && ok; is_read++) {
-		assert_int_equal(rig_write(&rig, SHARD, 0, 1, 20), 0);
-		fakedisk_rot(rig.fd,
-			     slot_offset(rig.st, rig.st->slots.before + rig.st->slots.cursor - 1),
-			     FMT_PAGE);
-		rig_crash(&rig);
-		assert_int_equal(rig.st->recovery.dropped, 1);
-		hold_tables(true);
-		assert_int_equal(rig_write(&rig, SHARD, 1, 1, 30 + is_read), 0);
-		fakedisk_crash(rig.fd);
-		hold_tables(false);
-		if (is_read)
-			fakedisk_rot(rig.fd, spacemap_offset(rig.st, SPACEMAP_HEAD), FMT_PAGE);
-		rig_crash(&rig);
-		assert_int_equal(rig.st->recovery.spacemap, !is_read);
-		ok = holds(0, 10);
-		rig_idle(&rig);
-	}
-	return ok;
-}
-
-static bool has_right_view(struct rig *r)
-{
-	static uint8_t buf[FMT_PAGE] __attribute__((aligned(4096)));
-	struct store_block b;
-	struct store_op op = {.kind = STORE_READ,
-			      .shard = SHARD,
-			      .count = 1,
-			      .cut = 15,
-			      .buf = buf,
-			      .blocks = &b};
-
-	return rig_do(r, &op) || b.ver == 10 || !cuts_find(shard_find(r->st, SHARD), 15)->whole;
-}
-
-static bool a_lost_view_is_never_whole(void)
-{
-	struct fmt_table t;
-	bool ok = true;
-
-	assert_int_equal(rig_cut(&rig, SHARD, 15, 0), 0);
-	assert_int_equal(rig_cut(&rig, SHARD, 15, STORE_F_SEAL), 0);
-	write_all(20);
-	checkpoint();
-	fakedisk_peek(rig.fd, table_offset(0, 0), FMT_PAGE, &t);
-	assert_int_equal(rig_close(&rig), 0);
-	assert_int_equal(rig_open(&rig), 0);
-	for (unsigned copy = 0; copy < 2; copy++)
-		fakedisk_rot(rig.fd, slot_offset(rig.st, t.history.slot[copy]), FMT_PAGE);
-	assert_true(has_right_view(&rig));
-	for (store_kick(rig.st); ok && fakedisk_step(rig.fd); store_kick(rig.st)) {
-		struct rig cut = {.fd = fakedisk_after_cut(rig.fd, FAKEDISK_CUT_ALL, 1)};
-
-		assert_int_equal(rig_open(&cut), 0);
-		ok = has_right_view(&cut);
-		rig_free(&cut);
-	}
-	return ok;
-}
-
-static void each_rule_is_needed(void **state)
-{
-	static const struct {
-		enum store_rule rule;
-		bool (*goes_well)(void);
-	} cases[] = {
-		{STORE_RULE_M4_LATE_CUT, a_late_cut_keeps_no_freed_slot},
-		{STORE_RULE_M5_COPIES, copies_become_equal},
-		{STORE_RULE_M6_FILL, no_lsn_is_used_twice},
-		{STORE_RULE_M7_VOID, a_torn_write_stays_dropped},
-		{STORE_RULE_M8_TOMBSTONE, a_lost_view_is_never_whole},
-	};
-
-	for (size_t i = 0; i < 2 * sizeof(cases) / sizeof(*cases); i++) {
-		store_rules_off = (i % 2) << cases[i / 2].rule;
-		make_store();
-		if (cases[i / 2].goes_well() == i % 2)
-			fail_msg("rule M%zu is %s", 4 + i / 2, i % 2 ? "not needed" : "not enough");
-		rig_free(&rig);
-	}
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -538,7 +322,6 @@ int main(void)
 		cmocka_unit_test_teardown(space_that_is_freed_before_the_merge_is_discarded,
 					  teardown),
 		TEST(a_stop_leaves_no_record_that_older_versions_lack),
-		cmocka_unit_test(each_rule_is_needed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

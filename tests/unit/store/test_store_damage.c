@@ -307,15 +307,21 @@ static uint64_t rot_place(struct trial *r, const struct store *st, uint64_t *twi
 	}
 }
 
-/* A store that has opened by its space map finds lost table pages later; its daemon restarts. */
+/*
+ * A store that has opened by its space map finds lost table pages later; its daemon restarts. A
+ * power cut may undo the invalidation of the map, but the third one ends its use.
+ */
 static int read_rotten(struct trial *r, uint32_t shard, uint32_t block, struct store_block *b)
 {
 	int err = rig_read(&r->rig, shard, block, b);
 
-	if (!err || !r->rig.st->unverified || r->rig.st->fail_error != -XBD_ECORRUPT)
-		return err;
-	trial_cut(r);
-	return trial_open(r) ?: rig_read(&r->rig, shard, block, b);
+	for (unsigned cuts = 0; err && cuts < 3; cuts++) {
+		if (!r->rig.st->unverified || r->rig.st->fail_error != -XBD_ECORRUPT)
+			break;
+		trial_cut(r);
+		err = trial_open(r) ?: rig_read(&r->rig, shard, block, b);
+	}
+	return err;
 }
 
 static void check_rotten_shard(struct trial *r, uint32_t shard)

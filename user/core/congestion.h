@@ -5,8 +5,12 @@
  * The window starts small and doubles per round trip at first, then grows additively, faster while
  * the path has no queue. It shrinks by 30 %, at most once per round trip, when
  *  - data is lost while there is a queue: that is how TCP sees a full link, so both share it;
- *  - more than 1 % is lost without one: a shallow buffer. Less is taken for a lossy link;
+ *  - more than 1 % is lost without one: a shallow buffer. Less is taken for a lossy link, and so
+ *    is loss that the least window does not reduce;
  *  - the queuing delay exceeds a target, so that deep buffers do not delay leases.
+ * The buffer of a fast link is shorter than scheduling noise, so a queue also counts if no sample
+ * of a long series is without it. If so many flows share the link that even the least
+ * window loses much, pacing goes below it.
  * The time that a peer holds a request is not part of the delay: a slow disk is not a full link.
  */
 #ifndef XBD_CONGESTION_H
@@ -42,7 +46,14 @@ struct congestion {
 	int8_t lossy_cuts;		/* the same for loss without a queue */
 	uint8_t lossy_percent;		/* that the link loses by itself; 0 = it is not known to */
 	uint64_t span_acked, span_lost; /* bytes, to measure that */
+	uint64_t lossy_window;		/* no loss cuts below it on such a link */
+	uint64_t yields_until;		/* after a full queue it grows no faster than TCP */
+	uint64_t series_ns;		/* least queuing delay of the current series of samples */
+	uint64_t standing_ns;		/* ... and of the last */
+	uint8_t series;			/* their number */
+	bool is_crowded;		/* even the least window overflows the link */
 	bool cut_for_delay;		/* the last cut was not for a loss */
+	bool seems_lossy; /* over 1 % was lost without a queue; the caller clears it */
 	bool background;
 };
 
@@ -91,6 +102,8 @@ bool congestion_is_strict(const struct congestion *c);
 bool congestion_is_slow(const struct congestion *c);
 /* Do packets wait in a queue on the path? */
 bool congestion_has_queue(const struct congestion *c);
+/* Is over 1 % lost without a long queue? Then a late reply is more likely lost than delayed. */
+bool congestion_loses_often(const struct congestion *c);
 /* Bytes per second at this round trip; falls while acknowledgments are overdue. */
 uint64_t congestion_rate(const struct congestion *c, uint64_t now_ns, uint64_t rtt_ns);
 

@@ -9,6 +9,8 @@
 #define BATCH_READS	 16u
 #define BATCH_LATENCY_NS (2 * NS_MS) /* slower disks gain more from working in parallel */
 #define PROBE_NS	 (100 * NS_MS)
+#define LOCAL_READS	 4u /* in flight; more are spread, as disks work in parallel */
+#define LOCAL_PROBE_NS	 (2 * NS_MS)
 
 /* Until a disk has been measured, the network's round trip stands in. */
 static uint64_t latency_ns(const struct read_path *p)
@@ -56,6 +58,23 @@ uint8_t read_choose(const struct read_sources *s, uint8_t slots)
 	return best;
 }
 
+/* Those on this host that are about as fast as the best; if there is none, all. The disk decides:
+ * a daemon that gets no reads sleeps, and so always replies later than a busy one. */
+static uint8_t prefer_local(const struct read_sources *s, uint8_t slots)
+{
+	uint64_t limit_ns = least_latency_ns(s, slots) * 3 / 2;
+	uint8_t local = 0;
+
+	FOR_BITS (i, slots) {
+		const struct read_path *p = s->path[i];
+
+		if (p->is_local && p->nreads < LOCAL_READS && p->disk_ns <= limit_ns &&
+		    latency_ns(p) <= limit_ns + s->paths->rto_min_ns / 2)
+			local |= (uint8_t)bit64(i);
+	}
+	return local ?: slots;
+}
+
 /* Small reads that arrive together go to one node: one system call sends them, and one
  * daemon wakes up. */
 uint8_t read_choose_first(const struct read_sources *s, uint64_t now, uint8_t slots, uint32_t count)
@@ -63,6 +82,8 @@ uint8_t read_choose_first(const struct read_sources *s, uint64_t now, uint8_t sl
 	struct read_paths *all = s->paths;
 	uint8_t best;
 
+	if (all->has_local)
+		slots = prefer_local(s, slots);
 	if (count > BATCH_BLOCKS)
 		return read_choose(s, slots);
 	FOR_BITS (i, all->batch_left && now < all->batch_until ? slots : 0) {
@@ -86,10 +107,13 @@ uint8_t read_choose_probe(const struct read_sources *s, uint64_t now, uint8_t sl
 	all->credit += all->credit < 2 * EXTRA_COST;
 	FOR_BITS (i, all->credit < EXTRA_COST ? 0 : slots) {
 		struct read_path *p = s->path[i];
+		uint64_t pause_ns = PROBE_NS;
 
-		if (p->nreads || now < max_u64(p->read_at + PROBE_NS, p->probe_at))
+		if (p->is_local) /* it may only have waited for a CPU */
+			pause_ns = clamp_u64(4 * p->read_ns, LOCAL_PROBE_NS, PROBE_NS);
+		if (p->nreads || now < max_u64(p->read_at + pause_ns, p->probe_at))
 			continue;
-		p->probe_at = now + 2 * PROBE_NS;
+		p->probe_at = now + 2 * pause_ns;
 		all->credit -= EXTRA_COST;
 		return (uint8_t)i;
 	}
@@ -104,6 +128,13 @@ static void back_off(struct read_attempt *a, uint64_t usual_ns)
 						    : backoff_next(a->backoff_ns, 0, READ_MAX_NS);
 }
 
+/* The least timeout covers scheduling noise. Where loss is more likely, it only idles the window.
+ */
+static uint64_t loss_timeout_ns(const struct read_attempt *a)
+{
+	return min_u64(2 * a->rtt->srtt_ns + 4 * a->rtt->rttvar_ns, a->rtt->rto_ns);
+}
+
 void read_begin(const struct read_sources *s, struct read_attempt *a, uint8_t slot, bool may_hedge)
 {
 	a->path = s->path[slot];
@@ -111,7 +142,10 @@ void read_begin(const struct read_sources *s, struct read_attempt *a, uint8_t sl
 	a->path->nreads++;
 	a->in_bursts = false;
 	a->may_hedge = may_hedge && a->path->read_at;
-	back_off(a, READ_FIRST_NS + 2 * a->rtt->rto_ns);
+	if (congestion_loses_often(&a->path->window))
+		back_off(a, loss_timeout_ns(a) + 2 * latency_ns(a->path));
+	else
+		back_off(a, READ_FIRST_NS + 2 * a->rtt->rto_ns);
 }
 
 uint64_t read_wait_ns(const struct read_sources *s, struct read_attempt *a, uint64_t now,
@@ -134,7 +168,8 @@ uint64_t read_rest_ns(struct read_attempt *a, uint64_t now, uint64_t sent_at)
 {
 	a->tries = 0;
 	a->may_hedge = false;
-	a->backoff_ns = a->rtt->rto_ns;
+	a->backoff_ns =
+		congestion_loses_often(&a->path->window) ? loss_timeout_ns(a) : a->rtt->rto_ns;
 	if (a->in_bursts)
 		a->backoff_ns +=
 			max_u64(rtt_read_ns(a->rtt, now), min_u64(now - sent_at, READ_MAX_NS));

@@ -95,7 +95,8 @@ void read_note_data(struct read_paths *all, struct read_attempt *a, uint64_t now
 	if (a->suspect && sent_at > a->suspect_at) {
 		congestion_lost(&a->path->window, now, blocks_bytes(a->suspect), a->suspect_at);
 		/* Losses of a single node are its own: its link, or its port. */
-		if (all->last_lossy != a->path)
+		if (all->last_lossy != a->path &&
+		    (!a->path->window.lossy_percent || congestion_has_queue(&all->window)))
 			congestion_lost(&all->window, now, blocks_bytes(a->suspect), a->suspect_at);
 		all->last_lossy = a->path;
 		a->suspect = 0;

@@ -33,8 +33,10 @@ struct read_path {
 	uint64_t answered; /* send time of the newest request with a reply: later ones may be queued
 			    */
 	uint64_t read_ns, read_at; /* smoothed latency of the disk's reads, and its last sample */
+	uint64_t disk_ns; /* if it is local: how long it holds reads, without single delays */
 	uint64_t probe_at;
 	uint32_t nreads; /* in flight */
+	bool is_local;	 /* on this host: its reads load no link */
 };
 
 struct read_paths {
@@ -46,6 +48,7 @@ struct read_paths {
 	const struct read_path *last_lossy, *batch;
 	uint64_t batch_until, rto_min_ns, *random;
 	uint8_t batch_left;
+	bool has_local;
 	int32_t credit; /* for extra reads */
 	struct read_path node[READ_NODES_MAX];
 };
@@ -182,8 +185,11 @@ static inline bool read_measure(struct read_paths *all, struct read_path *p, str
 	bool is_data = h->type == XBD_T_DATA;
 	uint64_t held_ns = is_prompt ? 0 : h->commit; /* older nodes report 0 */
 
-	if (is_data && h->nfrag && !h->frag) /* zeroes need no disk */
+	if (is_data && h->nfrag && !h->frag) { /* zeroes need no disk */
 		read_note_latency(p, now, rtt);
+		if (p->is_local)
+			p->disk_ns = min_u64(held_ns ?: rtt, p->disk_ns * 5 / 4 ?: rtt);
+	}
 	if ((is_prompt || held_ns) && now - rtt + held_ns + all->rto_min_ns < answered)
 		return false;
 	if (is_prompt || is_data)

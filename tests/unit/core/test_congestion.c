@@ -10,13 +10,14 @@
 
 #include "core/congestion.h"
 
-#define US	1000ull
-#define MS	(1000 * US)
-#define KIB	1024u
-#define PACKET	1024u
-#define FLOWS	9u
-#define FLYING	(1u << 16)
-#define STEP_NS (20 * US)
+#define US	   1000ull
+#define MS	   (1000 * US)
+#define KIB	   1024u
+#define PACKET	   1024u
+#define FLOWS	   100u
+#define FLYING	   (1u << 20)
+#define STEP_NS	   (20 * US)
+#define QUEUED_MAX (128u << 20) /* bytes of requests that a volume may have */
 
 enum kind { NONE, XBD, BACKGROUND, RENO };
 
@@ -38,6 +39,7 @@ struct packet {
 struct link {
 	uint64_t mbit, buffer, rtt_ns, held_ns, seconds;
 	uint64_t detour_ns; /* is added to the round trip after a second */
+	uint64_t step_ns;   /* of the model; 0 = STEP_NS */
 	unsigned loss;	    /* of 1000 */
 	struct flow flow[FLOWS];
 	/* In the second half of the run: */
@@ -137,22 +139,25 @@ static void answer(struct link *l, const struct packet *p)
 
 static void run(struct link *l)
 {
+	unsigned flows = 0;
+
 	l->flying = calloc(FLYING, sizeof(*l->flying));
 	assert_non_null(l->flying);
 	for (struct flow *f = l->flow; f < l->flow + FLOWS; f++) {
 		congestion_init(&f->c, f->kind == BACKGROUND ? CONGESTION_BACKGROUND
 							     : CONGESTION_FOREGROUND);
 		f->reno_window = 10 * PACKET;
+		flows += f->kind != NONE;
 	}
-	for (l->now = 1; l->now < l->seconds * 1000 * MS; l->now += STEP_NS) {
-		unsigned first = draw(l, FLOWS);
+	for (l->now = 1; l->now < l->seconds * 1000 * MS; l->now += l->step_ns ?: STEP_NS) {
+		unsigned first = draw(l, flows);
 
 		while (l->first != l->end && l->flying[l->first % FLYING].known_at <= l->now)
 			answer(l, &l->flying[l->first++ % FLYING]);
-		for (unsigned i = 0; i < FLOWS; i++) {
-			struct flow *f = &l->flow[(first + i) % FLOWS];
+		for (unsigned i = 0; i < flows; i++) {
+			struct flow *f = &l->flow[(first + i) % flows];
 
-			if (f->kind != NONE && l->now >= f->start_ns)
+			if (l->now >= f->start_ns)
 				send_data(l, f);
 		}
 	}
@@ -187,6 +192,69 @@ static void one_flow_fills_any_link(void **state)
 		run(&l);
 		assert_in_range(share(&l, 0), 85, 100);
 		assert_in_range(dropped_permille(&l), 0, 20);
+	}
+}
+
+/* With the buffer of a switch port of that rate. */
+static struct link make_link(uint64_t mbit, uint64_t rtt_us, unsigned volumes)
+{
+	struct link l = {.mbit = mbit, .buffer = 2048 * KIB, .rtt_ns = rtt_us * US, .seconds = 1};
+
+	l.step_ns = rtt_us < 100 && mbit > 1000 ? US : rtt_us > 10000 ? 40 * US : 5 * US;
+	if (rtt_us > 10000)
+		l.seconds = 8;
+	if (mbit <= 1000) {
+		l.buffer = mbit == 100 ? 128 * KIB : 512 * KIB;
+		l.seconds = mbit == 100 || rtt_us > 10000 ? 20 : 4;
+		l.step_ns = mbit == 100 ? STEP_NS : l.step_ns;
+	}
+	for (unsigned i = 0; i < volumes; i++)
+		l.flow[i].kind = XBD;
+	return l;
+}
+
+/* `in_turn`: the volumes start one by one, so that most never see the link without a queue. */
+static void expect_full_link(uint64_t mbit, uint64_t rtt_us, unsigned volumes, bool in_turn)
+{
+	struct link l = make_link(mbit, rtt_us, volumes);
+
+	for (unsigned i = 0; in_turn && i < volumes; i++)
+		l.flow[i].start_ns = l.seconds * 250 * MS * i / volumes;
+	run(&l);
+	for (unsigned i = 1; i < volumes; i++)
+		l.flow[0].delivered += l.flow[i].delivered;
+	if (share(&l, 0) < 85 || dropped_permille(&l) > 50)
+		fail_msg("%lu Mbit/s, %lu us, %u volumes: %lu %% used, %lu of 1000 dropped", mbit,
+			 rtt_us, volumes, share(&l, 0), dropped_permille(&l));
+}
+
+static void a_hundred_volumes_fill_a_link_and_lose_little(void **state)
+{
+	expect_full_link(1000, 200, 100, false);
+	expect_full_link(1000, 200, 100, true);
+	expect_full_link(25000, 200, 100, true);
+}
+
+static void volumes_fill_links_of_every_rate_and_length(void **state)
+{
+	static const uint64_t mbit[] = {100, 1000, 10000, 25000, 100000};
+	static const uint64_t rtt_us[] = {10, 200, 2000, 30000};
+	static const unsigned volumes[] = {1, 8, 100};
+
+	for (unsigned i = 0; i < 5 * 4 * 3; i++)
+		if (mbit[i / 12] * rtt_us[i / 3 % 4] / 8 / volumes[i % 3] < QUEUED_MAX)
+			expect_full_link(mbit[i / 12], rtt_us[i / 3 % 4], volumes[i % 3], false);
+}
+
+static void tcp_keeps_its_share_of_a_fast_link(void **state)
+{
+	for (enum kind kind = XBD; kind <= BACKGROUND; kind++) {
+		struct link l = make_link(25000, 10, 0);
+
+		l.flow[0].kind = RENO;
+		l.flow[1].kind = kind;
+		run(&l);
+		assert_in_range(share(&l, 0), kind == XBD ? 30 : 50, 99);
 	}
 }
 
@@ -297,10 +365,12 @@ static void background_takes_what_is_left(void **state)
 	assert_true(shared.flow[0].delivered > 0);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_flow_fills_any_link),
+		cmocka_unit_test(a_hundred_volumes_fill_a_link_and_lose_little),
+		cmocka_unit_test(tcp_keeps_its_share_of_a_fast_link),
 		cmocka_unit_test(a_slow_disk_is_not_a_full_link),
 		cmocka_unit_test(a_faulty_link_is_not_a_full_one),
 		cmocka_unit_test(a_longer_route_is_not_a_queue),
@@ -309,6 +379,10 @@ int main(void)
 		cmocka_unit_test(tcp_and_xbd_leave_each_other_room),
 		cmocka_unit_test(background_takes_what_is_left),
 	};
+	const struct CMUnitTest all_links[] = {
+		cmocka_unit_test(volumes_fill_links_of_every_rate_and_length)};
 
+	if (argc > 1)
+		return cmocka_run_group_tests(all_links, NULL, NULL);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,6 +15,16 @@ static __always_inline const struct xbd_xdp_config *get_config(void)
 	return bpf_map_lookup_elem(&config, &zero);
 }
 
+static __always_inline bool is_own_port(const struct xbd_xdp_config *cfg, __u16 port)
+{
+	if (port == cfg->port)
+		return true;
+	for (__u32 i = 0; i < XBD_SOCKETS_MAX - 1; i++)
+		if (port && port == cfg->more[i])
+			return true;
+	return false;
+}
+
 /* ACCEPTED = the packet is addressed to us. */
 static __always_inline int parse_own(void *ctx, bool skb, struct xbd_cursor c, struct xbd_frame *f,
 				     const struct xbd_xdp_config *cfg)
@@ -23,7 +33,7 @@ static __always_inline int parse_own(void *ctx, bool skb, struct xbd_cursor c, s
 
 	if (v != XBD_V_ACCEPTED)
 		return v;
-	if (f->dst_port != cfg->port || (cfg->vlan && (f->tci & XBD_VLAN_ID) != cfg->vlan))
+	if (!is_own_port(cfg, f->dst_port) || (cfg->vlan && (f->tci & XBD_VLAN_ID) != cfg->vlan))
 		return XBD_V_NOT_OURS;
 	return bpf_map_lookup_elem(&local, &f->dst) ? XBD_V_ACCEPTED : XBD_V_NOT_OURS;
 }

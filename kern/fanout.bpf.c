@@ -8,9 +8,9 @@
  * the coordinator sends the write again, to it alone.
  *
  * The header of a shared packet names the replica slots that it is for. The program looks only at
- * packets of one socket, which it knows by its cookie. Copies belong to no socket, so they pass
- * when they come by here. Packet marks are not used for this, since other programs on the host may
- * use all bits of them.
+ * packets of one process's sockets, which it knows by their cookies. Copies belong to no socket, so
+ * they pass when they come by here. Packet marks are not used for this, since other programs on the
+ * host may use all bits of them.
  *
  * bpf_fib_lookup() could tell the headers without learning, but works only on interfaces that
  * forward IP packets. An exporting host is no router, and xbd does not ask for such a setting.
@@ -20,8 +20,21 @@
 
 #define TCX_NEXT (-1)
 
-/* Cookie of the socket whose packets are looked at; filled in by the loader. */
+/* Cookies of the sockets whose packets are looked at; filled in by the loader. */
 const volatile __u64 our_socket;
+volatile __u64 more_sockets[XBD_SOCKETS_MAX - 1];
+volatile bool has_other_interfaces; /* the program is attached to several */
+
+/* A copy has no socket: its cookie is 0. */
+static __always_inline bool is_ours(__u64 cookie)
+{
+	if (!cookie || cookie == our_socket)
+		return cookie;
+	for (__u32 i = 0; i < XBD_SOCKETS_MAX - 1; i++)
+		if (cookie == more_sockets[i])
+			return true;
+	return false;
+}
 
 static __always_inline void count_result(__u32 result)
 {
@@ -39,38 +52,60 @@ static __always_inline const struct xbd_place *find_place(__u32 shard)
 	return t ? bpf_map_lookup_elem(t, &shard) : NULL;
 }
 
+/* The hop of a replica that the packet is for; NULL = there is none. */
+static __always_inline const struct xbd_hop *find_hop(const struct xbd_endpoint *to)
+{
+	const struct xbd_hop *hop = bpf_map_lookup_elem(&hops, to);
+
+	if (hop && hop->ifindex)
+		return hop;
+	count_result(XBD_FANOUT_UNREACHED);
+	return NULL;
+}
+
+static __always_inline void send_copy(struct __sk_buff *skb, __u32 ifindex)
+{
+	bpf_clone_redirect(skb, ifindex, 0);
+	count_result(XBD_FANOUT_COPIES);
+}
+
 /*
- * The packet is always addressed to a replica that has not got it yet. Before it is addressed to
- * the next one, a copy of it is sent. The packet itself goes to the last one.
+ * `pending`: the packet is addressed to a replica that has not got it yet. Before it is addressed
+ * to the next one, a copy of it is sent. The packet itself goes to the last one, so replicas behind
+ * other interfaces get their copies in a first pass.
  */
 static __always_inline int send_copies(struct __sk_buff *skb, struct destination *s,
 				       const struct xbd_hdr *h)
 {
 	const struct xbd_place *p = find_place(h->shard);
-	bool first = true;
+	bool pending = false;
 
 	if (!p)
 		return XBD_FANOUT_ODD;
+	for (__u32 i = 0; i < XBD_REPLICAS_MAX && has_other_interfaces; i++) {
+		const struct xbd_hop *hop =
+			h->ver2 >> i & 1 ? bpf_map_lookup_elem(&hops, &p->to[i]) : NULL;
+
+		if (hop && hop->ifindex && hop->ifindex != skb->ifindex &&
+		    readdress(skb, s, &p->to[i], hop))
+			send_copy(skb, hop->ifindex);
+	}
 	for (__u32 i = 0; i < XBD_REPLICAS_MAX; i++) {
 		const struct xbd_endpoint *to = &p->to[i];
 		const struct xbd_hop *hop;
 
 		if (!(h->ver2 >> i & 1))
 			continue;
-		if (first && is_same_endpoint(&s->now, to)) {
-			first = false;
+		if (!pending && !has_other_interfaces && is_same_endpoint(&s->now, to)) {
+			pending = true;
 			continue;
 		}
-		hop = bpf_map_lookup_elem(&hops, to);
-		if (!hop || hop->ifindex != skb->ifindex) {
-			count_result(XBD_FANOUT_UNREACHED);
+		hop = find_hop(to);
+		if (!hop || hop->ifindex != skb->ifindex)
 			continue;
-		}
-		if (!first) {
-			bpf_clone_redirect(skb, skb->ifindex, 0);
-			count_result(XBD_FANOUT_COPIES);
-		}
-		first = false;
+		if (pending)
+			send_copy(skb, skb->ifindex);
+		pending = true;
 		if (!readdress(skb, s, to, hop))
 			break;
 	}
@@ -83,14 +118,12 @@ int xbd_fan_out(struct __sk_buff *skb)
 	struct xbd_hdr h;
 	struct destination s;
 
-	/* a copy has no socket: its cookie is 0 */
-	if (!our_socket || bpf_get_socket_cookie(skb) != our_socket ||
-	    !find_destination(skb, &s, &h))
+	if (!is_ours(bpf_get_socket_cookie(skb)) || !find_destination(skb, &s, &h))
 		return TCX_NEXT;
 	if (h.type == XBD_T_WRITE && h.ver2)
 		count_result(send_copies(skb, &s, &h));
-	else
-		learn_hop(skb, bpf_map_lookup_elem(&hops, &s.now));
+	else if (h.type != XBD_T_PING && h.type != XBD_T_INFO) /* probes take other paths too */
+		learn_hop(skb, &s, bpf_map_lookup_elem(&hops, &s.now));
 	return TCX_NEXT;
 }
 

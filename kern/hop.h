@@ -14,13 +14,15 @@
 /* The destination of a packet, and where it stands in it. */
 struct destination {
 	struct xbd_endpoint now; /* destination */
-	__u32 udp;		 /* offset */
+	struct xbd_endpoint from;
+	__u32 udp; /* offset */
 	bool ip6;
 };
 
-/* An ordinary packet. If it goes to a replica, which has a hop, keep its Ethernet header for later
- * copies. */
-static __always_inline void learn_hop(struct __sk_buff *skb, struct xbd_hop *hop)
+/* An ordinary packet. If it goes to a replica, which has a hop, keep its Ethernet header and its
+ * source for later copies. */
+static __always_inline void learn_hop(struct __sk_buff *skb, const struct destination *s,
+				      struct xbd_hop *hop)
 {
 	__u64 now = bpf_ktime_get_boot_ns();
 
@@ -28,6 +30,7 @@ static __always_inline void learn_hop(struct __sk_buff *skb, struct xbd_hop *hop
 		return;
 	if (bpf_skb_load_bytes(skb, 0, hop->mac, sizeof(hop->mac)))
 		return;
+	hop->from = s->from;
 	hop->ifindex = skb->ifindex;
 	hop->seen_ns = now;
 }
@@ -81,6 +84,28 @@ static __always_inline bool readdress6(struct __sk_buff *skb, const struct xbd_e
 	return true;
 }
 
+/* Each node has its own path: see user/core/path_choice.h. */
+static __always_inline bool change_source(struct __sk_buff *skb, struct destination *s,
+					  const struct xbd_endpoint *from)
+{
+	__u32 csum = s->udp + __builtin_offsetof(struct udphdr, check);
+	__u32 diff = bpf_csum_diff((__be32 *)&s->from.a, 16, (__be32 *)&from->a, 16, 0);
+	__u16 port = s->from.port;
+
+	s->from = *from;
+	bpf_l4_csum_replace(skb, csum, 0, diff, BPF_F_PSEUDO_HDR | BPF_F_MARK_MANGLED_0);
+	bpf_l4_csum_replace(skb, csum, port, s->from.port, BPF_F_MARK_MANGLED_0 | 2);
+	if (bpf_skb_store_bytes(skb, s->udp, &s->from.port, sizeof(port), 0))
+		return false;
+	if (s->ip6)
+		return !bpf_skb_store_bytes(skb,
+					    ETH_HLEN + __builtin_offsetof(struct ipv6hdr, saddr),
+					    &s->from.a, 16, 0);
+	bpf_l3_csum_replace(skb, ETH_HLEN + __builtin_offsetof(struct iphdr, check), 0, diff, 0);
+	return !bpf_skb_store_bytes(skb, ETH_HLEN + __builtin_offsetof(struct iphdr, saddr),
+				    &s->from.a.b[12], 4, 0);
+}
+
 /* The device may have to compute the UDP checksum. So the kernel's own functions correct it: they
  * know whether that is so. */
 static __always_inline bool readdress(struct __sk_buff *skb, struct destination *s,
@@ -90,6 +115,9 @@ static __always_inline bool readdress(struct __sk_buff *skb, struct destination 
 	__u32 diff = bpf_csum_diff((__be32 *)&s->now.a, 16, (__be32 *)&to->a, 16, 0);
 	__u16 port = s->now.port;
 
+	if (hop->from.port && !is_same_endpoint(&s->from, &hop->from) &&
+	    !change_source(skb, s, &hop->from))
+		return false;
 	s->now = *to;
 	bpf_l4_csum_replace(skb, csum, 0, diff, BPF_F_PSEUDO_HDR | BPF_F_MARK_MANGLED_0);
 	if (port != to->port)
@@ -109,6 +137,9 @@ static __always_inline bool find_destination(struct __sk_buff *skb, struct desti
 	s->now.a = f.dst;
 	s->now.port = f.dst_port;
 	s->now.pad = 0;
+	s->from.a = f.src;
+	s->from.port = f.src_port;
+	s->from.pad = 0;
 	s->udp = f.head + f.ip_head;
 	s->ip6 = f.ip_head == sizeof(struct ipv6hdr);
 	return !bpf_skb_load_bytes(skb, s->udp + sizeof(struct udphdr), h, sizeof(*h));

@@ -11,6 +11,9 @@
 /* Changes with any map's key, value or meaning; part of the names of pins. */
 #define XBD_MAPS_LAYOUT 4
 
+#define XBD_ADDRESSES_MAX 4u /* of a node */
+#define XBD_SOCKETS_MAX	  8u /* UDP sockets of a process */
+
 /* Map `config` of an exporting host, one element. */
 struct xbd_xdp_config {
 	__u16 port;    /* UDP destination port, network byte order */
@@ -18,7 +21,7 @@ struct xbd_xdp_config {
 	__u32 len_max; /* longest frame given to AF_XDP, bytes; longer ones are left to the kernel
 			*/
 	__u16 vlan;    /* id of the VLAN that our address is on; 0 = tags do not matter */
-	__u16 pad;     /* zero */
+	__u16 more[XBD_SOCKETS_MAX - 1]; /* ports of its further sockets; 0 = none */
 };
 
 /* Map `local` there: addresses of this host, IPv4 mapped into IPv6 (::ffff:a.b.c.d); value unused.
@@ -151,13 +154,15 @@ struct xbd_place {
 	struct xbd_endpoint to[XBD_REPLICAS_MAX];
 };
 
-/* Map `hops`: the Ethernet header of packets that the kernel sends to an endpoint. */
+/* Map `hops`: how the packets look that the kernel sends to an endpoint. */
 struct xbd_hop {
-	__u16 mac[6];  /* destination and source */
-	__u32 ifindex; /* 0 = nothing was sent yet */
-	__u64 seen_ns; /* CLOCK_BOOTTIME */
+	__u16 mac[6];		  /* destination and source */
+	__u32 ifindex;		  /* 0 = nothing was sent yet */
+	__u64 seen_ns;		  /* CLOCK_BOOTTIME */
+	struct xbd_endpoint from; /* port 0 = that of the packet */
+	__u32 pad;
 };
-#define XBD_HOPS_MAX 64u
+#define XBD_HOPS_MAX (64u * XBD_ADDRESSES_MAX)
 
 /* What became of packets for several replicas. X(NAME, text) */
 #define XBD_FANOUT_RESULTS(X)                                                                      \
@@ -175,7 +180,7 @@ enum xbd_fanout_result {
 
 #define XBD_QUEUES_MAX 64u /* receive queues of one interface with an AF_XDP socket */
 
-_Static_assert(sizeof(struct xbd_xdp_config) == 12, "config");
+_Static_assert(sizeof(struct xbd_xdp_config) == 24, "config");
 _Static_assert(sizeof(struct xbd_key_entry) == 24, "keys");
 _Static_assert(sizeof(struct xbd_fence) == 8, "fence");
 _Static_assert(sizeof(struct xbd_about) == 16, "about");
@@ -184,6 +189,6 @@ _Static_assert(sizeof(struct xbd_alive) == 64, "alive");
 _Static_assert(sizeof(struct xbd_queue) == 64, "queues");
 _Static_assert(sizeof(struct xbd_endpoint) == 20, "endpoint");
 _Static_assert(sizeof(struct xbd_place) == 100, "place");
-_Static_assert(sizeof(struct xbd_hop) == 24, "hop");
+_Static_assert(sizeof(struct xbd_hop) == 48, "hop");
 
 #endif

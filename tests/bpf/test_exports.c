@@ -29,7 +29,8 @@ static struct net_place place = {.shard = SHARD};
 
 static void make_place(void)
 {
-	peers_init(&nodes, AF_INET);
+	peers_free(&nodes);
+	assert_int_equal(peers_init(&nodes, AF_INET, PEERS_MAX), 0);
 	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++) {
 		struct sockaddr_storage sa = address(false, 2, (uint16_t)(7001 + i));
 		struct peer_key key;
@@ -47,7 +48,7 @@ static void bind_exporter(struct exporter *e, uint16_t port)
 	e->fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(bind(e->fd, (void *)&e->cfg.listen, sizeof(struct sockaddr_in)), 0);
 	assert_int_equal(getsockopt(e->fd, SOL_SOCKET, SO_COOKIE, &e->cfg.socket, &len), 0);
-	assert_int_equal(iface_find(&e->cfg.iface, "c0", NULL), 0);
+	assert_true(ifaces_add(&e->cfg.ifaces, if_nametoindex("c0")));
 }
 
 static void open_exporter(struct exporter *e, uint16_t port)
@@ -294,7 +295,7 @@ static void a_detached_program_is_not_joined(void **state)
 	int link;
 
 	open_exporter(&a, 4001);
-	link = shared_find_link(the_program(), a.cfg.iface.index);
+	link = shared_find_link(the_program(), a.cfg.ifaces.at->index);
 	assert_int_equal(bpf_link_detach(link), 0);
 	close(link);
 	open_exporter(&b, 4002);
@@ -351,7 +352,7 @@ static void exports_share_xdp_too(void **state)
 	for (uint16_t i = 0; i < 2; i++) {
 		bind_exporter(&e[i], (uint16_t)(4001 + i));
 		if (attach_export_xdp(&hook[i], bpf_program__fd(skel->progs.xbd_fold_xdp),
-				      &e[i].cfg, &why))
+				      e[i].cfg.ifaces.at, &e[i].cfg.listen, &why))
 			fail_msg("%s", why.text);
 	}
 	assert_true(attachment_is_active(&hook[0]) && attachment_is_active(&hook[1]));

@@ -23,9 +23,19 @@
 
 static struct fanout_bpf *skel;
 static struct xbd_place place;
+static struct xbd_hop hops[SLOTS];
 static struct frame in;
 static int raw; /* the socket whose packets are copied */
 static struct clsact_filter hook;
+
+/* The program learns them anew from ordinary packets. */
+static void set_hops(void)
+{
+	for (unsigned i = 0; i < SLOTS; i++)
+		assert_int_equal(bpf_map_update_elem(bpf_map__fd(skel->maps.hops), &place.to[i],
+						     &hops[i], BPF_ANY),
+				 0);
+}
 
 static void set_place(bool ip6)
 {
@@ -44,9 +54,12 @@ static void set_place(bool ip6)
 			e->a = (struct xbd_address){.b = {0xfd, 0x77, [15] = 2}};
 		e->a.b[15] += (uint8_t)i;
 		e->port = XBD_NTOHS((uint16_t)(XBD_PORT + i));
-		assert_int_equal(
-			bpf_map_update_elem(bpf_map__fd(skel->maps.hops), e, &hop, BPF_ANY), 0);
+		hops[i] = hop;
+		hops[i].from = *e; /* each replica has a path of its own */
+		hops[i].from.a.b[15] += 100;
+		hops[i].from.port = XBD_NTOHS((uint16_t)(40000 + i));
 	}
+	set_hops();
 	assert_int_equal(
 		bpf_map_update_elem(bpf_map__fd(skel->maps.table0), &shard, &place, BPF_ANY), 0);
 }
@@ -119,8 +132,9 @@ static void expect_checksums(const struct xbd_frame *f, const struct caught *out
 	memcpy(want + f->head + 10, out->b + f->head + 10, 2);
 }
 
-/* `in`, but addressed to the replica in that slot. */
-static void expect_copy(const struct xbd_frame *f, unsigned slot, const struct caught *out)
+/* `in`, but on the path to the replica in that slot. */
+static void expect_copy(const struct xbd_frame *f, unsigned slot, bool is_first,
+			const struct caught *out)
 {
 	const struct xbd_endpoint *to = &place.to[slot];
 	uint32_t udp = f->head + f->ip_head;
@@ -130,6 +144,11 @@ static void expect_copy(const struct xbd_frame *f, unsigned slot, const struct c
 	memcpy(want, in.b, in.len);
 	memcpy(want + udp - (ip6 ? 16 : 4), to->a.b + (ip6 ? 0 : 12), ip6 ? 16 : 4);
 	memcpy(want + udp + 2, &to->port, 2);
+	if (!is_first || memcmp(want, in.b, in.len) != 0) {
+		memcpy(want + udp - (ip6 ? 32 : 8), hops[slot].from.a.b + (ip6 ? 0 : 12),
+		       ip6 ? 16 : 4);
+		memcpy(want + udp, &hops[slot].from.port, 2);
+	}
 	expect_checksums(f, out, want);
 	assert_int_equal(out->len, in.len);
 	assert_memory_equal(out->b, want, in.len);
@@ -150,7 +169,7 @@ static const struct caught *next(void)
 	return NULL;
 }
 
-static void expect_only_the_destination_changes(bool ip6)
+static void expect_only_the_path_changes(bool ip6)
 {
 	unsigned copied = 0;
 
@@ -165,12 +184,13 @@ static void expect_only_the_destination_changes(bool ip6)
 		slots = slots_of(&f);
 		for (unsigned i = 0; i < SLOTS; i++)
 			if (slots >> i & 1)
-				expect_copy(&f, i, next());
+				expect_copy(&f, i, !(slots & ((1u << i) - 1)), next());
 		if (!slots) {
 			const struct caught *c = next();
 
 			assert_int_equal(c->len, in.len);
 			assert_memory_equal(c->b, in.b, in.len);
+			set_hops();
 		}
 		copied += slots == 7;
 	}
@@ -180,12 +200,12 @@ static void expect_only_the_destination_changes(bool ip6)
 
 static void damaged_ip4_packets_do_no_harm(void **state)
 {
-	expect_only_the_destination_changes(false);
+	expect_only_the_path_changes(false);
 }
 
 static void damaged_ip6_packets_do_no_harm(void **state)
 {
-	expect_only_the_destination_changes(true);
+	expect_only_the_path_changes(true);
 }
 
 static void attach(void)

@@ -69,7 +69,8 @@ static void send_one(int fd, uint16_t port, uint64_t seq, uint32_t slots)
 /* Ports 7001..7003 in one table, 8001..8003 in the other. */
 static void make_places(void)
 {
-	peers_init(&ends, AF_INET);
+	peers_free(&ends);
+	assert_int_equal(peers_init(&ends, AF_INET, PEERS_MAX), 0);
 	for (unsigned t = 0; t < 2; t++) {
 		places[t].shard = SHARD;
 		for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++) {
@@ -112,7 +113,7 @@ static int open_sender(void)
 	fd = socket(AF_INET, SOCK_DGRAM, 0);
 	assert_int_equal(bind(fd, (void *)&hc.listen, sizeof(struct sockaddr_in)), 0);
 	assert_int_equal(getsockopt(fd, SOL_SOCKET, SO_COOKIE, &hc.socket, &len), 0);
-	assert_int_equal(iface_find(&hc.iface, "c0", NULL), 0);
+	assert_true(ifaces_add(&hc.ifaces, if_nametoindex("c0")));
 	assert_int_equal(fanout_open(&fan, &hc, &why), 0);
 	assert_int_equal(setns(store_ns, CLONE_NEWNET), 0);
 	return fd;

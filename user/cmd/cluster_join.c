@@ -15,8 +15,14 @@ static int read_address(struct cli *c, struct newcomer *n)
 {
 	const char *text = cmd_opt(&c->line, "listen");
 	int family = text && strchr(text, ':') ? AF_INET6 : AF_INET;
+	char first[XBD_ADDR_TEXT], why[CMD_WHY_MAX];
 	struct in6_addr addr = IN6ADDR_ANY_INIT;
 
+	if (text && strchr(text, ',')) {
+		if (addresses_split(text, first, n->more, why, sizeof(why)))
+			return cli_usage(c, "--listen: %s", why);
+		text = first;
+	}
 	if (text && (inet_pton(family, text, &addr) != 1 || IN6_IS_ADDR_UNSPECIFIED(&addr) ||
 		     (family == AF_INET6 && IN6_IS_ADDR_LINKLOCAL(&addr))))
 		return cli_usage(c, "--listen: must be an IP address of this host, without a port");
@@ -97,11 +103,13 @@ static int join_disk(struct cli *c, const struct site *s, const struct newcomer 
 	sub.line.cmd = c->line.cmd; /* for messages */
 	sub.cluster = (struct cluster){.conf = &sub.conf, .note = c->cluster.note};
 	snprintf(sub.conf.node.listen, sizeof(sub.conf.node.listen), "%s", n->address);
+	memcpy(sub.conf.node.more_listen, n->more, sizeof(n->more));
 	err = node_join_disk(&sub, &seat);
 	c->error = sub.error;
 	cluster_close(&sub.cluster);
 	memcpy(node->name, seat.name, sizeof(node->name));
 	nodes_parse_address(seat.listen, node->addr);
+	memcpy(node->more, seat.more, sizeof(node->more));
 	return err;
 }
 

@@ -20,7 +20,8 @@ static void print_daemon(const struct daemon_status *s)
 		const struct finding_row *row = &finding_table[diagnose_rung(r)];
 
 		if (r->used)
-			printf("  %-16s  %-20s in use\n", r->part, r->name);
+			printf("  %-16s  %-20s %s\n", r->part, r->name,
+			       r->packets ? "in use" : "ready; it has handled no packet yet");
 		else
 			printf("  %-16s  %-20s no: %s [%s]\n%41s-> %s\n", r->part, r->name, r->why,
 			       row->code, "", row->remedy);
@@ -28,9 +29,14 @@ static void print_daemon(const struct daemon_status *s)
 	FOR_EACH (k, s->net.keys)
 		printf("  %-16s  %lld, fingerprint %s%s\n", "key", k->id, k->fingerprint,
 		       k->signs ? ", in use" : "");
-	FOR_EACH (p, s->nodes)
+	FOR_EACH (p, s->nodes) {
 		printf("  %-16s  %-20s fragments of %lld bytes%s%s\n", "path to node", p->name,
 		       p->frag_len, *p->frag_why ? ": " : "", p->frag_why);
+		FOR_EACH (a, p->paths)
+			if (p->paths.n > 1)
+				printf("%41s%s: %s%s\n", "", a->address, a->condition,
+				       a->used ? ", in use" : "");
+	}
 }
 
 static json_t *daemon_json(const struct report *r, const struct findings *notes)

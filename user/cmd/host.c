@@ -146,14 +146,19 @@ static int plan_kept(struct host *h, char why[CONF_WHY_MAX])
 /* A file is a store of this machine once somebody says so; a disk always is. */
 static int add_store(struct cli *c, struct host *h, const char *path)
 {
+	const char *addresses = cmd_opt(&c->line, "listen");
+	char first[XBD_ADDR_TEXT];
 	const struct known_wish wish = {.name = cmd_opt(&c->line, "replaces")
 							?: cmd_opt(&c->line, "name"),
-					.listen = cmd_opt(&c->line, "listen"),
+					.listen = addresses ? first : NULL,
 					.replace = cmd_opt(&c->line, "replaces")};
 	char why[CONF_WHY_MAX];
 
 	if (inventory_find_disk(&h->inv, path) < 0 && inventory_add_file(&h->inv, path) < 0)
 		return cli_fail(c, "%s cannot be read as a store", path);
+	if (addresses && addresses_split(addresses, first, h->wished.more, why, sizeof(why)))
+		return cli_usage(c, "--listen: %s", why);
+	h->wished.path = addresses ? path : NULL;
 	if (wish.listen && is_away(wish.listen))
 		return cli_error(c, -EINVAL, "--listen: this machine does not have the address %s",
 				 wish.listen);
@@ -179,6 +184,7 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 	const struct server_seat *seat = NULL;
 	struct reports daemons;
 	struct known *before = calloc(1, sizeof(*before));
+	struct xbd_conf conf = c->conf;
 	int err = start(c, &a.host, &daemons) ?: before ? 0 : CMD_FAILED;
 
 	if (!err) {
@@ -190,11 +196,13 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 	if (seat) {
 		memcpy(out->name, seat->name, sizeof(seat->name));
 		settings_listen(seat, out->listen, sizeof(out->listen));
+		if (!conf_load_node(c->line.config, seat->name, &conf, NULL, 0))
+			memcpy(out->more, conf.node.more_listen, sizeof(out->more));
 		out->store = seat->store;
 		for (size_t i = 0; i < before->seats; i++)
 			out->inherited |= !strcmp(before->seat[i].name, seat->name) &&
 					  !uuid_equal(&before->seat[i].store, &seat->store);
-		out->alone = a.host->plan.seats == 1;
+		out->alone = a.host->plan.seats == 1 && !cmd_opt(&c->line, "stores");
 		a.changed[seat - a.host->plan.seat] = false; /* the caller starts it anew */
 		print_restarts(&a, &daemons);
 		print_away(&a.host->plan);

@@ -13,6 +13,7 @@ int host_show(struct cli *c, const struct host *h);
 struct host_seat {
 	char name[XBD_NAME_MAX + 1];
 	char listen[SERVER_ADDRESS_MAX + 8];
+	char more[XBD_MORE_TEXT];
 	struct xbd_uuid store;
 	bool inherited; /* it has the name of a disk that is gone */
 	bool alone;	/* it is the only store here */

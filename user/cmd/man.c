@@ -252,6 +252,7 @@ static const char *const kind_texts[] = {
 	[CONF_SIZE] = "size",
 	[CONF_PATH] = "absolute path",
 	[CONF_ADDR] = "address",
+	[CONF_ADDRS] = "list of addresses",
 	[CONF_UUID] = "UUID",
 	[CONF_NAME] = "name",
 	[CONF_NETS] = "address ranges",

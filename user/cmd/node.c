@@ -17,9 +17,10 @@
 
 static json_t *node_json(const struct meta_node *n)
 {
-	return json_pack("{s:s, s:s, s:s, s:b, s:I, s:s, s:s, s:s}", "name", n->name, "address",
-			 n->addr, "store", UUID_TEXT(&n->store), "witness", n->witness, "size",
-			 BYTES(n->blocks), "host", n->host, "rack", n->rack, "zone", n->zone);
+	return json_pack("{s:s, s:s, s:s, s:s, s:b, s:I, s:s, s:s, s:s}", "name", n->name,
+			 "address", n->addr, "more_addresses", n->more, "store",
+			 UUID_TEXT(&n->store), "witness", n->witness, "size", BYTES(n->blocks),
+			 "host", n->host, "rack", n->rack, "zone", n->zone);
 }
 
 int cmd_node_add(struct cli *c)
@@ -29,8 +30,10 @@ int cmd_node_add(struct cli *c)
 	char why[CMD_WHY_MAX];
 
 	if (text_name(c->line.arg[0], "node name", why, sizeof(why)) ||
-	    text_addr(c->line.arg[1], XBD_PORT, &addr, NULL, why, sizeof(why)))
+	    addresses_split(c->line.arg[1], n.addr, n.more, why, sizeof(why)) ||
+	    text_addr(n.addr, XBD_PORT, &addr, NULL, why, sizeof(why)))
 		return cli_usage(c, "%s", why);
+	n.drops_more = strchr(c->line.arg[1], ',');
 	snprintf(n.host, sizeof(n.host), "%s", cmd_opt(&c->line, "host") ?: "");
 	snprintf(n.rack, sizeof(n.rack), "%s", cmd_opt(&c->line, "rack") ?: "");
 	snprintf(n.zone, sizeof(n.zone), "%s", cmd_opt(&c->line, "zone") ?: "");
@@ -38,8 +41,9 @@ int cmd_node_add(struct cli *c)
 	text_addr_format((struct sockaddr *)&addr, n.addr, sizeof(n.addr));
 	if (cli_result(c, node_add(&c->cluster, &n, cmd_opt(&c->line, "replace"))))
 		return CMD_FAILED;
-	cli_print(c, "node %s: %s, store %s, %s%s\n", n.name, n.addr, UUID_TEXT(&n.store),
-		  SIZE_TEXT(n.blocks * XBD_BLOCK_SIZE), n.witness ? ", witness" : "");
+	cli_print(c, "node %s: %s, store %s, %s%s\n", n.name, ADDRESSES_TEXT(n.addr, n.more),
+		  UUID_TEXT(&n.store), SIZE_TEXT(n.blocks * XBD_BLOCK_SIZE),
+		  n.witness ? ", witness" : "");
 	return cli_json(c, node_json(&n));
 }
 
@@ -60,9 +64,9 @@ static int list_nodes(struct cli *c, const struct survey *s, const struct meta_v
 		PACK_INTO(o, "{s:s, s:s, s:I, s:I}", "state", state, "why", live->why, "free", room,
 			  "shards", shards);
 		json_array_append_new(list, o);
-		OUT_ROW(table, n->name, state, n->addr, SIZE_CELL(BYTES(n->blocks)),
-			live->answers ? SIZE_CELL(room) : "", NUMBER(shards),
-			n->witness ? "yes" : "no", UUID_TEXT(&n->store));
+		OUT_ROW(table, n->name, state, ADDRESSES_TEXT(n->addr, n->more),
+			SIZE_CELL(BYTES(n->blocks)), live->answers ? SIZE_CELL(room) : "",
+			NUMBER(shards), n->witness ? "yes" : "no", UUID_TEXT(&n->store));
 	}
 	cli_table(c, table);
 	if (!s->nodes.n)
@@ -103,7 +107,7 @@ static void info_text(const struct meta_node *n, const struct xbd_info *info)
 	char text[FINDING_TEXT_MAX];
 
 	printf("node      %s%s\n", n->name, n->witness ? " (witness)" : "");
-	printf("address   %s\n", n->addr);
+	printf("address   %s\n", ADDRESSES_TEXT(n->addr, n->more));
 	printf("state     %s%s%s\n", code ? out_red() : "",
 	       code ? finding_format(code, &args, text) : "running", out_plain());
 	printf("store     %s\n", UUID_TEXT(&info->store));

@@ -263,7 +263,6 @@ static int set_conf(const struct cmd_opt *o, struct xbd_conf *c, const char *tex
 /* Text of the value against the option's kind; what is wrong goes to why without the option. */
 static int check_value(const struct cmd_opt *o, const char *text, char *why, size_t why_size)
 {
-	struct sockaddr_storage ss;
 	struct xbd_conf c;
 	uint64_t v;
 
@@ -275,7 +274,8 @@ static int check_value(const struct cmd_opt *o, const char *text, char *why, siz
 	case OPT_NUMBER:
 		return text_number(text, o->min, o->max, &v, why, why_size);
 	case OPT_ADDR:
-		return text_addr(text, XBD_PORT, &ss, NULL, why, why_size);
+		return addresses_split(text, (char[XBD_ADDR_TEXT]){0}, (char[XBD_MORE_TEXT]){0},
+				       why, why_size);
 	case OPT_NAME:
 		return text_name(text, "name", why, why_size);
 	case OPT_CONF:

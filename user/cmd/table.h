@@ -94,7 +94,7 @@ struct cmd_arg {
 	X(node_run, "node run", TEXT, cmd_xbdd_opts, "run the storage daemon in the foreground")   \
 	X(node_add, "node add", JSON, opts_node_add,                                               \
 	  "register a node, its new address or its replaced disk", ARG("NAME", NONE),              \
-	  ARG("ADDR[:PORT]", NONE))                                                                \
+	  ARG("ADDR[:PORT][,ADDR...]", NONE))                                                      \
 	X(node_list, "node list", JSON, NULL, "list the storage nodes and their state")            \
 	X(node_info, "node info", JSON, NULL, "show the status and free space of a node",          \
 	  ARG("NAME", NODE))                                                                       \

@@ -80,6 +80,18 @@ static int set_text(char *field, const struct conf_key *k, const char *value, ch
 	return 0;
 }
 
+_Static_assert(offsetof(struct conf_node, more_listen) ==
+		       offsetof(struct conf_node, listen) + XBD_ADDR_TEXT,
+	       "CONF_ADDRS");
+
+static int set_addresses(char *field, const char *value, char *why, size_t why_size)
+{
+	if (*value)
+		return addresses_split(value, field, field + XBD_ADDR_TEXT, why, why_size);
+	field[0] = field[XBD_ADDR_TEXT] = 0;
+	return 0;
+}
+
 static int set_choice(uint32_t *field, const struct conf_key *k, const char *value, char *why,
 		      size_t why_size)
 {
@@ -183,6 +195,8 @@ static int set_key(struct xbd_conf *c, const struct conf_key *k, const char *val
 	case CONF_NETS:
 	case CONF_CPU:
 		return set_text(field, k, value, why, why_size);
+	case CONF_ADDRS:
+		return set_addresses(field, value, why, why_size);
 	case CONF_UUID:
 		return set_uuid(field, value, why, why_size);
 	case CONF_BOOL:
@@ -247,6 +261,10 @@ void conf_value_text(const struct xbd_conf *c, const struct conf_key *k, char *b
 	case CONF_NETS:
 	case CONF_CPU:
 		snprintf(buf, size, "%s", (const char *)field);
+		break;
+	case CONF_ADDRS:
+		snprintf(buf, size, "%s",
+			 ADDRESSES_TEXT(field, (const char *)field + XBD_ADDR_TEXT));
 		break;
 	case CONF_UUID:
 		if (!uuid_zero(field))

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "config/text.h"
+#include "config/addresses.h"
 #include "config/uuid.h"
 
 #define CONF_FILE     "/etc/xbd/xbd.conf" /* read if it exists and no other file is named */
@@ -36,6 +36,7 @@ enum conf_kind {
 	CONF_NAME,   /* char[XBD_NAME_MAX + 1], text_name() or empty */
 	CONF_UUID,   /* struct xbd_uuid; empty text = zero */
 	CONF_ADDR,   /* char[XBD_ADDR_TEXT], text_addr() or empty */
+	CONF_ADDRS,  /* the same, followed by char[XBD_MORE_TEXT]: addresses_split() */
 	CONF_BOOL,   /* bool */
 	CONF_NUMBER, /* uint32_t */
 	CONF_SIZE,   /* uint64_t, bytes */
@@ -55,6 +56,7 @@ struct conf_node {
 	char name[XBD_NAME_MAX + 1];
 	char store[CONF_PATH_MAX];
 	char listen[XBD_ADDR_TEXT];
+	char more_listen[XBD_MORE_TEXT]; /* the rest of the setting's list */
 	char allow[512];
 	char interface[16];
 	uint32_t transport; /* enum net_transport */
@@ -167,8 +169,9 @@ struct xbd_conf {
 	X("node", "name", node.name, NAME, "", 0, 0, NULL, "name of this storage node")            \
 	X("node", "store", node.store, PATH, "", 0, 0, NULL,                                       \
 	  "block device or file that holds the store, formatted by xbd store format")              \
-	X("node", "listen", node.listen, ADDR, "", 0, 0, NULL,                                     \
-	  "address and UDP port to listen on; default port: 7117")                                 \
+	X("node", "listen", node.listen, ADDRS, "", 0, 0, NULL,                                    \
+	  "address and UDP port to listen on; default port: 7117. Up to three more addresses may " \
+	  "follow, separated by commas")                                                           \
 	X("node", "allow", node.allow, NETS, "", 0, 0, NULL,                                       \
 	  "source addresses that this node accepts, such as 10.0.0.0/24, fd00::/64. Include the "  \
 	  "exporting hosts, the other nodes and the hosts that run xbd commands; empty = all")     \

@@ -274,6 +274,16 @@ static void resume_requests(struct co *co, uint32_t node)
 	}
 }
 
+void co_path_changed(struct co *co, uint64_t now_ns, uint32_t node)
+{
+	XBD_ASSERT(now_ns >= co->now && node < CO_NODES_MAX);
+	co->now = now_ns;
+	co_link_restart_path(co, node);
+	co->node[node].unanswered_at = co->node[node].probed_at = 0;
+	if (!co->fenced && !co_watches(co))
+		resume_requests(co, node);
+}
+
 void co_receive(struct co *co, uint64_t now_ns, uint32_t node, const struct xbd_msg *m)
 {
 	XBD_ASSERT(now_ns >= co->now && node < CO_NODES_MAX);

@@ -115,6 +115,8 @@ struct co_effects {
 	struct co_cpu_time (*cpu_time)(void *ctx);
 	/* Like ping, but sent at once. Returns the time, read afterwards. */
 	uint64_t (*probe)(void *ctx, uint32_t node);
+	/* The path to a node seems to lose over 1 % of its packets without a queue. May be NULL. */
+	void (*note_loss)(void *ctx, uint32_t node);
 };
 
 struct co_shard_config {
@@ -357,6 +359,8 @@ void co_data_path_changed(struct co *co, uint64_t now_ns, uint32_t node, bool pa
  * may have got its PROMISE or answered it. So if the node is silent, a new epoch asks it again.
  */
 void co_address_changed(struct co *co, uint64_t now_ns, uint32_t node);
+/* The same daemon is reached by another path. It learns that from a LEASE, in the same epoch. */
+void co_path_changed(struct co *co, uint64_t now_ns, uint32_t node);
 /* Where other nodes reach the node. Port 0, as at first: not known, or it is on this host. Then it
  * is sent its writes directly. */
 void co_set_node_address(struct co *co, uint32_t node, const struct xbd_endpoint *at);

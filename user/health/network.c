@@ -38,10 +38,28 @@ static void note_mode(struct findings *l, const char *in_use, const char *better
 			     &(struct finding_args){.context = in_use, .cause = why});
 }
 
+static void check_addresses(struct findings *l, const struct peer_status *p)
+{
+	FOR_EACH (a, p->paths) {
+		if (!strcmp(a->condition, "silent"))
+			FINDINGS_ADD(l, PATH_SILENT, .node = p->name, .address = a->address);
+		else if (!strcmp(a->condition, "foreign"))
+			FINDINGS_ADD(l, PATH_FOREIGN, .node = p->name, .address = a->address);
+		else if (!strcmp(a->condition, "lossy"))
+			FINDINGS_ADD(l, PATH_LOSSY, .node = p->name, .address = a->address,
+				     .n = NUMBER(a->loss_percent));
+		if (a->used && p->avoided_port)
+			FINDINGS_ADD(l, PATH_AVOIDED, .node = p->name, .address = a->address,
+				     .n = NUMBER(p->avoided_port));
+	}
+}
+
 static void check_paths(struct findings *l, const struct daemon_status *s, bool only_lossy)
 {
 	FOR_EACH (why, s->net.broken_offloads)
 		FINDINGS_ADD(l, OFFLOAD_BROKEN, .reason = *why);
+	FOR_EACH (p, s->nodes)
+		check_addresses(l, p);
 	FOR_EACH (p, s->nodes)
 		if (only_lossy ? p->frag_lost && p->frag_len
 			       : *p->frag_why && p->frag_len < XBD_BLOCK_SIZE)

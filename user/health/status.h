@@ -37,13 +37,16 @@ typedef enum finding_code code_field;
 #define PROBE_VALUES(X)                                                                            \
 	X(text, keys) X(flag, reached) X(flag, late) X(flag, failed) X(flag, started)              \
 	X(flag, other_store)
+#define PATH_FIELDS(X, L) X(text, address) X(text, condition) X(number, loss_percent) X(flag, used)
 #define PEER_FIELDS(X, L)                                                                          \
 	X(text, name) X(text, address) X(text, store) X(text, stranger) X(text, said_at)           \
 	X(flag, cloned) X(number, frag_len) X(text, frag_why) X(flag, frag_lost)                   \
-	L(text, cannot_reach) PROBE_VALUES(X)
+	L(text, cannot_reach) L(path, paths) X(number, source_port) X(number, avoided_port)        \
+	PROBE_VALUES(X)
 
 /* A datapath mode, and why it is not used. */
-#define RUNG_FIELDS(X, L) X(text, part) X(text, name) X(flag, used) X(text, why) X(code, code)
+#define RUNG_FIELDS(X, L)                                                                          \
+	X(text, part) X(text, name) X(flag, used) X(text, why) X(code, code) X(optional, packets)
 #define KEY_FIELDS(X, L) X(number, id) X(text, level) X(text, fingerprint) X(flag, signs)
 #define NET_VALUES(X)                                                                              \
 	X(text, interface) X(number, mtu) X(number, frag_len) X(number, queues)                    \
@@ -94,7 +97,7 @@ typedef enum finding_code code_field;
 	X(text, flatten_error) X(flag, device_stale) X(flag, nbd_detached)
 
 #define STATUS_OBJECTS(O)                                                                          \
-	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(peer, PEER_FIELDS)                     \
+	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(path, PATH_FIELDS) O(peer, PEER_FIELDS)\
 	O(rung, RUNG_FIELDS) O(key, KEY_FIELDS) O(net, NET_FIELDS) O(opening, OPENING_FIELDS)      \
 	O(store, STORE_FIELDS) O(volume, VOLUME_FIELDS) O(moves, MOVES_FIELDS)                     \
 	O(access, ACCESS_FIELDS) O(tls_file, TLS_FILE_FIELDS) O(tls, TLS_FIELDS)                   \

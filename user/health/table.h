@@ -11,6 +11,7 @@
 #define XBD_HEALTH_TABLE_H
 
 #include "health/table_metadata.h"
+#include "health/table_network.h"
 
 #define DAEMON_FINDINGS(X)                                                                         \
 	X(DAEMON_EXITED, DEGRADED, "export or node",                                               \
@@ -453,35 +454,6 @@
 	  "needs all nodes behind one interface (export.listen)")                                  \
 	X(RELAY_TC_UNAVAILABLE, NOTE, "node", "the kernel does not forward relayed writes",        \
 	  "upgrade the node: only older releases need TC programs for this")
-
-#define NETWORK_FINDINGS(X)                                                                        \
-	X(OFFLOAD_BROKEN, NOTE, "export or node", "an offload is not used: {reason}",              \
-	  "this only costs CPU time; update the driver or firmware of the sender's NIC, or let "   \
-	  "its kernel segment (\"ethtool -K IF tx-udp-segmentation off\")")                        \
-	X(PATH_MTU_LOW, NOTE, "export", "fragments for node {node} have {n} bytes: {reason}",      \
-	  "with an MTU of 4244 or more on all interfaces and switches, a block fits in one "       \
-	  "packet")                                                                                \
-	X(NODES_PARTITIONED, NOTE, "export",                                                       \
-	  "node {node} cannot reach node {other}: the last relayed writes or repairs between "     \
-	  "them were lost",                                                                        \
-	  "let the nodes send UDP to each other's ports, with the MTU that this host uses; until " \
-	  "then writes and resync avoid this path and may be slower")                              \
-	X(PACKETS_MISSTEERED, NOTE, "node",                                                        \
-	  "{n} packets for this store arrived on other receive queues and took the UDP socket",    \
-	  "run \"{other}\", if the NIC supports flow rules")                                       \
-	X(PACKETS_UNAUTHENTIC, NOTE, "export or node",                                             \
-	  "{n} packets refused: from unauthenticated peers, or from a host with another key file", \
-	  "\"xbd key status\" compares the nodes; this is normal after a key rotation")            \
-	X(PACKETS_NOT_ALLOWED, NOTE, "node",                                                       \
-	  "{n} packets refused: their source is not in node.allow",                                \
-	  "it must list the exporting hosts and the other nodes")                                  \
-	X(FIREWALL_AFTER_XDP, NOTE, "export or node",                                              \
-	  "XDP runs before the firewall, which sees the first packet of each flow and then one "   \
-	  "per second: rules on addresses and ports apply within 2 s, rules on single packets or " \
-	  "rates do not",                                                                          \
-	  "")                                                                                      \
-	X(FIREWALL_BYPASSED, NOTE, "export",                                                       \
-	  "BPF programs clone writes after the firewall and consume ACKs before it", "")
 
 #define FINDINGS(X)                                                                                \
 	DAEMON_FINDINGS(X)                                                                         \

@@ -10,20 +10,25 @@ struct poll_request {
 	int fd, fatal;
 };
 
-void loop_request_close(struct loop *l, struct loop_request *r)
+void loop_request_cancel(struct loop *l, struct loop_request *r)
 {
 	struct io_uring_sync_cancel_reg reg = {
 		.addr = (uintptr_t)&r->cb,
 		.timeout = {.tv_sec = 1},
 	};
 
+	(void)io_uring_submit(&l->ring); /* it may not even have been submitted */
+	(void)io_uring_register_sync_cancel(&l->ring, &reg);
+	(void)io_uring_get_events(&l->ring);
+}
+
+void loop_request_close(struct loop *l, struct loop_request *r)
+{
 	r->owner = NULL;
 	r->l = l;
 	r->next = l->closing;
 	l->closing = r;
-	(void)io_uring_submit(&l->ring); /* it may not even have been submitted */
-	(void)io_uring_register_sync_cancel(&l->ring, &reg);
-	(void)io_uring_get_events(&l->ring);
+	loop_request_cancel(l, r);
 }
 
 bool loop_request_is_closed(struct loop_request *r, unsigned cqe_flags)

@@ -22,6 +22,8 @@ struct loop_request {
 struct loop_request *loop_request_poll(struct loop *l, int fd, int fatal, void (*fn)(void *owner),
 				       void *owner);
 
+/* The owner still gets the completions that remain. */
+void loop_request_cancel(struct loop *l, struct loop_request *r);
 /* Cancel: from now on the kernel uses no memory of the owner, and callbacks must not touch it. The
  * request itself (from malloc) is freed after its last completion. */
 void loop_request_close(struct loop *l, struct loop_request *r);

@@ -2,17 +2,29 @@
 /* Nodes do not know each other: the owner names the target of each COPY as it sees that node. */
 #include <string.h>
 
-#include "net/private.h"
+#include "net/path_switch.h"
 
 static const struct peer *find_peer(const struct net *n, uint32_t handle)
 {
-	return handle < PEERS_MAX && n->peers.peer[handle].used ? &n->peers.peer[handle] : NULL;
+	return handle < n->peers.count && n->peers.peer[handle].used ? &n->peers.peer[handle]
+								     : NULL;
 }
 
-static bool is_loopback(const struct peer_key *key)
+/* Of the addresses that work, the one that is most likely on the subnet of `from`. */
+static const struct peer_key *find_nearest(const struct net *n, const struct peer *to,
+					   const struct peer_key *from)
 {
-	return peer_key_is_ipv4(key) ? key->addr.s6_addr[12] == 127
-				     : IN6_IS_ADDR_LOOPBACK(&key->addr);
+	const struct peer_key *best = &to->key;
+
+	for (uint8_t a = 0; to->paths && a < to->paths->choice.naddresses; a++) {
+		const struct peer_key *key = &n->peers.peer[to->paths->handle[a]].key;
+
+		if (path_get_state(&to->paths->choice, a) == PATH_GOOD &&
+		    to->paths->choice.address[a].home_since &&
+		    peer_key_common_bits(key, from) > peer_key_common_bits(best, from))
+			best = key;
+	}
+	return best;
 }
 
 bool net_describe_copy_target(const struct net *n, uint32_t source, uint32_t target,
@@ -24,10 +36,10 @@ bool net_describe_copy_target(const struct net *n, uint32_t source, uint32_t tar
 	if (!both[0] || !both[1])
 		return false;
 	from = &both[0]->key;
-	to = &both[1]->key;
+	to = find_nearest(n, both[1], from);
 	/* elsewhere, a loopback or link-local address means another host */
 	if (peer_key_is_ipv4(from) != peer_key_is_ipv4(to) ||
-	    is_loopback(from) != is_loopback(to) || from->scope != to->scope)
+	    peer_key_is_loopback(from) != peer_key_is_loopback(to) || from->scope != to->scope)
 		return false;
 	*out = (struct xbd_copy_target){.port = to->port,
 					.frag_len = (uint16_t)frag_len_for(&n->frag, both, 2)};
@@ -54,6 +66,7 @@ uint32_t net_find_copy_target(struct net *n, uint32_t owner, const struct xbd_co
 		return PEER_NONE;
 	/* The target accepts the owner's key at every step of a key rotation. */
 	n->peers.peer[handle].asks_with = key_id;
+	n->peers.peer[handle].socket = udp_find_nearest(n->udp, &key);
 	n->peers.peer[handle].frag_len = to->frag_len;
 	return handle;
 }

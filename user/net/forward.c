@@ -20,7 +20,7 @@ static bool is_this_host(const struct peer_key *key)
 
 struct xbd_endpoint net_remote_address(const struct net *n, uint32_t peer)
 {
-	if (peer >= PEERS_MAX || !n->peers.peer[peer].used ||
+	if (peer >= n->peers.count || !n->peers.peer[peer].used ||
 	    is_this_host(&n->peers.peer[peer].key))
 		return (struct xbd_endpoint){0};
 	return peer_endpoint(&n->peers.peer[peer].key);
@@ -37,7 +37,10 @@ static struct peer *find_target(struct net *n, const struct xbd_endpoint *at,
 	if (IN6_IS_ADDR_LINKLOCAL(&key.addr))
 		key.scope = owner->key.scope;
 	i = at->port ? peers_get(&n->peers, &key, false) : PEER_NONE;
-	return i == PEER_NONE ? NULL : &n->peers.peer[i];
+	if (i == PEER_NONE)
+		return NULL;
+	n->peers.peer[i].socket = udp_find_nearest(n->udp, &key);
+	return &n->peers.peer[i];
 }
 
 static bool forward_by_xdp(struct net *n, struct peer *to, const struct xbd_msg *m)
@@ -54,7 +57,7 @@ void net_forward(struct net *n, const struct xbd_msg *m, const struct xbd_place 
 	uint8_t targets = xbd_relay_targets(&m->h);
 	unsigned count = 0;
 
-	XBD_ASSERT(n->side == XBD_SIDE_STORE && m->from < PEERS_MAX);
+	XBD_ASSERT(n->side == XBD_SIDE_STORE && m->from < n->peers.count);
 	FOR_BITS (i, targets) {
 		struct peer *p = find_target(n, &place->to[i], owner);
 

@@ -94,6 +94,8 @@ bool host_stack_may_bypass(struct net *n, struct peer *p, uint32_t body_len)
 {
 	struct peer_flow *f = &p->flow;
 
+	if (p->socket && n->side == XBD_SIDE_CLIENT) /* XDP steers only the first port */
+		return false;
 	if (!p->link.known || f->socket_next || loop_now(n->l) < f->socket_until_ns)
 		return false;
 	/* A relay's target may have stopped sending: then nothing would take the socket any more.

@@ -18,6 +18,7 @@
 #include "net/offload/offload.h"
 #include "net/offload/own_address.h"
 #include "net/packet_path.h"
+#include "net/path_switch.h"
 #include "net/peer/frag_len.h"
 #include "net/ping.h"
 #include "net/pmtu.h"
@@ -84,7 +85,7 @@ static int find_interface(struct net *n, const struct net_config *cfg, char *why
 {
 	int err = own_interface_find(&n->iface, cfg);
 	bool insists = cfg->transport == NET_XDP && cfg->side == XBD_SIDE_STORE;
-	bool needed = cfg->interface || insists;
+	bool needed = cfg->interface || (insists && !(cfg->more_listen && *cfg->more_listen));
 
 	if (err && needed)
 		return text_why(
@@ -128,12 +129,14 @@ static void free_net(struct net *n)
 	loop_timer_cancel(n->l, &n->flush_timer);
 	loop_timer_cancel(n->l, &n->pmtu_timer);
 	loop_timer_cancel(n->l, &n->probe_timer);
+	path_switch_close(n);
 	own_address_close(n);
 	netlink_watch_close(n->route_watch);
 	port_unreachable_close(n->port_unreachable);
 	packet_path_close(n);
 	udp_close(n->udp);
 	sealer_free(n->sealer);
+	peers_free(&n->peers);
 	free(n);
 }
 
@@ -160,19 +163,23 @@ static int init_net(struct net *n, const struct net_config *cfg, char *why)
 static int start_net(struct net *n, const struct net_config *cfg, char *why)
 {
 	struct sockaddr_storage listen;
-	int err = find_interface(n, cfg, why);
+	struct addresses all;
+	int err;
 
-	if (!err)
-		err = udp_open(&n->udp, n->l, &cfg->listen, &udp_callbacks, n, &n->count, why);
+	addresses_join(&all, &cfg->listen, cfg->more_listen ?: "");
+	err = find_interface(n, cfg, why)
+		      ?: udp_open(&n->udp, n->l, &all, &udp_callbacks, n, &n->count, why);
 	if (err)
 		return err;
-	udp_address(n->udp, &listen);
+	udp_address(n->udp, 0, &listen);
 	n->port = address_endpoint(&listen).port;
 	if (n->side == XBD_SIDE_STORE && address_is_any(&listen))
 		udp_report_arrival(n->udp, true);
 	net_detach_orphans(&listen);
 	udp_set_sealer(n->udp, n->sealer);
-	peers_init(&n->peers, udp_family(n->udp));
+	if (peers_init(&n->peers, udp_family(n->udp),
+		       n->side == XBD_SIDE_STORE ? PEERS_MAX_STORE : PEERS_MAX))
+		return text_why(why, NET_WHY, -ENOMEM, "out of memory");
 	frag_rule_init(&n->frag, cfg->frag_len, n->iface.mtu);
 	fill_info(n);
 	n->info.reads_by_xdp = cfg->reads_by_xdp;
@@ -184,6 +191,7 @@ static int start_net(struct net *n, const struct net_config *cfg, char *why)
 	if (n->side == XBD_SIDE_CLIENT) {
 		ping_open(n);
 		pmtu_open(n);
+		path_switch_open(n, cfg);
 	}
 	return 0;
 }
@@ -241,42 +249,54 @@ uint32_t net_peer_add(struct net *n, const struct sockaddr *addr, socklen_t len)
 	i = peers_get(&n->peers, &key, true);
 	if (i == PEER_NONE)
 		return UINT32_MAX;
+	i = path_switch_find_node(n, i);
 	p = &n->peers.peer[i];
 	mtu = iface_path_mtu((struct sockaddr *)&p->sa, p->sa_len);
 	if (!p->mtu_at)
 		p->frag_len = mtu ? codec_frag_len(mtu) : 0;
 	pmtu_add_peer(n, i, mtu);
+	if (!p->paths)
+		own_address_follow(n);
+	path_switch_add(n, i);
 	return i;
 }
 
 bool net_peer_addr(const struct net *n, uint32_t peer, struct sockaddr_storage *addr)
 {
-	if (peer >= PEERS_MAX || !n->peers.peer[peer].used)
+	if (peer >= n->peers.count || !n->peers.peer[peer].used)
 		return false;
+	if (n->peers.peer[peer].paths)
+		peer = n->peers.peer[peer].paths->handle[0];
 	peer_sockaddr(&n->peers.peer[peer].key, addr);
 	return true;
 }
 
 void net_peer_release(struct net *n, uint32_t peer)
 {
-	if (peer >= PEERS_MAX)
+	if (peer >= n->peers.count)
 		return;
+	offload_remove_sender(n, peer);
+	n->peers.peer[peer].sender = 0;
 	n->peers.peer[peer].added = false;
-	if (n->ackagg)
-		(void)ackagg_del_sender(n->ackagg, &n->peers.peer[peer].key);
+	path_switch_remove(n, peer);
 }
 
-void net_peer_forget_neighbour(const struct net *n, uint32_t peer)
+void net_peer_check_neighbor(struct net *n, uint32_t peer)
 {
-	if (peer < PEERS_MAX && n->peers.peer[peer].used)
-		route_forget_neighbor(&n->peers.peer[peer].key);
+	if (peer >= n->peers.count || !n->peers.peer[peer].used)
+		return;
+	n->peers.peer[peer].flow.is_probed = true;
+	n->peers.peer[peer].flow.confirm_ns = 0;
+	route_check_neighbor(&n->peers.peer[peer].key);
 }
 
 void net_send(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s)
 {
 	if (n->side == XBD_SIDE_CLIENT) {
-		for (unsigned i = 0; i < count; i++)
+		for (unsigned i = 0; i < count; i++) {
 			probe_note_sent(n, peers[i], s->type);
+			path_switch_note_sent(n, peers[i], s);
+		}
 		pmtu_send(n, peers, count, s);
 		return;
 	}
@@ -343,6 +363,11 @@ void net_get_info(const struct net *n, struct net_info *out)
 	pmtu_info(n, out);
 	probe_info(n, out);
 	net_get_counters(n, &count);
+	for (unsigned i = 0; i < XBD_ACKAGG_END; i++)
+		out->ackagg_packets += count.ackagg[i];
+	out->fanout_packets = count.fanout[XBD_FANOUT_SENT];
+	out->xdp_packets = count.rx_xsk;
+	out->udp_packets = count.rx_udp;
 	out->other_queue = count.verdict[XBD_V_OTHER_QUEUE];
 	out->not_allowed = count.verdict[XBD_V_SOURCE];
 	out->unauthentic = count.verdict[XBD_V_KEY] + count.verdict[XBD_V_TAG];

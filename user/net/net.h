@@ -13,6 +13,7 @@
  *	send.c		chooses the path of each message that is sent
  *	forward.c	forwards relayed writes to other nodes
  *	host_stack.c	makes AF_XDP obey the host's firewall and routes
+ *	path_switch.c	moves to another port or address when the path to a node fails
  *	pmtu.c		finds out how long packets to and from each node may be
  *	probe.c		finds offloads of NICs that do not deliver
  *	signing.c	chooses the key that signs a message
@@ -37,8 +38,10 @@
 
 #include <sys/socket.h>
 
+#include "config/addresses.h"
 #include "config/nets.h"
 #include "core/codec.h"
+#include "core/path_choice.h"
 #include "io/loop.h"
 #include "net/peer/offload_check.h"
 #include "net/reason.h"
@@ -82,8 +85,11 @@ struct net_config {
 	const struct sockaddr_storage *nodes;
 	unsigned nnodes;
 	struct sockaddr_storage listen; /* address and port; port 0 = any */
-	uint32_t frag_len;		/* 0 = as the network allows */
-	uint32_t frames;		/* UMEM frames per queue; 0 = 4096 */
+	const char *more_listen;	/* side STORE: see config/addresses.h; may be NULL */
+	uint32_t spread; /* side CLIENT: modulo their number, the address that it prefers of a node
+			  */
+	uint32_t frag_len;   /* 0 = as the network allows */
+	uint32_t frames;     /* UMEM frames per queue; 0 = 4096 */
 	uint64_t queues;     /* side STORE: receive queues to take, a bit each; 0 = a fair share */
 	const char *pin_dir; /* side STORE: bpffs directory for pinned maps; NULL = no pins */
 	enum net_ackagg
@@ -121,6 +127,11 @@ struct net_ops {
 	 * again. As long as they do not, it is sent packets of its own.
 	 */
 	void (*fanout_changed)(void *ctx, uint32_t peer, bool arrives);
+	/*
+	 * Side CLIENT: an added peer is reached by another port from now on, or at another of its
+	 * addresses. NULL = paths never change.
+	 */
+	void (*path_changed)(void *ctx, uint32_t peer, bool has_new_address);
 	/* Side CLIENT, may be NULL: this host has lost the address of `listen`, or has it again. */
 	void (*address_changed)(void *ctx, bool there);
 	/*
@@ -164,6 +175,8 @@ struct net_info {
 	bool ackagg_xdp; /* ... by XDP in the driver, not by TC behind it */
 	bool fanout;	 /* a write is sent once for all replicas */
 	struct reason ackagg_why, ackagg_xdp_why, fanout_why;
+	/* Packets that each of them has handled: acknowledgements, writes, and all received. */
+	uint64_t ackagg_packets, fanout_packets, xdp_packets, udp_packets;
 	char address_why[160]; /* side CLIENT: why nothing can be sent though the network works */
 	char offload_why[OFFLOAD_WAYS][NET_OFFLOAD_WHY]; /* why it is not used; "" = it is */
 	struct net_key key[XBD_KEYS];
@@ -209,11 +222,14 @@ void net_close(struct net *n);
  * handles that were learnt from packets are reused first; added ones stay. UINT32_MAX = full. */
 #define NET_PEERS_MAX 1024u
 uint32_t net_peer_add(struct net *n, const struct sockaddr *addr, socklen_t len);
+/* All addresses of an added peer; its handle stands for each. store: zero = not known. */
+void net_peer_set_addresses(struct net *n, uint32_t peer, const struct addresses *list,
+			    const struct xbd_uuid *store);
 /* An added peer may give its handle to another address from now on. */
 void net_peer_release(struct net *n, uint32_t peer);
-/* A peer is silent: let the kernel ask again which network card has its address. */
-void net_peer_forget_neighbour(const struct net *n, uint32_t peer);
-/* Address of a handle; false = no such handle. */
+/* A peer is silent: let the kernel check which NIC has its address. */
+void net_peer_check_neighbor(struct net *n, uint32_t peer);
+/* First address of a handle; false = no such handle. */
 bool net_peer_addr(const struct net *n, uint32_t peer, struct sockaddr_storage *addr);
 
 /*
@@ -264,6 +280,21 @@ struct net_pmtu {
 	char why[192];
 };
 void net_get_pmtu(const struct net *n, uint32_t peer, struct net_pmtu *out);
+
+struct net_paths {
+	uint16_t port;		  /* of this host, in use; 0 = the peer has one path */
+	uint16_t avoided_port;	  /* the usual one, while it is not in use; else 0 */
+	enum path_state left_for; /* the reason of the last change */
+	uint8_t active, n;
+	struct {
+		char address[XBD_ADDR_TEXT];
+		enum path_state state;
+		uint8_t loss_percent;
+	} at[XBD_ADDRESSES_MAX];
+};
+void net_get_paths(const struct net *n, uint32_t peer, struct net_paths *out);
+/* Packets to or from the peer seem to be lost though the link is not full: measure its path. */
+void net_note_loss(struct net *n, uint32_t peer);
 
 /* Side CLIENT: how the node `source` reaches `target`, without the slot. False = it cannot. */
 bool net_describe_copy_target(const struct net *n, uint32_t source, uint32_t target,

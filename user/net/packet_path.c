@@ -10,18 +10,26 @@
 #include "net/host_stack.h"
 #include "net/offload/ackagg.h"
 #include "net/offload/fanout.h"
+#include "net/offload/offload.h"
 
 /* Why no BPF program can be used; no text = they can be tried. */
-static struct reason why_no_bpf(const struct net *n)
+static struct reason why_no_bpf(const struct net *n, const struct net_config *cfg)
 {
+	struct peer_key own = {0};
+
+	(void)peer_key_of(&own, (const struct sockaddr *)&cfg->listen);
 	if (n->no_bpf)
 		return (struct reason){FINDING_MODE_CONFIGURED, "UDP asked for"};
+	if (n->ifaces.n || (cfg->more_listen && *cfg->more_listen))
+		return (struct reason){0};
 	if (!n->iface.index && n->side == XBD_SIDE_CLIENT)
-		return (struct reason){.text = "the routes to the nodes use several interfaces"};
+		return (struct reason){.text = "no route leads to a node"};
 	if (!n->iface.index)
 		return (struct reason){
 			.text = "no interface is configured, and none has the listen address"};
-	if (n->iface.loopback)
+	/* A routed address may be there: its packets come by other interfaces. */
+	if (n->iface.loopback &&
+	    (n->side == XBD_SIDE_CLIENT || cfg->interface || peer_key_is_loopback(&own)))
 		return (struct reason){.text = "BPF is not used on the loopback interface"};
 	return (struct reason){0};
 }
@@ -29,7 +37,7 @@ static struct reason why_no_bpf(const struct net *n)
 /* Why AF_XDP cannot be used; no text = it can be tried. */
 static struct reason why_no_xdp(const struct net *n, const struct net_config *cfg)
 {
-	struct reason why = why_no_bpf(n);
+	struct reason why = why_no_bpf(n, cfg);
 
 	if (!n->no_bpf && n->side == XBD_SIDE_CLIENT && !cfg->reads_by_xdp)
 		EXPLAIN(&why, MODE_CONFIGURED, "exporting hosts use UDP");
@@ -83,12 +91,14 @@ void packet_path_watch(void *net, int fd)
 
 int net_fd(struct net *n)
 {
-	if (n->xdp && n->epoll < 0) {
+	if (n->epoll < 0) {
 		n->epoll = clofork_set(epoll_create1(EPOLL_CLOEXEC));
-		packet_path_watch(n, udp_fd(n->udp));
-		xdp_ports_report_sockets(n->xdp);
+		for (uint8_t i = 0; i < XBD_SOCKETS_MAX; i++)
+			packet_path_watch(n, udp_fd(n->udp, i));
+		if (n->xdp)
+			xdp_ports_report_sockets(n->xdp);
 	}
-	return n->epoll >= 0 ? n->epoll : udp_fd(n->udp);
+	return n->epoll >= 0 ? n->epoll : udp_fd(n->udp, 0);
 }
 
 static int open_xdp(struct net *n, const struct net_config *cfg, const struct xdp_ops *ops,
@@ -96,7 +106,8 @@ static int open_xdp(struct net *n, const struct net_config *cfg, const struct xd
 {
 	bool client = cfg->side == XBD_SIDE_CLIENT;
 	struct xdp_ports_config xc = {
-		.interface = client ? n->info.interface : cfg->interface,
+		.interface = cfg->interface,
+		.carriers = n->ifaces,
 		.port = {.side = cfg->side,
 			 .only_cheaper = (client || cfg->transport == NET_AUTO) && !cfg->prefer_xdp,
 			 .frames = cfg->frames,
@@ -110,8 +121,13 @@ static int open_xdp(struct net *n, const struct net_config *cfg, const struct xd
 	};
 	int err;
 
-	udp_address(n->udp, &xc.port.listen);
+	udp_address(n->udp, 0, &xc.port.listen);
+	addresses_join(&xc.listen, &xc.port.listen, cfg->more_listen ?: "");
 	err = xdp_ports_open(&n->xdp, n->l, &xc, ops, n, &n->count, why);
+	n->has_several_addresses = xc.listen.n > 1;
+	n->is_routed = n->xdp && !client && xdp_ports_are_routed(n->xdp);
+	if (n->is_routed)
+		udp_report_arrival(n->udp, true);
 	if (n->xdp)
 		adapt_to_level(n);
 	return err;
@@ -120,8 +136,8 @@ static int open_xdp(struct net *n, const struct net_config *cfg, const struct xd
 int packet_path_choose(struct net *n, const struct net_config *cfg, const struct xdp_ops *ops,
 		       char *why)
 {
-	struct offload_config oc = {.iface = n->iface, .kr = &n->kr};
-	struct reason no_xdp = why_no_xdp(n, cfg), no_offload = why_no_bpf(n);
+	struct offload_config oc;
+	struct reason no_xdp = why_no_xdp(n, cfg), no_offload = why_no_bpf(n, cfg);
 	struct net_info *i = &n->info;
 	int err = -EOPNOTSUPP;
 
@@ -148,8 +164,7 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 	if (no_offload.text[0])
 		return 0;
 	bpf_be_silent();
-	oc.socket = udp_cookie(n->udp);
-	udp_address(n->udp, &oc.listen);
+	offload_describe(n, &oc);
 
 	/* Acknowledgements: aggregated by XDP if that is asked for, else by TC, else not at all. */
 	if (cfg->ackagg == NET_ACKAGG_XDP)

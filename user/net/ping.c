@@ -1,25 +1,33 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "net/ping.h"
 
+#include "net/path_switch.h"
 #include "net/probe.h"
 #include "net/pmtu.h"
 #include "net/send.h"
 #include "net/signing.h"
 #include "proto/pong.h"
 
-static void on_port_unreachable(void *ctx, const struct peer_key *to)
+static void on_port_unreachable(void *ctx, uint16_t port, const struct peer_key *to)
 {
 	struct net *n = ctx;
 	uint32_t peer = peers_find(&n->peers, to);
+	struct sockaddr_storage own;
 
-	if (peer != PEER_NONE && n->ops->host_alive)
-		n->ops->host_alive(n->ctx, peer, NET_NO_DAEMON);
+	if (peer == PEER_NONE || n->peers.peer[peer].alias_of)
+		return;
+	udp_address(n->udp, n->peers.peer[peer].socket, &own);
+	if (port != address_endpoint(&own).port) /* a firewall may reject other ports */
+		return;
+	if (n->peers.peer[peer].paths)
+		path_note_refusal(&n->peers.peer[peer].paths->choice, loop_now(n->l));
+	n->ops->host_alive(n->ctx, peer, NET_NO_DAEMON);
 }
 
 void ping_open(struct net *n)
 {
 	struct port_unreachable_config cfg = {
-		.family = udp_family(n->udp), .port = n->port, .fn = on_port_unreachable, .ctx = n};
+		.family = udp_family(n->udp), .fn = on_port_unreachable, .ctx = n};
 
 	if (!n->ops->host_alive)
 		return;
@@ -31,10 +39,11 @@ static void send_ping(struct net *n, uint32_t peer, uint16_t count)
 {
 	struct xbd_send s = {.type = XBD_T_PING, .sender = XBD_SLOT_NONE, .count = count};
 
-	if (peer >= PEERS_MAX || !n->peers.peer[peer].used)
+	if (peer >= n->peers.count || !n->peers.peer[peer].used)
 		return;
 	s.stamp = n->peers.peer[peer].pinged = loop_now(n->l) & XBD_STAMP_MASK;
 	send_message(n, &peer, 1, &s);
+	path_switch_note_sent(n, peer, &s);
 	probe_note_sent(n, peer, s.type);
 }
 

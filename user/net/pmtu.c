@@ -79,7 +79,7 @@ static void on_timer(struct loop_timer *t)
 		struct peer *p = &n->peers.peer[i];
 		uint8_t ask;
 
-		if (!p->added)
+		if (!p->added || p->alias_of)
 			continue;
 		if (loop_now(n->l) >= p->pmtu.at)
 			check_route(n, i);
@@ -119,9 +119,21 @@ void pmtu_add_peer(struct net *n, uint32_t peer, uint32_t mtu)
 	schedule_search(n, &p->pmtu);
 }
 
+void pmtu_restart(struct net *n, uint32_t peer)
+{
+	struct peer *p = &n->peers.peer[peer];
+	uint8_t before = p->pmtu.use;
+
+	if (!p->mtu_at)
+		return;
+	p->mtu_at = 0;
+	pmtu_add_peer(n, peer, iface_path_mtu((struct sockaddr *)&p->sa, p->sa_len));
+	apply_step(n, peer, before);
+}
+
 static bool is_searched(const struct net *n, uint32_t peer)
 {
-	return peer < PEERS_MAX && n->peers.peer[peer].mtu_at;
+	return peer < n->peers.count && n->peers.peer[peer].mtu_at;
 }
 
 void pmtu_keys_changed(struct net *n)
@@ -218,7 +230,7 @@ void pmtu_note_read(struct net *n, const struct xbd_msg *m)
 {
 	uint8_t step = pmtu_step_of((uint32_t)(m->h.type == XBD_T_PEEK ? m->h.stamp : m->h.commit));
 
-	XBD_ASSERT(m->from < PEERS_MAX);
+	XBD_ASSERT(m->from < n->peers.count);
 	n->peers.peer[m->from].frag_len = step == PMTU_NONE ? 0 : pmtu_step_bytes(step);
 }
 
@@ -248,7 +260,7 @@ void net_get_pmtu(const struct net *n, uint32_t peer, struct net_pmtu *out)
 	};
 	const struct peer *p = &n->peers.peer[peer];
 
-	XBD_ASSERT(peer < PEERS_MAX && p->used);
+	XBD_ASSERT(peer < n->peers.count && p->used);
 	*out = (struct net_pmtu){.limit = limit_of(n, p)};
 	if (out->limit != NET_LIMIT_ALL_LOST)
 		out->frag_len = frag_len_for(&n->frag, &p, 1);

@@ -25,5 +25,7 @@ void pmtu_info(const struct net *n, struct net_info *out);
 bool pmtu_offers_thirds(const struct net *n, const struct xbd_msg *m);
 /* Side STORE: a READ says how long fragments to its sender may be. */
 void pmtu_note_read(struct net *n, const struct xbd_msg *m);
+/* The peer has another path. */
+void pmtu_restart(struct net *n, uint32_t peer);
 
 #endif

@@ -3,6 +3,7 @@
 #ifndef XBD_NET_PRIVATE_H
 #define XBD_NET_PRIVATE_H
 
+#include "core/path_choice.h"
 #include "keys/seal.h"
 #include "net/af_xdp/xdp_ports.h"
 #include "net/net.h"
@@ -46,6 +47,8 @@ struct net {
 	struct fanout *fanout;
 	bool no_bpf; /* transport UDP was asked for */
 	bool is_opening;
+	bool is_routed; /* XDP is attached where packets are seen to arrive */
+	bool has_several_addresses;
 	bool data_by_xdp; /* AF_XDP also sends data, not only short replies */
 	bool uses_xdp;	  /* packets can come by AF_XDP */
 	int epoll;	  /* of all sockets, if net_fd() has needed it; else -1 */
@@ -57,11 +60,18 @@ struct net {
 
 	/* own_address.h */
 	struct iface iface;		 /* index 0: none is known, or there are several */
+	struct ifaces ifaces;		 /* all that lead to a node */
 	struct own_address *own_address; /* NULL = changes of the network are not noticed */
 
 	/* peer/frag_len.h, pmtu.h */
 	struct frag_rule frag;
 	struct loop_timer pmtu_timer; /* fn NULL: nobody tries what gets through */
+
+	/* path_switch.h */
+	struct paths paths;
+	struct loop_timer path_timer;
+	uint32_t spread;
+	uint8_t offloaded_sockets; /* a bit for each further one that the BPF programs know */
 
 	/* probe.h */
 	struct loop_timer probe_timer;

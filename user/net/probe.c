@@ -91,7 +91,7 @@ static void on_timer(struct loop_timer *t)
 		struct peer *p = &n->peers.peer[i];
 		uint8_t ways;
 
-		if (!p->added)
+		if (!p->added || p->alias_of)
 			continue;
 		ways = offload_check_next(&p->offloads, loop_now(n->l));
 		/* the control goes last, where a full queue is most likely to drop it */
@@ -117,7 +117,7 @@ void probe_note_sent(struct net *n, uint32_t peer, uint8_t type)
 	if (type != XBD_T_WRITE && type != XBD_T_READ && type != XBD_T_REPAIR &&
 	    type != XBD_T_KEEP && type != XBD_T_LIST && type != XBD_T_PING && type != XBD_T_PEEK)
 		return;
-	if (peer >= PEERS_MAX || !n->ops->offload_changed)
+	if (peer >= n->peers.count || !n->ops->offload_changed)
 		return;
 	p = &n->peers.peer[peer];
 	if (p->pmtu.kind == PMTU_UNSUPPORTED) /* it drops PINGs with a body */

@@ -6,10 +6,14 @@
 #include "base/probe.h"
 #include "core/run.h"
 #include "net/host_stack.h"
+#include "net/netlink/route.h"
 #include "net/offload/offload.h"
+#include "net/path_switch.h"
 #include "net/ping.h"
 #include "net/pmtu.h"
 #include "net/signing.h"
+
+#define CONFIRM_NS (2 * NS_S) /* the kernel waits 5 s for it before it probes */
 
 /* AF_XDP queue of a packet, or UINT32_MAX; the packet from our header on. */
 XBD_PROBE_DEFINE(net_packet);
@@ -25,7 +29,25 @@ static uint32_t find_sender(struct net *n, const struct peer_key *key)
 	return n->last;
 }
 
-static void deliver_message(struct net *n, const struct xbd_msg *m)
+/* As TCP does. ARP takes one link of a bond whatever our ports are, and may fail while we work. */
+static void confirm_neighbor(struct net *n, struct peer *p)
+{
+	if (loop_now(n->l) < p->flow.confirm_ns)
+		return;
+	p->flow.confirm_ns = loop_now(n->l) + CONFIRM_NS;
+	udp_confirm_neighbor(n->udp, p);
+	if (p->flow.is_probed)
+		route_keep_neighbor(&p->key);
+	p->flow.is_probed = false;
+}
+
+static bool is_about_leases(uint8_t type)
+{
+	return type == XBD_T_LEASE || type == XBD_T_LEASED || type == XBD_T_LEASES ||
+	       type == XBD_T_LEASES_R;
+}
+
+static void deliver_message(struct net *n, struct xbd_msg *m, uint8_t socket)
 {
 	uint64_t packets = 1 + m->more;
 
@@ -36,12 +58,16 @@ static void deliver_message(struct net *n, const struct xbd_msg *m)
 	n->count.rx_packets += packets;
 	n->count.rx_bytes += packets * (sizeof(m->h) + m->body_len);
 	n->count.data_bytes += m->h.nfrag && !xbd_is_probe(&m->h) ? packets * m->body_len : 0;
-	if (signing_take_message(n, m) || ping_take_message(n, m))
+	if (signing_take_message(n, m) ||
+	    (n->side == XBD_SIDE_CLIENT && path_switch_take_message(n, m, socket)) ||
+	    ping_take_message(n, m))
 		return;
 	if (m->h.type == XBD_T_READ || m->h.type == XBD_T_PEEK)
 		pmtu_note_read(n, m);
 	else if (m->h.type == XBD_T_ACK)
 		offload_acked(n, m);
+	else if (is_about_leases(m->h.type))
+		confirm_neighbor(n, &n->peers.peer[m->from]);
 	n->delivered = true;
 	if (n->ops->takes_runs) {
 		n->ops->rx(n->ctx, m);
@@ -102,7 +128,12 @@ void receive_from_udp(void *net, const struct udp_arrival *a, const struct xbd_p
 			n->peers.peer[m.from].link.local = a->to;
 		else if (m.from != PEER_NONE)
 			host_stack_received(n, &n->peers.peer[m.from], a);
-		deliver_message(n, &m);
+		if (m.from != PEER_NONE && n->side == XBD_SIDE_STORE)
+			n->peers.peer[m.from].socket = a->socket;
+		if (n->is_routed &&
+		    (m.h.type == XBD_T_LEASE || m.h.type == XBD_T_LEASES || m.h.nfrag))
+			xdp_ports_note_arrival(n->xdp, a->ifindex, a->socket);
+		deliver_message(n, &m, a->socket);
 	}
 }
 
@@ -132,6 +163,8 @@ void receive_from_xdp(void *net, const struct xbd_packet *p, unsigned count)
 						    : find_sender(n, &s->from);
 		if (m.from != PEER_NONE)
 			host_stack_bypassed(&n->peers.peer[m.from], &s->link);
-		deliver_message(n, &m);
+		if (m.from != PEER_NONE && n->has_several_addresses)
+			n->peers.peer[m.from].socket = xdp_ports_find_address(n->xdp, s->link.port);
+		deliver_message(n, &m, 0);
 	}
 }

@@ -71,7 +71,7 @@ static void send_to_some(struct net *n, const uint32_t *all, unsigned listed,
 
 	XBD_ASSERT(listed <= PEERS_PER_SEND);
 	for (unsigned i = 0; i < listed; i++) {
-		if (all[i] >= PEERS_MAX || !n->peers.peer[all[i]].used) {
+		if (all[i] >= n->peers.count || !n->peers.peer[all[i]].used) {
 			n->count.tx_dropped++;
 			continue;
 		}

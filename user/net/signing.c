@@ -100,7 +100,7 @@ bool signing_take_message(struct net *n, const struct xbd_msg *m)
 
 void signing_choose_key(struct net *n, uint32_t peer)
 {
-	uint8_t id = peer < PEERS_MAX ? n->peers.peer[peer].asks_with : 0;
+	uint8_t id = peer < n->peers.count ? n->peers.peer[peer].asks_with : 0;
 
 	n->kr.use = n->kr.live >> id & 1 ? id : n->signs;
 }

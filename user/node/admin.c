@@ -154,6 +154,7 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	store_info(d->store, &store);
 	net_get_info(d->net, &net);
 	json_object_set_new(j, "listen", json_string(d->listen));
+	json_object_set_new(j, "more_listen", json_string(d->conf->node.more_listen));
 	json_object_set_new(j, "witness", json_boolean(d->conf->node.witness));
 	json_object_set_new(j, "store", admin_json_store_info(d->conf->node.store, &store));
 	json_object_set_new(j, "disk", disk_json(d));

@@ -39,6 +39,7 @@ static int start_net(struct node_daemon *d, bool is_opening)
 		.prefer_xdp = n->prefer_xdp,
 		.side = XBD_SIDE_STORE,
 		.interface = n->interface[0] ? n->interface : NULL,
+		.more_listen = n->more_listen,
 		.frames = n->frames,
 		.queues = n->queues,
 		.pin_dir = n->pin_dir[0] && !is_opening ? n->pin_dir : NULL,

@@ -9,6 +9,11 @@
 #include "health/ranges.h"
 #include "volume/reader.h"
 
+static bool is_peer_taken(void *ctx, uint32_t peer)
+{
+	return ((const struct volume *)ctx)->node_of_peer[peer] != UINT8_MAX;
+}
+
 static void log_reader(void *ctx, bool warning, const char *text)
 {
 	volume_log(ctx, warning, "%s", text);
@@ -24,6 +29,7 @@ static int open_base(void *ctx, const struct xbd_book_base *base)
 		.base = base,
 		.timeout_ms = vol->has_queue ? vol->cfg->conf->export.no_quorum_ms : 0,
 		.log = log_reader,
+		.is_peer_taken = is_peer_taken,
 		.ctx = vol,
 	};
 	char why[CLUSTER_WHY_MAX];

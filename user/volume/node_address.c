@@ -108,7 +108,7 @@ static bool take_if_due(struct node_question *q, uint64_t now_ns, uint64_t *stam
 {
 	if (q->at > now_ns)
 		return false;
-	*in_vain = q->pause_ns >= VAIN_NS;
+	*in_vain = q->pause_ns >= VAIN_NS / 2;
 	q->stamp = now_ns & XBD_STAMP_MASK;
 	q->at = now_ns + q->pause_ns;
 	q->pause_ns = backoff_next(q->pause_ns, ASK_FIRST_NS, ASK_MAX_NS);

@@ -2,6 +2,7 @@
 /* The storage nodes of the volume: those it was started with, and those that moves bring. */
 #include <errno.h>
 #include <netinet/in.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +11,19 @@
 #include "config/uuid.h"
 #include "health/finding.h"
 #include "volume/private.h"
+
+/* Not if another node still has the first address. */
+static void set_addresses(struct volume *vol, uint32_t node, uint32_t peer,
+			  const struct volume_node *n)
+{
+	struct addresses all;
+
+	addresses_join(&all, &n->addr, n->more);
+	vol->said[node] = *n;
+	vol->said_peer[node] = peer;
+	if (vol->node_of_peer[peer] == UINT8_MAX || vol->node_of_peer[peer] == node)
+		net_peer_set_addresses(vol->net, peer, &all, &n->store);
+}
 
 int volume_add_node(struct volume *vol, const struct volume_node *n, const char **why)
 {
@@ -34,6 +48,7 @@ int volume_add_node(struct volume *vol, const struct volume_node *n, const char 
 	vol->node[at] = *n;
 	vol->peer[at] = vol->addresses.node[at].current;
 	vol->nnodes++;
+	set_addresses(vol, (uint32_t)at, peer, n);
 	if (vol->peer[at] == NODE_ADDRESS_NONE) {
 		(void)node_address_report(&vol->addresses, (uint32_t)at, &n->store, peer,
 					  volume_now(vol));
@@ -51,6 +66,28 @@ static bool is_in_use(const struct node_addresses *a, uint32_t peer)
 		if (a->node[i].current == peer || a->node[i].reported == peer)
 			return true;
 	return false;
+}
+
+/* One node's change may have freed an address or a handle that another was waiting for. */
+static void repeat_reports(struct volume *vol)
+{
+	for (uint32_t i = 0; i < vol->nnodes; i++) {
+		const struct node_address *a = &vol->addresses.node[i];
+		const struct volume_node n = vol->said[i];
+		uint32_t peer;
+
+		if (a->reported == NODE_ADDRESS_NONE &&
+		    memcmp(&n.addr, &vol->node[i].addr, n.addr_len) != 0)
+			continue; /* it was found elsewhere, and its record is outdated */
+		peer = net_peer_add(vol->net, (const struct sockaddr *)&n.addr, n.addr_len);
+		if (peer >= NET_PEERS_MAX)
+			continue;
+		if (a->reported != NODE_ADDRESS_NONE && a->reported != peer && a->current != peer &&
+		    vol->said_peer[i] == a->reported)
+			(void)node_address_report(&vol->addresses, i, &n.store, peer,
+						  volume_now(vol));
+		set_addresses(vol, i, peer, &n);
+	}
 }
 
 static void log_address(const struct volume *vol, uint32_t node)
@@ -94,6 +131,7 @@ static void use_new_addresses(struct volume *vol)
 		if (vol->co && peer != NODE_ADDRESS_NONE)
 			co_address_changed(vol->co, volume_now(vol), i);
 	}
+	repeat_reports(vol);
 	vol->has_input = true;
 	volume_set_places(vol);
 }
@@ -109,14 +147,19 @@ void volume_report_node(void *ctx, const struct volume_node *n)
 		return;
 	text_addr_format((const struct sockaddr *)&n->addr, text, sizeof(text));
 	peer = net_peer_add(vol->net, (const struct sockaddr *)&n->addr, n->addr_len);
-	if (peer >= NET_PEERS_MAX)
+	if (peer >= NET_PEERS_MAX) {
 		volume_log_warn(vol, "node %s: its new address %s cannot be used from this host",
 				n->name, text);
-	else if (node_address_report(&vol->addresses, (uint32_t)at, &n->store, peer,
-				     volume_now(vol)))
+		return;
+	}
+	set_addresses(vol, (uint32_t)at, peer, n);
+	if (peer == vol->peer[at]) /* a further address may be the first now */
+		vol->node[at].addr = n->addr;
+	if (node_address_report(&vol->addresses, (uint32_t)at, &n->store, peer, volume_now(vol)))
 		volume_log_info(
 			vol, "node %s is reported at %s: switching when its store responds there",
 			n->name, text);
+	repeat_reports(vol);
 }
 
 uint64_t volume_ask_nodes(struct volume *vol)
@@ -132,7 +175,7 @@ uint64_t volume_ask_nodes(struct volume *vol)
 			.type = XBD_T_INFO, .sender = XBD_SLOT_NONE, .stamp = stamp};
 
 		if (in_vain)
-			net_peer_forget_neighbour(vol->net, peer);
+			net_peer_check_neighbor(vol->net, peer);
 		net_send(vol->net, &peer, 1, &s);
 	}
 	return node_address_deadline(&vol->addresses);
@@ -168,6 +211,20 @@ void volume_set_addresses(struct volume *vol)
 	}
 }
 
+unsigned volume_list_addresses(const struct volume_config *cfg, struct sockaddr_storage *out)
+{
+	unsigned count = 0;
+
+	for (uint32_t i = 0; i < cfg->nnodes; i++) {
+		struct addresses all;
+
+		addresses_join(&all, &cfg->nodes[i].addr, cfg->nodes[i].more);
+		memcpy(out + count, all.at, all.n * sizeof(*out));
+		count += all.n;
+	}
+	return count;
+}
+
 void volume_set_places(struct volume *vol)
 {
 	const struct volume_config *a = vol->cfg;
@@ -188,19 +245,24 @@ void volume_set_places(struct volume *vol)
 }
 
 /* Name, address and, if it is said, the store of a node. */
-static int parse_node(const json_t *o, struct volume_node *n, const char **why)
+static int parse_node(const struct volume *vol, const json_t *o, struct volume_node *n,
+		      const char **why)
 {
-	const char *name, *addr, *store = NULL;
+	const char *name, *addr, *store = NULL, *more = NULL;
+	int at;
 
 	*n = (struct volume_node){0};
 	*why = "the request names no node and address";
-	if (json_unpack((json_t *)o, "{s:s, s:s, s?s}", "name", &name, "addr", &addr, "store",
-			&store) ||
+	if (json_unpack((json_t *)o, "{s:s, s:s, s?s, s?s}", "name", &name, "addr", &addr, "store",
+			&store, "more", &more) ||
 	    text_name(name, "node name", NULL, 0) ||
 	    text_addr(addr, XBD_PORT, &n->addr, &n->addr_len, NULL, 0) ||
 	    (store && xbd_uuid_parse(store, &n->store)))
 		return -EINVAL;
 	memcpy(n->name, name, strlen(name) + 1);
+	at = node_address_find(&vol->addresses,
+			       name); /* older commands know no further addresses */
+	snprintf(n->more, sizeof(n->more), "%s", more ?: at >= 0 ? vol->said[at].more : "");
 	return 0;
 }
 
@@ -221,7 +283,7 @@ int volume_find_or_add(struct volume *vol, const struct volume_node *n, const ch
 int volume_find_or_add_node(struct volume *vol, const json_t *o, const char **why)
 {
 	struct volume_node n;
-	int err = parse_node(o, &n, why);
+	int err = parse_node(vol, o, &n, why);
 
 	return err ? err : volume_find_or_add(vol, &n, why);
 }
@@ -233,7 +295,7 @@ json_t *volume_handle_node(void *ctx, const json_t *req)
 	struct volume_node n;
 	const char *why;
 
-	if (parse_node(req, &n, &why))
+	if (parse_node(vol, req, &n, &why))
 		return json_pack("{s:s}", "error", why);
 	volume_report_node(vol, &n);
 	return json_pack("{s:b}", "used", node_address_find(&vol->addresses, n.name) >= 0);

@@ -47,6 +47,7 @@ static int read_node(const struct loader *r, const char *name, struct volume_nod
 	err = text_addr(n.addr, XBD_PORT, &out->addr, &out->addr_len, NULL, 0);
 	XBD_ASSERT(!err); /* the record was checked when it was read */
 	memcpy(out->name, n.name, sizeof(out->name));
+	memcpy(out->more, n.more, sizeof(out->more));
 	out->store = n.store;
 	return 0;
 }
@@ -129,6 +130,7 @@ static int load_snapshot(struct volume_plan *p, struct cluster *cl, const char *
 	for (uint32_t i = 0; i < p->snapshot->nnodes; i++) {
 		struct volume_node *n = &p->node[p->nnodes];
 
+		memcpy(n->more, p->snapshot->node[i].more, sizeof(n->more));
 		if (!text_addr(p->snapshot->node[i].addr, XBD_PORT, &n->addr, &n->addr_len, NULL,
 			       0))
 			p->nnodes++;

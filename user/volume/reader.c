@@ -68,12 +68,18 @@ static void use_nodes(struct reader *r, const struct view_plan *p)
 {
 	for (uint32_t i = 0; i < VIEW_NODES_MAX; i++) {
 		struct sockaddr_storage addr;
+		struct addresses all;
 		socklen_t len;
 
 		memcpy(r->node[i], p->node[i].name, sizeof(r->node[i]));
 		r->peer[i] = NO_PEER;
 		if (r->node[i][0] && !text_addr(p->node[i].addr, XBD_PORT, &addr, &len, NULL, 0))
 			r->peer[i] = net_peer_add(r->net, (struct sockaddr *)&addr, len);
+		if (r->peer[i] == NO_PEER ||
+		    (r->cfg.is_peer_taken && r->cfg.is_peer_taken(r->cfg.ctx, r->peer[i])))
+			continue;
+		addresses_join(&all, &addr, p->node[i].more);
+		net_peer_set_addresses(r->net, r->peer[i], &all, &p->node[i].store);
 	}
 }
 
@@ -109,13 +115,20 @@ static void ignore_path(void *ctx, uint32_t peer, uint32_t frag_len)
 {
 }
 
+/* Requests are retransmitted on the new path, and stores reply to their source. */
+void reader_ignore_change(void *ctx, uint32_t peer, bool has_new_address)
+{
+}
+
 static void wake(struct loop_timer *t)
 {
 }
 
 static int open_net(struct reader *r, char *why, size_t why_size)
 {
-	static const struct net_ops ops = {.rx = receive_own, .pmtu_changed = ignore_path};
+	static const struct net_ops ops = {.rx = receive_own,
+					   .pmtu_changed = ignore_path,
+					   .path_changed = reader_ignore_change};
 	const struct xbd_conf *conf = r->cfg.conf;
 	struct xbd_keyring keys;
 	struct net_config cfg = {.transport = NET_UDP,

@@ -27,6 +27,8 @@ struct reader_config {
 	struct cipher *cipher; /* NULL: blocks are returned as stored */
 	uint32_t timeout_ms;   /* as in struct view_config */
 	void (*log)(void *ctx, bool warning, const char *text); /* may be NULL */
+	/* With a shared `net`: the volume keeps the addresses of this peer. May be NULL. */
+	bool (*is_peer_taken)(void *ctx, uint32_t peer);
 	void *ctx;
 };
 
@@ -52,5 +54,7 @@ struct view_status reader_status(const struct reader *r);
 const char *reader_node_name(const struct reader *r, uint32_t node);
 /* Why requests fail or wait, in one line; "" = they do not. */
 const char *reader_why(struct reader *r);
+/* For net_ops.path_changed. */
+void reader_ignore_change(void *ctx, uint32_t peer, bool has_new_address);
 
 #endif

@@ -73,7 +73,7 @@ struct record_watch {
 static bool is_changed(const struct volume_node *a, const struct volume_node *b)
 {
 	return a->addr_len != b->addr_len || memcmp(&a->addr, &b->addr, a->addr_len) ||
-	       memcmp(&a->store, &b->store, sizeof(a->store));
+	       strcmp(a->more, b->more) || memcmp(&a->store, &b->store, sizeof(a->store));
 }
 
 /* Note what has changed, and wake the loop. The lock is held. */
@@ -123,8 +123,10 @@ static int read_nodes(struct meta *m, struct volume_node *nodes, uint32_t count)
 
 		if (err == META_EUNREACHABLE || err == -ECANCELED)
 			return err;
-		if (!err && !text_addr(n.addr, XBD_PORT, &e->addr, &e->addr_len, NULL, 0))
-			e->store = n.store;
+		if (err || text_addr(n.addr, XBD_PORT, &e->addr, &e->addr_len, NULL, 0))
+			continue;
+		memcpy(e->more, n.more, sizeof(e->more));
+		e->store = n.store;
 	}
 	return 0;
 }

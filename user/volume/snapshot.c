@@ -4,6 +4,7 @@
 
 #include "control/admin/json.h"
 #include "base/bits.h"
+#include "base/crc32c.h"
 #include "base/error.h"
 #include "base/time.h"
 #include "health/diagnose.h"
@@ -31,9 +32,11 @@ static void log_line(void *ctx, bool warning, const char *text)
 
 static int start_net(struct volume *vol)
 {
-	static const struct net_ops ops = {.rx = receive_message, .pmtu_changed = ignore_path};
+	static const struct net_ops ops = {.rx = receive_message,
+					   .pmtu_changed = ignore_path,
+					   .path_changed = reader_ignore_change};
 	const struct conf_export *conf = &vol->cfg->conf->export;
-	struct sockaddr_storage nodes[CO_NODES_MAX];
+	struct sockaddr_storage nodes[VOLUME_ADDRESSES_MAX];
 	struct xbd_keyring keys;
 	struct net_config cfg = {
 		.transport = (enum net_transport)conf->transport,
@@ -44,7 +47,8 @@ static int start_net(struct volume *vol)
 		.ackagg = NET_ACKAGG_OFF,
 		.keys = &keys,
 		.nodes = nodes,
-		.nnodes = vol->cfg->nnodes,
+		.nnodes = volume_list_addresses(vol->cfg, nodes),
+		.spread = crc32c(0, &vol->cfg->uuid, sizeof(vol->cfg->uuid)),
 	};
 	char why[CONF_WHY_MAX] = "";
 	socklen_t len;
@@ -53,8 +57,6 @@ static int start_net(struct volume *vol)
 	if (!err && conf->listen[0])
 		err = text_addr(conf->listen, 0, &cfg.listen, &len, why, sizeof(why));
 	addr_set_port(&cfg.listen, 0); /* the volume's own export may have that port */
-	for (uint32_t i = 0; i < cfg.nnodes; i++)
-		nodes[i] = vol->cfg->nodes[i].addr;
 	if (!err)
 		err = net_open(&vol->net, vol->loop, &cfg, &ops, vol, why);
 	return err ? text_why(vol->why, sizeof(vol->why), err, "network: %s", why) : 0;

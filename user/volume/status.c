@@ -73,6 +73,23 @@ static json_t *unreached_json(const struct volume *vol, uint32_t node)
 	return j;
 }
 
+static void add_paths(json_t *o, const struct volume *vol, uint32_t node)
+{
+	static const char *const states[] = {"good", "silent", "lossy", "foreign"};
+	json_t *list = json_array();
+	struct net_paths p;
+
+	net_get_paths(vol->net, vol->peer[node], &p);
+	for (unsigned i = 0; i < p.n; i++)
+		json_array_append_new(list,
+				      json_pack("{s:s, s:s, s:i, s:b}", "address", p.at[i].address,
+						"condition", states[p.at[i].state], "loss_percent",
+						p.at[i].loss_percent, "used", i == p.active));
+	json_object_set_new(o, "paths", list);
+	json_object_set_new(o, "source_port", json_integer(p.port));
+	json_object_set_new(o, "avoided_port", json_integer(p.avoided_port));
+}
+
 static json_t *nodes_json(const struct volume *vol)
 {
 	char text[XBD_ADDR_TEXT];
@@ -90,6 +107,7 @@ static json_t *nodes_json(const struct volume *vol)
 	}
 	for (uint32_t i = 0; i < vol->nnodes; i++) {
 		add_new_address(json_array_get(j, i), vol, i);
+		add_paths(json_array_get(j, i), vol, i);
 		json_object_set_new(json_array_get(j, i), "cannot_reach", unreached_json(vol, i));
 	}
 	return j;

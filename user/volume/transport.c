@@ -60,6 +60,13 @@ static uint64_t probe_path(void *ctx, uint32_t node)
 	return loop_clock();
 }
 
+static void note_loss(void *ctx, uint32_t node)
+{
+	struct volume *vol = ctx;
+
+	net_note_loss(vol->net, vol->peer[node]);
+}
+
 static struct co_cpu_time read_cpu_time(void *ctx)
 {
 	struct cpu_thread t = cpu_read_thread();
@@ -106,7 +113,8 @@ const struct co_effects volume_co_ops = {.send = send_message,
 					 .crypt = crypt_block,
 					 .next_cut = find_next_cut,
 					 .cpu_time = read_cpu_time,
-					 .probe = probe_path};
+					 .probe = probe_path,
+					 .note_loss = note_loss};
 
 static void receive_message(void *ctx, const struct xbd_msg *m)
 {
@@ -164,6 +172,28 @@ static void handle_path(void *ctx, uint32_t peer, uint32_t frag_len)
 	vol->has_input = true;
 }
 
+static void handle_new_path(void *ctx, uint32_t peer, bool has_new_address)
+{
+	static const char *const why[] = {[PATH_GOOD] = "it is preferred",
+					  [PATH_SILENT] = "the last one was silent",
+					  [PATH_LOSSY] = "the last one lost packets",
+					  [PATH_FOREIGN] =
+						  "another daemon replied on the last one"};
+	struct volume *vol = ctx;
+	uint8_t node = vol->node_of_peer[peer];
+	struct net_paths p;
+
+	if (node == UINT8_MAX || !vol->co)
+		return;
+	net_get_paths(vol->net, peer, &p);
+	volume_log_info(vol, "node %s: using the path from port %u to %s: %s", vol->node[node].name,
+			p.port, p.at[p.active].address, why[p.left_for]);
+	co_path_changed(vol->co, volume_now(vol), node);
+	if (has_new_address)
+		volume_set_places(vol);
+	vol->has_input = true;
+}
+
 static void log_fanout(void *ctx, uint32_t peer, bool arrives)
 {
 	struct volume *vol = ctx;
@@ -208,6 +238,7 @@ const struct net_ops volume_net_ops = {
 	.takes_runs = true,
 	.host_alive = handle_idle,
 	.pmtu_changed = handle_path,
+	.path_changed = handle_new_path,
 	.fanout_changed = log_fanout,
 	.offload_changed = log_offload,
 	.address_changed = log_own_address,

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 #include "base/error.h"
 #include "config/nets.h"
 #include "base/minmax.h"
@@ -67,7 +68,7 @@ static void report_path(const struct volume *vol, const struct sockaddr_storage 
 static int start_net(struct volume *vol)
 {
 	const struct conf_export *conf = &vol->cfg->conf->export;
-	struct sockaddr_storage nodes[CO_NODES_MAX];
+	struct sockaddr_storage nodes[VOLUME_ADDRESSES_MAX];
 	struct xbd_keyring keys;
 	struct net_config cfg = {
 		.transport = (enum net_transport)conf->transport,
@@ -80,7 +81,8 @@ static int start_net(struct volume *vol)
 		.fanout_mark = conf->fan_mark,
 		.keys = &keys,
 		.nodes = nodes,
-		.nnodes = vol->cfg->nnodes,
+		.nnodes = volume_list_addresses(vol->cfg, nodes),
+		.spread = crc32c(0, &vol->cfg->uuid, sizeof(vol->cfg->uuid)),
 	};
 	char why[WHY] = "";
 	unsigned tries = 0;
@@ -99,8 +101,6 @@ static int start_net(struct volume *vol)
 		cfg.fanout = cfg.reads_by_xdp = cfg.prefer_xdp = false;
 		addr_set_port(&cfg.listen, 0);
 	}
-	for (uint32_t i = 0; i < cfg.nnodes; i++)
-		nodes[i] = vol->cfg->nodes[i].addr;
 	if (!err) {
 		do /* a killed predecessor may still hold the port of export.listen */
 			err = net_open(&vol->net, vol->loop, &cfg, &volume_net_ops, vol, why);

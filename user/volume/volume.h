@@ -45,6 +45,7 @@ struct volume_node {
 	char name[XBD_NAME_MAX + 1];
 	struct sockaddr_storage addr; /* with port */
 	socklen_t addr_len;
+	char more[XBD_MORE_TEXT];
 	struct xbd_uuid store; /* zero: not known */
 };
 
@@ -171,10 +172,12 @@ struct volume {
 	struct volume_node node[CO_NODES_MAX];
 	uint32_t nnodes;
 	struct node_addresses addresses;
-	struct record_watch *records;	     /* NULL = only commands tell of new addresses */
-	uint32_t peer[CO_NODES_MAX];	     /* handle of its address, or NODE_ADDRESS_NONE */
-	uint8_t node_of_peer[NET_PEERS_MAX]; /* node index by handle; UINT8_MAX = none */
-	uint64_t strangers;		     /* packets from addresses that are no node's */
+	struct record_watch *records;	       /* NULL = only commands tell of new addresses */
+	uint32_t peer[CO_NODES_MAX];	       /* handle of its address, or NODE_ADDRESS_NONE */
+	struct volume_node said[CO_NODES_MAX]; /* the last report of each node */
+	uint32_t said_peer[CO_NODES_MAX];      /* ... and the handle that its address had then */
+	uint8_t node_of_peer[NET_PEERS_MAX];   /* node index by handle; UINT8_MAX = none */
+	uint64_t strangers;		       /* packets from addresses that are no node's */
 
 	struct request_queue queue; /* on_no_quorum = io-error only */
 	bool has_queue;

@@ -240,8 +240,13 @@ STUB(uint32_t, net_peer_add, datagram_address(addr), struct net *n, const struct
 STUB(uint32_t, net_find_copy_target, to->addr[0], struct net *n, uint32_t owner,
      const struct xbd_copy_target *to)
 STUB(void, net_ping_path, net_ping(n, peer), struct net *n, uint32_t peer)
+STUB(void, net_peer_set_addresses, (void)0, struct net *n, uint32_t peer,
+     const struct addresses *list, const struct xbd_uuid *store)
+STUB(void, net_note_loss, (void)0, struct net *n, uint32_t peer)
+STUB(void, net_get_paths, (void)(*out = (struct net_paths){0}), const struct net *n, uint32_t peer,
+     struct net_paths *out)
 STUB(void, net_peer_release, (void)0, struct net *n, uint32_t peer)
-STUB(void, net_peer_forget_neighbour, (void)0, const struct net *n, uint32_t peer)
+STUB(void, net_peer_check_neighbor, (void)0, struct net *n, uint32_t peer)
 STUB(void, net_flush, (void)0, struct net *n)
 STUB(void, net_receive, (void)0, struct net *n)
 STUB(void, net_raise_fence, (void)0, struct net *n, uint32_t shard, uint32_t epoch)

@@ -103,7 +103,7 @@ static void test_bad(void **state)
 	refused("node run --transport pigeon", "--transport: \"pigeon\" is not one of");
 	refused("node run --listen 1.2.3", "--listen: \"1.2.3\" is not a numeric");
 	refused("node init p --cluster 12", "--cluster: \"12\" is not a UUID");
-	refused("node add a", "ADDR[:PORT] is missing");
+	refused("node add a", "ADDR[:PORT][,ADDR...] is missing");
 	refused("export v --tcp 1.2.3.4:x", "--tcp:");
 }
 
@@ -210,7 +210,7 @@ static void test_command_lists_show_all_arguments(void **state)
 
 	doc_overview(f);
 	fclose(f);
-	assert_non_null(strstr(text, "\n  node add NAME ADDR[:PORT]\n"));
+	assert_non_null(strstr(text, "\n  node add NAME ADDR[:PORT][,ADDR...]\n"));
 	assert_non_null(strstr(text, "\n  meta copy FROM TO "));
 	assert_non_null(strstr(text, "\n  status [NAME] "));
 	free(text);

@@ -67,6 +67,12 @@ static void mistakes_are_named(void **state)
 	refused("node.queues", "1, 7-4", "\"7-4\"");
 	refused("node.queues", "3-", "\"3-\"");
 	refused("node.queues", "rx1", "\"rx1\"");
+	refused("node.listen", "10.0.0.1,10.0.0.1", "twice");
+	refused("node.listen", "10.0.0.1,fd00::1", "all IPv4 or all IPv6");
+	refused("node.listen", "10.0.0.1:7118,10.0.1.1:7119", "one port");
+	refused("node.listen", "0.0.0.0,10.0.1.1", "wildcard");
+	refused("node.listen", "10.0.0.1,10.0.1.1,10.0.2.1,10.0.3.1,10.0.4.1", "at most 4");
+	refused("node.listen", "10.0.0.1,web1", "web1");
 	refused("export.unix_mode", "rw-rw----", "octal");
 	refused("export.unix_mode", "0888", "octal");
 	refused("export.unix_mode", "1777", "octal");
@@ -86,6 +92,8 @@ static void values_come_back_as_they_were_written(void **state)
 {
 	static const char *const text[][2] = {{"export.allow", "10.0.0.0/24, fd00::/64"},
 					      {"export.unix_mode", "0600"},
+					      {"node.listen", "[fd00::1]:7118,fd01::1,fd02::1"},
+					      {"node.listen", "10.0.0.1"},
 					      {"node.queues", ""},
 					      {"node.queues", "0"},
 					      {"node.queues", "2,4-7,63"},
@@ -95,7 +103,7 @@ static void values_come_back_as_they_were_written(void **state)
 
 	conf_defaults(&c);
 	assert_int_equal(c.export.unix_mode, 0660);
-	for (unsigned i = 0; i < 6; i++) {
+	for (unsigned i = 0; i < sizeof(text) / sizeof(*text); i++) {
 		assert_int_equal(conf_set(&c, text[i][0], text[i][1], NULL, 0), 0);
 		conf_value_text(&c, conf_find(text[i][0]), buf, sizeof(buf));
 		assert_string_equal(buf, text[i][1]);

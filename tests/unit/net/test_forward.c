@@ -29,7 +29,7 @@ static uint32_t open_end(struct end *e, struct loop *l, uint8_t key)
 
 	memset(e, 0, sizeof(*e));
 	assert_int_equal(net_open(&e->net, l, &cfg, e == node ? &head_ops : &end_ops, e, why), 0);
-	udp_address(e->net->udp, &e->addr);
+	udp_address(e->net->udp, 0, &e->addr);
 	return net_peer_add(owner.net, (struct sockaddr *)&e->addr, sizeof(e->addr));
 }
 

@@ -28,7 +28,8 @@ static void same_address_same_handle(void **state)
 	struct peer_key a = key(0x0a000001, 7117), b = key(0x0a000001, 7118);
 	uint32_t i;
 
-	peers_init(&peers, AF_INET);
+	peers_free(&peers);
+	assert_int_equal(peers_init(&peers, AF_INET, PEERS_MAX), 0);
 	i = peers_get(&peers, &a, false);
 	assert_int_equal(peers_get(&peers, &a, true), i);
 	assert_int_not_equal(peers_get(&peers, &b, false), i);
@@ -39,7 +40,8 @@ static void learnt_ones_give_way_and_added_ones_stay(void **state)
 	struct peer_key first = key(1, 1), k;
 	uint32_t keep, newest, i;
 
-	peers_init(&peers, AF_INET);
+	peers_free(&peers);
+	assert_int_equal(peers_init(&peers, AF_INET, PEERS_MAX), 0);
 	keep = peers_get(&peers, &first, true);
 	for (i = 0; i < 3 * PEERS_MAX; i++) {
 		peers.now_ns += PEER_KEPT_NS;
@@ -58,7 +60,8 @@ static void who_is_in_use_stays(void **state)
 	struct peer_key owner = key(1, 1), k;
 	uint32_t keep;
 
-	peers_init(&peers, AF_INET);
+	peers_free(&peers);
+	assert_int_equal(peers_init(&peers, AF_INET, PEERS_MAX), 0);
 	keep = peers_get(&peers, &owner, false);
 	for (uint32_t i = 0; i < 20 * PEERS_MAX; i++) {
 		peers.now_ns += PEER_KEPT_NS / (10 * PEERS_MAX);
@@ -76,7 +79,8 @@ static void a_full_table_says_so(void **state)
 {
 	struct peer_key k;
 
-	peers_init(&peers, AF_INET);
+	peers_free(&peers);
+	assert_int_equal(peers_init(&peers, AF_INET, PEERS_MAX), 0);
 	for (uint32_t i = 1; i < PEERS_MAX; i++) { /* one is lent */
 		k = key(i, 1);
 		assert_int_not_equal(peers_get(&peers, &k, true), PEER_NONE);
@@ -93,9 +97,11 @@ static void an_ipv4_socket_has_no_ipv6_peers(void **state)
 	struct peer_key k;
 
 	assert_int_equal(peer_key_of(&k, (void *)&sa), 0);
-	peers_init(&peers, AF_INET);
+	peers_free(&peers);
+	assert_int_equal(peers_init(&peers, AF_INET, PEERS_MAX), 0);
 	assert_int_equal(peers_get(&peers, &k, true), PEER_NONE);
-	peers_init(&peers, AF_INET6);
+	peers_free(&peers);
+	assert_int_equal(peers_init(&peers, AF_INET6, PEERS_MAX), 0);
 	assert_int_not_equal(peers_get(&peers, &k, true), PEER_NONE);
 }
 

@@ -38,9 +38,10 @@ static void add_reason(json_t *o, const char *text_key, const char *code_key,
 }
 
 static void add_level(json_t *list, const char *part, const char *name, bool used,
-		      const struct reason *why)
+		      const struct reason *why, uint64_t packets)
 {
-	json_t *o = json_pack("{s:s, s:s, s:b}", "part", part, "name", name, "used", used);
+	json_t *o = json_pack("{s:s, s:s, s:b, s:I}", "part", part, "name", name, "used", used,
+			      "packets", (json_int_t)(used ? packets : 0));
 
 	add_reason(o, "why", "code", used ? &(struct reason){0} : why);
 	json_array_append_new(list, o);
@@ -58,11 +59,12 @@ static json_t *levels_json(const struct net_info *info)
 
 	if (info->side == XBD_SIDE_CLIENT) {
 		add_level(list, "acknowledgements", "fold-xdp", info->ackagg_xdp,
-			  &info->ackagg_xdp_why);
+			  &info->ackagg_xdp_why, info->ackagg_packets);
 		if (!info->ackagg_xdp)
 			add_level(list, "acknowledgements", "fold-tc", info->ackagg,
-				  &info->ackagg_why);
-		add_level(list, "writes", "fan-out", info->fanout, &info->fanout_why);
+				  &info->ackagg_why, info->ackagg_packets);
+		add_level(list, "writes", "fan-out", info->fanout, &info->fanout_why,
+			  info->fanout_packets);
 		if (!info->reads_by_xdp)
 			return list;
 	}
@@ -71,7 +73,8 @@ static json_t *levels_json(const struct net_info *info)
 						   ? &info->level_why[m]
 						   : &info->why;
 
-		add_level(list, "receiving", modes[m], m == info->level, why);
+		add_level(list, "receiving", modes[m], m == info->level, why,
+			  m < NET_LEVEL_UDP ? info->xdp_packets : info->udp_packets);
 	}
 	return list;
 }

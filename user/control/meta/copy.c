@@ -16,6 +16,7 @@
 
 #include "base/error.h"
 #include "control/meta/codec.h"
+#include "control/meta/networks.h"
 #include "control/meta/private.h"
 #include "control/meta/revision.h"
 #include "control/meta/snapshot.h"
@@ -100,7 +101,8 @@ static int transfer_all(struct transfer *t)
 {
 	return transfer_record(t->from, "cluster", t) ?: transfer_record(t->from, "again", t)
 	 ?: transfer_listed(t, t->from, "node") ?: transfer_listed(t, t->from, "volume")
-	 ?: transfer_listed(t, t->to, "volume") ?: transfer_listed(t, t->to, "node");
+	 ?: transfer_listed(t, t->to, "volume") ?: transfer_listed(t, t->to, "node")
+	 ?: transfer_record(t->from, META_KEY_NETWORKS, t);
 }
 
 /*

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 meta_deps = [config, io_file, dep_jansson, dep_crypto, dependency('threads'), dependency('dl')]
-lib_meta = static_library('xbd_meta', 'addresses.c', 'codec.c', 'copy.c', 'etcd.c', 'etcd_check.c', 'etcd_client.c',
+lib_meta = static_library('xbd_meta', 'addresses.c', 'networks.c', 'volume_record.c',
+    'codec.c', 'copy.c', 'etcd.c', 'etcd_check.c', 'etcd_client.c',
     'etcd_lock.c', 'etcd_login.c', 'etcd_members.c', 'etcd_message.c', 'etcd_settings.c',
     'fields.c', 'file.c', 'file_lock.c', 'http.c', 'intent.c', 'lock.c', 'meta.c',
     'move.c', 'origin.c', 'place.c', 'relay.c', 'revision.c', 'schedules.c', 'shard_ids.c', 'snapshot.c', 'settings.c',

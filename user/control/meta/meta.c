@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/error.h"
 #include "core/record.h"
 #include "control/meta/codec.h"
+#include "control/meta/networks.h"
 #include "control/meta/private.h"
 
 /* Name checked, so that a key never leaves its directory. */
@@ -212,6 +212,32 @@ static int decode_node(struct meta *m, const char *key, const char *text, uint64
 	return err;
 }
 
+static int read_more(struct meta *m, struct meta_node *nodes, size_t count)
+{
+	uint64_t version;
+	char *text;
+	int err = meta_get_optional(m, META_KEY_NETWORKS, &text, &version);
+
+	meta_networks_decode(text, nodes, count);
+	free(text);
+	if (!err)
+		m->why[0] = 0;
+	return err;
+}
+
+int meta_node_put_more(struct meta *m, const struct meta_node *n)
+{
+	char *old, *text = NULL;
+	uint64_t version;
+	int res = meta_get_optional(m, META_KEY_NETWORKS, &old, &version);
+
+	res = res ?: meta_networks_encode(old, n, &text);
+	free(old);
+	if (!res)
+		m->why[0] = 0;
+	return res > 0 ? meta_put(m, META_KEY_NETWORKS, text, &version) : res;
+}
+
 int meta_node_get(struct meta *m, const char *name, struct meta_node *n)
 {
 	char key[META_KEY_MAX], *text;
@@ -224,7 +250,7 @@ int meta_node_get(struct meta *m, const char *name, struct meta_node *n)
 		return err;
 	err = decode_node(m, key, text, version, n);
 	free(text);
-	return err;
+	return err ?: read_more(m, n, 1);
 }
 
 int meta_node_put(struct meta *m, struct meta_node *n)
@@ -369,6 +395,7 @@ int meta_node_list(struct meta *m, struct meta_node **out, size_t *count)
 	struct meta_list l = {.m = m};
 	int err = meta_list_add(&l, sizeof(**out)) ? meta_scan(m, "node", add_node, &l) : -ENOMEM;
 
+	err = err ?: read_more(m, l.at, l.n);
 	if (err) {
 		free(l.at);
 		return err;
@@ -415,78 +442,4 @@ void meta_volume_free(struct meta_volume *v)
 	free(v->shards);
 	v->shards = NULL;
 	v->nshards = 0;
-}
-
-uint32_t meta_shard_blocks(const struct meta_volume *v, uint32_t index)
-{
-	uint64_t blocks = v->size / XBD_BLOCK_SIZE, first = (uint64_t)index * v->shard_blocks;
-
-	XBD_ASSERT(index < v->nshards && first < blocks);
-	return blocks - first < v->shard_blocks ? (uint32_t)(blocks - first) : v->shard_blocks;
-}
-
-void meta_shard_record(const struct meta_volume *v, uint32_t index, struct xbd_record *rec)
-{
-	const struct meta_shard *s = &v->shards[index];
-
-	XBD_ASSERT(index < v->nshards);
-	*rec = (struct xbd_record){
-		.bal = 1,
-		.epoch = 1,
-		.gen = v->gen,
-		.mode = v->mode,
-		.table_no = v->table_no,
-		.witness = v->witness.store,
-		.volume = v->uuid,
-		/* the whole shard: a volume that grows never has to change its records */
-		.blocks = v->shard_blocks,
-		.min_copies = v->min_copies,
-		.marks = (index + 1 < v->nshards ? XBD_MARK_MORE : 0) |
-			 (v->has_book ? XBD_MARK_BOOK : 0) |
-			 (v->encrypted ? XBD_MARK_ENCRYPTED : 0) | (v->thin ? XBD_MARK_THIN : 0) |
-			 REC_MARK_REPLICAS(v->replicas),
-		.place = (uint16_t)(index + 1),
-		.used = meta_shard_blocks(v, index),
-		.used_epoch = 1,
-	};
-	META_MEMBERS (s, i) {
-		if (s->joining >> i & 1)
-			continue;
-		rec->member[i] = s->member[i].store;
-		rec->base[i] = s->member[i].store;
-		rec->d_mask |= (uint8_t)(1u << i);
-		rec->n++;
-	}
-	XBD_ASSERT(rec->n >= 1);
-	rec->w = (uint8_t)(rec->n / 2 + 1);
-}
-
-int meta_standby_find(const struct meta_standbys *s, const char *host)
-{
-	for (uint32_t i = 0; i < s->n; i++)
-		if (!strcmp(s->host[i], host))
-			return (int)i;
-	return -1;
-}
-
-static uint32_t add_member(uint32_t sum, const struct meta_member *m)
-{
-	sum = crc32c(sum, m->node, strlen(m->node) + 1);
-	return m->node[0] ? crc32c(sum, &m->store, sizeof(m->store)) : sum;
-}
-
-uint32_t meta_volume_digest(const struct meta_volume *v)
-{
-	uint32_t sum = crc32c(0, &v->uuid, sizeof(v->uuid));
-
-	sum = add_member(crc32c(sum, &v->size, sizeof(v->size)), &v->witness);
-	sum = crc32c(sum, &v->gen, sizeof(v->gen));
-	for (uint32_t i = 0; i < v->standbys.n; i++)
-		sum = crc32c(sum, v->standbys.host[i], strlen(v->standbys.host[i]) + 1);
-	for (uint32_t i = 0; i < v->nshards; i++) {
-		sum = crc32c(sum, &v->shards[i].joining, sizeof(v->shards[i].joining));
-		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++)
-			sum = add_member(sum, &v->shards[i].member[k]);
-	}
-	return sum ? sum : 1;
 }

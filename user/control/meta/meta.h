@@ -45,6 +45,8 @@ struct meta_node {
 	uint64_t version;
 	char name[XBD_NAME_MAX + 1];
 	char addr[XBD_ADDR_TEXT]; /* with port, as text_addr_format() writes it */
+	char more[XBD_MORE_TEXT]; /* further addresses: networks.h. meta_node_put leaves them */
+	bool drops_more; /* not stored: node_add removes them; else an empty `more` keeps them */
 	struct xbd_uuid store;
 	bool witness;
 	uint64_t blocks; /* capacity when it was added: weight in placement */
@@ -203,6 +205,8 @@ int meta_shard_ids_are_reused(struct meta *m);
 int meta_node_get(struct meta *m, const char *name, struct meta_node *n);
 /* version 0 = must not exist yet (-XBD_EEXISTS). */
 int meta_node_put(struct meta *m, struct meta_node *n);
+/* Stores n->more, or removes the entry if that is empty. */
+int meta_node_put_more(struct meta *m, const struct meta_node *n);
 int meta_node_delete(struct meta *m, const char *name, uint64_t version);
 /* All of them, sorted by name; the caller frees *out by free(). A damaged record fails the call. */
 int meta_node_list(struct meta *m, struct meta_node **out, size_t *count);

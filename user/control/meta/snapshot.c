@@ -20,6 +20,7 @@
 #include "config/paths.h"
 #include "io/file.h"
 #include "control/meta/addresses.h"
+#include "control/meta/networks.h"
 #include "control/meta/private.h"
 #include "control/meta/revision.h"
 
@@ -145,7 +146,7 @@ int meta_snapshot_take(struct meta *m, const char *volume, struct meta **out)
 		err = volume ? meta_visit(m, "volume", volume, take_record, records)
 			     : take_all(m, "volume", records);
 	if (!err)
-		err = take_all(m, "node", records);
+		err = take_all(m, "node", records) ?: take_record(m, META_KEY_NETWORKS, records);
 	if (!err && volume)
 		err = take_record(m, META_KEY_ADDRESSES, records);
 	if (!err && !volume)

@@ -180,12 +180,22 @@ void node_address(const struct meta_node *n, struct sockaddr_storage *addr)
 	XBD_ASSERT(!err); /* the record was checked when it was read */
 }
 
+void node_addresses(const struct meta_node *n, struct addresses *all)
+{
+	struct sockaddr_storage first;
+
+	node_address(n, &first);
+	addresses_join(all, &first, n->more);
+}
+
 struct wire_call node_call(const struct meta_node *n, struct xbd_send send, uint8_t answer,
 			   struct call_tag tag)
 {
 	struct wire_call call = {.send = send, .answer = answer, .tag = tag};
 
 	node_address(n, &call.addr);
+	memcpy(call.more, n->more, sizeof(call.more));
+	call.store = n->store;
 	return call;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/uuid.h"
 #include "config/uuid.h"
 #include "control/meta/lock.h"
 #include "io/clock.h"
@@ -23,15 +24,47 @@ struct keys {
 	struct sealer *sealer;
 };
 
+static socklen_t length_of(const struct sockaddr_storage *addr)
+{
+	return addr->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6)
+					   : sizeof(struct sockaddr_in);
+}
+
+/* A socket with a new port, or a negative errno. */
+static int connect_to(const struct sockaddr_storage *addr)
+{
+	int fd = socket(addr->ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), err;
+
+	if (fd >= 0 && !connect(fd, (const struct sockaddr *)addr, length_of(addr)))
+		return fd;
+	err = -errno;
+	if (fd >= 0)
+		close(fd);
+	return err;
+}
+
+/* Without a route to the first address, an unconnected socket stands in until a probe has a reply.
+ */
+static int open_first(const struct wire_call *c)
+{
+	int fd = connect_to(&c->addr);
+
+	if (fd >= 0 || !*c->more)
+		return fd;
+	fd = socket(c->addr.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	return fd < 0 ? -errno : fd;
+}
+
 /*
  * Calls to one address share a socket, which the first of them owns: a node keeps an entry for each
  * source port, and ignores new ones while its table is full.
  */
 static void start_call(struct wire_call *c, struct wire_call *first, uint64_t id)
 {
-	socklen_t len = c->addr.ss_family == AF_INET6 ? sizeof(struct sockaddr_in6)
-						      : sizeof(struct sockaddr_in);
+	socklen_t len = length_of(&c->addr);
 
+	memset(c->probe_fd, -1, sizeof(c->probe_fd));
+	c->is_heard = false;
 	c->send.sender = XBD_SLOT_NONE;
 	c->send.stamp = id & XBD_STAMP_MASK;
 	c->refusals = c->sends = 0;
@@ -42,9 +75,9 @@ static void start_call(struct wire_call *c, struct wire_call *first, uint64_t id
 	c->fd = first->fd;
 	if (!c->owns_fd)
 		return;
-	c->fd = socket(c->addr.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&c->addr, len))
-		c->err = -errno;
+	c->fd = open_first(c);
+	if (c->fd < 0)
+		c->err = c->fd;
 }
 
 static bool is_waiting(const struct wire_call *c)
@@ -92,7 +125,7 @@ static bool send_question(struct wire_call *c, const struct keys *k)
 			continue;
 		if (errno == ECONNREFUSED)
 			return false;
-		if (errno != EAGAIN && errno != ENOBUFS && errno != EINTR)
+		if (errno != EAGAIN && errno != ENOBUFS && errno != EINTR && !*c->more)
 			c->err = -errno;
 	}
 	return true;
@@ -114,24 +147,100 @@ static void take_answer(struct wire_call *c, const struct xbd_msg *m, uint8_t ke
 	c->err = 0;
 }
 
+/* False = nothing is left to read; errno says why. m->h.type is 0 after an invalid packet. */
+static bool receive_packet(int fd, const struct keys *k, uint8_t *pkt, struct xbd_msg *m)
+{
+	ssize_t n = recv(fd, pkt, XBD_PACKET_MAX, 0);
+
+	if (n >= 0 &&
+	    (codec_decode(m, pkt, (size_t)n, k->ring, XBD_SIDE_CLIENT) != XBD_V_ACCEPTED ||
+	     seal_open(k->sealer, k->ring, m) != XBD_V_ACCEPTED))
+		m->h.type = 0;
+	return n >= 0;
+}
+
+static void close_probes(struct wire_call *c)
+{
+	for (unsigned i = 0; i < WIRE_PROBES; i++)
+		if (c->probe_fd[i] >= 0)
+			close(c->probe_fd[i]);
+	memset(c->probe_fd, -1, sizeof(c->probe_fd));
+}
+
+/* INFO, because the call itself may be slow or costly. */
+static void send_probe(const struct wire_call *c, int fd, const struct keys *k)
+{
+	struct wire_call probe = {.fd = fd,
+				  .err = -EINPROGRESS,
+				  .send = {.type = XBD_T_INFO,
+					   .sender = XBD_SLOT_NONE,
+					   .ver2 = XBD_INFO_OPENING,
+					   .stamp = ~c->send.stamp & XBD_STAMP_MASK}};
+
+	(void)send_question(&probe, k);
+}
+
+/* The socket in use comes first, so that it stays if it works. */
+static void try_other_paths(struct wire_call *c, const struct keys *k)
+{
+	struct addresses all;
+
+	close_probes(c);
+	if (!c->owns_fd || !is_waiting(c) || c->is_heard || (c->refusals && !*c->more))
+		return;
+	addresses_join(&all, &c->addr, uuid_zero(&c->store) ? "" : c->more);
+	send_probe(c, c->fd, k);
+	for (unsigned i = 0; i < WIRE_PROBES; i++) {
+		c->probe_address[i] = (uint8_t)(i % all.n);
+		c->probe_fd[i] = connect_to(&all.at[i % all.n]);
+		if (c->probe_fd[i] >= 0)
+			send_probe(c, c->probe_fd[i], k);
+	}
+}
+
+/* If the node has replied to probe `i`, all calls of the socket move there. */
+static void receive_probe(struct wire_call *calls, unsigned n, struct wire_call *owner, unsigned i,
+			  const struct keys *k)
+{
+	int old = owner->fd, fd = owner->probe_fd[i];
+	uint8_t pkt[XBD_PACKET_MAX];
+	struct xbd_info info;
+	struct xbd_msg m;
+
+	if (!receive_packet(fd, k, pkt, &m) || owner->is_heard || m.h.type != XBD_T_INFO_R ||
+	    (m.h.stamp & XBD_STAMP_MASK) != (~owner->send.stamp & XBD_STAMP_MASK))
+		return;
+	codec_copy_body(&info, &m);
+	if (owner->probe_address[i] && !uuid_equal(&info.store, &owner->store))
+		return;
+	owner->is_heard = true;
+	owner->probe_fd[i] = old;
+	for (struct wire_call *c = calls; c < calls + n; c++) {
+		if (c->fd != old)
+			continue;
+		c->fd = fd;
+		c->refusals = 0;
+		if (is_waiting(c))
+			(void)send_question(c, k);
+	}
+}
+
 static void receive_answers(struct wire_call *calls, unsigned count, int fd, const struct keys *k)
 {
 	uint8_t pkt[XBD_PACKET_MAX];
 	struct xbd_msg m;
-	ssize_t n;
 
 	for (unsigned packets = 0; packets < WIRE_CALLS_MAX; packets++) {
-		n = recv(fd, pkt, sizeof(pkt), 0);
-		if (n < 0 && errno == ECONNREFUSED)
-			note_refusal(calls, count, fd);
-		if (n < 0)
+		if (!receive_packet(fd, k, pkt, &m)) {
+			if (errno == ECONNREFUSED)
+				note_refusal(calls, count, fd);
 			return;
-		if (codec_decode(&m, pkt, (size_t)n, k->ring, XBD_SIDE_CLIENT) != XBD_V_ACCEPTED ||
-		    seal_open(k->sealer, k->ring, &m) != XBD_V_ACCEPTED)
-			continue;
-		for (struct wire_call *c = calls; c < calls + count; c++)
+		}
+		for (struct wire_call *c = calls; m.h.type && c < calls + count; c++) {
+			c->is_heard |= c->fd == fd;
 			if (c->fd == fd && is_waiting(c))
 				take_answer(c, &m, k->ring->use);
+		}
 	}
 }
 
@@ -139,23 +248,34 @@ static void receive_answers(struct wire_call *calls, unsigned count, int fd, con
 static unsigned await_answers(struct wire_call *calls, unsigned n, const struct keys *k,
 			      int64_t until_ms)
 {
-	struct pollfd p[WIRE_CALLS_MAX];
+	struct pollfd p[WIRE_CALLS_MAX * (1 + WIRE_PROBES)];
 	unsigned left = 1;
 
 	while (left) {
 		int64_t ms = until_ms - clock_now_ms();
+		unsigned count = n;
 
 		left = 0;
+		for (unsigned i = 0; i < n * WIRE_PROBES; i++) {
+			int fd = calls[i / WIRE_PROBES].probe_fd[i % WIRE_PROBES];
+
+			p[n + i] = (struct pollfd){.fd = fd < 0 ? -1 : fd, .events = POLLIN};
+			count = fd < 0 ? count : n + i + 1;
+		}
 		for (unsigned i = 0; i < n; i++) {
 			p[i] = (struct pollfd){.fd = is_waiting(&calls[i]) ? calls[i].fd : -1,
 					       .events = POLLIN};
 			left += is_waiting(&calls[i]);
 		}
-		if (!left || ms <= 0 || poll(p, n, (int)ms) == 0)
+		if (!left || ms <= 0 || poll(p, count, (int)ms) == 0)
 			break;
 		for (unsigned i = 0; i < n; i++)
 			if (p[i].fd >= 0 && p[i].revents && is_waiting(&calls[i]))
 				receive_answers(calls, n, p[i].fd, k);
+		for (unsigned i = 0; i < count - n; i++)
+			if (p[n + i].fd >= 0 && p[n + i].revents)
+				receive_probe(calls, n, &calls[i / WIRE_PROBES], i % WIRE_PROBES,
+					      k);
 	}
 	return left;
 }
@@ -179,7 +299,8 @@ void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsign
 		if (locks)
 			(void)meta_renew_locks(locks);
 		for (unsigned i = 0; i < n; i++)
-			calls[i].sends++;
+			if (calls[i].sends++)
+				try_other_paths(&calls[i], &k);
 		for (unsigned i = 0; i < n; i++)
 			if (is_waiting(&calls[i]) && !send_question(&calls[i], &k))
 				note_refusal(calls, n, calls[i].fd);
@@ -189,6 +310,7 @@ void wire_call_run(const struct xbd_keyring *kr, struct wire_call *calls, unsign
 		wait_ms = backoff_next(wait_ms, RESEND_MIN_MS, RESEND_MAX_MS);
 	}
 	for (unsigned i = 0; i < n; i++) {
+		close_probes(&calls[i]);
 		if (calls[i].owns_fd && calls[i].fd >= 0)
 			close(calls[i].fd);
 		if (is_waiting(&calls[i]))

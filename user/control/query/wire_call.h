@@ -2,17 +2,20 @@
 /*
  * Requests to storage nodes that are not part of a volume's traffic: INFO, STATE, BOOK, KEYS,
  * CREATE, RETIRE, and those about snapshots. Blocking, over UDP sockets of their own, repeated
- * until they are answered or the time is over. Many at once.
+ * until they are answered or the time is over. Many at once. If a node is silent, other source
+ * ports and its further addresses are tried.
  */
 #ifndef XBD_CONTROL_QUERY_WIRE_CALL_H
 #define XBD_CONTROL_QUERY_WIRE_CALL_H
 
 #include <sys/socket.h>
 
+#include "config/addresses.h"
 #include "core/codec.h"
 
 #define WIRE_CALLS_MAX	64u
 #define WIRE_TIMEOUT_MS 2000u
+#define WIRE_PROBES	4u
 
 /* The caller's note of what a call is about. */
 struct call_tag {
@@ -23,8 +26,10 @@ struct call_tag {
 struct wire_call {
 	struct call_tag tag;
 	struct sockaddr_storage addr;
-	struct xbd_send send; /* stamp and sender are filled in by wire_call_run */
-	uint8_t answer;	      /* type of the answer */
+	char more[XBD_MORE_TEXT]; /* further addresses, at which only ... */
+	struct xbd_uuid store;	  /* ... this store counts; zero = none does */
+	struct xbd_send send;	  /* stamp and sender are filled in by wire_call_run */
+	uint8_t answer;		  /* type of the answer */
 
 	int err;	/* out: 0 = answered; -ETIMEDOUT, -ECONNREFUSED or another negative errno */
 	uint8_t status; /* out: enum xbd_status */
@@ -46,6 +51,10 @@ struct wire_call {
 	int fd; /* private */
 	unsigned refusals, sends;
 	bool owns_fd;
+	/* Of the call that owns the socket: */
+	bool is_heard;		   /* the node has replied on it */
+	int probe_fd[WIRE_PROBES]; /* other paths that are being tried; -1 = none */
+	uint8_t probe_address[WIRE_PROBES];
 };
 
 /*

@@ -4,13 +4,39 @@
 #include "coordinator/state/link.h"
 #include "proto/pong.h"
 
-#define SILENT_NS    (100 * NS_MS)  /* no answer for that long: ask the host */
-#define ASK_AGAIN_NS (1000 * NS_MS) /* ... about a replica that is down */
-#define VALID_NS     (2500 * NS_MS) /* an answer counts until the next is late by that long */
+#define SILENT_NS     (100 * NS_MS)  /* no answer for that long: ask the host */
+#define ASK_AGAIN_NS  (1000 * NS_MS) /* ... about a replica that is down */
+#define RETRIES_NS    (2 * NS_S)     /* over which they are counted */
+#define RETRIES_LEAST 4u
+#define VALID_NS      (2500 * NS_MS) /* an answer counts until the next is late by that long */
+
+/* A lost ACK is not proven to be one, so retries count too. They may be due to a slow disk. */
+static void report_losses(struct co *co, uint64_t nodes)
+{
+	bool is_over = co->now - co->retries_at >= RETRIES_NS;
+
+	FOR_BITS (node, co->effects.note_loss ? nodes : 0) {
+		struct congestion *writes = &co->path[node].writes;
+		struct congestion *reads = &co->read_paths.node[node].window;
+		uint32_t *retries = &co->host[node].retries;
+
+		if (writes->seems_lossy || reads->seems_lossy ||
+		    (*retries >= RETRIES_LEAST &&
+		     *retries * 100ull > co->n.writes - co->writes_then &&
+		     !congestion_has_queue(writes)))
+			co->effects.note_loss(co->ctx, node);
+		writes->seems_lossy = reads->seems_lossy = false;
+		*retries = is_over ? 0 : *retries;
+	}
+	if (is_over) {
+		co->retries_at = co->now;
+		co->writes_then = co->n.writes;
+	}
+}
 
 void co_silence_tick(struct co *co)
 {
-	uint64_t silent = 0, urgent = 0;
+	uint64_t all = 0, silent = 0, urgent = 0;
 
 	if (co->now < co->hosts_at || !co->effects.ping)
 		return;
@@ -21,12 +47,14 @@ void co_silence_tick(struct co *co)
 		FOR_SLOTS (sh, i) {
 			const struct co_replica *r = &sh->replica[i];
 
+			all |= 1ull << r->node;
 			if (co_link_silent_ns(co, &r->link) < SILENT_NS)
 				continue;
 			silent |= 1ull << r->node;
 			urgent |= (uint64_t)r->link.alive << r->node;
 		}
 	}
+	report_losses(co, all);
 	FOR_BITS (node, silent) {
 		struct co_host *h = &co->host[node];
 

@@ -305,6 +305,7 @@ struct co_host {
 	uint64_t late_since;		/* first question since its last answer; 0 = none */
 	uint64_t idle_ns;		/* when it answered */
 	bool no_data;			/* only small packets get through */
+	uint32_t retries;		/* of writes, lately. Counted by write/send.c */
 };
 
 /* Replies of a node, for any shard. Owner: state/link.c */
@@ -381,6 +382,7 @@ struct co {
 	uint64_t backlogs; /* nodes (bits) that may have one. Owner: write/ */
 	struct co_turns turns;
 	struct co_relay relay;
+	uint64_t retries_at, writes_then; /* when co_host.retries were last cleared */
 	uint64_t hosts_at; /* look for silent nodes not before. Owner: liveness/silence.c */
 	uint64_t renew_at; /* leases of all shards; UINT64_MAX = none was served yet. Owner:
 			      liveness/lease.c */

@@ -50,6 +50,7 @@ static void ask_for_ack(struct co_op *op, uint8_t slot)
 		w->tries[slot]++;
 	w->again_at[slot] = op->sh->co->now + backoff_next(wait_ns, 0, RTO_MAX_NS);
 	w->to[slot].asked_at = op->sh->co->now;
+	op->sh->co->host[op->sh->replica[slot].node].retries++;
 	if (w->aggregate) /* the stamp of the answer tells whether the write was lost */
 		w->aggregate->urgent |= bit8(slot);
 	send_write(op, bit8(slot), XBD_F_RETRY, 1);

@@ -19,33 +19,32 @@
 #define SETTLE_NS (300 * NS_MS) /* a port that changes may change again at once */
 #define TRIES_MAX 20u		/* for queues whose last socket was closed just now */
 
-static void close_ports(struct xdp_ports *s)
+static void close_port(struct xdp_ports *s, struct xdp_port *port)
 {
-	for (unsigned i = 0; i < PORTS_MAX; i++) {
-		struct xdp_port *port = &s->port[i];
-
-		if (port->xdp)
-			store_entry_counters(port->xdp->entry, s->closed);
-		xdp_close(port->xdp, false);
-		memset(port, 0, sizeof(*port));
-		port->info.level = NET_LEVEL_UDP;
-	}
+	if (port->xdp)
+		store_entry_counters(port->xdp->entry, s->closed);
+	xdp_close(port->xdp, false);
+	*port = (struct xdp_port){.info.level = NET_LEVEL_UDP};
 }
 
 static int open_port(struct xdp_ports *s, unsigned i, bool waits)
 {
 	struct xdp_port *port = &s->port[i];
+	const struct entry_port *at = &s->ports.at[i];
 	struct xdp_config cfg = s->cfg.port;
 	int err;
 
-	cfg.port = s->ports.port[i];
+	cfg.port = at->port;
 	cfg.number = (uint8_t)i;
-	cfg.top = s->top;
-	cfg.vlan = s->ports.vlan;
+	cfg.top = at->top;
+	cfg.vlan = at->vlan;
+	cfg.listen = s->cfg.listen.at[at->address];
+	if (at->address) /* the queues were chosen for the NIC of the first address */
+		cfg.queues = 0;
 	cfg.waits = waits;
 	cfg.best = s->best;
 	cfg.keys = &s->keys;
-	if (s->ports.generic && cfg.best < NET_LEVEL_XDP_GENERIC)
+	if (at->generic && cfg.best < NET_LEVEL_XDP_GENERIC)
 		cfg.best = NET_LEVEL_XDP_GENERIC;
 	if (i) /* one set of maps is enough to look at */
 		cfg.pin_dir = NULL;
@@ -56,32 +55,64 @@ static int open_port(struct xdp_ports *s, unsigned i, bool waits)
 	return err;
 }
 
-/* Where packets arrive now. */
-static int find_ports(const struct xdp_ports *s, struct ports *out, char *top, struct reason *why)
+static bool is_same_port(const struct entry_port *a, const struct entry_port *b)
 {
-	struct iface i;
-	int err = iface_find(&i, s->cfg.interface, (const struct sockaddr *)&s->cfg.port.listen);
-
-	if (err)
-		return FAIL_WITH(why, err, "%s%s",
-				 s->cfg.interface ? s->cfg.interface : "no interface",
-				 s->cfg.interface ? " does not exist" : " has the listen address");
-	memcpy(top, i.name, IF_NAMESIZE);
-	ports_find(out, &i);
-	return 0;
+	return a->port.index == b->port.index && a->port.mtu == b->port.mtu &&
+	       a->port.queues == b->port.queues && a->vlan == b->vlan && !strcmp(a->top, b->top);
 }
 
+/* Its index in `list`; list->n = it is not there. */
+static unsigned find_entry(const struct entries *list, const struct entry_port *e)
+{
+	unsigned i = 0;
+
+	while (i < list->n && !is_same_port(&list->at[i], e))
+		i++;
+	return i;
+}
+
+static bool is_outdated(const struct xdp_ports *s, unsigned i, const struct entries *now)
+{
+	return s->ports.at[i].port.index &&
+	       (find_entry(now, &s->ports.at[i]) == now->n ||
+		(s->port[i].xdp && xdp_prog_lost_maps(s->port[i].xdp->prog)));
+}
+
+static void add_entry(struct xdp_ports *s, const struct entry_port *e)
+{
+	unsigned i = 0;
+
+	while (i < s->ports.n && s->ports.at[i].port.index)
+		i++;
+	s->ports.n += i == s->ports.n;
+	s->ports.at[i] = *e;
+	close_port(s, &s->port[i]);
+}
+
+/* Ports that work stay as they are: attaching or detaching XDP may reset a NIC. */
 static int open_ports(struct xdp_ports *s, bool waits)
 {
-	int err, one;
+	struct entries now;
+	int err = xdp_find_entries(s, &now, &s->why), one;
 
 	s->opened_ns = loop_now(s->l);
 	s->changed_ns = 0;
-	s->ports.n = 0;
-	err = find_ports(s, &s->ports, s->top, &s->why);
-	if (err || s->best == NET_LEVEL_UDP)
-		return err;
+	s->ports.why = now.why;
 	for (unsigned i = 0; i < s->ports.n; i++) {
+		if (!is_outdated(s, i, &now))
+			continue;
+		close_port(s, &s->port[i]);
+		s->ports.at[i] = (struct entry_port){0};
+	}
+	for (unsigned i = 0; i < now.n; i++)
+		if (find_entry(&s->ports, &now.at[i]) == s->ports.n)
+			add_entry(s, &now.at[i]);
+	for (unsigned i = 0; i < s->ports.n && s->best < NET_LEVEL_UDP; i++) {
+		struct xdp_port *port = &s->port[i];
+
+		if (port->xdp || !s->ports.at[i].port.index)
+			continue;
+		port->best = s->best;
 		one = open_port(s, i, waits);
 		err = one && one != XDP_COSTS_MORE ? one : err;
 	}
@@ -107,7 +138,6 @@ static void plan_reopening(struct xdp_ports *s, int err)
 	level_failed(&s->retry, now, s->opened_ns);
 }
 
-/* The ports are closed. */
 static void reopen_ports(struct xdp_ports *s)
 {
 	int err = open_ports(s, false);
@@ -122,24 +152,26 @@ static void reopen_ports(struct xdp_ports *s)
 }
 
 /* The level in use has failed: use the next one, and try this one again after a while. */
-static void give_up_level(struct xdp_ports *s, enum net_level from)
+static void give_up_level(struct xdp_ports *s, struct xdp_port *port, enum net_level from)
 {
 	level_failed(&s->retry, loop_now(s->l), s->opened_ns);
-	close_ports(s);
+	close_port(s, port);
 	s->best = from + 1;
 	reopen_ports(s);
 }
 
 static void restart_ports(struct xdp_ports *s)
 {
-	close_ports(s);
+	for (unsigned i = 0; i < s->ports.n; i++)
+		if (s->port[i].best)
+			close_port(s, &s->port[i]);
 	s->best = 0;
 	s->failed.text[0] = 0;
 	s->retry.at_ns = 0;
 	reopen_ports(s);
 }
 
-/* True = a level was given up, and all ports were opened anew. */
+/* True = a level was given up, and the port was opened anew. */
 static bool check_port(struct xdp_ports *s, struct xdp_port *port, const struct iface *iface)
 {
 	uint64_t now = loop_now(s->l);
@@ -149,7 +181,7 @@ static bool check_port(struct xdp_ports *s, struct xdp_port *port, const struct 
 		EXPLAIN(&s->failed, XDP_STALLED,
 			"%s: packets that XDP gives to AF_XDP sockets do not arrive there",
 			iface->name);
-		give_up_level(s, port->info.level);
+		give_up_level(s, port, port->info.level);
 		return true;
 	}
 	/* a port is blind only if packets come by the UDP socket instead; most often none do, and
@@ -161,40 +193,25 @@ static bool check_port(struct xdp_ports *s, struct xdp_port *port, const struct 
 		return false;
 	EXPLAIN(&s->failed, XDP_BYPASSED, "%s: the driver does not show packets to XDP programs",
 		iface->name);
-	give_up_level(s, port->info.level < NET_LEVEL_XDP_GENERIC ? NET_LEVEL_XDP_COPY
-								  : port->info.level);
+	give_up_level(s, port,
+		      port->info.level < NET_LEVEL_XDP_GENERIC ? NET_LEVEL_XDP_COPY
+							       : port->info.level);
 	return true;
-}
-
-/* Somebody took our program off a port that is still there. */
-static bool is_detached(const struct xdp_ports *s)
-{
-	struct link_info link;
-
-	for (unsigned i = 0; i < s->ports.n; i++)
-		if (s->port[i].xdp && !xdp_prog_attached(s->port[i].xdp->prog))
-			return !link_read(s->ports.port[i].index, &link);
-	return s->detached;
 }
 
 static void check_ports(struct xdp_ports *s)
 {
-	s->detached = is_detached(s);
+	s->detached = xdp_ports_is_detached(s);
 	if (s->detached)
 		return;
 	for (unsigned i = 0; i < s->ports.n; i++)
-		if (s->port[i].xdp && check_port(s, &s->port[i], &s->ports.port[i]))
+		if (s->port[i].xdp && check_port(s, &s->port[i], &s->ports.at[i].port))
 			return;
-}
-
-static bool is_same_port(const struct iface *a, const struct iface *b)
-{
-	return a->index == b->index && a->mtu == b->mtu && a->queues == b->queues;
 }
 
 /*
  * The receive queues of a port are divided anew when stores of this machine come and go. A store
- * that has none left goes on by the UDP socket, and tries again later. True = all ports were
+ * that has none left goes on by the UDP socket, and tries again later. True = a port was
  * closed.
  */
 static bool share_queues(struct xdp_ports *s)
@@ -212,7 +229,7 @@ static bool share_queues(struct xdp_ports *s)
 		if (port->info.queues)
 			continue;
 		xdp_explain_no_queue(port->xdp, &why);
-		close_ports(s);
+		close_port(s, port);
 		port->info.why = why;
 		s->retry.at_ns = loop_now(s->l) + LEVEL_PAUSE_MIN_NS;
 		s->cfg.changed(s->ctx);
@@ -239,17 +256,15 @@ static void look_after_queues(struct xdp_ports *s)
 /* Have the network ports changed since they were opened? */
 static bool have_ports_changed(const struct xdp_ports *s)
 {
-	char top[IF_NAMESIZE];
 	struct reason why;
-	struct ports now;
+	struct entries now;
 
-	if (find_ports(s, &now, top, &why))
-		return s->ports.n != 0;
-	if (now.n != s->ports.n || now.vlan != s->ports.vlan || strcmp(top, s->top))
-		return true;
+	(void)xdp_find_entries(s, &now, &why);
+	for (unsigned i = 0; i < s->ports.n; i++)
+		if (is_outdated(s, i, &now))
+			return true;
 	for (unsigned i = 0; i < now.n; i++)
-		if (!is_same_port(&now.port[i], &s->ports.port[i]) ||
-		    (s->port[i].xdp && xdp_prog_lost_maps(s->port[i].xdp->prog)))
+		if (find_entry(&s->ports, &now.at[i]) == s->ports.n)
 			return true;
 	return false;
 }
@@ -281,10 +296,8 @@ static void on_timer(struct loop_timer *t)
 	if (s->detached || s->denied)
 		return;
 	if (s->reopen_at) {
-		if (now >= s->reopen_at) {
-			close_ports(s);
+		if (now >= s->reopen_at)
 			reopen_ports(s);
-		}
 		return;
 	}
 	check_ports(s);
@@ -315,10 +328,13 @@ int xdp_ports_open(struct xdp_ports **out, struct loop *l, const struct xdp_port
 	s->ctx = ctx;
 	s->count = count;
 	s->keys = *cfg->port.keys;
+	s->carriers[0] = cfg->carriers;
 	err = open_ports(s, true);
 	s->denied = err == -EPERM || err == -EACCES;
 	xdp_ports_info(s, &info);
 	memcpy(why, info.why.text, NET_WHY);
+	if (err == -ENOLINK) /* the first packets will show the ports */
+		err = 0;
 	if (err)
 		plan_reopening(s, err);
 	/* Not called from here: it may run callbacks, and the caller does not have *out yet. */
@@ -338,10 +354,6 @@ void xdp_ports_close(struct xdp_ports *s)
 	free(s->epoch);
 	free(s);
 }
-
-#define EACH_PORT(s, p)                                                                            \
-	for (struct xdp_port *p = (struct xdp_port *)(s)->port; p < (s)->port + (s)->ports.n; p++) \
-		if (p->xdp)
 
 struct xdp *xdp_ports_get(const struct xdp_ports *s, unsigned port)
 {
@@ -421,49 +433,4 @@ int xdp_ports_update_sources(struct xdp_ports *s)
 	EACH_PORT(s, port)
 	err = store_entry_set_sources(port->xdp->entry, s->cfg.port.allow) ?: err;
 	return err;
-}
-
-void xdp_ports_counters(const struct xdp_ports *s, uint64_t *out)
-{
-	for (unsigned v = 0; v < XBD_V_END; v++)
-		out[v] += s->closed[v];
-	EACH_PORT(s, port)
-	store_entry_counters(port->xdp->entry, out);
-}
-
-/* A level that has failed lately: how, and when it is tried again. */
-static void explain_failure(const struct xdp_ports *s, struct xdp_info *out)
-{
-	uint64_t now = loop_now(s->l), left = s->retry.at_ns > now ? s->retry.at_ns - now : 0;
-	struct reason *why = &out->level_why[s->best - 1];
-
-	EXPLAIN(why, NONE, "%.180s; retrying in %llu s", s->failed.text,
-		(unsigned long long)(left / NS_S));
-	why->code = s->failed.code;
-	out->why = *why;
-}
-
-void xdp_ports_info(const struct xdp_ports *s, struct xdp_info *out)
-{
-	memset(out, 0, sizeof(*out));
-	out->level = NET_LEVEL_UDP;
-	out->why = s->why;
-	for (unsigned i = 0; i < s->ports.n; i++) {
-		const struct xdp_info *one = &s->port[i].info;
-
-		if (!i || one->level > out->level)
-			*out = *one;
-	}
-	for (enum net_level m = 0; m < NET_LEVEL_XDP_GENERIC && s->ports.why.text[0]; m++)
-		out->level_why[m] = s->ports.why;
-	if (out->level == NET_LEVEL_XDP_GENERIC && s->ports.why.text[0])
-		out->why = s->ports.why;
-	if (s->failed.text[0])
-		explain_failure(s, out);
-	if (!is_detached(s))
-		return;
-	out->level = NET_LEVEL_UDP;
-	out->multibuf = false;
-	EXPLAIN(&out->why, BPF_DETACHED,
-		"the XDP program was detached: a restart attaches it again");
 }

@@ -52,6 +52,20 @@ struct xdp_port {
 	struct xdp *xdp; /* NULL = packets from this port come by the UDP socket */
 	struct xdp_info info;
 	struct port_watch watch;
+	enum net_level best; /* that was allowed when it was opened */
+};
+
+/* Where packets arrive: the ports below all interfaces that carry them. */
+struct entries {
+	unsigned n;
+	struct entry_port {
+		struct iface port;
+		char top[IF_NAMESIZE];
+		uint16_t vlan;
+		uint8_t address; /* of xdp_ports_config.listen */
+		bool generic;
+	} at[PORTS_MAX];
+	struct reason why; /* as in struct ports */
 };
 
 struct xdp_ports {
@@ -63,8 +77,9 @@ struct xdp_ports {
 	struct xbd_keyring keys;
 
 	/* as they were when they were opened last */
-	struct ports ports;
-	char top[IF_NAMESIZE]; /* interface that has our address */
+	struct entries ports; /* each keeps its place; port.index 0 = none is there */
+	unsigned last_arrival;
+	struct ifaces carriers[XBD_ADDRESSES_MAX]; /* of addresses that are on none of them */
 	struct xdp_port port[PORTS_MAX];
 	uint64_t opened_ns;
 	struct reason why; /* why there are none */
@@ -85,6 +100,9 @@ struct xdp_ports {
 	uint64_t closed[XBD_V_END]; /* counters of programs that are gone */
 };
 
+/* Where packets arrive now. 0, or negative errno and why there is no port. */
+int xdp_find_entries(const struct xdp_ports *s, struct entries *out, struct reason *why);
+
 /*
  * Open the queues that we are to serve and do not have. 0 or the last error; -EBUSY: some still
  * belong to others. waits: for them, or for the kernel to let go of sockets that were closed.
@@ -92,5 +110,12 @@ struct xdp_ports {
 int xdp_take_queues(struct xdp *x, bool waits);
 void xdp_close_queues(struct xdp *x);
 void xdp_receive_queue(struct xdp_queue *q);
+
+#define EACH_PORT(s, p)                                                                            \
+	for (struct xdp_port *p = (struct xdp_port *)(s)->port; p < (s)->port + (s)->ports.n; p++) \
+		if (p->xdp)
+
+/* Somebody took our program off a port that is still there. */
+bool xdp_ports_is_detached(const struct xdp_ports *s);
 
 #endif

@@ -27,7 +27,8 @@ static bool is_among(const struct xbd_address *all, int n, const struct xbd_addr
 	return false;
 }
 
-int admit_maps_set_local(const struct bpf_object *obj, const struct sockaddr_storage *listen)
+/* The addresses that packets to us have: the one that is bound, or all of this host. */
+static int set_local(const struct bpf_object *obj, const struct sockaddr_storage *listen)
 {
 	int fd = bpf_object__find_map_fd_by_name(obj, "local"), err = 0;
 	struct xbd_address all[XBD_LOCAL_MAX], old[XBD_LOCAL_MAX], *at = NULL;
@@ -51,8 +52,9 @@ int admit_maps_fill(const struct bpf_object *obj, const struct offload_config *c
 	uint32_t zero = 0;
 	struct xbd_xdp_config c = {.port = address_endpoint(&cfg->listen).port,
 				   .side = XBD_SIDE_CLIENT};
-	int err = admit_maps_set_local(obj, &cfg->listen);
+	int err = set_local(obj, &cfg->listen);
 
+	memcpy(c.more, cfg->more_ports, sizeof(c.more));
 	if (!err)
 		err = admit_maps_set_keys(obj, cfg->kr);
 	if (!err) /* until this no port matches */

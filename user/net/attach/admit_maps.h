@@ -13,16 +13,17 @@
 
 /* What the programs of an exporting host have to know. */
 struct offload_config {
-	struct iface iface;
+	struct ifaces ifaces;
 	struct sockaddr_storage listen; /* as bound */
 	const struct xbd_keyring *kr;
 	uint64_t socket; /* cookie of the socket that sends */
+	/* Further sockets in use; 0 = none. Ports are in network byte order. */
+	uint64_t more_sockets[XBD_SOCKETS_MAX - 1];
+	uint16_t more_ports[XBD_SOCKETS_MAX - 1];
 };
 
 /* Fill all three maps of a loaded object. 0 or negative errno, as for all functions here. */
 int admit_maps_fill(const struct bpf_object *obj, const struct offload_config *cfg);
-/* The addresses that packets to us have: the one that is bound, or all of this host. */
-int admit_maps_set_local(const struct bpf_object *obj, const struct sockaddr_storage *listen);
 int admit_maps_set_keys(const struct bpf_object *obj, const struct xbd_keyring *kr);
 
 #endif

@@ -15,40 +15,41 @@
 #include "net/peer/address.h"
 
 static int enter_shared(struct attachment *a, enum exports_hook hook, int prog_fd,
-			const struct offload_config *cfg)
+			const struct iface *iface, const struct sockaddr_storage *listen)
 {
-	struct xbd_endpoint at = address_endpoint(&cfg->listen);
+	struct xbd_endpoint at = address_endpoint(listen);
 
-	return exports_enter(&a->entry, hook, prog_fd, &cfg->iface, &at);
+	return exports_enter(&a->entry, hook, prog_fd, iface, &at);
 }
 
 /* Before Linux 6.6. The lock keeps an export that stops from removing the qdisc meanwhile. */
-static int attach_filter(struct attachment *a, int prog_fd, const struct offload_config *cfg,
-			 enum tcx_side side)
+static int attach_filter(struct attachment *a, int prog_fd, const struct iface *iface,
+			 const struct sockaddr_storage *listen, enum tcx_side side)
 {
-	struct xbd_endpoint at = address_endpoint(&cfg->listen);
+	struct xbd_endpoint at = address_endpoint(listen);
 	int lock = shared_lock(SHARED_LOCK_SHORT_MS);
-	int err = clsact_attach(&a->filter, prog_fd, cfg->iface.index, side, &at);
+	int err = clsact_attach(&a->filter, prog_fd, iface->index, side, &at);
 
 	shared_unlock(lock);
 	return err;
 }
 
-int attach_tc(struct attachment *a, int prog_fd, const struct offload_config *cfg,
-	      enum tcx_side side, struct reason *why)
+int attach_tc(struct attachment *a, int prog_fd, const struct iface *iface,
+	      const struct sockaddr_storage *listen, enum tcx_side side, struct reason *why)
 {
 	int err;
 
 	*a = ATTACHMENT_NONE;
-	if (!enter_shared(a, side == TCX_INGRESS ? EXPORTS_ACKS : EXPORTS_WRITES, prog_fd, cfg))
+	if (!enter_shared(a, side == TCX_INGRESS ? EXPORTS_ACKS : EXPORTS_WRITES, prog_fd, iface,
+			  listen))
 		return 0;
 	a->link_fd = clofork_set(
-		bpf_link_create(prog_fd, (int)cfg->iface.index, (enum bpf_attach_type)side, NULL));
+		bpf_link_create(prog_fd, (int)iface->index, (enum bpf_attach_type)side, NULL));
 	err = a->link_fd < 0 ? a->link_fd : 0;
 	if (err)
 		a->link_fd = -1;
 	if (err == -EINVAL) /* no such links */
-		err = attach_filter(a, prog_fd, cfg, side);
+		err = attach_filter(a, prog_fd, iface, listen, side);
 	if (err == -EPERM || err == -EACCES)
 		return rights_refused(err, "TC programs", RIGHTS_BPF, why);
 	if (err == -ENOENT)
@@ -56,7 +57,7 @@ int attach_tc(struct attachment *a, int prog_fd, const struct offload_config *cf
 			"this kernel has neither tcx (Linux 6.6) nor the modules sch_ingress and "
 			"cls_bpf");
 	else if (err)
-		EXPLAIN(why, NONE, "TC program on %s: %s", cfg->iface.name, xbd_strerror(err));
+		EXPLAIN(why, NONE, "TC program on %s: %s", iface->name, xbd_strerror(err));
 	return err;
 }
 
@@ -77,17 +78,17 @@ int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, boo
 	return fd;
 }
 
-int attach_export_xdp(struct attachment *a, int prog_fd, const struct offload_config *cfg,
-		      struct reason *why)
+int attach_export_xdp(struct attachment *a, int prog_fd, const struct iface *iface,
+		      const struct sockaddr_storage *listen, struct reason *why)
 {
 	uint32_t there;
 
 	*a = ATTACHMENT_NONE;
-	if (!enter_shared(a, EXPORTS_ACKS_XDP, prog_fd, cfg))
+	if (!enter_shared(a, EXPORTS_ACKS_XDP, prog_fd, iface, listen))
 		return 0;
-	there = find_xdp_prog(cfg->iface.index);
-	return there ? explain_occupied(&cfg->iface, there, why)
-		     : attach_xdp(a, prog_fd, &cfg->iface, true, why);
+	there = find_xdp_prog(iface->index);
+	return there ? explain_occupied(iface, there, why)
+		     : attach_xdp(a, prog_fd, iface, true, why);
 }
 
 void attachment_close(struct attachment *a)

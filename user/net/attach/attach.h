@@ -23,13 +23,13 @@ struct attachment {
 	((struct attachment){.link_fd = -1, .entry = {.link = -1, .by_port = -1, .exports = -1}})
 
 /*
- * Programs of the export that cfg describes: in TC, and in XDP in the driver. 0 or negative errno,
- * and `why` gets one line.
+ * Programs of the export whose socket is bound to `listen`: in TC, and in XDP in the driver. 0 or
+ * negative errno, and `why` gets one line.
  */
-int attach_tc(struct attachment *a, int prog_fd, const struct offload_config *cfg,
-	      enum tcx_side side, struct reason *why);
-int attach_export_xdp(struct attachment *a, int prog_fd, const struct offload_config *cfg,
-		      struct reason *why);
+int attach_tc(struct attachment *a, int prog_fd, const struct iface *iface,
+	      const struct sockaddr_storage *listen, enum tcx_side side, struct reason *why);
+int attach_export_xdp(struct attachment *a, int prog_fd, const struct iface *iface,
+		      const struct sockaddr_storage *listen, struct reason *why);
 /* In XDP, where no other XDP program is. native: in the driver. */
 int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, bool native,
 	       struct reason *why);

@@ -219,11 +219,11 @@ static void remove_dead(const struct exports_entry *e, const struct xbd_endpoint
 	}
 }
 
-static int add_port(struct exports_entry *e, int prog, const struct xbd_endpoint *at)
+static int enter_port(const struct exports_entry *e, int prog, const struct xbd_address *at,
+		      uint32_t port)
 {
-	uint32_t port = ntohs(at->port);
 	/* an export that listens there at another address of this host keeps its entry */
-	int err = bpf_map_update_elem(e->exports, &port, &at->a, BPF_NOEXIST);
+	int err = bpf_map_update_elem(e->exports, &port, at, BPF_NOEXIST);
 
 	XBD_ASSERT(port);
 	if (err)
@@ -231,9 +231,33 @@ static int add_port(struct exports_entry *e, int prog, const struct xbd_endpoint
 	err = bpf_map_update_elem(e->by_port, &port, &prog, BPF_ANY);
 	if (err)
 		remove_port(e, port);
-	else
-		e->port = port;
 	return err;
+}
+
+static int add_port(struct exports_entry *e, int prog, const struct xbd_endpoint *at)
+{
+	int err = enter_port(e, prog, &at->a, ntohs(at->port));
+
+	e->port = err ? 0 : ntohs(at->port);
+	return err;
+}
+
+void exports_set_more(struct exports_entry *e, int prog, const struct xbd_address *at,
+		      const uint16_t ports[XBD_SOCKETS_MAX - 1])
+{
+	for (unsigned i = 0; e->link >= 0 && i < XBD_SOCKETS_MAX - 1; i++) {
+		uint32_t port = ntohs(ports[i]);
+		struct xbd_address old;
+
+		if (e->more[i] == port)
+			continue;
+		if (e->more[i])
+			remove_port(e, e->more[i]);
+		if (port && !bpf_map_lookup_elem(e->exports, &port, &old) &&
+		    !memcmp(&old, at, sizeof(old))) /* a killed export had this socket's place */
+			remove_port(e, port);
+		e->more[i] = port && !enter_port(e, prog, at, port) ? (uint16_t)port : 0;
+	}
 }
 
 /* Enters the program into the entry's maps, or closes the entry. */
@@ -307,6 +331,7 @@ void exports_leave(struct exports_entry *e)
 	/* The qdisc must not be removed while another export attaches a filter. */
 	int lock = e->filter.ifindex ? shared_lock(SHARED_LOCK_SHORT_MS) : -1;
 
+	exports_set_more(e, -1, NULL, (const uint16_t[XBD_SOCKETS_MAX - 1]){0});
 	if (e->link >= 0)
 		remove_port(e, e->port);
 	close_entry(e);

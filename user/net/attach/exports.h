@@ -30,7 +30,8 @@ struct exports_entry {
 	int by_port; /* its maps */
 	int exports;
 	uint32_t port;
-	struct clsact_filter filter; /* if `link` is a socket */
+	uint16_t more[XBD_SOCKETS_MAX - 1]; /* further ports that are entered; 0 = none */
+	struct clsact_filter filter;	    /* if `link` is a socket */
 	struct fd_offer *offer;
 };
 #define EXPORTS_NO_ENTRY ((struct exports_entry){.link = -1, .by_port = -1, .exports = -1})
@@ -41,6 +42,9 @@ struct exports_entry {
  */
 int exports_enter(struct exports_entry *e, enum exports_hook hook, int prog,
 		  const struct iface *iface, const struct xbd_endpoint *at);
+/* The same program also gets these ports, in network byte order. Best effort. */
+void exports_set_more(struct exports_entry *e, int prog, const struct xbd_address *at,
+		      const uint16_t ports[XBD_SOCKETS_MAX - 1]);
 /* Nothing happens if there is no entry. */
 void exports_leave(struct exports_entry *e);
 /* False once another process has detached the shared program. */

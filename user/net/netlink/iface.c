@@ -13,6 +13,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "net/netlink/link.h"
 #include "net/peer/address.h"
 
 #define FEATURES_MAX 256u
@@ -46,20 +47,23 @@ static bool convert_address(struct xbd_address *out, const struct sockaddr *sa)
 	return true;
 }
 
-static int find_by_address(char *name, const struct sockaddr *addr)
+static bool has_address(const struct ifaddrs *it, const struct sockaddr *addr)
 {
 	struct xbd_address wanted, own;
+
+	return convert_address(&wanted, addr) && convert_address(&own, it->ifa_addr) &&
+	       it->ifa_addr->sa_family == addr->sa_family && !memcmp(&own, &wanted, sizeof(own));
+}
+
+static int find_by_address(char *name, const struct sockaddr *addr)
+{
 	struct ifaddrs *list, *it;
 	int err = -EADDRNOTAVAIL;
 
-	if (!convert_address(&wanted, addr))
-		return err;
 	if (getifaddrs(&list))
 		return -errno;
 	for (it = list; it && err; it = it->ifa_next) {
-		if (!convert_address(&own, it->ifa_addr) ||
-		    it->ifa_addr->sa_family != addr->sa_family ||
-		    memcmp(&own, &wanted, sizeof(own)))
+		if (!has_address(it, addr))
 			continue;
 		snprintf(name, IF_NAMESIZE, "%s", it->ifa_name);
 		err = 0;
@@ -92,6 +96,38 @@ int iface_find(struct iface *out, const char *name, const struct sockaddr *addr)
 		i.queues = ch.combined_count + ch.rx_count;
 	*out = i;
 	return 0;
+}
+
+bool ifaces_have(const struct ifaces *set, unsigned index)
+{
+	for (unsigned i = 0; i < set->n; i++)
+		if (set->at[i].index == index)
+			return true;
+	return false;
+}
+
+bool ifaces_add(struct ifaces *set, unsigned index)
+{
+	struct link_info link;
+
+	if (set->n == IFACES_MAX || ifaces_have(set, index) || link_read(index, &link) ||
+	    !strcmp(link.kind, "dummy") || iface_find(&set->at[set->n], link.name, NULL) ||
+	    set->at[set->n].loopback)
+		return false;
+	set->n++;
+	return true;
+}
+
+void ifaces_add_by_address(struct ifaces *set, const struct sockaddr *addr)
+{
+	struct ifaddrs *list;
+
+	if (getifaddrs(&list))
+		return;
+	for (const struct ifaddrs *it = list; it; it = it->ifa_next)
+		if (has_address(it, addr))
+			(void)ifaces_add(set, if_nametoindex(it->ifa_name));
+	freeifaddrs(list);
 }
 
 bool iface_strips_vlan(const char *name)

@@ -18,6 +18,19 @@ struct iface {
 	bool loopback;
 };
 
+#define IFACES_MAX 8u
+
+struct ifaces {
+	unsigned n;
+	struct iface at[IFACES_MAX];
+};
+
+bool ifaces_have(const struct ifaces *set, unsigned index);
+/* False = it is not added: it is there already, is gone, is virtual like lo, or the set is full. */
+bool ifaces_add(struct ifaces *set, unsigned index);
+/* Adds all that have the address. */
+void ifaces_add_by_address(struct ifaces *set, const struct sockaddr *addr);
+
 /*
  * Look up by name, or if that is NULL by address. -ENODEV: no such interface; -EADDRNOTAVAIL: no
  * interface has the address, or it is a wildcard.

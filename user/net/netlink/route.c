@@ -7,6 +7,8 @@
 
 #include "io/netlink.h"
 
+#define PROBE_TICKS 10u /* of 10 ms: a live neighbor has replied by then */
+
 /* An address in the kernel's format. */
 struct ip_address {
 	uint8_t b[16];
@@ -82,24 +84,33 @@ static void read_neighbor(void *ctx, const struct nlmsghdr *h)
 	l->err = 0;
 }
 
+static struct rtmsg *start_lookup(union netlink_request *r, const struct peer_key *from,
+				  const struct peer_key *to)
+{
+	struct rtmsg *rt = netlink_start(r, RTM_GETROUTE, 0, sizeof(*rt));
+	struct ip_address dst = address_of(to);
+
+	rt->rtm_family = family_of(&dst);
+	rt->rtm_dst_len = rt->rtm_src_len = (uint8_t)(dst.len * 8);
+	mnl_attr_put(&r->h, RTA_DST, dst.len, dst.b);
+	mnl_attr_put(&r->h, RTA_SRC, dst.len, &from->addr.s6_addr[16 - dst.len]);
+	/* policy rules and multipath routes may depend on these */
+	mnl_attr_put_u8(&r->h, RTA_IP_PROTO, IPPROTO_UDP);
+	mnl_attr_put_u16(&r->h, RTA_SPORT, from->port);
+	mnl_attr_put_u16(&r->h, RTA_DPORT, to->port);
+	if (to->scope)
+		mnl_attr_put_u32(&r->h, RTA_OIF, to->scope);
+	return rt;
+}
+
 int route_find(struct route *out, const struct peer_key *from, const struct peer_key *to)
 {
 	struct lookup l = {.out = out, .err = -EOPNOTSUPP, .hop = address_of(to)};
 	union netlink_request r;
-	struct rtmsg *rt = netlink_start(&r, RTM_GETROUTE, 0, sizeof(*rt));
 	int err;
 
 	memset(out, 0, sizeof(*out));
-	rt->rtm_family = family_of(&l.hop);
-	rt->rtm_dst_len = rt->rtm_src_len = (uint8_t)(l.hop.len * 8);
-	mnl_attr_put(&r.h, RTA_DST, l.hop.len, l.hop.b);
-	mnl_attr_put(&r.h, RTA_SRC, l.hop.len, &from->addr.s6_addr[16 - l.hop.len]);
-	/* policy rules and multipath routes may depend on these */
-	mnl_attr_put_u8(&r.h, RTA_IP_PROTO, IPPROTO_UDP);
-	mnl_attr_put_u16(&r.h, RTA_SPORT, from->port);
-	mnl_attr_put_u16(&r.h, RTA_DPORT, to->port);
-	if (to->scope)
-		mnl_attr_put_u32(&r.h, RTA_OIF, to->scope);
+	(void)start_lookup(&r, from, to);
 	err = netlink_call_route(&r, read_route, &l) ?: l.err;
 	if (err)
 		return err;
@@ -108,25 +119,97 @@ int route_find(struct route *out, const struct peer_key *from, const struct peer
 	return l.err;
 }
 
-static void delete_if_learned(void *ctx, const struct nlmsghdr *h)
+static void add_next_hops(void *set, const struct nlmsghdr *h)
 {
-	const struct ndmsg *nd = mnl_nlmsg_get_payload(h);
-	const struct ip_address *a = ctx;
-	struct ip_address dst;
+	const struct nlattr *all = netlink_attr(h, sizeof(struct rtmsg), RTA_MULTIPATH);
+	const struct rtnexthop *hop = all ? mnl_attr_get_payload(all) : NULL;
+	int left = all ? mnl_attr_get_payload_len(all) : 0;
+	unsigned index;
 
-	if (h->nlmsg_type != RTM_NEWNEIGH || nd->ndm_state & (NUD_PERMANENT | NUD_NOARP))
+	if (((const struct rtmsg *)mnl_nlmsg_get_payload(h))->rtm_type != RTN_UNICAST)
 		return;
-	dst.len = netlink_copy(dst.b, sizeof(dst.b), netlink_attr(h, sizeof(*nd), NDA_DST));
-	if (dst.len == a->len && !memcmp(dst.b, a->b, a->len))
-		(void)call_neighbor(RTM_DELNEIGH, nd->ndm_ifindex, a, NULL, NULL);
+	if (netlink_copy(&index, sizeof(index), netlink_attr(h, sizeof(struct rtmsg), RTA_OIF)))
+		(void)ifaces_add(set, index);
+	for (; left >= (int)sizeof(*hop) && RTNH_OK(hop, left); hop = RTNH_NEXT(hop)) {
+		(void)ifaces_add(set, (unsigned)hop->rtnh_ifindex);
+		left -= RTNH_ALIGN(hop->rtnh_len);
+	}
 }
 
-void route_forget_neighbor(const struct peer_key *host)
+void route_add_interfaces(struct ifaces *set, const struct peer_key *from,
+			  const struct peer_key *to)
+{
+	union netlink_request r;
+
+	start_lookup(&r, from, to)->rtm_flags = RTM_F_FIB_MATCH;
+	(void)netlink_call_route(&r, add_next_hops, set);
+}
+
+static void set_neighbor(const struct ndmsg *known, const struct ip_address *a, uint16_t state)
+{
+	union netlink_request r;
+	struct ndmsg *nd = netlink_start(&r, RTM_NEWNEIGH, NLM_F_REPLACE, sizeof(*nd));
+
+	*nd = *known;
+	nd->ndm_state = state;
+	mnl_attr_put(&r.h, NDA_DST, a->len, a->b);
+	(void)netlink_call_route(&r, NULL, NULL);
+}
+
+/* NULL unless it is a learned and valid entry for that address. */
+static const struct ndmsg *match_neighbor(const struct ip_address *a, const struct nlmsghdr *h)
+{
+	const struct ndmsg *nd = mnl_nlmsg_get_payload(h);
+	struct ip_address dst;
+
+	if (h->nlmsg_type != RTM_NEWNEIGH ||
+	    !(nd->ndm_state & (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE)))
+		return NULL;
+	dst.len = netlink_copy(dst.b, sizeof(dst.b), netlink_attr(h, sizeof(*nd), NDA_DST));
+	return dst.len == a->len && !memcmp(dst.b, a->b, a->len) ? nd : NULL;
+}
+
+static void probe_or_delete(void *address, const struct nlmsghdr *h)
+{
+	const struct ndmsg *nd = match_neighbor(address, h);
+	struct nda_cacheinfo age = {0};
+
+	if (!nd)
+		return;
+	netlink_copy(&age, sizeof(age), netlink_attr(h, sizeof(*nd), NDA_CACHEINFO));
+	if (age.ndm_updated < PROBE_TICKS)
+		return;
+	if (nd->ndm_state == NUD_PROBE)
+		(void)call_neighbor(RTM_DELNEIGH, nd->ndm_ifindex, address, NULL, NULL);
+	else
+		set_neighbor(nd, address, NUD_PROBE);
+}
+
+static void end_probe(void *address, const struct nlmsghdr *h)
+{
+	const struct ndmsg *nd = match_neighbor(address, h);
+
+	if (nd && nd->ndm_state == NUD_PROBE)
+		set_neighbor(nd, address, NUD_REACHABLE);
+}
+
+static void visit_neighbors(const struct peer_key *host,
+			    void (*visit)(void *address, const struct nlmsghdr *h))
 {
 	struct ip_address a = address_of(host);
 	union netlink_request r;
 	struct ndmsg *nd = netlink_start(&r, RTM_GETNEIGH, NLM_F_DUMP, sizeof(*nd));
 
 	nd->ndm_family = family_of(&a);
-	(void)netlink_call_route(&r, delete_if_learned, &a);
+	(void)netlink_call_route(&r, visit, &a);
+}
+
+void route_check_neighbor(const struct peer_key *host)
+{
+	visit_neighbors(host, probe_or_delete);
+}
+
+void route_keep_neighbor(const struct peer_key *host)
+{
+	visit_neighbors(host, end_probe);
 }

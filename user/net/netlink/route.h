@@ -3,6 +3,7 @@
 #ifndef XBD_NET_ROUTE_H
 #define XBD_NET_ROUTE_H
 
+#include "net/netlink/iface.h"
 #include "net/peer/peers.h"
 
 struct route {
@@ -16,10 +17,16 @@ struct route {
  * route does more than to put an Ethernet header in front.
  */
 int route_find(struct route *out, const struct peer_key *from, const struct peer_key *to);
+/* Adds the interfaces of all next hops of the route. from: may be a wildcard. */
+void route_add_interfaces(struct ifaces *set, const struct peer_key *from,
+			  const struct peer_key *to);
 /*
- * Deletes the learned neighbor entry of a host, which stays wrong for a minute after the address
- * has moved to another NIC. No effect without CAP_NET_ADMIN or across a router.
+ * A learned neighbor entry stays wrong for a minute after the address has moved to another NIC.
+ * This has the kernel probe it; a later call deletes it if that got no reply. No effect without
+ * CAP_NET_ADMIN or across a router.
  */
-void route_forget_neighbor(const struct peer_key *host);
+void route_check_neighbor(const struct peer_key *host);
+/* Ends that probe, which may take a broken link of a bond: the host has replied. */
+void route_keep_neighbor(const struct peer_key *host);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "ackagg.skel.h"
 #include "base/error.h"
+#include "net/attach/hooks.h"
 #include "net/attach/rights.h"
 #include "net/attach/shared.h"
 #include "net/peer/address.h"
@@ -18,9 +19,7 @@
 struct ackagg {
 	struct ackagg_bpf *skel;
 	struct xbd_ackagg_op *table;
-	struct attachment hook;
-	unsigned ifindex; /* where it is attached */
-	bool native;
+	struct hooks hooks;
 };
 
 void ackagg_crc_table(uint32_t table[8][256])
@@ -60,11 +59,10 @@ static int load_program(struct ackagg *f, const struct offload_config *cfg)
 static int attach_program(struct ackagg *f, const struct offload_config *cfg, bool native,
 			  struct reason *why)
 {
-	if (native)
-		return attach_export_xdp(&f->hook, bpf_program__fd(f->skel->progs.xbd_fold_xdp),
-					 cfg, why);
-	return attach_tc(&f->hook, bpf_program__fd(f->skel->progs.xbd_fold_tc), cfg, TCX_INGRESS,
-			 why);
+	f->hooks.hook = native ? EXPORTS_ACKS_XDP : EXPORTS_ACKS;
+	f->hooks.prog =
+		bpf_program__fd(native ? f->skel->progs.xbd_fold_xdp : f->skel->progs.xbd_fold_tc);
+	return hooks_follow(&f->hooks, cfg, why);
 }
 
 int ackagg_open(struct ackagg **out, const struct offload_config *cfg, bool native,
@@ -75,14 +73,11 @@ int ackagg_open(struct ackagg **out, const struct offload_config *cfg, bool nati
 
 	if (!f)
 		return -ENOMEM;
-	f->hook = ATTACHMENT_NONE;
 	err = load_program(f, cfg);
 	if (err)
 		bpf_load_failed(err, "the ACK aggregation program", why);
 	else
 		err = attach_program(f, cfg, native, why);
-	f->ifindex = cfg->iface.index;
-	f->native = native;
 	if (err) {
 		ackagg_close(f);
 		return err;
@@ -95,7 +90,7 @@ void ackagg_close(struct ackagg *f)
 {
 	if (!f)
 		return;
-	attachment_close(&f->hook);
+	hooks_close(&f->hooks);
 	if (f->table)
 		munmap(f->table, TABLE_BYTES);
 	ackagg_bpf__destroy(f->skel);
@@ -104,7 +99,7 @@ void ackagg_close(struct ackagg *f)
 
 bool ackagg_attached(const struct ackagg *f)
 {
-	return attachment_is_active(&f->hook);
+	return hooks_are_active(&f->hooks);
 }
 
 struct xbd_ackagg_op *ackagg_table(const struct ackagg *f)
@@ -127,16 +122,9 @@ int ackagg_del_sender(struct ackagg *f, const struct peer_key *key)
 	return bpf_map_delete_elem(bpf_map__fd(f->skel->maps.senders), &from);
 }
 
-/* If somebody has detached the program, it is not attached again to the same interface. */
 int ackagg_follow(struct ackagg *f, const struct offload_config *cfg, struct reason *why)
 {
-	int err = admit_maps_set_local(f->skel->obj, &cfg->listen);
-
-	if (err || !cfg->iface.index || cfg->iface.index == f->ifindex)
-		return err;
-	attachment_close(&f->hook);
-	f->ifindex = cfg->iface.index;
-	return attach_program(f, cfg, f->native, why);
+	return admit_maps_fill(f->skel->obj, cfg) ?: hooks_follow(&f->hooks, cfg, why);
 }
 
 int ackagg_set_keys(struct ackagg *f, const struct xbd_keyring *kr)

@@ -23,7 +23,7 @@ struct xbd_ackagg_op *ackagg_table(const struct ackagg *f);
 /* Acknowledgements from that address are those of `node`. */
 int ackagg_add_sender(struct ackagg *f, const struct peer_key *key, uint32_t node);
 int ackagg_del_sender(struct ackagg *f, const struct peer_key *key);
-/* This host has other addresses, or reaches its nodes by another interface. why: one line. */
+/* This host has other addresses, ports or interfaces. why: one line. */
 int ackagg_follow(struct ackagg *f, const struct offload_config *cfg, struct reason *why);
 int ackagg_set_keys(struct ackagg *f, const struct xbd_keyring *kr);
 /* Added to out[XBD_ACKAGG_END]. */

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/time.h"
 #include "fanout.skel.h"
+#include "net/attach/hooks.h"
 #include "net/attach/rights.h"
 #include "net/attach/shared.h"
 #include "net/offload/breaker.h"
@@ -27,8 +28,7 @@ struct way {
 
 struct fanout {
 	struct fanout_bpf *skel;
-	struct attachment hook;
-	unsigned ifindex; /* where it is attached */
+	struct hooks hooks;
 	struct net_place *rows;
 	uint16_t *row_of; /* by shard: index + 1 */
 	struct way way[NET_PEERS_MAX];
@@ -50,15 +50,12 @@ int fanout_open(struct fanout **out, const struct offload_config *cfg, struct re
 
 	if (!f)
 		return -ENOMEM;
-	f->hook = ATTACHMENT_NONE;
 	f->row_of = calloc(XBD_SHARDS_MAX, sizeof(*f->row_of));
 	err = f->row_of ? load_program(f, cfg) : -ENOMEM;
 	if (err)
 		bpf_load_failed(err, "the fan-out program", why);
 	else
-		err = attach_tc(&f->hook, bpf_program__fd(f->skel->progs.xbd_fan_out), cfg,
-				TCX_EGRESS, why);
-	f->ifindex = cfg->iface.index;
+		err = fanout_follow(f, cfg, why);
 	if (err) {
 		fanout_close(f);
 		return err;
@@ -69,19 +66,31 @@ int fanout_open(struct fanout **out, const struct offload_config *cfg, struct re
 
 int fanout_follow(struct fanout *f, const struct offload_config *cfg, struct reason *why)
 {
-	if (!cfg->iface.index || cfg->iface.index == f->ifindex)
-		return 0;
-	attachment_close(&f->hook);
-	f->ifindex = cfg->iface.index;
-	return attach_tc(&f->hook, bpf_program__fd(f->skel->progs.xbd_fan_out), cfg, TCX_EGRESS,
-			 why);
+	int err;
+
+	f->hooks.hook = EXPORTS_WRITES;
+	f->hooks.prog = bpf_program__fd(f->skel->progs.xbd_fan_out);
+	err = hooks_follow(&f->hooks, cfg, why);
+	for (unsigned i = 0; i < XBD_SOCKETS_MAX - 1; i++)
+		f->skel->bss->more_sockets[i] = cfg->more_sockets[i];
+	f->skel->bss->has_other_interfaces = f->hooks.n > 1;
+	return err;
+}
+
+void fanout_forget_hop(struct fanout *f, const struct peers *peers, uint32_t peer)
+{
+	struct xbd_endpoint to = peer_endpoint(&peers->peer[peer].key);
+
+	(void)bpf_map_update_elem(bpf_map__fd(f->skel->maps.hops), &to, &(struct xbd_hop){0},
+				  BPF_EXIST);
+	f->way[peer].look_at = 0;
 }
 
 void fanout_close(struct fanout *f)
 {
 	if (!f)
 		return;
-	attachment_close(&f->hook);
+	hooks_close(&f->hooks);
 	fanout_bpf__destroy(f->skel);
 	free(f->rows);
 	free(f->row_of);
@@ -90,7 +99,7 @@ void fanout_close(struct fanout *f)
 
 bool fanout_attached(const struct fanout *f)
 {
-	return attachment_is_active(&f->hook);
+	return hooks_are_active(&f->hooks);
 }
 
 /* One row of the new table; the program learns the way to its endpoints from now on. */

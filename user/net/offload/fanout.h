@@ -19,8 +19,11 @@ struct fanout;
 int fanout_open(struct fanout **out, const struct offload_config *cfg, struct reason *why);
 void fanout_close(struct fanout *f);
 bool fanout_attached(const struct fanout *f);
-/* The host reaches its nodes by another interface. */
+/* The host has other sockets or interfaces. */
 int fanout_follow(struct fanout *f, const struct offload_config *cfg, struct reason *why);
+
+/* The path to the peer has changed: it gets no copies until the program has seen the new one. */
+void fanout_forget_hop(struct fanout *f, const struct peers *peers, uint32_t peer);
 
 /* Replace the placement table, in one step for packets on their way. */
 int fanout_set_places(struct fanout *f, const struct peers *peers, const struct net_place *rows,

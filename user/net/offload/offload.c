@@ -4,25 +4,61 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/bits.h"
 #include "net/offload/ackagg.h"
 #include "net/offload/fanout.h"
 #include "net/peer/frag_len.h"
 #include "proto/relay.h"
 
-void offload_follow(struct net *n, const struct iface *now)
+void offload_describe(const struct net *n, struct offload_config *out)
 {
-	struct offload_config oc = {.iface = *now, .kr = &n->kr};
+	*out = (struct offload_config){
+		.ifaces = n->ifaces, .kr = &n->kr, .socket = udp_cookie(n->udp, 0)};
+	FOR_BITS (socket, n->offloaded_sockets) {
+		udp_address(n->udp, (uint8_t)socket, &out->listen);
+		out->more_ports[socket - 1] = address_endpoint(&out->listen).port;
+		out->more_sockets[socket - 1] = udp_cookie(n->udp, (uint8_t)socket);
+	}
+	udp_address(n->udp, 0, &out->listen);
+}
 
-	udp_address(n->udp, &oc.listen);
+void offload_follow(struct net *n)
+{
+	struct offload_config oc;
+
+	offload_describe(n, &oc);
 	if (n->ackagg)
 		(void)ackagg_follow(n->ackagg, &oc, &n->info.ackagg_why);
 	if (n->fanout)
 		(void)fanout_follow(n->fanout, &oc, &n->info.fanout_why);
-	if (!now->index || now->index == n->iface.index)
+}
+
+void offload_set_socket(struct net *n, uint8_t socket, bool is_used)
+{
+	if (!socket || (n->offloaded_sockets >> socket & 1) == is_used)
 		return;
-	n->iface = *now;
-	n->info.mtu = now->mtu;
-	snprintf(n->info.interface, sizeof(n->info.interface), "%s", now->name);
+	n->offloaded_sockets ^= 1u << socket;
+	offload_follow(n);
+}
+
+void offload_remove_sender(struct net *n, uint32_t peer)
+{
+	if (n->ackagg)
+		(void)ackagg_del_sender(n->ackagg, &n->peers.peer[peer].key);
+}
+
+void offload_add_sender(struct net *n, uint32_t peer)
+{
+	const struct peer *p = &n->peers.peer[peer];
+
+	if (n->ackagg && p->sender)
+		(void)ackagg_add_sender(n->ackagg, &p->key, p->sender - 1);
+}
+
+void offload_forget_hop(struct net *n, uint32_t peer)
+{
+	if (n->fanout)
+		fanout_forget_hop(n->fanout, &n->peers, peer);
 }
 
 struct xbd_ackagg_op *net_ackagg_table(const struct net *n)
@@ -32,8 +68,9 @@ struct xbd_ackagg_op *net_ackagg_table(const struct net *n)
 
 int net_ackagg_add_sender(struct net *n, uint32_t peer, uint32_t node)
 {
-	if (peer >= PEERS_MAX || !n->peers.peer[peer].used)
+	if (peer >= n->peers.count || !n->peers.peer[peer].used)
 		return -EINVAL;
+	n->peers.peer[peer].sender = node + 1;
 	return n->ackagg ? ackagg_add_sender(n->ackagg, &n->peers.peer[peer].key, node) : 0;
 }
 

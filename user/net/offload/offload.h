@@ -9,11 +9,17 @@
 
 #include "net/private.h"
 
-/*
- * The network has changed: this host may have other addresses, and reach its nodes by another
- * interface. now->index 0: by none, or by several.
- */
-void offload_follow(struct net *n, const struct iface *now);
+struct offload_config;
+
+void offload_describe(const struct net *n, struct offload_config *out);
+/* The network has changed: this host may have other addresses, and n->ifaces may be others. */
+void offload_follow(struct net *n);
+/* A further socket carries requests from now on, or is about to be closed. */
+void offload_set_socket(struct net *n, uint8_t socket, bool is_used);
+/* Around a change of the peer's address. */
+void offload_remove_sender(struct net *n, uint32_t peer);
+void offload_add_sender(struct net *n, uint32_t peer);
+void offload_forget_hop(struct net *n, uint32_t peer);
 /*
  * Called before s is sent to `count` peers. Sends a write once for several of them, if that is
  * possible. Returns the number of peers that are left in `peers`; they must be sent s, which has

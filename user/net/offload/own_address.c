@@ -7,11 +7,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/container.h"
 #include "net/netlink/netlink_watch.h"
+#include "net/netlink/route.h"
 #include "net/offload/offload.h"
 
 struct own_address {
 	struct netlink_watch *watch;
+	struct loop_timer timer;
 	struct net *n;
 	struct sockaddr_storage listen; /* that the user chose; a wildcard = none */
 	char interface[IF_NAMESIZE];	/* the same */
@@ -66,23 +69,33 @@ int own_interface_find(struct iface *out, const struct net_config *cfg)
 	return iface_find(out, cfg->interface, (const struct sockaddr *)&cfg->listen);
 }
 
-/* Index 0 = there is none, or several. */
-static struct iface find_interface(const struct own_address *h)
+/* The interface that the user names, else all that lead to a node. */
+static void find_interfaces(struct own_address *h, const struct sockaddr_storage *to,
+			    unsigned count)
 {
-	const struct peers *p = &h->n->peers;
-	struct sockaddr_storage to[XBD_SENDERS_MAX];
-	struct iface found = {0};
-	unsigned k = 0;
+	struct ifaces *set = &h->n->ifaces;
+	struct peer_key from = {0}, key;
 
-	if (h->interface[0] || !address_is_any(&h->listen)) {
+	set->n = 0;
+	(void)peer_key_of(&from, (const struct sockaddr *)&h->listen);
+	for (unsigned i = 0; i < count && !h->interface[0]; i++)
+		if (!peer_key_of(&key, (const struct sockaddr *)&to[i]))
+			route_add_interfaces(set, &from, &key);
+	if (!set->n && h->n->iface.index)
+		(void)ifaces_add(set, h->n->iface.index);
+}
+
+/* Index 0 = there is none, or several. */
+static struct iface find_interface(const struct own_address *h, const struct sockaddr_storage *to,
+				   unsigned count)
+{
+	struct iface found = {0};
+
+	if (h->interface[0] || !address_is_any(&h->listen))
 		(void)iface_find(&found, h->interface[0] ? h->interface : NULL,
 				 (const struct sockaddr *)&h->listen);
-		return found;
-	}
-	for (uint32_t i = 1; i < p->count && k < XBD_SENDERS_MAX; i++)
-		if (p->peer[i].added)
-			peer_sockaddr(&p->peer[i].key, &to[k++]);
-	(void)find_by_routes(&found, to, k);
+	else
+		(void)find_by_routes(&found, to, count);
 	return found;
 }
 
@@ -104,10 +117,36 @@ static void check_listen(struct own_address *h)
 static void on_network_change(void *ctx)
 {
 	struct own_address *h = ctx;
-	struct iface now = find_interface(h);
+	struct sockaddr_storage to[XBD_SENDERS_MAX * XBD_ADDRESSES_MAX];
+	struct net *n = h->n;
+	unsigned count = 0;
+	struct iface now;
 
 	check_listen(h);
-	offload_follow(h->n, &now);
+	for (uint32_t i = 1; i < n->peers.count && count < sizeof(to) / sizeof(*to); i++)
+		if (n->peers.peer[i].added)
+			peer_sockaddr(&n->peers.peer[i].key, &to[count++]);
+	now = find_interface(h, to, count);
+	if (now.index && now.index != n->iface.index) {
+		n->iface = now;
+		n->info.mtu = now.mtu;
+		snprintf(n->info.interface, sizeof(n->info.interface), "%s", now.name);
+	}
+	find_interfaces(h, to, count);
+	offload_follow(n);
+	if (n->xdp)
+		xdp_ports_set_carriers(n->xdp, &n->ifaces);
+}
+
+static void on_timer(struct loop_timer *t)
+{
+	on_network_change(container_of(t, struct own_address, timer));
+}
+
+void own_address_follow(struct net *n)
+{
+	if (n->own_address && (n->ackagg || n->fanout || n->xdp))
+		loop_timer_set(n->l, &n->own_address->timer, loop_now(n->l));
 }
 
 void own_address_open(struct net *n, const struct net_config *cfg)
@@ -120,7 +159,10 @@ void own_address_open(struct net *n, const struct net_config *cfg)
 	h->listen = cfg->listen;
 	snprintf(h->interface, sizeof(h->interface), "%s", cfg->interface ? cfg->interface : "");
 	h->watch = netlink_watch_open(n->l, on_network_change, h);
+	h->timer.fn = on_timer;
 	n->own_address = h;
+	if (!n->no_bpf)
+		find_interfaces(h, cfg->nodes, cfg->nnodes);
 }
 
 void own_address_close(struct net *n)
@@ -129,6 +171,7 @@ void own_address_close(struct net *n)
 
 	if (!h)
 		return;
+	loop_timer_cancel(n->l, &h->timer);
 	netlink_watch_close(h->watch);
 	free(h);
 	n->own_address = NULL;

@@ -2,24 +2,50 @@
 #include "net/peer/peers.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 
-void peers_init(struct peers *p, int family)
+#define STALE_NS    (600 * NS_S)
+#define STALE_STEPS 64u
+
+int peers_init(struct peers *p, int family, uint32_t max)
 {
 	XBD_ASSERT(family == AF_INET || family == AF_INET6);
-	memset(p, 0, sizeof(*p));
+	*p = (struct peers){.peer = calloc(max, sizeof(*p->peer)), .max = max, .family = family};
+	if (!p->peer)
+		return -ENOMEM;
 	for (uint32_t i = 0; i < PEERS_MAX; i++)
 		p->bucket[i] = PEER_NONE;
-	p->family = family;
 	p->count = 1; /* the first slot is that of peers_lend() */
 	p->peer[0].added = true;
+	return 0;
+}
+
+void peers_free(struct peers *p)
+{
+	free(p->peer);
 }
 
 bool peer_key_is_ipv4(const struct peer_key *key)
 {
 	return IN6_IS_ADDR_V4MAPPED(&key->addr);
+}
+
+bool peer_key_is_loopback(const struct peer_key *key)
+{
+	return peer_key_is_ipv4(key) ? key->addr.s6_addr[12] == IN_LOOPBACKNET
+				     : IN6_IS_ADDR_LOOPBACK(&key->addr);
+}
+
+unsigned peer_key_common_bits(const struct peer_key *a, const struct peer_key *b)
+{
+	for (unsigned i = 0; i < 4; i++)
+		if (a->addr.s6_addr32[i] != b->addr.s6_addr32[i])
+			return 32 * i + (unsigned)__builtin_clz(
+						ntohl(a->addr.s6_addr32[i] ^ b->addr.s6_addr32[i]));
+	return 128;
 }
 
 int peer_key_of(struct peer_key *key, const struct sockaddr *sa)
@@ -122,14 +148,26 @@ static void unlink_peer(struct peers *p, uint32_t i)
 	*at = p->peer[i].next;
 }
 
-/* A slot that was never used, or that of the learnt address whose last packet is the oldest. */
+/* Every command leaves an entry, so a large table grows only if none is stale. */
+static uint32_t find_stale(struct peers *p)
+{
+	for (unsigned i = 0; p->count >= PEERS_MAX && i < STALE_STEPS; i++) {
+		p->hand = (p->hand + 1) % p->count;
+		if (!p->peer[p->hand].added && p->now_ns - p->peer[p->hand].seen_ns >= STALE_NS)
+			return p->hand;
+	}
+	return PEER_NONE;
+}
+
+/* A slot that is stale or was never used, or that of the learnt address whose last packet is the
+ * oldest. */
 static uint32_t allocate_slot(struct peers *p)
 {
-	uint32_t oldest = PEER_NONE;
+	uint32_t stale = find_stale(p), oldest = stale;
 
-	if (p->count < PEERS_MAX)
+	if (stale == PEER_NONE && p->count < p->max)
 		return p->count++;
-	for (uint32_t i = 0; i < PEERS_MAX; i++)
+	for (uint32_t i = 0; stale == PEER_NONE && i < p->max; i++)
 		if (!p->peer[i].added &&
 		    (oldest == PEER_NONE || p->peer[i].seen_ns < p->peer[oldest].seen_ns))
 			oldest = i;
@@ -139,12 +177,39 @@ static uint32_t allocate_slot(struct peers *p)
 	return oldest;
 }
 
+static void set_key(const struct peers *p, struct peer *e, const struct peer_key *key)
+{
+	e->key = *key;
+	e->sa_len = p->family == AF_INET ? set_v4(key, &e->sa) : set_v6(key, &e->sa);
+	e->link = (struct peer_link){0};
+	e->flow = (struct peer_flow){0};
+}
+
 static void init_peer(const struct peers *p, struct peer *e, const struct peer_key *key)
 {
 	memset(e, 0, sizeof(*e));
-	e->key = *key;
 	e->used = true;
-	e->sa_len = p->family == AF_INET ? set_v4(key, &e->sa) : set_v6(key, &e->sa);
+	set_key(p, e, key);
+}
+
+static void link_peer(struct peers *p, uint32_t i)
+{
+	uint32_t *first = &p->bucket[hash_key(&p->peer[i].key)];
+
+	p->peer[i].next = *first;
+	*first = i;
+}
+
+void peers_swap_keys(struct peers *p, uint32_t a, uint32_t b)
+{
+	struct peer_key key = p->peer[a].key;
+
+	unlink_peer(p, a);
+	unlink_peer(p, b);
+	set_key(p, &p->peer[a], &p->peer[b].key);
+	set_key(p, &p->peer[b], &key);
+	link_peer(p, a);
+	link_peer(p, b);
 }
 
 uint32_t peers_lend(struct peers *p, const struct peer_key *key)
@@ -158,7 +223,7 @@ uint32_t peers_lend(struct peers *p, const struct peer_key *key)
 
 uint32_t peers_get(struct peers *p, const struct peer_key *key, bool added)
 {
-	uint32_t h = hash_key(key), i = find_in_bucket(p, key, h);
+	uint32_t i = peers_find(p, key);
 	struct peer *e;
 
 	if (i == PEER_NONE) {
@@ -167,10 +232,8 @@ uint32_t peers_get(struct peers *p, const struct peer_key *key, bool added)
 		i = allocate_slot(p);
 		if (i == PEER_NONE)
 			return PEER_NONE;
-		e = &p->peer[i];
-		init_peer(p, e, key);
-		e->next = p->bucket[h];
-		p->bucket[h] = i;
+		init_peer(p, &p->peer[i], key);
+		link_peer(p, i);
 	}
 	e = &p->peer[i];
 	e->added |= added;

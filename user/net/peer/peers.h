@@ -18,9 +18,10 @@
 #include "net/peer/pmtu_search.h"
 #include "proto/maps.h"
 
-#define PEERS_MAX    1024u
-#define PEER_NONE    UINT32_MAX
-#define PEER_KEPT_NS (2 * NS_S) /* a learnt address stays that long after its last packet */
+#define PEERS_MAX	1024u
+#define PEERS_MAX_STORE (4 * XBD_SHARDS_MAX) /* each shard's owner, on several paths */
+#define PEER_NONE	UINT32_MAX
+#define PEER_KEPT_NS	(2 * NS_S) /* a learnt address stays that long after its last packet */
 
 /* An address with IPv4 mapped into IPv6, so that one comparison does. */
 struct peer_key {
@@ -47,10 +48,12 @@ struct peer_flow {
 	uint64_t admitted_ns;	  /* when XDP was last told to steer it; 0 = it is not */
 	uint64_t looked_up_ns;	  /* when the route back was */
 	uint64_t socket_until_ns; /* the firewall has refused an answer: it gets to see all */
+	uint64_t confirm_ns;	  /* when its neighbor entry is to be confirmed next */
 	unsigned ifindex;	  /* on which the stack receives it; 0 = not known */
 	uint32_t mtu;		  /* of the route; 0 = that of the interface */
 	uint8_t next_hop[6];
 	bool routed;	  /* the route leaves by `ifindex`, to next_hop */
+	bool is_probed;	  /* by route_check_neighbor() */
 	bool doubtful;	  /* the route may have changed */
 	bool socket_next; /* the next answer goes through the stack */
 };
@@ -61,9 +64,14 @@ struct peer {
 	socklen_t sa_len;
 	uint32_t next; /* of the same hash, PEER_NONE = last */
 	bool used, added;
-	uint32_t frag_len; /* bytes; 0 = not known */
-	uint32_t mtu;	   /* of the route there ... */
-	uint64_t mtu_at;   /* ... at this time; 0: nobody tries which lengths get through */
+	uint8_t socket;		  /* of ours, by which it is reached */
+	uint8_t address;	  /* which of its node's addresses this is */
+	uint32_t alias_of;	  /* the node's handle, if that is another; else 0 */
+	uint32_t sender;	  /* its number for ACK aggregation, plus one; 0 = none */
+	struct peer_paths *paths; /* net/path_switch.h; NULL = it has one path */
+	uint32_t frag_len;	  /* bytes; 0 = not known */
+	uint32_t mtu;		  /* of the route there ... */
+	uint64_t mtu_at;	  /* ... at this time; 0: nobody tries which lengths get through */
 	struct pmtu_search pmtu;
 	struct offload_check offloads;
 	uint8_t asks_with; /* id of the key of its last packet */
@@ -74,15 +82,17 @@ struct peer {
 };
 
 struct peers {
-	struct peer peer[PEERS_MAX];
+	struct peer *peer;
 	uint32_t bucket[PEERS_MAX];
-	uint32_t count;	 /* slots ever used */
-	uint64_t now_ns; /* set by the caller before peers_get() */
-	int family;	 /* of our socket */
+	uint32_t max, hand; /* slots; where the search for a stale one goes on */
+	uint32_t count;	    /* slots ever used */
+	uint64_t now_ns;    /* set by the caller before peers_get() */
+	int family;	    /* of our socket */
 };
 
-/* family: AF_INET or AF_INET6, of the socket that will be used for sending. */
-void peers_init(struct peers *p, int family);
+/* family: AF_INET or AF_INET6, of the socket that will be used for sending. 0 or -ENOMEM. */
+int peers_init(struct peers *p, int family, uint32_t max);
+void peers_free(struct peers *p);
 
 /* -EAFNOSUPPORT if it is neither IPv4 nor IPv6. */
 int peer_key_of(struct peer_key *key, const struct sockaddr *sa);
@@ -94,6 +104,9 @@ uint32_t peers_get(struct peers *p, const struct peer_key *key, bool added);
 /* One handle for all senders that get none of their own. It is valid until the next call. */
 uint32_t peers_lend(struct peers *p, const struct peer_key *key);
 
+/* Each handle takes the other's address, and forgets how that is reached. */
+void peers_swap_keys(struct peers *p, uint32_t a, uint32_t b);
+
 /* Forget how frames to the peers look: they have to be learnt anew. */
 void peers_forget_links(struct peers *p);
 
@@ -101,6 +114,9 @@ void peers_forget_links(struct peers *p);
 uint32_t peers_find(const struct peers *p, const struct peer_key *key);
 
 bool peer_key_is_ipv4(const struct peer_key *key);
+bool peer_key_is_loopback(const struct peer_key *key);
+/* The length of the addresses' common prefix. */
+unsigned peer_key_common_bits(const struct peer_key *a, const struct peer_key *b);
 /* As BPF programs have it. */
 struct xbd_endpoint peer_endpoint(const struct peer_key *key);
 /* The address as the user wrote it: IPv4 as AF_INET. */

@@ -64,11 +64,11 @@ static void handle_notice(struct icmp_socket *e, const uint8_t *buf, size_t len)
 	 * words of 32 bits */
 	if (e->family == AF_INET && len)
 		c.pos = buf + (buf[0] & 15) * 4u;
-	if (parse_refused_packet(&c, e->family, &f) != XBD_V_ACCEPTED || f.src_port != u->cfg.port)
+	if (parse_refused_packet(&c, e->family, &f) != XBD_V_ACCEPTED)
 		return;
 	memcpy(&to.addr, &f.dst, sizeof(to.addr));
 	to.port = f.dst_port;
-	u->cfg.fn(u->cfg.ctx, &to);
+	u->cfg.fn(u->cfg.ctx, f.src_port, &to);
 }
 
 static void on_readable(void *owner)

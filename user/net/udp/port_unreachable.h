@@ -14,10 +14,9 @@
 struct port_unreachable;
 
 struct port_unreachable_config {
-	int family;    /* of the socket that sends: AF_INET6 reaches IPv4 as well */
-	uint16_t port; /* ... and its port, network byte order */
-	/* We sent something to `to`, and no socket is bound there. */
-	void (*fn)(void *ctx, const struct peer_key *to);
+	int family; /* of the socket that sends: AF_INET6 reaches IPv4 as well */
+	/* This host sent something from `port` (network byte order) to `to`, where no socket is. */
+	void (*fn)(void *ctx, uint16_t port, const struct peer_key *to);
 	void *ctx;
 };
 

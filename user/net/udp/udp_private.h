@@ -27,6 +27,7 @@ struct udp_control {
 			  CMSG_SPACE(sizeof(uint32_t))];
 	uint8_t source_len; /* bytes of the first one; 0 = the kernel chooses the source */
 	bool segmented;
+	uint8_t socket;
 };
 
 /* One message, encoded: its packets are iov[first, first + n * step). */
@@ -58,10 +59,13 @@ struct udp_tx {
 struct udp_rx_op {
 	struct loop_request op;
 	struct msghdr msg; /* template: room for name and control data */
+	uint8_t socket;
+	struct udp_rx_op *next_ended;
 };
 
 struct udp_rx {
-	struct udp_rx_op *op;
+	struct udp_rx_op *ended; /* of closed sockets, until their last completion */
+	struct udp_rx_op *op[XBD_SOCKETS_MAX];
 	struct io_uring_buf_ring *ring;
 	size_t ring_bytes;
 	uint8_t *buffers;
@@ -76,7 +80,10 @@ struct udp_rx {
 
 struct udp {
 	struct loop *l;
-	int fd, family;
+	int fd[XBD_SOCKETS_MAX], family;
+	uint8_t sockets;	      /* no higher one is open */
+	bool splits, reports_arrival; /* options of all of them */
+	struct addresses listen;
 	const struct udp_ops *ops;
 	void *ctx;
 	struct net_counters *count;
@@ -86,6 +93,8 @@ struct udp {
 
 int udp_rx_start(struct udp *u);
 void udp_rx_stop(struct udp *u);
+int udp_rx_add(struct udp *u, uint8_t socket);
+void udp_rx_remove(struct udp *u, uint8_t socket);
 int udp_tx_init(struct udp *u);
 void udp_tx_free(struct udp *u);
 

@@ -60,12 +60,11 @@ static void return_buffer(struct udp *u, unsigned id)
 		      MADV_DONTNEED_LOCKED);
 }
 
-static void start_receive(struct udp *u)
+static void start_receive(struct udp *u, struct udp_rx_op *op)
 {
-	struct udp_rx_op *op = u->rx.op;
 	struct io_uring_sqe *sqe = loop_sqe(u->l, &op->op.cb);
 
-	io_uring_prep_recvmsg_multishot(sqe, u->fd, &op->msg, MSG_TRUNC);
+	io_uring_prep_recvmsg_multishot(sqe, u->fd[op->socket], &op->msg, MSG_TRUNC);
 	io_uring_sqe_set_data(sqe, &op->op.cb);
 	sqe->flags |= IOSQE_BUFFER_SELECT;
 	sqe->buf_group = (uint16_t)u->rx.group;
@@ -100,7 +99,7 @@ static size_t read_control(struct io_uring_recvmsg_out *o, struct msghdr *msg,
 static void hand_over_datagrams(struct udp *u, struct udp_rx_op *op, void *buf, int res)
 {
 	struct io_uring_recvmsg_out *o = io_uring_recvmsg_validate(buf, res, &op->msg);
-	struct udp_arrival a = {0};
+	struct udp_arrival a = {.socket = op->socket};
 	size_t len, seg;
 	const uint8_t *p;
 
@@ -125,6 +124,16 @@ static void hand_over_datagrams(struct udp *u, struct udp_rx_op *op, void *buf, 
 	} while (len && op->op.owner);
 }
 
+static void free_ended(struct udp_rx *rx, struct udp_rx_op *op)
+{
+	struct udp_rx_op **at = &rx->ended;
+
+	while (*at != op)
+		at = &(*at)->next_ended;
+	*at = op->next_ended;
+	free(op);
+}
+
 static void on_received(struct loop_cb *cb, int res, unsigned flags)
 {
 	struct udp_rx_op *op = (struct udp_rx_op *)cb;
@@ -137,7 +146,7 @@ static void on_received(struct loop_cb *cb, int res, unsigned flags)
 		unsigned id = flags >> IORING_CQE_BUFFER_SHIFT;
 
 		XBD_ASSERT(id < UDP_RX_BUFFERS);
-		if (res >= 0)
+		if (res >= 0 && u->rx.op[op->socket] == op)
 			hand_over_datagrams(u, op, u->rx.buffers + (size_t)id * UDP_RX_BUFFER, res);
 		if (loop_request_is_closed(&op->op, flags)) /* the callback has closed the socket */
 			return;
@@ -148,8 +157,12 @@ static void on_received(struct loop_cb *cb, int res, unsigned flags)
 		u->rx.busy_ns = loop_now(u->l);
 	}
 	/* Out of buffers, an error of the network, a full completion queue: start again. */
-	if (!(flags & IORING_CQE_F_MORE))
-		start_receive(u);
+	if (flags & IORING_CQE_F_MORE)
+		return;
+	if (u->rx.op[op->socket] == op)
+		start_receive(u, op);
+	else
+		free_ended(&u->rx, op);
 }
 
 static int register_ring(struct udp *u)
@@ -180,16 +193,9 @@ static int register_ring(struct udp *u)
 int udp_rx_start(struct udp *u)
 {
 	struct udp_rx *rx = &u->rx;
-	int prot = PROT_READ | PROT_WRITE, flags = MAP_PRIVATE | MAP_ANONYMOUS, err;
+	int prot = PROT_READ | PROT_WRITE, flags = MAP_PRIVATE | MAP_ANONYMOUS;
 	void *buffers, *ring;
 
-	rx->op = calloc(1, sizeof(*rx->op));
-	if (!rx->op)
-		return -ENOMEM;
-	rx->op->op.cb.fn = on_received;
-	rx->op->op.owner = u;
-	rx->op->msg.msg_namelen = NAME_BYTES;
-	rx->op->msg.msg_controllen = CONTROL_BYTES;
 	rx->ring_bytes = UDP_RX_BUFFERS * sizeof(struct io_uring_buf);
 	ring = mmap(NULL, rx->ring_bytes, prot, flags, -1, 0);
 	buffers = mmap(NULL, (size_t)UDP_RX_BUFFERS * UDP_RX_BUFFER, prot, flags, -1, 0);
@@ -197,22 +203,50 @@ int udp_rx_start(struct udp *u)
 	rx->buffers = buffers == MAP_FAILED ? NULL : buffers;
 	if (!rx->ring || !rx->buffers)
 		return -ENOMEM;
-	err = register_ring(u);
-	if (!err)
-		start_receive(u);
-	return err;
+	return register_ring(u);
+}
+
+int udp_rx_add(struct udp *u, uint8_t socket)
+{
+	struct udp_rx_op *op = u->rx.op[socket] = calloc(1, sizeof(*op));
+
+	if (!op)
+		return -ENOMEM;
+	op->op.cb.fn = on_received;
+	op->op.owner = u;
+	op->msg.msg_namelen = NAME_BYTES;
+	op->msg.msg_controllen = CONTROL_BYTES;
+	op->socket = socket;
+	start_receive(u, op);
+	return 0;
+}
+
+/* The sockets share their buffers, so the request stays ours until it has returned all of them. */
+void udp_rx_remove(struct udp *u, uint8_t socket)
+{
+	struct udp_rx_op *op = u->rx.op[socket];
+
+	if (!op)
+		return;
+	u->rx.op[socket] = NULL;
+	op->next_ended = u->rx.ended;
+	u->rx.ended = op;
+	loop_request_cancel(u->l, &op->op);
 }
 
 void udp_rx_stop(struct udp *u)
 {
 	struct udp_rx *rx = &u->rx;
 
-	if (rx->registered) {
-		loop_request_close(u->l, &rx->op->op);
-		(void)io_uring_unregister_buf_ring(&u->l->ring, rx->group);
-	} else {
-		free(rx->op);
+	for (unsigned i = 0; i < XBD_SOCKETS_MAX; i++)
+		if (rx->op[i])
+			loop_request_close(u->l, &rx->op[i]->op);
+	for (struct udp_rx_op *op = rx->ended, *next; op; op = next) {
+		next = op->next_ended;
+		loop_request_close(u->l, &op->op);
 	}
+	if (rx->registered)
+		(void)io_uring_unregister_buf_ring(&u->l->ring, rx->group);
 	if (rx->buffers)
 		munmap(rx->buffers, (size_t)UDP_RX_BUFFERS * UDP_RX_BUFFER);
 	if (rx->ring)

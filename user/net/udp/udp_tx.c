@@ -69,7 +69,7 @@ static void send_singly(struct udp *u, const struct msghdr *m)
 				     .msg_iovlen = bare ? 1 : 2,
 				     .msg_control = m->msg_control,
 				     .msg_controllen = control->source_len};
-		ssize_t n = sendmsg(u->fd, &one, MSG_NOSIGNAL);
+		ssize_t n = sendmsg(u->fd[control->socket], &one, MSG_NOSIGNAL);
 
 		u->count->tx_calls++;
 		if (n < 0) {
@@ -89,6 +89,16 @@ static bool is_shared(const struct msghdr *m)
 	return h->type == XBD_T_WRITE && h->ver2;
 }
 
+/* Of the messages from `at` on, how many leave by the same socket? */
+static unsigned count_alike(const struct udp *u, unsigned at)
+{
+	unsigned end = u->sockets > 1 ? at + 1 : u->tx.nmsgs;
+
+	while (end < u->tx.nmsgs && u->tx.control[end].socket == u->tx.control[at].socket)
+		end++;
+	return end - at;
+}
+
 /* The kernel has refused the first unsent message. Returns how many messages are dealt with. */
 static unsigned handle_refusal(struct udp *u, unsigned at, int err)
 {
@@ -99,9 +109,9 @@ static unsigned handle_refusal(struct udp *u, unsigned at, int err)
 		return 0;
 	if (err == EAGAIN || err == EWOULDBLOCK) {
 		/* congested for longer than we wait: the receivers will ask again */
-		for (unsigned i = at; i < u->tx.nmsgs; i++)
+		for (unsigned i = at, end = at + count_alike(u, at); i < end; i++)
 			u->count->tx_dropped += count_packets(&u->tx.msg[i].msg_hdr);
-		return u->tx.nmsgs - at;
+		return count_alike(u, at);
 	}
 	if (!plain && (err == EIO || err == EINVAL || err == EMSGSIZE)) {
 		if (err == EIO) {
@@ -127,7 +137,8 @@ static void flush_messages(struct udp *u)
 	if (tx->nmsgs)
 		XBD_PROBE(net_leave);
 	while (at < tx->nmsgs) {
-		int n = sendmmsg(u->fd, tx->msg + at, tx->nmsgs - at, MSG_NOSIGNAL);
+		int n = sendmmsg(u->fd[tx->control[at].socket], tx->msg + at, count_alike(u, at),
+				 MSG_NOSIGNAL);
 
 		u->count->tx_calls++;
 		if (n <= 0) {
@@ -279,6 +290,7 @@ static void queue_packets(struct udp *u, const struct peer *to, const struct bun
 		add_source(u, m, to);
 	tx->control[tx->nmsgs].source_len = (uint8_t)m->msg_controllen;
 	tx->control[tx->nmsgs].segmented = false;
+	tx->control[tx->nmsgs].socket = to->socket;
 	/*
 	 * A single packet for several replicas is sent as a GSO send of one: then the kernel keeps
 	 * the data apart from the headers, and copies share it.
@@ -414,6 +426,20 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 		udp_flush(u);
 }
 
+void udp_send_from(struct udp *u, uint8_t socket, const struct peer *to, const struct xbd_send *s,
+		   const struct xbd_keyring *kr)
+{
+	udp_send(u, &to, 1, s, kr, XBD_FRAG_MIN);
+	u->tx.control[u->tx.nmsgs - 1].socket = socket;
+}
+
+void udp_confirm_neighbor(const struct udp *u, const struct peer *to)
+{
+	/* MSG_PROXY is the C library's name for the kernel's MSG_PROBE. */
+	(void)sendto(u->fd[to->socket], "", 0, MSG_CONFIRM | MSG_PROXY | MSG_DONTWAIT,
+		     (const struct sockaddr *)&to->sa, to->sa_len);
+}
+
 void udp_forward(struct udp *u, const struct peer *const *to, unsigned count,
 		 const struct xbd_msg *m, const struct xbd_keyring *kr)
 {
@@ -465,34 +491,4 @@ void udp_send_train(struct udp *u, const struct peer *to, const struct xbd_send 
 	tx->last = b;
 	for (unsigned at = 0; at + per <= b.n; at += per)
 		queue_packets(u, to, &b, at, per);
-}
-
-void udp_avoid_segmentation(struct udp *u, bool avoid)
-{
-	u->tx.gso = !avoid && !u->tx.gso_refused;
-}
-
-bool udp_segmentation_refused(const struct udp *u)
-{
-	return u->tx.gso_refused;
-}
-
-bool udp_set_mark(struct udp *u, uint32_t mark)
-{
-	uint32_t none = 0;
-
-	if (mark && setsockopt(u->fd, SOL_SOCKET, SO_MARK, &none, sizeof(none)))
-		return false;
-	u->tx.mark = mark;
-	return true;
-}
-
-bool udp_shared_refused(const struct udp *u)
-{
-	return u->tx.shared_refused;
-}
-
-void udp_shared_again(struct udp *u)
-{
-	u->tx.shared_refused = false;
 }

@@ -22,6 +22,10 @@ struct host {
 	struct inventory inv;
 	struct known known;
 	bool keep; /* addresses of stores, see placement/server.h */
+	struct {
+		const char *path;	  /* of a store; NULL = none */
+		char more[XBD_MORE_TEXT]; /* the further addresses that it is to have */
+	} wished;
 	struct server server;
 	struct server_plan plan;
 };

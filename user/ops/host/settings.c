@@ -26,13 +26,28 @@ void settings_listen(const struct server_seat *seat, char *buf, size_t size)
 		 seat->port);
 }
 
+/* The further addresses that go with the seat's own; NULL = none. */
+static const char *find_more(const struct conf_node *n, const struct server_seat *seat)
+{
+	char first[SERVER_ADDRESS_MAX];
+	struct sockaddr_storage sa;
+
+	if (!*n->more_listen || text_addr(n->listen, XBD_PORT, &sa, NULL, NULL, 0))
+		return NULL;
+	inventory_address_text((const struct sockaddr *)&sa, first);
+	return strcmp(first, seat->address) ? NULL : n->more_listen;
+}
+
 /* What the plan says goes over what the file says. */
 static int set_planned(const struct host *h, const struct server_seat *seat, struct xbd_conf *c,
 		       char *why, size_t why_size)
 {
 	char listen[SERVER_ADDRESS_MAX + 8], queues[QUEUES_TEXT], cpu[16] = "";
+	const char *more = find_more(&h->conf->node, seat) ?: find_more(&c->node, seat) ?: "";
 	int err;
 
+	if (h->wished.path && inventory_find_disk(&h->inv, h->wished.path) == seat->disk)
+		more = h->wished.more;
 	settings_listen(seat, listen, sizeof(listen));
 	queues_text(seat->queues, queues, sizeof(queues));
 	if (seat->cpu >= 0)
@@ -42,7 +57,7 @@ static int set_planned(const struct host *h, const struct server_seat *seat, str
 	if (!err && inventory_find_disk(&h->inv, c->node.store) != seat->disk)
 		err = conf_set(c, "node.store", h->inv.disk[seat->disk].path, why, why_size);
 	if (!err)
-		err = conf_set(c, "node.listen", listen, why, why_size);
+		err = conf_set(c, "node.listen", ADDRESSES_TEXT(listen, more), why, why_size);
 	if (!err)
 		err = conf_set(c, "node.queues", queues, why, why_size);
 	return err ? err : conf_set(c, "node.cpu", cpu, why, why_size);

@@ -80,8 +80,9 @@ static int send_batch(struct move *m, const char *cmd, json_t *shards)
 
 	if (to)
 		json_object_set_new(req, "node",
-				    json_pack("{s:s, s:s, s:s}", "name", to->name, "addr", to->addr,
-					      "store", UUID_TEXT(&to->store)));
+				    json_pack("{s:s, s:s, s:s, s:s}", "name", to->name, "addr",
+					      to->addr, "more", to->more, "store",
+					      UUID_TEXT(&to->store)));
 	/* Once per owner, not per move: another command may have changed the limit since. */
 	if (to &&
 	    (r->limited_pid != m->status->pid || !uuid_equal(&r->limited_volume, &m->op.v.uuid)))

@@ -118,8 +118,9 @@ static int check_store(struct cluster *cl, const struct nodes *nodes, const stru
 /* Exports of this host would notice by themselves, a second later. */
 static void tell_exports(const struct cluster *cl, const struct meta_node *n)
 {
-	json_auto_t *req = json_pack("{s:s, s:s, s:s, s:s}", "cmd", "node", "name", n->name, "addr",
-				     n->addr, "store", UUID_TEXT(&n->store));
+	json_auto_t *req =
+		json_pack("{s:s, s:s, s:s, s:s, s:s}", "cmd", "node", "name", n->name, "addr",
+			  n->addr, "more", n->more, "store", UUID_TEXT(&n->store));
 	unsigned older;
 
 	(void)exports_tell(cl->conf->run_dir, req, &older);
@@ -150,6 +151,11 @@ static int follow_displaced(struct cluster *cl, struct meta_node *displaced,
 			     n->addr, displaced->name, displaced->name);
 		return 0;
 	}
+	if (*moved.more)
+		cluster_note(cl,
+			     "give the further addresses of node %s again with \"xbd node add\"",
+			     moved.name);
+	moved.more[0] = 0;
 	*displaced = moved;
 	err = meta_node_put(cl->meta, displaced);
 	if (err)
@@ -188,7 +194,11 @@ static int store_node(struct cluster *cl, struct meta_node *n, enum change allow
 	n->version = old ? old->version : 0;
 	if (old)
 		keep_place(n, old);
-	err = err ?: cluster_result(cl, meta_node_put(cl->meta, n));
+	if (old && !*n->more && !n->drops_more && !strcmp(old->addr, n->addr))
+		memcpy(n->more, old->more, sizeof(n->more));
+	err = err
+		      ?: cluster_result(cl, meta_node_put_more(cl->meta, n)
+						    ?: meta_node_put(cl->meta, n));
 	if (err)
 		return err;
 	tell_exports(cl, n);
@@ -203,12 +213,43 @@ static int store_node(struct cluster *cl, struct meta_node *n, enum change allow
 	return err;
 }
 
+/* One daemon must reply at all addresses. */
+static int check_more(struct cluster *cl, const struct meta_node *n)
+{
+	struct wire_call call[XBD_ADDRESSES_MAX];
+	char text[XBD_ADDR_TEXT];
+	struct addresses all;
+
+	node_addresses(n, &all);
+	for (unsigned i = 0; i < all.n; i++)
+		call[i] = (struct wire_call){
+			.addr = all.at[i], .send.type = XBD_T_INFO, .answer = XBD_T_INFO_R};
+	if (all.n > 1)
+		ask_run(cl, call, all.n, WIRE_TIMEOUT_MS);
+	for (unsigned i = 0; all.n > 1 && i < all.n; i++) {
+		text_addr_format((const struct sockaddr *)&all.at[i], text, sizeof(text));
+		if (call[i].err)
+			return cluster_fail(
+				cl, call[i].err,
+				"node %s (%s) %s; its node.listen must have every address", n->name,
+				text, wire_call_error(&call[i]));
+		if (!uuid_equal(&call[i].info.store, &call->info.store) ||
+		    XBD_BOOT(call[i].info.boot, call[i].ver2) !=
+			    XBD_BOOT(call->info.boot, call->ver2))
+			return cluster_fail(cl, -EINVAL,
+					    "different daemons reply at %s and %s: list only the "
+					    "addresses of node %s",
+					    n->addr, text, n->name);
+	}
+	return 0;
+}
+
 /* The edit lock without a UUID is that of the list of nodes. */
 static int add_node(struct cluster *cl, struct meta_node *n, enum change allowed, bool rebuilds)
 {
 	const struct claim list = {CLAIM_EDIT};
 	struct xbd_info info;
-	int err = node_query(cl, n, &info) ?: cluster_open(cl, true);
+	int err = node_query(cl, n, &info) ?: check_more(cl, n) ?: cluster_open(cl, true);
 
 	if (err || (err = claim_take(cl, &list, CLAIM_WAIT_MS)))
 		return err;
@@ -330,6 +371,7 @@ static int check_empty(struct cluster *cl, const char *name)
 static int remove_locked(struct cluster *cl, const struct meta_node *n)
 {
 	struct deadline d = {CLAIM_WAIT_MS};
+	struct meta_node gone = {0};
 	int err;
 
 	do
@@ -337,9 +379,12 @@ static int remove_locked(struct cluster *cl, const struct meta_node *n)
 	while (err == -ERR_LOCKED && !cluster_wait(cl, &d));
 	err = err ?: revision_check(cl, NULL) ?: cluster_result(cl, meta_renew_locks(cl->meta));
 	err = err ?: cluster_result(cl, meta_node_delete(cl->meta, n->name, n->version));
-	if (!err)
-		release_store(cl, n);
-	return err;
+	if (err)
+		return err;
+	release_store(cl, n);
+	memcpy(gone.name, n->name, sizeof(gone.name));
+	(void)meta_node_put_more(cl->meta, &gone);
+	return 0;
 }
 
 /* The edit lock of a store announces its removal: see node_check_staying(). */

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Chooses the path to each node: one of this host's sockets, and one of the node's addresses.
+ * Bonds and routers hash the source port, so another socket may take other links. Pure. Safety
+ * does not depend on it: stores check every request, whichever way it came.
+ *
+ *  - Search: the path in use is silent. Other ports and addresses are probed; the first to reply
+ *    is used.
+ *  - Trial: the caller has seen loss. A series of probes measures the path, then it and others.
+ *  - Survey: all addresses are probed regularly, to report broken ones and to return to them.
+ *
+ * Only requests start these, so an idle volume is not woken.
+ */
+#ifndef XBD_PATH_CHOICE_H
+#define XBD_PATH_CHOICE_H
+
+#include "base/list.h"
+#include "base/time.h"
+#include "proto/maps.h"
+
+#define PATH_SUSPECT_NS (50 * NS_MS) /* of silence, before the first probe */
+#define PATH_LANES	(XBD_ADDRESSES_MAX + 4)
+
+/* Socket 0 is always open. */
+struct path {
+	uint8_t socket, address;
+};
+
+enum path_state {
+	PATH_GOOD,
+	PATH_SILENT,
+	PATH_LOSSY,
+	PATH_FOREIGN, /* another daemon replies there, such as a clone */
+};
+
+struct path_address {
+	uint64_t daemon;     /* that replied there last; 0 = none has */
+	uint64_t replied_at; /* on any socket */
+	uint64_t home_at;    /* ... and on socket 0 */
+	uint64_t home_since; /* that socket has missed no survey since; 0 = it has */
+	uint8_t misses;	     /* surveys in a row without any reply */
+	uint8_t loss_percent;
+	uint64_t doubted; /* `daemon`, if it differed from the node's in the last survey */
+	bool has_other_store, is_foreign;
+};
+
+struct path_lane {
+	struct path path;
+	uint8_t replies;
+};
+
+/* The paths to one node. */
+struct path_choice {
+	uint64_t asked_at; /* first request that has had no reply; 0 = none */
+	uint64_t check_at; /* a request from then on starts a survey */
+	struct list_node link;
+	struct paths *all;
+	struct path active;
+	enum path_state left_for; /* why the last one was left */
+	uint8_t naddresses, preferred;
+	bool has_moved;
+	uint64_t refused_until; /* the host has said that no daemon listens */
+	struct path_address address[XBD_ADDRESSES_MAX];
+	struct {
+		uint64_t began_at; /* 0 = none runs */
+		uint64_t next_at, wanted_at;
+		uint64_t adopt_at; /* `found`, unless the active path replies; 0 = none */
+		struct path found;
+		uint32_t rounds;
+	} search;
+	struct {
+		uint64_t began_at; /* 0 = none runs */
+		uint64_t next_at, allowed_at, pause_ns;
+		uint8_t sent, nlanes;
+		uint8_t repeats;     /* trials in a row before this one that found loss */
+		uint8_t lost_before; /* on the active path, in the last of them */
+		struct path_lane lane[PATH_LANES]; /* the first is the active path */
+	} trial;
+	uint64_t survey_at; /* 0 = none runs */
+};
+
+struct path_effects {
+	/* `asks_who`: INFO, else PING. The reply goes to path_take_reply(). */
+	void (*probe)(void *ctx, struct path_choice *c, struct path p, bool asks_who);
+	/* Binds the socket to a new port, whether it is open or not. False = it is closed. */
+	bool (*open)(void *ctx, uint8_t socket);
+	void (*close)(void *ctx, uint8_t socket);
+	void (*changed)(void *ctx, struct path_choice *c, struct path before);
+	/* paths_tick() is due then, unless it is earlier already. */
+	void (*wake)(void *ctx, uint64_t at);
+};
+
+struct paths {
+	const struct path_effects *effects;
+	void *ctx;
+	struct list choices;
+	bool has_fixed_port;		   /* only socket 0 is used */
+	uint64_t used_at[XBD_SOCKETS_MAX]; /* last probe or traffic; 0 = closed */
+};
+
+void paths_init(struct paths *all, const struct path_effects *effects, void *ctx,
+		bool has_fixed_port);
+/* Returns when to call it again; UINT64_MAX = wake() will tell. */
+uint64_t paths_tick(struct paths *all, uint64_t now);
+
+/* It starts on socket 0 and address 0, which alone is trusted to be the node's. */
+void path_choice_add(struct paths *all, struct path_choice *c, uint8_t naddresses,
+		     uint8_t preferred);
+void path_choice_remove(struct path_choice *c, uint64_t now);
+
+void path_check(struct path_choice *c, uint64_t now);
+
+/* A request was sent that the node will reply to. */
+static inline void path_note_request(struct path_choice *c, uint64_t now)
+{
+	if (!c->asked_at)
+		c->asked_at = now;
+	if (now - c->asked_at >= PATH_SUSPECT_NS || now >= c->check_at)
+		path_check(c, now);
+}
+
+/* A reply that proves that the node hears this host. */
+static inline void path_note_reply(struct path_choice *c, struct path p)
+{
+	if (p.socket == c->active.socket && p.address == c->active.address)
+		c->asked_at = 0;
+}
+
+struct path_reply {
+	struct path path;
+	uint64_t sent_at;
+	uint64_t daemon;      /* identifies store and start, never 0; 0 = the reply to a PING */
+	bool has_other_store; /* than the metadata names */
+};
+void path_take_reply(struct path_choice *c, uint64_t now, const struct path_reply *r);
+/* More than 1 % of the packets seem to be lost, though the link has no queue. */
+void path_note_loss(struct path_choice *c, uint64_t now);
+/* "Port unreachable": the path works. */
+void path_note_refusal(struct path_choice *c, uint64_t now);
+
+/* All are PATH_GOOD while the node itself is silent: that is no fault of one path. */
+enum path_state path_get_state(const struct path_choice *c, uint8_t address);
+
+#endif

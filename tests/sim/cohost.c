@@ -36,8 +36,14 @@ static void on_send(void *ctx, uint64_t node_mask, const struct xbd_send *m)
 		unsigned node = (unsigned)__builtin_ctzll(left);
 
 		hosts |= 1ull << h->sim->at[node == h->sim->opt.n ? HOST_WITNESS : node];
+		if (!h->paths.is_used)
+			continue;
+		fabric_choose(h, node, m);
+		network_send(h->sim, h->id, hosts, m);
+		hosts = 0;
 	}
-	network_send(h->sim, h->id, hosts, m);
+	if (!h->paths.is_used)
+		network_send(h->sim, h->id, hosts, m);
 }
 
 static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot, uint64_t arg)
@@ -89,6 +95,8 @@ static void on_ping(void *ctx, uint32_t node)
 {
 	struct host *h = ctx;
 
+	if (h->paths.is_used)
+		path_note_request(&h->paths.to[node], host_now(h));
 	host_answer_request(h, node == h->sim->opt.n ? HOST_WITNESS : (uint8_t)node);
 }
 
@@ -115,7 +123,8 @@ static const struct co_effects cohost_ops = {.send = on_send,
 					     .event = on_event,
 					     .ping = on_ping,
 					     .locate = on_locate,
-					     .crypt = cohost_crypt};
+					     .crypt = cohost_crypt,
+					     .note_loss = fabric_note_loss};
 
 static struct host *free_address(struct sim *s)
 {
@@ -219,6 +228,7 @@ static uint64_t make_coordinator(struct host *h)
 	memset(cfg.owner.b, 0xc0, sizeof(cfg.owner.b));
 	memcpy(cfg.owner.b, &h->inst, sizeof(h->inst));
 	version_choose(h);
+	fabric_start(h);
 	h->served_at = 0;
 	h->missing = s->missing;
 	startup_begin();
@@ -311,7 +321,7 @@ uint64_t cohost_deadline(const struct host *h)
 {
 	uint64_t co = co_deadline(h->co), blk = blk_deadline(&h->front->blk);
 
-	return min_u64(min_u64(co, blk), books_deadline(h));
+	return min_u64(min_u64(co, blk), min_u64(books_deadline(h), h->paths.due_at));
 }
 
 static void replace_coordinator(struct host *h, bool releases)
@@ -369,6 +379,7 @@ void cohost_turn(struct host *h)
 	}
 	if (blk_is_starved(&h->front->blk))
 		co_release_buffers(h->co);
+	fabric_turn(h);
 	co_tick(h->co, host_now(h));
 	books_turn(h);
 	if (h->nbd)

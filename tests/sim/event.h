@@ -24,6 +24,7 @@ enum event_kind {
 	EV_AUDIT,	/* look at the invariants from outside */
 	EV_HOST_ANSWER, /* a host tells of its daemon; arg: the storage node */
 	EV_MTU,		/* ways on which long packets are lost; arg: mtu.c's */
+	EV_FABRIC,	/* its links change, or the reply to a probe arrives; arg: fabric.c's */
 	EV_CREATE,	/* the administrator makes sure that the shards exist */
 	EV_COMMAND,	/* ... or does something with snapshots */
 };

@@ -8,7 +8,8 @@ lib_store_renamed = static_library('store_renamed', store_src, '../unit/store/au
     c_args: ['-O2', '-include', meson.current_source_dir() / 'rename.h'],
     include_directories: inc)
 sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c',
-    'clones.c', 'cohost.c', 'commands.c', 'coordinators.c', 'create.c', 'cuts.c', 'damage.c', 'destroy.c', 'event.c', 'faults.c', 'fdisk.c',
+    'clones.c', 'cohost.c', 'commands.c', 'coordinators.c', 'create.c', 'cuts.c', 'damage.c', 'destroy.c', 'event.c',
+    'fabric.c', 'faults.c', 'fdisk.c',
     'finale.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
     'mhistory.c', 'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c',
     'ondisk.c', 'options.c', 'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c',
@@ -30,7 +31,8 @@ test('invariants', executable('test_invariants', 'test_invariants.c', dependenci
 if not sanitized
     test('simulator, volumes share links',
         executable('test_links', 'test_links.c', dependencies: [simulator, dep_cmocka]), suite: 'sim', timeout: 300)
-    foreach name, what : {'sick_disks': 'sick disks and far replicas', 'partitions': 'lasting partitions'}
+    foreach name, what : {'sick_disks': 'sick disks and far replicas', 'partitions': 'lasting partitions',
+            'paths': 'paths that fail'}
         test('simulator, ' + what, executable('test_' + name, 'test_' + name + '.c', 'steady.c',
             dependencies: [simulator, health, dep_cmocka]), suite: 'sim', timeout: 300)
     endforeach
@@ -137,7 +139,7 @@ test('simulator, history in the real store with mapped extents', by_length,
         '--seeds', sanitized ? '10|100' : '60|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 # The ranges of seeds that must find a rule were chosen with these options.
-pinned = ['--set', 'co_regions=64', '--set', 'ranges=0']
+pinned = ['--set', 'co_regions=64', '--set', 'ranges=0', '--set', 'networks=0']
 # K15 matters only if a CUT arrives after its snapshot was deleted. Replayed packets do that in one seed of seven.
 args = ['--scenario', 'calm', '--seeds', '200', '--must-find', 'K15_ORDER'] + pinned
 foreach o : ['history=1', 'real_store=0', 'commands=25', 'deletes=50', 'rollbacks=0', 'clone=0', 'ops=80', 'replay=100', 'stray=0']

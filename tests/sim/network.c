@@ -18,6 +18,7 @@
 struct packet {
 	struct packet *next; /* free, or the packet that travels with this one */
 	uint32_t len;
+	uint32_t lane; /* fabric.h */
 	uint16_t refs;
 	uint8_t from;
 	bool big, damaged;
@@ -43,6 +44,7 @@ static struct packet *packet_get(struct sim *s, uint32_t len)
 		p = arena_get(&s->arena, sizeof(*p) + (big ? BIG : SMALL));
 	p->next = NULL;
 	p->len = len;
+	p->lane = 0;
 	p->refs = 1;
 	p->big = big;
 	p->damaged = false;
@@ -118,6 +120,7 @@ static struct packet *damage(struct sim *s, const struct packet *p)
 
 	memcpy(q->mem, p->mem, p->len);
 	q->from = p->from;
+	q->lane = p->lane;
 	q->from_earlier = p->from_earlier;
 	if (prng_percent(&s->net, 10)) {
 		q->len = prng_below(&s->net, p->len);
@@ -142,7 +145,11 @@ static uint64_t leaves_at(const struct sim *s, const struct packet *p)
 static void launch(struct sim *s, struct packet *p, uint8_t to)
 {
 	uint64_t at = leaves_at(s, p) + s->host[p->from].far_ns + s->host[to].far_ns;
+	const struct fabric_link *link = p->lane ? fabric_find_link(s, p->from, to, p->lane) : NULL;
 
+	if (link && prng_permille(&s->fabric.prng, link->loss))
+		return;
+	at += link && !s->liveness ? link->delay_ns : 0; /* it may exceed the lease */
 	if (s->opt.link_mbit && (at = links_to_switch(s, p->from, at, p->len)) == NEVER)
 		return;
 	if (s->opt.flip && prng_below(&s->net, 10000) < s->opt.flip)
@@ -183,6 +190,7 @@ static void launch_spoiled(struct sim *s, const struct packet *p, uint8_t to)
 	memcpy(q->mem, p->mem, p->len);
 	q->mem[q->len - 1] ^= 1;
 	q->from = p->from;
+	q->lane = p->lane;
 	q->from_earlier = p->from_earlier;
 	q->damaged = true;
 	launch(s, q, to);
@@ -212,6 +220,7 @@ static struct recorded led_astray(struct sim *s, struct recorded r)
 
 	memcpy(q->mem, r.p->mem, r.p->len);
 	q->from = r.p->from;
+	q->lane = r.p->lane;
 	q->from_earlier = r.p->from_earlier;
 	*host = is_node(*host) ? (uint8_t)prng_below(&s->net, s->opt.n)
 			       : (uint8_t)(HOST_CO0 + prng_below(&s->net, COS_MAX));
@@ -293,6 +302,7 @@ static struct packet *make_packet(struct sim *s, uint8_t from, struct codec_iter
 	if (len)
 		memcpy(p->mem + sizeof(h), body, len);
 	p->from = from;
+	p->lane = s->fabric.lane;
 	p->from_earlier = s->host[from].earlier;
 	return p;
 }
@@ -406,6 +416,7 @@ void network_send(struct sim *s, uint8_t from, uint64_t to_mask, const struct xb
 		if (mask)
 			send_cut(s, from, mask, f, m);
 	}
+	s->fabric.lane = 0;
 }
 
 /* What XDP would have dropped. */
@@ -424,7 +435,7 @@ static void deliver(struct sim *s, struct host *h, const struct packet *p, struc
 	struct xbd_msg m;
 	int v = run_next(r, &m, side);
 
-	m.from = p->from;
+	m.from = p->from | (side == XBD_SIDE_STORE ? p->lane << LANE_SHIFT : 0);
 	if (v == XBD_V_ACCEPTED && p->damaged && !m.h.nfrag)
 		sim_fail(s, "a damaged packet was accepted");
 	/* a store that refuses a relayed write tells the head, which ignores that */
@@ -435,6 +446,8 @@ static void deliver(struct sim *s, struct host *h, const struct packet *p, struc
 		return;
 	if (s->trace)
 		trace_message(s, "recv", p->from, 1ull << h->id, &m.h);
+	if (h->co && p->lane && !fabric_receive(h, cohost_node_number(h, p->from), p->lane, &m))
+		return;
 	if (side == XBD_SIDE_CLIENT)
 		damage_note(h, &m);
 	if (h->co && cohost_folds(h, p->from, &m))

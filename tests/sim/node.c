@@ -11,7 +11,7 @@ static void on_send(void *ctx, uint32_t to, const struct xbd_send *m)
 {
 	struct host *h = ctx;
 
-	XBD_ASSERT(to < HOSTS_MAX);
+	XBD_ASSERT((uint8_t)to < HOSTS_MAX);
 	if (host_dies(h))
 		return;
 	if (m->type == XBD_T_PROMISED && m->status == XBD_S_OK)
@@ -19,7 +19,8 @@ static void on_send(void *ctx, uint32_t to, const struct xbd_send *m)
 	if (m->type == XBD_T_REPAIR && relay_is_cut(h->sim, h->id, (uint8_t)to))
 		return;
 	h->sim->total.copied += m->type == XBD_T_REPAIR;
-	network_send(h->sim, h->id, 1ull << to, m);
+	h->sim->fabric.lane = to >> LANE_SHIFT;
+	network_send(h->sim, h->id, 1ull << (uint8_t)to, m);
 }
 
 static void on_fence(void *ctx, uint32_t shard, uint32_t epoch)

@@ -287,6 +287,14 @@ static void draw_path(struct options *o, uint64_t seed, bool calm)
 	o->thirds = PICK(&p, 0, 50, 90, 100);
 }
 
+static void draw_fabric(struct options *o, uint64_t seed)
+{
+	struct prng p = prng_make(seed, 31);
+
+	o->networks = prng_percent(&p, 20) ? PICK(&p, 1, 2, 2, 4) : 0;
+	o->fabric_ms = often(o, &p);
+}
+
 static void draw_more(struct options *o, uint64_t seed)
 {
 	struct prng p = prng_make(seed, 12);
@@ -431,6 +439,8 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 	draw_version_table(o, seed);
 	if (sc != SC_calm && sc != SC_crash) /* latencies are measured in those */
 		draw_dead_ends(o, seed);
+	if (sc == SC_any || sc == SC_net || sc == SC_storm || sc == SC_history)
+		draw_fabric(o, seed);
 }
 
 bool options_set(struct options *o, const char *text)

@@ -79,6 +79,8 @@
 	X(part_ms, "partition of the network")                                                     \
 	X(heal_ms, "... lasts")                                                                    \
 	X(narrow_ms, "long packets are lost, short ones get through")                              \
+	X(networks, "addresses of each node, with four hashed links each; 0 = a single path")      \
+	X(fabric_ms, "... these links fail, flap or delay")                                        \
 	X(runs, "packets of a message that arrive in one batch with the previous one, of 100")     \
 	X(thirds, "messages on paths of the shortest fragments that go in thirds, of 100")         \
 	X(rot_ms, "blocks rot")                                                                    \

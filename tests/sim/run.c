@@ -133,6 +133,7 @@ static void set_up(struct sim *s)
 	network_init(s);
 	host_answer_init(s);
 	mtu_init(s);
+	fabric_init(s);
 	version_init(s);
 	audit_init(s);
 	invariants_init(s);
@@ -251,6 +252,9 @@ static void step(struct sim *s, const struct event *ev)
 		break;
 	case EV_HOST_ANSWER:
 		host_answer_arrive(s, ev);
+		break;
+	case EV_FABRIC:
+		fabric_event(s, ev);
 		break;
 	case EV_MTU:
 		mtu_change(s, ev);

@@ -19,6 +19,7 @@
 #include "checker.h"
 #include "coordinator/standby.h"
 #include "event.h"
+#include "fabric.h"
 #include "latency.h"
 #include "lines.h"
 #include "options.h"
@@ -124,6 +125,7 @@ struct host {
 	bool dying; /* fenced: goes away when its requests are answered */
 	uint64_t served_at;
 	struct xbd_ackagg_sender sender[HOSTS_MAX];
+	struct host_paths paths;
 };
 
 struct recorded {
@@ -173,6 +175,7 @@ struct sim {
 	uint8_t at[HOSTS_MAX];	     /* which host has the address that coordinators know for one */
 	uint64_t flap[HOSTS_MAX];    /* ... and will be again, so many times: */
 	struct apart apart;
+	struct fabric fabric;
 	uint32_t flaps;
 	bool faulty;	    /* faults may strike */
 	uint64_t full_last; /* a disk had no room until then; 0 = none yet */

@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Paths that fail for good, under a client with the default settings (fabric.h). */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "steady.h"
+
+#define SEEDS	 200u
+#define BOUND_US 1000000u
+
+static struct client client;
+static uint32_t longest_us, epoch;
+
+static uint32_t find_epoch(void)
+{
+	struct co_shard_status st;
+
+	co_shard_status(client.host->co, 0, &st);
+	return st.epoch;
+}
+
+static void start(struct sim *s, uint32_t networks)
+{
+	s->opt.networks = networks;
+	client.host = &s->host[HOST_CO0];
+	cohost_start_on(client.host, NULL);
+	client.kind = s->seed % 3 ? CO_WRITE : CO_READ;
+	client.depth = 1;
+	client.think_ns = 2 * MS;
+	client.next_at = client.in_flight = 0;
+	client.request[0].client = NULL;
+}
+
+static void start_and_settle(struct sim *s, uint32_t networks)
+{
+	enum co_kind kind;
+
+	start(s, networks);
+	kind = client.kind;
+	client.kind = CO_WRITE;
+	steady_run(s, &client, 600 + s->seed % 100);
+	client.kind = kind;
+	client.next_block = 0;
+	epoch = find_epoch();
+}
+
+static void expect_no_pause(struct sim *s, uint64_t ms)
+{
+	uint32_t us;
+
+	steady_run(s, &client, ms);
+	us = steady_percentile_us(&client, 100);
+	longest_us = us > longest_us ? us : longest_us;
+	if (us > BOUND_US || client.done < ms / 20)
+		sim_fail(s, "the client waits for %u ms, and completes %u", us / 1000, client.done);
+	if (epoch && find_epoch() != epoch)
+		sim_fail(s, "a change of path took a new epoch");
+}
+
+static void set_network(struct sim *s, unsigned network, uint32_t loss)
+{
+	for (unsigned i = 0; i < FABRIC_LINKS; i++)
+		s->fabric.link[network][i].loss = loss;
+}
+
+/* Of the links that the active paths take, in both directions. */
+static uint32_t find_worst_loss(struct sim *s)
+{
+	struct host *h = client.host;
+	uint32_t worst = 0;
+
+	for (uint8_t node = 0; node < s->opt.n; node++) {
+		fabric_choose(h, node, &(struct xbd_send){.type = XBD_T_WRITE});
+		worst = max_u64(worst, fabric_find_link(s, h->id, node, s->fabric.lane)->loss);
+		worst = max_u64(worst, fabric_find_link(s, node, h->id, s->fabric.lane)->loss);
+	}
+	return worst;
+}
+
+static void expect_all(struct sim *s, uint8_t address, enum path_state state, uint8_t active)
+{
+	for (unsigned node = 0; node < s->opt.n; node++) {
+		const struct path_choice *c = &client.host->paths.to[node];
+
+		if (path_get_state(c, address) != state || c->active.address != active)
+			sim_fail(s, "node %u: address %u has state %u, and %u is in use", node,
+				 address, path_get_state(c, address), c->active.address);
+	}
+}
+
+static void run_seeds(unsigned seeds, void (*test)(struct sim *s))
+{
+	longest_us = 0;
+	for (uint64_t seed = 1; seed <= seeds; seed++)
+		steady_cluster(3, 1, seed, test);
+	print_message("longest wait: %u ms\n", longest_us / 1000);
+}
+
+static void drop_one_link(struct sim *s)
+{
+	start_and_settle(s, 1);
+	s->fabric.link[0][0].loss = 1000;
+	expect_no_pause(s, 1000);
+	if (find_worst_loss(s))
+		sim_fail(s, "the dead link is still in use");
+	expect_no_pause(s, 500);
+}
+
+static void a_dead_link_is_left_within_a_second(void **state)
+{
+	run_seeds(SEEDS, drop_one_link);
+}
+
+static void spoil_one_link(struct sim *s)
+{
+	start_and_settle(s, 1);
+	client.kind = CO_WRITE;
+	s->fabric.link[0][0].loss = 50;
+	expect_no_pause(s, 5000);
+	if (find_worst_loss(s))
+		sim_fail(s, "the lossy link is still in use");
+}
+
+static void a_lossy_link_is_left_within_five_seconds(void **state)
+{
+	run_seeds(SEEDS / 2, spoil_one_link);
+}
+
+static void spoil_all_links(struct sim *s)
+{
+	start_and_settle(s, 1);
+	client.kind = CO_WRITE;
+	set_network(s, 0, 50);
+	expect_no_pause(s, 6000);
+	expect_all(s, 0, PATH_LOSSY, 0);
+	set_network(s, 0, 0);
+	expect_no_pause(s, 13000);
+	expect_all(s, 0, PATH_GOOD, 0);
+}
+
+static void loss_on_all_links_is_reported_while_it_lasts(void **state)
+{
+	run_seeds(SEEDS / 20, spoil_all_links);
+}
+
+static void cut_and_repair_network(struct sim *s)
+{
+	uint8_t home = s->seed % 2, spare = !home;
+
+	start_and_settle(s, 2);
+	expect_all(s, spare, PATH_GOOD, home);
+	set_network(s, home, 1000);
+	expect_no_pause(s, 2000);
+	expect_all(s, home, PATH_SILENT, spare);
+	set_network(s, home, 0);
+	client.think_ns = 15 * MS;
+	expect_no_pause(s, 29000);
+	expect_all(s, home, PATH_GOOD, spare);
+	expect_no_pause(s, 25000);
+	expect_all(s, home, PATH_GOOD, home);
+	set_network(s, spare, 1000);
+	expect_no_pause(s, 12000);
+	expect_all(s, spare, PATH_SILENT, home);
+}
+
+static void a_volume_leaves_a_dead_network_and_returns(void **state)
+{
+	run_seeds(SEEDS / 20, cut_and_repair_network);
+}
+
+static void start_with_dead_network(struct sim *s)
+{
+	set_network(s, s->seed / 2 % 2, 1000);
+	epoch = 0;
+	start(s, 2);
+	expect_no_pause(s, 1500);
+}
+
+static void a_volume_opens_on_either_network(void **state)
+{
+	run_seeds(SEEDS / 4, start_with_dead_network);
+}
+
+/* fabric.c fails the seed if the clone is chosen. */
+static void lose_the_original(struct sim *s)
+{
+	s->fabric.clone_at = 1;
+	start_and_settle(s, 2);
+	steady_run(s, &client, 400);
+	expect_all(s, 1, PATH_FOREIGN, 0);
+	set_network(s, 0, 1000);
+	steady_run(s, &client, 15000);
+	set_network(s, 0, 0);
+	steady_run(s, &client, 2000);
+	expect_no_pause(s, 500);
+}
+
+static void a_clone_at_the_second_address_is_never_used(void **state)
+{
+	run_seeds(SEEDS / 20, lose_the_original);
+}
+
+static void stop_a_node(struct sim *s)
+{
+	const struct host_paths *p;
+	uint16_t ports;
+
+	start_and_settle(s, 1);
+	p = &client.host->paths;
+	if (p->probes)
+		sim_fail(s, "a path that works is probed");
+	node_crash(&s->host[0]);
+	steady_run(s, &client, 2000);
+	ports = p->ports;
+	steady_run(s, &client, 10000);
+	if (p->ports - ports > 10 || s->fabric.changes)
+		sim_fail(s, "%u ports in 10 s, %u changes", p->ports - ports, s->fabric.changes);
+	node_boot(&s->host[0]);
+	steady_run(s, &client, 7000);
+	for (unsigned i = 1; i < XBD_SOCKETS_MAX; i++)
+		if (p->port[i])
+			sim_fail(s, "socket %u stays open", i);
+}
+
+static void a_dead_node_costs_one_port_a_second(void **state)
+{
+	run_seeds(3, stop_a_node);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_dead_link_is_left_within_a_second),
+		cmocka_unit_test(a_lossy_link_is_left_within_five_seconds),
+		cmocka_unit_test(loss_on_all_links_is_reported_while_it_lasts),
+		cmocka_unit_test(a_volume_leaves_a_dead_network_and_returns),
+		cmocka_unit_test(a_volume_opens_on_either_network),
+		cmocka_unit_test(a_clone_at_the_second_address_is_never_used),
+		cmocka_unit_test(a_dead_node_costs_one_port_a_second),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

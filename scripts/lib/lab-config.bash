@@ -4,15 +4,16 @@
 # and programs of every release read it, so the packaged settings are added to a copy.
 
 write_config() {
-	local meta=$state/meta etcd=''
+	local meta=$state/meta etcd='' interface=''
+	[ "$layout" != switch ] || interface='interface = "xbd0";'
 	[ "$records" = file ] || etcd=$(etcd_settings)
 	[ "$records" != etcd ] || meta=etcd:$(etcd_urls)
 	cat >"$state/xbd.conf" <<-END
 		run_dir = "$state/run";
 		meta = "$meta";
 		key_file = "$state/key"; $all_set $etcd
-		node = { interface = "xbd0"; transport = "$transport"; };
-		export = { interface = "xbd0"; $export_set };
+		node = { $interface transport = "$transport"; };
+		export = { $interface $export_set };
 	END
 }
 

@@ -49,6 +49,9 @@ shape_link() {
 	} >>"$state/log/setup" 2>&1 # a veth keeps some of these settings while an XDP program is attached
 	limit_device switch "port-$1" "${link_buffer:-$((512 << 10))}"
 	limit_device "$1" xbd0 $host_queue
+	[ "${layout:-}" = two-switches ] || return 0
+	limit_device switch "second-$1" "${link_buffer:-$((512 << 10))}"
+	limit_device "$1" xbd1 $host_queue
 }
 
 cmd_links() {

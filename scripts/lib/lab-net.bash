@@ -9,6 +9,8 @@
 # HOST-2 is the second store of a host: it has the host's network, and a UDP port of its own.
 
 net_prefix4=198.18.0 # RFC 2544: for benchmarks, never routed
+: "${layout:=switch}"
+net_second4=198.18.1
 net_prefix6=fd00:0:0:1
 steer=$build/tests/bpf/steer.bpf.o
 
@@ -39,7 +41,9 @@ net_address() {
 
 # Where a daemon listens: the first one of a host at the usual port, 7117.
 net_endpoint() {
-	if [[ $1 != *-[2-9] ]]; then
+	if [ "$layout" = two-switches ]; then
+		printf '%s,%s.%s' "$(net_address "$1")" "$net_second4" "$(net_number "$1")"
+	elif [[ $1 != *-[2-9] ]]; then
 		net_address "$1"
 	elif [ "$ipv6" = 1 ]; then
 		printf '[%s]:%s' "$(net_address "$1")" $((7116 + ${1#*-}))
@@ -77,6 +81,10 @@ net_add_switch() {
 		link add br0 mtu $mtu type bridge mcast_snooping 0 forward_delay 0 stp_state 0
 		link set br0 up
 	END
+	[ "$layout" != two-switches ] || net_batch switch <<-END
+		link add br1 mtu $mtu type bridge mcast_snooping 0 forward_delay 0 stp_state 0
+		link set br1 up
+	END
 	# Where br_netfilter is loaded, as Docker does it, a bridge shows each packet to the firewall. A switch does not.
 	nsenter --net="/run/netns/$switch" -- sh -c 'cd /proc/sys/net/bridge 2>/dev/null || exit 0
 		echo 0 >bridge-nf-call-iptables; echo 0 >bridge-nf-call-ip6tables'
@@ -103,6 +111,50 @@ net_steer() {
 		bpf direct-action object-file "$steer" section tc
 }
 
+net_add_second_port() {
+	net_batch switch <<-END
+		link add second-$1 mtu $mtu type veth peer name xbd1 netns $(ns_of "$1") mtu $mtu
+		link set second-$1 master br1 up
+	END
+	net_enter switch ethtool -K "second-$1" gro on
+	net_batch "$1" <<-END
+		addr add $net_second4.$(net_number "$1")/24 dev xbd1
+		link set xbd1 up
+	END
+}
+
+# One end of a link of the mesh: net_add_mesh_port HOST PEER
+net_add_mesh_port() {
+	local on=to-$2
+	[ "$layout" = mesh ] || on=lo
+	net_enter "$1" ethtool -K "to-$2" gro on
+	net_batch "$1" <<-END
+		addr replace $(net_address "$1")/32 dev $on
+		link set to-$2 up
+		route add $(net_address "$2")/32 dev to-$2 src $(net_address "$1")
+	END
+}
+
+net_join_mesh() {
+	local others peer
+	others=$(net_namespaces)
+	net_add_namespace "$(ns_of "$1")"
+	net_enter "$1" ip link set lo up
+	for peer in $others; do
+		peer=${peer##*-}
+		[ "$peer" != switch ] || continue
+		net_enter "$1" ip link add "to-$peer" mtu "$mtu" type veth peer name "to-$1" netns "$(ns_of "$peer")" mtu "$mtu"
+		net_add_mesh_port "$1" "$peer"
+		net_add_mesh_port "$peer" "$1"
+	done
+}
+
+cmd_switch() {
+	[[ $# = 2 && $2 =~ ^(off|on)$ ]] || usage_error "switch needs a number, and off or on"
+	[[ $1$layout =~ ^(1switch|[12]two-switches)$ ]] || usage_error "this lab has no switch $1"
+	net_enter switch ip link set "br$(($1 - 1))" "$([ "$2" = on ] && echo up || echo down)"
+}
+
 # With GRO on, the port takes what an XDP program sends back, as every real device does: answers to
 # PINGs.
 net_add_host() {
@@ -111,7 +163,12 @@ net_add_host() {
 	number=$(net_number "$host")
 	link=$(net_queues "$host")
 	link="mtu $mtu numtxqueues $link numrxqueues $link"
+	[[ $layout != *mesh ]] || {
+		net_join_mesh "$host"
+		return
+	}
 	net_add_namespace "$ns"
+	[ "$layout" != two-switches ] || net_add_second_port "$host"
 	net_batch switch <<-END
 		link add port-$host $link type veth peer name xbd0 netns $ns $link
 		link set port-$host master br0 up

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* UUIDs as bytes: compared, never interpreted. Text and random ones are in config/uuid.h. */
+/* UUIDs as bytes: compared, never parsed. Text and random ones are in config/uuid.h. */
 #ifndef XBD_BASE_UUID_H
 #define XBD_BASE_UUID_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <string.h>
 
 #include "proto/wire.h"
@@ -28,6 +29,17 @@ static inline bool uuid_zero(const struct xbd_uuid *a)
 	static const struct xbd_uuid zero;
 
 	return uuid_equal(a, &zero);
+}
+
+/* The UUIDs of stores that were made on one disk end with the same bytes. */
+#define UUID_TAG_BYTES 6u
+
+static inline uint64_t uuid_get_tag(const struct xbd_uuid *a)
+{
+	uint64_t tag = 0;
+
+	memcpy(&tag, a->b + sizeof(a->b) - UUID_TAG_BYTES, UUID_TAG_BYTES);
+	return tag;
 }
 
 #endif

@@ -116,7 +116,8 @@ static json_t *list_usable(struct cli *c, const struct cluster_view *w, struct p
 			continue;
 		eligible++;
 		if (node_works(live))
-			stores[count++] = (struct place_room){blocks, w->stores[i].host};
+			stores[count++] =
+				(struct place_room){blocks, w->stores[i].host, w->stores[i].disk};
 	}
 	for (uint32_t n = 1; n <= XBD_REPLICAS_MAX; n++) {
 		/* Volumes are still written with a majority, or with half and a witness. */

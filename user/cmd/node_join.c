@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* node join: from a disk to a running node that comes back whenever the machine starts */
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,10 +10,12 @@
 #include "cmd/host.h"
 #include "cmd/unit.h"
 #include "ops/host/content.h"
+#include "ops/host/divide.h"
 #include "ops/host/flush_time.h"
 #include "keys/keys.h"
 
 #define SLOW_FLUSH_MS 0.5
+#define NO_PORT	      1
 
 /* Every machine of a cluster has the same key: one made here would only fit the first of them. */
 static int check_key(struct cli *c)
@@ -138,6 +141,7 @@ static bool register_node(struct cli *c, const struct host_seat *seat)
 	struct meta_node n = {0}, old;
 
 	memcpy(n.name, seat->name, sizeof(n.name));
+	memcpy(n.more, seat->more, sizeof(n.more));
 	has_metadata =
 		!cluster_open(&c->cluster, false) &&
 		(meta_is_remote(c->cluster.meta) || !meta_cluster_get(c->cluster.meta, &cluster)) &&
@@ -154,7 +158,8 @@ static bool register_node(struct cli *c, const struct host_seat *seat)
 			 "metadata%s:\n"
 			 "    xbd node add %s %s%s",
 			 replace ? "" : ", or give its address to \"xbd volume create --nodes\"",
-			 seat->name, seat->listen, replace || seat->inherited ? " --replace" : "");
+			 seat->name, ADDRESSES_TEXT(seat->listen, seat->more),
+			 replace || seat->inherited ? " --replace" : "");
 	return false;
 }
 
@@ -208,7 +213,8 @@ static int join_aside(struct cli *c, struct host_seat *seat)
 	return err;
 }
 
-int cmd_node_join(struct cli *c)
+/* *out: for --json. */
+static int join_store(struct cli *c, json_t **out)
 {
 	struct host_seat seat = {.alone = true};
 	const char *path = c->line.arg[0];
@@ -222,6 +228,94 @@ int cmd_node_join(struct cli *c)
 	registered = register_node(c, &seat);
 	if (registered)
 		cli_print(c, "node %s is registered in the cluster's metadata\n", seat.name);
-	return cli_pack(c, "{s:s, s:s, s:s, s:s, s:b}", "name", seat.name, "path", path, "listen",
-			seat.listen, "store", UUID_TEXT(&seat.store), "registered", registered);
+	*out = json_pack("{s:s, s:s, s:s, s:s, s:b}", "name", seat.name, "path", path, "listen",
+			 seat.listen, "store", UUID_TEXT(&seat.store), "registered", registered);
+	return 0;
+}
+
+static int check_divided_options(struct cli *c)
+{
+	const char *listen = cmd_opt(&c->line, "listen"), *name = cmd_opt(&c->line, "name");
+	char first[XBD_ADDR_TEXT], more[XBD_MORE_TEXT];
+	struct sockaddr_storage sa;
+
+	if (cmd_opt(&c->line, "replaces") || cmd_opt(&c->line, "size"))
+		return cli_usage(c, "--stores cannot be combined with --replaces or --size");
+	if (name && strlen(name) > XBD_NAME_MAX - 3)
+		return cli_usage(c, "--name: with --stores, at most %u characters",
+				 XBD_NAME_MAX - 3);
+	if (!listen || addresses_split(listen, first, more, NULL, 0) ||
+	    text_addr(first, NO_PORT, &sa, NULL, NULL, 0) ||
+	    ntohs(((struct sockaddr_in *)&sa)->sin_port) == NO_PORT)
+		return 0;
+	return cli_usage(c, "--listen: leave out the port, as each store gets its own");
+}
+
+static int find_parts(struct cli *c, unsigned n, struct divided *parts)
+{
+	const char *disk = c->line.arg[0];
+	bool overwrites = cmd_opt(&c->line, "force");
+	char why[CONF_WHY_MAX];
+	int err;
+
+	divide_list(disk, parts);
+	if (parts->n && parts->n != n && !overwrites)
+		return cli_error(c, -ERR_UNSAFE,
+				 "%s is divided among %u stores already; use --force to divide it "
+				 "anew and destroy their data",
+				 disk, parts->n);
+	if (parts->n && !overwrites)
+		return 0;
+	err = divide_disk(disk, n, overwrites, why, sizeof(why));
+	if (err)
+		return cli_error(c, err == -EEXIST ? -ERR_UNSAFE : err, "cannot divide %s: %s",
+				 disk, why);
+	divide_list(disk, parts);
+	return parts->n == n
+		       ? 0
+		       : cli_fail(c, "the kernel does not show the new partitions of %s", disk);
+}
+
+/* As if the command had been given for that partition. */
+static int join_part(struct cli *c, const struct cmd_line *line, const char *path, unsigned number,
+		     json_t **out)
+{
+	char name[2 * XBD_NAME_MAX];
+	int err;
+
+	c->line.arg[0] = path;
+	c->line.nvalues = 0;
+	snprintf(name, sizeof(name), "%s-%u", cmd_opt(line, "name") ?: "", number);
+	for (const struct cmd_value *v = line->value; v < line->value + line->nvalues; v++)
+		if (strcmp(v->opt->name, "force"))
+			c->line.value[c->line.nvalues++] = (struct cmd_value){
+				v->opt, strcmp(v->opt->name, "name") ? v->text : name};
+	err = join_store(c, out);
+	c->line = *line;
+	return err;
+}
+
+static int join_divided(struct cli *c, unsigned n)
+{
+	const struct cmd_line line = c->line;
+	json_auto_t *nodes = json_array();
+	struct divided parts = {0};
+	int err = check_divided_options(c) ?: check_daemon(c) ?: check_key(c);
+
+	err = err ?: find_parts(c, n, &parts);
+	for (unsigned i = 0; !err && i < parts.n; i++) {
+		json_t *node = NULL;
+
+		err = join_part(c, &line, parts.path[i], i + 1, &node);
+		json_array_append_new(nodes, node);
+	}
+	return err ?: cli_pack(c, "{s:s, s:O}", "path", line.arg[0], "nodes", nodes);
+}
+
+int cmd_node_join(struct cli *c)
+{
+	unsigned stores = (unsigned)cmd_opt_number(&c->line, "stores", 0);
+	json_t *node = NULL;
+
+	return stores ? join_divided(c, stores) : join_store(c, &node) ?: cli_json(c, node);
 }

@@ -57,8 +57,9 @@
 		FLAG("force", "overwrite existing data, except the stores of this cluster")
 
 static const struct cmd_opt opts_cluster_init[] = {
-	OPTION("listen", "ADDR", OPT_TEXT,
-	       "address of this host in the cluster; default: an address of the fastest NIC"),
+	OPTION("listen", "ADDR[,ADDR...]", OPT_TEXT,
+	       "address of this host in the cluster, and further ones for its nodes; default: an "
+	       "address of the fastest NIC"),
 	OPTS_NEWCOMER,
 	OPTS_TOKEN("5"),
 	{NULL},
@@ -70,8 +71,9 @@ static const struct cmd_opt opts_cluster_invite[] = {
 };
 
 static const struct cmd_opt opts_cluster_join[] = {
-	OPTION("listen", "ADDR", OPT_TEXT,
-	       "address of this host in the cluster; default: that of the route to the inviting "
+	OPTION("listen", "ADDR[,ADDR...]", OPT_TEXT,
+	       "address of this host in the cluster, and further ones for its nodes; default: that "
+	       "of the route to the inviting "
 	       "host"),
 	OPTS_NEWCOMER,
 	FLAG("vote-only", "run a witness, which votes but holds no data"),
@@ -116,9 +118,12 @@ static const struct cmd_opt opts_store_format[] = {
 static const struct cmd_opt opts_node_join[] = {
 	OPTION("name", "NAME", OPT_NAME,
 	       "node name, unique in the cluster; default: derived from the host name"),
-	OPTION("listen", "ADDR[:PORT]", OPT_ADDR,
-	       "address to listen on; default: an address of the fastest NIC"),
+	OPTION("listen", "ADDR[:PORT][,ADDR...]", OPT_ADDR,
+	       "addresses to listen on; default: an address of the fastest NIC"),
 	OPT_FILE_SIZE,
+	OPTION("stores", "N", OPT_NUMBER,
+	       "divide the disk among so many nodes, each with a core; they count as one disk",
+	       .min = 2, .max = 16),
 	OPTION("replaces", "NODE", OPT_NAME,
 	       "take the name and address of this node, whose disk is dead"),
 	FLAG("force", "overwrite existing data, including an existing store"),

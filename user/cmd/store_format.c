@@ -10,6 +10,7 @@
 #include "cmd/host.h"
 #include "cmd/offline.h"
 #include "ops/host/content.h"
+#include "ops/host/divide.h"
 
 struct init {
 	struct cli *c;
@@ -158,12 +159,13 @@ static int choose_args(struct init *in)
 	a->journal_bytes = cmd_opt_size(&c->line, "journal", 0);
 	if (xbd_uuid_random(&a->uuid) || xbd_random(&a->seed, sizeof(a->seed)))
 		return cli_fail(c, "cannot get random numbers");
+	divide_tag_uuid(in->path, &a->uuid);
 	return 0;
 }
 
 int node_make_store(struct cli *c, const char *path, uint64_t size, uint32_t shards_max)
 {
-	char part[CONF_PATH_MAX + 16];
+	char part[CONF_PATH_MAX + 16] = "";
 	struct init in = {.c = c, .path = part};
 	int err = choose_args(&in);
 

@@ -7,7 +7,7 @@
 #include "base/minmax.h"
 #include "proto/wire.h"
 
-/* The free space of stores or of hosts. */
+/* The free space of disks or of hosts. */
 struct tally {
 	uint64_t sum, largest[XBD_REPLICAS_MAX]; /* descending */
 	uint32_t count;
@@ -37,29 +37,35 @@ static uint64_t count_fitting(const struct tally *t, uint32_t replicas)
 	return fits;
 }
 
-static bool is_first_of_host(const struct place_room *stores, uint32_t at)
+static bool are_together(const struct place_room *a, const struct place_room *b, bool by_host)
 {
-	for (uint32_t i = at; i--;)
-		if (stores[i].host == stores[at].host)
-			return false;
-	return true;
+	return by_host ? a->host == b->host : a == b || (a->disk && a->disk == b->disk);
+}
+
+static struct tally add_up(const struct place_room *stores, uint32_t count, bool by_host)
+{
+	struct tally t = {0};
+
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t first = 0;
+		uint64_t space = 0;
+
+		while (!are_together(&stores[first], &stores[i], by_host))
+			first++;
+		if (first < i)
+			continue;
+		for (uint32_t k = i; k < count; k++)
+			space += are_together(&stores[k], &stores[i], by_host) ? stores[k].free : 0;
+		add(&t, space);
+	}
+	return t;
 }
 
 uint64_t place_count_usable(const struct place_room *stores, uint32_t count, uint32_t replicas)
 {
-	struct tally disks = {0}, hosts = {0};
+	struct tally disks = add_up(stores, count, false), hosts = add_up(stores, count, true);
 
 	XBD_ASSERT(replicas > 0 && replicas <= XBD_REPLICAS_MAX);
-	for (uint32_t i = 0; i < count; i++) {
-		uint64_t on_host = 0;
-
-		add(&disks, stores[i].free);
-		if (!is_first_of_host(stores, i))
-			continue;
-		for (uint32_t k = i; k < count; k++)
-			on_host += stores[k].host == stores[i].host ? stores[k].free : 0;
-		add(&hosts, on_host);
-	}
 	/* With fewer hosts than replicas, each host gets at least one. */
 	return min_u64(count_fitting(&disks, replicas),
 		       count_fitting(&hosts, (uint32_t)min_u64(replicas, hosts.count)));

@@ -7,7 +7,7 @@
 
 struct place_room {
 	uint64_t free;
-	uint32_t host; /* as in struct place_store */
+	uint32_t host, disk; /* as in struct place_store */
 };
 
 /* In the unit of `free`. An upper bound, because shards are not split across stores. */

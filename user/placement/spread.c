@@ -66,7 +66,7 @@ static uint32_t rate_store(const struct place_store *stores, uint32_t at,
 	for (uint32_t i = 0; i < ntaken; i++) {
 		uint32_t apart = place_apart(s, &stores[taken[i]]);
 
-		if (taken[i] == at)
+		if (taken[i] == at || (d->blocks && place_shares_disk(s, &stores[taken[i]])))
 			return 0;
 		least = min_u64(apart, least);
 		sum += apart;
@@ -125,8 +125,10 @@ uint32_t place_copy(const struct place_store *stores, uint32_t count, const stru
 static void order_if_no_choice(const struct place_store *stores, uint32_t count,
 			       const struct place_demand *d, uint32_t *taken, uint32_t ntaken)
 {
+	uint32_t eligible = 0;
+
 	for (uint32_t i = 0; i < count; i++)
-		if (rate_store(stores, i, d, taken, ntaken))
+		if (rate_store(stores, i, d, NULL, 0) && ++eligible > ntaken)
 			return;
 	for (uint32_t i = 0, n = 0; n < ntaken; i++)
 		if (rate_store(stores, i, d, NULL, 0))

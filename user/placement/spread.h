@@ -32,12 +32,18 @@ struct place_store {
 	enum place_state state;
 	uint64_t filled;  /* blocks that hold data, or are reserved for it */
 	uint64_t reserve; /* blocks that no move may fill */
+	uint32_t disk;	  /* equal ones share a disk, and no shard; 0 = it has its own */
 };
 
 /* How far two stores are apart. A rack is one only within its zone, a host within its rack. */
 enum place_apart { PLACE_SAME_HOST, PLACE_OTHER_HOST, PLACE_OTHER_RACK, PLACE_OTHER_ZONE };
 
 enum place_apart place_apart(const struct place_store *a, const struct place_store *b);
+
+static inline bool place_shares_disk(const struct place_store *a, const struct place_store *b)
+{
+	return a->disk && a->disk == b->disk;
+}
 
 /* What a shard, or the set of stores of a volume, needs. */
 struct place_demand {
@@ -49,7 +55,7 @@ struct place_demand {
 
 /*
  * Choose a store for one more copy besides those in taken[]: its index, or UINT32_MAX if there is
- * none that takes shards, is allowed and holds no copy yet.
+ * none that takes shards, is allowed and has no copy on its disk yet.
  */
 uint32_t place_copy(const struct place_store *stores, uint32_t count, const struct place_demand *d,
 		    const uint32_t *taken, uint32_t ntaken);

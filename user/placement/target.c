@@ -61,7 +61,8 @@ static bool is_eligible(const struct place_targets *t, const struct place_shard 
 		return false;
 	for (uint32_t k = 0; k < s->copies; k++)
 		if (s->store[k] == at ||
-		    (k != copy && place_apart(to, &stores[s->store[k]]) < apart))
+		    (k != copy && (place_apart(to, &stores[s->store[k]]) < apart ||
+				   place_shares_disk(to, &stores[s->store[k]]))))
 			return false;
 	return true;
 }

@@ -19,6 +19,14 @@ static void a_store_holds_one_replica_at_most(void **state)
 	assert_int_equal(place_count_usable(NULL, 0, 3), 0);
 }
 
+static void stores_on_one_disk_hold_one_replica(void **state)
+{
+	static const struct place_room stores[] = {{30, 0, 1}, {10, 0}, {30, 0, 1}};
+
+	assert_int_equal(place_count_usable(stores, 3, 2), 10);
+	assert_int_equal(place_count_usable(stores, 3, 3), 0);
+}
+
 static void a_host_holds_one_replica_at_most(void **state)
 {
 	static const struct place_room stores[] = {{30, 0}, {30, 1}, {30, 0}, {30, 2}, {30, 0}};
@@ -45,6 +53,7 @@ static void replicas_share_hosts_if_there_are_too_few(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(stores_on_one_disk_hold_one_replica),
 		cmocka_unit_test(a_store_holds_one_replica_at_most),
 		cmocka_unit_test(a_host_holds_one_replica_at_most),
 		cmocka_unit_test(a_full_host_is_not_replaced_by_a_second_disk),

@@ -255,9 +255,30 @@ static void test_copies_that_are_too_close_are_parted(void **state)
 	assert_int_equal(place_plan_moves(&t, move), 0);
 }
 
+/* One host with three disks, of which the first two are divided. */
+static void no_shard_has_two_copies_on_one_disk(void **state)
+{
+	static const uint32_t disk[] = {1, 1, 1, 4, 4, 0};
+	struct place_store store[6];
+	uint32_t chosen[4];
+
+	for (unsigned i = 0; i < 6; i++)
+		store[i] = (struct place_store){.weight = 100000, .disk = disk[i]};
+	for (uint32_t i = 0; i < 100; i++) {
+		struct place_demand d = {&volume, i, SHARD, NULL};
+
+		assert_int_equal(place_shard_copies(store, 6, &d, 4, chosen), -ENOSPC);
+		assert_int_equal(place_shard_copies(store, 6, &d, 3, chosen), 0);
+		assert_int_equal(disk[chosen[0]] + disk[chosen[1]] + disk[chosen[2]], 1 + 4 + 0);
+	}
+	for (unsigned i = 0; i < 3; i++)
+		assert_in_range(store[i].used, 25 * SHARD, 42 * SHARD);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(no_shard_has_two_copies_on_one_disk),
 		cmocka_unit_test_setup_teardown(test_copies_are_apart_and_shares_kept, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(test_a_new_host_gets_its_share_and_no_more_moves,

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/domains.h"
 
+#include "base/uuid.h"
+
 /* The address without its port, "10.0.0.1" or "[fd00::1]". */
 static size_t address_len(const struct meta_node *n)
 {
@@ -35,6 +37,18 @@ static void number_hosts(const struct nodes *nodes, struct place_store *stores)
 				if (stores[j].host == from)
 					stores[j].host = to;
 		}
+	}
+}
+
+static void number_disks(const struct nodes *nodes, struct place_store *stores)
+{
+	for (uint32_t i = 0; i < nodes->n; i++) {
+		uint64_t tag = uuid_get_tag(&nodes->node[i].store);
+
+		for (uint32_t k = 0; tag && k < i && !stores[i].disk; k++)
+			if (stores[k].host == stores[i].host &&
+			    uuid_get_tag(&nodes->node[k].store) == tag)
+				stores[i].disk = stores[k].disk = k + 1;
 	}
 }
 
@@ -79,6 +93,7 @@ void domains_fill(const struct nodes *nodes, const struct meta_volume *volumes, 
 						   : nodes->live[i].blocks - nodes->live[i].free;
 	}
 	number_hosts(nodes, stores);
+	number_disks(nodes, stores);
 	number_racks_and_zones(nodes, stores);
 	for (const struct meta_volume *v = volumes; v < volumes + nvolumes; v++)
 		FOR_ALL_MEMBERS (v, s, k) {

@@ -105,21 +105,44 @@ static void close_stores(struct candidates *c, enum avoid avoid)
 	}
 }
 
+static uint32_t count_disks(const struct candidates *c)
+{
+	uint32_t disks = 0;
+
+	for (size_t i = 0; i < c->nodes->n; i++) {
+		bool is_first = c->allowed[i];
+
+		for (size_t k = 0; is_first && c->store[i].disk && k < i; k++)
+			is_first = !c->allowed[k] || !place_shares_disk(&c->store[i], &c->store[k]);
+		disks += is_first;
+	}
+	return disks;
+}
+
 /* As few nodes as possible are down, so that the others are a majority of each shard. */
 static int find_candidates(struct cluster *cl, struct candidates *c, const struct meta_volume *v,
 			   const char *among)
 {
-	for (int avoid = AVOID_MAINTENANCE; avoid >= AVOID_NONE; avoid--) {
+	for (int avoid = AVOID_MAINTENANCE; avoid >= AVOID_NONE;) {
+		uint32_t before = c->n;
 		int err;
 
-		c->enough = avoid == AVOID_NONE ? v->replicas : UINT32_MAX;
+		c->enough = avoid == AVOID_NONE ? c->n + v->replicas - count_disks(c) : UINT32_MAX;
 		close_stores(c, (enum avoid)avoid);
 		err = among ? add_named_nodes(cl, c, among) : 0;
 		if (!among)
 			choose_nodes(c, v);
-		if (err || c->n >= v->replicas)
+		if (err || count_disks(c) >= v->replicas)
 			return err;
+		avoid -= avoid != AVOID_NONE || c->n == before;
 	}
+	if (count_disks(c) < c->n)
+		return cluster_fail(
+			cl, -ENOSPC,
+			"%u replicas need %u disks, but the %u nodes %s are on only %u; "
+			"add disks or use --replicas",
+			v->replicas, v->replicas, c->n, among ? "in --nodes" : "of the cluster",
+			count_disks(c));
 	return cluster_fail(
 		cl, -ENOSPC,
 		"%u replicas need %u nodes, but %s %u; add nodes with \"xbd node add\" or use "

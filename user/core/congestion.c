@@ -138,14 +138,13 @@ bool congestion_is_slow(const struct congestion *c)
 	return c->cut_at && congestion_is_strict(c);
 }
 
-static void grow(struct congestion *c, uint64_t now_ns, uint32_t bytes)
+__attribute__((noinline)) static void grow(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 {
 	bool queued = c->background ? c->queue_ns >= c->target_ns / 2 : congestion_has_queue(c);
 	bool yields = should_yield(c) || now_ns < c->yields_until;
 	uint64_t step = queued ? STEP : max_u64(STEP, c->window / (c->background ? 16 : 32));
 
-	/* A window that is not used is not proven. Some headroom keeps it out of the way. */
-	if (c->window >= min_u64(used_bytes(c) * (queued && c->cut_at ? 2 : 4), WINDOW_MAX))
+	if (c->window >= WINDOW_MAX || (queued && c->cut_at && c->window >= 2 * used_bytes(c)))
 		return;
 	/* The minimum of a round comes a round late: slow start would overshoot fourfold. */
 	if (c->background && c->newest_ns >= max_u64(QUEUE_NS / 2, c->target_ns / 4))
@@ -178,7 +177,9 @@ void congestion_acked(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 	c->progress_at = now_ns;
 	c->loss_budget = min_u64(c->loss_budget + bytes, LOSS_BUDGET);
 	c->span_acked += bytes;
-	grow(c, now_ns, bytes);
+	/* A window that is not used is not proven. Some headroom keeps it out of the way. */
+	if (c->window < 4 * used_bytes(c))
+		grow(c, now_ns, bytes);
 }
 
 static uint64_t least_window(const struct congestion *c)

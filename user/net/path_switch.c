@@ -12,9 +12,6 @@
 #include "net/packet_path.h"
 #include "net/pmtu.h"
 
-/* `ver` of probes, which nodes of all versions return. */
-#define PROBE_VER 0x68746170u
-
 static struct peer_paths *paths_of(struct path_choice *c)
 {
 	return container_of(c, struct peer_paths, choice);
@@ -252,7 +249,7 @@ static void take_probe(struct net *n, struct peer_paths *pp, const struct xbd_ms
 	path_take_reply(&pp->choice, now, &r);
 }
 
-bool path_switch_take_message(struct net *n, struct xbd_msg *m, uint8_t socket)
+bool path_switch_take_unusual(struct net *n, struct xbd_msg *m, uint8_t socket)
 {
 	struct path path = {socket, n->peers.peer[m->from].address};
 	struct peer_paths *pp;
@@ -265,8 +262,7 @@ bool path_switch_take_message(struct net *n, struct xbd_msg *m, uint8_t socket)
 		take_probe(n, pp, m, path);
 		return true;
 	}
-	/* These arrive even if the node cannot hear this host: writes may be relayed. */
-	if (m->h.type != XBD_T_ACK && m->h.type != XBD_T_WANTED)
+	if (path_switch_is_reply(m->h.type))
 		path_note_reply(&pp->choice, path);
 	return pp->choice.address[path.address].is_foreign;
 }

@@ -29,8 +29,29 @@ static inline void path_switch_note_sent(struct net *n, uint32_t peer, const str
 		path_note_request(&n->peers.peer[peer].paths->choice, loop_now(n->l));
 }
 
+/* `ver` of probes, which nodes of all versions return. */
+#define PROBE_VER 0x68746170u
+
+bool path_switch_take_unusual(struct net *n, struct xbd_msg *m, uint8_t socket);
+
+/* These arrive even if the node cannot hear this host: writes may be relayed. */
+static inline bool path_switch_is_reply(uint8_t type)
+{
+	return type != XBD_T_ACK && type != XBD_T_WANTED;
+}
+
 /* Gives m->from the node's handle. True = the message ends here. */
-bool path_switch_take_message(struct net *n, struct xbd_msg *m, uint8_t socket);
+static inline bool path_switch_take_message(struct net *n, struct xbd_msg *m, uint8_t socket)
+{
+	const struct peer *p = &n->peers.peer[m->from];
+
+	if (!p->paths || m->h.ver == PROBE_VER) /* an alias has no paths */
+		return path_switch_take_unusual(n, m, socket);
+	if (path_switch_is_reply(m->h.type))
+		path_note_reply(&p->paths->choice, (struct path){socket, p->address});
+	return p->paths->choice.address[p->address].is_foreign;
+}
+
 /* The node's handle for that of any of its addresses. */
 uint32_t path_switch_find_node(const struct net *n, uint32_t handle);
 

@@ -30,7 +30,7 @@ static uint32_t find_sender(struct net *n, const struct peer_key *key)
 }
 
 /* As TCP does. ARP takes one link of a bond whatever our ports are, and may fail while we work. */
-static void confirm_neighbor(struct net *n, struct peer *p)
+__attribute__((noinline)) static void confirm_neighbor(struct net *n, struct peer *p)
 {
 	if (loop_now(n->l) < p->flow.confirm_ns)
 		return;

@@ -3,6 +3,7 @@
 #include "damage.h"
 
 #include "base/bits.h"
+#include "base/minmax.h"
 #include "snapshots.h"
 
 /* Owners wait 5 s for a replica that may have a good copy, readers 3 s. Clocks drift by 10 %. */
@@ -67,7 +68,7 @@ static bool is_fatal(const struct damage *d, const struct host *h, uint64_t sinc
 	    d->is_of_snapshot) /* a reader waits only once for a store to be whole */
 		return true;
 	return s->now - since >= (d->is_of_snapshot ? READER_WAIT_NS : OWNER_WAIT_NS) &&
-	       (!s->liveness || since <= s->liveness_at || is_destroyed);
+	       (!s->liveness || since <= max_u64(s->liveness_at, s->hung_until) || is_destroyed);
 }
 
 bool damage_explains(const struct host *h, uint64_t since, uint32_t block, uint32_t count)

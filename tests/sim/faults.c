@@ -311,6 +311,7 @@ static void hang_fault(struct sim *s)
 	for (unsigned k = 0; k < 2; k++)
 		if (kinds >> k & 1)
 			h->hangs_until[k] = until;
+	s->hung_until = max_u64(s->hung_until, until);
 }
 
 void faults_init(struct sim *s)

@@ -210,7 +210,8 @@ struct sim {
 	uint64_t rest_until; /* clients are quiet */
 	bool liveness;
 	uint64_t liveness_at;
-	uint64_t quiet_at; /* end of the first phase */
+	uint64_t hung_until; /* requests that a disk has taken stay hung after the faults end */
+	uint64_t quiet_at;   /* end of the first phase */
 	bool trace;
 	bool blind; /* invariants.c is quiet: what do clients and the other checks see? */
 	struct checker chk;

@@ -159,7 +159,8 @@ class OtherHost:
 
     def __init__(self, volume, role):
         self.uri = f"nbd+unix:///{volume}?socket=/run/other/{volume}"
-        script = f"""mount -t tmpfs none /sys/block; mount -t tmpfs none /dev/xbd; hostname worker2
+        script = f"""mount -t tmpfs none /sys/block; [ ! -d /dev/xbd ] || mount -t tmpfs none /dev/xbd
+            hostname worker2
             exec xbd --run-dir /run/other export {volume} --quiet {role} --unix /run/other/{volume}"""
         self.export = subprocess.Popen(["unshare", "-mu", "bash", "-ec", script], stdout=subprocess.PIPE)
         assert self.export.stdout.readline().startswith(b"ready")

@@ -273,7 +273,7 @@ static void note_cut_for_loss(struct congestion *c)
 	} else if (c->window > least_window(c) * 3 / 2) {
 		c->lossy_cuts = 0;
 		(void)end_span(c);
-	} else if (++c->lossy_cuts == LEAST_CUTS << c->is_crowded) {
+	} else if (++c->lossy_cuts >= LEAST_CUTS << c->is_crowded) {
 		judge_link(c);
 	}
 	if (c->lossy_percent && !congestion_has_queue(c))

@@ -8,6 +8,7 @@
 #include "cmd/host.h"
 #include "config/nets.h"
 #include "ops/host/apply.h"
+#include "ops/host/divide.h"
 #include "ops/host/settings.h"
 
 /* ctx: a list for --json, or NULL. */
@@ -260,6 +261,34 @@ int host_reseat_stores(struct cli *c, const struct nodes *nodes, const char *con
 			err = reseat_store(c, h, d->path, node);
 			has_any = true;
 		}
+	}
+	if (!err && has_any)
+		err = plan_kept(h, why) ? cli_fail(c, "%s", why) : apply(c, &a);
+	end(h, &daemons);
+	return err;
+}
+
+/* All at once, too. */
+int host_name_parts(struct cli *c, const struct divided *parts, const char *prefix)
+{
+	struct apply a = {.tell = tell_line};
+	char why[CONF_WHY_MAX], name[2 * XBD_NAME_MAX];
+	struct reports daemons;
+	int err = start(c, &a.host, &daemons);
+	struct host *h = a.host;
+	bool has_any = false;
+
+	for (unsigned i = 0; !err && i < parts->n; i++) {
+		int disk = inventory_find_disk(&h->inv, parts->path[i]);
+
+		if (disk < 0 || h->inv.disk[disk].kind != SERVER_STORE ||
+		    has_seat(&h->known, &h->inv.disk[disk].store))
+			continue;
+		snprintf(name, sizeof(name), HOST_PART_NAME, prefix, i + 1);
+		if (known_wish_store(&h->known, &h->inv, parts->path[i], &(struct known_wish){name},
+				     why, sizeof(why)))
+			err = cli_fail(c, "%s", why);
+		has_any = true;
 	}
 	if (!err && has_any)
 		err = plan_kept(h, why) ? cli_fail(c, "%s", why) : apply(c, &a);

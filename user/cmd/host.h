@@ -32,6 +32,11 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out);
 int host_reseat_stores(struct cli *c, const struct nodes *nodes, const char *const *files,
 		       size_t n);
 
+/* Names the stores that a divided disk holds already. 0, or CMD_FAILED after a message. */
+#define HOST_PART_NAME "%s-%u"
+struct divided;
+int host_name_parts(struct cli *c, const struct divided *parts, const char *prefix);
+
 /* "xbd node join" without the registration. 0, or CMD_FAILED after a message. */
 int node_join_disk(struct cli *c, struct host_seat *seat);
 

@@ -285,7 +285,7 @@ static int join_part(struct cli *c, const struct cmd_line *line, const char *pat
 
 	c->line.arg[0] = path;
 	c->line.nvalues = 0;
-	snprintf(name, sizeof(name), "%s-%u", cmd_opt(line, "name") ?: "", number);
+	snprintf(name, sizeof(name), HOST_PART_NAME, cmd_opt(line, "name") ?: "", number);
 	for (const struct cmd_value *v = line->value; v < line->value + line->nvalues; v++)
 		if (strcmp(v->opt->name, "force"))
 			c->line.value[c->line.nvalues++] = (struct cmd_value){
@@ -303,6 +303,8 @@ static int join_divided(struct cli *c, unsigned n)
 	int err = check_divided_options(c) ?: check_daemon(c) ?: check_key(c);
 
 	err = err ?: find_parts(c, n, &parts);
+	if (!err && cmd_opt(&line, "name"))
+		err = host_name_parts(c, &parts, cmd_opt(&line, "name"));
 	for (unsigned i = 0; !err && i < parts.n; i++) {
 		json_t *node = NULL;
 
@@ -315,7 +317,14 @@ static int join_divided(struct cli *c, unsigned n)
 int cmd_node_join(struct cli *c)
 {
 	unsigned stores = (unsigned)cmd_opt_number(&c->line, "stores", 0);
+	struct divided parts;
 	json_t *node = NULL;
 
+	divide_list(c->line.arg[0], &parts);
+	if (parts.n && !stores)
+		return cli_error(c, -ERR_UNSAFE,
+				 "%s is divided among %u stores: add --stores %u, or destroy them "
+				 "with \"wipefs --all %s\"",
+				 c->line.arg[0], parts.n, parts.n, c->line.arg[0]);
 	return stores ? join_divided(c, stores) : join_store(c, &node) ?: cli_json(c, node);
 }

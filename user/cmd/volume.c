@@ -185,11 +185,18 @@ static void warn_shared_machines(const struct nodes *nodes, const struct meta_vo
 {
 	const struct meta_node *a, *b;
 
-	for (size_t i = 0; i < n; i++)
-		if (domains_find_pair(nodes, &v[i], &a, &b))
+	for (size_t i = 0; i < n; i++) {
+		if (!domains_find_pair(nodes, &v[i], &a, &b))
+			continue;
+		if (node_shares_disk(a, b))
+			cli_note("volume %s: %s", v[i].name,
+				 FINDING_LINE(REPLICAS_SHARE_DISK, .node = a->name,
+					      .other = b->name));
+		else
 			cli_note("volume %s: %s", v[i].name,
 				 FINDING_LINE(REPLICAS_SHARE_MACHINE, .node = a->name,
 					      .other = b->name));
+	}
 }
 
 static int list_names(struct cli *c, const struct meta_volume *v, size_t n)

@@ -236,6 +236,9 @@
 	  "it has replicas of the same shard on nodes {node} and {other}, which are on the same "  \
 	  "machine",                                                                               \
 	  "\"xbd rebalance\" separates them if it can")                                            \
+	X(REPLICAS_SHARE_DISK, NOTE, "volume",                                                     \
+	  "it has replicas of the same shard on nodes {node} and {other}, which are on one disk",  \
+	  "add a disk if there is no other, and run \"xbd rebalance\"")                            \
 	X(DRAIN_UNFINISHED, DEGRADED, "volume",                                                    \
 	  "the drained node {node} still holds replicas (shards: {n})",                            \
 	  "continue with \"xbd node drain {node}\"")                                               \

@@ -12,6 +12,7 @@
 #include "control/query/daemons.h"
 #include "io/clock.h"
 #include "ops/host/content.h"
+#include "ops/host/divide.h"
 #include "ops/host/host.h"
 #include "store/format.h"
 
@@ -81,11 +82,18 @@ static int check_content(struct site *s, struct newcomer *n, unsigned i, int fd,
 	const char *path = n->disks[i];
 	off_t size = lseek(fd, 0, SEEK_END);
 	struct fmt_super super;
+	struct divided parts;
 	char what[80];
 	int found = content_find(fd, what, sizeof(what)), exclusive;
 
 	if (found < 0)
 		return site_fail(s, found, "cannot read %s: %s", path, strerror(-found));
+	divide_list(path, &parts);
+	if (parts.n)
+		return site_fail(s, -ERR_UNSAFE,
+				 "%s is divided among %u stores: give its partitions %s to %s "
+				 "instead, or destroy them with \"wipefs --all %s\"",
+				 path, parts.n, parts.path[0], parts.path[parts.n - 1], path);
 	if (found == CONTENT_STORE) {
 		if (!cluster || pread(fd, &super, sizeof(super), 0) != sizeof(super) ||
 		    uuid_zero(&super.cluster) || uuid_equal(&super.cluster, cluster))

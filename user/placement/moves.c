@@ -164,14 +164,25 @@ static void continue_add(struct plan *p, const struct place_shard *s)
 		add_step(p, s, copy, store, PLACE_REASON_ADD);
 }
 
+/* It can only come about by replacing two disks with one. */
+static bool shares_disk(const struct plan *p, const struct place_shard *s, uint32_t copy)
+{
+	FOR_COPIES (s, k)
+		if (k != copy &&
+		    place_shares_disk(&p->stores[s->store[k]], &p->stores[s->store[copy]]))
+			return true;
+	return false;
+}
+
 /* More is a better reason to drop this copy. */
 static uint64_t rate_drop(const struct plan *p, const struct place_shard *s, uint32_t copy)
 {
 	const struct place_store *at = &p->stores[s->store[copy]];
 	uint32_t others[XBD_REPLICAS_MAX], n = place_list_others(s, copy, others);
 
-	return (uint64_t)at->state << 44 | (uint64_t)(s->lacking >> copy & 1) << 43 |
-	       (uint64_t)at->closed << 42 | (uint64_t)place_distance(p->stores, others, n) << 40 |
+	return (uint64_t)at->state << 45 | (uint64_t)(s->lacking >> copy & 1) << 44 |
+	       (uint64_t)at->closed << 43 | (uint64_t)shares_disk(p, s, copy) << 42 |
+	       (uint64_t)place_distance(p->stores, others, n) << 40 |
 	       (at->filled - min_u64(at->filled, p->freed[s->store[copy]])) * 100 / (at->weight + 1)
 		       << 32 |
 	       min_u64(at->used * 1000 / (at->weight + 1), UINT32_MAX);
@@ -246,6 +257,9 @@ static void part_copies(struct plan *p, const struct place_shard *s)
 			    move_copy(p, s, k, to, PLACE_REASON_APART))
 				return;
 	}
+	FOR_COPIES (s, k)
+		if (shares_disk(p, s, k) && move_copy(p, s, k, now, PLACE_REASON_APART))
+			return;
 }
 
 static bool is_too_full(const struct plan *p, uint32_t store)

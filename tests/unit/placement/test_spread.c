@@ -275,10 +275,25 @@ static void no_shard_has_two_copies_on_one_disk(void **state)
 		assert_in_range(store[i].used, 25 * SHARD, 42 * SHARD);
 }
 
+static void copies_on_one_disk_are_parted(void **state)
+{
+	struct place_shard shard = {&volume, 0, 0, SHARD, 2, {0, 1}};
+	struct place_task t = {small, &shard, 4, 1, PLACE_APART, 80};
+	struct place_move move[PLACE_MOVES_MAX(1)];
+
+	for (uint32_t i = 0; i < 4; i++)
+		small[i] = (struct place_store){.weight = 1000, .used = SHARD, .disk = i < 3};
+	assert_int_equal(place_plan_moves(&t, move), 1);
+	assert_int_equal(move[0].to, 3);
+	shard.store[move[0].copy] = move[0].to;
+	assert_int_equal(place_plan_moves(&t, move), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(no_shard_has_two_copies_on_one_disk),
+		cmocka_unit_test(copies_on_one_disk_are_parted),
 		cmocka_unit_test_setup_teardown(test_copies_are_apart_and_shares_kept, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(test_a_new_host_gets_its_share_and_no_more_moves,

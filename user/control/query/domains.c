@@ -22,6 +22,13 @@ bool node_shares_machine(const struct meta_node *a, const struct meta_node *b)
 	return a->machine && a->machine == b->machine;
 }
 
+bool node_shares_disk(const struct meta_node *a, const struct meta_node *b)
+{
+	uint64_t tag = uuid_get_tag(&a->store);
+
+	return tag && tag == uuid_get_tag(&b->store) && node_shares_machine(a, b);
+}
+
 /* Nodes that share a machine have the number of the first one; so have those that share one with
  * them. */
 static void number_hosts(const struct nodes *nodes, struct place_store *stores)
@@ -42,14 +49,10 @@ static void number_hosts(const struct nodes *nodes, struct place_store *stores)
 
 static void number_disks(const struct nodes *nodes, struct place_store *stores)
 {
-	for (uint32_t i = 0; i < nodes->n; i++) {
-		uint64_t tag = uuid_get_tag(&nodes->node[i].store);
-
-		for (uint32_t k = 0; tag && k < i && !stores[i].disk; k++)
-			if (stores[k].host == stores[i].host &&
-			    uuid_get_tag(&nodes->node[k].store) == tag)
+	for (uint32_t i = 0; i < nodes->n; i++)
+		for (uint32_t k = 0; k < i && !stores[i].disk; k++)
+			if (node_shares_disk(&nodes->node[i], &nodes->node[k]))
 				stores[i].disk = stores[k].disk = k + 1;
-	}
 }
 
 /* Nodes of which nothing is said are together: no distance is made up. A rack is one of its zone.
@@ -119,16 +122,25 @@ uint64_t *domains_count_promised(const struct nodes *nodes, const struct meta_vo
 	return blocks;
 }
 
-bool domains_find_pair(const struct nodes *nodes, const struct meta_volume *v,
-		       const struct meta_node **a, const struct meta_node **b)
+static bool find_pair(const struct nodes *nodes, const struct meta_volume *v,
+		      bool (*share)(const struct meta_node *, const struct meta_node *),
+		      const struct meta_node **a, const struct meta_node **b)
 {
 	FOR_ALL_MEMBERS (v, s, k) {
 		*b = find_staying(nodes, &v->shards[s], k);
 		for (uint32_t other = 0; *b && other < k; other++) {
 			*a = find_staying(nodes, &v->shards[s], other);
-			if (*a && node_shares_machine(*a, *b))
+			if (*a && share(*a, *b))
 				return true;
 		}
 	}
 	return false;
+}
+
+bool domains_find_pair(const struct nodes *nodes, const struct meta_volume *v,
+		       const struct meta_node **a, const struct meta_node **b)
+{
+	return find_pair(nodes, v, node_shares_machine, a, b) &&
+	       (find_pair(nodes, v, node_shares_disk, a, b) ||
+		find_pair(nodes, v, node_shares_machine, a, b));
 }

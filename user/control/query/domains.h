@@ -12,6 +12,8 @@
  * of their machine.
  */
 bool node_shares_machine(const struct meta_node *a, const struct meta_node *b);
+/* ... and on one disk: see ops/host/divide.h. */
+bool node_shares_disk(const struct meta_node *a, const struct meta_node *b);
 
 /*
  * The nodes as user/placement sees them, in the same order: stores[] has room for nodes->n.
@@ -24,7 +26,8 @@ void domains_fill(const struct nodes *nodes, const struct meta_volume *volumes, 
 uint64_t *domains_count_promised(const struct nodes *nodes, const struct meta_volume *volumes,
 				 size_t nvolumes);
 
-/* Two nodes on one machine that both hold the same shard of a volume; false = there are none. */
+/* Two nodes on one machine that both hold the same shard of a volume; false = there are none. Two
+ * on one disk come first. */
 bool domains_find_pair(const struct nodes *nodes, const struct meta_volume *v,
 		       const struct meta_node **a, const struct meta_node **b);
 

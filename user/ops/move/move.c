@@ -3,6 +3,7 @@
 #include "base/minmax.h"
 #include "control/query/cuts.h"
 #include "control/query/daemons.h"
+#include "control/query/domains.h"
 #include "control/query/revision.h"
 #include "ops/move/private.h"
 #include "ops/volume/space.h"
@@ -74,6 +75,23 @@ static int explain_refusal(const struct move *m, uint32_t id, int err)
 	return err;
 }
 
+static int check_disk(const struct move *m, const struct meta_shard *s)
+{
+	const struct meta_node *to = m->step.to;
+
+	META_MEMBERS (s, k) {
+		const struct meta_node *n = nodes_find(&m->op.nodes, s->member[k].node);
+
+		if (n && strcmp(n->name, m->step.from->name) && strcmp(n->name, to->name) &&
+		    node_shares_disk(n, to))
+			return cluster_fail(m->cl, -EINVAL,
+					    "node %s is on the same disk as node %s, which holds a "
+					    "replica of shard %u: choose another node",
+					    to->name, n->name, s->id);
+	}
+	return 0;
+}
+
 static int mark_shard(struct move *m, uint32_t i)
 {
 	const struct meta_member to = node_member(m->step.to);
@@ -82,10 +100,13 @@ static int mark_shard(struct move *m, uint32_t i)
 	/* The owner may have dropped the replica before the record has followed. */
 	bool is_dropped = m->is_manual && m->status &&
 			  !(move_used_slots(m, i, false) >> meta_find_slot(s, from) & 1);
-	int err = is_dropped || meta_adding_slots(&m->op.v, i)
-			  ? -EBUSY
-			  : meta_move_begin(s, from, &to, move_used_slots(m, i, true));
+	int err = strcmp(from, to.node) ? check_disk(m, s) : 0;
 
+	if (err)
+		return err;
+	err = is_dropped || meta_adding_slots(&m->op.v, i)
+		      ? -EBUSY
+		      : meta_move_begin(s, from, &to, move_used_slots(m, i, true));
 	if (err == -ENOSPC) /* the owner takes the slot from a node that is dead */
 		err = meta_move_begin(s, from, &to, move_used_slots(m, i, false));
 	if (err == -ENOSPC && m->op.v.replicas == XBD_REPLICAS_MAX)

@@ -57,6 +57,25 @@ static int check_name(struct op *op, const char *name)
 	return cluster_fail(op->cl, -XBD_EEXISTS, "volume %s already exists", name);
 }
 
+/* A pin goes by the snapshot's ID, which comes back if it is received again or its creation is
+ * retried. The base names its record. */
+static int check_pinned_record(struct op *op, const struct view_plan *source)
+{
+	const struct xbd_book_snapshot *s = &source->record.snapshot;
+	struct book_block now = {.block = source->record.block};
+	int res = book_read_blocks(op->cl, &op->nodes, &source->v, &now, 1);
+
+	if (res < 0)
+		return res;
+	if (book_is_snapshot(&now) && uuid_equal(&now.snapshot.id, &s->id) &&
+	    now.snapshot.size == s->size && now.snapshot.base == s->base)
+		return 0;
+	return res ? -ENOTCONN
+		   : cluster_fail(op->cl, -XBD_ESTALE,
+				  "snapshot %s@%s was replaced meanwhile: repeat this command",
+				  source->v.name, s->name);
+}
+
 /*
  * The parent is not locked: its owner refuses to pin a snapshot that was deleted meanwhile. If the
  * clone's lock expires, another command may remove the pin.
@@ -76,6 +95,7 @@ static int clone_once(struct op *op, const struct view_plan *source, const struc
 	v->origin = (struct meta_origin){like.uuid, s->id};
 	memcpy(v->origin.snapshot, s->name, sizeof(v->origin.snapshot));
 	err = ancestry_note(op->cl, v) ?: pin_queue_pin(&op->owner, &source->v, &s->id, v);
+	err = err ?: check_pinned_record(op, source);
 	err = err ?: create_locked(op, r) ?: op_check_locks(op);
 	err = err ?: owner_change(&op->owner, v, "base", json_incref(base), NULL);
 	err = err ?: op_check_locks(op);

@@ -156,6 +156,7 @@ struct review {
 	bool waits, force;
 	struct meta_volumes all;
 	bool is_gone, is_released; /* out: the volume; its pin in a hidden parent */
+	bool is_stale; /* out: another command has deleted or renamed it since `all` was read */
 };
 
 /* Fails at once if a change of the volume would have to wait for its nodes or its last owner. */
@@ -223,9 +224,10 @@ static int remove_volume(struct review *w, const struct meta_volume *v, const ch
 	struct op op;
 	int res = op_begin(&op, w->r->cl, v->name, OP_STEP | OP_EDIT | OP_NODES);
 
+	w->is_stale = res == -XBD_ENOTFOUND || (!res && !uuid_equal(&op.v.uuid, &v->uuid));
 	if (!res && !meta_is_hidden(v))
 		res = ancestry_read(op.cl, &op.nodes, v, &a);
-	if (!res && !a.has_head && uuid_equal(&op.v.uuid, &v->uuid)) {
+	if (!res && !a.has_head && !w->is_stale) {
 		res = manager_check_pause(op.cl)
 			      ?: delete_locked(&op, DELETE_FORCE | DELETE_SNAPSHOTS);
 		w->is_gone = !res;
@@ -340,7 +342,8 @@ static int review_listed(struct review *w)
 				    "rebuild\"");
 	if (!err && !uuid_zero(&w->parent) && (w->is_gone || (a.has_head && !a.origin.magic)))
 		err = release_parent(w, w->is_gone ? NULL : v);
-	if (err || (a.flags & XBD_HEAD_FLATTENS && !w->is_gone))
+	/* That command may still fail to remove the pin: then the intent is all that names it. */
+	if (err || w->is_stale || (a.flags & XBD_HEAD_FLATTENS && !w->is_gone))
 		return err;
 	err = cluster_result(cl, meta_intent_clear(cl->meta, INTENT_PINS, &w->uuid));
 	/* A clone may have noted it during this review. */

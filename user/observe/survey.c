@@ -223,7 +223,7 @@ static void add_volume(struct survey *s, const struct copies *c, const struct me
 	if (r && r->status && !r->status->dead) {
 		diagnose_view_export(&view, r);
 	} else if (deletion &&
-		   (copies_epoch(c, 0) <= deletion->number || copies_are_destroyed(c))) {
+		   (copies_epoch(c, 0) <= deletion->number || copies_lack_any_shard(c))) {
 		/* Its replicas are missing on purpose. A volume that was opened since is kept. */
 		view_copies(s, c, &view);
 		view.health = HEALTH_DEGRADED;

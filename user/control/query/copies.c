@@ -207,16 +207,32 @@ bool copies_are_superseded(const struct copies *c, uint32_t shard)
 	return c->record[shard].n && rec_gen_is_older(c->record[shard].gen, c->v->gen);
 }
 
-bool copies_are_destroyed(const struct copies *c)
+static bool is_dropped(const struct copies *c, uint32_t shard)
 {
 	unsigned members = 0, dropped = 0;
 
-	for (uint32_t k = 0; k < XBD_SLOTS; k++)
-		if (node_in(c->v, 0, k)[0] && !(c->v->shards[0].joining >> k & 1)) {
+	for (uint32_t k = 0; k < XBD_SLOTS; k++) {
+		const struct copy *one = &c->of[shard][k];
+
+		if (node_in(c->v, shard, k)[0] && !(c->v->shards[shard].joining >> k & 1)) {
 			members++;
-			dropped += c->of[0][k].here && c->of[0][k].says && !c->of[0][k].held;
+			dropped += one->here && one->says && !one->held;
 		}
+	}
 	return dropped * 2 >= members;
+}
+
+bool copies_are_destroyed(const struct copies *c)
+{
+	return is_dropped(c, 0);
+}
+
+bool copies_lack_any_shard(const struct copies *c)
+{
+	for (uint32_t i = 0; i < c->v->nshards; i++)
+		if (is_dropped(c, i))
+			return true;
+	return false;
 }
 
 bool copies_is_lost(const struct copies *c, uint32_t shard, uint32_t slot)

@@ -76,6 +76,8 @@ uint8_t copies_find_idle(const struct copies *c, uint32_t shard);
 bool copies_are_superseded(const struct copies *c, uint32_t shard);
 /* Have so many stores dropped the first shard that no host can open it, or read its book? */
 bool copies_are_destroyed(const struct copies *c);
+/* ... or any other shard? */
+bool copies_lack_any_shard(const struct copies *c);
 /* The slots that have yet to join: new ones, and dropped ones that are wanted again. */
 uint8_t copies_find_adding(const struct copies *c, uint32_t shard);
 /* This replica's disk was declared lost, and its node does not answer. */

@@ -372,7 +372,7 @@ static int finish_delete(struct op *op, const struct meta_intent *i)
 	int res = query_replicas(op, &c) ?: was_used_since(op, &c, i);
 
 	/* The intent stays, because it is the only explanation of the missing replicas. */
-	if (res > 0 && copies_are_destroyed(&c))
+	if (res > 0 && copies_lack_any_shard(&c))
 		return cluster_fail(
 			op->cl, -EAGAIN,
 			"a host opened it while too many replicas were being deleted: run "

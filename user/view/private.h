@@ -127,7 +127,7 @@ struct view {
 	uint64_t now, timeout_ns, serial, random;
 	uint64_t timer_at; /* no query is due earlier */
 	uint64_t look_up_at;
-	bool is_nowhere;
+	bool is_nowhere, has_doubtful_places;
 	int error;
 	struct view_counters counters;
 

@@ -111,7 +111,9 @@ static struct slots find_slots(struct view *v, struct view_query *q)
 		s.useful |= ((q->todo & ~q->bad[k]) != 0) << k;
 		s.silent |= (v->node[node].is_down || v->node[node].is_stalled) << k;
 		s.refuse |= refuses << k;
-		s.present |= (!refuses || r->refused_at - r->refuses_since < NOWHERE_NS) << k;
+		s.present |= (!refuses || v->has_doubtful_places ||
+			      r->refused_at - r->refuses_since < NOWHERE_NS)
+			     << k;
 	}
 	s.timed_out = v->timeout_ns && v->now - q->op->req->start_ns >= v->timeout_ns &&
 		      s.useful & ~s.refuse && !(s.useful & ~s.refuse & ~s.silent);

@@ -302,6 +302,11 @@ void view_move(struct view *v, const struct view_volume *volume)
 				move_shard(v, vol, i, &volume->shards[i]);
 }
 
+void view_doubt_places(struct view *v, bool are_doubtful)
+{
+	v->has_doubtful_places = are_doubtful;
+}
+
 void view_fail(struct view *v, int err)
 {
 	v->error = err;

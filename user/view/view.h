@@ -133,6 +133,8 @@ uint64_t view_deadline(const struct view *v);
 
 /* The shards of this volume are now on these nodes. */
 void view_move(struct view *v, const struct view_volume *volume);
+/* While the places may be outdated, a shard that none of its nodes has is waited for. */
+void view_doubt_places(struct view *v, bool are_doubtful);
 /* All requests fail with `err` from now on, or with 0 no longer. */
 void view_fail(struct view *v, int err);
 

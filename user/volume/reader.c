@@ -261,6 +261,7 @@ static void take_places(struct reader *r)
 		r->error = -XBD_ENOTFOUND;
 	else if (!l->err)
 		r->error = 0;
+	view_doubt_places(r->view, l->err == -ERR_METADATA_OUTDATED);
 	view_fail(r->view, r->error);
 }
 

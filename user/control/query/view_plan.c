@@ -95,17 +95,22 @@ static int place_shards(struct loader *l, struct view_volume *to, const struct m
 	return 0;
 }
 
+static bool is_outdated(struct cluster *cl)
+{
+	struct revisions r;
+
+	return !revisions_query(cl, NULL, &r) && r.lost.number;
+}
+
 static int find_volume(struct loader *l, const struct xbd_uuid *uuid, const struct meta_volume **v)
 {
 	int err = l->all.at ? 0 : cluster_list_volumes(l->cl, &l->all);
-	struct revisions r;
 
 	*v = ancestry_find(l->all.at, l->all.n, uuid);
 	if (err || *v)
 		return err;
 	/* Readers wait for a rebuild, but fail for a deleted volume. */
-	err = !revisions_query(l->cl, NULL, &r) && r.lost.number ? -ERR_METADATA_OUTDATED
-								 : -XBD_ENOTFOUND;
+	err = is_outdated(l->cl) ? -ERR_METADATA_OUTDATED : -XBD_ENOTFOUND;
 	return cluster_fail(l->cl, err,
 			    "the snapshot's volume (UUID %s) is not in the metadata: it was "
 			    "deleted, or the metadata needs \"xbd meta rebuild\"",
@@ -371,8 +376,13 @@ int view_plan_refresh(struct cluster *cl, struct view_plan *p)
 		else if (i && err == -XBD_ENOTFOUND) /* perhaps only older snapshots needed it */
 			err = 0;
 	}
-	if (!err && l.v[0])
-		err = read_snapshot(&l, l.v[0], p->record.block, &p->record.snapshot.id, &record);
+	if (err || !l.v[0])
+		return end(&l, err, NULL);
+	err = read_snapshot(&l, l.v[0], p->record.block, &p->record.snapshot.id, &record);
+	if (err && is_outdated(cl)) /* it may name nodes that the replicas have left */
+		err = cluster_fail(cl, -ERR_METADATA_OUTDATED,
+				   "the metadata is older than the state of the stores: run \"xbd "
+				   "meta rebuild\"");
 	return end(&l, err, NULL);
 }
 

@@ -5,6 +5,7 @@
 
 #define ACTIVE_NS     NS_S	   /* after a client's last operation */
 #define PAUSE_MAX_NS  (30 * NS_S)  /* a disk that hung for an hour is not charged six */
+#define START_NS      (2 * NS_S)   /* after a crash, before the check of the tables */
 #define STEP_PAGES    16u	   /* table pages in a step while clients are active */
 #define SAVE_FIRST_NS NS_S	   /* short, so that even a node that keeps crashing advances */
 #define SAVE_MAX_NS   (300 * NS_S) /* of the scrub's work that a crash can undo */
@@ -162,6 +163,8 @@ void background_tick(struct background *b, uint64_t now_ns)
 	XBD_ASSERT(st->phase == PHASE_OPEN && st->paced);
 	if (st->failed)
 		return;
+	if (st->unverified && !b->resume_ns) /* owners reopen their volumes first */
+		b->resume_ns = now_ns + START_NS;
 	if (st->submitted != b->submitted || st->changes.first)
 		b->idle_ns = now_ns + ACTIVE_NS;
 	if (b->stepping && !jobs[b->job].is_busy(b))

@@ -95,11 +95,14 @@ static int place_shards(struct loader *l, struct view_volume *to, const struct m
 	return 0;
 }
 
-static bool is_outdated(struct cluster *cl)
+/* -ERR_METADATA_OUTDATED, also for this host's cached copy; -ENOTCONN = too few nodes can tell. */
+static int check_current(struct cluster *cl)
 {
 	struct revisions r;
 
-	return !revisions_query(cl, NULL, &r) && r.lost.number;
+	if (revisions_query(cl, NULL, &r))
+		return 0;
+	return r.lost.number ? -ERR_METADATA_OUTDATED : r.replies * 2 < r.nodes ? -ENOTCONN : 0;
 }
 
 static int find_volume(struct loader *l, const struct xbd_uuid *uuid, const struct meta_volume **v)
@@ -109,8 +112,8 @@ static int find_volume(struct loader *l, const struct xbd_uuid *uuid, const stru
 	*v = ancestry_find(l->all.at, l->all.n, uuid);
 	if (err || *v)
 		return err;
-	/* Readers wait for a rebuild, but fail for a deleted volume. */
-	err = is_outdated(l->cl) ? -ERR_METADATA_OUTDATED : -XBD_ENOTFOUND;
+	/* Readers wait for a rebuild, or for nodes that can tell, but fail for a deleted volume. */
+	err = check_current(l->cl) ?: -XBD_ENOTFOUND;
 	return cluster_fail(l->cl, err,
 			    "the snapshot's volume (UUID %s) is not in the metadata: it was "
 			    "deleted, or the metadata needs \"xbd meta rebuild\"",
@@ -373,13 +376,14 @@ int view_plan_refresh(struct cluster *cl, struct view_plan *p)
 		err = find_volume(&l, &p->config.volume[i].uuid, &l.v[i]);
 		if (l.v[i])
 			err = place_shards(&l, &p->config.volume[i], l.v[i]);
-		else if (i && err == -XBD_ENOTFOUND) /* perhaps only older snapshots needed it */
-			err = 0;
+		else if (i && (err == -XBD_ENOTFOUND || err == -ENOTCONN))
+			err = 0; /* perhaps only older snapshots needed it */
 	}
 	if (err || !l.v[0])
 		return end(&l, err, NULL);
 	err = read_snapshot(&l, l.v[0], p->record.block, &p->record.snapshot.id, &record);
-	if (err && is_outdated(cl)) /* it may name nodes that the replicas have left */
+	/* Restored metadata may name nodes that the replicas have left. */
+	if (err && check_current(cl) == -ERR_METADATA_OUTDATED)
 		err = cluster_fail(cl, -ERR_METADATA_OUTDATED,
 				   "the metadata is older than the state of the stores: run \"xbd "
 				   "meta rebuild\"");

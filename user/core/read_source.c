@@ -128,10 +128,11 @@ static void back_off(struct read_attempt *a, uint64_t usual_ns)
 						    : backoff_next(a->backoff_ns, 0, READ_MAX_NS);
 }
 
-/* The least timeout covers scheduling noise. Where loss is more likely, it only idles the window.
- */
+/* The minimum timeout covers scheduling noise. On a lossy path it would only idle the window. */
 static uint64_t loss_timeout_ns(const struct read_attempt *a)
 {
+	if (!a->rtt->srtt_ns) /* not measured yet */
+		return a->rtt->rto_ns;
 	return min_u64(2 * a->rtt->srtt_ns + 4 * a->rtt->rttvar_ns, a->rtt->rto_ns);
 }
 

@@ -124,16 +124,17 @@ static void send_round(struct path_choice *c, uint64_t now)
 {
 	uint32_t round = c->search.rounds++, taken = 0;
 	unsigned ports = round < QUICK_ROUNDS ? NEW_PORTS : 1;
+	uint8_t naddresses = c->naddresses;
 
-	XBD_ASSERT(c->naddresses);
+	XBD_ASSERT(naddresses);
 	c->search.next_at = now + (round < QUICK_ROUNDS ? PATH_SUSPECT_NS : NS_S);
 	probe(c, now, c->active, true);
-	for (uint8_t a = 0; round && a < c->naddresses; a++)
+	for (uint8_t a = 0; round && a < naddresses; a++)
 		if (!is_same((struct path){0, a}, c->active) && !c->address[a].is_foreign)
 			probe(c, now, (struct path){0, a}, true);
 	for (unsigned i = 0; round && i < ports && now >= c->refused_until; i++) {
 		struct path p = {take_socket(c, now, &taken),
-				 (c->active.address + (round - 1) * ports + i) % c->naddresses};
+				 (c->active.address + (round - 1) * ports + i) % naddresses};
 
 		if (p.socket && !c->address[p.address].is_foreign)
 			probe(c, now, p, true);

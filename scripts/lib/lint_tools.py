@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "6fb0840b00442df5cb152f85ab98c42e729b4c7e"  # all of its C has passed clang-tidy
+TIDY_BASELINE = "22321ffe845c0e71ede0c68010d02f73bbcc77d3"  # all of its C has passed clang-tidy
 
 
 class Finding(NamedTuple):

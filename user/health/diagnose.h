@@ -46,7 +46,9 @@ enum finding_code diagnose_rung(const struct rung_status *rung);
 enum finding_code diagnose_firewall(const struct net_status *net);
 /* Notes on a daemon that replied: why its datapath is not the best one, in brief. */
 void diagnose_datapath(struct findings *l, const struct report *r);
-/* Notes on everything else in its network. */
+/* Notes on its broken paths to nodes. */
+void diagnose_paths(struct findings *l, const struct report *r);
+/* Those, and notes on everything else in its network. */
 void diagnose_network(struct findings *l, const struct report *r);
 
 /* A node of the metadata, as this host sees it. */

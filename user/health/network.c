@@ -54,12 +54,17 @@ static void check_addresses(struct findings *l, const struct peer_status *p)
 	}
 }
 
-static void check_paths(struct findings *l, const struct daemon_status *s, bool only_lossy)
+void diagnose_paths(struct findings *l, const struct report *r)
+{
+	findings_about(l, r->kind, r->name, HEALTH_NOTE);
+	FOR_EACH (p, r->status->nodes)
+		check_addresses(l, p);
+}
+
+static void check_packet_sizes(struct findings *l, const struct daemon_status *s, bool only_lossy)
 {
 	FOR_EACH (why, s->net.broken_offloads)
 		FINDINGS_ADD(l, OFFLOAD_BROKEN, .reason = *why);
-	FOR_EACH (p, s->nodes)
-		check_addresses(l, p);
 	FOR_EACH (p, s->nodes)
 		if (only_lossy ? p->frag_lost && p->frag_len
 			       : *p->frag_why && p->frag_len < XBD_BLOCK_SIZE)
@@ -85,7 +90,7 @@ void diagnose_datapath(struct findings *l, const struct report *r)
 		note_mode(l, "no ACK aggregation", "fold-tc", net->fold_code, net->fold_why);
 	note_mode(l, net->fan_out ? "no fan-out to some replicas" : "no fan-out", "fan-out",
 		  net->fan_out_code, net->fan_out_why);
-	check_paths(l, r->status, true);
+	check_packet_sizes(l, r->status, true);
 }
 
 enum finding_code diagnose_firewall(const struct net_status *net)
@@ -109,7 +114,8 @@ void diagnose_network(struct findings *l, const struct report *r)
 		FINDINGS_ADD(l, PACKETS_NOT_ALLOWED, .n = NUMBER(net->not_allowed));
 	if (net->unauthentic)
 		FINDINGS_ADD(l, PACKETS_UNAUTHENTIC, .n = NUMBER(net->unauthentic));
-	check_paths(l, r->status, false);
+	diagnose_paths(l, r);
+	check_packet_sizes(l, r->status, false);
 	FOR_EACH (p, r->status->nodes)
 		FOR_EACH (other, p->cannot_reach)
 			FINDINGS_ADD(l, NODES_PARTITIONED, .node = p->name, .other = *other);

@@ -8,7 +8,7 @@
 
 /* What stands before the word that is to be completed. */
 struct before {
-	char words[64];		  /* of the command: "volume create" */
+	char words[64];		  /* all that are no options: "volume create" */
 	const struct cmd *cmd;	  /* NULL = not complete yet */
 	unsigned nargs;		  /* behind it */
 	const char *first_arg;	  /* of them */
@@ -23,11 +23,11 @@ void complete_offer(const struct completion *c, const char *word, size_t len)
 		fprintf(c->f, "%.*s%.*s\n", (int)c->settled, c->begun, (int)len, word);
 }
 
-static void offer_options(const struct completion *c, const struct cmd_opt *o)
+static void offer_options(const struct completion *c, const struct cmd_opt *opts)
 {
 	char text[64];
 
-	for (; o && o->name; o++) {
+	FOR_OPTIONS (o, opts) {
 		int n = snprintf(text, sizeof(text), "--%s", o->name);
 
 		complete_offer(c, text, (size_t)n);
@@ -43,7 +43,7 @@ static void offer_words(const struct completion *c, const char *group)
 		const char *words = cmd_in_group(cmd, group);
 		size_t len = strcspn(words, " ");
 
-		if (strncmp(words, last, len + 1))
+		if (len != strcspn(last, " ") || strncmp(words, last, len))
 			complete_offer(c, words, len);
 		last = words;
 	}
@@ -94,12 +94,11 @@ static void take_word(struct before *b, const char *word)
 {
 	size_t len = strlen(b->words);
 
-	if (b->cmd) {
-		b->first_arg = b->nargs++ ? b->first_arg : word;
-		return;
-	}
 	snprintf(b->words + len, sizeof(b->words) - len, "%s%s", len ? " " : "", word);
-	b->cmd = cmd_find(b->words);
+	if (cmd_find(b->words))
+		b->cmd = cmd_find(b->words);
+	else if (b->cmd && !b->nargs++)
+		b->first_arg = word;
 }
 
 static void take_value(struct completion *c, struct before *b, const char *value)
@@ -145,10 +144,9 @@ void complete_line(struct completion *c, int nwords, char **words)
 		return;
 	}
 	if (*c->begun != '-') {
+		offer_words(c, b.words);
 		if (b.cmd)
 			offer_argument(c, &b);
-		else
-			offer_words(c, b.words);
 	}
 	if (*c->begun && *c->begun != '-')
 		return;

@@ -46,19 +46,31 @@ static void print_item(FILE *f, const char *left, const char *text)
 	print_wrapped(f, text, 26, at);
 }
 
-static void print_options(FILE *f, const struct cmd_opt *o)
+static void print_options(FILE *f, const struct cmd_opt *opts)
 {
 	char left[64];
 
-	for (; o && o->name; o++) {
+	FOR_OPTIONS (o, opts) {
 		snprintf(left, sizeof(left), o->arg ? "--%s %s" : "--%s", o->name, o->arg);
 		print_item(f, left, o->text);
 	}
 }
 
-static void print_usage_options(FILE *f, const struct cmd_opt *o)
+static void print_former_flags(FILE *f, const struct cmd_opt *o)
 {
-	for (; o && o->name; o++)
+	const char *heading = "\nformer spellings:\n";
+
+	for (; o && o->name; o++) {
+		if (!o->is_former)
+			continue;
+		fprintf(f, "%s  --%-22s%s\n", heading, o->name, o->text);
+		heading = "";
+	}
+}
+
+static void print_usage_options(FILE *f, const struct cmd_opt *opts)
+{
+	FOR_OPTIONS (o, opts)
 		fprintf(f, o->required ? " --%s%s%s" : " [--%s%s%s]", o->name, o->arg ? " " : "",
 			o->arg ?: "");
 }
@@ -85,6 +97,25 @@ void doc_usage(FILE *f, const struct cmd *cmd)
 	fputc('\n', f);
 }
 
+static void print_commands(FILE *f, const char *group)
+{
+	char synopsis[SYNOPSIS_MAX];
+
+	FOR_GROUP (c, group)
+		print_item(f, format_synopsis(c, synopsis), c->text);
+}
+
+static void print_topic(FILE *f, const struct cmd_topic *topic)
+{
+	const struct cmd *list[CMD_ID_END];
+	unsigned n = cmd_list_topic(topic, list);
+	char synopsis[SYNOPSIS_MAX];
+
+	fprintf(f, "\n%s:\n", topic->title);
+	for (unsigned i = 0; i < n; i++)
+		print_item(f, format_synopsis(list[i], synopsis), list[i]->text);
+}
+
 void doc_command(FILE *f, const struct cmd *cmd)
 {
 	const struct cmd_text *text = &cmd_texts[cmd->id];
@@ -93,10 +124,15 @@ void doc_command(FILE *f, const struct cmd *cmd)
 	doc_usage(f, cmd);
 	fputc('\n', f);
 	print_wrapped(f, text->more ? text->more : cmd->text, 0, 0);
+	if (cmd_is_group(cmd->words)) {
+		fputs("\ncommands:\n", f);
+		print_commands(f, cmd->words);
+	}
 	if (cmd->opts) {
 		fputs("\noptions:\n", f);
 		print_options(f, cmd->opts);
 	}
+	print_former_flags(f, cmd->opts);
 	fputs("\nglobal options:\n", f);
 	print_options(f, cmd_global_opts);
 	if (text->examples) {
@@ -104,14 +140,6 @@ void doc_command(FILE *f, const struct cmd *cmd)
 		for (const char *p = text->examples; *p; p += strcspn(p, "\n"), p += *p == '\n')
 			fprintf(f, "  %.*s\n", (int)strcspn(p, "\n"), p);
 	}
-}
-
-static void print_commands(FILE *f, const char *group)
-{
-	char synopsis[SYNOPSIS_MAX];
-
-	FOR_GROUP (c, group)
-		print_item(f, format_synopsis(c, synopsis), c->text);
 }
 
 bool doc_group(FILE *f, const char *word)
@@ -127,11 +155,11 @@ bool doc_group(FILE *f, const char *word)
 void doc_overview(FILE *f)
 {
 	fputs("usage: xbd COMMAND [...]\n\n"
-	      "xbd turns the disks of several machines into replicated block "
-	      "devices.\n\ncommands:\n",
+	      "xbd turns the disks of several machines into replicated block devices.\n",
 	      f);
-	print_commands(f, "");
-	fputs("\nglobal options:\n", f);
+	for (const struct cmd_topic *t = cmd_topics; t->title; t++)
+		print_topic(f, t);
+	fputs("\nGlobal options:\n", f);
 	print_options(f, cmd_global_opts);
 	fputs("\n\"xbd help COMMAND\" describes a command. See also xbd(1) and xbd(7).\n", f);
 }

@@ -17,34 +17,11 @@
 #define PAGES_MAX (2 * CMD_ID_END + 8)
 
 struct page {
-	char file[48];	       /* "xbd-volume-create.1" */
-	const struct cmd *cmd; /* the command that it is about */
-	char group[24];	       /* or the first word of several: "volume" */
-	const char *text;      /* or the content of man/PAGE.in */
+	char file[48];		       /* "xbd-volume-create.1" */
+	const struct cmd *cmd;	       /* the command that it is about */
+	const struct cmd_group *group; /* or the first word of several: "volume" */
+	const char *text;	       /* or the content of man/PAGE.in */
 };
-
-/* The first words of several commands. */
-static const struct {
-	const char *word, *what;
-} groups[] = {
-	{"cluster", "set up an xbd cluster, and add, replace and remove its hosts"},
-	{"config", "show and validate the xbd configuration"},
-	{"host", "configure ports, NIC queues and CPUs on a server with many disks"},
-	{"key", "manage the authentication and encryption keys of an xbd cluster"},
-	{"meta", "back up, restore, rebuild and migrate xbd cluster metadata"},
-	{"node", "add, replace, drain and remove xbd storage nodes"},
-	{"store", "format, inspect and check the disks of xbd nodes"},
-	{"volume", "create, resize, move and delete xbd volumes"},
-	{"witness", "quorum tiebreaker for xbd volumes with two replicas"},
-};
-
-static const char *group_text(const char *word)
-{
-	for (size_t i = 0; i < sizeof(groups) / sizeof(groups[0]); i++)
-		if (!strcmp(groups[i].word, word))
-			return groups[i].what;
-	return "commands of xbd";
-}
 
 /* By section, then by name: the order that mdoc wants for references. */
 static int compare_pages(const void *a, const void *b)
@@ -61,23 +38,19 @@ static int compare_pages(const void *a, const void *b)
 
 static void add_command_pages(struct page *pages, unsigned *n)
 {
-	const char *last = "";
+	for (const struct cmd_group *g = cmd_groups; g->word; g++) {
+		struct page *p = &pages[(*n)++];
 
+		snprintf(p->file, sizeof(p->file), "xbd-%s.1", g->word);
+		p->group = g;
+	}
 	FOR_GROUP (c, "") {
-		struct page *p = &pages[*n];
-		size_t len = strcspn(c->words, " ");
+		struct page *p = &pages[(*n)++];
 
-		if (c->words[len] && (strncmp(last, c->words, len + 1))) {
-			snprintf(p->group, sizeof(p->group), "%.*s", (int)len, c->words);
-			snprintf(p->file, sizeof(p->file), "xbd-%s.1", p->group);
-			p = &pages[++*n];
-		}
 		snprintf(p->file, sizeof(p->file), "xbd-%s.1", c->words);
 		for (char *at = p->file; (at = strchr(at, ' '));)
 			*at = '-';
 		p->cmd = c;
-		++*n;
-		last = c->words;
 	}
 }
 
@@ -143,7 +116,7 @@ static void put_synopsis(FILE *f, const struct cmd *c)
 		mdoc_quoted(f, c->arg[i].name);
 		fputc('\n', f);
 	}
-	for (const struct cmd_opt *o = c->opts; o && o->name; o++)
+	FOR_OPTIONS (o, c->opts)
 		mdoc_option(f, o->required ? "" : "Op ", o);
 	if (c->json)
 		fputs(".Op Fl \\-json\n", f);
@@ -173,6 +146,17 @@ static void put_exit_status(FILE *f, const struct cmd_exit *e)
 	fputs(".El\n", f);
 }
 
+static void put_group_commands(FILE *f, const char *group)
+{
+	fputs(".Bl -tag -width Ds\n", f);
+	FOR_GROUP (c, group) {
+		fprintf(f, ".It Cm %s\n", c->words);
+		mdoc_sentence(f, c->text);
+		fprintf(f, "See\n.Xr xbd-%s-%s 1 .\n", group, cmd_in_group(c, group));
+	}
+	fputs(".El\n", f);
+}
+
 static void put_command_page(FILE *f, const struct page *p)
 {
 	const struct cmd *c = p->cmd;
@@ -186,6 +170,10 @@ static void put_command_page(FILE *f, const struct page *p)
 		mdoc_prose(f, more);
 	else
 		mdoc_sentence(f, c->text);
+	if (cmd_is_group(c->words)) {
+		fputs(".Pp\nRelated commands:\n", f);
+		put_group_commands(f, c->words);
+	}
 	if (c->opts) {
 		fputs(".Pp\nThe options are:\n", f);
 		mdoc_options(f, c->opts);
@@ -198,29 +186,40 @@ static void put_command_page(FILE *f, const struct page *p)
 
 static void put_group_page(FILE *f, const struct page *p)
 {
-	mdoc_head(f, p->file, group_text(p->group));
+	mdoc_head(f, p->file, p->group->text);
 	fputs(".Sh SYNOPSIS\n", f);
-	FOR_GROUP (c, p->group)
+	FOR_GROUP (c, p->group->word)
 		put_synopsis(f, c);
-	fputs(".Sh DESCRIPTION\nEach command has its own manual page:\n.Bl -tag -width Ds\n", f);
-	FOR_GROUP (c, p->group) {
-		fprintf(f, ".It Cm %s\n", c->words);
-		mdoc_sentence(f, c->text);
-		fprintf(f, "See\n.Xr xbd-%s-%s 1 .\n", p->group, cmd_in_group(c, p->group));
-	}
-	fputs(".El\n", f);
+	fputs(".Sh DESCRIPTION\nEach command has its own manual page:\n", f);
+	put_group_commands(f, p->group->word);
 	put_exit_status(f, cmd_exits(CMD_ID_END));
 	put_see_also(f, p);
 }
 
 static void put_commands(FILE *f)
 {
-	fputs(".Bl -tag -width Ds\n", f);
-	FOR_GROUP (c, "") {
-		fprintf(f, ".It Cm %s\n", c->words);
-		mdoc_prose(f, c->text);
+	for (const struct cmd_topic *t = cmd_topics; t->title; t++) {
+		const struct cmd *list[CMD_ID_END];
+		unsigned n = cmd_list_topic(t, list);
+
+		fprintf(f, ".Ss %s\n.Bl -tag -width Ds\n", t->title);
+		for (unsigned i = 0; i < n; i++) {
+			fprintf(f, ".It Cm %s\n", list[i]->words);
+			mdoc_prose(f, list[i]->text);
+		}
+		fputs(".El\n", f);
 	}
-	fputs(".El\n", f);
+}
+
+static void put_former_flags(FILE *f)
+{
+	FOR_GROUP (c, "") {
+		const struct cmd_former *former = &cmd_formers[c->id];
+
+		if (former->flag)
+			fprintf(f, ".It Cm %s Fl \\-%s\n.Cm %s\n", former->cmd->words, former->flag,
+				c->words);
+	}
 }
 
 static void put_range(FILE *f, const struct conf_key *k)
@@ -299,6 +298,8 @@ static void put_part(FILE *f, const struct page *p, const char *word)
 {
 	if (!strcmp(word, "commands")) {
 		put_commands(f);
+	} else if (!strcmp(word, "former-flags")) {
+		put_former_flags(f);
 	} else if (!strcmp(word, "global-options")) {
 		mdoc_options(f, cmd_global_opts);
 	} else if (!strcmp(word, "xbdd-synopsis")) {
@@ -358,7 +359,7 @@ bool doc_man(FILE *f, const char *file)
 		return false;
 	if (p->cmd)
 		put_command_page(f, p);
-	else if (p->group[0])
+	else if (p->group)
 		put_group_page(f, p);
 	else
 		put_text_page(f, p);

@@ -13,7 +13,8 @@ static void log_note(void *ctx, const char *text)
 static int run_manager(struct cli *c)
 {
 	if (c->line.json)
-		return cli_usage(c, "--json: needs --dry-run, --pause or --resume");
+		return cli_usage(c,
+				 "--json: the daemon prints no result; use \"xbd manager status\"");
 	log_open(LOG_MANAGER, "cluster", false);
 	c->cluster.note = log_note;
 	process_catch_stop();

@@ -90,10 +90,10 @@ void mdoc_option(FILE *f, const char *macro, const struct cmd_opt *o)
 	fputc('\n', f);
 }
 
-void mdoc_options(FILE *f, const struct cmd_opt *o)
+void mdoc_options(FILE *f, const struct cmd_opt *opts)
 {
 	fputs(".Bl -tag -width Ds\n", f);
-	for (; o->name; o++) {
+	FOR_OPTIONS (o, opts) {
 		mdoc_option(f, "It ", o);
 		mdoc_sentence(f, o->text);
 		if (o->conf)

@@ -20,6 +20,6 @@ void mdoc_head(FILE *f, const char *file, const char *what);
 /* An option behind a macro: "Op ", "It " or "". */
 void mdoc_option(FILE *f, const char *macro, const struct cmd_opt *o);
 /* All options with their texts. */
-void mdoc_options(FILE *f, const struct cmd_opt *o);
+void mdoc_options(FILE *f, const struct cmd_opt *opts);
 
 #endif

@@ -14,14 +14,16 @@ foreach name : [
     'volume-clone', 'volume-discard-lost', 'volume-flatten', 'snapshot-rollback',
     'volume-handover', 'volume-resize', 'volume-standby', 'witness-run',
     'snapshot-create', 'snapshot-delete', 'snapshot-list', 'snapshot-schedule', 'snapshot-verify',
+    'manager-status', 'manager-pause', 'manager-resume', 'node-undrain', 'node-end-maintenance', 'rebalance-cancel',
+    'receive-offset', 'receive-abort', 'snapshot-unschedule',
     'snapshot-hold', 'snapshot-release', 'volume-prune-keys',
     'node-join', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
     man_texts += files('man/commands' / name + '.txt')
-    man_pages += 'xbd-' + name + '.1'
-    group = 'xbd-' + name.split('-')[0] + '.1'
-    if group not in man_pages
-        man_pages += group
-    endif
+    foreach page : ['xbd-' + name + '.1', 'xbd-' + name.split('-')[0] + '.1']
+        if page not in man_pages
+            man_pages += page
+        endif
+    endforeach
 endforeach
 texts = custom_target('texts', output: 'texts.c', input: man_texts, command: [files('man/embed.py'), '@INPUT@'],
     capture: true)

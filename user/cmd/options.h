@@ -4,57 +4,7 @@
 #define XBD_CMD_OPTIONS_H
 
 #include "base/rate_limits.h"
-#include "cmd/table.h"
-
-/* The text may be followed by other fields of struct cmd_opt. */
-#define OPTION(name, arg, kind, ...)                                                               \
-	{                                                                                          \
-		name, arg, kind, .text = __VA_ARGS__                                               \
-	}
-#define FLAG(name, ...)		      OPTION(name, NULL, OPT_FLAG, __VA_ARGS__)
-#define SETTING(name, arg, key, text) OPTION(name, arg, OPT_CONF, text, .conf = key)
-
-/* Options of several commands. */
-#define OPT_LIMIT                                                                                  \
-	SETTING("limit", "SIZE", "export.move_rate",                                               \
-		"maximum copy rate in bytes per second, such as 100M; 0 = no cap; default: "       \
-		"export.move_rate")
-#define OPT_THIN                                                                                   \
-	FLAG("thin", "thin provisioning: allow the volume to exceed the capacity of its stores; "  \
-		     "space is allocated on write")
-#define OPT_VOLUME_KEY                                                                             \
-	SETTING("volume-key", "FILE", "export.volume_key",                                         \
-		"key of the encrypted volume; default: /etc/xbd/volume-keys/VOLUME")
-#define OPT_VOLUME_KEY_COMMAND                                                                     \
-	SETTING("volume-key-command", "COMMAND", "export.volume_key_command",                      \
-		"shell command that prints this key")
-#define OPT_LEVEL                                                                                  \
-	OPTION("level", "mac|aead", OPT_TEXT,                                                      \
-	       "security level: mac authenticates packets; aead also encrypts and authenticates "  \
-	       "their payloads; default for a first key: mac")
-#define OPT_FILE_SIZE                                                                              \
-	OPTION("size", "SIZE", OPT_SIZE,                                                           \
-	       "create a file of this size; not for block devices or existing files")
-#define OPT_LISTEN                                                                                 \
-	SETTING("listen", "ADDR[:PORT]", "node.listen",                                            \
-		"address and UDP port to listen on; default port: 7117")
-#define OPTS_QUORUM                                                                                \
-	OPTION("witness", "NODE", OPT_NAME, "as for xbd volume create"),                           \
-		OPTION("mode", "majority|in-sync", OPT_TEXT, "as for xbd volume create"),          \
-		OPTION("min-copies", "N", OPT_NUMBER, "as for xbd volume create", .min = 1,        \
-		       .max = 5)
-
-#define OPTS_TOKEN(default_uses)                                                                   \
-	OPTION("uses", "N", OPT_NUMBER,                                                            \
-	       "number of hosts that the token admits; default: " default_uses, .min = 1,          \
-	       .max = 256),                                                                        \
-		OPTION("expires", "SECONDS", OPT_NUMBER,                                           \
-		       "lifetime of the token, at most a week; default: 3600", .min = 1,           \
-		       .max = 604800)
-#define OPTS_NEWCOMER                                                                              \
-	OPTION("size", "SIZE", OPT_SIZE,                                                           \
-	       "create each DISK that does not exist as a file of this size"),                     \
-		FLAG("force", "overwrite existing data, except the stores of this cluster")
+#include "cmd/options_common.h"
 
 static const struct cmd_opt opts_cluster_init[] = {
 	OPTION("listen", "ADDR[,ADDR...]", OPT_TEXT,
@@ -156,7 +106,7 @@ static const struct cmd_opt opts_meta_rebuild[] = {
 
 static const struct cmd_opt opts_host_apply[] = {
 	FLAG("dry-run", "show the changes without making them"),
-	FLAG("undo", "same as xbd host undo"),
+	FORMER_FLAG("undo", "host undo"),
 	FLAG("cards", "configure only the NICs, and change nothing while an address is missing; "
 		      "for use at boot"),
 	{NULL},
@@ -185,29 +135,28 @@ static const struct cmd_opt opts_node_add[] = {
 static const struct cmd_opt opts_node_drain[] = {
 	FLAG("dry-run", "show the planned moves without executing them"),
 	OPT_LIMIT,
-	FLAG("undo", "cancel the drain; the node keeps the replicas that have not moved and can "
-		     "receive new ones"),
+	FORMER_FLAG("undo", "node undrain"),
 	{NULL},
 };
 
 static const struct cmd_opt opts_rebalance[] = {
 	FLAG("dry-run", "show the planned moves without executing them"),
 	OPT_LIMIT,
-	FLAG("undo", "cancel all unfinished moves"),
+	FORMER_FLAG("undo", "rebalance cancel"),
 	{NULL},
 };
 
 static const struct cmd_opt opts_node_maintenance[] = {
-	FLAG("end", "end the maintenance"),
+	FORMER_FLAG("end", "node end-maintenance"),
 	FLAG("dry-run", "only check whether the machine can be spared"),
 	FLAG("force", "begin even if volumes will stop without the machine"),
 	{NULL},
 };
 
 static const struct cmd_opt opts_manager[] = {
-	FLAG("dry-run", "show the active manager and the next steps, and exit"),
-	FLAG("pause", "pause all managers of the cluster, and exit"),
-	FLAG("resume", "end the pause, and exit"),
+	FORMER_FLAG("dry-run", "manager status"),
+	FORMER_FLAG("pause", "manager pause"),
+	FORMER_FLAG("resume", "manager resume"),
 	OPT_LIMIT,
 	{NULL},
 };
@@ -320,8 +269,7 @@ static const struct cmd_opt opts_volume_standby[] = {
 };
 
 static const struct cmd_opt opts_snapshot_change[] = {
-	FLAG("keep-owner",
-	     "fail instead of fencing another host that has the volume open but is silent"),
+	FLAG("keep-owner", "fail instead of fencing an unresponsive host that owns the volume"),
 	{NULL},
 };
 
@@ -334,7 +282,12 @@ static const struct cmd_opt opts_snapshot_schedule[] = {
 	OPTION("every", "INTERVAL", OPT_TEXT, "time between snapshots, such as 15m, 1h, 1d or 1w"),
 	OPTION("retain", "N", OPT_NUMBER, "number of this schedule's snapshots to keep", .min = 1,
 	       .max = 4095),
-	FLAG("off", "remove the schedule of --every, or all; their snapshots stay"),
+	FORMER_FLAG("off", "snapshot unschedule"),
+	{NULL},
+};
+
+static const struct cmd_opt opts_snapshot_unschedule[] = {
+	OPTION("every", "INTERVAL", OPT_TEXT, "remove only this schedule; default: all"),
 	{NULL},
 };
 
@@ -486,8 +439,8 @@ static const struct cmd_opt opts_receive[] = {
 	       "place the replicas of a new volume only on these nodes"),
 	OPTS_QUORUM,
 	OPT_THIN,
-	FLAG("offset", "only print the offset at which an unfinished receive can resume, or 0"),
-	FLAG("abort", "undo an unfinished receive"),
+	FORMER_FLAG("offset", "receive offset"),
+	FORMER_FLAG("abort", "receive abort"),
 	FLAG("quiet", "show no progress"),
 	{NULL},
 };

@@ -59,10 +59,34 @@ const struct cmd *cmd_find(const char *words)
 	return NULL;
 }
 
-static void prefer_nearer(const struct cmd_opt *o, const char *name, const char **found,
+static bool is_named_by_topic(const struct cmd *cmd)
+{
+	for (const struct cmd_topic *t = cmd_topics; t->title; t++)
+		for (const char *const *words = t->words; *words; words++)
+			if (!strcmp(*words, cmd->words))
+				return true;
+	return false;
+}
+
+/* A group stands for those of its commands that no topic names. */
+unsigned cmd_list_topic(const struct cmd_topic *topic, const struct cmd *list[CMD_ID_END])
+{
+	unsigned n = 0;
+
+	for (const char *const *words = topic->words; *words; words++) {
+		FOR_GROUP (c, "") {
+			if (!strcmp(c->words, *words) ||
+			    (cmd_in_group(c, *words) && !is_named_by_topic(c)))
+				list[n++] = c;
+		}
+	}
+	return n;
+}
+
+static void prefer_nearer(const struct cmd_opt *opts, const char *name, const char **found,
 			  unsigned *best)
 {
-	for (; o && o->name; o++) {
+	FOR_OPTIONS (o, opts) {
 		if (text_distance(o->name, name) >= *best)
 			continue;
 		*best = text_distance(o->name, name);
@@ -74,17 +98,19 @@ static void prefer_nearer(const struct cmd_opt *o, const char *name, const char 
 static const struct cmd *match_command(const struct parse *p, unsigned *used)
 {
 	char two[64];
-	const struct cmd *cmd;
+	const struct cmd *one = strchr(p->word[0], ' ') ? NULL : cmd_find(p->word[0]), *cmd;
+	/* "receive abort", without a third word, receives a volume of that name. */
+	bool is_argument = one && one->arg[0].name && p->nwords == 2 && !p->line->help;
 
 	*used = 2;
-	if (p->nwords >= 2) {
+	if (p->nwords >= 2 && !is_argument) {
 		snprintf(two, sizeof(two), "%s %s", p->word[0], p->word[1]);
 		cmd = cmd_find(two);
 		if (cmd)
 			return cmd;
 	}
 	*used = 1;
-	return strchr(p->word[0], ' ') ? NULL : cmd_find(p->word[0]);
+	return one;
 }
 
 /* Among the options of the command, if the words so far name one. */
@@ -148,7 +174,7 @@ static void group_words(const char *group, char *buf, size_t size)
 static int unknown_word(struct parse *p)
 {
 	const char *first = p->word[0], *near;
-	char buf[32], all[128];
+	char buf[32], all[256];
 
 	if (!cmd_is_group(first)) {
 		near = nearest_word("", first, buf, sizeof(buf));
@@ -174,7 +200,8 @@ static int take_option(struct parse *p, int argc, char **argv, int *i)
 	struct cmd_line *line = p->line;
 	char copy[64];
 
-	if (line->nvalues == sizeof(line->value) / sizeof(line->value[0]))
+	/* The last entry is reserved for add_former_flag(). */
+	if (line->nvalues + 1 == sizeof(line->value) / sizeof(line->value[0]))
 		return REFUSE(p, "too many options");
 	if (!o) {
 		const char *near;
@@ -235,6 +262,8 @@ static int take_args(struct parse *p, unsigned used)
 		while (cmd_arg_repeats(a) && used < p->nwords)
 			line->arg[line->nargs++] = p->word[used++];
 	}
+	if (used < p->nwords && cmd_is_group(line->cmd->words))
+		return unknown_word(p);
 	if (used < p->nwords)
 		return REFUSE(p, "unexpected argument \"%s\"", p->word[used]);
 	return 0;
@@ -314,6 +343,15 @@ static int check_options(struct parse *p)
 	return 0;
 }
 
+static void add_former_flag(struct cmd_line *line)
+{
+	const struct cmd_former *former = &cmd_formers[line->cmd->id];
+
+	if (former->flag)
+		line->value[line->nvalues++] =
+			(struct cmd_value){cmd_find_opt(former->cmd, former->flag), ""};
+}
+
 int cmd_parse(int argc, char **argv, struct cmd_line *line, char *why, size_t why_size)
 {
 	struct parse p = {.line = line, .why = why, .why_size = why_size};
@@ -338,7 +376,10 @@ int cmd_parse(int argc, char **argv, struct cmd_line *line, char *why, size_t wh
 	}
 	if (!line->cmd)
 		return unknown_word(&p);
-	return take_args(&p, used) ?: check_options(&p);
+	if (take_args(&p, used) || check_options(&p))
+		return -EINVAL;
+	add_former_flag(line);
+	return 0;
 }
 
 const char *cmd_opt(const struct cmd_line *line, const char *name)

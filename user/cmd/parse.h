@@ -51,6 +51,8 @@ const struct cmd_opt *cmd_find_opt(const struct cmd *cmd, const char *name);
 /* The words of a command after `group` ("volume"; "" matches all), or NULL if it is not in it. */
 const char *cmd_in_group(const struct cmd *cmd, const char *group);
 bool cmd_is_group(const char *word);
+/* Fills in the commands of a section of the help, in order, and returns their number. */
+unsigned cmd_list_topic(const struct cmd_topic *topic, const struct cmd *list[CMD_ID_END]);
 /* The commands of a group that help, manual and completion show. */
 #define FOR_GROUP(c, group)                                                                        \
 	for (const struct cmd *c = cmd_table; c < cmd_table + CMD_ID_END; c++)                     \

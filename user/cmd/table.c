@@ -91,3 +91,40 @@ const struct cmd cmd_table[CMD_ID_END] = {
 	COMMANDS(X)
 #undef X
 };
+
+const struct cmd_former cmd_formers[CMD_ID_END] = {
+#define X(id, former, flag) [CMD_##id] = {&cmd_table[CMD_##former], flag},
+	FORMER_FLAGS(X)
+#undef X
+};
+
+const struct cmd_group cmd_groups[] = {
+	{"cluster", "set up an xbd cluster, and add, replace and remove its hosts"},
+	{"config", "show and validate the xbd configuration"},
+	{"host", "configure ports, NIC queues and CPUs on a server with many disks"},
+	{"key", "manage the authentication and encryption keys of an xbd cluster"},
+	{"meta", "back up, restore, rebuild and migrate xbd cluster metadata"},
+	{"node", "add, replace, drain and remove xbd storage nodes"},
+	{"snapshot", "take, schedule, roll back and delete snapshots of xbd volumes"},
+	{"store", "format, inspect and check the disks of xbd nodes"},
+	{"volume", "create, resize, move and delete xbd volumes"},
+	{"witness", "quorum tiebreaker for xbd volumes with two replicas"},
+	{NULL},
+};
+
+const struct cmd_topic cmd_topics[] = {
+	{"Everyday",
+	 {"status", "df", "volume list", "volume create", "volume resize", "map", "unmap",
+	  "snapshot create", "snapshot list", "help"}},
+	{"Cluster setup", {"cluster", "config"}},
+	{"Volumes", {"volume", "export"}},
+	{"Snapshots and backup", {"snapshot", "send", "receive", "mirror"}},
+	{"Disks and healing",
+	 {"node", "rebalance", "manager status", "manager pause", "manager resume"}},
+	{"Monitoring and diagnosis", {"metrics", "stats", "doctor", "trace", "bench", "version"}},
+	{"Keys and metadata", {"key", "meta"}},
+	{"Local server and offline stores", {"host", "store", "detach"}},
+	{"Daemons, usually started by systemd",
+	 {"node run", "witness", "manager", "cluster agent"}},
+	{NULL},
+};

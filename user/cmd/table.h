@@ -46,9 +46,15 @@ struct cmd_opt {
 	enum opt_kind kind;
 	const char *conf; /* key that the option sets, or NULL; OPT_FLAG sets it to true */
 	bool required;
+	bool is_former;	   /* the released spelling of what is now a verb */
 	unsigned min, max; /* OPT_NUMBER */
 	const char *text;
 };
+
+/* The options without former spellings; `opts` may be NULL. */
+#define FOR_OPTIONS(o, opts)                                                                       \
+	for (const struct cmd_opt *o = (opts); o && o->name; o++)                                  \
+		if (!o->is_former)
 
 /* What completes an argument or a value. */
 enum cmd_complete {
@@ -67,7 +73,7 @@ struct cmd_arg {
 };
 
 /*
- * X(ID, words, kind, options, summary, arguments...), in the order of the help. The kind is JSON if
+ * X(ID, words, kind, options, summary, arguments...), grouped by first word. The kind is JSON if
  * --json applies, ALIAS for an old name of such a command, else TEXT. An argument is ARG or
  * OPTIONAL, with its name and what completes it. The last one repeats if its name is "DISK...".
  */
@@ -102,12 +108,20 @@ struct cmd_arg {
 	  ARG("NAME", NODE))                                                                       \
 	X(node_drain, "node drain", JSON, opts_node_drain,                                         \
 	  "evacuate a node, to retire it or replace a dead machine", ARG("NAME", NODE))            \
+	X(node_undrain, "node undrain", JSON, NULL,                                                \
+	  "cancel a drain, and let the node receive replicas", ARG("NAME", NODE))                  \
 	X(node_maintenance, "node maintenance", JSON, opts_node_maintenance,                       \
 	  "prepare a node's machine for a reboot or repair", ARG("NAME", NODE))                    \
+	X(node_end_maintenance, "node end-maintenance", JSON, NULL,                                \
+	  "return a node's machine to service", ARG("NAME", NODE))                                 \
 	X(rebalance, "rebalance", JSON, opts_rebalance,                                            \
 	  "resync, separate and evenly distribute replicas")                                       \
-	X(manager, "manager", JSON, opts_manager,                                                  \
-	  "heal the cluster automatically, or show or pause that")                                 \
+	X(rebalance_cancel, "rebalance cancel", JSON, NULL, "cancel all unfinished moves")         \
+	X(manager, "manager", TEXT, opts_manager, "run the daemon that heals the cluster")         \
+	X(manager_status, "manager status", JSON, NULL,                                            \
+	  "show the active manager and its next steps")                                            \
+	X(manager_pause, "manager pause", JSON, NULL, "pause automatic healing")                   \
+	X(manager_resume, "manager resume", JSON, NULL, "resume automatic healing")                \
 	X(witness_run, "witness run", TEXT, opts_witness_run,                                      \
 	  "run a witness, a quorum tiebreaker without data")                                       \
 	X(volume_create, "volume create", JSON, opts_volume_create, "create a replicated volume",  \
@@ -154,15 +168,21 @@ struct cmd_arg {
 	X(snapshot_release, "snapshot release", JSON, opts_snapshot_change,                        \
 	  "remove a hold from a snapshot", ARG("VOLUME@NAME", VOLUME), OPTIONAL("TAG", NONE))      \
 	X(snapshot_rollback, "snapshot rollback", JSON, NULL,                                      \
-	  "give a volume without clients the content of a snapshot", ARG("VOLUME@NAME", VOLUME))   \
+	  "revert a volume without clients to a snapshot", ARG("VOLUME@NAME", VOLUME))             \
 	X(snapshot_verify, "snapshot verify", JSON, NULL,                                          \
 	  "check that all replicas of snapshots agree", ARG("VOLUME[@NAME]", VOLUME))              \
 	X(snapshot_schedule, "snapshot schedule", JSON, opts_snapshot_schedule,                    \
 	  "take snapshots periodically, and delete old ones", ARG("VOLUME", VOLUME))               \
+	X(snapshot_unschedule, "snapshot unschedule", JSON, opts_snapshot_unschedule,              \
+	  "stop taking snapshots periodically", ARG("VOLUME", VOLUME))                             \
 	X(send, "send", TEXT, opts_send,                                                           \
 	  "write a snapshot, or its changes, as a stream for backup", ARG("VOLUME@NAME", VOLUME))  \
 	X(receive, "receive", JSON, opts_receive,                                                  \
 	  "restore a volume and its snapshot from a stream", ARG("VOLUME", VOLUME))                \
+	X(receive_offset, "receive offset", JSON, NULL,                                            \
+	  "print where an unfinished receive can resume", ARG("VOLUME", VOLUME))                   \
+	X(receive_abort, "receive abort", JSON, NULL, "undo an unfinished receive",                \
+	  ARG("VOLUME", VOLUME))                                                                   \
 	X(export, "export", TEXT, opts_export,                                                     \
 	  "serve a volume over NBD and vhost-user, to use it or import an image",                  \
 	  ARG("VOLUME", VOLUME))                                                                   \
@@ -217,6 +237,21 @@ struct cmd_arg {
 	X(help, "help", TEXT, NULL, "show help for a command", OPTIONAL("WORD", WORD),             \
 	  OPTIONAL("WORD", WORD))
 
+/*
+ * X(ID, ID of the former command, flag): verbs that were released as a flag of another command.
+ * The parser adds the flag to the verb, so that both spellings run the former command's function.
+ */
+#define FORMER_FLAGS(X)                                                                            \
+	X(manager_status, manager, "dry-run")                                                      \
+	X(manager_pause, manager, "pause")                                                         \
+	X(manager_resume, manager, "resume")                                                       \
+	X(node_undrain, node_drain, "undo")                                                        \
+	X(node_end_maintenance, node_maintenance, "end")                                           \
+	X(rebalance_cancel, rebalance, "undo")                                                     \
+	X(receive_offset, receive, "offset")                                                       \
+	X(receive_abort, receive, "abort")                                                         \
+	X(snapshot_unschedule, snapshot_schedule, "off")
+
 enum cmd_id {
 #define X(name, ...) CMD_##name,
 	COMMANDS(X)
@@ -243,6 +278,23 @@ struct cmd {
 };
 
 extern const struct cmd cmd_table[CMD_ID_END];
+
+/* By the verb's ID; the flag is NULL for all other commands. */
+extern const struct cmd_former {
+	const struct cmd *cmd;
+	const char *flag;
+} cmd_formers[CMD_ID_END];
+
+/* The first words that are no command themselves, ended by a NULL word. */
+extern const struct cmd_group {
+	const char *word, *text;
+} cmd_groups[];
+
+/* The sections of the help, ended by a NULL title. */
+extern const struct cmd_topic {
+	const char *title;
+	const char *words[16]; /* commands and groups, ended by NULL */
+} cmd_topics[];
 
 /* Options that every command takes, ended by a NULL name. */
 extern const struct cmd_opt cmd_global_opts[];

@@ -10,6 +10,14 @@
 #include "cmd/complete.h"
 #include "cmd/doc.h"
 
+#define X(name, former, flag)                                                                      \
+	int cmd_##name(struct cli *c)                                                              \
+	{                                                                                          \
+		return cmd_##former(c);                                                            \
+	}
+FORMER_FLAGS(X)
+#undef X
+
 static int (*const commands[CMD_ID_END])(struct cli *c) = {
 #define X(name, ...) [CMD_##name] = cmd_##name,
 	COMMANDS(X)

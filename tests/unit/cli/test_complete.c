@@ -52,6 +52,15 @@ static void words_follow_each_other(void **state)
 	offers("no such command ", "--config\n", "create");
 }
 
+static void verbs_are_offered_in_place_of_their_former_flags(void **state)
+{
+	offers("man", "manager\n", "manager\nmanager");
+	offers("manager ", "status\npause\nresume\n--limit\n", "--pause");
+	offers("receive ", "offset\nabort\n<volume>\n", "--abort");
+	offers("receive abort ", "<volume>\n--config\n", "offset");
+	offers("receive db ", "--replicas\n", "abort");
+}
+
 static void arguments_are_what_the_command_takes(void **state)
 {
 	offers("volume move ", "<volume>\n", "<node>");
@@ -105,6 +114,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(words_follow_each_other),
+		cmocka_unit_test(verbs_are_offered_in_place_of_their_former_flags),
 		cmocka_unit_test(arguments_are_what_the_command_takes),
 		cmocka_unit_test(values_are_those_of_the_option),
 		cmocka_unit_test(the_last_name_of_a_list_is_completed),

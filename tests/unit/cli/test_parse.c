@@ -223,6 +223,70 @@ static void test_command_lists_show_all_arguments(void **state)
 	free(text);
 }
 
+static void help_lists_each_command_once_and_status_first(void **state)
+{
+	const struct cmd *list[CMD_ID_END];
+	unsigned times[CMD_ID_END] = {0};
+
+	for (const struct cmd_topic *t = cmd_topics; t->title; t++)
+		for (unsigned n = cmd_list_topic(t, list); n-- > 0;)
+			times[list[n]->id]++;
+	for (unsigned i = 0; i < CMD_ID_END; i++)
+		if (times[i] != !cmd_table[i].alias)
+			fail_msg("cmd_topics has %s %u times", cmd_table[i].words, times[i]);
+	assert_in_range(cmd_list_topic(cmd_topics, list), 1, 12);
+	assert_int_equal(list[0]->id, CMD_status);
+}
+
+static void verbs_and_their_released_spellings_set_the_same_flag(void **state)
+{
+	static const char *const rows[][3] = {
+		{"manager status", "manager --dry-run", "dry-run"},
+		{"manager pause", "manager --pause", "pause"},
+		{"manager resume", "--resume manager", "resume"},
+		{"node undrain n", "node drain --undo n --limit 1M", "undo"},
+		{"node end-maintenance n", "node maintenance n --end", "end"},
+		{"rebalance cancel", "rebalance --undo", "undo"},
+		{"receive offset v", "receive v --offset", "offset"},
+		{"receive abort v", "receive v --abort --quiet", "abort"},
+		{"snapshot unschedule v --every 1h", "snapshot schedule v --off", "off"},
+	};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		const struct cmd *verb;
+
+		assert_int_equal(parse(rows[i][0]), 0);
+		assert_non_null(cmd_opt(&line, rows[i][2]));
+		verb = line.cmd;
+		assert_int_equal(parse(rows[i][1]), 0);
+		assert_non_null(cmd_opt(&line, rows[i][2]));
+		assert_ptr_equal(line.cmd, cmd_formers[verb->id].cmd);
+		assert_non_null(strstr(cmd_find_opt(line.cmd, rows[i][2])->text, verb->words));
+	}
+	refused("manager puase", "did you mean \"manager pause\"");
+	refused("manager pause --resume", "has no option --resume");
+	refused("receive abrot v", "did you mean \"receive abort\"");
+}
+
+static void a_volume_may_be_named_like_a_verb(void **state)
+{
+	assert_int_equal(parse("receive abort --replicas 2"), 0);
+	assert_int_equal(line.cmd->id, CMD_receive);
+	assert_string_equal(line.arg[0], "abort");
+	assert_null(cmd_opt(&line, "abort"));
+
+	assert_int_equal(parse("receive offset --abort"), 0);
+	assert_string_equal(line.arg[0], "offset");
+	assert_null(cmd_opt(&line, "offset"));
+
+	assert_int_equal(parse("receive abort abort"), 0);
+	assert_int_equal(line.cmd->id, CMD_receive_abort);
+	assert_string_equal(line.arg[0], "abort");
+
+	assert_int_equal(parse("receive abort --help"), 0);
+	assert_int_equal(line.cmd->id, CMD_receive_abort);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -233,6 +297,9 @@ int main(void)
 		cmocka_unit_test(test_examples),
 		cmocka_unit_test(test_pages),
 		cmocka_unit_test(test_command_lists_show_all_arguments),
+		cmocka_unit_test(help_lists_each_command_once_and_status_first),
+		cmocka_unit_test(verbs_and_their_released_spellings_set_the_same_flag),
+		cmocka_unit_test(a_volume_may_be_named_like_a_verb),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

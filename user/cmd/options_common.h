@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The forms of a row in options.h, and the rows that commands share. */
+#ifndef XBD_CMD_OPTIONS_COMMON_H
+#define XBD_CMD_OPTIONS_COMMON_H
+
+#include "cmd/table.h"
+
+/* The text may be followed by other fields of struct cmd_opt. */
+#define OPTION(name, arg, kind, ...)                                                               \
+	{                                                                                          \
+		name, arg, kind, .text = __VA_ARGS__                                               \
+	}
+#define FLAG(name, ...)		      OPTION(name, NULL, OPT_FLAG, __VA_ARGS__)
+#define FORMER_FLAG(name, verb)	      FLAG(name, "same as xbd " verb, .is_former = true)
+#define SETTING(name, arg, key, text) OPTION(name, arg, OPT_CONF, text, .conf = key)
+
+/* Options of several commands. */
+#define OPT_LIMIT                                                                                  \
+	SETTING("limit", "SIZE", "export.move_rate",                                               \
+		"maximum copy rate in bytes per second, such as 100M; 0 = no cap; default: "       \
+		"export.move_rate")
+#define OPT_THIN                                                                                   \
+	FLAG("thin", "thin provisioning: allow the volume to exceed the capacity of its stores; "  \
+		     "space is allocated on write")
+#define OPT_VOLUME_KEY                                                                             \
+	SETTING("volume-key", "FILE", "export.volume_key",                                         \
+		"key of the encrypted volume; default: /etc/xbd/volume-keys/VOLUME")
+#define OPT_VOLUME_KEY_COMMAND                                                                     \
+	SETTING("volume-key-command", "COMMAND", "export.volume_key_command",                      \
+		"shell command that prints this key")
+#define OPT_LEVEL                                                                                  \
+	OPTION("level", "mac|aead", OPT_TEXT,                                                      \
+	       "security level: mac authenticates packets; aead also encrypts and authenticates "  \
+	       "their payloads; default for a first key: mac")
+#define OPT_FILE_SIZE                                                                              \
+	OPTION("size", "SIZE", OPT_SIZE,                                                           \
+	       "create a file of this size; not for block devices or existing files")
+#define OPT_LISTEN                                                                                 \
+	SETTING("listen", "ADDR[:PORT]", "node.listen",                                            \
+		"address and UDP port to listen on; default port: 7117")
+#define OPTS_QUORUM                                                                                \
+	OPTION("witness", "NODE", OPT_NAME, "as for xbd volume create"),                           \
+		OPTION("mode", "majority|in-sync", OPT_TEXT, "as for xbd volume create"),          \
+		OPTION("min-copies", "N", OPT_NUMBER, "as for xbd volume create", .min = 1,        \
+		       .max = 5)
+
+#define OPTS_TOKEN(default_uses)                                                                   \
+	OPTION("uses", "N", OPT_NUMBER,                                                            \
+	       "number of hosts that the token admits; default: " default_uses, .min = 1,          \
+	       .max = 256),                                                                        \
+		OPTION("expires", "SECONDS", OPT_NUMBER,                                           \
+		       "lifetime of the token, at most a week; default: 3600", .min = 1,           \
+		       .max = 604800)
+#define OPTS_NEWCOMER                                                                              \
+	OPTION("size", "SIZE", OPT_SIZE,                                                           \
+	       "create each DISK that does not exist as a file of this size"),                     \
+		FLAG("force", "overwrite existing data, except the stores of this cluster")
+
+#endif

@@ -173,7 +173,7 @@ static void check_health(const struct family *f)
 
 	operator_recover();
 	if (sim.managers)
-		must_run(NULL, 0, "manager --pause");
+		must_run(NULL, 0, "manager pause");
 	for (unsigned node = 0; node < sim.nodes; node++)
 		if (!strstr(record_of(f->leaf).text, world.machine[node].name) && chance(60))
 			stop_node(node);

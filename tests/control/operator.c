@@ -22,8 +22,7 @@ static bool is_remedy(const char *line, const char *after)
 		return false;
 	return !strpbrk(line, "\\ABCDEFGHIJKLMNOPQRSTUVWXYZ") &&
 	       (strncmp(line, "export", 6) || !strstr(line, "--")) && strcmp(line, "manager") &&
-	       strncmp(line, "node remove", 11) &&
-	       (strncmp(line, "node drain", 10) || strstr(line, "--undo"));
+	       strncmp(line, "node remove", 11) && strncmp(line, "node drain", 10);
 }
 
 static void stop_export(struct command *c)
@@ -37,7 +36,7 @@ static struct command *run_remedy(const char *line)
 {
 	struct command *c = command_start(random_host(), line);
 
-	if (!strcmp(line, "manager --resume"))
+	if (!strcmp(line, "manager resume"))
 		c->action = DO_pause;
 	c->is_daemon = c->was_stopped = !strncmp(line, "export", 6);
 	if (c->is_daemon) {
@@ -103,7 +102,7 @@ static bool follow_note(const json_t *note)
 	if (strcmp(code, "NODE_DRAINED"))
 		return false;
 	if (strncmp(name, "lost-", 5)) /* a drain may lack the nodes to end */
-		command_run(format("node drain %s --undo", name));
+		command_run(format("node undrain %s", name));
 	else if (has_succeeded(command_run(format("node drain %s", name))))
 		command_run(format("node remove %s", name)); /* as the rebuild has advised */
 	return true;

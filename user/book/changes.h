@@ -57,7 +57,8 @@ static inline const struct xbd_book_receive *ledger_get_receive(const struct led
 	return ledger_get(l, XBD_BOOK_RECEIVE);
 }
 
-#define LEDGER_WHY_RECEIVING "a receive is unfinished: resume it, or run \"xbd receive --abort\""
+#define LEDGER_WHY_RECEIVING                                                                       \
+	"a receive is unfinished: resume it, or run \"xbd receive abort VOLUME\""
 
 /* Erases the lost records of snapshots and pins, so that their space is freed. */
 struct ledger_discard {

@@ -210,8 +210,9 @@ static int run_request(struct cli *c, const char *node, const char *volume)
 		cluster_fail(
 			&c->cluster, err,
 			"interrupted: copied data is kept and the old replicas remain valid; run "
-			"\"xbd %s%s%s\" to resume, or add --undo to cancel",
-			c->line.cmd->words, node ? " " : "", node ? node : "");
+			"\"xbd %s%s%s\" to resume, or xbd %s%s to cancel",
+			c->line.cmd->words, node ? " " : "", node ?: "",
+			node ? "node undrain " : "rebalance cancel", node ?: "");
 	return cli_result(c, err);
 }
 

@@ -34,7 +34,7 @@ static void print_result(const struct maintenance *m, bool begun)
 	if (m->end)
 		puts(": maintenance has ended");
 	else
-		printf(": in maintenance; afterwards run \"xbd node maintenance %s --end\"\n",
+		printf(": in maintenance; afterwards run \"xbd node end-maintenance %s\"\n",
 		       m->node);
 }
 

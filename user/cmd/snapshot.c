@@ -111,7 +111,7 @@ int cmd_snapshot_schedule(struct cli *c)
 				 "1h, 1d or 1w",
 				 every);
 	if (off ? retain != 0 : !every != !retain)
-		return cli_usage(c, "give --every with --retain, or --off without --retain");
+		return cli_usage(c, off ? "--off takes no --retain" : "give --every with --retain");
 	if (cli_check_name(c, volume, "volume name"))
 		return CMD_USAGE;
 	if (off || every) {

@@ -141,7 +141,7 @@ static int receive_stream(struct cli *c, struct progress *p)
 		cluster_fail(
 			t->cl, err,
 			"%s; volume %s serves no clients until you repeat the same send, adding "
-			"--resume-at %" PRIu64 ", or run \"xbd receive %s --abort\"",
+			"--resume-at %" PRIu64 ", or run \"xbd receive abort %s\"",
 			c->cluster.why, t->volume, t->offset, t->volume);
 	if (err)
 		return cli_result(c, err);

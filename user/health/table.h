@@ -216,7 +216,7 @@
 	  "\"xbd snapshot list\" shows what each holds: delete some")                              \
 	X(RECEIVE_UNFINISHED, DEGRADED, "volume",                                                  \
 	  "it serves no clients, because the receive of snapshot {reason} has stopped",            \
-	  "repeat the same send, adding --resume-at {n}, or run \"xbd receive {other} --abort\"")  \
+	  "repeat the same send, adding --resume-at {n}, or run \"xbd receive abort {other}\"")    \
 	X(SCHEDULE_OVERDUE, DEGRADED, "volume",                                                    \
 	  "the snapshot that is due every {other} was not taken",                                  \
 	  "check that a manager runs, and read its log")                                           \
@@ -246,7 +246,7 @@
 	  "remove that cause; the manager or \"xbd rebalance\" then continues")                    \
 	X(MOVE_UNFINISHED, DEGRADED, "volume",                                                     \
 	  "a move from node {node} to node {other} is unfinished (shards: {n})",                   \
-	  "\"xbd rebalance\" continues it, or cancels it with --undo")
+	  "\"xbd rebalance\" continues it, and xbd rebalance cancel undoes it")
 
 #define NODE_FINDINGS(X)                                                                           \
 	X(NODE_UNREACHABLE, DEGRADED, "export",                                                    \
@@ -348,7 +348,7 @@
 	X(STORE_CAN_GROW, NOTE, "node", "its disk is now larger than its store",                   \
 	  "restart its xbdd to use the new space")                                                 \
 	X(NODE_IN_MAINTENANCE, NOTE, "node", "in maintenance: its replicas are not replaced",      \
-	  "afterwards run \"xbd node maintenance {node} --end\"")                                  \
+	  "afterwards run \"xbd node end-maintenance {node}\"")                                    \
 	X(NODE_DRAINED, NOTE, "node", "drained: it gets no new replicas",                          \
 	  "when it is empty, run \"xbd node remove {node}\"")                                      \
 	X(NODE_GIVEN_UP, NOTE, "node", "given up by the manager, which replaces its replicas",     \
@@ -369,7 +369,7 @@
 	  "no manager runs, so lost replicas are not replaced automatically",                      \
 	  "run \"systemctl enable --now xbd-manager\" on a host that has the metadata")            \
 	X(MANAGER_PAUSED, NOTE, "cluster", "the manager is paused",                                \
-	  "\"xbd manager --resume\" lets it continue")                                             \
+	  "\"xbd manager resume\" lets it continue")                                               \
 	X(METADATA_NO_BACKUP, NOTE, "cluster", "{n} volumes are in no backup of the metadata",     \
 	  "run \"xbd meta backup FILE\", and keep the file on another machine")                    \
 	ETCD_FINDINGS(X)

@@ -14,7 +14,7 @@
 	  "node {node} does not reply at {address}; another of its addresses is used",             \
 	  "check the NICs, cables and switch of that network, and the node's node.listen")         \
 	X(PATH_AVOIDED, NOTE, "export",                                                            \
-	  "the path from port {n} to node {node} at {address} is silent or loses packets; "        \
+	  "the path from port {n} to node {node} at {address} is down or loses packets; "          \
 	  "another source port is used",                                                           \
 	  "check each member of the bonds and each equal-cost route between the hosts")            \
 	X(PATH_LOSSY, NOTE, "export",                                                              \

@@ -44,7 +44,8 @@ const char *owner_explain(int err)
 	case -EPROTONOSUPPORT:
 		return "a node runs a version of xbd without snapshots: upgrade it";
 	case -XBD_EFORMAT:
-		return "a newer version of xbd has written its book: upgrade the exporting host";
+		return "a newer version of xbd has written its snapshot catalog: upgrade the "
+		       "exporting host";
 	case -XBD_EFENCED:
 		return "other hosts keep taking it over, and the change may have taken effect";
 	default:

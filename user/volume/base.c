@@ -100,7 +100,7 @@ static const char *explain_hold(struct volume *vol, char *buf, size_t size)
 	case LEDGER_HOLDS_DELETED:
 		return "the volume was deleted, and is kept only for its clones";
 	default:
-		snprintf(buf, size, "the volume's book cannot be read: %s", xbd_strerror(err));
+		snprintf(buf, size, "the volume header cannot be read: %s", xbd_strerror(err));
 		return err && err != -EAGAIN && err != -XBD_EFENCED ? buf : "";
 	}
 }

@@ -101,7 +101,14 @@ refused 'volume v1 already exists' volume create v1 --size 100M
 refused 'holds 1 shards' node remove n1
 ok '1 replica cannot be moved' node drain n1 --dry-run
 refused 'node n1 still holds 1 replica that no other node can take' node drain n1
-run node drain n1 --undo || fail 'a drain that failed cannot be cancelled'
+run node undrain n1 || fail 'a drain that failed cannot be cancelled'
+run rebalance cancel || fail 'rebalance cancel fails without moves'
+ok 'is paused' manager pause
+ok '"paused": true' manager status --json
+ok 'continues' manager resume
+ok '"paused": false' manager --dry-run --json
+ok 'run "xbd node end-maintenance n1"' node maintenance n1 --force
+ok 'maintenance has ended' node end-maintenance n1
 refused 'cannot shrink' volume resize v1 --size 50M
 ok '120 MiB, was 100 MiB' volume resize v1 --size 120M
 ok '120 MiB' volume info v1

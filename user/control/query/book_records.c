@@ -80,9 +80,10 @@ int book_read_blocks(struct cluster *cl, const struct nodes *nodes, const struct
 	if (err == -ENOMEM)
 		return cluster_fail(cl, err, "out of memory");
 	if (!err && n)
-		return cluster_fail(cl, -EAGAIN,
-				    "the book of volume %s keeps changing: repeat the command",
-				    v->name);
+		return cluster_fail(
+			cl, -EAGAIN,
+			"the snapshot catalog of volume %s keeps changing: repeat the command",
+			v->name);
 	return err ?: s.unsure;
 }
 

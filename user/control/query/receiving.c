@@ -17,12 +17,12 @@ int receiving_explain(struct cluster *cl, const char *volume, const struct xbd_b
 	if (uuid_zero(&note->snapshot))
 		return cluster_fail(cl, -EUCLEAN,
 				    "the abort of a receive into volume %s is unfinished: run "
-				    "\"xbd receive %s --abort\"",
+				    "\"xbd receive abort %s\"",
 				    volume, volume);
 	return cluster_fail(cl, -EUCLEAN,
 			    "volume %s has received only part of snapshot %s: if that receive has "
 			    "stopped, send the rest with%s%s --resume-at %" PRIu64
-			    ", or run \"xbd receive %s --abort\"",
+			    ", or run \"xbd receive abort %s\"",
 			    volume, note->name, note->from_name[0] ? " --from " : "",
 			    note->from_name, (uint64_t)note->done, volume);
 }

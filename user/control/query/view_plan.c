@@ -228,7 +228,7 @@ static int add_bases(struct loader *l)
 				at = at ? -ENOTCONN
 					: cluster_fail(
 						  l->cl, -XBD_ENOTFOUND,
-						  "the book of volume %s lacks the base of a "
+						  "volume %s has no record of the base of a "
 						  "snapshot, or a newer version has written it",
 						  l->v[volume]->name);
 			at = at < 0 ? at : add_target(l, &b.base, &record);

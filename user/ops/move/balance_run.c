@@ -199,7 +199,7 @@ static int check_drained(struct run *r)
 		"node %s still holds %llu replica%s that no other node can take: a target "
 		"must be running, hold no replica of the shard, and stay below %u %% full, with "
 		"room for its volumes that are not thin. Add a "
-		"node and run this command again, or cancel the drain with --undo",
+		"node and run this command again, or cancel the drain with xbd node undrain",
 		r->req->node, n, n == 1 ? "" : "s", PLACE_LIMIT_ASKED);
 }
 

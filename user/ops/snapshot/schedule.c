@@ -64,7 +64,8 @@ static int edit_schedules(struct meta_volume *v, void *ctx)
 				    v->name, SCHEDULE_TEXT(to.every_s));
 	if (to.retain && s->n == META_SCHEDULES_MAX)
 		return cluster_fail(e->cl, -E2BIG,
-				    "a volume can have %u schedules: remove one with --off --every",
+				    "a volume can have %u schedules: remove one with xbd snapshot "
+				    "unschedule --every",
 				    META_SCHEDULES_MAX);
 	if (to.retain)
 		s->at[s->n++] = to;

@@ -43,7 +43,7 @@ static int check_gone(struct cluster *cl, const struct meta_volume *v, bool forc
 				    first->name,
 				    clones > 1 ? " and the others in \"xbd volume list\"" : "");
 	return cluster_fail(cl, -ERR_HAS_CLONES,
-			    "volume %s is pinned by clones that the metadata does not have: run "
+			    "volume %s has clones that are missing from the metadata: run "
 			    "\"xbd meta rebuild\"%s",
 			    v->name, force ? "" : ", or add --force if they no longer exist");
 }

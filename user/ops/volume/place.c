@@ -54,7 +54,7 @@ static int add_named_nodes(struct cluster *cl, struct candidates *c, const char 
 		if (n->drained)
 			return cluster_fail(cl, -EINVAL,
 					    "--nodes: node %s is drained and accepts no new "
-					    "replicas: \"xbd node drain --undo %s\" reverts that",
+					    "replicas: \"xbd node undrain %s\" reverts that",
 					    n->name, n->name);
 		add_candidate(c, n);
 	}

@@ -37,8 +37,8 @@ static void write_place(const struct store_finding *f, char *text, size_t size)
 	else if (f->kind == FINDING_CUTS_COPY || f->kind == FINDING_CUTS_LOST)
 		snprintf(text, size, "all shards");
 	else if (f->kind == FINDING_CUT_KNOWN_BAD)
-		snprintf(text, size, "shard %u cut %u.%llu", f->shard, XBD_VER_EPOCH(f->ver),
-			 (unsigned long long)XBD_VER_SEQ(f->ver));
+		snprintf(text, size, "shard %u snapshot version %u.%llu", f->shard,
+			 XBD_VER_EPOCH(f->ver), (unsigned long long)XBD_VER_SEQ(f->ver));
 	else if (number / 100 == 2 || f->kind == FINDING_DIRECTORY_COPY ||
 		 f->kind == FINDING_DIRECTORY_LOST)
 		snprintf(text, size, "page %llu", at);

@@ -233,7 +233,7 @@ static int await_replicas(struct cli *c, const char *volume, uint32_t count, uin
 	cli_print(c, "volume %s: %u replica%s\n", volume, count, PLURAL(count));
 	if (count < 3 && count < old && !c->line.json)
 		cli_note("volume %s is now unavailable whenever %s is down", volume,
-			 count == 1 ? "its node" : "one of its nodes");
+			 PLURAL_OF(count, "its node", "one of its nodes"));
 	return 0;
 }
 

@@ -133,8 +133,8 @@ static int open_volume(struct bench *b)
 		return cli_error(b->c, n, "%s", xbd_why(b->v));
 	if (h.phase != XBD_SERVING)
 		return cli_error(b->c, -ENOTCONN,
-				 "volume %s was not opened: %u of its %u replicas are missing",
-				 b->name, h.replicas_down, h.replicas);
+				 "volume %s was not opened: it lacks %u of %u replica%s", b->name,
+				 h.replicas_down, h.replicas, PLURAL(h.replicas));
 	return CMD_OK;
 }
 

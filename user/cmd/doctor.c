@@ -160,7 +160,7 @@ int cmd_detach(struct cli *c)
 	if (list)
 		return cli_pack(c, "{s:o, s:i}", "detached", list, "maps_removed", pins);
 	if (pins)
-		printf("%s: %d maps removed\n", dir, pins);
+		printf("%s: %d map%s removed\n", dir, pins, PLURAL(pins));
 	if (!n && !pins)
 		puts("no xbd programs are attached");
 	return CMD_OK;

@@ -94,7 +94,8 @@ static void show_cpus(struct cli *c, const struct host *h, json_t *list)
 		PACK_ITEM(list, "{s:I,s:I,s:o}", "cpu", (json_int_t)h->inv.cpu[i].id, "core",
 			  (json_int_t)h->inv.cpu[i].core, "numa", number_json(h->inv.cpu[i].numa));
 	}
-	cli_print(c, "\n%zu CPUs on %zu cores, NUMA nodes: %d\n", h->inv.cpus, cores, numa + 1);
+	cli_print(c, "\n%zu CPU%s on %zu core%s, NUMA nodes: %d\n", h->inv.cpus,
+		  PLURAL(h->inv.cpus), cores, PLURAL(cores), numa + 1);
 }
 
 static void show_other_disks(struct cli *c, const struct host *h, json_t *list)

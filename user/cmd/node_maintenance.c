@@ -4,7 +4,7 @@
 
 static void print_names(const char *kind, const json_t *names)
 {
-	printf("%s%s", kind, json_array_size(names) == 1 ? "" : "s");
+	printf("%s%s", kind, PLURAL(json_array_size(names)));
 	for (size_t i = 0; i < json_array_size(names); i++)
 		printf("%s %s", i ? "," : "", json_string_value(json_array_get(names, i)));
 }

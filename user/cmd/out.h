@@ -3,6 +3,7 @@
 #ifndef XBD_CMD_OUT_H
 #define XBD_CMD_OUT_H
 
+#include "base/plural.h"
 #include "control/text.h"
 
 #define OUT_COLUMNS_MAX 12
@@ -12,7 +13,6 @@
 #define FORMAT(...) out_append((char[FORMAT_MAX]){0}, FORMAT_MAX, "", __VA_ARGS__)
 /* "1.5GiB": programs may cut a row at blanks. Empty if negative, which means unknown. */
 #define SIZE_CELL(bytes) out_format_size((int64_t)(bytes), (char[SIZE_TEXT_MAX]){0})
-#define PLURAL(n)	 ((n) == 1 ? "" : "s")
 /* Adds an item to the list "a, b" in an array, as far as it fits. */
 #define ADD_ITEM(array, ...) out_append(array, sizeof(array), ", ", __VA_ARGS__)
 const char *out_append(char *text, size_t size, const char *separator, const char *fmt, ...)

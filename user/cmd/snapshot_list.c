@@ -236,7 +236,7 @@ static int verify_volume(struct listing *l, const struct book_block *only)
 		return cli_result(l->c, err);
 	return cli_error(l->c, verdict,
 			 "%u snapshot%s not intact on all replicas: see xbd-snapshot-verify(1)",
-			 bad, bad == 1 ? " is" : "s are");
+			 bad, PLURAL_OF(bad, " is", "s are"));
 }
 
 /* only: NULL = all. */

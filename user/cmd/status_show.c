@@ -115,8 +115,8 @@ static void node_row(struct out *o, const char *name, const struct daemon_status
 
 static void volume_row(struct out *o, const struct volume_view *v)
 {
-	const char *replicas = FORMAT("%u of %u replicas in sync%s%s", v->complete, v->replicas,
-				      *v->owner ? ", owner " : "", v->owner);
+	const char *replicas = FORMAT("%u of %u replica%s in sync%s%s", v->complete, v->replicas,
+				      PLURAL(v->replicas), *v->owner ? ", owner " : "", v->owner);
 
 	OUT_ROW(o, v->name, volume_state_words[v->state], "", SIZE_CELL(v->size), "", "", "",
 		v->state == VOLUME_UNKNOWN ? "" : replicas);
@@ -182,10 +182,10 @@ static void print_limits(const struct survey *s)
 
 		if (!l || (!l->iops && !l->bandwidth))
 			continue;
-		printf("%s  %s  %s; %lld requests delayed so far\n", heading, r->name,
+		printf("%s  %s  %s; %lld request%s delayed so far\n", heading, r->name,
 		       LIMITS_TEXT((&(struct rate_limits){(uint64_t)l->bandwidth, (uint32_t)l->iops,
 							  (uint32_t)l->burst_s})),
-		       l->delayed);
+		       l->delayed, PLURAL(l->delayed));
 		heading = "";
 	}
 }

@@ -140,10 +140,11 @@ static void print_summary(const struct check *k)
 
 	store_info(k->o.store, &i);
 	if (!i.recovery.clean)
-		printf("%s: %s shutdown; %llu journal blocks %s\n", path,
+		printf("%s: %s shutdown; %llu journal block%s %s\n", path,
 		       i.recovery.stopped ? "clean" : "unclean",
 		       (unsigned long long)i.recovery.journal_blocks,
-		       k->repair ? "were replayed" : "will be replayed when the daemon opens it");
+		       PLURAL(i.recovery.journal_blocks),
+		       k->repair ? "replayed" : "will be replayed when the daemon opens it");
 	if (mended)
 		printf("%s: %llu recoverable from a second copy%s\n", path, mended,
 		       k->repair ? ", corrected"
@@ -153,8 +154,9 @@ static void print_summary(const struct check *k)
 		       "daemon runs; \"xbd status\" names blocks that no replica has\n",
 		       path, lost);
 	if (!mended && !lost)
-		printf("%s: clean, %llu blocks of data verified\n", path,
-		       (unsigned long long)k->scrub.counters.blocks);
+		printf("%s: clean, %llu block%s of data verified\n", path,
+		       (unsigned long long)k->scrub.counters.blocks,
+		       PLURAL(k->scrub.counters.blocks));
 }
 
 int cmd_store_check(struct cli *c)

@@ -65,7 +65,7 @@ static void print_history(struct cli *c, const struct store *st, const struct sh
 			cli_print(c,
 				  "shard %u: %llu %s %s of overwritten data, with %s of tables\n",
 				  s->id[k], (unsigned long long)u.cuts,
-				  u.cuts == 1 ? "snapshot keeps" : "snapshots keep",
+				  PLURAL_OF(u.cuts, "snapshot keeps", "snapshots keep"),
 				  SIZE_TEXT(u.kept * XBD_BLOCK_SIZE), SIZE_TEXT(u.history));
 	}
 }

@@ -15,7 +15,7 @@
 const char *limits_format(const struct rate_limits *l, char *text)
 {
 	if (l->iops)
-		out_append(text, FORMAT_MAX, ", ", "%u requests/s", l->iops);
+		out_append(text, FORMAT_MAX, ", ", "%u request%s/s", l->iops, PLURAL(l->iops));
 	if (l->bandwidth)
 		out_append(text, FORMAT_MAX, ", ", "%s/s", SIZE_TEXT(l->bandwidth));
 	if (*text && l->burst_s)
@@ -280,9 +280,9 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 	if (!live || live->state == VOLUME_UNKNOWN)
 		puts("state       unknown");
 	else
-		printf("state       %s, %s: %u of %u replicas in sync\n",
+		printf("state       %s, %s: %u of %u replica%s in sync\n",
 		       health_words[live->health], volume_state_words[live->state], live->complete,
-		       v->replicas);
+		       v->replicas, PLURAL(v->replicas));
 	if (live && *live->owner)
 		printf("owner       %s\n", live->owner);
 	printf("size        %s (%llu bytes)%s\n", SIZE_TEXT(v->size),
@@ -299,7 +299,7 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 		       v->origin.is_deleted ? " (deleted)" : "");
 	printf("replicas    %u\n", v->replicas);
 	printf("mode        %s, a write needs at least %u cop%s\n", rec_mode_text(&rec),
-	       rec_least_acks(&rec), rec_least_acks(&rec) == 1 ? "y" : "ies");
+	       rec_least_acks(&rec), PLURAL_OF(rec_least_acks(&rec), "y", "ies"));
 	printf("witness     %s\n", v->witness.node[0] ? v->witness.node : "-");
 	if (v->standbys.n)
 		printf("standbys    %s\n", STANDBYS_TEXT(&v->standbys));

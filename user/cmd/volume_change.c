@@ -158,7 +158,7 @@ int cmd_volume_rekey(struct cli *c)
 		cli_print(c, "volume %s opens only with the new key now\n", name);
 	else
 		cli_print(c, "volume %s opens with the new key and %d other%s\n", name, keys - 1,
-			  keys == 2 ? "" : "s");
+			  PLURAL(keys - 1));
 	return cli_pack(c, "{s:s, s:i}", "name", name, "keys", keys);
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/plural.h"
 #include "core/epochs.h"
 #include "health/diagnose.h"
 
@@ -143,8 +144,8 @@ static void explain_down(struct findings *l, const struct daemon_status *s,
 	} else if (*p->keys) {
 		FINDINGS_ADD(l, NODE_KEY_MISMATCH, .node = t->node, .reason = p->keys);
 	} else {
-		snprintf(text, sizeof(text), "%u replica%s on node %s %s down", down,
-			 down == 1 ? "" : "s", t->node, down == 1 ? "is" : "are");
+		snprintf(text, sizeof(text), "%u replica%s on node %s %s down", down, PLURAL(down),
+			 t->node, PLURAL_OF(down, "is", "are"));
 		snprintf(idle, sizeof(idle), "%.1f", (double)t->idle_ms / 1000);
 		findings_add(l,
 			     t->disk_failed ? FINDING_NODE_DISK_FAILED

@@ -50,11 +50,26 @@ static void append(char *text, size_t size, const char *more, size_t len)
 	snprintf(text + at, size - at, "%.*s", (int)len, more);
 }
 
+/* at: the opening brace of {one|many}. */
+static void append_form(char *text, size_t size, const char *at, const char *count)
+{
+	const char *form = (strcmp(count, "1") ? strchr(at, '|') : at) + 1;
+
+	append(text, size, form, strcspn(form, "|}"));
+}
+
 static void expand(char *text, size_t size, const char *pattern, const struct finding_args *a)
 {
+	const char *value = "";
+
 	for (const char *brace; (brace = strchr(pattern, '{')); pattern = strchr(brace, '}') + 1) {
 		append(text, size, pattern, (size_t)(brace - pattern));
-		append(text, size, find_value(brace, a), size);
+		if (brace[strcspn(brace, "|}")] == '|') {
+			append_form(text, size, brace, value);
+		} else {
+			value = find_value(brace, a);
+			append(text, size, value, size);
+		}
 	}
 	append(text, size, pattern, size);
 }

@@ -4,8 +4,8 @@
  *
  * Codes are stable: scripts, alerts and other versions depend on them. The severity is a minimum
  * (findings_about); NOTE does not affect health. An empty remedy means that the problem resolves
- * without action. {name} stands for a member of struct finding_args. xbd-findings(7) is generated
- * from this table.
+ * without action. {name} stands for a member of struct finding_args. {one|many} agrees with the
+ * member before it. xbd-findings(7) is generated from this table.
  */
 #ifndef XBD_HEALTH_TABLE_H
 #define XBD_HEALTH_TABLE_H
@@ -33,7 +33,7 @@
 	X(TLS_FILES_INVALID, DEGRADED, "export", "its TLS files cannot be used: {reason}",         \
 	  "correct them; the previous files stay in use, but a restart would fail")                \
 	X(CERTIFICATE_EXPIRING, DEGRADED, "export or host",                                        \
-	  "{other} in {path} expires in {n} days",                                                 \
+	  "{other} in {path} expires in {n} day{|s}",                                              \
 	  "renew it; an export reloads its TLS files without a restart")                           \
 	X(CERTIFICATE_EXPIRED, DEGRADED, "export or host",                                         \
 	  "{other} in {path} has expired, so new connections that depend on it fail",              \
@@ -66,8 +66,8 @@
 	X(STORE_NEARLY_FULL, DEGRADED, "node or volume", "stores are up to {n} % full ({other})",  \
 	  "add nodes and run \"xbd rebalance\", or delete or trim data, before writes fail")       \
 	X(SCRUB_OVERDUE, DEGRADED, "node",                                                         \
-	  "the scrub of node {node} has checked {n} % of its data in {m} hours, so damage may go " \
-	  "unnoticed",                                                                             \
+	  "the scrub of node {node} has checked {n} % of its data in {m} hour{|s}, so damage may " \
+	  "go unnoticed",                                                                          \
 	  "set node.scrub_rate to \"auto\"; if the disk is too busy or slow, raise "               \
 	  "node.scrub_hours")                                                                      \
 	X(DISK_ERROR, DEGRADED, "node", "disk error: {reason}",                                    \
@@ -329,7 +329,7 @@
 	X(VOLUME_DELETING, DEGRADED, "volume", "its deletion was begun and is not finished",       \
 	  "run \"xbd volume delete {other}\" again, or let the manager finish it")                 \
 	X(REPLICA_COUNT_CHANGING, DEGRADED, "volume",                                              \
-	  "{n} of its shards do not have {m} replicas yet",                                        \
+	  "{n} of its shards {does|do} not have {m} replica{|s} yet",                              \
 	  "the manager or \"xbd rebalance\" changes that, if a node has room")                     \
 	X(METADATA_OUTDATED, DEGRADED, "cluster",                                                  \
 	  "it is older than what the stores know, as after a restore: nothing is deleted, and "    \
@@ -339,7 +339,7 @@
 	  "its store belongs to cluster {other}: other metadata lists it, too",                    \
 	  "keep one set of metadata, and add the other's volumes to it with \"xbd meta rebuild\"") \
 	X(SHARDS_UNKNOWN, NOTE, "node",                                                            \
-	  "node {node} still holds {n} shards that are unknown to this metadata: it is outdated, " \
+	  "node {node} still holds {n} shard{|s} unknown to this metadata: it is outdated, "       \
 	  "or other metadata uses the node",                                                       \
 	  "\"xbd meta rebuild\" adds their volumes, which can then be used or deleted")            \
 	X(STORE_OVERCOMMITTED, NOTE, "node",                                                       \
@@ -354,7 +354,7 @@
 	X(NODE_GIVEN_UP, NOTE, "node", "given up by the manager, which replaces its replicas",     \
 	  "bring it back, or run \"xbd node remove {node}\" when it is empty")                     \
 	X(REPLICAS_NO_TARGET, NOTE, "cluster",                                                     \
-	  "{n} replicas cannot be placed: no other node is running, in a separate failure "        \
+	  "{n} replica{|s} cannot be placed: no other node is running, in a separate failure "     \
 	  "domain, and has room",                                                                  \
 	  "add a node, or free space")                                                             \
 	X(CLUSTER_OUTAGE, NOTE, "cluster",                                                         \
@@ -370,7 +370,8 @@
 	  "run \"systemctl enable --now xbd-manager\" on a host that has the metadata")            \
 	X(MANAGER_PAUSED, NOTE, "cluster", "the manager is paused",                                \
 	  "\"xbd manager resume\" lets it continue")                                               \
-	X(METADATA_NO_BACKUP, NOTE, "cluster", "{n} volumes are in no backup of the metadata",     \
+	X(METADATA_NO_BACKUP, NOTE, "cluster",                                                     \
+	  "{n} {volume is|volumes are} in no backup of the metadata",                              \
 	  "run \"xbd meta backup FILE\", and keep the file on another machine")                    \
 	ETCD_FINDINGS(X)
 

@@ -11,8 +11,8 @@
 	  "restore\" or \"xbd meta rebuild --nodes ADDRESS,...\"; running exports are not "        \
 	  "affected")                                                                              \
 	X(ETCD_NO_QUORUM, UNKNOWN, "cluster",                                                      \
-	  "etcd has no quorum, as seen from this host: {n} of its {m} voting members respond, "    \
-	  "but "                                                                                   \
+	  "etcd has no quorum, as seen from this host: {n} of its {m} voting member{|s} "          \
+	  "respond{s|}, but "                                                                      \
 	  "no majority has a leader",                                                              \
 	  "bring members back, or reconnect this host; if a majority is lost for good, run \"xbd " \
 	  "cluster recover\", or restore an etcd of your own; running exports are not affected")   \

@@ -31,13 +31,14 @@
 	  "let the nodes send UDP to each other's ports, with the MTU that this host uses; until " \
 	  "then writes and resync avoid this path and may be slower")                              \
 	X(PACKETS_MISSTEERED, NOTE, "node",                                                        \
-	  "{n} packets for this store arrived on other receive queues and took the UDP socket",    \
+	  "{n} packet{|s} for this store arrived on other receive queues and took the UDP socket", \
 	  "run \"{other}\", if the NIC supports flow rules")                                       \
 	X(PACKETS_UNAUTHENTIC, NOTE, "export or node",                                             \
-	  "{n} packets refused: from unauthenticated peers, or from a host with another key file", \
+	  "{n} packet{|s} refused: from unauthenticated peers or from a host with another key "    \
+	  "file",                                                                                  \
 	  "\"xbd key status\" compares the nodes; this is normal after a key rotation")            \
 	X(PACKETS_NOT_ALLOWED, NOTE, "node",                                                       \
-	  "{n} packets refused: their source is not in node.allow",                                \
+	  "{n} packet{|s} refused: {its|their} source is not in node.allow",                       \
 	  "it must list the exporting hosts and the other nodes")                                  \
 	X(FIREWALL_AFTER_XDP, NOTE, "export or node",                                              \
 	  "XDP runs before the firewall, which sees the first packet of each flow and then one "   \

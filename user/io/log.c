@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/plural.h"
 #include "io/clock.h"
 #include "io/service.h"
 
@@ -123,7 +124,7 @@ static bool may_log(int priority)
 
 	if (ms - lg.period_ms >= LOG_PERIOD_MS) {
 		if (lg.left_out)
-			put_now("%u log lines suppressed", lg.left_out);
+			put_now("%u log line%s suppressed", lg.left_out, PLURAL(lg.left_out));
 		lg.period_ms = ms;
 		lg.nkinds = lg.left_out = 0;
 	}

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/plural.h"
 #include "base/time.h"
 #include "io/clock.h"
 #include "io/log.h"
@@ -33,14 +34,14 @@ static void log_recovery(const struct node_daemon *d, uint64_t took_ns)
 	double seconds = (double)took_ns / 1e9;
 
 	store_info(d->store, &i);
-	log_info("%s: opened in %.3f s: %u MiB of tables read%s, %llu journal blocks with %llu "
-		 "records replayed%s; memory use up to %llu MiB",
+	log_info("%s: opened in %.3f s: %u MiB of tables read%s, %llu journal block%s with %llu "
+		 "record%s replayed%s; memory use up to %llu MiB",
 		 d->conf->node.store, seconds, i.recovery.table_extents,
 		 i.recovery.summary    ? " (summary saved at the last shutdown)"
 		 : i.recovery.spacemap ? " (they are verified in the background)"
 				       : "",
-		 (unsigned long long)i.recovery.journal_blocks,
-		 (unsigned long long)i.recovery.records,
+		 (unsigned long long)i.recovery.journal_blocks, PLURAL(i.recovery.journal_blocks),
+		 (unsigned long long)i.recovery.records, PLURAL(i.recovery.records),
 		 i.recovery.clean || i.recovery.stopped ? "" : " (unclean shutdown)",
 		 (unsigned long long)(i.mem_bytes >> 20));
 	if (i.recovery.grown)
@@ -62,8 +63,8 @@ void node_log_store(const struct node_daemon *d)
 	io_disk_info(d->disk, &disk);
 	xbd_uuid_text(&info.uuid, uuid);
 	text_size_human(info.disk_bytes, size, sizeof(size));
-	log_info("%s: store %s, %s, %u shards, start %llu%s", d->conf->node.store, uuid, size,
-		 info.shards, (unsigned long long)info.boot,
+	log_info("%s: store %s, %s, %u shard%s, start %llu%s", d->conf->node.store, uuid, size,
+		 info.shards, PLURAL(info.shards), (unsigned long long)info.boot,
 		 disk.direct ? ""
 			     : "; its file system does not support direct I/O, so the page cache "
 			       "is used");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "control/admin/line.h"
 #include "health/diagnose.h"
 #include "coordinator/base.h"
@@ -123,8 +124,8 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 		break;
 	case CO_EVENT_RESYNCED:
 		volume_log_info(vol,
-				"shard %u: resync of node %s is complete, %llu blocks repaired",
-				shard, node, n);
+				"shard %u: resync of node %s is complete, %llu block%s repaired",
+				shard, node, n, PLURAL(n));
 		break;
 	case CO_EVENT_BAD_BLOCK:
 		log_finding(vol, shard, FINDING_BLOCK_DAMAGED, node, arg);

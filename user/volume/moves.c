@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/plural.h"
 #include "volume/private.h"
 
 static void set_limit(struct volume *vol, const json_t *limit)
@@ -107,8 +108,8 @@ json_t *volume_handle_move(void *ctx, const json_t *req)
 	}
 	volume_set_places(vol);
 	if (started)
-		volume_log_info(vol, "moving %u replica%s to node %s", started,
-				started == 1 ? "" : "s", vol->node[at].name);
+		volume_log_info(vol, "moving %u replica%s to node %s", started, PLURAL(started),
+				vol->node[at].name);
 	return json_pack("{s:I}", "moving", (json_int_t)i);
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/plural.h"
 #include "base/time.h"
 #include "control/query/revision.h"
 #include "health/diagnose.h"
@@ -311,7 +312,7 @@ static void log_fenced_clients(struct volume *vol)
 		volume_log_warn(vol,
 				"another host may have written to the volume since clients wrote "
 				"here: all requests on their %u connection%s fail; restart them",
-				fenced, fenced == 1 ? "" : "s");
+				fenced, PLURAL(fenced));
 }
 
 static void begin_serving(struct volume *vol)

@@ -98,7 +98,7 @@ ok 'node n1' node add n1 "$(at 1)" # again: no harm
 
 ok '3 replicas, 1 shard' volume create v1 --size 100M
 refused 'volume v1 already exists' volume create v1 --size 100M
-refused 'holds 1 shards' node remove n1
+refused 'holds 1 shard,' node remove n1
 ok '1 replica cannot be moved' node drain n1 --dry-run
 refused 'node n1 still holds 1 replica that no other node can take' node drain n1
 run node undrain n1 || fail 'a drain that failed cannot be cancelled'

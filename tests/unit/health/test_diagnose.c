@@ -74,6 +74,15 @@ static void test_all_is_well(void **state)
 	warns(EXPORT(SERVING ENDS("13"), SHARD("serving", GOOD)), "expires in 13 days", NULL);
 }
 
+static void words_agree_with_the_number_before_them(void **state)
+{
+	assert_non_null(strstr(FINDING_LINE(METADATA_NO_BACKUP, .n = "1"), "1 volume is in"));
+	assert_non_null(strstr(FINDING_LINE(METADATA_NO_BACKUP, .n = "11"), "11 volumes are in"));
+	assert_non_null(strstr(FINDING_LINE(METADATA_NO_BACKUP, 0), "N volumes are in"));
+	assert_non_null(strstr(FINDING_LINE(ETCD_NO_QUORUM, .n = "0", .m = "1"), "member "));
+	assert_non_null(strstr(FINDING_LINE(ETCD_NO_QUORUM, .n = "1", .m = "3"), "members "));
+}
+
 static void test_replicas(void **state)
 {
 	warns(EXPORT(SERVING, SHARD("serving", B_DOWN)), "1 replica on node b is down", NULL);
@@ -322,6 +331,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_all_is_well),
+		cmocka_unit_test(words_agree_with_the_number_before_them),
 		cmocka_unit_test(test_replicas),
 		cmocka_unit_test(test_silence),
 		cmocka_unit_test(a_young_export_needs_time),

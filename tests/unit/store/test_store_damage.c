@@ -174,7 +174,7 @@ static void both_copies_of_a_shard_page_lose_that_shard_only(void **state)
 	rig_crash(rig);
 	assert_null(store_state(rig->st, 5));
 	assert_int_equal(store_state(rig->st, 77)->synced, 3);
-	assert_non_null(strstr(store_error_text(rig->st), "1 shards lost"));
+	assert_non_null(strstr(store_error_text(rig->st), "1 shard lost"));
 }
 
 static void a_damaged_journal_makes_learners(void **state)
@@ -203,7 +203,7 @@ static void a_damaged_journal_makes_learners(void **state)
 	expect_block(rig, 3, 20, 0);
 	expect_block(rig, 7, 51, 0);
 	expect_block(rig, 8, 52, 0);
-	assert_non_null(strstr(store_error_text(rig->st), "1 journal blocks"));
+	assert_non_null(strstr(store_error_text(rig->st), "1 journal block,"));
 }
 
 static void an_idle_store_seals_its_journal(void **state)

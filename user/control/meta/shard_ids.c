@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "base/plural.h"
 #include "control/meta/codec.h"
 #include "control/meta/private.h"
 
@@ -28,9 +29,10 @@ int meta_shard_ids(struct meta *m, uint32_t count, uint32_t *first)
 			return err;
 		if (count > XBD_SHARDS_MAX - c.next_shard)
 			return meta_fail(m, -ENOSPC,
-					 "%u shards requested, %u shard IDs left of %u: create "
+					 "%u shard%s requested, %u shard ID%s left of %u: create "
 					 "volumes with larger shards",
-					 count, XBD_SHARDS_MAX - c.next_shard, XBD_SHARDS_MAX);
+					 count, PLURAL(count), XBD_SHARDS_MAX - c.next_shard,
+					 PLURAL(XBD_SHARDS_MAX - c.next_shard), XBD_SHARDS_MAX);
 		c.next_shard += count;
 		err = meta_cluster_put(m, &c);
 		if (!err)
@@ -102,9 +104,9 @@ static int take_numbers(struct meta *m, uint32_t count, uint32_t *ids, bool *use
 		return err;
 	if (n < count)
 		return meta_fail(m, -ENOSPC,
-				 "%u shards requested, but only %u of %u shard IDs are free: "
+				 "%u shard%s requested, but only %u of %u shard IDs are free: "
 				 "create volumes with larger shards",
-				 count, n, XBD_SHARDS_MAX);
+				 count, PLURAL(count), n, XBD_SHARDS_MAX);
 	return meta_update(m, &meta_again_schema, KEY, meta_again_encode(next), &version);
 }
 

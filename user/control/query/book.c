@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/book.h"
 
+#include "base/plural.h"
 #include "control/query/lost.h"
 #include "core/record.h"
 
@@ -162,10 +163,11 @@ int book_read(struct cluster *cl, const struct nodes *nodes, const struct meta_v
 				    "a record of volume %s has no good copy: see \"xbd status\"",
 				    v->name);
 	meta_shard_record(v, 0, &rec);
-	cluster_fail(cl, -ENOTCONN,
-		     "%u of the %u replicas of the first shard of volume %s can be read: see \"xbd "
-		     "status\"",
-		     worst->replies, rec.n, v->name);
+	cluster_fail(
+		cl, -ENOTCONN,
+		"%u of the %u replica%s of the first shard of volume %s can be read: see \"xbd "
+		"status\"",
+		worst->replies, rec.n, PLURAL(rec.n), v->name);
 	return worst->replies ? 1 : -ENOTCONN;
 }
 

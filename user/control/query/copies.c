@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 
+#include "base/plural.h"
 #include "control/meta/move.h"
 #include "control/query/holdings.h"
 #include "core/record.h"
@@ -310,8 +311,8 @@ static int explain_silence(const struct copies *c, struct cluster *cl, uint32_t 
 	if (here <= votes / 2)
 		return cluster_fail(
 			cl, -ENOTCONN,
-			"volume %s cannot be opened: only %u of the %u nodes of shard %u respond",
-			c->v->name, here, votes, c->v->shards[shard].id);
+			"volume %s cannot be opened: only %u of the %u node%s of shard %u respond",
+			c->v->name, here, votes, PLURAL(votes), c->v->shards[shard].id);
 	return cluster_fail(
 		cl, -EOPNOTSUPP,
 		"nodes of volume %s run an older version of xbd that does not report whether the "

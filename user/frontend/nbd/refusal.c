@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
+#include "base/plural.h"
 #include "base/time.h"
 #include "frontend/nbd/server_private.h"
 
@@ -44,8 +45,8 @@ void nbd_log_refusal(struct nbd_server *s, const struct sockaddr_storage *peer, 
 
 	if (!r->since_ns || now - r->since_ns > PERIOD_NS) {
 		if (r->not_logged) {
-			snprintf(text, sizeof(text), "%u earlier refusals were not logged",
-				 r->not_logged);
+			snprintf(text, sizeof(text), "%u earlier refusal%s not logged",
+				 r->not_logged, PLURAL(r->not_logged));
 			log_line(s, text);
 		}
 		*r = (struct nbd_refusals){.since_ns = now};

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "net/af_xdp/xdp_private.h"
 #include "net/attach/rights.h"
 #include "net/attach/shared.h"
@@ -338,12 +339,12 @@ void xdp_explain_no_queue(const struct xdp *x, struct reason *why)
 {
 	if (x->wanted)
 		EXPLAIN(why, XDP_QUEUES_INVALID,
-			"%s has %u receive queues: none of those that node.queues names, or "
+			"%s has %u receive queue%s: none of those that node.queues names, or "
 			"another store of this machine has them",
-			x->port.name, x->port.queues);
+			x->port.name, x->port.queues, PLURAL(x->port.queues));
 	else
 		EXPLAIN(why, XDP_QUEUES_TAKEN,
-			"all %u receive queues of %s belong to other stores of this "
+			"all receive queues (%u) of %s belong to other stores of this "
 			"machine",
 			x->port.queues, x->port.name);
 }

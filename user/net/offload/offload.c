@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/bits.h"
+#include "base/plural.h"
 #include "net/offload/ackagg.h"
 #include "net/offload/fanout.h"
 #include "net/peer/frag_len.h"
@@ -170,8 +171,8 @@ static void info_unreached(const struct net *n, struct net_info *out)
 	out->fanout = c.peers - c.cut > 1;
 	peer_text(text, &n->peers.peer[c.first].key);
 	EXPLAIN(&out->fanout_why, FAN_OUT_DROPPED,
-		"packets cloned by TC do not arrive at %u of %u nodes (%s), but unicast does",
-		c.cut, c.peers, text);
+		"packets cloned by TC do not arrive at %u of %u node%s (%s), but unicast does",
+		c.cut, c.peers, PLURAL(c.peers), text);
 }
 
 /* A program can be detached behind our back: then it is not in use, and nothing else happens. */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/plural.h"
 #include "config/paths.h"
 #include "ops/host/settings.h"
 #include "io/file.h"
@@ -404,8 +405,8 @@ static void check_step(struct apply *a, const char *card, const struct steer_ste
 	case STEER_SPREAD:
 		report(a,
 		       "%s: other traffic arrives on the stores' queues: RSS covers more than the "
-		       "first %u queues",
-		       card, s->queues);
+		       "first %u queue%s",
+		       card, s->queues, PLURAL(s->queues));
 		break;
 	default:
 		break;

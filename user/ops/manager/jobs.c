@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "io/clock.h"
 #include "ops/snapshot/schedule.h"
 #include "ops/volume/pins.h"
@@ -53,8 +54,8 @@ void jobs_start_step(struct workers *all, struct job *j, const struct balance_st
 	job->volume.shards = NULL;
 	memcpy(job->only, s->only, s->volume->nshards);
 	cluster_note(all->cl, "%s: %s %u shard%s, %s to copy, because %s", STEP_TEXT(s),
-		     balance_word(s->why), s->shards, s->shards == 1 ? "" : "s",
-		     SIZE_TEXT(s->bytes), balance_reason(s->why));
+		     balance_word(s->why), s->shards, PLURAL(s->shards), SIZE_TEXT(s->bytes),
+		     balance_reason(s->why));
 	workers_start(all, j, run_step, job, size);
 	free(job);
 }

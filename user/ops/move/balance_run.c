@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/move/balance_run.h"
 
+#include "base/plural.h"
 #include "control/query/revision.h"
 #include "ops/volume/intents.h"
 #include "ops/volume/leftovers.h"
@@ -200,7 +201,7 @@ static int check_drained(struct run *r)
 		"must be running, hold no replica of the shard, and stay below %u %% full, with "
 		"room for its volumes that are not thin. Add a "
 		"node and run this command again, or cancel the drain with xbd node undrain",
-		r->req->node, n, n == 1 ? "" : "s", PLACE_LIMIT_ASKED);
+		r->req->node, n, PLURAL(n), PLACE_LIMIT_ASKED);
 }
 
 static int check_count(struct run *r)
@@ -214,11 +215,12 @@ static int check_count(struct run *r)
 				members++;
 			if (members != v->replicas)
 				return cluster_fail(r->cl, -ENOSPC,
-						    "shard %u of volume %s has %u of %u replicas: "
+						    "shard %u of volume %s has %u of %u replica%s: "
 						    "no other node is running, out of maintenance, "
 						    "in another failure domain, and has room. Add "
 						    "one and retry, or set a lower number",
-						    v->shards[i].id, v->name, members, v->replicas);
+						    v->shards[i].id, v->name, members, v->replicas,
+						    PLURAL(v->replicas));
 		}
 	return 0;
 }

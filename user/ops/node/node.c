@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/node/node.h"
 
+#include "base/plural.h"
 #include "control/claim.h"
 #include "control/meta/addresses.h"
 #include "control/query/daemons.h"
@@ -128,8 +129,8 @@ static void tell_exports(const struct cluster *cl, const struct meta_node *n)
 		cluster_note(cl,
 			     "%u export%s on this host run%s an older version: if the address of "
 			     "node %s has changed, restart %s",
-			     older, older == 1 ? "" : "s", older == 1 ? "s" : "", n->name,
-			     older == 1 ? "it" : "them");
+			     older, PLURAL(older), PLURAL_OF(older, "s", ""), n->name,
+			     PLURAL_OF(older, "it", "them"));
 }
 
 /*
@@ -362,8 +363,9 @@ static int check_empty(struct cluster *cl, const char *name)
 		if (node_count_shards(name, &all.at[i], 1))
 			res = cluster_fail(
 				cl, -EBUSY,
-				"node %s still holds %s shards, for example of volume %s", name,
-				NUMBER(node_count_shards(name, all.at, all.n)), all.at[i].name);
+				"node %s still holds %s shard%s, for example of volume %s", name,
+				NUMBER(node_count_shards(name, all.at, all.n)),
+				PLURAL(node_count_shards(name, all.at, all.n)), all.at[i].name);
 	}
 	return res <= 0 ? res : cluster_fail(cl, -ERR_LOCKED, "another command is placing shards");
 }

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "config/nets.h"
 #include "control/claim.h"
 #include "control/query/ancestry.h"
@@ -466,7 +467,7 @@ static int rebuild_locked(struct rebuild *r)
 		return err;
 	return cluster_fail(
 		r->cl, -XBD_ESTALE, "%u volume%s failed; the rest of the rebuild is complete%s",
-		r->failed, r->failed == 1 ? "" : "s",
+		r->failed, PLURAL(r->failed),
 		is_outdated ? "; \"xbd meta rebuild --force\" allows changes despite that" : "");
 }
 

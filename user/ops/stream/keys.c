@@ -2,6 +2,8 @@
 /* What a stream does to the keys of the receiving volume. */
 #include "ops/stream/target.h"
 
+#include "base/plural.h"
+
 int target_check_keys(struct target *t, const struct xbd_stream_header *h,
 		      struct keyring_news *news)
 {
@@ -23,12 +25,12 @@ void target_report_keys(struct target *t, const struct keyring_news *news)
 
 	if (news->added)
 		cluster_note(cl, "volume %s now also opens with the source's new key%s", name,
-			     news->added == 1 ? "" : "s");
+			     PLURAL(news->added));
 	if (news->added && news->retired)
 		cluster_note(cl,
 			     "it keeps %u former key%s of the source until you run \"xbd volume "
 			     "prune-keys %s\"",
-			     news->retired, news->retired == 1 ? "" : "s", name);
+			     news->retired, PLURAL(news->retired), name);
 	if (news->skipped)
 		cluster_note(cl,
 			     "a key of the stream was not added, because a rekey of volume %s has "

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/clone.h"
 
+#include "base/plural.h"
 #include "control/query/ancestry.h"
 #include "control/query/revision.h"
 #include "control/query/view_plan.h"
@@ -134,8 +135,7 @@ static int make_clone(struct op *op, const struct view_plan *source, const struc
 		cluster_note(op->cl,
 			     "until it is flattened, volume %s depends on volume %s, which has "
 			     "only %u replica%s",
-			     r->name, parent->name, parent->replicas,
-			     parent->replicas == 1 ? "" : "s");
+			     r->name, parent->name, parent->replicas, PLURAL(parent->replicas));
 	return err;
 }
 

@@ -3,6 +3,7 @@
 
 #include <glob.h>
 
+#include "base/plural.h"
 #include "control/admin/admin.h"
 #include "control/meta/snapshot.h"
 #include "control/query/ancestry.h"
@@ -242,7 +243,7 @@ int delete_check_snapshots(struct op *op, unsigned flags)
 		return cluster_fail(
 			op->cl, -ERR_HAS_SNAPSHOTS,
 			"volume %s has %u snapshot%s: add --with-snapshots to delete all",
-			op->v.name, n, n == 1 ? "" : "s");
+			op->v.name, n, PLURAL(n));
 	if (!unsure)
 		return 0;
 	return cluster_fail(op->cl, -ENOTCONN,

@@ -2,6 +2,7 @@
 #include "ops/volume/shards.h"
 
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "control/query/domains.h"
 #include "core/epochs.h"
 #include "placement/placement.h"
@@ -143,11 +144,12 @@ static int find_candidates(struct cluster *cl, struct candidates *c, const struc
 			"add disks or use --replicas",
 			v->replicas, v->replicas, c->n, among ? "in --nodes" : "of the cluster",
 			count_disks(c));
-	return cluster_fail(
-		cl, -ENOSPC,
-		"%u replicas need %u nodes, but %s %u; add nodes with \"xbd node add\" or use "
-		"--replicas",
-		v->replicas, v->replicas, among ? "--nodes lists" : "the cluster has", c->n);
+	return cluster_fail(cl, -ENOSPC,
+			    "%u %s %u node%s, but %s %u; add nodes with \"xbd node add\" or use "
+			    "--replicas",
+			    v->replicas, PLURAL_OF(v->replicas, "replica needs", "replicas need"),
+			    v->replicas, PLURAL(v->replicas),
+			    among ? "--nodes lists" : "the cluster has", c->n);
 }
 
 static void place_shard(struct candidates *c, struct meta_volume *v, uint32_t index)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/request.h"
 
+#include "base/plural.h"
 #include "base/sector.h"
 #include "io/clock.h"
 #include "placement/placement.h"
@@ -18,7 +19,7 @@ static int set_min_copies(struct cluster *cl, const struct volume_request *r, st
 				    "write needs a majority of the replicas");
 	if (want > v->replicas)
 		return cluster_fail(cl, -EDOM, "--min-copies: the volume has only %u replica%s",
-				    v->replicas, v->replicas == 1 ? "" : "s");
+				    v->replicas, PLURAL(v->replicas));
 	if (in_sync && want < least)
 		return cluster_fail(
 			cl, -EDOM,

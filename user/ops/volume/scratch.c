@@ -2,6 +2,7 @@
 #include "ops/volume/scratch.h"
 
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "base/sector.h"
 #include "control/meta/lock.h"
 #include "control/query/domains.h"
@@ -126,9 +127,10 @@ static int plan_volumes(struct cluster *cl, struct scratch *s)
 		return usable ?: cluster_fail(cl, -ENOSPC, "no node is usable; see \"xbd status\"");
 	s->replicas = s->replicas ?: (uint32_t)min_u64((uint32_t)usable, REPLICAS);
 	if (s->replicas > (uint32_t)usable)
-		return cluster_fail(cl, -ENOSPC,
-				    "%u replicas need %u usable nodes, but the cluster has %d",
-				    s->replicas, s->replicas, usable);
+		return cluster_fail(cl, -ENOSPC, "%u %s %u usable node%s, but the cluster has %d",
+				    s->replicas,
+				    PLURAL_OF(s->replicas, "replica needs", "replicas need"),
+				    s->replicas, PLURAL(s->replicas), usable);
 	place_volumes(s, (uint32_t)usable);
 	return fit_size(cl, s);
 }

@@ -11,6 +11,7 @@
  */
 #include <string.h>
 
+#include "base/plural.h"
 #include "store/table/pages.h"
 
 #define READ_ERRORS_MAX 8u /* blocks that opening may fail to read before it gives up */
@@ -327,9 +328,10 @@ static void finish_rebuild(struct store *st, int err)
 		return;
 	}
 	if (lost)
-		st_set_error_text(st,
-				  "damage found: %u journal blocks, %u table pages, %u shards lost",
-				  r->lost_blocks, r->lost_pages, r->lost_shards);
+		st_set_error_text(
+			st, "damage found: %u journal block%s, %u table page%s, %u shard%s lost",
+			r->lost_blocks, PLURAL(r->lost_blocks), r->lost_pages,
+			PLURAL(r->lost_pages), r->lost_shards, PLURAL(r->lost_shards));
 	changed = r->replay.last > st->super->ckpt_lsn ||
 		  (!st->recovery.clean && STORE_RULE(OPEN_SKIP));
 	changed |= demote_damaged(st, &lost);

@@ -9,23 +9,54 @@ static bool is_same(const struct finding *a, const struct finding *b)
 	       !strcmp(a->remedy, b->remedy);
 }
 
-static void print_finding(const struct findings *l, const struct finding *first)
+/* The notes of many nodes differ only in a name or a number. */
+static bool is_same_note(const struct finding *a, const struct finding *b)
 {
-	char text[FINDING_TEXT_MAX];
-	struct finding f = *first;
-	long long seconds = f.resync_rate > 0 ? f.resync_bytes / f.resync_rate : 0;
+	return is_same(a, b) ||
+	       (a->code == b->code && !strcmp(a->kind, "node") && !strcmp(b->kind, "node"));
+}
+
+/* Whether two findings share a line. */
+typedef bool match_fn(const struct finding *a, const struct finding *b);
+
+static bool is_first(const struct findings *l, const struct finding *f, match_fn *matches)
+{
+	const struct finding *first = l->at;
+
+	while (!matches(first, f))
+		first++;
+	return first == f;
+}
+
+/* "  nodes a, b: ". Returns the column. */
+static int print_subjects(const struct findings *l, const struct finding *f, match_fn *matches)
+{
 	const char *separator = " ";
+	bool texts_differ = false;
 	unsigned n = 0;
 	int column;
 
 	FOR_EACH (other, *l)
-		n += is_same(&f, other);
-	column = printf("  %s%s", f.kind, PLURAL(n));
+		n += matches(f, other);
+	column = printf("  %s%s", f->kind, PLURAL(n));
 	FOR_EACH (other, *l)
-		if (is_same(&f, other)) {
+		if (matches(f, other)) {
 			column += printf("%s%s", separator, other->name);
 			separator = ", ";
+			texts_differ |= !is_same(f, other);
 		}
+	if (texts_differ)
+		column += printf(" (shown for %s)", f->name);
+	return column + printf(": ");
+}
+
+static void print_finding(const struct findings *l, const struct finding *first, match_fn *matches)
+{
+	char text[FINDING_TEXT_MAX];
+	struct finding f = *first;
+	long long seconds = f.resync_rate > 0 ? f.resync_bytes / f.resync_rate : 0;
+	int column = print_subjects(l, first, matches);
+
 	if (f.resync_rate > 0) /* progress takes the place of the remedy, which a resync lacks */
 		snprintf(f.remedy, sizeof(f.remedy),
 			 "at most %s, %s/s, about %lld:%02lld:%02lld left",
@@ -35,7 +66,7 @@ static void print_finding(const struct findings *l, const struct finding *first)
 		snprintf(f.remedy, sizeof(f.remedy), "at most %s%s",
 			 SIZE_TEXT((uint64_t)f.resync_bytes),
 			 f.resync_rate ? "" : ", no progress at the moment");
-	out_text(finding_line(&f, text), column + printf(": "), 6);
+	out_text(finding_line(&f, text), column, 6);
 }
 
 enum section { SECTION_ACTION, SECTION_PROGRESS, SECTION_NOTE };
@@ -51,19 +82,14 @@ static void print_findings(const struct findings *l, const char *heading, enum s
 {
 	for (unsigned level = HEALTH_END; level-- > 0;)
 		FOR_EACH (f, *l) {
-			const struct finding *first = l->at;
-
-			if (f->level != level || section_of(f) != section)
-				continue;
-			while (!is_same(first, f))
-				first++;
-			if (first != f)
+			if (f->level != level || section_of(f) != section ||
+			    !is_first(l, f, is_same))
 				continue;
 			if (heading)
 				printf("\n%s%s%s\n", section == SECTION_ACTION ? out_red() : "",
 				       heading, out_plain());
 			heading = NULL;
-			print_finding(l, f);
+			print_finding(l, f, is_same);
 		}
 }
 
@@ -217,12 +243,15 @@ void status_print_notes(const struct survey *s)
 	print_sockets(s, false);
 	print_sockets(s, true);
 	print_limits(s);
-	FOR_EACH (f, notes)
-		printf("%s  %s %s: %s [%s]\n", f == notes.at ? "\nnotes:\n" : "", f->kind, f->name,
-		       f->cause, finding_table[f->code].code);
-	if (s->notes.n && !notes.n)
+	if (notes.n || s->notes.n)
 		puts("\nnotes:");
+	FOR_EACH (f, notes)
+		if (is_first(&notes, f, is_same)) {
+			print_subjects(&notes, f, is_same);
+			printf("%s [%s]\n", f->cause, finding_table[f->code].code);
+		}
 	FOR_EACH (f, s->notes)
-		print_finding(&(struct findings){f, 1}, f);
+		if (is_first(&s->notes, f, is_same_note))
+			print_finding(&s->notes, f, is_same_note);
 	findings_free(&notes);
 }

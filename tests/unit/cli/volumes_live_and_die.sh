@@ -108,6 +108,9 @@ ok '"paused": true' manager status --json
 ok 'continues' manager resume
 ok '"paused": false' manager --dry-run --json
 ok 'run "xbd node end-maintenance n1"' node maintenance n1 --force
+ok "nodes $n3, n1, n2 (shown for $n3): in maintenance" status
+[ -z "$(sed -n '/^notes:/,$s/.*\[\(.*\)\]$/\1/p' "$dir/out" | sort | uniq -d)" ] || fail 'status repeats a note'
+ok 'end-maintenance n2' status --json
 ok 'maintenance has ended' node end-maintenance n1
 refused 'cannot shrink' volume resize v1 --size 50M
 ok '120 MiB, was 100 MiB' volume resize v1 --size 120M

@@ -97,8 +97,8 @@ static void put_see_also(FILE *f, const struct page *self)
 	for (unsigned i = 0; i < n; i++) {
 		const char *file = pages[i].file, *dot = strrchr(file, '.');
 
-		if (!strcmp(file,
-			    "xbd-findings.7")) /* xbd(7) is not generated, and sorts before it */
+		/* xbd(7) is not made here, and sorts before this page. */
+		if (!strcmp(file, "xbd-findings.7"))
 			fprintf(f, "%s.Xr xbd 7", before);
 		if (!is_related(self, &pages[i]))
 			continue;

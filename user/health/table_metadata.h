@@ -12,8 +12,7 @@
 	  "affected")                                                                              \
 	X(ETCD_NO_QUORUM, UNKNOWN, "cluster",                                                      \
 	  "etcd has no quorum, as seen from this host: {n} of its {m} voting member{|s} "          \
-	  "respond{s|}, but "                                                                      \
-	  "no majority has a leader",                                                              \
+	  "respond{s|}, but no majority has a leader",                                             \
 	  "bring members back, or reconnect this host; if a majority is lost for good, run \"xbd " \
 	  "cluster recover\", or restore an etcd of your own; running exports are not affected")   \
 	X(ETCD_NO_SPARE, DEGRADED, "cluster",                                                      \

@@ -71,13 +71,32 @@ def check_tools(files: list[str], texts: dict[str, str]) -> list[Finding]:
     return findings
 
 
+def git(*words: str) -> str:
+    return subprocess.run(["git", "-C", TREE, *words], capture_output=True, text=True, check=True).stdout
+
+
+def fingerprint(path: str, text: str) -> tuple[str, ...]:
+    """What clang-tidy sees of a file: not its folder, those of its includes, comments or spacing."""
+    text = re.sub(r'^#include ".*/(?=[^/"]*")', '#include "', text, flags=re.M)
+    tokens = re.findall(r"""//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\w+|\S""", text, re.S)
+    return (path.split("/")[0], os.path.basename(path),
+            *(t for t in tokens if not t.startswith(("/*", "//")) or "NOLINT" in t))
+
+
+def changed_files(texts: dict[str, str]) -> set[str]:
+    """Since the baseline, without C that has only moved."""
+    diff = ["diff", "--name-only", "--no-renames", TIDY_BASELINE]
+    checked = {fingerprint(f, git("show", f"{TIDY_BASELINE}:{f}"))
+               for f in git(*diff, "--diff-filter=DM", "--", "*.[ch]").splitlines()}
+    return {f for f in (git(*diff) + git("ls-files", "-o", "--exclude-standard")).splitlines()
+            if f not in texts or fingerprint(f, texts[f]) not in checked}
+
+
 def changed_c_files(texts: dict[str, str]) -> list[str]:
     """C files that differ from the baseline, and one user of each header that does. If in doubt, all."""
     every = [f for f in texts if f.endswith(".c")]
     try:
-        changed = {f for command in (["diff", "--name-only", TIDY_BASELINE], ["ls-files", "-o", "--exclude-standard"])
-                   for f in subprocess.run(["git", "-C", TREE, *command], capture_output=True, text=True,
-                                           check=True).stdout.splitlines()}
+        changed = changed_files(texts)
     except (OSError, subprocess.CalledProcessError):
         return every
     if any(f.endswith(".clang-tidy") for f in changed):

@@ -97,7 +97,7 @@ struct xbd_book_snapshot {
 	__u32 magic;
 	__u32 flags;	       /* XBD_SNAPSHOT_* */
 	struct xbd_uuid id;    /* random; a received snapshot keeps that of its source */
-	struct xbd_uuid group; /* zero: reserved for snapshots of several volumes */
+	struct xbd_uuid group; /* shared by the snapshots of one instant; zero = none */
 	__u64 time_ns;	       /* since 1970 */
 	__u64 size;	       /* of the volume, bytes */
 	__u32 nshards;
@@ -108,6 +108,15 @@ struct xbd_book_snapshot {
 	char holds[XBD_HOLDS_TEXT]; /* comma-separated tags, NUL-terminated */
 	__u64 cut[XBD_BOOK_SHARDS]; /* snapshots are ordered by cut[0] */
 };
+
+#define XBD_GROUP_MAX 16u /* volumes */
+
+/* The ID of a group's snapshot of the volume with this index. */
+static inline struct xbd_uuid xbd_group_snapshot(struct xbd_uuid group, unsigned index)
+{
+	group.b[15] ^= (__u8)(index + 1);
+	return group;
+}
 
 /*
  * A block whose version is at most upto[shard] is read from a snapshot: of the parent for a clone,

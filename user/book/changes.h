@@ -16,6 +16,7 @@ struct ledger_create {
 	struct ledger_change change;
 	char name[XBD_NAME_MAX + 1];
 	struct xbd_uuid snapshot; /* zero = the id of the change */
+	struct xbd_uuid group;	  /* if not zero, it waits for ledger_steer_group */
 	uint64_t time_ns;
 	uint32_t flags; /* XBD_SNAPSHOT_* */
 	uint32_t block; /* out */
@@ -23,6 +24,12 @@ struct ledger_create {
 extern const struct ledger_kind ledger_create_kind;
 /* Its `step`, for changes that take a snapshot among other things. Keeps no state. */
 int ledger_create_step(struct ledger *l, struct ledger_change *c, struct ledger_create *create);
+
+/* See "Several volumes" in proto/snapshots.md. The numbers are sent to owners. */
+enum group_phase { GROUP_ANNOUNCE, GROUP_JUMP, GROUP_COMMIT, GROUP_CANCEL };
+/* True: the change has completed this phase, and waits for the next. co_tick is due afterwards. */
+bool ledger_steer_group(struct ledger *l, uint64_t now_ns, const struct ledger_change *c,
+			enum group_phase phase);
 
 /* Deletes a snapshot, or hides it while it is needed. -XBD_ENOTFOUND. -EBUSY: it has holds. */
 struct ledger_delete {

@@ -15,6 +15,7 @@ static int write_snapshot(struct ledger *l, const struct ledger_create *create,
 		.magic = XBD_BOOK_SNAPSHOT_MAGIC,
 		.flags = create->flags,
 		.id = create->snapshot,
+		.group = create->group,
 		.time_ns = create->time_ns,
 		.size = take->size,
 		.nshards = take->nshards,
@@ -54,7 +55,7 @@ int ledger_create_step(struct ledger *l, struct ledger_change *c, struct ledger_
 	if (!create->block)
 		return SET_WHY(c->why, -EMLINK, "a volume can have %u snapshots: delete some",
 			       XBD_SNAPSHOTS_MAX);
-	return ledger_take(l, &take) ?: write_snapshot(l, create, take);
+	return ledger_take(l, !uuid_zero(&create->group), &take) ?: write_snapshot(l, create, take);
 }
 
 static int step(struct ledger *l, struct ledger_change *c)

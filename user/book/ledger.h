@@ -75,6 +75,9 @@ uint64_t ledger_generation(const struct ledger *l);
  */
 const struct ledger_change *ledger_submit(struct ledger *l, uint64_t now_ns,
 					  const struct ledger_change *request);
+/* The same without queuing; NULL = it is not known. */
+const struct ledger_change *ledger_find_change(const struct ledger *l,
+					       const struct ledger_change *request);
 
 /* Block `no`; NULL = it is zero. Valid until that block is written. */
 const void *ledger_get(const struct ledger *l, uint32_t no);
@@ -106,7 +109,7 @@ int ledger_add_book(struct ledger *l);
  * Adds a book and takes cuts, once for each change. They are dropped at the end of the change
  * unless a snapshot's block has them by then.
  */
-int ledger_take(struct ledger *l, const struct co_take **take);
+int ledger_take(struct ledger *l, bool in_group, const struct co_take **take);
 /* Removes what is no longer needed. The ledger also does that after every change. */
 int ledger_sweep(struct ledger *l);
 

@@ -18,14 +18,20 @@ static struct ledger_change *find_change(const struct list *list, const struct l
 	return NULL;
 }
 
+const struct ledger_change *ledger_find_change(const struct ledger *l,
+					       const struct ledger_change *request)
+{
+	return find_change(&l->queued, request) ?: find_change(&l->ended, request);
+}
+
 const struct ledger_change *ledger_submit(struct ledger *l, uint64_t now_ns,
 					  const struct ledger_change *request)
 {
-	struct ledger_change *c =
-		find_change(&l->queued, request) ?: find_change(&l->ended, request);
+	const struct ledger_change *known = ledger_find_change(l, request);
+	struct ledger_change *c;
 
-	if (c || l->nqueued == QUEUED_MAX)
-		return c;
+	if (known || l->nqueued == QUEUED_MAX)
+		return known;
 	if (l->nended >= ENDED_MAX) {
 		c = LIST_FIRST(struct ledger_change, &l->ended, link);
 		list_remove(&c->link);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What a change asks of the coordinator, besides writes. */
 #include "base/error.h"
+#include "book/changes.h"
 #include "book/private.h"
 
 int ledger_add_book(struct ledger *l)
@@ -16,7 +17,7 @@ int ledger_add_book(struct ledger *l)
 	return 0;
 }
 
-int ledger_take(struct ledger *l, const struct co_take **take)
+int ledger_take(struct ledger *l, bool in_group, const struct co_take **take)
 {
 	int err = l->taking == TAKE_NONE ? ledger_add_book(l) : 0;
 
@@ -26,6 +27,7 @@ int ledger_take(struct ledger *l, const struct co_take **take)
 	if (l->taking == TAKE_NONE) {
 		l->taking = TAKE_RUNS;
 		l->take_since = l->now;
+		l->take.in_group = in_group;
 		l->has_called = l->cuts_changed = true;
 		co_take_cuts(l->co, l->now, &l->take);
 	}
@@ -39,4 +41,18 @@ int ledger_take(struct ledger *l, const struct co_take **take)
 uint64_t ledger_take_ns(const struct ledger *l)
 {
 	return l->take_ns;
+}
+
+bool ledger_steer_group(struct ledger *l, uint64_t now_ns, const struct ledger_change *c,
+			enum group_phase phase)
+{
+	if (c != l->running || l->taking != TAKE_RUNS || !l->take.in_group ||
+	    l->take.res != -EINPROGRESS)
+		return false;
+	if (phase == GROUP_JUMP)
+		co_take_jump(l->co, now_ns);
+	else if (phase != GROUP_ANNOUNCE)
+		co_take_release(l->co, phase == GROUP_COMMIT);
+	l->is_due = true;
+	return phase <= GROUP_JUMP && l->take.is_announced && l->take.res == -EINPROGRESS;
 }

@@ -50,6 +50,13 @@ struct balance;
 void print_plan(const struct balance *b);
 json_t *plan_json(const struct balance *b);
 
+/* In snapshot.c: the arguments, and --every (0 = not given). 0, or CMD_USAGE after a message. */
+struct group_names;
+int cli_read_volumes(struct cli *c, struct group_names *out);
+int cli_read_interval(struct cli *c, uint32_t *seconds);
+/* Prints a note if no manager runs. */
+void cli_check_manager(struct cli *c, const char *consequence);
+
 /* A command states its result in both forms. These two print nothing with --json. */
 #define cli_print(c, ...)   ((c)->line.json ? 0 : printf(__VA_ARGS__))
 #define cli_table(c, table) ((c)->line.json ? out_free(table) : out_print(table))

@@ -7,13 +7,13 @@
 #include "cmd/cli.h"
 #include "control/meta/schedules.h"
 
-static int parse_snapshot(struct cli *c, char volume[XBD_NAME_MAX + 1], char name[XBD_NAME_MAX + 1])
+static int parse_snapshot(struct cli *c, const char *text, char volume[XBD_NAME_MAX + 1],
+			  char name[XBD_NAME_MAX + 1])
 {
-	int found = view_plan_parse(&c->cluster, c->line.arg[0], volume, name);
+	int found = view_plan_parse(&c->cluster, text, volume, name);
 
 	if (!found)
-		return cli_usage(c, "name the snapshot as VOLUME@NAME, such as %s@monday",
-				 c->line.arg[0]);
+		return cli_usage(c, "name the snapshot as VOLUME@NAME, such as %s@monday", text);
 	return found < 0 ? cli_usage(c, "%s", c->cluster.why) : 0;
 }
 
@@ -22,12 +22,78 @@ static unsigned read_flags(struct cli *c)
 	return cmd_opt(&c->line, "keep-owner") ? OP_KEEP_OWNER : 0;
 }
 
+static int check_group_size(struct cli *c)
+{
+	if (c->line.nargs <= XBD_GROUP_MAX)
+		return 0;
+	return cli_usage(c, "a group can have at most %u volumes", XBD_GROUP_MAX);
+}
+
+int cli_read_volumes(struct cli *c, struct group_names *out)
+{
+	int err = check_group_size(c);
+
+	for (*out = (struct group_names){0}; !err && out->n < c->line.nargs; out->n++) {
+		err = cli_check_name(c, c->line.arg[out->n], "volume name");
+		snprintf(out->at[out->n], sizeof(*out->at), "%s", c->line.arg[out->n]);
+	}
+	return err;
+}
+
+int cli_read_interval(struct cli *c, uint32_t *seconds)
+{
+	const char *every = cmd_opt(&c->line, "every");
+
+	*seconds = every ? schedule_parse(every) : 0;
+	if (!every || *seconds)
+		return 0;
+	return cli_usage(
+		c, "--every: \"%s\" is not an interval of up to a year, such as 15m, 1h, 1d or 1w",
+		every);
+}
+
+void cli_check_manager(struct cli *c, const char *consequence)
+{
+	json_auto_t *claims = NULL;
+
+	if (!cluster_open(&c->cluster, false) && !claims_load(&c->cluster, &claims) &&
+	    !claims_find(claims, &(struct claim){CLAIM_MANAGER}))
+		cli_note("no manager runs, so %s: run \"systemctl enable --now xbd-manager\"",
+			 consequence);
+}
+
+static int create_group(struct cli *c)
+{
+	struct group_snapshot s = {.names.n = c->line.nargs};
+	struct group_names volumes = s.names;
+	int err = check_group_size(c);
+	json_t *list;
+
+	for (unsigned i = 0; !err && i < volumes.n; i++)
+		err = parse_snapshot(c, c->line.arg[i], volumes.at[i], s.names.at[i]);
+	err = err ?: cli_result(c, group_create_snapshot(&c->cluster, &volumes, read_flags(c), &s));
+	if (err)
+		return err;
+	list = json_array();
+	for (unsigned i = 0; i < volumes.n; i++) {
+		const struct xbd_uuid id = xbd_group_snapshot(s.id, i);
+
+		cli_print(c, "snapshot %s: created\n", c->line.arg[i]);
+		PACK_ITEM(list, "{s:s, s:s, s:s}", "volume", volumes.at[i], "name", s.names.at[i],
+			  "id", UUID_TEXT(&id));
+	}
+	return cli_pack(c, "{s:s, s:I, s:o}", "group", UUID_TEXT(&s.id), "created",
+			(json_int_t)(s.time_ns / NS_S), "snapshots", list);
+}
+
 int cmd_snapshot_create(struct cli *c)
 {
 	char volume[XBD_NAME_MAX + 1], name[XBD_NAME_MAX + 1];
 	struct snapshot_taken taken;
 
-	if (parse_snapshot(c, volume, name))
+	if (c->line.nargs > 1)
+		return create_group(c);
+	if (parse_snapshot(c, c->line.arg[0], volume, name))
 		return CMD_USAGE;
 	if (cli_result(c, snapshot_create(&c->cluster, volume, name, read_flags(c), &taken)))
 		return CMD_FAILED;
@@ -42,7 +108,7 @@ int cmd_snapshot_delete(struct cli *c)
 	char volume[XBD_NAME_MAX + 1], name[XBD_NAME_MAX + 1];
 	int is_needed;
 
-	if (parse_snapshot(c, volume, name))
+	if (parse_snapshot(c, c->line.arg[0], volume, name))
 		return CMD_USAGE;
 	is_needed = snapshot_delete(&c->cluster, volume, name, read_flags(c));
 	if (is_needed < 0)
@@ -58,7 +124,7 @@ static int set_hold(struct cli *c, bool is_held)
 	char volume[XBD_NAME_MAX + 1], name[XBD_NAME_MAX + 1];
 	const char *tag = c->line.arg[1] ?: "keep";
 
-	if (parse_snapshot(c, volume, name) || cli_check_name(c, tag, "tag"))
+	if (parse_snapshot(c, c->line.arg[0], volume, name) || cli_check_name(c, tag, "tag"))
 		return CMD_USAGE;
 	if (cli_result(c,
 		       snapshot_set_hold(&c->cluster, volume, name, tag, is_held, read_flags(c))))
@@ -78,48 +144,54 @@ int cmd_snapshot_release(struct cli *c)
 	return set_hold(c, false);
 }
 
-static int show_schedules(struct cli *c, const char *volume, const struct meta_schedules *s)
+static json_t *show_schedules(struct cli *c, const char *volume, const struct meta_schedules *all)
 {
-	json_t *claims = NULL;
+	FOR_EACH (s, *all) {
+		char others[FORMAT_MAX] = "";
+		struct group_names group;
 
-	if (s->n && !claims_load(&c->cluster, &claims) &&
-	    !claims_find(claims, &(struct claim){CLAIM_MANAGER}))
-		cli_note("no manager runs, so no snapshots are taken: run \"systemctl enable --now "
-			 "xbd-manager\"");
-	json_decref(claims);
-	for (uint32_t i = 0; i < s->n; i++)
-		cli_print(c, "volume %s: a snapshot every %s, retaining %u\n", volume,
-			  SCHEDULE_TEXT(s->at[i].every_s), s->at[i].retain);
-	if (!s->n)
+		(void)schedule_list_group(&c->cluster, s, &group);
+		for (unsigned i = 0; i < group.n; i++)
+			if (strcmp(group.at[i], volume))
+				ADD_ITEM(others, "%s", group.at[i]);
+		cli_print(c, "volume %s: a snapshot every %s, retaining %u%s%s\n", volume,
+			  SCHEDULE_TEXT(s->every_s), s->retain, *others ? ", together with " : "",
+			  others);
+	}
+	if (!all->n)
 		cli_print(c, "volume %s: no schedule\n", volume);
-	return cli_pack(c, "{s:s, s:o}", "volume", volume, "schedules", meta_schedules_encode(s));
+	return json_pack("{s:s, s:o}", "volume", volume, "schedules", meta_schedules_encode(all));
 }
 
 int cmd_snapshot_schedule(struct cli *c)
 {
-	const char *volume = c->line.arg[0], *every = cmd_opt(&c->line, "every");
-	uint32_t every_s = every ? schedule_parse(every) : 0;
-	uint32_t retain = (uint32_t)cmd_opt_number(&c->line, "retain", 0);
+	uint32_t retain = (uint32_t)cmd_opt_number(&c->line, "retain", 0), every_s, count = 0;
+	struct meta_schedules now[XBD_GROUP_MAX] = {0};
 	bool off = cmd_opt(&c->line, "off");
-	struct meta_schedules now;
-	struct meta_volume v;
-	int err;
+	json_auto_t *list = json_array();
+	struct group_names volumes;
+	int err = 0;
 
-	if (every && !every_s)
-		return cli_usage(c,
-				 "--every: \"%s\" is not an interval of up to a year, such as 15m, "
-				 "1h, 1d or 1w",
-				 every);
-	if (off ? retain != 0 : !every != !retain)
-		return cli_usage(c, off ? "--off takes no --retain" : "give --every with --retain");
-	if (cli_check_name(c, volume, "volume name"))
+	if (cli_read_interval(c, &every_s) || cli_read_volumes(c, &volumes))
 		return CMD_USAGE;
-	if (off || every) {
-		err = schedule_set(&c->cluster, volume, every_s, retain, &now);
-	} else {
-		err = cluster_get_volume(&c->cluster, volume, &v);
-		now = v.schedules;
-		meta_volume_free(&v);
+	if (off ? retain != 0 : !every_s != !retain)
+		return cli_usage(c, off ? "--off takes no --retain" : "give --every with --retain");
+	if (off || every_s)
+		err = schedule_set(&c->cluster, &volumes, every_s, retain, now);
+	for (unsigned i = 0; !err && !off && !every_s && i < volumes.n; i++) {
+		AUTO(meta_volume) v = {0};
+
+		err = cluster_get_volume(&c->cluster, volumes.at[i], &v);
+		now[i] = v.schedules;
 	}
-	return cli_result(c, err) ?: show_schedules(c, volume, &now);
+	if (err)
+		return cli_result(c, err);
+	for (unsigned i = 0; i < volumes.n; i++) {
+		json_array_append_new(list, show_schedules(c, volumes.at[i], &now[i]));
+		count += now[i].n;
+	}
+	if (count)
+		cli_check_manager(c, "no snapshots are taken");
+	return volumes.n > 1 ? cli_pack(c, "{s:O}", "volumes", list)
+			     : cli_json(c, json_incref(json_array_get(list, 0)));
 }

@@ -157,7 +157,7 @@ struct cmd_arg {
 	X(volume_delete, "volume delete", JSON, opts_volume_delete,                                \
 	  "delete a volume and its data", ARG("NAME", VOLUME))                                     \
 	X(snapshot_create, "snapshot create", JSON, opts_snapshot_change,                          \
-	  "take a snapshot of a volume, in use or not", ARG("VOLUME@NAME", VOLUME))                \
+	  "take a snapshot of one volume, or of several at once", ARG("VOLUME@NAME...", VOLUME))   \
 	X(snapshot_list, "snapshot list", JSON, opts_snapshot_list,                                \
 	  "list snapshots, their state and the space that they hold", OPTIONAL("VOLUME", VOLUME))  \
 	X(snapshot_delete, "snapshot delete", JSON, opts_snapshot_change,                          \
@@ -172,9 +172,9 @@ struct cmd_arg {
 	X(snapshot_verify, "snapshot verify", JSON, NULL,                                          \
 	  "check that all replicas of snapshots agree", ARG("VOLUME[@NAME]", VOLUME))              \
 	X(snapshot_schedule, "snapshot schedule", JSON, opts_snapshot_schedule,                    \
-	  "take snapshots periodically, and delete old ones", ARG("VOLUME", VOLUME))               \
+	  "take snapshots periodically, and delete old ones", ARG("VOLUME...", VOLUME))            \
 	X(snapshot_unschedule, "snapshot unschedule", JSON, opts_snapshot_unschedule,              \
-	  "stop taking snapshots periodically", ARG("VOLUME", VOLUME))                             \
+	  "stop taking snapshots periodically", ARG("VOLUME...", VOLUME))                          \
 	X(send, "send", TEXT, opts_send,                                                           \
 	  "write a snapshot, or its changes, as a stream for backup", ARG("VOLUME@NAME", VOLUME))  \
 	X(receive, "receive", JSON, opts_receive,                                                  \

@@ -75,9 +75,8 @@ int claim_plan(struct cluster *cl, struct claim *c)
 int claim_as_command(struct cluster *cl)
 {
 	struct claim c = {CLAIM_COMMAND};
-	int err = xbd_uuid_random(&c.uuid);
 
-	return err ? cluster_fail(cl, err, "cannot get random numbers") : claim_take(cl, &c, 0);
+	return cluster_new_uuid(cl, &c.uuid) ?: claim_take(cl, &c, 0);
 }
 
 int claims_load(struct cluster *cl, json_t **all)

@@ -71,6 +71,13 @@ int cluster_fail_memory(struct cluster *cl)
 	return cluster_fail(cl, -ENOMEM, "out of memory");
 }
 
+int cluster_new_uuid(struct cluster *cl, struct xbd_uuid *out)
+{
+	int err = xbd_uuid_random(out);
+
+	return err ? cluster_fail(cl, err, "cannot get random numbers") : 0;
+}
+
 int cluster_result(struct cluster *cl, int err)
 {
 	const char *why = meta_why(cl->meta);

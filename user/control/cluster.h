@@ -94,6 +94,7 @@ void meta_intents_free(struct meta_intents *list);
 int cluster_fail(struct cluster *cl, int err, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 int cluster_fail_memory(struct cluster *cl);
+int cluster_new_uuid(struct cluster *cl, struct xbd_uuid *out);
 /* Returns the result of a meta_ function, with cl->why after an error. */
 int cluster_result(struct cluster *cl, int err);
 void cluster_note(const struct cluster *cl, const char *fmt, ...)

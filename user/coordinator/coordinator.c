@@ -394,7 +394,8 @@ void co_tick(struct co *co, uint64_t now_ns)
 		co_resync_start_runs(co);
 	}
 	co_take_tick(co);
-	co_deliver_outcomes(co);
+	if (!co->taking.paused_until)
+		co_deliver_outcomes(co);
 }
 
 /* Of opening, takeover, handover and snapshots, which are rarely in progress. */
@@ -411,7 +412,7 @@ uint64_t co_deadline(const struct co *co)
 {
 	uint64_t at;
 
-	if (co->done.first || co_op_has_unblocked(co))
+	if ((co->done.first && !co->taking.paused_until) || co_op_has_unblocked(co))
 		return 0;
 	if (co->fenced)
 		return co_take_deadline(co);

@@ -31,8 +31,11 @@ struct co_take {
 	uint32_t nshards;	       /* out */
 	uint64_t size;		       /* out: of the volume at the instant */
 	/* -EINPROGRESS until a co_tick ends it. -ETIMEDOUT after 10 s; -ENOSPC: a store has less
-	 * than a tenth free; -E2BIG: too many shards; -XBD_EFENCED. */
+	 * than a tenth free; -E2BIG: too many shards; -XBD_EFENCED; -EAGAIN: the group must start
+	 * again. */
 	int res;
+	bool in_group;	   /* in: it waits for co_take_jump and co_take_release */
+	bool is_announced; /* out: co_take_jump can succeed */
 };
 
 /*
@@ -41,5 +44,15 @@ struct co_take {
  * cuts then stay until the next co_cuts_changed, and after that only if next_cut names them.
  */
 void co_take_cuts(struct co *co, uint64_t now_ns, struct co_take *take);
+
+#define CO_PAUSE_MS 800u
+
+/*
+ * For a running take of a group. Takes the cut now, or ends the take. No request of a client gets
+ * its outcome until co_take_release; after CO_PAUSE_MS without that, the take fails.
+ */
+void co_take_jump(struct co *co, uint64_t now_ns);
+/* All volumes of the group have jumped; or, without `is_valid`, the take is to fail. */
+void co_take_release(struct co *co, bool is_valid);
 
 #endif

@@ -128,6 +128,8 @@
 	X(O8_HOLD, "a held snapshot is kept")                                                      \
 	X(O8_EXPIRE, "a reader that starts during retention is either seen or refused")            \
 	X(O8_RETURN, "after an outage of etcd, retention waits for readers to return")             \
+	X(O6_PAUSE, "no request completes between the jumps of a group's volumes")                 \
+	X(O6_PARTIAL, "a group snapshot that some of its volumes lack is deleted")                 \
 	X(O5_KEEP_OWNER, "opening a volume without clients ends no client's I/O")
 
 enum xbd_rule {

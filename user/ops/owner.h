@@ -56,6 +56,18 @@ int owner_change(struct owner *r, const struct meta_volume *v, const char *chang
  */
 int owner_allow_book(struct owner *r, const struct meta_volume *v);
 
+/* Reaches the owner as for a change, and keeps it until owner_release. */
+int owner_keep(struct owner *r, const struct meta_volume *v);
+
+struct owner_request {
+	struct owner *owner; /* after owner_keep */
+	const struct meta_volume *v;
+	json_t *args; /* borrowed; with "change" and "id" */
+};
+
+/* Up to XBD_GROUP_MAX changes in parallel, until all are done. -EAGAIN: an owner has left. */
+int owner_change_all(const struct owner_request *all, unsigned n);
+
 /* The cause and remedy for the error of a change. */
 const char *owner_explain(int err);
 

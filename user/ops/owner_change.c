@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/owner.h"
 
+#include "control/meta/relay.h"
 #include "control/query/daemons.h"
 
 #define CHANGE_MS 30000 /* longer than the owner tries */
 #define CLAIM_MS  60000u
+#define RELAY_MS  5000u
 #define OWNERS	  4 /* that one change follows */
 
 static json_t *make_request(const struct meta_volume *v, json_t *args)
@@ -145,6 +147,69 @@ int owner_change(struct owner *r, const struct meta_volume *v, const char *chang
 		json_object_set_new(args, "id", json_string(UUID_TEXT(&id)));
 	json_object_set_new(args, "change", json_string(change));
 	return ask_owner(r, v, make_request(v, args), reply);
+}
+
+int owner_keep(struct owner *r, const struct meta_volume *v)
+{
+	owner_hold(r);
+	return ask_owner(r, v, make_request(v, json_object()), NULL);
+}
+
+/* Takes the reply. 1 = the change is not done yet. */
+static int take_reply(const struct owner_request *q, json_t *reply)
+{
+	int res = json_object_get(reply, "error") ? cluster_fail(q->owner->cl, -EPROTO, "volume %s: %s", q->v->name, daemon_text(reply, "error")) : check_reply(q->owner->cl, q->v, reply) ?: !daemon_true(reply, "done");
+
+	json_decref(reply);
+	return res;
+}
+
+/* Every owner gets its request, also after an error. Returns as take_reply. */
+static int poll_all(const struct owner_request *all, unsigned n)
+{
+	struct meta_call calls[XBD_GROUP_MAX] = {0}, *call = calls;
+	struct cluster *cl = all->owner->cl;
+	int result = 0, err;
+
+	XBD_ASSERT(n <= XBD_GROUP_MAX);
+	for (const struct owner_request *q = all; q < all + n; q++) {
+		json_t *request = make_request(q->v, q->args), *reply;
+		int res = 0;
+
+		if (q->owner->remote)
+			*call++ = (struct meta_call){q->v->name, request};
+		else
+			res = owner_call(q->owner, q->v, json_incref(request), &reply)
+				      ?: take_reply(q, reply);
+		result = res < 0 ? res : result ?: res;
+	}
+	err = meta_relay_ask_all(cl->meta, calls, (unsigned)(call - calls), RELAY_MS);
+	call = calls;
+	for (const struct owner_request *q = all; q < all + n; q++) {
+		int res = q->owner->remote ? take_reply(q, call++->answer) : 0;
+
+		result = res < 0 ? res : result ?: res;
+	}
+	return err == -ETIME ? err : cluster_result(cl, err) ?: result;
+}
+
+int owner_change_all(const struct owner_request *all, unsigned n)
+{
+	struct cluster *cl = all->owner->cl;
+	struct deadline d = {CHANGE_MS};
+	int res;
+
+	while ((res = poll_all(all, n)) > 0)
+		if ((res = cluster_wait(cl, &d)))
+			return res == -EINTR
+				       ? res
+				       : cluster_fail(cl, res,
+						      "a volume has no quorum: see \"xbd status\"");
+	if (has_left(res) || res == -EAGAIN)
+		return cluster_fail(cl, -EAGAIN,
+				    "the owner of a volume was too slow, or it or a node has "
+				    "changed: see \"xbd status\", and repeat the command");
+	return res;
 }
 
 /* A node that is down is no obstacle. If it returns too old, the owner does without it. */

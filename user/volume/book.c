@@ -49,6 +49,7 @@ static bool parse_create(const json_t *req, struct ledger_change *c)
 	create->flags =
 		json_is_true(json_object_get(req, "scheduled")) ? XBD_SNAPSHOT_SCHEDULED : 0;
 	return get_name(req, "name", create->name) &&
+	       get_optional_uuid(req, "group", &create->group) &&
 	       get_optional_uuid(req, "snapshot", &create->snapshot);
 }
 
@@ -94,6 +95,7 @@ static const struct request_kind {
 	void (*describe)(const struct ledger_change *c, json_t *reply); /* may be NULL */
 } kinds[] = {
 	{"create", &ledger_create_kind, parse_create, NULL},
+	{"create-in-group", &ledger_create_kind, parse_create, NULL},
 	{"delete", &ledger_delete_kind, parse_delete, describe_delete},
 	{"delete-unheld", &ledger_delete_kind, parse_delete, describe_delete},
 	{"hold", &ledger_hold_kind, parse_hold, NULL},
@@ -140,10 +142,25 @@ static json_t *describe_change(const struct volume *vol, const struct request_ki
 	return reply;
 }
 
+/* Only the first phase starts the change: a successor of its owner has not paused for it. */
+static json_t *steer_group(struct volume *vol, const struct request_kind *k,
+			   const struct ledger_change *request, enum group_phase phase)
+{
+	const struct ledger_change *c =
+		phase == GROUP_ANNOUNCE ? ledger_submit(vol->ledger, volume_now(vol), request)
+					: ledger_find_change(vol->ledger, request);
+
+	if (!c)
+		return json_pack("{s:b, s:i}", "done", true, "result", -EAGAIN);
+	if (ledger_steer_group(vol->ledger, volume_now(vol), c, phase) || phase == GROUP_CANCEL)
+		return json_pack("{s:b}", "done", true);
+	return describe_change(vol, k, c);
+}
+
 static json_t *submit_change(struct volume *vol, const struct request_kind *k, const json_t *req)
 {
 	struct ledger_change *c = calloc(1, k->kind->size);
-	json_t *reply;
+	json_t *reply, *phase = json_object_get(req, "phase");
 
 	if (!c)
 		return NULL;
@@ -151,6 +168,8 @@ static json_t *submit_change(struct volume *vol, const struct request_kind *k, c
 	loop_update_clock(vol->loop);
 	if (xbd_uuid_parse(get_text(req, "id"), &c->id) || (k->parse && !k->parse(req, c)))
 		reply = json_pack("{s:s}", "error", "the request is not valid");
+	else if (phase)
+		reply = steer_group(vol, k, c, (enum group_phase)json_integer_value(phase));
 	else
 		reply = describe_change(vol, k, ledger_submit(vol->ledger, volume_now(vol), c));
 	vol->has_input = true;

@@ -19,8 +19,8 @@
 #define READ_EVERY_MS  1000u
 #define REST_EVERY_MS  60000u
 #define WATCH_PAUSE_MS 250u /* between two changes that a server tells of */
-#define RELAY_PAUSE_MS 10u  /* after a relayed request: its command has several */
-#define RELAY_PASSES   4u   /* ... and each changes the key three times */
+#define RELAY_PAUSE_MS 1u   /* after a relayed request: its command has several */
+#define RELAY_BURST_MS 1000 /* ... within this time */
 #define END_MS	       1000u
 #define STACK_BYTES    (512u << 10)
 
@@ -54,7 +54,7 @@ struct shared {
 
 	/* The thread's. */
 	struct meta *meta; /* NULL = not open */
-	unsigned quick_passes;
+	int64_t quick_until_ms;
 	bool is_misnamed; /* in etcd, where commands on other hosts address it by its new name */
 	uint64_t size, version; /* of the volume and its record, as last read */
 };
@@ -242,7 +242,6 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 	json_int_t seen = s->relay.seen;
 	int news = err ? err : meta_watch(s->meta, failed ? 0 : wait_ms);
 
-	s->quick_passes -= s->quick_passes > 0;
 	if (news < 0)
 		return news;
 	if (failed || news & META_CHANGED) {
@@ -254,7 +253,7 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 	    (failed || news & META_RELAYED || !s->relay.has_looked))
 		err = relay_serve(&s->relay, s->meta, s->volume, s->fd);
 	if (s->relay.seen && s->relay.seen != seen)
-		s->quick_passes = RELAY_PASSES;
+		s->quick_until_ms = clock_now_ms() + RELAY_BURST_MS;
 	return err;
 }
 
@@ -262,7 +261,7 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 static unsigned choose_pause(const struct shared *s, unsigned failures)
 {
 	if (!failures && s->meta && meta_is_remote(s->meta))
-		return s->quick_passes ? RELAY_PAUSE_MS : WATCH_PAUSE_MS;
+		return clock_now_ms() < s->quick_until_ms ? RELAY_PAUSE_MS : WATCH_PAUSE_MS;
 	if (!s->rests)
 		return READ_EVERY_MS;
 	return failures && failures < 6 ? READ_EVERY_MS << (failures - 1) : REST_EVERY_MS;

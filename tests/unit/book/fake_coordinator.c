@@ -111,6 +111,14 @@ void co_take_cuts(struct co *co, uint64_t now_ns, struct co_take *take)
 	co->takes++;
 }
 
+void co_take_jump(struct co *co, uint64_t now_ns)
+{
+}
+
+void co_take_release(struct co *co, bool is_valid)
+{
+}
+
 bool co_is_fenced(const struct co *co)
 {
 	return false;

@@ -47,7 +47,7 @@ static const struct meta_schema limits = {
 static const struct meta_schema schedules = {
 	.key = "schedules",
 	.identity = "every_s",
-	.fields = FIELDS("every_s", "retain", "since"),
+	.fields = FIELDS("every_s", "retain", "since", "group"),
 };
 static const struct meta_schema origin = {
 	.key = "origin",

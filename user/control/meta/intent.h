@@ -15,6 +15,7 @@
 	X(DELETE, "delete") /* volume; number: its epoch, which shows whether it was used since */ \
 	X(PURGE, "purge")   /* volume: it has no record any more, but some stores have shards */   \
 	X(RENAME, "rename") /* volume: from `name` to `target` */                                  \
+	X(GROUP, "group")   /* group snapshot: see ops/volume/partial_group.h */                   \
 	X(SCRATCH, "scratch") /* volume: deleted once its edit claim ends */                       \
 	X(PINS, "pins")	      /* volume: see ops/volume/pins.h; target: the UUID of its parent */  \
 	X(SILENT, "silent")   /* volume; number: the epoch of an owner that never closed it */     \

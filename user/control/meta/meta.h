@@ -91,6 +91,8 @@ struct meta_standbys {
 struct meta_schedule {
 	uint32_t every_s, retain;
 	uint64_t since; /* seconds since 1970: when it was set */
+	struct xbd_uuid
+		group; /* the volumes that share it are snapshotted at one instant; zero = none */
 };
 
 struct meta_schedules {

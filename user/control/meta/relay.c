@@ -7,11 +7,13 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "base/uuid.h"
 #include "io/clock.h"
 #include "control/meta/private.h"
 
-#define POLL_MS 20u
+#define POLL_MIN_MS 2u
+#define POLL_MAX_MS 20u
 
 struct relay_key {
 	char text[META_KEY_MAX];
@@ -51,18 +53,9 @@ static json_int_t id_of(const json_t *message)
 	return json_integer_value(json_object_get(message, "id"));
 }
 
-/* One request on its way. */
-struct question {
-	const char *volume;
-	const json_t *request;
-	json_int_t id;
-	uint64_t version; /* of the key while it has this request or its answer; else 0 */
-	json_t *answer;
-};
-
 /* Take the answer, or put the request. The message of another command is left alone while that
  * command may still be running, which is as long as `polite`. */
-static int look_for_answer(struct meta *m, struct question *q, bool polite)
+static int look_for_answer(struct meta *m, struct meta_call *q, bool polite)
 {
 	json_t *message;
 	uint64_t version;
@@ -80,23 +73,38 @@ static int look_for_answer(struct meta *m, struct question *q, bool polite)
 	return err == -XBD_ESTALE || err == -XBD_EEXISTS ? 0 : err;
 }
 
-int meta_relay_ask(struct meta *m, const char *volume, const json_t *request, unsigned timeout_ms,
-		   json_t **answer)
+int meta_relay_ask_all(struct meta *m, struct meta_call *calls, unsigned n, unsigned timeout_ms)
 {
-	struct question q = {.volume = volume, .request = request};
+	unsigned left = n;
 	uint64_t random;
 	int err = xbd_random(&random, sizeof(random));
 
-	q.id = (json_int_t)(random >> 12 | 1);
-	for (unsigned ms = 0; !err && !q.answer && ms < timeout_ms; ms += POLL_MS) {
+	for (unsigned ms = 0, pause = 0; !err && left && ms < timeout_ms; ms += pause) {
 		if (ms)
-			clock_sleep_ms(POLL_MS);
-		err = look_for_answer(m, &q, ms < timeout_ms / 4);
+			clock_sleep_ms(pause);
+		pause = (unsigned)clamp_u64(ms / 4, POLL_MIN_MS, POLL_MAX_MS);
+		for (struct meta_call *q = calls; !err && q < calls + n; q++) {
+			if (q->answer)
+				continue;
+			q->id = (json_int_t)(random >> 12 | 1);
+			err = look_for_answer(m, q, ms < timeout_ms / 4);
+			left -= q->answer != NULL;
+		}
 	}
-	if (q.version) /* what stays is replaced by the next request */
-		(void)meta_delete(m, name_key(volume).text, q.version);
+	for (unsigned i = 0; i < n; i++)
+		if (calls[i].version) /* what stays is replaced by the next request */
+			(void)meta_delete(m, name_key(calls[i].volume).text, calls[i].version);
+	return err || !left ? err : -ETIME;
+}
+
+int meta_relay_ask(struct meta *m, const char *volume, const json_t *request, unsigned timeout_ms,
+		   json_t **answer)
+{
+	struct meta_call q = {.volume = volume, .request = request};
+	int err = meta_relay_ask_all(m, &q, 1, timeout_ms);
+
 	*answer = q.answer;
-	return err || q.answer ? err : -ETIME;
+	return err;
 }
 
 int meta_relay_read(struct meta *m, const char *volume, struct meta_relayed *out)

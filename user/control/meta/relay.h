@@ -15,6 +15,18 @@
 int meta_relay_ask(struct meta *m, const char *volume, const json_t *request, unsigned timeout_ms,
 		   json_t **answer);
 
+/* Starts zeroed, except for the first two fields. */
+struct meta_call {
+	const char *volume;
+	const json_t *request;
+	json_t *answer; /* a new reference, also after an error; NULL = none */
+	json_int_t id;
+	uint64_t version; /* of the key while it has this request or its answer; else 0 */
+};
+
+/* The same for several volumes in parallel. */
+int meta_relay_ask_all(struct meta *m, struct meta_call *calls, unsigned n, unsigned timeout_ms);
+
 /* A request as the export finds it. */
 struct meta_relayed {
 	json_int_t id; /* random, never 0 */

@@ -79,6 +79,7 @@ static void end_take(struct co *co, int res)
 		abandon_attempt(co);
 	co->taking.take->res = res;
 	co->taking.take = NULL;
+	co->taking.paused_until = 0;
 	co->taking.nshards = 0;
 }
 
@@ -90,7 +91,7 @@ static void begin_attempt(struct co *co)
 		end_take(co, -E2BIG);
 		return;
 	}
-	t->has_jumped = false;
+	t->has_jumped = t->take->is_announced = false;
 	t->jump_at = 0;
 	while (t->nshards < co->cfg.nshards) {
 		struct co_shard *sh = &co->shards[t->nshards];
@@ -150,7 +151,8 @@ static void continue_announcing(struct co *co)
 			jump(sh);
 	}
 	t->jump_at = has_enough ? t->jump_at ?: co->now + CONFIRM_NS : 0;
-	if (!has_enough || (!has_all && co->now < t->jump_at))
+	t->take->is_announced = has_enough && (has_all || co->now >= t->jump_at);
+	if (!t->take->is_announced || (t->take->in_group && !t->paused_until))
 		return;
 	FOR_TAKEN_SHARDS (co, sh)
 		jump(sh);
@@ -196,13 +198,19 @@ void co_take_tick(struct co *co)
 	failed = t->nshards != co->cfg.nshards && !t->has_jumped;
 	FOR_TAKEN_SHARDS (co, sh)
 		failed |= has_failed(sh);
+	/* New cuts would not be of the group's instant. */
+	if (t->paused_until ? failed || co->now >= t->paused_until
+			    : failed && t->take->in_group && t->has_jumped) {
+		end_take(co, -EAGAIN);
+		return;
+	}
 	if (failed)
 		abandon_attempt(co);
 	if (!t->nshards && co_is_serving(co))
 		begin_attempt(co);
 	if (t->nshards && !t->has_jumped)
 		continue_announcing(co);
-	if (t->nshards && t->has_jumped && is_sealed(co))
+	if (t->nshards && t->has_jumped && !t->paused_until && is_sealed(co))
 		end_take(co, 0);
 }
 
@@ -214,7 +222,10 @@ uint64_t co_take_deadline(const struct co *co)
 		return UINT64_MAX;
 	if (co->fenced || (!t->nshards && co_is_serving(co)))
 		return 0;
-	return t->nshards && t->jump_at ? min_u64(t->jump_at, t->ends_at) : t->ends_at;
+	if (t->paused_until)
+		return t->paused_until;
+	return t->nshards && t->jump_at && !t->take->is_announced ? min_u64(t->jump_at, t->ends_at)
+								  : t->ends_at;
 }
 
 void co_take_cuts(struct co *co, uint64_t now_ns, struct co_take *take)
@@ -222,6 +233,31 @@ void co_take_cuts(struct co *co, uint64_t now_ns, struct co_take *take)
 	XBD_ASSERT(now_ns >= co->now && !co->taking.take && co->taking.knows_cuts);
 	co->now = now_ns;
 	take->res = -EINPROGRESS;
+	take->is_announced = co->taking.has_jumped = false;
 	co->taking.take = take;
 	co->taking.ends_at = now_ns + TAKE_NS;
+}
+
+void co_take_jump(struct co *co, uint64_t now_ns)
+{
+	struct co_taking *t = &co->taking;
+
+	XBD_ASSERT(now_ns >= co->now && t->take && t->take->in_group);
+	co->now = now_ns;
+	if (t->has_jumped)
+		return;
+	t->paused_until = now_ns + CO_PAUSE_MS * NS_MS;
+	co_take_tick(co);
+	if (t->take && !t->has_jumped)
+		end_take(co, -EAGAIN);
+	if (!XBD_RULE(O6_PAUSE))
+		t->paused_until = 0;
+}
+
+void co_take_release(struct co *co, bool is_valid)
+{
+	XBD_ASSERT(co->taking.take && co->taking.take->in_group);
+	co->taking.paused_until = 0;
+	if (!is_valid || !co->taking.has_jumped)
+		end_take(co, -EAGAIN);
 }

@@ -98,8 +98,9 @@ struct co_taking {
 	bool has_jumped;
 	uint64_t jump_at; /* enough stores have confirmed, and the others have until then */
 	uint64_t ends_at;
-	bool keeps_strays; /* co_keep_stray_cuts() */
-	bool knows_cuts;   /* the book was read */
+	uint64_t paused_until; /* outcomes are withheld; 0 = they are not */
+	bool keeps_strays;     /* co_keep_stray_cuts() */
+	bool knows_cuts;       /* the book was read */
 };
 
 #endif

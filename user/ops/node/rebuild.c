@@ -330,7 +330,8 @@ static int disarm_records(struct rebuild *r)
 	for (size_t i = 0; !err && i < r->intents.n; i++) {
 		enum intent_kind kind = r->intents.at[i].kind;
 
-		if (kind == INTENT_DELETE || kind == INTENT_RENAME || kind == INTENT_DOWN)
+		if (kind == INTENT_DELETE || kind == INTENT_RENAME || kind == INTENT_DOWN ||
+		    kind == INTENT_GROUP)
 			err = meta_intent_clear(cl->meta, kind, &r->intents.at[i].uuid);
 	}
 	err = cluster_result(cl, err) ?: remove_duplicates(r);

@@ -82,20 +82,39 @@ uint64_t schedule_digest(const struct meta_schedules *all)
 	return digest;
 }
 
-int schedule_set(struct cluster *cl, const char *volume, uint32_t every_s, uint32_t retain,
-		 struct meta_schedules *out)
+/* On a copy of the record, so that one volume's refusal changes no other. */
+static int check_edit(struct op *op, struct schedule_edit *e)
+{
+	struct meta_volume copy = op->v;
+	int res = ancestry_check_visible(op->cl, &op->v) ?: edit_schedules(&copy, e);
+
+	return res < 0 ? res : 0;
+}
+
+int schedule_set(struct cluster *cl, const struct group_names *volumes, uint32_t every_s,
+		 uint32_t retain, struct meta_schedules *out)
 {
 	struct schedule_edit e = {cl, {every_s, retain, (uint64_t)time(NULL)}, out};
-	struct op op;
-	int err = op_begin(&op, cl, volume, OP_EDIT) ?: ancestry_check_visible(cl, &op.v);
+	struct group g;
+	int err = group_begin(&g, cl, volumes, 0) ?: group_lock(&g);
 
-	if (!err && retain)
-		err = owner_allow_book(&op.owner, &op.v);
+	if (!err && g.n > 1)
+		err = cluster_new_uuid(cl, &e.to.group);
+	FOR_EACH (op, g)
+		err = err ?: check_edit(op, &e);
+	FOR_EACH (op, g) {
+		err = err || !retain ? err : owner_allow_book(&op->owner, &op->v);
+		owner_release(&op->owner);
+	}
 	/* First, so that a restore of the former retention is noticed even after a kill. */
-	err = err ?: revision_raise(cl, &op.nodes, NULL, NULL);
-	err = err ?: cluster_edit_volume(cl, volume, edit_schedules, &e);
-	/* This exposes a restore that replaces the volume's record, but not the revision. */
-	return op_end(&op, err ?: intent_set(&op, INTENT_RETENTION, "", schedule_digest(out)));
+	err = err ?: revision_raise(cl, &g.at->nodes, NULL, NULL);
+	FOR_EACH (op, g) {
+		err = err ?: cluster_edit_volume(cl, op->v.name, edit_schedules, &e);
+		/* This exposes a restore that replaces the volume's record, but not the revision.
+		 */
+		err = err ?: intent_set(op, INTENT_RETENTION, "", schedule_digest(e.out++));
+	}
+	return group_end(&g, err);
 }
 
 static uint64_t find_period(const struct meta_schedule *s, uint64_t now)
@@ -218,19 +237,54 @@ static int apply_retention(struct op *op)
 	return err > 0 ? -ENOTCONN : err == -ECANCELED ? 0 : err;
 }
 
+int schedule_list_group(struct cluster *cl, const struct meta_schedule *of, struct group_names *out)
+{
+	AUTO(meta_volumes) all = {0};
+	int err = uuid_zero(&of->group) ? 0 : cluster_list_volumes(cl, &all);
+
+	*out = (struct group_names){0};
+	FOR_EACH (v, all)
+		FOR_EACH (s, v->schedules)
+			if (uuid_equal(&s->group, &of->group) && !meta_is_hidden(v) &&
+			    out->n < XBD_GROUP_MAX)
+				memcpy(out->at[out->n++], v->name, sizeof(v->name));
+	return err;
+}
+
+/* The job of each volume tries this before its retention, and the first one succeeds. */
+static int take_with_group(struct op *op, const struct meta_schedule *s, const char *name)
+{
+	struct group_snapshot snapshot = {.is_scheduled = true};
+	struct group_names volumes;
+	struct group g;
+	int err = schedule_list_group(op->cl, s, &volumes);
+
+	if (err || !volumes.n)
+		return err;
+	while (snapshot.names.n < volumes.n)
+		memcpy(snapshot.names.at[snapshot.names.n++], name, strlen(name));
+	op_unlock(op);
+	err = group_begin(&g, op->cl, &volumes, OP_KEEP_OWNER) ?: group_lock(&g);
+	err = group_end(&g, err ?: group_take_snapshot(&g, &snapshot));
+	return op_lock(op, CLAIM_EDIT) ?: err;
+}
+
 static int take_due(struct op *op, uint64_t done, uint64_t now)
 {
 	for (uint32_t i = 0; i < op->v.schedules.n; i++) {
+		const struct meta_schedule s = op->v.schedules.at[i];
 		char name[XBD_NAME_MAX + 1];
 		struct snapshot_taken taken;
 		int err;
 
-		if (find_due(&op->v.schedules.at[i], now) < done)
+		if (find_due(&s, now) < done)
 			continue;
-		make_name(&op->v.schedules.at[i], now, name);
-		err = snapshot_take(op, name, true, &taken);
+		make_name(&s, now, name);
+		err = uuid_zero(&s.group) ? snapshot_take(op, name, true, &taken)
+					  : take_with_group(op, &s, name);
 		if (!err)
-			cluster_note(op->cl, "took snapshot %s@%s", op->v.name, name);
+			cluster_note(op->cl, "took snapshot %s@%s%s", op->v.name, name,
+				     uuid_zero(&s.group) ? "" : " with its group");
 		else if (err != -XBD_EEXISTS)
 			return err;
 	}

@@ -6,7 +6,7 @@
 #ifndef XBD_OPS_SNAPSHOT_SCHEDULE_H
 #define XBD_OPS_SNAPSHOT_SCHEDULE_H
 
-#include "ops/snapshot/snapshot.h"
+#include "ops/snapshot/group.h"
 
 #define SCHEDULE_TEXT_MAX      16
 #define SCHEDULE_TEXT(seconds) schedule_format(seconds, (char[SCHEDULE_TEXT_MAX]){0})
@@ -15,9 +15,15 @@ const char *schedule_format(uint32_t seconds, char text[SCHEDULE_TEXT_MAX]);
 /* 0 = it is not valid. */
 uint32_t schedule_parse(const char *text);
 
-/* Adds or replaces the schedule of this interval. retain 0 removes it; with every_s 0, all. */
-int schedule_set(struct cluster *cl, const char *volume, uint32_t every_s, uint32_t retain,
-		 struct meta_schedules *out);
+/*
+ * Adds or replaces the schedule of this interval; several volumes form a group. retain 0 removes
+ * it; with every_s 0, all. out: for each volume.
+ */
+int schedule_set(struct cluster *cl, const struct group_names *volumes, uint32_t every_s,
+		 uint32_t retain, struct meta_schedules *out);
+/* The volumes that share the schedule; none if it has no group. */
+int schedule_list_group(struct cluster *cl, const struct meta_schedule *of,
+			struct group_names *out);
 uint64_t schedule_digest(const struct meta_schedules *all);
 /* When the newest period of any of the volume's schedules began, or the next will; seconds. */
 uint64_t schedule_last_due(const struct meta_volume *v, uint64_t now);

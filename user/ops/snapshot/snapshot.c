@@ -9,25 +9,30 @@
 
 #define TOO_DEEP "volume %s: its restored data must be copied before the next snapshot"
 
-int snapshot_take(struct op *op, const char *name, bool is_scheduled, struct snapshot_taken *out)
+int snapshot_prepare(struct op *op, bool *is_flattened)
 {
-	json_auto_t *reply = NULL;
 	struct ancestry a = {0};
-	int err = xbd_uuid_random(&out->id);
 
 	if (meta_is_hidden(&op->v))
 		return cluster_fail(op->cl, -XBD_ENOTFOUND, "volume %s was deleted", op->v.name);
-	if (err)
-		return cluster_fail(op->cl, err, "cannot get random numbers");
+	if (op->v.encrypted && encryption_lacks_keys(op->cl, &op->nodes, &op->v) == 1)
+		return encryption_fail_keyless(op->cl, &op->v);
 	if (meta_is_clone(&op->v) && !ancestry_read(op->cl, &op->nodes, &op->v, &a) && !a.has_head)
 		return cluster_fail(op->cl, -EAGAIN,
 				    "the cloning of volume %s was interrupted: repeat it",
 				    op->v.name);
 	if (a.depth > XBD_BASES_DEEP) /* an older owner would not check that */
 		return cluster_fail(op->cl, -ELOOP, TOO_DEEP, op->v.name);
-	out->is_flattened = a.has_head && !a.has_base;
+	*is_flattened = a.has_head && !a.has_base;
 	owner_hold(&op->owner);
-	err = owner_allow_book(&op->owner, &op->v);
+	return owner_allow_book(&op->owner, &op->v);
+}
+
+int snapshot_take(struct op *op, const char *name, bool is_scheduled, struct snapshot_taken *out)
+{
+	json_auto_t *reply = NULL;
+	int err = cluster_new_uuid(op->cl, &out->id) ?: snapshot_prepare(op, &out->is_flattened);
+
 	out->time_ns = clock_read_ns(CLOCK_REALTIME);
 	if (!err)
 		err = owner_change(&op->owner, &op->v, "create",
@@ -122,8 +127,6 @@ int snapshot_create(struct cluster *cl, const char *volume, const char *name, un
 	struct op op;
 	int err = op_begin(&op, cl, volume, OP_EDIT | flags);
 
-	if (!err && op.v.encrypted && encryption_lacks_keys(cl, &op.nodes, &op.v) == 1)
-		err = encryption_fail_keyless(cl, &op.v);
 	if (!err && (err = snapshot_take(&op, name, false, out)) == -ELOOP)
 		err = take_after_copy(&op, name, out);
 	if (!err && out->is_flattened) /* there may be no manager */

@@ -21,6 +21,8 @@ int snapshot_delete(struct cluster *cl, const char *volume, const char *name, un
 /* The same for a holder of OP_EDIT. id may be NULL. */
 int snapshot_take(struct op *op, const char *name, bool is_scheduled, struct snapshot_taken *out);
 int snapshot_drop(struct op *op, const char *name, const struct xbd_uuid *id);
+/* The checks and preparations of snapshot_take. */
+int snapshot_prepare(struct op *op, bool *is_flattened);
 /* Sets or releases a named hold. Readers have theirs in control/query/read_hold.h. */
 int snapshot_set_hold(struct cluster *cl, const char *volume, const char *name, const char *tag,
 		      bool is_held, unsigned flags);

@@ -7,6 +7,7 @@ ops_src += files(
     'intents.c',
     'leftovers.c',
     'lost_parents.c',
+    'partial_group.c',
     'pending.c',
     'pin_queue.c',
     'pins.c',

@@ -5,6 +5,7 @@
 #include "control/query/view.h"
 #include "ops/volume/delete.h"
 #include "ops/volume/leftovers.h"
+#include "ops/volume/partial_group.h"
 
 /* Its command may have ended between the listing and the lock. */
 static int settle(struct op *op, struct meta_intent *i)
@@ -16,6 +17,8 @@ static int settle(struct op *op, struct meta_intent *i)
 	res = (op->nodes.live ? 0 : op_query(op)) ?: revision_check_quorum(op->cl, &op->nodes);
 	if (res || manager_check_pause(op->cl))
 		return res;
+	if (i->kind == INTENT_GROUP)
+		return (res = partial_group_settle(op->cl, i)) < 0 ? res : 0;
 	op->v.uuid = i->uuid;
 	memcpy(op->v.name, i->name, sizeof(i->name));
 	res = i->kind == INTENT_CREATE ? leftovers_undo_create(op)
@@ -31,7 +34,7 @@ static bool is_pending(const struct meta_intent *i, const char *deleting)
 {
 	if (i->kind == INTENT_DELETE || i->kind == INTENT_SCRATCH)
 		return !deleting || strcmp(deleting, i->name);
-	return i->kind == INTENT_CREATE || i->kind == INTENT_RENAME;
+	return i->kind == INTENT_CREATE || i->kind == INTENT_RENAME || i->kind == INTENT_GROUP;
 }
 
 void pending_settle(struct cluster *cl, const char *deleting)

@@ -20,6 +20,7 @@
 #define XBD_BOOK_KEYS	   0u  /* struct xbd_book_keyring, if the volume is encrypted */
 #define XBD_BOOK_HEAD	   1u  /* struct xbd_book_head */
 #define XBD_BOOK_RECEIVE   2u  /* the progress of an unfinished `xbd receive` */
+#define XBD_BOOK_MIRROR	   3u  /* struct xbd_book_mirror, in mirror.h */
 #define XBD_BOOK_SNAPSHOTS 64u /* XBD_SNAPSHOTS_MAX of struct xbd_book_snapshot, in any order */
 #define XBD_BOOK_BASES	   (XBD_BOOK_SNAPSHOTS + XBD_SNAPSHOTS_MAX) /* struct xbd_book_base */
 #define XBD_BOOK_PINS	   (XBD_BOOK_BASES + 2048u) /* the rest: struct xbd_book_pins */
@@ -75,6 +76,7 @@ static inline int xbd_keyring_is_valid(const struct xbd_book_keyring *ring)
 #define XBD_BOOK_HEAD_MAGIC   0x31484258u /* "XBH1" */
 #define XBD_HEAD_FLATTENS     1u	  /* the owner copies the base's blocks, then drops it */
 #define XBD_HEAD_DELETED      2u	  /* the volume stays only for its pinned snapshots */
+#define XBD_HEAD_MIRRORED     4u	  /* makes releases without mirrors refuse the volume */
 #define XBD_HINT_STAYS_LINKED 1u /* the flattening of a rollback ends at a base on a parent */
 struct xbd_book_head {
 	__u32 magic;

@@ -63,6 +63,7 @@ void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_ch
 				   .blk = b,
 				   .ops = ops,
 				   .stats = stats,
+				   .fenced = b->fences_new,
 				   .share = ch->share};
 	list_init(&ch->queue);
 	list_init(&ch->queries);

@@ -39,6 +39,7 @@ struct blk {
 	struct blk_part *run_ahead; /* the end of the previous run, while it is in flight */
 	uint32_t in_flight;	    /* parts that the volume has; 0 after blk_hold = quiesced */
 	bool holds;
+	bool fences_new; /* set by the volume: all requests of new channels fail */
 	/* Set by the volume: a part that fails with -XBD_EFENCED is held, as are all later ones. */
 	bool holds_when_fenced;
 	uint64_t retry_at, trim_at;

@@ -21,7 +21,7 @@ static bool is_valid_head(const void *data)
 	const struct xbd_book_head *head = data;
 
 	return is_base_or_none(head->base) &&
-	       !(head->flags & ~(XBD_HEAD_FLATTENS | XBD_HEAD_DELETED));
+	       !(head->flags & ~(XBD_HEAD_FLATTENS | XBD_HEAD_DELETED | XBD_HEAD_MIRRORED));
 }
 
 static bool is_valid_snapshot(const void *data)
@@ -47,6 +47,11 @@ static bool is_valid_receive(const void *data)
 	return memchr(r->name, 0, sizeof(r->name)) && memchr(r->from_name, 0, sizeof(r->from_name));
 }
 
+static bool is_valid_mirror(const void *data)
+{
+	return xbd_mirror_is_valid(data);
+}
+
 static const struct area {
 	uint32_t first, end, magic;
 	bool (*is_valid)(const void *data); /* may be NULL */
@@ -54,6 +59,7 @@ static const struct area {
 	{XBD_BOOK_KEYS, XBD_BOOK_KEYS + 1, XBD_BOOK_KEYS_MAGIC, is_valid_keys},
 	{XBD_BOOK_HEAD, XBD_BOOK_HEAD + 1, XBD_BOOK_HEAD_MAGIC, is_valid_head},
 	{XBD_BOOK_RECEIVE, XBD_BOOK_RECEIVE + 1, XBD_BOOK_RECEIVE_MAGIC, is_valid_receive},
+	{XBD_BOOK_MIRROR, XBD_BOOK_MIRROR + 1, XBD_BOOK_MIRROR_MAGIC, is_valid_mirror},
 	{XBD_BOOK_SNAPSHOTS, XBD_BOOK_BASES, XBD_BOOK_SNAPSHOT_MAGIC, is_valid_snapshot},
 	{XBD_BOOK_BASES, XBD_BOOK_PINS, XBD_BOOK_BASE_MAGIC, is_valid_base},
 	{XBD_BOOK_PINS, XBD_BOOK_BLOCKS, XBD_BOOK_PINS_MAGIC, NULL},

@@ -6,6 +6,7 @@
 #include "base/uuid.h"
 #include "book/bases.h"
 #include "book/changes.h"
+#include "book/mirror.h"
 
 static int write_snapshot(struct ledger *l, const struct ledger_create *create,
 			  const struct co_take *take)
@@ -32,6 +33,7 @@ int ledger_create_step(struct ledger *l, struct ledger_change *c, struct ledger_
 {
 	uint32_t named = ledger_find_name(l, create->name);
 	const struct xbd_book_receive *receive = ledger_get_receive(l);
+	const struct xbd_book_mirror *mirror = ledger_get_mirror(l);
 	const struct xbd_book_snapshot *same;
 	const struct co_take *take;
 
@@ -41,6 +43,9 @@ int ledger_create_step(struct ledger *l, struct ledger_change *c, struct ledger_
 	same = create->block ? ledger_get(l, create->block) : NULL;
 	if (same && (named == create->block || same->flags & create->flags & XBD_SNAPSHOT_HIDDEN))
 		return 0;
+	if (mirror && xbd_mirror_is_copy(mirror) &&
+	    !xbd_mirror_names(mirror, &mirror->next, &create->snapshot))
+		return SET_WHY(c->why, -EMEDIUMTYPE, LEDGER_WHY_NOT_PRIMARY);
 	if (receive && !uuid_equal(&receive->snapshot, &create->snapshot))
 		return SET_WHY(c->why, -EUCLEAN, LEDGER_WHY_RECEIVING);
 	if (named && !(create->flags & XBD_SNAPSHOT_HIDDEN))

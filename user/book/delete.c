@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "book/changes.h"
+#include "book/mirror.h"
 #include "core/rules.h"
 
 static int step(struct ledger *l, struct ledger_change *c)
@@ -19,6 +20,10 @@ static int step(struct ledger *l, struct ledger_change *c)
 		s = *(const struct xbd_book_snapshot *)ledger_get(l, no);
 	if (!no || s.flags & XBD_SNAPSHOT_HIDDEN)
 		return SET_WHY(c->why, -XBD_ENOTFOUND, "there is no such snapshot");
+	if (ledger_get_mirror(l) && xbd_mirror_holds(ledger_get_mirror(l), &s.id) &&
+	    XBD_RULE(O7_HOLD))
+		return SET_WHY(c->why, -EBUSY,
+			       "its mirror needs this snapshot until a newer one is copied");
 	if (ledger_get_receive(l) && uuid_equal(&ledger_get_receive(l)->from, &s.id))
 		return SET_WHY(c->why, -EUCLEAN, LEDGER_WHY_RECEIVING);
 	if (s.holds[0] && XBD_RULE(O8_HOLD))

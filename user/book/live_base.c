@@ -226,12 +226,34 @@ static void continue_flattening(struct ledger *l)
 	b->retry_at = l->now + LEDGER_RETRY_NS;
 }
 
+/* A site that has diverged keeps the clients that it has. */
+bool ledger_role_refuses(const struct ledger *l, const struct xbd_book_mirror *m)
+{
+	if (!m || m->role == XBD_ROLE_PRIMARY || l->live.cfg.receives || !XBD_RULE(O7_CLOSED))
+		return false;
+	return m->role != XBD_ROLE_DIVERGED || !l->live.has_served;
+}
+
+static void follow_mirror(struct ledger *l)
+{
+	struct live_base *b = &l->live;
+
+	if (b->closing != l->running)
+		b->closing = NULL;
+	b->refuses = b->closing || ledger_role_refuses(l, ledger_get_mirror(l)) ||
+		     ledger_role_refuses(l, ledger_get_doubtful(l, XBD_BOOK_MIRROR));
+	b->has_served = !b->refuses && !ledger_head_state(l);
+	co_refuse_clients(l->co, b->refuses);
+}
+
 void ledger_follow_base(struct ledger *l)
 {
 	struct live_base *b = &l->live;
 
 	if (!b->cfg.effects || co_is_fenced(l->co))
 		return;
+	if (b->refuses || b->generation != l->generation)
+		follow_mirror(l);
 	if (l->now >= b->retry_at)
 		b->retry_at = 0;
 	if (b->is_set || !b->block ? b->generation != l->generation : !b->retry_at)

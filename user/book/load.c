@@ -8,7 +8,7 @@
 #include "book/private.h"
 
 #define CHUNKS	    (XBD_BOOK_BLOCKS / XBD_OP_BLOCKS)
-#define HEAD_BLOCKS (XBD_BOOK_RECEIVE + 1)
+#define HEAD_BLOCKS (XBD_BOOK_MIRROR + 1)
 
 static int keep_blocks(struct ledger *l, const struct co_req *req)
 {

@@ -64,6 +64,7 @@ static int infer_head(struct ledger *l)
 		head.base = no;
 		head.flags = base->depth > XBD_BASES_DEEP ? XBD_HEAD_FLATTENS : 0;
 	}
+	head.flags |= ledger_get_mirror(l) ? XBD_HEAD_MIRRORED : 0;
 	return substitute(l, XBD_BOOK_HEAD, &head, sizeof(head));
 }
 
@@ -161,6 +162,8 @@ static int step_discard(struct ledger *l, struct ledger_change *c)
 
 	if (err)
 		return err;
+	if (ledger_find_lost(l, XBD_BOOK_MIRROR, XBD_BOOK_MIRROR + 1))
+		return ledger_write(l, XBD_BOOK_MIRROR, NULL, 0);
 	err = snapshot || pins ? ledger_write(l, snapshot ?: pins, NULL, 0) : ledger_sweep(l);
 	for (uint32_t i = 0; !err && i < l->nsnapshots; i++) {
 		const struct xbd_book_snapshot *s = l->block[l->order[i]];

@@ -6,6 +6,7 @@
 #include "base/time.h"
 #include "base/bitmap.h"
 #include "book/bases.h"
+#include "book/mirror.h"
 
 #define LEDGER_RETRY_NS NS_S
 #define LEDGER_WAIT_NS	(10 * NS_S) /* for a change to begin */
@@ -36,6 +37,8 @@ struct live_base {
 	uint32_t block;
 	bool is_set, is_open, has_paused;
 	const struct ledger_change *rollback; /* that holds the clients; it may have ended */
+	const struct ledger_change *closing;  /* that refuses them for a mirror; likewise */
+	bool refuses, has_served;
 };
 
 struct ledger {
@@ -108,6 +111,8 @@ void ledger_order_remove(struct ledger *l, uint32_t no);
 struct xbd_book_head ledger_head(const struct ledger *l);
 /* Is it a clone that keeps a base on its parent when any flattening has ended? */
 bool ledger_stays_linked(const struct ledger *l);
+/* Must clients be refused with this record of a mirror? It may be NULL. */
+bool ledger_role_refuses(const struct ledger *l, const struct xbd_book_mirror *m);
 /* Starts the write that ends a finished flattening; 0 = there is none. */
 int ledger_drop_base(struct ledger *l);
 void ledger_follow_base(struct ledger *l);

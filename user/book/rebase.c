@@ -45,12 +45,16 @@ static int begin_rollback(struct ledger *l, struct ledger_rollback *r)
 	const struct xbd_book_snapshot *s = no ? l->block[no] : NULL;
 	const struct xbd_book_base *below = s && s->base ? l->block[s->base] : NULL;
 	const struct ledger_base_config *cfg = &l->live.cfg;
+	const struct xbd_book_mirror *mirror = ledger_get_mirror(l);
 	struct ledger_change *c = &r->change;
 
 	if (!s || s->flags & XBD_SNAPSHOT_HIDDEN)
 		return SET_WHY(c->why, -XBD_ENOTFOUND, "there is no such snapshot");
 	if (s->base && !below)
 		return SET_WHY(c->why, -XBD_ECORRUPT, "the base of snapshot %s is lost", s->name);
+	if (mirror && mirror->role != XBD_ROLE_PRIMARY &&
+	    !xbd_mirror_names(mirror, &mirror->common, &r->snapshot))
+		return SET_WHY(c->why, -EMEDIUMTYPE, LEDGER_WHY_NOT_PRIMARY);
 	if (ledger_hold(l) == LEDGER_HOLDS_RECEIVING)
 		return SET_WHY(c->why, -EUCLEAN, LEDGER_WHY_RECEIVING);
 	if (!cfg->effects || ledger_hold(l) || l->live.rollback)

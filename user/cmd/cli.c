@@ -11,10 +11,7 @@ static const char *find_code(const struct cli *c, int err)
 	/* Otherwise a program would take every volume for deleted. */
 	if (c->cluster.lacks_metadata && (err == -XBD_ENOTFOUND || err == -ENOENT))
 		err = -ERR_NO_METADATA;
-	for (size_t i = 0; i < sizeof(error_table) / sizeof(error_table[0]); i++)
-		if (error_table[i].number == abs(err))
-			return error_table[i].code;
-	return error_table[0].code;
+	return error_code(err);
 }
 
 int cli_error(struct cli *c, int err, const char *fmt, ...)

@@ -100,6 +100,7 @@ static void await_change(struct start *s, int err)
 {
 	struct volume_config cfg = volume_plan_config(&s->plan, &s->c->conf);
 	bool is_owned = s->plan.shards && (err == -EBUSY || err == -XBD_EINUSE);
+	bool is_normal = is_owned || err == -EMEDIUMTYPE;
 	struct cluster *cl = &s->c->cluster;
 
 	if (is_owned)
@@ -108,9 +109,9 @@ static void await_change(struct start *s, int err)
 	if (strcmp(s->reported, cl->why)) {
 		memcpy(s->reported, cl->why, sizeof(s->reported));
 		/* first, so that status agrees with a log line as soon as that appears */
-		export_report_wait(&s->waiting, is_owned, cl->why);
+		export_report_wait(&s->waiting, is_normal, cl->why);
 		notice_set_waiting(&s->notice, cl->conf, s->c->line.arg[0],
-				   is_owned ? NULL : cl->why);
+				   is_normal ? NULL : cl->why);
 		if (s->waits)
 			log_info("%s", cl->why);
 		else
@@ -238,5 +239,5 @@ int cmd_export(struct cli *c)
 	volume_plan_free(&s.plan);
 	if (err == -EIDRM)
 		return getenv("NOTIFY_SOCKET") ? EXIT_DELETED : CMD_OK;
-	return err ? CMD_FAILED : CMD_OK;
+	return err && err != -EMEDIUMTYPE ? CMD_FAILED : CMD_OK;
 }

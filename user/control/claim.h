@@ -20,6 +20,7 @@ enum claim_kind {
 	CLAIM_BOOK,    /* of a volume, while a command opens it to change its book */
 	CLAIM_EXPIRE,  /* of a volume, while retention deletes the snapshot whose ID is `to` */
 	CLAIM_SPACE,   /* from checking the space for a copy until it is reserved */
+	CLAIM_MIRROR,  /* of a mirror, by its ID, during a round */
 	CLAIM_SCRATCH, /* by the one command that has scratch volumes */
 };
 

@@ -21,6 +21,7 @@
 	X(CORRUPT, XBD_ECORRUPT, "data or metadata is damaged")                                    \
 	X(FENCED, XBD_EFENCED, "another host has taken the volume over")                           \
 	X(RECEIVE_UNFINISHED, EUCLEAN, "the volume has an unfinished receive")                     \
+	X(NOT_PRIMARY, EMEDIUMTYPE, "the volume is not the primary of its mirror")                 \
 	X(TOO_LARGE, EFBIG, "the size exceeds a store or a limit")                                 \
 	X(TOO_MANY, E2BIG, "it would exceed the limit of shards, nodes, schedules, holds or keys") \
 	X(CHAIN_TOO_LONG, ELOOP, "the snapshot depends on too many others")                        \
@@ -57,6 +58,9 @@
 	X(HAS_CLONES, "clones still need the deleted volume")                                      \
 	X(METADATA_OUTDATED, "the metadata is older than what the stores know")                    \
 	X(STALLED, "a step made no progress")                                                      \
+	X(MIRRORED, "the volume's mirror must be removed first")                                   \
+	X(PEER_UNREACHABLE, "the other site of the mirror does not respond")                       \
+	X(DIVERGED, "both sites of the mirror were primary, and one needs a resync")               \
 	X(NOT_MANAGED, "this host is not a member of a managed cluster")
 
 enum {
@@ -76,5 +80,14 @@ static const struct {
 #undef OWN
 #undef X
 };
+
+/* err: of either sign. */
+static inline const char *error_code(int err)
+{
+	for (size_t i = 0; i < sizeof(error_table) / sizeof(error_table[0]); i++)
+		if (error_table[i].number == err || error_table[i].number == -err)
+			return error_table[i].code;
+	return error_table[0].code;
+}
 
 #endif

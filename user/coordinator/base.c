@@ -12,6 +12,11 @@ void co_expect_base(struct co *co)
 	co->base.is_expected = true;
 }
 
+void co_refuse_clients(struct co *co, bool refuses)
+{
+	co->base.refuses = refuses;
+}
+
 static void resume_clients(struct co *co)
 {
 	co->base.rolls_back = false;

@@ -27,6 +27,8 @@ struct co_base {
 
 /* Before the first request: if the volume has a book, clients wait for co_set_base. */
 void co_expect_base(struct co *co);
+/* While it is set, new requests of clients fail with -EMEDIUMTYPE. */
+void co_refuse_clients(struct co *co, bool refuses);
 /*
  * The volume has this base, which is copied, or none (NULL); requests that waited go on. Requests
  * to the previous base are forgotten: as with co_free, its reader must not touch them afterwards.

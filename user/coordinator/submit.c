@@ -83,6 +83,8 @@ static int check_access(const struct co_shard *sh, const struct co_req *req)
 	if (!req->in_book && req->step == REQ_OF_CLIENT &&
 	    sh->co->cfg.has_key != !!(sh->record.marks & XBD_MARK_ENCRYPTED))
 		return -ENOKEY;
+	if (sh->co->base.refuses && !req->in_book && req->step == REQ_OF_CLIENT)
+		return -EMEDIUMTYPE;
 	return sh->epoch >= EPOCH_READ_ONLY && is_change(req) ? -EROFS : 0;
 }
 

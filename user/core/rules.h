@@ -130,6 +130,10 @@
 	X(O8_RETURN, "after an outage of etcd, retention waits for readers to return")             \
 	X(O6_PAUSE, "no request completes between the jumps of a group's volumes")                 \
 	X(O6_PARTIAL, "a group snapshot that some of its volumes lack is deleted")                 \
+	X(O7_CLOSED, "only the primary of a mirror serves clients")                                \
+	X(O7_FINAL, "a secondary is promoted only after the demoted site's last round")            \
+	X(O7_RESTORE, "a promotion returns all volumes to the last complete round")                \
+	X(O7_HOLD, "the common snapshot of a mirror and the one in flight are kept")               \
 	X(O5_KEEP_OWNER, "opening a volume without clients ends no client's I/O")
 
 enum xbd_rule {

@@ -14,11 +14,13 @@
 #include "base/time.h"
 #include "book/bases.h"
 #include "book/changes.h"
+#include "book/mirror.h"
 #include "health/finding.h"
 #include "volume/private.h"
 
 #define SETTLE_NS   (3 * NS_S)
-#define SHORT_CHAIN 2u /* bases */
+#define REPLY_NS    NS_S /* for a command to collect the result of its change */
+#define SHORT_CHAIN 2u	 /* bases */
 #define COPY_NS	    NS_S
 
 static const char *get_text(const json_t *req, const char *key)
@@ -88,6 +90,24 @@ static bool parse_discard(const json_t *req, struct ledger_change *c)
 	return true;
 }
 
+static bool parse_mirror(const json_t *req, struct ledger_change *c)
+{
+	struct ledger_mirror *m = container_of(c, struct ledger_mirror, change);
+
+	m->access = (enum mirror_access)json_integer_value(json_object_get(req, "access"));
+	return m->access <= MIRROR_ERASE && text_hex(get_text(req, "record"), (uint8_t *)&m->record,
+						     sizeof(m->record)) == sizeof(m->record);
+}
+
+static void describe_mirror(const struct ledger_change *c, json_t *reply)
+{
+	const struct ledger_mirror *m = (const void *)c;
+	char hex[2 * sizeof(m->record) + 1];
+
+	text_hex_format((const uint8_t *)&m->record, sizeof(m->record), hex);
+	json_object_set_new(reply, "record", json_string(hex));
+}
+
 static const struct request_kind {
 	const char *name;
 	const struct ledger_kind *kind;
@@ -103,6 +123,7 @@ static const struct request_kind {
 	{"keys", &ledger_keys_kind, parse_keys, NULL},
 	{"prune-keys", &ledger_prune_keys_kind, NULL, NULL},
 	{"discard", &ledger_discard_kind, parse_discard, NULL},
+	{"mirror", &ledger_mirror_kind, parse_mirror, describe_mirror},
 	{"pin", &ledger_pin_kind, volume_parse_pin, NULL},
 	{"unpin", &ledger_unpin_kind, volume_parse_pin, NULL},
 	{"base", &ledger_set_base_kind, volume_parse_base, NULL},
@@ -188,7 +209,8 @@ json_t *volume_handle_book(void *ctx, const json_t *req)
 				 "this export serves another volume of that name");
 	if (!vol->co || vol->cfg->stands_by || co_is_fenced(vol->co))
 		return json_pack("{s:b, s:i}", "done", true, "result", -XBD_EFENCED);
-	if (!change[0])
+	vol->is_displaced |= !strcmp(change, "displace");
+	if (!change[0] || !strcmp(change, "displace"))
 		return json_pack("{s:b}", "done", true);
 	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++)
 		if (!strcmp(change, kinds[i].name))
@@ -231,11 +253,22 @@ json_t *volume_describe_book(const struct volume *vol)
 			 is_read_error(state) ? describe_error(state) : "");
 }
 
+/* An export leaves a secondary, because the mirror has to open it. */
+static void follow_mirror(struct volume *vol)
+{
+	const struct xbd_book_mirror *m = ledger_get_mirror(vol->ledger);
+
+	vol->blk.fences_new = m && m->role != XBD_ROLE_PRIMARY && !vol->cfg->receives;
+	if (m && xbd_mirror_is_copy(m) && !vol->cfg->program && !vol->cfg->maintenance)
+		vol->leave_at = vol->leave_at ?: volume_now(vol) + REPLY_NS;
+}
+
 void volume_run_ledger(struct volume *vol)
 {
 	int state;
 
 	vol->has_input |= ledger_tick(vol->ledger, volume_now(vol));
+	follow_mirror(vol);
 	state = ledger_state(vol->ledger);
 	if (state == vol->book_state)
 		return;

@@ -11,6 +11,7 @@
 #include "base/minmax.h"
 #include "base/sector.h"
 #include "control/query/look_up.h"
+#include "control/query/mirrors.h"
 #include "control/query/receiving.h"
 #include "control/query/unlock.h"
 #include "control/query/read_hold.h"
@@ -254,6 +255,8 @@ static int open_once(struct volume_plan *p, struct cluster *cl, struct volume_op
 
 	if (!err && p->snapshot)
 		err = hold_snapshot(p, cl);
+	else if (!err && o->opener != OPENER_RECEIVE)
+		err = mirror_check_primary(cl, &p->v);
 	if (err || p->snapshot || o->opener == OPENER_FORCED)
 		return err ?: admit_clients(p, cl, o, false);
 	if (o->opener == OPENER_IF_FREE)

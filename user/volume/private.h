@@ -92,7 +92,6 @@ json_t *volume_handle_replicas(void *ctx, const json_t *req);
 json_t *volume_handle_relayed(void *ctx, const json_t *req);
 
 /* book.c */
-json_t *volume_handle_book(void *ctx, const json_t *req);
 json_t *volume_describe_book(const struct volume *vol);
 /* After co_tick. */
 void volume_run_ledger(struct volume *vol);

@@ -419,6 +419,9 @@ int volume_run_standby(struct volume *vol)
 {
 	int err = run_standby(vol);
 
+	if (vol->leave_at && volume_now(vol) >= vol->leave_at)
+		return SET_WHY(vol->why, -EMEDIUMTYPE,
+			       "the volume is now the secondary of its mirror");
 	if (err && vol->co && volume_is_resuming(vol)) {
 		if (vol->why[0])
 			volume_log_warn(vol, "%s", vol->why);

@@ -454,6 +454,8 @@ uint64_t volume_send(struct volume *vol)
 	deadline = min_u64(deadline, ledger_deadline(vol->ledger));
 	if (volume_is_resuming(vol) && vol->resume.query_at > volume_now(vol)) /* not stopping */
 		deadline = min_u64(deadline, vol->resume.query_at);
+	if (vol->leave_at > volume_now(vol))
+		deadline = min_u64(deadline, vol->leave_at);
 	if (vol->base_runs)
 		deadline = min_u64(deadline, reader_deadline(vol->base));
 	return min_u64(deadline, co_deadline(vol->co));

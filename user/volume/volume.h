@@ -165,6 +165,8 @@ struct volume {
 	uint64_t admin_at;	 /* when the control socket is to get its new name; 0 = it has it */
 	uint64_t summoned_until; /* a command has told the standby to get the volume */
 	uint64_t start_ns;
+	uint64_t leave_at;	  /* it has become the secondary of a mirror; 0 = it has not */
+	bool is_displaced;	  /* another process has asked `xbd mirror serve` to close it */
 	uint64_t move_rate;	  /* as in co_limit_moves() */
 	char why[VOLUME_WHY_MAX]; /* volume_open has failed: one line */
 
@@ -248,6 +250,8 @@ uint64_t volume_send(struct volume *vol);
 /* Something is ready to be done, so that the turn must not wait for an event. */
 bool volume_has_work(const struct volume *vol);
 
+/* A request to change the book, as from the control socket (book.c). */
+json_t *volume_handle_book(void *ctx, const json_t *req);
 /* `submit` of the block layer. */
 void volume_submit(void *ctx, struct co_req *req);
 /* The volume is not served yet, or only just, and its stores know more than its record said: close

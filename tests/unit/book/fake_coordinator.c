@@ -129,6 +129,11 @@ void co_expect_base(struct co *co)
 	co->holds_clients = true;
 }
 
+void co_refuse_clients(struct co *co, bool refuses)
+{
+	co->refuses_clients = refuses;
+}
+
 int co_set_base(struct co *co, uint64_t now_ns, const struct co_base *base)
 {
 	co->base = base ? *base : (struct co_base){0};

@@ -17,7 +17,7 @@ struct co {
 	struct co_take *take;
 	uint64_t last_cut;
 	int read_err, write_err, trim_err, take_err;
-	bool failed_writes_surface, holds_clients;
+	bool failed_writes_surface, holds_clients, refuses_clients;
 	struct co_base base;
 	struct co_base_status status; /* the test ends flattening */
 	unsigned reads, takes, announcements;

@@ -20,6 +20,7 @@
 	X(PINS, "pins")	      /* volume: see ops/volume/pins.h; target: the UUID of its parent */  \
 	X(SILENT, "silent")   /* volume; number: the epoch of an owner that never closed it */     \
 	X(SPACE, "space")     /* volume; number: its blocks after a copy; target: since when */    \
+	X(MIRROR, "mirror")   /* a mirror's ID; text: why its last round failed */                 \
 	X(RETENTION, "retention")     /* volume; number: schedule_digest() as last set */          \
 	X(MAINTENANCE, "maintenance") /* store; number: since when */                              \
 	X(DOWN, "down")		      /* store; number: since when; target: ms seen down */        \

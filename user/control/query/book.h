@@ -4,6 +4,7 @@
 #define XBD_CONTROL_QUERY_BOOK_H
 
 #include "control/query/nodes.h"
+#include "proto/mirror.h"
 
 struct book_query {
 	uint32_t block;
@@ -48,6 +49,7 @@ struct book_block {
 		uint8_t data[XBD_BLOCK_SIZE];
 		struct xbd_book_keyring keyring;
 		struct xbd_book_head head;
+		struct xbd_book_mirror mirror;
 		struct xbd_book_snapshot snapshot;
 		struct xbd_book_base base;
 	};

@@ -15,6 +15,7 @@ control_src += files(
     'key_survey.c',
     'look_up.c',
     'lost.c',
+    'mirrors.c',
     'nodes.c',
     'read_hold.c',
     'receiving.c',

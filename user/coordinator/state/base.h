@@ -70,7 +70,7 @@ struct co_copier;
 struct co_base_state {
 	struct co_fetches *fetches; /* NULL = the volume has no base */
 	struct co_copier *copier;   /* Owner: flatten.c */
-	bool is_expected, rolls_back;
+	bool is_expected, rolls_back, refuses;
 	uint32_t rollback_after;   /* epoch; later ones count as used, even in maintenance */
 	bool is_due;		   /* the next tick has something to do */
 	QUEUE(struct co_req) held; /* of clients. Owner: submit.c */

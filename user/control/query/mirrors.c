@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "control/query/mirrors.h"
+
+#include <time.h>
+
+#include "base/minmax.h"
+#include "control/claim.h"
+#include "io/clock.h"
+
+#define ROUND_S 20 /* a round may always take so long */
+
+const char *const mirror_role_words[XBD_ROLES] = {
+#define X(name, word) word,
+	XBD_MIRROR_ROLES(X)
+#undef X
+};
+
+int mirror_read(struct cluster *cl, const struct meta_volume *v, struct xbd_book_mirror *out)
+{
+	struct book_block b = {XBD_BOOK_MIRROR};
+	AUTO(nodes) nodes = {0};
+	int res = v->has_book && !meta_is_hidden(v)
+			  ? nodes_load(cl, &nodes) ?: book_read_blocks(cl, &nodes, v, &b, 1)
+			  : 0;
+
+	*out = b.mirror;
+	if (!res && out->magic && !xbd_mirror_is_valid(out))
+		return cluster_fail(cl, -XBD_EFORMAT,
+				    "a newer version of xbd mirrors volume %s: upgrade this host",
+				    v->name);
+	return res > 0 ? -ENOTCONN : res;
+}
+
+int mirror_fail_role(struct cluster *cl, const char *volume, unsigned role)
+{
+	static const char *const texts[XBD_ROLES][2] = {
+		[XBD_ROLE_DEMOTING] = {"is being demoted: if that was interrupted,", "demote"},
+		[XBD_ROLE_SECONDARY] = {"is the secondary of a mirror: clone one of its snapshots, "
+					"or to fail over,",
+					"promote"},
+		[XBD_ROLE_PROMOTING] = {"is being promoted: if that was interrupted,", "promote"},
+		[XBD_ROLE_DIVERGED] =
+			{"has diverged, because the other site was promoted: stop its clients, and",
+			 "resync"},
+		[XBD_ROLE_RESYNCING] = {"is being resynced: if that was interrupted,", "resync"},
+	};
+
+	XBD_ASSERT(role != XBD_ROLE_PRIMARY && role < XBD_ROLES);
+	return cluster_fail(cl, -EMEDIUMTYPE, "volume %s %s run \"xbd mirror %s %s\"", volume,
+			    texts[role][0], texts[role][1], volume);
+}
+
+int mirror_check_primary(struct cluster *cl, const struct meta_volume *v)
+{
+	struct xbd_book_mirror m;
+
+	if (mirror_read(cl, v, &m) || !m.magic || m.role == XBD_ROLE_PRIMARY)
+		return 0;
+	return mirror_fail_role(cl, v->name, m.role);
+}
+
+int mirror_check_none(struct cluster *cl, const struct meta_volume *v)
+{
+	struct xbd_book_mirror m;
+
+	if (mirror_read(cl, v, &m) || !m.magic)
+		return 0;
+	return cluster_fail(cl, -ERR_MIRRORED,
+			    "volume %s has a mirror (%s here): if that is no longer needed, run "
+			    "\"xbd mirror remove %s\"",
+			    v->name, mirror_role_words[m.role], v->name);
+}
+
+/* With a part of the ID, as rounds may share a second, and the clocks of the sites may differ. */
+const char *mirror_name_snapshot(const char *prefix, const struct xbd_mirror_round *round,
+				 char name[XBD_NAME_MAX + 1])
+{
+	time_t at = (time_t)(round->time_ns / NS_S);
+	char text[24] = "";
+	struct tm tm;
+
+	(void)strftime(text, sizeof(text), "%Y%m%d-%H%M%S", gmtime_r(&at, &tm));
+	snprintf(name, XBD_NAME_MAX + 1, "%s-%s-%02x%02x", prefix, text, round->id.b[13],
+		 round->id.b[14]);
+	return uuid_zero(&round->id) ? "" : name;
+}
+
+static int add_activity(struct cluster *cl, struct mirror_views *list)
+{
+	AUTO(meta_intents) intents = {0};
+	json_auto_t *claims = NULL;
+	int err = list->n ? cluster_list_intents(cl, &intents) ?: claims_load(cl, &claims) : 0;
+
+	FOR_EACH (m, *list) {
+		const struct meta_intent *failure =
+			meta_intents_find(&intents, INTENT_MIRROR, &m->record.id);
+
+		if (failure)
+			memcpy(m->error, failure->text, sizeof(m->error));
+		m->is_sending = claims_find(claims, &(struct claim){CLAIM_MIRROR, m->record.id});
+	}
+	return err;
+}
+
+int mirror_views_load(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
+		      size_t n, struct mirror_views *out)
+{
+	struct book_query *q = calloc(n + 1, sizeof(*q));
+	size_t count = 0;
+	int err;
+
+	for (size_t i = 0; q && i < n; i++)
+		if (v[i].has_book && !meta_is_hidden(&v[i]))
+			q[count++] = (struct book_query){.block = XBD_BOOK_MIRROR, .v = &v[i]};
+	out->at = calloc(count + 1, sizeof(*out->at));
+	err = q && out->at ? book_read_quickly(cl, nodes, q, count) : cluster_fail_memory(cl);
+	for (size_t i = 0; !err && out->at && i < count; i++) {
+		struct mirror_view *m = &out->at[out->n];
+
+		memcpy(&m->record, q[i].data, sizeof(q[i].data));
+		memcpy(m->name, q[i].v->name, sizeof(m->name));
+		out->n += xbd_mirror_is_valid(&m->record) != 0;
+		out->unread += !q[i].replies;
+	}
+	free(q);
+	return err ?: add_activity(cl, out);
+}
+
+const struct mirror_view *mirror_views_find(const struct mirror_views *list, const char *volume)
+{
+	FOR_EACH (m, *list)
+		if (!strcmp(m->name, volume))
+			return m;
+	return NULL;
+}
+
+void mirror_views_free(struct mirror_views *list)
+{
+	free(list->at);
+}
+
+int64_t mirror_age_s(const struct xbd_book_mirror *m)
+{
+	uint64_t now_ns = clock_read_ns(CLOCK_REALTIME);
+
+	if (uuid_zero(&m->common.id))
+		return -1;
+	return (int64_t)((now_ns - min_u64(now_ns, m->common.time_ns)) / NS_S);
+}
+
+const char *mirror_format_age(const struct xbd_book_mirror *m, char text[SIZE_TEXT_MAX])
+{
+	long long s = mirror_age_s(m), unit = s < 120 ? 1 : s < 7200 ? 60 : 3600;
+
+	snprintf(text, SIZE_TEXT_MAX, "%lld%c", s / unit, unit == 1 ? 's' : unit == 60 ? 'm' : 'h');
+	return s < 0 ? "" : text;
+}
+
+bool mirror_is_behind(const struct xbd_book_mirror *m)
+{
+	return mirror_age_s(m) > (int64_t)(m->every_s + max_u64(m->every_s, ROUND_S));
+}

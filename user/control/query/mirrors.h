@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Reads the records of mirrors (proto/mirror.h) from the stores. Such a record may be from a write
+ * that the next opening drops, so it only informs and refuses; ops/mirror asks the owner.
+ */
+#ifndef XBD_CONTROL_QUERY_MIRRORS_H
+#define XBD_CONTROL_QUERY_MIRRORS_H
+
+#include "control/query/book.h"
+
+extern const char *const mirror_role_words[XBD_ROLES];
+
+/* *out is zero if the volume has no mirror. -ENOTCONN without a majority. */
+int mirror_read(struct cluster *cl, const struct meta_volume *v, struct xbd_book_mirror *out);
+/* These two pass if the record cannot be read. -EMEDIUMTYPE; -ERR_MIRRORED. */
+int mirror_check_primary(struct cluster *cl, const struct meta_volume *v);
+int mirror_check_none(struct cluster *cl, const struct meta_volume *v);
+/* -EMEDIUMTYPE, with the remedy for this role. */
+int mirror_fail_role(struct cluster *cl, const char *volume, unsigned role);
+
+/* The name of a round's snapshots, or "" without a round. */
+#define MIRROR_SNAPSHOT(round) mirror_name_snapshot("mirror", round, (char[XBD_NAME_MAX + 1]){0})
+const char *mirror_name_snapshot(const char *prefix, const struct xbd_mirror_round *round,
+				 char name[XBD_NAME_MAX + 1]);
+
+struct mirror_view {
+	char name[XBD_NAME_MAX + 1];
+	struct xbd_book_mirror record; /* of its names, only the first is certain */
+	char error[sizeof(((struct meta_intent *)0)->text)]; /* of the last round */
+	bool is_sending;
+};
+
+struct mirror_views {
+	struct mirror_view *at; /* one for each mirrored volume */
+	size_t n;
+	size_t unread; /* volumes that may have a mirror, and no store that replies */
+};
+
+/* Fills a zeroed list with one quick query; it may be freed after an error, too. */
+int mirror_views_load(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
+		      size_t n, struct mirror_views *out);
+/* NULL = it has no mirror. */
+const struct mirror_view *mirror_views_find(const struct mirror_views *list, const char *volume);
+void mirror_views_free(struct mirror_views *list);
+
+/* Of the copy, in seconds; -1 = there is none yet. */
+int64_t mirror_age_s(const struct xbd_book_mirror *m);
+/* The same as "40s", "12m" or "5h"; "" = there is none. */
+#define MIRROR_AGE(m) mirror_format_age(m, (char[SIZE_TEXT_MAX]){0})
+const char *mirror_format_age(const struct xbd_book_mirror *m, char text[SIZE_TEXT_MAX]);
+bool mirror_is_behind(const struct xbd_book_mirror *m);
+
+#endif

@@ -16,6 +16,8 @@ foreach name : [
     'snapshot-create', 'snapshot-delete', 'snapshot-list', 'snapshot-schedule', 'snapshot-verify',
     'manager-status', 'manager-pause', 'manager-resume', 'node-undrain', 'node-end-maintenance', 'rebalance-cancel',
     'receive-offset', 'receive-abort', 'snapshot-unschedule',
+    'mirror-add', 'mirror-list', 'mirror-sync', 'mirror-demote', 'mirror-promote', 'mirror-resync', 'mirror-remove',
+    'mirror-serve',
     'snapshot-hold', 'snapshot-release', 'volume-prune-keys',
     'node-join', 'node-maintenance', 'manager', 'df', 'volume-set', 'volume-rekey', 'volume-rename']
     man_texts += files('man/commands' / name + '.txt')
@@ -54,6 +56,7 @@ commands_src = files(
     'map_wait.c',
     'meta.c',
     'metrics.c',
+    'mirror.c',
     'misc.c',
     'node.c',
     'node_join.c',
@@ -83,7 +86,7 @@ commands_src = files(
 xbd = executable('xbd', commands_src, bpf_skel['trace'],
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
-    dependencies: [benchmarks, cli, members, metrics, observe, host, store, io, export, library_static, stream, trace, dep_bpf],
+    dependencies: [benchmarks, cli, members, metrics, observe, host, store, io, export, library_static, ops, trace, dep_bpf],
     install: true)
 
 man_targets = []

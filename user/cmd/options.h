@@ -445,4 +445,37 @@ static const struct cmd_opt opts_receive[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_mirror_add[] = {
+	OPTION("via", "COMMAND", OPT_TEXT,
+	       "how to reach a host of the other cluster, such as 'ssh site-b'"),
+	OPTION("every", "INTERVAL", OPT_TEXT,
+	       "time between rounds, such as 10s or 1h; default: 5m"),
+	OPTION("retain", "N", OPT_NUMBER,
+	       "number of the mirror's snapshots to keep at this site; default: 12", .min = 1,
+	       .max = 4000),
+	OPTION("limit", "SIZE", OPT_SIZE, "bytes per second to send at most; default: 0, no limit"),
+	{NULL},
+};
+
+static const struct cmd_opt opts_mirror_promote[] = {
+	FLAG("force", "without a demotion of the other site, whose unsent writes are then missing"),
+	{NULL},
+};
+
+static const struct cmd_opt opts_mirror_remove[] = {
+	FLAG("force", "also if this site is not the primary; its volumes then accept writes"),
+	{NULL},
+};
+
+static const struct cmd_opt opts_mirror_serve[] = {
+	OPTION("replicas", "N", OPT_NUMBER,
+	       "number of replicas of a new volume, 1 to 5; default: as at the other site",
+	       .min = 1, .max = 5),
+	OPTION("nodes", "NODE,...", OPT_TEXT,
+	       "place the replicas of a new volume only on these nodes"),
+	OPTS_QUORUM,
+	OPT_THIN,
+	{NULL},
+};
+
 #endif

@@ -6,6 +6,7 @@
 #include "base/sector.h"
 #include "base/time.h"
 #include "control/query/bases.h"
+#include "control/query/mirrors.h"
 #include "control/query/view_plan.h"
 #include "control/query/read_hold.h"
 #include "ops/snapshot/snapshot.h"
@@ -24,6 +25,7 @@ struct listing {
 	struct bases bases; /* begins with the snapshots of the book, then has the live volume */
 	struct meta_volumes volumes; /* loaded for the first clone */
 	json_t *bases_json;
+	struct xbd_book_mirror mirror; /* for list; of the current volume */
 };
 
 /* Loads the nodes, and the volume unless its name is NULL. finish_listing() follows success. */
@@ -95,6 +97,8 @@ static json_t *list_holds(const struct listing *l, const struct base_link *link,
 
 	while (list_next(&tags, tag, sizeof(tag)))
 		PACK_ITEM(holds, "{s:s, s:s}", "kind", "user", "tag", tag);
+	if (l->mirror.magic && xbd_mirror_holds(&l->mirror, &s->id))
+		PACK_ITEM(holds, "{s:s}", "kind", "mirror");
 	read_holds_find(l->claims, &link->v->uuid, &s->id, holds);
 	json_array_foreach(holds, i, hold)
 	{
@@ -139,6 +143,8 @@ static int list_volume(struct listing *l, const struct meta_volume *v)
 {
 	int err = load_volume(l, v, false) ?: cli_result(l->c, bases_find_all_lost(&l->bases));
 
+	if (!err && l->book.n)
+		(void)mirror_read(&l->c->cluster, v, &l->mirror);
 	for (size_t i = 0; !err && i < l->book.n; i++)
 		if (l->book.at[i].snapshot.flags & XBD_SNAPSHOT_HIDDEN &&
 		    !cmd_opt(&l->c->line, "all"))

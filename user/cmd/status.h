@@ -20,4 +20,8 @@ void status_print_tables(const struct survey *s);
 /* Where clients connect, why a datapath is not the best one, and the notes on the cluster. */
 void status_print_notes(const struct survey *s);
 
+/* In mirror.c. */
+json_t *mirrors_json(const struct mirror_views *all);
+struct out *mirrors_table(const struct mirror_views *all);
+
 #endif

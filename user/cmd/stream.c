@@ -21,21 +21,22 @@ struct progress {
 	bool is_terminal;
 };
 
-static void show_progress(struct transfer *t)
+static int show_progress(struct transfer *t)
 {
 	const struct xbd_stream_header *h = &t->stream.header;
 	struct progress *p = container_of(t, struct progress, r.transfer);
 	int64_t now_ms = clock_now_ms();
 
 	if (now_ms - p->shown_ms < (p->is_terminal ? TERMINAL_MS : LOG_MS) ||
-	    cmd_opt(&p->c->line, "quiet"))
-		return;
+	    cmd_opt(&p->c->line, "quiet") || !t->stream.bytes)
+		return 0;
 	p->shown_ms = now_ms;
 	/* The cursor stays at the start of the line, so that other messages overwrite this one. */
 	fprintf(stderr, "%s %s@%s: %s, %s/s, at %.0f %% of the volume%s", p->c->line.cmd->words,
 		t->volume, h->name, SIZE_TEXT(t->stream.bytes),
 		SIZE_TEXT(t->stream.bytes * 1000 / (uint64_t)(now_ms - p->since_ms)),
 		100.0 * (double)t->offset / (double)h->size, p->is_terminal ? "\033[K\r" : "\n");
+	return 0;
 }
 
 static int begin_transfer(struct progress *p, const char *volume, int fd)

@@ -104,6 +104,7 @@ const struct cmd_group cmd_groups[] = {
 	{"host", "configure ports, NIC queues and CPUs on a server with many disks"},
 	{"key", "manage the authentication and encryption keys of an xbd cluster"},
 	{"meta", "back up, restore, rebuild and migrate xbd cluster metadata"},
+	{"mirror", "copy xbd volumes to a second site, and fail over to it"},
 	{"node", "add, replace, drain and remove xbd storage nodes"},
 	{"snapshot", "take, schedule, roll back and delete snapshots of xbd volumes"},
 	{"store", "format, inspect and check the disks of xbd nodes"},

@@ -183,6 +183,22 @@ struct cmd_arg {
 	  "print where an unfinished receive can resume", ARG("VOLUME", VOLUME))                   \
 	X(receive_abort, "receive abort", JSON, NULL, "undo an unfinished receive",                \
 	  ARG("VOLUME", VOLUME))                                                                   \
+	X(mirror_add, "mirror add", JSON, opts_mirror_add,                                         \
+	  "copy volumes to a second cluster periodically", ARG("VOLUME...", VOLUME))               \
+	X(mirror_list, "mirror list", JSON, NULL,                                                  \
+	  "list mirrors, their roles and the age of their copies", OPTIONAL("VOLUME", VOLUME))     \
+	X(mirror_sync, "mirror sync", JSON, NULL, "bring the copy up to date now",                 \
+	  ARG("VOLUME", VOLUME))                                                                   \
+	X(mirror_demote, "mirror demote", JSON, NULL, "hand over to the other site, without loss", \
+	  ARG("VOLUME", VOLUME))                                                                   \
+	X(mirror_promote, "mirror promote", JSON, opts_mirror_promote,                             \
+	  "make this site the primary", ARG("VOLUME", VOLUME))                                     \
+	X(mirror_resync, "mirror resync", JSON, NULL,                                              \
+	  "make the former primary the secondary after a failover", ARG("VOLUME", VOLUME))         \
+	X(mirror_remove, "mirror remove", JSON, opts_mirror_remove,                                \
+	  "end a mirror at this site, and keep its volumes", ARG("VOLUME", VOLUME))                \
+	X(mirror_serve, "mirror serve", TEXT, opts_mirror_serve,                                   \
+	  "receive a mirror; the other site runs this by SSH", OPTIONAL("VOLUME...", VOLUME))      \
 	X(export, "export", TEXT, opts_export,                                                     \
 	  "serve a volume over NBD and vhost-user, to use it or import an image",                  \
 	  ARG("VOLUME", VOLUME))                                                                   \

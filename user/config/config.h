@@ -114,7 +114,7 @@ struct conf_export {
 
 struct conf_manager {
 	uint32_t replace_after_s;
-	bool balance;
+	bool balance, mirror_any_command;
 };
 
 struct conf_metrics {
@@ -305,6 +305,9 @@ struct xbd_conf {
 	  "time in seconds that a node must be down before its replicas are replaced")             \
 	X("manager", "balance", manager.balance, BOOL, "true", 0, 0, NULL,                         \
 	  "move shards off stores that are fuller than full_percent")                              \
+	X("manager", "mirror_any_command", manager.mirror_any_command, BOOL, "false", 0, 0, NULL,  \
+	  "let --via of a mirror be any shell command, not only ssh. Any holder of the cluster "   \
+	  "key can then make this host run commands")                                              \
 	X("metrics", "listen", metrics.listen, ADDR, "127.0.0.1:7117", 0, 0, NULL,                 \
 	  "address and TCP port on which xbd metrics listens; default port: 7117. There is no "    \
 	  "authentication")                                                                        \

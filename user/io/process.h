@@ -16,6 +16,19 @@ pid_t process_start(int (*fn)(void *arg), void *arg, size_t size);
 bool process_reap(pid_t pid, int *result);
 void process_signal(pid_t pid, int signo);
 
+/* A shell command whose standard input and output are a socket. */
+struct process_link {
+	pid_t pid;  /* a child, as from process_start */
+	int fd;	    /* non-blocking */
+	int errors; /* collects its standard error */
+};
+
+/* Runs it as a service would: without a terminal or an SSH agent. The caller closes both
+ * descriptors. 0 or a negative errno. */
+int process_link_open(struct process_link *link, const char *command);
+/* The last line of its standard error, or "". */
+void process_link_explain(const struct process_link *link, char *text, size_t size);
+
 /* From now on, SIGINT and SIGTERM only interrupt system calls and request a stop. */
 void process_catch_stop(void);
 bool process_is_stopping(void);

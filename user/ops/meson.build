@@ -9,8 +9,10 @@ subdir('volume')
 subdir('snapshot')
 subdir('move')
 subdir('node')
+subdir('stream')
+subdir('mirror')
 subdir('manager')
 
-ops_deps = [control, export]
+ops_deps = [control, export, stream_format]
 lib_ops = static_library('xbd_ops', ops_src, include_directories: inc, dependencies: ops_deps)
 ops = declare_dependency(link_with: lib_ops, include_directories: inc, dependencies: ops_deps)

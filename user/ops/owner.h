@@ -22,6 +22,9 @@ struct owner {
 	struct child maintenance;
 	bool holds;		/* between owner_hold and owner_release */
 	struct xbd_uuid locked; /* CLAIM_BOOK */
+	/* If this process is the owner: runs a request until it is done. */
+	int (*run_here)(void *ctx, const json_t *request, json_t **reply);
+	void *ctx;
 };
 
 /* Finds the owner, or opens the volume until owner_release. -EBUSY: it is out of reach. */

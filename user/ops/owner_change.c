@@ -78,6 +78,8 @@ static bool lacks_change(const struct owner *r, const struct meta_volume *v)
 
 static int poll_owner(struct owner *r, const struct meta_volume *v, json_t *request, json_t **reply)
 {
+	if (r->run_here)
+		return r->run_here(r->ctx, request, reply) ?: check_reply(r->cl, v, *reply);
 	for (struct deadline d = {CHANGE_MS};;) {
 		int err;
 
@@ -120,7 +122,7 @@ static int ask_owner(struct owner *r, const struct meta_volume *v, json_t *reque
 	for (int tries = 0; (err = poll_owner(r, v, request, &got)); tries++) {
 		json_decref(got);
 		got = NULL;
-		if (!has_left(err) || tries == OWNERS ||
+		if (!has_left(err) || r->run_here || tries == OWNERS ||
 		    (err = lock_book(r, v) ?: owner_reach(r, v)))
 			break;
 	}

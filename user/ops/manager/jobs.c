@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "base/plural.h"
 #include "io/clock.h"
+#include "ops/mirror/mirror.h"
 #include "ops/snapshot/schedule.h"
 #include "ops/volume/pins.h"
 
@@ -159,6 +160,36 @@ int64_t jobs_start_schedules(struct workers *all)
 		    (j = workers_find(all, JOB_SCHEDULE, &v->uuid)))
 			wait_s = min_u64(wait_s, start_schedule(all, j, v));
 	return clock_now_ms() + (int64_t)wait_s * 1000 - 500; /* a part of this second is over */
+}
+
+static int run_mirror(struct cluster *cl, const void *volume)
+{
+	int err;
+
+	process_catch_stop();
+	err = mirror_run(cl, volume);
+	if (err && !process_is_stopping())
+		cluster_note(cl, "mirror of volume %s: %s", (const char *)volume, cl->why);
+	return err ? JOB_FAILED : JOB_DONE;
+}
+
+void jobs_start_mirrors(struct workers *all, const struct cluster_view *w, uint64_t ahead_ms)
+{
+	AUTO(mirror_views) mirrors = {0};
+
+	(void)mirror_views_load(all->cl, &w->nodes, w->volumes, w->nvolumes, &mirrors);
+	FOR_EACH (v, mirrors) {
+		const struct xbd_book_mirror *m = &v->record;
+		struct job *j;
+
+		if (m->index || m->role != XBD_ROLE_PRIMARY || v->is_sending ||
+		    mirror_wait_ms(m) > ahead_ms)
+			continue;
+		j = workers_find(all, m->every_s > MIRROR_SHORT_S ? JOB_MIRROR : JOB_MIRROR_SESSION,
+				 &m->id);
+		if (j && workers_can_start(all, j))
+			workers_start(all, j, run_mirror, v->name, sizeof(v->name));
+	}
 }
 
 /* 0 = there are none. */

@@ -13,6 +13,8 @@ bool jobs_watch_holder(struct workers *all, const struct cluster_view *w,
 		       const struct meta_volume *v);
 /* Returns when to call it again, as clock_now_ms(). */
 int64_t jobs_start_schedules(struct workers *all);
+/* Starts those whose next round is due within ahead_ms. */
+void jobs_start_mirrors(struct workers *all, const struct cluster_view *w, uint64_t ahead_ms);
 /* Frees leftovers, and cleans up after clones. returns: grows whenever a node has come back. */
 void jobs_start_cleanup(struct workers *all, const struct cluster_view *w, uint64_t returns);
 

@@ -21,11 +21,18 @@ static const struct {
 	[JOB_SCHEDULE] = {"schedule", 8, 20000, 20000, 0, 180000},
 	[JOB_CLONES] = {"cleanup of clones", 1, 1000, 60000, 300000, 3600000},
 	[JOB_SWEEP] = {"cleanup of stores", 1, 5000, 300000, 300000, 600000},
+	[JOB_MIRROR] = {"mirror", 16, 2000, 30000},
+	[JOB_MIRROR_SESSION] = {"mirror", 256, 2000, 10000}, /* mostly idle between rounds */
 };
 
 static bool is_step(const struct job *j)
 {
 	return j->kind == JOB_MOVE || j->kind == JOB_REPAIR;
+}
+
+static bool is_scheduled(const struct job *j)
+{
+	return j->kind == JOB_SCHEDULE || j->kind == JOB_MIRROR || j->kind == JOB_MIRROR_SESSION;
 }
 
 struct job *workers_find(struct workers *all, enum job_kind kind, const struct xbd_uuid *volume)
@@ -133,10 +140,10 @@ bool workers_reap(struct workers *all)
 void workers_stop(struct workers *all, bool with_schedules)
 {
 	for (const struct job *j = all->jobs; j; j = j->next)
-		if (j->child.pid && (with_schedules || j->kind != JOB_SCHEDULE))
+		if (j->child.pid && (with_schedules || !is_scheduled(j)))
 			process_signal(j->child.pid, SIGTERM);
 	for (struct job **at = &all->jobs, *j; (j = *at);) {
-		if (!with_schedules && j->kind == JOB_SCHEDULE) {
+		if (!with_schedules && is_scheduled(j)) {
 			at = &j->next;
 			continue;
 		}

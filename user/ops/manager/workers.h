@@ -6,7 +6,16 @@
 #include "ops/child.h"
 
 /* A repair that cannot succeed must not delay the volume's moves, so it is a job of its own. */
-enum job_kind { JOB_MOVE, JOB_REPAIR, JOB_WATCH, JOB_SCHEDULE, JOB_CLONES, JOB_SWEEP };
+enum job_kind {
+	JOB_MOVE,
+	JOB_REPAIR,
+	JOB_WATCH,
+	JOB_SCHEDULE,
+	JOB_CLONES,
+	JOB_SWEEP,
+	JOB_MIRROR,
+	JOB_MIRROR_SESSION
+};
 /* The result of a child. Any other counts as a failure. */
 enum job_result { JOB_DONE, JOB_FAILED = 2, JOB_INTERRUPTED };
 

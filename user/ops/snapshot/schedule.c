@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "base/time.h"
 #include "control/query/ancestry.h"
+#include "control/query/mirrors.h"
 #include "control/query/revision.h"
 #include "control/query/view.h"
 #include "control/query/read_hold.h"
@@ -197,14 +198,13 @@ static int is_held(struct op *op, const struct xbd_book_snapshot *s)
 }
 
 /* A reader locks and then looks for this claim, so at least one of the two sees the other. */
-static int drop_unless_held(struct op *op, const struct xbd_book_snapshot *old, uint32_t retain)
+int schedule_expire(struct op *op, const struct xbd_book_snapshot *old, const char *reason)
 {
 	const struct claim claim = {CLAIM_EXPIRE, op->v.uuid, UUID_TEXT(&old->id)};
 	int res = claim_take(op->cl, &claim, CLAIM_WAIT_MS) ?: is_held(op, old);
 
 	if (!res && (res = snapshot_drop(op, old->name, &old->id)) >= 0)
-		cluster_note(op->cl, "deleted snapshot %s@%s: its schedule retains %u", op->v.name,
-			     old->name, retain);
+		cluster_note(op->cl, "deleted snapshot %s@%s: %s", op->v.name, old->name, reason);
 	claim_release(op->cl, &claim);
 	return res > 0 || res == -XBD_ENOTFOUND ? 0 : res;
 }
@@ -216,13 +216,15 @@ static int expire_snapshot(struct op *op, const struct book_blocks *book, size_t
 	int res = op_read(op, op->v.name, &op->v.uuid) ?: revision_check_quorum(op->cl, &op->nodes);
 	const struct meta_schedule *s = find_expiring(&op->v.schedules, book, index);
 	struct meta_intent set;
+	char reason[48];
 
 	if (res || !s)
 		return res;
 	res = intent_find(op->cl, INTENT_RETENTION, &op->v.uuid, &set);
 	if (res < 0 || (res && set.number != schedule_digest(&op->v.schedules)))
 		return res < 0 ? res : -ECANCELED;
-	return manager_check_pause(op->cl) ?: drop_unless_held(op, old, s->retain);
+	snprintf(reason, sizeof(reason), "its schedule retains %u", s->retain);
+	return manager_check_pause(op->cl) ?: schedule_expire(op, old, reason);
 }
 
 static int apply_retention(struct op *op)
@@ -295,8 +297,11 @@ static int take_due(struct op *op, uint64_t done, uint64_t now)
 int schedule_run(struct cluster *cl, const char *volume, uint64_t done, uint64_t now)
 {
 	struct op op;
-	int err = op_begin(&op, cl, volume, OP_EDIT | OP_KEEP_OWNER) ?: take_due(&op, done, now);
+	int err = op_begin(&op, cl, volume, OP_EDIT | OP_KEEP_OWNER);
 
+	if (!err && mirror_check_primary(cl, &op.v)) /* the schedule waits for a promotion */
+		return op_end(&op, 0);
+	err = err ?: take_due(&op, done, now);
 	if (err == -ENOSPC || err == -EMLINK)
 		err = apply_retention(&op) ?: take_due(&op, done, now);
 	return op_end(&op, err ?: apply_retention(&op));

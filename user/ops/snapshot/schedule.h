@@ -30,6 +30,8 @@ uint64_t schedule_last_due(const struct meta_volume *v, uint64_t now);
 uint64_t schedule_next_due(const struct meta_volume *v, uint64_t now);
 /* Takes the snapshots of the periods since `done`, and deletes those past retention. */
 int schedule_run(struct cluster *cl, const char *volume, uint64_t done, uint64_t now);
+/* Deletes the snapshot and logs that, unless a user or a reader holds it. */
+int schedule_expire(struct op *op, const struct xbd_book_snapshot *old, const char *reason);
 /* A schedule whose snapshot is more than a minute late, or NULL. */
 const struct meta_schedule *schedule_find_overdue(const struct meta_volume *v,
 						  const struct book_blocks *book, uint64_t now);

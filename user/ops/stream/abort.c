@@ -18,13 +18,21 @@ static int restore_content(struct target *t, const struct xbd_uuid *older)
 {
 	struct ledger_rollback rollback = {.change.kind = &ledger_rollback_kind,
 					   .snapshot = *older};
+	int err;
 
 	if (uuid_zero(older)) {
 		target_write(t, &(struct stream_run){XBD_STREAM_ZERO, 0, t->plan.v.size, NULL});
 		return target_drain(t);
 	}
 	target_end_writes(t);
-	return target_change(t, &rollback.change);
+	err = target_change(t, &rollback.change);
+	target_resume_writes(t);
+	return err;
+}
+
+int target_restore(struct target *t, const struct xbd_uuid *older)
+{
+	return restore_content(t, older) ?: store_note(t, &(struct xbd_book_receive){0});
 }
 
 /* The note first loses its snapshot, so that no stream resumes on half-restored content. */
@@ -40,8 +48,7 @@ static int undo(struct target *t, struct xbd_book_receive *note)
 				    "the record of snapshot %s is lost: " REMEDY, note->from_name);
 	note->snapshot = (struct xbd_uuid){0};
 	note->done = 0;
-	return store_note(t, note) ?: restore_content(t, &note->from) ?:
-	       store_note(t, &(struct xbd_book_receive){0});
+	return store_note(t, note) ?: target_restore(t, &note->from);
 }
 
 int stream_read_note(struct cluster *cl, const char *volume, struct xbd_book_receive *note)

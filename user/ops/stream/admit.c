@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/sector.h"
+#include "control/query/mirrors.h"
 #include "control/query/receiving.h"
 
 static int check_shape(struct target *t, const struct xbd_stream_header *h)
@@ -16,7 +17,7 @@ static int check_shape(struct target *t, const struct xbd_stream_header *h)
 				    "%s is encrypted, and %s is not: receive into a new volume",
 				    v->encrypted ? "the volume" : "the stream",
 				    v->encrypted ? "the stream" : "the volume");
-	if (v->size > h->size)
+	if (v->size > h->size && !t->transfer->is_mirror) /* a secondary has zeroes there */
 		return cluster_fail(cl, -EINVAL,
 				    "volume %s is larger than snapshot %s (%" PRIu64
 				    " bytes), and cannot shrink: receive a full stream into a new "
@@ -117,8 +118,25 @@ static int check_unchanged(struct target *t, const struct xbd_stream_header *h)
 		return err;
 	return cluster_fail(t->transfer->cl, -XBD_ESTALE,
 			    "volume %s has changed since snapshot %s, at offset %" PRIu64
-			    ": to discard the changes, run \"xbd snapshot rollback %s@%s\"",
+			    ": if its data is the newer, send in the other direction; only to "
+			    "discard the changes, run \"xbd snapshot rollback %s@%s\"",
 			    volume, h->from_name, offset, volume, h->from_name);
+}
+
+/* The other site can send only the round that the record names. */
+static int check_round(struct target *t, const struct xbd_stream_header *h)
+{
+	const struct xbd_book_mirror *m = ledger_get_mirror(t->vol.ledger);
+
+	if (m && m->role == XBD_ROLE_SECONDARY && !m->flags && !uuid_zero(&m->next.id) &&
+	    xbd_mirror_names(m, &m->next, &h->snapshot) &&
+	    (uuid_zero(&m->common.id) ? uuid_zero(&h->from)
+				      : xbd_mirror_names(m, &m->common, &h->from)) &&
+	    !strcmp(h->name, MIRROR_SNAPSHOT(&m->next)) && h->size <= t->plan.v.size)
+		return 0;
+	return cluster_fail(t->transfer->cl, -EPROTO,
+			    "the stream is not that of the current round of volume %s",
+			    t->plan.v.name);
 }
 
 int admit_stream(struct target *t, const struct xbd_stream_header *h)
@@ -126,7 +144,10 @@ int admit_stream(struct target *t, const struct xbd_stream_header *h)
 	const struct xbd_book_receive *note = ledger_get_receive(t->vol.ledger);
 	struct cluster *cl = t->transfer->cl;
 	bool is_full = uuid_zero(&h->from);
+	int err = t->transfer->is_mirror ? check_round(t, h) : 0;
 
+	if (err)
+		return err;
 	if (note)
 		return check_resumption(t, h, note) ?: check_shape(t, h);
 	if (h->start)
@@ -142,6 +163,9 @@ int admit_stream(struct target *t, const struct xbd_stream_header *h)
 				    ledger_find_name(t->vol.ledger, h->from_name)
 					    ? " (its snapshot of that name is another one)"
 					    : "");
-	return check_shape(t, h) ?: check_name(t, h) ?: is_full ? check_empty(t, h)
-								: check_unchanged(t, h);
+	err = check_shape(t, h) ?: check_name(t, h);
+	if (err || is_full)
+		return err ?: check_empty(t, h);
+	/* Nothing else writes to a secondary. */
+	return t->transfer->is_mirror ? target_await_short_chain(t) : check_unchanged(t, h);
 }

@@ -64,7 +64,7 @@ static struct xbd_book_base locate_snapshot(const struct target *t, uint32_t blo
 }
 
 /* The volume takes no snapshot until the copy of its last restore has shortened the chain. */
-static int await_short_chain(struct target *t)
+int target_await_short_chain(struct target *t)
 {
 	uint64_t position = 0, progress_ns = loop_now(t->loop);
 	int err = 0;
@@ -120,7 +120,8 @@ int compare_with_snapshot(struct target *t, uint32_t block, uint64_t *offset)
 	struct view_plan *now = NULL, *older = NULL;
 	struct xbd_book_base from = locate_snapshot(t, block), scratch;
 	uint32_t held = 0;
-	int err = await_short_chain(t) ?: view_plan_load_base(t->transfer->cl, &from, &older);
+	int err =
+		target_await_short_chain(t) ?: view_plan_load_base(t->transfer->cl, &from, &older);
 
 	*offset = UINT64_MAX;
 	t->holds = true;

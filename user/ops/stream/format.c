@@ -97,10 +97,18 @@ static int write_record(struct stream *s, const struct stream_run *run, uint8_t 
 	return append_check(s, out, RECORD + data, check_len(run->type));
 }
 
+int stream_flush(struct stream *s, uint8_t *out)
+{
+	int len = s->zeroes.type ? write_record(s, &s->zeroes, out) : 0;
+
+	s->zeroes.type = 0;
+	return len;
+}
+
 int stream_write_run(struct stream *s, const struct stream_run *run, uint8_t *out)
 {
 	struct stream_run *zeroes = &s->zeroes;
-	int before = 0, len;
+	int before, len;
 
 	XBD_ASSERT(!s->has_ended && is_valid_run(s, run));
 	s->offset = run->offset + run->len;
@@ -108,9 +116,7 @@ int stream_write_run(struct stream *s, const struct stream_run *run, uint8_t *ou
 		zeroes->len += run->len;
 		return 0;
 	}
-	if (zeroes->type)
-		before = write_record(s, zeroes, out);
-	zeroes->type = 0;
+	before = stream_flush(s, out);
 	if (before < 0 || run->type == XBD_STREAM_ZERO) {
 		*zeroes = *run;
 		return before;

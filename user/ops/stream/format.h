@@ -40,6 +40,8 @@ void stream_free(struct stream *s);
 /* These return the number of bytes written to `out`, or -EIO. Magic and version are filled in. */
 int stream_write_header(struct stream *s, const struct xbd_stream_header *h, uint8_t *out);
 int stream_write_run(struct stream *s, const struct stream_run *run, uint8_t *out);
+/* The zeroes that stream_write_run has held back, if any. */
+int stream_flush(struct stream *s, uint8_t *out);
 int stream_write_end(struct stream *s, uint8_t *out);
 
 /*

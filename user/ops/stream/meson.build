@@ -5,7 +5,4 @@ lib_stream_format = static_library('xbd_stream_format', stream_format_src,
 stream_format = declare_dependency(link_with: lib_stream_format, include_directories: inc,
     dependencies: [config, dep_crypto])
 
-stream_deps = [stream_format, open_volume, ops]
-lib_stream = static_library('xbd_stream', 'abort.c', 'admit.c', 'changes.c', 'compare.c', 'keys.c', 'pipe.c', 'receive.c',
-    'send.c', 'target.c', include_directories: inc, dependencies: stream_deps)
-stream = declare_dependency(link_with: lib_stream, include_directories: inc, dependencies: stream_deps)
+ops_src += files('abort.c', 'admit.c', 'changes.c', 'compare.c', 'keys.c', 'pipe.c', 'receive.c', 'send.c', 'target.c')

@@ -26,6 +26,7 @@ static void handle_completion(struct loop_cb *cb, int res, unsigned cqe_flags)
 	if (loop_request_is_closed(&p->request, cqe_flags))
 		return;
 	p->is_busy = false;
+	p->moved += res > 0 && !p->is_polling ? (uint64_t)res : 0;
 	if (p->is_polling || res == -EAGAIN || res == -EINTR)
 		p->is_polling = res == -EAGAIN; /* the descriptor is non-blocking */
 	else if (res < 0 || (!res && p->writes))

@@ -19,7 +19,7 @@ struct receiver {
 	struct receive *r;
 	struct transfer *t;
 	const struct xbd_stream_header *header;
-	struct loop loop;
+	struct loop *loop;
 	struct loop_timer tick;
 	struct pipe *pipe;
 	struct target *target;
@@ -34,8 +34,11 @@ static int parse_next(struct receiver *x, struct stream_run *run)
 {
 	struct stream *s = &x->t->stream;
 	struct pipe *p = x->pipe;
-	int res = stream_parse(s, p->data + p->first, p->end - p->first, run);
+	int res;
 
+	if (s->has_ended && x->t->is_mirror)
+		return 0;
+	res = stream_parse(s, p->data + p->first, p->end - p->first, run);
 	if (res > 0) {
 		p->first += (size_t)res;
 		return 1;
@@ -52,7 +55,8 @@ static int parse_next(struct receiver *x, struct stream_run *run)
 
 static bool is_complete(const struct receiver *x)
 {
-	return x->t->stream.has_ended && x->pipe->has_ended && x->pipe->first == x->pipe->end;
+	return x->t->stream.has_ended &&
+	       (x->t->is_mirror || (x->pipe->has_ended && x->pipe->first == x->pipe->end));
 }
 
 static int await_input(struct receiver *x)
@@ -62,12 +66,12 @@ static int await_input(struct receiver *x)
 	if (process_is_stopping())
 		return cluster_fail(x->t->cl, -EINTR, "interrupted");
 	pipe_run(x->pipe);
-	if (x->t->stream.bytes)
-		x->t->progress(x->t);
-	if (x->target)
-		return target_turn(x->target, UINT64_MAX);
-	loop_timer_set(&x->loop, &x->tick, loop_now(&x->loop) + TRANSFER_TICK_NS);
-	err = loop_receive(&x->loop, true);
+	x->t->moved = x->pipe->moved;
+	err = x->t->progress(x->t);
+	if (err || x->target)
+		return err ?: target_turn(x->target, UINT64_MAX);
+	loop_timer_set(x->loop, &x->tick, loop_now(x->loop) + TRANSFER_TICK_NS);
+	err = loop_receive(x->loop, true);
 	return err ? cluster_fail(x->t->cl, err, "event loop: %s", xbd_strerror(err)) : 0;
 }
 
@@ -115,7 +119,7 @@ static int note_progress(struct receiver *x)
 
 	update_offset(x);
 	if (!x->noting.change.kind) {
-		if (loop_now(&x->loop) < x->note_at || x->t->offset <= x->note.done)
+		if (loop_now(x->loop) < x->note_at || x->t->offset <= x->note.done)
 			return 0;
 		x->noting = make_note(x);
 	}
@@ -126,7 +130,7 @@ static int note_progress(struct receiver *x)
 		return target_explain(x->target, c);
 	x->note = x->noting.note;
 	x->noting.change.kind = NULL;
-	x->note_at = loop_now(&x->loop) + NOTE_EVERY_NS;
+	x->note_at = loop_now(x->loop) + NOTE_EVERY_NS;
 	return 0;
 }
 
@@ -183,7 +187,7 @@ static int begin(struct receiver *x)
 	if (!ledger_get(x->target->vol.ledger, XBD_BOOK_KEYS))
 		change.keys = h->keys;
 	x->note = change.note;
-	x->note_at = loop_now(&x->loop) + NOTE_EVERY_NS;
+	x->note_at = loop_now(x->loop) + NOTE_EVERY_NS;
 	return target_change(x->target, &change.change);
 }
 
@@ -213,7 +217,7 @@ static int prepare_volume(struct receiver *x)
  */
 static int open_target(struct receiver *x)
 {
-	int err = target_open(x->t, &x->loop, &x->target) ?: admit_stream(x->target, x->header);
+	int err = target_open(x->t, x->loop, &x->target) ?: admit_stream(x->target, x->header);
 
 	err = err ?: target_check_keys(x->target, x->header, &x->key_news);
 	if (err || (!x->t->only_checks && x->target->plan.v.has_book &&
@@ -224,7 +228,7 @@ static int open_target(struct receiver *x)
 	x->t->only_checks = false;
 	cluster_close(x->t->cl); /* the comparison may have left a read-only copy */
 	return prepare_volume(x)
-		       ?: target_open(x->t, &x->loop, &x->target)
+		       ?: target_open(x->t, x->loop, &x->target)
 				  ?: admit_stream(x->target, x->header);
 }
 
@@ -296,35 +300,60 @@ static int find_volume(struct receiver *x)
 	return op_end(&op, res) == -XBD_ENOTFOUND ? create_volume(x) : res;
 }
 
+static int receive_admitted(struct receiver *x)
+{
+	int err = begin(x);
+
+	if (err)
+		return err;
+	err = apply_stream(x) ?: finish(x);
+	if (err)
+		suspend(x);
+	else
+		target_report_keys(x->target, &x->key_news);
+	return err;
+}
+
 static int run_receiver(struct receiver *x)
 {
 	int res = cluster_open(x->t->cl, false) ?: read_header(x) ?: find_volume(x);
 
 	if (res)
 		return res < 0 ? res : skip_stream(x);
-	res = open_target(x) ?: begin(x);
-	if (res)
-		return res;
-	res = apply_stream(x) ?: finish(x);
-	if (res)
-		suspend(x);
-	else
-		target_report_keys(x->target, &x->key_news);
-	return res;
+	return open_target(x) ?: receive_admitted(x);
+}
+
+int target_receive(struct target *target, struct pipe *pipe)
+{
+	struct transfer *t = target->transfer;
+	struct receive result = {0};
+	struct receiver x = {&result,	      t, &t->stream.header, target->loop, .pipe = pipe,
+			     .target = target};
+	int err = stream_init(&t->stream) ? cluster_fail_memory(t->cl) : read_header(&x);
+
+	err = err ?: admit_stream(target, x.header) ?: target_check_keys(target, x.header, &x.key_news);
+	err = err ?: receive_admitted(&x);
+	stream_free(&t->stream);
+	return err;
 }
 
 int stream_receive(struct receive *r)
 {
 	struct transfer *t = &r->transfer;
-	struct receiver x = {.r = r, .t = t, .header = &t->stream.header, .tick.fn = transfer_wake};
-	int err = pipe_init_loop(t->cl, &x.loop);
+	struct loop loop;
+	struct receiver x = {.r = r,
+			     .t = t,
+			     .loop = &loop,
+			     .header = &t->stream.header,
+			     .tick.fn = transfer_wake};
+	int err = pipe_init_loop(t->cl, &loop);
 
 	if (err)
 		return err;
-	x.pipe = pipe_open(&x.loop, t->fd, false);
+	x.pipe = pipe_open(&loop, t->fd, false);
 	err = x.pipe ? run_receiver(&x) : cluster_fail_memory(t->cl);
 	target_close(x.target);
 	pipe_close(x.pipe);
-	loop_free(&x.loop);
+	loop_free(&loop);
 	return err;
 }

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 
+#include "base/minmax.h"
 #include "base/sector.h"
 #include "control/query/read_hold.h"
 #include "ops/stream/changes.h"
 #include "ops/stream/pipe.h"
 #include "ops/stream/stream.h"
+
+#define KEEPALIVE_NS (10 * NS_S)
 
 struct sender {
 	struct transfer *t;
@@ -16,6 +19,8 @@ struct sender {
 	struct reader *reader;
 	struct changes *changes;
 	struct pipe *pipe;
+	uint64_t output_ns;  /* of the last output */
+	uint64_t allowed_ns; /* the rate limit allows no output before */
 };
 
 /* A store that lags may have keys that the user has revoked, so a majority must reply. */
@@ -77,6 +82,10 @@ static int add_output(struct sender *s, int len)
 	if (len < 0)
 		return cluster_fail(s->t->cl, len, "%s", s->t->stream.why);
 	s->pipe->end += (size_t)len;
+	s->output_ns = len ? loop_now(&s->loop) : s->output_ns;
+	if (s->t->limit)
+		s->allowed_ns = max_u64(s->allowed_ns, loop_now(&s->loop) - TRANSFER_TICK_NS / 4) +
+				(uint64_t)len * NS_S / s->t->limit;
 	return 0;
 }
 
@@ -88,13 +97,29 @@ static int refuse_lost(const struct sender *s)
 			    s->t->volume, s->plan->record.snapshot.name, RANGES_TEXT(&s->t->lost));
 }
 
+/* A long range of trimmed blocks yields no record, which must not look like a dead sender. */
+static int keep_alive(struct sender *s)
+{
+	struct stream *stream = &s->t->stream;
+	const struct stream_run hole = {XBD_STREAM_ZERO, stream->offset, XBD_BLOCK_SIZE};
+	int err = 0;
+
+	if (!s->t->is_mirror || stream->has_ended || !pipe_has_room(s->pipe) || s->t->lost.n ||
+	    loop_now(&s->loop) < s->output_ns + KEEPALIVE_NS)
+		return 0;
+	if (s->older == VIEW_EMPTY && s->t->offset > hole.offset)
+		err = add_output(s, stream_write_run(stream, &hole, s->pipe->data + s->pipe->end));
+	return err ?: add_output(s, stream_flush(stream, s->pipe->data + s->pipe->end));
+}
+
 static int fill_output(struct sender *s)
 {
 	struct stream *stream = &s->t->stream;
 	struct stream_run run;
 	int err = 0;
 
-	while (!err && !stream->has_ended && pipe_has_room(s->pipe)) {
+	while (!err && !stream->has_ended && pipe_has_room(s->pipe) &&
+	       loop_now(&s->loop) >= s->allowed_ns) {
 		uint8_t *out = s->pipe->data + s->pipe->end;
 		int res = changes_next(s->changes, &run);
 
@@ -115,6 +140,13 @@ static int fill_output(struct sender *s)
 	return err;
 }
 
+static uint64_t find_deadline(const struct sender *s)
+{
+	uint64_t now = loop_now(&s->loop);
+
+	return min_u64(now + TRANSFER_TICK_NS, s->allowed_ns > now ? s->allowed_ns : UINT64_MAX);
+}
+
 static int pump(struct sender *s)
 {
 	struct transfer *t = s->t;
@@ -123,7 +155,7 @@ static int pump(struct sender *s)
 		int err;
 
 		pipe_run(s->pipe); /* makes room */
-		err = fill_output(s);
+		err = fill_output(s) ?: keep_alive(s);
 		if (err)
 			return err;
 		pipe_run(s->pipe);
@@ -135,8 +167,11 @@ static int pump(struct sender *s)
 			return 0;
 		if (process_is_stopping())
 			return cluster_fail(t->cl, -EINTR, "interrupted");
-		t->progress(t);
-		loop_timer_set(&s->loop, &s->tick, loop_now(&s->loop) + TRANSFER_TICK_NS);
+		t->moved = s->pipe->moved;
+		err = t->progress(t);
+		if (err)
+			return err;
+		loop_timer_set(&s->loop, &s->tick, find_deadline(s));
 		err = reader_turn(s->reader);
 		if (err)
 			return cluster_fail(t->cl, err, "event loop: %s", xbd_strerror(err));

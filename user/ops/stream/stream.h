@@ -23,14 +23,18 @@ struct transfer {
 	struct cluster *cl;
 	const char *volume;
 	int fd;
-	/* Called often, and at least every TRANSFER_TICK_NS. */
-	void (*progress)(struct transfer *t);
+	/* Called often, and at least every TRANSFER_TICK_NS. An error ends the transfer. */
+	int (*progress)(struct transfer *t);
 	bool only_checks; /* the volume is opened so that an unresponsive owner can resume */
 	bool zeroes_lost; /* send: blocks without a good copy become zeroes */
+	bool is_mirror;	  /* more follows the stream, and the other end has a timeout */
+	uint64_t limit;	  /* send: bytes per second; 0 = none */
+	void *ctx;
 
 	/* Results, which `progress` may read too. Call stream_init first. */
 	struct stream stream;
 	uint64_t offset; /* in the volume: what is below is sent, or durable */
+	uint64_t moved;	 /* bytes that have passed `fd` */
 	struct ranges lost;
 };
 

@@ -4,10 +4,12 @@
 #include "base/minmax.h"
 #include "base/time.h"
 #include "control/query/look_up.h"
+#include "control/query/mirrors.h"
 
 #define TIMEOUT_NS    (TRANSFER_TIMEOUT_MS * NS_MS)
 #define PAUSE_S	      30u /* the sender and its snapshot should not wait forever */
 #define SETTLE_NS     (10 * NS_S)
+#define POLL_NS	      (10 * NS_MS)
 #define STOP_NS	      (4 * NS_S) /* after a signal, even if the nodes hang */
 #define FREE_MS	      20000u	 /* longer than nodes remember an owner that has died */
 #define BUSY_MS	      1000u	 /* longer than the lease of such an owner */
@@ -87,21 +89,22 @@ static int retire_writes(struct target *t)
 	return loop_now(t->loop) - t->active_ns > TIMEOUT_NS ? fail_volume(t, -ETIMEDOUT) : 0;
 }
 
-int target_turn(struct target *t, uint64_t deadline_ns)
+/* Lowers the deadline. True: the loop must not wait. */
+static bool begin_turn(struct target *t, uint64_t *deadline_ns)
 {
 	struct volume *vol = &t->vol;
 	uint64_t generation = ledger_generation(vol->ledger);
-	int err;
 
 	volume_step(vol);
-	deadline_ns = min_u64(min_u64(deadline_ns, volume_send(vol)),
-			      loop_now(t->loop) + TRANSFER_TICK_NS);
-	loop_timer_set(t->loop, &t->timer, deadline_ns);
-	err = loop_receive(t->loop, !volume_has_work(vol) &&
-					    generation == ledger_generation(vol->ledger) &&
-					    !(t->count && !t->writes[t->first].is_pending));
-	if (err)
-		return fail_volume(t, err);
+	*deadline_ns = min_u64(*deadline_ns, volume_send(vol));
+	return volume_has_work(vol) || generation != ledger_generation(vol->ledger) ||
+	       (t->count && !t->writes[t->first].is_pending);
+}
+
+static int end_turn(struct target *t)
+{
+	struct volume *vol = &t->vol;
+
 	volume_receive(vol);
 	volume_step(vol);
 	if (volume_is_fenced(vol))
@@ -113,6 +116,22 @@ int target_turn(struct target *t, uint64_t deadline_ns)
 	if (loop_now(t->loop) - t->running_ns > STOP_NS)
 		return fail_volume(t, -EINTR);
 	return retire_writes(t);
+}
+
+int target_turn(struct target *t, uint64_t deadline_ns)
+{
+	bool has_work = begin_turn(t, &deadline_ns);
+	int err;
+
+	for (struct target *o = t->next; o != t; o = o->next)
+		has_work |= begin_turn(o, &deadline_ns);
+	loop_timer_set(t->loop, &t->timer,
+		       min_u64(deadline_ns, loop_now(t->loop) + TRANSFER_TICK_NS));
+	err = loop_receive(t->loop, !has_work);
+	err = err ? fail_volume(t, err) : end_turn(t);
+	for (struct target *o = t->next; !err && o != t; o = o->next)
+		err = end_turn(o);
+	return err;
 }
 
 /* The lease and the control socket of an owner that was killed outlast it for a moment. */
@@ -161,7 +180,7 @@ static int start_volume(struct target *t)
 	struct volume_config cfg = volume_plan_config(&t->plan, cl->conf);
 	int err;
 
-	cfg.program = "xbd receive";
+	cfg.program = t->transfer->is_mirror ? TARGET_MIRROR : "xbd receive";
 	cfg.receives = cfg.admin_optional = true;
 	cfg.only_checks = t->transfer->only_checks;
 	cfg.padding = 0; /* a stream has whole blocks */
@@ -171,7 +190,7 @@ static int start_volume(struct target *t)
 	err = volume_open(&t->vol, t->loop, &cfg, &volume_callbacks, t);
 	if (err)
 		return cluster_fail(cl, err, "%s", t->vol.why);
-	blk_channel_open(&t->channel, &t->vol.blk, &channel_callbacks, NULL, t);
+	target_resume_writes(t);
 	volume_start(&t->vol);
 	return await_book(t);
 }
@@ -187,13 +206,19 @@ int target_open(struct transfer *transfer, struct loop *loop, struct target **ou
 		return cluster_fail_memory(transfer->cl);
 	t->transfer = transfer;
 	t->loop = loop;
+	t->next = t;
 	t->timer.fn = transfer_wake;
 	/* Once it owns the volume, that keeps other operations out. */
 	err = op_begin(&op, transfer->cl, transfer->volume, OP_EDIT);
+	if (!err && !transfer->is_mirror)
+		err = mirror_check_none(op.cl, &op.v);
 	err = err ?: owner_evict_unused(&op.owner, &op.v) ?: await_plan(t);
 	if (!err && transfer->only_checks)
 		err = owner_record_silent(&op.owner, &op.v);
 	err = err ?: start_volume(t);
+	if (!err && !transfer->is_mirror && ledger_get_mirror(t->vol.ledger))
+		err = cluster_fail(op.cl, -ERR_MIRRORED,
+				   "volume %s has a mirror: see \"xbd mirror list\"", op.v.name);
 	if (op_end(&op, err))
 		target_close(t);
 	else
@@ -209,7 +234,7 @@ static void settle(struct target *t)
 
 	while (!t->has_failed && !process_is_stopping() && loop_now(t->loop) < until &&
 	       volume_is_serving(vol) && !volume_is_settled(vol))
-		(void)target_turn(t, loop_now(t->loop) + 10 * NS_MS);
+		(void)target_turn(t, loop_now(t->loop) + POLL_NS);
 }
 
 void target_close(struct target *t)
@@ -270,6 +295,11 @@ int target_drain(struct target *t)
 void target_end_writes(struct target *t)
 {
 	blk_channel_close(&t->channel);
+}
+
+void target_resume_writes(struct target *t)
+{
+	blk_channel_open(&t->channel, &t->vol.blk, &channel_callbacks, NULL, t);
 }
 
 /* The results of these two are in the slot's buffer, because a failed call may leave it in use. */
@@ -352,4 +382,26 @@ int target_change(struct target *t, struct ledger_change *change)
 			return err;
 	}
 	return c && !c->res ? 0 : target_explain(t, c);
+}
+
+int target_run_request(void *ctx, const json_t *request, json_t **reply)
+{
+	struct target *t = ctx;
+	uint64_t until = loop_clock() + TIMEOUT_NS;
+
+	for (bool is_new = true;; is_new = false) {
+		bool had_input = t->vol.has_input;
+		int err;
+
+		*reply = volume_handle_book(&t->vol, request);
+		if (json_is_true(json_object_get(*reply, "done")))
+			return 0;
+		json_decref(*reply);
+		*reply = NULL;
+		t->vol.has_input = had_input || is_new; /* else the loop would never wait */
+		err = loop_now(t->loop) > until ? fail_volume(t, -ETIMEDOUT)
+						: target_turn(t, loop_now(t->loop) + POLL_NS);
+		if (err)
+			return err;
+	}
 }

@@ -4,11 +4,13 @@
 #define XBD_STREAM_TARGET_H
 
 #include "book/keyring.h"
+#include "book/mirror.h"
 #include "book/receive.h"
 #include "ops/stream/stream.h"
 #include "volume/plan.h"
 
 #define TARGET_WRITES 128u
+#define TARGET_MIRROR "xbd mirror" /* the program in the owner's status */
 
 struct target_write {
 	struct blk_request req;
@@ -21,6 +23,7 @@ struct target {
 	struct loop *loop;
 	struct volume_plan plan;
 	struct volume vol;
+	struct target *next; /* a ring of the targets on this loop, which target_turn runs too */
 	bool holds; /* for struct ledger_scratch, which may outlive the function that submits it */
 
 	/* private */
@@ -56,6 +59,7 @@ uint64_t target_first_unwritten(const struct target *t, uint64_t otherwise);
 int target_drain(struct target *t);
 /* The receive no longer counts as a client, which a rollback requires. */
 void target_end_writes(struct target *t);
+void target_resume_writes(struct target *t);
 /* 1, or 0 if the whole volume reads as zeroes, or an error. */
 int target_has_data(struct target *t);
 
@@ -65,6 +69,15 @@ const struct ledger_change *target_submit(struct target *t, struct ledger_change
 int target_explain(struct target *t, const struct ledger_change *change);
 /* Submits the change, and waits for its end. */
 int target_change(struct target *t, struct ledger_change *change);
+
+/* For owner.run_here. */
+int target_run_request(void *ctx, const json_t *request, json_t **reply);
+
+/* receive.c: applies the next stream of the pipe to a mirror's secondary. */
+struct pipe;
+int target_receive(struct target *t, struct pipe *pipe);
+/* abort.c: returns to a snapshot, or with a zero ID to zeroes, and ends any unfinished receive. */
+int target_restore(struct target *t, const struct xbd_uuid *older);
 
 /* admit.c: whether a stream fits the volume that is to receive it. */
 
@@ -78,6 +91,9 @@ int admit_stream(struct target *t, const struct xbd_stream_header *h);
  * UINT64_MAX = there is none. It takes time by the writes since that snapshot, not by the size.
  */
 int compare_with_snapshot(struct target *t, uint32_t block, uint64_t *offset);
+
+/* Waits until the volume can take a snapshot. */
+int target_await_short_chain(struct target *t);
 
 /* keys.c: fails if the volume has no room for the stream's keys. Changes nothing. */
 int target_check_keys(struct target *t, const struct xbd_stream_header *h,

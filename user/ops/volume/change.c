@@ -4,6 +4,7 @@
 #include "base/sector.h"
 #include "control/query/ancestry.h"
 #include "control/query/daemons.h"
+#include "control/query/mirrors.h"
 #include "control/query/receiving.h"
 #include "control/query/revision.h"
 #include "core/rules.h"
@@ -62,7 +63,8 @@ int volume_delete(struct cluster *cl, const char *name, unsigned flags,
 	if (res)
 		return res;
 	pending_settle(cl, name);
-	res = op_begin(&op, cl, name, OP_STEP | OP_EDIT | OP_NODES) ?: delete_locked(&op, flags);
+	res = op_begin(&op, cl, name, OP_STEP | OP_EDIT | OP_NODES);
+	res = res ?: (flags & DELETE_FORCE ? 0 : mirror_check_none(cl, &op.v)) ?: delete_locked(&op, flags);
 	if (res < 0)
 		return op_end(&op, res);
 	op_unlock(&op);
@@ -80,9 +82,9 @@ int volume_delete(struct cluster *cl, const char *name, unsigned flags,
 int volume_rename(struct cluster *cl, const char *name, const char *new_name)
 {
 	struct op op;
-	int err = begin_edit(&op, cl, name, OP_STEP | OP_NODES) ?: rename_locked(&op, new_name);
+	int err = begin_edit(&op, cl, name, OP_STEP | OP_NODES) ?: mirror_check_none(cl, &op.v);
 
-	return op_end(&op, err);
+	return op_end(&op, err ?: rename_locked(&op, new_name));
 }
 
 /* Has this host's export read the record. Returns whether it can grow. */
@@ -148,7 +150,7 @@ int volume_resize(struct cluster *cl, const char *name, struct volume_resize *r)
 	struct op op;
 	int err = begin_edit(&op, cl, name, OP_NODES);
 
-	err = err ?: add_padding(&op, &r->growth);
+	err = err ?: mirror_check_primary(cl, &op.v) ?: add_padding(&op, &r->growth);
 	/* a volume that is larger than the stream could never take the rest of it */
 	err = err ?: receiving_check_none(cl, &op.v) ?: volume_grow(&op, &r->growth);
 	op_unlock(&op);
@@ -205,6 +207,7 @@ int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot)
 	struct op op;
 	int err = begin_edit(&op, cl, name, OP_NODES);
 
+	err = err ?: mirror_check_primary(cl, &op.v);
 	err = err ?: restorable_check(&op, snapshot, "choose another snapshot");
 	err = err ?: space_check_rollback(&op, snapshot);
 	if (err)

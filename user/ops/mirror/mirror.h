@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Mirrors to a second cluster (proto/mirror.md). A mirror is named by any of its volumes.
+ *
+ *	setup.c     add and remove; adopt.c: the other site's part of add
+ *	roles.c     demote, promote and resync
+ *	round.c     the primary's side of a round; peer.c: its connection
+ *	serve.c     the secondary's side; request.c: parses what it is sent
+ *	side.c      the volumes and the record at this site; copy.c: opens those of a secondary
+ */
+#ifndef XBD_OPS_MIRROR_MIRROR_H
+#define XBD_OPS_MIRROR_MIRROR_H
+
+#include "control/query/mirrors.h"
+#include "ops/snapshot/group.h"
+#include "ops/volume/request.h"
+
+#define MIRROR_LIMIT_MIN  (16u << 10) /* bytes per second: a record must beat the timeout */
+#define MIRROR_RETAIN_MAX 4000u
+/* Up to this interval rounds share a connection, as each new one uses up an epoch of the copy. */
+#define MIRROR_SHORT_S 40u
+
+/* NULL, 0 and a limit of UINT64_MAX: unchanged, or the default. */
+struct mirror_settings {
+	const char *via;
+	uint32_t every_s, retain;
+	uint64_t limit;
+};
+
+/* All of these can be repeated after an interruption. *out: the state afterwards. */
+
+/* Also changes the settings of an existing one. */
+int mirror_add(struct cluster *cl, const struct group_names *volumes,
+	       const struct mirror_settings *set, struct xbd_book_mirror *out);
+int mirror_remove(struct cluster *cl, const char *volume, bool force, struct xbd_book_mirror *out);
+/* Returns when the other site has all that was written before the call. */
+int mirror_sync(struct cluster *cl, const char *volume, struct xbd_book_mirror *out);
+int mirror_demote(struct cluster *cl, const char *volume, struct xbd_book_mirror *out);
+/* 1: the volumes are as of out->common, and may lack later writes of the other site. */
+int mirror_promote(struct cluster *cl, const char *volume, bool force, struct xbd_book_mirror *out);
+/* kept: the name of the snapshots with the unsent writes; "" = it was a secondary already. */
+int mirror_resync(struct cluster *cl, const char *volume, char kept[XBD_NAME_MAX + 1],
+		  struct xbd_book_mirror *out);
+
+/* For the manager: the time until the next round, and that round, or many with a short interval. */
+uint64_t mirror_wait_ms(const struct xbd_book_mirror *m);
+int mirror_run(struct cluster *cl, const char *volume);
+
+/*
+ * Serves the other site on standard input and output. allowed: the only volumes that it reaches;
+ * none = all. like: options for new volumes.
+ */
+int mirror_serve(struct cluster *cl, const char *const *allowed, unsigned n,
+		 const struct volume_request *like);
+
+#endif

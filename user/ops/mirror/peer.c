@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "ops/mirror/peer.h"
+
+#include <ctype.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "control/query/daemons.h"
+#include "io/clock.h"
+
+#define REPLY_MS                                                                                   \
+	(2 * (int64_t)TRANSFER_TIMEOUT_MS) /* longer than the other site waits for its nodes */
+#define POLL_MS	    200
+#define EXIT_MS	    3000u
+#define SSH	    "ssh "
+#define SSH_OPTIONS "-T -o BatchMode=yes -o ConnectTimeout=15 -o ServerAliveInterval=10 "
+
+/* Any holder of the cluster key can write the record, so it must not be able to name a program. */
+static bool is_plain_ssh(const char *via)
+{
+	unsigned hosts = 0;
+
+	for (const char *c = via; *c; c++)
+		if (!isalnum((unsigned char)*c) && !strchr(" -_.@:/", *c))
+			return false;
+	if (strncmp(via, SSH, strlen(SSH)))
+		return false;
+	for (bool is_value = true; *via; via += strspn(via, " ")) {
+		size_t len = strcspn(via, " ");
+
+		if (*via == '-' && (is_value || hosts || len != 2 || !strchr("46Cilp", via[1])))
+			return false;
+		hosts += *via != '-' && !is_value;
+		is_value = *via == '-' && strchr("ilp", via[1]);
+		via += len;
+	}
+	return hosts == 1;
+}
+
+static int connect_peer(struct peer *p, const struct xbd_book_mirror *m)
+{
+	struct cluster *cl = p->side->cl;
+	bool is_ssh = is_plain_ssh(m->via);
+	char command[sizeof(m->via) + 128];
+	int err;
+
+	if (!m->via[0])
+		return cluster_fail(cl, -EINVAL,
+				    "this site has no way to the other one: run \"xbd mirror add "
+				    "%s --via 'ssh HOST'\"",
+				    m->volume[0]);
+	if (!is_ssh && !cl->conf->manager.mirror_any_command)
+		return cluster_fail(cl, -EINVAL,
+				    "--via: must be \"ssh [-i FILE] [-p PORT] [USER@]HOST\": put "
+				    "other options into ssh_config, or allow any command with the "
+				    "setting manager.mirror_any_command");
+	snprintf(command, sizeof(command), "exec %s%s xbd mirror serve",
+		 is_ssh ? SSH SSH_OPTIONS : "", m->via + (is_ssh ? strlen(SSH) : 0));
+	err = process_link_open(&p->link, command);
+	return err ? cluster_fail(cl, err, "cannot start a process: %s", strerror(-err)) : 0;
+}
+
+/* It gets time to close its volumes, which the next command there may want. */
+void peer_close(struct peer *p)
+{
+	struct cluster quiet = {.meta = p->side->cl->meta};
+	struct child command = {p->link.pid};
+
+	if (!p->link.pid)
+		return;
+	(void)shutdown(p->link.fd, SHUT_RDWR); /* children may have inherited it */
+	for (struct deadline d = {EXIT_MS, 20};
+	     child_is_running(&command) && !cluster_wait(&quiet, &d);)
+		;
+	child_stop(&quiet, &command);
+	close(p->link.fd);
+	close(p->link.errors);
+	p->link.pid = 0;
+}
+
+/* The text is from the other site, and goes to terminals and into JSON. */
+static int fail_with_text(struct peer *p, int err, const char *context, const char *text)
+{
+	struct cluster *cl = p->side->cl;
+
+	cluster_fail(cl, err, "%s: %s", context, text);
+	for (char *c = cl->why; *c; c++)
+		if (*c < ' ' || *c > '~')
+			*c = '?';
+	return err;
+}
+
+static int fail_closed(struct peer *p)
+{
+	char text[256];
+
+	process_link_explain(&p->link, text, sizeof(text));
+	return fail_with_text(p, -ERR_PEER_UNREACHABLE,
+			      "no connection to \"xbd mirror serve\" at the other site",
+			      *text ? text : "the command of --via has exited");
+}
+
+int peer_keep_alive(struct peer *p)
+{
+	struct cluster *cl = p->side->cl;
+
+	if (process_is_stopping())
+		return cluster_fail(cl, -EINTR, "interrupted");
+	if (clock_now_ms() >= p->unlock_ms)
+		group_unlock(&p->side->group);
+	return meta_renew_locks(cl->meta) == -ENOLCK ? cluster_result(cl, -ENOLCK) : 0;
+}
+
+static int await_event(struct peer *p, short event, int64_t until_ms)
+{
+	(void)poll(&(struct pollfd){p->link.fd, event}, 1, POLL_MS);
+	if (clock_now_ms() < until_ms)
+		return peer_keep_alive(p);
+	return cluster_fail(
+		p->side->cl, -ERR_PEER_UNREACHABLE,
+		"the other site has not replied for %d s: check the link, and \"xbd status\" there",
+		(int)(REPLY_MS / 1000));
+}
+
+int peer_send(struct peer *p, enum mirror_verb verb, const struct xbd_book_mirror *state)
+{
+	const int64_t until_ms = clock_now_ms() + REPLY_MS;
+	struct mirror_request r = {verb, *state};
+	char line[MIRROR_LINE_MAX];
+	json_auto_t *o = NULL;
+	int err = p->link.pid ? 0 : connect_peer(p, state);
+	size_t len;
+
+	for (unsigned i = 0; i < state->count; i++) {
+		const struct meta_volume *v = &p->side->group.at[i].v;
+
+		r.volume[i] = (struct mirror_volume){v->uuid,	  v->size,	v->shard_blocks,
+						     v->replicas, v->encrypted, v->thin};
+	}
+	o = mirror_request_encode(&r);
+	len = json_dumpb(o, line, sizeof(line), JSON_COMPACT);
+	XBD_ASSERT(len < sizeof(line));
+	line[len++] = '\n';
+	for (size_t at = 0; !err && at < len;) {
+		ssize_t n = write(p->link.fd, line + at, len - at);
+
+		if (n >= 0)
+			at += (size_t)n;
+		else if (errno == EAGAIN)
+			err = await_event(p, POLLOUT, until_ms);
+		else /* it may have left a reason */
+			err = peer_await_reply(p) ?: fail_closed(p);
+	}
+	return err;
+}
+
+/* Few codes mean the same to the user of this site. */
+static int fail_as_told(struct peer *p, const json_t *reply)
+{
+	static const int passed[] = {EACCES, ENOSPC, EOPNOTSUPP, EBUSY, EINVAL, XBD_EEXISTS};
+	int err = -EREMOTEIO;
+
+	for (size_t i = 0; i < sizeof(passed) / sizeof(*passed); i++)
+		if (!strcmp(daemon_text(reply, "code"), error_code(passed[i])))
+			err = -passed[i];
+	return fail_with_text(p, err, "at the other site", daemon_text(reply, "error"));
+}
+
+static int take_reply(struct peer *p, char *line)
+{
+	json_auto_t *reply = json_loads(line, JSON_DISABLE_EOF_CHECK, NULL);
+	const json_t *offsets = json_object_get(reply, "offsets");
+	bool is_valid = !xbd_uuid_parse(daemon_text(reply, "common"), &p->common) &&
+			!xbd_uuid_parse(daemon_text(reply, "next"), &p->next);
+
+	if (json_object_get(reply, "error"))
+		return fail_as_told(p, reply);
+	for (p->role = 0;
+	     p->role < XBD_ROLES && strcmp(mirror_role_words[p->role], daemon_text(reply, "role"));)
+		p->role++;
+	p->generation = (uint64_t)daemon_number(reply, "generation");
+	p->is_dirty = daemon_true(reply, "dirty");
+	for (unsigned i = 0; i < XBD_GROUP_MAX; i++) {
+		p->offset[i] = json_integer_value(json_array_get(offsets, i));
+		is_valid &= p->offset[i] < 0 || !(p->offset[i] % XBD_BLOCK_SIZE);
+	}
+	if (is_valid && p->role < XBD_ROLES && p->generation < UINT32_MAX)
+		return 0;
+	line[strcspn(line, "\n")] = line[80] = 0;
+	return fail_with_text(
+		p, -EPROTO,
+		"the other site must run only \"xbd mirror serve\", but its login printed", line);
+}
+
+int peer_await_reply(struct peer *p)
+{
+	const int64_t until_ms = clock_now_ms() + REPLY_MS;
+	char line[MIRROR_LINE_MAX] = "";
+	int err = 0;
+
+	for (size_t len = 0; !err && len < sizeof(line) - 1 && !memchr(line, '\n', len);) {
+		ssize_t n = read(p->link.fd, line + len, sizeof(line) - 1 - len);
+
+		if (n > 0)
+			len += (size_t)n;
+		else
+			err = n && errno == EAGAIN ? await_event(p, POLLIN, until_ms)
+						   : fail_closed(p);
+	}
+	return err ?: take_reply(p, line);
+}
+
+int peer_call(struct peer *p, enum mirror_verb verb, const struct xbd_book_mirror *state)
+{
+	return peer_send(p, verb, state) ?: peer_await_reply(p);
+}

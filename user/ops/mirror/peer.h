@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The connection to `xbd mirror serve` at the other site, and the rounds that use it. */
+#ifndef XBD_OPS_MIRROR_PEER_H
+#define XBD_OPS_MIRROR_PEER_H
+
+#include "ops/mirror/request.h"
+#include "ops/mirror/side.h"
+
+/* Starts zeroed, except for side. */
+struct peer {
+	struct side *side;
+	struct process_link link; /* pid 0 = not connected */
+	int64_t unlock_ms;	  /* when to release the site's volumes */
+
+	/* From the last reply. */
+	enum xbd_mirror_role role;
+	uint64_t generation;
+	struct xbd_uuid common, next;
+	bool is_dirty;
+	int64_t offset[XBD_GROUP_MAX]; /* where each stream of `next` starts; -1 = it has arrived */
+};
+
+/* peer.c */
+
+/* Sends `state` and the site's volumes; connects if need be. */
+int peer_send(struct peer *p, enum mirror_verb verb, const struct xbd_book_mirror *state);
+int peer_await_reply(struct peer *p);
+int peer_call(struct peer *p, enum mirror_verb verb, const struct xbd_book_mirror *state);
+/* While waiting for the other site: keeps the round's lock, and soon frees the volumes. */
+int peer_keep_alive(struct peer *p);
+void peer_close(struct peer *p);
+
+/* round.c */
+
+/*
+ * Has the other site open its volumes, and confirms this site's state. Fails unless that site is a
+ * secondary; -ERR_DIVERGED if both were primary, and then the older one is marked.
+ */
+int round_greet(struct peer *p);
+/* After round_greet: completes the round in flight, if any, and then a new one. */
+int round_catch_up(struct peer *p);
+/* Loads the site under the lock that gives rounds their turns. round_end follows in any case. */
+int round_begin(struct peer *p, const char *volume, unsigned flags);
+int round_end(struct peer *p, struct xbd_book_mirror *out, int err);
+
+#endif

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "ops/mirror/request.h"
+
+#include "placement/placement.h"
+
+static const char *const words[VERBS] = {
+#define X(name, word) word,
+	MIRROR_VERBS(X)
+#undef X
+};
+
+json_t *mirror_request_encode(const struct mirror_request *r)
+{
+	const struct xbd_book_mirror *m = &r->state;
+	json_t *volumes = json_array();
+
+	for (unsigned i = 0; i < m->count; i++) {
+		const struct mirror_volume *v = &r->volume[i];
+
+		json_array_append_new(volumes,
+				      json_pack("{s:s, s:s, s:I, s:i, s:i, s:b, s:b}", "name",
+						m->volume[i], "uuid", UUID_TEXT(&v->uuid), "size",
+						(json_int_t)v->size, "shard_blocks",
+						(int)v->shard_blocks, "replicas", (int)v->replicas,
+						"encrypted", v->encrypted, "thin", v->thin));
+	}
+	return json_pack("{s:i, s:s, s:s, s:I, s:s, s:s, s:I, s:i, s:i, s:i, s:I, s:I, s:o}",
+			 "version", MIRROR_VERSION, "verb", words[r->verb], "id", UUID_TEXT(&m->id),
+			 "generation", (json_int_t)m->generation, "common",
+			 UUID_TEXT(&m->common.id), "next", UUID_TEXT(&m->next.id), "time_ns",
+			 (json_int_t)m->next.time_ns, "index", m->index, "every_s", (int)m->every_s,
+			 "retain", (int)m->retain, "limit", (json_int_t)m->limit, "sent",
+			 (json_int_t)m->sent, "volumes", volumes);
+}
+
+/* These three clear *is_valid for a member that is missing or out of range. */
+static uint64_t get_number(const json_t *o, const char *key, json_int_t min, json_int_t max,
+			   bool *is_valid)
+{
+	const json_t *n = json_object_get(o, key);
+
+	*is_valid &=
+		json_is_integer(n) && json_integer_value(n) >= min && json_integer_value(n) <= max;
+	return (uint64_t)json_integer_value(n);
+}
+
+static const char *get_text(const json_t *o, const char *key, bool *is_valid)
+{
+	const char *text = json_string_value(json_object_get(o, key));
+
+	*is_valid &= text != NULL;
+	return text ?: "";
+}
+
+static struct xbd_uuid get_uuid(const json_t *o, const char *key, bool *is_valid)
+{
+	struct xbd_uuid id = {0};
+
+	if (xbd_uuid_parse(get_text(o, key, is_valid), &id))
+		*is_valid = false;
+	return id;
+}
+
+static bool parse_volume(const json_t *o, char name[XBD_NAME_MAX + 1], struct mirror_volume *v)
+{
+	bool is_valid = true;
+	const char *text = get_text(o, "name", &is_valid);
+
+	snprintf(name, XBD_NAME_MAX + 1, "%s", text);
+	v->uuid = get_uuid(o, "uuid", &is_valid);
+	v->size = get_number(o, "size", 1, XBD_BOOK_SHARDS * PLACE_SHARD_MAX, &is_valid);
+	v->shard_blocks = (uint32_t)get_number(o, "shard_blocks", 1,
+					       PLACE_SHARD_MAX / XBD_BLOCK_SIZE, &is_valid);
+	v->replicas = (uint32_t)get_number(o, "replicas", 1, XBD_REPLICAS_MAX, &is_valid);
+	v->encrypted = json_is_true(json_object_get(o, "encrypted"));
+	v->thin = json_is_true(json_object_get(o, "thin"));
+	return is_valid && !text_name(text, "", NULL, 0) && !(v->size % XBD_BLOCK_SIZE) &&
+	       !(v->shard_blocks % (PLACE_SHARD_UNIT / XBD_BLOCK_SIZE));
+}
+
+static bool is_round_of(const struct xbd_book_mirror *m, const struct xbd_uuid *round)
+{
+	return uuid_zero(round) || !memcmp(round, &m->id, XBD_MIRROR_ID_SHARED);
+}
+
+static bool parse_state(const json_t *o, struct xbd_book_mirror *m)
+{
+	bool is_valid = true;
+
+	m->id = get_uuid(o, "id", &is_valid);
+	m->generation = get_number(o, "generation", 1, UINT32_MAX, &is_valid);
+	m->common.id = get_uuid(o, "common", &is_valid);
+	m->next.id = get_uuid(o, "next", &is_valid);
+	m->next.time_ns = get_number(o, "time_ns", 0, INT64_MAX, &is_valid);
+	m->index = (uint8_t)get_number(o, "index", 0, m->count - 1, &is_valid);
+	m->every_s = (uint32_t)get_number(o, "every_s", 1, (json_int_t)META_EVERY_MAX_S, &is_valid);
+	m->retain = (uint32_t)get_number(o, "retain", 1, MIRROR_RETAIN_MAX, &is_valid);
+	m->limit = get_number(o, "limit", 0, INT64_MAX, &is_valid);
+	m->sent = get_number(o, "sent", 0, INT64_MAX, &is_valid);
+	return is_valid && !uuid_zero(&m->id) && is_round_of(m, &m->common.id) &&
+	       is_round_of(m, &m->next.id);
+}
+
+int mirror_request_parse(const char *line, size_t len, struct mirror_request *out)
+{
+	json_auto_t *o = json_loadb(line, len, JSON_REJECT_DUPLICATES, NULL);
+	const json_t *volumes = json_object_get(o, "volumes");
+	struct xbd_book_mirror *m = &out->state;
+	bool is_valid = true;
+	uint64_t version = get_number(o, "version", 1, INT64_MAX, &is_valid);
+
+	*out = (struct mirror_request){.state = {XBD_BOOK_MIRROR_MAGIC, XBD_ROLE_SECONDARY}};
+	if (is_valid && version != MIRROR_VERSION)
+		return -EOPNOTSUPP;
+	while (out->verb < VERBS && strcmp(words[out->verb], get_text(o, "verb", &is_valid)))
+		out->verb++;
+	is_valid &= out->verb < VERBS && json_array_size(volumes) <= XBD_GROUP_MAX;
+	for (; is_valid && m->count < json_array_size(volumes); m->count++)
+		is_valid = parse_volume(json_array_get(volumes, m->count), m->volume[m->count],
+					&out->volume[m->count]);
+	return is_valid && parse_state(o, m) ? 0 : -EPROTO;
+}

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* These take no turn among the rounds: a first copy may last for days, and notices the change. */
+#include "control/query/receiving.h"
+#include "ops/mirror/peer.h"
+
+#define EVERY_S 300u
+#define RETAIN	12u
+
+static struct xbd_book_mirror apply_settings(struct xbd_book_mirror m,
+					     const struct mirror_settings *set)
+{
+	if (set->via) {
+		memset(m.via, 0, sizeof(m.via));
+		snprintf(m.via, sizeof(m.via), "%s", set->via);
+	}
+	m.every_s = set->every_s ?: m.every_s;
+	m.retain = set->retain ?: m.retain;
+	m.limit = set->limit == UINT64_MAX ? m.limit : set->limit;
+	return m;
+}
+
+static int check_unmirrored(struct side *s)
+{
+	int err = group_lock(&s->group);
+
+	FOR_EACH (op, s->group) {
+		struct xbd_book_mirror m = {0};
+
+		err = err ?: receiving_check_none(s->cl, &op->v) ?: side_access(op, MIRROR_READ, &m);
+		if (!err && m.magic)
+			err = cluster_fail(
+				s->cl, -XBD_EEXISTS,
+				"volume %s already has a mirror: see \"xbd mirror list\"",
+				op->v.name);
+	}
+	return err;
+}
+
+/* The other site comes first, so that its refusal changes nothing here. */
+static int create_mirror(struct peer *p, const struct group_names *volumes,
+			 const struct mirror_settings *set)
+{
+	const struct xbd_book_mirror defaults = {XBD_BOOK_MIRROR_MAGIC,	       XBD_ROLE_PRIMARY,
+						 .count = (uint8_t)volumes->n, .generation = 1,
+						 .every_s = EVERY_S,	       .retain = RETAIN};
+	struct side *s = p->side;
+	int err;
+
+	if (!set->via)
+		return cluster_fail(s->cl, -EINVAL,
+				    "a new mirror needs --via, such as --via 'ssh site-b'");
+	s->state = apply_settings(defaults, set);
+	memcpy(s->state.volume, volumes->at, sizeof(volumes->at));
+	err = cluster_new_uuid(s->cl, &s->state.id) ?: check_unmirrored(s);
+	err = err ?: peer_call(p, VERB_CREATE, &s->state) ?: check_unmirrored(s);
+	FOR_EACH (op, s->group)
+		err = err ?: snapshot_prepare(op, &(bool){false});
+	return err ?: side_create(s);
+}
+
+static int check_members(struct side *s, const struct group_names *volumes)
+{
+	for (unsigned i = 0; i < volumes->n; i++) {
+		bool is_member = false;
+
+		FOR_EACH (op, s->group)
+			is_member |= !strcmp(op->v.name, volumes->at[i]);
+		if (!is_member)
+			return cluster_fail(s->cl, -XBD_EEXISTS,
+					    "volume %s has a mirror without %s, and the volumes of "
+					    "a mirror are fixed: give that one its own mirror",
+					    volumes->at[0], volumes->at[i]);
+	}
+	return 0;
+}
+
+static int change_settings(struct peer *p, const struct mirror_settings *set)
+{
+	struct side *s = p->side;
+	struct xbd_book_mirror m = apply_settings(s->state, set);
+	int err = set->via ? peer_call(p, VERB_PROBE, &m) : 0;
+
+	if (err == -ERR_PEER_UNREACHABLE && !s->state.via[0]) /* as after a failover */
+		cluster_note(s->cl, "--via is set, but could not be checked: %s", s->cl->why);
+	else if (err)
+		return err;
+	for (int tries = 1;; tries++) {
+		err = side_confirm(s) ?: side_store(s, apply_settings(s->state, set));
+		if (err != -XBD_ESTALE || tries == CLUSTER_PUT_TRIES)
+			return err || !set->retain ? err : side_prune(s);
+	}
+}
+
+int mirror_add(struct cluster *cl, const struct group_names *volumes,
+	       const struct mirror_settings *set, struct xbd_book_mirror *out)
+{
+	struct side s = {cl};
+	struct peer p = {&s};
+	int err =
+		group_begin(&s.group, cl, volumes, 0) ?: mirror_read(cl, &s.group.at->v, &s.state);
+
+	if (!err && s.state.magic)
+		err = side_load(&s, volumes->at[0], 0) ?: check_members(&s, volumes) ?: change_settings(&p, set);
+	else if (!err)
+		err = create_mirror(&p, volumes, set);
+	return round_end(&p, out, err);
+}
+
+static int check_removable(struct cluster *cl, const char *volume, unsigned role, bool force)
+{
+	if (force || role == XBD_ROLE_PRIMARY)
+		return 0;
+	return cluster_fail(cl, -ERR_UNSAFE,
+			    "volume %s is not the primary, and would accept writes beside it: add "
+			    "--force if that is intended",
+			    volume);
+}
+
+/* A volume that is gone, or is another one by now, needs nothing. */
+static int erase_record(struct cluster *cl, const char *volume, const struct xbd_uuid *id,
+			bool force)
+{
+	struct xbd_book_mirror m = {0};
+	struct op op;
+	int err = op_begin(&op, cl, volume, OP_EDIT);
+
+	if (err)
+		return op_end(&op, err == -XBD_ENOTFOUND ? 0 : err);
+	owner_hold(&op.owner);
+	err = side_access(&op, MIRROR_READ, &m);
+	if (!err && (!m.magic || uuid_equal(&m.id, id)))
+		err = check_removable(cl, volume, m.role, force)
+			      ?: side_access(&op, MIRROR_ERASE, &m);
+	return op_end(&op, err);
+}
+
+/* The named volume comes last, so that a repeated command finds the others. */
+int mirror_remove(struct cluster *cl, const char *volume, bool force, struct xbd_book_mirror *out)
+{
+	struct xbd_book_mirror promoted;
+	int res = side_read(cl, volume, out) ?: check_removable(cl, volume, out->role, force);
+
+	if (!res && xbd_mirror_is_copy(out)) {
+		res = mirror_promote(cl, volume, true, &promoted);
+		if (res == -XBD_ENOTFOUND || res == -ENODATA || res == -XBD_ECORRUPT)
+			cluster_note(cl, "the volumes may be incomplete, or not of one instant");
+		else if (res < 0)
+			return res;
+		res = 0;
+	}
+	for (unsigned i = 0; !res && i < out->count; i++)
+		res = i == out->index ? 0 : erase_record(cl, out->volume[i], &out->id, force);
+	res = res ?: erase_record(cl, volume, &out->id, force);
+	if (!res)
+		(void)meta_intent_clear(cl->meta, INTENT_MIRROR, &out->id);
+	return res;
+}

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The volumes of a mirror in this cluster, and their record. */
+#ifndef XBD_OPS_MIRROR_SIDE_H
+#define XBD_OPS_MIRROR_SIDE_H
+
+#include "ops/mirror/mirror.h"
+#include "ops/stream/target.h"
+
+/* Starts zeroed, except for cl. */
+struct side {
+	struct cluster *cl;
+	struct group group;
+	struct xbd_book_mirror state; /* of the first volume */
+
+	/* Between copy_open and copy_close, this process owns the volumes. */
+	unsigned nopen;
+	struct target *target[XBD_GROUP_MAX];
+	struct transfer transfer[XBD_GROUP_MAX];
+};
+
+/* side.c */
+
+/* As mirror_read, by name. -XBD_ENOTFOUND without a mirror. */
+int side_read(struct cluster *cl, const char *volume, struct xbd_book_mirror *out);
+/* Reads the state from the stores, also again. side_end follows in any case. flags: of op_begin. */
+int side_load(struct side *s, const char *volume, unsigned flags);
+/* Returns err. out may be NULL. */
+int side_end(struct side *s, struct xbd_book_mirror *out, int err);
+/* Locks the volumes unless they are open, and reads the state from the owner, which is certain. */
+int side_confirm(struct side *s);
+/* Replaces the confirmed state. -XBD_ESTALE: another process was faster. */
+int side_store(struct side *s, struct xbd_book_mirror next);
+int side_set_role(struct side *s, enum xbd_mirror_role role, unsigned flags, uint64_t generation);
+/* Stores s->state as that of a new mirror. */
+int side_create(struct side *s);
+/* Brings the other volumes' records up to the confirmed state. */
+int side_spread(struct side *s);
+int side_access(struct op *op, enum mirror_access access, struct xbd_book_mirror *record);
+/* 1 = all volumes have this round, whose time it then sets. */
+int side_find_round(struct side *s, struct xbd_mirror_round *round);
+/* Deletes the snapshots of abandoned rounds, and those beyond the retention. */
+int side_prune(struct side *s);
+/* Records for status why a round has failed, or with 0 that it has not. Returns err. */
+int side_report(struct side *s, int err);
+
+/* copy.c */
+
+#define COPY_OPEN_MS 20000u
+
+/* Opens the loaded volumes as their only writer; a running `xbd mirror serve` gives way. */
+int copy_open(struct side *s, struct loop *loop, unsigned wait_ms);
+void copy_close(struct side *s);
+/* Rolls the open volumes back to the common round, unless they are there. */
+int copy_restore(struct side *s);
+
+/* adopt.c: makes new or empty volumes the open secondary of a new mirror. */
+struct mirror_request;
+int adopt_volumes(struct side *s, struct loop *loop, const struct mirror_request *r,
+		  const struct volume_request *like);
+
+#endif

@@ -206,8 +206,23 @@ groups:
           summary: 'The loss of one more member ends the quorum of etcd'
           description: 'Bring the missing members back, or add members until three work.'
           findings: 'ETCD_NO_SPARE'
+      - alert: XbdMirrorBehind
+        expr: max by (volume) (xbd_mirror_age_seconds) and on (volume) xbd_finding{code="MIRROR_BEHIND"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The copy of volume {{ $labels.volume }} at the second site is {{ $value | humanizeDuration }} old'
+          description: 'A failover would lose the writes since then. "xbd status" at the primary site shows the cause.'
+          findings: 'MIRROR_BEHIND'
+      - alert: XbdMirrorDiverged
+        expr: max by (volume) (xbd_finding{code="MIRROR_DIVERGED"})
+        labels: {severity: critical}
+        annotations:
+          summary: 'The other site of volume {{ $labels.volume }} was promoted'
+          description: 'Stop its clients at this site, and run "xbd mirror resync {{ $labels.volume }}".'
+          findings: 'MIRROR_DIVERGED'
       - alert: XbdFinding
-        expr: xbd_finding{code!~"DAEMON_EXITED|DAEMON_UNRESPONSIVE|DAEMON_DENIED|DAEMON_QUERY_FAILED|VOLUME_OPENING|VOLUME_NO_QUORUM|VOLUME_WRITES_MISSING|VOLUME_SUPERSEDED|REQUESTS_BLOCKED|STORE_HUNG|NODE_DISK_HUNG|EXPORT_FENCED|REPLICAS_RESYNCING|STORE_FAILED|STORE_NO_SPACE|STORE_NEARLY_FULL|BLOCK_DAMAGED|DISK_ERROR|PACKETS_UNAUTHENTIC|CERTIFICATE_EXPIRING|CERTIFICATE_EXPIRED|CRL_EXPIRED|TLS_FILES_INVALID|EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE"} unless xbd_finding{scope='cluster'}
+        expr: xbd_finding{code!~"DAEMON_EXITED|DAEMON_UNRESPONSIVE|DAEMON_DENIED|DAEMON_QUERY_FAILED|VOLUME_OPENING|VOLUME_NO_QUORUM|VOLUME_WRITES_MISSING|VOLUME_SUPERSEDED|REQUESTS_BLOCKED|STORE_HUNG|NODE_DISK_HUNG|EXPORT_FENCED|REPLICAS_RESYNCING|STORE_FAILED|STORE_NO_SPACE|STORE_NEARLY_FULL|BLOCK_DAMAGED|DISK_ERROR|PACKETS_UNAUTHENTIC|CERTIFICATE_EXPIRING|CERTIFICATE_EXPIRED|CRL_EXPIRED|TLS_FILES_INVALID|EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE|MIRROR_BEHIND|MIRROR_DIVERGED"} unless xbd_finding{scope='cluster'}
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -215,7 +230,7 @@ groups:
           description: '"xbd status" on {{ $labels.instance }} and xbd-findings(7) show the cause and remedy.'
       # Every host that has the metadata reports these.
       - alert: XbdClusterFinding
-        expr: max by (volume, node, code) (xbd_finding{scope="cluster", code!~"EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE"})
+        expr: max by (volume, node, code) (xbd_finding{scope="cluster", code!~"EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE|MIRROR_BEHIND|MIRROR_DIVERGED"})
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -113,13 +113,13 @@ static json_t *host_status_json(const struct survey *s)
 	FOR_EACH (w, s->waiting)
 		PACK_ITEM(list, "{s:s, s:s, s:b}", "name", w->name, "why", w->why, "standby",
 			  w->standby);
-	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o*}", "health",
+	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o*, s:o}", "health",
 			 health_words[survey_health(s)], "exports",
 			 status_replies_json(&s->daemons, true), "waiting", list, "nodes",
 			 status_replies_json(&s->daemons, false), "devices", map_list(), "warnings",
 			 findings_json(&s->findings), "notes", findings_json(&s->notes), "cluster",
 			 s->nodes.live ? cluster_json(s) : NULL, "etcd",
-			 etcd_members_json(&s->etcd));
+			 etcd_members_json(&s->etcd), "mirrors", mirrors_json(&s->mirrors));
 }
 
 /* Ends with the subjects that are worst off, as far as they fit. */

@@ -196,6 +196,7 @@ void status_print_tables(const struct survey *s)
 			remote_node_row(nodes, s, i);
 	out_print_apart(exports);
 	out_print_apart(nodes);
+	out_print_apart(mirrors_table(&s->mirrors));
 	print_members(&s->etcd);
 }
 

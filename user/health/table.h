@@ -11,6 +11,7 @@
 #define XBD_HEALTH_TABLE_H
 
 #include "health/table_metadata.h"
+#include "health/table_mirror.h"
 #include "health/table_network.h"
 
 #define DAEMON_FINDINGS(X)                                                                         \
@@ -462,7 +463,8 @@
 #define FINDINGS(X)                                                                                \
 	DAEMON_FINDINGS(X)                                                                         \
 	VOLUME_FINDINGS(X)                                                                         \
-	NODE_FINDINGS(X) CLUSTER_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X) NETWORK_FINDINGS(X)
+	NODE_FINDINGS(X)                                                                           \
+	CLUSTER_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X) NETWORK_FINDINGS(X) MIRROR_FINDINGS(X)
 
 enum finding_code {
 	FINDING_NONE,

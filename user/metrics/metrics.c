@@ -23,6 +23,32 @@ void metrics_print(FILE *f, const struct survey *s)
 	metrics_print_counters(f, daemons);
 }
 
+void metrics_print_mirrors(FILE *f, const struct mirror_views *mirrors)
+{
+	static const char *const families[][2] = {
+		{"mirror_age_seconds",
+		 "age of the mirror's copy; absent until the first one is complete"},
+		{"mirror_interval_seconds", "time between the rounds of the mirror"},
+		{"mirror_round_bytes",
+		 "what the mirror's last round has sent, for all its volumes"},
+	};
+	struct labels l;
+	struct family m;
+
+	for (size_t i = 0; i < sizeof(families) / sizeof(*families); i++) {
+		family_begin(&m, f, "gauge", families[i][0], families[i][1]);
+		FOR_EACH (v, *mirrors) {
+			const double values[] = {(double)mirror_age_s(&v->record),
+						 v->record.every_s, (double)v->record.sent};
+
+			labels_add(&l, NULL, "volume", v->name);
+			labels_add(&l, &l, "role", mirror_role_words[v->record.role]);
+			if (values[i] >= 0)
+				family_sample(&m, "", &l, values[i]);
+		}
+	}
+}
+
 static void *run_survey(void *arg)
 {
 	struct collector *c = arg;
@@ -33,6 +59,8 @@ static void *run_survey(void *arg)
 	survey_all(&s, NULL, c->config);
 	c->next = s.findings;
 	c->next_etcd = s.etcd;
+	c->next_mirrors = s.mirrors;
+	s.mirrors = (struct mirror_views){0};
 	s.findings = (struct findings){0};
 	survey_free(&s);
 	cluster_close(&cl);
@@ -49,6 +77,8 @@ static void join_survey(struct collector *c, unsigned ms)
 	findings_free(&c->last);
 	c->last = c->next;
 	c->last_etcd = c->next_etcd;
+	mirror_views_free(&c->last_mirrors);
+	c->last_mirrors = c->next_mirrors;
 }
 
 static void add_cluster_survey(struct collector *c, struct survey *s)
@@ -87,6 +117,7 @@ int metrics_collect(FILE *f, struct collector *c)
 		if (c->in_background)
 			add_cluster_survey(c, &s);
 		metrics_print(f, &s);
+		metrics_print_mirrors(f, c->in_background ? &c->last_mirrors : &s.mirrors);
 	}
 	survey_free(&s);
 	cluster_close(&cl);
@@ -98,4 +129,5 @@ void metrics_free_collector(struct collector *c)
 	while (c->is_running)
 		join_survey(c, SURVEY_WAIT_MS);
 	findings_free(&c->last);
+	mirror_views_free(&c->last_mirrors);
 }

@@ -24,6 +24,7 @@
 
 /* s->daemons: as daemons_query_all() returns them for "status" and "stats". Pure. */
 void metrics_print(FILE *f, const struct survey *s);
+void metrics_print_mirrors(FILE *f, const struct mirror_views *mirrors);
 
 /* Starts zeroed, except for the first three fields. */
 struct collector {
@@ -37,6 +38,7 @@ struct collector {
 	int64_t next_ms;
 	struct findings last, next; /* `next` is the thread's */
 	struct etcd_members last_etcd, next_etcd;
+	struct mirror_views last_mirrors, next_mirrors;
 };
 
 /* Surveys this host and the cluster, and prints. -EACCES: this user may query no daemon. */

@@ -6,6 +6,7 @@ observe_src = files(
     'survey_damage.c',
     'survey_etcd.c',
     'survey_host.c',
+    'survey_mirrors.c',
     'survey_upkeep.c',
 )
 

@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 
+#include "control/query/mirrors.h"
 #include "control/query/waiting.h"
 #include "ops/move/balance.h"
 #include "health/diagnose.h"
@@ -21,6 +22,7 @@ struct survey {
 	struct nodes nodes;    /* nodes.live is set once they were queried */
 	bool no_key;	       /* this host cannot read its key */
 	struct volume_views volumes;
+	struct mirror_views mirrors;
 	char host[XBD_NAME_MAX + 1];
 	struct etcd_members etcd; /* after survey_cluster(); none for a directory */
 	struct meta *server;	  /* the lister's */
@@ -44,6 +46,8 @@ void survey_volume(struct survey *s, const struct meta_volume *v, size_t n);
 void survey_check_nodes(struct survey *s, const struct meta_volume *v, bool all);
 /* All nodes and volumes. A host without metadata needs none: that is no finding. */
 void survey_cluster(struct survey *s);
+/* Fills s->mirrors. Before survey_books. */
+void survey_mirrors(struct survey *s, const struct meta_volume *v, size_t n);
 void survey_books(struct survey *s, const struct copies *c, size_t count);
 /* Lowers the health of s->volumes, which c begins with. c is from one copies_ask_all(). */
 void survey_bases(struct survey *s, const struct copies *c, size_t n);

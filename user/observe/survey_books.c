@@ -58,6 +58,14 @@ static void check_book(struct survey *s, const struct copies *c, const struct bo
 	free(all.at);
 }
 
+/* Such a volume has the mirror's receives, and its schedules wait. */
+static bool is_passive(const struct survey *s, const struct meta_volume *v)
+{
+	const struct mirror_view *m = mirror_views_find(&s->mirrors, v->name);
+
+	return m && m->record.role != XBD_ROLE_PRIMARY;
+}
+
 void survey_books(struct survey *s, const struct copies *c, size_t count)
 {
 	struct book_query *q = calloc(QUERIES_MAX + SLOTS_MAX, sizeof(*q));
@@ -75,7 +83,8 @@ void survey_books(struct survey *s, const struct copies *c, size_t count)
 		s->findings.incomplete |= book_read_quickly(s->cl, &s->nodes, q, n) != 0;
 		for (const struct book_query *own = q; c < next; c++, own += n) {
 			n = count_queries(c, now);
-			if (n ? book_is_certain(own) : !meta_is_hidden(c->v))
+			if (n ? book_is_certain(own) && !is_passive(s, c->v)
+			      : !meta_is_hidden(c->v))
 				check_book(s, c, own, n, now);
 		}
 	}

@@ -4,6 +4,7 @@ import {activity} from './chart.js';
 import {el, show, showFewer, showMore} from './dom.js';
 import {duration} from './format.js';
 import {notes, problems, repairs, summary} from './health.js';
+import {mirrors} from './mirrors.js';
 import {record} from './rates.js';
 import {etcd, listNodes, servers} from './servers.js';
 import {documents, isStale, poll, server} from './source.js';
@@ -59,7 +60,7 @@ function draw() {
 	if (!cluster)
 		return;
 	document.querySelector('main').hidden = false;
-	for (const [id, section] of Object.entries({problems, repairs, servers, etcd, notes}))
+	for (const [id, section] of Object.entries({problems, repairs, servers, etcd, mirrors, notes}))
 		show(id, section(cluster));
 	show('activity', activity(documents.load.data, selected));
 	show('volumes', volumeTable(cluster, {filter: filter.value, order: order.value, selected}));

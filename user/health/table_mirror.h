@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The rows of table.h that are about mirrors. Their subject is a mirror's first volume. */
+#ifndef XBD_HEALTH_TABLE_MIRROR_H
+#define XBD_HEALTH_TABLE_MIRROR_H
+
+#define MIRROR_FINDINGS(X)                                                                         \
+	X(MIRROR_NO_COPY, DEGRADED, "volume", "its mirror has no complete copy yet: {reason}",     \
+	  "see \"xbd mirror list\" and the manager's log at the primary site")                     \
+	X(MIRROR_BEHIND, DEGRADED, "volume",                                                       \
+	  "the copy of its mirror is {n} old, and is due every {m}: {reason}",                     \
+	  "see \"xbd mirror list\" and the manager's log at the primary site")                     \
+	X(MIRROR_FAILING, DEGRADED, "volume", "the last round of its mirror has failed: {reason}", \
+	  "the manager of the primary site retries, and \"xbd mirror sync {other}\" there does "   \
+	  "so at once")                                                                            \
+	X(MIRROR_DIVERGED, DOWN, "volume",                                                         \
+	  "the other site of its mirror was promoted: it accepts no new clients, and its writes "  \
+	  "are not copied",                                                                        \
+	  "stop its clients, and run \"xbd mirror resync {other}\"")                               \
+	X(MIRROR_SWITCHING, DEGRADED, "volume",                                                    \
+	  "it accepts no clients until its mirror has changed roles",                              \
+	  "if that was interrupted, run \"xbd mirror {reason} {other}\"")
+
+#endif

@@ -11,6 +11,7 @@ fuzz_targets = {
         '../unit/store/fakedisk_cut.c', '../unit/store/fakedisk_thin.c', '../unit/store/rig.c'), store_src, [store]],
     'stream': [files('fuzz_stream.c'), stream_format_src, [stream_format]],
     'join': [files('fuzz_join.c'), members_rules_src, [members]],
+    'mirror': [files('fuzz_mirror.c'), mirror_request_src, [ops]],
     'packet': [files('fuzz_packet.c'), files('../../user/core/codec.c', '../../user/core/tags.c'), [core]],
 }
 fuzz_inc = include_directories('../unit')
@@ -21,7 +22,7 @@ fuzz_extra = {'store': ['-fno-sanitize-coverage=trace-cmp', '-O2',
     '-Dcalloc=pool_calloc', '-Daligned_alloc=pool_aligned_alloc', '-Drealloc=pool_realloc',
     '-Dfree=pool_free']}
 fuzz_more = {'store': files('pool.c')}
-fuzz_libs = {'stream': [config, dep_crypto], 'join': members_rules_libs}
+fuzz_libs = {'stream': [config, dep_crypto], 'join': members_rules_libs, 'mirror': [config, dep_jansson]}
 if has_csi
     fuzz_targets += {'csi': [files('fuzz_csi.c'), [csi_parser_src, csi_messages[0]], [csi_parser]]}
     fuzz_libs += {'csi': [csi_libs]}

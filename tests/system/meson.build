@@ -72,6 +72,7 @@ system_tests = [
     ['snapshots_can_fill_a_store', 'snapshots_can_fill_a_store', []],
     ['snapshots_outlive_every_disk', 'snapshots_outlive_every_disk', []],
     ['holds_outlast_an_etcd_outage', 'holds_outlast_an_etcd_outage', []],
+    ['group_snapshots_are_of_one_instant', 'group_snapshots_are_of_one_instant', []],
     ['snapshots_are_taken_from_another_host', 'snapshots_are_taken_from_another_host', []],
     ['snapshots_do_not_fence_a_silent_owner', 'snapshots_do_not_fence_a_silent_owner', []],
     ['74a02f9_refuses_snapshots', 'releases_refuse_snapshots', ['74a02f9']],

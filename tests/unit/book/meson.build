@@ -8,6 +8,10 @@ test('book-bases',
     executable('test_book_bases', 'test_bases.c', 'fake_coordinator.c', link_with: lib_book,
         include_directories: inc, dependencies: [core, dep_cmocka]),
     suite: 'unit')
+test('book-mirror',
+    executable('test_book_mirror', 'test_mirror.c', 'fake_coordinator.c', link_with: lib_book,
+        include_directories: inc, dependencies: [core, dep_cmocka]),
+    suite: 'unit')
 test('book-keyring',
     executable('test_book_keyring', 'test_keyring.c', link_with: lib_book,
         include_directories: inc, dependencies: dep_cmocka),

@@ -19,8 +19,9 @@
 #define READ_EVERY_MS  1000u
 #define REST_EVERY_MS  60000u
 #define WATCH_PAUSE_MS 250u /* between two changes that a server tells of */
-#define RELAY_PAUSE_MS 1u   /* after a relayed request: its command has several */
+#define RELAY_PAUSE_MS 2u   /* after a relayed request: its command has several */
 #define RELAY_BURST_MS 1000 /* ... within this time */
+#define RELAY_POLL_MS  100  /* etcd takes so long to report a change that precedes a watch */
 #define END_MS	       1000u
 #define STACK_BYTES    (512u << 10)
 
@@ -54,8 +55,7 @@ struct shared {
 
 	/* The thread's. */
 	struct meta *meta; /* NULL = not open */
-	int64_t quick_until_ms;
-	bool is_misnamed; /* in etcd, where commands on other hosts address it by its new name */
+	bool is_misnamed;  /* in etcd, where commands on other hosts address it by its new name */
 	uint64_t size, version; /* of the volume and its record, as last read */
 };
 
@@ -239,8 +239,8 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 {
 	const struct meta_options o = {.etcd = &s->conf.etcd, .stop_fd = &s->stop_fd};
 	int err = s->meta ? 0 : meta_open_with(&s->meta, s->conf.meta, &o, NULL, 0);
-	json_int_t seen = s->relay.seen;
-	int news = err ? err : meta_watch(s->meta, failed ? 0 : wait_ms);
+	bool polls = failed || clock_now_ms() < s->relay.seen_ms + RELAY_POLL_MS;
+	int news = err ? err : meta_watch(s->meta, polls ? 0 : wait_ms);
 
 	if (news < 0)
 		return news;
@@ -252,8 +252,6 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 	if (!err && meta_is_remote(s->meta) &&
 	    (failed || news & META_RELAYED || !s->relay.has_looked))
 		err = relay_serve(&s->relay, s->meta, s->volume, s->fd);
-	if (s->relay.seen && s->relay.seen != seen)
-		s->quick_until_ms = clock_now_ms() + RELAY_BURST_MS;
 	return err;
 }
 
@@ -261,7 +259,8 @@ static int follow_records(struct shared *s, unsigned wait_ms, bool failed)
 static unsigned choose_pause(const struct shared *s, unsigned failures)
 {
 	if (!failures && s->meta && meta_is_remote(s->meta))
-		return clock_now_ms() < s->quick_until_ms ? RELAY_PAUSE_MS : WATCH_PAUSE_MS;
+		return clock_now_ms() < s->relay.seen_ms + RELAY_BURST_MS ? RELAY_PAUSE_MS
+									  : WATCH_PAUSE_MS;
 	if (!s->rests)
 		return READ_EVERY_MS;
 	return failures && failures < 6 ? READ_EVERY_MS << (failures - 1) : REST_EVERY_MS;

@@ -49,6 +49,7 @@ int relay_serve(struct relay *r, struct meta *m, const char *volume, int wake_fd
 	if (q.request && r->has_looked && q.id != r->seen)
 		answer = ask_loop(r, q.request, wake_fd);
 	r->has_looked = true;
+	r->seen_ms = q.id && q.id != r->seen ? clock_now_ms() : r->seen_ms;
 	r->seen = q.id;
 	if (answer)
 		err = meta_relay_answer(m, volume, &q, answer);

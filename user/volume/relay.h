@@ -20,6 +20,7 @@ struct relay {
 	/* The thread's. */
 	bool has_looked;
 	json_int_t seen; /* id of the last request */
+	int64_t seen_ms; /* when it came */
 };
 
 /* Returns a new reference. NULL = no answer: this process does not have the volume. */

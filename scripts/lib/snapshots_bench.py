@@ -141,6 +141,17 @@ def measure_clone(options: argparse.Namespace) -> dict[str, Summary]:
 PARTS = {"take": measure_take, "writes": measure_writes, "reads": measure_reads, "clone": measure_clone}
 
 
+def print_figures(figures: dict[str, Summary], as_json: bool) -> None:
+    if as_json:
+        print(json.dumps({"machine": machine_text(), "figures": figures}, indent=1))
+        return
+    print(machine_text())
+    for title, rows in figures.items():
+        print(title)
+        for name, f in rows.items():
+            print(f"  {name:30}{f['median']:10.2f}  ({f['min']:.2f}..{f['max']:.2f})")
+
+
 def main(arguments: list[str]) -> None:
     p = Options(__doc__)
     p.add_argument("--part", default=",".join(PARTS))
@@ -152,11 +163,4 @@ def main(arguments: list[str]) -> None:
     for part in choose_names("part", options.part, PARTS):
         figures.update(PARTS[part](options))
         Lab.all_down()
-    if options.json:
-        print(json.dumps({"machine": machine_text(), "figures": figures}, indent=1))
-        return
-    print(machine_text())
-    for title, rows in figures.items():
-        print(title)
-        for name, f in rows.items():
-            print(f"  {name:30}{f['median']:10.2f}  ({f['min']:.2f}..{f['max']:.2f})")
+    print_figures(figures, options.json)

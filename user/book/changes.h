@@ -5,6 +5,7 @@
 
 #include "base/name.h"
 #include "book/ledger.h"
+#include "proto/mirror.h"
 #include "proto/stream.h"
 
 /*
@@ -66,6 +67,14 @@ static inline const struct xbd_book_receive *ledger_get_receive(const struct led
 
 #define LEDGER_WHY_RECEIVING                                                                       \
 	"a receive is unfinished: resume it, or run \"xbd receive abort VOLUME\""
+
+/* NULL = the volume has none. */
+static inline const struct xbd_book_mirror *ledger_get_mirror(const struct ledger *l)
+{
+	return ledger_get(l, XBD_BOOK_MIRROR);
+}
+
+#define LEDGER_WHY_NOT_PRIMARY "it is not the primary of its mirror: see \"xbd mirror list\""
 
 /* Erases the lost records of snapshots and pins, so that their space is freed. */
 struct ledger_discard {

@@ -6,7 +6,6 @@
 #include "base/uuid.h"
 #include "book/bases.h"
 #include "book/changes.h"
-#include "book/mirror.h"
 
 static int write_snapshot(struct ledger *l, const struct ledger_create *create,
 			  const struct co_take *take)

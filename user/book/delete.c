@@ -3,7 +3,6 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "book/changes.h"
-#include "book/mirror.h"
 #include "core/rules.h"
 
 static int step(struct ledger *l, struct ledger_change *c)

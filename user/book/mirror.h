@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The record of a mirror in the ledger: how it changes, and what its role allows. */
+/* The changes to the record of a mirror. */
 #ifndef XBD_BOOK_MIRROR_H
 #define XBD_BOOK_MIRROR_H
 
-#include "book/ledger.h"
-#include "proto/mirror.h"
+#include "book/changes.h"
 
 /* The numbers are sent to owners. */
 enum mirror_access { MIRROR_READ, MIRROR_UPDATE, MIRROR_CREATE, MIRROR_ERASE };
@@ -19,13 +18,5 @@ struct ledger_mirror {
 	struct xbd_book_mirror record; /* the result of MIRROR_READ; zero = none */
 };
 extern const struct ledger_kind ledger_mirror_kind;
-
-/* NULL = the volume has none. */
-static inline const struct xbd_book_mirror *ledger_get_mirror(const struct ledger *l)
-{
-	return ledger_get(l, XBD_BOOK_MIRROR);
-}
-
-#define LEDGER_WHY_NOT_PRIMARY "it is not the primary of its mirror: see \"xbd mirror list\""
 
 #endif

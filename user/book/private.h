@@ -6,7 +6,7 @@
 #include "base/time.h"
 #include "base/bitmap.h"
 #include "book/bases.h"
-#include "book/mirror.h"
+#include "book/changes.h"
 
 #define LEDGER_RETRY_NS NS_S
 #define LEDGER_WAIT_NS	(10 * NS_S) /* for a change to begin */

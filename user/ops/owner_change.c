@@ -160,8 +160,11 @@ int owner_keep(struct owner *r, const struct meta_volume *v)
 /* Takes the reply. 1 = the change is not done yet. */
 static int take_reply(const struct owner_request *q, json_t *reply)
 {
-	int res = json_object_get(reply, "error") ? cluster_fail(q->owner->cl, -EPROTO, "volume %s: %s", q->v->name, daemon_text(reply, "error")) : check_reply(q->owner->cl, q->v, reply) ?: !daemon_true(reply, "done");
+	int res = check_reply(q->owner->cl, q->v, reply) ?: !daemon_true(reply, "done");
 
+	if (json_object_get(reply, "error"))
+		res = cluster_fail(q->owner->cl, -EPROTO, "volume %s: %s", q->v->name,
+				   daemon_text(reply, "error"));
 	json_decref(reply);
 	return res;
 }

@@ -331,8 +331,8 @@ int target_receive(struct target *target, struct pipe *pipe)
 			     .target = target};
 	int err = stream_init(&t->stream) ? cluster_fail_memory(t->cl) : read_header(&x);
 
-	err = err ?: admit_stream(target, x.header) ?: target_check_keys(target, x.header, &x.key_news);
-	err = err ?: receive_admitted(&x);
+	err = err ?: admit_stream(target, x.header);
+	err = err ?: target_check_keys(target, x.header, &x.key_news) ?: receive_admitted(&x);
 	stream_free(&t->stream);
 	return err;
 }

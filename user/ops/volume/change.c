@@ -64,7 +64,9 @@ int volume_delete(struct cluster *cl, const char *name, unsigned flags,
 		return res;
 	pending_settle(cl, name);
 	res = op_begin(&op, cl, name, OP_STEP | OP_EDIT | OP_NODES);
-	res = res ?: (flags & DELETE_FORCE ? 0 : mirror_check_none(cl, &op.v)) ?: delete_locked(&op, flags);
+	if (!res && !(flags & DELETE_FORCE))
+		res = mirror_check_none(cl, &op.v);
+	res = res ?: delete_locked(&op, flags);
 	if (res < 0)
 		return op_end(&op, res);
 	op_unlock(&op);

@@ -81,6 +81,16 @@ static int await_copy_back(struct target *t)
 	return err;
 }
 
+/* After a resync it is this site's own round, and may be the only one that the other site has. */
+static int drop_next(struct side *s, struct xbd_book_mirror *m)
+{
+	int is_kept = m->role == XBD_ROLE_PROMOTING ? side_find_round(s, &m->next) : 0;
+
+	if (!is_kept)
+		m->next = (struct xbd_mirror_round){0};
+	return is_kept < 0 ? is_kept : 0;
+}
+
 int copy_restore(struct side *s)
 {
 	const struct xbd_book_mirror *m = &s->state;
@@ -102,6 +112,5 @@ int copy_restore(struct side *s)
 	}
 	clean = *m;
 	clean.flags = 0;
-	clean.next = (struct xbd_mirror_round){0};
-	return err ?: side_store(s, clean) ?: side_prune(s);
+	return err ?: drop_next(s, &clean) ?: side_store(s, clean) ?: side_prune(s);
 }

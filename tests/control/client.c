@@ -174,7 +174,7 @@ static int create(void *state, const struct frontend_args *args)
 	struct client *k = state;
 
 	k->command = self->command;
-	k->blk = args->conf ? args->blk : NULL;
+	k->blk = args->conf && !has(WITH_MIRROR) ? args->blk : NULL;
 	return 0;
 }
 
@@ -237,5 +237,4 @@ static int create_unused(void *state, const struct frontend_args *args)
 	}
 
 REPLACE_DATA(nbd_frontend) = FRONTEND(create);
-REPLACE_DATA(vhost_frontend) = FRONTEND(create_unused);
 REPLACE_DATA(ublk_frontend) = FRONTEND(create_unused);

@@ -13,7 +13,7 @@ static int run_xbd(void *arg)
 	int argc = 0;
 
 	trace("$ xbd %s", c->line);
-	while ((argv[argc] = strtok_r(NULL, " ", &rest)))
+	while ((argv[argc] = strtok_r(NULL, *rest == '\'' ? "'" : " ", &rest)))
 		XBD_ASSERT(++argc < WORDS_MAX);
 	return REAL(main)(argc, argv);
 }

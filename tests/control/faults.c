@@ -68,6 +68,13 @@ void faults_cut(unsigned a, unsigned b, uint64_t until)
 	world.machine[a].cut_until[b] = world.machine[b].cut_until[a] = until;
 }
 
+void faults_crash(unsigned node, uint64_t until)
+{
+	down_until[node] = until;
+	sim.disturbed_until = max_u64(sim.disturbed_until, until);
+	process_kill(world.machine[node].daemon, SIGKILL);
+}
+
 static unsigned pick_machine(void)
 {
 	return chance(50) ? random_host() : random_below(sim.daemons);

@@ -3,6 +3,7 @@
 #include <execinfo.h>
 #include <getopt.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <sys/mman.h>
 #include <sys/time.h>
 #include <sys/wait.h>
@@ -23,7 +24,7 @@
 
 static const char *const feature_names[] = {
 #define X(name, ...) #name,
-	ACTIONS(X) "manager", "witness", "encryption", "chain", "family", FAULTS(X)
+	ACTIONS(X) "manager", "witness", "encryption", "chain", "family", "mirror", FAULTS(X)
 #undef X
 };
 
@@ -41,6 +42,10 @@ struct worker {
 
 static struct shared {
 	_Atomic uint64_t next_seed, coverage[FEATURE_COUNT + 1], simulated_s;
+	struct {
+		const char *_Atomic name;
+		_Atomic uint64_t count;
+	} events[KINDS_MAX];
 	struct worker workers[JOBS_MAX];
 } * shared;
 
@@ -99,6 +104,19 @@ void violation(const char *kind, const char *fmt, ...)
 void count_coverage(enum feature f)
 {
 	shared->coverage[f]++;
+}
+
+void count_event(const char *literal)
+{
+	for (unsigned i = 0; i < KINDS_MAX; i++) {
+		const char *name = NULL;
+
+		if (atomic_compare_exchange_strong(&shared->events[i].name, &name, literal) ||
+		    !strcmp(name, literal)) {
+			shared->events[i].count++;
+			return;
+		}
+	}
 }
 
 static void handle_signal(int signo, siginfo_t *info, void *context)
@@ -214,10 +232,13 @@ static int summarize(void)
 	for (unsigned f = 0; f < FEATURE_COUNT; f++)
 		if (shared->coverage[f])
 			printf(" %s %lu", feature_names[f], (uint64_t)shared->coverage[f]);
+	for (unsigned i = 0; i < KINDS_MAX && shared->events[i].name; i++)
+		printf(" %s %lu", shared->events[i].name, (uint64_t)shared->events[i].count);
 	putchar('\n');
 	for (unsigned f = 0; f < ACTION_COUNT; f++)
 		if (!shared->coverage[f] && !options.without &&
-		    !(options.with >> WITH_FAMILY & 1) && options.seeds >= COVERAGE_SEEDS) {
+		    !(options.with & (1ull << WITH_FAMILY | 1ull << WITH_MIRROR)) &&
+		    options.seeds >= COVERAGE_SEEDS) {
 			printf("%s never succeeded\n", feature_names[f]);
 			uncovered++;
 		}

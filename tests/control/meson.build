@@ -5,6 +5,8 @@ if sanitized
 endif
 
 control_sim_src = files('client.c', 'command.c', 'faults.c', 'holds.c', 'main.c', 'model.c', 'operator.c', 'restores.c', 'scenario.c',
+    'mirror/actions.c', 'mirror/application.c', 'mirror/history.c', 'mirror/link.c', 'mirror/port.c', 'mirror/recovery.c',
+    'mirror/sites.c',
     'space.c', 'seam/ballast.c',
     'stores.c', 'workload.c', 'family.c', 'seam/descriptors.c', 'seam/files.c', 'seam/heap.c', 'seam/loop.c',
     'seam/metadata.c', 'seam/network.c', 'seam/nodes.c', 'seam/process.c', 'seam/system.c')
@@ -36,8 +38,17 @@ foreach t : [['O1_CHECK_LOCKED', 'snapshot-lost', 'snapshot,delete'],
         ['O8_HOLD', 'read-deleted', 'manager,schedule,reader'],
         ['O8_EXPIRE', 'read-deleted', 'manager,schedule,reader'],
         ['O8_RETURN', 'read-deleted', 'manager,schedule,reader'],
+        ['O6_PAUSE', 'no-instant', 'mirror,snapshot'],
+        ['O6_PARTIAL', 'partial-group', 'mirror,snapshot,kill'],
+        ['O7_CLOSED', 'wrong-instant', 'mirror,standby'],
+        ['O7_FINAL', 'two-primaries', 'mirror'],
+        ['O7_RESTORE', 'no-instant', 'mirror,move'],
+        ['O7_HOLD', 'stays-unhealthy', 'mirror,unsnapshot'],
         ['O5_KEEP_OWNER', 'client-error', 'partition,stall']]
     test('control plane simulator, ' + t[1] + ' without rule ' + t[0], control_sim,
         args: ['--seeds', '3000', '--must-find', t[0], '--kind', t[1], '--with', t[2]],
         suite: ['sim', 'full'], timeout: 900)
 endforeach
+
+test('control plane simulator, mirror', by_length,
+    args: [control_sim, '--with', 'mirror', '--seeds', '170|3000', '--jobs', '2'], suite: 'sim', timeout: 900)

@@ -34,7 +34,7 @@ static void build_machines(void)
 	sim.nodes = 3 + random_below(NODES_MAX - 2);
 	sim.daemons = sim.nodes + (has(WITH_WITNESS) && sim.nodes < NODES_MAX);
 	world.machine[sim.nodes].is_witness = sim.daemons > sim.nodes;
-	sim.hosts = 2 + random_below(HOSTS_MAX - 1);
+	sim.hosts = 2 + random_below(2);
 	sim.managers = has(WITH_MANAGER) ? 1 + chance(30) : 0;
 	for (unsigned i = 0; i < MACHINES; i++) {
 		struct machine *m = &world.machine[i];
@@ -189,6 +189,10 @@ static void check_healing(void)
 static int direct(void *arg)
 {
 	configure();
+	if (has(WITH_MIRROR)) {
+		sites_run();
+		return 0;
+	}
 	start_cluster();
 	if (has(WITH_FAMILY)) {
 		start_managers();
@@ -223,7 +227,7 @@ void scenario_run(uint64_t seed, uint64_t with, uint64_t without)
 						 : f < FAULT_kill    ? 15
 								     : 30)
 				<< f;
-	sim.features = (sim.features | with) & ~without;
+	sim.features = ((sim.features & ~(1ull << WITH_MIRROR)) | with) & ~without;
 	build_machines();
 	process_run_all(process_spawn(META_SERVER, direct, NULL));
 }

@@ -52,6 +52,7 @@ enum feature {
 	WITH_ENCRYPTION,
 	WITH_CHAIN,
 	WITH_FAMILY,
+	WITH_MIRROR, /* only on request */
 #define X(name) FAULT_##name,
 	FAULTS(X)
 #undef X
@@ -125,6 +126,7 @@ struct command {
 	unsigned rounds_wanted, rounds_done;
 	bool only_reads, exits_when_done, is_connected;
 	int client_error;
+	struct port *port; /* of an export in mirror/ */
 };
 
 struct scenario {
@@ -173,6 +175,7 @@ int main(int argc, char **argv);
 
 /* main.c */
 void count_coverage(enum feature f);
+void count_event(const char *literal);
 
 /* command.c */
 struct command *command_start(unsigned host, const char *line);
@@ -219,6 +222,9 @@ void restores_build_chain(void);
 /* family.c */
 void family_run(void);
 
+/* mirror/sites.c */
+void sites_run(void);
+
 /* holds.c */
 struct command *do_hold(void);
 /* A store is about to delete the snapshot. */
@@ -230,6 +236,7 @@ void faults_begin(void);
 void faults_step(void);
 void faults_aim_at(struct command *c);
 void faults_cut(unsigned a, unsigned b, uint64_t until);
+void faults_crash(unsigned node, uint64_t until);
 void faults_end(void);
 
 /* operator.c */

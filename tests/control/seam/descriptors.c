@@ -85,7 +85,7 @@ void descriptors_close_all(const struct process *p)
 		}
 }
 
-static struct descriptor *add_peer(struct descriptor *d, struct process *owner)
+struct descriptor *descriptor_add_peer(struct descriptor *d, struct process *owner)
 {
 	d->peer = descriptor_new(owner, FD_STREAM);
 	d->peer->peer = d;
@@ -95,7 +95,7 @@ static struct descriptor *add_peer(struct descriptor *d, struct process *owner)
 void descriptors_pipe(struct process *from, struct process *to)
 {
 	from->stdio[STDOUT_FILENO] = descriptor_new(from, FD_STREAM);
-	to->stdio[STDIN_FILENO] = add_peer(from->stdio[STDOUT_FILENO], to);
+	to->stdio[STDIN_FILENO] = descriptor_add_peer(from->stdio[STDOUT_FILENO], to);
 }
 
 int descriptor_accept(int fd)
@@ -218,7 +218,7 @@ REPLACE(int, connect, int fd, __CONST_SOCKADDR_ARG addr, socklen_t len)
 	for (last = f->holder; last->backlog; last = last->backlog)
 		if (++waiting > 16)
 			return fail_with(EAGAIN);
-	last->backlog = add_peer(d, f->holder->owner);
+	last->backlog = descriptor_add_peer(d, f->holder->owner);
 	task_wake(f->holder->waiter, world.now);
 	return 0;
 }

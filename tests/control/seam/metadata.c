@@ -43,7 +43,9 @@ static PER_SEED struct {
 	struct buffer history; /* of struct entry */
 	uint64_t revision, changed, relayed;
 	struct session *watchers;
-} server;
+} servers[SITES];
+
+#define server (servers[world.machine[self->machine].site])
 
 static bool starts_with(const char *text, const char *prefix)
 {

@@ -99,6 +99,8 @@ REPLACE(void, store_submit, struct store *st, struct store_op *op)
 	bool is_write = op->kind == STORE_WRITE, in_book = op->block >= XBD_BOOK_AT;
 	bool is_copy = (op->kind == STORE_REPAIR || op->kind == STORE_KEEP) && !op->flags;
 
+	if (world.on_write && (is_write || op->kind == STORE_ZERO))
+		world.on_write(&store_state(st, op->shard)->rec.volume, op);
 	if (in_book && (is_write || op->kind == STORE_ZERO))
 		on_book_write(&store_state(st, op->shard)->rec.volume, op);
 	if (!in_book && (is_write || is_copy))

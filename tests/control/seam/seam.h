@@ -44,9 +44,10 @@
 
 /* Machines are numbered: nodes, then hosts, then the metadata server. */
 #define NODES_MAX   5u
-#define HOSTS_MAX   3u
+#define HOSTS_MAX   4u
 #define META_SERVER (NODES_MAX + HOSTS_MAX)
 #define MACHINES    (META_SERVER + 1)
+#define SITES	    2u /* clusters, each with its own metadata */
 
 /* How full a store is kept. */
 enum fill {
@@ -58,6 +59,7 @@ enum fill {
 
 struct machine {
 	char name[8];
+	unsigned site;
 	uint64_t boot_ns, wall_ns;    /* its clocks at time 0 */
 	uint64_t cut_until[MACHINES]; /* packets to that machine are lost */
 	struct file *files;
@@ -80,6 +82,7 @@ struct world {
 	struct machine machine[MACHINES];
 	unsigned loss, duplication, uncertainty; /* per mille */
 	unsigned meta_latency_us;
+	void (*on_write)(const struct xbd_uuid *volume, const struct store_op *op); /* or NULL */
 };
 
 /* Always followed by a NUL, unless `bytes` is NULL. */
@@ -184,6 +187,7 @@ struct descriptor *descriptor_find(int fd);
 /* When it can be read. The calling task is woken if that changes. */
 uint64_t descriptor_ready_at(int fd);
 int descriptor_accept(int fd);
+struct descriptor *descriptor_add_peer(struct descriptor *d, struct process *owner);
 void descriptors_pipe(struct process *from, struct process *to);
 void descriptors_close_all(const struct process *p);
 
@@ -209,7 +213,7 @@ void datagram_send(struct descriptor *d, const void *bytes, size_t len);
 ssize_t datagram_receive(struct descriptor *d, void *bytes, size_t len);
 uint64_t datagram_ready_at(const struct descriptor *d);
 
-/* metadata.c */
+/* metadata.c: that of the caller's site. */
 struct volume_record {
 	const char *name;
 	struct xbd_uuid uuid;

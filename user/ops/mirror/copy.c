@@ -40,6 +40,18 @@ static int open_next(struct side *s, struct loop *loop)
 	return 0;
 }
 
+/* After a promotion, the owner that it waits for is an export that should stay. */
+static int check_still_copy(struct side *s)
+{
+	struct xbd_book_mirror m;
+
+	if (!s->state.magic || mirror_read(s->cl, &s->group.at->v, &m) || xbd_mirror_is_copy(&m))
+		return 0;
+	return cluster_fail(s->cl, -XBD_ESTALE,
+			    "another command has promoted volume %s: repeat this one",
+			    s->state.volume[0]);
+}
+
 int copy_open(struct side *s, struct loop *loop, unsigned wait_ms)
 {
 	struct deadline d = {wait_ms};
@@ -51,7 +63,7 @@ int copy_open(struct side *s, struct loop *loop, unsigned wait_ms)
 		/* The exports of a demoted volume leave it one after the other. */
 		if ((err == -EBUSY || err == -XBD_EINUSE || err == -XBD_EFENCED) &&
 		    !cluster_wait(s->cl, &d))
-			err = 0;
+			err = check_still_copy(s);
 	}
 	return err;
 }

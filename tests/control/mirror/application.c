@@ -13,7 +13,7 @@ static void aim_fault(unsigned percent)
 {
 	if (has(WITH_MIRROR) && sim.has_faults && (has(FAULT_kill) || has(FAULT_stall)) &&
 	    chance(percent))
-		self->command->process->fuse = 1 + random_below(8);
+		self->command->process->fuse = 1 + random_below(2u << random_below(3));
 }
 
 /* A client connects after the command has found none. */
@@ -35,14 +35,15 @@ REPLACE(int, owner_change, struct owner *r, const struct meta_volume *v, const c
 REPLACE(int, owner_change_all, const struct owner_request *all, unsigned n)
 {
 	struct site *s = site_of(self);
+	const json_int_t phase = json_integer_value(json_object_get(all->args, "phase"));
 	int err;
 
-	if (is_alive(s->application) &&
-	    json_integer_value(json_object_get(all->args, "phase")) == GROUP_JUMP) {
+	if (is_alive(s->application) && phase == GROUP_JUMP) {
 		s->burst = BURST;
 		task_wake(s->application->main, world.now);
 	}
-	aim_fault(has_prefix(self->command->line, "snapshot") ? 20 : 2);
+	aim_fault(has_prefix(self->command->line, "snapshot") ? phase == GROUP_COMMIT ? 50 : 10
+							      : 2);
 	err = REAL(owner_change_all)(all, n);
 	s->burst = 0;
 	return err;

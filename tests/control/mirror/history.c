@@ -165,6 +165,8 @@ static void note_record(struct site *s, const struct xbd_book_mirror *m, uint64_
 		expect_common(s);
 	if (!m)
 		return;
+	if (m->role != XBD_ROLE_PRIMARY)
+		s->closed_at = world.now;
 	s->copied_version = uuid_zero(&m->common.id) ? 0 : s->copied_version ?: version;
 	if (is_verbose)
 		trace("book: site %u is %s, serial %llu, generation %llu, flags %u, common %s, "

@@ -7,6 +7,7 @@
 #define WORDS	   (XBD_BLOCK_SIZE / sizeof(uint64_t))
 #define CONNECT_NS (40 * NS_S)
 #define REQUEST_NS (120 * NS_S)
+#define SILENCE_NS (20 * NS_S)
 #define SETTLE_NS  (30 * NS_S) /* after a fault */
 
 static const uint64_t blocks[SLOTS] = {COLD_BLOCK, 0, 70, 300};
@@ -233,8 +234,8 @@ bool port_has_slot(const struct port *p, enum slot slot)
 	return blocks[slot] * XBD_BLOCK_SIZE < p->channel.size;
 }
 
-/* Commands that are killed or stalled, and the link, are no excuse for a pause. */
-static bool may_pause(const struct port *p, uint64_t begin)
+/* Commands that are killed or stalled, and the link, do not count. */
+static bool was_disturbed(const struct port *p, uint64_t begin)
 {
 	const uint64_t paused_at = p->export->process->paused_at;
 
@@ -258,6 +259,15 @@ static void check_exclusive(const struct port *p, uint64_t begin)
 	s->served_at = max_u64(s->served_at, begin);
 }
 
+static bool may_fail(const struct port *p, int err)
+{
+	if (is_excused(p) || (err == -ENOSPC && has(FAULT_full)))
+		return true;
+	/* A change of role cannot see the clients of an export that is unresponsive for long. */
+	return site_of(p->export->process)->closed_at > p->served_since + SILENCE_NS &&
+	       was_disturbed(p, p->served_since);
+}
+
 static bool transfer(struct port *p, enum blk_op op, enum slot slot)
 {
 	const uint64_t begin = world.now;
@@ -270,11 +280,13 @@ static bool transfer(struct port *p, enum blk_op op, enum slot slot)
 	err = await_export(p) ? p->request.result : -ECONNRESET;
 	trace("client of process %d: %s %s slot %u, value %lu: result %d", p->export->process->pid,
 	      op == BLK_READ ? "read" : "write", p->name, slot, p->data[0], err);
-	if (err && !is_excused(p) && !(err == -ENOSPC && has(FAULT_full)))
+	if (err && !may_fail(p, err))
 		violation("client-error", "xbd %s: %s", p->export->line, xbd_strerror(err));
+	if (err && strstr(command_errors(p->export), "[EXPORT_FENCED]"))
+		command_stop(p->export, SIGTERM); /* as status advises */
 	if (err)
 		return false;
-	if (world.now - begin > NS_S && !may_pause(p, begin))
+	if (world.now - begin > NS_S && !was_disturbed(p, begin))
 		violation("long-pause", "xbd %s: %lu ms", p->export->line,
 			  (unsigned long)((world.now - begin) / NS_MS));
 	p->served_since = p->served_since ?: world.now;

@@ -115,6 +115,8 @@ static const char *follow_status(struct site *s, const char **role)
 		problem = format("site %u: %s %s: %s", s->index, code, text_of(f, "name"),
 				 text_of(f, "text"));
 		trace("status: %s", problem);
+		if (!strcmp(code, "EXPORT_FENCED"))
+			port_stop_exports(s, text_of(f, "name"));
 		if (strstr(text_of(f, "remedy"), QUOTE "export"))
 			export_briefly(s, format("%s", text_of(f, "name")));
 		follow_remedies(s, text_of(f, "text"), 0);
@@ -247,7 +249,7 @@ static const char *check_growth(struct site *s, const char *arg)
 			site_run(s, format("snapshot delete %s@%s", text_of(o, "volume"),
 					   text_of(o, "name")));
 	}
-	if (json_array_size(list) <= sites.members)
+	if (json_array_size(list) == sites.members)
 		return problem;
 	return format("site %u keeps %zu snapshots of %u volumes", s->index, json_array_size(list),
 		      sites.members);

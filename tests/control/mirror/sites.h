@@ -34,8 +34,9 @@ struct site {
 	struct command *manager[SITE_HOSTS];
 	struct process *application, *auditor;
 	bool should_stop;
-	unsigned burst; /* writes that the application makes without a pause */
-	uint64_t served_at;
+	unsigned burst;		       /* writes that the application makes without a pause */
+	uint64_t served_at, closed_at; /* the last request, and the last record with another role
+					  than primary */
 	/* The newest write of the first volume's record. The next opening may drop it. */
 	struct xbd_book_mirror record;
 	struct xbd_uuid first_volume;

@@ -39,6 +39,7 @@ static int store_record(struct ledger *l, struct ledger_mirror *m)
 {
 	const struct xbd_book_mirror *held = ledger_get_mirror(l), *next = &m->record;
 	struct ledger_change *c = &m->change;
+	int err;
 
 	if (!xbd_mirror_is_valid(next))
 		return -EINVAL;
@@ -55,7 +56,8 @@ static int store_record(struct ledger *l, struct ledger_mirror *m)
 		return 0;
 	if (held && !next->index && held->serial + 1 != next->serial)
 		return SET_WHY(c->why, -XBD_ESTALE, WHY_CHANGED);
-	return check_clients(l, m) ?: ledger_add_book(l) ?: mark_head(l, true) ?: ledger_write(l, XBD_BOOK_MIRROR, next, sizeof(*next));
+	err = check_clients(l, m) ?: ledger_add_book(l) ?: mark_head(l, true);
+	return err ?: ledger_write(l, XBD_BOOK_MIRROR, next, sizeof(*next));
 }
 
 static int step(struct ledger *l, struct ledger_change *c)

@@ -42,9 +42,10 @@ static int close_volumes(struct side *s, enum xbd_mirror_role role, enum xbd_mir
 static int send_last_round(struct peer *p)
 {
 	struct side *s = p->side;
-	int err = check_unused(s) ?: round_greet(p) ?: close_volumes(s, XBD_ROLE_DEMOTING, XBD_ROLE_PRIMARY);
+	int err = check_unused(s) ?: round_greet(p);
 
-	err = err ?: round_catch_up(p) ?: side_set_role(s, XBD_ROLE_SECONDARY, XBD_MIRROR_OFFERED, s->state.generation);
+	err = err ?: close_volumes(s, XBD_ROLE_DEMOTING, XBD_ROLE_PRIMARY) ?: round_catch_up(p);
+	err = err ?: side_set_role(s, XBD_ROLE_SECONDARY, XBD_MIRROR_OFFERED, s->state.generation);
 	if (err && s->state.role == XBD_ROLE_DEMOTING)
 		return cluster_fail(s->cl, err,
 				    "%s; the volume accepts no clients until you repeat this "
@@ -149,7 +150,8 @@ static int promote_copy(struct peer *p, bool force)
 				    (m->flags & XBD_MIRROR_DIRTY) |
 					    (is_complete ? XBD_MIRROR_FINAL : 0),
 				    m->generation + 1);
-	return err ?: copy_restore(s) ?: side_set_role(s, XBD_ROLE_PRIMARY, 0, m->generation) ?: !is_complete;
+	err = err ?: copy_restore(s);
+	return err ?: side_set_role(s, XBD_ROLE_PRIMARY, 0, m->generation) ?: !is_complete;
 }
 
 static int promote(struct peer *p, struct loop *loop, bool force)
@@ -242,7 +244,8 @@ int mirror_resync(struct cluster *cl, const char *volume, char kept[XBD_NAME_MAX
 		return round_end(&p, out, err ?: side_spread(&s));
 	if (s.state.role == XBD_ROLE_PRIMARY || s.state.role == XBD_ROLE_DEMOTING)
 		err = check_other_is_primary(&p);
-	err = err ?: close_volumes(&s, XBD_ROLE_RESYNCING, XBD_ROLE_DIVERGED) ?: keep_unsent(&s, kept);
+	err = err ?: close_volumes(&s, XBD_ROLE_RESYNCING, XBD_ROLE_DIVERGED);
+	err = err ?: keep_unsent(&s, kept);
 	err = err ?: side_set_role(&s, XBD_ROLE_SECONDARY, XBD_MIRROR_DIRTY, s.state.generation);
 	return round_end(&p, out, err ?: side_report(&s, 0));
 }

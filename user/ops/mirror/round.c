@@ -215,7 +215,8 @@ int round_begin(struct peer *p, const char *volume, unsigned flags)
 	struct side *s = p->side;
 	int err = side_read(s->cl, volume, &s->state);
 
-	return err ?: claim_take(s->cl, &(struct claim){CLAIM_MIRROR, s->state.id}, TURN_MS) ?: side_load(s, volume, flags);
+	err = err ?: claim_take(s->cl, &(struct claim){CLAIM_MIRROR, s->state.id}, TURN_MS);
+	return err ?: side_load(s, volume, flags);
 }
 
 /* Closing the metadata ends the lock, and a lease that would expire between rounds. */

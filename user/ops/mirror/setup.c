@@ -26,7 +26,8 @@ static int check_unmirrored(struct side *s)
 	FOR_EACH (op, s->group) {
 		struct xbd_book_mirror m = {0};
 
-		err = err ?: receiving_check_none(s->cl, &op->v) ?: side_access(op, MIRROR_READ, &m);
+		err = err ?: receiving_check_none(s->cl, &op->v);
+		err = err ?: side_access(op, MIRROR_READ, &m);
 		if (!err && m.magic)
 			err = cluster_fail(
 				s->cl, -XBD_EEXISTS,
@@ -100,9 +101,9 @@ int mirror_add(struct cluster *cl, const struct group_names *volumes,
 		group_begin(&s.group, cl, volumes, 0) ?: mirror_read(cl, &s.group.at->v, &s.state);
 
 	if (!err && s.state.magic)
-		err = side_load(&s, volumes->at[0], 0) ?: check_members(&s, volumes) ?: change_settings(&p, set);
-	else if (!err)
-		err = create_mirror(&p, volumes, set);
+		err = side_load(&s, volumes->at[0], 0) ?: check_members(&s, volumes);
+	if (!err)
+		err = s.state.magic ? change_settings(&p, set) : create_mirror(&p, volumes, set);
 	return round_end(&p, out, err);
 }
 

@@ -199,8 +199,9 @@ int group_create_snapshot(struct cluster *cl, const struct group_names *volumes,
 			  struct group_snapshot *s)
 {
 	struct group g;
-	int err = group_begin(&g, cl, volumes, flags) ?: group_lock(&g) ?: group_take_snapshot(&g, s);
+	int err = group_begin(&g, cl, volumes, flags) ?: group_lock(&g);
 
+	err = err ?: group_take_snapshot(&g, s);
 	if (err == -ELOOP)
 		err = await_copies(&g) ?: group_take_snapshot(&g, s);
 	return group_end(&g, err);

@@ -155,6 +155,11 @@ static void expect_common(struct site *s)
 			history_allow(s, &t->content);
 }
 
+static bool is_primary(const struct site *s)
+{
+	return s->record.magic && s->record.role == XBD_ROLE_PRIMARY;
+}
+
 /* m: NULL = erased. */
 static void note_record(struct site *s, const struct xbd_book_mirror *m, uint64_t version)
 {
@@ -165,6 +170,8 @@ static void note_record(struct site *s, const struct xbd_book_mirror *m, uint64_
 		expect_common(s);
 	if (!m)
 		return;
+	if (!sites.is_split && is_primary(s) && is_primary(other_site(s)))
+		violation("two-primaries", "site %u becomes primary beside the other", s->index);
 	if (m->role != XBD_ROLE_PRIMARY)
 		s->closed_at = world.now;
 	s->copied_version = uuid_zero(&m->common.id) ? 0 : s->copied_version ?: version;

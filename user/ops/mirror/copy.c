@@ -52,10 +52,22 @@ static int check_still_copy(struct side *s)
 			    s->state.volume[0]);
 }
 
+/* An interrupted command may have made only the first a secondary. The others' exports stay. */
+static int finish_role_change(struct side *s)
+{
+	struct xbd_book_mirror m;
+
+	for (unsigned i = 1; s->state.magic && !s->nopen && i < s->group.n; i++)
+		if (!mirror_read(s->cl, &s->group.at[i].v, &m) && m.magic &&
+		    !xbd_mirror_is_copy(&m))
+			return side_confirm(s) ?: side_spread(s) ?: check_still_copy(s);
+	return 0;
+}
+
 int copy_open(struct side *s, struct loop *loop, unsigned wait_ms)
 {
 	struct deadline d = {wait_ms};
-	int err = 0;
+	int err = finish_role_change(s);
 
 	group_unlock(&s->group);
 	while (!err && s->nopen < s->group.n) {

@@ -202,6 +202,8 @@ static int check_other_is_primary(struct peer *p)
 				    "the other site is the secondary, so there is nothing to "
 				    "resync: to switch, run \"xbd mirror demote %s\"",
 				    s->state.volume[0]);
+	if (err == -XBD_ESTALE && s->state.role == XBD_ROLE_DIVERGED) /* a manager was faster */
+		return 0;
 	if (err == -ERR_DIVERGED &&
 	    (s->state.role == XBD_ROLE_DIVERGED || p->role == XBD_ROLE_PRIMARY))
 		return 0;

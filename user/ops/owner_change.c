@@ -76,6 +76,14 @@ static bool lacks_change(const struct owner *r, const struct meta_volume *v)
 	       !json_object_get(status, "book");
 }
 
+static int fail_too_old(const struct owner *r, const struct meta_volume *v)
+{
+	return cluster_fail(
+		r->cl, -EOPNOTSUPP,
+		"the export of volume %s runs an older version of xbd: upgrade and restart it",
+		v->name);
+}
+
 static int poll_owner(struct owner *r, const struct meta_volume *v, json_t *request, json_t **reply)
 {
 	if (r->run_here)
@@ -88,10 +96,7 @@ static int poll_owner(struct owner *r, const struct meta_volume *v, json_t *requ
 			return cluster_result(r->cl, -ENOLCK);
 		err = owner_call(r, v, json_incref(request), reply);
 		if (err == -EPROTO && lacks_change(r, v))
-			return cluster_fail(r->cl, -EOPNOTSUPP,
-					    "the export of volume %s runs an older version of xbd: "
-					    "upgrade and restart it",
-					    v->name);
+			return fail_too_old(r, v);
 		if (err || daemon_true(*reply, "done"))
 			return err ?: check_reply(r->cl, v, *reply);
 		json_decref(*reply);
@@ -186,6 +191,8 @@ static int poll_all(const struct owner_request *all, unsigned n)
 		else
 			res = owner_call(q->owner, q->v, json_incref(request), &reply)
 				      ?: take_reply(q, reply);
+		if (res == -EPROTO && lacks_change(q->owner, q->v))
+			res = fail_too_old(q->owner, q->v);
 		result = res < 0 ? res : result ?: res;
 	}
 	err = meta_relay_ask_all(cl->meta, calls, (unsigned)(call - calls), RELAY_MS);
@@ -193,6 +200,8 @@ static int poll_all(const struct owner_request *all, unsigned n)
 	for (const struct owner_request *q = all; q < all + n; q++) {
 		int res = q->owner->remote ? take_reply(q, call++->answer) : 0;
 
+		if (res == -EPROTO && lacks_change(q->owner, q->v))
+			res = fail_too_old(q->owner, q->v);
 		result = res < 0 ? res : result ?: res;
 	}
 	return err == -ETIME ? err : cluster_result(cl, err) ?: result;

@@ -156,6 +156,10 @@ system_tests = [
     ['clones_are_made_at_once_through_etcd', 'clones_are_made_at_once_and_cleaned_up', ['etcd']],
     ['a_clone_fills_its_store_cleanly', 'a_clone_fills_its_store_cleanly', []],
     ['74a02f9_refuses_clones', 'releases_refuse_clones', ['74a02f9']],
+    ['the_mirror_guide_works', 'the_mirror_guide_works', []],
+    ['mirrors_switch_there_and_back', 'mirrors_switch_there_and_back', []],
+    ['a_database_outlives_its_site', 'a_database_outlives_its_site', []],
+    ['07cf2a32_refuses_mirrors', 'releases_refuse_mirrors', ['07cf2a32']],
     ['a_wrong_key_is_named', 'a_wrong_key_is_named', []],
     ['data_finds_the_size_that_gets_through', 'data_finds_the_size_that_gets_through', []],
     ['a_block_takes_three_packets', 'a_block_takes_three_packets', []],
@@ -217,7 +221,7 @@ system_suites = {
         'owners_resume_and_standbys_vacate', 'lost_blocks_and_records_stop_no_healing',
         'damaged_and_lost_snapshots_are_named', 'snapshots_do_not_fence_a_silent_owner', 'libvirt_guests_migrate',
         'proxmox_hosts_share_the_storage', 'proxmox_guests_migrate',
-        'holds_outlast_an_etcd_outage', 'an_opening_node_is_awaited',
+        'holds_outlast_an_etcd_outage', 'an_opening_node_is_awaited', 'a_database_outlives_its_site', '07cf2a32_refuses_mirrors',
         'a_managed_cluster_outlives_its_servers', 'joins_are_checked_and_can_be_repeated', 'a_directory_becomes_a_managed_cluster',
         'snapshots_outlive_every_disk', 'snapshots_are_taken_from_another_host', '74a02f9_refuses_snapshots',
         'encrypted_clones_share_their_parent', 'clones_are_made_at_once_and_cleaned_up', '74a02f9_refuses_clones',
@@ -249,13 +253,14 @@ system_suites = {
         'three_servers_become_a_cluster', 'a_managed_cluster_outlives_its_servers',
         'joins_are_checked_and_can_be_repeated', 'a_directory_becomes_a_managed_cluster',
         'packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
+    'server': ['a_database_outlives_its_site'],
     'releases': ['a_large_store_serves_at_once_after_a_crash',
         'what_was_released_keeps_working', 'what_74a02f9_released_keeps_working', 'released_commands_and_files_remain',
         'standbys_work_on_nodes_of_74a02f9', 'restored_metadata_deletes_nothing',
         'ports_change_on_nodes_of_59fb146', 'ports_change_on_nodes_of_74a02f9', 'ports_change_on_nodes_of_07cf2a32',
         'refills_work_beside_nodes_of_74a02f9', '59fb146_refuses_encrypted_volumes', '74a02f9_refuses_encrypted_volumes',
         '74a02f9_refuses_snapshots',
-        '74a02f9_refuses_clones',
+        '74a02f9_refuses_clones', '07cf2a32_refuses_mirrors',
         'what_07cf2a32_released_keeps_working', 'etcd_keys_and_backups_of_07cf2a32_keep_working',
         'programs_built_for_libxbd_of_07cf2a32_still_run', 'encrypted_snapshots_of_07cf2a32_keep_working',
         'plain_snapshots_and_large_stores_of_07cf2a32_keep_working',
@@ -263,6 +268,17 @@ system_suites = {
         'released_stores_share_a_machine', 'released_etcd_keys_and_backups_keep_working',
         'thin_volumes_fill_a_store_of_59fb146', 'thin_volumes_fill_a_store_of_74a02f9', 'a_block_takes_three_packets',
         'programs_built_for_released_libxbd_still_run', 'years_of_operation_do_no_harm', 'packages_are_upgraded_under_load'],
+}
+
+# Seconds, by script.
+system_timeouts = {
+    'a_database_outlives_its_site': 1600,
+    'a_managed_cluster_outlives_its_servers': 1600,
+    'a_vhost_guest_outlives_kills_and_migrations': 1600,
+    'libvirt_guests_migrate': 1600,
+    'mirrors_switch_there_and_back': 3100,
+    'the_status_page_shows_the_cluster': 1600,
+    'thin_volumes_fill_a_store_only_with_their_bytes': 1600,
 }
 
 foreach t : system_tests
@@ -276,9 +292,7 @@ foreach t : system_tests
         suite: suites,
         is_parallel: t[0] not in alone_tests,
         priority: 'packages' in suites ? 2 : 0, # the longest first
-        timeout: t[1] in ['thin_volumes_fill_a_store_only_with_their_bytes', 'libvirt_guests_migrate',
-            'the_status_page_shows_the_cluster',
-            'a_managed_cluster_outlives_its_servers', 'a_vhost_guest_outlives_kills_and_migrations'] ? 1600 : 300)
+        timeout: system_timeouts.get(t[1], 300))
 endforeach
 
 # The packages in a VM: suite, script, and its arguments, of which the first is the kernel.

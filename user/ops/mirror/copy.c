@@ -4,6 +4,7 @@
 #include "control/query/ancestry.h"
 #include "core/rules.h"
 #include "ops/mirror/side.h"
+#include "ops/volume/restorable.h"
 
 #define COPY_BACK_NS (2 * NS_S)
 
@@ -115,13 +116,29 @@ static int drop_next(struct side *s, struct xbd_book_mirror *m)
 	return is_kept < 0 ? is_kept : 0;
 }
 
+static bool is_at_common(const struct xbd_book_mirror *m)
+{
+	return !(m->flags & XBD_MIRROR_DIRTY) && uuid_zero(&m->next.id);
+}
+
+int copy_check_restorable(struct side *s)
+{
+	int err = 0;
+
+	FOR_EACH (op, s->group)
+		if (!err && !is_at_common(&s->state))
+			err = restorable_check(op, MIRROR_SNAPSHOT(&s->state.common),
+					       "clone an older one");
+	return err;
+}
+
 int copy_restore(struct side *s)
 {
 	const struct xbd_book_mirror *m = &s->state;
 	struct xbd_book_mirror clean;
 	int err;
 
-	if (!(m->flags & XBD_MIRROR_DIRTY) && uuid_zero(&m->next.id))
+	if (is_at_common(m))
 		return 0;
 	/* First, so that no stream resumes on a volume that is rolled back. */
 	err = side_set_role(s, m->role, XBD_MIRROR_DIRTY, m->generation);

@@ -3,7 +3,6 @@
 #include "core/rules.h"
 #include "ops/mirror/peer.h"
 #include "ops/stream/pipe.h"
-#include "ops/volume/restorable.h"
 
 /* The owners decide, but only after the first volumes have refused new clients for a moment. */
 static int check_unused(struct side *s)
@@ -140,11 +139,7 @@ static int promote_copy(struct peer *p, bool force)
 	bool is_complete = m->flags & XBD_MIRROR_FINAL || (m->flags & XBD_MIRROR_OFFERED && !force);
 	int err = m->flags & XBD_MIRROR_OFFERED && !force ? withdraw_offer(p) : 0;
 
-	if (!uuid_zero(&m->next.id) || m->flags & XBD_MIRROR_DIRTY)
-		FOR_EACH (op, s->group)
-			err = err
-				      ?: restorable_check(op, MIRROR_SNAPSHOT(&m->common),
-							  "clone an older one");
+	err = err ?: copy_check_restorable(s);
 	if (!err && m->role == XBD_ROLE_SECONDARY)
 		err = side_set_role(s, XBD_ROLE_PROMOTING,
 				    (m->flags & XBD_MIRROR_DIRTY) |

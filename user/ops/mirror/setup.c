@@ -2,6 +2,7 @@
 /* These take no turn among the rounds: a first copy may last for days, and notices the change. */
 #include "control/query/receiving.h"
 #include "ops/mirror/peer.h"
+#include "ops/stream/pipe.h"
 
 #define EVERY_S 300u
 #define RETAIN	12u
@@ -136,23 +137,55 @@ static int erase_record(struct cluster *cl, const char *volume, const struct xbd
 }
 
 /* The named volume comes last, so that a repeated command finds the others. */
+static uint8_t find_nth(const struct xbd_book_mirror *named, unsigned n)
+{
+	return (uint8_t)((named->index + 1 + n) % named->count);
+}
+
+/* Not by a promotion, which the primary would take for a failover. */
+static int remove_copy(struct cluster *cl, const struct xbd_book_mirror *named)
+{
+	struct side s = {cl};
+	struct loop loop;
+	int err = pipe_init_loop(cl, &loop);
+
+	if (err)
+		return err;
+	err = side_load(&s, named->volume[named->index], 0) ?: copy_open(&s, &loop, COPY_OPEN_MS);
+	err = err ?: side_confirm(&s) ?: side_spread(&s);
+	if (!err && xbd_mirror_is_copy(&s.state))
+		err = copy_check_restorable(&s) ?: copy_restore(&s);
+	for (unsigned i = 0; !err && i < named->count; i++)
+		err = side_access(&s.group.at[find_nth(named, i)], MIRROR_ERASE, &s.state);
+	copy_close(&s);
+	loop_free(&loop);
+	return side_end(&s, NULL, err);
+}
+
+static int erase_records(struct cluster *cl, const struct xbd_book_mirror *named, bool force)
+{
+	int err = 0;
+
+	for (unsigned i = 0; !err && i < named->count; i++)
+		err = erase_record(cl, named->volume[find_nth(named, i)], &named->id, force);
+	return err;
+}
+
 int mirror_remove(struct cluster *cl, const char *volume, bool force, struct xbd_book_mirror *out)
 {
-	struct xbd_book_mirror promoted;
-	int res = side_read(cl, volume, out) ?: check_removable(cl, volume, out->role, force);
+	int err = side_read(cl, volume, out) ?: check_removable(cl, volume, out->role, force);
 
-	if (!res && xbd_mirror_is_copy(out)) {
-		res = mirror_promote(cl, volume, true, &promoted);
-		if (res == -XBD_ENOTFOUND || res == -ENODATA || res == -XBD_ECORRUPT)
+	if (err)
+		return err;
+	/* A rebuild of the metadata may have given it another name. */
+	snprintf(out->volume[out->index], sizeof(*out->volume), "%s", volume);
+	err = xbd_mirror_is_copy(out) ? remove_copy(cl, out) : erase_records(cl, out, force);
+	if (xbd_mirror_is_copy(out) && (err == -XBD_ENOTFOUND || err == -XBD_ECORRUPT)) {
+		if (!uuid_zero(&out->next.id) || out->flags & XBD_MIRROR_DIRTY)
 			cluster_note(cl, "the volumes may be incomplete, or not of one instant");
-		else if (res < 0)
-			return res;
-		res = 0;
+		err = erase_records(cl, out, force);
 	}
-	for (unsigned i = 0; !res && i < out->count; i++)
-		res = i == out->index ? 0 : erase_record(cl, out->volume[i], &out->id, force);
-	res = res ?: erase_record(cl, volume, &out->id, force);
-	if (!res)
+	if (!err)
 		(void)meta_intent_clear(cl->meta, INTENT_MIRROR, &out->id);
-	return res;
+	return err;
 }

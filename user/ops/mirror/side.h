@@ -50,6 +50,8 @@ int side_report(struct side *s, int err);
 /* Opens the loaded volumes as their only writer; a running `xbd mirror serve` gives way. */
 int copy_open(struct side *s, struct loop *loop, unsigned wait_ms);
 void copy_close(struct side *s);
+/* Fails if copy_restore would need a snapshot that cannot be read. */
+int copy_check_restorable(struct side *s);
 /* Rolls the open volumes back to the common round, unless they are there. */
 int copy_restore(struct side *s);
 

@@ -29,6 +29,11 @@ int side_load(struct side *s, const char *volume, unsigned flags)
 
 	if (err)
 		return err;
+	if (strcmp(volume, named.volume[named.index]))
+		return cluster_fail(s->cl, -XBD_ENOTFOUND,
+				    "the mirror knows volume %s by its former name: run \"xbd "
+				    "volume rename %s %s\"",
+				    volume, volume, named.volume[named.index]);
 	names.n = named.count;
 	memcpy(names.at, named.volume, sizeof(names.at));
 	s->state = named;

@@ -81,11 +81,22 @@ int volume_delete(struct cluster *cl, const char *name, unsigned flags,
 	return op_end(&op, 0);
 }
 
+/* A mirror knows its volumes by name, which a rebuild of the metadata may have lost. */
+static int check_mirror_name(struct op *op, const char *name)
+{
+	struct xbd_book_mirror m;
+
+	if (mirror_read(op->cl, &op->v, &m) || !m.magic || !strcmp(m.volume[m.index], name))
+		return 0;
+	return mirror_check_none(op->cl, &op->v);
+}
+
 int volume_rename(struct cluster *cl, const char *name, const char *new_name)
 {
 	struct op op;
-	int err = begin_edit(&op, cl, name, OP_STEP | OP_NODES) ?: mirror_check_none(cl, &op.v);
+	int err = begin_edit(&op, cl, name, OP_STEP | OP_NODES);
 
+	err = err ?: check_mirror_name(&op, new_name);
 	return op_end(&op, err ?: rename_locked(&op, new_name));
 }
 

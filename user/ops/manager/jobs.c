@@ -182,12 +182,13 @@ void jobs_start_mirrors(struct workers *all, const struct cluster_view *w, uint6
 		const struct xbd_book_mirror *m = &v->record;
 		struct job *j;
 
-		if (m->index || m->role != XBD_ROLE_PRIMARY || v->is_sending ||
-		    mirror_wait_ms(m) > ahead_ms)
+		if (m->index || m->role != XBD_ROLE_PRIMARY || v->is_sending)
 			continue;
 		j = workers_find(all, m->every_s > MIRROR_SHORT_S ? JOB_MIRROR : JOB_MIRROR_SESSION,
 				 &m->id);
-		if (j && workers_can_start(all, j))
+		/* The other site may have been promoted while this one was down. */
+		if (j && (!j->started_ms || v->error[0] || mirror_wait_ms(m) <= ahead_ms) &&
+		    workers_can_start(all, j))
 			workers_start(all, j, run_mirror, v->name, sizeof(v->name));
 	}
 }

@@ -42,8 +42,9 @@ int mirror_promote(struct cluster *cl, const char *volume, bool force, struct xb
 int mirror_resync(struct cluster *cl, const char *volume, char kept[XBD_NAME_MAX + 1],
 		  struct xbd_book_mirror *out);
 
-/* For the manager: the time until the next round, and that round, or many with a short interval. */
+/* The time until the next round. */
 uint64_t mirror_wait_ms(const struct xbd_book_mirror *m);
+/* Runs that round, or many with a short interval. If none is near, it only compares the roles. */
 int mirror_run(struct cluster *cl, const char *volume);
 
 /*

@@ -240,13 +240,15 @@ int mirror_sync(struct cluster *cl, const char *volume, struct xbd_book_mirror *
 	return round_end(&p, out, err ?: side_report(&s, round_greet(&p) ?: round_catch_up(&p)));
 }
 
-/* A time in the future is from another clock. */
+/* A time in the future is from another clock. After a promotion, the other site must hear of it. */
 uint64_t mirror_wait_ms(const struct xbd_book_mirror *m)
 {
-	uint64_t age_ns = clock_read_ns(CLOCK_REALTIME) - m->common.time_ns,
-		 every_ns = m->every_s * NS_S;
+	const uint64_t now_ns = clock_read_ns(CLOCK_REALTIME), every_ns = m->every_s * NS_S;
+	const uint64_t age_ns = now_ns - m->common.time_ns;
 
-	return uuid_zero(&m->next.id) && age_ns < every_ns ? (every_ns - age_ns) / NS_MS : 0;
+	if (!uuid_zero(&m->next.id) || age_ns >= every_ns || now_ns - m->role_ns < age_ns)
+		return 0;
+	return (every_ns - age_ns) / NS_MS;
 }
 
 /* 1 = the manager decides when to come again. */
@@ -255,18 +257,20 @@ static int run_when_due(struct peer *p, const char *volume)
 	struct side *s = p->side;
 	const struct xbd_book_mirror before = s->state;
 	uint64_t wait_ms = mirror_wait_ms(&before);
+	const bool is_due = wait_ms <= MIRROR_SHORT_S * 1000ull;
 	int res;
 
-	if (wait_ms > MIRROR_SHORT_S * 1000ull)
-		return 1;
 	/* Also after a long round, commands get a chance to take the lock. */
-	for (struct deadline d = {(unsigned)max_u64(wait_ms, 200), 50}; !cluster_wait(s->cl, &d);)
+	for (struct deadline d = {is_due ? (unsigned)max_u64(wait_ms, 200) : 0, 50};
+	     !cluster_wait(s->cl, &d);)
 		;
 	res = process_is_stopping() ? 1 : round_begin(p, volume, 0);
 	if (res == -ERR_LOCKED || !s->state.magic || s->state.role != XBD_ROLE_PRIMARY ||
 	    strcmp(before.via, s->state.via))
 		res = 1;
-	res = res ?: round_greet(p) ?: agree_on_rounds(p) ?: run_round(p);
+	res = res ?: round_greet(p) ?: agree_on_rounds(p);
+	if (!res && is_due)
+		res = run_round(p);
 	return round_end(p, NULL, res > 0 ? res : side_report(s, res));
 }
 

@@ -43,6 +43,9 @@ static int send_last_round(struct peer *p)
 	struct side *s = p->side;
 	int err = check_unused(s) ?: round_greet(p);
 
+	/* A full store or a broken link then fails the command before it has closed anything. */
+	if (!err && s->state.role == XBD_ROLE_PRIMARY)
+		err = round_catch_up(p);
 	err = err ?: close_volumes(s, XBD_ROLE_DEMOTING, XBD_ROLE_PRIMARY) ?: round_catch_up(p);
 	err = err ?: side_set_role(s, XBD_ROLE_SECONDARY, XBD_MIRROR_OFFERED, s->state.generation);
 	if (err && s->state.role == XBD_ROLE_DEMOTING)

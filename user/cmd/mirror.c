@@ -39,15 +39,15 @@ json_t *mirrors_json(const struct mirror_views *all)
 
 struct out *mirrors_table(const struct mirror_views *all)
 {
-	struct out *table =
-		OUT_NEW("VOLUME", "MIRROR", "ROLE", ">AGE", ">EVERY", ">SENT", "SNAPSHOT", "VIA");
+	struct out *table = OUT_NEW("VOLUME", "MIRROR", "ROLE", ">AGE", ">EVERY", ">SENT",
+				    "SNAPSHOT", ">RETAIN", ">LIMIT", "VIA");
 
 	FOR_EACH (v, *all) {
 		const struct xbd_book_mirror *m = &v->record;
 
 		OUT_ROW(table, v->name, m->volume[0], mirror_role_words[m->role], MIRROR_AGE(m),
 			SCHEDULE_TEXT(m->every_s), SIZE_CELL(m->sent), MIRROR_SNAPSHOT(&m->common),
-			m->via);
+			NUMBER(m->retain), m->limit ? SIZE_CELL(m->limit) : "", m->via);
 	}
 	return table;
 }
@@ -134,6 +134,8 @@ int cmd_mirror_add(struct cli *c)
 		return CMD_FAILED;
 	if (m.role == XBD_ROLE_PRIMARY)
 		cli_check_manager(c, "nothing is copied");
+	else if (set.every_s)
+		cli_note("the interval is that of the primary: set --every at the other site");
 	return show_result(c, &m,
 			   FORMAT("%s, every %s, retaining %u%s", mirror_role_words[m.role],
 				  SCHEDULE_TEXT(m.every_s), m.retain,

@@ -10,7 +10,8 @@ static const char *explain_delay(const struct mirror_view *v)
 	if (v->error[0])
 		return v->error;
 	if (m->role == XBD_ROLE_PRIMARY)
-		return v->is_sending ? "a round is in progress" : "no manager is running a round";
+		return v->is_sending ? "a round is in progress"
+				     : "no manager has begun the next round yet";
 	if (m->flags & XBD_MIRROR_FINAL)
 		return "the other site was demoted, and this one is not promoted yet";
 	if (m->flags & XBD_MIRROR_OFFERED)

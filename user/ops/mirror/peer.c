@@ -96,7 +96,8 @@ static int fail_closed(struct peer *p)
 
 	process_link_explain(&p->link, text, sizeof(text));
 	return fail_with_text(p, -ERR_PEER_UNREACHABLE,
-			      "no connection to \"xbd mirror serve\" at the other site",
+			      "no connection to \"xbd mirror serve\" at the other site (try the "
+			      "command of --via as root)",
 			      *text ? text : "the command of --via has exited");
 }
 

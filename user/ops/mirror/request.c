@@ -4,9 +4,9 @@
 #include "placement/placement.h"
 
 static const char *const words[VERBS] = {
-#define X(name, word) word,
-	MIRROR_VERBS(X)
-#undef X
+	[VERB_PROBE] = "probe", [VERB_CREATE] = "create", [VERB_OPEN] = "open",
+	[VERB_BEGIN] = "begin", [VERB_STREAM] = "stream", [VERB_COMMIT] = "commit",
+	[VERB_OFFER] = "offer",
 };
 
 json_t *mirror_request_encode(const struct mirror_request *r)

@@ -8,17 +8,15 @@
 #define MIRROR_VERSION	1
 #define MIRROR_LINE_MAX 8192u
 
-#define MIRROR_VERBS(X)                                                                            \
-	X(PROBE, "probe")                                                                          \
-	X(CREATE, "create")                                                                        \
-	X(OPEN, "open") X(BEGIN, "begin") X(STREAM, "stream") X(COMMIT, "commit") X(OFFER, "offe"  \
-											   "r")
-
 enum mirror_verb {
-#define X(name, word) VERB_##name,
-	MIRROR_VERBS(X)
-#undef X
-		VERBS
+	VERB_PROBE,
+	VERB_CREATE,
+	VERB_OPEN,
+	VERB_BEGIN,
+	VERB_STREAM,
+	VERB_COMMIT,
+	VERB_OFFER,
+	VERBS
 };
 
 struct mirror_request {

@@ -235,6 +235,11 @@ int mirror_sync(struct cluster *cl, const char *volume, struct xbd_book_mirror *
 	struct peer p = {&s};
 	int err = round_begin(&p, volume, 0);
 
+	if (!err && s.state.role == XBD_ROLE_SECONDARY)
+		err = cluster_fail(cl, -EMEDIUMTYPE,
+				   "volume %s is the secondary of its mirror: run this command at "
+				   "the other site",
+				   volume);
 	if (!err && s.state.role != XBD_ROLE_PRIMARY)
 		err = mirror_fail_role(cl, volume, s.state.role);
 	return round_end(&p, out, err ?: side_report(&s, round_greet(&p) ?: round_catch_up(&p)));

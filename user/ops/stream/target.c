@@ -20,7 +20,7 @@ static void log_line(void *ctx, bool warning, const struct log_subject *about, c
 {
 	const struct target *t = ctx;
 
-	if (warning)
+	if (warning && !t->transfer->is_mirror) /* its leases lapse while it opens other volumes */
 		cluster_note(t->transfer->cl, "%s", text);
 }
 
@@ -134,6 +134,16 @@ int target_turn(struct target *t, uint64_t deadline_ns)
 	return err;
 }
 
+static void name_local_user(struct cluster *cl, const char *volume)
+{
+	char path[ADMIN_PATH_MAX];
+	int pid = admin_path(path, sizeof(path), cl->conf->run_dir, "export", volume)
+			  ?: admin_pid(path);
+
+	cluster_fail(cl, -XBD_EINUSE, "volume %s is in use on this host%s%s", volume,
+		     pid > 0 ? ", by process " : "", pid > 0 ? NUMBER(pid) : "");
+}
+
 /* The lease and the control socket of an owner that was killed outlast it for a moment. */
 static int await_plan(struct target *t)
 {
@@ -150,7 +160,7 @@ static int await_plan(struct target *t)
 		if (!err)
 			return 0;
 		if (err == -XBD_EINUSE)
-			cluster_fail(&own, err, "volume %s is in use on this host", o.name);
+			name_local_user(&own, o.name);
 		d.timeout_ms = is_used ? BUSY_MS : err == -EAGAIN || err == -ENOTCONN ? FREE_MS : 0;
 		if (cluster_wait(cl, &d))
 			return cluster_fail(cl, err, "%s%s", own.why,

@@ -78,6 +78,7 @@ subdir('user/pve')
 subdir('user/csi')
 install_data('scripts/monitoring/alerts.yml', 'scripts/monitoring/dashboard.json', 'scripts/monitoring/prometheus.yml',
     install_dir: get_option('datadir') / 'xbd/monitoring')
+subdir('user/doc')
 if get_option('tests')
     subdir('tests')
 endif

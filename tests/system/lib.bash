@@ -20,6 +20,9 @@ if [ "${XBD_TEST_LIMITED:-}" != "$PPID" ]; then
 	XBD_TEST_LIMITED=$$ exec timeout --kill-after=20 "${limit:-240}" "$0" "$@"
 fi
 
+# shellcheck source=manual.bash
+. "$tree/tests/system/manual.bash"
+
 lab_name=${XBD_TEST_TAG:-t${RANDOM}x}$$ # unique among tests that run side by side
 tmp=
 uri=

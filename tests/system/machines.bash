@@ -34,12 +34,6 @@ machines_prepare() {
 	exec {cache_lock}>&-
 }
 
-# readme_block HEADING NUMBER: the lines of a block of commands in that section.
-readme_block() {
-	awk -v heading="## $1" -v want="$2" '/^## /{on = $0 == heading} !on {next}
-		/^    /{if (!within) n++; within = 1; if (n == want) print substr($0, 5); next} {within = 0}' "$tree/README.md"
-}
-
 root_of() {
 	printf '%s' "$machines/$1/root"
 }

@@ -10,8 +10,8 @@ trap 'machines_end $?' EXIT
 # shellcheck disable=SC2034 # for the tests
 disk=/dev/nvme0n1p4
 token=
-mapfile -t readme_lines < <(readme_block 'Three real machines' 1)
-create_line=$(readme_block 'Three real machines' 2)
+mapfile -t readme_lines < <(document_block README.md 'Three real machines' 1)
+create_line=$(document_block README.md 'Three real machines' 2)
 [ ${#readme_lines[@]} = 3 ] || fail "README has other commands than this test knows"
 
 # on MACHINE LINE: it must succeed; the output is in $tmp/said.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash
 # The product as shipped: host1 is a VM with a Debian kernel, systemd, udev and the packages, and is set up with
-# README's commands. It has a store and exports volumes. The other two nodes run outside, so a write needs the VM's
+# the manual's commands. It has a store and exports volumes. The other two nodes run outside, so a write needs the VM's
 # network. A test sources lib.bash first, then this.
 
 command -v qemu-system-x86_64 >/dev/null || skip "no QEMU: run scripts/deps"
@@ -166,23 +166,19 @@ nodes_kill() {
 	wait "$@" "${node_pids[@]}" 2>/dev/null || true
 }
 
-# document_line FILE TEXT: the first command or line of the document that starts so.
-document_line() {
-	sed 's/^ *//' "$tree/$1" | grep -m 1 "^$2" || [ "${PIPESTATUS[1]}" = 0 ]
-}
-
-readme() {
+# type_from GUIDE TEXT
+type_from() {
 	local line
-	line=$(document_line README.md "$1") || fail "README has no command \"$1\""
+	line=$(manual_line "$@") || fail "$1.md has no command \"$2\""
 	type_line "$line"
 }
 
 # Ends with the device /dev/xbd/vol0.
 server_install() {
 	local n
-	readme 'apt install ./xbd_'
-	readme 'xbd key new'
-	readme 'xbd node join'
+	type_from by-hand 'apt install ./xbd_'
+	type_from by-hand 'xbd key new'
+	type_from by-hand 'xbd node join'
 	(umask 077 && server 'cat /etc/xbd/key' >"$tmp/key")
 	echo "key_file = \"$tmp/key\"; meta = \"$tmp/meta\";" | cat "$tree/user/systemd/xbd.conf" - >"$tmp/xbd.conf"
 	for n in 2 3; do
@@ -190,8 +186,8 @@ server_install() {
 		(outside $n xbd store format "$machines/store$n" >/dev/null)
 	done
 	nodes_start
-	readme 'xbd volume create .* --export'
-	readme 'systemctl enable --now xbd-map'
+	type_from by-hand 'xbd volume create .* --export'
+	type_from getting-started 'systemctl enable --now xbd-map'
 }
 
 # use_standby VOLUME...: in place of their exports.

@@ -97,8 +97,6 @@ foreach page : man_pages
         build_by_default: true, install: true,
         install_dir: get_option('mandir') / 'man' + section)
 endforeach
-install_man('man/xbd.7')
-install_man('man/xbd-libvirt.7')
 custom_target('completion', output: 'xbd.bash', command: [xbd, '--completion'], capture: true,
     build_by_default: true, install: true, install_dir: get_option('datadir') / 'bash-completion/completions',
     install_tag: 'runtime')

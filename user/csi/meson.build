@@ -22,7 +22,6 @@ csi_parser = declare_dependency(dependencies: csi_libs,
 xbd_csi = executable('xbd-csi', 'attachment.c', 'controller.c', 'create.c', 'filesystem.c', 'identity.c', 'main.c',
     'mounts.c', 'node.c', 'run.c', 'server.c', 'snapshots.c', 'volumes.c',
     dependencies: [csi_parser, device, dep_blkid, dep_jansson], install: true)
-install_man('xbd-csi.8')
 
 configure_file(input: '../systemd/xbd-export@.service.in', output: 'xbd-csi-export@.service',
     configuration: unit_paths + {'role': 'CSI export', 'start_timeout': '60',

@@ -13,5 +13,4 @@ libxbd = shared_library('xbd', link_whole: lib_library, dependencies: [open_volu
 # Its header needs none of the libraries that it links to, so their headers need not be there.
 import('pkgconfig').generate(name: 'libxbd', libraries: ['-L${libdir}', '-lxbd'],
     description: 'replicated block devices of xbd, used without NBD')
-install_man('libxbd.3')
 install_data('note.c', install_dir: get_option('datadir') / 'doc/xbd/examples')

@@ -4,4 +4,3 @@ perl_dir = get_option('datadir') / 'perl5'
 install_data('PVE/Storage/Custom/XbdPlugin.pm', install_dir: perl_dir / 'PVE/Storage/Custom')
 install_data('Xbd/Command.pm', 'Xbd/Host.pm', 'Xbd/Names.pm', 'Xbd/Qemu.pm', install_dir: perl_dir / 'Xbd')
 install_data('xbd-pve-file@.service', install_dir: systemd_dir)
-install_man('xbd-pve.7')

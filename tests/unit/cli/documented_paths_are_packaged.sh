@@ -16,7 +16,8 @@ moves=$(awk '!/^#/ && NF == 2 { n = split($1, part, "/"); print "s|^/" $1 "|/" $
 # The packages are built without the fio engine.
 packaged=$(jq -r '.[]' "$build/meson-info/intro-installed.json" |
 	sed -e "s|^$prefix/|/usr/|" -e "$moves" -e '/xbd-fio/d')
-paths=$(grep -oh '/usr/[^ ,"]*xbd[^ ,"]*' "$tree/user/lib/libxbd.3" "$tree/user/cmd/man/xbd.7" \
+# shellcheck disable=SC2016 # Markdown's backticks
+paths=$(grep -oh '/usr/[^ ,"`]*xbd[^ ,"`]*' "$tree"/user/doc/*.md \
 	"$build"/user/cmd/*.[158] | sed -e '\|^/usr/local/|d' -e 's|[./]*$||' | sort -u)
 if [ -z "$paths" ]; then
 	echo "FAIL: found no path to check"

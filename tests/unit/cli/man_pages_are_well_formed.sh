@@ -12,9 +12,9 @@ bad=0
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 mkdir "$dir/man1" "$dir/man3" "$dir/man5" "$dir/man7" "$dir/man8"
-cp "$(dirname "$0")/../../../user/cmd/man/"*.7 "$dir/man7"
-cp "$(dirname "$0")/../../../user/pve/xbd-pve.7" "$dir/man7"
-cp "$(dirname "$0")/../../../user/lib/libxbd.3" "$dir/man3"
+for page in xbd.7 xbd-libvirt.7 xbd-pve.7 xbd-csi.8 libxbd.3; do
+	cp "$(dirname "$xbd")/../doc/$page" "$dir/man${page##*.}"
+done
 # Each command that --help lists has a page.
 commands=$("$xbd" --help | sed -n 's/^  \([a-z]\+\( [a-z-]\+\)\?\).*/\1/p' | tr ' ' -)
 # shellcheck disable=SC2086 # one word each
@@ -24,7 +24,9 @@ for page in xbd.1 $(printf 'xbd-%s.1 ' $commands) xbd-cluster.1 xbd-config.1 xbd
 done
 makewhatis "$dir"
 for page in "$dir"/man?/*; do
-	MANPATH=$dir mandoc -T lint -W style "$page" || bad=1
+	level=style
+	! grep -q '^\.TH' "$page" || level=warning # lowdown keeps the long lines of its source
+	MANPATH=$dir mandoc -T lint -W $level "$page" || bad=1
 	[ -s "$page" ] || bad=1
 done
 

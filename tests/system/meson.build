@@ -195,6 +195,7 @@ system_tests = [
     ['machines_come_back_after_a_power_cut', 'machines_come_back_after_a_power_cut', []],
     ['three_servers_become_a_cluster', 'three_servers_become_a_cluster', []],
     ['a_managed_cluster_outlives_its_servers', 'a_managed_cluster_outlives_its_servers', []],
+    ['a_managed_cluster_follows_the_manual', 'a_managed_cluster_follows_the_manual', []],
     ['joins_are_checked_and_can_be_repeated', 'joins_are_checked_and_can_be_repeated', []],
     ['a_directory_becomes_a_managed_cluster', 'a_directory_becomes_a_managed_cluster', []],
     ['standbys_work_on_nodes_of_74a02f9', 'standbys_work_on_nodes_of_74a02f9', []],
@@ -222,6 +223,7 @@ system_suites = {
         'damaged_and_lost_snapshots_are_named', 'snapshots_do_not_fence_a_silent_owner', 'libvirt_guests_migrate',
         'proxmox_hosts_share_the_storage', 'proxmox_guests_migrate',
         'holds_outlast_an_etcd_outage', 'an_opening_node_is_awaited', 'a_database_outlives_its_site', '07cf2a32_refuses_mirrors',
+        'a_managed_cluster_follows_the_manual',
         'a_managed_cluster_outlives_its_servers', 'joins_are_checked_and_can_be_repeated', 'a_directory_becomes_a_managed_cluster',
         'snapshots_outlive_every_disk', 'snapshots_are_taken_from_another_host', '74a02f9_refuses_snapshots',
         'encrypted_clones_share_their_parent', 'clones_are_made_at_once_and_cleaned_up', '74a02f9_refuses_clones',
@@ -250,7 +252,7 @@ system_suites = {
         'a_replica_moves_under_load', 'a_machine_migrates_while_it_writes', 'prometheus_knows_the_cluster'],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
     'packages': ['csi_exports_run_only_where_attached',
-        'three_servers_become_a_cluster', 'a_managed_cluster_outlives_its_servers',
+        'three_servers_become_a_cluster', 'a_managed_cluster_outlives_its_servers', 'a_managed_cluster_follows_the_manual',
         'joins_are_checked_and_can_be_repeated', 'a_directory_becomes_a_managed_cluster',
         'packages_leave_data_alone', 'machines_come_back_after_a_power_cut', 'packages_are_upgraded_under_load'],
     'server': ['a_database_outlives_its_site'],
@@ -273,6 +275,7 @@ system_suites = {
 # Seconds, by script.
 system_timeouts = {
     'a_database_outlives_its_site': 1600,
+    'a_managed_cluster_follows_the_manual': 1600,
     'a_managed_cluster_outlives_its_servers': 1600,
     'a_vhost_guest_outlives_kills_and_migrations': 1600,
     'libvirt_guests_migrate': 1600,

@@ -302,6 +302,7 @@ endforeach
 foreach t : [
     ['default', 'a_database_outlives_upgrade_reboot_and_power_cut', ['6.12', 'ublk', 'export']],
     ['full', 'a_database_outlives_upgrade_reboot_and_power_cut', ['6.1', 'nbd', 'standby']],
+    ['full', 'a_file_is_restored_from_a_snapshot', ['6.12']],
     ['full', 'shutdown_saves_the_data_of_every_holder', ['6.12']],
     ['full', 'shutdown_saves_the_data_of_every_holder', ['6.1']],
     ['full', 'a_host_boots_and_shuts_down_through_faults', ['6.12']],

@@ -84,6 +84,8 @@ static void export_briefly(struct site *s, const char *volume)
 
 	port_disconnect(port_connect(s, volume));
 	command_stop(c, SIGTERM);
+	if (s->is_undefined) /* an encrypted copy may not have got its key */
+		follow_remedies(s, command_errors(c), 0);
 }
 
 static const char *follow_status(struct site *s, const char **role)

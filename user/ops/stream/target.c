@@ -205,6 +205,18 @@ static int start_volume(struct target *t)
 	return await_book(t);
 }
 
+/* A promotion may have ended during the wait, and this opening would fence the first export. */
+static int check_unpromoted(struct op *op)
+{
+	struct xbd_book_mirror m;
+	int err = mirror_read(op->cl, &op->v, &m);
+
+	if (err || !m.magic || xbd_mirror_is_copy(&m))
+		return err;
+	return cluster_fail(op->cl, -XBD_ESTALE,
+			    "another command has promoted volume %s: repeat this one", op->v.name);
+}
+
 int target_open(struct transfer *transfer, struct loop *loop, struct target **out)
 {
 	struct target *t = calloc(1, sizeof(*t));
@@ -223,6 +235,8 @@ int target_open(struct transfer *transfer, struct loop *loop, struct target **ou
 	if (!err && !transfer->is_mirror)
 		err = mirror_check_none(op.cl, &op.v);
 	err = err ?: owner_evict_unused(&op.owner, &op.v) ?: await_plan(t);
+	if (!err && transfer->is_mirror)
+		err = check_unpromoted(&op);
 	if (!err && transfer->only_checks)
 		err = owner_record_silent(&op.owner, &op.v);
 	err = err ?: start_volume(t);

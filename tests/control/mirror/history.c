@@ -172,8 +172,6 @@ static void note_record(struct site *s, const struct xbd_book_mirror *m, uint64_
 		return;
 	if (!sites.is_split && is_primary(s) && is_primary(other_site(s)))
 		violation("two-primaries", "site %u becomes primary beside the other", s->index);
-	if (m->role != XBD_ROLE_PRIMARY)
-		s->closed_at = world.now;
 	s->copied_version = uuid_zero(&m->common.id) ? 0 : s->copied_version ?: version;
 	if (is_verbose)
 		trace("book: site %u is %s, serial %llu, generation %llu, flags %u, common %s, "
@@ -191,6 +189,8 @@ static void note_write(const struct xbd_uuid *volume, const struct store_op *op)
 
 	if (data && op->block >= XBD_BOOK_AT && m->magic == XBD_BOOK_SNAPSHOT_MAGIC)
 		note_snapshot(s, data);
+	if (is_record && m && m->role != XBD_ROLE_PRIMARY)
+		s->closed_at = world.now;
 	if (is_record && m && !m->index)
 		s->first_volume = *volume;
 	if (!uuid_equal(volume, &s->first_volume))

@@ -162,6 +162,7 @@ struct co_config {
 	/* For maintenance, without requests of clients. Gives way to every other owner: fenced as
 	 * soon as a store has promised an epoch above co_shard_config.after to another one. */
 	bool yields;
+	bool yields_at_first; /* fenced likewise, but only until it has served the shard */
 	bool only_checks; /* no data is written, so an unresponsive owner can resume afterwards */
 	bool has_key; /* of an encrypted volume; without it, only its book can be read and written
 		       */

@@ -143,6 +143,7 @@ int volume_make_coordinator(struct volume *vol)
 		.relay = (enum co_relay_mode)conf->relay,
 		.ackagg = net_ackagg_table(vol->net),
 		.yields = a->maintenance,
+		.yields_at_first = a->yields_at_first,
 		.only_checks = a->only_checks,
 		.has_key = vol->cipher || a->is_raw,
 		.books = true,

@@ -75,9 +75,9 @@ struct volume_config {
 	 * one by -XBD_EFENCED. Its control socket is of the kind "maintenance".
 	 */
 	bool maintenance;
-	bool only_checks; /* as in struct co_config */
-	bool receives;	  /* for `xbd receive`: its unfinished work does not keep this client out */
-	bool is_raw;	  /* of an encrypted volume without its key: data is ciphertext */
+	bool only_checks, yields_at_first; /* as in struct co_config */
+	bool receives; /* for `xbd receive`: its unfinished work does not keep this client out */
+	bool is_raw;   /* of an encrypted volume without its key: data is ciphertext */
 	/* Whoever may not make the control socket does without: no error. */
 	bool admin_optional;
 	bool no_admin;	       /* no control socket */

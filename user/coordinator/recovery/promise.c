@@ -188,7 +188,7 @@ bool co_promise_receive_stale(struct co_shard *sh, uint8_t slot, const struct xb
 		return false; /* about an epoch of ours that is over */
 	co_link_note_answer(&sh->replica[slot].link);
 	sh->seen_epoch = max_u64(sh->seen_epoch, promised);
-	if (co->cfg.yields)
+	if (co->cfg.yields || (co->cfg.yields_at_first && !rc->served))
 		return true;
 	if (rc->served && (promised > sh->epoch || sh->phase != CO_SERVING)) {
 		/* Opening again, and our number is another's: it may have served in between and

@@ -193,6 +193,7 @@ static int start_volume(struct target *t)
 	cfg.program = t->transfer->is_mirror ? TARGET_MIRROR : "xbd receive";
 	cfg.receives = cfg.admin_optional = true;
 	cfg.only_checks = t->transfer->only_checks;
+	cfg.yields_at_first = t->transfer->is_mirror;
 	cfg.padding = 0; /* a stream has whole blocks */
 	cfg.is_raw = t->plan.v.encrypted;
 	cfg.buffer_bytes = BUFFER_BYTES;
@@ -205,12 +206,18 @@ static int start_volume(struct target *t)
 	return await_book(t);
 }
 
-/* A promotion may have ended during the wait, and this opening would fence the first export. */
-static int check_unpromoted(struct op *op)
+/*
+ * A promotion may have ended during the wait, and this opening would fence the first export. One
+ * that follows this check takes a later epoch, to which the opening yields.
+ */
+static int check_unpromoted(struct op *op, struct volume_plan *p)
 {
 	struct xbd_book_mirror m;
-	int err = mirror_read(op->cl, &op->v, &m);
+	AUTO(copies) c = {0};
+	int err = copies_ask(&c, op->cl, &op->nodes, &p->v) ?: mirror_read(op->cl, &p->v, &m);
 
+	for (uint32_t i = 0; !err && i < p->v.nshards; i++)
+		p->shards[i].after = copies_epoch(&c, i);
 	if (err || !m.magic || xbd_mirror_is_copy(&m))
 		return err;
 	return cluster_fail(op->cl, -XBD_ESTALE,
@@ -236,7 +243,7 @@ int target_open(struct transfer *transfer, struct loop *loop, struct target **ou
 		err = mirror_check_none(op.cl, &op.v);
 	err = err ?: owner_evict_unused(&op.owner, &op.v) ?: await_plan(t);
 	if (!err && transfer->is_mirror)
-		err = check_unpromoted(&op);
+		err = check_unpromoted(&op, &t->plan);
 	if (!err && transfer->only_checks)
 		err = owner_record_silent(&op.owner, &op.v);
 	err = err ?: start_volume(t);

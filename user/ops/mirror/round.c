@@ -7,6 +7,7 @@
 #define TURN_MS	   60000u /* for the round of another process */
 #define KEEP_MS	   2000	  /* a closed volume is opened only once for a round that ends so soon */
 #define CHECK_MS   3000	  /* between looks for new settings during a stream */
+#define NEAR_MS	   (MIRROR_SHORT_S * 1000ull) /* a job waits for a round that is due so soon */
 #define LOG_MS	   60000
 #define SESSION_MS 3600000 /* then a new connection picks up an upgrade of the other site */
 
@@ -262,7 +263,7 @@ static int run_when_due(struct peer *p, const char *volume)
 	struct side *s = p->side;
 	const struct xbd_book_mirror before = s->state;
 	uint64_t wait_ms = mirror_wait_ms(&before);
-	const bool is_due = wait_ms <= MIRROR_SHORT_S * 1000ull;
+	const bool is_due = wait_ms <= NEAR_MS;
 	int res;
 
 	/* Also after a long round, commands get a chance to take the lock. */
@@ -274,7 +275,7 @@ static int run_when_due(struct peer *p, const char *volume)
 	    strcmp(before.via, s->state.via))
 		res = 1;
 	res = res ?: round_greet(p) ?: agree_on_rounds(p);
-	if (!res && is_due)
+	if (!res && is_due && mirror_wait_ms(&s->state) <= NEAR_MS)
 		res = run_round(p);
 	return round_end(p, NULL, res > 0 ? res : side_report(s, res));
 }

@@ -207,11 +207,11 @@ groups:
           description: 'Bring the missing members back, or add members until three work.'
           findings: 'ETCD_NO_SPARE'
       - alert: XbdMirrorBehind
-        expr: max by (volume) (xbd_mirror_age_seconds) and on (volume) xbd_finding{code="MIRROR_BEHIND"}
+        expr: max by (volume) (xbd_finding{code="MIRROR_BEHIND"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'The copy of volume {{ $labels.volume }} at the second site is {{ $value | humanizeDuration }} old'
+          summary: 'The copy of volume {{ $labels.volume }} at the second site is {{ printf "max(xbd_mirror_age_seconds{volume=%q})" $labels.volume | query | first | value | humanizeDuration }} old'
           description: 'A failover would lose the writes since then. "xbd status" at the primary site shows the cause.'
           findings: 'MIRROR_BEHIND'
       - alert: XbdMirrorDiverged

@@ -32,3 +32,16 @@ tests:
               summary: 'Storage node n1 is no longer running'
               description: 'Its daemon has exited or cannot start: see "systemctl status xbdd@n1" on its host. If this is intended, silence the alert for a day.'
       - {<<: *node, eval_time: 5h}
+  - interval: 1m
+    input_series:
+      - {series: 'xbd_finding{instance="a", volume="db", code="MIRROR_BEHIND", scope="cluster"}', values: '1x30'}
+      - {series: 'xbd_mirror_age_seconds{instance="a", volume="db", role="secondary"}', values: '0+60x30'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: XbdClusterFinding}
+      - eval_time: 10m
+        alertname: XbdMirrorBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, volume: db}
+            exp_annotations:
+              summary: 'The copy of volume db at the second site is 10m 0s old'
+              description: 'A failover would lose the writes since then. "xbd status" at the primary site shows the cause.'

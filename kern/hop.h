@@ -84,7 +84,7 @@ static __always_inline bool readdress6(struct __sk_buff *skb, const struct xbd_e
 	return true;
 }
 
-/* Each node has its own path: see user/core/path_choice.h. */
+/* Each node has its own path: see user/engine/core/path_choice.h. */
 static __always_inline bool change_source(struct __sk_buff *skb, struct destination *s,
 					  const struct xbd_endpoint *from)
 {

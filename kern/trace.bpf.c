@@ -439,7 +439,7 @@ int BPF_USDT(node_send, __u64 what, __u64 ver)
 
 /* ---- nodes: the disk ---- */
 
-enum { DISK_READ, DISK_WRITE, DISK_FLUSH }; /* as in user/store/disk.h */
+enum { DISK_READ, DISK_WRITE, DISK_FLUSH }; /* as in user/engine/store/disk.h */
 
 SEC("usdt")
 int BPF_USDT(disk_end, __u32 kind, __u32 durable, __u64 begin_ns)

@@ -8,7 +8,7 @@
  *
  * An *operation* covers 1..XBD_OP_BLOCKS consecutive blocks of one shard and has one version.
  * Its data travels in fragments of equal length, one to four a block, each of which can be placed
- * alone and in any order (user/core/fragments.h).
+ * alone and in any order (user/engine/core/fragments.h).
  */
 #ifndef XBD_WIRE_H
 #define XBD_WIRE_H
@@ -253,7 +253,7 @@ struct xbd_units {
 
 /*
  * LEASES stands for many LEASEs, LEASES_R for many LEASEDs: one element for each. They are turned
- * into each other by user/core/lease_list.h.
+ * into each other by user/engine/core/lease_list.h.
  */
 struct xbd_lease {
 	__u64 ver;	/*  0 epoch << 40 | request number */

@@ -61,7 +61,7 @@ def source_directories() -> dict[str, str]:
     found = {}
     for program in ("cmd/xbd", "cmd/xbdd", "lib/libxbd.so"):
         for line in run("nm", "-l", os.path.join(BUILD, "user", program)).splitlines():
-            m = re.match(r"\w+ [tTW] (\S+)\t.*/(?:user/|(?=proto/))(\w+)/", line)
+            m = re.match(r"\w+ [tTW] (\S+)\t.*/(?:user/(?:engine/|sys/|serve/)?|(?=proto/))(\w+)/", line)
             if m:
                 found[m[1]] = m[2]
     return found

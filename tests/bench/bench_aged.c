@@ -10,8 +10,8 @@
 #include <stdlib.h>
 
 #include "model_disk.h"
-#include "store/background.h"
-#include "store/table/pages.h"
+#include "engine/store/background.h"
+#include "engine/store/table/pages.h"
 
 #define GIB	     1073741824.0
 #define DEPTH_MAX    32u

@@ -23,7 +23,7 @@
 #include "base/error.h"
 #include "io/disk.h"
 #include "io/loop.h"
-#include "store/internal.h"
+#include "engine/store/internal.h"
 #include "turn.h"
 
 #define QD_MAX	   32u

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
-#include "store/internal.h"
+#include "engine/store/internal.h"
 #include "trace/hist.h"
 #include "turn.h"
 

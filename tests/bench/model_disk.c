@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/internal.h"
+#include "engine/store/internal.h"
 
 #define LOOP_NS 20000u /* an iteration of the event loop */
 

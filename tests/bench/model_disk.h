@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "store/disk.h"
+#include "engine/store/disk.h"
 
 struct disk_speed {
 	uint64_t request_ns; /* at least; on a hard disk, the seek of one that does not follow the

@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "io/disk.h"
 #include "io/loop.h"
-#include "store/store.h"
+#include "engine/store/store.h"
 
 static struct loop loop;
 static struct loop_hook hook;

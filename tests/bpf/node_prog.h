@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "core/codec.h"
+#include "engine/core/codec.h"
 #include "proto/maps.h"
 
 #define FRAME_BYTES 9216u

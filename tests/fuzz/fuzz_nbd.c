@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "block/memory.h"
+#include "engine/block/memory.h"
 #include "frontend/nbd/conn.h"
 
 #define SIZE (5u * CO_CHUNK + 1000)

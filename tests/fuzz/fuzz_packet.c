@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
-#include "core/codec.h"
+#include "engine/core/codec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/audit.h"
-#include "store/rig.h"
-#include "store/table/pages.h"
+#include "engine/store/audit.h"
+#include "engine/store/rig.h"
+#include "engine/store/table/pages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,16 +3,16 @@
 # with libFuzzer when -Dfuzz=true. There the fuzzed sources are built with coverage.
 # name: [sources of the target, what is fuzzed, dependencies]
 fuzz_targets = {
-    'nbd': [files('fuzz_nbd.c', '../unit/block/memory.c', '../../user/io/pages.c'),
+    'nbd': [files('fuzz_nbd.c', '../unit/engine/block/memory.c', '../../user/io/pages.c'),
         nbd_proto_sources + block_src, [nbd_proto]],
-    'vhost': [files('fuzz_vhost.c', '../unit/vhost/guest.c', '../unit/block/memory.c', '../../user/io/pages.c'),
+    'vhost': [files('fuzz_vhost.c', '../unit/vhost/guest.c', '../unit/engine/block/memory.c', '../../user/io/pages.c'),
         vhost_device_sources + block_src, [vhost_device]],
-    'store': [files('fuzz_store.c', '../unit/store/audit.c', '../unit/store/fakedisk.c',
-        '../unit/store/fakedisk_cut.c', '../unit/store/fakedisk_thin.c', '../unit/store/rig.c'), store_src, [store]],
+    'store': [files('fuzz_store.c', '../unit/engine/store/audit.c', '../unit/engine/store/fakedisk.c',
+        '../unit/engine/store/fakedisk_cut.c', '../unit/engine/store/fakedisk_thin.c', '../unit/engine/store/rig.c'), store_src, [store]],
     'stream': [files('fuzz_stream.c'), stream_format_src, [stream_format]],
     'join': [files('fuzz_join.c'), members_rules_src, [members]],
     'mirror': [files('fuzz_mirror.c'), mirror_request_src, [ops]],
-    'packet': [files('fuzz_packet.c'), files('../../user/core/codec.c', '../../user/core/tags.c'), [core]],
+    'packet': [files('fuzz_packet.c'), files('../../user/engine/core/codec.c', '../../user/engine/core/tags.c'), [core]],
 }
 fuzz_inc = include_directories('../unit')
 # Without tracing comparisons: a store has 32,256 entries in a table extent to compare.

@@ -4,7 +4,7 @@
 #ifndef XBD_FUZZ_SMALL_STORE_H
 #define XBD_FUZZ_SMALL_STORE_H
 
-#include "../unit/store/small.h"
+#include "../unit/engine/store/small.h"
 #undef SCRATCH_BYTES
 #undef CHECKPOINT_PAGES
 #define SCRATCH_BYTES	 FMT_EXT_BYTES

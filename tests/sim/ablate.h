@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "core/rules.h"
+#include "engine/core/rules.h"
 
 /* The rules from this one on belong to tests/control. */
 #define XBD_RULE_CONTROL XBD_RULE_O1_CHECK_LOCKED

@@ -3,7 +3,7 @@
  */
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "book/bases.h"
+#include "engine/book/bases.h"
 #include "snapshots.h"
 #include "startup.h"
 

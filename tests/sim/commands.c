@@ -8,9 +8,9 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "book/bases.h"
-#include "book/changes.h"
-#include "book/private.h"
+#include "engine/book/bases.h"
+#include "engine/book/changes.h"
+#include "engine/book/private.h"
 #include "damage.h"
 #include "frontend.h"
 #include "mishap.h"

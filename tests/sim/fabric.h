@@ -7,7 +7,7 @@
 #ifndef SIM_FABRIC_H
 #define SIM_FABRIC_H
 
-#include "core/path_choice.h"
+#include "engine/core/path_choice.h"
 #include "prng.h"
 
 #define FABRIC_LINKS 4u

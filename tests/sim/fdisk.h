@@ -7,7 +7,7 @@
 #define SIM_FDISK_H
 
 #include "sim.h"
-#include "store/disk.h"
+#include "engine/store/disk.h"
 
 #define FD_PAGE	  4096u
 #define FD_SECTOR 512u

@@ -6,7 +6,7 @@
  */
 #include <errno.h>
 
-#include "book/bases.h"
+#include "engine/book/bases.h"
 #include "rstore.h"
 #include "snapshots.h"
 

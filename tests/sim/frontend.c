@@ -7,8 +7,8 @@
 
 #include "base/error.h"
 #include "base/minmax.h"
-#include "coordinator/state/state.h"
-#include "health/diagnose.h"
+#include "engine/coordinator/state/state.h"
+#include "engine/health/diagnose.h"
 
 #define POOL_BYTES	 (48u << 20)
 #define SMALL_POOL_BYTES (2u << 20)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What all hosts have: a clock of their own, pauses, turns of an event loop, deadlines. */
 #include "base/assert.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "play.h"
 #include "snapshots.h"
 

@@ -4,7 +4,7 @@
 test('checker', executable('test_checker', 'test_checker.c', 'arena.c', 'checker.c', 'checker_snapshot.c', 'pattern.c',
         include_directories: inc, dependencies: [core, dep_cmocka]), suite: 'unit')
 
-lib_store_renamed = static_library('store_renamed', store_src, '../unit/store/audit.c',
+lib_store_renamed = static_library('store_renamed', store_src, '../unit/engine/store/audit.c',
     c_args: ['-O2', '-include', meson.current_source_dir() / 'rename.h'],
     include_directories: inc)
 sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c',

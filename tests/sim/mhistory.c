@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "mstore.h"
 
 #define WALK_NS	       (200 * MS)

@@ -8,7 +8,7 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/minmax.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "invariants.h"
 #include "snapshots.h"
 

@@ -11,7 +11,7 @@
 #define SIM_MSTORE_H
 
 #include "sim.h"
-#include "store/store.h"
+#include "engine/store/store.h"
 
 /* Blocks that repairs may still fill on a full disk. */
 #define MSTORE_SPARE 64u

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "core/run.h"
+#include "engine/core/run.h"
 #include "damage.h"
 #include "play.h"
 #include "snapshots.h"

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "rstore.h"
-#include "store/format.h"
+#include "engine/store/format.h"
 
-/* tests/unit/store/audit.c, which is compiled with the real store. */
+/* tests/unit/engine/store/audit.c, which is compiled with the real store. */
 const char *audit(const struct rstore *st, int bad);
 extern void (*audit_peek)(const struct disk *disk, uint64_t offset, void *buf);
 extern uint32_t audit_pages_with_history;

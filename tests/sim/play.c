@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "coordinator/state/state.h"
+#include "engine/coordinator/state/state.h"
 #include "frontend.h"
 #include "player.h"
 #include "snapshots.h"

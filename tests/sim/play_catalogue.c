@@ -2,7 +2,7 @@
 /* Catalogues that are old, and volumes that grow while they are served. */
 #include <errno.h>
 
-#include "coordinator/state/state.h"
+#include "engine/coordinator/state/state.h"
 #include "player.h"
 #include "startup.h"
 

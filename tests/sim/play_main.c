@@ -190,8 +190,8 @@ static void play_file(struct sim *s, const char *path, const struct mode *m, str
 static void find_missing(struct score *score)
 {
 	for (unsigned i = 0; i < XBD_RULE_CONTROL; i++) {
-		/* Scripts have one shard: A21 is tested in unit/coordinator/test_leases.c, K4 by
-		 * seeds. They have no owner that ignores marks: see k14 in elsewhere.txt. */
+		/* Scripts have one shard: A21 is tested in unit/engine/coordinator/test_leases.c,
+		 * K4 by seeds. They have no owner that ignores marks: see k14 in elsewhere.txt. */
 		if (score->rules >> i & 1 || i == XBD_RULE_A21_ALL_SHARDS ||
 		    i == XBD_RULE_K4_JUMP || i == XBD_RULE_K14_MARK)
 			continue;

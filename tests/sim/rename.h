@@ -31,6 +31,6 @@
 #define store_usage		  real_store_usage
 #define store_take_finding	  real_store_take_finding
 
-#include "../unit/store/small.h"
+#include "../unit/engine/store/small.h"
 
 #endif

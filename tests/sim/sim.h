@@ -17,14 +17,14 @@
 
 #include "arena.h"
 #include "checker.h"
-#include "coordinator/standby.h"
+#include "engine/coordinator/standby.h"
 #include "event.h"
 #include "fabric.h"
 #include "latency.h"
 #include "lines.h"
 #include "options.h"
 #include "prng.h"
-#include "replica/replica.h"
+#include "engine/replica/replica.h"
 
 #define NODES_MAX	6u
 #define HOST_WITNESS	XBD_SLOT_WITNESS

@@ -14,9 +14,9 @@
 #ifndef SIM_SNAPSHOTS_H
 #define SIM_SNAPSHOTS_H
 
-#include "book/ledger.h"
+#include "engine/book/ledger.h"
 #include "mstore.h"
-#include "view/view.h"
+#include "engine/view/view.h"
 
 #define SNAPSHOTS_MAX 96u /* ever requested in a seed */
 

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/bits.h"
-#include "health/diagnose.h"
+#include "engine/health/diagnose.h"
 
 static uint8_t data[XBD_BLOCK_SIZE] __attribute__((aligned(XBD_BLOCK_SIZE))) = {1};
 static void (*current_test)(struct sim *s);

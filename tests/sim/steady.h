@@ -5,7 +5,7 @@
 #define SIM_STEADY_H
 
 #include "frontend.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 
 #define STEADY_BLOCKS  4096u
 #define STEADY_DEPTH   32u

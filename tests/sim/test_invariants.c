@@ -11,7 +11,7 @@
 #include "startup.h"
 #include "invariants.h"
 #include "ondisk.h"
-#include "store/format.h"
+#include "engine/store/format.h"
 
 #define SHARD 0u
 

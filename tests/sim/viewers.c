@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "mishap.h"
 #include "snapshots.h"
-#include "core/run.h"
+#include "engine/core/run.h"
 
 #define LAYERS_MAX (2 * VIEW_VOLUMES_MAX)
 

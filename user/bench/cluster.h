@@ -5,7 +5,7 @@
 
 #include "bench/load.h"
 #include "ops/volume/scratch.h"
-#include "health/limit.h"
+#include "engine/health/limit.h"
 
 #define BENCH_CASES_MAX 8u
 

@@ -4,7 +4,7 @@
 #define XBD_BENCH_METER_H
 
 #include "ops/volume/scratch.h"
-#include "health/limit.h"
+#include "engine/health/limit.h"
 
 /* Of one node. Starts zeroed. */
 struct meter {

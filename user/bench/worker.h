@@ -8,7 +8,7 @@
 
 #include "bench/load.h"
 #include "control/cluster.h"
-#include "health/limit.h"
+#include "engine/health/limit.h"
 
 /* Samples of the path to one replica. */
 struct worker_path {

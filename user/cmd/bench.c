@@ -6,7 +6,7 @@
 #include "control/query/take_over.h"
 #include "cmd/bench.h"
 #include "lib/internal.h"
-#include "placement/placement.h"
+#include "engine/placement/placement.h"
 
 #define SECONDS	    5u
 #define OPEN_MS	    100

@@ -3,7 +3,7 @@
 
 #include "control/query/view.h"
 #include "cmd/cli.h"
-#include "placement/capacity.h"
+#include "engine/placement/capacity.h"
 
 /* In bytes; -1 = unknown. */
 struct space {

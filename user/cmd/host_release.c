@@ -17,7 +17,7 @@
 #include "cmd/unit.h"
 #include "device/holders.h"
 #include "device/system_files.h"
-#include "health/diagnose.h"
+#include "engine/health/diagnose.h"
 #include "io/clock.h"
 
 #define OWN_UNIT    "xbd-shutdown.service"

@@ -12,7 +12,7 @@
 #include "cmd/mdoc.h"
 #include "cmd/parse.h"
 #include "control/errors.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 
 #define PAGES_MAX (2 * CMD_ID_END + 8)
 

@@ -5,7 +5,7 @@
 
 #include "io/disk.h"
 #include "io/loop.h"
-#include "store/store.h"
+#include "engine/store/store.h"
 
 struct offline {
 	struct loop loop;

@@ -6,7 +6,7 @@
  */
 #include "cmd/cli.h"
 #include "cmd/offline.h"
-#include "store/scrub.h"
+#include "engine/store/scrub.h"
 
 struct check {
 	struct cli *c;

@@ -10,7 +10,7 @@
 #include "control/query/domains.h"
 #include "cmd/volume.h"
 #include "cmd/status.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 
 const char *limits_format(const struct rate_limits *l, char *text)
 {

@@ -9,7 +9,7 @@
 #include "ops/node/node.h"
 #include "ops/volume/change.h"
 #include "ops/volume/clone.h"
-#include "placement/placement.h"
+#include "engine/placement/placement.h"
 
 int create_check_size(struct cli *c)
 {

@@ -15,7 +15,7 @@
 #include "control/errors.h"
 #include "control/meta/intent.h"
 #include "control/text.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 #include "io/process.h"
 
 #define CLUSTER_WHY_MAX	   1024

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "block/block.h"
+#include "engine/block/block.h"
 #include "config/config.h"
 #include "io/loop.h"
 

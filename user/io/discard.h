@@ -8,7 +8,7 @@
 #define XBD_IO_DISCARD_H
 
 #include "io/loop.h"
-#include "store/disk.h"
+#include "engine/store/disk.h"
 
 struct discarder;
 

@@ -15,7 +15,7 @@
 #include "base/disk_watch.h"
 #include "base/latency.h"
 #include "io/loop.h"
-#include "store/disk.h"
+#include "engine/store/disk.h"
 
 #define IO_DISK_DEPTH 256u
 

@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include "core/codec.h"
+#include "engine/core/codec.h"
 
 #define KEYS_FILE     "/etc/xbd/key" /* read if it exists and no other file is named */
 #define KEYS_LINES    2u	     /* the one in use, and the one before or after it */

@@ -12,7 +12,7 @@
 #ifndef XBD_KEYS_SEAL_H
 #define XBD_KEYS_SEAL_H
 
-#include "core/codec.h"
+#include "engine/core/codec.h"
 
 struct sealer;
 

@@ -14,7 +14,7 @@
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
 #include "ops/host/host.h"
-#include "store/format.h"
+#include "engine/store/format.h"
 
 #define DISK_MIN    (128u << 20)
 #define UDP_WAIT_MS 2000

@@ -2,7 +2,7 @@
 /* Metrics from the daemons' status: health, findings, space, replicas and datapath. */
 #include <string.h>
 
-#include "health/diagnose.h"
+#include "engine/health/diagnose.h"
 #include "metrics/parts.h"
 #include "net/net.h"
 

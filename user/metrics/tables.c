@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "metrics/tables.h"
 
-#include "block/counters.h"
-#include "coordinator/coordinator.h"
+#include "engine/block/counters.h"
+#include "engine/coordinator/coordinator.h"
 #include "io/disk.h"
 #include "io/loop.h"
 #include "frontend/nbd/counters.h"
 #include "net/net.h"
-#include "replica/replica.h"
-#include "store/scrub.h"
+#include "engine/replica/replica.h"
+#include "engine/store/scrub.h"
 
 #define X(name, text) {#name, text},
 static const struct counter_row net_rows[] = {NET_COUNTERS(X){NULL}};

@@ -40,8 +40,8 @@
 
 #include "config/addresses.h"
 #include "config/nets.h"
-#include "core/codec.h"
-#include "core/path_choice.h"
+#include "engine/core/codec.h"
+#include "engine/core/path_choice.h"
 #include "io/loop.h"
 #include "net/peer/offload_check.h"
 #include "net/reason.h"

@@ -3,7 +3,7 @@
 #ifndef XBD_NET_PRIVATE_H
 #define XBD_NET_PRIVATE_H
 
-#include "core/path_choice.h"
+#include "engine/core/path_choice.h"
 #include "keys/seal.h"
 #include "net/af_xdp/xdp_ports.h"
 #include "net/net.h"

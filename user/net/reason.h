@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "health/table.h"
+#include "engine/health/table.h"
 
 #define NET_WHY 256 /* bytes of a `why` line */
 

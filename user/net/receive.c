@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/probe.h"
-#include "core/run.h"
+#include "engine/core/run.h"
 #include "net/host_stack.h"
 #include "net/netlink/route.h"
 #include "net/offload/offload.h"

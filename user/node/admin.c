@@ -5,7 +5,7 @@
 #include "control/admin/json.h"
 #include "control/admin/keys.h"
 #include "base/time.h"
-#include "health/diagnose.h"
+#include "engine/health/diagnose.h"
 #include "io/log.h"
 #include "io/patience.h"
 #include "node/private.h"

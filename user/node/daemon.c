@@ -10,7 +10,7 @@
 
 #include "base/container.h"
 #include "base/error.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 #include "io/log.h"
 #include "io/patience.h"
 #include "keys/keys.h"

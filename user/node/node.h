@@ -10,7 +10,7 @@
  *   allow    follows changes of node.allow
  *   admin    answers on the control socket
  *
- * Messages are handled in replica/ and store/. When the disk fails: store/journal/failure.c.
+ * Messages are handled in replica/ and store/. When the disk fails: engine/store/journal/failure.c.
  */
 #ifndef XBD_NODE_H
 #define XBD_NODE_H

@@ -10,8 +10,8 @@
 #include "io/disk.h"
 #include "net/net.h"
 #include "node/node.h"
-#include "replica/replica.h"
-#include "store/background.h"
+#include "engine/replica/replica.h"
+#include "engine/store/background.h"
 
 #define STORE_RUNS 1 /* node_daemon.store_err: the store is being opened or closed */
 

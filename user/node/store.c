@@ -9,7 +9,7 @@
 #include "base/time.h"
 #include "io/clock.h"
 #include "io/log.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 #include "node/private.h"
 
 #define FIRST_SCRUB_NS (600 * NS_S) /* after the start: volumes are resynced by then */

@@ -13,7 +13,7 @@
 #include "base/container.h"
 #include "base/error.h"
 #include "base/time.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 #include "io/log.h"
 #include "node/private.h"
 

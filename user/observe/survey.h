@@ -8,8 +8,8 @@
 #include "control/query/mirrors.h"
 #include "control/query/waiting.h"
 #include "ops/move/balance.h"
-#include "health/diagnose.h"
-#include "health/etcd.h"
+#include "engine/health/diagnose.h"
+#include "engine/health/etcd.h"
 
 /* Starts zeroed, except for `cl`. survey_free() follows. */
 struct survey {

@@ -83,7 +83,7 @@ static bool is_record_lost(struct survey *s, struct book_query *q)
 	return !book_read_quickly(s->cl, &s->nodes, q, 1) && book_is_lost(q);
 }
 
-/* Its base is lost, or its head, and an owner cannot infer that (book/lost.c). */
+/* Its base is lost, or its head, and an owner cannot infer that (engine/book/lost.c). */
 static bool is_base_unknown(struct survey *s, const struct meta_volume *v)
 {
 	struct book_query q = {.block = XBD_BOOK_HEAD, .v = v};

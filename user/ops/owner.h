@@ -8,7 +8,7 @@
 
 #include "control/claim.h"
 #include "control/query/copies.h"
-#include "health/status.h"
+#include "engine/health/status.h"
 #include "ops/child.h"
 
 /* Starts zeroed, except for the first three fields. */

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "book/bases.h"
+#include "engine/book/bases.h"
 #include "volume/private.h"
-#include "health/ranges.h"
+#include "engine/health/ranges.h"
 #include "volume/reader.h"
 
 static bool is_peer_taken(void *ctx, uint32_t peer)

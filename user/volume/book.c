@@ -12,10 +12,10 @@
 
 #include "base/error.h"
 #include "base/time.h"
-#include "book/bases.h"
-#include "book/changes.h"
-#include "book/mirror.h"
-#include "health/finding.h"
+#include "engine/book/bases.h"
+#include "engine/book/changes.h"
+#include "engine/book/mirror.h"
+#include "engine/health/finding.h"
 #include "volume/private.h"
 
 #define SETTLE_NS   (3 * NS_S)

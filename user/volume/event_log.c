@@ -5,9 +5,9 @@
 #include "base/minmax.h"
 #include "base/plural.h"
 #include "control/admin/line.h"
-#include "health/diagnose.h"
-#include "coordinator/base.h"
-#include "book/ledger.h"
+#include "engine/health/diagnose.h"
+#include "engine/coordinator/base.h"
+#include "engine/book/ledger.h"
 #include "volume/private.h"
 
 static const char *const event_names[CO_EVENT_END] = {

@@ -5,7 +5,7 @@
 
 #include "base/minmax.h"
 #include "base/time.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 
 #define RECONNECT_NS (5 * NS_S)	 /* a volume without clients is not unused before this time */
 #define MAP_NS	     (60 * NS_S) /* ... or this one, if this host has requested it for a device */

@@ -11,8 +11,8 @@
 #ifndef XBD_VOLUME_HANDOVER_H
 #define XBD_VOLUME_HANDOVER_H
 
-#include "block/device.h"
-#include "coordinator/standby.h"
+#include "engine/block/device.h"
+#include "engine/coordinator/standby.h"
 
 enum handover_role { HANDOVER_OPENING, HANDOVER_SERVING, HANDOVER_LEAVING, HANDOVER_STANDBY };
 

@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 #include "config/text.h"
-#include "coordinator/coordinator.h"
+#include "engine/coordinator/coordinator.h"
 #include "proto/wire.h"
 
 #define NODE_ADDRESS_NONE UINT32_MAX

@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "config/uuid.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 #include "volume/private.h"
 
 /* Not if another node still has the first address. */

@@ -12,7 +12,7 @@
 
 #include "base/crc32c.h"
 #include "control/meta/lock.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 #include "io/clock.h"
 
 #define RENEW_MS     2500 /* also the backoff after an error */

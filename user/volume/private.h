@@ -3,7 +3,7 @@
 #ifndef XBD_VOLUME_PRIVATE_H
 #define XBD_VOLUME_PRIVATE_H
 
-#include "book/ledger.h"
+#include "engine/book/ledger.h"
 #include "volume/volume.h"
 #include "volume/notice.h"
 #include "volume/reader.h"

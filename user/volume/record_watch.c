@@ -12,7 +12,7 @@
 
 #include "base/assert.h"
 #include "base/container.h"
-#include "coordinator/coordinator.h"
+#include "engine/coordinator/coordinator.h"
 #include "io/clock.h"
 #include "control/meta/snapshot.h"
 

@@ -11,7 +11,7 @@
 
 #include "base/list.h"
 #include "base/queue.h"
-#include "coordinator/coordinator.h"
+#include "engine/coordinator/coordinator.h"
 
 struct queued_request {
 	struct co_req copy; /* what the coordinator works on */

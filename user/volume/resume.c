@@ -10,13 +10,13 @@
  *
  * The records only keep it from disturbing a successor. Safety comes from the promises of its new
  * epoch, which name the last epoch with clients, and from the rules of every standby
- * (block/hold.c).
+ * (engine/block/hold.c).
  */
 #include <string.h>
 
 #include "base/time.h"
-#include "core/record.h"
-#include "core/rules.h"
+#include "engine/core/record.h"
+#include "engine/core/rules.h"
 #include "volume/private.h"
 
 #define QUERY_NS      (20 * NS_MS)

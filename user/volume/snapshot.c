@@ -7,7 +7,7 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/time.h"
-#include "health/diagnose.h"
+#include "engine/health/diagnose.h"
 #include "config/nets.h"
 #include "keys/keys.h"
 #include "volume/private.h"

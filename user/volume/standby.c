@@ -8,7 +8,7 @@
 #include "base/plural.h"
 #include "base/time.h"
 #include "control/query/revision.h"
-#include "health/diagnose.h"
+#include "engine/health/diagnose.h"
 #include "volume/private.h"
 
 #define LOOK_UP_RETRY_NS (5 * NS_S)

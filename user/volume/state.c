@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "book/ledger.h"
+#include "engine/book/ledger.h"
 #include "volume/private.h"
 
 void volume_log(const struct volume *vol, bool warning, const char *fmt, ...)

@@ -6,8 +6,8 @@
 #include "base/minmax.h"
 #include "base/time.h"
 #include "volume/private.h"
-#include "core/record.h"
-#include "health/diagnose.h"
+#include "engine/core/record.h"
+#include "engine/health/diagnose.h"
 
 #define ASK_NS		NS_S
 #define WANTS_UNUSED_NS (3 * NS_S) /* the caller repeats its request every second */

@@ -4,11 +4,11 @@
 
 #include "base/assert.h"
 #include "base/bits.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 #include "io/cpu.h"
 #include "volume/private.h"
 #include "volume/reader.h"
-#include "core/run.h"
+#include "engine/core/run.h"
 
 static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s)
 {

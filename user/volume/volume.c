@@ -12,7 +12,7 @@
 #include "config/nets.h"
 #include "base/minmax.h"
 #include "base/time.h"
-#include "health/finding.h"
+#include "engine/health/finding.h"
 #include "volume/private.h"
 #include "volume/reader.h"
 #include "io/patience.h"

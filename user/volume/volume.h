@@ -29,7 +29,7 @@
 #include "volume/node_address.h"
 #include "volume/request_queue.h"
 #include "config/config.h"
-#include "coordinator/standby.h"
+#include "engine/coordinator/standby.h"
 #include "io/log.h"
 #include "keys/cipher.h"
 #include "net/net.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Writes a counter to the volumes in turns, one write at a time, and reads snapshots back. */
-#include "book/changes.h"
+#include "engine/book/changes.h"
 #include "ops/owner.h"
 #include "sites.h"
 

@@ -3,7 +3,7 @@
  * Fills a store. Writing data would take too long, so its free slots are taken from its allocator:
  * the store's own limits then decide about every operation.
  */
-#include "../../unit/store/small.h"
+#include "../../unit/engine/store/small.h"
 #include "seam.h"
 
 struct ballast {

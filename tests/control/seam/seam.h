@@ -17,7 +17,7 @@
 #include "base/time.h"
 #include "base/uuid.h"
 #include "config/config.h"
-#include "store/store.h"
+#include "engine/store/store.h"
 #include "tests/sim/prng.h"
 
 /* The build finds these macros, and makes the linker redirect all references to the name. */

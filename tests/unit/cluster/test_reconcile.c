@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "control/query/reconcile.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 
 #define SHARD ((uint64_t)XBD_RANGE_BLOCKS * XBD_BLOCK_SIZE)
 #define NODES 7

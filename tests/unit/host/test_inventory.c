@@ -16,7 +16,7 @@
 #include "config/paths.h"
 #include "ops/host/inventory.h"
 #include "ops/host/tree.h"
-#include "store/internal.h"
+#include "engine/store/internal.h"
 
 #define PCI "sys/devices/pci0000:00"
 

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "../health/reports.h"
+#include "../engine/health/reports.h"
 #include "metrics/family.h"
 #include "metrics/metrics.h"
 

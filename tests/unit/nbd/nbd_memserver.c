@@ -16,7 +16,7 @@
 #include <string.h>
 
 #include "io/signals.h"
-#include "../block/memory.h"
+#include "../engine/block/memory.h"
 #include "frontend/nbd/credentials.h"
 #include "frontend/nbd/server.h"
 

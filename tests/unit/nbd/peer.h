@@ -6,7 +6,7 @@
 #ifndef XBD_TEST_NBD_PEER_H
 #define XBD_TEST_NBD_PEER_H
 
-#include "../block/memory.h"
+#include "../engine/block/memory.h"
 #include "frontend/nbd/conn.h"
 
 #define EXPORT_BYTES (8u << 20)

@@ -6,7 +6,7 @@
 
 #include <netinet/in.h>
 
-#include "../block/memory.h"
+#include "../engine/block/memory.h"
 #include "frontend/nbd/server.h"
 #include "frontend/nbd/wire.h"
 

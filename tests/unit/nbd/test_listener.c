@@ -14,7 +14,7 @@
 
 #include "memory.h"
 #include "frontend/nbd/socket.h"
-#include "block/device.h"
+#include "engine/block/device.h"
 #include "frontend/nbd/server.h"
 
 #define CLIENTS 20u

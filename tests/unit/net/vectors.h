@@ -19,7 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/codec.h"
+#include "engine/core/codec.h"
 
 #define VECTOR_BYTES 8192u
 #define VECTOR_NAME  128u

@@ -6,7 +6,7 @@
 #ifndef XBD_TEST_VHOST_GUEST_H
 #define XBD_TEST_VHOST_GUEST_H
 
-#include "block/memory.h"
+#include "engine/block/memory.h"
 #include "frontend/vhost/device.h"
 
 #define VOLUME_BYTES (4u << 20)

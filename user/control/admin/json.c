@@ -7,7 +7,7 @@
 
 #include "base/error.h"
 #include "config/uuid.h"
-#include "health/status.h"
+#include "engine/health/status.h"
 
 static void add_number(json_t *o, const char *key, uint64_t value)
 {

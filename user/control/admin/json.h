@@ -19,10 +19,10 @@
 #include <jansson.h>
 
 #include "base/latency.h"
-#include "coordinator/coordinator.h"
+#include "engine/coordinator/coordinator.h"
 #include "net/net.h"
-#include "replica/replica.h"
-#include "store/store.h"
+#include "engine/replica/replica.h"
+#include "engine/store/store.h"
 
 /* {"kind","name","pid","version","uptime_ms"}: where status and stats start. */
 json_t *admin_json_head(const char *kind, const char *name, uint64_t uptime_ms);

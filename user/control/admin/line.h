@@ -18,7 +18,7 @@
 #include <string.h>
 
 #include "base/uuid.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "proto/wire.h"
 
 #define LINE_EPOCHS 32u

@@ -7,7 +7,7 @@
 #define XBD_META_ETCD_MEMBERS_H
 
 #include "control/meta/etcd_client.h"
-#include "health/etcd.h"
+#include "engine/health/etcd.h"
 
 /*
  * Queries all members at once, for at most timeout_ms. It needs no quorum, only one member that is

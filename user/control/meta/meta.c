@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 #include "control/meta/codec.h"
 #include "control/meta/networks.h"
 #include "control/meta/private.h"

@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "control/meta/private.h"
-#include "health/etcd.h"
+#include "engine/health/etcd.h"
 #include "io/clock.h"
 
 #define MOVES_MAX 8

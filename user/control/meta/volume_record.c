@@ -6,7 +6,7 @@
 #include "base/crc32c.h"
 #include "base/minmax.h"
 #include "control/meta/meta.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 
 uint32_t meta_shard_blocks(const struct meta_volume *v, uint32_t index)
 {

@@ -3,7 +3,7 @@
 
 #include "base/plural.h"
 #include "control/query/lost.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 
 static void merge_list(struct book_query *q, const uint8_t *body)
 {

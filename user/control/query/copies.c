@@ -6,7 +6,7 @@
 #include "base/plural.h"
 #include "control/meta/move.h"
 #include "control/query/holdings.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 
 #define ASK_TIMEOUT_MS 1000u
 

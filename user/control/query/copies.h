@@ -6,7 +6,7 @@
 #ifndef XBD_CONTROL_QUERY_COPIES_H
 #define XBD_CONTROL_QUERY_COPIES_H
 
-#include "health/ranges.h"
+#include "engine/health/ranges.h"
 #include "control/query/nodes.h"
 
 /* A host that lost its connection to the nodes may come back: that long after it was heard last, a

@@ -3,7 +3,7 @@
 
 #include "base/minmax.h"
 #include "control/query/damage.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 
 const char *const snapshot_state_words[] = {
 #define X(name, word) word,

@@ -4,7 +4,7 @@
 #define XBD_CONTROL_QUERY_DAEMONS_H
 
 #include "control/cluster.h"
-#include "health/status.h"
+#include "engine/health/status.h"
 
 /*
  * Send a request to one daemon. *reply is a new reference, or NULL on failure: then the result is

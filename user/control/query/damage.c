@@ -4,7 +4,7 @@
 #include "base/bits.h"
 #include "base/minmax.h"
 #include "control/query/ask.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 
 #define BATCH_REGIONS 8u /* a store gives readers only a few requests at a time */
 #define TIMEOUT_MS    1000u

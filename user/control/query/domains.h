@@ -4,7 +4,7 @@
 #define XBD_CONTROL_QUERY_DOMAINS_H
 
 #include "control/query/nodes.h"
-#include "placement/spread.h"
+#include "engine/placement/spread.h"
 
 /*
  * Are two nodes on one machine? They are if they have the same address, whatever else is said of
@@ -16,7 +16,7 @@ bool node_shares_machine(const struct meta_node *a, const struct meta_node *b);
 bool node_shares_disk(const struct meta_node *a, const struct meta_node *b);
 
 /*
- * The nodes as user/placement sees them, in the same order: stores[] has room for nodes->n.
+ * The nodes as user/engine/placement sees them, in the same order: stores[] has room for nodes->n.
  * Witnesses take no data. What is placed on them is counted from the volumes.
  */
 void domains_fill(const struct nodes *nodes, const struct meta_volume *volumes, size_t nvolumes,

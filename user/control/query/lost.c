@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/lost.h"
 
-#include "core/epochs.h"
-#include "core/record.h"
+#include "engine/core/epochs.h"
+#include "engine/core/record.h"
 
 #define EPOCH_RANGE  4096u
 #define EPOCH_RANGES 16u

@@ -12,7 +12,7 @@
 #include "base/minmax.h"
 #include "base/time.h"
 #include "control/query/book.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "io/clock.h"
 
 #define RENEW_MS   2000

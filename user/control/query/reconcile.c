@@ -2,7 +2,7 @@
 #include "control/query/reconcile.h"
 
 #include "control/query/reconcile_group.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 
 static void find_groups(struct work *w, const struct holdings *all)
 {

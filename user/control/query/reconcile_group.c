@@ -2,7 +2,7 @@
 #include "control/query/reconcile_group.h"
 
 #include "control/query/lost.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 
 const struct holding *group_find_holding(const struct work *w, const struct group *g,
 					 const struct meta_node *n)

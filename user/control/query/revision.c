@@ -3,7 +3,7 @@
 
 #include "control/meta/intent.h"
 #include "control/meta/snapshot.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 
 #define REPLY_MS   1000u /* of a node that has just replied to INFO */
 #define DURABLE_MS 5000u

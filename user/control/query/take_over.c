@@ -5,7 +5,7 @@
 #include "control/admin/line.h"
 #include "control/query/daemons.h"
 #include "control/query/holdings.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 #include "io/clock.h"
 
 #define HANDOVER_POLL_MS   5u

@@ -5,7 +5,7 @@
 
 #include "control/claim.h"
 #include "control/query/copies.h"
-#include "placement/outage.h"
+#include "engine/placement/outage.h"
 
 struct cluster_view {
 	struct nodes nodes;

@@ -4,7 +4,7 @@
 #define XBD_CONTROL_QUERY_VIEW_PLAN_H
 
 #include "control/query/book.h"
-#include "view/view.h"
+#include "engine/view/view.h"
 
 struct view_plan {
 	struct view_config config;

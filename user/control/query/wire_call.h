@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 
 #include "config/addresses.h"
-#include "core/codec.h"
+#include "engine/core/codec.h"
 
 #define WIRE_CALLS_MAX	64u
 #define WIRE_TIMEOUT_MS 2000u

@@ -31,7 +31,7 @@
 
 #include "base/queue.h"
 #include "frontend/nbd/counters.h"
-#include "block/block.h"
+#include "engine/block/block.h"
 #include "frontend/nbd/wire.h"
 
 #define NBD_PAYLOAD_MAX	 (32u << 20)  /* bytes of READ or WRITE, as advertised */

@@ -31,7 +31,7 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-#include "block/block.h"
+#include "engine/block/block.h"
 #include "io/loop.h"
 #include "frontend/nbd/counters.h"
 

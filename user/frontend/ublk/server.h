@@ -7,7 +7,7 @@
 #ifndef XBD_UBLK_SERVER_H
 #define XBD_UBLK_SERVER_H
 
-#include "block/block.h"
+#include "engine/block/block.h"
 #include "frontend/ublk/abi.h"
 #include "io/loop.h"
 

@@ -20,7 +20,7 @@
 #define XBD_VHOST_DEVICE_H
 
 #include "base/bitmap.h"
-#include "block/block.h"
+#include "engine/block/block.h"
 #include "frontend/vhost/wire.h"
 
 #define VHOST_RINGS_MAX	   256u

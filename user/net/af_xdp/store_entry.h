@@ -14,7 +14,7 @@
 #define XBD_NET_STORE_ENTRY_H
 
 #include "base/time.h"
-#include "core/codec.h"
+#include "engine/core/codec.h"
 #include "net/af_xdp/node_maps.h"
 #include "proto/maps.h"
 

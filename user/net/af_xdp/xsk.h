@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "core/run.h"
+#include "engine/core/run.h"
 #include "net/af_xdp/xsk_layout.h"
 #include "net/net.h"
 #include "net/peer/peers.h"

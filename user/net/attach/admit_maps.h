@@ -8,7 +8,7 @@
 
 #include <bpf/libbpf.h>
 
-#include "core/codec.h"
+#include "engine/core/codec.h"
 #include "net/netlink/iface.h"
 
 /* What the programs of an exporting host have to know. */

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
-#include "core/codec.h"
+#include "engine/core/codec.h"
 
 bool frag_len_is_valid(uint32_t len)
 {

@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 
 #include "base/assert.h"
-#include "core/run.h"
+#include "engine/core/run.h"
 #include "net/udp/udp_private.h"
 
 #define CONTROL_BYTES (CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in6_pktinfo)))

@@ -15,7 +15,7 @@
 #include "ops/host/content.h"
 #include "ops/host/inventory.h"
 #include "ops/host/tree.h"
-#include "store/store.h"
+#include "engine/store/store.h"
 
 #define BLOCK	       4096u
 #define STORE_SIZE_MIN (256ull << 20) /* smaller ones are no candidates */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * A storage server as a whole: what it has (inventory.h), what its stores had so far, and what they
- * get now (placement/server.h). apply.h makes it so.
+ * get now (engine/placement/server.h). apply.h makes it so.
  *
  *   apply                    changes the machine, or says how, or undoes it
  *   host                     puts it together
@@ -21,7 +21,7 @@ struct host {
 	json_t *record;
 	struct inventory inv;
 	struct known known;
-	bool keep; /* addresses of stores, see placement/server.h */
+	bool keep; /* addresses of stores, see engine/placement/server.h */
 	struct {
 		const char *path;	  /* of a store; NULL = none */
 		char more[XBD_MORE_TEXT]; /* the further addresses that it is to have */

@@ -9,7 +9,7 @@
 
 #include <sys/socket.h>
 
-#include "placement/server.h"
+#include "engine/placement/server.h"
 
 struct inventory {
 	char name[XBD_NAME_MAX + 1]; /* of the machine */

@@ -8,7 +8,7 @@
 #define XBD_HOST_KNOWN_H
 
 #include "config/config.h"
-#include "health/status.h"
+#include "engine/health/status.h"
 #include "ops/host/inventory.h"
 #include "ops/host/record.h"
 

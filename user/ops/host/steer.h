@@ -8,7 +8,7 @@
 #define XBD_HOST_STEER_H
 
 #include "net/netlink/steering.h"
-#include "placement/server.h"
+#include "engine/placement/server.h"
 
 #define STEER_STEPS_MAX (2 * STEERING_RULES_MAX + 2)
 

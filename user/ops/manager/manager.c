@@ -6,7 +6,7 @@
 #include "base/minmax.h"
 #include "control/query/revision.h"
 #include "control/query/read_hold.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "io/clock.h"
 #include "ops/manager/jobs.h"
 #include "ops/volume/intents.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Whatever changes a secondary's data owns all its volumes, so epochs fence a stalled process. */
-#include "book/bases.h"
+#include "engine/book/bases.h"
 #include "control/query/ancestry.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "ops/mirror/side.h"
 #include "ops/volume/restorable.h"
 

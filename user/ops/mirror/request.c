@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/mirror/request.h"
 
-#include "placement/placement.h"
+#include "engine/placement/placement.h"
 
 static const char *const words[VERBS] = {
 	[VERB_PROBE] = "probe", [VERB_CREATE] = "create", [VERB_OPEN] = "open",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The changes of role. Each has a role of its own while it runs, in which it can be repeated. */
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "ops/mirror/peer.h"
 #include "ops/stream/pipe.h"
 

@@ -4,7 +4,7 @@
 #include "control/query/ask.h"
 #include "control/query/identity.h"
 #include "control/query/revision.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "io/clock.h"
 #include "ops/move/private.h"
 

@@ -4,7 +4,7 @@
 #include "base/minmax.h"
 #include "control/meta/move.h"
 #include "control/query/damage.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 
 #define SUCCESSOR_MS 2000u /* after a volume is closed: a host that waits for it comes first */
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The plan for a view of the cluster, by user/placement, with the shards of a volume grouped. */
+/* The plan for a view of the cluster, by user/engine/placement, with the shards of a volume
+ * grouped. */
 #ifndef XBD_OPS_MOVE_BALANCE_H
 #define XBD_OPS_MOVE_BALANCE_H
 
 #include "control/query/view.h"
-#include "placement/moves.h"
+#include "engine/placement/moves.h"
 
 /* The same step for some shards of one volume. */
 struct balance_step {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Replicas join and leave their shards. */
 #include "control/query/look_up.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 #include "io/clock.h"
 #include "ops/move/private.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Failed steps are recorded in the metadata, for status and the planner. */
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "ops/move/private.h"
 
 uint64_t stall_measure(const struct daemon_status *status)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "io/clock.h"
 #include "ops/move/private.h"
 

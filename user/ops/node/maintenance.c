@@ -6,7 +6,7 @@
 #include "control/meta/etcd_members.h"
 #include "control/query/bases.h"
 #include "control/query/view.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 #include "ops/owner.h"
 
 #define MEMBERS_MS 2000u

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/snapshot/group.h"
 
-#include "book/changes.h"
+#include "engine/book/changes.h"
 #include "control/query/revision.h"
 #include "io/clock.h"
 #include "ops/volume/intents.h"

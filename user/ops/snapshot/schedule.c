@@ -10,7 +10,7 @@
 #include "control/query/revision.h"
 #include "control/query/view.h"
 #include "control/query/read_hold.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "ops/volume/intents.h"
 
 #define LATE_S 60u /* the manager notices a new schedule, opens the volume, and retries */

@@ -4,7 +4,7 @@
 #include "base/bitmap.h"
 #include "base/minmax.h"
 #include "control/query/ask.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 #include "ops/snapshot/snapshot.h"
 
 #define BATCH_REGIONS 8u /* a store gives readers only a few requests at a time */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "book/bases.h"
+#include "engine/book/bases.h"
 #include "control/query/receiving.h"
 #include "ops/stream/pipe.h"
 #include "ops/stream/target.h"

@@ -7,7 +7,7 @@
 
 #include "base/minmax.h"
 #include "base/time.h"
-#include "book/bases.h"
+#include "engine/book/bases.h"
 #include "ops/stream/changes.h"
 
 static int find_difference(struct target *t, const struct changes_config *cfg, struct changes *c,

@@ -16,7 +16,7 @@
 #include "base/time.h"
 #include "ops/op.h"
 #include "ops/stream/format.h"
-#include "health/ranges.h"
+#include "engine/health/ranges.h"
 #include "ops/volume/request.h"
 
 struct transfer {

@@ -3,9 +3,9 @@
 #ifndef XBD_STREAM_TARGET_H
 #define XBD_STREAM_TARGET_H
 
-#include "book/keyring.h"
-#include "book/mirror.h"
-#include "book/receive.h"
+#include "engine/book/keyring.h"
+#include "engine/book/mirror.h"
+#include "engine/book/receive.h"
 #include "ops/stream/stream.h"
 #include "volume/plan.h"
 

@@ -7,7 +7,7 @@
 #include "control/query/mirrors.h"
 #include "control/query/receiving.h"
 #include "control/query/revision.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 #include "ops/volume/pins.h"
 #include "ops/volume/restorable.h"
 #include "ops/volume/space.h"

@@ -5,7 +5,7 @@
 #include "control/query/holdings.h"
 #include "control/query/revision.h"
 #include "control/query/view.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 #include "ops/volume/intents.h"
 #include "control/query/damage.h"
 #include "ops/volume/shards.h"

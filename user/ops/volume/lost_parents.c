@@ -2,7 +2,7 @@
 #include "ops/volume/lost_parents.h"
 
 #include "control/query/ancestry.h"
-#include "core/record.h"
+#include "engine/core/record.h"
 #include "ops/op.h"
 
 struct declaration {

@@ -3,7 +3,7 @@
 
 #include "control/query/book.h"
 #include "control/query/revision.h"
-#include "core/rules.h"
+#include "engine/core/rules.h"
 
 #define TAG_LEN 18 /* the start of each volume's UUID is in the intent's text */
 

@@ -4,8 +4,8 @@
 #include "base/minmax.h"
 #include "base/plural.h"
 #include "control/query/domains.h"
-#include "core/epochs.h"
-#include "placement/placement.h"
+#include "engine/core/epochs.h"
+#include "engine/placement/placement.h"
 
 /* The nodes, and which of them may hold a replica. */
 struct candidates {

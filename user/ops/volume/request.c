@@ -4,7 +4,7 @@
 #include "base/plural.h"
 #include "base/sector.h"
 #include "io/clock.h"
-#include "placement/placement.h"
+#include "engine/placement/placement.h"
 #include "proto/book.h"
 
 static int set_min_copies(struct cluster *cl, const struct volume_request *r, struct meta_volume *v,

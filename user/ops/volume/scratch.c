@@ -60,7 +60,7 @@ static int select_nodes(struct cluster *cl, struct scratch *s)
 }
 
 /* The least used node, on another machine if possible. Capacity does not count, unlike in
- * user/placement: nodes can be compared only under equal load. */
+ * user/engine/placement: nodes can be compared only under equal load. */
 static uint32_t choose_node(const struct scratch *s, const uint32_t *taken, uint32_t ntaken)
 {
 	uint64_t least = UINT64_MAX;

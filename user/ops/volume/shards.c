@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/shards.h"
 
-#include "core/record.h"
+#include "engine/core/record.h"
 
 #define RETIRE_TIMEOUT_MS 10000 /* dropping many blocks takes a store longer */
 

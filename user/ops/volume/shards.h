@@ -31,7 +31,7 @@ void shards_note_absent(struct op *op, uint32_t first, const char *consequence);
 int shards_drop(struct cluster *cl, const struct meta_volume *v, const struct meta_node *node,
 		const uint8_t *which);
 
-/* place.c: which nodes get the shards of a volume, by the metadata and user/placement. */
+/* place.c: which nodes get the shards of a volume, by the metadata and user/engine/placement. */
 
 /*
  * Extend v->shards from v->nshards to what v->size needs: their numbers, which the metadata gives

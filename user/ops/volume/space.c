@@ -6,7 +6,7 @@
 #include "control/query/copies.h"
 #include "io/clock.h"
 #include "ops/volume/reservation.h"
-#include "placement/capacity.h"
+#include "engine/placement/capacity.h"
 #include "volume/reader.h"
 
 #define COUNT_MS       2000u /* far less than a lock lasts; the blocks counted by then decide */

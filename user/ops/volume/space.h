@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Refuses work that does not fit, with -ENOSPC and the amount. If nodes cannot tell, the work may
- * start: the owner pauses it in time (coordinator/state/reserve.h).
+ * start: the owner pauses it in time (engine/coordinator/state/reserve.h).
  * All but the first reserve the space (reservation.h). All but the last need op_query.
  */
 #ifndef XBD_OPS_VOLUME_SPACE_H

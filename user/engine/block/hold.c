@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Requests are held while another host owns the volume. Resuming one can destroy newer data in two
+ * ways, and a rule prevents each:
+ *
+ * H1_WRITERS  Its client wrote here before another host did, so its caches are stale.
+ * H2_PRESENT  Its client has given up, resubmitted it to the other host and written on since.
+ */
+#include <errno.h>
+
+#include "base/error.h"
+#include "engine/block/private.h"
+#include "engine/core/rules.h"
+
+/* A client whose probe fails for this long no longer counts as waiting. */
+#define UNRESPONSIVE_NS 500000000u
+
+void blk_dispatch(struct blk_part *part)
+{
+	struct blk_channel *ch = part->request->channel;
+
+	if (ch->blk->holds || ch->fenced || !list_is_empty(&ch->held)) {
+		list_append(&ch->held, &part->link);
+		blk_schedule(ch);
+	} else {
+		blk_limit_part(ch->blk, part);
+	}
+}
+
+bool blk_hold_if_fenced(struct blk_part *part)
+{
+	struct blk *b = part->request->channel->blk;
+
+	if (!part->in_flight)
+		return false;
+	XBD_ASSERT(b->in_flight > 0 || part->is_merged);
+	part->in_flight = false;
+	b->in_flight -= !part->is_merged;
+	if (b->run_ahead == part)
+		b->run_ahead = NULL;
+	if (part->req.res != -XBD_EFENCED || !b->holds_when_fenced)
+		return false;
+	b->holds = true;
+	part->req.res = 0;
+	part->req.step = 0;
+	blk_dispatch(part);
+	blk_hold(b);
+	return true;
+}
+
+static enum blk_presence probe_client(struct blk_channel *ch)
+{
+	enum blk_presence presence = BLK_PRESENT;
+
+	if (ch->fenced)
+		return BLK_GONE;
+	if (ch->ops->probe && XBD_RULE(H2_PRESENT))
+		presence = ch->ops->probe(ch);
+	ch->fenced |= presence == BLK_GONE; /* it may have more requests that wait for buffers */
+	if (ch->fenced)
+		return BLK_GONE;
+	if (presence == BLK_PRESENT)
+		ch->unconfirmed_ns = 0;
+	else if (!ch->unconfirmed_ns)
+		ch->unconfirmed_ns = *ch->blk->cfg.now_ns;
+	return presence;
+}
+
+void blk_run_held(struct blk_channel *ch)
+{
+	enum blk_presence presence = probe_client(ch);
+	bool resumes = presence == BLK_PRESENT && !ch->blk->holds;
+
+	LIST_FOR_EACH_SAFE (struct blk_part, part, &ch->held, link) {
+		/* A FLUSH need not wait: every write was durable when it completed. */
+		if (!resumes && presence != BLK_GONE && part->req.kind != CO_FLUSH)
+			continue;
+		list_remove(&part->link);
+		if (resumes) {
+			blk_limit_part(ch->blk, part);
+		} else {
+			part->req.res = presence == BLK_GONE ? -ESHUTDOWN : 0;
+			part->req.done(&part->req);
+		}
+	}
+}
+
+/* Parts that the volume does not have yet are held too, so that both rules apply to them. */
+void blk_hold(struct blk *b)
+{
+	b->holds = true;
+	list_append_all(&b->run, &b->limiter.delayed);
+	LIST_FOR_EACH_SAFE (struct blk_part, part, &b->run, link) {
+		list_remove(&part->link);
+		blk_dispatch(part);
+	}
+}
+
+void blk_channel_recheck(struct blk_channel *ch)
+{
+	if (!list_is_empty(&ch->held))
+		blk_schedule(ch);
+}
+
+bool blk_is_holding(const struct blk *b)
+{
+	return b->holds;
+}
+
+void blk_channel_adopt_writer(struct blk_channel *ch, bool is_old)
+{
+	ch->wrote = true;
+	ch->fenced |= is_old;
+}
+
+void blk_resume(struct blk *b)
+{
+	b->holds = false;
+	b->retry_at = 0;
+}
+
+struct blk_waiters blk_waiters(const struct blk *b)
+{
+	struct blk_waiters w = {0};
+
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link) {
+		if (list_is_empty(&ch->held) || ch->fenced ||
+		    (ch->unconfirmed_ns && *b->cfg.now_ns - ch->unconfirmed_ns > UNRESPONSIVE_NS))
+			continue;
+		w.any = true;
+		w.writer |= ch->wrote;
+	}
+	return w;
+}
+
+void blk_mark_all_writers(struct blk *b)
+{
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		ch->wrote = true;
+}
+
+void blk_mark_writers(struct blk *b)
+{
+	bool any = false;
+
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		any |= ch->wrote && !ch->fenced;
+	if (any)
+		blk_mark_all_writers(b);
+}
+
+unsigned blk_fence_writers(struct blk *b)
+{
+	unsigned n = 0;
+
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link) {
+		if (!ch->wrote || ch->fenced || !XBD_RULE(H1_WRITERS))
+			continue;
+		ch->fenced = true;
+		blk_channel_recheck(ch);
+		n++;
+	}
+	return n;
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Shared by the files of the block layer. Each calls only those listed before it:
+ *   pool      parts and their buffers
+ *   merge     parts go to the volume; misaligned writes are merged
+ *   limit     parts wait for the rate limits
+ *   hold      parts wait for a handover; fencing of old writers
+ *   part      splitting, copying and completion
+ *   extents   the EXTENTS request
+ *   device    channels, their queues, and the loop iteration
+ */
+#ifndef XBD_BLOCK_PRIVATE_H
+#define XBD_BLOCK_PRIVATE_H
+
+#include "engine/block/device.h"
+
+#define BLK_BLOCK_MASK ((uint64_t)XBD_BLOCK_SIZE - 1)
+
+/* The next blk_run serves the channel. */
+static inline void blk_schedule(struct blk_channel *ch)
+{
+	if (!list_is_linked(&ch->ready_link))
+		list_append(&ch->blk->ready, &ch->ready_link);
+}
+
+/* merge.c */
+void blk_merge_part(struct blk *b, struct blk_part *part);
+void blk_merge_run(struct blk *b);
+bool blk_merge_is_due(const struct blk *b);
+
+/* limit.c */
+void blk_limit_part(struct blk *b, struct blk_part *part);
+void blk_limit_run(struct blk *b);
+uint64_t blk_limit_deadline(const struct blk *b);
+
+/* hold.c */
+void blk_dispatch(struct blk_part *part);
+/* The volume has completed the part. True: it is held for another attempt. */
+bool blk_hold_if_fenced(struct blk_part *part);
+/* Resumes, fails or keeps the channel's held parts. */
+void blk_run_held(struct blk_channel *ch);
+
+/* part.c */
+/* A part of `req` whose buffer holds `bytes`. NULL: the channel waits for a buffer. */
+struct blk_part *blk_part_new(struct blk_request *req, enum co_kind kind, uint64_t offset,
+			      uint32_t len, size_t bytes);
+void blk_part_send(struct blk_part *part);
+void blk_complete(struct blk_request *req);
+
+/* extents.c */
+void blk_extents_start(struct blk_request *req);
+/* Requires that no part is outstanding. True: finished; false: it waits for parts or a buffer. */
+bool blk_extents_step(struct blk_request *req);
+void blk_extents_drop_runs(struct blk_extent_list *l);
+
+#endif

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The changes to the head of the book. A base is written before the head names it. */
+#include <string.h>
+
+#include "base/error.h"
+#include "base/uuid.h"
+#include "engine/book/changes.h"
+#include "engine/book/private.h"
+
+static int write_head(struct ledger *l, const struct xbd_book_head *head)
+{
+	return ledger_write(l, XBD_BOOK_HEAD, head, sizeof(*head));
+}
+
+static int step_set_base(struct ledger *l, struct ledger_change *c)
+{
+	const struct ledger_set_base *set = container_of(c, struct ledger_set_base, change);
+	struct xbd_book_head head = ledger_head(l);
+
+	if (l->block[XBD_BOOK_HEAD])
+		return 0;
+	if (!l->has_book || l->nsnapshots || !l->live.cfg.is_clone ||
+	    ledger_check_block(XBD_BOOK_BASES, &set->base) ||
+	    (set->keys.magic && set->keys.magic != XBD_BOOK_KEYS_MAGIC))
+		return SET_WHY(c->why, -EINVAL, "it is not a new clone");
+	if (set->keys.magic && (!l->block[XBD_BOOK_KEYS] ||
+				memcmp(l->block[XBD_BOOK_KEYS], &set->keys, sizeof(set->keys))))
+		return ledger_write(l, XBD_BOOK_KEYS, &set->keys, sizeof(set->keys));
+	if (!c->state++)
+		return ledger_write(l, XBD_BOOK_BASES, &set->base, sizeof(set->base));
+	head.base = XBD_BOOK_BASES;
+	if (set->base.depth > XBD_BASES_DEEP)
+		head.flags |= XBD_HEAD_FLATTENS;
+	return write_head(l, &head);
+}
+
+const struct ledger_kind ledger_set_base_kind = {sizeof(struct ledger_set_base), step_set_base};
+
+enum { ROLLBACK_BEGINS, ROLLBACK_PREPARES, ROLLBACK_COMMITS };
+
+static int begin_rollback(struct ledger *l, struct ledger_rollback *r)
+{
+	uint32_t no = uuid_zero(&r->snapshot) ? ledger_find_name(l, r->name)
+					      : ledger_find_id(l, &r->snapshot);
+	const struct xbd_book_snapshot *s = no ? l->block[no] : NULL;
+	const struct xbd_book_base *below = s && s->base ? l->block[s->base] : NULL;
+	const struct ledger_base_config *cfg = &l->live.cfg;
+	const struct xbd_book_mirror *mirror = ledger_get_mirror(l);
+	struct ledger_change *c = &r->change;
+
+	if (!s || s->flags & XBD_SNAPSHOT_HIDDEN)
+		return SET_WHY(c->why, -XBD_ENOTFOUND, "there is no such snapshot");
+	if (s->base && !below)
+		return SET_WHY(c->why, -XBD_ECORRUPT, "the base of snapshot %s is lost", s->name);
+	if (mirror && mirror->role != XBD_ROLE_PRIMARY &&
+	    !xbd_mirror_names(mirror, &mirror->common, &r->snapshot))
+		return SET_WHY(c->why, -EMEDIUMTYPE, LEDGER_WHY_NOT_PRIMARY);
+	if (ledger_hold(l) == LEDGER_HOLDS_RECEIVING)
+		return SET_WHY(c->why, -EUCLEAN, LEDGER_WHY_RECEIVING);
+	if (!cfg->effects || ledger_hold(l) || l->live.rollback)
+		return SET_WHY(c->why, -EAGAIN, "it is not ready: see \"xbd status\"");
+	if (cfg->effects->has_clients(cfg->ctx))
+		return SET_WHY(c->why, -EBUSY,
+			       "it has clients: disconnect them, or stop its export");
+	r->block = ledger_find_free(l, XBD_BOOK_BASES, XBD_BOOK_PINS - XBD_BOOK_BASES);
+	if (!r->block)
+		return SET_WHY(c->why, -EMLINK,
+			       "too many of its snapshots depend on rollbacks: delete some");
+	if (below && below->depth > XBD_BASES_READ)
+		return SET_WHY(c->why, -ELOOP,
+			       "snapshot %s depends on a chain of %u others, which is the limit: "
+			       "restore an older one",
+			       s->name, below->depth);
+	r->base = (struct xbd_book_base){.magic = XBD_BOOK_BASE_MAGIC,
+					 .block = no,
+					 .volume = l->volume,
+					 .snapshot = s->id,
+					 .size = s->size,
+					 .depth = 1 + (below ? below->depth : 0)};
+	r->begun_ns = l->now;
+	l->live.rollback = c;
+	c->state = ROLLBACK_PREPARES;
+	return 0;
+}
+
+static int prepare_rollback(struct ledger *l, struct ledger_rollback *r)
+{
+	uint64_t upto[XBD_BOOK_SHARDS];
+	int err = co_prepare_rollback(l->co, l->now, upto);
+
+	if (err == -EINPROGRESS && l->now >= r->begun_ns + LEDGER_WAIT_NS)
+		return -ETIMEDOUT;
+	if (err)
+		return err;
+	memcpy(r->base.upto, upto, sizeof(upto));
+	r->change.state = ROLLBACK_COMMITS;
+	return ledger_write(l, r->block, &r->base, sizeof(r->base));
+}
+
+static int step_rollback(struct ledger *l, struct ledger_change *c)
+{
+	struct ledger_rollback *r = container_of(c, struct ledger_rollback, change);
+	struct xbd_book_head head = ledger_head(l);
+
+	if (uuid_equal(&head.rollback, &c->id))
+		return 0;
+	if (c->state != ROLLBACK_COMMITS)
+		return (c->state == ROLLBACK_BEGINS ? begin_rollback(l, r) : 0)
+			       ?: prepare_rollback(l, r);
+	head.base = r->block;
+	head.flags |= XBD_HEAD_FLATTENS;
+	head.hints = ledger_stays_linked(l) ? XBD_HINT_STAYS_LINKED : 0;
+	head.rollback = c->id;
+	return write_head(l, &head);
+}
+
+const struct ledger_kind ledger_rollback_kind = {sizeof(struct ledger_rollback), step_rollback};
+
+static int report_progress(struct ledger *l, struct ledger_change *c)
+{
+	struct ledger_flatten *f = container_of(c, struct ledger_flatten, change);
+
+	if (f->retries || f->zeroes_lost) {
+		l->has_called = true;
+		co_flatten_retry(l->co, l->now, f->zeroes_lost);
+	}
+	f->status = co_base_status(l->co);
+	f->has_ended =
+		f->only_resumes ? !(ledger_head(l).flags & XBD_HEAD_FLATTENS) : !f->status.has_base;
+	return ledger_sweep(l);
+}
+
+static int step_flatten(struct ledger *l, struct ledger_change *c)
+{
+	struct xbd_book_head head = ledger_head(l);
+
+	if (ledger_hold(l))
+		return SET_WHY(c->why, -EAGAIN, "it is not ready: see \"xbd status\"");
+	if (container_of(c, struct ledger_flatten, change)->only_resumes || !ledger_stays_linked(l))
+		return report_progress(l, c);
+	head.hints = 0;
+	head.flags |= XBD_HEAD_FLATTENS;
+	return write_head(l, &head);
+}
+
+const struct ledger_kind ledger_flatten_kind = {sizeof(struct ledger_flatten), step_flatten};
+
+/* Commands can then tell without opening the volume whether more can be freed. */
+static int record_trim(struct ledger *l)
+{
+	const struct xbd_book_snapshot *newest = l->live.block ? l->block[l->live.block] : NULL;
+	struct xbd_book_head head = ledger_head(l);
+
+	if (!newest || !l->live.is_set || co_base_status(l->co).flatten ||
+	    uuid_equal(&head.trimmed_to, &newest->id))
+		return 0;
+	head.trimmed_to = newest->id;
+	return write_head(l, &head);
+}
+
+static int step_retire(struct ledger *l, struct ledger_change *c)
+{
+	const struct xbd_book_head head = {.magic = XBD_BOOK_HEAD_MAGIC, .flags = XBD_HEAD_DELETED};
+
+	if (!l->live.cfg.maintenance)
+		return SET_WHY(c->why, -EBUSY, "it is exported: stop the export");
+	if (!(ledger_head(l).flags & XBD_HEAD_DELETED))
+		return write_head(l, &head);
+	return report_progress(l, c) ?: record_trim(l);
+}
+
+const struct ledger_kind ledger_retire_kind = {sizeof(struct ledger_flatten), step_retire};

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "engine/coordinator/state/acked.h"
+
+#include "engine/coordinator/state/dirty.h"
+#include "engine/coordinator/state/effects.h"
+
+enum { HIGHEST, LAST };
+
+void co_acked_note_complete(const struct co_op *op)
+{
+	struct co_acked_write *w = op->sh->acked.write;
+
+	w[LAST] = (struct co_acked_write){.version = op->version, .block = op->block};
+	if (op->version > w[HIGHEST].version)
+		w[HIGHEST] = w[LAST];
+}
+
+static bool check(struct co_shard *sh, bool held)
+{
+	if (held || !XBD_RULE(A17_ACKED))
+		return true;
+	if (!sh->acked.missing)
+		co_report(sh, CO_EVENT_WRITES_MISSING, XBD_SLOT_NONE, sh->recovery.served_epoch);
+	sh->acked.missing = true;
+	return false;
+}
+
+bool co_acked_check_epoch(struct co_shard *sh, uint32_t epoch)
+{
+	return check(sh, epoch >= sh->recovery.served_epoch);
+}
+
+void co_acked_mark_regions(struct co_shard *sh, uint8_t voters)
+{
+	for (unsigned k = HIGHEST; k <= LAST; k++) {
+		const struct co_acked_write *w = &sh->acked.write[k];
+
+		FOR_SLOTS (sh, i)
+			if ((voters >> i & 1) && w->version > sh->recovery.commit_point)
+				co_dirty_mark(sh, i, w->block, 1);
+	}
+}
+
+bool co_acked_check_block(struct co_shard *sh, uint32_t block, uint64_t version)
+{
+	bool held = true;
+
+	for (unsigned k = HIGHEST; k <= LAST; k++) {
+		const struct co_acked_write *w = &sh->acked.write[k];
+
+		held &= w->block != block || w->version <= version ||
+			w->version <= sh->recovery.commit_point;
+	}
+	return check(sh, held);
+}
+
+void co_acked_note_served(struct co_shard *sh)
+{
+	sh->acked.missing = false;
+}

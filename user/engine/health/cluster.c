@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Diagnosis of the nodes and volumes in the metadata, from what the nodes reply to this host. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/uuid.h"
+#include "engine/health/diagnose.h"
+
+const char *const node_state_words[] = {
+	[NODE_RUNNING] = "running",	    [NODE_UNKNOWN] = "unknown",
+	[NODE_NO_ANSWER] = "no answer",	    [NODE_FAILED] = "failed",
+	[NODE_OTHER_STORE] = "other store", [NODE_NO_SPACE] = "no space",
+	[NODE_OPENING] = "opening"};
+const char *const volume_state_words[] = {[VOLUME_HERE] = "exported here",
+					  [VOLUME_ELSEWHERE] = "open elsewhere",
+					  [VOLUME_CLOSED] = "not exported",
+					  [VOLUME_UNREACHABLE] = "unreachable",
+					  [VOLUME_UNKNOWN] = "unknown"};
+
+enum node_state node_state_of(const struct xbd_info *info, const struct xbd_uuid *store)
+{
+	if (info->flags & XBD_INFO_FAILED)
+		return NODE_FAILED;
+	if (!uuid_equal(&info->store, store))
+		return NODE_OTHER_STORE;
+	return info->flags & XBD_INFO_NOSPACE ? NODE_NO_SPACE : NODE_RUNNING;
+}
+
+enum finding_code node_state_code(enum node_state state)
+{
+	static const enum finding_code codes[] = {[NODE_NO_ANSWER] = FINDING_NODE_DOWN,
+						  [NODE_FAILED] = FINDING_STORE_FAILED,
+						  [NODE_OTHER_STORE] = FINDING_STORE_REPLACED,
+						  [NODE_NO_SPACE] = FINDING_STORE_NO_SPACE,
+						  [NODE_OPENING] = FINDING_STORE_OPENING};
+
+	return codes[state];
+}
+
+void diagnose_view_export(struct volume_view *v, const struct report *export)
+{
+	v->state = VOLUME_HERE;
+	v->health = health_of_daemon(export);
+	FOR_EACH (shard, export->status->shards) {
+		unsigned complete = health_count_replicas(shard).complete;
+
+		v->complete = complete < v->complete ? complete : v->complete;
+	}
+}
+
+static bool is_exited_export(const struct finding *f)
+{
+	return f->code == FINDING_DAEMON_EXITED && !strcmp(f->kind, "export");
+}
+
+/* A killed `xbd receive` leaves the control socket of an export, but has a finding of its own. */
+static bool was_receive(const struct findings *l, const struct finding *exited)
+{
+	FOR_EACH (f, *l)
+		if (f->code == FINDING_RECEIVE_UNFINISHED && !strcmp(f->name, exited->name))
+			return true;
+	return false;
+}
+
+void diagnose_exited_exports(struct findings *l, const struct volume_views *all)
+{
+	for (size_t i = l->n; i--;)
+		if (is_exited_export(&l->at[i]) && was_receive(l, &l->at[i]))
+			memmove(l->at + i, l->at + i + 1, (--l->n - i) * sizeof(*l->at));
+	FOR_EACH (f, *l) {
+		bool unserved = false;
+
+		FOR_EACH (v, *all)
+			unserved |= !strcmp(v->name, f->name) && v->state != VOLUME_ELSEWHERE;
+		if (is_exited_export(f) && !unserved)
+			f->level = HEALTH_DEGRADED;
+	}
+}
+
+bool diagnose_identity(struct findings *l, const struct node_view *n)
+{
+	findings_about(l, "node", n->name, HEALTH_GOOD);
+	if (*n->clone_at)
+		FINDINGS_ADD(l, NODE_CLONED, .node = n->name, .address = n->address,
+			     .other = n->clone_at);
+	else if (n->store_of)
+		FINDINGS_ADD(l, STORE_MISPLACED, .node = n->name, .address = n->address,
+			     .other = n->store_of);
+	return *n->clone_at || n->store_of;
+}
+
+/* A daemon of this host knows the cause better, but not how much a node's exit matters. */
+static bool is_reported(struct findings *l, const char *node, enum health impact)
+{
+	bool reported = false;
+
+	FOR_EACH (f, *l) {
+		bool itself = !strcmp(f->kind, "node") && !strcmp(f->name, node);
+
+		if (itself &&
+		    (f->code == FINDING_DAEMON_EXITED || f->code == FINDING_STORE_NOT_RUNNING))
+			f->level = health_worse(HEALTH_DEGRADED, impact);
+		reported |= itself ||
+			    (f->level && !strcmp(f->kind, "export") && !strcmp(f->node, node));
+	}
+	return reported;
+}
+
+void diagnose_node(struct findings *l, const struct node_view *n, enum health impact)
+{
+	enum finding_code code =
+		n->rejects_key ? FINDING_NODE_KEY_MISMATCH : node_state_code(n->state);
+
+	if (code == FINDING_NODE_DOWN && n->witness)
+		code = FINDING_WITNESS_DOWN;
+	if (n->hung && n->state == NODE_RUNNING)
+		code = FINDING_NODE_DISK_HUNG;
+	if (diagnose_identity(l, n) || is_reported(l, n->name, impact) || !code)
+		return;
+	findings_about(l, "node", n->name, impact);
+	if (code == FINDING_STORE_OPENING) {
+		FINDINGS_ADD(l, STORE_OPENING, .reason = "its daemon responds",
+			     .n = NUMBER(n->opened));
+		return;
+	}
+	findings_add(l, code,
+		     &(struct finding_args){.node = n->name,
+					    .address = n->address,
+					    .reason = *n->why ? n->why : "see its log"});
+}
+
+void diagnose_volume(struct findings *l, const struct volume_view *v)
+{
+	findings_about(l, "volume", v->name, HEALTH_GOOD);
+	if (diagnose_epoch(v->epoch))
+		findings_add(l, diagnose_epoch(v->epoch), &(struct finding_args){0});
+	l->impact = v->health;
+	if (v->remaining)
+		FINDINGS_ADD(l, REPLICAS_LOST, .n = NUMBER(v->remaining), .m = NUMBER(v->replicas));
+	if (v->state == VOLUME_UNREACHABLE)
+		findings_add(l,
+			     v->superseded ? FINDING_VOLUME_SUPERSEDED : FINDING_VOLUME_UNREACHABLE,
+			     &(struct finding_args){0});
+}
+
+void diagnose_replicas(struct findings *l, const struct volume_view *v, const char *node,
+		       unsigned missing, unsigned behind)
+{
+	findings_about(l, "volume", v->name, v->health);
+	if (missing || behind)
+		findings_add(l,
+			     v->owned ? FINDING_REPLICAS_RESYNCING_ELSEWHERE
+				      : FINDING_REPLICAS_INCOMPLETE,
+			     &(struct finding_args){
+				     .node = node, .n = NUMBER(missing), .m = NUMBER(behind)});
+}
+
+static const char *get_text(const json_t *o, const char *key)
+{
+	return json_string_value(json_object_get(o, key)) ?: "";
+}
+
+void diagnose_notice(struct findings *l, const json_t *notice, struct volume_views *volumes)
+{
+	char where[XBD_NAME_MAX + 16];
+	const json_t *o;
+	size_t i;
+
+	snprintf(where, sizeof(where), "on host %s", get_text(notice, "host"));
+	findings_about(l, "export", get_text(notice, "volume"), HEALTH_DOWN);
+	json_array_foreach(json_object_get(notice, "findings"), i, o)
+	{
+		enum finding_code code = FINDING_EXPORT_DOWN;
+		struct finding *f;
+
+		for (unsigned k = FINDING_NONE + 1; k < FINDING_COUNT; k++)
+			if (!strcmp(finding_table[k].code, get_text(o, "code")))
+				code = k;
+		f = findings_add(l, code,
+				 &(struct finding_args){.context = where,
+							.node = get_text(o, "node"),
+							.cause = get_text(o, "cause")});
+		if (f)
+			snprintf(f->remedy, sizeof(f->remedy), "%s", get_text(o, "remedy"));
+		FOR_EACH (v, *volumes) /* an export that waits is not the owner */
+			if (code != FINDING_EXPORT_WAITING && !strcmp(v->name, l->name))
+				v->health = HEALTH_DOWN;
+	}
+}

@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "engine/health/finding.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+
+#define X(name, word, meaning) word,
+const char *const health_words[] = {HEALTHS(X)};
+#undef X
+#define X(name, word, meaning) meaning,
+const char *const health_meanings[] = {HEALTHS(X)};
+#undef X
+#define X(code, severity, subject, cause, remedy)                                                  \
+	{#code, subject, cause, remedy, HEALTH_##severity},
+const struct finding_row finding_table[] = {{"", "", "", "", HEALTH_NOTE}, FINDINGS(X)};
+#undef X
+
+const char *finding_number(long long n, char text[24])
+{
+	snprintf(text, 24, "%lld", n);
+	return text;
+}
+
+/* at: the opening brace of a placeholder. */
+static const char *find_value(const char *at, const struct finding_args *a)
+{
+	const char *const values[][3] = {{"{node}", a->node, "NODE"},
+					 {"{other}", a->other, "OTHER"},
+					 {"{address}", a->address, "ADDRESS"},
+					 {"{path}", a->path, "PATH"},
+					 {"{reason}", a->reason, "REASON"},
+					 {"{n}", a->n, "N"},
+					 {"{m}", a->m, "M"},
+					 {NULL}};
+	unsigned i = 0;
+
+	while (values[i][0] && strncmp(at, values[i][0], strlen(values[i][0])))
+		i++;
+	XBD_ASSERT(values[i][0]);
+	return values[i][1] ? values[i][1] : values[i][2];
+}
+
+static void append(char *text, size_t size, const char *more, size_t len)
+{
+	size_t at = strlen(text);
+
+	snprintf(text + at, size - at, "%.*s", (int)len, more);
+}
+
+/* at: the opening brace of {one|many}. */
+static void append_form(char *text, size_t size, const char *at, const char *count)
+{
+	const char *form = (strcmp(count, "1") ? strchr(at, '|') : at) + 1;
+
+	append(text, size, form, strcspn(form, "|}"));
+}
+
+static void expand(char *text, size_t size, const char *pattern, const struct finding_args *a)
+{
+	const char *value = "";
+
+	for (const char *brace; (brace = strchr(pattern, '{')); pattern = strchr(brace, '}') + 1) {
+		append(text, size, pattern, (size_t)(brace - pattern));
+		if (brace[strcspn(brace, "|}")] == '|') {
+			append_form(text, size, brace, value);
+		} else {
+			value = find_value(brace, a);
+			append(text, size, value, size);
+		}
+	}
+	append(text, size, pattern, size);
+}
+
+struct finding finding_make(enum finding_code code, const struct finding_args *a)
+{
+	const struct finding_row *row = &finding_table[code];
+	struct finding f = {
+		.code = code, .level = row->severity, .resync_bytes = -1, .resync_rate = -1};
+
+	snprintf(f.node, sizeof(f.node), "%s", a->node ? a->node : "");
+	if (a->context)
+		snprintf(f.cause, sizeof(f.cause), "%s: ", a->context);
+	if (a->cause)
+		append(f.cause, sizeof(f.cause), a->cause, sizeof(f.cause));
+	else
+		expand(f.cause, sizeof(f.cause), row->cause, a);
+	expand(f.remedy, sizeof(f.remedy), row->remedy, a);
+	return f;
+}
+
+static int join(const struct finding *f, char text[FINDING_TEXT_MAX])
+{
+	return snprintf(text, FINDING_TEXT_MAX, "%s%s%s", f->cause, *f->remedy ? "; " : "",
+			f->remedy);
+}
+
+const char *finding_line(const struct finding *f, char text[FINDING_TEXT_MAX])
+{
+	int len = join(f, text);
+
+	snprintf(text + len, FINDING_TEXT_MAX - (size_t)len, " [%s]", finding_table[f->code].code);
+	return text;
+}
+
+const char *finding_format(enum finding_code code, const struct finding_args *args,
+			   char text[FINDING_TEXT_MAX])
+{
+	struct finding f = finding_make(code, args);
+
+	return finding_line(&f, text);
+}
+
+void findings_about(struct findings *l, const char *kind, const char *name, enum health impact)
+{
+	l->kind = kind;
+	l->name = name;
+	l->impact = impact;
+}
+
+struct finding *findings_add(struct findings *l, enum finding_code code,
+			     const struct finding_args *args)
+{
+	struct finding *f = realloc(l->at, (l->n + 1) * sizeof(*f));
+
+	l->incomplete |= !f;
+	if (!f)
+		return NULL;
+	l->at = f;
+	f += l->n++;
+	*f = finding_make(code, args);
+	f->level = health_worse(f->level, l->impact);
+	snprintf(f->kind, sizeof(f->kind), "%s", l->kind);
+	snprintf(f->name, sizeof(f->name), "%s", l->name);
+	return f;
+}
+
+enum health findings_health(const struct findings *l)
+{
+	enum health worst = l->incomplete ? HEALTH_UNKNOWN : HEALTH_GOOD;
+
+	FOR_EACH (f, *l)
+		worst = health_worse(worst, f->level);
+	return worst;
+}
+
+/* NULL omits the key. */
+static json_t *optional(long long n)
+{
+	return n < 0 ? NULL : json_integer(n);
+}
+
+json_t *findings_json(const struct findings *l)
+{
+	char text[FINDING_TEXT_MAX];
+	json_t *list = json_array();
+
+	FOR_EACH (f, *l) {
+		(void)join(f, text);
+		json_array_append_new(
+			list,
+			json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s*, s:s*, "
+				  "s:o*, s:o*, s:o*, s:o*, s:o*}",
+				  "code", finding_table[f->code].code, "kind", f->kind, "name",
+				  f->name, "level", severity_word(f->level), "text", text, "cause",
+				  f->cause, "remedy", f->remedy, "node", *f->node ? f->node : NULL,
+				  "snapshot", *f->snapshot ? f->snapshot : NULL, "ranges",
+				  ranges_json(&f->ranges), "passes",
+				  f->level && !*f->remedy ? json_true() : NULL, "resync_bytes",
+				  optional(f->resync_bytes), "resync_rate",
+				  optional(f->resync_rate), "resync_seconds",
+				  optional(f->resync_rate > 0 ? f->resync_bytes / f->resync_rate
+							      : -1)));
+	}
+	return list;
+}
+
+void findings_free(struct findings *l)
+{
+	free(l->at);
+	*l = (struct findings){0};
+}

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Diagnosis of a daemon's datapath and network: notes, since they only cost performance. */
+#include <string.h>
+
+#include "engine/health/diagnose.h"
+
+static enum finding_code generic_code(const char *mode)
+{
+	static const struct {
+		const char *mode;
+		enum finding_code code;
+	} codes[] = {
+		{"xdp-native-zerocopy", FINDING_ZEROCOPY_UNAVAILABLE},
+		{"xdp-native-copy", FINDING_NATIVE_XDP_UNAVAILABLE},
+		{"fold-xdp", FINDING_NATIVE_XDP_UNAVAILABLE},
+		{"fold-tc", FINDING_TC_UNAVAILABLE},
+		{"fan-out", FINDING_TC_UNAVAILABLE},
+		{"relay-tc", FINDING_RELAY_TC_UNAVAILABLE},
+	};
+
+	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
+		if (!strcmp(codes[i].mode, mode))
+			return codes[i].code;
+	return FINDING_AF_XDP_UNAVAILABLE;
+}
+
+enum finding_code diagnose_rung(const struct rung_status *rung)
+{
+	return rung->code ? rung->code : generic_code(rung->name);
+}
+
+/* A mode that the configuration selects needs no explanation. */
+static void note_mode(struct findings *l, const char *in_use, const char *better,
+		      enum finding_code code, const char *why)
+{
+	if (*why && code != FINDING_MODE_CONFIGURED)
+		findings_add(l, code ? code : generic_code(better),
+			     &(struct finding_args){.context = in_use, .cause = why});
+}
+
+static void check_addresses(struct findings *l, const struct peer_status *p)
+{
+	FOR_EACH (a, p->paths) {
+		if (!strcmp(a->condition, "silent"))
+			FINDINGS_ADD(l, PATH_SILENT, .node = p->name, .address = a->address);
+		else if (!strcmp(a->condition, "foreign"))
+			FINDINGS_ADD(l, PATH_FOREIGN, .node = p->name, .address = a->address);
+		else if (!strcmp(a->condition, "lossy"))
+			FINDINGS_ADD(l, PATH_LOSSY, .node = p->name, .address = a->address,
+				     .n = NUMBER(a->loss_percent));
+		if (a->used && p->avoided_port)
+			FINDINGS_ADD(l, PATH_AVOIDED, .node = p->name, .address = a->address,
+				     .n = NUMBER(p->avoided_port));
+	}
+}
+
+void diagnose_paths(struct findings *l, const struct report *r)
+{
+	findings_about(l, r->kind, r->name, HEALTH_NOTE);
+	FOR_EACH (p, r->status->nodes)
+		check_addresses(l, p);
+}
+
+static void check_packet_sizes(struct findings *l, const struct daemon_status *s, bool only_lossy)
+{
+	FOR_EACH (why, s->net.broken_offloads)
+		FINDINGS_ADD(l, OFFLOAD_BROKEN, .reason = *why);
+	FOR_EACH (p, s->nodes)
+		if (only_lossy ? p->frag_lost && p->frag_len
+			       : *p->frag_why && p->frag_len < XBD_BLOCK_SIZE)
+			FINDINGS_ADD(l, PATH_MTU_LOW, .node = p->name, .n = NUMBER(p->frag_len),
+				     .reason = p->frag_why);
+}
+
+void diagnose_datapath(struct findings *l, const struct report *r)
+{
+	const struct net_status *net = &r->status->net;
+	const char *better = "";
+
+	findings_about(l, r->kind, r->name, HEALTH_NOTE);
+	FOR_EACH (rung, net->rungs)
+		if (!rung->used && !strcmp(rung->part, "receiving"))
+			better = rung->name;
+	if (!r->export) /* UDP is normal for an export */
+		note_mode(l, net->mode, better, net->code, net->why);
+	if (net->fold)
+		note_mode(l, "ACKs aggregated by TC, not XDP", "fold-xdp", net->fold_xdp_code,
+			  net->fold_xdp_why);
+	else
+		note_mode(l, "no ACK aggregation", "fold-tc", net->fold_code, net->fold_why);
+	note_mode(l, net->fan_out ? "no fan-out to some replicas" : "no fan-out", "fan-out",
+		  net->fan_out_code, net->fan_out_why);
+	check_packet_sizes(l, r->status, true);
+}
+
+enum finding_code diagnose_firewall(const struct net_status *net)
+{
+	if (!strncmp(net->mode, "xdp", 3))
+		return FINDING_FIREWALL_AFTER_XDP;
+	return net->fan_out || net->fold ? FINDING_FIREWALL_BYPASSED : FINDING_NONE;
+}
+
+void diagnose_network(struct findings *l, const struct report *r)
+{
+	const struct net_status *net = &r->status->net;
+
+	findings_about(l, r->kind, r->name, HEALTH_NOTE);
+	if (*net->steering)
+		FINDINGS_ADD(l, PACKETS_MISSTEERED, .n = NUMBER(net->other_queue),
+			     .other = net->steering);
+	if (diagnose_firewall(net))
+		findings_add(l, diagnose_firewall(net), &(struct finding_args){0});
+	if (net->not_allowed)
+		FINDINGS_ADD(l, PACKETS_NOT_ALLOWED, .n = NUMBER(net->not_allowed));
+	if (net->unauthentic)
+		FINDINGS_ADD(l, PACKETS_UNAUTHENTIC, .n = NUMBER(net->unauthentic));
+	diagnose_paths(l, r);
+	check_packet_sizes(l, r->status, false);
+	FOR_EACH (p, r->status->nodes)
+		FOR_EACH (other, p->cannot_reach)
+			FINDINGS_ADD(l, NODES_PARTITIONED, .node = p->name, .other = *other);
+}

@@ -1,0 +1,395 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "engine/placement/moves.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/minmax.h"
+#include "engine/core/rules.h"
+#include "engine/placement/target.h"
+
+/* How far a store may be off its share, in percent of it: levelling more would move data for
+ * little. */
+#define TOLERANCE 4u
+/* Optional moves leave their target so many percent below full_percent, so that none comes back. */
+#define HYSTERESIS 5u
+
+#define FOR_COPIES(s, k) for (uint32_t k = 0; k < (s)->copies; k++)
+#define FOR_SHARDS(p, s)                                                                           \
+	for (const struct place_shard *s = (p)->task->shards;                                      \
+	     (s) < (p)->task->shards + (p)->task->nshards; (s)++)
+
+struct plan {
+	struct place_task *task;
+	struct place_store *stores;
+	struct place_targets targets;
+	struct place_move *moves;
+	uint32_t n;
+	bool *has_step;		 /* by shard */
+	uint64_t *share;	 /* by store: blocks that it should have in `used` */
+	uint64_t *given, *taken; /* by store: blocks of `used` that planned moves take and add */
+	uint64_t *freed;	 /* by store: blocks with data that are about to leave it */
+	enum place_apart possible[XBD_REPLICAS_MAX + 1]; /* by number of copies */
+};
+
+static bool is_above(const struct place_store *s, uint64_t blocks, unsigned percent)
+{
+	return blocks * 100 > s->weight * percent;
+}
+
+static bool is_target(const struct place_store *s)
+{
+	return s->weight && !s->closed && s->state == PLACE_UP;
+}
+
+static uint32_t wanted_copies(const struct place_shard *s)
+{
+	return s->wanted ? s->wanted : s->copies;
+}
+
+static uint8_t find_complete(const struct plan *p, const struct place_shard *s)
+{
+	uint8_t up = 0;
+
+	FOR_COPIES (s, k)
+		up |= (uint8_t)((p->stores[s->store[k]].state == PLACE_UP) << k);
+	return up & (uint8_t) ~(s->lacking | s->adding);
+}
+
+static void add_step(struct plan *p, const struct place_shard *s, uint32_t copy, uint32_t to,
+		     enum place_reason why)
+{
+	bool fills = why == PLACE_REASON_ADD || why == PLACE_REASON_REPAIR;
+	uint32_t shard = (uint32_t)(s - p->task->shards);
+
+	p->moves[p->n++] =
+		(struct place_move){shard, copy, fills ? PLACE_NONE : s->store[copy], to, why};
+	p->has_step[shard] |= why != PLACE_REASON_REPAIR;
+}
+
+/* copy: the one that leaves, or PLACE_NONE. False = no store can take it. */
+static bool move_copy(struct plan *p, const struct place_shard *s, uint32_t copy,
+		      enum place_apart apart, enum place_reason why)
+{
+	uint32_t to = place_find_target(&p->targets, s, copy, apart);
+
+	if (to == PLACE_NONE)
+		return false;
+	add_step(p, s, copy, to, why);
+	p->stores[to].used += s->blocks;
+	p->taken[to] += s->blocks;
+	p->stores[to].filled += s->data;
+	if (copy != PLACE_NONE) {
+		struct place_store *from = &p->stores[s->store[copy]];
+
+		p->given[s->store[copy]] += s->blocks;
+		from->used -= min_u64(from->used, s->blocks);
+		p->freed[s->store[copy]] += s->data;
+	}
+	return true;
+}
+
+/* Copies that are being filled will need the rest of their data. */
+static void reserve_space(struct plan *p)
+{
+	FOR_SHARDS (p, s) {
+		FOR_COPIES (s, k) {
+			if ((s->lacking | s->adding) >> k & 1)
+				p->stores[s->store[k]].filled +=
+					s->data - min_u64(s->has[k], s->data);
+			if (s->leaving >> k & 1)
+				p->freed[s->store[k]] += s->data;
+		}
+		if (s->leaving)
+			p->stores[s->target].filled += s->data - min_u64(s->target_has, s->data);
+	}
+}
+
+/* --- steps that are needed --- */
+
+static bool is_hopeless(const struct plan *p, uint32_t store, uint32_t needs)
+{
+	const struct place_store *to = &p->stores[store];
+
+	return to->closed || to->state == PLACE_OUT ||
+	       (needs && (is_above(to, to->filled, PLACE_LIMIT_BEGUN) ||
+			  to->filled + to->reserve > to->weight));
+}
+
+static bool must_wait_for(const struct plan *p, uint32_t store)
+{
+	return p->stores[store].state != PLACE_UP && p->task->goals & PLACE_UNASKED;
+}
+
+/* Only a drain may put two copies on one machine, and only if the cluster has no other. */
+static enum place_apart keep_distance(const struct plan *p, const struct place_shard *s, bool drain)
+{
+	enum place_apart now = place_distance(p->stores, s->store, s->copies);
+
+	return min_u64(now, max_u64(p->possible[s->copies], drain ? 0 : PLACE_OTHER_HOST));
+}
+
+/* Copying to `store` has stalled more often than to another store that could take `copy`. */
+static bool has_better_target(struct plan *p, const struct place_shard *s, uint32_t copy,
+			      uint32_t store)
+{
+	uint64_t stalls = place_count_stalls(p->task, s, store);
+	uint32_t to =
+		stalls ? place_find_target(&p->targets, s, copy,
+					   keep_distance(p, s, p->stores[s->store[copy]].closed))
+		       : PLACE_NONE;
+
+	return to != PLACE_NONE && place_count_stalls(p->task, s, to) < stalls;
+}
+
+static void continue_move(struct plan *p, const struct place_shard *s)
+{
+	uint32_t copy = (uint32_t)__builtin_ctz(s->leaving);
+
+	if (is_hopeless(p, s->target, s->data > s->target_has) ||
+	    has_better_target(p, s, copy, s->target))
+		add_step(p, s, copy, s->target, PLACE_REASON_CANCEL);
+	else if (!must_wait_for(p, s->target))
+		add_step(p, s, copy, s->target, PLACE_REASON_BEGUN);
+}
+
+static void continue_add(struct plan *p, const struct place_shard *s)
+{
+	uint32_t copy = (uint32_t)__builtin_ctz(s->adding), store = s->store[copy];
+
+	if (s->copies > wanted_copies(s) || is_hopeless(p, store, s->data > s->has[copy]) ||
+	    has_better_target(p, s, copy, store))
+		add_step(p, s, copy, PLACE_NONE, PLACE_REASON_DROP);
+	else if (!must_wait_for(p, store))
+		add_step(p, s, copy, store, PLACE_REASON_ADD);
+}
+
+/* It can only come about by replacing two disks with one. */
+static bool shares_disk(const struct plan *p, const struct place_shard *s, uint32_t copy)
+{
+	FOR_COPIES (s, k)
+		if (k != copy &&
+		    place_shares_disk(&p->stores[s->store[k]], &p->stores[s->store[copy]]))
+			return true;
+	return false;
+}
+
+/* More is a better reason to drop this copy. */
+static uint64_t rate_drop(const struct plan *p, const struct place_shard *s, uint32_t copy)
+{
+	const struct place_store *at = &p->stores[s->store[copy]];
+	uint32_t others[XBD_REPLICAS_MAX], n = place_list_others(s, copy, others);
+
+	return (uint64_t)at->state << 45 | (uint64_t)(s->lacking >> copy & 1) << 44 |
+	       (uint64_t)at->closed << 43 | (uint64_t)shares_disk(p, s, copy) << 42 |
+	       (uint64_t)place_distance(p->stores, others, n) << 40 |
+	       (at->filled - min_u64(at->filled, p->freed[s->store[copy]])) * 100 / (at->weight + 1)
+		       << 32 |
+	       min_u64(at->used * 1000 / (at->weight + 1), UINT32_MAX);
+}
+
+static void drop_copy(struct plan *p, const struct place_shard *s)
+{
+	uint32_t worst = 0;
+
+	FOR_COPIES (s, k)
+		if (rate_drop(p, s, k) > rate_drop(p, s, worst))
+			worst = k;
+	add_step(p, s, worst, PLACE_NONE, PLACE_REASON_DROP);
+	p->stores[s->store[worst]].used -= min_u64(p->stores[s->store[worst]].used, s->blocks);
+	p->freed[s->store[worst]] += s->data;
+}
+
+/* A copy that is gone comes before one that is drained. */
+static bool evacuate(struct plan *p, const struct place_shard *s)
+{
+	for (int out = 1; out >= 0; out--)
+		FOR_COPIES (s, k) {
+			const struct place_store *at = &p->stores[s->store[k]];
+
+			if ((at->state == PLACE_OUT) != out || (!out && !at->closed))
+				continue;
+			if (move_copy(p, s, k, keep_distance(p, s, at->closed),
+				      at->closed ? PLACE_REASON_DRAIN : PLACE_REASON_REPLACE))
+				return true;
+			++*(at->closed ? &p->task->stuck : &p->task->homeless);
+		}
+	return false;
+}
+
+static void plan_shard(struct plan *p, const struct place_shard *s)
+{
+	FOR_COPIES (s, k)
+		if ((s->lacking & ~s->adding) >> k & 1 && !s->served && !s->leaving)
+			add_step(p, s, k, s->store[k], PLACE_REASON_REPAIR);
+	if (s->witness_lacks && !s->served && !s->leaving)
+		add_step(p, s, 0, s->witness, PLACE_REASON_REPAIR);
+	if (s->leaving)
+		continue_move(p, s);
+	else if (s->adding)
+		continue_add(p, s);
+	else if (s->copies > wanted_copies(s))
+		drop_copy(p, s);
+	else if (!evacuate(p, s) && s->copies < wanted_copies(s))
+		p->task->homeless +=
+			!move_copy(p, s, PLACE_NONE, p->possible[s->copies + 1], PLACE_REASON_ADD);
+}
+
+/* --- steps that only improve things --- */
+
+static bool is_settled(const struct plan *p, const struct place_shard *s)
+{
+	return !p->has_step[s - p->task->shards] && !s->frozen && !s->leaving &&
+	       (uint32_t)__builtin_popcount(find_complete(p, s)) == s->copies &&
+	       s->copies == wanted_copies(s);
+}
+
+/* Moves one of the pair that is closest together. */
+static void part_copies(struct plan *p, const struct place_shard *s)
+{
+	enum place_apart now = place_distance(p->stores, s->store, s->copies);
+
+	FOR_COPIES (s, k) {
+		uint32_t others[XBD_REPLICAS_MAX], n = place_list_others(s, k, others);
+
+		for (unsigned to = p->possible[s->copies]; to > now; to--)
+			if (place_distance(p->stores, others, n) > now &&
+			    move_copy(p, s, k, to, PLACE_REASON_APART))
+				return;
+	}
+	FOR_COPIES (s, k)
+		if (shares_disk(p, s, k) && move_copy(p, s, k, now, PLACE_REASON_APART))
+			return;
+}
+
+static bool is_too_full(const struct plan *p, uint32_t store)
+{
+	const struct place_store *s = &p->stores[store];
+
+	return is_above(s, s->filled - min_u64(s->filled, p->freed[store]), p->task->full_percent);
+}
+
+/* Takes the stores out of the pool that can get no more. */
+static void narrow_pool(struct plan *p, unsigned short_by)
+{
+	struct place_targets *t = &p->targets;
+
+	t->npool = 0;
+	for (uint32_t i = 0; i < p->task->nstores; i++) {
+		const struct place_store *s = &p->stores[i];
+
+		if (is_target(s) && !is_above(s, s->filled, t->limit) &&
+		    (!t->share || s->used * 100 < t->share[i] * (100 - short_by)))
+			t->pool[t->npool++] = i;
+	}
+}
+
+static void relieve_stores(struct plan *p)
+{
+	FOR_SHARDS (p, s)
+		FOR_COPIES (s, k)
+			if (s->data && is_too_full(p, s->store[k]) && is_settled(p, s))
+				move_copy(p, s, k, keep_distance(p, s, false), PLACE_REASON_FULL);
+}
+
+static void compute_shares(struct plan *p)
+{
+	unsigned __int128 used = 0, weight = 0;
+
+	for (uint32_t i = 0; i < p->task->nstores; i++) {
+		used += is_target(&p->stores[i]) ? p->stores[i].used : 0;
+		weight += is_target(&p->stores[i]) ? p->stores[i].weight : 0;
+	}
+	for (uint32_t i = 0; i < p->task->nstores && weight; i++)
+		p->share[i] = (uint64_t)(used * p->stores[i].weight / weight);
+}
+
+/*
+ * From stores so many percent above their share to stores so many below theirs. Neither store ends
+ * further from its share and one ends closer, even if the plan's other steps are not taken.
+ */
+static void level_stores(struct plan *p, unsigned over_by, unsigned short_by)
+{
+	narrow_pool(p, short_by);
+	FOR_SHARDS (p, s)
+		FOR_COPIES (s, k) {
+			uint64_t used = p->stores[s->store[k]].used, share = p->share[s->store[k]];
+			uint64_t even = 2 * (share + p->taken[s->store[k]]) + s->blocks;
+
+			p->targets.must_gain = XBD_RULE(O3_BALANCE) && 2 * used == even;
+			if (2 * used >= even && used * 100 > share * (100 + over_by) &&
+			    is_settled(p, s))
+				move_copy(p, s, k, place_distance(p->stores, s->store, s->copies),
+					  PLACE_REASON_LEVEL);
+		}
+}
+
+static void improve(struct plan *p)
+{
+	const struct place_task *t = p->task;
+
+	FOR_SHARDS (p, s)
+		if (t->goals & PLACE_APART && is_settled(p, s))
+			part_copies(p, s);
+	p->targets.limit =
+		min_u64(p->targets.limit, t->full_percent - min_u64(t->full_percent, HYSTERESIS));
+	narrow_pool(p, 0);
+	if (t->goals & PLACE_RELIEVE)
+		relieve_stores(p);
+	if (!(t->goals & PLACE_LEVEL))
+		return;
+	compute_shares(p);
+	p->targets.share = p->share;
+	p->targets.given = p->given;
+	level_stores(p, TOLERANCE, TOLERANCE);
+	level_stores(p, 0, TOLERANCE);
+	level_stores(p, TOLERANCE, 0);
+}
+
+static void plan_all(struct plan *p)
+{
+	struct place_task *t = p->task;
+
+	for (uint32_t n = 0; n <= XBD_REPLICAS_MAX; n++)
+		p->possible[n] = place_possible_distance(t->stores, t->nstores, n);
+	reserve_space(p);
+	narrow_pool(p, 0);
+	for (int complete = 0; complete <= (int)XBD_REPLICAS_MAX; complete++)
+		FOR_SHARDS (p, s)
+			if (!s->frozen && __builtin_popcount(find_complete(p, s)) == complete)
+				plan_shard(p, s);
+	improve(p);
+}
+
+int place_plan_moves(struct place_task *t, struct place_move *moves)
+{
+	struct plan p = {
+		.task = t,
+		.stores = t->stores,
+		.targets = {.task = t,
+			    .limit = t->goals & PLACE_UNASKED ? PLACE_LIMIT_UNASKED
+							      : PLACE_LIMIT_ASKED,
+			    .pool = calloc(t->nstores + 1, sizeof(uint32_t)),
+			    .holds = calloc(t->nstores + 1, sizeof(uint32_t))},
+		.moves = moves,
+		.has_step = calloc(t->nshards + 1, sizeof(bool)),
+		.share = calloc(t->nstores + 1, sizeof(uint64_t)),
+		.given = calloc(t->nstores + 1, sizeof(uint64_t)),
+		.taken = calloc(t->nstores + 1, sizeof(uint64_t)),
+		.freed = calloc(t->nstores + 1, sizeof(uint64_t)),
+	};
+	bool ok = p.targets.pool && p.targets.holds && p.has_step && p.share && p.given &&
+		  p.taken && p.freed;
+
+	t->stuck = t->homeless = 0;
+	if (ok)
+		plan_all(&p);
+	free(p.targets.pool);
+	free(p.targets.holds);
+	free(p.has_step);
+	free(p.share);
+	free(p.given);
+	free(p.taken);
+	free(p.freed);
+	return ok ? (int)p.n : -ENOMEM;
+}

@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Read leases, and what travels with them: the commit point to the replica, damaged blocks and free
+ * space to the owner.
+ */
+#include "engine/core/record.h"
+#include "engine/replica/internal.h"
+
+#define STATE_EVERY_NS (1000 * NS_MS) /* commit points are made durable that often */
+#define RESERVE_EVERY  8u /* replies: it shares a field with damage, which may never be repaired */
+
+static void save_commit_point(struct replica *r, struct replica_shard *sh)
+{
+	struct replica_request *req;
+
+	if (!sh->commit_point_dirty || sh->promise.phase != PROMISE_NONE)
+		return;
+	req = replica_begin_state(r, sh, NULL);
+	if (!req)
+		return;
+	req->type = XBD_T_LEASE;
+	sh->commit_point_dirty = false;
+	replica_write_state(r, sh, req, replica_end_state_change);
+}
+
+/* The message may carry a newer commit point. It counts for content that is in sync only. */
+static void take_commit_point(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+{
+	const struct xbd_state *state = replica_get_state(r, sh->id);
+
+	if (state->synced != XBD_VER_EPOCH(m->h.ver) ||
+	    XBD_VER_EPOCH(m->h.commit) != state->synced || m->h.commit <= sh->commit_point)
+		return;
+	sh->commit_point = m->h.commit;
+	sh->commit_point_dirty = true;
+}
+
+/* A lost page of the block table makes blocks bad that the volume does not have, and that no owner
+ * repairs. Naming each of them in turn would hold up the others for hours. */
+static bool is_behind_volume(const struct replica *r, const struct replica_shard *sh,
+			     uint32_t block)
+{
+	const struct xbd_state *st = store_state(r->store, sh->id);
+
+	return st && rec_knows_extent(&st->rec) && block >= st->rec.used && block < XBD_BOOK_AT;
+}
+
+/* Names one damaged block each time, in turn: the owner has it repaired from the other replicas.
+ * Some are never repaired, so damaged history gets every other turn. */
+static void report_damage(struct replica *r, struct replica_shard *sh, struct xbd_send *s)
+{
+	uint32_t block = sh->next_bad;
+	uint64_t ver = 0;
+	bool has_block = store_find_bad_block(r->store, sh->id, &block, &ver);
+
+	sh->reported_history =
+		!(has_block && sh->reported_history) && store_has_damaged_history(r->store, sh->id);
+	sh->next_bad = block; /* without has_block, the store may not know yet whether it is bad */
+	if (sh->reported_history) {
+		s->flags = XBD_F_BAD;
+		s->block = XBD_BAD_HISTORY;
+	} else if (has_block) {
+		s->flags = XBD_F_BAD;
+		s->block = block;
+		s->ver2 = ver;
+		sh->next_bad = is_behind_volume(r, sh, block) ? XBD_BOOK_AT : block + 1;
+	}
+}
+
+static void answer_lease(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m,
+			 uint8_t status)
+{
+	bool reserves = r->ops.count_data && !r->cfg.witness;
+	struct xbd_send s = {
+		.type = XBD_T_LEASED,
+		.sender = replica_get_slot(r, sh->id),
+		.status = status,
+		.shard = sh->id,
+		.count = XBD_LEASES_MAX,
+		.ver = m->h.ver,
+		.commit = XBD_KNOWS_REST | disk_report_encode(r->disk),
+		.stamp = m->h.stamp,
+	};
+
+	XBD_ASSERT(m->h.shard == sh->id);
+	if (status == XBD_S_OK && (!reserves || sh->leases++ % RESERVE_EVERY))
+		report_damage(r, sh, &s);
+	if (reserves && !s.flags)
+		s.block = replica_get_shard_reserve(r, sh);
+	if (!r->cfg.witness) {
+		uint64_t space = store_free_space(r->store);
+
+		s.commit |= space | XBD_ROOM_SAID | XBD_FORWARDS;
+		s.commit |= store_is_full(r->store) ? XBD_ROOM_NOSPACE : 0;
+		if (!space)
+			replica_report(r, REPLICA_EVENT_DISK, sh->id, ENOSPC);
+	}
+	replica_send(r, m->from, &s);
+}
+
+void replica_handle_lease(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
+{
+	XBD_ASSERT(m->h.type == XBD_T_LEASE && m->h.shard == sh->id);
+	if (!replica_set_owner_peer(sh, m->h.ver, m->from))
+		return;
+	take_commit_point(r, sh, m);
+	if (sh->lease_epoch != XBD_VER_EPOCH(m->h.ver))
+		sh->leases = 0;
+	replica_extend_lease(r, sh, m);
+	if (r->now - sh->state_written_at >= STATE_EVERY_NS)
+		save_commit_point(r, sh);
+	answer_lease(r, sh, m,
+		     r->cfg.witness || replica_get_state(r, sh->id)->synced == sh->lease_epoch
+			     ? XBD_S_OK
+			     : XBD_S_NOTSYNCED);
+}
+
+void replica_handle_release(struct replica *r, const struct xbd_msg *m)
+{
+	struct replica_shard *sh = replica_find_shard(r, m->h.shard);
+	uint32_t epoch = XBD_VER_EPOCH(m->h.ver);
+
+	XBD_ASSERT(sh);
+	if (sh->lease_epoch == epoch && !sh->closed)
+		sh->leased_at = r->now;
+	if (replica_get_state(r, sh->id)->prom == epoch) { /* else it has a new owner */
+		sh->rests_until = 0;
+		sh->closed = true;
+		sh->owner_ver = max_u64(sh->owner_ver, m->h.ver);
+	}
+	/* No lease of this epoch has arrived since the start, so any other one runs on. */
+	if (sh->lease_epoch != epoch)
+		return;
+	sh->lease_until = sh->rests_until = 0;
+	take_commit_point(r, sh, m);
+	save_commit_point(r, sh);
+	replica_answer(r, m, m->from, XBD_T_RELEASED, XBD_S_OK);
+	replica_continue_promise(r, sh);
+}
+
+/* A standby does not know where the owner is. The store keeps nothing of it. */
+void replica_handle_want(struct replica *r, const struct xbd_msg *m)
+{
+	const struct replica_shard *sh = replica_find_shard(r, m->h.shard);
+	struct xbd_send s = {
+		.type = XBD_T_WANTED,
+		.sender = replica_get_slot(r, m->h.shard),
+		.shard = m->h.shard,
+		.ver = m->h.ver,
+		.ver2 = m->h.ver2,
+		.commit = m->h.commit,
+	};
+
+	XBD_ASSERT(m->h.type == XBD_T_WANT);
+	if (sh && sh->owner_peer != NO_PEER && !sh->closed &&
+	    XBD_VER_EPOCH(sh->owner_ver) == XBD_VER_EPOCH(m->h.ver))
+		replica_send(r, sh->owner_peer, &s);
+}

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Repair by parity of the last journal blocks and their data (format.h, invariant 3). Nothing says
+ * that these were ever complete, so what does not verify would count as torn by the crash. If only
+ * one sector is wrong, parity makes it right. Then it does not matter whether the sector was
+ * damaged later or never written.
+ *
+ * A slot is corrected only after the whole journal was replayed, and if the table still names it.
+ * Before that, the slot may hold what a later record put there.
+ */
+#include <string.h>
+
+#include "engine/store/internal.h"
+
+struct repair {
+	uint32_t shard, block, crc;
+	uint64_t slot, ver;
+	uint16_t at, len; /* the damaged piece, bytes */
+	uint8_t diff[FMT_GUARD_MAX] __attribute__((aligned(8)));
+};
+#define REPAIRS_MAX (SCRATCH_BYTES / sizeof(struct repair))
+
+static struct repair *repair_at(const struct store *st, uint32_t i)
+{
+	XBD_ASSERT(i < REPAIRS_MAX);
+	return (struct repair *)st->scratch[1] + i;
+}
+
+struct journal_try {
+	const struct store *st;
+	const struct fmt_journal *b;
+};
+
+static bool is_journal_right(void *ctx)
+{
+	const struct journal_try *t = ctx;
+
+	return page_is_valid(t->st->super, t->b, FMT_JOURNAL_MAGIC) &&
+	       t->b->sum == parity_sum(0, t->b->body, sizeof(t->b->body));
+}
+
+bool parity_repair_journal(const struct store *st, struct fmt_journal *b)
+{
+	uint8_t diff[FMT_SECTOR] __attribute__((aligned(8))) = {0};
+	struct journal_try t = {st, b};
+
+	parity_add(diff, FMT_SECTOR, b, FMT_PAGE);
+	return parity_find((uint8_t *)b, FMT_JOURNAL_END, diff, FMT_SECTOR, is_journal_right, &t) >=
+	       0;
+}
+
+struct data_try {
+	const struct fmt_record *rec;
+	const uint8_t *data;
+	const struct fmt_guard *guard;
+	uint32_t i;
+};
+
+static bool is_crc_right(const struct data_try *t)
+{
+	const struct fmt_record *rec = t->rec;
+
+	return crc32c_block(rec->shard, rec->block + t->i, rec->ver, t->data) ==
+	       (t->i < 2 ? rec->crc[t->i] : rec->more[t->i - 2]);
+}
+
+static bool is_data_right(void *ctx)
+{
+	const struct data_try *t = ctx;
+
+	return is_crc_right(t) && parity_sum(0, t->data, FMT_PAGE) == t->guard->sum;
+}
+
+/* The guard of block `i` of the record being replayed; NULL = there is none. */
+static const struct fmt_guard *find_guard(const struct store *st, const struct fmt_journal *b,
+					  uint32_t i)
+{
+	size_t len = sizeof(struct fmt_guard) + b->guard;
+	size_t at = b->used + (st->recover->replay.guard + i) * len;
+
+	if (b->guard < FMT_GUARD_MIN || b->guard > FMT_GUARD_MAX || b->guard & (b->guard - 1u) ||
+	    b->used % 8 || at + len > FMT_JOURNAL_BODY)
+		return NULL;
+	return (const struct fmt_guard *)(b->body + at);
+}
+
+/* A later record names the slot, whose new data may differ from the old in only one piece. */
+static void forget_repairs(struct store *st, uint64_t slot)
+{
+	for (uint32_t i = st->recover->nrepairs; i-- > 0;)
+		if (repair_at(st, i)->slot == slot)
+			*repair_at(st, i) = *repair_at(st, --st->recover->nrepairs);
+}
+
+bool parity_repair_data(struct store *st, const struct fmt_journal *b, const struct fmt_record *rec,
+			uint32_t i)
+{
+	uint8_t *data = st->verify + (size_t)i * FMT_PAGE;
+	uint8_t diff[FMT_GUARD_MAX] __attribute__((aligned(8))) = {0};
+	struct data_try t = {rec, data, find_guard(st, b, i), i};
+	struct store_finding f = {FINDING_TAIL_REPAIRED, rec->shard, rec->block + i, rec->ver};
+	struct repair *r;
+	int piece;
+
+	XBD_ASSERT(i < rec->count && i < XBD_OP_BLOCKS);
+	forget_repairs(st, record_slot(rec) + i);
+	if (is_crc_right(&t))
+		return true;
+	if (!t.guard || st->recover->nrepairs == REPAIRS_MAX)
+		return false;
+	memcpy(diff, t.guard->parity, b->guard);
+	parity_add(diff, b->guard, data, FMT_PAGE);
+	piece = parity_find(data, FMT_PAGE, diff, b->guard, is_data_right, &t);
+	if (piece < 0)
+		return false;
+	r = repair_at(st, st->recover->nrepairs++);
+	*r = (struct repair){.shard = rec->shard,
+			     .block = rec->block + i,
+			     .crc = i < 2 ? rec->crc[i] : rec->more[i - 2],
+			     .slot = record_slot(rec) + i,
+			     .at = (uint16_t)(piece * b->guard),
+			     .len = b->guard,
+			     .ver = rec->ver};
+	memcpy(r->diff, diff, sizeof(diff));
+	st_add_finding(st, &f);
+	return true;
+}
+
+/* --- the slots, when all is replayed --- */
+
+static void repair_next(struct store *st);
+
+/* Does the table still name what is to be corrected? Its entry is `e`. */
+static bool is_current(const struct repair *r, const struct entry *e)
+{
+	return e->slot == r->slot && e->ver == r->ver;
+}
+
+static void handle_slot_written(struct store *st, int res)
+{
+	if (res) {
+		st->recover->slots_repaired(st, res);
+		return;
+	}
+	st->recover->repair++;
+	repair_next(st);
+}
+
+static void handle_slot_read(struct store *st)
+{
+	const struct repair *r = repair_at(st, st->recover->repair);
+
+	XBD_ASSERT(r->at + r->len <= FMT_PAGE && r->len <= FMT_GUARD_MAX);
+	parity_add(st->verify + r->at, r->len, r->diff, r->len);
+	if (crc32c_block(r->shard, r->block, r->ver, st->verify) != st->recover->repair_crc) {
+		/* the disk gives something else than before: reads of the block will find it */
+		handle_slot_written(st, 0);
+		return;
+	}
+	st_start_step(st, DISK_WRITE, slot_offset(st, r->slot), st->verify, FMT_PAGE,
+		      handle_slot_written);
+}
+
+static void go_on(struct store *st, struct table_wait *w)
+{
+	XBD_ASSERT(w == &st->recover->wait);
+	if (st->failed)
+		st->recover->slots_repaired(st, st->fail_error);
+	else
+		repair_next(st);
+}
+
+static void repair_next(struct store *st)
+{
+	struct recover *all = st->recover;
+
+	for (; all->repair < all->nrepairs; all->repair++) {
+		const struct repair *r = repair_at(st, all->repair);
+		const struct shard *sh = shard_find(st, r->shard);
+		struct entry e = {r->slot, r->crc, r->ver};
+
+		if (sh && !st->unmerged && !table_find(st, sh, r->block, &e)) {
+			all->wait.go = go_on;
+			table_wait(st, sh, r->block, &all->wait);
+			return;
+		}
+		/* history may name the slot: it is written only if the correction verifies */
+		if (!sh || !(is_current(r, &e) || (sh->cuts && !slots_is_free(st, r->slot))))
+			continue;
+		all->repair_crc = r->crc;
+		recover_read(st, slot_offset(st, r->slot), FMT_PAGE, st->verify, handle_slot_read);
+		return;
+	}
+	all->slots_repaired(st, 0);
+}
+
+void parity_repair_slots(struct store *st, void (*next)(struct store *st, int err))
+{
+	if (st->read_only) {
+		next(st, 0);
+		return;
+	}
+	st->recover->slots_repaired = next;
+	st->recover->repair = 0;
+	repair_next(st);
+}
+
+bool parity_repair_read(const struct store *st, const struct shard *sh, uint32_t block,
+			uint8_t *data)
+{
+	for (uint32_t i = 0; st->read_only && i < st->recover->nrepairs; i++) {
+		const struct repair *r = repair_at(st, i);
+		struct entry e;
+
+		if (r->shard != sh->page.shard || r->block != block)
+			continue;
+		e = table_get(st, sh, block);
+		if (!is_current(r, &e))
+			continue;
+		parity_add(data + r->at, r->len, r->diff, r->len);
+		return true;
+	}
+	return false;
+}

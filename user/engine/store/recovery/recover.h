@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Opening a store, step by step; open.c calls the others in this order.
+ *
+ *   open.c            superblock, shard pages
+ *   table/dir.c       the page directory
+ *   summary_load.c    after a close in order: what the table pages would tell
+ *   spacemap_load.c   else the space map, and resume.c in place of rebuild.c
+ *   load.c            else the table pages
+ *   claims.c          counts from then on which slots are in use
+ *   replay.c          the journal: its records are applied to the tables
+ *   rebuild.c         checks the tables; space that no entry names is free
+ *   parity_repair.c   blocks at the end of the journal that parity can correct
+ */
+#ifndef XBD_STORE_RECOVER_H
+#define XBD_STORE_RECOVER_H
+
+#include "engine/store/space/claims.h"
+#include "engine/store/format.h"
+#include "engine/store/history/history.h"
+#include "engine/store/store.h"
+#include "engine/store/table/table.h"
+
+#define DOUBLE_SLOTS_MAX  256u
+#define DOUBLE_CLAIMS_MAX (4 * DOUBLE_SLOTS_MAX)
+
+/* An entry whose slot another one names, too. */
+struct double_claim {
+	uint32_t ext, in;
+	struct entry e;
+};
+
+/* A walk through all table pages. */
+struct walk {
+	void (*page)(struct store *st, struct shard *sh, uint32_t ext, uint32_t page,
+		     struct fmt_table *t);
+	void (*end)(struct store *st);
+	uint32_t shard, index; /* extent `index` of the shard */
+	uint32_t copy;	       /* of its pages, that is read next */
+	bool visited;	       /* the pages that are in memory */
+};
+
+struct shard;
+
+/* A read that goes on after errors. */
+struct recover_read {
+	uint64_t offset, len, at; /* bytes */
+	uint8_t *buf;
+	void (*next)(struct store *st);
+	uint64_t unread; /* bit per block, of the first 64: it could not be read */
+	uint32_t errors; /* blocks that could not be read, since the start */
+};
+
+/* A table extent that is being read. */
+struct extent_read {
+	struct disk_op io; /* first: its done finds it */
+	uint32_t shard, index;
+	bool busy, alone; /* alone: it is still to be read, one copy after the other */
+};
+#define EXTENT_READS 2u /* at a time: one in each scratch buffer */
+
+/* One copy of a mapped extent that is being read. */
+struct page_reads {
+	struct disk_op io[FMT_EXT_PAGES];
+	uint32_t busy;
+	void (*next)(struct store *st);
+};
+
+/* How far the page directory is loaded. */
+struct dir_load {
+	uint32_t index;	  /* of its page */
+	uint64_t reached; /* the mapped page of the last item */
+	void (*next)(struct store *st, int err);
+};
+
+/* How far the replay of the journal has come. */
+struct replay {
+	uint64_t last;	    /* highest number of a block in the journal */
+	uint64_t durable;   /* the highest `durable` that a block names */
+	uint64_t first, n;  /* blocks in the buffer: their place in the ring, how many */
+	uint64_t lsn;	    /* block being replayed */
+	uint32_t offset, i; /* record in it: bytes, number. 0 = the block was not looked at yet */
+	uint32_t guard;	    /* the record's first guard */
+	uint64_t counted;   /* the last block that was applied */
+	/* Two numbers for each REC_VOID: `ver`, and `block` << 32 | `slot`. */
+	struct slot_vec voids;
+	uint64_t old_voids;   /* so many are in the journal already */
+	uint64_t void_lsn[2]; /* ... for blocks from the first to the second of these */
+	uint64_t chain;
+	bool chained; /* `chain` is known */
+	void (*next)(struct store *st);
+};
+
+/* State of store_format and store_open. */
+struct pool_probe {
+	uint64_t at, cursor; /* index in the pool; where the next replacement is looked for */
+	uint32_t count;	     /* slots in the write */
+	uint32_t failures;
+	uint64_t far, far_left; /* for second copies: the next slot to try; how many are wanted */
+	void (*next)(struct store *st, int err);
+};
+
+struct recover {
+	struct store_format_args format;
+	uint32_t supers; /* copies of the superblock read, or wiped by format */
+	uint64_t seq;	 /* the highest sequence number in them */
+	uint64_t chosen; /* that of the one that counts */
+	struct fmt_super super[FMT_SUPER_COPIES];
+	bool super_valid[FMT_SUPER_COPIES];
+	uint64_t provisioned;		/* blocks of the journal */
+	bool summary;			/* the superblock names one */
+	struct store *before;		/* for a retry without the space map; NULL = this is one */
+	bool interrupted;		/* the previous recovery may not have ended */
+	uint32_t shard, ext;		/* where loading is */
+	uint32_t extents, extents_done; /* to be loaded and checked */
+	struct extent_read reads[EXTENT_READS];
+	struct page_reads page_reads;
+	struct dir_load dir;
+	void (*tables_loaded)(struct store *st);
+	struct recover_read read;
+	struct replay replay;
+	uint32_t nrepairs, repair; /* blocks of data to correct, in scratch[1]; the next one */
+	uint32_t repair_crc;	   /* its checksum */
+	void (*slots_repaired)(struct store *st, int err);
+	uint32_t lost_blocks, lost_pages, lost_shards;
+	bool lost_cuts;			  /* their list: no live block depends on it */
+	uint64_t twice[DOUBLE_SLOTS_MAX]; /* slots that two entries name */
+	uint32_t ntwice;
+	struct double_claim claims[DOUBLE_CLAIMS_MAX]; /* entries that do */
+	uint32_t nclaims;
+	struct claims slot_claims;
+	bool no_memory;	   /* a record could not be replayed */
+	bool claims_count; /* nothing else has told which slots are in use */
+	struct walk walk;
+	struct pool_probe probe;
+	struct table_wait wait; /* for a table page */
+	void (*next)(struct store *st, int err);
+};
+
+/* --- open.c --- */
+/* All that store_open has allocated. */
+void open_free_memory(struct store *st);
+
+/* --- format.c --- */
+/* On thin storage writes all of the journal once, if that was never done. Nothing in the journal
+ * may be needed any more. */
+void journal_provision(struct store *st, void (*next)(struct store *st, int err));
+
+/* --- provision.c --- */
+/* On thin storage provisions the slots that the tables took while opening, as far as it can. */
+void recover_provision_pool(struct store *st, void (*next)(struct store *st, int err));
+
+/* --- ondisk/step.c --- */
+/* Blocks that cannot be read are zeroes in `buf`, and bits in recover.read.unread. */
+void recover_read(struct store *st, uint64_t offset, uint64_t len, uint8_t *buf,
+		  void (*next)(struct store *st));
+
+/* --- load.c --- */
+void load_tables(struct store *st, void (*next)(struct store *st));
+
+/* --- replay.c --- */
+void replay_journal(struct store *st, void (*next)(struct store *st));
+
+/* --- spacemap_load.c, resume.c: after an error the store can only be opened anew --- */
+/* The extents are assigned. */
+void spacemap_load(struct store *st, void (*next)(struct store *st, int err));
+/* The journal is replayed. */
+void resume_store(struct store *st, void (*next)(struct store *st, int err));
+
+/* --- rebuild.c --- */
+/* Checks the tables, finds the free space, and ends with a checkpoint. */
+void rebuild_store(struct store *st, void (*next)(struct store *st, int err));
+/* The same when a summary has told what the tables say, and the journal has nothing to add. */
+void rebuild_from_summary(struct store *st, void (*next)(struct store *st, int err));
+
+/* --- parity_repair.c --- */
+/* Corrects a journal block with one damaged sector, in memory. False = it cannot be done. */
+bool parity_repair_journal(const struct store *st, struct fmt_journal *b);
+/* st->verify has the data of `rec` as it is on the disk. Is block `i` right, or can it be made so?
+ */
+bool parity_repair_data(struct store *st, const struct fmt_journal *b, const struct fmt_record *rec,
+			uint32_t i);
+/* Writes the corrected blocks of data to their slots. */
+void parity_repair_slots(struct store *st, void (*next)(struct store *st, int err));
+/* In a store opened for reading, nothing was written: corrects `data`, which was read from the
+ * block's slot. False = there is no correction for it. */
+bool parity_repair_read(const struct store *st, const struct shard *sh, uint32_t block,
+			uint8_t *data);
+
+#endif

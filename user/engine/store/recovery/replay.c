@@ -1,0 +1,486 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The journal when a store is opened. The whole ring is read once to find its end and what is known
+ * to be durable, then its blocks are applied in order. Records that are not known to be durable
+ * count only if their data verifies.
+ */
+#include <string.h>
+
+#include "engine/store/internal.h"
+
+static void scan_next(struct store *st);
+static void replay_next(struct store *st);
+static void replay_blocks(struct store *st);
+
+/* Is this block, corrected if need be, one of those to replay? */
+static bool is_wanted(const struct store *st, struct fmt_journal *b, uint64_t pos)
+{
+	uint64_t ckpt = st->super->ckpt_lsn, ring = st->super->journal_blocks;
+
+	if (!page_is_valid(st->super, b, FMT_JOURNAL_MAGIC) && !parity_repair_journal(st, b))
+		return false;
+	return b->lsn % ring == pos && b->lsn > ckpt && b->lsn <= ckpt + ring &&
+	       b->durable < b->lsn && b->used <= FMT_JOURNAL_BODY;
+}
+
+static struct fmt_journal *block_at(const struct store *st, uint64_t i)
+{
+	XBD_ASSERT(i < SCRATCH_BYTES / FMT_PAGE);
+	return (struct fmt_journal *)(st->scratch[0] + i * FMT_PAGE);
+}
+
+/* --- first pass: where does the journal end, and what is durable? --- */
+
+static void add_void(struct replay *r, uint64_t lsn, uint32_t offset, uint32_t blocks)
+{
+	slot_vec_add(&r->voids, lsn);
+	slot_vec_add(&r->voids, (uint64_t)offset << 32 | blocks);
+}
+
+/* A block that has any holds no other records. */
+static void scan_voids(struct replay *r, const struct fmt_journal *b)
+{
+	const struct fmt_record *rec = (const struct fmt_record *)b->body;
+
+	for (uint32_t i = 0; i < b->used / sizeof(*rec) && rec[i].type == REC_VOID; i++) {
+		r->void_lsn[0] = min_u64(r->void_lsn[0], rec[i].ver);
+		r->void_lsn[1] = max_u64(r->void_lsn[1], rec[i].ver);
+		add_void(r, rec[i].ver, rec[i].block, rec[i].slot);
+	}
+	r->old_voids = r->voids.count / 2;
+}
+
+/* The blocks of the current record that an earlier recovery has found torn. */
+static uint32_t find_void(const struct replay *r)
+{
+	uint32_t blocks = 0;
+
+	if (r->lsn < r->void_lsn[0] || r->lsn > r->void_lsn[1] || !STORE_RULE(M7_VOID))
+		return 0;
+	for (const uint64_t *v = r->voids.at; v < r->voids.at + 2 * r->old_voids; v += 2)
+		blocks |= v[0] == r->lsn && v[1] >> 32 == r->offset ? (uint32_t)v[1] : 0;
+	return blocks;
+}
+
+static void scan_blocks(struct store *st)
+{
+	struct replay *r = &st->recover->replay;
+
+	for (uint64_t i = 0; i < r->n; i++) {
+		struct fmt_journal *b = block_at(st, i);
+
+		if (!is_wanted(st, b, r->first + i))
+			continue;
+		r->last = max_u64(r->last, b->lsn);
+		r->durable = max_u64(r->durable, b->durable);
+		scan_voids(r, b);
+	}
+	r->first += r->n;
+	scan_next(st);
+}
+
+static void scan_next(struct store *st)
+{
+	struct replay *r = &st->recover->replay;
+	uint64_t left = st->super->journal_blocks - r->first;
+
+	if (!left) {
+		r->n = 0;
+		r->lsn = st->super->ckpt_lsn + 1;
+		replay_next(st);
+		return;
+	}
+	r->n = min_u64(left, SCRATCH_BYTES / FMT_PAGE);
+	recover_read(st, st->super->journal_at + r->first * FMT_PAGE, r->n * FMT_PAGE,
+		     st->scratch[0], scan_blocks);
+}
+
+void replay_journal(struct store *st, void (*next)(struct store *st))
+{
+	struct replay *r = &st->recover->replay;
+
+	*r = (struct replay){.void_lsn[0] = UINT64_MAX, .next = next};
+	r->last = r->durable = r->counted = st->super->ckpt_lsn;
+	scan_next(st);
+}
+
+/* --- records --- */
+
+/* A record that cannot be right, or that names something which is missing. */
+static void drop_record(struct store *st, struct shard *sh)
+{
+	struct store_finding f = {FINDING_JOURNAL_ORPHAN, 0, st->recover->replay.lsn};
+
+	st_add_finding(st, &f);
+	if (sh)
+		sh->damaged = true;
+	else
+		st->recover->lost_blocks++;
+}
+
+static bool is_placeholder(const struct fmt_record *rec)
+{
+	return !record_slot(rec) && rec->len == FMT_KEEP_LEN && rec->crc[1] == FMT_KEEP_BAD;
+}
+
+static void apply_keep(struct store *st, struct shard *sh, const struct fmt_record *rec,
+		       const struct entry *e)
+{
+	uint64_t cut;
+
+	memcpy(&cut, rec->more, sizeof(cut));
+	if (sh->cuts)
+		table_keep(st, sh, rec->block, cut, e);
+}
+
+/* Block `i` of the record; one without data stands for `count` blocks of a table page. */
+static void apply_blocks(struct store *st, struct shard *sh, const struct fmt_record *rec,
+			 uint32_t i, uint32_t count)
+{
+	uint32_t block = rec->block + i;
+	struct entry e = {.ver = rec->ver};
+
+	if (!table_exists(st, sh, block)) {
+		drop_record(st, sh);
+		return;
+	}
+	if (!table_lacks(st, sh, block, st->recover->replay.lsn))
+		return;
+	if (record_slot(rec)) {
+		e.slot = record_slot(rec) + i;
+		e.crc = i < 2 ? rec->crc[i] : rec->more[i - 2];
+		if (st->unmerged && STORE_RULE(M1_RECORDS))
+			(void)slots_claim(st, e.slot);
+	} else if (is_placeholder(rec)) {
+		e.slot = SLOT_BAD;
+	} else if (rec->flags & STORE_F_TRIM && rec->ver) {
+		e.slot = SLOT_TRIM;
+	}
+	if (rec->type == REC_KEEP)
+		apply_keep(st, sh, rec, &e);
+	else
+		table_change(st, sh, block, count, &e, rec->type == REC_REPAIR ? TABLE_ALWAYS : 0);
+}
+
+/* All of the record. */
+static void apply_record(struct store *st, struct shard *sh, const struct fmt_record *rec)
+{
+	uint32_t per = fmt_entries(st->super);
+	uint32_t torn = record_slot(rec) ? find_void(&st->recover->replay) : 0;
+
+	for (uint32_t i = 0, n; i < rec->count; i += n) {
+		n = record_slot(rec) ? 1 : per - (rec->block + i) % (FMT_EXT_PAGES * per) % per;
+		n = min_u64(n, rec->count - i);
+		if (!torn || !(torn >> i & 1))
+			apply_blocks(st, sh, rec, i, n);
+	}
+}
+
+static bool has_valid_blocks(const struct store *st, const struct fmt_record *rec)
+{
+	if (!rec->count || rec->block >= XBD_BLOCKS_END || rec->count > XBD_BLOCKS_END - rec->block)
+		return false;
+	if (rec->type == REC_KEEP)
+		return rec->count == 1 && rec->len == FMT_KEEP_LEN && rec->block < XBD_BOOK_AT &&
+		       (!record_slot(rec) || slots_exists(st, record_slot(rec)));
+	if (is_placeholder(rec))
+		return rec->type == REC_REPAIR && rec->count == 1;
+	if (!record_slot(rec))
+		return rec->type != REC_WRITE && rec->len == sizeof(*rec);
+	return rec->type != REC_ZERO && rec->count <= XBD_OP_BLOCKS &&
+	       rec->len == journal_record_len(rec->count) && slots_exists(st, record_slot(rec)) &&
+	       slots_exists(st, record_slot(rec) + rec->count - 1);
+}
+
+static void pass_record(struct replay *r, const struct fmt_record *rec)
+{
+	XBD_ASSERT(rec->len >= sizeof(*rec) && r->offset);
+	r->offset += rec->len;
+	r->i++;
+	if (record_slot(rec) &&
+	    (rec->type == REC_WRITE || rec->type == REC_REPAIR || rec->type == REC_KEEP))
+		r->guard += rec->count;
+}
+
+/* The data in the slot is not the record's. Was it never written? Or was the block written again
+ * later, and its slot given to another one? */
+static bool is_torn(const struct store *st, const struct shard *sh, const struct fmt_record *rec,
+		    uint32_t i)
+{
+	struct entry e;
+
+	return !table_exists(st, sh, rec->block + i) || !table_find(st, sh, rec->block + i, &e) ||
+	       e.ver < rec->ver;
+}
+
+/* The data of the current record is in st->verify: applies the blocks that verify. */
+static void verify_data(struct store *st)
+{
+	struct recover *all = st->recover;
+	struct replay *r = &all->replay;
+	const struct fmt_journal *b = block_at(st, r->lsn % st->super->journal_blocks - r->first);
+	const struct fmt_record *rec = (const struct fmt_record *)((const uint8_t *)b + r->offset);
+	struct shard *sh = shard_find(st, rec->shard);
+	uint32_t torn = find_void(r);
+
+	XBD_ASSERT(sh && rec->count <= XBD_OP_BLOCKS);
+	for (uint32_t i = 0; i < rec->count; i++) {
+		/* what cannot be read may have been acknowledged: the block is damaged then */
+		bool unread = all->read.unread >> i & 1;
+		struct store_finding f = {FINDING_TAIL_TORN, rec->shard, rec->block + i, rec->ver};
+
+		if (torn >> i & 1)
+			continue;
+		if (unread || parity_repair_data(st, b, rec, i)) {
+			apply_blocks(st, sh, rec, i, 1);
+			continue;
+		}
+		torn |= 1u << i;
+		if (is_torn(st, sh, rec, i)) {
+			st->recovery.dropped++;
+			st_add_finding(st, &f);
+		}
+	}
+	if (torn)
+		add_void(r, r->lsn, r->offset, torn);
+	pass_record(r, rec);
+	replay_blocks(st);
+}
+
+/* WRITE, ZERO, REPAIR, KEEP. True = goes on in verify_data. */
+static bool replay_change(struct store *st, const struct fmt_record *rec)
+{
+	struct replay *r = &st->recover->replay;
+	struct shard *sh = shard_find(st, rec->shard);
+
+	if (!sh || !has_valid_blocks(st, rec)) {
+		drop_record(st, sh);
+		return false;
+	}
+	if (r->lsn <= sh->page.gen)
+		return false;
+	if (record_slot(rec) && r->lsn > r->durable && STORE_RULE(TAIL_VERIFY)) {
+		recover_read(st, slot_offset(st, record_slot(rec)), (uint64_t)rec->count * FMT_PAGE,
+			     st->verify, verify_data);
+		return true;
+	}
+	apply_record(st, sh, rec);
+	return false;
+}
+
+static void replay_extent(struct store *st, const struct fmt_record *rec)
+{
+	struct shard *sh = shard_find(st, rec->shard);
+	bool mapped = rec->slot == FMT_EXT_MAPPED && fmt_is_mapped(st->super);
+	uint32_t old;
+
+	if (!sh || rec->block >= FMT_SHARD_EXTS || (rec->slot >= st->super->extents && !mapped)) {
+		drop_record(st, sh);
+		return;
+	}
+	if (st->recover->replay.lsn <= sh->page.gen)
+		return;
+	old = sh->page.ext[rec->block];
+	if (old && (mapped ? !extent_is_mapped(st, old - 1) : old != rec->slot + 1)) {
+		drop_record(st, sh);
+		extent_forget(st, sh, rec->block);
+	}
+	if (mapped) {
+		st->recover->no_memory |= !extent_replay_mapped(st, sh, rec->block);
+		return;
+	}
+	extent_assign(st, rec->slot, sh, rec->block);
+	extent_set_live(st, rec->slot);
+}
+
+static void replay_cut(struct store *st, const struct fmt_record *rec)
+{
+	struct shard *sh = shard_find(st, rec->shard);
+	bool adds = rec->block == CUT_ADD || rec->block == CUT_ADD_LATE;
+	uint64_t to;
+
+	if (!sh || rec->block > CUT_UNSEAL || (adds && !cut_is_valid(rec->ver)) ||
+	    !fmt_is_mapped(st->super)) {
+		drop_record(st, sh);
+		return;
+	}
+	if (st->recover->replay.lsn <= sh->page.gen)
+		return;
+	memcpy(&to, rec->crc, sizeof(to));
+	/* a late cut is gone, but the tables may name what was kept for it */
+	if (adds && !cuts_prepare(st, sh))
+		st->recover->no_memory = true;
+	else if (rec->block == CUT_UNSEAL && sh->cuts)
+		cuts_unseal(st, sh->cuts, rec->ver, to);
+	else if (rec->block != CUT_ADD_LATE || !STORE_RULE(H3_LATE_CUT))
+		cuts_change(st, sh, rec->block, rec->ver, st->recover->replay.lsn);
+}
+
+/* If the record makes a new shard that has got the page of a retired one, the old one goes. */
+static void forget_former(struct store *st, const struct fmt_record *rec)
+{
+	struct shard *old = shard_at(st, rec->slot);
+
+	if (old->known && old->page.state.retired && rec->ver &&
+	    st->recover->replay.lsn > old->page.lsn) {
+		for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++) /* it has none, unless damaged */
+			extent_forget(st, old, i);
+		shard_forget(st, old);
+	}
+}
+
+static void replay_state(struct store *st, const struct fmt_record *rec)
+{
+	struct replay *r = &st->recover->replay;
+	struct shard *sh = shard_find(st, rec->shard);
+	struct xbd_state state;
+	bool valid = rec->len == sizeof(*rec) + sizeof(state) && rec->slot < st->super->shards_max;
+
+	if (valid && !sh)
+		forget_former(st, rec);
+	if (!valid || (!sh && shard_at(st, rec->slot)->known)) {
+		drop_record(st, sh);
+		return;
+	}
+	if (!sh) {
+		sh = shard_create_at(st, rec->shard, rec->slot);
+		sh->page.gen = r->lsn;
+	} else if (r->lsn <= sh->page.lsn) {
+		return;
+	}
+	memcpy(&state, rec->more, sizeof(state));
+	if (rec->type == REC_DROP) {
+		for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++)
+			extent_forget(st, sh, i);
+		cuts_free(st, sh);
+		sh->page.gen = r->lsn;
+	}
+	shard_note_forgotten(st, sh, (uint32_t)rec->ver, (uint32_t)(rec->ver >> 32));
+	shard_set_state(st, sh, &state);
+}
+
+/* True = goes on in verify_data. */
+static bool replay_record(struct store *st, const struct fmt_record *rec)
+{
+	switch (rec->type) {
+	case REC_WRITE:
+	case REC_ZERO:
+	case REC_REPAIR:
+	case REC_KEEP:
+		return replay_change(st, rec);
+	case REC_CUT:
+		replay_cut(st, rec);
+		return false;
+	case REC_EXTENT:
+		replay_extent(st, rec);
+		return false;
+	case REC_STATE:
+	case REC_DROP:
+		replay_state(st, rec);
+		return false;
+	case REC_VOID:
+		return false;
+	}
+	st->recover->lost_blocks++;
+	return false;
+}
+
+/* --- second pass --- */
+
+/* Is this block to be applied? Damage in what is durable is skipped; after that, it is the end. */
+static bool enter_block(struct store *st, struct fmt_journal *b, uint64_t pos, bool *end)
+{
+	struct replay *r = &st->recover->replay;
+	struct store_finding f = {FINDING_JOURNAL_LOST, 0, r->lsn};
+	bool whole = page_is_valid(st->super, b, FMT_JOURNAL_MAGIC);
+	bool ok = is_wanted(st, b, pos) && b->lsn == r->lsn;
+
+	XBD_ASSERT(!r->offset && r->lsn <= r->last);
+	if (ok && r->chained && b->chain != r->chain && b->chain)
+		ok = false;
+	if (ok) {
+		r->chain = (uint64_t)b->crc << 32 | (uint32_t)b->lsn;
+		r->chained = true;
+		r->counted = b->lsn;
+		st->recovery.journal_blocks++;
+		st->recovery.records += b->records;
+		f.kind = FINDING_JOURNAL_REPAIRED;
+		if (!whole)
+			st_add_finding(st, &f);
+		return true;
+	}
+	*end = r->lsn > r->durable;
+	if (!*end) {
+		st->recover->lost_blocks++;
+		st_add_finding(st, &f);
+	}
+	r->chained = false;
+	return false;
+}
+
+/* Applies the records of the block, from the current one on. False = goes on in verify_data. */
+static bool replay_records(struct store *st, const struct fmt_journal *b)
+{
+	struct replay *r = &st->recover->replay;
+
+	while (r->i < b->records) {
+		const struct fmt_record *rec =
+			(const struct fmt_record *)((const uint8_t *)b + r->offset);
+
+		if (r->offset % _Alignof(struct fmt_record) ||
+		    r->offset + sizeof(*rec) > FMT_JOURNAL_END || rec->len < sizeof(*rec) ||
+		    r->offset + rec->len > FMT_JOURNAL_END) {
+			st->recover->lost_blocks++;
+			return true;
+		}
+		if (replay_record(st, rec))
+			return false;
+		pass_record(r, rec);
+	}
+	return true;
+}
+
+/* The blocks in the buffer. */
+static void replay_blocks(struct store *st)
+{
+	struct replay *r = &st->recover->replay;
+	uint64_t ring = st->super->journal_blocks;
+
+	while (r->lsn <= r->last && r->lsn % ring >= r->first && r->lsn % ring < r->first + r->n) {
+		struct fmt_journal *b = block_at(st, r->lsn % ring - r->first);
+		bool end = false;
+
+		if (!r->offset) {
+			if (enter_block(st, b, r->lsn % ring, &end)) {
+				r->offset = offsetof(struct fmt_journal, body);
+				r->i = r->guard = 0;
+			} else if (end) {
+				r->lsn = r->last;
+			}
+		}
+		if (r->offset && !replay_records(st, b))
+			return;
+		r->offset = 0;
+		r->lsn++;
+	}
+	replay_next(st);
+}
+
+/* Reads the next blocks; the ring's end is an end of the buffer, too. */
+static void replay_next(struct store *st)
+{
+	struct replay *r = &st->recover->replay;
+	uint64_t ring = st->super->journal_blocks, left;
+
+	if (r->lsn > r->last) {
+		r->next(st);
+		return;
+	}
+	XBD_ASSERT(ring > 0);
+	r->first = r->lsn % ring;
+	left = r->last - r->lsn + 1;
+	r->n = min_u64(ring - r->first, left);
+	r->n = min_u64(r->n, SCRATCH_BYTES / FMT_PAGE);
+	recover_read(st, st->super->journal_at + r->first * FMT_PAGE, r->n * FMT_PAGE,
+		     st->scratch[0], replay_blocks);
+}

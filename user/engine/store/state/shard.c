@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The shard pages in memory. A shard keeps its page after a DROP, as a tombstone, until another
+ * shard needs the page; its table extents come and go.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "engine/store/internal.h"
+
+int shard_alloc(struct store *st)
+{
+	struct shards *s = &st->shards;
+
+	XBD_ASSERT(!s->by_id && st->super->shards_max);
+	s->by_id = st_alloc(st, XBD_SHARDS_MAX * sizeof(*s->by_id));
+	s->pages = st_alloc(st, (uint64_t)st->super->shards_max * sizeof(struct shard));
+	return s->by_id && s->pages ? 0 : -ENOMEM;
+}
+
+void shard_free_memory(struct store *st)
+{
+	for (uint32_t i = 0; i < st->shards.end; i++)
+		cuts_free(st, shard_at(st, i));
+	free(st->shards.by_id);
+	free(st->shards.pages);
+}
+
+struct shard *shard_at(const struct store *st, uint32_t index)
+{
+	XBD_ASSERT(index < st->super->shards_max);
+	return &st->shards.pages[index];
+}
+
+struct shard *shard_find(const struct store *st, uint32_t id)
+{
+	if (id >= XBD_SHARDS_MAX || !st->shards.by_id[id])
+		return NULL;
+	return shard_at(st, st->shards.by_id[id] - 1);
+}
+
+static void use_page(struct store *st, uint32_t index)
+{
+	struct shard *sh = shard_at(st, index);
+
+	sh->index = sh->page.index = index;
+	if (index >= st->shards.end)
+		st->shards.end = index + 1;
+}
+
+struct shard *shard_create_at(struct store *st, uint32_t id, uint32_t index)
+{
+	struct shard *sh = shard_at(st, index);
+
+	XBD_ASSERT(id < XBD_SHARDS_MAX && !st->shards.by_id[id] && !sh->known);
+	st->shards.by_id[id] = index + 1;
+	use_page(st, index);
+	sh->known = true;
+	list_init(&sh->changes);
+	list_init(&sh->repairs);
+	sh->page.shard = id;
+	sh->page.used = 1;
+	return sh;
+}
+
+struct shard *shard_create(struct store *st, uint32_t id)
+{
+	for (uint32_t i = 0; i < st->super->shards_max; i++) {
+		const struct shard *sh = shard_at(st, i);
+
+		if (!sh->known && !sh->damaged)
+			return shard_create_at(st, id, i);
+	}
+	return NULL;
+}
+
+void shard_forget(struct store *st, struct shard *sh)
+{
+	struct shard blank = {.index = sh->index, .second_first = sh->second_first};
+
+	XBD_ASSERT(sh->known && sh->page.state.retired);
+	XBD_ASSERT(!sh->inflight && list_is_empty(&sh->changes) && !sh->drop);
+	shard_note_forgotten(st, sh, sh->page.shard, sh->page.state.prom);
+	st->shards.by_id[sh->page.shard] = 0;
+	cuts_free(st, sh);
+	*sh = blank;
+}
+
+void shard_note_forgotten(struct store *st, struct shard *sh, uint32_t id, uint32_t epoch)
+{
+	struct store_forgotten *f = &st->shards.forgotten;
+
+	f->shard = max_u64(f->shard, id);
+	f->epoch = max_u64(f->epoch, epoch);
+	sh->page.gone_shard = f->shard;
+	sh->page.gone_epoch = f->epoch;
+}
+
+void shard_clear_page(struct store *st, uint32_t index)
+{
+	XBD_ASSERT(!shard_at(st, index)->known);
+	use_page(st, index);
+	shard_at(st, index)->dirty = true;
+}
+
+void shard_set_state(struct store *st, struct shard *sh, const struct xbd_state *state)
+{
+	XBD_ASSERT(sh->known);
+	sh->page.state = *state;
+	sh->held = true;
+	sh->dirty = true;
+}
+
+void shard_demote(struct store *st, struct shard *sh)
+{
+	struct xbd_state *s = &sh->page.state;
+
+	XBD_ASSERT(sh->known);
+	s->synced = 0;
+	s->comp = 0;
+	s->nlin = 0;
+	s->nhist = 0;
+	memset(s->lin, 0, sizeof(s->lin));
+	memset(s->hist, 0, sizeof(s->hist));
+	if (sh->cuts)
+		cuts_lose_seals(st, sh->cuts);
+	sh->dirty = true;
+}

@@ -9,7 +9,7 @@
  * runs later, and lets the device keep its offloads.
  *
  * Both keep the names that they were released with: by these names daemons of other versions find
- * them on an interface (user/net/attach/shared.h).
+ * them on an interface (user/sys/net/attach/shared.h).
  */
 #include <stdbool.h>
 

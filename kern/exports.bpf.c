@@ -6,7 +6,7 @@
  * agree on the two maps below and on nothing else.
  *
  * The programs have the names that those of a single export were released with: by these names
- * daemons of other versions find them on an interface (user/net/attach/shared.h).
+ * daemons of other versions find them on an interface (user/sys/net/attach/shared.h).
  */
 #include "headers.h"
 #include "map.h"

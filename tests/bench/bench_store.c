@@ -21,8 +21,8 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "io/disk.h"
-#include "io/loop.h"
+#include "sys/io/disk.h"
+#include "sys/io/loop.h"
 #include "engine/store/internal.h"
 #include "turn.h"
 

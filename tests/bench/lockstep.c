@@ -15,7 +15,7 @@
 #include <unistd.h>
 #include <valgrind/callgrind.h>
 
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define START_NS (1000 * NS_S)
 #define STEP_NS	 (25 * NS_US) /* for each pass of the token */
@@ -113,7 +113,7 @@ static void sleep_in_step(struct io_uring *ring, unsigned wait_nr, uint64_t dead
 	CALLGRIND_TOGGLE_COLLECT;
 }
 
-/* The only call in which io/loop.c sleeps. Like the original, it counts as one system call. */
+/* The only call in which sys/io/loop.c sleeps. Like the original, it counts as one system call. */
 int io_uring_submit_and_wait_timeout(struct io_uring *ring, struct io_uring_cqe **cqe_ptr,
 				     unsigned wait_nr, struct __kernel_timespec *ts,
 				     sigset_t *sigmask)

@@ -10,8 +10,8 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "io/disk.h"
-#include "io/loop.h"
+#include "sys/io/disk.h"
+#include "sys/io/loop.h"
 #include "engine/store/store.h"
 
 static struct loop loop;

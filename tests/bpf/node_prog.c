@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "kern/parse.h"
-#include "net/af_xdp/xsk.h"
+#include "sys/net/af_xdp/xsk.h"
 #include "xdp_node.skel.h"
 
 static struct xdp_node *skel;

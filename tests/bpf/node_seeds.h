@@ -13,7 +13,7 @@
 #include "kern/parse.h"
 #include "netns.h"
 #include "node_prog.h"
-#include "tests/unit/net/vectors.h"
+#include "tests/unit/sys/net/vectors.h"
 
 #define SEEDS 128u
 

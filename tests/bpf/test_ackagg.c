@@ -18,7 +18,7 @@
 #include "ackagg.skel.h"
 #include "base/crc32c.h"
 #include "kern/parse.h"
-#include "net/offload/ackagg.h"
+#include "sys/net/offload/ackagg.h"
 #include "netns.h"
 #include "node_prog.h"
 #include "rng.h"

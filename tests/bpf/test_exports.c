@@ -8,13 +8,13 @@
 #include "fanout_tap.h"
 
 #include "ackagg.skel.h"
-#include "net/attach/attach.h"
-#include "net/attach/fd_offer.h"
-#include "net/attach/programs.h"
-#include "net/attach/rights.h"
-#include "net/attach/shared.h"
-#include "net/offload/fanout.h"
-#include "net/peer/peers.h"
+#include "sys/net/attach/attach.h"
+#include "sys/net/attach/fd_offer.h"
+#include "sys/net/attach/programs.h"
+#include "sys/net/attach/rights.h"
+#include "sys/net/attach/shared.h"
+#include "sys/net/offload/fanout.h"
+#include "sys/net/peer/peers.h"
 
 /* An export that writes from its own port to the nodes' ports 7001..7003. */
 struct exporter {

@@ -9,8 +9,8 @@
 #include "fanout_tap.h"
 
 #include "fanout.skel.h"
-#include "net/attach/clsact.h"
-#include "net/netlink/iface.h"
+#include "sys/net/attach/clsact.h"
+#include "sys/net/netlink/iface.h"
 #include "node_prog.h"
 #include "rng.h"
 

@@ -8,8 +8,8 @@
 
 #include "fanout_tap.h"
 
-#include "net/offload/fanout.h"
-#include "net/peer/peers.h"
+#include "sys/net/offload/fanout.h"
+#include "sys/net/peer/peers.h"
 
 #define WRITES	 100000u
 #define SWAPS	 2000u

@@ -3,7 +3,7 @@
 #include <sched.h>
 
 #include "kern/parse.h"
-#include "net/af_xdp/node_maps.h"
+#include "sys/net/af_xdp/node_maps.h"
 #include "node_seeds.h"
 
 #define START 1000000000ull

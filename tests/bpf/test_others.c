@@ -11,11 +11,11 @@
 #include "xdp_pair.h"
 
 #include "fanout.skel.h"
-#include "net/attach/attach.h"
-#include "net/attach/detach.h"
-#include "net/attach/programs.h"
-#include "net/attach/rights.h"
-#include "net/peer/peers.h"
+#include "sys/net/attach/attach.h"
+#include "sys/net/attach/detach.h"
+#include "sys/net/attach/programs.h"
+#include "sys/net/attach/rights.h"
+#include "sys/net/peer/peers.h"
 
 static char said[512];
 

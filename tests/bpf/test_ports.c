@@ -9,7 +9,7 @@
 
 #include "xdp_pair.h"
 
-#include "net/attach/detach.h"
+#include "sys/net/attach/detach.h"
 
 static unsigned changes;
 

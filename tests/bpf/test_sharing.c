@@ -9,9 +9,9 @@
 
 #include "xdp_pair.h"
 
-#include "net/af_xdp/xsk.h"
-#include "net/attach/programs.h"
-#include "net/attach/shared.h"
+#include "sys/net/af_xdp/xsk.h"
+#include "sys/net/attach/programs.h"
+#include "sys/net/attach/shared.h"
 
 static struct end second;
 static bool dispatched; /* the program has to be in a dispatcher */

@@ -10,7 +10,7 @@
 #include <time.h>
 
 #include "base/error.h"
-#include "net/net.h"
+#include "sys/net/net.h"
 #include "netns.h"
 
 #define OPS	    64u /* in flight */

@@ -6,7 +6,7 @@
 #include <net/ethernet.h>
 #include <poll.h>
 
-#include "net/af_xdp/frame.h"
+#include "sys/net/af_xdp/frame.h"
 
 /* The tag of the next frame from our port that arrives on the packet socket, -1 = none came. */
 static int received_tci(int fd)

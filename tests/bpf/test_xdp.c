@@ -3,7 +3,7 @@
  * The AF_XDP side of the transport: which rung it reaches and why not a better one, what it leaves
  * behind, fencing. The store's side lives in this network namespace, the client in another.
  */
-#include "io/clofork.h"
+#include "sys/io/clofork.h"
 #include "xdp_pair.h"
 
 static void native_mode_carries_messages_and_leaves_nothing(void **state)

@@ -20,7 +20,7 @@
 
 #include <cmocka.h>
 
-#include "net/net.h"
+#include "sys/net/net.h"
 #include "netns.h"
 
 static int store_ns, client_ns;

@@ -13,7 +13,7 @@ struct page_ops {
 	void (*release)(void *at, size_t bytes);
 };
 
-/* Implemented in io/pages.c. */
+/* Implemented in sys/io/pages.c. */
 extern const struct page_ops system_pages;
 
 #endif

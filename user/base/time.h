@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Units of time and exponential backoff. The clock itself is io/clock.h. */
+/* Units of time and exponential backoff. The clock itself is sys/io/clock.h. */
 #ifndef XBD_BASE_TIME_H
 #define XBD_BASE_TIME_H
 

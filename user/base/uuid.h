@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* UUIDs as bytes: compared, never parsed. Text and random ones are in config/uuid.h. */
+/* UUIDs as bytes: compared, never parsed. Text and random ones are in sys/config/uuid.h. */
 #ifndef XBD_BASE_UUID_H
 #define XBD_BASE_UUID_H
 

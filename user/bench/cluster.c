@@ -6,8 +6,8 @@
 
 #include "bench/meter.h"
 #include "bench/worker.h"
-#include "io/clock.h"
-#include "io/cpu.h"
+#include "sys/io/clock.h"
+#include "sys/io/cpu.h"
 #include "trace/hist.h"
 
 #define SAMPLE_MS  40u

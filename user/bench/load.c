@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "trace/hist.h"
 
 #define TICK_MS		   100

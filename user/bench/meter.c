@@ -5,7 +5,7 @@
 
 #include "base/time.h"
 #include "control/query/ask.h"
-#include "net/net.h"
+#include "sys/net/net.h"
 
 #define COVERAGE_MIN 0.25
 

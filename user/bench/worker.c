@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "io/clock.h"
-#include "io/cpu.h"
+#include "sys/io/clock.h"
+#include "sys/io/cpu.h"
 #include "lib/internal.h"
 #include "trace/hist.h"
 

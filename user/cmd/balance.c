@@ -8,7 +8,7 @@
 #include "base/minmax.h"
 #include "ops/move/balance_run.h"
 #include "cmd/volume.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/volume/change.h"
 
 #define PRINT_MS 5000 /* between progress lines, except on a terminal */

@@ -9,7 +9,7 @@
 
 #include "cmd/unit.h"
 #include "control/query/revision.h"
-#include "io/log.h"
+#include "sys/io/log.h"
 
 #define TOKEN_VALID_S 3600u
 #define LOCK_FILE     "/run/xbd-cluster.lock"

@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "cmd/cli.h"
-#include "config/nets.h"
+#include "sys/config/nets.h"
 #include "export/client_access.h"
-#include "keys/keys.h"
+#include "sys/keys/keys.h"
 
 #define NBD_PORT 10809
 

@@ -3,7 +3,7 @@
 #include "control/query/daemons.h"
 #include "cmd/host.h"
 #include "cmd/status.h"
-#include "net/attach/detach.h"
+#include "sys/net/attach/detach.h"
 
 static void print_notes(const struct findings *notes)
 {

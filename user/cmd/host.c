@@ -6,7 +6,7 @@
 
 #include "control/query/daemons.h"
 #include "cmd/host.h"
-#include "config/nets.h"
+#include "sys/config/nets.h"
 #include "ops/host/apply.h"
 #include "ops/host/divide.h"
 #include "ops/host/settings.h"

@@ -18,7 +18,7 @@
 #include "device/holders.h"
 #include "device/system_files.h"
 #include "engine/health/diagnose.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define OWN_UNIT    "xbd-shutdown.service"
 #define UNUSABLE_MS 30000

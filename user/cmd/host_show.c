@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The plan for this machine as tables and as JSON. */
 #include "cmd/host.h"
-#include "config/queues.h"
+#include "sys/config/queues.h"
 #include "ops/host/settings.h"
 
 #define NUMBER_CELL(n) ((n) < 0 ? "" : NUMBER(n)) /* -1 = unknown */

@@ -3,7 +3,7 @@
 
 #include "base/minmax.h"
 #include "cmd/cli.h"
-#include "io/log.h"
+#include "sys/io/log.h"
 
 static void log_note(void *ctx, const char *text)
 {

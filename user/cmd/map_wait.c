@@ -8,8 +8,8 @@
 #include "control/query/daemons.h"
 #include "cmd/map.h"
 #include "control/query/waiting.h"
-#include "io/clock.h"
-#include "io/service.h"
+#include "sys/io/clock.h"
+#include "sys/io/service.h"
 
 #define FIRST_POLL_MS 50u
 #define LAST_POLL_MS  1000u

@@ -8,7 +8,7 @@
 #include "ops/node/node.h"
 #include "cmd/host.h"
 #include "cmd/status.h"
-#include "config/paths.h"
+#include "sys/config/paths.h"
 
 #define NODE_EXEC_FIRST 8
 #define WITNESS_DIR	"/var/lib/xbd"

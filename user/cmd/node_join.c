@@ -12,7 +12,7 @@
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
 #include "ops/host/flush_time.h"
-#include "keys/keys.h"
+#include "sys/keys/keys.h"
 
 #define SLOW_FLUSH_MS 0.5
 #define NO_PORT	      1

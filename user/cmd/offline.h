@@ -3,8 +3,8 @@
 #ifndef XBD_CMD_OFFLINE_H
 #define XBD_CMD_OFFLINE_H
 
-#include "io/disk.h"
-#include "io/loop.h"
+#include "sys/io/disk.h"
+#include "sys/io/loop.h"
 #include "engine/store/store.h"
 
 struct offline {

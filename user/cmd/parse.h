@@ -7,7 +7,7 @@
 #define XBD_CMD_PARSE_H
 
 #include "cmd/table.h"
-#include "config/config.h"
+#include "sys/config/config.h"
 
 #define CMD_WHY_MAX   512
 #define CMD_WORDS_MAX 136 /* with the disks of a server */

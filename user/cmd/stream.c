@@ -8,7 +8,7 @@
 #include "base/container.h"
 #include "control/query/view_plan.h"
 #include "cmd/volume.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/stream/stream.h"
 
 #define TERMINAL_MS 500 /* between progress reports */

@@ -6,7 +6,7 @@
 #include "cmd/status.h"
 #include "control/query/daemons.h"
 #include "cmd/trace.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "trace/svg.h"
 
 #define TICK_NS	   NS_S

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "net/attach/rights.h"
+#include "sys/net/attach/rights.h"
 #include "trace.skel.h"
 
 #define PROBES_MAX 8u

@@ -13,10 +13,10 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "ops/host/record.h"
-#include "io/clock.h"
-#include "io/file.h"
+#include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define SYSTEMD_RUNS "/run/systemd/system" /* as sd_booted(3) says */
 #define UNITS_DIR    "/etc/systemd/system"

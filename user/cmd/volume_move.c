@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/move/step.h"
 #include "cmd/cli.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define SAY_S	    5 /* between lines of progress, if nothing has arrived */
 #define REGION_SIZE ((uint64_t)XBD_REGION_BLOCKS * XBD_BLOCK_SIZE)

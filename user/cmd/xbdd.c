@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "cmd/doc.h"
 #include "cmd/parse.h"
-#include "io/log.h"
+#include "sys/io/log.h"
 #include "node/node.h"
 
 /* xbdd takes the options of `xbd node run`, whose words it puts in front. */

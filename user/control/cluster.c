@@ -3,7 +3,7 @@
 
 #include "base/minmax.h"
 #include "control/meta/lock.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 int cluster_open(struct cluster *cl, bool create)
 {

@@ -16,7 +16,7 @@
 #include "control/meta/intent.h"
 #include "control/text.h"
 #include "engine/health/finding.h"
-#include "io/process.h"
+#include "sys/io/process.h"
 
 #define CLUSTER_WHY_MAX	   1024
 #define CLUSTER_PUT_TRIES  20 /* of a record that others change concurrently */

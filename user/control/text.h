@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "config/text.h"
-#include "config/uuid.h"
+#include "sys/config/text.h"
+#include "sys/config/uuid.h"
 
 #define SIZE_TEXT_MAX 24
 

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "csi/volumes.h"
-#include "io/clock.h"
-#include "io/file.h"
+#include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define UBLK_GROWS_SINCE "6.16"
 #define GROW_TIMEOUT_MS	 10000

@@ -9,7 +9,7 @@
 
 #include "csi/parameters.h"
 #include "csi/run.h"
-#include "io/file.h"
+#include "sys/io/file.h"
 
 #define BLANK_BYTES (1u << 20)
 #define TYPE_MAX    32

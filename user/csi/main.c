@@ -6,11 +6,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "csi/attachment.h"
 #include "csi/server.h"
 #include "csi/volumes.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define EXIT_USAGE 2
 #define EXIT_RETRY 255 /* from ExecCondition, this fails the unit instead of skipping it */

@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <openssl/sha.h>
 
-#include "config/text.h"
+#include "sys/config/text.h"
 
 #define HASH_DIGITS 32u
 #define STEM_MAX    (XBD_NAME_MAX - HASH_DIGITS - 1)

@@ -5,7 +5,7 @@
 
 #include "base/rate_limits.h"
 #include "base/sector.h"
-#include "config/text.h"
+#include "sys/config/text.h"
 
 #define DEFAULT_SIZE (1ll << 30)
 #define XFS_MIN	     (300ll << 20)

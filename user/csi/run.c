@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define MESSAGE_MAX  ((int)GRPC_ERROR_MAX - 64)
 #define SLOTS	     8

@@ -12,10 +12,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "csi/methods.h"
 #include "csi/request.h"
-#include "io/unix.h"
+#include "sys/io/unix.h"
 
 #define CONNECTIONS_MAX 256u		       /* the kubelet opens one for each call */
 #define WORKERS_MAX	(4 * GRPC_STREAMS_MAX) /* all calls of the four sidecars */

@@ -2,7 +2,7 @@
 /* The controller's methods for snapshots. A snapshot's ID is VOLUME@NAME. */
 #include <stdlib.h>
 
-#include "config/text.h"
+#include "sys/config/text.h"
 #include "csi/methods.h"
 #include "csi/parameters.h"
 #include "csi/volumes.h"

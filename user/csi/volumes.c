@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "config/paths.h"
-#include "io/file.h"
+#include "sys/config/paths.h"
+#include "sys/io/file.h"
 
 #define KEY_MIN	       32u
 #define CONDITION_MAX  1024u

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "device/system_files.h"
-#include "io/file.h"
+#include "sys/io/file.h"
 
 #define SECTOR_BYTES 512u
 #define KERNEL_MS    30000u /* what the kernel begins with */

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "io/netlink.h"
+#include "sys/io/netlink.h"
 
 /* Requests wait that long for a server that went away: until it is back, or the device is taken
  * away. */

@@ -13,12 +13,12 @@
 
 #include "base/crc32c.h"
 #include "base/sector.h"
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "device/drivers.h"
 #include "device/holders.h"
 #include "device/ublk_control.h"
-#include "io/clock.h"
-#include "io/file.h"
+#include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define LOCK_SECONDS 20
 #define FLUSH_MS     10000

@@ -7,7 +7,7 @@
 #ifndef XBD_DEVICE_MAP_H
 #define XBD_DEVICE_MAP_H
 
-#include "config/config.h"
+#include "sys/config/config.h"
 #include "device/device.h"
 
 #define DEVICE_WHY_MAX 512

@@ -12,7 +12,7 @@
 #include "device/drivers.h"
 #include "device/kernel.h"
 #include "frontend/nbd/wire.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 static int find(struct nbd_kernel *k)
 {

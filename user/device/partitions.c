@@ -11,7 +11,7 @@
 
 #include "device/drivers.h"
 #include "device/table.h"
-#include "io/file.h"
+#include "sys/io/file.h"
 
 #define PARTITIONS_MAX 255 /* of the kernel */
 #define SCAN_MS	       10000

@@ -18,7 +18,7 @@
 
 #include "device/holders.h"
 #include "device/system_files.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define TERMINATE_MS 90000 /* as systemd gives the processes that outlive their units */
 #define KILL_MS	     10000

@@ -13,7 +13,7 @@
 #include "base/sector.h"
 #include "device/drivers.h"
 #include "device/ublk_control.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define REQUIRED      (UBLK_F_USER_RECOVERY | UBLK_F_USER_RECOVERY_REISSUE)
 #define BLOCK_SHIFT   12

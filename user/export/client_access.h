@@ -4,8 +4,8 @@
 #ifndef XBD_CLIENT_ACCESS_H
 #define XBD_CLIENT_ACCESS_H
 
-#include "config/config.h"
-#include "config/nets.h"
+#include "sys/config/config.h"
+#include "sys/config/nets.h"
 #include "frontend/nbd/credentials.h"
 #include "frontend/nbd/socket.h"
 

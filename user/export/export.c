@@ -9,8 +9,8 @@
 #include "base/error.h"
 #include "export/private.h"
 #include "frontend/vhost/server.h"
-#include "io/log.h"
-#include "io/service.h"
+#include "sys/io/log.h"
+#include "sys/io/service.h"
 
 #define STOP_MS	 5000u /* timeout for requests in flight at shutdown */
 #define LEAVE_MS 1000

@@ -6,8 +6,8 @@
 #include <jansson.h>
 
 #include "engine/block/block.h"
-#include "config/config.h"
-#include "io/loop.h"
+#include "sys/config/config.h"
+#include "sys/io/loop.h"
 
 /* Everything is borrowed until `destroy`. */
 struct frontend_args {

@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "export/private.h"
-#include "io/log.h"
+#include "sys/io/log.h"
 #include "device/device.h"
 
 #define MAPPED_NS 250000000u

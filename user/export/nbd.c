@@ -10,8 +10,8 @@
 #include "export/client_access.h"
 #include "export/frontend.h"
 #include "frontend/nbd/server.h"
-#include "io/log.h"
-#include "io/patience.h"
+#include "sys/io/log.h"
+#include "sys/io/patience.h"
 
 #define NBD_PORT 10809
 

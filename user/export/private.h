@@ -8,7 +8,7 @@
 #include "device/device.h"
 #include "export/export.h"
 #include "export/frontend.h"
-#include "io/daemon.h"
+#include "sys/io/daemon.h"
 
 #define EXPORT_URI_MAX	 1024
 #define EXPORT_FRONTENDS 3

@@ -6,7 +6,7 @@
 #include "export/client_access.h"
 #include "export/private.h"
 #include "frontend/vhost/server.h"
-#include "io/patience.h"
+#include "sys/io/patience.h"
 
 struct vhost_front {
 	const struct frontend_args *args;

@@ -12,7 +12,7 @@
 #include <sys/timerfd.h>
 
 #include "base/error.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "lib/private.h"
 
 /*

@@ -15,7 +15,7 @@
 
 #include "base/error.h"
 #include "volume/plan.h"
-#include "io/clofork.h"
+#include "sys/io/clofork.h"
 #include "xbd/xbd.h"
 
 #define LIB_REQUESTS   1024u

@@ -5,9 +5,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "io/clock.h"
-#include "io/file.h"
-#include "io/service.h"
+#include "sys/io/clock.h"
+#include "sys/io/file.h"
+#include "sys/io/service.h"
 #include "members/apply.h"
 #include "members/chores.h"
 #include "members/lead.h"

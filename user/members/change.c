@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "control/query/copies.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "members/members.h"
 #include "members/plan.h"
 #include "ops/node/node.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define REPLY_MAX   (1u << 20)
 #define SEGMENT_MAX 1200 /* passes a path whose MTU is wrong, so that the check can report it */

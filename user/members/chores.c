@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "control/query/revision.h"
 #include "ops/node/node.h"
 

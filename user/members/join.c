@@ -2,7 +2,7 @@
 /* The new host's side of a join: a check that changes nothing, then the join itself. */
 #include <unistd.h>
 
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "members/apply.h"
 #include "members/members.h"
 #include "members/server.h"

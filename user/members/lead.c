@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "control/query/key_survey.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "members/plan.h"
 
 #define DEFRAG_MIN_BYTES (64u << 20)

@@ -10,7 +10,7 @@
 #include <openssl/evp.h>
 #include <openssl/x509.h>
 
-#include "keys/keys.h"
+#include "sys/keys/keys.h"
 #include "members/token.h"
 
 #define PKI_SEED      32

@@ -10,7 +10,7 @@
 
 #include "control/meta/http.h"
 #include "control/query/daemons.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
 #include "ops/host/host.h"

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "config/config.h"
+#include "sys/config/config.h"
 
 #define PORT_PEER   7114 /* TCP: between etcd members */
 #define PORT_CLIENT 7115 /* TCP: etcd's clients */

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "control/query/nodes.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define CALLERS_MAX	    32
 #define CALLERS_PER_ADDRESS 4

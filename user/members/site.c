@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "control/meta/private.h"
-#include "io/clock.h"
-#include "io/file.h"
+#include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define ROSTER_KEY "roster"
 #define WHY_REMOVED                                                                                \

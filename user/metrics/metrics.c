@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "control/query/daemons.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "metrics/parts.h"
 
 #define SURVEY_EVERY_MS 5000 /* at most */

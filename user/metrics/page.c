@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/minmax.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "metrics/page_query.h"
 
 #define CPU_SHARE 25u /* a document takes at most one part in so many of a CPU */

@@ -11,7 +11,7 @@
 #ifndef XBD_METRICS_PAGE_H
 #define XBD_METRICS_PAGE_H
 
-#include "config/config.h"
+#include "sys/config/config.h"
 #include "metrics/http.h"
 
 struct page;

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "metrics/page_query.h"
 
 #define TIMEOUT_S 60

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Samples the I/O counters of exports and nodes for the page, which turns them into rates. */
 #include "control/query/daemons.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "metrics/page_query.h"
-#include "net/net.h"
+#include "sys/net/net.h"
 
 #define RELOAD_MS 30000
 #define STATS_MS  500u

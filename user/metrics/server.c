@@ -9,8 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "config/text.h"
-#include "io/clock.h"
+#include "sys/config/text.h"
+#include "sys/io/clock.h"
 #include "metrics/metrics.h"
 #include "metrics/page.h"
 

@@ -4,7 +4,7 @@
 
 #include "engine/health/diagnose.h"
 #include "metrics/parts.h"
-#include "net/net.h"
+#include "sys/net/net.h"
 
 #define DAY_S 86400
 

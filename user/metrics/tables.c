@@ -3,10 +3,10 @@
 
 #include "engine/block/counters.h"
 #include "engine/coordinator/coordinator.h"
-#include "io/disk.h"
-#include "io/loop.h"
+#include "sys/io/disk.h"
+#include "sys/io/loop.h"
 #include "frontend/nbd/counters.h"
-#include "net/net.h"
+#include "sys/net/net.h"
 #include "engine/replica/replica.h"
 #include "engine/store/scrub.h"
 

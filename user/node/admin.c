@@ -6,8 +6,8 @@
 #include "control/admin/keys.h"
 #include "base/time.h"
 #include "engine/health/diagnose.h"
-#include "io/log.h"
-#include "io/patience.h"
+#include "sys/io/log.h"
+#include "sys/io/patience.h"
 #include "node/private.h"
 
 static uint64_t uptime_ms(const struct node_daemon *d)

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "io/log.h"
+#include "sys/io/log.h"
 #include "node/private.h"
 
 static int take_setting(struct node_daemon *d, struct xbd_conf *conf, char why[CONF_WHY_MAX])

@@ -11,9 +11,9 @@
 #include "base/container.h"
 #include "base/error.h"
 #include "engine/health/finding.h"
-#include "io/log.h"
-#include "io/patience.h"
-#include "keys/keys.h"
+#include "sys/io/log.h"
+#include "sys/io/patience.h"
+#include "sys/keys/keys.h"
 #include "node/machine.h"
 #include "node/private.h"
 

@@ -2,7 +2,7 @@
 /* The daemon's load for `xbd bench`, from counters that it keeps anyway. */
 #include <string.h>
 
-#include "io/cpu.h"
+#include "sys/io/cpu.h"
 #include "node/private.h"
 
 _Static_assert(NET_LEVEL_XDP_ZEROCOPY == 0 && NET_LEVEL_XDP_COPY == 1 &&

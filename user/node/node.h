@@ -15,7 +15,7 @@
 #ifndef XBD_NODE_H
 #define XBD_NODE_H
 
-#include "config/config.h"
+#include "sys/config/config.h"
 
 /*
  * Serves until SIGTERM or SIGINT. The group `node` of the settings must have a name, a store and an

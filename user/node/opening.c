@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A node whose store is being opened serves nothing, but reports its progress. */
 #include "base/time.h"
-#include "io/log.h"
+#include "sys/io/log.h"
 #include "node/private.h"
 
 #define OPENING_EVERY_NS (5 * NS_S)

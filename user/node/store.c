@@ -7,8 +7,8 @@
 #include "base/error.h"
 #include "base/plural.h"
 #include "base/time.h"
-#include "io/clock.h"
-#include "io/log.h"
+#include "sys/io/clock.h"
+#include "sys/io/log.h"
 #include "engine/health/finding.h"
 #include "node/private.h"
 

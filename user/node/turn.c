@@ -14,7 +14,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "engine/health/finding.h"
-#include "io/log.h"
+#include "sys/io/log.h"
 #include "node/private.h"
 
 #define IDLE_KICK_NS (10 * NS_MS) /* between turns while the store is not settled */

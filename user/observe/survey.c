@@ -13,7 +13,7 @@
 #include "control/query/look_up.h"
 #include "control/query/take_over.h"
 #include "control/text.h"
-#include "keys/keys.h"
+#include "sys/keys/keys.h"
 
 struct findings *survey_about_host(struct survey *s)
 {

@@ -15,7 +15,7 @@
 #include "frontend/nbd/credentials.h"
 #include "frontend/nbd/server.h"
 #include "control/query/cuts.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "observe/survey.h"
 
 #define RECONNECT_MS 300 /* a busy export retries a node that is down every 200 ms */

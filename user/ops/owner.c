@@ -7,7 +7,7 @@
 #include "control/query/lost.h"
 #include "control/query/take_over.h"
 #include "export/export.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "volume/plan.h"
 
 #define RELAY_MS      10000u

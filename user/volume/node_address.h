@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "config/text.h"
+#include "sys/config/text.h"
 #include "engine/coordinator/coordinator.h"
 #include "proto/wire.h"
 

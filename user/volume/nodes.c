@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "config/uuid.h"
+#include "sys/config/uuid.h"
 #include "engine/health/finding.h"
 #include "volume/private.h"
 

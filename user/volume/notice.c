@@ -13,7 +13,7 @@
 #include "base/crc32c.h"
 #include "control/meta/lock.h"
 #include "engine/health/finding.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define RENEW_MS     2500 /* also the backoff after an error */
 #define END_MS	     500

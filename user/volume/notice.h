@@ -10,7 +10,7 @@
 
 #include <jansson.h>
 
-#include "config/config.h"
+#include "sys/config/config.h"
 
 struct notice;
 

@@ -11,8 +11,8 @@
 #include "base/error.h"
 #include "base/queue.h"
 #include "base/time.h"
-#include "config/nets.h"
-#include "keys/keys.h"
+#include "sys/config/nets.h"
+#include "sys/keys/keys.h"
 #include "volume/view_lookup.h"
 
 #define POLL_NS (2 * NS_MS) /* while the thread runs */

@@ -8,8 +8,8 @@
 #define XBD_VOLUME_READER_H
 
 #include "control/query/view_plan.h"
-#include "keys/cipher.h"
-#include "net/net.h"
+#include "sys/keys/cipher.h"
+#include "sys/net/net.h"
 
 struct reader;
 

@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "engine/coordinator/coordinator.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "control/meta/snapshot.h"
 
 #define READ_EVERY_MS  1000u

@@ -11,7 +11,7 @@
 
 #include "volume/plan.h"
 #include "volume/relay.h"
-#include "io/loop.h"
+#include "sys/io/loop.h"
 
 struct record_watch;
 

@@ -4,7 +4,7 @@
 #include <sys/eventfd.h>
 
 #include "base/error.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define WAIT_S 5 /* for the loop: a program that uses the library may turn it seldom */
 

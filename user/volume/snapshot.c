@@ -8,8 +8,8 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "engine/health/diagnose.h"
-#include "config/nets.h"
-#include "keys/keys.h"
+#include "sys/config/nets.h"
+#include "sys/keys/keys.h"
 #include "volume/private.h"
 
 static void receive_message(void *ctx, const struct xbd_msg *m)

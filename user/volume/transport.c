@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/bits.h"
 #include "engine/health/finding.h"
-#include "io/cpu.h"
+#include "sys/io/cpu.h"
 #include "volume/private.h"
 #include "volume/reader.h"
 #include "engine/core/run.h"

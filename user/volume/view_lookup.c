@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "control/query/look_up.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define END_NS NS_S
 

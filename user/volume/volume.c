@@ -9,14 +9,14 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "config/nets.h"
+#include "sys/config/nets.h"
 #include "base/minmax.h"
 #include "base/time.h"
 #include "engine/health/finding.h"
 #include "volume/private.h"
 #include "volume/reader.h"
-#include "io/patience.h"
-#include "keys/keys.h"
+#include "sys/io/patience.h"
+#include "sys/keys/keys.h"
 
 #define QUEUE_REQUESTS	8192u /* more than an NBD server or the library has buffers */
 #define SHARDS_SPARE	256u  /* by which a volume may grow while it is open */

@@ -28,11 +28,11 @@
 #include "volume/handover.h"
 #include "volume/node_address.h"
 #include "volume/request_queue.h"
-#include "config/config.h"
+#include "sys/config/config.h"
 #include "engine/coordinator/standby.h"
-#include "io/log.h"
-#include "keys/cipher.h"
-#include "net/net.h"
+#include "sys/io/log.h"
+#include "sys/keys/cipher.h"
+#include "sys/net/net.h"
 
 #define VOLUME_WHY_MAX	 1024
 #define VOLUME_SUMMON_MS 10000u /* how long a standby tries to get the volume when told to */

@@ -2,7 +2,7 @@
 /* SSH between the sites: a child process that relays bytes to `xbd mirror serve`. */
 #include <poll.h>
 
-#include "io/process.h"
+#include "sys/io/process.h"
 #include "sites.h"
 
 #define CHUNK	     16384u

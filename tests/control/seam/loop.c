@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The event loop without io_uring. Its requests wait in ring.sq.sqes until they can complete. */
-#include "io/loop.h"
+#include "sys/io/loop.h"
 
 #include <poll.h>
 
-#include "io/loop_request.h"
-#include "io/signals.h"
+#include "sys/io/loop_request.h"
+#include "sys/io/signals.h"
 #include "seam.h"
 
 #define REQUESTS_MAX 64u

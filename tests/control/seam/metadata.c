@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A metadata server that behaves like etcd, and can go back to any earlier state. */
 #include "base/error.h"
-#include "config/uuid.h"
+#include "sys/config/uuid.h"
 #include "control/meta/backend.h"
 #include "control/meta/lock.h"
 #include "seam.h"

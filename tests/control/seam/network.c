@@ -5,8 +5,8 @@
  */
 #include <arpa/inet.h>
 
-#include "io/loop_request.h"
-#include "net/net.h"
+#include "sys/io/loop_request.h"
+#include "sys/net/net.h"
 #include "seam.h"
 
 #define FIRST_IP	    0xc0000201u /* 192.0.2.1, reserved for documentation */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The real storage daemon, on a sparse disk in memory that completes at once. */
 #include "base/disk_watch.h"
-#include "config/uuid.h"
-#include "io/disk.h"
+#include "sys/config/uuid.h"
+#include "sys/io/disk.h"
 #include "node/machine.h"
 #include "node/node.h"
 #include "seam.h"

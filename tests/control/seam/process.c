@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Processes and threads as coroutines. The task that is due first runs until it waits. */
 #undef _FORTIFY_SOURCE /* its longjmp refuses to change stacks */
-#include "io/process.h"
+#include "sys/io/process.h"
 
 #include <pthread.h>
 #include <setjmp.h>

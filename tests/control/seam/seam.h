@@ -16,7 +16,7 @@
 #include "base/minmax.h"
 #include "base/time.h"
 #include "base/uuid.h"
-#include "config/config.h"
+#include "sys/config/config.h"
 #include "engine/store/store.h"
 #include "tests/sim/prng.h"
 

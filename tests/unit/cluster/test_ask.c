@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "control/query/ask.h"
-#include "keys/keys.h"
+#include "sys/keys/keys.h"
 
 static char path[] = "/tmp/xbd-ask.XXXXXX";
 static struct keys_file ours;

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "net/netlink/steering.h"
+#include "sys/net/netlink/steering.h"
 
 static struct ethtool_rx_flow_spec rule;
 

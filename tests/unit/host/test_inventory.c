@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "ops/host/inventory.h"
 #include "ops/host/tree.h"
 #include "engine/store/internal.h"

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "config/config.h"
+#include "sys/config/config.h"
 #include "metrics/server.h"
 
 static const char request[] = "GET /metrics HTTP/1.1\r\n\r\n";

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "io/signals.h"
+#include "sys/io/signals.h"
 #include "../engine/block/memory.h"
 #include "frontend/nbd/credentials.h"
 #include "frontend/nbd/server.h"

@@ -14,7 +14,7 @@
 #include <jansson.h>
 #include <stddef.h>
 
-#include "io/loop.h"
+#include "sys/io/loop.h"
 
 #define ADMIN_WHY_MAX	      512
 #define ADMIN_CLIENTS_MAX     8	   /* connections served at once; more wait */

@@ -11,9 +11,9 @@
 
 #include "control/admin/admin.h"
 #include "base/error.h"
-#include "config/text.h"
-#include "io/clock.h"
-#include "io/unix.h"
+#include "sys/config/text.h"
+#include "sys/io/clock.h"
+#include "sys/io/unix.h"
 
 #define ANSWER_MAX (64u << 20)
 #define RETRY_MS   10 /* a daemon with a full backlog is asked again after that */

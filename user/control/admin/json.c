@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "config/uuid.h"
+#include "sys/config/uuid.h"
 #include "engine/health/status.h"
 
 static void add_number(json_t *o, const char *key, uint64_t value)

@@ -20,7 +20,7 @@
 
 #include "base/latency.h"
 #include "engine/coordinator/coordinator.h"
-#include "net/net.h"
+#include "sys/net/net.h"
 #include "engine/replica/replica.h"
 #include "engine/store/store.h"
 

@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 
 #include "base/time.h"
-#include "config/text.h"
-#include "io/log.h"
-#include "keys/keys.h"
+#include "sys/config/text.h"
+#include "sys/io/log.h"
+#include "sys/keys/keys.h"
 
 #define LOOK_NS 500000000u
 

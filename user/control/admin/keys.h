@@ -8,8 +8,8 @@
 
 #include <jansson.h>
 
-#include "config/config.h"
-#include "net/net.h"
+#include "sys/config/config.h"
+#include "sys/net/net.h"
 
 /* {"cmd":"load_keys"}: read the file again. {"keys":[...]} or {"error":...}, then nothing changes.
  */

@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "config/uuid.h"
-#include "io/file.h"
+#include "sys/config/uuid.h"
+#include "sys/io/file.h"
 
 static void read_served(const struct line *l, FILE *f)
 {

@@ -18,10 +18,10 @@
 #include "base/container.h"
 #include "base/error.h"
 #include "base/time.h"
-#include "config/paths.h"
-#include "config/text.h"
-#include "io/clofork.h"
-#include "io/unix.h"
+#include "sys/config/paths.h"
+#include "sys/config/text.h"
+#include "sys/io/clofork.h"
+#include "sys/io/unix.h"
 
 #define IDLE_NS	 (5 * NS_S) /* a client that is silent or slow for that long is dropped */
 #define CHECK_NS NS_S

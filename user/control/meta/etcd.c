@@ -24,7 +24,7 @@
 #include "base/error.h"
 #include "control/meta/etcd_request.h"
 #include "control/meta/lock.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define PART_BYTES     ((size_t)512 << 10)
 #define HEADER_FORMAT  "xbd-meta 1 write=%016" PRIx64 " crc32c=%08x len=%zu\n"

@@ -3,7 +3,7 @@
 #include <netdb.h>
 #include <string.h>
 
-#include "config/nets.h"
+#include "sys/config/nets.h"
 #include "control/meta/etcd_members.h"
 #include "control/meta/etcd_request.h"
 

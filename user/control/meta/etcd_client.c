@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "control/meta/etcd_private.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define FIRST_TRY_MS   1000u
 #define STAGGER_MS     50 /* until the next member is probed as well */

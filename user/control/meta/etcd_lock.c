@@ -2,7 +2,7 @@
 /* The locks of lock.h in etcd: keys lock/NAME, all attached to one lease of their holder. */
 #include <string.h>
 
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "control/meta/etcd_request.h"
 #include "control/meta/lock.h"
 

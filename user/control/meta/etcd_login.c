@@ -15,7 +15,7 @@
 #include "base/crc32c.h"
 #include "base/time.h"
 #include "control/meta/etcd_private.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define PASSWORD_MAX 256
 #define SHARED_MAX   4096

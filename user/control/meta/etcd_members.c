@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "control/meta/etcd_private.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define LIST_MS 2000u
 

@@ -5,7 +5,7 @@
 
 #include "control/meta/etcd_client.h"
 #include "control/meta/http.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define ETCD_URLS_MAX	     9u
 #define ETCD_REQUEST_URL_MAX (CONF_PATH_MAX + 32)

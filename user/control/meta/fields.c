@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "config/text.h"
+#include "sys/config/text.h"
 
 #define REQUIRED_MARK '!'
 #define NESTED_MAX    5

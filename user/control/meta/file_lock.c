@@ -9,10 +9,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "control/meta/backend.h"
 #include "control/meta/lock.h"
-#include "io/clofork.h"
+#include "sys/io/clofork.h"
 
 #define STALE_S 3600
 

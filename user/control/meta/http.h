@@ -7,7 +7,7 @@
 #ifndef XBD_META_HTTP_H
 #define XBD_META_HTTP_H
 
-#include "config/config.h"
+#include "sys/config/config.h"
 
 #define HTTP_SLOTS 32u
 

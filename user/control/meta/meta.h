@@ -22,9 +22,9 @@
 #include <stdint.h>
 
 #include "base/rate_limits.h"
-#include "config/config.h"
-#include "config/text.h"
-#include "config/uuid.h"
+#include "sys/config/config.h"
+#include "sys/config/text.h"
+#include "sys/config/uuid.h"
 
 #define META_WHY_MAX 512
 #define META_FORMAT  1

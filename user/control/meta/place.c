@@ -8,7 +8,7 @@
 #include "base/uuid.h"
 #include "control/meta/private.h"
 #include "engine/health/etcd.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define MOVES_MAX 8
 

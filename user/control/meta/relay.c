@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "base/minmax.h"
 #include "base/uuid.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "control/meta/private.h"
 
 #define POLL_MIN_MS 2u

@@ -2,8 +2,8 @@
 #include "control/query/ask.h"
 
 #include "base/minmax.h"
-#include "io/clock.h"
-#include "keys/keys.h"
+#include "sys/io/clock.h"
+#include "sys/keys/keys.h"
 
 #define COMPARE_MS 400u
 #define SILENT_MS  1000 /* how long a timeout is remembered */

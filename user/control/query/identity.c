@@ -4,7 +4,7 @@
 #include "control/claim.h"
 #include "control/meta/addresses.h"
 #include "control/meta/move.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define MOVE_TIMEOUT_MS	 1000u
 #define PROBE_TIMEOUT_MS 200u /* nothing answers at most former addresses */

@@ -3,7 +3,7 @@
 
 #include <arpa/inet.h>
 
-#include "config/nets.h"
+#include "sys/config/nets.h"
 
 #define ANSWER_MS 1000u
 

@@ -6,7 +6,7 @@
 #include <netinet/in.h>
 
 #include "control/query/nodes.h"
-#include "keys/keys.h"
+#include "sys/keys/keys.h"
 
 /* What a node says about its keys. */
 struct key_node {

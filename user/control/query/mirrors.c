@@ -5,7 +5,7 @@
 
 #include "base/minmax.h"
 #include "control/claim.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define ROUND_S 20 /* a round may always take so long */
 

@@ -13,7 +13,7 @@
 #include "base/time.h"
 #include "control/query/book.h"
 #include "engine/core/rules.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define RENEW_MS   2000
 #define TIMEOUT_MS 5000 /* of etcd, at most */

@@ -6,7 +6,7 @@
 #include "control/query/daemons.h"
 #include "control/query/holdings.h"
 #include "engine/core/record.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define HANDOVER_POLL_MS   5u
 #define STANDBY_ABSENT_MS  3000u

@@ -4,7 +4,7 @@
 #define XBD_CONTROL_QUERY_UNLOCK_H
 
 #include "control/query/nodes.h"
-#include "keys/cipher.h"
+#include "sys/keys/cipher.h"
 
 /* The source that the settings name. */
 struct key_source encryption_key_source(const struct cluster *cl, const struct meta_volume *v);

@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <unistd.h>
 
-#include "config/paths.h"
+#include "sys/config/paths.h"
 
 #define PREFIX	   "export-"
 #define SUFFIX	   ".wait"

@@ -10,10 +10,10 @@
 #include "base/assert.h"
 #include "base/error.h"
 #include "base/uuid.h"
-#include "config/uuid.h"
+#include "sys/config/uuid.h"
 #include "control/meta/lock.h"
-#include "io/clock.h"
-#include "keys/seal.h"
+#include "sys/io/clock.h"
+#include "sys/keys/seal.h"
 
 #define RESEND_MIN_MS 50
 #define RESEND_MAX_MS 500

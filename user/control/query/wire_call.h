@@ -10,7 +10,7 @@
 
 #include <sys/socket.h>
 
-#include "config/addresses.h"
+#include "sys/config/addresses.h"
 #include "engine/core/codec.h"
 
 #define WIRE_CALLS_MAX	64u

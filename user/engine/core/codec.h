@@ -69,7 +69,7 @@ struct xbd_msg {
 struct xbd_keyring {
 	struct xbd_key key[XBD_KEYS];	/* key 0 is all zeroes */
 	uint32_t fingerprint[XBD_KEYS]; /* to compare keys without showing them */
-	uint8_t seal[XBD_KEYS][16];	/* makes the keys of sessions: keys/seal.h */
+	uint8_t seal[XBD_KEYS][16];	/* makes the keys of sessions: sys/keys/seal.h */
 	uint32_t live;			/* bit i: key i is accepted; bit 0 = the public key */
 	uint8_t use;			/* id of the key to sign with */
 };
@@ -102,7 +102,7 @@ bool codec_next(struct codec_iter *it, struct xbd_hdr *h, const uint8_t **body, 
 /*
  * Checks one datagram and fills *m. Returns XBD_V_ACCEPTED or the verdict that refuses it. Every
  * check is made, whether or not XDP has made it before. A sealed body is left as it is: seal_open()
- * in keys/seal.h checks it and makes it readable.
+ * in sys/keys/seal.h checks it and makes it readable.
  */
 int codec_decode(struct xbd_msg *m, const void *pkt, size_t len, const struct xbd_keyring *kr,
 		 enum xbd_side side);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The store's view of a disk: asynchronous reads, writes, flushes and discards of 512-byte-aligned
- * ranges. Implemented by io_uring (user/io/disk.c), by the simulator and by the crash tests.
+ * ranges. Implemented by io_uring (user/sys/io/disk.c), by the simulator and by the crash tests.
  *
  * An op belongs to the disk from submit until its `done` is called, exactly once, from the event
  * loop and never from inside submit. A write is durable after its done if FUA was asked for, else

@@ -32,7 +32,7 @@
 #include <sys/socket.h>
 
 #include "engine/block/block.h"
-#include "io/loop.h"
+#include "sys/io/loop.h"
 #include "frontend/nbd/counters.h"
 
 #define NBD_WHY 256

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-#include "io/unix.h"
+#include "sys/io/unix.h"
 
 /* Can only this machine reach the address? */
 bool nbd_address_is_loopback(const struct sockaddr_storage *addr);

@@ -9,7 +9,7 @@
 
 #include "engine/block/block.h"
 #include "frontend/ublk/abi.h"
-#include "io/loop.h"
+#include "sys/io/loop.h"
 
 struct ublk_server;
 

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "io/loop_request.h"
+#include "sys/io/loop_request.h"
 
 #define MESSAGES_PER_RUN 64u
 #define POLL_ENDS	 (POLLHUP | POLLERR | POLLNVAL)

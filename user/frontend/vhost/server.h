@@ -5,8 +5,8 @@
 #define XBD_VHOST_SERVER_H
 
 #include "frontend/vhost/device.h"
-#include "io/loop.h"
-#include "io/unix.h"
+#include "sys/io/loop.h"
+#include "sys/io/unix.h"
 
 #define VHOST_CLIENTS_MAX 4u /* a migration within a host needs two */
 

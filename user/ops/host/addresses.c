@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "config/nets.h"
-#include "config/text.h"
+#include "sys/config/nets.h"
+#include "sys/config/text.h"
 #include "ops/host/inventory.h"
-#include "net/af_xdp/ports.h"
-#include "net/netlink/steering.h"
+#include "sys/net/af_xdp/ports.h"
+#include "sys/net/netlink/steering.h"
 
 /* "fe80::1%eth0" and 127.0.0.1 lead nowhere that others could come from. */
 static bool is_reachable(const struct sockaddr *sa)

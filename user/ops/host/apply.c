@@ -13,9 +13,9 @@
 
 #include "base/error.h"
 #include "base/plural.h"
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "ops/host/settings.h"
-#include "io/file.h"
+#include "sys/io/file.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 

@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "config/text.h"
-#include "config/uuid.h"
+#include "sys/config/text.h"
+#include "sys/config/uuid.h"
 #include "ops/host/content.h"
 #include "ops/host/tree.h"
 

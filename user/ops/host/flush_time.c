@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/time.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define BLOCK	 4096
 #define SAMPLES	 21u

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "config/text.h"
+#include "sys/config/text.h"
 #include "ops/host/tree.h"
 
 /* The host's name without its domain, as the name of a node may look. */

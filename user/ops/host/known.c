@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "config/nets.h"
+#include "sys/config/nets.h"
 #include "ops/host/tree.h"
 
 /* Returns the port: `usual` if the text has none, 0 if it is no address. */

@@ -7,7 +7,7 @@
 #ifndef XBD_HOST_KNOWN_H
 #define XBD_HOST_KNOWN_H
 
-#include "config/config.h"
+#include "sys/config/config.h"
 #include "engine/health/status.h"
 #include "ops/host/inventory.h"
 #include "ops/host/record.h"

@@ -12,9 +12,9 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "config/text.h"
+#include "sys/config/text.h"
 #include "ops/host/tree.h"
-#include "io/file.h"
+#include "sys/io/file.h"
 
 json_t *record_part(json_t *record, const char *name)
 {

@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "config/queues.h"
+#include "sys/config/queues.h"
 
 #define VALUE_MAX (2 * CONF_PATH_MAX)
 

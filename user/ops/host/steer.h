@@ -7,7 +7,7 @@
 #ifndef XBD_HOST_STEER_H
 #define XBD_HOST_STEER_H
 
-#include "net/netlink/steering.h"
+#include "sys/net/netlink/steering.h"
 #include "engine/placement/server.h"
 
 #define STEER_STEPS_MAX (2 * STEERING_RULES_MAX + 2)

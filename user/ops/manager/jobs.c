@@ -5,7 +5,7 @@
 
 #include "base/minmax.h"
 #include "base/plural.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/mirror/mirror.h"
 #include "ops/snapshot/schedule.h"
 #include "ops/volume/pins.h"

@@ -7,7 +7,7 @@
 #include "control/query/revision.h"
 #include "control/query/read_hold.h"
 #include "engine/core/rules.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/manager/jobs.h"
 #include "ops/volume/intents.h"
 

@@ -4,7 +4,7 @@
 #include <signal.h>
 
 #include "control/claim.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define FORGET_MS 3600000 /* after a job was last looked up */
 

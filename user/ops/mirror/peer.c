@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "control/query/daemons.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 
 #define REPLY_MS                                                                                   \
 	(2 * (int64_t)TRANSFER_TIMEOUT_MS) /* longer than the other site waits for its nodes */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A round: a snapshot of all volumes, a stream for each, and a commit at both sites. */
 #include "base/minmax.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/mirror/peer.h"
 
 #define TURN_MS	   60000u /* for the round of another process */

@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "base/minmax.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/mirror/request.h"
 #include "ops/mirror/side.h"
 #include "ops/stream/pipe.h"

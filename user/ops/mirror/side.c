@@ -3,7 +3,7 @@
 
 #include "control/query/daemons.h"
 #include "control/query/view.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/snapshot/schedule.h"
 #include "ops/volume/intents.h"
 

@@ -5,7 +5,7 @@
 #include "control/query/identity.h"
 #include "control/query/revision.h"
 #include "engine/core/rules.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/move/private.h"
 
 #define POLL_MS		300

@@ -2,7 +2,7 @@
 /* Replicas join and leave their shards. */
 #include "control/query/look_up.h"
 #include "engine/core/record.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/move/private.h"
 
 #define CANCEL_MS 15000 /* for the targets to drop their data */

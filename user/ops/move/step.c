@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "engine/core/rules.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/move/private.h"
 
 #define RESIZE_MS 5000		     /* for an export to follow the metadata */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/node/key_rotation.h"
 
-#include "config/paths.h"
+#include "sys/config/paths.h"
 #include "control/query/key_survey.h"
 
 #define SPARE_MS 1000u

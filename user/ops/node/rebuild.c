@@ -6,7 +6,7 @@
 
 #include "base/minmax.h"
 #include "base/plural.h"
-#include "config/nets.h"
+#include "sys/config/nets.h"
 #include "control/claim.h"
 #include "control/query/ancestry.h"
 #include "control/query/look_up.h"

@@ -3,7 +3,7 @@
 
 #include "engine/book/changes.h"
 #include "control/query/revision.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/volume/intents.h"
 #include "ops/volume/partial_group.h"
 #include "ops/volume/pins.h"

@@ -4,7 +4,7 @@
 #include "control/query/ancestry.h"
 #include "control/query/daemons.h"
 #include "control/query/unlock.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/volume/pins.h"
 
 #define TOO_DEEP "volume %s: its restored data must be copied before the next snapshot"

@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/minmax.h"
 #include "base/uuid.h"
-#include "config/text.h"
+#include "sys/config/text.h"
 
 #define HEADER sizeof(struct xbd_stream_header)
 #define RECORD sizeof(struct xbd_stream_record)

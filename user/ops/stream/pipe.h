@@ -7,7 +7,7 @@
 #define XBD_STREAM_PIPE_H
 
 #include "control/cluster.h"
-#include "io/loop_request.h"
+#include "sys/io/loop_request.h"
 #include "ops/stream/format.h"
 
 #define PIPE_BYTES (4u << 20)

@@ -6,7 +6,7 @@
 #include "control/query/holdings.h"
 #include "control/query/revision.h"
 #include "control/query/view.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/volume/delete.h"
 
 #define ASK_TIMEOUT_MS 1000u

@@ -3,7 +3,7 @@
 
 #include "base/plural.h"
 #include "base/sector.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "engine/placement/placement.h"
 #include "proto/book.h"
 

@@ -4,7 +4,7 @@
 #include "base/container.h"
 #include "base/minmax.h"
 #include "control/query/copies.h"
-#include "io/clock.h"
+#include "sys/io/clock.h"
 #include "ops/volume/reservation.h"
 #include "engine/placement/capacity.h"
 #include "volume/reader.h"

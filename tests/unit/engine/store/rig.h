@@ -27,7 +27,7 @@ struct rig_cache {
 	bool spacemap; /* however small the store is */
 };
 extern struct rig_cache rig_cache;
-/* What io/disk_open.c reports of every block device. */
+/* What sys/io/disk_open.c reports of every block device. */
 void rig_like_device(struct fakedisk_opts *disk);
 /* A store on the disk, not opened yet. */
 struct store *rig_new_store(struct fakedisk *fd);

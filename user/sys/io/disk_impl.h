@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * For the files of the disk driver: disk_open.c opens a file and finds out what it can do, disk.c
+ * carries out operations by io_uring, disk_memory.c those on files in memory, discard.c discards on
+ * block devices, and disk_op.c counts them all.
+ */
+#ifndef XBD_IO_DISK_IMPL_H
+#define XBD_IO_DISK_IMPL_H
+
+#include "base/queue.h"
+#include "sys/io/discard.h"
+#include "sys/io/disk.h"
+
+#define DISK_AREAS  64u		 /* registered buffers: areas are cut into pieces of 1 GiB */
+#define DISK_BOUNCE (256u << 10) /* bytes */
+#define DISK_PIECE  (64u << 20)	 /* bytes: longest transfer of one SQE */
+#define DISK_EARLY  (128u << 10) /* bytes written that do not wait for the end of the turn */
+
+struct disk_req {
+	struct loop_cb cb;
+	struct io_disk *d;
+	struct disk_op *op;
+	uint64_t pos; /* bytes of op done */
+	uint32_t len; /* bytes asked for in the running transfer */
+	bool bounce;  /* the running transfer uses the bounce buffer */
+	bool stuck;   /* the last transfer moved nothing */
+	struct disk_req *next;
+};
+
+struct io_disk {
+	struct disk disk;
+	struct loop *loop;
+	int fd, file; /* file: index of the registered file, or negative */
+	struct io_disk_info info;
+	struct latencies latencies;
+	struct disk_watch watch;
+	uint64_t size_checked_at;
+	uint64_t last_size;
+	bool shrunk;
+	struct iovec areas[DISK_AREAS];
+	unsigned nareas;
+	uint8_t *bounce;	      /* NULL = never needed */
+	struct disk_req *bounce_user; /* NULL = free */
+	QUEUE(struct disk_req) bounce_wait;
+	struct disk_req *free;
+	QUEUE(struct disk_op) wait;	  /* no free request */
+	QUEUE(struct disk_op) memory_ops; /* file in memory: to be carried out this turn */
+	struct loop_hook hook;		  /* file in memory only */
+	struct discarder *discarder;	  /* block device only, from its first discard on */
+	bool ran;			  /* something completed in the last hook */
+	unsigned inflight;
+	uint32_t unsent; /* bytes prepared since the last early submission */
+	struct disk_req reqs[IO_DISK_DEPTH];
+};
+
+/* What is found out about an open file. */
+struct disk_probe {
+	uint64_t size;
+	uint32_t block_size, mem_align;
+	uint32_t discard_unit, discard_phase;
+	bool direct, block_device, volatile_cache, discard, thin, rotational;
+	bool memory; /* tmpfs */
+};
+
+/* Open and lock `path`; *fd and *p on success. why: at least 512 bytes. */
+int disk_probe_open(const char *path, bool read_only, int *fd, struct disk_probe *p, char *why,
+		    size_t why_size);
+
+/* An op was submitted. */
+void disk_op_begin(struct io_disk *d, struct disk_op *op);
+/* An op has ended: count it, and call its `done`. */
+void disk_op_end(struct io_disk *d, struct disk_op *op, int res);
+
+/* disk_memory.c */
+void disk_memory_setup(struct io_disk *d);
+void disk_memory_submit(struct io_disk *d, struct disk_op *op);
+void disk_memory_close(struct io_disk *d);
+
+#endif

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "sys/keys/wrapping_key.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "sys/io/clock.h"
+
+#define TIMEOUT_MS   30000
+#define STRIPPED_MIN (WRAPPING_KEY_MIN - 4) /* random bytes may look like line ends */
+
+/* The names reach the command as data. */
+#define SCRIPT "export XBD_VOLUME=\"$1\" XBD_VOLUME_UUID=\"$2\"; exec /bin/sh -c \"$3\""
+
+static void find_file(const struct key_source *s, char *path, size_t size)
+{
+	size_t len = strlen(s->path);
+	struct stat st;
+	bool is_dir =
+		(len && s->path[len - 1] == '/') || (!stat(s->path, &st) && S_ISDIR(st.st_mode));
+
+	snprintf(path, size, "%s%s%s", s->path, is_dir && s->path[len - 1] != '/' ? "/" : "",
+		 is_dir ? s->volume : "");
+}
+
+bool wrapping_key_has_file(const struct key_source *s)
+{
+	char path[sizeof(((struct wrapping_key *)NULL)->origin)];
+
+	find_file(s, path, sizeof(path));
+	return !*s->command && !access(path, F_OK);
+}
+
+static unsigned timeout_ms(const struct key_source *s)
+{
+	return s->timeout_ms ?: TIMEOUT_MS;
+}
+
+/* Up to the end, or one byte more than a key can have. */
+static int read_all(struct wrapping_key *k, int fd, int64_t until_ms)
+{
+	while (k->len < sizeof(k->b)) {
+		struct pollfd p = {.fd = fd, .events = POLLIN};
+		int64_t left_ms = until_ms - clock_now_ms();
+		int ready = left_ms > 0 ? poll(&p, 1, (int)left_ms) : 0;
+		ssize_t n = ready > 0 ? read(fd, k->b + k->len, sizeof(k->b) - k->len) : -1;
+
+		if (!ready)
+			return -ETIMEDOUT;
+		if (!n)
+			break;
+		if (n < 0 && errno != EINTR && errno != EAGAIN)
+			return -errno;
+		k->len += n > 0 ? (size_t)n : 0;
+	}
+	return 0;
+}
+
+static int read_file(struct wrapping_key *k, const struct key_source *s, char *why, size_t why_size)
+{
+	struct stat st = {0};
+	int fd, err;
+
+	find_file(s, k->origin, sizeof(k->origin));
+	fd = open(k->origin, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	if (fd < 0 && errno == ENOENT)
+		return text_why(why, why_size, -ENOKEY,
+				"no key for volume %s: %s does not exist; see \"Encrypting a "
+				"volume\" in xbd(7)",
+				s->volume, k->origin);
+	err = fd < 0 || fstat(fd, &st) ? -errno : read_all(k, fd, clock_now_ms() + timeout_ms(s));
+	if (fd >= 0)
+		close(fd);
+	if (err)
+		return text_why(why, why_size, err, "cannot read the key of volume %s from %s: %s",
+				s->volume, k->origin, xbd_strerror(err));
+	if (S_ISREG(st.st_mode) && st.st_mode & 007)
+		return text_why(why, why_size, -EPERM,
+				"%s can be read or changed by all users: run \"chmod 600 %s\"",
+				k->origin, k->origin);
+	return 0;
+}
+
+/* In a process group of its own, with default signals: a daemon may have blocked some. */
+static int spawn_command(const struct key_source *s, int out, pid_t *pid)
+{
+	char uuid[XBD_UUID_TEXT];
+	const char *argv[] = {"sh", "-c", SCRIPT, "sh", s->volume, uuid, s->command, NULL};
+	posix_spawn_file_actions_t actions;
+	posix_spawnattr_t attr;
+	sigset_t none;
+	int err;
+
+	xbd_uuid_text(&s->uuid, uuid);
+	sigemptyset(&none);
+	posix_spawnattr_init(&attr);
+	posix_spawnattr_setsigmask(&attr, &none);
+	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
+	posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+	err = posix_spawn(pid, "/bin/sh", &actions, &attr, (char **)argv, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	posix_spawnattr_destroy(&attr);
+	return -err;
+}
+
+/* A command may close its output long before it ends. The caller reaps it. */
+static int wait_for_exit(pid_t pid, int64_t until_ms)
+{
+	siginfo_t info = {0};
+
+	while (!waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) && !info.si_pid) {
+		if (clock_now_ms() >= until_ms)
+			return -ETIMEDOUT;
+		clock_sleep_ms(2);
+	}
+	return 0;
+}
+
+static int run_command(struct wrapping_key *k, const struct key_source *s, char *why,
+		       size_t why_size)
+{
+	int fd[2], status = 0, err = pipe2(fd, O_CLOEXEC) ? -errno : 0;
+	int64_t until_ms = clock_now_ms() + timeout_ms(s);
+	pid_t pid = 0;
+
+	snprintf(k->origin, sizeof(k->origin), "the output of the key command");
+	if (!err) {
+		err = spawn_command(s, fd[1], &pid);
+		close(fd[1]);
+		err = err ?: read_all(k, fd[0], until_ms);
+		close(fd[0]);
+	}
+	if (!err && k->len <= WRAPPING_KEY_MAX)
+		err = wait_for_exit(pid, until_ms);
+	if (pid > 0 && (err || k->len > WRAPPING_KEY_MAX))
+		kill(-pid, SIGKILL);
+	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	if (err == -ETIMEDOUT)
+		return text_why(why, why_size, err,
+				"the key command for volume %s did not finish within %u seconds",
+				s->volume, timeout_ms(s) / 1000);
+	if (err)
+		return text_why(why, why_size, err, "the key command for volume %s failed: %s",
+				s->volume, xbd_strerror(err));
+	if (status && k->len <= WRAPPING_KEY_MAX)
+		return text_why(why, why_size, -ENOKEY,
+				"the key command for volume %s ended with %s %d", s->volume,
+				WIFEXITED(status) ? "exit status" : "signal",
+				WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+	return 0;
+}
+
+int wrapping_key_load(struct wrapping_key *k, const struct key_source *s, char *why,
+		      size_t why_size)
+{
+	size_t len;
+	int err;
+
+	k->len = 0;
+	err = *s->command ? run_command(k, s, why, why_size) : read_file(k, s, why, why_size);
+	if (err)
+		return err;
+	len = k->len;
+	/* editors and secret stores add and drop line ends */
+	while (k->len && (k->b[k->len - 1] == '\n' || k->b[k->len - 1] == '\r'))
+		k->len--;
+	if (len < WRAPPING_KEY_MIN || len > WRAPPING_KEY_MAX || k->len < STRIPPED_MIN)
+		return text_why(why, why_size, -EINVAL,
+				"%s is not a key: it must have %u to %u random bytes, such as the "
+				"output of \"openssl rand -hex 32\"",
+				k->origin, WRAPPING_KEY_MIN, WRAPPING_KEY_MAX);
+	return 0;
+}
+
+void wrapping_key_wipe(struct wrapping_key *k)
+{
+	explicit_bzero(k->b, sizeof(k->b));
+}

@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "sys/net/af_xdp/xdp.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/utsname.h>
+#include <linux/ethtool.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/minmax.h"
+#include "base/plural.h"
+#include "sys/net/af_xdp/xdp_private.h"
+#include "sys/net/attach/rights.h"
+#include "sys/net/attach/shared.h"
+#include "sys/net/netlink/link.h"
+#include "sys/net/peer/address.h"
+
+#define FRAMES_DEFAULT 4096u
+/* How long others may take to attach, join or leave the XDP program: a card may start anew. */
+#define LOCK_START_MS 10000u
+#define LOCK_MS	      100u
+
+/* ---- the program, and our entry in its maps ---- */
+
+static uint32_t queues_of(const struct xdp *x)
+{
+	return min_u64(x->port.queues, XBD_QUEUES_MAX);
+}
+
+static int open_entry(struct xdp *x, const struct xdp_config *cfg, struct reason *why)
+{
+	struct xbd_address local[XBD_LOCAL_MAX];
+	int n = iface_listen_addresses(&cfg->listen, cfg->top, local), err = n;
+	struct store_entry_config ec = {
+		.maps = xdp_prog_maps(x->prog),
+		.ifindex = x->port.index,
+		.queues = queues_of(x),
+		.store = {.at = x->at,
+			  .side = (uint16_t)cfg->side,
+			  .vlan = cfg->vlan,
+			  .wanted = cfg->queues},
+		.keys = cfg->keys,
+		.allow = cfg->allow,
+		.local = local,
+		.nlocal = n < 0 ? 0 : (unsigned)n,
+		.now_ns = loop_now(x->l),
+	};
+
+	if (n >= 0)
+		err = store_entry_open(&x->entry, &ec);
+	if (err == -ENOSPC)
+		EXPLAIN(why, NONE,
+			"the limit of %u stores that share the XDP program on %s is reached",
+			XBD_STORES_MAX, x->port.name);
+	else if (err)
+		EXPLAIN(why, NONE, "cannot use the maps of the XDP program on %s: %s", x->port.name,
+			xbd_strerror(err));
+	return err;
+}
+
+static int join_program(struct xdp *x, const struct xdp_config *cfg, bool native,
+			struct reason *why)
+{
+	int lock = shared_lock(cfg->waits ? LOCK_START_MS : LOCK_MS), err;
+
+	if (lock < 0)
+		return FAIL_WITH(why, -EBUSY, "another process is changing the XDP program on %s",
+				 x->port.name);
+	err = xdp_prog_attach(&x->prog, &x->port, &x->at, native, why);
+	if (!err)
+		err = open_entry(x, cfg, why);
+	if (err) {
+		xdp_prog_leave(x->prog, false);
+		x->prog = NULL;
+	}
+	shared_unlock(lock);
+	return err;
+}
+
+/* First nothing is steered to our sockets any more; then what they hold is taken; then they go. */
+static void leave_program(struct xdp *x, bool waits)
+{
+	int lock;
+	bool last;
+
+	if (!x->prog)
+		return;
+	lock = shared_lock(waits ? LOCK_START_MS : LOCK_MS);
+	last = lock >= 0 && !store_entry_has_others(x->entry);
+	store_entry_leave(x->entry, loop_now(x->l));
+	xdp_receive(x);
+	xdp_prog_leave(x->prog, last);
+	xdp_close_queues(x);
+	shared_unlock(lock);
+	store_entry_free(x->entry);
+	x->entry = NULL;
+	x->prog = NULL;
+}
+
+/* ---- levels ---- */
+
+static void explain_refusal(const struct xdp *x, int err, struct reason *why)
+{
+	const char *port = x->port.name;
+
+	if (err == -EPERM)
+		(void)rights_refused(err, "AF_XDP sockets", RIGHTS_SOCKET, why);
+	else if (err == -EBUSY && store_entry_has_others(x->entry))
+		EXPLAIN(why, XDP_QUEUES_TAKEN,
+			"the receive queues of %s still belong to other stores of this machine",
+			port);
+	else if (err == -EBUSY)
+		EXPLAIN(why, NONE, "a queue of %s already has an AF_XDP socket", port);
+	else if (err == -ENOBUFS || err == -ENOMEM)
+		(void)rights_no_memory(err, "AF_XDP sockets", why);
+	else
+		EXPLAIN(why, NONE, "%s on %s: %s",
+			x->zerocopy ? "the driver has no zero-copy AF_XDP" : "AF_XDP", port,
+			xbd_strerror(err));
+}
+
+static int open_queues(struct xdp *x, bool multibuf, bool waits)
+{
+	int err;
+
+	x->multibuf = multibuf;
+	/* what does not fit one buffer goes to the UDP socket if need be */
+	store_entry_set_len_max(x->entry, multibuf ? XBD_LEN_ANY : xsk_buffer_len(x->zerocopy));
+	err = xdp_take_queues(x, waits);
+	if (err == -EBUSY && x->nqueues) /* the others are taken when they are free */
+		err = 0;
+	if (err)
+		xdp_close_queues(x);
+	return err;
+}
+
+/* The program is attached: bind the sockets, if possible for frames of several buffers. */
+static int bind_level(struct xdp *x, const struct xdp_config *cfg, enum net_level level,
+		      struct xdp_info *info)
+{
+	int err;
+
+	x->zerocopy = level == NET_LEVEL_XDP_ZEROCOPY;
+	err = open_queues(x, !x->zerocopy || x->port.mtu > xsk_zerocopy_mtu_max(), cfg->waits);
+	if (!x->zerocopy && (err == -EINVAL || err == -EOPNOTSUPP))
+		err = open_queues(x, false, cfg->waits);
+	/* Checked last: another store may have joined and changed the shares meanwhile. */
+	if (!err && !x->nqueues) {
+		xdp_explain_no_queue(x, &info->level_why[level]);
+		return -EBUSY;
+	}
+	if (err)
+		explain_refusal(x, err, &info->level_why[level]);
+	return err;
+}
+
+static bool is_zerocopy_safe(const struct iface *port)
+{
+	struct ethtool_drvinfo info = {.cmd = ETHTOOL_GDRVINFO};
+	struct utsname system;
+
+	return port->mtu <= xsk_zerocopy_mtu_max() ||
+	       (!iface_ethtool(port->name, &info) && !uname(&system) &&
+		xsk_zerocopy_spans_buffers(info.driver, system.release));
+}
+
+/* An error that every lower level would end with as well. */
+static bool is_final(int err)
+{
+	return err == -EBUSY || err == -EPERM;
+}
+
+/*
+ * Try the levels from `first` to `last`, which need the same attachment of the program. It is made
+ * only once: each time may take the card off the network for a moment.
+ */
+static int try_levels(struct xdp *x, const struct xdp_config *cfg, enum net_level first,
+		      enum net_level last, struct xdp_info *info)
+{
+	enum net_level level = first > cfg->best ? first : cfg->best;
+	bool native = last != NET_LEVEL_XDP_GENERIC;
+	int err;
+
+	if (level == NET_LEVEL_XDP_ZEROCOPY && !is_zerocopy_safe(&x->port)) {
+		EXPLAIN(&info->level_why[level], NONE,
+			"no zero-copy AF_XDP above MTU %u, and %s has %u: some drivers corrupt "
+			"packets that span buffers",
+			xsk_zerocopy_mtu_max(), x->port.name, x->port.mtu);
+		level++;
+	}
+	if (level > last)
+		return -EOPNOTSUPP;
+	err = join_program(x, cfg, native, &info->level_why[level]);
+	if (err) { /* for all these levels */
+		for (; level < last; level++)
+			info->level_why[level + 1] = info->level_why[level];
+		return err;
+	}
+	for (; level <= last; level++) {
+		err = bind_level(x, cfg, level, info);
+		if (!err)
+			info->level = level;
+		if (!err || is_final(err))
+			break;
+	}
+	if (err)
+		leave_program(x, cfg->waits);
+	return err;
+}
+
+/* A virtual interface passes a large send to a socket whole; for XDP it segments and copies. */
+static bool is_virtual(const struct xdp *x, struct xdp_info *info)
+{
+	struct link_info link;
+
+	if (link_read(x->port.index, &link) || !link.kind[0])
+		return false;
+	EXPLAIN(&info->why, XDP_NO_GAIN,
+		"XDP costs more CPU time than UDP on %s, a virtual interface (%s)", link.name,
+		link.kind);
+	return true;
+}
+
+/* Generic XDP is left out on purpose. */
+static int decline_generic(struct xdp_info *info)
+{
+	const char *native = info->level_why[NET_LEVEL_XDP_COPY].text;
+
+	EXPLAIN(&info->level_why[NET_LEVEL_XDP_GENERIC], XDP_NO_GAIN,
+		"generic XDP costs more CPU time than UDP");
+	EXPLAIN(&info->why, XDP_NO_GAIN, "%.200s%sgeneric XDP costs more CPU time than UDP", native,
+		native[0] ? "; " : "");
+	return XDP_COSTS_MORE;
+}
+
+/* The best level that works: zero-copy, else copied by the driver, else from the generic path. */
+static int choose_level(struct xdp *x, const struct xdp_config *cfg, struct xdp_info *info)
+{
+	int err;
+
+	if (cfg->only_cheaper && is_virtual(x, info))
+		return XDP_COSTS_MORE;
+	err = try_levels(x, cfg, NET_LEVEL_XDP_ZEROCOPY, NET_LEVEL_XDP_COPY, info);
+	if (err && !is_final(err) && cfg->only_cheaper)
+		return decline_generic(info);
+	if (err && !is_final(err))
+		err = try_levels(x, cfg, NET_LEVEL_XDP_GENERIC, NET_LEVEL_XDP_GENERIC, info);
+	for (int level = NET_LEVEL_UDP; level-- > 0;)
+		if (level < (int)info->level && info->level_why[level].text[0]) {
+			info->why = info->level_why[level];
+			break;
+		}
+	info->queues = x->nqueues;
+	info->multibuf = x->multibuf;
+	info->dispatcher = !err && xdp_prog_dispatched(x->prog);
+	return err;
+}
+
+/* For looking only: a daemon works without. */
+static void pin_maps(struct xdp *x, const char *dir, struct xdp_info *info)
+{
+	int err = xdp_prog_pin(x->prog, dir);
+
+	if (err)
+		snprintf(info->pin_why, sizeof(info->pin_why),
+			 "cannot pin maps in %.120s: %s; it must be a directory in a BPF file "
+			 "system (mount -t bpf bpf /sys/fs/bpf)",
+			 dir, xbd_strerror(err));
+}
+
+int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
+	     const struct xdp_ops *ops, void *ctx, struct net_counters *count,
+	     struct xdp_info *info)
+{
+	struct xdp *x = calloc(1, sizeof(*x));
+	int err;
+
+	XBD_ASSERT(cfg->best < NET_LEVEL_UDP);
+	memset(info, 0, sizeof(*info));
+	info->level = NET_LEVEL_UDP;
+	if (!x)
+		return FAIL_WITH(&info->why, -ENOMEM, "out of memory");
+	x->l = l;
+	x->ops = ops;
+	x->ctx = ctx;
+	x->count = count;
+	x->port = cfg->port;
+	x->scope = if_nametoindex(cfg->top);
+	x->frames = cfg->frames ? cfg->frames : FRAMES_DEFAULT;
+	x->number = cfg->number;
+	x->sealer = cfg->sealer;
+	x->wanted = cfg->queues;
+	x->at = address_endpoint(&cfg->listen);
+	if (address_is_any(&cfg->listen))
+		memset(&x->at.a, 0, sizeof(x->at.a));
+	err = choose_level(x, cfg, info);
+	if (err) {
+		info->level = NET_LEVEL_UDP;
+		xdp_close(x, cfg->waits);
+		return err;
+	}
+	/* A NIC that segments takes up to 64 KiB per send, and copy mode makes an skb per packet.
+	 */
+	info->sends_data = x->zerocopy ||
+			   (info->level == NET_LEVEL_XDP_COPY && !iface_segments_udp(x->port.name));
+	store_entry_steer_replies(x->entry, info->sends_data);
+	if (cfg->pin_dir)
+		pin_maps(x, cfg->pin_dir, info);
+	*out = x;
+	return 0;
+}
+
+void xdp_close(struct xdp *x, bool waits)
+{
+	if (!x)
+		return;
+	leave_program(x, waits);
+	free(x);
+}
+
+void xdp_receive(struct xdp *x)
+{
+	for (unsigned i = 0; i < x->nqueues; i++)
+		xdp_receive_queue(x->queue[i]);
+}
+
+bool xdp_busy(struct xdp *x)
+{
+	for (unsigned i = 0; i < x->nqueues; i++)
+		if (xskq_pending(x->queue[i]->q) || xskq_ready(x->queue[i]->q))
+			return true;
+	return false;
+}
+
+void xdp_explain_no_queue(const struct xdp *x, struct reason *why)
+{
+	if (x->wanted)
+		EXPLAIN(why, XDP_QUEUES_INVALID,
+			"%s has %u receive queue%s: none of those that node.queues names, or "
+			"another store of this machine has them",
+			x->port.name, x->port.queues, PLURAL(x->port.queues));
+	else
+		EXPLAIN(why, XDP_QUEUES_TAKEN,
+			"all receive queues (%u) of %s belong to other stores of this "
+			"machine",
+			x->port.queues, x->port.name);
+}
+
+void xdp_remove_dead(struct xdp *x)
+{
+	uint64_t now = loop_now(x->l);
+	int lock;
+
+	if (!store_entry_sees_dead(x->entry, now))
+		return;
+	lock = shared_lock(0);
+	if (lock >= 0)
+		store_entry_remove_dead(x->entry, now);
+	shared_unlock(lock);
+}

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * AF_XDP on one network port: the XDP program, which all stores of this machine share, and one
+ * socket for each receive queue that is ours, on the best level that port, driver and kernel allow:
+ * native zero-copy, native copy, generic.
+ */
+#ifndef XBD_NET_XDP_H
+#define XBD_NET_XDP_H
+
+#include <errno.h>
+
+#include "sys/config/nets.h"
+#include "sys/keys/seal.h"
+#include "sys/net/af_xdp/frame.h"
+#include "sys/net/net.h"
+#include "sys/net/netlink/iface.h"
+#include "sys/net/peer/address.h"
+#include "sys/net/peer/peers.h"
+
+struct xdp;
+
+struct xdp_config {
+	struct iface port;
+	uint8_t number;	 /* of the port, for the links of peers */
+	const char *top; /* interface with our addresses, of which a wildcard takes all */
+	uint16_t vlan;	 /* id that our frames are tagged with on the port; 0 = any or none */
+	struct sockaddr_storage listen; /* as bound */
+	enum xbd_side side;
+	uint64_t queues;     /* receive queues to take, a bit each; 0 = a fair share */
+	enum net_level best; /* better levels are not tried */
+	bool only_cheaper;   /* try only levels that always cost less CPU time than UDP */
+	uint32_t frames;     /* per queue; 0 = default */
+	bool waits;	     /* until the kernel has let go of sockets that were closed just now */
+	const char *pin_dir;
+	struct sealer *sealer;
+	const struct xbd_keyring *keys;
+	const struct nets *allow; /* sources that are served; none listed = all */
+};
+
+/* How packets come in there. */
+struct xdp_info {
+	enum net_level level;
+	struct reason why;			/* why no better level; "" = it is the best */
+	struct reason level_why[NET_LEVEL_UDP]; /* the same for each better one */
+	char pin_why[NET_WHY];
+	char steering[128]; /* command that a card needs whose packets come on others' queues; "" */
+	uint32_t queues;
+	bool dispatcher, multibuf;
+	bool sends_data; /* by AF_XDP, because the UDP socket would cost more */
+};
+
+struct xdp_ops {
+	/* Datagrams, at most XSK_BATCH, each with a struct frame_source; valid during the call. */
+	void (*rx)(void *ctx, const struct xbd_packet *p, unsigned count);
+	/* An AF_XDP socket was opened. */
+	void (*opened)(void *ctx, int fd);
+};
+
+/*
+ * info is filled in either case; on failure its mode is UDP, and `why` says what failed.
+ * XDP_COSTS_MORE: only levels that only_cheaper excludes are left, so a retry is of no use.
+ */
+#define XDP_COSTS_MORE (-EMEDIUMTYPE)
+int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
+	     const struct xdp_ops *ops, void *ctx, struct net_counters *count,
+	     struct xdp_info *info);
+/* waits: for the lock of the shared program, without which the last store cannot detach it. */
+void xdp_close(struct xdp *x, bool waits);
+
+/* Queue a message to a peer whose link is known. False: no room, nothing queued. */
+bool xdp_send(struct xdp *x, const struct peer *to, const struct codec_iter *it,
+	      const struct xbd_keyring *kr);
+/* As xdp_send(), for fragments that run_next() has returned. */
+bool xdp_forward(struct xdp *x, const struct peer *to, const struct xbd_msg *m,
+		 const struct xbd_keyring *kr);
+/* Look at the receive rings once more. */
+void xdp_receive(struct xdp *x);
+/* Sends what is queued. True = some is left, and the call must be repeated soon. */
+bool xdp_flush(struct xdp *x);
+uint64_t xdp_backlog(const struct xdp *x);
+bool xdp_busy(struct xdp *x);
+
+/*
+ * Regularly: give up queues that another store is to have, and take those that are ours now. True =
+ * some were given up, and links of peers to them are not valid any more.
+ */
+bool xdp_share_queues(struct xdp *x);
+/* Have packets for us come on queues of others lately? Then the command that steers them. Call it
+ * regularly. */
+void xdp_find_steering(struct xdp *x, char *command, size_t size);
+/* Writes why this store has no queue (256 bytes). */
+void xdp_explain_no_queue(const struct xdp *x, struct reason *why);
+/* Now and then: remove what dead daemons have left in the program's maps. */
+void xdp_remove_dead(struct xdp *x);
+
+/* Packets that the program gives to our sockets do not arrive there. */
+bool xdp_is_stuck(struct xdp *x);
+
+#endif

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "sys/net/attach/hooks.h"
+
+#include "sys/net/peer/address.h"
+
+static bool is_attached(const struct hooks *h, unsigned ifindex)
+{
+	for (unsigned i = 0; i < h->n; i++)
+		if (h->at[i].ifindex == ifindex)
+			return true;
+	return false;
+}
+
+static int add_hook(struct hooks *h, const struct offload_config *cfg, const struct iface *iface,
+		    struct reason *why)
+{
+	struct attachment *a = &h->at[h->n].a;
+
+	h->at[h->n++].ifindex = iface->index;
+	if (h->hook == EXPORTS_ACKS_XDP)
+		return attach_export_xdp(a, h->prog, iface, &cfg->listen, why);
+	return attach_tc(a, h->prog, iface, &cfg->listen,
+			 h->hook == EXPORTS_ACKS ? TCX_INGRESS : TCX_EGRESS, why);
+}
+
+int hooks_follow(struct hooks *h, const struct offload_config *cfg, struct reason *why)
+{
+	struct xbd_endpoint at = address_endpoint(&cfg->listen);
+	int err = 0;
+
+	for (unsigned i = h->n; cfg->ifaces.n && i-- > 0;) {
+		if (ifaces_have(&cfg->ifaces, h->at[i].ifindex))
+			continue;
+		attachment_close(&h->at[i].a);
+		h->at[i] = h->at[--h->n];
+	}
+	for (unsigned i = 0; i < cfg->ifaces.n; i++)
+		if (!is_attached(h, cfg->ifaces.at[i].index))
+			err = add_hook(h, cfg, &cfg->ifaces.at[i], why) ?: err;
+	for (unsigned i = 0; i < h->n; i++)
+		exports_set_more(&h->at[i].a.entry, h->prog, &at.a, cfg->more_ports);
+	return err;
+}
+
+void hooks_close(struct hooks *h)
+{
+	while (h->n)
+		attachment_close(&h->at[--h->n].a);
+}
+
+bool hooks_are_active(const struct hooks *h)
+{
+	for (unsigned i = 0; i < h->n; i++)
+		if (!attachment_is_active(&h->at[i].a))
+			return false;
+	return h->n;
+}

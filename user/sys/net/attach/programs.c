@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "sys/net/attach/programs.h"
+
+#include <bpf/bpf.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <xdp/libxdp.h>
+
+#include "sys/net/peer/address.h"
+#include "sys/net/peer/peers.h"
+
+uint32_t find_xdp_prog(unsigned ifindex)
+{
+	uint32_t id = 0;
+
+	return bpf_xdp_query_id((int)ifindex, 0, &id) ? 0 : id;
+}
+
+int explain_occupied(const struct iface *iface, uint32_t id, struct reason *why)
+{
+	char name[BPF_OBJ_NAME_LEN] = "";
+
+	(void)read_prog_name(id, name);
+	if (prog_is_ours(name) || find_dispatched(iface->index))
+		EXPLAIN(why, XDP_OTHER_VERSION, "%s is used by another xbd daemon's XDP program",
+			iface->name);
+	else
+		EXPLAIN(why, XDP_OCCUPIED, "another XDP program (%s, id %u) is attached to %s",
+			name[0] ? name : "unnamed", id, iface->name);
+	return -EBUSY;
+}
+
+/*
+ * Where a program takes packets to. Versions with XBD_MAPS_LAYOUT 3 and less served one daemon: its
+ * port is in the map `config`, its addresses are in `local`.
+ */
+struct served {
+	int map;       /* by endpoint, or by address if `port` is set; -1 = not known */
+	uint16_t port; /* network byte order */
+};
+
+static uint16_t read_port(int config)
+{
+	struct {
+		struct xbd_xdp_config cfg;
+		uint8_t more[64];
+	} value = {0};
+	uint32_t zero = 0;
+
+	return bpf_map_lookup_elem(config, &zero, &value) ? 0 : value.cfg.port;
+}
+
+static struct served served_by(uint32_t id)
+{
+	struct served s = {.map = shared_find_map(id, "endpoints")};
+	int config;
+
+	if (s.map >= 0)
+		return s;
+	config = shared_find_map(id, "config");
+	if (config < 0)
+		return s;
+	s.port = read_port(config);
+	if (s.port)
+		s.map = shared_find_map(id, "local");
+	close(config);
+	return s;
+}
+
+/* Step from *at to the next one; first: to the first one. */
+static bool find_next_served(const struct served *s, struct xbd_endpoint *at, bool first)
+{
+	struct xbd_endpoint before = *at;
+
+	if (s->map < 0 || bpf_map_get_next_key(s->map, first ? NULL : &before, at))
+		return false;
+	if (s->port)
+		at->port = s->port;
+	return true;
+}
+
+static void close_served(const struct served *s)
+{
+	if (s->map >= 0)
+		close(s->map);
+}
+
+bool endpoints_overlap(const struct xbd_endpoint *a, const struct xbd_endpoint *b)
+{
+	static const struct xbd_address any;
+
+	return a->port == b->port &&
+	       (!memcmp(&a->a, &b->a, sizeof(any)) || !memcmp(&a->a, &any, sizeof(any)) ||
+		!memcmp(&b->a, &any, sizeof(any)));
+}
+
+bool endpoint_is_bound(const struct xbd_endpoint *at, unsigned ifindex)
+{
+	struct peer_key key = {.port = at->port};
+	struct sockaddr_storage sa;
+	int one = 1, zero = 0, fd, err;
+
+	memcpy(&key.addr, &at->a, sizeof(key.addr));
+	if (IN6_IS_ADDR_LINKLOCAL(&key.addr))
+		key.scope = ifindex;
+	peer_sockaddr(&key, &sa);
+	fd = socket(sa.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd < 0 && errno == EAFNOSUPPORT && IN6_IS_ADDR_UNSPECIFIED(&key.addr)) {
+		/* a host without IPv6; the port stands at the same place */
+		sa.ss_family = AF_INET;
+		fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	}
+	if (fd < 0)
+		return true;
+	(void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof(zero));
+	/* the address may have left this host */
+	(void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
+	err = bind(fd, (struct sockaddr *)&sa, sizeof(sa));
+	close(fd);
+	return err != 0;
+}
+
+bool prog_is_orphan(uint32_t id, unsigned ifindex, const struct xbd_endpoint *mine)
+{
+	struct served s = served_by(id);
+	struct xbd_endpoint at = {0};
+	bool known = false, bound = false, was_mine = false;
+
+	for (bool first = true; find_next_served(&s, &at, first); first = false) {
+		bool is_mine = endpoints_overlap(&at, mine);
+
+		was_mine |= is_mine;
+		bound = bound || (!is_mine && endpoint_is_bound(&at, ifindex));
+		known = true;
+	}
+	close_served(&s);
+	/* if it served one daemon only, that is known to be dead */
+	return known && (!bound || (s.port && was_mine));
+}
+
+int detach_filters(unsigned ifindex, enum tcx_side side, const struct xbd_endpoint *mine,
+		   detached_fn *report, void *ctx)
+{
+	struct clsact_filter *f;
+	int n = clsact_list(ifindex, side, &f), left = 0;
+
+	for (int i = 0; i < n; i++) {
+		struct xbd_endpoint at = {.port = clsact_port(&f[i])};
+
+		if (!prog_is_ours(f[i].name) ||
+		    (mine && !clsact_is_of(&f[i], mine) && endpoint_is_bound(&at, ifindex)) ||
+		    clsact_detach(&f[i]))
+			continue;
+		left++;
+		if (report)
+			report(ctx, f[i].name);
+	}
+	free(f);
+	return left;
+}
+
+/* NULL = there is none, or it is not for us to know. */
+static struct xdp_multiprog *dispatcher_of(unsigned ifindex)
+{
+	struct xdp_multiprog *mp = xdp_multiprog__get_from_ifindex((int)ifindex);
+
+	if (libxdp_get_error(mp))
+		return NULL;
+	if (!xdp_multiprog__is_legacy(mp))
+		return mp;
+	xdp_multiprog__close(mp);
+	return NULL;
+}
+
+int detach_dispatched(unsigned ifindex, const struct xbd_endpoint *mine)
+{
+	struct xdp_multiprog *mp = dispatcher_of(ifindex);
+	struct xdp_program *p = NULL;
+	int n = 0;
+
+	while (mp && (p = xdp_multiprog__next_prog(p, mp)))
+		if (!strcmp(xdp_program__name(p), PROG_NODE) &&
+		    (!mine || prog_is_orphan(xdp_program__id(p), ifindex, mine)))
+			n += !xdp_program__detach(p, (int)ifindex, xdp_multiprog__attach_mode(mp),
+						  0);
+	xdp_multiprog__close(mp);
+	return n;
+}
+
+int detach_member(unsigned ifindex, uint32_t prog_id)
+{
+	struct xdp_multiprog *mp = dispatcher_of(ifindex);
+	struct xdp_program *p = NULL;
+	int err = -ENOENT;
+
+	while (mp && err == -ENOENT && (p = xdp_multiprog__next_prog(p, mp)))
+		if (xdp_program__id(p) == prog_id)
+			err = xdp_program__detach(p, (int)ifindex, xdp_multiprog__attach_mode(mp),
+						  0);
+	xdp_multiprog__close(mp);
+	return err;
+}
+
+bool has_dispatcher(unsigned ifindex)
+{
+	struct xdp_multiprog *mp = dispatcher_of(ifindex);
+
+	xdp_multiprog__close(mp);
+	return mp != NULL;
+}
+
+uint32_t find_dispatched(unsigned ifindex)
+{
+	struct xdp_multiprog *mp = dispatcher_of(ifindex);
+	struct xdp_program *p = NULL;
+	uint32_t id = 0;
+
+	while (mp && !id && (p = xdp_multiprog__next_prog(p, mp)))
+		if (!strcmp(xdp_program__name(p), PROG_NODE))
+			id = xdp_program__id(p);
+	xdp_multiprog__close(mp);
+	return id;
+}

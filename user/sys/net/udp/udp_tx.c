@@ -1,0 +1,494 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/udp.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/minmax.h"
+#include "base/probe.h"
+#include "sys/net/udp/udp_private.h"
+
+#define FRAGS_MAX      XBD_OP_UNITS
+#define READS_PER_SEND 32u
+#define READS_BYTES    (READS_PER_SEND * sizeof(struct xbd_hdr))
+#define LOOK_BACK      16u /* messages among which the READs for a peer are looked for */
+
+_Static_assert(READS_BYTES <= UDP_COPY_MAX, "they take the place of a body in the arena");
+_Static_assert(FRAGS_MAX <= UDP_HDRS, "one message always fits an empty queue");
+#define SEALED_MAX (XBD_OP_BLOCKS * XBD_BLOCK_SIZE + FRAGS_MAX * (uint32_t)sizeof(struct xbd_seal))
+_Static_assert(UDP_COPY_MAX <= UDP_ARENA && SEALED_MAX <= UDP_ARENA, "and so does its body");
+
+/* All packets that are queued leave. */
+XBD_PROBE_DEFINE(net_leave);
+
+int udp_tx_init(struct udp *u)
+{
+	u->tx.arena = malloc(UDP_ARENA);
+	u->tx.gso = true;
+	return u->tx.arena ? 0 : -ENOMEM;
+}
+
+void udp_tx_free(struct udp *u)
+{
+	free(u->tx.arena);
+}
+
+bool udp_pending(const struct udp *u)
+{
+	return u->tx.nmsgs != 0;
+}
+
+/* Packets of a queued message: a header and a body each, or one vector of headers alone. */
+static unsigned count_packets(const struct msghdr *m)
+{
+	if (m->msg_iovlen == 1)
+		return (unsigned)(m->msg_iov->iov_len / sizeof(struct xbd_hdr));
+	return (unsigned)m->msg_iovlen / 2;
+}
+
+static void count_sent(struct udp *u, const struct mmsghdr *m)
+{
+	u->count->tx_packets += count_packets(&m->msg_hdr);
+	u->count->tx_bytes += m->msg_len;
+}
+
+/* Send the packets of a message one by one, since the path or device cannot segment. */
+static void send_singly(struct udp *u, const struct msghdr *m)
+{
+	const struct udp_control *control = m->msg_control;
+	bool bare = m->msg_iovlen == 1;
+
+	for (size_t i = 0; i < count_packets(m); i++) {
+		struct iovec header = {(struct xbd_hdr *)m->msg_iov->iov_base + (bare ? i : 0),
+				       sizeof(struct xbd_hdr)};
+		struct msghdr one = {.msg_name = m->msg_name,
+				     .msg_namelen = m->msg_namelen,
+				     .msg_iov = bare ? &header : m->msg_iov + 2 * i,
+				     .msg_iovlen = bare ? 1 : 2,
+				     .msg_control = m->msg_control,
+				     .msg_controllen = control->source_len};
+		ssize_t n = sendmsg(u->fd[control->socket], &one, MSG_NOSIGNAL);
+
+		u->count->tx_calls++;
+		if (n < 0) {
+			u->count->tx_dropped++;
+			continue;
+		}
+		u->count->tx_packets++;
+		u->count->tx_bytes += (uint64_t)n;
+	}
+}
+
+/* Is the message for several replicas? */
+static bool is_shared(const struct msghdr *m)
+{
+	const struct xbd_hdr *h = m->msg_iov->iov_base;
+
+	return h->type == XBD_T_WRITE && h->ver2;
+}
+
+/* Of the messages from `at` on, how many leave by the same socket? */
+static unsigned count_alike(const struct udp *u, unsigned at)
+{
+	unsigned end = u->sockets > 1 ? at + 1 : u->tx.nmsgs;
+
+	while (end < u->tx.nmsgs && u->tx.control[end].socket == u->tx.control[at].socket)
+		end++;
+	return end - at;
+}
+
+/* The kernel has refused the first unsent message. Returns how many messages are dealt with. */
+static unsigned handle_refusal(struct udp *u, unsigned at, int err)
+{
+	const struct msghdr *m = &u->tx.msg[at].msg_hdr;
+	bool plain = m->msg_controllen == u->tx.control[at].source_len;
+
+	if (err == EINTR)
+		return 0;
+	if (err == EAGAIN || err == EWOULDBLOCK) {
+		/* congested for longer than we wait: the receivers will ask again */
+		for (unsigned i = at, end = at + count_alike(u, at); i < end; i++)
+			u->count->tx_dropped += count_packets(&u->tx.msg[i].msg_hdr);
+		return count_alike(u, at);
+	}
+	if (!plain && (err == EIO || err == EINVAL || err == EMSGSIZE)) {
+		if (err == EIO) {
+			u->tx.gso = false;
+			u->tx.gso_refused = true;
+		} else if (is_shared(m)) { /* too long for the path: only fragments of it arrive */
+			u->tx.shared_refused = true;
+		}
+		send_singly(u, m);
+		return 1;
+	}
+	if (err == EPERM)
+		u->ops->refused(u->ctx, m->msg_name);
+	u->count->tx_dropped += count_packets(m);
+	return 1;
+}
+
+static void flush_messages(struct udp *u)
+{
+	struct udp_tx *tx = &u->tx;
+	unsigned at = 0;
+
+	if (tx->nmsgs)
+		XBD_PROBE(net_leave);
+	while (at < tx->nmsgs) {
+		int n = sendmmsg(u->fd[tx->control[at].socket], tx->msg + at, count_alike(u, at),
+				 MSG_NOSIGNAL);
+
+		u->count->tx_calls++;
+		if (n <= 0) {
+			at += handle_refusal(u, at, errno);
+			continue;
+		}
+		for (int i = 0; i < n; i++)
+			count_sent(u, &tx->msg[at + (unsigned)i]);
+		at += (unsigned)n;
+	}
+	tx->nmsgs = 0;
+}
+
+void udp_flush(struct udp *u)
+{
+	flush_messages(u);
+	u->tx.nhdrs = u->tx.niov = 0;
+	u->tx.used = 0;
+}
+
+static bool is_sealed(const struct xbd_send *s, const struct xbd_keyring *kr)
+{
+	return s->body_len && kr->use & XBD_KEY_SEALS;
+}
+
+/* Bytes of the arena that a message may take. */
+static size_t max_arena_bytes(const struct xbd_send *s, const struct xbd_keyring *kr)
+{
+	return is_sealed(s, kr) ? SEALED_MAX : UDP_COPY_MAX;
+}
+
+/* The body must stay until the flush, so it is copied. Not if it is large: then the caller flushes
+ * at once. And not if it is sealed: sealing makes a copy. */
+static const void *keep_body(struct udp *u, const struct xbd_send *s, const struct xbd_keyring *kr)
+{
+	struct udp_tx *tx = &u->tx;
+	uint8_t *copy = tx->arena + tx->used;
+
+	if (!s->body_len || s->body_stays || s->body_len > UDP_COPY_MAX || is_sealed(s, kr))
+		return s->body;
+	XBD_ASSERT(tx->used + s->body_len <= UDP_ARENA);
+	memcpy(copy, s->body, s->body_len);
+	u->count->copied_bytes += s->crc ? s->body_len : 0;
+	tx->used += (s->body_len + 63u) & ~63u;
+	return copy;
+}
+
+/* The sealed body, in the arena; NULL = it cannot be sealed. */
+static const uint8_t *seal_into_arena(struct udp *u, const struct xbd_keyring *kr, uint32_t crc,
+				      const struct xbd_hdr *h, const uint8_t *body)
+{
+	struct udp_tx *tx = &u->tx;
+	uint8_t *to = tx->arena + tx->used;
+
+	XBD_ASSERT(tx->sealer && tx->used + h->len + sizeof(struct xbd_seal) <= UDP_ARENA);
+	if (seal_body(tx->sealer, kr, h, crc, body, to))
+		return NULL;
+	tx->used += h->len + sizeof(struct xbd_seal);
+	u->count->copied_bytes += h->nfrag ? h->len : 0;
+	return to;
+}
+
+static struct bundle encode_message(struct udp *u, const struct xbd_send *s,
+				    const struct xbd_keyring *kr, uint32_t frag_len)
+{
+	struct udp_tx *tx = &u->tx;
+	struct xbd_send kept = *s;
+	struct bundle b = {.first = tx->niov};
+	struct codec_iter it;
+	uint32_t seal;
+
+	kept.body = keep_body(u, s, kr);
+	codec_begin(&it, &kept, kr, frag_len);
+	seal = it.nfrag ? xbd_seal_len(it.headers) : 0;
+	b.step = it.len ? 2 : 1;
+	b.packet_len = (uint32_t)sizeof(struct xbd_hdr) + it.len + seal;
+	for (uint32_t i = 0; i < it.nfrag; i++) {
+		struct xbd_hdr *h = &tx->hdr[tx->nhdrs + b.n];
+		struct iovec *iov = &tx->iov[b.first + b.n * b.step];
+		const uint8_t *body = it.body[i];
+
+		*h = it.headers[i];
+		if (seal && !(body = seal_into_arena(u, kr, it.crcs[i], h, body))) {
+			u->count->tx_dropped++;
+			continue;
+		}
+		iov[0] = (struct iovec){h, sizeof(*h)};
+		if (it.len)
+			iov[1] = (struct iovec){(void *)body, it.len + seal};
+		b.n++;
+	}
+	tx->nhdrs += b.n;
+	tx->niov += b.n * b.step;
+	return b;
+}
+
+static void add_control(struct msghdr *m, int level, int type, const void *value, size_t len)
+{
+	struct cmsghdr *c = (void *)((uint8_t *)m->msg_control + m->msg_controllen);
+
+	c->cmsg_level = level;
+	c->cmsg_type = type;
+	c->cmsg_len = CMSG_LEN(len);
+	memcpy(CMSG_DATA(c), value, len);
+	m->msg_controllen += CMSG_SPACE(len);
+}
+
+static void add_segment_len(struct msghdr *m, const struct bundle *b)
+{
+	struct udp_control *control = m->msg_control;
+
+	if (!control->segmented)
+		add_control(m, SOL_UDP, UDP_SEGMENT, &(uint16_t){(uint16_t)b->packet_len}, 2);
+	control->segmented = true;
+}
+
+/* A peer takes answers only from the address that it has asked. */
+static void add_source(const struct udp *u, struct msghdr *m, const struct peer *to)
+{
+	struct in_pktinfo v4 = {.ipi_spec_dst.s_addr = to->link.local.s6_addr32[3]};
+	struct in6_pktinfo v6 = {.ipi6_addr = to->link.local, .ipi6_ifindex = to->key.scope};
+
+	if (IN6_IS_ADDR_UNSPECIFIED(&to->link.local))
+		return;
+	if (u->family == AF_INET)
+		add_control(m, IPPROTO_IP, IP_PKTINFO, &v4, sizeof(v4));
+	else
+		add_control(m, IPPROTO_IPV6, IPV6_PKTINFO, &v6, sizeof(v6));
+}
+
+/* Queue packets [at, at + n) of a bundle to one peer. */
+static void queue_packets(struct udp *u, const struct peer *to, const struct bundle *b, unsigned at,
+			  unsigned n)
+{
+	struct udp_tx *tx = &u->tx;
+	struct msghdr *m;
+
+	if (tx->nmsgs == UDP_MSGS)
+		flush_messages(u);
+	m = &tx->msg[tx->nmsgs].msg_hdr;
+	*m = (struct msghdr){
+		.msg_name = (void *)&to->sa,
+		.msg_namelen = to->sa_len,
+		.msg_iov = &tx->iov[b->first + at * b->step],
+		.msg_iovlen = n * b->step,
+	};
+	m->msg_control = &tx->control[tx->nmsgs];
+	if (tx->names_source)
+		add_source(u, m, to);
+	tx->control[tx->nmsgs].source_len = (uint8_t)m->msg_controllen;
+	tx->control[tx->nmsgs].segmented = false;
+	tx->control[tx->nmsgs].socket = to->socket;
+	/*
+	 * A single packet for several replicas is sent as a GSO send of one: then the kernel keeps
+	 * the data apart from the headers, and copies share it.
+	 */
+	if (n > 1 || (b->slots && tx->gso))
+		add_segment_len(m, b);
+	if (b->slots && tx->mark)
+		add_control(m, SOL_SOCKET, SO_MARK, &tx->mark, sizeof(tx->mark));
+	tx->nmsgs++;
+}
+
+static unsigned packets_per_send(const struct udp_tx *tx, const struct bundle *b)
+{
+	unsigned n = (b->is_forwarded ? UDP_FORWARD_BYTES : UDP_GSO_BYTES) / b->packet_len;
+
+	if (!tx->gso || b->step == 1)
+		return 1;
+	return min_u64(n, UDP_GSO_SEGMENTS);
+}
+
+/* Are the packets of both of one kind and length, and are copies made of both alike? */
+static bool is_like(const struct bundle *a, const struct bundle *b)
+{
+	return a->is_data && b->is_data && a->packet_len == b->packet_len && a->slots == b->slots &&
+	       (!a->slots || a->shard == b->shard);
+}
+
+/*
+ * Data that leaves one after the other for the same peers is one GSO send to each of them: the
+ * kernel goes through its stack once for all of it.
+ */
+static bool append_to_last(struct udp_tx *tx, const struct peer *const *to, unsigned count,
+			   const struct bundle *b)
+{
+	unsigned first = tx->nmsgs - count;
+
+	if (!tx->gso || tx->nmsgs < count || !is_like(&tx->last, b))
+		return false;
+	for (unsigned i = 0; i < count; i++) {
+		const struct msghdr *m = &tx->msg[first + i].msg_hdr;
+
+		if (m->msg_name != &to[i]->sa || m->msg_iov + m->msg_iovlen != &tx->iov[b->first] ||
+		    count_packets(m) + b->n > packets_per_send(tx, b))
+			return false;
+	}
+	for (unsigned i = first; i < tx->nmsgs; i++) {
+		struct msghdr *m = &tx->msg[i].msg_hdr;
+
+		add_segment_len(m, b);
+		m->msg_iovlen += b->n * b->step;
+	}
+	return true;
+}
+
+static void queue_bundle(struct udp *u, const struct peer *const *to, unsigned count,
+			 const struct bundle *b)
+{
+	unsigned per = packets_per_send(&u->tx, b);
+
+	if (append_to_last(&u->tx, to, count, b))
+		return;
+	u->tx.last = *b;
+	for (unsigned i = 0; i < count; i++)
+		for (unsigned at = 0; at < b->n; at += per)
+			queue_packets(u, to[i], b, at, min_u64(b->n - at, per));
+}
+
+static bool is_read(uint8_t type)
+{
+	return type == XBD_T_READ || type == XBD_T_PEEK;
+}
+
+/* The message to this peer that holds the READs of this turn, if it has room for one more. */
+static struct msghdr *find_reads(struct udp_tx *tx, const struct peer *to)
+{
+	for (unsigned i = tx->nmsgs; i-- > 0 && tx->nmsgs - i <= LOOK_BACK;) {
+		struct msghdr *m = &tx->msg[i].msg_hdr;
+		const struct xbd_hdr *h = m->msg_iov->iov_base;
+
+		if (m->msg_name == &to->sa && m->msg_iovlen == 1 && is_read(h->type))
+			return count_packets(m) < READS_PER_SEND ? m : NULL;
+	}
+	return NULL;
+}
+
+/* READs are only headers. Those for one peer are one GSO send, though others come in between. */
+static void queue_read(struct udp *u, const struct peer *to, const struct bundle *b)
+{
+	struct udp_tx *tx = &u->tx;
+	struct msghdr *m = find_reads(tx, to);
+	struct iovec *own = &tx->iov[b->first], *all;
+
+	if (!m) {
+		queue_packets(u, to, b, 0, 1);
+		return;
+	}
+	all = m->msg_iov;
+	if (count_packets(m) == 1) {
+		XBD_ASSERT(tx->used + READS_BYTES <= UDP_ARENA);
+		all->iov_base = memcpy(tx->arena + tx->used, all->iov_base, all->iov_len);
+		tx->used += READS_BYTES;
+		add_segment_len(m, b);
+	}
+	memcpy((uint8_t *)all->iov_base + all->iov_len, own->iov_base, own->iov_len);
+	all->iov_len += own->iov_len;
+}
+
+void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const struct xbd_send *s,
+	      const struct xbd_keyring *kr, uint32_t frag_len)
+{
+	struct udp_tx *tx = &u->tx;
+	struct bundle b;
+
+	XBD_ASSERT(count && s->body_len <= XBD_OP_BLOCKS * XBD_BLOCK_SIZE);
+	if (tx->nhdrs + FRAGS_MAX > UDP_HDRS || tx->used + max_arena_bytes(s, kr) > UDP_ARENA)
+		udp_flush(u);
+	b = encode_message(u, s, kr, frag_len);
+	if (!b.n)
+		return;
+	if (is_read(s->type) && tx->gso && b.step == 1 && count == 1) {
+		tx->last = b;
+		queue_read(u, *to, &b);
+		return;
+	}
+	if (s->crc)
+		u->count->data_bytes += (uint64_t)count * b.n * u->tx.hdr[u->tx.nhdrs - 1].len;
+	b.slots = s->type == XBD_T_WRITE ? s->ver2 : 0;
+	b.shard = s->shard;
+	b.is_data = s->crc && b.step == 2;
+	b.is_forwarded = s->type == XBD_T_REPAIR; /* resync shares loaded links, too */
+	queue_bundle(u, to, count, &b);
+	if (s->body_len > UDP_COPY_MAX && !s->body_stays && !is_sealed(s, kr))
+		udp_flush(u);
+}
+
+void udp_send_from(struct udp *u, uint8_t socket, const struct peer *to, const struct xbd_send *s,
+		   const struct xbd_keyring *kr)
+{
+	udp_send(u, &to, 1, s, kr, XBD_FRAG_MIN);
+	u->tx.control[u->tx.nmsgs - 1].socket = socket;
+}
+
+void udp_confirm_neighbor(const struct udp *u, const struct peer *to)
+{
+	/* MSG_PROXY is the C library's name for the kernel's MSG_PROBE. */
+	(void)sendto(u->fd[to->socket], "", 0, MSG_CONFIRM | MSG_PROXY | MSG_DONTWAIT,
+		     (const struct sockaddr *)&to->sa, to->sa_len);
+}
+
+void udp_forward(struct udp *u, const struct peer *const *to, unsigned count,
+		 const struct xbd_msg *m, const struct xbd_keyring *kr)
+{
+	struct udp_tx *tx = &u->tx;
+	uint32_t seal = xbd_seal_len(&m->h), len = m->body_len + seal;
+	struct bundle b = {.n = 1,
+			   .step = 2,
+			   .packet_len = sizeof(m->h) + len,
+			   .is_data = true,
+			   .is_forwarded = true};
+	struct xbd_hdr *h;
+	uint8_t *body;
+
+	if (tx->nhdrs == UDP_HDRS || tx->used + len > UDP_ARENA)
+		udp_flush(u);
+	h = &tx->hdr[tx->nhdrs];
+	body = tx->arena + tx->used;
+	*h = m->h;
+	codec_copy_body(body, m);
+	if (seal)
+		h->crc = 0; /* as it was signed */
+	if (seal && seal_body(tx->sealer, kr, h, m->h.crc, body, body)) {
+		u->count->tx_dropped += count;
+		return;
+	}
+	b.first = tx->niov;
+	tx->iov[tx->niov++] = (struct iovec){h, sizeof(*h)};
+	tx->iov[tx->niov++] = (struct iovec){body, len};
+	tx->nhdrs++;
+	tx->used += len;
+	u->count->copied_bytes += m->body_len;
+	u->count->data_bytes += (uint64_t)count * m->body_len;
+	queue_bundle(u, to, count, &b);
+}
+
+void udp_send_train(struct udp *u, const struct peer *to, const struct xbd_send *s,
+		    const struct xbd_keyring *kr, unsigned count, bool segmented)
+{
+	struct udp_tx *tx = &u->tx;
+	unsigned per = segmented ? count : 1;
+	struct bundle b;
+
+	XBD_ASSERT(count && count <= OFFLOAD_TRAIN && !s->crc);
+	if (tx->nhdrs + count > UDP_HDRS || tx->used + max_arena_bytes(s, kr) > UDP_ARENA)
+		udp_flush(u);
+	b = encode_message(u, s, kr, XBD_FRAG_MIN);
+	for (unsigned i = 1; i < count && b.n == i; i++)
+		b.n += encode_message(u, s, kr, XBD_FRAG_MIN).n;
+	tx->last = b;
+	for (unsigned at = 0; at + per <= b.n; at += per)
+		queue_packets(u, to, &b, at, per);
+}

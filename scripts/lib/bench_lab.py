@@ -39,6 +39,12 @@ class Options(argparse.ArgumentParser):
         return options
 
 
+def library_dir(build: str) -> str:
+    """Where a build has libxbd. Older commits have no layers."""
+    layered = f"{build}/user/serve/lib"
+    return layered if os.path.isdir(layered) else f"{build}/user/lib"
+
+
 def run(*command: str) -> str:
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:

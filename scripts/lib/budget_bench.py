@@ -59,7 +59,7 @@ COPYING = re.compile(r"copy|memmove|rep_movs|memset|csum")
 def source_directories() -> dict[str, str]:
     """For each function of the daemons, the directory of its source below user/."""
     found = {}
-    for program in ("cmd/xbd", "cmd/xbdd", "lib/libxbd.so"):
+    for program in ("cmd/xbd", "cmd/xbdd", "serve/lib/libxbd.so"):
         for line in run("nm", "-l", os.path.join(BUILD, "user", program)).splitlines():
             m = re.match(r"\w+ [tTW] (\S+)\t.*/(?:user/(?:engine/|sys/|serve/)?|(?=proto/))(\w+)/", line)
             if m:

@@ -30,7 +30,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
-from bench_lab import BUILD, TREE, Lab, Options, Row, choose_names, run
+from bench_lab import BUILD, TREE, Lab, Options, Row, choose_names, library_dir, run
 from compare_bench import build_commit
 
 WORKLOADS = {  # kind, bytes, depth, requests
@@ -90,7 +90,7 @@ def run_in_step(lab: Lab, state: Path, commands: dict[str, list[str]]) -> None:
             fds = pipes[n][0], pipes[(n + 1) % len(pipes)][1]
             processes[host] = stack.enter_context(subprocess.Popen(
                 ["nsenter", f"--net=/run/netns/xbdlab-{lab.name}-{host}", "env", f"GLIBC_TUNABLES={TUNABLES}",
-                 f"LD_LIBRARY_PATH={lab.build()}/user/lib", f"LD_PRELOAD={BUILD}/tests/bench/liblockstep.so",
+                 f"LD_LIBRARY_PATH={library_dir(lab.build())}", f"LD_PRELOAD={BUILD}/tests/bench/liblockstep.so",
                  f"XBD_LOCKSTEP={fds[0]} {fds[1]} {len(pipes)}", *CALLGRIND, f"--callgrind-out-file={state}/cost-{host}",
                  *command],
                 pass_fds=fds, stdout=stack.enter_context((state / "log" / host).open("w")), stderr=subprocess.STDOUT))
@@ -185,7 +185,7 @@ def main(arguments: list[str]) -> None:
         run(f"{TREE}/scripts/build", "user/cmd/xbd", "user/cmd/xbdd", LOAD)
     trees = {THIS: TREE} | {commit: build_commit(commit) for commit in options.against}
     for commit in options.against:
-        if not os.path.exists(f"{trees[commit]}/build/user/lib/libxbd.so.0"):
+        if not os.path.exists(library_dir(f"{trees[commit]}/build") + "/libxbd.so.0"):
             sys.exit(f"bench: {commit} has no libxbd")
     results: list[dict[str, Any]] = []
     for transport in options.transport:

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "floor.h"
-#include "frontend/nbd/wire.h"
+#include "serve/frontend/nbd/wire.h"
 
 #define INPUT_BYTES (256u * 1024)
 #define REPLIES	    64u /* answered by one system call */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The front end of every export. Its one client writes unique values, and checks what it reads. */
 #include "base/error.h"
-#include "export/frontend.h"
+#include "serve/export/frontend.h"
 #include "sim.h"
 #include "volume/volume.h"
 

@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 #include "engine/block/memory.h"
-#include "frontend/nbd/conn.h"
+#include "serve/frontend/nbd/conn.h"
 
 #define SIZE (5u * CO_CHUNK + 1000)
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "vhost/guest.h"
+#include "serve/frontend/vhost/guest.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
 fuzz_targets = {
     'nbd': [files('fuzz_nbd.c', '../unit/engine/block/memory.c', '../../user/sys/io/pages.c'),
         nbd_proto_sources + block_src, [nbd_proto]],
-    'vhost': [files('fuzz_vhost.c', '../unit/vhost/guest.c', '../unit/engine/block/memory.c', '../../user/sys/io/pages.c'),
+    'vhost': [files('fuzz_vhost.c', '../unit/serve/frontend/vhost/guest.c', '../unit/engine/block/memory.c', '../../user/sys/io/pages.c'),
         vhost_device_sources + block_src, [vhost_device]],
     'store': [files('fuzz_store.c', '../unit/engine/store/audit.c', '../unit/engine/store/fakedisk.c',
         '../unit/engine/store/fakedisk_cut.c', '../unit/engine/store/fakedisk_thin.c', '../unit/engine/store/rig.c'), store_src, [store]],

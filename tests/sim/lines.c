@@ -45,7 +45,7 @@ void lines_follow_device(struct host *h)
 	l->at[self].is_mapped |= !s->play && s->opt.standby && s->seed % 4 == 3;
 }
 
-/* As in user/export, one shard speaks for all. */
+/* As in user/serve/export, one shard speaks for all. */
 void lines_owned(struct host *h, unsigned shard, uint32_t before)
 {
 	struct lines *l = &h->sim->lines;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Connections: opened, pumped, hung up. The server's part does what user/frontend/nbd/session.c
- * does. */
+/* Connections: opened, pumped, hung up. The server's part does what
+ * user/serve/frontend/nbd/session.c does. */
 #include "nbdc.h"
 
 #include <errno.h>

@@ -6,7 +6,7 @@
 #ifndef SIM_NBDC_H
 #define SIM_NBDC_H
 
-#include "frontend/nbd/conn.h"
+#include "serve/frontend/nbd/conn.h"
 #include "frontend.h"
 
 #define NBDC_CONNS 4u  /* slots; some may belong to connections that are ending */

@@ -6,7 +6,7 @@
 #include "player.h"
 #include "startup.h"
 
-/* As user/export does: an owner that finds its catalogue old looks it up and begins anew. */
+/* As user/serve/export does: an owner that finds its catalogue old looks it up and begins anew. */
 static void look_up_if_outdated(struct play *p, struct host *h)
 {
 	uint64_t end = p->s->now + PLAY_PATIENCE;

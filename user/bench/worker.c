@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "sys/io/clock.h"
 #include "sys/io/cpu.h"
-#include "lib/internal.h"
+#include "serve/lib/internal.h"
 #include "trace/hist.h"
 
 #define POLL_MS 5

@@ -5,7 +5,7 @@
 
 #include "control/query/take_over.h"
 #include "cmd/bench.h"
-#include "lib/internal.h"
+#include "serve/lib/internal.h"
 #include "engine/placement/placement.h"
 
 #define SECONDS	    5u

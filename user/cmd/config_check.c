@@ -5,7 +5,7 @@
 
 #include "cmd/cli.h"
 #include "sys/config/nets.h"
-#include "export/client_access.h"
+#include "serve/export/client_access.h"
 #include "sys/keys/keys.h"
 
 #define NBD_PORT 10809

@@ -15,8 +15,8 @@
 #include "control/query/daemons.h"
 #include "cmd/map.h"
 #include "cmd/unit.h"
-#include "device/holders.h"
-#include "device/system_files.h"
+#include "serve/device/holders.h"
+#include "serve/device/system_files.h"
 #include "engine/health/diagnose.h"
 #include "sys/io/clock.h"
 

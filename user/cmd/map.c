@@ -15,7 +15,7 @@
 #include "control/query/view_plan.h"
 #include "cmd/cli.h"
 #include "cmd/out.h"
-#include "device/map.h"
+#include "serve/device/map.h"
 
 json_t *map_list(void)
 {

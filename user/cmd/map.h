@@ -4,7 +4,7 @@
 #define XBD_CMD_MAP_H
 
 #include "cmd/cli.h"
-#include "device/device.h"
+#include "serve/device/device.h"
 
 /* [{"volume","device","kernel_device","size","read_only","mounted"}] */
 json_t *map_list(void);

@@ -5,7 +5,7 @@
 
 #include "control/query/daemons.h"
 #include "cmd/map.h"
-#include "device/device.h"
+#include "serve/device/device.h"
 
 #define WATCH_MS 2000
 

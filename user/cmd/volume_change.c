@@ -4,7 +4,7 @@
 #include "cmd/unit.h"
 #include "cmd/volume.h"
 #include "control/query/take_over.h"
-#include "device/device.h"
+#include "serve/device/device.h"
 #include "members/members.h"
 #include "ops/volume/change.h"
 #include "ops/volume/encryption.h"

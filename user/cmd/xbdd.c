@@ -8,7 +8,7 @@
 #include "cmd/doc.h"
 #include "cmd/parse.h"
 #include "sys/io/log.h"
-#include "node/node.h"
+#include "serve/node/node.h"
 
 /* xbdd takes the options of `xbd node run`, whose words it puts in front. */
 static int parse_line(int argc, char **argv, struct cmd_line *line, char *why, size_t why_size)

@@ -7,7 +7,7 @@
 #define XBD_CSI_ATTACHMENT_H
 
 #include "csi/run.h"
-#include "device/device.h"
+#include "serve/device/device.h"
 
 struct block_device {
 	dev_t number; /* 0 = the volume is not mapped */

@@ -5,7 +5,7 @@
 #include "engine/coordinator/coordinator.h"
 #include "sys/io/disk.h"
 #include "sys/io/loop.h"
-#include "frontend/nbd/counters.h"
+#include "serve/frontend/nbd/counters.h"
 #include "sys/net/net.h"
 #include "engine/replica/replica.h"
 #include "engine/store/scrub.h"

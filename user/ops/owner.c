@@ -6,7 +6,7 @@
 #include "control/query/look_up.h"
 #include "control/query/lost.h"
 #include "control/query/take_over.h"
-#include "export/export.h"
+#include "serve/export/export.h"
 #include "sys/io/clock.h"
 #include "volume/plan.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A front end through which another process connects to an export, and makes blocking requests. */
 #include "base/error.h"
-#include "export/frontend.h"
+#include "serve/export/frontend.h"
 #include "sites.h"
 
 #define WORDS	   (XBD_BLOCK_SIZE / sizeof(uint64_t))

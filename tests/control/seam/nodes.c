@@ -3,8 +3,8 @@
 #include "base/disk_watch.h"
 #include "sys/config/uuid.h"
 #include "sys/io/disk.h"
-#include "node/machine.h"
-#include "node/node.h"
+#include "serve/node/machine.h"
+#include "serve/node/node.h"
 #include "seam.h"
 
 #define PAGE	   4096u

@@ -13,7 +13,7 @@
 
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "device/device.h"
+#include "serve/device/device.h"
 #include "sys/io/clock.h"
 #include "sys/io/clofork.h"
 #include "sys/io/cpu.h"

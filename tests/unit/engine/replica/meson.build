@@ -13,7 +13,7 @@ foreach name : ['promise', 'write', 'read', 'control', 'members', 'trouble', 'ag
 endforeach
 # Only the daemon's receive path is linked: the rest of its loop needs the real store.
 test('replica-daemon-clock',
-    executable('test_replica_daemon_clock', 'test_daemon_clock.c', meson.project_source_root() / 'user/node/turn.c',
+    executable('test_replica_daemon_clock', 'test_daemon_clock.c', meson.project_source_root() / 'user/serve/node/turn.c',
         include_directories: include_directories('../..'), c_args: ['-ffunction-sections', '-fdata-sections'],
         link_args: '-Wl,--gc-sections', link_with: [replica_rig, lib_replica, replica_rig, core_samples],
         dependencies: [replica, net, io, admin, dep_cmocka]),

@@ -2,7 +2,7 @@
 /* The daemon gives the replica the time at which a message was taken, not that of its loop. */
 #include "rig.h"
 
-#include "node/private.h"
+#include "serve/node/private.h"
 
 /* The sanitizers keep the daemon's table of callbacks, and with it this name. */
 void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *info)

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* What both drivers need from the system: the directory of links, modprobe and partx. */
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "serve/device/drivers.h"
+
+int device_make_dir(void)
+{
+	struct stat st = {0};
+
+	while (!st.st_nlink) { /* it was removed before the lock was taken */
+		int fd;
+
+		if (mkdir(DEVICE_DIR, 0755) && errno != EEXIST)
+			return -errno;
+		fd = open(DEVICE_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+		if (fd < 0 && errno == ENOENT)
+			continue;
+		if (fd < 0 || flock(fd, LOCK_SH) || fchmod(fd, 0755) || fstat(fd, &st))
+			return -errno;
+	}
+	return 0;
+}
+
+void device_remove_dir(void)
+{
+	int fd = open(DEVICE_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	if (!flock(fd, LOCK_EX | LOCK_NB))
+		rmdir(DEVICE_DIR);
+	close(fd);
+}
+
+void device_run(const char *const *argv)
+{
+	posix_spawn_file_actions_t files;
+	pid_t pid;
+
+	posix_spawn_file_actions_init(&files);
+	posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+	if (!posix_spawnp(&pid, argv[0], &files, NULL, (char **)argv, environ))
+		waitpid(pid, NULL, 0);
+	posix_spawn_file_actions_destroy(&files);
+}

@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The block device that `xbd map` made of the volume outlives its export: it waits for the next
+ * one, which gives it a new connection. If another host has written to the volume since, the device
+ * is taken away: its cached data is old, and its writes would destroy what that host wrote.
+ *
+ * A shared device does not pin the volume. While it is connected it is a client like any other, so
+ * its line continues until the block layer fences it as an old writer.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "serve/export/private.h"
+#include "sys/io/log.h"
+#include "serve/device/device.h"
+
+#define MAPPED_NS 250000000u
+
+/*
+ * xbd WORD VOLUME [OPTION], in a process of its own: it connects to this one, and the kernel may
+ * make it wait. Its errors belong into this log; what it prints for people does not.
+ */
+static void start_xbd(const struct export *x, const char *word, const char *option)
+{
+	const char *argv[] = {"xbd",
+			      "--config",
+			      "/dev/null",
+			      "--run-dir",
+			      x->args->volume.conf->run_dir,
+			      word,
+			      x->args->volume.volume,
+			      option,
+			      NULL};
+	posix_spawn_file_actions_t files;
+	posix_spawnattr_t attr;
+	sigset_t none, child;
+	pid_t pid;
+	int err;
+
+	if (geteuid()) /* whoever started this as another user calls "xbd map --again" */
+		return;
+	signal(SIGCHLD, SIG_IGN); /* nothing is left of it when it has ended */
+	sigemptyset(&none);
+	sigemptyset(&child);
+	sigaddset(&child, SIGCHLD);
+	posix_spawn_file_actions_init(&files);
+	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+	posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+	posix_spawnattr_init(&attr);
+	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+	posix_spawnattr_setsigmask(&attr, &none);
+	posix_spawnattr_setsigdefault(&attr, &child);
+	err = posix_spawn(&pid, "/proc/self/exe", &files, &attr, (char **)argv, environ);
+	posix_spawnattr_destroy(&attr);
+	posix_spawn_file_actions_destroy(&files);
+	if (err)
+		log_warn("cannot start xbd %s: %s", word, strerror(err));
+}
+
+int export_plan_line(struct export *x)
+{
+	x->line.path = x->line_path;
+	x->line.served = &x->served;
+	x->line.volume = x->args->volume.uuid;
+	if (x->args->volume.snapshot) /* its content is the same in every export */
+		memcpy(&x->line.id, &x->line.volume, sizeof(x->line.id));
+	return line_path(x->line_path, sizeof(x->line_path), x->args->volume.conf->run_dir,
+			 LINE_EXPORT, x->args->volume.volume);
+}
+
+static void format_backend(const struct export *x, uint64_t line, char *buf, size_t size)
+{
+	snprintf(buf, size, "xbd:%s:%016" PRIx64, x->args->volume.volume, line);
+}
+
+void export_format_backend(const struct export *x, char *buf, size_t size)
+{
+	format_backend(x, x->line.id, buf, size);
+}
+
+static bool is_of_line(const struct export *x, const struct mapped_device *d, uint64_t line)
+{
+	char backend[DEVICE_BACKEND_MAX];
+
+	format_backend(x, line, backend, sizeof(backend));
+	return !strcmp(d->backend, backend);
+}
+
+/* A stale device does not count: with NBD it stays until its last user closes it. */
+static bool find_device(const struct export *x, struct mapped_device *d)
+{
+	return device_list(x->args->volume.volume, d, 1) && strcmp(d->backend, x->stale_backend);
+}
+
+/* Until it is reconnected, the block layer does not know whether the device has written. */
+static bool follows_handovers(const struct export *x, const struct mapped_device *d)
+{
+	return d->is_shared && !x->awaits_reconnect;
+}
+
+static uint64_t generation_of(const struct export *x)
+{
+	return x->vol.cfg->shards[0].rec.gen;
+}
+
+/* Handovers ask in every loop iteration, and the answer comes from sysfs. */
+bool export_is_mapped(void *ctx)
+{
+	struct export *x = ctx;
+	uint64_t now = daemon_now(&x->daemon);
+	struct mapped_device d;
+
+	if (now >= x->mapped_until_ns && find_device(x, &d) && !follows_handovers(x, &d))
+		x->mapped_until_ns = now + MAPPED_NS;
+	return now < x->mapped_until_ns;
+}
+
+static bool has_served_device(const struct export *x)
+{
+	struct mapped_device d;
+
+	return find_device(x, &d) && is_of_line(x, &d, x->served.id);
+}
+
+/* A connection that the device gets later would not count as a writer's. */
+bool export_has_device(void *ctx)
+{
+	const struct export *x = ctx;
+	struct mapped_device d;
+
+	return !x->awaits_reconnect && find_device(x, &d) && !d.is_shared &&
+	       is_of_line(x, &d, x->served.id);
+}
+
+static void log_line_error(const struct export *x, int err)
+{
+	if (err)
+		log_warn("cannot write %s: %s: a block device created by xbd map will not outlive "
+			 "this export",
+			 x->line_path, strerror(-err));
+}
+
+void export_own_epoch(void *ctx, uint32_t before, uint32_t epoch)
+{
+	struct export *x = ctx;
+
+	if (!x->args->volume.maintenance)
+		log_line_error(x, line_own(&x->line, before, epoch));
+}
+
+static void save_epochs(struct export *x)
+{
+	struct line_served *s = &x->served;
+
+	x->saved_epochs = x->vol.epochs_served;
+	s->id = x->line.id;
+	s->is_partial = false;
+	s->gen = x->vol.co ? generation_of(x) : 0;
+	for (s->n = 0; x->vol.co && s->n < x->vol.cfg->nshards; s->n++)
+		s->epoch[s->n] = volume_served_epoch(&x->vol, s->n);
+	log_line_error(x, line_write(&x->line));
+}
+
+static void remove_stale_device(struct export *x, const struct mapped_device *d)
+{
+	log_warn("another host has used volume %s since /dev/%s was connected: disconnecting "
+		 "that device; unmount its file systems and run xbd map again",
+		 x->args->volume.volume, d->name);
+	memcpy(x->stale_backend, d->backend, sizeof(x->stale_backend));
+	x->awaits_reconnect = false;
+	start_xbd(x, "unmap", "--force");
+}
+
+/* A standby can run beside an owner on the same host, to which the device then belongs. */
+static bool has_local_owner(const struct export *x)
+{
+	const struct volume_config *cfg = x->vol.cfg;
+	char path[ADMIN_PATH_MAX];
+	int pid;
+
+	if (admin_path(path, sizeof(path), cfg->conf->run_dir, "export", cfg->volume) ||
+	    !strcmp(path, x->vol.admin_path))
+		return false;
+	pid = admin_pid(path);
+	return pid != -ENOENT && pid != -ECONNREFUSED;
+}
+
+void export_adopt_device(struct export *x)
+{
+	struct line last = x->line;
+	struct mapped_device d;
+
+	x->awaits_reconnect = find_device(x, &d);
+	if (!x->awaits_reconnect || !x->vol.co || has_local_owner(x))
+		return;
+	x->served.gen = generation_of(x);
+	line_read(&last);
+	if (is_of_line(x, &d, x->served.id)) {
+		x->vol.handover.lacks_epochs = x->served.is_partial;
+		if (volume_inherit_writer(&x->vol, x->served.epoch, x->served.n))
+			x->vol.handover.device = HANDOVER_DEVICE_WAITS;
+	} else if (last.id && !is_of_line(x, &d, last.id)) {
+		remove_stale_device(x, &d);
+	}
+}
+
+static bool is_owner(const struct export *x)
+{
+	return x->vol.handover.role == HANDOVER_SERVING || x->vol.handover.role == HANDOVER_LEAVING;
+}
+
+static void adopt_line(struct export *x, const struct mapped_device *d)
+{
+	x->line.id = strtoull(strrchr(d->backend, ':') + 1, NULL, 16);
+	save_epochs(x);
+}
+
+void export_connect_device(struct export *x)
+{
+	bool was_detached = x->awaits_reconnect;
+	struct mapped_device d;
+
+	x->awaits_reconnect = false;
+	if (!find_device(x, &d) || !d.is_shared)
+		return;
+	if (was_detached)
+		blk_mark_all_writers(&x->vol.blk);
+	else if (is_owner(x))
+		adopt_line(x, &d);
+}
+
+/* A host that is no longer named must not take the volume back, even before another has written. */
+static void check_shared_device(struct export *x)
+{
+	struct handover *h = &x->vol.handover;
+	bool is_unwanted = h->role == HANDOVER_STANDBY && !x->vol.cfg->standby_named &&
+			   blk_waiters(&x->vol.blk).any;
+	struct mapped_device d;
+
+	if ((h->fenced_clients || is_unwanted) && find_device(x, &d) && follows_handovers(x, &d) &&
+	    !has_local_owner(x)) {
+		blk_mark_all_writers(&x->vol.blk);
+		(void)blk_fence_writers(&x->vol.blk);
+		remove_stale_device(x, &d);
+	}
+	h->fenced_clients = 0;
+}
+
+void export_follow_device(struct export *x)
+{
+	struct handover *h = &x->vol.handover;
+	struct mapped_device d;
+
+	check_shared_device(x);
+	if (is_owner(x)) {
+		if (x->saved_epochs != x->vol.epochs_served)
+			save_epochs(x);
+	} else if (h->device == HANDOVER_DEVICE_STALE) {
+		h->device = HANDOVER_DEVICE_NONE;
+		if (find_device(x, &d) && !has_local_owner(x))
+			remove_stale_device(x, &d);
+	} else if (h->device == HANDOVER_DEVICE_WAITS &&
+		   daemon_now(&x->daemon) >= x->device_check_ns) {
+		x->device_check_ns = daemon_now(&x->daemon) + MAPPED_NS;
+		if (!has_served_device(x) || has_local_owner(x))
+			h->device = HANDOVER_DEVICE_NONE;
+	}
+}
+
+void export_resume_device(struct export *x)
+{
+	struct handover *h = &x->vol.handover;
+	char backend[DEVICE_BACKEND_MAX];
+	struct mapped_device d;
+
+	check_shared_device(x);
+	if (find_device(x, &d) && follows_handovers(x, &d)) {
+		adopt_line(x, &d);
+		return;
+	}
+	if (h->device == HANDOVER_DEVICE_RESUMES && x->served.gen == generation_of(x))
+		x->line.id = x->served.id;
+	h->device = HANDOVER_DEVICE_NONE;
+	/* A device that was reported stale stays so, even if the line has not ended. */
+	export_format_backend(x, backend, sizeof(backend));
+	x->line.id += !strcmp(backend, x->stale_backend);
+	save_epochs(x);
+	if (!find_device(x, &d))
+		return;
+	if (is_of_line(x, &d, x->line.id))
+		start_xbd(x, "map", "--again");
+	else
+		remove_stale_device(x, &d);
+}
+
+void export_add_device_status(const struct export *x, json_t *reply)
+{
+	struct mapped_device d;
+	bool exists = device_list(x->args->volume.volume, &d, 1);
+	bool stale = exists && !strcmp(d.backend, x->stale_backend);
+
+	json_object_set_new(reply, "shares_devices", json_true());
+	json_object_set_new(reply, "device_stale", json_boolean(stale));
+	json_object_set_new(reply, "nbd_detached",
+			    json_boolean(exists && !stale && !d.is_ublk && x->awaits_reconnect));
+}
+
+void export_grow_device(struct export *x)
+{
+	start_xbd(x, "map", "--again");
+}
+
+void export_leave_device(struct export *x, bool fenced)
+{
+	struct mapped_device d;
+
+	if (!device_list(x->args->volume.volume, &d, 1)) {
+		unlink(x->line_path);
+	} else if (fenced && x->vol.handover.role != HANDOVER_OPENING) {
+		start_xbd(x, "unmap", "--force");
+		/* The removal of a ublk device waits for the end of this process. */
+		while (!d.is_ublk && (wait(NULL) > 0 || errno == EINTR))
+			;
+	} else {
+		log_info("I/O on /dev/%s blocks until this host exports the volume again", d.name);
+	}
+}

@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The NBD server as a front end of the export: its settings, its URI and its status. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "control/admin/admin.h"
+#include "base/error.h"
+#include "serve/export/client_access.h"
+#include "serve/export/frontend.h"
+#include "serve/frontend/nbd/server.h"
+#include "sys/io/log.h"
+#include "sys/io/patience.h"
+
+#define NBD_PORT 10809
+
+struct nbd_front {
+	const struct frontend_args *args;
+	struct nbd_server *nbd; /* NULL = not listening */
+	bool accepts;
+	char unix_path[CONF_PATH_MAX + XBD_NAME_MAX + 8]; /* "" = none */
+	struct sockaddr_storage tcp;			  /* ss_family 0 = none */
+	char tcp_text[XBD_ADDR_TEXT];
+	struct client_access clients;
+};
+
+static int plan_sockets(struct nbd_front *x, char *why, size_t why_size)
+{
+	const struct conf_export *c = &x->args->conf->export;
+	socklen_t len;
+	int err, n = 0;
+
+	if (c->tcp[0]) {
+		err = text_addr(c->tcp, NBD_PORT, &x->tcp, &len, why, why_size);
+		if (err)
+			return err;
+	}
+	if (c->unix_socket[0])
+		n = snprintf(x->unix_path, sizeof(x->unix_path), "%s", c->unix_socket);
+	else if (!c->tcp[0])
+		n = snprintf(x->unix_path, sizeof(x->unix_path), "%s/%s.nbd",
+			     x->args->conf->run_dir, x->args->volume);
+	if (n < 0 || n >= ADMIN_PATH_MAX)
+		return text_why(why, why_size, -ENAMETOOLONG,
+				"%s: the path of a Unix socket has at most %d characters",
+				x->unix_path, ADMIN_PATH_MAX - 1);
+	if (c->vhost_user[0] && !strcmp(c->vhost_user, x->unix_path))
+		return text_why(why, why_size, -EINVAL,
+				"%s is also the vhost-user socket: use another path", x->unix_path);
+	return client_access_plan(&x->clients, c, c->tcp[0] ? &x->tcp : NULL,
+				  x->unix_path[0] ? x->unix_path : NULL, why, why_size);
+}
+
+static int create_front(void *state, const struct frontend_args *args)
+{
+	struct nbd_front *x = state;
+	char why[512] = "";
+	int err;
+
+	x->args = args;
+	err = args->conf ? plan_sockets(x, why, sizeof(why)) : 0;
+	return err ? log_failed(err, "NBD socket", why) : 0;
+}
+
+static bool is_allowed(void *ctx, const struct sockaddr *peer)
+{
+	const struct nbd_front *x = ctx;
+
+	return client_access_allows(&x->clients, peer);
+}
+
+static void log_report(void *ctx, const char *text)
+{
+	log_warn("NBD: %s", text);
+}
+
+static int open_server(void *state)
+{
+	struct nbd_front *x = state;
+	const struct conf_export *c = &x->args->conf->export;
+	struct nbd_server_config cfg = {
+		.export = {.name = x->args->name},
+		.callbacks = {.ctx = x, .admit = is_allowed, .report = log_report},
+		.unix_path = x->unix_path[0] ? x->unix_path : NULL,
+		.unix_access = &x->clients.socket,
+		.tcp = x->tcp.ss_family ? &x->tcp : NULL,
+		.credentials = x->clients.credentials,
+		.tcp_tls = x->clients.tls_required,
+		.tcp_insecure = c->tcp_without_tls,
+		.conns_max = c->connections_max,
+		.handshake_ms = c->handshake_ms,
+		.accepts_later = true,
+	};
+	char why[NBD_WHY];
+	unsigned tries = 0;
+	int err;
+
+	do
+		err = nbd_server_open(&x->nbd, x->args->loop, x->args->blk, &cfg, why);
+	while (patience(err, &tries));
+	if (err)
+		return log_failed(err, "cannot listen for NBD clients", why);
+	if (x->tcp.ss_family) {
+		addr_set_port(&x->tcp, nbd_server_port(x->nbd));
+		text_addr_format((const struct sockaddr *)&x->tcp, x->tcp_text,
+				 sizeof(x->tcp_text));
+	}
+	return 0;
+}
+
+/* Append text. Characters that have a meaning in a URI are escaped. */
+static size_t append_escaped(char *buf, size_t size, size_t at, const char *text)
+{
+	static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+				    "0123456789-._~/";
+
+	for (; *text && at + 4 < size; text++) {
+		if (strchr(plain, *text))
+			buf[at++] = *text;
+		else
+			at += (size_t)snprintf(buf + at, size - at, "%%%02X", (unsigned char)*text);
+	}
+	buf[at] = '\0';
+	return at;
+}
+
+/* The URI of the first address. */
+static void format_uri(const struct nbd_front *x, char *buf, size_t size)
+{
+	size_t at;
+
+	if (x->unix_path[0]) {
+		at = (size_t)snprintf(buf, size, "nbd+unix:///");
+		at = append_escaped(buf, size, at, x->args->name);
+		at += (size_t)snprintf(buf + at, size - at, "?socket=");
+		append_escaped(buf, size, at, x->unix_path);
+	} else {
+		at = (size_t)snprintf(buf, size, "nbd%s://%s/", x->clients.credentials ? "s" : "",
+				      x->tcp_text);
+		append_escaped(buf, size, at, x->args->name);
+	}
+}
+
+static void accept_clients(void *state, char *uri, size_t size)
+{
+	struct nbd_front *x = state;
+
+	x->accepts = true;
+	nbd_server_accept(x->nbd);
+	format_uri(x, uri, size);
+}
+
+static void run_server(void *state)
+{
+	struct nbd_front *x = state;
+
+	if (x->nbd)
+		nbd_server_run(x->nbd);
+}
+
+static bool has_work(const void *state)
+{
+	const struct nbd_front *x = state;
+
+	return x->nbd && nbd_server_has_work(x->nbd);
+}
+
+static bool drain_server(void *state)
+{
+	struct nbd_front *x = state;
+
+	if (x->nbd)
+		nbd_server_shutdown(x->nbd);
+	return !x->nbd || nbd_server_is_drained(x->nbd);
+}
+
+static void destroy_front(void *state)
+{
+	struct nbd_front *x = state;
+
+	nbd_server_close(x->nbd);
+	client_access_free(&x->clients);
+}
+
+static void add_address(json_t *list, const char *address, const char *access)
+{
+	json_array_append_new(list, json_pack("{s:s, s:s}", "address", address, "access", access));
+}
+
+/* Where clients connect, and which of them may. */
+static json_t *access_json(const struct nbd_front *x)
+{
+	char address[sizeof(x->unix_path) + 16], access[1024];
+	int days = client_access_days_left(&x->clients);
+	json_t *j = json_array();
+
+	if (!x->accepts)
+		return j;
+	if (x->unix_path[0]) {
+		snprintf(address, sizeof(address), "unix:%s", x->unix_path);
+		client_access_unix_text(&x->clients, access, sizeof(access));
+		add_address(j, address, access);
+	}
+	if (x->tcp.ss_family) {
+		snprintf(address, sizeof(address), "tcp:%s", x->tcp_text);
+		client_access_tcp_text(&x->clients, access, sizeof(access));
+		add_address(j, address, access);
+		if (days >= 0)
+			json_object_set_new(json_array_get(j, json_array_size(j) - 1),
+					    "certificate_days", json_integer(days));
+	}
+	return j;
+}
+
+/* Reloads changed files first: a bad one has to show before the next client connects. */
+static json_t *tls_json(struct nbd_credentials *credentials)
+{
+	json_t *files = json_array();
+	int64_t now = time(NULL);
+	char text[NBD_WHY + 80];
+	const char *error;
+
+	if (nbd_credentials_renew(credentials, text, sizeof(text)))
+		log_warn("NBD: %s", text);
+	for (unsigned i = 0; i < TLS_FILES; i++) {
+		struct tls_expiry e = nbd_credentials_expiry(credentials, i);
+
+		if (e.at)
+			json_array_append_new(files, json_pack("{s:s, s:I, s:b}", "file",
+							       tls_file_names[i], "seconds",
+							       (json_int_t)(e.at - now), "renew",
+							       now >= e.renew_at));
+	}
+	error = nbd_credentials_error(credentials);
+	return json_pack("{s:b, s:o*, s:o}", "usable", !error, "error", json_string(error), "files",
+			 files);
+}
+
+static void add_status(void *state, json_t *reply)
+{
+	struct nbd_front *x = state;
+	json_t *access = access_json(x), *listen = json_array();
+
+	for (size_t i = 0; i < json_array_size(access); i++)
+		json_array_append(listen, json_object_get(json_array_get(access, i), "address"));
+	json_object_set_new(reply, "listen", listen);
+	json_object_set_new(reply, "export_name", json_string(x->args->name));
+	if (x->clients.credentials)
+		json_object_set_new(reply, "tls", tls_json(x->clients.credentials));
+	json_object_set_new(reply, "access", access);
+}
+
+static void add_stats(void *state, json_t *reply)
+{
+	struct nbd_front *x = state;
+	const struct nbd_counters none = {0}, *c = x->nbd ? nbd_server_counters(x->nbd) : &none;
+	json_t *j = json_object();
+
+#define X(name, text) json_object_set_new(j, #name, json_integer((json_int_t)c->name));
+	NBD_COUNTERS(X)
+#undef X
+	json_object_set_new(reply, "nbd", j);
+}
+
+static unsigned count_clients(const void *state)
+{
+	const struct nbd_front *x = state;
+
+	return x->nbd ? nbd_server_conns(x->nbd) : 0;
+}
+
+static const struct blk_stats *get_stats(const void *state)
+{
+	const struct nbd_front *x = state;
+
+	return x->nbd ? nbd_server_stats(x->nbd) : NULL;
+}
+
+static json_t *control_server(void *state, const char *action, const json_t *req)
+{
+	struct nbd_front *x = state;
+
+	if (strcmp(action, "reconnect") || !x->nbd)
+		return NULL;
+	return json_pack("{s:i}", "clients", (int)nbd_server_drop_outdated(x->nbd));
+}
+
+const struct frontend_ops nbd_frontend = {
+	.state_bytes = sizeof(struct nbd_front),
+	.create = create_front,
+	.listen = open_server,
+	.accept = accept_clients,
+	.run = run_server,
+	.has_work = has_work,
+	.drain = drain_server,
+	.destroy = destroy_front,
+	.count_clients = count_clients,
+	.get_stats = get_stats,
+	.add_status = add_status,
+	.add_stats = add_stats,
+	.control = control_server,
+};

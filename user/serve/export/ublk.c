@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The ublk server as a front end of the export. `xbd map` controls it through the control socket.
+ */
+#include <string.h>
+
+#include "base/error.h"
+#include "serve/export/private.h"
+#include "serve/frontend/ublk/server.h"
+
+struct ublk_front {
+	const struct frontend_args *args;
+	bool accepts;
+	uint64_t size; /* of the volume, as last reported to the device */
+	struct ublk_server server;
+};
+
+static int create_front(void *state, const struct frontend_args *args)
+{
+	((struct ublk_front *)state)->args = args;
+	return 0;
+}
+
+static int open_server(void *state)
+{
+	return 0;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): as in struct frontend_ops */
+static void accept_clients(void *state, char *uri, size_t size)
+{
+	((struct ublk_front *)state)->accepts = true;
+}
+
+static void run_server(void *state)
+{
+	struct ublk_front *u = state;
+
+	ublk_server_run(&u->server);
+	if (u->server.attached && u->size != u->server.channel.size) {
+		u->size = u->server.channel.size;
+		export_grow_device(export_of(u->args));
+	}
+}
+
+static bool has_work(const void *state)
+{
+	return ublk_server_has_work(&((const struct ublk_front *)state)->server);
+}
+
+static bool drain_server(void *state)
+{
+	return ublk_server_drain(&((struct ublk_front *)state)->server);
+}
+
+static void destroy_front(void *state)
+{
+	ublk_server_close(&((struct ublk_front *)state)->server);
+}
+
+static unsigned count_clients(const void *state)
+{
+	const struct ublk_server *s = &((const struct ublk_front *)state)->server;
+
+	return s->attached && !s->aborted;
+}
+
+static const struct blk_stats *get_stats(const void *state)
+{
+	return &((const struct ublk_front *)state)->server.stats;
+}
+
+static const char *describe_device(const struct ublk_front *u)
+{
+	struct mapped_device d;
+
+	if (u->server.attached && !u->server.aborted)
+		return "attached";
+	if (!u->args->conf || !device_list(u->args->volume, &d, 1) || !d.is_ublk || !d.size)
+		return "none";
+	return u->server.attached ? "aborted" : "detached";
+}
+
+static void add_status(void *state, json_t *reply)
+{
+	json_object_set_new(reply, "ublk", json_string(describe_device(state)));
+}
+
+static bool is_stalled(void *state)
+{
+	return ((const struct ublk_front *)state)->server.aborted;
+}
+
+static void add_stats(void *state, json_t *reply)
+{
+	json_object_set_new(reply, "ublk", frontend_counters_json(&get_stats(state)->count));
+}
+
+/* NULL, or why not. The export checks the backend itself: the command's status may be outdated. */
+static const char *attach_device(struct ublk_front *u, const json_t *req)
+{
+	char own[DEVICE_BACKEND_MAX];
+	const char *backend;
+	int fd, queues, err;
+
+	if (json_unpack((json_t *)req, "{s:i, s:i, s:s}", "fd", &fd, "queues", &queues, "backend",
+			&backend))
+		return "the request is incomplete";
+	export_format_backend(export_of(u->args), own, sizeof(own));
+	if (!u->accepts || blk_is_holding(u->args->blk) || strcmp(backend, own))
+		return "another host has used the volume meanwhile";
+	err = ublk_server_attach(&u->server, u->args->loop, u->args->blk, fd, (unsigned)queues);
+	u->size = u->server.channel.size;
+	if (err == -EBUSY)
+		return "the export is stopping, or requests of its previous device are still in "
+		       "flight";
+	return err ? xbd_strerror(err) : NULL;
+}
+
+static json_t *control_server(void *state, const char *action, const json_t *req)
+{
+	struct ublk_front *u = state;
+	const char *error = NULL;
+
+	if (!strcmp(action, "attach"))
+		error = attach_device(u, req);
+	else if (!strcmp(action, "abort"))
+		ublk_server_abort(&u->server);
+	else
+		return NULL;
+	return json_pack("{s:s*}", "error", error);
+}
+
+const struct frontend_ops ublk_frontend = {
+	.state_bytes = sizeof(struct ublk_front),
+	.create = create_front,
+	.listen = open_server,
+	.accept = accept_clients,
+	.run = run_server,
+	.has_work = has_work,
+	.drain = drain_server,
+	.destroy = destroy_front,
+	.count_clients = count_clients,
+	.get_stats = get_stats,
+	.add_status = add_status,
+	.add_stats = add_stats,
+	.is_stalled = is_stalled,
+	.control = control_server,
+};

@@ -1,0 +1,278 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The server as a whole: opened, run once in each turn, shut down and closed. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/error.h"
+#include "base/time.h"
+#include "serve/frontend/nbd/server_private.h"
+
+#define HANDSHAKE_DEFAULT_MS 10000u
+
+static void wake_session(struct nbd_env *env, struct nbd_conn *c)
+{
+	nbd_session_schedule(nbd_session_of(c));
+}
+
+static void log_refusal(struct nbd_env *env, struct nbd_conn *c, const char *cause)
+{
+	nbd_session_log_refusal(nbd_session_of(c), cause);
+}
+
+static bool is_listening(const struct nbd_server *s)
+{
+	return s->listeners[0].fd >= 0 || s->listeners[1].fd >= 0;
+}
+
+bool nbd_server_is_drained(const struct nbd_server *s)
+{
+	return s->draining && s->open == 0 && !is_listening(s);
+}
+
+void nbd_server_run(struct nbd_server *s)
+{
+	struct nbd_session *ss;
+
+	while ((ss = LIST_FIRST(struct nbd_session, &s->ready, ready_link))) {
+		list_remove(&ss->ready_link);
+		nbd_session_run(ss);
+	}
+}
+
+bool nbd_server_has_work(const struct nbd_server *s)
+{
+	return !list_is_empty(&s->ready);
+}
+
+static bool check_config(const struct nbd_server_config *cfg, char *why)
+{
+	const struct nbd_export *e = &cfg->export;
+
+	if (!e->name || !e->name[0] || strlen(e->name) > NBD_NAME_MAX ||
+	    (e->description && strlen(e->description) > NBD_NAME_MAX))
+		snprintf(why, NBD_WHY, "an export name must have 1 to %u bytes", NBD_NAME_MAX);
+	else if (cfg->tcp_tls && !cfg->credentials)
+		snprintf(why, NBD_WHY, "TLS needs certificates or pre-shared keys");
+	else if (!cfg->unix_path && !cfg->tcp)
+		snprintf(why, NBD_WHY, "neither a Unix socket nor a TCP address is given");
+	else
+		return true;
+	return false;
+}
+
+static int allocate_memory(struct nbd_server *s, const struct nbd_server_config *cfg, char *why)
+{
+	s->sessions_max = cfg->conns_max;
+	s->sessions = calloc(s->sessions_max, sizeof(*s->sessions));
+	/* These pages take no memory until a client uses TLS. */
+	if (cfg->credentials)
+		s->tls_buffers = calloc(s->sessions_max, NBD_TLS_IN_BYTES + NBD_TLS_OUT_BYTES);
+	if (!s->sessions || (cfg->credentials && !s->tls_buffers))
+		return text_why(why, NBD_WHY, -ENOMEM, "out of memory for %u connections",
+				s->sessions_max);
+	for (unsigned i = s->sessions_max; i-- > 0;) {
+		s->sessions[i].fd = -1;
+		s->sessions[i].next_free = s->free;
+		s->free = &s->sessions[i];
+	}
+	return 0;
+}
+
+static void set_environment(struct nbd_server *s, const struct nbd_export *e)
+{
+	snprintf(s->env.name, sizeof(s->env.name), "%s", e->name);
+	if (e->description)
+		snprintf(s->env.description, sizeof(s->env.description), "%s", e->description);
+	s->env.count = &s->count;
+	s->env.stats = &s->stats;
+	s->env.owner = s;
+	s->env.wake = wake_session;
+	s->env.may_begin = nbd_session_may_begin;
+	s->env.probe = nbd_session_probe;
+	s->env.refused = log_refusal;
+}
+
+static int open_sockets(struct nbd_server *s, const struct nbd_server_config *cfg, char *why)
+{
+	for (unsigned i = 0; i < 2; i++) {
+		s->listeners[i].server = s;
+		s->listeners[i].fd = -1;
+		s->listeners[i].tls = cfg->credentials ? NBD_TLS_OFFERED : NBD_TLS_NONE;
+	}
+	if (cfg->tcp_tls)
+		s->listeners[1].tls = NBD_TLS_REQUIRED;
+	if (cfg->unix_path)
+		s->listeners[0].fd = unix_listen(cfg->unix_path, cfg->unix_access, &s->file, why);
+	if (cfg->unix_path && s->listeners[0].fd < 0)
+		return s->listeners[0].fd;
+	if (cfg->tcp && !cfg->tcp_tls && !cfg->tcp_insecure && !nbd_address_is_loopback(cfg->tcp)) {
+		snprintf(why, NBD_WHY,
+			 "without TLS only loopback addresses are allowed: others could read and "
+			 "change the volume");
+		return -EACCES;
+	}
+	if (cfg->tcp)
+		s->listeners[1].fd = nbd_socket_listen_tcp(cfg->tcp, &s->port, why);
+	if (cfg->tcp && s->listeners[1].fd < 0)
+		return s->listeners[1].fd;
+	return 0;
+}
+
+static void free_server(struct nbd_server *s)
+{
+	for (unsigned i = 0; i < 2; i++)
+		nbd_listener_close(&s->listeners[i]);
+	unix_remove_file(&s->file);
+	free(s->sessions);
+	free(s->tls_buffers);
+	free(s);
+}
+
+int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
+		    const struct nbd_server_config *cfg, char *why)
+{
+	struct nbd_server *s;
+	int err;
+
+	if (!check_config(cfg, why))
+		return -EINVAL;
+	s = calloc(1, sizeof(*s));
+	if (!s)
+		return text_why(why, NBD_WHY, -ENOMEM, "out of memory");
+	s->listeners[0].fd = s->listeners[1].fd = -1;
+	s->loop = l;
+	s->env.blk = blk;
+	s->callbacks = cfg->callbacks;
+	s->credentials = cfg->credentials;
+	s->handshake_ns = NS_MS * (cfg->handshake_ms ? cfg->handshake_ms : HANDSHAKE_DEFAULT_MS);
+	s->check_timer.fn = nbd_server_check;
+	list_init(&s->ready);
+	err = allocate_memory(s, cfg, why);
+	if (!err)
+		err = open_sockets(s, cfg, why);
+	if (err) {
+		free_server(s);
+		return err;
+	}
+	set_environment(s, &cfg->export);
+	if (!cfg->accepts_later)
+		nbd_server_accept(s);
+	*out = s;
+	return 0;
+}
+
+void nbd_server_accept(struct nbd_server *s)
+{
+	nbd_listener_start(&s->listeners[0]);
+	nbd_listener_start(&s->listeners[1]);
+}
+
+/* An old writer would come back as a new client. */
+unsigned nbd_server_drop_outdated(struct nbd_server *s)
+{
+	unsigned n = 0;
+
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->sessions_max; ss++) {
+		if (ss->fd < 0 || !nbd_conn_in_transmission(&ss->conn) || !ss->conn.structured ||
+		    ss->channel.fenced || ss->channel.size == blk_size(s->env.blk))
+			continue;
+		nbd_conn_drain(&ss->conn);
+		n++;
+	}
+	return n;
+}
+
+static void stop_accepting(struct nbd_server *s)
+{
+	for (unsigned i = 0; i < 2; i++) {
+		struct nbd_listener *li = &s->listeners[i];
+
+		if (li->accepting) {
+			struct io_uring_sqe *sqe = loop_sqe(s->loop, NULL);
+
+			io_uring_prep_cancel(sqe, &li->on_accept, 0);
+		} else {
+			nbd_listener_close(li);
+		}
+	}
+	unix_remove_file(&s->file);
+}
+
+void nbd_server_shutdown(struct nbd_server *s)
+{
+	if (s->draining)
+		return;
+	s->draining = true;
+	s->drain_began_ns = loop_now(s->loop);
+	stop_accepting(s);
+	for (unsigned i = 0; i < s->sessions_max; i++) {
+		if (s->sessions[i].fd >= 0) {
+			nbd_conn_drain(&s->sessions[i].conn);
+			blk_channel_recheck(&s->sessions[i].channel);
+		}
+		if (s->sessions[i].lingers)
+			nbd_session_kill(&s->sessions[i]);
+	}
+	nbd_server_retry_now(s);
+	nbd_server_check_later(s);
+}
+
+static bool has_pending_io(const struct nbd_server *s)
+{
+	bool pending = s->listeners[0].accepting || s->listeners[1].accepting;
+
+	for (unsigned i = 0; i < s->sessions_max; i++)
+		pending |= s->sessions[i].receiving || s->sessions[i].sending;
+	return pending;
+}
+
+void nbd_server_close(struct nbd_server *s)
+{
+	if (!s)
+		return;
+	if (!s->draining) {
+		s->draining = true;
+		stop_accepting(s);
+	}
+	for (unsigned i = 0; i < s->sessions_max; i++)
+		if (s->sessions[i].fd >= 0)
+			nbd_session_kill(&s->sessions[i]);
+	/* A session that runs now shuts its socket down, which ends the I/O on it. */
+	do
+		nbd_server_run(s);
+	while (has_pending_io(s) && loop_turn(s->loop, true) == 0);
+	for (unsigned i = 0; i < s->sessions_max; i++) {
+		if (s->sessions[i].fd >= 0)
+			close(s->sessions[i].fd);
+		nbd_tls_free(&s->sessions[i].tls);
+		blk_channel_close(&s->sessions[i].channel);
+	}
+	loop_timer_cancel(s->loop, &s->check_timer);
+	free_server(s);
+}
+
+const struct nbd_counters *nbd_server_counters(struct nbd_server *s)
+{
+	s->count.subs = s->stats.parts;
+	s->count.backend_errors = s->stats.failed_parts;
+	return &s->count;
+}
+
+const struct blk_stats *nbd_server_stats(const struct nbd_server *s)
+{
+	return &s->stats;
+}
+
+unsigned nbd_server_conns(const struct nbd_server *s)
+{
+	return s->open;
+}
+
+uint16_t nbd_server_port(const struct nbd_server *s)
+{
+	return s->port;
+}

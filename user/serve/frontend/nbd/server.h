@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The NBD front end: a server on the event loop that listens on a Unix socket, a TCP address or
+ * both, and opens a channel of the block layer for each connection.
+ *
+ * The callbacks of the loop only receive. The owner calls nbd_server_run in every iteration, after
+ * blk_run, which sends the iteration's replies together. All calls come from the loop's thread.
+ *
+ * The files of this directory, in the order in which a command passes through them:
+ *   socket       opens the listening sockets
+ *   listener     accepts connections
+ *   session      one connection: its socket, with tls_session and tls if it uses TLS
+ *   conn         the protocol of one connection, as a sans-I/O state machine:
+ *     handshake    greeting and options
+ *     option       one function per option; meta_context has those for metadata contexts
+ *     command      parses and checks command headers
+ *     issue        passes commands to the block layer
+ *     reply        turns completions into replies
+ *     output       the bytes for the client
+ *     inflight     the commands in progress; close: how a connection ends
+ *   peer         whether the client is still there
+ *   schedule, supervise, refusal    which session runs next, timeouts, log messages
+ *   credentials  certificates or pre-shared keys (psk) for TLS; tls_file reads their files
+ *   wire, counters    protocol constants; statistics
+ */
+#ifndef XBD_NBD_SERVER_H
+#define XBD_NBD_SERVER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/socket.h>
+
+#include "engine/block/block.h"
+#include "sys/io/loop.h"
+#include "serve/frontend/nbd/counters.h"
+
+#define NBD_WHY 256
+
+struct nbd_callbacks {
+	void *ctx;
+	/* May a client from this address connect over TCP? NULL: all may. */
+	bool (*admit)(void *ctx, const struct sockaddr *peer);
+	/* A line for the log: which client was refused, and why. May be NULL. */
+	void (*report)(void *ctx, const char *text);
+};
+
+struct nbd_credentials;
+struct unix_access;
+
+struct nbd_export {
+	const char *name;	 /* 1..255 bytes; the empty name means this export too */
+	const char *description; /* up to 255 bytes; may be NULL */
+};
+
+struct nbd_server_config {
+	struct nbd_export export; /* strings are copied */
+	const char *unix_path;	  /* NULL = none */
+	/* Group and mode of its socket; NULL = 0660: its group may connect too. */
+	const struct unix_access *unix_access;
+	const struct sockaddr_storage *tcp; /* NULL = none */
+	/* Clients may use TLS; it outlives the server. NULL = no TLS. */
+	struct nbd_credentials *credentials;
+	bool tcp_tls; /* clients must use TLS over TCP */
+	/* Without that, an address that is not loopback is refused with -EACCES unless this is
+	 * set. */
+	bool tcp_insecure;
+	unsigned conns_max;    /* at most the channels_max of the block layer */
+	unsigned handshake_ms; /* a client that takes longer is closed; 0 = 10000 */
+	struct nbd_callbacks callbacks;
+	bool accepts_later; /* clients that connect wait for nbd_server_accept */
+};
+
+struct nbd_server;
+
+/*
+ * Listen. Errors: -EADDRINUSE (a living server has the socket), -EEXIST (something that is not a
+ * socket is at unix_path), -EACCES, -EINVAL, -ENOMEM, other errno values of socket calls; then
+ * `why` (NBD_WHY bytes) says in words what went wrong. A socket file left by a dead process is
+ * replaced.
+ */
+int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
+		    const struct nbd_server_config *cfg, char *why);
+
+void nbd_server_accept(struct nbd_server *s);
+
+/* The server's part of a turn of the loop: sessions go on, replies are sent. */
+void nbd_server_run(struct nbd_server *s);
+/* Something has come since nbd_server_run: call it again before the loop sleeps. */
+bool nbd_server_has_work(const struct nbd_server *s);
+
+/*
+ * Closes the connections that know an old size, after their requests in flight, and returns their
+ * number. Clients without structured replies, such as the kernel, do not reconnect and are kept.
+ */
+unsigned nbd_server_drop_outdated(struct nbd_server *s);
+
+/*
+ * Stops accepting and reading, and closes each connection once its issued requests are complete and
+ * answered. Other requests are dropped without a reply: a client that reconnects resends them.
+ */
+void nbd_server_shutdown(struct nbd_server *s);
+/* The shutdown is complete. Without a quorum that may never happen. */
+bool nbd_server_is_drained(const struct nbd_server *s);
+
+/* s may be NULL. The volume must be stopped, because it may still refer to the channels. */
+void nbd_server_close(struct nbd_server *s);
+
+const struct nbd_counters *nbd_server_counters(struct nbd_server *s);
+const struct blk_stats *nbd_server_stats(const struct nbd_server *s);
+/* Connections open now. */
+unsigned nbd_server_conns(const struct nbd_server *s);
+/* Port of the TCP socket (useful when 0 was asked for); 0 if there is none. */
+uint16_t nbd_server_port(const struct nbd_server *s);
+
+#endif

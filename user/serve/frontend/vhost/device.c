@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The life of a device, and its share of a loop iteration. */
+#include <string.h>
+
+#include "serve/frontend/vhost/private.h"
+
+static struct vhost_area *area_of(const struct vhost_device *d)
+{
+	return (struct vhost_area *)d->area.data;
+}
+
+/* Only the owner of the volume knows who has written to it. */
+static void verify_writer(struct vhost_device *d)
+{
+	const struct vhost_export *x = d->export;
+
+	if (!d->is_unverified)
+		return;
+	if (blk_is_holding(x->blk)) {
+		if (!d->channel.wrote && x->inherit_writer &&
+		    x->inherit_writer(x->ctx, area_of(d)->writer))
+			blk_channel_adopt_writer(&d->channel, false);
+		return;
+	}
+	d->is_unverified = false;
+	d->is_known_writer = true;
+	blk_channel_adopt_writer(&d->channel, x->is_old_writer(x->ctx, area_of(d)->writer));
+}
+
+static void save_writer(struct vhost_device *d)
+{
+	const struct vhost_export *x = d->export;
+
+	if (d->saved_version == *x->writer_version + 1 || !area_of(d) || !d->channel.wrote ||
+	    d->channel.fenced || d->is_unverified || blk_is_holding(x->blk))
+		return;
+	d->is_known_writer = true;
+	d->saved_version = *x->writer_version + 1;
+	x->save_writer(x->ctx, area_of(d)->writer);
+	__atomic_store_n(&area_of(d)->has_writer, 1, __ATOMIC_RELEASE);
+}
+
+static enum blk_presence probe_client(struct blk_channel *ch)
+{
+	struct vhost_device *d = ch->ctx;
+
+	if (!d->closing && !d->io->is_connected(d)) {
+		d->error = "";
+		d->has_work = true;
+	}
+	if (d->closing || d->error)
+		return BLK_GONE;
+	verify_writer(d);
+	return BLK_PRESENT;
+}
+
+void vhost_device_open(struct vhost_device *d, const struct vhost_export *export,
+		       const struct vhost_io *io)
+{
+	static const struct blk_channel_ops ops = {.done = vhost_request_done,
+						   .probe = probe_client};
+	const size_t from = offsetof(struct vhost_device, export);
+
+	memset((char *)d + from, 0, offsetof(struct vhost_device, request) - from);
+	d->export = export;
+	d->io = io;
+	d->backend_fd = -1;
+	list_init(&d->started);
+	list_init(&d->active);
+	list_init(&d->free);
+	for (struct vhost_ring *r = d->ring; r < d->ring + VHOST_RINGS_MAX; r++)
+		r->kick_fd = r->call_fd = r->error_fd = -1;
+	blk_channel_open(&d->channel, export->blk, &ops, export->stats, d);
+	d->channel.shares_memory = true;
+}
+
+static bool begins_negotiation(uint32_t type)
+{
+	return type == VHOST_GET_FEATURES || type == VHOST_SET_OWNER;
+}
+
+void vhost_device_receive(struct vhost_device *d)
+{
+	XBD_ASSERT(!d->has_message && d->message.nfds <= VHOST_TABLE_REGIONS);
+	/*
+	 * QEMU 7.2 misses a disconnection while its device is stopped, and all later ones. It uses
+	 * the new connection as if it were the old one, so closing that would not help.
+	 */
+	if (!d->has_spoken && !begins_negotiation(d->message.header.type)) {
+		d->skipped_negotiation = true;
+		d->protocol_features = VHOST_BIT(VHOST_PROTOCOL_REPLY_ACK);
+	}
+	d->has_spoken = d->has_message = true;
+}
+
+/* Also after a reconnection, when the client does not read the configuration by itself. QEMU
+ * ignores this while the device is stopped. */
+static bool must_report_size(const struct vhost_device *d)
+{
+	return d->reported_size != blk_size(d->export->blk) && d->backend_fd >= 0 &&
+	       !list_is_empty(&d->started);
+}
+
+static void report_size(struct vhost_device *d)
+{
+	const struct vhost_header h = {VHOST_BACKEND_CONFIG_CHANGE, VHOST_VERSION, 0};
+
+	d->reported_size = blk_channel_resize(&d->channel);
+	(void)d->io->send(d, d->backend_fd, &h, NULL, -1);
+}
+
+/* At most one round of the ring, so that a guest cannot keep the loop to itself. */
+static void serve_ring(struct vhost_device *d, struct vhost_ring *r)
+{
+	bool only_inherited = r->disabled || vhost_message_drains(d, r);
+	unsigned n = 0;
+
+	if (!r->desc && !d->ring_error && !vhost_memory_is_changing(d))
+		d->ring_error = "the memory of a ring was removed";
+	if (!r->desc || d->stopping || d->ring_error)
+		return;
+	if (d->memory.logs && !d->memory.log.data) /* QEMU starts rings before it sends the log */
+		return;
+	while (n < r->size && vhost_request_start(d, r, only_inherited))
+		n++;
+	d->has_work |= n == r->size;
+	if (d->ring_error && r->error_fd >= 0)
+		d->io->signal(r->error_fd);
+}
+
+/* Inherited requests may be waiting for the resources that other rings use. */
+static bool is_busy(const struct vhost_device *d, const struct vhost_ring *r)
+{
+	return r->in_flight || (r->inherited && (d->has_work || !list_is_empty(&d->active)));
+}
+
+void vhost_device_run(struct vhost_device *d)
+{
+	struct vhost_ring *first = LIST_FIRST(struct vhost_ring, &d->started, link);
+	bool drained = true;
+
+	d->has_work = false;
+	if (d->error)
+		return;
+	verify_writer(d);
+	LIST_FOR_EACH (struct vhost_ring, r, &d->started, link) {
+		serve_ring(d, r);
+		vhost_ring_notify(d, r);
+		drained &= !is_busy(d, r) || !vhost_message_drains(d, r);
+	}
+	if (first) { /* the rings take turns at the last free requests */
+		list_remove(&first->link);
+		list_append(&d->started, &first->link);
+	}
+	save_writer(d);
+	if (must_report_size(d))
+		report_size(d);
+	if (d->has_message && drained) {
+		vhost_message_handle(d);
+		d->has_work = true;
+	}
+}
+
+bool vhost_device_has_work(const struct vhost_device *d)
+{
+	return d->has_work || (!d->closing && must_report_size(d));
+}
+
+bool vhost_device_drain(struct vhost_device *d)
+{
+	d->stopping = true;
+	LIST_FOR_EACH (struct vhost_ring, r, &d->started, link)
+		vhost_ring_notify(d, r);
+	return list_is_empty(&d->active) || blk_is_holding(d->export->blk);
+}
+
+const char *vhost_device_problem(const struct vhost_device *d)
+{
+	if (d->closing || d->error)
+		return NULL;
+	if (d->channel.fenced && !list_is_empty(&d->started))
+		return "another host may have written to the volume since its guest did";
+	return d->ring_error;
+}
+
+bool vhost_device_close(struct vhost_device *d, bool force)
+{
+	d->has_work = false;
+	if (!d->closing && !force) {
+		vhost_request_cancel_all(d);
+		blk_channel_recheck(&d->channel);
+	}
+	d->closing = true;
+	if (!list_is_empty(&d->active) && !force)
+		return false;
+	vhost_message_drop(d);
+	for (struct vhost_ring *r = d->ring; r < d->ring + VHOST_RINGS_MAX; r++) {
+		vhost_ring_stop(d, r);
+		vhost_set_fd(d, &r->call_fd, -1);
+		vhost_set_fd(d, &r->error_fd, -1);
+	}
+	vhost_set_fd(d, &d->backend_fd, -1);
+	while (d->memory.count)
+		vhost_memory_remove(d, 0);
+	vhost_unmap(d, &d->memory.log);
+	vhost_unmap(d, &d->area);
+	blk_channel_close(&d->channel);
+	return true;
+}

@@ -1,0 +1,341 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "serve/frontend/vhost/server.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "sys/io/loop_request.h"
+
+#define MESSAGES_PER_RUN 64u
+#define POLL_ENDS	 (POLLHUP | POLLERR | POLLNVAL)
+
+struct client {
+	struct vhost_server *server; /* NULL = the slot is free */
+	int fd;
+	struct loop_request *poll, *kick[VHOST_RINGS_MAX];
+	bool readable;
+	size_t received; /* bytes of the message */
+	const char *logged, *logged_request;
+	struct vhost_device device;
+};
+
+struct vhost_server {
+	struct vhost_server_config cfg;
+	struct loop *loop;
+	struct unix_file file;
+	struct loop_request *poll;
+	int fd;
+	bool acceptable;
+	struct client client[VHOST_CLIENTS_MAX];
+};
+
+#define FOR_CLIENTS(c, s)                                                                          \
+	for (typeof(&(s)->client[0]) c = (s)->client; c < (s)->client + VHOST_CLIENTS_MAX; c++)    \
+		if (c->server)
+
+static struct client *client_of(struct vhost_device *d)
+{
+	return container_of(d, struct client, device);
+}
+
+/* From offset 0, because the offset need not be aligned to the file's page size. */
+static bool map_memory(int fd, struct vhost_mapping *m)
+{
+	uint64_t end = m->offset + m->size;
+	struct stat st;
+	uint8_t *base;
+
+	if (end < m->size || fstat(fd, &st) || !S_ISREG(st.st_mode) || (uint64_t)st.st_size < end)
+		return false;
+	m->mapped = (end + (uint64_t)st.st_blksize - 1) / (uint64_t)st.st_blksize *
+		    (uint64_t)st.st_blksize;
+	base = mmap(NULL, m->mapped, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, fd, 0);
+	if (base == MAP_FAILED)
+		return false;
+	(void)madvise(base, m->mapped, MADV_DONTDUMP);
+	m->data = base + m->offset;
+	return true;
+}
+
+static void unmap_memory(const struct vhost_mapping *m)
+{
+	munmap(m->data - m->offset, m->mapped);
+}
+
+static int create_memory(uint64_t size)
+{
+	int fd = memfd_create("xbd-inflight", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+
+	if (fd < 0 || (!ftruncate(fd, (off_t)size) && !fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK)))
+		return fd;
+	close(fd);
+	return -1;
+}
+
+static void close_fd(int fd)
+{
+	close(fd);
+}
+
+static void signal_fd(int fd)
+{
+	(void)eventfd_write(fd, 1);
+}
+
+/* Every iteration checks the rings. Each signal ends a wait, so the eventfd is never read. */
+static void handle_kick(void *owner)
+{
+}
+
+static void stop_polling(struct loop *l, struct loop_request **poll)
+{
+	if (*poll)
+		loop_request_close(l, *poll);
+	*poll = NULL;
+}
+
+static bool watch_kick(struct vhost_device *d, unsigned ring, int fd)
+{
+	struct client *c = client_of(d);
+
+	stop_polling(c->server->loop, &c->kick[ring]);
+	if (fd >= 0)
+		c->kick[ring] = loop_request_poll(c->server->loop, fd, POLL_ENDS, handle_kick, c);
+	return fd < 0 || c->kick[ring];
+}
+
+static bool send_message(struct vhost_device *d, int to, const struct vhost_header *h,
+			 const void *payload, int fd)
+{
+	uint8_t bytes[sizeof(*h) + sizeof(union vhost_payload)];
+	size_t len = sizeof(*h) + h->size;
+
+	XBD_ASSERT(len <= sizeof(bytes));
+	memcpy(bytes, h, sizeof(*h));
+	if (h->size)
+		memcpy(bytes + sizeof(*h), payload, h->size);
+	return unix_send(to < 0 ? client_of(d)->fd : to, bytes, len, fd) == (ssize_t)len;
+}
+
+static bool is_connected(struct vhost_device *d)
+{
+	struct pollfd p = {.fd = client_of(d)->fd, .events = POLLRDHUP};
+
+	return poll(&p, 1, 0) <= 0;
+}
+
+static const struct vhost_io system_io = {map_memory, unmap_memory, create_memory, close_fd,
+					  signal_fd,  watch_kick,   send_message,  is_connected};
+
+/* Receives the header, then the payload. False: there is nothing more to read. */
+static bool receive_bytes(struct client *c)
+{
+	struct vhost_device *d = &c->device;
+	struct vhost_message *m = &d->message;
+	const size_t header = sizeof(m->header);
+	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(m->fds))];
+	struct iovec iov =
+		c->received < header
+			? (struct iovec){(char *)&m->header + c->received, header - c->received}
+			: (struct iovec){(char *)&m->payload + c->received - header,
+					 header + m->header.size - c->received};
+	struct msghdr msg = {.msg_iov = &iov,
+			     .msg_iovlen = 1,
+			     .msg_control = &control,
+			     .msg_controllen = sizeof(control)};
+	ssize_t n = recvmsg(c->fd, &msg, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+
+	if (n <= 0) {
+		d->error = n < 0 && errno == EAGAIN ? NULL : "";
+		return false;
+	}
+	m->nfds += unix_take_fds(&msg, m->fds + m->nfds, VHOST_TABLE_REGIONS - m->nfds);
+	c->received += (size_t)n;
+	if (c->received >= header && m->header.size > sizeof(m->payload)) {
+		d->error = "the client does not speak vhost-user";
+	} else if (c->received >= header && c->received == header + m->header.size) {
+		c->received = 0;
+		vhost_device_receive(d);
+		vhost_device_run(d);
+	}
+	return true;
+}
+
+static void log_problem(struct client *c, const char **logged, const char *what, const char *why)
+{
+	char text[256];
+
+	if (why && why != *logged && *why) {
+		snprintf(text, sizeof(text), "%s: %s", what, why);
+		c->server->cfg.warn(text);
+	}
+	*logged = why;
+}
+
+static void close_client(struct client *c, bool force)
+{
+	if (c->fd >= 0) {
+		stop_polling(c->server->loop, &c->poll);
+		close(c->fd);
+		c->fd = -1;
+	}
+	c->readable = false;
+	if (vhost_device_close(&c->device, force))
+		c->server = NULL;
+}
+
+static void run_client(struct client *c)
+{
+	struct vhost_device *d = &c->device;
+
+	vhost_device_run(d);
+	for (unsigned n = 0; n < MESSAGES_PER_RUN && c->readable && !d->has_message && !d->error;
+	     n++)
+		c->readable = receive_bytes(c);
+	if (!d->error && d->has_message && c->readable && !is_connected(d))
+		d->error = "";
+	log_problem(c, &c->logged_request, "a guest gets I/O errors", d->request_error);
+	if (d->error) {
+		log_problem(c, &c->logged, "closed a connection", d->error);
+		close_client(c, false);
+	} else {
+		log_problem(c, &c->logged, "a device serves no I/O", vhost_device_problem(d));
+	}
+}
+
+static void set_flag(void *flag)
+{
+	*(bool *)flag = true;
+}
+
+/* An NBD client on this socket waits for a greeting forever. */
+static struct client *find_slot(struct vhost_server *s)
+{
+	for (struct client *c = s->client; c < s->client + VHOST_CLIENTS_MAX; c++)
+		if (!c->server)
+			return c;
+	FOR_CLIENTS (c, s) {
+		if (c->device.has_spoken)
+			continue;
+		s->cfg.warn("closed a connection that has sent nothing: is it an NBD client?");
+		close_client(c, false);
+		return c;
+	}
+	return NULL;
+}
+
+static void open_client(struct vhost_server *s, int fd)
+{
+	struct client *c = find_slot(s);
+
+	if (c && (c->poll = loop_request_poll(s->loop, fd, POLL_ENDS, set_flag, &c->readable))) {
+		c->server = s;
+		c->fd = fd;
+		c->received = 0;
+		vhost_device_open(&c->device, &s->cfg.export, &system_io);
+		return;
+	}
+	s->cfg.warn("refused a connection: the socket takes 4 clients, and has them");
+	close(fd);
+}
+
+void vhost_server_run(struct vhost_server *s)
+{
+	FOR_CLIENTS (c, s)
+		run_client(c);
+	for (unsigned n = 0; s->acceptable && n < VHOST_CLIENTS_MAX; n++) {
+		int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC);
+
+		s->acceptable = fd >= 0;
+		if (fd >= 0)
+			open_client(s, fd);
+	}
+}
+
+bool vhost_server_has_work(const struct vhost_server *s)
+{
+	bool work = s->acceptable;
+
+	FOR_CLIENTS (c, s)
+		work |= vhost_device_has_work(&c->device) ||
+			(c->readable && !c->device.has_message);
+	return work;
+}
+
+int vhost_server_open(struct vhost_server **out, struct loop *l,
+		      const struct vhost_server_config *cfg, char *why)
+{
+	struct vhost_server *s = calloc(1, sizeof(*s));
+	int fd;
+
+	if (!s)
+		return text_why(why, UNIX_WHY, -ENOMEM, "out of memory");
+	fd = unix_listen(cfg->path, cfg->access, &s->file, why);
+	if (fd < 0) {
+		free(s);
+		return fd;
+	}
+	(void)fcntl(fd, F_SETFL, O_NONBLOCK);
+	s->cfg = *cfg;
+	s->loop = l;
+	s->fd = fd;
+	*out = s;
+	return 0;
+}
+
+void vhost_server_accept(struct vhost_server *s)
+{
+	s->poll = loop_request_poll(s->loop, s->fd, POLL_ENDS, set_flag, &s->acceptable);
+	if (!s->poll)
+		s->cfg.warn("cannot accept connections: out of memory");
+}
+
+bool vhost_server_drain(struct vhost_server *s)
+{
+	bool drained = true;
+
+	stop_polling(s->loop, &s->poll);
+	s->acceptable = false;
+	FOR_CLIENTS (c, s)
+		drained &= vhost_device_drain(&c->device);
+	return drained;
+}
+
+void vhost_server_close(struct vhost_server *s)
+{
+	if (!s)
+		return;
+	(void)vhost_server_drain(s);
+	unix_remove_file(&s->file);
+	close(s->fd);
+	FOR_CLIENTS (c, s)
+		close_client(c, true);
+	free(s);
+}
+
+unsigned vhost_server_clients(const struct vhost_server *s)
+{
+	unsigned n = 0;
+
+	FOR_CLIENTS (c, s)
+		n++;
+	return n;
+}
+
+const char *vhost_server_problem(const struct vhost_server *s)
+{
+	const char *problem = NULL;
+
+	FOR_CLIENTS (c, s)
+		problem = problem ?: vhost_device_problem(&c->device);
+	return problem;
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The vhost-user-blk front end: a Unix socket on the event loop, and a device for each connection.
+ * The loop's callbacks only note events; vhost_server_run does the work. */
+#ifndef XBD_VHOST_SERVER_H
+#define XBD_VHOST_SERVER_H
+
+#include "serve/frontend/vhost/device.h"
+#include "sys/io/loop.h"
+#include "sys/io/unix.h"
+
+#define VHOST_CLIENTS_MAX 4u /* a migration within a host needs two */
+
+struct vhost_server;
+
+struct vhost_server_config {
+	struct vhost_export export;
+	const char *path;
+	const struct unix_access *access;
+	void (*warn)(const char *text);
+};
+
+/* Errors are those of unix_listen. Clients wait until vhost_server_accept. */
+int vhost_server_open(struct vhost_server **out, struct loop *l,
+		      const struct vhost_server_config *cfg, char *why);
+void vhost_server_accept(struct vhost_server *s);
+void vhost_server_run(struct vhost_server *s);
+bool vhost_server_has_work(const struct vhost_server *s);
+/* Takes no more requests. True: all are complete, or left to the next export. */
+bool vhost_server_drain(struct vhost_server *s);
+/* The volume must be stopped. NULL is allowed. */
+void vhost_server_close(struct vhost_server *s);
+
+unsigned vhost_server_clients(const struct vhost_server *s);
+/* Of any device, as vhost_device_problem. */
+const char *vhost_server_problem(const struct vhost_server *s);
+
+#endif

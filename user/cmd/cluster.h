@@ -4,7 +4,7 @@
 #define XBD_CMD_CLUSTER_H
 
 #include "cmd/cli.h"
-#include "members/members.h"
+#include "ops/members/members.h"
 
 /* Is this host in a managed cluster, and does the command line use it? */
 bool cli_is_managed(const struct cli *c);

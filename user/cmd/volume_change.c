@@ -5,7 +5,7 @@
 #include "cmd/volume.h"
 #include "control/query/take_over.h"
 #include "serve/device/device.h"
-#include "members/members.h"
+#include "ops/members/members.h"
 #include "ops/volume/change.h"
 #include "ops/volume/encryption.h"
 #include "volume/volume.h"

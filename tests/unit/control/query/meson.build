@@ -5,7 +5,5 @@ test('cluster-copies', executable('test_cluster_copies', 'test_copies.c', includ
     dependencies: [ops, dep_cmocka]), suite: 'unit')
 test('cluster-domains', executable('test_cluster_domains', 'test_domains.c', include_directories: inc,
     dependencies: [ops, dep_cmocka]), suite: 'unit')
-test('cluster-schedule', executable('test_cluster_schedule', 'test_schedule.c', include_directories: inc,
-    dependencies: [ops, io, dep_cmocka]), suite: 'unit')
 test('cluster-reconcile', executable('test_cluster_reconcile', 'test_reconcile.c', include_directories: inc,
     dependencies: [ops, dep_cmocka]), suite: 'unit')

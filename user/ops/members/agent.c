@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The loop of "xbd cluster agent". Every iteration starts from the files and etcd. */
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "sys/io/clock.h"
+#include "sys/io/file.h"
+#include "sys/io/service.h"
+#include "ops/members/apply.h"
+#include "ops/members/chores.h"
+#include "ops/members/lead.h"
+#include "ops/members/members.h"
+#include "ops/members/plan.h"
+#include "ops/members/server.h"
+
+#define BUSY_MS		250 /* between two iterations, at least */
+#define RETRY_MS	1000
+#define CHANGING_MS	2000u /* while the roster shows work for a leader */
+#define IDLE_MS		10000u
+#define RESTART_MS	30000u
+#define GOSSIP_MS	300000
+#define CHORES_MS	2000 /* between two runs, at least */
+#define CHORES_IDLE_MS	3600000
+#define ETCD_TIMEOUT_MS 4000
+
+struct agent {
+	struct site *s;
+	struct lead lead;
+	pid_t server;
+	json_int_t applied; /* version of the roster */
+	json_int_t stage;   /* of rotations, applied completely; -1 = none */
+	int64_t applied_ms, gossip_ms, chores_ms;
+	bool has_news, is_removed;
+	char problem[CLUSTER_WHY_MAX];
+};
+
+/* A host that was absent may know none of the voters, or trust none of their certificates. */
+static int gossip(struct agent *a)
+{
+	json_auto_t *replies = site_ask_agents(a->s, NULL, NULL);
+	int err = site_adopt_newest(a->s, replies);
+
+	a->gossip_ms = clock_now_ms();
+	a->is_removed = err == -ERR_NOT_MANAGED;
+	return err;
+}
+
+/* The next member restarts when this host reports its stage, so that must wait for etcd. */
+static int restart_etcd(struct site *s)
+{
+	struct deadline d = {RESTART_MS};
+	const struct etcd_member *own;
+	struct etcd_members all;
+
+	cluster_note(&s->cl, "restarting etcd, to load the CAs");
+	site_disconnect(s);
+	if (SYSTEMCTL(s, "try-restart", UNIT_ETCD))
+		return site_fail(s, -EIO, "cannot restart " UNIT_ETCD);
+	do
+		own = site_list_etcd(s, &all) ? NULL : site_find_member(&all, s->self);
+	while (!(own && own->has_leader) && !cluster_wait(&s->cl, &d));
+	return 0;
+}
+
+static int apply_roster(struct agent *a, bool has_metadata)
+{
+	struct site *s = a->s;
+	json_int_t phase, stage;
+	int err = apply_files(s);
+
+	if (err || !s->self)
+		return err;
+	phase = get_number(s->roster, "phase");
+	stage = get_number(s->roster, "stage");
+	err = apply_etcd(s);
+	if (!err && apply_needs_restart() &&
+	    (phase == PHASE_IDLE || phase == PHASE_USE || !has_metadata ||
+	     !strcmp(get_text(s->roster, "turn"), get_text(s->self, "name"))))
+		err = restart_etcd(s);
+	if (err || apply_needs_restart())
+		return err;
+	if (stage != a->stage && stage)
+		apply_key_to_daemons(s);
+	a->stage = stage;
+	a->applied = get_number(s->roster, "version");
+	a->applied_ms = clock_now_ms();
+	return 0;
+}
+
+static int run_chores(struct agent *a)
+{
+	int64_t age_ms = clock_now_ms() - a->chores_ms;
+	int err;
+
+	if (age_ms < (a->has_news ? CHORES_MS : CHORES_IDLE_MS) && a->chores_ms)
+		return 0;
+	a->chores_ms = clock_now_ms();
+	err = chores_run(a->s);
+	a->has_news = err;
+	return err;
+}
+
+static int iterate(struct agent *a)
+{
+	struct site *s = a->s;
+	char why[CLUSTER_WHY_MAX];
+	int err, unreachable;
+
+	a->lead.is_busy = false;
+	a->lead.waiting[0] = 0;
+	/* The certificate comes first: with an expired one, etcd cannot be reached. */
+	err = site_load(s) ?: !s->self ? 0 : site_load_member(s);
+	if (!err && s->self && (pki_is_due(s->cert) || !a->applied))
+		err = apply_files(s);
+	if (err || !s->self)
+		return err;
+	unreachable = site_refresh(s);
+	memcpy(why, s->cl.why, sizeof(why));
+	if (unreachable || !a->gossip_ms || clock_now_ms() - a->gossip_ms > GOSSIP_MS)
+		err = gossip(a);
+	if (!err && (a->applied != get_number(s->roster, "version") ||
+		     clock_now_ms() - a->applied_ms > IDLE_MS))
+		err = apply_roster(a, !unreachable);
+	if (err || unreachable || !s->self)
+		return err ?: unreachable ? site_fail(s, unreachable, "%s", why) : 0;
+	err = site_connect(s) ?: host_has_seat(s->self) ? lead_step(s, &a->lead) : 0;
+	err = err ?: run_chores(a);
+	if (!err && host_has_seat(s->self) && !preflight_has_etcd())
+		return site_fail(s, -ENOENT,
+				 "etcd cannot start again: install the package xbd-cluster");
+	return err;
+}
+
+static void report(struct agent *a, int err)
+{
+	const char *problem = err ? a->s->cl.why : "";
+	struct stat backup = {0};
+	struct new_file f;
+	json_auto_t *o = NULL;
+
+	if (strcmp(problem, a->problem))
+		cluster_note(&a->s->cl, "%s", err ? problem : "the problem is gone");
+	snprintf(a->problem, sizeof(a->problem), "%s", problem);
+	(void)stat(SITE_BACKUP, &backup);
+	o = json_pack("{s:I, s:I, s:I, s:s, s:s}", "uptime", (json_int_t)(clock_now_ms() / 1000),
+		      "stage", a->stage, "backup", (json_int_t)backup.st_mtime, "problem", problem,
+		      "waiting", err ? "" : a->lead.waiting);
+	if (o && !file_begin(&f, AT_FDCWD, SITE_REPORT, NULL, 0644)) {
+		json_dumpf(o, f.out, 0);
+		(void)file_commit(&f, FILE_NO_SYNC);
+	}
+	service_tell("WATCHDOG=1");
+}
+
+static bool is_changing(const json_t *roster)
+{
+	unsigned voters = 0, able = 0;
+	bool is_leaving = false;
+
+	FOR_HOSTS (h, roster) {
+		voters += get_flag(h, "voter");
+		able += get_flag(h, "can_vote");
+		is_leaving |= get_flag(h, "leaving");
+	}
+	return is_leaving || get_number(roster, "phase") || get_flag(roster, "rotate") ||
+	       voters != (able >= PLAN_VOTERS ? PLAN_VOTERS : 1);
+}
+
+static void pause_until_news(struct agent *a, int err)
+{
+	struct site *s = a->s;
+	bool is_soon = a->has_news || is_changing(s->roster);
+	int news = -EAGAIN;
+
+	clock_sleep_ms(err ? RETRY_MS : a->lead.is_busy ? 2 * BUSY_MS : BUSY_MS);
+	if (!err && s->cl.meta)
+		news = meta_watch(s->cl.meta, a->lead.is_busy ? 0
+					      : is_soon	      ? CHANGING_MS
+							      : IDLE_MS);
+	a->has_news |= news > 0 && news & META_CHANGED;
+	if (news < 0)
+		site_disconnect(s);
+}
+
+/* Its nodes and exports keep running, until the new key shuts them out. */
+static int retire(struct site *s)
+{
+	cluster_note(&s->cl, "this host was removed from the cluster, or replaced: stopping");
+	chores_drop_standbys(s);
+	(void)unlink(SITE_ETCD_ENV);
+	(void)unlink(SITE_REPORT);
+	if (SYSTEMCTL(s, "disable", "--now", "--no-block", UNIT_ETCD, "xbd-manager.service") ||
+	    SYSTEMCTL(s, "disable", UNIT_AGENT))
+		return site_fail(s, -EIO, "cannot disable the units of the cluster");
+	return 0;
+}
+
+int members_run_agent(struct site *s)
+{
+	struct agent a = {.s = s, .stage = -1, .has_news = true};
+	int err = site_load(s), result;
+
+	if (err || !s->self)
+		return err ?: retire(s);
+	s->conf.etcd.timeout_ms = ETCD_TIMEOUT_MS;
+	report(&a, 0);
+	a.server = process_start(server_run, s, sizeof(*s));
+	if (a.server < 0)
+		return site_fail(s, a.server, "cannot start a process: %s", strerror(-a.server));
+	/* After a crash between apply_etcd's two steps. */
+	if (!*get_text(s->roster, "unfinished"))
+		(void)SYSTEMCTL(s, "start", UNIT_ETCD);
+	while (s->self && !a.is_removed) {
+		if (process_reap(a.server, &result))
+			return site_fail(s, -EIO, "TCP port %u is not served", PORT_AGENT);
+		err = iterate(&a);
+		report(&a, err);
+		if (s->self && !a.is_removed)
+			pause_until_news(&a, err);
+	}
+	process_signal(a.server, SIGTERM);
+	lead_free(&a.lead);
+	return retire(s);
+}

@@ -1,0 +1,264 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "ops/members/preflight.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <poll.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "control/meta/http.h"
+#include "control/query/daemons.h"
+#include "sys/io/clock.h"
+#include "ops/host/content.h"
+#include "ops/host/divide.h"
+#include "ops/host/host.h"
+#include "engine/store/format.h"
+
+#define DISK_MIN    (128u << 20)
+#define UDP_WAIT_MS 2000
+#define HEADERS_MAX 48 /* IPv6 and UDP */
+
+bool preflight_has_etcd(void)
+{
+	return !access("/usr/bin/etcd", X_OK) || !access("/usr/local/bin/etcd", X_OK);
+}
+
+int preflight_host(struct site *s, struct newcomer *n)
+{
+	char host[HOST_NAME_MAX + 1] = "";
+	struct http *http;
+	int err;
+
+	if (geteuid())
+		return site_fail(s, -EPERM, "run this as root");
+	if (access("/run/systemd/system", F_OK))
+		return site_fail(s, -ENOENT,
+				 "systemd is not running: see \"Without systemd\" in xbd(7)");
+	err = http_open(&http, &s->conf.etcd, -1, s->cl.why, sizeof(s->cl.why));
+	if (err)
+		return err;
+	http_close(http);
+	n->can_vote = preflight_has_etcd();
+	(void)gethostname(host, sizeof(host) - 1);
+	host[strcspn(host, ".")] = 0;
+	if (text_name(*s->conf.export.host ? s->conf.export.host : host, "host name", s->cl.why,
+		      sizeof(s->cl.why)))
+		return -EINVAL;
+	snprintf(n->name, sizeof(n->name), "%.*s", XBD_NAME_MAX,
+		 *s->conf.export.host ? s->conf.export.host : host);
+	if (!strcmp(n->name, "localhost"))
+		return site_fail(s, -EINVAL, "this host is named localhost: give it a unique name");
+	return 0;
+}
+
+static int check_new_file(struct site *s, const struct newcomer *n, const char *path)
+{
+	char dir[PATH_MAX];
+	struct statvfs fs;
+
+	snprintf(dir, sizeof(dir), "%s", path);
+	if (!strncmp(path, "/dev/", 5))
+		return site_fail(s, -ENOENT, "no such device: %s; \"lsblk\" lists the disks", path);
+	if (!n->file_size)
+		return site_fail(s, -ENOENT, "%s does not exist; use --size to create a file",
+				 path);
+	if (statvfs(dirname(dir), &fs))
+		return site_fail(s, -errno, "cannot create %s: %s", path, strerror(errno));
+	if (n->file_size < DISK_MIN || n->file_size % XBD_BLOCK_SIZE)
+		return site_fail(s, -EINVAL, "--size: must be a multiple of 4 KiB, and at least %s",
+				 SIZE_TEXT(DISK_MIN));
+	if (n->file_size / fs.f_frsize > fs.f_bfree)
+		return site_fail(s, -ENOSPC, "cannot create %s: its file system has only %s free",
+				 path, SIZE_TEXT(fs.f_bfree * fs.f_frsize));
+	return 0;
+}
+
+/* A store of this cluster, or of none, is kept even with --force: the command may be a repeat. */
+static int check_content(struct site *s, struct newcomer *n, unsigned i, int fd,
+			 const struct xbd_uuid *cluster)
+{
+	const char *path = n->disks[i];
+	off_t size = lseek(fd, 0, SEEK_END);
+	struct fmt_super super;
+	struct divided parts;
+	char what[80];
+	int found = content_find(fd, what, sizeof(what)), exclusive;
+
+	if (found < 0)
+		return site_fail(s, found, "cannot read %s: %s", path, strerror(-found));
+	divide_list(path, &parts);
+	if (parts.n)
+		return site_fail(s, -ERR_UNSAFE,
+				 "%s is divided among %u stores: give its partitions %s to %s "
+				 "instead, or destroy them with \"wipefs --all %s\"",
+				 path, parts.n, parts.path[0], parts.path[parts.n - 1], path);
+	if (found == CONTENT_STORE) {
+		if (!cluster || pread(fd, &super, sizeof(super), 0) != sizeof(super) ||
+		    uuid_zero(&super.cluster) || uuid_equal(&super.cluster, cluster))
+			return 0;
+		snprintf(what, sizeof(what), "a store of another cluster");
+	}
+	if (found && !n->force)
+		return site_fail(s, -ERR_UNSAFE,
+				 "%s already contains %s; use --force to overwrite it and destroy "
+				 "its data",
+				 path, what);
+	if (size < DISK_MIN)
+		return site_fail(s, -XBD_ETOOSMALL, "%s is too small: a store needs at least %s",
+				 path, SIZE_TEXT(DISK_MIN));
+	exclusive = open(path, O_RDWR | O_EXCL | O_CLOEXEC);
+	if (exclusive < 0)
+		return site_fail(s, -errno, "cannot use %s: %s", path,
+				 errno == EBUSY ? "it is mounted or in use" : strerror(errno));
+	close(exclusive);
+	n->overwrites[i] = found;
+	return 0;
+}
+
+static bool is_same_disk(const char *a, const char *b)
+{
+	struct stat x, y;
+
+	if (stat(a, &x) || stat(b, &y))
+		return !strcmp(a, b);
+	return S_ISBLK(x.st_mode) ? x.st_rdev == y.st_rdev
+				  : x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+static int check_disk(struct site *s, struct newcomer *n, unsigned i,
+		      const struct xbd_uuid *cluster)
+{
+	const char *path = n->disks[i];
+	struct stat st;
+	int fd, err;
+
+	for (unsigned k = 0; k < i; k++)
+		if (is_same_disk(n->disks[k], path))
+			return site_fail(s, -EINVAL, "%s and %s are the same disk", n->disks[k],
+					 path);
+	if (stat(path, &st) && errno == ENOENT)
+		return check_new_file(s, n, path);
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	if (fd < 0)
+		return site_fail(s, -errno, "cannot open %s: %s", path, strerror(errno));
+	if (fstat(fd, &st) || (!S_ISBLK(st.st_mode) && !S_ISREG(st.st_mode)))
+		err = site_fail(s, -EINVAL, "%s is neither a block device nor a file", path);
+	else
+		err = check_content(s, n, i, fd, cluster);
+	close(fd);
+	return err;
+}
+
+int preflight_disks(struct site *s, struct newcomer *n, const struct xbd_uuid *cluster)
+{
+	int err = 0;
+
+	XBD_ASSERT(n->ndisks <= NEWCOMER_DISKS_MAX);
+	for (unsigned i = 0; i < n->ndisks && !err; i++)
+		err = check_disk(s, n, i, cluster);
+	return err;
+}
+
+int preflight_choose_address(struct site *s, struct newcomer *n)
+{
+	const struct server_address *best = NULL;
+	struct inventory inv = {0};
+	uint64_t best_speed = 0;
+
+	inventory_read_cards(&inv, "");
+	inventory_read_addresses(&inv, s->conf.node.listen);
+	for (size_t i = 0; i < inv.addresses; i++) {
+		uint64_t speed = 0;
+
+		for (uint32_t k = 0; k < inv.address[i].cards; k++)
+			speed += inv.card[inv.address[i].card[k]].speed;
+		if (!best || speed > best_speed) {
+			best = &inv.address[i];
+			best_speed = speed;
+		}
+	}
+	if (best)
+		snprintf(n->address, sizeof(n->address), "%.*s", INET6_ADDRSTRLEN - 1, best->text);
+	inventory_free(&inv);
+	return *n->address ? 0 : site_fail(s, -EINVAL, "this host has no address: use --listen");
+}
+
+bool preflight_runs_node(struct site *s)
+{
+	struct reports daemons;
+	bool found = false;
+
+	(void)daemons_query(&daemons, s->conf.run_dir, NULL, "status");
+	FOR_EACH (d, daemons)
+		found |= !d->export;
+	reports_free(&daemons);
+	return found;
+}
+
+static int explain_port(struct site *s, const struct newcomer *n, const char *kind, unsigned port,
+			int err)
+{
+	if (err == -EADDRNOTAVAIL)
+		return site_fail(s, -EINVAL, "this host does not have the address %s", n->address);
+	return site_fail(s, err == -EADDRINUSE ? -EBUSY : err, "cannot use %s port %u of %s: %s%s",
+			 kind, port, n->address, strerror(-err),
+			 err == -EADDRINUSE ? "; \"ss -lntup\" shows the program" : "");
+}
+
+int ports_hold(struct site *s, const struct newcomer *n, struct ports_held *p)
+{
+	bool is_member = site_exists();
+
+	*p = (struct ports_held){{-1, -1, -1}, -1};
+	for (uint16_t port = PORT_PEER; port <= PORT_AGENT; port++) {
+		const char *unit = port == PORT_AGENT ? UNIT_AGENT : UNIT_ETCD;
+		int fd;
+
+		if (is_member && !SYSTEMCTL(s, "is-enabled", unit))
+			continue;
+		fd = socket_listen(SOCK_STREAM, n->address, port);
+		if (fd < 0)
+			return explain_port(s, n, "TCP", port, fd);
+		p->tcp[port - PORT_PEER] = fd;
+	}
+	if (n->role == ROLE_CLIENT || is_member || preflight_runs_node(s))
+		return 0;
+	p->udp = socket_listen(SOCK_DGRAM, n->address, XBD_PORT);
+	return p->udp < 0 ? explain_port(s, n, "UDP", XBD_PORT, p->udp) : 0;
+}
+
+void ports_release(struct ports_held *p)
+{
+	for (size_t i = 0; i < sizeof(p->tcp) / sizeof(p->tcp[0]); i++)
+		if (p->tcp[i] >= 0)
+			close(p->tcp[i]);
+	if (p->udp >= 0)
+		close(p->udp);
+}
+
+int ports_check_udp(struct site *s, const struct ports_held *p, const char *from, unsigned mtu)
+{
+	struct pollfd wait = {.fd = p->udp, .events = POLLIN};
+	int64_t end_ms = clock_now_ms() + UDP_WAIT_MS, left_ms;
+	bool has_any = false;
+
+	if (p->udp < 0)
+		return 0;
+	while ((left_ms = end_ms - clock_now_ms()) > 0 && poll(&wait, 1, (int)left_ms) > 0) {
+		ssize_t len = recv(p->udp, NULL, 0, MSG_TRUNC);
+
+		if (len > 0 && len + HEADERS_MAX >= mtu)
+			return 0;
+		has_any |= len > 0;
+	}
+	if (has_any)
+		return site_fail(s, -EMSGSIZE,
+				 "packets of %u bytes from %s do not arrive, though small ones do: "
+				 "raise the MTU of the switches, or add --any-mtu",
+				 mtu, from);
+	return site_fail(s, -ECONNREFUSED,
+			 "packets from %s to UDP port %u do not arrive: open it between all hosts",
+			 from, XBD_PORT);
+}

@@ -11,7 +11,7 @@
 
 #include "base/crc32c.h"
 #include "engine/store/internal.h"
-#include "trace/hist.h"
+#include "observe/trace/hist.h"
 #include "turn.h"
 
 #define QD	     32u

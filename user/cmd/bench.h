@@ -3,7 +3,7 @@
 #ifndef XBD_CMD_BENCH_H
 #define XBD_CMD_BENCH_H
 
-#include "bench/cluster.h"
+#include "observe/bench/cluster.h"
 #include "cmd/cli.h"
 
 #define CLEAR_LINE "\r\033[K"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The results of a cluster's benchmark, as tables, as JSON and as a chart. */
 #include "cmd/bench.h"
-#include "trace/chart.h"
+#include "observe/trace/chart.h"
 
 #define WORKLOAD(b, i) CASE_TEXT(&(b)->results[i].of)
 #define MIB	       (1 << 20)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "cmd/bench.h"
 
-#include "trace/chart.h"
+#include "observe/trace/chart.h"
 
 #define ROWS_MAX 8u
 #define PANEL_H	 30 /* the heading of a panel */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "metrics/metrics.h"
+#include "observe/metrics/metrics.h"
 
 #include "cmd/cli.h"
-#include "metrics/page_query.h"
-#include "metrics/server.h"
+#include "observe/metrics/page_query.h"
+#include "observe/metrics/server.h"
 
 static int print_once(struct cli *c)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/daemons.h"
 #include "cmd/status.h"
-#include "metrics/tables.h"
+#include "observe/metrics/tables.h"
 
 static const char *text_of(const struct counter_row *rows, const char *key)
 {

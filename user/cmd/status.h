@@ -3,7 +3,7 @@
 #ifndef XBD_CMD_STATUS_H
 #define XBD_CMD_STATUS_H
 
-#include "observe/survey.h"
+#include "observe/survey/survey.h"
 #include "cmd/cli.h"
 
 /* daemons_query(), but a name that no daemon has is an error. 0, or CMD_FAILED after a message. */

@@ -7,7 +7,7 @@
 #include "control/query/daemons.h"
 #include "cmd/trace.h"
 #include "sys/io/clock.h"
-#include "trace/svg.h"
+#include "observe/trace/svg.h"
 
 #define TICK_NS	   NS_S
 #define CLEAR_TEXT "\033[H\033[J"

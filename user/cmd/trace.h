@@ -8,7 +8,7 @@
 #define XBD_CMD_TRACE_H
 
 #include "cmd/cli.h"
-#include "trace/hist.h"
+#include "observe/trace/hist.h"
 
 struct tracer;
 

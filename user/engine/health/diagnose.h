@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Diagnosis: derives health and findings from typed status. Pure; observe/survey.h does the I/O. */
+/* Diagnosis: derives health and findings from typed status. Pure; observe/survey does the I/O. */
 #ifndef XBD_HEALTH_DIAGNOSE_H
 #define XBD_HEALTH_DIAGNOSE_H
 

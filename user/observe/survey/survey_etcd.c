@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The part of a survey that is about etcd's members. A thread waits for them beside the nodes. */
+#include "observe/survey/survey.h"
+
+#define MEMBERS_MS 600u
+
+static void *list_members(void *arg)
+{
+	struct survey *s = arg;
+
+	(void)meta_list_members(s->server, MEMBERS_MS, &s->etcd);
+	return NULL;
+}
+
+void survey_begin_etcd(struct survey *s)
+{
+	const struct xbd_conf *conf = s->cl->conf;
+
+	if (s->server)
+		return;
+	s->server = meta_open_server(
+		conf->meta, &(struct meta_options){.etcd = &conf->etcd, .run_dir = conf->run_dir});
+	s->is_listing = s->server && !pthread_create(&s->lister, NULL, list_members, s);
+}
+
+void survey_await_etcd(struct survey *s)
+{
+	if (s->is_listing)
+		pthread_join(s->lister, NULL);
+	s->is_listing = false;
+}
+
+void survey_etcd(struct survey *s, bool is_served)
+{
+	struct meta *m = s->cl->meta && meta_is_remote(s->cl->meta) ? s->cl->meta : s->server;
+
+	survey_await_etcd(s);
+	if (!s->server)
+		return;
+	/* The survey has waited for an election or for a timeout meanwhile, or followed a move. */
+	if (is_served != etcd_count_quorum(&s->etcd).holds ||
+	    strcmp(meta_location(m), meta_location(s->server)))
+		(void)meta_list_members(m, MEMBERS_MS, &s->etcd);
+	diagnose_etcd(&s->findings, &s->notes, &s->etcd);
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The roles of mirrors, and the age of their copies. */
+#include "observe/survey/survey.h"
+#include "ops/snapshot/schedule.h"
+
+static const char *explain_delay(const struct mirror_view *v)
+{
+	const struct xbd_book_mirror *m = &v->record;
+
+	if (v->error[0])
+		return v->error;
+	if (m->role == XBD_ROLE_PRIMARY)
+		return v->is_sending ? "a round is in progress"
+				     : "no manager has begun the next round yet";
+	if (m->flags & XBD_MIRROR_FINAL)
+		return "the other site was demoted, and this one is not promoted yet";
+	if (m->flags & XBD_MIRROR_OFFERED)
+		return "this site was demoted, and the other one has sent nothing since";
+	return uuid_zero(&m->next.id) || m->flags ? "the other site has begun no round"
+						  : "a round has begun, and is not complete";
+}
+
+static void check_age(struct findings *l, const struct mirror_view *v)
+{
+	const struct xbd_book_mirror *m = &v->record;
+
+	if (mirror_age_s(m) < 0)
+		FINDINGS_ADD(l, MIRROR_NO_COPY, .reason = explain_delay(v));
+	else if (mirror_is_behind(m))
+		FINDINGS_ADD(l, MIRROR_BEHIND, .reason = explain_delay(v), .n = MIRROR_AGE(m),
+			     .m = SCHEDULE_TEXT(m->every_s));
+	else if (v->error[0])
+		FINDINGS_ADD(l, MIRROR_FAILING, .reason = v->error, .other = v->name);
+}
+
+void survey_mirrors(struct survey *s, const struct meta_volume *volumes, size_t n)
+{
+	static const char *const verbs[XBD_ROLES] = {[XBD_ROLE_DEMOTING] = "demote",
+						     [XBD_ROLE_PROMOTING] = "promote",
+						     [XBD_ROLE_RESYNCING] = "resync"};
+
+	s->findings.incomplete |= mirror_views_load(s->cl, &s->nodes, volumes, n, &s->mirrors) != 0;
+	FOR_EACH (v, s->mirrors) {
+		const struct mirror_view *first =
+			mirror_views_find(&s->mirrors, v->record.volume[0]);
+		const char *verb = verbs[v->record.role];
+
+		/* Another volume matters only if an interrupted promotion has left it closed. */
+		if (first && first != v && uuid_equal(&first->record.id, &v->record.id)) {
+			if (first->record.role != XBD_ROLE_PRIMARY ||
+			    v->record.role == XBD_ROLE_PRIMARY)
+				continue;
+			verb = "promote";
+		}
+		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
+		if (verb)
+			FINDINGS_ADD(&s->findings, MIRROR_SWITCHING, .reason = verb,
+				     .other = v->name);
+		else if (v->record.role == XBD_ROLE_DIVERGED)
+			FINDINGS_ADD(&s->findings, MIRROR_DIVERGED, .other = v->name);
+		else
+			check_age(&s->findings, v);
+	}
+}

@@ -60,7 +60,9 @@ read_packaged_settings() {
 	local line group='' file=$tree info=$build/meson-info/meson-info.json
 	packaged=()
 	[[ ! -f $info || ! $(<"$info") =~ \"source\":\ *\"([^\"]+) ]] || file=${BASH_REMATCH[1]}
-	file+=/user/systemd/xbd.conf
+	file+=/user
+	[ ! -d "$file/platform" ] || file+=/platform # older commits have no layers
+	file+=/systemd/xbd.conf
 	[ -f "$file" ] || return 0
 	while read -r line; do
 		case $line in

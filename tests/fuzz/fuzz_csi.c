@@ -4,11 +4,11 @@
  * a connection, and as a message of every request type.
  */
 #include "base/minmax.h"
-#include "csi/methods.h"
-#include "csi/mount_options.h"
-#include "csi/names.h"
-#include "csi/parameters.h"
-#include "csi/request.h"
+#include "platform/csi/methods.h"
+#include "platform/csi/mount_options.h"
+#include "platform/csi/names.h"
+#include "platform/csi/parameters.h"
+#include "platform/csi/request.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

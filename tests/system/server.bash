@@ -180,7 +180,7 @@ server_install() {
 	type_from by-hand 'xbd key new'
 	type_from by-hand 'xbd node join'
 	(umask 077 && server 'cat /etc/xbd/key' >"$tmp/key")
-	echo "key_file = \"$tmp/key\"; meta = \"$tmp/meta\";" | cat "$tree/user/systemd/xbd.conf" - >"$tmp/xbd.conf"
+	echo "key_file = \"$tmp/key\"; meta = \"$tmp/meta\";" | cat "$tree/user/platform/systemd/xbd.conf" - >"$tmp/xbd.conf"
 	for n in 2 3; do
 		truncate -s 105G "$machines/store$n"
 		(outside $n xbd store format "$machines/store$n" >/dev/null)

@@ -30,6 +30,6 @@ subdir('serve/lib')
 subdir('ops/host')
 subdir('ops/snapshot')
 if has_csi
-    subdir('csi')
+    subdir('platform/csi')
 endif
 subdir('scripts')

@@ -14,7 +14,7 @@
 #include "sys/io/file.h"
 #include "sys/keys/keys.h"
 
-#define DAEMON_USER "xbd" /* user/systemd/sysusers.conf makes him */
+#define DAEMON_USER "xbd" /* user/platform/systemd/sysusers.conf makes him */
 
 #define BYTES_MAX 4096 /* of a key file; a longer one is something else */
 

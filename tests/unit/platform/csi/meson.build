@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: BSD-2-Clause
+test('csi-parser', executable('test_csi_parser', 'test_parser.c', dependencies: [csi_parser, dep_cmocka]),
+    suite: 'unit')
+csi_python = custom_target('csi_python', input: csi_proto, output: 'csi_pb2.py', build_by_default: true,
+    command: [protoc, '--proto_path=' + meson.project_source_root() / 'user/platform/csi', '--python_out=@OUTDIR@',
+        meson.project_source_root() / 'user/platform/csi/csi.proto'])
+test('csi-controller', find_program('controller_follows_the_specification'), args: [xbd, xbdd, xbd_csi, csi_python],
+    suite: slow_unit, timeout: 180)
+# The releases are built only in the plain build directory.
+foreach mode, suites : sanitized ? {} : {'driver': [], 'upgrade': ['full']}
+    test('csi-07cf2a32-' + mode, find_program('controller_follows_the_specification'),
+        args: [xbd, xbdd, xbd_csi, csi_python, mode, '07cf2a32'], suite: ['unit', 'releases'] + suites, timeout: 300)
+endforeach

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include <fcntl.h>
+#include <getopt.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "sys/config/paths.h"
+#include "platform/csi/attachment.h"
+#include "platform/csi/server.h"
+#include "platform/csi/volumes.h"
+#include "sys/io/clock.h"
+
+#define EXIT_USAGE 2
+#define EXIT_RETRY 255 /* from ExecCondition, this fails the unit instead of skipping it */
+
+#define RETRY_BACKOFF_MS 1000 /* the unit retries at once */
+
+static const char usage[] =
+	"Usage: xbd-csi --endpoint SOCKET [OPTION...]\n"
+	"       xbd-csi --may-export VOLUME [--config FILE]\n"
+	"\n"
+	"The CSI driver of xbd for Kubernetes. See xbd-csi(8).\n"
+	"\n"
+	"  --endpoint SOCKET      absolute path of the socket for the CSI services\n"
+	"  --registration SOCKET  socket in the kubelet's plugins_registry directory\n"
+	"  --enter-host           use the host's files and programs; for a pod with hostPID\n"
+	"  --config FILE          configuration file for the xbd command\n"
+	"  --state-dir DIR        directory for locks and keys; default: /run/xbd-csi\n"
+	"  --verbose              also log successful calls\n"
+	"  --may-export VOLUME    for the export units: exit with 0 if the volume is attached to\n"
+	"                         this host, else remove its block device and exit with 1\n"
+	"  --help, --version\n";
+
+static const struct option options[] = {{"endpoint", required_argument, NULL, 'e'},
+					{"registration", required_argument, NULL, 'r'},
+					{"enter-host", no_argument, NULL, 'H'},
+					{"config", required_argument, NULL, 'c'},
+					{"state-dir", required_argument, NULL, 's'},
+					{"verbose", no_argument, NULL, 'v'},
+					{"may-export", required_argument, NULL, 'a'},
+					{"help", no_argument, NULL, 'h'},
+					{"version", no_argument, NULL, 'V'},
+					{NULL}};
+
+static int check_export(const struct settings *settings, const char *volume)
+{
+	struct call c = {.settings = settings};
+	int code = host_check_attached(&c, volume);
+
+	if (!code)
+		return EXIT_SUCCESS;
+	fprintf(stderr, "xbd-csi: %s\n", c.why);
+	if (code == GRPC_FAILED_PRECONDITION || code == GRPC_NOT_FOUND) {
+		/* No export will return for the device: its I/O and unmount would wait forever. */
+		if (!attachment_abort(&c, volume))
+			return EXIT_FAILURE;
+		fprintf(stderr, "xbd-csi: %s\n", c.why);
+	}
+	clock_sleep_ms(RETRY_BACKOFF_MS);
+	return EXIT_RETRY;
+}
+
+static bool enter_host(void)
+{
+	int fd = open("/proc/1/ns/mnt", O_RDONLY | O_CLOEXEC);
+	bool has_entered = fd >= 0 && !setns(fd, CLONE_NEWNS);
+
+	if (!has_entered)
+		perror("xbd-csi: --enter-host needs a privileged pod with hostPID");
+	if (fd >= 0)
+		close(fd);
+	return has_entered;
+}
+
+static int serve(const struct settings *settings, bool enters_host)
+{
+	int err;
+
+	if (enters_host && !enter_host())
+		return EXIT_FAILURE;
+	umask(022); /* the exports' user must reach its key */
+	err = path_make_dir(settings->state_dir);
+	if (!err)
+		return server_run(settings);
+	fprintf(stderr, "xbd-csi: cannot create %s: %s\n", settings->state_dir, strerror(-err));
+	return EXIT_FAILURE;
+}
+
+int main(int argc, char **argv)
+{
+	struct settings settings = {.state_dir = "/run/xbd-csi"};
+	const char *volume = NULL;
+	bool enters_host = false;
+	int option;
+
+	while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
+		switch (option) {
+		case 'e':
+			settings.endpoint = optarg;
+			break;
+		case 'r':
+			settings.registration = optarg;
+			break;
+		case 'H':
+			enters_host = true;
+			break;
+		case 'c':
+			settings.config = optarg;
+			break;
+		case 's':
+			settings.state_dir = optarg;
+			break;
+		case 'v':
+			settings.is_verbose = true;
+			break;
+		case 'a':
+			volume = optarg;
+			break;
+		case 'h':
+		case 'V':
+			fputs(option == 'h' ? usage : "xbd-csi " XBD_VERSION_TEXT "\n", stdout);
+			return EXIT_SUCCESS;
+		default:
+			return EXIT_USAGE;
+		}
+	}
+	if (optind == argc && volume)
+		_exit(check_export(&settings, volume)); /* a call does not free its memory */
+	if (optind == argc && settings.endpoint && *settings.endpoint == '/')
+		return serve(&settings, enters_host);
+	fputs(usage, stderr);
+	return EXIT_USAGE;
+}

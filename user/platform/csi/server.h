@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Accepts connections, and runs each call in a worker process. */
+#ifndef XBD_CSI_SERVER_H
+#define XBD_CSI_SERVER_H
+
+#include "platform/csi/call.h"
+
+/* Serves until SIGTERM or SIGINT. Returns the exit status. */
+int server_run(const struct settings *settings);
+
+#endif

@@ -20,7 +20,7 @@ if [ "${XBD_TEST_LIMITED:-}" != "$PPID" ]; then
 	XBD_TEST_LIMITED=$$ exec timeout --kill-after=20 "${limit:-240}" "$0" "$@"
 fi
 
-# shellcheck source=manual.bash
+# shellcheck source=tests/system/manual.bash
 . "$tree/tests/system/manual.bash"
 
 lab_name=${XBD_TEST_TAG:-t${RANDOM}x}$$ # unique among tests that run side by side
@@ -128,7 +128,7 @@ by_length() {
 
 # Whether this machine runs XDP and TC programs, found out without xbd; if not, $no_bpf says why.
 has_bpf() {
-	no_bpf=$("$tree/scripts/lib/probe-bpf") && return 0
+	no_bpf=$("$tree/scripts/lab.d/probe-bpf") && return 0
 	[ $? = 77 ] || fail "the probe for BPF is broken"
 	return 1
 }

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash
 # Machines that boot: Debian with systemd in a container, with a disk and a network of its own. Their network
-# is the lab's (lab-net.bash). A test sources lib.bash first, then this, and has machines_end called at its end.
+# is the lab's (scripts/lab.d/net.bash). A test sources lib.bash first, then this, and has machines_end called at its end.
 #
 # All of them see the installed system through a layer of their own, which outlives a power cut.
 
-# shellcheck source=../../scripts/lib/lab-net.bash
-. "$tree/scripts/lib/lab-net.bash"
+# shellcheck source=../../scripts/lab.d/net.bash
+. "$tree/scripts/lab.d/net.bash"
 lab=$lab_name mtu=1500 ipv6=0 stores=1 net_prefix4=10.0.0
 machines=$(mktemp -d /var/tmp/xbdmachines.XXXXXX)
 declare -A booted=() # process of systemd-nspawn by machine

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * A QEMU plugin that counts how often each translated block runs, for `run --profile`. The counts
- * are in the file that its argument `into=PATH` names; scripts/lib/instructions_profile.py reads
- * and resets them while the VM runs. Debian ships no header for plugins.
+ * are in the file that its argument `into=PATH` names; scripts/bench.d/instructions_profile.py
+ * reads and resets them while the VM runs. Debian ships no header for plugins.
  */
 #include <fcntl.h>
 #include <stdint.h>

@@ -6,7 +6,7 @@ import tempfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "scripts/lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "scripts/lint.d"))
 import lint_tools
 
 SOURCE = '#include "old/a.h"\n/* See old/a.h. */\nchar *s = "/* a */"; // NOLINT\n'

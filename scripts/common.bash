@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 # Shared by all scripts: where the tree and its binaries are, messages, privileges.
 
-tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # Where the binaries are; XBD_BUILD lets a test use another build.
 build=${XBD_BUILD:-$tree/build}
 # Programs of the system live in sbin too, which a plain user's PATH may lack.

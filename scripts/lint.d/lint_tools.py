@@ -55,7 +55,7 @@ def check_python(files: list[str], texts: dict[str, str]) -> list[Finding]:
     typed = [f for f in python if not f.startswith("tests/")]
     return (run_tool("pyflakes", ["pyflakes3", *python], r"^([^:\n]+):(\d+):(?:\d+:?)? *(.*)$")
             + run_tool("mypy", ["mypy", "--strict", "--scripts-are-modules", "--cache-dir", os.devnull, *typed],
-                       r"^([^:\n]+):(\d+): error: (.*)$", environment={"MYPYPATH": "scripts/lib"}))
+                       r"^([^:\n]+):(\d+): error: (.*)$", environment={"MYPYPATH": "scripts/bench.d:scripts/lint.d"}))
 
 
 def check_tools(files: list[str], texts: dict[str, str]) -> list[Finding]:

@@ -58,7 +58,7 @@ disk_create() {
 	mv "$base.store" "$base.image"
 	mkdir -p "$state/disk"
 	: >"$fuse"
-	proc_start "$(disk_server "$1")" python3 "$tree/scripts/lib/faulty_disk.py" "$base.image" "$fuse" "$state/disk/$1.delay"
+	proc_start "$(disk_server "$1")" python3 "$tree/scripts/lab.d/faulty_disk.py" "$base.image" "$fuse" "$state/disk/$1.delay"
 	device=$(losetup --find --show --direct-io=on "$fuse") || die "cannot set up a loop device with direct I/O"
 	ln -s "$device" "$base.store"
 }

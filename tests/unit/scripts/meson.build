@@ -5,3 +5,4 @@ test('lint-docs', find_program(meson.project_source_root() / 'scripts/lint-docs'
     args: [meson.project_build_root()], depends: xbd, suite: 'unit', timeout: 120)
 test('scripts-lint_finds_false_documents', find_program('lint_finds_false_documents.sh'),
     args: [meson.project_build_root()], depends: xbd, suite: 'unit', timeout: 120)
+test('scripts-lint_finds_misplaced_code', find_program('lint_finds_misplaced_code.py'), suite: 'unit')

@@ -249,7 +249,8 @@ bool delta_find(const struct store *st, uint32_t head, uint32_t i, struct entry 
 
 		if (i < d->first || i >= d->first + d->count)
 			continue;
-		if (!*any || d->packed.ver > e->ver)
+		/* Of equal versions the older delta wins, as in is_winner(). */
+		if (!*any || d->packed.ver >= e->ver)
 			*e = delta_entry(d);
 		*any = true;
 		if (d->final)

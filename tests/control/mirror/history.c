@@ -160,6 +160,14 @@ static bool is_primary(const struct site *s)
 	return s->record.magic && s->record.role == XBD_ROLE_PRIMARY;
 }
 
+static bool was_promotion_forced(void)
+{
+	FOR_COMMANDS (c)
+		if (strstr(c->line, "promote") && strstr(c->line, "--force"))
+			return true;
+	return false;
+}
+
 /* m: NULL = erased. */
 static void note_record(struct site *s, const struct xbd_book_mirror *m, uint64_t version)
 {
@@ -170,7 +178,7 @@ static void note_record(struct site *s, const struct xbd_book_mirror *m, uint64_
 		expect_common(s);
 	if (!m)
 		return;
-	if (!sites.is_split && is_primary(s) && is_primary(other_site(s)))
+	if (is_primary(s) && is_primary(other_site(s)) && !was_promotion_forced())
 		violation("two-primaries", "site %u becomes primary beside the other", s->index);
 	s->copied_version = uuid_zero(&m->common.id) ? 0 : s->copied_version ?: version;
 	if (is_verbose)

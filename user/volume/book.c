@@ -268,6 +268,9 @@ void volume_run_ledger(struct volume *vol)
 	int state;
 
 	vol->has_input |= ledger_tick(vol->ledger, volume_now(vol));
+	if (vol->book_generation == ledger_generation(vol->ledger))
+		return;
+	vol->book_generation = ledger_generation(vol->ledger);
 	follow_mirror(vol);
 	state = ledger_state(vol->ledger);
 	if (state == vol->book_state)

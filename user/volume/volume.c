@@ -122,6 +122,7 @@ void volume_free_coordinator(struct volume *vol)
 	ledger_free(vol->ledger);
 	vol->co = NULL;
 	vol->ledger = NULL;
+	vol->book_generation = UINT64_MAX;
 }
 
 int volume_make_coordinator(struct volume *vol)

@@ -194,6 +194,7 @@ struct volume {
 	const struct log_subject *about; /* of the lines that come now */
 	bool fenced;
 	int book_state;
+	uint64_t book_generation;
 	uint8_t silence[CO_NODES_MAX]; /* enum co_silence by node index */
 	/* By node index: longest fragments that got through so far, and whether it says that they
 	 * do not now. */

@@ -43,5 +43,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, volume: db}
             exp_annotations:
+              findings: MIRROR_BEHIND
               summary: 'The copy of volume db at the second site is 10m 0s old'
               description: 'A failover would lose the writes since then. "xbd status" at the primary site shows the cause.'

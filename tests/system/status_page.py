@@ -112,7 +112,8 @@ def many_volumes():
     assert len(page.texts(NAMES)) == 120
     page.click("[data-fewer=volumes]")
     page.type("#filter", "VM-99 node2")
-    assert page.texts(NAMES) == [f"vm-{n}-disk-0" for n in (99, *range(990, 998))]
+    # The nodes of the newest volumes come with the volume list, which is polled apart from the status.
+    page.wait_for(NAMES, lambda names: names == [f"vm-{n}-disk-0" for n in (99, *range(990, 998))])
     page.type("#filter", " ")
 
 

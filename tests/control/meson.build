@@ -52,3 +52,5 @@ endforeach
 
 test('control plane simulator, mirror', by_length,
     args: [control_sim, '--with', 'mirror', '--seeds', '170|3000', '--jobs', '2'], suite: 'sim', timeout: 900)
+test('control plane simulator, a mirror is removed during a resync', control_sim,
+    args: ['--with', 'mirror', '--seed', '5129'], suite: 'sim')

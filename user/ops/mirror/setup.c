@@ -118,8 +118,20 @@ static int check_removable(struct cluster *cl, const char *volume, unsigned role
 			    volume);
 }
 
+/* `named` was read without a lock. -EAGAIN: the site has become a copy, as `named` now says. */
+static int check_not_demoted(struct xbd_book_mirror *named, const struct xbd_book_mirror *locked)
+{
+	if (xbd_mirror_is_copy(named) || !xbd_mirror_is_copy(locked) ||
+	    locked->serial <= named->serial)
+		return 0;
+	named->role = locked->role;
+	named->flags = locked->flags;
+	named->next = locked->next;
+	return -EAGAIN;
+}
+
 /* A volume that is gone, or is another one by now, needs nothing. */
-static int erase_record(struct cluster *cl, const char *volume, const struct xbd_uuid *id,
+static int erase_record(struct cluster *cl, const char *volume, struct xbd_book_mirror *named,
 			bool force)
 {
 	struct xbd_book_mirror m = {0};
@@ -130,9 +142,10 @@ static int erase_record(struct cluster *cl, const char *volume, const struct xbd
 		return op_end(&op, err == -XBD_ENOTFOUND ? 0 : err);
 	owner_hold(&op.owner);
 	err = side_access(&op, MIRROR_READ, &m);
-	if (!err && (!m.magic || uuid_equal(&m.id, id)))
-		err = check_removable(cl, volume, m.role, force)
-			      ?: side_access(&op, MIRROR_ERASE, &m);
+	if (!err && (!m.magic || uuid_equal(&m.id, &named->id))) {
+		err = check_removable(cl, volume, m.role, force) ?: check_not_demoted(named, &m);
+		err = err ?: side_access(&op, MIRROR_ERASE, &m);
+	}
 	return op_end(&op, err);
 }
 
@@ -162,12 +175,12 @@ static int remove_copy(struct cluster *cl, const struct xbd_book_mirror *named)
 	return side_end(&s, NULL, err);
 }
 
-static int erase_records(struct cluster *cl, const struct xbd_book_mirror *named, bool force)
+static int erase_records(struct cluster *cl, struct xbd_book_mirror *named, bool force)
 {
 	int err = 0;
 
 	for (unsigned i = 0; !err && i < named->count; i++)
-		err = erase_record(cl, named->volume[find_nth(named, i)], &named->id, force);
+		err = erase_record(cl, named->volume[find_nth(named, i)], named, force);
 	return err;
 }
 
@@ -179,7 +192,10 @@ int mirror_remove(struct cluster *cl, const char *volume, bool force, struct xbd
 		return err;
 	/* A rebuild of the metadata may have given it another name. */
 	snprintf(out->volume[out->index], sizeof(*out->volume), "%s", volume);
-	err = xbd_mirror_is_copy(out) ? remove_copy(cl, out) : erase_records(cl, out, force);
+	if (!xbd_mirror_is_copy(out))
+		err = erase_records(cl, out, force);
+	if (xbd_mirror_is_copy(out))
+		err = remove_copy(cl, out);
 	if (xbd_mirror_is_copy(out) && (err == -XBD_ENOTFOUND || err == -XBD_ECORRUPT)) {
 		if (!uuid_zero(&out->next.id) || out->flags & XBD_MIRROR_DIRTY)
 			cluster_note(cl, "the volumes may be incomplete, or not of one instant");

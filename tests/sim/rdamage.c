@@ -76,6 +76,7 @@ bool rstore_rot_version(struct mdisk *d, unsigned shard, uint32_t block,
 	if (page == n || find_version(d, shard, block, &b, page) != n)
 		return false;
 	fdisk_rot(d->fd, page);
+	d->fd->page[page].hit = true; /* see rstore_damage() */
 	return true;
 }
 

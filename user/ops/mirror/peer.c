@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
 #include "control/query/daemons.h"
 #include "sys/io/clock.h"
 
@@ -137,6 +138,8 @@ int peer_send(struct peer *p, enum mirror_verb verb, const struct xbd_book_mirro
 
 		r.volume[i] = (struct mirror_volume){v->uuid,	  v->size,	v->shard_blocks,
 						     v->replicas, v->encrypted, v->thin};
+		/* Restored metadata may predate a resize. */
+		r.volume[i].size = max_u64(v->size, p->side->round_size[i]);
 	}
 	o = mirror_request_encode(&r);
 	len = json_dumpb(o, line, sizeof(line), JSON_COMPACT);

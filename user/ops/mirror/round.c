@@ -192,7 +192,8 @@ static int run_round(struct peer *p)
 		p->unlock_ms = op->owner.maintenance.pid ? clock_now_ms() + KEEP_MS : p->unlock_ms;
 	m = s->state;
 	m.sent = 0;
-	err = err ?: peer_call(p, VERB_BEGIN, &m);
+	err = err ?: side_find_round(s, &m.next); /* send_stream abandons one that is missing */
+	err = err < 0 ? err : peer_call(p, VERB_BEGIN, &m);
 	for (; !err && m.index < m.count; m.index++)
 		err = p->offset[m.index] < 0 ? 0 : send_stream(p, &m);
 	m.index = 0;

@@ -191,6 +191,7 @@ int side_find_round(struct side *s, struct xbd_mirror_round *round)
 		if (err || !b)
 			return err;
 		round->time_ns = b->snapshot.time_ns;
+		s->round_size[i] = b->snapshot.size;
 	}
 	return 1;
 }

@@ -11,6 +11,7 @@ struct side {
 	struct cluster *cl;
 	struct group group;
 	struct xbd_book_mirror state; /* of the first volume */
+	uint64_t round_size[XBD_GROUP_MAX];
 
 	/* Between copy_open and copy_close, this process owns the volumes. */
 	unsigned nopen;
@@ -36,7 +37,7 @@ int side_create(struct side *s);
 /* Brings the other volumes' records up to the confirmed state. */
 int side_spread(struct side *s);
 int side_access(struct op *op, enum mirror_access access, struct xbd_book_mirror *record);
-/* 1 = all volumes have this round, whose time it then sets. */
+/* 1 = all volumes have this round, whose time it then sets, and s->round_size. */
 int side_find_round(struct side *s, struct xbd_mirror_round *round);
 /* Deletes the snapshots of abandoned rounds, and those beyond the retention. */
 int side_prune(struct side *s);

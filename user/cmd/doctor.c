@@ -5,6 +5,8 @@
 #include "cmd/status.h"
 #include "sys/net/attach/detach.h"
 
+#define SAMPLE_MS 300u
+
 static void print_notes(const struct findings *notes)
 {
 	FOR_EACH (f, *notes) {
@@ -14,14 +16,25 @@ static void print_notes(const struct findings *notes)
 	}
 }
 
-static void print_daemon(const struct daemon_status *s)
+/* Packets of the past do not show that traffic still takes this path. */
+static const char *describe_use(const struct rung_status *now, const struct report *before)
+{
+	if (before && before->status)
+		FOR_EACH (r, before->status->net.rungs)
+			if (!strcmp(r->part, now->part) && !strcmp(r->name, now->name) &&
+			    r->packets < now->packets)
+				return "in use";
+	return now->packets ? "ready; it handles no packets now"
+			    : "ready; it has handled no packet yet";
+}
+
+static void print_daemon(const struct daemon_status *s, const struct report *before)
 {
 	FOR_EACH (r, s->net.rungs) {
 		const struct finding_row *row = &finding_table[diagnose_rung(r)];
 
 		if (r->used)
-			printf("  %-16s  %-20s %s\n", r->part, r->name,
-			       r->packets ? "in use" : "ready; it has handled no packet yet");
+			printf("  %-16s  %-20s %s\n", r->part, r->name, describe_use(r, before));
 		else
 			printf("  %-16s  %-20s no: %s [%s]\n%41s-> %s\n", r->part, r->name, r->why,
 			       row->code, "", row->remedy);
@@ -61,7 +74,7 @@ static json_t *daemon_json(const struct report *r, const struct findings *notes)
 }
 
 /* out: the list for --json, or NULL. */
-static void show_daemon(const struct report *r, json_t *out)
+static void show_daemon(const struct report *r, const struct reports *before, json_t *out)
 {
 	struct findings notes = {0};
 
@@ -72,7 +85,7 @@ static void show_daemon(const struct report *r, json_t *out)
 	} else {
 		printf("%s %s%s\n", r->kind, r->name, r->status ? "" : ": no reply");
 		if (r->status)
-			print_daemon(r->status);
+			print_daemon(r->status, reports_find(before, r->kind, r->name));
 		print_notes(&notes);
 	}
 	findings_free(&notes);
@@ -104,11 +117,17 @@ int cmd_doctor(struct cli *c)
 	struct survey s = {.cl = &c->cluster};
 	json_t *out = c->line.json ? json_array() : NULL;
 	const char *name = c->line.arg[0];
+	struct reports before = {0};
 
+	if (!out)
+		(void)daemons_query(&before, c->conf.run_dir, name, "status");
+	for (struct deadline d = {SAMPLE_MS}; before.n && !cluster_wait(s.cl, &d);)
+		;
 	(void)daemons_query(&s.daemons, c->conf.run_dir, name, "status");
 	survey_daemons(&s);
 	FOR_EACH (r, s.daemons)
-		show_daemon(r, out);
+		show_daemon(r, &before, out);
+	reports_free(&before);
 	waiting_list(&s.waiting, c->conf.run_dir, name);
 	FOR_EACH (w, s.waiting)
 		if (!out)

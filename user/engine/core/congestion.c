@@ -22,6 +22,8 @@
 #define DELAY_MAX_NS  (200 * NS_MS) /* well below the silence after which a node is down */
 #define ROUND_MIN_NS  (1 * NS_MS)
 #define YIELD_NS      NS_S
+#define PLATEAU_NS    (20 * NS_S)
+#define PLATEAU_PART  10u /* of the window that overflowed the link is left to others */
 #define FUTILE_CUTS   8u
 
 #define LEAST_CUTS  16 /* over which the loss is measured; twice as many on a crowded link */
@@ -141,7 +143,8 @@ bool congestion_is_slow(const struct congestion *c)
 __attribute__((noinline)) static void grow(struct congestion *c, uint64_t now_ns, uint32_t bytes)
 {
 	bool queued = c->background ? c->queue_ns >= c->target_ns / 2 : congestion_has_queue(c);
-	bool yields = should_yield(c) || now_ns < c->yields_until;
+	bool yields = should_yield(c) || now_ns < c->yields_until ||
+		      (now_ns < c->plateau_until && c->window >= c->plateau);
 	uint64_t step = queued ? STEP : max_u64(STEP, c->window / (c->background ? 16 : 32));
 
 	if (c->window >= WINDOW_MAX || (queued && c->cut_at && c->window >= 2 * used_bytes(c)))
@@ -280,6 +283,21 @@ static void note_cut_for_loss(struct congestion *c)
 		c->window = max_u64(c->window, c->lossy_window);
 }
 
+/*
+ * Where the buffer is a small part of the window, no queue warns of a full link. Fast growth would
+ * overflow it every few round trips, and TCP halves its window each time. So fast growth stops
+ * short of this window, for as long as TCP would need for the rest.
+ */
+static void set_plateau(struct congestion *c, uint64_t now_ns)
+{
+	uint64_t full = min_u64(c->window, used_bytes(c)), rest = full / PLATEAU_PART;
+
+	/* A single overflow may be another flow's burst. */
+	if (full < c->plateau * 3 / 2 && now_ns - c->cut_at > 2 * c->rtt_ns)
+		c->plateau_until = now_ns + min_u64(rest / STEP * c->rtt_ns, PLATEAU_NS);
+	c->plateau = full - rest;
+}
+
 void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns)
 {
 	uint64_t cost = (uint64_t)bytes * LOSS_ONE_IN, percent = CUT_PERCENT;
@@ -299,6 +317,7 @@ void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint
 	}
 	if (should_yield(c))
 		c->yields_until = now_ns + YIELD_NS;
+	set_plateau(c, now_ns);
 	cut(c, now_ns, false, percent);
 	note_cut_for_loss(c);
 }

@@ -37,22 +37,23 @@ struct congestion {
 	uint64_t base_ns;	    /* least network round trip */
 	uint64_t rtt_ns, queue_ns;  /* minimums of the last round; rtt_ns 0 = no sample yet */
 	uint64_t round_at, round_rtt_ns, round_queue_ns;
-	uint64_t newest_ns;		/* queuing delay of the last sample */
-	uint64_t last_queue_ns;		/* ... and of the round before */
-	uint64_t target_ns;		/* queuing delay that causes a cut */
-	uint64_t cut_queue_ns;		/* queuing delay at the first of a series of such cuts */
-	uint8_t delay_cuts;		/* length of that series */
-	uint8_t futile_cuts;		/* in a row, for delay, at the least window */
-	int8_t lossy_cuts;		/* the same for loss without a queue */
-	uint8_t lossy_percent;		/* that the link loses by itself; 0 = it is not known to */
-	uint64_t span_acked, span_lost; /* bytes, to measure that */
-	uint64_t lossy_window;		/* no loss cuts below it on such a link */
-	uint64_t yields_until;		/* after a full queue it grows no faster than TCP */
-	uint64_t series_ns;		/* least queuing delay of the current series of samples */
-	uint64_t standing_ns;		/* ... and of the last */
-	uint8_t series;			/* their number */
-	bool is_crowded;		/* even the least window overflows the link */
-	bool cut_for_delay;		/* the last cut was not for a loss */
+	uint64_t newest_ns;		 /* queuing delay of the last sample */
+	uint64_t last_queue_ns;		 /* ... and of the round before */
+	uint64_t target_ns;		 /* queuing delay that causes a cut */
+	uint64_t cut_queue_ns;		 /* queuing delay at the first of a series of such cuts */
+	uint8_t delay_cuts;		 /* length of that series */
+	uint8_t futile_cuts;		 /* in a row, for delay, at the least window */
+	int8_t lossy_cuts;		 /* the same for loss without a queue */
+	uint8_t lossy_percent;		 /* that the link loses by itself; 0 = it is not known to */
+	uint64_t span_acked, span_lost;	 /* bytes, to measure that */
+	uint64_t lossy_window;		 /* no loss cuts below it on such a link */
+	uint64_t yields_until;		 /* after a full queue it grows no faster than TCP */
+	uint64_t plateau, plateau_until; /* ... and after any overflow, above this window */
+	uint64_t series_ns;		 /* least queuing delay of the current series of samples */
+	uint64_t standing_ns;		 /* ... and of the last */
+	uint8_t series;			 /* their number */
+	bool is_crowded;		 /* even the least window overflows the link */
+	bool cut_for_delay;		 /* the last cut was not for a loss */
 	bool seems_lossy; /* over 1 % was lost without a queue; the caller clears it */
 	bool background;
 };

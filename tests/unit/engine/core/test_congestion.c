@@ -258,6 +258,21 @@ static void tcp_keeps_its_share_of_a_fast_link(void **state)
 	}
 }
 
+/* TCP alone takes 15 % here: it would need many minutes without a loss to fill the link. */
+static void tcp_is_not_starved_on_a_long_fast_link(void **state)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		struct link l = make_link(10000, 30000, 0);
+
+		l.seconds = 30;
+		l.flow[0].kind = RENO;
+		for (unsigned f = 1; f <= (i % 2 ? 8 : 1); f++)
+			l.flow[f].kind = i < 2 ? XBD : BACKGROUND;
+		run(&l);
+		assert_in_range(share(&l, 0), 2, 100);
+	}
+}
+
 static void a_slow_disk_is_not_a_full_link(void **state)
 {
 	struct link l = {.mbit = 1000,
@@ -371,6 +386,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(one_flow_fills_any_link),
 		cmocka_unit_test(a_hundred_volumes_fill_a_link_and_lose_little),
 		cmocka_unit_test(tcp_keeps_its_share_of_a_fast_link),
+		cmocka_unit_test(tcp_is_not_starved_on_a_long_fast_link),
 		cmocka_unit_test(a_slow_disk_is_not_a_full_link),
 		cmocka_unit_test(a_faulty_link_is_not_a_full_one),
 		cmocka_unit_test(a_longer_route_is_not_a_queue),

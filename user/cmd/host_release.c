@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "control/query/daemons.h"
+#include "control/query/waiting.h"
 #include "cmd/map.h"
 #include "cmd/unit.h"
 #include "serve/device/holders.h"
@@ -22,6 +23,7 @@
 
 #define OWN_UNIT    "xbd-shutdown.service"
 #define UNUSABLE_MS 30000
+#define STARTING_MS 80000  /* with UNUSABLE_MS, shorter than STALLED_MS */
 #define STALLED_MS  120000 /* longer than holders_release() waits for processes */
 #define REMOVE_MS   15000
 #define REVIVE_MS   5000
@@ -29,7 +31,7 @@
 #define POLL_MS	    100
 
 struct watch {
-	int64_t usable_ms, revive_ms;
+	int64_t usable_ms, revive_ms, absent_ms;
 	unsigned long long completed;
 	pid_t remover;
 };
@@ -143,6 +145,17 @@ static bool has_completed_requests(const struct mapped_device *d, struct watch *
 	return w->completed != before;
 }
 
+/* Of an export that does not reply. On a busy host, its start can take long. */
+static bool may_be_starting(struct cli *c, const struct mapped_device *d, struct watch *w)
+{
+	struct waiting_list exports = {0};
+
+	w->absent_ms = w->absent_ms ?: clock_now_ms();
+	waiting_list(&exports, c->conf.run_dir, d->volume);
+	free(exports.at);
+	return !exports.n && clock_now_ms() - w->absent_ms < STARTING_MS;
+}
+
 static void watch_device(struct cli *c, const struct mapped_device *d, struct watch *w,
 			 bool is_shutdown)
 {
@@ -158,6 +171,8 @@ static void watch_device(struct cli *c, const struct mapped_device *d, struct wa
 			      s->oldest_request.age_ms < BLOCKED_MS))
 		w->usable_ms = clock_now_ms();
 	status_free(s);
+	if (err && is_shutdown && may_be_starting(c, d, w))
+		w->usable_ms = clock_now_ms();
 	if ((!err && clock_now_ms() - w->usable_ms < UNUSABLE_MS) ||
 	    !device_list(d->volume, &now, 1))
 		return;

@@ -205,7 +205,7 @@ struct xbd_conf {
 	  "early; auto = 8M, or more if a pass needs it to end within scrub_hours; 0 = disabled")  \
 	X("node", "scrub_hours", node.scrub_hours, NUMBER, "168", 0, 8760, NULL,                   \
 	  "interval between the starts of two scrub passes, in hours; a pass that takes longer "   \
-	  "is reported as overdue")                                                                \
+	  "is reported as overdue; 0 = no pause between passes")                                   \
 	X("node", "defrag_rate", node.defrag_rate, SIZE, "8M", 0, 68719476736, NULL,               \
 	  "defragmentation rate in bytes per second, for data that reads found fragmented; 0 = "   \
 	  "disabled")                                                                              \

@@ -177,6 +177,9 @@ static void start_with_dead_network(struct sim *s)
 	epoch = 0;
 	start(s, 2);
 	expect_no_pause(s, 1500);
+	for (unsigned node = 0; node < s->opt.n; node++)
+		if (client.host->paths.to[node].active.socket)
+			sim_fail(s, "a port that works is avoided");
 }
 
 static void a_volume_opens_on_either_network(void **state)

@@ -175,6 +175,8 @@ void volume_log_path(struct volume *vol, uint8_t node, uint32_t frag_len)
 	struct net_pmtu p;
 
 	net_get_pmtu(vol->net, vol->peer[node], &p);
+	if (frag_len && p.limit == NET_LIMIT_UNHEARD) /* a new path has not been measured yet */
+		return;
 	if (frag_len && frag_len < *longest)
 		volume_log_warn(vol, "%s",
 				FINDING_LINE(PATH_MTU_LOW, .node = vol->node[node].name,

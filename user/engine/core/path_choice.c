@@ -161,8 +161,12 @@ static void note_found(struct path_choice *c, uint64_t now, const struct path_re
 			r->daemon == c->address[c->active.address].daemon;
 	uint64_t at = max_u64(now + ADOPT_NS, is_known ? 0 : c->search.began_at + UNKNOWN_NS);
 
-	if (c->address[r->path.address].is_foreign || (!is_known && r->has_other_store) ||
-	    (c->search.adopt_at && c->search.adopt_at <= at))
+	if (c->address[r->path.address].is_foreign || (!is_known && r->has_other_store))
+		return;
+	/* The first port counts as broken while another is used. */
+	if (!r->path.socket && r->path.address == c->search.found.address)
+		c->search.found.socket = 0;
+	if (c->search.adopt_at && c->search.adopt_at <= at)
 		return;
 	c->search.found = r->path;
 	c->search.adopt_at = at;
@@ -485,7 +489,7 @@ enum path_state path_get_state(const struct path_choice *c, uint8_t address)
 	if (a->is_foreign)
 		return PATH_FOREIGN;
 	if (c->asked_at && c->search.began_at && c->search.rounds > QUICK_ROUNDS)
-		return PATH_GOOD;
+		return PATH_UNKNOWN;
 	if (a->misses > 1 && address != c->active.address)
 		return PATH_SILENT;
 	return a->loss_percent >= LOSSY_PERCENT ? PATH_LOSSY : PATH_GOOD;

@@ -31,6 +31,7 @@ enum path_state {
 	PATH_SILENT,
 	PATH_LOSSY,
 	PATH_FOREIGN, /* another daemon replies there, such as a clone */
+	PATH_UNKNOWN, /* the node itself is silent: that is no fault of one path */
 };
 
 struct path_address {
@@ -138,7 +139,6 @@ void path_note_loss(struct path_choice *c, uint64_t now);
 /* "Port unreachable": the path works. */
 void path_note_refusal(struct path_choice *c, uint64_t now);
 
-/* All are PATH_GOOD while the node itself is silent: that is no fault of one path. */
 enum path_state path_get_state(const struct path_choice *c, uint8_t address);
 
 #endif

@@ -128,6 +128,14 @@ static enum finding_code find_cause(const struct peer_status *p, enum co_silence
 	return silence == CO_SILENCE_BUSY ? FINDING_NODE_OVERLOADED : FINDING_NODE_BLOCKS_EXPORT;
 }
 
+static const char *find_used_address(const struct peer_status *p)
+{
+	FOR_EACH (a, p->paths)
+		if (a->used && p->paths.n > 1)
+			return a->address;
+	return p->address;
+}
+
 static void explain_down(struct findings *l, const struct daemon_status *s,
 			 const struct peer_status *p, const struct node_tally *t, unsigned down)
 {
@@ -152,7 +160,7 @@ static void explain_down(struct findings *l, const struct daemon_status *s,
 					    : find_cause(p, t->silence, young),
 			     &(struct finding_args){.context = text,
 						    .node = t->node,
-						    .address = p->address,
+						    .address = find_used_address(p),
 						    .n = idle,
 						    .other = young ? "this export" : "its xbdd"});
 	}

@@ -45,13 +45,12 @@ static int check_interface(struct cluster *cl, const char *setting, const char *
 
 static int check_address(struct cluster *cl, const char *setting, const char *text)
 {
-	struct sockaddr_storage addr;
-	socklen_t len;
+	char absent[XBD_ADDR_TEXT];
 
-	if (!*text || text_addr(text, 0, &addr, &len, NULL, 0) || is_own_address(&addr, len))
+	if (!addresses_find_absent(text, absent))
 		return 0;
 	return cluster_fail(cl, -EADDRNOTAVAIL, "%s: no interface of this host has the address %s",
-			    setting, text);
+			    setting, absent);
 }
 
 /* Check by the functions of an export which clients may connect to it. */
@@ -82,6 +81,7 @@ static int check_settings(struct cluster *cl)
 	err = err ?: check_interface(cl, "node.interface", cl->conf->node.interface);
 	err = err ?: check_interface(cl, "export.interface", cl->conf->export.interface);
 	err = err ?: check_address(cl, "node.listen", cl->conf->node.listen);
+	err = err ?: check_address(cl, "node.listen", cl->conf->node.more_listen);
 	err = err ?: check_address(cl, "export.listen", cl->conf->export.listen);
 	err = err ?: check_address(cl, "export.tcp", cl->conf->export.tcp);
 	return err ?: check_export(cl);

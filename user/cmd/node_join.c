@@ -51,8 +51,11 @@ static bool holds_store(const char *path)
 /* Before a disk is formatted in vain. */
 static int check_daemon(struct cli *c)
 {
-	char path[4096];
+	char path[4096], address[XBD_ADDR_TEXT];
 
+	if (addresses_find_absent(cmd_opt(&c->line, "listen") ?: "", address))
+		return cli_error(c, -EADDRNOTAVAIL,
+				 "--listen: no interface of this host has the address %s", address);
 	return node_find_xbdd(path, sizeof(path))
 		       ? 0
 		       : cli_fail(c, "the storage daemon is missing: install the package xbd-node");
@@ -138,7 +141,7 @@ static bool register_node(struct cli *c, const struct host_seat *seat)
 {
 	bool replace = cmd_opt(&c->line, "replaces"), has_metadata;
 	struct meta_cluster cluster;
-	struct meta_node n = {0}, old;
+	struct meta_node n = {.drops_more = true}, old;
 
 	memcpy(n.name, seat->name, sizeof(n.name));
 	memcpy(n.more, seat->more, sizeof(n.more));

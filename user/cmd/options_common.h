@@ -36,8 +36,8 @@
 	OPTION("size", "SIZE", OPT_SIZE,                                                           \
 	       "create a file of this size; not for block devices or existing files")
 #define OPT_LISTEN                                                                                 \
-	SETTING("listen", "ADDR[:PORT]", "node.listen",                                            \
-		"address and UDP port to listen on; default port: 7117")
+	SETTING("listen", "ADDR[:PORT][,ADDR...]", "node.listen",                                  \
+		"addresses and UDP port to listen on; default port: 7117")
 #define OPTS_QUORUM                                                                                \
 	OPTION("witness", "NODE", OPT_NAME, "as for xbd volume create"),                           \
 		OPTION("mode", "majority|in-sync", OPT_TEXT, "as for xbd volume create"),          \

@@ -174,8 +174,14 @@ static int start_store(struct node_daemon *d)
 
 static void log_start(struct node_daemon *d)
 {
+	char absent[XBD_ADDR_TEXT];
 	struct net_info info;
 
+	if (*d->conf->node.more_listen &&
+	    addresses_find_absent(ADDRESSES_TEXT(d->listen, d->conf->node.more_listen), absent))
+		log_warn("node.listen: no interface of this host has the address %s; it is used "
+			 "once one has it",
+			 absent);
 	if (keys_public(&d->keys))
 		log_warn("%s", FINDING_LINE(KEY_NOT_SET, 0));
 	node_log_net(d);

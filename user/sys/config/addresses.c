@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "sys/config/nets.h"
 
 #define NO_PORT 1
 
@@ -87,6 +88,22 @@ void addresses_join(struct addresses *out, const struct sockaddr_storage *first,
 {
 	*out = (struct addresses){.n = 1, .at[0] = *first};
 	(void)text_list(more, add_if_valid, out, NULL, 0);
+}
+
+static int check_own(char *item, void *absent, char *why, size_t why_size)
+{
+	struct sockaddr_storage sa;
+	socklen_t len;
+
+	if (text_addr(item, NO_PORT, &sa, &len, why, why_size) || is_own_address(&sa, len))
+		return 0;
+	snprintf(absent, XBD_ADDR_TEXT, "%s", item);
+	return -EADDRNOTAVAIL;
+}
+
+bool addresses_find_absent(const char *list, char absent[XBD_ADDR_TEXT])
+{
+	return text_list(list, check_own, absent, NULL, 0) == -EADDRNOTAVAIL;
 }
 
 const char *addresses_format(const char *first, const char *more,

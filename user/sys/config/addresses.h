@@ -22,6 +22,8 @@ int addresses_split(const char *list, char first[XBD_ADDR_TEXT], char more[XBD_M
 		    char *why, size_t why_size);
 /* What cannot be parsed is left out. */
 void addresses_join(struct addresses *out, const struct sockaddr_storage *first, const char *more);
+/* Finds an address in the list that no interface of this host has. */
+bool addresses_find_absent(const char *list, char absent[XBD_ADDR_TEXT]);
 /* The reverse of addresses_split. */
 #define ADDRESSES_TEXT(first, more)                                                                \
 	addresses_format(first, more, (char[XBD_ADDR_TEXT + XBD_MORE_TEXT]){0})

@@ -138,6 +138,7 @@ system_tests = [
     ['a_full_link_drops_little_and_loses_no_replica', 'a_full_link_drops_little_and_loses_no_replica', []],
     ['wireshark_understands_the_packets', 'wireshark_understands_the_packets', []],
     ['sealed_packets_show_no_contents', 'wireshark_understands_the_packets', ['--level', 'aead']],
+    ['commands_keep_all_addresses_of_a_node', 'commands_keep_all_addresses_of_a_node', []],
     ['bad_packets_are_counted', 'bad_packets_are_counted', []],
     ['trace_shows_where_time_goes', 'trace_shows_where_time_goes', []],
     ['packets_sent_again_do_no_harm', 'packets_sent_again_do_no_harm', []],

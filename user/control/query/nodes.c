@@ -143,12 +143,26 @@ bool nodes_parse_address(const char *text, char addr[XBD_ADDR_TEXT])
 	return true;
 }
 
+bool node_has_address(const struct meta_node *n, const char *addr)
+{
+	char text[XBD_ADDR_TEXT];
+	struct addresses all;
+
+	node_addresses(n, &all);
+	for (unsigned i = 0; i < all.n; i++) {
+		text_addr_format((const struct sockaddr *)&all.at[i], text, sizeof(text));
+		if (!strcmp(text, addr))
+			return true;
+	}
+	return false;
+}
+
 static const struct meta_node *find_at(const struct nodes *nodes, const char *text)
 {
 	char addr[XBD_ADDR_TEXT];
 
 	for (size_t i = 0; nodes_parse_address(text, addr) && i < nodes->n; i++)
-		if (!strcmp(nodes->node[i].addr, addr))
+		if (node_has_address(&nodes->node[i], addr))
 			return &nodes->node[i];
 	return NULL;
 }

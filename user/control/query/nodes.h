@@ -78,6 +78,8 @@ const struct meta_node *nodes_next(struct cluster *cl, const struct nodes *nodes
 /* The address of a record that was read from the metadata. */
 void node_address(const struct meta_node *n, struct sockaddr_storage *addr);
 void node_addresses(const struct meta_node *n, struct addresses *all);
+/* addr: as from nodes_parse_address. */
+bool node_has_address(const struct meta_node *n, const char *addr);
 /* A request for ask.h. answer: the type of its reply. */
 struct wire_call node_call(const struct meta_node *n, struct xbd_send send, uint8_t answer,
 			   struct call_tag tag);

@@ -245,12 +245,39 @@ static int check_more(struct cluster *cl, const struct meta_node *n)
 	return 0;
 }
 
+/* Leaves *old alone if there is no such node, or no metadata yet. */
+static int read_known(struct cluster *cl, const char *name, struct meta_node *old)
+{
+	bool was_open = cl->meta;
+	int err = cluster_open(cl, false) ?: cluster_result(cl, meta_node_get(cl->meta, name, old));
+
+	if (err && !was_open) /* it may still have to be created */
+		cluster_close(cl);
+	return err == META_EUNREACHABLE ? err : 0;
+}
+
+/* One registered address stands for all, and then any of them may reply. */
+static int query_addresses(struct cluster *cl, struct meta_node *n, struct xbd_info *info)
+{
+	struct meta_node old = {0};
+	int err = read_known(cl, n->name, &old);
+
+	if (*old.more && !*n->more && !n->drops_more && node_has_address(&old, n->addr)) {
+		memcpy(n->addr, old.addr, sizeof(n->addr));
+		memcpy(n->more, old.more, sizeof(n->more));
+	}
+	if (err || strcmp(old.addr, n->addr) || strcmp(old.more, n->more))
+		return err ?: node_query(cl, n, info) ?: check_more(cl, n);
+	n->store = old.store;
+	return node_query(cl, n, info);
+}
+
 /* The edit lock without a UUID is that of the list of nodes. */
 static int add_node(struct cluster *cl, struct meta_node *n, enum change allowed, bool rebuilds)
 {
 	const struct claim list = {CLAIM_EDIT};
 	struct xbd_info info;
-	int err = node_query(cl, n, &info) ?: check_more(cl, n) ?: cluster_open(cl, true);
+	int err = query_addresses(cl, n, &info) ?: cluster_open(cl, true);
 
 	if (err || (err = claim_take(cl, &list, CLAIM_WAIT_MS)))
 		return err;
@@ -270,6 +297,19 @@ int node_add(struct cluster *cl, struct meta_node *n, bool replace)
 	return add_node(cl, n, replace ? CHANGE_STORE : CHANGE_ADDRESS, false);
 }
 
+/* If the registered addresses lead to the same daemon, n->addr is a further one. */
+static void join_known_addresses(struct cluster *cl, struct meta_node *n)
+{
+	struct meta_node old = {0}, both = *n;
+	char list[2 * XBD_ADDR_TEXT + XBD_MORE_TEXT];
+
+	if (read_known(cl, n->name, &old) || !*old.addr)
+		return;
+	snprintf(list, sizeof(list), "%s,%s", ADDRESSES_TEXT(old.addr, old.more), n->addr);
+	if (!addresses_split(list, both.addr, both.more, NULL, 0) && !check_more(cl, &both))
+		*n = both;
+}
+
 /* The node at n->addr, by the name that it says it has. */
 static int add_by_address(struct cluster *cl, struct meta_node *n, bool may_move)
 {
@@ -284,9 +324,11 @@ static int add_by_address(struct cluster *cl, struct meta_node *n, bool may_move
 				    "the name of the node at %s is too long to be reported: "
 				    "register it with \"xbd node add NAME %s\"",
 				    n->addr, n->addr);
+	join_known_addresses(cl, n);
 	err = add_node(cl, n, may_move ? CHANGE_ADDRESS : CHANGE_NOTHING, may_move);
 	if (!err)
-		cluster_note(cl, "registered node %s at %s", n->name, n->addr);
+		cluster_note(cl, "registered node %s at %s", n->name,
+			     ADDRESSES_TEXT(n->addr, n->more));
 	return err;
 }
 
@@ -301,7 +343,8 @@ static int add_unless_known(struct cluster *cl, const char *text, bool may_move)
 		return 0;
 	err = nodes_load(cl, &nodes);
 	for (size_t i = 0; i < nodes.n; i++)
-		known |= !strcmp(nodes.node[i].addr, n.addr) || !strcmp(nodes.node[i].name, text);
+		known |= node_has_address(&nodes.node[i], n.addr) ||
+			 !strcmp(nodes.node[i].name, text);
 	return err || known ? err : add_by_address(cl, &n, may_move);
 }
 

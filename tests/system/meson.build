@@ -63,6 +63,7 @@ system_tests = [
     ['copies_are_on_different_machines', 'copies_are_on_different_machines', []],
     ['shards_spread_over_five_nodes', 'shards_spread_over_five_nodes', []],
     ['a_refused_deletion_drops_nothing', 'a_refused_deletion_drops_nothing', []],
+    ['a_partly_deleted_volume_has_a_way_out', 'a_partly_deleted_volume_has_a_way_out', []],
     ['snapshots_are_taken_and_deleted', 'snapshots_are_taken_and_deleted', []],
     ['lost_blocks_cost_only_themselves', 'lost_blocks_cost_only_themselves', []],
     ['lost_blocks_and_records_stop_no_healing', 'lost_blocks_and_records_stop_no_healing', []],

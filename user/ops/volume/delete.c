@@ -123,7 +123,11 @@ static int move_record(struct op *op, const char *name)
 	v.has_book |= is_resumed && found.has_book; /* a snapshot was taken under the new name */
 	meta_volume_free(&found);
 	err = op_check_locks(op) ?: cluster_result(op->cl, meta_volume_put(m, &v));
-	return err ?: delete_record(op);
+	err = err ?: delete_record(op);
+	if (err || meta_volume_version(m, name, &v.version) != -XBD_ENOTFOUND)
+		return err;
+	v.version = 0; /* the metadata was restored between the two steps */
+	return op_check_locks(op) ?: cluster_result(op->cl, meta_volume_put(m, &v));
 }
 
 /* The record under the new name decides how it has ended. op->v.version = 0: the old one is gone.
@@ -337,12 +341,18 @@ static int was_used_since(struct op *op, const struct copies *c, const struct me
 	return shards_check_retire(op, c, false) ?: ancestry_is_pinned(op->cl, &op->nodes, &op->v);
 }
 
-static int delete_closed(struct op *op, const struct copies *c, unsigned flags)
+static int delete_closed(struct op *op, const struct copies *c, unsigned flags, bool is_resumed)
 {
-	int res =
-		delete_check_snapshots(op, flags) ?: ancestry_is_pinned(op->cl, &op->nodes, &op->v);
+	int res = delete_check_snapshots(op, flags);
 
-	return res > 0 ? hide_volume(op) : res ?: drop_volume(op, c, flags, false);
+	if (is_resumed && (res == -ENOTCONN || res == -ERR_HAS_SNAPSHOTS))
+		return cluster_fail(
+			op->cl, res,
+			"volume %s is partly deleted, and may have snapshots: to delete the "
+			"rest, run \"xbd volume delete %s --with-snapshots\"",
+			op->v.name, op->v.name);
+	res = res ?: ancestry_is_pinned(op->cl, &op->nodes, &op->v);
+	return res > 0 ? hide_volume(op) : res ?: drop_volume(op, c, flags, is_resumed);
 }
 
 int delete_locked(struct op *op, unsigned flags)
@@ -362,9 +372,12 @@ int delete_locked(struct op *op, unsigned flags)
 	}
 	if (!res && found && !(found = was_used_since(op, &c, &begun)))
 		return drop_volume(op, &c, flags, true);
+	/* After a refusal, the intent must still explain the missing replicas. */
+	if (!res && found > 0 && copies_lack_any_shard(&c))
+		return delete_closed(op, &c, flags, true);
 	if (!res && found > 0)
 		res = intent_clear(op, INTENT_DELETE);
-	return res ?: delete_closed(op, &c, flags);
+	return res ?: delete_closed(op, &c, flags, false);
 }
 
 static int finish_delete(struct op *op, const struct meta_intent *i)

@@ -54,3 +54,9 @@ test('control plane simulator, mirror', by_length,
     args: [control_sim, '--with', 'mirror', '--seeds', '170|3000', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('control plane simulator, a mirror is removed during a resync', control_sim,
     args: ['--with', 'mirror', '--seed', '5129'], suite: 'sim')
+foreach name, seed : {
+    'the metadata is restored during a rename': '581',
+    'a rebuild without one node finds a failed creation': '5474',
+    'a volume closes before its slowest replica has replied': '13540'}
+    test('control plane simulator, ' + name, control_sim, args: ['--seed', seed], suite: 'sim')
+endforeach

@@ -12,8 +12,9 @@
 #include "sys/io/log.h"
 #include "sys/io/service.h"
 
-#define STOP_MS	 5000u /* timeout for requests in flight at shutdown */
-#define LEAVE_MS 1000
+#define STOP_MS	  5000u /* timeout for requests in flight at shutdown */
+#define LEAVE_MS  1000
+#define SETTLE_MS 100 /* clients wait meanwhile if this is a restart */
 
 static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {
 	&nbd_frontend, &vhost_frontend, &ublk_frontend};
@@ -261,6 +262,13 @@ static bool may_leave(struct daemon *d)
 	return volume_is_fenced(vol) || volume_is_serving(vol);
 }
 
+static bool has_settled(struct daemon *d)
+{
+	const struct volume *vol = &container_of(d, struct export, daemon)->vol;
+
+	return !vol->co || !volume_is_serving(vol) || volume_is_settled(vol);
+}
+
 static int stop_all(struct export *x)
 {
 	int err = 0;
@@ -273,6 +281,10 @@ static int stop_all(struct export *x)
 	/* Only a shard that is open can be released. Otherwise the next command waits 30 s. */
 	if (x->args->volume.maintenance && x->daemon.stopping && volume_is_open(&x->vol))
 		(void)daemon_finish(&x->daemon, may_leave, LEAVE_MS);
+	/* A replica that has not acknowledged the last write would stay behind while it is closed.
+	 */
+	if (!err && x->daemon.stopping)
+		(void)daemon_finish(&x->daemon, has_settled, SETTLE_MS);
 	volume_stop(&x->vol, !err);
 	FOR_FRONTENDS (f, x)
 		f->ops->destroy(f->state);

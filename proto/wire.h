@@ -356,6 +356,7 @@ struct xbd_info {
 #define XBD_INFO_JOINING 2097152u  /* the replica does not count for every majority yet */
 #define XBD_INFO_OPENING 4194304u  /* if `ver2` asked for it: `ended` is the progress, in % */
 #define XBD_INFO_RESERVE 16777216u /* for shard 0: `commit` is the free blocks kept for clients */
+#define XBD_INFO_BOOK	 33554432u /* the shard has XBD_MARK_BOOK */
 /* `block` of INFO, with a cluster's UUID in `ver2` and `commit`: */
 #define XBD_INFO_BIND	1u /* a store that belongs to no cluster shall belong to this one */
 #define XBD_INFO_UNBIND 2u /* a store of this cluster shall belong to none */

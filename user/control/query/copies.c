@@ -64,6 +64,7 @@ static int take_reply(void *ctx, struct wire_call *call)
 		take_state(c, call->tag.index, call);
 	} else if (!call->err) {
 		take_owner(c, &call->info);
+		c->has_unlisted_book |= call->info.flags & XBD_INFO_BOOK && !c->v->has_book;
 		take_answer(&c->of[call->tag.index][call->tag.slot], call);
 	}
 	return 0;

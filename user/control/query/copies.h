@@ -47,6 +47,7 @@ struct copies {
 	struct xbd_record *record;
 	char owner[46]; /* IP address of the newest owner of the first shard, or "" */
 	uint32_t owner_epoch;
+	bool has_unlisted_book; /* a store has one, and v does not say so: v may be outdated */
 
 	/* Only after cuts_survey_all(). */
 	uint32_t snapshots, lost_snapshots, damaged_snapshots;

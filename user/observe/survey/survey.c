@@ -220,6 +220,11 @@ static void add_volume(struct survey *s, const struct copies *c, const struct me
 
 	memcpy(view.name, v->name, sizeof(view.name));
 	view.used = copies_used_in_all(c) < 0 ? -1 : copies_used_in_all(c) * XBD_BLOCK_SIZE;
+	if (c->has_unlisted_book &&
+	    volume_check_record(s->cl, &s->nodes, v->name) == -ERR_METADATA_OUTDATED) {
+		findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
+		FINDINGS_ADD(&s->findings, METADATA_OUTDATED, 0);
+	}
 	if (r && r->status && !r->status->dead) {
 		diagnose_view_export(&view, r);
 	} else if (deletion &&

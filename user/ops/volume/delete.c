@@ -8,6 +8,7 @@
 #include "control/meta/snapshot.h"
 #include "control/query/ancestry.h"
 #include "control/query/daemons.h"
+#include "control/query/look_up.h"
 #include "control/query/revision.h"
 #include "control/query/take_over.h"
 #include "ops/volume/shards.h"
@@ -293,6 +294,8 @@ static int drop_volume(struct op *op, const struct copies *c, unsigned flags, bo
 	int err =
 		shards_check_retire(op, c, flags & DELETE_FORCE) ?: check_none_just_started(op, c);
 
+	if (!err && c->has_unlisted_book) /* then nobody has looked for snapshots and clones */
+		err = volume_check_record(op->cl, &op->nodes, op->v.name);
 	if (!err && meta_is_clone(&op->v))
 		err = ancestry_note(op->cl, &op->v);
 	if (!err && !is_resumed)

@@ -3,6 +3,7 @@
 
 Usage: status_page.py DIR. Runs each line of standard input as a call of a function below, and prints "ok".
 """
+import contextlib
 import json
 import os
 import socket
@@ -72,7 +73,7 @@ def markup_stays_text():
 
     def serve():
         while True:
-            with listener.accept()[0] as connection:
+            with listener.accept()[0] as connection, contextlib.suppress(ConnectionError):
                 connection.recv(4096)
                 connection.sendall(json.dumps(reply).encode())
 

@@ -291,11 +291,12 @@ static void note_cut_for_loss(struct congestion *c)
 static void set_plateau(struct congestion *c, uint64_t now_ns)
 {
 	uint64_t full = min_u64(c->window, used_bytes(c)), rest = full / PLATEAU_PART;
+	bool is_new = now_ns - c->cut_at > 2 * c->rtt_ns;
 
-	/* A single overflow may be another flow's burst. */
-	if (full < c->plateau * 3 / 2 && now_ns - c->cut_at > 2 * c->rtt_ns)
+	/* A single overflow, or one at a much smaller window, may be only a burst. */
+	if (is_new && full < c->plateau * 3 / 2)
 		c->plateau_until = now_ns + min_u64(rest / STEP * c->rtt_ns, PLATEAU_NS);
-	c->plateau = full - rest;
+	c->plateau = is_new && full < c->plateau ? (full + c->plateau) / 2 : full - rest;
 }
 
 void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint64_t sent_ns)

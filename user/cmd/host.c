@@ -160,9 +160,6 @@ static int add_store(struct cli *c, struct host *h, const char *path)
 	if (addresses && addresses_split(addresses, first, h->wished.more, why, sizeof(why)))
 		return cli_usage(c, "--listen: %s", why);
 	h->wished.path = addresses ? path : NULL;
-	if (wish.listen && is_away(wish.listen))
-		return cli_error(c, -EINVAL, "--listen: this machine does not have the address %s",
-				 wish.listen);
 	if ((wish.name || wish.listen) &&
 	    known_wish_store(&h->known, &h->inv, path, &wish, why, sizeof(why)))
 		return cli_fail(c, "%s", why);

@@ -54,8 +54,8 @@ static int check_daemon(struct cli *c)
 	char path[4096], address[XBD_ADDR_TEXT];
 
 	if (addresses_find_absent(cmd_opt(&c->line, "listen") ?: "", address))
-		return cli_error(c, -EADDRNOTAVAIL,
-				 "--listen: no interface of this host has the address %s", address);
+		return cli_error(c, -EINVAL, "--listen: this machine does not have the address %s",
+				 address);
 	return node_find_xbdd(path, sizeof(path))
 		       ? 0
 		       : cli_fail(c, "the storage daemon is missing: install the package xbd-node");

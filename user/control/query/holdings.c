@@ -110,3 +110,24 @@ bool holdings_have(const struct holdings *h, const struct xbd_uuid *volume, bool
 			return true;
 	return false;
 }
+
+bool holdings_lack_replica(const struct holdings *list, const struct nodes *nodes,
+			   const struct meta_volume *v)
+{
+	const struct holding *all = list->all;
+
+	FOR_ALL_MEMBERS (v, i, k) {
+		const struct meta_shard *s = &v->shards[i];
+		bool has_listed = false, holds = false;
+
+		for (const struct holding *h = all; h < all + list->n; h++) {
+			if (!uuid_equal(&nodes->node[h->node].store, &s->member[k].store))
+				continue;
+			has_listed = !list->silent[h->node];
+			holds |= h->id == s->id && uuid_equal(&h->rec.volume, &v->uuid);
+		}
+		if (has_listed && !holds)
+			return true;
+	}
+	return false;
+}

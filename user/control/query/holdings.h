@@ -39,5 +39,8 @@ int holdings_ask(struct holdings *h, struct cluster *cl, const struct nodes *nod
 void holdings_free(struct holdings *h);
 /* A replica of the volume, or one that a host has opened. Tombstones do not count. */
 bool holdings_have(const struct holdings *h, const struct xbd_uuid *volume, bool opened);
+/* Has a member listed other shards, but not its replica of this volume? */
+bool holdings_lack_replica(const struct holdings *list, const struct nodes *nodes,
+			   const struct meta_volume *v);
 
 #endif

@@ -157,27 +157,6 @@ static int add_stand_in(struct rebuild *r, const struct reconcile_report *report
 	return 0;
 }
 
-/* Has a member listed other shards, but not its replica of this volume? */
-static bool is_denied_by_member(const struct rebuild *r, const struct meta_volume *v)
-{
-	const struct holding *all = r->holdings.all;
-
-	FOR_ALL_MEMBERS (v, i, k) {
-		const struct meta_shard *s = &v->shards[i];
-		bool has_listed = false, holds = false;
-
-		for (const struct holding *h = all; h < all + r->holdings.n; h++) {
-			if (!uuid_equal(&r->nodes.node[h->node].store, &s->member[k].store))
-				continue;
-			has_listed = !r->holdings.silent[h->node];
-			holds |= h->id == s->id && uuid_equal(&h->rec.volume, &v->uuid);
-		}
-		if (has_listed && !holds)
-			return true;
-	}
-	return false;
-}
-
 /* What is to be said of it; NULL = a failure, in cl->why. */
 static const char *write_volume(struct rebuild *r, struct meta_volume *v)
 {
@@ -189,7 +168,7 @@ static const char *write_volume(struct rebuild *r, struct meta_volume *v)
 	if (!v->version && !holdings_have(&r->holdings, &v->uuid, true) &&
 	    (outcome == RECONCILE_INCOMPLETE ||
 	     (outcome == RECONCILE_CORRECTED && report.lacks_replica)) &&
-	    (!r->has_silent_nodes || is_denied_by_member(r, v)))
+	    (!r->has_silent_nodes || holdings_lack_replica(&r->holdings, &r->nodes, v)))
 		outcome = RECONCILE_DELETED; /* its creation was interrupted */
 	while (outcome == RECONCILE_UNKNOWN_STORE && (r->request->force || report.unknown_lost)) {
 		if (add_stand_in(r, &report))

@@ -57,6 +57,7 @@ test('control plane simulator, a mirror is removed during a resync', control_sim
 foreach name, seed : {
     'the metadata is restored during a rename': '581',
     'a rebuild without one node finds a failed creation': '5474',
+    'a stalled standby completes a move that was undone': '8003',
     'a volume closes before its slowest replica has replied': '13540'}
     test('control plane simulator, ' + name, control_sim, args: ['--seed', seed], suite: 'sim')
 endforeach

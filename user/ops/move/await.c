@@ -3,6 +3,7 @@
 #include "base/minmax.h"
 #include "control/query/ask.h"
 #include "control/query/identity.h"
+#include "control/query/look_up.h"
 #include "control/query/revision.h"
 #include "engine/core/rules.h"
 #include "sys/io/clock.h"
@@ -184,6 +185,14 @@ static int check_record(struct move *m)
 	return !is_open;
 }
 
+/* With an outdated record, every further export would exit too. */
+static int explain_exit(struct move *m)
+{
+	if (volume_check_record(m->cl, &m->op.nodes, m->op.v.name) == -ERR_METADATA_OUTDATED)
+		return -ERR_METADATA_OUTDATED;
+	return cluster_fail(m->cl, -ERESTART, "the export of volume %s has exited", m->op.v.name);
+}
+
 /* An owner that is hung, restarts, or has yet to follow a resize gets some time. */
 static int look_at_owner(struct move *m, int (*look)(struct move *m, struct look *l),
 			 struct look *l)
@@ -200,8 +209,7 @@ static int look_at_owner(struct move *m, int (*look)(struct move *m, struct look
 	}
 	if (!err && !m->is_manual && !child_is_running(&o->maintenance) &&
 	    !(o->remote && owner_is_remote(m->cl, o->nodes, &m->op.v)))
-		return cluster_fail(m->cl, -ERESTART, "the export of volume %s has exited",
-				    m->op.v.name);
+		return explain_exit(m);
 	l->open = UINT32_MAX;
 	l->cause = err	       ? m->cl->why
 		   : o->remote ? "its owner does not respond through etcd"

@@ -56,6 +56,7 @@ test('control plane simulator, a mirror is removed during a resync', control_sim
     args: ['--with', 'mirror', '--seed', '5129'], suite: 'sim')
 foreach name, seed : {
     'the metadata is restored during a rename': '581',
+    'the metadata is restored while an export reads it': '3274',
     'a rebuild without one node finds a failed creation': '5474',
     'a stalled standby completes a move that was undone': '8003',
     'a volume closes before its slowest replica has replied': '13540'}

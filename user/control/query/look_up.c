@@ -18,7 +18,7 @@ static int keep_last_copy(struct cluster *cl, const char *name, bool of_all)
 	if (err) /* a damaged record need not be one of this volume */
 		return err == -XBD_ECORRUPT ? 0 : cluster_result(cl, err);
 	if (!of_all && !meta_volume_get(snapshot, name, &v) &&
-	    (err = revision_check_revived(cl, &v))) {
+	    (err = revision_check_copy(cl, snapshot, &v))) {
 		meta_close(snapshot);
 		return err;
 	}

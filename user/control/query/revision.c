@@ -137,18 +137,29 @@ bool revision_is_revived(struct cluster *cl, const struct xbd_revision *ours,
 	return revision_has_renamed(ours, NULL, v) && has_twin(cl->meta, v, all);
 }
 
-int revision_check_revived(struct cluster *cl, const struct meta_volume *v)
+int revision_check_copy(struct cluster *cl, struct meta *copy, const struct meta_volume *v)
 {
 	AUTO(meta_volumes) all = {0};
-	struct meta_revision r;
+	struct meta_revision r, before;
+	bool was_restored;
 
-	if (meta_revision_get(cl->meta, &r) || !revision_has_renamed(&r.at, NULL, v) ||
-	    cluster_list_volumes(cl, &all) || !revision_is_revived(cl, &r.at, v, &all))
+	if (meta_revision_get(cl->meta, &r))
+		return 0;
+	was_restored = copy && !meta_revision_get(copy, &before) &&
+		       revision_has_renamed(&before.at, &r.at, v);
+	if (!was_restored &&
+	    (!revision_has_renamed(&r.at, NULL, v) || cluster_list_volumes(cl, &all) ||
+	     !revision_is_revived(cl, &r.at, v, &all)))
 		return 0;
 	return cluster_fail(cl, -ERR_METADATA_OUTDATED,
 			    "the name %s may belong to another volume by now: its record is older "
 			    "than the rest of the metadata; run \"xbd meta rebuild\"",
 			    v->name);
+}
+
+int revision_check_revived(struct cluster *cl, const struct meta_volume *v)
+{
+	return revision_check_copy(cl, NULL, v);
 }
 
 int revision_raise(struct cluster *cl, const struct nodes *nodes, const struct xbd_uuid *renamed,

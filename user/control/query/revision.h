@@ -34,6 +34,9 @@ bool revision_is_revived(struct cluster *cl, const struct xbd_revision *ours,
 			 const struct meta_volume *v, const struct meta_volumes *all);
 /* -ERR_METADATA_OUTDATED for such a record. */
 int revision_check_revived(struct cluster *cl, const struct meta_volume *v);
+/* The same for a record of `copy`; also fails if a restore has undone its rename while it was made.
+ */
+int revision_check_copy(struct cluster *cl, struct meta *copy, const struct meta_volume *v);
 
 /* Checks, raises, and waits for the stores. renamed: NULL, or the volume that now has `name`. */
 int revision_raise(struct cluster *cl, const struct nodes *nodes, const struct xbd_uuid *renamed,

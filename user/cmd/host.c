@@ -6,7 +6,7 @@
 
 #include "control/query/daemons.h"
 #include "cmd/host.h"
-#include "sys/config/nets.h"
+#include "sys/config/addresses.h"
 #include "ops/host/apply.h"
 #include "ops/host/divide.h"
 #include "ops/host/settings.h"
@@ -112,14 +112,6 @@ int cmd_host_apply(struct cli *c)
 
 /* ---- one store ------------------------------------------------------------------------------- */
 
-static bool is_away(const char *listen)
-{
-	struct sockaddr_storage addr;
-	socklen_t len;
-
-	return !text_addr(listen, XBD_PORT, &addr, &len, NULL, 0) && !is_own_address(&addr, len);
-}
-
 /* Other stores keep an address that is away, but without its card there can be no flow rule. */
 static void print_away(const struct server_plan *p)
 {
@@ -127,7 +119,7 @@ static void print_away(const struct server_plan *p)
 
 	for (size_t i = 0; i < p->seats; i++) {
 		settings_listen(&p->seat[i], listen, sizeof(listen));
-		if (p->seat[i].queues && is_away(listen))
+		if (p->seat[i].queues && addresses_find_absent(listen, (char[XBD_ADDR_TEXT]){0}))
 			cli_note("the address of node %s is not configured on this machine: when "
 				 "it is, run \"xbd host apply --cards\" to install the flow rules "
 				 "of its NIC",

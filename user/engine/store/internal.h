@@ -250,6 +250,11 @@ static inline bool op_is_repair(const struct store_op *op)
 	return op->kind == STORE_REPAIR || op->kind == STORE_KEEP;
 }
 
+static inline bool ops_overlap(const struct store_op *a, const struct store_op *b)
+{
+	return a->block < b->block + b->count && b->block < a->block + a->count;
+}
+
 static inline bool op_has_data(const struct store_op *op)
 {
 	return op->kind == STORE_WRITE ||

@@ -193,6 +193,19 @@ static struct txn *find_repair(const struct shard *sh, const struct store_op *op
 	return NULL;
 }
 
+/* Replay keeps the first of two writes of one version, so the second must not end before it. */
+static struct txn *find_same_write(struct shard *sh, const struct store_op *op)
+{
+	if (op->ver > sh->newest) {
+		sh->newest = op->ver;
+		return NULL;
+	}
+	LIST_FOR_EACH (struct txn, t, &sh->changes, in_shard)
+		if (t->op->ver == op->ver && t->runs && ops_overlap(t->op, op))
+			return t;
+	return NULL;
+}
+
 static int check_args(const struct store_op *op)
 {
 	uint32_t max = op->kind == STORE_ZERO ? XBD_RANGE_BLOCKS
@@ -243,6 +256,11 @@ bool write_start(struct store *st, struct store_op *op)
 	if (is_superseded(st, sh, op)) {
 		st->counters.superseded += op->count;
 		st_finish_op(st, op, 0);
+		return true;
+	}
+	t = find_same_write(sh, op);
+	if (t) {
+		txn_park_op(t, op);
 		return true;
 	}
 	space = write_find_space(st, sh, op);

@@ -70,6 +70,28 @@ static void a_write_waits_for_its_data_alone(void **state)
 	job_free(fast);
 }
 
+/* Otherwise the slot that replay gives to the block is free, and other data overwrites it. */
+static void a_repeated_write_does_not_overtake_the_first(void **state)
+{
+	struct rig *rig = *state;
+	struct job *slow, *again;
+	uint64_t slot;
+
+	hold_next_slot(rig);
+	slow = submit(rig, STORE_WRITE, 9, 30, 0);
+	again = submit(rig, STORE_WRITE, 9, 30, 0);
+	settle(rig);
+	release(rig);
+	settle(rig);
+	assert_true(slow->done && again->done);
+	assert_int_equal(slow->op.res | again->op.res, 0);
+	slot = table_get(rig->st, shard_find(rig->st, 5), 9).slot;
+	rig_crash(rig);
+	assert_int_equal(table_get(rig->st, shard_find(rig->st, 5), 9).slot, slot);
+	job_free(slow);
+	job_free(again);
+}
+
 static void a_repair_waits_until_all_before_it_is_durable(void **state)
 {
 	struct rig *rig = *state;
@@ -417,6 +439,7 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 		T(a_write_waits_for_its_data_alone),
+		T(a_repeated_write_does_not_overtake_the_first),
 		T(a_repair_waits_until_all_before_it_is_durable),
 		T(a_repair_waits_for_the_block_and_later_writes_wait_for_it),
 		T(a_block_written_while_it_is_being_moved_keeps_what_was_written),

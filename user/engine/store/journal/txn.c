@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The pool of transactions, and which of them wait for others:
- *  - WRITE and ZERO never wait for each other: per block the highest version wins, when they are
- *    applied as when they are replayed.
+ *  - WRITE and ZERO wait only for a WRITE of the same version and block. Otherwise the highest
+ *    version wins, when they are applied as when they are replayed.
  *  - A REPAIR waits until earlier changes of its block have ended, later ones wait for it. It is
  *    applied when everything journalled before it is durable (format.h, invariant 6).
  *    So does a KEEP.
@@ -128,11 +128,6 @@ void txn_park_op(struct txn *t, struct store_op *op)
 {
 	XBD_ASSERT(t->op && t->op != op);
 	QUEUE_PUSH(&t->parked, op);
-}
-
-static bool ops_overlap(const struct store_op *a, const struct store_op *b)
-{
-	return a->block < b->block + b->count && b->block < a->block + a->count;
 }
 
 /* `t` has ended: one operation less for REPAIRs and the DROP to wait for. */

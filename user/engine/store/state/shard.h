@@ -25,6 +25,7 @@ struct shard {
 	uint32_t inflight;	/* operations that change it */
 	struct list changes;	/* ... these: txn.in_shard. Only while `known` */
 	struct list repairs;	/* REPAIRs among them: txn.in_repairs */
+	uint64_t newest;	/* no WRITE or ZERO among them has a higher version */
 	struct txn *drop;	/* DROP or CUT that waits or is in flight */
 	struct cuts *cuts;	/* NULL = it has no history */
 	struct store_usage usage;

@@ -107,6 +107,12 @@ static bool has_standing_queue(const struct congestion *c)
 	return c->standing_ns >= clamp_u64(c->base_ns / 32, STANDING_NS, QUEUE_NS);
 }
 
+/* A full buffer delays all packets alike. Busy CPUs delay all a little, and most much longer. */
+static bool has_steady_queue(const struct congestion *c)
+{
+	return has_standing_queue(c) && (c->background || 2 * c->standing_ns >= c->mean_ns);
+}
+
 /* Should it leave room to others? On a long path a resync has its delay target for that. */
 static bool should_yield(const struct congestion *c)
 {
@@ -307,7 +313,7 @@ void congestion_lost(struct congestion *c, uint64_t now_ns, uint32_t bytes, uint
 	c->seems_lossy |= is_certain && !congestion_has_queue(c);
 	c->loss_budget -= min_u64(cost, c->loss_budget);
 	c->span_lost += bytes;
-	if ((!is_certain && !has_standing_queue(c)) || sent_ns < c->cut_at)
+	if ((!is_certain && !has_steady_queue(c)) || sent_ns < c->cut_at)
 		return;
 	if (c->background && should_yield(c)) {
 		percent = 50;
@@ -375,6 +381,7 @@ uint64_t congestion_sample(struct congestion *c, uint64_t now_ns, uint64_t rtt_n
 	c->base_ns = min_u64(c->base_ns, network_ns);
 	queue_ns = network_ns - c->base_ns;
 	c->newest_ns = queue_ns;
+	c->mean_ns = (31 * c->mean_ns + queue_ns) / 32;
 	c->series_ns = min_u64(c->series_ns, queue_ns);
 	c->series += c->series < SERIES;
 	if (used_bytes(c) && now_ns - min_u64(rtt_ns, now_ns) >= c->cut_at &&

@@ -39,6 +39,7 @@ struct congestion {
 	uint64_t round_at, round_rtt_ns, round_queue_ns;
 	uint64_t newest_ns;		 /* queuing delay of the last sample */
 	uint64_t last_queue_ns;		 /* ... and of the round before */
+	uint64_t mean_ns;		 /* ... and its moving average */
 	uint64_t target_ns;		 /* queuing delay that causes a cut */
 	uint64_t cut_queue_ns;		 /* queuing delay at the first of a series of such cuts */
 	uint8_t delay_cuts;		 /* length of that series */

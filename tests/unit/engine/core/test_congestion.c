@@ -299,6 +299,31 @@ static void a_faulty_link_is_not_a_full_one(void **state)
 	assert_in_range(share(&l, 0), 40, 100);
 }
 
+/* Replies are 100 us late, and most of them later by up to `spread_ns`. */
+static bool is_cut_by_one_loss(uint64_t spread_ns)
+{
+	struct congestion c;
+	uint64_t now = MS, window;
+
+	congestion_init(&c, CONGESTION_FOREGROUND);
+	congestion_sample(&c, now, 100 * US, 0);
+	congestion_sent(&c, now, 128 * KIB);
+	for (unsigned i = 0; i < 256; i++) {
+		congestion_sample(&c, now += 40 * US, 200 * US + spread_ns * (i % 8) / 7, 0);
+		congestion_acked(&c, now, 4 * KIB);
+		congestion_sent(&c, now, 4 * KIB);
+	}
+	window = c.window;
+	congestion_lost(&c, now, PACKET, now - MS);
+	return c.window < window;
+}
+
+static void busy_cpus_are_not_a_full_buffer(void **state)
+{
+	assert_true(is_cut_by_one_loss(20 * US));
+	assert_false(is_cut_by_one_loss(MS));
+}
+
 static void a_longer_route_is_not_a_queue(void **state)
 {
 	struct link l = {.mbit = 10,
@@ -389,6 +414,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(tcp_is_not_starved_on_a_long_fast_link),
 		cmocka_unit_test(a_slow_disk_is_not_a_full_link),
 		cmocka_unit_test(a_faulty_link_is_not_a_full_one),
+		cmocka_unit_test(busy_cpus_are_not_a_full_buffer),
 		cmocka_unit_test(a_longer_route_is_not_a_queue),
 		cmocka_unit_test(a_deep_buffer_is_not_filled),
 		cmocka_unit_test(eight_flows_share_a_link),

@@ -8,39 +8,22 @@
 #include "engine/core/record.h"
 #include "engine/replica/internal.h"
 
-/* The highest epoch of a shard that this store has given up. */
-static uint32_t find_last_ended(const struct replica *r)
+/* In one pass, as status sends an INFO for each shard. Returns the highest shard number. */
+static uint32_t count_shards(const struct replica *r, struct xbd_info *info)
 {
-	uint32_t epoch = store_forgotten(r->store).epoch;
+	uint32_t highest = store_forgotten(r->store).shard;
 
+	info->ended = store_forgotten(r->store).epoch;
 	for (uint32_t i = 0; i < r->nshards; i++) {
 		const struct xbd_state *state = replica_get_state(r, r->shards[i].id);
 
-		if (state && state->retired && state->prom > epoch)
-			epoch = state->prom;
+		highest = max_u64(r->shards[i].id, highest);
+		if (state && state->retired)
+			info->ended = max_u64(state->prom, info->ended);
+		else if (state)
+			info->shards++;
 	}
-	return epoch;
-}
-
-static uint32_t count_held(const struct replica *r)
-{
-	uint32_t count = 0;
-
-	for (uint32_t i = 0; i < r->nshards; i++) {
-		const struct xbd_state *state = replica_get_state(r, r->shards[i].id);
-
-		count += state && !state->retired;
-	}
-	return count;
-}
-
-static uint32_t find_highest_shard(const struct replica *r)
-{
-	uint32_t id = store_forgotten(r->store).shard;
-
-	for (uint32_t i = 0; i < r->nshards; i++)
-		id = max_u64(r->shards[i].id, id);
-	return id;
+	return highest;
 }
 
 static bool is_joining(const struct xbd_state *state)
@@ -104,14 +87,13 @@ static uint32_t check_writes(const struct replica *r, const struct xbd_hdr *h)
 
 void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 {
-	struct xbd_info info = {
-		.boot = r->info.boot, .shards = count_held(r), .ended = find_last_ended(r)};
+	struct xbd_info info = {.boot = r->info.boot};
 	struct store_info now;
 	struct xbd_send s = {
 		.type = XBD_T_INFO_R,
 		.sender = XBD_SLOT_NONE,
 		.shard = m->h.shard,
-		.block = find_highest_shard(r),
+		.block = count_shards(r, &info),
 		.ver2 = r->cfg.start_id,
 		.ver = m->h.ver,
 		.stamp = m->h.stamp,

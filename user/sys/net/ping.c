@@ -79,18 +79,16 @@ static void answer_ping(struct net *n, const struct xbd_msg *m)
 	send_message(n, &m->from, 1, &pong);
 }
 
-bool ping_take_message(struct net *n, const struct xbd_msg *m)
+void ping_take_message(struct net *n, const struct xbd_msg *m)
 {
 	struct peer *p = &n->peers.peer[m->from];
 	bool asked;
 
-	if (m->h.type != XBD_T_PING && m->h.type != XBD_T_PONG)
-		return false;
 	if (probe_take_message(n, m))
-		return true;
+		return;
 	if (m->h.type == XBD_T_PING) {
 		answer_ping(n, m);
-		return true;
+		return;
 	}
 	asked = pmtu_take_answer(n, m);
 	if (!m->h.len && p->pinged && p->pinged == (m->h.stamp & XBD_STAMP_MASK)) {
@@ -100,5 +98,4 @@ bool ping_take_message(struct net *n, const struct xbd_msg *m)
 	} else if (!asked) {
 		n->count.verdict[XBD_V_UNEXPECTED]++;
 	}
-	return true;
 }

@@ -10,7 +10,7 @@
 
 /* Side CLIENT: receive what the kernels of hosts without a daemon answer, if that is permitted. */
 void ping_open(struct net *n);
-/* True = m was a PING or PONG, which needs no further treatment. */
-bool ping_take_message(struct net *n, const struct xbd_msg *m);
+/* m is a PING or PONG. */
+void ping_take_message(struct net *n, const struct xbd_msg *m);
 
 #endif

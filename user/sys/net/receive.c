@@ -59,9 +59,12 @@ static void deliver_message(struct net *n, struct xbd_msg *m, uint8_t socket)
 	n->count.rx_bytes += packets * (sizeof(m->h) + m->body_len);
 	n->count.data_bytes += m->h.nfrag && !xbd_is_probe(&m->h) ? packets * m->body_len : 0;
 	if (signing_take_message(n, m) ||
-	    (n->side == XBD_SIDE_CLIENT && path_switch_take_message(n, m, socket)) ||
-	    ping_take_message(n, m))
+	    (n->side == XBD_SIDE_CLIENT && path_switch_take_message(n, m, socket)))
 		return;
+	if (m->h.type == XBD_T_PING || m->h.type == XBD_T_PONG) {
+		ping_take_message(n, m);
+		return;
+	}
 	if (m->h.type == XBD_T_READ || m->h.type == XBD_T_PEEK)
 		pmtu_note_read(n, m);
 	else if (m->h.type == XBD_T_ACK)

@@ -215,7 +215,7 @@ static void note_lost_block(struct co_shard *sh, uint8_t slot, const struct xbd_
 {
 	struct co_op *op = h->commit ? find_missing(sh, slot, h) : NULL;
 
-	if (op && op->write.tries[slot] && is_after_last_burst(op, slot, last_sent_at(sh->co, h)))
+	if (op && is_after_last_burst(op, slot, last_sent_at(sh->co, h)))
 		co_flow_note_missing(op, slot, 0, XBD_BLOCK_SIZE);
 }
 
@@ -262,17 +262,19 @@ static void note_disk_failure(struct co_shard *sh, uint8_t slot, uint8_t status)
 
 void co_ack_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
+	struct co_op *op = *co_inflight_slot(sh, XBD_VER_SEQ(m->h.ver)), *oldest;
 	uint8_t status = XBD_STATUS(m->h.stamp);
-	struct co_op *oldest;
 	bool ok;
 
-	co_relay_paths_note_answer(sh, slot, m);
+	if (op && op->write.relay.slots)
+		co_relay_paths_note_answer(op, slot, m);
 	if (m->h.flags & XBD_F_PARTIAL) {
 		take_partial_ack(sh, slot, m);
 		return;
 	}
 	co_flow_set_room(sh, slot, m->h.ver2);
-	note_lost_block(sh, slot, &m->h);
+	if (op && slot < XBD_REPLICAS_MAX && op->write.tries[slot])
+		note_lost_block(sh, slot, &m->h);
 	ok = take_ack(sh, slot, m->h.ver, m->h.flags, status);
 	for (uint32_t at = 0; at + sizeof(struct xbd_ack) <= m->body_len && ok;
 	     at += sizeof(struct xbd_ack)) {

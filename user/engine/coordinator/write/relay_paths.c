@@ -112,20 +112,19 @@ static uint8_t find_delivering_heads(const struct co_op *op, const struct xbd_ms
 	return heads;
 }
 
-void co_relay_paths_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
+void co_relay_paths_note_answer(struct co_op *op, uint8_t slot, const struct xbd_msg *m)
 {
-	struct co_op *op = *co_inflight_slot(sh, XBD_VER_SEQ(m->h.ver));
-	struct co_op_relay *plan = op ? &op->write.relay : NULL;
+	struct co_op_relay *plan = &op->write.relay;
 	uint8_t delivering;
 
-	if (!plan || op->version != m->h.ver || !((plan->slots & ~plan->judged) >> slot & 1))
+	if (op->version != m->h.ver || !((plan->slots & ~plan->judged) >> slot & 1))
 		return;
 	plan->judged |= bit8(slot);
 	delivering = find_delivering_heads(op, m);
 	note_delivered(op, delivering, slot);
 	/* The path is to blame only if the head had the write from its first transmission. */
 	FOR_BITS (i, find_heads(op, slot) & ~delivering & op->write.acked & ~plan->resent) {
-		struct co_relay_path *p = co_relay_paths_find(sh, i, slot);
+		struct co_relay_path *p = co_relay_paths_find(op->sh, i, slot);
 
 		p->lost += !p->proven && p->lost < BROKEN_LOSSES;
 	}

@@ -20,7 +20,7 @@ uint8_t co_relay_paths_begin_trial(struct co_op *op, uint8_t head, uint8_t targe
 /* A relayed write is retransmitted to these slots. */
 void co_relay_paths_note_resent(struct co_op *op, uint8_t slots);
 /* An ACK has arrived, which may be PARTIAL: its stamp tells which packet came last. */
-void co_relay_paths_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
+void co_relay_paths_note_answer(struct co_op *op, uint8_t slot, const struct xbd_msg *m);
 /* The replica has the write. */
 void co_relay_paths_note_ack(struct co_op *op, uint8_t slot);
 

@@ -117,7 +117,7 @@ static uint32_t hash_key(const struct peer_key *key)
 	return (uint32_t)(h >> 40) % PEERS_MAX;
 }
 
-static uint32_t find_in_bucket(const struct peers *p, const struct peer_key *key, uint32_t h)
+static inline uint32_t find_in_bucket(const struct peers *p, const struct peer_key *key, uint32_t h)
 {
 	uint32_t i = p->bucket[h];
 
@@ -223,7 +223,7 @@ uint32_t peers_lend(struct peers *p, const struct peer_key *key)
 
 uint32_t peers_get(struct peers *p, const struct peer_key *key, bool added)
 {
-	uint32_t i = peers_find(p, key);
+	uint32_t i = find_in_bucket(p, key, hash_key(key));
 	struct peer *e;
 
 	if (i == PEER_NONE) {

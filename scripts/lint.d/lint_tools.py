@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "22321ffe845c0e71ede0c68010d02f73bbcc77d3"  # all of its C has passed clang-tidy
+TIDY_BASELINE = "1705b45d01f13e29e4cddbefc1439ef35b0c2063"  # all of its C has passed clang-tidy
 
 
 class Finding(NamedTuple):

@@ -259,13 +259,18 @@ static void check_exclusive(const struct port *p, uint64_t begin)
 	s->served_at = max_u64(s->served_at, begin);
 }
 
-static bool may_fail(const struct port *p, int err)
+static bool may_fail(const struct port *p, int err, uint64_t begin)
 {
+	const struct site *s = site_of(p->export->process);
+
 	if (is_excused(p) || (err == -ENOSPC && has(FAULT_full)))
 		return true;
 	/* A change of role cannot see the clients of an export that is unresponsive for long. */
-	return site_of(p->export->process)->closed_at > p->served_since + SILENCE_NS &&
-	       was_disturbed(p, p->served_since);
+	if (s->closed_at > p->served_since + SILENCE_NS)
+		return was_disturbed(p, p->served_since);
+	/* Such an export reopens the volume, so its clients count as new on a diverged site. */
+	return err == -EMEDIUMTYPE && s->record.role == XBD_ROLE_DIVERGED &&
+	       world.now > begin + SILENCE_NS && was_disturbed(p, begin);
 }
 
 static bool transfer(struct port *p, enum blk_op op, enum slot slot)
@@ -280,7 +285,7 @@ static bool transfer(struct port *p, enum blk_op op, enum slot slot)
 	err = await_export(p) ? p->request.result : -ECONNRESET;
 	trace("client of process %d: %s %s slot %u, value %lu: result %d", p->export->process->pid,
 	      op == BLK_READ ? "read" : "write", p->name, slot, p->data[0], err);
-	if (err && !may_fail(p, err))
+	if (err && !may_fail(p, err, begin))
 		violation("client-error", "xbd %s: %s", p->export->line, xbd_strerror(err));
 	if (err && strstr(command_errors(p->export), "[EXPORT_FENCED]"))
 		command_stop(p->export, SIGTERM); /* as status advises */

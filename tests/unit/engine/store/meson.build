@@ -64,6 +64,7 @@ views = executable('test_store_views', 'test_store_views.c', 'views_model.c', 'a
 test('store views', by_length, args: [views, store_rounds['views']], suite: 'unit', timeout: 300)
 test('store views, a table page is torn twice', views, args: ['1', '2565'], suite: 'unit')
 test('store views, a write is in the journal twice', views, args: ['1', '500034'], suite: 'unit')
+test('store views, a replayed repair undoes a kept version', views, args: ['1', '1253'], suite: 'unit')
 test('store views on a device', views, args: '1000', env: like_device, suite: ['unit', 'full'], timeout: 300)
 test('store points on a device', points, args: ['--states', '200'], env: like_device, suite: ['unit', 'full'],
     timeout: 300)

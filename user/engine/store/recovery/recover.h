@@ -87,7 +87,8 @@ struct replay {
 	uint64_t old_voids;   /* so many are in the journal already */
 	uint64_t void_lsn[2]; /* ... for blocks from the first to the second of these */
 	uint64_t chain;
-	bool chained; /* `chain` is known */
+	bool chained;  /* `chain` is known */
+	bool has_kept; /* a REC_KEEP was applied */
 	void (*next)(struct store *st);
 };
 

@@ -129,6 +129,7 @@ static void apply_keep(struct store *st, struct shard *sh, const struct fmt_reco
 	uint64_t cut;
 
 	memcpy(&cut, rec->more, sizeof(cut));
+	st->recover->replay.has_kept = true;
 	if (sh->cuts)
 		table_keep(st, sh, rec->block, cut, e);
 }
@@ -160,6 +161,9 @@ static void apply_blocks(struct store *st, struct shard *sh, const struct fmt_re
 		apply_keep(st, sh, rec, &e);
 	else
 		table_change(st, sh, block, count, &e, rec->type == REC_REPAIR ? TABLE_ALWAYS : 0);
+	/* On a page that has the repair already it lowers nothing, but must still undo a KEEP. */
+	if (rec->type == REC_REPAIR && st->unmerged && st->recover->replay.has_kept)
+		table_remove_kept(st, sh, block, e.ver);
 }
 
 /* All of the record. */

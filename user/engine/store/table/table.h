@@ -83,6 +83,8 @@ bool table_mark(struct store *st, struct shard *sh, uint32_t block, bool bad);
 /* The view of `cut` gets `e`, and loses all versions between the two. Reserved like a change. */
 void table_keep(struct store *st, struct shard *sh, uint32_t block, uint64_t cut,
 		const struct entry *e);
+/* Removes the block's kept versions from `ver` on. */
+void table_remove_kept(struct store *st, struct shard *sh, uint32_t block, uint64_t ver);
 /* The kept version `e` is damaged; false = there was no memory to note that. */
 bool table_mark_kept(struct store *st, struct shard *sh, uint32_t block, const struct entry *e);
 /* The block is about to change: brings the end of its history list into the processor's cache. */

@@ -318,7 +318,7 @@ static void begin_survey(struct path_choice *c, uint64_t now)
 
 /*
  * The first address with the right store tells which daemon is the node's. It may restart during a
- * survey, so another must reply to two in a row. True = the second is due.
+ * survey, so the same two must reply to two in a row. True = the second is due.
  */
 static bool find_foreign(struct path_choice *c)
 {
@@ -334,8 +334,9 @@ static bool find_foreign(struct path_choice *c)
 	for (struct path_address *a = c->address; a < c->address + c->naddresses; a++) {
 		if (a == right || a->replied_at < c->survey_at)
 			continue;
-		a->is_foreign =
-			a->daemon != right->daemon && (a->is_foreign || a->daemon == a->doubted);
+		a->is_foreign |= a->daemon == a->doubted && right->daemon == a->doubted_beside;
+		a->is_foreign &= a->daemon != right->daemon;
+		a->doubted_beside = right->daemon;
 		a->doubted = a->daemon != right->daemon ? a->daemon : 0;
 		is_new |= a->doubted && !a->is_foreign;
 	}

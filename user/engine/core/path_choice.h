@@ -41,7 +41,8 @@ struct path_address {
 	uint64_t home_since; /* that socket has missed no survey since; 0 = it has */
 	uint8_t misses;	     /* surveys in a row without any reply */
 	uint8_t loss_percent;
-	uint64_t doubted; /* `daemon`, if it differed from the node's in the last survey */
+	uint64_t doubted;	 /* `daemon`, if it differed from the node's in the last survey */
+	uint64_t doubted_beside; /* the node's at that time */
 	bool has_other_store, is_foreign;
 };
 

@@ -442,6 +442,19 @@ void rstore_crash(struct store *st)
 	st->real = NULL;
 }
 
+/* xbdd exits if its tables turn out to be damaged after an opening by the space map. */
+static void exit_if_damaged(struct host *h)
+{
+	struct store_info info;
+
+	if (!h->rep || !h->disk->was_damaged || h->disk->damaged)
+		return;
+	real_store_info(h->store->real, &info);
+	h->disk->damaged = info.unverified && info.fail_error == -XBD_ECORRUPT;
+	if (h->disk->damaged)
+		sim_after(h->sim, 50 * MS, EV_DISK, h->id, h->gen, 3, h->store);
+}
+
 void rstore_event(struct sim *s, const struct event *ev)
 {
 	struct host *h = &s->host[ev->host];
@@ -453,12 +466,13 @@ void rstore_event(struct sim *s, const struct event *ev)
 		if (f->op && host_asleep(h, ev))
 			return;
 		fdisk_event(s, ev);
+		exit_if_damaged(h);
 		host_touch(h);
 	} else if (h->alive && h->gen == ev->gen && ev->arg == 1) {
 		real_store_free(st->real);
 		open_store(st);
 	} else if (h->alive && h->gen == ev->gen) {
-		bool gone = h->disk->damaged && !h->disk->failed;
+		bool gone = ev->arg == 2 && h->disk->damaged && !h->disk->failed;
 
 		node_crash(h);
 		if (gone) /* beyond repair: replaced */

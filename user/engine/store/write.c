@@ -188,7 +188,7 @@ static void log_and_submit(struct store *st, struct txn *t)
 static struct txn *find_repair(const struct shard *sh, const struct store_op *op)
 {
 	LIST_FOR_EACH (struct txn, r, &sh->repairs, in_repairs)
-		if (r->op->block >= op->block && r->op->block < op->block + op->count)
+		if (ops_overlap(r->op, op))
 			return r;
 	return NULL;
 }
@@ -299,7 +299,7 @@ bool repair_start(struct store *st, struct store_op *op)
 		return false;
 	LIST_FOR_EACH (struct txn, w, &sh->changes, in_shard) {
 		if ((w->op->kind == STORE_WRITE || w->op->kind == STORE_ZERO) &&
-		    op->block >= w->op->block && op->block < w->op->block + w->op->count)
+		    ops_overlap(op, w->op))
 			t->waits++;
 	}
 	list_prepend(&sh->repairs, &t->in_repairs);

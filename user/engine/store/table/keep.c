@@ -93,10 +93,8 @@ bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const str
 	if (!loser->ver || block >= XBD_BOOK_AT)
 		return false;
 	if (winner < loser->ver) { /* a REPAIR has lowered the version */
-		k = (struct fmt_kept){.ver = winner - (winner != 0),
-				      .cut = UINT64_MAX,
-				      .entry = (uint8_t)i,
-				      .kind = KEPT_REMOVE};
+		k = keep_removal_from(winner);
+		k.entry = (uint8_t)i;
 		if (!to->cuts->ending && STORE_RULE(H4_REMOVE))
 			add(st, to, &k, true);
 		return false;

@@ -21,10 +21,8 @@ static void add_item(struct store *st, const struct shard *sh, uint32_t block, s
 
 void table_remove_kept(struct store *st, struct shard *sh, uint32_t block, uint64_t ver)
 {
-	struct fmt_kept k = {.ver = ver - (ver != 0), .cut = UINT64_MAX, .kind = KEPT_REMOVE};
-
 	if (sh->cuts && !sh->cuts->ending && block < XBD_BOOK_AT)
-		add_item(st, sh, block, k);
+		add_item(st, sh, block, keep_removal_from(ver));
 }
 
 void table_keep(struct store *st, struct shard *sh, uint32_t block, uint64_t cut,

@@ -186,6 +186,11 @@ static inline struct cuts *keep_cuts(const struct store *st, uint32_t ext)
 
 	return shard ? shard_at(st, shard - 1)->cuts : NULL;
 }
+/* What a REPAIR to `ver` removes: all kept versions from `ver` on. */
+static inline struct fmt_kept keep_removal_from(uint64_t ver)
+{
+	return (struct fmt_kept){.ver = ver - (ver != 0), .cut = UINT64_MAX, .kind = KEPT_REMOVE};
+}
 /* Entry `i` has version `winner` instead; `late`: it had that before. True = the loser is kept,
  * with its slot. to->cuts is not NULL. */
 bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const struct entry *loser,

@@ -259,6 +259,7 @@ int net_fd(struct net *n);
 	X(NONE, "")                                                                                \
 	X(SET, "asked for")                                                                        \
 	X(UNHEARD, "the node has not replied yet")                                                 \
+	X(UNTESTED, "larger packets have not been tested yet")                                     \
 	X(OLD, "the node runs an older xbdd, so the route's MTU of %u applies")                    \
 	X(NO_THIRDS, "the route's MTU is %u, which allows 1368 bytes, but the node has a smaller " \
 		     "MTU or an older xbdd")                                                       \

@@ -247,7 +247,7 @@ static enum net_limit limit_of(const struct net *n, const struct peer *p)
 	if (p->pmtu.top == PMTU_THIRD && p->pmtu.kind == PMTU_SEARCHING && !p->pmtu.thirds)
 		return NET_LIMIT_NO_THIRDS;
 	if (p->pmtu.use < p->pmtu.top && p->pmtu.kind == PMTU_SEARCHING)
-		return NET_LIMIT_LOST;
+		return pmtu_search_loses_longer(&p->pmtu) ? NET_LIMIT_LOST : NET_LIMIT_UNTESTED;
 	return p->pmtu.kind == PMTU_UNSUPPORTED ? NET_LIMIT_OLD : NET_LIMIT_ROUTE;
 }
 

@@ -116,6 +116,7 @@ static void the_longest_is_found_at_once(void **state)
 		assert_in_range(until(&l, longest, 100), 0, 5);
 		run(&l, 20000);
 		assert_int_equal(l.p.use, longest);
+		assert_int_equal(pmtu_search_loses_longer(&l.p), longest < PMTU_4K);
 	}
 }
 
@@ -305,6 +306,26 @@ static void probes_do_not_fill_a_slow_link(void **state)
 	assert_in_range(l.bytes / 10, 1, 2000);
 }
 
+static void only_lost_probes_show_a_small_path(void **state)
+{
+	for (unsigned rtt_ms = 1; rtt_ms < 300; rtt_ms *= 4) {
+		struct link l;
+
+		start(&l, PMTU_4K, 0, 1);
+		l.rtt = rtt_ms * MS;
+		l.data = true;
+		for (unsigned ms = 0; ms < 5000; ms++) {
+			step_ms(&l);
+			assert_false(pmtu_search_loses_longer(&l.p));
+		}
+		l.longest = PMTU_THIRD;
+		assert_in_range(until(&l, PMTU_THIRD, 10000), 1, 9999);
+		assert_true(pmtu_search_loses_longer(&l.p));
+		pmtu_search_set_max(&l.p, l.now, PMTU_THIRD);
+		assert_false(pmtu_search_loses_longer(&l.p));
+	}
+}
+
 static void the_route_bounds_it(void **state)
 {
 	struct link l;
@@ -348,6 +369,7 @@ int main(void)
 		cmocka_unit_test(thirds_are_used_only_while_the_peer_and_its_xdp_program_take_them),
 		cmocka_unit_test(a_shrinking_path_skips_thirds_for_a_peer_without_them),
 		cmocka_unit_test(probes_do_not_fill_a_slow_link),
+		cmocka_unit_test(only_lost_probes_show_a_small_path),
 		cmocka_unit_test(the_route_bounds_it),
 		cmocka_unit_test(an_answer_counts_once_and_for_its_question),
 	};

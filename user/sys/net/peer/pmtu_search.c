@@ -190,6 +190,7 @@ static void count_losses(struct pmtu_search *p, struct pmtu_round *r, uint8_t st
 {
 	for (uint8_t i = PMTU_1K; i <= step; i++)
 		p->lost[i] = 0;
+	p->missing &= (uint8_t)~step_range(PMTU_NONE, step);
 	for (unsigned i = step + 1u; i < PMTU_STEPS; i++) {
 		if (!(r->sent & ~r->back & ~r->missed & step_bit(i)))
 			continue;
@@ -197,6 +198,7 @@ static void count_losses(struct pmtu_search *p, struct pmtu_round *r, uint8_t st
 		if (step == PMTU_NONE && i > PMTU_1K)
 			continue;
 		r->missed |= step_bit(i);
+		p->missing |= step_bit(i);
 		p->lost[i] += p->lost[i] < UINT8_MAX;
 	}
 }
@@ -275,4 +277,9 @@ bool pmtu_search_take_answer(struct pmtu_search *p, uint64_t now, uint64_t sent,
 	count_losses(p, r, step);
 	judge_step(p, now, sent, step);
 	return true;
+}
+
+bool pmtu_search_loses_longer(const struct pmtu_search *p)
+{
+	return p->missing & step_range(p->use + 1, p->top);
 }

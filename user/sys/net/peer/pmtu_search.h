@@ -43,6 +43,7 @@ struct pmtu_search {
 	uint8_t top; /* step: the route takes no more */
 	uint8_t use; /* step: the longest that gets through; PMTU_NONE = no data does */
 	uint8_t lost[PMTU_STEPS]; /* rounds in a row in which only smaller ones came back */
+	uint8_t missing;	  /* a bit per step that was lost and has not come back since */
 	bool waits;		  /* the last probe of the length in use was not answered yet */
 	bool thirds;		  /* the peer takes PMTU_THIRD */
 	uint32_t silent;	  /* rounds since anything came back */
@@ -66,6 +67,8 @@ uint8_t pmtu_search_next_probes(struct pmtu_search *p, uint64_t now);
 /* Take the answer to a probe that was sent at `sent`. False = it answers none, or came twice. */
 bool pmtu_search_take_answer(struct pmtu_search *p, uint64_t now, uint64_t sent, uint8_t step,
 			     enum pmtu_sizes sizes);
+/* Are longer probes lost? Those to a slow peer may only be late, or not sent yet. */
+bool pmtu_search_loses_longer(const struct pmtu_search *p);
 
 /* Bytes of a fragment; of the smallest if none gets through. */
 uint32_t pmtu_step_bytes(uint8_t step);

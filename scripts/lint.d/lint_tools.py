@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "1705b45d01f13e29e4cddbefc1439ef35b0c2063"  # all of its C has passed clang-tidy
+TIDY_BASELINE = "e86f34ce537b0c2417058502c699384eadd243a4"  # all of it has passed clang-tidy and shellcheck
 
 
 class Finding(NamedTuple):
@@ -58,10 +58,10 @@ def check_python(files: list[str], texts: dict[str, str]) -> list[Finding]:
                        r"^([^:\n]+):(\d+): error: (.*)$", environment={"MYPYPATH": "scripts/bench.d:scripts/lint.d"}))
 
 
-def check_tools(files: list[str], texts: dict[str, str]) -> list[Finding]:
-    shell = [f for f in files if re.match(r"#!.*\b(ba)?sh\b", texts[f])]
+def check_tools(files: list[str], texts: dict[str, str], only_changed: bool) -> list[Finding]:
+    shell = [f for f in (changed_scripts(texts) if only_changed else files) if re.match(r"#!.*\b(ba)?sh\b", texts[f])]
     findings = run_tool("shellcheck", ["shellcheck", "-x", "-a", "-f", "gcc", *shell],
-                        r"^([^:\n]+):(\d+):\d+: (.*)$")
+                        r"^([^:\n]+):(\d+):\d+: (.*)$") if shell else []
     findings += check_python(files, texts)
     formatter = find_formatter()
     if formatter:
@@ -90,6 +90,22 @@ def changed_files(texts: dict[str, str]) -> set[str]:
                for f in git(*diff, "--diff-filter=DM", "--", "*.[ch]").splitlines()}
     return {f for f in (git(*diff) + git("ls-files", "-o", "--exclude-standard")).splitlines()
             if f not in texts or fingerprint(f, texts[f]) not in checked}
+
+
+def changed_scripts(texts: dict[str, str]) -> list[str]:
+    """Files that differ from the baseline, and all that source them. If in doubt, all."""
+    try:
+        new = changed_files({})
+    except (OSError, subprocess.CalledProcessError):
+        return list(texts)
+    if any(f.endswith(".shellcheckrc") for f in new):
+        return list(texts)
+    chosen: set[str] = set()
+    while new:
+        chosen |= new
+        libraries = [os.path.basename(f) for f in new if f.endswith(".bash")]
+        new = {f for f, text in texts.items() if any(name in text for name in libraries)} - chosen
+    return sorted(chosen.intersection(texts))
 
 
 def changed_c_files(texts: dict[str, str]) -> list[str]:

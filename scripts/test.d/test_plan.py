@@ -38,9 +38,10 @@ class Variant(NamedTuple):
 
 
 MAIN = Variant("build", BUILD, ["--werror"], {})
-# Not --werror: with the sanitizers' code in it, gcc warns of what cannot be. Stack traces need only -g1.
+# Not --werror: with the sanitizers' code in it, gcc warns of what cannot be. Stack traces need only -g1,
+# and -Og compiles in half the time of -O1.
 SANITIZED = Variant("sanitizer build", f"{BUILD}-asan",
-                    ["--no-werror", "-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=1",
+                    ["--no-werror", "-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=g",
                      "-Ddebug=false", "-Dc_args=-g1"], {}, "sanitized ")
 FUZZING = Variant("fuzzer build", f"{BUILD}-fuzz", ["--no-werror", "-Dfuzz=true"], {"CC": "clang"})
 
@@ -81,8 +82,10 @@ class Plan:
             return False
         if variant is FUZZING:
             return "fuzz" in suites
+        if variant is SANITIZED and "sim" in suites and mode != "full":
+            return False  # the simulator needs its own build of the whole engine
         if variant is SANITIZED:
-            return not suites & {"system", "lint", "tidy"}
+            return not suites & {"system", "lint", "tidy", "scripts"}
         return mode != "quick" or not suites & {"system", "tidy"}
 
     def begin(self) -> None:
@@ -121,7 +124,8 @@ class Plan:
         if variant is MAIN and self.args.mode in ("default", "full"):
             if any(self.is_wanted(SANITIZED, test) for test in introspect(MAIN, "tests")):
                 self.configure(SANITIZED, [])
-            self.configure(FUZZING, [])
+            if self.args.mode == "full":
+                self.configure(FUZZING, [])
 
     def build(self, variant: Variant, tests: list[Test]) -> None:
         def built(job: Job) -> None:
@@ -149,9 +153,12 @@ class Plan:
 
     def add_test(self, variant: Variant, test: Test) -> None:
         suites = suites_of(test)
+        # A pattern in new memory exposes reads before writes. System tests run the daemons as shipped: filling
+        # pools that they never touch can double a lab's CPU time.
+        pattern = 0 if "system" in suites else random.randint(1, 255)
         job = Job(variant.label + test["name"], test["cmd"], lambda j: self.report.test(j, "optional" in suites),
                   priority=test["priority"], timeout=test["timeout"] * TIMEOUT_FACTOR,
-                  env={"MALLOC_PERTURB_": str(random.randint(1, 255)), **test["env"]},
+                  env={"MALLOC_PERTURB_": str(pattern), **test["env"]},
                   cwd=test["workdir"] or variant.directory)
         if "unit" in suites and self.can_unshare:
             job.command = OWN_LOOPBACK + job.command

@@ -49,7 +49,7 @@ foreach t : [['xdp', 'xdp-rungs-and-traces'], ['vlan', 'xdp-vlan-tags'], ['ports
     test(t[1], executable('test-' + t[0], 'test_' + t[0] + '.c', include_directories: inc,
         link_args: t[0] == 'sharing' ? ['-Wl,--wrap=xskq_open'] : [],
         dependencies: [net, dep_cmocka, dep_bpf]), is_parallel: false, timeout: 180,
-        suite: ['net'] + {'sharing': ['full'], 'ports': slow, 'host_stack': slow}.get(t[0], []))
+        suite: ['net'] + {'sharing': ['full'], 'xdp': slow, 'ports': slow, 'host_stack': slow}.get(t[0], []))
 endforeach
 
 # For scripts/bench.

@@ -17,10 +17,10 @@ with_rules = run_command('grep', '-rlE', '--include=*.c', 'XBD_RULE.O[0-9]_', me
     check: false).stdout().split()
 
 control_sim = executable('sim', control_sim_src, with_rules, '../sim/ablate.c',
-    c_args: ['-DXBD_ABLATE', '-O2', '-U_FORTIFY_SOURCE'], include_directories: inc,
+    c_args: ['-DXBD_ABLATE', '-U_FORTIFY_SOURCE'], include_directories: inc,
     link_with: static_library('commands', objects: xbd.extract_all_objects(recursive: false)),
     link_whole: static_library('small_store', store_src, include_directories: inc,
-        c_args: ['-O2', '-include', meson.project_source_root() / 'tests/unit/engine/store/small.h']),
+        c_args: ['-include', meson.project_source_root() / 'tests/unit/engine/store/small.h']),
     link_args: '@' + replaced.full_path(), link_depends: replaced,
     dependencies: [benchmarks, cli, members, metrics, observe, host, node, export, library_static, ops, trace, dep_bpf])
 

@@ -41,11 +41,9 @@ foreach name, target : fuzz_targets
         fuzzer = executable('libfuzzer_' + name, target[0], target[1], fuzz_more.get(name, []),
             c_args: fuzz_args + fuzz_extra.get(name, []), link_args: fuzz_args, include_directories: [inc, fuzz_inc],
             dependencies: [base, fuzz_libs.get(name, [])])
-        # The short form has a fixed seed, like the simulators; the long form searches with a new one.
-        test('libfuzzer-' + name, by_length,
+        test('libfuzzer-' + name, fuzzer,
             # its own exit status for a crash, 77, would be taken for a skipped test
-            args: [fuzzer, '-error_exitcode=1', '-max_total_time=5|-max_total_time=40', '-print_final_stats=1',
-                '-seed=1|-seed=0', '-timeout=10', found, corpus],
+            args: ['-error_exitcode=1', '-max_total_time=40', '-print_final_stats=1', '-timeout=10', found, corpus],
             suite: 'fuzz', timeout: 120)
     endif
 endforeach

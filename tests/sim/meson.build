@@ -5,7 +5,7 @@ test('checker', executable('test_checker', 'test_checker.c', 'arena.c', 'checker
         include_directories: inc, dependencies: [core, dep_cmocka]), suite: 'unit')
 
 lib_store_renamed = static_library('store_renamed', store_src, '../unit/engine/store/audit.c',
-    c_args: ['-O2', '-include', meson.current_source_dir() / 'rename.h'],
+    c_args: ['-include', meson.current_source_dir() / 'rename.h'],
     include_directories: inc)
 sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c',
     'clones.c', 'cohost.c', 'commands.c', 'coordinators.c', 'create.c', 'cuts.c', 'damage.c', 'destroy.c', 'event.c',
@@ -19,15 +19,15 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker
     '../../user/volume/handover.c') + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
 lib_machines = static_library('machines', replica_src, coordinator_src, block_src,
-    c_args: ['-DXBD_ABLATE', '-O2', '-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',
+    c_args: ['-DXBD_ABLATE', '-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',
         '-Daligned_alloc=startup_aligned_alloc'],
     include_directories: inc, dependencies: core)
-lib_sim = static_library('sim', sim_src, c_args: ['-DXBD_ABLATE', '-O2'], link_with: lib_machines, include_directories: inc, dependencies: [core, nbd_proto, dep_jansson])
+lib_sim = static_library('sim', sim_src, c_args: ['-DXBD_ABLATE'], link_with: lib_machines, include_directories: inc, dependencies: [core, nbd_proto, dep_jansson])
 simulator = declare_dependency(link_with: [lib_sim, lib_store_renamed], compile_args: '-DXBD_ABLATE',
     link_args: '-Wl,--wrap=co_finish', include_directories: inc, dependencies: [core, nbd_proto])
-sim = executable('sim', 'main.c', c_args: '-O2', dependencies: simulator)
+sim = executable('sim', 'main.c', dependencies: simulator)
 test('invariants', executable('test_invariants', 'test_invariants.c', dependencies: [simulator, dep_cmocka]),
-    suite: 'unit')
+    suite: slow_unit)
 if not sanitized
     test('simulator, volumes share links',
         executable('test_links', 'test_links.c', dependencies: [simulator, dep_cmocka]), suite: 'sim', timeout: 300)
@@ -40,12 +40,12 @@ endif
 
 test('scenarios', sim, args: ['--play', meson.current_source_dir() / 'scenarios'], suite: 'sim')
 test('scenarios, rules switched off', sim,
-    args: ['--play', '--rules-off', meson.current_source_dir() / 'scenarios'], suite: ['sim'] + slow)
+    args: ['--play', '--rules-off', meson.current_source_dir() / 'scenarios'], suite: 'sim')
 test('simulator, seeds that once failed', sim, args: ['--list', files('regressions.txt')],
     suite: 'sim', timeout: 300)
 # Seeds that nobody has tried yet; the first one is printed.
 test('simulator, fresh seeds', by_length,
-    args: [files('fresh_seeds.sh'), sim, sanitized ? '100|1000' : '1500|20000'],
+    args: [files('fresh_seeds.sh'), sim, sanitized ? '1000' : '1500|20000'],
     suite: 'sim', priority: 1, timeout: 900)
 # How long clients wait, in virtual time, around each kind of fault. The bounds follow from the settings:
 # a new owner waits for the old one's lease, a read for a store that has died, a request for its owner
@@ -91,52 +91,52 @@ foreach name, link : {'deep buffers': ['link_mbit=10', 'link_kib=1500'],
         args += ['--set', o]
     endforeach
     test('simulator, full links, ' + name, by_length,
-        args: [sim, '--scenario', 'calm', '--seeds', sanitized ? '4|10' : '20|200', '--jobs', '2'] + args,
+        args: [sim, '--scenario', 'calm', '--seeds', sanitized ? '10' : '20|200', '--jobs', '2'] + args,
         suite: 'sim', timeout: 600)
 endforeach
 test('simulator, standbys disturb nobody', sim,
     args: ['--scenario', 'calm', '--seeds', '200', '--jobs', '2', '--set', 'standby=100'],
-    suite: ['sim'] + slow, timeout: 300)
+    suite: 'sim', timeout: 300)
 test('simulator, acknowledgements folded', by_length,
-    args: [sim, '--seed-start', '100001', '--seeds', sanitized ? '100|300' : '500|1500', '--jobs', '2', '--set', 'fold=900'],
+    args: [sim, '--seed-start', '100001', '--seeds', sanitized ? '300' : '500|1500', '--jobs', '2', '--set', 'fold=900'],
     suite: 'sim', timeout: 600)
 foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
     test('simulator, runs of fragments' + name, by_length,
-        args: [sim, '--seed-start', '400001', '--seeds', sanitized ? '20|100' : '150|2000', '--jobs', '2', '--set', 'runs=90'] + args,
+        args: [sim, '--seed-start', '400001', '--seeds', sanitized ? '100' : '150|2000', '--jobs', '2', '--set', 'runs=90'] + args,
         suite: 'sim', timeout: 600)
 endforeach
 # Somebody records packets and sends them again, to other hosts and in other names too.
 test('simulator, packets sent again by a stranger', by_length,
-    args: [sim, '--seed-start', '200001', '--seeds', sanitized ? '100|300' : '500|1500', '--jobs', '2', '--set', 'replay=100',
+    args: [sim, '--seed-start', '200001', '--seeds', sanitized ? '300' : '500|1500', '--jobs', '2', '--set', 'replay=100',
         '--set', 'stray=50'],
     suite: 'sim', timeout: 600)
 # Partial writes are merged and encrypted again when they start over, in a new epoch or after a handover.
 test('simulator, encrypted volume', by_length,
-    args: [sim, '--seed-start', '300001', '--seeds', sanitized ? '40|200' : '200|2000', '--jobs', '2', '--set', 'encrypt=1',
+    args: [sim, '--seed-start', '300001', '--seeds', sanitized ? '200' : '200|2000', '--jobs', '2', '--set', 'encrypt=1',
         '--set', 'old=0', '--set', 'cells=4', '--set', 'partial=50', '--set', 'standby=50'],
     suite: 'sim', timeout: 600)
 foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
     test('simulator, versions forgotten all the time' + name, by_length,
-        args: [sim, '--seed-start', '500001', '--seeds', sanitized ? '20|100' : '150|3000', '--jobs', '2', '--set', 'co_regions=1',
+        args: [sim, '--seed-start', '500001', '--seeds', sanitized ? '100' : '150|3000', '--jobs', '2', '--set', 'co_regions=1',
             '--set', 'blocks=256', '--set', 'hot=0'] + args,
         suite: 'sim', timeout: 600)
 endforeach
 test('simulator, real store', by_length,
-    args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '40|100' : '200|1000', '--jobs', '2'],
+    args: [sim, '--scenario', 'disk', '--seed-start', '1', '--seeds', sanitized ? '100' : '200|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 test('simulator, real store with mapped extents', by_length,
-    args: [sim, '--scenario', 'disk', '--set', 'shards=2', '--seed-start', '1', '--seeds', sanitized ? '20|100' : '150|1000',
+    args: [sim, '--scenario', 'disk', '--set', 'shards=2', '--seed-start', '1', '--seeds', sanitized ? '100' : '150|1000',
         '--jobs', '2'],
     suite: 'sim', timeout: 600)
 test('simulator, replicas move', by_length,
-    args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '40|200' : '400|2000', '--jobs', '2'],
+    args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '200' : '400|2000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 test('simulator, snapshots, clones and rollbacks', by_length,
-    args: [sim, '--scenario', 'history', '--seeds', sanitized ? '30|300' : '300|5000', '--jobs', '2'],
+    args: [sim, '--scenario', 'history', '--seeds', sanitized ? '300' : '300|5000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 test('simulator, history in the real store with mapped extents', by_length,
     args: [sim, '--scenario', 'history', '--set', 'real_store=1', '--set', 'shards=2', '--set', 'blocks=128',
-        '--seeds', sanitized ? '10|100' : '60|1000', '--jobs', '2'],
+        '--seeds', sanitized ? '100' : '60|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 # The ranges of seeds that must find a rule were chosen with these options.
 pinned = ['--set', 'co_regions=64', '--set', 'ranges=0', '--set', 'networks=0']
@@ -145,7 +145,7 @@ args = ['--scenario', 'calm', '--seeds', '200', '--must-find', 'K15_ORDER'] + pi
 foreach o : ['history=1', 'real_store=0', 'commands=25', 'deletes=50', 'rollbacks=0', 'clone=0', 'ops=80', 'replay=100', 'stray=0']
     args += ['--set', o]
 endforeach
-test('simulator, rules switched off, late cuts', sim, args: args, suite: ['sim'] + slow, timeout: 300)
+test('simulator, rules switched off, late cuts', sim, args: args, suite: 'sim', timeout: 300)
 if not sanitized
     args = []
     foreach rule : ['K1_CONFIRMED', 'K2_CLEAN', 'K3_SIDES', 'K4_JUMP', 'K7_SEALED', 'K8_WHOLE', 'K10_BOOK', 'K11_MOVE',

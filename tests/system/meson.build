@@ -251,6 +251,11 @@ system_suites = {
         'a_drain_keeps_to_its_limit_and_can_be_given_up', 'clients_follow_a_floating_address',
         'a_dead_daemon_is_told_from_a_dead_host', 'a_half_cut_owner_lets_go', 'a_disk_of_30_tib_works',
         'the_cost_of_a_request_is_repeatable', 'the_status_page_shows_the_cluster',
+        'machines_come_back_after_a_power_cut', 'mirrors_switch_there_and_back', 'data_survives_loss_on_every_rung',
+        'etcd_keeps_records_of_any_size', 'a_wiped_replica_is_filled_again', 'addresses_change_under_load',
+        'another_host_takes_over_at_once', 'data_finds_the_size_that_gets_through', 'writes_get_by_where_copies_do_not',
+        'restores_by_clone_never_run_out', 'replicas_are_added_and_dropped_under_load', 'daemons_follow_etcd',
+        'data_is_complete_after_each_fault', 'replicas_are_moved_from_another_host', 'packages_leave_data_alone',
         'a_replica_moves_under_load', 'a_machine_migrates_while_it_writes', 'prometheus_knows_the_cluster'],
     'optional': ['fio_verifies_without_nbd', 'prometheus_knows_the_cluster'],
     'packages': ['csi_exports_run_only_where_attached',
@@ -315,9 +320,10 @@ foreach t : [
         is_parallel: not t[1].startswith('shutdown_')) # it compares durations
 endforeach
 
-test('lint', find_program('../../scripts/lint'),
-    args: [meson.project_build_root()],
+test('lint', by_length,
+    args: [files('../../scripts/lint'), '--changed|--all', meson.project_build_root()],
     suite: 'lint',
+    priority: 2, # it can use one CPU for minutes, so it must not start last
     timeout: 300)
 test('clang-tidy', by_length,
     args: [files('../../scripts/lint'), '--tidy-changed|--tidy', meson.project_build_root()],

@@ -6,7 +6,7 @@ test('cli-complete', executable('test_cli_complete', 'test_complete.c', include_
 foreach name : ['metrics_are_served', 'man_pages_are_well_formed', 'errors_are_clear', 'stores_are_checked']
     test('cli-' + name, find_program(name + '.sh'), args: [xbd], timeout: 120,
         depends: name == 'man_pages_are_well_formed' ? man_targets : [],
-        suite: name == 'metrics_are_served' ? slow_unit : 'unit')
+        suite: name in ['metrics_are_served', 'man_pages_are_well_formed'] ? slow_unit : 'unit')
 endforeach
 test('cli-documented_paths_are_packaged', find_program('documented_paths_are_packaged.sh'),
     args: [meson.project_build_root()], depends: man_targets, suite: 'unit')

@@ -7,7 +7,6 @@ store_rounds = {
     'places': sanitized ? '10|100' : '20|100',
     'points': sanitized ? '300' : '200|1500',
     'thin': sanitized ? '1' : '1|2',
-    'views': sanitized ? '200|1000' : '1000',
 }
 
 lib_fakedisk = static_library('xbd_fakedisk', 'fakedisk.c', 'fakedisk_cut.c', 'fakedisk_thin.c', include_directories: inc)
@@ -50,29 +49,29 @@ foreach name : ['all', 'book', 'cache', 'crash', 'damage', 'defrag', 'growth', '
 endforeach
 
 # The store once more, with rules that can be switched off.
-lib_ablated = static_library('xbd_store_ablated', store_src, 'rig.c', c_args: ['-DSTORE_ABLATE', '-O2'],
+lib_ablated = static_library('xbd_store_ablated', store_src, 'rig.c', c_args: ['-DSTORE_ABLATE'],
     include_directories: inc)
 ablated = declare_dependency(link_with: lib_ablated, compile_args: '-DSTORE_ABLATE',
     dependencies: [fakedisk, dep_cmocka])
 points = executable('test_store_points', 'test_store_points.c', 'trial_cut.c', 'audit.c', 'model.c',
-    'trial.c', 'trial_setup.c', 'trial_restart.c', c_args: '-O2', include_directories: inc, dependencies: ablated)
+    'trial.c', 'trial_setup.c', 'trial_restart.c', include_directories: inc, dependencies: ablated)
 order = executable('test_store_order_ablated', 'test_store_order.c', 'order_mapped.c', include_directories: inc,
     dependencies: ablated)
 test('store points', by_length, args: [points, '--states', store_rounds['points']], suite: slow_unit, timeout: 120)
-views = executable('test_store_views', 'test_store_views.c', 'views_model.c', 'audit.c', c_args: '-O2',
+views = executable('test_store_views', 'test_store_views.c', 'views_model.c', 'audit.c',
     include_directories: inc, dependencies: ablated)
-test('store views', by_length, args: [views, store_rounds['views']], suite: 'unit', timeout: 300)
-test('store views, a table page is torn twice', views, args: ['1', '2565'], suite: 'unit')
-test('store views, a write is in the journal twice', views, args: ['1', '500034'], suite: 'unit')
-test('store views, a replayed repair undoes a kept version', views, args: ['1', '1253'], suite: 'unit')
+test('store views', views, args: '1000', suite: slow_unit, timeout: 300)
+test('store views, a table page is torn twice', views, args: ['1', '2565'], suite: slow_unit)
+test('store views, a write is in the journal twice', views, args: ['1', '500034'], suite: slow_unit)
+test('store views, a replayed repair undoes a kept version', views, args: ['1', '1253'], suite: slow_unit)
 test('store views on a device', views, args: '1000', env: like_device, suite: ['unit', 'full'], timeout: 300)
 test('store points on a device', points, args: ['--states', '200'], env: like_device, suite: ['unit', 'full'],
     timeout: 300)
-copies = executable('test_store_copies', 'test_store_copies.c', 'audit.c', c_args: '-O2', include_directories: inc,
+copies = executable('test_store_copies', 'test_store_copies.c', 'audit.c', include_directories: inc,
     dependencies: ablated)
-test('store copies', by_length, args: [copies, sanitized ? '10|100' : '40|1000'], suite: 'unit', timeout: 600)
+test('store copies', by_length, args: [copies, sanitized ? '100' : '40|1000'], suite: slow_unit, timeout: 600)
 foreach name, file : {'store space map': 'test_store_spacemap', 'store space map rules': 'test_store_spacemap_rules'}
-    test(name, executable(file, file + '.c', 'audit.c', include_directories: inc, dependencies: ablated), suite: 'unit')
+    test(name, executable(file, file + '.c', 'audit.c', include_directories: inc, dependencies: ablated), suite: slow_unit)
 endforeach
 # Some need thousands of power cuts: too many for the sanitizers' pace.
 if not sanitized
@@ -87,11 +86,11 @@ if not sanitized
             priority: 2, timeout: 1800)
     endforeach
 endif
-flips = executable('test_store_flips', 'test_store_flips.c', 'trial_cut.c', c_args: '-O2', dependencies: store_trial)
+flips = executable('test_store_flips', 'test_store_flips.c', 'trial_cut.c', dependencies: store_trial)
 test('store flips', by_length, args: [flips, store_rounds['flips']], suite: 'unit', timeout: 120)
 # The store once more, with the test's allocators.
 lib_failing = static_library('xbd_store_failing', store_src,
     c_args: ['-Dcalloc=failing_calloc', '-Daligned_alloc=failing_aligned_alloc'], include_directories: inc)
 test('store memory', executable('test_store_memory', 'test_store_memory.c', 'rig.c',
         include_directories: inc, link_with: lib_failing, dependencies: [fakedisk, dep_cmocka]),
-    suite: 'unit')
+    suite: slow_unit)

@@ -408,6 +408,37 @@ static void views_are_wrong_without_the_rules_for_a_loss(void **state)
 	store_rules_off = 0;
 }
 
+/* Until a checkpoint writes the superblock, table pages name a chain for a cut in the journal. */
+static void a_chain_is_freed_if_the_record_of_its_cut_is_lost(void **state)
+{
+	const struct fmt_super *sb;
+	struct store_block b;
+	uint64_t record_at;
+
+	rig_init(&rig, &rig_small);
+	assert_int_equal(rig_state(&rig, 0, 1), 0);
+	assert_int_equal(rig_write(&rig, 0, 0, 2, 5), 0);
+	reopen();
+	sb = rig.st->super;
+	record_at = sb->journal_at + rig.st->journal.next_lsn % sb->journal_blocks * FMT_PAGE;
+	assert_int_equal(rig_cut(&rig, 0, 10, 0), 0);
+	assert_int_equal(rig_cut(&rig, 0, 10, STORE_F_SEAL), 0);
+	assert_int_equal(rig_write(&rig, 0, 0, 2, 15), 0);
+	rig.st->checkpoint.wanted = true;
+	store_kick(rig.st);
+	for (uint64_t seq = sb->seq; sb->seq == seq;)
+		assert_true(fakedisk_step(rig.fd));
+	fakedisk_rot(rig.fd, record_at, FMT_PAGE);
+	rig_crash(&rig);
+
+	assert_int_equal(rig_cut(&rig, 0, 10, STORE_F_SEAL), -ENODATA);
+	idle_and_audit(&rig);
+	assert_int_equal(audit_pages_with_history, 0);
+	assert_int_equal(rig_read(&rig, 0, 0, &b), 0);
+	assert_int_equal(b.ver, 15);
+	rig_free(&rig);
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
@@ -419,6 +450,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(later_cuts_keep_what_is_overwritten_after_a_loss),
 		cmocka_unit_test(deleting_frees_what_a_lost_chain_named),
 		cmocka_unit_test(views_are_wrong_without_the_rules_for_a_loss),
+		cmocka_unit_test(a_chain_is_freed_if_the_record_of_its_cut_is_lost),
 	};
 
 	if (argc > 1)

@@ -211,6 +211,10 @@ static void check_page(struct store *st, struct shard *sh, uint32_t ext, uint32_
 		st->recover->lost_pages++;
 		sh->damaged = true;
 	}
+	/* The record of its cuts is lost. Unless history_recover removes the chain, it names free
+	 * slots. */
+	if (fmt_is_mapped(st->super) && t->history.pages && !sh->cuts && !cuts_prepare(st, sh))
+		st->history.no_memory = true;
 	sum_page(st, sh, ext, page, t);
 }
 

@@ -409,34 +409,62 @@ static void views_are_wrong_without_the_rules_for_a_loss(void **state)
 }
 
 /* Until a checkpoint writes the superblock, table pages name a chain for a cut in the journal. */
-static void a_chain_is_freed_if_the_record_of_its_cut_is_lost(void **state)
+static void lose_the_record_of_a_cut(bool with_later_records)
 {
+	struct rig_opts opts = rig_small;
 	const struct fmt_super *sb;
-	struct store_block b;
-	uint64_t record_at;
+	uint64_t lsn;
 
-	rig_init(&rig, &rig_small);
+	opts.format.journal_bytes = 2u << 20;
+	rig_init(&rig, &opts);
 	assert_int_equal(rig_state(&rig, 0, 1), 0);
 	assert_int_equal(rig_write(&rig, 0, 0, 2, 5), 0);
 	reopen();
+	rig_idle(&rig);
 	sb = rig.st->super;
-	record_at = sb->journal_at + rig.st->journal.next_lsn % sb->journal_blocks * FMT_PAGE;
+	lsn = rig.st->journal.next_lsn;
 	assert_int_equal(rig_cut(&rig, 0, 10, 0), 0);
-	assert_int_equal(rig_cut(&rig, 0, 10, STORE_F_SEAL), 0);
 	assert_int_equal(rig_write(&rig, 0, 0, 2, 15), 0);
 	rig.st->checkpoint.wanted = true;
 	store_kick(rig.st);
 	for (uint64_t seq = sb->seq; sb->seq == seq;)
 		assert_true(fakedisk_step(rig.fd));
-	fakedisk_rot(rig.fd, record_at, FMT_PAGE);
+	do
+		fakedisk_rot(rig.fd, sb->journal_at + lsn % sb->journal_blocks * FMT_PAGE,
+			     FMT_PAGE);
+	while (with_later_records && ++lsn < rig.st->journal.next_lsn);
 	rig_crash(&rig);
+}
+
+static void expect_only_live_data(void)
+{
+	struct store_block b;
 
 	assert_int_equal(rig_cut(&rig, 0, 10, STORE_F_SEAL), -ENODATA);
 	idle_and_audit(&rig);
 	assert_int_equal(audit_pages_with_history, 0);
 	assert_int_equal(rig_read(&rig, 0, 0, &b), 0);
 	assert_int_equal(b.ver, 15);
+	assert_int_equal(b.flags, 0);
 	rig_free(&rig);
+}
+
+static void a_chain_is_freed_if_the_record_of_its_cut_is_lost(void **state)
+{
+	const struct rig_cache saved = rig_cache;
+
+	lose_the_record_of_a_cut(false);
+	expect_only_live_data();
+
+	/* That looks like a torn tail, so the store opens without reading its tables. */
+	rig_cache = (struct rig_cache){16, 1024, true};
+	lose_the_record_of_a_cut(true);
+	assert_true(rig.st->recovery.spacemap);
+	rig_idle(&rig);
+	assert_true(store_has_failed(rig.st));
+	rig_crash(&rig);
+	expect_only_live_data();
+	rig_cache = saved;
 }
 
 int main(int argc, char **argv)

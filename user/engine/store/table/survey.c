@@ -75,6 +75,13 @@ static void count_deltas(struct store *st, uint32_t ext, uint32_t page)
 	}
 }
 
+/* The journal has lost the record of the cut. A recovery that reads all tables frees the chain. */
+static bool has_orphan_chain(const struct store *st, uint32_t ext, const struct fmt_table *t)
+{
+	return st->unverified && fmt_is_mapped(st->super) && t->history.pages &&
+	       !keep_cuts(st, ext);
+}
+
 static bool count_extent(struct store *st, const struct survey *s)
 {
 	struct extent *x = &st->tables->extents[s->ext];
@@ -87,7 +94,8 @@ static bool count_extent(struct store *st, const struct survey *s)
 
 		if (f && !f->reading)
 			t = cache_page(st, f);
-		if (t ? !count_entries(st, s->ext, page, t) : !is_known) {
+		if (t ? !count_entries(st, s->ext, page, t) || has_orphan_chain(st, s->ext, t)
+		      : !is_known) {
 			x->estimated = true; /* until the operations in flight have ended */
 			st->tables->fail(st, -XBD_ECORRUPT, "block table check");
 			return false;

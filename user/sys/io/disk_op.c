@@ -18,8 +18,20 @@ static const uint8_t operation_of[] = {
 	[DISK_DISCARD] = LATENCY_trim,
 };
 
+static void check_size(struct io_disk *d)
+{
+	off_t size = lseek(d->fd, 0, SEEK_END);
+
+	d->size_checked_at = loop_now(d->loop);
+	d->last_size = size > 0 ? (uint64_t)size : 0;
+	d->shrunk |= size >= 0 && (uint64_t)size < d->disk.size;
+}
+
 void disk_op_begin(struct io_disk *d, struct disk_op *op)
 {
+	/* Writing the last superblock would restore the size of a truncated file. */
+	if (op->kind == DISK_WRITE && op->offset + op->len == d->disk.size)
+		check_size(d);
 	op->next = NULL;
 	op->begin_ns = XBD_PROBED(disk_end) ? clock_now_ns() : 0;
 	op->turn_ns = loop_now(d->loop);
@@ -30,15 +42,6 @@ void disk_op_begin(struct io_disk *d, struct disk_op *op)
 struct disk_watch *io_disk_watch(struct io_disk *d)
 {
 	return &d->watch;
-}
-
-static void check_size(struct io_disk *d)
-{
-	off_t size = lseek(d->fd, 0, SEEK_END);
-
-	d->size_checked_at = loop_now(d->loop);
-	d->last_size = size > 0 ? (uint64_t)size : 0;
-	d->shrunk |= size >= 0 && (uint64_t)size < d->disk.size;
 }
 
 bool io_disk_has_shrunk(struct io_disk *d)

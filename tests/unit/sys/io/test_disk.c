@@ -350,6 +350,17 @@ static void a_file_that_shrank_is_an_io_error(void **state)
 	free(r);
 }
 
+static void a_write_at_its_end_does_not_hide_that_a_file_shrank(void **state)
+{
+	uint8_t *w = buffer(4096, 1);
+
+	assert_false(io_disk_has_shrunk(disk));
+	assert_int_equal(truncate(path, 0), 0);
+	assert_int_equal(run(DISK_WRITE, 0, SIZE - 4096, 4096, w), 0);
+	assert_true(io_disk_has_shrunk(disk));
+	free(w);
+}
+
 static void a_disk_that_is_open_is_in_use(void **state)
 {
 	struct io_disk *second = NULL;
@@ -435,6 +446,7 @@ static int run_in(const char *where)
 		T(a_device_gets_discards),
 		T(a_device_opened_without_a_write_cache_is_flushed),
 		T(a_file_that_shrank_is_an_io_error),
+		T(a_write_at_its_end_does_not_hide_that_a_file_shrank),
 		T(a_disk_that_is_open_is_in_use),
 		T(a_disk_that_is_looked_at_is_waited_for),
 		T(what_is_no_disk_is_refused_with_a_reason),

@@ -9,7 +9,8 @@ store_rounds = {
     'thin': sanitized ? '1' : '1|2',
 }
 
-lib_fakedisk = static_library('xbd_fakedisk', 'fakedisk.c', 'fakedisk_cut.c', 'fakedisk_thin.c', include_directories: inc)
+fakedisk_src = files('fakedisk.c', 'fakedisk_cut.c', 'fakedisk_thin.c')
+lib_fakedisk = static_library('xbd_fakedisk', fakedisk_src, include_directories: inc)
 fakedisk = declare_dependency(link_with: lib_fakedisk, include_directories: include_directories('.'),
     dependencies: base)
 lib_rig = static_library('xbd_store_rig', 'rig.c', include_directories: inc)
@@ -88,9 +89,8 @@ if not sanitized
 endif
 flips = executable('test_store_flips', 'test_store_flips.c', 'trial_cut.c', dependencies: store_trial)
 test('store flips', by_length, args: [flips, store_rounds['flips']], suite: 'unit', timeout: 120)
-# The store once more, with the test's allocators.
-lib_failing = static_library('xbd_store_failing', store_src,
-    c_args: ['-Dcalloc=failing_calloc', '-Daligned_alloc=failing_aligned_alloc'], include_directories: inc)
-test('store memory', executable('test_store_memory', 'test_store_memory.c', 'rig.c',
-        include_directories: inc, link_with: lib_failing, dependencies: [fakedisk, dep_cmocka]),
-    suite: slow_unit)
+# Only the store gets the test's allocators.
+test('store memory', executable('test_store_memory', 'test_store_memory.c', 'rig.c', fakedisk_src,
+        c_args: ['-Dcalloc=__real_calloc', '-Daligned_alloc=__real_aligned_alloc'],
+        link_args: '-Wl,--wrap=calloc,--wrap=aligned_alloc', dependencies: [store, dep_cmocka]),
+    suite: 'unit')

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The k-th allocation fails, for every k: the store says so and opens when there is memory again.
- * Once it is open it takes no more. (Its sources are compiled to call the allocators in here.)
+ * Once it is open it takes no more. (It is linked to call the allocators in here.)
  */
 #include <errno.h>
 #include <setjmp.h>
@@ -15,17 +15,17 @@
 #include "rig.h"
 #include "engine/store/internal.h"
 
-void *failing_calloc(size_t n, size_t size);
-void *failing_aligned_alloc(size_t align, size_t size);
+void *__wrap_calloc(size_t n, size_t size);
+void *__wrap_aligned_alloc(size_t align, size_t size);
 
 static unsigned fail_at, calls; /* fail_at: 0 = never */
 
-void *failing_calloc(size_t n, size_t size)
+void *__wrap_calloc(size_t n, size_t size)
 {
 	return ++calls == fail_at ? NULL : calloc(n, size);
 }
 
-void *failing_aligned_alloc(size_t align, size_t size)
+void *__wrap_aligned_alloc(size_t align, size_t size)
 {
 	return ++calls == fail_at ? NULL : aligned_alloc(align, size);
 }

@@ -60,7 +60,8 @@ server_prepare() {
 	done
 	# These only cost time in an emulator.
 	rm -rf "$root"/var/{lib/apt/lists,cache/apt}/* "$root"/usr/share/{doc,locale}/*
-	for file in getty.target timers.target {ldconfig,e2scrub_reap,systemd-hwdb-update}.service; do
+	for file in getty.target timers.target {ldconfig,e2scrub_reap,systemd-hwdb-update}.service \
+		modprobe@{drm,efi_pstore,fuse}.service {dev-hugepages,dev-mqueue,sys-kernel-debug}.mount; do
 		ln -s /dev/null "$root/etc/systemd/system/$file"
 	done
 	: >"$root/etc/fstab"

@@ -102,14 +102,19 @@ static uint32_t plan(struct cluster *c)
 	return all;
 }
 
+/* Filling takes seconds, so each test gets a copy of one cluster. */
 static int setup(void **state)
 {
-	struct cluster *c = calloc(1, sizeof(*c));
+	static struct cluster filled;
+	struct cluster *c = malloc(sizeof(*c));
 
-	for (uint32_t h = 0; h < HOSTS; h++)
-		add_host(c, h);
-	fill(c);
-	plan(c);
+	if (!filled.nstores) {
+		for (uint32_t h = 0; h < HOSTS; h++)
+			add_host(&filled, h);
+		fill(&filled);
+		plan(&filled);
+	}
+	*c = filled;
 	*state = c;
 	return 0;
 }

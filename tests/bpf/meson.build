@@ -15,7 +15,7 @@ custom_target('steer', input: 'steer.bpf.c', output: 'steer.bpf.o', depfile: 'st
 
 test_transport = executable('test-transport', 'test_transport.c', include_directories: inc,
     dependencies: [net])
-test('transport-between-namespaces', test_transport, suite: 'net', is_parallel: false, timeout: 180)
+test('transport-between-namespaces', test_transport, suite: ['net'] + slow, is_parallel: false, timeout: 180)
 
 foreach t : [['test_node', 'xdp-node'], ['test_node_native', 'xdp-node-native'], ['test_node_stores', 'xdp-node-stores'],
     ['test_node_gate', 'xdp-node-gate']]

@@ -22,6 +22,7 @@
 #include "netns.h"
 #include "node_prog.h"
 #include "rng.h"
+#include "tests/by_length.h"
 
 #define HISTORIES     1000000u
 #define BPF_HISTORIES 100000u
@@ -29,7 +30,6 @@
 #define SLOTS	      8u /* used of the table */
 #define OPS	      4u
 #define NODES	      6u /* one of them holds no replica of the shard */
-#define RACE_OPS      2000000u
 #define TCX_DROP      2
 #define TC_MIN	      60u /* bytes: test runs refuse less for TC */
 
@@ -199,14 +199,14 @@ static void a_late_ack_never_counts_for_the_next_write(void **state)
 {
 	struct xbd_ackagg_op *s;
 	pthread_t thread[3];
-	unsigned noted = 0;
+	unsigned noted = 0, ops = by_length(400000, 2000000);
 
 	table = s = calloc(XBD_ACKAGG_SLOTS, sizeof(*table));
 	current = 10;
 	stop = false;
 	for (uintptr_t i = 0; i < 3; i++)
 		assert_int_equal(pthread_create(&thread[i], NULL, acknowledge, (void *)i), 0);
-	for (uint64_t n = 11; n < RACE_OPS; n++) {
+	for (uint64_t n = 11; n < ops; n++) {
 		uint16_t mask;
 
 		s->ver = n * XBD_ACKAGG_SLOTS;
@@ -229,7 +229,7 @@ static void a_late_ack_never_counts_for_the_next_write(void **state)
 	stop = true;
 	for (unsigned i = 0; i < 3; i++)
 		pthread_join(thread[i], NULL);
-	print_message("%u of %u acknowledged in time\n", noted, RACE_OPS);
+	print_message("%u of %u acknowledged in time\n", noted, ops);
 	assert_true(noted > 100);
 	free(table);
 }

@@ -24,7 +24,7 @@ control_sim = executable('sim', control_sim_src, with_rules, '../sim/ablate.c',
     link_args: '@' + replaced.full_path(), link_depends: replaced,
     dependencies: [benchmarks, cli, members, metrics, observe, host, node, export, library_static, ops, trace, dep_bpf])
 
-test('control plane simulator', by_length, args: [control_sim, '--seeds', '200|3000', '--jobs', '2'],
+test('control plane simulator', by_length, args: [control_sim, '--seeds', '100|3000', '--jobs', '2'],
     suite: 'sim', timeout: 900)
 # The rule, the violation that shows its absence, and features that make the search shorter.
 foreach t : [['O1_CHECK_LOCKED', 'snapshot-lost', 'snapshot,delete'],
@@ -51,7 +51,7 @@ foreach t : [['O1_CHECK_LOCKED', 'snapshot-lost', 'snapshot,delete'],
 endforeach
 
 test('control plane simulator, mirror', by_length,
-    args: [control_sim, '--with', 'mirror', '--seeds', '170|3000', '--jobs', '2'], suite: 'sim', timeout: 900)
+    args: [control_sim, '--with', 'mirror', '--seeds', '80|3000', '--jobs', '2'], suite: 'sim', timeout: 900)
 test('control plane simulator, a mirror is removed during a resync', control_sim,
     args: ['--with', 'mirror', '--seed', '5129'], suite: 'sim')
 foreach name, seed : {

@@ -98,7 +98,7 @@ test('simulator, standbys disturb nobody', sim,
     args: ['--scenario', 'calm', '--seeds', '200', '--jobs', '2', '--set', 'standby=100'],
     suite: 'sim', timeout: 300)
 test('simulator, acknowledgements folded', by_length,
-    args: [sim, '--seed-start', '100001', '--seeds', sanitized ? '300' : '500|1500', '--jobs', '2', '--set', 'fold=900'],
+    args: [sim, '--seed-start', '100001', '--seeds', sanitized ? '300' : '250|1500', '--jobs', '2', '--set', 'fold=900'],
     suite: 'sim', timeout: 600)
 foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
     test('simulator, runs of fragments' + name, by_length,
@@ -107,7 +107,7 @@ foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
 endforeach
 # Somebody records packets and sends them again, to other hosts and in other names too.
 test('simulator, packets sent again by a stranger', by_length,
-    args: [sim, '--seed-start', '200001', '--seeds', sanitized ? '300' : '500|1500', '--jobs', '2', '--set', 'replay=100',
+    args: [sim, '--seed-start', '200001', '--seeds', sanitized ? '300' : '250|1500', '--jobs', '2', '--set', 'replay=100',
         '--set', 'stray=50'],
     suite: 'sim', timeout: 600)
 # Partial writes are merged and encrypted again when they start over, in a new epoch or after a handover.
@@ -129,10 +129,10 @@ test('simulator, real store with mapped extents', by_length,
         '--jobs', '2'],
     suite: 'sim', timeout: 600)
 test('simulator, replicas move', by_length,
-    args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '200' : '400|2000', '--jobs', '2'],
+    args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '200' : '200|2000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 test('simulator, snapshots, clones and rollbacks', by_length,
-    args: [sim, '--scenario', 'history', '--seeds', sanitized ? '300' : '300|5000', '--jobs', '2'],
+    args: [sim, '--scenario', 'history', '--seeds', sanitized ? '300' : '150|5000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 test('simulator, history in the real store with mapped extents', by_length,
     args: [sim, '--scenario', 'history', '--set', 'real_store=1', '--set', 'shards=2', '--set', 'blocks=128',

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "steady.h"
+#include "tests/by_length.h"
 
 #define BOUND_US 2000000u
 
@@ -100,7 +101,7 @@ static void sampled_partitions_of_five_nodes(void **state)
 {
 	struct prng p = prng_make(1, 1);
 
-	for (unsigned i = 0; i < 1000; i++) {
+	for (unsigned i = 0; i < by_length(200, 1000); i++) {
 		cuts = prng_below(&p, 1u << 20);
 		cuts &= prng_below(&p, 1u << 20) | (i % 2 ? 0x33333 : 0);
 		try_all_variants(5);

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "steady.h"
+#include "tests/by_length.h"
 
 #define DISK_NS (1000 * US)
 #define FOREVER (100000 * MS)
@@ -181,7 +182,7 @@ static void reopen_beside_hung_disk(struct sim *s)
 
 static void resync_and_opening_do_not_wait_for_a_hung_disk(void **state)
 {
-	for (unsigned i = 0; i < 18; i++) {
+	for (unsigned i = 0; i < by_length(9, 18); i++) {
 		fault = HUNG + i % 3;
 		culprit = i / 3 % 3;
 		client.kind = CO_WRITE;

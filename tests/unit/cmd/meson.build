@@ -9,7 +9,7 @@ foreach name : ['metrics_are_served', 'man_pages_are_well_formed', 'errors_are_c
         suite: name in ['metrics_are_served', 'man_pages_are_well_formed'] ? slow_unit : 'unit')
 endforeach
 test('cli-documented_paths_are_packaged', find_program('documented_paths_are_packaged.sh'),
-    args: [meson.project_build_root()], depends: man_targets, suite: 'unit')
+    args: [meson.project_build_root()], depends: man_targets, suite: slow_unit)
 test('cli-package_versions_name_the_system', find_program('package_versions_name_the_system.sh'), suite: 'unit')
 test('cli-disks_become_nodes', find_program('disks_become_nodes.sh'), args: [xbd, xbdd], suite: slow_unit, timeout: 120)
 test('cli-volumes_live_and_die', find_program('volumes_live_and_die.sh'), args: [xbd, xbdd], suite: slow_unit,

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "engine/store/internal.h"
+#include "tests/by_length.h"
 #include "trial.h"
 
 #define GROUP 32u
@@ -224,7 +225,8 @@ static void one_damaged_byte_never_costs_a_version(void **state)
 	unsigned n = 0, bad = 0;
 
 	(void)state;
-	for (uint64_t seed = 1; seed <= 2000 && difftime(time(NULL), start) < 15; seed++, n++) {
+	for (uint64_t seed = 1; seed <= 2000 && difftime(time(NULL), start) < by_length(4, 15);
+	     seed++, n++) {
 		struct trial *r = trial_new(seed);
 		uint64_t at;
 

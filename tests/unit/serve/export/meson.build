@@ -29,5 +29,5 @@ test('export-clients',
 foreach name : ['streams_copy_snapshots', 'streams_resume_or_are_refused', 'copies_keep_the_sector_size',
     'a_forgotten_move_blocks_no_other']
     test('export-' + name, find_program(name), args: [xbd, xbdd], timeout: 180,
-        suite: name == 'streams_resume_or_are_refused' ? slow_unit : 'unit')
+        suite: name.startswith('streams_') ? slow_unit : 'unit')
 endforeach

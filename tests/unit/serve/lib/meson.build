@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 test_library = executable('test_library', 'test_library.c', include_directories: include_directories('../../../../include'),
     dependencies: [dep_cmocka, dependency('threads')], link_with: libxbd)
-test('lib-on_loopback', find_program('on_loopback'), args: [xbd, xbdd, test_library], suite: 'unit', timeout: 120)
+test('lib-on_loopback', find_program('on_loopback'), args: [xbd, xbdd, test_library], suite: slow_unit, timeout: 120)
 test_owners = executable('test_library_owners', 'test_owners.c', include_directories: include_directories('../../../../include'),
     dependencies: dep_cmocka, link_with: libxbd)
 test('lib-owners', find_program('on_loopback'), args: [xbd, xbdd, test_owners], suite: slow_unit, timeout: 120)

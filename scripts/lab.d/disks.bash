@@ -53,7 +53,12 @@ disk_server() {
 # Give a daemon an empty store.
 disk_create() {
 	local base=$disks/node$1 fuse=$state/disk/$1.fuse device
-	setup node init "$base.store" --size "$(store_bytes)"
+	if [ "${XBD_LAB_SPARSE:-}" = 1 ]; then
+		(umask 077 && truncate -s "$(store_bytes)" "$base.store")
+		setup node init "$base.store"
+	else
+		setup node init "$base.store" --size "$(store_bytes)"
+	fi
 	disk_is_faulty "$1" || return 0
 	mv "$base.store" "$base.image"
 	mkdir -p "$state/disk"

@@ -16,6 +16,7 @@ from test_schedule import CPUS, TREE, Job, Lane, Scheduler
 
 BUILD = f"{TREE}/build"
 TIMEOUT_FACTOR = 5  # the timeouts in meson.build suit an idle machine
+DEFAULT_TIMEOUT = 30  # of a test in Meson
 FIRST = 1000  # priority of the jobs that others wait for
 # Tests on loopback cannot collide on a port if each has a network namespace.
 OWN_LOOPBACK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
@@ -37,12 +38,14 @@ class Variant(NamedTuple):
     label: str = ""
 
 
-MAIN = Variant("build", BUILD, ["--werror"], {})
-# Not --werror: with the sanitizers' code in it, gcc warns of what cannot be. Stack traces need only -g1,
-# and -Og compiles in half the time of -O1.
+# Stack traces need only -g1, which saves a fifth of the compile time. Meson ignores CFLAGS in an existing directory.
+MAIN = Variant("build", BUILD, ["--werror"], {"CFLAGS": "-g1 " + os.environ.get("CFLAGS", "")})
+# Not --werror: with the sanitizers' code in it, gcc warns of what cannot be. -Og compiles in half the time of -O1.
 SANITIZED = Variant("sanitizer build", f"{BUILD}-asan",
                     ["--no-werror", "-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=g",
-                     "-Ddebug=false", "-Dc_args=-g1"], {}, "sanitized ")
+                     "-Ddebug=false"], {}, "sanitized ")
+# These checks take a third of the compile time, and AddressSanitizer reports invalid accesses without them.
+NO_POINTER_CHECKS = " -fno-sanitize=null,alignment,object-size,pointer-overflow"
 FUZZING = Variant("fuzzer build", f"{BUILD}-fuzz", ["--no-werror", "-Dfuzz=true"], {"CC": "clang"})
 
 Test = dict[str, Any]
@@ -123,7 +126,8 @@ class Plan:
     def configure_next(self, variant: Variant) -> None:
         if variant is MAIN and self.args.mode in ("default", "full"):
             if any(self.is_wanted(SANITIZED, test) for test in introspect(MAIN, "tests")):
-                self.configure(SANITIZED, [])
+                checks = "" if self.args.mode == "full" else NO_POINTER_CHECKS
+                self.configure(SANITIZED, ["-Dc_args=-g1 -fno-sanitize-recover=all" + checks])
             if self.args.mode == "full":
                 self.configure(FUZZING, [])
 
@@ -153,9 +157,10 @@ class Plan:
 
     def add_test(self, variant: Variant, test: Test) -> None:
         suites = suites_of(test)
-        # A pattern in new memory exposes reads before writes. System tests run the daemons as shipped: filling
-        # pools that they never touch can double a lab's CPU time.
-        pattern = 0 if "system" in suites else random.randint(1, 255)
+        # A pattern in new memory exposes reads before writes, but can double the CPU time. Long tests get it only
+        # with --full, and system tests run the daemons as shipped.
+        fills = "system" not in suites and (self.args.mode == "full" or test["timeout"] <= DEFAULT_TIMEOUT)
+        pattern = random.randint(1, 255) if fills else 0
         job = Job(variant.label + test["name"], test["cmd"], lambda j: self.report.test(j, "optional" in suites),
                   priority=test["priority"], timeout=test["timeout"] * TIMEOUT_FACTOR,
                   env={"MALLOC_PERTURB_": str(pattern), **test["env"]},
@@ -189,8 +194,9 @@ def main() -> int:
     os.environ.pop("XBD_BUILD", None)
     if args.mode == "full":
         os.environ["XBD_TEST_FULL"] = "1"
-    # By default the sanitizer prints its finding and lets the test pass.
-    os.environ.setdefault("UBSAN_OPTIONS", "halt_on_error=1:print_stacktrace=1")
+    elif args.mode == "default":
+        os.environ.setdefault("XBD_LAB_SPARSE", "1")  # preallocating the stores can take longer than a test
+    os.environ.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
     logs = f"{BUILD}/test-logs"
     os.makedirs(logs, exist_ok=True)
     # On a busy machine, a few selected tests would wait long for idle time.

@@ -90,6 +90,7 @@ void store_info(const struct store *st, struct store_info *out)
 		.mem_bytes = st->mem_bytes,
 		.disk_bytes = st->super->bytes,
 		.journal_bytes = (uint64_t)st->super->journal_blocks * FMT_PAGE,
+		.lsn = st->journal.durable,
 		.format = st->super->version,
 		.failed = st->failed,
 		.fail_error = st->fail_error,

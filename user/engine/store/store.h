@@ -152,6 +152,7 @@ struct store_info {
 	uint64_t mem_bytes; /* memory taken at open */
 	uint64_t disk_bytes;
 	uint64_t journal_bytes;
+	uint64_t lsn;	 /* the journal is durable up to here; an older copy has a lower one */
 	uint32_t format; /* version */
 	bool failed;	 /* a disk error took the store out of service */
 	int fail_error;

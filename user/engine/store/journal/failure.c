@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * What happens first when a disk fails: the completion of a write or flush that ended with an error
- * calls st_fail(), which takes the store out of service until the daemon starts again. All
+ * calls st_fail(), which takes the store out of service until the daemon reopens it. All
  * operations end with -XBD_EFAILED from then on. The replica passes that on to the exporting host
  * (engine/replica/write.c), which goes on without this replica (note_disk_failure() in
  * engine/coordinator/write/ack.c).

@@ -6,10 +6,11 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* Ranges need no alignment, so that callers need not know the page size. */
 struct page_ops {
 	void *(*reserve)(size_t bytes);		 /* page-aligned addresses only; NULL = failed */
-	bool (*commit)(void *at, size_t bytes);	 /* makes them usable */
-	void (*discard)(void *at, size_t bytes); /* frees the memory; they stay usable */
+	bool (*commit)(void *at, size_t bytes);	 /* makes all of the range usable */
+	void (*discard)(void *at, size_t bytes); /* frees its whole pages; they stay usable */
 	void (*release)(void *at, size_t bytes);
 };
 

@@ -2,6 +2,7 @@
 /* A heap that is emptied for each seed. It keeps its pages, since page faults cost the most. */
 #include <stdarg.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/pages.h"
 #include "seam.h"
@@ -65,7 +66,7 @@ static void *clear_sparse(char *p, size_t pages)
 {
 	unsigned char resident[SPARSE_MAX / PAGE];
 
-	if (mincore(p, pages * PAGE, resident))
+	if (getpagesize() != PAGE || mincore(p, pages * PAGE, resident))
 		return memset(p, 0, pages * PAGE);
 	for (size_t first = 0, end = 0; first < pages; first = end) {
 		while (end < pages && resident[end] == resident[first])

@@ -114,6 +114,22 @@ struct blk_part *blk_pool_get(struct blk_pool *p, struct blk_share *s, size_t by
 	return part;
 }
 
+/* A page may hold several buffers, so a range includes the neighbors that were discarded before. */
+static void discard_surplus(struct blk_pool *p, struct blk_pool_class *c, size_t buffer_bytes)
+{
+	for (uint32_t first = 0, end; first < c->made; first = end + 1) {
+		bool has_surplus = false;
+
+		for (end = first; end < c->made && !c->parts[end].touched; end++) {
+			XBD_ASSERT(!c->parts[end].req.refs);
+			has_surplus |= c->parts[end].is_surplus;
+			c->parts[end].is_surplus = false;
+		}
+		if (has_surplus)
+			p->pages->discard(c->parts[first].buffer, (end - first) * buffer_bytes);
+	}
+}
+
 /* Buffers are reused last in, first out, so the unneeded ones are at the end of the free list. */
 void blk_pool_trim(struct blk_pool *p)
 {
@@ -125,12 +141,13 @@ void blk_pool_trim(struct blk_pool *p)
 			if (used > 0) {
 				used--;
 			} else if (part->touched) {
-				p->pages->discard(part->buffer, class_bytes[i]);
+				part->is_surplus = true;
 				part->touched = false;
 				p->touched_bytes -= class_bytes[i];
 			}
 		}
 		c->nfree_min = c->nfree;
+		discard_surplus(p, c, class_bytes[i]);
 	}
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The pool of parts with their page-aligned buffers, in two classes: small (two blocks, enough for
+ * The pool of parts with their block-aligned buffers, in two classes: small (two blocks, enough for
  * any 4 KiB range) and large (CO_CHUNK). The buffer freed last is reused first, while it is still
  * in the CPU cache.
  *
@@ -46,7 +46,8 @@ struct blk_part {
 	uint8_t *buffer;
 	uint64_t begin_ns;
 	uint8_t class;
-	bool touched; /* the buffer may be resident */
+	bool touched;	 /* the buffer was used since it was last discarded */
+	bool is_surplus; /* during blk_pool_trim: to be discarded */
 	bool in_flight;
 	bool is_merged; /* in flight within a larger part */
 };

@@ -1,7 +1,34 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "base/pages.h"
+#include "sys/io/pages.h"
 
+#include <stdint.h>
 #include <sys/mman.h>
+#include <unistd.h>
+
+static size_t round_down(size_t bytes)
+{
+	return bytes & -(size_t)getpagesize();
+}
+
+size_t pages_round_up(size_t bytes)
+{
+	return round_down(bytes + (size_t)getpagesize() - 1);
+}
+
+void pages_discard(void *at, size_t bytes)
+{
+	uintptr_t start = pages_round_up((uintptr_t)at), end = round_down((uintptr_t)at + bytes);
+
+	if (start < end)
+		(void)madvise((void *)start, end - start, MADV_DONTNEED_LOCKED);
+}
+
+void pages_dont_fork(void *at, size_t bytes)
+{
+	uintptr_t start = round_down((uintptr_t)at), end = pages_round_up((uintptr_t)at + bytes);
+
+	(void)madvise((void *)start, end - start, MADV_DONTFORK);
+}
 
 static void *reserve_pages(size_t bytes)
 {
@@ -12,12 +39,9 @@ static void *reserve_pages(size_t bytes)
 
 static bool commit_pages(void *at, size_t bytes)
 {
-	return !mprotect(at, bytes, PROT_READ | PROT_WRITE);
-}
+	uintptr_t start = round_down((uintptr_t)at), end = pages_round_up((uintptr_t)at + bytes);
 
-static void discard_pages(void *at, size_t bytes)
-{
-	(void)madvise(at, bytes, MADV_DONTNEED);
+	return !mprotect((void *)start, end - start, PROT_READ | PROT_WRITE);
 }
 
 static void release_pages(void *at, size_t bytes)
@@ -25,4 +49,4 @@ static void release_pages(void *at, size_t bytes)
 	(void)munmap(at, bytes);
 }
 
-const struct page_ops system_pages = {reserve_pages, commit_pages, discard_pages, release_pages};
+const struct page_ops system_pages = {reserve_pages, commit_pages, pages_discard, release_pages};

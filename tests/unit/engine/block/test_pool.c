@@ -8,13 +8,15 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "engine/block/pool.h"
 
-#define POOL_BYTES (96u << 20) /* of a server with 64 connections */
-#define PAGE	   4096u
+#define POOL_BYTES (96u << 20)			   /* of a server with 64 connections */
+#define PAGE	   ((size_t)sysconf(_SC_PAGESIZE)) /* the real one, which mincore() uses */
 #define GREEDY	   20u
 #define MANY	   300u
 
@@ -86,6 +88,31 @@ static void buffers_in_use_are_not_given_back(void **state)
 	assert_int_equal(held->buffer[0], 1);
 	assert_int_equal(held->buffer[BLK_LARGE - 1], 1);
 	blk_part_put(held);
+	blk_pool_free(&p);
+}
+
+/* Neighbors in one page become surplus at different times, and daemons lock their memory. */
+static void a_page_is_freed_with_its_last_buffer(void **state)
+{
+	struct blk_part *io[64];
+	struct blk_share s = {0};
+	struct blk_pool p;
+
+	assert_int_equal(blk_pool_init(&p, &system_pages, 4 << 20, 0), 0);
+	/* The sanitizers ignore the C library's function. */
+	assert_int_equal(syscall(SYS_mlock2, p.mem, p.mem_bytes / 4, MLOCK_ONFAULT), 0);
+	for (unsigned i = 0; i < 64; i++)
+		io[i] = use_buffer(&p, &s, BLK_SMALL);
+	for (unsigned i = 0; i < 64; i++) {
+		blk_part_put(io[i * 27 % 64]);
+		blk_pool_trim(&p);
+		blk_pool_trim(&p);
+		for (unsigned held = i + 1; held < 64; held++)
+			assert_null(memchr(io[held * 27 % 64]->buffer, 0, BLK_SMALL));
+	}
+	/* The first buffers may share a page with the parts. */
+	for (unsigned i = (unsigned)getpagesize() / BLK_SMALL; i < 64; i++)
+		assert_null(memchr(io[i]->buffer, 1, BLK_SMALL));
 	blk_pool_free(&p);
 }
 
@@ -195,6 +222,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_idle_pool_takes_little_memory),
 		cmocka_unit_test(buffers_in_use_are_not_given_back),
+		cmocka_unit_test(a_page_is_freed_with_its_last_buffer),
 		cmocka_unit_test(without_memory_for_more_buffers_users_wait),
 		cmocka_unit_test(the_pool_is_shared_fairly),
 		cmocka_unit_test(buffers_do_not_overlap),

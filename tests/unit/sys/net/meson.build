@@ -4,6 +4,10 @@ foreach t : ['udp', 'peers', 'signing', 'pmtu', 'pmtu_search', 'ping', 'xdp_heal
     test('net-' + t, executable('test-net-' + t, 'test_' + t + '.c', include_directories: inc,
         dependencies: [net, dep_cmocka]), suite: t == 'pmtu_search' ? slow_unit : 'unit')
 endforeach
+test_udp_buffers = executable('test-net-udp-buffers', 'test_udp_buffers.c', dependencies: [net, large_pages, dep_cmocka])
+foreach kib : page_sizes
+    test('net-udp-buffers-' + kib + 'k', test_udp_buffers, env: {'XBD_PAGE_KIB': kib}, suite: 'unit')
+endforeach
 
 packets_txt = meson.project_source_root() / 'proto' / 'vectors' / 'packets.txt'
 make_vectors = executable('make-vectors', 'make_vectors.c', include_directories: inc,

@@ -8,15 +8,14 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "sys/io/pages.h"
 
 #define FOR_TAGS(t, s)                                                                             \
 	for (struct ublk_tag *t = (s)->tag; t < (s)->tag + (size_t)(s)->queues * UBLK_DEPTH; t++)
 
 static size_t desc_bytes(size_t depth)
 {
-	size_t page = (size_t)getpagesize();
-
-	return (depth * sizeof(struct ublksrv_io_desc) + page - 1) / page * page;
+	return pages_round_up(depth * sizeof(struct ublksrv_io_desc));
 }
 
 static size_t buffer_bytes(const struct ublk_server *s)

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "sys/io/clofork.h"
+#include "sys/io/pages.h"
 #include "sys/io/patience.h"
 #include "sys/net/af_xdp/frame.h"
 
@@ -71,9 +72,7 @@ static int make_umem(struct xskq *q, bool zerocopy)
 
 static void dont_fork(void *start, void *entries, size_t bytes)
 {
-	uintptr_t page = (uintptr_t)start & -(uintptr_t)getpagesize();
-
-	(void)madvise((void *)page, (uintptr_t)entries + bytes - page, MADV_DONTFORK);
+	pages_dont_fork(start, (uintptr_t)entries + bytes - (uintptr_t)start);
 }
 
 /* The descriptor or a mapped ring in a child would keep the queue from the next socket. */

@@ -18,7 +18,7 @@
 #define UDP_FORWARD_BYTES 24000u
 #define UDP_RX_BUFFERS	  128u	      /* at most; a power of two */
 #define UDP_RX_FEW	  16u	      /* at first, and when little comes */
-#define UDP_RX_BUFFER	  (68u << 10) /* bytes: a GRO datagram and what describes it; whole pages */
+#define UDP_RX_BUFFER	  (68u << 10) /* bytes: a GRO datagram and what describes it */
 
 /* Control messages of one send: source address, segment length, mark. */
 struct udp_control {
@@ -69,6 +69,7 @@ struct udp_rx {
 	struct io_uring_buf_ring *ring;
 	size_t ring_bytes;
 	uint8_t *buffers;
+	size_t stride; /* whole pages, so that each buffer can be discarded alone */
 	int group;
 	bool registered;
 	uint16_t spare[UDP_RX_BUFFERS]; /* buffers that the kernel may not fill for now */

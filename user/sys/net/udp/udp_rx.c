@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "engine/core/run.h"
+#include "sys/io/pages.h"
 #include "sys/net/udp/udp_private.h"
 
 #define CONTROL_BYTES (CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in6_pktinfo)))
@@ -17,14 +18,13 @@
 _Static_assert(UDP_RX_BUFFER >=
 		       65535 + sizeof(struct io_uring_recvmsg_out) + NAME_BYTES + CONTROL_BYTES,
 	       "a buffer holds the largest datagram");
-_Static_assert(UDP_RX_BUFFER % 4096 == 0, "its memory can be given back");
 
 /* Longer than the pauses of a client that is at work. */
 #define IDLE_NS 5000000000u
 
 static void give_buffer(struct udp_rx *rx, unsigned id)
 {
-	io_uring_buf_ring_add(rx->ring, rx->buffers + (size_t)id * UDP_RX_BUFFER, UDP_RX_BUFFER,
+	io_uring_buf_ring_add(rx->ring, rx->buffers + id * rx->stride, UDP_RX_BUFFER,
 			      (unsigned short)id, io_uring_buf_ring_mask(UDP_RX_BUFFERS), 0);
 	io_uring_buf_ring_advance(rx->ring, 1);
 }
@@ -56,8 +56,7 @@ static void return_buffer(struct udp *u, unsigned id)
 		return;
 	}
 	rx->spare[rx->nspare++] = (uint16_t)id;
-	(void)madvise(rx->buffers + (size_t)id * UDP_RX_BUFFER, UDP_RX_BUFFER,
-		      MADV_DONTNEED_LOCKED);
+	pages_discard(rx->buffers + id * rx->stride, rx->stride);
 }
 
 static void start_receive(struct udp *u, struct udp_rx_op *op)
@@ -147,7 +146,7 @@ static void on_received(struct loop_cb *cb, int res, unsigned flags)
 
 		XBD_ASSERT(id < UDP_RX_BUFFERS);
 		if (res >= 0 && u->rx.op[op->socket] == op)
-			hand_over_datagrams(u, op, u->rx.buffers + (size_t)id * UDP_RX_BUFFER, res);
+			hand_over_datagrams(u, op, u->rx.buffers + id * u->rx.stride, res);
 		if (loop_request_is_closed(&op->op, flags)) /* the callback has closed the socket */
 			return;
 		return_buffer(u, id);
@@ -196,9 +195,10 @@ int udp_rx_start(struct udp *u)
 	int prot = PROT_READ | PROT_WRITE, flags = MAP_PRIVATE | MAP_ANONYMOUS;
 	void *buffers, *ring;
 
+	rx->stride = pages_round_up(UDP_RX_BUFFER);
 	rx->ring_bytes = UDP_RX_BUFFERS * sizeof(struct io_uring_buf);
 	ring = mmap(NULL, rx->ring_bytes, prot, flags, -1, 0);
-	buffers = mmap(NULL, (size_t)UDP_RX_BUFFERS * UDP_RX_BUFFER, prot, flags, -1, 0);
+	buffers = mmap(NULL, UDP_RX_BUFFERS * rx->stride, prot, flags, -1, 0);
 	rx->ring = ring == MAP_FAILED ? NULL : ring;
 	rx->buffers = buffers == MAP_FAILED ? NULL : buffers;
 	if (!rx->ring || !rx->buffers)
@@ -248,7 +248,7 @@ void udp_rx_stop(struct udp *u)
 	if (rx->registered)
 		(void)io_uring_unregister_buf_ring(&u->l->ring, rx->group);
 	if (rx->buffers)
-		munmap(rx->buffers, (size_t)UDP_RX_BUFFERS * UDP_RX_BUFFER);
+		munmap(rx->buffers, UDP_RX_BUFFERS * rx->stride);
 	if (rx->ring)
 		munmap(rx->ring, rx->ring_bytes);
 }

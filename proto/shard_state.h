@@ -59,7 +59,7 @@ struct xbd_record {
 
 struct xbd_hist {
 	__u32 epoch; /* 0 an earlier value of A */
-	__u32 pad;   /* 4 zero */
+	__u32 torn;  /* 4 unrelated to this entry: one word of struct torn_notes */
 	__u64 comp;  /* 8 its commit point (version) */
 };
 

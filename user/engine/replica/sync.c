@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "engine/core/torn.h"
 #include "engine/replica/internal.h"
 
 static bool is_in_lineage(const uint32_t *lin, uint32_t n, uint32_t epoch)
@@ -65,6 +66,7 @@ void replica_handle_join(struct replica *r, struct replica_shard *sh, const stru
 		return;
 	if (req->u.state.synced != j.anc && XBD_RULE(A6_JOIN))
 		roll_back(&req->u.state, j.anc);
+	torn_save(&req->u.state, torn_load(state));
 	if (foreign && XBD_RULE(A14_JOIN_RECORD))
 		req->u.state.rec = j.rec;
 	if (renamed) { /* an old copy: from now on a store that is no member, to be filled */
@@ -143,6 +145,7 @@ void replica_handle_sync(struct replica *r, struct replica_shard *sh, const stru
 		return;
 	prune_history(&req->u.state, &sync);
 	push_history(&req->u.state);
+	torn_save(&req->u.state, torn_load(state));
 	req->u.state.synced = epoch;
 	req->u.state.comp = XBD_VER(epoch, 0);
 	req->u.state.nlin = (uint8_t)sync.nlin;

@@ -34,7 +34,7 @@ enum finding_class {
 	X(JOURNAL_ORPHAN, 403, LOST, "journal: a record is inconsistent with its shard or table")  \
 	X(TAIL_REPAIRED, 404, REPAIRABLE,                                                          \
 	  "most recent data: damaged or torn, corrected by parity")                                \
-	X(TAIL_TORN, 405, NOTE, "most recent data: torn, never acknowledged, dropped")             \
+	X(TAIL_TORN, 405, NOTE, "most recent data: torn by a crash or damaged, dropped")           \
 	X(DATA_DAMAGED, 501, LOST, "block: its checksum does not match")                           \
 	X(DATA_UNREADABLE, 502, LOST, "block: read error from the disk")                           \
 	X(DATA_KNOWN_BAD, 503, LOST, "block: marked as damaged, not yet repaired")                 \

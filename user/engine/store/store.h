@@ -133,7 +133,7 @@ struct store_recovery {
 	uint64_t journal_blocks; /* replayed */
 	uint64_t records;
 	uint32_t table_extents; /* of 128 pages, read, in both copies */
-	uint32_t dropped;	/* blocks written last that were torn: never acknowledged */
+	uint32_t dropped;	/* blocks written last that were torn or damaged */
 	uint64_t grown;		/* bytes: its disk was that much larger than before */
 	bool clean;		/* was closed in order */
 	bool summary;		/* ... and had saved what the tables would have told */

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "engine/core/torn.h"
 #include "engine/store/internal.h"
 
 static void scan_next(struct store *st);
@@ -178,6 +179,7 @@ static void apply_record(struct store *st, struct shard *sh, const struct fmt_re
 		if (!torn || !(torn >> i & 1))
 			apply_blocks(st, sh, rec, i, n);
 	}
+	shard_note_torn(sh, rec, torn);
 }
 
 static bool has_valid_blocks(const struct store *st, const struct fmt_record *rec)
@@ -247,6 +249,7 @@ static void verify_data(struct store *st)
 	}
 	if (torn)
 		add_void(r, r->lsn, r->offset, torn);
+	shard_note_torn(sh, rec, torn);
 	pass_record(r, rec);
 	replay_blocks(st);
 }
@@ -353,6 +356,7 @@ static void replay_state(struct store *st, const struct fmt_record *rec)
 		return;
 	}
 	memcpy(&state, rec->more, sizeof(state));
+	torn_merge(&state, &sh->page.state);
 	if (rec->type == REC_DROP) {
 		for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++)
 			extent_forget(st, sh, i);

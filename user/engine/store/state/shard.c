@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bits.h"
+#include "engine/core/torn.h"
 #include "engine/store/internal.h"
 
 int shard_alloc(struct store *st)
@@ -109,6 +111,18 @@ void shard_set_state(struct store *st, struct shard *sh, const struct xbd_state 
 	sh->page.state = *state;
 	sh->held = true;
 	sh->dirty = true;
+}
+
+void shard_note_torn(struct shard *sh, const struct fmt_record *rec, uint32_t blocks)
+{
+	if (rec->type != REC_WRITE)
+		return;
+	FOR_BITS (i, blocks) {
+		torn_add(&sh->page.state, (struct torn_note){.version = rec->ver,
+							     .first = rec->block + i,
+							     .last = rec->block + i});
+		sh->dirty = true;
+	}
 }
 
 void shard_demote(struct store *st, struct shard *sh)

@@ -61,6 +61,8 @@ void shard_note_forgotten(struct store *st, struct shard *sh, uint32_t id, uint3
 /* The page goes to the disk as an unused one with the next checkpoint. */
 void shard_clear_page(struct store *st, uint32_t index);
 void shard_set_state(struct store *st, struct shard *sh, const struct xbd_state *state);
+/* Recovery has dropped these blocks (bits) of the record: see core/torn.h. */
+void shard_note_torn(struct shard *sh, const struct fmt_record *rec, uint32_t blocks);
 /* Contents may be missing: the shard says that it has nothing in common with any other replica. */
 void shard_demote(struct store *st, struct shard *sh);
 

@@ -319,6 +319,12 @@ struct xbd_list_entry {
 #define XBD_LIST_SYNCED	    1u /* LIST with this in `commit` is refused so, too */
 #define XBD_REGION_FULL	    0x80000000u
 
+/* The scrub's comparison of replicas. */
+#define XBD_LEASED_COMPARE   (1ull << 32) /* `ver2` of LEASED without BAD, | the first region */
+#define XBD_REGIONS_COMPARED 4u /* `commit`, | first region << 32: done from there to `block` */
+#define XBD_LIST_SCRUB	     2u /* `commit`; that of the reply is the ns until the next such LIST */
+#define XBD_REGIONS_END	     (XBD_BLOCKS_END / XBD_REGION_BLOCKS)
+
 struct xbd_info {
 	struct xbd_uuid store;	 /*  0 */
 	struct xbd_uuid cluster; /* 16 zero = any */
@@ -337,26 +343,27 @@ struct xbd_info {
 	__u32 quiet_ms; /* 124 milliseconds since an owner was heard, or since the daemon's start */
 };
 #define XBD_INFO_WITNESS 1u
-#define XBD_INFO_FAILED	 2u	   /* out of service after a disk error */
-#define XBD_INFO_NOSPACE 4u	   /* the storage below the store is full */
-#define XBD_INFO_REUSES	 8u	   /* takes shard numbers that were used before */
-#define XBD_INFO_STATES	 256u	   /* answers STATE */
-#define XBD_INFO_RELAYS	 512u	   /* passes WANT on */
-#define XBD_INFO_HUNG	 1024u	   /* the disk completes no requests */
-#define XBD_INFO_OWNER	 2048u	   /* if `ver2` of INFO had it: `name` is the owner's address */
-#define XBD_INFO_USED	 4096u	   /* if `ver2` asked for it: `ended` is the blocks with data */
-#define XBD_INFO_DAMAGED 8192u	   /* ... and some of them are known to be damaged */
-#define XBD_INFO_GROWN	 16384u	   /* the disk has grown since the daemon's start */
-#define XBD_INFO_BINDS	 32768u	   /* knows the two requests below */
-#define XBD_INFO_BOOKS	 65536u	   /* can hold shards with XBD_MARK_BOOK */
-#define XBD_INFO_LOAD	 131072u   /* if `ver2` asked for it: the body ends with struct xbd_load */
-#define XBD_INFO_CHECKED 262144u   /* if `ver2` asked for it: the next flag is valid */
-#define XBD_INFO_WRITTEN 524288u   /* the shard has data above `ver` of the request */
-#define XBD_INFO_REVISES 1048576u  /* answers REVISION */
-#define XBD_INFO_JOINING 2097152u  /* the replica does not count for every majority yet */
-#define XBD_INFO_OPENING 4194304u  /* if `ver2` asked for it: `ended` is the progress, in % */
-#define XBD_INFO_RESERVE 16777216u /* for shard 0: `commit` is the free blocks kept for clients */
-#define XBD_INFO_BOOK	 33554432u /* the shard has XBD_MARK_BOOK */
+#define XBD_INFO_FAILED	 2u	    /* out of service after a disk error */
+#define XBD_INFO_NOSPACE 4u	    /* the storage below the store is full */
+#define XBD_INFO_REUSES	 8u	    /* takes shard numbers that were used before */
+#define XBD_INFO_STATES	 256u	    /* answers STATE */
+#define XBD_INFO_RELAYS	 512u	    /* passes WANT on */
+#define XBD_INFO_HUNG	 1024u	    /* the disk completes no requests */
+#define XBD_INFO_OWNER	 2048u	    /* if `ver2` of INFO had it: `name` is the owner's address */
+#define XBD_INFO_USED	 4096u	    /* if `ver2` asked for it: `ended` is the blocks with data */
+#define XBD_INFO_DAMAGED 8192u	    /* ... and some of them are known to be damaged */
+#define XBD_INFO_GROWN	 16384u	    /* the disk has grown since the daemon's start */
+#define XBD_INFO_BINDS	 32768u	    /* knows the two requests below */
+#define XBD_INFO_BOOKS	 65536u	    /* can hold shards with XBD_MARK_BOOK */
+#define XBD_INFO_LOAD	 131072u    /* if `ver2` asked for it: the body ends with struct xbd_load */
+#define XBD_INFO_CHECKED 262144u    /* if `ver2` asked for it: the next flag is valid */
+#define XBD_INFO_WRITTEN 524288u    /* the shard has data above `ver` of the request */
+#define XBD_INFO_REVISES 1048576u   /* answers REVISION */
+#define XBD_INFO_JOINING 2097152u   /* the replica does not count for every majority yet */
+#define XBD_INFO_OPENING 4194304u   /* if `ver2` asked for it: `ended` is the progress, in % */
+#define XBD_INFO_RESERVE 16777216u  /* for shard 0: `commit` is the free blocks kept for clients */
+#define XBD_INFO_BOOK	 33554432u  /* the shard has XBD_MARK_BOOK */
+#define XBD_INFO_COMPARE 268435456u /* the scrub requests a comparison of the shard's replicas */
 /* `block` of INFO, with a cluster's UUID in `ver2` and `commit`: */
 #define XBD_INFO_BIND	1u /* a store that belongs to no cluster shall belong to this one */
 #define XBD_INFO_UNBIND 2u /* a store of this cluster shall belong to none */

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "scrub.h"
 #include "startup.h"
 #include "invariants.h"
 #include "mishap.h"
@@ -49,10 +50,12 @@ static void on_send(void *ctx, uint64_t node_mask, const struct xbd_send *m)
 static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot, uint64_t arg)
 {
 	static const char *const names[] = {
-		"OPENING",	  "SERVING",	"SUSPENDED", "RESUMED",	   "FENCED", "REPLICA_UP",
-		"REPLICA_DOWN",	  "SYNCED",	"RESYNCED",  "BAD_BLOCK",  "FAILED", "FULL",
-		"BLANK",	  "RESTARTED",	"OLD_COPY",  "GIVEN_UP",   "MOVED",  "OWNED",
-		"WRITES_MISSING", "SUPERSEDED", "HUNG",	     "RECORD_LOST"};
+		"OPENING",    "SERVING",      "SUSPENDED", "RESUMED",	     "FENCED",
+		"REPLICA_UP", "REPLICA_DOWN", "SYNCED",	   "RESYNCED",	     "BAD_BLOCK",
+		"FAILED",     "FULL",	      "BLANK",	   "RESTARTED",	     "OLD_COPY",
+		"GIVEN_UP",   "MOVED",	      "OWNED",	   "WRITES_MISSING", "SUPERSEDED",
+		"HUNG",	      "RECORD_LOST",  "DIFFERS",   "WRITE_TORN",     "WRITE_DISCARDED",
+		"WRITE_LOST"};
 	struct host *h = ctx;
 	struct sim *s = h->sim;
 	int i = sim_shard_index(s, shard);
@@ -63,6 +66,7 @@ static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot
 	      (unsigned long)arg);
 	if (s->play)
 		play_note(h, what, slot, arg);
+	scrubs_check_event(h, what, slot);
 	if (s->opt.steady && !s->liveness &&
 	    (what == CO_EVENT_REPLICA_DOWN || what == CO_EVENT_SUSPENDED))
 		sim_fail(s, "co %u reports %s though its links are only full", h->inst,

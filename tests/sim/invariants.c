@@ -70,6 +70,11 @@ uint64_t invariants_last_write(const struct sim *s, unsigned shard, uint32_t blo
 	return XBD_VER_EPOCH(ver) == epoch ? ver : 0;
 }
 
+void invariants_forget_write(struct sim *s, unsigned shard, uint32_t block)
+{
+	s->invariants->committed[shard][block + s->shard_base[shard] - s->first_block] = 0;
+}
+
 /* 1, 2: what may become of promise and synced epoch. */
 static void check_step(const struct mdisk *d, const struct xbd_state *was,
 		       const struct xbd_state *st)

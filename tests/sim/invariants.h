@@ -33,5 +33,7 @@ bool invariants_holds(const struct mdisk *d, unsigned shard, uint32_t block, uin
 void coordinators_check(struct sim *s);
 /* A node answers PROMISE with this message: no older owner may still count on its lease. */
 void coordinators_check_promise(const struct host *node, const struct xbd_send *promised);
+/* No store needs to hold the last complete write of the block. */
+void invariants_forget_write(struct sim *s, unsigned shard, uint32_t block);
 
 #endif

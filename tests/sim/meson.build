@@ -15,7 +15,8 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker
     'ondisk.c', 'options.c', 'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c',
     'play_main.c', 'play_net.c', 'play_script.c', 'play_snapshots.c', 'play_standby.c',
     'play_watch.c', 'rdamage.c', 'readers.c',
-    'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'shim.c', 'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
+    'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'scrub.c',
+    'shim.c', 'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
     '../../user/volume/handover.c') + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
 lib_machines = static_library('machines', replica_src, coordinator_src, block_src,
@@ -119,6 +120,11 @@ foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
     test('simulator, versions forgotten all the time' + name, by_length,
         args: [sim, '--seed-start', '500001', '--seeds', sanitized ? '100' : '150|3000', '--jobs', '2', '--set', 'co_regions=1',
             '--set', 'blocks=256', '--set', 'hot=0'] + args,
+        suite: 'sim', timeout: 600)
+endforeach
+foreach name, args : {'': ['--set', 'co_regions=1', '--set', 'blocks=256'], ', with snapshots': ['--scenario', 'history']}
+    test('simulator, scrubs compare the replicas' + name, by_length,
+        args: [sim, '--seed-start', '600001', '--seeds', sanitized ? '50' : '80|3000', '--jobs', '2', '--set', 'scrub_ms=50'] + args,
         suite: 'sim', timeout: 600)
 endforeach
 test('simulator, real store', by_length,

@@ -77,9 +77,10 @@ struct mdisk {
 	struct mshard shard[SHARDS_HELD];
 	struct fdisk *fd; /* real store: its disk; NULL = the model is the store */
 	bool formatted;
-	bool was_damaged; /* at any time, in any way */
-	bool damaged;	  /* real store: its metadata */
-	bool rot_unknown; /* ... and contents: which ones is known when it has listed them */
+	bool has_reverted; /* blocks, without an error */
+	bool was_damaged;  /* at any time, in any way */
+	bool damaged;	   /* real store: its metadata */
+	bool rot_unknown;  /* ... and contents: which ones is known when it has listed them */
 	void *free_data;
 };
 

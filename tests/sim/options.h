@@ -84,6 +84,7 @@
 	X(runs, "packets of a message that arrive in one batch with the previous one, of 100")     \
 	X(thirds, "messages on paths of the shortest fragments that go in thirds, of 100")         \
 	X(rot_ms, "blocks rot")                                                                    \
+	X(scrub_ms, "a scrub requests a comparison, and at last blocks revert; never drawn")       \
 	X(destroy_ms, "all copies of a version rot, or all but one")                               \
 	X(old, "hosts that start with an earlier version, of 100")                                 \
 	X(ranges, "stores take a REPAIR of several zeroed blocks")                                 \

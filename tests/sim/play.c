@@ -7,6 +7,7 @@
 #include "engine/coordinator/state/state.h"
 #include "frontend.h"
 #include "player.h"
+#include "scrub.h"
 #include "snapshots.h"
 
 void play_wrong(struct play *p, const char *fmt, ...)
@@ -64,18 +65,6 @@ static void stand_by_named(struct play *p)
 static void wait_for_volume(struct play *p)
 {
 	start_as(p, &(struct co_standby_config){.silence_ms = 5000, .only_watches = true});
-}
-
-static void finds_volume_free(struct play *p)
-{
-	if (co_standby_state(the_co(p)->co) != CO_STANDBY_TAKING)
-		play_wrong(p, "it does not");
-}
-
-static void finds_volume_in_use(struct play *p)
-{
-	if (co_standby_state(the_co(p)->co) != CO_STANDBY_WATCHING)
-		play_wrong(p, "it does not");
 }
 
 static void change_client(struct play *p)
@@ -301,8 +290,8 @@ static void still_hold(struct play *p)
 	X("CO stand by with rank NUMBER", stand_by, NULL, "opens the volume when it is free")      \
 	X("CO stand by and may ask", stand_by_named, NULL, "for a handover, when it has requests") \
 	X("CO watch", wait_for_volume, NULL, "as export --wait does")                              \
-	X("CO find the volume free", finds_volume_free, NULL, "while it watches")                  \
-	X("CO find the volume in use", finds_volume_in_use, NULL, "while it watches")              \
+	X("CO find the volume free", play_finds_volume_free, NULL, "while it watches")             \
+	X("CO find the volume in use", play_finds_volume_in_use, NULL, "while it watches")         \
 	X("CO get a new client", change_client, NULL, "the old one leaves without its replies")    \
 	X("CO lose its clients", play_disconnect, NULL, "which have no requests")                  \
 	X("CO want the volume if unused", play_want_unused, NULL, "as map --wait does")            \
@@ -345,6 +334,13 @@ static void still_hold(struct play *p)
 	X("disk of NODES take NUMBER ms", play_disk_takes, NULL, "for an operation, on average")   \
 	X("disk of NODES take at least NUMBER ms", play_disk_takes_at_least, NULL, "for each")     \
 	X("BLOCK rot on NODES", play_rot, NULL, "the disk does not know")                          \
+	X("BLOCK revert on NODES", play_revert, NULL, "silently, to the copied disk or nothing")   \
+	X("BLOCK is torn on NODES", play_tear, NULL, "likewise, but the store notes it")           \
+	X("BLOCK is forged on NODES", play_forge, NULL, "other data with a valid checksum")        \
+	X("BLOCK may be lost", play_expect_loss, NULL, "its last complete write")                  \
+	X("NODES scrub", play_scrub, NULL, "and request a comparison")                             \
+	X("CO report the loss of BLOCK", play_check_loss, NULL, "in its status")                   \
+	X("CO is idle", play_check_idle, NULL, "it holds no leases")                               \
 	X("book block NUMBER rot on NODES", play_rot_book, NULL, "1 is the head, 64 a snapshot")   \
 	X("book block NUMBER recover on NODES", play_recover_book, NULL,                           \
 	  "the disk reads it again")                                                               \

@@ -39,3 +39,15 @@ void play_disconnect(struct play *p)
 	f->current = NULL;
 	host_touch(the_co(p));
 }
+
+void play_finds_volume_free(struct play *p)
+{
+	if (co_standby_state(the_co(p)->co) != CO_STANDBY_TAKING)
+		play_wrong(p, "it does not");
+}
+
+void play_finds_volume_in_use(struct play *p)
+{
+	if (co_standby_state(the_co(p)->co) != CO_STANDBY_WATCHING)
+		play_wrong(p, "it does not");
+}

@@ -201,6 +201,8 @@ void play_watch(struct play *p)
 
 void play_note(const struct host *co, enum co_event what, uint8_t slot, uint64_t arg)
 {
+	static const char *const content[] = {"differs", "has torn writes",
+					      "loses a doubtful write", "loses a complete write"};
 	struct play *p = co->sim->play;
 	uint8_t node = slot < XBD_SLOTS ? co->sim->holder[slot] : XBD_SLOT_NONE;
 	uint32_t me = 1u << co->id, it = node < NODES_MAX ? 1u << node : 0;
@@ -219,6 +221,9 @@ void play_note(const struct host *co, enum co_event what, uint8_t slot, uint64_t
 		play_effect(p, it, "resynced");
 	else if (what == CO_EVENT_BAD_BLOCK)
 		play_effect(p, me, "finds damage at %lu", (unsigned long)arg);
+	else if (what >= CO_EVENT_DIFFERS && what <= CO_EVENT_WRITE_LOST)
+		play_block_effect(p, it, content[what - CO_EVENT_DIFFERS], arg >> 32,
+				  (uint32_t)arg - (uint32_t)(arg >> 32) + 1);
 	else if (what == CO_EVENT_FAILED)
 		play_effect(p, it, "out of service");
 	else if (what == CO_EVENT_REPLICA_DOWN)

@@ -230,6 +230,8 @@ void play_map(struct play *p);
 void play_device_resumes(struct play *p);
 void play_device_is_stale(struct play *p);
 void play_want_unused(struct play *p);
+void play_finds_volume_free(struct play *p);
+void play_finds_volume_in_use(struct play *p);
 void play_disconnect(struct play *p);
 
 static inline struct host *the_co(struct play *p)

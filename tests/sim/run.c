@@ -12,6 +12,7 @@
 #include "mishap.h"
 #include "frontend.h"
 #include "rstore.h"
+#include "scrub.h"
 #include "snapshots.h"
 
 #define AUDIT_EVERY  (10 * MS)
@@ -243,6 +244,7 @@ static void step(struct sim *s, const struct event *ev)
 			mhistory_tick(s->host[i].disk);
 		cuts_audit(s);
 		commands_tick(s);
+		scrubs_tick(s, AUDIT_EVERY);
 		coordinators_check(s);
 		for (unsigned i = HOST_CO0; i < HOSTS_MAX && !s->play; i++)
 			if (s->host[i].alive)
@@ -347,6 +349,7 @@ void sim_liveness(struct sim *s)
 		why = audit_converged(s, h) ?: destroy_continue(h);
 		if (!why && s->history)
 			why = finale_continue(h);
+		why = why ?: scrubs_continue(h);
 		if (why && s->now > s->quiet_at)
 			sim_fail(s, "liveness: %s", why);
 	} while (why);

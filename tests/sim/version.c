@@ -38,6 +38,8 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 		return false;
 	if (m->type == XBD_T_REPAIR && m->flags & XBD_F_COPIED && h->earlier)
 		return false;
+	if (m->type == XBD_T_LEASED && !m->flags && (h->earlier || sender_is_earlier))
+		m->ver2 = 0;
 	if (m->type == XBD_T_LEASE && h->earlier)
 		m->ver2 = 0;
 	if (m->type == XBD_T_WRITE && h->earlier)

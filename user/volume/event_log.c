@@ -33,6 +33,10 @@ static const char *const event_names[CO_EVENT_END] = {
 	[CO_EVENT_SUPERSEDED] = "superseded",
 	[CO_EVENT_HUNG] = "disk-hung",
 	[CO_EVENT_RECORD_LOST] = "record-lost",
+	[CO_EVENT_DIFFERS] = "replica-differs",
+	[CO_EVENT_WRITE_TORN] = "write-torn",
+	[CO_EVENT_WRITE_DISCARDED] = "write-discarded",
+	[CO_EVENT_WRITE_LOST] = "write-lost",
 };
 
 /* The replica in a shard's slot; its node is XBD_SLOT_NONE if there is none. Moves change it. */
@@ -103,6 +107,61 @@ static void log_node(struct volume *vol, const struct co_replica_status *r, cons
 	*said = up ? CO_SILENCE_NONE : (uint8_t)r->silence;
 }
 
+static const enum finding_code content_findings[CO_EVENT_END] = {
+	[CO_EVENT_DIFFERS] = FINDING_REPLICA_DIFFERED,
+	[CO_EVENT_WRITE_TORN] = FINDING_WRITE_TORN,
+	[CO_EVENT_WRITE_DISCARDED] = FINDING_WRITE_DISCARDED,
+	[CO_EVENT_WRITE_LOST] = FINDING_WRITE_LOST,
+};
+
+#define RANGE_TEXT_MAX (XBD_NAME_MAX + 128)
+
+static const char *format_range(const struct volume *vol, uint32_t shard, uint32_t first,
+				uint32_t end, char text[RANGE_TEXT_MAX])
+{
+	const struct volume_config *cfg = vol->cfg;
+	unsigned long long start = 0;
+	uint32_t i = 0;
+
+	for (; i + 1 < cfg->nshards && cfg->shards[i].id != shard; i++)
+		start += cfg->shards[i].blocks;
+	if (first >= XBD_BOOK_AT)
+		snprintf(text, RANGE_TEXT_MAX, "the snapshot records of volume %s", cfg->volume);
+	else
+		snprintf(text, RANGE_TEXT_MAX, "bytes %llu-%llu%s of volume %s",
+			 (start + first) * XBD_BLOCK_SIZE,
+			 (start + min_u64(end, cfg->shards[i].blocks)) * XBD_BLOCK_SIZE - 1,
+			 end > XBD_BOOK_AT ? " and the snapshot records" : "", cfg->volume);
+	return text;
+}
+
+static void log_content(const struct volume *vol, uint32_t shard, enum finding_code code,
+			const char *node, uint64_t blocks)
+{
+	char range[RANGE_TEXT_MAX], text[FINDING_TEXT_MAX];
+	const struct finding_args args = {
+		.node = node,
+		.reason = format_range(vol, shard, blocks >> 32, (uint32_t)blocks + 1, range)};
+
+	volume_log_warn(vol, "shard %u: %s", shard, finding_format(code, &args, text));
+}
+
+void volume_describe_losses(const struct volume *vol, const struct co_shard_status *s, json_t *list)
+{
+	char range[RANGE_TEXT_MAX];
+
+	for (unsigned k = 0; k < CO_LOSS_KINDS; k++) {
+		const char *code = finding_table[content_findings[CO_EVENT_WRITE_TORN + k]].code;
+		const struct co_loss *l = &s->loss[k];
+
+		if (!l->end)
+			continue;
+		format_range(vol, s->id, l->first, l->end, range);
+		json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "code", code, "node",
+						      vol->node[l->node].name, "range", range));
+	}
+}
+
 static void log_replica_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,
 			      uint64_t arg)
 {
@@ -164,7 +223,8 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 		volume_log_info(vol, "shard %u: the replica on node %s was removed", shard, node);
 		break;
 	default:
-		break;
+		if (content_findings[what])
+			log_content(vol, shard, content_findings[what], node, arg);
 	}
 	vol->about = NULL;
 }

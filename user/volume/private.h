@@ -109,6 +109,9 @@ void volume_describe_flatten(const struct ledger_change *c, json_t *reply);
 
 /* event_log.c */
 void volume_log_fenced(struct volume *vol);
+/* Appends the shard's entries of "lost_writes" in the status. */
+void volume_describe_losses(const struct volume *vol, const struct co_shard_status *s,
+			    json_t *list);
 void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,
 		      uint64_t arg);
 /* Fragments for a node are shorter or longer from now on. */

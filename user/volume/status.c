@@ -109,18 +109,23 @@ static json_t *nodes_json(const struct volume *vol)
 		add_new_address(json_array_get(j, i), vol, i);
 		add_paths(json_array_get(j, i), vol, i);
 		json_object_set_new(json_array_get(j, i), "cannot_reach", unreached_json(vol, i));
+		json_object_set_new(json_array_get(j, i), "differing_blocks",
+				    json_integer((json_int_t)co_count_differing(vol->co, i)));
 	}
 	return j;
 }
 
-static json_t *shards_json(struct volume *vol)
+static void add_shards(struct volume *vol, json_t *status)
 {
-	json_t *j = json_array();
+	json_t *j = json_array(), *losses = json_array();
 	struct co_shard_status s;
 
-	for (uint32_t i = 0; i < vol->cfg->nshards && co_shard_status(vol->co, i, &s); i++)
+	for (uint32_t i = 0; i < vol->cfg->nshards && co_shard_status(vol->co, i, &s); i++) {
 		json_array_append_new(j, admin_json_shard(&s, node_name, vol));
-	return j;
+		volume_describe_losses(vol, &s, losses);
+	}
+	json_object_set_new(status, "shards", j);
+	json_object_set_new(status, "lost_writes", losses);
 }
 
 static json_t *oldest_json(const struct volume *vol)
@@ -154,9 +159,11 @@ static json_t *moves_json(const struct volume *vol)
 	struct co_counters n;
 
 	co_counters(vol->co, &n);
-	return json_pack("{s:I, s:I, s:I, s:b}", "bytes", (json_int_t)(n.moved * XBD_BLOCK_SIZE),
-			 "repaired", (json_int_t)(n.repairs * XBD_BLOCK_SIZE), "limit",
-			 paused ? 0 : (json_int_t)vol->move_rate, "paused", paused);
+	return json_pack("{s:I, s:I, s:I, s:b, s:I}", "bytes",
+			 (json_int_t)(n.moved * XBD_BLOCK_SIZE), "repaired",
+			 (json_int_t)(n.repairs * XBD_BLOCK_SIZE), "limit",
+			 paused ? 0 : (json_int_t)vol->move_rate, "paused", paused, "compared",
+			 (json_int_t)(n.compared_regions * XBD_REGION_BLOCKS * XBD_BLOCK_SIZE));
 }
 
 /* While the volume rests nobody notices that a node is gone: ask before saying how they are. */
@@ -186,7 +193,7 @@ static json_t *describe_client(struct volume *vol)
 	volume_add_user_status(vol, j);
 	json_object_set_new(j, "net", admin_json_net_info(&net));
 	json_object_set_new(j, "nodes", nodes_json(vol));
-	json_object_set_new(j, "shards", shards_json(vol));
+	add_shards(vol, j);
 	json_object_set_new(j, "moves", moves_json(vol));
 	json_object_set_new(j, "book", volume_describe_book(vol));
 	json_object_set_new(j, "oldest_request", oldest_json(vol));

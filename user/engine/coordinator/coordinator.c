@@ -3,6 +3,7 @@
  */
 #include "engine/coordinator/coordinator.h"
 
+#include "engine/coordinator/compare.h"
 #include "engine/coordinator/flatten.h"
 #include "engine/coordinator/history/fill.h"
 #include "engine/coordinator/history/history.h"
@@ -84,6 +85,8 @@ static void receive_leased(struct co_shard *sh, uint8_t slot, const struct xbd_m
 {
 	enum co_lease_answer answer = co_lease_receive(sh, slot, m);
 
+	if (m->h.ver2 & XBD_LEASED_COMPARE && !(m->h.flags & XBD_F_BAD))
+		co_compare_request(sh, slot, (uint32_t)m->h.ver2);
 	if (answer == LEASE_OF_RESTARTED_NODE)
 		co_restart_of_node(sh, slot);
 	/* What was asked of its predecessor in this epoch may still arrive there: a late SYNC would
@@ -125,7 +128,9 @@ static void receive_answer(struct co_shard *sh, uint8_t slot, const struct xbd_m
 			co_read_receive_list(sh, slot, m);
 		break;
 	case XBD_T_REGIONS_R:
-		if (!co_read_receive_regions(sh, slot, m) && !co_trim_receive_regions(sh, slot, m))
+		if (!co_read_receive_regions(sh, slot, m) &&
+		    !co_trim_receive_regions(sh, slot, m) &&
+		    !co_compare_receive_regions(sh, slot, m))
 			co_scan_receive(sh, slot, m);
 		break;
 	case XBD_T_LEASED:
@@ -392,20 +397,25 @@ void co_tick(struct co *co, uint64_t now_ns)
 		co_schedule_tick(co);
 		co_read_serve_queue(co);
 		co_resync_start_runs(co);
+		if (co->compare.sh)
+			co_compare_tick(co);
 	}
 	co_take_tick(co);
 	if (!co->taking.paused_until)
 		co_deliver_outcomes(co);
 }
 
-/* Of opening, takeover, handover and snapshots, which are rarely in progress. */
+/* Of opening, takeover, handover, snapshots and scrubs, which are rarely in progress. */
 static uint64_t find_rare_deadline(const struct co *co)
 {
+	uint64_t at;
+
 	if (list_is_empty(&co->turns.waiting) && !co->standby.taking && !co->asked.until &&
-	    !co->taking.take)
+	    !co->taking.take && !co->compare.sh)
 		return UINT64_MAX;
-	return min_u64(min_u64(co_turn_deadline(co), co_watch_deadline(co)),
-		       min_u64(co_handover_deadline(co), co_take_deadline(co)));
+	at = min_u64(co_turn_deadline(co), co_watch_deadline(co));
+	at = min_u64(at, co_compare_deadline(co));
+	return min_u64(at, min_u64(co_handover_deadline(co), co_take_deadline(co)));
 }
 
 uint64_t co_deadline(const struct co *co)

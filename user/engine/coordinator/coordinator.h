@@ -15,6 +15,7 @@
  *
  *	coordinator.c  what each message and each tick leads to; submit.c: requests of clients
  *	standby/       waits until the volume is free; an owner is asked for it (standby.h)
+ *	compare.c      compares the replicas when a store's scrub requests it
  *	history/       cuts of snapshots are taken, and given to replicas that lack them (history.h)
  *	recovery/      a shard is opened in a new epoch: promises, records, control messages
  *	liveness/      leases; which replicas answer
@@ -84,6 +85,11 @@ enum co_event {
 	CO_EVENT_SUPERSEDED,
 	CO_EVENT_HUNG,	      /* slot is bypassed while its disk completes no requests */
 	CO_EVENT_RECORD_LOST, /* no reachable replica has a good copy of block `arg` of the book */
+	/* For the following ones, arg is the first block << 32 | the last one. */
+	CO_EVENT_DIFFERS,	  /* the scrub found that slot differs from the other replicas */
+	CO_EVENT_WRITE_TORN,	  /* slot dropped writes that only absent stores may have */
+	CO_EVENT_WRITE_DISCARDED, /* resync erases such a write from slot */
+	CO_EVENT_WRITE_LOST,	  /* ... or one that was certainly acknowledged */
 	CO_EVENT_END
 };
 
@@ -193,6 +199,8 @@ struct co_config {
 	X(hedged_reads, "reads that moved to another replica because the reply was late")          \
 	X(read_probes, "extra reads that measure the latency of a replica")                        \
 	X(bad_blocks, "damaged blocks reported by replicas")                                       \
+	X(compared_regions, "regions whose replicas the scrub has compared")                       \
+	X(differing_blocks, "blocks in which the scrub found a replica to differ")                 \
 	X(repairs, "blocks repaired on a replica")                                                 \
 	X(moved, "repaired data blocks that moves copied to new stores")                           \
 	X(direct_repairs, "blocks repaired directly from another node")                            \
@@ -266,6 +274,15 @@ struct co_oldest {
 	uint64_t nodes; /* (bits) whose replies it waits for; 0 = it waits for a majority */
 };
 
+/* In the order of CO_EVENT_WRITE_*. */
+enum co_loss_kind { CO_LOSS_TORN, CO_LOSS_DISCARDED, CO_LOSS_LOST, CO_LOSS_KINDS };
+
+/* Covers all events of one kind in a shard. */
+struct co_loss {
+	uint32_t first, end; /* blocks; end 0 = there was none */
+	uint8_t node;	     /* of the last event */
+};
+
 struct co_shard_status {
 	uint32_t id, epoch;
 	uint32_t served_epoch; /* the last one in which it served; 0 = none */
@@ -277,6 +294,8 @@ struct co_shard_status {
 	bool undecided;	 /* ... or absent stores must tell whether a damaged write was complete */
 	bool damaged;	 /* lost blocks or damaged history were found in this epoch */
 	uint32_t lost_cuts; /* snapshots for which no member is whole */
+	bool compared;	    /* this owner has completed a comparison of its replicas */
+	struct co_loss loss[CO_LOSS_KINDS];
 	uint64_t inflight;
 	struct co_replica_status replica[XBD_SLOTS];
 };
@@ -385,6 +404,8 @@ bool co_has_heard_stores(struct co *co, uint64_t now_ns);
 /* True when no operation, job or memory for one is in use: nothing is leaked. */
 bool co_is_idle(const struct co *co);
 void co_counters(const struct co *co, struct co_counters *out);
+/* The part of the counter differing_blocks that concerns this node. */
+uint64_t co_count_differing(const struct co *co, uint32_t node);
 /* false = no such shard index. */
 bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status *out);
 struct co_oldest co_oldest_request(const struct co *co, uint64_t now_ns);

@@ -9,11 +9,11 @@ coordinator_src = files(
     'recovery/promise.c', 'recovery/record.c', 'recovery/recovery.c', 'recovery/resolve.c',
     'recovery/starts.c', 'recovery/turn.c',
     'resync/pace.c', 'resync/region.c', 'resync/resync.c', 'resync/route.c', 'resync/run.c', 'resync/scan.c',
-    'resync/version.c',
+    'compare.c', 'resync/check.c', 'resync/version.c',
     'standby/handover.c', 'standby/reach.c', 'standby/watch.c', 'standby/written.c',
     'state/acked.c', 'state/content.c', 'state/cuts.c', 'state/damaged.c', 'state/dirty.c', 'state/effects.c', 'state/link.c',
     'state/headroom.c', 'state/operation.c', 'state/replica.c', 'state/reserve.c', 'state/slots.c',
-    'state/versions.c',
+    'state/torn.c', 'state/versions.c',
     'write/ack.c', 'write/ackagg.c', 'write/flow.c', 'write/inflight.c', 'write/schedule.c', 'write/send.c',
     'write/relay.c', 'write/relay_paths.c', 'write/relay_peers.c', 'write/relay_switch.c',
     'write/space.c', 'write/write.c')

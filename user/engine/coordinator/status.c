@@ -123,8 +123,11 @@ bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status
 		.undecided = co_resync_is_stuck(sh) && !sh->acked.missing,
 		.damaged = may_have_lost_blocks(sh),
 		.lost_cuts = co_cuts_count_lost(sh),
+		.compared = sh->compare.was_completed,
 		.inflight = sh->writes.count,
 	};
+	for (unsigned k = 0; k < CO_LOSS_KINDS; k++)
+		out->loss[k] = sh->losses.of[k];
 	for (uint8_t i = 0; i < XBD_SLOTS; i++)
 		out->replica[i] = describe_replica(sh, i);
 	return true;

@@ -24,8 +24,8 @@ void lease_list_add(struct lease_list *l, const struct xbd_send *lease)
 
 bool lease_list_add_answer(struct lease_list *l, const struct xbd_send *leased)
 {
-	if (leased->type != XBD_T_LEASED || leased->flags || leased->sender >= XBD_SLOTS ||
-	    l->count == XBD_LEASES_MAX)
+	if (leased->type != XBD_T_LEASED || leased->flags || leased->ver2 ||
+	    leased->sender >= XBD_SLOTS || l->count == XBD_LEASES_MAX)
 		return false;
 	l->u.leased[l->count] = (struct xbd_leased){
 		.ver = leased->ver,

@@ -76,6 +76,15 @@
 	X(F3_OVERTAKEN, "a region stays dirty if a forgotten write may be newer than its repair")  \
 	X(F4_INHERITED, "a block whose version was forgotten is not assumed to be inherited")      \
 	X(F5_CHOICE, "an opening repeats a forgotten choice only if a resolved voter holds it")    \
+	X(V1_UNION, "the scrub compares each region that any replica reports")                     \
+	X(V2_SETTLED, "the scrub blames no replica for a write that overlaps the comparison")      \
+	X(V3_OUTVOTED, "a majority overrules a higher version that was not known to be complete")  \
+	X(V4_COMPLETE, "no majority overrules a version that a commit point covers")               \
+	X(V5_CHECKSUM, "a copy whose checksum differs from the majority's is damaged")             \
+	X(V6_REPAIRED, "a comparison counts as done only once its repairs are")                    \
+	X(T1_WAIT, "an opening waits for a store that may have the only copy of a torn write")     \
+	X(T2_REPORT, "a write that may have been acknowledged is not erased unreported")           \
+	X(T3_RESCAN, "a learner is compared from below the writes that were torn elsewhere")       \
 	X(S1_SILENT, "a standby takes over only from an owner that is silent for a lease")         \
 	X(S2_WATCHED, "silence counts only while the standby itself heard the store")              \
 	X(S3_REST, "an owner that may rest is silent only once it was called")                     \

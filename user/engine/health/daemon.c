@@ -250,6 +250,22 @@ static void check_snapshots(struct findings *l, const struct daemon_status *s)
 		FINDINGS_ADD(l, SNAPSHOTS_LOST, .n = NUMBER(status_lost_snapshots(s)));
 }
 
+static void check_content(struct findings *l, const struct daemon_status *s)
+{
+	char text[48];
+
+	FOR_EACH (w, s->lost_writes)
+		if (w->code)
+			findings_add(l, w->code,
+				     &(struct finding_args){.node = w->node, .reason = w->range});
+	FOR_EACH (p, s->nodes) {
+		snprintf(text, sizeof(text), "%lld block%s", p->differing_blocks,
+			 PLURAL(p->differing_blocks));
+		if (p->differing_blocks)
+			FINDINGS_ADD(l, REPLICA_DIFFERED, .node = p->name, .reason = text);
+	}
+}
+
 static void check_export(struct findings *l, const struct daemon_status *s)
 {
 	enum co_shard_phase phase = status_phase(s);
@@ -267,6 +283,7 @@ static void check_export(struct findings *l, const struct daemon_status *s)
 	check_phase(l, s, phase);
 	check_lost_disks(l, s);
 	check_snapshots(l, s);
+	check_content(l, s);
 	if (*s->net.address_why) { /* the cause of every replica's state */
 		FINDINGS_ADD(l, EXPORT_ADDRESS_GONE, .reason = s->net.address_why);
 	} else if (phase != CO_DEAD) {

@@ -30,7 +30,7 @@ typedef enum finding_code code_field;
 #define SHARD_VALUES(X)                                                                            \
 	X(number, id) X(number, epoch) X(phase, phase) X(number, n) X(number, w)                   \
 	X(number, wanted) X(flag, old_copy) X(flag, superseded) X(number, inflight)                \
-	X(number, lost_cuts) X(flag, undecided) X(flag, damaged)
+	X(number, lost_cuts) X(flag, undecided) X(flag, damaged) X(flag, compared)
 #define SHARD_FIELDS(X, L) SHARD_VALUES(X) L(replica, replicas)
 
 /* A node as an export sees it. The probe's results are added by the command that asks. */
@@ -42,7 +42,7 @@ typedef enum finding_code code_field;
 	X(text, name) X(text, address) X(text, store) X(text, stranger) X(text, said_at)           \
 	X(flag, cloned) X(number, frag_len) X(text, frag_why) X(flag, frag_lost)                   \
 	L(text, cannot_reach) L(path, paths) X(number, source_port) X(number, avoided_port)        \
-	PROBE_VALUES(X)
+	X(number, differing_blocks) PROBE_VALUES(X)
 
 /* A datapath mode, and why it is not used. */
 #define RUNG_FIELDS(X, L)                                                                          \
@@ -77,7 +77,8 @@ typedef enum finding_code code_field;
 #define VOLUME_FIELDS(X, L)                                                                        \
 	X(text, uuid) X(number, size) X(text, mode) X(flag, read_only) X(number, sector_size)
 #define SNAPSHOT_FIELDS(X, L) X(text, volume) X(text, name) X(text, why) X(flag, deleted)
-#define MOVES_FIELDS(X, L) X(number, bytes) X(number, repaired)
+#define MOVES_FIELDS(X, L) X(number, bytes) X(number, repaired) X(number, compared)
+#define LOSS_FIELDS(X, L) X(code, code) X(text, node) X(text, range)
 /* newest: seconds since 1970. busy: it is being read or changed, or replicas have yet to follow. */
 #define BOOK_FIELDS(X, L)                                                                          \
 	X(number, snapshots) X(number, newest) X(number, take_us) X(number, repaired)              \
@@ -94,7 +95,7 @@ typedef enum finding_code code_field;
 	X(text, backend) L(peer, nodes) X(moves, moves) L(access, access) X(tls, tls)              \
 	X(disk, disk) X(oldest, oldest_request) X(limits, limits) X(text, vhost_error)             \
 	X(text, ublk) X(book, book) X(snapshot, snapshot) X(text, base_error)                      \
-	X(text, flatten_error) X(flag, device_stale) X(flag, nbd_detached)
+	X(text, flatten_error) X(flag, device_stale) X(flag, nbd_detached) L(loss, lost_writes)
 
 #define STATUS_OBJECTS(O)                                                                          \
 	O(replica, REPLICA_FIELDS) O(shard, SHARD_FIELDS) O(path, PATH_FIELDS) O(peer, PEER_FIELDS)\
@@ -102,7 +103,7 @@ typedef enum finding_code code_field;
 	O(store, STORE_FIELDS) O(volume, VOLUME_FIELDS) O(moves, MOVES_FIELDS)                     \
 	O(access, ACCESS_FIELDS) O(tls_file, TLS_FILE_FIELDS) O(tls, TLS_FIELDS)                   \
 	O(disk, DISK_FIELDS) O(oldest, OLDEST_FIELDS) O(limits, LIMITS_FIELDS)                     \
-	O(book, BOOK_FIELDS) O(snapshot, SNAPSHOT_FIELDS)
+	O(book, BOOK_FIELDS) O(snapshot, SNAPSHOT_FIELDS) O(loss, LOSS_FIELDS)
 /* clang-format on */
 
 #define STATUS_MEMBER(type, key) type##_field key;

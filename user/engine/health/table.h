@@ -10,6 +10,7 @@
 #ifndef XBD_HEALTH_TABLE_H
 #define XBD_HEALTH_TABLE_H
 
+#include "engine/health/table_content.h"
 #include "engine/health/table_metadata.h"
 #include "engine/health/table_mirror.h"
 #include "engine/health/table_network.h"
@@ -462,6 +463,7 @@
 
 #define FINDINGS(X)                                                                                \
 	DAEMON_FINDINGS(X)                                                                         \
+	CONTENT_FINDINGS(X)                                                                        \
 	VOLUME_FINDINGS(X)                                                                         \
 	NODE_FINDINGS(X)                                                                           \
 	CLUSTER_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X) NETWORK_FINDINGS(X) MIRROR_FINDINGS(X)

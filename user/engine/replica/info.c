@@ -53,6 +53,7 @@ static void describe_shard(struct replica *r, uint32_t id, struct xbd_info *info
 		return;
 	info->flags |= XBD_INFO_HELD | (is_joining(state) ? XBD_INFO_JOINING : 0);
 	info->flags |= rec_has_book(&state->rec) ? XBD_INFO_BOOK : 0;
+	info->flags |= replica_wants_comparison(r, sh) ? XBD_INFO_COMPARE : 0;
 	/* after a start `lease_until` only says that there may have been an owner before */
 	if ((sh->heard_at && replica_is_in_use(r, sh)) || sh->promise.phase != PROMISE_NONE)
 		info->flags |= XBD_INFO_OWNED;

@@ -72,6 +72,13 @@ struct replica_reserve {
 	uint32_t next; /* of all: the entry of `shards` that is recounted first */
 };
 
+/* Owner: compare.c */
+struct replica_comparison {
+	bool is_due;
+	uint32_t next; /* region */
+	uint64_t request_at;
+};
+
 /* What is known of a shard besides its durable state. */
 struct replica_shard {
 	uint32_t id;
@@ -97,6 +104,7 @@ struct replica_shard {
 	struct promise promise;
 	struct replica_peers peers;
 	struct replica_cut cut;
+	struct replica_comparison comparison;
 	struct replica_reserve reserve;
 	uint32_t leases; /* replies in this lease_epoch */
 };
@@ -211,6 +219,12 @@ struct replica {
 /* For copies into this shard; up to a second old. */
 uint32_t replica_get_shard_reserve(struct replica *r, const struct replica_shard *sh);
 uint64_t replica_count_reserve(struct replica *r);
+
+/* --- compare.c --- */
+bool replica_wants_comparison(const struct replica *r, const struct replica_shard *sh);
+/* For `ver2` of a LEASED; 0 = no request now. */
+uint64_t replica_take_comparison_request(const struct replica *r, struct replica_shard *sh);
+void replica_note_compared(struct replica_shard *sh, const struct xbd_hdr *regions);
 
 /* --- request.c --- */
 int replica_alloc_requests(struct replica *r);

@@ -85,6 +85,8 @@ static void answer_lease(struct replica *r, struct replica_shard *sh, const stru
 	XBD_ASSERT(m->h.shard == sh->id);
 	if (status == XBD_S_OK && (!reserves || sh->leases++ % RESERVE_EVERY))
 		report_damage(r, sh, &s);
+	if (status == XBD_S_OK && !s.flags)
+		s.ver2 = replica_take_comparison_request(r, sh);
 	if (reserves && !s.flags)
 		s.block = replica_get_shard_reserve(r, sh);
 	if (!r->cfg.witness) {

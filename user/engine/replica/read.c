@@ -71,6 +71,11 @@ static struct xbd_send begin_answer(const struct replica *r, const struct replic
 	};
 }
 
+static uint64_t get_held_ns(const struct replica *r, const struct replica_request *req)
+{
+	return (r->ops.now ? r->ops.now(r->ctx) : r->now) - req->active_at;
+}
+
 /* Blocks without data: zeroes or damaged. */
 static bool has_no_data(const struct store_block *b)
 {
@@ -136,7 +141,7 @@ static void handle_read(struct store_op *op)
 		s.crc = req->crc;
 		s.vers = vers;
 		s.skip = &skip;
-		s.commit = (r->ops.now ? r->ops.now(r->ctx) : r->now) - req->active_at + 1;
+		s.commit = get_held_ns(r, req) + 1;
 		replica_send(r, req->peer, &s);
 	}
 	replica_remove_request(r, req);
@@ -201,6 +206,8 @@ static void handle_listed(struct store_op *op)
 	check_still_whole(r, req);
 	s = begin_answer(r, req, XBD_T_LIST_R);
 	s.count = XBD_REGION_BLOCKS;
+	if (req->flags & XBD_LIST_SCRUB && r->ops.charge_listing)
+		s.commit = r->ops.charge_listing(r->ctx, get_held_ns(r, req));
 	if (!op->res) {
 		s.body = req->u.list;
 		s.body_len = sizeof(req->u.list);
@@ -217,6 +224,7 @@ void replica_start_list(struct replica *r, struct replica_shard *sh, const struc
 		return;
 	req->op.cut = m->h.ver2;
 	req->whole_for = req->is_peek || m->h.commit & XBD_LIST_SYNCED ? m->h.ver2 : 0;
+	req->flags = req->is_peek ? 0 : m->h.commit & XBD_LIST_SCRUB;
 	memset(req->u.list, 0, sizeof(req->u.list));
 	req->op.kind = STORE_LIST;
 	req->op.count = XBD_REGION_BLOCKS;
@@ -277,5 +285,7 @@ void replica_handle_regions(struct replica *r, struct replica_shard *sh, const s
 	if (m->h.commit & XBD_REGIONS_DATA && XBD_RULE(E4_SYNCED) &&
 	    refuse_unsynced(r, sh, m, XBD_T_REGIONS_R))
 		return;
+	if (m->h.commit & XBD_REGIONS_COMPARED)
+		replica_note_compared(sh, &m->h);
 	replica_start_regions(r, sh, m, 0);
 }

@@ -19,6 +19,7 @@
  *   assembly           operations whose data comes in fragments
  *   peek               snapshots for any host, with tickets
  *   read, info         what the store holds, and what it is
+ *   compare            the scrub's requests to compare the replicas
  *   state              writes the durable state of a shard
  *   repaired           replies to REPAIR, combined
  *   ack, answer        what leaves the replica
@@ -70,6 +71,8 @@ struct replica_ops {
 	void (*administer)(void *ctx, const struct xbd_hdr *request, struct xbd_info *info);
 	/* As store_count_data. NULL: no space is reserved for clients. */
 	uint32_t (*count_data)(const struct store *st, uint32_t shard);
+	/* As background_charge_listing. NULL: comparisons are not limited. */
+	uint64_t (*charge_listing)(void *ctx, uint64_t took_ns);
 };
 
 struct replica_config {
@@ -131,6 +134,8 @@ void replica_tick(struct replica *r, uint64_t now_ns);
 /* End of a turn: sends the acknowledgements gathered in it, kicks the store. */
 void replica_flush(struct replica *r, uint64_t now_ns);
 uint64_t replica_deadline(const struct replica *r);
+/* Asks the shard's owners to compare its replicas, until one has done so. */
+void replica_request_comparison(struct replica *r, uint32_t shard);
 
 /* True when no operation is in assembly, on disk or waiting, and no buffer in use. */
 bool replica_idle(const struct replica *r);

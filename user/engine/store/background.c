@@ -147,6 +147,15 @@ static void charge_step(struct background *b, uint64_t now_ns)
 			now_ns + min_u64((now_ns - b->began_ns) * BACKGROUND_PAUSE, PAUSE_MAX_NS);
 }
 
+uint64_t background_charge_listing(struct background *b, uint64_t now_ns, uint64_t took_ns)
+{
+	/* Listings that overlap mostly wait for the same table page. */
+	took_ns = min_u64(took_ns, now_ns - b->listed_ns);
+	b->listed_ns = now_ns;
+	return scrub_charge_listing(&b->scrub, now_ns,
+				    min_u64(took_ns * BACKGROUND_PAUSE, PAUSE_MAX_NS));
+}
+
 /* Each checkpoint and a clean shutdown save the progress too, but an idle store has neither. */
 static void save_progress(struct background *b, uint64_t now_ns)
 {

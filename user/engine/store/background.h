@@ -29,6 +29,7 @@ struct background {
 	uint64_t submitted; /* operations of the store after the last tick */
 	bool unsaved;	    /* the scrub has advanced since a superblock was last requested */
 	uint64_t save_ns, save_every_ns;
+	uint64_t listed_ns; /* end of the last listing that was charged */
 };
 
 /* Continues from the progress in the superblock. The store is borrowed, and must be open for
@@ -39,6 +40,8 @@ int background_init(struct background *b, struct store *st, const struct scrub_c
 void background_free(struct background *b);
 /* Once per loop iteration until store_close; store_kick has to follow. */
 void background_tick(struct background *b, uint64_t now_ns);
+/* As scrub_charge_listing, for a listing that has taken `took_ns`. */
+uint64_t background_charge_listing(struct background *b, uint64_t now_ns, uint64_t took_ns);
 /* When the next tick is due, besides those for completions and store_wants_kicks. */
 uint64_t background_deadline(const struct background *b, uint64_t now_ns);
 

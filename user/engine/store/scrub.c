@@ -257,6 +257,9 @@ static bool find_next_data(struct scrub *s, uint64_t now_ns, bool *pass)
 	*pass = !sh;
 	if (!sh)
 		return false;
+	if (s->cfg.reached && s->reached != s->shard + 1)
+		s->cfg.reached(s->cfg.ctx, s->shard);
+	s->reached = s->shard + 1;
 	while (s->block < XBD_BLOCKS_END && !table_exists(s->st, sh, s->block))
 		s->block = (s->block / per + 1) * per;
 	if (s->block < XBD_BLOCKS_END)
@@ -293,11 +296,21 @@ void scrub_tick(struct scrub *s, uint64_t now_ns)
 	table_refresh_directory(
 		s->st); /* rewritten instead of read: a damaged copy does not stay */
 	s->st->history.cuts_changed |= s->st->history.shards != 0; /* likewise */
-	s->shard = s->block = s->extent = s->part = s->page = 0;
+	s->reached = s->shard = s->block = s->extent = s->part = s->page = 0;
 	s->pass = (struct fmt_scrub){.began_ns = s->pass.began_ns,
 				     .ended_ns = now_ns + s->cfg.epoch_ns,
 				     .state = FMT_SCRUB_ENDED};
 	s->next_ns = find_next_pass(s, now_ns);
+}
+
+uint64_t scrub_charge_listing(struct scrub *s, uint64_t now_ns, uint64_t pause_ns)
+{
+	uint64_t cost_ns = max_u64(s->cfg.rate ? FMT_PAGE * NS_S / s->cfg.rate : 0, pause_ns);
+
+	if (is_running(s) && s->next_ns != UINT64_MAX)
+		s->next_ns = max_u64(s->next_ns, now_ns) + cost_ns;
+	s->compare_ns = max_u64(s->compare_ns, now_ns) + cost_ns;
+	return s->compare_ns - now_ns;
 }
 
 uint64_t scrub_deadline(const struct scrub *s)

@@ -31,6 +31,9 @@ struct scrub_config {
 	uint64_t first_ns; /* no new pass begins earlier; UINT64_MAX = no scrub at all */
 	uint64_t epoch_ns; /* added to the caller's time, gives the time since 1970 */
 	bool keeps_up;	   /* exceeds `rate` as far as needed to end a pass within `every_ns` */
+	/* A pass has reached this shard, or resumes in it. May be NULL. */
+	void (*reached)(void *ctx, uint32_t shard);
+	void *ctx;
 };
 
 struct scrub {
@@ -47,6 +50,8 @@ struct scrub {
 	uint32_t page, item;   /* the next ones */
 	bool busy;
 	uint64_t next_ns;
+	uint32_t reached;      /* number + 1 of the last shard passed to cfg.reached in this pass */
+	uint64_t compare_ns;   /* comparisons have used the budget until then */
 	struct fmt_scrub pass; /* without the position: see scrub_position */
 	struct scrub_counters counters;
 };
@@ -65,6 +70,11 @@ uint64_t scrub_overdue_ns(const struct scrub *s, uint64_t now_ns);
 void scrub_free(struct scrub *s);
 /* Starts the next read if it is due. */
 void scrub_tick(struct scrub *s, uint64_t now_ns);
+/*
+ * An owner has listed a region to compare the replicas. That costs as much of the rate as a block,
+ * and at least `pause_ns`. Returns how long the owner must wait; all volumes share this budget.
+ */
+uint64_t scrub_charge_listing(struct scrub *s, uint64_t now_ns, uint64_t pause_ns);
 /* When scrub_tick is wanted next; UINT64_MAX while a read is in flight. */
 uint64_t scrub_deadline(const struct scrub *s);
 static inline bool scrub_busy(const struct scrub *s)

@@ -79,6 +79,13 @@ static uint64_t choose_defrag_rate(const struct node_daemon *d)
 	return io_disk_get(d->disk)->thin && !info.block_device ? 0 : d->conf->node.defrag_rate;
 }
 
+static void request_comparison(void *ctx, uint32_t shard)
+{
+	struct node_daemon *d = ctx;
+
+	replica_request_comparison(d->replica, shard);
+}
+
 int node_store_opened(struct node_daemon *d, uint64_t took_ns)
 {
 	const struct conf_node *n = &d->conf->node;
@@ -89,6 +96,8 @@ int node_store_opened(struct node_daemon *d, uint64_t took_ns)
 		.epoch_ns = max_u64(wall_ns, node_now(d)) - node_now(d),
 		.every_ns = every,
 		.first_ns = node_now(d) + min_u64(every, FIRST_SCRUB_NS),
+		.reached = request_comparison,
+		.ctx = d,
 	};
 
 	log_recovery(d, took_ns);

@@ -178,6 +178,13 @@ static uint8_t copy_address(void *ctx, uint32_t peer, uint8_t *out)
 	return len;
 }
 
+static uint64_t charge_listing(void *ctx, uint64_t took_ns)
+{
+	struct node_daemon *d = ctx;
+
+	return background_charge_listing(&d->background, node_now(d), took_ns);
+}
+
 const struct replica_ops node_replica_ops = {.send = send_message,
 					     .fence = fence_shard,
 					     .event = log_event,
@@ -186,6 +193,7 @@ const struct replica_ops node_replica_ops = {.send = send_message,
 					     .address = copy_address,
 					     .administer = node_administer,
 					     .count_data = store_count_data,
+					     .charge_listing = charge_listing,
 					     .find_target = find_target};
 
 static void follow_keys(struct node_daemon *d)

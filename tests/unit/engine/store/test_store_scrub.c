@@ -93,6 +93,45 @@ static void a_scrub_reads_all_data_at_its_rate(void **state)
 	scrub_free(&s);
 }
 
+static void count_shard(void *ctx, uint32_t shard)
+{
+	((unsigned *)ctx)[shard]++;
+}
+
+static void each_pass_requests_one_comparison_per_shard(void **state)
+{
+	struct rig *rig = *state;
+	unsigned requests[7] = {0};
+	struct scrub_config cfg = {.reached = count_shard, .ctx = requests};
+	struct scrub s;
+
+	assert_int_equal(scrub_init(&s, rig->st, &cfg), 0);
+	scrub(rig, &s, 2);
+	assert_int_equal(requests[5], 2);
+	assert_int_equal(requests[6], 2);
+	scrub_free(&s);
+}
+
+static void comparisons_share_the_rate_of_the_scrub(void **state)
+{
+	struct rig *rig = *state;
+	struct scrub_config cfg = {.rate = XBD_BLOCK_SIZE, .every_ns = 100000 * SECOND};
+	struct scrub s;
+	uint64_t due, now;
+
+	assert_int_equal(scrub_init(&s, rig->st, &cfg), 0);
+	scrub_tick(&s, 0);
+	rig_settle(rig);
+	due = scrub_deadline(&s);
+	assert_int_equal(scrub_charge_listing(&s, 0, 0), SECOND);
+	assert_int_equal(scrub_charge_listing(&s, 0, 5 * SECOND), 6 * SECOND);
+	assert_int_equal(scrub_deadline(&s), due + 6 * SECOND);
+	now = scrub(rig, &s, 1);
+	assert_int_equal(scrub_charge_listing(&s, now, 0), SECOND);
+	assert_int_equal(scrub_deadline(&s), cfg.every_ns);
+	scrub_free(&s);
+}
+
 /* Reads of data use the other copy, or none. */
 static void a_scrub_corrects_each_copy_of_the_tables(void **state)
 {
@@ -259,6 +298,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 		T(a_scrub_reads_all_data_at_its_rate),
+		T(each_pass_requests_one_comparison_per_shard),
+		T(comparisons_share_the_rate_of_the_scrub),
 		T(a_scrub_corrects_each_copy_of_the_tables),
 		cmocka_unit_test(a_scrub_that_ends_before_a_read_agrees_with_it),
 		cmocka_unit_test(a_scrub_that_ends_during_a_second_read_agrees_with_it),

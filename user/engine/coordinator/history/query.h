@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Sends the requests of history/, and retransmits them. */
+/* Sends the requests of history/ and compare.c, and retransmits them. */
 #ifndef XBD_CO_QUERY_H
 #define XBD_CO_QUERY_H
 

@@ -52,6 +52,12 @@ static void add_inherited(struct co_shard *sh, uint32_t region, uint64_t blocks)
 	*find_entry(sh, region) = (struct co_inherited){co_region_key(sh, region), blocks};
 }
 
+void co_inherited_forget(struct co_shard *sh, uint32_t region)
+{
+	if (sh->co->base.fetches)
+		find_entry(sh, region)->blocks = 0;
+}
+
 /* The neighbors are likely to be read next. */
 static void ask_for_region(struct co_shard *sh, uint8_t slot, uint32_t region)
 {

@@ -28,6 +28,8 @@ static inline bool co_inherited_wants_changes(const struct co_op *op)
 bool co_inherited_note_version(struct co_op *op, uint32_t idx, uint64_t version);
 /* Those of the operation's `blocks` that are known to be inherited. */
 uint32_t co_inherited_find_known(const struct co_op *op, uint32_t blocks);
+/* Drops what is cached of the region. */
+void co_inherited_forget(struct co_shard *sh, uint32_t region);
 /* False = it is no answer to a question of this part. */
 bool co_inherited_receive_list(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
 

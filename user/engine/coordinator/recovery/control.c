@@ -9,6 +9,7 @@
 #include "engine/coordinator/resync/scan.h"
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/slots.h"
+#include "engine/coordinator/state/torn.h"
 #include "engine/coordinator/write/inflight.h"
 
 void co_control_clear(struct co_shard *sh, uint8_t slot)
@@ -60,9 +61,10 @@ static uint8_t choose_message(const struct co_shard *sh, uint8_t slot)
 			       ? XBD_T_CREATE
 			       : XBD_T_PROMISE;
 	/* A standby would take an unresponsive owner for dead, and serve the clone that this one
-	 * refuses.
+	 * refuses, or restart the wait for a torn write.
 	 */
-	if (sh->phase == CO_OPENING && sh->recovery.majority_at && sh->acked.missing)
+	if (sh->phase == CO_OPENING && sh->recovery.majority_at &&
+	    (sh->acked.missing || co_torn_needs_promise(sh)))
 		return XBD_T_PROMISE;
 	if (sh->phase == CO_OPENING)
 		return sh->recovery.majority_at ? 0 : XBD_T_STATE;

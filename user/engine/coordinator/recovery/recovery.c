@@ -17,6 +17,7 @@
 #include "engine/coordinator/state/operation.h"
 #include "engine/coordinator/state/slots.h"
 #include "engine/coordinator/resync/scan.h"
+#include "engine/coordinator/state/torn.h"
 #include "engine/coordinator/write/write.h"
 
 /*
@@ -77,10 +78,11 @@ static void begin_to_serve(struct co_shard *sh)
 }
 
 /* How long to wait for more than a majority. A store that was given up gets every chance to say
- * that it is there: its data would be thrown away. */
+ * that it is there: its data would be thrown away. So would the only good copy of a torn write. */
 static uint64_t patience_ns(const struct co_shard *sh)
 {
-	return sh->members.lost ? LOST_WAIT_NS : sh->recovery.gather_ns;
+	return sh->members.lost || co_torn_needs_promise(sh) ? LOST_WAIT_NS
+							     : sh->recovery.gather_ns;
 }
 
 static void note_progress(struct co_shard *sh)
@@ -337,6 +339,7 @@ static void take_joined(struct co_shard *sh, uint8_t slot)
 static void take_synced(struct co_shard *sh, uint8_t slot)
 {
 	co_replica_advance(sh, slot, REPLICA_HAS_SYNCED);
+	co_torn_note_synced(sh, slot);
 	note_progress(sh);
 	if (!sh->recovery.first_sync_at)
 		sh->recovery.first_sync_at = sh->co->now;

@@ -9,6 +9,7 @@
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/link.h"
 #include "engine/coordinator/state/slots.h"
+#include "engine/coordinator/state/torn.h"
 
 /* The records in the promises, newest first. */
 static unsigned sort_records(const struct co_shard *sh, uint8_t here, struct xbd_record *out)
@@ -261,7 +262,9 @@ static uint8_t drop_if_spare(const struct co_shard *sh, uint8_t here, uint8_t sl
 	uint8_t rest = here & (uint8_t)~slots;
 	struct xbd_record rec;
 
-	return slots && choose_record(sh, rest, &rec) && find_newest_epoch(sh, &rec, rest) == newest
+	return slots && choose_record(sh, rest, &rec) &&
+			       find_newest_epoch(sh, &rec, rest) == newest &&
+			       !co_torn_find_needed(sh, &rec, rest)
 		       ? rest
 		       : here;
 }
@@ -356,6 +359,7 @@ bool co_resolve(struct co_shard *sh)
 	voters = name_voters(sh, here, newest);
 	XBD_ASSERT(voters);
 	co_acked_mark_regions(sh, voters);
+	co_torn_note_resolved(sh, here);
 	co_member_note_resolved(sh);
 	FOR_SLOTS (sh, i) {
 		if (!co_has_promised(&sh->replica[i]) || i == XBD_SLOT_WITNESS)

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "engine/coordinator/resync/check.h"
 #include "engine/coordinator/resync/pace.h"
 #include "engine/coordinator/resync/route.h"
 #include "engine/coordinator/resync/run.h"
@@ -13,6 +14,7 @@
 #include "engine/coordinator/state/link.h"
 #include "engine/coordinator/state/reserve.h"
 #include "engine/coordinator/state/slots.h"
+#include "engine/coordinator/state/torn.h"
 
 #define NEAR_NS (2 * NS_MS) /* round trips that differ by less count as equal */
 
@@ -27,6 +29,7 @@ void co_region_ask(struct co_shard *sh, struct co_job *j)
 			.sender = XBD_SLOT_NONE,
 			.shard = sh->id,
 			.block = j->region * XBD_REGION_BLOCKS,
+			.commit = j->checks ? XBD_LIST_SCRUB : 0,
 			.stamp = sh->co->now & XBD_STAMP_MASK,
 		};
 
@@ -50,6 +53,13 @@ void co_region_begin(struct co_shard *sh, struct co_job *j)
 	j->backoff_ns = 0;
 	memset(j->request_number, 0, sizeof(j->request_number));
 	co_region_ask(sh, j);
+}
+
+void co_region_begin_check(struct co_shard *sh, struct co_job *j, uint8_t slots)
+{
+	j->ask = slots;
+	co_check_begin(sh, j);
+	co_region_begin(sh, j);
 }
 
 void co_region_ask_anew(struct co_shard *sh, struct co_job *j)
@@ -133,6 +143,18 @@ static void choose_versions(struct co_shard *sh, struct co_job *j, uint64_t bloc
 	}
 }
 
+/* Without its checksum, such a copy is not read even as a last resort. */
+static void reject_odd_checksums(struct co_job *j, uint32_t blocks)
+{
+	for (uint8_t b = 0; b < blocks; b++) {
+		j->block = b;
+		FOR_BITS (i, co_version_vote_on_checksums(j).outvoted) {
+			j->list[i][b].crc = 0;
+			j->list[i][b].flags = XBD_F_BAD;
+		}
+	}
+}
+
 void co_region_take_list(struct co_shard *sh, struct co_job *j, uint8_t slot,
 			 const struct xbd_msg *m)
 {
@@ -142,9 +164,16 @@ void co_region_take_list(struct co_shard *sh, struct co_job *j, uint8_t slot,
 		return;
 	memcpy(j->list[slot], m->body, sizeof(j->list[slot]));
 	j->have |= bit8(slot);
+	if (j->checks)
+		co_check_pause(sh->co, m->h.commit);
 	if (j->have != j->ask)
 		return;
 	j->step = JOB_REPAIR;
+	if (j->checks) {
+		co_check_judge(sh, j);
+		return;
+	}
+	reject_odd_checksums(j, blocks);
 	choose_versions(sh, j, blocks ? bit_range(0, blocks) : 0);
 }
 
@@ -270,6 +299,7 @@ uint8_t co_region_start_runs(struct co_shard *sh, struct co_job *j)
 			continue;
 		}
 		j->ready &= ~plan.blocks;
+		co_torn_report_erasure(sh, j, target, plan.blocks);
 		if (plan.blocks)
 			co_run_start(sh, j, &plan);
 		else /* its copies have turned out to be damaged */

@@ -16,6 +16,7 @@
 
 /* Ask the job's slots for their lists. */
 void co_region_begin(struct co_shard *sh, struct co_job *j);
+void co_region_begin_check(struct co_shard *sh, struct co_job *j, uint8_t slots);
 /* Retransmit the LISTs that were not answered. */
 void co_region_ask(struct co_shard *sh, struct co_job *j);
 /* No good copy of a block was found: ask again, since another replica may have come. */

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "engine/coordinator/resync/resync.h"
 
+#include "engine/coordinator/resync/check.h"
 #include "engine/coordinator/resync/pace.h"
 #include "engine/coordinator/resync/route.h"
 #include "engine/coordinator/resync/region.h"
 #include "engine/coordinator/resync/run.h"
 #include "engine/coordinator/resync/scan.h"
 #include "engine/coordinator/state/awake.h"
+#include "engine/coordinator/state/cuts.h"
 #include "engine/coordinator/state/damaged.h"
 #include "engine/coordinator/state/dirty.h"
 #include "engine/coordinator/state/effects.h"
@@ -30,6 +32,8 @@ static bool free_job(struct co_shard *sh, struct co_job *j)
 	struct co_resync *rs = &sh->resync;
 
 	XBD_ASSERT(!j->nruns && rs->njobs > 0);
+	if (j->checks)
+		co_check_end(sh->co, j);
 	list_remove(&j->link);
 	list_prepend(&rs->free_jobs, &j->link);
 	if (!--rs->njobs)
@@ -54,6 +58,8 @@ static void end_job(struct co_shard *sh, struct co_job *j)
 
 		if (!(done >> i & 1) || !co_dirty_has(d, j->region))
 			continue;
+		if (d->has_differed && co_has_history(sh)) /* the repair may have unsealed cuts */
+			co_cuts_relist(sh, i, 0);
 		co_dirty_unmark(d, j->region);
 		if (!d->count && co_is_synced(&sh->replica[i]) && sh->phase == CO_SERVING)
 			co_report(sh, CO_EVENT_RESYNCED, i, co_dirty_take_repairs(d));
@@ -120,30 +126,48 @@ static uint8_t first_in_line(const struct co_shard *sh)
 	return co_is_resolving(sh) && (voters & ~co_slots_synced(sh)) ? voters : able;
 }
 
+static struct co_job *add_job(struct co_shard *sh, uint32_t region, bool urgent)
+{
+	struct co_resync *rs = &sh->resync;
+	struct co_job *j = LIST_FIRST(struct co_job, &rs->free_jobs, link);
+
+	if (j)
+		list_remove(&j->link);
+	else
+		j = &rs->pool[rs->touched++];
+	*j = (struct co_job){.urgent = urgent, .region = region};
+	(urgent ? list_prepend : list_append)(&rs->jobs, &j->link);
+	rs->njobs++;
+	co_repairs_begin(sh, &j->watch, region);
+	return j;
+}
+
+bool co_resync_begin_check(struct co_shard *sh, uint32_t region, uint8_t slots)
+{
+	if (sh->resync.njobs == sh->resync.size || is_worked_on(sh, region))
+		return false;
+	co_region_begin_check(sh, add_job(sh, region, false), slots);
+	co_wake(sh);
+	return true;
+}
+
 static bool begin_job(struct co_shard *sh, uint32_t region, uint8_t damaged)
 {
 	uint8_t able = co_slots_usable(sh), first = first_in_line(sh), fix = damaged & able;
-	struct co_resync *rs = &sh->resync;
-	struct co_job *j = LIST_FIRST(struct co_job, &rs->free_jobs, link);
+	struct co_job *j;
 
 	FOR_SLOTS (sh, i)
 		if ((first >> i & 1) && co_dirty_has(&sh->replica[i].dirty, region))
 			fix |= bit8(i);
 	if (!fix || is_worked_on(sh, region))
 		return false;
-	if (j)
-		list_remove(&j->link);
-	else
-		j = &rs->pool[rs->touched++];
-	*j = (struct co_job){.urgent = damaged, .region = region, .fix = fix & able};
+	j = add_job(sh, region, damaged);
+	j->fix = fix & able;
 	j->former = fix & (uint8_t)~able;
 	j->ask = able | (co_is_resolving(sh) ? co_slots_voting(sh) : j->former);
 	if (sh->lost.regions && !co_is_resolving(sh)) /* a good copy may have come back */
 		j->damaged = able & co_slots_synced(sh);
-	(damaged ? list_prepend : list_append)(&rs->jobs, &j->link);
-	rs->njobs++;
 	co_pace_begin(sh, j);
-	co_repairs_begin(sh, &j->watch, region);
 	co_region_begin(sh, j);
 	return true;
 }

@@ -7,6 +7,7 @@
  *	resync.c   which regions are worked on next, by how many jobs at a time, and their timers
  *	region.c   the steps of one job
  *	version.c  ... which version of a block is the right one
+ *	check.c    ... for the scrub: which replicas differ
  *	run.c      ... the messages that take a run of blocks to a target
  *	route.c    how much may be in flight to a node, and which nodes reach it
  */
@@ -18,6 +19,8 @@
 /* The epoch ends: all jobs are forgotten. */
 void co_resync_end_epoch(struct co_shard *sh);
 bool co_resync_works_on(const struct co_shard *sh, uint8_t slot);
+/* Starts a job that checks these synced replicas. False = not now. */
+bool co_resync_begin_check(struct co_shard *sh, uint32_t region, uint8_t slots);
 /* Is there a job that cannot decide the version of a block? */
 bool co_resync_is_stuck(const struct co_shard *sh);
 

@@ -6,6 +6,7 @@
 #include "engine/coordinator/state/dirty.h"
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/link.h"
+#include "engine/coordinator/state/torn.h"
 #include "engine/core/rules.h"
 #include "engine/coordinator/state/slots.h"
 
@@ -31,7 +32,10 @@ void co_scan_voter(struct co_shard *sh, uint8_t slot, uint8_t voters, uint64_t s
 
 void co_scan_learner(struct co_shard *sh, uint8_t slot, uint64_t since)
 {
-	struct co_scan scan = {.needed = true, .ask = slot, .mark = bit8(slot), .since = since};
+	struct co_scan scan = {.needed = true,
+			       .ask = slot,
+			       .mark = bit8(slot),
+			       .since = co_torn_limit_commit_point(sh, since)};
 
 	XBD_ASSERT(slot < XBD_REPLICAS_MAX);
 	sh->replica[slot].scan[0] = scan;

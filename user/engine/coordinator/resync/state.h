@@ -5,6 +5,7 @@
 
 #include "base/bits.h"
 #include "base/list.h"
+#include "engine/coordinator/state/history.h"
 #include "engine/coordinator/state/limits.h"
 #include "engine/core/congestion.h"
 #include "engine/core/fragments.h"
@@ -26,6 +27,7 @@ struct co_job {
 	struct co_watch watch;
 	bool again;    /* something kept it from finishing: the region stays marked */
 	bool urgent;   /* it repairs damage, for which a client may wait */
+	bool checks;   /* it repairs nothing, and only marks replicas that differ: check.c */
 	bool paced;    /* a part of a move: its time was reserved by co_pace_begin */
 	uint8_t moved; /* blocks of data copied by that */
 	enum co_job_step step;
@@ -42,7 +44,8 @@ struct co_job {
 	uint64_t lost;			    /* blocks whose version has only damaged copies */
 	uint64_t reread;		    /* blocks whose damaged copies were given another try */
 	uint64_t request_number[XBD_SLOTS]; /* of the LIST to each slot; 0 = none */
-	uint64_t step_at;		    /* when the step began */
+	uint64_t settled; /* a check: no write up to this version was in flight at its start */
+	uint64_t step_at; /* when the step began */
 	uint64_t at, backoff_ns;
 	uint64_t want[XBD_REGION_BLOCKS]; /* the version that all replicas get */
 	struct xbd_list_entry list[XBD_REPLICAS_MAX][XBD_REGION_BLOCKS];
@@ -91,6 +94,33 @@ struct co_resync {
 	uint8_t silent;			  /* sources that did not send what was asked */
 	uint64_t timers_at;		  /* no timer of a job or run is due before */
 	uint64_t progress_at;
+};
+
+/* Of one shard. Owner: compare.c */
+struct co_compare_request {
+	bool is_pending, was_completed;
+	uint32_t from; /* region */
+};
+
+/* A reply to REGIONS. */
+struct co_region_list {
+	struct co_query query;
+	uint32_t count, taken;
+	uint32_t region[XBD_REGIONS_MAX];
+};
+
+/* The comparison in progress. Owners: compare.c; from `checks` on also resync/check.c */
+struct co_compare {
+	struct co_shard *sh; /* NULL = none */
+	uint32_t epoch;
+	uint8_t slots, awaited; /* compared; of them: their list has not arrived */
+	bool reports;		/* the REGIONS in flight tell the stores of the progress */
+	uint32_t first;		/* region at which the comparison began */
+	uint32_t from, end;	/* the regions that all lists cover */
+	struct co_region_list list[XBD_REPLICAS_MAX];
+	uint32_t checks;		  /* jobs */
+	uint64_t resume_at;		  /* the budgets of the stores allow no check before */
+	uint64_t differing[CO_NODES_MAX]; /* blocks, of all comparisons */
 };
 
 /* Resync traffic to one node, of all shards. Owner: resync/route.c */

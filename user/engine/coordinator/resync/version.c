@@ -35,8 +35,7 @@ uint8_t co_version_find_copies(const struct co_shard *sh, const struct co_job *j
 	return find_good_copies(sh, j, j->want[j->block]);
 }
 
-/* The slots whose LIST shows the block's version. A store that lost the table entry cannot. */
-static uint8_t find_informed(const struct co_job *j)
+uint8_t co_version_find_informed(const struct co_job *j)
 {
 	uint8_t slots = j->ask;
 
@@ -50,7 +49,7 @@ static uint8_t find_holders(const struct co_job *j)
 {
 	uint8_t slots = 0;
 
-	FOR_BITS (i, find_informed(j))
+	FOR_BITS (i, co_version_find_informed(j))
 		if (j->list[i][j->block].ver == j->want[j->block])
 			slots |= bit8(i);
 	return slots;
@@ -65,6 +64,53 @@ static uint64_t find_highest_below(const struct co_job *j, uint8_t mask, uint64_
 		    j->list[i][j->block].ver > v)
 			v = j->list[i][j->block].ver;
 	return v;
+}
+
+/*
+ * A disk that drops a write leaves a lower version, so the highest one is normally right. The
+ * exception is a dropped repair that was to erase an incomplete write of an earlier epoch.
+ */
+uint64_t co_version_elect(const struct co_shard *sh, const struct co_job *j, uint8_t slots,
+			  unsigned dissent)
+{
+	uint64_t highest = find_highest_below(j, slots, UINT64_MAX);
+	uint64_t lower = find_highest_below(j, slots, highest), point;
+	unsigned votes = 0;
+
+	FOR_BITS (i, slots & co_version_find_informed(j))
+		votes += j->list[i][j->block].ver == lower;
+	if (lower == highest || !votes || 2 * (votes + dissent) <= sh->record.n ||
+	    XBD_VER_EPOCH(highest) == sh->epoch || !XBD_RULE(V3_OUTVOTED))
+		return highest;
+	point = co_acked_find_commit_point(sh, XBD_VER_EPOCH(highest));
+	return (point && point < highest) || !XBD_RULE(V4_COMPLETE) ? lower : highest;
+}
+
+struct co_checksum_vote co_version_vote_on_checksums(const struct co_job *j)
+{
+	struct co_checksum_vote vote = {0};
+
+	FOR_BITS (i, XBD_RULE(V5_CHECKSUM) ? j->ask : 0) {
+		const struct xbd_list_entry *own = &j->list[i][j->block];
+		unsigned copies = 0, agree = 0;
+		uint8_t others = 0;
+
+		FOR_BITS (k, j->ask) {
+			const struct xbd_list_entry *e = &j->list[k][j->block];
+
+			if (e->ver != own->ver || (e->flags | own->flags) & XBD_F_BAD)
+				continue;
+			copies++;
+			agree += e->crc == own->crc;
+			others |= (uint8_t)((e->crc != own->crc) << k);
+		}
+		if (2 * agree > copies)
+			vote.outvoted |= others;
+		else if (others)
+			vote.tied |= bit8(i);
+	}
+	vote.tied &= (uint8_t)~vote.outvoted;
+	return vote;
 }
 
 static bool lacks_version(const struct co_job *j, uint8_t slot, uint64_t v)
@@ -111,21 +157,9 @@ static bool was_complete(const struct co_shard *sh, uint64_t v)
 /* The commit point of any member proves it too, if that is of the record's epoch. */
 static bool is_known_complete(const struct co_shard *sh, uint64_t v)
 {
-	const struct xbd_record *from = &sh->recovery.from;
-	uint64_t point = XBD_VER(from->epoch, 0);
+	uint32_t epoch = sh->recovery.from.epoch;
 
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
-		const struct xbd_state *st = &sh->replica[i].identity.promised;
-
-		if (!co_is_member(sh, from->member, &from->witness, i))
-			continue;
-		if (st->synced == from->epoch)
-			point = max_u64(point, st->comp);
-		for (unsigned k = 0; k < st->nhist; k++)
-			if (st->hist[k].epoch == from->epoch)
-				point = max_u64(point, st->hist[k].comp);
-	}
-	return v <= point;
+	return v <= max_u64(XBD_VER(epoch, 0), co_acked_find_commit_point(sh, epoch));
 }
 
 /* Stores of D that may yet show that they never had v. A disk that was replaced cannot. */
@@ -261,7 +295,8 @@ static void leave_to_write(struct co_shard *sh, struct co_job *j, const struct c
 static bool may_miss_write(const struct co_shard *sh, const struct co_job *j)
 {
 	return co_version_is_forgotten(sh, co_job_block(j)) && XBD_RULE(F2_QUORUM) &&
-	       count_bits(sh->record.d_mask & (uint8_t)~find_informed(j)) >= sh->record.w;
+	       count_bits(sh->record.d_mask & (uint8_t)~co_version_find_informed(j)) >=
+		       sh->record.w;
 }
 
 /* While the volume is in use the version is known, or the synced replicas know it. */
@@ -281,7 +316,7 @@ static bool find_version(struct co_shard *sh, struct co_job *j)
 		j->again = true; /* no synced replica is here that could say it */
 		return false;
 	}
-	j->want[j->block] = current ? current : find_highest_below(j, trusted, UINT64_MAX);
+	j->want[j->block] = current ?: co_version_elect(sh, j, trusted, 0);
 	return true;
 }
 

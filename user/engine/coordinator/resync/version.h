@@ -23,6 +23,17 @@ uint8_t co_version_find_copies(const struct co_shard *sh, const struct co_job *j
 bool co_version_is_final(const struct co_shard *sh, uint64_t version);
 /* Is this slot's copy of that block damaged? */
 bool co_version_is_damaged(const struct co_shard *sh, const struct co_job *j, uint8_t slot);
+/* The slots whose LIST shows the block's version. A store that lost the table entry cannot. */
+uint8_t co_version_find_informed(const struct co_job *j);
+/* The block's version according to these synced slots, if `dissent` more list a lower one. */
+uint64_t co_version_elect(const struct co_shard *sh, const struct co_job *j, uint8_t slots,
+			  unsigned dissent);
+
+/* Slots whose copy of the block has another checksum than other copies of the same version. */
+struct co_checksum_vote {
+	uint8_t outvoted, tied;
+};
+struct co_checksum_vote co_version_vote_on_checksums(const struct co_job *j);
 
 static inline uint32_t co_job_block(const struct co_job *j)
 {

@@ -3,6 +3,7 @@
 
 #include "engine/coordinator/state/dirty.h"
 #include "engine/coordinator/state/effects.h"
+#include "engine/coordinator/state/slots.h"
 
 enum { HIGHEST, LAST };
 
@@ -57,4 +58,23 @@ bool co_acked_check_block(struct co_shard *sh, uint32_t block, uint64_t version)
 void co_acked_note_served(struct co_shard *sh)
 {
 	sh->acked.missing = false;
+}
+
+uint64_t co_acked_find_commit_point(const struct co_shard *sh, uint32_t epoch)
+{
+	const struct xbd_record *from = &sh->recovery.from;
+	uint64_t point = 0;
+
+	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
+		const struct xbd_state *st = &sh->replica[i].identity.promised;
+
+		if (!co_is_member(sh, from->member, &from->witness, i))
+			continue;
+		if (st->synced == epoch)
+			point = max_u64(point, st->comp);
+		for (unsigned k = 0; k < st->nhist; k++)
+			if (st->hist[k].epoch == epoch)
+				point = max_u64(point, st->hist[k].comp);
+	}
+	return point;
 }

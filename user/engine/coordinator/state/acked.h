@@ -20,5 +20,7 @@ void co_acked_mark_regions(struct co_shard *sh, uint8_t voters);
 bool co_acked_check_block(struct co_shard *sh, uint32_t block, uint64_t version);
 /* The shard serves again, so its stores have passed the checks. */
 void co_acked_note_served(struct co_shard *sh);
+/* The highest one that a member has reported for an earlier epoch; 0 = none remembers it. */
+uint64_t co_acked_find_commit_point(const struct co_shard *sh, uint32_t epoch);
 
 #endif

@@ -28,11 +28,18 @@ void co_dirty_mark(struct co_shard *sh, uint8_t slot, uint32_t block, uint32_t c
 	co_repairs_look_at(sh, sh->co->now);
 }
 
+void co_dirty_mark_differing(struct co_shard *sh, uint8_t slot, uint32_t region)
+{
+	co_dirty_mark(sh, slot, region * XBD_REGION_BLOCKS, 1);
+	sh->replica[slot].dirty.has_differed = true;
+}
+
 void co_dirty_unmark(struct co_dirty *d, uint32_t region)
 {
 	XBD_ASSERT(co_dirty_has(d, region) && d->count > 0);
 	bitmap_clear(d->map, region);
 	d->count--;
+	d->has_differed &= d->count != 0;
 }
 
 void co_dirty_clear(struct co_shard *sh, uint8_t slot)
@@ -42,6 +49,7 @@ void co_dirty_clear(struct co_shard *sh, uint8_t slot)
 	if (d->count) /* else there is nothing, and the memory need not exist */
 		memset(d->map, 0, BITMAP_BYTES(sh->nregions));
 	d->count = d->cursor = d->repaired = 0;
+	d->has_differed = false;
 }
 
 /* A book makes the map as long as that of the largest shard, so empty words must be cheap. */

@@ -9,6 +9,7 @@
 #include "engine/coordinator/state/state.h"
 
 void co_dirty_mark(struct co_shard *sh, uint8_t slot, uint32_t block, uint32_t count);
+void co_dirty_mark_differing(struct co_shard *sh, uint8_t slot, uint32_t region);
 void co_dirty_unmark(struct co_dirty *d, uint32_t region);
 void co_dirty_clear(struct co_shard *sh, uint8_t slot);
 /* The next dirty region after the last one that was asked for, UINT32_MAX = none. */

@@ -43,6 +43,7 @@ struct co_dirty {
 	uint64_t count, cursor;
 	uint64_t repaired; /* blocks, since it began to lag */
 	bool was_marked;   /* since history/take.c cleared this */
+	bool has_differed; /* the scrub has marked one of them */
 };
 
 /* Data of writes on its way to a replica. Owner: write/flow.c */
@@ -118,6 +119,12 @@ struct co_replica {
 struct co_lost {
 	uint64_t regions; /* bit = number modulo 64; 0 = nowhere */
 	uint64_t until;	  /* reports of damage there are ignored until then */
+};
+
+/* Writes that were or may have been lost. Owner: state/torn.c */
+struct co_losses {
+	struct co_loss of[CO_LOSS_KINDS];
+	uint8_t awaited; /* slots that may have the writes of CO_LOSS_TORN */
 };
 
 /* Regions that resync/ works on, or should. Owner: state/dirty.c */
@@ -264,6 +271,8 @@ struct co_shard {
 	struct co_leases leases;
 	struct co_relay_peers peers;
 	struct co_lost lost;
+	struct co_losses losses;
+	struct co_compare_request compare;
 	uint8_t checked;     /* slots that reported no newer data. Owner: standby/written.c */
 	uint8_t seen_voters; /* slots in the record that a standby has read. Owner: standby/reach.c
 			      */
@@ -371,6 +380,7 @@ struct co {
 	uint32_t ndamaged;
 	struct co_pace pace;
 	struct co_runs runs;
+	struct co_compare compare;
 	struct co_taking taking;
 	struct co_fill *fill; /* NULL without co_effects.next_cut. Owner: history/fill.c */
 	struct co_headroom headroom;

@@ -25,6 +25,7 @@ system_tests = [
     ['requests_wait_for_a_majority', 'requests_wait_for_a_majority', []],
     ['power_cut_of_all_loses_nothing', 'power_cut_of_all_loses_nothing', []],
     ['damage_is_found_and_repaired', 'damage_is_found_and_repaired', []],
+    ['dropped_writes_are_repaired_or_reported', 'dropped_writes_are_repaired_or_reported', []],
     ['a_disk_of_30_tib_works', 'a_disk_of_30_tib_works', []],
     ['the_cost_of_a_request_is_repeatable', 'the_cost_of_a_request_is_repeatable', []],
     ['a_failed_disk_stops_only_its_store', 'a_failed_disk_stops_only_its_store', []],
@@ -334,4 +335,5 @@ test('clang-tidy', by_length,
     priority: 2,
     timeout: 1800)
 # The test builds it statically; this is for the compiler's warnings and clang-tidy.
+executable('store_edit', 'store_edit.c', dependencies: store)
 executable('vhost_guest', 'vhost_guest.c', dependencies: dependency('threads'))

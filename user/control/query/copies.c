@@ -25,6 +25,7 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 		.is_joining = info->flags & XBD_INFO_JOINING,
 		.counted = info->flags & XBD_INFO_USED,
 		.damaged = info->flags & XBD_INFO_DAMAGED,
+		.wants_comparison = info->flags & XBD_INFO_COMPARE,
 		.used = info->flags & XBD_INFO_USED ? info->ended : 0,
 		.name = info->store,
 		.promised = info->promised,

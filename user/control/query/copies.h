@@ -26,9 +26,10 @@ struct copy {
 	bool is_joining; /* XBD_INFO_JOINING */
 	bool counted;	 /* its node says `used` and `damaged` */
 	bool damaged;
-	bool beyond_repair;   /* after damage_survey(): no replica has what it lacks */
-	uint32_t used;	      /* blocks with data */
-	struct xbd_uuid name; /* by which membership records know the store that answered */
+	bool wants_comparison; /* XBD_INFO_COMPARE */
+	bool beyond_repair;    /* after damage_survey(): no replica has what it lacks */
+	uint32_t used;	       /* blocks with data */
+	struct xbd_uuid name;  /* by which membership records know the store that answered */
 	uint32_t promised, quiet_ms;
 	uint32_t synced; /* epoch */
 	uint64_t commit; /* up to this version it has everything */

@@ -24,5 +24,8 @@ void jobs_start_cleanup(struct workers *all, const struct cluster_view *w, uint6
 int manager_track_nodes(struct cluster *cl, const struct cluster_view *w, uint64_t ms);
 /* Frees leftovers and records unknown shards. Returns how many leftovers remain, or an error. */
 int manager_sweep_nodes(struct cluster *cl, const struct nodes *nodes);
+/* For volumes without an owner or a step in `b`, if the scrub of a store requests it. */
+void jobs_start_comparisons(struct workers *all, const struct cluster_view *w,
+			    const struct balance *b, uint64_t returns);
 
 #endif

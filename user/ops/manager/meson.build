@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 ops_src += files(
-    'jobs.c',
+    'compare.c', 'jobs.c',
     'manager.c',
     'nodes.c',
     'workers.c',

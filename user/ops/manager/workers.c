@@ -21,6 +21,7 @@ static const struct {
 	[JOB_SCHEDULE] = {"schedule", 8, 20000, 20000, 0, 180000},
 	[JOB_CLONES] = {"cleanup of clones", 1, 1000, 60000, 300000, 3600000},
 	[JOB_SWEEP] = {"cleanup of stores", 1, 5000, 300000, 300000, 600000},
+	[JOB_COMPARE] = {"comparison", 2, 10000, 3600000, 600000},
 	[JOB_MIRROR] = {"mirror", 16, 2000, 30000},
 	[JOB_MIRROR_SESSION] = {"mirror", 256, 2000, 10000}, /* mostly idle between rounds */
 };

@@ -199,6 +199,43 @@ static void stores_are_asked_for_a_status(void **state)
 	assert_int_equal(world_status(w).replica[2].state, CO_REPLICA_DOWN);
 }
 
+static void a_comparison_keeps_the_stores_pace_and_ends_idle(void **state)
+{
+	static const struct xbd_list_entry empty[XBD_REGION_BLOCKS];
+	struct world *w = *state;
+	struct xbd_hdr reply;
+	struct held *h;
+
+	for (uint32_t region = 1; region < 300; region++)
+		for (unsigned i = 0; i < NODES; i++)
+			store_put(&w->store[i], region * XBD_REGION_BLOCKS, XBD_VER(1, 1), 1);
+	fall_asleep(w);
+	reply = (struct xbd_hdr){.magic = XBD_MAGIC,
+				 .version = XBD_VERSION,
+				 .type = XBD_T_LEASED,
+				 .shard = SHARD,
+				 .ver = XBD_VER(world_status(w).epoch, 1),
+				 .ver2 = XBD_LEASED_COMPARE | 10,
+				 .commit = ROOM | XBD_KNOWS_REST};
+	world_hold(w, 1, XBD_T_LIST);
+	world_say(w, 0, &reply, NULL);
+	world_run(w, MS);
+	h = world_take(w, 1, XBD_T_LIST);
+	assert_int_equal(h->s.commit, XBD_LIST_SCRUB);
+	reply = world_reply_to(h, XBD_T_LIST_R, 0);
+	reply.len = sizeof(empty);
+	reply.commit = 20 * SECOND;
+	world_drop(h);
+	world_say(w, 1, &reply, empty);
+	world_let(w, 1, XBD_T_LIST);
+	world_run(w, 19 * SECOND);
+	assert_int_equal(world_counters(w)->compared_regions, 4);
+	assert_int_equal(co_count_differing(w->co, 1), 1);
+	world_run(w, 10 * SECOND);
+	assert_int_equal(world_counters(w)->compared_regions, 290);
+	assert_true(world_status(w).compared && co_is_resting(w->co));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -212,6 +249,7 @@ int main(void)
 		TEST(why_a_store_is_down_is_known_before_the_volume_rests),
 		TEST(without_a_majority_the_volume_is_suspended_all_the_same),
 		TEST(stores_are_asked_for_a_status),
+		TEST(a_comparison_keeps_the_stores_pace_and_ends_idle),
 #undef TEST
 	};
 

@@ -174,6 +174,43 @@ static void a_store_says_that_it_takes_lists(void **state)
 	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.count, XBD_LEASES_MAX);
 }
 
+static uint64_t get_request(struct rig *g)
+{
+	rig_pass(g, 500 * MS);
+	rig_lease(g, ALICE, 5, 0);
+	return rig_sent(g, XBD_T_LEASED, ALICE)->s.ver2;
+}
+
+static void report_compared(struct rig *g, uint64_t first, uint32_t end)
+{
+	struct xbd_send s = rig_ask(g, XBD_T_REGIONS, 5);
+
+	s.block = end;
+	s.commit = first << 32 | XBD_REGIONS_COMPARED;
+	rig_send(g, ALICE, &s);
+	fake_end_all(g->st);
+	rig_sent(g, XBD_T_REGIONS_R, ALICE);
+}
+
+static void a_comparison_is_requested_until_it_has_covered_the_shard(void **state)
+{
+	struct rig *g = *state;
+	struct lease_list l = {0};
+
+	rig_own(g, ALICE, 5, true);
+	replica_request_comparison(g->r, SHARD);
+	add(g, &l, SHARD, 5, 0);
+	send_list(g, ALICE, &l);
+	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.ver2, XBD_LEASED_COMPARE);
+	report_compared(g, 0, 300);
+	report_compared(g, 0, 100);
+	report_compared(g, 301, XBD_REGIONS_END);
+	replica_request_comparison(g->r, SHARD);
+	assert_int_equal(get_request(g), XBD_LEASED_COMPARE | 300);
+	report_compared(g, 300, XBD_REGIONS_END);
+	assert_int_equal(get_request(g), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -184,6 +221,7 @@ int main(void)
 		T(a_damaged_block_is_named_in_an_answer_of_its_own),
 		T(nonsense_in_a_list_changes_nothing),
 		T(a_store_says_that_it_takes_lists),
+		T(a_comparison_is_requested_until_it_has_covered_the_shard),
 #undef T
 	};
 

@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "engine/core/torn.h"
 #include "engine/store/internal.h"
 #include "tests/by_length.h"
 #include "trial.h"
@@ -153,6 +154,29 @@ static void data_of_the_last_group_may_rot(void **state)
 	}
 }
 
+static void a_dropped_write_stays_noted_across_crashes(void **state)
+{
+	struct group *g = *state;
+
+	for (uint32_t epoch = 1; epoch <= 2 * TORN_EPOCHS; epoch++) {
+		rig_cache.spacemap = epoch > TORN_EPOCHS;
+		rig_crash(&g->rig);
+		write_group(g, 4, XBD_VER(epoch, 7));
+		fakedisk_rot(g->rig.fd, slot_of(&g->rig, 3), XBD_BLOCK_SIZE);
+		fakedisk_rot(g->rig.fd, slot_of(&g->rig, 6), XBD_BLOCK_SIZE);
+		for (uint32_t age = 0; age < TORN_EPOCHS && age < epoch; age++) {
+			struct torn_note t;
+
+			rig_crash(&g->rig);
+			t = torn_find(store_state(g->rig.st, 5), epoch - age);
+			assert_int_equal(t.version, XBD_VER(epoch - age, 7));
+			assert_int_equal(t.first, 3);
+			assert_int_equal(t.last, 6);
+		}
+	}
+	rig_cache.spacemap = false;
+}
+
 static void a_large_write_is_guarded_too(void **state)
 {
 	struct group *g = *state;
@@ -263,6 +287,7 @@ int main(void)
 		T(any_sector_of_the_last_journal_block_may_rot),
 		T(damage_of_two_sectors_there_is_seen_as_torn),
 		T(data_of_the_last_group_may_rot),
+		T(a_dropped_write_stays_noted_across_crashes),
 		T(a_large_write_is_guarded_too),
 		T(a_reused_slot_is_not_corrected_back),
 #undef T

@@ -332,6 +332,15 @@ static bool was_just_owned(const struct copies *c)
 	return false;
 }
 
+/* That opening ends as soon as it sees the caller's CLAIM_EDIT. */
+static bool is_scrubbed(struct owner *o, const struct meta_volume *v)
+{
+	json_auto_t *all = NULL;
+
+	return !claims_load(o->cl, &all) &&
+	       claims_find(all, &(struct claim){.kind = CLAIM_SCRUB, .uuid = v->uuid});
+}
+
 int owner_evict_unused(struct owner *o, const struct meta_volume *v)
 {
 	uint32_t epoch = 0, owners = 0;
@@ -352,6 +361,8 @@ int owner_evict_unused(struct owner *o, const struct meta_volume *v)
 			if (take_over_judge(o->cl, o->nodes, &c,
 					    OPENER_RECEIVE)) /* not maintenance */
 				request_vacating(o, &c);
+			else if (is_scrubbed(o, v))
+				d.timeout_ms = timeout_ms = CLAIM_WAIT_MS;
 		} else if (!err && (owners || v->standbys.n > 1) && was_just_owned(&c)) {
 			/* The stores report a successor before its epoch. */
 			d.timeout_ms = timeout_ms = VACATE_MS + SUCCESSOR_MS;

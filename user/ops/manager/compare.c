@@ -28,6 +28,16 @@ static bool has_work(const struct copies *c, const struct daemon_status *owner)
 	return false;
 }
 
+/* -ERESTART: a command may need the volume closed. The stores keep the position. */
+static int check_commands(struct op *op)
+{
+	struct claim edit = {.kind = CLAIM_EDIT, .uuid = op->v.uuid};
+	json_auto_t *all = NULL;
+	int err = op_check_locks(op) ?: claims_load(op->cl, &all);
+
+	return !err && claims_find(all, &edit) ? -ERESTART : err;
+}
+
 /* An export that takes the volume continues the comparison. */
 static int await_comparison(struct op *op, const struct copies *c)
 {
@@ -36,10 +46,10 @@ static int await_comparison(struct op *op, const struct copies *c)
 	int err = 0;
 
 	while (!err && child_is_running(&op->owner.maintenance)) {
-		struct daemon_status *s;
+		struct daemon_status *s = NULL;
 		bool is_done;
 
-		err = owner_query(&op->owner, &op->v, &s);
+		err = check_commands(op) ?: owner_query(&op->owner, &op->v, &s);
 		is_done = s && !has_work(c, s);
 		if (s && s->moves.compared + s->moves.repaired != work) {
 			work = s->moves.compared + s->moves.repaired;
@@ -64,10 +74,12 @@ static int run_comparison(struct cluster *cl, const void *volume)
 
 	process_catch_stop();
 	err = op_begin(&op, cl, volume, OP_NODES | OP_KEEP_OWNER)
-		      ?: copies_ask(&c, cl, &op.nodes, &op.v);
+		      ?: op_lock(&op, CLAIM_SCRUB) ?: copies_ask(&c, cl, &op.nodes, &op.v);
 	if (!err && has_work(&c, NULL) && !copies_are_owned(&c))
-		err = owner_reach(&op.owner, &op.v) ?: await_comparison(&op, &c);
+		err = check_commands(&op) ?: owner_reach(&op.owner, &op.v) ?: await_comparison(&op, &c);
 	err = op_end(&op, err);
+	if (err == -ERESTART)
+		return JOB_INTERRUPTED;
 	if (err && !process_is_stopping())
 		cluster_note(cl, "scrub of volume %s: %s", (const char *)volume, cl->why);
 	return err ? JOB_FAILED : JOB_DONE;

@@ -162,6 +162,20 @@ void volume_describe_losses(const struct volume *vol, const struct co_shard_stat
 	}
 }
 
+static void log_given_up(const struct volume *vol, uint32_t shard, const char *node, bool salvaged)
+{
+	if (salvaged)
+		volume_log_warn(vol,
+				"shard %u: opening from the damaged last copy on node %s: "
+				"acknowledged writes may be missing, also in snapshots",
+				shard, node);
+	else
+		volume_log_warn(vol,
+				"shard %u: opening without the disk of node %s, which was declared "
+				"lost: writes that were only on it are lost [%s]",
+				shard, node, FINDING_CODE(REPLICAS_LOST));
+}
+
 static void log_replica_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,
 			      uint64_t arg)
 {
@@ -214,10 +228,7 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 				shard, node, n, FINDING_CODE(REPLICAS_RESYNCING));
 		break;
 	case CO_EVENT_GIVEN_UP:
-		volume_log_warn(vol,
-				"shard %u: opening without the disk of node %s, which was declared "
-				"lost: writes that were only on it are lost [%s]",
-				shard, node, FINDING_CODE(REPLICAS_LOST));
+		log_given_up(vol, shard, node, arg);
 		break;
 	case CO_EVENT_MOVED:
 		volume_log_info(vol, "shard %u: the replica on node %s was removed", shard, node);

@@ -88,6 +88,7 @@ struct co_identity {
 	bool knows_books, takes_placeholders, takes_ranges;
 	bool too_old;  /* its promise was ignored, because it does not */
 	bool old_copy; /* of itself: counts nowhere (recovery/starts.c) */
+	bool salvaged; /* damaged, and accepted as a last copy (recovery/members.c) */
 };
 
 /* The control message on its way to a replica. Owner: recovery/control.c */
@@ -206,6 +207,7 @@ struct co_members {
 	uint8_t joining;  /* the record resolved from does not name them, but the next may */
 	uint8_t lost;	  /* their disks were given up */
 	uint8_t former;	  /* no members any more: may drop their data */
+	uint8_t reseal;	  /* last copies: their cuts count as whole if no others are */
 };
 
 /* How the volume was opened. Owner: recovery/ */

@@ -53,17 +53,39 @@ static void read_next_block(struct store *st)
 	st_start_step(st, DISK_READ, r->offset + r->at, r->buf + r->at, FMT_PAGE, handle_block);
 }
 
+static void handle_probe(struct store *st, int res)
+{
+	st->recover->is_offline = res;
+	st->recover->read.is_retry = true;
+	read_next_block(st);
+}
+
+/* A sector is bad if its error recurs after the superblock could be read. */
+static bool start_probe(struct store *st)
+{
+	struct recover *r = st->recover;
+
+	if (r->supers < FMT_SUPER_COPIES || r->is_offline || r->read.is_retry)
+		return false;
+	/* The last copy in this order was valid. */
+	st_start_step(st, DISK_READ,
+		      super_offset(st->super->bytes, st->super_copies.order[FMT_SUPER_COPIES - 1]),
+		      r->read.buf + r->read.at, FMT_PAGE, handle_probe);
+	return true;
+}
+
 static void handle_block(struct store *st, int res)
 {
 	struct recover_read *r = &st->recover->read;
 
 	XBD_ASSERT(r->at < r->len);
+	if (res && start_probe(st))
+		return;
 	if (res) {
 		memset(r->buf + r->at, 0, FMT_PAGE);
-		r->errors++;
-		if (r->at / FMT_PAGE < 64)
-			r->unread |= 1ull << r->at / FMT_PAGE;
+		bitmap_set(r->unread, r->at / FMT_PAGE);
 	}
+	r->is_retry = false;
 	r->at += FMT_PAGE;
 	read_next_block(st);
 }
@@ -81,8 +103,7 @@ void recover_read(struct store *st, uint64_t offset, uint64_t len, uint8_t *buf,
 {
 	struct recover_read *r = &st->recover->read;
 
-	XBD_ASSERT(len && len % FMT_PAGE == 0 && next);
-	*r = (struct recover_read){
-		.offset = offset, .len = len, .buf = buf, .next = next, .errors = r->errors};
+	XBD_ASSERT(len && len % FMT_PAGE == 0 && len / FMT_PAGE <= RECOVER_READ_BLOCKS && next);
+	*r = (struct recover_read){.offset = offset, .len = len, .buf = buf, .next = next};
 	st_start_step(st, DISK_READ, offset, buf, len, handle_all);
 }

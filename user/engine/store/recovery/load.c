@@ -18,6 +18,20 @@ static uint32_t extent_of(const struct store *st, const struct extent_read *e)
 	return ext - 1;
 }
 
+static void retry_pages(struct store *st)
+{
+	struct page_reads *r = &st->recover->page_reads;
+
+	for (struct disk_op *io = r->io; io < r->io + FMT_EXT_PAGES; io++) {
+		if (!io->res)
+			continue;
+		io->res = 0;
+		recover_read(st, io->offset, FMT_PAGE, io->buf, retry_pages);
+		return;
+	}
+	r->next(st);
+}
+
 static void handle_page(struct disk_op *io)
 {
 	struct store *st = io->owner;
@@ -25,12 +39,8 @@ static void handle_page(struct disk_op *io)
 
 	XBD_ASSERT(r->busy && st->ios);
 	st->ios--;
-	if (io->res) {
-		memset(io->buf, 0, FMT_PAGE);
-		st->recover->read.errors++;
-	}
 	if (!--r->busy)
-		r->next(st);
+		retry_pages(st);
 	st_deliver(st);
 }
 

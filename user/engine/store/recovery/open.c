@@ -60,20 +60,8 @@ static void handle_rebuilt(struct store *st, int err)
 		journal_provision(st, provision_tables);
 }
 
-/* Bad sectors that have cost nothing do not keep the store from opening. */
-static void forgive_read_errors(struct store *st)
-{
-	for (uint32_t kind = 0; kind < FINDING_END; kind++)
-		if (store_finding_class(kind) == FINDING_LOST && store_count_findings(st, kind))
-			return;
-	if (st->recover->read.errors <= FMT_APART)
-		st->recover->read.errors = 0;
-}
-
 static void handle_replayed(struct store *st)
 {
-	if (st->recovery.clean) /* the journal has no records */
-		forgive_read_errors(st);
 	rebuild_store(st, handle_rebuilt);
 }
 
@@ -81,7 +69,6 @@ static void handle_replayed(struct store *st)
 
 static void replay(struct store *st)
 {
-	forgive_read_errors(st);
 	replay_journal(st, handle_replayed);
 }
 
@@ -357,9 +344,9 @@ static int choose_super(struct store *st)
 			best = a;
 	}
 	if (!valid)
-		return r->read.errors ? -EIO : -XBD_EFORMAT;
+		return r->is_offline ? -EIO : -XBD_EFORMAT;
 	if (!best)
-		return r->read.errors ? -EIO : -XBD_ECORRUPT;
+		return r->is_offline ? -EIO : -XBD_ECORRUPT;
 	for (unsigned i = 0; i < FMT_SUPER_COPIES; i++) {
 		struct store_finding f = {FINDING_SUPER_COPY, 0, i};
 
@@ -367,6 +354,7 @@ static int choose_super(struct store *st)
 		if (!r->super_valid[i])
 			st_add_finding(st, &f);
 	}
+	r->is_offline = false;
 	super_set_order(st, current);
 	*st->super = *best;
 	r->chosen = best->seq;
@@ -440,6 +428,7 @@ static void handle_super_read(struct store *st)
 {
 	struct recover *r = st->recover;
 
+	r->is_offline |= r->read.unread[0]; /* unless other copies are valid */
 	memcpy(&r->super[r->supers], st->scratch[0], FMT_PAGE);
 	r->super_valid[r->supers] = super_is_valid(&r->super[r->supers]);
 	if (++r->supers < FMT_SUPER_COPIES)

@@ -14,8 +14,6 @@
 #include "base/plural.h"
 #include "engine/store/table/pages.h"
 
-#define READ_ERRORS_MAX 8u /* blocks that opening may fail to read before it gives up */
-
 static void walk_on(struct store *st);
 
 /* --- a walk through all table pages, as they are with what the journal has changed --- */
@@ -327,6 +325,8 @@ static void finish_rebuild(struct store *st, int err)
 
 	if (!err && (st->tables->deltas.no_memory || st->history.no_memory))
 		err = -ENOMEM;
+	if (!err && r->is_offline)
+		err = -EIO;
 	if (err) {
 		end_rebuild(st, err);
 		return;
@@ -390,7 +390,7 @@ static void verify_double(struct store *st)
 	struct shard *sh = shard_at(st, x->shard - 1);
 	struct entry e = d->e;
 
-	if (r->read.unread || crc32c_block(sh->page.shard, block, e.ver, st->verify) != e.crc)
+	if (r->read.unread[0] || crc32c_block(sh->page.shard, block, e.ver, st->verify) != e.crc)
 		lose_block(st, sh, d->ext, d->in, &e, FINDING_TABLE_TWICE);
 	verify_next(st);
 }
@@ -458,7 +458,7 @@ void rebuild_store(struct store *st, void (*next)(struct store *st, int err))
 
 	r->next = next;
 	/* some damage can be lived with; a disk that cannot be read is not written to */
-	if (r->read.errors > READ_ERRORS_MAX) {
+	if (r->is_offline) {
 		next(st, -EIO);
 		return;
 	}

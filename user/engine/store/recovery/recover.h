@@ -15,6 +15,7 @@
 #ifndef XBD_STORE_RECOVER_H
 #define XBD_STORE_RECOVER_H
 
+#include "base/bitmap.h"
 #include "engine/store/space/claims.h"
 #include "engine/store/format.h"
 #include "engine/store/history/history.h"
@@ -42,13 +43,15 @@ struct walk {
 
 struct shard;
 
+#define RECOVER_READ_BLOCKS 256u
+
 /* A read that goes on after errors. */
 struct recover_read {
 	uint64_t offset, len, at; /* bytes */
 	uint8_t *buf;
 	void (*next)(struct store *st);
-	uint64_t unread; /* bit per block, of the first 64: it could not be read */
-	uint32_t errors; /* blocks that could not be read, since the start */
+	uint64_t unread[BITMAP_WORDS(RECOVER_READ_BLOCKS)]; /* bit per block: it is unreadable */
+	bool is_retry;					    /* of the current block */
 };
 
 /* A table extent that is being read. */
@@ -119,6 +122,7 @@ struct recover {
 	struct dir_load dir;
 	void (*tables_loaded)(struct store *st);
 	struct recover_read read;
+	bool is_offline; /* a read error was not a bad sector, so it proves no damage */
 	struct replay replay;
 	uint32_t nrepairs, repair; /* blocks of data to correct, in scratch[1]; the next one */
 	uint32_t repair_crc;	   /* its checksum */

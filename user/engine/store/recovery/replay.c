@@ -232,7 +232,7 @@ static void verify_data(struct store *st)
 	XBD_ASSERT(sh && rec->count <= XBD_OP_BLOCKS);
 	for (uint32_t i = 0; i < rec->count; i++) {
 		/* what cannot be read may have been acknowledged: the block is damaged then */
-		bool unread = all->read.unread >> i & 1;
+		bool unread = bitmap_test(all->read.unread, i);
 		struct store_finding f = {FINDING_TAIL_TORN, rec->shard, rec->block + i, rec->ver};
 
 		if (torn >> i & 1)

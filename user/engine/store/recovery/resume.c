@@ -36,7 +36,7 @@ static bool is_intact(const struct store *st)
 	for (uint32_t ext = spacemap_first_extent(st); ext < st->super->extents; ext++)
 		if (st->tables->extents[ext].shard)
 			return false;
-	return !r->lost_blocks && !r->read.errors && !r->no_memory && !r->replay.voids.failed &&
+	return !r->lost_blocks && !r->is_offline && !r->no_memory && !r->replay.voids.failed &&
 	       !st->tables->deltas.no_memory && !st->history.no_memory;
 }
 

@@ -21,6 +21,7 @@ enum finding_class {
 	X(SUPER_COPY, 101, REPAIRABLE, "superblock: this copy is damaged")                         \
 	X(SHARD_COPY, 201, REPAIRABLE, "shard page: one of two copies is damaged")                 \
 	X(SHARD_LOST, 202, LOST, "shard page: both copies are damaged, the shard is lost")         \
+	X(SHARD_DEMOTED, 203, LOST, "shard: it may lack changes, and needs a resync")              \
 	X(TABLE_COPY, 301, REPAIRABLE, "block table: one of two copies of a page is damaged")      \
 	X(TABLE_LOST, 302, LOST, "block table: both copies of a page are damaged")                 \
 	X(TABLE_SLOT, 303, LOST, "block table: an entry points outside the data zone")             \

@@ -153,6 +153,14 @@ struct fmt_spacemap {
 	uint16_t stopped; /* 30 1 = closed in order, but without a checkpoint */
 };
 
+#define FMT_DOUBT_BITS 4096u
+
+/* The losses that a recovery has found, until its checkpoint has ended (recovery/doubt.c). */
+struct fmt_doubt {
+	struct xbd_uuid former;		      /*  0 UUID of the store; zero = it is unchanged */
+	uint64_t shards[FMT_DOUBT_BITS / 64]; /* 16 bit per shard page, modulo FMT_DOUBT_BITS */
+};
+
 struct fmt_super {
 	uint32_t magic, crc;	 /*   0 */
 	uint64_t uuid8;		 /*   8 */
@@ -188,7 +196,8 @@ struct fmt_super {
 	uint8_t pad5[960 - 368];
 	struct fmt_progress progress; /*  960 in all formats */
 	struct xbd_revision revision; /* 1024 in all formats; older versions preserve it */
-	uint8_t pad4[FMT_PAGE - 2048];
+	struct fmt_doubt doubt;	      /* 2048 in all formats */
+	uint8_t pad4[FMT_PAGE - 2048 - sizeof(struct fmt_doubt)];
 };
 
 /* Table entry. entry.h has what it is in memory. */
@@ -339,6 +348,7 @@ XBD_AT(struct fmt_super, slots_long, 256);
 XBD_AT(struct fmt_super, dir, 272);
 XBD_AT(struct fmt_super, spacemap, 336);
 XBD_AT(struct fmt_super, revision, 1024);
+XBD_AT(struct fmt_super, doubt, 2048);
 _Static_assert(sizeof(struct fmt_dir) == FMT_PAGE, "directory page");
 _Static_assert(sizeof(struct fmt_entry) == 16, "entry");
 _Static_assert(sizeof(struct fmt_table) == FMT_PAGE, "table page");

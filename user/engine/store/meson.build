@@ -7,6 +7,7 @@ store_src = files(
     'journal/checkpoint.c', 'journal/commit.c', 'journal/failure.c', 'journal/journal.c', 'journal/parity.c',
     'journal/txn.c',
     'ondisk/chain.c', 'ondisk/layout.c', 'ondisk/step.c', 'ondisk/superblock.c',
+    'recovery/doubt.c',
     'recovery/format.c', 'recovery/load.c', 'recovery/open.c', 'recovery/parity_repair.c', 'recovery/provision.c',
     'recovery/rebuild.c', 'recovery/replay.c', 'recovery/resume.c', 'recovery/spacemap_load.c',
     'recovery/summary.c', 'recovery/summary_load.c', 'recovery/summary_save.c',

@@ -40,7 +40,7 @@
 	X(OPEN_FLUSH, "what a killed daemon left in the cache is durable before it is read")       \
 	X(OPEN_CKPT, "opening ends with a checkpoint: what was dropped can never come back")       \
 	X(OPEN_SKIP, "no number of a journal block is used twice, even if it was torn")            \
-	X(OPEN_NAME, "a store that lost metadata has its new UUID before it is repaired")          \
+	X(OPEN_NAME, "the superblock records a loss of metadata before it is repaired")            \
 	X(FORMAT_WIPE, "formatting begins with wiping the old superblocks")                        \
 	X(H1_DURABLE, "history is durable before the table page that names it")                    \
 	X(H1_FROZEN, "... and that page does not change until both its copies are written")        \

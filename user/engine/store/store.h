@@ -145,7 +145,7 @@ struct store_recovery {
 	(16u << 20) /* store_open takes over so many new bytes of its disk, or more */
 
 struct store_info {
-	struct xbd_uuid uuid, cluster; /* store_open changes the UUID if metadata is lost */
+	struct xbd_uuid uuid, cluster; /* store_open changes the UUID if a shard may be lost */
 	uint64_t boot;		       /* raised durably by every store_open */
 	uint64_t slots, slots_free;    /* 4 KiB data slots */
 	uint32_t shards, shards_max;

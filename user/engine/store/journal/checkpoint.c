@@ -193,6 +193,7 @@ static void start_next_copy(struct store *st, int res)
 		pace_end(st);
 		st->super->ckpt_lsn = c->next_lsn;
 		st->super->recovered = st->super->boot;
+		st->super->doubt = (struct fmt_doubt){0};
 		spacemap_end_checkpoint(st);
 		super_write(st, end_checkpoint);
 		return;

@@ -211,6 +211,7 @@ static void load_shard(struct store *st, uint32_t index, const struct fmt_shard 
 		st_add_finding(st, &f);
 	if (!ok_a && !ok_b) {
 		st->recover->lost_shards++;
+		st->recover->may_lack_shards = true;
 		shard_at(st, index)->damaged = true;
 		shard_clear_page(st, index);
 		return;

@@ -4,10 +4,6 @@
  * shards that lost something are demoted, and a checkpoint makes it all durable. If the free space
  * is known already, because it was counted when the tables were read (claims.h), they are not read
  * again for that.
- *
- * A store that lost metadata may have forgotten promises and acknowledged writes, so it must not
- * count in any quorum as the store it was. It goes on under a new UUID, like a blank disk with
- * useful contents. The new UUID is durable before anything else is repaired.
  */
 #include <string.h>
 
@@ -236,19 +232,6 @@ static void check_owner(struct store *st, struct shard *sh)
 
 /* --- the end: a store that is whole again is made durable --- */
 
-/* The first half of the UUID stays: it marks the pages of this store. */
-static void change_uuid(struct store *st)
-{
-	uint64_t h;
-
-	XBD_ASSERT(!st->read_only);
-	memcpy(&h, st->super->uuid.b + 8, 8);
-	h = (h ^ st->super->boot) * 0x9e3779b97f4a7c15ull;
-	h = (h ^ h >> 29 ^ st->super->seed) * 0xbf58476d1ce4e5b9ull;
-	h ^= h >> 32;
-	memcpy(st->super->uuid.b + 8, &h, 8);
-}
-
 static void check_tables(struct store *st);
 
 /* Whoever counted the slots has the last word. */
@@ -300,19 +283,16 @@ static void write_checkpoint(struct store *st, int err)
 }
 
 /* Shards that lost something are demoted. True = a shard page must be written. */
-static bool demote_damaged(struct store *st, bool *lost)
+static bool demote_damaged(struct store *st)
 {
 	bool changed = false;
 
+	doubt_apply(st);
 	for (uint32_t i = 0; i < st->shards.end; i++) {
 		struct shard *sh = shard_at(st, i);
 
-		*lost |= sh->damaged;
-		if (sh->known && (sh->damaged || st->recover->lost_blocks))
-			shard_demote(st, sh);
 		if (sh->cuts && st->super->unsealed)
 			cuts_lose_seals(st, sh->cuts);
-		sh->damaged = false;
 		changed |= sh->dirty;
 	}
 	return changed;
@@ -338,13 +318,11 @@ static void finish_rebuild(struct store *st, int err)
 			PLURAL(r->lost_pages), r->lost_shards, PLURAL(r->lost_shards));
 	changed = r->replay.last > st->super->ckpt_lsn ||
 		  (!st->recovery.clean && STORE_RULE(OPEN_SKIP));
-	changed |= demote_damaged(st, &lost);
+	changed |= demote_damaged(st);
 	changed |= extents_find_free(st) || st->history.cuts_changed;
-	if (!st->read_only && (lost || r->lost_cuts)) {
-		if (lost)
-			change_uuid(st);
+	if (!st->read_only && (doubt_is_pending(st) || r->lost_cuts)) {
 		/* until the checkpoint has written the cuts: it may repair the evidence before */
-		st->super->unsealed = st->history.shards != 0;
+		st->super->unsealed |= r->lost_cuts && st->history.shards;
 		st->history.cuts_changed |= st->super->unsealed;
 		if (STORE_RULE(OPEN_NAME))
 			super_write(st, write_checkpoint);

@@ -10,6 +10,7 @@
  *   claims.c          counts from then on which slots are in use
  *   replay.c          the journal: its records are applied to the tables
  *   rebuild.c         checks the tables; space that no entry names is free
+ *   doubt.c           demotes the shards that may lack changes
  *   parity_repair.c   blocks at the end of the journal that parity can correct
  */
 #ifndef XBD_STORE_RECOVER_H
@@ -128,6 +129,7 @@ struct recover {
 	uint32_t repair_crc;	   /* its checksum */
 	void (*slots_repaired)(struct store *st, int err);
 	uint32_t lost_blocks, lost_pages, lost_shards;
+	bool may_lack_shards;		  /* the page or the first record of a shard is lost */
 	bool lost_cuts;			  /* their list: no live block depends on it */
 	uint64_t twice[DOUBLE_SLOTS_MAX]; /* slots that two entries name */
 	uint32_t ntwice;
@@ -177,6 +179,14 @@ void resume_store(struct store *st, void (*next)(struct store *st, int err));
 void rebuild_store(struct store *st, void (*next)(struct store *st, int err));
 /* The same when a summary has told what the tables say, and the journal has nothing to add. */
 void rebuild_from_summary(struct store *st, void (*next)(struct store *st, int err));
+
+/* --- doubt.c --- */
+/* The shard that has this page at the end of the replay may lack changes. */
+void doubt_shard(struct store *st, uint32_t index);
+void doubt_all(struct store *st);
+bool doubt_is_pending(const struct store *st);
+/* Demotes these shards and the damaged ones. The superblock is written next. */
+void doubt_apply(struct store *st);
 
 /* --- parity_repair.c --- */
 /* Corrects a journal block with one damaged sector, in memory. False = it cannot be done. */

@@ -107,6 +107,15 @@ void replay_journal(struct store *st, void (*next)(struct store *st))
 
 /* --- records --- */
 
+static void lose_block(struct store *st)
+{
+	struct store_finding f = {.kind = FINDING_JOURNAL_LOST, .at = st->recover->replay.lsn};
+
+	st_add_finding(st, &f);
+	st->recover->lost_blocks++;
+	doubt_all(st);
+}
+
 /* A record that cannot be right, or that names something which is missing. */
 static void drop_record(struct store *st, struct shard *sh)
 {
@@ -116,7 +125,7 @@ static void drop_record(struct store *st, struct shard *sh)
 	if (sh)
 		sh->damaged = true;
 	else
-		st->recover->lost_blocks++;
+		st->recover->may_lack_shards = true;
 }
 
 static bool is_placeholder(const struct fmt_record *rec)
@@ -389,7 +398,7 @@ static bool replay_record(struct store *st, const struct fmt_record *rec)
 	case REC_VOID:
 		return false;
 	}
-	st->recover->lost_blocks++;
+	lose_block(st);
 	return false;
 }
 
@@ -419,8 +428,7 @@ static bool enter_block(struct store *st, struct fmt_journal *b, uint64_t pos, b
 	}
 	*end = r->lsn > r->durable;
 	if (!*end) {
-		st->recover->lost_blocks++;
-		st_add_finding(st, &f);
+		lose_block(st);
 	}
 	r->chained = false;
 	return false;
@@ -438,7 +446,7 @@ static bool replay_records(struct store *st, const struct fmt_journal *b)
 		if (r->offset % _Alignof(struct fmt_record) ||
 		    r->offset + sizeof(*rec) > FMT_JOURNAL_END || rec->len < sizeof(*rec) ||
 		    r->offset + rec->len > FMT_JOURNAL_END) {
-			st->recover->lost_blocks++;
+			lose_block(st);
 			return true;
 		}
 		if (replay_record(st, rec))

@@ -36,8 +36,8 @@ static bool is_intact(const struct store *st)
 	for (uint32_t ext = spacemap_first_extent(st); ext < st->super->extents; ext++)
 		if (st->tables->extents[ext].shard)
 			return false;
-	return !r->lost_blocks && !r->is_offline && !r->no_memory && !r->replay.voids.failed &&
-	       !st->tables->deltas.no_memory && !st->history.no_memory;
+	return !r->lost_blocks && !doubt_is_pending(st) && !r->is_offline && !r->no_memory &&
+	       !r->replay.voids.failed && !st->tables->deltas.no_memory && !st->history.no_memory;
 }
 
 /* Until the first checkpoint has ended, neither journal blocks nor slots become free. */

@@ -36,6 +36,8 @@ static void write_place(const struct store_finding *f, char *text, size_t size)
 		snprintf(text, size, "copy %llu", at);
 	else if (f->kind == FINDING_CUTS_COPY || f->kind == FINDING_CUTS_LOST)
 		snprintf(text, size, "all shards");
+	else if (f->kind == FINDING_SHARD_DEMOTED)
+		snprintf(text, size, "shard %u", f->shard);
 	else if (f->kind == FINDING_CUT_KNOWN_BAD)
 		snprintf(text, size, "shard %u snapshot version %u.%llu", f->shard,
 			 XBD_VER_EPOCH(f->ver), (unsigned long long)XBD_VER_SEQ(f->ver));

@@ -19,6 +19,7 @@ enum finding_class {
 /* X(NAME, number, class, text). Place and checksums are added to the text when it is printed. */
 #define STORE_FINDINGS(X)                                                                          \
 	X(SUPER_COPY, 101, REPAIRABLE, "superblock: this copy is damaged")                         \
+	X(SUPER_STALE, 102, LOST, "superblock: it is older than the journal")                      \
 	X(SHARD_COPY, 201, REPAIRABLE, "shard page: one of two copies is damaged")                 \
 	X(SHARD_LOST, 202, LOST, "shard page: both copies are damaged, the shard is lost")         \
 	X(SHARD_DEMOTED, 203, LOST, "shard: it may lack changes, and needs a resync")              \
@@ -36,6 +37,10 @@ enum finding_class {
 	X(TAIL_REPAIRED, 404, REPAIRABLE,                                                          \
 	  "most recent data: damaged or torn, corrected by parity")                                \
 	X(TAIL_TORN, 405, NOTE, "most recent data: torn by a crash or damaged, dropped")           \
+	X(JOURNAL_REBUILT, 406, REPAIRABLE,                                                        \
+	  "journal: a damaged or torn block, rebuilt from the next one")                           \
+	X(JOURNAL_END, 407, NOTE,                                                                  \
+	  "journal: the block at its end is damaged, and may have held the last changes")          \
 	X(DATA_DAMAGED, 501, LOST, "block: its checksum does not match")                           \
 	X(DATA_UNREADABLE, 502, LOST, "block: read error from the disk")                           \
 	X(DATA_KNOWN_BAD, 503, LOST, "block: marked as damaged, not yet repaired")                 \

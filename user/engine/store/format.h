@@ -33,8 +33,8 @@
  *     all the same, so the journal has parity to repair them: of the sectors of each journal
  *     block, and for each block of data a guard, which is the parity of its pieces. One damaged
  *     sector of a journal block, or one damaged piece (64..512 bytes) of a data block, is repaired.
- *  4. A journal block up to the highest `durable` that cannot be repaired is corruption, never a
- *     torn tail.
+ *  4. Each journal block repeats the records of the previous one (struct fmt_echo). A block that
+ *     was durable and cannot be repaired is corruption, never a torn tail (recovery/gaps.c).
  *  5. An old slot is free only after the record that replaces it is durable.
  *  6. page.lsn = L: the page contains every record up to L. It may contain later WRITE and ZERO
  *     records (replaying them again is harmless: they apply only over lower versions) but no later
@@ -80,7 +80,8 @@
 #define FMT_JOURNAL_MAGIC  0x314a4258u /* "XBJ1" */
 #define FMT_DIR_MAGIC	   0x31444258u /* "XBD1" */
 
-#define FMT_APART 256u /* slots: 1 MiB */
+#define FMT_LSN_END (1ull << 62) /* no store ever writes so much */
+#define FMT_APART   256u	 /* slots: 1 MiB */
 
 #define FMT_SUPER_COPIES 4u
 #define FMT_SUPER_STEP	 (256u * 1024)	/* distance of the first three copies, bytes */
@@ -193,7 +194,8 @@ struct fmt_super {
 	uint32_t unsealed; /* 328 1 = metadata was lost: no cut is whole, whatever `cuts` says */
 	uint32_t pad3;
 	struct fmt_spacemap spacemap; /*  336 in all formats */
-	uint8_t pad5[960 - 368];
+	uint64_t flushed_lsn;	      /*  368 the journal was durable up to here, or further */
+	uint8_t pad5[960 - 376];
 	struct fmt_progress progress; /*  960 in all formats */
 	struct xbd_revision revision; /* 1024 in all formats; older versions preserve it */
 	struct fmt_doubt doubt;	      /* 2048 in all formats */
@@ -294,9 +296,9 @@ struct fmt_journal {
 	uint16_t used;	     /* 48 bytes used by records */
 	uint16_t records;    /*   50 */
 	uint16_t guard;	     /*   52 bytes of parity in each guard: 64, 128, 256, 512 */
-	uint16_t pad;	     /*   54 zero */
+	uint16_t echo;	     /*   54 offset of struct fmt_echo in this block; 0 = none */
 	uint64_t sum;	     /*   56 parity_sum of the body */
-	uint8_t body[FMT_JOURNAL_BODY]; /*   64 records, then guards */
+	uint8_t body[FMT_JOURNAL_BODY]; /*   64 records, then guards, then the echo */
 	uint8_t parity[FMT_SECTOR];	/* 3584 of the seven sectors before: XOR */
 };
 
@@ -310,6 +312,28 @@ struct fmt_guard {
 };
 #define FMT_GUARD_MIN 64u
 #define FMT_GUARD_MAX FMT_SECTOR
+
+/*
+ * Repeats the previous journal block, without its guards. Older versions ignore it.
+ *
+ * If there is room, `buckets` 16-bit numbers follow the records: the low bits of the last LSN with
+ * a record of each bucket, up to the end of the same disk write. Bucket 0 stands for the creation
+ * of any shard; see fmt_bucket_of() for the others.
+ */
+struct fmt_echo {
+	uint64_t chain;	    /*  0 as in the previous block */
+	uint32_t unflushed; /*  8 all blocks up to this block's LSN minus this were durable */
+	uint16_t used;	    /* 12 as in the previous block */
+	uint8_t records;    /* 14 as in the previous block */
+	uint8_t buckets;    /* 15 */
+	uint8_t body[];	    /* 16 */
+};
+#define FMT_BUCKETS 252u
+
+static inline uint32_t fmt_bucket_of(uint32_t shard_page)
+{
+	return 1 + shard_page % (FMT_BUCKETS - 1);
+}
 
 enum fmt_record_type {
 	REC_WRITE = 1, /* blocks move to slots, where ver is higher */

@@ -111,7 +111,7 @@ struct store {
 	bool delivering;	   /* st_deliver is calling `done` of operations */
 	bool closing;		   /* the last checkpoint was started */
 	bool unmerged, unverified; /* see table/spacemap.h */
-	bool has_voids;		   /* the journal had such records when the store was opened */
+	bool has_voids;		   /* opening found such records, or rebuilt a journal block */
 	bool check_tables;	   /* see store_check_tables */
 	bool rebinding;		   /* the next superblock names `next_cluster` */
 	struct xbd_uuid next_cluster;
@@ -173,6 +173,17 @@ static inline bool st_has_spacemap(const struct store *st)
 static inline bool st_has_stale_slots(const struct store *st)
 {
 	return st->phase == PHASE_OPENING || (st->unmerged && STORE_RULE(M2_UNMERGED));
+}
+
+/* Opening has read a page with this LSN. Only a recovery skips a whole ring (invariant 9). */
+static inline void st_note_page_lsn(struct store *st, uint64_t lsn)
+{
+	struct recover *r = st->recover;
+
+	if (lsn < st->super->ckpt_lsn + st->super->journal_blocks)
+		r->proven_lsn = max_u64(r->proven_lsn, lsn);
+	if (lsn < FMT_LSN_END)
+		r->highest_lsn = max_u64(r->highest_lsn, lsn);
 }
 
 /* --- resources.c --- */

@@ -60,7 +60,13 @@
 	X(M5_COPIES, "the copies of all table pages are equal before unnamed slots are freed")     \
 	X(M6_FILL, "a journal that continues has overwritten all blocks that may be torn")         \
 	X(M7_VOID, "... and says which writes were torn")                                          \
-	X(M8_TOMBSTONE, "the space map is invalid before a table page has a tombstone")
+	X(M8_TOMBSTONE, "the space map is invalid before a table page has a tombstone")            \
+	X(J1_ECHO, "a lost journal block is rebuilt from its successor")                           \
+	X(J2_STATE, "a shard's new state is repeated before it is acknowledged")                   \
+	X(J3_BUCKETS, "a gap in the journal demotes the shards that had records in it")            \
+	X(J4_END, "damage that covers the end of the journal demotes all shards")                  \
+	X(J5_AHEAD, "a page that is ahead of the journal demotes all shards")                      \
+	X(J6_SUPER, "a journal that is ahead of the superblock demotes all shards")
 
 enum store_rule {
 #define X(name, text) STORE_RULE_##name,

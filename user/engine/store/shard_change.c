@@ -44,6 +44,7 @@ static void log_state(struct store *st, struct txn *t, uint8_t type)
 	r->ver = (uint64_t)t->sh->page.gone_epoch << 32 | t->sh->page.gone_shard;
 	memcpy(r->more, t->op->state, sizeof(struct xbd_state));
 	journal_add_txn(st, t);
+	st->journal.state_lsn = t->lsn;
 }
 
 bool shard_start_state(struct store *st, struct store_op *op)
@@ -78,8 +79,10 @@ bool shard_start_state(struct store *st, struct store_op *op)
 	}
 	t = txn_get(st, op, sh);
 	log_state(st, t, REC_STATE);
-	if (!sh->page.gen)
+	if (!sh->page.gen) {
 		sh->page.gen = t->lsn;
+		st->journal.buckets[0] = (uint16_t)t->lsn;
+	}
 	return true;
 }
 

@@ -21,7 +21,7 @@ static bool is_superseded(const struct store *st, const struct shard *sh, const 
 	return true;
 }
 
-/* Journal bytes of an operation, at most: every block in a slot elsewhere, and new extents. */
+/* Journal bytes of an operation, at most: its runs of slots, and new extents. */
 static uint32_t max_log_len(const struct store *st, const struct shard *sh,
 			    const struct store_op *op)
 {
@@ -29,6 +29,9 @@ static uint32_t max_log_len(const struct store *st, const struct shard *sh,
 	uint32_t records =
 		(guards ? guards : 1) + table_count_missing(st, sh, op->block, op->count);
 
+	/* A record for each block of a large write would leave no room for the echo. */
+	if (guards > XBD_OP_BLOCKS / 2 && STORE_RULE(REDIRECT) && slots_have_run(st, guards))
+		records -= guards - 1 - journal_record_len(guards) / sizeof(struct fmt_record);
 	if (op_is_repair(op)) /* the longer record of a KEEP or placeholder, and a CUT_UNSEAL */
 		records += 2;
 	return records * (uint32_t)sizeof(struct fmt_record) +

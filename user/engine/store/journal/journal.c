@@ -3,9 +3,9 @@
  * One journal write is in flight at a time, so a group commit forms by itself. Records of one
  * operation lie in one block.
  *
- * Bytes per 4 KiB write: 4096 alone, 124 in groups of 33 and more. The parity that repairs the tail
- * (format.h, invariant 3) fits into the block that is written anyway, up to 33 blocks of data in a
- * group; beyond that it takes 72 bytes per block of data.
+ * Bytes per 4 KiB write: 4096 alone, 164 in groups of 25 and more. The parity that repairs the tail
+ * and the echo of the previous block (format.h, invariants 3 and 4) fit into the block that is
+ * written anyway; in larger groups they take 104 bytes per write.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +23,7 @@ int journal_alloc(struct store *st)
 	j->open = st_alloc(st, j->ring * sizeof(*j->open));
 	for (unsigned i = 0; i < 2; i++)
 		j->buf[i] = st_alloc_pages(st, GROUP_MAX * FMT_PAGE);
+	j->sealed = (const struct fmt_journal *)j->buf[1];
 	j->guarded = st_alloc(st, GROUP_MAX * GUARDS_MAX * sizeof(*j->guarded));
 	return j->open && j->buf[0] && j->buf[1] && j->guarded ? 0 : -ENOMEM;
 }
@@ -44,7 +45,9 @@ void journal_start(struct store *st, uint64_t lsn)
 	j->next_lsn = lsn + 1;
 	j->chain = 0;
 	j->written = j->flushed = j->durable = j->durable_on_disk = j->last_record = lsn;
-	j->blocks = j->offset = j->guard_bytes = j->nguarded = 0;
+	j->blocks = j->offset = j->reserved = j->nguarded = 0;
+	for (uint32_t i = 0; i < FMT_BUCKETS; i++) /* earlier blocks may have any record */
+		j->buckets[i] = (uint16_t)lsn;
 	list_init(&j->group);
 	list_init(&j->in_write);
 }
@@ -64,17 +67,52 @@ static bool has_free_block(const struct store *st)
 	       pace_allows_block(st, next);
 }
 
+static struct fmt_journal *block_at(const struct journal *j, uint32_t i)
+{
+	XBD_ASSERT(i < GROUP_MAX);
+	return (struct fmt_journal *)(j->buf[j->filling] + (size_t)i * FMT_PAGE);
+}
+
+void journal_set_previous(struct store *st, const struct fmt_journal *b)
+{
+	struct fmt_journal *copy = (struct fmt_journal *)st->journal.buf[1];
+
+	XBD_ASSERT(st->phase == PHASE_OPENING && !st->journal.filling);
+	memcpy(copy, b, offsetof(struct fmt_journal, body) + b->used);
+	st->journal.sealed = copy;
+}
+
+uint32_t journal_echo_len(const struct store *st)
+{
+	const struct journal *j = &st->journal;
+
+	return sizeof(struct fmt_echo) + (j->blocks ? block_at(j, j->blocks - 1) : j->sealed)->used;
+}
+
+static inline void open_block(struct store *st)
+{
+	struct journal *j = &st->journal;
+
+	j->reserved = journal_echo_len(st);
+	j->offset = offsetof(struct fmt_journal, body);
+	memset(block_at(j, j->blocks++), 0, FMT_PAGE);
+}
+
 bool journal_make_space(struct store *st, uint32_t bytes)
 {
 	struct journal *j = &st->journal;
 
-	XBD_ASSERT(bytes <= FMT_JOURNAL_BODY);
-	if (j->offset && j->offset + j->guard_bytes + bytes <= FMT_JOURNAL_END)
+	XBD_ASSERT(bytes <= FMT_JOURNAL_BODY - sizeof(struct fmt_echo));
+	if (j->offset && j->offset + j->reserved + bytes <= FMT_JOURNAL_END)
 		return true;
-	if (!has_free_block(st))
-		return false;
-	j->offset = 0;
-	return true;
+	while (has_free_block(st)) {
+		if (journal_echo_len(st) + bytes <= FMT_JOURNAL_BODY) {
+			j->offset = 0;
+			return true;
+		}
+		open_block(st); /* only for the echo */
+	}
+	return false;
 }
 
 uint32_t journal_record_len(uint32_t count)
@@ -82,12 +120,6 @@ uint32_t journal_record_len(uint32_t count)
 	uint32_t more = count > 2 ? count - 2 : 0;
 
 	return (uint32_t)sizeof(struct fmt_record) + (more * 4 + 7) / 8 * 8;
-}
-
-static struct fmt_journal *block_at(struct journal *j, uint32_t i)
-{
-	XBD_ASSERT(i < GROUP_MAX);
-	return (struct fmt_journal *)(j->buf[j->filling] + (size_t)i * FMT_PAGE);
 }
 
 struct fmt_record *journal_add_record(struct store *st, uint8_t type, uint32_t shard, uint32_t len)
@@ -99,18 +131,16 @@ struct fmt_record *journal_add_record(struct store *st, uint8_t type, uint32_t s
 	XBD_ASSERT(len % 8 == 0 && len >= sizeof(*r));
 	if (!j->offset) {
 		XBD_ASSERT(has_free_block(st));
-		memset(block_at(j, j->blocks), 0, FMT_PAGE);
-		j->blocks++;
-		j->offset = offsetof(struct fmt_journal, body);
-		j->guard_bytes = 0;
+		open_block(st);
 	}
-	XBD_ASSERT(j->offset + j->guard_bytes + len <= FMT_JOURNAL_END);
+	XBD_ASSERT(j->offset + j->reserved + len <= FMT_JOURNAL_END);
 	b = block_at(j, j->blocks - 1);
 	r = (struct fmt_record *)((uint8_t *)b + j->offset);
 	r->type = type;
 	r->shard = (uint16_t)shard;
 	r->len = (uint16_t)len;
 	j->offset += len;
+	b->used += len;
 	b->records++;
 	j->last_record = j->next_lsn + j->blocks - 1;
 	st->counters.journal_records++;
@@ -125,8 +155,8 @@ void journal_add_guards(struct store *st, const uint8_t *data, uint32_t count)
 	for (uint32_t i = 0; i < count; i++)
 		j->guarded[j->nguarded++] =
 			(struct guarded){data + (size_t)i * FMT_PAGE, j->blocks - 1};
-	j->guard_bytes += count * (uint32_t)(sizeof(struct fmt_guard) + FMT_GUARD_MIN);
-	XBD_ASSERT(j->offset + j->guard_bytes <= FMT_JOURNAL_END);
+	j->reserved += count * (uint32_t)(sizeof(struct fmt_guard) + FMT_GUARD_MIN);
+	XBD_ASSERT(j->offset + j->reserved <= FMT_JOURNAL_END);
 }
 
 void journal_add_txn(struct store *st, struct txn *t)
@@ -141,6 +171,7 @@ void journal_add_txn(struct store *st, struct txn *t)
 	c->unwritten++;
 	t->log_order = ++c->log_order;
 	j->open[t->lsn % j->ring]++;
+	j->buckets[t->sh->bucket] = (uint16_t)t->lsn;
 	list_append(&j->group, &t->step);
 }
 
@@ -171,21 +202,10 @@ static void handle_written(struct disk_op *io)
 	st_deliver(st);
 }
 
-static uint32_t sum_record_lens(const struct fmt_journal *b)
+/* Guards for the `n` records with data of block `b`: as long as `space` bytes allow. */
+static void write_guards(struct fmt_journal *b, const struct guarded *g, uint32_t n, uint32_t space)
 {
-	uint32_t len = 0;
-
-	for (uint32_t k = 0; k < b->records; k++)
-		len += ((const struct fmt_record *)(b->body + len))->len;
-	XBD_ASSERT(len <= FMT_JOURNAL_BODY);
-	return len;
-}
-
-/* Guards for the `n` records with data of block `b`: as long as the free part behind the records
- * allows. */
-static void write_guards(struct fmt_journal *b, const struct guarded *g, uint32_t n)
-{
-	uint32_t space = FMT_JOURNAL_BODY - b->used, piece = FMT_GUARD_MAX;
+	uint32_t piece = FMT_GUARD_MAX;
 	uint8_t *to = b->body + b->used;
 
 	if (!n)
@@ -201,10 +221,31 @@ static void write_guards(struct fmt_journal *b, const struct guarded *g, uint32_
 	}
 }
 
-/* The body is zero behind its records and guards, and at low load that is most of it. */
-static void write_checksums(const struct store *st, struct fmt_journal *b, uint32_t guards)
+/* Adds the echo at byte `at` of the body. Returns its end. */
+static size_t write_echo(const struct store *st, struct fmt_journal *b, size_t at)
 {
-	size_t used = b->used + guards * (sizeof(struct fmt_guard) + b->guard);
+	const struct journal *j = &st->journal;
+	const struct fmt_journal *previous = j->sealed;
+	struct fmt_echo *e = (struct fmt_echo *)(b->body + at);
+	size_t buckets = min_u64(st->shards.end + 1, FMT_BUCKETS);
+
+	b->echo = (uint16_t)(offsetof(struct fmt_journal, body) + at);
+	e->chain = previous->chain;
+	e->unflushed = (uint32_t)(b->lsn - max_u64(j->flushed, b->durable));
+	e->used = previous->used;
+	e->records = (uint8_t)previous->records;
+	memcpy(e->body, previous->body, e->used);
+	at += sizeof(*e) + e->used;
+	if (st->phase == PHASE_OPENING || at + buckets * sizeof(*j->buckets) > FMT_JOURNAL_BODY)
+		return at;
+	e->buckets = (uint8_t)buckets;
+	memcpy(b->body + at, j->buckets, buckets * sizeof(*j->buckets));
+	return at + buckets * sizeof(*j->buckets);
+}
+
+/* The body is zero from byte `used` on, and at low load that is most of it. */
+static void write_checksums(const struct store *st, struct fmt_journal *b, size_t used)
+{
 	size_t sectors = (offsetof(struct fmt_journal, body) + used + FMT_SECTOR - 1) / FMT_SECTOR;
 
 	b->sum = parity_sum_padded(0, b->body, used, sizeof(b->body));
@@ -215,13 +256,17 @@ static void write_checksums(const struct store *st, struct fmt_journal *b, uint3
 void journal_seal_block(struct store *st, struct fmt_journal *b, uint64_t lsn, uint64_t durable,
 			const struct guarded *g, uint32_t n)
 {
-	b->used = (uint16_t)sum_record_lens(b);
-	write_guards(b, g, n);
+	uint32_t taken = b->used + sizeof(struct fmt_echo) + st->journal.sealed->used;
+
+	XBD_ASSERT(taken <= FMT_JOURNAL_BODY);
+	write_guards(b, g, n, FMT_JOURNAL_BODY - taken);
 	b->lsn = lsn;
 	b->durable = durable;
 	b->boot = st->super->boot;
 	b->chain = st->journal.chain;
-	write_checksums(st, b, n);
+	write_checksums(st, b,
+			write_echo(st, b, b->used + n * (sizeof(struct fmt_guard) + b->guard)));
+	st->journal.sealed = b;
 	st->journal.chain = (uint64_t)b->crc << 32 | (uint32_t)b->lsn;
 }
 
@@ -250,6 +295,11 @@ static void write_blocks(struct store *st)
 	struct journal *j = &st->journal;
 
 	XBD_ASSERT(j->blocks && !j->writing && list_is_empty(&j->in_write));
+	/* No replica can tell that a promise is lost, so its echo does not wait for the next write.
+	 */
+	if (j->state_lsn == j->next_lsn + j->blocks - 1 && has_free_block(st) &&
+	    STORE_RULE(J2_STATE))
+		open_block(st);
 	seal_blocks(st);
 	list_append_all(&j->in_write, &j->group);
 	j->io = (struct disk_op){
@@ -301,8 +351,7 @@ void journal_kick(struct store *st)
 	if ((++j->idle_kicks < SEAL_KICKS && st->phase == PHASE_OPEN) || !has_free_block(st))
 		return;
 	j->idle_kicks = 0;
-	memset(block_at(j, 0), 0, FMT_PAGE);
-	j->blocks = 1;
+	open_block(st);
 	write_blocks(st);
 }
 

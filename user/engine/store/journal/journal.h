@@ -25,14 +25,17 @@ struct guarded {
 
 struct journal {
 	uint8_t *buf[2];
-	unsigned filling;     /* the one that takes records; the other may be being written */
-	uint32_t blocks;      /* in it */
-	uint32_t offset;      /* end of the records in the last of them, 0 = it takes no more */
-	uint32_t guard_bytes; /* of the last one, kept free for guards */
+	unsigned filling;  /* the one that takes records; the other may be being written */
+	uint32_t blocks;   /* in it */
+	uint32_t offset;   /* end of the records in the last of them, 0 = it takes no more */
+	uint32_t reserved; /* bytes of the last one, kept free for guards and the echo */
 	struct guarded *guarded;
 	uint32_t nguarded;
 	uint64_t next_lsn; /* number of the first block in it; each block has its own */
 	uint64_t chain;
+	const struct fmt_journal *sealed; /* the last block, in the other buffer or in this one */
+	uint64_t state_lsn;		  /* the last block with a STATE or DROP */
+	uint16_t buckets[FMT_BUCKETS];	  /* see struct fmt_echo */
 	/* Numbers of blocks: all up to this one ... */
 	uint64_t written;	  /* are written */
 	uint64_t flushed;	  /* and on stable storage */
@@ -66,6 +69,10 @@ uint32_t journal_record_len(uint32_t count);
 void journal_add_guards(struct store *st, const uint8_t *data, uint32_t count);
 /* The records added last are all of `t`'s: it is durable when their block and its data are. */
 void journal_add_txn(struct store *st, struct txn *t);
+/* Opening: the journal may continue behind this block. */
+void journal_set_previous(struct store *st, const struct fmt_journal *b);
+/* Bytes that the echo takes in the next block. */
+uint32_t journal_echo_len(const struct store *st);
 /* Completes a block whose records have `n` blocks of data, as the successor of the last one. */
 void journal_seal_block(struct store *st, struct fmt_journal *b, uint64_t lsn, uint64_t durable,
 			const struct guarded *g, uint32_t n);

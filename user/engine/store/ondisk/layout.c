@@ -139,7 +139,7 @@ int layout_check(const struct fmt_super *sb, uint64_t disk_bytes)
 	if (sb->bytes % FMT_PAGE || !sb->shards_max || sb->shards_max > XBD_SHARDS_MAX ||
 	    sb->journal_blocks < JOURNAL_BLOCKS_MIN || !has_valid_slots(sb) || !sb->extents)
 		return -XBD_ECORRUPT;
-	if (sb->ckpt_lsn >> 62) /* no store ever writes so much */
+	if (sb->ckpt_lsn >= FMT_LSN_END)
 		return -XBD_ECORRUPT;
 	if (sb->shards_at < FMT_ZONES_AT ||
 	    !zone_fits(sb->shards_at, 2ull * sb->shards_max, sb->journal_at) ||

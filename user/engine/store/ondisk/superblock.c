@@ -93,6 +93,8 @@ void super_write(struct store *st, void (*next)(struct store *st, int err))
 		st->super->progress = (struct fmt_progress){st->scrubbed, st->scatter.credit,
 							    st->discards.first, st->discards.end};
 	st->rebinding = st->revising = st->progress_wanted = false;
+	if (st->phase != PHASE_OPENING)
+		st->super->flushed_lsn = st->journal.flushed;
 	st->super->seq++;
 	page_seal(st->super, st->super, FMT_SUPER_MAGIC);
 	st->super_copies.next = next;

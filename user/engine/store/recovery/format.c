@@ -28,7 +28,7 @@ static void provision_next(struct store *st, int res)
 void journal_provision(struct store *st, void (*next)(struct store *st, int err))
 {
 	XBD_ASSERT(!st->read_only && next);
-	if (!st->disk->thin || st->super->placed) {
+	if ((!st->disk->thin || st->super->placed) && !st->recover->replay.damaged.count) {
 		next(st, 0);
 		return;
 	}

@@ -16,6 +16,7 @@ static void read_super(struct store *st);
 static void free_recovery(struct recover *r)
 {
 	slot_vec_free(&r->replay.voids);
+	slot_vec_free(&r->replay.damaged);
 	free(r->before);
 	r->before = NULL;
 }
@@ -223,6 +224,7 @@ static void load_shard(struct store *st, uint32_t index, const struct fmt_shard 
 	}
 	sh = shard_create_at(st, best->shard, index);
 	sh->page = *best;
+	st_note_page_lsn(st, best->lsn);
 	shard_note_forgotten(st, sh, best->gone_shard, best->gone_epoch);
 	sh->held = true;
 	sh->dirty = !ok_a || !ok_b || !page_copies_agree(a, b);

@@ -257,12 +257,15 @@ static uint64_t unseen_blocks(const struct store *st)
 
 static void start_checkpoint(struct store *st, int err)
 {
+	const struct recover *r = st->recover;
+	uint64_t last = max_u64(r->replay.last, r->replay.beyond);
+
 	XBD_ASSERT(!st->read_only);
 	if (err) {
 		end_rebuild(st, err);
 		return;
 	}
-	journal_start(st, st->recover->replay.last + unseen_blocks(st));
+	journal_start(st, max_u64(last + unseen_blocks(st), r->highest_lsn));
 	checkpoint_start(st, end_rebuild);
 }
 

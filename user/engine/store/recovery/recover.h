@@ -8,7 +8,9 @@
  *   spacemap_load.c   else the space map, and resume.c in place of rebuild.c
  *   load.c            else the table pages
  *   claims.c          counts from then on which slots are in use
- *   replay.c          the journal: its records are applied to the tables
+ *   scan.c            the end of the journal
+ *   replay.c          its records are applied to the tables
+ *   gaps.c            its missing blocks
  *   rebuild.c         checks the tables; space that no entry names is free
  *   doubt.c           demotes the shards that may lack changes
  *   parity_repair.c   blocks at the end of the journal that parity can correct
@@ -79,10 +81,14 @@ struct dir_load {
 
 /* How far the replay of the journal has come. */
 struct replay {
-	uint64_t last;	    /* highest number of a block in the journal */
-	uint64_t durable;   /* the highest `durable` that a block names */
-	uint64_t first, n;  /* blocks in the buffer: their place in the ring, how many */
-	uint64_t lsn;	    /* block being replayed */
+	uint64_t last;	  /* highest number of a block in the journal */
+	uint64_t durable; /* the highest `durable` that a block names */
+	uint64_t flushed; /* a later block says that all up to this one were on stable storage */
+	uint64_t beyond;  /* the highest block that is too new for the superblock; 0 = none */
+	uint64_t gap;	  /* the first lost block whose shards are not known yet; 0 = none */
+	struct slot_vec damaged; /* positions in the ring that are unreadable or hold garbage */
+	uint64_t first, n;	 /* blocks in the buffer: their place in the ring, how many */
+	uint64_t lsn;		 /* block being replayed */
 	uint32_t offset, i; /* record in it: bytes, number. 0 = the block was not looked at yet */
 	uint32_t guard;	    /* the record's first guard */
 	uint64_t counted;   /* the last block that was applied */
@@ -90,9 +96,9 @@ struct replay {
 	struct slot_vec voids;
 	uint64_t old_voids;   /* so many are in the journal already */
 	uint64_t void_lsn[2]; /* ... for blocks from the first to the second of these */
-	uint64_t chain;
-	bool chained;  /* `chain` is known */
-	bool has_kept; /* a REC_KEEP was applied */
+	uint64_t chain;	      /* that the next block must have; 0 = it is not known */
+	bool has_kept;	      /* a REC_KEEP was applied */
+	void (*scanned)(struct store *st);
 	void (*next)(struct store *st);
 };
 
@@ -125,6 +131,8 @@ struct recover {
 	struct recover_read read;
 	bool is_offline; /* a read error was not a bad sector, so it proves no damage */
 	struct replay replay;
+	uint64_t proven_lsn;	   /* a page says that the journal was durable up to here */
+	uint64_t highest_lsn;	   /* of any page, also of an interrupted recovery */
 	uint32_t nrepairs, repair; /* blocks of data to correct, in scratch[1]; the next one */
 	uint32_t repair_crc;	   /* its checksum */
 	void (*slots_repaired)(struct store *st, int err);
@@ -149,8 +157,8 @@ struct recover {
 void open_free_memory(struct store *st);
 
 /* --- format.c --- */
-/* On thin storage writes all of the journal once, if that was never done. Nothing in the journal
- * may be needed any more. */
+/* Writes all of the journal: once on thin storage, and again to repair bad sectors. Nothing in the
+ * journal may be needed any more. */
 void journal_provision(struct store *st, void (*next)(struct store *st, int err));
 
 /* --- provision.c --- */
@@ -164,6 +172,23 @@ void recover_read(struct store *st, uint64_t offset, uint64_t len, uint8_t *buf,
 
 /* --- load.c --- */
 void load_tables(struct store *st, void (*next)(struct store *st));
+
+/* --- scan.c --- */
+void scan_journal(struct store *st, void (*next)(struct store *st));
+/* Is this the block `lsn`? Corrects it by its parity if necessary. */
+bool scan_is_block(const struct store *st, struct fmt_journal *b, uint64_t lsn);
+void scan_add_void(struct replay *r, uint64_t lsn, uint32_t offset, uint32_t blocks);
+
+/* --- gaps.c --- */
+/* NULL = the block has none. */
+const struct fmt_echo *gap_find_echo(const struct fmt_journal *b);
+/* Gives `b` the chain and the records that its successor repeats. False = it repeats none. */
+bool gap_rebuild_block(struct fmt_journal *b, const struct fmt_journal *next);
+void gap_note_loss(struct store *st, uint64_t lsn);
+/* The replay has reached an intact block. */
+void gap_close(struct store *st, const struct fmt_journal *b);
+/* The replay has ended. */
+void gap_check_end(struct store *st);
 
 /* --- replay.c --- */
 void replay_journal(struct store *st, void (*next)(struct store *st));

@@ -1,54 +1,23 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The journal when a store is opened. The whole ring is read once to find its end and what is known
- * to be durable, then its blocks are applied in order. Records that are not known to be durable
- * count only if their data verifies.
+ * The journal when a store is opened. After scan.c has found its end, its blocks are applied in
+ * order. Records that are not known to be durable count only if their data verifies.
  */
 #include <string.h>
 
 #include "engine/core/torn.h"
 #include "engine/store/internal.h"
 
-static void scan_next(struct store *st);
 static void replay_next(struct store *st);
 static void replay_blocks(struct store *st);
 
-/* Is this block, corrected if need be, one of those to replay? */
-static bool is_wanted(const struct store *st, struct fmt_journal *b, uint64_t pos)
+static struct fmt_journal *current_block(const struct store *st)
 {
-	uint64_t ckpt = st->super->ckpt_lsn, ring = st->super->journal_blocks;
+	const struct replay *r = &st->recover->replay;
+	uint64_t i = r->lsn % st->super->journal_blocks - r->first;
 
-	if (!page_is_valid(st->super, b, FMT_JOURNAL_MAGIC) && !parity_repair_journal(st, b))
-		return false;
-	return b->lsn % ring == pos && b->lsn > ckpt && b->lsn <= ckpt + ring &&
-	       b->durable < b->lsn && b->used <= FMT_JOURNAL_BODY;
-}
-
-static struct fmt_journal *block_at(const struct store *st, uint64_t i)
-{
-	XBD_ASSERT(i < SCRATCH_BYTES / FMT_PAGE);
-	return (struct fmt_journal *)(st->scratch[0] + i * FMT_PAGE);
-}
-
-/* --- first pass: where does the journal end, and what is durable? --- */
-
-static void add_void(struct replay *r, uint64_t lsn, uint32_t offset, uint32_t blocks)
-{
-	slot_vec_add(&r->voids, lsn);
-	slot_vec_add(&r->voids, (uint64_t)offset << 32 | blocks);
-}
-
-/* A block that has any holds no other records. */
-static void scan_voids(struct replay *r, const struct fmt_journal *b)
-{
-	const struct fmt_record *rec = (const struct fmt_record *)b->body;
-
-	for (uint32_t i = 0; i < b->used / sizeof(*rec) && rec[i].type == REC_VOID; i++) {
-		r->void_lsn[0] = min_u64(r->void_lsn[0], rec[i].ver);
-		r->void_lsn[1] = max_u64(r->void_lsn[1], rec[i].ver);
-		add_void(r, rec[i].ver, rec[i].block, rec[i].slot);
-	}
-	r->old_voids = r->voids.count / 2;
+	XBD_ASSERT(i < r->n);
+	return (struct fmt_journal *)st->scratch[0] + i;
 }
 
 /* The blocks of the current record that an earlier recovery has found torn. */
@@ -63,56 +32,11 @@ static uint32_t find_void(const struct replay *r)
 	return blocks;
 }
 
-static void scan_blocks(struct store *st)
-{
-	struct replay *r = &st->recover->replay;
-
-	for (uint64_t i = 0; i < r->n; i++) {
-		struct fmt_journal *b = block_at(st, i);
-
-		if (!is_wanted(st, b, r->first + i))
-			continue;
-		r->last = max_u64(r->last, b->lsn);
-		r->durable = max_u64(r->durable, b->durable);
-		scan_voids(r, b);
-	}
-	r->first += r->n;
-	scan_next(st);
-}
-
-static void scan_next(struct store *st)
-{
-	struct replay *r = &st->recover->replay;
-	uint64_t left = st->super->journal_blocks - r->first;
-
-	if (!left) {
-		r->n = 0;
-		r->lsn = st->super->ckpt_lsn + 1;
-		replay_next(st);
-		return;
-	}
-	r->n = min_u64(left, SCRATCH_BYTES / FMT_PAGE);
-	recover_read(st, st->super->journal_at + r->first * FMT_PAGE, r->n * FMT_PAGE,
-		     st->scratch[0], scan_blocks);
-}
-
-void replay_journal(struct store *st, void (*next)(struct store *st))
-{
-	struct replay *r = &st->recover->replay;
-
-	*r = (struct replay){.void_lsn[0] = UINT64_MAX, .next = next};
-	r->last = r->durable = r->counted = st->super->ckpt_lsn;
-	scan_next(st);
-}
-
 /* --- records --- */
 
 static void lose_block(struct store *st)
 {
-	struct store_finding f = {.kind = FINDING_JOURNAL_LOST, .at = st->recover->replay.lsn};
-
-	st_add_finding(st, &f);
-	st->recover->lost_blocks++;
+	gap_note_loss(st, st->recover->replay.lsn);
 	doubt_all(st);
 }
 
@@ -233,7 +157,7 @@ static void verify_data(struct store *st)
 {
 	struct recover *all = st->recover;
 	struct replay *r = &all->replay;
-	const struct fmt_journal *b = block_at(st, r->lsn % st->super->journal_blocks - r->first);
+	const struct fmt_journal *b = current_block(st);
 	const struct fmt_record *rec = (const struct fmt_record *)((const uint8_t *)b + r->offset);
 	struct shard *sh = shard_find(st, rec->shard);
 	uint32_t torn = find_void(r);
@@ -257,7 +181,7 @@ static void verify_data(struct store *st)
 		}
 	}
 	if (torn)
-		add_void(r, r->lsn, r->offset, torn);
+		scan_add_void(r, r->lsn, r->offset, torn);
 	shard_note_torn(sh, rec, torn);
 	pass_record(r, rec);
 	replay_blocks(st);
@@ -402,36 +326,62 @@ static bool replay_record(struct store *st, const struct fmt_record *rec)
 	return false;
 }
 
-/* --- second pass --- */
+/* --- blocks --- */
 
-/* Is this block to be applied? Damage in what is durable is skipped; after that, it is the end. */
-static bool enter_block(struct store *st, struct fmt_journal *b, uint64_t pos, bool *end)
+/* An interrupted recovery may have left a valid block behind one that it has replaced. */
+static bool follows(const struct replay *r, const struct fmt_journal *b)
+{
+	return !r->chain || !b->chain || b->chain == r->chain;
+}
+
+static void enter_block(struct store *st, const struct fmt_journal *b, uint64_t chain)
 {
 	struct replay *r = &st->recover->replay;
-	struct store_finding f = {FINDING_JOURNAL_LOST, 0, r->lsn};
-	bool whole = page_is_valid(st->super, b, FMT_JOURNAL_MAGIC);
-	bool ok = is_wanted(st, b, pos) && b->lsn == r->lsn;
 
 	XBD_ASSERT(!r->offset && r->lsn <= r->last);
-	if (ok && r->chained && b->chain != r->chain && b->chain)
-		ok = false;
-	if (ok) {
-		r->chain = (uint64_t)b->crc << 32 | (uint32_t)b->lsn;
-		r->chained = true;
-		r->counted = b->lsn;
-		st->recovery.journal_blocks++;
-		st->recovery.records += b->records;
-		f.kind = FINDING_JOURNAL_REPAIRED;
-		if (!whole)
-			st_add_finding(st, &f);
-		return true;
+	r->chain = chain;
+	r->counted = r->lsn;
+	r->offset = offsetof(struct fmt_journal, body);
+	r->i = r->guard = 0;
+	st->recovery.journal_blocks++;
+	st->recovery.records += b->records;
+	if (st->unmerged)
+		journal_set_previous(st, b);
+}
+
+/* False = the block is damaged, or is another one. */
+static bool try_enter_block(struct store *st, struct fmt_journal *b)
+{
+	const struct replay *r = &st->recover->replay;
+	struct store_finding f = {.kind = FINDING_JOURNAL_REPAIRED, .at = r->lsn};
+	bool whole = page_is_valid(st->super, b, FMT_JOURNAL_MAGIC);
+
+	if (!scan_is_block(st, b, r->lsn) || !follows(r, b))
+		return false;
+	if (!whole)
+		st_add_finding(st, &f);
+	gap_close(st, b);
+	enter_block(st, b, (uint64_t)b->crc << 32 | (uint32_t)b->lsn);
+	return true;
+}
+
+/* A missing block that was durable is a gap; any other is the end. */
+static void handle_successor(struct store *st)
+{
+	struct fmt_journal *b = current_block(st), *next = (struct fmt_journal *)st->verify;
+	struct replay *r = &st->recover->replay;
+	struct store_finding f = {.kind = FINDING_JOURNAL_REBUILT, .at = r->lsn};
+
+	if (scan_is_block(st, next, r->lsn + 1) && gap_rebuild_block(b, next) && follows(r, b)) {
+		st_add_finding(st, &f);
+		enter_block(st, b, next->chain);
+	} else if (r->lsn <= r->flushed) {
+		gap_note_loss(st, r->lsn++);
+		r->chain = 0;
+	} else {
+		r->lsn = r->last + 1;
 	}
-	*end = r->lsn > r->durable;
-	if (!*end) {
-		lose_block(st);
-	}
-	r->chained = false;
-	return false;
+	replay_blocks(st);
 }
 
 /* Applies the records of the block, from the current one on. False = goes on in verify_data. */
@@ -463,18 +413,14 @@ static void replay_blocks(struct store *st)
 	uint64_t ring = st->super->journal_blocks;
 
 	while (r->lsn <= r->last && r->lsn % ring >= r->first && r->lsn % ring < r->first + r->n) {
-		struct fmt_journal *b = block_at(st, r->lsn % ring - r->first);
-		bool end = false;
+		struct fmt_journal *b = current_block(st);
 
-		if (!r->offset) {
-			if (enter_block(st, b, r->lsn % ring, &end)) {
-				r->offset = offsetof(struct fmt_journal, body);
-				r->i = r->guard = 0;
-			} else if (end) {
-				r->lsn = r->last;
-			}
+		if (!r->offset && !try_enter_block(st, b)) {
+			recover_read(st, st->super->journal_at + (r->lsn + 1) % ring * FMT_PAGE,
+				     FMT_PAGE, st->verify, handle_successor);
+			return;
 		}
-		if (r->offset && !replay_records(st, b))
+		if (!replay_records(st, b))
 			return;
 		r->offset = 0;
 		r->lsn++;
@@ -489,6 +435,7 @@ static void replay_next(struct store *st)
 	uint64_t ring = st->super->journal_blocks, left;
 
 	if (r->lsn > r->last) {
+		gap_check_end(st);
 		r->next(st);
 		return;
 	}
@@ -499,4 +446,12 @@ static void replay_next(struct store *st)
 	r->n = min_u64(r->n, SCRATCH_BYTES / FMT_PAGE);
 	recover_read(st, st->super->journal_at + r->first * FMT_PAGE, r->n * FMT_PAGE,
 		     st->scratch[0], replay_blocks);
+}
+
+void replay_journal(struct store *st, void (*next)(struct store *st))
+{
+	uint64_t ckpt = st->super->ckpt_lsn;
+
+	st->recover->replay = (struct replay){.lsn = ckpt + 1, .counted = ckpt, .next = next};
+	scan_journal(st, replay_next);
 }

@@ -7,8 +7,9 @@
 
 #include "engine/store/table/pages.h"
 
-#define VOIDS_PER_BLOCK (FMT_JOURNAL_BODY / sizeof(struct fmt_record))
-#define ROOM_PART	128u /* of the journal must remain for new records */
+#define VOIDS_PER_BLOCK                                                                            \
+	((FMT_JOURNAL_BODY - sizeof(struct fmt_echo)) / 2 / sizeof(struct fmt_record))
+#define ROOM_PART 128u /* of the journal must remain for new records */
 
 static uint64_t find_filled_lsn(const struct store *st)
 {
@@ -45,10 +46,13 @@ static bool has_room(const struct store *st)
 {
 	const struct replay *r = &st->recover->replay;
 	uint64_t ring = st->super->journal_blocks, filled = find_filled_lsn(st);
+	/* The first block and the last one may hold only an echo. */
+	uint64_t void_blocks = max_u64(filled - r->counted, 3) - 2;
 
 	return (r->last <= filled || !STORE_RULE(M6_FILL)) &&
 	       filled + ring / ROOM_PART + 2 < st->super->ckpt_lsn + ring &&
-	       r->voids.count / 2 - r->old_voids <= (filled - r->counted) * VOIDS_PER_BLOCK &&
+	       r->voids.count / 2 - r->old_voids <= void_blocks * VOIDS_PER_BLOCK &&
+	       journal_echo_len(st) <= FMT_JOURNAL_BODY &&
 	       st->slots.nfree > st->super->spare + history_count_owed(st) +
 					 history_count_list(&st->history) +
 					 pool_count_missing(st, 0, 0);
@@ -65,7 +69,7 @@ static void start_serving(struct store *st)
 	st->checkpoint.lsn = st->super->ckpt_lsn;
 	st->checkpoint.wanted = st->history.leaked = true;
 	st->recovery.spacemap = true;
-	st->has_voids = r->voids.count;
+	st->has_voids = r->voids.count || store_count_findings(st, FINDING_JOURNAL_REBUILT);
 	for (uint32_t i = 0; i < st->shards.end; i++) {
 		struct cuts *c = shard_at(st, i)->cuts;
 
@@ -80,9 +84,11 @@ static void make_block(struct store *st, struct fmt_journal *b)
 {
 	struct replay *r = &st->recover->replay;
 	struct fmt_record *rec = (struct fmt_record *)b->body;
+	uint64_t room =
+		min_u64((FMT_JOURNAL_BODY - journal_echo_len(st)) / sizeof(*rec), VOIDS_PER_BLOCK);
 
 	memset(b, 0, FMT_PAGE);
-	for (; b->records < VOIDS_PER_BLOCK && r->old_voids < r->voids.count / 2; b->records++) {
+	for (; b->records < room && r->old_voids < r->voids.count / 2; b->records++) {
 		const uint64_t *v = &r->voids.at[2 * r->old_voids++];
 
 		*rec++ = (struct fmt_record){.type = REC_VOID,
@@ -91,7 +97,9 @@ static void make_block(struct store *st, struct fmt_journal *b)
 					     .slot = (uint32_t)v[1],
 					     .ver = v[0]};
 	}
+	b->used = (uint16_t)(b->records * sizeof(*rec));
 	journal_seal_block(st, b, r->lsn++, r->durable, NULL, 0);
+	journal_set_previous(st, b);
 }
 
 static void fill_journal(struct store *st, int err)

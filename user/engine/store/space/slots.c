@@ -27,23 +27,11 @@ uint64_t slot_offset(const struct store *st, uint64_t slot)
 	return st->super->data_at + (place_of(st, slot) - 1) * FMT_PAGE;
 }
 
-/* Has the part of word `w` been touched? */
-static bool is_touched(const struct slots *s, uint64_t w)
-{
-	return bitmap_test(s->touched, w / 64);
-}
-
-static void touch(struct slots *s, uint64_t w)
-{
-	bitmap_set(s->touched, w / 64);
-	bitmap_set(s->changed, w / 64);
-}
-
 /* All slots are free, but there is none at 0, nor behind the last one. */
 static void set_ends(struct slots *s)
 {
-	touch(s, 0);
-	touch(s, s->words - 1);
+	slots_touch(s, 0);
+	slots_touch(s, s->words - 1);
 	s->taken[0] |= 1;
 	s->taken[s->words - 1] |= s->count % 64 == 63 ? 0 : ~0ull << (s->count % 64 + 1);
 	s->full[s->full_words - 1] |= ~0ull << (s->words % 64);
@@ -92,7 +80,7 @@ void slots_set_all_free(struct store *st)
 	if (s->nfree == s->count)
 		return;
 	for (uint64_t w = 0; w < s->words; w += 64) {
-		if (!is_touched(s, w))
+		if (!slots_are_touched(s, w))
 			continue;
 		memset(&s->taken[w], 0, min_u64(64, s->words - w) * 8);
 		memset(&s->provisioned[w], 0, min_u64(64, s->words - w) * 8);
@@ -105,7 +93,7 @@ void slots_set_all_free(struct store *st)
 /* Which slots of word `w` are free? */
 static uint64_t free_bits(const struct slots *s, uint64_t w)
 {
-	return is_touched(s, w) ? ~s->taken[w] : s->rest_aside ? 0 : ~0ull;
+	return slots_are_touched(s, w) ? ~s->taken[w] : s->rest_aside ? 0 : ~0ull;
 }
 
 static bool is_free(const struct slots *s, uint64_t at)
@@ -144,7 +132,7 @@ static void take_run(struct slots *s, uint64_t at, uint32_t count)
 		uint64_t w = at / 64, bits = word_bits(at, end);
 
 		XBD_ASSERT(!(bits & ~free_bits(s, w)));
-		touch(s, w);
+		slots_touch(s, w);
 		s->taken[w] |= bits;
 		if (!~s->taken[w])
 			bitmap_set(s->full, w);
@@ -232,10 +220,9 @@ static uint32_t count_free_run(const struct slots *s, uint64_t first, uint32_t w
 	return (uint32_t)(end - first);
 }
 
-uint32_t slots_take(struct store *st, uint32_t want, uint64_t *slot)
+static inline uint32_t find_run(const struct slots *s, uint32_t want, uint64_t *best)
 {
-	struct slots *s = &st->slots;
-	uint64_t from = s->cursor, best = 0;
+	uint64_t from = s->cursor;
 	uint32_t best_n = 0;
 
 	XBD_ASSERT(s->nfree > 0 && want > 0);
@@ -248,17 +235,33 @@ uint32_t slots_take(struct store *st, uint32_t want, uint64_t *slot)
 		XBD_ASSERT(at);
 		n = count_free_run(s, at, want);
 		if (n > best_n) {
-			best = at;
+			*best = at;
 			best_n = n;
 		}
 		if (n == want)
 			break;
 		from = at + n;
 	}
-	take_run(s, best, best_n);
-	s->cursor = best + best_n;
-	*slot = s->before + best;
 	return best_n;
+}
+
+bool slots_have_run(const struct store *st, uint32_t count)
+{
+	uint64_t at;
+
+	return find_run(&st->slots, count, &at) == count;
+}
+
+uint32_t slots_take(struct store *st, uint32_t want, uint64_t *slot)
+{
+	struct slots *s = &st->slots;
+	uint64_t at = 0;
+	uint32_t n = find_run(s, want, &at);
+
+	take_run(s, at, n);
+	s->cursor = at + n;
+	*slot = s->before + at;
+	return n;
 }
 
 static inline void give_bits(struct store *st, uint64_t w, uint64_t bits)
@@ -302,7 +305,7 @@ void slots_set_provisioned(struct store *st, uint64_t slot, uint32_t count, bool
 	for (uint64_t end = at + count; at < end; at = next_word(at)) {
 		if (yes) {
 			s->provisioned[at / 64] |= word_bits(at, end);
-			touch(s, at / 64); /* they may be free: not set aside with the rest */
+			slots_touch(s, at / 64); /* they may be free: not set aside with the rest */
 		} else {
 			s->provisioned[at / 64] &= ~word_bits(at, end);
 		}
@@ -316,104 +319,10 @@ bool slots_is_provisioned(const struct store *st, uint64_t slot)
 	return bitmap_test(st->slots.provisioned, at);
 }
 
-static void set_word_aside(struct slots *s, uint64_t w)
-{
-	uint64_t bits = ~s->taken[w] & ~s->provisioned[w];
-
-	s->aside[w] |= bits;
-	s->taken[w] |= bits;
-	s->nfree -= count_bits(bits);
-	if (!~s->taken[w])
-		bitmap_set(s->full, w);
-}
-
-void slots_set_aside(struct store *st)
-{
-	struct slots *s = &st->slots;
-
-	XBD_ASSERT(st->thin.full && !s->rest_aside);
-	for (uint64_t w = 0; w < s->words; w++) {
-		if (is_touched(s, w)) {
-			set_word_aside(s, w);
-			continue;
-		}
-		s->full[w / 64] = ~0ull;
-		s->nfree -= 64 * 64;
-		w += 63;
-	}
-	s->rest_aside = s->watched = true;
-}
-
-static void bring_word_back(struct slots *s, uint64_t w)
-{
-	if (!s->aside[w])
-		return;
-	XBD_ASSERT(!(~s->taken[w] & s->aside[w]));
-	s->taken[w] &= ~s->aside[w];
-	s->nfree += count_bits(s->aside[w]);
-	s->aside[w] = 0;
-	bitmap_clear(s->full, w);
-}
-
-void slots_bring_back(struct store *st)
-{
-	struct slots *s = &st->slots;
-
-	XBD_ASSERT(!st->thin.full && s->rest_aside);
-	for (uint64_t w = 0; w < s->words; w++) {
-		if (is_touched(s, w)) {
-			bring_word_back(s, w);
-			continue;
-		}
-		s->full[w / 64] = 0;
-		s->nfree += 64 * 64;
-		w += 63;
-	}
-	s->rest_aside = false;
-	s->watched = s->unnamed;
-}
-
-/* Moves on to a word with slots that are set aside; false = there is none. */
-static bool find_aside(struct slots *s, uint64_t *w)
-{
-	XBD_ASSERT(s->rest_aside);
-	for (uint64_t i = 0; i < s->words; i++, *w = (*w + 1) % s->words) {
-		if (!is_touched(s, *w)) {
-			memset(&s->taken[*w / 64 * 64], 0xff, 64 * 8);
-			memset(&s->aside[*w / 64 * 64], 0xff, 64 * 8);
-			touch(s, *w);
-		}
-		if (s->aside[*w])
-			return true;
-	}
-	return false;
-}
-
 void slots_hold(struct store *st, uint64_t slot, uint32_t count)
 {
 	take_run(&st->slots, place_of_run(st, slot, count), count);
 	st->slots.held += count;
-}
-
-uint32_t slots_hold_aside(struct store *st, uint64_t *cursor, uint32_t max, uint64_t *slot)
-{
-	struct slots *s = &st->slots;
-	uint64_t w = *cursor / 64 % s->words, at;
-	uint32_t n = 0;
-
-	XBD_ASSERT(st->thin.full && max);
-	if (!find_aside(s, &w))
-		return 0;
-	at = w * 64 + (uint64_t)__builtin_ctzll(s->aside[w]);
-	*slot = s->before + at;
-	for (; n < max && at <= s->count; at++, n++) {
-		if (!bitmap_test(s->aside, at))
-			break;
-		bitmap_clear(s->aside, at);
-	}
-	*cursor = at;
-	s->held += n;
-	return n;
 }
 
 uint32_t slots_hold_last(struct store *st, uint64_t *cursor, uint32_t max, uint64_t *slot)
@@ -458,7 +367,7 @@ uint64_t slots_get_used(const struct store *st, uint64_t word)
 	const struct slots *s = &st->slots;
 
 	XBD_ASSERT(word < s->words);
-	return is_touched(s, word) ? s->taken[word] & ~s->aside[word] : 0;
+	return slots_are_touched(s, word) ? s->taken[word] & ~s->aside[word] : 0;
 }
 
 void slots_set_used(struct store *st, uint64_t word, uint64_t used)
@@ -466,9 +375,9 @@ void slots_set_used(struct store *st, uint64_t word, uint64_t used)
 	struct slots *s = &st->slots;
 
 	XBD_ASSERT(word < s->words && st->phase == PHASE_OPENING);
-	if (!used && !is_touched(s, word))
+	if (!used && !slots_are_touched(s, word))
 		return;
-	touch(s, word);
+	slots_touch(s, word);
 	s->taken[word] = used;
 	s->nfree = 0; /* not counted yet */
 }

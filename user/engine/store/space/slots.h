@@ -4,6 +4,7 @@
  *
  *   slots.c     the bitmap of free slots. Slot numbers are 64 bits wide; only there are they places
  *               in the bitmap
+ *   aside.c     free slots that are set aside
  *   names.c     finds slots that are in use, but that nothing names
  *   pairs.c     slots for the two copies of a page
  *   discard.c   freed slots given back to the disk
@@ -15,6 +16,7 @@
 #ifndef XBD_STORE_SLOTS_H
 #define XBD_STORE_SLOTS_H
 
+#include "base/bitmap.h"
 #include "engine/store/table/entry.h"
 #include "engine/store/store.h"
 
@@ -42,6 +44,18 @@ struct slots {
 	uint64_t before; /* number of the slot before the first one: its place is 0 */
 };
 
+/* Has the part of word `w` been touched? */
+static inline bool slots_are_touched(const struct slots *s, uint64_t w)
+{
+	return bitmap_test(s->touched, w / 64);
+}
+
+static inline void slots_touch(struct slots *s, uint64_t w)
+{
+	bitmap_set(s->touched, w / 64);
+	bitmap_set(s->changed, w / 64);
+}
+
 struct slot_range {
 	uint64_t slot;
 	uint32_t count;
@@ -64,7 +78,7 @@ struct discards {
 	bool off; /* the disk has refused one */
 };
 
-/* --- slots.c --- */
+/* --- slots.c, aside.c --- */
 int slots_alloc(struct store *st);
 void slots_free_memory(struct store *st);
 void slots_set_all_free(struct store *st);
@@ -79,6 +93,8 @@ bool slots_claim(struct store *st, uint64_t slot);
 uint64_t slots_find_free(const struct store *st, uint64_t slot, bool upwards);
 /* Takes 1..want neighbours; returns how many. At least one must be free. */
 uint32_t slots_take(struct store *st, uint32_t want, uint64_t *slot);
+/* Would slots_take return that many? */
+bool slots_have_run(const struct store *st, uint32_t count);
 void slots_give(struct store *st, uint64_t slot, uint32_t count);
 void slots_set_provisioned(struct store *st, uint64_t slot, uint32_t count, bool yes);
 /* Free slots that are not provisioned are set aside, or come back. */

@@ -32,9 +32,10 @@ static void write_place(const struct store_finding *f, char *text, size_t size)
 	unsigned long long at = f->at;
 	unsigned number = store_finding_number(f->kind);
 
-	if (number / 100 == 1)
+	if (f->kind == FINDING_SUPER_COPY)
 		snprintf(text, size, "copy %llu", at);
-	else if (f->kind == FINDING_CUTS_COPY || f->kind == FINDING_CUTS_LOST)
+	else if (f->kind == FINDING_CUTS_COPY || f->kind == FINDING_CUTS_LOST ||
+		 f->kind == FINDING_SUPER_STALE)
 		snprintf(text, size, "all shards");
 	else if (f->kind == FINDING_SHARD_DEMOTED)
 		snprintf(text, size, "shard %u", f->shard);

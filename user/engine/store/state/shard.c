@@ -46,6 +46,7 @@ static void use_page(struct store *st, uint32_t index)
 	struct shard *sh = shard_at(st, index);
 
 	sh->index = sh->page.index = index;
+	sh->bucket = (uint8_t)fmt_bucket_of(index);
 	if (index >= st->shards.end)
 		st->shards.end = index + 1;
 }

@@ -22,6 +22,7 @@ struct shard {
 	bool dirty, checkpoint; /* the page was changed; it is to be written by this checkpoint */
 	bool second_first;	/* the second copy of its page is written first */
 	bool damaged;		/* opening found that contents are missing */
+	uint8_t bucket;		/* fmt_bucket_of(index) */
 	uint32_t inflight;	/* operations that change it */
 	struct list changes;	/* ... these: txn.in_shard. Only while `known` */
 	struct list repairs;	/* REPAIRs among them: txn.in_repairs */

@@ -227,6 +227,7 @@ static void note_lsn(struct store *st, uint32_t ext, uint32_t page, uint64_t lsn
 {
 	uint64_t ckpt = st->super->ckpt_lsn;
 
+	st_note_page_lsn(st, lsn);
 	if (lsn > ckpt)
 		st->tables->ahead[(uint64_t)ext * FMT_EXT_PAGES + page] =
 			lsn - ckpt < UINT32_MAX ? (uint32_t)(lsn - ckpt) : UINT32_MAX;

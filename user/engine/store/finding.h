@@ -20,17 +20,23 @@ enum finding_class {
 #define STORE_FINDINGS(X)                                                                          \
 	X(SUPER_COPY, 101, REPAIRABLE, "superblock: this copy is damaged")                         \
 	X(SUPER_STALE, 102, LOST, "superblock: it is older than the journal")                      \
-	X(SHARD_COPY, 201, REPAIRABLE, "shard page: one of two copies is damaged")                 \
+	X(STAMPS_COPY, 103, REPAIRABLE, "stamps: a copy of a page is damaged or stale")            \
+	X(STAMPS_STALE, 104, LOST,                                                                 \
+	  "stamps: both copies of a page are stale: the disk drops writes")                        \
+	X(SHARD_COPY, 201, REPAIRABLE, "shard page: one of two copies is damaged or stale")        \
 	X(SHARD_LOST, 202, LOST, "shard page: both copies are damaged, the shard is lost")         \
 	X(SHARD_DEMOTED, 203, LOST, "shard: it may lack changes, and needs a resync")              \
-	X(TABLE_COPY, 301, REPAIRABLE, "block table: one of two copies of a page is damaged")      \
-	X(TABLE_LOST, 302, LOST, "block table: both copies of a page are damaged")                 \
+	X(SHARD_STALE, 204, LOST, "shard page: no copy is current: the disk drops writes")         \
+	X(TABLE_COPY, 301, REPAIRABLE,                                                             \
+	  "block table: one of two copies of a page is damaged or stale")                          \
+	X(TABLE_LOST, 302, LOST, "block table: both copies of a page are damaged or stale")        \
 	X(TABLE_SLOT, 303, LOST, "block table: an entry points outside the data zone")             \
 	X(TABLE_TWICE, 304, LOST, "block table: two blocks claim the same slot")                   \
 	X(TABLE_OWNER, 305, LOST, "block table: two shards claim the same extent")                 \
 	X(DIRECTORY_COPY, 306, REPAIRABLE,                                                         \
 	  "table directory: one of two copies of a page is damaged")                               \
 	X(DIRECTORY_LOST, 307, LOST, "table directory: both copies of a page are damaged")         \
+	X(SPACEMAP_PAGE, 308, REPAIRABLE, "space map: a page is damaged or stale")                 \
 	X(JOURNAL_REPAIRED, 401, REPAIRABLE, "journal: a damaged sector, corrected by parity")     \
 	X(JOURNAL_LOST, 402, LOST, "journal: a block with acknowledged changes is damaged")        \
 	X(JOURNAL_ORPHAN, 403, LOST, "journal: a record is inconsistent with its shard or table")  \

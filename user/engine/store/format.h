@@ -5,6 +5,7 @@
  *   zone S  superblock, 4 copies: at 0, 256 KiB, 512 KiB and in the last 4 KiB
  *   zone H  shard pages: shards_max pages, then all of them again (second copy)
  *   zone W  journal: a ring of journal blocks
+ *   zone V  stamps (ondisk/stamps.h); a store of an older version takes it from the end of zone W
  *   zone T  table extents: per extent 128 table pages, then all of them again (second copy)
  *   zone D  data slots of 4 KiB; slot numbers start at 1, 0 means "no slot"
  *
@@ -154,12 +155,25 @@ struct fmt_spacemap {
 	uint16_t stopped; /* 30 1 = closed in order, but without a checkpoint */
 };
 
+#define FMT_LOOSE_LEVELS 3u
+
+/* Names the stamps (ondisk/stamps.h). Older versions preserve this, but raise fmt_super.boot. */
+struct fmt_stamps {
+	uint64_t boot;	 /*  0 they are valid if this is fmt_super.boot */
+	uint64_t seq;	 /*  8 of the superblock that ended the last checkpoint */
+	uint64_t sum;	 /* 16 of the `seq` of their pages */
+	uint32_t pages;	 /* 24 in use */
+	uint32_t levels; /* 28 entries of loose_lsn */
+	uint64_t loose_lsn[FMT_LOOSE_LEVELS]; /* 32 ckpt_lsn at each crash since verification */
+};
+
 #define FMT_DOUBT_BITS 4096u
 
 /* The losses that a recovery has found, until its checkpoint has ended (recovery/doubt.c). */
 struct fmt_doubt {
 	struct xbd_uuid former;		      /*  0 UUID of the store; zero = it is unchanged */
 	uint64_t shards[FMT_DOUBT_BITS / 64]; /* 16 bit per shard page, modulo FMT_DOUBT_BITS */
+	uint64_t lacks_shards; /* 528 1 = the page or first record of a shard is lost */
 };
 
 struct fmt_super {
@@ -195,7 +209,8 @@ struct fmt_super {
 	uint32_t pad3;
 	struct fmt_spacemap spacemap; /*  336 in all formats */
 	uint64_t flushed_lsn;	      /*  368 the journal was durable up to here, or further */
-	uint8_t pad5[960 - 376];
+	struct fmt_stamps stamps;     /*  376 in all formats */
+	uint8_t pad5[960 - 432];
 	struct fmt_progress progress; /*  960 in all formats */
 	struct xbd_revision revision; /* 1024 in all formats; older versions preserve it */
 	struct fmt_doubt doubt;	      /* 2048 in all formats */
@@ -244,7 +259,7 @@ struct fmt_dir_item {
 	uint16_t extent;      /* 10 in the shard */
 	uint8_t page;	      /* 12 in the extent */
 	uint8_t kind;	      /* 13 enum fmt_dir_kind */
-	uint8_t first, count; /* 14 a run: its entries */
+	uint8_t first, count; /* 14 a run: its entries; a place: low and high byte of the stamp */
 	union {
 		uint64_t slot[2]; /* 16 of both copies */
 		struct {

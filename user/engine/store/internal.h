@@ -8,7 +8,7 @@
  *   journal/   transactions, the journal, commit and checkpoints
  *   history/   versions that cuts keep: lookups, their part of checkpoints, walks
  *   table/     the block tables and their cache
- *   ondisk/    zones, page checksums, the superblock, sequential I/O steps
+ *   ondisk/    zones, page checksums and stamps, the superblock, sequential I/O steps
  *   space/     free slots, discards, thin provisioning
  *   state/     shards, completions, findings, accounting
  *
@@ -34,6 +34,7 @@
 #include "engine/store/history/history.h"
 #include "engine/store/journal/journal.h"
 #include "engine/store/journal/parity.h"
+#include "engine/store/ondisk/stamps.h"
 #include "engine/store/recovery/recover.h"
 #include "engine/store/rules.h"
 #include "engine/store/scatter.h"
@@ -145,6 +146,7 @@ struct store {
 	struct summary summary;
 	struct history history;
 	struct spacemap spacemap;
+	struct stamps stamps;
 
 	struct store_call call;
 	struct step step;
@@ -167,6 +169,11 @@ static inline bool st_paces_freeing(const struct store *st)
 static inline bool st_has_spacemap(const struct store *st)
 {
 	return st->super->spacemap.boot;
+}
+
+static inline bool st_has_stamps(const struct store *st)
+{
+	return st->super->stamps.boot;
 }
 
 /* May the slot of a version that loses have been freed already? */

@@ -66,7 +66,13 @@
 	X(J3_BUCKETS, "a gap in the journal demotes the shards that had records in it")            \
 	X(J4_END, "damage that covers the end of the journal demotes all shards")                  \
 	X(J5_AHEAD, "a page that is ahead of the journal demotes all shards")                      \
-	X(J6_SUPER, "a journal that is ahead of the superblock demotes all shards")
+	X(J6_SUPER, "a journal that is ahead of the superblock demotes all shards")                \
+	X(V1_TABLE, "a table page counts only with its stamp")                                     \
+	X(V2_SHARD, "... and so does a shard page")                                                \
+	X(V3_MAP, "... and a page of the space map")                                               \
+	X(V4_SUM, "stamps count only if the superblock has their sum")                             \
+	X(V5_LOOSE, "after a crash a table page may be newer than its stamp")                      \
+	X(V6_SUMMARY, "a summary counts only if the superblock has the sum of its checksums")
 
 enum store_rule {
 #define X(name, text) STORE_RULE_##name,
@@ -74,6 +80,8 @@ enum store_rule {
 #undef X
 		STORE_RULE_END
 };
+
+_Static_assert(STORE_RULE_END <= 64, "a bit for each rule");
 
 #ifdef STORE_ABLATE
 extern uint64_t store_rules_off; /* bit = enum store_rule */

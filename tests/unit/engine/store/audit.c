@@ -49,10 +49,10 @@ static const char *get_page(const struct store *st, uint32_t ext, uint32_t page,
 	}
 	XBD_ASSERT(audit_peek);
 	audit_peek(st->disk, page_offset(st, ext, page, !bitmap_test(x->second_first, page)), t);
-	if (x->estimated && !bitmap_test(x->uneven, page) && !page_is_copy(st, ext, page, t))
+	if (x->estimated && !bitmap_test(x->uneven, page) && !page_is_current(st, ext, page, t))
 		audit_peek(st->disk, page_offset(st, ext, page, bitmap_test(x->second_first, page)),
 			   t);
-	return page_is_copy(st, ext, page, t) ? NULL : "a table page is damaged";
+	return page_is_current(st, ext, page, t) ? NULL : "a table page is damaged";
 }
 
 /* Every slot that is named, also by what a delta has replaced, is named once. A delta may only say

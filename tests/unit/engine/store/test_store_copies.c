@@ -411,6 +411,7 @@ static void views_are_wrong_without_the_rules_for_a_loss(void **state)
 /* Until a checkpoint writes the superblock, table pages name a chain for a cut in the journal. */
 static void lose_the_record_of_a_cut(bool with_later_records)
 {
+	static const uint8_t zeroes[FMT_PAGE];
 	struct rig_opts opts = rig_small;
 	const struct fmt_super *sb;
 	uint64_t lsn;
@@ -424,15 +425,16 @@ static void lose_the_record_of_a_cut(bool with_later_records)
 	sb = rig.st->super;
 	lsn = rig.st->journal.next_lsn;
 	assert_int_equal(rig_cut(&rig, 0, 10, 0), 0);
-	assert_int_equal(rig_write(&rig, 0, 0, 2, 15), 0);
+	assert_int_equal(rig_write(&rig, 0, 0, 1, 15), 0);
+	assert_int_equal(rig_write(&rig, 0, 1, 1, 15), 0);
 	rig.st->checkpoint.wanted = true;
 	store_kick(rig.st);
 	for (uint64_t seq = sb->seq; sb->seq == seq;)
 		assert_true(fakedisk_step(rig.fd));
-	do
-		fakedisk_rot(rig.fd, sb->journal_at + lsn % sb->journal_blocks * FMT_PAGE,
-			     FMT_PAGE);
-	while (with_later_records && ++lsn < rig.st->journal.next_lsn);
+	for (uint64_t end = with_later_records ? rig.st->journal.next_lsn : lsn + 2; lsn < end;
+	     lsn++)
+		fakedisk_poke(rig.fd, sb->journal_at + lsn % sb->journal_blocks * FMT_PAGE, zeroes,
+			      FMT_PAGE);
 	rig_crash(&rig);
 }
 

@@ -188,16 +188,17 @@ static void a_damaged_journal_makes_learners(void **state)
 	assert_int_equal(rig_write(rig, 5, 7, 1, 51), 0);
 	assert_int_equal(rig_write(rig, 5, 8, 1, 52), 0); /* proves that the others are durable */
 	at = rig->st->super->journal_at + lsn % rig->st->journal.ring * 4096;
-	fakedisk_rot(rig->fd, at + 99, 1); /* can be mended, two sectors cannot */
+	fakedisk_rot(rig->fd, at + 99, 1); /* can be mended, two blocks cannot */
 	rig_crash(rig);
 	expect_synced(rig, 9);
 	expect_block(rig, 6, 50, 0);
 	lsn = rig->st->journal.next_lsn;
 	assert_int_equal(rig_write(rig, 5, 6, 1, 60), 0);
 	assert_int_equal(rig_write(rig, 5, 9, 1, 61), 0);
-	at = rig->st->super->journal_at + lsn % rig->st->journal.ring * 4096;
-	fakedisk_rot(rig->fd, at + 99, 1);
-	fakedisk_rot(rig->fd, at + 999, 1);
+	assert_int_equal(rig_write(rig, 5, 9, 1, 62), 0);
+	for (uint64_t i = lsn; i < lsn + 2; i++)
+		fakedisk_rot(rig->fd, rig->st->super->journal_at + i % rig->st->journal.ring * 4096,
+			     4096);
 	rig_crash(rig);
 	expect_synced(rig, 0);
 	expect_block(rig, 3, 20, 0);

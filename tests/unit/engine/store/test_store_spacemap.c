@@ -62,9 +62,9 @@ static void a_small_checkpoint_writes_little_of_the_map(void **state)
 	rig_idle(&rig);
 	before = rig.st->counters.disk_write_bytes;
 	checkpoint();
-	/* a table page twice, one page of slots, two for the extent */
+	/* a table page twice, one page of slots, two for the extent, their stamps twice */
 	assert_int_equal((rig.st->counters.disk_write_bytes - before) / FMT_PAGE,
-			 2 + 1 + 2 + FMT_SUPER_COPIES);
+			 2 + 1 + 2 + 2 + FMT_SUPER_COPIES);
 }
 
 static void a_stop_leaves_a_long_checkpoint_to_the_next_start(void **state)
@@ -107,7 +107,9 @@ static void a_map_that_lacks_a_slot_ends_the_store_until_it_is_read(void **state
 	fakedisk_peek(rig.fd, offset, FMT_PAGE, &old);
 	write_all(20);
 	checkpoint();
-	fakedisk_poke(rig.fd, offset, &old, FMT_PAGE); /* the disk has lost that write */
+	old.seq = rig.st->super->seq + 1; /* no stamp exposes it */
+	page_seal(rig.st->super, &old, SPACEMAP_MAGIC);
+	fakedisk_poke(rig.fd, offset, &old, FMT_PAGE);
 	rig_crash(&rig);
 	rig_idle(&rig);
 	assert_true(store_has_failed(rig.st));

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "audit.h"
+#include "base/uuid.h"
 #include "fakedisk_impl.h"
 #include "order.h"
 #include "engine/store/scrub.h"
@@ -404,7 +405,7 @@ static void a_lost_directory_page_makes_blocks_damaged_not_empty(void **state)
 	}
 	damage_directory(1, 2);
 	assert_int_equal(store_count_findings(rig.st, FINDING_DIRECTORY_LOST), 1);
-	assert_memory_not_equal(info().uuid.b, uuid.b, sizeof(uuid.b));
+	assert_false(uuid_zero(&store_state(rig.st, 1)->alias));
 	assert_int_equal(store_state(rig.st, 1)->synced, 0);
 	rig_crash(&rig);
 	expect(1, 100 * RANGE, 1, 0);

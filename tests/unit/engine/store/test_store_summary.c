@@ -207,6 +207,7 @@ static bool leaves_summary(uint64_t op_ns)
 	opts.disk.size = 1u << 30;
 	opts.disk.op_ns = op_ns;
 	opts.format.shards_max = 20;
+	opts.format.journal_bytes = 1u << 20; /* the only checkpoint is that of the close */
 	rig_init(&rig, &opts);
 	for (uint32_t i = 0; i < opts.format.shards_max; i++) {
 		assert_int_equal(rig_state(&rig, i, 1), 0);

@@ -73,6 +73,7 @@ static void end_pass(struct store *st)
 	st->history.reclaim = (struct reclaim){0};
 	st->progress_wanted |= st->super->spacemap.crashes != 0;
 	st->super->spacemap.crashes = 0;
+	st->super->stamps.levels = 0;
 	st->unverified = false;
 }
 

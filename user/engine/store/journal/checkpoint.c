@@ -6,7 +6,7 @@
  * written again by the next checkpoint if it changes later.
  *
  * Table pages are written in batches: as many as are in memory or find space there. Shard pages,
- * the page directory and the space map go with the last one.
+ * the page directory and the space map go with the last one. The stamps of all these follow.
  */
 #include <string.h>
 
@@ -14,6 +14,7 @@
 
 #define STOP_PAGES     32768u
 #define STOP_SEEK_COST 64u
+#define COPY_STAMPS    2u /* checkpoint.copy for their first copy */
 
 /* Fails the refused operations whose records this checkpoint covers (thin.h, rule 2). */
 static void end_refused(struct store *st)
@@ -88,7 +89,7 @@ static void start_copy(struct store *st, uint32_t copy)
 
 	c->copy = copy;
 	c->table = c->batch;
-	c->shard = 0;
+	c->shard = st->stamps.next = 0;
 	write_more(st);
 }
 
@@ -191,14 +192,20 @@ static void start_next_copy(struct store *st, int res)
 		chain_give_slots(st, &st->history.retired);
 	if (c->last) {
 		pace_end(st);
-		st->super->ckpt_lsn = c->next_lsn;
-		st->super->recovered = st->super->boot;
-		st->super->doubt = (struct fmt_doubt){0};
-		spacemap_end_checkpoint(st);
-		super_write(st, end_checkpoint);
+		start_copy(st, COPY_STAMPS);
 		return;
 	}
 	start_next_batch(st);
+}
+
+static void write_super(struct store *st)
+{
+	st->super->ckpt_lsn = st->checkpoint.next_lsn;
+	st->super->recovered = st->super->boot;
+	st->super->doubt = (struct fmt_doubt){0};
+	spacemap_end_checkpoint(st);
+	stamps_end_checkpoint(st);
+	super_write(st, end_checkpoint);
 }
 
 /* The flush after the last batch is for the second copies of all. A batch that frees history has
@@ -244,6 +251,7 @@ static void submit_pages(struct store *st, struct checkpoint_buf *b, uint64_t of
 	b->busy = true;
 	b->io = (struct disk_op){
 		.kind = DISK_WRITE,
+		.flags = st->checkpoint.copy >= COPY_STAMPS ? DISK_FUA : 0,
 		.offset = offset,
 		.len = (uint64_t)n * FMT_PAGE,
 		.buf = b->buf,
@@ -267,6 +275,8 @@ static void copy_shard(struct store *st, const struct shard *sh, struct fmt_shar
 	}
 	to->lsn = st->journal.durable;
 	page_seal(st->super, to, FMT_SHARD_MAGIC);
+	if (st->checkpoint.copy == 1)
+		stamps_renew(st, stamps_of_shard(sh->index), to);
 }
 
 /* Copies the next shard page that is to be written. False = there is none left in this copy. */
@@ -307,6 +317,18 @@ static bool write_next(struct store *st, struct checkpoint_buf *b)
 	return n;
 }
 
+static bool write_next_stamps(struct store *st, struct checkpoint_buf *b)
+{
+	uint64_t offset;
+	uint32_t n = stamps_copy_changed(st, st->checkpoint.copy - COPY_STAMPS, b->buf,
+					 CHECKPOINT_PAGES, &offset);
+
+	b->optional = false;
+	if (n)
+		submit_pages(st, b, offset, n);
+	return n;
+}
+
 static void write_more(struct store *st)
 {
 	struct checkpoint *c = &st->checkpoint;
@@ -314,14 +336,19 @@ static void write_more(struct store *st)
 
 	for (unsigned i = 0; i < CHECKPOINT_BUFS && more; i++) {
 		if (!c->bufs[i].busy)
-			more = write_next(st, &c->bufs[i]);
+			more = (c->copy < COPY_STAMPS ? write_next
+						      : write_next_stamps)(st, &c->bufs[i]);
 	}
 	if (c->inflight)
 		return;
 	if (st->failed)
 		fail_checkpoint(st);
-	else
+	else if (c->copy < COPY_STAMPS)
 		flush_copy(st);
+	else if (c->copy == COPY_STAMPS)
+		start_copy(st, COPY_STAMPS + 1);
+	else
+		write_super(st);
 }
 
 void checkpoint_start(struct store *st, void (*done)(struct store *st, int err))

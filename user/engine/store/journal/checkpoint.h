@@ -24,7 +24,7 @@ struct checkpoint {
 	bool may_stop;			/* the store is closing, and no operation waits */
 	bool stopped;			/* ... so the rest was left to the next start */
 	uint64_t next_lsn;		/* will be `lsn` when this checkpoint has ended */
-	uint32_t copy;			/* of the pages, that is being written: 0, then 1 */
+	uint32_t copy;			/* being written: of the pages 0, 1; of the stamps 2, 3 */
 	struct table_cursor table;	/* next page of this copy */
 	struct table_cursor batch, end; /* pages that are written together */
 	bool last;			/* no other batch follows: shard pages are written, too */

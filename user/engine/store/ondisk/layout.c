@@ -37,6 +37,41 @@ static uint64_t plan_journal(uint64_t bytes)
 	return clamp_u64(bytes / 1024, clamp_u64(bytes / 64, MIB, 256 * MIB), 1024 * MIB);
 }
 
+/* A space map takes at most a sixteenth of zone T, or one extent. */
+uint32_t layout_count_stamp_pages(const struct fmt_super *sb)
+{
+	uint64_t others = sb->shards_max + (sb->extents / 16 + 1ull) * 2 * FMT_EXT_PAGES;
+
+	_Static_assert(STAMPS_TABLES >= 8 * STAMPS_OTHERS, "so the table pages fit too");
+	return (uint32_t)((others + STAMPS_OTHERS - 1) / STAMPS_OTHERS);
+}
+
+static uint64_t count_stamp_zone(const struct fmt_super *sb)
+{
+	return 1 + 2ull * layout_count_stamp_pages(sb);
+}
+
+uint64_t layout_stamps_at(const struct fmt_super *sb)
+{
+	return sb->table_at - count_stamp_zone(sb) * FMT_PAGE;
+}
+
+bool layout_has_stamps(const struct fmt_super *sb)
+{
+	return sb->journal_blocks + count_stamp_zone(sb) <=
+	       (sb->table_at - sb->journal_at) / FMT_PAGE;
+}
+
+bool layout_add_stamps(struct fmt_super *sb)
+{
+	uint64_t kept = max_u64(sb->journal_blocks / 8, JOURNAL_BLOCKS_MIN);
+
+	if (layout_has_stamps(sb) || kept + count_stamp_zone(sb) > sb->journal_blocks)
+		return false;
+	sb->journal_blocks -= (uint32_t)count_stamp_zone(sb);
+	return true;
+}
+
 /* Returns how many slots there is space for, 0 = it is too small. */
 static uint64_t plan_zones(struct fmt_super *sb, uint64_t bytes,
 			   const struct store_format_args *args)
@@ -51,17 +86,18 @@ static uint64_t plan_zones(struct fmt_super *sb, uint64_t bytes,
 	at += shards * 2 * FMT_PAGE;
 	sb->journal_at = at;
 	at += journal * FMT_PAGE;
-	sb->table_at = at;
 	if (at + 5 * FMT_EXT_BYTES > bytes)
 		return 0;
 	extents = args->extents ? args->extents : plan_extents(sb, bytes, bytes - at);
+	sb->shards_max = (uint32_t)shards;
+	sb->journal_blocks = (uint32_t)journal;
+	sb->extents = (uint32_t)extents;
+	at += count_stamp_zone(sb) * FMT_PAGE;
+	sb->table_at = at;
 	at += extents * FMT_EXT_BYTES;
 	if (bytes > 64 * MIB)
 		at = (at + MIB - 1) / MIB * MIB;
 	sb->data_at = at;
-	sb->shards_max = (uint32_t)shards;
-	sb->journal_blocks = (uint32_t)journal;
-	sb->extents = (uint32_t)extents;
 	return at + 65 * FMT_PAGE > bytes ? 0 : (bytes - at) / FMT_PAGE - 1;
 }
 

@@ -34,14 +34,14 @@ void doubt_shard(struct store *st, uint32_t index)
 void doubt_all(struct store *st)
 {
 	memset(st->super->doubt.shards, 0xff, sizeof(st->super->doubt.shards));
-	st->recover->may_lack_shards = true;
+	st->super->doubt.lacks_shards = true;
 }
 
 bool doubt_is_pending(const struct store *st)
 {
 	static const struct fmt_doubt none;
 
-	return st->recover->may_lack_shards || memcmp(&st->super->doubt, &none, sizeof(none)) != 0;
+	return memcmp(&st->super->doubt, &none, sizeof(none)) != 0;
 }
 
 static void demote(struct store *st, struct shard *sh)
@@ -74,11 +74,10 @@ void doubt_apply(struct store *st)
 {
 	struct fmt_doubt *d = &st->super->doubt;
 
-	if (st->recover->may_lack_shards && uuid_zero(&d->former) && !st->read_only) {
+	if (d->lacks_shards && uuid_zero(&d->former) && !st->read_only) {
 		d->former = st->super->uuid;
 		change_second_half(st, &st->super->uuid);
 	}
-	st->recover->may_lack_shards = false;
 	for (uint32_t i = 0; i < st->shards.end; i++) {
 		struct shard *sh = shard_at(st, i);
 

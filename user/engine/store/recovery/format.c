@@ -12,7 +12,11 @@
 static void provision_next(struct store *st, int res)
 {
 	struct recover *r = st->recover;
-	uint64_t left = st->super->journal_blocks - r->provisioned, at = r->provisioned;
+	const struct fmt_super *sb = st->super;
+	/* Zone V too, unless it is in use. */
+	uint64_t end =
+		st_has_stamps(st) ? sb->journal_blocks : (sb->table_at - sb->journal_at) / FMT_PAGE;
+	uint64_t left = end - r->provisioned, at = r->provisioned;
 	uint64_t n = min_u64(left, SCRATCH_BYTES / FMT_PAGE);
 
 	if (res || !n) {

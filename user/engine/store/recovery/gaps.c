@@ -62,7 +62,7 @@ void gap_close(struct store *st, const struct fmt_journal *b)
 
 	if (!r->gap || !e || !e->buckets)
 		return;
-	st->recover->may_lack_shards |= was_changed(b, e, 0, r->gap);
+	st->super->doubt.lacks_shards |= was_changed(b, e, 0, r->gap);
 	for (uint32_t i = 0; i < st->super->shards_max && STORE_RULE(J3_BUCKETS); i++)
 		if (was_changed(b, e, fmt_bucket_of(i), r->gap))
 			doubt_shard(st, i);

@@ -10,7 +10,6 @@
 
 #define CRASHES_MAX 3u /* of an unverified store: its tables may be the cause */
 
-static void load_shards(struct store *st);
 static void read_super(struct store *st);
 
 static void free_recovery(struct recover *r)
@@ -47,6 +46,26 @@ static void provision_tables(struct store *st, int err)
 		recover_provision_pool(st, end_open);
 }
 
+static void handle_stamps_added(struct store *st, int err)
+{
+	if (err)
+		st_fail_call(st, err, "superblock write");
+	else
+		provision_tables(st, 0);
+}
+
+/* The journal is empty now, so a store of an older version can get its zone V. */
+static void add_stamps(struct store *st, int err)
+{
+	if (err || !layout_add_stamps(st->super)) {
+		provision_tables(st, err);
+		return;
+	}
+	XBD_ASSERT(st->journal.written == st->super->ckpt_lsn);
+	st->journal.ring = st->super->journal_blocks;
+	super_write(st, handle_stamps_added);
+}
+
 static void handle_rebuilt(struct store *st, int err)
 {
 	if (err)
@@ -58,7 +77,7 @@ static void handle_rebuilt(struct store *st, int err)
 	else if (st->read_only)
 		end_open(st, 0);
 	else
-		journal_provision(st, provision_tables);
+		journal_provision(st, add_stamps);
 }
 
 static void handle_replayed(struct store *st)
@@ -108,6 +127,7 @@ void open_free_memory(struct store *st)
 	table_free(st);
 	slots_free_memory(st);
 	journal_free_memory(st);
+	stamps_free_memory(st);
 	free(st->discards.marked);
 	if (st->recover)
 		free_recovery(st->recover);
@@ -152,7 +172,7 @@ static void use_spacemap(struct store *st)
 	const struct recover *r = st->recover;
 
 	st->unmerged = st->unverified = true;
-	if (r->lost_shards || r->lost_pages || r->lost_cuts || extents_assign_all(st) == UINT32_MAX)
+	if (r->lost_pages || r->lost_cuts || extents_assign_all(st) == UINT32_MAX)
 		retry(st);
 	else
 		spacemap_load(st, handle_spacemap);
@@ -163,7 +183,7 @@ static bool trusts_spacemap(const struct store *st)
 	const struct fmt_super *sb = st->super;
 
 	return sb->spacemap.boot && sb->spacemap.boot == sb->boot && st->recover->before &&
-	       sb->spacemap.crashes < CRASHES_MAX &&
+	       sb->spacemap.crashes < CRASHES_MAX && st_has_stamps(st) && spacemap_has_stamps(st) &&
 	       sb->spacemap.extents <= spacemap_max_extents(st) && !sb->unsealed &&
 	       (sb->placed || !st->disk->thin) && !st->read_only && !st->check_tables &&
 	       !st->recovery.grown && !st->tables->all_fit;
@@ -175,6 +195,10 @@ static void use_cuts(struct store *st, int err)
 {
 	if (err)
 		st_fail_call(st, err, "tables");
+	else if (st->recover->is_offline) /* what it seems to have lost must not be recorded */
+		handle_rebuilt(st, -EIO);
+	else if (!st_has_stamps(st) || doubt_is_pending(st))
+		read_tables(st, 0);
 	else if (st->recover->summary)
 		summary_load(st, handle_summary);
 	else if (st_has_spacemap(st))
@@ -191,93 +215,14 @@ static void use_shards(struct store *st, int err)
 		cut_list_load(st, use_cuts);
 }
 
-/* --- shard pages: both copies of many at a time --- */
-
-static bool is_shard_valid(const struct store *st, const struct fmt_shard *p, uint32_t index)
+static void load_directory(struct store *st)
 {
-	if (!page_is_valid(st->super, p, FMT_SHARD_MAGIC) || p->index != index)
-		return false;
-	return !p->used || p->shard < XBD_SHARDS_MAX;
-}
-
-static void load_shard(struct store *st, uint32_t index, const struct fmt_shard *a,
-		       const struct fmt_shard *b)
-{
-	bool ok_a = is_shard_valid(st, a, index), ok_b = is_shard_valid(st, b, index);
-	const struct fmt_shard *best = ok_a && (!ok_b || a->lsn >= b->lsn) ? a : b;
-	struct store_finding f = {ok_a || ok_b ? FINDING_SHARD_COPY : FINDING_SHARD_LOST, 0, index};
-	struct shard *sh;
-
-	if (!ok_a || !ok_b)
-		st_add_finding(st, &f);
-	if (!ok_a && !ok_b) {
-		st->recover->lost_shards++;
-		st->recover->may_lack_shards = true;
-		shard_at(st, index)->damaged = true;
-		shard_clear_page(st, index);
-		return;
-	}
-	if (!best->used || shard_find(st, best->shard)) {
-		if (!ok_a || !ok_b)
-			shard_clear_page(st, index);
-		return;
-	}
-	sh = shard_create_at(st, best->shard, index);
-	sh->page = *best;
-	st_note_page_lsn(st, best->lsn);
-	shard_note_forgotten(st, sh, best->gone_shard, best->gone_epoch);
-	sh->held = true;
-	sh->dirty = !ok_a || !ok_b || !page_copies_agree(a, b);
-	sh->second_first = best == a;
-	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++) {
-		bool mapped = sh->page.ext[i] == FMT_EXT_MAPPED && fmt_is_mapped(st->super);
-
-		if (sh->page.ext[i] > st->super->extents && !mapped)
-			sh->page.ext[i] = 0;
-	}
-}
-
-/* How many shard pages are read at once. */
-static uint32_t count_shard_pages(const struct store *st)
-{
-	uint32_t left = st->super->shards_max - st->recover->shard;
-
-	return min_u64(left, SCRATCH_BYTES / FMT_PAGE);
-}
-
-static void handle_second_shards(struct store *st)
-{
-	uint32_t n = count_shard_pages(st);
-
-	for (uint32_t i = 0; i < n; i++)
-		load_shard(st, st->recover->shard + i,
-			   (const struct fmt_shard *)(st->scratch[0] + (size_t)i * FMT_PAGE),
-			   (const struct fmt_shard *)(st->scratch[1] + (size_t)i * FMT_PAGE));
-	st->recover->shard += n;
-	load_shards(st);
-}
-
-static void handle_first_shards(struct store *st)
-{
-	uint64_t page = (uint64_t)st->super->shards_max + st->recover->shard;
-
-	recover_read(st, st->super->shards_at + page * FMT_PAGE,
-		     (uint64_t)count_shard_pages(st) * FMT_PAGE, st->scratch[1],
-		     handle_second_shards);
+	table_load_directory(st, use_shards);
 }
 
 static void load_shards(struct store *st)
 {
-	struct recover *r = st->recover;
-
-	XBD_ASSERT(r->shard <= st->super->shards_max);
-	if (r->shard == st->super->shards_max) {
-		table_load_directory(st, use_shards);
-		return;
-	}
-	recover_read(st, st->super->shards_at + (uint64_t)r->shard * FMT_PAGE,
-		     (uint64_t)count_shard_pages(st) * FMT_PAGE, st->scratch[0],
-		     handle_first_shards);
+	shards_load(st, load_directory);
 }
 
 /* --- superblock --- */
@@ -287,7 +232,7 @@ static void handle_flushed(struct store *st, int err)
 	if (err)
 		st_fail_call(st, err, "flush");
 	else
-		load_shards(st);
+		stamps_load(st, load_shards);
 }
 
 static void handle_super_written(struct store *st, int err)
@@ -296,13 +241,12 @@ static void handle_super_written(struct store *st, int err)
 		st_fail_call(st, err, "superblock write");
 		return;
 	}
-	st->recover->shard = 0;
 	/* recovery frees and reuses slots on the strength of what it reads */
 	if (st->disk->volatile_cache && !st->recovery.clean && !st->read_only &&
 	    STORE_RULE(OPEN_FLUSH))
 		st_start_step(st, DISK_FLUSH, 0, NULL, 0, handle_flushed);
 	else
-		load_shards(st);
+		stamps_load(st, load_shards);
 }
 
 /* All is tried even if there is no memory for some of it: so it is known how much is needed. */
@@ -314,6 +258,7 @@ static int alloc_all(struct store *st)
 	err |= slots_alloc(st);
 	err |= discard_alloc(st);
 	err |= journal_alloc(st);
+	err |= stamps_alloc(st);
 	return err ? -ENOMEM : 0;
 }
 
@@ -408,11 +353,14 @@ static void use_super(struct store *st)
 			(unsigned long long)st->mem_bytes >> 20);
 		return;
 	}
+	stamps_check_name(st->super);
 	st->recovery.clean = st->super->clean;
 	st->recover->summary = summary_take_name(st, st->recover->chosen) && !st->read_only &&
-			       !st->check_tables && !st->recovery.grown;
+			       !st->check_tables && !st->recovery.grown && st_has_stamps(st);
 	st->recovery.stopped = map->stopped && map->boot == st->super->boot;
 	map->boot = trusts_spacemap(st) ? map->boot + 1 : 0;
+	if (map->boot && !st->recovery.clean && !stamps_add_level(st->super))
+		map->boot = 0;
 	map->stopped = 0;
 	map->crashes = map->boot && !st->recover->summary ? map->crashes + 1 : 0;
 	if (st->read_only) {
@@ -421,6 +369,7 @@ static void use_super(struct store *st)
 	}
 	st->recover->interrupted = !st->super->clean && st->super->recovered != st->super->boot;
 	st->super->boot++;
+	st->super->stamps.boot += st_has_stamps(st);
 	if ((st->recover->summary || map->boot) && fmt_is_mapped(st->super))
 		st->super->recovered = st->super->boot;
 	st->super->clean = 0;

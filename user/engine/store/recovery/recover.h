@@ -2,7 +2,9 @@
 /*
  * Opening a store, step by step; open.c calls the others in this order.
  *
- *   open.c            superblock, shard pages
+ *   open.c            the superblock
+ *   stamps_load.c     the stamps
+ *   shard_load.c      the shard pages
  *   table/dir.c       the page directory
  *   summary_load.c    after a close in order: what the table pages would tell
  *   spacemap_load.c   else the space map, and resume.c in place of rebuild.c
@@ -127,6 +129,8 @@ struct recover {
 	struct extent_read reads[EXTENT_READS];
 	struct page_reads page_reads;
 	struct dir_load dir;
+	void (*stamps_loaded)(struct store *st);
+	void (*shards_loaded)(struct store *st);
 	void (*tables_loaded)(struct store *st);
 	struct recover_read read;
 	bool is_offline; /* a read error was not a bad sector, so it proves no damage */
@@ -137,7 +141,7 @@ struct recover {
 	uint32_t repair_crc;	   /* its checksum */
 	void (*slots_repaired)(struct store *st, int err);
 	uint32_t lost_blocks, lost_pages, lost_shards;
-	bool may_lack_shards;		  /* the page or the first record of a shard is lost */
+	bool lacks_stamps;		  /* a copy of a stamp page is damaged */
 	bool lost_cuts;			  /* their list: no live block depends on it */
 	uint64_t twice[DOUBLE_SLOTS_MAX]; /* slots that two entries name */
 	uint32_t ntwice;
@@ -169,6 +173,14 @@ void recover_provision_pool(struct store *st, void (*next)(struct store *st, int
 /* Blocks that cannot be read are zeroes in `buf`, and bits in recover.read.unread. */
 void recover_read(struct store *st, uint64_t offset, uint64_t len, uint8_t *buf,
 		  void (*next)(struct store *st));
+
+/* --- stamps_load.c --- */
+/* Clears sb->stamps unless they are valid. */
+void stamps_check_name(struct fmt_super *sb);
+void stamps_load(struct store *st, void (*next)(struct store *st));
+
+/* --- shard_load.c --- */
+void shards_load(struct store *st, void (*next)(struct store *st));
 
 /* --- load.c --- */
 void load_tables(struct store *st, void (*next)(struct store *st));

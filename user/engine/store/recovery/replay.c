@@ -49,7 +49,7 @@ static void drop_record(struct store *st, struct shard *sh)
 	if (sh)
 		sh->damaged = true;
 	else
-		st->recover->may_lack_shards = true;
+		st->super->doubt.lacks_shards = true;
 }
 
 static bool is_placeholder(const struct fmt_record *rec)

@@ -69,9 +69,12 @@ static void scan_blocks(struct store *st)
 		if (!is_valid(st, b)) {
 			if (is_garbage(st, b) || bitmap_test(st->recover->read.unread, i))
 				slot_vec_add(&r->damaged, r->first + i);
-		} else if (b->lsn % st->super->journal_blocks == r->first + i &&
-			   b->lsn > st->super->ckpt_lsn) {
+		} else if (b->lsn <= st->super->ckpt_lsn) {
+			continue;
+		} else if (b->lsn % st->super->journal_blocks == r->first + i) {
 			scan_block(st, b);
+		} else { /* misplaced */
+			slot_vec_add(&r->damaged, r->first + i);
 		}
 	}
 	r->first += r->n;

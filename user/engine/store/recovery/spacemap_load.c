@@ -56,13 +56,29 @@ static void take_slots(struct store *st, uint64_t first, const struct spacemap_p
 									 : p->word[w - first]);
 }
 
+/* An interrupted checkpoint leaves newer pages (invariant 23). */
+static bool accept_page(struct store *st, uint32_t number, const struct spacemap_page *p)
+{
+	uint64_t at = stamps_of_spacemap(st, number);
+
+	if (!page_is_valid(st->super, p, SPACEMAP_MAGIC) || p->number != number)
+		return false;
+	if (p->seq > st->super->stamps.seq)
+		stamps_set(st, at, stamp_confirm(stamps_get(st, at), p));
+	return stamp_matches(stamps_get(st, at), p) || !STORE_RULE(V3_MAP);
+}
+
 static bool take_page(struct store *st, uint32_t number, const struct spacemap_page *p)
 {
 	uint64_t index;
 	enum spacemap_kind kind = spacemap_locate(st, number, &index);
+	struct store_finding f = {.kind = FINDING_SPACEMAP_PAGE, .at = number};
 
-	if (!page_is_valid(st->super, p, SPACEMAP_MAGIC) || p->number != number)
+	if (!accept_page(st, number, p)) {
+		if (kind != SPACEMAP_HEAD)
+			st_add_finding(st->recover->before, &f); /* the opening begins again */
 		return false;
+	}
 	if (kind == SPACEMAP_CHAINS && p->gen == st->super->spacemap.gen)
 		memcpy(st->spacemap.chains, p->word, sizeof(p->word));
 	else if (kind == SPACEMAP_SLOTS)
@@ -94,6 +110,8 @@ static void end_load(struct store *st)
 
 	slots_count(st);
 	spacemap_adopt(st);
+	if (!st->recovery.clean)
+		table_loosen_stamps(st);
 	/* The next checkpoint clears the marks, so it must save these slots. */
 	for (uint64_t w = 0; w < st->slots.words; w++)
 		if (bitmap_test(st->spacemap.chains, w / per))

@@ -36,6 +36,7 @@ struct summary_name {
 	uint32_t pages;	  /* without those of places */
 	uint32_t extents; /* table extents in use */
 	uint64_t cursor;  /* place of the slot where the search for free ones goes on */
+	uint64_t sum;	  /* of the checksums of `pages`: a misplaced one is valid too */
 };
 #define SUMMARY_NAME_AT (FMT_PAGE - 64u)
 

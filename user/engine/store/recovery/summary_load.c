@@ -64,6 +64,7 @@ static bool take_page(struct store *st, const struct summary_page *p)
 {
 	if (!is_ours(st, p) || p->index >= summary_count_pages(st, p->kind))
 		return false;
+	st->summary.name.sum -= p->head.crc;
 	switch (p->kind) {
 	case SUMMARY_SLOTS:
 		return take_slots(st, p);
@@ -101,7 +102,7 @@ static void end_load(struct store *st, int err)
 	struct summary *s = &st->summary;
 
 	XBD_ASSERT(!s->inflight);
-	if (!err && s->loaded != s->name.pages)
+	if (!err && (s->loaded != s->name.pages || (s->name.sum && STORE_RULE(V6_SUMMARY))))
 		err = -XBD_ECORRUPT;
 	for (uint32_t i = 0; i < st->tables->end; i++) {
 		if (!err && st->tables->extents[i].shard) {
@@ -224,7 +225,7 @@ void summary_load(struct store *st, void (*next)(struct store *st, int err))
 
 	*s = (struct summary){.name = s->name, .next = next};
 	slots_set_all_free(st);
-	if (extents_assign_all(st) == s->name.extents && !st->recover->lost_shards)
+	if (extents_assign_all(st) == s->name.extents)
 		read_places(st, s->name.places);
 	else
 		end_load(st, -XBD_ECORRUPT);

@@ -98,6 +98,7 @@ static bool make_next(struct store *st, struct summary_page *p)
 			if (!fill[s->kind](st, index, p))
 				continue;
 			seal(st, p, s->kind, index);
+			s->name.sum += p->head.crc;
 			return true;
 		}
 	}

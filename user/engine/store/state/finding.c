@@ -35,15 +35,15 @@ static void write_place(const struct store_finding *f, char *text, size_t size)
 	if (f->kind == FINDING_SUPER_COPY)
 		snprintf(text, size, "copy %llu", at);
 	else if (f->kind == FINDING_CUTS_COPY || f->kind == FINDING_CUTS_LOST ||
-		 f->kind == FINDING_SUPER_STALE)
+		 f->kind == FINDING_SUPER_STALE || f->kind == FINDING_STAMPS_STALE)
 		snprintf(text, size, "all shards");
 	else if (f->kind == FINDING_SHARD_DEMOTED)
 		snprintf(text, size, "shard %u", f->shard);
 	else if (f->kind == FINDING_CUT_KNOWN_BAD)
 		snprintf(text, size, "shard %u snapshot version %u.%llu", f->shard,
 			 XBD_VER_EPOCH(f->ver), (unsigned long long)XBD_VER_SEQ(f->ver));
-	else if (number / 100 == 2 || f->kind == FINDING_DIRECTORY_COPY ||
-		 f->kind == FINDING_DIRECTORY_LOST)
+	else if (number / 100 <= 2 || f->kind == FINDING_SPACEMAP_PAGE ||
+		 f->kind == FINDING_DIRECTORY_COPY || f->kind == FINDING_DIRECTORY_LOST)
 		snprintf(text, size, "page %llu", at);
 	else if (number / 100 == 4 && f->kind != FINDING_TAIL_REPAIRED &&
 		 f->kind != FINDING_TAIL_TORN)

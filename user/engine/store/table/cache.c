@@ -188,14 +188,6 @@ void cache_forget(struct store *st, uint32_t ext, uint32_t page)
 
 /* --- reading --- */
 
-bool page_is_copy(const struct store *st, uint32_t ext, uint32_t page, const struct fmt_table *t)
-{
-	const struct extent *x = &st->tables->extents[ext];
-
-	return page_is_valid(st->super, t, FMT_TABLE_MAGIC) && t->shard == x->id &&
-	       t->gen == x->gen && t->index == x->index * FMT_EXT_PAGES + page;
-}
-
 /* The page is in memory at least until all that wait for it have been called. */
 static void wake_up(struct store *st, struct frame *f)
 {
@@ -217,25 +209,6 @@ static void wake_up(struct store *st, struct frame *f)
 
 static void submit_read(struct store *st, struct frame *f);
 
-void page_note_damage(struct store *st, uint32_t ext, uint32_t page, uint32_t copy)
-{
-	struct extent *x = &st->tables->extents[ext];
-	struct store_finding found = {FINDING_TABLE_COPY, x->id,
-				      (x->index * FMT_EXT_PAGES + page) *
-					      (uint64_t)fmt_entries(st->super)};
-
-	XBD_ASSERT(copy < 2);
-	st_add_finding(st, &found);
-	if (x->shard)
-		bitmap_set(x->dirty, page);
-	if (bitmap_test(x->uneven, page)) /* the other copy does not count */
-		return;
-	if (copy)
-		bitmap_set(x->second_first, page);
-	else
-		bitmap_clear(x->second_first, page);
-}
-
 static void handle_read(struct disk_op *io)
 {
 	struct frame *f = container_of(io, struct frame, io);
@@ -244,7 +217,7 @@ static void handle_read(struct disk_op *io)
 
 	XBD_ASSERT(st->ios && f->reading && t->reading);
 	st->ios--;
-	if (!st->failed && (io->res || !page_is_copy(st, f->ext, f->page, cache_page(st, f)))) {
+	if (!st->failed && (io->res || !page_accept(st, f->ext, f->page, cache_page(st, f)))) {
 		if (!f->again) { /* the same copy if only that one counts */
 			f->again = true;
 			f->copy ^= !bitmap_test(t->extents[f->ext].uneven, f->page);

@@ -43,6 +43,7 @@ static bool read_next(struct store *st, struct table_check *c)
 		.done = handle_read,
 		.owner = st,
 	};
+	c->checkpoints = st->counters.checkpoints;
 	st_submit_io(st, &c->io);
 	return true;
 }
@@ -59,8 +60,9 @@ static void handle_read(struct disk_op *io)
 		uint32_t page = c->first % FMT_EXT_PAGES;
 
 		if (has_copies(st, &st->tables->extents[c->ext], page) &&
+		    c->checkpoints == st->counters.checkpoints &&
 		    offset_of(st, c, c->first) == io->offset + i * FMT_PAGE &&
-		    (io->res || !page_is_copy(st, c->ext, page, &t[i])))
+		    (io->res || !page_is_current(st, c->ext, page, &t[i])))
 			page_note_damage(st, c->ext, page, c->first / FMT_EXT_PAGES);
 	}
 	if (st->failed || st->phase != PHASE_OPEN || !read_next(st, c))

@@ -18,6 +18,7 @@ struct table_check {
 	void (*done)(struct table_check *c);
 	/* private */
 	struct disk_op io;
+	uint64_t checkpoints;	  /* when it began: a later one may have replaced the pages */
 	uint32_t ext, first, end; /* pages, those of both copies counted */
 };
 

@@ -62,6 +62,8 @@ static bool next_in_extent(struct store *st, uint32_t ext, struct fmt_dir_item *
 					      .kind = FMT_DIR_PLACE};
 		if (p->placed) {
 			memcpy(item->slot, p->slot, sizeof(item->slot));
+			item->first = (uint8_t)p->stamp;
+			item->count = (uint8_t)(p->stamp >> 8);
 		} else {
 			item->kind = p->runs[c->run].kind;
 			item->first = p->runs[c->run].first;
@@ -160,6 +162,7 @@ static int load_item(struct store *st, const struct fmt_dir_item *item)
 	if (item->kind == FMT_DIR_PLACE) {
 		memcpy(p->slot, item->slot, sizeof(p->slot));
 		p->placed = true;
+		p->stamp = st_has_stamps(st) ? (uint16_t)(item->count << 8 | item->first) : 0;
 	}
 	m->items++;
 	st->recover->dir.reached = (uint64_t)(p - m->pages);

@@ -171,6 +171,8 @@ static void copy_page(struct store *st, uint32_t ext, uint32_t page, uint32_t co
 	to->shard = x->id;
 	to->index = x->index * FMT_EXT_PAGES + page;
 	page_seal(st->super, to, FMT_TABLE_MAGIC);
+	if (copy == 1)
+		page_renew_stamp(st, ext, page, to);
 }
 
 /* Which copy of the page is due when the checkpoint is at `copy`. */
@@ -258,7 +260,7 @@ static bool is_torn_with_chain(const struct store *st, const struct fmt_table *t
 }
 
 /*
- * Takes the newest valid copy. If the copies differ, the checkpoint that ends the opening makes
+ * Takes the newest current copy. If the copies differ, the checkpoint that ends the opening makes
  * them equal. It writes the other copy first, because this one may be the only good one.
  */
 static void load_page(struct store *st, uint32_t ext, uint32_t page, const struct fmt_table *c[2])
@@ -268,12 +270,13 @@ static void load_page(struct store *st, uint32_t ext, uint32_t page, const struc
 				  (x->index * FMT_EXT_PAGES + page) *
 					  (uint64_t)fmt_entries(st->super)};
 	const struct fmt_table *best = NULL;
+	uint16_t stamp = STORE_RULE(V1_TABLE) ? page_get_stamp(st, ext, page) : 0;
 	bool ok[2];
 
 	XBD_ASSERT(c[0] && c[1]);
 	for (unsigned i = 0; i < 2; i++) {
-		ok[i] = page_is_copy(st, ext, page, c[i]);
-		if (ok[i] && (!best || c[i]->lsn > best->lsn))
+		ok[i] = page_is_copy(st, ext, page, c[i]) && stamp_admits(st, stamp, c[i]);
+		if (ok[i] && (!best || stamp_prefers(stamp, c[i], best)))
 			best = c[i];
 		if (!ok[i] && is_torn_with_chain(st, c[i]))
 			slot_vec_add(&st->history.torn, page_offset(st, ext, page, i));
@@ -287,6 +290,7 @@ static void load_page(struct store *st, uint32_t ext, uint32_t page, const struc
 		bitmap_set(x->lost, page);
 		claims_give_up(st);
 	} else {
+		page_confirm_stamp(st, ext, page, best);
 		if (best == c[0])
 			bitmap_set(x->second_first, page);
 		if (claims_are_counted(st)) {
@@ -306,6 +310,8 @@ void table_load_extent(struct store *st, struct shard *sh, uint32_t index, const
 	uint32_t ext = sh->page.ext[index] - 1;
 
 	XBD_ASSERT(index < FMT_SHARD_EXTS && ext < st->tables->count);
+	if (sh->damaged && st->tables->extents[ext].shard) /* its stale page has lost the extent */
+		return;
 	extent_assign(st, ext, sh, index);
 	st->tables->extents[ext].live = true;
 	for (uint32_t page = 0; page < FMT_EXT_PAGES; page++) {

@@ -58,6 +58,7 @@ struct map_page {
 		};
 	};
 	uint16_t users; /* operations in flight that change it */
+	uint16_t stamp; /* placed: see ondisk/stamps.h */
 	uint8_t nruns;	/* not 0 = packed */
 	bool placed, reserved;
 	bool lost; /* opening: the directory is damaged where it would name the page */

@@ -105,6 +105,7 @@ static bool keep_placed(struct store *st, uint32_t ext, uint32_t page, const str
 {
 	const struct map_page *p = map_page(st, ext, page);
 
+	st->tables->map.dirty = true; /* for its stamp */
 	if (!p->placed)
 		return place(st, ext, page);
 	if (pair_is_apart(p->slot) || st->phase != PHASE_OPEN || !f || !list_is_linked(&f->busy) ||

@@ -305,10 +305,24 @@ static inline bool page_is_known(const struct extent *x, uint32_t page)
 	       bitmap_test(x->packed, page);
 }
 void page_make(const struct store *st, const struct extent *x, uint32_t page, struct fmt_table *t);
+
+/* --- copies.c --- */
 /* This copy is damaged, the other one is not: the next checkpoint writes both, this one first;
  * until then the other one is read. */
 void page_note_damage(struct store *st, uint32_t ext, uint32_t page, uint32_t copy);
 /* Is this copy of the page valid? */
 bool page_is_copy(const struct store *st, uint32_t ext, uint32_t page, const struct fmt_table *t);
+/* ... and not stale? */
+bool page_is_current(const struct store *st, uint32_t ext, uint32_t page,
+		     const struct fmt_table *t);
+/* page_is_current for a copy that is then used. May take the store out of service. */
+bool page_accept(struct store *st, uint32_t ext, uint32_t page, const struct fmt_table *t);
+uint16_t page_get_stamp(const struct store *st, uint32_t ext, uint32_t page);
+/* The checkpoint writes its last copy. */
+void page_renew_stamp(struct store *st, uint32_t ext, uint32_t page, const struct fmt_table *t);
+/* This copy was read, and counts. */
+void page_confirm_stamp(struct store *st, uint32_t ext, uint32_t page, const struct fmt_table *t);
+/* ondisk/stamps.h, invariant 30 */
+void table_loosen_stamps(struct store *st);
 
 #endif

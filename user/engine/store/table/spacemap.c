@@ -69,6 +69,11 @@ uint32_t spacemap_count_unflushed(const struct store *st)
 	return (uint32_t)clamp_u64(st->super->journal_blocks / 64, 4, 1024);
 }
 
+bool spacemap_has_stamps(const struct store *st)
+{
+	return stamps_cover_spacemap(st, count_own_extents(st) * PAGES_PER_EXTENT);
+}
+
 /* --- opening --- */
 
 void spacemap_adopt(struct store *st)
@@ -94,7 +99,8 @@ bool spacemap_plan(struct store *st)
 {
 	struct spacemap *m = &st->spacemap;
 
-	if (st->tables->all_fit || st->read_only || st->tables->end >= spacemap_max_extents(st))
+	if (st->tables->all_fit || st->read_only || st->tables->end >= spacemap_max_extents(st) ||
+	    !spacemap_has_stamps(st))
 		return false;
 	if (!m->reserved && (m->forced || is_worthwhile(st)) &&
 	    extents_reserve_last(st, spacemap_first_extent(st)))
@@ -174,7 +180,9 @@ static void fill_page(struct store *st, uint32_t number, struct spacemap_page *p
 	} else if (kind == SPACEMAP_DATA) {
 		fill_data(st, index, p);
 	}
+	p->seq = st->super->seq + 1;
 	page_seal(st->super, p, SPACEMAP_MAGIC);
+	stamps_renew(st, stamps_of_spacemap(st, number), p);
 }
 
 void spacemap_prepare_batch(struct store *st, void (*next)(struct store *st, int err))
@@ -261,7 +269,7 @@ void spacemap_invalidate(struct store *st)
 {
 	struct spacemap *m = &st->spacemap;
 
-	if (!st_has_spacemap(st))
+	if (!st_has_spacemap(st) && !st->stamps.has_alarm)
 		return;
 	m->io = (struct disk_op){
 		.kind = DISK_WRITE,
@@ -272,5 +280,10 @@ void spacemap_invalidate(struct store *st)
 		.done = handle_invalidated,
 		.owner = st,
 	};
+	if (st->stamps.has_alarm) { /* the journal has continued, so nothing else shows its loss */
+		m->io.offset = layout_stamps_at(st->super);
+		m->io.buf = st->verify;
+		stamps_make_alarm(st, m->io.buf);
+	}
 	st_submit_io(st, &m->io);
 }

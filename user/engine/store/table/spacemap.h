@@ -70,7 +70,8 @@ struct spacemap_page {
 	uint64_t gen;		     /* 16 SPACEMAP_CHAINS: as in struct fmt_spacemap */
 	struct spacemap_owner owner; /* 24 SPACEMAP_HIGHEST */
 	uint32_t number;	     /* 40 of this page in the map */
-	uint8_t pad[20];	     /* 44 zero */
+	uint8_t pad[12];	     /* 44 zero */
+	uint64_t seq;		     /* 56 of the superblock that ends its checkpoint */
 	union {
 		uint64_t word[SPACEMAP_WORDS];
 		struct spacemap_data extent[SPACEMAP_GROUP];
@@ -100,6 +101,8 @@ uint64_t spacemap_offset(const struct store *st, uint32_t number);
 /* The kind of a page. *index: the first extent, or the first word of the bitmap. */
 enum spacemap_kind spacemap_locate(const struct store *st, uint32_t number, uint64_t *index);
 uint32_t spacemap_count_unflushed(const struct store *st);
+/* Has zone V room for them? */
+bool spacemap_has_stamps(const struct store *st);
 
 /* --- opening --- */
 /* Slots and regions are as the valid map has them, or lower. */

@@ -17,24 +17,26 @@ static const struct fmt_table *choose_copy(struct store *st, const struct survey
 {
 	struct extent *x = &st->tables->extents[s->ext];
 	uint32_t copy = !bitmap_test(x->second_first, page);
-	bool ok[2] = {page_is_copy(st, s->ext, page, get_copy(s, page, 0)),
-		      page_is_copy(st, s->ext, page, get_copy(s, page, 1))};
+	const struct fmt_table *t = get_copy(s, page, copy), *other = get_copy(s, page, !copy);
 	bool is_written = st->checkpoint.running && bitmap_test(x->checkpoint, page);
 
 	if (is_written && cache_find(st, s->ext, page) && !cache_find(st, s->ext, page)->reading)
 		return NULL;
-	if (bitmap_test(x->uneven, page) || (!ok[0] && !ok[1]))
-		return ok[copy] ? get_copy(s, page, copy) : NULL;
-	if (!ok[0] || !ok[1]) {
-		page_note_damage(st, s->ext, page, ok[0]);
-		return get_copy(s, page, ok[1]);
+	if (bitmap_test(x->uneven, page))
+		return page_accept(st, s->ext, page, t) ? t : NULL;
+	if (!page_accept(st, s->ext, page, t)) {
+		if (!page_accept(st, s->ext, page, other))
+			return NULL;
+		page_note_damage(st, s->ext, page, copy);
+		return other;
 	}
-	if (!page_copies_agree(get_copy(s, page, 0), get_copy(s, page, 1)) &&
-	    STORE_RULE(M5_COPIES)) {
+	if (!page_is_copy(st, s->ext, page, other)) {
+		page_note_damage(st, s->ext, page, !copy);
+	} else if (!page_copies_agree(t, other) && STORE_RULE(M5_COPIES)) {
 		bitmap_set(x->dirty, page);
 		bitmap_set(x->uneven, page);
 	}
-	return get_copy(s, page, copy);
+	return t;
 }
 
 /* False = an entry names a slot that is free, or that another entry names. */

@@ -44,6 +44,7 @@ struct fdisk {
 	uint64_t number;
 	struct journal_seen journal;
 	void *free_pages;
+	bool needs_check; /* of all tables, by the next opening */
 };
 
 struct fdisk *fdisk_new(struct sim *s, uint8_t host, uint64_t bytes, bool cache);

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Damage to the disk of a real store: to contents of blocks, and to what it knows of them. */
+#include <string.h>
+
 #include "base/crc32c.h"
+#include "base/uuid.h"
 #include "fdisk.h"
 #include "ondisk.h"
 #include "rstore.h"
@@ -104,4 +107,63 @@ void rstore_damage(struct mdisk *d)
 			fdisk_rot(d->fd, page);
 		d->fd->page[page].hit = true;
 	}
+}
+
+/* Its blocks are listed again; a shard that is gone may be created again, blank. */
+static void forget_shard(struct mdisk *d, unsigned k)
+{
+	struct mshard *sh = &d->shard[k];
+
+	TRACE(d->sim, "node %u: shard %u has lost its name", d->host, k);
+	sh->used = false;
+	sh->ncuts = 0;
+	for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++)
+		for (uint32_t i = 0; sh->region[r] && i < XBD_REGION_BLOCKS; i++)
+			sh->region[r]->b[i] = (struct mblock){.unsure = true};
+	d->rolled[k] = 0;
+	d->sim->host[d->host].old = NULL;
+	audit_forget(d->sim, d->host);
+}
+
+static bool is_lost(const struct store *st, unsigned k, const struct xbd_uuid *uuid)
+{
+	const struct xbd_state *state = rstore_state(st, st->sim->shard_id[k]);
+	const struct mdisk *d = st->disk;
+	struct xbd_uuid was = uuid_xor(&d->uuid, &d->shard[k].state.alias), is;
+
+	if (!state && uuid_equal(uuid, &d->uuid))
+		sim_fail(st->sim, "node %u: a shard is gone after a crash", d->host);
+	if (!state)
+		return true;
+	is = uuid_xor(uuid, &state->alias);
+	if (uuid_equal(&is, &was))
+		return false;
+	/* An interrupted JOIN may have renamed it too, but that changes both halves. */
+	if (!d->damaged && memcmp(&is, &was, sizeof(is) / 2) == 0)
+		sim_fail(st->sim, "node %u: a sound shard took a new name", d->host);
+	if (d->damaged && state->synced)
+		sim_fail(st->sim, "node %u: a shard is synced under a new name", d->host);
+	return d->damaged;
+}
+
+void rstore_note_losses(struct store *st, const struct xbd_uuid *uuid)
+{
+	struct mdisk *d = st->disk;
+
+	if (!d->damaged && !uuid_equal(uuid, &d->uuid))
+		sim_fail(st->sim, "node %u: a sound store took a new name", d->host);
+	for (unsigned k = 0; k < st->sim->opt.shards; k++)
+		if (d->shard[k].used && is_lost(st, k, uuid))
+			forget_shard(d, k);
+	for (unsigned k = 0; k < st->sim->opt.shards; k++) { /* the others keep their names */
+		struct xbd_uuid name = uuid_xor(&d->uuid, &d->shard[k].state.alias);
+
+		d->shard[k].state.alias = uuid_xor(&name, uuid);
+	}
+	d->uuid = *uuid;
+	if (d->damaged)
+		rstore_find_rot(d);
+	d->damaged = false;
+	for (uint32_t i = 0; i < d->fd->npages; i++)
+		d->fd->page[i].hit = false;
 }

@@ -24,6 +24,7 @@
 #define store_find_bad_block	  real_store_find_bad_block
 #define store_set_table_cache	  real_store_set_table_cache
 #define store_force_spacemap	  real_store_force_spacemap
+#define store_check_tables	  real_store_check_tables
 #define store_is_reading_tables	  real_store_is_reading_tables
 #define store_list_cuts		  real_store_list_cuts
 #define store_holds_above	  real_store_holds_above

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "rstore.h"
 
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/error.h"
 #include "fdisk.h"
@@ -22,6 +20,7 @@ const struct xbd_state *real_store_state(const struct rstore *st, uint32_t shard
 bool real_store_find_bad_block(struct rstore *st, uint32_t shard, uint32_t *block, uint64_t *ver);
 void real_store_set_table_cache(struct rstore *st, uint64_t bytes, uint32_t deltas);
 void real_store_force_spacemap(struct rstore *st);
+void real_store_check_tables(struct rstore *st);
 uint64_t real_store_free_space(const struct rstore *st);
 bool real_store_take_finding(struct rstore *st, struct store_finding *out);
 const char *real_store_error_text(const struct rstore *st);
@@ -289,20 +288,6 @@ static void list_regions(struct store *st, unsigned k)
 	}
 }
 
-/* What the store holds is asked of it anew; a shard that it lost may be created again, blank. */
-static void forget_shadow(struct mdisk *d)
-{
-	for (unsigned k = 0; k < d->sim->opt.shards; k++) {
-		struct mshard *sh = &d->shard[k];
-
-		sh->used = false;
-		sh->ncuts = 0;
-		for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++)
-			for (uint32_t i = 0; sh->region[r] && i < XBD_REGION_BLOCKS; i++)
-				sh->region[r]->b[i] = (struct mblock){.unsure = true};
-	}
-}
-
 static void trace_findings(struct store *st)
 {
 	struct store_finding f;
@@ -319,7 +304,6 @@ static void opened(void *ctx, int err)
 	struct store *st = ctx;
 	struct boot *b = boot_of(st);
 	struct store_info info;
-	bool renamed = false;
 
 	trace_findings(st);
 	if (err && (st->disk->failed || st->disk->damaged)) {
@@ -334,32 +318,16 @@ static void opened(void *ctx, int err)
 		sim_fail(st->sim, "node %u: boot counter %lu after %lu", st->host->id,
 			 (unsigned long)info.boot, (unsigned long)st->disk->boot);
 	st->disk->boot = info.boot;
-	if (memcmp(&info.uuid, &st->disk->uuid, sizeof(info.uuid)) != 0) {
-		if (!st->disk->damaged)
-			sim_fail(st->sim, "node %u: a sound store took a new name", st->host->id);
-		TRACE(st->sim, "node %u comes up under a new name", st->host->id);
-		renamed = true;
-		st->disk->uuid = info.uuid;
-		forget_shadow(st->disk);
-	} else if (st->disk->damaged) {
-		rstore_find_rot(st->disk); /* it says that no version is lost: so it has to be */
-	}
-	st->disk->damaged = false;
-	for (uint32_t i = 0; i < st->disk->fd->npages; i++)
-		st->disk->fd->page[i].hit = false;
+	rstore_note_losses(st, &info.uuid);
 	b->lists = 1;
 	for (unsigned k = 0; k < st->sim->opt.shards; k++) {
 		const struct xbd_state *state = real_store_state(st->real, st->sim->shard_id[k]);
 
 		audit_touch_all(st->sim, k);
-		if (!state && st->disk->shard[k].used)
-			sim_fail(st->sim, "node %u: a shard is gone after a crash", st->host->id);
 		if (!state)
 			continue;
 		st->disk->shard[k].kept = st->disk->shard[k].used;
 		mdisk_set_state(st->disk, k, state);
-		if (renamed) /* it may lack versions, and counts for nothing until it is filled */
-			st->disk->rolled[k] = state->synced;
 		list_regions(st, k);
 		st->disk->shard[k].ncuts = 0; /* all views are compared again */
 		rstore_learn_cuts(st, k);
@@ -379,6 +347,9 @@ static void open_store(struct store *st)
 		real_store_set_table_cache(st->real, pages * FD_PAGE, 16);
 	if (pages >= 6)
 		real_store_force_spacemap(st->real);
+	if (st->disk->fd->needs_check)
+		real_store_check_tables(st->real);
+	st->disk->fd->needs_check = false;
 	real_store_open(st->real, opened, st);
 }
 
@@ -442,15 +413,15 @@ void rstore_crash(struct store *st)
 	st->real = NULL;
 }
 
-/* xbdd exits if its tables turn out to be damaged after an opening by the space map. */
-static void exit_if_damaged(struct host *h)
+/* xbdd reopens a store that has found its metadata damaged, and has its tables checked. */
+static void reopen_if_damaged(struct host *h)
 {
 	struct store_info info;
 
 	if (!h->rep || !h->disk->was_damaged || h->disk->damaged)
 		return;
 	real_store_info(h->store->real, &info);
-	h->disk->damaged = info.unverified && info.fail_error == -XBD_ECORRUPT;
+	h->disk->damaged = info.fail_error == -XBD_ECORRUPT;
 	if (h->disk->damaged)
 		sim_after(h->sim, 50 * MS, EV_DISK, h->id, h->gen, 3, h->store);
 }
@@ -466,7 +437,7 @@ void rstore_event(struct sim *s, const struct event *ev)
 		if (f->op && host_asleep(h, ev))
 			return;
 		fdisk_event(s, ev);
-		exit_if_damaged(h);
+		reopen_if_damaged(h);
 		host_touch(h);
 	} else if (h->alive && h->gen == ev->gen && ev->arg == 1) {
 		real_store_free(st->real);
@@ -474,6 +445,7 @@ void rstore_event(struct sim *s, const struct event *ev)
 	} else if (h->alive && h->gen == ev->gen) {
 		bool gone = ev->arg == 2 && h->disk->damaged && !h->disk->failed;
 
+		h->disk->fd->needs_check = ev->arg == 3;
 		node_crash(h);
 		if (gone) /* beyond repair: replaced */
 			h->disk = mdisk_new(s, h->id);

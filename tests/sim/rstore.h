@@ -34,8 +34,10 @@ void rstore_event(struct sim *s, const struct event *ev);
 bool rstore_rot(struct mdisk *d, unsigned shard, uint32_t block);
 bool rstore_rot_version(struct mdisk *d, unsigned shard, uint32_t block,
 			const struct xbd_list_entry *e);
-/* Metadata is damaged: the store may come up as another one, or not at all. */
+/* Metadata is damaged: shards may come up under new names, or the store not at all. */
 void rstore_damage(struct mdisk *d);
+/* The store has opened with this UUID: the shadow forgets the shards that lost their names. */
+void rstore_note_losses(struct store *st, const struct xbd_uuid *uuid);
 /* Which blocks has it hit? The shadow learns it. */
 void rstore_find_rot(struct mdisk *d);
 /* End of a seed. */

@@ -146,8 +146,8 @@ static void choose_versions(struct co_shard *sh, struct co_job *j, uint64_t bloc
 /* Without its checksum, such a copy is not read even as a last resort. */
 static void reject_odd_checksums(struct co_job *j, uint32_t blocks)
 {
-	for (uint8_t b = 0; b < blocks; b++) {
-		j->block = b;
+	for (uint32_t b = 0; b < blocks; b++) {
+		j->block = (uint8_t)b;
 		FOR_BITS (i, co_version_vote_on_checksums(j).outvoted) {
 			j->list[i][b].crc = 0;
 			j->list[i][b].flags = XBD_F_BAD;

@@ -206,6 +206,7 @@ static bool leaves_summary(uint64_t op_ns)
 	rig_cache = (struct rig_cache){.pages = 4, .deltas = 64};
 	opts.disk.size = 1u << 30;
 	opts.disk.op_ns = op_ns;
+	opts.disk.order = FAKEDISK_IN_ORDER; /* the time counts from the first write that ends */
 	opts.format.shards_max = 20;
 	opts.format.journal_bytes = 1u << 20; /* the only checkpoint is that of the close */
 	rig_init(&rig, &opts);

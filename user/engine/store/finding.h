@@ -46,7 +46,7 @@ enum finding_class {
 	X(JOURNAL_REBUILT, 406, REPAIRABLE,                                                        \
 	  "journal: a damaged or torn block, rebuilt from the next one")                           \
 	X(JOURNAL_END, 407, NOTE,                                                                  \
-	  "journal: the block at its end is damaged, and may have held the last changes")          \
+	  "journal: its last block is torn by a crash or damaged, dropped")                        \
 	X(DATA_DAMAGED, 501, LOST, "block: its checksum does not match")                           \
 	X(DATA_UNREADABLE, 502, LOST, "block: read error from the disk")                           \
 	X(DATA_KNOWN_BAD, 503, LOST, "block: marked as damaged, not yet repaired")                 \

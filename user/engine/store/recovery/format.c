@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * store_format: old superblocks are wiped first and the new ones come last, so that a store half
- * made is no store. Table extents and the journal need nothing, unless the storage is thin
- * (thin.h): what lies there has another UUID and seed.
+ * made is no store. Table extents need nothing: what lies there has another UUID and seed. The
+ * journal is zeroed, for thin storage (thin.h) and so that recovery can recognize garbage in it.
  */
 #include <string.h>
 
@@ -32,7 +32,7 @@ static void provision_next(struct store *st, int res)
 void journal_provision(struct store *st, void (*next)(struct store *st, int err))
 {
 	XBD_ASSERT(!st->read_only && next);
-	if ((!st->disk->thin || st->super->placed) && !st->recover->replay.damaged.count) {
+	if (st->super->placed && !st->recover->replay.damaged.count) {
 		next(st, 0);
 		return;
 	}

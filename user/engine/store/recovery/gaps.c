@@ -9,6 +9,7 @@
  */
 #include <string.h>
 
+#include "engine/core/torn.h"
 #include "engine/store/internal.h"
 
 const struct fmt_echo *gap_find_echo(const struct fmt_journal *b)
@@ -79,6 +80,23 @@ static bool is_damaged(const struct store *st, uint64_t lsn)
 	return false;
 }
 
+/* The owners report it if that costs a write (core/torn.h). */
+static void note_torn_end(struct store *st, uint64_t lsn)
+{
+	st_add_finding(st, &(struct store_finding){.kind = FINDING_JOURNAL_END, .at = lsn});
+	for (uint32_t i = 0; i < st->shards.end; i++) {
+		struct shard *sh = shard_at(st, i);
+		struct xbd_state *s = &sh->page.state;
+
+		if (!sh->known || !s->synced || s->retired)
+			continue;
+		torn_add(s,
+			 (struct torn_note){.version = max_u64(s->comp, XBD_VER(s->synced, 0)) + 1,
+					    .last = XBD_BLOCKS_END - 1});
+		sh->dirty = true;
+	}
+}
+
 void gap_check_end(struct store *st)
 {
 	struct replay *r = &st->recover->replay;
@@ -89,9 +107,8 @@ void gap_check_end(struct store *st)
 	st->recover->no_memory |= r->damaged.failed;
 	if (proven > next || (is_damaged(st, next) && is_damaged(st, next + 1)))
 		gap_note_loss(st, next);
-	else if (proven == next || is_damaged(st, next))
-		st_add_finding(st,
-			       &(struct store_finding){.kind = FINDING_JOURNAL_END, .at = next});
+	else if (proven == next || is_damaged(st, next) || max_u64(r->torn, r->last) >= next)
+		note_torn_end(st, next);
 	if (r->gap)
 		doubt_all(st);
 	if (r->beyond && STORE_RULE(J6_SUPER)) {

@@ -87,6 +87,7 @@ struct replay {
 	uint64_t durable; /* the highest `durable` that a block names */
 	uint64_t flushed; /* a later block says that all up to this one were on stable storage */
 	uint64_t beyond;  /* the highest block that is too new for the superblock; 0 = none */
+	uint64_t torn;	  /* the highest block of which only the header may be intact */
 	uint64_t gap;	  /* the first lost block whose shards are not known yet; 0 = none */
 	struct slot_vec damaged; /* positions in the ring that are unreadable or hold garbage */
 	uint64_t first, n;	 /* blocks in the buffer: their place in the ring, how many */
@@ -161,7 +162,7 @@ struct recover {
 void open_free_memory(struct store *st);
 
 /* --- format.c --- */
-/* Writes all of the journal: once on thin storage, and again to repair bad sectors. Nothing in the
+/* Writes all of the journal: once, and again to repair bad sectors. Nothing in the
  * journal may be needed any more. */
 void journal_provision(struct store *st, void (*next)(struct store *st, int err));
 

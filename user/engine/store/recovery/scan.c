@@ -69,6 +69,9 @@ static void scan_blocks(struct store *st)
 		if (!is_valid(st, b)) {
 			if (is_garbage(st, b) || bitmap_test(st->recover->read.unread, i))
 				slot_vec_add(&r->damaged, r->first + i);
+			else if (b->lsn % st->super->journal_blocks == r->first + i &&
+				 b->uuid8 == st->super->uuid8)
+				r->torn = max_u64(r->torn, b->lsn);
 		} else if (b->lsn <= st->super->ckpt_lsn) {
 			continue;
 		} else if (b->lsn % st->super->journal_blocks == r->first + i) {

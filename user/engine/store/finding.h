@@ -37,6 +37,7 @@ enum finding_class {
 	  "table directory: one of two copies of a page is damaged")                               \
 	X(DIRECTORY_LOST, 307, LOST, "table directory: both copies of a page are damaged")         \
 	X(SPACEMAP_PAGE, 308, REPAIRABLE, "space map: a page is damaged or stale")                 \
+	X(TABLE_SPACE, 309, REPAIRABLE, "block table: an entry names a free slot")                 \
 	X(JOURNAL_REPAIRED, 401, REPAIRABLE, "journal: a damaged sector, corrected by parity")     \
 	X(JOURNAL_LOST, 402, LOST, "journal: a block with acknowledged changes is damaged")        \
 	X(JOURNAL_ORPHAN, 403, LOST, "journal: a record is inconsistent with its shard or table")  \

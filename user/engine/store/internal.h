@@ -113,8 +113,9 @@ struct store {
 	bool closing;		   /* the last checkpoint was started */
 	bool unmerged, unverified; /* see table/spacemap.h */
 	bool has_voids;		   /* opening found such records, or rebuilt a journal block */
-	bool check_tables;	   /* see store_check_tables */
-	bool rebinding;		   /* the next superblock names `next_cluster` */
+	bool is_inconsistent; /* tables and free space disagree: the next kick fails the store */
+	bool check_tables;    /* see store_check_tables */
+	bool rebinding;	      /* the next superblock names `next_cluster` */
 	struct xbd_uuid next_cluster;
 	bool revising; /* the next superblock has `next_revision` */
 	struct xbd_revision next_revision;

@@ -147,6 +147,8 @@ static void mark_clean(struct store *st, int err)
 	st->super->clean = !st->checkpoint.stopped;
 	st->super->spacemap.stopped = st->checkpoint.stopped;
 	st->super->spacemap.crashes = 0;
+	if (st->is_inconsistent)
+		st->super->spacemap.boot = 0;
 	super_write(st, end_close);
 }
 
@@ -233,6 +235,13 @@ static void kick_history(struct store *st)
 	history_run(st);
 }
 
+/* The next opening reads all tables, and finds the free space from them. */
+static void fail_inconsistent(struct store *st)
+{
+	st_add_finding(st, &(struct store_finding){.kind = FINDING_TABLE_SPACE});
+	st_fail(st, -XBD_ECORRUPT, "block table check");
+}
+
 static void handle_revision_written(struct store *st, int err)
 {
 	if (err)
@@ -243,6 +252,8 @@ void store_kick(struct store *st)
 {
 	if (st->delivering || (st->phase != PHASE_OPEN && st->phase != PHASE_CLOSING))
 		return;
+	if (st->is_inconsistent && !st->failed && !st->closing)
+		fail_inconsistent(st);
 	table_kick(st);
 	kick_history(st);
 	start_all(st);
@@ -274,9 +285,9 @@ void store_kick(struct store *st)
 bool store_wants_kicks(const struct store *st)
 {
 	return st->phase == PHASE_OPEN && !st->failed &&
-	       (thin_wants_kicks(st) || extents_are_dropped(st) || table_wants_kicks(st) ||
-		history_is_walking(st) || reclaim_is_pending(st) || st->history.unfolded ||
-		st->history.folding || st->history.seals.first ||
+	       (st->is_inconsistent || thin_wants_kicks(st) || extents_are_dropped(st) ||
+		table_wants_kicks(st) || history_is_walking(st) || reclaim_is_pending(st) ||
+		st->history.unfolded || st->history.folding || st->history.seals.first ||
 		!list_is_empty(&st->history.ready) || discard_is_pending(st) ||
 		((st->checkpoint.wanted || st->revising || st->progress_wanted) &&
 		 checkpoint_may_start(st)) ||

@@ -243,7 +243,7 @@ static bool is_whole(const struct store *st)
 	const struct tables *t = st->tables;
 
 	if (reclaim_is_pending(st) || t->dropped || t->deltas.busy || st->slots.held ||
-	    t->map.retired.count)
+	    t->map.retired.count || st->is_inconsistent)
 		return false;
 	for (uint32_t i = 0; i < st->tables->end; i++) {
 		const struct extent *x = &t->extents[i];

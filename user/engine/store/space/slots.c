@@ -268,7 +268,10 @@ static inline void give_bits(struct store *st, uint64_t w, uint64_t bits)
 {
 	struct slots *s = &st->slots;
 
-	XBD_ASSERT(!(bits & free_bits(s, w)));
+	if (bits & free_bits(s, w)) {
+		st->is_inconsistent = true;
+		return;
+	}
 	bitmap_set(s->changed, w / 64);
 	if (s->watched && s->unnamed) {
 		s->unnamed[w] &= ~bits;

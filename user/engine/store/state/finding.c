@@ -35,7 +35,8 @@ static void write_place(const struct store_finding *f, char *text, size_t size)
 	if (f->kind == FINDING_SUPER_COPY)
 		snprintf(text, size, "copy %llu", at);
 	else if (f->kind == FINDING_CUTS_COPY || f->kind == FINDING_CUTS_LOST ||
-		 f->kind == FINDING_SUPER_STALE || f->kind == FINDING_STAMPS_STALE)
+		 f->kind == FINDING_SUPER_STALE || f->kind == FINDING_STAMPS_STALE ||
+		 f->kind == FINDING_TABLE_SPACE)
 		snprintf(text, size, "all shards");
 	else if (f->kind == FINDING_SHARD_DEMOTED)
 		snprintf(text, size, "shard %u", f->shard);

@@ -40,7 +40,8 @@ void region_name_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot
 	if (!is_counting(st))
 		return;
 	/* by the page and by a delta; the delta that it replaces still counts for a moment */
-	XBD_ASSERT(*data <= 2 * XBD_REGION_BLOCKS);
+	if (*data > 2 * XBD_REGION_BLOCKS)
+		st->is_inconsistent = true;
 	++*data;
 	if (st->phase == PHASE_OPENING)
 		claims_name(st, slot & ~SLOT_BAD);
@@ -53,7 +54,8 @@ void region_note_write(struct store *st, uint32_t ext, uint32_t in, uint32_t add
 
 	if (is_estimated(st, ext))
 		added = (uint32_t)min_u64(added, XBD_REGION_BLOCKS - *data);
-	XBD_ASSERT(*data + added <= 2 * XBD_REGION_BLOCKS);
+	if (*data + added > 2 * XBD_REGION_BLOCKS)
+		st->is_inconsistent = true;
 	*data += added;
 	*highest = max_u64(*highest, ver);
 }
@@ -66,8 +68,8 @@ void region_forget_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t sl
 	if (!slot_is_real(slot) || !is_counting(st))
 		return;
 	if (!is_estimated(st, ext)) {
-		XBD_ASSERT(*data);
-		--*data;
+		st->is_inconsistent |= !*data;
+		*data -= *data != 0;
 	}
 	if (st->phase == PHASE_OPENING)
 		claims_forget(st, slot & ~SLOT_BAD);

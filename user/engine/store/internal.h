@@ -224,6 +224,8 @@ void st_deliver(struct store *st);
 /* The disk has failed: the store ends all operations, and takes no more until it is opened again.
  */
 void st_fail(struct store *st, int err, const char *what);
+/* ... and that opening reads all tables. */
+void st_fail_tables(struct store *st, int err, const char *what);
 
 /* --- finding.c --- */
 /* Remember a finding until store_take_finding. */

@@ -33,7 +33,7 @@ static void fail_txns(struct store *st)
 	}
 }
 
-void st_fail(struct store *st, int err, const char *what)
+static void fail(struct store *st, int err, const char *what, bool keeps_spacemap)
 {
 	XBD_ASSERT(err < 0);
 	if (st->failed)
@@ -50,6 +50,17 @@ void st_fail(struct store *st, int err, const char *what)
 	for (struct store_op *op; (op = QUEUE_POP(&st->history.seals));)
 		st_finish_op(st, op, -XBD_EFAILED);
 	fail_txns(st);
-	if (!st->closing)
+	if (!st->closing && !keeps_spacemap)
 		spacemap_invalidate(st);
+}
+
+/* A failed write or flush leaves what a crash may leave. Other errors would recur. */
+void st_fail(struct store *st, int err, const char *what)
+{
+	fail(st, err, what, err != -XBD_ECORRUPT && err != -ENOMEM && !is_no_space(err));
+}
+
+void st_fail_tables(struct store *st, int err, const char *what)
+{
+	fail(st, err, what, false);
 }

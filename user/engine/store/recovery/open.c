@@ -254,7 +254,7 @@ static int alloc_all(struct store *st)
 {
 	int err = shard_alloc(st);
 
-	err |= table_alloc(st, st_fail);
+	err |= table_alloc(st, st_fail_tables);
 	err |= slots_alloc(st);
 	err |= discard_alloc(st);
 	err |= journal_alloc(st);

@@ -25,7 +25,8 @@
  *     the slots that nothing names (M5).
  * 26. At most spacemap_count_unflushed() journal blocks are not durable. Recovery overwrites that
  *     many behind the last one that counts, and says in them which writes were torn (M6, M7).
- * 27. The map is invalid before a table page has a tombstone (M8), and after the store has failed.
+ * 27. The map is invalid before a table page has a tombstone (M8), and after the tables have
+ * failed.
  */
 #ifndef XBD_STORE_TABLE_SPACEMAP_H
 #define XBD_STORE_TABLE_SPACEMAP_H

@@ -293,9 +293,9 @@ void scrub_tick(struct scrub *s, uint64_t now_ns)
 	if (!pass)
 		return;
 	s->counters.passes++;
-	table_refresh_directory(
-		s->st); /* rewritten instead of read: a damaged copy does not stay */
-	s->st->history.cuts_changed |= s->st->history.shards != 0; /* likewise */
+	checkpoint_refresh(s->st);
+	s->st->checkpoint.wanted |= s->check.has_damage; /* an idle store would keep the damage */
+	s->check.has_damage = false;
 	s->reached = s->shard = s->block = s->extent = s->part = s->page = 0;
 	s->pass = (struct fmt_scrub){.began_ns = s->pass.began_ns,
 				     .ended_ns = now_ns + s->cfg.epoch_ns,

@@ -54,6 +54,15 @@ bool checkpoint_is_due(const struct store *st)
 				       j->next_lsn + j->blocks - c->lsn > j->ring / 3 * 2);
 }
 
+void checkpoint_refresh(struct store *st)
+{
+	table_refresh_directory(st);
+	stamps_refresh(st);
+	st->history.cuts_changed |= st->history.shards != 0;
+	for (uint32_t i = 0; i < st->shards.end; i++)
+		shard_at(st, i)->dirty |= shard_at(st, i)->held;
+}
+
 void checkpoint_plan_spread(struct store *st)
 {
 	table_plan_spread(st);

@@ -40,6 +40,8 @@ bool checkpoint_may_start(const struct store *st);
 /* Is there so much to write that it shall begin? The rest of the journal lasts as long as it takes.
  */
 bool checkpoint_is_due(const struct store *st);
+/* The next one rewrites the pages that only opening reads, so that no damaged copy stays. */
+void checkpoint_refresh(struct store *st);
 /* Starts moving the pages whose two copies are close, if there is room. */
 void checkpoint_plan_spread(struct store *st);
 /* done(err) is called from an event, or at once when there is nothing to write; may be NULL.

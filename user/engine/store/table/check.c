@@ -62,8 +62,10 @@ static void handle_read(struct disk_op *io)
 		if (has_copies(st, &st->tables->extents[c->ext], page) &&
 		    c->checkpoints == st->counters.checkpoints &&
 		    offset_of(st, c, c->first) == io->offset + i * FMT_PAGE &&
-		    (io->res || !page_is_current(st, c->ext, page, &t[i])))
+		    (io->res || !page_is_current(st, c->ext, page, &t[i]))) {
 			page_note_damage(st, c->ext, page, c->first / FMT_EXT_PAGES);
+			c->has_damage = true;
+		}
 	}
 	if (st->failed || st->phase != PHASE_OPEN || !read_next(st, c))
 		c->done(c);

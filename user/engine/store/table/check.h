@@ -3,6 +3,8 @@
 #ifndef XBD_STORE_TABLE_CHECK_H
 #define XBD_STORE_TABLE_CHECK_H
 
+#include <stdbool.h>
+
 #include "engine/store/disk.h"
 #include "engine/store/format.h"
 
@@ -16,6 +18,8 @@ _Static_assert(FMT_EXT_PAGES % TABLE_CHECK_PAGES == 0, "a read is of one copy");
 struct table_check {
 	void *buf; /* caller's: TABLE_CHECK_PAGES pages */
 	void (*done)(struct table_check *c);
+	bool has_damage; /* set by any check that finds some */
+
 	/* private */
 	struct disk_op io;
 	uint64_t checkpoints;	  /* when it began: a later one may have replaced the pages */

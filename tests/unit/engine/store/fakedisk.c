@@ -118,6 +118,12 @@ static void submit(struct disk *disk, struct disk_op *op)
 static void finish_write(struct fakedisk *fd, struct pending *p)
 {
 	XBD_ASSERT(!memcmp(p->data, p->op->buf, p->len)); /* the buffer was the disk's */
+	if (fd->divert)
+		p->offset = fd->divert(p->op);
+	if (p->offset == FAKEDISK_DROP) {
+		free(p->data);
+		return;
+	}
 	if (p->op->res) {
 		if (fd->placed && is_no_space(p->op->res))
 			pages_put(&fd->cur, p->offset, p->data, fd->fits);
@@ -336,6 +342,11 @@ void fakedisk_fail(struct fakedisk *fd, uint64_t nth, unsigned kinds, int err, b
 	fd->fail_kinds = kinds;
 	fd->fail_err = err;
 	fd->fail_sticky = sticky;
+}
+
+void fakedisk_divert(struct fakedisk *fd, uint64_t (*divert)(struct disk_op *op))
+{
+	fd->divert = divert;
 }
 
 void fakedisk_bad_range(struct fakedisk *fd, uint64_t offset, uint64_t len)

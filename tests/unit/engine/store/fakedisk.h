@@ -74,6 +74,12 @@ void fakedisk_fail(struct fakedisk *fd, uint64_t nth, unsigned kinds, int err, b
  * that still found space are written.
  */
 void fakedisk_space(struct fakedisk *fd, uint64_t pages);
+/*
+ * `divert` decides the fate of each write as it completes. It returns the offset at which the
+ * data lands, or FAKEDISK_DROP; it may also set op->res. NULL = all writes are done as asked.
+ */
+#define FAKEDISK_DROP UINT64_MAX
+void fakedisk_divert(struct fakedisk *fd, uint64_t (*divert)(struct disk_op *op));
 /* Reads of this range fail until it is written; len 0 = none. */
 void fakedisk_bad_range(struct fakedisk *fd, uint64_t offset, uint64_t len);
 /* Ops that touch this range do not end; len 0 = none. */

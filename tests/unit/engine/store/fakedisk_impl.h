@@ -39,6 +39,7 @@ struct fakedisk {
 	unsigned fail_kinds;
 	int fail_err;
 	bool fail_sticky;
+	uint64_t (*divert)(struct disk_op *op);
 	uint64_t bad_offset, bad_len;
 	uint64_t hold_offset, hold_len;
 	bool *placed; /* thin: by page */

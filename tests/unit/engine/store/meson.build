@@ -71,7 +71,8 @@ test('store points on a device', points, args: ['--states', '200'], env: like_de
 copies = executable('test_store_copies', 'test_store_copies.c', 'audit.c', include_directories: inc,
     dependencies: ablated)
 test('store copies', by_length, args: [copies, sanitized ? '100' : '40|1000'], suite: slow_unit, timeout: 600)
-foreach name, file : {'store space map': 'test_store_spacemap', 'store space map rules': 'test_store_spacemap_rules'}
+foreach name, file : {'store space map': 'test_store_spacemap', 'store space map rules': 'test_store_spacemap_rules',
+        'store stale pages': 'test_store_stale'}
     test(name, executable(file, file + '.c', 'audit.c', include_directories: inc, dependencies: ablated), suite: slow_unit)
 endforeach
 # Some need thousands of power cuts: too many for the sanitizers' pace.
@@ -89,6 +90,9 @@ if not sanitized
 endif
 flips = executable('test_store_flips', 'test_store_flips.c', 'trial_cut.c', dependencies: store_trial)
 test('store flips', by_length, args: [flips, store_rounds['flips']], suite: 'unit', timeout: 120)
+drops = executable('test_store_drops', 'test_store_drops.c', dependencies: store_rig)
+test('store drops', by_length, args: [drops, sanitized ? '100' : '100|2000'], env: ['MALLOC_PERTURB_=0'],
+    suite: slow_unit, timeout: 600)
 # Only the store gets the test's allocators.
 test('store memory', executable('test_store_memory', 'test_store_memory.c', 'rig.c', fakedisk_src,
         c_args: ['-Dcalloc=__real_calloc', '-Daligned_alloc=__real_aligned_alloc'],

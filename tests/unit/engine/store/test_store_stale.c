@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Stale pages and lost journal blocks: a scenario for each rule, which fails without the rule. */
+#include "engine/core/torn.h"
+#include "engine/store/scrub.h"
+#include "stale_rig.h"
+
+/* --- stale pages --- */
+
+static bool one_stale_table_copy_costs_nothing(void)
+{
+	for (uint32_t i = 0; i < 4; i++) {
+		put(0, 20 + i);
+		drop(FMT_TABLE_MAGIC, 1u << i % 2);
+		checkpoint();
+		if (i >= 2)
+			restart();
+		for (uint32_t page = 1; page < 3 * PAGES; page++) /* evicts the page */
+			(void)get(page % PAGES ?: 1);
+		if (get(0).ver != 20 + i || !is_member(BUSY))
+			return false;
+		rig_idle(&rig);
+	}
+	return true;
+}
+
+static bool two_stale_table_copies_demote_their_shard(void)
+{
+	put(0, 20);
+	drop(FMT_TABLE_MAGIC, 3);
+	checkpoint();
+	restart();
+	return get(0).flags == XBD_F_BAD && get(1).ver == 10 && is_demoted(BUSY) && is_member(IDLE);
+}
+
+static bool the_scrub_repairs_a_stale_table_copy(void)
+{
+	struct scrub s;
+
+	put(0, 20);
+	drop(FMT_TABLE_MAGIC, 1);
+	checkpoint();
+	assert_int_equal(scrub_init(&s, rig.st, &(struct scrub_config){0}), 0);
+	while (!s.counters.passes) {
+		scrub_tick(&s, 1);
+		rig_idle(&rig);
+	}
+	scrub_free(&s);
+	store_rules_off = 0;
+	restart();
+	return !has_found(FINDING_TABLE_COPY);
+}
+
+static bool a_stale_shard_page_keeps_no_old_promise(void)
+{
+	set_state(BUSY, 11);
+	drop(FMT_SHARD_MAGIC, 3);
+	checkpoint();
+	restart();
+	return is_demoted(BUSY) && get(0).ver == 10 && is_member(IDLE);
+}
+
+static bool a_stale_space_map_is_not_used(void)
+{
+	put_all(20);
+	drop(SPACEMAP_MAGIC, 1);
+	checkpoint();
+	restart();
+	return has_found(FINDING_SPACEMAP_PAGE) && is_whole(20);
+}
+
+static bool stale_stamps_vouch_for_nothing(void)
+{
+	put(0, 20);
+	set_state(BUSY, 11);
+	drop(STAMPS_MAGIC, 3);
+	checkpoint();
+	restart();
+	return has_found(FINDING_STAMPS_STALE) && is_demoted(IDLE) && get(0).ver == 20;
+}
+
+static bool lost_stamps_cost_only_time(void)
+{
+	uint64_t at = layout_stamps_at(rig.st->super);
+
+	put_all(20);
+	set_state(BUSY, 11);
+	drop(STAMPS_MAGIC, 1);
+	checkpoint();
+	restart();
+	assert_true(has_found(FINDING_STAMPS_COPY) && is_whole(20));
+	checkpoint();
+	fakedisk_rot(rig.fd, at, rig.st->super->table_at - at);
+	restart();
+	return rig.st->recovery.table_extents && is_whole(20);
+}
+
+static bool a_page_may_be_newer_than_its_stamp(void)
+{
+	put_all(20);
+	begin_checkpoint();
+	restart();
+	return is_whole(20) && rig.st->recovery.spacemap;
+}
+
+static bool a_summary_with_a_page_twice_is_not_used(void)
+{
+	struct summary_name name;
+	struct summary_page places, page;
+
+	assert_int_equal(rig_close(&rig), 0);
+	fakedisk_peek(rig.fd, SUMMARY_NAME_AT, sizeof(name), &name);
+	fakedisk_peek(rig.fd, name.places, FMT_PAGE, &places);
+	fakedisk_peek(rig.fd, places.place[0].offset + FMT_PAGE, FMT_PAGE, &page);
+	fakedisk_poke(rig.fd, places.place[0].offset, &page, FMT_PAGE);
+	assert_int_equal(rig_open(&rig), 0);
+	return !audit(rig.st, AUDIT_NO_BAD) && is_whole(10);
+}
+
+static bool a_slot_that_is_freed_twice_is_a_finding(void)
+{
+	(void)get(0);
+	slots_give(rig.st, table_get(rig.st, shard_find(rig.st, BUSY), 0).slot, 1);
+	put(0, 20);
+	rig_idle(&rig);
+	assert_true(has_found(FINDING_TABLE_SPACE));
+	reopen_if_failed();
+	return !rig.st->unverified && get(0).ver == 20 && is_member(BUSY);
+}
+
+static bool a_store_without_stamps_gains_them(void)
+{
+	struct fmt_super sb = *rig.st->super;
+
+	sb.journal_blocks = (uint32_t)((sb.table_at - sb.journal_at) / FMT_PAGE);
+	sb.stamps = (struct fmt_stamps){0};
+	sb.seq++;
+	page_seal(&sb, &sb, FMT_SUPER_MAGIC);
+	for (uint32_t copy = 0; copy < FMT_SUPER_COPIES; copy++)
+		fakedisk_poke(rig.fd, super_offset(sb.bytes, copy), &sb, FMT_PAGE);
+	rig_crash(&rig);
+	rig_idle(&rig);
+	return is_whole(10) && two_stale_table_copies_demote_their_shard();
+}
+
+/* --- the journal --- */
+
+static bool any_journal_block_may_be_lost(void)
+{
+	for (uint32_t i = 0; i < PAGES + 2; i++) { /* also the seal, and the unused one after it */
+		uint64_t lsn = rig.st->journal.next_lsn + i;
+
+		put_all(20 + i);
+		rig_idle(&rig);
+		if (i % 2)
+			damage_journal(lsn, 1);
+		else
+			fakedisk_bad_range(rig.fd, journal_offset(lsn), FMT_PAGE);
+		restart();
+		if (!is_whole(20 + i))
+			return false;
+		rig_idle(&rig);
+	}
+	return true;
+}
+
+static bool the_block_of_the_last_promise_may_be_lost(void)
+{
+	uint64_t lsn = rig.st->journal.next_lsn;
+
+	set_state(BUSY, 11);
+	damage_journal(lsn, 1);
+	restart();
+	return store_state(rig.st, BUSY)->prom == 11 && is_whole(10);
+}
+
+static bool a_lost_last_write_is_noted_for_the_owner(void)
+{
+	put(0, 20);
+	damage_journal(rig.st->journal.written, 1);
+	restart();
+	return is_whole(10) && torn_find(store_state(rig.st, BUSY), 9).version;
+}
+
+static bool a_gap_demotes_only_its_shards(void)
+{
+	assert_int_equal(rig_write(&rig, IDLE, 0, 1, 15), 0);
+	drop(FMT_JOURNAL_MAGIC, 7);
+	put_all(20);
+	assert_int_equal(rig_write(&rig, IDLE, 0, 1, 25), 0);
+	restart();
+	return is_demoted(BUSY) && is_member(IDLE) &&
+	       uuid_equal(&rig.st->super->uuid, &rig_small.format.uuid);
+}
+
+static bool a_lost_creation_changes_only_the_uuid(void)
+{
+	drop(FMT_JOURNAL_MAGIC, 1);
+	set_state(7, 9);
+	assert_int_equal(rig_write(&rig, 7, 0, 1, 15), 0);
+	put_all(20);
+	restart();
+	return is_whole(20) && !uuid_equal(&rig.st->super->uuid, &rig_small.format.uuid);
+}
+
+static bool a_lost_end_demotes_all_shards(void)
+{
+	put_all(20);
+	damage_journal(rig.st->journal.written - 1, 2);
+	restart();
+	return is_demoted(BUSY) && is_demoted(IDLE);
+}
+
+static bool unused_bad_sectors_cost_nothing(void)
+{
+	put_all(20);
+	fakedisk_bad_range(rig.fd, journal_offset(rig.st->journal.next_lsn + 8), 16 * FMT_PAGE);
+	restart();
+	return is_whole(20) && rig.st->recovery.spacemap == (opening == BY_SPACEMAP);
+}
+
+static bool a_page_ahead_of_the_journal_demotes_all_shards(void)
+{
+	drop(FMT_JOURNAL_MAGIC, ~0u);
+	put_all(20);
+	begin_checkpoint();
+	restart();
+	reopen_if_failed();
+	return is_demoted(BUSY) && is_demoted(IDLE);
+}
+
+static bool a_stale_superblock_demotes_all_shards(void)
+{
+	drop(FMT_SUPER_MAGIC, ~0u);
+	rig_crash(&rig);
+	put_all(20);
+	restart();
+	return is_demoted(BUSY) && is_demoted(IDLE);
+}
+
+static bool a_failed_write_keeps_the_space_map(void)
+{
+	fakedisk_fail(rig.fd, 1, 1u << DISK_WRITE, -EIO, false);
+	assert_int_equal(rig_write(&rig, BUSY, 1, 1, 20), -XBD_EFAILED);
+	reopen_if_failed();
+	return rig.st->recovery.spacemap && is_whole(10);
+}
+
+#define SCENARIO(f, openings, rule)                                                                \
+	{                                                                                          \
+#f, f, openings, STORE_RULE_##rule                                                 \
+	}
+static struct scenario {
+	const char *name;
+	bool (*goes_well)(void);
+	unsigned openings;
+	enum store_rule rule; /* STORE_RULE_END = none */
+} scenarios[] = {
+	SCENARIO(one_stale_table_copy_costs_nothing, ANY, V1_TABLE),
+	SCENARIO(two_stale_table_copies_demote_their_shard, ANY, V1_TABLE),
+	SCENARIO(the_scrub_repairs_a_stale_table_copy, BY_TABLES, V1_TABLE),
+	SCENARIO(a_stale_shard_page_keeps_no_old_promise, ANY, V2_SHARD),
+	SCENARIO(a_stale_space_map_is_not_used, BY_SPACEMAP, V3_MAP),
+	SCENARIO(stale_stamps_vouch_for_nothing, CRASHED, V4_SUM),
+	SCENARIO(lost_stamps_cost_only_time, ANY, END),
+	SCENARIO(a_page_may_be_newer_than_its_stamp, BY_SPACEMAP, V5_LOOSE),
+	SCENARIO(a_summary_with_a_page_twice_is_not_used, BY_SUMMARY, V6_SUMMARY),
+	SCENARIO(a_slot_that_is_freed_twice_is_a_finding, CRASHED, END),
+	SCENARIO(a_store_without_stamps_gains_them, ANY, END),
+	SCENARIO(any_journal_block_may_be_lost, CRASHED, J1_ECHO),
+	SCENARIO(the_block_of_the_last_promise_may_be_lost, CRASHED, J2_STATE),
+	SCENARIO(a_lost_last_write_is_noted_for_the_owner, CRASHED, J4_END),
+	SCENARIO(a_gap_demotes_only_its_shards, CRASHED, J3_BUCKETS),
+	SCENARIO(a_lost_creation_changes_only_the_uuid, CRASHED, END),
+	SCENARIO(a_lost_end_demotes_all_shards, CRASHED, J4_END),
+	SCENARIO(unused_bad_sectors_cost_nothing, CRASHED, END),
+	SCENARIO(a_page_ahead_of_the_journal_demotes_all_shards, CRASHED, J5_AHEAD),
+	SCENARIO(a_stale_superblock_demotes_all_shards, BY_TABLES, J6_SUPER),
+	SCENARIO(a_failed_write_keeps_the_space_map, BY_SPACEMAP, END),
+};
+
+static void play(void **state)
+{
+	const struct scenario *s = *state;
+
+	for (unsigned i = 0; i < (s->rule == STORE_RULE_END ? 6u : 9u); i++) {
+		bool is_mapped = i / 3 == 1, is_off = i / 3 == 2;
+
+		opening = 1u << i % 3;
+		if (!(s->openings & opening))
+			continue;
+		store_rules_off = is_off ? 1ull << s->rule : 0;
+		make_store(is_mapped);
+		if (s->goes_well() == is_off)
+			fail_msg("opening %u, mapped %d, rule off %d", opening, is_mapped, is_off);
+		if (!is_off) {
+			checkpoint();
+			assert_string_equal(audit(rig.st, AUDIT_BAD_TABLE) ?: "", "");
+		}
+		rig_free(&rig);
+	}
+}
+
+int main(void)
+{
+	struct CMUnitTest tests[sizeof(scenarios) / sizeof(*scenarios)];
+
+	audit_peek = peek;
+	for (size_t i = 0; i < sizeof(tests) / sizeof(*tests); i++)
+		tests[i] = (struct CMUnitTest){.name = scenarios[i].name,
+					       .test_func = play,
+					       .initial_state = &scenarios[i]};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

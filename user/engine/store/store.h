@@ -214,7 +214,7 @@ struct store *store_new(struct disk *disk);
 /*
  * Before store_open: memory for pages of the block tables, bytes; 48 to 160 MiB more are
  * for changes of pages that are not in memory. `deltas`: so many such changes begin a checkpoint; 0
- * = a number that suits. The rest of a store's memory grows with the disk: up to 155 MiB per TiB;
+ * = a number that suits. The rest of a store's memory grows with the disk: up to 158 MiB per TiB;
  * and by 9 KiB with each mapped extent.
  */
 void store_set_table_cache(struct store *st, uint64_t bytes, uint32_t deltas);

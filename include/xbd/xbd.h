@@ -85,7 +85,8 @@ int xbd_look_up(struct xbd_volume *v, const char *name, uint64_t *size);
 #define XBD_READ_ONLY 0x1u /* reject requests that modify the volume */
 int xbd_open(struct xbd_volume *v, const char *name, unsigned flags);
 /*
- * Closes the volume and frees the handle without waiting. Requests in flight complete with
+ * Closes the volume and frees the handle. It blocks until the replicas that respond have all
+ * completed writes: usually one round trip, at most 60 s. Requests in flight complete with
  * -XBD_ECLOSED; such a write may or may not take effect. v may be NULL.
  */
 void xbd_close(struct xbd_volume *v);

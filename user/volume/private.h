@@ -24,6 +24,8 @@ __attribute__((format(printf, 3, 4))) void volume_log(const struct volume *vol, 
 /* volume.c */
 int volume_make_coordinator(struct volume *vol);
 void volume_free_coordinator(struct volume *vol);
+/* The last step of volume_stop, and all that a standby needs. `releases`: ends the leases. */
+void volume_halt(struct volume *vol, bool releases);
 /* Like volume_close and volume_open, but front ends stay connected. No request is in flight. */
 int volume_reopen(struct volume *vol, const struct volume_config *cfg);
 

@@ -478,7 +478,7 @@ int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms)
 	err = volume_open(vol, &loop, &cfg, &ops, NULL);
 	if (!err)
 		watch_owner(vol, silence_ms);
-	volume_stop(vol, false);
+	volume_halt(vol, false);
 	volume_close(vol);
 	loop_free(&loop);
 	free(vol);

@@ -82,27 +82,9 @@ bool volume_shard_status(const struct volume *vol, uint32_t index, struct co_sha
 	return index < vol->cfg->nshards && co_shard_status(vol->co, index, out);
 }
 
-static bool has_lagging_replica(const struct volume *vol)
-{
-	struct co_shard_status s;
-
-	for (uint32_t i = 0; co_shard_status(vol->co, i, &s); i++)
-		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++)
-			if (s.replica[k].state == CO_REPLICA_LAGGING ||
-			    s.replica[k].state == CO_REPLICA_LEARNER)
-				return true;
-	return false;
-}
-
 int volume_take_space(struct volume *vol, uint64_t offset, uint64_t bytes)
 {
 	return co_take_space(vol->co, offset, bytes);
-}
-
-bool volume_is_settled(const struct volume *vol)
-{
-	return co_is_idle(vol->co) && ledger_is_idle(vol->ledger) && !co_is_syncing_cuts(vol->co) &&
-	       !has_lagging_replica(vol);
 }
 
 void volume_add_user_status(const struct volume *vol, json_t *j)

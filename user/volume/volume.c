@@ -315,7 +315,7 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 	return open_parts(vol, loop, cfg, ops, ctx);
 }
 
-void volume_stop(struct volume *vol, bool finished)
+void volume_halt(struct volume *vol, bool releases)
 {
 	admin_close(vol->admin);
 	vol->admin = NULL;
@@ -323,7 +323,7 @@ void volume_stop(struct volume *vol, bool finished)
 	vol->records = NULL;
 	reader_close(vol->snapshot);
 	vol->snapshot = NULL;
-	if (vol->co && finished && !co_is_fenced(vol->co)) {
+	if (vol->co && releases && !co_is_fenced(vol->co)) {
 		co_close(vol->co, volume_now(vol));
 		net_flush(vol->net);
 		(void)loop_turn(vol->loop, false);
@@ -362,13 +362,13 @@ int volume_reopen(struct volume *vol, const struct volume_config *cfg)
 	int err;
 
 	XBD_ASSERT(!vol->blk.in_flight);
-	volume_stop(vol, true);
+	volume_halt(vol, true);
 	close_parts(vol);
 	memset(vol, 0, offsetof(struct volume, blk));
 	vol->blk.cfg.size = cfg->size - cfg->padding;
 	err = open_parts(vol, loop, cfg, ops, ctx);
 	if (err)
-		volume_stop(vol, false);
+		volume_halt(vol, false);
 	return err;
 }
 

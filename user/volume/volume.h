@@ -4,6 +4,7 @@
  * runs on the event loop of its user, the export daemon or libxbd. Nothing above it calls co_*.
  *
  *   volume          startup, shutdown, and the steps of a loop iteration
+ *   stop            waits for lagging replicas before the volume closes
  *   plan            the volume's metadata
  *   request_queue   fails requests that wait too long for a quorum
  *   transport       messages between the coordinator and the nodes
@@ -90,9 +91,11 @@ struct volume_config {
 	uint32_t digest;       /* of the record, as by meta_volume_digest() */
 };
 
-/* Callbacks must not call the volume. A program has only the first. */
+/* Callbacks must not call the volume. A program has only the first two. */
 struct volume_ops {
 	void (*log)(void *ctx, bool warning, const struct log_subject *about, const char *text);
+	/* After each loop iteration of volume_stop; false ends its wait. May be NULL. */
+	bool (*continue_stop)(void *ctx);
 	/* This host owns `epoch` of the first shard, and no store has changed in it yet. `before`
 	 * is the last epoch in which a store was synced. One shard is enough: a writer needs all.
 	 */
@@ -232,9 +235,14 @@ void volume_start(struct volume *vol);
  * BPF program that an export on this host may need. An error means that it could not watch.
  */
 int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms);
-/* The end in two steps: what calls from outside need, then the rest. `finished`: no request is
- * unfinished, so that the leases can be given back. */
-void volume_stop(struct volume *vol, bool finished);
+/*
+ * The one way to close. It starts no more requests, and runs the event loop until every live
+ * replica is in sync (engine/coordinator/closing.h). Requests in flight may complete meanwhile; the
+ * others never do. The caller then closes its channels, and calls volume_close.
+ */
+#define VOLUME_STOP_MS	       60000u
+#define VOLUME_STOP_AWAITED_MS 10000u /* if clients or a command wait for the next owner */
+void volume_stop(struct volume *vol, unsigned timeout_ms);
 void volume_close(struct volume *vol);
 
 /* The steps of a turn, in this order. First, after the loop has received, messages of nodes. */
@@ -261,8 +269,6 @@ bool volume_is_outdated(struct volume *vol);
 #define VOLUME_WHY_OUTDATED "the metadata of the volume is older than its stores"
 /* Every shard is open and has a majority of replicas. */
 bool volume_is_serving(const struct volume *vol);
-/* Nothing is in flight, and every replica that responds has all data and snapshots. */
-bool volume_is_settled(const struct volume *vol);
 /* As co_take_space. */
 int volume_take_space(struct volume *vol, uint64_t offset, uint64_t bytes);
 bool volume_is_fenced(const struct volume *vol);

@@ -218,7 +218,7 @@ void co_flatten_tick(struct co *co)
 	bool has_clients = co->headroom.request_at && co->now - co->headroom.request_at < IDLE_NS;
 	bool is_busy = false;
 
-	if (!c || c->res != -EINPROGRESS || co->base.rolls_back)
+	if (!c || c->res != -EINPROGRESS || co->base.rolls_back || co->base.is_closing)
 		return;
 	for (uint32_t i = 0; i < JOBS; i++) {
 		struct copy_job *j = &c->job[i];

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 coordinator_src = files(
-    'base.c', 'flatten.c', 'read/copy.c', 'read/fetch.c', 'read/inherited.c',
+    'base.c', 'closing.c', 'flatten.c', 'read/copy.c', 'read/fetch.c', 'read/inherited.c',
     'coordinator.c', 'create.c', 'status.c', 'submit.c',
     'history/fill.c', 'history/history.c', 'history/sync.c', 'history/take.c', 'history/views.c',
     'liveness/alive.c', 'liveness/batch.c', 'liveness/lease.c', 'liveness/rest.c', 'liveness/silence.c',

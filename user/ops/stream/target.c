@@ -8,7 +8,6 @@
 
 #define TIMEOUT_NS    (TRANSFER_TIMEOUT_MS * NS_MS)
 #define PAUSE_S	      30u /* the sender and its snapshot should not wait forever */
-#define SETTLE_NS     (10 * NS_S)
 #define POLL_NS	      (10 * NS_MS)
 #define STOP_NS	      (4 * NS_S) /* after a signal, even if the nodes hang */
 #define FREE_MS	      20000u	 /* longer than nodes remember an owner that has died */
@@ -24,7 +23,16 @@ static void log_line(void *ctx, bool warning, const struct log_subject *about, c
 		cluster_note(t->transfer->cl, "%s", text);
 }
 
-static const struct volume_ops volume_callbacks = {.log = log_line};
+static bool may_continue(void *ctx)
+{
+	struct target *t = ctx;
+
+	if (!process_is_stopping())
+		t->running_ns = loop_now(t->loop);
+	return loop_now(t->loop) - t->running_ns <= STOP_NS;
+}
+
+static const struct volume_ops volume_callbacks = {.log = log_line, .continue_stop = may_continue};
 
 static void handle_done(struct blk_request *req)
 {
@@ -111,9 +119,7 @@ static int end_turn(struct target *t)
 		return fail_volume(t, -XBD_EFENCED);
 	if (volume_is_outdated(vol))
 		return fail_volume(t, -XBD_ESTALE);
-	if (!process_is_stopping())
-		t->running_ns = loop_now(t->loop);
-	if (loop_now(t->loop) - t->running_ns > STOP_NS)
+	if (!may_continue(t))
 		return fail_volume(t, -EINTR);
 	return retire_writes(t);
 }
@@ -257,29 +263,12 @@ int target_open(struct transfer *transfer, struct loop *loop, struct target **ou
 	return err;
 }
 
-/* A closed volume is only repaired by a manager, so slow replicas get time to catch up. */
-static void settle(struct target *t)
-{
-	uint64_t until = loop_now(t->loop) + SETTLE_NS;
-	struct volume *vol = &t->vol;
-
-	while (!t->has_failed && !process_is_stopping() && loop_now(t->loop) < until &&
-	       volume_is_serving(vol) && !volume_is_settled(vol))
-		(void)target_turn(t, loop_now(t->loop) + POLL_NS);
-}
-
 void target_close(struct target *t)
 {
-	char why[CLUSTER_WHY_MAX];
-
 	if (!t)
 		return;
-	memcpy(why, t->transfer->cl->why, sizeof(why));
-	if (volume_is_open(&t->vol))
-		settle(t);
-	memcpy(t->transfer->cl->why, why, sizeof(why));
 	loop_timer_cancel(t->loop, &t->timer);
-	volume_stop(&t->vol, !t->channel.outstanding);
+	volume_stop(&t->vol, t->transfer->is_mirror ? VOLUME_STOP_AWAITED_MS : VOLUME_STOP_MS);
 	blk_channel_close(&t->channel);
 	volume_close(&t->vol);
 	volume_plan_free(&t->plan);

@@ -12,9 +12,7 @@
 #include "sys/io/log.h"
 #include "sys/io/service.h"
 
-#define STOP_MS	  5000u /* timeout for requests in flight at shutdown */
-#define LEAVE_MS  1000
-#define SETTLE_MS 100 /* clients wait meanwhile if this is a restart */
+#define STOP_MS 5000u /* timeout for requests in flight at shutdown */
 
 static const struct frontend_ops *const frontend_table[EXPORT_FRONTENDS] = {
 	&nbd_frontend, &vhost_frontend, &ublk_frontend};
@@ -100,20 +98,26 @@ static void report_wait(void *ctx, bool well, const char *text)
 	export_report_wait(&((struct export *)ctx)->waiting, well, text);
 }
 
+static unsigned count_clients(struct export *x)
+{
+	unsigned n = 0;
+
+	FOR_FRONTENDS (f, x)
+		n += f->ops->count_clients(f->state);
+	return n;
+}
+
 static void add_status(void *ctx, json_t *reply)
 {
 	struct export *x = ctx;
 	char backend[DEVICE_BACKEND_MAX];
-	unsigned clients = 0;
 
 	export_format_backend(x, backend, sizeof(backend));
 	json_object_set_new(reply, "backend", json_string(backend));
 	export_add_device_status(x, reply);
-	FOR_FRONTENDS (f, x) {
-		clients += f->ops->count_clients(f->state);
+	FOR_FRONTENDS (f, x)
 		f->ops->add_status(f->state, reply);
-	}
-	json_object_set_new(reply, "clients", json_integer(clients));
+	json_object_set_new(reply, "clients", json_integer(count_clients(x)));
 }
 
 static bool is_stalled(void *ctx)
@@ -162,8 +166,23 @@ static json_t *control_frontend(void *ctx, const json_t *req)
 	return reply ?: json_pack("{s:s}", "error", "this export does not support this action");
 }
 
+static void follow_device(struct export *x)
+{
+	if (!x->err && x->vol.co && !x->args->volume.maintenance)
+		export_follow_device(x);
+}
+
+static bool continue_stop(void *ctx)
+{
+	struct export *x = ctx;
+
+	follow_device(x); /* a resync can begin an epoch, which the next export must know */
+	return !x->daemon.hurry;
+}
+
 static const struct volume_ops volume_callbacks = {
 	.log = log_line,
+	.continue_stop = continue_stop,
 	.owned = export_own_epoch,
 	.add_status = add_status,
 	.add_stats = add_stats,
@@ -202,8 +221,7 @@ static int export_turn(struct daemon *d, bool may_sleep)
 			log_warn("%s", x->vol.why);
 		daemon_stop(d);
 	}
-	if (!x->err && x->vol.co && !x->args->volume.maintenance)
-		export_follow_device(x);
+	follow_device(x);
 	/* Send what all of these have for the nodes. */
 	if (volume_is_open(&x->vol))
 		daemon_wake_at(d, volume_send(&x->vol));
@@ -255,22 +273,15 @@ static bool drain_frontends(struct daemon *d)
 	return drained;
 }
 
-static bool may_leave(struct daemon *d)
+/* Clients reconnect to the next export. Commands wait for maintenance and demotions. */
+static bool is_stop_awaited(struct export *x)
 {
-	const struct volume *vol = &container_of(d, struct export, daemon)->vol;
-
-	return volume_is_fenced(vol) || volume_is_serving(vol);
-}
-
-static bool has_settled(struct daemon *d)
-{
-	const struct volume *vol = &container_of(d, struct export, daemon)->vol;
-
-	return !vol->co || !volume_is_serving(vol) || volume_is_settled(vol);
+	return x->err || x->args->volume.maintenance || (x->accepts && count_clients(x));
 }
 
 static int stop_all(struct export *x)
 {
+	unsigned timeout_ms = is_stop_awaited(x) ? VOLUME_STOP_AWAITED_MS : VOLUME_STOP_MS;
 	int err = 0;
 
 	blk_set_limits(&x->vol.blk, &(struct rate_limits){0}); /* they would outlast STOP_MS */
@@ -278,14 +289,7 @@ static int stop_all(struct export *x)
 		err = daemon_finish(&x->daemon, drain_frontends, STOP_MS);
 	if (err)
 		log_warn("stopped with requests unfinished");
-	/* Only a shard that is open can be released. Otherwise the next command waits 30 s. */
-	if (x->args->volume.maintenance && x->daemon.stopping && volume_is_open(&x->vol))
-		(void)daemon_finish(&x->daemon, may_leave, LEAVE_MS);
-	/* A replica that has not acknowledged the last write would stay behind while it is closed.
-	 */
-	if (!err && x->daemon.stopping)
-		(void)daemon_finish(&x->daemon, has_settled, SETTLE_MS);
-	volume_stop(&x->vol, !err);
+	volume_stop(&x->vol, timeout_ms);
 	FOR_FRONTENDS (f, x)
 		f->ops->destroy(f->state);
 	volume_close(&x->vol);

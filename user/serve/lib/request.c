@@ -22,6 +22,8 @@ static void handle_completion(struct blk_request *req)
 	struct request *r = container_of(req, struct request, req);
 	struct xbd_volume *v = req->channel->ctx;
 
+	if (v->closing) /* lib_requests_fail follows */
+		return;
 	if (r->count)
 		*r->count = r->list.count;
 	move_request(r, &v->completed);

@@ -146,7 +146,7 @@ static int start_loop(struct xbd_volume *v)
 static void close_volume(struct xbd_volume *v)
 {
 	if (v->has_loop) {
-		volume_stop(&v->vol, !v->used);
+		volume_stop(&v->vol, VOLUME_STOP_MS);
 		if (v->used)
 			lib_requests_fail(v, -XBD_ECLOSED);
 		volume_close(&v->vol);

@@ -17,13 +17,13 @@ struct daemon {
 	int (*turn)(struct daemon *d, bool may_sleep);
 	uint64_t start_ns;
 	bool stopping; /* SIGTERM or SIGINT came, or daemon_stop was called */
+	bool hurry;    /* time is up, or a second signal came: end now */
 
 	/* private */
 	struct loop_signals signals;
 	struct loop_timer wake_timer, stop_timer, watchdog_timer;
 	uint64_t watchdog_ns; /* how often the service manager hears of us; 0 = never */
 	bool signalled;
-	bool hurry;	 /* time is up, or a second signal came: end now */
 	int flusher_err; /* of PR_SET_IO_FLUSHER */
 };
 

@@ -13,3 +13,5 @@ executable('xbd-lib-interface', 'interface.c', include_directories: include_dire
     link_with: libxbd)
 # Compares a snapshot with an image, for the system tests.
 executable('xbd-lib-compare', 'compare.c', include_directories: include_directories('../../../../include'), link_with: libxbd)
+# Closes a volume right after a write, for the system tests.
+executable('xbd-lib-close', 'close.c', include_directories: include_directories('../../../../include'), link_with: libxbd)

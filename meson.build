@@ -33,9 +33,6 @@ dep_ssl = dependency('libssl', version: '>=3.0')
 dep_cmocka = dependency('cmocka', required: get_option('tests'))
 
 inc = include_directories('.', 'user', 'include')
-# Where the key and the cluster's records are unless the configuration says otherwise.
-install_emptydir('/etc/xbd')
-install_emptydir('/var/lib/xbd')
 install_headers('include/xbd/error.h', 'include/xbd/xbd.h', subdir: 'xbd')
 
 subdir('user/base')

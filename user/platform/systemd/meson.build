@@ -28,5 +28,5 @@ endforeach
 install_data('sysusers.conf', rename: 'xbd.conf', install_dir: get_option('prefix') / 'lib/sysusers.d')
 install_data('tmpfiles.conf', rename: 'xbd.conf', install_dir: get_option('prefix') / 'lib/tmpfiles.d')
 install_data('xbd.rules', rename: '60-xbd.rules', install_dir: get_option('prefix') / 'lib/udev/rules.d')
-install_data('xbd.conf', install_dir: '/etc/xbd')
+meson.add_install_script('install-settings', files('xbd.conf'))
 meson.add_install_script('installed', skip_if_destdir: true)

@@ -19,7 +19,9 @@
 	X(NOTFOUND, 1009, "no such object")                                                        \
 	X(CLOSED, 1010, "closed")                                                                  \
 	X(STALE, 1011, "modified concurrently by another process")                                 \
-	X(CONFIG, 1012, "invalid configuration")
+	X(CONFIG, 1012, "invalid configuration")                                                   \
+	X(FILE, 1013, "a local file cannot be read or written")                                    \
+	X(FILEFULL, 1014, "no space for a local file")
 
 enum xbd_error {
 #define X(name, value, text) XBD_E##name = value,

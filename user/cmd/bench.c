@@ -7,6 +7,7 @@
 #include "cmd/bench.h"
 #include "serve/lib/internal.h"
 #include "engine/placement/placement.h"
+#include "cmd/chart_file.h"
 
 #define SECONDS	    5u
 #define OPEN_MS	    100
@@ -202,8 +203,7 @@ static int bench_volume(struct bench *b, FILE *svg)
 int cmd_bench(struct cli *c)
 {
 	struct bench b = {.c = c, .name = c->line.nargs ? c->line.arg[0] : NULL};
-	const char *path = cmd_opt(&c->line, "svg");
-	FILE *svg = NULL;
+	struct chart_file svg;
 	int err = plan_cases(&b);
 
 	if (!err && !b.name &&
@@ -214,12 +214,10 @@ int cmd_bench(struct cli *c)
 				SIZE_TEXT(SCRATCH_BUFFERS_MAX));
 	if (!err && b.name && !cmd_opt(&c->line, "force"))
 		err = check_free(c, b.name);
+	err = err ?: chart_file_begin(c, &svg);
 	if (err)
 		return err;
-	if (path && !(svg = fopen(path, "we")))
-		return cli_errno(c, "write", path);
-	err = b.name ? bench_volume(&b, svg) : bench_cluster(c, b.cases, b.ncases, b.seconds, svg);
-	if (svg && (ferror(svg) | fclose(svg)) && !err)
-		err = cli_fail(c, "cannot write %s", path);
-	return err;
+	err = b.name ? bench_volume(&b, svg.out)
+		     : bench_cluster(c, b.cases, b.ncases, b.seconds, svg.out);
+	return chart_file_end(c, &svg, err);
 }

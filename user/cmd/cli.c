@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/sector.h"
+#include "sys/io/file.h"
 
 static const char *find_code(const struct cli *c, int err)
 {
@@ -29,6 +30,11 @@ int cli_error(struct cli *c, int err, const char *fmt, ...)
 	c->error = json_pack("{s:{s:s, s:o?}}", "error", "code", find_code(c, err), "message",
 			     json_string(text));
 	return err == -ERR_USAGE ? CMD_USAGE : CMD_FAILED;
+}
+
+int cli_file_error(struct cli *c, int err, const char *verb, const char *path)
+{
+	return cli_result(c, FILE_FAIL(c->cluster.why, err, verb, path));
 }
 
 int cli_check_name(struct cli *c, const char *name, const char *what)
@@ -71,11 +77,14 @@ int cli_list_volumes(struct cli *c, struct meta_volume **v, size_t *n)
 
 int cli_json(struct cli *c, json_t *o)
 {
-	if (c->line.json && !o)
-		return cli_error(c, -ENOMEM, "out of memory, or a name is not valid UTF-8");
-	if (c->line.json && !json_dumpf(o, stdout, JSON_INDENT(2)))
-		putchar('\n');
+	char *text = c->line.json && o ? json_dumps(o, JSON_INDENT(2)) : NULL;
+
 	json_decref(o);
+	if (c->line.json && !text)
+		return cli_error(c, -ENOMEM, "out of memory, or a name is not valid UTF-8");
+	if (text)
+		puts(text);
+	free(text);
 	return CMD_OK;
 }
 

@@ -30,9 +30,9 @@ COMMANDS(X)
 int cli_error(struct cli *c, int err, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 #define cli_fail(c, ...)  cli_error(c, 0, __VA_ARGS__)
 #define cli_usage(c, ...) cli_error(c, -ERR_USAGE, __VA_ARGS__)
-/* After a failed system call: "cannot VERB PATH: reason". */
-#define cli_errno(c, verb, path)                                                                   \
-	cli_error(c, -errno, "cannot " verb " %s: %s", path, strerror(errno))
+/* For an error of a local file, as file_fail(): "cannot VERB PATH: reason". */
+int cli_file_error(struct cli *c, int err, const char *verb, const char *path);
+#define cli_errno(c, verb, path) cli_file_error(c, -errno, verb, path)
 /* what: "volume name". Returns 0, or CMD_USAGE after a message. */
 int cli_check_name(struct cli *c, const char *name, const char *what);
 /* The result of a function of user/ops: 0, or CMD_FAILED after a message that says why. */

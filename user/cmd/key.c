@@ -60,8 +60,9 @@ int cmd_key_new(struct cli *c)
 		return cli_fail(c, "cannot get random numbers");
 	if (keys_ring(&f, &kr))
 		return cli_fail(c, "libcrypto cannot derive keys");
-	if (keys_write(path, &f, false, why, sizeof(why)))
-		return cli_fail(c, "%s", why);
+	err = keys_write(path, &f, false, why, sizeof(why));
+	if (err)
+		return cli_error(c, err, "%s", why);
 	cli_print(c,
 		  "%s: key %u, fingerprint %08x\nnext: copy it to every machine of the cluster, "
 		  "with mode 0600; running daemons reload it with \"xbd key load\"\n",

@@ -41,6 +41,7 @@ commands_src = files(
     'bench_cluster.c',
     'bench_report.c',
     'bench_show.c',
+    'chart_file.c',
     'cli.c',
     'cluster.c',
     'cluster_join.c',
@@ -69,6 +70,7 @@ commands_src = files(
     'stats.c',
     'status.c',
     'status_show.c',
+    'stdout.c',
     'store_check.c',
     'store_format.c',
     'store_info.c',
@@ -104,5 +106,5 @@ custom_target('completion', output: 'xbd.bash', command: [xbd, '--completion'], 
 install_symlink('xbdd', pointing_to: 'xbd.bash', install_dir: get_option('datadir') / 'bash-completion/completions',
     install_tag: 'runtime')
 
-xbdd = executable('xbdd', 'xbdd.c', include_directories: inc, dependencies: [cli, node],
+xbdd = executable('xbdd', 'xbdd.c', 'stdout.c', include_directories: inc, dependencies: [cli, node],
     install: true)

@@ -11,6 +11,7 @@
 #include "cmd/offline.h"
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
+#include "sys/io/file.h"
 
 struct init {
 	struct cli *c;
@@ -35,8 +36,8 @@ static int make_file(struct init *in, uint64_t size)
 		err = errno;
 	close(fd);
 	if (err)
-		return cli_error(in->c, err, "cannot create %s with size %s: %s", in->path,
-				 SIZE_TEXT(size), strerror(err));
+		return cli_error(in->c, file_error(-err), "cannot create %s with size %s: %s",
+				 in->path, SIZE_TEXT(size), strerror(err));
 	return 0;
 }
 

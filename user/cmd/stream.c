@@ -6,10 +6,13 @@
 #include <unistd.h>
 
 #include "base/container.h"
+#include "base/minmax.h"
 #include "control/query/view_plan.h"
 #include "cmd/volume.h"
 #include "sys/io/clock.h"
 #include "ops/stream/stream.h"
+#include "sys/io/file.h"
+#include "cmd/stdout.h"
 
 #define TERMINAL_MS 500 /* between progress reports */
 #define LOG_MS	    10000
@@ -18,7 +21,7 @@ struct progress {
 	struct receive r; /* a send uses only its transfer */
 	struct cli *c;
 	int64_t since_ms, shown_ms;
-	bool is_terminal;
+	bool is_terminal, is_quiet;
 };
 
 static int show_progress(struct transfer *t)
@@ -27,8 +30,8 @@ static int show_progress(struct transfer *t)
 	struct progress *p = container_of(t, struct progress, r.transfer);
 	int64_t now_ms = clock_now_ms();
 
-	if (now_ms - p->shown_ms < (p->is_terminal ? TERMINAL_MS : LOG_MS) ||
-	    cmd_opt(&p->c->line, "quiet") || !t->stream.bytes)
+	if (now_ms - p->shown_ms < (p->is_terminal ? TERMINAL_MS : LOG_MS) || p->is_quiet ||
+	    !t->stream.bytes)
 		return 0;
 	p->shown_ms = now_ms;
 	/* The cursor stays at the start of the line, so that other messages overwrite this one. */
@@ -46,6 +49,7 @@ static int begin_transfer(struct progress *p, const char *volume, int fd)
 	*t = (struct transfer){&p->c->cluster, volume, fd, show_progress};
 	p->since_ms = p->shown_ms = clock_now_ms();
 	p->is_terminal = isatty(STDERR_FILENO);
+	p->is_quiet |= cmd_opt(&p->c->line, "quiet") != NULL;
 	process_catch_stop();
 	return stream_init(&t->stream) ? cluster_fail(t->cl, -ENOMEM, "%s", t->stream.why) : 0;
 }
@@ -62,9 +66,9 @@ static double end_transfer(struct progress *p)
 /* A backup that is reported must survive a power cut. */
 static int sync_output(struct cluster *cl)
 {
-	if (!fsync(STDOUT_FILENO) || errno == EINVAL || errno == EROFS)
-		return 0;
-	return cluster_fail(cl, -errno, "cannot write the stream: %s", xbd_strerror(errno));
+	int err = file_sync(STDOUT_FILENO) ?: stdout_end();
+
+	return err ? FILE_FAIL(cl->why, err, "write", "the stream") : 0;
 }
 
 int cmd_send(struct cli *c)
@@ -87,6 +91,13 @@ int cmd_send(struct cli *c)
 		return cli_usage(c, "--resume-at: must be a multiple of 4 KiB");
 	if (isatty(STDOUT_FILENO))
 		return cli_usage(c, "the stream is binary: redirect it to a file or a pipe");
+	if (stdout_is_shared_with(STDERR_FILENO)) { /* as by nohup: notes would damage the stream */
+		if (cmd_opt(&c->line, "lost-as-zeroes"))
+			return cli_usage(c, "--lost-as-zeroes: redirect standard error to another "
+					    "file than the stream");
+		p.is_quiet = true;
+		c->cluster.note = NULL;
+	}
 	err = begin_transfer(&p, volume, STDOUT_FILENO);
 	t->zeroes_lost = cmd_opt(&c->line, "lost-as-zeroes");
 	err = err ?: stream_send(t, name, from, start);
@@ -94,7 +105,7 @@ int cmd_send(struct cli *c)
 	seconds = end_transfer(&p);
 	if (t->zeroes_lost && t->lost.n)
 		cli_note("%s@%s: sent zeroes for the lost %s", volume, name, RANGES_TEXT(&t->lost));
-	if (!err && !cmd_opt(&c->line, "quiet"))
+	if (!err && !p.is_quiet)
 		cli_note("sent %s@%s: %s in %.1f s", volume, name, SIZE_TEXT(t->stream.bytes),
 			 seconds);
 	return cli_result(c, err);
@@ -172,6 +183,8 @@ int cmd_receive(struct cli *c)
 	if (asks)
 		return print_offset(c);
 	if (!fstatat(STDIN_FILENO, "", &input, AT_EMPTY_PATH) && S_ISREG(input.st_mode))
-		p.r.input_bytes = (uint64_t)input.st_size;
+		p.r.input_bytes = (uint64_t)input.st_size -
+				  min_u64((uint64_t)input.st_size,
+					  (uint64_t)lseek(STDIN_FILENO, 0, SEEK_CUR));
 	return aborts ? abort_receive(c, c->line.arg[0]) : receive_stream(c, &p);
 }

@@ -8,6 +8,7 @@
 #include "cmd/trace.h"
 #include "sys/io/clock.h"
 #include "observe/trace/svg.h"
+#include "cmd/chart_file.h"
 
 #define TICK_NS	   NS_S
 #define CLEAR_TEXT "\033[H\033[J"
@@ -140,18 +141,15 @@ static void note_ended(const struct trace_view *v)
 	}
 }
 
-static int write_picture(struct cli *c, const struct trace_view *v, FILE *f, const char *path)
+static void draw_chart(const struct trace_view *v, FILE *f)
 {
 	struct trace_picture p = {.hists = &v->hists, .seconds = v->seconds};
 	char title[128];
-	bool has_failed;
 
 	trace_title(v, title, sizeof(title));
 	p.title = title;
 	memcpy(p.way, v->way, sizeof(p.way));
 	trace_svg(f, &p);
-	has_failed = ferror(f);
-	return fclose(f) || has_failed ? cli_fail(c, "cannot write %s", path) : CMD_OK;
 }
 
 static int run_trace(struct cli *c, struct trace_view *v, const struct reports *daemons)
@@ -180,9 +178,9 @@ static int run_trace(struct cli *c, struct trace_view *v, const struct reports *
 int cmd_trace(struct cli *c)
 {
 	static struct trace_view v;
-	const char *only = cmd_opt(&c->line, "only"), *svg = cmd_opt(&c->line, "svg");
+	const char *only = cmd_opt(&c->line, "only");
 	struct reports daemons;
-	FILE *f = NULL;
+	struct chart_file svg = {0};
 	int err;
 
 	if (only && strcmp(only, "read") && strcmp(only, "write"))
@@ -191,15 +189,12 @@ int cmd_trace(struct cli *c)
 	v.way[XBD_TRACE_WRITE] = !only || !strcmp(only, "write");
 	if (geteuid())
 		return cli_error(c, -EPERM, "tracing needs root");
-	err = find_daemons(c, &daemons);
-	if (!err && svg && !(f = fopen(svg, "we")))
-		err = cli_errno(c, "write", svg);
+	err = find_daemons(c, &daemons) ?: chart_file_begin(c, &svg);
 	v.daemons = json_array();
 	err = err ?: run_trace(c, &v, &daemons);
-	if (f && err)
-		fclose(f);
-	else if (f)
-		err = write_picture(c, &v, f, svg);
+	if (!err && svg.out)
+		draw_chart(&v, svg.out);
+	err = chart_file_end(c, &svg, err);
 	json_decref(v.daemons);
 	reports_free(&daemons);
 	return err;

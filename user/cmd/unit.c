@@ -169,7 +169,7 @@ int unit_let_share(struct cli *c)
 	if (!err)
 		err = file_replace(SHARE_FILE, SHARE_TEXT);
 	if (err)
-		return cli_error(c, err, "cannot write " SHARE_FILE ": %s", xbd_strerror(err));
+		return cli_file_error(c, err, "write", SHARE_FILE);
 	printf("write " SHARE_FILE "\n");
 	return run_systemctl("daemon-reload", NULL) ? cli_fail(c, "systemctl daemon-reload failed")
 						    : 0;

@@ -9,6 +9,7 @@
 #include "cmd/cli.h"
 #include "cmd/complete.h"
 #include "cmd/doc.h"
+#include "cmd/stdout.h"
 
 #define X(name, former, flag)                                                                      \
 	int cmd_##name(struct cli *c)                                                              \
@@ -150,22 +151,22 @@ static int run_command(struct cli *c)
 	return result;
 }
 
-/* Output that did not get out (a full disk, say) is a failure. */
-static int flush_output(int err)
+/* Returns the exit status. Incomplete output is a failure, but an earlier one keeps its code. */
+static int end_output(struct cli *c, int status)
 {
-	if (fflush(stdout) || ferror(stdout)) {
-		perror("xbd: cannot write the output");
-		return CMD_FAILED;
-	}
-	return err;
-}
+	json_auto_t *earlier = status ? json_incref(c->error) : NULL;
+	bool is_check = c->line.cmd && c->line.cmd->id == CMD_store_check;
+	int err = stdout_end();
 
-/* Not on standard output, where released clients take any object for a result. */
-static void print_json_error(struct cli *c, bool has_failed)
-{
-	if (has_failed && c->error && c->line.json && !json_dumpf(c->error, stderr, 0))
+	if (err) {
+		cli_file_error(c, err, "write", "the output");
+		status = is_check ? status | CHECK_FAILED : CMD_FAILED;
+	}
+	/* Not on standard output, where released clients take any object for a result. */
+	if (status && c->error && c->line.json && !json_dumpf(earlier ?: c->error, stderr, 0))
 		fputc('\n', stderr);
 	json_decref(c->error);
+	return status;
 }
 
 static void print_help(const struct cmd_line *line)
@@ -184,11 +185,12 @@ int main(int argc, char **argv)
 	char why[CMD_WHY_MAX] = "a command is missing; see \"xbd help\"";
 	int err;
 
+	stdout_begin();
 	signal(SIGPIPE, SIG_IGN);
 	c.cluster = (struct cluster){.conf = &c.conf, .note = print_note};
 	err = run_hidden(argc, argv);
 	if (err >= 0)
-		return flush_output(err);
+		return end_output(&c, err);
 	if (cmd_parse(argc, argv, &c.line, why, sizeof(why)) || (!c.line.cmd && !c.line.help)) {
 		for (int i = 1; i < argc; i++)
 			c.line.json |= !strcmp(argv[i], "--json");
@@ -200,6 +202,5 @@ int main(int argc, char **argv)
 		err = run_command(&c);
 	}
 	cluster_close(&c.cluster);
-	print_json_error(&c, err);
-	return flush_output(err);
+	return end_output(&c, err);
 }

@@ -9,6 +9,7 @@
 #include "cmd/parse.h"
 #include "sys/io/log.h"
 #include "serve/node/node.h"
+#include "cmd/stdout.h"
 
 /* xbdd takes the options of `xbd node run`, whose words it puts in front. */
 static int parse_line(int argc, char **argv, struct cmd_line *line, char *why, size_t why_size)
@@ -58,23 +59,33 @@ static int read_settings(const struct cmd_line *line, struct xbd_conf *c, char *
 	return err ?: require(c->node.listen, "an address", "listen", why, size);
 }
 
+static int end_output(void)
+{
+	int err = stdout_end();
+
+	if (err)
+		fprintf(stderr, "xbdd: cannot write the output: %s\n", xbd_strerror(err));
+	return err ? CMD_FAILED : CMD_OK;
+}
+
 int main(int argc, char **argv)
 {
 	static struct xbd_conf conf;
 	struct cmd_line line;
 	char why[CONF_WHY_MAX] = "";
 
+	stdout_begin();
 	if (parse_line(argc, argv, &line, why, sizeof(why))) {
 		fprintf(stderr, "xbdd: %s\n", why);
 		return CMD_USAGE;
 	}
 	if (line.help) {
 		doc_xbdd(stdout);
-		return CMD_OK;
+		return end_output();
 	}
 	if (cmd_opt(&line, "version")) {
 		puts("xbdd " XBD_VERSION_TEXT);
-		return CMD_OK;
+		return end_output();
 	}
 	if (read_settings(&line, &conf, why, sizeof(why))) {
 		fprintf(stderr, "xbdd: %s\n", why);

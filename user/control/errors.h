@@ -15,6 +15,8 @@
 	X(NEEDS_ROOT, EPERM, "the process lacks a privilege")                                      \
 	X(ACCESS_DENIED, EACCES, "a file, socket or metadata server denies access")                \
 	X(NO_SUCH_FILE, ENOENT, "a file, device or control socket does not exist")                 \
+	X(FILE_FULL, XBD_EFILEFULL, "a local file exceeds its file system, a quota or a limit")    \
+	X(FILE_ERROR, XBD_EFILE, "a local file or pipe cannot be read or written")                 \
 	X(NO_MEMORY, ENOMEM, "the host is out of memory")                                          \
 	X(NO_KEY, ENOKEY, "the key of an encrypted volume is missing")                             \
 	X(WRONG_KEY, EKEYREJECTED, "a key does not fit")                                           \

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "seam.h"
+#include "cmd/stdout.h"
 
 #define LISTING_MAX  256u
 #define FOR_FILES(f) for (struct file *f = world.machine[self->machine].files; f; f = f->next)
@@ -168,3 +169,5 @@ STUB(int, fcntl64, fail_with(EINVAL), int fd, int command, ...)
 STUB(int, fchmod, 0, int fd, mode_t mode)
 STUB(int, fchmodat, 0, int dir, const char *path, mode_t mode, int flags)
 STUB(int, fsync, 0, int fd)
+STUB(void, stdout_begin, (void)0, void)
+STUB(bool, stdout_is_shared_with, false, int fd)

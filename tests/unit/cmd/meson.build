@@ -14,3 +14,6 @@ test('cli-package_versions_name_the_system', find_program('package_versions_name
 test('cli-disks_become_nodes', find_program('disks_become_nodes.sh'), args: [xbd, xbdd], suite: slow_unit, timeout: 120)
 test('cli-volumes_live_and_die', find_program('volumes_live_and_die.sh'), args: [xbd, xbdd], suite: slow_unit,
     timeout: 120)
+test('cli-outputs_are_complete_or_fail', find_program('outputs_are_complete_or_fail'),
+    args: [xbd, xbdd, shared_module('faulty_io', 'faulty_io.c', override_options: ['b_sanitize=none'])],
+    suite: 'unit', timeout: 120)

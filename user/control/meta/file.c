@@ -99,7 +99,7 @@ static int file_open(void **ctx, const char *place, const struct meta_options *o
 	return 0;
 fail:
 	free(fm);
-	return text_why(why, why_size, -errno, "cannot %s metadata directory %s: %s",
+	return text_why(why, why_size, file_error(-errno), "cannot %s metadata directory %s: %s",
 			create ? "create or open" : "open", place, strerror(errno));
 }
 
@@ -196,8 +196,8 @@ static int file_get(void *ctx, const char *key, char **text, uint64_t *version, 
 	if (fd < 0 && errno == ENOENT)
 		return text_why(why, why_size, -XBD_ENOTFOUND, "no %s in %s", key, fm->place);
 	if (fd < 0)
-		return text_why(why, why_size, -errno, "cannot read %s/%s: %s", fm->place, key,
-				strerror(errno));
+		return text_why(why, why_size, file_error(-errno), "cannot read %s/%s: %s",
+				fm->place, key, strerror(errno));
 	err = read_all(fd, &buf, &len);
 	close(fd);
 	if (!buf)
@@ -296,8 +296,9 @@ static int file_change(void *ctx, const char *key, const char *text, uint64_t *v
 				       "file system, then repeat the command if needed",
 				       fm->place, key, xbd_strerror(err));
 		else if (err)
-			text_why(why, why_size, err, "cannot %s %s/%s: %s",
-				 text ? "write" : "delete", fm->place, key, xbd_strerror(err));
+			err = text_why(why, why_size, err == -EROFS ? err : file_error(err),
+				       "cannot %s %s/%s: %s", text ? "write" : "delete", fm->place,
+				       key, xbd_strerror(err));
 	}
 	flock(fm->dir, LOCK_UN);
 	*version += !err;
@@ -338,6 +339,8 @@ static int file_lock(void *ctx, const char *name, const char *text, char *why, s
 		err = file_lock_take(fm->dir, fm->locks, name, text);
 	else
 		file_lock_release(fm->dir, fm->locks, name);
+	if (err == -ENOSPC || err == -EDQUOT)
+		return file_fail(why, why_size, err, "write to", fm->place);
 	return err ? text_why(why, why_size, err, "cannot write to %s: %s", fm->place,
 			      strerror(-err))
 		   : 0;

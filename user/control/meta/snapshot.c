@@ -177,12 +177,16 @@ static uint32_t sum_records(json_t *records)
 static int read_file(const char *path, json_t **file)
 {
 	FILE *f = fopen(path, "re");
+	int err;
 
 	*file = NULL;
 	if (!f)
 		return -errno;
 	*file = json_loadf(f, JSON_REJECT_DUPLICATES, NULL);
+	err = ferror(f) ? -errno : 0;
 	fclose(f);
+	if (err)
+		return err;
 	return json_integer_value(json_object_get(*file, MAGIC)) == 1 ? 0 : -XBD_EFORMAT;
 }
 
@@ -197,7 +201,7 @@ int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t wh
 		text_why(why, why_size, err,
 			 "%s was not created by \"xbd meta backup\", or is truncated", path);
 	else if (err)
-		text_why(why, why_size, err, "cannot read %s: %s", path, strerror(-err));
+		err = file_fail(why, why_size, err, "read", path);
 	else if (meta_fields_strip(&meta_backup_schema, file, reason, sizeof(reason)) < 0)
 		err = text_why(why, why_size, -XBD_EFORMAT, "%s: %s", path, reason);
 	else if (!json_is_object(records) ||
@@ -240,7 +244,7 @@ static int save_file(const struct meta *snapshot, const char *path, bool own, ch
 		err = text_why(why, why_size, -EEXIST,
 			       "%s exists and is not a metadata backup: choose another file", path);
 	else if (!json_equal(old, file) && (err = file ? replace_file(path, file) : -ENOMEM))
-		text_why(why, why_size, err, "cannot write %s: %s", path, strerror(-err));
+		err = file_fail(why, why_size, err, "write", path);
 	json_decref(old);
 	json_decref(file);
 	return err;

@@ -44,7 +44,7 @@ static int save_record(struct apply *a, const char *dir, const json_t *record)
 {
 	int err = a->dry_run ? 0 : record_save(dir, record);
 
-	return err ? SET_WHY(a->why, err, "cannot write %s/" RECORD_FILE ": %s", dir,
+	return err ? SET_WHY(a->why, file_error(err), "cannot write %s/" RECORD_FILE ": %s", dir,
 			     xbd_strerror(err))
 		   : 0;
 }
@@ -200,20 +200,28 @@ static int steer_cards(struct apply *a)
 
 /* ---- settings of stores ---------------------------------------------------------------------- */
 
-static json_t *read_text(const char *path)
+/* An undo restores this text, and removes the file if it is null, so it must be complete. */
+static int remember_file(struct apply *a, json_t *files, const char *path)
 {
-	char *text = calloc(1, FILE_BYTES_MAX);
-	FILE *f = text ? fopen(path, "re") : NULL;
-	json_t *o = NULL;
+	int fd = open(path, O_RDONLY | O_CLOEXEC), err = 0;
+	char *text;
+	ssize_t n;
 
-	if (f) {
-		size_t n = fread(text, 1, FILE_BYTES_MAX - 1, f);
-
-		o = json_stringn(text, n);
-		fclose(f);
-	}
+	if (fd < 0 && errno == ENOENT)
+		return json_object_set_new(files, path, json_null()) ? -ENOMEM : 0;
+	if (fd < 0)
+		return FILE_FAIL(a->why, -errno, "read", path);
+	text = malloc(FILE_BYTES_MAX);
+	n = text ? file_read_all(fd, text, FILE_BYTES_MAX) : -ENOMEM;
+	close(fd);
+	if (n < 0)
+		err = FILE_FAIL(a->why, (int)n, "read", path);
+	else if (n == FILE_BYTES_MAX ||
+		 json_object_set_new(files, path, json_stringn(text, (size_t)n)))
+		err = SET_WHY(a->why, -XBD_EFILE, "%s is too long or not UTF-8: move it away",
+			      path);
 	free(text);
-	return o ? o : json_null();
+	return err;
 }
 
 static void remember_stores(struct host *h)
@@ -238,14 +246,13 @@ static int write_file(struct apply *a, const char *path, const char *text)
 	report(a, "write %s", path);
 	if (a->dry_run)
 		return 0;
-	if (!json_object_get(files, path)) {
-		json_object_set_new(files, path, read_text(path));
-		err = save_record(a, a->host->dir, a->host->record);
-	}
+	if (!json_object_get(files, path))
+		err = remember_file(a, files, path)
+			      ?: save_record(a, a->host->dir, a->host->record);
 	if (!err) {
 		err = file_replace(path, text);
 		if (err)
-			SET_WHY(a->why, err, "cannot write %s: %s", path, xbd_strerror(err));
+			err = FILE_FAIL(a->why, err, "write", path);
 	}
 	return err;
 }
@@ -315,7 +322,7 @@ int apply_plan(struct apply *a)
 	if (!a->dry_run) {
 		err = path_make_dir(h->dir);
 		if (err)
-			return SET_WHY(a->why, err, "cannot create %s: %s", h->dir,
+			return SET_WHY(a->why, file_error(err), "cannot create %s: %s", h->dir,
 				       xbd_strerror(err));
 		lock = lock_dir(a, h->dir);
 		if (lock < 0)
@@ -364,7 +371,8 @@ static int restore_files(struct apply *a, const json_t *record)
 		else
 			err = unlink(path) && errno != ENOENT ? -errno : 0;
 		if (err)
-			return SET_WHY(a->why, err, "%s %s: %s", verb, path, xbd_strerror(err));
+			return SET_WHY(a->why, file_error(err), "%s %s: %s", verb, path,
+				       xbd_strerror(err));
 	}
 	return 0;
 }

@@ -51,7 +51,7 @@ char *site_read(const char *path)
 	char *text = NULL;
 	size_t room = 0;
 
-	if (f && getdelim(&text, &room, 0, f) < 0) {
+	if (f && (getdelim(&text, &room, 0, f) < 0 || ferror(f))) {
 		free(text);
 		text = NULL;
 	}
@@ -74,14 +74,14 @@ int site_write(struct site *s, const char *path, const char *text, enum site_acc
 		return 0;
 	user = access == SITE_DAEMONS ? getpwnam("xbd") : NULL;
 	err = path_make_dir_of(path) ?: file_begin(&f, AT_FDCWD, path, NULL, 0600);
-	if (!err) {
-		bool denied =
-			fchmod(f.fd, mode) || (user && fchown(f.fd, user->pw_uid, user->pw_gid));
-
+	if (!err && (fchmod(f.fd, mode) || (user && fchown(f.fd, user->pw_uid, user->pw_gid)))) {
+		err = -errno;
+		file_abort(&f);
+	} else if (!err) {
 		fputs(text, f.out);
-		err = file_commit(&f, 0) ?: denied ? -EPERM : 0;
+		err = file_commit(&f, 0);
 	}
-	return err ? site_fail(s, err, "cannot write %s: %s", path, xbd_strerror(err)) : 0;
+	return err ? FILE_FAIL(s->cl.why, err, "write", path) : 0;
 }
 
 int site_lock(struct site *s)

@@ -3,6 +3,7 @@
 
 #include "sys/config/paths.h"
 #include "control/query/key_survey.h"
+#include "sys/io/file.h"
 
 #define SPARE_MS 1000u
 
@@ -19,10 +20,7 @@ int key_make_directory(struct cluster *cl)
 	/* a directory that somebody names may be mistyped */
 	int err = *cl->conf->key_file ? 0 : path_make_dir_of(file);
 
-	if (!err)
-		return 0;
-	return cluster_fail(cl, err, "cannot create the directory of %s: %s", file,
-			    xbd_strerror(err));
+	return err ? FILE_FAIL(cl->why, err, "create the directory of", file) : 0;
 }
 
 static int write_file(struct rotation *r, bool replace)

@@ -3,6 +3,8 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #define RING_ENTRIES 1024u
 #define TIMERS	     256u
@@ -39,6 +41,21 @@ static void handle_completion(struct loop_cb *cb, int res, unsigned cqe_flags)
 		p->has_ended = true;
 }
 
+/*
+ * io_uring may not advance the file position after a short transfer, as on a disk that fills up.
+ * The next write would then succeed, over the previous one. So files get explicit offsets.
+ */
+static int64_t find_start(int fd, bool writes)
+{
+	struct stat st;
+
+	if (fstatat(fd, "", &st, AT_EMPTY_PATH) || !(S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)))
+		return -1;
+	if (writes && S_ISREG(st.st_mode) && fcntl(fd, F_GETFL) & O_APPEND)
+		return st.st_size;
+	return lseek(fd, 0, SEEK_CUR);
+}
+
 struct pipe *pipe_open(struct loop *loop, int fd, bool writes)
 {
 	struct pipe *p = malloc(sizeof(*p) + PIPE_BYTES);
@@ -48,6 +65,7 @@ struct pipe *pipe_open(struct loop *loop, int fd, bool writes)
 	*p = (struct pipe){.request = {.cb.fn = handle_completion, .l = loop, .owner = p},
 			   .fd = fd,
 			   .writes = writes,
+			   .start = find_start(fd, writes),
 			   .data = (uint8_t *)(p + 1)};
 	(void)fcntl(fd, F_SETPIPE_SZ, KERNEL_BYTES);
 	return p;
@@ -55,6 +73,8 @@ struct pipe *pipe_open(struct loop *loop, int fd, bool writes)
 
 void pipe_close(struct pipe *p)
 {
+	if (p && p->start >= 0) /* the shell may pass the descriptor to another command */
+		(void)lseek(p->fd, p->start + (off_t)p->moved, SEEK_SET);
 	if (p && p->is_busy)
 		loop_request_close(p->request.l, &p->request);
 	else
@@ -63,6 +83,7 @@ void pipe_close(struct pipe *p)
 
 void pipe_run(struct pipe *p)
 {
+	uint64_t offset = p->start < 0 ? AT_POSITION : (uint64_t)p->start + p->moved;
 	size_t held = p->end - p->first;
 	struct io_uring_sqe *sqe;
 
@@ -80,8 +101,8 @@ void pipe_run(struct pipe *p)
 	if (p->is_polling)
 		io_uring_prep_poll_add(sqe, p->fd, p->writes ? POLLOUT : POLLIN);
 	else if (p->writes)
-		io_uring_prep_write(sqe, p->fd, p->data + p->first, (unsigned)held, AT_POSITION);
+		io_uring_prep_write(sqe, p->fd, p->data + p->first, (unsigned)held, offset);
 	else
 		io_uring_prep_read(sqe, p->fd, p->data + p->end, (unsigned)(PIPE_BYTES - p->end),
-				   AT_POSITION);
+				   offset);
 }

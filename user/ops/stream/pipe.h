@@ -19,6 +19,7 @@ struct pipe {
 	bool is_busy, is_polling;
 	bool has_ended; /* of input */
 	int err;
+	int64_t start;	   /* offset in a file or block device; -1 = `fd` has none */
 	uint64_t moved;	   /* bytes in all */
 	size_t first, end; /* of the bytes in `data`; the user moves one of them forward */
 	uint8_t *data;

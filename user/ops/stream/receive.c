@@ -12,6 +12,7 @@
 #include "ops/volume/create.h"
 #include "ops/volume/intents.h"
 #include "ops/volume/space.h"
+#include "sys/io/file.h"
 
 #define NOTE_EVERY_NS NS_S
 
@@ -47,9 +48,11 @@ static int parse_next(struct receiver *x, struct stream_run *run)
 		res = stream_parse_eof(s, p->end - p->first);
 	if (res)
 		return cluster_fail(x->t->cl, res, "%s", s->why);
+	if (p->err == -ECONNRESET)
+		return cluster_fail(x->t->cl, p->err,
+				    "cannot read the stream: the sender has exited");
 	if (p->err)
-		return cluster_fail(x->t->cl, p->err, "cannot read the stream: %s",
-				    xbd_strerror(p->err));
+		return FILE_FAIL(x->t->cl->why, p->err, "read", "the stream");
 	return 0;
 }
 

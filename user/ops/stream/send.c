@@ -6,6 +6,7 @@
 #include "ops/stream/changes.h"
 #include "ops/stream/pipe.h"
 #include "ops/stream/stream.h"
+#include "sys/io/file.h"
 
 #define KEEPALIVE_NS (10 * NS_S)
 
@@ -159,10 +160,11 @@ static int pump(struct sender *s)
 		if (err)
 			return err;
 		pipe_run(s->pipe);
+		if (s->pipe->err == -EPIPE || s->pipe->err == -ECONNRESET)
+			return cluster_fail(t->cl, s->pipe->err,
+					    "cannot write the stream: the receiver has exited");
 		if (s->pipe->err)
-			return cluster_fail(t->cl, s->pipe->err, "cannot write the stream: %s",
-					    s->pipe->err == -EPIPE ? "the receiver has exited"
-								   : xbd_strerror(s->pipe->err));
+			return FILE_FAIL(t->cl->why, s->pipe->err, "write", "the stream");
 		if (t->stream.has_ended && s->pipe->first == s->pipe->end)
 			return 0;
 		if (process_is_stopping())

@@ -88,6 +88,14 @@ static int serve(const struct settings *settings, bool enters_host)
 	return EXIT_FAILURE;
 }
 
+static int close_output(void)
+{
+	if (!ferror(stdout) && !fclose(stdout))
+		return EXIT_SUCCESS;
+	perror("xbd-csi: cannot write the output");
+	return EXIT_FAILURE;
+}
+
 int main(int argc, char **argv)
 {
 	struct settings settings = {.state_dir = "/run/xbd-csi"};
@@ -121,7 +129,7 @@ int main(int argc, char **argv)
 		case 'h':
 		case 'V':
 			fputs(option == 'h' ? usage : "xbd-csi " XBD_VERSION_TEXT "\n", stdout);
-			return EXIT_SUCCESS;
+			return close_output();
 		default:
 			return EXIT_USAGE;
 		}

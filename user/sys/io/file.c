@@ -3,10 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "base/error.h"
 
 /* Length of the directory part, including its slash. */
 static int directory_length(const char *path)
@@ -89,6 +92,12 @@ int file_commit(struct new_file *f, enum file_flags flags)
 	return err;
 }
 
+void file_abort(struct new_file *f)
+{
+	fclose(f->out);
+	unlinkat(f->at, f->temporary, 0);
+}
+
 int file_replace(const char *path, const char *text)
 {
 	struct stat old;
@@ -118,4 +127,76 @@ int file_symlink(const char *target, const char *path)
 		unlink(temporary);
 	}
 	return err;
+}
+
+/* After a failed read or write. EINTR stays an error, as only a request to stop causes it. */
+static bool await_ready(int fd, short events)
+{
+	return errno == EAGAIN && poll(&(struct pollfd){.fd = fd, .events = events}, 1, -1) > 0;
+}
+
+int file_write_all(int fd, const void *data, size_t len)
+{
+	for (size_t at = 0; at < len;) {
+		ssize_t n = write(fd, (const char *)data + at, len - at);
+
+		if (n > 0)
+			at += (size_t)n;
+		else if (!n || !await_ready(fd, POLLOUT))
+			return n ? -errno : -EIO;
+	}
+	return 0;
+}
+
+ssize_t file_read_all(int fd, void *data, size_t len)
+{
+	size_t at = 0;
+
+	while (at < len) {
+		ssize_t n = read(fd, (char *)data + at, len - at);
+
+		if (!n)
+			break;
+		if (n > 0)
+			at += (size_t)n;
+		else if (!await_ready(fd, POLLIN))
+			return -errno;
+	}
+	return (ssize_t)at;
+}
+
+/* EROFS is a failure: ext4 returns it after an error has made the file system read-only. */
+int file_sync(int fd)
+{
+	return fsync(fd) && errno != EINVAL ? -errno : 0;
+}
+
+int file_error(int err)
+{
+	switch (-err) {
+	case ENOSPC:
+	case EDQUOT:
+	case EFBIG:
+		return -XBD_EFILEFULL;
+	case EPERM:
+		return -EACCES;
+	case 0:
+	case EACCES:
+	case EBUSY:
+	case EINTR:
+	case ENOENT:
+	case ENOMEM:
+	case XBD_EFILEFULL:
+		return err;
+	default:
+		return -XBD_EFILE;
+	}
+}
+
+int file_fail(char *why, size_t why_size, int err, const char *verb, const char *path)
+{
+	bool is_full = err == -ENOSPC || err == -EDQUOT;
+
+	return text_why(why, why_size, file_error(err), "cannot %s %s: %s%s", verb, path,
+			xbd_strerror(err), is_full ? "; free space on its file system" : "");
 }

@@ -33,6 +33,8 @@ enum file_flags {
 int file_begin(struct new_file *f, int at, const char *path, const char *temporary, mode_t mode);
 /* Always closes the file, and leaves no temporary file behind. */
 int file_commit(struct new_file *f, enum file_flags flags);
+/* In place of file_commit(): keeps the old file. */
+void file_abort(struct new_file *f);
 
 /* Both steps. Keeps the mode of the old file; a new file gets 0644. */
 int file_replace(const char *path, const char *text);
@@ -40,5 +42,21 @@ int file_replace(const char *path, const char *text);
 int file_remove(int at, const char *path, bool *visible);
 /* Creates or atomically replaces a symbolic link. Not durable. */
 int file_symlink(const char *target, const char *path);
+
+/* These continue after short transfers, and wait if `fd` is non-blocking. */
+int file_write_all(int fd, const void *data, size_t len);
+/* Returns fewer than `len` bytes only at the end of the input. */
+ssize_t file_read_all(int fd, void *data, size_t len);
+/* fsync, unless `fd` is a pipe or the like. */
+int file_sync(int fd);
+
+/*
+ * Formats "cannot VERB PATH: cause", and returns the error for a caller of the command or library.
+ * There, errno values such as ENOSPC and ELOOP describe the cluster (control/errors.h).
+ */
+int file_fail(char *why, size_t why_size, int err, const char *verb, const char *path);
+#define FILE_FAIL(why, ...) file_fail(why, sizeof(why) / sizeof((why)[0]), __VA_ARGS__)
+/* Only the error. */
+int file_error(int err);
 
 #endif

@@ -98,19 +98,21 @@ int keys_read(const char *path, struct keys_file *f, char *why, size_t why_size)
 
 	if (fd < 0) {
 		err = -errno;
-		return text_why(why, why_size, err, "cannot read the keys in %s: %s%s", path,
-				xbd_strerror(err),
+		return text_why(why, why_size, file_error(err), "cannot read the keys in %s: %s%s",
+				path, xbd_strerror(err),
 				err == -ENOENT ? "; \"xbd key new\" creates them, and every "
 						 "machine needs the same file"
 					       : "");
 	}
 	err = fstat(fd, &st) ? -errno : check_mode(path, &st, why, why_size);
 	if (!err)
-		n = read(fd, text, sizeof(text));
+		n = file_read_all(fd, text, sizeof(text));
 	close(fd);
 	if (err)
 		return err;
-	if (n < 0 || n > BYTES_MAX)
+	if (n < 0)
+		return file_fail(why, why_size, (int)n, "read", path);
+	if (n > BYTES_MAX)
 		return text_why(why, why_size, -XBD_ECONFIG, "%s is not a key file", path);
 	wrong = text_clean(text, (size_t)n);
 	err = wrong ? text_why(why, why_size, -XBD_ECONFIG, "%s is not a key file: %s", path, wrong)
@@ -174,6 +176,5 @@ int keys_write(const char *path, const struct keys_file *f, bool replace, char *
 				"%s already exists and is not overwritten; use \"xbd key rotate\" "
 				"to replace the key",
 				path);
-	return err ? text_why(why, why_size, err, "cannot write %s: %s", path, xbd_strerror(err))
-		   : 0;
+	return err ? file_fail(why, why_size, err, "write", path) : 0;
 }

@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define TIMEOUT_MS   30000
 #define STRIPPED_MIN (WRAPPING_KEY_MIN - 4) /* random bytes may look like line ends */
@@ -81,10 +82,11 @@ static int read_file(struct wrapping_key *k, const struct key_source *s, char *w
 	if (fd >= 0)
 		close(fd);
 	if (err)
-		return text_why(why, why_size, err, "cannot read the key of volume %s from %s: %s",
-				s->volume, k->origin, xbd_strerror(err));
+		return text_why(why, why_size, file_error(err),
+				"cannot read the key of volume %s from %s: %s", s->volume,
+				k->origin, xbd_strerror(err));
 	if (S_ISREG(st.st_mode) && st.st_mode & 007)
-		return text_why(why, why_size, -EPERM,
+		return text_why(why, why_size, -EACCES,
 				"%s can be read or changed by all users: run \"chmod 600 %s\"",
 				k->origin, k->origin);
 	return 0;

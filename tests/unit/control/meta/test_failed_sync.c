@@ -34,7 +34,7 @@ static void failure_before_the_rename_changes_nothing(void **state)
 	struct meta_node n = {.name = "a", .addr = "127.0.0.1:7117"};
 
 	failing_type = S_IFREG;
-	assert_int_equal(meta_node_put(m, &n), -EIO);
+	assert_int_equal(meta_node_put(m, &n), -XBD_EFILE);
 	assert_int_equal(meta_node_get(m, "a", &n), -XBD_ENOTFOUND);
 }
 

@@ -158,7 +158,7 @@ static void missing_short_and_public_key_files_are_refused(void **state)
 	write_key(&TEXT_KEY[1], 0600);
 	expect_refusal("", -EINVAL, "is not a key");
 	write_key(TEXT_KEY, 0604);
-	expect_refusal("", -EPERM, "chmod 600");
+	expect_refusal("", -EACCES, "chmod 600");
 }
 
 /* But a binary key of the minimum length may happen to end like a line. */

@@ -14,6 +14,7 @@
 #include "base/error.h"
 #include "serve/frontend/nbd/credentials_private.h"
 #include "serve/frontend/nbd/server.h"
+#include "sys/io/file.h"
 
 #define FILE_BYTES_MAX (4u << 20)
 
@@ -46,10 +47,10 @@ int tls_file_read(const char *path, bool secret, char **text, char *why)
 	}
 	err = check_file(fd, path, secret, why);
 	*text = err ? NULL : calloc(1, FILE_BYTES_MAX + 1);
-	n = *text ? read(fd, *text, FILE_BYTES_MAX) : 0;
+	n = *text ? file_read_all(fd, *text, FILE_BYTES_MAX) : 0;
 	close(fd);
 	if (!err && (!*text || n < 0)) {
-		err = *text ? -EIO : -ENOMEM;
+		err = *text ? (int)n : -ENOMEM;
 		snprintf(why, NBD_WHY, "cannot read %s: %s", path, strerror(-err));
 		free(*text);
 		*text = NULL;

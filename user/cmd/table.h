@@ -183,6 +183,8 @@ struct cmd_arg {
 	  "print where an unfinished receive can resume", ARG("VOLUME", VOLUME))                   \
 	X(receive_abort, "receive abort", JSON, NULL, "undo an unfinished receive",                \
 	  ARG("VOLUME", VOLUME))                                                                   \
+	X(stream_verify, "stream verify", JSON, NULL, "check stream files, without a cluster",     \
+	  OPTIONAL("FILE...", FILE))                                                               \
 	X(mirror_add, "mirror add", JSON, opts_mirror_add,                                         \
 	  "copy volumes to a second cluster periodically", ARG("VOLUME...", VOLUME))               \
 	X(mirror_list, "mirror list", JSON, NULL,                                                  \

@@ -127,7 +127,8 @@ static int run_hidden(int argc, char **argv)
 /* What has to work whatever stands in the configuration. */
 static bool needs_no_conf(struct cli *c)
 {
-	return c->line.cmd->id == CMD_version || c->line.cmd->id == CMD_help;
+	return c->line.cmd->id == CMD_version || c->line.cmd->id == CMD_help ||
+	       c->line.cmd->id == CMD_stream_verify;
 }
 
 static int run_command(struct cli *c)

@@ -4,6 +4,7 @@
  *
  *	send.c      writes the changes of a snapshot as a stream
  *	receive.c   applies a stream to a volume; abort.c undoes that
+ *	verify.c    checks a stream without a cluster
  *	admit.c     whether a stream fits a volume; compare.c: whether the volume has changed
  *	target.c    the open volume of a receive; keys.c: its keys
  *	changes.c   reads the blocks that differ between two snapshots
@@ -49,6 +50,9 @@ static inline void transfer_wake(struct loop_timer *timer)
 
 /* from: the name of an older snapshot, or NULL. start: of a resumed stream. */
 int stream_send(struct transfer *t, const char *snapshot, const char *from, uint64_t start);
+
+/* Reads `fd` to its end, with a receiver's checks of the format. Uses only cl->why. */
+int stream_verify(struct cluster *cl, int fd, struct stream *s);
 
 struct receive {
 	struct transfer transfer;

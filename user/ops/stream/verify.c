@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+#include "ops/stream/stream.h"
+#include "sys/io/file.h"
+
+#define BUFFER_BYTES (8 * STREAM_STEP_MAX)
+
+/* Blocking reads, because a backup server may not allow io_uring. */
+static int parse_input(struct cluster *cl, int fd, struct stream *s, uint8_t *buffer)
+{
+	size_t held = 0;
+	int res = 0;
+
+	while (!res) {
+		ssize_t n = file_read_all(fd, buffer + held, BUFFER_BYTES - held);
+		struct stream_run run;
+		size_t at = 0;
+
+		if (n < 0)
+			return FILE_FAIL(cl->why, (int)n, "read", "the stream");
+		if (!n)
+			break;
+		held += (size_t)n;
+		while ((res = stream_parse(s, buffer + at, held - at, &run)) > 0)
+			at += (size_t)res;
+		held -= at;
+		memmove(buffer, buffer + at, held);
+	}
+	res = res ?: stream_parse_eof(s, held);
+	return res ? cluster_fail(cl, res, "%s", s->why) : 0;
+}
+
+int stream_verify(struct cluster *cl, int fd, struct stream *s)
+{
+	uint8_t *buffer = malloc(BUFFER_BYTES);
+	int err = stream_init(s) || !buffer ? cluster_fail_memory(cl)
+					    : parse_input(cl, fd, s, buffer);
+
+	stream_free(s);
+	free(buffer);
+	return err;
+}

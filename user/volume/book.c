@@ -198,6 +198,16 @@ static json_t *submit_change(struct volume *vol, const struct request_kind *k, c
 	return reply;
 }
 
+/* A command that misses its result repeats the change with the next owner, where it may fail. */
+static json_t *note_reply(struct volume *vol, json_t *reply)
+{
+	bool is_pending = json_is_false(json_object_get(reply, "done"));
+
+	/* The last reply is sent in the next loop iteration. */
+	vol->poll_due_at = volume_now(vol) + (is_pending ? NS_S : NS_MS);
+	return reply;
+}
+
 json_t *volume_handle_book(void *ctx, const json_t *req)
 {
 	const char *change = get_text(req, "change");
@@ -214,7 +224,7 @@ json_t *volume_handle_book(void *ctx, const json_t *req)
 		return json_pack("{s:b}", "done", true);
 	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++)
 		if (!strcmp(change, kinds[i].name))
-			return submit_change(vol, &kinds[i], req);
+			return note_reply(vol, submit_change(vol, &kinds[i], req));
 	return json_pack("{s:b, s:i, s:s}", "done", true, "result", -EOPNOTSUPP, "why",
 			 "its export runs an older version of xbd: upgrade and restart it");
 }

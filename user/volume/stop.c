@@ -37,7 +37,8 @@ static void await_replicas(struct volume *vol, unsigned timeout_ms)
 	co_closing_begin(&closing, vol->co, volume_now(vol), timeout_ms * NS_MS);
 	do
 		state = co_closing_step(&closing, vol->co, volume_now(vol),
-					!ledger_is_idle(vol->ledger));
+					!ledger_is_idle(vol->ledger) ||
+						volume_now(vol) < vol->poll_due_at);
 	while (state == CO_CLOSING_WAITS && run_turn(vol, &timer));
 	loop_timer_cancel(vol->loop, &timer);
 	FOR_BITS (node, closing.nodes)

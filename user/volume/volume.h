@@ -169,6 +169,7 @@ struct volume {
 	uint64_t summoned_until; /* a command has told the standby to get the volume */
 	uint64_t start_ns;
 	uint64_t leave_at;	  /* it has become the secondary of a mirror; 0 = it has not */
+	uint64_t poll_due_at;	  /* a command will fetch the result of its change by then */
 	bool is_displaced;	  /* another process has asked `xbd mirror serve` to close it */
 	uint64_t move_rate;	  /* as in co_limit_moves() */
 	char why[VOLUME_WHY_MAX]; /* volume_open has failed: one line */

@@ -31,3 +31,5 @@ foreach name : ['streams_copy_snapshots', 'streams_resume_or_are_refused', 'copi
     test('export-' + name, find_program(name), args: [xbd, xbdd], timeout: 180,
         suite: name.startswith('streams_') ? slow_unit : 'unit')
 endforeach
+test('export-a_stopping_export_delivers_its_results', find_program('a_stopping_export_delivers_its_results'),
+    args: [xbd, xbdd], suite: 'unit', timeout: 60)

@@ -361,6 +361,7 @@ struct xbd_info {
 #define XBD_INFO_REVISES 1048576u   /* answers REVISION */
 #define XBD_INFO_JOINING 2097152u   /* the replica does not count for every majority yet */
 #define XBD_INFO_OPENING 4194304u   /* if `ver2` asked for it: `ended` is the progress, in % */
+#define XBD_INFO_REOPENS 8388608u   /* with XBD_INFO_OPENING: after an error */
 #define XBD_INFO_RESERVE 16777216u  /* for shard 0: `commit` is the free blocks kept for clients */
 #define XBD_INFO_BOOK	 33554432u  /* the shard has XBD_MARK_BOOK */
 #define XBD_INFO_COMPARE 268435456u /* the scrub requests a comparison of the shard's replicas */

@@ -77,7 +77,7 @@ disk_detach() {
 		losetup --detach "/dev/${file%%/*}" || true
 	done < <(grep -lsxF "$(realpath -m "$state")/disk/$1.fuse" /sys/block/loop*/loop/backing_file)
 	umount --lazy "$fuse" 2>/dev/null || true
-	rm -f "$fuse" "$state/disk/$1.delay"
+	rm -f "$fuse" "$state/disk/$1.delay"{,.fail}
 }
 
 # After the daemons have stopped.
@@ -94,8 +94,9 @@ disks_remove() {
 	done
 }
 
+# Takes no lock, so that it can end a fault for which `start` waits.
 cmd_disk() {
-	local d delays
+	local d delays fails=
 	check_host "${1:-}"
 	case ${*:2} in
 	ok) delays='0 0' ;;
@@ -104,20 +105,30 @@ cmd_disk() {
 		[[ ${*:3} =~ ^[0-9]{1,6}$ ]] || usage_error "iops must be 1..999999"
 		delays="0 0 $3"
 		;;
+	'fail '*)
+		[[ ${*:3} =~ ^(all|reads|writes|once|bytes\ [0-9]+\ [0-9]+)$ ]] ||
+			usage_error "fail needs one of: all, reads, writes, once, bytes FROM TO"
+		delays='0 0' fails=${*:3}
+		;;
 	'hang reads') delays='inf 0' ;;
 	'hang writes') delays='0 inf' ;;
 	*)
 		[[ ${*:2} =~ ^slow\ ([0-9]{1,5}(\.[0-9]{1,3})?)(ms)?$ ]] ||
-			usage_error "disk needs a node and one of: slow MS (0..99999), iops N, hang [reads|writes], ok"
+			usage_error "disk needs a node and one of: slow MS (0..99999), iops N, hang [reads|writes], fail WHAT, ok"
 		delays="${BASH_REMATCH[1]} ${BASH_REMATCH[1]}"
 		;;
 	esac
 	disk_is_faulty "$1" || die "$1 has no disk that supports faults: list its node in \`up --faulty-disks\`"
-	lock
 	for d in $(daemons_of "$1"); do
 		proc_lives "$(disk_server "$d")" || die "the disk server of $d has ended: see $state/log/$(disk_server "$d")"
-		printf '%s\n' "$delays" >"$state/disk/new"
-		mv "$state/disk/new" "$state/disk/$d.delay"
+		printf '%s\n' "$delays" >"$state/disk/new$$"
+		mv "$state/disk/new$$" "$state/disk/$d.delay"
+		if [ -n "$fails" ]; then
+			printf '%s\n' "$fails" >"$state/disk/new$$"
+			mv "$state/disk/new$$" "$state/disk/$d.delay.fail"
+		else
+			rm -f "$state/disk/$d.delay.fail"
+		fi
 	done
 }
 
@@ -125,6 +136,7 @@ cmd_disk() {
 disk_describe() {
 	local reads=0 writes=0 iops=
 	[ ! -f "$state/disk/$1.delay" ] || read -r reads writes iops <"$state/disk/$1.delay"
+	[ ! -f "$state/disk/$1.delay.fail" ] || printf ', disk fails'
 	case $reads,$writes in
 	0,0) printf '%s' "${iops:+, disk limited to $iops requests a second}" ;;
 	inf,inf) printf ', disk hangs' ;;

@@ -3,6 +3,7 @@
 
 DELAY-FILE holds the milliseconds of a read and of a write; `inf` hangs. Without it there is no delay.
 A third number limits the requests per second.
+DELAY-FILE.fail selects requests that fail: `all`, `reads`, `writes`, `once` (one write) or `bytes FROM TO` (reads).
 Requests wait concurrently, and a change also applies to those that already wait.
 The structures are those of <linux/fuse.h>, protocol 7.28.
 """
@@ -51,6 +52,20 @@ def execute(image: int, opcode: int, body: bytes) -> bytes:
     raise OSError(errno.ENOSYS, "not implemented")
 
 
+def must_fail(path: str, request: bytes) -> bool:
+    try:
+        with open(path, encoding="ascii") as f:
+            kind, *bounds = f.read().split()
+    except FileNotFoundError:
+        return False
+    opcode, offset, size = struct.unpack_from("=4xI40xQI", request)
+    if kind == "bytes":
+        return bool(opcode == READ and offset < int(bounds[1]) and offset + size > int(bounds[0]))
+    if kind == "once" and opcode == WRITE:
+        os.remove(path)
+    return kind == "all" or (kind == "reads") == (opcode == READ)
+
+
 def reply(fuse: int, image: int, request: bytes) -> None:
     opcode, unique = struct.unpack_from("=4xIQ", request)
     try:
@@ -86,7 +101,11 @@ def main(image_path: str, mount_point: str, delay_file: str) -> None:
             if at > time.monotonic():  # wake up in time to notice a new delay
                 timeout = max(0, min(0.05, at - time.monotonic()))
                 break
-            reply(fuse, image, queues[opcode].popleft()[1])
+            request = queues[opcode].popleft()[1]
+            if must_fail(delay_file + ".fail", request):
+                os.write(fuse, struct.pack("=Ii", 16, -errno.EIO) + request[8:16])
+            else:
+                reply(fuse, image, request)
             free_at = at + gap
         if select.select([fuse], [], [], timeout)[0]:
             request = os.read(fuse, IO_MAX + 4096)

@@ -23,6 +23,12 @@ static inline struct xbd_uuid uuid_xor(const struct xbd_uuid *a, const struct xb
 	return x;
 }
 
+/* A store that loses metadata changes only the second half of its UUID. */
+static inline bool uuid_same_store(const struct xbd_uuid *a, const struct xbd_uuid *b)
+{
+	return memcmp(a, b, sizeof(*a) / 2) == 0;
+}
+
 /* All zero: "none". */
 static inline bool uuid_zero(const struct xbd_uuid *a)
 {

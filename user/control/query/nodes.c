@@ -22,8 +22,9 @@ static void take_answer(struct meta_node *n, struct node_live *live, const struc
 	if (!call->err && call->info.flags & XBD_INFO_OPENING) {
 		live->err = -EINPROGRESS;
 		live->opened = call->info.ended;
-		snprintf(live->why, sizeof(live->why), "is opening its store (%u %%)",
-			 live->opened);
+		live->reopens = call->info.flags & XBD_INFO_REOPENS;
+		snprintf(live->why, sizeof(live->why), "is %s its store (%u %%)",
+			 live->reopens ? "reopening" : "opening", live->opened);
 		return;
 	}
 	live->answers = !call->err;

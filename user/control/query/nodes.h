@@ -24,6 +24,7 @@ struct node_live {
 	bool answers;
 	int err;		      /* why not */
 	uint32_t opened;	      /* with -EINPROGRESS, it is opening its store: percent */
+	bool reopens;		      /* with -EINPROGRESS: after an error */
 	bool here;		      /* ... with the store that its record names */
 	uint64_t blocks, free;	      /* of its store */
 	uint64_t reserve;	      /* blocks that background copying leaves free */

@@ -113,6 +113,8 @@ void diagnose_node(struct findings *l, const struct node_view *n, enum health im
 
 	if (code == FINDING_NODE_DOWN && n->witness)
 		code = FINDING_WITNESS_DOWN;
+	if (n->reopens)
+		code = FINDING_STORE_REOPENING;
 	if (n->hung && n->state == NODE_RUNNING)
 		code = FINDING_NODE_DISK_HUNG;
 	if (diagnose_identity(l, n) || is_reported(l, n->name, impact) || !code)
@@ -123,10 +125,11 @@ void diagnose_node(struct findings *l, const struct node_view *n, enum health im
 			     .n = NUMBER(n->opened));
 		return;
 	}
-	findings_add(l, code,
-		     &(struct finding_args){.node = n->name,
-					    .address = n->address,
-					    .reason = *n->why ? n->why : "see its log"});
+	findings_add(
+		l, code,
+		&(struct finding_args){.node = n->name,
+				       .address = n->address,
+				       .reason = *n->why && !n->reopens ? n->why : "see its log"});
 }
 
 void diagnose_volume(struct findings *l, const struct volume_view *v)

@@ -76,10 +76,10 @@ enum health health_of_daemon(const struct report *r)
 	if (!s)
 		return report_has_exited(r) ? HEALTH_DOWN : HEALTH_UNKNOWN;
 	if (!r->export)
-		return s->store.failed	   ? HEALTH_DOWN
-		       : s->store.no_space ? HEALTH_AT_RISK
-		       : s->disk.hung_ms   ? HEALTH_DEGRADED
-					   : HEALTH_GOOD;
+		return s->store.failed				? HEALTH_DOWN
+		       : s->store.no_space			? HEALTH_AT_RISK
+		       : s->disk.hung_ms || *s->store.fail_text ? HEALTH_DEGRADED
+								: HEALTH_GOOD;
 	if (s->dead || !s->serving || s->oldest_request.age_ms >= BLOCKED_MS ||
 	    status_is_device_detached(s) || *s->vhost_error || *s->base_error)
 		return HEALTH_DOWN;
@@ -149,6 +149,8 @@ static void explain_down(struct findings *l, const struct daemon_status *s,
 		FINDINGS_ADD(l, NODE_ADDRESS_UNCONFIRMED, .node = t->node, .address = p->said_at);
 	} else if (!*p->address) {
 		FINDINGS_ADD(l, NODE_ADDRESS_TAKEN, .node = t->node, .other = "another node");
+	} else if (p->reopening) {
+		FINDINGS_ADD(l, STORE_REOPENING, .node = t->node, .reason = "see its log");
 	} else if (*p->keys) {
 		FINDINGS_ADD(l, NODE_KEY_MISMATCH, .node = t->node, .reason = p->keys);
 	} else {
@@ -182,7 +184,7 @@ static void check_node(struct findings *l, const struct daemon_status *s,
 			     .other = p->said_at);
 	if (*p->stranger) /* it responds, but is not resynced */
 		down += t->behind;
-	if (t->disk_hung && !t->disk_failed) {
+	if (t->disk_hung && !t->disk_failed && !p->reopening) {
 		FINDINGS_ADD(l, NODE_DISK_HUNG, .node = t->node);
 		return;
 	}
@@ -299,7 +301,9 @@ static void check_store(struct findings *l, const char *node, const struct daemo
 	const struct store_status *s = &daemon->store;
 	long long percent_free = s->slots > 0 ? s->slots_free * 100 / s->slots : 100;
 
-	if (s->opening.json)
+	if (s->opening.json && *s->fail_text)
+		FINDINGS_ADD(l, STORE_REOPENING, .node = node, .reason = s->fail_text);
+	else if (s->opening.json)
 		FINDINGS_ADD(l, STORE_OPENING, .reason = s->opening.step,
 			     .n = NUMBER(s->opening.percent));
 	else if (s->failed)

@@ -74,6 +74,7 @@ struct node_view {
 	bool rejects_key; /* NODE_UNKNOWN; otherwise this host cannot read its key */
 	bool witness, hung;
 	unsigned opened;      /* NODE_OPENING: percent */
+	bool reopens;	      /* NODE_OPENING: after an error */
 	const char *clone_at; /* address of a second store with its identity, or "" */
 	const char *store_of; /* the other node whose store responds at its address, or NULL */
 };

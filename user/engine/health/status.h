@@ -36,7 +36,7 @@ typedef enum finding_code code_field;
 /* A node as an export sees it. The probe's results are added by the command that asks. */
 #define PROBE_VALUES(X)                                                                            \
 	X(text, keys) X(flag, reached) X(flag, late) X(flag, failed) X(flag, started)              \
-	X(flag, other_store)
+	X(flag, other_store) X(flag, reopening)
 #define PATH_FIELDS(X, L) X(text, address) X(text, condition) X(number, loss_percent) X(flag, used)
 #define PEER_FIELDS(X, L)                                                                          \
 	X(text, name) X(text, address) X(text, store) X(text, stranger) X(text, said_at)           \

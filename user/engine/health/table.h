@@ -45,6 +45,9 @@
 	  "later revocations",                                                                     \
 	  "renew it; no restart is needed")                                                        \
 	X(STORE_OPENING, DEGRADED, "node", "its store is being opened ({reason}, {n} %)", "")      \
+	X(STORE_REOPENING, DEGRADED, "export or node",                                             \
+	  "node {node} is reopening its store after an error ({reason})",                          \
+	  "wait; \"journalctl -k\" there may show the cause")                                      \
 	X(STORE_FAILED, DEGRADED, "node", "out of service after a disk error ({reason})",          \
 	  "put in a new disk, and run \"xbd node join DISK --replaces {node}\" there")             \
 	X(STORE_HUNG, DEGRADED, "node",                                                            \

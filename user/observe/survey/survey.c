@@ -56,6 +56,7 @@ struct node_view survey_node(const struct survey *s, size_t i)
 	if (live->err == -EINPROGRESS) {
 		view.state = NODE_OPENING;
 		view.opened = live->opened;
+		view.reopens = live->reopens;
 	} else if (live->answers) {
 		view.state = node_state_of(&live->info, &n->store);
 		view.hung = live->info.flags & XBD_INFO_HUNG;

@@ -32,7 +32,8 @@ static int take_probe(void *ctx, struct wire_call *call)
 
 	from->keys = call->err == -EKEYREJECTED ? call->why : "";
 	from->late = call->why == ask_late;
-	from->reached = !call->err;
+	from->reopening = !call->err && call->info.flags & XBD_INFO_REOPENS;
+	from->reached = !call->err && !(call->info.flags & XBD_INFO_OPENING);
 	from->failed = from->reached && (call->info.flags & XBD_INFO_FAILED);
 	from->started = from->reached && call->info.alive_ms < YOUNG_MS;
 	from->other_store =
@@ -52,7 +53,9 @@ static void probe_down_nodes(struct ask *a, struct daemon_status *s)
 	FOR_EACH (t, nodes)
 		FOR_EACH (p, s->nodes) {
 			struct wire_call call = {
-				.tag.subject = p, .send.type = XBD_T_INFO, .answer = XBD_T_INFO_R};
+				.tag.subject = p,
+				.send = {.type = XBD_T_INFO, .ver2 = XBD_INFO_OPENING},
+				.answer = XBD_T_INFO_R};
 
 			if (t->in[CO_REPLICA_DOWN] && !strcmp(p->name, t->node) &&
 			    !text_addr(p->address, XBD_PORT, &call.addr, NULL, NULL, 0))

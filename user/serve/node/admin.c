@@ -36,24 +36,46 @@ static json_t *disk_json(const struct node_daemon *d)
 	return j;
 }
 
-static json_t *scrub_counters(const struct node_daemon *d)
+struct node_counters node_count(const struct node_daemon *d)
+{
+	struct node_counters c = {.scrub = d->background.scrub.counters};
+
+	if (d->replica)
+		replica_counters(d->replica, &c.replica);
+	if (d->store)
+		store_counters(d->store, &c.store);
+	if (d->disk)
+		io_disk_info(d->disk, &c.disk);
+#define X(name, text) c.replica.name += d->closed.replica.name;
+	REPLICA_COUNTERS(X)
+#undef X
+#define X(name, text) c.store.name += d->closed.store.name;
+	STORE_COUNTERS(X)
+#undef X
+#define X(name, text) c.scrub.name += d->closed.scrub.name;
+	SCRUB_COUNTERS(X)
+#undef X
+#define X(name, text) c.disk.name += d->closed.disk.name;
+	IO_DISK_COUNTERS(X)
+#undef X
+	return c;
+}
+
+static json_t *scrub_counters(const struct scrub_counters *c)
 {
 	json_t *j = json_object();
 
-#define X(name, text)                                                                              \
-	json_object_set_new(j, #name, json_integer((json_int_t)d->background.scrub.counters.name));
+#define X(name, text) json_object_set_new(j, #name, json_integer((json_int_t)c->name));
 	SCRUB_COUNTERS(X)
 #undef X
 	return j;
 }
 
-static json_t *disk_counters(const struct node_daemon *d)
+static json_t *disk_counters(const struct io_disk_info *info)
 {
-	struct io_disk_info info;
 	json_t *j = json_object();
 
-	io_disk_info(d->disk, &info);
-#define X(name, text) json_object_set_new(j, #name, json_integer((json_int_t)info.name));
+#define X(name, text) json_object_set_new(j, #name, json_integer((json_int_t)info->name));
 	IO_DISK_COUNTERS(X)
 #undef X
 	return j;
@@ -118,19 +140,43 @@ static void add_scrub_status(const struct node_daemon *d, json_t *store)
 			    json_integer((json_int_t)(scrub_overdue_ns(s, node_now(d)) / NS_S)));
 }
 
-/* The store is being opened: there is little else to say yet. */
+static bool has_served(const struct node_daemon *d)
+{
+	return d->serves || d->last.info.boot;
+}
+
+static json_t *closed_store_json(const struct node_daemon *d)
+{
+	const char *path = d->conf->node.store;
+	struct store_info last = d->last.info;
+	uint32_t percent;
+	const char *step = node_opening_step(d, &percent);
+	json_t *j;
+
+	last.failed = d->reopen.has_failed;
+	j = has_served(d) ? admin_json_store_info(path, &last) : json_pack("{s:s}", "path", path);
+	if (d->reopen.errors)
+		json_object_set_new(j, "fail_text", json_string(d->why));
+	if (!last.failed || !has_served(d))
+		json_object_set_new(j, "opening",
+				    json_pack("{s:s, s:i}", "step", step, "percent", (int)percent));
+	return j;
+}
+
+/* The store does not serve: there is little else to report. */
 static json_t *opening_json(const struct node_daemon *d)
 {
 	json_t *j = admin_json_head("node", d->conf->node.name, uptime_ms(d));
-	uint32_t percent = 0;
-	const char *step = store_opening_step(d->store, &percent);
+	struct net_info net;
 
-	json_object_set_new(j, "listen", json_string(""));
+	json_object_set_new(j, "listen", json_string(has_served(d) ? d->listen : ""));
 	json_object_set_new(j, "witness", json_boolean(d->conf->node.witness));
-	json_object_set_new(j, "store",
-			    json_pack("{s:s, s:{s:s, s:i}}", "path", d->conf->node.store, "opening",
-				      "step", step, "percent", (int)percent));
+	json_object_set_new(j, "store", closed_store_json(d));
 	json_object_set_new(j, "shards", json_array());
+	if (has_served(d)) {
+		net_get_info(d->net, &net);
+		json_object_set_new(j, "net", admin_json_net_info(&net));
+	}
 	return j;
 }
 
@@ -148,7 +194,7 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	struct net_info net;
 	uint64_t kept = 0;
 
-	if (!d->replica)
+	if (!d->serves)
 		return diagnose_self(opening_json(d), false);
 	j = admin_json_head("node", d->conf->node.name, uptime_ms(d));
 	store_info(d->store, &store);
@@ -170,26 +216,24 @@ static json_t *handle_stats(void *ctx, const json_t *req)
 {
 	struct node_daemon *d = ctx;
 	json_t *j, *latency;
-	struct replica_counters replica;
-	struct store_counters store;
+	struct node_counters c = node_count(d);
 	struct net_counters net;
 	struct net_info info;
 
-	if (!d->replica)
+	if (!has_served(d))
 		return refuse();
 	j = admin_json_head("node", d->conf->node.name, uptime_ms(d));
 	net_get_info(d->net, &info);
 	net_get_counters(d->net, &net);
-	store_counters(d->store, &store);
-	replica_counters(d->replica, &replica);
 	json_object_set_new(j, "net", admin_json_net(&info, &net));
-	json_object_set_new(j, "replica", admin_json_replica(&replica));
-	json_object_set_new(j, "store", admin_json_store(&store));
-	json_object_set_new(j, "scrub", scrub_counters(d));
-	json_object_set_new(j, "disk", disk_counters(d));
+	json_object_set_new(j, "replica", admin_json_replica(&c.replica));
+	json_object_set_new(j, "store", admin_json_store(&c.store));
+	json_object_set_new(j, "scrub", scrub_counters(&c.scrub));
+	json_object_set_new(j, "disk", disk_counters(&c.disk));
 	json_object_set_new(j, "loop", loop_counters(d));
 	latency = admin_json_latency();
-	admin_json_add_latencies(latency, "disk", io_disk_latencies(d->disk));
+	if (d->disk)
+		admin_json_add_latencies(latency, "disk", io_disk_latencies(d->disk));
 	json_object_set_new(j, "latency", latency);
 	return j;
 }
@@ -198,7 +242,7 @@ static json_t *handle_load_keys(void *ctx, const json_t *req)
 {
 	struct node_daemon *d = ctx;
 
-	return d->replica ? admin_load_keys(d->conf, d->net) : refuse();
+	return has_served(d) ? admin_load_keys(d->conf, d->net) : refuse();
 }
 
 static const struct admin_handler handlers[] = {

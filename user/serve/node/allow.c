@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* node.allow takes effect without a restart. */
+/* node.allow and the key file take effect without a restart. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -52,4 +52,16 @@ void node_follow_allow(struct node_daemon *d)
 	else if (take_setting(d, conf, why))
 		log_warn("%s; node.allow remains as it was", why);
 	free(conf);
+}
+
+void node_follow_keys(struct node_daemon *d)
+{
+	char text[KEY_NEWS_MAX];
+	enum key_news news =
+		admin_follow_keys(&d->key_watch, node_now(d), d->conf, d->net, text, sizeof(text));
+
+	if (news == KEYS_TAKEN)
+		log_info("%s", text);
+	else if (news == KEYS_REFUSED)
+		log_warn("%s", text);
 }

@@ -12,80 +12,11 @@
 #include "base/error.h"
 #include "engine/health/finding.h"
 #include "sys/io/log.h"
-#include "sys/io/patience.h"
 #include "sys/keys/keys.h"
 #include "serve/node/machine.h"
 #include "serve/node/private.h"
 
-#define STOP_MS	     2000u /* how long operations may take to end when asked to stop */
-#define FORMAT_HINT  "to create a store, run: xbd store format %s"
-#define AREAS	     16u
-#define WITNESS_DATA (1u << 20) /* a witness is sent no data */
-
-static void note_store_end(void *ctx, int err)
-{
-	struct node_daemon *d = ctx;
-
-	d->store_err = err;
-}
-
-static int start_net(struct node_daemon *d, bool is_opening)
-{
-	const struct conf_node *n = &d->conf->node;
-	struct nets allow;
-	struct net_config cfg = {
-		.transport = is_opening ? NET_UDP : (enum net_transport)n->transport,
-		.is_opening = is_opening,
-		.prefer_xdp = n->prefer_xdp,
-		.side = XBD_SIDE_STORE,
-		.interface = n->interface[0] ? n->interface : NULL,
-		.more_listen = n->more_listen,
-		.frames = n->frames,
-		.queues = n->queues,
-		.pin_dir = n->pin_dir[0] && !is_opening ? n->pin_dir : NULL,
-		.keys = &d->keys,
-		.allow = &allow,
-	};
-	char why[CONF_WHY_MAX] = "";
-	unsigned tries = 0;
-	socklen_t len;
-	int err = keys_load(d->conf->key_file, &d->keys, why, sizeof(why));
-
-	if (err)
-		return log_failed(err, "keys", why);
-	err = nets_parse(n->allow, &allow, why, sizeof(why));
-	if (err)
-		return log_failed(err, "node.allow", why);
-	memcpy(d->allow, n->allow, sizeof(d->allow));
-	err = text_addr(n->listen, XBD_PORT, &cfg.listen, &len, why, sizeof(why));
-	if (!err) {
-		text_addr_format((const struct sockaddr *)&cfg.listen, d->listen,
-				 sizeof(d->listen));
-		do
-			err = net_open(&d->net, &d->daemon.loop, &cfg,
-				       is_opening ? &node_opening_ops : &node_net_ops, d, why);
-		while (patience(err, &tries));
-	}
-	if (err)
-		return log_failed(err, n->listen, why);
-	return 0;
-}
-
-/* Turns until the store has been opened or closed. The first one gets it going, and must not sleep:
- * there may be nothing that wakes it. */
-static int wait_for_store(struct node_daemon *d)
-{
-	int err = 0;
-
-	for (bool first = true; d->store_err == STORE_RUNS && !err; first = false) {
-		if (node_opening_needs_net(d)) {
-			d->net_tried = true;
-			(void)start_net(d, true); /* it is tried again once the store is open */
-		}
-		err = d->replica ? node_turn(&d->daemon, !first) : node_turn_opening(d, !first);
-	}
-	return err ? err : d->store_err;
-}
+#define STOP_MS 2000u /* how long operations may take to end when asked to stop */
 
 static int check_cluster(struct node_daemon *d)
 {
@@ -136,42 +67,6 @@ static int check_role(struct node_daemon *d)
 	return -XBD_ECONFIG;
 }
 
-static int start_store(struct node_daemon *d)
-{
-	const char *why = NULL;
-	uint64_t began;
-	int err = io_disk_open(&d->disk, &d->daemon.loop, d->conf->node.store, &why);
-
-	if (err) {
-		log_failed(err, "store", why);
-		if (err == -ENOENT)
-			log_warn(FORMAT_HINT, d->conf->node.store);
-		return err;
-	}
-	d->store = store_new(io_disk_get(d->disk));
-	if (!d->store)
-		return log_failed(-ENOMEM, d->conf->node.store, NULL);
-	store_set_table_cache(d->store, d->conf->node.table_cache, 0);
-	err = node_start_admin(d); /* opening may take long: xbd status tells how far it is */
-	if (err)
-		return err;
-	d->store_err = STORE_RUNS;
-	began = node_now(d);
-	store_open(d->store, note_store_end, d);
-	err = wait_for_store(d);
-	if (err) {
-		log_failed(err, d->conf->node.store, store_error_text(d->store));
-		if (err == -XBD_EFORMAT)
-			log_warn(FORMAT_HINT, d->conf->node.store);
-		return err;
-	}
-	d->store_open = true;
-	err = node_store_opened(d, node_now(d) - began);
-	if (!err)
-		err = check_cluster(d);
-	return err ? err : check_role(d);
-}
-
 static void log_start(struct node_daemon *d)
 {
 	char absent[XBD_ADDR_TEXT];
@@ -188,39 +83,6 @@ static void log_start(struct node_daemon *d)
 	net_get_info(d->net, &info);
 	if (info.pin_why[0])
 		log_warn("node.pin_dir: %s", info.pin_why);
-}
-
-static int start_replica(struct node_daemon *d)
-{
-	const struct conf_node *n = &d->conf->node;
-	struct replica_config cfg = {
-		.store = d->store,
-		.disk = io_disk_watch(d->disk),
-		.lease_ms = n->lease_ms,
-		.ops_max = n->ops_max,
-		.data_bytes = n->witness ? WITNESS_DATA : n->data_memory,
-		.witness = n->witness,
-	};
-	struct iovec areas[AREAS];
-	struct store_info info;
-	int err = xbd_random(&cfg.start_id, sizeof(cfg.start_id));
-
-	if (!err)
-		err = xbd_random(&cfg.secret, sizeof(cfg.secret));
-	if (err)
-		return log_failed(err, "random number generator", NULL);
-	store_info(d->store, &info);
-	cfg.blocks = info.slots;
-	snprintf(cfg.name, sizeof(cfg.name), "%s", n->name);
-	cfg.machine = machine_number(MACHINE_ID_FILE);
-	loop_update_clock(
-		&d->daemon.loop); /* leases of the last start are waited for from now on */
-	d->replica = replica_new(&cfg, &node_replica_ops, d, node_now(d));
-	if (!d->replica)
-		return log_failed(-ENOMEM, "operations (ops_max, data_memory)", NULL);
-	/* Works as well without, a little slower. */
-	(void)io_disk_register(d->disk, areas, replica_list_buffers(d->replica, areas, AREAS));
-	return 0;
 }
 
 /* Elsewhere all works as well, only slower. */
@@ -243,14 +105,24 @@ static int start_all(struct node_daemon *d)
 	if (!err)
 		err = node_plan_admin(d);
 	if (!err)
-		err = start_store(d);
+		err = node_open_store(d) ?: check_cluster(d) ?: check_role(d);
 	net_close(d->net); /* the one that reported the progress */
 	d->net = NULL;
 	if (!err)
-		err = start_net(d, false);
+		err = node_start_net(d, false);
 	if (!err)
-		err = start_replica(d);
+		err = node_start_replica(d);
 	return err;
+}
+
+static int run_turn(struct daemon *daemon, bool may_sleep)
+{
+	struct node_daemon *d = container_of(daemon, struct node_daemon, daemon);
+	int err = node_turn(daemon, may_sleep);
+
+	if (err || daemon->stopping || !store_has_failed(d->store))
+		return err;
+	return node_reopen_store(d);
 }
 
 static bool is_idle(struct daemon *daemon)
@@ -266,23 +138,12 @@ static int stop_all(struct node_daemon *d)
 
 	d->daemon.stopping = d->net_tried = true;
 	admin_close(d->admin);
-	if (d->replica) {
+	if (d->serves) {
 		err = daemon_finish(&d->daemon, is_idle, STOP_MS);
 		err = err == -ETIMEDOUT ? 0 : err;
 	}
-	if (d->store_open) {
-		d->store_err = STORE_RUNS;
-		store_close(d->store, note_store_end, d);
-		err = wait_for_store(d);
-		if (err)
-			log_warn("%s: not closed cleanly: %s", d->conf->node.store,
-				 store_error_text(d->store));
-	}
+	err = node_close_store(d) ?: err;
 	net_close(d->net);
-	replica_free(d->replica);
-	store_free(d->store);
-	background_free(&d->background);
-	io_disk_close(d->disk);
 	daemon_free(&d->daemon);
 	return err;
 }
@@ -295,7 +156,8 @@ int node_run(const struct xbd_conf *conf)
 	if (!d)
 		return log_failed(-ENOMEM, conf->node.name, NULL);
 	d->conf = conf;
-	d->daemon.turn = node_turn;
+	d->daemon.turn = run_turn;
+	d->reopen.limit_ns = conf->node.reopen_s * NS_S;
 	err = start_all(d);
 	if (!err && !d->daemon.stopping) { /* a start that fails says only why */
 		node_log_store(d);

@@ -4,10 +4,12 @@
  *
  * The files of this directory:
  *   daemon   start and end of the process
- *   opening  answers while the store is being opened
+ *   service  opens the store, and again after an error
+ *   search   finds the store on a device with another name
+ *   opening  answers while the store does not serve
  *   turn     what it does in each turn of the loop, in order
  *   store    what the store has found goes to the log; scrub
- *   allow    follows changes of node.allow
+ *   allow    follows changes of node.allow and the keys
  *   admin    answers on the control socket
  *
  * Messages are handled in replica/ and store/. When the disk fails: engine/store/journal/failure.c.

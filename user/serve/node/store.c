@@ -14,7 +14,7 @@
 
 #define FIRST_SCRUB_NS (600 * NS_S) /* after the start: volumes are resynced by then */
 
-static void log_findings(struct node_daemon *d)
+void node_log_findings(struct node_daemon *d)
 {
 	struct store_finding f;
 	char text[256];
@@ -101,7 +101,7 @@ int node_store_opened(struct node_daemon *d, uint64_t took_ns)
 	};
 
 	log_recovery(d, took_ns);
-	log_findings(d);
+	node_log_findings(d);
 	if (!n->scrub_rate)
 		cfg.first_ns = UINT64_MAX;
 	return background_init(&d->background, d->store, &cfg, choose_defrag_rate(d));
@@ -163,24 +163,6 @@ static void log_space(struct node_daemon *d)
 		log_info("%s: space is available again for new data", d->conf->node.store);
 }
 
-static void log_failure(struct node_daemon *d)
-{
-	struct store_info i;
-
-	if (d->failed || !store_has_failed(d->store))
-		return;
-	d->failed = true;
-	store_info(d->store, &i);
-	if (i.unverified && (i.fail_error == -XBD_ECORRUPT || i.fail_error == -ENOSPC)) {
-		log_warn("%s: %s; exiting, so that the next start reads all tables",
-			 d->conf->node.store, store_error_text(d->store));
-		daemon_stop(&d->daemon);
-		return;
-	}
-	log_warn("%s: %s [%s]", d->conf->node.store, store_error_text(d->store),
-		 FINDING_CODE(STORE_FAILED));
-}
-
 static void log_hang(struct node_daemon *d)
 {
 	uint64_t hung_ns = disk_watch_hung_ns(io_disk_watch(d->disk), node_now(d));
@@ -198,8 +180,9 @@ void node_tend_store(struct node_daemon *d)
 {
 	if (io_disk_has_shrunk(d->disk))
 		store_fail(d->store, -ENODEV, "the check of the disk's size");
-	log_findings(d);
-	log_failure(d);
+	if (io_disk_halt_error(d->disk))
+		store_fail(d->store, io_disk_halt_error(d->disk), "every read");
+	node_log_findings(d);
 	log_hang(d);
 	log_space(d);
 	if (!d->daemon.stopping)

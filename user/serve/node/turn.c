@@ -15,6 +15,8 @@
 #include "base/time.h"
 #include "engine/health/finding.h"
 #include "sys/io/log.h"
+#include "sys/io/patience.h"
+#include "sys/keys/keys.h"
 #include "serve/node/private.h"
 
 #define IDLE_KICK_NS (10 * NS_MS) /* between turns while the store is not settled */
@@ -24,8 +26,12 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 {
 	struct node_daemon *d = ctx;
 
-	if (!d->replica || d->daemon.stopping)
+	if (d->daemon.stopping)
 		return;
+	if (!d->serves) {
+		node_opening_ops.rx(d, m);
+		return;
+	}
 	/* The process may have stalled in this iteration: its old time would backdate a lease.
 	 * Reads and writes extend none. */
 	if (m->h.type != XBD_T_WRITE && m->h.type != XBD_T_READ)
@@ -60,16 +66,60 @@ static void log_offload(void *ctx, const char *why, bool delivers)
 		log_warn("%s", FINDING_LINE(OFFLOAD_BROKEN, .reason = why));
 }
 
-const struct net_ops node_net_ops = {.rx = receive_message,
-				     .takes_runs = true,
-				     .level_changed = handle_net_change,
-				     .offload_changed = log_offload};
+static const struct net_ops node_net_ops = {.rx = receive_message,
+					    .takes_runs = true,
+					    .level_changed = handle_net_change,
+					    .offload_changed = log_offload};
 
+int node_start_net(struct node_daemon *d, bool is_opening)
+{
+	const struct conf_node *n = &d->conf->node;
+	struct nets allow;
+	struct net_config cfg = {
+		.transport = is_opening ? NET_UDP : (enum net_transport)n->transport,
+		.is_opening = is_opening,
+		.prefer_xdp = n->prefer_xdp,
+		.side = XBD_SIDE_STORE,
+		.interface = n->interface[0] ? n->interface : NULL,
+		.more_listen = n->more_listen,
+		.frames = n->frames,
+		.queues = n->queues,
+		.pin_dir = n->pin_dir[0] && !is_opening ? n->pin_dir : NULL,
+		.keys = &d->keys,
+		.allow = &allow,
+	};
+	char why[CONF_WHY_MAX] = "";
+	unsigned tries = 0;
+	socklen_t len;
+	int err = keys_load(d->conf->key_file, &d->keys, why, sizeof(why));
+
+	if (err)
+		return log_failed(err, "keys", why);
+	err = nets_parse(n->allow, &allow, why, sizeof(why));
+	if (err)
+		return log_failed(err, "node.allow", why);
+	memcpy(d->allow, n->allow, sizeof(d->allow));
+	err = text_addr(n->listen, XBD_PORT, &cfg.listen, &len, why, sizeof(why));
+	if (!err) {
+		text_addr_format((const struct sockaddr *)&cfg.listen, d->listen,
+				 sizeof(d->listen));
+		do
+			err = net_open(&d->net, &d->daemon.loop, &cfg,
+				       is_opening ? &node_opening_ops : &node_net_ops, d, why);
+		while (patience(err, &tries));
+	}
+	if (err)
+		return log_failed(err, n->listen, why);
+	return 0;
+}
+
+/* A store that fails ends as in a crash: owners would take its errors for a dead disk. */
 static void send_message(void *ctx, uint32_t to, const struct xbd_send *s)
 {
 	struct node_daemon *d = ctx;
 
-	net_send(d->net, &to, 1, s);
+	if (!store_has_failed(d->store))
+		net_send(d->net, &to, 1, s);
 }
 
 static void forward_write(void *ctx, const struct xbd_msg *m, const struct xbd_place *place)
@@ -141,7 +191,7 @@ static void log_event(void *ctx, enum replica_event what, uint32_t shard, uint64
 	case REPLICA_EVENT_DISK:
 		if (arg == ENOSPC)
 			log_full(ctx);
-		else if (arg != XBD_EFAILED) /* node_tend_store() logs why, once */
+		else if (arg != XBD_EFAILED) /* node_reopen_store() logs why, once */
 			log_warn("shard %u: %s", shard,
 				 FINDING_LINE(DISK_ERROR, .reason = xbd_strerror((int)n)));
 		break;
@@ -196,18 +246,6 @@ const struct replica_ops node_replica_ops = {.send = send_message,
 					     .charge_listing = charge_listing,
 					     .find_target = find_target};
 
-static void follow_keys(struct node_daemon *d)
-{
-	char text[KEY_NEWS_MAX];
-	enum key_news news =
-		admin_follow_keys(&d->key_watch, node_now(d), d->conf, d->net, text, sizeof(text));
-
-	if (news == KEYS_TAKEN)
-		log_info("%s", text);
-	else if (news == KEYS_REFUSED)
-		log_warn("%s", text);
-}
-
 /* When the next turn has to begin at the latest. */
 static uint64_t next_deadline(struct node_daemon *d)
 {
@@ -237,7 +275,7 @@ int node_turn(struct daemon *daemon, bool may_sleep)
 	while (io_disk_run(d->disk));
 	/* Reply. */
 	net_flush(d->net);
-	follow_keys(d);
+	node_follow_keys(d);
 	node_follow_allow(d);
 	daemon_wake_at(daemon, next_deadline(d));
 	return err;

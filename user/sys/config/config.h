@@ -70,6 +70,7 @@ struct conf_node {
 	uint64_t data_memory; /* bytes */
 	uint64_t scrub_rate;  /* bytes per second, or CONF_AUTO */
 	uint32_t scrub_hours;
+	uint32_t reopen_s;
 	uint64_t defrag_rate; /* bytes per second */
 	uint64_t table_cache; /* bytes */
 	char pin_dir[CONF_PATH_MAX];
@@ -206,6 +207,9 @@ struct xbd_conf {
 	X("node", "scrub_hours", node.scrub_hours, NUMBER, "168", 0, 8760, NULL,                   \
 	  "interval between the starts of two scrub passes, in hours; a pass that takes longer "   \
 	  "is reported as overdue; 0 = no pause between passes")                                   \
+	X("node", "reopen_s", node.reopen_s, NUMBER, "60", 0, 86400, NULL,                         \
+	  "seconds for which a store is reopened after a disk error before its disk counts as "    \
+	  "failed; 0 = the first error takes it out of service until xbdd restarts")               \
 	X("node", "defrag_rate", node.defrag_rate, SIZE, "8M", 0, 68719476736, NULL,               \
 	  "defragmentation rate in bytes per second, for data that reads found fragmented; 0 = "   \
 	  "disabled")                                                                              \

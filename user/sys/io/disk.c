@@ -258,6 +258,7 @@ static void init_disk(struct io_disk *d, struct loop *l, int fd, const struct di
 	d->loop = l;
 	d->fd = fd;
 	d->file = loop_file_add(l, fd);
+	d->info.id = p->id;
 	d->info.direct = p->direct;
 	d->info.fixed_file = d->file >= 0;
 	d->info.block_device = p->block_device;

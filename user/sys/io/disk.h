@@ -39,7 +39,13 @@ struct io_disk;
 	X(errors, "operations that failed")                                                        \
 	X(inline_calls, "system calls for files in memory")
 
+/* Differs between two files or devices, also if one takes the name or number of the other. */
+struct io_disk_id {
+	uint64_t device, instance;
+};
+
 struct io_disk_info {
+	struct io_disk_id id;
 	bool direct;	    /* O_DIRECT in use; false = the file system refused it */
 	bool fixed_file;    /* registered file in use */
 	bool fixed_buffers; /* registered buffers in use */
@@ -83,6 +89,20 @@ struct disk_watch *io_disk_watch(struct io_disk *d);
 bool io_disk_has_shrunk(struct io_disk *d);
 /* Its size in bytes at the last such check. */
 uint64_t io_disk_last_size(const struct io_disk *d);
+/*
+ * Tells bad sectors from an outage of the disk: from now on a failed read ends only if other
+ * sectors can be read, and otherwise halts the disk. Failed reads are also retried until `retry_ns`
+ * after the next one.
+ */
+void io_disk_check_reads(struct io_disk *d, uint64_t retry_ns);
+/* Is a failed read being checked or retried? */
+bool io_disk_is_in_doubt(const struct io_disk *d);
+/* As in a crash: no further op starts, and no `done` is called. `err` is the negative cause. */
+void io_disk_halt(struct io_disk *d, int err);
+/* 0 unless it is halted. */
+int io_disk_halt_error(const struct io_disk *d);
+/* The kernel has no op any more, so their memory can be freed. */
+bool io_disk_is_idle(const struct io_disk *d);
 /* No op may be in flight. NULL is fine. */
 void io_disk_close(struct io_disk *d);
 

@@ -11,10 +11,11 @@
 #include "sys/io/discard.h"
 #include "sys/io/disk.h"
 
-#define DISK_AREAS  64u		 /* registered buffers: areas are cut into pieces of 1 GiB */
-#define DISK_BOUNCE (256u << 10) /* bytes */
-#define DISK_PIECE  (64u << 20)	 /* bytes: longest transfer of one SQE */
-#define DISK_EARLY  (128u << 10) /* bytes written that do not wait for the end of the turn */
+#define DISK_BLOCK_MAX 4096u
+#define DISK_AREAS     64u	    /* registered buffers: areas are cut into pieces of 1 GiB */
+#define DISK_BOUNCE    (256u << 10) /* bytes */
+#define DISK_PIECE     (64u << 20)  /* bytes: longest transfer of one SQE */
+#define DISK_EARLY     (128u << 10) /* bytes written that do not wait for the end of the turn */
 
 struct disk_req {
 	struct loop_cb cb;
@@ -25,6 +26,19 @@ struct disk_req {
 	bool bounce;  /* the running transfer uses the bounce buffer */
 	bool stuck;   /* the last transfer moved nothing */
 	struct disk_req *next;
+};
+
+/* disk_outage.c */
+struct disk_outage {
+	uint8_t buffer[2 * DISK_BLOCK_MAX]; /* has an aligned block */
+	struct disk_op probe;
+	struct loop_timer timer;
+	QUEUE(struct disk_op) failed; /* reads that wait for the next probe */
+	struct disk_op *probed;	      /* ... and those that failed before the current one */
+	uint64_t retry_ns, retry_until;
+	unsigned place; /* of the probe */
+	bool is_checked;
+	int halt_error;
 };
 
 struct io_disk {
@@ -49,12 +63,15 @@ struct io_disk {
 	struct discarder *discarder;	  /* block device only, from its first discard on */
 	bool ran;			  /* something completed in the last hook */
 	unsigned inflight;
-	uint32_t unsent; /* bytes prepared since the last early submission */
+	unsigned pending; /* ops between disk_op_begin and disk_op_end */
+	uint32_t unsent;  /* bytes prepared since the last early submission */
 	struct disk_req reqs[IO_DISK_DEPTH];
+	struct disk_outage outage;
 };
 
 /* What is found out about an open file. */
 struct disk_probe {
+	struct io_disk_id id;
 	uint64_t size;
 	uint32_t block_size, mem_align;
 	uint32_t discard_unit, discard_phase;
@@ -70,6 +87,9 @@ int disk_probe_open(const char *path, bool read_only, int *fd, struct disk_probe
 void disk_op_begin(struct io_disk *d, struct disk_op *op);
 /* An op has ended: count it, and call its `done`. */
 void disk_op_end(struct io_disk *d, struct disk_op *op, int res);
+
+/* disk_outage.c: true = it has taken the failed op, and calls its `done` later or never. */
+bool disk_outage_take(struct io_disk *d, struct disk_op *op);
 
 /* disk_memory.c */
 void disk_memory_setup(struct io_disk *d);

@@ -32,6 +32,7 @@ void disk_op_begin(struct io_disk *d, struct disk_op *op)
 	/* Writing the last superblock would restore the size of a truncated file. */
 	if (op->kind == DISK_WRITE && op->offset + op->len == d->disk.size)
 		check_size(d);
+	d->pending++;
 	op->next = NULL;
 	op->begin_ns = XBD_PROBED(disk_end) ? clock_now_ns() : 0;
 	op->turn_ns = loop_now(d->loop);
@@ -94,5 +95,7 @@ void disk_op_end(struct io_disk *d, struct disk_op *op, int res)
 	latency_count(&d->latencies, operation_of[op->kind], now - op->turn_ns);
 	if (op->begin_ns)
 		XBD_PROBE(disk_end, op->kind, op->flags, op->begin_ns);
-	op->done(op);
+	d->pending--;
+	if (!d->outage.halt_error && !(res && disk_outage_take(d, op)))
+		op->done(op);
 }

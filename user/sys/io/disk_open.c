@@ -20,7 +20,6 @@
 #include "sys/io/disk_impl.h"
 #include "sys/io/patience.h"
 
-#define BLOCK_MAX    4096u
 #define LOOKED_AT_MS 10000u /* udevd and its like let go sooner, even where all is slow */
 
 struct open_ctx {
@@ -158,6 +157,7 @@ static int probe_block_device(struct open_ctx *c, int fd, dev_t dev)
 	int ssz = 0;
 
 	p->block_device = true;
+	p->id = (struct io_disk_id){.device = dev, .instance = number_attr(dev, "diskseq")};
 	p->thin = true; /* nothing tells */
 	if (ioctl(fd, BLKGETSIZE64, &p->size) || ioctl(fd, BLKSSZGET, &ssz) || ssz <= 0)
 		return FAIL(c, -errno, "cannot read the device's size: %s", strerror(errno));
@@ -180,11 +180,12 @@ static int probe_file(struct open_ctx *c, int fd, const struct stat *st)
 
 	if (fstatfs(fd, &fs))
 		return FAIL(c, -errno, "statfs: %s", strerror(errno));
+	p->id = (struct io_disk_id){.device = st->st_dev, .instance = st->st_ino};
 	tmpfs = fs.f_type == TMPFS_MAGIC;
 	p->size = (uint64_t)st->st_size;
 	/* Page cache takes anything; where direct I/O hides its rules, 4096 always fits. */
-	p->block_size = tmpfs || !p->direct ? 512 : BLOCK_MAX;
-	p->mem_align = tmpfs || !p->direct ? 1 : BLOCK_MAX;
+	p->block_size = tmpfs || !p->direct ? 512 : DISK_BLOCK_MAX;
+	p->mem_align = tmpfs || !p->direct ? 1 : DISK_BLOCK_MAX;
 	p->volatile_cache = !tmpfs;
 	p->memory = tmpfs;
 	p->rotational = number_attr(st->st_dev, "queue/rotational");
@@ -193,7 +194,7 @@ static int probe_file(struct open_ctx *c, int fd, const struct stat *st)
 	 * Past its end a hole changes nothing, but tells whether the file system can make any. */
 	p->discard = !c->read_only && p->thin &&
 		     fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, st->st_size,
-			       BLOCK_MAX) == 0;
+			       DISK_BLOCK_MAX) == 0;
 	return 0;
 }
 
@@ -237,7 +238,7 @@ static int check_geometry(struct open_ctx *c)
 {
 	struct disk_probe *p = c->p;
 
-	if (p->block_size > BLOCK_MAX || (p->block_size & (p->block_size - 1)))
+	if (p->block_size > DISK_BLOCK_MAX || (p->block_size & (p->block_size - 1)))
 		return FAIL(c, -EINVAL,
 			    "logical block size %u is not supported (must be 512 to 4096)",
 			    p->block_size);
@@ -262,6 +263,12 @@ static int lock_and_probe(struct open_ctx *c, int fd, const struct stat *st, boo
 			return FAIL(c, -errno, "cannot disable direct I/O: %s", strerror(errno));
 		c->p->direct = false;
 		c->p->mem_align = 1;
+	}
+	/* After a failed writeback, the page cache has clean pages that the disk lacks. */
+	if (!c->p->direct && !c->read_only) {
+		if (fdatasync(fd))
+			return FAIL(c, -errno, "cannot flush: %s", strerror(errno));
+		(void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
 	}
 	return check_geometry(c);
 }

@@ -329,6 +329,11 @@ void net_raise_fence(struct net *n, uint32_t shard, uint32_t epoch)
 	xdp_ports_raise_fence(n->xdp, shard, epoch);
 }
 
+void net_set_opening(struct net *n, bool is_opening)
+{
+	n->is_opening = is_opening;
+}
+
 void net_set_keyring(struct net *n, const struct xbd_keyring *kr)
 {
 	XBD_ASSERT(kr->use < XBD_KEYS);

@@ -74,7 +74,7 @@ enum net_level {
 struct net_config {
 	enum net_transport transport;
 	bool prefer_xdp;       /* with AUTO: XDP also where it saves little or costs more */
-	bool is_opening;       /* side STORE, with UDP: PONGs say that there is no daemon yet */
+	bool is_opening;       /* side STORE: PONGs say that there is no daemon yet */
 	bool reads_by_xdp;     /* side CLIENT: receive DATA by AF_XDP, as a store does with AUTO */
 	enum xbd_side side;    /* which messages are received */
 	const char *interface; /* for XDP; NULL = the one that has the listen address */
@@ -310,6 +310,8 @@ void net_ping_path(struct net *n, uint32_t peer);
 
 /* XDP drops packets of a shard that are from older epochs. Never lowers; no-op without XDP. */
 void net_raise_fence(struct net *n, uint32_t shard, uint32_t epoch);
+/* Changes net_config.is_opening. */
+void net_set_opening(struct net *n, bool is_opening);
 /* Use these keys from now on. A storage node answers with the key it was asked with, as long as
  * that is known. */
 void net_set_keyring(struct net *n, const struct xbd_keyring *kr);

@@ -309,8 +309,7 @@ static void still_hold(struct play *p)
 	X("CO is left with NUMBER request numbers", skip_to_last_requests, NULL, "in its epoch")   \
 	X("CO is left with NUMBER epochs", skip_to_last_epochs, NULL, "for its next openings")     \
 	X("HOSTS crash", play_crash, NULL, "what is not durable is lost")                          \
-	X("power of NODES fail", play_power_fails, NULL,                                           \
-	  "any part of what is not durable survives")                                              \
+	X("power of NODES fail", play_power_fails, NULL, "any unflushed part survives")            \
 	X("volume has NUMBER blocks", play_volume_size, NULL, "for coordinators that start now")   \
 	X("HOSTS fall asleep", play_fall_asleep, NULL, "events wait")                              \
 	X("HOSTS stall", play_stall, NULL, "the same, just after it has read its clock")           \
@@ -330,6 +329,9 @@ static void still_hold(struct play *p)
 	X("no disk is given up", give_up, NULL, "for coordinators that start now")                 \
 	X("disk of NODES is copied", play_copy_disk, NULL, "to be put in again later")             \
 	X("NODES get its old disk back", play_old_disk, NULL, "a lost or a copied one; boot them") \
+	X("NODES lose metadata", play_lose_metadata, NULL, "with its last start; boot them")       \
+	X("NODES get a new uuid", play_new_uuid, NULL, "as after a loss of metadata; boot them")   \
+	X("NODES get a new alias", play_new_alias, NULL, "likewise, for this shard only")          \
 	X("disk of NODES fail", play_disk_fails, NULL, "until it boots again")                     \
 	X("disk of NODES take NUMBER ms", play_disk_takes, NULL, "for an operation, on average")   \
 	X("disk of NODES take at least NUMBER ms", play_disk_takes_at_least, NULL, "for each")     \
@@ -342,8 +344,7 @@ static void still_hold(struct play *p)
 	X("CO report the loss of BLOCK", play_check_loss, NULL, "in its status")                   \
 	X("CO is idle", play_check_idle, NULL, "it holds no leases")                               \
 	X("book block NUMBER rot on NODES", play_rot_book, NULL, "1 is the head, 64 a snapshot")   \
-	X("book block NUMBER recover on NODES", play_recover_book, NULL,                           \
-	  "the disk reads it again")                                                               \
+	X("book block NUMBER recover on NODES", play_recover_book, NULL, "readable again")         \
 	X("CO write NAME to BLOCK", play_write, play_answered, "and it is complete")               \
 	X("CO begin to write NAME to BLOCK", play_write, NULL, "does not wait for the outcome")    \
 	X("CO begin to write NAME to half NUMBER of BLOCK", play_write_half, NULL, "1 or 2")       \

@@ -162,6 +162,41 @@ void play_old_disk(struct play *p)
 	}
 }
 
+/* As shard_demote() leaves it. The record of its last start was in the journal. */
+void play_lose_metadata(struct play *p)
+{
+	play_crash(p);
+	FOR_HOSTS (p, h) {
+		struct mshard *sh = &h->disk->shard[0];
+
+		cuts_note_loss(p->s, h->id);
+		h->disk->was_damaged = true;
+		sh->state.comp = sh->state.synced = sh->state.nlin = sh->state.nhist = 0;
+		sh->state.boot = 0;
+		memset(sh->state.seen, 0, sizeof(sh->state.seen));
+		for (uint32_t i = 0; i < sh->ncuts; i++)
+			sh->cut[i].flags &= ~XBD_CUT_F_WHOLE;
+	}
+}
+
+void play_new_uuid(struct play *p)
+{
+	play_crash(p);
+	FOR_HOSTS (p, h)
+		h->disk->uuid.b[8]++;
+}
+
+void play_new_alias(struct play *p)
+{
+	play_crash(p);
+	FOR_HOSTS (p, h) {
+		struct xbd_state *st = &h->disk->shard[0].state;
+
+		st->alias.b[1]++;
+		st->store = uuid_xor(&h->disk->uuid, &st->alias);
+	}
+}
+
 void play_disk_fails(struct play *p)
 {
 	FOR_HOSTS (p, h)

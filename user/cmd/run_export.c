@@ -68,7 +68,7 @@ static int declare_lost(void *ctx)
 }
 
 /* A deleted volume serves no clients, so the command ends afterwards: 1 = it was one. */
-static int declare_lost_for_deleted(struct cli *c, const char *list)
+static int declare_without_clients(struct cli *c, const char *list)
 {
 	struct cluster *cl = &c->cluster;
 	AUTO(meta_volume) v = {0};
@@ -76,8 +76,9 @@ static int declare_lost_for_deleted(struct cli *c, const char *list)
 
 	if (!err && meta_is_hidden(&v))
 		return lost_parents_declare(cl, &v, list) ?: 1;
+	err = err ? 0 : lost_open_damaged(cl, &v, list);
 	cluster_close(cl);
-	return 0;
+	return err;
 }
 
 /* A note that each attempt repeats is logged once. */
@@ -219,7 +220,7 @@ int cmd_export(struct cli *c)
 
 	if (err)
 		return err;
-	err = s.lost ? declare_lost_for_deleted(c, s.lost) : 0;
+	err = s.lost ? declare_without_clients(c, s.lost) : 0;
 	if (err)
 		return err < 0 ? cli_result(c, err) : CMD_OK;
 	view_plan_label(c->line.arg[0], label);

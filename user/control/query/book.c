@@ -23,6 +23,7 @@ static int take_reply(void *ctx, struct wire_call *c)
 	const uint32_t *in_sync = ctx;
 
 	q->damaged += !c->err && c->status == XBD_S_IO && c->ver2;
+	q->is_refused |= !c->err && c->status == XBD_S_NOTSYNCED;
 	if (c->err || c->status != XBD_S_OK)
 		return 0;
 	q->replies++;
@@ -49,7 +50,7 @@ static void add_calls(struct ask *a, const struct nodes *nodes, struct book_quer
 				.ver2 = rec_volume_tag(&q->v->uuid)};
 
 	q->replies = q->damaged = q->synced = 0;
-	q->is_in_sync = false;
+	q->is_in_sync = q->is_refused = false;
 	META_MEMBERS (s, k) {
 		const struct meta_node *n = nodes_find_responsive(nodes, s->member[k].node);
 
@@ -139,6 +140,13 @@ static void ask_uncertain(struct ask *a, const struct nodes *nodes, struct book_
 	(void)ask_finish(a);
 }
 
+static int check_damage(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)
+{
+	AUTO(copies) c = {0};
+
+	return copies_ask(&c, cl, nodes, v) ?: lost_check_damage(&c, cl);
+}
+
 int book_read(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 	      struct book_query *q, size_t n)
 {
@@ -162,6 +170,8 @@ int book_read(struct cluster *cl, const struct nodes *nodes, const struct meta_v
 		return cluster_fail(cl, -XBD_ECORRUPT,
 				    "a record of volume %s has no good copy: see \"xbd status\"",
 				    v->name);
+	if (worst->is_refused && check_damage(cl, nodes, v))
+		return worst->replies ? 1 : -ENOTCONN;
 	meta_shard_record(v, 0, &rec);
 	cluster_fail(
 		cl, -ENOTCONN,

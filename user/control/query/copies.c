@@ -38,12 +38,15 @@ static void take_answer(struct copy *c, const struct wire_call *call)
 static void take_state(struct copies *c, uint32_t shard, const struct wire_call *call)
 {
 	const struct xbd_record *rec = &call->state.rec;
+	struct copy *copy = &c->of[shard][call->tag.slot];
 
 	if (call->status != XBD_S_OK || call->block != call->send.shard ||
 	    !uuid_equal(&rec->volume, &c->v->uuid))
 		return;
-	c->of[shard][call->tag.slot].name = call->state.store;
-	c->of[shard][call->tag.slot].has_record = true;
+	/* `state.store` keeps a former UUID of the store until the next promise */
+	copy->name = uuid_xor(&copy->name, &call->state.alias);
+	copy->has_alias = !uuid_zero(&call->state.alias);
+	copy->has_record = true;
 	if (!c->record[shard].n || rec_is_newer(rec, &c->record[shard]))
 		c->record[shard] = *rec;
 }
@@ -110,12 +113,59 @@ static bool misses_replica(const struct copies *c, uint32_t shard)
 	return false;
 }
 
+static bool may_be_damaged(const struct copies *c, uint32_t shard)
+{
+	const struct meta_shard *s = &c->v->shards[shard];
+
+	META_MEMBERS (s, k) {
+		const struct copy *copy = &c->of[shard][k];
+
+		if (!(s->joining >> k & 1) && (!copy->synced || copy->is_joining ||
+					       (!uuid_equal(&copy->name, &s->member[k].store) &&
+						uuid_same_store(&copy->name, &s->member[k].store))))
+			return true;
+	}
+	return false;
+}
+
+uint8_t copies_find_intact(const struct copies *c, uint32_t shard)
+{
+	uint8_t slots = 0;
+
+	for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++) {
+		const struct copy *copy = &c->of[shard][k];
+
+		if (copy->here && copy->synced && rec_names(&c->record[shard], &copy->name))
+			slots |= (uint8_t)(1u << k);
+	}
+	return slots;
+}
+
+bool copies_are_damaged(const struct copies *c, uint32_t shard)
+{
+	const struct xbd_record *rec = &c->record[shard];
+	uint8_t voters;
+	unsigned votes = copies_find_voters(c, shard, &voters);
+	bool has_damaged = false;
+
+	for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++) {
+		const struct copy *copy = &c->of[shard][k];
+
+		has_damaged |=
+			copy->here && copy->has_record &&
+			rec_is_damaged_member(rec, k, &copy->name, copy->has_alias, copy->synced);
+	}
+	return has_damaged && ((unsigned)__builtin_popcount(voters) <= votes / 2 ||
+			       !(copies_find_intact(c, shard) & rec->d_mask));
+}
+
 static void ask_records(struct ask *a, const struct nodes *nodes, struct copies *c)
 {
 	for (uint32_t i = 0; i < c->v->nshards; i++) {
 		drop_duplicates(c, nodes, i);
 		for (uint32_t k = 0; k < XBD_SLOTS; k++)
-			if (c->of[i][k].has_state && c->of[i][k].held && misses_replica(c, i))
+			if (c->of[i][k].has_state && c->of[i][k].held &&
+			    (misses_replica(c, i) || may_be_damaged(c, i)))
 				add_call(a, nodes, (struct call_tag){c, i, k}, XBD_T_STATE);
 	}
 }
@@ -125,6 +175,7 @@ int copies_ask_all(struct copies *c, struct cluster *cl, const struct nodes *nod
 {
 	struct ask a = {.cl = cl, .timeout_ms = ASK_TIMEOUT_MS, .take = take_reply};
 	bool ok = true;
+	int err;
 
 	for (size_t at = 0; at < n; at++) {
 		c[at] = (struct copies){.v = &v[at],
@@ -140,7 +191,12 @@ int copies_ask_all(struct copies *c, struct cluster *cl, const struct nodes *nod
 	(void)ask_finish(&a); /* an error stays */
 	for (size_t at = 0; at < n; at++)
 		ask_records(&a, nodes, &c[at]);
-	return ask_finish(&a);
+	err = ask_finish(&a);
+	for (size_t at = 0; at < n; at++)
+		for (uint32_t i = 0; i < v[at].nshards; i++)
+			if (!misses_replica(&c[at], i) && !copies_are_damaged(&c[at], i))
+				c[at].record[i] = (struct xbd_record){0};
+	return err;
 }
 
 int copies_ask(struct copies *c, struct cluster *cl, const struct nodes *nodes,

@@ -23,6 +23,7 @@ struct copy {
 	bool unheard;	 /* it had an owner once, and has heard none since the store started */
 	bool has_state;	 /* its node answers STATE */
 	bool has_record; /* ... and has done so */
+	bool has_alias;
 	bool is_joining; /* XBD_INFO_JOINING */
 	bool counted;	 /* its node says `used` and `damaged` */
 	bool damaged;
@@ -44,7 +45,7 @@ struct copies {
 	const struct meta_volume *v;  /* borrowed */
 	struct copy (*of)[XBD_SLOTS]; /* by shard and slot */
 	uint32_t patience_ms;	      /* silence that frees the volume; 0 = COPIES_QUIET_MS */
-	/* By shard: the stores' newest record, read only if a replica is missing; n = 0 if not. */
+	/* By shard: the stores' newest record, if a replica is missing or damaged; else n = 0. */
 	struct xbd_record *record;
 	char owner[46]; /* IP address of the newest owner of the first shard, or "" */
 	uint32_t owner_epoch;
@@ -76,6 +77,10 @@ void copies_free(struct copies *c);
 uint8_t copies_find_idle(const struct copies *c, uint32_t shard);
 /* Disks were declared lost, and none of the stores that answer has been opened since. */
 bool copies_are_superseded(const struct copies *c, uint32_t shard);
+/* The shard cannot be opened without --lost or further nodes, because stores have lost metadata. */
+bool copies_are_damaged(const struct copies *c, uint32_t shard);
+/* The members that respond and have kept their standing. Valid if the record was read. */
+uint8_t copies_find_intact(const struct copies *c, uint32_t shard);
 /* Have so many stores dropped the first shard that no host can open it, or read its book? */
 bool copies_are_destroyed(const struct copies *c);
 /* ... or any other shard? */

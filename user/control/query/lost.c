@@ -47,6 +47,40 @@ bool lost_leaves_data(const struct nodes *lost, const struct copies *copies)
 	return true;
 }
 
+bool lost_name_damaged(const struct copies *c, char names[LOST_NAMES_MAX])
+{
+	const char *listed[LOST_NAMES_MAX / 2];
+	size_t len = 0, n = 0;
+
+	FOR_ALL_SLOTS (c->v, i, k) {
+		const char *node = node_in(c->v, i, k);
+		size_t at = 0;
+
+		if (!c->record[i].n || !*node || !copies_are_damaged(c, i) ||
+		    copies_find_intact(c, i) >> k & 1 ||
+		    (k == XBD_SLOT_WITNESS && c->of[i][k].held))
+			continue;
+		while (at < n && strcmp(listed[at], node))
+			at++;
+		if (at < n || len + strlen(node) + 2 > LOST_NAMES_MAX)
+			continue;
+		len += (size_t)snprintf(names + len, LOST_NAMES_MAX - len, "%s%s", n ? "," : "",
+					node);
+		listed[n++] = node;
+	}
+	return n;
+}
+
+int lost_check_damage(const struct copies *c, struct cluster *cl)
+{
+	char names[LOST_NAMES_MAX];
+
+	if (!lost_name_damaged(c, names))
+		return 0;
+	return cluster_fail(cl, -ENOTCONN, "volume %s: %s", c->v->name,
+			    FINDING_LINE(VOLUME_DAMAGED, .other = c->v->name, .reason = names));
+}
+
 /* ctx: the volume with its new generation. */
 static int raise_generation(struct meta_volume *v, void *ctx)
 {
@@ -101,7 +135,9 @@ uint32_t lost_choose_epoch(const struct copies *copies, uint32_t shard, uint8_t 
 	if (rec->n && rec_gen_is_older(rec->gen + 1, gen))
 		range += 2 * EPOCH_RANGES;
 	after = (range + (uint32_t)((gen - range) % EPOCH_RANGES)) * EPOCH_RANGE;
-	if (rec->n) /* a repeated --lost skips nothing */
+	if (slots && copies_are_damaged(copies, shard) && after < EPOCH_READ_ONLY)
+		return after; /* its promises may be lost, and its blocks newer than they show */
+	if (rec->n)	      /* a repeated --lost skips nothing */
 		slots &= rec_slots(rec) | (unsigned)rec_has_witness(rec) << XBD_SLOT_WITNESS;
 	for (unsigned k = 0; k < XBD_SLOTS; k++)
 		if ((slots >> k & 1) && !copies->of[shard][k].held && after < EPOCH_READ_ONLY)

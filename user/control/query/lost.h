@@ -14,6 +14,11 @@ int lost_parse(struct cluster *cl, const struct nodes *all, const char *list, st
 uint8_t lost_find_slots(const struct nodes *lost, const struct meta_volume *v, uint32_t shard);
 /* Does a replica of each shard respond on another node? */
 bool lost_leaves_data(const struct nodes *lost, const struct copies *copies);
+/* The argument of --lost that opens the damaged shards; false = there are none. */
+#define LOST_NAMES_MAX 400u
+bool lost_name_damaged(const struct copies *c, char names[LOST_NAMES_MAX]);
+/* -ENOTCONN, with that remedy, if there are any. */
+int lost_check_damage(const struct copies *c, struct cluster *cl);
 uint64_t lost_next_generation(const struct copies *copies);
 /* Opens the metadata. If that cannot be reached or written, this is only a note. */
 int lost_store_generation(struct cluster *cl, const struct meta_volume *v, uint64_t gen);

@@ -5,6 +5,7 @@
 #include "control/admin/line.h"
 #include "control/query/daemons.h"
 #include "control/query/holdings.h"
+#include "control/query/lost.h"
 #include "engine/core/record.h"
 #include "sys/io/clock.h"
 
@@ -135,6 +136,8 @@ int take_over_judge(struct cluster *cl, const struct nodes *nodes, const struct 
 
 	timed.patience_ms = opener < OPENER_MAINTENANCE ? TAKE_OVER_SILENCE_MS : COPIES_QUIET_MS;
 	stores = copies_check_free(&timed, cl);
+	if (stores != -EBUSY)
+		stores = lost_check_damage(c, cl) ?: stores;
 	owner = find_last_owner(cl, c, stores);
 	err = take_over_decide(opener, owner, stores);
 	/* This takes another query, so only if it matters. */

@@ -74,7 +74,8 @@ enum co_event {
 	CO_EVENT_RESTARTED, /* slot started again: asked for its promise in a new epoch */
 	CO_EVENT_OLD_COPY,  /* slot was replaced by an older copy of itself: filled anew; arg: start
 			     */
-	CO_EVENT_GIVEN_UP,  /* opens without slot, whose disk was given up */
+	CO_EVENT_GIVEN_UP,  /* opens without slot, which was declared lost; arg 1: from its damaged
+			       copy */
 	CO_EVENT_MOVED,	    /* slot has left the shard; drops its data when it can be reached */
 	/* No other owner can have this epoch any more; arg: the last one before in which a store
 	 * was synced for clients. Comes before any store is changed in it. */

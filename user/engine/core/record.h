@@ -54,6 +54,21 @@ static inline bool rec_is_newer(const struct xbd_record *r, const struct xbd_rec
 	return r->bal > than->bal;
 }
 
+/*
+ * Is this the replica of that slot, but without its standing? A loss of metadata takes its synced
+ * epoch, or its name by way of the store's UUID or an alias. So does a resync from scratch.
+ */
+static inline bool rec_is_damaged_member(const struct xbd_record *r, unsigned slot,
+					 const struct xbd_uuid *name, bool has_alias,
+					 uint32_t synced)
+{
+	if (slot >= XBD_REPLICAS_MAX || uuid_zero(&r->member[slot]))
+		return false;
+	if (uuid_equal(&r->member[slot], name))
+		return !synced;
+	return has_alias || uuid_same_store(&r->member[slot], name);
+}
+
 /* Do `used` and `marks` count? */
 static inline bool rec_knows_extent(const struct xbd_record *r)
 {

@@ -113,6 +113,8 @@ void diagnose_node(struct findings *l, const struct node_view *n, enum health im
 
 	if (code == FINDING_NODE_DOWN && n->witness)
 		code = FINDING_WITNESS_DOWN;
+	if (code == FINDING_STORE_REPLACED && n->renamed)
+		code = FINDING_STORE_RENAMED;
 	if (n->reopens)
 		code = FINDING_STORE_REOPENING;
 	if (n->hung && n->state == NODE_RUNNING)
@@ -140,7 +142,7 @@ void diagnose_volume(struct findings *l, const struct volume_view *v)
 	l->impact = v->health;
 	if (v->remaining)
 		FINDINGS_ADD(l, REPLICAS_LOST, .n = NUMBER(v->remaining), .m = NUMBER(v->replicas));
-	if (v->state == VOLUME_UNREACHABLE)
+	if (v->state == VOLUME_UNREACHABLE && !v->damaged)
 		findings_add(l,
 			     v->superseded ? FINDING_VOLUME_SUPERSEDED : FINDING_VOLUME_UNREACHABLE,
 			     &(struct finding_args){0});

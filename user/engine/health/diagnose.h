@@ -73,6 +73,7 @@ struct node_view {
 	const char *why;  /* NODE_UNKNOWN and NODE_NO_ANSWER */
 	bool rejects_key; /* NODE_UNKNOWN; otherwise this host cannot read its key */
 	bool witness, hung;
+	bool renamed;	      /* NODE_OTHER_STORE: the same store, after a loss of metadata */
 	unsigned opened;      /* NODE_OPENING: percent */
 	bool reopens;	      /* NODE_OPENING: after an error */
 	const char *clone_at; /* address of a second store with its identity, or "" */
@@ -100,6 +101,7 @@ struct volume_view {
 	unsigned remaining; /* replicas after disks were declared lost; 0 = none were */
 	uint32_t epoch;	    /* the highest */
 	bool owned, superseded;
+	bool damaged;	/* VOLUME_DAMAGED is reported */
 	char owner[46]; /* its IP address; "" = none, or the nodes are too old to report it */
 };
 

@@ -66,13 +66,13 @@ struct finding {
 	char name[XBD_NAME_MAX + 1];
 	char node[XBD_NAME_MAX + 1]; /* the node concerned, or "" */
 	bool is_cluster_wide;	     /* every host that has the metadata finds it */
-	char cause[1024], remedy[384];
+	char cause[1024], remedy[704];
 	long long resync_bytes, resync_rate; /* remaining, and per second; -1 = not known */
 	char snapshot[XBD_NAME_MAX + 1];     /* the one that `ranges` are of; "" = the volume */
 	struct ranges ranges;
 };
 
-#define FINDING_TEXT_MAX 1500
+#define FINDING_TEXT_MAX 1820
 
 /* A finding without a subject, as for a log line. */
 struct finding finding_make(enum finding_code code, const struct finding_args *args);

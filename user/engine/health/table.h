@@ -180,6 +180,11 @@
 	  "it cannot be opened, and requests wait: the disks that respond may lack what was "      \
 	  "written since \"xbd export --lost\"",                                                   \
 	  "bring back the other nodes, or declare those lost too; see \"A lost disk\" in xbd(7)")  \
+	X(VOLUME_DAMAGED, DOWN, "volume",                                                          \
+	  "it cannot be opened: replicas that respond have lost metadata or are incomplete",       \
+	  "keep their disks, and bring back nodes that are down; otherwise stop its exports and "  \
+	  "run \"xbd export {other} --lost {reason}\", which accepts that acknowledged writes "    \
+	  "may be missing; see \"A damaged last copy\" in xbd(7)")                                 \
 	X(EPOCHS_LOW, DEGRADED, "export or volume",                                                \
 	  "over half of its epochs are used, and near their end it becomes read-only",             \
 	  "stop what opens it so often (see the export's log), and plan to copy its data to a "    \
@@ -325,6 +330,10 @@
 	  "its store differs from the metadata: a replaced disk, or the disk of another node",     \
 	  "if the disk is new, run \"xbd node add {node} {address} --replace\"; otherwise put "    \
 	  "the right disk back")                                                                   \
+	X(STORE_RENAMED, DEGRADED, "node",                                                         \
+	  "its store has lost metadata and has a new UUID, but still holds its data",              \
+	  "keep the disk, and run \"xbd node add {node} {address} --replace\", which erases "      \
+	  "nothing")                                                                               \
 	X(STORE_MISPLACED, DEGRADED, "node",                                                       \
 	  "the store at its address {address} has the identity of node {other}, and is not "       \
 	  "resynced as a new disk",                                                                \

@@ -11,6 +11,7 @@
 #include "control/query/daemons.h"
 #include "control/query/identity.h"
 #include "control/query/look_up.h"
+#include "control/query/lost.h"
 #include "control/query/take_over.h"
 #include "control/text.h"
 #include "sys/keys/keys.h"
@@ -60,6 +61,7 @@ struct node_view survey_node(const struct survey *s, size_t i)
 	} else if (live->answers) {
 		view.state = node_state_of(&live->info, &n->store);
 		view.hung = live->info.flags & XBD_INFO_HUNG;
+		view.renamed = uuid_same_store(&live->info.store, &n->store);
 		other = nodes_find_store(&s->nodes, n, &live->info.store);
 	}
 	view.store_of = other ? other->name : NULL;
@@ -97,7 +99,8 @@ static struct replica_count count_shard(const struct copies *c, uint32_t shard,
 	n.wanted += witness->here && witness->says && !witness->held; /* it has yet to join */
 	n.room = n.wanted; /* check_space() reports those that have none */
 	n.up += witness->here && !misses_owner(witness, view);
-	n.served = voting > n.votes / 2 && !copies_are_superseded(c, shard);
+	n.served = voting > n.votes / 2 && !copies_are_superseded(c, shard) &&
+		   !copies_are_damaged(c, shard);
 	return n;
 }
 
@@ -209,6 +212,17 @@ static void check_owner(struct survey *s, const struct copies *c, struct volume_
 		     .other = c->v->name);
 }
 
+static bool check_damage(struct survey *s, const struct copies *c)
+{
+	char names[LOST_NAMES_MAX];
+
+	if (!lost_name_damaged(c, names))
+		return false;
+	findings_about(&s->findings, "volume", c->v->name, HEALTH_GOOD);
+	FINDINGS_ADD(&s->findings, VOLUME_DAMAGED, .other = c->v->name, .reason = names);
+	return true;
+}
+
 /* An export of this host knows more than the nodes do. */
 static void add_volume(struct survey *s, const struct copies *c, const struct meta_intents *intents)
 {
@@ -228,6 +242,7 @@ static void add_volume(struct survey *s, const struct copies *c, const struct me
 	}
 	if (r && r->status && !r->status->dead) {
 		diagnose_view_export(&view, r);
+		view.damaged = view.health == HEALTH_DOWN && check_damage(s, c);
 	} else if (deletion &&
 		   (copies_epoch(c, 0) <= deletion->number || copies_lack_any_shard(c))) {
 		/* Its replicas are missing on purpose. A volume that was opened since is kept. */
@@ -237,10 +252,11 @@ static void add_volume(struct survey *s, const struct copies *c, const struct me
 		FINDINGS_ADD(&s->findings, VOLUME_DELETING, .other = v->name);
 	} else {
 		view_copies(s, c, &view);
+		view.damaged = check_damage(s, c);
 		diagnose_volume(&s->findings, &view);
-		if (meta_is_hidden(v))
+		if (meta_is_hidden(v) && !view.damaged)
 			survey_deleted(s, c, &view, intents);
-		if (c->lost_snapshots)
+		if (c->lost_snapshots && !view.damaged)
 			FINDINGS_ADD(&s->findings, SNAPSHOTS_LOST, .n = NUMBER(c->lost_snapshots));
 		if (view.state == VOLUME_CLOSED && !r)
 			check_owner(s, c, &view);
@@ -249,7 +265,7 @@ static void add_volume(struct survey *s, const struct copies *c, const struct me
 			view.health = HEALTH_DOWN;
 			FINDINGS_ADD(&s->findings, OWNER_NOT_BACK, .other = v->name);
 		}
-		for (size_t i = 0; i < s->nodes.n && view.health; i++)
+		for (size_t i = 0; i < s->nodes.n && view.health && !view.damaged; i++)
 			check_replicas(s, c, &view, s->nodes.node[i].name);
 	}
 	check_space(s, c);

@@ -36,6 +36,14 @@ static bool is_blank(const struct copies *c)
 	return true;
 }
 
+/* Its snapshots return when its last copy is opened. */
+static bool is_damaged(const struct copies *c)
+{
+	char names[LOST_NAMES_MAX];
+
+	return lost_name_damaged(c, names);
+}
+
 static void report_base(struct survey *s, struct volume_view *view, const struct base_link *base)
 {
 	static const enum finding_code codes[] = {[SNAPSHOT_DEGRADED] = FINDING_BASE_DEGRADED,
@@ -68,9 +76,15 @@ void survey_bases(struct survey *s, const struct copies *c, size_t n)
 			(void)bases_add(&bases, c[i].v, NULL);
 	suspects = bases.n;
 	s->findings.incomplete |= bases_resolve(&bases, c->v, n) != 0;
-	for (size_t i = suspects; i < bases.n; i++)
-		if (bases.at[i]->v && is_blank(&c[bases.at[i]->v - c->v]))
-			bases.at[i]->health.state = SNAPSHOT_LOST;
+	for (size_t i = suspects; i < bases.n; i++) {
+		struct base_link *base = bases.at[i];
+
+		if (base->v && is_blank(&c[base->v - c->v]))
+			base->health.state = SNAPSHOT_LOST;
+		else if (base->v && base->health.state == SNAPSHOT_LOST &&
+			 is_damaged(&c[base->v - c->v]))
+			base->health.state = SNAPSHOT_UNAVAILABLE;
+	}
 	for (size_t i = 0; i < suspects; i++) {
 		const struct base_link *worst;
 

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/lost_parents.h"
 
+#include <inttypes.h>
+
 #include "control/query/ancestry.h"
 #include "engine/core/record.h"
 #include "ops/op.h"
+
+#define SEAL_MS 300000u /* a seal may wait for a checkpoint */
 
 struct declaration {
 	char volume[XBD_NAME_MAX + 1];
@@ -27,12 +31,55 @@ static bool needs_declaration(struct cluster *cl, const struct copies *c, const 
 	return false;
 }
 
+static bool reaches_damage(const struct copies *c, const struct nodes *lost)
+{
+	for (uint32_t i = 0; i < c->v->nshards; i++)
+		if (lost_find_slots(lost, c->v, i) && copies_are_damaged(c, i))
+			return true;
+	return false;
+}
+
+/* Returns when the snapshots can be read, too. */
+static int open_damaged(struct op *op, const struct copies *c, const struct nodes *lost)
+{
+	uint64_t bytes = (uint64_t)op->v.shard_blocks * XBD_BLOCK_SIZE;
+	struct deadline d = {.timeout_ms = SEAL_MS};
+	bool is_busy = true;
+	int err;
+
+	for (uint32_t i = 0; i < op->v.nshards; i++)
+		if (copies_are_damaged(c, i) && !copies_find_intact(c, i))
+			cluster_note(
+				op->cl,
+				"volume %s, bytes %" PRIu64 "-%" PRIu64
+				": opening a damaged last copy. Blocks "
+				"may lack acknowledged writes, also in snapshots: check the data",
+				op->v.name, i * bytes, min_u64((i + 1) * bytes, op->v.size) - 1);
+	op->owner.lost = lost;
+	err = owner_reach(&op->owner, &op->v);
+	while (!err && is_busy) {
+		struct daemon_status *status;
+
+		err = owner_query(&op->owner, &op->v, &status);
+		is_busy = status && status->serving && status->book.busy && !*status->book.error;
+		status_free(status);
+		if (is_busy && cluster_wait(op->cl, &d))
+			return cluster_fail(op->cl, -EAGAIN,
+					    "the snapshots of volume %s are not recovered yet: "
+					    "repeat the command",
+					    op->v.name);
+	}
+	return err;
+}
+
 static int open_without(struct op *op, const struct nodes *lost)
 {
 	AUTO(copies) c = {0};
 	int err = copies_ask(&c, op->cl, &op->nodes, &op->v);
 
-	if (err || !needs_declaration(op->cl, &c, lost))
+	if (!err && reaches_damage(&c, lost))
+		return open_damaged(op, &c, lost);
+	if (err || !meta_is_hidden(&op->v) || !needs_declaration(op->cl, &c, lost))
 		return err;
 	if (!lost_leaves_data(lost, &c))
 		return cluster_fail(op->cl, -ENOTCONN,
@@ -131,4 +178,17 @@ int lost_parents_declare(struct cluster *cl, const struct meta_volume *v, const 
 	for (size_t i = 0; !err && i < lost.n; i++)
 		err = check_concerned(cl, v, &ancestors, lost.node[i].name);
 	return err ?: declare_all(cl, v, &ancestors, list);
+}
+
+int lost_open_damaged(struct cluster *cl, const struct meta_volume *v, const char *list)
+{
+	AUTO(nodes) nodes = {0};
+	AUTO(nodes) lost = {0};
+	AUTO(copies) c = {0};
+	int err = nodes_load(cl, &nodes) ?: copies_ask(&c, cl, &nodes, v);
+
+	/* The export's own look-up reports these errors, or waits. */
+	if (err || lost_parse(cl, &nodes, list, &lost) || !reaches_damage(&c, &lost))
+		return 0;
+	return declare(cl, v->name, list);
 }

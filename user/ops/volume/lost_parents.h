@@ -11,5 +11,8 @@
  * failure of an ancestor is only a note.
  */
 int lost_parents_declare(struct cluster *cl, const struct meta_volume *v, const char *list);
+/* Opens v without clients if its stores have lost metadata: until then they refuse to read its
+ * book, which an export needs first. */
+int lost_open_damaged(struct cluster *cl, const struct meta_volume *v, const char *list);
 
 #endif

@@ -19,6 +19,8 @@ void co_history_tick(struct co_shard *sh)
 	if (!is_active(sh))
 		return;
 	co_take_seal(sh);
+	if (sh->members.reseal)
+		co_cuts_reseal(sh);
 	co_fill_tick(sh);
 	co_cut_sync_tick(sh);
 }

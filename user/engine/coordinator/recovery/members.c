@@ -45,6 +45,44 @@ uint8_t co_member_vacant_slots(const struct co_shard *sh, const struct xbd_recor
 	return count_bits(used) < count_bits(all) ? all & (uint8_t)~used : 0;
 }
 
+static const struct xbd_record *find_newest_record(const struct co_shard *sh)
+{
+	const struct xbd_record *newest = NULL;
+
+	FOR_BITS (i, co_slots_promised(sh)) {
+		const struct xbd_record *rec = &sh->replica[i].identity.promised.rec;
+
+		if (!newest || rec_is_newer(rec, newest))
+			newest = rec;
+	}
+	return newest;
+}
+
+uint8_t co_member_find_last_copies(const struct co_shard *sh)
+{
+	const struct xbd_record *rec = sh->members.lost ? find_newest_record(sh) : NULL;
+	uint8_t damaged = 0;
+
+	if (!rec)
+		return 0;
+	FOR_SLOTS (sh, i) {
+		const struct xbd_state *st = &sh->replica[i].identity.promised;
+		bool is_declared = sh->members.lost >> i & 1;
+
+		if (!co_has_promised(&sh->replica[i])) {
+			if (!is_declared)
+				return 0;
+		} else if (rec_is_damaged_member(rec, i, &st->store, !uuid_zero(&st->alias),
+						 st->synced)) {
+			damaged |= bit8(i);
+		} else if (st->synced &&
+			   (!is_declared || co_is_member(sh, rec->member, &rec->witness, i))) {
+			return 0;
+		}
+	}
+	return damaged;
+}
+
 /* Unless it answers: then it is not lost. */
 static void strike_store(const struct co_shard *sh, struct xbd_uuid *members,
 			 struct xbd_uuid *witness, uint8_t slot)
@@ -58,6 +96,8 @@ void co_member_strike_lost(const struct co_shard *sh, struct xbd_record *rec)
 	if (!sh->members.lost)
 		return;
 	for (uint8_t i = 0; i < XBD_SLOTS; i++) {
+		if (sh->replica[i].identity.salvaged)
+			rec->member[i] = rec->base[i] = sh->replica[i].identity.promised.store;
 		if (!(sh->members.lost >> i & 1))
 			continue;
 		strike_store(sh, rec->member, &rec->witness, i);
@@ -147,6 +187,12 @@ void co_member_note_resolved(struct co_shard *sh)
 	struct co_members *m = &sh->members;
 
 	m->joining = (m->planned | co_member_vacant_slots(sh, from)) & (uint8_t)~rec_slots(from);
+	FOR_SLOTS (sh, i)
+		if (sh->replica[i].identity.salvaged)
+			m->reseal |= bit8(i);
+	/* A declaration that names the last copies too finishes one that was interrupted. */
+	if (!(rec_slots(from) & ~m->lost))
+		m->reseal |= rec_slots(from);
 }
 
 void co_member_note_served(struct co_shard *sh)
@@ -163,9 +209,12 @@ void co_member_note_served(struct co_shard *sh)
 
 void co_member_report_lost(struct co_shard *sh)
 {
-	FOR_SLOTS (sh, i)
-		if ((sh->members.lost >> i & 1) && !co_has_promised(&sh->replica[i]))
+	FOR_SLOTS (sh, i) {
+		if (sh->replica[i].identity.salvaged)
+			co_report(sh, CO_EVENT_GIVEN_UP, i, 1);
+		else if ((sh->members.lost >> i & 1) && !co_has_promised(&sh->replica[i]))
 			co_report(sh, CO_EVENT_GIVEN_UP, i, 0);
+	}
 }
 
 void co_member_report_moved(struct co_shard *sh)

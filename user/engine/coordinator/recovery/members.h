@@ -5,7 +5,8 @@
  *
  * If so many disks are lost that no quorum is left, the volume waits for them, for ever if they
  * never come back. An administrator can give them up: then the records are read as if they had
- * never named these stores. What only these stores held is lost.
+ * never named these stores. What only these stores held is lost. If no intact replica remains,
+ * those that have lost metadata are salvaged: the records are read as if they named them.
  */
 #ifndef XBD_CO_MEMBERS_H
 #define XBD_CO_MEMBERS_H
@@ -21,6 +22,9 @@ bool co_member_can_be_named(const struct co_shard *sh, uint8_t slot);
 uint8_t co_member_vacant_slots(const struct co_shard *sh, const struct xbd_record *rec);
 /* Slots that a move has yet to replace: those of members, and vacant ones. */
 uint8_t co_member_leaving_slots(const struct co_shard *sh, const struct xbd_record *rec);
+/* The damaged replicas to open from: none without a declaration, or while an intact one may exist.
+ */
+uint8_t co_member_find_last_copies(const struct co_shard *sh);
 /* Take the stores that were given up out of a record, except those that answer after all. */
 void co_member_strike_lost(const struct co_shard *sh, struct xbd_record *rec);
 

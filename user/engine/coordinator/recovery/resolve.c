@@ -108,7 +108,7 @@ bool co_resolve_is_possible(const struct co_shard *sh)
 {
 	struct xbd_record rec;
 
-	return choose_record(sh, co_slots_promised(sh), &rec);
+	return choose_record(sh, co_slots_promised(sh), &rec) || co_member_find_last_copies(sh);
 }
 
 static uint32_t find_newest_epoch(const struct co_shard *sh, const struct xbd_record *rec,
@@ -339,7 +339,7 @@ static bool adopt_marks(struct co_shard *sh)
 	return true;
 }
 
-bool co_resolve(struct co_shard *sh)
+static bool resolve(struct co_shard *sh)
 {
 	struct co_recovery *rc = &sh->recovery;
 	uint8_t here = choose_promises(sh), voters;
@@ -373,4 +373,32 @@ bool co_resolve(struct co_shard *sh)
 			co_link_fail(sh, i, FAILURE_HUNG);
 	}
 	return true;
+}
+
+/*
+ * Last copies without a synced epoch vote with the current one. No other store shares that, so all
+ * are compared in full, and hosts that cache the volume's data see that it has changed.
+ */
+bool co_resolve(struct co_shard *sh)
+{
+	uint8_t last = co_member_find_last_copies(sh);
+	struct co_identity before[XBD_SLOTS];
+	bool has_synced = false;
+
+	FOR_BITS (i, last)
+		has_synced |= synced_epoch(sh, i) != 0;
+	FOR_BITS (i, last) {
+		struct co_identity *id = &sh->replica[i].identity;
+
+		before[i] = *id;
+		id->salvaged = true;
+		id->old_copy = false;
+		if (!has_synced)
+			id->promised.synced = sh->epoch;
+	}
+	if (resolve(sh))
+		return true;
+	FOR_BITS (i, last) /* an intact replica may still promise */
+		sh->replica[i].identity = before[i];
+	return false;
 }

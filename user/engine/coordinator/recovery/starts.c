@@ -54,6 +54,12 @@ static bool had_start(const struct xbd_state *st, uint64_t boot)
 	return oldest && XBD_BOOT_COUNT(boot) < XBD_BOOT_COUNT(oldest);
 }
 
+/* A declaration of loss has accepted the store as it is, also without the record of a start. */
+static bool predates_declaration(const struct xbd_state *peer, const struct xbd_state *st)
+{
+	return st->rec.bal > 1 && rec_gen_is_older(peer->rec.gen, st->rec.gen);
+}
+
 /* Does anybody here remember a start of this store that it does not know? */
 static bool lacks_start(const struct co_shard *sh, uint8_t slot)
 {
@@ -65,7 +71,7 @@ static bool lacks_start(const struct co_shard *sh, uint8_t slot)
 	FOR_SLOTS (sh, i) {
 		const struct co_replica *r = &sh->replica[i];
 
-		if (co_has_promised(r) &&
+		if (co_has_promised(r) && !predates_declaration(&r->identity.promised, st) &&
 		    !had_start(st, find_start(r->identity.promised.seen, name)))
 			return true;
 	}
@@ -77,8 +83,8 @@ void co_starts_find_old_copies(struct co_shard *sh)
 	FOR_SLOTS (sh, i) {
 		struct co_identity *id = &sh->replica[i].identity;
 
-		if (!co_has_promised(&sh->replica[i]) || id->old_copy || !XBD_RULE(A17_BOOT) ||
-		    !lacks_start(sh, i))
+		if (!co_has_promised(&sh->replica[i]) || id->old_copy || id->salvaged ||
+		    !XBD_RULE(A17_BOOT) || !lacks_start(sh, i))
 			continue;
 		id->old_copy = true;
 		if (sh->recovery.reported[i] == id->promised.boot) /* in the epoch before */

@@ -118,6 +118,24 @@ static bool is_lost(const struct co_shard *sh, const struct co_cut *c, uint8_t l
 	       !(rec_slots(&sh->record) & ~listed);
 }
 
+void co_cuts_reseal(struct co_shard *sh)
+{
+	uint8_t listed = find_listed_slots(sh);
+	bool is_done = !(rec_slots(&sh->record) & ~listed);
+
+	FOR_CUTS (sh, c) {
+		uint8_t holders = c->present & sh->members.reseal;
+
+		if (!holders || !is_lost(sh, c, listed))
+			continue;
+		is_done = false;
+		if (!c->seal) /* on one store: the others are filled from it */
+			co_cuts_order(sh, &c->seal, holders & (uint8_t)-holders);
+	}
+	if (is_done)
+		sh->members.reseal = 0;
+}
+
 static uint8_t find_whole_slots(const struct co_shard *sh, bool counts_sealing)
 {
 	const struct co_history *h = &sh->history;

@@ -46,5 +46,7 @@ uint8_t co_cuts_filled_slots(const struct co_shard *sh);
 
 void co_cuts_forget_replica(struct co_shard *sh, uint8_t slot);
 void co_cuts_end_epoch(struct co_shard *sh);
+/* Seals the cuts of last copies as they are, unless a member is whole for them. */
+void co_cuts_reseal(struct co_shard *sh);
 
 #endif

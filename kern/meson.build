@@ -10,7 +10,7 @@ endif
 bpf_command = [clang, '-target', 'bpf', '-mcpu=v3', '-O2', '-g', '-Wall', '-Wextra', '-Wno-unused-parameter',
     '-Wno-missing-field-initializers', '-Wno-address-of-packed-member', '-Werror',
     '-I' + meson.project_source_root(), '-I' + meson.current_source_dir()]
-bpf_command += '-I/usr/include/' + multiarch
+bpf_command += '-I' + meson.get_external_property('sys_root', '') + '/usr/include/' + multiarch
 # For programs that look into processes: how this machine's registers are called.
 bpf_arch = {'x86_64': 'x86', 'aarch64': 'arm64', 'riscv64': 'riscv'}.get(host_machine.cpu_family(), 'unknown')
 bpf_command += ['-D__TARGET_ARCH_' + bpf_arch]

@@ -69,6 +69,9 @@ foreach kernel : ['6.1', '6.12', 'new']
 endforeach
 vm_tests += [['matrix', 'data_passes_whatever_has_the_address', 'new', 'virtio', []]]
 
+test('a_store_moves_to_arm64_and_back', find_program('../system/a_store_moves_to_arm64_and_back'),
+    env: system_env, suite: ['system', 'vm', 'full'], priority: 1, timeout: 1600)
+
 if has_csi
     foreach t : [['full', '6.12'], ['matrix', '6.1'], ['matrix', 'new']]
         test('kubernetes_volumes_are_mounted_' + t[1], vm_run,

@@ -10,10 +10,13 @@
 sshd=$(command -v sshd) || skip "no sshd: run scripts/deps"
 lab_prefix=$lab_name
 declare -A sshd_of=() address_of=([a]=198.19.0.1 [b]=198.19.0.2) peer_of=([a]=b [b]=a)
+declare -A build_of=([a]=$build [b]=$build)
 
 # use_site SITE: all helpers now act on it. $other is the other one.
 use_site() {
 	site=$1 other=${peer_of[$1]} lab_name=$lab_prefix$1
+	build=${build_of[$1]}
+	export XBD_BUILD=$build
 	state=/run/xbd-lab/$lab_name
 	on_host=(nsenter --target "${sshd_of[$1]:-}" --net --mount --wd="$tmp" --
 		env -u SSH_AUTH_SOCK "HOME=$tmp/$1/root" "PATH=$build/user/cmd:$PATH")
@@ -21,7 +24,7 @@ use_site() {
 
 # at SITE COMMAND...
 at() {
-	local site other lab_name state on_host
+	local site other lab_name state on_host build XBD_BUILD
 	use_site "$1"
 	"${@:2}"
 }

@@ -13,6 +13,16 @@ released_lab() {
 	XBD_BUILD=$released lab "$@"
 }
 
+# as_released COMMAND...: any helper, with the programs of that release.
+as_released() {
+	build=$released XBD_BUILD=$released "$@"
+}
+
+# release_has COMMIT: the release is that commit or a later one.
+release_has() {
+	git -C "$tree" merge-base --is-ancestor "$1" "${released##*/}"
+}
+
 # still_there WHAT OLD NEW: every line of the file OLD, which is not empty, is in NEW.
 still_there() {
 	local gone

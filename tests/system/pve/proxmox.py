@@ -23,7 +23,8 @@ class Host:
     def __init__(self, directory, storage="tank", settings=None, release=None):
         self.directory, self.storage, self.settings = directory, storage, settings or {}
         self.env = {**os.environ, "PVE_DIR": directory, "PATH": f"{HERE}/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
-        self.plugin = f"{release}.source/user/pve" if release else f"{HERE}/../../../user/platform/pve"
+        user = f"{release}.source/user" if release else f"{HERE}/../../../user"
+        self.plugin = f"{user}/platform/pve" if os.path.isdir(f"{user}/platform") else f"{user}/pve"
         if release:
             self.env["PVE_XBD"] = f"{release}/user/cmd/xbd"
 

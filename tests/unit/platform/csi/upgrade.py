@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """Today's driver takes over the volumes, snapshots and attachments of a released one.
 
-Arguments: XBD-CSI DIRECTORY BUILD-OF-THE-RELEASE
+Arguments: XBD-CSI DIRECTORY BUILD-OF-THE-RELEASE XBD-CSI-OF-THE-RELEASE
 """
 import json
 import os
@@ -10,7 +10,7 @@ import sys
 
 from client import BLOCK, MIB, SECRET, Driver, creation, pairs
 
-program, folder, released = sys.argv[1:]
+program, folder, released, released_program = sys.argv[1:]
 CONFIG = ["--config", folder + "/xbd.conf"]
 
 
@@ -32,7 +32,7 @@ def provision():
     return [first, *others], taken
 
 
-d = start("env", f"PATH={released}/user/cmd:{os.environ['PATH']}", released + "/user/csi/xbd-csi")
+d = start("env", f"PATH={released}/user/cmd:{os.environ['PATH']}", released_program)
 try:
     volumes, snapshot = provision()
 finally:

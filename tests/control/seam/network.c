@@ -250,6 +250,7 @@ STUB(void, net_peer_check_neighbor, (void)0, struct net *n, uint32_t peer)
 STUB(void, net_flush, (void)0, struct net *n)
 STUB(void, net_receive, (void)0, struct net *n)
 STUB(void, net_raise_fence, (void)0, struct net *n, uint32_t shard, uint32_t epoch)
+STUB(void, net_set_opening, (void)0, struct net *n, bool is_opening)
 STUB(bool, net_has_work, false, const struct net *n)
 STUB(uint64_t, net_backlog, 0, const struct net *n)
 STUB(struct xbd_endpoint, net_remote_address, (struct xbd_endpoint){0}, const struct net *n,

@@ -137,3 +137,8 @@ STUB(int, io_disk_register, 0, struct io_disk *d, const struct iovec *areas, uns
 STUB(bool, io_disk_has_shrunk, false, struct io_disk *d)
 STUB(uint64_t, io_disk_last_size, DISK_BYTES, const struct io_disk *d)
 STUB(void, io_disk_close, (void)0, struct io_disk *d)
+STUB(void, io_disk_check_reads, (void)0, struct io_disk *d, uint64_t retry_ns)
+STUB(bool, io_disk_is_in_doubt, false, const struct io_disk *d)
+STUB(void, io_disk_halt, (void)(d->submitted = NULL), struct io_disk *d, int err)
+STUB(int, io_disk_halt_error, 0, const struct io_disk *d)
+STUB(bool, io_disk_is_idle, !d->submitted, const struct io_disk *d)

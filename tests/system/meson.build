@@ -9,6 +9,7 @@ system_tests = [
     ['what_the_documents_say_works', 'what_the_documents_say_works', []],
     ['nbd_clients_work', 'nbd_clients_work', []],
     ['clients_on_other_hosts_prove_themselves', 'clients_on_other_hosts_prove_themselves', []],
+    ['closing_leaves_no_replica_behind', 'closing_leaves_no_replica_behind', []],
     ['programs_use_a_volume_without_nbd', 'programs_use_a_volume_without_nbd', []],
     ['snapshots_are_exported_while_the_volume_is_in_use', 'snapshots_are_exported_while_the_volume_is_in_use',
         ['encrypted', '--mtu', '1500', '--level', 'aead']],

@@ -310,6 +310,32 @@ foreach t : system_tests
         timeout: system_timeouts.get(t[1], 300))
 endforeach
 
+# Against the code of a release: name, script, arguments, further suites.
+foreach t : [
+    ['stores_of_59fb146_open_whole', 'released_stores_open_whole', ['59fb146'], []],
+    ['stores_of_74a02f9_open_whole', 'released_stores_open_whole', ['74a02f9'], []],
+    ['stores_of_07cf2a32_open_whole', 'released_stores_open_whole', ['07cf2a32'], []],
+    ['stores_of_4f86350b_open_whole', 'released_stores_open_whole', ['4f86350b'], []],
+    ['what_4f86350b_released_keeps_working', 'what_was_released_keeps_working', ['4f86350b'], []],
+    ['a_mirror_of_4f86350b_is_upgraded_secondary_first', 'released_mirrors_keep_working', ['4f86350b', 'b'], []],
+    ['a_mirror_of_4f86350b_is_upgraded_primary_first', 'released_mirrors_keep_working', ['4f86350b', 'a'], ['full']],
+    ['a_managed_cluster_of_4f86350b_is_upgraded', 'a_managed_cluster_is_upgraded', ['4f86350b'], ['full', 'packages']],
+    ['etcd_keys_and_backups_of_4f86350b_keep_working', 'released_etcd_keys_and_backups_keep_working',
+        ['4f86350b'], ['full']],
+    ['programs_built_for_libxbd_of_4f86350b_still_run', 'programs_built_for_released_libxbd_still_run',
+        ['4f86350b'], ['full']],
+    ['encrypted_snapshots_of_4f86350b_keep_working', 'released_snapshots_clones_and_streams_keep_working',
+        ['4f86350b', 'encrypted', '4'], ['full']],
+    ['plain_snapshots_and_large_stores_of_4f86350b_keep_working', 'released_snapshots_clones_and_streams_keep_working',
+        ['4f86350b', 'plain', '5'], ['full']],
+    ['proxmox_plugin_of_4f86350b_keeps_working', 'proxmox_uses_the_plugin',
+        ['--plugin', '4f86350b', 'life_cycle', 'clones'], ['full']],
+    ['proxmox_disks_of_4f86350b_keep_working', 'proxmox_uses_the_plugin', ['--from', '4f86350b', 'upgrade'], ['full']],
+]
+    test(t[0], find_program(t[1]), args: t[2], env: system_env, suite: ['system', 'releases'] + t[3],
+        priority: 'packages' in t[3] ? 2 : 0, timeout: 'packages' in t[3] ? 1600 : 300)
+endforeach
+
 # The packages in a VM: suite, script, and its arguments, of which the first is the kernel.
 foreach t : [
     ['default', 'a_database_outlives_upgrade_reboot_and_power_cut', ['6.12', 'ublk', 'export']],

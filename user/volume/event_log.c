@@ -37,6 +37,7 @@ static const char *const event_names[CO_EVENT_END] = {
 	[CO_EVENT_WRITE_TORN] = "write-torn",
 	[CO_EVENT_WRITE_DISCARDED] = "write-discarded",
 	[CO_EVENT_WRITE_LOST] = "write-lost",
+	[CO_EVENT_DAMAGED] = "damaged",
 };
 
 /* The replica in a shard's slot; its node is XBD_SLOT_NONE if there is none. Moves change it. */
@@ -240,6 +241,22 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 	vol->about = NULL;
 }
 
+static void log_damaged(const struct volume *vol, uint32_t shard, uint64_t slots)
+{
+	char names[XBD_SLOTS * (XBD_NAME_MAX + 1)] = "";
+	size_t at = 0;
+
+	for (uint8_t i = 0; i < XBD_SLOTS; i++) {
+		uint8_t node = replica_of(vol, shard, i).node;
+
+		if (slots >> i & 1 && node != XBD_SLOT_NONE)
+			at += (size_t)snprintf(names + at, sizeof(names) - at, "%s%s",
+					       at ? "," : "", vol->node[node].name);
+	}
+	volume_log_warn(vol, "shard %u: %s", shard,
+			FINDING_LINE(VOLUME_DAMAGED, .other = vol->cfg->volume, .reason = names));
+}
+
 void volume_log_path(struct volume *vol, uint8_t node, uint32_t frag_len)
 {
 	uint32_t *longest = &vol->frag_len[node];
@@ -330,6 +347,9 @@ void volume_log_event(struct volume *vol, enum co_event what, uint32_t shard, ui
 		break;
 	case CO_EVENT_SUPERSEDED:
 		log_finding(vol, shard, FINDING_VOLUME_SUPERSEDED, NULL, 0);
+		break;
+	case CO_EVENT_DAMAGED:
+		log_damaged(vol, shard, arg);
 		break;
 	case CO_EVENT_RESUMED:
 		volume_log_info(vol, "shard %u: resumed", shard);

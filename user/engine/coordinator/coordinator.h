@@ -86,6 +86,7 @@ enum co_event {
 	CO_EVENT_SUPERSEDED,
 	CO_EVENT_HUNG,	      /* slot is bypassed while its disk completes no requests */
 	CO_EVENT_RECORD_LOST, /* no reachable replica has a good copy of block `arg` of the book */
+	CO_EVENT_DAMAGED,     /* I/O waits, as replicas have lost metadata; arg: slots for --lost */
 	/* For the following ones, arg is the first block << 32 | the last one. */
 	CO_EVENT_DIFFERS,	  /* the scrub found that slot differs from the other replicas */
 	CO_EVENT_WRITE_TORN,	  /* slot dropped writes that only absent stores may have */

@@ -187,6 +187,7 @@ void co_member_note_resolved(struct co_shard *sh)
 	struct co_members *m = &sh->members;
 
 	m->joining = (m->planned | co_member_vacant_slots(sh, from)) & (uint8_t)~rec_slots(from);
+	sh->recovery.damaged = 0;
 	FOR_SLOTS (sh, i)
 		if (sh->replica[i].identity.salvaged)
 			m->reseal |= bit8(i);
@@ -224,4 +225,28 @@ void co_member_report_moved(struct co_shard *sh)
 			sh->members.leaving &= (uint8_t)~bit8(i);
 			co_report(sh, CO_EVENT_MOVED, i, 0);
 		}
+}
+
+void co_member_report_damaged(struct co_shard *sh)
+{
+	const struct xbd_record *rec = find_newest_record(sh);
+	bool has_damaged = false;
+	uint8_t slots = 0;
+
+	if (!rec)
+		return;
+	FOR_SLOTS (sh, i) {
+		const struct xbd_state *st = &sh->replica[i].identity.promised;
+		bool is_damaged = co_has_promised(&sh->replica[i]) &&
+				  rec_is_damaged_member(rec, i, &st->store, !uuid_zero(&st->alias),
+							st->synced);
+
+		has_damaged |= is_damaged;
+		if (is_damaged || !co_is_member(sh, rec->member, &rec->witness, i))
+			slots |= bit8(i);
+	}
+	if (!has_damaged || slots == sh->recovery.damaged)
+		return;
+	sh->recovery.damaged = slots;
+	co_report(sh, CO_EVENT_DAMAGED, XBD_SLOT_NONE, slots);
 }

@@ -47,5 +47,7 @@ void co_member_note_served(struct co_shard *sh);
 /* Report the stores that the volume opens without, and those that have left. */
 void co_member_report_lost(struct co_shard *sh);
 void co_member_report_moved(struct co_shard *sh);
+/* For an opening that has waited in vain: reports once if damaged replicas are a cause. */
+void co_member_report_damaged(struct co_shard *sh);
 
 #endif

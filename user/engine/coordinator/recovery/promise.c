@@ -142,6 +142,7 @@ void co_promise_receive_state(struct co_shard *sh, uint8_t slot, const struct xb
 	if (sh->phase != CO_OPENING || !co_has_promised(&sh->replica[slot]) ||
 	    XBD_STATUS(m->h.stamp) != XBD_S_OK || m->h.block != sh->id)
 		return;
+	co_member_report_damaged(sh);
 	memcpy(&now, m->body, sizeof(now));
 	if (uuid_equal(&now.store, &then->store) && now.prom > sh->epoch &&
 	    co_has_majority(sh, &now.rec, co_slots_promised(sh)))

@@ -233,8 +233,10 @@ static void check_progress(struct co_shard *sh)
 	bool stuck;
 
 	if (sh->phase == CO_OPENING && rc->majority_at &&
-	    sh->co->now - rc->majority_at >= UNRESOLVED_NS)
+	    sh->co->now - rc->majority_at >= UNRESOLVED_NS) {
+		co_member_report_damaged(sh);
 		co_epoch_begin(sh); /* those that promised may have been replaced since */
+	}
 	if (sh->phase != CO_RESOLVING && sh->phase != CO_ACCEPTING)
 		return;
 	stuck = co_resync_is_stuck(sh);

@@ -226,6 +226,7 @@ struct co_recovery {
 	uint32_t agreed; /* ballot of our last record that majorities of old and new members have */
 	bool served;	 /* at least once */
 	bool superseded; /* the best record among the promises is older than `least_gen` */
+	uint8_t damaged; /* `arg` of the last CO_EVENT_DAMAGED of this opening */
 	uint64_t least_gen; /* a record of an older generation needs all stores */
 	uint8_t accepted;   /* slots that have the record, and the starts as they are now */
 	uint8_t restarted;  /* slots whose nodes started again since they promised this epoch */

@@ -21,8 +21,7 @@ enum finding_class {
 	X(SUPER_COPY, 101, REPAIRABLE, "superblock: this copy is damaged")                         \
 	X(SUPER_STALE, 102, LOST, "superblock: it is older than the journal")                      \
 	X(STAMPS_COPY, 103, REPAIRABLE, "stamps: a copy of a page is damaged or stale")            \
-	X(STAMPS_STALE, 104, LOST,                                                                 \
-	  "stamps: both copies of a page are stale: the disk drops writes")                        \
+	X(STAMPS_STALE, 104, LOST, "stamps: both copies of a page are damaged or stale")           \
 	X(SHARD_COPY, 201, REPAIRABLE, "shard page: one of two copies is damaged or stale")        \
 	X(SHARD_LOST, 202, LOST, "shard page: both copies are damaged, the shard is lost")         \
 	X(SHARD_DEMOTED, 203, LOST, "shard: it may lack changes, and needs a resync")              \

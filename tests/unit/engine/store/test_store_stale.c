@@ -78,7 +78,7 @@ static bool stale_stamps_vouch_for_nothing(void)
 	return has_found(FINDING_STAMPS_STALE) && is_demoted(IDLE) && get(0).ver == 20;
 }
 
-static bool lost_stamps_cost_only_time(void)
+static bool lost_stamps_demote_all_shards(void)
 {
 	uint64_t at = layout_stamps_at(rig.st->super);
 
@@ -91,7 +91,7 @@ static bool lost_stamps_cost_only_time(void)
 	checkpoint();
 	fakedisk_rot(rig.fd, at, rig.st->super->table_at - at);
 	restart();
-	return rig.st->recovery.table_extents && is_whole(20);
+	return has_found(FINDING_STAMPS_STALE) && is_demoted(IDLE) && get(0).ver == 20;
 }
 
 static bool a_page_may_be_newer_than_its_stamp(void)
@@ -261,7 +261,7 @@ static struct scenario {
 	SCENARIO(a_stale_shard_page_keeps_no_old_promise, ANY, V2_SHARD),
 	SCENARIO(a_stale_space_map_is_not_used, BY_SPACEMAP, V3_MAP),
 	SCENARIO(stale_stamps_vouch_for_nothing, CRASHED, V4_SUM),
-	SCENARIO(lost_stamps_cost_only_time, ANY, END),
+	SCENARIO(lost_stamps_demote_all_shards, ANY, END),
 	SCENARIO(a_page_may_be_newer_than_its_stamp, BY_SPACEMAP, V5_LOOSE),
 	SCENARIO(a_summary_with_a_page_twice_is_not_used, BY_SUMMARY, V6_SUMMARY),
 	SCENARIO(a_slot_that_is_freed_twice_is_a_finding, CRASHED, END),

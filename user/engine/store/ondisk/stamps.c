@@ -85,13 +85,15 @@ int stamps_alloc(struct store *st)
 
 	st->stamps.pages = st_alloc(st, pages * FMT_PAGE);
 	st->stamps.dirty = st_alloc(st, BITMAP_BYTES(pages));
-	return st->stamps.pages && st->stamps.dirty ? 0 : -ENOMEM;
+	st->stamps.second_first = st_alloc(st, BITMAP_BYTES(pages));
+	return st->stamps.pages && st->stamps.dirty && st->stamps.second_first ? 0 : -ENOMEM;
 }
 
 void stamps_free_memory(struct store *st)
 {
 	free(st->stamps.pages);
 	free(st->stamps.dirty);
+	free(st->stamps.second_first);
 }
 
 uint64_t stamps_of_table(uint32_t ext, uint32_t page)
@@ -191,15 +193,19 @@ uint32_t stamps_copy_changed(struct store *st, uint32_t copy, uint8_t *buf, uint
 {
 	struct stamps *s = &st->stamps;
 	uint32_t n = 0;
+	bool second_first;
 
 	if (!layout_has_stamps(st->super))
 		return 0;
 	while (s->next < s->used && !is_due(st, s->next, copy))
 		s->next++;
-	*offset = stamps_offset(st, s->next, copy);
+	second_first = s->next < s->used && bitmap_test(s->second_first, s->next);
+	*offset = stamps_offset(st, s->next, copy ^ second_first);
 	for (; n < max && s->next < s->used && is_due(st, s->next, copy); n++, s->next++) {
 		struct stamp_page *p = &s->pages[s->next];
 
+		if (bitmap_test(s->second_first, s->next) != second_first)
+			break;
 		if (!copy)
 			bitmap_clear(s->dirty, s->next);
 		p->before = stamps_counted_seq(st, p);

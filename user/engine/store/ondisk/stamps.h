@@ -8,8 +8,9 @@
  *
  * Chains, the directory and the summary are written once, and named by a checksum or a number.
  *
- * Zone V holds an alarm page, the stamp pages, then all stamp pages again. They are derived data:
- * without them, opening reads both copies of all pages and stamps the newer one.
+ * Zone V holds an alarm page, the stamp pages, then all stamp pages again. Without them, opening
+ * reads both copies of all pages and stamps the newer one. If they were lost, it demotes all
+ * shards.
  *
  * Invariants, after those of table/spacemap.h
  * 28. A checkpoint writes stamp pages when the pages that they describe are durable, one copy
@@ -50,10 +51,11 @@ _Static_assert(sizeof(struct stamp_page) == FMT_PAGE, "page of stamps");
 
 struct stamps {
 	struct stamp_page *pages;
-	uint64_t *dirty; /* bit per page */
-	uint32_t used;	 /* pages */
-	uint32_t next;	 /* page that the checkpoint looks at */
-	bool has_alarm;	 /* a table page is ahead of the journal */
+	uint64_t *dirty;	/* bit per page */
+	uint64_t *second_first; /* bit per page: its first copy may be the only good one */
+	uint32_t used;		/* pages */
+	uint32_t next;		/* page that the checkpoint looks at */
+	bool has_alarm;		/* a table page is ahead of the journal */
 };
 
 /* --- ondisk/layout.c --- */

@@ -142,7 +142,6 @@ struct recover {
 	uint32_t repair_crc;	   /* its checksum */
 	void (*slots_repaired)(struct store *st, int err);
 	uint32_t lost_blocks, lost_pages, lost_shards;
-	bool lacks_stamps;		  /* a copy of a stamp page is damaged */
 	bool lost_cuts;			  /* their list: no live block depends on it */
 	uint64_t twice[DOUBLE_SLOTS_MAX]; /* slots that two entries name */
 	uint32_t ntwice;

@@ -30,7 +30,7 @@ static void take_page(struct store *st, const struct stamp_page *a, const struct
 	if (!ok_a || !ok_b || stamps_counted_seq(st, a) != stamps_counted_seq(st, b))
 		st_add_finding(st, &f);
 	bitmap_assign(st->stamps.dirty, number, !ok_a || !ok_b || a->seq != b->seq);
-	st->recover->lacks_stamps |= !ok_a || !ok_b;
+	bitmap_assign(st->stamps.second_first, number, ok_a && (!ok_b || a->seq > b->seq));
 }
 
 static void check_sum(struct store *st)
@@ -41,11 +41,9 @@ static void check_sum(struct store *st)
 		sum += stamps_counted_seq(st, &st->stamps.pages[i]);
 	if (sum == st->super->stamps.sum || !STORE_RULE(V4_SUM))
 		return;
-	/* A disk that has dropped both copies of this page may have dropped both of any page. */
-	if (!st->recover->lacks_stamps) {
-		st_add_finding(st, &(struct store_finding){.kind = FINDING_STAMPS_STALE});
-		doubt_all(st);
-	}
+	/* A disk that has lost both copies of this page may have dropped writes of any page. */
+	st_add_finding(st, &(struct store_finding){.kind = FINDING_STAMPS_STALE});
+	doubt_all(st);
 	discard_stamps(st);
 }
 

@@ -56,7 +56,7 @@ static void on_event(void *ctx, enum co_event what, uint32_t shard, uint8_t slot
 		"BLANK",      "RESTARTED",	 "OLD_COPY",	   "GIVEN_UP",
 		"MOVED",      "OWNED",		 "WRITES_MISSING", "SUPERSEDED",
 		"HUNG",	      "RECORD_LOST",	 "DAMAGED",	   "DIFFERS",
-		"WRITE_TORN", "WRITE_DISCARDED", "WRITE_LOST"};
+		"WRITE_TORN", "WRITE_DISCARDED", "WRITE_LOST",	   "WRITE_UNDONE"};
 	struct host *h = ctx;
 	struct sim *s = h->sim;
 	int i = sim_shard_index(s, shard);

@@ -38,6 +38,7 @@ static const char *const event_names[CO_EVENT_END] = {
 	[CO_EVENT_WRITE_DISCARDED] = "write-discarded",
 	[CO_EVENT_WRITE_LOST] = "write-lost",
 	[CO_EVENT_DAMAGED] = "damaged",
+	[CO_EVENT_WRITE_UNDONE] = "write-undone",
 };
 
 /* The replica in a shard's slot; its node is XBD_SLOT_NONE if there is none. Moves change it. */
@@ -147,6 +148,17 @@ static void log_content(const struct volume *vol, uint32_t shard, enum finding_c
 	volume_log_warn(vol, "shard %u: %s", shard, finding_format(code, &args, text));
 }
 
+static void log_undone(const struct volume *vol, uint32_t shard, const char *node, uint64_t blocks)
+{
+	char range[RANGE_TEXT_MAX];
+
+	volume_log_info(vol,
+			"shard %u: resync discards a write to %s that only node %s has: it was "
+			"incomplete, unless another disk has dropped it",
+			shard, format_range(vol, shard, blocks >> 32, (uint32_t)blocks + 1, range),
+			node);
+}
+
 void volume_describe_losses(const struct volume *vol, const struct co_shard_status *s, json_t *list)
 {
 	char range[RANGE_TEXT_MAX];
@@ -233,6 +245,9 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 		break;
 	case CO_EVENT_MOVED:
 		volume_log_info(vol, "shard %u: the replica on node %s was removed", shard, node);
+		break;
+	case CO_EVENT_WRITE_UNDONE:
+		log_undone(vol, shard, node, arg);
 		break;
 	default:
 		if (content_findings[what])

@@ -92,6 +92,7 @@ enum co_event {
 	CO_EVENT_WRITE_TORN,	  /* slot dropped writes that only absent stores may have */
 	CO_EVENT_WRITE_DISCARDED, /* resync erases such a write from slot */
 	CO_EVENT_WRITE_LOST,	  /* ... or one that was certainly acknowledged */
+	CO_EVENT_WRITE_UNDONE,	  /* ... or one of which no other store has a trace */
 	CO_EVENT_END
 };
 

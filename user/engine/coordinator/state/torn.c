@@ -80,24 +80,24 @@ uint64_t co_torn_limit_commit_point(const struct co_shard *sh, uint64_t point)
 	return point;
 }
 
-/* CO_LOSS_KINDS = the repair of block b erases no write that can have been acknowledged. */
-static enum co_loss_kind judge_erasure(const struct co_shard *sh, const struct co_job *j,
-				       uint8_t slot, unsigned b)
+/* CO_EVENT_END = the repair of block b erases no write of a member. */
+static enum co_event judge_erasure(const struct co_shard *sh, const struct co_job *j, uint8_t slot,
+				   unsigned b)
 {
 	const struct xbd_list_entry *e = &j->list[slot][b];
 	uint32_t block = j->region * XBD_REGION_BLOCKS + b;
 
 	if (e->ver <= j->want[b] || sh->replica[slot].identity.foreign || !XBD_RULE(T2_REPORT))
-		return CO_LOSS_KINDS;
+		return CO_EVENT_END;
 	if (e->ver <= co_acked_find_commit_point(sh, XBD_VER_EPOCH(e->ver)))
-		return CO_LOSS_LOST;
+		return CO_EVENT_WRITE_LOST;
 	FOR_BITS (i, co_slots_promised(sh) & (uint8_t)~bit8(slot)) {
 		struct torn_note t = find_note(sh, i, XBD_VER_EPOCH(e->ver));
 
 		if (t.version && e->ver >= t.version && block >= t.first && block <= t.last)
-			return CO_LOSS_DISCARDED;
+			return CO_EVENT_WRITE_DISCARDED;
 	}
-	return CO_LOSS_KINDS;
+	return CO_EVENT_WRITE_UNDONE;
 }
 
 void co_torn_report_erasure(struct co_shard *sh, const struct co_job *j, uint8_t slot,
@@ -107,12 +107,16 @@ void co_torn_report_erasure(struct co_shard *sh, const struct co_job *j, uint8_t
 
 	while (blocks) {
 		unsigned first = first_bit(blocks), last = first;
-		enum co_loss_kind kind = judge_erasure(sh, j, slot, first);
+		enum co_event what = judge_erasure(sh, j, slot, first);
 
-		while (blocks >> last & 2 && judge_erasure(sh, j, slot, last + 1) == kind)
+		while (blocks >> last & 2 && judge_erasure(sh, j, slot, last + 1) == what)
 			last++;
 		blocks &= ~bit_range(first, last - first + 1);
-		if (kind != CO_LOSS_KINDS)
-			report_loss(sh, kind, slot, start + first, start + last);
+		if (what ==
+		    CO_EVENT_WRITE_UNDONE) /* usual after a takeover, so not in the status */
+			co_report(sh, what, slot, (uint64_t)(start + first) << 32 | (start + last));
+		else if (what != CO_EVENT_END)
+			report_loss(sh, what - CO_EVENT_WRITE_TORN, slot, start + first,
+				    start + last);
 	}
 }

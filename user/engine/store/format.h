@@ -5,7 +5,7 @@
  *   zone S  superblock, 4 copies: at 0, 256 KiB, 512 KiB and in the last 4 KiB
  *   zone H  shard pages: shards_max pages, then all of them again (second copy)
  *   zone W  journal: a ring of journal blocks
- *   zone V  stamps (ondisk/stamps.h); a store of an older version takes it from the end of zone W
+ *   zone V  stamps (ondisk/stamps.h), on both sides of zone W; an older store takes it from there
  *   zone T  table extents: per extent 128 table pages, then all of them again (second copy)
  *   zone D  data slots of 4 KiB; slot numbers start at 1, 0 means "no slot"
  *

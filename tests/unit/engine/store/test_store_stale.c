@@ -80,7 +80,7 @@ static bool stale_stamps_vouch_for_nothing(void)
 
 static bool lost_stamps_demote_all_shards(void)
 {
-	uint64_t at = layout_stamps_at(rig.st->super);
+	uint64_t at = layout_stamps_at(rig.st->super, 0);
 
 	put_all(20);
 	set_state(BUSY, 11);
@@ -131,6 +131,7 @@ static bool a_store_without_stamps_gains_them(void)
 {
 	struct fmt_super sb = *rig.st->super;
 
+	sb.journal_at = layout_stamps_at(&sb, 0);
 	sb.journal_blocks = (uint32_t)((sb.table_at - sb.journal_at) / FMT_PAGE);
 	sb.stamps = (struct fmt_stamps){0};
 	sb.seq++;

@@ -46,29 +46,37 @@ uint32_t layout_count_stamp_pages(const struct fmt_super *sb)
 	return (uint32_t)((others + STAMPS_OTHERS - 1) / STAMPS_OTHERS);
 }
 
-static uint64_t count_stamp_zone(const struct fmt_super *sb)
+static uint64_t count_stamp_bytes(const struct fmt_super *sb)
 {
-	return 1 + 2ull * layout_count_stamp_pages(sb);
+	return (uint64_t)layout_count_stamp_pages(sb) * FMT_PAGE;
 }
 
-uint64_t layout_stamps_at(const struct fmt_super *sb)
+uint64_t layout_stamps_at(const struct fmt_super *sb, uint32_t copy)
 {
-	return sb->table_at - count_stamp_zone(sb) * FMT_PAGE;
+	return copy ? sb->table_at - count_stamp_bytes(sb)
+		    : sb->shards_at + 2ull * sb->shards_max * FMT_PAGE;
+}
+
+uint64_t layout_alarm_at(const struct fmt_super *sb)
+{
+	return sb->journal_at + (uint64_t)sb->journal_blocks * FMT_PAGE;
 }
 
 bool layout_has_stamps(const struct fmt_super *sb)
 {
-	return sb->journal_blocks + count_stamp_zone(sb) <=
-	       (sb->table_at - sb->journal_at) / FMT_PAGE;
+	return layout_stamps_at(sb, 0) + count_stamp_bytes(sb) <= sb->journal_at &&
+	       layout_alarm_at(sb) + count_stamp_bytes(sb) < sb->table_at;
 }
 
 bool layout_add_stamps(struct fmt_super *sb)
 {
 	uint64_t kept = max_u64(sb->journal_blocks / 8, JOURNAL_BLOCKS_MIN);
+	uint32_t taken = 2 * layout_count_stamp_pages(sb) + 1;
 
-	if (layout_has_stamps(sb) || kept + count_stamp_zone(sb) > sb->journal_blocks)
+	if (layout_has_stamps(sb) || kept + taken > sb->journal_blocks)
 		return false;
-	sb->journal_blocks -= (uint32_t)count_stamp_zone(sb);
+	sb->journal_at += count_stamp_bytes(sb);
+	sb->journal_blocks -= taken;
 	return true;
 }
 
@@ -92,7 +100,8 @@ static uint64_t plan_zones(struct fmt_super *sb, uint64_t bytes,
 	sb->shards_max = (uint32_t)shards;
 	sb->journal_blocks = (uint32_t)journal;
 	sb->extents = (uint32_t)extents;
-	at += count_stamp_zone(sb) * FMT_PAGE;
+	sb->journal_at += count_stamp_bytes(sb);
+	at += 2 * count_stamp_bytes(sb) + FMT_PAGE;
 	sb->table_at = at;
 	at += extents * FMT_EXT_BYTES;
 	if (bytes > 64 * MIB)

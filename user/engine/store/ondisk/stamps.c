@@ -147,9 +147,7 @@ void stamps_renew(struct store *st, uint64_t at, const void *page)
 
 uint64_t stamps_offset(const struct store *st, uint32_t number, uint32_t copy)
 {
-	uint64_t page = 1 + (uint64_t)copy * layout_count_stamp_pages(st->super) + number;
-
-	return layout_stamps_at(st->super) + page * FMT_PAGE;
+	return layout_stamps_at(st->super, copy) + (uint64_t)number * FMT_PAGE;
 }
 
 uint64_t stamps_counted_seq(const struct store *st, const struct stamp_page *p)

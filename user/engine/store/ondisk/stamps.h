@@ -8,9 +8,9 @@
  *
  * Chains, the directory and the summary are written once, and named by a checksum or a number.
  *
- * Zone V holds an alarm page, the stamp pages, then all stamp pages again. Without them, opening
- * reads both copies of all pages and stamps the newer one. If they were lost, it demotes all
- * shards.
+ * Zone V surrounds the journal: the stamp pages precede it; an alarm page and their second copies
+ * follow it. Without stamps, opening reads both copies of all pages and stamps the newer one. If
+ * they were lost, it also demotes all shards.
  *
  * Invariants, after those of table/spacemap.h
  * 28. A checkpoint writes stamp pages when the pages that they describe are durable, one copy
@@ -61,8 +61,8 @@ struct stamps {
 /* --- ondisk/layout.c --- */
 /* Of one copy. */
 uint32_t layout_count_stamp_pages(const struct fmt_super *sb);
-/* Where zone V begins, or will. */
-uint64_t layout_stamps_at(const struct fmt_super *sb);
+uint64_t layout_stamps_at(const struct fmt_super *sb, uint32_t copy);
+uint64_t layout_alarm_at(const struct fmt_super *sb);
 bool layout_has_stamps(const struct fmt_super *sb);
 /* Shortens the journal, which must be empty, for zone V. False = nothing has changed. */
 bool layout_add_stamps(struct fmt_super *sb);

@@ -14,9 +14,9 @@ static void provision_next(struct store *st, int res)
 	struct recover *r = st->recover;
 	const struct fmt_super *sb = st->super;
 	/* Zone V too, unless it is in use. */
-	uint64_t end =
-		st_has_stamps(st) ? sb->journal_blocks : (sb->table_at - sb->journal_at) / FMT_PAGE;
-	uint64_t left = end - r->provisioned, at = r->provisioned;
+	uint64_t first = st_has_stamps(st) ? sb->journal_at : layout_stamps_at(sb, 0);
+	uint64_t end = st_has_stamps(st) ? layout_alarm_at(sb) : sb->table_at;
+	uint64_t left = (end - first) / FMT_PAGE - r->provisioned, at = r->provisioned;
 	uint64_t n = min_u64(left, SCRATCH_BYTES / FMT_PAGE);
 
 	if (res || !n) {
@@ -25,8 +25,8 @@ static void provision_next(struct store *st, int res)
 		return;
 	}
 	r->provisioned += n;
-	st_start_step(st, DISK_WRITE, st->super->journal_at + at * FMT_PAGE, st->scratch[1],
-		      n * FMT_PAGE, provision_next);
+	st_start_step(st, DISK_WRITE, first + at * FMT_PAGE, st->scratch[1], n * FMT_PAGE,
+		      provision_next);
 }
 
 void journal_provision(struct store *st, void (*next)(struct store *st, int err))

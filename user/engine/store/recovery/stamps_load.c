@@ -86,7 +86,7 @@ static void read_more(struct store *st)
 		recover_read(st, stamps_offset(st, st->stamps.used, 0), pages * FMT_PAGE,
 			     st->scratch[0], handle_first_copies);
 	else
-		recover_read(st, layout_stamps_at(st->super), FMT_PAGE, st->scratch[0],
+		recover_read(st, layout_alarm_at(st->super), FMT_PAGE, st->scratch[0],
 			     handle_alarm);
 }
 

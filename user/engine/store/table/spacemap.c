@@ -281,7 +281,7 @@ void spacemap_invalidate(struct store *st)
 		.owner = st,
 	};
 	if (st->stamps.has_alarm) { /* the journal has continued, so nothing else shows its loss */
-		m->io.offset = layout_stamps_at(st->super);
+		m->io.offset = layout_alarm_at(st->super);
 		m->io.buf = st->verify;
 		stamps_make_alarm(st, m->io.buf);
 	}

@@ -59,6 +59,17 @@ static bool a_stale_shard_page_keeps_no_old_promise(void)
 	return is_demoted(BUSY) && get(0).ver == 10 && is_member(IDLE);
 }
 
+static bool an_unused_shard_page_may_be_lost(void)
+{
+	const struct fmt_super *sb = rig.st->super;
+
+	for (uint64_t copy = 1; copy <= 2; copy++)
+		fakedisk_rot(rig.fd, sb->shards_at + (copy * sb->shards_max - 1) * FMT_PAGE,
+			     FMT_PAGE);
+	restart();
+	return is_whole(10) && uuid_equal(&rig.st->super->uuid, &rig_small.format.uuid);
+}
+
 static bool a_stale_space_map_is_not_used(void)
 {
 	put_all(20);
@@ -260,6 +271,7 @@ static struct scenario {
 	SCENARIO(two_stale_table_copies_demote_their_shard, ANY, V1_TABLE),
 	SCENARIO(the_scrub_repairs_a_stale_table_copy, BY_TABLES, V1_TABLE),
 	SCENARIO(a_stale_shard_page_keeps_no_old_promise, ANY, V2_SHARD),
+	SCENARIO(an_unused_shard_page_may_be_lost, ANY, END),
 	SCENARIO(a_stale_space_map_is_not_used, BY_SPACEMAP, V3_MAP),
 	SCENARIO(stale_stamps_vouch_for_nothing, CRASHED, V4_SUM),
 	SCENARIO(lost_stamps_demote_all_shards, ANY, END),

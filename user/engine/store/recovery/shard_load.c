@@ -11,6 +11,11 @@ static bool is_shard_valid(const struct store *st, const struct fmt_shard *p, ui
 	return !p->used || p->shard < XBD_SHARDS_MAX;
 }
 
+static bool was_unused(uint16_t stamp, uint32_t index)
+{
+	return stamp_matches(stamp, &(struct fmt_shard){.index = index});
+}
+
 /* NULL = no copy is valid. A stale one is better than none: it names most of the data. */
 static const struct fmt_shard *choose_copy(struct store *st, uint32_t index,
 					   const struct fmt_shard *c[2], bool *is_even)
@@ -27,7 +32,7 @@ static const struct fmt_shard *choose_copy(struct store *st, uint32_t index,
 	best = is[0] == is[1] ? stamp_prefers(stamp, c[1], c[0]) : is[1] > is[0];
 	if (is[best] == CURRENT) {
 		stamps_set(st, stamps_of_shard(index), stamp_confirm(stamp, c[best]));
-	} else {
+	} else if (is[best] == STALE || !was_unused(stamp, index)) {
 		f.kind = is[best] == STALE ? FINDING_SHARD_STALE : FINDING_SHARD_LOST;
 		st->recover->lost_shards++;
 		st->super->doubt.lacks_shards = true;

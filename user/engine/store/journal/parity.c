@@ -70,6 +70,7 @@ uint64_t parity_sum_padded(uint64_t sum, const void *buf, size_t used, size_t le
 	uint64_t rows = min_u64(used + 31, len) / 32, zero_rows = len / 32 - rows;
 
 	XBD_ASSERT(len % 8 == 0 && used <= len);
+#pragma GCC unroll 8
 	for (size_t i = 0; i < 4 * rows; i += 4) {
 		a += *(const pair *)(w + i);
 		a2 += *(const pair *)(w + i + 2);

@@ -255,8 +255,8 @@ bool slots_have_run(const struct store *st, uint32_t count)
 uint32_t slots_take(struct store *st, uint32_t want, uint64_t *slot)
 {
 	struct slots *s = &st->slots;
-	uint64_t at = 0;
-	uint32_t n = find_run(s, want, &at);
+	uint64_t at = s->cursor;
+	uint32_t n = want == 1 && at <= s->count && is_free(s, at) ? 1 : find_run(s, want, &at);
 
 	take_run(s, at, n);
 	s->cursor = at + n;

@@ -75,8 +75,11 @@ static int run_comparison(struct cluster *cl, const void *volume)
 	process_catch_stop();
 	err = op_begin(&op, cl, volume, OP_NODES | OP_KEEP_OWNER)
 		      ?: op_lock(&op, CLAIM_SCRUB) ?: copies_ask(&c, cl, &op.nodes, &op.v);
-	if (!err && has_work(&c, NULL) && !copies_are_owned(&c))
-		err = check_commands(&op) ?: owner_reach(&op.owner, &op.v) ?: await_comparison(&op, &c);
+	if (!err && has_work(&c, NULL) && !copies_are_owned(&c)) {
+		err = check_commands(&op) ?: owner_reach(&op.owner, &op.v);
+		if (!err)
+			err = await_comparison(&op, &c);
+	}
 	err = op_end(&op, err);
 	if (err == -ERESTART)
 		return JOB_INTERRUPTED;

@@ -195,6 +195,12 @@ int layout_check(const struct fmt_super *sb, uint64_t disk_bytes)
 	return 0;
 }
 
+uint64_t super_offset(uint64_t bytes, uint32_t copy)
+{
+	XBD_ASSERT(copy < FMT_SUPER_COPIES && bytes >= FMT_PAGE);
+	return copy < 3 ? copy * (uint64_t)FMT_SUPER_STEP : bytes - FMT_PAGE;
+}
+
 uint32_t page_crc(uint64_t seed, const void *page)
 {
 	const struct fmt_page *p = page;

@@ -9,12 +9,6 @@
 
 #include "engine/store/internal.h"
 
-uint64_t super_offset(uint64_t bytes, uint32_t copy)
-{
-	XBD_ASSERT(copy < FMT_SUPER_COPIES && bytes >= FMT_PAGE);
-	return copy < 3 ? copy * (uint64_t)FMT_SUPER_STEP : bytes - FMT_PAGE;
-}
-
 /* A superblock is checked without knowing the seed, because the page carries it. */
 bool super_is_valid(const struct fmt_super *sb)
 {

@@ -17,9 +17,12 @@
 /* The first half stays: it marks the pages of this store, and identifies the disk to its peers. */
 static void change_second_half(const struct store *st, struct xbd_uuid *uuid)
 {
+	const struct replay *r = &st->recover->replay;
 	uint64_t h;
 
 	memcpy(&h, uuid->b + 8, 8);
+	/* A stale superblock repeats the boot counter, but the journal has advanced. */
+	h += max_u64(r->last, r->beyond) << 24;
 	h = (h ^ st->super->boot) * 0x9e3779b97f4a7c15ull;
 	h = (h ^ h >> 29 ^ st->super->seed) * 0xbf58476d1ce4e5b9ull;
 	h ^= h >> 32;
@@ -73,8 +76,10 @@ static void keep_name(struct store *st, struct shard *sh)
 void doubt_apply(struct store *st)
 {
 	struct fmt_doubt *d = &st->super->doubt;
+	/* If the superblock is stale, the store has served under the UUID of that recovery. */
+	bool is_new_loss = uuid_zero(&d->former) || st->recover->replay.beyond;
 
-	if (d->lacks_shards && uuid_zero(&d->former) && !st->read_only) {
+	if (d->lacks_shards && is_new_loss && !st->read_only) {
 		d->former = st->super->uuid;
 		change_second_half(st, &st->super->uuid);
 	}

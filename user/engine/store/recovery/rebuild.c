@@ -265,7 +265,8 @@ static void start_checkpoint(struct store *st, int err)
 		end_rebuild(st, err);
 		return;
 	}
-	journal_start(st, max_u64(last + unseen_blocks(st), r->highest_lsn));
+	/* Above the pages of an interrupted recovery: they must not pass for those of this one. */
+	journal_start(st, max_u64(last + unseen_blocks(st), r->highest_lsn + 1));
 	checkpoint_start(st, end_rebuild);
 }
 

@@ -160,6 +160,7 @@ void cuts_note_list(struct mdisk *d, unsigned shard)
 			continue;
 		}
 		c->whole &= (uint8_t) ~(1u << d->host);
+		c->lost += erratic_has_struck(d);
 		check_copies(s, c, d->host);
 	}
 }

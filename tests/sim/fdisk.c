@@ -95,6 +95,24 @@ static uint8_t *dirty_page(struct fdisk *fd, struct fpage *p, uint64_t number, b
 	return p->now;
 }
 
+void fdisk_set_intended(struct fdisk *fd, uint32_t page, const uint8_t *content)
+{
+	struct fpage *p = &fd->page[page];
+
+	if (p->intended)
+		page_put(fd, p->intended);
+	p->intended = content ? memcpy(page_get(fd), content, FD_PAGE) : NULL;
+}
+
+void fdisk_replace(struct fdisk *fd, uint32_t page, const uint8_t *content)
+{
+	struct fpage *p = &fd->page[page];
+
+	memcpy(dirty_page(fd, p, 0, true), content, FD_PAGE);
+	if (p->durable)
+		memcpy(p->durable, content, FD_PAGE);
+}
+
 /* Part of one page. */
 static void write_part(struct fdisk *fd, uint64_t at, const uint8_t *data, uint32_t len,
 		       uint64_t number, bool fua)
@@ -104,6 +122,8 @@ static void write_part(struct fdisk *fd, uint64_t at, const uint8_t *data, uint3
 	memcpy(dirty_page(fd, p, number, fua) + at % FD_PAGE, data, len);
 	if (fua && p->durable)
 		memcpy(p->durable + at % FD_PAGE, data, len);
+	fdisk_set_intended(fd, (uint32_t)(at / FD_PAGE), NULL);
+	p->is_unreadable = false;
 }
 
 static void do_write(struct fdisk *fd, const struct fdop *f)
@@ -130,17 +150,32 @@ static void do_write_torn(struct fdisk *fd, const struct fdop *f)
 				   f->number, true);
 }
 
-static void do_read(struct fdisk *fd, const struct disk_op *op)
+void fdisk_write_page(const struct fdop *f, uint64_t at, bool is_torn)
+{
+	struct disk_op op = *f->op;
+	const struct fdop part = {.op = &op, .number = f->number};
+
+	XBD_ASSERT(op.offset % FD_PAGE == 0 && at + FD_PAGE <= op.len);
+	op.offset += at;
+	op.buf = (uint8_t *)op.buf + at;
+	op.len = FD_PAGE;
+	(is_torn ? do_write_torn : do_write)(f->fd, &part);
+}
+
+static int do_read(struct fdisk *fd, const struct disk_op *op)
 {
 	for (uint64_t o = 0; o < op->len; o += FD_SECTOR) {
 		const struct fpage *p = &fd->page[(op->offset + o) / FD_PAGE];
 		uint8_t *to = (uint8_t *)op->buf + o;
 
+		if (p->is_unreadable)
+			return -EIO;
 		if (p->now)
 			memcpy(to, p->now + (op->offset + o) % FD_PAGE, FD_SECTOR);
 		else
 			memset(to, 0, FD_SECTOR);
 	}
+	return 0;
 }
 
 static void clean(struct fdisk *fd, struct fpage *p)
@@ -211,7 +246,9 @@ void fdisk_event(struct sim *s, const struct event *ev)
 	if (s->host[f->host].disk->failed || fails(s, f))
 		op->res = -EIO;
 	else if (op->kind == DISK_READ)
-		do_read(f->fd, op);
+		op->res = do_read(f->fd, op);
+	else if (op->kind == DISK_WRITE && f->fd->erratic)
+		op->res = erratic_write(f->fd, f);
 	else if (op->kind == DISK_WRITE)
 		do_write(f->fd, f);
 	else if (op->kind == DISK_FLUSH)

@@ -13,10 +13,12 @@
 #define FD_SECTOR 512u
 
 struct fpage {
-	uint8_t *now;	  /* what a read returns; NULL = zeroes */
-	uint8_t *durable; /* what power loss may fall back to; NULL = clean */
-	uint64_t dirty;	  /* number of the write that made it dirty */
-	bool hit;	  /* damaged since the store was last open */
+	uint8_t *now;	    /* what a read returns; NULL = zeroes */
+	uint8_t *durable;   /* what power loss may fall back to; NULL = clean */
+	uint64_t dirty;	    /* number of the write that made it dirty */
+	uint8_t *intended;  /* what `now` would be without the faults of erratic.c; NULL = it is */
+	bool is_unreadable; /* until it is written */
+	bool hit;	    /* damaged since the store was last open */
 };
 
 struct fdop {
@@ -44,7 +46,8 @@ struct fdisk {
 	uint64_t number;
 	struct journal_seen journal;
 	void *free_pages;
-	bool needs_check; /* of all tables, by the next opening */
+	struct erratic *erratic; /* NULL = it is not */
+	bool needs_check;	 /* of all tables, by the next opening */
 };
 
 struct fdisk *fdisk_new(struct sim *s, uint8_t host, uint64_t bytes, bool cache);
@@ -58,5 +61,10 @@ void fdisk_crash(struct fdisk *fd, bool power);
 void fdisk_rot(struct fdisk *fd, uint32_t page);
 /* The last write of the page went elsewhere, or one that was for another page came here. */
 void fdisk_misplace(struct fdisk *fd, uint32_t page);
+/* Changes a page, in the cache and on the medium. */
+void fdisk_replace(struct fdisk *fd, uint32_t page, const uint8_t *content);
+void fdisk_set_intended(struct fdisk *fd, uint32_t page, const uint8_t *content);
+/* Writes the page at byte `at` of the operation; if torn, any of its sectors. */
+void fdisk_write_page(const struct fdop *f, uint64_t at, bool is_torn);
 
 #endif

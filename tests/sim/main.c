@@ -18,7 +18,7 @@ struct cli {
 	uint64_t seeds, start, seconds;
 	unsigned jobs;
 	enum scenario sc;
-	bool trace, ablations, verbose, fresh, latency;
+	bool trace, ablations, verbose, fresh, latency, needs_all_faults;
 	const char *within[16]; /* bounds of latency, see latency_within */
 	unsigned nwithin;
 	const char *list; /* file of scenario and seed per line */
@@ -57,6 +57,7 @@ static void add_totals(struct totals *a, const struct totals *b)
 #define X(name, text) a->name += b->name;
 	SIM_TOTALS(X)
 #undef X
+	erratic_add_totals(&a->erratic, &b->erratic);
 }
 
 static void report(const struct cli *c, const struct sim *s, const struct options *o)
@@ -207,6 +208,10 @@ static int run_seeds(const struct cli *c)
 		printf("versions destroyed %lu, placeholders %lu\n", (unsigned long)r.t.destroyed,
 		       (unsigned long)r.t.placeholders);
 	ok = check_latency(c, &r.latency);
+	if (c->sc == SC_erratic && !erratic_print_totals(&r.t.erratic) && c->needs_all_faults) {
+		printf("some fault never hit some kind of page\n");
+		ok = false;
+	}
 	printf("seeds %lu, events %lu, client ops %lu, opens %lu, crashes %lu, disk losses %lu, "
 	       "corruptions %lu, seeds/s %.0f, violations %lu",
 	       (unsigned long)r.seeds, (unsigned long)r.t.events, (unsigned long)r.t.ops,
@@ -234,6 +239,8 @@ static void take_sets(struct cli *c, char *rest)
 	struct options probe = {0};
 
 	c->nset = c->sc == SC_history ? 5 : sizeof(later) / sizeof(later[0]);
+	if (c->sc == SC_erratic)
+		c->nset = 0;
 	memcpy(c->set, later, sizeof(later));
 	for (char *save, *w = strtok_r(rest, " \t\n", &save); w;
 	     w = strtok_r(NULL, " \t\n", &save)) {
@@ -315,7 +322,7 @@ static void usage(FILE *f)
 	fprintf(f, "usage: sim [--seeds N] [--seed-start S] [--seconds T] [--jobs J]\n"
 		   "           [--scenario NAME] [--set OPTION=VALUE] [--trace] [--verbose]\n"
 		   "           [--ablate RULE] [--ablations] [--stop-after N] [--fresh]\n"
-		   "           [--list FILE] [--must-find RULE]\n"
+		   "           [--list FILE] [--must-find RULE] [--all-faults]\n"
 		   "           [--latency] [--within FAULT:PERCENT:MS]\n"
 		   "       sim --play [--update] [--rules-off] [--list] [--help] FILE...\n"
 		   "scenarios:\n");
@@ -333,12 +340,25 @@ static void usage(FILE *f)
 }
 
 static const struct option longs[] = {
-	{"seeds", 1, 0, 'n'},	 {"seed-start", 1, 0, 's'}, {"jobs", 1, 0, 'j'},
-	{"scenario", 1, 0, 'c'}, {"set", 1, 0, 'o'},	    {"trace", 0, 0, 't'},
-	{"ablate", 1, 0, 'a'},	 {"ablations", 0, 0, 'A'},  {"seconds", 1, 0, 'T'},
-	{"list", 1, 0, 'l'},	 {"must-find", 1, 0, 'm'},  {"fresh", 0, 0, 'f'},
-	{"help", 0, 0, 'h'},	 {"verbose", 0, 0, 'v'},    {"latency", 0, 0, 'L'},
-	{"within", 1, 0, 'w'},	 {"stop-after", 1, 0, 'x'}, {0, 0, 0, 0},
+	{"seeds", 1, 0, 'n'},
+	{"seed-start", 1, 0, 's'},
+	{"jobs", 1, 0, 'j'},
+	{"scenario", 1, 0, 'c'},
+	{"set", 1, 0, 'o'},
+	{"trace", 0, 0, 't'},
+	{"ablate", 1, 0, 'a'},
+	{"ablations", 0, 0, 'A'},
+	{"seconds", 1, 0, 'T'},
+	{"list", 1, 0, 'l'},
+	{"must-find", 1, 0, 'm'},
+	{"fresh", 0, 0, 'f'},
+	{"help", 0, 0, 'h'},
+	{"verbose", 0, 0, 'v'},
+	{"latency", 0, 0, 'L'},
+	{"within", 1, 0, 'w'},
+	{"stop-after", 1, 0, 'x'},
+	{"all-faults", 0, 0, 'F'},
+	{0, 0, 0, 0},
 };
 
 /* False: bad value. */
@@ -382,6 +402,9 @@ static bool take_option(struct cli *c, int opt, const char *arg)
 		return true;
 	case 'f':
 		c->fresh = true;
+		return true;
+	case 'F':
+		c->needs_all_faults = true;
 		return true;
 	case 'L':
 		c->latency = true;

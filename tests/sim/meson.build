@@ -9,7 +9,7 @@ lib_store_renamed = static_library('store_renamed', store_src, '../unit/engine/s
     include_directories: inc)
 sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker.c', 'checker_snapshot.c', 'client.c',
     'clones.c', 'cohost.c', 'commands.c', 'coordinators.c', 'create.c', 'cuts.c', 'damage.c', 'destroy.c', 'event.c',
-    'fabric.c', 'faults.c', 'fdisk.c',
+    'erratic.c', 'erratic_tail.c', 'fabric.c', 'faults.c', 'fdisk.c',
     'finale.c', 'frontend.c', 'host.c', 'host_answer.c', 'invariants.c', 'latency.c', 'lines.c', 'links.c',
     'mhistory.c', 'mishap.c', 'moves.c', 'mstore.c', 'mtu.c', 'nbdc.c', 'nbdwire.c', 'network.c', 'node.c',
     'ondisk.c', 'options.c', 'pattern.c', 'play.c', 'play_catalogue.c', 'play_client.c', 'play_hosts.c',
@@ -134,6 +134,13 @@ test('simulator, real store with mapped extents', by_length,
     args: [sim, '--scenario', 'disk', '--set', 'shards=2', '--seed-start', '1', '--seeds', sanitized ? '100' : '150|1000',
         '--jobs', '2'],
     suite: 'sim', timeout: 600)
+test('simulator, one disk drops, misdirects and fails writes', sim,
+    args: ['--scenario', 'erratic', '--seeds', sanitized ? '10' : '40', '--jobs', '2'], suite: 'sim', timeout: 300)
+if not sanitized
+    test('simulator, one disk drops, misdirects and fails writes, fresh seeds', by_length,
+        args: [files('fresh_seeds.sh'), sim, '2000', '--scenario', 'erratic', '--all-faults'],
+        suite: ['sim', 'full'], timeout: 1200)
+endif
 test('simulator, replicas move', by_length,
     args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '200' : '200|2000', '--jobs', '2'],
     suite: 'sim', timeout: 600)

@@ -15,7 +15,8 @@ extern uint32_t audit_pages_with_history;
 static void peek(const struct disk *disk, uint64_t offset, void *buf)
 {
 	const struct fdisk *fd = (const struct fdisk *)disk;
-	const uint8_t *now = fd->page[offset / FD_PAGE].now;
+	const struct fpage *p = &fd->page[offset / FD_PAGE];
+	const uint8_t *now = p->intended ?: p->now; /* only a scrub finds faults in unread pages */
 
 	if (now)
 		memcpy(buf, now, FD_PAGE);

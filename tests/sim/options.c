@@ -421,9 +421,36 @@ static void draw_version_table(struct options *o, uint64_t seed)
 	o->co_regions = PICK(&p, 1, 1, 2, 64, 64, 64);
 }
 
+static void draw_erratic(struct options *o, uint64_t seed)
+{
+	struct prng p = prng_make(seed, 100);
+
+	o->erratic = PICK(&p, 10, 30, 100);
+	o->rot_ms = o->lose_ms = o->roll_ms = o->destroy_ms = 0; /* spares the other disks */
+	o->history = prng_percent(&p, 50);
+	o->ops = prng_range(&p, 60, 200);
+	o->safety_ms = PICK(&p, 1000, 2000);
+	o->rest_ms = o->safety_ms * 8 / o->ops + 1;
+	o->node_crash_ms = often(o, &p);
+	o->co_crash_ms = maybe(&p, 200, 1000);
+	o->co_take_ms = maybe(&p, 200, 1000);
+	o->part_ms = maybe(&p, 200, 1000);
+	o->node_pause_ms = o->co_pause_ms = o->fail_ms = o->slow_ms = 0; /* leaves time to write */
+	o->node_down_ms = PICK(&p, 5, 5, 50, 200);
+	o->store_us = PICK(&p, 10, 50, 200);
+	if (prng_percent(&p, 50))
+		draw_two(o, &p);
+	if (o->history) {
+		o->max_blocks = PICK(&p, 1, 2, 4, 8);
+	} else if (prng_percent(&p, 40)) { /* more table pages than the cache holds */
+		o->blocks = 768;
+		o->hot = 0;
+	}
+}
+
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 {
-	draw_scenario(o, seed, sc == SC_history ? SC_any : sc);
+	draw_scenario(o, seed, sc == SC_history ? SC_any : sc == SC_erratic ? SC_disk : sc);
 	draw_store(o, seed, sc == SC_calm);
 	draw_strangers(o, seed, sc == SC_calm);
 	draw_path(o, seed, sc == SC_calm);
@@ -441,6 +468,8 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 		draw_dead_ends(o, seed);
 	if (sc == SC_any || sc == SC_net || sc == SC_storm || sc == SC_history)
 		draw_fabric(o, seed);
+	if (sc == SC_erratic)
+		draw_erratic(o, seed);
 }
 
 bool options_set(struct options *o, const char *text)

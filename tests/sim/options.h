@@ -92,6 +92,7 @@
 	X(lose_ms, "disk lost, replaced by a blank one")                                           \
 	X(fail_ms, "disk fails until the node restarts")                                           \
 	X(eio, "real store: disk operations that fail, of 100000")                                 \
+	X(erratic, "real store: rate of faults in the writes of one node's disk; 1 to 100")        \
 	X(slow_ms, "store becomes slow")                                                           \
 	X(hang_ms, "disk completes no reads, no writes or neither, for seconds")                   \
 	X(full_ms, "disk becomes full, or has room again")                                         \
@@ -141,7 +142,8 @@ struct options {
 	X(storm, "everything")                                                                     \
 	X(disk, "the real store on a disk that forgets")                                           \
 	X(move, "replicas move to another store")                                                  \
-	X(history, "snapshots, clones and rollbacks, in short runs of the others")
+	X(history, "snapshots, clones and rollbacks, in short runs of the others")                 \
+	X(erratic, "one disk of three drops, misdirects and fails writes")
 
 enum scenario {
 #define X(name, text) SC_##name,

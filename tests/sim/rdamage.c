@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/error.h"
 #include "base/uuid.h"
 #include "fdisk.h"
 #include "ondisk.h"
 #include "rstore.h"
+#include "snapshots.h"
 
 /* The last page before `end` with this version of the block, or npages. */
 static uint32_t find_version(const struct mdisk *d, unsigned shard, uint32_t block,
@@ -115,6 +117,7 @@ static void forget_shard(struct mdisk *d, unsigned k)
 	struct mshard *sh = &d->shard[k];
 
 	TRACE(d->sim, "node %u: shard %u has lost its name", d->host, k);
+	d->sim->total.erratic.demoted++;
 	sh->used = false;
 	sh->ncuts = 0;
 	for (uint32_t r = 0; r < sh->nregions + MSTORE_BOOK_REGIONS; r++)
@@ -131,7 +134,8 @@ static bool is_lost(const struct store *st, unsigned k, const struct xbd_uuid *u
 	const struct mdisk *d = st->disk;
 	struct xbd_uuid was = uuid_xor(&d->uuid, &d->shard[k].state.alias), is;
 
-	if (!state && uuid_equal(uuid, &d->uuid))
+	/* A stale superblock repeats a recovery, which has changed the UUID already. */
+	if (!state && uuid_equal(uuid, erratic_has_lost_superblock(d) ? &was : &d->uuid))
 		sim_fail(st->sim, "node %u: a shard is gone after a crash", d->host);
 	if (!state)
 		return true;
@@ -150,6 +154,7 @@ void rstore_note_losses(struct store *st, const struct xbd_uuid *uuid)
 {
 	struct mdisk *d = st->disk;
 
+	d->damaged |= erratic_has_struck(d);
 	if (!d->damaged && !uuid_equal(uuid, &d->uuid))
 		sim_fail(st->sim, "node %u: a sound store took a new name", d->host);
 	for (unsigned k = 0; k < st->sim->opt.shards; k++)
@@ -166,4 +171,57 @@ void rstore_note_losses(struct store *st, const struct xbd_uuid *uuid)
 	d->damaged = false;
 	for (uint32_t i = 0; i < d->fd->npages; i++)
 		d->fd->page[i].hit = false;
+}
+
+void rstore_trace_findings(struct store *st)
+{
+	struct store_finding f;
+	char text[200];
+
+	while (real_store_take_finding(st->real, &f)) {
+		store_finding_text(&f, text, sizeof(text));
+		TRACE(st->sim, "node %u: %s", st->host->id, text);
+	}
+}
+
+void rstore_restart(struct host *h, uint64_t delay)
+{
+	sim_after(h->sim, delay, EV_DISK, h->id, h->gen, RSTORE_RESTART, h->store);
+}
+
+void rstore_reopen_if_failed(struct host *h)
+{
+	struct store_info info;
+	bool is_corrupt;
+
+	if (!h->rep || !h->disk->was_damaged || h->disk->damaged || rstore_works(h->store))
+		return;
+	real_store_info(h->store->real, &info);
+	is_corrupt = info.fail_error == -XBD_ECORRUPT;
+	if (!is_corrupt && !erratic_has_struck(h->disk))
+		return;
+	rstore_trace_findings(h->store);
+	TRACE(h->sim, "node %u: out of service: %s", h->id, real_store_error_text(h->store->real));
+	h->disk->damaged = true;
+	sim_after(h->sim, 50 * MS, EV_DISK, h->id, h->gen,
+		  is_corrupt ? RSTORE_CHECK : RSTORE_RESTART, h->store);
+}
+
+void rstore_note_refusal(struct store *st, int err)
+{
+	const struct mdisk *d = st->disk;
+	bool is_beyond_repair = d->fd->erratic ? !erratic_find_super(d->fd) : d->damaged;
+
+	if (erratic_has_struck_lately(d)) {
+		rstore_restart(st->host, 0);
+		return;
+	}
+	if (!d->failed && !is_beyond_repair)
+		sim_fail(st->sim, "node %u: store does not open: %d, %s", d->host, err,
+			 real_store_error_text(st->real));
+	if (d->fd->erratic && is_beyond_repair) {
+		st->sim->total.erratic.replaced++;
+		cuts_note_loss(st->sim, d->host);
+	}
+	sim_after(st->sim, 0, EV_DISK, d->host, st->gen, RSTORE_REFUSED, st);
 }

@@ -22,9 +22,6 @@ void real_store_set_table_cache(struct rstore *st, uint64_t bytes, uint32_t delt
 void real_store_force_spacemap(struct rstore *st);
 void real_store_check_tables(struct rstore *st);
 uint64_t real_store_free_space(const struct rstore *st);
-bool real_store_take_finding(struct rstore *st, struct store_finding *out);
-const char *real_store_error_text(const struct rstore *st);
-void real_store_info(const struct rstore *st, struct store_info *out);
 
 /* An operation between the replica and the store: what it did is noted in the shadow. */
 struct wop {
@@ -235,13 +232,14 @@ void rstore_submit(struct store *st, struct store_op *op)
 void rstore_kick(struct store *st)
 {
 	real_store_kick(st->real);
+	rstore_reopen_if_failed(st->host);
 }
 
 void rstore_idle(struct sim *s)
 {
 	for (unsigned i = 0; i < NODES_MAX; i++)
 		for (unsigned k = 0; k < 8 && s->host[i].rep && s->host[i].store->real; k++)
-			real_store_kick(s->host[i].store->real);
+			rstore_kick(s->host[i].store);
 }
 
 bool rstore_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uint64_t *ver)
@@ -288,33 +286,19 @@ static void list_regions(struct store *st, unsigned k)
 	}
 }
 
-static void trace_findings(struct store *st)
-{
-	struct store_finding f;
-	char text[200];
-
-	while (real_store_take_finding(st->real, &f)) {
-		store_finding_text(&f, text, sizeof(text));
-		TRACE(st->sim, "node %u: %s", st->host->id, text);
-	}
-}
-
 static void opened(void *ctx, int err)
 {
 	struct store *st = ctx;
 	struct boot *b = boot_of(st);
 	struct store_info info;
 
-	trace_findings(st);
-	if (err && (st->disk->failed || st->disk->damaged)) {
-		sim_after(st->sim, 0, EV_DISK, st->host->id, st->gen, 2, st);
+	rstore_trace_findings(st);
+	if (err) {
+		rstore_note_refusal(st, err);
 		return;
 	}
-	if (err)
-		sim_fail(st->sim, "node %u: store does not open: %d, %s", st->host->id, err,
-			 real_store_error_text(st->real));
 	real_store_info(st->real, &info);
-	if (info.boot <= st->disk->boot)
+	if (info.boot <= st->disk->boot && !erratic_has_lost_superblock(st->disk))
 		sim_fail(st->sim, "node %u: boot counter %lu after %lu", st->host->id,
 			 (unsigned long)info.boot, (unsigned long)st->disk->boot);
 	st->disk->boot = info.boot;
@@ -361,7 +345,8 @@ static void formatted(void *ctx, int err)
 		sim_fail(st->sim, "store does not format: %d, %s", err,
 			 real_store_error_text(st->real));
 	st->disk->formatted = true;
-	sim_after(st->sim, 0, EV_DISK, st->host->id, st->gen, 1, st);
+	erratic_init(st->disk->fd);
+	sim_after(st->sim, 0, EV_DISK, st->host->id, st->gen, RSTORE_OPEN, st);
 }
 
 void rstore_boot(struct store *st, void (*ready)(struct host *h))
@@ -409,21 +394,9 @@ void rstore_crash(struct store *st)
 	for (struct wop *w = boot_of(st)->head; w; w = w->next)
 		make_unsure(w, st->disk);
 	fdisk_crash(st->disk->fd, prng_percent(&st->sim->fault, 70));
+	erratic_crash(st->disk->fd);
 	real_store_free(st->real);
 	st->real = NULL;
-}
-
-/* xbdd reopens a store that has found its metadata damaged, and has its tables checked. */
-static void reopen_if_damaged(struct host *h)
-{
-	struct store_info info;
-
-	if (!h->rep || !h->disk->was_damaged || h->disk->damaged)
-		return;
-	real_store_info(h->store->real, &info);
-	h->disk->damaged = info.fail_error == -XBD_ECORRUPT;
-	if (h->disk->damaged)
-		sim_after(h->sim, 50 * MS, EV_DISK, h->id, h->gen, 3, h->store);
 }
 
 void rstore_event(struct sim *s, const struct event *ev)
@@ -431,21 +404,21 @@ void rstore_event(struct sim *s, const struct event *ev)
 	struct host *h = &s->host[ev->host];
 	struct store *st = ev->ptr;
 
-	if (ev->arg == 0) {
+	if (ev->arg == RSTORE_COMPLETE) {
 		struct fdop *f = ev->ptr;
 
 		if (f->op && host_asleep(h, ev))
 			return;
 		fdisk_event(s, ev);
-		reopen_if_damaged(h);
+		rstore_reopen_if_failed(h);
 		host_touch(h);
-	} else if (h->alive && h->gen == ev->gen && ev->arg == 1) {
+	} else if (h->alive && h->gen == ev->gen && ev->arg == RSTORE_OPEN) {
 		real_store_free(st->real);
 		open_store(st);
 	} else if (h->alive && h->gen == ev->gen) {
-		bool gone = ev->arg == 2 && h->disk->damaged && !h->disk->failed;
+		bool gone = ev->arg == RSTORE_REFUSED && h->disk->damaged && !h->disk->failed;
 
-		h->disk->fd->needs_check = ev->arg == 3;
+		h->disk->fd->needs_check = ev->arg == RSTORE_CHECK;
 		node_crash(h);
 		if (gone) /* beyond repair: replaced */
 			h->disk = mdisk_new(s, h->id);

@@ -18,6 +18,7 @@
 #include "arena.h"
 #include "checker.h"
 #include "engine/coordinator/standby.h"
+#include "erratic.h"
 #include "event.h"
 #include "fabric.h"
 #include "latency.h"
@@ -75,6 +76,7 @@ struct totals {
 #define X(name, text) uint64_t name;
 	SIM_TOTALS(X)
 #undef X
+	struct erratic_totals erratic;
 };
 
 struct host {

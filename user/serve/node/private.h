@@ -100,6 +100,7 @@ int node_turn(struct daemon *daemon, bool may_sleep);
 /* An error is logged. */
 int node_start_net(struct node_daemon *d, bool is_opening);
 extern const struct replica_ops node_replica_ops;
+extern const struct net_ops node_net_ops;
 /* One line on how packets come in, and why not in a better way; nothing if it was said already. */
 void node_log_net(struct node_daemon *d);
 

@@ -66,10 +66,10 @@ static void log_offload(void *ctx, const char *why, bool delivers)
 		log_warn("%s", FINDING_LINE(OFFLOAD_BROKEN, .reason = why));
 }
 
-static const struct net_ops node_net_ops = {.rx = receive_message,
-					    .takes_runs = true,
-					    .level_changed = handle_net_change,
-					    .offload_changed = log_offload};
+const struct net_ops node_net_ops = {.rx = receive_message,
+				     .takes_runs = true,
+				     .level_changed = handle_net_change,
+				     .offload_changed = log_offload};
 
 int node_start_net(struct node_daemon *d, bool is_opening)
 {

@@ -4,6 +4,8 @@
 
 #include "serve/node/private.h"
 
+const struct net_ops node_opening_ops;
+
 /* The sanitizers keep the daemon's table of callbacks, and with it this name. */
 void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *info)
 {
@@ -25,6 +27,7 @@ static void a_stall_backdates_no_lease(void **state)
 
 	rig_own(g, ALICE, 5, true);
 	d.replica = g->r;
+	d.serves = true;
 	d.daemon.loop.now_ns = g->now; /* long ago */
 	arrived = loop_clock();
 	assert_true(arrived > g->now);

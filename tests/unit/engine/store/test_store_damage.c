@@ -352,11 +352,17 @@ static void check_rotten_shard(struct trial *r, uint32_t shard)
 	rot_none += s->synced && !bad;
 }
 
+static bool has_all_outcomes(void)
+{
+	return rot_demoted && rot_bad && rot_none && rot_lost;
+}
+
 static void damage_is_never_taken_for_contents(void **state)
 {
 	time_t start = time(NULL);
 
-	for (uint64_t seed = 1; seed <= 800 && difftime(time(NULL), start) < 15; seed++) {
+	for (uint64_t seed = 1;
+	     seed <= 800 && (difftime(time(NULL), start) < 15 || !has_all_outcomes()); seed++) {
 		struct trial *r = trial_new(seed);
 		uint64_t at, twin;
 
@@ -380,7 +386,7 @@ static void damage_is_never_taken_for_contents(void **state)
 	       (unsigned long long)rot_trials, (unsigned long long)rot_demoted,
 	       (unsigned long long)rot_bad, (unsigned long long)rot_lost,
 	       (unsigned long long)rot_none);
-	assert_true(rot_demoted && rot_bad && rot_none && rot_lost);
+	assert_true(has_all_outcomes());
 }
 
 int main(int argc, char **argv)

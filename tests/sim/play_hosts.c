@@ -171,6 +171,7 @@ void play_lose_metadata(struct play *p)
 
 		cuts_note_loss(p->s, h->id);
 		h->disk->was_damaged = true;
+		h->disk->damaged = false; /* it no longer claims what it lacks */
 		sh->state.comp = sh->state.synced = sh->state.nlin = sh->state.nhist = 0;
 		sh->state.boot = 0;
 		memset(sh->state.seen, 0, sizeof(sh->state.seen));

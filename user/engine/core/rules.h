@@ -85,6 +85,8 @@
 	X(T1_WAIT, "an opening waits for a store that may have the only copy of a torn write")     \
 	X(T2_REPORT, "a write that may have been acknowledged is not erased unreported")           \
 	X(T3_RESCAN, "a learner is compared from below the writes that were torn elsewhere")       \
+	X(L1_DECLARED, "a damaged last copy is opened only after a declaration")                   \
+	X(L2_ABSENT, "... and not while an undeclared store is absent, which may be intact")       \
 	X(S1_SILENT, "a standby takes over only from an owner that is silent for a lease")         \
 	X(S2_WATCHED, "silence counts only while the standby itself heard the store")              \
 	X(S3_REST, "an owner that may rest is silent only once it was called")                     \

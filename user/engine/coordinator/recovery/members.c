@@ -60,7 +60,8 @@ static const struct xbd_record *find_newest_record(const struct co_shard *sh)
 
 uint8_t co_member_find_last_copies(const struct co_shard *sh)
 {
-	const struct xbd_record *rec = sh->members.lost ? find_newest_record(sh) : NULL;
+	const struct xbd_record *rec =
+		sh->members.lost || !XBD_RULE(L1_DECLARED) ? find_newest_record(sh) : NULL;
 	uint8_t damaged = 0;
 
 	if (!rec)
@@ -70,7 +71,7 @@ uint8_t co_member_find_last_copies(const struct co_shard *sh)
 		bool is_declared = sh->members.lost >> i & 1;
 
 		if (!co_has_promised(&sh->replica[i])) {
-			if (!is_declared)
+			if (!is_declared && XBD_RULE(L2_ABSENT))
 				return 0;
 		} else if (rec_is_damaged_member(rec, i, &st->store, !uuid_zero(&st->alias),
 						 st->synced)) {

@@ -342,15 +342,28 @@ static enum co_version_choice choose_without_copy(struct co_shard *sh, struct co
 	return co_version_find_copies(sh, j) ? VERSION_CHOSEN : VERSION_LOST;
 }
 
+/* The last copies have lost the block's table entry. The book must stay readable. */
+static bool is_unknown(const struct co_shard *sh, const struct co_job *j)
+{
+	uint8_t voters = co_slots_voting(sh) & j->ask;
+
+	return voters && !(voters & co_version_find_informed(j)) &&
+	       sh->replica[first_bit(voters)].identity.salvaged && co_job_block(j) < XBD_BOOK_AT;
+}
+
 enum co_version_choice co_version_choose(struct co_shard *sh, struct co_job *j)
 {
 	if (co_is_resolving(sh)) {
 		if (!decide_version(sh, j))
 			return VERSION_MISSING;
+		if (is_unknown(sh, j)) /* a placeholder below all writes, instead of zeroes */
+			j->want[j->block] = XBD_VER(1, 1);
 		if (!co_content_decide(sh, co_job_block(j), j->want[j->block], find_holders(j))) {
 			co_want_new_epoch(sh);
 			return VERSION_MISSING;
 		}
+		if (is_unknown(sh, j))
+			return VERSION_LOST;
 	} else if (!find_version(sh, j)) {
 		return VERSION_SKIP;
 	}

@@ -330,7 +330,8 @@ static void refuse_super(struct store *st, int err)
 	else if (err == -XBD_ECORRUPT)
 		st_set_error_text(
 			st,
-			"no two of the four superblocks agree: the store is too damaged to open");
+			"no two of the four superblocks agree: the store is too damaged to open; "
+			"see \"A damaged last copy\" in xbd(7)");
 }
 
 /* All copies were read. */

@@ -46,8 +46,9 @@ static bool no_lsn_is_used_twice(void)
 	last = rig.st->journal.written;
 	for (uint64_t lsn = last - 2; lsn <= last; lsn++) /* as if all three were torn */
 		fakedisk_rot(rig.fd,
-			     rig.st->super->journal_at + lsn % rig.st->journal.ring * FMT_PAGE,
-			     FMT_PAGE);
+			     rig.st->super->journal_at + lsn % rig.st->journal.ring * FMT_PAGE +
+				     FMT_SECTOR,
+			     FMT_PAGE - FMT_SECTOR);
 	rig_crash(&rig);
 	return rig.st->recovery.spacemap && rig.st->journal.next_lsn > last;
 }

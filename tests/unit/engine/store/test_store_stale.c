@@ -216,10 +216,13 @@ static bool a_lost_creation_changes_only_the_uuid(void)
 
 static bool a_lost_end_demotes_all_shards(void)
 {
+	rig.st->super->progress.scrub.state = FMT_SCRUB_ENDED;
+	checkpoint();
 	put_all(20);
 	damage_journal(rig.st->journal.written - 1, 2);
 	restart();
-	return is_demoted(BUSY) && is_demoted(IDLE);
+	return rig.st->super->progress.scrub.state == FMT_SCRUB_NONE && is_demoted(BUSY) &&
+	       is_demoted(IDLE);
 }
 
 static bool unused_bad_sectors_cost_nothing(void)
@@ -247,6 +250,21 @@ static bool a_stale_superblock_demotes_all_shards(void)
 	put_all(20);
 	restart();
 	return is_demoted(BUSY) && is_demoted(IDLE);
+}
+
+static bool each_stale_superblock_gives_another_name(void)
+{
+	struct xbd_uuid first;
+
+	drop(FMT_SUPER_MAGIC, ~0u);
+	rig_crash(&rig);
+	put_all(20);
+	drop(FMT_SUPER_MAGIC, 0xf00); /* the one that ends the recovery */
+	rig_crash(&rig);
+	first = rig.st->super->uuid;
+	put_all(30);
+	restart();
+	return has_found(FINDING_SUPER_STALE) && !uuid_equal(&first, &rig.st->super->uuid);
 }
 
 static bool a_failed_write_keeps_the_space_map(void)
@@ -288,6 +306,7 @@ static struct scenario {
 	SCENARIO(unused_bad_sectors_cost_nothing, CRASHED, END),
 	SCENARIO(a_page_ahead_of_the_journal_demotes_all_shards, CRASHED, J5_AHEAD),
 	SCENARIO(a_stale_superblock_demotes_all_shards, BY_TABLES, J6_SUPER),
+	SCENARIO(each_stale_superblock_gives_another_name, BY_TABLES, END),
 	SCENARIO(a_failed_write_keeps_the_space_map, BY_SPACEMAP, END),
 };
 

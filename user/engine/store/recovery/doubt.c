@@ -53,6 +53,9 @@ static void demote(struct store *st, struct shard *sh)
 	struct xbd_state *s = &sh->page.state;
 
 	shard_demote(st, sh);
+	/* A resync compares only the tables, and the disk may have dropped data too. */
+	st->super->progress.scrub =
+		(struct fmt_scrub){.ended_ns = st->super->progress.scrub.ended_ns};
 	if (!s->retired)
 		st_add_finding(st, &f);
 	if (st->read_only)

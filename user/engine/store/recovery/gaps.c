@@ -42,7 +42,8 @@ void gap_note_loss(struct store *st, uint64_t lsn)
 	struct store_finding f = {.kind = FINDING_JOURNAL_LOST, .at = lsn};
 	struct replay *r = &st->recover->replay;
 
-	st_add_finding(st, &f);
+	if (!r->gap) /* a long gap would displace all other findings */
+		st_add_finding(st, &f);
 	st->recover->lost_blocks++;
 	r->gap = r->gap ?: lsn;
 }

@@ -22,13 +22,12 @@ enum finding_class {
 	X(SUPER_STALE, 102, LOST, "superblock: it is older than the journal")                      \
 	X(STAMPS_COPY, 103, REPAIRABLE, "stamps: a copy of a page is damaged or stale")            \
 	X(STAMPS_STALE, 104, LOST, "stamps: both copies of a page are damaged or stale")           \
-	X(SHARD_COPY, 201, REPAIRABLE, "shard page: one of two copies is damaged or stale")        \
+	X(SHARD_COPY, 201, REPAIRABLE, "shard page: one of two copies is damaged")                 \
 	X(SHARD_LOST, 202, LOST, "shard page: both copies are damaged, the shard is lost")         \
 	X(SHARD_DEMOTED, 203, LOST, "shard: it may lack changes, and needs a resync")              \
 	X(SHARD_STALE, 204, LOST, "shard page: no copy is current: the disk drops writes")         \
-	X(TABLE_COPY, 301, REPAIRABLE,                                                             \
-	  "block table: one of two copies of a page is damaged or stale")                          \
-	X(TABLE_LOST, 302, LOST, "block table: both copies of a page are damaged or stale")        \
+	X(TABLE_COPY, 301, REPAIRABLE, "block table: one of two copies of a page is damaged")      \
+	X(TABLE_LOST, 302, LOST, "block table: both copies of a page are damaged")                 \
 	X(TABLE_SLOT, 303, LOST, "block table: an entry points outside the data zone")             \
 	X(TABLE_TWICE, 304, LOST, "block table: two blocks claim the same slot")                   \
 	X(TABLE_OWNER, 305, LOST, "block table: two shards claim the same extent")                 \

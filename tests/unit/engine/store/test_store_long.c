@@ -246,6 +246,8 @@ static struct page *page_at(struct sparse *d, uint64_t number)
 
 static void transfer(struct sparse *d, const struct disk_op *op)
 {
+	static const uint8_t zeroes[FMT_PAGE];
+
 	for (uint64_t at = 0; at < op->len; at += FMT_PAGE) {
 		uint8_t *buf = (uint8_t *)op->buf + at;
 		struct page *p = page_at(d, (op->offset + at) / FMT_PAGE);
@@ -254,7 +256,7 @@ static void transfer(struct sparse *d, const struct disk_op *op)
 			memcpy(buf, p->data, FMT_PAGE);
 		else if (op->kind == DISK_READ)
 			memset(buf, 0, FMT_PAGE);
-		if (op->kind != DISK_WRITE)
+		if (op->kind != DISK_WRITE || (!p->number && !memcmp(buf, zeroes, FMT_PAGE)))
 			continue;
 		p->number = (op->offset + at) / FMT_PAGE + 1;
 		p->data = p->data ? p->data : malloc(FMT_PAGE);

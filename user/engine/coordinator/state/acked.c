@@ -60,7 +60,7 @@ void co_acked_note_served(struct co_shard *sh)
 	sh->acked.missing = false;
 }
 
-uint64_t co_acked_find_commit_point(const struct co_shard *sh, uint32_t epoch)
+uint64_t co_acked_find_commit_point_among(const struct co_shard *sh, uint8_t slots, uint32_t epoch)
 {
 	const struct xbd_record *from = &sh->recovery.from;
 	uint64_t point = 0;
@@ -68,7 +68,7 @@ uint64_t co_acked_find_commit_point(const struct co_shard *sh, uint32_t epoch)
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
 		const struct xbd_state *st = &sh->replica[i].identity.promised;
 
-		if (!co_is_member(sh, from->member, &from->witness, i))
+		if (!(slots >> i & 1) || !co_is_member(sh, from->member, &from->witness, i))
 			continue;
 		if (st->synced == epoch)
 			point = max_u64(point, st->comp);
@@ -77,4 +77,9 @@ uint64_t co_acked_find_commit_point(const struct co_shard *sh, uint32_t epoch)
 				point = max_u64(point, st->hist[k].comp);
 	}
 	return point;
+}
+
+uint64_t co_acked_find_commit_point(const struct co_shard *sh, uint32_t epoch)
+{
+	return co_acked_find_commit_point_among(sh, UINT8_MAX, epoch);
 }

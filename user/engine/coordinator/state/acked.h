@@ -22,5 +22,6 @@ bool co_acked_check_block(struct co_shard *sh, uint32_t block, uint64_t version)
 void co_acked_note_served(struct co_shard *sh);
 /* The highest one that a member has reported for an earlier epoch; 0 = none remembers it. */
 uint64_t co_acked_find_commit_point(const struct co_shard *sh, uint32_t epoch);
+uint64_t co_acked_find_commit_point_among(const struct co_shard *sh, uint8_t slots, uint32_t epoch);
 
 #endif

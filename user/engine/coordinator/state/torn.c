@@ -71,6 +71,12 @@ void co_torn_note_synced(struct co_shard *sh, uint8_t slot)
 
 uint64_t co_torn_limit_commit_point(const struct co_shard *sh, uint64_t point)
 {
+	uint64_t held = co_acked_find_commit_point_among(
+		sh, co_slots_voting(sh) | co_slots_synced(sh), XBD_VER_EPOCH(point));
+
+	/* A disk that drops the end of its journal leaves no note, only an older commit point. */
+	if (held && XBD_RULE(T3_RESCAN))
+		point = min_u64(point, held);
 	FOR_BITS (i, co_slots_promised(sh)) {
 		struct torn_note t = find_note(sh, i, XBD_VER_EPOCH(point));
 

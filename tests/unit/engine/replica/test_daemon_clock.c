@@ -6,7 +6,13 @@
 
 const struct net_ops node_opening_ops;
 
-/* The sanitizers keep the daemon's table of callbacks, and with it this name. */
+/* The sanitizers keep the daemon's table of callbacks, and with it these names. */
+uint64_t background_charge_listing(struct background *b, uint64_t now_ns, uint64_t took_ns)
+{
+	fail();
+	return 0;
+}
+
 void node_administer(void *ctx, const struct xbd_hdr *request, struct xbd_info *info)
 {
 	fail();

@@ -374,6 +374,9 @@ static void verify_double(struct store *st)
 
 	if (r->read.unread[0] || crc32c_block(sh->page.shard, block, e.ver, st->verify) != e.crc)
 		lose_block(st, sh, d->ext, d->in, &e, FINDING_TABLE_TWICE);
+	for (uint32_t i = 0; i < r->ntwice; i++)
+		if (slot_is_same(e.slot, r->twice[i]))
+			r->twice[i] = r->twice[--r->ntwice];
 	verify_next(st);
 }
 
@@ -382,6 +385,8 @@ static void verify_next(struct store *st)
 	struct recover *r = st->recover;
 
 	if (!r->nclaims) {
+		while (r->ntwice) /* no entry has verified */
+			slots_give(st, r->twice[--r->ntwice], 1);
 		forget_sums(st);
 		start_walk(st, sum_page, repair_slots);
 		return;

@@ -267,6 +267,16 @@ static bool each_stale_superblock_gives_another_name(void)
 	return has_found(FINDING_SUPER_STALE) && !uuid_equal(&first, &rig.st->super->uuid);
 }
 
+static bool no_loss_is_repaired_before_it_is_recorded(void)
+{
+	set_state(BUSY, 11);
+	drop(FMT_SHARD_MAGIC, 3);
+	checkpoint();
+	store_free(rig.st);
+	drop(FMT_SUPER_MAGIC, 0x70);
+	return rig_open(&rig) == -EIO && !rig_open(&rig) && is_demoted(BUSY);
+}
+
 static bool a_failed_write_keeps_the_space_map(void)
 {
 	fakedisk_fail(rig.fd, 1, 1u << DISK_WRITE, -EIO, false);
@@ -307,6 +317,7 @@ static struct scenario {
 	SCENARIO(a_page_ahead_of_the_journal_demotes_all_shards, CRASHED, J5_AHEAD),
 	SCENARIO(a_stale_superblock_demotes_all_shards, BY_TABLES, J6_SUPER),
 	SCENARIO(each_stale_superblock_gives_another_name, BY_TABLES, END),
+	SCENARIO(no_loss_is_repaired_before_it_is_recorded, BY_TABLES, OPEN_NAME),
 	SCENARIO(a_failed_write_keeps_the_space_map, BY_SPACEMAP, END),
 };
 

@@ -98,3 +98,31 @@ void doubt_apply(struct store *st)
 			keep_name(st, sh);
 	}
 }
+
+static void read_back(struct store *st, int err);
+
+static void handle_read_back(struct store *st, int err)
+{
+	const struct fmt_super *sb = (const struct fmt_super *)st->verify;
+
+	st->recover->doubt.stale += !err && super_is_valid(sb) && sb->crc != st->super->crc;
+	read_back(st, 0);
+}
+
+/* This disk may drop writes, and two stale copies could outvote the decision. */
+static void read_back(struct store *st, int err)
+{
+	struct doubt_write *w = &st->recover->doubt;
+
+	if (err || w->copy == FMT_SUPER_COPIES)
+		w->next(st, err ?: w->stale > 1 ? -EIO : 0);
+	else
+		st_start_step(st, DISK_READ, super_offset(st->super->bytes, w->copy++), st->verify,
+			      FMT_PAGE, handle_read_back);
+}
+
+void doubt_write(struct store *st, void (*next)(struct store *st, int err))
+{
+	st->recover->doubt = (struct doubt_write){.next = next};
+	super_write(st, read_back);
+}

@@ -329,7 +329,7 @@ static void finish_rebuild(struct store *st, int err)
 		st->super->unsealed |= r->lost_cuts && st->history.shards;
 		st->history.cuts_changed |= st->super->unsealed;
 		if (STORE_RULE(OPEN_NAME))
-			super_write(st, write_checkpoint);
+			doubt_write(st, write_checkpoint);
 		else
 			write_checkpoint(st, 0);
 	} else if (!st->read_only && changed && STORE_RULE(OPEN_CKPT)) {

@@ -114,6 +114,12 @@ struct pool_probe {
 	void (*next)(struct store *st, int err);
 };
 
+/* The superblock that records a loss is read back. */
+struct doubt_write {
+	uint32_t copy, stale; /* the next one; how many were */
+	void (*next)(struct store *st, int err);
+};
+
 struct recover {
 	struct store_format_args format;
 	uint32_t supers; /* copies of the superblock read, or wiped by format */
@@ -150,6 +156,7 @@ struct recover {
 	struct claims slot_claims;
 	bool no_memory;	   /* a record could not be replayed */
 	bool claims_count; /* nothing else has told which slots are in use */
+	struct doubt_write doubt;
 	struct walk walk;
 	struct pool_probe probe;
 	struct table_wait wait; /* for a table page */
@@ -222,8 +229,10 @@ void rebuild_from_summary(struct store *st, void (*next)(struct store *st, int e
 void doubt_shard(struct store *st, uint32_t index);
 void doubt_all(struct store *st);
 bool doubt_is_pending(const struct store *st);
-/* Demotes these shards and the damaged ones. The superblock is written next. */
+/* Demotes these shards and the damaged ones. */
 void doubt_apply(struct store *st);
+/* Makes that durable in the superblock. */
+void doubt_write(struct store *st, void (*next)(struct store *st, int err));
 
 /* --- parity_repair.c --- */
 /* Corrects a journal block with one damaged sector, in memory. False = it cannot be done. */

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "c258458ec64ee8dd86237bcb6ed752ac3e41c656"  # all of it has passed clang-tidy and shellcheck
+TIDY_BASELINE = "9494092afa7d10518d935abafe9d0eec34b20231"  # all of it has passed clang-tidy and shellcheck
 
 
 class Finding(NamedTuple):

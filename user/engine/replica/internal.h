@@ -79,6 +79,12 @@ struct replica_comparison {
 	uint64_t request_at;
 };
 
+struct damage_search {
+	enum { DAMAGE_SEARCHING, DAMAGE_LISTING, DAMAGE_FOUND } phase;
+	uint32_t block; /* at which it continues */
+	uint64_t ver;	/* of that block, once it is found damaged */
+};
+
 /* What is known of a shard besides its durable state. */
 struct replica_shard {
 	uint32_t id;
@@ -97,10 +103,10 @@ struct replica_shard {
 	uint64_t commit_point;	   /* counts if its epoch is the promised one */
 	uint64_t state_written_at; /* ns */
 	uint64_t refused_at;	   /* when a message of a wrong epoch was last answered */
-	uint32_t next_bad;	   /* where the search for damaged blocks goes on */
-	bool reported_history;	   /* as damaged, in the last LEASED */
-	uint32_t replaces;	   /* number + 1 of the retired shard that is forgotten for it */
-	uint8_t flow;		   /* hint for fair_submit */
+	struct damage_search damage;
+	bool reported_history; /* as damaged, in the last LEASED */
+	uint32_t replaces;     /* number + 1 of the retired shard that is forgotten for it */
+	uint8_t flow;	       /* hint for fair_submit */
 	struct promise promise;
 	struct replica_peers peers;
 	struct replica_cut cut;
@@ -348,6 +354,9 @@ void replica_tick_promises(struct replica *r);
 /* Frees the request of a state change, and goes on with a promise that waited for it. */
 void replica_end_state_change(struct replica *r, struct replica_shard *sh,
 			      struct replica_request *req);
+
+/* --- damage.c --- */
+void replica_report_damage(struct replica *r, struct replica_shard *sh, struct xbd_send *s);
 
 /* --- lease.c --- */
 void replica_handle_lease(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m);

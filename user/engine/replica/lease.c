@@ -35,38 +35,6 @@ static void take_commit_point(struct replica *r, struct replica_shard *sh, const
 	sh->commit_point_dirty = true;
 }
 
-/* A lost page of the block table makes blocks bad that the volume does not have, and that no owner
- * repairs. Naming each of them in turn would hold up the others for hours. */
-static bool is_behind_volume(const struct replica *r, const struct replica_shard *sh,
-			     uint32_t block)
-{
-	const struct xbd_state *st = store_state(r->store, sh->id);
-
-	return st && rec_knows_extent(&st->rec) && block >= st->rec.used && block < XBD_BOOK_AT;
-}
-
-/* Names one damaged block each time, in turn: the owner has it repaired from the other replicas.
- * Some are never repaired, so damaged history gets every other turn. */
-static void report_damage(struct replica *r, struct replica_shard *sh, struct xbd_send *s)
-{
-	uint32_t block = sh->next_bad;
-	uint64_t ver = 0;
-	bool has_block = store_find_bad_block(r->store, sh->id, &block, &ver);
-
-	sh->reported_history =
-		!(has_block && sh->reported_history) && store_has_damaged_history(r->store, sh->id);
-	sh->next_bad = block; /* without has_block, the store may not know yet whether it is bad */
-	if (sh->reported_history) {
-		s->flags = XBD_F_BAD;
-		s->block = XBD_BAD_HISTORY;
-	} else if (has_block) {
-		s->flags = XBD_F_BAD;
-		s->block = block;
-		s->ver2 = ver;
-		sh->next_bad = is_behind_volume(r, sh, block) ? XBD_BOOK_AT : block + 1;
-	}
-}
-
 static void answer_lease(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m,
 			 uint8_t status)
 {
@@ -84,7 +52,7 @@ static void answer_lease(struct replica *r, struct replica_shard *sh, const stru
 
 	XBD_ASSERT(m->h.shard == sh->id);
 	if (status == XBD_S_OK && (!reserves || sh->leases++ % RESERVE_EVERY))
-		report_damage(r, sh, &s);
+		replica_report_damage(r, sh, &s);
 	if (status == XBD_S_OK && !s.flags)
 		s.ver2 = replica_take_comparison_request(r, sh);
 	if (reserves && !s.flags)

@@ -175,8 +175,7 @@ bool store_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uin
 	if (found == NOT_FOUND)
 		return false;
 	*block = at;
-	if (found == FOUND)
-		*ver = table_get(st, sh, at).ver;
+	*ver = found == FOUND ? table_get(st, sh, at).ver : STORE_VER_UNREAD;
 	return found == FOUND;
 }
 

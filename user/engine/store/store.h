@@ -273,9 +273,10 @@ void store_set_revision(struct store *st, const struct xbd_revision *revision);
 const struct xbd_revision *store_revision(const struct store *st, bool *is_durable);
 /*
  * The next damaged block of the shard from *block on, wrapping around; false = there is none, or it
- * is not known yet: then store_is_reading_tables, and the search goes on from *block later. Costs
- * nothing while the store knows of no damage.
+ * is not known yet: then *ver is STORE_VER_UNREAD, the table page is being read, and the search
+ * goes on from *block later. Costs nothing while the store knows of no damage.
  */
+#define STORE_VER_UNREAD UINT64_MAX
 bool store_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uint64_t *ver);
 bool store_is_reading_tables(const struct store *st);
 /* Fills in up to `max` cuts of the shard from `from` on, in ascending order; returns how many. */

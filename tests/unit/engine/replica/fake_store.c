@@ -50,7 +50,7 @@ bool store_find_bad_block(struct store *st, uint32_t shard, uint32_t *block, uin
 {
 	*block = st->bad_block;
 	*ver = st->bad_ver;
-	return st->bad_ver != 0;
+	return st->bad_ver && st->bad_ver != STORE_VER_UNREAD;
 }
 
 size_t store_list_cuts(const struct store *st, uint32_t shard, uint64_t from, struct xbd_cut *out,

@@ -121,6 +121,30 @@ static void a_damaged_block_is_told_with_the_lease(void **state)
 	assert_true(h->s.ver2 == XBD_VER(5, 9));
 }
 
+static void damage_is_reported_although_its_table_page_never_stays_cached(void **state)
+{
+	struct rig *g = *state;
+	struct fake_block *b = (struct fake_block *)rig_block(g, 77);
+	const struct sent *h;
+
+	rig_own(g, ALICE, 5, true);
+	b->ver = XBD_VER(5, 9);
+	b->flags = XBD_F_BAD;
+	g->st->bad_block = XBD_REGION_BLOCKS;
+	g->st->bad_ver = STORE_VER_UNREAD;
+	for (unsigned i = 0; i < 2; i++) { /* the disk is slow */
+		rig_lease(g, ALICE, 5, 0);
+		assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.flags, 0);
+		assert_int_equal(g->st->nops, 1);
+	}
+	fake_end_all(g->st);
+	rig_lease(g, ALICE, 5, 0);
+	h = rig_sent(g, XBD_T_LEASED, ALICE);
+	assert_int_equal(h->s.flags, XBD_F_BAD);
+	assert_int_equal(h->s.block, 77);
+	assert_int_equal(h->s.ver2, XBD_VER(5, 9));
+}
+
 static void a_promise_does_not_wait_for_its_own_lease(void **state)
 {
 	struct rig *g = *state;
@@ -404,6 +428,7 @@ int main(void)
 		TEST(a_promise_waits_for_the_lease_of_another_owner),
 		TEST(a_promise_does_not_wait_for_its_own_lease),
 		TEST(a_damaged_block_is_told_with_the_lease),
+		TEST(damage_is_reported_although_its_table_page_never_stays_cached),
 		TEST(a_second_promise_of_the_new_owner_waits_for_the_old_lease_too),
 		TEST(a_released_lease_holds_nobody_up),
 		TEST(after_a_restart_it_waits_for_the_lease_once_more),

@@ -222,6 +222,8 @@ void store_set_table_cache(struct store *st, uint64_t bytes, uint32_t deltas);
 void store_force_spacemap(struct store *st);
 /* Before store_open: all block tables shall be read and checked, even after an orderly close. */
 void store_check_tables(struct store *st);
+/* Does a store that has failed with this error need that? Its space map may be wrong. */
+bool store_error_needs_check(int err);
 void store_free(struct store *st);
 void store_format(struct store *st, const struct store_format_args *args,
 		  void (*done)(void *ctx, int err), void *ctx);

@@ -128,7 +128,7 @@ static int open_store(struct node_daemon *d, const char *path)
 
 	if (err)
 		return err;
-	if (cause == -XBD_ECORRUPT || cause == -ENOSPC) /* the space map may be wrong */
+	if (store_error_needs_check(cause))
 		store_check_tables(d->store);
 	err = run_store(d, path, store_open);
 	if (err) {

@@ -55,9 +55,14 @@ static void fail(struct store *st, int err, const char *what, bool keeps_spacema
 }
 
 /* A failed write or flush leaves what a crash may leave. Other errors would recur. */
+bool store_error_needs_check(int err)
+{
+	return err == -XBD_ECORRUPT || err == -ENOMEM || is_no_space(err);
+}
+
 void st_fail(struct store *st, int err, const char *what)
 {
-	fail(st, err, what, err != -XBD_ECORRUPT && err != -ENOMEM && !is_no_space(err));
+	fail(st, err, what, !store_error_needs_check(err));
 }
 
 void st_fail_tables(struct store *st, int err, const char *what)

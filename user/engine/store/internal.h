@@ -247,6 +247,8 @@ bool page_copies_agree(const void *a, const void *b);
 void super_set_order(struct store *st, const bool *current);
 /* Writes st->super to all copies; next(err) once the last one is durable. */
 void super_write(struct store *st, void (*next)(struct store *st, int err));
+/* An offline disk has lost nothing: a read error counts only if it recurs after a read of this. */
+uint64_t super_probe_offset(const struct store *st);
 bool super_is_valid(const struct fmt_super *sb);
 uint64_t super_offset(uint64_t bytes, uint32_t copy);
 

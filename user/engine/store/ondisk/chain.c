@@ -174,8 +174,6 @@ static void handle_probed(struct disk_op *io)
 	st_deliver(st);
 }
 
-/* A disk that is offline has lost nothing: read errors count only if they recur after the
- * superblock could be read. */
 static void handle_no_copy(struct store *st, struct chain_read *r)
 {
 	const struct fmt_chain *cached = find_cached(&st->history, &r->link);
@@ -187,6 +185,7 @@ static void handle_no_copy(struct store *st, struct chain_read *r)
 	} else if (r->unreadable && !r->probed) {
 		r->probed = true;
 		r->io = (struct disk_op){.kind = DISK_READ,
+					 .offset = super_probe_offset(st),
 					 .len = FMT_PAGE,
 					 .buf = r->buf,
 					 .done = handle_probed,

@@ -38,6 +38,12 @@ void st_start_step(struct store *st, uint8_t kind, uint64_t offset, void *buf, u
 	st_submit_io(st, &st->step.io);
 }
 
+/* The last copy in the order was valid when the store opened. */
+uint64_t super_probe_offset(const struct store *st)
+{
+	return super_offset(st->super->bytes, st->super_copies.order[FMT_SUPER_COPIES - 1]);
+}
+
 /* --- a large read that fails is retried block by block --- */
 
 static void handle_block(struct store *st, int res);
@@ -60,17 +66,14 @@ static void handle_probe(struct store *st, int res)
 	read_next_block(st);
 }
 
-/* A sector is bad if its error recurs after the superblock could be read. */
 static bool start_probe(struct store *st)
 {
 	struct recover *r = st->recover;
 
 	if (r->supers < FMT_SUPER_COPIES || r->is_offline || r->read.is_retry)
 		return false;
-	/* The last copy in this order was valid. */
-	st_start_step(st, DISK_READ,
-		      super_offset(st->super->bytes, st->super_copies.order[FMT_SUPER_COPIES - 1]),
-		      r->read.buf + r->read.at, FMT_PAGE, handle_probe);
+	st_start_step(st, DISK_READ, super_probe_offset(st), r->read.buf + r->read.at, FMT_PAGE,
+		      handle_probe);
 	return true;
 }
 

@@ -277,6 +277,43 @@ static bool no_loss_is_repaired_before_it_is_recorded(void)
 	return rig_open(&rig) == -EIO && !rig_open(&rig) && is_demoted(BUSY);
 }
 
+static uint32_t super_writes, hidden_supers;
+
+/* The first copies become unreadable when the last one that records the loss is written. */
+static uint64_t hide_supers(struct disk_op *op)
+{
+	if (((const struct fmt_page *)op->buf)->magic == FMT_SUPER_MAGIC &&
+	    ++super_writes == 2 * FMT_SUPER_COPIES)
+		fakedisk_bad_range(rig.fd, 0, (uint64_t)hidden_supers * FMT_SUPER_STEP);
+	return divert(op);
+}
+
+static int open_with_hidden_supers(uint32_t hidden, uint32_t dropped)
+{
+	set_state(BUSY, 11);
+	drop(FMT_SHARD_MAGIC, 3);
+	checkpoint();
+	store_free(rig.st);
+	super_writes = 0;
+	hidden_supers = hidden;
+	drop(FMT_SUPER_MAGIC, dropped << FMT_SUPER_COPIES);
+	fakedisk_divert(rig.fd, hide_supers);
+	return rig_open(&rig);
+}
+
+static bool unreadable_superblocks_record_no_loss(void)
+{
+	int err = open_with_hidden_supers(3, 7);
+
+	fakedisk_bad_range(rig.fd, 0, 0);
+	return err == -EIO && !rig_open(&rig) && is_demoted(BUSY);
+}
+
+static bool two_readable_superblocks_record_a_loss(void)
+{
+	return !open_with_hidden_supers(2, 0) && is_demoted(BUSY);
+}
+
 static bool a_failed_write_keeps_the_space_map(void)
 {
 	fakedisk_fail(rig.fd, 1, 1u << DISK_WRITE, -EIO, false);
@@ -318,6 +355,8 @@ static struct scenario {
 	SCENARIO(a_stale_superblock_demotes_all_shards, BY_TABLES, J6_SUPER),
 	SCENARIO(each_stale_superblock_gives_another_name, BY_TABLES, END),
 	SCENARIO(no_loss_is_repaired_before_it_is_recorded, BY_TABLES, OPEN_NAME),
+	SCENARIO(unreadable_superblocks_record_no_loss, BY_TABLES, OPEN_NAME),
+	SCENARIO(two_readable_superblocks_record_a_loss, BY_TABLES, END),
 	SCENARIO(a_failed_write_keeps_the_space_map, BY_SPACEMAP, END),
 };
 

@@ -104,18 +104,30 @@ static void read_back(struct store *st, int err);
 static void handle_read_back(struct store *st, int err)
 {
 	const struct fmt_super *sb = (const struct fmt_super *)st->verify;
+	struct doubt_write *w = &st->recover->doubt;
 
-	st->recover->doubt.stale += !err && super_is_valid(sb) && sb->crc != st->super->crc;
+	if (!err && super_is_valid(sb)) {
+		w->current += sb->crc == st->super->crc;
+		w->stale += sb->crc != st->super->crc;
+	}
 	read_back(st, 0);
 }
 
-/* This disk may drop writes, and two stale copies could outvote the decision. */
+/*
+ * This disk may drop writes. Two stale copies could outvote the decision, and an unreadable one may
+ * be the second. Two bad sectors alone must not keep a last copy closed.
+ */
+static bool is_recorded(const struct doubt_write *w)
+{
+	return w->current >= (w->stale ? FMT_SUPER_COPIES - 1 : 2);
+}
+
 static void read_back(struct store *st, int err)
 {
 	struct doubt_write *w = &st->recover->doubt;
 
 	if (err || w->copy == FMT_SUPER_COPIES)
-		w->next(st, err ?: w->stale > 1 ? -EIO : 0);
+		w->next(st, err ?: is_recorded(w) ? 0 : -EIO);
 	else
 		st_start_step(st, DISK_READ, super_offset(st->super->bytes, w->copy++), st->verify,
 			      FMT_PAGE, handle_read_back);

@@ -116,7 +116,8 @@ struct pool_probe {
 
 /* The superblock that records a loss is read back. */
 struct doubt_write {
-	uint32_t copy, stale; /* the next one; how many were */
+	uint32_t copy;		 /* the next one */
+	uint32_t current, stale; /* copies so far; the others are unreadable or damaged */
 	void (*next)(struct store *st, int err);
 };
 

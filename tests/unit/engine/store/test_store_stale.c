@@ -32,6 +32,29 @@ static bool two_stale_table_copies_demote_their_shard(void)
 	return get(0).flags == XBD_F_BAD && get(1).ver == 10 && is_demoted(BUSY) && is_member(IDLE);
 }
 
+static bool a_lost_table_page_marks_nothing_beyond_the_volume(void)
+{
+	const uint32_t last = (PAGES - 1) * FMT_ENTRIES_SHORT;
+	struct xbd_state s = *store_state(rig.st, BUSY);
+	struct store_block b;
+
+	s.rec.used = last + 1;
+	assert_int_equal(
+		rig_do(&rig, &(struct store_op){.kind = STORE_STATE, .shard = BUSY, .state = &s}),
+		0);
+	put(PAGES - 1, 20);
+	drop(FMT_TABLE_MAGIC, 3);
+	checkpoint();
+	restart();
+	assert_int_equal(get(PAGES - 1).flags, XBD_F_BAD);
+	assert_int_equal(rig_repair(&rig, BUSY, last, 0, 20, 0, NULL), 0);
+	restart();
+	for (uint32_t i = 0; i < FMT_ENTRIES_SHORT; i++)
+		if (rig_read(&rig, BUSY, last + i, &b) || b.flags & XBD_F_BAD)
+			return false;
+	return true;
+}
+
 static bool the_scrub_repairs_a_stale_table_copy(void)
 {
 	struct scrub s;
@@ -334,6 +357,7 @@ static struct scenario {
 } scenarios[] = {
 	SCENARIO(one_stale_table_copy_costs_nothing, ANY, V1_TABLE),
 	SCENARIO(two_stale_table_copies_demote_their_shard, ANY, V1_TABLE),
+	SCENARIO(a_lost_table_page_marks_nothing_beyond_the_volume, ANY, END),
 	SCENARIO(the_scrub_repairs_a_stale_table_copy, BY_TABLES, V1_TABLE),
 	SCENARIO(a_stale_shard_page_keeps_no_old_promise, ANY, V2_SHARD),
 	SCENARIO(an_unused_shard_page_may_be_lost, ANY, END),

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/uuid.h"
+#include "engine/core/record.h"
 #include "engine/store/internal.h"
 
 /* The first half stays: it marks the pages of this store, and identifies the disk to its peers. */
@@ -45,6 +46,26 @@ bool doubt_is_pending(const struct store *st)
 	static const struct fmt_doubt none;
 
 	return memcmp(&st->super->doubt, &none, sizeof(none)) != 0;
+}
+
+void doubt_clear_marks(struct store *st, struct shard *sh, uint32_t page, struct fmt_table *t)
+{
+	const struct xbd_record *rec = &sh->page.state.rec;
+	uint32_t per = fmt_entries(st->super), first = page * per;
+	uint32_t from = max_u64(first, rec->used), end = min_u64(first + per, XBD_BOOK_AT);
+	const struct entry none = {0};
+
+	if (!rec_knows_extent(rec) || from >= end)
+		return;
+	for (uint32_t block = from; block < end; block++) {
+		const struct entry e = entry_get(st->super, t, block - first);
+
+		if (e.ver || e.slot != SLOT_BAD)
+			return;
+	}
+	table_change(st, sh, from, end - from, &none, TABLE_ALWAYS);
+	for (uint32_t block = from; block < end; block++)
+		entry_set(st->super, t, block - first, &none);
 }
 
 static void demote(struct store *st, struct shard *sh)

@@ -201,6 +201,7 @@ static void check_page(struct store *st, struct shard *sh, uint32_t ext, uint32_
 		claim_slot(st, sh, ext, page * n + i, &e);
 		entry_set(st->super, t, i, &e); /* for sum_page */
 	}
+	doubt_clear_marks(st, sh, st->tables->extents[ext].index * FMT_EXT_PAGES + page, t);
 	if (bitmap_test(st->tables->extents[ext].lost, page)) {
 		st->recover->lost_pages++;
 		sh->damaged = true;

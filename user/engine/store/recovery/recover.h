@@ -230,6 +230,8 @@ void rebuild_from_summary(struct store *st, void (*next)(struct store *st, int e
 void doubt_shard(struct store *st, uint32_t index);
 void doubt_all(struct store *st);
 bool doubt_is_pending(const struct store *st);
+/* A lost table page marks all its blocks, but no owner repairs those beyond the volume's end. */
+void doubt_clear_marks(struct store *st, struct shard *sh, uint32_t page, struct fmt_table *t);
 /* Demotes these shards and the damaged ones. */
 void doubt_apply(struct store *st);
 /* Makes that durable in the superblock. */

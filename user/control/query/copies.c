@@ -39,7 +39,12 @@ static void take_state(struct copies *c, uint32_t shard, const struct wire_call 
 {
 	const struct xbd_record *rec = &call->state.rec;
 	struct copy *copy = &c->of[shard][call->tag.slot];
+	struct xbd_record listed;
 
+	if (!rec->n) { /* lost with the shard page */
+		meta_shard_record(c->v, shard, &listed);
+		rec = &listed;
+	}
 	if (call->status != XBD_S_OK || call->block != call->send.shard ||
 	    !uuid_equal(&rec->volume, &c->v->uuid))
 		return;

@@ -38,7 +38,7 @@ static int take_state(void *ctx, struct wire_call *call)
 		h->all = more;
 		h->room = 2 * h->room + 64;
 	}
-	h->all[h->n++] = (struct holding){
+	h->all[h->n] = (struct holding){
 		.node = find_holder(q->nodes, &call->state, call->tag.index),
 		.id = call->block,
 		.promised = call->state.prom,
@@ -46,6 +46,7 @@ static int take_state(void *ctx, struct wire_call *call)
 		.name = call->state.store,
 		.rec = call->state.rec,
 	};
+	h->n += call->state.rec.n != 0; /* a replica without a record names no volume */
 	call->send.shard = call->block + 1;
 	return q->is_listing && call->send.shard < XBD_SHARDS_MAX;
 }

@@ -10,7 +10,7 @@ store_src = files(
     'recovery/doubt.c', 'recovery/gaps.c',
     'recovery/format.c', 'recovery/load.c', 'recovery/open.c', 'recovery/parity_repair.c', 'recovery/provision.c',
     'recovery/rebuild.c', 'recovery/replay.c', 'recovery/resume.c', 'recovery/scan.c', 'recovery/spacemap_load.c',
-    'recovery/shard_load.c', 'recovery/stamps_load.c',
+    'recovery/salvage.c', 'recovery/shard_load.c', 'recovery/stamps_load.c',
     'recovery/summary.c', 'recovery/summary_load.c', 'recovery/summary_save.c',
     'space/aside.c', 'space/claims.c', 'space/discard.c', 'space/names.c', 'space/pairs.c', 'space/slots.c', 'space/thin.c',
     'state/completion.c', 'state/cuts.c', 'state/finding.c', 'state/items.c', 'state/pace.c',

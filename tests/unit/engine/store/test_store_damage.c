@@ -161,7 +161,7 @@ static void both_copies_of_a_table_page_make_a_learner(void **state)
 	expect_block(rig, 1, 0, XBD_F_BAD);
 }
 
-static void both_copies_of_a_shard_page_lose_that_shard_only(void **state)
+static void both_copies_of_a_shard_page_demote_that_shard_only(void **state)
 {
 	struct rig *rig = *state;
 	uint64_t at;
@@ -172,7 +172,8 @@ static void both_copies_of_a_shard_page_lose_that_shard_only(void **state)
 	fakedisk_rot(rig->fd, at + 500, 1);
 	fakedisk_rot(rig->fd, at + 500 + rig->st->super->shards_max * 4096ull, 1);
 	rig_crash(rig);
-	assert_null(store_state(rig->st, 5));
+	assert_int_equal(store_state(rig->st, 5)->synced, 0);
+	expect_block(rig, 3, 20, 0);
 	assert_int_equal(store_state(rig->st, 77)->synced, 3);
 	assert_non_null(strstr(store_error_text(rig->st), "1 shard lost"));
 }
@@ -331,7 +332,8 @@ static void check_rotten_shard(struct trial *r, uint32_t shard)
 	bool bad = false;
 
 	if (!s) {
-		rot_lost++;
+		trial_check(r, store_count_findings(r->rig.st, FINDING_SHARD_LOST),
+			    "shard is gone");
 		return;
 	}
 	for (uint32_t i = 0; i < MODEL_BLOCKS; i++) {
@@ -376,6 +378,7 @@ static void damage_is_never_taken_for_contents(void **state)
 		if (twin && trial_rand(r, 2))
 			fakedisk_rot(r->rig.fd, at + twin, 1 + trial_rand(r, 64));
 		trial_check(r, trial_open(r) == 0, "does not open");
+		rot_lost += store_count_findings(r->rig.st, FINDING_SHARD_LOST);
 		for (uint32_t s = 0; s < MODEL_SHARDS; s++)
 			check_rotten_shard(r, s);
 		trial_free(r);
@@ -397,7 +400,7 @@ int main(int argc, char **argv)
 		T(an_unreadable_block_is_bad_and_its_neighbours_are_not),
 		T(one_damaged_copy_of_a_page_costs_nothing),
 		T(both_copies_of_a_table_page_make_a_learner),
-		T(both_copies_of_a_shard_page_lose_that_shard_only),
+		T(both_copies_of_a_shard_page_demote_that_shard_only),
 		T(a_damaged_journal_makes_learners),
 		T(an_idle_store_seals_its_journal),
 		T(two_good_superblocks_are_needed),

@@ -3,6 +3,7 @@
 #include "engine/core/torn.h"
 #include "engine/store/scrub.h"
 #include "stale_rig.h"
+#include "stale_shards.h"
 
 /* --- stale pages --- */
 
@@ -360,6 +361,11 @@ static struct scenario {
 	SCENARIO(a_lost_table_page_marks_nothing_beyond_the_volume, ANY, END),
 	SCENARIO(the_scrub_repairs_a_stale_table_copy, BY_TABLES, V1_TABLE),
 	SCENARIO(a_stale_shard_page_keeps_no_old_promise, ANY, V2_SHARD),
+	SCENARIO(a_lost_shard_page_keeps_data_and_cuts, ANY, END),
+	SCENARIO(all_shard_pages_may_be_lost, ANY, END),
+	SCENARIO(stale_shard_pages_lose_no_extent, ANY, END),
+	SCENARIO(a_dropped_shard_is_not_salvaged, ANY, V7_DROPPED),
+	SCENARIO(a_salvaged_shard_takes_no_slot_of_another, BY_TABLES, END),
 	SCENARIO(an_unused_shard_page_may_be_lost, ANY, END),
 	SCENARIO(a_stale_space_map_is_not_used, BY_SPACEMAP, V3_MAP),
 	SCENARIO(stale_stamps_vouch_for_nothing, CRASHED, V4_SUM),

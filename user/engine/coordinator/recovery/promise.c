@@ -69,6 +69,8 @@ static bool take_state(struct co_shard *sh, uint8_t slot, const struct xbd_msg *
 	struct xbd_state *st = &sh->replica[slot].identity.promised;
 
 	memcpy(st, m->body, sizeof(*st));
+	if (!st->rec.n) /* lost with the shard page: it continues like a blank replica */
+		st->rec = sh->catalogue;
 	/* addresses are not signed: another owner's PROMISE may have been replayed from ours */
 	if (!uuid_equal(&st->owner, &sh->co->cfg.owner) && XBD_RULE(A10_OWNER))
 		return false;

@@ -6,7 +6,7 @@
 
 static int load_item(struct store *st, const struct fmt_cut *item)
 {
-	struct shard *sh = shard_find(st, item->shard);
+	struct shard *sh = shard_find(st, item->shard) ?: shard_salvage(st, item->shard, item->gen);
 	struct cut *cut;
 
 	if (!sh || sh->page.gen != item->gen) { /* the shard page is newer: after a DROP */

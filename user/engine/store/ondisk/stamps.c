@@ -5,6 +5,7 @@
 #include "engine/store/internal.h"
 
 #define PER_PAGE (STAMPS_TABLES + STAMPS_OTHERS)
+#define EXTENTS	 (STAMPS_TABLES / FMT_EXT_PAGES) /* in a page */
 
 /* --- one stamp --- */
 
@@ -86,6 +87,9 @@ int stamps_alloc(struct store *st)
 	st->stamps.pages = st_alloc(st, pages * FMT_PAGE);
 	st->stamps.dirty = st_alloc(st, BITMAP_BYTES(pages));
 	st->stamps.second_first = st_alloc(st, BITMAP_BYTES(pages));
+	st->stamps.dropped = st_alloc(st, BITMAP_BYTES(pages * EXTENTS));
+	if (!st->stamps.dropped)
+		return -ENOMEM;
 	return st->stamps.pages && st->stamps.dirty && st->stamps.second_first ? 0 : -ENOMEM;
 }
 
@@ -93,6 +97,7 @@ void stamps_free_memory(struct store *st)
 {
 	free(st->stamps.pages);
 	free(st->stamps.dirty);
+	free(st->stamps.dropped);
 	free(st->stamps.second_first);
 }
 
@@ -145,6 +150,15 @@ void stamps_renew(struct store *st, uint64_t at, const void *page)
 	stamps_set(st, at, stamp_make(stamps_get(st, at), page));
 }
 
+void stamps_set_dropped(struct store *st, uint32_t ext, bool is_dropped)
+{
+	if (ext >= st->super->extents || !STORE_RULE(V7_DROPPED))
+		return;
+	bitmap_assign(st->stamps.dropped, ext, is_dropped);
+	if (is_dropped && ext / EXTENTS < st->stamps.used)
+		bitmap_set(st->stamps.dirty, ext / EXTENTS);
+}
+
 uint64_t stamps_offset(const struct store *st, uint32_t number, uint32_t copy)
 {
 	return layout_stamps_at(st->super, copy) + (uint64_t)number * FMT_PAGE;
@@ -186,6 +200,16 @@ static bool is_due(const struct store *st, uint32_t number, uint32_t copy)
 	return bitmap_test(st->stamps.dirty, number);
 }
 
+static void copy_page(const struct store *st, const struct stamp_page *p, struct stamp_page *to)
+{
+	*to = *p;
+	for (size_t i = 0; i < EXTENTS; i++)
+		if (bitmap_test(st->stamps.dropped, (uint64_t)p->number * EXTENTS + i))
+			memset(&to->stamp[i * FMT_EXT_PAGES], 0,
+			       FMT_EXT_PAGES * sizeof(*to->stamp));
+	page_seal(st->super, to, STAMPS_MAGIC);
+}
+
 uint32_t stamps_copy_changed(struct store *st, uint32_t copy, uint8_t *buf, uint32_t max,
 			     uint64_t *offset)
 {
@@ -209,8 +233,7 @@ uint32_t stamps_copy_changed(struct store *st, uint32_t copy, uint8_t *buf, uint
 		p->before = stamps_counted_seq(st, p);
 		p->seq = st->super->seq + 1;
 		p->number = s->next;
-		page_seal(st->super, p, STAMPS_MAGIC);
-		memcpy(buf + (size_t)n * FMT_PAGE, p, FMT_PAGE);
+		copy_page(st, p, (struct stamp_page *)buf + n);
 	}
 	return n;
 }

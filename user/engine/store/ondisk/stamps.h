@@ -19,6 +19,7 @@
  *     with another hash counts only if its LSN is at least the ckpt_lsn of that crash.
  * 30. A store that opens by its space map does not know which table pages are newer. So their
  *     stamps are *loose* until the page is read or written: their level names that ckpt_lsn.
+ * 31. On the disk, an extent that no shard holds has no stamps (recovery/salvage.c).
  */
 #ifndef XBD_STORE_STAMPS_H
 #define XBD_STORE_STAMPS_H
@@ -53,6 +54,7 @@ struct stamps {
 	struct stamp_page *pages;
 	uint64_t *dirty;	/* bit per page */
 	uint64_t *second_first; /* bit per page: its first copy may be the only good one */
+	uint64_t *dropped;	/* bit per extent of zone T */
 	uint32_t used;		/* pages */
 	uint32_t next;		/* page that the checkpoint looks at */
 	bool has_alarm;		/* a table page is ahead of the journal */
@@ -92,6 +94,8 @@ uint16_t stamps_get(const struct store *st, uint64_t at);
 void stamps_set(struct store *st, uint64_t at, uint16_t stamp);
 /* The page is about to be written. */
 void stamps_renew(struct store *st, uint64_t at, const void *page);
+/* Invariant 31. The stamps stay in memory, because the pages are read to free their slots. */
+void stamps_set_dropped(struct store *st, uint32_t ext, bool is_dropped);
 uint64_t stamps_offset(const struct store *st, uint32_t number, uint32_t copy);
 /* The `seq` with which the superblock counts the page. */
 uint64_t stamps_counted_seq(const struct store *st, const struct stamp_page *p);

@@ -55,7 +55,8 @@ void doubt_clear_marks(struct store *st, struct shard *sh, uint32_t page, struct
 	uint32_t from = max_u64(first, rec->used), end = min_u64(first + per, XBD_BOOK_AT);
 	const struct entry none = {0};
 
-	if (!rec_knows_extent(rec) || from >= end)
+	/* The volume may have grown since a stale shard page was written. */
+	if (sh->salvaged || !rec_knows_extent(rec) || from >= end)
 		return;
 	for (uint32_t block = from; block < end; block++) {
 		const struct entry e = entry_get(st->super, t, block - first);
@@ -112,7 +113,9 @@ void doubt_apply(struct store *st)
 
 		if (sh->damaged)
 			doubt_shard(st, i);
-		sh->damaged = false;
+		if (sh->salvaged && sh->known)
+			salvage_promise(st, sh);
+		sh->damaged = sh->salvaged = false;
 		if (sh->known && bitmap_test(d->shards, i % FMT_DOUBT_BITS))
 			demote(st, sh);
 		else if (sh->known)

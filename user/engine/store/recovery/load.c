@@ -190,6 +190,8 @@ static void count_extents(struct store *st)
 /* A check also verifies both copies of all history. */
 static bool may_count(const struct store *st)
 {
+	if (st->recover->lost_shards)
+		return false;
 	if (fmt_is_mapped(st->super))
 		return !st->check_tables && !st->recover->lost_pages && !st->recover->lost_cuts;
 	return !st->tables->all_fit;

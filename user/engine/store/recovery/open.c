@@ -16,6 +16,8 @@ static void free_recovery(struct recover *r)
 {
 	slot_vec_free(&r->replay.voids);
 	slot_vec_free(&r->replay.damaged);
+	free(r->salvage.named);
+	r->salvage.named = NULL;
 	free(r->before);
 	r->before = NULL;
 }

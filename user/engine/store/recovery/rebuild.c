@@ -96,26 +96,39 @@ static bool walk_extent(struct store *st, uint32_t ext)
 	return false;
 }
 
-static void walk_on(struct store *st)
+/* False = a copy of an extent is being read. */
+static bool walk_shards(struct store *st)
 {
 	struct walk *w = &st->recover->walk;
 
 	for (; w->shard < st->shards.end; w->shard++, w->index = 0) {
 		const struct shard *sh = shard_at(st, w->shard);
 
+		if (sh->salvaged != w->salvaged)
+			continue;
 		for (; sh->known && w->index < FMT_SHARD_EXTS; w->index++) {
 			uint32_t ext = sh->page.ext[w->index];
 
 			if (ext && !w->visited)
 				region_clear(st, ext - 1);
 			if (ext && !walk_extent(st, ext - 1))
-				return;
+				return false;
 			st->recover->extents_done += ext != 0;
 			w->visited = false;
 			w->copy = 0;
 		}
 	}
-	w->end(st);
+	return true;
+}
+
+static void walk_on(struct store *st)
+{
+	struct walk *w = &st->recover->walk;
+
+	if (!w->salvaged && walk_shards(st))
+		*w = (struct walk){.page = w->page, .end = w->end, .salvaged = true};
+	if (w->salvaged && walk_shards(st))
+		w->end(st);
 }
 
 /* --- the slots that the entries name --- */
@@ -137,7 +150,7 @@ static void lose_block(struct store *st, struct shard *sh, uint32_t ext, uint32_
 	struct store_finding f = {kind, sh->page.shard, block, e->ver};
 
 	st_add_finding(st, &f);
-	e->slot = SLOT_BAD;
+	*e = (struct entry){.slot = SLOT_BAD, .ver = e->ver};
 	sh->damaged = true;
 	table_change(st, sh, block, 1, e, TABLE_ALWAYS);
 }

@@ -5,6 +5,7 @@
  *   open.c            the superblock
  *   stamps_load.c     the stamps
  *   shard_load.c      the shard pages
+ *   salvage.c         rebuilds the lost ones
  *   table/dir.c       the page directory
  *   summary_load.c    after a close in order: what the table pages would tell
  *   spacemap_load.c   else the space map, and resume.c in place of rebuild.c
@@ -43,6 +44,7 @@ struct walk {
 	void (*end)(struct store *st);
 	uint32_t shard, index; /* extent `index` of the shard */
 	uint32_t copy;	       /* of its pages, that is read next */
+	bool salvaged;	       /* the second pass, for these shards */
 	bool visited;	       /* the pages that are in memory */
 };
 
@@ -121,6 +123,12 @@ struct doubt_write {
 	void (*next)(struct store *st, int err);
 };
 
+/* The search of zone T for the extents of shards that have lost their page. */
+struct salvage {
+	uint64_t *named; /* bit per extent: its shard is known */
+	uint32_t ext, tries;
+};
+
 struct recover {
 	struct store_format_args format;
 	uint32_t supers; /* copies of the superblock read, or wiped by format */
@@ -137,6 +145,7 @@ struct recover {
 	struct extent_read reads[EXTENT_READS];
 	struct page_reads page_reads;
 	struct dir_load dir;
+	struct salvage salvage;
 	void (*stamps_loaded)(struct store *st);
 	void (*shards_loaded)(struct store *st);
 	void (*tables_loaded)(struct store *st);
@@ -189,6 +198,14 @@ void stamps_load(struct store *st, void (*next)(struct store *st));
 
 /* --- shard_load.c --- */
 void shards_load(struct store *st, void (*next)(struct store *st));
+
+/* --- salvage.c --- */
+/* Continues with recover.shards_loaded. */
+void salvage_extents(struct store *st);
+/* Before the record is replayed. */
+void salvage_record(struct store *st, const struct fmt_record *rec);
+/* Raises the promise to the shard's newest version, so that new writes supersede all others. */
+void salvage_promise(struct store *st, struct shard *sh);
 
 /* --- load.c --- */
 void load_tables(struct store *st, void (*next)(struct store *st));

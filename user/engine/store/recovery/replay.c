@@ -303,6 +303,7 @@ static void replay_state(struct store *st, const struct fmt_record *rec)
 /* True = goes on in verify_data. */
 static bool replay_record(struct store *st, const struct fmt_record *rec)
 {
+	salvage_record(st, rec);
 	switch (rec->type) {
 	case REC_WRITE:
 	case REC_ZERO:

@@ -36,7 +36,7 @@ static const struct fmt_shard *choose_copy(struct store *st, uint32_t index,
 		f.kind = is[best] == STALE ? FINDING_SHARD_STALE : FINDING_SHARD_LOST;
 		st->recover->lost_shards++;
 		st->super->doubt.lacks_shards = true;
-		shard_at(st, index)->damaged = true;
+		shard_at(st, index)->damaged = shard_at(st, index)->salvaged = true;
 	}
 	if (is[!best] != CURRENT)
 		st_add_finding(st, &f);
@@ -107,7 +107,10 @@ static void load_shards(struct store *st)
 
 	XBD_ASSERT(r->shard <= st->super->shards_max);
 	if (r->shard == st->super->shards_max) {
-		r->shards_loaded(st);
+		if (r->lost_shards)
+			salvage_extents(st);
+		else
+			r->shards_loaded(st);
 		return;
 	}
 	recover_read(st, st->super->shards_at + (uint64_t)r->shard * FMT_PAGE,

@@ -141,3 +141,48 @@ void shard_demote(struct store *st, struct shard *sh)
 		cuts_lose_seals(st, sh->cuts);
 	sh->dirty = true;
 }
+
+static bool is_tombstone(const struct shard *sh)
+{
+	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++)
+		if (sh->page.ext[i])
+			return false;
+	return sh->page.state.retired;
+}
+
+/* Any lost page will do. A stale one may show the tombstone that the shard has replaced. */
+static struct shard *take_page(struct store *st, uint32_t id)
+{
+	struct shard *sh = NULL;
+
+	for (uint32_t i = 0; i < st->shards.end && (!sh || sh->known); i++) {
+		struct shard *at = shard_at(st, i);
+
+		if (at->salvaged && (!at->known || is_tombstone(at)))
+			sh = at;
+	}
+	if (!sh)
+		return NULL;
+	if (sh->known)
+		shard_forget(st, sh);
+	sh->damaged = sh->salvaged = true;
+	shard_note_forgotten(st, sh, 0, 0);
+	return shard_create_at(st, id, sh->index);
+}
+
+struct shard *shard_salvage(struct store *st, uint32_t id, uint64_t gen)
+{
+	struct shard *sh = shard_find(st, id);
+
+	if (!st->recover->lost_shards || id >= XBD_SHARDS_MAX || !gen || gen >= FMT_LSN_END)
+		return sh;
+	sh = sh ?: take_page(st, id);
+	if (!sh || !sh->salvaged || gen < sh->page.gen ||
+	    (gen == sh->page.gen && !is_tombstone(sh)))
+		return sh;
+	sh->page.gen = gen;
+	memset(sh->page.ext, 0, sizeof(sh->page.ext));
+	shard_set_state(st, sh,
+			&(struct xbd_state){.prom = sh->page.state.prom, .slot = XBD_SLOT_NONE});
+	return sh;
+}

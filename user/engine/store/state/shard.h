@@ -22,6 +22,7 @@ struct shard {
 	bool dirty, checkpoint; /* the page was changed; it is to be written by this checkpoint */
 	bool second_first;	/* the second copy of its page is written first */
 	bool damaged;		/* opening found that contents are missing */
+	bool salvaged;		/* ... and that no copy of this page is current */
 	uint8_t bucket;		/* fmt_bucket_of(index) */
 	uint32_t inflight;	/* operations that change it */
 	struct list changes;	/* ... these: txn.in_shard. Only while `known` */
@@ -66,6 +67,8 @@ void shard_set_state(struct store *st, struct shard *sh, const struct xbd_state 
 void shard_note_torn(struct shard *sh, const struct fmt_record *rec, uint32_t blocks);
 /* Contents may be missing: the shard says that it has nothing in common with any other replica. */
 void shard_demote(struct store *st, struct shard *sh);
+/* Like shard_find(), but first rebuilds a lost page for this generation of the shard. */
+struct shard *shard_salvage(struct store *st, uint32_t id, uint64_t gen);
 
 /* True = started or ended; false = no space now, try again later. */
 bool shard_start_state(struct store *st, struct store_op *op);

@@ -139,7 +139,7 @@ static int add_run(struct store *st, struct map_page *p, const struct fmt_dir_it
 
 static int load_item(struct store *st, const struct fmt_dir_item *item)
 {
-	const struct shard *sh = shard_find(st, item->shard);
+	struct shard *sh = shard_salvage(st, item->shard, item->gen);
 	struct table_map *m = &st->tables->map;
 	struct map_page *p;
 	uint32_t ext;
@@ -148,6 +148,12 @@ static int load_item(struct store *st, const struct fmt_dir_item *item)
 	if (item->extent >= FMT_SHARD_EXTS || item->page >= FMT_EXT_PAGES ||
 	    item->kind > FMT_DIR_PLACE)
 		return -XBD_ECORRUPT;
+	if (sh && sh->salvaged && sh->page.gen == item->gen && !sh->page.ext[item->extent]) {
+		if (table_grow(st, 1))
+			return -ENOMEM;
+		sh->page.ext[item->extent] = extent_take_number(st) + 1;
+		m->dirty = true;
+	}
 	ext = sh && sh->page.gen == item->gen ? sh->page.ext[item->extent] : 0;
 	if (!ext || !extent_is_mapped(st, ext - 1)) { /* the shard page is newer: after a DROP */
 		m->dirty = true;
@@ -165,7 +171,8 @@ static int load_item(struct store *st, const struct fmt_dir_item *item)
 		p->stamp = st_has_stamps(st) ? (uint16_t)(item->count << 8 | item->first) : 0;
 	}
 	m->items++;
-	st->recover->dir.reached = (uint64_t)(p - m->pages);
+	if (!sh->salvaged) /* its extents are numbered out of order */
+		st->recover->dir.reached = (uint64_t)(p - m->pages);
 	return 0;
 }
 

@@ -207,6 +207,7 @@ void extent_set_live(struct store *st, uint32_t ext)
 
 	XBD_ASSERT(x->shard && !x->live);
 	x->live = true;
+	stamps_set_dropped(st, ext, false);
 	if (!extent_is_mapped(st, ext))
 		x->dirty[0] = x->dirty[1] = ~0ull;
 	shard_at(st, x->shard - 1)->dirty = true;
@@ -237,6 +238,7 @@ void extents_drop(struct store *st, struct shard *sh)
 		 * write them does not stop half way */
 		x->shard = x->swept = 0;
 		x->live = false;
+		stamps_set_dropped(st, ext - 1, true);
 		x->had_cuts = sh->cuts;
 		x->abandoned = st_has_stale_slots(st);
 		memset(x->dirty, 0, sizeof(x->dirty));
@@ -415,6 +417,7 @@ void extent_forget(struct store *st, struct shard *sh, uint32_t index)
 	for (uint32_t page = 0; page < FMT_EXT_PAGES; page++)
 		cache_forget(st, ext - 1, page);
 	region_clear(st, ext - 1);
+	stamps_set_dropped(st, ext - 1, true);
 	memset(&st->tables->extents[ext - 1], 0, sizeof(struct extent));
 	if (extent_is_mapped(st, ext - 1))
 		release_mapped(st, ext - 1);
@@ -439,6 +442,8 @@ bool extents_find_free(struct store *st)
 	for (uint32_t i = t->count; i-- > 0;) {
 		struct extent *x = &t->extents[i];
 
+		if (!x->shard && i < st->super->extents && stamps_get(st, stamps_of_table(i, 0)))
+			stamps_set_dropped(st, i, true);
 		if (x->shard) {
 			changed |= (x->dirty[0] | x->dirty[1]) != 0;
 		} else if (i >= st->super->extents - st->spacemap.reserved) {

@@ -31,6 +31,7 @@ system_tests = [
     ['the_cost_of_a_request_is_repeatable', 'the_cost_of_a_request_is_repeatable', []],
     ['a_failed_disk_stops_only_its_store', 'a_failed_disk_stops_only_its_store', []],
     ['passing_disk_errors_cost_no_disk', 'passing_disk_errors_cost_no_disk', []],
+    ['a_last_copy_outlives_its_shard_page', 'a_last_copy_outlives_its_shard_page', []],
     ['a_damaged_last_copy_can_be_opened', 'a_damaged_last_copy_can_be_opened', []],
     ['sick_disks_are_bypassed_and_named', 'sick_disks_are_bypassed_and_named', []],
     ['a_large_store_serves_at_once_after_a_crash', 'a_large_store_serves_at_once_after_a_crash', []],

@@ -42,6 +42,7 @@ static int plan_without_lost(struct cluster *cl, struct volume_plan *p, const ch
 	uint64_t gen;
 
 	err = err ?: lost_parse(cl, &nodes, list, &lost) ?: copies_ask(&copies, cl, &nodes, &p->v);
+	err = err ?: lost_check_missing(&copies, cl, &lost);
 	if (err)
 		return err;
 	gen = lost_next_generation(&copies);

@@ -47,6 +47,73 @@ bool lost_leaves_data(const struct nodes *lost, const struct copies *copies)
 	return true;
 }
 
+/* By a replica that responds. */
+static bool may_be_held(const struct copies *c, uint32_t shard)
+{
+	for (const struct copy *copy = c->of[shard]; copy < c->of[shard] + XBD_REPLICAS_MAX; copy++)
+		if (copy->held || (copy->here && !copy->says))
+			return true;
+	return false;
+}
+
+/* If no replica has the shard: the members whose store has another UUID by now. */
+static uint8_t find_changed_stores(const struct copies *c, uint32_t shard)
+{
+	const struct meta_shard *s = &c->v->shards[shard];
+	uint8_t slots = 0;
+
+	META_MEMBERS (s, k)
+		if (c->of[shard][k].here && !uuid_equal(&c->of[shard][k].name, &s->member[k].store))
+			slots |= (uint8_t)(1u << k);
+	return may_be_held(c, shard) ? 0 : slots & (uint8_t)~s->joining;
+}
+
+uint8_t lost_find_emptied(const struct copies *c, uint32_t shard)
+{
+	const struct meta_shard *s = &c->v->shards[shard];
+	uint8_t slots = find_changed_stores(c, shard);
+
+	/* The other shards cannot be read without the book. */
+	if (!shard && (c->v->encrypted || meta_is_clone(c->v)))
+		return 0;
+	META_MEMBERS (s, k)
+		if (!uuid_same_store(&c->of[shard][k].name, &s->member[k].store))
+			slots &= (uint8_t) ~(1u << k);
+	for (uint32_t i = 0; slots && i < c->v->nshards; i++)
+		if (may_be_held(c, i))
+			return slots;
+	return 0;
+}
+
+const struct meta_shard *lost_find_missing(const struct copies *c, const struct nodes *lost)
+{
+	for (uint32_t i = 0; i < c->v->nshards; i++) {
+		bool is_missing = find_changed_stores(c, i) && !lost_find_emptied(c, i);
+
+		META_MEMBERS (&c->v->shards[i], k)
+			is_missing &=
+				!lost || c->of[i][k].here || nodes_find(lost, node_in(c->v, i, k));
+		if (is_missing)
+			return &c->v->shards[i];
+	}
+	return NULL;
+}
+
+int lost_check_missing(const struct copies *c, struct cluster *cl, const struct nodes *lost)
+{
+	const struct meta_shard *s = lost_find_missing(c, lost);
+
+	if (!s)
+		return 0;
+	return cluster_fail(cl, -ENODATA, "volume %s: %s", c->v->name,
+			    FINDING_LINE(SHARD_MISSING, .n = NUMBER(s->id)));
+}
+
+bool lost_is_needed(const struct copies *c, uint32_t shard)
+{
+	return (c->record[shard].n && copies_are_damaged(c, shard)) || lost_find_emptied(c, shard);
+}
+
 bool lost_name_damaged(const struct copies *c, char names[LOST_NAMES_MAX])
 {
 	const char *listed[LOST_NAMES_MAX / 2];
@@ -56,8 +123,7 @@ bool lost_name_damaged(const struct copies *c, char names[LOST_NAMES_MAX])
 		const char *node = node_in(c->v, i, k);
 		size_t at = 0;
 
-		if (!c->record[i].n || !*node || !copies_are_damaged(c, i) ||
-		    copies_find_intact(c, i) >> k & 1 ||
+		if (!*node || !lost_is_needed(c, i) || copies_find_intact(c, i) >> k & 1 ||
 		    (k == XBD_SLOT_WITNESS && c->of[i][k].held))
 			continue;
 		while (at < n && strcmp(listed[at], node))

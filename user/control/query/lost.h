@@ -14,6 +14,18 @@ int lost_parse(struct cluster *cl, const struct nodes *all, const char *list, st
 uint8_t lost_find_slots(const struct nodes *lost, const struct meta_volume *v, uint32_t shard);
 /* Does a replica of each shard respond on another node? */
 bool lost_leaves_data(const struct nodes *lost, const struct copies *copies);
+/*
+ * A shard without data leaves no trace if its shard page is lost. Returns the slots of such stores,
+ * if no replica has the shard and an empty one would make the volume's other shards accessible.
+ */
+uint8_t lost_find_emptied(const struct copies *c, uint32_t shard);
+/* Is the shard damaged or emptied? */
+bool lost_is_needed(const struct copies *c, uint32_t shard);
+/* A shard that nothing can open, or NULL. `lost`: the nodes that will not return; NULL = none will.
+ */
+const struct meta_shard *lost_find_missing(const struct copies *c, const struct nodes *lost);
+/* -ENODATA, with cause and remedy, if there is one. */
+int lost_check_missing(const struct copies *c, struct cluster *cl, const struct nodes *lost);
 /* The argument of --lost that opens the damaged shards; false = there are none. */
 #define LOST_NAMES_MAX 400u
 bool lost_name_damaged(const struct copies *c, char names[LOST_NAMES_MAX]);

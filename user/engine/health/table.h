@@ -185,6 +185,12 @@
 	  "keep their disks, and bring back nodes that are down; otherwise stop its exports and "  \
 	  "run \"xbd export {other} --lost {reason}\", which accepts that acknowledged writes "    \
 	  "may be missing; see \"A damaged last copy\" in xbd(7)")                                 \
+	X(SHARD_MISSING, DOWN, "volume",                                                           \
+	  "it cannot be opened: no disk that responds has shard {n}, because stores were "         \
+	  "replaced "                                                                              \
+	  "or have lost its metadata",                                                             \
+	  "bring back its other disks, and run \"xbd meta rebuild\" if it has moved; otherwise "   \
+	  "restore the volume from a backup")                                                      \
 	X(EPOCHS_LOW, DEGRADED, "export or volume",                                                \
 	  "over half of its epochs are used, and near their end it becomes read-only",             \
 	  "stop what opens it so often (see the export's log), and plan to copy its data to a "    \

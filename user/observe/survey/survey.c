@@ -214,12 +214,16 @@ static void check_owner(struct survey *s, const struct copies *c, struct volume_
 
 static bool check_damage(struct survey *s, const struct copies *c)
 {
+	const struct meta_shard *missing = meta_is_hidden(c->v) ? NULL : lost_find_missing(c, NULL);
 	char names[LOST_NAMES_MAX];
 
-	if (!lost_name_damaged(c, names))
+	if (!missing && !lost_name_damaged(c, names))
 		return false;
 	findings_about(&s->findings, "volume", c->v->name, HEALTH_GOOD);
-	FINDINGS_ADD(&s->findings, VOLUME_DAMAGED, .other = c->v->name, .reason = names);
+	if (missing)
+		FINDINGS_ADD(&s->findings, SHARD_MISSING, .n = NUMBER(missing->id));
+	else
+		FINDINGS_ADD(&s->findings, VOLUME_DAMAGED, .other = c->v->name, .reason = names);
 	return true;
 }
 

@@ -5,7 +5,7 @@
 
 #include "control/query/ancestry.h"
 #include "engine/core/record.h"
-#include "ops/op.h"
+#include "ops/volume/shards.h"
 
 #define SEAL_MS 300000u /* a seal may wait for a checkpoint */
 
@@ -34,7 +34,7 @@ static bool needs_declaration(struct cluster *cl, const struct copies *c, const 
 static bool reaches_damage(const struct copies *c, const struct nodes *lost)
 {
 	for (uint32_t i = 0; i < c->v->nshards; i++)
-		if (lost_find_slots(lost, c->v, i) && copies_are_damaged(c, i))
+		if (lost_find_slots(lost, c->v, i) && lost_is_needed(c, i))
 			return true;
 	return false;
 }
@@ -45,18 +45,25 @@ static int open_damaged(struct op *op, const struct copies *c, const struct node
 	uint64_t bytes = (uint64_t)op->v.shard_blocks * XBD_BLOCK_SIZE;
 	struct deadline d = {.timeout_ms = SEAL_MS};
 	bool is_busy = true;
-	int err;
+	int err = lost_check_missing(c, op->cl, lost);
 
-	for (uint32_t i = 0; i < op->v.nshards; i++)
-		if (copies_are_damaged(c, i) && !copies_find_intact(c, i))
-			cluster_note(
-				op->cl,
-				"volume %s, bytes %" PRIu64 "-%" PRIu64
-				": opening a damaged last copy. Blocks "
-				"may lack acknowledged writes, also in snapshots: check the data",
-				op->v.name, i * bytes, min_u64((i + 1) * bytes, op->v.size) - 1);
+	for (uint32_t i = 0; !err && i < op->v.nshards; i++) {
+		uint8_t emptied = lost_find_emptied(c, i);
+
+		if (!lost_is_needed(c, i) || copies_find_intact(c, i))
+			continue;
+		cluster_note(
+			op->cl, "volume %s, bytes %" PRIu64 "-%" PRIu64 ": %s", op->v.name,
+			i * bytes, min_u64((i + 1) * bytes, op->v.size) - 1,
+			emptied ? "the damaged last copy has no data here. The range was never "
+				  "written, or its data is lost: it opens empty"
+				: "opening a damaged last copy. Blocks may lack acknowledged "
+				  "writes, also in snapshots: check the data");
+		if (emptied)
+			err = shards_create_blank(op, i, (uint32_t)__builtin_ctz(emptied));
+	}
 	op->owner.lost = lost;
-	err = owner_reach(&op->owner, &op->v);
+	err = err ?: owner_reach(&op->owner, &op->v);
 	while (!err && is_busy) {
 		struct daemon_status *status;
 

@@ -207,6 +207,25 @@ int shards_create(struct op *op, uint32_t first)
 	return err;
 }
 
+int shards_create_blank(struct op *op, uint32_t shard, uint32_t slot)
+{
+	struct requests r = {op->cl, &op->v, &op->nodes};
+	struct ask a = {op->cl, WIRE_TIMEOUT_MS, take_reply, &r};
+	int node = find_node(op, shard, slot);
+	struct xbd_record rec;
+	const struct xbd_send send = {.type = XBD_T_CREATE,
+				      .shard = op->v.shards[shard].id,
+				      .ver = XBD_VER(2, 0),
+				      .body = &rec,
+				      .body_len = sizeof(rec)};
+
+	XBD_ASSERT(node >= 0);
+	meta_shard_record(&op->v, shard, &rec);
+	ask_add(&a, node_call(&op->nodes.node[node], send, XBD_T_CREATED,
+			      (struct call_tag){.index = (uint32_t)node}));
+	return ask_finish(&a);
+}
+
 /* It carries the store's time of the query, and the store drops nothing that was used later. */
 static void add_retire(struct ask *a, uint32_t shard, uint32_t node)
 {

@@ -15,6 +15,8 @@ int shards_check_create(struct op *op, uint32_t first);
  * -EAGAIN: a node has stopped responding; new shards can be created without it.
  */
 int shards_create(struct op *op, uint32_t first);
+/* As an owner does for a new disk: the replica counts in no quorum. */
+int shards_create_blank(struct op *op, uint32_t shard, uint32_t slot);
 
 /* Disks that have failed or were declared lost are not needed; with `force`, none is. */
 int shards_check_retire(struct op *op, const struct copies *c, bool force);

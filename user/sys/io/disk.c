@@ -130,6 +130,10 @@ static void start_request(struct disk_req *r)
 	struct disk_op *op = r->op;
 	struct io_uring_sqe *sqe = loop_sqe(d->loop, &r->cb);
 
+	if (disk_refuses(d, op)) {
+		io_uring_prep_nop(sqe); /* on_cqe() fails it */
+		return;
+	}
 	switch (op->kind) {
 	case DISK_READ:
 	case DISK_WRITE:
@@ -187,7 +191,9 @@ static void on_cqe(struct loop_cb *cb, int res, unsigned flags)
 	struct disk_op *op = r->op;
 
 	XBD_ASSERT(op);
-	if (res == -EAGAIN || res == -EINTR) {
+	if (disk_refuses(r->d, op)) {
+		req_end(r, -ENODEV);
+	} else if (res == -EAGAIN || res == -EINTR) {
 		start_request(r);
 	} else if (op->kind == DISK_DISCARD && (res == -EOPNOTSUPP || res == -ENOTSUP)) {
 		r->d->disk.discard = 0;

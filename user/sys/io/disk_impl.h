@@ -83,6 +83,12 @@ struct disk_probe {
 int disk_probe_open(const char *path, bool read_only, int *fd, struct disk_probe *p, char *why,
 		    size_t why_size);
 
+/* A write could give a truncated file its size back, and so hide the loss from the next opening. */
+static inline bool disk_refuses(const struct io_disk *d, const struct disk_op *op)
+{
+	return d->shrunk && op->kind == DISK_WRITE;
+}
+
 /* An op was submitted. */
 void disk_op_begin(struct io_disk *d, struct disk_op *op);
 /* An op has ended: count it, and call its `done`. */

@@ -71,6 +71,8 @@ static int one_call(struct io_disk *d, const struct disk_op *op, struct iovec *i
 	off_t at = (off_t)op->offset;
 	ssize_t res;
 
+	if (disk_refuses(d, op))
+		return -ENODEV;
 	switch (op->kind) {
 	case DISK_FLUSH:
 		return 0; /* there is nothing more stable underneath */

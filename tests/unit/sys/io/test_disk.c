@@ -353,11 +353,14 @@ static void a_file_that_shrank_is_an_io_error(void **state)
 static void a_write_at_its_end_does_not_hide_that_a_file_shrank(void **state)
 {
 	uint8_t *w = buffer(4096, 1);
+	struct stat s;
 
 	assert_false(io_disk_has_shrunk(disk));
 	assert_int_equal(truncate(path, 0), 0);
-	assert_int_equal(run(DISK_WRITE, 0, SIZE - 4096, 4096, w), 0);
+	assert_int_equal(run(DISK_WRITE, 0, SIZE - 4096, 4096, w), -ENODEV);
 	assert_true(io_disk_has_shrunk(disk));
+	assert_int_equal(stat(path, &s), 0);
+	assert_int_equal(s.st_size, 0);
 	free(w);
 }
 

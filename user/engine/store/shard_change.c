@@ -62,7 +62,7 @@ bool shard_start_state(struct store *st, struct store_op *op)
 		st_finish_op(st, op, err);
 		return true;
 	}
-	if (err || st->txns.busy == TXN_MAX || !journal_make_space(st, state_record_len()))
+	if (err || st->txns.busy == TXN_MAX || !journal_make_state_space(st, state_record_len()))
 		return false;
 	if (!sh) {
 		bool wait = false;
@@ -118,7 +118,7 @@ bool shard_start_drop(struct store *st, struct store_op *op)
 bool shard_log_drop(struct store *st, struct txn *t)
 {
 	XBD_ASSERT(t->sh->drop == t && !t->waits);
-	if (!journal_make_space(st, state_record_len()))
+	if (!journal_make_state_space(st, state_record_len()))
 		return false;
 	log_state(st, t, REC_DROP);
 	return true;

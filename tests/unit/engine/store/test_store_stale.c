@@ -209,6 +209,18 @@ static bool the_block_of_the_last_promise_may_be_lost(void)
 	return store_state(rig.st, BUSY)->prom == 11 && is_whole(10);
 }
 
+static bool a_promise_at_the_end_of_the_ring_may_be_lost(void)
+{
+	const struct journal *j = &rig.st->journal;
+
+	for (uint64_t ver = 11; (j->next_lsn + 1) % j->ring; ver++)
+		assert_int_equal(rig_write(&rig, IDLE, 0, 1, ver), 0);
+	set_state(BUSY, 11);
+	damage_journal(j->state_lsn, 1);
+	restart();
+	return store_state(rig.st, BUSY)->prom == 11 && is_whole(10);
+}
+
 static bool a_lost_last_write_is_noted_for_the_owner(void)
 {
 	put(0, 20);
@@ -376,6 +388,7 @@ static struct scenario {
 	SCENARIO(a_store_without_stamps_gains_them, ANY, END),
 	SCENARIO(any_journal_block_may_be_lost, CRASHED, J1_ECHO),
 	SCENARIO(the_block_of_the_last_promise_may_be_lost, CRASHED, J2_STATE),
+	SCENARIO(a_promise_at_the_end_of_the_ring_may_be_lost, CRASHED, J2_STATE),
 	SCENARIO(a_lost_last_write_is_noted_for_the_owner, CRASHED, J4_END),
 	SCENARIO(a_gap_demotes_only_its_shards, CRASHED, J3_BUCKETS),
 	SCENARIO(a_lost_creation_changes_only_the_uuid, CRASHED, END),

@@ -52,19 +52,23 @@ void journal_start(struct store *st, uint64_t lsn)
 	list_init(&j->in_write);
 }
 
-/* May the buffer get one more block? Keeps to the group size, the ring's end and its free part, and
- * to the pace of the checkpoint. */
-static bool has_free_block(const struct store *st)
+/* May the buffer get block number `i`? Keeps to the group size, the ring's end and its free part,
+ * and to the pace of the checkpoint. */
+static bool allows_block(const struct store *st, uint32_t i)
 {
 	const struct journal *j = &st->journal;
-	uint64_t next = j->next_lsn + j->blocks;
+	uint64_t next = j->next_lsn + i;
 
 	XBD_ASSERT(next > st->checkpoint.lsn);
 	if (st->spacemap.reserved && next - j->flushed > spacemap_count_unflushed(st))
 		return false;
-	return j->blocks < GROUP_MAX && j->blocks < j->ring / 4 &&
-	       (j->blocks == 0 || next % j->ring != 0) && next - st->checkpoint.lsn < j->ring &&
-	       pace_allows_block(st, next);
+	return i < GROUP_MAX && i < j->ring / 4 && (i == 0 || next % j->ring != 0) &&
+	       next - st->checkpoint.lsn < j->ring && pace_allows_block(st, next);
+}
+
+static bool has_free_block(const struct store *st)
+{
+	return allows_block(st, st->journal.blocks);
 }
 
 static struct fmt_journal *block_at(const struct journal *j, uint32_t i)
@@ -112,6 +116,22 @@ bool journal_make_space(struct store *st, uint32_t bytes)
 		}
 		open_block(st); /* only for the echo */
 	}
+	return false;
+}
+
+bool journal_make_state_space(struct store *st, uint32_t bytes)
+{
+	const struct journal *j = &st->journal;
+	uint32_t echo;
+
+	if (!journal_make_space(st, bytes))
+		return false;
+	echo = j->blocks + !j->offset;
+	if (allows_block(st, echo))
+		return true;
+	/* A write ends at the ring's end. An empty block moves the record to the ring's start. */
+	if (!j->offset && (j->next_lsn + echo) % j->ring == 0)
+		open_block(st);
 	return false;
 }
 
@@ -297,9 +317,10 @@ static void write_blocks(struct store *st)
 	XBD_ASSERT(j->blocks && !j->writing && list_is_empty(&j->in_write));
 	/* No replica can tell that a promise is lost, so its echo does not wait for the next write.
 	 */
-	if (j->state_lsn == j->next_lsn + j->blocks - 1 && has_free_block(st) &&
-	    STORE_RULE(J2_STATE))
+	if (j->state_lsn == j->next_lsn + j->blocks - 1 && STORE_RULE(J2_STATE)) {
+		XBD_ASSERT(has_free_block(st));
 		open_block(st);
+	}
 	seal_blocks(st);
 	list_append_all(&j->in_write, &j->group);
 	j->io = (struct disk_op){

@@ -60,6 +60,8 @@ void journal_start(struct store *st, uint64_t lsn);
  * block is closed should it have no space for all of them.
  */
 bool journal_make_space(struct store *st, uint32_t bytes);
+/* The same for a STATE or DROP, whose echo must follow in the same write. */
+bool journal_make_state_space(struct store *st, uint32_t bytes);
 /* A new zeroed record of `len` bytes; journal_make_space must have said yes for all of the
  * operation. */
 struct fmt_record *journal_add_record(struct store *st, uint8_t type, uint32_t shard, uint32_t len);

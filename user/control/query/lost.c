@@ -99,6 +99,19 @@ const struct meta_shard *lost_find_missing(const struct copies *c, const struct 
 	return NULL;
 }
 
+bool lost_name_unreachable(const struct copies *c, const struct meta_shard *s,
+			   char names[LOST_NAMES_MAX])
+{
+	uint32_t shard = (uint32_t)(s - c->v->shards);
+	size_t len = 0;
+
+	META_MEMBERS (s, k)
+		if (!c->of[shard][k].here && len < LOST_NAMES_MAX)
+			len += (size_t)snprintf(names + len, LOST_NAMES_MAX - len, "%s%s",
+						len ? ", " : "", node_in(c->v, shard, k));
+	return len;
+}
+
 int lost_check_missing(const struct copies *c, struct cluster *cl, const struct nodes *lost)
 {
 	const struct meta_shard *s = lost_find_missing(c, lost);

@@ -29,6 +29,9 @@ int lost_check_missing(const struct copies *c, struct cluster *cl, const struct 
 /* The argument of --lost that opens the damaged shards; false = there are none. */
 #define LOST_NAMES_MAX 400u
 bool lost_name_damaged(const struct copies *c, char names[LOST_NAMES_MAX]);
+/* The replicas of a shard whose nodes do not respond; false = there are none. */
+bool lost_name_unreachable(const struct copies *c, const struct meta_shard *s,
+			   char names[LOST_NAMES_MAX]);
 /* -ENOTCONN, with that remedy, if there are any. */
 int lost_check_damage(const struct copies *c, struct cluster *cl);
 uint64_t lost_next_generation(const struct copies *copies);

@@ -187,10 +187,12 @@
 	  "may be missing; see \"A damaged last copy\" in xbd(7)")                                 \
 	X(SHARD_MISSING, DOWN, "volume",                                                           \
 	  "it cannot be opened: no disk that responds has shard {n}, because stores were "         \
-	  "replaced "                                                                              \
-	  "or have lost its metadata",                                                             \
+	  "replaced or have lost its metadata",                                                    \
 	  "bring back its other disks, and run \"xbd meta rebuild\" if it has moved; otherwise "   \
 	  "restore the volume from a backup")                                                      \
+	X(SHARD_UNREACHABLE, DOWN, "volume",                                                       \
+	  "it cannot be opened: shard {n} can only be on nodes that do not respond: {other}",      \
+	  "bring them back, and keep their disks")                                                 \
 	X(EPOCHS_LOW, DEGRADED, "export or volume",                                                \
 	  "over half of its epochs are used, and near their end it becomes read-only",             \
 	  "stop what opens it so often (see the export's log), and plan to copy its data to a "    \

@@ -220,7 +220,10 @@ static bool check_damage(struct survey *s, const struct copies *c)
 	if (!missing && !lost_name_damaged(c, names))
 		return false;
 	findings_about(&s->findings, "volume", c->v->name, HEALTH_GOOD);
-	if (missing)
+	if (missing && lost_name_unreachable(c, missing, names))
+		FINDINGS_ADD(&s->findings, SHARD_UNREACHABLE, .n = NUMBER(missing->id),
+			     .other = names);
+	else if (missing)
 		FINDINGS_ADD(&s->findings, SHARD_MISSING, .n = NUMBER(missing->id));
 	else
 		FINDINGS_ADD(&s->findings, VOLUME_DAMAGED, .other = c->v->name, .reason = names);

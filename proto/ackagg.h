@@ -4,7 +4,8 @@
  * a BPF program. The program records the acknowledgements that arrive there, and wakes the process
  * only for those that it must know at once: the one that completes a quorum, and everything
  * unusual. The process can read the table at any time, so no acknowledgement is lost if a packet
- * that was passed on gets lost. Plain C for both sides, and for the simulator.
+ * that was passed on gets lost. The process records those that bypass the program. Plain C for both
+ * sides, and for the simulator.
  *
  * Each slot of the table has a word of 64 bits: a mask of 16 bits says which replicas have
  * acknowledged; a generation of 48 bits, which never repeats, says which use of the slot this is.

@@ -303,7 +303,7 @@ bool cohost_folds(struct host *h, uint8_t from, const struct xbd_msg *m)
 {
 	struct xbd_ackagg_sender *sender = &h->sender[from];
 
-	if (!h->sim->opt.fold || m->h.type != XBD_T_ACK ||
+	if (!h->sim->opt.fold || m->h.type != XBD_T_ACK || h->sim->opt.local >> from & 1 ||
 	    !prng_permille(&h->sim->net, h->sim->opt.fold))
 		return false;
 	sender->node = cohost_node_number(h, from);

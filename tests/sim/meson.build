@@ -102,6 +102,10 @@ test('simulator, acknowledgements folded', by_length,
     args: [sim, '--seed-start', '100001', '--seeds', sanitized ? '300' : '250|1500', '--jobs', '2', '--set', 'fold=900'],
     suite: 'sim', timeout: 600)
 foreach name, args : {'': [], ', with snapshots': ['--scenario', 'history']}
+    test('simulator, a local replica bypasses BPF' + name, by_length,
+        args: [sim, '--seed-start', '700001', '--seeds', sanitized ? '50' : '80|1500', '--jobs', '2', '--set', 'fold=1000',
+            '--set', 'local=1'] + args,
+        suite: 'sim', timeout: 600)
     test('simulator, runs of fragments' + name, by_length,
         args: [sim, '--seed-start', '400001', '--seeds', sanitized ? '100' : '150|2000', '--jobs', '2', '--set', 'runs=90'] + args,
         suite: 'sim', timeout: 600)

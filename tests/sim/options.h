@@ -47,7 +47,7 @@
 	X(fold, "acknowledgements meet a program that folds them, of 1000")                        \
 	X(fold_lost, "... and what it lets up is lost all the same, of 1000")                      \
 	X(relay, "writes are relayed: 0 = never, 1 = under load, 2 = always")                      \
-	X(local, "nodes (bits) that are on the coordinators' own host")                            \
+	X(local, "nodes (bits) on the coordinators' own host, whose packets bypass BPF")           \
 	X(apart_ms, "nodes cannot reach each other, while coordinators reach them")                \
 	X(store_us, "mean time of a store operation")                                              \
 	X(turn_us, "a turn of an event loop gathers events that long")                             \

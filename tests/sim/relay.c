@@ -18,10 +18,11 @@ void relay_init(struct sim *s)
 
 void relay_tell_addresses(struct host *h)
 {
-	for (uint32_t i = 0; i < HOST_WITNESS; i++)
-		if (!(h->sim->opt.local >> i & 1))
-			co_set_node_address(h->co, i,
-					    &(struct xbd_endpoint){.port = (uint16_t)(i + 1)});
+	for (uint32_t i = 0; i < HOST_WITNESS; i++) {
+		const struct xbd_endpoint at = {.port = h->sim->opt.local >> i & 1 ? 0 : i + 1};
+
+		co_set_node_address(h->co, i, &at);
+	}
 }
 
 bool relay_is_cut(struct sim *s, uint8_t from, uint8_t to)

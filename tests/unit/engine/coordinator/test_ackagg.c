@@ -85,6 +85,32 @@ static void one_message_is_enough(void **state)
 		world_drop(h[i]);
 }
 
+/* As the local replica's does if no program is on the loopback interface. */
+static void an_ack_that_bypasses_the_program_counts_in_the_table(void **state)
+{
+	struct world *w = *state;
+
+	for (int is_first = 0; is_first < 2; is_first++) {
+		struct want *q = world_submit(w, CO_WRITE, 0, BLOCK, 1);
+		struct held *local = world_take(w, 0, XBD_T_WRITE);
+		struct held *remote = world_take(w, 1, XBD_T_WRITE);
+
+		if (is_first) {
+			world_ack(w, local, XBD_F_VOTER, 0);
+			world_step(w);
+			assert_true(note(w, remote));
+		} else {
+			assert_false(note(w, remote));
+		}
+		world_ack(w, is_first ? remote : local, XBD_F_VOTER, 0);
+		world_step(w);
+		assert_true(q->done);
+		world_drop(local);
+		world_drop(remote);
+		world_drop(world_take(w, 2, XBD_T_WRITE));
+	}
+}
+
 static void without_the_program_messages_count(void **state)
 {
 	struct world *w = *state;
@@ -121,6 +147,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_lost_last_vote_costs_a_tick, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(one_message_is_enough, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			an_ack_that_bypasses_the_program_counts_in_the_table, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(without_the_program_messages_count, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(an_ack_of_a_lost_epoch_is_not_in_the_table, set_up,

@@ -144,6 +144,7 @@ static bool take_ack(struct co_shard *sh, uint8_t slot, uint64_t version, uint8_
 		return status == XBD_S_NOSPACE && co_space_waits_for(op, slot);
 	}
 	count_ack(op, slot, flags & XBD_F_VOTER);
+	co_ackagg_note(op, slot, flags & XBD_F_VOTER);
 	if (!co_ack_take_noted(op))
 		(void)settle_write(op);
 	return true;

@@ -251,6 +251,8 @@ uint32_t net_peer_add(struct net *n, const struct sockaddr *addr, socklen_t len)
 		return UINT32_MAX;
 	i = path_switch_find_node(n, i);
 	p = &n->peers.peer[i];
+	p->is_local = !net_remote_address(n, i).port;
+	n->has_local |= p->is_local;
 	mtu = iface_path_mtu((struct sockaddr *)&p->sa, p->sa_len);
 	if (!p->mtu_at)
 		p->frag_len = mtu ? codec_frag_len(mtu) : 0;

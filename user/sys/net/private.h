@@ -47,6 +47,7 @@ struct net {
 	struct fanout *fanout;
 	bool no_bpf; /* transport UDP was asked for */
 	bool is_opening;
+	bool has_local; /* a peer is on this host */
 	bool is_routed; /* XDP is attached where packets are seen to arrive */
 	bool has_several_addresses;
 	bool data_by_xdp; /* AF_XDP also sends data, not only short replies */

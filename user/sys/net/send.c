@@ -95,14 +95,34 @@ static void send_to_some(struct net *n, const uint32_t *all, unsigned listed,
 		udp_send(n->udp, to, left, &own, &n->kr, frag_len);
 }
 
+/* Peers on this host get a message of their own: it takes longer fragments, and another batch. */
+static void send_by_locality(struct net *n, const uint32_t *all, unsigned listed,
+			     const struct xbd_send *s)
+{
+	uint32_t peers[2][PEERS_PER_SEND];
+	unsigned count[2] = {0};
+
+	for (unsigned i = 0; i < listed; i++) {
+		bool is_local = all[i] < n->peers.count && n->peers.peer[all[i]].is_local;
+
+		peers[is_local][count[is_local]++] = all[i];
+	}
+	for (unsigned i = 0; i < 2; i++)
+		if (count[i])
+			send_to_some(n, peers[i], count[i], s);
+}
+
 void send_message(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s)
 {
 	XBD_PROBE(net_send,
 		  s->type | (uint32_t)s->flags << 8 | s->shard << 16 | (uint64_t)s->block << 32,
 		  s->ver, s->body, s->body_len);
 	for (unsigned at = 0; at < count; at += PEERS_PER_SEND) {
-		unsigned left = count - at;
+		unsigned some = min_u64(count - at, PEERS_PER_SEND);
 
-		send_to_some(n, peers + at, min_u64(left, PEERS_PER_SEND), s);
+		if (n->has_local && some > 1 && !s->relayed)
+			send_by_locality(n, peers + at, some, s);
+		else
+			send_to_some(n, peers + at, some, s);
 	}
 }

@@ -6,6 +6,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "sys/net/private.h"
+
 #define STORE_PORT  27117
 #define CLIENT_PORT 27118
 #define OTHER_PORT  27116
@@ -202,6 +204,35 @@ static void small_writes_of_one_turn_are_one_send_to_each_peer(void **state)
 	stop(&f);
 }
 
+/* Fan-out and the relay send to the remote replicas first, and then to the local one. */
+static void writes_to_a_local_and_a_remote_peer_are_one_send_to_each(void **state)
+{
+	static struct end other;
+	struct xbd_send s = write_request(1);
+	struct net_counters c;
+	struct fixture f;
+	uint32_t to[2];
+
+	start_two_stores(&f, &other, to);
+	assert_true(f.client.net->peers.peer[to[1]].is_local);
+	f.client.net->peers.peer[to[0]].is_local = false;
+	for (unsigned i = 0; i < 6; i++) {
+		net_send(f.client.net, &to[0], 1, &s);
+		net_send(f.client.net, &to[1], 1, &s);
+		net_send(f.client.net, to, 2, &s);
+	}
+	run_until(&f.loop, &other, 12);
+	run_until(&f.loop, &f.store, 12);
+	assert_memory_equal(f.store.data, data, s.body_len);
+	assert_memory_equal(other.data, data, s.body_len);
+	net_get_counters(f.store.net, &c);
+	assert_int_equal(c.wakeups, 1);
+	net_get_counters(other.net, &c);
+	assert_int_equal(c.wakeups, 1);
+	net_close(other.net);
+	stop(&f);
+}
+
 static void reads_of_one_turn_are_few_sends_to_each_peer(void **state)
 {
 	static struct end other;
@@ -322,6 +353,7 @@ int main(void)
 		cmocka_unit_test(fragments_that_are_there_already_are_not_sent),
 		cmocka_unit_test(many_messages_of_one_turn_leave_in_few_calls),
 		cmocka_unit_test(small_writes_of_one_turn_are_one_send_to_each_peer),
+		cmocka_unit_test(writes_to_a_local_and_a_remote_peer_are_one_send_to_each),
 		cmocka_unit_test(reads_of_one_turn_are_few_sends_to_each_peer),
 		cmocka_unit_test(refused_packets_are_counted_by_reason),
 		cmocka_unit_test(datagrams_that_come_all_at_once_are_all_received),

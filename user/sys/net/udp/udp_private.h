@@ -30,9 +30,10 @@ struct udp_control {
 	uint8_t socket;
 };
 
-/* One message, encoded: its packets are iov[first, first + n * step). */
+/* One message, encoded: its packets are iov[0, n * step). */
 struct bundle {
-	unsigned first, n;
+	struct iovec *iov;
+	unsigned n;
 	unsigned step; /* vectors of one packet: header, or header and body */
 	uint32_t packet_len;
 	uint64_t slots; /* that it is for, if it leaves once for several */
@@ -41,19 +42,26 @@ struct bundle {
 	bool is_forwarded;
 };
 
+/* Writes alternate between remote and local peers. Each kind is batched in a lane of its own. */
+struct udp_lane {
+	struct bundle last; /* queued */
+	unsigned end;	    /* of its messages in udp_tx.msg */
+	unsigned niov;
+	struct iovec iov[2 * UDP_HDRS];
+};
+
 struct udp_tx {
-	unsigned nmsgs, nhdrs, niov;
+	unsigned nmsgs, nhdrs;
 	size_t used; /* of the arena */
 	bool gso, gso_refused, shared_refused;
-	bool names_source;  /* see udp_report_arrival() */
-	uint32_t mark;	    /* of packets for several replicas; 0 = none */
-	struct bundle last; /* queued */
+	bool names_source; /* see udp_report_arrival() */
+	uint32_t mark;	   /* of packets for several replicas; 0 = none */
 	struct mmsghdr msg[UDP_MSGS];
 	struct udp_control control[UDP_MSGS];
 	struct xbd_hdr hdr[UDP_HDRS];
-	struct iovec iov[2 * UDP_HDRS];
 	uint8_t *arena;
 	struct sealer *sealer;
+	struct udp_lane lane[2]; /* by peer.is_local */
 };
 
 struct udp_rx_op {

@@ -149,13 +149,13 @@ static void flush_messages(struct udp *u)
 			count_sent(u, &tx->msg[at + (unsigned)i]);
 		at += (unsigned)n;
 	}
-	tx->nmsgs = 0;
+	tx->nmsgs = tx->lane[0].end = tx->lane[1].end = 0;
 }
 
 void udp_flush(struct udp *u)
 {
 	flush_messages(u);
-	u->tx.nhdrs = u->tx.niov = 0;
+	u->tx.nhdrs = u->tx.lane[0].niov = u->tx.lane[1].niov = 0;
 	u->tx.used = 0;
 }
 
@@ -201,12 +201,12 @@ static const uint8_t *seal_into_arena(struct udp *u, const struct xbd_keyring *k
 	return to;
 }
 
-static struct bundle encode_message(struct udp *u, const struct xbd_send *s,
+static struct bundle encode_message(struct udp *u, struct udp_lane *lane, const struct xbd_send *s,
 				    const struct xbd_keyring *kr, uint32_t frag_len)
 {
 	struct udp_tx *tx = &u->tx;
 	struct xbd_send kept = *s;
-	struct bundle b = {.first = tx->niov};
+	struct bundle b = {.iov = &lane->iov[lane->niov]};
 	struct codec_iter it;
 	uint32_t seal;
 
@@ -217,7 +217,7 @@ static struct bundle encode_message(struct udp *u, const struct xbd_send *s,
 	b.packet_len = (uint32_t)sizeof(struct xbd_hdr) + it.len + seal;
 	for (uint32_t i = 0; i < it.nfrag; i++) {
 		struct xbd_hdr *h = &tx->hdr[tx->nhdrs + b.n];
-		struct iovec *iov = &tx->iov[b.first + b.n * b.step];
+		struct iovec *iov = &b.iov[b.n * b.step];
 		const uint8_t *body = it.body[i];
 
 		*h = it.headers[i];
@@ -231,7 +231,7 @@ static struct bundle encode_message(struct udp *u, const struct xbd_send *s,
 		b.n++;
 	}
 	tx->nhdrs += b.n;
-	tx->niov += b.n * b.step;
+	lane->niov += b.n * b.step;
 	return b;
 }
 
@@ -282,7 +282,7 @@ static void queue_packets(struct udp *u, const struct peer *to, const struct bun
 	*m = (struct msghdr){
 		.msg_name = (void *)&to->sa,
 		.msg_namelen = to->sa_len,
-		.msg_iov = &tx->iov[b->first + at * b->step],
+		.msg_iov = &b->iov[at * b->step],
 		.msg_iovlen = n * b->step,
 	};
 	m->msg_control = &tx->control[tx->nmsgs];
@@ -322,21 +322,21 @@ static bool is_like(const struct bundle *a, const struct bundle *b)
  * Data that leaves one after the other for the same peers is one GSO send to each of them: the
  * kernel goes through its stack once for all of it.
  */
-static bool append_to_last(struct udp_tx *tx, const struct peer *const *to, unsigned count,
-			   const struct bundle *b)
+static bool append_to_last(struct udp_tx *tx, const struct udp_lane *lane,
+			   const struct peer *const *to, unsigned count, const struct bundle *b)
 {
-	unsigned first = tx->nmsgs - count;
+	unsigned first = lane->end - count;
 
-	if (!tx->gso || tx->nmsgs < count || !is_like(&tx->last, b))
+	if (!tx->gso || lane->end < count || !is_like(&lane->last, b))
 		return false;
 	for (unsigned i = 0; i < count; i++) {
 		const struct msghdr *m = &tx->msg[first + i].msg_hdr;
 
-		if (m->msg_name != &to[i]->sa || m->msg_iov + m->msg_iovlen != &tx->iov[b->first] ||
+		if (m->msg_name != &to[i]->sa || m->msg_iov + m->msg_iovlen != b->iov ||
 		    count_packets(m) + b->n > packets_per_send(tx, b))
 			return false;
 	}
-	for (unsigned i = first; i < tx->nmsgs; i++) {
+	for (unsigned i = first; i < lane->end; i++) {
 		struct msghdr *m = &tx->msg[i].msg_hdr;
 
 		add_segment_len(m, b);
@@ -345,17 +345,18 @@ static bool append_to_last(struct udp_tx *tx, const struct peer *const *to, unsi
 	return true;
 }
 
-static void queue_bundle(struct udp *u, const struct peer *const *to, unsigned count,
-			 const struct bundle *b)
+static void queue_bundle(struct udp *u, struct udp_lane *lane, const struct peer *const *to,
+			 unsigned count, const struct bundle *b)
 {
 	unsigned per = packets_per_send(&u->tx, b);
 
-	if (append_to_last(&u->tx, to, count, b))
+	if (append_to_last(&u->tx, lane, to, count, b))
 		return;
-	u->tx.last = *b;
+	lane->last = *b;
 	for (unsigned i = 0; i < count; i++)
 		for (unsigned at = 0; at < b->n; at += per)
 			queue_packets(u, to[i], b, at, min_u64(b->n - at, per));
+	lane->end = u->tx.nmsgs;
 }
 
 static bool is_read(uint8_t type)
@@ -381,7 +382,7 @@ static void queue_read(struct udp *u, const struct peer *to, const struct bundle
 {
 	struct udp_tx *tx = &u->tx;
 	struct msghdr *m = find_reads(tx, to);
-	struct iovec *own = &tx->iov[b->first], *all;
+	struct iovec *own = b->iov, *all;
 
 	if (!m) {
 		queue_packets(u, to, b, 0, 1);
@@ -402,16 +403,16 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 	      const struct xbd_keyring *kr, uint32_t frag_len)
 {
 	struct udp_tx *tx = &u->tx;
+	struct udp_lane *lane = &tx->lane[to[0]->is_local];
 	struct bundle b;
 
 	XBD_ASSERT(count && s->body_len <= XBD_OP_BLOCKS * XBD_BLOCK_SIZE);
 	if (tx->nhdrs + FRAGS_MAX > UDP_HDRS || tx->used + max_arena_bytes(s, kr) > UDP_ARENA)
 		udp_flush(u);
-	b = encode_message(u, s, kr, frag_len);
+	b = encode_message(u, lane, s, kr, frag_len);
 	if (!b.n)
 		return;
 	if (is_read(s->type) && tx->gso && b.step == 1 && count == 1) {
-		tx->last = b;
 		queue_read(u, *to, &b);
 		return;
 	}
@@ -421,7 +422,7 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 	b.shard = s->shard;
 	b.is_data = s->crc && b.step == 2;
 	b.is_forwarded = s->type == XBD_T_REPAIR; /* resync shares loaded links, too */
-	queue_bundle(u, to, count, &b);
+	queue_bundle(u, lane, to, count, &b);
 	if (s->body_len > UDP_COPY_MAX && !s->body_stays && !is_sealed(s, kr))
 		udp_flush(u);
 }
@@ -444,6 +445,7 @@ void udp_forward(struct udp *u, const struct peer *const *to, unsigned count,
 		 const struct xbd_msg *m, const struct xbd_keyring *kr)
 {
 	struct udp_tx *tx = &u->tx;
+	struct udp_lane *lane = &tx->lane[0];
 	uint32_t seal = xbd_seal_len(&m->h), len = m->body_len + seal;
 	struct bundle b = {.n = 1,
 			   .step = 2,
@@ -465,30 +467,30 @@ void udp_forward(struct udp *u, const struct peer *const *to, unsigned count,
 		u->count->tx_dropped += count;
 		return;
 	}
-	b.first = tx->niov;
-	tx->iov[tx->niov++] = (struct iovec){h, sizeof(*h)};
-	tx->iov[tx->niov++] = (struct iovec){body, len};
+	b.iov = &lane->iov[lane->niov];
+	lane->iov[lane->niov++] = (struct iovec){h, sizeof(*h)};
+	lane->iov[lane->niov++] = (struct iovec){body, len};
 	tx->nhdrs++;
 	tx->used += len;
 	u->count->copied_bytes += m->body_len;
 	u->count->data_bytes += (uint64_t)count * m->body_len;
-	queue_bundle(u, to, count, &b);
+	queue_bundle(u, lane, to, count, &b);
 }
 
 void udp_send_train(struct udp *u, const struct peer *to, const struct xbd_send *s,
 		    const struct xbd_keyring *kr, unsigned count, bool segmented)
 {
 	struct udp_tx *tx = &u->tx;
+	struct udp_lane *lane = &tx->lane[to->is_local];
 	unsigned per = segmented ? count : 1;
 	struct bundle b;
 
 	XBD_ASSERT(count && count <= OFFLOAD_TRAIN && !s->crc);
 	if (tx->nhdrs + count > UDP_HDRS || tx->used + max_arena_bytes(s, kr) > UDP_ARENA)
 		udp_flush(u);
-	b = encode_message(u, s, kr, XBD_FRAG_MIN);
+	b = encode_message(u, lane, s, kr, XBD_FRAG_MIN);
 	for (unsigned i = 1; i < count && b.n == i; i++)
-		b.n += encode_message(u, s, kr, XBD_FRAG_MIN).n;
-	tx->last = b;
+		b.n += encode_message(u, lane, s, kr, XBD_FRAG_MIN).n;
 	for (unsigned at = 0; at + per <= b.n; at += per)
 		queue_packets(u, to, &b, at, per);
 }

@@ -14,6 +14,7 @@
 /* What the programs of an exporting host have to know. */
 struct offload_config {
 	struct ifaces ifaces;
+	bool has_local;			/* a node is on this host */
 	struct sockaddr_storage listen; /* as bound */
 	const struct xbd_keyring *kr;
 	uint64_t socket; /* cookie of the socket that sends */

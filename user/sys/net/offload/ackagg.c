@@ -20,6 +20,7 @@ struct ackagg {
 	struct ackagg_bpf *skel;
 	struct xbd_ackagg_op *table;
 	struct hooks hooks;
+	struct hooks loopback; /* always by TC */
 };
 
 void ackagg_crc_table(uint32_t table[8][256])
@@ -54,6 +55,23 @@ static int load_program(struct ackagg *f, const struct offload_config *cfg)
 		return -errno;
 	f->table = p;
 	return admit_maps_fill(f->skel->obj, cfg);
+}
+
+/* Best effort: the process records the ACKs that bypass the program, at the cost of a wake-up. */
+static void follow_loopback(struct ackagg *f, const struct offload_config *cfg)
+{
+	const struct sockaddr_in any = {.sin_family = AF_INET,
+					.sin_addr = {htonl(INADDR_LOOPBACK)}};
+	struct offload_config lo = *cfg;
+	struct reason why;
+
+	if (!cfg->has_local)
+		return;
+	lo.ifaces.n =
+		!f->loopback.n && !iface_find(lo.ifaces.at, NULL, (const struct sockaddr *)&any);
+	f->loopback.hook = EXPORTS_ACKS;
+	f->loopback.prog = bpf_program__fd(f->skel->progs.xbd_fold_tc);
+	(void)hooks_follow(&f->loopback, &lo, &why);
 }
 
 static int attach_program(struct ackagg *f, const struct offload_config *cfg, bool native,
@@ -91,6 +109,7 @@ void ackagg_close(struct ackagg *f)
 	if (!f)
 		return;
 	hooks_close(&f->hooks);
+	hooks_close(&f->loopback);
 	if (f->table)
 		munmap(f->table, TABLE_BYTES);
 	ackagg_bpf__destroy(f->skel);
@@ -124,7 +143,12 @@ int ackagg_del_sender(struct ackagg *f, const struct peer_key *key)
 
 int ackagg_follow(struct ackagg *f, const struct offload_config *cfg, struct reason *why)
 {
-	return admit_maps_fill(f->skel->obj, cfg) ?: hooks_follow(&f->hooks, cfg, why);
+	int err = admit_maps_fill(f->skel->obj, cfg);
+
+	if (err)
+		return err;
+	follow_loopback(f, cfg);
+	return hooks_follow(&f->hooks, cfg, why);
 }
 
 int ackagg_set_keys(struct ackagg *f, const struct xbd_keyring *kr)

@@ -13,8 +13,10 @@
 
 void offload_describe(const struct net *n, struct offload_config *out)
 {
-	*out = (struct offload_config){
-		.ifaces = n->ifaces, .kr = &n->kr, .socket = udp_cookie(n->udp, 0)};
+	*out = (struct offload_config){.ifaces = n->ifaces,
+				       .has_local = n->has_local,
+				       .kr = &n->kr,
+				       .socket = udp_cookie(n->udp, 0)};
 	FOR_BITS (socket, n->offloaded_sockets) {
 		udp_address(n->udp, (uint8_t)socket, &out->listen);
 		out->more_ports[socket - 1] = address_endpoint(&out->listen).port;

@@ -88,6 +88,8 @@ uint16_t viewers_open(struct host *h, const struct snapshot *snap, const struct 
 	XBD_ASSERT(!h->view);
 	h->view = view_new(&p.cfg, &effects, h);
 	XBD_ASSERT(h->view);
+	for (uint32_t node = 0; node < HOST_WITNESS; node++)
+		view_set_local(h->view, node, s->opt.local >> node & 1);
 	return index;
 }
 

@@ -75,8 +75,10 @@ static void use_nodes(struct reader *r, const struct view_plan *p)
 		r->peer[i] = NO_PEER;
 		if (r->node[i][0] && !text_addr(p->node[i].addr, XBD_PORT, &addr, &len, NULL, 0))
 			r->peer[i] = net_peer_add(r->net, (struct sockaddr *)&addr, len);
-		if (r->peer[i] == NO_PEER ||
-		    (r->cfg.is_peer_taken && r->cfg.is_peer_taken(r->cfg.ctx, r->peer[i])))
+		if (r->peer[i] == NO_PEER)
+			continue;
+		view_set_local(r->view, i, !net_remote_address(r->net, r->peer[i]).port);
+		if (r->cfg.is_peer_taken && r->cfg.is_peer_taken(r->cfg.ctx, r->peer[i]))
 			continue;
 		addresses_join(&all, &addr, p->node[i].more);
 		net_peer_set_addresses(r->net, r->peer[i], &all, &p->node[i].store);
@@ -92,9 +94,11 @@ static int make_view(struct reader *r, const struct view_plan *p)
 
 	cfg.timeout_ms = r->cfg.timeout_ms;
 	snprintf(r->label, sizeof(r->label), "%s@%s", p->v.name, p->record.snapshot.name);
-	use_nodes(r, p);
 	r->view = err ? NULL : view_new(&cfg, &effects, r);
-	return r->view ? 0 : -ENOMEM;
+	if (!r->view)
+		return -ENOMEM;
+	use_nodes(r, p);
+	return 0;
 }
 
 void reader_receive(struct reader *r, const struct xbd_msg *m)

@@ -9,7 +9,9 @@
 #define BATCH_READS	 16u
 #define BATCH_LATENCY_NS (2 * NS_MS) /* slower disks gain more from working in parallel */
 #define PROBE_NS	 (100 * NS_MS)
-#define LOCAL_READS	 4u /* in flight; more are spread, as disks work in parallel */
+#define LOCAL_READS	 64u	      /* in flight, before their latency shows a queue */
+#define LOCAL_READS_SLOW 4u	      /* ... on a slower disk */
+#define LINK_BLOCK_NS	 (32 * NS_US) /* at 1 Gbit/s */
 #define LOCAL_PROBE_NS	 (2 * NS_MS)
 
 /* Until a disk has been measured, the network's round trip stands in. */
@@ -59,16 +61,19 @@ uint8_t read_choose(const struct read_sources *s, uint8_t slots)
 }
 
 /* Those on this host that are about as fast as the best; if there is none, all. The disk decides:
- * a daemon that gets no reads sleeps, and so always replies later than a busy one. */
-static uint8_t prefer_local(const struct read_sources *s, uint8_t slots)
+ * a daemon that gets no reads sleeps, and so always replies later than a busy one. Idle replicas
+ * are measured with one block, and the others would have to cross the link too. */
+static uint8_t prefer_local(const struct read_sources *s, uint8_t slots, uint32_t count)
 {
-	uint64_t limit_ns = least_latency_ns(s, slots) * 3 / 2;
+	uint64_t limit_ns =
+		least_latency_ns(s, slots) * 3 / 2 + (count ?: 1) * LINK_BLOCK_NS - LINK_BLOCK_NS;
 	uint8_t local = 0;
 
 	FOR_BITS (i, slots) {
 		const struct read_path *p = s->path[i];
 
-		if (p->is_local && p->nreads < LOCAL_READS && p->disk_ns <= limit_ns &&
+		if (p->is_local && p->disk_ns <= limit_ns &&
+		    p->nreads < (p->disk_ns < BATCH_LATENCY_NS ? LOCAL_READS : LOCAL_READS_SLOW) &&
 		    latency_ns(p) <= limit_ns + s->paths->rto_min_ns / 2)
 			local |= (uint8_t)bit64(i);
 	}
@@ -83,7 +88,7 @@ uint8_t read_choose_first(const struct read_sources *s, uint64_t now, uint8_t sl
 	uint8_t best;
 
 	if (all->has_local)
-		slots = prefer_local(s, slots);
+		slots = prefer_local(s, slots, count);
 	if (count > BATCH_BLOCKS)
 		return read_choose(s, slots);
 	FOR_BITS (i, all->batch_left && now < all->batch_until ? slots : 0) {
@@ -203,8 +208,9 @@ static bool try_hedge(const struct read_sources *s, struct read_attempt *a, uint
 		return false;
 	s->paths->credit -= EXTRA_COST;
 	note_late(a, now);
-	/* A hedge may hide a loss, so it counts as one for this node. */
-	congestion_lost(&a->path->window, now, blocks_bytes(a->asked), a->asked_at);
+	/* A hedge may hide a loss, so it counts as one for a node behind a link. */
+	if (!a->path->is_local)
+		congestion_lost(&a->path->window, now, blocks_bytes(a->asked), a->asked_at);
 	return true;
 }
 

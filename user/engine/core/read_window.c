@@ -14,6 +14,13 @@ void read_paths_init(struct read_paths *all, uint64_t rto_min_ns, uint64_t *rand
 		congestion_init(&all->node[i].window, CONGESTION_FOREGROUND);
 }
 
+void read_paths_set_local(struct read_paths *all, uint32_t node, bool is_local)
+{
+	XBD_ASSERT(node < READ_NODES_MAX);
+	all->node[node].is_local = is_local;
+	all->has_local |= is_local;
+}
+
 static inline uint32_t next_burst(const struct read_paths *all, const struct read_attempt *a,
 				  uint32_t todo, const struct congestion *node)
 {

@@ -104,6 +104,7 @@ enum read_step read_expire(const struct read_sources *s, struct read_attempt *a,
 /* --- read_window.c: congestion control. `todo`: the blocks still to come. --- */
 
 void read_paths_init(struct read_paths *all, uint64_t rto_min_ns, uint64_t *random);
+void read_paths_set_local(struct read_paths *all, uint32_t node, bool is_local);
 /* Those of `slots` whose windows allow a request now. */
 uint8_t read_open_slots(const struct read_sources *s, const struct read_attempt *a, uint64_t now,
 			uint32_t todo, uint8_t slots);
@@ -187,14 +188,18 @@ static inline bool read_measure(struct read_paths *all, struct read_path *p, str
 
 	if (is_data && h->nfrag && !h->frag) { /* zeroes need no disk */
 		read_note_latency(p, now, rtt);
-		if (p->is_local)
+		if (p->is_local) {
 			p->disk_ns = min_u64(held_ns ?: rtt, p->disk_ns * 5 / 4 ?: rtt);
+			p->read_ns =
+				p->nreads ? p->read_ns : rtt; /* a probe ends a stall at once */
+		}
 	}
 	if ((is_prompt || held_ns) && now - rtt + held_ns + all->rto_min_ns < answered)
 		return false;
 	if (is_prompt || is_data)
 		read_note_answered(all, p, now - rtt);
-	if (is_prompt || (is_data && held_ns && held_ns <= rtt && !h->frag))
+	/* A local replica waits for a CPU, not in the queue of a link. */
+	if ((is_prompt || (is_data && held_ns && held_ns <= rtt && !h->frag)) && !p->is_local)
 		congestion_sample(&all->window, now, rtt,
 				  rtt - congestion_sample(&p->window, now, rtt, held_ns));
 	if (is_data && XBD_STATUS(h->stamp) == XBD_S_OK) {

@@ -294,6 +294,11 @@ static void move_shard(struct view *v, struct view_volume *vol, uint32_t index,
 		}
 }
 
+void view_set_local(struct view *v, uint32_t node, bool is_local)
+{
+	read_paths_set_local(&v->paths, node, is_local);
+}
+
 void view_move(struct view *v, const struct view_volume *volume)
 {
 	for (struct view_volume *vol = v->volume; vol < v->volume + v->nvolumes; vol++)

@@ -131,6 +131,8 @@ void view_tick(struct view *v, uint64_t now_ns);
 /* UINT64_MAX = not before an event; 0 = now. */
 uint64_t view_deadline(const struct view *v);
 
+/* Is the node on this host? Reads then prefer it. */
+void view_set_local(struct view *v, uint32_t node, bool is_local);
 /* The shards of this volume are now on these nodes. */
 void view_move(struct view *v, const struct view_volume *volume);
 /* While the places may be outdated, a shard that none of its nodes has is waited for. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* One read at a time from three replicas, of which the last is on this host. */
+/* Reads from three replicas, of which the last is on this host. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,7 +32,7 @@ static void start(struct reader *r, uint64_t disk_us)
 		r->sources.path[i] = &r->paths.node[i];
 		r->sources.rtt[i] = &r->rtt[i];
 	}
-	r->paths.node[LOCAL].is_local = r->paths.has_local = true;
+	read_paths_set_local(&r->paths, LOCAL, true);
 }
 
 static uint64_t take_reply(struct reader *r, uint8_t slot)
@@ -61,7 +61,9 @@ static unsigned run_reads(struct reader *r)
 		local += slot == LOCAL;
 		if (probe != XBD_SLOT_NONE)
 			(void)take_reply(r, probe);
+		r->paths.node[slot].nreads++;
 		r->now += take_reply(r, slot);
+		r->paths.node[slot].nreads--;
 	}
 	return 100 * local / READS;
 }
@@ -93,11 +95,70 @@ static void a_slow_local_disk_is_left_until_it_recovers(void **state)
 	}
 }
 
+/* How many of `depth` reads that arrive together stay on this host? */
+static unsigned count_local(struct reader *r, unsigned depth, uint32_t blocks)
+{
+	unsigned local;
+
+	while (depth--)
+		r->paths.node[read_choose_first(&r->sources, r->now, 7, blocks)].nreads++;
+	local = r->paths.node[LOCAL].nreads;
+	for (unsigned i = 0; i < 3; i++)
+		r->paths.node[i].nreads = 0;
+	return local;
+}
+
+static void deep_and_large_reads_spill_only_when_the_disk_queues(void **state)
+{
+	static struct reader r;
+
+	start(&r, REMOTE_US - 30);
+	(void)run_reads(&r);
+	assert_int_equal(count_local(&r, 32, 1), 32);
+	r.paths.node[LOCAL].disk_ns = r.paths.node[LOCAL].read_ns = 500 * NS_US;
+	assert_int_equal(count_local(&r, 8, XBD_OP_BLOCKS), 8);
+	assert_in_range(count_local(&r, 32, 1), 0, 16);
+	r.paths.node[LOCAL].disk_ns = r.paths.node[LOCAL].read_ns = 3 * NS_MS;
+	assert_int_equal(count_local(&r, 8, XBD_OP_BLOCKS), 0);
+}
+
+static void slow_disks_work_in_parallel(void **state)
+{
+	static struct reader r;
+
+	start(&r, 5000);
+	for (unsigned i = 0; i < 3; i++)
+		r.paths.node[i].disk_ns = r.paths.node[i].read_ns = 5 * NS_MS;
+	assert_in_range(count_local(&r, 30, 1), 9, 11);
+}
+
+static void a_local_stall_cuts_no_window_and_is_soon_forgotten(void **state)
+{
+	const struct xbd_hdr h = {.type = XBD_T_DATA, .nfrag = 1, .commit = 70 * NS_US};
+	static struct reader r;
+	struct read_path *p = &r.paths.node[LOCAL];
+
+	start(&r, REMOTE_US - 30);
+	(void)run_reads(&r);
+	congestion_sent(&p->window, r.now, XBD_BLOCK_SIZE);
+	congestion_sent(&r.paths.window, r.now, XBD_BLOCK_SIZE);
+	p->nreads++;
+	r.now += 80 * NS_MS;
+	(void)read_measure(&r.paths, p, &r.rtt[LOCAL], r.now, 80 * NS_MS, &h, false, 0);
+	p->nreads--;
+	assert_int_equal(p->window.cut_at | r.paths.window.cut_at, 0);
+	p->read_ns = 10 * NS_MS; /* probes then follow each other closely enough to be smoothed */
+	assert_in_range(run_reads(&r), 97, 100);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_equal_local_disk_gets_the_reads),
 		cmocka_unit_test(a_slow_local_disk_is_left_until_it_recovers),
+		cmocka_unit_test(deep_and_large_reads_spill_only_when_the_disk_queues),
+		cmocka_unit_test(slow_disks_work_in_parallel),
+		cmocka_unit_test(a_local_stall_cuts_no_window_and_is_soon_forgotten),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,8 +10,7 @@
 void co_set_node_address(struct co *co, uint32_t node, const struct xbd_endpoint *at)
 {
 	XBD_ASSERT(node < CO_NODES_MAX);
-	co->read_paths.node[node].is_local = !at->port;
-	co->read_paths.has_local |= !at->port;
+	read_paths_set_local(&co->read_paths, node, !at->port);
 	if (!memcmp(&co->relay.address[node], at, sizeof(*at)))
 		return;
 	co->relay.address[node] = *at;

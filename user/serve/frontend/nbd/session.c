@@ -230,6 +230,16 @@ static void set_tcp_options(int fd)
 				 sizeof(options[i].value));
 }
 
+/* The default takes a fifth of a large read, and the export then sleeps until the client has read
+ * that. Without CAP_NET_ADMIN, net.core.wmem_max limits the size. */
+static void enlarge_send_buffer(int fd)
+{
+	const int bytes = 1 << 20;
+
+	if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof(bytes)))
+		(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
+}
+
 bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer)
 {
 	struct nbd_server *s = li->server;
@@ -250,6 +260,8 @@ bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_sto
 	ss->tcp = peer->ss_family != AF_UNIX;
 	if (ss->tcp)
 		set_tcp_options(fd);
+	else
+		enlarge_send_buffer(fd);
 	XBD_ASSERT(!ss->receiving && !ss->sending);
 	nbd_conn_init(&ss->conn, &s->env, &ss->channel);
 	ss->conn.tls = li->tls;

@@ -334,9 +334,11 @@ unsigned copies_find_voters(const struct copies *c, uint32_t shard, uint8_t *slo
 		const struct copy *copy = &c->of[shard][k];
 		/* a store that joins does not count yet */
 		bool member = node_in(c->v, shard, k)[0] && !(c->v->shards[shard].joining >> k & 1);
+		/* the oldest nodes do not report what they hold */
+		bool may_hold = copy->held || (copy->here && !copy->says);
 
 		listed += member;
-		if (rec->n ? copy->held && rec_names(rec, &copy->name) : member)
+		if (rec->n ? may_hold && rec_names(rec, &copy->name) : member)
 			*slots |= (uint8_t)(1u << k);
 	}
 	return rec->n ? rec->n + (unsigned)rec_has_witness(rec) : listed;

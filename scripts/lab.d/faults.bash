@@ -16,7 +16,7 @@ cmd_loss() {
 		shift 2
 	done
 	[ -x "$lossy" ] || die "no $lossy: build with -Dtests=true"
-	for host in $(hosts); do
+	for host in $(linked_hosts); do
 		if [[ $loss$reorder$dup =~ [1-9] ]]; then
 			# Packets, not what segmentation offload has put together, are to be lost.
 			net_enter "$host" ethtool -K xbd0 tx-udp-segmentation off
@@ -35,12 +35,12 @@ cmd_path_mtu() {
 	[[ $bytes =~ ^[0-9]{3,4}$ ]] || usage_error "path-mtu needs a number of bytes"
 	shift
 	# shellcheck disable=SC2046
-	[ $# -gt 0 ] || set -- $(hosts)
+	[ $# -gt 0 ] || set -- $(linked_hosts)
 	for host in "$@"; do
 		check_host "$host"
-		changes+="link set port-${host%-*} mtu $bytes"$'\n'
+		changes+="link set port-$(net_machine "$host") mtu $bytes"$'\n'
 	done
-	for host in $(hosts); do # the switch shall see real packets
+	for host in $(linked_hosts); do # the switch shall see real packets
 		net_enter "$host" ethtool -K xbd0 tx-udp-segmentation off
 	done
 	net_batch switch <<<"$changes"
@@ -77,7 +77,7 @@ on_host() {
 	resume) signal_host "$2" CONT ;;
 	heal)
 		net_set_port "$2" 3
-		[ ! -s "$state/cuts" ] || set_cuts "$(grep -vwF "${2%-*}" "$state/cuts")"
+		[ ! -s "$state/cuts" ] || set_cuts "$(grep -vwF "$(net_machine "$2")" "$state/cuts")"
 		;;
 	esac
 }
@@ -109,7 +109,7 @@ set_cuts() {
 cmd_cut() {
 	local host=${1:-} peer=any way=''
 	check_host "$host"
-	host=${host%-*}
+	host=$(net_machine "$host")
 	shift
 	while [ $# -gt 0 ]; do
 		case $1 in
@@ -119,7 +119,7 @@ cmd_cut() {
 			;;
 		--peer)
 			check_host "${2:-}"
-			peer=${2%-*}
+			peer=$(net_machine "$2")
 			[ "$peer" != "$host" ] || usage_error "--peer must be another host"
 			shift
 			;;
@@ -153,10 +153,7 @@ cmd_wipe() {
 # The second exporting host needs no word from the first: it may be dead, cut off or paused.
 cmd_takeover() {
 	lock
-	if [ ! -e "/run/netns/$(ns_of export2)" ]; then
-		net_add_host export2
-		[ "$single_frames" = 0 ] || shape_link export2
-	fi
+	[ -e "/run/netns/$(ns_of export2)" ] || add_host export2
 	start_export export2 "$@"
 	print_uri export2
 }

@@ -68,7 +68,7 @@ cmd_links() {
 	done
 	check_link_options
 	lock
-	for host in $(hosts); do
+	for host in $(linked_hosts); do
 		shape_link "$host"
 	done
 	printf 'link_rate=%q link_buffer=%q single_frames=%q\n' "$link_rate" "$link_buffer" "$single_frames" >>"$state/lab.conf"
@@ -82,7 +82,8 @@ check_delay() {
 
 # The port moves to a bridge of its own, which xbd-delay joins to the switch. Its rate and its faults stay with it.
 delay_link() {
-	local host=${1%-*} program=$build/tests/bpf/xbd-delay each_way_us ports
+	local host program=$build/tests/bpf/xbd-delay each_way_us ports
+	host=$(net_machine "$1")
 	each_way_us=$(awk -v ms="${2%ms}" 'BEGIN { printf "%d", ms * 500 }')
 	[[ $each_way_us = 0 || -x $program ]] || die "no $program: build with -Dtests=true"
 	ports=$(net_ports)

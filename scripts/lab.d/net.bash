@@ -7,9 +7,10 @@
 # interface is xbd0; the other end, in the switch's namespace, is port-HOST.
 # Faults are put on the port, as a switch would have them.
 # HOST-2 is the second store of a host: it has the host's network, and a UDP port of its own.
+# With --beside, the namespaces of `export` and `export2` are second names for those of hosts 1 and 2.
 
 net_prefix4=198.18.0 # RFC 2544: for benchmarks, never routed
-: "${layout:=switch}"
+: "${layout:=switch}" "${beside:=0}"
 net_second4=198.18.1
 net_prefix6=fd00:0:0:1
 steer=$build/tests/bpf/steer.bpf.o
@@ -19,8 +20,18 @@ ns_of() {
 	printf 'xbdlab-%s-%s' "$lab" "${1%-*}"
 }
 
+# The host whose link a daemon uses.
+net_machine() {
+	case $beside$1 in
+	1export | 1manager) printf 1 ;;
+	1export2) printf 2 ;;
+	*) printf '%s' "${1%-*}" ;;
+	esac
+}
+
 # Last part of a host's address.
 net_number() {
+	[ "$beside" = 0 ] || set -- "$(net_machine "$1")"
 	case $1 in
 	witness) printf 100 ;;
 	export | manager) printf 101 ;;
@@ -183,10 +194,17 @@ net_add_host() {
 	END
 }
 
+net_share_host() {
+	local name
+	name=/run/netns/$(ns_of "$1")
+	: >"$name"
+	mount --bind "/run/netns/$(ns_of "$(net_machine "$1")")" "$name"
+}
+
 # Port state 0 drops everything in both directions while the link stays up: a cable cut beyond the
 # next switch, which the host cannot see. 3 is forwarding.
 net_set_port() {
-	net_enter switch bridge link set dev "port-${1%-*}" state "$2"
+	net_enter switch bridge link set dev "port-$(net_machine "$1")" state "$2"
 }
 
 net_ports() {

@@ -21,6 +21,7 @@ answers() {
 
 # port_is_cut HOST PORTS, with PORTS from net_ports
 port_is_cut() {
+	[ "$beside" = 0 ] || set -- "$(net_machine "$1")" "$2"
 	local pattern="port-${1%-*}[@:][^"$'\n'"]* state disabled"
 	[[ $2 =~ $pattern ]]
 }

@@ -17,6 +17,7 @@ system_tests = [
     ['dirty_bitmaps_are_exact_across_a_rollback', 'dirty_bitmaps_are_exact_across_a_rollback', []],
     ['fio_verifies_without_nbd', 'fio_verifies_without_nbd', []],
     ['real_fs_survives_node_kill', 'real_fs_survives_node_kill', []],
+    ['exports_work_beside_replicas', 'exports_work_beside_replicas', []],
     ['data_survives_loss_mtu1500', 'data_survives_loss', ['--mtu', '1500']],
     ['data_survives_loss_mtu3498_sealed', 'data_survives_loss', ['--mtu', '3498', '--level', 'aead']],
     ['data_survives_loss_ipv6_sealed', 'data_survives_loss', ['--mtu', '1500', '--ipv6', '--level', 'aead']],

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash
-# The disks of a lab's nodes. A store is a file; with --faulty-disks it is a link to a loop device on a FUSE file,
-# disk/NODE.fuse, which faulty_disk.py serves with the delays in disk/NODE.delay.
+# The disks of a lab's nodes. A store is a file, or with --write-cache a link to a loop device. With --faulty-disks
+# that device is on a FUSE file, disk/NODE.fuse, which faulty_disk.py serves with the delays in disk/NODE.delay.
 
-faulty_disks=''
+faulty_disks='' write_cache=''
 
 # A node's disk holds the volume, its tables and journal, and some air.
 store_bytes() {
@@ -33,6 +33,12 @@ choose_backing() {
 	fi
 }
 
+check_write_cache() {
+	[ -n "$write_cache" ] || return 0
+	[[ $write_cache =~ ^(on|off)$ ]] || usage_error "--write-cache must be on or off"
+	[ -c /dev/loop-control ] || die "--write-cache needs loop devices (CONFIG_BLK_DEV_LOOP)"
+}
+
 check_faulty_disks() {
 	[ -n "$faulty_disks" ] || return 0
 	[[ $faulty_disks =~ ^[1-$nodes](,[1-$nodes])*$ ]] || usage_error "--faulty-disks must list nodes of 1..$nodes, such as 1,3"
@@ -50,48 +56,85 @@ disk_server() {
 	printf 'switch-disk%s' "${1/-/.}"
 }
 
+# loop_attach FILE LINK
+loop_attach() {
+	local device mode=back
+	device=$(losetup --find --show --direct-io=on "$1") || die "cannot set up a loop device with direct I/O"
+	ln -s "$device" "$2"
+	[ "$write_cache" != off ] || mode=through
+	[ -z "$write_cache" ] || printf 'write %s\n' $mode >"/sys/block/${device#/dev/}/queue/write_cache"
+}
+
+# Detach the loop devices of a file. A device would keep a disabled cache for its next user.
+loop_detach() {
+	local device
+	while read -r device; do
+		device=${device%/loop/backing_file}
+		printf 'write back\n' >"$device/queue/write_cache" || true
+		losetup --detach "/dev/${device##*/}" || true
+	done < <(grep -lsxF "$(realpath -m "${1%/*}")/${1##*/}" /sys/block/loop*/loop/backing_file)
+}
+
 # Give a daemon an empty store.
 disk_create() {
-	local base=$disks/node$1 fuse=$state/disk/$1.fuse device
+	local base=$disks/node$1 fuse=$state/disk/$1.fuse options=()
 	if [ "${XBD_LAB_SPARSE:-}" = 1 ]; then
 		(umask 077 && truncate -s "$(store_bytes)" "$base.store")
 		setup node init "$base.store"
 	else
 		setup node init "$base.store" --size "$(store_bytes)"
 	fi
-	disk_is_faulty "$1" || return 0
+	[ -n "$write_cache" ] || disk_is_faulty "$1" || return 0
 	mv "$base.store" "$base.image"
+	disk_is_faulty "$1" || {
+		loop_attach "$base.image" "$base.store"
+		return
+	}
+	[ "$write_cache" != on ] || options=(--flushes)
 	mkdir -p "$state/disk"
 	: >"$fuse"
-	proc_start "$(disk_server "$1")" python3 "$tree/scripts/lab.d/faulty_disk.py" "$base.image" "$fuse" "$state/disk/$1.delay"
-	device=$(losetup --find --show --direct-io=on "$fuse") || die "cannot set up a loop device with direct I/O"
-	ln -s "$device" "$base.store"
+	proc_start "$(disk_server "$1")" python3 "$tree/scripts/lab.d/faulty_disk.py" "$base.image" "$fuse" \
+		"$state/disk/$1.delay" "${options[@]}"
+	loop_attach "$fuse" "$base.store"
 }
 
 # Without its server, a faulty disk fails all requests, also those that hang.
 disk_detach() {
-	local fuse=$state/disk/$1.fuse file
+	local fuse=$state/disk/$1.fuse
 	proc_stop "$(disk_server "$1")"
-	while read -r file; do
-		file=${file#/sys/block/}
-		losetup --detach "/dev/${file%%/*}" || true
-	done < <(grep -lsxF "$(realpath -m "$state")/disk/$1.fuse" /sys/block/loop*/loop/backing_file)
+	loop_detach "$fuse"
 	umount --lazy "$fuse" 2>/dev/null || true
 	rm -f "$fuse" "$state/disk/$1.delay"{,.fail}
 }
 
 # After the daemons have stopped.
 disks_remove() {
-	local fuse
+	local fuse image
 	for fuse in "$state"/disk/[1-9]*; do
 		[[ $fuse != *.fuse ]] || disk_detach "$(basename "$fuse" .fuse)"
 	done
 	for disks in "$disks" "/dev/shm/xbdlab-$lab" "/var/tmp/xbdlab-$lab"; do
 		[ -d "$disks" ] || continue
+		for image in "$disks"/node[1-9]*.image; do
+			[ ! -e "$image" ] || loop_detach "$image"
+		done
 		rm -f "$disks"/node[1-9].{store,image} "$disks"/node[1-9]-[1-4].{store,image} "$disks"/witness.store
 		rm -rf "$disks"/etcd[1-3]
 		rmdir "$disks" || say "$disks contains files that do not belong to the lab: not removed"
 	done
+}
+
+# Set $delays from pairs of a kind of request and milliseconds.
+parse_delays() {
+	local -A ms=([reads]=0 [writes]=0 [flushes]=0)
+	while [ $# -gt 0 ]; do
+		[[ "$1 ${2:-}" =~ ^(reads|writes|flushes)\ ([0-9]{1,5}(\.[0-9]{1,3})?)(ms)?$ ]] ||
+			usage_error "slow needs MS (0..99999), or any of: reads MS, writes MS, flushes MS"
+		ms[$1]=${BASH_REMATCH[2]}
+		shift 2
+	done
+	[[ ${ms[flushes]} = 0 || $write_cache = on ]] || die "a delay for flushes needs \`up --write-cache on\`"
+	delays="${ms[reads]} ${ms[writes]} 0 ${ms[flushes]}"
 }
 
 # Takes no lock, so that it can end a fault for which `start` waits.
@@ -110,6 +153,7 @@ cmd_disk() {
 			usage_error "fail needs one of: all, reads, writes, once, bytes FROM TO"
 		delays='0 0' fails=${*:3}
 		;;
+	'slow '[a-z]*) parse_delays "${@:3}" ;;
 	'hang reads') delays='inf 0' ;;
 	'hang writes') delays='0 inf' ;;
 	*)
@@ -134,10 +178,12 @@ cmd_disk() {
 
 # For the status: prints nothing if the disk has no fault.
 disk_describe() {
-	local reads=0 writes=0 iops=
-	[ ! -f "$state/disk/$1.delay" ] || read -r reads writes iops <"$state/disk/$1.delay"
+	local reads=0 writes=0 iops='' flushes=''
+	[ ! -f "$state/disk/$1.delay" ] || read -r reads writes iops flushes <"$state/disk/$1.delay"
 	[ ! -f "$state/disk/$1.delay.fail" ] || printf ', disk fails'
-	case $reads,$writes in
+	case $reads,$writes${flushes:+,$flushes} in
+	0,0,0) ;;
+	*,*,*) printf ', disk slow (reads %s ms, writes %s ms, flushes %s ms)' "$reads" "$writes" "$flushes" ;;
 	0,0) printf '%s' "${iops:+, disk limited to $iops requests a second}" ;;
 	inf,inf) printf ', disk hangs' ;;
 	inf,0) printf ', disk reads hang' ;;

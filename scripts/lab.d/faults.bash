@@ -146,6 +146,7 @@ cmd_wipe() {
 	! proc_lives "$1" || die "its daemon is running: \`kill $1\` first"
 	[[ $1 != etcd* ]] || usage_error "an etcd member cannot rejoin after losing its disk"
 	! disk_is_faulty "$1" || disk_detach "$1"
+	loop_detach "$disks/$(name_of "$1").image"
 	rm -f "$disks/$(name_of "$1")".{store,image}
 	[ "$1" = witness ] || disk_create "$1"
 }

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: BSD-2-Clause
-"""A FUSE file whose reads and writes can be delayed at run time: IMAGE MOUNT-POINT DELAY-FILE
+"""A FUSE file whose reads and writes can be delayed at run time: IMAGE MOUNT-POINT DELAY-FILE [--flushes]
 
 DELAY-FILE holds the milliseconds of a read and of a write; `inf` hangs. Without it there is no delay.
-A third number limits the requests per second.
+A third number, unless 0, limits the requests per second. With --flushes, a fourth is the milliseconds of a flush.
 DELAY-FILE.fail selects requests that fail: `all`, `reads`, `writes`, `once` (one write) or `bytes FROM TO` (reads).
 Requests wait concurrently, and a change also applies to those that already wait.
 The structures are those of <linux/fuse.h>, protocol 7.28.
@@ -18,7 +18,7 @@ import sys
 import time
 from collections import deque
 
-GETATTR, OPEN, READ, WRITE, STATFS, RELEASE, INIT, INTERRUPT, FALLOCATE = 3, 14, 15, 16, 17, 18, 26, 36, 43
+GETATTR, OPEN, READ, WRITE, STATFS, RELEASE, FSYNC, INIT, INTERRUPT, FALLOCATE = 3, 14, 15, 16, 17, 18, 20, 26, 36, 43
 ASYNC_READ, BIG_WRITES, ASYNC_DIO, MAX_PAGES = 1, 1 << 5, 1 << 15, 1 << 22
 FOPEN_DIRECT_IO = 1
 HEADER = 40  # struct fuse_in_header; struct fuse_write_in has the same size
@@ -46,9 +46,8 @@ def execute(image: int, opcode: int, body: bytes) -> bytes:
         return struct.pack("=8xI4x", FOPEN_DIRECT_IO)
     if opcode == STATFS:
         return struct.pack("=40xI36x", 4096)
-    if opcode == RELEASE:
+    if opcode in (RELEASE, FSYNC):
         return b""
-    # Includes FSYNC, which the kernel then completes itself: a waiting flush would block the loop device's reads.
     raise OSError(errno.ENOSYS, "not implemented")
 
 
@@ -66,6 +65,10 @@ def must_fail(path: str, request: bytes) -> bool:
     return kind == "all" or (kind == "reads") == (opcode == READ)
 
 
+def refuse(fuse: int, request: bytes, error: int) -> None:
+    os.write(fuse, struct.pack("=Ii", 16, -error) + request[8:16])
+
+
 def reply(fuse: int, image: int, request: bytes) -> None:
     opcode, unique = struct.unpack_from("=4xIQ", request)
     try:
@@ -76,21 +79,24 @@ def reply(fuse: int, image: int, request: bytes) -> None:
 
 
 def read_delays(path: str) -> tuple[list[float], float]:
-    """Seconds of a read and of a write, and between two requests."""
+    """Seconds of a read, a write and a flush, and between two requests."""
     try:
         with open(path, "rb", buffering=0) as f:
             numbers = [float(n) for n in f.read().split()]
     except FileNotFoundError:
-        return [0, 0], 0
-    return [ms / 1000 for ms in numbers[:2]], 1 / numbers[2] if numbers[2:] else 0
+        numbers = []
+    read, write, iops, flush = (numbers + [0] * 4)[:4]
+    return [read / 1000, write / 1000, flush / 1000], 1 / iops if iops else 0
 
 
-def main(image_path: str, mount_point: str, delay_file: str) -> None:
+def main(image_path: str, mount_point: str, delay_file: str, *options: str) -> None:
     image, fuse = os.open(image_path, os.O_RDWR), os.open("/dev/fuse", os.O_RDWR)
     subprocess.run(["mount", "-i", "-t", "fuse", "-o", f"fd={fuse},rootmode=100000,user_id=0,group_id=0",
                     "xbdlab", mount_point], pass_fds=[fuse], check=True)
     print("ready", flush=True)
     queues: dict[int, deque[tuple[float, bytes]]] = {READ: deque(), WRITE: deque()}
+    if "--flushes" in options:
+        queues[FSYNC] = deque()
     free_at = 0.0
     while True:
         delays, gap = read_delays(delay_file)
@@ -102,8 +108,8 @@ def main(image_path: str, mount_point: str, delay_file: str) -> None:
                 timeout = max(0, min(0.05, at - time.monotonic()))
                 break
             request = queues[opcode].popleft()[1]
-            if must_fail(delay_file + ".fail", request):
-                os.write(fuse, struct.pack("=Ii", 16, -errno.EIO) + request[8:16])
+            if opcode != FSYNC and must_fail(delay_file + ".fail", request):
+                refuse(fuse, request, errno.EIO)
             else:
                 reply(fuse, image, request)
             free_at = at + gap
@@ -112,6 +118,8 @@ def main(image_path: str, mount_point: str, delay_file: str) -> None:
             opcode = struct.unpack_from("=4xI", request)[0]
             if opcode in queues:
                 queues[opcode].append((time.monotonic(), request))
+            elif opcode == FSYNC:  # the kernel then completes all flushes itself, so none blocks the loop device's reads
+                refuse(fuse, request, errno.ENOSYS)
             elif opcode != INTERRUPT:
                 reply(fuse, image, request)
 

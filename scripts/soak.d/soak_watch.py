@@ -97,7 +97,8 @@ def run(program: str, seconds: str, seed: str) -> int:
     tag = f"soak{os.getpid()}x"
     watcher = None
     # The part has its own process group, and removes its lab when it gets a signal.
-    with subprocess.Popen([program, seconds, seed], env=os.environ | {"XBD_TEST_TAG": tag, "CHECKER_RATE": "500"}) as part:
+    with subprocess.Popen([program, seconds, seed, "--beside"],
+                          env=os.environ | {"XBD_TEST_TAG": tag, "CHECKER_RATE": "500"}) as part:
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, lambda *_: part.send_signal(signal.SIGINT))
         while part.poll() is None:

@@ -27,7 +27,7 @@ class Options(argparse.ArgumentParser):
 
     def __init__(self, text: str | None) -> None:
         self.text = (text or "").strip()
-        super().__init__(prog="scripts/bench", usage=self.text.split("\n\n", 1)[1], add_help=False)
+        super().__init__(prog="scripts/bench", usage=self.text.split("\n\n", 1)[1].replace("%", "%%"), add_help=False)
         self.add_argument("-h", "--help", action="store_true")
         self.add_argument("--json", action="store_true")
 
@@ -75,9 +75,10 @@ class Lab(Target):
     def __init__(self, name: str, label: str, transport: str, mtu: int, nodes: int = 3,
                  backing: str | None = None, export_set: str = "", level: str = "mac",
                  tree: str = TREE, disks: int = 1, size_mb: int = AREA_MB, replicas: int = 0,
-                 options: Collection[str] = ()) -> None:
+                 options: Collection[str] = (), programs: str = "", is_sparse: bool = False) -> None:
+        """programs: a build directory to use instead of the tree's own."""
         self.name = f"bench{os.getpid()}{name}"
-        self.tree = tree
+        self.tree, self.programs, self.is_sparse = tree, programs, is_sparse
         Lab.running.append(self)
         if transport == "tc":
             transport, export_set = "udp", 'transport = "xdp"; ' + export_set
@@ -101,11 +102,12 @@ class Lab(Target):
         return run(*self.command(), *words)
 
     def build(self) -> str:
-        return BUILD if self.tree == TREE else os.path.join(self.tree, "build")
+        return self.programs or (BUILD if self.tree == TREE else os.path.join(self.tree, "build"))
 
     def command(self) -> list[str]:
         """scripts/lab of the tree that the lab's programs are from."""
-        return ["env", f"XBD_BUILD={self.build()}", os.path.join(self.tree, "scripts", "lab"), "--name", self.name]
+        return ["env", f"XBD_BUILD={self.build()}", *["XBD_LAB_SPARSE=1"] * self.is_sparse,
+                os.path.join(self.tree, "scripts", "lab"), "--name", self.name]
 
     def library_words(self) -> list[str]:
         """fio with the engine for libxbd, in the place of an export that was ended."""

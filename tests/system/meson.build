@@ -38,6 +38,7 @@ system_tests = [
     ['a_large_store_serves_at_once_after_a_crash', 'a_large_store_serves_at_once_after_a_crash', []],
     ['an_opening_node_is_awaited', 'an_opening_node_is_awaited', []],
     ['bench_names_the_limit_and_cleans_up', 'bench_names_the_limit_and_cleans_up', []],
+    ['bench_host_counts_each_request', 'bench_host_counts_each_request', []],
     ['bench_cleans_up_through_etcd', 'bench_names_the_limit_and_cleans_up', ['--records', 'etcd']],
     ['status_sees_a_node_return', 'status_sees_a_node_return', []],
     ['a_half_cut_owner_lets_go', 'a_half_cut_owner_lets_go', []],
@@ -226,7 +227,7 @@ alone_tests = [
 system_suites = {
     'busy': ['a_thousand_group_snapshots_are_of_one_instant'],
     'full': ['packages_are_upgraded_under_load', 'a_vhost_guest_outlives_kills_and_migrations', 'volumes_share_a_disk',
-        'a_thousand_group_snapshots_are_of_one_instant',
+        'a_thousand_group_snapshots_are_of_one_instant', 'bench_host_counts_each_request',
         'csi_exports_run_only_where_attached', 'status_sees_a_node_return', 'status_knows_other_hosts', 'bench_cleans_up_through_etcd',
         'a_drain_is_steered_from_another_host', 'an_encrypted_volume_is_maintained_without_its_key',
         '59fb146_refuses_encrypted_volumes', '74a02f9_refuses_encrypted_volumes',

@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: BSD-2-Clause
+"""scripts/bench host: servers that store data and run guests, with the packaged settings.
+
+Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COMMIT] [OPTIONS]  (needs root)
+
+  --row LIST        patterns such as 'down/*,*/vhost/*', which select from the standard rows (default: all). A full
+                    name, LAYOUT/FRONT-END/WORKLOAD, may be any combination of these:
+                      one     three servers, one volume, loop devices without a write cache
+                      cache   ... with a write cache
+                      down    ... with the daemon of node 3 killed
+                      pair    two servers and a witness
+                      many    16 volumes, which share the depth; each has at least one request in flight
+                      nbd, vhost
+                      write-4k-qd1, read-4k-qd1, write-4k-qd32, read-4k-qd32      random
+                      write-128k-qd8, read-128k-qd8, write-1m-qd1, read-1m-qd1    sequential
+                      write-4k-light      50 writes a second on each volume, at random times
+  --list            print the selected rows, and measure nothing
+  --rounds N        runs of each row (default: 3)
+  --seconds S       duration of each run (default: 2)
+  --against COMMIT  also measure that commit, or an optimized build directory, in paired rounds (may be repeated)
+  --links PROFILE   veth, frames, jumbo, 1g or shallow; see scripts/bench --help (default: frames)
+  --prefer-xdp      nodes use XDP, as on a physical NIC
+  --json            print JSON instead of a table
+
+Each volume has an `xbd export` on the host of node 1. fio is the NBD client; a built-in client serves vhost-user and the
+light load. Figures are medians of the rounds, with the spread of rate and p99. Per request, a row has:
+the CPU time of the machine, including the client and its start; the sleeps of all threads of the exports, and of one
+node; packets and bytes that the switch delivers, so without loopback traffic; the writes and flushes of one disk.
+Ratios are those of this tree to the other system, round by round.
+"""
+import argparse
+import fnmatch
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+from bench_lab import BUILD, TREE, Lab, Options, Row, Summary, machine_text, run, summary
+from compare_bench import build_commit, paired_ratios
+from host_lab import Layout, Servers, Xbd, start_lab
+from host_load import Load
+from links_bench import PROFILES
+
+LAYOUTS = {"one": Layout(), "cache": Layout(write_cache="on"), "down": Layout(has_dead_node=True),
+           "pair": Layout(is_pair=True), "many": Layout(volumes=16)}
+FRONT_ENDS = ("nbd", "vhost")
+WORKLOADS = {
+    "write-4k-qd1": Load("randwrite", 4, 1), "read-4k-qd1": Load("randread", 4, 1),
+    "write-4k-qd32": Load("randwrite", 4, 32), "read-4k-qd32": Load("randread", 4, 32),
+    "write-128k-qd8": Load("write", 128, 8), "read-128k-qd8": Load("read", 128, 8),
+    "write-1m-qd1": Load("write", 1024, 1), "read-1m-qd1": Load("read", 1024, 1),
+    "write-4k-light": Load("randwrite", 4, 1, rate=50),
+}
+ROWS = [f"{prefix}/{workload}" for prefix, workloads in {
+    "one/nbd": "write-4k-qd1 write-4k-qd32 read-4k-qd32 write-128k-qd8 read-128k-qd8",
+    "one/vhost": "write-4k-qd1 write-4k-qd32 read-4k-qd32",
+    "cache/nbd": "write-4k-qd1 write-4k-qd32",
+    "down/nbd": "write-4k-qd1 write-4k-qd32",
+    "pair/nbd": "write-4k-qd1 write-4k-qd32",
+    "many/nbd": "write-4k-qd32 read-4k-qd32 write-4k-light",
+    "many/vhost": "write-4k-qd32",
+}.items() for workload in workloads.split()]
+COSTS = [("machine_us_op", "CPU", "us", 0), ("export_sleeps_op", "export", "sleeps", 2), ("node_sleeps_op", "node", "sleeps", 2),
+         ("packets_op", "link", "packets", 1), ("link_bytes_op", "link", "bytes", 0), ("disk_writes_op", "disk", "writes", 2),
+         ("flushes_op", "disk", "flushes", 2)]
+OURS = "this tree"
+
+
+def select_rows(patterns: str) -> dict[str, list[str]]:
+    """By layout. Empty if a pattern selects nothing."""
+    every = [f"{a}/{b}/{c}" for a in LAYOUTS for b in FRONT_ENDS for c in WORKLOADS]
+    chosen: dict[str, list[str]] = {}
+    for pattern in patterns.split(","):
+        rows = [pattern] if pattern in every else fnmatch.filter(ROWS, pattern)
+        if not rows:
+            return {}
+        for row in rows:
+            of_layout = chosen.setdefault(row.split("/")[0], [])
+            of_layout += [row] * (row not in of_layout)
+    return chosen
+
+
+def parse_row(row: str) -> tuple[str, Load]:
+    layout, front_end, workload = row.split("/")
+    load = WORKLOADS[workload]
+    return front_end, load._replace(depth=max(1, load.depth // LAYOUTS[layout].volumes))
+
+
+def find_build(name: str) -> str:
+    if not os.path.exists(os.path.join(name, "user/cmd/xbdd")):
+        return os.path.join(build_commit(name), "build")
+    settings = Path(name, "meson-info/intro-buildoptions.json")
+    if settings.exists() and any(s["name"] == "optimization" and s["value"] in ("plain", "0")
+                                 for s in json.loads(settings.read_text())):
+        sys.exit(f"bench: {name} is built without optimization: name its commit instead")
+    return os.path.abspath(name)
+
+
+def lab_options(options: argparse.Namespace) -> list[str]:
+    return PROFILES[options.links].options.split() + ["--prefer-xdp"] * options.prefer_xdp
+
+
+def start_xbd(options: argparse.Namespace, layout: Layout, label: str, build: str = BUILD, settings: str = "") -> Xbd:
+    return Xbd(start_lab(label, layout, PROFILES[options.links].mtu, lab_options(options), build, settings), layout)
+
+
+def print_result(result: dict[str, Any]) -> None:
+    def with_spread(figure: Row, digits: int = 0) -> str:
+        return "{median:.{0}f} ({min:.{0}f}..{max:.{0}f})".format(digits, **figure)
+
+    figures: dict[str, Summary] = result["figures"]
+    for label, row in figures.items():
+        print(f"{result['row'] if label == OURS else '  ' + label[-23:]:25}{with_spread(row['iops']):>23}"
+              f"{row['p50_us']['median']:8.0f}{with_spread(row['p99_us']):>24}"
+              + "".join(f"{row[key]['median']:8.{digits}f}" if key in row else f"{'-':>8}" for key, _, _, digits in COSTS))
+        if ratios := result["ratios"].get(label):
+            print(f"{'    ratio':25}{with_spread(ratios['iops'], 2):>23}{ratios['p50_us']['median']:8.2f}"
+                  f"{with_spread(ratios['p99_us'], 2):>24}{ratios['machine_us_op']['median']:8.2f}")
+
+
+def measure_layout(options: argparse.Namespace, layout: Layout, rows: list[str], builds: dict[str, str]) -> list[dict[str, Any]]:
+    systems: list[Servers] = [start_xbd(options, layout, label, build) for label, build in builds.items()]
+    runs: dict[str, dict[str, list[Row]]] = {row: {s.label: [] for s in systems} for row in rows}
+    for n in range(options.rounds):
+        for row in rows:
+            for system in systems[n % len(systems):] + systems[:n % len(systems)]:
+                if figures := system.measure(*parse_row(row), options.seconds):
+                    runs[row][system.label].append(figures)
+    return [{"row": row, "figures": {label: summary(r) for label, r in of.items() if r},
+             "ratios": {label: paired_ratios(of[OURS], r) for label, r in of.items() if r and label != OURS}}
+            for row, of in runs.items()]
+
+
+def measure(options: argparse.Namespace) -> list[dict[str, Any]]:
+    builds = {OURS: BUILD} | {name: find_build(name) for name in options.against}
+    if not options.json:
+        print(f"medians (least..most) of {options.rounds} rounds; CPU and the columns after it are per request")
+        print(f"{'':80}" + "".join(f"{top:>8}" for _, top, _, _ in COSTS))
+        print(f"{'':25}{'per second':>23}{'p50 us':>8}{'p99 us':>24}" + "".join(f"{unit:>8}" for _, _, unit, _ in COSTS))
+    results = []
+    for name, rows in options.rows.items():
+        for result in measure_layout(options, LAYOUTS[name], rows, builds):
+            results.append(result)
+            if not options.json:
+                print_result(result)
+        Lab.all_down()
+    return results
+
+
+def parse(arguments: list[str]) -> argparse.Namespace:
+    p = Options(__doc__)
+    p.add_argument("--row", default="*")
+    p.add_argument("--rounds", type=int)
+    p.add_argument("--seconds", type=float)
+    p.add_argument("--against", action="append", default=[])
+    p.add_argument("--links", default="frames", choices=[name for name, links in PROFILES.items() if not links.lost_permille])
+    for flag in "--list", "--prefer-xdp":
+        p.add_argument(flag, action="store_true")
+    options = p.read(arguments)
+    options.rows = select_rows(options.row)
+    if not options.rows:
+        p.error(f"a pattern in {options.row} selects no row; --list prints the standard rows")
+    if any(value is not None and not 0 < value < 1e6 for value in (options.rounds, options.seconds)):
+        p.error("--rounds and --seconds must be positive")
+    options.rounds = options.rounds or 3
+    options.seconds = options.seconds or 2
+    return options
+
+
+def main(arguments: list[str]) -> None:
+    options = parse(arguments)
+    if options.list:
+        print("\n".join(row for rows in options.rows.values() for row in rows))
+        return
+    if "XBD_BUILD" not in os.environ:
+        run(os.path.join(TREE, "scripts", "build"), "user/cmd/xbd", "user/cmd/xbdd")
+    setup = {"machine": machine_text(), "links": options.links, "seconds": options.seconds}
+    if not options.json:
+        print("{machine}; links: {links}; runs of {seconds} s".format(**setup))
+    results = measure(options)
+    if options.json:
+        print(json.dumps(setup | {"results": results}, indent=1))

@@ -1,0 +1,185 @@
+# SPDX-License-Identifier: BSD-2-Clause
+"""The labs of scripts/bench host: three servers with block devices, and the counters of their kernel."""
+import abc
+import contextlib
+import glob
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from bench_lab import AREA_MB, WHOLE_LATENCY, Lab, Row, machine_busy_us, run
+from host_load import Client, Load, NbdClient, VhostClient, run_load
+
+WARM_UP = 0.03  # seconds; an idle volume first renews its lease
+
+
+class Layout(NamedTuple):
+    volumes: int = 1
+    write_cache: str = "off"
+    is_pair: bool = False
+    has_dead_node: bool = False
+
+
+class Servers(abc.ABC):
+    """A storage system in a lab. Its clients are on host 1."""
+
+    def __init__(self, lab: Lab, layout: Layout) -> None:
+        self.lab, self.layout, self.label = lab, layout, lab.label
+        self.state = f"/run/xbd-lab/{lab.name}"
+        self.volume_mb = AREA_MB // layout.volumes
+        self.volumes = [f"vol{n}" for n in range(layout.volumes)]
+        disks = json.loads(lab.run("status", "--json"))["disks"]
+        self.backing = os.path.dirname(disks)
+        # Both by host, for the storage daemons that run.
+        self.devices = {h: os.readlink(f"{disks}/node{h}.store") for h in lab.pids if h.isdigit()}
+        self.nodes = {h: lab.pids[h] for h in self.devices}
+        self.exports: list[int] = []
+        self.environment: list[str] = []  # of fio
+        self.children: dict[str, subprocess.Popen[bytes]] = {}
+
+    def on(self, host: str) -> list[str]:
+        return ["nsenter", f"--net=/run/netns/xbdlab-{self.lab.name}-{host}", "--"]
+
+    def spawn(self, host: str, name: str, *command: str) -> int:
+        """`lab down` ends all processes of a host."""
+        with open(f"{self.state}/log/{name}", "wb") as log:
+            self.children[name] = subprocess.Popen([*self.on(host), *command], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        return self.children[name].pid
+
+    def log(self, name: str) -> str:
+        return Path(self.state, "log", name).read_text(errors="replace")
+
+    def wait_for(self, what: str, condition: Callable[[], object]) -> None:
+        end = time.monotonic() + 120
+        while not condition():
+            for name, child in self.children.items():
+                if child.poll() is not None:
+                    sys.exit(f"bench: {name} has exited:\n{self.log(name)[-1500:]}")
+            if time.monotonic() > end:
+                sys.exit(f"bench: timeout while waiting for {what}")
+            time.sleep(0.05)
+
+    def run_fio(self, load: Load, seconds: float | None) -> Row:
+        """Without seconds, one pass over each volume."""
+        text = run(*self.on("1"), "env", *self.environment, "timeout", str(120 + (seconds or 0)),
+                   "fio", "--output-format=json", "--thread",
+                   "--group_reporting", WHOLE_LATENCY, "--norandommap", f"--rw={load.rw}", f"--bs={load.kib}k",
+                   f"--iodepth={load.depth}", f"--size={self.volume_mb}M",
+                   *(["--time_based", f"--runtime={seconds * 1000:.0f}ms"] if seconds else []),
+                   *(word for volume in self.volumes for word in (f"--name={volume}", *self.fio_words(volume))))
+        result = json.JSONDecoder().raw_decode(text, text.index("{"))[0]["jobs"][0]["write" if "write" in load.rw else "read"]
+        percentiles = result["lat_ns"]["percentile"]
+        return {"requests": result["total_ios"], "iops": result["iops"], "p50_us": percentiles["50.000000"] / 1000,
+                "p99_us": percentiles["99.000000"] / 1000}
+
+    def counters(self) -> Row:
+        """A replica's figures are the mean of those that run."""
+        ports = [link["stats64"]["tx"] for link in json.loads(run(*self.on("switch"), "ip", "-s", "-j", "link"))
+                 if link["ifname"].startswith("port-")]
+        disks = [Path("/sys/block", os.path.basename(device), "stat").read_text().split() for device in self.devices.values()]
+        writes, flushes = (sum(int(disk[field]) for disk in disks) / len(disks) for field in (4, 15))
+        return {"packets": sum(p["packets"] for p in ports), "link_bytes": sum(p["bytes"] for p in ports),
+                "disk_writes": writes - flushes, "flushes": flushes}  # the kernel counts an empty write for a flush
+
+    def count(self, load: Callable[[], Row]) -> Row:
+        """The figures of a load, and its costs per request."""
+        groups = {"export_sleeps": (self.exports, 1), "node_sleeps": (list(self.nodes.values()), len(self.nodes))}
+        before = self.counters()
+        slept, busy = {key: read_sleeps(pids) for key, (pids, _) in groups.items()}, machine_busy_us()
+        row = load()
+        costs = {"machine_us": machine_busy_us() - busy}
+        for key, (pids, divisor) in groups.items():  # by thread, because idle workers of io_uring exit
+            if pids:
+                costs[key] = sum(n - slept[key].get(thread, 0) for thread, n in read_sleeps(pids).items()) / divisor
+        costs |= {key: value - before[key] for key, value in self.counters().items()}
+        return row | {f"{key}_op": value / row["requests"] for key, value in costs.items()}
+
+    @abc.abstractmethod
+    def fio_words(self, volume: str) -> list[str]:
+        """The options that name a volume."""
+
+    @abc.abstractmethod
+    def measure(self, front_end: str, load: Load, seconds: float) -> Row | None:
+        """None: this system has no such row."""
+
+
+def read_sleeps(pids: list[int]) -> dict[str, int]:
+    sleeps = {}
+    for path in (p for pid in pids for p in glob.glob(f"/proc/{pid}/task/*/status")):
+        with contextlib.suppress(OSError):
+            if found := re.search(r"^voluntary_ctxt_switches:\s*(\d+)", Path(path).read_text(), re.MULTILINE):
+                sleeps[path] = int(found[1])
+    return sleeps
+
+
+def start_lab(label: str, layout: Layout, mtu: int, options: list[str], build: str, settings: str = "",
+              size_mb: int = AREA_MB, is_sparse: bool = False) -> Lab:
+    return Lab(f"host{len(Lab.running)}", label, "auto", mtu, 2 if layout.is_pair else 3, export_set=settings,
+               size_mb=size_mb, programs=build, is_sparse=is_sparse,
+               options=["--beside", "--vhost-user", "--write-cache", layout.write_cache,
+                        *["--witness"] * layout.is_pair, *options])
+
+
+class Xbd(Servers):
+    """Filled volumes, each with its `xbd export`."""
+
+    def __init__(self, lab: Lab, layout: Layout) -> None:
+        super().__init__(lab, layout)
+        self.sockets = {"vol0": {"nbd": f"{self.state}/nbd.sock", "vhost": f"{self.state}/export.vhost"}}
+        self.exports = [lab.pids["export"]]
+        if layout.volumes > 1:
+            self.split_volume()
+        self.run_fio(Load("write", 128, max(1, 8 // layout.volumes)), None)
+        if layout.has_dead_node:
+            lab.run("kill", "3")
+            del self.nodes["3"], self.devices["3"]
+            self.wait_for("node 3 to be marked down", self.is_degraded)
+
+    def split_volume(self) -> None:
+        config = next(c for c in (f"{self.state}/packaged.conf", f"{self.state}/xbd.conf") if os.path.exists(c))
+        xbd = [os.path.join(self.lab.build(), "user/cmd/xbd"), "--config", config]
+        self.lab.run("kill", "export")
+        self.exports = []
+        self.volumes = [f"guest{n}" for n in range(self.layout.volumes)]
+        for volume in self.volumes:
+            sockets = self.sockets[volume] = {kind: f"{self.state}/{volume}.{kind}" for kind in ("nbd", "vhost")}
+            run(*self.on("1"), *xbd, "volume", "create", volume, "--size", f"{self.volume_mb}M", "--replicas", "3")
+            self.exports.append(self.spawn("1", volume, *xbd, "export", volume, "--unix", sockets["nbd"],
+                                           "--vhost-user", sockets["vhost"]))
+        self.wait_for("the exports", lambda: all(re.search("^ready", self.log(v), re.MULTILINE) for v in self.volumes))
+
+    def status(self) -> dict[str, Any]:
+        status: dict[str, Any] = json.loads(self.lab.run("xbd", "export", "status", self.volumes[0], "--json"))
+        return status
+
+    def is_degraded(self) -> bool:
+        self.run_briefly("nbd", Load("randwrite", 4, 1), 0.1)
+        return any(replica["state"] == "down" for replica in self.status()["shards"][0]["replicas"])
+
+    def fio_words(self, volume: str) -> list[str]:
+        return ["--ioengine=nbd", f"--uri=nbd+unix:///{volume}?socket={self.sockets[volume]['nbd']}"]
+
+    @contextlib.contextmanager
+    def connect(self, front_end: str, load: Load) -> Iterator[list[Client]]:
+        kind = NbdClient if front_end == "nbd" else VhostClient
+        clients: list[Client] = [kind(self.sockets[v][front_end], self.volume_mb << 20, load) for v in self.volumes]
+        run_load(clients, load, WARM_UP)
+        yield clients
+        for client in clients:
+            client.close()
+
+    def run_briefly(self, front_end: str, load: Load, seconds: float) -> Row:
+        with self.connect(front_end, load) as clients:
+            return run_load(clients, load, seconds)
+
+    def measure(self, front_end: str, load: Load, seconds: float) -> Row:
+        if front_end == "nbd" and not load.rate:
+            return self.count(lambda: self.run_fio(load, seconds))
+        with self.connect(front_end, load) as clients:
+            return self.count(lambda: run_load(clients, load, seconds))

@@ -2,6 +2,7 @@
 """scripts/bench host: servers that store data and run guests, with the packaged settings.
 
 Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COMMIT] [OPTIONS]  (needs root)
+       scripts/bench host --offloads [--row LIST] [--minutes N] [OPTIONS]
 
   --row LIST        patterns such as 'down/*,*/vhost/*', which select from the standard rows (default: all). A full
                     name, LAYOUT/FRONT-END/WORKLOAD, may be any combination of these:
@@ -16,26 +17,35 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
                       write-4k-light      50 writes a second on each volume, at random times
   --list            print the selected rows, and measure nothing
   --rounds N        runs of each row (default: 3)
-  --seconds S       duration of each run (default: 2)
+  --seconds S       duration of each run (default: 2, with --offloads 0.1)
   --against COMMIT  also measure that commit, or an optimized build directory, in paired rounds (may be repeated)
+  --offloads        compare the default with ACK aggregation off and with fan-out off. The exit status is 1 if it is
+                    more than 5 % slower in a row
+  --minutes N       with --offloads: start no further rounds for undecided rows after this time (default: 5.5)
   --links PROFILE   veth, frames, jumbo, 1g or shallow; see scripts/bench --help (default: frames)
   --prefer-xdp      nodes use XDP, as on a physical NIC
   --json            print JSON instead of a table
 
-Each volume has an `xbd export` on the host of node 1. fio is the NBD client; a built-in client serves vhost-user and the
-light load. Figures are medians of the rounds, with the spread of rate and p99. Per request, a row has:
+Each volume has an `xbd export` on the host of node 1. fio is the NBD client; a built-in client serves vhost-user, the
+light load and --offloads. Figures are medians of the rounds, with the spread of rate and p99. Per request, a row has:
 the CPU time of the machine, including the client and its start; the sleeps of all threads of the exports, and of one
 node; packets and bytes that the switch delivers, so without loopback traffic; the writes and flushes of one disk.
 Ratios are those of this tree to the other system, round by round.
+
+--offloads alternates between three labs in short runs, at least 12 rounds of each row. It prints the ratio of the
+rates, or for the light load the inverse ratio of the median latencies, with a 99 % confidence interval. Rows whose
+interval contains 0.95 get more rounds. If time runs out, the estimate decides, and the verdict says "probably".
 """
 import argparse
 import fnmatch
 import json
 import os
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
+import host_offloads
 from bench_lab import BUILD, TREE, Lab, Options, Row, Summary, machine_text, run, summary
 from compare_bench import build_commit, paired_ratios
 from host_lab import Layout, Servers, Xbd, start_lab
@@ -61,6 +71,8 @@ ROWS = [f"{prefix}/{workload}" for prefix, workloads in {
     "many/nbd": "write-4k-qd32 read-4k-qd32 write-4k-light",
     "many/vhost": "write-4k-qd32",
 }.items() for workload in workloads.split()]
+# By label: the setting, and the key in the export's status that it turns off.
+SWITCHED_OFF = {"no ACK aggregation": ('fold = "off";', "fold"), "no fan-out": ("fan_out = false;", "fan_out")}
 COSTS = [("machine_us_op", "CPU", "us", 0), ("export_sleeps_op", "export", "sleeps", 2), ("node_sleeps_op", "node", "sleeps", 2),
          ("packets_op", "link", "packets", 1), ("link_bytes_op", "link", "bytes", 0), ("disk_writes_op", "disk", "writes", 2),
          ("flushes_op", "disk", "flushes", 2)]
@@ -148,23 +160,64 @@ def measure(options: argparse.Namespace) -> list[dict[str, Any]]:
     return results
 
 
+def compare_layout(options: argparse.Namespace, layout: Layout, rows: list[str],
+                   end: float) -> dict[str, dict[str, host_offloads.Estimate]]:
+    """A lab for each setting: the exports of a host would share their BPF programs."""
+    def speed(row: str, setting: str) -> float:
+        front_end, load = parse_row(row)
+        figures = systems[setting].run_briefly(front_end, load, options.seconds)
+        return 1 / figures["p50_us"] if load.rate else figures["iops"]
+
+    systems = {host_offloads.DEFAULT: start_xbd(options, layout, host_offloads.DEFAULT)}
+    for label, (setting, key) in SWITCHED_OFF.items():
+        systems[label] = start_xbd(options, layout, label, settings=setting)
+        if systems[label].status()["net"][key]:
+            sys.exit(f"bench: {setting} has no effect")
+        if not (net := systems[host_offloads.DEFAULT].status()["net"])[key]:
+            print(f"bench: the default has {label} either: {net.get(key + '_why')}", file=sys.stderr)
+    return host_offloads.compare(rows, list(SWITCHED_OFF), speed, lambda: time.monotonic() < end)
+
+
+def compare_offloads(options: argparse.Namespace) -> list[dict[str, Any]]:
+    end = time.monotonic() + 60 * options.minutes
+    shares = {name: len(rows) + 2 for name, rows in options.rows.items()}  # starting the labs takes as long as two rows
+    results = []
+    if not options.json:
+        print((f"{'speed of the default by':25}" + "".join(f"  {label + ', rounds':44}" for label in SWITCHED_OFF)).rstrip())
+    for name, rows in options.rows.items():
+        now, left = time.monotonic(), sum(shares.values())
+        for row, found in compare_layout(options, LAYOUTS[name], rows, now + (end - now) * shares.pop(name) / left).items():
+            results.append({"row": row, "fails": any(e.fails() for e in found.values()),
+                            "ratios": {label: e._asdict() | {"verdict": e.verdict()} for label, e in found.items()}})
+            if not options.json:
+                print((f"{row:25}" + "".join(f"  {e.ratio:.3f} ({e.low:.3f}..{e.high:.3f}) {e.rounds:4}  {e.verdict():17}"
+                                             for e in found.values())).rstrip())
+        Lab.all_down()
+    return results
+
+
 def parse(arguments: list[str]) -> argparse.Namespace:
     p = Options(__doc__)
     p.add_argument("--row", default="*")
     p.add_argument("--rounds", type=int)
     p.add_argument("--seconds", type=float)
+    p.add_argument("--minutes", type=float)
     p.add_argument("--against", action="append", default=[])
     p.add_argument("--links", default="frames", choices=[name for name, links in PROFILES.items() if not links.lost_permille])
-    for flag in "--list", "--prefer-xdp":
+    for flag in "--list", "--offloads", "--prefer-xdp":
         p.add_argument(flag, action="store_true")
     options = p.read(arguments)
     options.rows = select_rows(options.row)
     if not options.rows:
         p.error(f"a pattern in {options.row} selects no row; --list prints the standard rows")
-    if any(value is not None and not 0 < value < 1e6 for value in (options.rounds, options.seconds)):
-        p.error("--rounds and --seconds must be positive")
-    options.rounds = options.rounds or 3
-    options.seconds = options.seconds or 2
+    if any(value is not None and not 0 < value < 1e6 for value in (options.rounds, options.seconds, options.minutes)):
+        p.error("--rounds, --seconds and --minutes must be positive")
+    if options.offloads and (options.against or options.rounds):
+        p.error("--offloads takes no --against or --rounds")
+    if options.minutes and not options.offloads:
+        p.error("--minutes needs --offloads")
+    options.rounds, options.minutes = options.rounds or 3, options.minutes or 5.5
+    options.seconds = options.seconds or (0.1 if options.offloads else 2)
     return options
 
 
@@ -178,6 +231,8 @@ def main(arguments: list[str]) -> None:
     setup = {"machine": machine_text(), "links": options.links, "seconds": options.seconds}
     if not options.json:
         print("{machine}; links: {links}; runs of {seconds} s".format(**setup))
-    results = measure(options)
+    results = compare_offloads(options) if options.offloads else measure(options)
     if options.json:
         print(json.dumps(setup | {"results": results}, indent=1))
+    if slower := [result["row"] for result in results if result.get("fails")]:
+        sys.exit(f"bench: the default is more than 5 % slower in: {' '.join(slower)}")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """scripts/bench host: servers that store data and run guests, with the packaged settings.
 
-Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COMMIT] [OPTIONS]  (needs root)
+Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COMMIT] [--peer ceph] [OPTIONS]  (needs root)
        scripts/bench host --offloads [--row LIST] [--minutes N] [OPTIONS]
 
   --row LIST        patterns such as 'down/*,*/vhost/*', which select from the standard rows (default: all). A full
@@ -19,6 +19,8 @@ Usage: scripts/bench host [--row LIST] [--rounds N] [--seconds S] [--against COM
   --rounds N        runs of each row (default: 3)
   --seconds S       duration of each run (default: 2, with --offloads 0.1)
   --against COMMIT  also measure that commit, or an optimized build directory, in paired rounds (may be repeated)
+  --peer ceph       also measure Ceph RBD, in the NBD rows except pair and light. It has three OSDs on the same hosts,
+                    links and disks, and fio uses librbd. Needs the packages ceph-mon, ceph-osd and ceph-common
   --offloads        compare the default with ACK aggregation off and with fan-out off. The exit status is 1 if it is
                     more than 5 % slower in a row
   --minutes N       with --offloads: start no further rounds for undecided rows after this time (default: 5.5)
@@ -45,6 +47,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+import host_ceph
 import host_offloads
 from bench_lab import BUILD, TREE, Lab, Options, Row, Summary, machine_text, run, summary
 from compare_bench import build_commit, paired_ratios
@@ -133,6 +136,8 @@ def print_result(result: dict[str, Any]) -> None:
 
 def measure_layout(options: argparse.Namespace, layout: Layout, rows: list[str], builds: dict[str, str]) -> list[dict[str, Any]]:
     systems: list[Servers] = [start_xbd(options, layout, label, build) for label, build in builds.items()]
+    if options.peer and not layout.is_pair and any(host_ceph.has_row(*parse_row(row)) for row in rows):
+        systems.append(host_ceph.Ceph(layout, PROFILES[options.links].mtu, lab_options(options), systems[0].backing))
     runs: dict[str, dict[str, list[Row]]] = {row: {s.label: [] for s in systems} for row in rows}
     for n in range(options.rounds):
         for row in rows:
@@ -203,6 +208,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     p.add_argument("--seconds", type=float)
     p.add_argument("--minutes", type=float)
     p.add_argument("--against", action="append", default=[])
+    p.add_argument("--peer", choices=["ceph"])
     p.add_argument("--links", default="frames", choices=[name for name, links in PROFILES.items() if not links.lost_permille])
     for flag in "--list", "--offloads", "--prefer-xdp":
         p.add_argument(flag, action="store_true")
@@ -212,8 +218,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         p.error(f"a pattern in {options.row} selects no row; --list prints the standard rows")
     if any(value is not None and not 0 < value < 1e6 for value in (options.rounds, options.seconds, options.minutes)):
         p.error("--rounds, --seconds and --minutes must be positive")
-    if options.offloads and (options.against or options.rounds):
-        p.error("--offloads takes no --against or --rounds")
+    if options.offloads and (options.against or options.peer or options.rounds):
+        p.error("--offloads takes no --against, --peer or --rounds")
     if options.minutes and not options.offloads:
         p.error("--minutes needs --offloads")
     options.rounds, options.minutes = options.rounds or 3, options.minutes or 5.5
@@ -226,6 +232,8 @@ def main(arguments: list[str]) -> None:
     if options.list:
         print("\n".join(row for rows in options.rows.values() for row in rows))
         return
+    if options.peer:
+        host_ceph.find_version()
     if "XBD_BUILD" not in os.environ:
         run(os.path.join(TREE, "scripts", "build"), "user/cmd/xbd", "user/cmd/xbdd")
     setup = {"machine": machine_text(), "links": options.links, "seconds": options.seconds}

@@ -1,23 +1,23 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "engine/replica/fair.h"
 
-#include <string.h>
-
-#include "base/minmax.h"
-
-#define ROUND_NS	(100 * NS_MS) /* throttled disks work in bursts of this period */
-#define ROUND_SAMPLES	8u
-#define BASE_NS		(10 * NS_S)
-#define BLOCKS_PER_COST 8u
+#define ROUND_NS       (100 * NS_MS) /* throttled disks work in bursts of this period */
+#define ROUND_SAMPLES  8u
+#define PROBE_MAX_NS   (4 * ROUND_NS)
+#define USELESS_ROUNDS 3u /* in a row undo a cut: single rounds are noisy */
+#define UNDO_MIN_NS    (500 * NS_MS)
+#define BASE_NS	       (10 * NS_S)
 
 void fair_init(struct fair *f, void (*start)(void *ctx, struct fair_op *op), void *ctx)
 {
 	*f = (struct fair){.start = start, .ctx = ctx, .depth = UINT32_MAX, .round.number = 1};
+	for (unsigned k = 0; k < FAIR_KINDS; k++)
+		f->base_ns[k] = UINT32_MAX;
 	for (unsigned i = 0; i < FAIR_FLOWS; i++)
 		list_init(&f->flows[i].waiting);
 }
 
-static uint8_t find_flow(struct fair *f, const struct xbd_uuid *volume)
+uint8_t fair_find_flow(struct fair *f, const struct xbd_uuid *volume)
 {
 	uint32_t oldest = FAIR_FLOWS;
 
@@ -35,79 +35,192 @@ static uint8_t find_flow(struct fair *f, const struct xbd_uuid *volume)
 	if (oldest == FAIR_FLOWS)
 		return FAIR_FLOWS - 1;
 	f->flows[oldest].volume = *volume;
+	f->flows[oldest].round = f->round.number;
 	return (uint8_t)oldest;
 }
 
-static void start_op(struct fair *f, uint64_t now_ns, struct fair_op *op)
+/* At the limit, a flow that had to wait is deeper than one that did not. */
+static uint64_t rank_usage(const struct fair_usage *u)
 {
-	struct fair_flow *flow = op->flow;
-
-	flow->running += op->cost;
-	f->round.deepest = (uint32_t)max_u64(f->round.deepest, flow->running);
-	f->round.flows += flow->round != f->round.number;
-	flow->round = f->round.number;
-	op->since_ns = now_ns;
-	f->start(f->ctx, op);
+	return 2ull * u->deepest + u->limited;
 }
 
-void fair_submit(struct fair *f, uint64_t now_ns, struct fair_op *op, const struct xbd_uuid *volume,
-		 uint32_t blocks, uint8_t *hint)
+/* NULL = several are equally deep. */
+static const struct fair_usage *find_deepest(const struct fair *f)
 {
-	if (*hint >= f->nflows || !uuid_equal(&f->flows[*hint].volume, volume))
-		*hint = find_flow(f, volume);
-	*op = (struct fair_op){
-		.flow = &f->flows[*hint], .cost = 1 + blocks / BLOCKS_PER_COST, .since_ns = now_ns};
-	if (op->flow->running < f->depth && list_is_empty(&op->flow->waiting)) {
-		start_op(f, now_ns, op);
-		return;
+	const struct fair_usage *deepest = NULL;
+	uint64_t rank = 0;
+
+	for (uint32_t i = 0; i < f->nflows; i++) {
+		const struct fair_usage *u = &f->flows[i].usage;
+
+		if (rank_usage(u) >= rank)
+			deepest = rank_usage(u) > rank ? u : NULL;
+		rank = max_u64(rank, rank_usage(u));
 	}
-	list_append(&op->flow->waiting, &op->link);
-	f->nwaiting++;
+	return deepest;
+}
+
+static bool is_active(const struct fair_usage *u)
+{
+	return u->deepest || u->samples[FAIR_READ] || u->samples[FAIR_WRITE];
+}
+
+struct round_result {
+	struct fair_point point;
+	uint32_t flows, deepest;
+	bool limited;
+};
+
+static struct round_result measure_round(const struct fair *f)
+{
+	const struct fair_usage *deepest = find_deepest(f);
+	uint64_t sum_ns[FAIR_KINDS] = {0}, samples[FAIR_KINDS] = {0};
+	struct round_result r = {0};
+
+	for (uint32_t i = 0; i < f->nflows; i++) {
+		const struct fair_usage *u = &f->flows[i].usage;
+
+		r.flows += is_active(u);
+		r.deepest = (uint32_t)max_u64(r.deepest, u->deepest);
+		r.limited |= u->limited;
+		for (unsigned k = 0; k < FAIR_KINDS; k++) {
+			sum_ns[k] += u->latency_ns[k];
+			samples[k] += u->samples[k];
+			r.point.is_shared[k] |= u != deepest && u->samples[k];
+		}
+	}
+	for (unsigned k = 0; k < FAIR_KINDS; k++)
+		r.point.latency_ns[k] = samples[k] ? sum_ns[k] / samples[k] + 1 : 0;
+	r.point.depth = (uint32_t)min_u64(f->depth, r.deepest);
+	return r;
+}
+
+static uint64_t target_ns(const struct fair *f, unsigned kind)
+{
+	return max_u64(max_u64(FAIR_TARGET_NS, f->base_ns[kind] * 3 / 2), f->raised_ns[kind]);
 }
 
 /* Latency is proportional to depth once the disk is saturated. */
-static uint32_t scale_depth(const struct fair *f, uint32_t depth, uint64_t latency_ns)
+static uint32_t scale_depth(const struct fair *f, const struct fair_point *p, bool limited)
 {
-	uint64_t target_ns = max_u64(FAIR_TARGET_NS, f->base_ns * 3 / 2);
-	uint64_t scaled = (depth * target_ns + latency_ns / 2) / latency_ns;
+	uint64_t depth = UINT32_MAX;
 
-	if (latency_ns <= target_ns && !f->round.limited)
-		return UINT32_MAX;
-	return (uint32_t)max_u64(1, min_u64(scaled, UINT16_MAX));
-}
+	for (unsigned k = 0; k < FAIR_KINDS; k++) {
+		uint64_t ns = p->latency_ns[k], target = target_ns(f, k);
 
-static uint32_t choose_depth(struct fair *f, uint64_t now_ns, uint64_t latency_ns)
-{
-	uint32_t depth = (uint32_t)min_u64(f->depth, f->round.deepest), probed = f->probed_depth;
-
-	f->probed_depth = 0;
-	if (f->round.flows < 2)
-		return UINT32_MAX;
-	if (probed) {
-		f->base_ns = latency_ns;
-		f->base_expires_at = now_ns + BASE_NS;
-		return scale_depth(f, probed, f->probed_ns);
+		if (p->is_shared[k] && (limited || ns > target))
+			depth = min_u64(depth,
+					min_u64((p->depth * target + ns / 2) / ns, UINT16_MAX));
 	}
-	f->base_ns = min_u64(f->base_ns, latency_ns);
-	if (latency_ns <= FAIR_TARGET_NS || now_ns < f->base_expires_at || !depth)
-		return scale_depth(f, depth, latency_ns);
-	f->probed_depth = depth;
-	f->probed_ns = latency_ns;
-	return 1;
+	return (uint32_t)max_u64(1, depth);
 }
 
-static void end_round(struct fair *f, uint64_t now_ns)
+/* Is this kind still too slow, and has it gained under a quarter of what the cuts should give? */
+static bool is_unhelped(const struct fair *f, const struct fair_point *p, unsigned kind)
 {
-	uint32_t depth = choose_depth(f, now_ns, f->round.latency_ns / f->round.samples + 1);
-	uint64_t number = f->round.number + 1;
-	uint32_t deepest = f->round.deepest;
+	uint64_t ns = p->latency_ns[kind], depth = f->uncut.depth;
 
-	memset(&f->round, 0, sizeof(f->round));
-	f->round.number = number;
-	f->round.began_at = now_ns;
-	if (f->probed_depth || depth < deepest / 2)
+	return f->uncut.is_shared[kind] && ns > target_ns(f, kind) &&
+	       4 * ns * depth > f->uncut.latency_ns[kind] * (3 * depth + f->depth);
+}
+
+/* A passing disturbance looks the same, so an undo holds for long only if it recurs. */
+static void raise_targets(struct fair *f, uint64_t now_ns, const struct fair_point *p)
+{
+	bool recurs = f->undo_ns && now_ns - f->undone_at < 2 * BASE_NS;
+
+	f->undo_ns = recurs ? min_u64(2 * f->undo_ns, BASE_NS) : UNDO_MIN_NS;
+	f->undone_at = now_ns;
+	for (unsigned k = 0; k < FAIR_KINDS; k++)
+		if (is_unhelped(f, p, k))
+			f->raised_ns[k] = min_u64(p->latency_ns[k], f->uncut.latency_ns[k]) * 5 / 4;
+}
+
+/* After a round below uncut.depth. True = the cuts are to be undone. */
+static bool judge_cuts(struct fair *f, uint64_t now_ns, const struct fair_point *p)
+{
+	if (!is_unhelped(f, p, FAIR_READ) && !is_unhelped(f, p, FAIR_WRITE)) {
+		f->uncut = *p;
+		f->useless_rounds = 0;
+	} else if (++f->useless_rounds == USELESS_ROUNDS) {
+		raise_targets(f, now_ns, p);
+		f->useless_rounds = 0;
+		return true;
+	}
+	return false;
+}
+
+static bool wants_probe(const struct fair *f, uint64_t now_ns, const struct fair_point *p)
+{
+	for (unsigned k = 0; k < FAIR_KINDS; k++)
+		if (p->is_shared[k] && p->latency_ns[k] > FAIR_TARGET_NS &&
+		    now_ns >= f->base_expires_at[k])
+			return true;
+	return false;
+}
+
+/* A light volume may need more than one round to give a sample. */
+static bool probe_lacks_sample(const struct fair *f, const struct fair_point *p)
+{
+	for (unsigned k = 0; k < FAIR_KINDS; k++)
+		if (f->uncut.is_shared[k] && !p->latency_ns[k])
+			return true;
+	return false;
+}
+
+static uint32_t end_probe(struct fair *f, uint64_t now_ns, const struct fair_point *p)
+{
+	for (unsigned k = 0; k < FAIR_KINDS; k++) {
+		f->base_ns[k] = p->latency_ns[k] ?: f->base_ns[k];
+		if (p->latency_ns[k] || f->uncut.is_shared[k])
+			f->base_expires_at[k] = now_ns + BASE_NS;
+	}
+	f->is_probing = false;
+	return scale_depth(f, &f->uncut, true);
+}
+
+static uint32_t choose_depth(struct fair *f, uint64_t now_ns, const struct round_result *r)
+{
+	const struct fair_point *p = &r->point;
+	bool is_cut = f->depth < f->uncut.depth;
+
+	if (now_ns - f->undone_at >= f->undo_ns)
+		f->raised_ns[FAIR_READ] = f->raised_ns[FAIR_WRITE] = 0;
+	if (f->is_probing)
+		return end_probe(f, now_ns, p);
+	if (is_cut && judge_cuts(f, now_ns, p))
+		return f->uncut.depth;
+	if (r->flows < 2)
+		return UINT32_MAX;
+	if (!p->depth || !(p->is_shared[FAIR_READ] || p->is_shared[FAIR_WRITE]))
+		return f->depth;
+	for (unsigned k = 0; k < FAIR_KINDS; k++)
+		f->base_ns[k] = min_u64(f->base_ns[k], p->latency_ns[k] ?: UINT64_MAX);
+	f->is_probing = wants_probe(f, now_ns, p);
+	if (f->is_probing || !is_cut)
+		f->uncut = *p;
+	return f->is_probing ? 1 : scale_depth(f, p, r->limited);
+}
+
+static __attribute__((noinline)) void end_round(struct fair *f, uint64_t now_ns)
+{
+	struct round_result r = measure_round(f);
+
+	if (f->is_probing && probe_lacks_sample(f, &r.point) &&
+	    now_ns - f->round.began_at < PROBE_MAX_NS)
+		return;
+	f->depth = choose_depth(f, now_ns, &r);
+	if (f->is_probing || f->depth < r.deepest / 2)
 		f->changed_at = now_ns;
-	f->depth = depth;
+	for (uint32_t i = 0; i < f->nflows; i++) {
+		if (is_active(&f->flows[i].usage))
+			f->flows[i].round = f->round.number;
+		f->flows[i].usage = (struct fair_usage){0};
+	}
+	f->round.number++;
+	f->round.began_at = now_ns;
+	f->round.samples = 0;
 }
 
 static bool is_draining(const struct fair *f, const struct fair_op *op)
@@ -121,7 +234,8 @@ void fair_complete(struct fair *f, uint64_t now_ns, struct fair_op *op)
 	if (is_draining(f, op)) { /* the queue of the old depth delays all that starts now */
 		f->changed_at = f->round.began_at = now_ns;
 	} else if (op->since_ns >= f->changed_at) {
-		f->round.latency_ns += now_ns - op->since_ns;
+		op->flow->usage.latency_ns[op->kind] += now_ns - op->since_ns;
+		op->flow->usage.samples[op->kind]++;
 		f->round.samples++;
 	}
 	op->flow->running -= op->cost;
@@ -139,8 +253,8 @@ static void start_waiting(struct fair *f, uint64_t now_ns, uint32_t depth)
 		       (flow->running < depth || now_ns - op->since_ns >= FAIR_WAIT_MAX_NS)) {
 			list_remove(&op->link);
 			f->nwaiting--;
-			f->round.limited = true;
-			start_op(f, now_ns, op);
+			flow->usage.limited = true;
+			fair_start(f, now_ns, op);
 		}
 	}
 }

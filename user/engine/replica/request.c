@@ -39,6 +39,7 @@ void replica_submit_shared(struct replica *r, struct replica_shard *sh, struct r
 	const struct xbd_state *state = store_state(r->store, sh->id);
 
 	fair_submit(&r->fair, r->now, &req->fair, &state->rec.volume,
+		    req->op.kind == STORE_READ ? FAIR_READ : FAIR_WRITE,
 		    req->class < BUF_CLASSES ? req->count : 0, &sh->flow);
 	r->counters.deferred += list_is_linked(&req->fair.link);
 }

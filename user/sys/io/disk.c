@@ -105,8 +105,32 @@ static void prep_transfer(struct disk_req *r, struct io_uring_sqe *sqe)
 		sqe->buf_index = (uint16_t)area;
 		d->info.fixed_ops++;
 	}
-	if (op->kind == DISK_WRITE && op->flags & DISK_FUA)
+	r->synced = op->kind == DISK_WRITE && (op->flags & DISK_FUA || d->cache.is_absent);
+	if (r->synced)
 		sqe->rw_flags = RWF_DSYNC;
+}
+
+static void check_cache(struct io_disk *d)
+{
+	d->cache.checked_at = loop_now(d->loop);
+	d->cache.is_absent = d->info.block_device && d->info.direct && !io_disk_has_write_cache(d);
+}
+
+/* False = all writes that have ended are durable already. */
+static bool prep_flush(struct disk_req *r, struct io_uring_sqe *sqe)
+{
+	struct io_disk *d = r->d;
+
+	if (loop_now(d->loop) - d->cache.checked_at >= NS_S)
+		check_cache(d);
+	r->covers = d->cache.writes;
+	if (d->cache.is_absent && d->cache.flushed == r->covers) {
+		d->info.skipped_flushes++;
+		io_uring_prep_nop(sqe); /* `done` must come from the loop */
+		return false;
+	}
+	io_uring_prep_fsync(sqe, d->fd, IORING_FSYNC_DATASYNC);
+	return true;
 }
 
 /*
@@ -140,7 +164,8 @@ static void start_request(struct disk_req *r)
 		prep_transfer(r, sqe);
 		break;
 	case DISK_FLUSH:
-		io_uring_prep_fsync(sqe, d->fd, IORING_FSYNC_DATASYNC);
+		if (!prep_flush(r, sqe))
+			return;
 		break;
 	default:
 		/* The length is 64 bits wide and goes where a buffer's address would. */
@@ -191,6 +216,10 @@ static void on_cqe(struct loop_cb *cb, int res, unsigned flags)
 	struct disk_op *op = r->op;
 
 	XBD_ASSERT(op);
+	if (op->kind == DISK_WRITE)
+		r->d->cache.writes += !r->synced;
+	else if (op->kind == DISK_FLUSH && res >= 0)
+		r->d->cache.flushed = max_u64(r->d->cache.flushed, r->covers);
 	if (disk_refuses(r->d, op)) {
 		req_end(r, -ENODEV);
 	} else if (res == -EAGAIN || res == -EINTR) {
@@ -270,6 +299,8 @@ static void init_disk(struct io_disk *d, struct loop *l, int fd, const struct di
 	d->info.block_device = p->block_device;
 	d->info.mem_align = p->mem_align;
 	d->info.memory = p->memory;
+	d->cache.writes = 1;
+	check_cache(d);
 	if (p->memory)
 		disk_memory_setup(d);
 	for (unsigned i = IO_DISK_DEPTH; i-- > 0;) {

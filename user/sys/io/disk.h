@@ -27,6 +27,7 @@ struct io_disk;
 	X(writes, "writes completed")                                                              \
 	X(fua, "writes with forced unit access (FUA)")                                             \
 	X(flushes, "flushes completed")                                                            \
+	X(skipped_flushes, "flushes that a device without a write cache did not need")             \
 	X(discards, "discards completed")                                                          \
 	X(discard_bytes, "bytes discarded")                                                        \
 	X(read_bytes, "bytes read")                                                                \
@@ -78,7 +79,7 @@ struct disk *io_disk_get(struct io_disk *d);
  */
 unsigned io_disk_run(struct io_disk *d);
 void io_disk_info(const struct io_disk *d, struct io_disk_info *out);
-/* The kernel's current setting, for display only: it can change at any time. */
+/* The kernel's current setting, which can change at any time: durability must not depend on it. */
 bool io_disk_has_write_cache(const struct io_disk *d);
 /* Each from the turn of the loop that submitted the operation to the one that ended it; a discard
  * counts as `trim`. */

@@ -21,10 +21,12 @@ struct disk_req {
 	struct loop_cb cb;
 	struct io_disk *d;
 	struct disk_op *op;
-	uint64_t pos; /* bytes of op done */
-	uint32_t len; /* bytes asked for in the running transfer */
-	bool bounce;  /* the running transfer uses the bounce buffer */
-	bool stuck;   /* the last transfer moved nothing */
+	uint64_t pos;	 /* bytes of op done */
+	uint32_t len;	 /* bytes asked for in the running transfer */
+	bool bounce;	 /* the running transfer uses the bounce buffer */
+	bool stuck;	 /* the last transfer moved nothing */
+	bool synced;	 /* the running write has RWF_DSYNC */
+	uint64_t covers; /* a flush: disk_cache.writes when it started */
 	struct disk_req *next;
 };
 
@@ -41,6 +43,18 @@ struct disk_outage {
 	int halt_error;
 };
 
+/*
+ * io_uring gives each flush to a worker thread, even one that the kernel then drops. So on a device
+ * without a write cache all writes have RWF_DSYNC, which is free there and stays durable if the
+ * cache is switched on. A flush is skipped if no other write has ended since the last real one.
+ */
+struct disk_cache {
+	bool is_absent; /* as of checked_at; only speed depends on it */
+	uint64_t checked_at;
+	uint64_t writes;  /* ended without RWF_DSYNC, + 1 for those of earlier processes */
+	uint64_t flushed; /* ... that a flush has covered */
+};
+
 struct io_disk {
 	struct disk disk;
 	struct loop *loop;
@@ -48,6 +62,7 @@ struct io_disk {
 	struct io_disk_info info;
 	struct latencies latencies;
 	struct disk_watch watch;
+	struct disk_cache cache;
 	uint64_t size_checked_at;
 	uint64_t last_size;
 	bool shrunk;

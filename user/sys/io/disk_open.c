@@ -163,8 +163,8 @@ static int probe_block_device(struct open_ctx *c, int fd, dev_t dev)
 		return FAIL(c, -errno, "cannot read the device's size: %s", strerror(errno));
 	p->block_size = (uint32_t)ssz;
 	p->mem_align = p->block_size;
-	/* A write cache can be enabled at any time, so always flush: the kernel drops flushes while
-	 * the device has none. */
+	/* A write cache can be enabled at any time, so the store always flushes: see struct
+	 * disk_cache. */
 	p->volatile_cache = true;
 	p->discard = number_attr(dev, "queue/discard_max_bytes") > 0;
 	p->rotational = number_attr(dev, "queue/rotational");

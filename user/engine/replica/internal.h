@@ -181,6 +181,14 @@ struct done_entry {
 	uint32_t count;
 };
 
+/* Full-size writes whose times at the store overlap. Owner: burst.c */
+struct replica_burst {
+	uint32_t running, parts;
+	uint32_t expected; /* parts of the previous burst */
+	uint64_t began_at;
+	uint64_t waits_until; /* UINT64_MAX = the journal does not wait */
+};
+
 struct replica {
 	struct replica_config cfg;
 	struct replica_ops ops;
@@ -208,6 +216,7 @@ struct replica {
 	struct list assembly; /* requests that lack fragments, oldest activity first */
 	struct buf_pool pool[BUF_CLASSES];
 	struct fair fair;
+	struct replica_burst burst;
 	struct replica_reserve reserve;
 
 	struct queued_ack acks[ACKS_QUEUED];
@@ -225,6 +234,11 @@ struct replica {
 /* For copies into this shard; up to a second old. */
 uint32_t replica_get_shard_reserve(struct replica *r, const struct replica_shard *sh);
 uint64_t replica_count_reserve(struct replica *r);
+
+/* --- burst.c: a WRITE of XBD_OP_BLOCKS with data is submitted, or has ended --- */
+void replica_begin_part(struct replica *r);
+void replica_end_part(struct replica *r);
+void replica_tick_burst(struct replica *r);
 
 /* --- compare.c --- */
 bool replica_wants_comparison(const struct replica *r, const struct replica_shard *sh);

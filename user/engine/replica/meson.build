@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-replica_src = files('ack.c', 'answer.c', 'assembly.c', 'book.c', 'change.c', 'compare.c',
+replica_src = files('ack.c', 'answer.c', 'assembly.c', 'book.c', 'burst.c', 'change.c', 'compare.c',
     'copy.c', 'create.c', 'cuts.c', 'damage.c', 'fair.c', 'forward.c', 'info.c',
     'lease.c', 'peek.c', 'promise.c', 'read.c', 'repaired.c', 'replica.c', 'request.c', 'reserve.c', 'shard.c', 'state.c',
     'sync.c', 'write.c')

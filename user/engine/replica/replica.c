@@ -230,6 +230,7 @@ void replica_tick(struct replica *r, uint64_t now_ns)
 	r->now = now_ns;
 	replica_tick_assembly(r);
 	replica_tick_promises(r);
+	replica_tick_burst(r);
 	replica_flush_repaired(r);
 }
 
@@ -255,7 +256,7 @@ uint64_t replica_deadline(const struct replica *r)
 	uint64_t at = replica_get_assembly_deadline(r), reply_at = replica_get_repaired_deadline(r);
 
 	at = min_u64(min_u64(reply_at, at), fair_deadline(&r->fair));
-	return min_u64(r->promises_at, at);
+	return min_u64(min_u64(r->promises_at, r->burst.waits_until), at);
 }
 
 bool replica_idle(const struct replica *r)
@@ -366,7 +367,7 @@ struct replica *replica_new(const struct replica_config *cfg, const struct repli
 	r->ops = *ops;
 	r->ctx = ctx;
 	r->now = r->start_ns = now_ns;
-	r->promises_at = UINT64_MAX;
+	r->promises_at = r->burst.waits_until = UINT64_MAX;
 	list_init(&r->assembly);
 	set_config(r, cfg);
 	r->shards = calloc(r->shards_max, sizeof(*r->shards));

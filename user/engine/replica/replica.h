@@ -24,6 +24,7 @@
  *   repaired           replies to REPAIR, combined
  *   ack, answer        what leaves the replica
  *   shard, request     the tables: shards; requests and their buffers
+ *   burst              one commit for all parts of a large write
  *   fair               shares the disk among volumes
  *
  * `internal.h` has the structs and what the files share.
@@ -71,6 +72,8 @@ struct replica_ops {
 	void (*administer)(void *ctx, const struct xbd_hdr *request, struct xbd_info *info);
 	/* As store_count_data. NULL: no space is reserved for clients. */
 	uint32_t (*count_data)(const struct store *st, uint32_t shard);
+	/* As store_hold_journal. NULL: the parts of a large write do not wait for each other. */
+	void (*hold_journal)(struct store *st, uint32_t writes);
 	/* As background_charge_listing. NULL: comparisons are not limited. */
 	uint64_t (*charge_listing)(void *ctx, uint64_t took_ns);
 };

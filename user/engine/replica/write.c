@@ -13,6 +13,11 @@ static bool is_within_limit(const struct replica_request *req)
 	       (req->op.expect < req->expect || !XBD_RULE(B3_LIMIT));
 }
 
+static bool is_full_write(const struct store_op *op)
+{
+	return op->count == XBD_OP_BLOCKS && op->kind == STORE_WRITE;
+}
+
 static void handle_written(struct store_op *op)
 {
 	struct replica_request *req = container_of(op, struct replica_request, op);
@@ -26,6 +31,8 @@ static void handle_written(struct store_op *op)
 		return;
 	}
 	sh->writing--;
+	if (is_full_write(op))
+		replica_end_part(r);
 	if (status == XBD_S_IO || status == XBD_S_NOSPACE) {
 		r->counters.disk_errors++;
 		replica_report(r, REPLICA_EVENT_DISK, req->shard, (uint64_t)-op->res);
@@ -72,6 +79,8 @@ static void submit_request(struct replica *r, struct replica_shard *sh, struct r
 	sh->writing++;
 	if (req->type == XBD_T_REPAIR)
 		replica_group_repair(r, req, m->h.flags & XBD_F_MORE);
+	if (is_full_write(op))
+		replica_begin_part(r);
 	replica_submit_shared(r, sh, req);
 }
 

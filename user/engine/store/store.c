@@ -282,6 +282,11 @@ void store_kick(struct store *st)
 	st_deliver(st);
 }
 
+void store_hold_journal(struct store *st, uint32_t writes)
+{
+	st->journal.held_for = writes;
+}
+
 bool store_wants_kicks(const struct store *st)
 {
 	return st->phase == PHASE_OPEN && !st->failed &&
@@ -302,6 +307,7 @@ void store_fail(struct store *st, int err, const char *what)
 void store_close(struct store *st, void (*done)(void *ctx, int err), void *ctx)
 {
 	XBD_ASSERT(st->phase == PHASE_OPEN);
+	st->journal.held_for = 0;
 	st_start_call(st, PHASE_CLOSING, done, ctx);
 }
 

@@ -249,6 +249,9 @@ void store_submit(struct store *st, struct store_op *op);
  * called once per turn of the event loop, after all events of the turn.
  */
 void store_kick(struct store *st);
+/* The journal is not written while at most `writes` changes are in flight. The caller has to end
+ * that soon, with 0. */
+void store_hold_journal(struct store *st, uint32_t writes);
 /* Does an idle store still need store_kick now and then? It will seal its journal, so that damage
  * to the last group cannot be taken for a write that never ended. */
 bool store_wants_kicks(const struct store *st);

@@ -243,6 +243,7 @@ const struct replica_ops node_replica_ops = {.send = send_message,
 					     .address = copy_address,
 					     .administer = node_administer,
 					     .count_data = store_count_data,
+					     .hold_journal = store_hold_journal,
 					     .charge_listing = charge_listing,
 					     .find_target = find_target};
 

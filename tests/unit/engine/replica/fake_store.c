@@ -110,6 +110,11 @@ uint64_t store_free_space(const struct store *st)
 	return st->room;
 }
 
+void store_hold_journal(struct store *st, uint32_t writes)
+{
+	st->held_for = writes;
+}
+
 void store_kick(struct store *st)
 {
 	st->kicks++;

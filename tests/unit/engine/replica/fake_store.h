@@ -36,6 +36,7 @@ struct store {
 	uint64_t bad_ver;		    /* 0 = no damaged block */
 	uint32_t bad_block;
 	unsigned kicks;
+	uint32_t held_for;	       /* store_hold_journal */
 	struct xbd_cut cut[FAKE_CUTS]; /* of every shard; set by the test */
 	unsigned ncuts;
 	bool has_damaged_history;

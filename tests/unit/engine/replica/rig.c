@@ -76,8 +76,9 @@ static uint32_t on_find_target(void *ctx, uint32_t owner, const struct xbd_copy_
 
 static void start(struct rig *g)
 {
-	static const struct replica_ops ops = {on_send, on_fence, on_note, on_forward,
-					       on_find_target};
+	static const struct replica_ops ops = {on_send,	       on_fence,
+					       on_note,	       on_forward,
+					       on_find_target, .hold_journal = store_hold_journal};
 
 	g->r = replica_new(&g->cfg, &ops, g, g->now);
 	XBD_ASSERT(g->r);

@@ -25,8 +25,8 @@ test('store parity', executable('test_store_parity', 'test_parity.c', dependenci
 lib_trial = static_library('xbd_store_trial', 'audit.c', 'model.c', 'trial.c', 'trial_setup.c',
     'trial_restart.c', dependencies: store_rig)
 store_trial = declare_dependency(link_with: lib_trial, dependencies: store_rig)
-foreach name : ['book', 'cache', 'cost', 'crash', 'damage', 'defrag', 'faults', 'growth', 'history', 'long', 'order',
-    'pace', 'places', 'scrub', 'sparse', 'speed', 'summary', 'tail', 'thin']
+foreach name : ['book', 'cache', 'commit', 'cost', 'crash', 'damage', 'defrag', 'faults', 'growth', 'history', 'long',
+    'order', 'pace', 'places', 'scrub', 'sparse', 'speed', 'summary', 'tail', 'thin']
     stores += {name: executable('test_store_' + name, 'test_store_' + name + '.c',
         name == 'order' ? ['order_mapped.c'] : [],
         dependencies: [store_trial, dep_cmocka])}

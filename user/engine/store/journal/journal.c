@@ -360,7 +360,8 @@ void journal_kick(struct store *st)
 		return;
 	if (j->blocks) {
 		j->idle_kicks = 0;
-		write_blocks(st);
+		if (!j->held_for || st->txns.writers > j->held_for)
+			write_blocks(st);
 		return;
 	}
 	/* without a space map, a store that closes writes a checkpoint, which proves more */

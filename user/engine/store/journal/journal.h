@@ -49,6 +49,7 @@ struct journal {
 	uint32_t writing_blocks;
 	struct list group, in_write; /* operations with records in the buffer; in the write */
 	uint32_t idle_kicks;
+	uint32_t held_for; /* see store_hold_journal */
 };
 
 int journal_alloc(struct store *st);

@@ -80,10 +80,10 @@ disk_create() {
 	local base=$disks/node$1 fuse=$state/disk/$1.fuse options=()
 	if [ "${XBD_LAB_SPARSE:-}" = 1 ]; then
 		(umask 077 && truncate -s "$(store_bytes)" "$base.store")
-		setup node init "$base.store"
-	else
-		setup node init "$base.store" --size "$(store_bytes)"
+	else # as --size with --quick, which older releases lack
+		(umask 077 && fallocate -l "$(store_bytes)" "$base.store") || die "cannot create $base.store"
 	fi
+	setup node init "$base.store"
 	[ -n "$write_cache" ] || disk_is_faulty "$1" || return 0
 	mv "$base.store" "$base.image"
 	disk_is_faulty "$1" || {

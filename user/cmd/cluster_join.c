@@ -87,13 +87,15 @@ static int join_disk(struct cli *c, const struct site *s, const struct newcomer 
 		     struct meta_node *node)
 {
 	struct cli sub = {.conf = s->conf};
-	char *argv[8] = {"xbd", "node", "join"}, why[CMD_WHY_MAX], size[32];
+	char *argv[9] = {"xbd", "node", "join"}, why[CMD_WHY_MAX], size[32];
 	struct host_seat seat = {.alone = true};
 	int argc = 3, err;
 
 	snprintf(size, sizeof(size), "--size=%llu", (unsigned long long)n->file_size);
 	if (access(n->disks[i], F_OK))
 		argv[argc++] = size;
+	if (cmd_opt(&c->line, "quick"))
+		argv[argc++] = "--quick";
 	if (n->overwrites[i])
 		argv[argc++] = "--force";
 	argv[argc++] = "--";

@@ -55,6 +55,7 @@ static const struct cmd_opt opts_witness_run[] = {
 
 static const struct cmd_opt opts_store_format[] = {
 	OPT_FILE_SIZE,
+	OPT_QUICK,
 	SETTING("cluster", "UUID", "cluster",
 		"bind the store to this cluster; default: the store can join any one cluster"),
 	OPTION("shards-max", "N", OPT_NUMBER,
@@ -72,6 +73,7 @@ static const struct cmd_opt opts_node_join[] = {
 	       "addresses to listen on; default: those of this host in a managed cluster, "
 	       "otherwise an address of the fastest NIC"),
 	OPT_FILE_SIZE,
+	OPT_QUICK,
 	OPTION("stores", "N", OPT_NUMBER,
 	       "divide the disk among so many nodes, each with a core; they count as one disk",
 	       .min = 2, .max = 16),

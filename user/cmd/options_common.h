@@ -35,6 +35,9 @@
 #define OPT_FILE_SIZE                                                                              \
 	OPTION("size", "SIZE", OPT_SIZE,                                                           \
 	       "create a file of this size; not for block devices or existing files")
+#define OPT_QUICK                                                                                  \
+	FLAG("quick", "with --size, do not write the whole file; the store is slower until it "    \
+		      "has done so itself")
 #define OPT_LISTEN                                                                                 \
 	SETTING("listen", "ADDR[:PORT][,ADDR...]", "node.listen",                                  \
 		"addresses and UDP port to listen on; default port: 7117")
@@ -54,6 +57,7 @@
 #define OPTS_NEWCOMER                                                                              \
 	OPTION("size", "SIZE", OPT_SIZE,                                                           \
 	       "create each DISK that does not exist as a file of this size"),                     \
+		OPT_QUICK,                                                                         \
 		FLAG("force", "overwrite existing data, except the stores of this cluster")
 
 #endif

@@ -11,12 +11,16 @@
 #include "cmd/offline.h"
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
+#include "ops/host/prewrite.h"
 #include "sys/io/file.h"
+
+#define PREWRITE_NOTE_BYTES (1ull << 30)
 
 struct init {
 	struct cli *c;
 	const char *path;
 	bool created;	       /* the file: removed again if formatting fails */
+	bool prewrites;	       /* if it creates the file */
 	uint64_t size, memory; /* of the disk; what a daemon needs for the store; bytes */
 	struct store_format_args args;
 };
@@ -131,6 +135,23 @@ static int format_disk(struct init *in, struct offline *o)
 	return 0; /* the store is formatted in any case */
 }
 
+/* After formatting, so that an interruption leaves a usable store. The disk is still locked. */
+static int prewrite_store(struct init *in)
+{
+	int err;
+
+	if (!in->prewrites || !in->created || !prewrite_helps(in->path))
+		return 0;
+	if (in->size >= PREWRITE_NOTE_BYTES)
+		cli_note("writing all %s of %s once, which makes later writes faster; --quick "
+			 "skips this",
+			 SIZE_TEXT(in->size), in->path);
+	err = prewrite_file(in->path);
+	return err ? cli_error(in->c, file_error(err), "cannot write %s: %s", in->path,
+			       strerror(-err))
+		   : 0;
+}
+
 static int run_format(struct init *in)
 {
 	bool check = !in->created && !cmd_opt(&in->c->line, "force");
@@ -145,7 +166,7 @@ static int run_format(struct init *in)
 	else if (err)
 		err = cli_error(in->c, err, "%s: %s", in->path, xbd_strerror(err));
 	else
-		err = format_disk(in, &o);
+		err = format_disk(in, &o) ?: prewrite_store(in);
 	offline_free(&o);
 	return err;
 }
@@ -182,7 +203,7 @@ int node_make_store(struct cli *c, const char *path, uint64_t size, uint32_t sha
 
 int cmd_store_format(struct cli *c)
 {
-	struct init in = {.c = c, .path = c->line.arg[0]};
+	struct init in = {.c = c, .path = c->line.arg[0], .prewrites = !cmd_opt(&c->line, "quick")};
 	int err = choose_args(&in) ?: prepare_path(&in) ?: run_format(&in);
 
 	if (err && in.created)

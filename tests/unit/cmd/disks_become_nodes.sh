@@ -67,7 +67,7 @@ belongs_to_daemons() {
 
 says 'key 1' key new
 belongs_to_daemons 'that is new'
-says 'node n1 serves' node join "$dir/store" --size 256M --name n1
+says 'node n1 serves' node join "$dir/store" --size 256M --quick --name n1
 grep -q 'waiting for xbdd@n1.service to start: a disk is slow' "$dir/out" || { echo "FAIL: a silent wait"; bad=1; }
 before=$(uuid)
 says 'node n1 serves' node join "$dir/store"

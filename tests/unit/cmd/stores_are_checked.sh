@@ -28,7 +28,20 @@ damage() {
 	printf 'rot' | dd of="$store" bs=1 seek="$1" conv=notrunc status=none
 }
 
+is_written() {
+	python3 -c 'import os, sys; sys.exit(os.lseek(os.open(sys.argv[1], os.O_RDONLY), 0, os.SEEK_HOLE) < 64 << 20)' "$1"
+}
+
 "$xbd" store format "$store" --size 64M >/dev/null || exit 1
+"$xbd" store format "$dir/quick" --size 64M --quick >/dev/null || exit 1
+case $(stat -f -c %T "$dir") in
+ext2/ext3 | xfs)
+	if ! is_written "$store" || is_written "$dir/quick"; then
+		echo "FAIL: a new file must be written in full, except with --quick"
+		bad=1
+	fi
+	;;
+esac
 check 0 'clean'
 
 # udevd locks a disk for reading while it looks at it: every command waits for that.

@@ -86,7 +86,7 @@ refused 'already exists and is not overwritten' key new
 for i in 1 2 3; do
 	many=4096
 	[ $i != 3 ] || many=2 # n3 is soon full
-	ok 'store UUID' node init "$dir/n$i" --size 256M --shards-max $many
+	ok 'store UUID' node init "$dir/n$i" --size 256M --quick --shards-max $many
 	start $i
 	refused 'is named' node add other "$(at $i)"
 	ok "node ${names[$i]}" node add "${names[$i]}" "$(at $i)"
@@ -193,13 +193,13 @@ ok 'deleted' volume delete v5
 ok '1 replica, 1 shard' volume create v3 --size 10M --replicas 1 --nodes n1
 stop 1
 rm "$dir/n1"
-ok 'store UUID' node init "$dir/n1" --size 256M --shards-max 2
+ok 'store UUID' node init "$dir/n1" --size 256M --quick --shards-max 2
 start 1
 refused 'either its disk was replaced' volume delete v3
 refused 'registered with a different store' node add n1 "$(at 1)"
 ok 'its store differs from the metadata' node info n1
 # The same name on another machine, as clones have it, is no new disk of the node that is known.
-ok 'store UUID' node init "$dir/clone" --size 256M --shards-max 2
+ok 'store UUID' node init "$dir/clone" --size 256M --quick --shards-max 2
 "$xbdd" --run-dir "$dir/run2" --key-file "$dir/key" --name n1 --store "$dir/clone" --listen "$(at 5)" \
 	--transport udp >>"$dir/log5" 2>&1 &
 pid[5]=$!

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 host_deps = [config, health, net, placement, store, dep_blkid, dep_jansson]
 lib_host = static_library('xbd_host', 'addresses.c', 'apply.c', 'content.c', 'disks.c', 'divide.c',
-    'flush_time.c', 'host.c', 'inventory.c', 'known.c', 'record.c', 'settings.c', 'steer.c', 'tree.c',
-    include_directories: inc, dependencies: host_deps)
+    'flush_time.c', 'host.c', 'inventory.c', 'known.c', 'prewrite.c', 'record.c', 'settings.c', 'steer.c',
+    'tree.c', include_directories: inc, dependencies: host_deps)
 host = declare_dependency(link_with: lib_host, include_directories: inc, dependencies: host_deps)

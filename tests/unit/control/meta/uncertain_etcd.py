@@ -102,7 +102,7 @@ class Outcomes(unittest.TestCase):
         self.members = [self.start_member() for _ in range(2)]
         self.configure(self.members)
         self.xbd("key", "new")
-        self.xbd("store", "format", f"{self.dir}/store", "--size", "64M")
+        self.xbd("store", "format", f"{self.dir}/store", "--size", "64M", "--quick")
         self.xbd("node", "add", "n1", self.start_node())
         self.xbd("volume", "create", "v", "--size", "128M", "--shard-size", "128M", "--thin", "--replicas", "1")
 

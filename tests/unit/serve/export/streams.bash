@@ -12,7 +12,7 @@ start_clusters() {
 	local i side
 	for i in 1 2 3 4 5 6; do
 		((i <= 3)) && side=cli || side=far
-		cli store format "$dir/s$i" --size 512M >/dev/null
+		cli store format "$dir/s$i" --size 512M --quick >/dev/null
 		node $i
 		$side node add "n$i" "127.0.0.1:$((port + i))" --host "n$i" >/dev/null
 	done

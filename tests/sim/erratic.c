@@ -216,7 +216,7 @@ int erratic_write(struct fdisk *fd, const struct fdop *f)
 		if (fault == PAGE_FAILED)
 			res = -EIO;
 	}
-	if (res && fd->journal.writing == f) /* an opening then starts over, and skips LSNs */
+	if (res && f->is_journal) /* an opening then starts over, and skips LSNs */
 		fd->journal = (struct journal_seen){0};
 	return res;
 }

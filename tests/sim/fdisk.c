@@ -70,6 +70,7 @@ struct fdisk *fdisk_copy(const struct fdisk *fd)
 {
 	struct fdisk *to = fdisk_new(fd->sim, fd->host, fd->disk.size, fd->disk.volatile_cache);
 
+	to->disk.cheap_flush = fd->disk.cheap_flush;
 	for (uint32_t i = 0; i < fd->npages; i++) {
 		if (!fd->page[i].now)
 			continue;
@@ -214,8 +215,6 @@ static void forget(struct fdop *f)
 		f->fd->head = f->next;
 	if (f->next)
 		f->next->prev = f->prev;
-	if (f->fd->journal.writing == f)
-		f->fd->journal.writing = NULL;
 	f->op = NULL;
 }
 

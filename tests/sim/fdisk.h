@@ -27,12 +27,12 @@ struct fdop {
 	struct fdop *prev, *next;
 	uint64_t number;
 	uint8_t host;
+	bool is_journal;
 };
 
 /* What the store has written to its journal since it was opened: ondisk.c. */
 struct journal_seen {
 	uint64_t lsn, chain; /* of the last block */
-	const struct fdop *writing;
 };
 
 struct fdisk {

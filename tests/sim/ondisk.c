@@ -24,7 +24,16 @@ static void peek(const struct disk *disk, uint64_t offset, void *buf)
 		memset(buf, 0, FD_PAGE);
 }
 
-/* One journal write in flight; numbers rise by one; each block names the one before. */
+static unsigned count_journal_writes(const struct fdisk *fd)
+{
+	unsigned n = 0;
+
+	for (const struct fdop *f = fd->head; f; f = f->next)
+		n += f->is_journal;
+	return n;
+}
+
+/* Four journal writes in flight at most; numbers rise by one; each block names the one before. */
 void ondisk_write(struct fdisk *fd, struct fdop *f)
 {
 	const struct fmt_journal *b = f->op->buf;
@@ -32,8 +41,8 @@ void ondisk_write(struct fdisk *fd, struct fdop *f)
 
 	if (b->magic != FMT_JOURNAL_MAGIC || f->op->offset % FD_PAGE)
 		return;
-	if (j->writing)
-		sim_fail(fd->sim, "invariant 17: node %u: two journal writes in flight", fd->host);
+	if (count_journal_writes(fd) == 4)
+		sim_fail(fd->sim, "invariant 17: node %u: five journal writes in flight", fd->host);
 	for (uint64_t i = 0; i < f->op->len / FD_PAGE; i++, b++) {
 		if (j->lsn && b->lsn != j->lsn + 1)
 			sim_fail(fd->sim, "invariant 17: node %u: journal block %lu after %lu",
@@ -45,7 +54,7 @@ void ondisk_write(struct fdisk *fd, struct fdop *f)
 		j->lsn = b->lsn;
 		j->chain = (uint64_t)b->crc << 32 | (uint32_t)b->lsn;
 	}
-	j->writing = f;
+	f->is_journal = true;
 }
 
 bool ondisk_table(const struct fdisk *fd, uint32_t page)

@@ -368,6 +368,7 @@ void rstore_boot(struct store *st, void (*ready)(struct host *h))
 			args.extents = 1;
 		d->fd = fdisk_new(s, d->host, s->history ? HISTORY_DISK_BYTES : DISK_BYTES,
 				  s->opt.cache);
+		d->fd->disk.cheap_flush = (s->seed / 4 + st->host->id) % 2;
 	}
 	if (d->formatted) {
 		open_store(st);

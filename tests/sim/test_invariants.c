@@ -222,18 +222,20 @@ static void repair_lowers(void)
 	invariants_repair(sim->host[0].disk, SHARD, 5, XBD_VER(1, 1));
 }
 
-/* Writes two blocks of a journal, one after the other. */
-static void journal(uint64_t lsn, uint64_t chain, bool waits)
+/* Writes two blocks of a journal, the second while `others` are in flight. */
+static void journal(uint64_t lsn, uint64_t chain, unsigned others)
 {
 	static struct fmt_journal b;
 	struct disk_op op = {.kind = DISK_WRITE, .len = FD_PAGE, .buf = &b};
 	struct fdisk fd = {.sim = sim};
-	struct fdop f = {.op = &op, .fd = &fd};
+	struct fdop f = {.op = &op, .fd = &fd}, other[4];
 
 	b = (struct fmt_journal){.magic = FMT_JOURNAL_MAGIC, .crc = 5, .lsn = 7};
 	ondisk_write(&fd, &f);
-	if (waits)
-		fd.journal.writing = NULL;
+	for (unsigned i = 0; i < others; i++) {
+		other[i] = (struct fdop){.next = fd.head, .is_journal = true};
+		fd.head = &other[i];
+	}
 	b.lsn = lsn;
 	b.chain = chain;
 	ondisk_write(&fd, &f);
@@ -241,22 +243,22 @@ static void journal(uint64_t lsn, uint64_t chain, bool waits)
 
 static void journal_in_order(void)
 {
-	journal(8, 5ull << 32 | 7, true);
+	journal(8, 5ull << 32 | 7, 3);
 }
 
-static void two_journal_writes(void)
+static void five_journal_writes(void)
 {
-	journal(8, 5ull << 32 | 7, false);
+	journal(8, 5ull << 32 | 7, 4);
 }
 
 static void journal_with_a_gap(void)
 {
-	journal(9, 5ull << 32 | 7, true);
+	journal(9, 5ull << 32 | 7, 0);
 }
 
 static void journal_with_a_broken_chain(void)
 {
-	journal(8, 6ull << 32 | 7, true);
+	journal(8, 6ull << 32 | 7, 0);
 }
 
 static void machine_takes_memory(void)
@@ -283,7 +285,7 @@ static void each_is_found(void **state)
 	ends_in(complete_point_over_a_missing_write, "invariant 12:");
 	ends_in(repair_lowers, "invariant 18:");
 	ends_in(journal_in_order, NULL);
-	ends_in(two_journal_writes, "invariant 17:");
+	ends_in(five_journal_writes, "invariant 17:");
 	ends_in(journal_with_a_gap, "invariant 17:");
 	ends_in(journal_with_a_broken_chain, "invariant 17:");
 	ends_in(machine_takes_memory, "a machine takes memory");

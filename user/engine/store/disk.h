@@ -39,8 +39,9 @@ struct disk {
 	uint8_t discard;	/* 1 = DISK_DISCARD gives space back */
 	uint32_t discard_unit;	/* bytes that are given back together, 0 = any number */
 	uint32_t discard_phase; /* where the first such unit begins, bytes */
-	uint8_t thin;	    /* 1 = a first write to a place may find no space: -ENOSPC, -EDQUOT */
-	uint8_t rotational; /* 1 = seeks are slow, and writes cause no wear */
+	uint8_t thin;	     /* 1 = a first write to a place may find no space: -ENOSPC, -EDQUOT */
+	uint8_t rotational;  /* 1 = seeks are slow, and writes cause no wear */
+	uint8_t cheap_flush; /* 1 = a flush is much quicker than a write; a hint that may change */
 };
 
 static inline void disk_submit(struct disk *disk, struct disk_op *op)

@@ -27,8 +27,8 @@
  * Invariants
  *  1. entry -> slot is one-to-one; a slot is free iff no entry and no operation in flight names it,
  *     and no entry on the disk whose replacement is known, but not merged yet (table/pages.h).
- *  2. A journal block is written once. One journal write (of 1..n consecutive blocks) is in flight
- *     at a time, so all blocks before a durable one are durable.
+ *  2. A journal block is written once. It counts as written or durable only when all blocks before
+ *     it do. A power cut may leave valid blocks behind a gap: they belong to the torn tail.
  *  3. `durable` in a journal block: every record in blocks up to it is durable, and its data too.
  *     Later records, the tail, count only if their data verifies. They may have been acknowledged
  *     all the same, so the journal has parity to repair them: of the sectors of each journal

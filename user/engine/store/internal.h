@@ -159,6 +159,13 @@ struct store {
 	char error_text[160];
 };
 
+/* A few writers on a disk whose writes take the time gain more from not waiting for each other than
+ * from sharing a commit. */
+static inline bool st_overlaps_commits(const struct store *st)
+{
+	return st->disk->cheap_flush && st->txns.writers <= JOURNAL_WRITES;
+}
+
 /* Freeing slots is left to the background's budget unless clients may soon need them. */
 static inline bool st_paces_freeing(const struct store *st)
 {

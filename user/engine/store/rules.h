@@ -14,6 +14,7 @@
 #define STORE_RULES(X)                                                                             \
 	X(ACK_DATA, "an operation ends only when its data is written")                             \
 	X(ACK_JOURNAL, "... and its records")                                                      \
+	X(ACK_ORDER, "... and all journal blocks before them")                                     \
 	X(ACK_FLUSH, "... and, with a volatile cache, a flush has covered both")                   \
 	X(REDIRECT, "data is never written over data that a table entry names")                    \
 	X(DURABLE_DATA, "a journal block calls records durable only if their data is, too")        \

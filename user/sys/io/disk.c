@@ -112,8 +112,12 @@ static void prep_transfer(struct disk_req *r, struct io_uring_sqe *sqe)
 
 static void check_cache(struct io_disk *d)
 {
+	uint64_t flush_ns = d->watch.kind[DISK_FLUSH].latency_ns;
+
 	d->cache.checked_at = loop_now(d->loop);
 	d->cache.is_absent = d->info.block_device && d->info.direct && !io_disk_has_write_cache(d);
+	d->disk.cheap_flush = d->cache.is_absent ||
+			      (flush_ns && flush_ns < d->watch.kind[DISK_WRITE].latency_ns / 2);
 }
 
 /* False = all writes that have ended are durable already. */

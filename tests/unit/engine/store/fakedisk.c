@@ -425,6 +425,7 @@ struct fakedisk *fakedisk_new(const struct fakedisk_opts *opts)
 	fd->disk.size = opts->size;
 	fd->disk.block_size = FAKEDISK_SECTOR;
 	fd->disk.volatile_cache = opts->volatile_cache;
+	fd->disk.cheap_flush = opts->cheap_flush;
 	fd->disk.discard = opts->discard;
 	fd->disk.thin = opts->thin;
 	fd->disk.discard_unit = opts->discard_unit;

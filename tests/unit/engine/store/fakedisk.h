@@ -26,7 +26,7 @@ enum fakedisk_order { FAKEDISK_RANDOM, FAKEDISK_IN_ORDER, FAKEDISK_NEWEST };
 struct fakedisk_opts {
 	uint64_t size;
 	uint64_t seed;
-	bool volatile_cache, discard;
+	bool volatile_cache, cheap_flush, discard;
 	uint8_t order; /* enum fakedisk_order */
 	bool thin;     /* see fakedisk_space */
 	uint32_t discard_unit, discard_phase;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Which writes share a journal write and a flush. */
+/* Which writes share a journal write and a flush, and which overlap. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -92,6 +92,102 @@ static void another_change_or_a_close_ends_the_hold(void **state)
 	assert_int_equal(ended, 3);
 }
 
+static uint64_t journal_offset(uint64_t lsn)
+{
+	return rig.st->super->journal_at + lsn % rig.st->journal.ring * FMT_PAGE;
+}
+
+/* Starts writes in loop iterations of their own. Returns how many journal blocks were submitted. */
+static uint64_t start_light_writes(unsigned count)
+{
+	uint64_t first = rig.st->journal.next_lsn;
+
+	while (count--) {
+		start_write(1);
+		store_kick(rig.st);
+	}
+	return rig.st->journal.next_lsn - first;
+}
+
+static void writers_wait_for_each_other_if_flushes_are_slow(void **state)
+{
+	assert_int_equal(start_light_writes(4), 1);
+}
+
+static void four_writers_overlap_if_flushes_are_cheap(void **state)
+{
+	fakedisk_get(rig.fd)->cheap_flush = true;
+	assert_int_equal(start_light_writes(WRITES), 4);
+	rig_settle(&rig);
+	assert_int_equal(ended, WRITES);
+}
+
+static void a_write_does_not_wait_for_later_ones(void **state)
+{
+	fakedisk_get(rig.fd)->cheap_flush = true;
+	fakedisk_hold(rig.fd, journal_offset(rig.st->journal.next_lsn + 1), FMT_PAGE);
+	start_light_writes(4);
+	rig_settle(&rig);
+	assert_int_equal(ended, 1);
+	fakedisk_hold(rig.fd, 0, 0);
+	rig_settle(&rig);
+	assert_int_equal(ended, 4);
+}
+
+static bool is_demoted(void)
+{
+	return store_state(rig.st, SHARD)->synced != store_state(rig.st, SHARD)->prom;
+}
+
+static uint64_t read_version(unsigned write)
+{
+	struct store_block b;
+
+	assert_int_equal(rig_read(&rig, SHARD, write * XBD_OP_BLOCKS, &b), 0);
+	return b.ver;
+}
+
+static uint64_t gap_at;
+
+static uint64_t drop_two_blocks(struct disk_op *op)
+{
+	return op->offset - gap_at < 2 * FMT_PAGE ? FAKEDISK_DROP : op->offset;
+}
+
+static void blocks_behind_a_gap_are_a_torn_tail(void **state)
+{
+	fakedisk_get(rig.fd)->cheap_flush = true;
+	gap_at = journal_offset(rig.st->journal.next_lsn + 1);
+	fakedisk_hold(rig.fd, gap_at, 2 * FMT_PAGE);
+	start_light_writes(4);
+	rig_settle(&rig);
+	assert_int_equal(ended, 1);
+	/* The power fails: the held writes never land, and the last one has. */
+	fakedisk_divert(rig.fd, drop_two_blocks);
+	fakedisk_hold(rig.fd, 0, 0);
+	fakedisk_run(rig.fd);
+	fakedisk_divert(rig.fd, NULL);
+	assert_int_equal(ended, 1);
+	store_free(rig.st);
+	assert_int_equal(rig_open(&rig), 0);
+	assert_false(is_demoted());
+	assert_int_equal(read_version(0), 2);
+	assert_int_equal(read_version(3), 0);
+}
+
+/* No later block calls these two durable, because they were in flight when it was made. */
+static void damage_to_overlapped_blocks_is_found(void **state)
+{
+	fakedisk_get(rig.fd)->cheap_flush = true;
+	gap_at = journal_offset(rig.st->journal.next_lsn);
+	start_light_writes(4);
+	rig_settle(&rig);
+	assert_int_equal(ended, 4);
+	fakedisk_rot(rig.fd, gap_at, 2 * FMT_PAGE);
+	rig_crash(&rig);
+	assert_true(is_demoted());
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -99,6 +195,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(held_writes_share_one_flush),
 		TEST(another_change_or_a_close_ends_the_hold),
+		TEST(writers_wait_for_each_other_if_flushes_are_slow),
+		TEST(four_writers_overlap_if_flushes_are_cheap),
+		TEST(a_write_does_not_wait_for_later_ones),
+		TEST(blocks_behind_a_gap_are_a_torn_tail),
+		TEST(damage_to_overlapped_blocks_is_found),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

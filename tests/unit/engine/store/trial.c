@@ -413,6 +413,8 @@ void trial_work(struct trial *r, unsigned turns)
 {
 	unsigned limit = 1 + (unsigned)trial_rand(r, OPS);
 
+	if (r->rig.st->disk->cheap_flush && limit % 2) /* only then do journal writes overlap */
+		limit = 3 + limit % 3;
 	for (unsigned i = 0; i < turns && !failed(r); i++) {
 		uint64_t cut = r->rig.st->checkpoint.running ? r->ckpt_crashes : r->crashes;
 

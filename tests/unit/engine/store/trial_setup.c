@@ -99,6 +99,7 @@ struct trial *trial_new_on(uint64_t seed, bool thin)
 	r->states = trial_rand(r, 4) ? 15 : 100;
 	r->drops = trial_rand(r, 4) ? 2 : 30;
 	trial_set_cache(r);
+	o.disk.cheap_flush = seed % 7 < 4;
 	rig_init(&r->rig, &o);
 	set_up(r);
 	total.runs++;

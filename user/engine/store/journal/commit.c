@@ -239,7 +239,7 @@ static void handle_flushed(struct disk_op *io)
 
 /*
  * One flush for all operations whose data and journal are written. It waits for those that were
- * being written when the first of them was done, because a flush takes longer than they do.
+ * being written when the first of them was done, if a flush takes longer than they do.
  */
 void commit_flush(struct store *st)
 {
@@ -248,7 +248,7 @@ void commit_flush(struct store *st)
 
 	if (c->flush_busy || (!any && st->journal.flushed == st->journal.written))
 		return;
-	if (any ? c->flush_waits : c->logged)
+	if (any ? c->flush_waits && !st_overlaps_commits(st) : c->logged)
 		return;
 	XBD_ASSERT(list_is_empty(&c->flushing));
 	list_append_all(&c->flushing, &c->written);

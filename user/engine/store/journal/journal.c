@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * One journal write is in flight at a time, so a group commit forms by itself. Records of one
- * operation lie in one block.
+ * Records wait while a journal write is in flight, so a group commit forms by itself. Only a few
+ * writers do not wait for each other (st_overlaps_commits). Records of one operation lie in one
+ * block.
  *
  * Bytes per 4 KiB write: 4096 alone, 164 in groups of 25 and more. The parity that repairs the tail
  * and the echo of the previous block (format.h, invariants 3 and 4) fit into the block that is
@@ -14,6 +15,11 @@
 
 #define GUARDS_MAX (FMT_JOURNAL_BODY / (8 + FMT_GUARD_MIN)) /* in a journal block */
 
+static bool is_writing(const struct journal *j)
+{
+	return j->oldest != j->filling;
+}
+
 int journal_alloc(struct store *st)
 {
 	struct journal *j = &st->journal;
@@ -21,17 +27,22 @@ int journal_alloc(struct store *st)
 	XBD_ASSERT(!j->open && st->super->journal_blocks >= JOURNAL_BLOCKS_MIN);
 	j->ring = st->super->journal_blocks;
 	j->open = st_alloc(st, j->ring * sizeof(*j->open));
-	for (unsigned i = 0; i < 2; i++)
-		j->buf[i] = st_alloc_pages(st, GROUP_MAX * FMT_PAGE);
-	j->sealed = (const struct fmt_journal *)j->buf[1];
+	for (unsigned i = 0; i <= JOURNAL_WRITES; i++) {
+		j->buffers[i].next = &j->buffers[(i + 1) % (JOURNAL_WRITES + 1)];
+		j->buffers[i].data = st_alloc_pages(st, GROUP_MAX * FMT_PAGE);
+		if (!j->buffers[i].data)
+			return -ENOMEM;
+	}
+	j->oldest = j->filling = j->buffers;
+	j->sealed = (const struct fmt_journal *)j->buffers[JOURNAL_WRITES].data;
 	j->guarded = st_alloc(st, GROUP_MAX * GUARDS_MAX * sizeof(*j->guarded));
-	return j->open && j->buf[0] && j->buf[1] && j->guarded ? 0 : -ENOMEM;
+	return j->open && j->guarded ? 0 : -ENOMEM;
 }
 
 void journal_free_memory(struct store *st)
 {
-	free(st->journal.buf[0]);
-	free(st->journal.buf[1]);
+	for (unsigned i = 0; i <= JOURNAL_WRITES; i++)
+		free(st->journal.buffers[i].data);
 	free(st->journal.open);
 	free(st->journal.guarded);
 }
@@ -40,7 +51,7 @@ void journal_start(struct store *st, uint64_t lsn)
 {
 	struct journal *j = &st->journal;
 
-	XBD_ASSERT(!j->writing && !st->commit.logged);
+	XBD_ASSERT(!is_writing(j) && !st->commit.logged);
 	st->checkpoint.lsn = lsn;
 	j->next_lsn = lsn + 1;
 	j->chain = 0;
@@ -74,14 +85,14 @@ static bool has_free_block(const struct store *st)
 static struct fmt_journal *block_at(const struct journal *j, uint32_t i)
 {
 	XBD_ASSERT(i < GROUP_MAX);
-	return (struct fmt_journal *)(j->buf[j->filling] + (size_t)i * FMT_PAGE);
+	return (struct fmt_journal *)(j->filling->data + (size_t)i * FMT_PAGE);
 }
 
 void journal_set_previous(struct store *st, const struct fmt_journal *b)
 {
-	struct fmt_journal *copy = (struct fmt_journal *)st->journal.buf[1];
+	struct fmt_journal *copy = (struct fmt_journal *)st->journal.buffers[JOURNAL_WRITES].data;
 
-	XBD_ASSERT(st->phase == PHASE_OPENING && !st->journal.filling);
+	XBD_ASSERT(st->phase == PHASE_OPENING && st->journal.filling == st->journal.buffers);
 	memcpy(copy, b, offsetof(struct fmt_journal, body) + b->used);
 	st->journal.sealed = copy;
 }
@@ -195,30 +206,61 @@ void journal_add_txn(struct store *st, struct txn *t)
 	list_append(&j->group, &t->step);
 }
 
-static void handle_written(struct disk_op *io)
+/* A replay ends at the first gap, so a write counts only when all before it have ended. */
+static void end_writes(struct store *st)
 {
-	struct store *st = io->owner;
 	struct journal *j = &st->journal;
+	uint64_t lsn = 0;
 	struct txn *t;
 
-	if (thin_stall_write(st, io))
-		return;
-	XBD_ASSERT(j->writing && st->ios);
-	st->ios--;
-	j->writing = false;
-	if (io->res)
-		st_fail(st, io->res, "journal write");
-	if (!st->failed) {
-		j->written += j->writing_blocks;
-		if (!st->disk->volatile_cache)
-			j->flushed = j->written;
+	for (; j->oldest->has_ended; j->oldest = j->oldest->next) {
+		j->oldest->has_ended = false;
+		lsn = j->oldest->last_lsn;
 	}
-	while ((t = txn_pop(&j->in_write))) {
+	if (!st->failed) {
+		j->written = lsn;
+		if (!st->disk->volatile_cache)
+			j->flushed = lsn;
+	}
+	while ((t = LIST_FIRST(struct txn, &j->in_write, step)) && t->lsn <= lsn) {
+		list_remove(&t->step);
 		t->records_written = true;
 		commit_try(st, t);
 	}
 	if (!st->failed)
 		commit_advance(st);
+}
+
+/* Only with the rule switched off. */
+static void answer_out_of_order(struct store *st, const struct journal_buffer *b)
+{
+	LIST_FOR_EACH (struct txn, t, &st->journal.in_write, step) {
+		if (b->last_lsn - t->lsn >= b->io.len / FMT_PAGE || t->ios || t->answered ||
+		    t->op->kind != STORE_WRITE || t->refused || st->failed ||
+		    st->disk->volatile_cache)
+			continue;
+		t->answered = true;
+		st_finish_op(st, t->op, 0);
+	}
+}
+
+static void handle_written(struct disk_op *io)
+{
+	struct journal_buffer *b = container_of(io, struct journal_buffer, io);
+	struct store *st = io->owner;
+	struct journal *j = &st->journal;
+
+	if (thin_stall_write(st, io))
+		return;
+	XBD_ASSERT(is_writing(j) && st->ios);
+	st->ios--;
+	if (io->res)
+		st_fail(st, io->res, "journal write");
+	b->has_ended = true;
+	if (!STORE_RULE(ACK_ORDER))
+		answer_out_of_order(st, b);
+	if (b == j->oldest)
+		end_writes(st);
 	st_deliver(st);
 }
 
@@ -313,8 +355,9 @@ static void seal_blocks(struct store *st)
 static void write_blocks(struct store *st)
 {
 	struct journal *j = &st->journal;
+	struct journal_buffer *b = j->filling;
 
-	XBD_ASSERT(j->blocks && !j->writing && list_is_empty(&j->in_write));
+	XBD_ASSERT(j->blocks && b->next != j->oldest);
 	/* No replica can tell that a promise is lost, so its echo does not wait for the next write.
 	 */
 	if (j->state_lsn == j->next_lsn + j->blocks - 1 && STORE_RULE(J2_STATE)) {
@@ -323,21 +366,20 @@ static void write_blocks(struct store *st)
 	}
 	seal_blocks(st);
 	list_append_all(&j->in_write, &j->group);
-	j->io = (struct disk_op){
+	b->io = (struct disk_op){
 		.kind = DISK_WRITE,
 		.offset = st->super->journal_at + j->next_lsn % j->ring * FMT_PAGE,
 		.len = (uint64_t)j->blocks * FMT_PAGE,
-		.buf = j->buf[j->filling],
+		.buf = b->data,
 		.done = handle_written,
 		.owner = st,
 	};
-	j->writing = true;
-	j->writing_blocks = j->blocks;
 	st->counters.journal_writes += j->blocks;
 	j->next_lsn += j->blocks;
-	j->filling ^= 1;
+	b->last_lsn = j->next_lsn - 1;
+	j->filling = b->next;
 	j->blocks = j->offset = 0;
-	st_submit_io(st, &j->io);
+	st_submit_io(st, &b->io);
 }
 
 bool journal_is_unsealed(const struct store *st)
@@ -356,7 +398,8 @@ void journal_kick(struct store *st)
 {
 	struct journal *j = &st->journal;
 
-	if (j->writing)
+	if (is_writing(j) &&
+	    !(j->blocks && j->filling->next != j->oldest && st_overlaps_commits(st)))
 		return;
 	if (j->blocks) {
 		j->idle_kicks = 0;
@@ -379,5 +422,5 @@ void journal_kick(struct store *st)
 
 bool journal_is_busy(const struct store *st)
 {
-	return st->journal.writing || st->journal.blocks;
+	return is_writing(&st->journal) || st->journal.blocks;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * The journal: each change of the store is a record in it. There are two buffers: new records go
- * into one while the other is being written to the disk.
+ * The journal: each change of the store is a record in it. Its buffers form a ring: new records
+ * go into one while those before it are being written to the disk.
  */
 #ifndef XBD_STORE_JOURNAL_H
 #define XBD_STORE_JOURNAL_H
@@ -12,6 +12,7 @@
 
 #define JOURNAL_BLOCKS_MIN 16u /* of a store */
 #define GROUP_MAX	   32u /* journal blocks in one write */
+#define JOURNAL_WRITES	   4u  /* in flight */
 #define SEAL_KICKS	   64u /* kicks without changes before the journal is sealed */
 
 struct txn;
@@ -23,19 +24,28 @@ struct guarded {
 	uint32_t at; /* journal block in the buffer */
 };
 
+struct journal_buffer {
+	struct disk_op io; /* first: its done finds the buffer */
+	uint8_t *data;
+	uint64_t last_lsn; /* of its write */
+	bool has_ended;	   /* ... which waits for an earlier one */
+	struct journal_buffer *next;
+};
+
 struct journal {
-	uint8_t *buf[2];
-	unsigned filling;  /* the one that takes records; the other may be being written */
-	uint32_t blocks;   /* in it */
+	struct journal_buffer *oldest;	/* those from here to before `filling` are being written */
+	struct journal_buffer *filling; /* the one that takes records */
+	uint32_t blocks;		/* in it */
 	uint32_t offset;   /* end of the records in the last of them, 0 = it takes no more */
 	uint32_t reserved; /* bytes of the last one, kept free for guards and the echo */
 	struct guarded *guarded;
 	uint32_t nguarded;
 	uint64_t next_lsn; /* number of the first block in it; each block has its own */
 	uint64_t chain;
-	const struct fmt_journal *sealed; /* the last block, in the other buffer or in this one */
-	uint64_t state_lsn;		  /* the last block with a STATE or DROP */
-	uint16_t buckets[FMT_BUCKETS];	  /* see struct fmt_echo */
+	const struct fmt_journal
+		*sealed;	       /* the last block, in the previous buffer or in this one */
+	uint64_t state_lsn;	       /* the last block with a STATE or DROP */
+	uint16_t buckets[FMT_BUCKETS]; /* see struct fmt_echo */
 	/* Numbers of blocks: all up to this one ... */
 	uint64_t written;	  /* are written */
 	uint64_t flushed;	  /* and on stable storage */
@@ -44,12 +54,10 @@ struct journal {
 	uint64_t last_record;	  /* the last block with records */
 	uint16_t *open; /* by lsn % ring: operations with records there that are not durable */
 	uint32_t ring;	/* blocks on the disk */
-	struct disk_op io;
-	bool writing;
-	uint32_t writing_blocks;
-	struct list group, in_write; /* operations with records in the buffer; in the write */
+	struct list group, in_write; /* operations with records in the buffer; in the writes */
 	uint32_t idle_kicks;
 	uint32_t held_for; /* see store_hold_journal */
+	struct journal_buffer buffers[JOURNAL_WRITES + 1];
 };
 
 int journal_alloc(struct store *st);

@@ -199,7 +199,8 @@ static int create_reads(struct co *co)
 	list_init(&rs->list);
 	rs->by_number = calloc(co->ring_size, sizeof(struct co_op *));
 	rs->scratch_mem = aligned_alloc(XBD_BLOCK_SIZE, (size_t)SCRATCH_MAX * 2 * XBD_BLOCK_SIZE);
-	if (!rs->by_number || !rs->scratch_mem)
+	co->cache.data = malloc(CACHE_BLOCKS * sizeof(*co->cache.data));
+	if (!rs->by_number || !rs->scratch_mem || !co->cache.data)
 		return -ENOMEM;
 	for (; rs->nscratch < SCRATCH_MAX; rs->nscratch++)
 		rs->scratch[rs->nscratch] =
@@ -337,6 +338,7 @@ void co_free(struct co *co)
 	free(co->versions.bucket);
 	free(co->reads.by_number);
 	free(co->reads.scratch_mem);
+	free(co->cache.data);
 	free(co->runs.pool);
 	free(co->runs.buffers);
 	free(co->runs.free_buffers);

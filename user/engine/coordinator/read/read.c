@@ -5,6 +5,7 @@
 
 #include "base/zero.h"
 #include "engine/coordinator/read/answer.h"
+#include "engine/coordinator/read/cache.h"
 #include "engine/coordinator/read/copy.h"
 #include "engine/coordinator/read/fetch.h"
 #include "engine/coordinator/read/pending.h"
@@ -142,19 +143,6 @@ static void ask_first(struct co_op *op, uint32_t todo)
 	op->sh->co->read_paths.look_at = op->sh->co->now;
 }
 
-void co_read_before_write(struct co_op *op, uint32_t todo)
-{
-	struct co_reads *rs = &op->sh->co->reads;
-
-	XBD_ASSERT(todo && rs->nscratch > 0);
-	co_op_enter(op, OP_LOOKS);
-	op->read.merged = false;
-	op->read.scratch = rs->scratch[--rs->nscratch];
-	co_op_unlink(op);
-	co_op_link(op);
-	ask_first(op, todo);
-}
-
 void co_read_start(struct co_op *op)
 {
 	struct co_shard *sh = op->sh;
@@ -203,6 +191,12 @@ static void merge_write(struct co_op *op)
 	co_pending_put_scratch(op);
 	op->read.merged = true;
 	co_write_issue(op);
+	if (op->phase != OP_WRITES)
+		return;
+	if (head)
+		co_cache_add(op, 0);
+	if (tail && (op->count > 1 || !head))
+		co_cache_add(op, op->count - 1);
 }
 
 /* All that a replica was asked for is here. */
@@ -227,6 +221,23 @@ static void use_blocks(struct co_op *op)
 	} else {
 		co_pending_finish(op, 0);
 	}
+}
+
+void co_read_before_write(struct co_op *op, uint32_t todo)
+{
+	struct co_reads *rs = &op->sh->co->reads;
+
+	XBD_ASSERT(todo && rs->nscratch > 0);
+	co_op_enter(op, OP_LOOKS);
+	op->read.merged = false;
+	op->read.scratch = rs->scratch[--rs->nscratch];
+	co_op_unlink(op);
+	co_op_link(op);
+	if (op->req->step == REQ_OF_CLIENT && !co_answer_is_list(op))
+		todo &= ~co_cache_read(op, todo);
+	ask_first(op, todo);
+	if (!todo)
+		use_blocks(op);
 }
 
 static void ask_another(struct co_op *op)

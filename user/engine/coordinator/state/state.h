@@ -17,6 +17,7 @@
 #include "engine/coordinator/resync/state.h"
 #include "engine/coordinator/standby/state.h"
 #include "engine/coordinator/state/base.h"
+#include "engine/coordinator/state/cache.h"
 #include "engine/coordinator/state/history.h"
 #include "engine/coordinator/state/limits.h"
 #include "engine/coordinator/state/op.h"
@@ -411,6 +412,7 @@ struct co {
 	uint64_t random;  /* Owner: state/effects.c */
 	bool fenced;	  /* Owner: coordinator.c */
 	uint64_t mem_bytes;
+	struct co_cache cache;
 };
 
 #define FOR_SLOTS(sh, i)                                                                           \

@@ -126,6 +126,23 @@ XBD_INLINE int xbd_is_range_repair(const struct xbd_hdr *h)
 	       h->block % XBD_REGION_BLOCKS + h->count <= XBD_REGION_BLOCKS && h->ver2 < h->commit;
 }
 
+/* Of a message without a body: is it a WRITE for which the store allocates space? */
+XBD_INLINE int xbd_is_allocation(const struct xbd_hdr *h)
+{
+	return h->type == XBD_T_WRITE && h->commit & XBD_WRITE_ALLOCATES;
+}
+
+XBD_INLINE int xbd_check_bodyless(const struct xbd_hdr *h)
+{
+	if (h->len || h->nfrag || h->frag)
+		return XBD_V_LENGTH;
+	if (!xbd_is_allocation(h))
+		return XBD_V_ACCEPTED;
+	if (h->flags & XBD_F_TRIM)
+		return XBD_V_FLAGS;
+	return h->count > XBD_OP_BLOCKS ? XBD_V_COUNT : XBD_V_ACCEPTED;
+}
+
 /* Length, fragment and count rules of messages that carry blocks. */
 XBD_INLINE int xbd_check_blocks(const struct xbd_hdr *h)
 {
@@ -144,7 +161,7 @@ XBD_INLINE int xbd_check_blocks(const struct xbd_hdr *h)
 	if (h->type == XBD_T_READ || h->type == XBD_T_PEEK)
 		return h->len || h->nfrag || h->frag ? XBD_V_LENGTH : XBD_V_ACCEPTED;
 	if (empty)
-		return h->len || h->nfrag || h->frag ? XBD_V_LENGTH : XBD_V_ACCEPTED;
+		return xbd_check_bodyless(h);
 	if (!xbd_frags_per_block(h->len))
 		return XBD_V_LENGTH;
 	if (h->frag >= h->nfrag || h->nfrag != count * xbd_frags_per_block(h->len))

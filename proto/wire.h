@@ -141,6 +141,13 @@ enum xbd_type {
 #define XBD_WANT_UNUSED	  8u  /* alone: no client waits; close the volume if none is connected */
 #define XBD_WANT_VACATE	  16u /* alone: likewise, for a command; only a standby obeys */
 
+/*
+ * `commit` of a WRITE with ZERO: the store writes blocks of zeroes, as if they had been sent. It is
+ * no flag, because a store may share the XDP program of an older one, which drops unknown flags.
+ */
+#define XBD_WRITE_ALLOCATES    0x80u
+#define XBD_PROMISED_ALLOCATES 0x1000u /* `ver2` of PROMISED: the store supports that */
+
 /* Flags. */
 #define XBD_F_VOTER   0x01 /* ACK: the sender is synced in this epoch (A == E) */
 #define XBD_F_TRIM    0x02 /* blocks read as zeroes and give their space back */
@@ -212,7 +219,8 @@ struct xbd_hdr {
 		       *    ACK, DATA: ns for which the store held the request, 0 = not stated;
 		       *    READ: longest fragment that gets through to the owner, 0 = not known;
 		       *    PONG: longest body that a PING to the sender may have;
-		       *    WRITE: head and targets of a relay, PEER: an address (relay.h) */
+		       *    WRITE: head and targets of a relay, PEER: an address (relay.h);
+		       *    WRITE without a body: XBD_WRITE_ALLOCATES or 0 */
 	__u64 stamp;  /* 48 opaque time of the request, echoed in its answer (status in replies) */
 	__u64 tag;    /* 56 SipHash-2-4 of bytes 0..55 */
 };

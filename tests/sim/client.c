@@ -138,7 +138,8 @@ static bool needs_damaged_block(const struct sim *s, const struct creq *q)
 
 static void check_error(struct sim *s, const struct creq *q)
 {
-	bool grows = q->r.kind == CO_WRITE || (q->r.kind == CO_ZERO && q->host->nbd);
+	bool grows = q->r.kind == CO_WRITE || (q->r.kind == CO_ZERO && q->host->nbd) ||
+		     front_keeps_space(s, &q->r);
 
 	if (q->r.res == -ENOSPC && grows && mishap_was_full(s, q->since))
 		return;

@@ -204,6 +204,11 @@ void front_stop(struct host *h)
 	blk_free(&h->front->blk);
 }
 
+bool front_keeps_space(const struct sim *s, const struct co_req *r)
+{
+	return r->kind == CO_ZERO && s->opt.allocate && (r->offset + r->len) / XBD_BLOCK_SIZE % 2;
+}
+
 void front_submit(struct host *h, struct co_req *r)
 {
 	struct front *f = h->front;
@@ -225,6 +230,7 @@ void front_submit(struct host *h, struct co_req *r)
 	q->iov[1] = (struct iovec){r->kind <= CO_WRITE ? data + first : NULL, r->len - first};
 	q->list = (struct blk_extent_list){.extents = q->extents, .max = XBD_OP_BLOCKS};
 	q->req = (struct blk_request){.op = (enum blk_op)r->kind,
+				      .flags = front_keeps_space(s, r) ? BLK_KEEP_SPACE : 0,
 				      .offset = r->offset,
 				      .len = r->len,
 				      .iov = q->iov,

@@ -56,5 +56,7 @@ void front_note_write(struct host *h, uint64_t issued_at);
 void front_check_status(struct host *h);
 /* No buffer is in use. */
 bool front_is_idle(const struct host *h);
+/* Is it a ZERO that front_submit makes allocate its blocks? */
+bool front_keeps_space(const struct sim *s, const struct co_req *r);
 
 #endif

@@ -198,6 +198,7 @@ static int run_seeds(const struct cli *c)
 	       (unsigned long)r.t.reads, (unsigned long)r.t.writes, (unsigned long)r.t.fenced,
 	       (unsigned long)r.t.handovers, (unsigned long)r.t.nbd, (unsigned long)r.t.forwarded,
 	       (unsigned long)r.t.copied);
+	printf("writes of zeroes without a body %lu\n", (unsigned long)r.t.allocations);
 	if (r.t.snapshots)
 		printf("snapshots taken %lu, read %lu, rollbacks %lu, clones %lu, bases dropped "
 		       "%lu\n",
@@ -231,14 +232,14 @@ static int run_seeds(const struct cli *c)
 static void take_sets(struct cli *c, char *rest)
 {
 	static const char *const later[] = {
-		"networks=0",  "co_regions=64", "ranges=0",    "destroy_ms=0",	"brim_ms=0",
-		"thirds=0",    "fold=0",	"fold_lost=0", "replay=0",	"stray=0",
-		"narrow_ms=0", "wide=0",	"idle_ms=0",   "vary=0",	"stall=0",
-		"relay=0",     "apart_ms=0",	"link_mbit=0", "few_buffers=0", "max_iops=0",
-		"history=0"};
+		"networks=0", "co_regions=64", "ranges=0",   "allocate=0",  "destroy_ms=0",
+		"brim_ms=0",  "thirds=0",      "fold=0",     "fold_lost=0", "replay=0",
+		"stray=0",    "narrow_ms=0",   "wide=0",     "idle_ms=0",   "vary=0",
+		"stall=0",    "relay=0",       "apart_ms=0", "link_mbit=0", "few_buffers=0",
+		"max_iops=0", "history=0"};
 	struct options probe = {0};
 
-	c->nset = c->sc == SC_history ? 5 : sizeof(later) / sizeof(later[0]);
+	c->nset = c->sc == SC_history ? 6 : sizeof(later) / sizeof(later[0]);
 	if (c->sc == SC_erratic)
 		c->nset = 0;
 	memcpy(c->set, later, sizeof(later));

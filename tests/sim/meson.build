@@ -156,7 +156,7 @@ test('simulator, history in the real store with mapped extents', by_length,
         '--seeds', sanitized ? '100' : '60|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 # The ranges of seeds that must find a rule were chosen with these options.
-pinned = ['--set', 'co_regions=64', '--set', 'ranges=0', '--set', 'networks=0']
+pinned = ['--set', 'co_regions=64', '--set', 'ranges=0', '--set', 'networks=0', '--set', 'allocate=0']
 # K15 matters only if a CUT arrives after its snapshot was deleted. Replayed packets do that in one seed of seven.
 args = ['--scenario', 'calm', '--seeds', '200', '--must-find', 'K15_ORDER'] + pinned
 foreach o : ['history=1', 'real_store=0', 'commands=25', 'deletes=50', 'rollbacks=0', 'clone=0', 'ops=80', 'replay=100', 'stray=0']

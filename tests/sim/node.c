@@ -118,6 +118,7 @@ void node_crash(struct host *h)
 
 void node_packet(struct host *h, const struct xbd_msg *m)
 {
+	h->sim->total.allocations += !m->h.nfrag && xbd_is_allocation(&m->h);
 	if (h->rep)
 		replica_receive(h->rep, host_now(h), m);
 }

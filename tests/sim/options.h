@@ -88,6 +88,7 @@
 	X(destroy_ms, "all copies of a version rot, or all but one")                               \
 	X(old, "hosts that start with an earlier version, of 100")                                 \
 	X(ranges, "stores take a REPAIR of several zeroed blocks")                                 \
+	X(allocate, "every other ZERO keeps its space, also without NBD")                          \
 	X(move_ms, "a replica moves: one of the n stores is none of them")                         \
 	X(lose_ms, "disk lost, replaced by a blank one")                                           \
 	X(fail_ms, "disk fails until the node restarts")                                           \

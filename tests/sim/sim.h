@@ -63,6 +63,7 @@ struct play;
 	X(writes, "writes completed")                                                              \
 	X(handovers, "handovers")                                                                  \
 	X(forwarded, "packets forwarded")                                                          \
+	X(allocations, "writes of zeroes without a body")                                          \
 	X(copied, "repairs from node to node")                                                     \
 	X(fenced, "fenced")                                                                        \
 	X(snapshots, "snapshots taken")                                                            \

@@ -180,19 +180,22 @@ static uint32_t bytes_within(uint64_t at, uint64_t end, uint64_t unit)
 	return (uint32_t)min_u64(rest, unit_rest);
 }
 
-/* Partial blocks are written as data, as is everything if the space is to stay allocated. */
+/* Partial blocks are writes, as is everything if the space is to stay allocated. */
 static struct blk_part *next_zero_part(struct blk_request *req)
 {
 	uint64_t at = req->next, blocks_end = req->end & ~BLK_BLOCK_MASK;
-	bool keep_space = req->flags & BLK_KEEP_SPACE;
-	uint32_t len = bytes_within(at, req->end, keep_space ? CO_CHUNK : XBD_BLOCK_SIZE);
+	bool is_whole = !(at & BLK_BLOCK_MASK) && at < blocks_end;
+	uint32_t len = is_whole ? bytes_within(at, blocks_end, CO_CHUNK)
+				: bytes_within(at, req->end, XBD_BLOCK_SIZE);
 	struct blk_part *part;
 
-	if (!keep_space && !(at & BLK_BLOCK_MASK) && at < blocks_end)
+	if (is_whole && !(req->flags & BLK_KEEP_SPACE))
 		return blk_part_new(req, CO_ZERO, at, bytes_within(at, blocks_end, CO_RANGE), 0);
 	part = blk_part_new(req, CO_WRITE, at, len, (at & BLK_BLOCK_MASK) + len);
-	if (part)
-		memset(part->data, 0, len);
+	if (!part)
+		return NULL;
+	memset(part->data, 0, len);
+	part->req.is_zeroes = is_whole;
 	return part;
 }
 

@@ -192,7 +192,7 @@ struct co_config {
 	X(write_bytes, "bytes written")                                                            \
 	X(read_bytes, "bytes read")                                                                \
 	X(rmw, "read-modify-write operations")                                                     \
-	X(rmw_cached, "blocks that read-modify-writes took from the cache") \
+	X(rmw_cached, "blocks that read-modify-writes took from the cache")                        \
 	X(sends, "messages sent, per replica")                                                     \
 	X(retransmits, "operations retransmitted to a replica")                                    \
 	X(relayed, "writes sent once and relayed between nodes")                                   \

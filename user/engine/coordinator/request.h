@@ -52,6 +52,7 @@ struct co_req {
 	bool in_book; /* `offset` is in the book (proto/book.h) */
 	/* WRITE: the coordinator has encrypted `buf`. False when the caller has filled it. */
 	bool is_encrypted;
+	bool is_zeroes;	 /* WRITE of whole blocks: `buf` holds zeroes, which need not be sent */
 	uint16_t older;	 /* EXTENTS of a snapshot: compare with that one (view/view.h); 0 = no */
 	uint32_t len;	 /* bytes; FLUSH 0 */
 	uint64_t offset; /* bytes, in the volume */

@@ -76,8 +76,9 @@
 	X(F3_OVERTAKEN, "a region stays dirty if a forgotten write may be newer than its repair")  \
 	X(F4_INHERITED, "a block whose version was forgotten is not assumed to be inherited")      \
 	X(F5_CHOICE, "an opening repeats a forgotten choice only if a resolved voter holds it")    \
-	X(P1_CURRENT, "a cached block is merged only while its version is the current one") \
-	X(P2_HIDDEN, "a cached block is not merged once a rollback hides its version") \
+	X(P1_CURRENT, "a cached block is merged only while its version is the current one")        \
+	X(P2_HIDDEN, "a cached block is not merged once a rollback hides its version")             \
+	X(Z1_PLAIN, "zeroes that were encrypted are sent as data")                                 \
 	X(V1_UNION, "the scrub compares each region that any replica reports")                     \
 	X(V2_SETTLED, "the scrub blames no replica for a write that overlaps the comparison")      \
 	X(V3_OUTVOTED, "a majority overrules a higher version that was not known to be complete")  \

@@ -22,7 +22,7 @@ static void answer_promise(struct replica *r, struct replica_shard *sh, uint32_t
 		.shard = sh->id,
 		.ver = ver,
 		.ver2 = XBD_PROMISED_COPIES | XBD_PROMISED_BOOKS | XBD_PROMISED_PLACEHOLDERS |
-			XBD_PROMISED_RANGES | disk_report_encode(r->disk),
+			XBD_PROMISED_RANGES | XBD_PROMISED_ALLOCATES | disk_report_encode(r->disk),
 		.commit = r->cfg.lease_ms,
 		.stamp = stamp,
 		.body = &state,

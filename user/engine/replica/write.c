@@ -3,6 +3,9 @@
  * WRITE, REPAIR and KEEP: once an operation is complete (assembly.c) it goes to the store as a
  * whole, and it is acknowledged when it is durable.
  */
+#include <string.h>
+
+#include "base/crc32c.h"
 #include "engine/replica/internal.h"
 
 /* A range's expected version is an upper limit. A block without a version may have lost its table
@@ -101,13 +104,43 @@ static void handle_zeroes(struct replica *r, struct replica_shard *sh, const str
 	submit_request(r, sh, req, m);
 }
 
+/* The store gets the same write as if the zeroes had been sent, so replicas may get either form. */
+static __attribute__((noinline)) void handle_allocation(struct replica *r, struct replica_shard *sh,
+							const struct xbd_msg *m)
+{
+	struct replica_request *req = replica_find_request(r, &m->h);
+
+	if (req && req->on_disk) {
+		r->counters.duplicates++;
+		return;
+	}
+	if (req) /* stray fragments, which were meant for an older store */
+		replica_remove_request(r, req);
+	req = replica_add_request(r, sh, m);
+	if (!req)
+		return;
+	if (!replica_get_buffer(r, req, req->count)) {
+		r->counters.no_buffer++;
+		replica_remove_request(r, req);
+		return;
+	}
+	req->flags = 0;
+	memset(req->op.buf, 0, (size_t)req->count * XBD_BLOCK_SIZE);
+	for (uint32_t i = 0; i < req->count; i++)
+		req->crc[i] = crc32c_block(req->shard, req->block + i, req->ver, req->op.buf);
+	submit_request(r, sh, req, m);
+}
+
 static void handle_operation(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m)
 {
 	struct replica_request *req;
 
 	XBD_ASSERT(m->h.shard == sh->id && m->h.count && m->h.count <= XBD_RANGE_BLOCKS);
 	if (m->h.nfrag == 0) {
-		handle_zeroes(r, sh, m, false);
+		if (xbd_is_allocation(&m->h))
+			handle_allocation(r, sh, m);
+		else
+			handle_zeroes(r, sh, m, false);
 		return;
 	}
 	req = replica_assemble(r, sh, m);

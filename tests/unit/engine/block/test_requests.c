@@ -74,6 +74,21 @@ static void aligned_reads_need_no_copy(void **state)
 	}
 }
 
+static void zeroing_that_keeps_the_space_marks_its_whole_blocks(void **state)
+{
+	struct null_request r = {
+		{.op = BLK_ZERO, .flags = BLK_KEEP_SPACE, .offset = 512, .len = 3 * BLOCK}};
+
+	assert_int_equal(null_submit(&a, &r), 0);
+	blk_run(&blk);
+	for (unsigned i = 0; i < 3; i++) {
+		assert_int_equal(memory.queue[i]->kind, CO_WRITE);
+		assert_int_equal(memory.queue[i]->is_zeroes, i == 1);
+	}
+	assert_true(memory.queue[1]->offset == BLOCK && memory.queue[1]->len == 2 * BLOCK);
+	settle();
+}
+
 static void invalid_requests_are_refused(void **state)
 {
 	struct blk_request r = {.op = BLK_ZERO, .offset = SIZE - 1, .len = 2};
@@ -189,6 +204,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		TEST(requests_of_any_shape_match_a_model),
 		TEST(aligned_reads_need_no_copy),
+		TEST(zeroing_that_keeps_the_space_marks_its_whole_blocks),
 		TEST(invalid_requests_are_refused),
 		TEST(a_channel_keeps_its_size_until_it_is_resized),
 		TEST(a_failed_part_stops_the_request),

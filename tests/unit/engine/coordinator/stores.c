@@ -116,6 +116,7 @@ static void promise(struct world *w, uint32_t node, const struct held *h)
 	p->st.slot = req.slot;
 	a.ver2 = (p->copies ? XBD_PROMISED_COPIES : 0) | (p->old ? 0 : XBD_PROMISED_BOOKS);
 	a.ver2 |= p->ranges ? XBD_PROMISED_RANGES : 0;
+	a.ver2 |= p->allocates ? XBD_PROMISED_ALLOCATES : 0;
 	a.commit = p->old ? 0 : p->lease_ms ? p->lease_ms : XBD_LEASE_MAX_MS;
 	a.len = sizeof(p->st);
 	world_say(w, node, &a, &p->st);

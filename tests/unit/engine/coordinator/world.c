@@ -46,10 +46,11 @@ static void to_node(struct world *w, uint32_t node, const struct xbd_send *s)
 {
 	struct pstore *p = &w->store[node];
 	struct held *h, **end = &w->held;
+	bool is_allocation = !s->body && s->commit == XBD_WRITE_ALLOCATES;
 
 	XBD_ASSERT(s->shard == SHARD);
 	/* what is for one store names it */
-	XBD_ASSERT(s->sender == (s->type == XBD_T_WRITE || s->type == XBD_T_INFO
+	XBD_ASSERT(s->sender == ((s->type == XBD_T_WRITE && !is_allocation) || s->type == XBD_T_INFO
 					 ? XBD_SLOT_NONE
 					 : (p->slot ? p->slot : node)));
 	p->got[s->type]++;
@@ -336,6 +337,7 @@ struct want *world_submit(struct world *w, enum co_kind kind, uint64_t offset, u
 	}
 	if (kind == CO_WRITE)
 		memset(q->r.buf + head, tag, len);
+	q->r.is_zeroes = kind == CO_WRITE && !tag && !head && len % BLOCK == 0;
 	w->wants[w->nwants++] = q;
 	co_submit(w->co, w->now, &q->r);
 	XBD_ASSERT(!q->done); /* never from inside */

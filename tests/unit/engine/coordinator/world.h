@@ -47,6 +47,7 @@ struct pstore {
 	bool old;	   /* does not know XBD_REGIONS_DATA or books, and states no lease */
 	bool copies;	   /* says that it knows COPY; the test has to hold and perform those */
 	bool ranges;	   /* says that it takes a REPAIR of a range */
+	bool allocates;	   /* says that it takes XBD_WRITE_ALLOCATES */
 	uint32_t lease_ms; /* that it grants; 0 = the default */
 	uint64_t hold;	   /* bit per type: kept for the test */
 	bool shard;	   /* it holds the shard */
@@ -102,7 +103,8 @@ void world_step(struct world *w);
 /* Let time pass, with ticks when they are asked for. */
 void world_run(struct world *w, uint64_t ns);
 
-/* A request, submitted. Its buffer holds `tag` in every byte if it is a WRITE, else 0xee. */
+/* A request, submitted. Its buffer holds `tag` in every byte if it is a WRITE, else 0xee. A WRITE
+ * of whole blocks with tag 0 has `is_zeroes`. */
 struct want *world_submit(struct world *w, enum co_kind kind, uint64_t offset, uint32_t len,
 			  uint8_t tag);
 /* The same; the test fails unless it is done with 0 without time passing. */

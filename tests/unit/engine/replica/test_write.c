@@ -308,6 +308,72 @@ static void trim_and_zero_have_no_data(void **state)
 	assert_int_equal(g->st->submitted[STORE_ZERO], 2);
 }
 
+static struct xbd_send make_allocation(uint64_t ver, uint16_t count)
+{
+	return (struct xbd_send){.type = XBD_T_WRITE,
+				 .flags = XBD_F_ZERO,
+				 .sender = XBD_SLOT_NONE,
+				 .count = count,
+				 .shard = SHARD,
+				 .ver = ver,
+				 .commit = XBD_WRITE_ALLOCATES};
+}
+
+/* The fake store verifies the checksums. */
+static void an_allocation_is_stored_like_a_write_of_zeroes(void **state)
+{
+	static const uint8_t zeroes[XBD_BLOCK_SIZE];
+	struct rig *g = *state;
+	struct xbd_send w = rig_write(V(7), 0, XBD_OP_BLOCKS);
+	struct xbd_send z = make_allocation(V(8), XBD_OP_BLOCKS);
+
+	rig_send(g, ALICE, &w); /* its buffer is used again */
+	fake_end_all(g->st);
+	rig_flush(g);
+	rig_sent(g, XBD_T_ACK, ALICE);
+	rig_send(g, ALICE, &z);
+	rig_send(g, ALICE, &z);
+	rig_silent(g);
+	fake_end_all(g->st);
+	rig_flush(g);
+	assert_true(rig_sent(g, XBD_T_ACK, ALICE)->s.ver == V(8));
+	rig_send(g, ALICE, &z);
+	rig_sent(g, XBD_T_ACK, ALICE);
+	assert_int_equal(g->st->submitted[STORE_WRITE], 2);
+	for (uint32_t i = 0; i < XBD_OP_BLOCKS; i++) {
+		assert_true(rig_block(g, i)->ver == V(8) && rig_block(g, i)->crc);
+		assert_memory_equal(rig_block(g, i)->data, zeroes, sizeof(zeroes));
+	}
+}
+
+static void an_allocation_replaces_fragments_of_its_write(void **state)
+{
+	struct rig *g = *state;
+	struct xbd_send w = rig_write(V(7), 0, 2), z = make_allocation(V(7), 2);
+
+	w.skip = &(struct xbd_units){{0xf0}};
+	rig_send(g, ALICE, &w);
+	rig_send(g, ALICE, &z);
+	fake_end(g->st, 0);
+	rig_flush(g);
+	assert_true(rig_sent(g, XBD_T_ACK, ALICE)->s.ver == V(7));
+}
+
+static void an_allocation_without_a_buffer_is_dropped(void **state)
+{
+	struct rig *g = *state;
+
+	for (uint64_t seq = 1; !rig_counters(g).no_buffer; seq++) {
+		struct xbd_send z = make_allocation(V(seq), XBD_OP_BLOCKS);
+
+		assert_int_equal(g->st->nops, seq - 1);
+		rig_send(g, ALICE, &z);
+	}
+	rig_silent(g);
+	fake_end_all(g->st);
+	rig_flush(g);
+}
+
 static void a_fragment_that_does_not_fit_its_operation_is_ignored(void **state)
 {
 	struct rig *g = *state;
@@ -341,6 +407,9 @@ int main(void)
 		TEST(a_store_that_is_not_synced_does_not_vote),
 		TEST(answers_go_where_the_lease_came_from),
 		TEST(trim_and_zero_have_no_data),
+		TEST(an_allocation_is_stored_like_a_write_of_zeroes),
+		TEST(an_allocation_replaces_fragments_of_its_write),
+		TEST(an_allocation_without_a_buffer_is_dropped),
 		TEST(a_fragment_that_does_not_fit_its_operation_is_ignored),
 	};
 

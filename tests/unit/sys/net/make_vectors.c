@@ -6,12 +6,6 @@
 
 /* ---- packets a correct peer sends: every type ---- */
 
-static void good(const struct xbd_send *s, uint32_t frag_len, unsigned k, const char *name)
-{
-	make(s, frag_len, k);
-	emit(side_of(s->type), XBD_V_ACCEPTED, name);
-}
-
 static void good_operations(void)
 {
 	struct xbd_send s = with_data(XBD_T_WRITE, 1);
@@ -304,27 +298,6 @@ static void good_seals(void)
 
 /* ---- packets that are refused ---- */
 
-static void start_write(void)
-{
-	struct xbd_send s = with_data(XBD_T_WRITE, 1);
-
-	make(&s, 1024, 1);
-}
-
-static void start_info(void)
-{
-	struct xbd_send s = message(XBD_T_INFO);
-
-	make(&s, 1024, 0);
-}
-
-static void refused(int verdict, const char *name)
-{
-	if (p.len >= sizeof(struct xbd_hdr))
-		sign();
-	emit(XBD_SIDE_STORE, verdict, name);
-}
-
 /* A write with one field changed, signed again. */
 #define BAD_WRITE(field, value, verdict, name)                                                     \
 	do {                                                                                       \
@@ -476,6 +449,22 @@ static void bad_history(void)
 	emit(XBD_SIDE_CLIENT, XBD_V_LENGTH, "a list of cuts that is shorter than its count");
 }
 
+static void allocations(void)
+{
+	struct xbd_send s = message(XBD_T_WRITE);
+
+	s.flags = XBD_F_ZERO;
+	s.sender = 1;
+	s.count = XBD_OP_BLOCKS;
+	s.commit = XBD_WRITE_ALLOCATES;
+	good(&s, 1024, 0, "the longest write of zeroes that allocates, for slot 1");
+	hdr()->count++;
+	refused(XBD_V_COUNT, "one block too many to allocate");
+	hdr()->count--;
+	hdr()->flags = XBD_F_TRIM;
+	refused(XBD_V_FLAGS, "a trim that allocates");
+}
+
 int main(void)
 {
 	vector_keyring(&kr);
@@ -496,5 +485,6 @@ int main(void)
 	bad_sums();
 	bad_book();
 	bad_history();
+	allocations();
 	return 0;
 }

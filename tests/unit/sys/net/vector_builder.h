@@ -115,4 +115,31 @@ static inline enum xbd_side side_of(uint8_t type)
 	return xbd_type_to_store(type) ? XBD_SIDE_STORE : XBD_SIDE_CLIENT;
 }
 
+static inline void good(const struct xbd_send *s, uint32_t frag_len, unsigned k, const char *name)
+{
+	make(s, frag_len, k);
+	emit(side_of(s->type), XBD_V_ACCEPTED, name);
+}
+
+static inline void start_write(void)
+{
+	struct xbd_send s = with_data(XBD_T_WRITE, 1);
+
+	make(&s, 1024, 1);
+}
+
+static inline void start_info(void)
+{
+	struct xbd_send s = message(XBD_T_INFO);
+
+	make(&s, 1024, 0);
+}
+
+static inline void refused(int verdict, const char *name)
+{
+	if (p.len >= sizeof(struct xbd_hdr))
+		sign();
+	emit(XBD_SIDE_STORE, verdict, name);
+}
+
 #endif

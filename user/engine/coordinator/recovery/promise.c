@@ -100,6 +100,7 @@ void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg 
 	co_replica_advance(sh, slot, REPLICA_HAS_PROMISED);
 	r->identity.takes_placeholders = m->h.ver2 & XBD_PROMISED_PLACEHOLDERS;
 	r->identity.takes_ranges = m->h.ver2 & XBD_PROMISED_RANGES;
+	r->identity.allocates = m->h.ver2 & XBD_PROMISED_ALLOCATES;
 	r->identity.copies = m->h.ver2 & XBD_PROMISED_COPIES;
 	co_lease_set_grant(sh->co, r, m->h.commit);
 	co_link_set_alive(&r->link, true); /* all are compared: co_data_path_changed() is about

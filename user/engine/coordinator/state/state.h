@@ -86,7 +86,7 @@ struct co_identity {
 	uint32_t ancestor;	   /* last epoch that it has in common with the voters */
 	bool foreign;		   /* its UUID is not the record's for this slot */
 	bool copies;		   /* it can be the source or target of a COPY */
-	bool knows_books, takes_placeholders, takes_ranges;
+	bool knows_books, takes_placeholders, takes_ranges, allocates;
 	bool too_old;  /* its promise was ignored, because it does not */
 	bool old_copy; /* of itself: counts nowhere (recovery/starts.c) */
 	bool salvaged; /* damaged, and accepted as a last copy (recovery/members.c) */

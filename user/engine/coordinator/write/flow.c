@@ -65,13 +65,12 @@ static inline void stop_waiting(struct co_op *op, uint8_t slot)
 
 void co_flow_add(struct co_op *op, uint8_t slots, bool together)
 {
+	uint32_t unsent = op->write.bodyless & slots ? 0 : co_op_all_blocks(op);
 	struct co_shard *sh = op->sh;
 
 	FOR_BITS (i, slots) {
 		op->write.to[i] = (struct co_transfer){
-			.unsent = op->kind == CO_WRITE ? co_op_all_blocks(op) : 0,
-			.node = sh->replica[i].node,
-			.slot = i};
+			.unsent = unsent, .node = sh->replica[i].node, .slot = i};
 		sh->replica[i].flow.inflight_bytes += co_op_bytes(op);
 	}
 	op->write.waiting |= slots;

@@ -108,8 +108,7 @@ uint8_t co_relay_send(struct co_op *op, uint8_t slots, uint32_t blocks, struct x
 {
 	struct co_op_relay *plan = &op->write.relay;
 
-	if (op->kind == CO_WRITE && !op->write.touched && count_bits(slots) > 1 &&
-	    co_relay_switch_is_on(op, slots))
+	if (!op->write.touched && count_bits(slots) > 1 && co_relay_switch_is_on(op, slots))
 		make_plan(op, slots);
 	if (!plan->slots)
 		return slots;

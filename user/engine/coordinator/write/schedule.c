@@ -36,10 +36,10 @@ static inline bool may_send(const struct co_op *op, uint8_t slot, uint32_t bytes
 	bool begun = op->write.begun >> slot & 1;
 	uint64_t at;
 
-	if (!bytes)
-		return true;
 	if (!co_flow_has_room(op, slot))
 		return false;
+	if (!bytes)
+		return true;
 	if (congestion_is_strict(c) && (!begun || co_flow_path(op, slot)->bursts))
 		at = congestion_send_at(c, bytes, 0);
 	else
@@ -108,7 +108,7 @@ static bool send_burst_together(struct co_op *op)
 		if (!(w->begun >> i & 1) && !list_is_empty(&co_flow_path(op, i)->backlog))
 			behind |= bit8(i);
 	}
-	if (!leave && blocks && (blocked | behind))
+	if (!leave && (blocked | behind) && co_op_bytes(op))
 		leave = find_stragglers(op, blocked | behind)
 				?: blocked ? find_stragglers(op, blocked)
 					   : 0;

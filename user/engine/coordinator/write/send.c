@@ -7,6 +7,23 @@
 #include "engine/coordinator/write/flow.h"
 #include "engine/coordinator/write/relay.h"
 
+/* An allocation names its receiver: an older store would take it for a ZERO. */
+static void send_bodyless(struct co_op *op, uint8_t slots, struct xbd_send *s)
+{
+	XBD_ASSERT(!(slots & ~op->write.bodyless));
+	s->flags |= op->kind == CO_TRIM ? XBD_F_TRIM : XBD_F_ZERO;
+	if (op->kind != CO_WRITE) {
+		co_send_to(op->sh, slots, s);
+		return;
+	}
+	XBD_ASSERT(op->req->is_zeroes);
+	s->commit = XBD_WRITE_ALLOCATES;
+	FOR_BITS (i, slots) {
+		s->sender = (uint8_t)i;
+		co_send_to(op->sh, bit8(i), s);
+	}
+}
+
 static void send_write(struct co_op *op, uint8_t slots, uint8_t flags, uint32_t blocks)
 {
 	struct xbd_units skip;
@@ -21,19 +38,17 @@ static void send_write(struct co_op *op, uint8_t slots, uint8_t flags, uint32_t 
 		.stamp = op->sh->co->now & XBD_STAMP_MASK,
 	};
 
-	if (op->kind == CO_TRIM)
-		s.flags |= XBD_F_TRIM;
-	if (op->kind == CO_ZERO)
-		s.flags |= XBD_F_ZERO;
-	if (op->kind == CO_WRITE) {
-		s.body = op->req->buf;
-		s.body_len = op->count * XBD_BLOCK_SIZE;
-		s.crc = op->write.crc;
-		s.body_stays = !flags && !(op->write.resent & slots);
-		if (blocks != co_op_all_blocks(op)) {
-			skip = co_skip_all_but(blocks);
-			s.skip = &skip;
-		}
+	if (op->write.bodyless & slots) {
+		send_bodyless(op, slots, &s);
+		return;
+	}
+	s.body = op->req->buf;
+	s.body_len = op->count * XBD_BLOCK_SIZE;
+	s.crc = op->write.crc;
+	s.body_stays = !flags && !(op->write.resent & slots);
+	if (blocks != co_op_all_blocks(op)) {
+		skip = co_skip_all_but(blocks);
+		s.skip = &skip;
 	}
 	slots = co_relay_send(op, slots, blocks, &s);
 	if (slots)
@@ -89,6 +104,8 @@ void co_send_also(struct co_op *op, uint8_t slot)
 		w->sent |= bit;
 		w->acked &= (uint8_t)~bit;
 		w->lagged &= (uint8_t)~bit;
+		if (op->kind == CO_WRITE && !op->sh->replica[slot].identity.allocates)
+			w->bodyless &= (uint8_t)~bit; /* another store has taken the slot */
 		co_flow_add(op, bit, false);
 	}
 	w->tries[slot] = 0;

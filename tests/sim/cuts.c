@@ -177,7 +177,7 @@ void cuts_note_change(struct mdisk *d, unsigned shard, const struct store_op *op
 	FOR_KNOWN_CUTS(d->sim, c)
 	if (c->shard == shard && c->whole >> d->host & 1 &&
 	    (repairs || (writes && op->ver <= c->ver)))
-		compare_model(d, c, op->block, repairs ? 1 : op->count);
+		compare_model(d, c, op->block, op->kind == STORE_KEEP ? 1 : op->count);
 }
 
 void cuts_note_write(struct sim *s, const struct store_op *op)

@@ -198,7 +198,8 @@ static int run_seeds(const struct cli *c)
 	       (unsigned long)r.t.reads, (unsigned long)r.t.writes, (unsigned long)r.t.fenced,
 	       (unsigned long)r.t.handovers, (unsigned long)r.t.nbd, (unsigned long)r.t.forwarded,
 	       (unsigned long)r.t.copied);
-	printf("writes of zeroes without a body %lu\n", (unsigned long)r.t.allocations);
+	printf("writes of zeroes without a body %lu, runs repaired in one operation %lu\n",
+	       (unsigned long)r.t.allocations, (unsigned long)r.t.runs);
 	if (r.t.snapshots)
 		printf("snapshots taken %lu, read %lu, rollbacks %lu, clones %lu, bases dropped "
 		       "%lu\n",

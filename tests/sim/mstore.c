@@ -11,6 +11,7 @@
 #include "engine/core/rules.h"
 #include "invariants.h"
 #include "snapshots.h"
+#include "engine/store/repair_run.h"
 
 int sim_shard_index(const struct sim *s, uint32_t id)
 {
@@ -193,19 +194,25 @@ static void apply_write(struct mdisk *d, unsigned shard, struct store_op *op, bo
 
 static void apply_repair(struct mdisk *d, unsigned shard, struct store_op *op)
 {
-	struct mblock *b = mdisk_block_make(d, shard, op->block);
+	for (uint32_t i = 0; i < op->count; i++) {
+		const struct mblock *b = mdisk_block_make(d, shard, op->block + i);
 
-	if (!b) {
-		op->res = -EINVAL;
-		return;
+		if (!b) {
+			op->res = -EINVAL;
+			return;
+		}
+		if (b->ver != store_op_of_block(op, i).expect && XBD_RULE(B3_CAS)) {
+			op->expect = b->ver;
+			op->res = -ESTALE;
+			return;
+		}
 	}
-	if (b->ver != op->expect && XBD_RULE(B3_CAS)) {
-		op->expect = b->ver;
-		op->res = -ESTALE;
-		return;
+	for (uint32_t i = 0; i < op->count; i++) {
+		const struct store_op one = store_op_of_block(op, i);
+
+		invariants_repair(d, shard, one.block, one.ver);
+		mhistory_put(d, shard, &one, 0);
 	}
-	invariants_repair(d, shard, op->block, op->ver);
-	mhistory_put(d, shard, op, 0);
 	op->expect = op->ver;
 }
 
@@ -325,7 +332,8 @@ static bool has_room(struct mdisk *d, unsigned shard, const struct store_op *op)
 		else if (op->kind == STORE_KEEP)
 			n += b->ver != op->ver;
 		else
-			n += mhistory_sees(&d->shard[shard], op->block + i, b->ver, op->ver);
+			n += mhistory_sees(&d->shard[shard], op->block + i, b->ver,
+					   store_op_of_block(op, i).ver);
 	}
 	if (n > room)
 		return false;

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "fdisk.h"
 #include "invariants.h"
+#include "engine/store/repair_run.h"
 
 #define DISK_BYTES	   (11u << 20)
 #define HISTORY_DISK_BYTES (16u << 20)
@@ -175,7 +176,11 @@ static void shadow(struct wop *w)
 		mdisk_set_state(st->disk, (unsigned)k, &w->state);
 	} else if (w->op.kind == STORE_WRITE || w->op.kind == STORE_ZERO ||
 		   w->op.kind == STORE_REPAIR) {
-		shadow_blocks(st->disk, (unsigned)k, &w->op);
+		for (uint32_t i = 0; i < (store_op_is_run(&w->op) ? w->op.count : 1u); i++) {
+			const struct store_op one = store_op_of_block(&w->op, i);
+
+			shadow_blocks(st->disk, (unsigned)k, &one);
+		}
 	} else if (w->op.kind == STORE_LIST && !w->orig) {
 		shadow_list(st->disk, (unsigned)k, &w->op);
 	}

@@ -9,6 +9,7 @@
 #include "mishap.h"
 #include "rstore.h"
 #include "snapshots.h"
+#include "engine/store/repair_run.h"
 
 static void audit_submit(struct store *st, const struct store_op *op)
 {
@@ -23,8 +24,10 @@ static void audit_submit(struct store *st, const struct store_op *op)
 			sim_fail(st->sim, "a placeholder replaces a copy of block %u", op->block);
 		return;
 	}
+	st->sim->total.runs += store_op_is_run(op);
 	for (uint32_t i = 0; i < op->count; i++)
-		audit_content(st->sim, op->shard, op->block + i, op->ver, zero ? 0 : op->crc[i]);
+		audit_content(st->sim, op->shard, op->block + i, store_op_of_block(op, i).ver,
+			      zero ? 0 : op->crc[i]);
 }
 
 void store_submit(struct store *st, struct store_op *op)

@@ -64,6 +64,7 @@ struct play;
 	X(handovers, "handovers")                                                                  \
 	X(forwarded, "packets forwarded")                                                          \
 	X(allocations, "writes of zeroes without a body")                                          \
+	X(runs, "runs repaired in one operation")                                                  \
 	X(copied, "repairs from node to node")                                                     \
 	X(fenced, "fenced")                                                                        \
 	X(snapshots, "snapshots taken")                                                            \

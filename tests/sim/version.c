@@ -36,7 +36,7 @@ bool version_understands(const struct host *h, bool sender_is_earlier, struct xb
 		m->ver2 &= ~(uint64_t)XBD_PROMISED_RANGES;
 	if (m->type == XBD_T_REPAIR && m->count > 1 && h->earlier)
 		return false;
-	if (m->type == XBD_T_REPAIR && m->flags & XBD_F_COPIED && h->earlier)
+	if (m->type == XBD_T_REPAIR && m->flags & (XBD_F_COPIED | XBD_F_MORE) && h->earlier)
 		return false;
 	if (m->type == XBD_T_LEASED && !m->flags && (h->earlier || sender_is_earlier))
 		m->ver2 = 0;

@@ -15,14 +15,15 @@
 #include "engine/replica/fair.h"
 #include "engine/replica/replica.h"
 
-#define GAP_NS	      (4 * NS_MS)    /* missing fragments are asked for after that long */
-#define GAP_MAX_NS    (256 * NS_MS)  /* ... and less and less often */
-#define EXPIRE_NS     (4000 * NS_MS) /* an operation that stays partial is given up */
-#define NO_PEER	      UINT32_MAX
-#define DONE_SLOTS    8192u /* remembered completed operations, power of two */
-#define ACKS_QUEUED   4096u
-#define REPAIR_GROUPS 64u
-#define REQUESTS_MAX  1024u /* unless configured */
+#define GAP_NS		  (4 * NS_MS)	 /* missing fragments are asked for after that long */
+#define GAP_MAX_NS	  (256 * NS_MS)	 /* ... and less and less often */
+#define EXPIRE_NS	  (4000 * NS_MS) /* an operation that stays partial is given up */
+#define GATHER_REPAIRS_NS NS_MS		 /* a block of a run waits so long for the next one */
+#define NO_PEER		  UINT32_MAX
+#define DONE_SLOTS	  8192u /* remembered completed operations, power of two */
+#define ACKS_QUEUED	  4096u
+#define REPAIR_GROUPS	  64u
+#define REQUESTS_MAX	  1024u /* unless configured */
 
 _Static_assert((DONE_SLOTS & (DONE_SLOTS - 1)) == 0, "versions are cut by a mask");
 _Static_assert(DONE_SLOTS >= REQUESTS_MAX, "what was under way at a time is remembered together");
@@ -141,7 +142,11 @@ struct replica_request {
 	struct frag_set have; /* fragments present */
 	uint64_t active_at, gap_at, gap_ns;
 	struct list_node assembly; /* by activity */
-	struct replica_request *hash_next, *next_free;
+	struct replica_request *hash_next;
+	union {
+		struct replica_request *next_free;
+		struct replica_request *next_in_run; /* REPAIR; of a whole run: its first block */
+	};
 	uint32_t crc[XBD_OP_BLOCKS]; /* from here on not cleared for a new request */
 	union {
 		struct store_block blocks[XBD_OP_BLOCKS];
@@ -149,6 +154,7 @@ struct replica_request {
 			struct store_block held[XBD_OP_BLOCKS];
 			struct xbd_copy order;
 		} copy;
+		struct store_versions versions[XBD_OP_BLOCKS];
 		struct xbd_list_entry list[XBD_REGION_BLOCKS];
 		uint32_t regions[XBD_REGIONS_MAX];
 		struct xbd_state state;
@@ -164,15 +170,23 @@ struct queued_ack {
 	bool retried;	     /* the owner needs its stamp, so it gets a header */
 };
 
+/* Adjacent REPAIRs that wait for the next one. Owner: gather.c */
+struct repair_gather {
+	struct replica_request *first, *last;
+	uint32_t count;
+	uint64_t due_at;
+};
+
 /* REPAIRs with one request number, which share a reply. Owner: repaired.c */
 struct repair_group {
 	uint64_t ver, stamp;
 	uint64_t first_at; /* when the first of them was complete */
 	uint32_t shard, region, peer;
-	uint32_t writing; /* of them are in the store */
+	uint32_t writing; /* of them are gathered, or in the store */
 	uint64_t done;	  /* blocks of the region that are durable and not reported yet ... */
 	uint64_t due_at;  /* ... and must be by then */
 	bool more;	  /* the sender has announced another one */
+	struct repair_gather gather;
 };
 
 struct done_entry {
@@ -318,13 +332,20 @@ bool replica_is_done(const struct replica *r, const struct xbd_hdr *h);
 /* --- repaired.c --- */
 /* The time since then, up to XBD_HELD_MAX_US. */
 uint16_t replica_get_held_us(const struct replica *r, uint64_t since);
-/* A REPAIR goes to the store. `more`: its last packet had the flag MORE. */
-void replica_group_repair(struct replica *r, struct replica_request *req, bool more);
+/* A REPAIR is complete. `more`: its last packet had the flag MORE. NULL = it is in no group. */
+struct repair_group *replica_group_repair(struct replica *r, struct replica_request *req,
+					  bool more);
 /* The store has completed it. */
 void replica_answer_repair(struct replica *r, const struct replica_request *req, uint8_t status);
 /* Sends the combined replies that are complete or due. */
 void replica_flush_repaired(struct replica *r);
 uint64_t replica_get_repaired_deadline(const struct replica *r);
+
+/* --- gather.c --- */
+/* Submits a REPAIR to the store, now or with the rest of its run. */
+void replica_submit_repair(struct replica *r, struct replica_shard *sh, struct replica_request *req,
+			   bool more);
+void replica_submit_gathered(struct replica *r, uint64_t due_by);
 
 /* --- state.c --- */
 /* A request with the current state, commit point included. `m`: the message to be answered, or

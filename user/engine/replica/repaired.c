@@ -6,7 +6,8 @@
 #include "base/bits.h"
 #include "engine/replica/internal.h"
 
-#define HOLD_NS (5 * NS_MS) /* a reply waits at most so long for the rest of its run */
+/* A reply waits at most so long for the rest of its run. */
+#define HOLD_NS (5 * NS_MS - GATHER_REPAIRS_NS)
 
 uint16_t replica_get_held_us(const struct replica *r, uint64_t since)
 {
@@ -27,7 +28,7 @@ static struct repair_group *find_group(struct replica *r, const struct replica_r
 	return NULL;
 }
 
-void replica_group_repair(struct replica *r, struct replica_request *req, bool more)
+struct repair_group *replica_group_repair(struct replica *r, struct replica_request *req, bool more)
 {
 	struct repair_group *g = find_group(r, req);
 
@@ -39,10 +40,11 @@ void replica_group_repair(struct replica *r, struct replica_request *req, bool m
 					   .region = req->block / XBD_REGION_BLOCKS};
 	}
 	if (!g)
-		return;
+		return NULL;
 	req->grouped = true;
 	g->writing++;
 	g->more = more;
+	return g;
 }
 
 void replica_answer_repair(struct replica *r, const struct replica_request *req, uint8_t status)
@@ -109,8 +111,13 @@ uint64_t replica_get_repaired_deadline(const struct replica *r)
 {
 	uint64_t at = UINT64_MAX;
 
-	for (uint32_t i = 0; i < r->ngroups; i++)
-		if (r->groups[i].done && r->groups[i].due_at < at)
-			at = r->groups[i].due_at;
+	for (uint32_t i = 0; i < r->ngroups; i++) {
+		const struct repair_group *g = &r->groups[i];
+
+		if (g->done)
+			at = min_u64(at, g->due_at);
+		if (g->gather.count)
+			at = min_u64(at, g->gather.due_at);
+	}
 	return at;
 }

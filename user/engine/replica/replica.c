@@ -231,6 +231,8 @@ void replica_tick(struct replica *r, uint64_t now_ns)
 	replica_tick_assembly(r);
 	replica_tick_promises(r);
 	replica_tick_burst(r);
+	if (r->ngroups)
+		replica_submit_gathered(r, now_ns);
 	replica_flush_repaired(r);
 }
 

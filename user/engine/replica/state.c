@@ -76,8 +76,10 @@ void replica_write_state(struct replica *r, struct replica_shard *sh, struct rep
 	XBD_ASSERT(new->nlin <= XBD_LINEAGE_MAX);
 	XBD_ASSERT(new->nhist <= XBD_HISTORY_MAX);
 	/* What was admitted under the old state must not reach the store after the new one. */
-	if (req->type || !old || new->prom != old->prom)
+	if (req->type || !old || new->prom != old->prom) {
+		replica_submit_gathered(r, UINT64_MAX);
 		fair_release(&r->fair, r->now);
+	}
 	sh->state_busy = true;
 	req->state_written = written;
 	req->op.kind = req->type == XBD_T_RETIRE ? STORE_DROP : STORE_STATE;

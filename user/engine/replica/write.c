@@ -80,11 +80,12 @@ static void submit_request(struct replica *r, struct replica_shard *sh, struct r
 	op->done = handle_written;
 	op->owner = r;
 	sh->writing++;
-	if (req->type == XBD_T_REPAIR)
-		replica_group_repair(r, req, m->h.flags & XBD_F_MORE);
 	if (is_full_write(op))
 		replica_begin_part(r);
-	replica_submit_shared(r, sh, req);
+	if (req->type == XBD_T_REPAIR)
+		replica_submit_repair(r, sh, req, m->h.flags & XBD_F_MORE);
+	else
+		replica_submit_shared(r, sh, req);
 }
 
 /* A message without data: the blocks become zeroes. */

@@ -55,7 +55,9 @@ enum store_kind {
 	STORE_WRITE,   /* blocks with data, one version for all */
 	STORE_ZERO,    /* blocks become zeroes; STORE_F_TRIM: give the space back */
 	STORE_READ,    /* blocks with versions and checksums; every block's checksum is verified */
-	STORE_REPAIR,  /* one block: takes effect iff the version held == expect; may lower it */
+	STORE_REPAIR,  /* one block: takes effect iff the version held == expect; may lower it. Or a
+			* run of blocks with data and no flags, iff each holds the version expected,
+			* which must be below its new one. A crash may leave any of them repaired */
 	STORE_LIST,    /* versions of the XBD_REGION_BLOCKS blocks from `block` */
 	STORE_REGIONS, /* numbers of regions >= block that hold a version > ver, or a bad block;
 			* STORE_F_DATA: that hold data or a bad block, | XBD_REGION_FULL */
@@ -98,21 +100,30 @@ struct store_block {
 			 * XBD_F_ZERO | XBD_F_TRIM if trimmed. LIST: never written has no flag. */
 };
 
+/* One block of a REPAIR of several. */
+struct store_versions {
+	uint64_t ver, expect;
+};
+
 struct store_op {
 	uint8_t kind;	/* enum store_kind */
 	uint8_t flags;	/* STORE_F_* */
-	uint16_t count; /* blocks: WRITE, READ <= XBD_OP_BLOCKS; ZERO <= XBD_RANGE_BLOCKS;
-			 * REPAIR 1; REGIONS: size of `regions`, out: numbers filled in */
+	uint16_t count; /* blocks: WRITE, READ, REPAIR <= XBD_OP_BLOCKS; ZERO <= XBD_RANGE_BLOCKS;
+			 * REGIONS: size of `regions`, out: numbers filled in */
 	int32_t res;	/* out: 0 or negative error. -ESTALE: REPAIR found another version.
 			 * -XBD_ENOTFOUND: no such shard. -ENOSPC. -XBD_EFAILED: disk failed.
 			 * READ of a damaged block is 0 with XBD_F_BAD set. */
 	uint32_t shard;
 	uint32_t block;	 /* first block (REGIONS: first region) */
-	uint64_t ver;	 /* version (REGIONS: since) */
+	uint64_t ver;	 /* version (REGIONS: since; REPAIR of a run: the lowest new one) */
 	uint64_t expect; /* REPAIR: version that must be held; out: version held afterwards */
-	uint64_t cut;  /* CUT, KEEP; READ, LIST: the view of this cut (-ENODATA), 0 = live blocks */
-	uint64_t slot; /* REPAIR with STORE_F_DEFRAG: the slot to take if it is free */
-	uint8_t *buf;  /* WRITE, READ, REPAIR: count * XBD_BLOCK_SIZE bytes, 4096-aligned */
+	uint64_t cut; /* CUT, KEEP; READ, LIST: the view of this cut (-ENODATA), 0 = live blocks */
+	union {
+		uint64_t slot; /* REPAIR with STORE_F_DEFRAG: the slot to take if it is free */
+		const struct store_versions
+			*run; /* REPAIR with count > 1: replaces ver and expect */
+	};
+	uint8_t *buf; /* WRITE, READ, REPAIR: count * XBD_BLOCK_SIZE bytes, 4096-aligned */
 	union {
 		const uint32_t *crc;	       /* WRITE, REPAIR: checksum of each block, verified by
 						* the caller already (crc32c_block) */

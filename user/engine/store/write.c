@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "engine/store/internal.h"
+#include "engine/store/repair_run.h"
 
 /* Does every block hold this version or a newer one, durably? As far as that is known. */
 static bool is_superseded(const struct store *st, const struct shard *sh, const struct store_op *op)
@@ -30,7 +31,8 @@ static uint32_t max_log_len(const struct store *st, const struct shard *sh,
 		(guards ? guards : 1) + table_count_missing(st, sh, op->block, op->count);
 
 	/* A record for each block of a large write would leave no room for the echo. */
-	if (guards > XBD_OP_BLOCKS / 2 && STORE_RULE(REDIRECT) && slots_have_run(st, guards))
+	if (guards > XBD_OP_BLOCKS / 2 && op->kind == STORE_WRITE && STORE_RULE(REDIRECT) &&
+	    slots_have_run(st, guards))
 		records -= guards - 1 - journal_record_len(guards) / sizeof(struct fmt_record);
 	if (op_is_repair(op)) /* the longer record of a KEEP or placeholder, and a CUT_UNSEAL */
 		records += 2;
@@ -58,7 +60,9 @@ static void log_extents(struct store *st, struct txn *t)
 	}
 }
 
-static void log_run(struct store *st, const struct store_op *op, const struct run *run)
+/* Inlined for the sake of small writes. */
+static inline __attribute__((always_inline)) void
+log_run(struct store *st, const struct store_op *op, const struct run *run)
 {
 	uint32_t len = journal_record_len(run->count), n = run->count;
 	const uint32_t *crc = op->crc + run->first;
@@ -74,6 +78,18 @@ static void log_run(struct store *st, const struct store_op *op, const struct ru
 	if (n > 2)
 		memcpy(r->more, crc + 2, (n - 2) * sizeof(*crc));
 	journal_add_guards(st, op->buf + (size_t)run->first * FMT_PAGE, run->count);
+}
+
+/* A record has one version, so each block of a REPAIR gets its own. */
+static __attribute__((noinline)) void log_repair(struct store *st, const struct txn *t)
+{
+	for (const struct run *run = t->runs; run; run = run->next) {
+		for (uint32_t i = 0; i < run->count; i++) {
+			struct store_op one = store_op_of_block(t->op, run->first + i);
+
+			log_run(st, &one, &(struct run){.slot = run->slot + i, .count = 1});
+		}
+	}
 }
 
 /* A placeholder has a length that older versions refuse: they would replay it as zeroes. */
@@ -177,13 +193,15 @@ static void log_and_submit(struct store *st, struct txn *t)
 	cut_log_unseal(st, t);
 	if (op_has_data(t->op))
 		take_slots(st, t);
-	if (t->op->kind == STORE_KEEP)
+	if (t->op->kind == STORE_WRITE)
+		for (struct run *run = t->runs; run; run = run->next)
+			log_run(st, t->op, run);
+	else if (t->op->kind == STORE_KEEP)
 		log_keep(st, t);
 	else if (!t->runs)
 		log_zeroes(st, t->op);
 	else
-		for (struct run *run = t->runs; run; run = run->next)
-			log_run(st, t->op, run);
+		log_repair(st, t);
 	journal_add_txn(st, t);
 	submit_runs(st, t);
 }
@@ -211,9 +229,7 @@ static struct txn *find_same_write(struct shard *sh, const struct store_op *op)
 
 static int check_args(const struct store_op *op)
 {
-	uint32_t max = op->kind == STORE_ZERO ? XBD_RANGE_BLOCKS
-		       : op_is_repair(op)     ? 1
-					      : XBD_OP_BLOCKS;
+	uint32_t max = op->kind == STORE_ZERO ? XBD_RANGE_BLOCKS : XBD_OP_BLOCKS;
 
 	if (!op->count || op->count > max || op->block >= XBD_BLOCKS_END ||
 	    op->count > XBD_BLOCKS_END - op->block)
@@ -284,6 +300,16 @@ bool write_start(struct store *st, struct store_op *op)
 	return true;
 }
 
+static bool is_valid_run(const struct store_op *op)
+{
+	if (op->count > XBD_OP_BLOCKS || op->flags || !op->run || !op->ver)
+		return false;
+	for (uint32_t i = 0; i < op->count; i++)
+		if (op->run[i].ver < op->ver || op->run[i].ver <= op->run[i].expect)
+			return false;
+	return true;
+}
+
 bool repair_start(struct store *st, struct store_op *op)
 {
 	struct shard *sh;
@@ -291,6 +317,10 @@ bool repair_start(struct store *st, struct store_op *op)
 
 	if (op->kind == STORE_KEEP)
 		op->count = 1;
+	if (store_op_is_run(op) && !is_valid_run(op)) {
+		st_finish_op(st, op, -EINVAL);
+		return true;
+	}
 	if (refuse_or_park(st, op, &sh))
 		return true;
 	if (op->kind == STORE_KEEP && !cuts_find(sh, op->cut)) {
@@ -313,6 +343,34 @@ bool repair_start(struct store *st, struct store_op *op)
 
 static void go_on(struct store *st, struct table_wait *w);
 
+/* False = it waits for the table page. */
+static bool find_entry(struct store *st, struct txn *t, uint32_t block, struct entry *e)
+{
+	if (table_find(st, t->sh, block, e))
+		return true;
+	t->ios++;
+	t->wait.go = go_on;
+	table_wait(st, t->sh, block, &t->wait);
+	return false;
+}
+
+/* A run only raises versions, so it changes the views of all cuts from its lowest one on. */
+static bool find_run_expected(struct store *st, struct txn *t)
+{
+	const struct store_op *op = t->op;
+
+	for (struct entry e; t->looked_up < op->count; t->looked_up++) {
+		if (!find_entry(st, t, op->block + t->looked_up, &e))
+			return false;
+		if (e.ver != op->run[t->looked_up].expect) {
+			txn_finish(st, t, -ESTALE);
+			return false;
+		}
+	}
+	t->is_expected = true;
+	return cut_find_changed(st, t, 0);
+}
+
 /* Has the block the version that the REPAIR names? Once it has, nothing else changes it until the
  * REPAIR has ended. False = the operation has ended, or waits for the block's table page or
  * history. */
@@ -323,12 +381,10 @@ static bool find_expected(struct store *st, struct txn *t)
 
 	if (t->is_expected)
 		return true;
-	if (!table_find(st, t->sh, op->block, &e)) {
-		t->ios++;
-		t->wait.go = go_on;
-		table_wait(st, t->sh, op->block, &t->wait);
+	if (store_op_is_run(op))
+		return find_run_expected(st, t);
+	if (!find_entry(st, t, op->block, &e))
 		return false;
-	}
 	if (op->kind == STORE_KEEP)
 		t->is_expected = e.ver > op->cut;
 	else
@@ -366,7 +422,7 @@ bool repair_continue(struct store *st, struct txn *t)
 		txn_finish(st, t, -ENOSPC);
 		return true;
 	}
-	if (space == SPACE_WAIT || !runs_are_free(st, 1) ||
+	if (space == SPACE_WAIT || !runs_are_free(st, op->count) ||
 	    !journal_make_space(st, max_log_len(st, t->sh, op)))
 		return false;
 	if (!t->deltas)

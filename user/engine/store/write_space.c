@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* May a change have the slots and table extents that it needs, and who may use the spare ones? */
 #include "engine/store/internal.h"
+#include "engine/store/repair_run.h"
 
 /* Does the operation need more slots than its blocks hold? A WRITE may not use the spare ones for
  * that. It is asked again until all blocks are known; op->more counts those that hold data. */
@@ -11,6 +12,7 @@ static enum growth {
 } find_growth(struct store *st, const struct shard *sh, struct store_op *op)
 {
 	for (; op->more < op->count; op->more++) {
+		uint64_t ver = store_op_is_run(op) ? op->run[op->more].ver : op->ver;
 		struct entry e;
 
 		if (!table_find(st, sh, op->block + op->more, &e)) {
@@ -18,8 +20,8 @@ static enum growth {
 			return GROWTH_UNKNOWN;
 		}
 		if ((!slot_is_real(e.slot) && op->kind != STORE_ZERO) || op->kind == STORE_KEEP ||
-		    cuts_separate(sh, op->block + op->more, min_u64(e.ver, op->ver),
-				  max_u64(e.ver, op->ver)))
+		    cuts_separate(sh, op->block + op->more, min_u64(e.ver, ver),
+				  max_u64(e.ver, ver)))
 			return GROWTH_SOME;
 	}
 	return GROWTH_NONE;

@@ -2,7 +2,7 @@
 coordinator_world = static_library('coordinator_world', 'world.c', 'stores.c',
     dependencies: [coordinator, dep_cmocka])
 foreach name : ['ackagg', 'epochs', 'extents', 'flow', 'grants', 'grow', 'members', 'open', 'read', 'refill', 'relay', 'repair', 'replica', 'rest', 'silence', 'space', 'trim',
-    'base', 'cache', 'closing', 'write', 'book', 'zeroes']
+    'base', 'cache', 'closing', 'write', 'book', 'zeroes', 'runs']
     test('coordinator-' + name,
         executable('test_coordinator_' + name, 'test_' + name + '.c', link_with: coordinator_world,
             dependencies: [coordinator, dep_cmocka]),

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "engine/store/repair_run.h"
 
 struct store *fake_new(void)
 {
@@ -179,11 +180,17 @@ static void regions(const struct store *st, struct store_op *op)
 
 static int repair(struct fake_block *b, struct store_op *op)
 {
-	if (b->ver != op->expect) {
-		op->expect = b->ver;
-		return -ESTALE;
+	for (uint32_t i = 0; i < op->count; i++) {
+		if (b[i].ver != store_op_of_block(op, i).expect) {
+			op->expect = b[i].ver;
+			return -ESTALE;
+		}
 	}
-	put(b, op, 0);
+	for (uint32_t i = 0; i < op->count; i++) {
+		const struct store_op one = store_op_of_block(op, i);
+
+		put(&b[i], &one, 0);
+	}
 	op->expect = op->ver;
 	return 0;
 }

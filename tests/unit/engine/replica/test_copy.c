@@ -137,10 +137,10 @@ static void a_run_gets_one_reply_when_all_of_it_is_durable(void **state)
 	const struct sent *a;
 
 	send_repair(g, FIRST + 10, 0, XBD_F_MORE);
+	rig_pass(g, MS);
 	fake_end_all(g->st);
 	send_repair(g, FIRST + 11, 0, XBD_F_MORE);
 	send_repair(g, FIRST + 13, 0, 0);
-	rig_pass(g, MS);
 	fake_end(g->st, 0);
 	rig_flush(g);
 	rig_silent(g);
@@ -160,7 +160,7 @@ static void a_reply_names_only_what_is_durable_and_does_not_wait_for_a_lost_end(
 
 	send_repair(g, FIRST, 0, XBD_F_MORE); /* it has another version */
 	send_repair(g, FIRST + 10, 0, XBD_F_MORE);
-	send_repair(g, FIRST + 11, 0, XBD_F_MORE);
+	send_repair(g, FIRST + 12, 0, XBD_F_MORE);
 	fake_end(g->st, 0);
 	a = rig_sent(g, XBD_T_REPAIRED, ALICE);
 	assert_true(a->s.status == XBD_S_CONFLICT && a->s.ver2 == HELD && !a->s.commit);

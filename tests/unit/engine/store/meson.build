@@ -26,7 +26,7 @@ lib_trial = static_library('xbd_store_trial', 'audit.c', 'model.c', 'trial.c', '
     'trial_restart.c', dependencies: store_rig)
 store_trial = declare_dependency(link_with: lib_trial, dependencies: store_rig)
 foreach name : ['book', 'cache', 'commit', 'cost', 'crash', 'damage', 'defrag', 'faults', 'growth', 'history', 'long',
-    'order', 'pace', 'places', 'scrub', 'sparse', 'speed', 'summary', 'tail', 'thin']
+    'order', 'pace', 'places', 'runs', 'scrub', 'sparse', 'speed', 'summary', 'tail', 'thin']
     stores += {name: executable('test_store_' + name, 'test_store_' + name + '.c',
         name == 'order' ? ['order_mapped.c'] : [],
         dependencies: [store_trial, dep_cmocka])}

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "model.h"
 #include "engine/store/internal.h"
+#include "engine/store/repair_run.h"
 
 struct trial_total total;
 
@@ -69,6 +70,13 @@ static void read_acked(struct trial *r, struct slot *s)
 	total.reads++;
 }
 
+static struct model_op model_of_block(const struct slot *s, uint32_t i)
+{
+	if (!store_op_is_run(&s->op))
+		return s->m;
+	return (struct model_op){M_REPAIR, s->run[i].ver, s->run[i].expect};
+}
+
 static void change_acked(struct trial *r, struct slot *s)
 {
 	struct store_op *op = &s->op;
@@ -78,8 +86,9 @@ static void change_acked(struct trial *r, struct slot *s)
 		    "unexpected error");
 	for (uint32_t i = 0; i < op->count && op->block + i < MODEL_FIRST + MODEL_BLOCKS; i++) {
 		struct model_block *b = &r->block[op->shard][op->block - MODEL_FIRST + i];
+		const struct model_op m = model_of_block(s, i);
 
-		trial_check(r, model_ack(b, &s->m, ok), "acknowledged what cannot be");
+		trial_check(r, model_ack(b, &m, ok), "acknowledged what cannot be");
 	}
 }
 
@@ -140,17 +149,21 @@ static void pick_range(struct trial *r, struct slot *s)
 static void submit_model(struct trial *r, struct slot *s, uint8_t kind)
 {
 	s->m = (struct model_op){.kind = kind, .ver = s->op.ver, .expect = s->op.expect};
-	for (uint32_t i = 0; i < s->op.count && s->op.block + i < MODEL_FIRST + MODEL_BLOCKS; i++)
-		model_submit(first_block(r, s) + i, &s->m);
+	for (uint32_t i = 0; i < s->op.count && s->op.block + i < MODEL_FIRST + MODEL_BLOCKS; i++) {
+		const struct model_op m = model_of_block(s, i);
+
+		model_submit(first_block(r, s) + i, &m);
+	}
 }
 
 static void make_data(struct slot *s)
 {
 	for (uint32_t i = 0; i < s->op.count; i++) {
 		uint8_t *p = s->buf + (size_t)i * XBD_BLOCK_SIZE;
+		uint64_t ver = store_op_is_run(&s->op) ? s->run[i].ver : s->op.ver;
 
-		fill(p, s->op.shard, s->op.block + i, s->op.ver);
-		s->crc[i] = crc32c_block(s->op.shard, s->op.block + i, s->op.ver, p);
+		fill(p, s->op.shard, s->op.block + i, ver);
+		s->crc[i] = crc32c_block(s->op.shard, s->op.block + i, ver, p);
 	}
 	s->op.buf = s->buf;
 	s->op.crc = s->crc;
@@ -172,12 +185,39 @@ static void make_put(struct trial *r, struct slot *s)
 	submit_model(r, s, M_PUT);
 }
 
+/* Each block is expected in the version that the operations in flight most likely leave. */
+static void make_run(struct trial *r, struct slot *s)
+{
+	s->op.kind = STORE_REPAIR;
+	s->op.run = s->run;
+	s->op.ver = UINT64_MAX;
+	for (uint32_t i = 0; i < s->op.count; i++) {
+		struct store_versions *v = &s->run[i];
+		struct states now;
+
+		model_now(first_block(r, s) + i, &now);
+		v->expect = 0;
+		for (unsigned k = 0; k < now.n; k++)
+			v->expect = max_u64(v->expect, now.v[k]);
+		v->ver = v->expect + 1 + trial_rand(r, 20);
+		while (content_of(v->ver) != DATA_C)
+			v->ver++;
+		s->op.ver = min_u64(s->op.ver, v->ver);
+	}
+	make_data(s);
+	submit_model(r, s, M_REPAIR);
+}
+
 static void make_repair(struct trial *r, struct slot *s)
 {
 	const struct states *may;
 	uint64_t ver;
 
 	pick_range(r, s);
+	if (s->op.count > 1 && trial_rand(r, 2)) {
+		make_run(r, s);
+		return;
+	}
 	s->op.count = 1;
 	s->op.kind = STORE_REPAIR;
 	may = &first_block(r, s)->may;

@@ -19,6 +19,7 @@ struct slot {
 	struct xbd_state state;
 	struct store_block blocks[XBD_OP_BLOCKS];
 	uint32_t crc[XBD_OP_BLOCKS];
+	struct store_versions run[XBD_OP_BLOCKS];
 	uint8_t *buf;
 	struct states may[XBD_OP_BLOCKS]; /* READ: possible when submitted */
 	uint64_t acks[XBD_OP_BLOCKS];

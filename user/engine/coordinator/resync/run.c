@@ -58,11 +58,17 @@ static struct xbd_send make_message(const struct co_shard *sh, const struct co_r
 	};
 }
 
+/* Will the next block follow? The target then writes both together. */
+static bool has_more(const struct co_shard *sh, const struct co_repair_run *run, unsigned b)
+{
+	return sh->replica[run->target].identity.copies && (run->has_buffer >> b & 2);
+}
+
 static void send_repair(struct co_shard *sh, const struct co_repair_run *run, unsigned b)
 {
 	struct xbd_send s = make_message(sh, run, XBD_T_REPAIR, b);
 
-	s.flags = run->flags;
+	s.flags = run->flags | (has_more(sh, run, b) ? XBD_F_MORE : 0);
 	s.ver2 = run->job->list[run->target][b].ver;
 	s.commit = run->job->want[b];
 	if (!run->flags) {

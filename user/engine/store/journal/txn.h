@@ -54,7 +54,7 @@ struct txn {
 	uint32_t waits;		       /* REPAIR, DROP: earlier operations that must end first */
 	struct table_wait wait;	       /* ... for a table page; counts as one of `ios` */
 	uint32_t runs_reserved;	       /* READ: until all its blocks are looked up */
-	uint32_t looked_up;	       /* READ, LIST: blocks whose entries have been looked at */
+	uint32_t looked_up;	       /* READ, LIST, REPAIR: blocks whose entries were looked at */
 	uint32_t deltas;	       /* memory that it has reserved for its changes */
 	uint32_t history;	       /* slots that its history may need */
 	uint64_t changed_from, changed_to; /* REPAIR, KEEP: the cuts whose view it changes */

@@ -72,7 +72,7 @@ void st_finish_op(struct store *st, struct store_op *op, int res)
 		if (op->kind == STORE_REPAIR) {
 			op->expect = op->ver;
 			st->counters.blocks_moved += !!(op->flags & STORE_F_DEFRAG);
-			st->counters.repairs += !(op->flags & STORE_F_DEFRAG);
+			st->counters.repairs += op->flags & STORE_F_DEFRAG ? 0 : op->count;
 		}
 	}
 	QUEUE_PUSH(&st->finished, op);

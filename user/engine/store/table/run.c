@@ -4,6 +4,7 @@
  * All other cases go to these two, block by block.
  */
 #include "engine/store/table/pages.h"
+#include "engine/store/repair_run.h"
 
 /* The part of a run that lies in its first page. */
 struct span {
@@ -104,10 +105,27 @@ static uint32_t write_span(struct store *st, const struct shard *sh, uint32_t bl
 	return n;
 }
 
+/* Not inlined: writes would pay for its registers. */
+static __attribute__((noinline)) void repair_run(struct store *st, struct shard *sh,
+						 const struct store_op *op, const struct run *run)
+{
+	for (uint32_t i = 0; i < run->count; i++) {
+		const uint32_t at = run->first + i;
+		const struct entry e = {run->slot + i, op->crc[at], op->run[at].ver};
+
+		if (!write_span(st, sh, op->block + at, 1, &e, &op->crc[at]))
+			table_change(st, sh, op->block + at, 1, &e, TABLE_ALWAYS);
+	}
+}
+
 void table_write_run(struct store *st, struct shard *sh, const struct store_op *op,
 		     const struct run *run, unsigned how)
 {
 	XBD_ASSERT(st->phase != PHASE_OPENING && !st->read_only && !(how & ~TABLE_ALWAYS));
+	if (how && store_op_is_run(op)) {
+		repair_run(st, sh, op, run);
+		return;
+	}
 	for (uint32_t i = 0; i < run->count;) {
 		const uint32_t block = op->block + run->first + i, *crc = &op->crc[run->first + i];
 		const struct entry e = {run->slot + i, *crc, op->ver};

@@ -329,6 +329,8 @@ struct xbd_list_entry {
 
 /* The scrub's comparison of replicas. */
 #define XBD_LEASED_COMPARE   (1ull << 32) /* `ver2` of LEASED without BAD, | the first region */
+#define XBD_LEASED_UNWATCHED (1ull << 33) /* ... and of LEASES_R: no standby polls the shard, */
+#define XBD_UNWATCHED_LEASES 2u /* ... which therefore counts as in use for so many leases */
 #define XBD_REGIONS_COMPARED 4u /* `commit`, | first region << 32: done from there to `block` */
 #define XBD_LIST_SCRUB	     2u /* `commit`; that of the reply is the ns until the next such LIST */
 #define XBD_REGIONS_END	     (XBD_BLOCKS_END / XBD_REGION_BLOCKS)

@@ -3,7 +3,7 @@ coordinator_src = files(
     'base.c', 'closing.c', 'flatten.c', 'read/copy.c', 'read/fetch.c', 'read/inherited.c',
     'coordinator.c', 'create.c', 'status.c', 'submit.c',
     'history/fill.c', 'history/history.c', 'history/sync.c', 'history/take.c', 'history/views.c',
-    'liveness/alive.c', 'liveness/batch.c', 'liveness/lease.c', 'liveness/rest.c', 'liveness/silence.c',
+    'liveness/alive.c', 'liveness/batch.c', 'liveness/defer.c', 'liveness/lease.c', 'liveness/rest.c', 'liveness/silence.c',
     'read/cache.c', 'read/data.c', 'read/extents.c', 'read/pending.c', 'read/read.c', 'read/source.c', 'read/trim.c',
     'recovery/control.c', 'recovery/epoch.c', 'recovery/members.c', 'recovery/move.c',
     'recovery/promise.c', 'recovery/record.c', 'recovery/recovery.c', 'recovery/resolve.c',

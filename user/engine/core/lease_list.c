@@ -24,7 +24,7 @@ void lease_list_add(struct lease_list *l, const struct xbd_send *lease)
 
 bool lease_list_add_answer(struct lease_list *l, const struct xbd_send *leased)
 {
-	if (leased->type != XBD_T_LEASED || leased->flags || leased->ver2 ||
+	if (leased->type != XBD_T_LEASED || leased->flags || leased->ver2 & ~XBD_LEASED_UNWATCHED ||
 	    leased->sender >= XBD_SLOTS || l->count == XBD_LEASES_MAX)
 		return false;
 	l->u.leased[l->count] = (struct xbd_leased){

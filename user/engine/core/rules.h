@@ -102,6 +102,8 @@
 	  "clients that have written ask for the volume only if no store has newer data")          \
 	X(S10_UNUSED,                                                                              \
 	  "a host without clients gets only a volume that has been unused for a while")            \
+	X(S11_POLLED, "an owner skips no renewal while a standby polls its stores")                \
+	X(S12_IN_USE, "the shard of an owner that may skip renewals is in use for two leases")     \
 	X(H1_WRITERS, "a client that wrote before another host did gets only errors")              \
 	X(H2_PRESENT, "a held request resumes only while its client waits for it")                 \
 	X(R1_LONGER,                                                                               \

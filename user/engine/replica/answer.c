@@ -7,10 +7,13 @@
 void replica_send(struct replica *r, uint32_t peer, const struct xbd_send *s)
 {
 	XBD_ASSERT(s->type && s->shard < XBD_SHARDS_MAX);
-	if (!r->gathers_leased || !lease_list_add_answer(&r->leased, s))
+	if (!r->gathers_leased || !lease_list_add_answer(&r->leased, s)) {
 		r->ops.send(r->ctx, peer, s);
-	else if (s->commit)
+		return;
+	}
+	if (s->commit)
 		r->leased_space = s->commit;
+	r->leased_unwatched &= s->ver2;
 }
 
 void replica_gather_leased(struct replica *r)
@@ -19,6 +22,7 @@ void replica_gather_leased(struct replica *r)
 	r->gathers_leased = true;
 	r->leased.count = 0;
 	r->leased_space = 0;
+	r->leased_unwatched = XBD_LEASED_UNWATCHED;
 }
 
 void replica_send_gathered(struct replica *r, const struct xbd_msg *m)
@@ -30,6 +34,7 @@ void replica_send_gathered(struct replica *r, const struct xbd_msg *m)
 	if (!r->leased.count)
 		return;
 	s = lease_list_message(&r->leased, XBD_T_LEASES_R, m->h.stamp, r->leased_space);
+	s.ver2 = r->leased_unwatched;
 	replica_send(r, m->from, &s);
 }
 

@@ -8,6 +8,8 @@
 #include "engine/core/record.h"
 #include "engine/replica/internal.h"
 
+#define WATCHED_NS (5 * NS_S) /* a standby polls at least every 2 s */
+
 /* In one pass, as status sends an INFO for each shard. Returns the highest shard number. */
 static uint32_t count_shards(const struct replica *r, struct xbd_info *info)
 {
@@ -86,6 +88,15 @@ static uint32_t check_writes(const struct replica *r, const struct xbd_hdr *h)
 	return XBD_INFO_CHECKED;
 }
 
+/* Standbys of all versions poll with a bare INFO. Commands that poll set flags in `ver2`. */
+static void note_standby(struct replica *r, const struct xbd_hdr *h)
+{
+	struct replica_shard *sh = replica_find_shard(r, h->shard);
+
+	if (sh && !h->block && !h->ver && !h->ver2)
+		sh->watched_until = r->now + WATCHED_NS;
+}
+
 void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 {
 	struct xbd_info info = {.boot = r->info.boot};
@@ -114,6 +125,7 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 	info.alive_ms = (r->now - r->start_ns) / NS_MS;
 	info_set_name(&info, r->cfg.name);
 	describe_shard(r, m->h.shard, &info, &s);
+	note_standby(r, &m->h);
 	if (!m->h.block && m->h.ver2 & XBD_INFO_OWNER && info.flags & XBD_INFO_OWNED)
 		describe_owner(r, replica_find_shard(r, m->h.shard), &info);
 	if (!m->h.block && m->h.ver2 & XBD_INFO_CHECKED && info.flags & XBD_INFO_HELD)

@@ -100,6 +100,7 @@ struct replica_shard {
 	uint32_t lease_epoch;	   /* it was granted in; 0 = not known */
 	uint64_t leased_at;	   /* last time that any owner had it, 0 = never in this start */
 	uint64_t heard_at;	   /* last promise or lease of any owner, likewise */
+	uint64_t watched_until;	   /* a standby has polled the shard lately */
 	bool closed;		   /* the last owner has released it, or there was none */
 	uint64_t commit_point;	   /* counts if its epoch is the promised one */
 	uint64_t state_written_at; /* ns */
@@ -239,7 +240,8 @@ struct replica {
 	uint32_t ngroups;
 	/* While a LEASES is worked on: its answers. Owner: answer.c */
 	struct lease_list leased;
-	uint64_t leased_space; /* `commit` of each of them */
+	uint64_t leased_space;	   /* `commit` of each of them */
+	uint64_t leased_unwatched; /* XBD_LEASED_UNWATCHED, if all of them have it */
 	bool gathers_leased;
 	struct done_entry done[DONE_SLOTS];
 };

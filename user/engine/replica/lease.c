@@ -35,6 +35,19 @@ static void take_commit_point(struct replica *r, struct replica_shard *sh, const
 	sh->commit_point_dirty = true;
 }
 
+/*
+ * An owner without a standby may skip renewals. The shard stays in use for longer, so that neither
+ * a command nor a standby that starts meanwhile takes a short stall for the owner's death.
+ */
+static uint64_t allow_skipping(struct replica *r, struct replica_shard *sh)
+{
+	if (r->now < sh->watched_until && XBD_RULE(S11_POLLED))
+		return 0;
+	if (XBD_RULE(S12_IN_USE))
+		sh->rests_until = r->now + XBD_UNWATCHED_LEASES * NS_MS * r->cfg.lease_ms;
+	return XBD_LEASED_UNWATCHED;
+}
+
 static void answer_lease(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m,
 			 uint8_t status)
 {
@@ -55,6 +68,8 @@ static void answer_lease(struct replica *r, struct replica_shard *sh, const stru
 		replica_report_damage(r, sh, &s);
 	if (status == XBD_S_OK && !s.flags)
 		s.ver2 = replica_take_comparison_request(r, sh);
+	if (status == XBD_S_OK && !s.flags && !m->h.ver2)
+		s.ver2 |= allow_skipping(r, sh);
 	if (reserves && !s.flags)
 		s.block = replica_get_shard_reserve(r, sh);
 	if (!r->cfg.witness) {

@@ -277,7 +277,8 @@ struct xbd_conf {
 	  "lease timeout in milliseconds. If leases are not renewed for this long, the volume is " \
 	  "suspended and standbys can take over")                                                  \
 	X("export", "lease_every_ms", export.lease_every_ms, NUMBER, "100", 10, 20000, NULL,       \
-	  "lease renewal interval in milliseconds; keep it well below lease_ms")                   \
+	  "lease renewal interval in milliseconds; keep it well below lease_ms. A volume with "    \
+	  "few requests and no standby skips up to three renewals")                                \
 	X("export", "lag_ms", export.lag_ms, NUMBER, "1000", 10, 600000, NULL,                     \
 	  "time in milliseconds after which a replica that has not acknowledged a write is "       \
 	  "skipped and marked dirty for resync")                                                   \

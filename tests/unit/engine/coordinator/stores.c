@@ -302,6 +302,7 @@ static void leased(struct world *w, uint32_t node, const struct held *h)
 	if (h->s.commit > p->st.comp && synced)
 		p->st.comp = h->s.commit;
 	a.commit = p->room;
+	a.ver2 = p->unwatched ? XBD_LEASED_UNWATCHED : 0;
 	world_say(w, node, &a, NULL);
 }
 

@@ -236,6 +236,74 @@ static void a_comparison_keeps_the_stores_pace_and_ends_idle(void **state)
 	assert_true(world_status(w).compared && co_is_resting(w->co));
 }
 
+/* Ends just after a round of renewals, which a write has taken with it. */
+static void begin_skipping(struct world *w)
+{
+	for (unsigned i = 0; i < NODES; i++) {
+		w->store[i].room = ROOM | XBD_KNOWS_REST;
+		w->store[i].unwatched = true;
+	}
+	world_run(w, 700 * MS);
+	for (unsigned before = count_leases(w); count_leases(w) == before;)
+		world_run(w, MS);
+	world_run(w, 150 * MS);
+	world_do(w, CO_WRITE, 0, BLOCK, 1);
+}
+
+static unsigned count_rounds(struct world *w, uint64_t ns)
+{
+	unsigned before = count_leases(w);
+
+	world_run(w, ns);
+	return (count_leases(w) - before) / NODES;
+}
+
+static void renewals_are_skipped_only_if_every_store_allows_it(void **state)
+{
+	struct world *w = *state;
+
+	begin_skipping(w);
+	assert_int_equal(count_rounds(w, 1250 * MS), 3);
+	w->store[1].unwatched = false;
+	assert_int_equal(count_rounds(w, 400 * MS), 1);
+	assert_int_equal(count_rounds(w, 1000 * MS), 10);
+}
+
+static void a_request_takes_an_overdue_renewal_with_it(void **state)
+{
+	struct world *w = *state;
+	unsigned before;
+
+	begin_skipping(w);
+	assert_int_equal(count_rounds(w, 150 * MS), 0);
+	before = count_leases(w);
+	world_do(w, CO_WRITE, 0, BLOCK, 2);
+	assert_int_equal(count_leases(w) - before, NODES);
+}
+
+static void a_busy_volume_skips_no_renewal(void **state)
+{
+	struct world *w = *state;
+
+	begin_skipping(w);
+	for (unsigned i = 0; i < 20; i++)
+		world_do(w, CO_WRITE, 0, BLOCK, 2);
+	assert_int_equal(count_rounds(w, 550 * MS), 2);
+}
+
+static void an_outage_after_skipped_renewals_suspends_no_sooner(void **state)
+{
+	struct world *w = *state;
+
+	begin_skipping(w);
+	world_run(w, 390 * MS);
+	hold_leases(w);
+	assert_int_equal(count_rounds(w, 450 * MS), 5);
+	assert_int_equal(w->notes[CO_EVENT_SUSPENDED], 0);
+	world_run(w, 150 * MS);
+	assert_int_equal(w->notes[CO_EVENT_SUSPENDED], 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -250,6 +318,10 @@ int main(void)
 		TEST(without_a_majority_the_volume_is_suspended_all_the_same),
 		TEST(stores_are_asked_for_a_status),
 		TEST(a_comparison_keeps_the_stores_pace_and_ends_idle),
+		TEST(renewals_are_skipped_only_if_every_store_allows_it),
+		TEST(a_request_takes_an_overdue_renewal_with_it),
+		TEST(a_busy_volume_skips_no_renewal),
+		TEST(an_outage_after_skipped_renewals_suspends_no_sooner),
 #undef TEST
 	};
 

@@ -59,6 +59,7 @@ struct pstore {
 	unsigned got[XBD_T_END]; /* messages by type, held ones too */
 	uint64_t comp;		 /* of the last LEASE */
 	uint64_t room;		 /* told in LEASED; 0 = nothing is */
+	bool unwatched;		 /* likewise */
 };
 
 /* One client request; its buffer is of the test's until `done`, and again from `released` on. */

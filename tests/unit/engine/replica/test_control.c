@@ -388,6 +388,10 @@ static void retire_waits_for_the_lease_and_keeps_a_tombstone(void **state)
 	rig_send(g, 0xad, &early);
 	assert_int_equal(status_of(g, XBD_T_RETIRED), XBD_S_BUSY);
 	rig_pass(g, GRACE);
+	s = retire(g); /* the owner may have skipped renewals */
+	rig_send(g, 0xad, &s);
+	assert_int_equal(status_of(g, XBD_T_RETIRED), XBD_S_BUSY);
+	rig_pass(g, GRACE);
 	rig_send(g, 0xad, &early); /* somebody has kept it: the volume was used since */
 	assert_int_equal(status_of(g, XBD_T_RETIRED), XBD_S_BUSY);
 	s = retire(g);

@@ -88,6 +88,44 @@ static void a_list_renews_the_lease_of_each_shard(void **state)
 	rig_silent(g);
 }
 
+static uint64_t renew_both(struct rig *g)
+{
+	struct lease_list l = {0};
+
+	add(g, &l, SHARD, 5, 0);
+	add(g, &l, OTHER, 6, 0);
+	send_list(g, ALICE, &l);
+	answered(g, ALICE, 2);
+	return g->sent[g->taken - 1].s.ver2;
+}
+
+static void poll_shard(struct rig *g, uint64_t flags)
+{
+	struct xbd_send s = {
+		.type = XBD_T_INFO, .sender = XBD_SLOT_NONE, .shard = SHARD, .ver2 = flags};
+
+	rig_send(g, BOB, &s);
+	rig_sent(g, XBD_T_INFO_R, BOB);
+}
+
+static void a_list_is_unwatched_only_if_no_standby_polls_any_of_its_shards(void **state)
+{
+	struct rig *g = *state;
+
+	hold_other(g);
+	promise(g, SHARD, ALICE, 5);
+	promise(g, OTHER, ALICE, 6);
+	g->st->state[SHARD].synced = 5;
+	g->st->state[OTHER].synced = 6;
+	poll_shard(g, XBD_INFO_USED); /* as xbd status does */
+	assert_int_equal(renew_both(g), XBD_LEASED_UNWATCHED);
+	poll_shard(g, 0);
+	rig_pass(g, 4000 * MS);
+	assert_int_equal(renew_both(g), 0);
+	rig_pass(g, 1000 * MS);
+	assert_int_equal(renew_both(g), XBD_LEASED_UNWATCHED);
+}
+
 static void a_list_carries_commit_points(void **state)
 {
 	struct rig *g = *state;
@@ -178,7 +216,7 @@ static uint64_t get_request(struct rig *g)
 {
 	rig_pass(g, 500 * MS);
 	rig_lease(g, ALICE, 5, 0);
-	return rig_sent(g, XBD_T_LEASED, ALICE)->s.ver2;
+	return rig_sent(g, XBD_T_LEASED, ALICE)->s.ver2 & ~XBD_LEASED_UNWATCHED;
 }
 
 static void report_compared(struct rig *g, uint64_t first, uint32_t end)
@@ -201,7 +239,8 @@ static void a_comparison_is_requested_until_it_has_covered_the_shard(void **stat
 	replica_request_comparison(g->r, SHARD);
 	add(g, &l, SHARD, 5, 0);
 	send_list(g, ALICE, &l);
-	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.ver2, XBD_LEASED_COMPARE);
+	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.ver2,
+			 XBD_LEASED_COMPARE | XBD_LEASED_UNWATCHED);
 	report_compared(g, 0, 300);
 	report_compared(g, 0, 100);
 	report_compared(g, 301, XBD_REGIONS_END);
@@ -216,6 +255,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 #define T(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown)
 		T(a_list_renews_the_lease_of_each_shard),
+		T(a_list_is_unwatched_only_if_no_standby_polls_any_of_its_shards),
 		T(a_list_carries_commit_points),
 		T(each_lease_of_a_list_is_judged_by_itself),
 		T(a_damaged_block_is_named_in_an_answer_of_its_own),

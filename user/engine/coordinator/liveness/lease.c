@@ -3,6 +3,7 @@
 
 #include "engine/coordinator/liveness/alive.h"
 #include "engine/coordinator/liveness/batch.h"
+#include "engine/coordinator/liveness/defer.h"
 #include "engine/coordinator/liveness/rest.h"
 #include "engine/coordinator/read/read.h"
 #include "engine/coordinator/state/awake.h"
@@ -41,6 +42,7 @@ void co_lease_refresh(struct co_shard *sh)
 static void set_next_round(struct co *co, uint64_t at)
 {
 	co->renew_at = at;
+	co->deferral.allowed = false;
 	for (uint32_t i = 0; i < co->cfg.nshards; i++)
 		if (co->shards[i].phase == CO_SERVING)
 			co->shards[i].leases.renew_at = at;
@@ -90,6 +92,7 @@ void co_lease_end(struct co_shard *sh)
 {
 	sh->leases.renew_at = UINT64_MAX;
 	sh->leases.record_change_at = 0;
+	sh->leases.unwatched = 0;
 }
 
 static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
@@ -120,7 +123,7 @@ static void send_lease(struct co_shard *sh, uint8_t slot, uint8_t type)
 static void check_quorum(struct co_shard *sh)
 {
 	unsigned votes = count_bits(co_slots_counting(sh) & co_slots_usable(sh));
-	bool ok = votes >= sh->record.w && co_is_majority_heard(sh);
+	bool ok = votes >= sh->record.w && (co_is_majority_heard(sh) || co_defer_is_recent(sh->co));
 
 	if (co_rests(sh->co) || sh->co->now - sh->leases.begun_at < sh->co->lease_ns)
 		return; /* there are none, or the first ones are on their way */
@@ -193,6 +196,8 @@ bool co_lease_tick(struct co_shard *sh)
 		return false;
 	sh->leases.renew_at = co->renew_at;
 	sh->leases.aging_at = UINT64_MAX;
+	sh->leases.round = XBD_VER(sh->epoch, sh->request_number & XBD_SEQ_MAX);
+	sh->leases.unwatched = 0;
 	FOR_SLOTS (sh, i) {
 		if (co_has_promised(&sh->replica[i]))
 			send_lease(sh, i, XBD_T_LEASE);
@@ -218,25 +223,31 @@ static void end_rest(struct co *co)
 	}
 }
 
+static bool is_round_due(const struct co *co)
+{
+	return co->now >= co->renew_at && co->now >= co_defer_deadline(co);
+}
+
 bool co_lease_is_due(struct co *co)
 {
 	if (co_rest_goes_on(co))
 		set_next_round(co, co->now + co->rest_every_ns);
 	if (co_rest_is_curious(co))
 		set_next_round(co, co->now);
-	if (co->now >= co->renew_at)
+	if (is_round_due(co))
 		co_rest_choose(co);
 	if (co_rest_is_over(co))
 		end_rest(co);
-	if (co->now < co->renew_at)
+	if (!is_round_due(co))
 		return false;
+	co_defer_note_round(co);
 	co->renew_at = co->now + co->lease_every_ns;
 	return true;
 }
 
 uint64_t co_lease_deadline(const struct co *co)
 {
-	return co_rest_is_over(co) || co_rest_is_curious(co) ? 0 : co->renew_at;
+	return co_rest_is_over(co) || co_rest_is_curious(co) ? 0 : co_defer_deadline(co);
 }
 
 /* An answer grants a lease if its question asked for one, from the time of the question on. */
@@ -275,6 +286,9 @@ enum co_lease_answer co_lease_receive(struct co_shard *sh, uint8_t slot, const s
 	if (m->h.flags & XBD_F_BAD && m->h.block == XBD_BAD_HISTORY)
 		co_cuts_note_damage(sh, slot);
 	take_lease(sh, slot, m->h.ver, sent);
+	if (!(m->h.flags & XBD_F_BAD) && m->h.ver2 & XBD_LEASED_UNWATCHED &&
+	    m->h.ver > sh->leases.round)
+		sh->leases.unwatched |= bit8(slot);
 	confirm_volume(sh->co);
 	if (slot != XBD_SLOT_WITNESS)
 		co_space_note_answer(sh, slot, &m->h, sent);

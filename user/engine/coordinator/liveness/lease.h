@@ -4,6 +4,7 @@
  * the replica's commit point: the version up to which it holds every write of this epoch.
  *
  *	lease.c    leases, and what is looked at whenever they are renewed
+ *	defer.c    a volume with few requests renews them less often
  *	rest.c     a volume without requests does without
  *	batch.c    leases of many shards leave for a node together
  *	alive.c    which replicas answer

@@ -35,7 +35,7 @@ static bool is_shard_quiet(const struct co_shard *sh)
 	return true;
 }
 
-static bool is_quiet(const struct co *co)
+bool co_is_quiet(const struct co *co)
 {
 	if (co->operations.used || co->waiting.first || co->base.held.first || co->cfg.yields)
 		return false;
@@ -85,7 +85,7 @@ void co_rest_end(struct co *co)
 
 bool co_rest_goes_on(struct co *co)
 {
-	if (!co->rest.asked || co_rest_is_over(co) || !is_quiet(co))
+	if (!co->rest.asked || co_rest_is_over(co) || !co_is_quiet(co))
 		return false;
 	co->rest.asked = co->rest.curious = false;
 	co->rest.heard_at = co->now;
@@ -98,7 +98,7 @@ void co_rest_choose(struct co *co)
 
 	if (co->now - r->busy_at < co->rest_after_ns)
 		return;
-	if (!is_quiet(co))
+	if (!co_is_quiet(co))
 		co_disturb(co); /* look again when it may have ended */
 	else if (!r->since)
 		r->since = co->now;

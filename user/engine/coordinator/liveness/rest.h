@@ -27,6 +27,8 @@ static inline bool co_rest_is_curious(const struct co *co)
 	return co->rest.curious && !co->rest.asked;
 }
 
+/* Nothing is in flight, and no replica needs attention. */
+bool co_is_quiet(const struct co *co);
 void co_rest_end(struct co *co);
 /* True once when all stores have answered, so that there is nothing to ask for a while. */
 bool co_rest_goes_on(struct co *co);

@@ -135,9 +135,11 @@ static bool is_free(const struct co *co, const struct co_sighting *s)
 	return is_fresh(co, s) && (is_closed(co, s) || is_silent(co, s));
 }
 
+/* Before that time, the store also reports an owner that was not idle, and has died. */
 static bool sees_rest(const struct co *co, const struct co_sighting *s)
 {
-	return is_fresh(co, s) && s->may_rest && s->quiet_ns >= co->lease_ns &&
+	return is_fresh(co, s) && s->may_rest &&
+	       s->quiet_ns >= XBD_UNWATCHED_LEASES * co->lease_ns &&
 	       s->quiet_ns < co->rest_every_ns - co->rest_every_ns / 5;
 }
 

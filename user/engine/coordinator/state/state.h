@@ -18,6 +18,7 @@
 #include "engine/coordinator/standby/state.h"
 #include "engine/coordinator/state/base.h"
 #include "engine/coordinator/state/cache.h"
+#include "engine/coordinator/state/deferral.h"
 #include "engine/coordinator/state/history.h"
 #include "engine/coordinator/state/limits.h"
 #include "engine/coordinator/state/op.h"
@@ -197,6 +198,8 @@ struct co_leases {
 	uint64_t begun_at;	   /* none was asked for before */
 	uint64_t rested;	   /* answers up to this request number grant none */
 	uint64_t record_change_at; /* the record should say something else since; 0 = no */
+	uint64_t round;		   /* the last renewal has request numbers above this one ... */
+	uint8_t unwatched;	   /* ... and these slots replied with XBD_LEASED_UNWATCHED */
 	bool suspended;		   /* no quorum */
 };
 
@@ -405,6 +408,7 @@ struct co {
 	 * Owner: liveness/lease.c */
 	uint32_t confirmed;
 	struct co_rest rest;
+	struct co_deferral deferral;
 	struct co_standby standby;
 	struct co_asked asked;
 	struct co_batch batch[CO_NODES_MAX];

@@ -68,6 +68,17 @@ static void a_sound_path_costs_a_round_in_two_seconds_and_none_when_idle(void **
 	assert_int_equal(p.ever_broken, 0);
 }
 
+static void rare_requests_cost_a_round_in_ten_seconds(void **state)
+{
+	struct path p = {.rtt_ms = 1, .idle = true, .now = MS};
+
+	for (unsigned i = 0; i < 20; i++) {
+		offload_check_want(&p.check, p.now);
+		run(&p, 2500);
+	}
+	assert_in_range(p.rounds, 4, 5);
+}
+
 static void trains_in_a_queue_are_not_followed_by_more(void **state)
 {
 	struct path p = {.rtt_ms = 300};
@@ -138,6 +149,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_sound_path_costs_a_round_in_two_seconds_and_none_when_idle),
+		cmocka_unit_test(rare_requests_cost_a_round_in_ten_seconds),
 		cmocka_unit_test(trains_in_a_queue_are_not_followed_by_more),
 		cmocka_unit_test(a_broken_offload_is_found_reported_and_cleared),
 		cmocka_unit_test(all_offloads_may_be_broken_on_a_far_and_lossy_path),

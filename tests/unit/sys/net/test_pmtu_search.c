@@ -142,6 +142,20 @@ static void a_peer_without_data_is_probed_seldom_until_there_is_some(void **stat
 	}
 }
 
+static void rare_data_costs_one_probe_each(void **state)
+{
+	struct link l;
+
+	start(&l, PMTU_4K, 0, 1);
+	run(&l, 1500);
+	l.probes = 0;
+	for (unsigned i = 0; i < 10; i++) {
+		pmtu_search_note_data(&l.p, l.now);
+		run(&l, 2000);
+	}
+	assert_int_equal(l.probes, 10);
+}
+
 /* The path shrinks under load: clients may wait for less than two seconds in all. */
 static void a_smaller_path_is_noticed_soon(void **state)
 {
@@ -360,6 +374,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_longest_is_found_at_once),
 		cmocka_unit_test(a_peer_without_data_is_probed_seldom_until_there_is_some),
+		cmocka_unit_test(rare_data_costs_one_probe_each),
 		cmocka_unit_test(a_smaller_path_is_noticed_soon),
 		cmocka_unit_test(a_larger_path_is_noticed_within_seconds),
 		cmocka_unit_test(loss_is_no_small_path),

@@ -7,8 +7,10 @@
 #include "base/time.h"
 
 #define BUSY_NS	       (2000 * NS_MS) /* between checks while they are wanted */
-#define BROKEN_NS      (10 * NS_S)    /* ... else, while an offload is broken */
-#define GIVE_UP_NS     (10 * NS_S)    /* a doubt is not pursued for longer than checks are wanted */
+#define BUSY_WANTS     8u /* after BUSY_NS. Retransmissions count, so a fault soon has them */
+#define QUIET_NS       (10 * NS_S) /* between checks with fewer */
+#define BROKEN_NS      (10 * NS_S) /* ... else, while an offload is broken */
+#define GIVE_UP_NS     (10 * NS_S) /* a doubt is not pursued for longer than checks are wanted */
 #define TIMEOUT_MIN_NS (50 * NS_MS)
 #define QUEUED_NS      (500 * NS_MS) /* without any answer: more trains would lengthen a queue */
 #define BUSY_RTTS      32u	     /* are added to BUSY_NS, for the same reason */
@@ -20,8 +22,12 @@
 void offload_check_want(struct offload_check *c, uint64_t now)
 {
 	c->wanted_ns = now;
-	if (!c->sent && (!c->sent_ns || now - c->sent_ns >= BUSY_NS + BUSY_RTTS * c->rtt_ns))
-		c->at = now;
+	if (c->sent || (c->sent_ns && now - c->sent_ns < BUSY_NS + BUSY_RTTS * c->rtt_ns))
+		return;
+	if (c->sent_ns && ++c->wants < BUSY_WANTS && now - c->sent_ns < QUIET_NS)
+		return;
+	c->wants = 0;
+	c->at = now;
 }
 
 static bool is_whole(const struct offload_check *c, unsigned way)

@@ -34,6 +34,7 @@ struct offload_check {
 	uint8_t sent;	 /* ways of the open round; 0 = none is open */
 	uint8_t unused;	 /* ... that the peer has answered without the offload */
 	uint8_t broken;
+	uint8_t wants; /* calls of offload_check_want() that have started no round yet */
 	uint8_t back[OFFLOAD_WAYS]; /* answers of the open round */
 	uint8_t lost[OFFLOAD_WAYS]; /* rounds that speak against the way */
 	uint8_t unused_rounds[OFFLOAD_WAYS];

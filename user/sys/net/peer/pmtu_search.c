@@ -7,18 +7,19 @@
 #include "base/time.h"
 #include "proto/wire.h"
 
-#define CONFIRM_NS (1000 * NS_MS)  /* between probes of the size in use */
-#define DATA_NS	   (250 * NS_MS)   /* ... while data is sent */
-#define IDLE_NS	   (10000 * NS_MS) /* no data for that long ... */
-#define REST_NS	   (60000 * NS_MS) /* ... is time for one probe in this time */
-#define ANSWER_NS  (50 * NS_MS)	   /* an answer that takes longer may be lost */
-#define ROUND_NS   (25 * NS_MS)	   /* between rounds as long as that is so */
-#define NONE_NS	   (200 * NS_MS)   /* ... while no size gets through */
-#define SLOW_NS	   (1000 * NS_MS)  /* ... while the peer is silent */
-#define OLD_NS	   (5000 * NS_MS)  /* is it still an old one? */
-#define RETRY_NS   (3000 * NS_MS)  /* until larger ones are tried again */
-#define RETRY_MAX  (60000 * NS_MS)
-#define RTT_MAX	   (250 * NS_MS) /* a longer one is a stall */
+#define CONFIRM_NS    (1000 * NS_MS)  /* between probes of the size in use */
+#define DATA_NS	      (250 * NS_MS)   /* ... while data is sent */
+#define AFTER_DATA_NS (3000 * NS_MS)  /* ... after one that went with data, as the next will */
+#define IDLE_NS	      (10000 * NS_MS) /* no data for that long ... */
+#define REST_NS	      (60000 * NS_MS) /* ... is time for one probe in this time */
+#define ANSWER_NS     (50 * NS_MS)    /* an answer that takes longer may be lost */
+#define ROUND_NS      (25 * NS_MS)    /* between rounds as long as that is so */
+#define NONE_NS	      (200 * NS_MS)   /* ... while no size gets through */
+#define SLOW_NS	      (1000 * NS_MS)  /* ... while the peer is silent */
+#define OLD_NS	      (5000 * NS_MS)  /* is it still an old one? */
+#define RETRY_NS      (3000 * NS_MS)  /* until larger ones are tried again */
+#define RETRY_MAX     (60000 * NS_MS)
+#define RTT_MAX	      (250 * NS_MS) /* a longer one is a stall */
 /* A length that did not last for that long is tried again later and later. */
 #define STEADY_NS (10000 * NS_MS)
 
@@ -250,7 +251,8 @@ static void judge_step(struct pmtu_search *p, uint64_t now, uint64_t sent, uint8
 		raise_step(p, now, step);
 	} else if (step >= p->use && step != PMTU_NONE) {
 		p->waits = false;
-		p->at = sent + pause_ns(p, now, CONFIRM_NS);
+		p->at = sent +
+			pause_ns(p, now, p->data_at + DATA_NS > sent ? AFTER_DATA_NS : CONFIRM_NS);
 	} else if (p->use != PMTU_NONE && (is_too_long(p, p->use) || is_too_long(p, PMTU_1K))) {
 		lower_step(p, now);
 	}

@@ -9,6 +9,7 @@
 
 #include "cmd/cli.h"
 #include "cmd/doc.h"
+#include "sys/config/memory.h"
 
 static json_t *key_json(const struct xbd_conf *conf, const struct conf_key *k, const char *value)
 {
@@ -18,6 +19,8 @@ static json_t *key_json(const struct xbd_conf *conf, const struct conf_key *k, c
 		return json_boolean(*(const bool *)field);
 	if (k->kind == CONF_NUMBER)
 		return json_integer(*(const uint32_t *)field);
+	if (field == &conf->node.table_cache)
+		return json_integer((json_int_t)conf_table_cache(conf, ""));
 	if (k->kind == CONF_SIZE)
 		return json_integer((json_int_t)conf_size(*(const uint64_t *)field));
 	return json_string(value);

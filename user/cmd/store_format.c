@@ -12,6 +12,7 @@
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
 #include "ops/host/prewrite.h"
+#include "sys/config/memory.h"
 #include "sys/io/file.h"
 
 #define PREWRITE_NOTE_BYTES (1ull << 30)
@@ -124,7 +125,7 @@ static int format_disk(struct init *in, struct offline *o)
 	if (err)
 		return cli_error(in->c, err, "cannot format %s: %s", in->path,
 				 *why ? why : xbd_strerror(err));
-	err = offline_reopen(o, in->c->conf.node.table_cache);
+	err = offline_reopen(o, conf_table_cache(&in->c->conf, ""));
 	if (!err) {
 		store_info(o->store, &info);
 		in->memory = info.mem_bytes;

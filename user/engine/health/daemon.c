@@ -8,10 +8,11 @@
 #include "engine/core/epochs.h"
 #include "engine/health/diagnose.h"
 
-#define SPACE_LOW_PERCENT 10
-#define CERTIFICATE_DAYS  14
-#define DAY_S		  86400
-#define REGION_BYTES	  ((long long)XBD_REGION_BLOCKS * XBD_BLOCK_SIZE)
+#define TABLE_MISS_PERCENT 25
+#define SPACE_LOW_PERCENT  10
+#define CERTIFICATE_DAYS   14
+#define DAY_S		   86400
+#define REGION_BYTES	   ((long long)XBD_REGION_BLOCKS * XBD_BLOCK_SIZE)
 
 static unsigned at_most(unsigned n, unsigned limit)
 {
@@ -317,6 +318,9 @@ static void check_store(struct findings *l, const char *node, const struct daemo
 	if (s->scrub_overdue_s && !s->failed)
 		FINDINGS_ADD(l, SCRUB_OVERDUE, .node = node, .n = NUMBER(s->scrub_percent),
 			     .m = NUMBER(s->scrub_overdue_s / 3600));
+	if (s->table_miss_percent >= TABLE_MISS_PERCENT && s->table_bytes > s->table_cache)
+		FINDINGS_ADD(l, TABLE_CACHE_SMALL, .node = node, .n = NUMBER(s->table_miss_percent),
+			     .m = NUMBER(((s->table_bytes >> 26) + 1) * 64));
 }
 
 void diagnose_expiry(struct findings *l, const char *path, long long seconds)

@@ -14,6 +14,7 @@
 #include "engine/health/table_metadata.h"
 #include "engine/health/table_mirror.h"
 #include "engine/health/table_network.h"
+#include "engine/health/table_speed.h"
 
 #define DAEMON_FINDINGS(X)                                                                         \
 	X(DAEMON_EXITED, DEGRADED, "export or node",                                               \
@@ -484,9 +485,10 @@
 #define FINDINGS(X)                                                                                \
 	DAEMON_FINDINGS(X)                                                                         \
 	CONTENT_FINDINGS(X)                                                                        \
+	SPEED_FINDINGS(X)                                                                          \
 	VOLUME_FINDINGS(X)                                                                         \
-	NODE_FINDINGS(X)                                                                           \
-	CLUSTER_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X) NETWORK_FINDINGS(X) MIRROR_FINDINGS(X)
+	NODE_FINDINGS(X) CLUSTER_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X) NETWORK_FINDINGS(X) \
+		MIRROR_FINDINGS(X)
 
 enum finding_code {
 	FINDING_NONE,

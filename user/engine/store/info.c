@@ -98,6 +98,7 @@ void store_info(const struct store *st, struct store_info *out)
 		.unverified = st->unverified,
 		.recovery = st->recovery,
 	};
+	table_describe_cache(st, out);
 }
 
 void store_counters(const struct store *st, struct store_counters *out)

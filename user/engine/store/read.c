@@ -245,6 +245,8 @@ static void look_up_blocks(struct store *st, struct txn *t)
 		if (!n) {
 			t->ios++;
 			t->wait.go = go_on_with_txn;
+			if (!(op->flags & STORE_F_DEFRAG))
+				table_note_miss(st);
 			table_wait(st, t->sh, op->block + i, &t->wait);
 			return;
 		}

@@ -161,6 +161,9 @@ struct store_info {
 	uint64_t slots, slots_free;    /* 4 KiB data slots */
 	uint32_t shards, shards_max;
 	uint64_t mem_bytes; /* memory taken at open */
+	uint64_t table_cache,
+		table_bytes;	     /* the cache, and the tables that it would have to hold */
+	uint32_t table_miss_percent; /* of recent reads */
 	uint64_t disk_bytes;
 	uint64_t journal_bytes;
 	uint64_t lsn;	 /* the journal is durable up to here; an older copy has a lower one */

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "engine/health/finding.h"
+#include "sys/config/memory.h"
 #include "sys/io/log.h"
 #include "serve/node/machine.h"
 #include "serve/node/private.h"
@@ -116,7 +117,7 @@ static int create_store(struct node_daemon *d, const char *path)
 	d->store = store_new(io_disk_get(d->disk));
 	if (!d->store)
 		return fail(d, -ENOMEM, path, "");
-	store_set_table_cache(d->store, d->conf->node.table_cache, 0);
+	store_set_table_cache(d->store, conf_table_cache(d->conf, ""), 0);
 	io_disk_check_reads(d->disk, READ_RETRY_NS);
 	return 0;
 }

@@ -21,7 +21,7 @@
 #define CONF_CLUSTER_DIR  "/etc/xbd/cluster"		   /* written by xbd cluster */
 #define CONF_CLUSTER_FILE CONF_CLUSTER_DIR "/cluster.conf" /* overrides CONF_FILE */
 
-#define CONF_AUTO UINT64_MAX /* a rate whose default is "auto" has that value */
+#define CONF_AUTO UINT64_MAX /* a size whose default is "auto" has that value */
 
 /* An automatic rate starts at 8 MiB/s. */
 static inline uint64_t conf_size(uint64_t value)
@@ -72,7 +72,7 @@ struct conf_node {
 	uint32_t scrub_hours;
 	uint32_t reopen_s;
 	uint64_t defrag_rate; /* bytes per second */
-	uint64_t table_cache; /* bytes */
+	uint64_t table_cache; /* read it by conf_table_cache() */
 	char pin_dir[CONF_PATH_MAX];
 };
 
@@ -213,8 +213,9 @@ struct xbd_conf {
 	X("node", "defrag_rate", node.defrag_rate, SIZE, "8M", 0, 68719476736, NULL,               \
 	  "defragmentation rate in bytes per second, for data that reads found fragmented; 0 = "   \
 	  "disabled")                                                                              \
-	X("node", "table_cache", node.table_cache, SIZE, "256M", 1048576, 1099511627776, NULL,     \
-	  "cache size for the store's block tables; uncached tables are read on demand")           \
+	X("node", "table_cache", node.table_cache, SIZE, "auto", 1048576, 1099511627776, NULL,     \
+	  "cache size for the store's block tables; uncached tables are read on demand. auto "     \
+	  "divides a sixteenth of the memory among the machine's stores, and is at least 256M")    \
 	X("node", "pin_dir", node.pin_dir, PATH, "", 0, 0, NULL,                                   \
 	  "directory on a bpffs in which BPF maps are pinned; empty = not pinned")                 \
 	X("export", "unix", export.unix_socket, PATH, "", 0, 0, NULL,                              \

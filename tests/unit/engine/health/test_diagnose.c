@@ -168,6 +168,10 @@ static void test_nodes(void **state)
 	warns(NODE("\"scrub_percent\":40,\"scrub_overdue_s\":0"), NULL);
 	warns(NODE("\"scrub_percent\":40,\"scrub_overdue_s\":720000"),
 	      "scrub of node a has checked 40 % of its data in 200 hours", NULL);
+	warns(NODE("\"table_miss_percent\":24,\"table_cache\":1,\"table_bytes\":9"), NULL);
+	warns(NODE("\"table_miss_percent\":90,\"table_cache\":9,\"table_bytes\":9"), NULL);
+	warns(NODE("\"table_miss_percent\":75,\"table_cache\":1,\"table_bytes\":1073000000"),
+	      "set node.table_cache to \"1024M\"", NULL);
 	warns("[" FAILED("node", "a", EPROTO) "]", "[DAEMON_QUERY_FAILED]", NULL);
 	warns(NODE("\"opening\":{\"step\":\"reading\",\"percent\":40}"), "(reading, 40 %)", NULL);
 	warns("[{\"kind\":\"node\",\"name\":\"a\",\"status\":{\"version\":\"0.0\"}}]",

@@ -316,6 +316,45 @@ static void a_run_changes_like_its_single_blocks(void **state)
 	}
 }
 
+static struct store_info read_pages_in_turn(struct rig *rig, uint32_t pages, uint32_t reads)
+{
+	struct store_info info;
+	struct store_block b;
+
+	for (uint32_t i = 0; i < reads; i++)
+		assert_int_equal(rig_read(rig, 5, block_of(rig, i % pages), &b), 0);
+	store_info(rig->st, &info);
+	return info;
+}
+
+static void misses_are_reported_with_a_size_that_ends_them(void **state)
+{
+	struct rig *rig = *state;
+	struct store_info info;
+
+	assert_int_equal(read_pages_in_turn(rig, PAGES, 100).table_miss_percent, 0); /* too few */
+	info = read_pages_in_turn(rig, PAGES, 1000);
+	assert_in_range(info.table_miss_percent, 90, 100);
+	assert_int_equal(info.table_cache, 2 * FMT_PAGE);
+	assert_in_range(read_pages_in_turn(rig, 1, 4400).table_miss_percent, 18, 20);
+	assert_int_equal(rig_close(rig), 0);
+	rig_cache.pages = (uint32_t)(info.table_bytes / FMT_PAGE);
+	assert_int_equal(rig_open(rig), 0);
+	assert_int_equal(read_pages_in_turn(rig, PAGES, 1100).table_miss_percent, 0);
+}
+
+static void a_small_store_takes_no_more_than_its_tables(void **state)
+{
+	struct rig *rig = *state;
+	struct store_info info;
+
+	assert_int_equal(rig_close(rig), 0);
+	rig_cache.pages = 1u << 24;
+	assert_int_equal(rig_open(rig), 0);
+	store_info(rig->st, &info);
+	assert_int_equal(info.table_cache, rig->st->super->extents * FMT_EXT_BYTES / 2);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -332,6 +371,8 @@ int main(void)
 		T(dropped_shards_give_their_slots_back),
 		T(changes_of_a_page_in_memory_begin_a_checkpoint),
 		T(a_run_changes_like_its_single_blocks),
+		T(misses_are_reported_with_a_size_that_ends_them),
+		T(a_small_store_takes_no_more_than_its_tables),
 #undef T
 	};
 

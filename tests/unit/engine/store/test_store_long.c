@@ -305,17 +305,22 @@ static void run(struct sparse *d, struct store *st, const int *err)
 	assert_int_equal(*err, 0);
 }
 
-static struct store *open_sparse(struct sparse *d)
+static struct store *open_with_cache(struct sparse *d, uint64_t bytes)
 {
 	struct store *st = store_new(&d->disk);
 	int err = 1;
 
-	store_set_table_cache(st, 1 << 20, 64);
+	store_set_table_cache(st, bytes, 64);
 	store_open(st, ended, &err);
 	while (step(d))
 		;
 	assert_int_equal(err, 0);
 	return st;
+}
+
+static struct store *open_sparse(struct sparse *d)
+{
+	return open_with_cache(d, 1 << 20);
 }
 
 static void use(struct sparse *d, struct store *st, struct store_op op)
@@ -411,6 +416,38 @@ static void a_disk_of_64_tib_is_used_from_end_to_end(void **state)
 	free_sparse(d);
 }
 
+/* Otherwise each start would read all tables, however many the cache holds. */
+static void a_large_store_saves_a_summary_even_if_its_cache_holds_all_tables(void **state)
+{
+	const struct store_format_args args = {
+		.uuid = {{1}}, .seed = 7, .shards_max = 8, .journal_bytes = 1 << 20};
+	struct sparse *d = calloc(1, sizeof(*d));
+	struct xbd_state s = {.prom = 1};
+	struct store *st;
+	int err = 1;
+
+	d->disk = (struct disk){.submit = submit, .size = 128ull << 30, .block_size = 4096};
+	d->last = &d->ops;
+	st = store_new(&d->disk);
+	store_format(st, &args, ended, &err);
+	run(d, st, &err);
+	store_free(st);
+
+	st = open_with_cache(d, 4ull << 30);
+	use(d, st, (struct store_op){.kind = STORE_STATE, .shard = 5, .state = &s});
+	write_block(d, st, 0, 10);
+	err = 1;
+	store_close(st, ended, &err);
+	run(d, st, &err);
+	store_free(st);
+
+	st = open_with_cache(d, 4ull << 30);
+	assert_true(st->recovery.summary);
+	expect_block(d, st, 0, 10);
+	store_free(st);
+	free_sparse(d);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -423,6 +460,7 @@ int main(void)
 		cmocka_unit_test(each_slot_of_full_storage_is_tried_once),
 		cmocka_unit_test(the_last_free_slots_are_found_in_turn),
 		cmocka_unit_test(a_disk_of_64_tib_is_used_from_end_to_end),
+		cmocka_unit_test(a_large_store_saves_a_summary_even_if_its_cache_holds_all_tables),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,9 @@
 
 #include "engine/store/table/pages.h"
 
-#define FRAMES_MIN 2u
+#define FRAMES_MIN    2u
+#define MISSES_OF_MIN 1024u /* reads: fewer give no miss rate */
+#define MISSES_OF_MAX 65536u
 
 void cache_set_limits(struct store *st)
 {
@@ -19,16 +21,22 @@ void cache_set_limits(struct store *st)
 	t->batch_max = t->all_fit ? t->frames_max : t->frames_max < 4 ? 1 : t->frames_max / 4;
 }
 
+static uint64_t count_possible_pages(const struct store *st)
+{
+	uint64_t mapped = fmt_is_mapped(st->super) ? fmt_slots(st->super) / 2 : 0;
+
+	return (uint64_t)st->super->extents * FMT_EXT_PAGES + mapped;
+}
+
 int cache_alloc(struct store *st)
 {
 	struct tables *t = st->tables;
 	uint64_t all = (uint64_t)st->super->extents * FMT_EXT_PAGES;
-	uint64_t mapped = fmt_is_mapped(st->super) ? fmt_slots(st->super) / 2 : 0;
 	uint64_t max = st->table_cache.bytes / FMT_PAGE;
 
 	max = max_u64(max, FRAMES_MIN);
-	t->all_fit = max >= all && !fmt_is_mapped(st->super);
-	t->frames_max = (uint32_t)min_u64(max, all + mapped);
+	t->all_fit = min_u64(max, QUICK_PAGES) >= all && !fmt_is_mapped(st->super);
+	t->frames_max = (uint32_t)min_u64(max, count_possible_pages(st));
 	cache_set_limits(st);
 	t->frames = st_alloc(st, (uint64_t)t->frames_max * sizeof(*t->frames));
 	/* not touched before a page is there, so that a small store takes little */
@@ -290,6 +298,36 @@ void table_kick(struct store *st)
 		if (w == last)
 			return;
 	}
+}
+
+/* --- the miss rate --- */
+
+void table_note_miss(struct store *st)
+{
+	struct tables *t = st->tables;
+
+	if (t->frames_used < t->frames_max) /* a larger cache would be just as cold */
+		return;
+	while (st->counters.reads - t->misses_from > MISSES_OF_MAX) {
+		t->misses_from += (st->counters.reads - t->misses_from) / 2;
+		t->misses /= 2;
+	}
+	t->misses++;
+}
+
+void table_describe_cache(const struct store *st, struct store_info *out)
+{
+	const struct tables *t = st->tables;
+	uint64_t reads;
+
+	if (!t)
+		return;
+	reads = st->counters.reads - t->misses_from;
+	out->table_cache = (uint64_t)t->frames_max * FMT_PAGE;
+	out->table_bytes =
+		min_u64((uint64_t)t->end * FMT_EXT_PAGES, count_possible_pages(st)) * FMT_PAGE;
+	if (reads >= MISSES_OF_MIN)
+		out->table_miss_percent = (uint32_t)min_u64(t->misses * 100 / reads, 100);
 }
 
 /* --- the checkpoint's batch --- */

@@ -29,6 +29,8 @@
 #include "engine/store/table/map.h"
 
 #define PAGE_BITS (FMT_EXT_PAGES / 64)
+/* An opening reads so many pages quickly. More need a summary and a space map, even if cached. */
+#define QUICK_PAGES 65536u
 
 struct extent {
 	uint32_t shard; /* index of the shard + 1, 0 = free */
@@ -134,8 +136,10 @@ struct tables {
 	struct deltas deltas;
 	uint32_t frames_max, frames_used, hand;
 	uint32_t released; /* list of frames that have no page any more: number + 1 */
-	bool all_fit;	   /* there is a frame for each page of the disk */
+	bool all_fit;	   /* the disk has few pages, and there is a frame for each */
 	uint64_t changes;  /* of entries, since the last checkpoint began */
+	uint64_t misses;   /* of the reads since counters.reads was ... */
+	uint64_t misses_from;
 	uint32_t changed, changed_max;
 	uint32_t batch, batch_max; /* frames that the checkpoint has taken besides changed ones */
 	uint32_t reading;	   /* frames whose pages are being read */

@@ -88,11 +88,12 @@ void spacemap_adopt(struct store *st)
 	memset(st->slots.changed, 0, BITMAP_BYTES(st->slots.full_words));
 }
 
-/* Tables that fit into the cache are read quickly. */
+/* Few tables that fit into the cache are read quickly. */
 static bool is_worthwhile(const struct store *st)
 {
 	return count_own_extents(st) * ZONE_PART <= st->super->extents &&
-	       (uint64_t)st->tables->end * FMT_EXT_PAGES > st->tables->frames_max;
+	       (uint64_t)st->tables->end * FMT_EXT_PAGES >
+		       min_u64(st->tables->frames_max, QUICK_PAGES);
 }
 
 bool spacemap_plan(struct store *st)

@@ -62,6 +62,10 @@ struct table_wait {
 /* The block is not known: w->go is called, never from inside, when its page is in memory, which may
  * be only as long as the call lasts; or when the store has failed. */
 void table_wait(struct store *st, const struct shard *sh, uint32_t block, struct table_wait *w);
+/* A client's read has to wait for a page. */
+void table_note_miss(struct store *st);
+/* Sets the members of `out` that begin with table_. */
+void table_describe_cache(const struct store *st, struct store_info *out);
 /* Is any page being read? */
 bool table_is_reading(const struct store *st);
 /* Begins to read the page, if there is memory for it. */

@@ -122,7 +122,8 @@ static __always_inline bool aggregate_packet(void *ctx, bool skb, struct xbd_cur
 		return false;
 	w.shard = h.shard;
 	w.slot = h.sender;
-	w.up = xbd_ackagg_take_sample(w.from, bpf_ktime_get_boot_ns());
+	w.up = xbd_ackagg_may_be_sample(&h) &&
+	       xbd_ackagg_take_sample(w.from, bpf_ktime_get_boot_ns());
 	first = xbd_ackagg_first_ack(&h);
 	record_ack(&w, &first);
 	if (h.len)

@@ -48,13 +48,16 @@ struct xbd_ackagg_op {
 
 /*
  * The node behind an address. Of each sender, one packet in 2^24 ns (17 ms) is passed on as a
- * sample: from it the process learns round-trip time and window, and that the node is alive.
+ * sample: from it the process learns round-trip time and window, and that the node is alive. A
+ * packet with a single acknowledgement is a sample only for every 16th write: at a low rate, each
+ * would be one.
  */
 struct xbd_ackagg_sender {
 	__u32 node;
 	__u32 sampled; /* when, in units of 2^24 ns */
 };
 #define XBD_ACKAGG_SAMPLE_SHIFT 24
+#define XBD_ACKAGG_SAMPLE_EVERY 16u
 
 enum xbd_ackagg_result {
 #define X(name, up, text) XBD_ACKAGG_##name,
@@ -148,6 +151,11 @@ XBD_INLINE int xbd_ackagg_passes_up(int result)
 	return result != XBD_ACKAGG_NOTED;
 }
 
+XBD_INLINE int xbd_ackagg_may_be_sample(const struct xbd_hdr *h)
+{
+	return h->len || h->ver % XBD_ACKAGG_SAMPLE_EVERY == 0;
+}
+
 XBD_INLINE int xbd_ackagg_take_sample(struct xbd_ackagg_sender *s, __u64 now_ns)
 {
 	__u32 now = (__u32)(now_ns >> XBD_ACKAGG_SAMPLE_SHIFT);
@@ -168,7 +176,7 @@ XBD_INLINE int xbd_ackagg_record_packet(struct xbd_ackagg_op *table, struct xbd_
 					__u64 now_ns)
 {
 	struct xbd_ack a = xbd_ackagg_first_ack(h);
-	int up = xbd_ackagg_take_sample(from, now_ns);
+	int up = xbd_ackagg_may_be_sample(h) && xbd_ackagg_take_sample(from, now_ns);
 
 	if (h->flags & XBD_F_PARTIAL)
 		return 1;

@@ -11,6 +11,7 @@
 #include "engine/coordinator/history/take.h"
 #include "engine/coordinator/liveness/alive.h"
 #include "engine/coordinator/liveness/batch.h"
+#include "engine/coordinator/liveness/defer.h"
 #include "engine/coordinator/liveness/lease.h"
 #include "engine/coordinator/liveness/silence.h"
 #include "engine/coordinator/read/read.h"
@@ -420,7 +421,7 @@ static uint64_t find_rare_deadline(const struct co *co)
 
 uint64_t co_deadline(const struct co *co)
 {
-	uint64_t at;
+	uint64_t at, retire_at;
 
 	if ((co->done.first && !co->taking.paused_until) || co_op_has_unblocked(co))
 		return 0;
@@ -430,9 +431,12 @@ uint64_t co_deadline(const struct co *co)
 		return co_watch_deadline(co);
 	if (co->base.is_due)
 		return 0;
-	at = min_u64(co_read_deadline(co), min_u64(co_lease_deadline(co), find_rare_deadline(co)));
+	at = min_u64(co_read_deadline(co), find_rare_deadline(co));
 	at = min_u64(at, min_u64(co->write_queue.look_at, co->read_paths.look_at));
 	at = min_u64(at, co_resync_start_deadline(co));
+	if (co->deferral.allowed && (retire_at = co_defer_find_retirement(co)))
+		return min_u64(at, retire_at);
+	at = min_u64(at, co_lease_deadline(co));
 	LIST_FOR_EACH (struct co_shard, sh, &co->awake, awake)
 		at = min_u64(at, sh->due_at ? sh->due_at : find_deadline(sh));
 	return at;

@@ -111,6 +111,72 @@ static void an_ack_that_bypasses_the_program_counts_in_the_table(void **state)
 	}
 }
 
+/* Complete, and the third store's ACK is still to come. */
+static struct want *write_to_two(struct world *w, struct held **third)
+{
+	struct want *q;
+
+	world_run(w, 100 * MS); /* a renewal finds the volume lightly used */
+	q = world_submit(w, CO_WRITE, 0, BLOCK, 1);
+	for (uint32_t i = 0; i < 2; i++) {
+		struct held *h = world_take(w, i, XBD_T_WRITE);
+
+		world_ack(w, h, XBD_F_VOTER, 0);
+		world_drop(h);
+	}
+	*third = world_take(w, 2, XBD_T_WRITE);
+	world_step(w);
+	assert_true(q->done && !q->released);
+	return q;
+}
+
+static void the_next_request_retires_a_lone_write(void **state)
+{
+	struct world *w = *state;
+	struct held *h;
+	struct want *q = write_to_two(w, &h);
+
+	assert_int_equal(co_deadline(w->co), w->now + 50 * MS);
+	assert_false(note(w, h));
+	world_drop(h);
+	w->now += 20 * MS;
+	world_submit(w, CO_READ, 0, BLOCK, 0);
+	world_step(w);
+	assert_true(q->released);
+	assert_int_equal(world_counters(w)->retransmits, 0);
+}
+
+static void a_lone_write_still_reaches_the_store_that_lost_it(void **state)
+{
+	struct world *w = *state;
+	struct held *h;
+	struct want *q = write_to_two(w, &h);
+
+	world_drop(h);
+	world_let(w, 2, XBD_T_WRITE);
+	w->now = co_deadline(w->co);
+	world_step(w);
+	assert_true(q->released);
+	assert_int_equal(world_counters(w)->retransmits, 1);
+	assert_int_equal(world_counters(w)->lagged, 0);
+}
+
+static void single_acks_are_samples_for_every_sixteenth_write(void **state)
+{
+	struct xbd_ackagg_sender from = {.node = 1};
+	unsigned samples = 0;
+
+	for (uint64_t seq = 1; seq <= 64; seq++) {
+		struct xbd_hdr a = {.ver = XBD_VER(2, seq), .sender = 1, .count = 1};
+		struct xbd_ackagg_op *op = &table[xbd_ackagg_index(0, a.ver)];
+
+		*op = (struct xbd_ackagg_op){.ver = a.ver, .count = 1, .need = 2, .node[1] = 1};
+		xbd_ackagg_open_slot(op);
+		samples += xbd_ackagg_record_packet(table, &from, &a, NULL, 0, seq * 20 * MS);
+	}
+	assert_int_equal(samples, 4);
+}
+
 static void without_the_program_messages_count(void **state)
 {
 	struct world *w = *state;
@@ -153,6 +219,12 @@ int main(void)
 						tear_down),
 		cmocka_unit_test_setup_teardown(an_ack_of_a_lost_epoch_is_not_in_the_table, set_up,
 						tear_down),
+		cmocka_unit_test_setup_teardown(the_next_request_retires_a_lone_write, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(a_lone_write_still_reaches_the_store_that_lost_it,
+						set_up, tear_down),
+		cmocka_unit_test_setup_teardown(single_acks_are_samples_for_every_sixteenth_write,
+						set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests_name("coordinator-ackagg", tests, NULL, NULL);

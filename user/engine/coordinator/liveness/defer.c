@@ -3,7 +3,8 @@
 
 #include "engine/coordinator/liveness/rest.h"
 
-#define SKIPS	       3u  /* renewals in a row */
+#define RETIRE_NS      (50 * NS_MS) /* also delays the retransmission to a replica that lacks it */
+#define SKIPS	       3u	    /* renewals in a row */
 #define LIGHT_REQUESTS 16u /* per round: with more, the renewals are a small part of the cost */
 
 /* Up to when the stores' replies to the last round allow skipping; 0 = they do not. */
@@ -26,6 +27,29 @@ uint64_t co_defer_find_deadline(const struct co *co)
 	if (co->rest.busy_at >= co->renew_at || !list_is_empty(&co->awake) || !co_is_quiet(co))
 		return co->renew_at;
 	return max_u64(co->renew_at, min_u64(find_limit(co), co->rest.busy_at + co->rest_after_ns));
+}
+
+/* Nothing else is in flight, and nothing waits for the end of a write. */
+static bool is_only_work(const struct co_shard *sh)
+{
+	const struct co *co = sh->co;
+
+	return co->operations.used == 1 && sh == LIST_LAST(struct co_shard, &co->awake, awake) &&
+	       sh->due_at == sh->writes.timers_at && !sh->resync.njobs && !co->taking.take &&
+	       !co->asked.until && !co->base.is_closing;
+}
+
+uint64_t co_defer_find_retirement(const struct co *co)
+{
+	const struct co_shard *sh = LIST_FIRST(struct co_shard, &co->awake, awake);
+	const struct co_op *op = sh ? LIST_FIRST(struct co_op, &sh->writes.list, link) : NULL;
+
+	if (!op || op->phase != OP_COMPLETE || op->block >= XBD_BOOK_AT || !is_only_work(sh))
+		return 0;
+	if (!op->write.aggregate || op->write.aggregate->urgent || op->write.waiting ||
+	    op->write.lagged || op->write.issued_at + RETIRE_NS <= sh->due_at)
+		return 0;
+	return min_u64(op->write.issued_at + RETIRE_NS, max_u64(co->renew_at, find_limit(co)));
 }
 
 void co_defer_note_round(struct co *co)

@@ -14,6 +14,12 @@
 
 /* When the next round is due: co.renew_at or later. Only if co_deferral.allowed. */
 uint64_t co_defer_find_deadline(const struct co *co);
+/*
+ * A complete write waits for ACKs that wake nobody. If it is all that a lightly used volume has in
+ * flight, the next wake-up retires it: returns the latest time for that. 0 = there is no such
+ * write.
+ */
+uint64_t co_defer_find_retirement(const struct co *co);
 /* Before the leases of all shards are renewed. */
 void co_defer_note_round(struct co *co);
 

@@ -46,7 +46,7 @@ ROLES = ("host", "node")
 LOAD = "tests/bench/cost_load"
 THIS = "this tree"
 TIMEOUT_S = 300
-COUNTED_CALLS = {"io_uring_submit_and_wait_timeout": "waits", "clock_gettime": "clock_reads"}
+COUNTED_CALLS = {"waits": ("wait_in_step", "io_uring_submit_and_wait_timeout"), "clock_reads": ("clock_gettime",)}
 # callgrind counts system calls even while collection is off. Split by caller, those of lockstep.c have no instructions.
 CALLGRIND = ["valgrind", "--tool=callgrind", "--quiet", "--vgdb=no", "--collect-systime=yes", "--separate-threads=yes",
              "--compress-strings=no", "--separate-recs=1", "--instr-atstart=no", "--collect-atstart=no",
@@ -77,7 +77,8 @@ def read_cost(dumps: list[Path], requests: int) -> Cost:
                 counts[names["fn"]]["syscalls"] += int(syscalls)
     functions = {name: {k: n / requests for k, n in row.items()} for name, row in counts.items() if row["instructions"]}
     return {**{k: sum(row[k] for row in functions.values()) for k in ("instructions", "syscalls")},
-            **{k: counts[name]["calls"] / requests for name, k in COUNTED_CALLS.items()}, "functions": functions}
+            **{k: sum(counts[name]["calls"] for name in names) / requests for k, names in COUNTED_CALLS.items()},
+            "functions": functions}
 
 
 def run_in_step(lab: Lab, state: Path, commands: dict[str, list[str]]) -> None:

@@ -4,6 +4,7 @@
 #include <bpf/bpf.h>
 #include <dlfcn.h>
 #include <err.h>
+#include <errno.h>
 #include <liburing.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -16,6 +17,7 @@
 #include <valgrind/callgrind.h>
 
 #include "sys/io/clock.h"
+#include "sys/io/loop_sleep.h"
 
 #define START_NS (1000 * NS_S)
 #define STEP_NS	 (25 * NS_US) /* for each pass of the token */
@@ -31,6 +33,7 @@ static struct {
 static int pipe_in, pipe_out, map = -1;
 static unsigned members, marks;
 static uint32_t token;
+static struct io_uring *own_ring;
 /* Other threads keep real time, and are not counted. */
 static _Thread_local bool is_member __attribute__((tls_model("initial-exec")));
 
@@ -113,7 +116,13 @@ static void sleep_in_step(struct io_uring *ring, unsigned wait_nr, uint64_t dead
 	CALLGRIND_TOGGLE_COLLECT;
 }
 
-/* The only call in which sys/io/loop.c sleeps. Like the original, it counts as one system call. */
+static uint64_t deadline_of(const struct __kernel_timespec *ts)
+{
+	return ts ? shared->now_ns + (uint64_t)ts->tv_sec * NS_S + (uint64_t)ts->tv_nsec
+		  : UINT64_MAX;
+}
+
+/* The call in which older commits sleep. Like the original, it counts as one system call. */
 int io_uring_submit_and_wait_timeout(struct io_uring *ring, struct io_uring_cqe **cqe_ptr,
 				     unsigned wait_nr, struct __kernel_timespec *ts,
 				     sigset_t *sigmask)
@@ -124,10 +133,35 @@ int io_uring_submit_and_wait_timeout(struct io_uring *ring, struct io_uring_cqe 
 		errx(1, "lockstep supports only one event loop per process");
 	if (n < 0)
 		return n;
-	sleep_in_step(ring, wait_nr,
-		      ts ? shared->now_ns + (uint64_t)ts->tv_sec * NS_S + (uint64_t)ts->tv_nsec
-			 : UINT64_MAX);
+	sleep_in_step(ring, wait_nr, deadline_of(ts));
 	return io_uring_cq_ready(ring) ? io_uring_peek_cqe(ring, cqe_ptr) : -ETIME;
+}
+
+/* With that feature, sys/io/loop_sleep.c sleeps only in io_uring_enter(), on any kernel. */
+int io_uring_queue_init_params(unsigned entries, struct io_uring *ring, struct io_uring_params *p)
+{
+	typeof(io_uring_queue_init_params) *next = dlsym(RTLD_NEXT, __func__);
+	int err = next(entries, ring, p);
+
+	if (!err && is_member) {
+		ring->features |= FEAT_NO_IOWAIT;
+		own_ring = ring;
+	}
+	return err;
+}
+
+/* Not inlined: scripts/bench cost counts its calls. */
+__attribute__((noipa)) static long wait_in_step(const struct io_uring_getevents_arg *arg)
+{
+	const struct __kernel_timespec *ts = (const void *)(uintptr_t)arg->ts;
+	int n = io_uring_submit_and_get_events(own_ring);
+
+	if (n < 0) {
+		errno = -n;
+		return -1;
+	}
+	sleep_in_step(own_ring, 1, deadline_of(ts));
+	return 0;
 }
 
 /* xbd_open() queries the nodes before it has an event loop. */
@@ -156,7 +190,7 @@ int clock_gettime(clockid_t clock, struct timespec *ts)
 	return 0;
 }
 
-/* libbpf loads programs by this function. */
+/* libbpf loads programs by this function, and the event loop sleeps in it. */
 long syscall(long number, ...)
 {
 	static _Thread_local long (*next)(long, ...) __attribute__((tls_model("initial-exec")));
@@ -169,6 +203,11 @@ long syscall(long number, ...)
 	for (unsigned i = 0; i < 6; i++)
 		a[i] = va_arg(ap, long);
 	va_end(ap);
+	if (number == SYS_io_uring_enter && a[3] & IORING_ENTER_EXT_ARG) {
+		if (!is_member)
+			errx(1, "lockstep supports only one event loop per process");
+		return wait_in_step((const void *)a[4]);
+	}
 	if (number == SYS_bpf && (int)a[0] == BPF_PROG_LOAD && map >= 0) {
 		union bpf_attr attr;
 

@@ -20,6 +20,8 @@ vm_tests = [
     ['full', 'xdp_carries_the_data', '6.12', 'virtio', []],
     ['matrix', 'data_passes_whatever_has_the_address', '6.1', 'virtio', []],
     ['full', 'data_passes_whatever_has_the_address', '6.12', 'virtio', []],
+    ['full', 'idle_loops_cause_no_iowait', '6.1', 'none', []],
+    ['full', 'idle_loops_cause_no_iowait', '6.12', 'none', []],
     ['full', 'stores_share_a_dispatcher', '6.1', 'none', []],
     ['full', 'a_daemon_with_few_rights_uses_xdp', '6.1', 'virtio', []],
     ['full', 'packaged_exports_share_their_programs', '6.1', 'none', []],

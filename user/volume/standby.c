@@ -468,7 +468,7 @@ int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms)
 	struct volume *vol = calloc(1, sizeof(*vol));
 	struct volume_config cfg = *config;
 	struct loop loop;
-	int err = vol ? loop_init(&loop, 64, 16) : -ENOMEM;
+	int err = vol ? loop_init_daemon(&loop, 64, 16) : -ENOMEM;
 
 	if (err) {
 		free(vol);

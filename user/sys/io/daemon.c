@@ -54,7 +54,7 @@ static void start_watchdog(struct daemon *d)
 
 int daemon_start(struct daemon *d, unsigned spin_us)
 {
-	int err = loop_init(&d->loop, RING_ENTRIES, TIMERS);
+	int err = loop_init_daemon(&d->loop, RING_ENTRIES, TIMERS);
 
 	XBD_ASSERT(d->turn);
 	if (err)

@@ -32,6 +32,7 @@ static void req_begin(struct io_disk *d, struct disk_op *op)
 
 	d->free = r->next;
 	d->inflight++;
+	d->loop->disk_requests++;
 	r->op = op;
 	r->pos = 0;
 	r->stuck = false;
@@ -59,6 +60,7 @@ static void req_end(struct disk_req *r, int res)
 	bounce_release(d, r);
 	XBD_ASSERT(d->inflight > 0);
 	d->inflight--;
+	d->loop->disk_requests--;
 	r->next = d->free;
 	d->free = r;
 	more = QUEUE_POP(&d->wait);

@@ -10,6 +10,7 @@
 #include "sys/io/clock.h"
 #include "sys/io/clofork.h"
 #include "sys/io/loop_request.h"
+#include "sys/io/loop_sleep.h"
 
 #define CQ_FACTOR 4u
 #define TAKEN_NS  20000u /* a look that took longer: another process has run meanwhile */
@@ -22,7 +23,7 @@ uint64_t loop_clock(void)
 }
 
 /* The best set of flags this kernel takes; each step gives up what is newest. */
-static int ring_init(struct io_uring *ring, unsigned entries)
+static int ring_init(struct io_uring *ring, unsigned entries, bool may_defer)
 {
 	static const unsigned ladder[] = {
 		IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN |
@@ -34,7 +35,8 @@ static int ring_init(struct io_uring *ring, unsigned entries)
 	};
 	int err = -EINVAL;
 
-	for (unsigned i = 0; i < sizeof(ladder) / sizeof(ladder[0]) && err == -EINVAL; i++) {
+	for (unsigned i = may_defer ? 0 : 1;
+	     i < sizeof(ladder) / sizeof(ladder[0]) && err == -EINVAL; i++) {
 		struct io_uring_params p;
 
 		memset(&p, 0, sizeof(p));
@@ -50,12 +52,12 @@ static int ring_init(struct io_uring *ring, unsigned entries)
 	return err;
 }
 
-int loop_init(struct loop *l, unsigned entries, unsigned timers_max)
+static int init(struct loop *l, unsigned entries, unsigned timers_max, bool is_polled)
 {
 	int err;
 
 	memset(l, 0, sizeof(*l));
-	err = ring_init(&l->ring, entries);
+	err = ring_init(&l->ring, entries, !is_polled);
 	if (err)
 		return err;
 	/* Pending requests keep their sockets open for as long as any process has the ring. */
@@ -69,11 +71,37 @@ int loop_init(struct loop *l, unsigned entries, unsigned timers_max)
 		loop_free(l);
 		return -ENOMEM;
 	}
+	if (is_polled)
+		l->sleep.method = LOOP_SLEEP_POLL;
+	else if (l->ring.features & FEAT_NO_IOWAIT)
+		l->sleep.method = LOOP_SLEEP_FLAG;
 	/* Both only make system calls cheaper; a refusal changes nothing else. */
-	(void)io_uring_register_ring_fd(&l->ring);
+	if (io_uring_register_ring_fd(&l->ring) == 1)
+		l->enter_flags = IORING_ENTER_REGISTERED_RING;
 	l->files = io_uring_register_files_sparse(&l->ring, LOOP_FILES) == 0;
 	l->now_ns = loop_clock();
 	return 0;
+}
+
+int loop_init(struct loop *l, unsigned entries, unsigned timers_max)
+{
+	return init(l, entries, timers_max, false);
+}
+
+int loop_init_polled(struct loop *l, unsigned entries, unsigned timers_max)
+{
+	return init(l, entries, timers_max, true);
+}
+
+/* Only a ring can tell which features the kernel has. */
+int loop_init_daemon(struct loop *l, unsigned entries, unsigned timers_max)
+{
+	int err = loop_init(l, entries, timers_max);
+
+	if (err || l->sleep.method == LOOP_SLEEP_FLAG)
+		return err;
+	loop_free(l);
+	return loop_init_polled(l, entries, timers_max);
 }
 
 /* These have had no last completion. */
@@ -310,21 +338,17 @@ bool loop_has_events(const struct loop *l)
 
 static int submit_and_sleep(struct loop *l)
 {
-	struct __kernel_timespec ts, *timeout = NULL;
-	struct io_uring_cqe *cqe;
+	uint64_t timeout_ns = UINT64_MAX;
 
 	if (l->nheap) {
 		uint64_t now = loop_clock(), deadline = l->heap[1]->deadline_ns;
 
 		if (deadline <= now)
 			return submit_nowait(l);
-		ts.tv_sec = (long long)((deadline - now) / NS_S);
-		ts.tv_nsec = (long long)((deadline - now) % NS_S);
-		timeout = &ts;
+		timeout_ns = deadline - now;
 	}
-	l->stats.enters++;
 	l->stats.sleeps++;
-	return io_uring_submit_and_wait_timeout(&l->ring, &cqe, 1, timeout, NULL);
+	return loop_sleep(l, timeout_ns);
 }
 
 /* Looks for events for a moment. True = something has come, and there is no need to sleep. */

@@ -60,6 +60,12 @@ struct loop_stats {
 #undef X
 };
 
+/* See loop_sleep.h. */
+struct loop_sleep {
+	enum { LOOP_SLEEP_IOWAIT, LOOP_SLEEP_FLAG, LOOP_SLEEP_POLL } method;
+	unsigned short_ones; /* in a row */
+};
+
 struct loop {
 	struct io_uring ring;
 	uint64_t now_ns; /* CLOCK_BOOTTIME, read once per turn */
@@ -77,6 +83,9 @@ struct loop {
 	bool stopping;
 	bool keeps_ring;  /* loop_free leaves the ring open until the process ends; may be set */
 	struct spin spin; /* its max_ns may be set at any time */
+	struct loop_sleep sleep;
+	unsigned enter_flags;	/* of every io_uring_enter() */
+	unsigned disk_requests; /* in flight, counted by their owner: a sleep is then iowait */
 };
 
 /*
@@ -84,6 +93,8 @@ struct loop {
  * timers_max: timers that can be armed at once. 0 or negative errno. The struct must not move.
  */
 int loop_init(struct loop *l, unsigned entries, unsigned timers_max);
+/* The same for a process that is idle for long: its sleep is no iowait, on older kernels either. */
+int loop_init_daemon(struct loop *l, unsigned entries, unsigned timers_max);
 /* What to do about an error of loop_init, one line; NULL = the error's text says it all. */
 const char *loop_why(int err);
 /* No request may be in flight that writes to memory which will be freed. */

@@ -15,7 +15,8 @@
 #define BUSY_AFTER 8u /* short sleeps in a row */
 
 /* liburing 2.3 cannot pass further flags. */
-static int sleep_in_ring(struct loop *l, uint64_t timeout_ns, unsigned flags)
+static inline __attribute__((always_inline)) int sleep_in_ring(struct loop *l, uint64_t timeout_ns,
+							       unsigned flags)
 {
 	struct __kernel_timespec ts = {.tv_sec = (long long)(timeout_ns / NS_S),
 				       .tv_nsec = (long long)(timeout_ns % NS_S)};
@@ -44,7 +45,7 @@ static int sleep_in_poll(struct loop *l, uint64_t timeout_ns)
 	return ppoll(&p, 1, timeout_ns == UINT64_MAX ? NULL : &ts, NULL) < 0 ? -errno : 0;
 }
 
-static int sleep_without_flag(struct loop *l, uint64_t timeout_ns)
+static __attribute__((noinline)) int sleep_without_flag(struct loop *l, uint64_t timeout_ns)
 {
 	uint64_t began = loop_clock();
 	bool is_busy = l->sleep.short_ones >= BUSY_AFTER;

@@ -65,7 +65,7 @@ void journal_start(struct store *st, uint64_t lsn)
 
 /* May the buffer get block number `i`? Keeps to the group size, the ring's end and its free part,
  * and to the pace of the checkpoint. */
-static bool allows_block(const struct store *st, uint32_t i)
+static inline bool allows_block(const struct store *st, uint32_t i)
 {
 	const struct journal *j = &st->journal;
 	uint64_t next = j->next_lsn + i;

@@ -38,7 +38,7 @@ struct shard *shard_find(const struct store *st, uint32_t id)
 {
 	if (id >= XBD_SHARDS_MAX || !st->shards.by_id[id])
 		return NULL;
-	return shard_at(st, st->shards.by_id[id] - 1);
+	return &st->shards.pages[st->shards.by_id[id] - 1];
 }
 
 static void use_page(struct store *st, uint32_t index)

@@ -98,7 +98,8 @@ static bool is_reported(struct findings *l, const char *node, enum health impact
 		bool itself = !strcmp(f->kind, "node") && !strcmp(f->name, node);
 
 		if (itself &&
-		    (f->code == FINDING_DAEMON_EXITED || f->code == FINDING_STORE_NOT_RUNNING))
+		    (f->code == FINDING_DAEMON_EXITED || f->code == FINDING_STORE_NOT_RUNNING ||
+		     f->code == FINDING_STORE_FAILED))
 			f->level = health_worse(HEALTH_DEGRADED, impact);
 		reported |= itself ||
 			    (f->level && !strcmp(f->kind, "export") && !strcmp(f->node, node));

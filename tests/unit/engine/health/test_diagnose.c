@@ -282,6 +282,9 @@ static void a_stale_socket_is_as_severe_as_its_effect(void **state)
 	diagnose_node(&l, &(struct node_view){.name = "a", .state = NODE_NO_ANSWER, .clone_at = ""},
 		      HEALTH_AT_RISK);
 	assert_health(l, FINDING_DAEMON_EXITED, HEALTH_AT_RISK);
+	l = diagnose(NODE("\"failed\":true")); /* and so is a failed store */
+	diagnose_node(&l, &(struct node_view){.name = "a", .clone_at = ""}, HEALTH_AT_RISK);
+	assert_health(l, FINDING_STORE_FAILED, HEALTH_AT_RISK);
 	assert_health(diagnose("[" FAILED(
 			      "node", "a",
 			      ECONNREFUSED) ",{\"kind\":\"node\",\"name\":\"b\",\"status\":{}}]"),

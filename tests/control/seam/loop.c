@@ -22,6 +22,9 @@ REPLACE(int, loop_init, struct loop *l, unsigned entries, unsigned timers_max)
 	return 0;
 }
 
+STUB(int, loop_init_daemon, loop_init(l, entries, timers_max), struct loop *l, unsigned entries,
+     unsigned timers_max)
+
 REPLACE(void, loop_free, struct loop *l)
 {
 	free(REQUESTS(l));

@@ -13,7 +13,7 @@
 
 int pipe_init_loop(struct cluster *cl, struct loop *loop)
 {
-	int err = loop_init(loop, RING_ENTRIES, TIMERS);
+	int err = loop_init_daemon(loop, RING_ENTRIES, TIMERS);
 
 	if (!err)
 		return 0;

@@ -72,8 +72,10 @@ static int check_existing(struct init *in, const struct stat *st)
 		return cli_error(in->c, -EINVAL, "%s is neither a block device nor a file",
 				 in->path);
 	if (cmd_opt(&in->c->line, "size"))
-		return cli_error(in->c, -EINVAL, "%s exists: --size applies only to new files",
-				 in->path);
+		return cli_error(
+			in->c, -EINVAL,
+			"%s exists: --size applies only to new files; omit it to format this one",
+			in->path);
 	return 0;
 }
 

@@ -179,7 +179,7 @@ static void log_hang(struct node_daemon *d)
 void node_tend_store(struct node_daemon *d)
 {
 	if (io_disk_has_shrunk(d->disk))
-		store_fail(d->store, -ENODEV, "the check of the disk's size");
+		store_fail(d->store, -ENODEV, "the disk has shrunk: the check of its size");
 	if (io_disk_halt_error(d->disk))
 		store_fail(d->store, io_disk_halt_error(d->disk), "every read");
 	node_log_findings(d);

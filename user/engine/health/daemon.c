@@ -318,6 +318,8 @@ static void check_store(struct findings *l, const char *node, const struct daemo
 	if (s->scrub_overdue_s && !s->failed)
 		FINDINGS_ADD(l, SCRUB_OVERDUE, .node = node, .n = NUMBER(s->scrub_percent),
 			     .m = NUMBER(s->scrub_overdue_s / 3600));
+	if (s->blocks_bad)
+		FINDINGS_ADD(l, DISK_DAMAGES_DATA, .node = node, .n = NUMBER(s->blocks_bad));
 	if (s->table_miss_percent >= TABLE_MISS_PERCENT && s->table_bytes > s->table_cache)
 		FINDINGS_ADD(l, TABLE_CACHE_SMALL, .node = node, .n = NUMBER(s->table_miss_percent),
 			     .m = NUMBER(((s->table_bytes >> 26) + 1) * 64));

@@ -77,9 +77,7 @@
 	  "set node.scrub_rate to \"auto\"; if the disk is too busy or slow, raise "               \
 	  "node.scrub_hours")                                                                      \
 	X(DISK_ERROR, DEGRADED, "node", "disk error: {reason}",                                    \
-	  "check \"journalctl -k\"; replace the disk if errors recur")                             \
-	X(BLOCK_DAMAGED, DEGRADED, "export or node", "block {n} is damaged on node {node}",        \
-	  "it is repaired if another replica has a good copy; replace the disk if this recurs")
+	  "check \"journalctl -k\"; replace the disk if errors recur")
 
 #define VOLUME_FINDINGS(X)                                                                         \
 	X(EXPORT_WAITING, DOWN, "export", "it serves no I/O yet: {reason}",                        \
@@ -274,9 +272,10 @@
 	  "node.allow blocks its UDP port; if its address has changed, run \"xbd node add "        \
 	  "{node} ADDRESS\"")                                                                      \
 	X(NODE_DAEMON_DEAD, DEGRADED, "export",                                                    \
-	  "node {node} is reachable at {address}, but no xbdd runs there",                         \
-	  "start it; if it was started, it is still opening its store or its log shows why it "    \
-	  "exited; if its address has changed, run \"xbd node add {node} ADDRESS\"")               \
+	  "node {node} is reachable at {address}, but no xbdd runs there, or its store is "        \
+	  "opening",                                                                               \
+	  "start it, or see its log; if its address has changed, run \"xbd node add {node} "       \
+	  "ADDRESS\"")                                                                             \
 	X(NODE_DAEMON_HUNG, DEGRADED, "export",                                                    \
 	  "node {node} is reachable, but its xbdd has not run for {n} s",                          \
 	  "check on that node why it is blocked, or restart it")                                   \
@@ -482,13 +481,12 @@
 	X(RELAY_TC_UNAVAILABLE, NOTE, "node", "the kernel does not forward relayed writes",        \
 	  "upgrade the node: only older releases need TC programs for this")
 
+/* clang-format off */
 #define FINDINGS(X)                                                                                \
-	DAEMON_FINDINGS(X)                                                                         \
-	CONTENT_FINDINGS(X)                                                                        \
-	SPEED_FINDINGS(X)                                                                          \
-	VOLUME_FINDINGS(X)                                                                         \
-	NODE_FINDINGS(X) CLUSTER_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X) NETWORK_FINDINGS(X) \
-		MIRROR_FINDINGS(X)
+	DAEMON_FINDINGS(X) CONTENT_FINDINGS(X) SPEED_FINDINGS(X) VOLUME_FINDINGS(X)                \
+	NODE_FINDINGS(X) CLUSTER_FINDINGS(X) HOST_FINDINGS(X) MODE_FINDINGS(X)                     \
+	NETWORK_FINDINGS(X) MIRROR_FINDINGS(X)
+/* clang-format on */
 
 enum finding_code {
 	FINDING_NONE,

@@ -4,6 +4,11 @@
 #define XBD_HEALTH_TABLE_CONTENT_H
 
 #define CONTENT_FINDINGS(X)                                                                        \
+	X(BLOCK_DAMAGED, DEGRADED, "export or node", "block {n} is damaged on node {node}",        \
+	  "it is repaired if another replica has a good copy; replace the disk if this recurs")    \
+	X(DISK_DAMAGES_DATA, NOTE, "node",                                                         \
+	  "reads of damaged blocks since node {node} started: {n}",                                \
+	  "the other replicas repair them; replace the disk if the number keeps growing")          \
 	X(REPLICA_DIFFERED, NOTE, "export",                                                        \
 	  "the scrub found that the store of node {node} differed from other replicas in "         \
 	  "{reason}",                                                                              \

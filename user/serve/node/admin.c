@@ -208,6 +208,8 @@ static json_t *handle_status(void *ctx, const json_t *req)
 	json_object_set_new(j, "shards", shards_json(d, &kept));
 	json_object_set_new(json_object_get(j, "store"), "slots_kept",
 			    json_integer((json_int_t)kept));
+	json_object_set_new(json_object_get(j, "store"), "blocks_bad",
+			    json_integer((json_int_t)node_count(d).store.blocks_bad));
 	add_scrub_status(d, json_object_get(j, "store"));
 	return diagnose_self(j, false);
 }

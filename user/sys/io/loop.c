@@ -152,12 +152,6 @@ static void stash_cqes(struct loop *l)
 	}
 }
 
-/* Written by the kernel. */
-static unsigned ring_flags(const struct loop *l)
-{
-	return __atomic_load_n(l->ring.sq.kflags, __ATOMIC_RELAXED);
-}
-
 static bool has_overflowed(const struct loop *l)
 {
 	return ring_flags(l) & IORING_SQ_CQ_OVERFLOW;
@@ -310,30 +304,6 @@ static bool run_hooks(struct loop *l)
 	for (h = l->hooks; h && !busy; h = h->next)
 		busy = h->busy && h->busy(h);
 	return busy;
-}
-
-/* Submit, and take in what is ready, without sleeping: no system call when there is nothing. */
-static int submit_nowait(struct loop *l)
-{
-	unsigned pending = ring_flags(l) & (IORING_SQ_CQ_OVERFLOW | IORING_SQ_TASKRUN);
-
-	if (!io_uring_sq_ready(&l->ring) && !pending)
-		return 0;
-	l->stats.enters++;
-	return io_uring_submit_and_get_events(&l->ring);
-}
-
-int loop_submit(struct loop *l)
-{
-	int n = submit_nowait(l);
-
-	return n < 0 && n != -EBUSY && n != -EAGAIN && n != -EINTR ? n : 0;
-}
-
-bool loop_has_events(const struct loop *l)
-{
-	return l->nstash || io_uring_cq_ready(&l->ring) ||
-	       ring_flags(l) & (IORING_SQ_CQ_OVERFLOW | IORING_SQ_TASKRUN);
 }
 
 static int submit_and_sleep(struct loop *l)

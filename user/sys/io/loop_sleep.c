@@ -14,6 +14,19 @@
 #define SHORT_NS   NS_MS
 #define BUSY_AFTER 8u /* short sleeps in a row */
 
+int loop_submit(struct loop *l)
+{
+	int n = submit_nowait(l);
+
+	return n < 0 && n != -EBUSY && n != -EAGAIN && n != -EINTR ? n : 0;
+}
+
+bool loop_has_events(const struct loop *l)
+{
+	return l->nstash || io_uring_cq_ready(&l->ring) ||
+	       ring_flags(l) & (IORING_SQ_CQ_OVERFLOW | IORING_SQ_TASKRUN);
+}
+
 /* liburing 2.3 cannot pass further flags. */
 static inline __attribute__((always_inline)) int sleep_in_ring(struct loop *l, uint64_t timeout_ns,
 							       unsigned flags)

@@ -18,6 +18,23 @@
 #define FEAT_NO_IOWAIT	(1u << 17)
 #define ENTER_NO_IOWAIT (1u << 7)
 
+/* Written by the kernel. */
+static inline unsigned ring_flags(const struct loop *l)
+{
+	return __atomic_load_n(l->ring.sq.kflags, __ATOMIC_RELAXED);
+}
+
+/* Submit, and take in what is ready, without sleeping: no system call when there is nothing. */
+static inline int submit_nowait(struct loop *l)
+{
+	unsigned pending = ring_flags(l) & (IORING_SQ_CQ_OVERFLOW | IORING_SQ_TASKRUN);
+
+	if (!io_uring_sq_ready(&l->ring) && !pending)
+		return 0;
+	l->stats.enters++;
+	return io_uring_submit_and_get_events(&l->ring);
+}
+
 /* loop_init with the method of older kernels, which works on all. */
 int loop_init_polled(struct loop *l, unsigned entries, unsigned timers_max);
 /* Submits, and waits for an event or the timeout; UINT64_MAX = none. Negative errno on failure. */

@@ -217,18 +217,6 @@ static void a_store_that_is_not_synced_says_so_with_its_lease(void **state)
 	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.status, XBD_S_OK);
 }
 
-static void a_store_says_how_much_room_it_has(void **state)
-{
-	struct rig *g = *state;
-
-	rig_own(g, ALICE, 5, true);
-	rig_lease(g, ALICE, 5, 0);
-	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.commit, 13); /* none, which is told */
-	g->st->room = 5 * XBD_BLOCK_SIZE;
-	rig_lease(g, ALICE, 5, 0);
-	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.commit, 5 * XBD_BLOCK_SIZE + 13);
-}
-
 static void sync_with_a_lineage_of_others_is_refused(void **state)
 {
 	struct rig *g = *state;
@@ -487,7 +475,6 @@ int main(void)
 		TEST(history_is_bounded),
 		TEST(history_outside_the_lineage_is_forgotten),
 		TEST(a_store_that_is_not_synced_says_so_with_its_lease),
-		TEST(a_store_says_how_much_room_it_has),
 		TEST(sync_with_a_lineage_of_others_is_refused),
 		TEST(sync_of_the_store_it_was_before_is_refused),
 		TEST(a_record_is_accepted_only_with_the_ballot_of_its_epoch),

@@ -219,6 +219,18 @@ static uint64_t get_request(struct rig *g)
 	return rig_sent(g, XBD_T_LEASED, ALICE)->s.ver2 & ~XBD_LEASED_UNWATCHED;
 }
 
+static void a_store_says_how_much_room_it_has(void **state)
+{
+	struct rig *g = *state;
+
+	rig_own(g, ALICE, 5, true);
+	rig_lease(g, ALICE, 5, 0);
+	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.commit, 13); /* none, which is told */
+	g->st->room = 5 * XBD_BLOCK_SIZE;
+	rig_lease(g, ALICE, 5, 0);
+	assert_int_equal(rig_sent(g, XBD_T_LEASED, ALICE)->s.commit, 5 * XBD_BLOCK_SIZE + 13);
+}
+
 static void report_compared(struct rig *g, uint64_t first, uint32_t end)
 {
 	struct xbd_send s = rig_ask(g, XBD_T_REGIONS, 5);
@@ -261,6 +273,7 @@ int main(void)
 		T(a_damaged_block_is_named_in_an_answer_of_its_own),
 		T(nonsense_in_a_list_changes_nothing),
 		T(a_store_says_that_it_takes_lists),
+		T(a_store_says_how_much_room_it_has),
 		T(a_comparison_is_requested_until_it_has_covered_the_shard),
 #undef T
 	};

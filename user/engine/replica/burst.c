@@ -21,7 +21,7 @@ static uint64_t get_commit_ns(const struct replica *r)
 
 static void end_wait(struct replica *r)
 {
-	if (r->burst.waits_until != UINT64_MAX)
+	if (r->burst.waits_until != UINT64_MAX && r->ops.hold_journal)
 		r->ops.hold_journal(r->store, 0);
 	r->burst.waits_until = UINT64_MAX;
 }

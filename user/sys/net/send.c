@@ -99,7 +99,7 @@ static void send_to_some(struct net *n, const uint32_t *all, unsigned listed,
 static void send_by_locality(struct net *n, const uint32_t *all, unsigned listed,
 			     const struct xbd_send *s)
 {
-	uint32_t peers[2][PEERS_PER_SEND];
+	uint32_t peers[2][PEERS_PER_SEND] = {0};
 	unsigned count[2] = {0};
 
 	for (unsigned i = 0; i < listed; i++) {

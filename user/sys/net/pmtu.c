@@ -258,9 +258,10 @@ void net_get_pmtu(const struct net *n, uint32_t peer, struct net_pmtu *out)
 		NET_LIMITS(X)
 #undef X
 	};
-	const struct peer *p = &n->peers.peer[peer];
+	/* A node has no handle while another one has its address. */
+	static const struct peer none = {.pmtu.use = PMTU_1K};
+	const struct peer *p = peer < n->peers.count ? &n->peers.peer[peer] : &none;
 
-	XBD_ASSERT(peer < n->peers.count && p->used);
 	*out = (struct net_pmtu){.limit = limit_of(n, p)};
 	if (out->limit != NET_LIMIT_ALL_LOST)
 		out->frag_len = frag_len_for(&n->frag, &p, 1);

@@ -80,6 +80,14 @@ static void the_longest_fragments_are_found(void **state)
 	assert_int_equal(f.store.packets + f.client.packets, 0); /* nobody else hears of it */
 }
 
+static void a_node_without_an_address_has_not_replied(void **state)
+{
+	struct net_pmtu p;
+
+	net_get_pmtu(f.client.net, UINT32_MAX, &p);
+	assert_int_equal(p.limit, NET_LIMIT_UNHEARD);
+}
+
 /* A node cannot try the way: it is told with each question. */
 static void a_read_says_what_its_answer_may_be_like(void **state)
 {
@@ -142,6 +150,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(the_longest_fragments_are_found, start, stop),
 		cmocka_unit_test_setup_teardown(a_read_says_what_its_answer_may_be_like, start,
+						stop),
+		cmocka_unit_test_setup_teardown(a_node_without_an_address_has_not_replied, start,
 						stop),
 		cmocka_unit_test(a_packet_for_several_nodes_has_a_length_that_each_takes),
 	};

@@ -60,12 +60,12 @@ static int sleep_in_poll(struct loop *l, uint64_t timeout_ns)
 
 static __attribute__((noinline)) int sleep_without_flag(struct loop *l, uint64_t timeout_ns)
 {
-	uint64_t began = loop_clock();
+	uint64_t began = clock_now_ns();
 	bool is_busy = l->sleep.short_ones >= BUSY_AFTER;
 	int err = is_busy ? sleep_in_ring(l, min_u64(timeout_ns, SHORT_NS), 0)
 			  : sleep_in_poll(l, timeout_ns);
 
-	if (loop_clock() - began >= SHORT_NS)
+	if (clock_now_ns() - began >= SHORT_NS)
 		l->sleep.short_ones = 0;
 	else if (!is_busy)
 		l->sleep.short_ones++;

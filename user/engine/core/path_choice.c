@@ -4,118 +4,13 @@
 #include "base/assert.h"
 #include "base/container.h"
 #include "base/minmax.h"
+#include "engine/core/path_private.h"
 
-#define NEW_PORTS	3u
-#define QUICK_ROUNDS	8u	      /* of a search; later ones try one port a second */
-#define ADOPT_NS	(20 * NS_MS)  /* a daemon that was stalled replies on all paths at once */
-#define UNKNOWN_NS	(300 * NS_MS) /* of silence, before a daemon that may be a clone is used */
-#define WANTED_NS	(2 * NS_S)    /* a search goes on that long after the last request */
-#define REFUSED_NS	(3 * NS_S)    /* hosts send at most one refusal a second */
-#define REBIND_NS	(100 * NS_MS) /* a socket that is unused that long may get a new port */
-#define CLOSE_NS	(5 * NS_S)
-#define REPLY_NS	(400 * NS_MS) /* the longest round trip of a survey or trial */
-#define SURVEY_NS	(10 * NS_S)
-#define RETURN_NS	(30 * NS_S)
-#define TRIAL_PROBES	128u
-#define TRIAL_STEP_NS	(3 * NS_MS)
-#define TRIAL_REPEATS	3u
-#define TRIAL_LOSSY	2u /* probes: over 1 % */
-#define TRIAL_PAUSE_MAX (32 * NS_S)
-#define LOSSY_PERCENT	3u /* less is within the error of a trial */
-
-static bool is_same(struct path a, struct path b)
-{
-	return a.socket == b.socket && a.address == b.address;
-}
-
-static void wake(const struct path_choice *c, uint64_t at)
-{
-	c->all->effects->wake(c->all->ctx, at);
-}
-
-/* --- sockets --- */
-
-static bool is_active(const struct paths *all, uint8_t socket)
-{
-	LIST_FOR_EACH (struct path_choice, c, &all->choices, link)
-		if (c->active.socket == socket ||
-		    (c->search.adopt_at && c->search.found.socket == socket))
-			return true;
-	return false;
-}
-
-/*
- * Another socket than the active one of `c`; 0 = none. Nodes that search at the same time share
- * new ports, and those that others use take turns with them.
- */
-static uint8_t take_socket(struct path_choice *c, uint64_t now, uint32_t *taken)
-{
-	struct paths *all = c->all;
-	uint8_t best = 0;
-
-	for (uint8_t s = 1; s < XBD_SOCKETS_MAX && !all->has_fixed_port; s++)
-		if (s != c->active.socket && !(*taken >> s & 1) &&
-		    (!best || all->used_at[s] < all->used_at[best]))
-			best = s;
-	if (!best)
-		return 0;
-	*taken |= 1u << best;
-	if ((!all->used_at[best] || now - all->used_at[best] >= REBIND_NS) &&
-	    !is_active(all, best) && !all->effects->open(all->ctx, best)) {
-		all->used_at[best] = 0;
-		return 0;
-	}
-	all->used_at[best] = now;
-	return best;
-}
-
-static uint64_t close_unused(struct paths *all, uint64_t now)
-{
-	uint64_t next = UINT64_MAX;
-
-	for (uint8_t s = 1; s < XBD_SOCKETS_MAX; s++) {
-		if (!all->used_at[s] || is_active(all, s))
-			continue;
-		if (now < all->used_at[s] + CLOSE_NS) {
-			next = min_u64(next, all->used_at[s] + CLOSE_NS);
-			continue;
-		}
-		all->used_at[s] = 0;
-		all->effects->close(all->ctx, s);
-	}
-	return next;
-}
-
-static void probe(struct path_choice *c, uint64_t now, struct path p, bool asks_who)
-{
-	if (p.socket && !c->all->used_at[p.socket])
-		return;
-	c->all->used_at[p.socket] = now;
-	c->all->effects->probe(c->all->ctx, c, p, asks_who);
-}
-
-static void leave_socket(struct path_choice *c, uint64_t now)
-{
-	c->all->used_at[c->active.socket] = now; /* stores reply there until they have a LEASE */
-	if (c->active.socket)
-		wake(c, now + CLOSE_NS);
-}
-
-static void adopt(struct path_choice *c, uint64_t now, struct path p, enum path_state why)
-{
-	struct path before = c->active;
-
-	leave_socket(c, now);
-	if (why != PATH_GOOD)
-		c->address[before.address].home_since = 0;
-	c->active = p;
-	c->left_for = why;
-	c->has_moved = true;
-	c->asked_at = c->search.began_at = c->search.adopt_at = c->trial.began_at = 0;
-	c->survey_at = 0;
-	c->check_at = now + (why == PATH_SILENT ? 0 : SURVEY_NS);
-	c->all->effects->changed(c->all->ctx, c, before);
-}
+#define QUICK_ROUNDS 8u		   /* of a search; later ones try one port a second */
+#define ADOPT_NS     (20 * NS_MS)  /* a daemon that was stalled replies on all paths at once */
+#define UNKNOWN_NS   (300 * NS_MS) /* of silence, before a daemon that may be a clone is used */
+#define WANTED_NS    (2 * NS_S)	   /* a search goes on that long after the last request */
+#define REFUSED_NS   (3 * NS_S)	   /* hosts send at most one refusal a second */
 
 /* --- search --- */
 
@@ -128,16 +23,16 @@ static void send_round(struct path_choice *c, uint64_t now)
 
 	XBD_ASSERT(naddresses);
 	c->search.next_at = now + (round < QUICK_ROUNDS ? PATH_SUSPECT_NS : NS_S);
-	probe(c, now, c->active, true);
+	path_probe(c, now, c->active, true);
 	for (uint8_t a = 0; round && a < naddresses; a++)
 		if (!is_same((struct path){0, a}, c->active) && !c->address[a].is_foreign)
-			probe(c, now, (struct path){0, a}, true);
+			path_probe(c, now, (struct path){0, a}, true);
 	for (unsigned i = 0; round && i < ports && now >= c->refused_until; i++) {
-		struct path p = {take_socket(c, now, &taken),
+		struct path p = {path_take_socket(c, now, &taken),
 				 (c->active.address + (round - 1) * ports + i) % naddresses};
 
 		if (p.socket && !c->address[p.address].is_foreign)
-			probe(c, now, p, true);
+			path_probe(c, now, p, true);
 	}
 }
 
@@ -147,7 +42,7 @@ static uint64_t run_search(struct path_choice *c, uint64_t now)
 	    now - c->search.wanted_at > WANTED_NS)
 		c->search.began_at = c->search.adopt_at = 0;
 	if (c->search.adopt_at && now >= c->search.adopt_at)
-		adopt(c, now, c->search.found, PATH_SILENT);
+		path_adopt(c, now, c->search.found, PATH_SILENT);
 	if (!c->search.began_at)
 		return UINT64_MAX;
 	if (now >= c->search.next_at)
@@ -173,127 +68,6 @@ static void note_found(struct path_choice *c, uint64_t now, const struct path_re
 	wake(c, at);
 }
 
-/* --- trial --- */
-
-static bool is_spare(const struct path_choice *c, uint8_t a)
-{
-	return !is_same((struct path){0, a}, c->active) && !c->address[a].is_foreign &&
-	       c->address[a].home_since &&
-	       c->address[a].daemon == c->address[c->active.address].daemon;
-}
-
-static void begin_trial(struct path_choice *c, uint64_t now, bool with_spares, uint8_t repeats)
-{
-	struct path_lane *lane = c->trial.lane;
-	uint32_t taken = 0;
-
-	*lane++ = (struct path_lane){c->active};
-	for (uint8_t a = 0; with_spares && a < c->naddresses; a++)
-		if (is_spare(c, a))
-			*lane++ = (struct path_lane){{0, a}};
-	for (unsigned i = 0; repeats && i < NEW_PORTS; i++) {
-		*lane = (struct path_lane){{take_socket(c, now, &taken), c->active.address}};
-		lane += lane->path.socket != 0;
-	}
-	c->trial.nlanes = (uint8_t)(lane - c->trial.lane);
-	c->trial.sent = 0;
-	c->trial.repeats = repeats;
-	c->trial.began_at = c->trial.next_at = now;
-	wake(c, now);
-}
-
-static unsigned count_lost(const struct path_lane *lane)
-{
-	return TRIAL_PROBES - min_u64(lane->replies, TRIAL_PROBES);
-}
-
-/* May it be used again in place of the active path? */
-static bool is_home(const struct path_choice *c, uint64_t now, struct path p)
-{
-	uint64_t since = c->address[p.address].home_since;
-
-	return !p.socket && (p.address == c->preferred || p.address == c->active.address) &&
-	       since && now - since >= RETURN_NS && !is_same(p, c->active);
-}
-
-static void note_losses(struct path_choice *c)
-{
-	for (unsigned i = 0; i < c->trial.nlanes; i++) {
-		const struct path_lane *lane = &c->trial.lane[i];
-		struct path_address *a = &c->address[lane->path.address];
-		uint8_t percent = (uint8_t)(count_lost(lane) * 100 / TRIAL_PROBES);
-
-		/* An address is as good as its best port; one trial alone proves no loss. */
-		if (!i && !c->trial.repeats)
-			a->loss_percent = min_u64(a->loss_percent, percent);
-		else if (i && lane->path.address == c->active.address)
-			a->loss_percent = percent < LOSSY_PERCENT / 2 ? percent : a->loss_percent;
-		else
-			a->loss_percent = percent;
-	}
-}
-
-static void end_trial(struct path_choice *c, uint64_t now)
-{
-	const struct path_lane *own = c->trial.lane, *best = own, *home = NULL;
-	unsigned lost = count_lost(own);
-
-	if (c->trial.repeats)
-		lost = (lost + c->trial.lost_before + 1) / 2;
-	c->trial.lost_before = (uint8_t)lost;
-	note_losses(c);
-	for (const struct path_lane *l = own + 1; l < own + c->trial.nlanes; l++) {
-		if (count_lost(l) < count_lost(best))
-			best = l;
-		if (count_lost(l) >= TRIAL_LOSSY && !l->path.socket)
-			c->address[l->path.address].home_since = now;
-		if (is_home(c, now, l->path) && (!home || l->path.address == c->preferred))
-			home = l;
-	}
-	c->trial.began_at = 0;
-	if (home) {
-		adopt(c, now, home->path, PATH_GOOD);
-	} else if (c->trial.repeats && lost > TRIAL_LOSSY && 4 * count_lost(best) < lost) {
-		adopt(c, now, best->path, PATH_LOSSY);
-	} else if (lost >= TRIAL_LOSSY &&
-		   c->trial.repeats < (c->trial.pause_ns ? 1 : TRIAL_REPEATS)) {
-		begin_trial(c, now, true, c->trial.repeats + 1);
-	} else {
-		c->trial.pause_ns = backoff_next(c->trial.pause_ns, NS_S / 2, TRIAL_PAUSE_MAX);
-		c->trial.allowed_at = now + c->trial.pause_ns;
-		c->check_at = min_u64(c->check_at, now + SURVEY_NS);
-	}
-}
-
-static uint64_t run_trial(struct path_choice *c, uint64_t now)
-{
-	if (c->trial.began_at && now >= c->trial.next_at && c->trial.sent == TRIAL_PROBES)
-		end_trial(c, now);
-	if (!c->trial.began_at)
-		return UINT64_MAX;
-	/* A late tick catches up. */
-	for (; now >= c->trial.next_at && c->trial.sent < TRIAL_PROBES; c->trial.sent++) {
-		for (unsigned i = 0; i < c->trial.nlanes; i++)
-			probe(c, now, c->trial.lane[i].path, false);
-		c->trial.next_at = c->trial.sent + 1 == TRIAL_PROBES
-					   ? now + REPLY_NS
-					   : c->trial.next_at + TRIAL_STEP_NS;
-	}
-	for (unsigned i = 0; i < c->trial.nlanes; i++)
-		if (c->all->used_at[c->trial.lane[i].path.socket])
-			c->all->used_at[c->trial.lane[i].path.socket] = now;
-	return min_u64(c->trial.next_at, now + REBIND_NS / 2); /* so that its ports stay */
-}
-
-void path_note_loss(struct path_choice *c, uint64_t now)
-{
-	if (c->trial.began_at || now < c->trial.allowed_at)
-		return;
-	if (now - c->trial.allowed_at > c->trial.pause_ns)
-		c->trial.pause_ns = 0;
-	begin_trial(c, now, false, 0);
-}
-
 /* --- survey --- */
 
 static void begin_survey(struct path_choice *c, uint64_t now)
@@ -302,15 +76,15 @@ static void begin_survey(struct path_choice *c, uint64_t now)
 
 	c->survey_at = now;
 	c->check_at = UINT64_MAX;
-	probe(c, now, c->active, true);
+	path_probe(c, now, c->active, true);
 	for (uint8_t a = 0; a < c->naddresses; a++) {
 		if (!is_same((struct path){0, a}, c->active))
-			probe(c, now, (struct path){0, a}, true);
+			path_probe(c, now, (struct path){0, a}, true);
 		for (unsigned i = 0; i < NEW_PORTS && c->address[a].misses; i++) {
-			struct path p = {take_socket(c, now, &taken), a};
+			struct path p = {path_take_socket(c, now, &taken), a};
 
 			if (p.socket)
-				probe(c, now, p, true);
+				path_probe(c, now, p, true);
 		}
 	}
 	wake(c, now + REPLY_NS);
@@ -360,7 +134,7 @@ static bool needs_trial(const struct path_choice *c, uint64_t now)
 {
 	for (uint8_t a = 0; a < c->naddresses; a++)
 		if (c->address[a].loss_percent >= LOSSY_PERCENT ||
-		    (is_spare(c, a) && is_home(c, now, (struct path){0, a})))
+		    (path_is_spare(c, a) && path_is_home(c, now, (struct path){0, a})))
 			return true;
 	return false;
 }
@@ -386,11 +160,11 @@ static void end_survey(struct path_choice *c, uint64_t now)
 	if (!is_heard)
 		return;
 	if (c->address[c->active.address].is_foreign)
-		adopt(c, now, (struct path){0, find_own(c)}, PATH_FOREIGN);
-	else if (!c->has_moved && is_spare(c, c->preferred))
-		adopt(c, now, (struct path){0, c->preferred}, PATH_GOOD);
+		path_adopt(c, now, (struct path){0, find_own(c)}, PATH_FOREIGN);
+	else if (!c->has_moved && path_is_spare(c, c->preferred))
+		path_adopt(c, now, (struct path){0, c->preferred}, PATH_GOOD);
 	else if (!c->trial.began_at && needs_trial(c, now))
-		begin_trial(c, now, true, 0);
+		path_begin_trial(c, now, true, 0);
 }
 
 static uint64_t run_survey(struct path_choice *c, uint64_t now)
@@ -419,7 +193,7 @@ void path_choice_add(struct paths *all, struct path_choice *c, uint8_t naddresse
 
 void path_choice_remove(struct path_choice *c, uint64_t now)
 {
-	leave_socket(c, now);
+	path_leave_socket(c, now);
 	list_remove(&c->link);
 }
 
@@ -478,9 +252,9 @@ uint64_t paths_tick(struct paths *all, uint64_t now)
 		if (c->search.began_at && c->search.rounds > NEW_PORTS) /* silence is not loss */
 			c->trial.began_at = 0;
 		next = min_u64(next, run_survey(c, now));
-		next = min_u64(next, run_trial(c, now));
+		next = min_u64(next, path_run_trial(c, now));
 	}
-	return min_u64(next, close_unused(all, now));
+	return min_u64(next, paths_close_unused(all, now));
 }
 
 enum path_state path_get_state(const struct path_choice *c, uint8_t address)

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Shared by the files behind path_choice.h. */
+#ifndef XBD_PATH_PRIVATE_H
+#define XBD_PATH_PRIVATE_H
+
+#include "engine/core/path_choice.h"
+
+#define NEW_PORTS     3u
+#define REBIND_NS     (100 * NS_MS) /* a socket that is unused that long may get a new port */
+#define REPLY_NS      (400 * NS_MS) /* the longest round trip of a survey or trial */
+#define SURVEY_NS     (10 * NS_S)
+#define TRIAL_PROBES  128u
+#define LOSSY_PERCENT 3u /* less is within the error of a trial */
+
+static inline bool is_same(struct path a, struct path b)
+{
+	return a.socket == b.socket && a.address == b.address;
+}
+
+static inline void wake(const struct path_choice *c, uint64_t at)
+{
+	c->all->effects->wake(c->all->ctx, at);
+}
+
+/* path_sockets.c */
+uint8_t path_take_socket(struct path_choice *c, uint64_t now, uint32_t *taken);
+uint64_t paths_close_unused(struct paths *all, uint64_t now);
+void path_probe(struct path_choice *c, uint64_t now, struct path p, bool asks_who);
+void path_leave_socket(struct path_choice *c, uint64_t now);
+void path_adopt(struct path_choice *c, uint64_t now, struct path p, enum path_state why);
+
+/* path_trial.c */
+bool path_is_spare(const struct path_choice *c, uint8_t a);
+bool path_is_home(const struct path_choice *c, uint64_t now, struct path p);
+void path_begin_trial(struct path_choice *c, uint64_t now, bool with_spares, uint8_t repeats);
+uint64_t path_run_trial(struct path_choice *c, uint64_t now);
+
+#endif

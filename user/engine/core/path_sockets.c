@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The sockets that the paths to all nodes share, and the change of a path. */
+#include "base/container.h"
+#include "base/minmax.h"
+#include "engine/core/path_private.h"
+
+#define CLOSE_NS (5 * NS_S)
+
+static bool is_active(const struct paths *all, uint8_t socket)
+{
+	LIST_FOR_EACH (struct path_choice, c, &all->choices, link)
+		if (c->active.socket == socket ||
+		    (c->search.adopt_at && c->search.found.socket == socket))
+			return true;
+	return false;
+}
+
+/*
+ * Another socket than the active one of `c`; 0 = none. Nodes that search at the same time share
+ * new ports, and those that others use take turns with them.
+ */
+uint8_t path_take_socket(struct path_choice *c, uint64_t now, uint32_t *taken)
+{
+	struct paths *all = c->all;
+	uint8_t best = 0;
+
+	for (uint8_t s = 1; s < XBD_SOCKETS_MAX && !all->has_fixed_port; s++)
+		if (s != c->active.socket && !(*taken >> s & 1) &&
+		    (!best || all->used_at[s] < all->used_at[best]))
+			best = s;
+	if (!best)
+		return 0;
+	*taken |= 1u << best;
+	if ((!all->used_at[best] || now - all->used_at[best] >= REBIND_NS) &&
+	    !is_active(all, best) && !all->effects->open(all->ctx, best)) {
+		all->used_at[best] = 0;
+		return 0;
+	}
+	all->used_at[best] = now;
+	return best;
+}
+
+uint64_t paths_close_unused(struct paths *all, uint64_t now)
+{
+	uint64_t next = UINT64_MAX;
+
+	for (uint8_t s = 1; s < XBD_SOCKETS_MAX; s++) {
+		if (!all->used_at[s] || is_active(all, s))
+			continue;
+		if (now < all->used_at[s] + CLOSE_NS) {
+			next = min_u64(next, all->used_at[s] + CLOSE_NS);
+			continue;
+		}
+		all->used_at[s] = 0;
+		all->effects->close(all->ctx, s);
+	}
+	return next;
+}
+
+void path_probe(struct path_choice *c, uint64_t now, struct path p, bool asks_who)
+{
+	if (p.socket && !c->all->used_at[p.socket])
+		return;
+	c->all->used_at[p.socket] = now;
+	c->all->effects->probe(c->all->ctx, c, p, asks_who);
+}
+
+void path_leave_socket(struct path_choice *c, uint64_t now)
+{
+	c->all->used_at[c->active.socket] = now; /* stores reply there until they have a LEASE */
+	if (c->active.socket)
+		wake(c, now + CLOSE_NS);
+}
+
+void path_adopt(struct path_choice *c, uint64_t now, struct path p, enum path_state why)
+{
+	struct path before = c->active;
+
+	path_leave_socket(c, now);
+	if (why != PATH_GOOD)
+		c->address[before.address].home_since = 0;
+	c->active = p;
+	c->left_for = why;
+	c->has_moved = true;
+	c->asked_at = c->search.began_at = c->search.adopt_at = c->trial.began_at = 0;
+	c->survey_at = 0;
+	c->check_at = now + (why == PATH_SILENT ? 0 : SURVEY_NS);
+	c->all->effects->changed(c->all->ctx, c, before);
+}

@@ -44,11 +44,18 @@ static void change_links(struct sim *s)
 	plan_change(s, prng_percent(&f->prng, 30) ? 60 * MS : s->opt.fabric_ms * MS); /* flapping */
 }
 
-const struct fabric_link *fabric_find_link(struct sim *s, uint8_t from, uint8_t to, uint32_t lane)
+struct fabric_link *fabric_find_link(struct sim *s, uint8_t from, uint8_t to, uint32_t lane)
 {
 	struct prng hash = prng_make(s->seed, (uint64_t)PORT_OF(lane) << 16 | from << 8 | to);
 
 	return &s->fabric.link[PATH_OF(lane).address][prng_below(&hash, FABRIC_LINKS)];
+}
+
+bool fabric_carries(struct sim *s, struct fabric_link *link, uint8_t from, uint32_t len)
+{
+	uint32_t loss = len >= XBD_FRAG_MIN ? link->long_loss[from < HOST_CO0] : 0;
+
+	return !(link->mtu && len > link->mtu) && !(loss && prng_permille(&s->fabric.prng, loss));
 }
 
 /* --- the exporting host --- */
@@ -59,16 +66,17 @@ static uint8_t host_of(const struct sim *s, uint32_t node)
 }
 
 /* Adds its delay to *ns. */
-static bool gets_through(struct sim *s, uint8_t from, uint8_t to, uint32_t lane, uint64_t *ns)
+static bool gets_through(struct sim *s, uint8_t from, uint8_t to, uint32_t lane, uint32_t len,
+			 uint64_t *ns)
 {
-	const struct fabric_link *link = fabric_find_link(s, from, to, lane);
+	struct fabric_link *link = fabric_find_link(s, from, to, lane);
 
 	*ns += link->delay_ns + 5 * US + prng_exp(&s->fabric.prng, s->opt.delay_us * US);
 	return !(s->blocked[from] >> to & 1) && !prng_permille(&s->fabric.prng, link->loss) &&
-	       !prng_permille(&s->fabric.prng, s->opt.loss);
+	       !prng_permille(&s->fabric.prng, s->opt.loss) && fabric_carries(s, link, from, len);
 }
 
-static void on_probe(void *ctx, struct path_choice *c, struct path p, bool asks_who)
+static void on_probe(void *ctx, struct path_choice *c, struct path p, bool asks_who, uint16_t len)
 {
 	struct host *h = ctx;
 	struct sim *s = h->sim;
@@ -79,10 +87,23 @@ static void on_probe(void *ctx, struct path_choice *c, struct path p, bool asks_
 	if (!h->paths.port[p.socket])
 		sim_fail(s, "a probe is sent by a closed socket");
 	h->paths.probes++;
-	if (to->rep && gets_through(s, h->id, to->id, lane, &ns) &&
-	    gets_through(s, to->id, h->id, lane, &ns))
+	if (len && s->fabric.has_old_nodes)
+		return;
+	if (to->rep && gets_through(s, h->id, to->id, lane, len, &ns) &&
+	    gets_through(s, to->id, h->id, lane, len, &ns))
 		sim_after(s, ns, EV_FABRIC, h->id, h->gen, MAKE_REPLY(lane, node, asks_who),
 			  (void *)(uintptr_t)host_now(h));
+}
+
+static uint16_t on_data_len(void *ctx, struct path_choice *c, uint8_t address)
+{
+	struct host *h = ctx;
+	struct sim *s = h->sim;
+	uint8_t to = host_of(s, (uint32_t)(c - h->paths.to));
+
+	if (s->fabric.has_old_nodes)
+		return 0;
+	return address == c->active.address ? (uint16_t)s->frag_len[h->id][to] : XBD_FRAG_MAX;
 }
 
 static bool on_open(void *ctx, uint8_t socket)
@@ -121,8 +142,12 @@ static void on_wake(void *ctx, uint64_t at)
 
 void fabric_start(struct host *h)
 {
-	static const struct path_effects effects = {on_probe, on_open, on_close, on_changed,
-						    on_wake};
+	static const struct path_effects effects = {.probe = on_probe,
+						    .data_len = on_data_len,
+						    .open = on_open,
+						    .close = on_close,
+						    .changed = on_changed,
+						    .wake = on_wake};
 	const struct sim *s = h->sim;
 	struct host_paths *p = &h->paths;
 

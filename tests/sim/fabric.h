@@ -28,8 +28,11 @@ struct fabric {
 	struct fabric_link {
 		uint32_t loss; /* of 1000 */
 		uint64_t delay_ns;
+		uint32_t long_loss[2]; /* of 1000 packets with data: to nodes, and from them */
+		uint32_t mtu;	       /* 0 = any */
 	} link[XBD_ADDRESSES_MAX][FABRIC_LINKS];
-	uint8_t clone_at; /* the address at which another daemon replies to probes; 0 = none */
+	bool has_old_nodes; /* they ignore PINGs with a body */
+	uint8_t clone_at;   /* the address at which another daemon replies to probes; 0 = none */
 };
 
 struct host_paths {
@@ -44,7 +47,9 @@ struct host_paths {
 void fabric_init(struct sim *s);
 void fabric_event(struct sim *s, const struct event *ev);
 /* lane: not 0, which stands for the single path. */
-const struct fabric_link *fabric_find_link(struct sim *s, uint8_t from, uint8_t to, uint32_t lane);
+struct fabric_link *fabric_find_link(struct sim *s, uint8_t from, uint8_t to, uint32_t lane);
+/* What depends on the length of a packet. False = it is lost. */
+bool fabric_carries(struct sim *s, struct fabric_link *link, uint8_t from, uint32_t len);
 
 void fabric_start(struct host *h);
 /* Sets the lane for a request of this host. */

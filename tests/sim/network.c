@@ -145,9 +145,10 @@ static uint64_t leaves_at(const struct sim *s, const struct packet *p)
 static void launch(struct sim *s, struct packet *p, uint8_t to)
 {
 	uint64_t at = leaves_at(s, p) + s->host[p->from].far_ns + s->host[to].far_ns;
-	const struct fabric_link *link = p->lane ? fabric_find_link(s, p->from, to, p->lane) : NULL;
+	struct fabric_link *link = p->lane ? fabric_find_link(s, p->from, to, p->lane) : NULL;
 
-	if (link && prng_permille(&s->fabric.prng, link->loss))
+	if (link && (prng_permille(&s->fabric.prng, link->loss) ||
+		     !fabric_carries(s, link, p->from, p->len)))
 		return;
 	at += link && !s->liveness ? link->delay_ns : 0; /* it may exceed the lease */
 	if (s->opt.link_mbit && (at = links_to_switch(s, p->from, at, p->len)) == NEVER)

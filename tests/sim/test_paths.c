@@ -99,6 +99,12 @@ static void run_seeds(unsigned seeds, void (*test)(struct sim *s))
 	print_message("longest wait: %u ms\n", longest_us / 1000);
 }
 
+#define SEEDED_TEST(name, seeds, test)                                                             \
+	static void name(void **state)                                                             \
+	{                                                                                          \
+		run_seeds(seeds, test);                                                            \
+	}
+
 static void drop_one_link(struct sim *s)
 {
 	start_and_settle(s, 1);
@@ -128,6 +134,89 @@ static void a_lossy_link_is_left_within_five_seconds(void **state)
 {
 	run_seeds(SEEDS / 2, spoil_one_link);
 }
+
+static void set_long_loss(struct sim *s, unsigned network, unsigned direction, uint32_t loss)
+{
+	for (unsigned i = 0; i < FABRIC_LINKS; i++)
+		s->fabric.link[network][i].long_loss[direction] = loss;
+}
+
+static void spoil_long_frames_of_a_link(struct sim *s)
+{
+	struct host *h;
+
+	start_and_settle(s, 1);
+	h = client.host;
+	client.kind = CO_WRITE;
+	s->fabric.link[0][0].long_loss[0] = 100;
+	expect_no_pause(s, 8000);
+	for (uint8_t node = 0; node < s->opt.n; node++) {
+		fabric_choose(h, node, &(struct xbd_send){.type = XBD_T_WRITE});
+		if (fabric_find_link(s, h->id, node, s->fabric.lane)->long_loss[0])
+			sim_fail(s, "the link that loses long frames is still in use");
+	}
+}
+
+SEEDED_TEST(a_link_that_loses_only_long_frames_is_left, SEEDS / 20, spoil_long_frames_of_a_link)
+
+static void spoil_long_frames_of_a_network(struct sim *s)
+{
+	uint8_t home = s->seed % 2;
+
+	start_and_settle(s, 2);
+	client.kind = CO_WRITE;
+	set_long_loss(s, home, 0, 150);
+	expect_no_pause(s, 6000);
+	client.think_ns = 15 * MS;
+	expect_no_pause(s, 60000);
+	expect_all(s, home, PATH_LOSSY, !home);
+}
+
+SEEDED_TEST(a_volume_stays_off_a_network_that_loses_long_frames, 4, spoil_long_frames_of_a_network)
+
+static void drop_long_frames(struct sim *s)
+{
+	uint8_t home = s->seed % 2;
+
+	start_and_settle(s, 2);
+	client.depth = 0;
+	steady_run(s, &client, 100);
+	set_long_loss(s, home, s->seed / 2 % 2, 1000);
+	for (uint32_t node = 0; node < s->opt.n; node++)
+		co_data_path_changed(client.host->co, host_now(client.host), node, false);
+	host_touch(client.host);
+	steady_run(s, &client, 5000);
+	expect_all(s, home, PATH_LOSSY, !home);
+}
+
+SEEDED_TEST(a_network_that_carries_no_data_is_left, 4, drop_long_frames)
+
+/* The spare is tried because the active network loses packets too. */
+static void narrow_the_spare(struct sim *s)
+{
+	uint8_t home = s->seed % 2;
+
+	start_and_settle(s, 2);
+	client.kind = CO_WRITE;
+	for (unsigned i = 0; i < FABRIC_LINKS; i++)
+		s->fabric.link[!home][i].mtu = 1500;
+	for (unsigned node = 0; node < s->opt.n; node++) /* no search finds the MTU here */
+		s->frag_len[client.host->id][node] = XBD_FRAG_MIN;
+	set_network(s, home, 50);
+	expect_no_pause(s, 10000);
+	expect_all(s, !home, PATH_GOOD, !home);
+}
+
+SEEDED_TEST(a_smaller_mtu_is_not_loss, 2, narrow_the_spare)
+
+static void spoil_a_link_of_old_nodes(struct sim *s)
+{
+	s->fabric.has_old_nodes = true;
+	spoil_one_link(s);
+	expect_all(s, 0, PATH_GOOD, 0);
+}
+
+SEEDED_TEST(old_nodes_are_measured_with_short_probes, 4, spoil_a_link_of_old_nodes)
 
 static void spoil_all_links(struct sim *s)
 {
@@ -238,6 +327,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_dead_link_is_left_within_a_second),
 		cmocka_unit_test(a_lossy_link_is_left_within_five_seconds),
+		cmocka_unit_test(a_link_that_loses_only_long_frames_is_left),
+		cmocka_unit_test(a_volume_stays_off_a_network_that_loses_long_frames),
+		cmocka_unit_test(a_network_that_carries_no_data_is_left),
+		cmocka_unit_test(a_smaller_mtu_is_not_loss),
+		cmocka_unit_test(old_nodes_are_measured_with_short_probes),
 		cmocka_unit_test(loss_on_all_links_is_reported_while_it_lasts),
 		cmocka_unit_test(a_volume_leaves_a_dead_network_and_returns),
 		cmocka_unit_test(a_volume_opens_on_either_network),

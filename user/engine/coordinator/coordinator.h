@@ -124,7 +124,8 @@ struct co_effects {
 	struct co_cpu_time (*cpu_time)(void *ctx);
 	/* Like ping, but sent at once. Returns the time, read afterwards. */
 	uint64_t (*probe)(void *ctx, uint32_t node);
-	/* The path to a node seems to lose over 1 % of its packets without a queue. May be NULL. */
+	/* The path to a node seems to lose over 1 % of its packets without a queue, or all data.
+	 * May be NULL. */
 	void (*note_loss)(void *ctx, uint32_t node);
 };
 

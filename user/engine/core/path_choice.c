@@ -23,16 +23,16 @@ static void send_round(struct path_choice *c, uint64_t now)
 
 	XBD_ASSERT(naddresses);
 	c->search.next_at = now + (round < QUICK_ROUNDS ? PATH_SUSPECT_NS : NS_S);
-	path_probe(c, now, c->active, true);
+	path_ask_who(c, now, c->active);
 	for (uint8_t a = 0; round && a < naddresses; a++)
 		if (!is_same((struct path){0, a}, c->active) && !c->address[a].is_foreign)
-			path_probe(c, now, (struct path){0, a}, true);
+			path_ask_who(c, now, (struct path){0, a});
 	for (unsigned i = 0; round && i < ports && now >= c->refused_until; i++) {
 		struct path p = {path_take_socket(c, now, &taken),
 				 (c->active.address + (round - 1) * ports + i) % naddresses};
 
 		if (p.socket && !c->address[p.address].is_foreign)
-			path_probe(c, now, p, true);
+			path_ask_who(c, now, p);
 	}
 }
 
@@ -76,15 +76,15 @@ static void begin_survey(struct path_choice *c, uint64_t now)
 
 	c->survey_at = now;
 	c->check_at = UINT64_MAX;
-	path_probe(c, now, c->active, true);
+	path_ask_who(c, now, c->active);
 	for (uint8_t a = 0; a < c->naddresses; a++) {
 		if (!is_same((struct path){0, a}, c->active))
-			path_probe(c, now, (struct path){0, a}, true);
+			path_ask_who(c, now, (struct path){0, a});
 		for (unsigned i = 0; i < NEW_PORTS && c->address[a].misses; i++) {
 			struct path p = {path_take_socket(c, now, &taken), a};
 
 			if (p.socket)
-				path_probe(c, now, p, true);
+				path_ask_who(c, now, p);
 		}
 	}
 	wake(c, now + REPLY_NS);
@@ -125,6 +125,7 @@ static bool count_misses(struct path_choice *c, uint64_t now)
 	for (struct path_address *a = c->address; a < c->address + c->naddresses; a++) {
 		a->misses = a->replied_at >= c->survey_at ? 0 : min_u64(a->misses + 1, 2);
 		a->home_since = a->home_at < c->survey_at ? 0 : a->home_since ?: now;
+		a->is_narrow &= !a->misses;
 		is_new |= a->misses == 1;
 	}
 	return is_new;
@@ -134,7 +135,8 @@ static bool needs_trial(const struct path_choice *c, uint64_t now)
 {
 	for (uint8_t a = 0; a < c->naddresses; a++)
 		if (c->address[a].loss_percent >= LOSSY_PERCENT ||
-		    (path_is_spare(c, a) && path_is_home(c, now, (struct path){0, a})))
+		    (path_is_spare(c, a) &&
+		     (c->address[a].needs_trial || path_is_home(c, now, (struct path){0, a}))))
 			return true;
 	return false;
 }
@@ -224,9 +226,7 @@ void path_take_reply(struct path_choice *c, uint64_t now, const struct path_repl
 		return;
 	path_note_reply(c, r->path);
 	if (!r->daemon) {
-		for (struct path_lane *l = c->trial.lane; l < c->trial.lane + c->trial.nlanes; l++)
-			l->replies += is_same(l->path, r->path) && l->replies < TRIAL_PROBES &&
-				      r->sent_at >= c->trial.began_at;
+		path_take_trial_reply(c, now, r);
 		return;
 	}
 	if (c->asked_at && c->search.began_at && r->sent_at >= c->search.began_at)

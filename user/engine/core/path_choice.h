@@ -7,6 +7,7 @@
  *  - Search: the path in use is silent. Other ports and addresses are probed; the first to reply
  *    is used.
  *  - Trial: the caller has seen loss. A series of probes measures the path, then it and others.
+ *    They are as long as data packets: bit errors and full buffers hit those more often.
  *  - Survey: all addresses are probed regularly, to report broken ones and to return to them.
  *
  * Only requests start these, so an idle volume is not woken.
@@ -44,10 +45,13 @@ struct path_address {
 	uint64_t doubted;	 /* `daemon`, if it differed from the node's in the last survey */
 	uint64_t doubted_beside; /* the node's at that time */
 	bool has_other_store, is_foreign;
+	bool is_narrow; /* long probes vanished: its MTU may be less than the route's */
+	bool needs_trial;
 };
 
 struct path_lane {
 	struct path path;
+	uint16_t len; /* of the body of its probes */
 	uint8_t replies;
 };
 
@@ -73,6 +77,7 @@ struct path_choice {
 	struct {
 		uint64_t began_at; /* 0 = none runs */
 		uint64_t next_at, allowed_at, pause_ns;
+		uint64_t rtt_ns; /* the latest on the active path */
 		uint8_t sent, nlanes;
 		uint8_t repeats;     /* trials in a row before this one that found loss */
 		uint8_t lost_before; /* on the active path, in the last of them */
@@ -82,8 +87,10 @@ struct path_choice {
 };
 
 struct path_effects {
-	/* `asks_who`: INFO, else PING. The reply goes to path_take_reply(). */
-	void (*probe)(void *ctx, struct path_choice *c, struct path p, bool asks_who);
+	/* `asks_who`: INFO, else PING with `len` bytes. The reply goes to path_take_reply(). */
+	void (*probe)(void *ctx, struct path_choice *c, struct path p, bool asks_who, uint16_t len);
+	/* Bytes of data in a packet to that address; 0 = the node may ignore PINGs with a body. */
+	uint16_t (*data_len)(void *ctx, struct path_choice *c, uint8_t address);
 	/* Binds the socket to a new port, whether it is open or not. False = it is closed. */
 	bool (*open)(void *ctx, uint8_t socket);
 	void (*close)(void *ctx, uint8_t socket);
@@ -135,7 +142,7 @@ struct path_reply {
 	bool has_other_store; /* than the metadata names */
 };
 void path_take_reply(struct path_choice *c, uint64_t now, const struct path_reply *r);
-/* More than 1 % of the packets seem to be lost, though the link has no queue. */
+/* Over 1 % of the packets seem to be lost though the link has no queue, or all long ones. */
 void path_note_loss(struct path_choice *c, uint64_t now);
 /* "Port unreachable": the path works. */
 void path_note_refusal(struct path_choice *c, uint64_t now);

@@ -25,7 +25,9 @@ static inline void wake(const struct path_choice *c, uint64_t at)
 /* path_sockets.c */
 uint8_t path_take_socket(struct path_choice *c, uint64_t now, uint32_t *taken);
 uint64_t paths_close_unused(struct paths *all, uint64_t now);
-void path_probe(struct path_choice *c, uint64_t now, struct path p, bool asks_who);
+void path_ask_who(struct path_choice *c, uint64_t now, struct path p);
+struct path_lane path_make_lane(struct path_choice *c, struct path p);
+void path_probe(struct path_choice *c, uint64_t now, const struct path_lane *lane);
 void path_leave_socket(struct path_choice *c, uint64_t now);
 void path_adopt(struct path_choice *c, uint64_t now, struct path p, enum path_state why);
 
@@ -34,5 +36,6 @@ bool path_is_spare(const struct path_choice *c, uint8_t a);
 bool path_is_home(const struct path_choice *c, uint64_t now, struct path p);
 void path_begin_trial(struct path_choice *c, uint64_t now, bool with_spares, uint8_t repeats);
 uint64_t path_run_trial(struct path_choice *c, uint64_t now);
+void path_take_trial_reply(struct path_choice *c, uint64_t now, const struct path_reply *r);
 
 #endif

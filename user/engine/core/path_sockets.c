@@ -57,12 +57,32 @@ uint64_t paths_close_unused(struct paths *all, uint64_t now)
 	return next;
 }
 
-void path_probe(struct path_choice *c, uint64_t now, struct path p, bool asks_who)
+static void send_probe(struct path_choice *c, uint64_t now, struct path p, bool asks_who,
+		       uint16_t len)
 {
 	if (p.socket && !c->all->used_at[p.socket])
 		return;
 	c->all->used_at[p.socket] = now;
-	c->all->effects->probe(c->all->ctx, c, p, asks_who);
+	c->all->effects->probe(c->all->ctx, c, p, asks_who, len);
+}
+
+void path_ask_who(struct path_choice *c, uint64_t now, struct path p)
+{
+	send_probe(c, now, p, true, 0);
+}
+
+struct path_lane path_make_lane(struct path_choice *c, struct path p)
+{
+	uint16_t len = c->all->effects->data_len(c->all->ctx, c, p.address);
+
+	if (p.address != c->active.address && c->address[p.address].is_narrow)
+		len = min_u64(len, XBD_FRAG_MIN);
+	return (struct path_lane){.path = p, .len = len};
+}
+
+void path_probe(struct path_choice *c, uint64_t now, const struct path_lane *lane)
+{
+	send_probe(c, now, lane->path, false, lane->len);
 }
 
 void path_leave_socket(struct path_choice *c, uint64_t now)
@@ -85,5 +105,6 @@ void path_adopt(struct path_choice *c, uint64_t now, struct path p, enum path_st
 	c->asked_at = c->search.began_at = c->search.adopt_at = c->trial.began_at = 0;
 	c->survey_at = 0;
 	c->check_at = now + (why == PATH_SILENT ? 0 : SURVEY_NS);
+	c->address[p.address].is_narrow = false;
 	c->all->effects->changed(c->all->ctx, c, before);
 }

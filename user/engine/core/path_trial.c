@@ -5,6 +5,8 @@
 
 #define RETURN_NS	(30 * NS_S)
 #define TRIAL_STEP_NS	(3 * NS_MS)
+#define TRIAL_BYTE_NS	360u /* 22 Mbit/s for all lanes together */
+#define TRIAL_CATCH_UP	3u   /* steps that a late tick may send in a burst */
 #define TRIAL_REPEATS	3u
 #define TRIAL_LOSSY	2u /* probes: over 1 % */
 #define TRIAL_PAUSE_MAX (32 * NS_S)
@@ -21,12 +23,13 @@ void path_begin_trial(struct path_choice *c, uint64_t now, bool with_spares, uin
 	struct path_lane *lane = c->trial.lane;
 	uint32_t taken = 0;
 
-	*lane++ = (struct path_lane){c->active};
+	*lane++ = path_make_lane(c, c->active);
 	for (uint8_t a = 0; with_spares && a < c->naddresses; a++)
 		if (path_is_spare(c, a))
-			*lane++ = (struct path_lane){{0, a}};
+			*lane++ = path_make_lane(c, (struct path){0, a});
 	for (unsigned i = 0; repeats && i < NEW_PORTS; i++) {
-		*lane = (struct path_lane){{path_take_socket(c, now, &taken), c->active.address}};
+		*lane = path_make_lane(
+			c, (struct path){path_take_socket(c, now, &taken), c->active.address});
 		lane += lane->path.socket != 0;
 	}
 	c->trial.nlanes = (uint8_t)(lane - c->trial.lane);
@@ -50,6 +53,13 @@ bool path_is_home(const struct path_choice *c, uint64_t now, struct path p)
 	       since && now - since >= RETURN_NS && !is_same(p, c->active);
 }
 
+/* Data would adapt to a switch with a small MTU, so that is not loss. */
+static bool may_be_narrow(const struct path_choice *c, const struct path_lane *lane)
+{
+	return !lane->replies && lane->len > XBD_FRAG_MIN &&
+	       lane->path.address != c->active.address;
+}
+
 static void note_losses(struct path_choice *c)
 {
 	for (unsigned i = 0; i < c->trial.nlanes; i++) {
@@ -57,8 +67,11 @@ static void note_losses(struct path_choice *c)
 		struct path_address *a = &c->address[lane->path.address];
 		uint8_t percent = (uint8_t)(count_lost(lane) * 100 / TRIAL_PROBES);
 
+		a->needs_trial = may_be_narrow(c, lane);
 		/* An address is as good as its best port; one trial alone proves no loss. */
-		if (!i && !c->trial.repeats)
+		if (a->needs_trial)
+			a->is_narrow = true;
+		else if (!i && !c->trial.repeats)
 			a->loss_percent = min_u64(a->loss_percent, percent);
 		else if (i && lane->path.address == c->active.address)
 			a->loss_percent = percent < LOSSY_PERCENT / 2 ? percent : a->loss_percent;
@@ -72,6 +85,9 @@ static void end_trial(struct path_choice *c, uint64_t now)
 	const struct path_lane *own = c->trial.lane, *best = own, *home = NULL;
 	unsigned lost = count_lost(own);
 
+	c->trial.began_at = 0;
+	if (own->len != path_make_lane(c, c->active).len) /* the path MTU has changed */
+		return;
 	if (c->trial.repeats)
 		lost = (lost + c->trial.lost_before + 1) / 2;
 	c->trial.lost_before = (uint8_t)lost;
@@ -84,10 +100,10 @@ static void end_trial(struct path_choice *c, uint64_t now)
 		if (path_is_home(c, now, l->path) && (!home || l->path.address == c->preferred))
 			home = l;
 	}
-	c->trial.began_at = 0;
 	if (home) {
 		path_adopt(c, now, home->path, PATH_GOOD);
-	} else if (c->trial.repeats && lost > TRIAL_LOSSY && 4 * count_lost(best) < lost) {
+	} else if (c->trial.repeats && best != own && lost > TRIAL_LOSSY &&
+		   4 * count_lost(best) < lost) {
 		path_adopt(c, now, best->path, PATH_LOSSY);
 	} else if (lost >= TRIAL_LOSSY &&
 		   c->trial.repeats < (c->trial.pause_ns ? 1 : TRIAL_REPEATS)) {
@@ -99,24 +115,47 @@ static void end_trial(struct path_choice *c, uint64_t now)
 	}
 }
 
+/* The probes must not cause the loss that they measure: at most two rounds are in flight. */
+static uint64_t find_step_ns(const struct path_choice *c)
+{
+	uint64_t bytes = 0;
+
+	for (unsigned i = 0; i < c->trial.nlanes; i++)
+		bytes += c->trial.lane[i].len;
+	return max_u64(max_u64(TRIAL_STEP_NS, bytes * TRIAL_BYTE_NS), c->trial.rtt_ns / 2);
+}
+
 uint64_t path_run_trial(struct path_choice *c, uint64_t now)
 {
+	uint64_t step_ns;
+
 	if (c->trial.began_at && now >= c->trial.next_at && c->trial.sent == TRIAL_PROBES)
 		end_trial(c, now);
 	if (!c->trial.began_at)
 		return UINT64_MAX;
-	/* A late tick catches up. */
+	step_ns = find_step_ns(c);
+	if (now > c->trial.next_at + TRIAL_CATCH_UP * step_ns)
+		c->trial.next_at = now - TRIAL_CATCH_UP * step_ns;
 	for (; now >= c->trial.next_at && c->trial.sent < TRIAL_PROBES; c->trial.sent++) {
 		for (unsigned i = 0; i < c->trial.nlanes; i++)
-			path_probe(c, now, c->trial.lane[i].path, false);
-		c->trial.next_at = c->trial.sent + 1 == TRIAL_PROBES
-					   ? now + REPLY_NS
-					   : c->trial.next_at + TRIAL_STEP_NS;
+			path_probe(c, now, &c->trial.lane[i]);
+		c->trial.next_at = c->trial.sent + 1 == TRIAL_PROBES ? now + REPLY_NS
+								     : c->trial.next_at + step_ns;
 	}
 	for (unsigned i = 0; i < c->trial.nlanes; i++)
 		if (c->all->used_at[c->trial.lane[i].path.socket])
 			c->all->used_at[c->trial.lane[i].path.socket] = now;
 	return min_u64(c->trial.next_at, now + REBIND_NS / 2); /* so that its ports stay */
+}
+
+void path_take_trial_reply(struct path_choice *c, uint64_t now, const struct path_reply *r)
+{
+	if (!c->trial.began_at || r->sent_at < c->trial.began_at)
+		return;
+	if (is_same(r->path, c->active))
+		c->trial.rtt_ns = min_u64(now - r->sent_at, REPLY_NS);
+	for (struct path_lane *l = c->trial.lane; l < c->trial.lane + c->trial.nlanes; l++)
+		l->replies += is_same(l->path, r->path) && l->replies < TRIAL_PROBES;
 }
 
 void path_note_loss(struct path_choice *c, uint64_t now)

@@ -17,16 +17,26 @@ static struct peer_paths *paths_of(struct path_choice *c)
 	return container_of(c, struct peer_paths, choice);
 }
 
-static void send_probe(void *ctx, struct path_choice *c, struct path path, bool asks_who)
+static void send_probe(void *ctx, struct path_choice *c, struct path path, bool asks_who,
+		       uint16_t len)
 {
+	static const uint8_t fill[XBD_FRAG_MAX];
 	struct net *n = ctx;
 	const struct xbd_send s = {.type = asks_who ? XBD_T_INFO : XBD_T_PING,
 				   .sender = XBD_SLOT_NONE,
 				   .ver = PROBE_VER,
-				   .stamp = loop_now(n->l) & XBD_STAMP_MASK};
+				   .stamp = loop_now(n->l) & XBD_STAMP_MASK,
+				   .body = len ? fill : NULL,
+				   .body_len = len,
+				   .body_stays = true};
 
 	udp_send_from(n->udp, path.socket, &n->peers.peer[paths_of(c)->handle[path.address]], &s,
 		      &n->kr);
+}
+
+static uint16_t find_data_len(void *ctx, struct path_choice *c, uint8_t address)
+{
+	return (uint16_t)pmtu_probe_len(ctx, paths_of(c)->peer, paths_of(c)->handle[address]);
 }
 
 static void close_socket(void *ctx, uint8_t socket)
@@ -98,8 +108,12 @@ static void on_timer(struct loop_timer *t)
 
 void path_switch_open(struct net *n, const struct net_config *cfg)
 {
-	static const struct path_effects effects = {send_probe, open_socket, close_socket, use_path,
-						    wake};
+	static const struct path_effects effects = {.probe = send_probe,
+						    .data_len = find_data_len,
+						    .open = open_socket,
+						    .close = close_socket,
+						    .changed = use_path,
+						    .wake = wake};
 
 	paths_init(&n->paths, &effects, n, address_endpoint(&cfg->listen).port);
 	n->path_timer.fn = on_timer;

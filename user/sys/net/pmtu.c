@@ -34,11 +34,11 @@ static bool thirds_fit(const struct peer *p, uint32_t mtu, uint8_t key)
 	return codec_thirds_fit(mtu, IN6_IS_ADDR_V4MAPPED(&p->key.addr), key & XBD_KEY_SEALS);
 }
 
-static uint8_t max_step(const struct net *n, const struct peer *p)
+static uint8_t max_step(const struct net *n, const struct peer *p, uint32_t mtu)
 {
-	uint8_t step = pmtu_step_of(codec_frag_len(p->mtu));
+	uint8_t step = pmtu_step_of(codec_frag_len(mtu));
 
-	return step == PMTU_1K && thirds_fit(p, p->mtu, n->signs) ? PMTU_THIRD : step;
+	return step == PMTU_1K && thirds_fit(p, mtu, n->signs) ? PMTU_THIRD : step;
 }
 
 /* If the length in use has changed, use it and report it. */
@@ -66,7 +66,7 @@ static void check_route(struct net *n, uint32_t i)
 	if (!mtu) /* no route just now */
 		return;
 	p->mtu = mtu;
-	pmtu_search_set_max(&p->pmtu, loop_now(n->l), max_step(n, p));
+	pmtu_search_set_max(&p->pmtu, loop_now(n->l), max_step(n, p, p->mtu));
 	apply_step(n, i, before);
 }
 
@@ -114,7 +114,7 @@ void pmtu_add_peer(struct net *n, uint32_t peer, uint32_t mtu)
 		return;
 	p->mtu = mtu ? mtu : n->iface.mtu;
 	p->mtu_at = loop_now(n->l);
-	pmtu_search_init(&p->pmtu, loop_now(n->l), max_step(n, p));
+	pmtu_search_init(&p->pmtu, loop_now(n->l), max_step(n, p, p->mtu));
 	p->frag_len = pmtu_step_bytes(p->pmtu.use);
 	schedule_search(n, &p->pmtu);
 }
@@ -136,6 +136,19 @@ static bool is_searched(const struct net *n, uint32_t peer)
 	return peer < n->peers.count && n->peers.peer[peer].mtu_at;
 }
 
+uint32_t pmtu_probe_len(const struct net *n, uint32_t node, uint32_t handle)
+{
+	const struct peer *p = &n->peers.peer[node], *at = &n->peers.peer[handle];
+	uint8_t step;
+
+	if (!is_searched(n, node) || p->pmtu.kind != PMTU_SEARCHING)
+		return 0;
+	if (handle == node)
+		return p->frag_len;
+	step = max_step(n, at, iface_path_mtu((const struct sockaddr *)&at->sa, at->sa_len));
+	return pmtu_step_bytes(step == PMTU_THIRD && !p->pmtu.thirds ? PMTU_1K : step);
+}
+
 void pmtu_keys_changed(struct net *n)
 {
 	for (uint32_t i = 1; i < n->peers.count; i++) {
@@ -144,7 +157,7 @@ void pmtu_keys_changed(struct net *n)
 
 		if (!p->added || !is_searched(n, i))
 			continue;
-		pmtu_search_set_max(&p->pmtu, loop_now(n->l), max_step(n, p));
+		pmtu_search_set_max(&p->pmtu, loop_now(n->l), max_step(n, p, p->mtu));
 		apply_step(n, i, before);
 		schedule_search(n, &p->pmtu);
 	}

@@ -19,6 +19,11 @@ void pmtu_keys_changed(struct net *n);
 void pmtu_send(struct net *n, const uint32_t *peers, unsigned count, const struct xbd_send *s);
 /* Take a PONG. False = it answers no probe. */
 bool pmtu_take_answer(struct net *n, const struct xbd_msg *m);
+/*
+ * The fragment length for a node at the address of `handle`, as far as is known. 0 = the node may
+ * be too old to reply to a PING of that length.
+ */
+uint32_t pmtu_probe_len(const struct net *n, uint32_t node, uint32_t handle);
 void pmtu_info(const struct net *n, struct net_info *out);
 
 /* Side STORE: do thirds of a block for the sender of this PING fit the interface? */

@@ -20,7 +20,7 @@ static void report_losses(struct co *co, uint64_t nodes)
 		struct congestion *reads = &co->read_paths.node[node].window;
 		uint32_t *retries = &co->host[node].retries;
 
-		if (writes->seems_lossy || reads->seems_lossy ||
+		if (writes->seems_lossy || reads->seems_lossy || co->host[node].no_data ||
 		    (*retries >= RETRIES_LEAST &&
 		     *retries * 100ull > co->n.writes - co->writes_then &&
 		     !congestion_has_queue(writes)))

@@ -129,7 +129,8 @@ static const struct co_effects cohost_ops = {.send = on_send,
 					     .ping = on_ping,
 					     .locate = on_locate,
 					     .crypt = cohost_crypt,
-					     .note_loss = fabric_note_loss};
+					     .note_loss = fabric_note_loss,
+					     .note_load = fabric_note_load};
 
 static struct host *free_address(struct sim *s)
 {

@@ -51,11 +51,21 @@ struct fabric_link *fabric_find_link(struct sim *s, uint8_t from, uint8_t to, ui
 	return &s->fabric.link[PATH_OF(lane).address][prng_below(&hash, FABRIC_LINKS)];
 }
 
-bool fabric_carries(struct sim *s, struct fabric_link *link, uint8_t from, uint32_t len)
+bool fabric_carries(struct sim *s, struct fabric_link *link, uint8_t from, uint32_t len,
+		    uint64_t *ns)
 {
 	uint32_t loss = len >= XBD_FRAG_MIN ? link->long_loss[from < HOST_CO0] : 0;
+	uint64_t *busy_until = &link->busy_until[from < HOST_CO0];
 
-	return !(link->mtu && len > link->mtu) && !(loss && prng_permille(&s->fabric.prng, loss));
+	if ((link->mtu && len > link->mtu) || (loss && prng_permille(&s->fabric.prng, loss)))
+		return false;
+	if (!link->mbit)
+		return true;
+	if (*busy_until > s->now + link->buffer_ns && len >= XBD_FRAG_MIN)
+		return false;
+	*busy_until = max_u64(*busy_until, s->now) + len * 8000ull / link->mbit;
+	*ns += *busy_until - s->now;
+	return true;
 }
 
 /* --- the exporting host --- */
@@ -73,7 +83,8 @@ static bool gets_through(struct sim *s, uint8_t from, uint8_t to, uint32_t lane,
 
 	*ns += link->delay_ns + 5 * US + prng_exp(&s->fabric.prng, s->opt.delay_us * US);
 	return !(s->blocked[from] >> to & 1) && !prng_permille(&s->fabric.prng, link->loss) &&
-	       !prng_permille(&s->fabric.prng, s->opt.loss) && fabric_carries(s, link, from, len);
+	       !prng_permille(&s->fabric.prng, s->opt.loss) &&
+	       fabric_carries(s, link, from, len, ns);
 }
 
 static void on_probe(void *ctx, struct path_choice *c, struct path p, bool asks_who, uint16_t len)
@@ -193,6 +204,14 @@ void fabric_note_loss(void *host, uint32_t node)
 
 	if (h->paths.is_used)
 		path_note_loss(&h->paths.to[node], host_now(h));
+}
+
+void fabric_note_load(void *host, uint32_t node, const struct path_load *load)
+{
+	struct host *h = host;
+
+	if (h->paths.is_used)
+		path_note_load(&h->paths.to[node], host_now(h), load);
 }
 
 void fabric_turn(struct host *h)

@@ -30,6 +30,8 @@ struct fabric {
 		uint64_t delay_ns;
 		uint32_t long_loss[2]; /* of 1000 packets with data: to nodes, and from them */
 		uint32_t mtu;	       /* 0 = any */
+		uint32_t mbit;	       /* 0 = any; each direction has a queue: */
+		uint64_t buffer_ns, busy_until[2];
 	} link[XBD_ADDRESSES_MAX][FABRIC_LINKS];
 	bool has_old_nodes; /* they ignore PINGs with a body */
 	uint8_t clone_at;   /* the address at which another daemon replies to probes; 0 = none */
@@ -48,8 +50,9 @@ void fabric_init(struct sim *s);
 void fabric_event(struct sim *s, const struct event *ev);
 /* lane: not 0, which stands for the single path. */
 struct fabric_link *fabric_find_link(struct sim *s, uint8_t from, uint8_t to, uint32_t lane);
-/* What depends on the length of a packet. False = it is lost. */
-bool fabric_carries(struct sim *s, struct fabric_link *link, uint8_t from, uint32_t len);
+/* What depends on the length of a packet. False = it is lost. Adds its delay to *ns. */
+bool fabric_carries(struct sim *s, struct fabric_link *link, uint8_t from, uint32_t len,
+		    uint64_t *ns);
 
 void fabric_start(struct host *h);
 /* Sets the lane for a request of this host. */
@@ -57,6 +60,7 @@ void fabric_choose(struct host *h, uint32_t node, const struct xbd_send *m);
 /* False = its socket is closed. */
 bool fabric_receive(struct host *h, uint32_t node, uint32_t lane, const struct xbd_msg *m);
 void fabric_note_loss(void *host, uint32_t node);
+void fabric_note_load(void *host, uint32_t node, const struct path_load *load);
 void fabric_turn(struct host *h);
 
 #endif

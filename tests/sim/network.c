@@ -148,7 +148,7 @@ static void launch(struct sim *s, struct packet *p, uint8_t to)
 	struct fabric_link *link = p->lane ? fabric_find_link(s, p->from, to, p->lane) : NULL;
 
 	if (link && (prng_permille(&s->fabric.prng, link->loss) ||
-		     !fabric_carries(s, link, p->from, p->len)))
+		     !fabric_carries(s, link, p->from, p->len, &at)))
 		return;
 	at += link && !s->liveness ? link->delay_ns : 0; /* it may exceed the lease */
 	if (s->opt.link_mbit && (at = links_to_switch(s, p->from, at, p->len)) == NEVER)

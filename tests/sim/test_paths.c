@@ -31,7 +31,8 @@ static void start(struct sim *s, uint32_t networks)
 	client.depth = 1;
 	client.think_ns = 2 * MS;
 	client.next_at = client.in_flight = 0;
-	client.request[0].client = NULL;
+	for (unsigned i = 0; i < STEADY_DEPTH; i++)
+		client.request[i].client = NULL;
 }
 
 static void start_and_settle(struct sim *s, uint32_t networks)
@@ -260,6 +261,121 @@ static void a_volume_leaves_a_dead_network_and_returns(void **state)
 	run_seeds(SEEDS / 20, cut_and_repair_network);
 }
 
+static void set_rate(struct sim *s, unsigned network, uint32_t mbit, uint64_t buffer_ns)
+{
+	for (unsigned i = 0; i < FABRIC_LINKS; i++) {
+		s->fabric.link[network][i].mbit = mbit;
+		s->fabric.link[network][i].buffer_ns = buffer_ns;
+	}
+}
+
+static void set_delay(struct sim *s, unsigned network, uint64_t ns)
+{
+	for (unsigned i = 0; i < FABRIC_LINKS; i++)
+		s->fabric.link[network][i].delay_ns = ns;
+}
+
+static void saturate(void)
+{
+	client.kind = CO_WRITE;
+	client.depth = STEADY_DEPTH;
+	client.think_ns = 0;
+}
+
+static void expect_changes(struct sim *s, uint32_t before, uint32_t most)
+{
+	if (s->fabric.changes - before > most)
+		sim_fail(s, "%u changes of path", s->fabric.changes - before);
+}
+
+/* Others keep its queue full, or it has negotiated a low rate. */
+static void slow_down_network(struct sim *s)
+{
+	uint8_t home = s->seed % 2;
+	uint32_t changes;
+
+	start_and_settle(s, 2);
+	changes = s->fabric.changes;
+	client.kind = CO_WRITE;
+	client.think_ns = 12 * MS;
+	set_delay(s, home, s->seed & 2 ? 3 * MS : 0);
+	set_rate(s, home, s->seed & 2 ? 0 : 100, 50 * MS);
+	expect_no_pause(s, 50000);
+	expect_all(s, home, PATH_SLOW, !home);
+	expect_changes(s, changes, s->opt.n);
+	set_delay(s, home, 0);
+	set_rate(s, home, 0, 0);
+	expect_no_pause(s, 45000);
+	expect_all(s, home, PATH_GOOD, home);
+}
+
+SEEDED_TEST(a_slow_network_is_avoided_until_it_is_repaired, 2, slow_down_network)
+
+static void slow_down_link(struct sim *s)
+{
+	start_and_settle(s, 1);
+	client.kind = CO_WRITE;
+	s->fabric.link[0][0].delay_ns = 10 * MS;
+	expect_no_pause(s, 16000);
+	client.think_ns = 15 * MS;
+	expect_no_pause(s, 40000);
+	if (steady_percentile_us(&client, 90) > 5000)
+		sim_fail(s, "the slow link is still in use");
+}
+
+SEEDED_TEST(a_slow_link_is_left, 3, slow_down_link)
+
+/* With deep buffers the load causes delay, with shallow ones loss. */
+static void saturate_equal_networks(struct sim *s)
+{
+	bool is_deep = s->seed & 2;
+	uint32_t changes;
+
+	start_and_settle(s, 2);
+	changes = s->fabric.changes;
+	for (unsigned network = 0; network < 2; network++)
+		set_rate(s, network, 20, (is_deep ? 100 : 4) * MS);
+	saturate();
+	steady_run(s, &client, 65000);
+	expect_changes(s, changes, is_deep ? 0 : 3 * s->opt.n);
+}
+
+SEEDED_TEST(a_volume_does_not_flee_from_its_own_load, 2, saturate_equal_networks)
+
+static void saturate_unequal_networks(struct sim *s)
+{
+	uint8_t fast = !(s->seed % 2); /* not the preferred one */
+
+	start_and_settle(s, 2);
+	set_rate(s, fast, 100, 100 * MS);
+	set_rate(s, !fast, 10, 100 * MS);
+	saturate();
+	expect_no_pause(s, 20000);
+	expect_all(s, fast, PATH_GOOD, fast);
+}
+
+SEEDED_TEST(a_saturating_volume_takes_the_faster_network, 2, saturate_unequal_networks)
+
+static void spoil_the_spare(struct sim *s)
+{
+	uint8_t home = s->seed % 2;
+	uint32_t probes;
+
+	start_and_settle(s, 2);
+	client.kind = CO_WRITE;
+	client.think_ns = 15 * MS;
+	set_long_loss(s, !home, s->seed / 2 % 2, 150);
+	expect_no_pause(s, 15000);
+	expect_all(s, !home, PATH_LOSSY, home);
+	steady_run(s, NULL, 15000);
+	probes = client.host->paths.probes;
+	steady_run(s, NULL, 100000);
+	if (client.host->paths.probes - probes > s->opt.n * (2 * 2 * 128 + 30))
+		sim_fail(s, "%u probes while idle", client.host->paths.probes - probes);
+}
+
+SEEDED_TEST(loss_on_an_unused_network_is_found, 2, spoil_the_spare)
+
 static void start_with_dead_network(struct sim *s)
 {
 	set_network(s, s->seed / 2 % 2, 1000);
@@ -334,6 +450,11 @@ int main(void)
 		cmocka_unit_test(old_nodes_are_measured_with_short_probes),
 		cmocka_unit_test(loss_on_all_links_is_reported_while_it_lasts),
 		cmocka_unit_test(a_volume_leaves_a_dead_network_and_returns),
+		cmocka_unit_test(a_slow_network_is_avoided_until_it_is_repaired),
+		cmocka_unit_test(a_slow_link_is_left),
+		cmocka_unit_test(a_volume_does_not_flee_from_its_own_load),
+		cmocka_unit_test(a_saturating_volume_takes_the_faster_network),
+		cmocka_unit_test(loss_on_an_unused_network_is_found),
 		cmocka_unit_test(a_volume_opens_on_either_network),
 		cmocka_unit_test(a_clone_at_the_second_address_is_never_used),
 		cmocka_unit_test(a_dead_node_costs_one_port_a_second),

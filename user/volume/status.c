@@ -75,7 +75,8 @@ static json_t *unreached_json(const struct volume *vol, uint32_t node)
 
 static void add_paths(json_t *o, const struct volume *vol, uint32_t node)
 {
-	static const char *const states[] = {"good", "silent", "lossy", "foreign", "unknown"};
+	static const char *const states[] = {"good",	"silent",  "lossy",
+					     "foreign", "unknown", "slow"};
 	json_t *list = json_array();
 	struct net_paths p;
 

@@ -67,6 +67,13 @@ static void note_loss(void *ctx, uint32_t node)
 	net_note_loss(vol->net, vol->peer[node]);
 }
 
+static void note_load(void *ctx, uint32_t node, const struct path_load *load)
+{
+	struct volume *vol = ctx;
+
+	net_note_load(vol->net, vol->peer[node], load);
+}
+
 static struct co_cpu_time read_cpu_time(void *ctx)
 {
 	struct cpu_thread t = cpu_read_thread();
@@ -114,7 +121,8 @@ const struct co_effects volume_co_ops = {.send = send_message,
 					 .next_cut = find_next_cut,
 					 .cpu_time = read_cpu_time,
 					 .probe = probe_path,
-					 .note_loss = note_loss};
+					 .note_loss = note_loss,
+					 .note_load = note_load};
 
 static void receive_message(void *ctx, const struct xbd_msg *m)
 {
@@ -177,6 +185,7 @@ static void handle_new_path(void *ctx, uint32_t peer, bool has_new_address)
 	static const char *const why[] = {[PATH_GOOD] = "it is preferred",
 					  [PATH_SILENT] = "the last one was silent",
 					  [PATH_LOSSY] = "the last one lost packets",
+					  [PATH_SLOW] = "the last one was much slower",
 					  [PATH_FOREIGN] =
 						  "another daemon replied on the last one"};
 	struct volume *vol = ctx;

@@ -243,6 +243,7 @@ STUB(void, net_ping_path, net_ping(n, peer), struct net *n, uint32_t peer)
 STUB(void, net_peer_set_addresses, (void)0, struct net *n, uint32_t peer,
      const struct addresses *list, const struct xbd_uuid *store)
 STUB(void, net_note_loss, (void)0, struct net *n, uint32_t peer)
+STUB(void, net_note_load, (void)0, struct net *n, uint32_t peer, const struct path_load *load)
 STUB(void, net_get_paths, (void)(*out = (struct net_paths){0}), const struct net *n, uint32_t peer,
      struct net_paths *out)
 STUB(void, net_peer_release, (void)0, struct net *n, uint32_t peer)

@@ -100,6 +100,8 @@ struct co_cpu_time {
 	uint64_t run_ns, wait_ns; /* on a CPU, and waiting for one */
 };
 
+struct path_load;
+
 struct co_effects {
 	/* Send s to the nodes in node_mask (bit = number of the node, as in co_shard_config.node).
 	 * Send a CREATE only if the node is known to have the address: another store there would
@@ -127,6 +129,8 @@ struct co_effects {
 	/* The path to a node seems to lose over 1 % of its packets without a queue, or all data.
 	 * May be NULL. */
 	void (*note_loss)(void *ctx, uint32_t node);
+	/* Every 100 ms while data moves to or from a node. May be NULL. */
+	void (*note_load)(void *ctx, uint32_t node, const struct path_load *load);
 };
 
 struct co_shard_config {

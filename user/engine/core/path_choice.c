@@ -6,11 +6,13 @@
 #include "base/minmax.h"
 #include "engine/core/path_private.h"
 
-#define QUICK_ROUNDS 8u		   /* of a search; later ones try one port a second */
-#define ADOPT_NS     (20 * NS_MS)  /* a daemon that was stalled replies on all paths at once */
-#define UNKNOWN_NS   (300 * NS_MS) /* of silence, before a daemon that may be a clone is used */
-#define WANTED_NS    (2 * NS_S)	   /* a search goes on that long after the last request */
-#define REFUSED_NS   (3 * NS_S)	   /* hosts send at most one refusal a second */
+#define QUICK_ROUNDS  8u	    /* of a search; later ones try one port a second */
+#define ADOPT_NS      (20 * NS_MS)  /* a daemon that was stalled replies on all paths at once */
+#define UNKNOWN_NS    (300 * NS_MS) /* of silence, before a daemon that may be a clone is used */
+#define RESORT_NS     (200 * NS_MS) /* ... and before an address that is known to be worse */
+#define RETRY_IDLE_NS (60 * NS_S)   /* between trials of a lossy address while no data flows */
+#define WANTED_NS     (2 * NS_S)    /* a search goes on that long after the last request */
+#define REFUSED_NS    (3 * NS_S)    /* hosts send at most one refusal a second */
 
 /* --- search --- */
 
@@ -50,6 +52,13 @@ static uint64_t run_search(struct path_choice *c, uint64_t now)
 	return min_u64(c->search.next_at, c->search.adopt_at ?: UINT64_MAX);
 }
 
+static bool is_last_resort(const struct path_choice *c, uint8_t address)
+{
+	const struct path_address *a = &c->address[address];
+
+	return address != c->active.address && (a->slow_ns || a->loss_percent >= LOSSY_PERCENT);
+}
+
 static void note_found(struct path_choice *c, uint64_t now, const struct path_reply *r)
 {
 	bool is_known = r->path.address == c->active.address ||
@@ -58,6 +67,8 @@ static void note_found(struct path_choice *c, uint64_t now, const struct path_re
 
 	if (c->address[r->path.address].is_foreign || (!is_known && r->has_other_store))
 		return;
+	if (is_last_resort(c, r->path.address))
+		at = max_u64(at, c->search.began_at + RESORT_NS);
 	/* The first port counts as broken while another is used. */
 	if (!r->path.socket && r->path.address == c->search.found.address)
 		c->search.found.socket = 0;
@@ -133,8 +144,10 @@ static bool count_misses(struct path_choice *c, uint64_t now)
 
 static bool needs_trial(const struct path_choice *c, uint64_t now)
 {
+	bool is_due = c->loaded_at > c->trial.ended_at || now - c->trial.ended_at >= RETRY_IDLE_NS;
+
 	for (uint8_t a = 0; a < c->naddresses; a++)
-		if (c->address[a].loss_percent >= LOSSY_PERCENT ||
+		if ((is_due && c->address[a].loss_percent >= LOSSY_PERCENT) ||
 		    (path_is_spare(c, a) &&
 		     (c->address[a].needs_trial || path_is_home(c, now, (struct path){0, a}))))
 			return true;
@@ -189,7 +202,10 @@ void path_choice_add(struct paths *all, struct path_choice *c, uint8_t naddresse
 		     uint8_t preferred)
 {
 	XBD_ASSERT(naddresses <= XBD_ADDRESSES_MAX && preferred < naddresses);
-	*c = (struct path_choice){.all = all, .naddresses = naddresses, .preferred = preferred};
+	*c = (struct path_choice){.all = all,
+				  .naddresses = naddresses,
+				  .preferred = preferred,
+				  .race_in = RACE_FIRST};
 	list_append(&all->choices, &c->link);
 }
 
@@ -227,6 +243,7 @@ void path_take_reply(struct path_choice *c, uint64_t now, const struct path_repl
 	path_note_reply(c, r->path);
 	if (!r->daemon) {
 		path_take_trial_reply(c, now, r);
+		path_take_race_reply(c, now, r);
 		return;
 	}
 	if (c->asked_at && c->search.began_at && r->sent_at >= c->search.began_at)
@@ -240,7 +257,7 @@ void path_take_reply(struct path_choice *c, uint64_t now, const struct path_repl
 void path_note_refusal(struct path_choice *c, uint64_t now)
 {
 	c->refused_until = now + REFUSED_NS;
-	c->trial.began_at = 0;
+	c->trial.began_at = c->race.sent_at = 0;
 }
 
 uint64_t paths_tick(struct paths *all, uint64_t now)
@@ -250,8 +267,9 @@ uint64_t paths_tick(struct paths *all, uint64_t now)
 	LIST_FOR_EACH (struct path_choice, c, &all->choices, link) {
 		next = min_u64(next, run_search(c, now));
 		if (c->search.began_at && c->search.rounds > NEW_PORTS) /* silence is not loss */
-			c->trial.began_at = 0;
+			c->trial.began_at = c->race.sent_at = 0;
 		next = min_u64(next, run_survey(c, now));
+		next = min_u64(next, path_run_race(c, now));
 		next = min_u64(next, path_run_trial(c, now));
 	}
 	return min_u64(next, paths_close_unused(all, now));
@@ -267,5 +285,16 @@ enum path_state path_get_state(const struct path_choice *c, uint8_t address)
 		return PATH_UNKNOWN;
 	if (a->misses > 1 && address != c->active.address)
 		return PATH_SILENT;
-	return a->loss_percent >= LOSSY_PERCENT ? PATH_LOSSY : PATH_GOOD;
+	if (a->loss_percent >= LOSSY_PERCENT)
+		return PATH_LOSSY;
+	return a->slow_ns && address != c->active.address ? PATH_SLOW : PATH_GOOD;
+}
+
+bool path_avoids_first_port(const struct path_choice *c)
+{
+	const struct path_address *a = &c->address[c->active.address];
+
+	/* While it is held, the volume's own load is the likely reason that it was left. */
+	return c->active.socket &&
+	       (a->slow_ns || !a->home_since || !(a->held_until || a->was_slow));
 }

@@ -8,9 +8,14 @@
  *    is used.
  *  - Trial: the caller has seen loss. A series of probes measures the path, then it and others.
  *    They are as long as data packets: bit errors and full buffers hit those more often.
+ *  - Race: data flows. Bursts of long probes show whether another path is much faster.
  *  - Survey: all addresses are probed regularly, to report broken ones and to return to them.
  *
  * Only requests start these, so an idle volume is not woken.
+ *
+ * The volume's own load may cause the loss or delay, and would then follow it to any path. So an
+ * address that was left under load is held: it is not chosen again for a while, unless it proves to
+ * have had a fault, or carried much more than the new path does.
  */
 #ifndef XBD_PATH_CHOICE_H
 #define XBD_PATH_CHOICE_H
@@ -33,6 +38,7 @@ enum path_state {
 	PATH_LOSSY,
 	PATH_FOREIGN, /* another daemon replies there, such as a clone */
 	PATH_UNKNOWN, /* the node itself is silent: that is no fault of one path */
+	PATH_SLOW,
 };
 
 struct path_address {
@@ -47,12 +53,25 @@ struct path_address {
 	bool has_other_store, is_foreign;
 	bool is_narrow; /* long probes vanished: its MTU may be less than the route's */
 	bool needs_trial;
+	bool was_slow;	     /* it was left for that, and has not become faster */
+	uint64_t slow_ns;    /* of a burst on socket 0 while not in use, if that is slow; else 0 */
+	uint64_t held_until; /* see above */
+	uint64_t held_rate;  /* bytes per second when it was left for delay; else 0 */
 };
 
 struct path_lane {
 	struct path path;
 	uint16_t len; /* of the body of its probes */
 	uint8_t replies;
+	uint64_t burst_ns; /* in a race: the least time for all replies to a burst */
+};
+
+/* What the volume's data does on the active path. */
+struct path_load {
+	uint64_t bytes;		  /* in flight, at most */
+	uint64_t rtt_ns;	  /* of requests */
+	uint64_t network_ns;	  /* ... without the node's part */
+	uint64_t limited_percent; /* of the time, more data waits for the congestion window */
 };
 
 /* The paths to one node. */
@@ -76,14 +95,26 @@ struct path_choice {
 	} search;
 	struct {
 		uint64_t began_at; /* 0 = none runs */
-		uint64_t next_at, allowed_at, pause_ns;
+		uint64_t next_at, allowed_at, pause_ns, ended_at;
 		uint64_t rtt_ns; /* the latest on the active path */
 		uint8_t sent, nlanes;
 		uint8_t repeats;     /* trials in a row before this one that found loss */
 		uint8_t lost_before; /* on the active path, in the last of them */
 		struct path_lane lane[PATH_LANES]; /* the first is the active path */
 	} trial;
-	uint64_t survey_at; /* 0 = none runs */
+	struct {
+		uint64_t sent_at; /* the last burst; 0 = none runs */
+		uint64_t next_at, replied_at;
+		uint32_t bytes; /* of a burst to the active address */
+		uint8_t nlanes, turn, rounds;
+		uint8_t probes; /* of the last burst */
+		bool has_loss;
+		struct path_lane lane[PATH_LANES]; /* the first is the active path */
+	} race;
+	struct path_load load;	     /* moving averages */
+	uint64_t loaded_at, lost_at; /* last path_note_load() and path_note_loss() */
+	uint32_t race_in;	     /* calls of path_note_load() */
+	uint64_t survey_at;	     /* 0 = none runs */
 };
 
 struct path_effects {
@@ -144,9 +175,13 @@ struct path_reply {
 void path_take_reply(struct path_choice *c, uint64_t now, const struct path_reply *r);
 /* Over 1 % of the packets seem to be lost though the link has no queue, or all long ones. */
 void path_note_loss(struct path_choice *c, uint64_t now);
+/* Data has moved in the last 100 ms. Call it no more often. */
+void path_note_load(struct path_choice *c, uint64_t now, const struct path_load *load);
 /* "Port unreachable": the path works. */
 void path_note_refusal(struct path_choice *c, uint64_t now);
 
 enum path_state path_get_state(const struct path_choice *c, uint8_t address);
+/* Is another socket than 0 used because that path has a fault? */
+bool path_avoids_first_port(const struct path_choice *c);
 
 #endif

@@ -5,6 +5,7 @@
 #include "engine/core/path_private.h"
 
 #define CLOSE_NS (5 * NS_S)
+#define HOLD_NS	 (1800 * NS_S)
 
 static bool is_active(const struct paths *all, uint8_t socket)
 {
@@ -85,6 +86,15 @@ void path_probe(struct path_choice *c, uint64_t now, const struct path_lane *lan
 	send_probe(c, now, lane->path, false, lane->len);
 }
 
+uint64_t path_keep_lanes(struct path_choice *c, uint64_t now, const struct path_lane *lane,
+			 unsigned count)
+{
+	for (unsigned i = 0; i < count; i++)
+		if (c->all->used_at[lane[i].path.socket])
+			c->all->used_at[lane[i].path.socket] = now;
+	return now + REBIND_NS / 2;
+}
+
 void path_leave_socket(struct path_choice *c, uint64_t now)
 {
 	c->all->used_at[c->active.socket] = now; /* stores reply there until they have a LEASE */
@@ -92,19 +102,46 @@ void path_leave_socket(struct path_choice *c, uint64_t now)
 		wake(c, now + CLOSE_NS);
 }
 
+bool path_is_held(const struct path_choice *c, uint64_t now, uint8_t address)
+{
+	const struct path_address *a = &c->address[address];
+
+	return now < a->held_until && a->held_rate <= 2 * path_get_rate(c);
+}
+
+static void remember_move(struct path_choice *c, uint64_t now, struct path to, enum path_state why)
+{
+	struct path_address *old = &c->address[c->active.address], *new = &c->address[to.address];
+
+	if (!to.socket || new != old) {
+		new->slow_ns = 0;
+		new->was_slow = new->is_narrow = false;
+	}
+	if (why != PATH_GOOD)
+		old->home_since = 0;
+	old->was_slow |= why == PATH_SLOW;
+	old->needs_trial |= why == PATH_LOSSY; /* without the load */
+	if (why == PATH_SLOW) {
+		old->held_until = now + HOLD_NS;
+		old->held_rate = path_get_rate(c);
+	} else if (why == PATH_LOSSY && path_is_saturated(c, now)) {
+		old->held_until = now + HOLD_NS;
+		old->held_rate = old->loss_percent = 0;
+	}
+}
+
 void path_adopt(struct path_choice *c, uint64_t now, struct path p, enum path_state why)
 {
 	struct path before = c->active;
 
 	path_leave_socket(c, now);
-	if (why != PATH_GOOD)
-		c->address[before.address].home_since = 0;
+	remember_move(c, now, p, why);
 	c->active = p;
 	c->left_for = why;
 	c->has_moved = true;
 	c->asked_at = c->search.began_at = c->search.adopt_at = c->trial.began_at = 0;
-	c->survey_at = 0;
-	c->check_at = now + (why == PATH_SILENT ? 0 : SURVEY_NS);
-	c->address[p.address].is_narrow = false;
+	c->survey_at = c->race.sent_at = 0;
+	c->race_in = RACE_FIRST;
+	c->check_at = now + (why == PATH_GOOD || why == PATH_FOREIGN ? SURVEY_NS : 0);
 	c->all->effects->changed(c->all->ctx, c, before);
 }

@@ -45,6 +45,8 @@ static void check_addresses(struct findings *l, const struct peer_status *p)
 			FINDINGS_ADD(l, PATH_SILENT, .node = p->name, .address = a->address);
 		else if (!strcmp(a->condition, "foreign"))
 			FINDINGS_ADD(l, PATH_FOREIGN, .node = p->name, .address = a->address);
+		else if (!strcmp(a->condition, "slow"))
+			FINDINGS_ADD(l, PATH_SLOW, .node = p->name, .address = a->address);
 		else if (!strcmp(a->condition, "lossy"))
 			FINDINGS_ADD(l, PATH_LOSSY, .node = p->name, .address = a->address,
 				     .n = NUMBER(a->loss_percent));

@@ -14,13 +14,16 @@
 	  "node {node} does not reply at {address}; another of its addresses is used",             \
 	  "check the NICs, cables and switch of that network, and the node's node.listen")         \
 	X(PATH_AVOIDED, NOTE, "export",                                                            \
-	  "the path from port {n} to node {node} at {address} is down or loses packets; "          \
+	  "the path from port {n} to node {node} at {address} is down, slow or loses packets; "    \
 	  "another source port is used",                                                           \
 	  "check each member of the bonds and each equal-cost route between the hosts")            \
 	X(PATH_LOSSY, NOTE, "export",                                                              \
 	  "the path to node {node} at {address} loses {n} % of the probes sent on it",             \
 	  "check cables, optics and error counters (\"ip -s link\") on that path, and whether a "  \
 	  "link is overloaded")                                                                    \
+	X(PATH_SLOW, NOTE, "export",                                                               \
+	  "the path to node {node} at {address} is much slower than the one in use",               \
+	  "check the negotiated speed (\"ethtool IF\") and the load of the links on that path")    \
 	X(PATH_FOREIGN, NOTE, "export",                                                            \
 	  "another daemon than that of node {node} replies at {address}, which is not used",       \
 	  "stop that daemon, or give the node's addresses again with \"xbd node add {node} "       \

@@ -296,6 +296,8 @@ struct net_paths {
 void net_get_paths(const struct net *n, uint32_t peer, struct net_paths *out);
 /* Packets to or from the peer seem to be lost though the link is not full: measure its path. */
 void net_note_loss(struct net *n, uint32_t peer);
+/* As path_note_load(). */
+void net_note_load(struct net *n, uint32_t peer, const struct path_load *load);
 
 /* Side CLIENT: how the node `source` reaches `target`, without the slot. False = it cannot. */
 bool net_describe_copy_target(const struct net *n, uint32_t source, uint32_t target,

@@ -287,6 +287,12 @@ void net_note_loss(struct net *n, uint32_t peer)
 		path_note_loss(&n->peers.peer[peer].paths->choice, loop_now(n->l));
 }
 
+void net_note_load(struct net *n, uint32_t peer, const struct path_load *load)
+{
+	if (peer < n->peers.count && n->peers.peer[peer].paths && !n->peers.peer[peer].is_local)
+		path_note_load(&n->peers.peer[peer].paths->choice, loop_now(n->l), load);
+}
+
 void net_get_paths(const struct net *n, uint32_t peer, struct net_paths *out)
 {
 	const struct peer_paths *pp = peer < n->peers.count ? n->peers.peer[peer].paths : NULL;
@@ -297,7 +303,7 @@ void net_get_paths(const struct net *n, uint32_t peer, struct net_paths *out)
 		return;
 	udp_address(n->udp, pp->choice.active.socket, &from);
 	out->port = ntohs(address_endpoint(&from).port);
-	out->avoided_port = pp->choice.active.socket ? ntohs(n->port) : 0;
+	out->avoided_port = path_avoids_first_port(&pp->choice) ? ntohs(n->port) : 0;
 	out->left_for = pp->choice.left_for;
 	out->active = pp->choice.active.address;
 	for (; out->n < pp->choice.naddresses; out->n++) {

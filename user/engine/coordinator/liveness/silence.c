@@ -2,6 +2,7 @@
 #include "engine/coordinator/liveness/silence.h"
 
 #include "engine/coordinator/state/link.h"
+#include "engine/core/path_choice.h"
 #include "proto/pong.h"
 
 #define SILENT_NS     (100 * NS_MS)  /* no answer for that long: ask the host */
@@ -34,6 +35,38 @@ static void report_losses(struct co *co, uint64_t nodes)
 	}
 }
 
+static void add_load(const struct co *co, const struct congestion *c, bool waits,
+		     struct path_load *load)
+{
+	uint64_t bytes = max_u64(max_u64(c->peak, c->last_peak), XBD_BLOCK_SIZE);
+
+	if (!c->progress_at || co->now - c->progress_at >= SILENT_NS || !c->rtt_ns)
+		return;
+	if (bytes > load->bytes) {
+		load->bytes = bytes;
+		load->rtt_ns = c->rtt_ns;
+	}
+	load->network_ns = max_u64(load->network_ns, congestion_network_ns(c));
+	if (waits)
+		load->limited_percent = 100;
+}
+
+static void report_loads(struct co *co, uint64_t nodes)
+{
+	FOR_BITS (node, co->effects.note_load ? nodes : 0) {
+		const struct co_path *p = &co->path[node];
+		struct path_load load = {0};
+
+		add_load(co, &p->writes,
+			 !list_is_empty(&co->write_queue.ops) || !list_is_empty(&p->backlog),
+			 &load);
+		add_load(co, &co->read_paths.node[node].window,
+			 !list_is_empty(&co->read_paths.waiting), &load);
+		if (load.bytes)
+			co->effects.note_load(co->ctx, node, &load);
+	}
+}
+
 void co_silence_tick(struct co *co)
 {
 	uint64_t all = 0, silent = 0, urgent = 0;
@@ -55,6 +88,7 @@ void co_silence_tick(struct co *co)
 		}
 	}
 	report_losses(co, all);
+	report_loads(co, all);
 	FOR_BITS (node, silent) {
 		struct co_host *h = &co->host[node];
 

@@ -172,8 +172,8 @@ void fabric_start(struct host *h)
 	on_open(h, 0);
 	paths_init(&p->all, &effects, h, false);
 	for (uint32_t i = 0; i < s->opt.n + s->opt.witness; i++)
-		path_choice_add(&p->all, &p->to[i], (uint8_t)s->opt.networks,
-				(uint8_t)(s->seed % s->opt.networks));
+		path_choice_add(&p->all, &p->to[i], (uint8_t)s->opt.networks, s->fabric.fallbacks,
+				(uint32_t)(s->seed % s->opt.networks));
 }
 
 void fabric_choose(struct host *h, uint32_t node, const struct xbd_send *m)

@@ -34,6 +34,7 @@ struct fabric {
 		uint64_t buffer_ns, busy_until[2];
 	} link[XBD_ADDRESSES_MAX][FABRIC_LINKS];
 	bool has_old_nodes; /* they ignore PINGs with a body */
+	uint8_t fallbacks;  /* a bit per address */
 	uint8_t clone_at;   /* the address at which another daemon replies to probes; 0 = none */
 };
 

@@ -376,6 +376,30 @@ static void spoil_the_spare(struct sim *s)
 
 SEEDED_TEST(loss_on_an_unused_network_is_found, 2, spoil_the_spare)
 
+/* The fallback is the first address in some seeds, and replies sooner in all. */
+static void lose_all_but_the_fallback(struct sim *s)
+{
+	uint8_t fallback = s->seed % 3, one = (fallback + 1) % 3, two = (fallback + 2) % 3;
+
+	s->fabric.fallbacks = 1u << fallback;
+	set_delay(s, one, 2 * MS);
+	set_delay(s, two, 2 * MS);
+	start_and_settle(s, 3);
+	client.think_ns = 10 * MS;
+	set_network(s, one, 1000);
+	expect_no_pause(s, 15000);
+	expect_all(s, two, PATH_GOOD, two);
+	client.kind = CO_WRITE;
+	set_network(s, two, s->seed > 3 ? 80 : 1000);
+	steady_run(s, &client, 10000);
+	expect_all(s, fallback, PATH_GOOD, fallback);
+	set_network(s, one, 0);
+	expect_no_pause(s, 55000);
+	expect_all(s, one, PATH_GOOD, one);
+}
+
+SEEDED_TEST(a_fallback_is_used_only_while_no_other_address_works, 6, lose_all_but_the_fallback)
+
 static void start_with_dead_network(struct sim *s)
 {
 	set_network(s, s->seed / 2 % 2, 1000);
@@ -455,6 +479,7 @@ int main(void)
 		cmocka_unit_test(a_volume_does_not_flee_from_its_own_load),
 		cmocka_unit_test(a_saturating_volume_takes_the_faster_network),
 		cmocka_unit_test(loss_on_an_unused_network_is_found),
+		cmocka_unit_test(a_fallback_is_used_only_while_no_other_address_works),
 		cmocka_unit_test(a_volume_opens_on_either_network),
 		cmocka_unit_test(a_clone_at_the_second_address_is_never_used),
 		cmocka_unit_test(a_dead_node_costs_one_port_a_second),

@@ -138,6 +138,7 @@ static int open_net(struct reader *r, char *why, size_t why_size)
 	struct net_config cfg = {.transport = NET_UDP,
 				 .side = XBD_SIDE_CLIENT,
 				 .ackagg = NET_ACKAGG_OFF,
+				 .fallback = conf->export.fallback,
 				 .keys = &keys};
 	char text[CONF_WHY_MAX] = "";
 	socklen_t len;

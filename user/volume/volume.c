@@ -82,6 +82,7 @@ static int start_net(struct volume *vol)
 		.keys = &keys,
 		.nodes = nodes,
 		.nnodes = volume_list_addresses(vol->cfg, nodes),
+		.fallback = conf->fallback,
 		.spread = crc32c(0, &vol->cfg->uuid, sizeof(vol->cfg->uuid)),
 	};
 	char why[WHY] = "";

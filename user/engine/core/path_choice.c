@@ -56,7 +56,8 @@ static bool is_last_resort(const struct path_choice *c, uint8_t address)
 {
 	const struct path_address *a = &c->address[address];
 
-	return address != c->active.address && (a->slow_ns || a->loss_percent >= LOSSY_PERCENT);
+	return address != c->active.address &&
+	       (a->is_fallback || a->slow_ns || a->loss_percent >= LOSSY_PERCENT);
 }
 
 static void note_found(struct path_choice *c, uint64_t now, const struct path_reply *r)
@@ -162,6 +163,17 @@ static uint8_t find_own(const struct path_choice *c)
 	return 0;
 }
 
+/* Where a new volume goes after its first survey. */
+static uint8_t find_start(const struct path_choice *c)
+{
+	if (path_is_spare(c, c->preferred))
+		return c->preferred;
+	for (uint8_t a = 0; a < c->naddresses && c->address[c->active.address].is_fallback; a++)
+		if (path_is_spare(c, a) && !c->address[a].is_fallback)
+			return a;
+	return c->active.address;
+}
+
 static void end_survey(struct path_choice *c, uint64_t now)
 {
 	bool is_heard = c->address[c->active.address].replied_at >= c->survey_at;
@@ -176,8 +188,8 @@ static void end_survey(struct path_choice *c, uint64_t now)
 		return;
 	if (c->address[c->active.address].is_foreign)
 		path_adopt(c, now, (struct path){0, find_own(c)}, PATH_FOREIGN);
-	else if (!c->has_moved && path_is_spare(c, c->preferred))
-		path_adopt(c, now, (struct path){0, c->preferred}, PATH_GOOD);
+	else if (!c->has_moved && find_start(c) != c->active.address)
+		path_adopt(c, now, (struct path){0, find_start(c)}, PATH_GOOD);
 	else if (!c->trial.began_at && needs_trial(c, now))
 		path_begin_trial(c, now, true, 0);
 }
@@ -199,13 +211,18 @@ void paths_init(struct paths *all, const struct path_effects *effects, void *ctx
 }
 
 void path_choice_add(struct paths *all, struct path_choice *c, uint8_t naddresses,
-		     uint8_t preferred)
+		     unsigned fallbacks, uint32_t spread)
 {
-	XBD_ASSERT(naddresses <= XBD_ADDRESSES_MAX && preferred < naddresses);
-	*c = (struct path_choice){.all = all,
-				  .naddresses = naddresses,
-				  .preferred = preferred,
-				  .race_in = RACE_FIRST};
+	uint8_t usual[XBD_ADDRESSES_MAX], count = 0;
+
+	XBD_ASSERT(naddresses && naddresses <= XBD_ADDRESSES_MAX);
+	*c = (struct path_choice){.all = all, .naddresses = naddresses, .race_in = RACE_FIRST};
+	for (uint8_t a = 0; a < naddresses; a++)
+		if (!(fallbacks >> a & 1))
+			usual[count++] = a;
+	for (uint8_t a = 0; a < naddresses; a++)
+		c->address[a].is_fallback = count && fallbacks >> a & 1;
+	c->preferred = count ? usual[spread % count] : spread % naddresses;
 	list_append(&all->choices, &c->link);
 }
 

@@ -24,8 +24,9 @@
 #include "base/time.h"
 #include "proto/maps.h"
 
-#define PATH_SUSPECT_NS (50 * NS_MS) /* of silence, before the first probe */
-#define PATH_LANES	(XBD_ADDRESSES_MAX + 4)
+#define PATH_SUSPECT_NS	      (50 * NS_MS) /* of silence, before the first probe */
+#define PATH_UNUSABLE_PERCENT 5u	   /* of loss; congestion control causes less */
+#define PATH_LANES	      (XBD_ADDRESSES_MAX + 4)
 
 /* Socket 0 is always open. */
 struct path {
@@ -51,7 +52,8 @@ struct path_address {
 	uint64_t doubted;	 /* `daemon`, if it differed from the node's in the last survey */
 	uint64_t doubted_beside; /* the node's at that time */
 	bool has_other_store, is_foreign;
-	bool is_narrow; /* long probes vanished: its MTU may be less than the route's */
+	bool is_fallback; /* used only while no other works */
+	bool is_narrow;	  /* long probes vanished: its MTU may be less than the route's */
 	bool needs_trial;
 	bool was_slow;	     /* it was left for that, and has not become faster */
 	uint64_t slow_ns;    /* of a burst on socket 0 while not in use, if that is slow; else 0 */
@@ -143,9 +145,12 @@ void paths_init(struct paths *all, const struct path_effects *effects, void *ctx
 /* Returns when to call it again; UINT64_MAX = wake() will tell. */
 uint64_t paths_tick(struct paths *all, uint64_t now);
 
-/* It starts on socket 0 and address 0, which alone is trusted to be the node's. */
+/*
+ * It starts on socket 0 and address 0, which alone is trusted to be the node's.
+ * fallbacks: a bit per address. spread: modulo the number of the others, the preferred one.
+ */
 void path_choice_add(struct paths *all, struct path_choice *c, uint8_t naddresses,
-		     uint8_t preferred);
+		     unsigned fallbacks, uint32_t spread);
 void path_choice_remove(struct path_choice *c, uint64_t now);
 
 void path_check(struct path_choice *c, uint64_t now);

@@ -160,7 +160,7 @@ static bool may_race(const struct path_choice *c, uint8_t address)
 {
 	const struct path_address *a = &c->address[address];
 
-	return path_is_spare(c, address) && a->loss_percent < LOSSY_PERCENT;
+	return path_is_spare(c, address) && !a->is_fallback && a->loss_percent < LOSSY_PERCENT;
 }
 
 static void begin_race(struct path_choice *c, uint64_t now)

@@ -55,6 +55,8 @@ bool path_is_home(const struct path_choice *c, uint64_t now, struct path p)
 
 	if (p.socket || is_same(p, c->active) || !a->home_since || now - a->home_since < RETURN_NS)
 		return false;
+	if (c->address[c->active.address].is_fallback && !a->is_fallback)
+		return true;
 	return (p.address == c->preferred || p.address == c->active.address) && !a->slow_ns &&
 	       !a->was_slow && now >= a->held_until;
 }
@@ -107,7 +109,18 @@ static unsigned rank_lane(const struct path_choice *c, const struct path_lane *l
 {
 	bool is_slow = !l->path.socket && c->address[l->path.address].slow_ns;
 
-	return is_slow * TRIAL_PROBES + count_lost(l);
+	return (2 * c->address[l->path.address].is_fallback + is_slow) * TRIAL_PROBES +
+	       count_lost(l);
+}
+
+static bool may_replace(const struct path_choice *c, uint64_t now, const struct path_lane *l,
+			unsigned lost)
+{
+	if (c->address[l->path.address].is_fallback && !c->address[c->active.address].is_fallback &&
+	    lost * 100 < PATH_UNUSABLE_PERCENT * TRIAL_PROBES)
+		return false;
+	return 4 * count_lost(l) < lost && (lost >= TRIAL_BROKEN || !path_is_saturated(c, now) ||
+					    !path_is_held(c, now, l->path.address));
 }
 
 /* lost: on the active path. NULL = none is much better. */
@@ -119,10 +132,7 @@ static const struct path_lane *find_better(const struct path_choice *c, uint64_t
 		return NULL;
 	for (const struct path_lane *l = c->trial.lane + 1; l < c->trial.lane + c->trial.nlanes;
 	     l++)
-		if (4 * count_lost(l) < lost &&
-		    (lost >= TRIAL_BROKEN || !path_is_saturated(c, now) ||
-		     !path_is_held(c, now, l->path.address)) &&
-		    (!best || rank_lane(c, l) < rank_lane(c, best)))
+		if (may_replace(c, now, l, lost) && (!best || rank_lane(c, l) < rank_lane(c, best)))
 			best = l;
 	return best;
 }
@@ -143,7 +153,8 @@ static void end_trial(struct path_choice *c, uint64_t now)
 	for (const struct path_lane *l = own + 1; l < own + c->trial.nlanes; l++) {
 		if (count_lost(l) >= TRIAL_LOSSY && !l->path.socket)
 			c->address[l->path.address].home_since = now;
-		if (path_is_home(c, now, l->path) && (!home || l->path.address == c->preferred))
+		if (path_is_home(c, now, l->path) && (!home || l->path.address == c->preferred ||
+						      c->address[home->path.address].is_fallback))
 			home = l;
 	}
 	best = find_better(c, now, lost);

@@ -96,6 +96,7 @@ struct conf_export {
 	uint32_t take_over; /* enum conf_take_over */
 	char host[XBD_NAME_MAX + 1];
 	char listen[XBD_ADDR_TEXT];
+	char fallback[512];
 	char interface[16];
 	uint32_t transport; /* enum net_transport */
 	uint32_t lease_ms;
@@ -265,6 +266,9 @@ struct xbd_conf {
 	X("export", "listen", export.listen, ADDR, "", 0, 0, NULL,                                 \
 	  "local address for traffic to the storage nodes; empty = any address of this host, "     \
 	  "following address changes")                                                             \
+	X("export", "fallback", export.fallback, NETS, "", 0, 0, NULL,                             \
+	  "subnets, such as 192.168.0.0/24, in which a node's address is used only while none of " \
+	  "its other addresses works")                                                             \
 	X("export", "interface", export.interface, TEXT, "", 0, 0, NULL,                           \
 	  "network interface for the BPF offloads; empty = the interface that has the listen "     \
 	  "address, or that of the routes to the nodes")                                           \

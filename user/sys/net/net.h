@@ -86,6 +86,7 @@ struct net_config {
 	unsigned nnodes;
 	struct sockaddr_storage listen; /* address and port; port 0 = any */
 	const char *more_listen;	/* side STORE: see sys/config/addresses.h; may be NULL */
+	const char *fallback;		/* side CLIENT: the setting export.fallback; may be NULL */
 	uint32_t spread; /* side CLIENT: modulo their number, the address that it prefers of a node
 			  */
 	uint32_t frag_len;   /* 0 = as the network allows */
@@ -291,6 +292,7 @@ struct net_paths {
 		char address[XBD_ADDR_TEXT];
 		enum path_state state;
 		uint8_t loss_percent;
+		bool is_fallback;
 	} at[XBD_ADDRESSES_MAX];
 };
 void net_get_paths(const struct net *n, uint32_t peer, struct net_paths *out);

@@ -118,6 +118,8 @@ void path_switch_open(struct net *n, const struct net_config *cfg)
 	paths_init(&n->paths, &effects, n, address_endpoint(&cfg->listen).port);
 	n->path_timer.fn = on_timer;
 	n->spread = cfg->spread;
+	if (cfg->fallback) /* the settings were checked when they were read */
+		(void)nets_parse(cfg->fallback, &n->fallback, NULL, 0);
 }
 
 void path_switch_close(struct net *n)
@@ -134,7 +136,7 @@ void path_switch_add(struct net *n, uint32_t peer)
 	if (p->paths || !n->ops->path_changed || !(p->paths = calloc(1, sizeof(*p->paths))))
 		return;
 	p->paths->peer = p->paths->handle[0] = peer;
-	path_choice_add(&n->paths, &p->paths->choice, 1, 0);
+	path_choice_add(&n->paths, &p->paths->choice, 1, 0, 0);
 }
 
 /* Leaves it with its first address and path, and out of the list of choices. */
@@ -177,7 +179,12 @@ static uint32_t get_handle(struct net *n, const struct sockaddr_storage *sa)
 
 static void restart_choice(struct net *n, struct peer_paths *pp, uint8_t count, bool has_moved)
 {
-	path_choice_add(&n->paths, &pp->choice, count, n->spread % count);
+	unsigned fallbacks = 0;
+
+	for (unsigned a = 0; a < count; a++)
+		if (nets_have(&n->fallback, (struct sockaddr *)&n->peers.peer[pp->handle[a]].sa))
+			fallbacks |= 1u << a;
+	path_choice_add(&n->paths, &pp->choice, count, fallbacks, n->spread);
 	if (has_moved)
 		use_path(n, &pp->choice, (struct path){0, XBD_ADDRESSES_MAX});
 }
@@ -309,6 +316,7 @@ void net_get_paths(const struct net *n, uint32_t peer, struct net_paths *out)
 	for (; out->n < pp->choice.naddresses; out->n++) {
 		peer_text(out->at[out->n].address, &n->peers.peer[pp->handle[out->n]].key);
 		out->at[out->n].state = path_get_state(&pp->choice, out->n);
+		out->at[out->n].is_fallback = pp->choice.address[out->n].is_fallback;
 		out->at[out->n].loss_percent = pp->choice.address[out->n].loss_percent;
 	}
 }

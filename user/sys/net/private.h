@@ -72,6 +72,7 @@ struct net {
 	struct paths paths;
 	struct loop_timer path_timer;
 	uint32_t spread;
+	struct nets fallback;
 	uint8_t offloaded_sockets; /* a bit for each further one that the BPF programs know */
 
 	/* probe.h */

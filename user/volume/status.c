@@ -83,10 +83,11 @@ static void add_paths(json_t *o, const struct volume *vol, uint32_t node)
 	net_get_paths(vol->net, vol->peer[node], &p);
 	for (unsigned i = 0; i < p.n; i++)
 		json_array_append_new(list,
-				      json_pack("{s:s, s:s, s:i, s:b, s:b}", "address",
+				      json_pack("{s:s, s:s, s:i, s:b, s:b, s:b}", "address",
 						p.at[i].address, "condition", states[p.at[i].state],
 						"loss_percent", p.at[i].loss_percent, "used",
-						i == p.active, "fallback", p.at[i].is_fallback));
+						i == p.active, "fallback", p.at[i].is_fallback,
+						"unrouted", p.at[i].is_unrouted));
 	json_object_set_new(o, "paths", list);
 	json_object_set_new(o, "source_port", json_integer(p.port));
 	json_object_set_new(o, "avoided_port", json_integer(p.avoided_port));

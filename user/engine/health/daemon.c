@@ -86,6 +86,7 @@ enum health health_of_daemon(const struct report *r)
 		return HEALTH_DOWN;
 	if (diagnose_has_slow_disk(s) || *s->flatten_error || s->limits.waiting_ms >= BLOCKED_MS)
 		worst = HEALTH_DEGRADED;
+	worst = health_worse(worst, health_of_paths(s));
 	FOR_EACH (shard, s->shards) {
 		struct replica_count n = health_count_replicas(shard);
 
@@ -393,6 +394,7 @@ void diagnose_daemons(struct findings *l, const struct reports *daemons)
 			check_export(l, s);
 		else
 			check_store(l, r->name, s);
+		diagnose_paths(l, r);
 	}
 	FOR_EACH (name, daemons->absent) {
 		findings_about(l, "node", *name, HEALTH_GOOD);

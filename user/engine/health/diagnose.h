@@ -46,7 +46,9 @@ enum finding_code diagnose_rung(const struct rung_status *rung);
 enum finding_code diagnose_firewall(const struct net_status *net);
 /* Notes on a daemon that replied: why its datapath is not the best one, in brief. */
 void diagnose_datapath(struct findings *l, const struct report *r);
-/* Notes on its broken paths to nodes. */
+/* An unusable address of a node is lost redundancy. */
+enum health health_of_paths(const struct daemon_status *s);
+/* Its broken paths to nodes. diagnose_daemons() includes them. */
 void diagnose_paths(struct findings *l, const struct report *r);
 /* Those, and notes on everything else in its network. */
 void diagnose_network(struct findings *l, const struct report *r);

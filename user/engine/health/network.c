@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Diagnosis of a daemon's datapath and network: notes, since they only cost performance. */
+/* Diagnosis of a daemon's datapath and network. Most findings only cost performance: notes. */
 #include <string.h>
 
+#include "engine/core/path_choice.h"
 #include "engine/health/diagnose.h"
 
 static enum finding_code generic_code(const char *mode)
@@ -38,29 +39,60 @@ static void note_mode(struct findings *l, const char *in_use, const char *better
 			     &(struct finding_args){.context = in_use, .cause = why});
 }
 
-static void check_addresses(struct findings *l, const struct peer_status *p)
+static enum finding_code find_fault(const struct path_status *a)
 {
-	FOR_EACH (a, p->paths) {
-		if (!strcmp(a->condition, "silent"))
-			FINDINGS_ADD(l, PATH_SILENT, .node = p->name, .address = a->address);
-		else if (!strcmp(a->condition, "foreign"))
-			FINDINGS_ADD(l, PATH_FOREIGN, .node = p->name, .address = a->address);
-		else if (!strcmp(a->condition, "slow"))
-			FINDINGS_ADD(l, PATH_SLOW, .node = p->name, .address = a->address);
-		else if (!strcmp(a->condition, "lossy"))
-			FINDINGS_ADD(l, PATH_LOSSY, .node = p->name, .address = a->address,
-				     .n = NUMBER(a->loss_percent));
-		if (a->used && p->avoided_port)
-			FINDINGS_ADD(l, PATH_AVOIDED, .node = p->name, .address = a->address,
-				     .n = NUMBER(p->avoided_port));
-	}
+	if (!strcmp(a->condition, "silent"))
+		return a->unrouted ? FINDING_PATH_UNROUTED : FINDING_PATH_SILENT;
+	if (!strcmp(a->condition, "foreign"))
+		return FINDING_PATH_FOREIGN;
+	if (!strcmp(a->condition, "slow"))
+		return FINDING_PATH_SLOW;
+	return strcmp(a->condition, "lossy") ? FINDING_NONE : FINDING_PATH_LOSSY;
+}
+
+/* On the address in use, the volume's own load may cause the loss. */
+static enum health health_of_path(const struct path_status *a)
+{
+	enum finding_code code = find_fault(a);
+
+	if (code == FINDING_PATH_LOSSY && !a->used && a->loss_percent >= PATH_UNUSABLE_PERCENT)
+		return HEALTH_DEGRADED;
+	return finding_table[code].severity;
+}
+
+enum health health_of_paths(const struct daemon_status *s)
+{
+	enum health worst = HEALTH_GOOD;
+
+	FOR_EACH (p, s->nodes)
+		FOR_EACH (a, p->paths)
+			worst = health_worse(worst, health_of_path(a));
+	return worst;
+}
+
+static void check_address(struct findings *l, const struct peer_status *p,
+			  const struct path_status *a)
+{
+	struct finding *f = NULL;
+
+	if (find_fault(a))
+		f = findings_add(l, find_fault(a),
+				 &(struct finding_args){.node = p->name,
+							.address = a->address,
+							.n = NUMBER(a->loss_percent)});
+	if (f)
+		f->level = health_of_path(a);
+	if (a->used && p->avoided_port)
+		FINDINGS_ADD(l, PATH_AVOIDED, .node = p->name, .address = a->address,
+			     .n = NUMBER(p->avoided_port));
 }
 
 void diagnose_paths(struct findings *l, const struct report *r)
 {
 	findings_about(l, r->kind, r->name, HEALTH_NOTE);
 	FOR_EACH (p, r->status->nodes)
-		check_addresses(l, p);
+		FOR_EACH (a, p->paths)
+			check_address(l, p, a);
 }
 
 static void check_packet_sizes(struct findings *l, const struct daemon_status *s, bool only_lossy)

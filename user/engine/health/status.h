@@ -37,7 +37,8 @@ typedef enum finding_code code_field;
 #define PROBE_VALUES(X)                                                                            \
 	X(text, keys) X(flag, reached) X(flag, late) X(flag, failed) X(flag, started)              \
 	X(flag, other_store) X(flag, reopening)
-#define PATH_FIELDS(X, L) X(text, address) X(text, condition) X(number, loss_percent) X(flag, used)
+#define PATH_FIELDS(X, L)                                                                          \
+	X(text, address) X(text, condition) X(number, loss_percent) X(flag, used) X(flag, unrouted)
 #define PEER_FIELDS(X, L)                                                                          \
 	X(text, name) X(text, address) X(text, store) X(text, stranger) X(text, said_at)           \
 	X(flag, cloned) X(number, frag_len) X(text, frag_why) X(flag, frag_lost)                   \

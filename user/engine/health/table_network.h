@@ -10,9 +10,12 @@
 	X(PATH_MTU_LOW, NOTE, "export", "fragments for node {node} have {n} bytes: {reason}",      \
 	  "with an MTU of 4244 or more on all interfaces and switches, a block fits in one "       \
 	  "packet")                                                                                \
-	X(PATH_SILENT, NOTE, "export",                                                             \
+	X(PATH_SILENT, DEGRADED, "export",                                                         \
 	  "node {node} does not reply at {address}; another of its addresses is used",             \
 	  "check the NICs, cables and switch of that network, and the node's node.listen")         \
+	X(PATH_UNROUTED, NOTE, "export",                                                           \
+	  "node {node} has never replied at {address}, on a network that this export is not on",   \
+	  "for a second path, give this host an address there, and leave export.listen empty")     \
 	X(PATH_AVOIDED, NOTE, "export",                                                            \
 	  "the path from port {n} to node {node} at {address} is down, slow or loses packets; "    \
 	  "another source port is used",                                                           \
@@ -24,7 +27,7 @@
 	X(PATH_SLOW, NOTE, "export",                                                               \
 	  "the path to node {node} at {address} is much slower than the one in use",               \
 	  "check the negotiated speed (\"ethtool IF\") and the load of the links on that path")    \
-	X(PATH_FOREIGN, NOTE, "export",                                                            \
+	X(PATH_FOREIGN, DEGRADED, "export",                                                        \
 	  "another daemon than that of node {node} replies at {address}, which is not used",       \
 	  "stop that daemon, or give the node's addresses again with \"xbd node add {node} "       \
 	  "ADDRESS,...\"")                                                                         \

@@ -238,9 +238,6 @@ void survey_all(struct survey *s, const char *name, const char *config)
 	if (!name)
 		daemons_find_absent(&s->daemons, config);
 	survey_daemons(s);
-	FOR_EACH (r, s->daemons)
-		if (r->status)
-			diagnose_paths(&s->findings, r);
 	if (!name && !s->is_local)
 		check_host(s);
 	else if (!s->is_local)

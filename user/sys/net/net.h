@@ -293,6 +293,7 @@ struct net_paths {
 		enum path_state state;
 		uint8_t loss_percent;
 		bool is_fallback;
+		bool is_unrouted; /* silent from the start, and not on a network of this host */
 	} at[XBD_ADDRESSES_MAX];
 };
 void net_get_paths(const struct net *n, uint32_t peer, struct net_paths *out);

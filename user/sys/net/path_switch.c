@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "sys/net/path_switch.h"
 
+#include <linux/rtnetlink.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/container.h"
 #include "base/crc32c.h"
 #include "base/uuid.h"
+#include "sys/io/netlink.h"
 #include "sys/net/offload/offload.h"
 #include "sys/net/offload/own_address.h"
 #include "sys/net/packet_path.h"
@@ -300,6 +302,42 @@ void net_note_load(struct net *n, uint32_t peer, const struct path_load *load)
 		path_note_load(&n->peers.peer[peer].paths->choice, loop_now(n->l), load);
 }
 
+static void read_route(void *is_direct, const struct nlmsghdr *h)
+{
+	const struct rtmsg *rt = mnl_nlmsg_get_payload(h);
+
+	*(bool *)is_direct = rt->rtm_type == RTN_UNICAST && rt->rtm_dst_len &&
+			     netlink_attr(h, sizeof(*rt), RTA_OIF) &&
+			     !netlink_attr(h, sizeof(*rt), RTA_GATEWAY) &&
+			     !netlink_attr(h, sizeof(*rt), RTA_VIA);
+}
+
+/* A route by a gateway proves nothing: most hosts have a default route. */
+static bool is_on_own_network(const struct peer_key *to)
+{
+	size_t len = peer_key_is_ipv4(to) ? 4 : 16;
+	union netlink_request r;
+	struct rtmsg *rt = netlink_start(&r, RTM_GETROUTE, 0, sizeof(*rt));
+	bool is_direct = false;
+
+	rt->rtm_family = len == 4 ? AF_INET : AF_INET6;
+	rt->rtm_dst_len = (uint8_t)(len * 8);
+	rt->rtm_flags = RTM_F_FIB_MATCH;
+	mnl_attr_put(&r.h, RTA_DST, len, &to->addr.s6_addr[16 - len]);
+	(void)netlink_call_route(&r, read_route, &is_direct);
+	return is_direct;
+}
+
+/* from: the export's socket, which export.listen may confine to one network. */
+static bool is_unrouted(const struct net *n, const struct peer_paths *pp, uint8_t address,
+			const struct sockaddr_storage *from)
+{
+	if (path_get_state(&pp->choice, address) != PATH_SILENT ||
+	    pp->choice.address[address].daemon)
+		return false;
+	return !address_is_any(from) || !is_on_own_network(&n->peers.peer[pp->handle[address]].key);
+}
+
 void net_get_paths(const struct net *n, uint32_t peer, struct net_paths *out)
 {
 	const struct peer_paths *pp = peer < n->peers.count ? n->peers.peer[peer].paths : NULL;
@@ -317,6 +355,7 @@ void net_get_paths(const struct net *n, uint32_t peer, struct net_paths *out)
 		peer_text(out->at[out->n].address, &n->peers.peer[pp->handle[out->n]].key);
 		out->at[out->n].state = path_get_state(&pp->choice, out->n);
 		out->at[out->n].is_fallback = pp->choice.address[out->n].is_fallback;
+		out->at[out->n].is_unrouted = is_unrouted(n, pp, out->n, &from);
 		out->at[out->n].loss_percent = pp->choice.address[out->n].loss_percent;
 	}
 }

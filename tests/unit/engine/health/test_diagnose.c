@@ -334,12 +334,45 @@ static void a_daemon_reports_its_own_findings(void **state)
 	json_decref(status);
 }
 
+#define PATH(fields)                                                                               \
+	EXPORT(SERVING "\"nodes\":[{\"name\":\"a\",\"paths\":[{" AT "," fields "}]}],",            \
+	       SHARD("serving", GOOD))
+#define CONDITION(word) "\"condition\":\"" word "\""
+
+static void rates(const char *text, enum finding_code code, enum health health)
+{
+	struct findings l = diagnose(text);
+
+	assert_int_equal(l.n ? l.at->code : FINDING_NONE, code);
+	assert_int_equal(findings_health(&l), health);
+	findings_free(&l);
+}
+
+static void an_unusable_network_is_lost_redundancy(void **state)
+{
+	rates(PATH(CONDITION("silent")), FINDING_PATH_SILENT, HEALTH_DEGRADED);
+	rates(PATH(CONDITION("foreign")), FINDING_PATH_FOREIGN, HEALTH_DEGRADED);
+	rates(PATH(CONDITION("lossy") ",\"loss_percent\":5"), FINDING_PATH_LOSSY, HEALTH_DEGRADED);
+}
+
+static void other_conditions_of_a_path_leave_an_export_healthy(void **state)
+{
+	rates(PATH(CONDITION("unknown")), FINDING_NONE, HEALTH_GOOD);
+	rates(PATH(CONDITION("silent") ",\"unrouted\":true"), FINDING_PATH_UNROUTED, HEALTH_GOOD);
+	rates(PATH(CONDITION("slow")), FINDING_PATH_SLOW, HEALTH_GOOD);
+	rates(PATH(CONDITION("lossy") ",\"loss_percent\":4"), FINDING_PATH_LOSSY, HEALTH_GOOD);
+	rates(PATH(CONDITION("lossy") ",\"loss_percent\":9,\"used\":true"), FINDING_PATH_LOSSY,
+	      HEALTH_GOOD);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_all_is_well),
 		cmocka_unit_test(words_agree_with_the_number_before_them),
 		cmocka_unit_test(test_replicas),
+		cmocka_unit_test(an_unusable_network_is_lost_redundancy),
+		cmocka_unit_test(other_conditions_of_a_path_leave_an_export_healthy),
 		cmocka_unit_test(test_silence),
 		cmocka_unit_test(a_young_export_needs_time),
 		cmocka_unit_test(what_a_node_says_of_itself_is_the_cause),

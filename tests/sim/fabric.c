@@ -98,7 +98,7 @@ static void on_probe(void *ctx, struct path_choice *c, struct path p, bool asks_
 	if (!h->paths.port[p.socket])
 		sim_fail(s, "a probe is sent by a closed socket");
 	h->paths.probes++;
-	if (len && s->fabric.has_old_nodes)
+	if (!asks_who && s->fabric.has_old_nodes)
 		return;
 	if (to->rep && gets_through(s, h->id, to->id, lane, len, &ns) &&
 	    gets_through(s, to->id, h->id, lane, len, &ns))

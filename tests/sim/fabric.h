@@ -33,7 +33,7 @@ struct fabric {
 		uint32_t mbit;	       /* 0 = any; each direction has a queue: */
 		uint64_t buffer_ns, busy_until[2];
 	} link[XBD_ADDRESSES_MAX][FABRIC_LINKS];
-	bool has_old_nodes; /* they ignore PINGs with a body */
+	bool has_old_nodes; /* their replies to PINGs cannot be relied on */
 	uint8_t fallbacks;  /* a bit per address */
 	uint8_t clone_at;   /* the address at which another daemon replies to probes; 0 = none */
 };

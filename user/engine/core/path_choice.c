@@ -258,8 +258,8 @@ void path_take_reply(struct path_choice *c, uint64_t now, const struct path_repl
 	if (r->sent_at > now || now - r->sent_at > WANTED_NS)
 		return;
 	path_note_reply(c, r->path);
+	path_take_trial_reply(c, now, r);
 	if (!r->daemon) {
-		path_take_trial_reply(c, now, r);
 		path_take_race_reply(c, now, r);
 		return;
 	}

@@ -83,7 +83,8 @@ struct path_lane path_make_lane(struct path_choice *c, struct path p)
 
 void path_probe(struct path_choice *c, uint64_t now, const struct path_lane *lane)
 {
-	send_probe(c, now, lane->path, false, lane->len);
+	/* Old nodes limit the rate of PINGs without a body. */
+	send_probe(c, now, lane->path, !lane->len, lane->len);
 }
 
 uint64_t path_keep_lanes(struct path_choice *c, uint64_t now, const struct path_lane *lane,

@@ -215,7 +215,8 @@ void path_take_trial_reply(struct path_choice *c, uint64_t now, const struct pat
 	if (is_same(r->path, c->active))
 		c->trial.rtt_ns = min_u64(now - r->sent_at, REPLY_NS);
 	for (struct path_lane *l = c->trial.lane; l < c->trial.lane + c->trial.nlanes; l++)
-		l->replies += is_same(l->path, r->path) && l->replies < TRIAL_PROBES;
+		l->replies += is_same(l->path, r->path) && (!r->daemon || !l->len) &&
+			      l->replies < TRIAL_PROBES;
 }
 
 void path_note_loss(struct path_choice *c, uint64_t now)

@@ -284,7 +284,7 @@ static uint64_t first_bits(uint32_t n)
 	return n >= 64 ? UINT64_MAX : (1ull << n) - 1;
 }
 
-/* The kernel keeps a quarter for all that is not for stores. */
+/* The kernel keeps at least a quarter for all that is not for stores. */
 static uint32_t kernel_share(uint32_t queues)
 {
 	uint32_t n = min_u64(queues, SERVER_QUEUES_MAX);
@@ -336,7 +336,8 @@ static void give_queue(struct server_seat *seat, const struct server *s, uint64_
 		uint32_t count = (uint32_t)__builtin_popcountll(q.all);
 
 		left = q.all & ~q.taken & ~first_bits(kernel_share(count));
-		seat->queues = q.steers ? left & -left : 0;
+		/* From the top, so that RSS keeps all other queues. */
+		seat->queues = q.steers && left ? 1ull << (63 - __builtin_clzll(left)) : 0;
 		if (!seat->queues)
 			add_note(seat, q.steers ? SERVER_NOTE_NO_QUEUE : SERVER_NOTE_NO_RULES);
 	}
@@ -344,15 +345,25 @@ static void give_queue(struct server_seat *seat, const struct server *s, uint64_
 		take_queues(seat, taken, a);
 }
 
-/* A store that is alone keeps all queues: then nothing needs to be steered. */
+static bool has_many_queues(const struct server *s, const struct server_seat *seat)
+{
+	int at = server_find_address(s, seat->address);
+	const uint64_t none[SERVER_CARDS_MAX] = {0};
+	struct queues q = at < 0 ? (struct queues){0} : read_queues(s, none, &s->address[at]);
+
+	return q.steers && __builtin_popcountll(q.all) > (int)SERVER_QUEUES_ALONE;
+}
+
+/* A store that is alone keeps all queues if they are few: then nothing needs to be steered. */
 static void give_queues(struct server_plan *p, const struct server *s)
 {
 	uint64_t taken[SERVER_CARDS_MAX] = {0};
 
 	for (size_t i = 0; i < p->seats; i++)
 		give_queue(&p->seat[i], s, taken, false);
-	for (size_t i = 0; i < p->seats && p->seats > 1 && !s->restore; i++)
-		give_queue(&p->seat[i], s, taken, true);
+	for (size_t i = 0; i < p->seats && !s->restore; i++)
+		if (p->seats > 1 || has_many_queues(s, &p->seat[i]))
+			give_queue(&p->seat[i], s, taken, true);
 	for (size_t i = 0; i < s->cards; i++)
 		p->kernel_queues[i] =
 			taken[i] && s->card[i].steers ? (uint32_t)__builtin_ctzll(taken[i]) : 0;

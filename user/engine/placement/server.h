@@ -16,12 +16,13 @@
 
 #include "base/name.h"
 
-#define SERVER_SEATS_MAX   128u
-#define SERVER_CARDS_MAX   64u
-#define SERVER_LOWER_MAX   8u  /* cards below one address */
-#define SERVER_QUEUES_MAX  64u /* queues with higher numbers serve no store */
-#define SERVER_PATH_MAX	   256u
-#define SERVER_ADDRESS_MAX 80u
+#define SERVER_SEATS_MAX    128u
+#define SERVER_CARDS_MAX    64u
+#define SERVER_LOWER_MAX    8u	/* cards below one address */
+#define SERVER_QUEUES_MAX   64u /* queues with higher numbers serve no store */
+#define SERVER_QUEUES_ALONE 4u	/* on more, also a lone store is steered to one */
+#define SERVER_PATH_MAX	    256u
+#define SERVER_ADDRESS_MAX  80u
 
 enum server_disk_kind {
 	SERVER_STORE, /* formatted by xbd */

@@ -106,11 +106,11 @@ static void test_disks_get_port_queue_and_core_of_their_own(void **state)
 	build(4, 16, 16, 1);
 	make_plan();
 	assert_int_equal(plan.seats, 4);
-	each_store_has_its_own(4);
+	each_store_has_its_own(12);
 	assert_string_equal(plan.seat[0].name, "s1-0");
-	assert_int_equal(plan.seat[0].queues, 1 << 4);
-	assert_int_equal(plan.seat[3].queues, 1 << 7);
-	assert_int_equal(plan.kernel_queues[0], 4);
+	assert_int_equal(plan.seat[0].queues, 1 << 15);
+	assert_int_equal(plan.seat[3].queues, 1 << 12);
+	assert_int_equal(plan.kernel_queues[0], 12);
 	build(12, 64, 64, 1);
 	make_plan();
 	assert_int_equal(plan.seats, 12);
@@ -119,7 +119,7 @@ static void test_disks_get_port_queue_and_core_of_their_own(void **state)
 	make_plan();
 	assert_int_equal(plan.seats, 24);
 	each_store_has_its_own(16);
-	assert_int_equal(plan.kernel_queues[0], 16);
+	assert_int_equal(plan.kernel_queues[0], 64 - 24);
 }
 
 static void test_core_and_card_are_near_the_disk(void **state)
@@ -143,10 +143,10 @@ static void test_cards_below_one_address_give_the_same_queue(void **state)
 	address[0] = (struct server_address){.text = "10.0.0.1", .card = {0, 1}, .cards = 2};
 	server.addresses = 1;
 	make_plan();
-	assert_int_equal(plan.seat[0].queues, 1 << 4);
-	assert_int_equal(plan.seat[3].queues, 1 << 7);
-	assert_int_equal(plan.kernel_queues[0], 4);
-	assert_int_equal(plan.kernel_queues[1], 4);
+	assert_int_equal(plan.seat[0].queues, 1 << 15);
+	assert_int_equal(plan.seat[3].queues, 1 << 12);
+	assert_int_equal(plan.kernel_queues[0], 12);
+	assert_int_equal(plan.kernel_queues[1], 12);
 }
 
 static void test_only_the_fastest_cards_are_used(void **state)
@@ -164,7 +164,7 @@ static void test_without_queues_left_udp_sockets_serve(void **state)
 	build(12, 64, 8, 1);
 	make_plan();
 	for (unsigned i = 0; i < 12; i++) {
-		assert_int_equal(plan.seat[i].queues, i < 6 ? 1 << (i + 2) : 0);
+		assert_int_equal(plan.seat[i].queues, i < 6 ? 1 << (7 - i) : 0);
 		assert_int_equal(has_note(i, SERVER_NOTE_NO_QUEUE), i >= 6);
 	}
 	build(2, 4, 1, 1);
@@ -233,9 +233,9 @@ static void test_without_an_address_the_rest_is_planned(void **state)
 	assert_int_equal(plan.seat[1].cpu, 2);
 }
 
-static void test_a_single_store_keeps_all_queues(void **state)
+static void test_a_single_store_keeps_all_of_a_few_queues(void **state)
 {
-	build(1, 16, 64, 1);
+	build(1, 16, 4, 1);
 	make_plan();
 	assert_int_equal(plan.seats, 1);
 	assert_int_equal(plan.seat[0].queues, 0);
@@ -281,7 +281,7 @@ static void test_a_new_disk_changes_nothing_for_the_others(void **state)
 	}
 	assert_int_equal(plan.seat[4].disk, 1);
 	assert_string_equal(plan.seat[4].name, "s1-4");
-	assert_int_equal(plan.seat[4].queues, 1 << 8);
+	assert_int_equal(plan.seat[4].queues, 1 << 11);
 }
 
 static void test_a_replaced_disk_gets_what_the_old_one_had(void **state)
@@ -329,12 +329,12 @@ static void test_fewer_queues_than_before_move_only_who_has_to(void **state)
 {
 	build(4, 16, 16, 1);
 	apply();
-	card[0].queues = 7; /* 4, 5 and 6 are left of 4 .. 7 */
+	card[0].queues = 15; /* 12, 13 and 14 are left of 12 .. 15 */
 	make_plan();
-	for (unsigned i = 0; i < 3; i++)
+	for (unsigned i = 1; i < 4; i++)
 		assert_int_equal(plan.seat[i].queues, known[i].queues);
-	assert_int_equal(plan.seat[3].queues, 1 << 1);
-	assert_int_equal(plan.kernel_queues[0], 1);
+	assert_int_equal(plan.seat[0].queues, 1 << 11);
+	assert_int_equal(plan.kernel_queues[0], 11);
 }
 
 static void test_what_the_settings_say_is_respected(void **state)
@@ -353,7 +353,7 @@ static void test_what_the_settings_say_is_respected(void **state)
 	assert_int_equal(plan.seat[1].cpu, 0);
 	assert_string_equal(plan.seat[0].name, "s1-0");
 	assert_string_equal(plan.seat[2].name, "s1-2");
-	assert_int_equal(plan.seat[0].queues, 0x40);
+	assert_int_equal(plan.seat[0].queues, 1 << 15);
 }
 
 static void test_too_many_stores_are_refused(void **state)
@@ -363,6 +363,18 @@ static void test_too_many_stores_are_refused(void **state)
 	assert_int_equal(plan.seats, SERVER_SEATS_MAX);
 	build(SERVER_SEATS_MAX + 1, 16, 16, 1);
 	assert_int_equal(server_plan(&server, &plan), -E2BIG);
+}
+
+static void test_a_single_store_is_steered_to_one_of_many_queues(void **state)
+{
+	build(1, 16, 96, 1);
+	make_plan();
+	assert_int_equal(plan.seat[0].queues, 1ull << 63);
+	assert_int_equal(plan.kernel_queues[0], 63);
+	card[0].steers = false;
+	make_plan();
+	assert_int_equal(plan.seat[0].queues, 0);
+	assert_int_equal(plan.seat[0].notes, 0);
 }
 
 int main(void)
@@ -378,7 +390,7 @@ int main(void)
 		cmocka_unit_test(test_whole_cores_are_taken_before_halves_of_them),
 		cmocka_unit_test(test_without_flow_rules_nothing_is_steered),
 		cmocka_unit_test(test_without_an_address_the_rest_is_planned),
-		cmocka_unit_test(test_a_single_store_keeps_all_queues),
+		cmocka_unit_test(test_a_single_store_keeps_all_of_a_few_queues),
 		cmocka_unit_test(test_blank_disks_and_those_of_others_get_nothing),
 		cmocka_unit_test(test_a_second_run_changes_nothing),
 		cmocka_unit_test(test_a_new_disk_changes_nothing_for_the_others),
@@ -388,6 +400,7 @@ int main(void)
 		cmocka_unit_test(test_fewer_queues_than_before_move_only_who_has_to),
 		cmocka_unit_test(test_what_the_settings_say_is_respected),
 		cmocka_unit_test(test_too_many_stores_are_refused),
+		cmocka_unit_test(test_a_single_store_is_steered_to_one_of_many_queues),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,8 +16,9 @@
 #include "ackagg_maps.h"
 #include "admit.h"
 
-#define TCX_NEXT (-1) /* UNSPEC for clsact: the next program, or the stack */
-#define TCX_DROP 2
+#define TCX_NEXT	 (-1) /* UNSPEC for clsact: the next program, or the stack */
+#define TCX_DROP	 2
+#define LOOPBACK_IFINDEX 1
 
 /* CRC32C, eight bytes at a time; filled in by the loader. */
 const volatile __u32 crc_table[8][256];
@@ -92,17 +93,43 @@ static __always_inline const struct scratch *load_body(void *ctx, bool skb, __u3
 	return ~w->crc == crc ? s : NULL;
 }
 
+/* True = the process need not see this packet, whose body is at `at`. */
+static __always_inline bool aggregate_acks(void *ctx, bool skb, const struct xbd_frame *f,
+					   const struct xbd_hdr *h, __u32 at, __u32 len)
+{
+	struct xbd_endpoint from = {.a = f->src, .port = f->src_port};
+	struct walk w = {};
+	struct xbd_ack first;
+
+	if (xbd_check(h, len, XBD_SIDE_CLIENT) != XBD_V_ACCEPTED ||
+	    check_tag(h) != XBD_V_ACCEPTED || h->flags & XBD_F_PARTIAL || xbd_seal_len(h))
+		return false;
+	w.from = bpf_map_lookup_elem(&senders, &from);
+	if (!w.from)
+		return false;
+	if (h->len && !load_body(ctx, skb, at, h->len, &w, h->crc))
+		return false;
+	w.shard = h->shard;
+	w.slot = h->sender;
+	w.up = xbd_ackagg_may_be_sample(h) &&
+	       xbd_ackagg_take_sample(w.from, bpf_ktime_get_boot_ns());
+	first = xbd_ackagg_first_ack(h);
+	record_ack(&w, &first);
+	if (h->len)
+		bpf_loop(h->len / sizeof(struct xbd_ack), record_step, &w, 0);
+	return !w.up;
+}
+
 /* True = the process need not see this packet. */
 static __always_inline bool aggregate_packet(void *ctx, bool skb, struct xbd_cursor c,
 					     __u32 frame_len)
 {
 	const struct xbd_xdp_config *cfg = get_config();
-	struct xbd_endpoint from = {};
-	struct walk w = {};
 	struct xbd_frame f;
-	struct xbd_ack first;
 	struct xbd_hdr h;
-	__u32 len, head;
+	__u32 len, head, index;
+	bool is_consumed;
+	__u64 *n;
 
 	if (!cfg || parse_own(ctx, skb, c, &f, cfg) != XBD_V_ACCEPTED)
 		return false;
@@ -110,25 +137,14 @@ static __always_inline bool aggregate_packet(void *ctx, bool skb, struct xbd_cur
 	len = xbd_datagram(&f, frame_len);
 	if (!len || load_bytes(ctx, skb, head, &h, sizeof(h)) || h.type != XBD_T_ACK)
 		return false;
-	if (xbd_check(&h, len - sizeof(h), XBD_SIDE_CLIENT) != XBD_V_ACCEPTED ||
-	    check_tag(&h) != XBD_V_ACCEPTED || h.flags & XBD_F_PARTIAL || xbd_seal_len(&h))
-		return false;
-	from.a = f.src;
-	from.port = f.src_port;
-	w.from = bpf_map_lookup_elem(&senders, &from);
-	if (!w.from)
-		return false;
-	if (h.len && !load_body(ctx, skb, head + sizeof(h), h.len, &w, h.crc))
-		return false;
-	w.shard = h.shard;
-	w.slot = h.sender;
-	w.up = xbd_ackagg_may_be_sample(&h) &&
-	       xbd_ackagg_take_sample(w.from, bpf_ktime_get_boot_ns());
-	first = xbd_ackagg_first_ack(&h);
-	record_ack(&w, &first);
-	if (h.len)
-		bpf_loop(h.len / sizeof(struct xbd_ack), record_step, &w, 0);
-	return !w.up;
+	is_consumed = aggregate_acks(ctx, skb, &f, &h, head + sizeof(h), len - sizeof(h));
+	if (skb && ((struct __sk_buff *)ctx)->ifindex == LOOPBACK_IFINDEX)
+		return is_consumed;
+	index = XBD_ACKAGG_END + (is_consumed ? XBD_ACKAGG_CONSUMED : XBD_ACKAGG_PASSED);
+	n = bpf_map_lookup_elem(&ackagg_counts, &index);
+	if (n)
+		++*n;
+	return is_consumed;
 }
 
 SEC("xdp.frags")

@@ -113,6 +113,7 @@ static __always_inline int steer(__u32 number, struct xbd_queue *queue, __u32 in
 	int action;
 
 	if (queue->owner != number + 1) {
+		queue->missed++;
 		*verdict = XBD_V_OTHER_QUEUE;
 		return XDP_PASS;
 	}
@@ -124,6 +125,17 @@ static __always_inline int steer(__u32 number, struct xbd_queue *queue, __u32 in
 	return action;
 }
 
+/* Queues beyond the table have no socket. Counting there shows that the program runs. */
+static __always_inline int pass_unserved(struct xdp_md *ctx)
+{
+	struct receiver r = {.number = 0};
+	struct xbd_frame f;
+	int v = find_receiver(ctx, &f, &r);
+
+	count_verdict(r.number, v == XBD_V_ACCEPTED ? XBD_V_OTHER_QUEUE : XBD_V_NOT_OURS);
+	return XDP_PASS;
+}
+
 SEC("xdp.frags")
 int xbd_node(struct xdp_md *ctx)
 {
@@ -133,8 +145,8 @@ int xbd_node(struct xdp_md *ctx)
 	struct receiver r;
 	int v, action;
 
-	if (!queue || !next) /* no socket for queues beyond the table's end */
-		return XDP_PASS;
+	if (!queue || !next)
+		return pass_unserved(ctx);
 	queue->seen++;
 	if (take_sequel(next, ctx)) {
 		v = XBD_V_STEERED;

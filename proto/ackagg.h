@@ -66,6 +66,9 @@ enum xbd_ackagg_result {
 		XBD_ACKAGG_END
 };
 
+/* The map of these counters continues with ACK packets from other hosts. */
+enum { XBD_ACKAGG_PASSED, XBD_ACKAGG_CONSUMED, XBD_ACKAGG_PACKETS };
+
 /* The slot of an operation, if it is in the table. */
 XBD_INLINE __u32 xbd_ackagg_index(__u32 shard, __u64 ver)
 {

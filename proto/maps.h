@@ -72,8 +72,10 @@ struct xbd_store {
 	__u64 wanted;  /* receive queues that it was told to take, a bit each; 0 = a fair share */
 	__u64 left_ns; /* CLOCK_BOOTTIME when its daemon ended; 0 = it has not */
 	__u32 gated;   /* 1 = its daemon maintains `flows` and `sources`; older ones do not */
-	__u32 all_replies; /* of an export: 1 = all are steered; 0 = only DATA */
-	__u32 pad[2];
+	__u32 all_replies;    /* of an export: 1 = all are steered; 0 = only DATA */
+	__u32 leaves_program; /* 1 = its daemon never detaches; older ones do if they are the last
+			       */
+	__u32 pad;
 };
 
 #define XBD_LEN_ANY 0xffffffffu /* len_max of sockets that take frames of several buffers */
@@ -133,11 +135,29 @@ struct xbd_alive {
  * the daemon notices when packets get lost between the network card and its sockets.
  */
 struct xbd_queue {
-	__u64 seen;  /* frames that the program was run for */
-	__u64 given; /* ... and gave to the AF_XDP socket of this queue */
-	__u32 owner; /* number of the store + 1, 0 = none: packets are left to the UDP sockets */
-	__u32 pad[11];
+	__u64 seen;   /* frames that the program was run for */
+	__u64 given;  /* ... and gave to the AF_XDP socket of this queue */
+	__u32 owner;  /* number of the store + 1, 0 = none: packets are left to the UDP sockets */
+	__u32 missed; /* packets for a store that has no socket here */
+	__u32 pad[10];
 };
+
+/*
+ * Map `port_1`, mmap-able, one element: what the daemons and the owner of a network port share. The
+ * program does not read it. Older versions lack it; it is bound to their program later.
+ */
+struct xbd_port {
+	__u64 released_ns; /* until then (CLOCK_BOOTTIME) daemons have no socket here */
+	__u64 drops_ns;	   /* since then ... */
+	__u32 drops;	   /* ... so many zero-copy binds have dropped the link */
+	__u32 mtu;	   /* for which the next three hold; 0 = for none */
+	__u32 best;	   /* enum net_level: better ones have failed */
+	__u32 checked;	   /* 1 = `xbd host check` has found no fault in zero-copy mode */
+	char evidence[160];
+	char ahead[32]; /* a program in the dispatcher that ends the chain before ours */
+};
+#define XBD_PORT_MAP	  "port_1"
+#define XBD_PORT_DETACHED (~0ull) /* released_ns */
 
 /* Maps of the exporting host. `senders`: addresses of the storage nodes; `ops`: proto/ackagg.h. */
 #define XBD_SENDERS_MAX 64u
@@ -187,6 +207,7 @@ _Static_assert(sizeof(struct xbd_about) == 16, "about");
 _Static_assert(sizeof(struct xbd_store) == 64, "stores");
 _Static_assert(sizeof(struct xbd_alive) == 64, "alive");
 _Static_assert(sizeof(struct xbd_queue) == 64, "queues");
+_Static_assert(sizeof(struct xbd_port) == 224, "port_1");
 _Static_assert(sizeof(struct xbd_endpoint) == 20, "endpoint");
 _Static_assert(sizeof(struct xbd_place) == 100, "place");
 _Static_assert(sizeof(struct xbd_hop) == 48, "hop");

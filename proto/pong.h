@@ -9,6 +9,8 @@
 #define XBD_HUNG_NS 300000000ull
 /* `count` of a PING without a body: XDP replies, also while the daemon runs. */
 #define XBD_PING_AT_ONCE 1u
+/* `ver` of the PINGs of `xbd host check`. */
+#define XBD_PING_TRIAL 0x6b636863u
 
 /*
  * Turn a PING without a body that was checked into its PONG, signed with the key that it was signed

@@ -132,7 +132,8 @@ enum xbd_type {
 };
 
 /* `count` of PONG. */
-#define XBD_PONG_THIRDS 1u /* the sender takes and sends fragments of XBD_FRAG_THIRD bytes */
+#define XBD_PONG_DAMAGED 2u /* the pattern in the PING was damaged */
+#define XBD_PONG_THIRDS	 1u /* the sender takes and sends fragments of XBD_FRAG_THIRD bytes */
 
 /* `commit` of WANT and WANTED. */
 #define XBD_WANT_HANDOVER 1u  /* close the volume; without a flag the owner only wakes */

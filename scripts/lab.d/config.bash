@@ -1,19 +1,18 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # shellcheck shell=bash
-# The lab's settings. xbd.conf holds paths, the interface's name and the options of `up`. Scripts edit it line by line,
-# and programs of every release read it, so the packaged settings are added to a copy.
+# The lab's settings. xbd.conf holds paths and the options of `up`. Scripts edit it line by line, and programs
+# of every release read it, so the packaged settings are added to a copy.
 
 write_config() {
-	local meta=$state/meta etcd='' interface=''
-	[ "$layout" != switch ] || interface='interface = "xbd0";'
+	local meta=$state/meta etcd=''
 	[ "$records" = file ] || etcd=$(etcd_settings)
 	[ "$records" != etcd ] || meta=etcd:$(etcd_urls)
 	cat >"$state/xbd.conf" <<-END
 		run_dir = "$state/run";
 		meta = "$meta";
 		key_file = "$state/key"; $all_set $etcd
-		node = { $interface transport = "$transport"; };
-		export = { $interface $export_set };
+		node = { transport = "$transport"; };
+		export = { $export_set };
 	END
 }
 

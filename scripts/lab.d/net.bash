@@ -233,6 +233,12 @@ net_down() {
 			kill -KILL $pids 2>/dev/null || true
 			sleep 0.05
 		done
+		rm -f "/sys/fs/bpf/xbd-links/$(stat -c %i "/run/netns/$ns")"-*
 		ip netns del "$ns"
 	done
+}
+
+# As systemd does. Without it, the XDP program would end with its daemons.
+net_mount_bpffs() {
+	[ "$(stat -f -c %T /sys/fs/bpf 2>/dev/null)" = bpf_fs ] || mount -t bpf -o mode=700 bpf /sys/fs/bpf 2>/dev/null || true
 }

@@ -13,6 +13,8 @@ executable('xbd-delay', 'delay.c')
 custom_target('steer', input: 'steer.bpf.c', output: 'steer.bpf.o', depfile: 'steer.bpf.d', command: bpf_command,
     build_by_default: true)
 
+executable('xbd-tcx-end', 'tcx_end.c', dependencies: dep_bpf)
+
 test_transport = executable('test-transport', 'test_transport.c', include_directories: inc,
     dependencies: [net])
 test('transport-between-namespaces', test_transport, suite: ['net'] + slow, is_parallel: false, timeout: 180)

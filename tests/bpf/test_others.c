@@ -12,7 +12,6 @@
 
 #include "fanout.skel.h"
 #include "sys/net/attach/attach.h"
-#include "sys/net/attach/detach.h"
 #include "sys/net/attach/programs.h"
 #include "sys/net/attach/rights.h"
 #include "sys/net/peer/peers.h"

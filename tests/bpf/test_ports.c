@@ -9,8 +9,6 @@
 
 #include "xdp_pair.h"
 
-#include "sys/net/attach/detach.h"
-
 static unsigned changes;
 
 static void level_changed(void *ctx)
@@ -152,8 +150,10 @@ static void a_socket_that_gets_nothing_is_given_up(void **state)
 	struct net_info info;
 	struct pair p;
 	int map, fds[2] = {-1, -1};
+	uint32_t id;
 
 	open_both(&p, NULL);
+	id = attached("s0");
 	assert_true(comes_by_xdp(&p, 3000));
 	map = map_named(attached("s0"), "xsks");
 	assert_true(map >= 0);
@@ -174,9 +174,10 @@ static void a_socket_that_gets_nothing_is_given_up(void **state)
 	assert_int_equal(changes, 1);
 	assert_true(ask(&p, 200) >= 19);
 	net_get_info(p.store.net, &info);
-	assert_int_equal(info.level, NET_LEVEL_XDP_GENERIC);
+	assert_int_equal(info.level, NET_LEVEL_UDP);
+	assert_int_equal(attached("s0"), id);
 	assert_non_null(strstr(info.why.text, "s0: packets that XDP gives to AF_XDP sockets"));
-	assert_non_null(strstr(info.why.text, "retrying in"));
+	assert_non_null(strstr(info.why.text, "retrying after"));
 	assert_int_equal(info.why.code, FINDING_XDP_STALLED);
 	close_pair(&p);
 }
@@ -200,6 +201,23 @@ static void what_people_take_off_stays_off(void **state)
 	close_pair(&p);
 }
 
+static void a_lost_address_changes_nothing(void **state)
+{
+	struct pair p;
+	uint32_t id;
+
+	open_both(&p, NULL);
+	id = attached("s0");
+	assert_int_equal(sh("ip addr del 10.77.0.2/24 dev s0"), 0);
+	ask(&p, 600);
+	assert_int_equal(sh("ip addr add 10.77.0.2/24 dev s0"), 0);
+	ask(&p, 600);
+	assert_true(comes_by_xdp(&p, 3000));
+	assert_int_equal(attached("s0"), id);
+	assert_int_equal(changes, 0);
+	close_pair(&p);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -207,6 +225,7 @@ int main(void)
 		cmocka_unit_test(new_queues_and_sizes_are_followed),
 		cmocka_unit_test(a_socket_that_gets_nothing_is_given_up),
 		cmocka_unit_test(what_people_take_off_stays_off),
+		cmocka_unit_test(a_lost_address_changes_nothing),
 	};
 	int failed;
 

@@ -6,11 +6,12 @@
 #include "sys/io/clofork.h"
 #include "xdp_pair.h"
 
-static void native_mode_carries_messages_and_leaves_nothing(void **state)
+static void native_mode_carries_messages_and_stays_attached(void **state)
 {
 	struct net_info info;
 	struct pair p;
 	char why[256];
+	uint32_t id;
 
 	assert_int_equal(open_store(&p, NET_XDP, "10.77.0.2", NULL, why), 0);
 	net_get_info(p.store.net, &info);
@@ -21,7 +22,10 @@ static void native_mode_carries_messages_and_leaves_nothing(void **state)
 	assert_int_not_equal(attached("s0"), 0);
 	open_client(&p, "10.77.0.2");
 	expect_af_xdp(&p);
-	close_pair(&p);
+	id = attached("s0");
+	stop_pair(&p);
+	assert_int_equal(attached("s0"), id);
+	assert_int_equal(net_detach_node_program(if_nametoindex("s0")), 1);
 	assert_int_equal(attached("s0"), 0);
 }
 
@@ -137,12 +141,13 @@ static void queues_in_use_are_not_taken_away(void **state)
 	close_pair(&p);
 }
 
-static void a_killed_process_leaves_nothing(void **state)
+static void a_killed_process_leaves_the_program_to_the_next(void **state)
 {
 	struct timespec pause = {.tv_nsec = 10000000};
 	struct pair p;
 	char why[256], c;
 	int ready[2];
+	uint32_t id;
 	pid_t pid;
 
 	assert_int_equal(pipe(ready), 0);
@@ -155,13 +160,17 @@ static void a_killed_process_leaves_nothing(void **state)
 		_exit(1);
 	}
 	assert_int_equal(read(ready[0], &c, 1), 1);
-	assert_int_not_equal(attached("s0"), 0);
+	id = attached("s0");
+	assert_int_not_equal(id, 0);
 	kill(pid, SIGKILL);
 	waitpid(pid, NULL, 0);
-	for (int i = 0; i < 300 && attached("s0"); i++)
+	/* the kernel takes the ring of the process down later, and with it the UDP socket */
+	for (int i = 0; i < 300 && open_store(&p, NET_XDP, "10.77.0.2", NULL, why); i++) {
+		loop_free(&p.loop);
 		nanosleep(&pause, NULL);
-	assert_int_equal(attached("s0"), 0);
-	assert_int_equal(open_store(&p, NET_XDP, "10.77.0.2", NULL, why), 0);
+	}
+	assert_string_equal(why, "");
+	assert_int_equal(attached("s0"), id);
 	open_client(&p, "10.77.0.2");
 	expect_af_xdp(&p);
 	close_pair(&p);
@@ -397,13 +406,13 @@ static void a_directory_that_takes_no_pins_is_named(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(native_mode_carries_messages_and_leaves_nothing),
+		cmocka_unit_test(native_mode_carries_messages_and_stays_attached),
 		cmocka_unit_test(a_wildcard_takes_all_addresses_of_the_interface),
 		cmocka_unit_test(addresses_of_others_are_not_taken),
 		cmocka_unit_test(an_address_on_a_bridge_is_served_at_its_port),
 		cmocka_unit_test(devices_without_native_xdp_get_the_generic_rung),
 		cmocka_unit_test(queues_in_use_are_not_taken_away),
-		cmocka_unit_test(a_killed_process_leaves_nothing),
+		cmocka_unit_test(a_killed_process_leaves_the_program_to_the_next),
 		cmocka_unit_test(the_loopback_interface_uses_udp),
 		cmocka_unit_test(auto_takes_udp_on_a_veth_and_says_why),
 		cmocka_unit_test(the_epoll_set_is_created_on_demand_and_covers_af_xdp),

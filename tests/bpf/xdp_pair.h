@@ -15,11 +15,13 @@
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <time.h>
 
 #include <cmocka.h>
 
+#include "sys/net/attach/detach.h"
 #include "sys/net/net.h"
 #include "netns.h"
 
@@ -94,13 +96,20 @@ static inline void open_client(struct pair *p, const char *store)
 	assert_int_equal(setns(store_ns, CLONE_NEWNET), 0);
 }
 
-static inline void close_pair(struct pair *p)
+/* The XDP program stays. */
+static inline void stop_pair(struct pair *p)
 {
 	net_close(p->client.net);
 	net_close(p->store.net);
 	for (int i = 0; i < 4; i++)
 		loop_turn(&p->loop, false);
 	loop_free(&p->loop);
+}
+
+static inline void close_pair(struct pair *p)
+{
+	stop_pair(p);
+	(void)net_detach_node_program(if_nametoindex("s0"));
 }
 
 static inline uint32_t attached(const char *dev)
@@ -183,6 +192,10 @@ static inline bool set_up(void)
 {
 	char path[64];
 
+	/* A BPF file system that ends with the test, with its pins. */
+	if (unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
+	    mount("bpf", "/sys/fs/bpf", "bpf", 0, "mode=700"))
+		return false;
 	hold_namespace();
 	snprintf(path, sizeof(path), "/proc/%d/ns/net", (int)holder);
 	client_ns = open(path, O_RDONLY | O_CLOEXEC);

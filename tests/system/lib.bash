@@ -232,7 +232,7 @@ check_blocks() {
 
 # The exporting host starts again with other settings, as in xbd.conf: export_with 'fan_out = false;'
 export_with() {
-	sed -i "s/^export = .*/export = { interface = \"xbd0\"; $1 };/" "/run/xbd-lab/$lab_name/xbd.conf"
+	sed -i "s/^export = .*/export = { $1 };/" "/run/xbd-lab/$lab_name/xbd.conf"
 	lab kill export
 	lab start export
 }

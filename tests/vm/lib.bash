@@ -190,10 +190,11 @@ mode_of() {
 }
 
 # Packets that a node got so far, by AF_XDP and by its UDP socket, and how it receives. Nothing if its
-# daemon does not answer. The one packet a second that XDP leaves to the firewall is not counted.
+# daemon does not answer. The one packet a second that XDP leaves to the firewall is not counted, nor are
+# the probes of other paths.
 received() {
 	admin stats "$1" --json | jq -r 'select(.net.mode?) |
-		"\(.net.rx_xsk) \(.net.rx_udp - ([.net.verdict.FIREWALL, .uptime_ms / 1000 | floor] | min)) \(.net.mode)"'
+		"\(.net.rx_xsk) \(.net.rx_udp - .net.rx_probes - ([.net.verdict.FIREWALL, .uptime_ms / 1000 | floor] | min)) \(.net.mode)"'
 }
 
 # Load on the volume with each block verified, and how long the longest request took, into $longest_ms:

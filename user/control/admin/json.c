@@ -101,6 +101,10 @@ json_t *admin_json_net_info(const struct net_info *from)
 	add_reason(o, "fold_why", "fold_code", &from->ackagg_why);
 	add_reason(o, "fold_xdp_why", "fold_xdp_code", &from->ackagg_xdp_why);
 	add_reason(o, "fan_out_why", "fan_out_code", &from->fanout_why);
+	if (from->level_text && from->rx_share >= 0)
+		add_number(o, "rx_share", (uint64_t)from->rx_share);
+	if (from->level_text && from->tx_share >= 0)
+		add_number(o, "tx_share", (uint64_t)from->tx_share);
 	NET_VALUES(STATUS_WRITE)
 	return o;
 }

@@ -8,6 +8,7 @@
 #include "engine/core/epochs.h"
 #include "engine/health/diagnose.h"
 
+#define DAMAGED_MANY	   32 /* packets in a series; a fallback from AF_XDP needs fewer */
 #define TABLE_MISS_PERCENT 25
 #define SPACE_LOW_PERCENT  10
 #define CERTIFICATE_DAYS   14
@@ -386,6 +387,8 @@ void diagnose_daemons(struct findings *l, const struct reports *daemons)
 				keyless = true;
 			}
 		check_tls(l, s);
+		if (s->net.damaged_lately >= DAMAGED_MANY)
+			FINDINGS_ADD(l, PACKETS_BEING_DAMAGED, .n = NUMBER(s->net.damaged_lately));
 		if (*s->version && strcmp(s->version, XBD_VERSION_TEXT))
 			FINDINGS_ADD(l, VERSION_MISMATCH, .other = s->version,
 				     .reason = XBD_VERSION_TEXT);

@@ -106,6 +106,15 @@ static void check_packet_sizes(struct findings *l, const struct daemon_status *s
 				     .reason = p->frag_why);
 }
 
+static void check_arrivals(struct findings *l, const struct net_status *net)
+{
+	if (*net->ahead)
+		FINDINGS_ADD(l, PROGRAM_AHEAD, .cause = net->ahead);
+	if (net->damaged_xdp || net->damaged_udp)
+		FINDINGS_ADD(l, PACKETS_DAMAGED, .n = NUMBER(net->damaged_xdp),
+			     .m = NUMBER(net->damaged_udp));
+}
+
 void diagnose_datapath(struct findings *l, const struct report *r)
 {
 	const struct net_status *net = &r->status->net;
@@ -124,6 +133,7 @@ void diagnose_datapath(struct findings *l, const struct report *r)
 		note_mode(l, "no ACK aggregation", "fold-tc", net->fold_code, net->fold_why);
 	note_mode(l, net->fan_out ? "no fan-out to some replicas" : "no fan-out", "fan-out",
 		  net->fan_out_code, net->fan_out_why);
+	check_arrivals(l, net);
 	check_packet_sizes(l, r->status, true);
 }
 
@@ -144,6 +154,7 @@ void diagnose_network(struct findings *l, const struct report *r)
 			     .other = net->steering);
 	if (diagnose_firewall(net))
 		findings_add(l, diagnose_firewall(net), &(struct finding_args){0});
+	check_arrivals(l, net);
 	if (net->not_allowed)
 		FINDINGS_ADD(l, PACKETS_NOT_ALLOWED, .n = NUMBER(net->not_allowed));
 	if (net->unauthentic)

@@ -52,12 +52,14 @@ typedef enum finding_code code_field;
 #define NET_VALUES(X)                                                                              \
 	X(text, interface) X(number, mtu) X(number, frag_len) X(number, queues)                    \
 	X(flag, dispatcher) X(flag, multibuf) X(flag, fenced) X(number, unauthentic)               \
-	X(number, not_allowed) X(text, address_why) X(number, other_queue) X(text, steering)
+	X(number, not_allowed) X(text, address_why) X(number, other_queue) X(text, steering)       \
+	X(text, rx_share_why) X(text, tx_share_why) X(text, ahead) X(number, damaged_xdp)          \
+	X(number, damaged_udp) X(number, damaged_lately)
 #define NET_FIELDS(X, L)                                                                           \
 	NET_VALUES(X) X(text, mode) X(text, why) X(code, code) X(flag, fold) X(text, fold_why)     \
 	X(code, fold_code) X(flag, fold_xdp) X(text, fold_xdp_why) X(code, fold_xdp_code)          \
 	X(flag, fan_out) X(text, fan_out_why) X(code, fan_out_code) L(rung, rungs) L(key, keys)    \
-	L(text, broken_offloads)
+	L(text, broken_offloads) X(optional, rx_share) X(optional, tx_share)
 
 #define OPENING_FIELDS(X, L) X(text, step) X(number, percent)
 #define STORE_VALUES(X)                                                                            \

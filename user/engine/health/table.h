@@ -13,6 +13,7 @@
 #include "engine/health/table_content.h"
 #include "engine/health/table_metadata.h"
 #include "engine/health/table_mirror.h"
+#include "engine/health/table_mode.h"
 #include "engine/health/table_network.h"
 #include "engine/health/table_speed.h"
 
@@ -415,71 +416,6 @@
 	X(HOST_PLAN_INVALID, NOTE, "host", "the settings of the host's stores cannot be read",     \
 	  "correct that first")                                                                    \
 	X(HOST_CPU_MISMATCH, NOTE, "host", "{node} is not pinned to CPU {n}", "restart its xbdd")
-
-/* Why a better datapath mode is not used. The daemon's own text replaces the cause. */
-#define MODE_FINDINGS(X)                                                                           \
-	X(MODE_CONFIGURED, NOTE, "export or node", "the configuration selects another mode",       \
-	  "change the setting")                                                                    \
-	X(XDP_NO_GAIN, NOTE, "export or node",                                                     \
-	  "the available XDP modes save little or no CPU time here",                               \
-	  "none needed; \"node.prefer_xdp = true\" selects XDP anyway")                            \
-	X(BPF_DETACHED, NOTE, "export or node", "the program was detached", "restart the daemon")  \
-	X(BPF_NO_CAPABILITY, NOTE, "export or node", "the daemon lacks a capability",              \
-	  "run the daemon as root, or grant the capability: under systemd with "                   \
-	  "AmbientCapabilities=, and LimitMEMLOCK=infinity for locked memory")                     \
-	X(BPF_USER_NAMESPACE, NOTE, "export or node", "the daemon runs in a user namespace",       \
-	  "run it outside the container, or in a privileged one")                                  \
-	X(BPF_FORBIDDEN, NOTE, "export or node",                                                   \
-	  "a security module, seccomp or kernel lockdown forbids BPF",                             \
-	  "allow the daemon the bpf system call; \"journalctl -k\" may show what refused it")      \
-	X(BPF_REJECTED, NOTE, "export or node", "the kernel's verifier rejects a program",         \
-	  "report a bug with this line; the daemon works without the program")                     \
-	X(TC_UNSUPPORTED, NOTE, "export or node", "the kernel cannot attach TC programs",          \
-	  "install the kernel's modules, or Linux 6.6 or newer")                                   \
-	X(XDP_VLAN_STRIPPED, NOTE, "export or node", "the NIC strips VLAN tags",                   \
-	  "run \"ethtool -K IF rxvlan off\"; the daemon notices within a second")                  \
-	X(XDP_NO_UPLINK, NOTE, "export or node", "the bridge has no single uplink",                \
-	  "set node.interface to the NIC that leads to the other hosts")                           \
-	X(XDP_BYPASSED, NOTE, "export or node",                                                    \
-	  "the driver does not pass packets to XDP programs",                                      \
-	  "enable mergeable receive buffers on a VM's NIC (QEMU: mrg_rxbuf=on)")                   \
-	X(XDP_STALLED, NOTE, "export or node", "packets do not arrive at the AF_XDP sockets",      \
-	  "restart the daemon; if it recurs, report a bug with the NIC's driver (\"ethtool -i "    \
-	  "IF\")")                                                                                 \
-	X(XDP_QUEUES_TAKEN, NOTE, "export or node", "other stores use all receive queues",         \
-	  "each store needs its own receive queue: \"ethtool -L IF combined N\" enables more, if " \
-	  "the NIC has them")                                                                      \
-	X(XDP_QUEUES_INVALID, NOTE, "export or node",                                              \
-	  "the queues in node.queues are not available",                                           \
-	  "list only queues that the NIC has, and each for one store only")                        \
-	X(XDP_OTHER_VERSION, NOTE, "export or node",                                               \
-	  "another xbd daemon's XDP program cannot be shared",                                     \
-	  "restart the other daemons of this host with this version; this daemon then joins them") \
-	X(XDP_OCCUPIED, NOTE, "export or node", "another XDP program is attached",                 \
-	  "if that program is not needed, detach it and restart the daemon: \"bpftool net\" "      \
-	  "shows it, \"ip link set IF xdp off\" or \"bpftool link detach id ID\" removes it")      \
-	X(XDP_DISPATCHER_CLOSED, NOTE, "export or node",                                           \
-	  "the daemon cannot join the attached XDP programs",                                      \
-	  "if they are not needed, detach them and restart the daemon: \"xdp-loader status\" "     \
-	  "shows them, \"xdp-loader unload IF --all\" removes them")                               \
-	X(FAN_OUT_DROPPED, NOTE, "export", "packets cloned by TC do not reach some nodes",         \
-	  "let UDP packets to the nodes pass: a firewall rule (\"nft list ruleset\"), a TC "       \
-	  "filter or another BPF program (\"bpftool net\") drops them; or set \"fan_out = "        \
-	  "false\"")                                                                               \
-	/* Generic codes: any other reason, or a daemon that reports no codes. */                  \
-	X(ZEROCOPY_UNAVAILABLE, NOTE, "export or node", "zero-copy AF_XDP is not available",       \
-	  "use an MTU of at most 3046, and a NIC whose driver has AF_XDP zero-copy, such as "      \
-	  "mlx5, ice, i40e, ixgbe, igc; or virtio from Linux 6.11 on, in QEMU with "               \
-	  "iommu_platform=on,disable-legacy=on")                                                   \
-	X(NATIVE_XDP_UNAVAILABLE, NOTE, "export or node", "XDP in the driver is not available",    \
-	  "needs a driver with XDP, LRO off (ethtool -K IF lro off), and an MTU that the driver "  \
-	  "supports with XDP")                                                                     \
-	X(AF_XDP_UNAVAILABLE, NOTE, "export or node", "AF_XDP is not available",                   \
-	  "needs a kernel with AF_XDP (CONFIG_XDP_SOCKETS)")                                       \
-	X(TC_UNAVAILABLE, NOTE, "export", "ACK aggregation or fan-out by TC is not available",     \
-	  "needs all nodes behind one interface (export.listen)")                                  \
-	X(RELAY_TC_UNAVAILABLE, NOTE, "node", "the kernel does not forward relayed writes",        \
-	  "upgrade the node: only older releases need TC programs for this")
 
 /* clang-format off */
 #define FINDINGS(X)                                                                                \

@@ -105,6 +105,8 @@ static void copy_piece(struct replica *r, struct replica_request *req, const str
 	} else if (!run_copy_last(block, m, p, req->content) && XBD_RULE(B4_WHOLE)) {
 		frag_set_forget(&req->have, p->at.block);
 		r->counters.crc_errors++;
+		if (r->ops.note_damage)
+			r->ops.note_damage(r->ctx);
 	}
 }
 

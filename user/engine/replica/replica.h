@@ -76,6 +76,8 @@ struct replica_ops {
 	void (*hold_journal)(struct store *st, uint32_t writes);
 	/* As background_charge_listing. NULL: comparisons are not limited. */
 	uint64_t (*charge_listing)(void *ctx, uint64_t took_ns);
+	/* The message being received completes a block whose checksum is wrong. May be NULL. */
+	void (*note_damage)(void *ctx);
 };
 
 struct replica_config {

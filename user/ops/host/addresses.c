@@ -112,7 +112,7 @@ static void add_address(struct inventory *inv, const struct ifaddrs *it, bool an
 
 	if ((!further && find_interface(inv, it->ifa_name)) || iface_find(&top, it->ifa_name, NULL))
 		return;
-	ports_find(&ports, &top);
+	ports_find(&ports, &top, true);
 	if (!any && !leads_to_card(inv, &ports))
 		return;
 	inventory_address_text(it->ifa_addr, a.text);

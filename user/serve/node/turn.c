@@ -235,6 +235,13 @@ static uint64_t charge_listing(void *ctx, uint64_t took_ns)
 	return background_charge_listing(&d->background, node_now(d), took_ns);
 }
 
+static void note_damage(void *ctx)
+{
+	struct node_daemon *d = ctx;
+
+	net_note_damage(d->net);
+}
+
 const struct replica_ops node_replica_ops = {.send = send_message,
 					     .fence = fence_shard,
 					     .event = log_event,
@@ -245,6 +252,7 @@ const struct replica_ops node_replica_ops = {.send = send_message,
 					     .count_data = store_count_data,
 					     .hold_journal = store_hold_journal,
 					     .charge_listing = charge_listing,
+					     .note_damage = note_damage,
 					     .find_target = find_target};
 
 /* When the next turn has to begin at the latest. */

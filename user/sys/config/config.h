@@ -194,7 +194,7 @@ struct xbd_conf {
 	  "duration of the read leases that this node grants, in milliseconds; exports use at "    \
 	  "most 600")                                                                              \
 	X("node", "frames", node.frames, NUMBER, "4096", 256, 262144, NULL,                        \
-	  "packet buffers per AF_XDP queue")                                                       \
+	  "packet buffers per AF_XDP queue; more than 4 queues share the buffers of 4")            \
 	X("node", "queues", node.queues, QUEUES, "", 0, 0, NULL,                                   \
 	  "NIC receive queues for this store, such as 16 or 4-7; empty = all queues that no "      \
 	  "other store on this machine uses, or a fair share of them")                             \

@@ -15,7 +15,7 @@
 /* IPv6, UDP, our header and a seal. */
 #define OVERHEAD (40u + 8u + sizeof(struct xbd_hdr) + sizeof(struct xbd_seal))
 
-static void on_network_change(void *ctx)
+void host_stack_forget_routes(void *ctx)
 {
 	struct net *n = ctx;
 
@@ -27,9 +27,6 @@ void host_stack_open(struct net *n)
 {
 	/* An export's requests follow its routes, also when its address changes. */
 	udp_report_arrival(n->udp, n->side == XBD_SIDE_STORE);
-	/* without notices, changes are found by the next lookup */
-	if (!n->route_watch)
-		n->route_watch = netlink_watch_open(n->l, on_network_change, n);
 }
 
 static void follow_route(struct net *n, struct peer *p)

@@ -25,5 +25,7 @@ void host_stack_bypassed(struct peer *p, const struct peer_link *link);
 void host_stack_refused(struct net *n, struct peer *p);
 /* May a message whose packets have bodies of that length leave by AF_XDP now? */
 bool host_stack_may_bypass(struct net *n, struct peer *p, uint32_t body_len);
+/* Has the routes looked up again. ctx: the struct net. */
+void host_stack_forget_routes(void *ctx);
 
 #endif

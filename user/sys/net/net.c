@@ -25,6 +25,7 @@
 #include "sys/net/probe.h"
 #include "sys/net/receive.h"
 #include "sys/net/send.h"
+#include "sys/net/share.h"
 #include "sys/net/signing.h"
 
 _Static_assert(NET_PEERS_MAX == PEERS_MAX, "one table");
@@ -47,7 +48,16 @@ static void on_udp_refused(void *ctx, const struct sockaddr *to)
 		host_stack_refused(n, &n->peers.peer[peer]);
 }
 
-static const struct xdp_ops xdp_callbacks = {.rx = receive_from_xdp, .opened = packet_path_watch};
+static void on_truncated(void *ctx, unsigned port, unsigned count)
+{
+	struct net *n = ctx;
+
+	n->count.verdict[XBD_V_SHORT] += count;
+	share_note_damage(n, port, count);
+}
+
+static const struct xdp_ops xdp_callbacks = {
+	.rx = receive_from_xdp, .truncated = on_truncated, .opened = packet_path_watch};
 static const struct udp_ops udp_callbacks = {.rx = receive_from_udp, .refused = on_udp_refused};
 
 void net_receive(struct net *n)
@@ -131,7 +141,6 @@ static void free_net(struct net *n)
 	loop_timer_cancel(n->l, &n->probe_timer);
 	path_switch_close(n);
 	own_address_close(n);
-	netlink_watch_close(n->route_watch);
 	port_unreachable_close(n->port_unreachable);
 	packet_path_close(n);
 	udp_close(n->udp);
@@ -379,15 +388,5 @@ void net_get_info(const struct net *n, struct net_info *out)
 	out->not_allowed = count.verdict[XBD_V_SOURCE];
 	out->unauthentic = count.verdict[XBD_V_KEY] + count.verdict[XBD_V_TAG];
 	out->level_text = level_texts[out->level];
-}
-
-void net_get_counters(const struct net *n, struct net_counters *out)
-{
-	*out = n->count;
-	offload_counters(n, out);
-	if (!n->xdp)
-		return;
-	xdp_ports_counters(n->xdp, out->verdict_xdp);
-	for (unsigned v = 0; v < XBD_V_END; v++)
-		out->verdict[v] += out->verdict_xdp[v];
+	share_info(n, out);
 }

@@ -14,6 +14,7 @@
  *	forward.c	forwards relayed writes to other nodes
  *	host_stack.c	makes AF_XDP obey the host's firewall and routes
  *	path_switch.c	moves to another port or address when the path to a node fails
+ *	share.c		counts what takes the kernel path, and what arrives damaged
  *	pmtu.c		finds out how long packets to and from each node may be
  *	probe.c		finds offloads of NICs that do not deliver
  *	signing.c	chooses the key that signs a message
@@ -21,10 +22,11 @@
  *	copy_target.c	the address, key and fragment length for resync from node to node
  *	peer/		addresses and what is known of them
  *	udp/		the UDP socket
- *	af_xdp/		AF_XDP sockets: xdp_ports.c for all network ports, xdp.c for one of
- *			them, xdp_queue.c for its receive queues, xsk.c for one socket; xdp_prog.c
- *			for the XDP program that all stores of a machine share, store_entry.c for
- *			this store's place in its maps
+ *	af_xdp/		AF_XDP sockets: xdp_ports.c for all network ports, xdp_port.c and
+ *			xdp_check.c for one of them, xdp.c and xdp_queue.c for its sockets, xsk.c
+ *			for one socket; xdp_prog.c for the XDP program that all stores of a machine
+ *			share, store_entry.c for this store's place in its maps
+ *	trial/		the traffic of `xbd host check`
  *	offload/	BPF programs that save an exporting host work: ackagg.c aggregates
  *			acknowledgements, fanout.c sends a write once for all replicas
  *	attach/		attaching BPF programs, sharing them with other processes (shared.h), and
@@ -58,7 +60,7 @@ enum net_transport { NET_AUTO, NET_XDP, NET_UDP };
  */
 enum net_ackagg { NET_ACKAGG_AUTO, NET_ACKAGG_XDP, NET_ACKAGG_TC, NET_ACKAGG_OFF };
 
-/* Levels of the packet path, best first. X(NAME, text) */
+/* Levels of the packet path, best first. xbd_port.best has their numbers. X(NAME, text) */
 #define NET_LEVELS(X)                                                                              \
 	X(XDP_ZEROCOPY, "xdp-native-zerocopy")                                                     \
 	X(XDP_COPY, "xdp-native-copy")                                                             \
@@ -154,6 +156,8 @@ struct net_key {
 	struct xbd_address from; /* ... from this address */
 };
 
+#define NET_SHARE_WHY 160
+
 struct net_info {
 	enum xbd_side side;
 	enum net_level level;
@@ -183,6 +187,12 @@ struct net_info {
 	struct net_key key[XBD_KEYS];
 	uint64_t not_allowed; /* packets refused for their source address */
 	uint64_t unauthentic; /* packets refused for their key or tag */
+	/* Percent of the recent packets from and to other hosts that took the kernel path. */
+	int rx_share, tx_share; /* -1 = too few, or no BPF program is in use */
+	char rx_share_why[NET_SHARE_WHY], tx_share_why[NET_SHARE_WHY]; /* "" = it is not low */
+	char ahead[NET_SHARE_WHY]; /* a tcx program that keeps packets from ours; "" = none */
+	uint64_t damaged_xdp, damaged_udp;
+	uint64_t damaged_lately; /* since the last change of the level, without a pause of 30 s */
 };
 
 /* Counters kept in user space, besides the verdicts. X(name, text) */
@@ -191,10 +201,15 @@ struct net_info {
 	X(rx_bytes, "bytes received")                                                              \
 	X(rx_xsk, "packets received by AF_XDP")                                                    \
 	X(rx_udp, "packets received by the UDP socket")                                            \
+	X(rx_local, "packets received from this host, while BPF programs are in use")              \
+	X(rx_probes, "path probes among those of the UDP socket, while BPF programs are in use")   \
+	X(damaged_xdp, "packets or blocks that arrived damaged by AF_XDP")                         \
+	X(damaged_udp, "packets or blocks that arrived damaged by the UDP socket")                 \
 	X(forwarded_by_tc, "packets that TC relayed (obsolete, always 0)")                         \
 	X(tx_packets, "packets sent")                                                              \
 	X(tx_bytes, "bytes sent")                                                                  \
 	X(tx_xsk, "packets sent by AF_XDP")                                                        \
+	X(tx_local, "packets sent to this host; a node counts them only with XDP")                 \
 	X(tx_calls, "send system calls and requests")                                              \
 	X(tx_dropped, "packets not sent: queue full or address unknown")                           \
 	X(data_bytes, "block data bytes sent and received")                                        \
@@ -334,6 +349,9 @@ int net_set_places(struct net *n, const struct net_place *rows, uint32_t count);
 struct xbd_ackagg_op *net_ackagg_table(const struct net *n);
 /* In that table the peer has the number `node`. */
 int net_ackagg_add_sender(struct net *n, uint32_t peer, uint32_t node);
+
+/* During net_ops.rx: the message completes a block whose checksum is wrong. */
+void net_note_damage(struct net *n);
 
 void net_get_info(const struct net *n, struct net_info *out);
 void net_get_counters(const struct net *n, struct net_counters *out);

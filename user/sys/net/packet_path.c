@@ -11,6 +11,7 @@
 #include "sys/net/offload/ackagg.h"
 #include "sys/net/offload/fanout.h"
 #include "sys/net/offload/offload.h"
+#include "sys/net/share.h"
 
 /* Why no BPF program can be used; no text = they can be tried. */
 static struct reason why_no_bpf(const struct net *n, const struct net_config *cfg)
@@ -58,6 +59,7 @@ static void adapt_to_level(struct net *n)
 	udp_merge(n->udp, x.level != NET_LEVEL_XDP_GENERIC);
 	n->data_by_xdp = x.level < NET_LEVEL_UDP && x.sends_data;
 	n->uses_xdp = x.level < NET_LEVEL_UDP;
+	n->has_bpf |= n->uses_xdp;
 	if (n->uses_xdp)
 		host_stack_open(n);
 }
@@ -65,9 +67,12 @@ static void adapt_to_level(struct net *n)
 static void on_level_change(void *ctx)
 {
 	struct net *n = ctx;
+	bool used_xdp = n->uses_xdp;
 
 	peers_forget_links(&n->peers);
 	adapt_to_level(n);
+	if (used_xdp) /* a fallback may have ended the damage */
+		n->damaged_lately = 0;
 	if (n->ops->level_changed)
 		n->ops->level_changed(n->ctx);
 }
@@ -77,6 +82,11 @@ static void on_queue_change(void *ctx)
 	struct net *n = ctx;
 
 	peers_forget_links(&n->peers);
+}
+
+static void on_look(void *ctx)
+{
+	share_advance(ctx);
 }
 
 void packet_path_watch(void *net, int fd)
@@ -118,6 +128,8 @@ static int open_xdp(struct net *n, const struct net_config *cfg, const struct xd
 			 .sealer = n->sealer},
 		.changed = on_level_change,
 		.queues_changed = on_queue_change,
+		.routes_changed = host_stack_forget_routes,
+		.looked = on_look,
 	};
 	int err;
 
@@ -126,6 +138,7 @@ static int open_xdp(struct net *n, const struct net_config *cfg, const struct xd
 	err = xdp_ports_open(&n->xdp, n->l, &xc, ops, n, &n->count, why);
 	n->has_several_addresses = xc.listen.n > 1;
 	n->is_routed = n->xdp && !client && xdp_ports_are_routed(n->xdp);
+	n->has_bpf = n->is_routed;
 	if (n->is_routed)
 		udp_report_arrival(n->udp, true);
 	if (n->xdp)
@@ -186,6 +199,7 @@ int packet_path_choose(struct net *n, const struct net_config *cfg, const struct
 			"marking packets (fan_mark) requires CAP_NET_ADMIN");
 	else if (cfg->fanout && !fanout_open(&n->fanout, &oc, &i->fanout_why))
 		i->fanout_why.text[0] = 0;
+	n->has_bpf |= n->ackagg || n->fanout;
 	return 0;
 }
 

@@ -12,6 +12,7 @@
 #include "sys/net/offload/offload.h"
 #include "sys/net/offload/own_address.h"
 #include "sys/net/packet_path.h"
+#include "sys/net/padding.h"
 #include "sys/net/pmtu.h"
 
 static struct peer_paths *paths_of(struct path_choice *c)
@@ -22,13 +23,12 @@ static struct peer_paths *paths_of(struct path_choice *c)
 static void send_probe(void *ctx, struct path_choice *c, struct path path, bool asks_who,
 		       uint16_t len)
 {
-	static const uint8_t fill[XBD_FRAG_MAX];
 	struct net *n = ctx;
 	const struct xbd_send s = {.type = asks_who ? XBD_T_INFO : XBD_T_PING,
 				   .sender = XBD_SLOT_NONE,
 				   .ver = PROBE_VER,
 				   .stamp = loop_now(n->l) & XBD_STAMP_MASK,
-				   .body = len ? fill : NULL,
+				   .body = len ? padding_get() : NULL,
 				   .body_len = len,
 				   .body_stays = true};
 

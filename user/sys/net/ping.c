@@ -4,6 +4,7 @@
 #include "sys/net/path_switch.h"
 #include "sys/net/probe.h"
 #include "sys/net/pmtu.h"
+#include "sys/net/padding.h"
 #include "sys/net/send.h"
 #include "sys/net/signing.h"
 #include "proto/pong.h"
@@ -59,18 +60,18 @@ void net_ping_path(struct net *n, uint32_t peer)
 
 /* The answer says that the event loop runs. It is as long as the PING, so that the sender learns
  * whether packets of that length get through both ways. */
-static void answer_ping(struct net *n, const struct xbd_msg *m)
+static void answer_ping(struct net *n, const struct xbd_msg *m, bool is_damaged)
 {
-	static const uint8_t fill[XBD_FRAG_MAX];
 	struct xbd_send pong = {
 		.type = XBD_T_PONG,
 		.sender = XBD_SLOT_NONE,
-		.count = pmtu_offers_thirds(n, m) ? XBD_PONG_THIRDS : 0,
+		.count = (pmtu_offers_thirds(n, m) ? XBD_PONG_THIRDS : 0) |
+			 (is_damaged ? XBD_PONG_DAMAGED : 0),
 		.ver = m->h.ver,
 		.ver2 = n->is_opening ? NET_NO_DAEMON : 0,
 		.commit = XBD_FRAG_MAX,
 		.stamp = m->h.stamp,
-		.body = m->h.len ? fill : NULL,
+		.body = m->h.len ? padding_get() : NULL,
 		.body_len = m->h.len,
 		.body_stays = true,
 	};
@@ -82,12 +83,14 @@ static void answer_ping(struct net *n, const struct xbd_msg *m)
 void ping_take_message(struct net *n, const struct xbd_msg *m)
 {
 	struct peer *p = &n->peers.peer[m->from];
-	bool asked;
+	bool is_damaged = m->h.len && padding_check(m) == PADDING_DAMAGED, asked;
 
+	if (is_damaged && m->h.ver != XBD_PING_TRIAL) /* then the sender's NIC is on trial */
+		net_note_damage(n);
 	if (probe_take_message(n, m))
 		return;
 	if (m->h.type == XBD_T_PING) {
-		answer_ping(n, m);
+		answer_ping(n, m, is_damaged);
 		return;
 	}
 	asked = pmtu_take_answer(n, m);

@@ -7,6 +7,7 @@
 #include "base/container.h"
 #include "base/time.h"
 #include "sys/net/peer/frag_len.h"
+#include "sys/net/padding.h"
 #include "sys/net/send.h"
 
 #define ROUTE_NS NS_S /* between looks at the route's MTU */
@@ -16,14 +17,13 @@
 /* Each probe is a PING of its own: its answer says only that this length gets through. */
 static void send_probe(struct net *n, uint32_t peer, uint8_t step)
 {
-	static const uint8_t fill[XBD_FRAG_MAX];
 	struct xbd_send s = {.type = XBD_T_PING,
 			     .sender = XBD_SLOT_NONE,
 			     .stamp = loop_now(n->l) & XBD_STAMP_MASK,
 			     .body_stays = true};
 
 	if (step != PMTU_NONE) {
-		s.body = fill;
+		s.body = padding_get();
 		s.body_len = pmtu_step_bytes(step);
 	}
 	send_message(n, &peer, 1, &s);

@@ -8,7 +8,6 @@
 #include "sys/net/af_xdp/xdp_ports.h"
 #include "sys/net/net.h"
 #include "sys/net/netlink/iface.h"
-#include "sys/net/netlink/netlink_watch.h"
 #include "sys/net/peer/address.h"
 #include "sys/net/peer/frag_len.h"
 #include "sys/net/peer/peers.h"
@@ -21,6 +20,21 @@
 struct net_key_use {
 	uint64_t until_ns; /* it counts as in use; 0 = it was never used */
 	uint32_t from;	   /* handle of its sender */
+};
+
+/* Packets from and to other hosts. */
+#define SHARE_COUNTS(X)                                                                            \
+	X(rx) X(rx_kernel) X(tx) X(tx_kernel) X(acks) X(acks_seen) X(missteered) X(unfit) X(sampled)
+
+struct share_counts {
+#define X(name) uint64_t name;
+	SHARE_COUNTS(X)
+#undef X
+};
+
+struct share_window {
+	struct share_counts from, next; /* totals at its start, and at that of the next one */
+	uint64_t advance_at;
 };
 
 struct net {
@@ -45,7 +59,8 @@ struct net {
 	struct xdp_ports *xdp;
 	struct ackagg *ackagg;
 	struct fanout *fanout;
-	bool no_bpf; /* transport UDP was asked for */
+	bool no_bpf;  /* transport UDP was asked for */
+	bool has_bpf; /* XDP or an offload is or was in use, or `is_routed` */
 	bool is_opening;
 	bool has_local; /* a peer is on this host */
 	bool is_routed; /* XDP is attached where packets are seen to arrive */
@@ -55,9 +70,8 @@ struct net {
 	int epoll;	  /* of all sockets, if net_fd() has needed it; else -1 */
 
 	/* host_stack.h */
-	uint16_t port;			   /* of the UDP socket, network byte order */
-	struct netlink_watch *route_watch; /* NULL = none */
-	struct nets allow;		   /* sources that are served; none listed = all */
+	uint16_t port;	   /* of the UDP socket, network byte order */
+	struct nets allow; /* sources that are served; none listed = all */
 
 	/* own_address.h */
 	struct iface iface;		 /* index 0: none is known, or there are several */
@@ -78,6 +92,13 @@ struct net {
 	/* probe.h */
 	struct loop_timer probe_timer;
 	uint64_t avoid_until_ns[OFFLOAD_WAYS]; /* side STORE */
+
+	/* share.h */
+	struct share_window share;
+	uint64_t remote_acks;			 /* packets that the UDP socket has received */
+	uint64_t shared_packets, cloned_packets; /* fan-out's own counters are of segmented sends */
+	uint64_t damaged_lately, damage_until_ns;
+	const struct frame_source *arriving; /* of the message being delivered; NULL = the socket */
 
 	struct peers peers;
 	uint32_t last;	/* handle of the last packet's sender, PEER_NONE = none */

@@ -5,13 +5,13 @@
 
 #include "base/container.h"
 #include "base/time.h"
+#include "sys/net/padding.h"
 #include "sys/net/send.h"
+#include "sys/net/share.h"
 #include "sys/net/signing.h"
 
 /* A node uses an offload again when nobody has reported it for that long. */
 #define AVOID_NS (30 * NS_S)
-
-static const uint8_t fill[XBD_FRAG_MAX];
 
 /* Does the way test what the node sends? */
 static bool is_back(unsigned way)
@@ -69,7 +69,7 @@ static void send_train(struct net *n, uint32_t peer, uint8_t way)
 		.ver = way + 1u,
 		.block = p->offloads.broken,
 		.stamp = loop_now(n->l) & XBD_STAMP_MASK,
-		.body = fill,
+		.body = padding_get(),
 		.body_len = frag_len_for(&n->frag, &p, 1),
 		.body_stays = true,
 	};
@@ -87,6 +87,7 @@ static void on_timer(struct loop_timer *t)
 	const struct peer_key *blamed_by[OFFLOAD_WAYS] = {0};
 	uint64_t next = UINT64_MAX;
 
+	share_advance(n);
 	for (uint32_t i = 1; i < n->peers.count; i++) {
 		struct peer *p = &n->peers.peer[i];
 		uint8_t ways;
@@ -162,7 +163,7 @@ static void answer_train(struct net *n, const struct xbd_msg *m, uint8_t way)
 		.block = 1,
 		.commit = XBD_FRAG_MAX,
 		.stamp = m->h.stamp,
-		.body = fill,
+		.body = padding_get(),
 		.body_len = m->h.len,
 		.body_stays = true,
 	};

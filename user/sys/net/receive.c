@@ -11,7 +11,9 @@
 #include "sys/net/path_switch.h"
 #include "sys/net/ping.h"
 #include "sys/net/pmtu.h"
+#include "sys/net/share.h"
 #include "sys/net/signing.h"
+#include "proto/pong.h"
 
 #define CONFIRM_NS (2 * NS_S) /* the kernel waits 5 s for it before it probes */
 
@@ -101,6 +103,29 @@ static void begin_batch(struct net *n, struct run_reader *r, const struct xbd_pa
 	run_begin(r, p, count, &n->kr);
 }
 
+__attribute__((noinline)) static void note_arrival(struct net *n, const struct udp_arrival *a,
+						   const struct xbd_msg *m)
+{
+	struct peer *p = m->from == PEER_NONE ? NULL : &n->peers.peer[m->from];
+
+	if (p && n->side == XBD_SIDE_STORE)
+		p->is_local = IN6_ARE_ADDR_EQUAL(&p->key.addr, &a->to);
+	if (p && p->is_local)
+		n->count.rx_local += 1 + m->more;
+	else if (m->h.type == XBD_T_ACK)
+		n->remote_acks++;
+	else if ((m->h.type == XBD_T_PING || m->h.type == XBD_T_PONG) && m->h.len)
+		n->count.rx_probes += 1 + m->more; /* a new source port has to pass the firewall */
+	if (n->is_routed && (m->h.type == XBD_T_LEASE || m->h.type == XBD_T_LEASES || m->h.nfrag))
+		xdp_ports_note_arrival(n->xdp, a->ifindex, a->socket);
+}
+
+/* Behind a valid header. */
+static bool is_body_damaged(int verdict, const struct xbd_msg *m)
+{
+	return (verdict == XBD_V_SEAL || verdict == XBD_V_BODY_CRC) && m->h.ver != XBD_PING_TRIAL;
+}
+
 void receive_from_udp(void *net, const struct udp_arrival *a, const struct xbd_packet *p,
 		      unsigned count)
 {
@@ -122,8 +147,11 @@ void receive_from_udp(void *net, const struct udp_arrival *a, const struct xbd_p
 		if (v == XBD_V_ACCEPTED)
 			v = signing_check(n, &m);
 		n->count.verdict[v] += 1 + m.more;
-		if (v != XBD_V_ACCEPTED)
+		if (v != XBD_V_ACCEPTED) {
+			if (is_body_damaged(v, &m))
+				share_note_damage(n, SHARE_BY_SOCKET, 1);
 			continue;
+		}
 		n->count.rx_udp += 1 + m.more;
 		stranger = signing_is_stranger(n, &m);
 		m.from = stranger ? peers_lend(&n->peers, &key) : find_sender(n, &key);
@@ -133,9 +161,8 @@ void receive_from_udp(void *net, const struct udp_arrival *a, const struct xbd_p
 			host_stack_received(n, &n->peers.peer[m.from], a);
 		if (m.from != PEER_NONE && n->side == XBD_SIDE_STORE)
 			n->peers.peer[m.from].socket = a->socket;
-		if (n->is_routed &&
-		    (m.h.type == XBD_T_LEASE || m.h.type == XBD_T_LEASES || m.h.nfrag))
-			xdp_ports_note_arrival(n->xdp, a->ifindex, a->socket);
+		if (n->has_bpf)
+			note_arrival(n, a, &m);
 		deliver_message(n, &m, a->socket);
 	}
 }
@@ -159,8 +186,13 @@ void receive_from_xdp(void *net, const struct xbd_packet *p, unsigned count)
 			v = is_allowed(n, &s->from) ? signing_check(n, &m) : XBD_V_SOURCE;
 		if (v != XBD_V_ACCEPTED) {
 			n->count.verdict[v] += 1 + m.more;
+			/* XDP has seen a valid header, so these are damage too. */
+			if (is_body_damaged(v, &m) || v == XBD_V_SHORT || v == XBD_V_LENGTH ||
+			    v == XBD_V_MAGIC || v == XBD_V_TAG)
+				share_note_damage(n, s->link.port, 1);
 			continue;
 		}
+		n->arriving = s;
 		n->count.rx_xsk += 1 + m.more;
 		m.from = signing_is_stranger(n, &m) ? peers_lend(&n->peers, &s->from)
 						    : find_sender(n, &s->from);
@@ -170,4 +202,5 @@ void receive_from_xdp(void *net, const struct xbd_packet *p, unsigned count)
 			n->peers.peer[m.from].socket = xdp_ports_find_address(n->xdp, s->link.port);
 		deliver_message(n, &m, 0);
 	}
+	n->arriving = NULL;
 }

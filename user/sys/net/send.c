@@ -24,8 +24,7 @@ static bool suits_xdp(const struct net *n, const struct xbd_send *s)
 		       (s->type == XBD_T_WRITE || s->type == XBD_T_READ ||
 			(s->type == XBD_T_PING && s->count)) &&
 		       !(s->flags & XBD_F_RETRY);
-	return (is_long ? n->data_by_xdp : n->uses_xdp) &&
-	       !n->info.offload_why[OFFLOAD_AF_XDP_BACK][0];
+	return (!is_long || n->data_by_xdp) && !n->info.offload_why[OFFLOAD_AF_XDP_BACK][0];
 }
 
 struct xdp *send_find_xdp(struct net *n, struct peer *to, uint32_t body_len)
@@ -80,7 +79,7 @@ static void send_to_some(struct net *n, const uint32_t *all, unsigned listed,
 	}
 	frag_len = s->crc ? frag_len_for(&n->frag, to, count) : XBD_FRAG_MIN;
 	left = to_head ? min_u64(count, 1) : count;
-	if (suits_xdp(n, s)) {
+	if (n->uses_xdp && suits_xdp(n, s)) {
 		if (s->type == XBD_T_WRITE && !s->relayed)
 			own.stamp = xbd_mark_stamp(s->stamp, XBD_SENT_ALONE);
 		left = send_by_xdp(n, peers, left, &own, frag_len);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Network changes are reported, and bursts are coalesced. Runs in a namespace of its own. */
+#include <net/if.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +15,7 @@ static struct loop loop;
 static struct netlink_watch *watch;
 static unsigned reports;
 
-static void changed(void *ctx)
+static void changed(void *ctx, bool only_routes)
 {
 	reports++;
 }
@@ -83,12 +84,39 @@ static void a_burst_is_coalesced_and_an_overflow_does_not_end_the_watch(void **s
 	expect_report("ip addr del 10.9.9.2/32 dev lo");
 }
 
+static void guests_do_not_wake_a_limited_watch(void **state)
+{
+	struct watched set = {0};
+	uint64_t completions;
+
+	assert_int_equal(
+		sh("ip link add br0 type bridge && ip link add nic type veth peer name far"), 0);
+	watched_add(&set, if_nametoindex("nic"), false);
+	watched_add(&set, if_nametoindex("br0"), true);
+	netlink_watch_limit(watch, &set);
+	run_ms(120);
+	completions = loop.stats.cqes;
+	assert_int_equal(sh("ip link add tap0 up type veth peer name fw0 && ip link set fw0 up && "
+			    "sleep 0.2 && ip link set tap0 down && ip link del tap0"),
+			 0);
+	run_ms(60);
+	assert_int_equal(loop.stats.cqes, completions);
+	expect_report("ip link set nic mtu 1400");
+	expect_report("ip link set far master br0");
+	expect_report("ip link set far mtu 1300");
+	expect_report("ip addr add 10.9.9.3/32 dev lo");
+	expect_report("ip route add 10.9.6.0/24 dev lo");
+	netlink_watch_limit(watch, &WATCHED_ALL);
+	expect_report("ip link add tap0 type veth peer name fw0");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(each_kind_of_change_is_reported, start, stop),
 		cmocka_unit_test_setup_teardown(
 			a_burst_is_coalesced_and_an_overflow_does_not_end_the_watch, start, stop),
+		cmocka_unit_test_setup_teardown(guests_do_not_wake_a_limited_watch, start, stop),
 	};
 
 	netns_enter_new();

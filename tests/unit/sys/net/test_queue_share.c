@@ -94,6 +94,43 @@ static void a_store_gets_the_queues_it_was_told_to_take(void **state)
 	assert_int_equal(queue_share(stores, 3, 4), 0);
 }
 
+static void memory_does_not_grow_with_the_queues(void **state)
+{
+	for (uint32_t count = 1; count <= XBD_QUEUES_MAX; count++) {
+		uint64_t share = UINT64_MAX >> (64 - count);
+		uint32_t sockets = (uint32_t)__builtin_popcountll(queue_choose(share, 0, NULL));
+
+		assert_int_equal(sockets, count < QUEUES_SOCKETS ? count : QUEUES_SOCKETS);
+		assert_true(sockets * queue_frames(4096, count) <= QUEUES_FULL * 4096);
+		assert_true(queue_frames(256, count) == 256);
+	}
+	assert_int_equal(queue_frames(4096, QUEUES_FULL), 4096);
+}
+
+static void sockets_follow_the_traffic_and_stay_if_it_is_even(void **state)
+{
+	uint32_t packets[XBD_QUEUES_MAX] = {[40] = 1000, [50] = 900, [60] = 20, [15] = 500};
+	uint64_t open = queue_choose(UINT64_MAX, 0, NULL), before;
+
+	for (unsigned i = 0; i < 10; i++)
+		open = queue_choose(UINT64_MAX, open, packets);
+	assert_int_equal(open, 0x9fff | 1ull << 40 | 1ull << 50);
+	for (uint32_t q = 0; q < XBD_QUEUES_MAX; q++)
+		packets[q] = 1000 + 20 * q;
+	before = open;
+	assert_int_equal(queue_choose(UINT64_MAX, open, packets), before);
+	assert_int_equal(queue_choose(0xff00, open, packets), 0xff00);
+}
+
+static void a_placeholder_takes_no_queue(void **state)
+{
+	memset(stores, 0, sizeof(stores));
+	add(0, 7117, 0);
+	add(31, 0xffff, 1ull << 63);
+	stores[31].side = PLACEHOLDER_SIDE;
+	assert_int_equal(queue_share(stores, 0, 96), UINT64_MAX);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -101,6 +138,9 @@ int main(void)
 		cmocka_unit_test(shares_are_fair_and_complete),
 		cmocka_unit_test(the_order_of_starting_does_not_matter),
 		cmocka_unit_test(a_store_gets_the_queues_it_was_told_to_take),
+		cmocka_unit_test(memory_does_not_grow_with_the_queues),
+		cmocka_unit_test(sockets_follow_the_traffic_and_stay_if_it_is_even),
+		cmocka_unit_test(a_placeholder_takes_no_queue),
 	};
 
 	return cmocka_run_group_tests_name("queue-share", tests, NULL, NULL);

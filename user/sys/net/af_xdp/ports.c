@@ -7,8 +7,6 @@
 #include "base/assert.h"
 #include "sys/net/netlink/link.h"
 
-#define MEMBERS_MAX 64u
-
 static bool is_kind(const struct link_info *l, const char *kind)
 {
 	return !strcmp(l->kind, kind);
@@ -20,30 +18,57 @@ static bool is_uplink(const struct link_info *l)
 	return !l->kind[0] || is_kind(l, "bond") || is_kind(l, "vlan");
 }
 
+struct uplinks {
+	unsigned members, n;
+	struct link_info last; /* uplink, or else member */
+};
+
+static void add_member(void *ctx, const struct link_info *member)
+{
+	struct uplinks *u = ctx;
+
+	u->members++;
+	u->n += is_uplink(member);
+	if (is_uplink(member) || !u->n)
+		u->last = *member;
+}
+
 /* The only link of a bridge that others can be reached by. */
 static bool find_uplink(unsigned bridge, struct link_info *out)
 {
-	struct link_info member[MEMBERS_MAX];
-	int n = link_members(bridge, member, MEMBERS_MAX), found = 0;
+	struct uplinks u = {0};
 
-	if (n <= 0 || n > (int)MEMBERS_MAX)
+	if (link_visit_members(bridge, add_member, &u) || (u.n != 1 && u.members != 1))
 		return false;
-	for (int i = 0; i < n; i++)
-		if (is_uplink(&member[i]) || n == 1) {
-			*out = member[i];
-			found++;
-		}
-	return found == 1;
+	*out = u.last;
+	return true;
+}
+
+bool port_strips_vlan(const char *name, struct reason *why)
+{
+	if (!iface_strips_vlan(name))
+		return false;
+	EXPLAIN(why, XDP_VLAN_STRIPPED, "%s strips VLAN tags (ethtool -K %s rxvlan off)", name,
+		name);
+	return true;
+}
+
+bool port_is_virtual(const struct iface *port, struct reason *why)
+{
+	struct link_info link;
+
+	if (link_read(port->index, &link) || !link.kind[0])
+		return false;
+	EXPLAIN(why, XDP_NO_GAIN,
+		"XDP costs more CPU time than UDP on %s, a virtual interface (%s)", link.name,
+		link.kind);
+	return true;
 }
 
 static bool add_port(struct ports *out, const struct link_info *l)
 {
 	XBD_ASSERT(out->n < PORTS_MAX);
-	if (out->vlan && iface_strips_vlan(l->name)) {
-		EXPLAIN(&out->why, XDP_VLAN_STRIPPED,
-			"%s strips VLAN tags (ethtool -K %s rxvlan off)", l->name, l->name);
-		return false;
-	}
+	watched_add(&out->links, l->index, false);
 	return !iface_find(&out->port[out->n], l->name, NULL) && ++out->n;
 }
 
@@ -52,13 +77,16 @@ static bool add_bond(struct ports *out, const struct link_info *bond)
 	struct link_info member[PORTS_MAX];
 	int n = link_members(bond->index, member, PORTS_MAX);
 
+	watched_add(&out->links, bond->index, true);
 	if (n <= 0 || n > (int)PORTS_MAX) {
 		EXPLAIN(&out->why, NONE, "%s has %s ports", bond->name, n <= 0 ? "no" : "too many");
 		return false;
 	}
-	for (int i = 0; i < n; i++)
-		if (!add_port(out, &member[i]))
-			return false;
+	for (int is_active = 0; is_active < 2; is_active++)
+		for (int i = 0; i < n; i++)
+			if ((member[i].index == bond->active) == is_active &&
+			    !add_port(out, &member[i]))
+				return false;
 	return true;
 }
 
@@ -81,6 +109,8 @@ static bool leave_vlan(struct ports *out, struct link_info *l)
 static bool find_ports_below(struct ports *out, struct link_info *l)
 {
 	for (unsigned depth = 0; depth < 4; depth++) {
+		if (!is_kind(l, "bridge")) /* that changes with its guests */
+			watched_add(&out->links, l->index, false);
 		if (is_kind(l, "bond"))
 			return add_bond(out, l);
 		if (is_kind(l, "vlan")) {
@@ -93,6 +123,7 @@ static bool find_ports_below(struct ports *out, struct link_info *l)
 			unsigned bridge = l->index;
 
 			if (!find_uplink(bridge, l)) {
+				watched_add(&out->links, bridge, true);
 				EXPLAIN(&out->why, XDP_NO_UPLINK,
 					"%s has no or several links to other machines", l->name);
 				return false;
@@ -104,12 +135,21 @@ static bool find_ports_below(struct ports *out, struct link_info *l)
 	return false;
 }
 
-void ports_find(struct ports *out, const struct iface *top)
+static bool hides_tags(struct ports *p)
+{
+	for (unsigned i = 0; p->vlan && i < p->n; i++)
+		if (port_strips_vlan(p->port[i].name, &p->why))
+			return true;
+	return false;
+}
+
+void ports_find(struct ports *out, const struct iface *top, bool may_strip)
 {
 	struct link_info l;
 
 	memset(out, 0, sizeof(*out));
-	if (!link_read(top->index, &l) && find_ports_below(out, &l))
+	if (!link_read(top->index, &l) && find_ports_below(out, &l) &&
+	    (may_strip || !hides_tags(out)))
 		return;
 	out->port[0] = *top;
 	out->n = 1;

@@ -113,7 +113,8 @@ static void remove_store(struct store_entry *e, uint32_t number)
 
 static bool is_others(const struct store_entry *e, uint32_t number)
 {
-	return number != e->number && e->stores[number].at.port;
+	return number != e->number && e->stores[number].at.port &&
+	       e->stores[number].side != PLACEHOLDER_SIDE;
 }
 
 static uint64_t presence_of(const struct store_entry *e, uint32_t number)
@@ -164,7 +165,12 @@ void store_entry_remove_dead(struct store_entry *e, uint64_t now_ns)
 static uint32_t choose_number(struct store_entry *e, const struct xbd_endpoint *at)
 {
 	uint32_t vacant = XBD_STORES_MAX, before = XBD_STORES_MAX;
+	bool is_alone = !store_entry_has_others(e);
 
+	/* The program outlives its daemons, and no live one would remove their entries. */
+	for (uint32_t i = 0; is_alone && i < XBD_STORES_MAX; i++)
+		if (is_others(e, i))
+			remove_store(e, i);
 	for (uint32_t i = XBD_STORES_MAX; i-- > 0;) {
 		if (!e->stores[i].at.port) {
 			vacant = i;
@@ -223,7 +229,8 @@ static int fill_entry(struct store_entry *e, const struct store_entry_config *cf
 	e->stores[e->number] = cfg->store;
 	e->stores[e->number].queue = XBD_QUEUES_MAX;
 	e->stores[e->number].left_ns = 0;
-	e->stores[e->number].gated = 1;
+	e->stores[e->number].gated = !cfg->is_ungated;
+	e->stores[e->number].leaves_program = 1;
 	err = make_fences(e);
 	if (!err)
 		err = node_maps_set_sources(e->maps, e->number, cfg->allow);
@@ -232,21 +239,34 @@ static int fill_entry(struct store_entry *e, const struct store_entry_config *cf
 	return err ? err : add_endpoints(e, cfg);
 }
 
-int store_entry_open(struct store_entry **out, const struct store_entry_config *cfg)
+int store_entry_watch(struct store_entry **out, const struct node_maps *maps, unsigned ifindex)
 {
 	struct store_entry *e = calloc(1, sizeof(*e));
 	int err;
 
 	if (!e)
 		return -ENOMEM;
-	e->maps = cfg->maps;
-	e->ifindex = cfg->ifindex;
-	e->queues = cfg->queues;
+	e->maps = maps;
+	e->ifindex = ifindex;
 	e->number = XBD_STORES_MAX;
 	e->presence = -1;
 	err = map_all(e);
-	if (!err)
-		err = fill_entry(e, cfg);
+	if (err)
+		store_entry_free(e);
+	else
+		*out = e;
+	return err;
+}
+
+int store_entry_open(struct store_entry **out, const struct store_entry_config *cfg)
+{
+	struct store_entry *e;
+	int err = store_entry_watch(&e, cfg->maps, cfg->ifindex);
+
+	if (err)
+		return err;
+	e->queues = cfg->queues;
+	err = fill_entry(e, cfg);
 	if (err) {
 		if (e->number < XBD_STORES_MAX)
 			remove_store(e, e->number);
@@ -255,6 +275,72 @@ int store_entry_open(struct store_entry **out, const struct store_entry_config *
 	}
 	*out = e;
 	return 0;
+}
+
+int store_entry_move(struct store_entry *e, const struct xbd_endpoint *at)
+{
+	remove_endpoints(e, e->number);
+	e->stores[e->number].at = *at;
+	return bpf_map_update_elem(e->maps->fd[MAP_ENDPOINTS], at, &e->number, BPF_ANY);
+}
+
+bool store_entry_sees_sockets(const struct store_entry *e)
+{
+	for (uint32_t q = 0; q < XBD_QUEUES_MAX; q++) {
+		uint32_t owner = store_entry_queue(e, q).owner;
+
+		if (owner && owner <= XBD_STORES_MAX && is_alive(e, owner - 1))
+			return true;
+	}
+	return false;
+}
+
+static bool has_older_daemon(const struct store_entry *e)
+{
+	for (uint32_t i = 0; i < XBD_STORES_MAX; i++)
+		if (is_others(e, i) && !e->stores[i].leaves_program && is_alive(e, i))
+			return true;
+	return false;
+}
+
+/* The last queue is the least that older daemons let an entry take from their shares. */
+static void add_placeholder(struct store_entry *e)
+{
+	struct xbd_store placeholder = {.side = PLACEHOLDER_SIDE,
+					.queue = XBD_QUEUES_MAX,
+					.wanted = 1ull << (XBD_QUEUES_MAX - 1)};
+	uint32_t number = XBD_STORES_MAX;
+
+	memset(&placeholder.at, 0xff, sizeof(placeholder.at));
+	for (uint32_t i = 0; i < XBD_STORES_MAX; i++)
+		if (e->stores[i].side == PLACEHOLDER_SIDE)
+			remove_store(e, i);
+	while (number > 0 && e->stores[number - 1].at.port)
+		number--;
+	if (!number)
+		return;
+	e->number = number - 1;
+	e->presence = clofork_set(shared_be_present(presence_of(e, e->number)));
+	e->stores[e->number] = placeholder;
+}
+
+void store_entry_keep_program(struct store_entry *e)
+{
+	bool has_placeholder = e->number < XBD_STORES_MAX;
+	int lock;
+
+	if (has_placeholder == has_older_daemon(e))
+		return;
+	lock = shared_lock(SHARED_LOCK_LONG_MS);
+	if (has_placeholder) {
+		remove_store(e, e->number);
+		clofork_close(e->presence);
+		e->presence = -1;
+		e->number = XBD_STORES_MAX;
+	} else {
+		add_placeholder(e);
+	}
+	shared_unlock(lock);
 }
 
 void store_entry_leave(struct store_entry *e, uint64_t now_ns)
@@ -306,6 +392,7 @@ struct xbd_queue store_entry_queue(const struct store_entry *e, uint32_t queue)
 		.seen = __atomic_load_n(&q->seen, __ATOMIC_RELAXED),
 		.given = __atomic_load_n(&q->given, __ATOMIC_RELAXED),
 		.owner = __atomic_load_n(&q->owner, __ATOMIC_RELAXED),
+		.missed = __atomic_load_n(&q->missed, __ATOMIC_RELAXED),
 	};
 }
 
@@ -315,6 +402,10 @@ uint64_t store_entry_seen(const struct store_entry *e)
 
 	for (uint32_t q = 0; q < XBD_QUEUES_MAX; q++)
 		seen += store_entry_queue(e, q).seen;
+	if (e->queues > XBD_QUEUES_MAX) { /* see pass_unserved() in the program */
+		sum_percpu(e->maps->fd[MAP_STATS], XBD_V_NOT_OURS, 1, &seen);
+		seen += store_entry_counter(e, XBD_V_OTHER_QUEUE);
+	}
 	return seen;
 }
 

@@ -31,6 +31,7 @@ struct store_entry_config {
 	const struct nets *allow;
 	const struct xbd_address *local; /* its addresses on the interface */
 	unsigned nlocal;
+	bool is_ungated; /* steer flows that have not passed the firewall */
 	uint64_t now_ns; /* CLOCK_BOOTTIME */
 };
 
@@ -39,6 +40,17 @@ struct store_entry_config {
  * UDP socket. -ENOSPC: XBD_STORES_MAX others are there.
  */
 int store_entry_open(struct store_entry **out, const struct store_entry_config *cfg);
+/* A view of the maps without an entry, for the owner of the port. */
+int store_entry_watch(struct store_entry **out, const struct node_maps *maps, unsigned ifindex);
+/*
+ * For such a view, regularly. An older daemon detaches the program when it ends as the last one, so
+ * a placeholder entry stands beside it. Takes the lock.
+ */
+void store_entry_keep_program(struct store_entry *e);
+/* The entry stands for another endpoint from now on. 0 or negative errno. */
+int store_entry_move(struct store_entry *e, const struct xbd_endpoint *at);
+/* Has any daemon a socket on the port? */
+bool store_entry_sees_sockets(const struct store_entry *e);
 /* From now on all packets go to the UDP socket. The lock is no must. */
 void store_entry_leave(struct store_entry *e, uint64_t now_ns);
 void store_entry_free(struct store_entry *e);

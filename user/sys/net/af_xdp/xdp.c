@@ -10,34 +10,24 @@
 
 #include "base/assert.h"
 #include "base/error.h"
-#include "base/minmax.h"
 #include "base/plural.h"
 #include "sys/net/af_xdp/xdp_private.h"
 #include "sys/net/attach/rights.h"
 #include "sys/net/attach/shared.h"
-#include "sys/net/netlink/link.h"
 #include "sys/net/peer/address.h"
 
 #define FRAMES_DEFAULT 4096u
-/* How long others may take to attach, join or leave the XDP program: a card may start anew. */
-#define LOCK_START_MS 10000u
-#define LOCK_MS	      100u
 
-/* ---- the program, and our entry in its maps ---- */
-
-static uint32_t queues_of(const struct xdp *x)
-{
-	return min_u64(x->port.queues, XBD_QUEUES_MAX);
-}
+/* ---- our entry in the program's maps ---- */
 
 static int open_entry(struct xdp *x, const struct xdp_config *cfg, struct reason *why)
 {
 	struct xbd_address local[XBD_LOCAL_MAX];
 	int n = iface_listen_addresses(&cfg->listen, cfg->top, local), err = n;
 	struct store_entry_config ec = {
-		.maps = xdp_prog_maps(x->prog),
+		.maps = &x->prog->maps,
 		.ifindex = x->port.index,
-		.queues = queues_of(x),
+		.queues = x->port.queues,
 		.store = {.at = x->at,
 			  .side = (uint16_t)cfg->side,
 			  .vlan = cfg->vlan,
@@ -61,43 +51,30 @@ static int open_entry(struct xdp *x, const struct xdp_config *cfg, struct reason
 	return err;
 }
 
-static int join_program(struct xdp *x, const struct xdp_config *cfg, bool native,
-			struct reason *why)
+static int join_program(struct xdp *x, const struct xdp_config *cfg, struct reason *why)
 {
-	int lock = shared_lock(cfg->waits ? LOCK_START_MS : LOCK_MS), err;
+	int lock = shared_lock(cfg->waits ? SHARED_LOCK_LONG_MS : SHARED_LOCK_BRIEF_MS), err;
 
 	if (lock < 0)
 		return FAIL_WITH(why, -EBUSY, "another process is changing the XDP program on %s",
 				 x->port.name);
-	err = xdp_prog_attach(&x->prog, &x->port, &x->at, native, why);
-	if (!err)
-		err = open_entry(x, cfg, why);
-	if (err) {
-		xdp_prog_leave(x->prog, false);
-		x->prog = NULL;
-	}
+	err = open_entry(x, cfg, why);
 	shared_unlock(lock);
 	return err;
 }
 
 /* First nothing is steered to our sockets any more; then what they hold is taken; then they go. */
-static void leave_program(struct xdp *x, bool waits)
+static void leave_program(struct xdp *x)
 {
-	int lock;
-	bool last;
-
-	if (!x->prog)
+	if (!x->entry)
 		return;
-	lock = shared_lock(waits ? LOCK_START_MS : LOCK_MS);
-	last = lock >= 0 && !store_entry_has_others(x->entry);
+	if (!store_entry_has_others(x->entry))
+		xdp_prog_unpin(x->prog);
 	store_entry_leave(x->entry, loop_now(x->l));
 	xdp_receive(x);
-	xdp_prog_leave(x->prog, last);
 	xdp_close_queues(x);
-	shared_unlock(lock);
 	store_entry_free(x->entry);
 	x->entry = NULL;
-	x->prog = NULL;
 }
 
 /* ---- levels ---- */
@@ -157,14 +134,31 @@ static int bind_level(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 	return err;
 }
 
-static bool is_zerocopy_safe(const struct iface *port)
+bool xdp_is_zerocopy_safe(const struct iface *port, struct reason *why)
 {
 	struct ethtool_drvinfo info = {.cmd = ETHTOOL_GDRVINFO};
 	struct utsname system;
 
-	return port->mtu <= xsk_zerocopy_mtu_max() ||
-	       (!iface_ethtool(port->name, &info) && !uname(&system) &&
-		xsk_zerocopy_spans_buffers(info.driver, system.release));
+	if (port->mtu <= xsk_zerocopy_mtu_max() ||
+	    (!iface_ethtool(port->name, &info) && !uname(&system) &&
+	     xsk_zerocopy_spans_buffers(info.driver, system.release)))
+		return true;
+	EXPLAIN(why, NONE,
+		"no zero-copy AF_XDP above MTU %u, and %s has %u: some drivers corrupt packets "
+		"that span buffers",
+		xsk_zerocopy_mtu_max(), port->name, port->mtu);
+	return false;
+}
+
+/* Each such queue needs all its buffers, also for the other traffic of the host. */
+static bool has_few_queues(const struct xdp *x, struct reason *why)
+{
+	int count = __builtin_popcountll(store_entry_share(x->entry));
+
+	if (x->wanted || count <= (int)QUEUES_FULL)
+		return true;
+	EXPLAIN(why, XDP_UNSTEERED, "no zero-copy AF_XDP on %d queues of %s", count, x->port.name);
+	return false;
 }
 
 /* An error that every lower level would end with as well. */
@@ -173,32 +167,20 @@ static bool is_final(int err)
 	return err == -EBUSY || err == -EPERM;
 }
 
-/*
- * Try the levels from `first` to `last`, which need the same attachment of the program. It is made
- * only once: each time may take the card off the network for a moment.
- */
-static int try_levels(struct xdp *x, const struct xdp_config *cfg, enum net_level first,
-		      enum net_level last, struct xdp_info *info)
+/* The best level that works with the program's mode. */
+static int choose_level(struct xdp *x, const struct xdp_config *cfg, struct xdp_info *info)
 {
-	enum net_level level = first > cfg->best ? first : cfg->best;
-	bool native = last != NET_LEVEL_XDP_GENERIC;
-	int err;
+	enum net_level last = x->prog->is_native ? NET_LEVEL_XDP_COPY : NET_LEVEL_XDP_GENERIC;
+	enum net_level level = x->prog->is_native ? cfg->best : last;
+	int err = join_program(x, cfg, &info->level_why[last]);
 
-	if (level == NET_LEVEL_XDP_ZEROCOPY && !is_zerocopy_safe(&x->port)) {
-		EXPLAIN(&info->level_why[level], NONE,
-			"no zero-copy AF_XDP above MTU %u, and %s has %u: some drivers corrupt "
-			"packets that span buffers",
-			xsk_zerocopy_mtu_max(), x->port.name, x->port.mtu);
-		level++;
-	}
-	if (level > last)
-		return -EOPNOTSUPP;
-	err = join_program(x, cfg, native, &info->level_why[level]);
-	if (err) { /* for all these levels */
-		for (; level < last; level++)
-			info->level_why[level + 1] = info->level_why[level];
+	XBD_ASSERT(level <= last);
+	if (err)
 		return err;
-	}
+	if (level == NET_LEVEL_XDP_ZEROCOPY &&
+	    (!xdp_is_zerocopy_safe(&x->port, &info->level_why[level]) ||
+	     !has_few_queues(x, &info->level_why[level])))
+		level++;
 	for (; level <= last; level++) {
 		err = bind_level(x, cfg, level, info);
 		if (!err)
@@ -206,56 +188,9 @@ static int try_levels(struct xdp *x, const struct xdp_config *cfg, enum net_leve
 		if (!err || is_final(err))
 			break;
 	}
-	if (err)
-		leave_program(x, cfg->waits);
-	return err;
-}
-
-/* A virtual interface passes a large send to a socket whole; for XDP it segments and copies. */
-static bool is_virtual(const struct xdp *x, struct xdp_info *info)
-{
-	struct link_info link;
-
-	if (link_read(x->port.index, &link) || !link.kind[0])
-		return false;
-	EXPLAIN(&info->why, XDP_NO_GAIN,
-		"XDP costs more CPU time than UDP on %s, a virtual interface (%s)", link.name,
-		link.kind);
-	return true;
-}
-
-/* Generic XDP is left out on purpose. */
-static int decline_generic(struct xdp_info *info)
-{
-	const char *native = info->level_why[NET_LEVEL_XDP_COPY].text;
-
-	EXPLAIN(&info->level_why[NET_LEVEL_XDP_GENERIC], XDP_NO_GAIN,
-		"generic XDP costs more CPU time than UDP");
-	EXPLAIN(&info->why, XDP_NO_GAIN, "%.200s%sgeneric XDP costs more CPU time than UDP", native,
-		native[0] ? "; " : "");
-	return XDP_COSTS_MORE;
-}
-
-/* The best level that works: zero-copy, else copied by the driver, else from the generic path. */
-static int choose_level(struct xdp *x, const struct xdp_config *cfg, struct xdp_info *info)
-{
-	int err;
-
-	if (cfg->only_cheaper && is_virtual(x, info))
-		return XDP_COSTS_MORE;
-	err = try_levels(x, cfg, NET_LEVEL_XDP_ZEROCOPY, NET_LEVEL_XDP_COPY, info);
-	if (err && !is_final(err) && cfg->only_cheaper)
-		return decline_generic(info);
-	if (err && !is_final(err))
-		err = try_levels(x, cfg, NET_LEVEL_XDP_GENERIC, NET_LEVEL_XDP_GENERIC, info);
-	for (int level = NET_LEVEL_UDP; level-- > 0;)
-		if (level < (int)info->level && info->level_why[level].text[0]) {
-			info->why = info->level_why[level];
-			break;
-		}
 	info->queues = x->nqueues;
 	info->multibuf = x->multibuf;
-	info->dispatcher = !err && xdp_prog_dispatched(x->prog);
+	info->dispatcher = !err && x->prog->link < 0;
 	return err;
 }
 
@@ -282,11 +217,12 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	memset(info, 0, sizeof(*info));
 	info->level = NET_LEVEL_UDP;
 	if (!x)
-		return FAIL_WITH(&info->why, -ENOMEM, "out of memory");
+		return FAIL_WITH(&info->level_why[cfg->best], -ENOMEM, "out of memory");
 	x->l = l;
 	x->ops = ops;
 	x->ctx = ctx;
 	x->count = count;
+	x->prog = cfg->prog;
 	x->port = cfg->port;
 	x->scope = if_nametoindex(cfg->top);
 	x->frames = cfg->frames ? cfg->frames : FRAMES_DEFAULT;
@@ -298,8 +234,7 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 		memset(&x->at.a, 0, sizeof(x->at.a));
 	err = choose_level(x, cfg, info);
 	if (err) {
-		info->level = NET_LEVEL_UDP;
-		xdp_close(x, cfg->waits);
+		xdp_close(x);
 		return err;
 	}
 	/* A NIC that segments takes up to 64 KiB per send, and copy mode makes an skb per packet.
@@ -313,11 +248,11 @@ int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	return 0;
 }
 
-void xdp_close(struct xdp *x, bool waits)
+void xdp_close(struct xdp *x)
 {
 	if (!x)
 		return;
-	leave_program(x, waits);
+	leave_program(x);
 	free(x);
 }
 

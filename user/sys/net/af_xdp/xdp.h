@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * AF_XDP on one network port: the XDP program, which all stores of this machine share, and one
- * socket for each receive queue that is ours, on the best level that port, driver and kernel allow:
- * native zero-copy, native copy, generic.
+ * AF_XDP on one network port: an entry in the XDP program that all stores of this machine share,
+ * and sockets on the receive queues that are ours, on the best level that port, driver and kernel
+ * allow: native zero-copy, native copy, generic.
  */
 #ifndef XBD_NET_XDP_H
 #define XBD_NET_XDP_H
-
-#include <errno.h>
 
 #include "sys/config/nets.h"
 #include "sys/keys/seal.h"
@@ -18,8 +16,10 @@
 #include "sys/net/peer/peers.h"
 
 struct xdp;
+struct xdp_prog;
 
 struct xdp_config {
+	struct xdp_prog *prog; /* stays open until xdp_close() */
 	struct iface port;
 	uint8_t number;	 /* of the port, for the links of peers */
 	const char *top; /* interface with our addresses, of which a wildcard takes all */
@@ -29,7 +29,7 @@ struct xdp_config {
 	uint64_t queues;     /* receive queues to take, a bit each; 0 = a fair share */
 	enum net_level best; /* better levels are not tried */
 	bool only_cheaper;   /* try only levels that always cost less CPU time than UDP */
-	uint32_t frames;     /* per queue; 0 = default */
+	uint32_t frames;     /* of a queue, see queue_frames(); 0 = default */
 	bool waits;	     /* until the kernel has let go of sockets that were closed just now */
 	const char *pin_dir;
 	struct sealer *sealer;
@@ -52,20 +52,19 @@ struct xdp_info {
 struct xdp_ops {
 	/* Datagrams, at most XSK_BATCH, each with a struct frame_source; valid during the call. */
 	void (*rx)(void *ctx, const struct xbd_packet *p, unsigned count);
+	/* Frames that XDP had accepted were too short when they reached the socket. */
+	void (*truncated)(void *ctx, unsigned port, unsigned count);
 	/* An AF_XDP socket was opened. */
 	void (*opened)(void *ctx, int fd);
 };
 
-/*
- * info is filled in either case; on failure its mode is UDP, and `why` says what failed.
- * XDP_COSTS_MORE: only levels that only_cheaper excludes are left, so a retry is of no use.
- */
-#define XDP_COSTS_MORE (-EMEDIUMTYPE)
+/* info is filled in either case, but for `why`; on failure its mode is UDP. */
 int xdp_open(struct xdp **out, struct loop *l, const struct xdp_config *cfg,
 	     const struct xdp_ops *ops, void *ctx, struct net_counters *count,
 	     struct xdp_info *info);
-/* waits: for the lock of the shared program, without which the last store cannot detach it. */
-void xdp_close(struct xdp *x, bool waits);
+void xdp_close(struct xdp *x);
+/* Explains it if not. */
+bool xdp_is_zerocopy_safe(const struct iface *port, struct reason *why);
 
 /* Queue a message to a peer whose link is known. False: no room, nothing queued. */
 bool xdp_send(struct xdp *x, const struct peer *to, const struct codec_iter *it,
@@ -95,5 +94,9 @@ void xdp_remove_dead(struct xdp *x);
 
 /* Packets that the program gives to our sockets do not arrive there. */
 bool xdp_is_stuck(struct xdp *x);
+/* Those that have not arrived while others did. */
+uint64_t xdp_count_lost(struct xdp *x);
+/* Twice a second: has a zero-copy queue stopped receiving? */
+bool xdp_is_deaf(struct xdp *x);
 
 #endif

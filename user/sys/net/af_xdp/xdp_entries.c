@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "sys/net/af_xdp/port_owner.h"
 #include "sys/net/af_xdp/xdp_private.h"
 
 /* A port serves one address; packets for a second one there come by the UDP socket. */
@@ -11,9 +12,13 @@ static void add_ports(struct entries *out, const struct iface *top, uint8_t addr
 {
 	struct ports below;
 
-	ports_find(&below, top);
+	ports_find(&below, top, false);
+	if (below.why.code == FINDING_XDP_VLAN_STRIPPED && port_owner_runs())
+		ports_find(&below, top, true);
 	if (below.why.text[0])
 		out->why = below.why;
+	for (unsigned i = 0; i < below.links.n && i < WATCHED_MAX; i++)
+		watched_add(&out->links, below.links.at[i].index, below.links.at[i].has_members);
 	for (unsigned i = 0; i < below.n && out->n < PORTS_MAX; i++) {
 		struct entry_port *e = out->at;
 
@@ -21,7 +26,13 @@ static void add_ports(struct entries *out, const struct iface *top, uint8_t addr
 			e++;
 		if (e < out->at + out->n)
 			continue;
-		*e = (struct entry_port){below.port[i], "", below.vlan, address, below.generic};
+		*e = (struct entry_port){
+			.port = below.port[i],
+			.vlan = below.vlan,
+			.address = address,
+			.generic = below.generic,
+			.strips_vlan = below.vlan && iface_strips_vlan(below.port[i].name),
+		};
 		memcpy(e->top, top->name, sizeof(e->top));
 		out->n++;
 	}
@@ -62,6 +73,8 @@ int xdp_find_entries(const struct xdp_ports *s, struct entries *out, struct reas
 		find_tops(s, a, &tops);
 		for (unsigned i = 0; i < tops.n; i++)
 			add_ports(out, &tops.at[i], a);
+		if (!a && s->cfg.interface && !tops.n) /* any link may get that name */
+			out->links = WATCHED_ALL;
 	}
 	if (out->n)
 		return 0;
@@ -91,15 +104,18 @@ void xdp_ports_note_arrival(struct xdp_ports *s, unsigned ifindex, uint8_t addre
 	set->n = 0;
 	for (unsigned i = 0; i < before.n; i++) /* without those that are gone */
 		(void)ifaces_add(set, before.at[i].index);
-	(void)ifaces_add(set, ifindex);
+	if (ifaces_add(set, ifindex))
+		s->follow_at = loop_now(s->l);
 }
 
 void xdp_ports_set_carriers(struct xdp_ports *s, const struct ifaces *carriers)
 {
 	s->carriers[0] = *carriers;
+	if (!s->follow_at)
+		s->follow_at = loop_now(s->l) + TICK_NS;
 }
 
 uint8_t xdp_ports_find_address(const struct xdp_ports *s, unsigned port)
 {
-	return s->ports.at[port].address;
+	return s->port[port].at.address;
 }

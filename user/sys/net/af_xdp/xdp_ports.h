@@ -3,8 +3,8 @@
  * The AF_XDP side of a storage node for as long as it runs: XDP on every network port where packets
  * for its address arrive (several below a bond, in a mesh, or for several addresses). It follows
  * the ports when they change: a card that is taken out and put back, other queues, another MTU. A
- * level that does not deliver packets is given up for the next lower one, in the end for the UDP
- * socket, and tried again later.
+ * level that loses or damages packets on a port is given up there for the next lower one, in the
+ * end for the UDP socket. None of this detaches the program.
  */
 #ifndef XBD_NET_XDP_PORTS_H
 #define XBD_NET_XDP_PORTS_H
@@ -19,15 +19,17 @@ struct xdp_ports_config {
 	struct addresses listen;
 	struct ifaces carriers; /* of an export: all that lead to a node */
 	struct xdp_config
-		port; /* for each port; port, top, vlan, listen, best, waits are set here */
+		port; /* for each port; prog, port, top, vlan, listen, best, waits are set here */
 	/* Packets come by another level or port now: the links of peers are not valid any more. */
 	void (*changed)(void *ctx);
 	/* Only the links are not valid any more: a queue belongs to another store now. */
 	void (*queues_changed)(void *ctx);
+	void (*routes_changed)(void *ctx); /* or links or addresses */
+	void (*looked)(void *ctx);	   /* twice a second */
 };
 
 /*
- * 0 = packets come by AF_XDP, or by UDP since that costs less. Negative errno: AF_XDP has failed,
+ * 0 = packets come by AF_XDP, or by UDP on purpose. Negative errno: AF_XDP has failed,
  * and why (256 bytes) gets one line; unless *out is NULL this is tried again, where that can help.
  */
 int xdp_ports_open(struct xdp_ports **out, struct loop *l, const struct xdp_ports_config *cfg,
@@ -46,6 +48,7 @@ struct xdp *xdp_ports_get(const struct xdp_ports *s, unsigned port);
 /* Steers a sender's packets to our sockets on all ports; flow NULL: leaves them to the kernel. */
 void xdp_ports_set_flow(struct xdp_ports *s, const struct peer_key *from,
 			const struct xbd_flow *flow);
+void xdp_ports_note_damage(struct xdp_ports *s, unsigned port, uint64_t packets);
 /* Calls xdp_ops.opened again for each open socket. */
 void xdp_ports_report_sockets(const struct xdp_ports *s);
 /* As the functions of xdp.h and store_entry.h, for all ports. s NULL = there are none, and nothing

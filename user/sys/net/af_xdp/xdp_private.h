@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Shared by xdp_ports.c, xdp.c, xdp_queue.c and xdp_send.c. */
+/* Shared by the files xdp*.c. */
 #ifndef XBD_NET_XDP_PRIVATE_H
 #define XBD_NET_XDP_PRIVATE_H
 
 #include "sys/io/loop_request.h"
+#include "sys/net/af_xdp/queue_share.h"
 #include "sys/net/af_xdp/store_entry.h"
 #include "sys/net/af_xdp/xdp.h"
 #include "sys/net/af_xdp/xdp_health.h"
@@ -18,9 +19,12 @@ struct xdp_queue {
 	struct xskq *q;
 	struct loop_request *poll;
 	uint16_t index;
-	uint64_t received;    /* frames */
-	uint64_t given_up_ns; /* another store is to have it: no frames come any more; 0 = ours */
+	uint64_t received;     /* frames */
+	uint64_t given_up_ns;  /* another store is to have it: no frames come any more; 0 = ours */
+	uint64_t given_before; /* xbd_queue.given when `received` was 0 */
 	struct queue_watch watch;
+	struct loss_watch loss;
+	struct silence_watch silence;
 };
 
 struct xdp {
@@ -38,34 +42,62 @@ struct xdp {
 	uint8_t sealed[XBD_BODY_MAX + sizeof(struct xbd_seal)]; /* on its way into a frame */
 
 	uint64_t wanted; /* queues that we were told to take, a bit each; 0 = a fair share */
-	uint32_t frames; /* of each queue */
+	uint32_t frames; /* see queue_frames() */
 	bool zerocopy, multibuf; /* sockets are opened so */
 	unsigned nqueues;
 	struct xdp_queue *queue[XBD_QUEUES_MAX];    /* those that are open ... */
 	struct xdp_queue *by_index[XBD_QUEUES_MAX]; /* ... and by number; NULL = not open */
 	uint64_t other_queue, other_queue_ns; /* packets that came on queues of others; when last */
 	uint64_t take_at, pause_ns;	      /* a queue could not be had: when to try again */
+	uint64_t chosen, follow_at;	      /* see queue_choose() */
+	uint32_t packets[XBD_QUEUES_MAX];     /* totals at the last such choice */
+};
+
+/* A network port below an interface that carries our packets. */
+struct entry_port {
+	struct iface port;
+	char top[IF_NAMESIZE];
+	uint16_t vlan;
+	uint8_t address; /* of xdp_ports_config.listen */
+	bool generic;
+	bool strips_vlan;
+};
+
+/* Where packets arrive. */
+struct entries {
+	unsigned n;
+	struct entry_port at[PORTS_MAX];
+	struct reason why; /* as in struct ports */
+	struct watched links;
 };
 
 /* XDP on one network port. */
 struct xdp_port {
+	struct entry_port at; /* port.index 0 = unused */
+	struct xdp_prog *prog;
 	struct xdp *xdp; /* NULL = packets from this port come by the UDP socket */
 	struct xdp_info info;
-	struct port_watch watch;
-	enum net_level best; /* that was allowed when it was opened */
-};
+	struct reason no_native; /* why prog is in generic mode */
+	bool was_attached;	 /* it is not attached a second time */
+	bool is_refused;	 /* nor tried again until the port changes */
 
-/* Where packets arrive: the ports below all interfaces that carry them. */
-struct entries {
-	unsigned n;
-	struct entry_port {
-		struct iface port;
-		char top[IF_NAMESIZE];
-		uint16_t vlan;
-		uint8_t address; /* of xdp_ports_config.listen */
-		bool generic;
-	} at[PORTS_MAX];
-	struct reason why; /* as in struct ports */
+	uint64_t open_at; /* when to try for program or sockets; 0 = never */
+	uint64_t asked_ns, opened_ns;
+	unsigned tries;
+	enum net_level best; /* that was allowed when the sockets were opened */
+
+	/* A level that has failed lately. Lasting faults are in prog->state. */
+	struct reason failed; /* "" = none has */
+	enum net_level lower;
+	struct level_retry retry;
+	uint32_t stalls;
+	uint64_t stalls_ns;
+
+	struct port_watch watch;
+	uint64_t watch_at; /* when it may query the kernel again */
+	uint64_t damaged;  /* packets by AF_XDP */
+	struct damage_watch damage;
+	struct xbd_port unblamed; /* prog->state before the damage was blamed on the port */
 };
 
 struct xdp_ports {
@@ -76,29 +108,42 @@ struct xdp_ports {
 	struct net_counters *count;
 	struct xbd_keyring keys;
 
-	/* as they were when they were opened last */
-	struct entries ports; /* each keeps its place; port.index 0 = none is there */
+	unsigned nports;
+	struct xdp_port port[PORTS_MAX]; /* each keeps its place */
+	struct reason why;		 /* why there are none */
+	struct reason why_above;	 /* as in struct ports */
 	unsigned last_arrival;
 	struct ifaces carriers[XBD_ADDRESSES_MAX]; /* of addresses that are on none of them */
-	struct xdp_port port[PORTS_MAX];
-	uint64_t opened_ns;
-	struct reason why; /* why there are none */
 
 	struct loop_timer timer;
-	uint64_t look_at;    /* when to look at the interfaces next */
-	uint64_t changed_ns; /* when the ports were first seen to differ; 0 = they do not */
-	uint64_t reopen_at;  /* the kernel had not released the old sockets yet; 0 = no need */
-	unsigned tries;
+	struct netlink_watch *watch; /* NULL = the interfaces are polled */
+	uint64_t look_at;	     /* of the checks that run twice a second */
+	uint64_t follow_at;	     /* when to look at the interfaces; 0 = nothing has changed */
 
-	enum net_level best;	  /* better levels have failed lately */
-	struct reason failed;	  /* how; "" = none has */
-	struct level_retry retry; /* when the better levels are tried again */
-	bool detached;		  /* somebody took our program off: it is not put back */
-	bool denied;		  /* for lack of rights, which does not change */
-
-	uint32_t *epoch;	    /* by shard: programs that are loaded later get these fences */
-	uint64_t closed[XBD_V_END]; /* counters of programs that are gone */
+	uint32_t *epoch;	    /* by shard: entries that are made later get these fences */
+	uint64_t closed[XBD_V_END]; /* counters of entries that are gone */
 };
+
+/* The loop turns at least that often: XDP tells by its last turn whether the daemon hangs. */
+#define TICK_NS (100 * NS_MS)
+
+/*
+ * One port, in xdp_port.c. xdp_port_open() gets program and sockets. Its error is 0 also if UDP is
+ * used on purpose. change: as for xdp_prog_attach().
+ */
+int xdp_port_open(struct xdp_ports *s, struct xdp_port *port, struct link_change *change);
+/* The port has other queues, or another MTU or VLAN; at NULL = it is not used any more. */
+void xdp_port_change(struct xdp_ports *s, struct xdp_port *port, const struct entry_port *at);
+/* At each tick; is_look: twice a second. True = its level or the reason may have changed. */
+bool xdp_port_tend(struct xdp_ports *s, struct xdp_port *port, bool is_look);
+
+/* Its self-check, in xdp_check.c. True = a level has failed or is allowed again. */
+bool xdp_port_check(struct xdp_ports *s, struct xdp_port *port, bool is_look);
+/* The best level that the port may use now. `why` explains any but the best of all. */
+enum net_level xdp_port_find_best(const struct xdp_ports *s, const struct xdp_port *port,
+				  struct reason *why);
+/* A zero-copy bind has dropped the link. */
+void xdp_port_note_drop(const struct xdp_ports *s, struct xdp_port *port);
 
 /* Where packets arrive now. 0, or negative errno and why there is no port. */
 int xdp_find_entries(const struct xdp_ports *s, struct entries *out, struct reason *why);
@@ -112,10 +157,7 @@ void xdp_close_queues(struct xdp *x);
 void xdp_receive_queue(struct xdp_queue *q);
 
 #define EACH_PORT(s, p)                                                                            \
-	for (struct xdp_port *p = (struct xdp_port *)(s)->port; p < (s)->port + (s)->ports.n; p++) \
+	for (struct xdp_port *p = (struct xdp_port *)(s)->port; p < (s)->port + (s)->nports; p++)  \
 		if (p->xdp)
-
-/* Somebody took our program off a port that is still there. */
-bool xdp_ports_is_detached(const struct xdp_ports *s);
 
 #endif

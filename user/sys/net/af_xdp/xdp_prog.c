@@ -2,36 +2,23 @@
 #include "sys/net/af_xdp/xdp_prog.h"
 
 #include <bpf/bpf.h>
-#include <errno.h>
-#include <linux/if_link.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
 #include <xdp/libxdp.h>
 
-#include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "sys/io/clofork.h"
 #include "sys/net/attach/attach.h"
-#include "sys/net/attach/pins.h"
 #include "sys/net/attach/programs.h"
 #include "sys/net/attach/rights.h"
 #include "sys/net/attach/shared.h"
-#include "sys/net/peer/address.h"
+#include "sys/net/netlink/steering.h"
 #include "xdp_node.skel.h"
-
-struct xdp_prog {
-	struct node_maps maps;
-	struct iface iface;
-	struct attachment hook;	 /* alone on the interface ... */
-	bool dispatched;	 /* ... or in its dispatcher */
-	uint32_t dispatcher;	 /* id of the one that we were seen in; 0 = none yet */
-	uint32_t flows;		 /* xbd_about.flows when we joined */
-	char pins[PIN_PATH_MAX]; /* directory, "" = none */
-};
 
 /* ---- the program itself ---- */
 
@@ -44,6 +31,25 @@ static struct xbd_about about_ours(void)
 				  .program = (uint64_t)len << 32 | crc32c(0, elf, len)};
 }
 
+static struct xbd_about read_about(const struct xdp_prog *x)
+{
+	struct xbd_about about = {0};
+	uint32_t zero = 0;
+
+	(void)bpf_map_lookup_elem(x->maps.fd[MAP_ABOUT], &zero, &about);
+	return about;
+}
+
+static int bind_state(struct xdp_prog *x, int prog_fd)
+{
+	LIBBPF_OPTS(bpf_map_create_opts, opts, .map_flags = BPF_F_MMAPABLE);
+
+	if (x->state_fd < 0)
+		x->state_fd = bpf_map_create(BPF_MAP_TYPE_ARRAY, XBD_PORT_MAP, sizeof(uint32_t),
+					     sizeof(struct xbd_port), 1, &opts);
+	return x->state_fd < 0 ? x->state_fd : bpf_prog_bind_map(prog_fd, x->state_fd, NULL);
+}
+
 /*
  * Takes the maps that a loaded program has brought along. By the map `about`, which the program
  * itself does not use, others find out what it is.
@@ -51,22 +57,14 @@ static struct xbd_about about_ours(void)
 static int label_program(struct xdp_prog *x, const struct xdp_node *skel)
 {
 	struct xbd_about about = about_ours();
+	int prog = bpf_program__fd(skel->progs.xbd_node);
 	uint32_t zero = 0;
 	int err = node_maps_of_object(&x->maps, skel->obj), fd = x->maps.fd[MAP_ABOUT];
 
 	if (!err)
-		err = bpf_prog_bind_map(bpf_program__fd(skel->progs.xbd_node), fd, NULL);
+		err = bpf_prog_bind_map(prog, fd, NULL) ?: bind_state(x, prog);
 	about.flows = shared_map_id(x->maps.fd[MAP_FLOWS]);
 	return err ? err : bpf_map_update_elem(fd, &zero, &about, BPF_ANY);
-}
-
-static uint32_t attached_flows(const struct xdp_prog *x)
-{
-	struct xbd_about about = {0};
-	uint32_t zero = 0;
-
-	(void)bpf_map_lookup_elem(x->maps.fd[MAP_ABOUT], &zero, &about);
-	return about.flows;
 }
 
 /* The program with the maps of x, if those are open. */
@@ -88,18 +86,11 @@ static int open_skeleton(const struct xdp_prog *x, struct xdp_node **skel)
 
 /* ---- in a dispatcher ---- */
 
-static bool is_native(unsigned ifindex)
-{
-	LIBBPF_OPTS(bpf_xdp_query_opts, opts);
-
-	return !bpf_xdp_query((int)ifindex, 0, &opts) && opts.attach_mode != XDP_ATTACHED_SKB;
-}
-
 /* A member of a dispatcher is a program of another type, which libxdp loads itself. */
-static int join_dispatcher(struct xdp_prog *x, bool native)
+static int join_dispatcher(struct xdp_prog *x)
 {
 	DECLARE_LIBXDP_OPTS(xdp_program_opts, opts, .prog_name = PROG_NODE);
-	enum xdp_attach_mode mode = native ? XDP_MODE_NATIVE : XDP_MODE_SKB;
+	enum xdp_attach_mode mode = x->is_native ? XDP_MODE_NATIVE : XDP_MODE_SKB;
 	struct xdp_program *p;
 	struct xdp_node *skel;
 	int err = open_skeleton(x, &skel);
@@ -110,8 +101,9 @@ static int join_dispatcher(struct xdp_prog *x, bool native)
 	p = xdp_program__create(&opts);
 	err = (int)libxdp_get_error(p);
 	if (!err) {
+		(void)xdp_program__set_xdp_frags_support(p,
+							 true); /* it ignores the section's name */
 		err = xdp_program__attach(p, (int)x->iface.index, mode, 0);
-		/* without a dispatcher, as libxdp may do it, the program would outlive us alone */
 		if (!err && (!find_dispatched(x->iface.index) || label_program(x, skel))) {
 			(void)xdp_program__detach(p, (int)x->iface.index, mode, 0);
 			err = -EOPNOTSUPP;
@@ -125,51 +117,84 @@ static int join_dispatcher(struct xdp_prog *x, bool native)
 /*
  * Behind a dispatcher of our own others can join us later. It takes a kernel that lets programs
  * replace functions of others, which libbpf finds out by loading one that is refused in a certain
- * way. Who may not look at the programs of others could neither share it nor take it off again.
+ * way. Without that, or a BPF file system, libxdp would attach the bare program. Generic XDP gets
+ * none, so that it ends with its daemons and leaves room for native XDP.
  */
-static bool start_dispatcher(struct xdp_prog *x, bool native)
+static bool start_dispatcher(struct xdp_prog *x)
 {
-	return !rights_missing(RIGHT(CAP_SYS_ADMIN)) &&
-	       libbpf_probe_bpf_prog_type(BPF_PROG_TYPE_EXT, NULL) == 1 &&
-	       !join_dispatcher(x, native);
+	return x->is_native && !rights_missing(RIGHT(CAP_SYS_ADMIN)) && pins_are_possible() &&
+	       libbpf_probe_bpf_prog_type(BPF_PROG_TYPE_EXT, NULL) == 1 && !join_dispatcher(x);
 }
 
-/* ---- the first daemon attaches it ---- */
+/* A process that may not open the program again must let it end. */
+static void keep_link(const struct xdp_prog *x)
+{
+	if (x->is_native && !rights_missing(RIGHT(CAP_SYS_ADMIN)))
+		(void)pins_keep_link(x->link);
+}
 
-static int start_program(struct xdp_prog *x, bool dispatcher, bool native, struct reason *why)
+/* ---- attaching ---- */
+
+/* Also before libxdp loads it again, since only this has the verifier's message. */
+static int load_program(struct xdp_prog *x, struct xdp_node **skel, struct reason *why)
+{
+	int err = open_skeleton(x, skel);
+
+	if (!err)
+		err = bpf_load_skeleton((*skel)->skeleton) ?: label_program(x, *skel);
+	if (!err)
+		return 0;
+	xdp_node__destroy(*skel);
+	return bpf_load_failed(err, "the XDP program", why);
+}
+
+static int attach_in_mode(struct xdp_prog *x, const struct xdp_node *skel, bool native,
+			  struct reason *why)
+{
+	struct attachment hook;
+	int err;
+
+	x->is_native = native;
+	if (start_dispatcher(x))
+		return 0;
+	err = attach_xdp(&hook, bpf_program__fd(skel->progs.xbd_node), &x->iface, native, why);
+	x->link = hook.link_fd;
+	if (!err)
+		keep_link(x);
+	return err;
+}
+
+static int start_program(struct xdp_prog *x, const struct xdp_wish *wish, struct reason *why)
 {
 	struct xdp_node *skel;
-	int err = open_skeleton(x, &skel);
+	int err = load_program(x, &skel, why);
 
-	if (!err) {
-		err = xdp_node__load(skel);
-		if (!err)
-			err = label_program(x, skel);
-	}
-	if (err) {
-		xdp_node__destroy(skel);
-		return bpf_load_failed(err, "the XDP program", why);
-	}
-	if (dispatcher) {
-		err = join_dispatcher(x, is_native(x->iface.index));
-		if (err)
-			EXPLAIN(why, XDP_DISPATCHER_CLOSED,
-				"cannot join the XDP programs on %s: %s (the kernel must allow "
-				"freplace)",
-				x->iface.name, xbd_strerror(err));
-		err = err ? -EBUSY : 0; /* nothing else can be attached while they are there */
-		x->dispatched = !err;
-	} else if (start_dispatcher(x, native)) {
-		x->dispatched = true;
-	} else {
-		err = attach_xdp(&x->hook, bpf_program__fd(skel->progs.xbd_node), &x->iface, native,
-				 why);
-	}
+	if (err)
+		return err;
+	err = wish->native ? attach_in_mode(x, skel, true, why) : -EOPNOTSUPP;
+	if (err && err != -EBUSY && err != -EPERM && wish->generic)
+		err = attach_in_mode(x, skel, false, why);
 	xdp_node__destroy(skel);
 	return err;
 }
 
-/* ---- the others join ---- */
+static int join_others(struct xdp_prog *x, struct reason *why)
+{
+	struct xdp_node *skel;
+	int err = load_program(x, &skel, why);
+
+	if (err)
+		return err;
+	xdp_node__destroy(skel);
+	err = join_dispatcher(x);
+	if (err)
+		EXPLAIN(why, XDP_DISPATCHER_CLOSED,
+			"cannot join the XDP programs on %s: %s (the kernel must allow freplace)",
+			x->iface.name, xbd_strerror(err));
+	return err ? -EBUSY : 0; /* nothing else can be attached while they are there */
+}
+
+/* ---- sharing ---- */
 
 static int replace_link(struct xdp_prog *x)
 {
@@ -178,9 +203,9 @@ static int replace_link(struct xdp_prog *x)
 
 	if (err)
 		return err;
-	err = xdp_node__load(skel);
+	err = bpf_load_skeleton(skel->skeleton);
 	if (!err)
-		err = bpf_link_update(x->hook.link_fd, bpf_program__fd(skel->progs.xbd_node), NULL);
+		err = bpf_link_update(x->link, bpf_program__fd(skel->progs.xbd_node), NULL);
 	if (!err)
 		err = label_program(x, skel);
 	xdp_node__destroy(skel);
@@ -190,9 +215,18 @@ static int replace_link(struct xdp_prog *x)
 /* The new one comes first: there is no moment without. */
 static int replace_member(struct xdp_prog *x, uint32_t old)
 {
-	int err = join_dispatcher(x, is_native(x->iface.index));
+	return join_dispatcher(x) ?: detach_member(x->iface.index, old);
+}
 
-	return err ? err : detach_member(x->iface.index, old);
+/* These drivers reset the port even then, so an older program that has all maps stays. */
+static bool should_replace(const struct xdp_prog *x, const struct xbd_about *theirs)
+{
+	char driver[32];
+
+	if (theirs->program == about_ours().program)
+		return false;
+	steering_driver(x->iface.name, driver, sizeof(driver));
+	return !theirs->flows || (strcmp(driver, "bnxt_en") != 0 && strcmp(driver, "igc") != 0);
 }
 
 static int explain_other_version(const struct xdp_prog *x, struct reason *why)
@@ -204,106 +238,165 @@ static int explain_other_version(const struct xdp_prog *x, struct reason *why)
 	return -EBUSY;
 }
 
-static int explain_mode(const struct xdp_prog *x, bool native, struct reason *why)
+static int open_state(struct xdp_prog *x, uint32_t id)
 {
-	EXPLAIN(why, NONE, "other stores on this machine use XDP on %s %s", x->iface.name,
-		native ? "in generic mode" : "in native mode");
-	return native ? -EOPNOTSUPP : -EBUSY;
+	int prog, err;
+
+	x->state_fd = shared_find_map(id, XBD_PORT_MAP);
+	if (x->state_fd >= 0)
+		return 0;
+	prog = bpf_prog_get_fd_by_id(id);
+	if (prog < 0)
+		return prog;
+	err = bind_state(x, prog);
+	close(prog);
+	return err;
 }
 
-static int share_program(struct xdp_prog *x, uint32_t id, bool native, struct reason *why)
+static int share_program(struct xdp_prog *x, uint32_t id, bool is_member,
+			 const struct xbd_endpoint *at, struct reason *why)
 {
-	struct xbd_about ours = about_ours(), theirs = {0};
-	uint32_t zero = 0;
-	int err = node_maps_of_program(&x->maps, id);
+	struct xbd_about theirs = {0};
 
-	if (!err)
-		err = bpf_map_lookup_elem(x->maps.fd[MAP_ABOUT], &zero, &theirs);
-	if (err || theirs.layout != ours.layout)
+	if (!node_maps_of_program(&x->maps, id))
+		theirs = read_about(x);
+	if (theirs.layout != XBD_MAPS_LAYOUT) {
+		node_maps_close(&x->maps);
+		if (is_member && prog_is_orphan(id, x->iface.index, at))
+			return join_others(x, why) ?: detach_member(x->iface.index, id);
 		return explain_other_version(x, why);
-	if (is_native(x->iface.index) != native)
-		return explain_mode(x, native, why);
-	if (!x->dispatched) {
-		x->hook.link_fd = shared_find_link(id, x->iface.index);
-		if (x->hook.link_fd < 0)
-			return explain_other_version(x, why);
 	}
+	if (!is_member)
+		x->link = clofork_set(shared_find_link(id, x->iface.index));
+	if ((!is_member && x->link < 0) || open_state(x, id))
+		return explain_other_version(x, why);
+	if (!is_member)
+		keep_link(x);
 	/* both versions work with these maps: it is no harm if the new one cannot be loaded */
-	if (theirs.program != ours.program)
-		(void)(x->dispatched ? replace_member(x, id) : replace_link(x));
+	if (should_replace(x, &theirs))
+		(void)(is_member ? replace_member(x, id) : replace_link(x));
 	return 0;
 }
 
-static int attach_or_share(struct xdp_prog *x, const struct xbd_endpoint *at, bool native,
-			   struct reason *why)
+static int explain_absence(const struct xdp_prog *x, struct reason *why)
 {
-	uint32_t there = find_xdp_prog(x->iface.index), member;
-	char name[BPF_OBJ_NAME_LEN] = "";
-
-	if (there && detach_dispatched(x->iface.index, at)) /* killed daemons' place in it */
-		there = find_xdp_prog(x->iface.index);
-	if (!there)
-		return start_program(x, false, native, why);
-	if (read_prog_name(there, name) == -EPERM) {
-		(void)rights_refused(-EPERM, "sharing the attached XDP program",
-				     RIGHT(CAP_SYS_ADMIN), why);
-		return -EBUSY; /* not for good: whoever attached it may leave */
-	}
-	if (!strcmp(name, PROG_NODE))
-		return share_program(x, there, native, why);
-	member = find_dispatched(x->iface.index);
-	x->dispatched = member != 0;
-	if (member)
-		return share_program(x, member, native, why);
-	if (!has_dispatcher(x->iface.index))
-		return explain_occupied(&x->iface, there, why);
-	return start_program(x, true, native, why);
+	EXPLAIN(why, BPF_DETACHED, "the XDP program was detached from %s", x->iface.name);
+	return XDP_NOT_ATTACHED;
 }
 
-int xdp_prog_attach(struct xdp_prog **out, const struct iface *iface, const struct xbd_endpoint *at,
-		    bool native, struct reason *why)
+static int attach_or_share(struct xdp_prog *x, const struct xdp_wish *wish,
+			   const struct xbd_endpoint *at, struct reason *why)
+{
+	bool may_attach = wish->native || wish->generic;
+	char name[BPF_OBJ_NAME_LEN] = "";
+	struct link_info link;
+	uint32_t member;
+
+	if (link_read(x->iface.index, &link))
+		return FAIL_WITH(why, -ENODEV, "%s does not exist", x->iface.name);
+	if (!link.xdp_id)
+		return may_attach ? start_program(x, wish, why) : explain_absence(x, why);
+	x->is_native = !link.is_xdp_generic;
+	if (read_prog_name(link.xdp_id, name) == -EPERM) {
+		EXPLAIN(why, BPF_NO_CAPABILITY,
+			"sharing the XDP program on %s needs CAP_SYS_ADMIN or its owner: start the "
+			"unit xbd-host, or \"xbd host serve\"",
+			x->iface.name);
+		return -EBUSY; /* not for good: the owner may start */
+	}
+	if (!strcmp(name, PROG_NODE))
+		return share_program(x, link.xdp_id, false, at, why);
+	member = find_dispatched(x->iface.index);
+	if (member)
+		return share_program(x, member, true, at, why);
+	if (!has_dispatcher(x->iface.index))
+		return explain_occupied(&x->iface, link.xdp_id, why);
+	return may_attach ? join_others(x, why) : explain_absence(x, why);
+}
+
+struct xdp_prog *xdp_prog_new(const struct iface *iface)
 {
 	struct rlimit unlimited = {RLIM_INFINITY, RLIM_INFINITY};
-	struct xdp_prog *x = calloc(1, sizeof(*x));
-	int err;
+	struct xdp_prog *x = malloc(sizeof(*x));
 
 	if (!x)
-		return -ENOMEM;
+		return NULL;
 	bpf_be_silent();
 	/* refused without CAP_SYS_RESOURCE; only old kernels or missing CAP_IPC_LOCK need it */
 	(void)setrlimit(RLIMIT_MEMLOCK, &unlimited);
-	x->hook = ATTACHMENT_NONE;
-	x->iface = *iface;
+	*x = (struct xdp_prog){.iface = *iface, .link = -1, .state_fd = -1};
 	node_maps_init(&x->maps);
-	err = attach_or_share(x, at, native, why);
-	if (err) {
-		xdp_prog_leave(x, false);
-		return err;
-	}
-	x->flows = attached_flows(x);
-	*out = x;
+	return x;
+}
+
+int xdp_prog_finish(struct xdp_prog *x)
+{
+	void *p = mmap(NULL, sizeof(*x->state), PROT_READ | PROT_WRITE, MAP_SHARED, x->state_fd, 0);
+
+	if (p == MAP_FAILED)
+		return -errno;
+	x->state = p;
+	x->flows = read_about(x).flows;
+	if (x->link < 0)
+		(void)xdp_prog_attached(x);
 	return 0;
 }
 
-void xdp_prog_leave(struct xdp_prog *x, bool last)
+static int attach_locked(struct xdp_prog **out, const struct xdp_wish *wish,
+			 const struct xbd_endpoint *at, bool waits, struct reason *why)
+{
+	int lock = shared_lock(waits ? SHARED_LOCK_LONG_MS : 0), err;
+	struct xdp_prog *x;
+
+	if (lock < 0)
+		return FAIL_WITH(why, waits ? -EBUSY : XDP_PENDING,
+				 "another process is changing the XDP program on %s",
+				 wish->iface.name);
+	x = xdp_prog_new(&wish->iface);
+	err = x ? attach_or_share(x, wish, at ?: &(struct xbd_endpoint){0}, why)
+		: FAIL_WITH(why, -ENOMEM, "out of memory");
+	if (!err && (err = xdp_prog_finish(x)))
+		EXPLAIN(why, NONE, "cannot use the maps of the XDP program on %s: %s",
+			wish->iface.name, xbd_strerror(err));
+	shared_unlock(lock);
+	if (err)
+		xdp_prog_close(x);
+	else
+		*out = x;
+	return err;
+}
+
+int xdp_prog_attach(struct xdp_prog **out, const struct xdp_wish *wish,
+		    const struct xbd_endpoint *at, struct link_change *change, struct reason *why)
+{
+	bool may_reset = change && wish->native && !rights_missing(RIGHTS_BPF) &&
+			 !find_xdp_prog(wish->iface.index);
+	int err;
+
+	*why = (struct reason){0};
+	if (may_reset && !link_change_begin(change, wish->iface.index)) {
+		EXPLAIN(why, XDP_PAUSED,
+			"%s is left alone, because another member of its bond has not come back",
+			wish->iface.name);
+		return XDP_NOT_ATTACHED;
+	}
+	err = attach_locked(out, wish, at, change, why);
+	if (may_reset)
+		link_change_end(change);
+	return err;
+}
+
+void xdp_prog_close(struct xdp_prog *x)
 {
 	if (!x)
 		return;
-	if (last && x->pins[0])
-		(void)pins_remove(x->pins);
-	if (last && x->dispatched)
-		(void)detach_dispatched(x->iface.index, NULL);
-	if (last)
-		attachment_close(&x->hook);
-	else
-		clofork_close(x->hook.link_fd);
+	if (x->state)
+		munmap(x->state, sizeof(*x->state));
+	if (x->state_fd >= 0)
+		close(x->state_fd);
+	clofork_close(x->link);
 	node_maps_close(&x->maps);
 	free(x);
-}
-
-const struct node_maps *xdp_prog_maps(const struct xdp_prog *x)
-{
-	return &x->maps;
 }
 
 /* Is that the program with our maps? */
@@ -317,33 +410,31 @@ static bool has_our_maps(const struct xdp_prog *x, uint32_t prog_id)
 	return same;
 }
 
-/* A program that joins or leaves a dispatcher puts a new one in its place: only then this function
- * looks into it. */
+/*
+ * A program that joins or leaves a dispatcher puts a new one in its place: only then this function
+ * looks into it. The owner does that for its daemons, which may lack the rights.
+ */
 bool xdp_prog_attached(struct xdp_prog *x)
 {
-	uint32_t there = 0;
+	uint32_t there;
 
-	if (!x->dispatched)
-		return attachment_is_active(&x->hook);
-	there = find_xdp_prog(x->iface.index);
-	if (!there)
+	if (x->state->released_ns == XBD_PORT_DETACHED)
 		return false;
-	if (there == x->dispatcher)
-		return true;
+	if (x->link >= 0)
+		return shared_link_is_attached(x->link);
+	there = find_xdp_prog(x->iface.index);
+	if (!there || there == x->dispatcher || x->is_from_owner)
+		return there;
 	if (!has_our_maps(x, find_dispatched(x->iface.index)))
 		return false;
+	find_member_ahead(x->iface.index, x->state->ahead, sizeof(x->state->ahead));
 	x->dispatcher = there;
 	return true;
 }
 
 bool xdp_prog_lost_maps(const struct xdp_prog *x)
 {
-	return attached_flows(x) != x->flows;
-}
-
-bool xdp_prog_dispatched(const struct xdp_prog *x)
-{
-	return x->dispatched;
+	return read_about(x).flows != x->flows;
 }
 
 int xdp_prog_pin(struct xdp_prog *x, const char *dir)
@@ -354,4 +445,11 @@ int xdp_prog_pin(struct xdp_prog *x, const char *dir)
 	if (!err)
 		snprintf(x->pins, sizeof(x->pins), "%s", dir);
 	return err;
+}
+
+void xdp_prog_unpin(struct xdp_prog *x)
+{
+	if (x->pins[0])
+		(void)pins_remove(x->pins);
+	x->pins[0] = 0;
 }

@@ -10,11 +10,13 @@
 #include "base/assert.h"
 #include "sys/net/af_xdp/frame.h"
 #include "sys/net/af_xdp/xdp_private.h"
+#include "sys/net/netlink/link.h"
 
 #define DRAIN_NS     (50 * NS_MS)  /* by then all frames that were on their way have come */
 #define STEERING_NS  (10 * NS_S)   /* so long a packet on another queue is worth a word */
 #define PAUSE_MIN_NS (100 * NS_MS) /* between attempts to open a queue that others hold */
 #define PAUSE_MAX_NS (10 * NS_S)
+#define FOLLOW_NS    NS_S /* between exchanges of a socket for one on a busier queue */
 
 static void on_frames(void *ctx, struct xbd_packet *frames, unsigned count, uint32_t copied)
 {
@@ -25,7 +27,8 @@ static void on_frames(void *ctx, struct xbd_packet *frames, unsigned count, uint
 	unsigned left = frame_parse(frames, count, x->scope, &arrival, sources);
 
 	x->count->copied_bytes += copied;
-	x->count->verdict[XBD_V_SHORT] += count - left;
+	if (left != count)
+		x->ops->truncated(x->ctx, x->number, count - left);
 	q->received += count;
 	x->ops->rx(x->ctx, frames, left);
 }
@@ -65,8 +68,22 @@ void xdp_close_queues(struct xdp *x)
 		close_queue(x->queue[x->nqueues - 1]);
 }
 
+static uint64_t count_given(const struct xdp_queue *q)
+{
+	return store_entry_queue(q->x->entry, q->index).given;
+}
+
+/* The program's counter is older than the socket. */
+static void reset_watches(struct xdp_queue *q)
+{
+	q->given_before = count_given(q) - q->received;
+	q->watch = (struct queue_watch){0};
+	q->loss = (struct loss_watch){.received = q->received};
+}
+
 static int start_queue(struct xdp_queue *q)
 {
+	reset_watches(q);
 	/* an error is permanent: the interface is gone, and the UDP socket remains */
 	q->poll = loop_request_poll(q->x->l, xskq_fd(q->q), POLLERR | POLLNVAL, on_readable, q);
 	if (!q->poll)
@@ -75,12 +92,22 @@ static int start_queue(struct xdp_queue *q)
 	return store_entry_take_queue(q->x->entry, q->index, xskq_fd(q->q));
 }
 
+/* Queues that node.queues names get all frames. */
+static uint32_t choose_frames(const struct xdp *x)
+{
+	if (x->zerocopy)
+		return xskq_zerocopy_frames(x->frames, iface_ring_size(x->port.name));
+	return queue_frames(
+		x->frames,
+		x->wanted ? 1 : (uint32_t)__builtin_popcountll(store_entry_share(x->entry)));
+}
+
 static int open_queue(struct xdp *x, uint32_t index, bool waits)
 {
 	struct xskq_config cfg = {
 		.interface = x->port.name,
 		.queue = index,
-		.frames = x->frames,
+		.frames = choose_frames(x),
 		.zerocopy = x->zerocopy,
 		.multibuf = x->multibuf,
 		.waits = waits,
@@ -101,9 +128,31 @@ static int open_queue(struct xdp *x, uint32_t index, bool waits)
 	return err;
 }
 
+/* The queues that are to have a socket now. */
+static uint64_t choose_queues(struct xdp *x)
+{
+	uint64_t share = store_entry_share(x->entry), now = loop_now(x->l);
+	uint32_t packets[XBD_QUEUES_MAX];
+	bool is_due = x->chosen && now >= x->follow_at;
+
+	if (x->wanted || __builtin_popcountll(share) <= (int)QUEUES_SOCKETS)
+		return x->chosen = share;
+	if (is_due || !x->chosen) {
+		for (uint32_t i = 0; i < XBD_QUEUES_MAX; i++) {
+			struct xbd_queue q = store_entry_queue(x->entry, i);
+			uint32_t total = (uint32_t)q.given + q.missed;
+
+			packets[i] = total - x->packets[i];
+			x->packets[i] = total;
+		}
+		x->follow_at = now + FOLLOW_NS;
+	}
+	return x->chosen = queue_choose(share, x->chosen, is_due ? packets : NULL);
+}
+
 int xdp_take_queues(struct xdp *x, bool waits)
 {
-	uint64_t mine = store_entry_share(x->entry);
+	uint64_t mine = choose_queues(x);
 	int busy = 0;
 
 	for (uint32_t i = 0; i < XBD_QUEUES_MAX; i++) {
@@ -126,10 +175,10 @@ static void give_up_queue(struct xdp_queue *q)
 
 static void take_back_queue(struct xdp_queue *q)
 {
-	if (store_entry_take_queue(q->x->entry, q->index, xskq_fd(q->q)))
-		return;
-	q->given_up_ns = 0;
-	q->watch = (struct queue_watch){0};
+	xdp_receive_queue(q);
+	reset_watches(q);
+	if (!store_entry_take_queue(q->x->entry, q->index, xskq_fd(q->q)))
+		q->given_up_ns = 0;
 }
 
 static void try_to_take(struct xdp *x)
@@ -148,7 +197,7 @@ static void try_to_take(struct xdp *x)
 
 bool xdp_share_queues(struct xdp *x)
 {
-	uint64_t now = loop_now(x->l), mine = store_entry_share(x->entry);
+	uint64_t now = loop_now(x->l), mine = choose_queues(x);
 	bool gave_up = false;
 
 	for (unsigned i = x->nqueues; i-- > 0;) {
@@ -176,9 +225,39 @@ bool xdp_is_stuck(struct xdp *x)
 	for (unsigned i = 0; i < x->nqueues; i++) {
 		struct xdp_queue *q = x->queue[i];
 
-		if (!q->given_up_ns &&
-		    queue_is_stuck(&q->watch, now, store_entry_queue(x->entry, q->index).given,
-				   q->received))
+		if (!q->given_up_ns && queue_is_stuck(&q->watch, now, count_given(q), q->received))
+			return true;
+	}
+	return false;
+}
+
+uint64_t xdp_count_lost(struct xdp *x)
+{
+	uint64_t lost = 0;
+
+	for (unsigned i = 0; i < x->nqueues; i++) {
+		struct xdp_queue *q = x->queue[i];
+		bool is_short = q->loss.given > q->received;
+
+		if (q->given_up_ns || (is_short && xskq_ready(q->q)))
+			continue;
+		lost += queue_count_lost(&q->loss, count_given(q) - q->given_before, q->received,
+					 is_short ? xskq_overflows(q->q) : q->loss.overflows);
+	}
+	return lost;
+}
+
+bool xdp_is_deaf(struct xdp *x)
+{
+	struct link_info link = {0};
+
+	for (unsigned i = 0; x->zerocopy && i < x->nqueues; i++) {
+		struct xdp_queue *q = x->queue[i];
+		uint64_t seen = store_entry_queue(x->entry, q->index).seen;
+
+		if (!link.index && queue_is_suspect(&q->silence, seen))
+			(void)link_read(x->port.index, &link);
+		if (queue_is_deaf(&q->silence, seen, link.rx_missed))
 			return true;
 	}
 	return false;

@@ -88,7 +88,7 @@ static void hide_from_children(const struct xskq *q)
 static int make_socket(struct xskq *q, const struct xskq_config *cfg)
 {
 	struct xsk_socket_config sc = {
-		.rx_size = q->frames / 2,
+		.rx_size = q->frames / 2, /* less than the buffers: see xskq_overflows() */
 		.tx_size = q->frames / 4,
 		.libxdp_flags = XSK_LIBXDP_FLAGS__INHIBIT_PROG_LOAD,
 		.bind_flags =
@@ -111,7 +111,7 @@ static int make_socket(struct xskq *q, const struct xskq_config *cfg)
 	return 0;
 }
 
-/* Three quarters of the frames receive; the kernel has them from the start. */
+/* Three quarters of the frames receive. A zero-copy driver takes its buffers inside bind(). */
 static void give_all_frames(struct xskq *q)
 {
 	uint32_t n = q->frames / 4 * 3, at, got = xsk_ring_prod__reserve(&q->fill, n, &at);
@@ -145,15 +145,16 @@ int xskq_open(struct xskq **out, const struct xskq_config *cfg)
 	q->frames = cfg->frames;
 	q->multibuf = cfg->multibuf;
 	err = make_umem(q, cfg->zerocopy);
-	if (!err)
+	if (!err) {
+		give_all_frames(q);
 		err = make_socket(q, cfg);
+	}
 	if (!err)
 		err = init_tx(q);
 	if (err) {
 		xskq_close(q);
 		return err;
 	}
-	give_all_frames(q);
 	*out = q;
 	return 0;
 }
@@ -177,6 +178,21 @@ void xskq_close(struct xskq *q)
 int xskq_fd(const struct xskq *q)
 {
 	return q->fd;
+}
+
+uint64_t xskq_overflows(const struct xskq *q)
+{
+	struct xdp_statistics s = {0};
+
+	(void)getsockopt(q->fd, SOL_XDP, XDP_STATISTICS, &s, &(socklen_t){sizeof(s)});
+	return s.rx_ring_full + s.rx_fill_ring_empty_descs;
+}
+
+uint32_t xskq_zerocopy_frames(uint32_t frames, uint32_t nic_ring)
+{
+	while (frames / 4 < nic_ring)
+		frames *= 2;
+	return frames;
 }
 
 bool xskq_ready(struct xskq *q)

@@ -38,6 +38,10 @@ struct xskq_config {
 int xskq_open(struct xskq **out, const struct xskq_config *cfg);
 void xskq_close(struct xskq *q);
 int xskq_fd(const struct xskq *q);
+/* Rises when frames are dropped because the process has not kept up. */
+uint64_t xskq_overflows(const struct xskq *q);
+/* At least `frames`, and enough to fill both the NIC's ring and the socket's. */
+uint32_t xskq_zerocopy_frames(uint32_t frames, uint32_t nic_ring);
 
 /* Hands over at most `budget` frames, XSK_BATCH at a time, valid during the call of rx. Returns
  * their number. */

@@ -2,6 +2,7 @@
 #include "sys/net/attach/attach.h"
 
 #include <bpf/bpf.h>
+#include <bpf/libbpf.h>
 #include <errno.h>
 #include <linux/if_link.h>
 #include <stdio.h>
@@ -61,20 +62,35 @@ int attach_tc(struct attachment *a, int prog_fd, const struct iface *iface,
 	return err;
 }
 
+/* A link loses the driver's explanation. The same request by netlink fails too, but has it. */
+static void query_refusal(int prog_fd, const struct iface *iface, int err, char *text, size_t size)
+{
+	const uint32_t flags = XDP_FLAGS_DRV_MODE | XDP_FLAGS_UPDATE_IF_NOEXIST;
+
+	bpf_take_refusal(text, size);
+	if ((err == -EINVAL || err == -EOPNOTSUPP || err == -ERANGE) &&
+	    !bpf_xdp_attach((int)iface->index, prog_fd, flags, NULL))
+		(void)bpf_xdp_detach((int)iface->index, XDP_FLAGS_DRV_MODE, NULL);
+	bpf_take_refusal(text, size);
+}
+
 int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, bool native,
 	       struct reason *why)
 {
 	LIBBPF_OPTS(bpf_link_create_opts, opts,
 		    .flags = native ? XDP_FLAGS_DRV_MODE : XDP_FLAGS_SKB_MODE);
 	int fd = bpf_link_create(prog_fd, (int)iface->index, BPF_XDP, &opts);
+	char refusal[128] = "";
 
 	*a = ATTACHMENT_NONE;
 	if (fd >= 0) {
 		a->link_fd = clofork_set(fd);
 		return 0;
 	}
+	if (native)
+		query_refusal(prog_fd, iface, fd, refusal, sizeof(refusal));
 	EXPLAIN(why, NONE, "%s XDP on %s: %s", native ? "native" : "generic", iface->name,
-		xbd_strerror(fd));
+		refusal[0] ? refusal : xbd_strerror(fd));
 	return fd;
 }
 
@@ -113,4 +129,13 @@ bool attachment_is_active(const struct attachment *a)
 		return exports_is_entered(&a->entry);
 	return a->filter.ifindex ? clsact_attached(&a->filter)
 				 : shared_link_is_attached(a->link_fd);
+}
+
+uint32_t attachment_find_ahead(const struct attachment *a, unsigned ifindex, enum tcx_side side)
+{
+	struct bpf_link_info link = {0}; /* stays zero for a filter */
+	uint32_t len = sizeof(link);
+
+	(void)bpf_obj_get_info_by_fd(a->entry.link >= 0 ? a->entry.link : a->link_fd, &link, &len);
+	return link.type == BPF_LINK_TYPE_XDP ? 0 : find_tcx_ahead(ifindex, side, link.prog_id);
 }

@@ -37,5 +37,7 @@ int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, boo
 void attachment_close(struct attachment *a);
 /* False once another process has detached the program. */
 bool attachment_is_active(const struct attachment *a);
+/* A tcx program that runs before it; 0 = none. */
+uint32_t attachment_find_ahead(const struct attachment *a, unsigned ifindex, enum tcx_side side);
 
 #endif

@@ -4,6 +4,7 @@
 #include <bpf/bpf.h>
 #include <errno.h>
 #include <net/if.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "sys/net/attach/attach.h"
@@ -63,12 +64,49 @@ static void report_program(void *ctx, const char *program)
 	d->report(d->ctx, program, d->interface);
 }
 
+/* Tells the daemons, which do not poll the interface. */
+static void mark_detached(uint32_t prog_id)
+{
+	int fd = shared_find_map(prog_id, XBD_PORT_MAP);
+	const uint32_t zero = 0;
+	struct xbd_port state;
+
+	if (fd < 0)
+		return;
+	if (!bpf_map_lookup_elem(fd, &zero, &state)) {
+		state.released_ns = XBD_PORT_DETACHED;
+		(void)bpf_map_update_elem(fd, &zero, &state, BPF_ANY);
+	}
+	close(fd);
+}
+
+int net_detach_node_program(unsigned ifindex)
+{
+	uint32_t id = find_xdp_prog(ifindex), member;
+	char name[BPF_OBJ_NAME_LEN] = "";
+	int n = id ? read_prog_name(id, name) : 0;
+
+	if (!id || n)
+		return n;
+	member = find_dispatched(ifindex);
+	if (!member && strcmp(name, PROG_NODE) != 0)
+		return 0;
+	mark_detached(member ?: id);
+	n = member ? detach_member(ifindex, member) ?: 1 : break_links(id, ifindex);
+	pins_remove_defunct();
+	return n;
+}
+
 static int detach_from(struct detach *d, const struct if_nameindex *i)
 {
 	uint32_t ids[PROGS_MAX];
-	int found = find_programs(i->if_index, ids), n;
+	int n = net_detach_node_program(i->if_index), found = find_programs(i->if_index, ids);
 
 	d->interface = i->if_name;
+	if (n < 0)
+		return n;
+	if (n)
+		report_program(d, PROG_NODE);
 	for (int k = 0; k < found; k++) {
 		char name[BPF_OBJ_NAME_LEN];
 		int err = read_prog_name(ids[k], name);
@@ -83,8 +121,6 @@ static int detach_from(struct detach *d, const struct if_nameindex *i)
 		if (n)
 			report_program(d, name);
 	}
-	if (found > 0 && detach_dispatched(i->if_index, NULL))
-		report_program(d, PROG_NODE);
 	for (enum tcx_side side = TCX_INGRESS; side <= TCX_EGRESS; side++)
 		(void)detach_filters(i->if_index, side, NULL, report_program, d);
 	return found < 0 ? found : 0;
@@ -116,13 +152,9 @@ void net_detach_orphans(const struct sockaddr_storage *listen)
 	bpf_be_silent();
 	lock = shared_lock(SHARED_LOCK_SHORT_MS);
 	list = if_nameindex();
-	for (struct if_nameindex *i = list; i && i->if_index; i++) {
-		/* Without the lock, a store may join the program between check and detach. */
-		if (lock >= 0 && find_xdp_prog(i->if_index))
-			(void)detach_dispatched(i->if_index, &at);
+	for (struct if_nameindex *i = list; i && i->if_index; i++)
 		for (enum tcx_side side = TCX_INGRESS; side <= TCX_EGRESS; side++)
 			(void)detach_filters(i->if_index, side, &at, NULL, NULL);
-	}
 	if (list)
 		if_freenameindex(list);
 	shared_unlock(lock);

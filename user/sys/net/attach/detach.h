@@ -12,9 +12,11 @@
  * only root may look. */
 int net_detach_programs(void (*report)(void *ctx, const char *program, const char *interface),
 			void *ctx);
+/* Only the storage nodes' program. 1, 0 = it is not there, or negative errno. */
+int net_detach_node_program(unsigned ifindex);
 /*
- * Take off what killed processes left. The caller has just bound a UDP socket to `listen`: the
- * kernel would go on running these programs on its packets.
+ * Take off the TC filters that killed processes left. The caller has just bound a UDP socket to
+ * `listen`: the kernel would go on running these programs on its packets.
  */
 void net_detach_orphans(const struct sockaddr_storage *listen);
 /* Remove the pinned maps that a killed daemon left in its pin directory. Returns their number. */

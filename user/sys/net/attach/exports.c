@@ -15,6 +15,7 @@
 #include "sys/io/clofork.h"
 #include "sys/net/attach/fd_offer.h"
 #include "sys/net/attach/programs.h"
+#include "sys/net/attach/rights.h"
 #include "sys/net/attach/shared.h"
 #include "sys/net/peer/address.h"
 
@@ -100,7 +101,7 @@ static struct exports_bpf *load_shared(enum exports_hook hook, const struct expo
 		err = bpf_map__reuse_fd(skel->maps.by_port_1, e->by_port)
 			      ?: bpf_map__reuse_fd(skel->maps.exports_1, e->exports);
 	if (!err)
-		err = exports_bpf__load(skel);
+		err = bpf_load_skeleton(skel->skeleton);
 	if (!err) /* the program does not use this map, but others find it there */
 		err = bpf_prog_bind_map(program_of(skel, hook), bpf_map__fd(skel->maps.exports_1),
 					NULL);

@@ -26,16 +26,24 @@
 struct fd_offer {
 	int listener;
 	int fds[OFFER_FDS];
+	fd_serve_fn *serve; /* NULL = it sends `fds` */
+	void *ctx;
 	pthread_t thread;
 };
 
-static bool is_trusted(int connection)
+enum trust { SAME_USER, ANY_USER, ROOT };
+
+static bool is_trusted(int connection, enum trust trust)
 {
 	struct ucred peer;
 	socklen_t len = sizeof(peer);
 
-	return !getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &len) &&
-	       peer.uid == geteuid() && rights_are_held_by(peer.pid, RIGHTS_BPF);
+	if (getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &len))
+		return false;
+	if (trust == ROOT) /* a sandbox may hide its process */
+		return peer.uid == 0;
+	return (trust == ANY_USER || peer.uid == geteuid()) &&
+	       rights_are_held_by(peer.pid, RIGHTS_BPF);
 }
 
 static int open_socket(void)
@@ -55,9 +63,11 @@ static void *serve(void *arg)
 
 	while (poll(&p, 1, -1) < 0 || p.revents == POLLIN) {
 		int fd = clofork_set(accept4(o->listener, NULL, NULL, SOCK_CLOEXEC));
-		bool trusted = fd >= 0 && is_trusted(fd);
+		bool trusted = fd >= 0 && is_trusted(fd, o->serve ? ANY_USER : SAME_USER);
 
-		for (unsigned i = 0; trusted && i < OFFER_FDS; i++)
+		if (trusted && o->serve)
+			o->serve(o->ctx, fd);
+		for (unsigned i = 0; trusted && !o->serve && i < OFFER_FDS; i++)
 			(void)unix_send(fd, "", 1, o->fds[i]);
 		clofork_close(fd);
 		if (!trusted) /* other users must not be able to keep this thread busy */
@@ -82,7 +92,7 @@ static int start_thread(struct fd_offer *o)
 	return -err;
 }
 
-struct fd_offer *fd_offer_open(const char *topic, const int fds[OFFER_FDS])
+static struct fd_offer *open_offer(const char *topic, const struct fd_offer *content)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	unsigned long long suffix;
@@ -94,7 +104,7 @@ struct fd_offer *fd_offer_open(const char *topic, const int fds[OFFER_FDS])
 	o = malloc(sizeof(*o));
 	if (!o)
 		return NULL;
-	memcpy(o->fds, fds, sizeof(o->fds));
+	*o = *content;
 	o->listener = open_socket();
 	if (o->listener >= 0 && !bind(o->listener, (struct sockaddr *)&sa, address_len(&sa)) &&
 	    !listen(o->listener, SOMAXCONN) && !start_thread(o))
@@ -102,6 +112,19 @@ struct fd_offer *fd_offer_open(const char *topic, const int fds[OFFER_FDS])
 	clofork_close(o->listener);
 	free(o);
 	return NULL;
+}
+
+struct fd_offer *fd_offer_open(const char *topic, const int fds[OFFER_FDS])
+{
+	struct fd_offer content = {0};
+
+	memcpy(content.fds, fds, sizeof(content.fds));
+	return open_offer(topic, &content);
+}
+
+struct fd_offer *fd_service_open(const char *topic, fd_serve_fn *fn, void *ctx)
+{
+	return open_offer(topic, &(struct fd_offer){.serve = fn, .ctx = ctx});
 }
 
 void fd_offer_close(struct fd_offer *o)
@@ -114,63 +137,105 @@ void fd_offer_close(struct fd_offer *o)
 	free(o);
 }
 
-/* A descriptor or negative errno. */
-static int receive_fd(int connection)
+int fd_offer_receive(int connection, void *data, size_t size, int *fd)
 {
 	struct pollfd p = {.fd = connection, .events = POLLIN};
+	struct iovec iov = {.iov_base = data, .iov_len = size};
 	union unix_control control;
-	struct msghdr m = {.msg_control = &control, .msg_controllen = sizeof(control)};
-	int fd;
+	struct msghdr m = {.msg_iov = &iov,
+			   .msg_iovlen = 1,
+			   .msg_control = &control,
+			   .msg_controllen = sizeof(control)};
+	ssize_t len;
 
+	*fd = -1;
 	if (poll(&p, 1, REPLY_MS) <= 0)
 		return -ETIMEDOUT;
-	if (recvmsg(connection, &m, MSG_CMSG_CLOEXEC) < 0 || !unix_take_fds(&m, &fd, 1))
-		return -ECONNRESET;
-	return fd;
+	len = recvmsg(connection, &m, MSG_CMSG_CLOEXEC);
+	if (len >= 0)
+		(void)unix_take_fds(&m, fd, 1);
+	if (len == (ssize_t)size)
+		return 0;
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
+	return -ECONNRESET;
 }
 
-static int fetch(const struct sockaddr_un *sa, int fds[OFFER_FDS])
+static FILE *list_sockets(void)
 {
-	int fd = open_socket(), err = 0;
-	unsigned n = 0;
-
-	if (fd < 0 || connect(fd, (const struct sockaddr *)sa, address_len(sa)) || !is_trusted(fd))
-		err = -ECONNREFUSED;
-	while (!err && n < OFFER_FDS) {
-		fds[n] = receive_fd(fd);
-		if (fds[n] < 0)
-			err = fds[n];
-		else
-			n++;
-	}
-	while (err && n)
-		close(fds[--n]);
-	clofork_close(fd);
-	return err;
+	return fopen("/proc/thread-self/net/unix", "re");
 }
 
-bool fd_offer_find(const char *topic, fd_offer_fn *take, void *ctx)
+/* A connection to the next trusted offer in the list, or -ENOENT. */
+static int connect_next(FILE *sockets, const char *topic, enum trust trust)
 {
-	FILE *sockets = fopen("/proc/thread-self/net/unix", "re");
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	char line[256], prefix[sizeof(sa.sun_path)];
-	unsigned timeouts = 0;
-	bool found = false;
 
-	if (!sockets)
-		return false;
 	snprintf(prefix, sizeof(prefix), PREFIX, topic);
-	while (!found && timeouts < TIMEOUTS_MAX && fgets(line, sizeof(line), sockets)) {
-		int fds[OFFER_FDS], err;
+	while (fgets(line, sizeof(line), sockets)) {
+		int fd;
 
 		/* The fourth column has the flag of a listening socket. */
 		if (sscanf(line, "%*s %*s %*s 00010000 %*s %*s %*s @%106s", sa.sun_path + 1) != 1 ||
 		    strncmp(sa.sun_path + 1, prefix, strlen(prefix)) != 0)
 			continue;
-		err = fetch(&sa, fds);
+		fd = open_socket();
+		if (fd >= 0 && !connect(fd, (const struct sockaddr *)&sa, address_len(&sa)) &&
+		    is_trusted(fd, trust))
+			return fd;
+		clofork_close(fd);
+	}
+	return -ENOENT;
+}
+
+static int fetch(int connection, int fds[OFFER_FDS])
+{
+	unsigned n = 0;
+	int err = 0;
+	char byte;
+
+	while (!err && n < OFFER_FDS) {
+		err = fd_offer_receive(connection, &byte, 1, &fds[n]);
+		if (!err && fds[n] < 0)
+			err = -ECONNRESET;
+		n += !err;
+	}
+	while (err && n)
+		close(fds[--n]);
+	return err;
+}
+
+bool fd_offer_find(const char *topic, fd_offer_fn *take, void *ctx)
+{
+	FILE *sockets = list_sockets();
+	unsigned timeouts = 0;
+	bool found = false;
+	int connection;
+
+	if (!sockets)
+		return false;
+	while (!found && timeouts < TIMEOUTS_MAX &&
+	       (connection = connect_next(sockets, topic, SAME_USER)) >= 0) {
+		int fds[OFFER_FDS], err = fetch(connection, fds);
+
+		clofork_close(connection);
 		timeouts += err == -ETIMEDOUT;
 		found = !err && take(ctx, fds);
 	}
 	fclose(sockets);
 	return found;
+}
+
+int fd_service_connect(const char *topic)
+{
+	FILE *sockets = list_sockets();
+	int connection;
+
+	if (!sockets)
+		return -ENOENT;
+	connection = connect_next(sockets, topic, ROOT);
+	fclose(sockets);
+	return connection;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "sys/net/attach/hooks.h"
 
+#include "sys/net/attach/shared.h"
 #include "sys/net/peer/address.h"
 
 static bool is_attached(const struct hooks *h, unsigned ifindex)
@@ -54,4 +55,22 @@ bool hooks_are_active(const struct hooks *h)
 		if (!attachment_is_active(&h->at[i].a))
 			return false;
 	return h->n;
+}
+
+bool hooks_find_ahead(const struct hooks *h, char *text, size_t size)
+{
+	enum tcx_side side = h->hook == EXPORTS_WRITES ? TCX_EGRESS : TCX_INGRESS;
+
+	for (unsigned i = 0; i < h->n; i++) {
+		uint32_t id = attachment_find_ahead(&h->at[i].a, h->at[i].ifindex, side);
+		char name[BPF_OBJ_NAME_LEN] = "", interface[IF_NAMESIZE] = "";
+
+		if (!id || (!read_prog_name(id, name) && prog_is_ours(name)))
+			continue;
+		(void)if_indextoname(h->at[i].ifindex, interface);
+		snprintf(text, size, "the tcx program %s%swith ID %u on %s", name, *name ? " " : "",
+			 id, interface);
+		return true;
+	}
+	return false;
 }

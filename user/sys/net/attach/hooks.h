@@ -22,5 +22,7 @@ struct hooks {
 int hooks_follow(struct hooks *h, const struct offload_config *cfg, struct reason *why);
 void hooks_close(struct hooks *h);
 bool hooks_are_active(const struct hooks *h);
+/* False if no tcx program runs before this one; else `text` names the first, and its interface. */
+bool hooks_find_ahead(const struct hooks *h, char *text, size_t size);
 
 #endif

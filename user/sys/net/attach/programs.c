@@ -10,14 +10,18 @@
 #include <unistd.h>
 #include <xdp/libxdp.h>
 
+#include "sys/net/attach/rights.h"
+#include "sys/net/netlink/link.h"
 #include "sys/net/peer/address.h"
 #include "sys/net/peer/peers.h"
 
+#define TCX_PROGS_MAX 64u
+
 uint32_t find_xdp_prog(unsigned ifindex)
 {
-	uint32_t id = 0;
+	struct link_info link; /* libbpf would dump all links */
 
-	return bpf_xdp_query_id((int)ifindex, 0, &id) ? 0 : id;
+	return link_read(ifindex, &link) ? 0 : link.xdp_id;
 }
 
 int explain_occupied(const struct iface *iface, uint32_t id, struct reason *why)
@@ -166,29 +170,16 @@ int detach_filters(unsigned ifindex, enum tcx_side side, const struct xbd_endpoi
 /* NULL = there is none, or it is not for us to know. */
 static struct xdp_multiprog *dispatcher_of(unsigned ifindex)
 {
-	struct xdp_multiprog *mp = xdp_multiprog__get_from_ifindex((int)ifindex);
+	struct xdp_multiprog *mp;
 
+	bpf_be_silent();
+	mp = xdp_multiprog__get_from_ifindex((int)ifindex);
 	if (libxdp_get_error(mp))
 		return NULL;
 	if (!xdp_multiprog__is_legacy(mp))
 		return mp;
 	xdp_multiprog__close(mp);
 	return NULL;
-}
-
-int detach_dispatched(unsigned ifindex, const struct xbd_endpoint *mine)
-{
-	struct xdp_multiprog *mp = dispatcher_of(ifindex);
-	struct xdp_program *p = NULL;
-	int n = 0;
-
-	while (mp && (p = xdp_multiprog__next_prog(p, mp)))
-		if (!strcmp(xdp_program__name(p), PROG_NODE) &&
-		    (!mine || prog_is_orphan(xdp_program__id(p), ifindex, mine)))
-			n += !xdp_program__detach(p, (int)ifindex, xdp_multiprog__attach_mode(mp),
-						  0);
-	xdp_multiprog__close(mp);
-	return n;
 }
 
 int detach_member(unsigned ifindex, uint32_t prog_id)
@@ -224,4 +215,38 @@ uint32_t find_dispatched(unsigned ifindex)
 			id = xdp_program__id(p);
 	xdp_multiprog__close(mp);
 	return id;
+}
+
+bool has_node_program(unsigned ifindex)
+{
+	uint32_t id = find_xdp_prog(ifindex);
+	char name[BPF_OBJ_NAME_LEN] = "";
+
+	return id && !read_prog_name(id, name) &&
+	       (!strcmp(name, PROG_NODE) || find_dispatched(ifindex));
+}
+
+void find_member_ahead(unsigned ifindex, char *name, size_t size)
+{
+	struct xdp_multiprog *mp = dispatcher_of(ifindex);
+	struct xdp_program *p = NULL;
+
+	while (mp && (p = xdp_multiprog__next_prog(p, mp)) &&
+	       strcmp(xdp_program__name(p), PROG_NODE) != 0 &&
+	       xdp_program__chain_call_enabled(p, XDP_PASS))
+		;
+	if (p && strcmp(xdp_program__name(p), PROG_NODE) != 0)
+		snprintf(name, size, "%s", xdp_program__name(p));
+	else
+		name[0] = 0;
+	xdp_multiprog__close(mp);
+}
+
+uint32_t find_tcx_ahead(unsigned ifindex, enum tcx_side side, uint32_t ours)
+{
+	uint32_t ids[TCX_PROGS_MAX], n = TCX_PROGS_MAX;
+
+	if (bpf_prog_query((int)ifindex, (enum bpf_attach_type)side, 0, NULL, ids, &n))
+		return 0;
+	return n && ids[0] != ours ? ids[0] : 0;
 }

@@ -32,13 +32,17 @@ typedef void detached_fn(void *ctx, const char *program);
  * be NULL) is called for each. Returns their number. */
 int detach_filters(unsigned ifindex, enum tcx_side side, const struct xbd_endpoint *mine,
 		   detached_fn *report, void *ctx);
-/* The same for the members of the interface's libxdp dispatcher. */
-int detach_dispatched(unsigned ifindex, const struct xbd_endpoint *mine);
-/* Take one member off. 0 or negative errno. */
+/* Take one member off a libxdp dispatcher. 0 or negative errno. */
 int detach_member(unsigned ifindex, uint32_t prog_id);
 /* Does a dispatcher hold the interface? */
 bool has_dispatcher(unsigned ifindex);
 /* The storage nodes' program in the interface's dispatcher; 0 = there is none. */
 uint32_t find_dispatched(unsigned ifindex);
+/* Is the storage nodes' program attached, alone or in a dispatcher? */
+bool has_node_program(unsigned ifindex);
+/* The member before ours whose XDP_PASS ends the chain; "" = there is none. */
+void find_member_ahead(unsigned ifindex, char *name, size_t size);
+/* The first tcx program, unless that is `ours`; 0 = there is none. TC filters run after tcx. */
+uint32_t find_tcx_ahead(unsigned ifindex, enum tcx_side side, uint32_t ours);
 
 #endif

@@ -3,6 +3,8 @@
 
 #include <bpf/libbpf.h>
 #include <errno.h>
+#include <pthread.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -133,6 +135,7 @@ int rights_no_memory(int err, const char *what, struct reason *why)
 
 /* The decisive line of the verifier's last refusal; each thread may have volumes of its own. */
 static _Thread_local char verdict[160];
+static _Thread_local char refusal[160]; /* netlink's text for the last error */
 
 void verifier_verdict(const char *log, char *out, size_t size)
 {
@@ -153,6 +156,10 @@ static int keep_verdict(enum libbpf_print_level level, const char *fmt, va_list 
 {
 	char *text = NULL;
 
+	if (strstr(fmt, "Kernel error message: %s")) {
+		snprintf(refusal, sizeof(refusal), "%s", va_arg(ap, const char *));
+		return 0;
+	}
 	if (!strstr(fmt, "PROG LOAD LOG") || vasprintf(&text, fmt, ap) < 0)
 		return 0;
 	verifier_verdict(text, verdict, sizeof(verdict));
@@ -169,6 +176,46 @@ void bpf_be_silent(void)
 {
 	libbpf_set_print(keep_verdict);
 	libxdp_set_print(silent_xdp);
+}
+
+void bpf_take_refusal(char *text, size_t size)
+{
+	snprintf(text, size, "%s", refusal);
+	refusal[0] = 0;
+}
+
+struct load {
+	struct bpf_object_skeleton *skeleton;
+	char *verdict; /* of the calling thread */
+	int err;
+};
+
+static void *run_load(void *arg)
+{
+	struct load *l = arg;
+
+	l->err = bpf_object__load_skeleton(l->skeleton);
+	memmove(l->verdict, verdict, sizeof(verdict));
+	return NULL;
+}
+
+/* The verifier gives up if a signal is pending, and io_uring's completions count as one. */
+int bpf_load_skeleton(struct bpf_object_skeleton *skeleton)
+{
+	struct load l = {.skeleton = skeleton, .verdict = verdict};
+	sigset_t all, before;
+	pthread_t thread;
+	int err;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &before);
+	err = pthread_create(&thread, NULL, run_load, &l);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	if (err)
+		run_load(&l);
+	else
+		pthread_join(thread, NULL);
+	return l.err;
 }
 
 int bpf_load_failed(int err, const char *what, struct reason *why)

@@ -38,7 +38,13 @@ int rights_no_memory(int err, const char *what, struct reason *why);
 void bpf_be_silent(void);
 /* Line for a program that could not be loaded, after bpf_be_silent(). Returns err. */
 int bpf_load_failed(int err, const char *what, struct reason *why);
+/* The kernel's text for the last netlink request of libbpf that failed; "" = none. */
+void bpf_take_refusal(char *text, size_t size);
 /* The line of a verifier's log that says what was wrong; "" = there is none. */
 void verifier_verdict(const char *log, char *out, size_t size);
+
+/* As bpf_object__load_skeleton(), but also safe on a thread that has I/O in flight. */
+struct bpf_object_skeleton;
+int bpf_load_skeleton(struct bpf_object_skeleton *skeleton);
 
 #endif

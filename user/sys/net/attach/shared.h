@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Programs that several processes of a machine share on an interface. None of them owns such a
- * program: each holds its link, so that the program ends with the last of them, even if all are
- * killed. Who comes later finds link and maps by the program that is on the interface.
- *
- * Pins could do the same, but they need a BPF file system, outlive killed processes, and their
- * names would have to tell apart the interfaces of all network namespaces. The price: only
- * processes with CAP_SYS_ADMIN may open what others have loaded. Exports pass it on (fd_offer.h).
+ * Programs that several processes of a machine share on an interface. Each holds the link, and a
+ * process that comes later finds link and maps by the program that is on the interface. That needs
+ * CAP_SYS_ADMIN; other processes get them from one that has them (fd_offer.h).
  */
 #ifndef XBD_NET_SHARED_H
 #define XBD_NET_SHARED_H
@@ -21,7 +17,9 @@
  * -EBUSY or another negative errno.
  */
 int shared_lock(unsigned ms);
-#define SHARED_LOCK_SHORT_MS 300u /* for callers that can continue without the lock */
+#define SHARED_LOCK_SHORT_MS 300u   /* for callers that can continue without the lock */
+#define SHARED_LOCK_BRIEF_MS 100u   /* on a thread that serves I/O */
+#define SHARED_LOCK_LONG_MS  10000u /* the holder may be resetting a NIC */
 void shared_unlock(int lock);
 
 /*

@@ -2,7 +2,6 @@
 #include "sys/net/netlink/iface.h"
 
 #include <errno.h>
-#include <ifaddrs.h>
 #include <linux/ethtool.h>
 #include <linux/if_vlan.h>
 #include <linux/sockios.h>
@@ -47,29 +46,36 @@ static bool convert_address(struct xbd_address *out, const struct sockaddr *sa)
 	return true;
 }
 
-static bool has_address(const struct ifaddrs *it, const struct sockaddr *addr)
-{
-	struct xbd_address wanted, own;
+/* The interfaces that have an address. */
+struct holders {
+	struct xbd_address wanted;
+	unsigned n, index[2 * IFACES_MAX]; /* also lo and dummies */
+};
 
-	return convert_address(&wanted, addr) && convert_address(&own, it->ifa_addr) &&
-	       it->ifa_addr->sa_family == addr->sa_family && !memcmp(&own, &wanted, sizeof(own));
+static void add_holder(void *ctx, unsigned index, const struct xbd_address *a)
+{
+	struct holders *h = ctx;
+
+	if (h->n < 2 * IFACES_MAX && !memcmp(a, &h->wanted, sizeof(*a)))
+		h->index[h->n++] = index;
+}
+
+static int find_holders(struct holders *h, const struct sockaddr *addr)
+{
+	h->n = 0;
+	return convert_address(&h->wanted, addr)
+		       ? link_visit_addresses(addr->sa_family, add_holder, h)
+		       : 0;
 }
 
 static int find_by_address(char *name, const struct sockaddr *addr)
 {
-	struct ifaddrs *list, *it;
-	int err = -EADDRNOTAVAIL;
+	struct holders h;
+	int err = find_holders(&h, addr);
 
-	if (getifaddrs(&list))
-		return -errno;
-	for (it = list; it && err; it = it->ifa_next) {
-		if (!has_address(it, addr))
-			continue;
-		snprintf(name, IF_NAMESIZE, "%s", it->ifa_name);
-		err = 0;
-	}
-	freeifaddrs(list);
-	return err;
+	if (err)
+		return err;
+	return h.n && if_indextoname(h.index[0], name) ? 0 : -EADDRNOTAVAIL;
 }
 
 int iface_find(struct iface *out, const char *name, const struct sockaddr *addr)
@@ -120,14 +126,11 @@ bool ifaces_add(struct ifaces *set, unsigned index)
 
 void ifaces_add_by_address(struct ifaces *set, const struct sockaddr *addr)
 {
-	struct ifaddrs *list;
+	struct holders h;
 
-	if (getifaddrs(&list))
-		return;
-	for (const struct ifaddrs *it = list; it; it = it->ifa_next)
-		if (has_address(it, addr))
-			(void)ifaces_add(set, if_nametoindex(it->ifa_name));
-	freeifaddrs(list);
+	(void)find_holders(&h, addr);
+	for (unsigned i = 0; i < h.n; i++)
+		(void)ifaces_add(set, h.index[i]);
 }
 
 bool iface_strips_vlan(const char *name)
@@ -135,6 +138,25 @@ bool iface_strips_vlan(const char *name)
 	struct ethtool_value flags = {.cmd = ETHTOOL_GFLAGS};
 
 	return !iface_ethtool(name, &flags) && flags.data & ETH_FLAG_RXVLAN;
+}
+
+int iface_set_flag(const char *name, uint32_t flag, bool on)
+{
+	struct ethtool_value flags = {.cmd = ETHTOOL_GFLAGS};
+	int err = iface_ethtool(name, &flags);
+
+	if (err)
+		return err;
+	flags.cmd = ETHTOOL_SFLAGS;
+	flags.data = on ? flags.data | flag : flags.data & ~flag;
+	return iface_ethtool(name, &flags);
+}
+
+uint32_t iface_ring_size(const char *name)
+{
+	struct ethtool_ringparam ring = {.cmd = ETHTOOL_GRINGPARAM};
+
+	return iface_ethtool(name, &ring) ? 0 : ring.rx_pending;
 }
 
 /* Features are known by their names only. Returns the number of this one, or -1. */
@@ -177,22 +199,30 @@ bool iface_hides_vlan(const struct iface *i, const struct sockaddr *addr)
 	       !call(SIOCGIFVLAN, &owner) && iface_strips_vlan(i->name);
 }
 
+struct address_list {
+	unsigned index; /* of the interface; 0 = all */
+	struct xbd_address *out;
+	unsigned n;
+};
+
+static void add_address(void *ctx, unsigned index, const struct xbd_address *a)
+{
+	struct address_list *l = ctx;
+
+	if (l->n < XBD_LOCAL_MAX && (!l->index || l->index == index))
+		l->out[l->n++] = *a;
+}
+
 int iface_listen_addresses(const struct sockaddr_storage *listen, const char *name,
 			   struct xbd_address out[XBD_LOCAL_MAX])
 {
-	struct ifaddrs *list, *it;
-	unsigned n = 0;
+	struct address_list l = {.out = out};
 
 	if (!address_is_any(listen))
 		return convert_address(out, (const struct sockaddr *)listen);
-	if (getifaddrs(&list))
-		return -errno;
-	for (it = list; it && n < XBD_LOCAL_MAX; it = it->ifa_next)
-		if ((!name || !strcmp(it->ifa_name, name)) &&
-		    convert_address(&out[n], it->ifa_addr))
-			n++;
-	freeifaddrs(list);
-	return (int)n;
+	if (name && !(l.index = if_nametoindex(name)))
+		return 0;
+	return link_visit_addresses(AF_UNSPEC, add_address, &l) ?: (int)l.n;
 }
 
 uint32_t iface_path_mtu(const struct sockaddr *addr, socklen_t len)

@@ -56,6 +56,11 @@ bool iface_hides_vlan(const struct iface *i, const struct sockaddr *addr);
 /* Does the driver take VLAN tags out of frames before XDP sees them? */
 bool iface_strips_vlan(const char *name);
 
+/* Turns one of ethtool's ETH_FLAG_* on or off. 0 or negative errno. */
+int iface_set_flag(const char *name, uint32_t flag, bool on);
+/* Descriptors of each receive queue; 0 = unknown. */
+uint32_t iface_ring_size(const char *name);
+
 /* Is UDP segmentation offload active? */
 bool iface_segments_udp(const char *name);
 /* MTU of the route to an address, 0 if unknown. */

@@ -202,14 +202,7 @@ int steering_add_rule(const char *card, const struct steering_rule *rule)
 
 int steering_turn_rules(const char *card, bool on)
 {
-	struct ethtool_value flags = {.cmd = ETHTOOL_GFLAGS};
-	int err = iface_ethtool(card, &flags);
-
-	if (err)
-		return err;
-	flags.cmd = ETHTOOL_SFLAGS;
-	flags.data = on ? flags.data | ETH_FLAG_NTUPLE : flags.data & ~(uint32_t)ETH_FLAG_NTUPLE;
-	return iface_ethtool(card, &flags);
+	return iface_set_flag(card, ETH_FLAG_NTUPLE, on);
 }
 
 int steering_read(const char *card, struct steering *out)

@@ -46,7 +46,7 @@ static int load_program(struct ackagg *f, const struct offload_config *cfg)
 	if (!f->skel)
 		return -errno;
 	ackagg_crc_table((uint32_t(*)[256])f->skel->rodata->crc_table);
-	err = ackagg_bpf__load(f->skel);
+	err = bpf_load_skeleton(f->skel->skeleton);
 	if (err)
 		return err;
 	p = mmap(NULL, TABLE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED,
@@ -159,4 +159,15 @@ int ackagg_set_keys(struct ackagg *f, const struct xbd_keyring *kr)
 void ackagg_counters(const struct ackagg *f, uint64_t *out)
 {
 	sum_percpu(bpf_map__fd(f->skel->maps.ackagg_counts), 0, XBD_ACKAGG_END, out);
+}
+
+void ackagg_count_packets(const struct ackagg *f, uint64_t out[XBD_ACKAGG_PACKETS])
+{
+	sum_percpu(bpf_map__fd(f->skel->maps.ackagg_counts), XBD_ACKAGG_END, XBD_ACKAGG_PACKETS,
+		   out);
+}
+
+bool ackagg_find_ahead(const struct ackagg *f, char *text, size_t size)
+{
+	return hooks_find_ahead(&f->hooks, text, size);
 }

@@ -26,6 +26,10 @@ int ackagg_del_sender(struct ackagg *f, const struct peer_key *key);
 /* This host has other addresses, ports or interfaces. why: one line. */
 int ackagg_follow(struct ackagg *f, const struct offload_config *cfg, struct reason *why);
 int ackagg_set_keys(struct ackagg *f, const struct xbd_keyring *kr);
+/* Added to `out`. */
+void ackagg_count_packets(const struct ackagg *f, uint64_t out[XBD_ACKAGG_PACKETS]);
+/* As hooks_find_ahead(). */
+bool ackagg_find_ahead(const struct ackagg *f, char *text, size_t size);
 /* Added to out[XBD_ACKAGG_END]. */
 void ackagg_counters(const struct ackagg *f, uint64_t *out);
 

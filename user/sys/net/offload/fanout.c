@@ -40,7 +40,7 @@ static int load_program(struct fanout *f, const struct offload_config *cfg)
 	if (!f->skel)
 		return -errno;
 	*(uint64_t *)&f->skel->rodata->our_socket = cfg->socket;
-	return fanout_bpf__load(f->skel);
+	return bpf_load_skeleton(f->skel->skeleton);
 }
 
 int fanout_open(struct fanout **out, const struct offload_config *cfg, struct reason *why)

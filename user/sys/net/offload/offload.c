@@ -89,6 +89,8 @@ static unsigned send_shared(struct net *n, const struct fanout_plan *plan, uint3
 	const struct peer *to[FANOUT_PEERS_MAX];
 	struct xbd_send all = *s;
 	unsigned left = 0, k = 0;
+	uint32_t frag_len;
+	uint64_t packets;
 
 	all.ver2 = plan->slots;
 	all.stamp = xbd_mark_stamp(s->stamp, XBD_SENT_SHARED);
@@ -99,7 +101,11 @@ static unsigned send_shared(struct net *n, const struct fanout_plan *plan, uint3
 		else if (i != plan->first)
 			to[k++] = &n->peers.peer[peers[i]];
 	}
-	udp_send(n->udp, to, 1, &all, &n->kr, frag_len_for(&n->frag, to, k));
+	frag_len = frag_len_for(&n->frag, to, k);
+	udp_send(n->udp, to, 1, &all, &n->kr, frag_len);
+	packets = (uint64_t)s->count * xbd_frags_per_block(frag_len);
+	n->shared_packets += packets;
+	n->cloned_packets += packets * (k - 1);
 	return left;
 }
 

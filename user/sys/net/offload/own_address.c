@@ -85,6 +85,17 @@ static void find_interfaces(struct own_address *h, const struct sockaddr_storage
 		(void)ifaces_add(set, h->n->iface.index);
 }
 
+/* Another interface becomes relevant by an address or route, or by taking the configured name. */
+static void limit_watch(const struct own_address *h)
+{
+	const struct ifaces *set = &h->n->ifaces;
+	struct watched links = h->interface[0] && !set->n ? WATCHED_ALL : (struct watched){0};
+
+	for (unsigned i = 0; i < set->n; i++)
+		watched_add(&links, set->at[i].index, false);
+	netlink_watch_limit(h->watch, &links);
+}
+
 /* Index 0 = there is none, or several. */
 static struct iface find_interface(const struct own_address *h, const struct sockaddr_storage *to,
 				   unsigned count)
@@ -114,7 +125,7 @@ static void check_listen(struct own_address *h)
 		h->n->ops->address_changed(h->n->ctx, !gone);
 }
 
-static void on_network_change(void *ctx)
+static void on_network_change(void *ctx, bool only_routes)
 {
 	struct own_address *h = ctx;
 	struct sockaddr_storage to[XBD_SENDERS_MAX * XBD_ADDRESSES_MAX];
@@ -133,6 +144,7 @@ static void on_network_change(void *ctx)
 		snprintf(n->info.interface, sizeof(n->info.interface), "%s", now.name);
 	}
 	find_interfaces(h, to, count);
+	limit_watch(h);
 	offload_follow(n);
 	if (n->xdp)
 		xdp_ports_set_carriers(n->xdp, &n->ifaces);
@@ -140,7 +152,7 @@ static void on_network_change(void *ctx)
 
 static void on_timer(struct loop_timer *t)
 {
-	on_network_change(container_of(t, struct own_address, timer));
+	on_network_change(container_of(t, struct own_address, timer), false);
 }
 
 void own_address_follow(struct net *n)
@@ -163,6 +175,7 @@ void own_address_open(struct net *n, const struct net_config *cfg)
 	n->own_address = h;
 	if (!n->no_bpf)
 		find_interfaces(h, cfg->nodes, cfg->nnodes);
+	limit_watch(h);
 }
 
 void own_address_close(struct net *n)

@@ -64,7 +64,7 @@ struct peer {
 	socklen_t sa_len;
 	uint32_t next; /* of the same hash, PEER_NONE = last */
 	bool used, added;
-	bool is_local;		  /* it was added, and is on this host */
+	bool is_local;		  /* on this host; a node knows that only with XDP */
 	uint8_t socket;		  /* of ours, by which it is reached */
 	uint8_t address;	  /* which of its node's addresses this is */
 	uint32_t alias_of;	  /* the node's handle, if that is another; else 0 */

@@ -412,6 +412,8 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 	b = encode_message(u, lane, s, kr, frag_len);
 	if (!b.n)
 		return;
+	if (to[0]->is_local)
+		u->count->tx_local += (uint64_t)count * b.n;
 	if (is_read(s->type) && tx->gso && b.step == 1 && count == 1) {
 		queue_read(u, *to, &b);
 		return;
@@ -491,6 +493,7 @@ void udp_send_train(struct udp *u, const struct peer *to, const struct xbd_send 
 	b = encode_message(u, lane, s, kr, XBD_FRAG_MIN);
 	for (unsigned i = 1; i < count && b.n == i; i++)
 		b.n += encode_message(u, lane, s, kr, XBD_FRAG_MIN).n;
+	u->count->tx_local += to->is_local ? b.n : 0;
 	for (unsigned at = 0; at + per <= b.n; at += per)
 		queue_packets(u, to, &b, at, per);
 }

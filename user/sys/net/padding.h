@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* The body of PINGs and PONGs. Damage to zeros would often go unseen. */
+#ifndef XBD_NET_PADDING_H
+#define XBD_NET_PADDING_H
+
+#include "engine/core/codec.h"
+
+/* XBD_FRAG_MAX bytes, of which a probe takes the first. */
+const uint8_t *padding_get(void);
+
+enum padding { PADDING_INTACT, PADDING_DAMAGED, PADDING_OTHER /* as older versions send */ };
+enum padding padding_check(const struct xbd_msg *m);
+
+#endif

@@ -321,6 +321,7 @@ foreach t : [
     ['stores_of_74a02f9_open_whole', 'released_stores_open_whole', ['74a02f9'], []],
     ['stores_of_07cf2a32_open_whole', 'released_stores_open_whole', ['07cf2a32'], []],
     ['stores_of_4f86350b_open_whole', 'released_stores_open_whole', ['4f86350b'], []],
+    ['xdp_is_attached_once', 'xdp_is_attached_once', [], []],
     ['what_4f86350b_released_keeps_working', 'what_was_released_keeps_working', ['4f86350b'], []],
     ['a_mirror_of_4f86350b_is_upgraded_secondary_first', 'released_mirrors_keep_working', ['4f86350b', 'b'], []],
     ['a_mirror_of_4f86350b_is_upgraded_primary_first', 'released_mirrors_keep_working', ['4f86350b', 'a'], ['full']],

@@ -8,6 +8,12 @@ use_release() {
 	released=$build/releases/$1
 }
 
+# The ceiling hides this repository, which ignores the release's source. Without a commit, the version is the lower one.
+package_release() {
+	GIT_CEILING_DIRECTORIES=$(realpath "$build/releases") DEB_BUILD_OPTIONS=noopt XBD_BUILD=$released \
+		"$released.source/scripts/package" >"$tmp/log" 2>&1 || fail "no packages of the release: $(tail -n 30 "$tmp/log")"
+}
+
 # A lab command with the programs of that release.
 released_lab() {
 	XBD_BUILD=$released lab "$@"

@@ -27,6 +27,8 @@ vm_tests = [
     ['full', 'packaged_exports_share_their_programs', '6.1', 'none', []],
     ['matrix', 'packaged_exports_share_their_programs', '6.12', 'none', []],
     ['matrix', 'programs_of_others_share_the_interface', '6.1', 'virtio', []],
+    ['full', 'a_vlan_on_a_bridge_with_guests_gets_af_xdp', '6.12', 'igb', []],
+    ['matrix', 'a_vlan_on_a_bridge_with_guests_gets_af_xdp', '6.1', 'igb', []],
     ['full', 'heads_forward_by_af_xdp', '6.1', 'virtio', []],
     ['full', 'a_bond_member_that_drops_is_avoided', '6.12', 'none', []],
     ['matrix', 'a_bond_member_that_drops_is_avoided', '6.1', 'none', []],

@@ -88,7 +88,7 @@ static int join_disk(struct cli *c, const struct site *s, const struct newcomer 
 {
 	struct cli sub = {.conf = s->conf};
 	char *argv[9] = {"xbd", "node", "join"}, why[CMD_WHY_MAX], size[32];
-	struct host_seat seat = {.alone = true};
+	struct host_seat seat = {0};
 	int argc = 3, err;
 
 	snprintf(size, sizeof(size), "--size=%llu", (unsigned long long)n->file_size);

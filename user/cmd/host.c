@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <sched.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "control/query/daemons.h"
 #include "cmd/cluster.h"
@@ -10,15 +11,27 @@
 #include "sys/config/addresses.h"
 #include "ops/host/apply.h"
 #include "ops/host/divide.h"
+#include "ops/host/nics.h"
 #include "ops/host/settings.h"
 
-/* ctx: a list for --json, or NULL. */
+/* ctx: a list for --json, or NULL. The next step may cut off the terminal for some seconds. */
 static void tell_line(void *ctx, const char *line)
 {
-	if (ctx)
+	if (ctx) {
 		json_array_append_new(ctx, json_string(line));
-	else
+	} else {
 		puts(line);
+		fflush(stdout);
+	}
+}
+
+static struct nics describe_nics(const struct cli *c, const struct apply *a)
+{
+	return (struct nics){.conf = &c->conf,
+			     .config = c->line.config,
+			     .tell = a->tell,
+			     .ctx = a->ctx,
+			     .dry_run = a->dry_run};
 }
 
 /* The machine, its plan and its daemons. 0, or CMD_FAILED after a message; end() follows both. */
@@ -75,20 +88,85 @@ static void print_restarts(const struct apply *a, const struct reports *daemons)
 				 p->seat[i].name);
 }
 
+/* At boot, --cards is no request: it leaves a paused port alone. */
 static int apply(struct cli *c, struct apply *a)
 {
-	return apply_plan(a) ? cli_fail(c, "%s", a->why) : 0;
+	struct nics n = describe_nics(c, a);
+
+	if (apply_plan(a))
+		return cli_fail(c, "%s", a->why);
+	/* Without the rights, the daemons attach XDP or report why they cannot. */
+	return !geteuid() && nics_attach(&n, !a->cards_only) ? cli_fail(c, "%s", n.why) : 0;
+}
+
+/* cards_only: for a pause, which keeps the settings and VLAN tag stripping as they are. */
+static int undo(struct cli *c, bool cards_only)
+{
+	struct apply a = {.tell = tell_line,
+			  .dry_run = cmd_opt(&c->line, "dry-run"),
+			  .cards_only = cards_only};
+	char dir[CONF_PATH_MAX];
+	struct nics n;
+	int err = CMD_OK;
+
+	a.ctx = c->line.json ? json_array() : NULL;
+	n = describe_nics(c, &a);
+	if (cards_only || !geteuid())
+		err = nics_detach(&n, !cards_only);
+	if (err)
+		err = cli_error(c, err, "%s", n.why);
+	else if (!conf_node_dir(c->line.config, dir, sizeof(dir)) && apply_undo(&a, dir))
+		err = cli_fail(c, "%s", a.why);
+	cli_pack(c, "{s:b, s:o?}", "dry_run", a.dry_run, "steps", a.ctx);
+	return err;
 }
 
 int cmd_host_undo(struct cli *c)
 {
+	return undo(c, false);
+}
+
+int cmd_host_pause(struct cli *c)
+{
+	int err = undo(c, true);
+
+	if (!err && !cmd_opt(&c->line, "dry-run"))
+		cli_print(c, "XDP is paused until \"xbd host resume\" or the next boot; the nodes "
+			     "use UDP\n");
+	return err;
+}
+
+int host_restore_rules(struct cli *c, struct apply *a)
+{
+	struct reports daemons;
+	int err;
+
+	if (!host_is_applied(c->line.config))
+		return 0;
+	a->cards_only = true;
+	err = start(c, &a->host, &daemons);
+	if (err)
+		snprintf(a->why, sizeof(a->why), "the stores' settings cannot be read");
+	err = err ?: apply_plan(a);
+	end(a->host, &daemons);
+	return err;
+}
+
+int cmd_host_resume(struct cli *c)
+{
 	struct apply a = {.tell = tell_line, .dry_run = cmd_opt(&c->line, "dry-run")};
-	char dir[CONF_PATH_MAX];
-	int err = CMD_OK;
+	struct nics n;
+	int err;
 
 	a.ctx = c->line.json ? json_array() : NULL;
-	if (!conf_node_dir(c->line.config, dir, sizeof(dir)) && apply_undo(&a, dir))
-		err = cli_fail(c, "%s", a.why);
+	n = describe_nics(c, &a);
+	err = nics_attach(&n, true);
+	if (err)
+		err = cli_error(c, err, "%s", n.why);
+	else if (host_restore_rules(c, &a))
+		err = cli_fail(c, "no flow rules: %s; run \"xbd host apply\"", a.why);
+	else if (!a.dry_run)
+		cli_print(c, "XDP is not paused; \"xbd doctor\" shows what the nodes use\n");
 	cli_pack(c, "{s:b, s:o?}", "dry_run", a.dry_run, "steps", a.ctx);
 	return err;
 }
@@ -194,7 +272,6 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 		for (size_t i = 0; i < before->seats; i++)
 			out->inherited |= !strcmp(before->seat[i].name, seat->name) &&
 					  !uuid_equal(&before->seat[i].store, &seat->store);
-		out->alone = a.host->plan.seats == 1 && !cmd_opt(&c->line, "stores");
 		a.changed[seat - a.host->plan.seat] = false; /* the caller starts it anew */
 		print_restarts(&a, &daemons);
 		print_away(&a.host->plan);

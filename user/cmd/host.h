@@ -9,6 +9,10 @@
 
 int host_show(struct cli *c, const struct host *h);
 
+/* As "xbd host apply --cards" without XDP, if a plan was applied. 0, or an error with a->why. */
+struct apply;
+int host_restore_rules(struct cli *c, struct apply *a);
+
 /* What a store of this machine got. */
 struct host_seat {
 	char name[XBD_NAME_MAX + 1];
@@ -16,7 +20,6 @@ struct host_seat {
 	char more[XBD_MORE_TEXT];
 	struct xbd_uuid store;
 	bool inherited; /* it has the name of a disk that is gone */
-	bool alone;	/* it is the only store here */
 };
 
 /*

@@ -194,8 +194,6 @@ int node_join_disk(struct cli *c, struct host_seat *seat)
 	else if (!err)
 		err = cmd_store_format(c) ?: report_flush_time(c, path);
 	err = err ?: host_seat_store(c, path, seat);
-	if (!err && !seat->alone)
-		err = unit_let_share(c);
 	return err ?: unit_start(c, "start", "xbd-host", NULL) ?: start_daemon(c, seat);
 }
 
@@ -219,7 +217,7 @@ static int join_aside(struct cli *c, struct host_seat *seat)
 /* *out: for --json. */
 static int join_store(struct cli *c, json_t **out)
 {
-	struct host_seat seat = {.alone = true};
+	struct host_seat seat = {0};
 	const char *path = c->line.arg[0];
 	int err = c->line.json ? join_aside(c, &seat) : node_join_disk(c, &seat);
 	bool registered;

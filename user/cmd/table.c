@@ -101,7 +101,7 @@ const struct cmd_former cmd_formers[CMD_ID_END] = {
 const struct cmd_group cmd_groups[] = {
 	{"cluster", "set up an xbd cluster, and add, replace and remove its hosts"},
 	{"config", "show and validate the xbd configuration"},
-	{"host", "configure ports, NIC queues and CPUs on a server with many disks"},
+	{"host", "configure and test the NICs, ports and CPUs of a storage server"},
 	{"key", "manage the authentication and encryption keys of an xbd cluster"},
 	{"meta", "back up, restore, rebuild and migrate xbd cluster metadata"},
 	{"mirror", "copy xbd volumes to a second site, and fail over to it"},

@@ -240,8 +240,13 @@ struct cmd_arg {
 	X(host_plan, "host plan", JSON, NULL,                                                      \
 	  "plan the port, NIC queue and CPU of each local store")                                  \
 	X(host_apply, "host apply", JSON, opts_host_apply,                                         \
-	  "configure local stores and NIC flow rules as planned")                                  \
+	  "configure local stores and their NICs as planned")                                      \
 	X(host_undo, "host undo", JSON, opts_host_undo, "roll back the changes of xbd host apply") \
+	X(host_pause, "host pause", JSON, opts_host_undo,                                          \
+	  "detach XDP and remove flow rules, to change a NIC's queues or MTU")                     \
+	X(host_resume, "host resume", JSON, opts_host_undo, "attach XDP and restore flow rules")   \
+	X(host_serve, "host serve", TEXT, NULL,                                                    \
+	  "run the daemon that owns XDP on this host's NICs")                                      \
 	X(host_release, "host release", TEXT, opts_host_release,                                   \
 	  "unmount and unmap all devices for a shutdown")                                          \
 	X(store_format, "store format", JSON, opts_store_format,                                   \

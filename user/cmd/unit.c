@@ -13,10 +13,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "sys/config/paths.h"
-#include "ops/host/record.h"
 #include "sys/io/clock.h"
-#include "sys/io/file.h"
 
 #define SYSTEMD_RUNS "/run/systemd/system" /* as sd_booted(3) says */
 #define UNITS_DIR    "/etc/systemd/system"
@@ -29,13 +26,6 @@
 #define LOOK_MS	      50u
 #define TELL_EVERY_MS 2000u
 #define START_LIMIT_S 120u /* a large store that was not closed takes a minute to open */
-
-#define SHARE_FILE "/etc/systemd/system/xbdd@.service.d/shared-xdp.conf"
-#define SHARE_TEXT                                                                                 \
-	"# Written by xbd node join: stores of this machine share an XDP program.\n"               \
-	"[Service]\n"                                                                              \
-	"AmbientCapabilities=CAP_SYS_ADMIN\n"                                                      \
-	"CapabilityBoundingSet=CAP_SYS_ADMIN\n"
 
 /* out: what its standard output becomes, or -1 = ours. 0 or negative errno. */
 static int spawn_systemctl(pid_t *pid, int out, const char *const *words)
@@ -157,22 +147,6 @@ static int run_start(const char *verb, const char *unit)
 		clock_sleep_ms(LOOK_MS);
 	}
 	return err;
-}
-
-int unit_let_share(struct cli *c)
-{
-	int err;
-
-	if (!access(SHARE_FILE, F_OK) || access(SYSTEMD_RUNS, F_OK))
-		return 0;
-	err = path_make_dir_of(SHARE_FILE);
-	if (!err)
-		err = file_replace(SHARE_FILE, SHARE_TEXT);
-	if (err)
-		return cli_file_error(c, err, "write", SHARE_FILE);
-	printf("write " SHARE_FILE "\n");
-	return run_systemctl("daemon-reload", NULL) ? cli_fail(c, "systemctl daemon-reload failed")
-						    : 0;
 }
 
 int unit_start(struct cli *c, const char *verb, const char *template, const char *instance)

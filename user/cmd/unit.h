@@ -24,11 +24,5 @@ bool unit_revive_export(const char *volume);
 char *unit_query(const char *const *words);
 /* Stops TEMPLATE@INSTANCE, if systemd runs. */
 void unit_stop(const char *template, const char *instance);
-/*
- * Storage daemons that start from now on may share one XDP program, as those of several disks have
- * to. The kernel asks for CAP_SYS_ADMIN then, which a daemon that is alone does without. 0, or
- * CMD_FAILED after a message.
- */
-int unit_let_share(struct cli *c);
 
 #endif

@@ -51,6 +51,21 @@ static int save_record(struct apply *a, const char *dir, const json_t *record)
 
 /* ---- network cards --------------------------------------------------------------------------- */
 
+/* Turning flow rules on or off resets some NICs. */
+static int run_step(struct apply *a, const struct steer_before *before,
+		    const struct steer_step *step)
+{
+	int err;
+
+	if (step->kind != STEER_TURN_ON && step->kind != STEER_TURN_OFF)
+		return steer_run(before->card, step, before);
+	if (!link_change_begin(&a->change, before->index))
+		return -ENOLINK;
+	err = steer_run(before->card, step, before);
+	link_change_end(&a->change);
+	return err;
+}
+
 /* How far the steps came; *err says why not further. */
 static uint32_t run_steps(struct apply *a, const struct steer_before *before,
 			  const struct steer_step *step, uint32_t n, int *err)
@@ -61,7 +76,7 @@ static uint32_t run_steps(struct apply *a, const struct steer_before *before,
 	for (uint32_t i = 0; i < n; i++) {
 		steer_text(before->card, &step[i], line, sizeof(line));
 		a->tell(a->ctx, line);
-		*err = a->dry_run ? 0 : steer_run(before->card, &step[i], before);
+		*err = a->dry_run ? 0 : run_step(a, before, &step[i]);
 		if (*err == -EINVAL && step[i].kind == STEER_RESTORE) {
 			a->tell(a->ctx, "# that table names queues that no longer exist; using the "
 					"driver's default");
@@ -389,9 +404,9 @@ int apply_undo(struct apply *a, const char *dir)
 		return lock;
 	record = record_load(dir, a->why, sizeof(a->why));
 	err = record ? restore_cards(a, record) : -XBD_ECONFIG;
-	if (!err)
+	if (!err && !a->cards_only)
 		err = restore_files(a, record);
-	if (!err && !a->dry_run) {
+	if (!err && !a->dry_run && !a->cards_only) {
 		err = record_remove(dir);
 		(void)rmdir(dir); /* unless something of others is in it */
 	}

@@ -8,6 +8,7 @@
 #define XBD_HOST_APPLY_H
 
 #include "ops/host/host.h"
+#include "sys/net/netlink/link_change.h"
 
 /* Gets each change as a line: a command, or what else is done. */
 typedef void apply_fn(void *ctx, const char *line);
@@ -18,13 +19,14 @@ struct apply {
 	bool cards_only; /* fail if settings of a store would have to change */
 	apply_fn *tell;
 	void *ctx;
+	struct link_change change;
 	bool changed[SERVER_SEATS_MAX]; /* the settings of these seats of the plan */
 	char why[CONF_WHY_MAX];		/* after an error */
 };
 
 /* 0 or negative error. A driver that refuses flow rules is no error: the plan is changed then. */
 int apply_plan(struct apply *a);
-/* Needs of `host` no more than its folder: `dir`. */
+/* Needs of `host` no more than its folder: `dir`. With cards_only, the settings stay. */
 int apply_undo(struct apply *a, const char *dir);
 
 /* What deviates from the plan on network cards, and settings that do not fit any more. For a

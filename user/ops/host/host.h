@@ -7,6 +7,8 @@
  *   host                     puts it together
  *   known, settings          what stores had; the file of each
  *   record, steer            what was there before; flow rules and queues of a card
+ *   owner, check             `xbd host serve` and `xbd host check`
+ *   nics, nic_record         attaching XDP to a port; what is remembered of it
  *   inventory, addresses, disks, content, tree      what the machine has
  */
 #ifndef XBD_HOST_HOST_H

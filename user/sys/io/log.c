@@ -22,6 +22,7 @@ static const struct {
 	[LOG_EXPORT] = {"xbd-export", "XBD_VOLUME"},
 	[LOG_MANAGER] = {"xbd-manager", "XBD_MANAGER"},
 	[LOG_AGENT] = {"xbd-agent", "XBD_AGENT"},
+	[LOG_HOST] = {"xbd-host", "XBD_HOST"},
 };
 
 #define KINDS_MAX 64u

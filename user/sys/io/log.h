@@ -15,7 +15,7 @@
 #define LOG_BURST     100u
 #define LOG_PERIOD_MS 10000u
 
-enum log_speaker { LOG_NODE, LOG_EXPORT, LOG_MANAGER, LOG_AGENT };
+enum log_speaker { LOG_NODE, LOG_EXPORT, LOG_MANAGER, LOG_AGENT, LOG_HOST };
 
 /* name: of the node or of the volume; it is copied. quiet: log_info says nothing. */
 void log_open(enum log_speaker who, const char *name, bool quiet);

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* What a host remembers of a port, and when it changes one unasked. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "ops/host/nic_record.h"
+
+static const struct nic_identity igb = {"igb", "1.63", "6.12.0", 1500};
+
+static struct nic_record boot_first(void)
+{
+	struct nic_record r = NIC_RECORD_NEW;
+
+	nic_record_update(&r, &igb, "boot 1", 2);
+	return r;
+}
+
+static void zerocopy_needs_a_check(void **state)
+{
+	struct nic_record r = boot_first();
+
+	assert_int_equal(nic_record_level(&r), NET_LEVEL_XDP_COPY);
+	r.is_checked = true;
+	assert_int_equal(nic_record_level(&r), NET_LEVEL_XDP_ZEROCOPY);
+}
+
+static void each_crash_on_trial_costs_one_level(void **state)
+{
+	struct nic_record r = boot_first();
+
+	r.is_checked = true;
+	nic_record_try(&r, nic_record_level(&r));
+	nic_record_update(&r, &igb, "boot 1", 2); /* only the owner was killed */
+	assert_int_equal(nic_record_level(&r), NET_LEVEL_XDP_ZEROCOPY);
+	nic_record_update(&r, &igb, "boot 2", 2);
+	assert_int_equal(nic_record_level(&r), NET_LEVEL_XDP_COPY);
+	assert_non_null(strstr(r.evidence, "before zero-copy mode had run"));
+	nic_record_try(&r, nic_record_level(&r));
+	nic_record_update(&r, &igb, "boot 3", 2);
+	assert_int_equal(nic_record_level(&r), NET_LEVEL_UDP);
+}
+
+static void a_crash_at_a_proven_level_costs_nothing(void **state)
+{
+	struct nic_record r = boot_first();
+
+	r.proven = NET_LEVEL_XDP_COPY;
+	nic_record_try(&r, NET_LEVEL_XDP_COPY);
+	nic_record_update(&r, &igb, "boot 2", 2);
+	assert_int_equal(r.best, NET_LEVEL_XDP_ZEROCOPY);
+}
+
+static void a_fallback_lasts_until_driver_firmware_kernel_or_mtu_change(void **state)
+{
+	const struct nic_identity others[] = {{"igc", "1.63", "6.12.0", 1500},
+					      {"igb", "1.67", "6.12.0", 1500},
+					      {"igb", "1.63", "6.12.1", 1500},
+					      {"igb", "1.63", "6.12.0", 1400}};
+
+	for (unsigned i = 0; i < 4; i++) {
+		struct xbd_port found = {.mtu = 1500, .best = NET_LEVEL_UDP, .evidence = "damage"};
+		struct nic_record r = boot_first();
+		struct xbd_port next = {0};
+
+		assert_true(nic_record_collect(&r, &found));
+		assert_false(nic_record_collect(&r, &found));
+		nic_record_update(&r, &igb, "boot 2", 7);
+		nic_record_publish(&r, &next);
+		assert_memory_equal(&next, &found, sizeof(next));
+		nic_record_update(&r, &others[i], "boot 2", 7);
+		assert_int_equal(nic_record_level(&r), NET_LEVEL_XDP_COPY);
+		assert_string_equal(r.evidence, "");
+	}
+}
+
+static void a_port_is_changed_once_in_a_boot_unless_requested(void **state)
+{
+	struct nic_record r = boot_first();
+
+	assert_true(nic_record_change(&r, false, NS_S));
+	assert_false(nic_record_change(&r, false, 7200 * NS_S));
+	assert_true(nic_record_change(&r, true, 7201 * NS_S));
+	assert_false(nic_record_change(&r, false, 7202 * NS_S));
+	nic_record_update(&r, &igb, "boot 2", 2);
+	assert_true(nic_record_change(&r, false, NS_S));
+}
+
+static void a_nic_that_keeps_returning_is_left_alone_after_three_attaches(void **state)
+{
+	struct nic_record r = boot_first();
+
+	for (unsigned i = 0; i < 10; i++) {
+		nic_record_update(&r, &igb, "boot 1", 10 + i);
+		assert_int_equal(nic_record_change(&r, false, (i + 1) * NS_S), i < 3);
+	}
+	nic_record_update(&r, &igb, "boot 1", 99);
+	assert_true(nic_record_change(&r, false, 4000 * NS_S));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(zerocopy_needs_a_check),
+		cmocka_unit_test(each_crash_on_trial_costs_one_level),
+		cmocka_unit_test(a_crash_at_a_proven_level_costs_nothing),
+		cmocka_unit_test(a_fallback_lasts_until_driver_firmware_kernel_or_mtu_change),
+		cmocka_unit_test(a_port_is_changed_once_in_a_boot_unless_requested),
+		cmocka_unit_test(a_nic_that_keeps_returning_is_left_alone_after_three_attaches),
+	};
+
+	return cmocka_run_group_tests_name("nic record", tests, NULL, NULL);
+}

@@ -66,6 +66,7 @@ system_tests = [
         ['--mode', 'in-sync', '--records', 'etcd']],
     ['commands_combine_and_finish_each_other', 'commands_combine_and_finish_each_other', ['file']],
     ['commands_combine_through_etcd', 'commands_combine_and_finish_each_other', ['etcd']],
+    ['a_faulty_driver_is_done_without', 'a_faulty_driver_is_done_without', []],
     ['a_card_without_flow_rules_is_left_alone', 'a_card_without_flow_rules_is_left_alone', []],
     ['copies_are_on_different_machines', 'copies_are_on_different_machines', []],
     ['shards_spread_over_five_nodes', 'shards_spread_over_five_nodes', []],
@@ -369,4 +370,6 @@ test('clang-tidy', by_length,
     timeout: 1800)
 # The test builds it statically; this is for the compiler's warnings and clang-tidy.
 executable('store_edit', 'store_edit.c', dependencies: store)
+shared_module('faulty_driver', 'faulty_driver.c', name_prefix: '', override_options: 'b_sanitize=none',
+    dependencies: dep_xdp.partial_dependency(compile_args: true))
 executable('vhost_guest', 'vhost_guest.c', dependencies: dependency('threads'))

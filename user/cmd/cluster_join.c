@@ -164,6 +164,15 @@ static int start_nodes(struct cli *c, struct site *s, const struct newcomer *n, 
 	return 0;
 }
 
+/* Without a node on another host, the NICs stay in copy mode. */
+static void check_nics(struct cli *c, struct site *s)
+{
+	AUTO(nodes) nodes = {0};
+
+	if (!nodes_load(&s->cl, &nodes))
+		host_check_briefly(c, &s->conf, &nodes);
+}
+
 static int start_daemons(struct cli *c, struct site *s, const struct newcomer *n, json_t *nodes)
 {
 	int err;
@@ -173,6 +182,8 @@ static int start_daemons(struct cli *c, struct site *s, const struct newcomer *n
 	err = (n->ndisks ? reseat_stores(c, s, n) : 0) ?: start_nodes(c, s, n, nodes);
 	if (err)
 		return err;
+	if (n->ndisks)
+		check_nics(c, s);
 	unit_start_optional("xbd-manager");
 	unit_start_optional("xbd-metrics");
 	if (!n->can_vote && n->role != ROLE_CLIENT)

@@ -12,6 +12,8 @@ int host_show(struct cli *c, const struct host *h);
 /* As "xbd host apply --cards" without XDP, if a plan was applied. 0, or an error with a->why. */
 struct apply;
 int host_restore_rules(struct cli *c, struct apply *a);
+/* "xbd host check --short" against any of these nodes. What goes wrong is only noted. */
+void host_check_briefly(struct cli *c, const struct xbd_conf *conf, const struct nodes *nodes);
 
 /* What a store of this machine got. */
 struct host_seat {

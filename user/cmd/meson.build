@@ -5,7 +5,7 @@ man_pages = ['xbd.1', 'xbd.conf.5', 'xbd-findings.7', 'xbdd.8']
 # Each command has a text, and a page: xbd-volume-create.1. So has each group: xbd-volume.1.
 foreach name : [
     'cluster-init', 'cluster-invite', 'cluster-join', 'cluster-list', 'cluster-remove', 'cluster-recover', 'cluster-agent',
-    'send', 'receive', 'stream-verify', 'host-release', 'host-pause', 'host-resume', 'host-serve',
+    'send', 'receive', 'stream-verify', 'host-release', 'host-check', 'host-pause', 'host-resume', 'host-serve',
     'bench', 'config-check', 'config-show', 'detach', 'doctor', 'export', 'help', 'host-apply', 'host-plan', 'host-undo', 'key-load', 'key-new', 'key-rotate',
     'meta-backup', 'meta-copy', 'meta-rebuild', 'meta-restore', 'metrics', 'version', 'volume-list',
     'key-status', 'map', 'node-add', 'node-drain', 'node-info', 'node-list', 'node-remove', 'node-run',
@@ -49,6 +49,7 @@ commands_src = files(
     'df.c',
     'doctor.c',
     'host.c',
+    'host_check.c',
     'host_release.c',
     'host_serve.c',
     'host_show.c',

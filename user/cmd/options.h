@@ -120,6 +120,15 @@ static const struct cmd_opt opts_host_undo[] = {
 	{NULL},
 };
 
+static const struct cmd_opt opts_host_check[] = {
+	OPTION("peer", "NODE", OPT_TEXT,
+	       "name or address of a node on another host; default: the first that replies"),
+	OPTION("seconds", "N", OPT_NUMBER, "time limit of the tests; default: 60", .min = 1,
+	       .max = 3600),
+	FLAG("short", "test two queues of each port that has XDP, within 20 seconds"),
+	{NULL},
+};
+
 static const struct cmd_opt opts_host_release[] = {
 	FLAG("force", "also if systemd is not shutting the host down"),
 	{NULL},

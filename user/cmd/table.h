@@ -242,6 +242,8 @@ struct cmd_arg {
 	X(host_apply, "host apply", JSON, opts_host_apply,                                         \
 	  "configure local stores and their NICs as planned")                                      \
 	X(host_undo, "host undo", JSON, opts_host_undo, "roll back the changes of xbd host apply") \
+	X(host_check, "host check", JSON, opts_host_check,                                         \
+	  "test XDP on this host's NICs against a node, and store the verdict")                    \
 	X(host_pause, "host pause", JSON, opts_host_undo,                                          \
 	  "detach XDP and remove flow rules, to change a NIC's queues or MTU")                     \
 	X(host_resume, "host resume", JSON, opts_host_undo, "attach XDP and restore flow rules")   \

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 lib_net = static_library('xbd_net',
     'net.c', 'packet_path.c', 'receive.c', 'send.c', 'forward.c', 'copy_target.c', 'pmtu.c', 'signing.c', 'ping.c',
-    'padding.c', 'share.c',
+    'padding.c', 'share.c', 'trial/trial.c', 'trial/port.c', 'trial/exchange.c',
     'host_stack.c', 'path_switch.c', 'netlink/route.c', 'probe.c', 'peer/offload_check.c',
     'peer/peers.c', 'peer/address.c', 'peer/frag_len.c', 'peer/pmtu_search.c',
     'udp/udp.c', 'udp/udp_rx.c', 'udp/udp_tx.c', 'udp/port_unreachable.c',

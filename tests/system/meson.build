@@ -67,6 +67,7 @@ system_tests = [
     ['commands_combine_and_finish_each_other', 'commands_combine_and_finish_each_other', ['file']],
     ['commands_combine_through_etcd', 'commands_combine_and_finish_each_other', ['etcd']],
     ['a_faulty_driver_is_done_without', 'a_faulty_driver_is_done_without', []],
+    ['status_shows_the_kernel_paths_share', 'status_shows_the_kernel_paths_share', []],
     ['a_card_without_flow_rules_is_left_alone', 'a_card_without_flow_rules_is_left_alone', []],
     ['copies_are_on_different_machines', 'copies_are_on_different_machines', []],
     ['shards_spread_over_five_nodes', 'shards_spread_over_five_nodes', []],

@@ -217,6 +217,28 @@ static void print_limits(const struct survey *s)
 	}
 }
 
+static void print_share(const char *heading, const struct report *r, const char *verb,
+			long long percent, const char *why)
+{
+	printf("%s  %s %s %s %lld %%%s%s\n", heading, r->kind, r->name, verb, percent,
+	       *why ? ": " : "", why);
+}
+
+static void print_shares(const struct survey *s)
+{
+	const char *heading = "\npackets on the kernel path, of those between hosts:\n";
+
+	FOR_EACH (r, s->daemons) {
+		const struct net_status *net = r->status ? &r->status->net : NULL;
+
+		if (!net || !net->json || net->rx_share < 0 || net->tx_share < 0)
+			continue;
+		print_share(heading, r, "receives", net->rx_share, net->rx_share_why);
+		print_share("", r, "sends", net->tx_share, net->tx_share_why);
+		heading = "";
+	}
+}
+
 static void print_sockets(const struct survey *s, bool vhost)
 {
 	const char *heading =
@@ -244,6 +266,7 @@ void status_print_notes(const struct survey *s)
 	print_sockets(s, false);
 	print_sockets(s, true);
 	print_limits(s);
+	print_shares(s);
 	if (notes.n || s->notes.n)
 		puts("\nnotes:");
 	FOR_EACH (f, notes)

@@ -359,6 +359,9 @@ foreach t : [
         is_parallel: not t[1].startswith('shutdown_')) # it compares durations
 endforeach
 
+test('igb_links_stay_up', find_program('igb_links_stay_up'), env: system_env,
+    suite: ['system', 'packages', 'server', 'releases', 'full'], priority: 3, timeout: 2500)
+
 test('lint', by_length,
     args: [files('../../scripts/lint'), '--changed|--all', meson.project_build_root()],
     suite: 'lint',

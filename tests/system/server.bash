@@ -8,7 +8,8 @@ command -v qemu-system-x86_64 >/dev/null || skip "no QEMU: run scripts/deps"
 # shellcheck source=machines.bash
 . "$tree/tests/system/machines.bash"
 declare -A node_pids=()
-qemu='' qemu_options=()
+qemu='' qemu_options=() emulator=(qemu-system-x86_64) modules=()
+nics=(-netdev 'tap,id=net,ifname=port-1,script=no,downscript=no' -device 'virtio-net-pci,netdev=net,romfile=')
 
 server_end() {
 	set +e
@@ -55,7 +56,7 @@ server_prepare() {
 	machine_add_root 1
 	root=$(root_of 1)
 	for file in "$kernel"/lib/modules/*/modules.* $(module_files virtio_net sch_ingress cls_bpf ublk_drv nbd loop \
-		dm-mod raid1 nvmet-tcp nvme-tcp overlay); do
+		dm-mod raid1 nvmet-tcp nvme-tcp overlay "${modules[@]}"); do
 		install -D -m 644 "$file" "$root/usr/lib/modules/${file#*/lib/modules/}"
 	done
 	# These only cost time in an emulator.
@@ -119,11 +120,10 @@ server_boot() {
 		drives+=(-drive "file=$disk,format=raw,if=virtio,cache=unsafe,discard=unmap")
 	done
 	: >"$machines/console"
-	nsenter --net="/run/netns/$(ns_of switch)" qemu-system-x86_64 -accel tcg -cpu Westmere -m 2000 -nodefaults \
+	nsenter --net="/run/netns/$(ns_of switch)" "${emulator[@]}" -accel tcg -cpu Westmere -m 2000 -nodefaults \
 		-display none -no-reboot -serial "file:$machines/console" "${drives[@]}" "${qemu_options[@]}" \
-		-netdev tap,id=net,ifname=port-1,script=no,downscript=no -device virtio-net-pci,netdev=net,romfile= \
-		-kernel "$kernel/vmlinuz" -initrd "$machines/initrd.img" -append "console=ttyS0 loglevel=4 panic=-1 TERM=dumb \
-		mitigations=off tsc=unstable no_timer_check cryptomgr.notests net.ifnames=0 norandmaps" </dev/null &
+		"${nics[@]}" -kernel "$kernel/vmlinuz" -initrd "$machines/initrd.img" -append "console=ttyS0 loglevel=4 \
+		panic=-1 TERM=dumb mitigations=off tsc=unstable no_timer_check cryptomgr.notests net.ifnames=0 norandmaps" </dev/null &
 	qemu=$!
 	wait_until 300 has_booted || fail "the VM does not boot"
 	server true -M -o ControlPersist=60 -o ServerAliveInterval=30 >/dev/null 2>&1 || fail "no login"

@@ -4,7 +4,10 @@
 
 # use_release COMMIT: sets $released to its build directory; its source is in $released.source.
 use_release() {
-	XBD_BUILD=$build "$tree/scripts/build-release" "$1" || fail "no build of release $1"
+	XBD_BUILD=$build "$tree/scripts/build-release" "$1" || {
+		[ $? != 77 ] || skip "needs release $1"
+		fail "no build of release $1"
+	}
 	released=$build/releases/$1
 }
 
@@ -26,7 +29,9 @@ as_released() {
 
 # release_has COMMIT: the release is that commit or a later one.
 release_has() {
-	git -C "$tree" merge-base --is-ancestor "$1" "${released##*/}"
+	git -C "$tree" merge-base --is-ancestor "$1" "${released##*/}" 2>/dev/null && return 0
+	[ $? = 1 ] || skip "release $1 is not in the git history here"
+	return 1
 }
 
 # still_there WHAT OLD NEW: every line of the file OLD, which is not empty, is in NEW.

@@ -8,3 +8,5 @@ test('lint-docs', find_program(meson.project_source_root() / 'scripts/lint-docs'
 test('scripts-lint_finds_false_documents', find_program('lint_finds_false_documents.sh'),
     args: [meson.project_build_root()], depends: xbd, suite: ['unit', 'scripts'], timeout: 120)
 test('scripts-lint_finds_misplaced_code', find_program('lint_finds_misplaced_code.py'), suite: ['unit', 'scripts'])
+test('scripts-releases_skip_without_history', find_program('releases_skip_without_history.sh'),
+    suite: ['unit', 'scripts'])

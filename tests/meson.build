@@ -4,6 +4,7 @@ sanitized = get_option('b_sanitize') != 'none'
 # For tests that are too slow to repeat under the sanitizers in the default run.
 slow = sanitized ? ['full'] : []
 slow_unit = ['unit'] + slow
+full_unit = ['unit', 'full']
 # A test that links this runs once for each of page_sizes, in XBD_PAGE_KIB.
 large_pages = declare_dependency(sources: files('large_pages.c'),
     link_args: '-Wl,--wrap=getpagesize,--wrap=mmap64,--wrap=mprotect,--wrap=madvise')

@@ -19,11 +19,10 @@ test_transport = executable('test-transport', 'test_transport.c', include_direct
     dependencies: [net])
 test('transport-between-namespaces', test_transport, suite: ['net'] + slow, is_parallel: false, timeout: 180)
 
-foreach t : [['test_node', 'xdp-node'], ['test_node_native', 'xdp-node-native'], ['test_node_stores', 'xdp-node-stores'],
-    ['test_node_gate', 'xdp-node-gate']]
+foreach t : [['test_node', 'xdp-node', []], ['test_node_native', 'xdp-node-native', slow],
+    ['test_node_stores', 'xdp-node-stores', []], ['test_node_gate', 'xdp-node-gate', []]]
     test(t[1], executable('test-' + t[1], t[0] + '.c', 'node_prog.c', bpf_skel['xdp_node'], include_directories: inc,
-        dependencies: [net, dep_cmocka]), args: packets_txt, suite: ['bpf'] + (t[1] == 'xdp-node-native' ? slow : []),
-        timeout: 180)
+        dependencies: [net, dep_cmocka]), args: packets_txt, suite: ['bpf'] + t[2], timeout: 180)
 endforeach
 
 test('ack-aggregation', executable('test-ackagg', 'test_ackagg.c', 'node_prog.c', bpf_skel['xdp_node'],
@@ -46,12 +45,11 @@ test('exports-share-programs', executable('test-exports', 'test_exports.c', bpf_
 test('programs-of-others', executable('test-others', 'test_others.c', bpf_skel['fanout'], include_directories: inc,
     dependencies: [net, dep_cmocka, dep_bpf]), suite: 'net', is_parallel: false, timeout: 180)
 
-foreach t : [['xdp', 'xdp-rungs-and-traces'], ['vlan', 'xdp-vlan-tags'], ['ports', 'xdp-follows-its-ports'],
-    ['host_stack', 'xdp-obeys-routes-and-firewall'], ['sharing', 'xdp-stores-share-an-interface']]
+foreach t : [['xdp', 'xdp-rungs-and-traces', slow], ['vlan', 'xdp-vlan-tags', []], ['ports', 'xdp-follows-its-ports', slow],
+    ['host_stack', 'xdp-obeys-routes-and-firewall', slow], ['sharing', 'xdp-stores-share-an-interface', ['full']]]
     test(t[1], executable('test-' + t[0], 'test_' + t[0] + '.c', include_directories: inc,
         link_args: t[0] == 'sharing' ? ['-Wl,--wrap=xskq_open'] : [],
-        dependencies: [net, dep_cmocka, dep_bpf]), is_parallel: false, timeout: 180,
-        suite: ['net'] + {'sharing': ['full'], 'xdp': slow, 'ports': slow, 'host_stack': slow}.get(t[0], []))
+        dependencies: [net, dep_cmocka, dep_bpf]), is_parallel: false, timeout: 180, suite: ['net'] + t[2])
 endforeach
 
 # For scripts/bench.

@@ -3,10 +3,11 @@ test('cli-parse', executable('test_cli_parse', 'test_parse.c', include_directori
     dependencies: [cli, dep_cmocka]), suite: 'unit')
 test('cli-complete', executable('test_cli_complete', 'test_complete.c', include_directories: inc,
     dependencies: [cli, dep_cmocka]), suite: 'unit')
-foreach name : ['metrics_are_served', 'man_pages_are_well_formed', 'errors_are_clear', 'stores_are_checked']
+foreach name, suite : {'metrics_are_served': slow_unit, 'man_pages_are_well_formed': slow_unit,
+    'errors_are_clear': 'unit', 'stores_are_checked': 'unit'}
     test('cli-' + name, find_program(name + '.sh'), args: [xbd], timeout: 120,
         depends: name == 'man_pages_are_well_formed' ? man_targets : [],
-        suite: name in ['metrics_are_served', 'man_pages_are_well_formed'] ? slow_unit : 'unit')
+        suite: suite)
 endforeach
 test('cli-documented_paths_are_packaged', find_program('documented_paths_are_packaged.sh'),
     args: [meson.project_build_root()], depends: man_targets, suite: slow_unit)

@@ -25,28 +25,32 @@ test('store parity', executable('test_store_parity', 'test_parity.c', dependenci
 lib_trial = static_library('xbd_store_trial', 'audit.c', 'model.c', 'trial.c', 'trial_setup.c',
     'trial_restart.c', dependencies: store_rig)
 store_trial = declare_dependency(link_with: lib_trial, dependencies: store_rig)
-foreach name : ['book', 'cache', 'commit', 'cost', 'crash', 'damage', 'defrag', 'faults', 'growth', 'history', 'long',
-    'order', 'pace', 'places', 'runs', 'scrub', 'sparse', 'speed', 'summary', 'tail', 'thin']
+foreach name, suite : {'book': 'unit', 'cache': 'unit', 'commit': 'unit', 'cost': 'unit', 'crash': 'unit',
+    'damage': slow_unit, 'defrag': 'unit', 'faults': slow_unit, 'growth': 'unit', 'history': 'unit', 'long': 'unit',
+    'order': slow_unit, 'pace': 'unit', 'places': 'unit', 'runs': 'unit', 'scrub': 'unit', 'sparse': slow_unit,
+    'speed': slow_unit, 'summary': 'unit', 'tail': slow_unit, 'thin': slow_unit}
     stores += {name: executable('test_store_' + name, 'test_store_' + name + '.c',
         name == 'order' ? ['order_mapped.c'] : [],
         dependencies: [store_trial, dep_cmocka])}
     # Meson has the C library fill memory that is taken: a store of 64 TiB uses little of its own.
     test('store ' + name, by_length, args: [stores[name], store_rounds.get(name, [])], timeout: 120,
-        suite: name in ['damage', 'faults', 'order', 'sparse', 'speed', 'tail', 'thin'] ? slow_unit : 'unit',
+        suite: suite,
         env: name == 'long' ? ['MALLOC_PERTURB_=0'] : [])
 endforeach
 # The same with slot numbers as a disk of 16 TiB has them: both their parts change among the first.
-foreach name : ['all', 'cache', 'defrag', 'order', 'scrub', 'sparse', 'summary']
+foreach name, suite : {'all': slow_unit, 'cache': slow_unit, 'defrag': slow_unit, 'order': full_unit,
+    'scrub': slow_unit, 'sparse': full_unit, 'summary': slow_unit}
     test('store ' + name + ' long', stores[name], env: ['SLOTS_BEFORE=4294967270'],
-        suite: name in ['order', 'sparse'] ? ['unit', 'full'] : slow_unit)
+        suite: suite)
 endforeach
 # The same on what a block device is to the store: thin, with discards and a write cache. The tests "long",
 # "order" and "summary" count the operations of a disk without these.
 like_device = ['LIKE_DEVICE=1']
-foreach name : ['all', 'book', 'cache', 'crash', 'damage', 'defrag', 'growth', 'history', 'pace', 'places', 'scrub',
-    'sparse', 'tail', 'thin']
+foreach name, suite : {'all': slow_unit, 'book': full_unit, 'cache': full_unit, 'crash': full_unit,
+    'damage': full_unit, 'defrag': full_unit, 'growth': full_unit, 'history': slow_unit, 'pace': full_unit,
+    'places': full_unit, 'scrub': slow_unit, 'sparse': full_unit, 'tail': full_unit, 'thin': full_unit}
     test('store ' + name + ' on a device', by_length, args: [stores[name], store_rounds.get(name, [])],
-        env: like_device, timeout: 120, suite: name in ['all', 'history', 'scrub'] ? slow_unit : ['unit', 'full'])
+        env: like_device, timeout: 120, suite: suite)
 endforeach
 
 # The store once more, with rules that can be switched off.

@@ -3,10 +3,12 @@ test('export-line',
     executable('test_export_line', 'test_line.c', meson.project_source_root() / 'user/control/admin/line.c',
         include_directories: inc, dependencies: [config, io, dep_cmocka]),
     suite: 'unit')
-foreach name : ['start_serve_stop', 'loopback', 'full_store', 'map_costs_what_there_is', 'replicas_move', 'thin_store', 'volumes_are_looked_after',
-    'waiting_exports_disturb_nobody', 'status_tells_all', 'clones_are_refused', 'lost_disks_have_no_vote', 'lost_disks_that_return_open_nothing']
-    test('export-' + name, find_program(name), args: [xbd, xbdd], timeout: 120,
-        suite: name in ['start_serve_stop', 'loopback', 'waiting_exports_disturb_nobody', 'status_tells_all'] ? 'unit' : slow_unit)
+foreach name, suite : {'start_serve_stop': 'unit', 'loopback': 'unit', 'full_store': slow_unit,
+    'map_costs_what_there_is': slow_unit, 'replicas_move': slow_unit, 'thin_store': slow_unit,
+    'volumes_are_looked_after': slow_unit, 'waiting_exports_disturb_nobody': 'unit', 'status_tells_all': 'unit',
+    'clones_are_refused': slow_unit, 'lost_disks_have_no_vote': slow_unit,
+    'lost_disks_that_return_open_nothing': slow_unit}
+    test('export-' + name, find_program(name), args: [xbd, xbdd], timeout: 120, suite: suite)
 endforeach
 foreach name : ['copying_leaves_space_to_clients', 'a_refused_receive_keeps_the_owner']
     test('export-' + name, find_program(name), args: [xbd, xbdd], suite: ['unit', 'full'], timeout: 240)

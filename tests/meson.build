@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: BSD-2-Clause
 by_length = find_program('by_length')
 sanitized = get_option('b_sanitize') != 'none'
-# For tests that are too slow to repeat under the sanitizers in the default run.
-slow = sanitized ? ['full'] : []
+# The tier of tests that are too slow for --quick, and to repeat under the sanitizers in the default run.
+slow = sanitized ? ['full'] : ['default']
 slow_unit = ['unit'] + slow
 full_unit = ['unit', 'full']
 # A test that links this runs once for each of page_sizes, in XBD_PAGE_KIB.

@@ -50,23 +50,28 @@ def find_formatter() -> str | None:
 
 
 def check_python(files: list[str], texts: dict[str, str]) -> list[Finding]:
-    """pyflakes over all Python; type annotations and mypy for what is no test."""
-    python = [f for f in files if f.endswith(".py") or re.match(r"#!.*\bpython3\b", texts[f])]
+    """pyflakes over the files; type annotations and mypy for what is no test."""
+    python = [f for f in texts if f.endswith(".py") or re.match(r"#!.*\bpython3\b", texts[f])]
     typed = [f for f in python if not f.startswith("tests/")]
-    return (run_tool("pyflakes", ["pyflakes3", *python], r"^([^:\n]+):(\d+):(?:\d+:?)? *(.*)$")
-            + run_tool("mypy", ["mypy", "--strict", "--scripts-are-modules", "--cache-dir", os.devnull, *typed],
-                       r"^([^:\n]+):(\d+): error: (.*)$", environment={"MYPYPATH": "scripts/bench.d:scripts/lint.d"}))
+    chosen = [f for f in python if f in files]
+    findings = run_tool("pyflakes", ["pyflakes3", *chosen], r"^([^:\n]+):(\d+):(?:\d+:?)? *(.*)$") if chosen else []
+    if set(chosen) & set(typed):  # a change can break the modules that import it
+        findings += run_tool("mypy", ["mypy", "--strict", "--scripts-are-modules", "--cache-dir", os.devnull, *typed],
+                             r"^([^:\n]+):(\d+): error: (.*)$",
+                             environment={"MYPYPATH": "scripts/bench.d:scripts/lint.d"})
+    return findings
 
 
 def check_tools(files: list[str], texts: dict[str, str], only_changed: bool) -> list[Finding]:
+    """`files` are those to check, of all `texts`."""
     shell = [f for f in (changed_scripts(texts) if only_changed else files) if re.match(r"#!.*\b(ba)?sh\b", texts[f])]
     findings = run_tool("shellcheck", ["shellcheck", "-x", "-a", "-f", "gcc", *shell],
                         r"^([^:\n]+):(\d+):\d+: (.*)$") if shell else []
     findings += check_python(files, texts)
     formatter = find_formatter()
-    if formatter:
-        findings += run_tool(formatter, [formatter, "--dry-run", "--Werror",
-                                         *(f for f in files if f.endswith((".c", ".h")))],
+    c_files = [f for f in files if f.endswith((".c", ".h"))]
+    if formatter and c_files:
+        findings += run_tool(formatter, [formatter, "--dry-run", "--Werror", *c_files],
                              r"^([^:\n]+):(\d+):\d+: (?:error|warning): (.*)$", once_per_file=True)
     return findings
 
@@ -85,11 +90,25 @@ def fingerprint(path: str, text: str) -> tuple[str, ...]:
 
 def changed_files(texts: dict[str, str]) -> set[str]:
     """Since the baseline, without C that has only moved."""
-    diff = ["diff", "--name-only", "--no-renames", TIDY_BASELINE]
-    checked = {fingerprint(f, git("show", f"{TIDY_BASELINE}:{f}"))
+    baseline = os.environ.get("XBD_LINT_SINCE") or TIDY_BASELINE
+    diff = ["diff", "--name-only", "--no-renames", baseline]
+    checked = {fingerprint(f, git("show", f"{baseline}:{f}"))
                for f in git(*diff, "--diff-filter=DM", "--", "*.[ch]").splitlines()}
     return {f for f in (git(*diff) + git("ls-files", "-o", "--exclude-standard")).splitlines()
             if f not in texts or fingerprint(f, texts[f]) not in checked}
+
+
+def files_to_check(files: list[str]) -> list[str]:
+    """All, or those that differ from $XBD_LINT_SINCE. If in doubt, all."""
+    if not os.environ.get("XBD_LINT_SINCE"):
+        return files
+    try:
+        changed = changed_files({})
+    except (OSError, subprocess.CalledProcessError):
+        return files
+    if any(f.startswith("scripts/lint") or f.endswith(".clang-format") for f in changed):
+        return files
+    return [f for f in files if f in changed]
 
 
 def changed_scripts(texts: dict[str, str]) -> list[str]:

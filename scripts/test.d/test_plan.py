@@ -21,6 +21,9 @@ FIRST = 1000  # priority of the jobs that others wait for
 # Tests on loopback cannot collide on a port if each has a network namespace.
 OWN_LOOPBACK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
 
+# The tiers that each run holds.
+TIERS = {"quick": {"quick"}, "default": {"quick", "default"}, "full": {"quick", "default", "full"}}
+
 # What the tests of a suite need besides the build. They would make it themselves, but while holding slots.
 PREREQUISITES = {
     "packages": {"Debian packages": ["scripts/package"], "Debian root": ["tests/vm/get", "root"]},
@@ -60,6 +63,14 @@ def suites_of(test: Test) -> set[str]:
     return {suite.removeprefix("xbd:") for suite in test["suite"]}
 
 
+def tier_of(test: Test) -> str:
+    suites = suites_of(test)
+    stated = [tier for tier in ("matrix", "full", "default", "quick") if tier in suites]
+    if stated:
+        return stated[0]
+    return "quick" if suites & {"unit", "bpf"} else "default"
+
+
 def select_part(tests: list[Test], part: int, parts: int) -> list[Test]:
     """Deals out the tests of each kind in turn, so that the long ones are in different parts."""
     ranked = sorted(tests, key=lambda t: (-t["priority"], -t["timeout"], t["suite"], t["name"]))
@@ -81,7 +92,7 @@ class Plan:
             return False
         if mode == "vm":
             return bool(suites & {"vm", "server"})
-        if "matrix" in suites or ("full" in suites and mode != "full"):
+        if tier_of(test) not in TIERS[mode]:
             return False
         if variant is FUZZING:
             return "fuzz" in suites
@@ -89,7 +100,7 @@ class Plan:
             return False  # the simulator needs its own build of the whole engine
         if variant is SANITIZED:
             return not suites & {"system", "lint", "tidy", "scripts"}
-        return mode != "quick" or not suites & {"system", "tidy"}
+        return True
 
     def begin(self) -> None:
         if self.args.mode in ("quick", "vm") or self.args.list:
@@ -196,6 +207,8 @@ def main() -> int:
         os.environ["XBD_TEST_FULL"] = "1"
     elif args.mode == "default":
         os.environ.setdefault("XBD_LAB_SPARSE", "1")  # preallocating the stores can take longer than a test
+    elif args.mode == "quick":
+        os.environ.setdefault("XBD_LINT_SINCE", "HEAD")
     os.environ.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
     logs = f"{BUILD}/test-logs"
     os.makedirs(logs, exist_ok=True)

@@ -39,11 +39,11 @@ if not sanitized
     endforeach
 endif
 
-test('scenarios', sim, args: ['--play', meson.current_source_dir() / 'scenarios'], suite: 'sim')
+test('scenarios', sim, args: ['--play', meson.current_source_dir() / 'scenarios'], suite: ['sim', 'quick'])
 test('scenarios, rules switched off', sim,
-    args: ['--play', '--rules-off', meson.current_source_dir() / 'scenarios'], suite: 'sim')
+    args: ['--play', '--rules-off', meson.current_source_dir() / 'scenarios'], suite: ['sim', 'quick'])
 test('simulator, seeds that once failed', sim, args: ['--list', files('regressions.txt')],
-    suite: 'sim', timeout: 300)
+    suite: ['sim', 'quick'], timeout: 300)
 # Seeds that nobody has tried yet; the first one is printed.
 test('simulator, fresh seeds', by_length,
     args: [files('fresh_seeds.sh'), sim, sanitized ? '1000' : '1500|20000'],

@@ -286,7 +286,7 @@ endforeach
 
 test('lint', by_length,
     args: [files('../../scripts/lint'), '--changed|--all', meson.project_build_root()],
-    suite: 'lint',
+    suite: ['lint', 'quick'],
     priority: 2, # it can use one CPU for minutes, so it must not start last
     timeout: 300)
 test('clang-tidy', by_length,

@@ -9,7 +9,7 @@ test('csi-controller', find_program('controller_follows_the_specification'), arg
 # The releases are built only in the plain build directory.
 foreach release : sanitized ? [] : ['07cf2a32', '4f86350b']
     foreach mode : ['driver', 'upgrade']
-        suites = [release, mode] == ['07cf2a32', 'driver'] ? [] : ['full']
+        suites = [release, mode] == ['07cf2a32', 'driver'] ? ['default'] : ['full']
         test('-'.join(['csi', release, mode]), find_program('controller_follows_the_specification'),
             args: [xbd, xbdd, xbd_csi, csi_python, mode, release], suite: ['unit', 'releases'] + suites, timeout: 300)
     endforeach

@@ -11,10 +11,13 @@ import sys
 import traceback
 from typing import Any, NamedTuple
 
+from test_budget import BudgetScheduler, describe_backlog
 from test_report import SKIPPED, Report, print_row
-from test_schedule import CPUS, TREE, Job, Lane, Scheduler
+from test_results import Outcome, Results, Standing, State, identify_sources
+from test_schedule import CPUS, TREE, Job, Lane, Role, Scheduler
 
 BUILD = f"{TREE}/build"
+RESULTS = f"{BUILD}-results/full.jsonl"  # beside the build directory, which may be removed
 TIMEOUT_FACTOR = 5  # the timeouts in meson.build suit an idle machine
 DEFAULT_TIMEOUT = 30  # of a test in Meson
 FIRST = 1000  # priority of the jobs that others wait for
@@ -30,6 +33,14 @@ PREREQUISITES = {
     "server": {"Debian server": ["tests/vm/get", "server"]},
     "releases": {"released versions": ["scripts/build-release"]},
 }
+
+# For the time that --minutes leaves: the command, which ends with its option for the first seed, and seeds per CPU.
+FRESH_SEEDS = {
+    "fresh seeds, simulator": (["tests/sim/sim", "--seed-start"], 750),
+    "fresh seeds, control plane simulator": (["tests/control/sim", "--first"], 50),
+    "fresh seeds, control plane simulator, mirror": (["tests/control/sim", "--with", "mirror", "--first"], 50),
+}
+BATCH_SECONDS = 20  # of such seeds, on an idle machine
 
 
 class Variant(NamedTuple):
@@ -79,16 +90,28 @@ def select_part(tests: list[Test], part: int, parts: int) -> list[Test]:
 
 
 class Plan:
-    def __init__(self, args: argparse.Namespace, scheduler: Scheduler, report: Report) -> None:
+    def __init__(self, args: argparse.Namespace, report: Report, results: Results | None) -> None:
         self.args = args
-        self.scheduler = scheduler
         self.report = report
+        self.results = results
+        self.standings = results.standings() if results and args.minutes else {}
+        self.selected: dict[str, Test] = {}
+        logs = f"{BUILD}/test-logs"
+        os.makedirs(logs, exist_ok=True)
+        # On a busy machine, a few selected tests would wait long for idle time.
+        yields = not (args.only or args.list)
+        self.scheduler = Scheduler(args.slots, logs, yields)
+        if args.minutes and not args.list:
+            self.scheduler = BudgetScheduler(args.slots, logs, yields, args.minutes * 60, args.elapsed, self.cut_off)
         self.prerequisites: dict[str, Job] = {}
         self.can_unshare = subprocess.run([*OWN_LOOPBACK, "true"], capture_output=True, check=False).returncode == 0
 
+    def matches(self, name: str) -> bool:
+        return not self.args.only or any(fnmatch.fnmatchcase(name, pattern) for pattern in self.args.only)
+
     def is_wanted(self, variant: Variant, test: Test) -> bool:
         suites, mode = suites_of(test), self.args.mode
-        if self.args.only and not any(fnmatch.fnmatchcase(variant.label + test["name"], p) for p in self.args.only):
+        if not self.matches(variant.label + test["name"]):
             return False
         if mode == "vm":
             return bool(suites & {"vm", "server"})
@@ -114,9 +137,9 @@ class Plan:
 
         self.scheduler.add(Job("source of fio", ["scripts/fio-source", f"{BUILD}-fio"], fetched, Lane.SHARED))
 
-    def build_job(self, name: str, variant: Variant, arguments: list[str], done: Any) -> None:
-        self.scheduler.add(Job(name, ["scripts/build", "--dir", variant.directory, *arguments], done,
-                               Lane.SHARED if variant is MAIN else Lane.IDLE, priority=FIRST, env=variant.env))
+    def build_job(self, name: str, variant: Variant, arguments: list[str], done: Any) -> Job:
+        return self.scheduler.add(Job(name, ["scripts/build", "--dir", variant.directory, *arguments], done,
+                                      Lane.SHARED if variant is MAIN else Lane.IDLE, priority=FIRST, env=variant.env))
 
     def configure(self, variant: Variant, options: list[str]) -> None:
         def configured(job: Job) -> None:
@@ -125,12 +148,11 @@ class Plan:
                 return
             tests = [test for test in introspect(variant, "tests") if self.is_wanted(variant, test)]
             tests = select_part(tests, *self.args.part)
-            if not self.args.list:
-                self.build(variant, tests)
-                return
-            for test in tests:
-                print(variant.label + test["name"])
-            self.configure_next(variant)
+            self.selected |= {variant.label + test["name"]: test for test in tests}
+            if self.args.list:
+                self.configure_next(variant)
+            else:
+                self.build(variant, [t for t in tests if self.standing(variant.label + t["name"]).state != State.DONE])
 
         self.build_job(f"setup of the {variant.name}", variant, [*variant.options, *options, "build.ninja"], configured)
 
@@ -143,19 +165,29 @@ class Plan:
                 self.configure(FUZZING, [])
 
     def build(self, variant: Variant, tests: list[Test]) -> None:
+        def main_built(job: Job) -> None:
+            if not self.report.step(job):
+                return
+            self.configure_next(variant)
+            for test in tests:
+                self.add_test(variant, test, [])
+            for name in filter(self.matches, FRESH_SEEDS if self.args.minutes else []):
+                self.add_fresh_seeds(name)
+
         def built(job: Job) -> None:
-            if self.report.step(job):
-                self.configure_next(variant)
-                for test in tests:
-                    self.add_test(variant, test)
+            if not self.report.step(job):
+                self.scheduler.drop_dependents(job)
 
         if variant is MAIN:
-            self.build_job(variant.name, variant, variant.options, built)
+            self.build_job(variant.name, variant, variant.options, main_built)
         elif tests:
             needed = {target for test in tests for target in test["depends"]}
             files = [os.path.relpath(target["filename"][0], variant.directory)
                      for target in introspect(variant, "targets") if target["id"] in needed]
-            self.build_job(variant.name, variant, ["--no-werror", *files], built)
+            build = self.build_job(variant.name, variant, ["--no-werror", *files], built)
+            build.role = Role.PREREQUISITE
+            for test in tests:
+                self.add_test(variant, test, [build])
 
     def prerequisite(self, name: str, command: list[str]) -> Job:
         def made(job: Job) -> None:
@@ -163,22 +195,25 @@ class Plan:
                 self.report.step(job)
 
         if name not in self.prerequisites:
-            self.prerequisites[name] = self.scheduler.add(Job(name, command, made, priority=FIRST + 1))
+            self.prerequisites[name] = self.scheduler.add(Job(name, command, made, priority=FIRST + 1,
+                                                              role=Role.PREREQUISITE))
         return self.prerequisites[name]
 
-    def add_test(self, variant: Variant, test: Test) -> None:
-        suites = suites_of(test)
+    def add_test(self, variant: Variant, test: Test, after: list[Job]) -> None:
+        suites, name = suites_of(test), variant.label + test["name"]
         # A pattern in new memory exposes reads before writes, but can double the CPU time. Long tests get it only
         # with --full, and system tests run the daemons as shipped.
         fills = "system" not in suites and (self.args.mode == "full" or test["timeout"] <= DEFAULT_TIMEOUT)
         pattern = random.randint(1, 255) if fills else 0
-        job = Job(variant.label + test["name"], test["cmd"], lambda j: self.report.test(j, "optional" in suites),
+        job = Job(name, test["cmd"], lambda j: self.record(j, self.report.test(j, "optional" in suites)),
                   priority=test["priority"], timeout=test["timeout"] * TIMEOUT_FACTOR,
                   env={"MALLOC_PERTURB_": str(pattern), **test["env"]},
-                  cwd=test["workdir"] or variant.directory)
+                  cwd=test["workdir"] or variant.directory,
+                  role=Role.TEST, rank=self.rank(name), expected=self.standing(name).seconds)
         if "unit" in suites and self.can_unshare:
             job.command = OWN_LOOPBACK + job.command
-        job.after = [self.prerequisite(*item) for suite in sorted(suites) for item in PREREQUISITES.get(suite, {}).items()]
+        job.after = after + [self.prerequisite(*item) for suite in sorted(suites)
+                             for item in PREREQUISITES.get(suite, {}).items()]
         if "vm" in suites:
             kernel = job.command[job.command.index("--kernel") + 1]
             job.after.append(self.prerequisite(f"kernel {kernel}", ["tests/vm/get", kernel]))
@@ -191,12 +226,64 @@ class Plan:
                 job.priority += FIRST // 2  # the quick tests report first
         self.scheduler.add(job)
 
+    def add_fresh_seeds(self, name: str) -> None:
+        """One batch after the other, until one fails. They are short, because one that is cut off has no result."""
+        def done(job: Job) -> None:
+            outcome = self.report.test(job, False)
+            self.record(job, outcome)
+            if outcome is Outcome.PASSED:
+                self.add_fresh_seeds(name)
+
+        (program, *options), seeds = FRESH_SEEDS[name]
+        jobs = min(CPUS, 64)  # the most that the simulators take
+        command = [f"{BUILD}/{program}", "--jobs", str(jobs), "--seeds", str(seeds * jobs), *options,
+                   str(random.randrange(1 << 32, 1 << 48))]
+        self.scheduler.add(Job(name, command, done, Lane.ALONE, timeout=900, role=Role.SEEDS, expected=BATCH_SECONDS))
+
+    def standing(self, name: str) -> Standing:
+        return self.standings.get(name, Standing())
+
+    def rank(self, name: str) -> tuple[float, ...]:
+        """Among equals: first what no other run holds, then the short. Tests that run alone stay together."""
+        test = self.selected[name]
+        return *self.standing(name).rank(), tier_of(test) != "full", not test["is_parallel"], test["timeout"]
+
+    def record(self, job: Job, outcome: Outcome) -> None:
+        if self.results:
+            details = {"command": " ".join(job.command)} if job.role is Role.SEEDS else {}
+            self.results.add(job.name, outcome, job.seconds, **details)
+
+    def cut_off(self, job: Job) -> None:
+        print_row("cut", job, "the time is up")
+        if job.role is Role.TEST:
+            self.record(job, Outcome.CUT_OFF)
+
+    def queue(self) -> list[str]:
+        """The selected tests; with --minutes, only those that are waiting, in their order."""
+        if not self.args.minutes:
+            return list(self.selected)
+        return sorted((name for name in self.selected if self.standing(name).state != State.DONE), key=self.rank)
+
+    def print_backlog(self) -> bool:
+        """Returns whether all selected tests have passed or skipped at this commit."""
+        if not (self.results and isinstance(self.scheduler, BudgetScheduler)):
+            return False
+        print(f"\nThe results of {self.results.commit} are in {self.results.path}")
+        if not self.scheduler.usable:
+            print("The run ended before its first test. The next run continues the build.")
+            return False
+        self.standings = self.results.standings()
+        tests = {name: self.standing(name) for name in sorted(self.selected, key=self.rank)}
+        print(*describe_backlog(tests, self.args.minutes * 60, self.scheduler.usable), sep="\n")
+        return bool(tests) and not self.queue()
+
 
 def main() -> int:
     parser = argparse.ArgumentParser()
     parser.add_argument("--mode", choices=["default", "quick", "full", "vm"], default="default")
     parser.add_argument("--slots", type=int, default=2 * CPUS)
     parser.add_argument("--elapsed", type=float, default=0)
+    parser.add_argument("--minutes", type=int, default=0)
     parser.add_argument("--only", action="append")
     parser.add_argument("--part", type=int, nargs=2, default=[1, 1])
     parser.add_argument("--list", action="store_true")
@@ -210,16 +297,25 @@ def main() -> int:
     elif args.mode == "quick":
         os.environ.setdefault("XBD_LINT_SINCE", "HEAD")
     os.environ.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
-    logs = f"{BUILD}/test-logs"
-    os.makedirs(logs, exist_ok=True)
-    # On a busy machine, a few selected tests would wait long for idle time.
-    scheduler = Scheduler(args.slots, logs, use_idle_priority=not (args.only or args.list))
     report = Report(args.elapsed)
+    results = None
+    if args.mode == "full":
+        try:
+            results = Results(os.environ.get("XBD_TEST_RESULTS") or RESULTS, identify_sources(TREE))
+        except OSError as error:
+            report.failed.append(f"cannot record the results: {error}; set XBD_TEST_RESULTS to a writable file")
+            return report.close()
+    plan = Plan(args, report, results)
+    scheduler = plan.scheduler
+    is_complete = False
     for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, lambda *_: setattr(scheduler, "interrupted", True))
     try:
-        Plan(args, scheduler, report).begin()
+        plan.begin()
         scheduler.run()
+        for name in plan.queue() if args.list else []:
+            print(name, flush=True)
+        is_complete = plan.print_backlog()
     except BrokenPipeError:  # the reader of the output has gone
         os._exit(1)
     except Exception:  # pylint: disable=broad-except
@@ -227,7 +323,7 @@ def main() -> int:
         report.failed.append("the test runner crashed")
     if scheduler.interrupted:
         report.failed.append("interrupted")
-    return 0 if args.list and not report.failed else report.close()
+    return 0 if args.list and not report.failed else report.close(is_complete)
 
 
 if __name__ == "__main__":

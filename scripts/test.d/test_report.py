@@ -4,6 +4,7 @@ import os
 import re
 import time
 
+from test_results import Outcome
 from test_schedule import Job
 
 SKIPPED = 77  # exit status
@@ -46,27 +47,29 @@ class Report:
         print_row("made", job)
         return True
 
-    def test(self, job: Job, optional: bool) -> None:
+    def test(self, job: Job, optional: bool) -> Outcome:
         lines = job.output
         # cmocka exits with 0 when it has skipped some of its cases.
         cases = sorted(set(re.findall(r"^\[  SKIPPED \] (\w+)$", "\n".join(lines), re.M)))
         if job.timed_out or job.status not in (0, SKIPPED):
             self.fail(job)
-        elif job.status == SKIPPED or cases:
+            return Outcome.FAILED
+        if job.status == SKIPPED or cases:
             reason = "skipped " + ", ".join(cases) if job.status == 0 else next(
                 (line for line in lines if "skip" in line.lower()), lines[-1] if lines else "no reason given")
             if os.environ.get("CI") == "true" and not optional:
                 self.fail(job, f"must not skip with CI=true: {reason}")
-            else:
-                self.skipped += 1
-                print_row("skip", job, reason)
-        else:
-            self.passed += 1
-            print_row("ok", job, details=[line for line in lines if line.startswith("seeds ")])
+                return Outcome.FAILED
+            self.skipped += 1
+            print_row("skip", job, reason)
+            return Outcome.SKIPPED
+        self.passed += 1
+        print_row("ok", job, details=[line for line in lines if line.startswith("seeds ")])
+        return Outcome.PASSED
 
-    def close(self) -> int:
+    def close(self, all_ran_earlier: bool = False) -> int:
         """Prints the summary and returns the exit status."""
-        if not (self.passed or self.skipped or self.failed):
+        if not (self.passed or self.skipped or self.failed or all_ran_earlier):
             self.failed.append("no test ran")
         minutes, seconds = divmod(round(time.monotonic() - self.started), 60)
         print("", *(f"FAIL {what}" for what in self.failed), sep="\n")

@@ -10,3 +10,4 @@ test('scripts-lint_finds_false_documents', find_program('lint_finds_false_docume
 test('scripts-lint_finds_misplaced_code', find_program('lint_finds_misplaced_code.py'), suite: ['unit', 'scripts'])
 test('scripts-releases_skip_without_history', find_program('releases_skip_without_history.sh'),
     suite: ['unit', 'scripts'])
+test('scripts-timed_runs_starve_no_test', find_program('timed_runs_starve_no_test.py'), suite: ['unit', 'scripts'])

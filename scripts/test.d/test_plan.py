@@ -214,7 +214,7 @@ class Plan:
             job.command = OWN_LOOPBACK + job.command
         job.after = after + [self.prerequisite(*item) for suite in sorted(suites)
                              for item in PREREQUISITES.get(suite, {}).items()]
-        if "vm" in suites:
+        if "--kernel" in job.command:
             kernel = job.command[job.command.index("--kernel") + 1]
             job.after.append(self.prerequisite(f"kernel {kernel}", ["tests/vm/get", kernel]))
         if not suites & {"sim", "lint", "tidy"}:

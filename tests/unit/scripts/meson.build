@@ -11,3 +11,5 @@ test('scripts-lint_finds_misplaced_code', find_program('lint_finds_misplaced_cod
 test('scripts-releases_skip_without_history', find_program('releases_skip_without_history.sh'),
     suite: ['unit', 'scripts'])
 test('scripts-timed_runs_starve_no_test', find_program('timed_runs_starve_no_test.py'), suite: ['unit', 'scripts'])
+test('scripts-every_test_can_be_planned', find_program('every_test_can_be_planned.py'),
+    args: [meson.project_build_root()], suite: ['unit', 'scripts'])

@@ -13,6 +13,7 @@
 #include "ops/host/divide.h"
 #include "ops/host/nics.h"
 #include "ops/host/settings.h"
+#include "sys/io/file.h"
 
 /* ctx: a list for --json, or NULL. The next step may cut off the terminal for some seconds. */
 static void tell_line(void *ctx, const char *line)
@@ -114,7 +115,7 @@ static int undo(struct cli *c, bool cards_only)
 	if (cards_only || !geteuid())
 		err = nics_detach(&n, !cards_only);
 	if (err)
-		err = cli_error(c, err, "%s", n.why);
+		err = cli_error(c, system_error(err), "%s", n.why);
 	else if (!conf_node_dir(c->line.config, dir, sizeof(dir)) && apply_undo(&a, dir))
 		err = cli_fail(c, "%s", a.why);
 	cli_pack(c, "{s:b, s:o?}", "dry_run", a.dry_run, "steps", a.ctx);
@@ -162,7 +163,7 @@ int cmd_host_resume(struct cli *c)
 	n = describe_nics(c, &a);
 	err = nics_attach(&n, true);
 	if (err)
-		err = cli_error(c, err, "%s", n.why);
+		err = cli_error(c, system_error(err), "%s", n.why);
 	else if (host_restore_rules(c, &a))
 		err = cli_fail(c, "no flow rules: %s; run \"xbd host apply\"", a.why);
 	else if (!a.dry_run)

@@ -20,6 +20,7 @@
 #include "serve/device/system_files.h"
 #include "engine/health/diagnose.h"
 #include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define OWN_UNIT    "xbd-shutdown.service"
 #define UNUSABLE_MS 30000
@@ -211,7 +212,8 @@ static int run_phases(struct cli *c, const struct mapped_device *d, struct watch
 		int status = -1;
 
 		if (worker < 0)
-			return cli_error(c, -errno, "cannot start a process: %s", strerror(errno));
+			return cli_error(c, system_error(-errno), "cannot start a process: %s",
+					 strerror(errno));
 		if (!worker)
 			_exit(run_phase(c, phase, is_shutdown));
 		for (unsigned ms = 0; !waitpid(worker, &status, WNOHANG) &&
@@ -251,7 +253,7 @@ int cmd_host_release(struct cli *c)
 	n = list_devices(&d);
 	w = calloc(n + 1, sizeof(*w));
 	result = w && !chdir("/") ? run_phases(c, d, w, n, is_shutdown)
-				  : cli_error(c, -errno, "%s", strerror(errno));
+				  : cli_error(c, system_error(-errno), "%s", strerror(errno));
 	free(w);
 	free(d);
 	return result;

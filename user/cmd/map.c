@@ -16,6 +16,7 @@
 #include "cmd/cli.h"
 #include "cmd/out.h"
 #include "serve/device/map.h"
+#include "sys/io/file.h"
 
 json_t *map_list(void)
 {
@@ -198,7 +199,7 @@ static int connect_device(struct cli *c, const struct device_source *s, struct d
 		cli_note("%s", why);
 	if (err >= 0) /* older exports reject it */
 		(void)control_export(c, json_pack("{s:s}", "action", "connected"), NULL, why);
-	return err < 0 ? cli_error(c, err, "%s", why) : 0;
+	return err < 0 ? cli_error(c, system_error(err), "%s", why) : 0;
 }
 
 void map_grow(struct cli *c)
@@ -287,7 +288,7 @@ int map_remove(struct cli *c, const struct mapped_device *d, bool force)
 	err = device_unmap(&r, d, why);
 	if (err > 0)
 		cli_note("a process still has /dev/%s open and gets I/O errors", d->name);
-	return err < 0 ? cli_error(c, err, "%s", why) : CMD_OK;
+	return err < 0 ? cli_error(c, system_error(err), "%s", why) : CMD_OK;
 }
 
 static int list_devices(struct cli *c)

@@ -9,6 +9,7 @@
 #include "cmd/host.h"
 #include "cmd/status.h"
 #include "sys/config/paths.h"
+#include "sys/io/file.h"
 
 #define NODE_EXEC_FIRST 8
 #define WITNESS_DIR	"/var/lib/xbd"
@@ -213,7 +214,7 @@ static int prepare_witness(struct cli *c, const char *path)
 		return cli_errno(c, "open", path);
 	err = strncmp(path, WITNESS_DIR "/", sizeof(WITNESS_DIR)) ? 0 : path_make_dir(WITNESS_DIR);
 	if (err)
-		return cli_error(c, err,
+		return cli_error(c, file_error(err),
 				 "cannot create " WITNESS_DIR
 				 ": %s; use --store PATH for another location",
 				 xbd_strerror(err));

@@ -12,6 +12,7 @@
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
 #include "ops/host/flush_time.h"
+#include "sys/io/file.h"
 #include "sys/keys/keys.h"
 
 #define SLOW_FLUSH_MS 0.5
@@ -173,7 +174,8 @@ static int report_flush_time(struct cli *c, const char *path)
 	double ms = (double)ns / 1e6;
 
 	if (ns < 0)
-		return cli_error(c, (int)ns, "%s: a test write failed: %s; check the disk", path,
+		return cli_error(c, file_error((int)ns),
+				 "%s: a test write failed: %s; check the disk", path,
 				 strerror((int)-ns));
 	printf("%s: a write and its flush take %.2f ms\n", path, ms);
 	if (ms >= SLOW_FLUSH_MS)
@@ -203,7 +205,7 @@ static int join_aside(struct cli *c, struct host_seat *seat)
 	int out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0), err;
 
 	if (out < 0)
-		return cli_error(c, -errno, "standard output: %s", strerror(errno));
+		return cli_errno(c, "duplicate", "standard output");
 	dup2(STDERR_FILENO, STDOUT_FILENO);
 	c->line.json = false;
 	err = node_join_disk(c, seat);

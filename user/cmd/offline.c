@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "sys/io/file.h"
 
 static void on_ended(void *ctx, int err)
 {
@@ -60,10 +61,11 @@ int offline_open_disk(struct offline *o, const char *path, bool look, const char
 	memset(o, 0, sizeof(*o));
 	*why = o->why;
 	err = loop_init(&o->loop, 64, 8);
-	if (!err)
-		return (look ? io_disk_open_read : io_disk_open)(&o->disk, &o->loop, path, why);
-	return text_why(o->why, sizeof(o->why), err, "cannot set up io_uring: %s",
-			xbd_strerror(err));
+	if (err)
+		return SET_WHY(o->why, system_error(err), "cannot set up io_uring: %s",
+			       xbd_strerror(err));
+	err = (look ? io_disk_open_read : io_disk_open)(&o->disk, &o->loop, path, why);
+	return err == -EINVAL ? err : file_error(err); /* -EINVAL: no disk, or an unsuitable one */
 }
 
 int offline_open(struct offline *o, const char *path, bool look, const char **why)
@@ -75,6 +77,7 @@ int offline_open(struct offline *o, const char *path, bool look, const char **wh
 
 		snprintf(o->why, sizeof(o->why), "%s: %s", path, *what ? what : xbd_strerror(err));
 		*why = o->why;
+		return file_error(err);
 	}
 	return err;
 }

@@ -12,7 +12,7 @@
 static int check_query(struct cli *c, int err, const char *name, bool found)
 {
 	if (err)
-		return cli_error(c, err, "cannot read %s: %s", c->conf.run_dir, strerror(-err));
+		return cli_file_error(c, err, "read", c->conf.run_dir);
 	if (name && !found)
 		return cli_error(c, -XBD_ENOTFOUND,
 				 "no node or export \"%s\" has a control socket in %s", name,

@@ -57,7 +57,7 @@ static int check_content(struct init *in)
 	err = content_find(fd, what, sizeof(what));
 	close(fd);
 	if (err < 0)
-		return cli_error(in->c, err, "cannot read %s: %s", in->path, strerror(-err));
+		return cli_file_error(in->c, err, "read", in->path);
 	if (err)
 		return cli_error(
 			in->c, -ERR_UNSAFE,
@@ -125,7 +125,7 @@ static int format_disk(struct init *in, struct offline *o)
 				 "at least 256M",
 				 in->path, SIZE_TEXT(in->size));
 	if (err)
-		return cli_error(in->c, err, "cannot format %s: %s", in->path,
+		return cli_error(in->c, file_error(err), "cannot format %s: %s", in->path,
 				 *why ? why : xbd_strerror(err));
 	err = offline_reopen(o, conf_table_cache(&in->c->conf, ""));
 	if (!err) {

@@ -9,6 +9,7 @@
 #include "sys/io/clock.h"
 #include "observe/trace/svg.h"
 #include "cmd/chart_file.h"
+#include "sys/io/file.h"
 
 #define TICK_NS	   NS_S
 #define CLEAR_TEXT "\033[H\033[J"
@@ -81,7 +82,7 @@ static int add_daemon(struct cli *c, struct tracer *t, struct trace_view *v, con
 	c->cluster.why[0] = 0;
 	err = tracer_add(t, &who);
 	if (err)
-		return cli_error(c, err, "%s %s: %s", kind, name,
+		return cli_error(c, system_error(err), "%s %s: %s", kind, name,
 				 *c->cluster.why ? c->cluster.why : xbd_strerror(err));
 	v->exports += who.export;
 	v->nodes += !who.export;
@@ -119,7 +120,8 @@ static int watch_daemons(struct cli *c, struct tracer *t, struct trace_view *v)
 		fflush(stdout);
 	}
 	if (err)
-		return cli_error(c, err, "cannot read the histograms: %s", xbd_strerror(err));
+		return cli_error(c, system_error(err), "cannot read the histograms: %s",
+				 xbd_strerror(err));
 	if (c->line.json)
 		return cli_json(c, trace_json(v));
 	if (!live)
@@ -159,7 +161,7 @@ static int run_trace(struct cli *c, struct trace_view *v, const struct reports *
 	int err = tracer_open(&t, &c->cluster);
 
 	if (err)
-		return cli_result(c, err);
+		return cli_result(c, system_error(err));
 	/* Nodes first: what an exporting host is seen to send is then seen to arrive. */
 	for (size_t i = 0; i < 2 * n && !err; i++) {
 		const struct report *d = &daemons->at[i % n];

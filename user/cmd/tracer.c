@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "sys/io/file.h"
 #include "sys/net/attach/rights.h"
 #include "trace.skel.h"
 
@@ -38,12 +39,12 @@ int tracer_open(struct tracer **out, struct cluster *cl)
 
 	if (access("/sys/kernel/btf/vmlinux", R_OK))
 		return cluster_fail(
-			cl, -ENOTSUP,
+			cl, -ENOSYS,
 			"this kernel has no BTF (/sys/kernel/btf/vmlinux): tracing needs "
 			"CONFIG_DEBUG_INFO_BTF");
 	if (access("/sys/bus/event_source/devices/uprobe/type", R_OK))
 		return cluster_fail(
-			cl, -ENOTSUP,
+			cl, -ENOSYS,
 			"this kernel has no uprobes: tracing needs CONFIG_UPROBE_EVENTS and a "
 			"mounted /sys");
 	t = calloc(1, sizeof(*t));
@@ -101,7 +102,8 @@ static int attach_probes(struct tracer *t, pid_t pid, const struct probe *p)
 				"or one that was built with -Dprobes=false",
 				pid, p->name);
 		if (!link)
-			return cluster_fail(t->cl, -errno, "cannot attach to process %d: %s", pid,
+			return cluster_fail(t->cl, system_error(-errno),
+					    "cannot attach to process %d: %s", pid,
 					    xbd_strerror(-errno));
 		t->link[t->nlinks++] = link;
 	}

@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define SYSTEMD_RUNS "/run/systemd/system" /* as sd_booted(3) says */
 #define UNITS_DIR    "/etc/systemd/system"
@@ -171,7 +172,7 @@ int unit_start(struct cli *c, const char *verb, const char *template, const char
 			"status %s\" and \"journalctl -u %s\"",
 			unit, START_LIMIT_S, unit, unit);
 	if (err < 0)
-		return cli_error(c, err, "cannot run systemctl: %s", strerror(-err));
+		return cli_error(c, system_error(err), "cannot run systemctl: %s", strerror(-err));
 	if (err)
 		return cli_fail(c, "%s failed to start: see \"journalctl -u %s\"", unit, unit);
 	return 0;

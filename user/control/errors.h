@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The stable codes of failed commands. A function's negative result selects the code, so each
- * number has one meaning. Names never change and are never reused.
+ * number has one meaning. Names never change and are never reused. The errno of a system
+ * call goes through file_error() or system_error() first.
  */
 #ifndef XBD_CONTROL_ERRORS_H
 #define XBD_CONTROL_ERRORS_H

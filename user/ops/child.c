@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "base/minmax.h"
+#include "sys/io/file.h"
 
 #define STOP_MS 15000
 
@@ -43,7 +44,8 @@ int child_start(struct cluster *cl, struct child *c, child_fn *fn, const void *a
 		free(s);
 	}
 	if (pid < 0)
-		return cluster_fail(cl, pid, "cannot start a process: %s", strerror(-pid));
+		return cluster_fail(cl, system_error(pid), "cannot start a process: %s",
+				    strerror(-pid));
 	*c = (struct child){pid};
 	return 0;
 }

@@ -13,6 +13,7 @@
 #include "base/minmax.h"
 #include "base/time.h"
 #include "engine/health/finding.h"
+#include "sys/io/file.h"
 #include "volume/private.h"
 #include "volume/reader.h"
 #include "sys/io/patience.h"
@@ -108,7 +109,7 @@ static int start_net(struct volume *vol)
 		while (patience(err, &tries));
 	}
 	if (err)
-		return fail(vol, err, "network", why);
+		return fail(vol, system_error(err), "network", why);
 	report_path(vol, &cfg.listen);
 	err = add_nodes(vol);
 	if (!err)

@@ -56,6 +56,14 @@ coded 1 NO_METADATA snapshot delete v@s
 coded 1 NOT_EXPORTED map v
 coded 1 NOT_FOUND stats none --run-dir "$dir"
 coded 1 NO_SUCH_FILE store info "$dir/none"
+# ELOOP of a local path is not CHAIN_TOO_LONG.
+mkdir "$dir/loops"
+for name in store volume lock; do ln -s $name "$dir/loops/$name"; done
+coded 1 FILE_ERROR store info "$dir/loops/store"
+coded 1 FILE_ERROR volume list --meta "$dir/loops"
+coded 1 FILE_ERROR rebalance --meta "$dir/loops"
+coded 1 FILE_ERROR stats --run-dir "$dir/loops/store"
+coded 1 FAILED map v --run-dir "$dir/loops/store"
 refused 2 'a command is missing'
 refused 2 'did you mean "volume"' volum list
 refused 2 '--size SIZE is missing' volume create v

@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "sys/config/text.h"
 #include "sys/io/clock.h"
+#include "sys/io/file.h"
 #include "sys/io/unix.h"
 
 #define ANSWER_MAX (64u << 20)
@@ -205,7 +206,8 @@ static int explain_error(struct admin_question *q, int err, unsigned timeout_ms)
 				"%s: the daemon does not respond (waited %u s)", q->path,
 				timeout_ms / 1000);
 	default:
-		return text_why(why, sizeof(q->why), err, "%s: %s", q->path, xbd_strerror(err));
+		return text_why(why, sizeof(q->why), system_error(err), "%s: %s", q->path,
+				xbd_strerror(err));
 	}
 }
 

@@ -21,6 +21,7 @@
 #include "sys/config/paths.h"
 #include "sys/config/text.h"
 #include "sys/io/clofork.h"
+#include "sys/io/file.h"
 #include "sys/io/unix.h"
 
 #define IDLE_NS	 (5 * NS_S) /* a client that is silent or slow for that long is dropped */
@@ -307,8 +308,8 @@ static int listen_at(const char *path, char *why, size_t why_size)
 	memcpy(sa.sun_path, path, strlen(path) + 1);
 	err = path_make_dir_of(path);
 	if (err)
-		return text_why(why, why_size, err, "cannot create the directory of %s: %s", path,
-				xbd_strerror(err));
+		return text_why(why, why_size, file_error(err),
+				"cannot create the directory of %s: %s", path, xbd_strerror(err));
 	if (!lstat(path, &st) && !S_ISSOCK(st.st_mode))
 		return text_why(why, why_size, -EEXIST, "%s exists and is not a socket", path);
 	if (is_served(&sa))
@@ -318,14 +319,14 @@ static int listen_at(const char *path, char *why, size_t why_size)
 	unlink(path);
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
-		return text_why(why, why_size, -errno, "socket: %s", strerror(errno));
+		return text_why(why, why_size, system_error(-errno), "socket: %s", strerror(errno));
 	err = bind_private(fd, &sa);
 	if (!err && listen(fd, 16))
 		err = -errno;
 	if (err) {
 		close(fd);
-		return text_why(why, why_size, err, "cannot create the control socket %s: %s", path,
-				xbd_strerror(err));
+		return text_why(why, why_size, file_error(err),
+				"cannot create the control socket %s: %s", path, xbd_strerror(err));
 	}
 	return fd;
 }

@@ -119,10 +119,9 @@ static int lock_records(struct file_meta *fm, char *why, size_t why_size)
 {
 	for (int ms = 0; flock(fm->dir, LOCK_EX | LOCK_NB); ms += 20) {
 		if (errno != EWOULDBLOCK && errno != EINTR)
-			return text_why(why, why_size, -errno, "cannot lock %s: %s", fm->place,
-					strerror(errno));
+			return file_fail(why, why_size, -errno, "lock", fm->place);
 		if (ms >= LOCK_WAIT_MS)
-			return text_why(why, why_size, -XBD_EINUSE,
+			return text_why(why, why_size, -EAGAIN,
 					"%s has been locked by another process for more than %d s",
 					fm->place, LOCK_WAIT_MS / 1000);
 		clock_sleep_ms(20);
@@ -201,8 +200,8 @@ static int file_get(void *ctx, const char *key, char **text, uint64_t *version, 
 	err = read_all(fd, &buf, &len);
 	close(fd);
 	if (!buf)
-		return text_why(why, why_size, err, "cannot read %s/%s: %s", fm->place, key,
-				xbd_strerror(err));
+		return text_why(why, why_size, file_error(err), "cannot read %s/%s: %s", fm->place,
+				key, xbd_strerror(err));
 	wrong = unpack_record(buf, len, version);
 	if (wrong) {
 		free(buf);
@@ -317,8 +316,8 @@ static int file_list(void *ctx, const char *prefix, json_t *names, char *why, si
 	int n = scandirat(fm->dir, prefix, &entry, is_record, alphasort), err = 0;
 
 	if (n < 0 && errno != ENOENT)
-		return text_why(why, why_size, -errno, "cannot read %s/%s: %s", fm->place, prefix,
-				strerror(errno));
+		return text_why(why, why_size, file_error(-errno), "cannot read %s/%s: %s",
+				fm->place, prefix, strerror(errno));
 	for (int i = 0; i < n; i++) {
 		if (json_array_append_new(names, json_string_nocheck(entry[i]->d_name)))
 			err = -ENOMEM;
@@ -339,11 +338,10 @@ static int file_lock(void *ctx, const char *name, const char *text, char *why, s
 		err = file_lock_take(fm->dir, fm->locks, name, text);
 	else
 		file_lock_release(fm->dir, fm->locks, name);
-	if (err == -ENOSPC || err == -EDQUOT)
-		return file_fail(why, why_size, err, "write to", fm->place);
-	return err ? text_why(why, why_size, err, "cannot write to %s: %s", fm->place,
-			      strerror(-err))
-		   : 0;
+	if (err == -EBUSY || err == -EROFS) /* callers act on these */
+		return text_why(why, why_size, err, "cannot write to %s: %s", fm->place,
+				strerror(-err));
+	return err ? file_fail(why, why_size, err, "write to", fm->place) : 0;
 }
 
 static int file_list_locks(void *ctx, json_t *texts, char *why, size_t why_size)
@@ -351,8 +349,8 @@ static int file_list_locks(void *ctx, json_t *texts, char *why, size_t why_size)
 	struct file_meta *fm = ctx;
 	int err = file_lock_list(fm->dir, texts);
 
-	return err ? text_why(why, why_size, err, "cannot read %s/" META_KIND_LOCK ": %s",
-			      fm->place, strerror(-err))
+	return err ? text_why(why, why_size, file_error(err),
+			      "cannot read %s/" META_KIND_LOCK ": %s", fm->place, strerror(-err))
 		   : 0;
 }
 

@@ -149,7 +149,7 @@ static int follow_moves(struct meta *m)
 				 "the metadata has moved from %.100s to %.150s: %.200s", m->place,
 				 f.to, why);
 	}
-	return meta_fail(m, -ELOOP,
+	return meta_fail(m, -XBD_ECONFIG,
 			 "the metadata has moved too many times: set meta to its current location");
 }
 

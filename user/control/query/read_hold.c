@@ -14,6 +14,7 @@
 #include "control/query/book.h"
 #include "engine/core/rules.h"
 #include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define RENEW_MS   2000
 #define TIMEOUT_MS 5000 /* of etcd, at most */
@@ -125,7 +126,9 @@ static int start_thread(struct cluster *cl, struct read_hold *h)
 	err = -pthread_create(&h->thread, NULL, keep_locks, h);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	h->has_thread = !err;
-	return err ? cluster_fail(cl, err, "cannot start a thread: %s", xbd_strerror(err)) : 0;
+	return err ? cluster_fail(cl, system_error(err), "cannot start a thread: %s",
+				  xbd_strerror(err))
+		   : 0;
 }
 
 static bool end_thread(struct read_hold *h, int fd)

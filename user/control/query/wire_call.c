@@ -13,6 +13,7 @@
 #include "sys/config/uuid.h"
 #include "control/meta/lock.h"
 #include "sys/io/clock.h"
+#include "sys/io/file.h"
 #include "sys/keys/seal.h"
 
 #define RESEND_MIN_MS 50
@@ -28,6 +29,13 @@ static socklen_t length_of(const struct sockaddr_storage *addr)
 {
 	return addr->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6)
 					   : sizeof(struct sockaddr_in);
+}
+
+static void fail_socket(struct wire_call *c, int err)
+{
+	c->err = system_error(err);
+	if (c->err != err)
+		c->why = xbd_strerror(err);
 }
 
 /* A socket with a new port, or a negative errno. */
@@ -77,7 +85,7 @@ static void start_call(struct wire_call *c, struct wire_call *first, uint64_t id
 		return;
 	c->fd = open_first(c);
 	if (c->fd < 0)
-		c->err = c->fd;
+		fail_socket(c, c->fd);
 }
 
 static bool is_waiting(const struct wire_call *c)
@@ -126,7 +134,7 @@ static bool send_question(struct wire_call *c, const struct keys *k)
 		if (errno == ECONNREFUSED)
 			return false;
 		if (errno != EAGAIN && errno != ENOBUFS && errno != EINTR && !*c->more)
-			c->err = -errno;
+			fail_socket(c, -errno);
 	}
 	return true;
 }

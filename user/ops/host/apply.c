@@ -37,7 +37,7 @@ static int lock_dir(struct apply *a, const char *dir)
 
 	if (fd >= 0 && !flock(fd, LOCK_EX))
 		return fd;
-	return SET_WHY(a->why, -errno, "cannot open %s: %s", dir, strerror(errno));
+	return FILE_FAIL(a->why, -errno, "open", dir);
 }
 
 static int save_record(struct apply *a, const char *dir, const json_t *record)

@@ -20,6 +20,7 @@
 #include "sys/config/uuid.h"
 #include "ops/host/content.h"
 #include "ops/host/tree.h"
+#include "sys/io/file.h"
 
 #define MIB	     (1ull << 20)
 #define PART_MIN_MIB 256u
@@ -164,7 +165,7 @@ static int prepare_disk(int fd, unsigned parts, bool overwrites, uint64_t *part_
 		return text_why(why, why_size, -XBD_ETOOSMALL,
 				"each store needs at least %uM: use fewer", PART_MIN_MIB);
 	found = found ?: clear_starts(fd, parts, *part_mib);
-	return found ? text_why(why, why_size, found, "%s", strerror(-found)) : 0;
+	return found ? text_why(why, why_size, file_error(found), "%s", strerror(-found)) : 0;
 }
 
 int divide_disk(const char *disk, unsigned parts, bool overwrites, char *why, size_t why_size)
@@ -181,9 +182,10 @@ int divide_disk(const char *disk, unsigned parts, bool overwrites, char *why, si
 			STDERR_FILENO))
 		return text_why(why, why_size, -ENOENT, "no sfdisk: install the package fdisk");
 	fd = open(disk, O_RDWR | O_EXCL | O_CLOEXEC);
+	if (fd < 0 && errno == EBUSY)
+		return text_why(why, why_size, -EBUSY, "it is in use");
 	if (fd < 0)
-		return text_why(why, why_size, -errno, "%s",
-				errno == EBUSY ? "it is in use" : strerror(errno));
+		return text_why(why, why_size, file_error(-errno), "%s", strerror(errno));
 	err = prepare_disk(fd, parts, overwrites, &part_mib, why, why_size);
 	close(fd);
 	if (!err && write_table(disk, parts, part_mib))

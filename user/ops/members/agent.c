@@ -208,7 +208,8 @@ int members_run_agent(struct site *s)
 	report(&a, 0);
 	a.server = process_start(server_run, s, sizeof(*s));
 	if (a.server < 0)
-		return site_fail(s, a.server, "cannot start a process: %s", strerror(-a.server));
+		return site_fail(s, system_error(a.server), "cannot start a process: %s",
+				 strerror(-a.server));
 	/* After a crash between apply_etcd's two steps. */
 	if (!*get_text(s->roster, "unfinished"))
 		(void)SYSTEMCTL(s, "start", UNIT_ETCD);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "control/query/daemons.h"
+#include "sys/io/file.h"
 
 #define HEAD "# Written by xbd cluster, which reverts changes.\n"
 
@@ -186,8 +187,7 @@ int apply_etcd(struct site *s)
 	if (old && (!host_has_seat(s->self) || !strstr(old, dir))) {
 		err = run_etcd_unit(s, "stop");
 		if (!err && unlink(SITE_ETCD_ENV))
-			err = site_fail(s, -errno, "cannot delete " SITE_ETCD_ENV ": %s",
-					strerror(errno));
+			err = FILE_FAIL(s->cl.why, -errno, "delete", SITE_ETCD_ENV);
 	}
 	if (err || !host_has_seat(s->self))
 		return err;

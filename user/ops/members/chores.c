@@ -7,6 +7,7 @@
 #include "sys/config/paths.h"
 #include "control/query/revision.h"
 #include "ops/node/node.h"
+#include "sys/io/file.h"
 
 #define HOUR_S 3600
 
@@ -31,7 +32,7 @@ static int back_up(struct site *s)
 	int err = path_make_dir(SITE_BACKUPS);
 
 	if (err)
-		return site_fail(s, err, "cannot create " SITE_BACKUPS ": %s", xbd_strerror(err));
+		return FILE_FAIL(s->cl.why, err, "create", SITE_BACKUPS);
 	err = backup_save(&s->cl, SITE_BACKUP, &n);
 	if (err)
 		return err;

@@ -15,6 +15,7 @@
 #include "ops/host/divide.h"
 #include "ops/host/host.h"
 #include "engine/store/format.h"
+#include "sys/io/file.h"
 
 #define DISK_MIN    (128u << 20)
 #define UDP_WAIT_MS 2000
@@ -65,13 +66,14 @@ static int check_new_file(struct site *s, const struct newcomer *n, const char *
 		return site_fail(s, -ENOENT, "%s does not exist; use --size to create a file",
 				 path);
 	if (statvfs(dirname(dir), &fs))
-		return site_fail(s, -errno, "cannot create %s: %s", path, strerror(errno));
+		return FILE_FAIL(s->cl.why, -errno, "create", path);
 	if (n->file_size < DISK_MIN || n->file_size % XBD_BLOCK_SIZE)
 		return site_fail(s, -EINVAL, "--size: must be a multiple of 4 KiB, and at least %s",
 				 SIZE_TEXT(DISK_MIN));
 	if (n->file_size / fs.f_frsize > fs.f_bfree)
-		return site_fail(s, -ENOSPC, "cannot create %s: its file system has only %s free",
-				 path, SIZE_TEXT(fs.f_bfree * fs.f_frsize));
+		return site_fail(s, -XBD_EFILEFULL,
+				 "cannot create %s: its file system has only %s free", path,
+				 SIZE_TEXT(fs.f_bfree * fs.f_frsize));
 	return 0;
 }
 
@@ -87,7 +89,7 @@ static int check_content(struct site *s, struct newcomer *n, unsigned i, int fd,
 	int found = content_find(fd, what, sizeof(what)), exclusive;
 
 	if (found < 0)
-		return site_fail(s, found, "cannot read %s: %s", path, strerror(-found));
+		return FILE_FAIL(s->cl.why, found, "read", path);
 	divide_list(path, &parts);
 	if (parts.n)
 		return site_fail(s, -ERR_UNSAFE,
@@ -109,9 +111,10 @@ static int check_content(struct site *s, struct newcomer *n, unsigned i, int fd,
 		return site_fail(s, -XBD_ETOOSMALL, "%s is too small: a store needs at least %s",
 				 path, SIZE_TEXT(DISK_MIN));
 	exclusive = open(path, O_RDWR | O_EXCL | O_CLOEXEC);
+	if (exclusive < 0 && errno == EBUSY)
+		return site_fail(s, -EBUSY, "cannot use %s: it is mounted or in use", path);
 	if (exclusive < 0)
-		return site_fail(s, -errno, "cannot use %s: %s", path,
-				 errno == EBUSY ? "it is mounted or in use" : strerror(errno));
+		return FILE_FAIL(s->cl.why, -errno, "use", path);
 	close(exclusive);
 	n->overwrites[i] = found;
 	return 0;
@@ -142,7 +145,7 @@ static int check_disk(struct site *s, struct newcomer *n, unsigned i,
 		return check_new_file(s, n, path);
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	if (fd < 0)
-		return site_fail(s, -errno, "cannot open %s: %s", path, strerror(errno));
+		return FILE_FAIL(s->cl.why, -errno, "open", path);
 	if (fstat(fd, &st) || (!S_ISBLK(st.st_mode) && !S_ISREG(st.st_mode)))
 		err = site_fail(s, -EINVAL, "%s is neither a block device nor a file", path);
 	else
@@ -202,8 +205,9 @@ static int explain_port(struct site *s, const struct newcomer *n, const char *ki
 {
 	if (err == -EADDRNOTAVAIL)
 		return site_fail(s, -EINVAL, "this host does not have the address %s", n->address);
-	return site_fail(s, err == -EADDRINUSE ? -EBUSY : err, "cannot use %s port %u of %s: %s%s",
-			 kind, port, n->address, strerror(-err),
+	return site_fail(s, err == -EADDRINUSE ? -EBUSY : system_error(err),
+			 "cannot use %s port %u of %s: %s%s", kind, port, n->address,
+			 strerror(-err),
 			 err == -EADDRINUSE ? "; \"ss -lntup\" shows the program" : "");
 }
 

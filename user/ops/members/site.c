@@ -94,7 +94,7 @@ int site_lock(struct site *s)
 	err = err ?: -errno;
 	if (fd >= 0)
 		close(fd);
-	return site_fail(s, err, "cannot lock " CONF_CLUSTER_DIR ": %s", xbd_strerror(err));
+	return FILE_FAIL(s->cl.why, err, "lock", CONF_CLUSTER_DIR);
 }
 
 bool site_exists(void)

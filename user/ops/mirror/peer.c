@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "control/query/daemons.h"
 #include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define REPLY_MS                                                                                   \
 	(2 * (int64_t)TRANSFER_TIMEOUT_MS) /* longer than the other site waits for its nodes */
@@ -58,7 +59,9 @@ static int connect_peer(struct peer *p, const struct xbd_book_mirror *m)
 	snprintf(command, sizeof(command), "exec %s%s xbd mirror serve",
 		 is_ssh ? SSH SSH_OPTIONS : "", m->via + (is_ssh ? strlen(SSH) : 0));
 	err = process_link_open(&p->link, command);
-	return err ? cluster_fail(cl, err, "cannot start a process: %s", strerror(-err)) : 0;
+	return err ? cluster_fail(cl, system_error(err), "cannot start a process: %s",
+				  strerror(-err))
+		   : 0;
 }
 
 /* It gets time to close its volumes, which the next command there may want. */

@@ -8,6 +8,7 @@
 #include "ops/mirror/side.h"
 #include "ops/stream/pipe.h"
 #include "ops/volume/create.h"
+#include "sys/io/file.h"
 
 /* Longer than an interval, and than the sender waits for its nodes. */
 #define IDLE_MS (TRANSFER_TIMEOUT_MS + 10000)
@@ -62,7 +63,9 @@ static int await_input(struct server *v)
 		return err ?: target_turn(v->side.target[0], UINT64_MAX);
 	loop_timer_set(&v->loop, &v->tick, loop_now(&v->loop) + TRANSFER_TICK_NS);
 	err = loop_receive(&v->loop, true);
-	return err ? cluster_fail(v->side.cl, err, "event loop: %s", xbd_strerror(err)) : 0;
+	return err ? cluster_fail(v->side.cl, system_error(err), "event loop: %s",
+				  xbd_strerror(err))
+		   : 0;
 }
 
 /* 1 = the input has ended. */

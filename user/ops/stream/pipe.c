@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "sys/io/file.h"
+
 #define RING_ENTRIES 1024u
 #define TIMERS	     256u
 #define KERNEL_BYTES (1 << 20)
@@ -17,7 +19,7 @@ int pipe_init_loop(struct cluster *cl, struct loop *loop)
 
 	if (!err)
 		return 0;
-	return cluster_fail(cl, err, "cannot set up io_uring: %s",
+	return cluster_fail(cl, system_error(err), "cannot set up io_uring: %s",
 			    loop_why(err) ?: xbd_strerror(err));
 }
 

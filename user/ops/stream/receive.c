@@ -75,7 +75,8 @@ static int await_input(struct receiver *x)
 		return err ?: target_turn(x->target, UINT64_MAX);
 	loop_timer_set(x->loop, &x->tick, loop_now(x->loop) + TRANSFER_TICK_NS);
 	err = loop_receive(x->loop, true);
-	return err ? cluster_fail(x->t->cl, err, "event loop: %s", xbd_strerror(err)) : 0;
+	return err ? cluster_fail(x->t->cl, system_error(err), "event loop: %s", xbd_strerror(err))
+		   : 0;
 }
 
 static int read_header(struct receiver *x)

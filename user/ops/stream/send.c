@@ -176,7 +176,8 @@ static int pump(struct sender *s)
 		loop_timer_set(&s->loop, &s->tick, find_deadline(s));
 		err = reader_turn(s->reader);
 		if (err)
-			return cluster_fail(t->cl, err, "event loop: %s", xbd_strerror(err));
+			return cluster_fail(t->cl, system_error(err), "event loop: %s",
+					    xbd_strerror(err));
 	}
 }
 

@@ -182,14 +182,36 @@ int file_error(int err)
 		return -EACCES;
 	case 0:
 	case EACCES:
-	case EBUSY:
 	case EINTR:
 	case ENOENT:
 	case ENOMEM:
-	case XBD_EFILEFULL:
 		return err;
 	default:
-		return -XBD_EFILE;
+		return -err >= XBD_EFENCED ? err : -XBD_EFILE;
+	}
+}
+
+int system_error(int err)
+{
+	switch (-err) {
+	case E2BIG:
+	case EBADMSG:
+	case EFBIG:
+	case EHOSTDOWN:
+	case EHOSTUNREACH:
+	case EINPROGRESS:
+	case EKEYREJECTED:
+	case ELOOP:
+	case EMEDIUMTYPE:
+	case ENODATA:
+	case ENOKEY:
+	case ENOSPC:
+	case ENOTCONN:
+	case EOPNOTSUPP:
+	case EUCLEAN:
+		return -EIO;
+	default:
+		return err;
 	}
 }
 

@@ -56,7 +56,9 @@ int file_sync(int fd);
  */
 int file_fail(char *why, size_t why_size, int err, const char *verb, const char *path);
 #define FILE_FAIL(why, ...) file_fail(why, sizeof(why) / sizeof((why)[0]), __VA_ARGS__)
-/* Only the error. */
+/* Only the error. Errors of xbd/error.h stay as they are, here and below. */
 int file_error(int err);
+/* Likewise for a socket, child process or device: -EIO if the errno would describe the cluster. */
+int system_error(int err);
 
 #endif

@@ -104,7 +104,8 @@ int keys_read(const char *path, struct keys_file *f, char *why, size_t why_size)
 						 "machine needs the same file"
 					       : "");
 	}
-	err = fstat(fd, &st) ? -errno : check_mode(path, &st, why, why_size);
+	err = fstat(fd, &st) ? file_fail(why, why_size, -errno, "read", path)
+			     : check_mode(path, &st, why, why_size);
 	if (!err)
 		n = file_read_all(fd, text, sizeof(text));
 	close(fd);

@@ -150,11 +150,11 @@ static int run_command(struct wrapping_key *k, const struct key_source *s, char 
 	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	if (err == -ETIMEDOUT)
-		return text_why(why, why_size, err,
+		return text_why(why, why_size, -ENOKEY,
 				"the key command for volume %s did not finish within %u seconds",
 				s->volume, timeout_ms(s) / 1000);
 	if (err)
-		return text_why(why, why_size, err, "the key command for volume %s failed: %s",
+		return text_why(why, why_size, -ENOKEY, "the key command for volume %s failed: %s",
 				s->volume, xbd_strerror(err));
 	if (status && k->len <= WRAPPING_KEY_MAX)
 		return text_why(why, why_size, -ENOKEY,

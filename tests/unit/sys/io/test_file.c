@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "control/errors.h"
 #include "sys/io/file.h"
 
 static char dir[32];
@@ -125,6 +126,28 @@ static void a_symbolic_link_is_replaced(void **state)
 	assert_string_equal(target, "two");
 }
 
+static void expect_code(int number, int err, const char *allowed)
+{
+	char word[64];
+
+	snprintf(word, sizeof(word), " %s ", error_code(err));
+	if (!strstr(allowed, word))
+		fail_msg("errno %d gets the code%s", number, word);
+}
+
+static void no_errno_gets_a_code_that_describes_the_cluster(void **state)
+{
+	for (int e = 1; e < XBD_EFENCED; e++) {
+		expect_code(
+			e, file_error(-e),
+			" ACCESS_DENIED FILE_ERROR FILE_FULL INTERRUPTED NO_MEMORY NO_SUCH_FILE ");
+		expect_code(e, system_error(-e),
+			    " ACCESS_DENIED FAILED INTERRUPTED INVALID IN_USE NEEDS_ROOT NO_MEMORY "
+			    "NO_SUCH_FILE TIMEOUT TRY_AGAIN ");
+	}
+	assert_int_equal(file_error(-XBD_ECORRUPT), -XBD_ECORRUPT);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -136,6 +159,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_leftover_with_the_fixed_name_is_overwritten,
 						enter, leave),
 		cmocka_unit_test_setup_teardown(a_symbolic_link_is_replaced, enter, leave),
+		cmocka_unit_test(no_errno_gets_a_code_that_describes_the_cluster),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

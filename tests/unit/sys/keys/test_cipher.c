@@ -193,7 +193,7 @@ static void a_key_command_that_hangs_times_out_with_or_without_its_output(void *
 		int64_t start_ms = clock_now_ms();
 		struct wrapping_key k;
 
-		assert_int_equal(wrapping_key_load(&k, &source, why, sizeof(why)), -ETIMEDOUT);
+		assert_int_equal(wrapping_key_load(&k, &source, why, sizeof(why)), -ENOKEY);
 		assert_non_null(strstr(why, "did not finish within"));
 		assert_in_range(clock_now_ms() - start_ms, 200, 9000);
 		assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* no child is left */

@@ -96,12 +96,17 @@ ok 'running' node info "$n3"
 refused 'is named "ip-10-0-12-34.eu-west-1.compute...."' node add "${n3%3}4" "$(at 3)"
 ok 'node n1' node add n1 "$(at 1)" # again: no harm
 
+ok 'nothing to move' node drain n1
+refused 'node n1 is drained' volume create v1 --size 100M
+run node undrain n1 || fail 'a drain cannot be cancelled'
+
 ok '3 replicas, 1 shard' volume create v1 --size 100M
 refused 'volume v1 already exists' volume create v1 --size 100M
 refused 'holds 1 shard,' node remove n1
-ok '1 replica cannot be moved' node drain n1 --dry-run
+refused '1 replica cannot be moved' node drain n1 --dry-run
 refused 'node n1 still holds 1 replica that no other node can take' node drain n1
-run node undrain n1 || fail 'a drain that failed cannot be cancelled'
+ok '3 replicas' volume create v7 --size 10M # the refused drain has changed nothing
+ok 'deleted' volume delete v7
 run rebalance cancel || fail 'rebalance cancel fails without moves'
 ok 'is paused' manager pause
 ok '"paused": true' manager status --json

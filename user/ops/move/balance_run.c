@@ -2,10 +2,13 @@
 #include "ops/move/balance_run.h"
 
 #include "base/plural.h"
+#include "control/meta/move.h"
 #include "control/query/revision.h"
+#include "control/query/take_over.h"
 #include "ops/volume/intents.h"
 #include "ops/volume/leftovers.h"
 #include "ops/volume/pins.h"
+#include "ops/volume/shards.h"
 
 #define UNDO_WAIT_MS 15000 /* for whoever moves the volume to notice that the drain has ended */
 #define RESTARTS_MAX 20	   /* in a row, without a step that ends */
@@ -22,6 +25,7 @@ struct run {
 	uint32_t announced; /* steps of the last reported plan that are still to come */
 	unsigned restarts;
 	bool following;
+	bool is_preview; /* nothing has been recorded yet */
 };
 
 static void note_failure(struct run *r, const struct balance_step *s, int err)
@@ -34,6 +38,11 @@ static void note_failure(struct run *r, const struct balance_step *s, int err)
 			    json_true());
 }
 
+static int refuse_witness(struct cluster *cl, const char *node)
+{
+	return cluster_fail(cl, -EINVAL, "node %s is a witness: it holds no data", node);
+}
+
 static int set_drained(struct cluster *cl, const char *node, bool drained)
 {
 	struct meta_node n;
@@ -42,8 +51,7 @@ static int set_drained(struct cluster *cl, const char *node, bool drained)
 	for (int tries = 0; err == -XBD_ESTALE && tries < CLUSTER_PUT_TRIES; tries++) {
 		err = meta_node_get(cl->meta, node, &n);
 		if (!err && n.witness)
-			return cluster_fail(cl, -EINVAL, "node %s is a witness: it holds no data",
-					    node);
+			return refuse_witness(cl, node);
 		if (err || n.drained == drained)
 			break;
 		n.drained = drained;
@@ -93,15 +101,17 @@ static int make_plan(struct run *r)
 	if (req->node && !n)
 		return cluster_fail(r->cl, -XBD_ENOTFOUND, "no node \"%s\"; see \"xbd node list\"",
 				    req->node);
-	if (n && !n->drained && !req->dry_run)
+	if (n && n->witness)
+		return refuse_witness(r->cl, n->name);
+	if (n && !n->drained && !r->is_preview)
 		return cluster_fail(r->cl, -ECANCELED,
 				    "the drain was cancelled by another command");
-	if (n) /* a dry run has not recorded it */
+	if (n) /* for a preview */
 		r->view.stores[n - r->view.nodes.node].closed = true;
 	if (!req->node && !req->volume)
 		goals |= PLACE_RELIEVE | PLACE_LEVEL;
 	err = balance_plan(&r->plan, r->cl, &r->view, goals);
-	if (!err && !r->plan.nsteps && !req->dry_run)
+	if (!err && !r->plan.nsteps && !r->is_preview)
 		step_forget_stalls(r->cl, &r->view, &r->plan);
 	keep_wanted_steps(r);
 	return err || req->volume ? err : balance_check(&r->plan, r->cl);
@@ -188,20 +198,101 @@ static int run_round(struct run *r)
 	return process_is_stopping() ? -EINTR : step || busy;
 }
 
-/* The caller may remove the node, or its disk, when a drain succeeds. */
-static int check_drained(struct run *r)
+static int fail_stuck(struct run *r, unsigned long long n, bool is_recorded)
 {
-	unsigned long long n = node_count_shards(r->req->node, r->view.volumes, r->view.nvolumes);
-
-	if (!n)
-		return 0;
 	return cluster_fail(
 		r->cl, -ENOSPC,
 		"node %s still holds %llu replica%s that no other node can take: a target "
 		"must be running, hold no replica of the shard, and stay below %u %% full, with "
-		"room for its volumes that are not thin. Add a "
-		"node and run this command again, or cancel the drain with xbd node undrain",
-		r->req->node, n, PLURAL(n), PLACE_LIMIT_ASKED);
+		"room for its volumes that are not thin. Add a node and run this command again%s",
+		r->req->node, n, PLURAL(n), PLACE_LIMIT_ASKED,
+		is_recorded ? ", or cancel the drain with xbd node undrain"
+			    : "; nothing was changed");
+}
+
+/* The caller may remove the node, or its disk, when a drain succeeds. */
+static int check_drained(struct run *r)
+{
+	uint64_t n = node_count_shards(r->req->node, r->view.volumes, r->view.nvolumes);
+
+	return n ? fail_stuck(r, n, true) : 0;
+}
+
+static bool has_step(const struct balance *b, const struct meta_volume *v, uint32_t shard)
+{
+	for (const struct balance_step *s = b->steps; s < b->steps + b->nsteps; s++)
+		if (s->volume == v && s->only[shard] && s->why != PLACE_REASON_REPAIR)
+			return true;
+	return false;
+}
+
+/* A plan has one move per shard: if that is of another replica, this one may still follow. */
+static uint64_t count_stuck(struct run *r)
+{
+	uint64_t n = 0;
+
+	for (size_t k = 0; k < r->view.nvolumes; k++) {
+		const struct meta_volume *v = &r->view.volumes[k];
+
+		if (balance_is_frozen(r->cl, &r->view, &r->view.copies[k], 0))
+			continue;
+		for (uint32_t i = 0; i < v->nshards; i++)
+			n += meta_find_slot(&v->shards[i], r->req->node) >= 0 &&
+			     !has_step(&r->plan, v, i);
+	}
+	return n;
+}
+
+/* A drain that can move nothing is not recorded: it would only keep new volumes off the node. */
+static int check_drainable(struct run *r)
+{
+	const char *node = r->req->node;
+	uint64_t stuck;
+	int err;
+
+	r->is_preview = true;
+	err = make_plan(r);
+	r->is_preview = false;
+	if (err || nodes_find(&r->view.nodes, node)->drained)
+		return err;
+	stuck = count_stuck(r);
+	if (!stuck || stuck < node_count_shards(node, r->view.volumes, r->view.nvolumes))
+		return 0;
+	r->req->ops->planned(r->req->ctx, &r->plan);
+	return fail_stuck(r, stuck, false);
+}
+
+/* A step needs the volume's owner, or must be able to open the volume. */
+static int check_reachable(struct run *r, const struct meta_volume *v)
+{
+	struct daemon_status *status = NULL;
+	int err = owner_find(&(struct owner){r->cl, &r->view.nodes}, v, &status);
+
+	if (!err && !status)
+		err = take_over_judge(r->cl, &r->view.nodes, &r->view.copies[v - r->view.volumes],
+				      OPENER_MAINTENANCE);
+	status_free(status);
+	return err == -EAGAIN ? 0 : err; /* the step would wait */
+}
+
+static int run_dry(struct run *r)
+{
+	const struct balance *b = &r->plan;
+	uint64_t stuck;
+	int err;
+
+	r->is_preview = true;
+	err = revision_check(r->cl, NULL) ?: make_plan(r);
+	if (err)
+		return err;
+	r->req->ops->planned(r->req->ctx, b);
+	for (uint32_t i = 0; !err && i < b->nsteps; i++)
+		if (!i || b->steps[i].volume != b->steps[i - 1].volume)
+			err = check_reachable(r, b->steps[i].volume);
+	if (err || !r->req->node)
+		return err;
+	stuck = count_stuck(r);
+	return stuck ? fail_stuck(r, stuck, false) : 0;
 }
 
 static int check_count(struct run *r)
@@ -238,7 +329,7 @@ static int run_rounds(struct run *r)
 		cluster_note(r->cl, "%s", r->why);
 	r->err = 0;
 	if (req->volume)
-		return check_count(r);
+		return plan_name_drained(r->cl, check_count(r));
 	err = leftovers_free(r->cl, &r->view.nodes, req->node);
 	return err || !req->node ? err : check_drained(r);
 }
@@ -290,20 +381,20 @@ static int run_request(struct run *r)
 	const struct balance_request *req = r->req;
 	int err;
 
-	if (req->dry_run && !req->undo) {
-		err = make_plan(r);
-		if (!err)
-			req->ops->planned(req->ctx, &r->plan);
-		return err;
-	}
-	if (req->dry_run)
+	if (req->dry_run && req->undo)
 		return cluster_fail(r->cl, -EINVAL, "give --dry-run or --undo, not both");
+	if (req->dry_run)
+		return run_dry(r);
 	err = claim_as_command(r->cl) ?: revision_check(r->cl, NULL);
+	if (err)
+		return err;
+	pending_settle(r->cl, NULL);
+	if (req->node && !req->undo)
+		err = check_drainable(r);
 	if (!err && req->node)
 		err = set_drained(r->cl, req->node, !req->undo);
 	if (err)
 		return err;
-	pending_settle(r->cl, NULL);
 	if (!req->undo && !req->volume && !req->node)
 		clean_up_clones(r->cl);
 	return req->undo ? undo_moves(r) : run_rounds(r);

@@ -20,7 +20,7 @@ struct balance_request {
 	const char *node;   /* to drain */
 	const char *volume; /* to give its number of replicas; neither = rebalance the cluster */
 	bool undo;	    /* cancel unfinished moves instead */
-	bool dry_run;	    /* only report the first plan */
+	bool dry_run;	    /* only report the first plan, and fail if that cannot succeed */
 	bool limit;	    /* export.move_rate also applies to moves that others have begun */
 	const struct balance_ops *ops;
 	void *ctx;

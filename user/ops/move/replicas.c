@@ -2,6 +2,7 @@
 /* Replicas join and leave their shards. */
 #include "control/query/look_up.h"
 #include "engine/core/record.h"
+#include "ops/volume/shards.h"
 #include "sys/io/clock.h"
 #include "ops/move/private.h"
 
@@ -252,8 +253,8 @@ static int set_count(struct meta_volume *v, void *ctx)
 	if (c->wanted > v->replicas && c->wanted > c->nodes)
 		return cluster_fail(
 			c->cl, -ENOSPC,
-			"%u replicas need %u nodes, but the cluster has %u; add nodes with "
-			"\"xbd node add\"",
+			"%u replicas need %u nodes, but the cluster has %u for new replicas; add "
+			"nodes with \"xbd node add\"",
 			c->wanted, c->wanted, c->nodes);
 	if (v->min_copies == rec_fit_min_copies(0, v->replicas))
 		v->min_copies = 0; /* the default also falls again */
@@ -271,7 +272,7 @@ int replicas_set_count(struct cluster *cl, const char *volume, uint32_t count, u
 
 	for (size_t i = 0; !err && i < op.nodes.n; i++)
 		c.nodes += !op.nodes.node[i].witness && !op.nodes.node[i].drained;
-	err = err ?: cluster_edit_volume(cl, volume, set_count, &c);
+	err = err ?: plan_name_drained(cl, cluster_edit_volume(cl, volume, set_count, &c));
 	*old = c.old;
 	return op_end(&op, err);
 }

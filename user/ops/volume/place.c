@@ -144,12 +144,12 @@ static int find_candidates(struct cluster *cl, struct candidates *c, const struc
 			"add disks or use --replicas",
 			v->replicas, v->replicas, c->n, among ? "in --nodes" : "of the cluster",
 			count_disks(c));
-	return cluster_fail(cl, -ENOSPC,
-			    "%u %s %u node%s, but %s %u; add nodes with \"xbd node add\" or use "
-			    "--replicas",
-			    v->replicas, PLURAL_OF(v->replicas, "replica needs", "replicas need"),
-			    v->replicas, PLURAL(v->replicas),
-			    among ? "--nodes lists" : "the cluster has", c->n);
+	return cluster_fail(
+		cl, -ENOSPC,
+		"%u %s %u node%s, but %s %u for new replicas; add nodes with \"xbd node "
+		"add\" or use --replicas",
+		v->replicas, PLURAL_OF(v->replicas, "replica needs", "replicas need"), v->replicas,
+		PLURAL(v->replicas), among ? "--nodes lists" : "the cluster has", c->n);
 }
 
 static void place_shard(struct candidates *c, struct meta_volume *v, uint32_t index)
@@ -301,6 +301,25 @@ static void note_shared_machine(struct cluster *cl, const struct nodes *nodes,
 			     a->name, b->name);
 }
 
+/* A placeholder for a lost disk is drained too, but has no size. */
+int plan_name_drained(struct cluster *cl, int err)
+{
+	struct meta_node *nodes;
+	size_t n, i = 0;
+
+	if ((err != -ENOSPC && err != -EFBIG) || meta_node_list(cl->meta, &nodes, &n))
+		return err;
+	while (i < n && !(nodes[i].drained && nodes[i].blocks))
+		i++;
+	if (i < n)
+		cluster_fail(cl, err,
+			     "%s; node %s is drained and accepts no new replicas: \"xbd node "
+			     "undrain %s\" reverts that",
+			     cl->why, nodes[i].name, nodes[i].name);
+	free(nodes);
+	return err;
+}
+
 int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		const char *among)
 {
@@ -330,5 +349,5 @@ int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 		note_shared_machine(cl, nodes, v);
 		note_overcommitment(cl, &c, v);
 	}
-	return err;
+	return among ? err : plan_name_drained(cl, err);
 }

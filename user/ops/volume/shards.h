@@ -42,5 +42,7 @@ int shards_drop(struct cluster *cl, const struct meta_volume *v, const struct me
  */
 int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volume *v,
 		const char *among);
+/* If err is a lack of nodes or space, adds a drained node to cl->why. Returns err. */
+int plan_name_drained(struct cluster *cl, int err);
 
 #endif

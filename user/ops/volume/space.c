@@ -4,6 +4,7 @@
 #include "base/container.h"
 #include "base/minmax.h"
 #include "control/query/copies.h"
+#include "ops/volume/shards.h"
 #include "sys/io/clock.h"
 #include "ops/volume/reservation.h"
 #include "engine/placement/capacity.h"
@@ -271,7 +272,7 @@ int space_check_receive(struct op *op, uint64_t bytes)
 	int err = reservation_begin(op);
 
 	if (!err && !op->v.nshards)
-		err = check_new_volume(op, blocks);
+		err = plan_name_drained(op->cl, check_new_volume(op, blocks));
 	for (size_t i = 0; !err && i < op->nodes.n; i++)
 		err = check_fit(op, i, blocks - min_u64(blocks, size - sum_on_node(op, i, NULL)),
 				find_receive_reserve(op, i), "the receive", FREE_SPACE);

@@ -256,6 +256,8 @@ int cmd_volume_set(struct cli *c)
 	    (l.bandwidth < RATE_BANDWIDTH_MIN || l.bandwidth > RATE_BANDWIDTH_MAX))
 		return cli_usage(c, "--max-bandwidth: must be 128K to 1T bytes per second, such as "
 				    "100M, or 0 for no limit");
+	if (count && has_limits && cli_result(c, volume_check_limits(&c->cluster, name, l)))
+		return CMD_FAILED;
 	if (count && cli_result(c, replicas_set_count(&c->cluster, name, count, &old)))
 		return CMD_FAILED;
 	if (has_limits && cli_result(c, volume_set_limits(&c->cluster, name, &l)))

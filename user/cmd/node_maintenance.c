@@ -57,7 +57,7 @@ int cmd_node_maintenance(struct cli *c)
 	else if (!err)
 		print_result(&m, begun);
 	fflush(stdout);
-	if (!err && !spared && !begun)
+	if (!err && !spared && !m.force)
 		err = cli_error(c, -ERR_UNSAFE,
 				"the machine is needed: wait until \"xbd status\" shows the other "
 				"%s and no "

@@ -24,6 +24,15 @@ int create_check_size(struct cli *c)
 	return 0;
 }
 
+/* Before the nodes in --nodes are registered. */
+static int check_layout(struct cli *c, const struct volume_request *r)
+{
+	AUTO(meta_volume) v = {0};
+	int err = request_describe(&c->cluster, r, NULL, &v);
+
+	return err == -EDOM ? cli_usage(c, "%s", c->cluster.why) : cli_result(c, err);
+}
+
 int create_read_request(struct cli *c, const char *name, struct volume_request *r)
 {
 	const struct cmd_line *line = &c->line;
@@ -31,6 +40,8 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 	const char *unit_option = cmd_opt(line, "export")     ? "export"
 				  : cmd_opt(line, "standbys") ? "standbys"
 							      : NULL;
+	bool is_new = line->cmd->id == CMD_volume_create;
+	int err;
 
 	*r = (struct volume_request){
 		.name = name,
@@ -63,8 +74,10 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 		return CMD_USAGE;
 	if (!r->nodes)
 		return 0;
-	return cli_result(c, cluster_open(&c->cluster, line->cmd->id == CMD_volume_create)
-				     ?: node_add_listed(&c->cluster, r->nodes, false));
+	err = is_new ? check_layout(c, r) : 0;
+	return err
+		       ?: cli_result(c, cluster_open(&c->cluster, is_new)
+						?: node_add_listed(&c->cluster, r->nodes, false));
 }
 
 /* parent: NULL unless it is a clone. */

@@ -98,6 +98,12 @@ timeout 60 "$xbd" --config "$dir/conf" host apply --cards >"$dir/out" 2>&1 || { 
 timeout 60 "$xbd" --config "$dir/conf" host apply >"$dir/out" 2>&1 || { cat "$dir/out"; bad=1; }
 grep -q '10.0.0.3:7200' "$dir/node/n1.conf" || { echo "FAIL: another address than the chosen one"; bad=1; }
 
+mkdir "$dir/blocked"
+cp "$dir/conf" "$dir/blocked/conf"
+: >"$dir/blocked/node"
+! "$xbd" --config "$dir/blocked/conf" host apply --dry-run >"$dir/out" 2>&1 ||
+	{ echo "FAIL: a dry run succeeds although no settings can be written"; bad=1; }
+
 # No route to a node is not METADATA_UNREACHABLE.
 ip route add unreachable 10.0.1.1
 says '"FAILED", "message": "node n2 (10.0.1.1:7200) No route' node add n2 10.0.1.1:7200 --meta "$dir/meta" --json

@@ -89,6 +89,8 @@ for i in 1 2 3; do
 	ok 'store UUID' node init "$dir/n$i" --size 256M --quick --shards-max $many
 	start $i
 	refused 'is named' node add other "$(at $i)"
+	refused 'must be majority or in-sync' volume create v --size 1M --mode sync --nodes "$(at $i)"
+	[ ! -e "$dir/meta/node/${names[$i]}" ] || fail 'a usage error has registered a node'
 	ok "node ${names[$i]}" node add "${names[$i]}" "$(at $i)"
 done
 ok 'running' node info n1
@@ -112,6 +114,9 @@ ok 'is paused' manager pause
 ok '"paused": true' manager status --json
 ok 'continues' manager resume
 ok '"paused": false' manager --dry-run --json
+ok 'cannot be spared' node maintenance n1 --force --dry-run
+refused '--burst needs a limit' volume set v1 --replicas 2 --burst 5
+ok '"replicas": 3' volume info v1 --json
 ok 'run "xbd node end-maintenance n1"' node maintenance n1 --force
 ok "nodes $n3, n1, n2 (shown for $n3): in maintenance" status
 [ -z "$(sed -n '/^notes:/,$s/.*\[\(.*\)\]$/\1/p' "$dir/out" | sort | uniq -d)" ] || fail 'status repeats a note'

@@ -293,24 +293,28 @@ static int write_settings(struct apply *a)
 	return err;
 }
 
-/* At the start of a machine addresses come late: what is missing now is not gone. */
+/* Before a NIC is changed. At boot, addresses come late: one that is missing now is not gone. */
 static int check_settings(struct apply *a)
 {
 	struct host *h = a->host;
+	json_auto_t *old = json_object();
 	int err = 0;
 
 	for (size_t i = 0; i < h->plan.seats && !err; i++) {
 		const struct server_seat *s = &h->plan.seat[i];
-		char *text = NULL;
+		char path[PATH_MAX], *text = NULL;
 
 		if (s->disk < 0) /* it keeps its seat */
 			continue;
 		err = settings_make(h, s, &text, a->why, sizeof(a->why));
-		if (!err && text)
+		settings_path(h, s, path, sizeof(path));
+		if (text && a->cards_only)
 			err = SET_WHY(a->why, -EAGAIN,
 				      "the settings of %s do not match this machine: an address, "
 				      "queue or CPU is missing",
 				      s->name);
+		else if (text && !json_object_get(json_object_get(h->record, "files"), path))
+			err = remember_file(a, old, path);
 		free(text);
 	}
 	return err;
@@ -334,6 +338,10 @@ int apply_plan(struct apply *a)
 		return SET_WHY(a->why, -EADDRNOTAVAIL, "no NIC has an address to listen on%s%s",
 			       *h->conf->node.listen ? ": node.listen is " : "",
 			       h->conf->node.listen);
+	if (!a->cards_only)
+		err = record_check_dir(h->dir, a->why, sizeof(a->why)) ?: check_settings(a);
+	if (err)
+		return err;
 	if (!a->dry_run) {
 		err = path_make_dir(h->dir);
 		if (err)

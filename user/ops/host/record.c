@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -54,6 +55,20 @@ json_t *record_load(const char *dir, char *why, size_t why_size)
 		json_object_del(record, "cards");
 	json_object_set_new(record, "boot", json_string(boot));
 	return record;
+}
+
+int record_check_dir(const char *dir, char *why, size_t why_size)
+{
+	char path[PATH_MAX];
+	int err;
+
+	snprintf(path, sizeof(path), "%s/", dir);
+	err = access(path, W_OK) ? -errno : 0;
+	if (err == -ENOENT)
+		err = access(dirname(path), W_OK) ? -errno : 0;
+	if (!err || err == -ENOENT || err == -EACCES)
+		return 0;
+	return file_fail(why, why_size, err, "write to", dir);
 }
 
 int record_save(const char *dir, const json_t *record)

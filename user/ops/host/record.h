@@ -23,6 +23,8 @@ json_t *record_load(const char *dir, char *why, size_t why_size);
 /* 0 or negative errno. */
 int record_save(const char *dir, const json_t *record);
 int record_remove(const char *dir);
+/* Fails if `dir` cannot hold files. Privileges are not checked, so any user can make a dry run. */
+int record_check_dir(const char *dir, char *why, size_t why_size);
 
 /* False = the card was not changed, or is another one since. */
 bool record_get_card(const json_t *record, const char *card, struct steer_before *out);

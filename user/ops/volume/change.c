@@ -247,20 +247,32 @@ static int replace_limits(struct meta_volume *v, void *limits)
 	return 1;
 }
 
+static int complete_limits(struct op *op, struct rate_limits *limits)
+{
+	if (limits->iops == UINT32_MAX)
+		limits->iops = op->v.limits.iops;
+	if (limits->bandwidth == UINT64_MAX)
+		limits->bandwidth = op->v.limits.bandwidth;
+	if (limits->burst_s == UINT32_MAX)
+		limits->burst_s = rate_limits_are_set(limits) ? op->v.limits.burst_s : 0;
+	if (limits->burst_s && !rate_limits_are_set(limits))
+		return cluster_fail(op->cl, -EINVAL,
+				    "--burst needs a limit: add --max-iops or --max-bandwidth");
+	return 0;
+}
+
+int volume_check_limits(struct cluster *cl, const char *name, struct rate_limits limits)
+{
+	struct op op;
+
+	return op_end(&op, begin_edit(&op, cl, name, 0) ?: complete_limits(&op, &limits));
+}
+
 int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *limits)
 {
 	struct op op;
-	int err = begin_edit(&op, cl, name, 0);
+	int err = begin_edit(&op, cl, name, 0) ?: complete_limits(&op, limits);
 
-	if (limits->iops == UINT32_MAX)
-		limits->iops = op.v.limits.iops;
-	if (limits->bandwidth == UINT64_MAX)
-		limits->bandwidth = op.v.limits.bandwidth;
-	if (limits->burst_s == UINT32_MAX)
-		limits->burst_s = rate_limits_are_set(limits) ? op.v.limits.burst_s : 0;
-	if (!err && limits->burst_s && !rate_limits_are_set(limits))
-		err = cluster_fail(cl, -EINVAL,
-				   "--burst needs a limit: add --max-iops or --max-bandwidth");
 	err = err ?: cluster_edit_volume(cl, name, replace_limits, limits);
 	if (!err)
 		(void)notify_export(cl, name);

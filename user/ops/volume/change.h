@@ -31,6 +31,8 @@ int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot)
 
 /* A field with all bits set stays unchanged. *limits gets the result. */
 int volume_set_limits(struct cluster *cl, const char *name, struct rate_limits *limits);
+/* Fails if volume_set_limits() would refuse them. */
+int volume_check_limits(struct cluster *cl, const char *name, struct rate_limits limits);
 /* -XBD_ESTALE if `expected` is given, and the volume has neither that list nor the new one. */
 int volume_set_standbys(struct cluster *cl, const char *name, const struct meta_standbys *hosts,
 			const struct meta_standbys *expected);

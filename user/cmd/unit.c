@@ -2,18 +2,13 @@
 #include "cmd/unit.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/error.h"
-#include "sys/io/clock.h"
 #include "sys/io/file.h"
 
 #define SYSTEMD_RUNS "/run/systemd/system" /* as sd_booted(3) says */
@@ -24,54 +19,32 @@
 #define STATUS_BYTES 256
 #define LINE_BYTES   (NAME_BYTES + STATUS_BYTES + 32)
 
-#define LOOK_MS	      50u
 #define TELL_EVERY_MS 2000u
-#define START_LIMIT_S 120u /* a large store that was not closed takes a minute to open */
+#define START_LIMIT_S 120u    /* a large store that was not closed takes a minute to open */
+#define RUN_LIMIT_MS  330000u /* above the units' own timeouts */
 
-/* out: what its standard output becomes, or -1 = ours. 0 or negative errno. */
-static int spawn_systemctl(pid_t *pid, int out, const char *const *words)
+/* Its output goes to standard error, as a command may print JSON. */
+static struct program describe_systemctl(const char *const *words)
 {
-	posix_spawn_file_actions_t files;
-	int err;
-
 	fflush(NULL);
-	posix_spawn_file_actions_init(&files);
-	if (out >= 0)
-		posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
-	err = posix_spawnp(pid, words[0], &files, NULL, (char *const *)words, environ);
-	posix_spawn_file_actions_destroy(&files);
-	return -err;
+	return (struct program){.words = words, .out = STDERR_FILENO};
 }
 
-/* 1 = it has not ended yet; else as run_systemctl. flags: of waitpid */
-static int wait_systemctl(pid_t pid, int flags, int *result)
+static int get_result(const struct program *p)
 {
-	int status = 0;
-	pid_t ended;
-
-	do
-		ended = waitpid(pid, &status, flags);
-	while (ended < 0 && errno == EINTR);
-	if (!ended)
-		return 1;
-	*result = ended < 0 ? -errno : WIFEXITED(status) ? WEXITSTATUS(status) : -EINTR;
-	return 0;
+	return p->status < 0 ? -EINTR : p->status;
 }
 
 int unit_run(const char *const *words)
 {
 	const char *all[WORDS_MAX + 1] = {"systemctl", "--quiet"};
-	pid_t pid;
-	int err;
+	struct program p = describe_systemctl(all);
 
 	for (size_t n = 2; *words; n++) {
 		XBD_ASSERT(n < WORDS_MAX);
 		all[n] = *words++;
 	}
-	err = spawn_systemctl(&pid, -1, all);
-	if (!err)
-		wait_systemctl(pid, 0, &err);
-	return err;
+	return program_run(&p, RUN_LIMIT_MS) ?: get_result(&p);
 }
 
 static int run_systemctl(const char *verb, const char *unit)
@@ -81,25 +54,11 @@ static int run_systemctl(const char *verb, const char *unit)
 
 char *unit_query(const char *const *words)
 {
-	char *text = NULL;
-	size_t room = 0;
-	int fd[2], err;
-	FILE *output;
-	pid_t pid;
+	struct program p = {.words = words, .out = PROGRAM_CAPTURE};
 
-	if (access(SYSTEMD_RUNS, F_OK) || pipe2(fd, O_CLOEXEC))
-		return NULL;
-	err = spawn_systemctl(&pid, fd[1], words);
-	close(fd[1]);
-	output = fdopen(fd[0], "r");
-	if (output && getdelim(&text, &room, 0, output) < 0) {
-		free(text);
-		text = NULL;
-	}
-	(void)(output ? fclose(output) : close(fd[0]));
-	if (!err)
-		wait_systemctl(pid, 0, &err);
-	return text;
+	if (!access(SYSTEMD_RUNS, F_OK))
+		(void)program_run(&p, RUN_LIMIT_MS);
+	return p.output.text;
 }
 
 /* What the daemon of a unit says that it does or waits for; "" = nothing. */
@@ -132,22 +91,19 @@ static int run_start(const char *verb, const char *unit)
 {
 	const char *const words[] = {"systemctl", "--quiet", verb, unit, NULL};
 	char said[LINE_BYTES] = "";
-	pid_t pid;
-	int err = spawn_systemctl(&pid, -1, words);
+	struct program p = describe_systemctl(words);
+	int err = program_start(&p);
 
 	if (err)
 		return err;
-	for (unsigned ms = 0; wait_systemctl(pid, WNOHANG, &err); ms += LOOK_MS) {
+	for (unsigned ms = TELL_EVERY_MS; !program_wait(&p, TELL_EVERY_MS); ms += TELL_EVERY_MS) {
 		if (ms >= START_LIMIT_S * 1000) {
-			kill(pid, SIGTERM);
-			wait_systemctl(pid, 0, &err);
+			program_kill(&p);
 			return -ETIMEDOUT;
 		}
-		if (ms && ms % TELL_EVERY_MS == 0)
-			tell_wait(unit, said);
-		clock_sleep_ms(LOOK_MS);
+		tell_wait(unit, said);
 	}
-	return err;
+	return get_result(&p);
 }
 
 int unit_start(struct cli *c, const char *verb, const char *template, const char *instance)
@@ -163,6 +119,8 @@ int unit_start(struct cli *c, const char *verb, const char *template, const char
 				"started: see \"Without systemd\" in xbd(7)",
 				unit);
 	err = run_systemctl("enable", unit);
+	if (err == -ETIMEDOUT)
+		return cli_fail(c, "systemd does not respond: see \"systemctl status\"");
 	if (!err)
 		err = run_start(verb, unit);
 	if (err == -ETIMEDOUT)

@@ -13,7 +13,8 @@
 int unit_start(struct cli *c, const char *verb, const char *template, const char *instance);
 /* Enables and starts NAME.service, unless it is masked. A failure is only noted. */
 void unit_start_optional(const char *name);
-/* Runs "systemctl --quiet WORDS...". 0, its exit status, or a negative errno. */
+/* Runs "systemctl --quiet WORDS...". 0, its exit status, or a negative errno, such as
+ * -ETIMEDOUT after some minutes. */
 int unit_run(const char *const *words);
 /* Disables and stops the units of a volume on this host; those of `successor`, unless that is NULL,
  * are enabled in their place. */

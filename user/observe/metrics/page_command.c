@@ -1,19 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Runs a command for the page. Its memory, and a hang or crash, stay out of the metrics server. */
 #include <errno.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/mman.h>
-#include <sys/resource.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include <string.h>
 
 #include "base/assert.h"
-#include "sys/io/clock.h"
 #include "observe/metrics/page_query.h"
+#include "sys/io/process.h"
 
 #define TIMEOUT_S 60
-#define POLL_MS	  20
 #define WORDS_MAX (PAGE_OPTIONS_MAX + 6)
 
 static void append_words(const char **all, const char *const *more)
@@ -28,88 +22,46 @@ static void append_words(const char **all, const char *const *more)
 	}
 }
 
-/* 0 or a positive errno. This program matches the page even after an upgrade has replaced it. */
-static int spawn(const char *const *words, int out, int errors, pid_t *pid)
-{
-	posix_spawn_file_actions_t files;
-	int err = posix_spawn_file_actions_init(&files);
-
-	if (err)
-		return err;
-	err = posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO)
-		      ?: posix_spawn_file_actions_adddup2(&files, errors, STDERR_FILENO)
-		      ?: posix_spawn(pid, "/proc/self/exe", &files, NULL, (char *const *)words,
-				     environ);
-	posix_spawn_file_actions_destroy(&files);
-	return err;
-}
-
-/* False if it had to be killed. */
-static bool await_exit(pid_t pid, int *status, int64_t *cpu_ms)
-{
-	int64_t deadline_ms = clock_now_ms() + TIMEOUT_S * 1000ll;
-	struct rusage used = {0};
-	bool is_late = false;
-
-	while (!wait4(pid, status, is_late ? 0 : WNOHANG, &used)) {
-		clock_sleep_ms(POLL_MS);
-		is_late = clock_now_ms() >= deadline_ms;
-		if (is_late)
-			kill(pid, SIGKILL);
-	}
-	*cpu_ms = (used.ru_utime.tv_sec + used.ru_stime.tv_sec) * 1000ll +
-		  (used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1000;
-	return !is_late;
-}
-
-/* The text ends with a NUL. */
-static struct http_body *read_output(int fd)
-{
-	off_t len = lseek(fd, 0, SEEK_END);
-	char *text = len > 0 ? calloc(1, (size_t)len + 1) : NULL;
-
-	if (text && pread(fd, text, (size_t)len, 0) == len)
-		return http_body_adopt(text, (size_t)len);
-	free(text);
-	return NULL;
-}
-
 /* The last line of a command that has failed is {"error": {"message"}}. */
-static json_t *read_error(int fd, int status)
+static json_t *read_error(const struct program *p)
 {
-	struct http_body *errors = read_output(fd);
-	const char *line = errors ? memrchr(errors->text, '\n', errors->len - 1) : NULL;
+	const struct program_output *errors = &p->error_output;
+	const char *line = errors->len ? memrchr(errors->text, '\n', errors->len - 1) : NULL;
 	json_t *o = line ? json_loads(line, 0, NULL) : NULL;
 	json_t *message = json_incref(json_object_get(json_object_get(o, "error"), "message"));
 
 	json_decref(o);
-	http_body_release(errors);
 	if (message)
 		return message;
-	return WIFSIGNALED(status) ? json_sprintf("it was killed by signal %d", WTERMSIG(status))
-				   : json_sprintf("it exited with status %d", WEXITSTATUS(status));
+	return p->signal ? json_sprintf("it was killed by signal %d", p->signal)
+			 : json_sprintf("it exited with status %d", p->status);
 }
 
 struct page_result page_query_command(const char *const *words, const char *const *options)
 {
-	int out = memfd_create("stdout", MFD_CLOEXEC), errors = memfd_create("stderr", MFD_CLOEXEC);
 	const char *all[WORDS_MAX] = {"xbd", "--json"};
+	/* This file matches the page even after an upgrade has replaced it. */
+	struct program p = {.words = all,
+			    .path = "/proc/self/exe",
+			    .out = PROGRAM_CAPTURE,
+			    .errors = PROGRAM_CAPTURE};
 	struct page_result r = {0};
-	int err, status = 0;
-	pid_t pid = 0;
+	int err;
 
 	append_words(all, words);
 	append_words(all, options);
-	err = out < 0 || errors < 0 ? errno : spawn(all, out, errors, &pid);
-	if (err || !pid)
-		r.error = json_sprintf("it cannot be started: %s", strerror(err));
-	else if (!await_exit(pid, &status, &r.cpu_ms))
+	err = program_run(&p, TIMEOUT_S * 1000);
+	r.cpu_ms = p.cpu_ms;
+	if (!err && p.status <= 0 && !p.signal && p.output.len) {
+		r.body = http_body_adopt(p.output.text, p.output.len);
+		p.output.text = NULL;
+	}
+	if (err == -ETIMEDOUT)
 		r.error = json_sprintf("it did not finish within %d s", TIMEOUT_S);
-	else if (status || !(r.body = read_output(out)))
-		r.error = read_error(errors, status);
-	if (out >= 0)
-		close(out);
-	if (errors >= 0)
-		close(errors);
+	else if (err)
+		r.error = json_sprintf("it cannot be started: %s", strerror(-err));
+	else if (!r.body)
+		r.error = read_error(&p);
+	program_free(&p);
 	return r;
 }

@@ -5,14 +5,12 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/fs.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -21,8 +19,10 @@
 #include "ops/host/content.h"
 #include "ops/host/tree.h"
 #include "sys/io/file.h"
+#include "sys/io/process.h"
 
 #define MIB	     (1ull << 20)
+#define PROGRAM_MS   300000u
 #define PART_MIN_MIB 256u
 #define NAME_KEY     "PARTNAME=xbd-"
 #define TAG_DIGITS   (2 * (size_t)UUID_TAG_BYTES)
@@ -93,21 +93,12 @@ void divide_list(const char *disk, struct divided *out)
 	tree_free(&names);
 }
 
-/* `input`: its standard input. 0, its exit status, or a negative errno. */
-static int run_program(const char *const *words, int input)
+static bool run_program(const char *const *words, int input)
 {
-	posix_spawn_file_actions_t files;
-	int err, status = 0;
-	pid_t pid;
+	struct program p = {.words = words, .in = input};
 
 	fflush(NULL);
-	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
-	err = posix_spawnp(&pid, words[0], &files, NULL, (char *const *)words, environ);
-	posix_spawn_file_actions_destroy(&files);
-	if (err || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0)
-		return -(err ?: errno);
-	return WIFEXITED(status) ? WEXITSTATUS(status) : -EINTR;
+	return !program_run(&p, PROGRAM_MS) && !p.status;
 }
 
 static int write_table(const char *disk, unsigned parts, uint64_t part_mib)
@@ -124,11 +115,10 @@ static int write_table(const char *disk, unsigned parts, uint64_t part_mib)
 			(unsigned long long)part_mib, (unsigned long long)tag | 1);
 	if (!err && lseek(script, 0, SEEK_SET))
 		err = -errno;
-	err = err
-		      ?: run_program((const char *[]){"sfdisk", "--quiet", "--lock",
-						      "--wipe=always", "--wipe-partitions=always",
-						      "--", disk, NULL},
-				     script);
+	if (!err && !run_program((const char *[]){"sfdisk", "--quiet", "--lock", "--wipe=always",
+						  "--wipe-partitions=always", "--", disk, NULL},
+				 script))
+		err = -EIO;
 	/* Stores are named by the links of udev. A system without it has none. */
 	if (!err)
 		(void)run_program((const char *[]){"udevadm", "settle", "--timeout=30", NULL},
@@ -178,8 +168,8 @@ int divide_disk(const char *disk, unsigned parts, bool overwrites, char *why, si
 	    tree_number(1, "%s/ext_range", dir) <= parts)
 		return text_why(why, why_size, -EINVAL,
 				"it is not a whole disk that can have partitions");
-	if (run_program((const char *[]){"sh", "-c", "command -v sfdisk >/dev/null", NULL},
-			STDERR_FILENO))
+	if (!run_program((const char *[]){"sh", "-c", "command -v sfdisk >/dev/null", NULL},
+			 PROGRAM_NULL))
 		return text_why(why, why_size, -ENOENT, "no sfdisk: install the package fdisk");
 	fd = open(disk, O_RDWR | O_EXCL | O_CLOEXEC);
 	if (fd < 0 && errno == EBUSY)

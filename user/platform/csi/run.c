@@ -4,16 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "sys/io/clock.h"
+#include "sys/io/process.h"
 
-#define MESSAGE_MAX  ((int)GRPC_ERROR_MAX - 64)
+#define MESSAGE_MAX  ((size_t)GRPC_ERROR_MAX - 64)
 #define SLOTS	     8
 #define SLOT_POLL_MS 10
 
@@ -35,37 +33,8 @@ static const struct {
 	{"IN_USE_HERE", GRPC_FAILED_PRECONDITION}, {"HAS_SNAPSHOTS", GRPC_FAILED_PRECONDITION},
 };
 
-static int spawn(const char *const *words, int out, int errors, pid_t *pid)
-{
-	posix_spawn_file_actions_t files;
-	int err = posix_spawn_file_actions_init(&files);
-
-	if (err)
-		return err;
-	err = posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO)
-		      ?: posix_spawn_file_actions_adddup2(&files, errors, STDERR_FILENO)
-		      ?: posix_spawnp(pid, words[0], &files, NULL, (char *const *)words, environ);
-	posix_spawn_file_actions_destroy(&files);
-	return err;
-}
-
 static void interrupt_wait(int signo)
 {
-}
-
-/* Returns false after the timeout. */
-static bool await_exit(pid_t pid, int timeout_s, int *status)
-{
-	const struct sigaction action = {.sa_handler = interrupt_wait};
-	bool has_ended;
-
-	sigaction(SIGALRM, &action, NULL);
-	alarm((unsigned)timeout_s);
-	has_ended = waitpid(pid, status, 0) == pid;
-	alarm(0);
-	if (!has_ended)
-		kill(pid, SIGKILL);
-	return has_ended;
 }
 
 static bool lock_byte(int fd, int command, short type, off_t at)
@@ -107,19 +76,17 @@ int run_await_slot(struct call *c)
 }
 
 /* Returns the object in the last line, which xbd prints, or NULL. */
-static json_t *read_errors(struct call *c, const char *program, int fd)
+static json_t *read_errors(struct call *c, const struct program *p)
 {
-	char text[4 * GRPC_ERROR_MAX];
-	off_t skip = lseek(fd, 0, SEEK_END) - (off_t)sizeof(text) + 1;
-	ssize_t n = pread(fd, text, sizeof(text) - 1, skip > 0 ? skip : 0);
+	char *text = p->error_output.text ?: (char[1]){0};
+	size_t n = p->error_output.len;
 	json_t *error;
 
-	while (n > 0 && text[n - 1] == '\n')
-		n--;
-	text[n > 0 ? n : 0] = 0;
+	while (n && text[n - 1] == '\n')
+		text[--n] = 0;
 	error = json_object_get(json_loads(strrchr(text, '\n') ?: "", 0, NULL), "error");
-	skip = n > MESSAGE_MAX ? n - MESSAGE_MAX : 0;
-	call_explain(c, "%s failed: %s", program, error ? get_text(error, "message") : text + skip);
+	text += n > MESSAGE_MAX ? n - MESSAGE_MAX : 0;
+	call_explain(c, "%s failed: %s", p->words[0], error ? get_text(error, "message") : text);
 	return error;
 }
 
@@ -134,29 +101,20 @@ static int choose_code(const json_t *error, int otherwise)
 static int run(struct call *c, int timeout_s, const char *const *words, json_t **result,
 	       int failure)
 {
-	int out = memfd_create("stdout", MFD_CLOEXEC), errors = memfd_create("stderr", MFD_CLOEXEC);
-	int code = GRPC_INTERNAL, status = 0;
-	pid_t pid = 0;
-	int err = out < 0 || errors < 0 ? errno : spawn(words, out, errors, &pid);
+	struct program p = {.words = words, .out = PROGRAM_CAPTURE, .errors = PROGRAM_CAPTURE};
+	int code = GRPC_OK, err = program_run(&p, (unsigned)timeout_s * 1000);
 
-	if (err || !pid)
-		call_explain(c, "cannot run %s: %s", words[0], strerror(err));
-	else if (!await_exit(pid, timeout_s, &status))
+	if (err == -ETIMEDOUT)
 		code = FAIL(c, GRPC_DEADLINE_EXCEEDED, "%s did not finish within %d s", words[0],
 			    timeout_s);
-	else if (status)
-		code = choose_code(read_errors(c, words[0], errors), failure);
-	else
-		code = GRPC_OK;
-	c->exit_status = pid && code != GRPC_DEADLINE_EXCEEDED && WIFEXITED(status)
-				 ? WEXITSTATUS(status)
-				 : -1;
+	else if (err)
+		code = FAIL(c, GRPC_INTERNAL, "cannot run %s: %s", words[0], strerror(-err));
+	else if (p.status)
+		code = choose_code(read_errors(c, &p), failure);
+	c->exit_status = err ? -1 : p.status;
 	if (result)
-		*result = out < 0 || lseek(out, 0, SEEK_SET) ? NULL : json_loadfd(out, 0, NULL);
-	if (out >= 0)
-		close(out);
-	if (errors >= 0)
-		close(errors);
+		*result = json_loads(p.output.text ?: "", 0, NULL);
+	program_free(&p);
 	return code;
 }
 

@@ -2,13 +2,14 @@
 /* What both drivers need from the system: the directory of links, modprobe and partx. */
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "serve/device/drivers.h"
+#include "sys/io/process.h"
+
+#define TOOL_MS 120000u
 
 int device_make_dir(void)
 {
@@ -41,12 +42,5 @@ void device_remove_dir(void)
 
 void device_run(const char *const *argv)
 {
-	posix_spawn_file_actions_t files;
-	pid_t pid;
-
-	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-	if (!posix_spawnp(&pid, argv[0], &files, NULL, (char **)argv, environ))
-		waitpid(pid, NULL, 0);
-	posix_spawn_file_actions_destroy(&files);
+	(void)program_run(&(struct program){.words = argv, .errors = PROGRAM_NULL}, TOOL_MS);
 }

@@ -8,10 +8,8 @@
  * its line continues until the block layer fences it as an old writer.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +19,7 @@
 #include "serve/export/private.h"
 #include "sys/io/log.h"
 #include "serve/device/device.h"
+#include "sys/io/process.h"
 
 #define MAPPED_NS 250000000u
 
@@ -39,30 +38,16 @@ static void start_xbd(const struct export *x, const char *word, const char *opti
 			      x->args->volume.volume,
 			      option,
 			      NULL};
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attr;
-	sigset_t none, child;
-	pid_t pid;
+	struct program p = {
+		.words = argv, .path = "/proc/self/exe", .in = PROGRAM_NULL, .out = PROGRAM_NULL};
 	int err;
 
 	if (geteuid()) /* whoever started this as another user calls "xbd map --again" */
 		return;
 	signal(SIGCHLD, SIG_IGN); /* nothing is left of it when it has ended */
-	sigemptyset(&none);
-	sigemptyset(&child);
-	sigaddset(&child, SIGCHLD);
-	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-	posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setsigdefault(&attr, &child);
-	err = posix_spawn(&pid, "/proc/self/exe", &files, &attr, (char **)argv, environ);
-	posix_spawnattr_destroy(&attr);
-	posix_spawn_file_actions_destroy(&files);
+	err = program_start(&p);
 	if (err)
-		log_warn("cannot start xbd %s: %s", word, strerror(err));
+		log_warn("cannot start xbd %s: %s", word, strerror(-err));
 }
 
 int export_plan_line(struct export *x)

@@ -2,11 +2,22 @@
 #include "sys/io/process.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "base/minmax.h"
+#include "sys/io/clock.h"
+
+#define POLL_MAX_MS 20
+#define KILLED_MS   1000
 
 static volatile sig_atomic_t is_stopping;
 
@@ -71,4 +82,140 @@ bool process_reap(pid_t pid, int *result)
 void process_signal(pid_t pid, int signo)
 {
 	kill(pid, signo);
+}
+
+/* In a file, as the program never blocks on that, and daemons that it leaves behind may keep it. */
+static int open_output(struct program_output *o)
+{
+	int fd = memfd_create("output", MFD_CLOEXEC), err;
+
+	if (fd < 0)
+		return errno;
+	o->fd = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1); /* those below may be closed */
+	err = o->fd < 0 ? errno : 0;
+	close(fd);
+	return err;
+}
+
+static void collect_output(struct program_output *o)
+{
+	off_t len = o->fd > 0 ? lseek(o->fd, 0, SEEK_END) : 0;
+
+	o->text = len > 0 ? calloc(1, (size_t)len + 1) : NULL;
+	if (o->text && pread(o->fd, o->text, (size_t)len, 0) == len)
+		o->len = (size_t)len;
+	if (o->fd > 0)
+		close(o->fd);
+	o->fd = 0;
+}
+
+static void end_program(struct program *p)
+{
+	p->pid = 0;
+	collect_output(&p->output);
+	collect_output(&p->error_output);
+}
+
+/* 0 or a positive errno, as from posix_spawn(). */
+static int redirect(posix_spawn_file_actions_t *files, int fd, int to, struct program_output *o)
+{
+	if (to == PROGRAM_NULL)
+		return posix_spawn_file_actions_addopen(files, fd, "/dev/null", O_RDWR, 0);
+	if (to == PROGRAM_CAPTURE && o)
+		return open_output(o) ?: posix_spawn_file_actions_adddup2(files, o->fd, fd);
+	return to ? posix_spawn_file_actions_adddup2(files, to, fd) : 0;
+}
+
+static void init_attributes(posix_spawnattr_t *attr, bool has_group)
+{
+	sigset_t set;
+
+	posix_spawnattr_init(attr);
+	posix_spawnattr_setflags(attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
+					       (has_group ? POSIX_SPAWN_SETPGROUP : 0));
+	sigemptyset(&set);
+	posix_spawnattr_setsigmask(attr, &set);
+	sigaddset(&set, SIGCHLD);
+	sigaddset(&set, SIGPIPE);
+	sigaddset(&set, SIGXFSZ);
+	posix_spawnattr_setsigdefault(attr, &set);
+}
+
+int program_start(struct program *p)
+{
+	posix_spawn_file_actions_t files;
+	posix_spawnattr_t attr;
+	int err;
+
+	p->status = -1;
+	posix_spawn_file_actions_init(&files);
+	init_attributes(&attr, p->has_group);
+	err = redirect(&files, STDOUT_FILENO, p->out, &p->output);
+	err = err ?: redirect(&files, STDERR_FILENO, p->errors, &p->error_output);
+	err = err ?: redirect(&files, STDIN_FILENO, p->in, NULL);
+	if (!err)
+		err = posix_spawnp(&p->pid, p->path ?: p->words[0], &files, &attr,
+				   (char *const *)p->words, environ);
+	posix_spawnattr_destroy(&attr);
+	posix_spawn_file_actions_destroy(&files);
+	if (err)
+		end_program(p);
+	return -err;
+}
+
+static bool reap_program(struct program *p)
+{
+	struct rusage used = {0};
+	int status = 0;
+	pid_t pid = wait4(p->pid, &status, WNOHANG, &used);
+
+	if (!pid)
+		return false;
+	if (pid > 0 && WIFEXITED(status))
+		p->status = WEXITSTATUS(status);
+	if (pid > 0 && WIFSIGNALED(status))
+		p->signal = WTERMSIG(status);
+	p->cpu_ms = (used.ru_utime.tv_sec + used.ru_stime.tv_sec) * 1000ll +
+		    (used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1000;
+	end_program(p);
+	return true;
+}
+
+bool program_wait(struct program *p, unsigned timeout_ms)
+{
+	int64_t start_ms = clock_now_ms();
+
+	while (p->pid && !reap_program(p)) {
+		uint64_t ms = (uint64_t)(clock_now_ms() - start_ms);
+
+		if (ms >= timeout_ms)
+			return false;
+		clock_sleep_ms((unsigned)clamp_u64(ms / 8, 1, POLL_MAX_MS));
+	}
+	return true;
+}
+
+void program_kill(struct program *p)
+{
+	if (!p->pid)
+		return;
+	kill(p->has_group ? -p->pid : p->pid, SIGKILL);
+	if (!program_wait(p, KILLED_MS))
+		end_program(p);
+}
+
+int program_run(struct program *p, unsigned timeout_ms)
+{
+	int err = program_start(p);
+
+	if (err || program_wait(p, timeout_ms))
+		return err;
+	program_kill(p);
+	return -ETIMEDOUT;
+}
+
+void program_free(struct program *p)
+{
+	free(p->output.text);
+	free(p->error_output.text);
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Child processes, and the request to stop. The simulator replaces them with coroutines. */
+/* Child processes, and the request to stop. The simulator replaces forks with coroutines. */
 #ifndef XBD_IO_PROCESS_H
 #define XBD_IO_PROCESS_H
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 /*
@@ -15,6 +16,38 @@ pid_t process_start(int (*fn)(void *arg), void *arg, size_t size);
 /* True once it has ended. *result: that of fn, 0 to 255, or -1 if a signal ended it. */
 bool process_reap(pid_t pid, int *result);
 void process_signal(pid_t pid, int signo);
+
+/* For a descriptor of a program: /dev/null, or a buffer that is returned when it has ended. */
+enum { PROGRAM_NULL = -1, PROGRAM_CAPTURE = -2 };
+
+/* Another executable. The caller sets the first group of fields, and zeroes the rest. */
+struct program {
+	const char *const *words; /* its arguments, up to NULL; the first is looked up in PATH */
+	const char *path;	  /* optional: the file to run instead */
+	int in, out, errors;	  /* descriptors; 0 = that of this process */
+	bool has_group;		  /* a process group of its own, which is killed with it */
+
+	pid_t pid;  /* 0 = it does not run */
+	int status; /* its exit status; -1 = none: it was killed, or SIGCHLD is ignored */
+	int signal; /* that ended it, or 0 */
+	int64_t cpu_ms;
+	struct program_output {
+		int fd;	    /* while it runs; else 0 */
+		char *text; /* ends with a NUL; NULL = empty */
+		size_t len;
+	} output, error_output;
+};
+
+/* It gets no blocked signals, and none that xbd ignores. 0 or a negative errno. */
+int program_start(struct program *p);
+/* True once it has ended. Otherwise it keeps running. */
+bool program_wait(struct program *p, unsigned timeout_ms);
+/* If it still runs. Waits only briefly, as a process may hang in the kernel. */
+void program_kill(struct program *p);
+/* All three. 0: see p->status. -ETIMEDOUT: it was killed. Other errors: it was not started. */
+int program_run(struct program *p, unsigned timeout_ms);
+/* Frees what was captured. */
+void program_free(struct program *p);
 
 /* A shell command whose standard input and output are a socket. */
 struct process_link {

@@ -4,17 +4,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
+#include "sys/io/process.h"
 
 #define TIMEOUT_MS   30000
 #define STRIPPED_MIN (WRAPPING_KEY_MIN - 4) /* random bytes may look like line ends */
@@ -92,63 +90,31 @@ static int read_file(struct wrapping_key *k, const struct key_source *s, char *w
 	return 0;
 }
 
-/* In a process group of its own, with default signals: a daemon may have blocked some. */
-static int spawn_command(const struct key_source *s, int out, pid_t *pid)
-{
-	char uuid[XBD_UUID_TEXT];
-	const char *argv[] = {"sh", "-c", SCRIPT, "sh", s->volume, uuid, s->command, NULL};
-	posix_spawn_file_actions_t actions;
-	posix_spawnattr_t attr;
-	sigset_t none;
-	int err;
-
-	xbd_uuid_text(&s->uuid, uuid);
-	sigemptyset(&none);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
-	posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-	err = posix_spawn(pid, "/bin/sh", &actions, &attr, (char **)argv, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	posix_spawnattr_destroy(&attr);
-	return -err;
-}
-
-/* A command may close its output long before it ends. The caller reaps it. */
-static int wait_for_exit(pid_t pid, int64_t until_ms)
-{
-	siginfo_t info = {0};
-
-	while (!waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) && !info.si_pid) {
-		if (clock_now_ms() >= until_ms)
-			return -ETIMEDOUT;
-		clock_sleep_ms(2);
-	}
-	return 0;
-}
-
+/* A pipe keeps the key out of files, and ends endless output. */
 static int run_command(struct wrapping_key *k, const struct key_source *s, char *why,
 		       size_t why_size)
 {
-	int fd[2], status = 0, err = pipe2(fd, O_CLOEXEC) ? -errno : 0;
-	int64_t until_ms = clock_now_ms() + timeout_ms(s);
-	pid_t pid = 0;
+	char uuid[XBD_UUID_TEXT];
+	const char *argv[] = {"sh", "-c", SCRIPT, "sh", s->volume, uuid, s->command, NULL};
+	struct program p = {
+		.words = argv, .path = "/bin/sh", .in = PROGRAM_NULL, .has_group = true};
+	int fd[2], err = pipe2(fd, O_CLOEXEC) ? -errno : 0;
+	int64_t until_ms = clock_now_ms() + timeout_ms(s), left_ms;
 
 	snprintf(k->origin, sizeof(k->origin), "the output of the key command");
+	xbd_uuid_text(&s->uuid, uuid);
 	if (!err) {
-		err = spawn_command(s, fd[1], &pid);
+		p.out = fd[1];
+		err = program_start(&p);
 		close(fd[1]);
 		err = err ?: read_all(k, fd[0], until_ms);
 		close(fd[0]);
 	}
-	if (!err && k->len <= WRAPPING_KEY_MAX)
-		err = wait_for_exit(pid, until_ms);
-	if (pid > 0 && (err || k->len > WRAPPING_KEY_MAX))
-		kill(-pid, SIGKILL);
-	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
+	left_ms = until_ms - clock_now_ms(); /* it may close its output long before it ends */
+	if (!err && k->len <= WRAPPING_KEY_MAX &&
+	    !program_wait(&p, left_ms > 0 ? (unsigned)left_ms : 0))
+		err = -ETIMEDOUT;
+	program_kill(&p);
 	if (err == -ETIMEDOUT)
 		return text_why(why, why_size, -ENOKEY,
 				"the key command for volume %s did not finish within %u seconds",
@@ -156,11 +122,10 @@ static int run_command(struct wrapping_key *k, const struct key_source *s, char 
 	if (err)
 		return text_why(why, why_size, -ENOKEY, "the key command for volume %s failed: %s",
 				s->volume, xbd_strerror(err));
-	if (status && k->len <= WRAPPING_KEY_MAX)
+	if ((p.status > 0 || p.signal) && k->len <= WRAPPING_KEY_MAX)
 		return text_why(why, why_size, -ENOKEY,
 				"the key command for volume %s ended with %s %d", s->volume,
-				WIFEXITED(status) ? "exit status" : "signal",
-				WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+				p.signal ? "signal" : "exit status", p.signal ?: p.status);
 	return 0;
 }
 

@@ -60,6 +60,8 @@ void cli_check_manager(struct cli *c, const char *consequence);
 /* A command states its result in both forms. These two print nothing with --json. */
 #define cli_print(c, ...)   ((c)->line.json ? 0 : printf(__VA_ARGS__))
 #define cli_table(c, table) ((c)->line.json ? out_free(table) : out_print(table))
+/* For the steps of a long command: with --json, standard output has only the result. */
+#define cli_steps(c) ((c)->line.json ? stderr : stdout)
 /* Prints it with --json, and releases it. */
 int cli_json(struct cli *c, json_t *o);
 #define cli_pack(c, ...) cli_json(c, json_pack(__VA_ARGS__))

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* cluster init, cluster join: from an installed package to a running member */
 #include <arpa/inet.h>
-#include <fcntl.h>
 #include <unistd.h>
 
 #include "cmd/cluster.h"
@@ -82,33 +81,16 @@ static int read_token(struct cli *c, struct token *t)
 				   "the token is mistyped or incomplete: copy it again");
 }
 
-/* Runs "xbd node join", with the new settings. */
-static int join_disk(struct cli *c, const struct site *s, const struct newcomer *n, unsigned i,
-		     struct meta_node *node)
+static int join_disk(struct cli *c, const struct newcomer *n, unsigned i, struct meta_node *node)
 {
-	struct cli sub = {.conf = s->conf};
-	char *argv[9] = {"xbd", "node", "join"}, why[CMD_WHY_MAX], size[32];
+	const struct join_request r = {
+		.store = {.path = n->disks[i],
+			  .file_size = access(n->disks[i], F_OK) ? n->file_size : 0,
+			  .force = n->overwrites[i],
+			  .quick = cmd_opt(&c->line, "quick")}};
 	struct host_seat seat = {0};
-	int argc = 3, err;
+	int err = node_join_disk(c, &r, &seat);
 
-	snprintf(size, sizeof(size), "--size=%llu", (unsigned long long)n->file_size);
-	if (access(n->disks[i], F_OK))
-		argv[argc++] = size;
-	if (cmd_opt(&c->line, "quick"))
-		argv[argc++] = "--quick";
-	if (n->overwrites[i])
-		argv[argc++] = "--force";
-	argv[argc++] = "--";
-	argv[argc++] = (char *)n->disks[i];
-	if (cmd_parse(argc, argv, &sub.line, why, sizeof(why)))
-		return cli_usage(c, "%s", why);
-	sub.line.cmd = c->line.cmd; /* for messages */
-	sub.cluster = (struct cluster){.conf = &sub.conf, .note = c->cluster.note};
-	snprintf(sub.conf.node.listen, sizeof(sub.conf.node.listen), "%s", n->address);
-	memcpy(sub.conf.node.more_listen, n->more, sizeof(n->more));
-	err = node_join_disk(&sub, &seat);
-	c->error = sub.error;
-	cluster_close(&sub.cluster);
 	memcpy(node->name, seat.name, sizeof(node->name));
 	nodes_parse_address(seat.listen, node->addr);
 	memcpy(node->more, seat.more, sizeof(node->more));
@@ -137,28 +119,31 @@ static int register_node(struct site *s, const struct newcomer *n, struct meta_n
 /* Under another name, a store would be taken for empty space, and its replicas freed. */
 static int reseat_stores(struct cli *c, struct site *s, const struct newcomer *n)
 {
-	struct cli sub = {.line = c->line, .conf = s->conf};
 	AUTO(nodes) nodes = {0};
 	int err = site_load(s) ?: site_connect(s) ?: nodes_load(&s->cl, &nodes);
 
-	err = cli_site_result(c, s, err);
-	snprintf(sub.conf.node.listen, sizeof(sub.conf.node.listen), "%s", n->address);
-	if (err || !(err = host_reseat_stores(&sub, &nodes, n->disks, n->ndisks)))
-		return err;
-	c->error = sub.error;
-	return err;
+	return cli_site_result(c, s, err) ?: host_reseat_stores(c, &nodes, n->disks, n->ndisks);
+}
+
+/* The command has read its settings before this host was a member. */
+static void adopt_settings(struct cli *c, const struct site *s, const struct newcomer *n)
+{
+	c->conf = s->conf;
+	snprintf(c->conf.node.listen, sizeof(c->conf.node.listen), "%s", n->address);
+	memcpy(c->conf.node.more_listen, n->more, sizeof(n->more));
 }
 
 static int start_nodes(struct cli *c, struct site *s, const struct newcomer *n, json_t *names)
 {
 	for (unsigned i = 0; i < (n->role == ROLE_WITNESS ? 1 : n->ndisks); i++) {
 		struct meta_node node = {0};
-		int err = n->ndisks ? join_disk(c, s, n, i, &node) : start_witness(c, n, &node);
+		int err = n->ndisks ? join_disk(c, n, i, &node) : start_witness(c, n, &node);
 
 		err = err ?: cli_site_result(c, s, register_node(s, n, &node));
 		if (err)
 			return err;
-		printf("node %s runs at %s and is registered\n", node.name, node.addr);
+		fprintf(cli_steps(c), "node %s runs at %s and is registered\n", node.name,
+			node.addr);
 		json_array_append_new(names, json_string(node.name));
 	}
 	return 0;
@@ -179,6 +164,7 @@ static int start_daemons(struct cli *c, struct site *s, const struct newcomer *n
 
 	if (SYSTEMCTL(s, "enable", UNIT_ETCD, UNIT_AGENT) || SYSTEMCTL(s, "restart", UNIT_AGENT))
 		return cli_fail(c, UNIT_AGENT " failed to start: see \"journalctl -u xbd-agent\"");
+	adopt_settings(c, s, n);
 	err = (n->ndisks ? reseat_stores(c, s, n) : 0) ?: start_nodes(c, s, n, nodes);
 	if (err)
 		return err;
@@ -191,25 +177,17 @@ static int start_daemons(struct cli *c, struct site *s, const struct newcomer *n
 			 "repeat the command");
 	if (cli_site_result(c, s, members_await_voters(s)))
 		return CMD_FAILED;
-	printf("host %s at %s is a member of cluster %s\n", get_text(s->self, "name"), n->address,
-	       get_text(s->roster, "uuid"));
+	fprintf(cli_steps(c), "host %s at %s is a member of cluster %s\n",
+		get_text(s->self, "name"), n->address, get_text(s->roster, "uuid"));
 	return 0;
 }
 
-/* With --json, what the steps print goes to standard error. *result: a new object. */
+/* *result: a new object. */
 static int finish(struct cli *c, struct site *s, const struct newcomer *n, json_t **result)
 {
-	int out = c->line.json ? fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0) : -1, err;
 	json_auto_t *nodes = json_array();
+	int err = start_daemons(c, s, n, nodes);
 
-	if (out >= 0)
-		dup2(STDERR_FILENO, STDOUT_FILENO);
-	err = start_daemons(c, s, n, nodes);
-	fflush(stdout);
-	if (out >= 0) {
-		dup2(out, STDOUT_FILENO);
-		close(out);
-	}
 	*result =
 		err ? NULL
 		    : json_pack("{s:s, s:s, s:s, s:O}", "uuid", get_text(s->roster, "uuid"), "name",

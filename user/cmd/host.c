@@ -26,6 +26,15 @@ static void tell_line(void *ctx, const char *line)
 	}
 }
 
+/* ctx: the command. */
+static void tell_step(void *ctx, const char *line)
+{
+	const struct cli *c = ctx;
+
+	fprintf(cli_steps(c), "%s\n", line);
+	fflush(cli_steps(c));
+}
+
 static struct nics describe_nics(const struct cli *c, const struct apply *a)
 {
 	return (struct nics){.conf = &c->conf,
@@ -218,14 +227,13 @@ static int plan_kept(struct host *h, char why[CONF_WHY_MAX])
 }
 
 /* A file is a store of this machine once somebody says so; a disk always is. */
-static int add_store(struct cli *c, struct host *h, const char *path)
+static int add_store(struct cli *c, struct host *h, const struct join_request *r)
 {
-	const char *addresses = cmd_opt(&c->line, "listen");
+	const char *addresses = r->listen, *path = r->store.path;
 	char first[XBD_ADDR_TEXT];
-	const struct known_wish wish = {.name = cmd_opt(&c->line, "replaces")
-							?: cmd_opt(&c->line, "name"),
+	const struct known_wish wish = {.name = r->replaces ?: r->name,
 					.listen = addresses ? first : NULL,
-					.replace = cmd_opt(&c->line, "replaces")};
+					.replace = r->replaces};
 	char why[CONF_WHY_MAX];
 
 	if (inventory_find_disk(&h->inv, path) < 0 && inventory_add_file(&h->inv, path) < 0)
@@ -249,9 +257,35 @@ static const struct server_seat *find_seat(const struct host *h, const char *pat
 	return NULL;
 }
 
-int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
+static bool is_name_taken(const struct host *h, const struct join_request *r)
 {
-	struct apply a = {.tell = tell_line};
+	int own = inventory_find_disk(&h->inv, r->store.path);
+
+	for (const struct server_seat *s = h->known.seat; s < h->known.seat + h->known.seats; s++)
+		for (size_t i = 0; i < h->inv.disks && !strcmp(s->name, r->name); i++)
+			if ((int)i != own && h->inv.disk[i].kind == SERVER_STORE &&
+			    uuid_equal(&h->inv.disk[i].store, &s->store))
+				return true;
+	return false;
+}
+
+int host_check_seat(struct cli *c, const struct join_request *r)
+{
+	struct reports daemons;
+	struct host *h;
+	int err = start(c, &h, &daemons);
+
+	if (!err && r->name && is_name_taken(h, r))
+		err = cli_fail(c, "another store on this machine is node %s; choose another name",
+			       r->name);
+	end(h, &daemons);
+	return err;
+}
+
+int host_seat_store(struct cli *c, const struct join_request *r, struct host_seat *out)
+{
+	const char *path = r->store.path;
+	struct apply a = {.tell = tell_step, .ctx = c};
 	const struct server_seat *seat = NULL;
 	struct reports daemons;
 	struct known *before = calloc(1, sizeof(*before));
@@ -260,7 +294,7 @@ int host_seat_store(struct cli *c, const char *path, struct host_seat *out)
 
 	if (!err) {
 		*before = a.host->known;
-		err = add_store(c, a.host, path) ?: apply(c, &a);
+		err = add_store(c, a.host, r) ?: apply(c, &a);
 	}
 	if (!err && !(seat = find_seat(a.host, path)))
 		err = cli_fail(c, "%s is a clone of another store on this machine", path);
@@ -311,7 +345,7 @@ static int reseat_store(struct cli *c, struct host *h, const char *path, const s
 /* All at once: a plan names every disk that has a store. */
 int host_reseat_stores(struct cli *c, const struct nodes *nodes, const char *const *files, size_t n)
 {
-	struct apply a = {.tell = tell_line};
+	struct apply a = {.tell = tell_step, .ctx = c};
 	struct reports daemons;
 	char why[CONF_WHY_MAX];
 	int err = start(c, &a.host, &daemons);
@@ -340,7 +374,7 @@ int host_reseat_stores(struct cli *c, const struct nodes *nodes, const char *con
 /* All at once, too. */
 int host_name_parts(struct cli *c, const struct divided *parts, const char *prefix)
 {
-	struct apply a = {.tell = tell_line};
+	struct apply a = {.tell = tell_step, .ctx = c};
 	char why[CONF_WHY_MAX], name[2 * XBD_NAME_MAX];
 	struct reports daemons;
 	int err = start(c, &a.host, &daemons);

@@ -24,11 +24,36 @@ struct host_seat {
 	bool inherited; /* it has the name of a disk that is gone */
 };
 
+/* How a disk or file is formatted; 0 = the default. */
+struct store_request {
+	const char *path;
+	uint64_t file_size; /* if the file is to be created */
+	uint64_t journal_bytes;
+	uint32_t shards_max;
+	bool force; /* overwrite data */
+	bool quick; /* do not write a new file once */
+};
+
+/* A disk that is to become a node. NULL = the default. */
+struct join_request {
+	struct store_request store;
+	const char *name, *listen;
+	const char *replaces; /* the node whose disk is dead */
+};
+
+/* Each of these three returns 0, or CMD_FAILED or CMD_USAGE after a message. */
+/* As "xbd store format", but prints to cli_steps(). */
+int node_format_store(struct cli *c, const struct store_request *r);
+/* Fails if formatting would be refused for the path or its content. */
+int node_check_format(struct cli *c, const struct store_request *r);
+/* Before formatting: fails if the host's settings are invalid, or another disk has the name. */
+int host_check_seat(struct cli *c, const struct join_request *r);
+
 /*
  * Give a store its name, address and all else that "xbd host apply" would, and write that into its
- * file. --listen of the command line names the address. 0, or CMD_FAILED after a message.
+ * file. 0, or CMD_FAILED after a message.
  */
-int host_seat_store(struct cli *c, const char *path, struct host_seat *out);
+int host_seat_store(struct cli *c, const struct join_request *r, struct host_seat *out);
 
 /*
  * Give the stores of this machine that are registered as nodes their names and ports again, as
@@ -42,8 +67,8 @@ int host_reseat_stores(struct cli *c, const struct nodes *nodes, const char *con
 struct divided;
 int host_name_parts(struct cli *c, const struct divided *parts, const char *prefix);
 
-/* "xbd node join" without the registration. 0, or CMD_FAILED after a message. */
-int node_join_disk(struct cli *c, struct host_seat *seat);
+/* Formats a disk unless it has a store, and starts its daemon. 0, or CMD_FAILED after a message. */
+int node_join_disk(struct cli *c, const struct join_request *r, struct host_seat *seat);
 
 /* Adds how this host differs from what "xbd host apply" has set up, if it ever ran. */
 void host_find_problems(struct cli *c, const struct reports *daemons, struct findings *l);

@@ -84,29 +84,31 @@ static json_t *port_json(const struct port_check *p)
 			 result_json(0, &p->level[0]), result_json(1, &p->level[1]));
 }
 
-static void print_result(enum net_level level, const struct trial_result *r, uint64_t udp_ns)
+static void print_result(FILE *f, enum net_level level, const struct trial_result *r,
+			 uint64_t udp_ns)
 {
 	int queues = __builtin_popcountll(r->queues);
 
-	printf("  %-20s %s", levels[level], verdicts[r->verdict]);
+	fprintf(f, "  %-20s %s", levels[level], verdicts[r->verdict]);
 	if (r->verdict == TRIAL_PASSED)
-		printf(" on %d queue%s; %s pinned for each; %.1f us of CPU time per probe, UDP "
-		       "%.1f\n",
-		       queues, PLURAL(queues), SIZE_TEXT(r->pinned_bytes), (double)r->cpu_ns / 1e3,
-		       (double)udp_ns / 1e3);
+		fprintf(f,
+			" on %d queue%s; %s pinned for each; %.1f us of CPU time per probe, UDP "
+			"%.1f\n",
+			queues, PLURAL(queues), SIZE_TEXT(r->pinned_bytes), (double)r->cpu_ns / 1e3,
+			(double)udp_ns / 1e3);
 	else
-		printf(": %s\n", r->why);
+		fprintf(f, ": %s\n", r->why);
 }
 
-static void print_ports(const struct run *r)
+static void print_ports(FILE *f, const struct run *r)
 {
 	for (const struct port_check *p = r->check.port; p < r->check.port + r->check.n; p++) {
-		printf("%s (%s, MTU %u), against %s:\n", p->port.name, p->record.identity.driver,
-		       p->port.mtu, r->peer);
+		fprintf(f, "%s (%s, MTU %u), against %s:\n", p->port.name,
+			p->record.identity.driver, p->port.mtu, r->peer);
 		for (enum net_level level = 0; level < 2; level++)
-			print_result(level, &p->level[level], r->check.trial.control.cpu_ns);
+			print_result(f, level, &p->level[level], r->check.trial.control.cpu_ns);
 		if (p->level[NET_LEVEL_XDP_COPY].verdict != TRIAL_UNTESTED)
-			printf("  best mode allowed: %s\n", levels[find_usable(p)]);
+			fprintf(f, "  best mode allowed: %s\n", levels[find_usable(p)]);
 	}
 }
 
@@ -194,7 +196,7 @@ void host_check_briefly(struct cli *c, const struct xbd_conf *conf, const struct
 			 "check\"",
 			 r->peer, r->nics.why);
 	else
-		print_ports(r);
+		print_ports(cli_steps(c), r);
 	close_run(r);
 }
 
@@ -263,7 +265,7 @@ int cmd_host_check(struct cli *c)
 		if (c->line.json)
 			cli_json(c, run_json(r));
 		else
-			print_ports(r);
+			print_ports(cli_steps(c), r);
 		err = judge_run(r);
 	}
 	close_run(r);

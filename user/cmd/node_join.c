@@ -50,11 +50,11 @@ static bool holds_store(const char *path)
 }
 
 /* Before a disk is formatted in vain. */
-static int check_daemon(struct cli *c)
+static int check_daemon(struct cli *c, const struct join_request *r)
 {
 	char path[4096], address[XBD_ADDR_TEXT];
 
-	if (addresses_find_absent(cmd_opt(&c->line, "listen") ?: "", address))
+	if (addresses_find_absent(r->listen ?: "", address))
 		return cli_error(c, -EINVAL, "--listen: this machine does not have the address %s",
 				 address);
 	return node_find_xbdd(path, sizeof(path))
@@ -103,17 +103,18 @@ static int start_daemon(struct cli *c, const struct host_seat *seat)
 }
 
 /* Before anything is formatted. A disk that works may hold the last copy of some data. */
-static int check_replaced(struct cli *c, const char *path)
+static int stop_replaced(struct cli *c, const struct join_request *r, bool formats)
 {
-	const char *name = cmd_opt(&c->line, "replaces");
+	const char *name = r->replaces, *path = r->store.path;
 	struct xbd_conf conf = c->conf;
 	struct reports daemons;
 	struct stat a, b;
 	bool works = false;
+	int err;
 
 	if (!name)
 		return 0;
-	if (cmd_opt(&c->line, "name"))
+	if (r->name)
 		return cli_usage(c, "give --name or --replaces, not both");
 	if (conf_load_node(c->line.config, name, &conf, NULL, 0) ||
 	    (!strcmp(conf.node.store, c->conf.node.store) && strcmp(conf.node.name, name)))
@@ -121,11 +122,11 @@ static int check_replaced(struct cli *c, const char *path)
 				 "--replaces: this machine has no node %s; see \"xbd host plan\"",
 				 name);
 	if (!stat(path, &a) && !stat(conf.node.store, &b) && a.st_dev == b.st_dev &&
-	    a.st_ino == b.st_ino && holds_store(path) && !cmd_opt(&c->line, "force"))
+	    a.st_ino == b.st_ino && !formats)
 		return 0; /* the command is repeated */
 	(void)daemons_query(&daemons, c->conf.run_dir, name, "status");
-	FOR_EACH (r, daemons)
-		works |= !r->export && r->status && !r->status->store.failed;
+	FOR_EACH (d, daemons)
+		works |= !d->export && d->status && !d->status->store.failed;
 	reports_free(&daemons);
 	if (works)
 		return cli_error(c, -EINVAL,
@@ -133,14 +134,16 @@ static int check_replaced(struct cli *c, const char *path)
 				 "as another node "
 				 "and drain this one, or run \"systemctl stop xbdd@%s\" first",
 				 name, name);
-	unit_stop("xbdd", name);
-	return 0;
+	err = formats ? node_check_format(c, &r->store) : 0;
+	if (!err)
+		unit_stop("xbdd", name);
+	return err;
 }
 
 /* Only into etcd, or a directory with metadata: this machine must not start a set of its own. */
-static bool register_node(struct cli *c, const struct host_seat *seat)
+static bool register_node(struct cli *c, const struct host_seat *seat, bool replace)
 {
-	bool replace = cmd_opt(&c->line, "replaces"), has_metadata;
+	bool has_metadata;
 	struct meta_cluster cluster;
 	struct meta_node n = {.drops_more = true}, old;
 
@@ -177,58 +180,46 @@ static int report_flush_time(struct cli *c, const char *path)
 		return cli_error(c, file_error((int)ns),
 				 "%s: a test write failed: %s; check the disk", path,
 				 strerror((int)-ns));
-	printf("%s: a write and its flush take %.2f ms\n", path, ms);
+	fprintf(cli_steps(c), "%s: a write and its flush take %.2f ms\n", path, ms);
 	if (ms >= SLOW_FLUSH_MS)
-		printf("%s: expect at most %.0f writes/s from a client that waits for each, "
-		       "such as a database's log. That is usual for consumer SSDs and hard "
-		       "disks; SSDs with power-loss protection need about 0.1 ms\n",
-		       path, 1000 / ms);
+		fprintf(cli_steps(c),
+			"%s: expect at most %.0f writes/s from a client that waits for each, "
+			"such as a database's log. That is usual for consumer SSDs and hard "
+			"disks; SSDs with power-loss protection need about 0.1 ms\n",
+			path, 1000 / ms);
 	return 0;
 }
 
-int node_join_disk(struct cli *c, struct host_seat *seat)
+int node_join_disk(struct cli *c, const struct join_request *r, struct host_seat *seat)
 {
-	const char *path = c->line.arg[0];
-	int err = check_daemon(c) ?: check_key(c) ?: check_replaced(c, path);
+	const char *path = r->store.path;
+	bool formats = r->store.force || !holds_store(path);
+	int err = check_daemon(c, r) ?: check_key(c);
 
-	if (!err && !cmd_opt(&c->line, "force") && holds_store(path))
-		printf("%s: keeping the existing store\n", path);
+	if (!err && formats)
+		err = host_check_seat(c, r);
+	err = err ?: stop_replaced(c, r, formats);
+	if (!err && formats)
+		err = node_format_store(c, &r->store) ?: report_flush_time(c, path);
 	else if (!err)
-		err = cmd_store_format(c) ?: report_flush_time(c, path);
-	err = err ?: host_seat_store(c, path, seat);
+		fprintf(cli_steps(c), "%s: keeping the existing store\n", path);
+	err = err ?: host_seat_store(c, r, seat);
 	return err ?: unit_start(c, "start", "xbd-host", NULL) ?: start_daemon(c, seat);
 }
 
-/* Standard output is kept for the JSON: what the steps tell goes to standard error. */
-static int join_aside(struct cli *c, struct host_seat *seat)
-{
-	int out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0), err;
-
-	if (out < 0)
-		return cli_errno(c, "duplicate", "standard output");
-	dup2(STDERR_FILENO, STDOUT_FILENO);
-	c->line.json = false;
-	err = node_join_disk(c, seat);
-	c->line.json = true;
-	fflush(stdout);
-	dup2(out, STDOUT_FILENO);
-	close(out);
-	return err;
-}
-
 /* *out: for --json. */
-static int join_store(struct cli *c, json_t **out)
+static int join_store(struct cli *c, const struct join_request *r, json_t **out)
 {
 	struct host_seat seat = {0};
-	const char *path = c->line.arg[0];
-	int err = c->line.json ? join_aside(c, &seat) : node_join_disk(c, &seat);
+	const char *path = r->store.path;
+	int err = node_join_disk(c, r, &seat);
 	bool registered;
 
 	if (err)
 		return err;
 	cli_print(c, "node %s serves %s at %s and starts at boot\n", seat.name, path, seat.listen);
 	fflush(stdout);
-	registered = register_node(c, &seat);
+	registered = register_node(c, &seat, r->replaces);
 	if (registered)
 		cli_print(c, "node %s is registered in the cluster's metadata\n", seat.name);
 	*out = json_pack("{s:s, s:s, s:s, s:s, s:b}", "name", seat.name, "path", path, "listen",
@@ -236,13 +227,13 @@ static int join_store(struct cli *c, json_t **out)
 	return 0;
 }
 
-static int check_divided_options(struct cli *c)
+static int check_divided_options(struct cli *c, const struct join_request *r)
 {
-	const char *listen = cmd_opt(&c->line, "listen"), *name = cmd_opt(&c->line, "name");
+	const char *listen = r->listen, *name = r->name;
 	char first[XBD_ADDR_TEXT], more[XBD_MORE_TEXT];
 	struct sockaddr_storage sa;
 
-	if (cmd_opt(&c->line, "replaces") || cmd_opt(&c->line, "size"))
+	if (r->replaces || r->store.file_size)
 		return cli_usage(c, "--stores cannot be combined with --replaces or --size");
 	if (name && strlen(name) > XBD_NAME_MAX - 3)
 		return cli_usage(c, "--name: with --stores, at most %u characters",
@@ -254,10 +245,11 @@ static int check_divided_options(struct cli *c)
 	return cli_usage(c, "--listen: leave out the port, as each store gets its own");
 }
 
-static int find_parts(struct cli *c, unsigned n, struct divided *parts)
+static int find_parts(struct cli *c, const struct store_request *r, unsigned n,
+		      struct divided *parts)
 {
-	const char *disk = c->line.arg[0];
-	bool overwrites = cmd_opt(&c->line, "force");
+	const char *disk = r->path;
+	bool overwrites = r->force;
 	char why[CONF_WHY_MAX];
 	int err;
 
@@ -279,46 +271,47 @@ static int find_parts(struct cli *c, unsigned n, struct divided *parts)
 		       : cli_fail(c, "the kernel does not show the new partitions of %s", disk);
 }
 
-/* As if the command had been given for that partition. */
-static int join_part(struct cli *c, const struct cmd_line *line, const char *path, unsigned number,
-		     json_t **out)
+/* --force applies only to dividing the disk. */
+static int join_part(struct cli *c, const struct join_request *disk, const char *path,
+		     unsigned number, json_t **out)
 {
 	char name[2 * XBD_NAME_MAX];
-	int err;
+	const struct join_request r = {
+		.store.path = path, .name = disk->name ? name : NULL, .listen = disk->listen};
 
-	c->line.arg[0] = path;
-	c->line.nvalues = 0;
-	snprintf(name, sizeof(name), HOST_PART_NAME, cmd_opt(line, "name") ?: "", number);
-	for (const struct cmd_value *v = line->value; v < line->value + line->nvalues; v++)
-		if (strcmp(v->opt->name, "force"))
-			c->line.value[c->line.nvalues++] = (struct cmd_value){
-				v->opt, strcmp(v->opt->name, "name") ? v->text : name};
-	err = join_store(c, out);
-	c->line = *line;
-	return err;
+	snprintf(name, sizeof(name), HOST_PART_NAME, disk->name ?: "", number);
+	return join_store(c, &r, out);
 }
 
-static int join_divided(struct cli *c, unsigned n)
+static int join_divided(struct cli *c, const struct join_request *r, unsigned n)
 {
-	const struct cmd_line line = c->line;
 	json_auto_t *nodes = json_array();
 	struct divided parts = {0};
-	int err = check_divided_options(c) ?: check_daemon(c) ?: check_key(c);
+	int err = check_divided_options(c, r) ?: check_daemon(c, r) ?: check_key(c);
 
-	err = err ?: find_parts(c, n, &parts);
-	if (!err && cmd_opt(&line, "name"))
-		err = host_name_parts(c, &parts, cmd_opt(&line, "name"));
+	err = err ?: find_parts(c, &r->store, n, &parts);
+	if (!err && r->name)
+		err = host_name_parts(c, &parts, r->name);
 	for (unsigned i = 0; !err && i < parts.n; i++) {
 		json_t *node = NULL;
 
-		err = join_part(c, &line, parts.path[i], i + 1, &node);
+		err = join_part(c, r, parts.path[i], i + 1, &node);
 		json_array_append_new(nodes, node);
 	}
-	return err ?: cli_pack(c, "{s:s, s:O}", "path", line.arg[0], "nodes", nodes);
+	return err ?: cli_pack(c, "{s:s, s:O}", "path", r->store.path, "nodes", nodes);
 }
 
 int cmd_node_join(struct cli *c)
 {
+	const struct join_request r = {
+		.store = {.path = c->line.arg[0],
+			  .file_size = cmd_opt_size(&c->line, "size", 0),
+			  .force = cmd_opt(&c->line, "force"),
+			  .quick = cmd_opt(&c->line, "quick")},
+		.name = cmd_opt(&c->line, "name"),
+		.listen = cmd_opt(&c->line, "listen"),
+		.replaces = cmd_opt(&c->line, "replaces"),
+	};
 	unsigned stores = (unsigned)cmd_opt_number(&c->line, "stores", 0);
 	struct divided parts;
 	json_t *node = NULL;
@@ -329,5 +322,5 @@ int cmd_node_join(struct cli *c)
 				 "%s is divided among %u stores: add --stores %u, or destroy them "
 				 "with \"wipefs --all %s\"",
 				 c->line.arg[0], parts.n, parts.n, c->line.arg[0]);
-	return stores ? join_divided(c, stores) : join_store(c, &node) ?: cli_json(c, node);
+	return stores ? join_divided(c, &r, stores) : join_store(c, &r, &node) ?: cli_json(c, node);
 }

@@ -19,9 +19,9 @@
 
 struct init {
 	struct cli *c;
+	const struct store_request *r;
 	const char *path;
 	bool created;	       /* the file: removed again if formatting fails */
-	bool prewrites;	       /* if it creates the file */
 	uint64_t size, memory; /* of the disk; what a daemon needs for the store; bytes */
 	struct store_format_args args;
 };
@@ -71,7 +71,7 @@ static int check_existing(struct init *in, const struct stat *st)
 	if (!S_ISBLK(st->st_mode) && !S_ISREG(st->st_mode))
 		return cli_error(in->c, -EINVAL, "%s is neither a block device nor a file",
 				 in->path);
-	if (cmd_opt(&in->c->line, "size"))
+	if (in->r->file_size)
 		return cli_error(
 			in->c, -EINVAL,
 			"%s exists: --size applies only to new files; omit it to format this one",
@@ -92,9 +92,10 @@ static bool is_device_path(const char *path)
 	return !strncmp(dir, "/dev/", 5) && strncmp(dir, "/dev/shm/", 9);
 }
 
-static int prepare_path(struct init *in)
+/* Passes a missing file if it has a size, and an existing one if it has none. */
+static int check_path(struct init *in)
 {
-	uint64_t size = cmd_opt_size(&in->c->line, "size", 0);
+	uint64_t size = in->r->file_size;
 	struct stat st;
 
 	if (!stat(in->path, &st))
@@ -109,7 +110,7 @@ static int prepare_path(struct init *in)
 				 in->path);
 	if (size % XBD_BLOCK_SIZE || size > INT64_MAX)
 		return cli_usage(in->c, "--size: must be a multiple of 4 KiB");
-	return make_file(in, size);
+	return 0;
 }
 
 static int format_disk(struct init *in, struct offline *o)
@@ -143,7 +144,7 @@ static int prewrite_store(struct init *in)
 {
 	int err;
 
-	if (!in->prewrites || !in->created || !prewrite_helps(in->path))
+	if (in->r->quick || !in->created || !prewrite_helps(in->path))
 		return 0;
 	if (in->size >= PREWRITE_NOTE_BYTES)
 		cli_note("writing all %s of %s once, which makes later writes faster; --quick "
@@ -157,7 +158,7 @@ static int prewrite_store(struct init *in)
 
 static int run_format(struct init *in)
 {
-	bool check = !in->created && !cmd_opt(&in->c->line, "force");
+	bool check = !in->created && !in->r->force;
 	struct offline o;
 	const char *why;
 	int err = offline_open_disk(&o, in->path, false, &why);
@@ -180,8 +181,8 @@ static int choose_args(struct init *in)
 	struct store_format_args *a = &in->args;
 
 	a->cluster = c->conf.cluster;
-	a->shards_max = (uint32_t)cmd_opt_number(&c->line, "shards-max", 0);
-	a->journal_bytes = cmd_opt_size(&c->line, "journal", 0);
+	a->shards_max = in->r->shards_max;
+	a->journal_bytes = in->r->journal_bytes;
 	if (xbd_uuid_random(&a->uuid) || xbd_random(&a->seed, sizeof(a->seed)))
 		return cli_fail(c, "cannot get random numbers");
 	divide_tag_uuid(in->path, &a->uuid);
@@ -191,11 +192,11 @@ static int choose_args(struct init *in)
 int node_make_store(struct cli *c, const char *path, uint64_t size, uint32_t shards_max)
 {
 	char part[CONF_PATH_MAX + 16] = "";
-	struct init in = {.c = c, .path = part};
+	const struct store_request r = {.path = part, .shards_max = shards_max, .quick = true};
+	struct init in = {.c = c, .r = &r, .path = part};
 	int err = choose_args(&in);
 
 	snprintf(part, sizeof(part), "%s.%d", path, (int)getpid());
-	in.args.shards_max = shards_max;
 	err = err ?: make_file(&in, size) ?: run_format(&in);
 	if (!err && link(part, path) && errno != EEXIST)
 		err = cli_errno(c, "create", path);
@@ -204,19 +205,61 @@ int node_make_store(struct cli *c, const char *path, uint64_t size, uint32_t sha
 	return err;
 }
 
+static int format_store(struct init *in)
+{
+	int err = choose_args(in) ?: check_path(in);
+
+	if (!err && in->r->file_size)
+		err = make_file(in, in->r->file_size);
+	err = err ?: run_format(in);
+	if (err && in->created)
+		unlink(in->path);
+	return err;
+}
+
+static void print_store(FILE *f, const struct init *in)
+{
+	fprintf(f, "%s: formatted, %s, store UUID %s\n", in->path, SIZE_TEXT(in->size),
+		UUID_TEXT(&in->args.uuid));
+	if (in->memory)
+		fprintf(f, "daemon memory: up to %s\n", SIZE_TEXT(in->memory));
+}
+
+int node_check_format(struct cli *c, const struct store_request *r)
+{
+	struct init in = {.c = c, .r = r, .path = r->path};
+	int err = check_path(&in);
+
+	return err || r->file_size || r->force ? err : check_content(&in);
+}
+
+int node_format_store(struct cli *c, const struct store_request *r)
+{
+	struct init in = {.c = c, .r = r, .path = r->path};
+	int err = format_store(&in);
+
+	if (!err)
+		print_store(cli_steps(c), &in);
+	return err;
+}
+
 int cmd_store_format(struct cli *c)
 {
-	struct init in = {.c = c, .path = c->line.arg[0], .prewrites = !cmd_opt(&c->line, "quick")};
-	int err = choose_args(&in) ?: prepare_path(&in) ?: run_format(&in);
+	const struct store_request r = {
+		.path = c->line.arg[0],
+		.file_size = cmd_opt_size(&c->line, "size", 0),
+		.journal_bytes = cmd_opt_size(&c->line, "journal", 0),
+		.shards_max = (uint32_t)cmd_opt_number(&c->line, "shards-max", 0),
+		.force = cmd_opt(&c->line, "force"),
+		.quick = cmd_opt(&c->line, "quick"),
+	};
+	struct init in = {.c = c, .r = &r, .path = r.path};
+	int err = format_store(&in);
 
-	if (err && in.created)
-		unlink(in.path);
 	if (err)
 		return err;
-	cli_print(c, "%s: formatted, %s, store UUID %s\n", in.path, SIZE_TEXT(in.size),
-		  UUID_TEXT(&in.args.uuid));
-	if (in.memory)
-		cli_print(c, "daemon memory: up to %s\n", SIZE_TEXT(in.memory));
+	if (!c->line.json)
+		print_store(stdout, &in);
 	return cli_pack(c, "{s:s, s:s, s:s, s:I, s:I}", "path", in.path, "store",
 			UUID_TEXT(&in.args.uuid), "cluster", UUID_TEXT(&in.args.cluster), "bytes",
 			(json_int_t)in.size, "mem_bytes", (json_int_t)in.memory);

@@ -87,6 +87,9 @@ if [ -z "$after" ] || [ "$after" = "$before" ]; then
 	bad=1
 fi
 
+says 'another store on this machine is node n1' node join "$dir/second" --size 256M --quick --name n1
+[ ! -e "$dir/second" ] || { echo "FAIL: a disk was formatted although its name is taken"; bad=1; }
+
 says 'does not have the address' node join "$dir/store" --listen 10.0.0.2
 says 'at 10.0.0.1:7200' node join "$dir/store" --listen 10.0.0.1:7200
 says '"listen": "10.0.0.1:7200"' status n1 --json
@@ -111,4 +114,10 @@ says '"FAILED", "message": "node n2 (10.0.1.1:7200) No route' node add n2 10.0.1
 chown 0:0 "$dir/key"
 says 'reloaded the keys' key load
 belongs_to_daemons 'that was copied'
+
+kill "$(cat "$dir/pid")"
+echo data >"$dir/data"
+while [ -S "$dir/run/node-n1.sock" ]; do sleep 0.1; done
+says 'already contains data' node join "$dir/data" --replaces n1
+! grep -q 'stop xbdd' "$dir/calls" || { echo "FAIL: a refused replacement has stopped the node"; bad=1; }
 exit $bad

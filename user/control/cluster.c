@@ -71,6 +71,20 @@ int cluster_fail_memory(struct cluster *cl)
 	return cluster_fail(cl, -ENOMEM, "out of memory");
 }
 
+struct failure cluster_save_failure(const struct cluster *cl, int err)
+{
+	struct failure f = {.err = err};
+
+	memcpy(f.why, cl->why, sizeof(f.why));
+	return f;
+}
+
+int cluster_restore_failure(struct cluster *cl, const struct failure *f)
+{
+	memcpy(cl->why, f->why, sizeof(cl->why));
+	return f->err;
+}
+
 int cluster_new_uuid(struct cluster *cl, struct xbd_uuid *out)
 {
 	int err = xbd_uuid_random(out);

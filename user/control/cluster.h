@@ -94,6 +94,17 @@ void meta_intents_free(struct meta_intents *list);
 int cluster_fail(struct cluster *cl, int err, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 int cluster_fail_memory(struct cluster *cl);
+
+/* An error that is kept while a clean-up runs, whose own errors would overwrite cl->why. */
+struct failure {
+	int err;
+	char why[CLUSTER_WHY_MAX];
+};
+
+struct failure cluster_save_failure(const struct cluster *cl, int err);
+/* Puts cl->why back, and returns the saved error, which may be 0. */
+int cluster_restore_failure(struct cluster *cl, const struct failure *f);
+
 int cluster_new_uuid(struct cluster *cl, struct xbd_uuid *out);
 /* Returns the result of a meta_ function, with cl->why after an error. */
 int cluster_result(struct cluster *cl, int err);

@@ -197,14 +197,13 @@ static void advance_stores(struct cluster *cl)
 
 void revision_commit(struct cluster *cl, const struct nodes *nodes)
 {
-	char why[CLUSTER_WHY_MAX];
-	int err;
+	const struct failure first = cluster_save_failure(cl, 0);
+	int err = cl->meta && meta_take_unrevised(cl->meta) ? revision_raise(cl, nodes, NULL, NULL)
+							    : 0;
 
-	memcpy(why, cl->why, sizeof(why));
-	err = cl->meta && meta_take_unrevised(cl->meta) ? revision_raise(cl, nodes, NULL, NULL) : 0;
 	if (err == -ERR_METADATA_OUTDATED)
 		advance_stores(cl);
 	else if (err)
 		cluster_note(cl, "the stores were not notified of this change: %s", cl->why);
-	memcpy(cl->why, why, sizeof(why));
+	cluster_restore_failure(cl, &first);
 }

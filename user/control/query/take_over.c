@@ -188,7 +188,6 @@ static bool is_served_here(struct cluster *cl, const char *volume)
 int take_over_by_standby(struct cluster *cl, const char *volume, unsigned timeout_ms)
 {
 	struct deadline d = {timeout_ms, HANDOVER_POLL_MS}, absence = {STANDBY_ABSENT_MS, 20};
-	char why[CLUSTER_WHY_MAX];
 
 	deadline_note_progress(&d);
 	while (!is_served_here(cl, volume)) {
@@ -196,15 +195,15 @@ int take_over_by_standby(struct cluster *cl, const char *volume, unsigned timeou
 		json_auto_t *req = json_pack("{s:s, s:I}", "cmd", "take", "ms", left_ms);
 		json_auto_t *reply = NULL;
 		int err = daemon_request(cl, "standby", volume, req, &reply);
+		const struct failure first = cluster_save_failure(cl, err);
 
-		memcpy(why, cl->why, sizeof(why));
 		if (!err)
 			deadline_note_progress(&absence);
 		else if (cluster_wait(cl, &absence))
 			return cluster_fail(cl, err == -ENOENT ? -ERR_NOT_EXPORTED : err,
 					    "no standby of volume %s responds on this host (%s): "
 					    "run \"xbd export %s --standby\"",
-					    volume, why, volume);
+					    volume, first.why, volume);
 		if (cluster_wait(cl, &d))
 			return cluster_fail(
 				cl, -ETIMEDOUT,

@@ -230,17 +230,17 @@ static int load_volumes(struct cluster *cl, struct cluster_bench *b)
 
 int cluster_bench_run(struct cluster *cl, struct cluster_bench *b)
 {
-	char why[CLUSTER_WHY_MAX];
+	struct failure first;
 	int err;
 
 	(void)b->progress(b->ctx, "creating scratch volumes", 0, 0);
 	err = scratch_create(cl, &b->scratch) ?: load_volumes(cl, b);
 	if (!err)
 		return scratch_delete(cl, &b->scratch);
-	memcpy(why, cl->why, sizeof(why)); /* the caller wants the first failure */
+	first = cluster_save_failure(cl, err);
 	if (scratch_delete(cl, &b->scratch))
 		cluster_note(cl, "%s", cl->why);
-	return cluster_fail(cl, err, "%s", why);
+	return cluster_restore_failure(cl, &first);
 }
 
 void cluster_bench_free(struct cluster_bench *b)

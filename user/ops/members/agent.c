@@ -105,7 +105,7 @@ static int run_chores(struct agent *a)
 static int iterate(struct agent *a)
 {
 	struct site *s = a->s;
-	char why[CLUSTER_WHY_MAX];
+	struct failure first;
 	int err, unreachable;
 
 	a->lead.is_busy = false;
@@ -117,14 +117,14 @@ static int iterate(struct agent *a)
 	if (err || !s->self)
 		return err;
 	unreachable = site_refresh(s);
-	memcpy(why, s->cl.why, sizeof(why));
+	first = cluster_save_failure(&s->cl, unreachable);
 	if (unreachable || !a->gossip_ms || clock_now_ms() - a->gossip_ms > GOSSIP_MS)
 		err = gossip(a);
 	if (!err && (a->applied != get_number(s->roster, "version") ||
 		     clock_now_ms() - a->applied_ms > IDLE_MS))
 		err = apply_roster(a, !unreachable);
 	if (err || unreachable || !s->self)
-		return err ?: unreachable ? site_fail(s, unreachable, "%s", why) : 0;
+		return err ?: cluster_restore_failure(&s->cl, &first);
 	err = site_connect(s) ?: host_has_seat(s->self) ? lead_step(s, &a->lead) : 0;
 	err = err ?: run_chores(a);
 	if (!err && host_has_seat(s->self) && !preflight_has_etcd())

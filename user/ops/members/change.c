@@ -40,7 +40,8 @@ static int await_roster(struct site *s, bool (*is_done)(struct site *s, const vo
 			const void *arg, unsigned stall_ms, const char *remedy)
 {
 	struct deadline d = {stall_ms, PAUSE_MS};
-	char said[CLUSTER_WHY_MAX] = "", failure[CLUSTER_WHY_MAX];
+	char said[CLUSTER_WHY_MAX] = "";
+	struct failure last;
 	int64_t quiet_ms = clock_now_ms();
 	int err, unread;
 
@@ -48,7 +49,7 @@ static int await_roster(struct site *s, bool (*is_done)(struct site *s, const vo
 		json_int_t version = get_number(s->roster, "version");
 
 		unread = site_load(s) ?: site_refresh(s);
-		memcpy(failure, s->cl.why, sizeof(failure));
+		last = cluster_save_failure(&s->cl, unread);
 		if (unread)
 			site_disconnect(s);
 		else if (is_done(s, arg))
@@ -65,7 +66,7 @@ static int await_roster(struct site *s, bool (*is_done)(struct site *s, const vo
 	if (err != -ETIMEDOUT)
 		return err;
 	return site_fail(s, -ERR_STALLED, "no progress for %u s: %s; %s", stall_ms / 1000,
-			 unread	 ? failure
+			 unread	 ? last.why
 			 : *said ? said
 				 : "xbd-agent does not run on etcd's leader",
 			 remedy);

@@ -26,14 +26,14 @@ static int check_unused(struct side *s)
 /* If a volume has clients, the former role returns. */
 static int close_volumes(struct side *s, enum xbd_mirror_role role, enum xbd_mirror_role former)
 {
-	char why[CLUSTER_WHY_MAX];
+	struct failure first;
 	int err = check_unused(s) ?: side_set_role(s, role, 0, s->state.generation);
 
 	if (err != -EBUSY || s->state.role != role)
 		return err;
-	memcpy(why, s->cl->why, sizeof(why));
+	first = cluster_save_failure(s->cl, err);
 	return side_set_role(s, former, 0, s->state.generation)
-		       ?: cluster_fail(s->cl, err, "%s", why);
+		       ?: cluster_restore_failure(s->cl, &first);
 }
 
 /* --- demote --- */

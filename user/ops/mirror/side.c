@@ -232,14 +232,13 @@ int side_report(struct side *s, int err)
 {
 	struct meta_intent now = {.kind = INTENT_MIRROR, .uuid = s->state.id}, before = {0};
 	struct cluster *cl = s->cl;
-	char why[CLUSTER_WHY_MAX];
+	const struct failure first = cluster_save_failure(cl, err);
 
-	memcpy(why, cl->why, sizeof(why));
-	snprintf(now.text, sizeof(now.text), "%.*s", err ? (int)sizeof(now.text) - 1 : 0, why);
+	snprintf(now.text, sizeof(now.text), "%.*s", err ? (int)sizeof(now.text) - 1 : 0,
+		 first.why);
 	if (s->state.magic && err != -EINTR && !cluster_open(cl, false) &&
 	    intent_find(cl, now.kind, &now.uuid, &before) >= 0 && strcmp(before.text, now.text))
 		(void)(err ? meta_intent_set(cl->meta, &now)
 			   : meta_intent_clear(cl->meta, now.kind, &now.uuid));
-	memcpy(cl->why, why, sizeof(why));
-	return err;
+	return cluster_restore_failure(cl, &first);
 }

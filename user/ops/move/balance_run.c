@@ -20,8 +20,7 @@ struct run {
 	struct balance plan;
 	struct stepper stepper;
 	json_t *skipped; /* by name: true for failed volumes and steps, false for done repairs */
-	int err;	 /* the last failure */
-	char why[CLUSTER_WHY_MAX];
+	struct failure last;
 	uint32_t announced; /* steps of the last reported plan that are still to come */
 	unsigned restarts;
 	bool following;
@@ -30,10 +29,9 @@ struct run {
 
 static void note_failure(struct run *r, const struct balance_step *s, int err)
 {
-	if (r->err)
-		cluster_note(r->cl, "%s", r->why);
-	r->err = err == -ERESTART ? -EAGAIN : err;
-	memcpy(r->why, r->cl->why, sizeof(r->why));
+	if (r->last.err)
+		cluster_note(r->cl, "%s", r->last.why);
+	r->last = cluster_save_failure(r->cl, err == -ERESTART ? -EAGAIN : err);
 	json_object_set_new(r->skipped, r->stepper.blames_target ? STEP_TEXT(s) : s->volume->name,
 			    json_true());
 }
@@ -325,9 +323,9 @@ static int run_rounds(struct run *r)
 		;
 	if (err || r->plan.nsteps)
 		return err;
-	if (r->err) /* it was overcome */
-		cluster_note(r->cl, "%s", r->why);
-	r->err = 0;
+	if (r->last.err) /* it was overcome */
+		cluster_note(r->cl, "%s", r->last.why);
+	r->last.err = 0;
 	if (req->volume)
 		return plan_name_drained(r->cl, check_count(r));
 	err = leftovers_free(r->cl, &r->view.nodes, req->node);
@@ -405,8 +403,8 @@ int balance_run(struct cluster *cl, const struct balance_request *req)
 	struct run r = {cl, req, .stepper = {cl, req->ops->progress, req->ctx}, json_object()};
 	int err = cluster_open(cl, false) ?: run_request(&r);
 
-	if (!err && r.err)
-		err = cluster_fail(cl, r.err, "%s", r.why);
+	if (!err && r.last.err)
+		err = cluster_restore_failure(cl, &r.last);
 	balance_free(&r.plan);
 	cluster_view_free(&r.view);
 	json_decref(r.skipped);

@@ -95,20 +95,20 @@ static int name_new_node(struct move *m)
 int replace_send(struct move *m)
 {
 	int err = move_send(m, "move");
-	char refusal[CLUSTER_WHY_MAX];
+	struct failure first;
 	uint32_t accepted = 0;
 
 	if (!err)
 		return move_edit(m, name_new_node);
 	/* It also refuses while a write is overdue at replicas that it reports as synced. */
 	m->is_lagging = err == -EPROTO;
-	memcpy(refusal, m->cl->why, sizeof(refusal));
+	first = cluster_save_failure(m->cl, err);
 	(void)move_query(m);
 	FOR_CHANGES (m, c)
 		if (is_used(m, c->index, c->to, m->step.to))
 			m->changes[accepted++] = *c;
 	m->nchanges = accepted;
-	return move_edit(m, name_new_node) ?: cluster_fail(m->cl, err, "%s", refusal);
+	return move_edit(m, name_new_node) ?: cluster_restore_failure(m->cl, &first);
 }
 
 /* The lease that the old node gave last may still run. */

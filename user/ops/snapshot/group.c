@@ -85,7 +85,6 @@ static int run_phases(struct group *g, const struct group_snapshot *s)
 {
 	struct owner_request all[XBD_GROUP_MAX] = {0};
 	const unsigned n = g->n;
-	char why[CLUSTER_WHY_MAX];
 	int err;
 
 	for (unsigned i = 0; i < n; i++) {
@@ -99,9 +98,10 @@ static int run_phases(struct group *g, const struct group_snapshot *s)
 	err = run_phase(all, n, GROUP_ANNOUNCE) ?: op_check_locks(g->at);
 	err = err ?: run_phase(all, n, GROUP_JUMP) ?: run_phase(all, n, GROUP_COMMIT);
 	if (err) {
-		memcpy(why, g->cl->why, sizeof(why));
+		const struct failure first = cluster_save_failure(g->cl, err);
+
 		(void)run_phase(all, n, GROUP_CANCEL);
-		memcpy(g->cl->why, why, sizeof(why));
+		cluster_restore_failure(g->cl, &first);
 	}
 	for (unsigned i = 0; i < n; i++)
 		json_decref(all[i].args);
@@ -134,19 +134,18 @@ static int check_name(struct op *op, const char *name)
 /* Returns err, or 0 if all volumes have the snapshot after all. */
 static int undo_attempt(struct group *g, const struct meta_intent *intent, int err)
 {
-	char why[CLUSTER_WHY_MAX];
+	const struct failure first = cluster_save_failure(g->cl, err);
 	int res;
 
-	memcpy(why, g->cl->why, sizeof(why));
 	FOR_EACH (op, *g)
 		owner_release(&op->owner);
 	res = partial_group_settle(g->cl, intent);
 	if (res >= 0)
-		return res ? 0 : cluster_fail(g->cl, err, "%s", why);
+		return res ? 0 : cluster_restore_failure(g->cl, &first);
 	return cluster_fail(g->cl, err == -EAGAIN ? -ETIMEDOUT : err,
 			    "%s; unless all volumes have the snapshot, the manager or a repeated "
 			    "command deletes it",
-			    why);
+			    first.why);
 }
 
 static int try_with_intent(struct group *g, struct group_snapshot *s)

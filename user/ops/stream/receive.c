@@ -160,17 +160,16 @@ static int apply_stream(struct receiver *x)
 /* Keeps what has arrived. cl->why stays that of the first error. */
 static void suspend(struct receiver *x)
 {
+	const struct failure first = cluster_save_failure(x->t->cl, 0);
 	struct ledger_receive change;
-	char why[CLUSTER_WHY_MAX];
 
-	memcpy(why, x->t->cl->why, sizeof(why));
 	if (!x->target->has_failed && !target_drain(x->target)) {
 		update_offset(x);
 		change = make_note(x);
 		if (!target_change(x->target, &change.change))
 			x->note = change.note;
 	}
-	memcpy(x->t->cl->why, why, sizeof(why));
+	cluster_restore_failure(x->t->cl, &first);
 	x->t->offset = x->note.done;
 	x->r->is_unfinished = true;
 }

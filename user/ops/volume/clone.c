@@ -86,7 +86,7 @@ static int clone_once(struct op *op, const struct view_plan *source, const struc
 {
 	const struct xbd_book_snapshot *s = &source->record.snapshot;
 	struct meta_volume like = source->v, *v = &op->v;
-	char why[CLUSTER_WHY_MAX];
+	struct failure first;
 	int err;
 
 	like.size = s->size;
@@ -106,11 +106,11 @@ static int clone_once(struct op *op, const struct view_plan *source, const struc
 					   : intent_clear(op, INTENT_PINS));
 		return 0;
 	}
-	memcpy(why, op->cl->why, sizeof(why));
+	first = cluster_save_failure(op->cl, err);
 	(void)ancestry_note(op->cl, v); /* it may have been cleared before the pin was set */
 	op_unlock(op);
 	(void)pins_review(&op->owner, v, false);
-	return cluster_fail(op->cl, err, "%s", why);
+	return cluster_restore_failure(op->cl, &first);
 }
 
 static int make_clone(struct op *op, const struct view_plan *source, const struct volume_request *r)

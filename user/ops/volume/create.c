@@ -47,7 +47,7 @@ static int confirm_record(struct op *op)
 static int add_shards(struct op *op, const char *among)
 {
 	uint32_t had = op->v.nshards;
-	char why[CLUSTER_WHY_MAX];
+	struct failure first;
 	int err = plan_shards(op->cl, &op->nodes, &op->v, among) ?: shards_check_create(op, had);
 	bool has_leftovers;
 
@@ -77,10 +77,10 @@ static int add_shards(struct op *op, const char *among)
 	}
 	if (err == META_EUNSURE || err == META_EUNREACHABLE)
 		return err;
-	memcpy(why, op->cl->why, sizeof(why));
+	first = cluster_save_failure(op->cl, err);
 	if (op_check_locks(op) || leftovers_undo_create(op))
 		cluster_note(op->cl, "the new shards are freed later: %s", op->cl->why);
-	return cluster_fail(op->cl, err, "%s", why);
+	return cluster_restore_failure(op->cl, &first);
 }
 
 int create_locked(struct op *op, const struct volume_request *r)

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json_text.h"
 #include "control/admin/admin.h"
 #include "base/sector.h"
 #include "control/query/daemons.h"
@@ -47,11 +48,10 @@ void map_print(const json_t *list)
 
 	json_array_foreach(list, i, d)
 	{
-		OUT_ROW(o, daemon_text(d, "volume"), daemon_text(d, "device"),
-			daemon_text(d, "kernel_device"),
-			SIZE_CELL((uint64_t)daemon_number(d, "size")),
+		OUT_ROW(o, get_text(d, "volume"), get_text(d, "device"),
+			get_text(d, "kernel_device"), SIZE_CELL((uint64_t)daemon_number(d, "size")),
 			daemon_true(d, "read_only") ? "read-only" : "read-write",
-			NUMBER(daemon_number(d, "sector_size")), daemon_text(d, "mounted"));
+			NUMBER(daemon_number(d, "sector_size")), get_text(d, "mounted"));
 	}
 	out_print(o);
 }
@@ -227,7 +227,7 @@ static int print_device(struct cli *c)
 		return CMD_OK;
 	}
 	list = map_list();
-	json_array_foreach(list, i, d) if (!strcmp(daemon_text(d, "volume"), c->line.arg[0])) break;
+	json_array_foreach(list, i, d) if (!strcmp(get_text(d, "volume"), c->line.arg[0])) break;
 	d = json_incref(json_array_get(list, i));
 	json_decref(list);
 	return cli_json(c, d);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/daemons.h"
+#include "base/json_text.h"
 #include "cmd/status.h"
 #include "observe/metrics/tables.h"
 
@@ -37,7 +38,7 @@ static void print_share(const json_t *net)
 
 	if (xsk + udp > 0)
 		printf("%15.1f%%  %-16s packets steered by XDP to AF_XDP (mode %s)\n",
-		       100.0 * (double)xsk / (double)(xsk + udp), "", daemon_text(net, "mode"));
+		       100.0 * (double)xsk / (double)(xsk + udp), "", get_text(net, "mode"));
 }
 
 /*

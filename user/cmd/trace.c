@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "control/admin/admin.h"
+#include "base/json_text.h"
 #include "cmd/status.h"
 #include "control/query/daemons.h"
 #include "cmd/trace.h"
@@ -138,8 +139,8 @@ static void note_ended(const struct trace_view *v)
 	json_array_foreach(v->daemons, i, d)
 	{
 		if (kill((pid_t)daemon_number(d, "pid"), 0) && errno == ESRCH)
-			cli_note("%s %s exited during the trace", daemon_text(d, "kind"),
-				 daemon_text(d, "name"));
+			cli_note("%s %s exited during the trace", get_text(d, "kind"),
+				 get_text(d, "name"));
 	}
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "cmd/trace.h"
 
+#include "base/json_text.h"
 #include "control/query/daemons.h"
 
 static const char *const way_names[] = {[XBD_TRACE_READ] = "reads", [XBD_TRACE_WRITE] = "writes"};
@@ -69,8 +70,7 @@ void trace_title(const struct trace_view *v, char *text, size_t size)
 {
 	text[0] = 0;
 	for (size_t i = 0; i < json_array_size(v->daemons); i++)
-		out_append(text, size, ", ", "%s",
-			   daemon_text(json_array_get(v->daemons, i), "name"));
+		out_append(text, size, ", ", "%s", get_text(json_array_get(v->daemons, i), "name"));
 	out_append(text, size, "", ": %.0f s", v->seconds);
 }
 

@@ -3,6 +3,8 @@
 
 #include <unistd.h>
 
+#include "base/json_text.h"
+
 #define POLL_MS 50u
 
 static const char *const words[] = {
@@ -102,7 +104,7 @@ const char *claims_find(const json_t *all, struct claim *c)
 
 	if (!o)
 		return NULL;
-	c->to = json_string_value(json_object_get(o, "to")) ?: "";
+	c->to = get_text(o, "to");
 	c->blocks = (uint64_t)json_integer_value(json_object_get(o, "blocks"));
 	return json_string_value(json_object_get(o, "holder")) ?: "another command";
 }

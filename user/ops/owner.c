@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/owner.h"
 
+#include "base/json_text.h"
 #include "control/meta/relay.h"
 #include "control/query/daemons.h"
 #include "control/query/look_up.h"
@@ -43,7 +44,7 @@ static int call_remote(const struct owner *o, const struct meta_volume *v, const
 	if (!json_object_get(*answer, "error"))
 		return 0;
 	err = cluster_fail(o->cl, -EPROTO, "the owner of volume %s reports: %s", v->name,
-			   daemon_text(*answer, "error"));
+			   get_text(*answer, "error"));
 	json_decref(*answer);
 	*answer = NULL;
 	return err;

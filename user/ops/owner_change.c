@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/owner.h"
 
+#include "base/json_text.h"
 #include "control/meta/relay.h"
 #include "control/query/daemons.h"
 
@@ -57,7 +58,7 @@ const char *owner_explain(int err)
 
 static int check_reply(struct cluster *cl, const struct meta_volume *v, const json_t *reply)
 {
-	const char *why = daemon_text(reply, "why");
+	const char *why = get_text(reply, "why");
 	int err = (int)daemon_number(reply, "result");
 
 	if (!err)
@@ -169,7 +170,7 @@ static int take_reply(const struct owner_request *q, json_t *reply)
 
 	if (json_object_get(reply, "error"))
 		res = cluster_fail(q->owner->cl, -EPROTO, "volume %s: %s", q->v->name,
-				   daemon_text(reply, "error"));
+				   get_text(reply, "error"));
 	json_decref(reply);
 	return res;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/json_text.h"
 #include "engine/book/bases.h"
 #include "volume/private.h"
 #include "engine/health/ranges.h"
@@ -143,7 +144,7 @@ void volume_add_base_status(struct volume *vol, json_t *status)
 
 static bool get_uuid(const json_t *req, const char *key, struct xbd_uuid *uuid)
 {
-	return !xbd_uuid_parse(json_string_value(json_object_get(req, key)) ?: "", uuid);
+	return !xbd_uuid_parse(get_text(req, key), uuid);
 }
 
 bool volume_parse_pin(const json_t *req, struct ledger_change *c)

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/json_text.h"
 #include "base/time.h"
 #include "engine/book/bases.h"
 #include "engine/book/changes.h"
@@ -22,11 +23,6 @@
 #define REPLY_NS    NS_S /* for a command to collect the result of its change */
 #define SHORT_CHAIN 2u	 /* bases */
 #define COPY_NS	    NS_S
-
-static const char *get_text(const json_t *req, const char *key)
-{
-	return json_string_value(json_object_get(req, key)) ?: "";
-}
 
 static bool get_name(const json_t *req, const char *key, char name[XBD_NAME_MAX + 1])
 {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/json_text.h"
 #include "control/meta/private.h"
 
 #define TRIES 20
@@ -62,8 +63,7 @@ static int add_intent(void *arg, const char *key, const char *text, uint64_t ver
 	if (!err) {
 		snprintf(i->name, sizeof(i->name), "%s", name);
 		snprintf(i->target, sizeof(i->target), "%s", target);
-		snprintf(i->text, sizeof(i->text), "%s",
-			 json_string_value(json_object_get(o, "text")) ?: "");
+		snprintf(i->text, sizeof(i->text), "%s", get_text(o, "text"));
 		i->number = (uint64_t)number;
 		i->version = version;
 		l->n++;

@@ -180,11 +180,6 @@ bool daemons_are_denied(const struct reports *daemons)
 	return daemons->n;
 }
 
-const char *daemon_text(const json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key)) ?: "";
-}
-
 long long daemon_number(const json_t *o, const char *key)
 {
 	return json_integer_value(json_object_get(o, key));

@@ -42,8 +42,7 @@ bool daemons_are_denied(const struct reports *daemons);
 /* Name of the i-th daemon that has a control socket; false = there are not so many. */
 bool daemons_name(const char *run_dir, unsigned i, char name[XBD_NAME_MAX + 1]);
 
-/* Members that may be missing: "" and 0 then. */
-const char *daemon_text(const json_t *o, const char *key);
+/* Members that may be missing: 0 and false then. */
 long long daemon_number(const json_t *o, const char *key);
 bool daemon_true(const json_t *o, const char *key);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/uuid.h"
+#include "base/json_text.h"
 #include "engine/health/diagnose.h"
 
 const char *const node_state_words[] = {
@@ -159,11 +160,6 @@ void diagnose_replicas(struct findings *l, const struct volume_view *v, const ch
 				      : FINDING_REPLICAS_INCOMPLETE,
 			     &(struct finding_args){
 				     .node = node, .n = NUMBER(missing), .m = NUMBER(behind)});
-}
-
-static const char *get_text(const json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key)) ?: "";
 }
 
 void diagnose_notice(struct findings *l, const json_t *notice, struct volume_views *volumes)

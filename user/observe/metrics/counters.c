@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What the daemons count, and how long operations take. */
 #include "control/query/daemons.h"
+#include "base/json_text.h"
 #include "observe/metrics/parts.h"
 #include "observe/metrics/tables.h"
 
@@ -124,8 +125,8 @@ void metrics_print_latency(FILE *f, const struct reports *daemons)
 		{
 			struct labels l;
 
-			labels_add(&l, DAEMON_LABELS(d), "operation", daemon_text(o, "operation"));
-			labels_add(&l, &l, "stage", daemon_text(o, "stage"));
+			labels_add(&l, DAEMON_LABELS(d), "operation", get_text(o, "operation"));
+			labels_add(&l, &l, "stage", get_text(o, "stage"));
 			print_histogram(&m, &l, bounds, o);
 		}
 	}

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Samples the I/O counters of exports and nodes for the page, which turns them into rates. */
 #include "control/query/daemons.h"
+#include "base/json_text.h"
 #include "sys/io/clock.h"
 #include "observe/metrics/page_query.h"
 #include "sys/net/net.h"
@@ -26,8 +27,8 @@ static json_t *count_requests(const json_t *stats, const char *operation, const 
 
 	json_array_foreach(json_object_get(json_object_get(stats, "latency"), "of"), i, o)
 	{
-		if (strcmp(daemon_text(o, "stage"), "whole") ||
-		    strcmp(daemon_text(o, "operation"), operation))
+		if (strcmp(get_text(o, "stage"), "whole") ||
+		    strcmp(get_text(o, "operation"), operation))
 			continue;
 		json_array_foreach(json_object_get(o, "counts"), k, count)
 		{

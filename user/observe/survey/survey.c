@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/json_text.h"
 #include "base/minmax.h"
 #include "control/query/cuts.h"
 #include "control/query/daemons.h"
@@ -290,9 +291,9 @@ static void check_notices(struct survey *s, json_t *locks, const char *volume)
 	(void)survey_about_host(s);
 	json_object_foreach(locks, lock, o)
 	{
-		if ((!volume || !strcmp(volume, daemon_text(o, "volume"))) &&
-		    (strcmp(daemon_text(o, "host"), s->host) ||
-		     strcmp(daemon_text(o, "run_dir"), s->cl->conf->run_dir)))
+		if ((!volume || !strcmp(volume, get_text(o, "volume"))) &&
+		    (strcmp(get_text(o, "host"), s->host) ||
+		     strcmp(get_text(o, "run_dir"), s->cl->conf->run_dir)))
 			diagnose_notice(&s->findings, o, &s->volumes);
 	}
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/minmax.h"
+#include "base/json_text.h"
 #include "control/admin/admin.h"
 #include "control/admin/line.h"
 #include "control/query/ancestry.h"
@@ -39,7 +40,7 @@ static int take_probe(void *ctx, struct wire_call *call)
 	from->other_store =
 		from->reached && *from->store && strcmp(from->store, UUID_TEXT(&call->info.store));
 	PROBE_VALUES(STATUS_WRITE)
-	from->keys = json_string_value(json_object_get(o, "keys")) ?: ""; /* outlives the call */
+	from->keys = get_text(o, "keys"); /* outlives the call */
 	return 0;
 }
 
@@ -146,9 +147,9 @@ static void check_agent(struct survey *s)
 	    clock_now_ms() / 1000 - json_integer_value(json_object_get(report, "uptime")) >
 		    AGENT_AGE_S)
 		FINDINGS_ADD(survey_about_host(s), AGENT_NOT_RUNNING, 0);
-	else if (*daemon_text(report, "problem") && etcd_count_quorum(&s->etcd).holds)
+	else if (*get_text(report, "problem") && etcd_count_quorum(&s->etcd).holds)
 		FINDINGS_ADD(survey_about_host(s), AGENT_PROBLEM,
-			     .reason = daemon_text(report, "problem"));
+			     .reason = get_text(report, "problem"));
 }
 
 /* What only the whole host's status covers. */

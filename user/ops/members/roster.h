@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "sys/config/config.h"
+#include "base/json_text.h"
 
 #define PORT_PEER   7114 /* TCP: between etcd members */
 #define PORT_CLIENT 7115 /* TCP: etcd's clients */
@@ -25,12 +26,7 @@
 /* A rotation replaces the CA and the cluster key. */
 enum phase { PHASE_IDLE, PHASE_TRUST, PHASE_USE, PHASE_RETIRE };
 
-/* Members of a JSON object that may be missing: "", 0 and false then. */
-static inline const char *get_text(const json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key)) ?: "";
-}
-
+/* Members of a JSON object that may be missing: 0 and false then. */
 static inline json_int_t get_number(const json_t *o, const char *key)
 {
 	return json_integer_value(json_object_get(o, key));

@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/json_text.h"
 #include "base/minmax.h"
 #include "control/query/daemons.h"
 #include "sys/io/clock.h"
@@ -168,22 +169,22 @@ static int fail_as_told(struct peer *p, const json_t *reply)
 	int err = -EREMOTEIO;
 
 	for (size_t i = 0; i < sizeof(passed) / sizeof(*passed); i++)
-		if (!strcmp(daemon_text(reply, "code"), error_code(passed[i])))
+		if (!strcmp(get_text(reply, "code"), error_code(passed[i])))
 			err = -passed[i];
-	return fail_with_text(p, err, "at the other site", daemon_text(reply, "error"));
+	return fail_with_text(p, err, "at the other site", get_text(reply, "error"));
 }
 
 static int take_reply(struct peer *p, char *line)
 {
 	json_auto_t *reply = json_loads(line, JSON_DISABLE_EOF_CHECK, NULL);
 	const json_t *offsets = json_object_get(reply, "offsets");
-	bool is_valid = !xbd_uuid_parse(daemon_text(reply, "common"), &p->common) &&
-			!xbd_uuid_parse(daemon_text(reply, "next"), &p->next);
+	bool is_valid = !xbd_uuid_parse(get_text(reply, "common"), &p->common) &&
+			!xbd_uuid_parse(get_text(reply, "next"), &p->next);
 
 	if (json_object_get(reply, "error"))
 		return fail_as_told(p, reply);
 	for (p->role = 0;
-	     p->role < XBD_ROLES && strcmp(mirror_role_words[p->role], daemon_text(reply, "role"));)
+	     p->role < XBD_ROLES && strcmp(mirror_role_words[p->role], get_text(reply, "role"));)
 		p->role++;
 	p->generation = (uint64_t)daemon_number(reply, "generation");
 	p->is_dirty = daemon_true(reply, "dirty");

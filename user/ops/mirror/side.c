@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/mirror/side.h"
 
+#include "base/json_text.h"
 #include "control/query/daemons.h"
 #include "control/query/view.h"
 #include "sys/io/clock.h"
@@ -65,7 +66,7 @@ int side_access(struct op *op, enum mirror_access access, struct xbd_book_mirror
 	text_hex_format((const uint8_t *)record, sizeof(*record), hex);
 	err = owner_change(&op->owner, &op->v, "mirror",
 			   json_pack("{s:i, s:s}", "access", access, "record", hex), &reply);
-	if (!err && (text_hex(daemon_text(reply, "record"), (uint8_t *)record, sizeof(*record)) !=
+	if (!err && (text_hex(get_text(reply, "record"), (uint8_t *)record, sizeof(*record)) !=
 			     sizeof(*record) ||
 		     (record->magic && !xbd_mirror_is_valid(record))))
 		return cluster_fail(

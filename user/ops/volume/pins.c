@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/pins.h"
 
+#include "base/json_text.h"
 #include "control/query/ancestry.h"
 #include "control/query/daemons.h"
 #include "control/query/holdings.h"
@@ -26,7 +27,7 @@ static int await_progress(struct cluster *cl, const struct meta_volume *v, const
 			cl, err,
 			"flattening of volume %s cannot finish: %s; overwrite the ranges that "
 			"\"xbd status\" lists, or run \"xbd volume flatten %s --lost-as-zeroes\"",
-			v->name, daemon_text(reply, "lost"), v->name);
+			v->name, get_text(reply, "lost"), v->name);
 	if (err)
 		return cluster_fail(
 			cl, err,

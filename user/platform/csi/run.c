@@ -143,11 +143,6 @@ int run_xbd(struct call *c, json_t **result, const char *const *words)
 	return code;
 }
 
-const char *get_text(const json_t *object, const char *key)
-{
-	return json_string_value(json_object_get(object, key)) ?: "";
-}
-
 int64_t get_number(const json_t *object, const char *key)
 {
 	return json_integer_value(json_object_get(object, key));

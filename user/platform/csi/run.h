@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "platform/csi/call.h"
+#include "base/json_text.h"
 
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 #define WORDS_MAX  16u
@@ -23,8 +24,7 @@ int run_program(struct call *c, int timeout_s, const char *const *words);
 /* Runs "xbd --json WORDS". *result (optional) is what it printed, even if it failed, or NULL. */
 int run_xbd(struct call *c, json_t **result, const char *const *words);
 
-/* "" and 0 if the key is missing. */
-const char *get_text(const json_t *object, const char *key);
+/* 0 and false if the key is missing. */
 int64_t get_number(const json_t *object, const char *key);
 bool get_flag(const json_t *object, const char *key);
 

@@ -174,7 +174,7 @@ static int create(void *state, const struct frontend_args *args)
 	struct client *k = state;
 
 	k->command = self->command;
-	k->blk = args->conf && !has(WITH_MIRROR) ? args->blk : NULL;
+	k->blk = args->conf && !self->command->port ? args->blk : NULL;
 	return 0;
 }
 

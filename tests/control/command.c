@@ -7,8 +7,8 @@
 static int run_xbd(void *arg)
 {
 	const struct command *c = arg;
-	bool has_json =
-		!c->is_daemon && strncmp(c->line, "send ", 5) && strncmp(c->line, "export ", 7);
+	bool has_json = !c->is_daemon && strncmp(c->line, "send ", 5) &&
+			strncmp(c->line, "export ", 7) && strncmp(c->line, "mirror serve", 12);
 	char *argv[WORDS_MAX], *rest = format("xbd %s%s", c->line, has_json ? " --json" : "");
 	int argc = 0;
 
@@ -28,7 +28,7 @@ const char *command_errors(const struct command *c)
 	return c->process->output[1].bytes ?: "";
 }
 
-static const char *find_code(const struct command *c)
+const char *command_code(const struct command *c)
 {
 	json_t *o = json_loads(strstr(command_errors(c), "{\"error\"") ?: "",
 			       JSON_DISABLE_EOF_CHECK, NULL);
@@ -41,7 +41,7 @@ static bool was_refused(const struct command *c)
 {
 	static const char *const codes[] = {"HAS_SNAPSHOTS", "IN_USE", "IN_USE_HERE", "LOCKED",
 					    "NOT_FOUND"};
-	const char *code = find_code(c);
+	const char *code = command_code(c);
 
 	for (unsigned i = 0; i < COUNT(codes); i++)
 		if (!strcmp(code, codes[i]))
@@ -55,7 +55,7 @@ static void handle_exit(struct process *p)
 
 	c->span.end = world.now;
 	if (is_verbose)
-		trace("exit %d %s: xbd %s", p->result, find_code(c), c->line);
+		trace("exit %d %s: xbd %s", p->result, command_code(c), c->line);
 	if (c->action == WITH_MANAGER && !c->was_stopped)
 		violation("manager-exited", "%s", command_errors(c));
 	if (c->is_connected && !c->was_stopped && !client_is_excused(c))

@@ -8,6 +8,7 @@
 #include <sys/time.h>
 #include <sys/wait.h>
 
+#include "script/script.h"
 #include "sim.h"
 #include "tests/sim/ablate.h"
 
@@ -15,11 +16,12 @@
 #define JOBS_MAX	 64u
 #define SEED_CPU_S	 60
 #define SEEDS_PER_WORKER 500u /* libraries leak what killed processes had */
-#define COVERAGE_SEEDS	 150u /* in so many, every action succeeds */
+#define COVERAGE_SEEDS	 300u /* in so many, every action succeeds */
 #define USAGE                                                                                      \
 	"usage: sim [--first SEED] [--seeds N] [--seed SEED] [--jobs N] [-v]\n"                    \
 	"           [--with FEATURE,...] [--without FEATURE,...]\n"                                \
 	"           [--ablate RULE] [--must-find RULE [--kind VIOLATION]]\n"                       \
+	"       sim --play [--only TITLE] [--seeds N] [--ablate GUARD] [-v] FILE...\n"             \
 	"features: faults (all of them)"
 
 static const char *const feature_names[] = {
@@ -31,8 +33,9 @@ static const char *const feature_names[] = {
 static struct {
 	uint64_t first, seeds, with, without;
 	unsigned jobs;
-	const char *must_find, *kind;
-} options = {1, 100, .jobs = 1};
+	const char *must_find, *kind, *only, *ablated;
+	bool plays;
+} options = {.first = 1, .jobs = 1};
 
 struct worker {
 	pid_t pid;
@@ -73,6 +76,15 @@ static void print_line(const char *prefix, const char *fmt, va_list ap)
 		_exit(1);
 }
 
+void report(const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	print_line("", fmt, ap);
+	va_end(ap);
+}
+
 void trace(const char *fmt, ...)
 {
 	char prefix[64];
@@ -89,11 +101,13 @@ void trace(const char *fmt, ...)
 
 void violation(const char *kind, const char *fmt, ...)
 {
-	char prefix[128];
+	char prefix[256];
 	va_list ap;
 
 	snprintf(prefix, sizeof(prefix), "seed %lu: %s%s: ", worker->seed, kind,
 		 sim.restored_at ? " (after a restore)" : "");
+	if (sim.title)
+		snprintf(prefix, sizeof(prefix), "%s: %s: ", sim.title, kind);
 	va_start(ap, fmt);
 	print_line(prefix, fmt, ap);
 	va_end(ap);
@@ -145,7 +159,10 @@ static _Noreturn void run_worker(uint64_t end)
 	for (unsigned n = 0; n < SEEDS_PER_WORKER && (worker->seed = shared->next_seed++) < end;
 	     n++) {
 		setitimer(ITIMER_VIRTUAL, &(struct itimerval){.it_value = {SEED_CPU_S}}, NULL);
-		scenario_run(worker->seed, options.with, options.without);
+		if (options.plays)
+			script_play(worker->seed - 1);
+		else
+			scenario_run(worker->seed, options.with, options.without);
 		shared->simulated_s += world.now / NS_S;
 	}
 	_exit(0);
@@ -224,9 +241,40 @@ static int find_ablated_rule(void)
 	return 1;
 }
 
+/* FEATURE_COUNT = all have succeeded, or these options leave some out. */
+static unsigned find_uncovered(void)
+{
+	if (options.seeds == 1 || options.without ||
+	    options.with & (1ull << WITH_FAMILY | 1ull << WITH_MIRROR))
+		return FEATURE_COUNT;
+	for (unsigned f = 0; f < ACTION_COUNT; f++)
+		if (!shared->coverage[f])
+			return f;
+	return FEATURE_COUNT;
+}
+
+/* A short run continues until every action has succeeded. */
+static void run_until_covered(void)
+{
+	run_seeds(options.first, options.first + options.seeds);
+	for (; find_uncovered() < FEATURE_COUNT && options.seeds < COVERAGE_SEEDS;
+	     options.seeds += options.jobs)
+		run_seeds(options.first + options.seeds,
+			  options.first + options.seeds + options.jobs);
+}
+
+static int play_scripts(char **files)
+{
+	uint64_t runs = script_load(files, options.only, options.ablated) * (options.seeds ?: 1);
+	bool has_failed = !runs || run_seeds(1, runs + 1);
+
+	printf("%lu runs: %s\n", runs, has_failed ? "failed" : "as expected");
+	return has_failed;
+}
+
 static int summarize(void)
 {
-	unsigned violations = 0, uncovered = 0;
+	unsigned violations = 0, uncovered = find_uncovered();
 
 	printf("successes and faults:");
 	for (unsigned f = 0; f < FEATURE_COUNT; f++)
@@ -235,13 +283,8 @@ static int summarize(void)
 	for (unsigned i = 0; i < KINDS_MAX && shared->events[i].name; i++)
 		printf(" %s %lu", shared->events[i].name, (uint64_t)shared->events[i].count);
 	putchar('\n');
-	for (unsigned f = 0; f < ACTION_COUNT; f++)
-		if (!shared->coverage[f] && !options.without &&
-		    !(options.with & (1ull << WITH_FAMILY | 1ull << WITH_MIRROR)) &&
-		    options.seeds >= COVERAGE_SEEDS) {
-			printf("%s never succeeded\n", feature_names[f]);
-			uncovered++;
-		}
+	if (uncovered < FEATURE_COUNT)
+		printf("%s never succeeded\n", feature_names[uncovered]);
 	for (unsigned i = 0; kinds[i].name; i++) {
 		printf("%6u %s, such as --seed %lu\n", kinds[i].count, kinds[i].name,
 		       kinds[i].seed);
@@ -249,7 +292,7 @@ static int summarize(void)
 	}
 	printf("%lu seeds from %lu, %lu simulated seconds, %u violations\n", options.seeds,
 	       options.first, (uint64_t)shared->simulated_s, violations);
-	return violations || uncovered;
+	return violations || uncovered < FEATURE_COUNT;
 }
 
 static _Noreturn void fail_usage(void)
@@ -290,11 +333,10 @@ static uint64_t parse_number(const char *text, uint64_t max)
 static void parse_options(int argc, char **argv)
 {
 	static const struct option table[] = {
-		{"first", 1, NULL, 'f'},  {"seeds", 1, NULL, 'n'},
-		{"seed", 1, NULL, 's'},	  {"jobs", 1, NULL, 'j'},
-		{"with", 1, NULL, 'w'},	  {"without", 1, NULL, 'o'},
-		{"ablate", 1, NULL, 'a'}, {"must-find", 1, NULL, 'm'},
-		{"kind", 1, NULL, 'k'},	  {NULL},
+		{"first", 1, NULL, 'f'},  {"seeds", 1, NULL, 'n'},     {"seed", 1, NULL, 's'},
+		{"jobs", 1, NULL, 'j'},	  {"with", 1, NULL, 'w'},      {"without", 1, NULL, 'o'},
+		{"ablate", 1, NULL, 'a'}, {"must-find", 1, NULL, 'm'}, {"kind", 1, NULL, 'k'},
+		{"play", 0, NULL, 'p'},	  {"only", 1, NULL, 't'},      {NULL},
 	};
 
 	for (int o; (o = getopt_long(argc, argv, "v", table, NULL)) != -1;) {
@@ -312,14 +354,22 @@ static void parse_options(int argc, char **argv)
 			options.kind = optarg;
 		else if (o == 'v')
 			is_verbose = true;
-		else if (o == '?' || !ablate_by_name(optarg))
+		else if (o == 'p')
+			options.plays = true;
+		else if (o == 't')
+			options.only = optarg;
+		else if (o == '?')
 			fail_usage();
+		else
+			options.ablated = optarg;
 		if (o == 's')
 			options.seeds = 1;
 		if (o == 'm')
 			options.must_find = optarg;
 	}
-	if (optind < argc)
+	if (options.plays != (optind < argc))
+		fail_usage();
+	if (!options.plays && options.ablated && !ablate_by_name(options.ablated))
 		fail_usage();
 }
 
@@ -330,8 +380,11 @@ REPLACE(int, main, int argc, char **argv)
 		      0);
 	if (shared == MAP_FAILED)
 		return 2;
+	if (options.plays)
+		return play_scripts(argv + optind);
+	options.seeds = options.seeds ?: 100;
 	if (options.must_find)
 		return find_ablated_rule();
-	run_seeds(options.first, options.first + options.seeds);
+	run_until_covered();
 	return summarize();
 }

@@ -6,17 +6,22 @@ endif
 
 control_sim_src = files('client.c', 'command.c', 'faults.c', 'holds.c', 'main.c', 'model.c', 'operator.c', 'restores.c', 'scenario.c',
     'mirror/actions.c', 'mirror/application.c', 'mirror/history.c', 'mirror/link.c', 'mirror/port.c', 'mirror/recovery.c',
-    'mirror/sites.c',
+    'mirror/sites.c', 'port.c', 'script/clients.c', 'script/cluster.c', 'script/commands.c', 'script/play.c',
     'space.c', 'seam/ballast.c',
     'stores.c', 'workload.c', 'family.c', 'seam/descriptors.c', 'seam/files.c', 'seam/heap.c', 'seam/loop.c',
     'seam/metadata.c', 'seam/network.c', 'seam/nodes.c', 'seam/process.c', 'seam/system.c')
 replaced = custom_target('replaced', input: control_sim_src, output: 'replaced.txt', capture: true,
     command: ['sed', '-nE', '-f', files('replaced.sed'), '@INPUT@'])
-# These are compiled again with rules that can be switched off, and take precedence over the libraries.
-with_rules = run_command('grep', '-rlE', '--include=*.c', 'XBD_RULE.O[0-9]_', meson.project_source_root() / 'user',
-    check: false).stdout().split()
+# These are compiled again with rules and guards that can be switched off, and take precedence over the libraries.
+user_dir = meson.project_source_root() / 'user'
+switched_src = run_command('grep', '-rlE', '--include=*.c', 'XBD_RULE.O[0-9]_|GUARD[(]', user_dir,
+    check: true).stdout().split()
+switched = static_library('switched', switched_src, 'guard_switch.c',
+    c_args: ['-DXBD_ABLATE', '-DXBD_SWITCH_GUARDS', '-U_FORTIFY_SOURCE'], include_directories: inc,
+    dependencies: [dep_blkid, dep_bpf, dep_curl, dep_jansson, dep_ssl, dep_uring, dep_xdp])
 
-control_sim = executable('sim', control_sim_src, with_rules, '../sim/ablate.c',
+control_sim = executable('sim', control_sim_src, '../sim/ablate.c',
+    objects: switched.extract_all_objects(recursive: false),
     c_args: ['-DXBD_ABLATE', '-U_FORTIFY_SOURCE'], include_directories: inc,
     link_with: static_library('commands', objects: xbd.extract_all_objects(recursive: false)),
     link_whole: static_library('small_store', store_src, include_directories: inc,

@@ -8,7 +8,7 @@
 PER_SEED struct scenario sim;
 
 /* Small buffers and fewer lease requests only save CPU time. The rest is as packaged. */
-static void configure(void)
+void scenario_configure(void)
 {
 	static const char *const settings[][2] = {
 		{"meta", "etcd:simulated"},	  {"node.store", "/store"},
@@ -188,7 +188,7 @@ static void check_healing(void)
 
 static int direct(void *arg)
 {
-	configure();
+	scenario_configure();
 	if (has(WITH_MIRROR)) {
 		sites_run();
 		return 0;
@@ -217,7 +217,7 @@ static int direct(void *arg)
 }
 
 /* Each seed leaves out some features, so that the others meet more often. */
-void scenario_run(uint64_t seed, uint64_t with, uint64_t without)
+void scenario_prepare(uint64_t seed, uint64_t with, uint64_t without)
 {
 	heap_reset();
 	world.prng = prng_make(seed, 0);
@@ -229,5 +229,10 @@ void scenario_run(uint64_t seed, uint64_t with, uint64_t without)
 				<< f;
 	sim.features = ((sim.features & ~(1ull << WITH_MIRROR)) | with) & ~without;
 	build_machines();
+}
+
+void scenario_run(uint64_t seed, uint64_t with, uint64_t without)
+{
+	scenario_prepare(seed, with, without);
 	process_run_all(process_spawn(META_SERVER, direct, NULL));
 }

@@ -126,7 +126,7 @@ struct command {
 	unsigned rounds_wanted, rounds_done;
 	bool only_reads, exits_when_done, is_connected;
 	int client_error;
-	struct port *port; /* of an export in mirror/ */
+	struct port *port; /* of an export in mirror/ or script/ */
 };
 
 struct scenario {
@@ -140,6 +140,7 @@ struct scenario {
 	unsigned first_change; /* of the metadata, after the nodes were added */
 	uint64_t disturbed_until, restored_at;
 	bool has_faults;
+	const char *title; /* of a script; NULL = a seed decides */
 };
 
 extern struct scenario sim;
@@ -174,6 +175,7 @@ static inline bool has_succeeded(const struct command *c)
 int main(int argc, char **argv);
 
 /* main.c */
+PRINTF(1) void report(const char *fmt, ...);
 void count_coverage(enum feature f);
 void count_event(const char *literal);
 
@@ -186,6 +188,8 @@ void command_stop(struct command *c, int signo);
 /* What it has printed, as JSON, and on standard error. */
 json_t *command_json(const struct command *c);
 const char *command_errors(const struct command *c);
+/* Of its error; "" = none. */
+const char *command_code(const struct command *c);
 
 /* client.c. snapshot: NULL = the volume itself. */
 struct command *client_start(unsigned host, struct model_volume *v, struct model_snapshot *snapshot,
@@ -252,12 +256,16 @@ void space_delete_all(void);
 unsigned stores_count_replicas(const struct volume_record *r);
 /* The most live blocks with data in a replica of the first shard, including the book. */
 unsigned stores_count_data(const struct volume_record *r);
+unsigned stores_count_shards(unsigned node);
 /* Any shard on a running node; 0 = none. */
 uint32_t stores_find_shard(unsigned node);
 /* NULL = all stores are empty. */
 const char *stores_find_leftover(void);
 
 /* scenario.c */
+/* Resets the world, and chooses its machines and settings. */
+void scenario_prepare(uint64_t seed, uint64_t with, uint64_t without);
+void scenario_configure(void);
 void scenario_run(uint64_t seed, uint64_t with, uint64_t without);
 
 #endif

@@ -54,6 +54,16 @@ unsigned stores_count_data(const struct volume_record *r)
 	return (unsigned)most;
 }
 
+unsigned stores_count_shards(unsigned node)
+{
+	uint32_t ids[SHARDS_MAX];
+	unsigned n = 0;
+
+	for (size_t i = store_list_shards(world.machine[node].store, ids, SHARDS_MAX); i--;)
+		n += find_replica(node, ids[i]) != NULL;
+	return n;
+}
+
 uint32_t stores_find_shard(unsigned node)
 {
 	uint32_t ids[SHARDS_MAX];

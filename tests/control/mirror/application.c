@@ -21,6 +21,7 @@ REPLACE(int, owner_change, struct owner *r, const struct meta_volume *v, const c
 	json_t *args, json_t **reply)
 {
 	const char *line = self->command->line;
+	int err;
 
 	if (sim.has_faults &&
 	    (has_prefix(line, "mirror demote") || has_prefix(line, "mirror resync")) && chance(5)) {
@@ -28,12 +29,16 @@ REPLACE(int, owner_change, struct owner *r, const struct meta_volume *v, const c
 		task_sleep(random_below(8 * NS_MS));
 	}
 	aim_fault(1);
-	return REAL(owner_change)(r, v, change, args, reply);
+	on_step("ask", change);
+	err = REAL(owner_change)(r, v, change, args, reply);
+	on_step("done", change);
+	return err;
 }
 
 /* Writes cost CPU time, so most are made while the volumes of a group jump. */
 REPLACE(int, owner_change_all, const struct owner_request *all, unsigned n)
 {
+	static const char *const phases[] = {"announce", "jump", "commit", "cancel"};
 	struct site *s = site_of(self);
 	const json_int_t phase = json_integer_value(json_object_get(all->args, "phase"));
 	int err;
@@ -44,6 +49,7 @@ REPLACE(int, owner_change_all, const struct owner_request *all, unsigned n)
 	}
 	aim_fault(has_prefix(self->command->line, "snapshot") ? phase == GROUP_COMMIT ? 50 : 10
 							      : 2);
+	on_step("phase", phases[phase]);
 	err = REAL(owner_change_all)(all, n);
 	s->burst = 0;
 	return err;

@@ -1,143 +1,15 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* A front end through which another process connects to an export, and makes blocking requests. */
+/* The application's side of a port, and what it may expect of an export. */
 #include "base/error.h"
-#include "serve/export/frontend.h"
+#include "tests/control/port.h"
 #include "sites.h"
 
-#define WORDS	   (XBD_BLOCK_SIZE / sizeof(uint64_t))
 #define CONNECT_NS (40 * NS_S)
 #define REQUEST_NS (120 * NS_S)
 #define SILENCE_NS (20 * NS_S)
 #define SETTLE_NS  (30 * NS_S) /* after a fault */
 
 static const uint64_t blocks[SLOTS] = {COLD_BLOCK, 0, 70, 300};
-
-struct port {
-	struct command *export;
-	const char *name;
-	struct task *user;
-	struct blk *blk;
-	struct blk_channel channel;
-	struct blk_request request;
-	struct iovec iov;
-	bool accepts, is_wanted, is_open, is_queued, is_busy;
-	uint64_t served_since; /* on this connection; 0 = not yet */
-	uint64_t data[WORDS];
-};
-
-/* --- in the export; the state is a pointer to its port, or NULL --- */
-
-static struct port *port_of(const void *state)
-{
-	return *(struct port *const *)state;
-}
-
-static void complete(struct blk_request *request)
-{
-	struct port *p = container_of(request, struct port, request);
-
-	p->is_busy = false;
-	task_wake(p->user, world.now);
-}
-
-static bool has_work(const void *state)
-{
-	const struct port *p = port_of(state);
-
-	return p && p->accepts && !p->is_busy && (p->is_queued || p->is_wanted != p->is_open);
-}
-
-static void run(void *state)
-{
-	static const struct blk_channel_ops ops = {complete};
-	struct port *p = port_of(state);
-
-	if (!has_work(state))
-		return;
-	if (p->is_queued) {
-		p->is_queued = false;
-		p->is_busy = true;
-		blk_channel_resize(&p->channel);
-		blk_submit(&p->channel, &p->request);
-		return;
-	}
-	if (p->is_wanted)
-		blk_channel_open(&p->channel, p->blk, &ops, NULL, p);
-	else
-		blk_channel_close(&p->channel);
-	p->is_open = p->is_wanted;
-	trace("client of %s %s", p->name, p->is_open ? "connects" : "disconnects");
-	task_wake(p->user, world.now);
-}
-
-static int create(void *state, const struct frontend_args *args)
-{
-	struct port *p = *(struct port **)state = args->conf ? self->command->port : NULL;
-
-	if (p)
-		p->blk = args->blk;
-	return 0;
-}
-
-static int listen_for_client(void *state)
-{
-	return 0;
-}
-
-static void accept_client(void *state, char *uri, size_t size)
-{
-	snprintf(uri, size, "simulated");
-	if (port_of(state))
-		port_of(state)->accepts = true;
-}
-
-static bool drain(void *state)
-{
-	struct port *p = port_of(state);
-
-	if (p)
-		p->accepts = false;
-	return !p || !p->is_busy;
-}
-
-static void destroy(void *state)
-{
-	struct port *p = port_of(state);
-
-	if (p && p->is_open)
-		blk_channel_close(&p->channel);
-	if (p)
-		p->accepts = p->is_open = false;
-}
-
-static unsigned count_clients(const void *state)
-{
-	return port_of(state) && port_of(state)->is_open;
-}
-
-static const struct blk_stats *get_stats(const void *state)
-{
-	return NULL;
-}
-
-static void add_nothing(void *state, json_t *reply)
-{
-}
-
-REPLACE_DATA(vhost_frontend) = {sizeof(struct port *),
-				create,
-				listen_for_client,
-				accept_client,
-				run,
-				has_work,
-				drain,
-				destroy,
-				count_clients,
-				get_stats,
-				add_nothing,
-				add_nothing};
-
-/* --- in the client --- */
 
 struct command *port_start_export(const struct site *s, const char *name, const char *options)
 {

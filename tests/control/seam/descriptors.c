@@ -212,6 +212,7 @@ REPLACE(int, connect, int fd, __CONST_SOCKADDR_ARG addr, socklen_t len)
 		d->remote = datagram_address(addr.__sockaddr__);
 		return 0;
 	}
+	on_step("connect", addr.__sockaddr_un__->sun_path);
 	f = file_find(addr.__sockaddr_un__->sun_path);
 	if (!f || !f->holder)
 		return fail_with(f ? ECONNREFUSED : ENOENT);

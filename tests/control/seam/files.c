@@ -82,6 +82,15 @@ REPLACE(int, renameat, int from_dir, const char *from, int to_dir, const char *t
 	return 0;
 }
 
+/* Only to give a temporary file its name, which the caller then unlinks. */
+REPLACE(int, linkat, int from_dir, const char *from, int to_dir, const char *to, int flags)
+{
+	if (file_find(to))
+		return fail_with(EEXIST);
+	file_create(to, S_IFREG)->content = file_find(from)->content;
+	return 0;
+}
+
 static int describe(const struct file *f, struct stat64 *st)
 {
 	if (!f)
@@ -158,6 +167,7 @@ STUB(int, remove, unlink(path), const char *path)
 STUB(int, mkdirat, !file_create(path, S_IFDIR), int dir, const char *path, mode_t mode)
 STUB(int, access, file_find(path) ? 0 : fail_with(ENOENT), const char *path, int mode)
 STUB(int, stat64, describe(file_find(path), st), const char *path, struct stat64 *st)
+STUB(int, fstat64, describe(descriptor_find(fd)->file, st), int fd, struct stat64 *st)
 STUB(int, lstat64, describe(file_find(path), st), const char *path, struct stat64 *st)
 STUB(int, fstatat64, describe(file_find(path), st), int dir, const char *path, struct stat64 *st,
      int flags)
@@ -167,6 +177,7 @@ STUB(DIR *, opendir, (errno = ENOENT, NULL), const char *path)
 STUB(void, globfree64, free(found->gl_pathv), glob64_t *found)
 STUB(int, fcntl64, fail_with(EINVAL), int fd, int command, ...)
 STUB(int, fchmod, 0, int fd, mode_t mode)
+STUB(int, fchown, 0, int fd, uid_t user, gid_t group)
 STUB(int, fchmodat, 0, int dir, const char *path, mode_t mode, int flags)
 STUB(int, fsync, 0, int fd)
 STUB(void, stdout_begin, (void)0, void)

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A metadata server that behaves like etcd, and can go back to any earlier state. */
+#include <fnmatch.h>
+
 #include "base/error.h"
 #include "sys/config/uuid.h"
 #include "control/meta/backend.h"
@@ -140,6 +142,34 @@ void metadata_restore(unsigned changes)
 	wake_watchers();
 }
 
+const char *metadata_find_key(const char *pattern, unsigned n)
+{
+	for (unsigned i = 0; i < server.records.n; i++)
+		if (!fnmatch(pattern, server.records.at[i].key, 0) && !n--)
+			return server.records.at[i].key;
+	return NULL;
+}
+
+static void replace_entry(struct entry e)
+{
+	set_entry(&server.records, &e);
+	buffer_append(&server.history, &e, sizeof(e));
+}
+
+void metadata_restore_keys(unsigned changes, const char *pattern)
+{
+	for (const char *key; (key = metadata_find_key(pattern, 0));)
+		replace_entry((struct entry){.key = key});
+	for (unsigned i = 0; i < changes; i++) {
+		const struct entry *e = (const struct entry *)server.history.bytes + i;
+
+		if (!fnmatch(pattern, e->key, 0))
+			replace_entry(*e);
+	}
+	server.changed++;
+	wake_watchers();
+}
+
 static bool is_cancelled(const struct session *s)
 {
 	return s->stop_fd && descriptor_ready_at(*s->stop_fd) <= world.now;
@@ -165,6 +195,13 @@ static int reach(struct session *s, char *why, size_t why_size)
 	return 0;
 }
 
+static int reach_at(struct session *s, const char *verb, const char *key, char *why,
+		    size_t why_size)
+{
+	on_step(verb, key);
+	return reach(s, why, why_size);
+}
+
 static int open_session(void **ctx, const char *place, const struct meta_options *o, char *why,
 			size_t why_size)
 {
@@ -187,7 +224,7 @@ static void close_session(void *ctx)
 static int get(void *ctx, const char *key, char **text, uint64_t *version, char *why,
 	       size_t why_size)
 {
-	int err = reach(ctx, why, why_size);
+	int err = reach_at(ctx, "get", key, why, why_size);
 	const struct entry *e = find_entry(&server.records, key);
 
 	if (err || !e)
@@ -200,20 +237,22 @@ static int get(void *ctx, const char *key, char **text, uint64_t *version, char 
 static int change(void *ctx, const char *key, const char *text, uint64_t *version, char *why,
 		  size_t why_size)
 {
-	int err = reach(ctx, why, why_size);
+	int err = reach_at(ctx, text ? "put" : "delete", key, why, why_size);
 	const struct entry *e = find_entry(&server.records, key);
 
 	if (err)
 		return err;
 	if (*version != (e ? e->version : 0))
 		return *version ? -XBD_ESTALE : -XBD_EEXISTS;
-	if (prng_permille(&world.prng, world.uncertainty)) {
+	if (self->loses_change || prng_permille(&world.prng, world.uncertainty)) {
 		trace("FAULT: the change of %s is not confirmed", key);
-		if (chance(50))
+		if (!self->loses_change && chance(50))
 			commit(key, text);
+		self->loses_change = false;
 		return text_why(why, why_size, META_EUNSURE, "etcd did not confirm the change");
 	}
 	*version = commit(key, text);
+	on_step(text ? "stored" : "deleted", key);
 	process_step();
 	return 0;
 }
@@ -221,7 +260,7 @@ static int change(void *ctx, const char *key, const char *text, uint64_t *versio
 static int scan(void *ctx, const char *prefix, meta_found_fn *found, void *arg, char *why,
 		size_t why_size)
 {
-	int err = reach(ctx, why, why_size);
+	int err = reach_at(ctx, "scan", prefix, why, why_size);
 	size_t len = strlen(prefix), n = server.records.n;
 	struct entry all[KEYS_MAX]; /* `found` may wait */
 
@@ -300,6 +339,7 @@ static int lock(void *ctx, const char *name, const char *text, char *why, size_t
 
 	if (!text)
 		return unlock(s, name);
+	on_step("lock", name);
 	err = renew_lease(s, why, why_size) ?: reach(s, why, why_size);
 	if (err)
 		return err;
@@ -316,12 +356,13 @@ static int lock(void *ctx, const char *name, const char *text, char *why, size_t
 		return text_why(why, why_size, -EIO, "etcd: requested lease not found");
 	trace("locks %.16s", name);
 	set_entry(&server.locks, &(struct entry){strdup(name), strdup(text), .lease = s->lease});
+	on_step("locked", name);
 	return 0;
 }
 
 static int list_locks(void *ctx, json_t *texts, char *why, size_t why_size)
 {
-	int err = reach(ctx, why, why_size);
+	int err = reach_at(ctx, "scan", "lock", why, why_size);
 
 	expire_locks();
 	for (unsigned i = 0; !err && i < server.locks.n; i++)

@@ -105,6 +105,13 @@ static void transmit(struct descriptor *from, uint32_t address, const void *head
 
 void datagram_send(struct descriptor *d, const void *bytes, size_t len)
 {
+	static const char *const types[UINT8_MAX + 1] = {
+#define X(name, number, ...) [number] = #name,
+		XBD_TYPES(X)
+#undef X
+	};
+
+	on_step("send", types[((const struct xbd_hdr *)bytes)->type]);
 	transmit(d, d->remote, bytes, (const struct xbd_hdr *)bytes + 1,
 		 len - sizeof(struct xbd_hdr));
 }

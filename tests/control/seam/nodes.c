@@ -120,6 +120,16 @@ static int run_node(void *arg)
 	return 0;
 }
 
+void node_copy_disk(unsigned from, unsigned to)
+{
+	struct io_disk *d = world.machine[to].disk = malloc(sizeof(*d));
+
+	*d = *world.machine[from].disk;
+	for (size_t i = 0; i < COUNT(d->page); i++)
+		if (d->page[i])
+			d->page[i] = memcpy(malloc(PAGE), d->page[i], PAGE);
+}
+
 void node_boot(unsigned machine)
 {
 	struct machine *m = &world.machine[machine];

@@ -130,6 +130,14 @@ void process_pause(struct process *p, uint64_t ns)
 	p->paused_until = world.now + ns;
 }
 
+void process_resume(struct process *p)
+{
+	p->paused_until = 0;
+	for (unsigned i = 0; i < ntasks; i++)
+		if (tasks[i]->process == p)
+			task_wake(tasks[i], world.now);
+}
+
 bool process_await(struct process *p, uint64_t ns)
 {
 	p->waiter = current;

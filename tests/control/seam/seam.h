@@ -102,7 +102,8 @@ struct process {
 	struct descriptor *stdio[2];
 	struct buffer output[2]; /* standard output and error */
 	uint64_t paused_at, paused_until;
-	unsigned fuse; /* calls of process_step() until on_fuse(); 0 = never */
+	unsigned fuse;	   /* calls of process_step() until on_fuse(); 0 = never */
+	bool loses_change; /* its next change of the metadata is neither applied nor refused */
 	bool catches_stop, is_stopping, blocks_signals;
 	unsigned pending_signals;
 	struct loop_signals *signals;
@@ -139,6 +140,8 @@ static inline int fail_with(int err)
 PRINTF(1) void trace(const char *fmt, ...);
 PRINTF(2) _Noreturn void violation(const char *kind, const char *fmt, ...);
 void on_fuse(void);
+/* A named point at which a script can stop the caller. */
+void on_step(const char *verb, const char *object);
 void on_volume_record(const char *name, const struct xbd_uuid *uuid);
 void on_book_write(const struct xbd_uuid *volume, const struct store_op *op);
 void on_data_write(const struct store_op *op);
@@ -154,6 +157,7 @@ struct process *process_spawn(unsigned machine, int (*fn)(void *arg), void *arg)
 void process_run_all(const struct process *until);
 void process_kill(struct process *p, int signo);
 void process_pause(struct process *p, uint64_t ns);
+void process_resume(struct process *p);
 /* False = it still runs after that time. */
 bool process_await(struct process *p, uint64_t ns);
 /* A point at which the caller can be killed or paused. */
@@ -226,9 +230,14 @@ bool metadata_get_volume(unsigned index, struct volume_record *out);
 unsigned metadata_count_changes(void);
 /* Goes back to the state after so many changes. */
 void metadata_restore(unsigned changes);
+/* The same for the keys that match a pattern; locks stay. */
+void metadata_restore_keys(unsigned changes, const char *pattern);
+/* The nth key that matches; NULL = there are no more. */
+const char *metadata_find_key(const char *pattern, unsigned n);
 
 /* nodes.c */
 void node_boot(unsigned machine);
+void node_copy_disk(unsigned from, unsigned to);
 
 /* ballast.c */
 void ballast_update(struct machine *m);

@@ -182,6 +182,7 @@ REPLACE(int, wrapping_key_load, struct wrapping_key *key, const struct key_sourc
 	char *why, size_t why_size)
 {
 	*key = (struct wrapping_key){.len = 32};
+	snprintf((char *)key->b, key->len, "%s", source->command ?: "");
 	return 0;
 }
 

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Statements that export volumes, and read and write them. */
+#include "../port.h"
+#include "script.h"
+
+#define PATIENCE_NS (20 * NS_S) /* a client that waits longer counts as refused */
+
+/* Also connects. False = the export has ended, or keeps the client waiting. */
+static bool await_port(struct port *p)
+{
+	const uint64_t begin = world.now;
+
+	p->is_wanted = true;
+	p->user = task_current();
+	task_wake(p->export->process->main, world.now);
+	while (p->is_busy || p->is_queued || p->is_wanted != p->is_open) {
+		if (!is_running(p->export) || world.now > begin + PATIENCE_NS)
+			return false;
+		task_wait(world.now + 20 * NS_MS);
+	}
+	return true;
+}
+
+static struct command *start_export(unsigned host, const char *arguments)
+{
+	return script_start(host, format("export %s", arguments));
+}
+
+const char *play_open(struct statement *s)
+{
+	void **job = script_variable("job", take_word(s));
+	struct command *c = *job = start_export(s->host, s->rest);
+
+	return await_port(c->port) ? SCRIPT_OK : SCRIPT_FAILS;
+}
+
+static bool transfer(struct port *p, enum blk_op op, uint64_t block, uint64_t value)
+{
+	for (unsigned i = 0; i < WORDS; i++)
+		p->data[i] = op == BLK_WRITE ? value : ~value;
+	p->iov = (struct iovec){.iov_base = p->data, .iov_len = sizeof(p->data)};
+	p->request = (struct blk_request){
+		.op = op, .offset = block * XBD_BLOCK_SIZE, .len = sizeof(p->data), .iov = &p->iov};
+	p->is_queued = true;
+	if (!await_port(p) || p->request.result)
+		return false;
+	for (unsigned i = 0; i < WORDS; i++)
+		if (p->data[i] != value)
+			script_fail("block %lu has value %lu", block, p->data[i]);
+	return true;
+}
+
+static const char *use_volume(struct statement *s, enum blk_op op)
+{
+	static const uint64_t blocks[] = {0, 70, 200};
+	const char *name = take_word(s);
+	struct command *open = *script_variable("job", name);
+	struct command *c = open ?: start_export(s->host, name);
+	const uint64_t value = take_number(s), first = *s->rest ? take_number(s) : 0;
+	bool is_done = await_port(c->port);
+
+	*script_variable("last", "") = c;
+	for (unsigned i = 0; is_done && i < COUNT(blocks); i++)
+		is_done = transfer(c->port, op, first + blocks[i], value);
+	if (!open) {
+		command_stop(c, SIGTERM);
+		script_await(c);
+	}
+	return is_done ? SCRIPT_OK : SCRIPT_FAILS;
+}
+
+const char *play_read(struct statement *s)
+{
+	return use_volume(s, BLK_READ);
+}
+
+const char *play_write(struct statement *s)
+{
+	return use_volume(s, BLK_WRITE);
+}

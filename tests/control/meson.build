@@ -57,13 +57,9 @@ endforeach
 
 test('control plane simulator, mirror', by_length,
     args: [control_sim, '--with', 'mirror', '--seeds', '80|3000', '--jobs', '2'], suite: 'sim', timeout: 900)
-test('control plane simulator, a mirror is removed during a resync', control_sim,
-    args: ['--with', 'mirror', '--seed', '5129'], suite: 'sim')
-foreach name, seed : {
-    'the metadata is restored during a rename': '581',
-    'the metadata is restored while an export reads it': '3274',
-    'a rebuild without one node finds a failed creation': '5474',
-    'a stalled standby completes a move that was undone': '8003',
-    'a volume closes before its slowest replica has replied': '13540'}
-    test('control plane simulator, ' + name, control_sim, args: ['--seed', seed], suite: 'sim')
+
+foreach name : ['clones', 'create', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes', 'owners',
+        'rename', 'restore', 'snapshots', 'streams']
+    test('control plane scenarios, ' + name, by_length,
+        args: [control_sim, '--play', '--seeds', '1|20', files('scenarios' / name + '.scn')], suite: 'sim', timeout: 900)
 endforeach

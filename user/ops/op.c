@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/op.h"
 
+#include "base/guard.h"
 #include "control/query/revision.h"
 
 /* Both are longer than the lock of a killed command lasts. */
@@ -19,7 +20,7 @@ int op_read(struct op *op, const char *name, const struct xbd_uuid *uuid)
 
 	if (err)
 		return err;
-	if (uuid && !uuid_equal(&v.uuid, uuid)) {
+	if (GUARD(SAME_VOLUME, uuid && !uuid_equal(&v.uuid, uuid))) {
 		meta_volume_free(&v);
 		return cluster_fail(op->cl, -XBD_ESTALE,
 				    "another volume has taken the name %s meanwhile", name);
@@ -38,12 +39,12 @@ int op_lock(struct op *op, enum claim_kind kind)
 		return err;
 	XBD_ASSERT(op->nlocks < OP_LOCKS_MAX);
 	op->locks[op->nlocks++] = lock;
-	return op->v.version ? op_read(op, op->v.name, &lock.uuid) : 0;
+	return op->v.version ? GUARD(READ_UNDER_LOCK, op_read(op, op->v.name, &lock.uuid)) : 0;
 }
 
 int op_check_locks(struct op *op)
 {
-	return cluster_result(op->cl, meta_renew_locks(op->cl->meta));
+	return GUARD(LOCKS_HELD, cluster_result(op->cl, meta_renew_locks(op->cl->meta)));
 }
 
 int op_query(struct op *op)
@@ -57,14 +58,15 @@ int op_begin(struct op *op, struct cluster *cl, const char *name, unsigned flags
 	int err;
 
 	op_init(op, cl, flags);
-	err = op_read(op, name, NULL) ?: revision_check_revived(cl, &op->v);
+	err = op_read(op, name, NULL);
+	err = err ?: GUARD(BEGIN_NOT_REVIVED, revision_check_revived(cl, &op->v));
 	if (!err && flags & OP_STEP)
-		err = op_lock(op, CLAIM_STEP);
+		err = GUARD(STEP_LOCK, op_lock(op, CLAIM_STEP));
 	if (!err && flags & OP_EDIT)
-		err = op_lock(op, CLAIM_EDIT);
+		err = GUARD(EDIT_LOCK, op_lock(op, CLAIM_EDIT));
 	if (!err)
 		err = flags & OP_NODES ? op_query(op) : nodes_load(cl, &op->nodes);
-	return err || !op->nlocks ? err : revision_check(cl, &op->nodes);
+	return err || !op->nlocks ? err : GUARD(BEGIN_CURRENT, revision_check(cl, &op->nodes));
 }
 
 void op_unlock(struct op *op)

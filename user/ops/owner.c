@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/owner.h"
 
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "control/meta/relay.h"
 #include "control/query/daemons.h"
@@ -66,7 +67,7 @@ int owner_call(const struct owner *o, const struct meta_volume *v, json_t *req, 
 static int check_export(const struct owner *o, const struct meta_volume *v,
 			const struct daemon_status *status)
 {
-	if (strcmp(status->volume.uuid, UUID_TEXT(&v->uuid)))
+	if (GUARD(OWNER_SAME_VOLUME, strcmp(status->volume.uuid, UUID_TEXT(&v->uuid))))
 		return cluster_fail(o->cl, -XBD_ESTALE,
 				    "the running export of %s serves a deleted volume of the same "
 				    "name: stop that export",
@@ -120,14 +121,17 @@ int owner_query(struct owner *o, const struct meta_volume *v, struct daemon_stat
  */
 static int await_free(struct owner *o, const struct meta_volume *v, struct copies *copies)
 {
-	enum opener opener = o->keeps_owner ? OPENER_OPTIONAL : OPENER_MAINTENANCE;
+	enum opener opener =
+		GUARD(SILENT_OWNER_KEPT, o->keeps_owner) ? OPENER_OPTIONAL : OPENER_MAINTENANCE;
 	bool noted = false;
 
 	for (struct deadline d = {FREE_MS, OWNER_POLL_MS};; copies_free(copies)) {
 		uint32_t ms = d.first_ms ? (uint32_t)(clock_now_ms() - d.first_ms) : 0;
-		int err = copies_ask(copies, o->cl, o->nodes, v)
-				  ?: take_over_judge(o->cl, o->nodes, copies, opener);
+		int err = copies_ask(copies, o->cl, o->nodes, v);
 
+		if (!err)
+			err = GUARD(OPENING_AWAITS_OWNER,
+				    take_over_judge(o->cl, o->nodes, copies, opener));
 		if (err == -EBUSY &&
 		    (copies_quiet_ms(copies) + CLOCKS_MS < ms || ms >= COPIES_REST_MS))
 			return err; /* the owner has been active since the first query */

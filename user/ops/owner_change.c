@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include "base/guard.h"
 #include "ops/owner.h"
 
 #include "base/json_text.h"
@@ -21,7 +22,8 @@ static json_t *make_request(const struct meta_volume *v, json_t *args)
 static int lock_book(struct owner *r, const struct meta_volume *v)
 {
 	int err = uuid_zero(&r->locked)
-			  ? claim_take(r->cl, &(struct claim){CLAIM_BOOK, v->uuid}, CLAIM_MS)
+			  ? GUARD(BOOK_LOCK,
+				  claim_take(r->cl, &(struct claim){CLAIM_BOOK, v->uuid}, CLAIM_MS))
 			  : 0;
 
 	if (!err)
@@ -93,7 +95,7 @@ static int poll_owner(struct owner *r, const struct meta_volume *v, json_t *requ
 		int err;
 
 		/* After a long stall, the names in the request may mean something else. */
-		if (meta_renew_locks(r->cl->meta) == -ENOLCK)
+		if (GUARD(REQUEST_LOCKS, meta_renew_locks(r->cl->meta) == -ENOLCK))
 			return cluster_result(r->cl, -ENOLCK);
 		err = owner_call(r, v, json_incref(request), reply);
 		if (err == -EPROTO && lacks_change(r, v))

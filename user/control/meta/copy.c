@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/guard.h"
 #include "control/meta/codec.h"
 #include "control/meta/networks.h"
 #include "control/meta/private.h"
@@ -74,7 +75,7 @@ static int transfer_record(struct meta *listed, const char *key, void *transfer)
 	if (err || (want && have ? !strcmp(want, have) : want == have))
 		goto out;
 	t->differs = true;
-	if (!t->replace && have)
+	if (GUARD(COPY_KEEPS_TARGET, !t->replace && have))
 		err = text_why(t->why, t->why_size, -XBD_EEXISTS,
 			       "%s already contains other metadata (%s)", t->to->place, key);
 	else if (t->replace && want)
@@ -124,7 +125,7 @@ int meta_restore(struct meta *m, struct meta *snapshot, bool replace, char *why,
 	err = meta_get_optional(m, META_KEY_REVISION, &text, &version);
 	free(text);
 	if (version)
-		err = meta_delete(m, META_KEY_REVISION, version);
+		err = GUARD(RESTORE_DROPS_REVISION, meta_delete(m, META_KEY_REVISION, version));
 	err = fail_at(&t, m, err) ?: transfer_all(&t);
 	m->is_unrevised = false;
 	return err ?: transfer_record(snapshot, META_KEY_REVISION, &t);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/ancestry.h"
 
+#include "base/guard.h"
 #include "control/query/lost.h"
 
 /* The bases come second: one that the head has named is freed only when nothing needs it. */
@@ -53,7 +54,8 @@ bool ancestry_may_lack_pins(struct cluster *cl, const struct nodes *nodes,
 {
 	struct book_query q = {.block = XBD_BOOK_HEAD, .v = v};
 
-	return v->has_book && !book_read_quickly(cl, nodes, &q, 1) && lost_may_precede(q.synced);
+	return v->has_book && !book_read_quickly(cl, nodes, &q, 1) &&
+	       GUARD(PINS_MAY_BE_LOST, lost_may_precede(q.synced));
 }
 
 int ancestry_is_pinned(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/book.h"
 
+#include "base/guard.h"
 #include "base/plural.h"
 #include "control/query/lost.h"
 #include "engine/core/record.h"
@@ -65,7 +66,7 @@ bool book_is_certain(const struct book_query *q)
 	struct xbd_record rec;
 
 	meta_shard_record(q->v, 0, &rec);
-	return q->is_in_sync || q->replies + rec_least_acks(&rec) > rec.n;
+	return q->is_in_sync || !GUARD(BOOK_QUORUM, q->replies + rec_least_acks(&rec) <= rec.n);
 }
 
 bool book_is_lost(const struct book_query *q)

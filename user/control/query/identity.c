@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/identity.h"
 
+#include "base/guard.h"
 #include "control/claim.h"
 #include "control/meta/addresses.h"
 #include "control/meta/move.h"
@@ -52,14 +53,14 @@ int identity_check_move(struct cluster *cl, const struct meta_node *old, const s
 	for (int i = 0; same_store && i < 2; i++)
 		if ((err = meta_addresses_add(cl->meta, &n->store, i ? n->addr : old->addr)))
 			return cluster_result(cl, err);
-	if (is_cloned(there, here, (uint64_t)(clock_now_ms() - start)))
+	if (GUARD(MOVED_NOT_CLONED, is_cloned(there, here, (uint64_t)(clock_now_ms() - start))))
 		return cluster_fail(
 			cl, -XBD_EEXISTS,
 			"two stores claim the identity of node %s (%s): the registered one at %s, "
 			"and the one at %s. One is a clone: stop it, and run \"xbd store format "
 			"--force\" on it to use it as a new node",
 			n->name, UUID_TEXT(&n->store), old->addr, n->addr);
-	if (stays && !same_store && !(there->info.flags & XBD_INFO_FAILED))
+	if (GUARD(REPLACED_IS_GONE, stays && !same_store) && !(there->info.flags & XBD_INFO_FAILED))
 		return cluster_fail(cl, -EBUSY,
 				    "node %s still serves its store at %s: stop it before you "
 				    "replace it, or give the new node another name",

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/look_up.h"
 
+#include "base/guard.h"
 #include "control/meta/snapshot.h"
 #include "control/query/ancestry.h"
 #include "control/query/identity.h"
@@ -93,7 +94,7 @@ static int check_name(struct cluster *cl, const struct nodes *nodes, const struc
 			heard.node[heard.n++] = nodes->node[h->all[i].node];
 	/* A single one may have been down during a forced deletion, so then all are queried. */
 	err = err ?: nodes_ask(cl, &heard);
-	err = err ?: revision_check_name(cl, heard.n == 1 ? NULL : &heard, v);
+	err = err ?: GUARD(NAME_CURRENT, revision_check_name(cl, heard.n == 1 ? NULL : &heard, v));
 	nodes_free(&heard);
 	return err;
 }
@@ -148,16 +149,18 @@ int volume_look_up(struct cluster *cl, const char *name, unsigned timeout_ms, st
 
 	if (res)
 		return res;
-	res = ancestry_check_visible(cl, v);
+	res = GUARD(EXPORT_VISIBLE, ancestry_check_visible(cl, v));
 	if (!res && nodes_load(cl, &nodes)) /* the damaged record need not be one of its nodes' */
 		return 0;
-	res = res ?: compare_with_stores(cl, &nodes, name, timeout_ms, v);
+	if (!res)
+		res = GUARD(STORES_OVERRULE_RECORD,
+			    compare_with_stores(cl, &nodes, name, timeout_ms, v));
 	if (res > 0)
 		cluster_note(cl,
 			     "the metadata of volume %s is older than the state of its stores, "
 			     "which takes precedence; run \"xbd meta rebuild\" to correct it",
 			     name);
-	res = res < 0 ? res : identity_check_volume(cl, &nodes, v);
+	res = res < 0 ? res : GUARD(EXPORT_NOT_CLONED, identity_check_volume(cl, &nodes, v));
 	if (res)
 		meta_volume_free(v);
 	return res;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/lost.h"
 
+#include "base/guard.h"
 #include "engine/core/epochs.h"
 #include "engine/core/record.h"
 
@@ -188,7 +189,8 @@ int lost_store_generation(struct cluster *cl, const struct meta_volume *v, uint6
 
 	do
 		err = cluster_open(cl, false)
-			      ?: cluster_edit_volume(cl, v->name, raise_generation, &wanted);
+			      ?: GUARD(LOST_GENERATION,
+				       cluster_edit_volume(cl, v->name, raise_generation, &wanted));
 	while (err == META_EUNSURE && ++tries < PUT_TRIES);
 	if (err != META_EUNREACHABLE && err != -EACCES && err != -EROFS)
 		return err;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/revision.h"
 
+#include "base/guard.h"
 #include "control/meta/intent.h"
 #include "control/meta/snapshot.h"
 #include "engine/core/rules.h"
@@ -86,7 +87,7 @@ int revision_check_quorum(struct cluster *cl, const struct nodes *nodes)
 	struct revisions r;
 	int err = check_current(cl, nodes, &r);
 
-	if (err || r.replies * 2 >= r.nodes)
+	if (err || !GUARD(REVISION_QUORUM, r.replies * 2 < r.nodes))
 		return err;
 	return cluster_fail(cl, -ENOTCONN,
 			    "too few nodes respond to confirm that the metadata is current");
@@ -146,7 +147,7 @@ int revision_check_copy(struct cluster *cl, struct meta *copy, const struct meta
 	if (meta_revision_get(cl->meta, &r))
 		return 0;
 	was_restored = copy && !meta_revision_get(copy, &before) &&
-		       revision_has_renamed(&before.at, &r.at, v);
+		       GUARD(COPY_NOT_RESTORED, revision_has_renamed(&before.at, &r.at, v));
 	if (!was_restored &&
 	    (!revision_has_renamed(&r.at, NULL, v) || cluster_list_volumes(cl, &all) ||
 	     !revision_is_revived(cl, &r.at, v, &all)))
@@ -198,10 +199,11 @@ static void advance_stores(struct cluster *cl)
 void revision_commit(struct cluster *cl, const struct nodes *nodes)
 {
 	const struct failure first = cluster_save_failure(cl, 0);
-	int err = cl->meta && meta_take_unrevised(cl->meta) ? revision_raise(cl, nodes, NULL, NULL)
-							    : 0;
+	int err = cl->meta && meta_take_unrevised(cl->meta)
+			  ? GUARD(REVISION_RAISED, revision_raise(cl, nodes, NULL, NULL))
+			  : 0;
 
-	if (err == -ERR_METADATA_OUTDATED)
+	if (GUARD(STORES_ADVANCE, err == -ERR_METADATA_OUTDATED))
 		advance_stores(cl);
 	else if (err)
 		cluster_note(cl, "the stores were not notified of this change: %s", cl->why);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/take_over.h"
 
+#include "base/guard.h"
 #include "control/admin/admin.h"
 #include "control/admin/line.h"
 #include "control/query/daemons.h"
@@ -139,7 +140,7 @@ int take_over_judge(struct cluster *cl, const struct nodes *nodes, const struct 
 	if (stores != -EBUSY)
 		stores = lost_check_damage(c, cl) ?: stores;
 	owner = find_last_owner(cl, c, stores);
-	err = take_over_decide(opener, owner, stores);
+	err = GUARD(TAKE_OVER_POLICY, take_over_decide(opener, owner, stores));
 	/* This takes another query, so only if it matters. */
 	if ((err == -EHOSTDOWN || (err == -EBUSY && opener < OPENER_MAINTENANCE)) &&
 	    take_over_is_idle(cl, nodes, c->v, UINT32_MAX))

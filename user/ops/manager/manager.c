@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "control/query/revision.h"
 #include "control/query/read_hold.h"
@@ -251,12 +252,13 @@ static int run_pass(struct manager *m)
 
 	if (err || !m->active)
 		return err;
-	err = cluster_result(m->cl, meta_renew_locks(m->cl->meta));
+	err = GUARD(MANAGER_LOCKS, cluster_result(m->cl, meta_renew_locks(m->cl->meta)));
 	if (err == -ENOLCK || (!err && meta_has_moved(m->cl->meta)))
 		step_down(m);
 	if (err || !m->active)
 		return err;
-	err = manager_plan(m->cl, &w, &b) ?: revision_check(m->cl, &w.nodes);
+	err = manager_plan(m->cl, &w, &b);
+	err = err ?: GUARD(MANAGER_CURRENT, revision_check(m->cl, &w.nodes));
 	m->is_large = w.nvolumes >= LARGE;
 	m->schedules_ms = err == -ERR_METADATA_OUTDATED ? INT64_MAX : 0;
 	if (err == -ERR_METADATA_OUTDATED)
@@ -276,7 +278,7 @@ static void await_pass(struct manager *m, int64_t ms)
 	struct deadline d = {ms > POLL_MS ? (unsigned)ms : POLL_MS, POLL_MS};
 
 	do {
-		if (m->active && meta_renew_locks(m->cl->meta) == -ENOLCK)
+		if (m->active && GUARD(MANAGER_LOCKS, meta_renew_locks(m->cl->meta) == -ENOLCK))
 			return;
 		if (m->active && clock_now_ms() >= m->schedules_ms &&
 		    clock_now_ms() >= m->readers_ms)

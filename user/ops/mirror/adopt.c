@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A new secondary gets new volumes, or empty ones: it never takes one that has data. */
+#include "base/guard.h"
 #include "base/sector.h"
 #include "ops/mirror/request.h"
 #include "ops/mirror/side.h"
@@ -19,7 +20,7 @@ static int check_record(struct cluster *cl, const char *volume, const struct xbd
 	if (!m || !m->magic ||
 	    (m->role == XBD_ROLE_SECONDARY && uuid_zero(&m->common.id) && uuid_zero(&m->next.id)))
 		return 0;
-	return fail_taken(cl, volume, "has another mirror");
+	return GUARD(ADOPT_UNMIRRORED, fail_taken(cl, volume, "has another mirror"));
 }
 
 /* Before it is opened, which would disturb its standbys or an owner that is cut off. */
@@ -86,7 +87,8 @@ int adopt_volumes(struct side *s, struct loop *loop, const struct mirror_request
 
 		err = op_begin(&op, s->cl, names.at[i], 0);
 		is_missing[i] = err == -XBD_ENOTFOUND;
-		err = op_end(&op, is_missing[i] ? 0 : err ?: check_existing(&op, &r->volume[i]));
+		err = err ?: GUARD(ADOPT_UNDISTURBED, check_existing(&op, &r->volume[i]));
+		err = op_end(&op, is_missing[i] ? 0 : err);
 	}
 	for (unsigned i = 0; !err && i < names.n; i++)
 		err = is_missing[i] ? create_copy(s->cl, names.at[i], &r->volume[i], *like) : 0;
@@ -95,7 +97,7 @@ int adopt_volumes(struct side *s, struct loop *loop, const struct mirror_request
 		err = err ?: owner_allow_book(&op->owner, &op->v);
 	err = err ?: copy_open(s, loop, 0);
 	for (unsigned i = 0; !err && i < s->nopen; i++)
-		err = check_open(s->target[i]);
+		err = GUARD(ADOPT_EMPTY, check_open(s->target[i]));
 	s->state = r->state;
 	s->state.index = 0;
 	s->state.common = s->state.next = (struct xbd_mirror_round){0};

@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
 #include "control/query/daemons.h"
@@ -52,7 +53,7 @@ static int connect_peer(struct peer *p, const struct xbd_book_mirror *m)
 				    "this site has no way to the other one: run \"xbd mirror add "
 				    "%s --via 'ssh HOST'\"",
 				    m->volume[0]);
-	if (!is_ssh && !cl->conf->manager.mirror_any_command)
+	if (GUARD(VIA_IS_SSH, !is_ssh && !cl->conf->manager.mirror_any_command))
 		return cluster_fail(cl, -EINVAL,
 				    "--via: must be \"ssh [-i FILE] [-p PORT] [USER@]HOST\": put "
 				    "other options into ssh_config, or allow any command with the "

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The changes of role. Each has a role of its own while it runs, in which it can be repeated. */
+#include "base/guard.h"
 #include "engine/core/rules.h"
 #include "ops/mirror/peer.h"
 #include "ops/stream/pipe.h"
@@ -46,7 +47,8 @@ static int send_last_round(struct peer *p)
 	/* A full store or a broken link then fails the command before it has closed anything. */
 	if (!err && s->state.role == XBD_ROLE_PRIMARY)
 		err = round_catch_up(p);
-	err = err ?: close_volumes(s, XBD_ROLE_DEMOTING, XBD_ROLE_PRIMARY) ?: round_catch_up(p);
+	err = err ?: close_volumes(s, XBD_ROLE_DEMOTING, XBD_ROLE_PRIMARY);
+	err = err ?: GUARD(LAST_ROUND, round_catch_up(p));
 	err = err ?: side_set_role(s, XBD_ROLE_SECONDARY, XBD_MIRROR_OFFERED, s->state.generation);
 	if (err && s->state.role == XBD_ROLE_DEMOTING)
 		return cluster_fail(s->cl, err,
@@ -92,13 +94,14 @@ static int check_promotion(struct side *s, bool force)
 {
 	const struct xbd_book_mirror *m = &s->state;
 
-	if (m->role == XBD_ROLE_SECONDARY && uuid_zero(&m->common.id))
+	if (m->role == XBD_ROLE_SECONDARY && GUARD(PROMOTE_HAS_COPY, uuid_zero(&m->common.id)))
 		return cluster_fail(s->cl, -ENODATA,
 				    "volume %s has no complete copy yet: wait for the first one",
 				    m->volume[0]);
 	if (force)
 		return 0;
-	if (m->role == XBD_ROLE_DIVERGED || m->role == XBD_ROLE_RESYNCING)
+	if (GUARD(PROMOTE_NOT_DIVERGED,
+		  m->role == XBD_ROLE_DIVERGED || m->role == XBD_ROLE_RESYNCING))
 		return cluster_fail(s->cl, -ERR_DIVERGED,
 				    "the other site was promoted: run \"xbd mirror resync %s\", or "
 				    "add --force to continue with this site's data instead",
@@ -126,7 +129,7 @@ static int withdraw_offer(struct peer *p)
 			p->side->cl, err,
 			"%s; it may have been promoted, so without it this needs --force",
 			p->side->cl->why);
-	if (p->role != XBD_ROLE_SECONDARY || p->generation != m.generation)
+	if (GUARD(OFFER_UNUSED, p->role != XBD_ROLE_SECONDARY || p->generation != m.generation))
 		return cluster_fail(
 			p->side->cl, -ERR_UNSAFE,
 			"the other site was promoted: run \"xbd mirror demote %s\" there",
@@ -140,7 +143,9 @@ static int promote_copy(struct peer *p, bool force)
 	struct side *s = p->side;
 	const struct xbd_book_mirror *m = &s->state;
 	bool is_complete = m->flags & XBD_MIRROR_FINAL || (m->flags & XBD_MIRROR_OFFERED && !force);
-	int err = m->flags & XBD_MIRROR_OFFERED && !force ? withdraw_offer(p) : 0;
+	int err = m->flags & XBD_MIRROR_OFFERED && !force
+			  ? GUARD(OFFER_WITHDRAWN, withdraw_offer(p))
+			  : 0;
 
 	err = err ?: copy_check_restorable(s);
 	if (!err && m->role == XBD_ROLE_SECONDARY)
@@ -243,9 +248,9 @@ int mirror_resync(struct cluster *cl, const char *volume, char kept[XBD_NAME_MAX
 	if (err || s.state.role == XBD_ROLE_SECONDARY)
 		return round_end(&p, out, err ?: side_spread(&s));
 	if (s.state.role == XBD_ROLE_PRIMARY || s.state.role == XBD_ROLE_DEMOTING)
-		err = check_other_is_primary(&p);
+		err = GUARD(RESYNC_HAS_PRIMARY, check_other_is_primary(&p));
 	err = err ?: close_volumes(&s, XBD_ROLE_RESYNCING, XBD_ROLE_DIVERGED);
-	err = err ?: keep_unsent(&s, kept);
+	err = err ?: GUARD(RESYNC_KEEPS_UNSENT, keep_unsent(&s, kept));
 	err = err ?: side_set_role(&s, XBD_ROLE_SECONDARY, XBD_MIRROR_DIRTY, s.state.generation);
 	return round_end(&p, out, err ?: side_report(&s, 0));
 }

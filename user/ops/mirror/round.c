@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A round: a snapshot of all volumes, a stream for each, and a commit at both sites. */
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "sys/io/clock.h"
 #include "ops/mirror/peer.h"
@@ -52,9 +53,10 @@ int round_greet(struct peer *p)
 	err = err ?: side_confirm(s);
 	if (!err && memcmp(&told, &s->state, sizeof(told)))
 		return fail_changed(s);
-	if (!err && p->generation > told.generation)
+	if (!err && GUARD(ROUND_NOTICES_PROMOTION, p->generation > told.generation))
 		return side_set_role(s, XBD_ROLE_DIVERGED, 0, p->generation) ?: fail_diverged(p);
-	return err || p->role == XBD_ROLE_SECONDARY ? err : fail_diverged(p);
+	return err || !GUARD(ROUND_TO_SECONDARY, p->role != XBD_ROLE_SECONDARY) ? err
+										: fail_diverged(p);
 }
 
 /* The reply to a commit may have been lost. Only what the other site has begun is resumed. */

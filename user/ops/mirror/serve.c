@@ -2,6 +2,7 @@
 /* The secondary's side of a connection. Its volumes stay open from one round to the next. */
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "sys/io/clock.h"
 #include "ops/mirror/request.h"
@@ -127,7 +128,7 @@ static int load_mirror(struct server *v)
 	struct side *s = &v->side;
 	int err = s->nopen ? 0 : side_load(s, sender->volume[0], 0);
 
-	if (err || is_same_mirror(&s->state, sender))
+	if (err || !GUARD(SERVE_SAME_MIRROR, !is_same_mirror(&s->state, sender)))
 		return err;
 	return cluster_fail(s->cl, -XBD_EEXISTS, "volume %s belongs to another mirror",
 			    sender->volume[0]);
@@ -154,7 +155,7 @@ static int open_mirror(struct server *v)
 	if (err)
 		return err;
 	if (s->state.role != XBD_ROLE_SECONDARY) {
-		err = is_outranked(&s->state, generation)
+		err = GUARD(SERVE_OUTRANKED, is_outranked(&s->state, generation))
 			      ? side_set_role(s, XBD_ROLE_DIVERGED, 0, generation)
 			      : 0;
 		copy_close(s);
@@ -217,8 +218,9 @@ static int begin_round(struct server *v)
 	const struct xbd_book_mirror *sender = &v->request.state;
 	struct side *s = &v->side;
 	struct xbd_book_mirror m;
-	int err = uuid_zero(&sender->next.id) ? fail_order(v) : grow_volumes(v) ?: adopt_common(v);
+	int err = uuid_zero(&sender->next.id) ? fail_order(v) : grow_volumes(v);
 
+	err = err ?: GUARD(BEGIN_FROM_COMMON, adopt_common(v));
 	if (err || (!s->state.flags && uuid_equal(&sender->next.id, &s->state.next.id)))
 		return err;
 	err = copy_restore(s);
@@ -256,7 +258,7 @@ static int commit_round(struct server *v)
 
 	for (unsigned i = 0; i < m.count; i++)
 		if (m.flags || !uuid_equal(&m.next.id, &v->request.state.next.id) ||
-		    find_offset(s, i) >= 0)
+		    GUARD(COMMIT_COMPLETE, find_offset(s, i) >= 0))
 			return fail_order(v);
 	m.common = m.next;
 	m.next = (struct xbd_mirror_round){0};
@@ -268,7 +270,8 @@ static int accept_offer(struct server *v)
 {
 	const struct xbd_book_mirror *m = &v->side.state;
 
-	if (m->flags & ~XBD_MIRROR_FINAL || !uuid_equal(&m->common.id, &v->request.state.common.id))
+	if (m->flags & ~XBD_MIRROR_FINAL ||
+	    GUARD(OFFER_OF_COMMON, !uuid_equal(&m->common.id, &v->request.state.common.id)))
 		return fail_order(v);
 	return side_set_role(&v->side, m->role, XBD_MIRROR_FINAL, m->generation);
 }
@@ -290,7 +293,7 @@ static int handle_request(struct server *v)
 	if (r->verb == VERB_CREATE)
 		return s->group.n ? fail_order(v) : adopt_volumes(s, &v->loop, r, v->like);
 	if (!s->nopen || !is_same_mirror(&s->state, &r->state) ||
-	    s->state.generation != r->state.generation)
+	    GUARD(SERVE_GENERATION, s->state.generation != r->state.generation))
 		return fail_order(v);
 	err = steps[r->verb](v);
 	return err ? side_report(s, err) : 0;
@@ -333,7 +336,9 @@ int mirror_serve(struct cluster *cl, const char *const *allowed, unsigned n,
 	v.input = pipe_open(&v.loop, STDIN_FILENO, false);
 	res = v.input ? 0 : cluster_fail_memory(cl);
 	while (v.input && !res && (res = read_request(&v)) <= 0) {
-		res = res ?: check_allowed(&v) ?: cluster_open(cl, false) ?: handle_request(&v);
+		res = res ?: GUARD(SERVE_ALLOWED, check_allowed(&v));
+		res = res ?: cluster_open(cl, false);
+		res = res ?: handle_request(&v);
 		group_unlock(&v.side.group);
 		res = reply(&v.side, res);
 		cluster_close(cl); /* nothing renews its lease until the next request */

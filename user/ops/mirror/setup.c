@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* These take no turn among the rounds: a first copy may last for days, and notices the change. */
+#include "base/guard.h"
 #include "control/query/receiving.h"
 #include "ops/mirror/peer.h"
 #include "ops/stream/pipe.h"
@@ -29,7 +30,7 @@ static int check_unmirrored(struct side *s)
 
 		err = err ?: receiving_check_none(s->cl, &op->v);
 		err = err ?: side_access(op, MIRROR_READ, &m);
-		if (!err && m.magic)
+		if (!err && GUARD(ONE_MIRROR, m.magic))
 			err = cluster_fail(
 				s->cl, -XBD_EEXISTS,
 				"volume %s already has a mirror: see \"xbd mirror list\"",
@@ -110,7 +111,7 @@ int mirror_add(struct cluster *cl, const struct group_names *volumes,
 
 static int check_removable(struct cluster *cl, const char *volume, unsigned role, bool force)
 {
-	if (force || role == XBD_ROLE_PRIMARY)
+	if (force || !GUARD(UNMIRROR_PRIMARY, role != XBD_ROLE_PRIMARY))
 		return 0;
 	return cluster_fail(cl, -ERR_UNSAFE,
 			    "volume %s is not the primary, and would accept writes beside it: add "
@@ -143,7 +144,8 @@ static int erase_record(struct cluster *cl, const char *volume, struct xbd_book_
 	owner_hold(&op.owner);
 	err = side_access(&op, MIRROR_READ, &m);
 	if (!err && (!m.magic || uuid_equal(&m.id, &named->id))) {
-		err = check_removable(cl, volume, m.role, force) ?: check_not_demoted(named, &m);
+		err = check_removable(cl, volume, m.role, force);
+		err = err ?: GUARD(UNMIRROR_ROLE_LOCKED, check_not_demoted(named, &m));
 		err = err ?: side_access(&op, MIRROR_ERASE, &m);
 	}
 	return op_end(&op, err);
@@ -167,7 +169,7 @@ static int remove_copy(struct cluster *cl, const struct xbd_book_mirror *named)
 	err = side_load(&s, named->volume[named->index], 0) ?: copy_open(&s, &loop, COPY_OPEN_MS);
 	err = err ?: side_confirm(&s) ?: side_spread(&s);
 	if (!err && xbd_mirror_is_copy(&s.state))
-		err = copy_check_restorable(&s) ?: copy_restore(&s);
+		err = copy_check_restorable(&s) ?: GUARD(UNMIRROR_RESTORES, copy_restore(&s));
 	for (unsigned i = 0; !err && i < named->count; i++)
 		err = side_access(&s.group.at[find_nth(named, i)], MIRROR_ERASE, &s.state);
 	copy_close(&s);

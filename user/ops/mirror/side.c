@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/mirror/side.h"
 
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "control/query/daemons.h"
 #include "control/query/view.h"
@@ -213,7 +214,8 @@ static int prune_volume(struct side *s, unsigned index)
 			continue;
 		if (!common || b > common)
 			err = schedule_expire(op, &b->snapshot, "its round was not completed");
-		else if (common - b >= s->state.retain && !manager_check_pause(s->cl))
+		else if (!GUARD(MIRROR_RETAINS, common - b < s->state.retain) &&
+			 !GUARD(MIRROR_PAUSE, manager_check_pause(s->cl)))
 			err = schedule_expire(op, &b->snapshot,
 					      "its mirror retains only newer ones");
 	}

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What all kinds of steps share: the record, requests to the owner, and the wait. */
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "control/query/ask.h"
 #include "control/query/identity.h"
@@ -47,7 +48,8 @@ int move_reload(struct move *m)
 
 	if (err && err != -XBD_ENOTFOUND)
 		return cluster_result(m->cl, err);
-	if (!err && uuid_equal(&v.uuid, &m->step.volume->uuid) && v.nshards >= m->op.v.nshards) {
+	if (!err && !GUARD(STEP_SAME_VOLUME, !uuid_equal(&v.uuid, &m->step.volume->uuid)) &&
+	    v.nshards >= m->op.v.nshards) {
 		meta_volume_free(&m->op.v);
 		m->op.v = v;
 		return 0;
@@ -63,7 +65,8 @@ int move_edit(struct move *m, int (*edit)(struct move *m))
 
 	for (int tries = 0; res == -XBD_ESTALE && tries < CLUSTER_PUT_TRIES; tries++) {
 		res = move_reload(m) ?: edit(m);
-		if (res <= 0 || (res = node_check_staying(m->cl, &m->op.nodes, &m->op.v)))
+		if (res <= 0 || (res = GUARD(MOVE_NODES_STAY,
+					     node_check_staying(m->cl, &m->op.nodes, &m->op.v))))
 			return res;
 		res = meta_volume_put(m->cl->meta, &m->op.v);
 	}
@@ -151,9 +154,9 @@ static int check_plan(struct move *m)
 	const struct balance_step *s = &m->step;
 
 	m->checked_ms = clock_now_ms();
-	if (manager_check_pause(m->cl) == -ECANCELED)
+	if (GUARD(STEP_PAUSE, manager_check_pause(m->cl) == -ECANCELED))
 		return -EINTR;
-	if (has_changed(m->cl, s->from) || has_changed(m->cl, s->to) ||
+	if (GUARD(STEP_SAME_NODES, has_changed(m->cl, s->from) || has_changed(m->cl, s->to)) ||
 	    (s->why == PLACE_REASON_ADD && m->op.v.replicas != s->volume->replicas))
 		return cluster_fail(m->cl, -ERESTART,
 				    "volume %s or its nodes were changed meanwhile", m->op.v.name);
@@ -301,10 +304,11 @@ int move_check_wanted(struct move *m)
 {
 	int err = move_reload(m);
 
-	if (!err && m->step.only && m->op.v.version != m->step.volume->version)
+	if (!err && m->step.only &&
+	    GUARD(STEP_SAME_RECORD, m->op.v.version != m->step.volume->version))
 		return cluster_fail(m->cl, -ERESTART, "volume %s was changed meanwhile",
 				    m->op.v.name);
-	return err ?: revision_check(m->cl, &m->op.nodes) ?: check_plan(m);
+	return err ?: GUARD(STEP_CURRENT, revision_check(m->cl, &m->op.nodes)) ?: check_plan(m);
 }
 
 int move_end(struct move *m, int err)

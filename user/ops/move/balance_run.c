@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/move/balance_run.h"
 
+#include "base/guard.h"
 #include "base/plural.h"
 #include "control/meta/move.h"
 #include "control/query/revision.h"
@@ -329,7 +330,7 @@ static int run_rounds(struct run *r)
 	if (req->volume)
 		return plan_name_drained(r->cl, check_count(r));
 	err = leftovers_free(r->cl, &r->view.nodes, req->node);
-	return err || !req->node ? err : check_drained(r);
+	return err || !req->node ? err : GUARD(DRAIN_EMPTIES, check_drained(r));
 }
 
 static bool is_moving_from(const struct meta_volume *v, const char *node)
@@ -383,12 +384,12 @@ static int run_request(struct run *r)
 		return cluster_fail(r->cl, -EINVAL, "give --dry-run or --undo, not both");
 	if (req->dry_run)
 		return run_dry(r);
-	err = claim_as_command(r->cl) ?: revision_check(r->cl, NULL);
+	err = claim_as_command(r->cl) ?: GUARD(BALANCE_CURRENT, revision_check(r->cl, NULL));
 	if (err)
 		return err;
 	pending_settle(r->cl, NULL);
 	if (req->node && !req->undo)
-		err = check_drainable(r);
+		err = GUARD(DRAIN_CAN_MOVE, check_drainable(r));
 	if (!err && req->node)
 		err = set_drained(r->cl, req->node, !req->undo);
 	if (err)

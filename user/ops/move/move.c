@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The replicas of a volume on one node move to another node. */
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "control/query/cuts.h"
 #include "control/query/daemons.h"
@@ -45,13 +46,13 @@ static int check_target(struct move *m)
 	int err = nodes_check_unique(cl, &m->op.nodes, to) ?: node_query(cl, to, &info);
 
 	if (!err)
-		err = node_check_store(cl, to, &info)
+		err = GUARD(MOVE_TARGET_STORE, node_check_store(cl, to, &info))
 			      ?: node_check_version(cl, to, &info, &m->op.v);
 	m->r->blames_target = err;
 	if (err || !m->is_manual) /* the planner goes by real use */
 		return err;
 	return node_check_size(cl, to->name, info.blocks, &m->op.v, "choose another node")
-		       ?: check_room(m, to, &info);
+		       ?: GUARD(MOVE_ROOM, check_room(m, to, &info));
 }
 
 static int explain_refusal(const struct move *m, uint32_t id, int err)
@@ -240,7 +241,7 @@ static int find_node(struct move *m, const char *name, const struct meta_node **
 	if (!*n)
 		return cluster_fail(m->cl, -XBD_ENOTFOUND, "no node \"%s\"; see \"xbd node list\"",
 				    name);
-	if ((*n)->witness)
+	if (GUARD(MOVE_NOT_TO_WITNESS, (*n)->witness))
 		return cluster_fail(m->cl, -EINVAL, "node %s is a witness: it holds no data", name);
 	return 0;
 }
@@ -256,7 +257,7 @@ int volume_move(struct stepper *r, const char *volume, const char *from, const c
 	if (!err && !(m.changes = calloc(first.nshards, sizeof(*m.changes))))
 		err = cluster_fail_memory(r->cl);
 	err = err ?: find_node(&m, from, &m.step.from) ?: find_node(&m, to, &m.step.to);
-	err = err ?: revision_check(r->cl, &m.op.nodes);
+	err = err ?: GUARD(MOVE_CURRENT, revision_check(r->cl, &m.op.nodes));
 	err = err ?: owner_find(&m.op.owner, &m.op.v, &m.status);
 	err = err ?: replicas_cancel_unrecorded(&m) ?: begin_move(&m);
 	if (m.has_lock)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Replicas join and leave their shards. */
+#include "base/guard.h"
 #include "control/query/look_up.h"
 #include "engine/core/record.h"
 #include "ops/volume/shards.h"
@@ -114,7 +115,7 @@ static int look_at_changes(struct move *m, struct look *l)
 
 int replicas_await(struct move *m)
 {
-	return move_await(m, look_at_changes);
+	return GUARD(MOVE_AWAITS_COPY, move_await(m, look_at_changes));
 }
 
 static int mark_count(struct move *m)
@@ -240,13 +241,13 @@ static int set_count(struct meta_volume *v, void *ctx)
 	c->old = v->replicas;
 	if (c->wanted == v->replicas)
 		return 0;
-	if (v->witness.node[0])
+	if (GUARD(COUNT_KEEPS_WITNESS, v->witness.node[0]))
 		return cluster_fail(
 			c->cl, -EINVAL,
 			"volume %s has a witness, so its number of replicas cannot change: "
 			"copy its data to a new volume",
 			v->name);
-	if (v->mode == XBD_MODE_IN_SYNC && c->wanted < 3)
+	if (v->mode == XBD_MODE_IN_SYNC && GUARD(COUNT_KEEPS_MODE, c->wanted < 3))
 		return cluster_fail(c->cl, -EINVAL,
 				    "volume %s is in in-sync mode, which needs at least 3 replicas",
 				    v->name);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include "base/guard.h"
 #include "ops/node/node.h"
 
 #include <time.h>
@@ -54,7 +55,7 @@ static int restore_records(struct cluster *cl, struct meta *backup, bool force)
 
 	if (err != -XBD_EEXISTS)
 		return err;
-	if (!force)
+	if (GUARD(RESTORE_NEEDS_FORCE, !force))
 		return cluster_fail(
 			cl, err,
 			"%s: nothing was changed; use --force to replace the existing metadata",

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/node/key_rotation.h"
 
+#include "base/guard.h"
 #include "sys/config/paths.h"
 #include "control/query/key_survey.h"
 #include "sys/io/file.h"
@@ -49,7 +50,7 @@ static int use_key(struct rotation *r, const struct key_survey *s)
 	for (size_t i = 0; i < s->nodes.n && !r->force; i++) {
 		const struct key_node *n = &s->node[i];
 
-		if (n->told_by != new.id || !key_is_known(s, n, new.id))
+		if (GUARD(KEY_EVERYWHERE, n->told_by != new.id || !key_is_known(s, n, new.id)))
 			return cluster_fail(r->cl, -EAGAIN,
 					    "key %u cannot be activated yet: node %s (%s) %s; "
 					    "--force continues and locks the node out",
@@ -123,7 +124,7 @@ static int retire_key(struct rotation *r, const struct key_survey *s)
 	for (size_t i = 0; i < s->nodes.n && !r->force; i++) {
 		const struct key_node *n = &s->node[i];
 
-		if (n->why)
+		if (GUARD(KEY_USE_CHECKED, n->why))
 			return cluster_fail(r->cl, -EAGAIN,
 					    "cannot retire key %u: its use cannot be checked on "
 					    "node %s (%s), which %s; --force skips the node",

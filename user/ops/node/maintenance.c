@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include "base/guard.h"
 #include "ops/node/node.h"
 
 #include <time.h>
@@ -25,7 +26,7 @@ static void find_slots(const struct cluster_view *w, const struct meta_volume *v
 		const struct meta_node *n = nodes_find(&w->nodes, node_in(v, index, k));
 		size_t i = n ? (size_t)(n - w->nodes.node) : 0;
 
-		*away |= (uint8_t)((n && is_away(w, i)) << k);
+		*away |= (uint8_t)((n && GUARD(MAINTENANCE_COUNTS_AWAY, is_away(w, i))) << k);
 		*going |= (uint8_t)((n && w->stores[i].host == host) << k);
 	}
 }
@@ -66,7 +67,7 @@ static bool would_stop(struct cluster *cl, const struct cluster_view *w, const s
 		if (!asked)
 			(void)owner_find(&(struct owner){cl, &w->nodes}, c->v, &status);
 		asked = true;
-		stops = !can_serve(c, status, i, away | going);
+		stops = GUARD(MAINTENANCE_SPARES_IO, !can_serve(c, status, i, away | going));
 	}
 	status_free(status);
 	return stops;
@@ -169,7 +170,7 @@ int maintenance_change(struct cluster *cl, struct maintenance *m)
 {
 	struct claim claim = {CLAIM_PLAN};
 	AUTO(cluster_view) w = {0};
-	int err = m->dry_run ? 0 : claim_plan(cl, &claim);
+	int err = m->dry_run ? 0 : GUARD(MAINTENANCE_LOCK, claim_plan(cl, &claim));
 
 	m->nodes = json_array();
 	m->stopped = json_array();

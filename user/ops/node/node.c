@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/node/node.h"
 
+#include "base/guard.h"
 #include "base/plural.h"
 #include "control/claim.h"
 #include "control/meta/addresses.h"
@@ -55,7 +56,7 @@ static int check_info(struct cluster *cl, const struct meta_node *n, const struc
 	if (err)
 		return err;
 	info_name_text(info, other);
-	if (!info_has_name(info, n->name))
+	if (GUARD(NODE_HAS_NAME, !info_has_name(info, n->name)))
 		return cluster_fail(cl, -XBD_ENOTFOUND,
 				    "the node at %s is named \"%s\", not \"%s\"", n->addr, other,
 				    n->name);
@@ -63,7 +64,8 @@ static int check_info(struct cluster *cl, const struct meta_node *n, const struc
 		return cluster_fail(cl, -XBD_EFAILED,
 				    "node %s (%s) is out of service after a disk error", n->name,
 				    n->addr);
-	if (!uuid_zero(&info->cluster) && !uuid_equal(&info->cluster, &record.uuid))
+	if (!uuid_zero(&info->cluster) &&
+	    GUARD(NODE_OF_CLUSTER, !uuid_equal(&info->cluster, &record.uuid)))
 		return cluster_fail(
 			cl, -EINVAL,
 			"the store of node %s belongs to cluster %s, but %s is %s. " OTHER_METADATA,
@@ -103,13 +105,14 @@ static int check_store(struct cluster *cl, const struct nodes *nodes, const stru
 	const struct meta_node *other = nodes_find_store(nodes, n, &n->store);
 	const struct meta_node *old = nodes_find(nodes, n->name);
 
-	if (other) {
+	if (GUARD(ONE_NAME_PER_STORE, other)) {
 		if (strcmp(other->addr, n->addr)) /* so that status reports a clone there */
 			(void)meta_addresses_add(cl->meta, &n->store, n->addr);
 		return cluster_fail(cl, -XBD_EEXISTS, "this store is already registered as node %s",
 				    other->name);
 	}
-	if (old && !uuid_equal(&old->store, &n->store) && allowed != CHANGE_STORE)
+	if (old && !uuid_equal(&old->store, &n->store) &&
+	    GUARD(REPLACE_IS_ASKED, allowed != CHANGE_STORE))
 		return refuse_other_store(cl, old, n);
 	if (old && strcmp(old->addr, n->addr))
 		return identity_check_move(cl, old, n, allowed != CHANGE_NOTHING);
@@ -397,13 +400,14 @@ static int check_empty(struct cluster *cl, const char *name)
 {
 	AUTO(meta_volumes) all = {0};
 	json_auto_t *claims = NULL;
-	int res = is_creating(cl, &claims) ?: cluster_list_volumes(cl, &all);
+	int res = GUARD(REMOVE_AFTER_CREATION, is_creating(cl, &claims));
 
+	res = res ?: cluster_list_volumes(cl, &all);
 	for (size_t i = 0; i < all.n && !res; i++) {
 		struct claim step = {CLAIM_STEP, all.at[i].uuid};
 
 		res = claims_find(claims, &step) && step.to && !strcmp(step.to, name);
-		if (node_count_shards(name, &all.at[i], 1))
+		if (GUARD(REMOVE_EMPTY, node_count_shards(name, &all.at[i], 1)))
 			res = cluster_fail(
 				cl, -EBUSY,
 				"node %s still holds %s shard%s, for example of volume %s", name,
@@ -422,7 +426,8 @@ static int remove_locked(struct cluster *cl, const struct meta_node *n)
 	do
 		err = check_empty(cl, n->name);
 	while (err == -ERR_LOCKED && !cluster_wait(cl, &d));
-	err = err ?: revision_check(cl, NULL) ?: cluster_result(cl, meta_renew_locks(cl->meta));
+	err = err ?: GUARD(REMOVE_CURRENT, revision_check(cl, NULL));
+	err = err ?: GUARD(REMOVE_LOCKS, cluster_result(cl, meta_renew_locks(cl->meta)));
 	err = err ?: cluster_result(cl, meta_node_delete(cl->meta, n->name, n->version));
 	if (err)
 		return err;

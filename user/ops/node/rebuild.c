@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include "base/guard.h"
 #include "ops/node/node.h"
 
 #include <netinet/in.h>
@@ -94,7 +95,7 @@ static int check_nodes(struct rebuild *r)
 		if (!r->holdings.silent[i] || is_stand_in(n))
 			continue;
 		r->has_silent_nodes = true;
-		if (!r->request->force && silent >= heard)
+		if (!r->request->force && GUARD(REBUILD_MAJORITY, silent >= heard))
 			return cluster_fail(r->cl, -ENOTCONN,
 					    "node %s (%s) %s; use --force to continue without it",
 					    n->name, n->addr, why);
@@ -120,7 +121,7 @@ static int ask_stores(struct rebuild *r)
 		return err;
 	for (size_t i = 0; i < r->holdings.n; i++)
 		highest = max_u64(r->holdings.all[i].id, highest);
-	if (r->has_silent_nodes && r->revisions.lost.number)
+	if (GUARD(REBUILD_SKIPS_NUMBERS, r->has_silent_nodes) && r->revisions.lost.number)
 		highest = min_u64(highest + UNSEEN_SHARDS, XBD_SHARDS_MAX - 1);
 	err = meta_shard_ids_skip(cl->meta, highest) ?: meta_intents_load(cl->meta, &r->intents);
 	return cluster_result(cl, err);
@@ -168,7 +169,8 @@ static const char *write_volume(struct rebuild *r, struct meta_volume *v)
 	if (!v->version && !holdings_have(&r->holdings, &v->uuid, true) &&
 	    (outcome == RECONCILE_INCOMPLETE ||
 	     (outcome == RECONCILE_CORRECTED && report.lacks_replica)) &&
-	    (!r->has_silent_nodes || holdings_lack_replica(&r->holdings, &r->nodes, v)))
+	    (!r->has_silent_nodes ||
+	     GUARD(REBUILD_SKIPS_FAILED, holdings_lack_replica(&r->holdings, &r->nodes, v))))
 		outcome = RECONCILE_DELETED; /* its creation was interrupted */
 	while (outcome == RECONCILE_UNKNOWN_STORE && (r->request->force || report.unknown_lost)) {
 		if (add_stand_in(r, &report))
@@ -229,7 +231,7 @@ static int rename_volume(struct rebuild *r, struct meta_volume *v, const char *n
 	uint64_t version = v->version;
 	int err;
 
-	if (!meta_volume_version(m, name, &(uint64_t){0}))
+	if (GUARD(REBUILD_NAME_FREE, !meta_volume_version(m, name, &(uint64_t){0})))
 		return cluster_fail(r->cl, -XBD_EEXISTS,
 				    "--names: a volume named %s already exists", name);
 	memcpy(intent.name, v->name, sizeof(intent.name));
@@ -333,12 +335,14 @@ static int disarm_records(struct rebuild *r)
 
 		if (kind == INTENT_DELETE || kind == INTENT_RENAME || kind == INTENT_DOWN ||
 		    kind == INTENT_GROUP)
-			err = meta_intent_clear(cl->meta, kind, &r->intents.at[i].uuid);
+			err = GUARD(REBUILD_DROPS_INTENTS,
+				    meta_intent_clear(cl->meta, kind, &r->intents.at[i].uuid));
 	}
 	err = cluster_result(cl, err) ?: remove_duplicates(r);
 	for (struct meta_volume *v = r->known.at; !err && v < r->known.at + r->known.n; v++)
 		if (v->version)
-			err = withdraw_name(r, v) ?: suspend_deletions(cl, v);
+			err = GUARD(REBUILD_WITHDRAWS_NAME, withdraw_name(r, v))
+				      ?: GUARD(REBUILD_SUSPENDS, suspend_deletions(cl, v));
 	return err;
 }
 
@@ -399,7 +403,8 @@ static int rebuild_volumes(struct rebuild *r)
 		struct meta_volume v = {.uuid = all[i].rec.volume, .created = (uint64_t)time(NULL)};
 
 		if ((i && uuid_equal(&all[i - 1].rec.volume, &v.uuid)) ||
-		    is_in_transit(r, &all[i].rec) || ancestry_find(now.at, now.n, &v.uuid) ||
+		    GUARD(REBUILD_SKIPS_DELETED, is_in_transit(r, &all[i].rec)) ||
+		    ancestry_find(now.at, now.n, &v.uuid) ||
 		    ancestry_find(r->known.at, r->known.n, &v.uuid))
 			continue;
 		rebuild_make_name(&v.uuid, v.name);
@@ -460,7 +465,7 @@ static int rebuild_locked(struct rebuild *r)
 
 	if (!err)
 		err = is_outdated ? disarm_records(r) : remove_duplicates(r);
-	err = err ?: rebuild_volumes(r) ?: restore_ancestry(r);
+	err = err ?: rebuild_volumes(r) ?: GUARD(REBUILD_HIDES_DELETED, restore_ancestry(r));
 	if (!err && is_outdated && (!r->failed || r->request->force)) {
 		err = adopt_revision(r);
 		is_outdated = false;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/snapshot/group.h"
 
+#include "base/guard.h"
 #include "engine/book/changes.h"
 #include "control/query/revision.h"
 #include "sys/io/clock.h"
@@ -20,7 +21,7 @@ int group_begin(struct group *g, struct cluster *cl, const struct group_names *v
 
 		err = op_begin(op, cl, volumes->at[g->n], flags);
 		FOR_EACH (other, *g)
-			if (!err && uuid_equal(&other->v.uuid, &op->v.uuid))
+			if (!err && GUARD(GROUP_DISTINCT, uuid_equal(&other->v.uuid, &op->v.uuid)))
 				err = cluster_fail(cl, -EINVAL, "volume %s is named twice",
 						   op->v.name);
 	}
@@ -57,7 +58,7 @@ int group_lock(struct group *g)
 		err = op_lock(op, CLAIM_EDIT) ?: nodes_load(g->cl, &op->nodes);
 		owner_hold(&op->owner);
 	}
-	return err ?: revision_check(g->cl, &g->at->nodes);
+	return err ?: GUARD(GROUP_CURRENT, revision_check(g->cl, &g->at->nodes));
 }
 
 void group_unlock(struct group *g)
@@ -95,7 +96,7 @@ static int run_phases(struct group *g, const struct group_snapshot *s)
 						 UUID_TEXT(&s->id)));
 	}
 	/* Once it is announced, the cleanup by a later holder of the locks queues behind it. */
-	err = run_phase(all, n, GROUP_ANNOUNCE) ?: op_check_locks(g->at);
+	err = run_phase(all, n, GROUP_ANNOUNCE) ?: GUARD(GROUP_LOCKS, op_check_locks(g->at));
 	err = err ?: run_phase(all, n, GROUP_JUMP) ?: run_phase(all, n, GROUP_COMMIT);
 	if (err) {
 		const struct failure first = cluster_save_failure(g->cl, err);
@@ -153,9 +154,9 @@ static int try_with_intent(struct group *g, struct group_snapshot *s)
 	const struct meta_intent intent = partial_group_describe(&s->id, g->at, g->n);
 	const struct claim lock = {CLAIM_EDIT, s->id};
 	struct cluster *cl = g->cl;
-	int err =
-		claim_take(cl, &lock, 0) ?: cluster_result(cl, meta_intent_set(cl->meta, &intent));
+	int err = claim_take(cl, &lock, 0);
 
+	err = err ?: GUARD(GROUP_INTENT, cluster_result(cl, meta_intent_set(cl->meta, &intent)));
 	s->time_ns = clock_read_ns(CLOCK_REALTIME);
 	if (!err && (err = group_try_snapshot(g, s) ?: op_check_locks(g->at)))
 		err = undo_attempt(g, &intent, err);

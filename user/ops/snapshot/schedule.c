@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/crc32c.h"
+#include "base/guard.h"
 #include "base/time.h"
 #include "control/query/ancestry.h"
 #include "control/query/mirrors.h"
@@ -108,7 +109,7 @@ int schedule_set(struct cluster *cl, const struct group_names *volumes, uint32_t
 		owner_release(&op->owner);
 	}
 	/* First, so that a restore of the former retention is noticed even after a kill. */
-	err = err ?: revision_raise(cl, &g.at->nodes, NULL, NULL);
+	err = err ?: GUARD(SCHEDULE_REVISION, revision_raise(cl, &g.at->nodes, NULL, NULL));
 	FOR_EACH (op, g) {
 		err = err ?: cluster_edit_volume(cl, op->v.name, edit_schedules, &e);
 		/* This exposes a restore that replaces the volume's record, but not the revision.
@@ -179,7 +180,7 @@ static const struct meta_schedule *find_expiring(const struct meta_schedules *al
 			continue;
 		for (size_t i = index + 1; i < book->n; i++)
 			newer += belongs_to(&book->at[i].snapshot, s);
-		return newer >= s->retain ? s : NULL;
+		return GUARD(RETENTION_COUNT, newer < s->retain) ? NULL : s;
 	}
 	return NULL;
 }
@@ -213,7 +214,8 @@ int schedule_expire(struct op *op, const struct xbd_book_snapshot *old, const ch
 static int expire_snapshot(struct op *op, const struct book_blocks *book, size_t index)
 {
 	const struct xbd_book_snapshot *old = &book->at[index].snapshot;
-	int res = op_read(op, op->v.name, &op->v.uuid) ?: revision_check_quorum(op->cl, &op->nodes);
+	int res = op_read(op, op->v.name, &op->v.uuid)
+			  ?: GUARD(RETENTION_QUORUM, revision_check_quorum(op->cl, &op->nodes));
 	const struct meta_schedule *s = find_expiring(&op->v.schedules, book, index);
 	struct meta_intent set;
 	char reason[48];
@@ -221,10 +223,12 @@ static int expire_snapshot(struct op *op, const struct book_blocks *book, size_t
 	if (res || !s)
 		return res;
 	res = intent_find(op->cl, INTENT_RETENTION, &op->v.uuid, &set);
-	if (res < 0 || (res && set.number != schedule_digest(&op->v.schedules)))
+	if (res < 0 ||
+	    (GUARD(RETENTION_AS_SET, res && set.number != schedule_digest(&op->v.schedules))))
 		return res < 0 ? res : -ECANCELED;
 	snprintf(reason, sizeof(reason), "its schedule retains %u", s->retain);
-	return manager_check_pause(op->cl) ?: schedule_expire(op, old, reason);
+	return GUARD(RETENTION_PAUSE, manager_check_pause(op->cl))
+		       ?: schedule_expire(op, old, reason);
 }
 
 static int apply_retention(struct op *op)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/snapshot/snapshot.h"
 
+#include "base/guard.h"
 #include "control/query/ancestry.h"
 #include "control/query/daemons.h"
 #include "control/query/unlock.h"
@@ -13,11 +14,13 @@ int snapshot_prepare(struct op *op, bool *is_flattened)
 {
 	struct ancestry a = {0};
 
-	if (meta_is_hidden(&op->v))
+	if (GUARD(SNAPSHOT_VISIBLE, meta_is_hidden(&op->v)))
 		return cluster_fail(op->cl, -XBD_ENOTFOUND, "volume %s was deleted", op->v.name);
-	if (op->v.encrypted && encryption_lacks_keys(op->cl, &op->nodes, &op->v) == 1)
+	if (op->v.encrypted &&
+	    GUARD(SNAPSHOT_HAS_KEY, encryption_lacks_keys(op->cl, &op->nodes, &op->v) == 1))
 		return encryption_fail_keyless(op->cl, &op->v);
-	if (meta_is_clone(&op->v) && !ancestry_read(op->cl, &op->nodes, &op->v, &a) && !a.has_head)
+	if (meta_is_clone(&op->v) && !ancestry_read(op->cl, &op->nodes, &op->v, &a) &&
+	    GUARD(SNAPSHOT_HAS_BASE, !a.has_head))
 		return cluster_fail(op->cl, -EAGAIN,
 				    "the cloning of volume %s was interrupted: repeat it",
 				    op->v.name);
@@ -88,7 +91,8 @@ static int request_deletion(struct op *op, const char *change, const char *name,
 
 int snapshot_drop(struct op *op, const char *name, const struct xbd_uuid *id)
 {
-	int res = op->v.has_book ? pins_restore(&op->owner, &op->v) : -XBD_ENOTFOUND;
+	int res = op->v.has_book ? GUARD(SNAPSHOT_RESTORES_PINS, pins_restore(&op->owner, &op->v))
+				 : -XBD_ENOTFOUND;
 
 	res = res ?: request_deletion(op, "delete-unheld", name, id);
 	if (res == -EBUSY) /* for the remedy, if a hold is the cause */

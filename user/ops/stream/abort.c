@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include "base/guard.h"
 #include "engine/book/bases.h"
 #include "control/query/receiving.h"
 #include "ops/stream/pipe.h"
@@ -32,7 +33,8 @@ static int restore_content(struct target *t, const struct xbd_uuid *older)
 
 int target_restore(struct target *t, const struct xbd_uuid *older)
 {
-	return restore_content(t, older) ?: store_note(t, &(struct xbd_book_receive){0});
+	return GUARD(ABORT_RESTORES, restore_content(t, older))
+		       ?: store_note(t, &(struct xbd_book_receive){0});
 }
 
 /* The note first loses its snapshot, so that no stream resumes on half-restored content. */
@@ -81,7 +83,8 @@ int stream_abort(struct receive *r, struct xbd_book_receive *note)
 	if (!err && !note->magic)
 		return 0;
 	/* Only an owner can replace a lost note. */
-	err = (err ? 0 : check_older(&r->transfer, note)) ?: pipe_init_loop(r->transfer.cl, &loop);
+	err = err ? 0 : GUARD(ABORT_READABLE, check_older(&r->transfer, note));
+	err = err ?: pipe_init_loop(r->transfer.cl, &loop);
 	if (err)
 		return err;
 	err = target_open(&r->transfer, &loop, &t) ?: undo(t, note);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include "base/guard.h"
 #include "ops/stream/target.h"
 
 #include <inttypes.h>
@@ -12,12 +13,13 @@ static int check_shape(struct target *t, const struct xbd_stream_header *h)
 	const struct meta_volume *v = &t->plan.v;
 	struct cluster *cl = t->transfer->cl;
 
-	if (v->encrypted != !!h->keys.magic)
+	if (GUARD(STREAM_ENCRYPTION, v->encrypted != !!h->keys.magic))
 		return cluster_fail(cl, -EINVAL,
 				    "%s is encrypted, and %s is not: receive into a new volume",
 				    v->encrypted ? "the volume" : "the stream",
 				    v->encrypted ? "the stream" : "the volume");
-	if (v->size > h->size && !t->transfer->is_mirror) /* a secondary has zeroes there */
+	if (GUARD(STREAM_SIZE, v->size > h->size) &&
+	    !t->transfer->is_mirror) /* a secondary has zeroes there */
 		return cluster_fail(cl, -EINVAL,
 				    "volume %s is larger than snapshot %s (%" PRIu64
 				    " bytes), and cannot shrink: receive a full stream into a new "
@@ -37,11 +39,12 @@ static int check_resumption(struct target *t, const struct xbd_stream_header *h,
 {
 	struct cluster *cl = t->transfer->cl;
 
-	if (!uuid_equal(&note->snapshot, &h->snapshot) || !uuid_equal(&note->from, &h->from)) {
+	if (GUARD(RESUME_SAME_STREAM, !uuid_equal(&note->snapshot, &h->snapshot) ||
+					      !uuid_equal(&note->from, &h->from))) {
 		(void)receiving_explain(cl, t->plan.v.name, note);
 		return cluster_fail(cl, -EBUSY, "this is another stream; %s", cl->why);
 	}
-	if (h->start > note->done)
+	if (GUARD(RESUME_WITHOUT_GAP, h->start > note->done))
 		return cluster_fail(cl, -EINVAL,
 				    "the stream starts at offset %" PRIu64
 				    ", after what volume %s has: send it with --resume-at %" PRIu64,
@@ -73,7 +76,7 @@ static int check_empty(struct target *t, const struct xbd_stream_header *h)
 	const struct xbd_book_keyring *keys = ledger_get(t->vol.ledger, XBD_BOOK_KEYS);
 	uint32_t sent = sector_size_of_shift(h->full.sector_shift);
 	uint32_t own = sector_size_of(&t->plan.v.uuid);
-	int err = target_has_data(t);
+	int err = GUARD(STREAM_INTO_EMPTY, target_has_data(t));
 
 	if (err > 0)
 		return cluster_fail(
@@ -81,7 +84,7 @@ static int check_empty(struct target *t, const struct xbd_stream_header *h)
 			"volume %s has data, and this is a full stream: receive it into "
 			"a new volume, or send with --from",
 			t->plan.v.name);
-	if (!err && sent && own && sent != own)
+	if (!err && sent && own && GUARD(STREAM_SECTOR_SIZE, sent != own))
 		return cluster_fail(t->transfer->cl, -EINVAL,
 				    "volume %s has a sector size of %u, and the stream of %u: "
 				    "receive into a new volume",
@@ -91,7 +94,7 @@ static int check_empty(struct target *t, const struct xbd_stream_header *h)
 				    "volume %s would hide the end of the stream's last block: "
 				    "receive into a new volume",
 				    t->plan.v.name);
-	if (!err && keys && !keyring_is_related(keys, &h->keys))
+	if (!err && keys && GUARD(STREAM_KEY, !keyring_is_related(keys, &h->keys)))
 		return cluster_fail(t->transfer->cl, -EKEYREJECTED,
 				    "volume %s has a key of its own: receive into a new volume",
 				    t->plan.v.name);
@@ -144,13 +147,13 @@ int admit_stream(struct target *t, const struct xbd_stream_header *h)
 	const struct xbd_book_receive *note = ledger_get_receive(t->vol.ledger);
 	struct cluster *cl = t->transfer->cl;
 	bool is_full = uuid_zero(&h->from);
-	int err = t->transfer->is_mirror ? check_round(t, h) : 0;
+	int err = t->transfer->is_mirror ? GUARD(STREAM_OF_ROUND, check_round(t, h)) : 0;
 
 	if (err)
 		return err;
 	if (note)
 		return check_resumption(t, h, note) ?: check_shape(t, h);
-	if (h->start)
+	if (GUARD(RESUME_HAS_NOTE, h->start))
 		return cluster_fail(cl, -EINVAL,
 				    "volume %s has no unfinished receive: send the stream without "
 				    "--resume-at",
@@ -163,9 +166,10 @@ int admit_stream(struct target *t, const struct xbd_stream_header *h)
 				    ledger_find_name(t->vol.ledger, h->from_name)
 					    ? " (its snapshot of that name is another one)"
 					    : "");
-	err = check_shape(t, h) ?: check_name(t, h);
+	err = check_shape(t, h) ?: GUARD(STREAM_NAME_FREE, check_name(t, h));
 	if (err || is_full)
 		return err ?: check_empty(t, h);
 	/* Nothing else writes to a secondary. */
-	return t->transfer->is_mirror ? target_await_short_chain(t) : check_unchanged(t, h);
+	return t->transfer->is_mirror ? target_await_short_chain(t)
+				      : GUARD(STREAM_BASE_UNCHANGED, check_unchanged(t, h));
 }

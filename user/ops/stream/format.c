@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "base/uuid.h"
 #include "sys/config/text.h"
@@ -144,7 +145,7 @@ static int verify_check(struct stream *s, const uint8_t *element, size_t len, si
 	uint8_t sum[XBD_STREAM_SUM];
 	int err = add_to_sum(s, element, len, check, sum);
 
-	if (!err && memcmp(element + len, sum, check))
+	if (!err && GUARD(STREAM_SUM, memcmp(element + len, sum, check)))
 		return fail_damaged(s, "the SHA-256 does not match");
 	return err;
 }

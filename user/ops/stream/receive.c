@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include <inttypes.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "base/sector.h"
 #include "base/time.h"
@@ -232,7 +233,7 @@ static int open_target(struct receiver *x)
 	cluster_close(x->t->cl); /* the comparison may have left a read-only copy */
 	return prepare_volume(x)
 		       ?: target_open(x->t, x->loop, &x->target)
-				  ?: admit_stream(x->target, x->header);
+				  ?: GUARD(ADMIT_AGAIN, admit_stream(x->target, x->header));
 }
 
 /* Without opening the volume, which may be in use again. 1 = yes. */
@@ -271,7 +272,7 @@ static int create_volume(struct receiver *x)
 	struct op op;
 	int res;
 
-	if (h->start || !uuid_zero(&h->from))
+	if (GUARD(STREAM_CREATES_WHOLE, h->start || !uuid_zero(&h->from)))
 		return cluster_fail(x->t->cl, -XBD_ENOTFOUND,
 				    "there is no volume %s, and the stream is %s: receive a full "
 				    "stream first",

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "base/sector.h"
 #include "control/query/read_hold.h"
@@ -208,7 +209,7 @@ int stream_send(struct transfer *t, const char *snapshot, const char *from, uint
 	struct sender s = {.t = t};
 	int err = view_plan_load(t->cl, t->volume, snapshot, from, &s.plan);
 
-	err = err ?: make_header(&s, from, &h) ?: hold_snapshots(&s, &h);
+	err = err ?: make_header(&s, from, &h) ?: GUARD(SEND_HOLDS, hold_snapshots(&s, &h));
 	err = err ?: pipe_init_loop(t->cl, &s.loop);
 	if (!err) {
 		err = run_sender(&s, &h);

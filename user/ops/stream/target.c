@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/stream/target.h"
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "base/time.h"
 #include "control/query/look_up.h"
@@ -224,7 +225,7 @@ static int check_unpromoted(struct op *op, struct volume_plan *p)
 
 	for (uint32_t i = 0; !err && i < p->v.nshards; i++)
 		p->shards[i].after = copies_epoch(&c, i);
-	if (err || !m.magic || xbd_mirror_is_copy(&m))
+	if (err || !m.magic || !GUARD(OPEN_UNPROMOTED, !xbd_mirror_is_copy(&m)))
 		return err;
 	return cluster_fail(op->cl, -XBD_ESTALE,
 			    "another command has promoted volume %s: repeat this one", op->v.name);
@@ -246,14 +247,15 @@ int target_open(struct transfer *transfer, struct loop *loop, struct target **ou
 	/* Once it owns the volume, that keeps other operations out. */
 	err = op_begin(&op, transfer->cl, transfer->volume, OP_EDIT);
 	if (!err && !transfer->is_mirror)
-		err = mirror_check_none(op.cl, &op.v);
+		err = GUARD(RECEIVE_UNMIRRORED, mirror_check_none(op.cl, &op.v));
 	err = err ?: owner_evict_unused(&op.owner, &op.v) ?: await_plan(t);
 	if (!err && transfer->is_mirror)
 		err = check_unpromoted(&op, &t->plan);
 	if (!err && transfer->only_checks)
 		err = owner_record_silent(&op.owner, &op.v);
 	err = err ?: start_volume(t);
-	if (!err && !transfer->is_mirror && ledger_get_mirror(t->vol.ledger))
+	if (!err && !transfer->is_mirror &&
+	    GUARD(RECEIVE_UNMIRRORED, ledger_get_mirror(t->vol.ledger)))
 		err = cluster_fail(op.cl, -ERR_MIRRORED,
 				   "volume %s has a mirror: see \"xbd mirror list\"", op.v.name);
 	if (op_end(&op, err))

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/change.h"
 
+#include "base/guard.h"
 #include "base/sector.h"
 #include "control/query/ancestry.h"
 #include "control/query/daemons.h"
@@ -22,7 +23,8 @@ static int begin_edit(struct op *op, struct cluster *cl, const char *name, unsig
 	if (!err)
 		pending_settle(cl, NULL);
 	err = err ?: op_begin(op, cl, name, flags | OP_EDIT);
-	return err ?: intent_check_none(op, INTENT_RENAME) ?: intent_check_none(op, INTENT_DELETE);
+	err = err ?: GUARD(EDIT_AFTER_RENAME, intent_check_none(op, INTENT_RENAME));
+	return err ?: GUARD(EDIT_AFTER_DELETE, intent_check_none(op, INTENT_DELETE));
 }
 
 /* For a volume that was hidden before the deletion. */
@@ -65,7 +67,7 @@ int volume_delete(struct cluster *cl, const char *name, unsigned flags,
 	pending_settle(cl, name);
 	res = op_begin(&op, cl, name, OP_STEP | OP_EDIT | OP_NODES);
 	if (!res && !(flags & DELETE_FORCE))
-		res = mirror_check_none(cl, &op.v);
+		res = GUARD(DELETE_UNMIRRORED, mirror_check_none(cl, &op.v));
 	res = res ?: delete_locked(&op, flags);
 	if (res < 0)
 		return op_end(&op, res);
@@ -96,7 +98,7 @@ int volume_rename(struct cluster *cl, const char *name, const char *new_name)
 	struct op op;
 	int err = begin_edit(&op, cl, name, OP_STEP | OP_NODES);
 
-	err = err ?: check_mirror_name(&op, new_name);
+	err = err ?: GUARD(RENAME_UNMIRRORED, check_mirror_name(&op, new_name));
 	return op_end(&op, err ?: rename_locked(&op, new_name));
 }
 
@@ -163,9 +165,11 @@ int volume_resize(struct cluster *cl, const char *name, struct volume_resize *r)
 	struct op op;
 	int err = begin_edit(&op, cl, name, OP_NODES);
 
-	err = err ?: mirror_check_primary(cl, &op.v) ?: add_padding(&op, &r->growth);
+	err = err ?: GUARD(RESIZE_PRIMARY, mirror_check_primary(cl, &op.v));
+	err = err ?: add_padding(&op, &r->growth);
 	/* a volume that is larger than the stream could never take the rest of it */
-	err = err ?: receiving_check_none(cl, &op.v) ?: volume_grow(&op, &r->growth);
+	err = err ?: GUARD(RESIZE_NOT_RECEIVING, receiving_check_none(cl, &op.v));
+	err = err ?: volume_grow(&op, &r->growth);
 	op_unlock(&op);
 	r->size = size_without_padding(&op.v.uuid, op.v.size);
 	r->growth.old_size = size_without_padding(&op.v.uuid, r->growth.old_size);
@@ -182,7 +186,8 @@ int volume_flatten(struct cluster *cl, const char *name, bool zeroes_lost, bool 
 	struct op op;
 	int err = op_begin(&op, cl, name, OP_NODES | OP_KEEP_OWNER);
 
-	err = err ?: revision_check(cl, &op.nodes) ?: ancestry_read(cl, &op.nodes, &op.v, &before);
+	err = err ?: GUARD(FLATTEN_CURRENT, revision_check(cl, &op.nodes));
+	err = err ?: ancestry_read(cl, &op.nodes, &op.v, &before);
 	if (!err && before.has_base && !(before.flags & XBD_HEAD_FLATTENS))
 		err = space_check_flatten(&op, &before.origin);
 	if (!err && before.has_base)
@@ -202,7 +207,8 @@ int volume_discard_lost(struct cluster *cl, const char *name)
 	struct op op;
 	int err = op_begin(&op, cl, name, OP_NODES);
 
-	err = err ?: revision_check(cl, &op.nodes) ?: cluster_list_volumes(cl, &all);
+	err = err ?: GUARD(DISCARD_CURRENT, revision_check(cl, &op.nodes));
+	err = err ?: cluster_list_volumes(cl, &all);
 	FOR_EACH (clone, all)
 		has_clones |= uuid_equal(&clone->origin.volume, &op.v.uuid);
 	if (!err && op.v.has_book)
@@ -221,7 +227,9 @@ int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot)
 	int err = begin_edit(&op, cl, name, OP_NODES);
 
 	err = err ?: mirror_check_primary(cl, &op.v);
-	err = err ?: restorable_check(&op, snapshot, "choose another snapshot");
+	if (!err)
+		err = GUARD(ROLLBACK_READABLE,
+			    restorable_check(&op, snapshot, "choose another snapshot"));
 	err = err ?: space_check_rollback(&op, snapshot);
 	if (err)
 		return op_end(&op, err);
@@ -296,7 +304,8 @@ static int replace_standbys(struct meta_volume *v, void *ctx)
 {
 	const struct standby_change *s = ctx;
 
-	if (s->expected && !has_standbys(v, s->expected) && !has_standbys(v, s->hosts))
+	if (s->expected && GUARD(STANDBYS_EXPECTED, !has_standbys(v, s->expected)) &&
+	    !has_standbys(v, s->hosts))
 		return cluster_fail(s->cl, -XBD_ESTALE,
 				    "volume %s has other standbys than expected: read them again",
 				    v->name);

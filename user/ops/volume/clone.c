@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/clone.h"
 
+#include "base/guard.h"
 #include "base/plural.h"
 #include "control/query/ancestry.h"
 #include "control/query/revision.h"
@@ -95,11 +96,12 @@ static int clone_once(struct op *op, const struct view_plan *source, const struc
 		return err;
 	v->origin = (struct meta_origin){like.uuid, s->id};
 	memcpy(v->origin.snapshot, s->name, sizeof(v->origin.snapshot));
-	err = ancestry_note(op->cl, v) ?: pin_queue_pin(&op->owner, &source->v, &s->id, v);
-	err = err ?: check_pinned_record(op, source);
-	err = err ?: create_locked(op, r) ?: op_check_locks(op);
+	err = ancestry_note(op->cl, v);
+	err = err ?: GUARD(CLONE_PINS, pin_queue_pin(&op->owner, &source->v, &s->id, v));
+	err = err ?: GUARD(CLONE_SAME_RECORD, check_pinned_record(op, source));
+	err = err ?: create_locked(op, r);
 	err = err ?: owner_change(&op->owner, v, "base", json_incref(base), NULL);
-	err = err ?: op_check_locks(op);
+	err = err ?: GUARD(CLONE_LOCKS, op_check_locks(op));
 	if (!err) {
 		/* the manager finishes flattening if no host opens it */
 		(void)(is_too_deep(source) ? ancestry_note(op->cl, v)
@@ -148,8 +150,8 @@ int volume_clone(struct cluster *cl, const char *parent, const char *snapshot,
 
 	if (!err)
 		pending_settle(cl, NULL);
-	err = err ?: ancestry_check_visible(cl, &op.v);
-	err = err ?: op_query(&op) ?: revision_check(cl, &op.nodes);
+	err = err ?: GUARD(CLONE_VISIBLE, ancestry_check_visible(cl, &op.v));
+	err = err ?: op_query(&op) ?: GUARD(CLONE_CURRENT, revision_check(cl, &op.nodes));
 	err = err ?: view_plan_load(cl, parent, snapshot, false, &source);
 	err = err ?: make_clone(&op, source, r);
 	view_plan_free(source);

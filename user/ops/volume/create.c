@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/create.h"
 
+#include "base/guard.h"
 #include "base/sector.h"
 #include "control/query/ancestry.h"
 #include "control/query/identity.h"
@@ -14,9 +15,9 @@
 /* Without the lock, another command may have dropped the new shards. */
 static int put_volume(struct op *op)
 {
-	int err =
-		op_check_locks(op) ?: cluster_result(op->cl, meta_volume_put(op->cl->meta, &op->v));
+	int err = GUARD(CREATE_LOCKS, op_check_locks(op));
 
+	err = err ?: cluster_result(op->cl, meta_volume_put(op->cl->meta, &op->v));
 	if (!err && *meta_why(op->cl->meta))
 		cluster_note(op->cl, "%s", meta_why(op->cl->meta));
 	return err;
@@ -34,7 +35,7 @@ static int confirm_record(struct op *op)
 	is_lost = err ? err == -XBD_ENOTFOUND
 		      : !uuid_equal(&v.uuid, &op->v.uuid) || v.size < op->v.size;
 	meta_volume_free(&v);
-	if (!is_lost)
+	if (!GUARD(CREATE_CONFIRMED, is_lost))
 		return 0;
 	return op_check_locks(op)
 		       ?: cluster_fail(
@@ -48,16 +49,17 @@ static int add_shards(struct op *op, const char *among)
 {
 	uint32_t had = op->v.nshards;
 	struct failure first;
-	int err = plan_shards(op->cl, &op->nodes, &op->v, among) ?: shards_check_create(op, had);
+	int err = plan_shards(op->cl, &op->nodes, &op->v, among)
+			  ?: GUARD(CREATE_MAJORITY, shards_check_create(op, had));
 	bool has_leftovers;
 
 	if (err || op->v.nshards == had)
 		return err ?: put_volume(op) ?: confirm_record(op);
 	has_leftovers = had && intent_find(op->cl, INTENT_CREATE, &op->v.uuid, NULL);
-	err = intent_set(op, INTENT_CREATE, "", 0)
-		      ?: node_check_staying(op->cl, &op->nodes, &op->v);
+	err = intent_set(op, INTENT_CREATE, "", 0);
+	err = err ?: GUARD(CREATE_NODES_STAY, node_check_staying(op->cl, &op->nodes, &op->v));
 	err = err ?: shards_create(op, had) ?: put_volume(op);
-	if (!err && !had && op_check_locks(op) == -ENOLCK)
+	if (!err && !had && GUARD(CREATE_LATE_RECORD, op_check_locks(op) == -ENOLCK))
 		return cluster_fail(op->cl, -ENOLCK,
 				    "this command has stalled, and another may have dropped the "
 				    "new shards: run \"xbd volume delete %s\", and repeat it",
@@ -75,7 +77,7 @@ static int add_shards(struct op *op, const char *among)
 		shards_note_absent(op, had, "is degraded until a node returns");
 		return confirm_record(op);
 	}
-	if (err == META_EUNSURE || err == META_EUNREACHABLE)
+	if (GUARD(CREATE_UNSURE, err == META_EUNSURE || err == META_EUNREACHABLE))
 		return err;
 	first = cluster_save_failure(op->cl, err);
 	if (op_check_locks(op) || leftovers_undo_create(op))
@@ -91,7 +93,7 @@ int create_locked(struct op *op, const struct volume_request *r)
 	if (!n && (r->witness || *witness))
 		return cluster_fail(op->cl, -EINVAL,
 				    "--witness: no node \"%s\"; see \"xbd node list\"", witness);
-	if (n && !n->witness)
+	if (n && GUARD(WITNESS_IS_ONE, !n->witness))
 		return cluster_fail(op->cl, -EINVAL,
 				    "--witness: node %s is not a witness: start one with \"xbd "
 				    "witness run\" and add it",
@@ -119,7 +121,7 @@ static int check_name(struct op *op, const struct volume_request *r)
 	    v->replicas != want.replicas || v->encrypted != want.encrypted || meta_is_clone(v) ||
 	    r->for_stream ||
 	    (r->sector_size && r->sector_size != (sector_size_of(&v->uuid) ?: SECTOR_LARGE)) ||
-	    !(r->may_exist || lacks_keys(op)))
+	    GUARD(CREATE_NEW_NAME, !(r->may_exist || lacks_keys(op))))
 		return cluster_fail(op->cl, -XBD_EEXISTS, "volume %s already exists", v->name);
 	cluster_note(op->cl, "keeping the existing volume %s", v->name);
 	return 0;
@@ -177,7 +179,9 @@ int volume_create(struct cluster *cl, const struct volume_request *r, struct met
 	res = request_describe(cl, r, NULL, &op.v) ?: cluster_open(cl, true);
 	if (!res)
 		pending_settle(cl, NULL);
-	res = res ?: op_query(&op) ?: revision_check(cl, &op.nodes) ?: create_once(&op, r);
+	res = res ?: op_query(&op);
+	res = res ?: GUARD(CREATE_CURRENT, revision_check(cl, &op.nodes));
+	res = res ?: create_once(&op, r);
 	for (int i = 1; res == -EAGAIN && op.v.nshards && !op.v.version && i < CREATE_TRIES; i++)
 		res = request_describe(cl, r, NULL, &op.v) ?: create_once(&op, r);
 	*out = op.v;
@@ -205,21 +209,23 @@ int volume_grow(struct op *op, struct volume_growth *g)
 {
 	struct meta_volume *v = &op->v;
 	uint64_t size = g->relative ? v->size + g->size : g->size;
-	int err = ancestry_check_visible(op->cl, v) ?: intent_check_none(op, INTENT_RENAME);
+	int err = GUARD(GROW_VISIBLE, ancestry_check_visible(op->cl, v));
 
+	err = err ?: intent_check_none(op, INTENT_RENAME);
 	g->old_size = v->size;
 	if (err || size == v->size)
 		return err;
 	if (size > INT64_MAX)
 		return cluster_fail(op->cl, -EFBIG, "volume %s would be larger than 8 EiB",
 				    v->name);
-	if (size < v->size)
+	if (GUARD(NO_SHRINKING, size < v->size))
 		return cluster_fail(op->cl, -EINVAL,
 				    "volume %s has a size of %s and cannot shrink: the data at its "
 				    "end would be lost",
 				    v->name, SIZE_TEXT(v->size));
 	/* by an old record, empty shards would take the place of those added since */
-	err = volume_check_record(op->cl, &op->nodes, v->name) ?: avoid_lost(op);
+	err = GUARD(GROW_RECORD_CURRENT, volume_check_record(op->cl, &op->nodes, v->name));
+	err = err ?: avoid_lost(op);
 	if (err)
 		return err;
 	for (int tries = 1;; tries++) {

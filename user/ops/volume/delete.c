@@ -3,6 +3,7 @@
 
 #include <glob.h>
 
+#include "base/guard.h"
 #include "base/plural.h"
 #include "control/admin/admin.h"
 #include "control/meta/snapshot.h"
@@ -74,9 +75,10 @@ static bool is_open(const struct copies *c)
 
 static int query_closed(struct op *op, struct copies *c)
 {
-	int err = check_not_exported(op->cl, &op->v) ?: query_replicas(op, c);
+	int err = GUARD(NOT_EXPORTED_HERE, check_not_exported(op->cl, &op->v));
 
-	if (err || !is_open(c))
+	err = err ?: query_replicas(op, c);
+	if (err || !GUARD(NOT_OPEN, is_open(c)))
 		return err;
 	return cluster_fail(op->cl, -EBUSY,
 			    "volume %s is in use: its nodes report that a host has it open; stop "
@@ -87,8 +89,9 @@ static int query_closed(struct op *op, struct copies *c)
 /* The lock waits for commands that have opened the volume, and keeps out new pins. */
 static int check_closed(struct op *op, struct copies *c)
 {
-	int err = op_lock(op, CLAIM_BOOK) ?: owner_evict_unused(&op->owner, &op->v);
+	int err = GUARD(DELETE_BOOK_LOCK, op_lock(op, CLAIM_BOOK));
 
+	err = err ?: owner_evict_unused(&op->owner, &op->v);
 	return err ?: query_closed(op, c);
 }
 
@@ -97,8 +100,8 @@ static int check_record_unchanged(struct op *op)
 	uint64_t version;
 	int err = cluster_result(op->cl, meta_volume_version(op->cl->meta, op->v.name, &version));
 
-	if (err || version == op->v.version)
-		return err ?: op_check_locks(op);
+	if (err || !GUARD(DELETE_SAME_RECORD, version != op->v.version))
+		return err ?: GUARD(DELETE_LOCKS, op_check_locks(op));
 	return cluster_fail(op->cl, -XBD_ESTALE,
 			    "another command has changed volume %s meanwhile: repeat this one",
 			    op->v.name);
@@ -123,9 +126,11 @@ static int move_record(struct op *op, const char *name)
 	v.version = is_resumed ? found.version : 0;
 	v.has_book |= is_resumed && found.has_book; /* a snapshot was taken under the new name */
 	meta_volume_free(&found);
-	err = op_check_locks(op) ?: cluster_result(op->cl, meta_volume_put(m, &v));
+	err = GUARD(RENAME_LOCKS, op_check_locks(op));
+	err = err ?: cluster_result(op->cl, meta_volume_put(m, &v));
 	err = err ?: delete_record(op);
-	if (err || meta_volume_version(m, name, &v.version) != -XBD_ENOTFOUND)
+	if (err ||
+	    !GUARD(RENAME_KEEPS_RECORD, meta_volume_version(m, name, &v.version) == -XBD_ENOTFOUND))
 		return err;
 	v.version = 0; /* the metadata was restored between the two steps */
 	return op_check_locks(op) ?: cluster_result(op->cl, meta_volume_put(m, &v));
@@ -142,7 +147,9 @@ static int finish_rename(struct op *op, const char *name)
 		return err;
 	res = meta_volume_get(op->cl->meta, name, &now);
 	if (!res && uuid_equal(&now.uuid, &op->v.uuid))
-		res = err ?: revision_raise(op->cl, &op->nodes, &now.uuid, name);
+		res = err
+			      ?: GUARD(RENAME_REVISION,
+				       revision_raise(op->cl, &op->nodes, &now.uuid, name));
 	else
 		res = res == -XBD_ENOTFOUND ? 0 : cluster_result(op->cl, res);
 	return res ?: intent_clear(op, INTENT_RENAME) ?: err;
@@ -168,7 +175,7 @@ static int resume_rename(struct op *op, const char *name)
 	AUTO(copies) c = {0};
 	uint64_t version;
 	int err = op->v.version ? query_replicas(op, &c) : op_query(op);
-	bool is_owned = !err && op->v.version && is_open(&c);
+	bool is_owned = !err && op->v.version && GUARD(RENAME_YIELDS, is_open(&c));
 
 	if (is_owned && meta_volume_version(op->cl->meta, name, &version) == -XBD_ENOTFOUND) {
 		cluster_note(op->cl, "volume %s is not renamed: a host has opened it", op->v.name);
@@ -193,14 +200,16 @@ int rename_locked(struct op *op, const char *name)
 	int err;
 
 	snprintf(renamed.name, sizeof(renamed.name), "%s", name);
-	if (meta_is_hidden(&op->v) || meta_is_hidden(&renamed))
+	if (GUARD(RENAME_VISIBLE, meta_is_hidden(&op->v) || meta_is_hidden(&renamed)))
 		return cluster_fail(op->cl, -EINVAL,
 				    "%s is the name of a deleted volume that clones need",
 				    meta_is_hidden(&op->v) ? op->v.name : name);
 	if (!meta_volume_version(op->cl->meta, name, &renamed.version))
 		return cluster_fail(op->cl, -XBD_EEXISTS, "volume %s already exists", name);
-	err = check_snapshots_not_exported(op->cl, &op->v) ?: check_closed(op, &c);
-	err = err ?: shards_check_retire(op, &c, false); /* only a majority knows of any owner */
+	err = GUARD(RENAME_NO_READER, check_snapshots_not_exported(op->cl, &op->v));
+	err = err ?: check_closed(op, &c);
+	/* only a majority knows of any owner */
+	err = err ?: GUARD(RENAME_MAJORITY, shards_check_retire(op, &c, false));
 	err = err ?: change_name(op, name);
 	return err ?: op_read(op, name, &renamed.uuid); /* a restore may have undone it unnoticed */
 }
@@ -217,7 +226,7 @@ static int hide_volume(struct op *op)
 		return 1;
 	meta_hidden_name(&was, name);
 	err = ancestry_note(op->cl, &op->v) ?: change_name(op, name);
-	if (err || query_replicas(op, &now) || !is_open(&now) ||
+	if (err || query_replicas(op, &now) || !GUARD(HIDING_YIELDS, is_open(&now)) ||
 	    take_over_is_idle(op->cl, &op->nodes, &op->v, UINT32_MAX))
 		return err ?: 1;
 	err = op_read(op, name, &was.uuid) ?: change_name(op, was.name);
@@ -240,16 +249,19 @@ int delete_check_snapshots(struct op *op, unsigned flags)
 	if (flags & DELETE_SNAPSHOTS && (flags & DELETE_FORCE || meta_is_hidden(&op->v)))
 		return 0;
 	if (flags & DELETE_SNAPSHOTS)
-		return book_check_unheld(op->cl, &op->nodes, &op->v, NULL) == -EBUSY ? -EBUSY : 0;
+		return GUARD(DELETE_UNHELD,
+			     book_check_unheld(op->cl, &op->nodes, &op->v, NULL) == -EBUSY)
+			       ? -EBUSY
+			       : 0;
 	unsure = book_read_snapshots(op->cl, &op->nodes, &op->v, &book);
 	for (size_t i = 0; unsure >= 0 && i < book.n; i++)
 		n += !(book.at[i].snapshot.flags & XBD_SNAPSHOT_HIDDEN);
-	if (n)
+	if (GUARD(DELETE_NO_SNAPSHOTS, n))
 		return cluster_fail(
 			op->cl, -ERR_HAS_SNAPSHOTS,
 			"volume %s has %u snapshot%s: add --with-snapshots to delete all",
 			op->v.name, n, PLURAL(n));
-	if (!unsure)
+	if (!GUARD(DELETE_SURE, unsure))
 		return 0;
 	return cluster_fail(op->cl, -ENOTCONN,
 			    "volume %s may have snapshots (%s): add --with-snapshots to delete "
@@ -286,15 +298,17 @@ static bool withdraw_if_whole(struct op *op, const struct copies *before)
 
 	return !copies_ask(&now, op->cl, &op->nodes, &op->v) &&
 	       count_held(&now) >= count_held(before) &&
-	       !meta_intent_clear(op->cl->meta, INTENT_DELETE, &op->v.uuid);
+	       GUARD(DELETE_WITHDRAWN,
+		     !meta_intent_clear(op->cl->meta, INTENT_DELETE, &op->v.uuid));
 }
 
 static int drop_volume(struct op *op, const struct copies *c, unsigned flags, bool is_resumed)
 {
-	int err =
-		shards_check_retire(op, c, flags & DELETE_FORCE) ?: check_none_just_started(op, c);
+	int err = GUARD(DELETE_MAJORITY, shards_check_retire(op, c, flags & DELETE_FORCE));
 
-	if (!err && c->has_unlisted_book) /* then nobody has looked for snapshots and clones */
+	err = err ?: check_none_just_started(op, c);
+	/* With a book that the record lacks, nobody has looked for snapshots and clones. */
+	if (!err && GUARD(DELETE_KNOWS_BOOK, c->has_unlisted_book))
 		err = volume_check_record(op->cl, &op->nodes, op->v.name);
 	if (!err && meta_is_clone(&op->v))
 		err = ancestry_note(op->cl, &op->v);
@@ -314,7 +328,8 @@ static int drop_volume(struct op *op, const struct copies *c, unsigned flags, bo
 		err = intent_set(op, INTENT_PURGE, "", 0);
 	/* Its replicas could still be opened, so after a restore its name must be in doubt. */
 	if (!err && shards_check_retire(op, c, false))
-		err = revision_raise(op->cl, &op->nodes, &op->v.uuid, "");
+		err = GUARD(FORCED_DELETE_REVISION,
+			    revision_raise(op->cl, &op->nodes, &op->v.uuid, ""));
 	err = err ?: delete_record(op);
 	if (err)
 		return err;
@@ -334,12 +349,13 @@ static int drop_volume(struct op *op, const struct copies *c, unsigned flags, bo
  */
 static int was_used_since(struct op *op, const struct copies *c, const struct meta_intent *i)
 {
-	if (copies_epoch(c, 0) > i->number)
+	if (GUARD(DELETE_UNUSED_SINCE, copies_epoch(c, 0) > i->number))
 		return 1;
 	if (copies_are_destroyed(c))
 		return 0;
-	if (is_open(c) || (strcmp(i->target, WITH_SNAPSHOTS) &&
-			   delete_check_snapshots(op, 0) == -ERR_HAS_SNAPSHOTS))
+	if (GUARD(DELETE_RECHECKED,
+		  is_open(c) || (strcmp(i->target, WITH_SNAPSHOTS) &&
+				 delete_check_snapshots(op, 0) == -ERR_HAS_SNAPSHOTS)))
 		return 1;
 	return shards_check_retire(op, c, false) ?: ancestry_is_pinned(op->cl, &op->nodes, &op->v);
 }
@@ -354,7 +370,7 @@ static int delete_closed(struct op *op, const struct copies *c, unsigned flags, 
 			"volume %s is partly deleted, and may have snapshots: to delete the "
 			"rest, run \"xbd volume delete %s --with-snapshots\"",
 			op->v.name, op->v.name);
-	res = res ?: ancestry_is_pinned(op->cl, &op->nodes, &op->v);
+	res = res ?: GUARD(DELETE_UNPINNED, ancestry_is_pinned(op->cl, &op->nodes, &op->v));
 	return res > 0 ? hide_volume(op) : res ?: drop_volume(op, c, flags, is_resumed);
 }
 
@@ -363,7 +379,8 @@ int delete_locked(struct op *op, unsigned flags)
 	struct meta_intent begun;
 	AUTO(copies) c = {0};
 	int found = intent_find(op->cl, INTENT_DELETE, &op->v.uuid, &begun);
-	int res = found < 0 ? found : intent_check_none(op, INTENT_RENAME);
+	int res = found < 0 ? found
+			    : GUARD(DELETE_AFTER_RENAME, intent_check_none(op, INTENT_RENAME));
 
 	if (!res && !found) /* a refusal should disturb no standby */
 		res = delete_check_snapshots(op, flags);
@@ -408,7 +425,7 @@ static int delete_scratch(struct op *op)
 	AUTO(copies) c = {0};
 	int err = check_closed(op, &c);
 
-	if (!err && op->v.has_book) /* clones may depend on it */
+	if (!err && GUARD(SCRATCH_NO_SNAPSHOTS, op->v.has_book)) /* clones may depend on it */
 		cluster_note(op->cl, "scratch volume %s is kept: a snapshot of it was taken",
 			     op->v.name);
 	else if (!err && !(err = drop_volume(op, &c, DELETE_FORCE, true)))
@@ -429,7 +446,7 @@ int delete_finish_intent(struct cluster *cl, const struct meta_intent *i)
 	if (err && err != -XBD_ENOTFOUND && err != -XBD_ESTALE)
 		return op_end(&op, err);
 	meta_hidden_name(&op.v, hidden);
-	if (i->kind == INTENT_RENAME && !err && !strcmp(i->target, hidden))
+	if (i->kind == INTENT_RENAME && !err && GUARD(HIDING_WITHDRAWN, !strcmp(i->target, hidden)))
 		return op_end(&op, withdraw_hiding(&op, hidden));
 	if (i->kind == INTENT_RENAME)
 		return op_end(&op, resume_rename(&op, i->target));

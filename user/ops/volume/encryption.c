@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/encryption.h"
 
+#include "base/guard.h"
 #include "control/query/revision.h"
 #include "ops/op.h"
 
@@ -58,7 +59,7 @@ static int replace_key(struct owner *r, const struct meta_volume *v, const struc
 	/* the command may be a repetition of one that died before it could report its success */
 	if (is_known)
 		err = 0;
-	if (!err && !keep_old)
+	if (!err && GUARD(REKEY_REVOKES, !keep_old))
 		keys = (struct xbd_book_keys){.changes = keys.changes};
 	if (!err && !(keep_old && is_own))
 		err = add_slot(r->cl, &keys, &key, new);
@@ -87,7 +88,8 @@ int volume_rekey(struct cluster *cl, const char *name, const char *path, const c
 	res = res ?: check_encrypted(&op);
 	res = res ?: wrapping_key_load(&old, &from, cl->why, sizeof(cl->why));
 	res = res ?: wrapping_key_load(&new, &to, cl->why, sizeof(cl->why));
-	res = res ?: op_lock(&op, CLAIM_EDIT) ?: revision_check(cl, &op.nodes);
+	res = res ?: op_lock(&op, CLAIM_EDIT);
+	res = res ?: GUARD(REKEY_CURRENT, revision_check(cl, &op.nodes));
 	res = res ?: replace_key(&op.owner, &op.v, &old, &new, keep_old);
 	wrapping_key_wipe(&old);
 	wrapping_key_wipe(&new);

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/intents.h"
 
+#include "base/guard.h"
+
 int intent_set(struct op *op, enum intent_kind kind, const char *target, uint64_t number)
 {
 	struct meta_intent i = {.kind = kind, .uuid = op->v.uuid, .number = number};
 
 	memcpy(i.name, op->v.name, sizeof(i.name));
 	snprintf(i.target, sizeof(i.target), "%s", target);
-	return op_check_locks(op) ?: cluster_result(op->cl, meta_intent_set(op->cl->meta, &i));
+	return GUARD(INTENT_LOCKS, op_check_locks(op))
+		       ?: cluster_result(op->cl, meta_intent_set(op->cl->meta, &i));
 }
 
 int intent_clear(struct op *op, enum intent_kind kind)

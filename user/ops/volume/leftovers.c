@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/leftovers.h"
 
+#include "base/guard.h"
 #include "control/meta/move.h"
 #include "control/query/holdings.h"
 #include "control/query/revision.h"
@@ -72,7 +73,8 @@ static bool drop_holding(struct sweep *s, const struct holding *h, const char *v
 	const struct meta_node *n = &s->nodes->node[h->node];
 
 	memcpy(v.name, volume, strlen(volume) + 1);
-	if (!node_works(&s->nodes->live[h->node]) || manager_check_pause(s->cl) ||
+	if (!node_works(&s->nodes->live[h->node]) ||
+	    GUARD(SWEEP_PAUSE, manager_check_pause(s->cl)) ||
 	    shards_drop(s->cl, &v, n, &(uint8_t){1}))
 		return false;
 	cluster_note(s->cl, "freed shard %u of volume %s on node %s: %s", h->id, volume, n->name,
@@ -97,7 +99,8 @@ static bool is_excluded(const struct sweep *s, const struct holding *h)
 		rec = rec_is_newer(&o->rec, rec) ? &o->rec : rec;
 	for (const struct holding *o = first; o < end; o++)
 		heard += !o->retired && o->rec.bal == rec->bal && rec_names(rec, &o->name);
-	return heard == rec->n + (unsigned)rec_has_witness(rec) && !rec_names(rec, &h->name) &&
+	return !GUARD(SWEEP_ALL_HOLD, heard != rec->n + (unsigned)rec_has_witness(rec)) &&
+	       !GUARD(SWEEP_NO_MEMBER, rec_names(rec, &h->name)) &&
 	       !memcmp(rec->member, rec->base, sizeof(rec->base));
 }
 
@@ -109,9 +112,10 @@ static bool drop_excluded(struct sweep *s, const struct holding *h, const struct
 	bool dropped;
 
 	if (!is_excluded(s, h) || damage_has_lost_blocks(s->cl, s->nodes, v) ||
-	    claim_take(s->cl, &claim, 0))
+	    GUARD(SWEEP_STEP_LOCK, claim_take(s->cl, &claim, 0)))
 		return false;
-	dropped = !meta_volume_version(s->cl->meta, v->name, &version) && version == v->version &&
+	dropped = !meta_volume_version(s->cl->meta, v->name, &version) &&
+		  !GUARD(SWEEP_SAME_RECORD, version != v->version) &&
 		  drop_holding(s, h, v->name, "its replica has moved to another node");
 	claim_release(s->cl, &claim);
 	return dropped;
@@ -123,7 +127,7 @@ static const struct meta_intent *find_purge(const struct sweep *s, const struct 
 	const struct meta_intent *purge = meta_intents_find(&s->intents, INTENT_PURGE, volume);
 
 	return purge && purge->number == PURGE_IF_UNOPENED &&
-			       holdings_have(&s->holdings, volume, true)
+			       GUARD(PURGE_UNOPENED, holdings_have(&s->holdings, volume, true))
 		       ? NULL
 		       : purge;
 }
@@ -158,7 +162,7 @@ int leftovers_sweep(struct cluster *cl, const struct nodes *nodes, bool drop, in
 	AUTO(sweep) s = {.cl = cl, .nodes = nodes};
 	int err = begin_sweep(&s);
 
-	drop = drop && !err && !revision_check_quorum(cl, nodes);
+	drop = drop && !err && !GUARD(SWEEP_QUORUM, revision_check_quorum(cl, nodes));
 	for (size_t i = 0; i < nodes->n; i++)
 		unknown[i] = err || s.holdings.silent[i] ? -1 : 0;
 	for (size_t i = 0; !err && i < s.holdings.n; i++) {
@@ -201,18 +205,23 @@ int leftovers_count_unknown(struct cluster *cl, const struct meta_node *n)
 int leftovers_undo_create(struct op *op)
 {
 	AUTO(sweep) s = {.cl = op->cl, .nodes = &op->nodes};
-	int err = begin_sweep(&s) ?: op_check_locks(op);
+	int err = begin_sweep(&s) ?: GUARD(UNDO_LOCKS, op_check_locks(op));
 	struct meta_volume *v = err ? NULL : find_volume(&s, &op->v.uuid);
-	bool fenced = !v, keep = !v && holdings_have(&s.holdings, &op->v.uuid, true), remains;
+	bool fenced = !v,
+	     keep = !v && GUARD(UNDO_KEEPS_OPENED, holdings_have(&s.holdings, &op->v.uuid, true)),
+	     remains;
 
 	for (size_t i = 0; i < s.holdings.n && !err && !keep; i++) {
 		const struct holding *h = &s.holdings.all[i];
 
-		if (h->retired || !uuid_equal(&h->rec.volume, &op->v.uuid) || find_shard(v, h) ||
-		    h->rec.bal > 1)
+		if (h->retired || !uuid_equal(&h->rec.volume, &op->v.uuid) ||
+		    GUARD(UNDO_KEEPS_LISTED, find_shard(v, h)) ||
+		    GUARD(UNDO_KEEPS_OPENED, h->rec.bal > 1))
 			continue;
 		/* A write of the killed command may be in flight: it must find a new version. */
-		err = fenced ? 0 : cluster_result(op->cl, meta_volume_put(s.cl->meta, v));
+		err = fenced ? 0
+			     : GUARD(UNDO_FENCES,
+				     cluster_result(op->cl, meta_volume_put(s.cl->meta, v)));
 		fenced = true;
 		s.left += err || !drop_holding(&s, h, op->v.name, "its creation was interrupted");
 	}

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include "base/guard.h"
 #include "ops/volume/intents.h"
 
 #include "control/query/revision.h"
@@ -14,8 +15,9 @@ static int settle(struct op *op, struct meta_intent *i)
 
 	if (res <= 0)
 		return res;
-	res = (op->nodes.live ? 0 : op_query(op)) ?: revision_check_quorum(op->cl, &op->nodes);
-	if (res || manager_check_pause(op->cl))
+	res = op->nodes.live ? 0 : op_query(op);
+	res = res ?: GUARD(SETTLE_QUORUM, revision_check_quorum(op->cl, &op->nodes));
+	if (res || GUARD(SETTLE_PAUSE, manager_check_pause(op->cl)))
 		return res;
 	if (i->kind == INTENT_GROUP)
 		return (res = partial_group_settle(op->cl, i)) < 0 ? res : 0;
@@ -53,7 +55,7 @@ void pending_settle(struct cluster *cl, const char *deleting)
 			continue;
 		if (!held) /* trying a lock is a write, and most belong to commands that run */
 			(void)claims_load(cl, &held);
-		if (claims_find(held, &lock) || claim_take(cl, &lock, 0))
+		if (GUARD(SETTLE_LOCK, claims_find(held, &lock) || claim_take(cl, &lock, 0)))
 			continue;
 		if (settle(&op, i))
 			cluster_note(

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/pins.h"
 
+#include "base/guard.h"
 #include "base/json_text.h"
 #include "control/query/ancestry.h"
 #include "control/query/daemons.h"
@@ -194,10 +195,11 @@ static int unpin(struct owner *r, const struct meta_volume *parent, const struct
 	bool before = r->keeps_owner;
 	int err;
 
-	r->keeps_owner = true;
-	err = manager_check_pause(r->cl)
-		      ?: owner_change(r, parent, "unpin",
-				      json_pack("{s:s}", "clone", UUID_TEXT(clone)), NULL);
+	r->keeps_owner = GUARD(UNPIN_KEEPS_OWNER, true);
+	err = GUARD(UNPIN_PAUSE, manager_check_pause(r->cl));
+	if (!err)
+		err = owner_change(r, parent, "unpin",
+				   json_pack("{s:s}", "clone", UUID_TEXT(clone)), NULL);
 	r->keeps_owner = before;
 	if (!err && r->cl->is_manager)
 		cluster_note(r->cl, "released the reference of clone %s to volume %s",
@@ -212,7 +214,7 @@ static int unpin_unknown(struct review *w, const struct meta_volume *v)
 
 	for (size_t i = 0; err >= 0 && i < pins.n; i++)
 		if (!ancestry_find(w->all.at, w->all.n, &pins.at[i].clone))
-			err = is_alive(w->r, &pins.at[i].clone)
+			err = GUARD(FORCE_KEEPS_LIVE_CLONE, is_alive(w->r, &pins.at[i].clone))
 				      ?: unpin(w->r, v, &pins.at[i].clone);
 	free(pins.at);
 	return err < 0 ? err : 0;
@@ -229,8 +231,8 @@ static int remove_volume(struct review *w, const struct meta_volume *v, const ch
 	if (!res && !meta_is_hidden(v))
 		res = ancestry_read(op.cl, &op.nodes, v, &a);
 	if (!res && !a.has_head && !w->is_stale) {
-		res = manager_check_pause(op.cl)
-			      ?: delete_locked(&op, DELETE_FORCE | DELETE_SNAPSHOTS);
+		res = GUARD(REMOVAL_PAUSE, manager_check_pause(op.cl));
+		res = res ?: delete_locked(&op, DELETE_FORCE | DELETE_SNAPSHOTS);
 		w->is_gone = !res;
 	}
 	if (w->is_gone)
@@ -247,7 +249,7 @@ static int set_thin(struct meta_volume *v, void *unused)
 /* It is never written again, so it also stops counting with its full size. */
 static int trim_hidden(struct owner *r, const struct meta_volume *v)
 {
-	int err = manager_check_pause(r->cl) ?: pins_restore(r, v);
+	int err = GUARD(TRIM_PAUSE, manager_check_pause(r->cl)) ?: pins_restore(r, v);
 
 	if (!err && r->cl->is_manager)
 		cluster_note(r->cl, "freeing the data of volume %s that no clone needs", v->name);
@@ -334,14 +336,16 @@ static int review_listed(struct review *w)
 		err = meta_is_hidden(v) ? review_hidden(w, v, &a) : review_visible(w, v, &a);
 	} else {
 		if (!uuid_zero(&w->parent))
-			err = check_ready(w, &w->parent) ?: is_alive(w->r, &w->uuid);
+			err = check_ready(w, &w->parent)
+				      ?: GUARD(REVIEW_KEEPS_LIVE_CLONE, is_alive(w->r, &w->uuid));
 		w->is_gone = !err;
 	}
 	if (err > 0)
 		return cluster_fail(cl, -ERR_METADATA_OUTDATED,
 				    "its stores hold it, but the metadata does not: run \"xbd meta "
 				    "rebuild\"");
-	if (!err && !uuid_zero(&w->parent) && (w->is_gone || (a.has_head && !a.origin.magic)))
+	if (!err && !uuid_zero(&w->parent) &&
+	    (w->is_gone || (a.has_head && !GUARD(PIN_WHILE_NEEDED, a.origin.magic))))
 		err = release_parent(w, w->is_gone ? NULL : v);
 	/* That command may still fail to remove the pin: then the intent is all that names it. */
 	if (err || w->is_stale || (a.flags & XBD_HEAD_FLATTENS && !w->is_gone))
@@ -363,7 +367,7 @@ static int list_volumes(struct review *w)
 {
 	struct claim claim = {CLAIM_EDIT, w->uuid};
 	struct cluster *cl = w->r->cl;
-	int err = claim_take(cl, &claim, w->waits ? CLAIM_WAIT_MS : 0);
+	int err = GUARD(REVIEW_LOCK, claim_take(cl, &claim, w->waits ? CLAIM_WAIT_MS : 0));
 
 	if (err)
 		return err == -ERR_LOCKED && !w->waits ? 1 : err;
@@ -381,7 +385,8 @@ static int review_chain(struct review w)
 		if (err)
 			return err < 0 ? err : 0;
 		err = check_ready(&w, &w.uuid);
-		err = err ?: revision_check_quorum(w.r->cl, w.r->nodes) ?: review_listed(&w);
+		err = err ?: GUARD(REVIEW_QUORUM, revision_check_quorum(w.r->cl, w.r->nodes));
+		err = err ?: review_listed(&w);
 		meta_volumes_free(&w.all);
 		if (err || !w.is_released)
 			return err;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
+#include "base/guard.h"
 #include "ops/volume/shards.h"
 
 #include "base/minmax.h"
@@ -228,7 +229,7 @@ static int number_shards(struct cluster *cl, const struct nodes *nodes, struct m
 			 uint32_t first)
 {
 	uint32_t id = 0;
-	int err = skip_numbers_in_use(cl, nodes);
+	int err = GUARD(FRESH_SHARD_NUMBERS, skip_numbers_in_use(cl, nodes));
 
 	err = err ?: meta_shard_ids(cl->meta, v->nshards - first, &id);
 	if (err == -ENOSPC)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/request.h"
 
+#include "base/guard.h"
 #include "base/plural.h"
 #include "base/sector.h"
 #include "sys/io/clock.h"
@@ -20,7 +21,7 @@ static int set_min_copies(struct cluster *cl, const struct volume_request *r, st
 	if (want > v->replicas)
 		return cluster_fail(cl, -EDOM, "--min-copies: the volume has only %u replica%s",
 				    v->replicas, PLURAL(v->replicas));
-	if (in_sync && want < least)
+	if (in_sync && GUARD(MIN_COPIES, want < least))
 		return cluster_fail(
 			cl, -EDOM,
 			"--min-copies: %u replicas need at least %u: otherwise losing a "
@@ -44,7 +45,7 @@ static int set_mode(struct cluster *cl, const struct volume_request *r, struct m
 				    "so that either can continue without the other");
 	if (in_sync && v->replicas == 1)
 		return cluster_fail(cl, -EDOM, "--mode: in-sync needs more than one replica");
-	if (in_sync && v->replicas == 2 && !pair)
+	if (GUARD(PAIR_HAS_WITNESS, in_sync && v->replicas == 2 && !pair))
 		return cluster_fail(cl, -EDOM,
 				    "--mode: in-sync with two replicas needs a --witness; without "
 				    "one, every write needs both replicas");
@@ -82,7 +83,7 @@ int request_describe(struct cluster *cl, const struct volume_request *r,
 			cl, -EDOM,
 			"--size: must be a multiple of 4 KiB, unless the sector size is 512");
 	padding_set(&v->uuid, padding_for(size));
-	if (size < least)
+	if (GUARD(CLONE_NOT_SMALLER, size < least))
 		return cluster_fail(cl, -EDOM, "--size: must be at least that of the snapshot, %s",
 				    SIZE_TEXT(like->size));
 	if (r->for_stream && v->size > (uint64_t)XBD_BOOK_SHARDS * v->shard_blocks * XBD_BLOCK_SIZE)

@@ -63,3 +63,6 @@ foreach name : ['clones', 'create', 'delete', 'leftovers', 'locks', 'manager', '
     test('control plane scenarios, ' + name, by_length,
         args: [control_sim, '--play', '--seeds', '1|20', files('scenarios' / name + '.scn')], suite: 'sim', timeout: 900)
 endforeach
+test('control plane guards have tests', find_program('guards_have_tests.sh'), args: meson.project_source_root(),
+    suite: 'unit')
+subdir('units')

@@ -13,6 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "control/admin/admin.h"
 #include "base/assert.h"
 #include "base/container.h"
@@ -290,7 +291,8 @@ static bool is_served(const struct sockaddr_un *sa)
  * system gets the mode of its descriptor; the mask of the process is not ours to change. */
 static int bind_private(int fd, const struct sockaddr_un *sa)
 {
-	if (fchmod(fd, 0600) || bind(fd, (const struct sockaddr *)sa, sizeof(*sa)))
+	if (GUARD(SOCKET_PRIVATE, fchmod(fd, 0600)) ||
+	    bind(fd, (const struct sockaddr *)sa, sizeof(*sa)))
 		return -errno;
 	return 0;
 }
@@ -312,7 +314,7 @@ static int listen_at(const char *path, char *why, size_t why_size)
 				"cannot create the directory of %s: %s", path, xbd_strerror(err));
 	if (!lstat(path, &st) && !S_ISSOCK(st.st_mode))
 		return text_why(why, why_size, -EEXIST, "%s exists and is not a socket", path);
-	if (is_served(&sa))
+	if (GUARD(SOCKET_NOT_SERVED, is_served(&sa)))
 		return text_why(why, why_size, -XBD_EINUSE,
 				"%s is in use by another process: the daemon is already running",
 				path);

@@ -2,6 +2,7 @@
 /* The locks of lock.h in etcd: keys lock/NAME, all attached to one lease of their holder. */
 #include <string.h>
 
+#include "base/guard.h"
 #include "sys/io/clock.h"
 #include "control/meta/etcd_request.h"
 #include "control/meta/lock.h"
@@ -58,7 +59,7 @@ int etcd_renew_locks(void *ctx, char *why, size_t why_size)
 	struct etcd *e = begin_call(ctx, why, why_size);
 	int err = renew_lease(e);
 
-	if (!e->lease_lost)
+	if (!GUARD(ETCD_LEASE_LOST, e->lease_lost))
 		return err;
 	return text_why(why, why_size, -ENOLCK,
 			"its locks in etcd have expired: this process or etcd stalled for %u s",
@@ -120,7 +121,8 @@ int etcd_lock(void *ctx, const char *name, const char *text, char *why, size_t w
 	err = change_lock(e, key.text, pack_compare(e, key.text, "EQUAL", 0),
 			  json_pack("{s:o}", "request_put", put), &found);
 	/* a request that is sent twice finds its own lock */
-	if (found && etcd_unpack_number(json_object_get(found, "lease")) != e->lease)
+	if (found &&
+	    GUARD(ETCD_LOCK_TAKEN, etcd_unpack_number(json_object_get(found, "lease")) != e->lease))
 		err = -EBUSY;
 	json_decref(found);
 	return err;

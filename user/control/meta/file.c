@@ -24,6 +24,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "base/guard.h"
 #include "sys/config/paths.h"
 #include "sys/config/text.h"
 #include "sys/io/clock.h"
@@ -176,7 +177,8 @@ static const char *unpack_record(char *buf, size_t len, uint64_t *version)
 		return "its header is corrupt";
 	if (len != (size_t)n + body)
 		return "its length is wrong";
-	if (record_checksum(v, buf + n, body) != crc || memchr(buf + n, 0, body))
+	if (GUARD(FILE_CHECKSUM, record_checksum(v, buf + n, body) != crc) ||
+	    memchr(buf + n, 0, body))
 		return "checksum mismatch";
 	memmove(buf, buf + n, body + 1);
 	*version = v;
@@ -282,10 +284,10 @@ static int file_change(void *ctx, const char *key, const char *text, uint64_t *v
 
 	if (err)
 		return err;
-	if (!fm->this_place && !faccessat(fm->dir, META_KEY_MOVED, F_OK, 0))
+	if (!fm->this_place && GUARD(FILE_FROZEN, !faccessat(fm->dir, META_KEY_MOVED, F_OK, 0)))
 		err = text_why(why, why_size, -EROFS, META_WHY_MOVED);
 	else
-		err = check_version(fm, key, *version, why, why_size);
+		err = GUARD(FILE_VERSION, check_version(fm, key, *version, why, why_size));
 	if (!err) {
 		why[0] = 0; /* a record that is not there yet is no warning */
 		err = replace_file(fm, key, text, *version + 1, &visible);

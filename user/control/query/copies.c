@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 
+#include "base/guard.h"
 #include "base/plural.h"
 #include "control/meta/move.h"
 #include "control/query/holdings.h"
@@ -404,9 +405,9 @@ static int check_majority(const struct copies *c, struct cluster *cl, uint32_t s
 	if (copies_are_superseded(c, shard))
 		return cluster_fail(cl, -ENOTCONN, "volume %s: %s", c->v->name,
 				    FINDING_LINE(VOLUME_SUPERSEDED, 0));
-	if (say <= votes / 2)
+	if (GUARD(FREE_MAJORITY, say <= votes / 2))
 		return explain_silence(c, cl, shard, here, votes);
-	if (free > votes / 2)
+	if (!GUARD(FREE_QUIET, free <= votes / 2))
 		return 0;
 	return cluster_fail(cl, -EAGAIN,
 			    "volume %s was not closed by its last owner, or its nodes have just "
@@ -443,7 +444,7 @@ int copies_check_free(const struct copies *c, struct cluster *cl)
 	const char *node = find_owned(c);
 	int err = 0;
 
-	if (node)
+	if (GUARD(FREE_NOT_OWNED, node))
 		return cluster_fail(cl, -EBUSY,
 				    "volume %s is open on another host, according to node %s: run "
 				    "this command on that host",

@@ -9,6 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/guard.h"
+
 #define START (1u << 20) /* bytes that must be zero on an empty disk */
 
 /* What libblkid knows: file systems, RAID and volume managers, encryption, partition tables. */
@@ -45,9 +47,9 @@ int content_find(int fd, char *what, size_t size)
 	if (n >= 4 && !memcmp(start, "XBS1", 4)) {
 		snprintf(what, size, "an xbd store");
 		err = CONTENT_STORE;
-	} else if (!err && find_known(fd, what, size)) {
+	} else if (!err && GUARD(DISK_WITHOUT_SIGNATURE, find_known(fd, what, size))) {
 		err = CONTENT_KNOWN;
-	} else if (data) {
+	} else if (GUARD(DISK_WITHOUT_DATA, data)) {
 		snprintf(what, size, "data");
 		err = CONTENT_DATA;
 	}

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "ops/host/content.h"
 #include "ops/host/inventory.h"
 #include "ops/host/tree.h"
@@ -187,7 +188,7 @@ static void read_content(const struct disks *l, const char *dir, struct server_d
 	int fd;
 
 	d->kind = SERVER_OTHER;
-	if (is_in_use(l->root, dir, d))
+	if (GUARD(DISK_UNUSED, is_in_use(l->root, dir, d)))
 		return;
 	snprintf(path, sizeof(path), "%s/dev/%s", l->root, d->device);
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);

@@ -3,6 +3,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "control/query/copies.h"
 #include "sys/io/clock.h"
 #include "ops/members/members.h"
@@ -204,7 +205,7 @@ static int remove_nodes(struct site *s, const json_t *host, bool force)
 	int err = nodes_load(&s->cl, &nodes) ?: cluster_list_volumes(&s->cl, &all);
 
 	for (const struct meta_node *n = nodes.node; !err && n < nodes.node + nodes.n; n++)
-		if (!force && host_has_node(host, n->name, n->addr) &&
+		if (GUARD(HOST_HOLDS_NOTHING, !force) && host_has_node(host, n->name, n->addr) &&
 		    node_count_shards(n->name, all.at, all.n))
 			err = site_fail(s, -ERR_UNSAFE,
 					"node %s still holds replicas: run \"xbd node drain %s\" "
@@ -265,7 +266,9 @@ int members_remove(struct site *s, const char *name, bool force)
 		return site_fail(s, -EINVAL,
 				 "a host cannot remove itself: run this on another one");
 	if (host && !get_flag(host, "leaving"))
-		err = check_quorum_without(s, host) ?: force ? 0 : check_not_owner(s, host);
+		err = GUARD(HOST_SPARES_ETCD, check_quorum_without(s, host))
+			      ?: force ? 0
+				       : GUARD(HOST_SERVES_NOTHING, check_not_owner(s, host));
 	if (!err && host && !get_flag(host, "leaving"))
 		err = remove_nodes(s, host, force) ?: site_edit(s, mark_leaving, (void *)name);
 	return err ?: await_roster(s, is_rotated, name, STALL_MS, FORCE_REMEDY);

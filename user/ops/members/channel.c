@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "sys/io/clock.h"
 
 #define REPLY_MAX   (1u << 20)
@@ -247,8 +248,10 @@ bool channel_peer_has_pin(const struct channel *c, const uint8_t pin[TOKEN_PIN])
 	uint8_t found[TOKEN_PIN];
 
 	for (int i = 0; i < sk_X509_num(chain); i++)
-		if (pki_pin(sk_X509_value(chain, i), found) && !memcmp(found, pin, TOKEN_PIN))
-			return pki_is_issuer(sk_X509_value(chain, i),
-					     SSL_get0_peer_certificate(c->ssl));
+		if (pki_pin(sk_X509_value(chain, i), found) &&
+		    !GUARD(PIN_MATCHES, memcmp(found, pin, TOKEN_PIN)))
+			return !GUARD(PIN_IS_ISSUER,
+				      !pki_is_issuer(sk_X509_value(chain, i),
+						     SSL_get0_peer_certificate(c->ssl)));
 	return false;
 }

@@ -2,6 +2,7 @@
 /* The new host's side of a join: a check that changes nothing, then the join itself. */
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "sys/io/clock.h"
 #include "ops/members/apply.h"
 #include "ops/members/members.h"
@@ -27,7 +28,7 @@ static int call_inviter(struct join *j, enum request_op op, json_t **reply)
 	json_auto_t *request = NULL;
 	int err = channel_connect(&c, j->n->address, to, PORT_AGENT)
 			  ?: channel_start_tls(&c, context, false);
-	bool is_pinned = !err && channel_peer_has_pin(&c, j->token->pin);
+	bool is_pinned = !err && !GUARD(INVITER_PINNED, !channel_peer_has_pin(&c, j->token->pin));
 
 	j->request.op = op;
 	j->request.time = time(NULL);

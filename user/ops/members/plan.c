@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/members/plan.h"
 
+#include "base/guard.h"
+
 #define FOR_PLAN(h, in) for (const struct plan_host *h = (in)->at; h < (in)->at + (in)->n; h++)
 
 struct census {
@@ -48,7 +50,7 @@ static struct plan_step unseat_voter(const struct plan_input *in, const struct c
 {
 	if (c->voters == 1)
 		return step(in, PLAN_AWAIT_SUCCESSOR, h);
-	if (2 * (c->healthy - h->healthy) > c->voters - 1)
+	if (!GUARD(UNSEAT_KEEPS_QUORUM, 2 * (c->healthy - h->healthy) <= c->voters - 1))
 		return step(in, PLAN_UNSEAT, h);
 	return step(in, PLAN_AWAIT_ETCD, c->down);
 }

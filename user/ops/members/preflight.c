@@ -8,6 +8,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "control/meta/http.h"
 #include "control/query/daemons.h"
 #include "sys/io/clock.h"
@@ -102,7 +103,7 @@ static int check_content(struct site *s, struct newcomer *n, unsigned i, int fd,
 			return 0;
 		snprintf(what, sizeof(what), "a store of another cluster");
 	}
-	if (found && !n->force)
+	if (GUARD(JOIN_DISK_EMPTY, found && !n->force))
 		return site_fail(s, -ERR_UNSAFE,
 				 "%s already contains %s; use --force to overwrite it and destroy "
 				 "its data",
@@ -138,7 +139,7 @@ static int check_disk(struct site *s, struct newcomer *n, unsigned i,
 	int fd, err;
 
 	for (unsigned k = 0; k < i; k++)
-		if (is_same_disk(n->disks[k], path))
+		if (GUARD(JOIN_DISKS_DISTINCT, is_same_disk(n->disks[k], path)))
 			return site_fail(s, -EINVAL, "%s and %s are the same disk", n->disks[k],
 					 path);
 	if (stat(path, &st) && errno == ENOENT)

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/guard.h"
+
 #define TIME_MAX ((json_int_t)1 << 40)
 
 const char *const role_names[ROLE_END] = {"client", "storage", "witness"};
@@ -99,12 +101,12 @@ static int check_names(const json_t *roster, const struct request *r, const stru
 	const json_t *there = roster_find(roster, "address", a->address);
 	const char *role = get_text(known, "role");
 
-	if (known && known != named)
+	if (GUARD(HOST_KEEPS_NAME, known && known != named))
 		return text_why(why, size, -XBD_EEXISTS,
 				"this host has the identity of host %s: restore that name; on a "
 				"cloned machine, delete " CONF_CLUSTER_DIR,
 				get_text(known, "name"));
-	if (there && there != named)
+	if (GUARD(HOST_ADDRESS_FREE, there && there != named))
 		return text_why(why, size, -XBD_EEXISTS,
 				"%s is the address of host %s: use that name, or run \"xbd cluster "
 				"remove %s\" first",
@@ -113,11 +115,11 @@ static int check_names(const json_t *roster, const struct request *r, const stru
 		return text_why(why, size, -EAGAIN,
 				"host %s is being removed: join again when that is finished",
 				r->name);
-	if (named && named != there && a->namesake_responds)
+	if (named && named != there && GUARD(NAMESAKE_IS_GONE, a->namesake_responds))
 		return text_why(why, size, -XBD_EEXISTS,
 				"a host named %s is running at %s: change this host's name",
 				r->name, get_text(named, "address"));
-	if (named && named != there && !r->replace)
+	if (named && named != there && GUARD(HOST_REPLACE_IS_ASKED, !r->replace))
 		return text_why(
 			why, size, -XBD_EEXISTS,
 			"the cluster has a host named %s at %s: change this host's name, or "

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "control/query/nodes.h"
 #include "sys/io/clock.h"
 
@@ -32,7 +33,7 @@ static int reply_status(struct caller *c, json_t *reply)
 
 	if (is_settled)
 		SET_FIELDS(reply, "{s:I}", "version", get_number(s->roster, "version"));
-	if (!roster_find(s->roster, "key", c->key)) {
+	if (GUARD(STRANGER_GETS_NO_ROSTER, !roster_find(s->roster, "key", c->key))) {
 		SET_FIELDS(reply, "{s:b}", "stranger", true);
 		return 0;
 	}
@@ -177,7 +178,7 @@ static int serve_join(struct caller *c, json_t *reply)
 	c->applicant =
 		(struct applicant){c->address, c->key, time(NULL), MTU_MIN, is_namesake_running(c)};
 	(void)route_query(c->address, own, &c->applicant.mtu);
-	return site_edit(s, admit, c) ?: reply_join(c, reply);
+	return GUARD(JOIN_ADMITTED, site_edit(s, admit, c)) ?: reply_join(c, reply);
 }
 
 static int serve_request(struct caller *c, json_t *reply)

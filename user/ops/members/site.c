@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/guard.h"
 #include "sys/config/paths.h"
 #include "control/meta/private.h"
 #include "sys/io/clock.h"
@@ -223,8 +224,9 @@ int site_refresh(struct site *s)
 
 	if (err || json_equal(roster, s->roster))
 		return err;
-	if (!is_same_cluster(roster, s->roster) ||
-	    get_number(roster, "version") < get_number(s->roster, "version"))
+	if (GUARD(ROSTER_CURRENT,
+		  !is_same_cluster(roster, s->roster) ||
+			  get_number(roster, "version") < get_number(s->roster, "version")))
 		return site_fail(
 			s, -ERR_METADATA_OUTDATED,
 			"etcd has lost the list of hosts, or has an outdated one: run \"xbd "
@@ -241,7 +243,7 @@ int site_publish(struct site *s, json_t *roster)
 
 	if (err)
 		return err;
-	if (get_number(stored, "version") > version)
+	if (GUARD(ROSTER_UNCHANGED, get_number(stored, "version") > version))
 		return site_fail(s, -XBD_ESTALE, "another host has changed the roster: try again");
 	SET_FIELDS(roster, "{s:I}", "version", version + 1);
 	XBD_ASSERT(roster_is_valid(roster));
@@ -297,7 +299,7 @@ static void *ask_agent(void *arg)
 
 	if (!channel_connect(&c, NULL, get_text(q->host, "address"), PORT_AGENT) &&
 	    !channel_start_tls(&c, q->context, false) &&
-	    !strcmp(channel_peer_key(&c, key), get_text(q->host, "key")))
+	    !GUARD(AGENT_KEY, strcmp(channel_peer_key(&c, key), get_text(q->host, "key"))))
 		(void)channel_call(&c, q->request, &q->reply);
 	channel_close(&c);
 	return NULL;
@@ -346,7 +348,7 @@ int site_adopt_newest(struct site *s, json_t *replies)
 		if (get_flag(reply, "stranger") && get_number(reply, "version") > without_us)
 			without_us = get_number(reply, "version");
 	}
-	if (without_us > get_number(newest, "version"))
+	if (GUARD(ROSTER_HAS_HOST, without_us > get_number(newest, "version")))
 		return site_fail(s, -ERR_NOT_MANAGED, WHY_REMOVED);
 	return newest == s->roster ? 0 : site_adopt(s, newest);
 }

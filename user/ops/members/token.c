@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/guard.h"
 
 /* The text is base64url of: pin, secret, address, checksum. Both lengths need no padding. */
 #define HEAD	  (TOKEN_PIN + TOKEN_SECRET)
@@ -97,12 +98,12 @@ int token_use(json_t *roster, const uint8_t secret[TOKEN_SECRET], int64_t now, c
 
 	hash_secret(secret, hash);
 	FOR_ITEMS (t, json_object_get(roster, "tokens")) {
-		if (strcmp(get_text(t, "hash"), hash))
+		if (GUARD(TOKEN_SECRET_MATCHES, strcmp(get_text(t, "hash"), hash)))
 			continue;
-		if (get_number(t, "expires") <= now)
+		if (GUARD(TOKEN_UNEXPIRED, get_number(t, "expires") <= now))
 			return text_why(why, why_size, -EKEYREJECTED,
 					"the token has expired" REMEDY);
-		if (get_number(t, "uses") <= 0)
+		if (GUARD(TOKEN_UNSPENT, get_number(t, "uses") <= 0))
 			return text_why(why, why_size, -EKEYREJECTED,
 					"the token is used up" REMEDY);
 		SET_FIELDS(t, "{s:I}", "uses", get_number(t, "uses") - 1);

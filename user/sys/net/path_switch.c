@@ -7,6 +7,7 @@
 
 #include "base/container.h"
 #include "base/crc32c.h"
+#include "base/guard.h"
 #include "base/uuid.h"
 #include "sys/io/netlink.h"
 #include "sys/net/offload/offload.h"
@@ -267,7 +268,8 @@ static void take_probe(struct net *n, struct peer_paths *pp, const struct xbd_ms
 		r.daemon = (XBD_BOOT(info.boot, m->h.ver2) ^
 			    (uint64_t)crc32c(0, &info.store, sizeof(info.store)) << 16)
 				   ?: 1;
-		r.has_other_store = !uuid_zero(&pp->store) && !uuid_equal(&pp->store, &info.store);
+		r.has_other_store = !uuid_zero(&pp->store) &&
+				    GUARD(PATH_STORE, !uuid_equal(&pp->store, &info.store));
 	}
 	path_take_reply(&pp->choice, now, &r);
 }
@@ -287,7 +289,7 @@ bool path_switch_take_unusual(struct net *n, struct xbd_msg *m, uint8_t socket)
 	}
 	if (path_switch_is_reply(m->h.type))
 		path_note_reply(&pp->choice, path);
-	return pp->choice.address[path.address].is_foreign;
+	return GUARD(PATH_OF_NODE, pp->choice.address[path.address].is_foreign);
 }
 
 void net_note_loss(struct net *n, uint32_t peer)

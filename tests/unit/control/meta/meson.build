@@ -22,3 +22,5 @@ test('meta-revision', executable('test_meta_revision', 'test_revision.c', includ
     dependencies: [meta, dep_cmocka]), suite: 'unit')
 test('meta-unknown-fields', find_program('commands_keep_unknown_fields'), args: [xbd, xbdd], suite: slow_unit,
     timeout: 120)
+test('meta-etcd-lock', executable('test_meta_etcd_lock', 'test_etcd_lock.c', include_directories: inc,
+    link_args: '-Wl,--wrap=etcd_client_call', dependencies: [meta, dep_cmocka]), suite: 'unit')

@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# Guards that need no cluster. Their unit tests are linked again, with the files that can switch them off.
+fails_without = find_program('fails_without.sh')
+foreach t : [
+    {'test': 'control/admin/test_admin', 'files': ['control/admin/server'], 'with': [admin, io],
+        'needs': 'SOCKET_PRIVATE SOCKET_NOT_SERVED'},
+    {'test': 'control/meta/test_meta', 'files': ['control/meta/file'], 'with': meta,
+        'needs': 'FILE_CHECKSUM FILE_VERSION'},
+    {'test': 'control/meta/test_copy', 'files': ['control/meta/copy', 'control/meta/file'], 'with': meta,
+        'link': '-Wl,--wrap=meta_cluster_get', 'needs': 'COPY_KEEPS_TARGET FILE_FROZEN'},
+    {'test': 'control/meta/test_etcd_lock', 'files': ['control/meta/etcd_lock'], 'with': meta,
+        'link': '-Wl,--wrap=etcd_client_call', 'needs': 'ETCD_LEASE_LOST ETCD_LOCK_TAKEN'},
+    {'test': 'control/query/test_copies', 'files': ['control/query/copies'], 'with': ops,
+        'needs': 'FREE_NOT_OWNED FREE_MAJORITY FREE_QUIET'},
+    {'test': 'ops/host/test_inventory', 'files': ['ops/host/disks'], 'with': host, 'needs': 'DISK_UNUSED'},
+    {'test': 'ops/members/test_admission', 'files': ['ops/members/request', 'ops/members/token'], 'with': members,
+        'needs': 'TOKEN_SECRET_MATCHES TOKEN_UNEXPIRED TOKEN_UNSPENT HOST_KEEPS_NAME HOST_ADDRESS_FREE ' +
+            'NAMESAKE_IS_GONE HOST_REPLACE_IS_ASKED'},
+    {'test': 'ops/members/test_plan', 'files': ['ops/members/plan'], 'with': members, 'needs': 'UNSEAT_KEEPS_QUORUM'},
+    {'test': 'ops/members/test_trust', 'with': members, 'link': members_trust_mocks,
+        'files': ['ops/host/content', 'ops/members/change', 'ops/members/channel', 'ops/members/join',
+            'ops/members/preflight', 'ops/members/server', 'ops/members/site'],
+        'needs': 'PIN_IS_ISSUER PIN_MATCHES INVITER_PINNED AGENT_KEY STRANGER_GETS_NO_ROSTER JOIN_ADMITTED ' +
+            'ROSTER_CURRENT ROSTER_UNCHANGED ROSTER_HAS_HOST HOST_SPARES_ETCD HOST_SERVES_NOTHING ' +
+            'HOST_HOLDS_NOTHING JOIN_DISK_EMPTY JOIN_DISKS_DISTINCT DISK_WITHOUT_SIGNATURE DISK_WITHOUT_DATA'},
+    {'test': 'sys/net/test_path_switch', 'files': ['sys/net/path_switch'], 'with': net,
+        'needs': 'PATH_OF_NODE PATH_STORE'},
+]
+    guarded_files = ['guard_switch.c']
+    foreach file : t['files']
+        guarded_files += user_dir / file + '.c'
+    endforeach
+    guarded_test = executable(t['test'].underscorify(), '../../unit' / t['test'] + '.c',
+        objects: switched.extract_objects(guarded_files), link_args: t.get('link', []),
+        include_directories: inc, dependencies: [t['with'], dep_cmocka])
+    test('guards of ' + t['test'], fails_without, args: [t['needs'], guarded_test], suite: 'unit', timeout: 120)
+endforeach

@@ -269,7 +269,7 @@ static int suspend_deletions(struct cluster *cl, struct meta_volume *v)
 	}
 	for (uint32_t i = 0; i < v->nshards; i++) {
 		meta_shard_record(v, i, &rec);
-		v->replicas = (uint32_t)max_u64(v->replicas, rec.n);
+		v->replicas = (uint32_t)max_u64(v->replicas, GUARD(REBUILD_KEEPS_COUNT, rec.n));
 	}
 	err = v->schedules.n || v->replicas != replicas ? meta_volume_put(cl->meta, v) : 0;
 	return cluster_result(cl, err);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/volume/shards.h"
 
+#include "base/guard.h"
 #include "engine/core/record.h"
 
 #define RETIRE_TIMEOUT_MS 10000 /* dropping many blocks takes a store longer */
@@ -276,8 +277,9 @@ int shards_drop(struct cluster *cl, const struct meta_volume *v, const struct me
 	struct requests r = {cl, v, &(struct nodes){&n, 1, &live}};
 	struct ask a = {cl, RETIRE_TIMEOUT_MS, take_reply, &r};
 	/* a member of the shards may have this address by now */
-	int err = node_query(cl, node, &live.info) ?: node_check_store(cl, node, &live.info);
+	int err = node_query(cl, node, &live.info);
 
+	err = err ?: GUARD(DROP_SAME_STORE, node_check_store(cl, node, &live.info));
 	for (uint32_t s = 0; s < v->nshards && !err && !live.err; s++)
 		if (which[s])
 			add_retire(&a, s, 0);

@@ -61,7 +61,8 @@ test('control plane simulator, mirror', by_length,
 foreach name : ['clones', 'create', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes', 'owners',
         'rename', 'restore', 'snapshots', 'streams']
     test('control plane scenarios, ' + name, by_length,
-        args: [control_sim, '--play', '--seeds', '1|10', files('scenarios' / name + '.scn')], suite: 'sim', timeout: 900)
+        args: [control_sim, '--play', '--seeds', '1|10', files('scenarios' / name + '.scn')],
+        suite: ['sim', 'quick'], timeout: 900)
 endforeach
 test('control plane guards have tests', find_program('guards_have_tests.sh'), args: meson.project_source_root(),
     suite: 'unit')

@@ -117,6 +117,8 @@ def measure(label: str, tree: str, transport: str, options: argparse.Namespace) 
                           *(",".join(map(str, WORKLOADS[w])) for w in options.workload)]
     for host in reversed(commands):
         lab.run("kill", host)
+    for node in NODES:  # on the virtual clock, XDP would report the daemon as hung to the first MTU probe
+        lab.run("xbd", node, "detach")
     run_in_step(lab, state, commands)
     costs = {}
     for n, workload in enumerate(options.workload, 1):

@@ -2,14 +2,21 @@
 # BPF programs. Each is compiled by clang and comes to its loader as a generated header,
 # NAME.skel.h; no file is needed at run time.
 clang = find_program('clang')
-bpftool = find_program('bpftool', '/usr/sbin/bpftool')
+bpftool_search = run_command('../scripts/find-bpftool', check: false)
+if bpftool_search.returncode() != 0
+    error(bpftool_search.stderr().strip())
+endif
+bpftool = find_program(bpftool_search.stdout().strip())
 multiarch = run_command(cc.cmd_array(), '-print-multiarch', check: false).stdout().strip()
 if multiarch == '' # clang 19 does not know the option
     multiarch = host_machine.cpu_family() + '-linux-gnu'
 endif
 bpf_command = [clang, '-target', 'bpf', '-mcpu=v3', '-O2', '-g', '-Wall', '-Wextra', '-Wno-unused-parameter',
-    '-Wno-missing-field-initializers', '-Wno-address-of-packed-member', '-Werror',
+    '-Wno-missing-field-initializers', '-Wno-address-of-packed-member',
     '-I' + meson.project_source_root(), '-I' + meson.current_source_dir()]
+if get_option('werror')
+    bpf_command += '-Werror'
+endif
 bpf_command += '-I' + meson.get_external_property('sys_root', '') + '/usr/include/' + multiarch
 # For programs that look into processes: how this machine's registers are called.
 bpf_arch = {'x86_64': 'x86', 'aarch64': 'arm64', 'riscv64': 'riscv'}.get(host_machine.cpu_family(), 'unknown')

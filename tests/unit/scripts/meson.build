@@ -13,3 +13,5 @@ test('scripts-releases_skip_without_history', find_program('releases_skip_withou
 test('scripts-timed_runs_starve_no_test', find_program('timed_runs_starve_no_test.py'), suite: ['unit', 'scripts'])
 test('scripts-every_test_can_be_planned', find_program('every_test_can_be_planned.py'),
     args: [meson.project_build_root()], suite: ['unit', 'scripts'])
+test('scripts-deps_find_a_bpftool_that_runs', find_program('deps_find_a_bpftool_that_runs.sh'),
+    suite: ['unit', 'scripts'])

@@ -15,3 +15,5 @@ test('scripts-every_test_can_be_planned', find_program('every_test_can_be_planne
     args: [meson.project_build_root()], suite: ['unit', 'scripts'])
 test('scripts-deps_find_a_bpftool_that_runs', find_program('deps_find_a_bpftool_that_runs.sh'),
     suite: ['unit', 'scripts'])
+test('scripts-archives_have_their_commits_version', find_program('archives_have_their_commits_version.sh'),
+    suite: ['unit', 'scripts'])

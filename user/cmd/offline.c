@@ -63,7 +63,7 @@ int offline_open_disk(struct offline *o, const char *path, bool look, const char
 	err = loop_init(&o->loop, 64, 8);
 	if (err)
 		return SET_WHY(o->why, system_error(err), "cannot set up io_uring: %s",
-			       xbd_strerror(err));
+			       loop_why(err) ?: xbd_strerror(err));
 	err = (look ? io_disk_open_read : io_disk_open)(&o->disk, &o->loop, path, why);
 	return err == -EINVAL ? err : file_error(err); /* -EINVAL: no disk, or an unsuitable one */
 }

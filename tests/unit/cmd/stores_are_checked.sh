@@ -73,4 +73,12 @@ for copy in 0 1 2; do
 	damage $((copy * 256 * 1024 + 50))
 done
 check 8 'no two of the four superblocks agree'
+
+# LeakSanitizer does not work under strace.
+if ASAN_OPTIONS=detect_leaks=0 strace -o /dev/null -e inject=io_uring_setup:error=EPERM \
+	"$xbd" store format "$dir/new" --size 64M 2>"$dir/out" || ! grep -q kernel.io_uring_disabled "$dir/out" ||
+	[ -e "$dir/new" ]; then
+	echo "FAIL: without io_uring, store format must name the remedy and leave no file: $(cat "$dir/out")"
+	bad=1
+fi
 exit $bad

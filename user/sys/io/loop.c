@@ -393,7 +393,8 @@ int loop_turn(struct loop *l, bool may_sleep)
 const char *loop_why(int err)
 {
 	if (err == -EPERM)
-		return "not permitted: see sysctl kernel.io_uring_disabled";
+		return "not permitted: see sysctl kernel.io_uring_disabled, or a container's "
+		       "seccomp filter";
 	return err == -ENOSYS ? "not supported by this kernel: Linux 6.1 or later is required"
 			      : NULL;
 }

@@ -133,6 +133,16 @@ static json_t *list_usable(struct cli *c, const struct cluster_view *w, struct p
 	return list;
 }
 
+/* Null if the cluster's record cannot be read, as before its first node. */
+static json_t *cluster_json(struct cli *c)
+{
+	struct meta_cluster cluster;
+
+	if (!c->line.json || meta_cluster_get(c->cluster.meta, &cluster))
+		return json_null();
+	return json_string(UUID_TEXT(&cluster.uuid));
+}
+
 int cmd_df(struct cli *c)
 {
 	const char *among = cmd_opt(&c->line, "nodes");
@@ -150,6 +160,7 @@ int cmd_df(struct cli *c)
 		list_nodes(c, &w, result);
 		json_object_set_new(result, "volumes", list_volumes(c, &w));
 		json_object_set_new(result, "usable", list_usable(c, &w, stores));
+		json_object_set_new(result, "cluster", cluster_json(c));
 		err = cli_json(c, result);
 	}
 	free(stores);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # perl -T call.pl API-VERSION METHOD JSON-ARGUMENTS: prints the method's results, or its error, as JSON.
+# An argument {"<": PATH} or {">": PATH} is passed as an open file.
 use v5.36;
 use JSON qw(decode_json encode_json);
 use PVE::Storage::Custom::XbdPlugin;
@@ -10,5 +11,12 @@ $Xbd::Host::FILE_DIR = "$ENV{PVE_DIR}/files";
 
 sub PVE::Storage::APIVER () { return 0 + $version }
 
-my @results = eval { PVE::Storage::Custom::XbdPlugin->$method(decode_json($arguments)->@*) };
+sub open_if_file ($argument) {
+    my ($mode) = grep { ref $argument eq 'HASH' && $argument->{$_} } qw(< >) or return $argument;
+    open(my $fh, $mode, $argument->{$mode}) or die "$argument->{$mode}: $!\n";
+    return $fh;
+}
+
+my @arguments = map { open_if_file($_) } decode_json($arguments)->@*;
+my @results = eval { PVE::Storage::Custom::XbdPlugin->$method(@arguments) };
 print encode_json({ error => $@, results => \@results });

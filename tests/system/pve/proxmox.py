@@ -19,6 +19,12 @@ def expect(got, wanted, what):
         sys.exit(f"FAIL: {what}: {got!r}, expected {wanted!r}")
 
 
+def finish(call):
+    output, errors = call.communicate()
+    expect(errors, "", f"stray output of {call.args[-2]}")
+    return json.loads(output)
+
+
 class Host:
     def __init__(self, directory, storage="tank", settings=None, release=None):
         self.directory, self.storage, self.settings = directory, storage, settings or {}
@@ -31,11 +37,13 @@ class Host:
     def run(self, *words):
         return subprocess.run(words, env=self.env, check=True, stdout=subprocess.PIPE, text=True).stdout
 
+    def start(self, method, *arguments, api=15):
+        return subprocess.Popen(["perl", "-T", f"-I{HERE}", f"-I{self.plugin}", f"{HERE}/call.pl", str(api), method,
+                                 json.dumps(arguments)], env=self.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                                text=True)
+
     def call_raw(self, method, *arguments, api=15):
-        done = subprocess.run(["perl", "-T", f"-I{HERE}", f"-I{self.plugin}", f"{HERE}/call.pl", str(api),
-                               method, json.dumps(arguments)], env=self.env, capture_output=True, text=True, check=False)
-        expect(done.stderr, "", f"stray output of {method}")
-        return json.loads(done.stdout)
+        return finish(self.start(method, *arguments, api=api))
 
     def attempt(self, method, *arguments):
         if method == "path":

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 
 from proxmox import HERE, Guest, Host, expect
 from qemu_machine import Qemu, wait_until
+from transfers import Transfers
 
 MIB = 1 << 20
 directory = sys.argv[1]
@@ -296,7 +297,7 @@ def tpm_state():
 
 try:
     for scenario in sys.argv[2:]:
-        globals()[scenario]()
+        (globals().get(scenario) or getattr(Transfers(directory, one, two), scenario))()
         expect(one.list_units() + two.list_units(), [], f"units after {scenario}")
         expect([volume["name"] for volume in json.loads(one.run("xbd", "--json", "df"))["volumes"]], ["vol0"],
                f"volumes after {scenario}")

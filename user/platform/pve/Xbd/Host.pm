@@ -11,7 +11,7 @@ use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
 
 use Xbd::Command qw(losetup query systemctl untaint wait_until xbd);
 
-use constant { STANDBYS_MAX => 16, DISCONNECT_TIMEOUT => 2, MOUNT_TIMEOUT => 10 };
+use constant { STANDBYS_MAX => 16, DISCONNECT_TIMEOUT => 2, MOUNT_TIMEOUT => 10, TAKEOVER_TIMEOUT => 15 };
 use constant { CLUSTER_TIMEOUT => 120, BOOT_TIMEOUT => 600 };
 
 my %IS_TEMPORARY = map { $_ => 1 } qw(METADATA_UNREACHABLE METADATA_UNCERTAIN NO_MAJORITY TIMEOUT LOCKED);
@@ -50,9 +50,13 @@ sub socket_path ($source) {
     return untaint(settings()->{run_dir} . "/$source.nbd");
 }
 
+sub name () {
+    return settings()->{export}{host} || hostname() =~ s/\..*//r;
+}
+
 # The latest hosts come first, so the source of a migration stays in a full list.
 my sub name_standby ($volume) {
-    my $host = settings()->{export}{host} || hostname() =~ s/\..*//r;
+    my $host = name();
     my @hosts = query('volume', 'standby', $volume)->{standbys}->@*;
     return if @hosts && $hosts[0] eq $host;
     my $list = join(',', head(STANDBYS_MAX, $host, grep { $_ ne $host } @hosts));
@@ -138,14 +142,26 @@ sub grow_device ($volume, $size) {
     return;
 }
 
+# A standby without clients gets its volume only if no other host has it.
+sub owns_unused ($volume) {
+    return wait_until(TAKEOVER_TIMEOUT, sub { query('status', $volume)->{shards} }) && !count_clients($volume);
+}
+
+sub stop ($source) {
+    return stop_unit(unit($source));
+}
+
+sub stop_if_unused ($source) {
+    wait_until(DISCONNECT_TIMEOUT, sub { !count_clients($source) }) or return 0;
+    stop($source);
+    return 1;
+}
+
+# Several tasks may read a snapshot; the last one stops it.
 sub deactivate ($source) {
     unmap($source);
-    if (wait_until(DISCONNECT_TIMEOUT, sub { !count_clients($source) })) {
-        stop_unit(unit($source));
-    } elsif (!is_snapshot($source)) { # several tasks may read a snapshot; the last one stops it
-        die "volume $source is in use: a program is connected to " . socket_path($source) . "\n";
-    }
-    return;
+    return if stop_if_unused($source) || is_snapshot($source);
+    die "volume $source is in use: a program is connected to " . socket_path($source) . "\n";
 }
 
 # Proxmox leaves snapshots active after it has copied them.

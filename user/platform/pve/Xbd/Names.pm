@@ -33,9 +33,19 @@ sub is_exact ($volname) {
     return substr($volname, -length(EXACT)) eq EXACT;
 }
 
-sub disk ($volname) {
-    return fit($volname, DISK_MAX) if !is_exact($volname);
-    return fit(substr($volname, 0, -length(EXACT)), DISK_MAX - length(EXACT)) . EXACT;
+my sub strip_exact ($volname) {
+    return is_exact($volname) ? substr($volname, 0, -length(EXACT)) : $volname;
+}
+
+sub disk ($volname, $needs_exact = 0) {
+    return fit($volname, DISK_MAX) if !$needs_exact && !is_exact($volname);
+    return fit(strip_exact($volname), DISK_MAX - length(EXACT)) . EXACT;
+}
+
+# The names that one disk can have, depending on its size and on whether its guest is a template.
+sub variants ($volname) {
+    my $rest = strip_exact($volname) =~ s/\A(?:vm|base)//r;
+    return map { (disk("$_$rest"), disk("$_$rest", 1)) } qw(vm base);
 }
 
 # Returns the guest's ID and whether the disk is a template's, or nothing if this is no disk's name.

@@ -7,7 +7,7 @@ use v5.36;
 
 use parent 'PVE::Storage::Plugin';
 
-use List::Util qw(min sum0);
+use List::Util qw(first min sum0);
 use POSIX qw(ceil);
 use PVE::Cluster;
 
@@ -15,8 +15,11 @@ use Xbd::Command qw(query xbd xbd_unlocked);
 use Xbd::Host;
 use Xbd::Names;
 use Xbd::Qemu;
+use Xbd::Stream;
+use Xbd::Transfer;
 
 use constant { API_MAX => 15, BLOCK_SIZE => 4096, SECTOR_SIZE => 512, REPLICAS => 3, LOCK_TIMEOUT => 60 };
+use constant STREAM_FORMAT => 'raw+size';
 
 # In seconds: as long as QEMU allows, so that a guest waits for an export as it does for a quorum.
 use constant RECONNECT_DELAY => 2**32 - 1;
@@ -102,11 +105,14 @@ my sub check_writable ($class, $volname) {
     return;
 }
 
+my sub list_names ($storeid, $scfg) {
+    my $prefix = Xbd::Names::prefix($storeid, $scfg);
+    return map { $_->{name} =~ /\A\Q$prefix\E(.+)\z/ } query('volume', 'list', '--brief')->{volumes}->@*;
+}
+
 # The inherited method lists all disks with their sizes, which slows parallel clones.
 sub find_free_diskname ($class, $storeid, $scfg, $vmid, @) {
-    my $prefix = Xbd::Names::prefix($storeid, $scfg);
-    my %taken = map { $_->{name} =~ /\A\Q$prefix\E(?:vm|base)-\Q$vmid\E-disk-([0-9]+)(?:\.|\z)/ ? ($1 => 1) : () }
-        query('volume', 'list', '--brief')->{volumes}->@*;
+    my %taken = map { /\A(?:vm|base)-\Q$vmid\E-disk-([0-9]+)(?:\.|\z)/ ? ($1 => 1) : () } list_names($storeid, $scfg);
     my $number = 0;
     $number++ while $taken{$number};
     return "vm-$vmid-disk-$number";
@@ -115,8 +121,7 @@ sub find_free_diskname ($class, $storeid, $scfg, $vmid, @) {
 my sub choose_name ($class, $storeid, $scfg, $vmid, $name, $is_exact) {
     $name = $class->find_free_diskname($storeid, $scfg, $vmid, 'raw') if !length $name;
     die "illegal name '$name': it must start with 'vm-$vmid-'\n" if $name !~ /\Avm-\Q$vmid\E-./s;
-    $name .= Xbd::Names::EXACT() if $is_exact && !Xbd::Names::is_exact($name);
-    return Xbd::Names::disk($name);
+    return Xbd::Names::disk($name, $is_exact);
 }
 
 sub path ($class, $scfg, $volname, $storeid, $snap = undef, @) {
@@ -170,22 +175,35 @@ sub status ($class, $storeid, $scfg, @) {
     return ($used + $free, $free, $used, 1);
 }
 
+# Storages with the same identity have the same disks.
+sub get_identity ($class, $scfg, $storeid, @) {
+    my $cluster = query('df')->{cluster} // die "cannot read the UUID of the xbd cluster: see \"xbd status\"\n";
+    return "$cluster/" . Xbd::Names::prefix($storeid, $scfg) =~ s/\.\z//r;
+}
+
 sub volume_size_info ($class, $scfg, $storeid, $volname, @) {
     my $info = query('volume', 'info', Xbd::Names::volume($storeid, $scfg, $volname));
     my ($size) = $info->{size} =~ /\A([0-9]+)\z/;
     return wantarray ? (int($size), 'raw', $info->{used} // 0, undef, $info->{created}) : int($size);
 }
 
+# QEMU mirrors only to a disk of the same size. Proxmox finds its other images by the name that it chose.
+my sub needs_exact_size ($name, $bytes) {
+    return round_up($bytes, 1) % BLOCK_SIZE && (!length $name || scalar($name =~ /-disk-[0-9]+(?:\.|\z)/));
+}
+
+my sub create_volume ($scfg, $volume, $size) {
+    my $replicas = $scfg->{'xbd-replicas'} // REPLICAS;
+    return xbd('volume', 'create', $volume, '--thin', '--size', $size, '--replicas', $replicas,
+        pass_options($scfg, 'nodes', $replicas == 2 ? 'witness' : ()));
+}
+
 sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @) {
     die "xbd stores only the format raw, not $format\n" if $format ne 'raw';
-    my $replicas = $scfg->{'xbd-replicas'} // REPLICAS;
-    # QEMU mirrors only to a disk of the same size. Proxmox finds its other images by the name that it chose.
-    my $is_exact = round_up($kib * 1024, 1) % BLOCK_SIZE && (!length $name || $name =~ /-disk-[0-9]+(?:\.|\z)/);
+    my $is_exact = needs_exact_size($name, $kib * 1024);
     return lock_guest($class, $storeid, $vmid, sub {
         my $disk = choose_name($class, $storeid, $scfg, $vmid, $name, $is_exact);
-        xbd('volume', 'create', Xbd::Names::volume($storeid, $scfg, $disk), '--thin',
-            '--size', round_up($kib * 1024, $is_exact), '--replicas', $replicas,
-            pass_options($scfg, 'nodes', $replicas == 2 ? 'witness' : ()));
+        create_volume($scfg, Xbd::Names::volume($storeid, $scfg, $disk), round_up($kib * 1024, $is_exact));
         return $disk;
     });
 }
@@ -293,6 +311,61 @@ sub volume_has_feature ($class, $scfg, $feature, $storeid, $volname, $snap = und
     );
     my $state = length $snap ? 'snap' : ($class->parse_volname($volname))[5] ? 'base' : 'current';
     return ($features{$feature} // {})->{$state};
+}
+
+sub volume_import_formats ($class, $scfg, $storeid, $volname, $snap = undef, $base = undef, $with_snapshots = 0, @) {
+    my ($vmid) = Xbd::Names::parse($volname);
+    return !defined $vmid || defined $base || $with_snapshots ? () : STREAM_FORMAT;
+}
+
+sub volume_export_formats ($class, @arguments) {
+    return $class->volume_import_formats(@arguments);
+}
+
+my sub check_stream ($format, $base, $with_snapshots) {
+    die "xbd transfers only the format ${\STREAM_FORMAT}, not $format\n" if $format ne STREAM_FORMAT;
+    die "the format $format holds neither snapshots nor increments: use \"xbd send\" for those\n"
+        if defined $base || $with_snapshots;
+    return;
+}
+
+sub volume_export ($class, $scfg, $storeid, $fh, $volname, $format, $snap = undef, $base = undef,
+    $with_snapshots = 0, @) {
+    check_stream($format, $base, $with_snapshots);
+    $class->parse_volname($volname);
+    Xbd::Transfer::export_disk($fh, Xbd::Names::source($storeid, $scfg, $volname, $snap));
+    return;
+}
+
+my sub choose_import_name ($class, $storeid, $scfg, $name, $is_exact, $allow_rename) {
+    my ($vmid, $is_base) = Xbd::Names::parse($name);
+    my %is_variant = map { $_ => 1 } Xbd::Names::variants($name);
+    if (my $taken = first { $is_variant{$_} } list_names($storeid, $scfg)) {
+        die "disk '$storeid:$taken' already exists: choose another name, or use --allow-rename\n" if !$allow_rename;
+        $name = $class->find_free_diskname($storeid, $scfg, $vmid, 'raw');
+        $name =~ s/\Avm-/base-/ if $is_base;
+    }
+    return Xbd::Names::disk($name, $is_exact);
+}
+
+# $snap only says which state of the source the stream has.
+sub volume_import ($class, $scfg, $storeid, $fh, $volname, $format, $snap = undef, $base = undef,
+    $with_snapshots = 0, $allow_rename = 0, @) {
+    check_stream($format, $base, $with_snapshots);
+    my ($vmid, $is_base) = ($class->parse_volname($volname))[2, 5];
+    choose_import_name($class, $storeid, $scfg, $volname, 0, $allow_rename); # to fail before the copy
+    my $size = Xbd::Stream::read_size($fh);
+    my $is_exact = needs_exact_size($volname, $size);
+    my $create = sub ($volume) { create_volume($scfg, $volume, round_up($size, $is_exact)) };
+    my $publish = sub ($volume) {
+        xbd('snapshot', 'create', "$volume\@" . Xbd::Names::TEMPLATE_SNAPSHOT()) if $is_base;
+        return lock_guest($class, $storeid, $vmid, sub {
+            my $disk = choose_import_name($class, $storeid, $scfg, $volname, $is_exact, $allow_rename);
+            xbd('volume', 'rename', $volume, Xbd::Names::volume($storeid, $scfg, $disk));
+            return "$storeid:$disk";
+        });
+    };
+    return Xbd::Transfer::import_disk($fh, $size, Xbd::Names::prefix($storeid, $scfg), $vmid, $create, $publish);
 }
 
 sub activate_storage (@) {

@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: BSD-2-Clause
+# Copies between an export's socket and Proxmox's format "raw+size": the size in 8 bytes, little-endian, then the data.
+package Xbd::Stream;
+
+use v5.36;
+
+use IO::Socket::UNIX;
+use List::Util qw(max min);
+
+use constant { CHUNK => 1 << 20, BLOCK => 4096, SECTOR => 512, DEPTH => 32, GIB => 1 << 30, SIZE_MAX => 1 << 52 };
+use constant { NBD_FIXED_NO_ZEROES => 3, NBD_OPT_EXPORT_NAME => 1, NBD_WRITE => 1, NBD_DISC => 2, NBD_FLUSH => 3 };
+use constant { NBD_REQUEST => 0x25609513, NBD_REPLY => 0x67446698 };
+
+# Returns fewer bytes only at the end.
+my sub read_bytes ($fh, $length, $what) {
+    my $data = '';
+    while (length $data < $length) {
+        my $count = sysread($fh, $data, $length - length $data, length $data);
+        next if !defined $count && $!{EINTR};
+        die "cannot read from $what: $!\n" if !defined $count;
+        last if !$count;
+    }
+    return $data;
+}
+
+my sub write_bytes ($fh, $data, $what) {
+    for (my $done = 0; $done < length $data;) {
+        my $count = syswrite($fh, $data, length($data) - $done, $done);
+        die "cannot write to $what: $!\n" if !defined $count && !$!{EINTR};
+        $done += $count // 0;
+    }
+    return;
+}
+
+# The format has no checksum and no end mark, so only its length shows that the sender has died.
+my sub read_chunks ($fh, $size, $what, $take) {
+    for (my $offset = 0; $offset < $size; $offset += CHUNK) {
+        my $wanted = min(CHUNK, $size - $offset);
+        my $data = read_bytes($fh, $wanted, $what);
+        die "$what ends after " . ($offset + length $data) . " of $size bytes\n" if length $data < $wanted;
+        $take->($offset, $data);
+    }
+    die "$what has more than the $size bytes that it announced\n" if length read_bytes($fh, 1, $what);
+    return;
+}
+
+my sub receive ($nbd, $length) {
+    my $data = read_bytes($nbd->{socket}, $length, "the disk's export");
+    die "the disk's export has closed the connection: see \"xbd status\"\n" if length $data < $length;
+    return $data;
+}
+
+my sub transmit ($nbd, $data) {
+    return write_bytes($nbd->{socket}, $data, "the disk's export");
+}
+
+my sub connect_nbd ($path) {
+    my $socket = IO::Socket::UNIX->new(Peer => $path) or die "cannot connect to $path: $!\n";
+    my $nbd = { socket => $socket, sent => 0, completed => 0 };
+    die "$path is no NBD server\n" if receive($nbd, 18) !~ /\ANBDMAGICIHAVEOPT/;
+    transmit($nbd, pack('N a8 N N', NBD_FIXED_NO_ZEROES, 'IHAVEOPT', NBD_OPT_EXPORT_NAME, 0));
+    $nbd->{size} = unpack('Q>', receive($nbd, 10));
+    return $nbd;
+}
+
+my sub submit ($nbd, $type, $offset = 0, $data = '') {
+    return transmit($nbd, pack('N n n Q> Q> N/a*', NBD_REQUEST, 0, $type, $nbd->{sent}++, $offset, $data));
+}
+
+my sub await_replies ($nbd, $may_remain) {
+    for (; $nbd->{sent} - $nbd->{completed} > $may_remain; $nbd->{completed}++) {
+        my ($magic, $error) = unpack('N N', receive($nbd, 16));
+        die "the disk's export has sent an invalid reply\n" if $magic != NBD_REPLY;
+        local $! = $error;
+        die "cannot write to the disk: $!; see \"xbd status\"\n" if $error;
+    }
+    return;
+}
+
+# Returns [offset, length] of each run of blocks that are not all zeroes.
+my sub find_runs ($data) {
+    state $zeroes = "\0" x BLOCK;
+    my @runs;
+    for (my $at = 0; $at < length $data; $at += BLOCK) {
+        next if substr($data, $at, BLOCK) eq $zeroes;
+        push @runs, [$at, 0] if !@runs || $runs[-1][0] + $runs[-1][1] < $at;
+        $runs[-1][1] += BLOCK;
+    }
+    return @runs;
+}
+
+sub read_size ($fh) {
+    my $size = unpack('Q<', read_bytes($fh, 8, 'the stream')) // die "the stream ends before the size of the disk\n";
+    die "the stream announces $size bytes, so its format is not raw+size: make it with \"pvesm export\"\n"
+        if !$size || $size > SIZE_MAX;
+    return $size;
+}
+
+# Follows read_size. The volume must be empty. nbdcopy would store a pipe's zeroes, and accept a truncated stream.
+sub copy_in ($fh, $size, $path) {
+    my $nbd = connect_nbd($path);
+    read_chunks($fh, $size, 'the stream', sub ($offset, $data) {
+        $data .= "\0" x (-length($data) % SECTOR);
+        for my $run (find_runs($data)) {
+            await_replies($nbd, DEPTH - 1);
+            submit($nbd, NBD_WRITE, $offset + $run->[0], substr($data, $run->[0], $run->[1]));
+        }
+    });
+    await_replies($nbd, 0);
+    submit($nbd, NBD_FLUSH);
+    await_replies($nbd, 0);
+    submit($nbd, NBD_DISC);
+    return;
+}
+
+# The size is the export's, because a snapshot may be smaller than its volume. nbdcopy does not read holes.
+sub copy_out ($path, $fh) {
+    my $nbd = connect_nbd($path); # while it is connected, no other task stops the export
+    my $size = $nbd->{size};
+    my $progress_step = GIB * max(1, int($size / GIB / 50));
+    my $pid = open(my $disk, '-|', 'nbdcopy', '--request-size=' . 4 * CHUNK, "nbd+unix:///?socket=$path", '-')
+        or die "cannot run nbdcopy: $!\n";
+    my $is_done = eval {
+        write_bytes($fh, pack('Q<', $size), 'the stream');
+        read_chunks($disk, $size, "the disk's data", sub ($offset, $data) {
+            write_bytes($fh, $data, 'the stream');
+            printf STDERR "exported %d of %.1f GiB\n", $offset / GIB, $size / GIB
+                if $offset && $offset % $progress_step == 0;
+        });
+        1;
+    };
+    my $error = $@;
+    kill('KILL', $pid) if !$is_done; # it may be waiting for the nodes
+    close($disk) or $error ||= "nbdcopy has failed\n";
+    die $error if $error;
+    submit($nbd, NBD_DISC);
+    return;
+}
+
+1;

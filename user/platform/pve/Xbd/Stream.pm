@@ -7,7 +7,7 @@ use v5.36;
 use IO::Socket::UNIX;
 use List::Util qw(max min);
 
-use constant { CHUNK => 1 << 20, BLOCK => 4096, SECTOR => 512, DEPTH => 32, GIB => 1 << 30, SIZE_MAX => 1 << 52 };
+use constant { CHUNK => 1 << 20, BLOCK => 4096, SECTOR => 512, DEPTH => 32, GIB => 1 << 30, SIZE_MAX => 1 << 47 };
 use constant { NBD_FIXED_NO_ZEROES => 3, NBD_OPT_EXPORT_NAME => 1, NBD_WRITE => 1, NBD_DISC => 2, NBD_FLUSH => 3 };
 use constant { NBD_REQUEST => 0x25609513, NBD_REPLY => 0x67446698 };
 
@@ -89,9 +89,10 @@ my sub find_runs ($data) {
     return @runs;
 }
 
+# A file of another format may seem to announce petabytes, whose shards would fill the tables of all stores.
 sub read_size ($fh) {
     my $size = unpack('Q<', read_bytes($fh, 8, 'the stream')) // die "the stream ends before the size of the disk\n";
-    die "the stream announces $size bytes, so its format is not raw+size: make it with \"pvesm export\"\n"
+    die "the stream announces $size bytes: it is not raw+size, or above 128 TiB; make it with \"pvesm export\"\n"
         if !$size || $size > SIZE_MAX;
     return $size;
 }

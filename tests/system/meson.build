@@ -141,7 +141,7 @@ system_tests = [
     ['full', 300, [], 'proxmox_imports_disks',
         'proxmox_uses_the_plugin', ['identity', 'bad_streams', 'import_names', 'interrupted_imports']],
     ['full', 300, [], 'proxmox_exports_disks',
-        'proxmox_uses_the_plugin', ['export_in_use', 'interrupted_exports', 'encrypted_disk', 'full_stores']],
+        'proxmox_uses_the_plugin', ['export_in_use', 'interrupted_exports', 'encrypted_disk', 'many_shards', 'full_stores']],
     ['full', 300, [], 'proxmox_guests_migrate', 'proxmox_uses_the_plugin', ['migration', 'tpm_state', 'odd_sizes']],
     ['full', 300, ['alone'], 'volumes_share_a_disk'],
     ['default', 300, [], 'rate_limits_hold'],

@@ -216,6 +216,17 @@ class Transfers:
         expect(self.list_snapshots(), [], "snapshots")
         self.one.call("free_image", DISK)
 
+    def many_shards(self):
+        size = 481 * 128 * MIB
+        self.xbd("volume", "create", f"tank.{DISK}", "--size", str(size), "--shard-size", "128M", "--thin", "--replicas", "1")
+        self.one.io(DISK, "write -q -P 1 0 1M")
+        call, pipe = self.begin_export(self.one, size)
+        with pipe:
+            expect(self.list_snapshots(), [], "snapshots")
+            expect(pipe.read(2 * MIB) == b"\1" * MIB + bytes(MIB), True, "the start of the stream is right")
+        expect_error(call, "Broken pipe")
+        self.one.call("free_image", DISK)
+
     def full_stores(self):
         self.one.settings = {"xbd-replicas": 1, "xbd-nodes": "node1"}
         self.load(DISK, DATA)

@@ -91,11 +91,11 @@ my sub export_volume ($fh, $volume) {
     return run_and_clean_up(sub {
         return export_source($fh, $snapshot) if eval { xbd_unlocked('snapshot', 'create', $snapshot) };
         my $refusal = $@;
-        die $refusal if $Xbd::Command::error_code ne 'NO_SPACE';
-        # Nearly full stores take no snapshot, and are a good reason to move a disk away.
+        die $refusal if $Xbd::Command::error_code !~ /\A(?:NO_SPACE|TOO_MANY)\z/;
+        # Nearly full stores take no snapshot, and neither do very large disks.
         return export_source($fh, $volume, sub {
             Xbd::Host::owns_unused($volume)
-                or die "$volume is in use: stop its guest, or make room for a snapshot: $refusal";
+                or die "$volume is in use: stop its guest, because it cannot get a snapshot: $refusal";
         });
     }, "the snapshot $snapshot", $clean_up);
 }

@@ -12,9 +12,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
+
 #define LIBRARY	     "libcurl.so.4"
 #define ANSWER_MAX   (64u << 20)
-#define CONNECT_MS   2000L
+#define CONNECT_MS   2000u
 #define POLL_MS	     60000u
 #define KEEP_ALIVE_S 30L
 
@@ -117,7 +119,6 @@ static int make_handle(struct slot *s, const struct conf_etcd *tls)
 	curl.easy_setopt(s->easy, CURLOPT_NOSIGNAL, 1L);
 	curl.easy_setopt(s->easy, CURLOPT_PROXY, ""); /* whatever the environment says */
 	curl.easy_setopt(s->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-	curl.easy_setopt(s->easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
 	curl.easy_setopt(s->easy, CURLOPT_TCP_KEEPALIVE, 1L);
 	curl.easy_setopt(s->easy, CURLOPT_TCP_KEEPIDLE, KEEP_ALIVE_S);
 	curl.easy_setopt(s->easy, CURLOPT_TCP_KEEPINTVL, KEEP_ALIVE_S);
@@ -212,6 +213,13 @@ static int set_headers(struct slot *s, const struct http_request *r)
 	return err;
 }
 
+/* It includes the TLS handshake. With a fixed limit, retries would keep a busy server overloaded.
+ */
+static long choose_connect_ms(const struct http_request *r)
+{
+	return (long)max_u64(r->timeout_ms / 2, CONNECT_MS);
+}
+
 int http_begin(struct http *h, const struct http_request *r)
 {
 	struct slot *s = &h->slot[r->slot];
@@ -229,6 +237,7 @@ int http_begin(struct http *h, const struct http_request *r)
 	if (set_headers(s, r) || curl.easy_setopt(s->easy, CURLOPT_URL, r->url) ||
 	    curl.easy_setopt(s->easy, CURLOPT_COPYPOSTFIELDS, r->body) ||
 	    curl.easy_setopt(s->easy, CURLOPT_TIMEOUT_MS, (long)r->timeout_ms) ||
+	    curl.easy_setopt(s->easy, CURLOPT_CONNECTTIMEOUT_MS, choose_connect_ms(r)) ||
 	    curl.easy_setopt(s->easy, CURLOPT_FRESH_CONNECT, (long)r->at_most_once) ||
 	    curl.easy_setopt(s->easy, CURLOPT_FORBID_REUSE, (long)r->at_most_once) ||
 	    curl.multi_add_handle(h->multi, s->easy))

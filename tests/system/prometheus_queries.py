@@ -14,6 +14,8 @@ import urllib.request
 from typing import Any
 
 URL, WHAT, ARGUMENT = sys.argv[1:]
+# Only a managed cluster has these; every_host_gives_the_same_health checks them.
+MANAGED_METRICS = {"xbd_host_up", "xbd_host_disk_dead"}
 
 
 def ask(path: str, **query: str) -> Any:
@@ -49,7 +51,7 @@ def check_alerts(path: str) -> list[str]:
     with open(path, encoding="utf-8") as f:
         used = set(re.findall(r"\bxbd_\w+", " ".join(re.findall(r"^ +expr: (.*)$", f.read(), re.M))))
     print(f"{len(used)} metrics in the alerts")
-    return [f"no metric {name}" for name in sorted(used - known)]
+    return [f"no metric {name}" for name in sorted(used - known - MANAGED_METRICS)]
 
 
 if WHAT == "value":

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
+#include "base/guard.h"
 #include "cmd/cli.h"
 #include "control/commit/commit.h"
 #include "control/query/look_up.h"
@@ -26,6 +27,7 @@ struct start {
 	struct volume_plan plan;
 	bool waits, stands_by;
 	const char *lost; /* nodes whose disks are gone for good */
+	uint32_t free_epoch;
 	struct waiting waiting;
 	struct notice *notice;
 	char reported[CLUSTER_WHY_MAX];
@@ -156,6 +158,7 @@ static int await_plan(struct start *s, unsigned timeout_ms)
 		else
 			await_change(s, err);
 	}
+	s->free_epoch = o.opener == OPENER_WAITING && !s->lost ? o.epoch : 0;
 	export_report_wait(&s->waiting, true, NULL);
 	notice_free(s->notice);
 	s->notice = NULL;
@@ -186,12 +189,25 @@ static int export_once(struct start *s, unsigned timeout_ms)
 
 	cluster_close(&c->cluster);
 	args.volume.stands_by = s->stands_by;
+	args.volume.free_epoch = GUARD(WAITING_YIELDS, s->free_epoch);
 	args.volume.read_only |= cmd_opt(&c->line, "read-only") != NULL;
 	if (s->waits && !cmd_opt(&c->line, "standby"))
 		args.volume.silence_ms = TAKE_OVER_SILENCE_MS;
 	if (s->lost) /* holds once: a standby looks the volume up again */
 		args.volume.digest = 0;
 	return err ?: export_run(&args);
+}
+
+/* Waiting exports on several hosts find the volume free at the same time. */
+static int export_in_turn(struct start *s, unsigned timeout_ms, const sigset_t *signals)
+{
+	int err;
+
+	do {
+		sigprocmask(SIG_SETMASK, signals, NULL); /* no loop takes them while it waits */
+		err = export_once(s, timeout_ms);
+	} while (err == -ERESTART);
+	return err;
 }
 
 static int check_options(struct cli *c)
@@ -232,11 +248,9 @@ int cmd_export(struct cli *c)
 		c->cluster.note_ctx = s.notes;
 	}
 	sigprocmask(SIG_SETMASK, NULL, &signals);
-	err = export_once(&s, LOOK_UP_QUICK_MS);
-	if (err == -XBD_ESTALE) { /* no request has run, and the nodes answer by now */
-		sigprocmask(SIG_SETMASK, &signals, NULL); /* no loop takes them while it waits */
-		err = export_once(&s, LOOK_UP_PATIENT_MS);
-	}
+	err = export_in_turn(&s, LOOK_UP_QUICK_MS, &signals);
+	if (err == -XBD_ESTALE) /* no request has run, and the nodes answer by now */
+		err = export_in_turn(&s, LOOK_UP_PATIENT_MS, &signals);
 	c->cluster.note = NULL;
 	c->cluster.note_ctx = NULL;
 	volume_plan_free(&s.plan);

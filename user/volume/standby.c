@@ -101,6 +101,8 @@ void volume_start(struct volume *vol)
 	else if (cfg->waits) /* without handovers: requests wait in the coordinator */
 		co_stand_by(vol->co, volume_now(vol),
 			    &(struct co_standby_config){.rank = cfg->standby_rank});
+	else if (cfg->free_epoch)
+		co_open_if_free(vol->co, volume_now(vol), cfg->free_epoch);
 	else
 		co_open(vol->co, volume_now(vol));
 }
@@ -368,6 +370,8 @@ static int run_standby(struct volume *vol)
 	vol->why[0] = 0;
 	if (opening && volume_is_fenced(vol))
 		return -XBD_EFENCED;
+	if (opening && vol->cfg->free_epoch && !co_has_begun_opening(vol->co))
+		return -ERESTART;
 	if (!volume_run_resume(vol))
 		return 0;
 	if ((opening || h->role == HANDOVER_STANDBY) && !co_is_fenced(vol->co) &&

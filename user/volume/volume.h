@@ -89,6 +89,7 @@ struct volume_config {
 	bool standby_named;    /* the record names this host */
 	uint32_t standby_rank; /* its place there, or the one behind all that are named */
 	uint32_t silence_ms;   /* as in struct co_standby_config */
+	uint32_t free_epoch;   /* as in co_open_if_free; 0 = it fences any owner */
 	uint32_t digest;       /* of the record, as by meta_volume_digest() */
 };
 
@@ -268,6 +269,7 @@ void volume_step(struct volume *vol);
 /*
  * Optional: takes part in handovers, unless it is a program, and resumes. An error is final;
  * vol->why has the cause unless logged. -EIDRM: the volume of this standby was deleted or renamed.
+ * -ERESTART: another host has opened it since free_epoch.
  */
 int volume_run_standby(struct volume *vol);
 /* What there is for the nodes leaves. Returns when the next turn is due. */

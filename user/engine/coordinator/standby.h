@@ -31,6 +31,11 @@ void co_stand_by(struct co *co, uint64_t now_ns, const struct co_standby_config 
 /* The same again with other settings; also before co_open, for `epochs`. These must not change once
  * the volume is being opened. */
 void co_standby_configure(struct co *co, const struct co_standby_config *cfg);
+/*
+ * In place of co_open, for a volume that was free in this epoch of its first shard. If another host
+ * was faster, it gives way as a standby does, and co_has_begun_opening is false from then on.
+ */
+void co_open_if_free(struct co *co, uint64_t now_ns, uint32_t last_epoch);
 bool co_has_begun_opening(const struct co *co);
 /* Do clients wait whose requests the host holds back? */
 void co_standby_set_wanted(struct co *co, bool wanted);

@@ -105,6 +105,13 @@ static bool may_have_lost_blocks(const struct co_shard *sh)
 	return sh->lost.regions;
 }
 
+static enum co_shard_phase describe_phase(const struct co_shard *sh)
+{
+	if (sh->index && sh->co->standby.taking && !sh->co->fenced) /* it follows the first one */
+		return CO_OPENING;
+	return sh->phase == CO_SERVING && sh->leases.suspended ? CO_SUSPENDED : sh->phase;
+}
+
 bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status *out)
 {
 	const struct xbd_record *rec;
@@ -118,7 +125,7 @@ bool co_shard_status(const struct co *co, uint32_t index, struct co_shard_status
 		.id = sh->id,
 		.epoch = sh->epoch,
 		.served_epoch = sh->recovery.served_epoch,
-		.phase = sh->phase == CO_SERVING && sh->leases.suspended ? CO_SUSPENDED : sh->phase,
+		.phase = describe_phase(sh),
 		.n = sh->record.n ? sh->record.n : sh->catalogue.n,
 		.w = sh->record.w ? sh->record.w : sh->catalogue.w,
 		.in_sync = rec_in_sync(rec),

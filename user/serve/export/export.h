@@ -28,7 +28,8 @@ struct export_args {
  * volume.stands_by is at once, prints one line on standard output: "ready URI". 0 = stopped as
  * asked, all requests finished; else negative, and a line has been logged: why it could not start,
  * -XBD_EFENCED (a newer writer took the volume), -ETIMEDOUT (stopped with requests unfinished),
- * -EIDRM (the volume of a standby no longer exists).
+ * -EIDRM (the volume of a standby no longer exists). Without a line: -ERESTART (another host has
+ * opened the volume since volume.free_epoch).
  */
 int export_run(const struct export_args *args);
 

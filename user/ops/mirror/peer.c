@@ -213,3 +213,14 @@ int peer_find_bases(struct peer *p, struct xbd_book_mirror m, unsigned volumes)
 	}
 	return err;
 }
+
+int peer_create(struct peer *p)
+{
+	int err = peer_find_bases(p, p->side->state, ~0u);
+
+	if (err == -EREMOTEIO && !p->level) { /* an older release takes only new volumes */
+		peer_close(p);
+		err = 0;
+	}
+	return err ?: peer_call(p, VERB_CREATE, &p->side->state);
+}

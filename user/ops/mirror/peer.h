@@ -79,6 +79,8 @@ int peer_keep_alive(struct peer *p);
 int peer_list(struct peer *p, const struct xbd_book_mirror *m, struct catalog *out);
 /* Sets p->base for these volumes, by index. */
 int peer_find_bases(struct peer *p, struct xbd_book_mirror m, unsigned volumes);
+/* Makes the other site the secondary of this site's locked volumes. */
+int peer_create(struct peer *p);
 
 /*
  * transmit.c: a stream of the volume m->index; adds to m->sent. The names are as for stream_send.

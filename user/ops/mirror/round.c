@@ -38,6 +38,11 @@ int round_greet(struct peer *p)
 		peer_close(p);
 		err = peer_call(p, VERB_OPEN, &told);
 	}
+	/* A stalled "mirror add" may have replaced a secondary that has received nothing. */
+	if (err == -XBD_EEXISTS && GUARD(ROUND_CREATES_AGAIN, uuid_zero(&told.common.id))) {
+		peer_close(p);
+		err = side_confirm(s) ?: peer_create(p);
+	}
 	err = err ?: side_confirm(s);
 	if (!err && memcmp(&told, &s->state, XBD_MIRROR_HEAD))
 		return side_fail_changed(s);

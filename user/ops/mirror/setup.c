@@ -58,12 +58,7 @@ static int create_mirror(struct peer *p, const struct group_names *volumes,
 	if (!err) /* the copy of a former mirror may be taken again */
 		mirror_report_ends(s->cl, s->state.via);
 	err = err ?: cluster_new_uuid(s->cl, &s->state.id) ?: check_unmirrored(s, 0);
-	err = err ?: peer_find_bases(p, s->state, ~0u);
-	if (err == -EREMOTEIO && !p->level) { /* an older release takes only new volumes */
-		peer_close(p);
-		err = 0;
-	}
-	err = err ?: peer_call(p, VERB_CREATE, &s->state) ?: check_unmirrored(s, 0);
+	err = err ?: peer_create(p) ?: check_unmirrored(s, 0);
 	s->state.peer_level = p->level;
 	FOR_EACH (op, s->group)
 		err = err ?: snapshot_prepare(op, &(bool){false});

@@ -222,6 +222,16 @@ int mirror_views_load(struct cluster *cl, const struct nodes *nodes, const struc
 	return err ?: add_activity(cl, out);
 }
 
+int mirror_views_load_all(struct cluster *cl, struct mirror_views *out)
+{
+	AUTO(meta_volumes) volumes = {0};
+	AUTO(nodes) nodes = {0};
+	int err = cluster_open(cl, false) ?: nodes_load(cl, &nodes);
+
+	err = err ?: cluster_list_volumes(cl, &volumes);
+	return err ?: mirror_views_load(cl, &nodes, volumes.at, volumes.n, out);
+}
+
 const struct mirror_view *mirror_views_find(const struct mirror_views *list, const char *volume)
 {
 	FOR_EACH (m, *list)

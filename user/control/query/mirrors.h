@@ -52,6 +52,7 @@ struct mirror_views {
 /* Fills a zeroed list with one quick query; it may be freed after an error, too. */
 int mirror_views_load(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 		      size_t n, struct mirror_views *out);
+int mirror_views_load_all(struct cluster *cl, struct mirror_views *out);
 /* NULL = it has no mirror. */
 const struct mirror_view *mirror_views_find(const struct mirror_views *list, const char *volume);
 void mirror_views_free(struct mirror_views *list);

@@ -95,6 +95,18 @@ int member_read(struct cluster *cl, const char *volume, struct xbd_book_mirror *
 	return 0;
 }
 
+int members_settle(struct cluster *cl, const struct xbd_book_mirror *m)
+{
+	AUTO(mirror_views) all = {0};
+	int err = mirror_views_load_all(cl, &all);
+
+	FOR_EACH (v, all)
+		if (!err && uuid_equal(&v->record.id, &m->id) &&
+		    GUARD(STRAYS_SETTLED, mirror_find_member(m, v->name) < 0))
+			err = member_read(cl, v->name, &v->record);
+	return err;
+}
+
 int members_append(struct side *s, struct xbd_book_mirror *m, const char *volume)
 {
 	if (m->count == XBD_GROUP_MAX)

@@ -17,13 +17,9 @@ static bool is_listed(const struct mirror_view *list, size_t n, const struct xbd
 /* Another volume stands in for a first one that is missing, so that its mirror is not forgotten. */
 int remote_list_mirrors(struct cluster *cl, struct mirror_views *out)
 {
-	AUTO(meta_volumes) volumes = {0};
-	AUTO(nodes) nodes = {0};
+	int err = mirror_views_load_all(cl, out);
 	size_t n = 0;
-	int err = cluster_open(cl, false) ?: nodes_load(cl, &nodes);
 
-	err = err ?: cluster_list_volumes(cl, &volumes);
-	err = err ?: mirror_views_load(cl, &nodes, volumes.at, volumes.n, out);
 	FOR_EACH (v, *out) {
 		const struct mirror_view *first = mirror_views_find(out, v->record.volume[0]);
 

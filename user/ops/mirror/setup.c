@@ -298,7 +298,7 @@ int mirror_remove(struct cluster *cl, const char *volume, bool force, struct xbd
 	if (!xbd_mirror_is_copy(out))
 		err = erase_records(cl, out, force);
 	if (xbd_mirror_is_copy(out))
-		err = remove_copy(cl, out);
+		err = members_settle(cl, out) ?: remove_copy(cl, out);
 	if (xbd_mirror_is_copy(out) && (err == -XBD_ENOTFOUND || err == -XBD_ECORRUPT)) {
 		if (!uuid_zero(&out->next.id) || out->flags & XBD_MIRROR_DIRTY)
 			cluster_note(cl, "the volumes may be incomplete, or not of one instant");

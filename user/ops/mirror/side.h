@@ -52,6 +52,8 @@ int side_fail_changed(struct side *s);
 
 /* As side_read, but zero without a mirror. First ends an interrupted joining or leaving. */
 int member_read(struct cluster *cl, const char *volume, struct xbd_book_mirror *out);
+/* Does that for all strays of a secondary, which cannot be recognized once it is gone. */
+int members_settle(struct cluster *cl, const struct xbd_book_mirror *m);
 /* Adds a volume to the loaded group, and to the record *m. */
 int members_append(struct side *s, struct xbd_book_mirror *m, const char *volume);
 /* Stores that record in place of the confirmed one. */

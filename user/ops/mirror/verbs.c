@@ -252,7 +252,7 @@ static int end_mirror(struct server *v)
 {
 	struct side *s = &v->side;
 	const struct xbd_book_mirror *m = &s->state;
-	int err = load_mirror(v) ?: side_confirm(s);
+	int err = load_mirror(v) ?: members_settle(s->cl, m) ?: side_confirm(s);
 
 	if (err || GUARD(END_OF_SECONDARY, m->role != XBD_ROLE_SECONDARY))
 		return err == -XBD_ENOTFOUND || err == -XBD_EEXISTS ? 0 : err;

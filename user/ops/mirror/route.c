@@ -39,6 +39,15 @@ static bool is_plain_ssh(const char *via)
 	return hosts == 1;
 }
 
+/* An IPv6 address has several colons; ssh takes no port after a host. */
+static bool is_destination(const char *text)
+{
+	const char *at = strrchr(text, '@'), *host = at ? at + 1 : text, *colon = strchr(host, ':');
+
+	return has_only(text, "-_.@:") && *text != '-' && at != text && *host && *host != '-' &&
+	       (!colon || strchr(colon + 1, ':'));
+}
+
 /* Nor may the metadata, whatever wrote it. */
 static int check_words(struct cluster *cl, const struct meta_site *s)
 {
@@ -48,10 +57,10 @@ static int check_words(struct cluster *cl, const struct meta_site *s)
 				    "digits and -_.@:/",
 				    s->name);
 	for (unsigned i = 0; i < s->nhosts; i++)
-		if (!*s->host[i] || *s->host[i] == '-' || !has_only(s->host[i], "-_.@:"))
+		if (!is_destination(s->host[i]))
 			return cluster_fail(cl, -EINVAL,
-					    "site %s: each host must be one word, [USER@]HOST: put "
-					    "other options into ssh_config",
+					    "site %s: each host must be one word, [USER@]HOST: use "
+					    "--port, and put other options into ssh_config",
 					    s->name);
 	return 0;
 }

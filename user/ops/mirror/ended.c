@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Tells the other site that a mirror was removed here, so that it lists a kept copy. */
 #include "base/guard.h"
-#include "engine/placement/placement.h"
 #include "ops/mirror/peer.h"
 #include "sys/io/clock.h"
 
@@ -10,15 +9,13 @@
 /* 0: the intent is done with. An older release refuses the request until it is upgraded. */
 static int report_end(struct peer *p, const struct meta_intent *i)
 {
-	struct xbd_book_mirror here,
-		m = {.id = i->uuid, .count = 1, .generation = 1, .every_s = 1, .retain = 1};
+	struct xbd_book_mirror here, m = mirror_request_state(&i->uuid, i->name);
 	int err = side_read(p->side->cl, i->name, &here);
 
 	if (clock_read_ns(CLOCK_REALTIME) / NS_S > i->ended.since + REPORT_S)
 		return 0;
 	if (GUARD(END_AFTER_REMOVAL, err ? err != -XBD_ENOTFOUND : uuid_equal(&here.id, &i->uuid)))
 		return -EAGAIN;
-	memcpy(m.volume[0], i->name, sizeof(i->name));
 	memcpy(m.via, i->ended.via, sizeof(m.via) - 1);
 	err = peer_call(p, VERB_END, &m);
 	peer_close(p);
@@ -34,10 +31,6 @@ void mirror_report_ends(struct cluster *cl, const char *via)
 	struct peer p = {.side = &s};
 	const char *unreachable = NULL; /* it costs one timeout, not one for each mirror */
 
-	/* A request describes its volumes, but this one may be gone. */
-	s.group.at->v = (struct meta_volume){.size = XBD_BLOCK_SIZE,
-					     .shard_blocks = PLACE_SHARD_UNIT / XBD_BLOCK_SIZE,
-					     .replicas = 1};
 	(void)cluster_list_intents(cl, &all);
 	FOR_EACH (i, all) {
 		int err;

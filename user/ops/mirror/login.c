@@ -6,7 +6,6 @@
 
 #include "base/json_text.h"
 #include "control/meta/lock.h"
-#include "engine/placement/placement.h"
 #include "ops/child.h"
 #include "ops/mirror/request.h"
 #include "sys/io/clock.h"
@@ -92,27 +91,16 @@ int login_recall_failure(struct cluster *cl, const struct route *r, unsigned hos
 /* Every version checks the names and opens its metadata, and then refuses this first request. */
 static void send_check(int fd, const struct xbd_book_mirror *m)
 {
-	struct mirror_request r = {
-		.verb = VERB_COMMIT,
-		.state = {.count = 1, .id = {{1}}, .generation = 1, .every_s = 1, .retain = 1}};
+	struct mirror_request r = {.verb = VERB_COMMIT,
+				   .state = mirror_request_state(&(struct xbd_uuid){{1}}, "check")};
 	char line[MIRROR_LINE_MAX];
-	json_auto_t *o = NULL;
 	size_t len;
 
-	snprintf(r.state.volume[0], sizeof(*r.state.volume), "check");
 	if (m && m->count) {
 		r.state.count = m->count;
 		memcpy(r.state.volume, m->volume, sizeof(m->volume));
 	}
-	for (unsigned i = 0; i < r.state.count; i++)
-		r.volume[i] =
-			(struct mirror_volume){.size = XBD_BLOCK_SIZE,
-					       .shard_blocks = PLACE_SHARD_UNIT / XBD_BLOCK_SIZE,
-					       .replicas = 1};
-	o = mirror_request_encode(&r);
-	len = json_dumpb(o, line, sizeof(line), JSON_COMPACT);
-	XBD_ASSERT(len < sizeof(line));
-	line[len++] = '\n';
+	len = mirror_format_line(mirror_request_encode(&r), line);
 	(void)send(fd, line, len, MSG_NOSIGNAL); /* it fits; the reader sees a failure */
 }
 

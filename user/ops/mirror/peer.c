@@ -68,7 +68,6 @@ int peer_send(struct peer *p, enum mirror_verb verb, const struct xbd_book_mirro
 	const int64_t until_ms = clock_now_ms() + find_timeout_ms(p);
 	struct mirror_request r = {verb, *state};
 	char line[MIRROR_LINE_MAX];
-	json_auto_t *o = NULL;
 	int err = p->link.pid ? 0 : peer_connect(p, state);
 	size_t len;
 
@@ -86,10 +85,7 @@ int peer_send(struct peer *p, enum mirror_verb verb, const struct xbd_book_mirro
 	r.state.peer_level = MIRROR_LEVEL;
 	r.state.peer_serial = state->serial;
 	p->reply_start = 0;
-	o = mirror_request_encode(&r);
-	len = json_dumpb(o, line, sizeof(line), JSON_COMPACT);
-	XBD_ASSERT(len < sizeof(line));
-	line[len++] = '\n';
+	len = mirror_format_line(mirror_request_encode(&r), line);
 	for (size_t at = 0; !err && at < len;) {
 		ssize_t n = write(p->link.fd, line + at, len - at);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/mirror/request.h"
 
+#include "base/assert.h"
 #include "base/crc32c.h"
 #include "control/meta/schedules.h"
 #include "engine/placement/placement.h"
@@ -32,13 +33,26 @@ static json_t *encode_subject(const struct mirror_subject *s)
 			 "schedules", meta_schedules_encode(&s->schedules));
 }
 
+struct xbd_book_mirror mirror_request_state(const struct xbd_uuid *id, const char *volume)
+{
+	struct xbd_book_mirror m = {
+		.id = *id, .count = 1, .generation = 1, .every_s = 1, .retain = 1};
+
+	snprintf(m.volume[0], sizeof(*m.volume), "%s", volume);
+	return m;
+}
+
 json_t *mirror_request_encode(const struct mirror_request *r)
 {
+	static const struct mirror_volume unknown = {.size = XBD_BLOCK_SIZE,
+						     .shard_blocks =
+							     PLACE_SHARD_UNIT / XBD_BLOCK_SIZE,
+						     .replicas = 1};
 	const struct xbd_book_mirror *m = &r->state;
 	json_t *volumes = json_array();
 
 	for (unsigned i = 0; i < m->count; i++) {
-		const struct mirror_volume *v = &r->volume[i];
+		const struct mirror_volume *v = r->volume[i].size ? &r->volume[i] : &unknown;
 
 		json_array_append_new(volumes,
 				      json_pack("{s:s, s:s, s:I, s:i, s:i, s:b, s:b, s:b, s:s}",
@@ -58,6 +72,16 @@ json_t *mirror_request_encode(const struct mirror_request *r)
 			 (json_int_t)m->sent, "volumes", volumes, "heartbeats", r->takes_heartbeats,
 			 "level", (json_int_t)m->peer_level, "serial", (json_int_t)m->peer_serial,
 			 "subject", r->verb >= VERB_LIST ? encode_subject(&r->subject) : NULL);
+}
+
+size_t mirror_format_line(json_t *o, char line[MIRROR_LINE_MAX])
+{
+	size_t len = json_dumpb(o, line, MIRROR_LINE_MAX, JSON_COMPACT);
+
+	XBD_ASSERT(len < MIRROR_LINE_MAX);
+	json_decref(o);
+	line[len] = '\n';
+	return len + 1;
 }
 
 /* These three clear *is_valid for a member that is missing or out of range. */

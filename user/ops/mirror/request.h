@@ -46,7 +46,7 @@ struct mirror_request {
 	struct xbd_book_mirror state;
 	struct mirror_volume {
 		struct xbd_uuid uuid; /* at the sender; it tells the sector size and the padding */
-		uint64_t size;	      /* with the padding */
+		uint64_t size;	      /* with the padding; 0 = the volume is only named */
 		uint32_t shard_blocks, replicas;
 		bool encrypted, thin, is_clone;
 		struct xbd_uuid base; /* for a new copy: a snapshot that both sites have */
@@ -57,8 +57,12 @@ struct mirror_request {
 
 /* Of the schedules and limits; 0 = there are none. */
 uint32_t mirror_settings_digest(const struct mirror_subject *s);
+/* The least that the other site accepts, for a request that only names a volume. */
+struct xbd_book_mirror mirror_request_state(const struct xbd_uuid *id, const char *volume);
 /* A new reference; NULL = out of memory. */
 json_t *mirror_request_encode(const struct mirror_request *r);
+/* Consumes a request or a reply, and returns the length of its line. */
+size_t mirror_format_line(json_t *o, char line[MIRROR_LINE_MAX]);
 /* The line is untrusted. 0, -EOPNOTSUPP for another version, or -EPROTO. */
 int mirror_request_parse(const char *line, size_t len, struct mirror_request *out);
 

@@ -102,14 +102,12 @@ static int check_allowed(struct server *v)
 /* Returns err, or 1 if the other site has gone. */
 static int reply(struct server *v, int err)
 {
-	json_auto_t *o = err ? json_pack("{s:s, s:s, s:i}", "error", v->side.cl->why, "code",
-					 error_code(err), "level", MIRROR_LEVEL)
-			     : server_describe(v);
+	json_t *o = err ? json_pack("{s:s, s:s, s:i}", "error", v->side.cl->why, "code",
+				    error_code(err), "level", MIRROR_LEVEL)
+			: server_describe(v);
 	char line[MIRROR_LINE_MAX];
-	size_t len = json_dumpb(o, line, sizeof(line), JSON_COMPACT);
+	size_t len = mirror_format_line(o, line);
 
-	XBD_ASSERT(len < sizeof(line));
-	line[len++] = '\n';
 	v->page[0] = 0;
 	v->linked = LINK_NEVER;
 	v->replied_ns = clock_read_ns(CLOCK_REALTIME);

@@ -24,7 +24,7 @@ int create_check_size(struct cli *c)
 	return 0;
 }
 
-/* A refusal that can be foreseen registers none. Notes come from the real run. v may be NULL. */
+/* A refusal that can be foreseen registers none. Notes come from the real run. */
 static int register_nodes(struct cluster *cl, const struct volume_request *r,
 			  const struct meta_volume *v, bool *has_new)
 {
@@ -34,7 +34,7 @@ static int register_nodes(struct cluster *cl, const struct volume_request *r,
 
 	cl->note = NULL;
 	err = node_preview_listed(cl, r->nodes, &nodes, has_new);
-	if (!err && *has_new && v && !v->version)
+	if (!err && *has_new && !v->version)
 		err = volume_check_create(cl, r, v, &nodes);
 	cl->note = note;
 	return err ?: node_add_listed(cl, r->nodes, false);
@@ -47,7 +47,6 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 	const char *unit_option = cmd_opt(line, "export")     ? "export"
 				  : cmd_opt(line, "standbys") ? "standbys"
 							      : NULL;
-	bool has_new;
 
 	*r = (struct volume_request){
 		.name = name,
@@ -78,15 +77,8 @@ int create_read_request(struct cli *c, const char *name, struct volume_request *
 		return cli_usage(c, "--shard-size: must be a multiple of 128M, at most 64G");
 	if (cli_read_sector_size(c, &r->sector_size))
 		return CMD_USAGE;
-	if (!r->nodes)
-		return 0;
-	if (line->cmd->id == CMD_volume_create || line->cmd->id == CMD_volume_clone) {
-		r->register_nodes = register_nodes;
-		return 0;
-	}
-	/* Only a stream will tell what the volume is like. */
-	return cli_result(c, cluster_open(&c->cluster, false)
-				     ?: register_nodes(&c->cluster, r, NULL, &has_new));
+	r->register_nodes = r->nodes ? register_nodes : NULL;
+	return 0;
 }
 
 /* parent: NULL unless it is a clone. */

@@ -31,6 +31,14 @@ int text_vwhy(char *why, size_t why_size, int err, const char *fmt, va_list ap)
 	return err;
 }
 
+char *text_sanitize(char *text)
+{
+	for (char *c = text; *c; c++)
+		if (*c < ' ' || *c > '~')
+			*c = '?';
+	return text;
+}
+
 int text_why(char *why, size_t why_size, int err, const char *fmt, ...)
 {
 	va_list ap;

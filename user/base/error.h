@@ -27,5 +27,7 @@ int text_vwhy(char *why, size_t why_size, int err, const char *fmt, va_list ap)
 	__attribute__((format(printf, 4, 0)));
 /* For an array. `why` must not be a pointer, which the compiler checks. */
 #define SET_WHY(why, err, ...) text_why(why, sizeof(why) / sizeof((why)[0]), err, __VA_ARGS__)
+/* For foreign text that goes to terminals or into JSON: leaves only printable ASCII. */
+char *text_sanitize(char *text);
 
 #endif

@@ -18,10 +18,7 @@ const char *event_name_host(const struct xbd_conf *conf, char name[XBD_NAME_MAX 
 const char *event_clean_text(const char *text, char *out, size_t size)
 {
 	snprintf(out, size, "%.*s", (int)size - 1, text);
-	for (char *c = out; *c; c++)
-		if (*c < ' ' || *c > '~')
-			*c = '?';
-	return out;
+	return text_sanitize(out);
 }
 
 json_t *event_make(const struct xbd_conf *conf, const char *kind, const char *text)

@@ -32,9 +32,7 @@ static void format_path(char path[PATH_MAX], const char *dir, const struct link_
 static void copy_ascii(char *to, size_t size, const char *from)
 {
 	snprintf(to, size, "%.*s", (int)size - 1, from);
-	for (; *to; to++)
-		if (*to < ' ' || *to > '~')
-			*to = '?';
+	text_sanitize(to);
 }
 
 static struct nic_identity read_identity(const struct link_info *link)

@@ -104,16 +104,13 @@ static void send_check(int fd, const struct xbd_book_mirror *m)
 	(void)send(fd, line, len, MSG_NOSIGNAL); /* it fits; the reader sees a failure */
 }
 
-/* The text is from the other site, and goes to terminals and into JSON. */
 static int fail_host(struct cluster *cl, const struct route *r, unsigned host, int err,
 		     const char *context, const char *text)
 {
 	struct host_state *h = route_host_state(r, host);
 
 	cluster_fail(cl, err, "%s (try \"%s\" as root): %s", context, r->command[host], text);
-	for (char *c = cl->why; *c; c++)
-		if (*c < ' ' || *c > '~')
-			*c = '?';
+	text_sanitize(cl->why);
 	memcpy(h->why, cl->why, sizeof(h->why) - 1);
 	h->err = err;
 	h->waited_ms = r->timeout_ms;

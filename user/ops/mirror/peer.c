@@ -13,15 +13,12 @@
 	(2 * (int64_t)TRANSFER_TIMEOUT_MS) /* longer than the other site waits for its nodes */
 #define POLL_MS 200
 
-/* The text is from the other site, and goes to terminals and into JSON. */
 static int fail_with_text(struct peer *p, int err, const char *context, const char *text)
 {
 	struct cluster *cl = p->side->cl;
 
 	cluster_fail(cl, err, "%s: %s", context, text);
-	for (char *c = cl->why; *c; c++)
-		if (*c < ' ' || *c > '~')
-			*c = '?';
+	text_sanitize(cl->why);
 	return err;
 }
 

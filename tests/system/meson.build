@@ -217,6 +217,7 @@ system_tests = [
     ['full', 300, ['releases'], '74a02f9_refuses_clones', 'releases_refuse_clones', ['74a02f9']],
     ['default', 300, [], 'the_mirror_guide_works'],
     ['full', 300, [], 'a_copy_is_usable'],
+    ['full', 300, [], 'mirrors_carry_keys'],
     ['full', 3100, [], 'mirrors_switch_there_and_back'],
     ['full', 1600, ['alone'], 'a_whole_site_is_mirrored'],
     ['full', 1600, ['server'], 'a_database_outlives_its_site'],

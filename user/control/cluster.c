@@ -29,7 +29,10 @@ void cluster_sleep_ms(struct cluster *cl, unsigned ms)
 		part = ms < 1000 ? ms : 1000;
 		if (cl->meta)
 			(void)meta_renew_locks(cl->meta);
-		clock_sleep_ms(part);
+		if (cl->sleep_ms)
+			cl->sleep_ms(cl->sleep_ctx, part);
+		else
+			clock_sleep_ms(part);
 	}
 }
 

@@ -48,6 +48,9 @@ struct cluster {
 	int64_t since_ms;    /* a site that has failed since then is not tried again; 0 = now */
 	struct silent_node silent[CLUSTER_SILENT_MAX];
 	unsigned nsilent;
+	/* Replaces the sleep of a process that must stay responsive; may be NULL. */
+	void (*sleep_ms)(void *ctx, unsigned ms);
+	void *sleep_ctx;
 };
 
 /* Open the metadata, once; create: make the directory if there is none. */

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Whatever changes a secondary's data owns all its volumes, so epochs fence a stalled process. */
+#include "base/guard.h"
 #include "engine/book/bases.h"
 #include "control/query/ancestry.h"
 #include "engine/core/rules.h"
 #include "ops/volume/intents.h"
 #include "ops/mirror/side.h"
 #include "ops/volume/restorable.h"
+#include "sys/io/clock.h"
 
 #define COPY_BACK_NS (2 * NS_S)
 
@@ -67,19 +69,40 @@ static int finish_role_change(struct side *s)
 	return 0;
 }
 
+/* A command that has locked the next volume may be waiting for a reply about an open one. */
+static void run_open_volumes(void *ctx, unsigned ms)
+{
+	struct side *s = ctx;
+	const struct failure waiting = cluster_save_failure(s->cl, 0);
+	struct target *t = s->target[0];
+	uint64_t until;
+	int err = 0;
+
+	loop_update_clock(t->loop);
+	until = loop_now(t->loop) + ms * NS_MS;
+	while (!err && loop_now(t->loop) < until)
+		err = target_turn(t, until);
+	if (err) /* it recurs when the volume is used */
+		clock_sleep_ms(ms);
+	cluster_restore_failure(s->cl, &waiting);
+}
+
 int copy_open(struct side *s, struct loop *loop, unsigned wait_ms)
 {
 	struct deadline d = {wait_ms};
 	int err = finish_role_change(s);
 
 	group_unlock(&s->group);
+	s->cl->sleep_ctx = s;
 	while (!err && s->nopen < s->group.n) {
+		s->cl->sleep_ms = GUARD(COPY_STAYS_RESPONSIVE, s->nopen) ? run_open_volumes : NULL;
 		err = open_next(s, loop);
 		/* The exports of a demoted volume leave it one after the other. */
 		if ((err == -EBUSY || err == -XBD_EINUSE || err == -XBD_EFENCED) &&
 		    !cluster_wait(s->cl, &d))
 			err = check_still_copy(s);
 	}
+	s->cl->sleep_ms = NULL;
 	return err;
 }
 

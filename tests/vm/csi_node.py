@@ -316,7 +316,20 @@ def test_node_that_lost_a_volume_never_writes_again(name, capability, file, even
     v.stop()
 
 
+def test_volume_leaves_although_another_pod_has_its_mount():
+    v = Volume("watched", 8 * MIB, file_system()).start()
+    with subprocess.Popen(["unshare", "-m", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as agent:
+        agent.stdout.readline()
+        with open(v.target + "/file", "wb") as f:  # only the unmount saves it
+            f.write(b"data")
+        v.stop(d.twice)
+    assert read(v.start().target + "/file") == b"data"
+    v.stop()
+
+
 for test, *arguments in (
+        (test_volume_leaves_although_another_pod_has_its_mount,),
         (test_raw_volume_is_encrypted_and_never_formatted,),
         (test_shared_volume_migrates_with_one_writer,),
         (test_file_system_is_checked_before_it_is_mounted,),

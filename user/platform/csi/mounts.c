@@ -124,3 +124,11 @@ int mount_remove(struct call *c, const char *path)
 			return call_fail_errno(c, "unmount", path);
 	return code;
 }
+
+/* The kernel detaches all mounts on a directory that is removed. */
+int mount_remove_copies(struct call *c, const char *directory)
+{
+	if (!rmdir(directory) && mkdir(directory, 0750) && errno != EEXIST)
+		return call_fail_errno(c, "create", directory);
+	return GRPC_OK;
+}

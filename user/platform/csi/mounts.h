@@ -26,5 +26,7 @@ int mount_file_system(struct call *c, const char *device, const char *path,
 int mount_bind(struct call *c, const char *source, const char *path, bool is_read_only);
 /* GRPC_OK also if nothing is mounted there. */
 int mount_remove(struct call *c, const char *path);
+/* After mount_remove(): also ends the copies of that mount in other mount namespaces. */
+int mount_remove_copies(struct call *c, const char *directory);
 
 #endif

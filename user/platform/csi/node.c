@@ -76,7 +76,9 @@ static int unstage(struct call *c, const char *id, const char *path)
 	if (user.exists)
 		return FAIL(c, GRPC_FAILED_PRECONDITION,
 			    "volume %s is still published: delete the pods that use it here", id);
-	code = code ?: mount_remove(c, path) ?: attachment_close(c, id);
+	/* A pod with a hostPath above the staging directory may have a copy of the mount. */
+	code = code ?: mount_remove(c, path) ?: mount_remove_copies(c, path);
+	code = code ?: attachment_close(c, id);
 	if (!code) {
 		key_remove(c, id);
 		filesystem_forget(c, id);

@@ -51,9 +51,9 @@ int cmd_node_maintenance(struct cli *c)
 	spared = !json_array_size(m.stopped) && !m.ends_quorum;
 	begun = !m.end && !m.dry_run && (spared || m.force);
 	if (!err && c->line.json)
-		cli_pack(c, "{s:O, s:b, s:O, s:b, s:O, s:b}", "nodes", m.nodes, "spared", spared,
-			 "stopped", m.stopped, "maintenance", begun, "etcd_members", m.members,
-			 "ends_etcd_quorum", m.ends_quorum);
+		cli_pack(c, "{s:O, s:b, s:O, s:b, s:O, s:b, s:O}", "nodes", m.nodes, "spared",
+			 spared, "stopped", m.stopped, "maintenance", begun, "etcd_members",
+			 m.members, "ends_etcd_quorum", m.ends_quorum, "lagging", m.lagging);
 	else if (!err)
 		print_result(&m, begun);
 	fflush(stdout);
@@ -67,6 +67,7 @@ int cmd_node_maintenance(struct cli *c)
 					: "members of etcd working (it takes three to spare one)");
 	json_decref(m.nodes);
 	json_decref(m.stopped);
+	json_decref(m.lagging);
 	json_decref(m.members);
 	return err;
 }

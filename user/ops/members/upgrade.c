@@ -74,6 +74,7 @@ static void check_spare(struct site *s, struct upgrade *u, const char *host)
 			json_array_size(m.stopped) > 1 ? " and others" : "", host);
 	json_decref(m.nodes);
 	json_decref(m.stopped);
+	json_decref(m.lagging);
 	json_decref(m.members);
 }
 

@@ -33,6 +33,24 @@ static void find_slots(const struct cluster_view *w, const struct meta_volume *v
 }
 
 /* Only the export knows which replicas lag; status may be NULL. */
+static bool is_synced(const struct copies *c, const struct daemon_status *status, uint32_t index,
+		      uint8_t slot)
+{
+	return !copies_lacks(c, index, slot) &&
+	       (!status || status_replica(status, index, slot)->state == CO_REPLICA_SYNCED);
+}
+
+static bool needs_resync(const struct copies *c, const struct daemon_status *status, uint32_t index)
+{
+	uint8_t voters;
+
+	(void)copies_find_voters(c, index, &voters);
+	for (uint8_t k = 0; k < XBD_REPLICAS_MAX; k++)
+		if (voters >> k & 1 && c->of[index][k].here && !is_synced(c, status, index, k))
+			return true;
+	return false;
+}
+
 static bool can_serve(const struct copies *c, const struct daemon_status *status, uint32_t index,
 		      uint8_t without)
 {
@@ -46,20 +64,18 @@ static bool can_serve(const struct copies *c, const struct daemon_status *status
 		if (!((voters & ~without) >> k & 1) || !c->of[index][k].here)
 			continue;
 		here++;
-		complete +=
-			k != XBD_SLOT_WITNESS && !copies_lacks(c, index, k) &&
-			(!status || status_replica(status, index, k)->state == CO_REPLICA_SYNCED);
+		complete += k != XBD_SLOT_WITNESS && is_synced(c, status, index, k);
 	}
 	return here > votes / 2 && complete >= rec_least_acks(&rec);
 }
 
 static bool would_stop(struct cluster *cl, const struct cluster_view *w, const struct copies *c,
-		       uint32_t host)
+		       uint32_t host, json_t *lagging)
 {
 	struct daemon_status *status = NULL;
-	bool asked = !copies_are_owned(c), stops = false;
+	bool asked = !copies_are_owned(c), stops = false, lags = false;
 
-	for (uint32_t i = 0; i < c->v->nshards && !stops; i++) {
+	for (uint32_t i = 0; i < c->v->nshards; i++) {
 		uint8_t away, going;
 
 		find_slots(w, c->v, i, host, &away, &going);
@@ -68,15 +84,18 @@ static bool would_stop(struct cluster *cl, const struct cluster_view *w, const s
 		if (!asked)
 			(void)owner_find(&(struct owner){cl, &w->nodes}, c->v, &status);
 		asked = true;
-		stops = GUARD(MAINTENANCE_SPARES_IO, !can_serve(c, status, i, away | going));
+		lags |= needs_resync(c, status, i);
+		stops |= GUARD(MAINTENANCE_SPARES_IO, !can_serve(c, status, i, away | going));
 	}
+	if (lags)
+		json_array_append_new(lagging, json_string(c->v->name));
 	status_free(status);
 	return stops;
 }
 
 /* Clones also stop with the last replica of a base, and then so does the volume of that base. */
 static int list_stopped(struct cluster *cl, const struct cluster_view *w, uint32_t host,
-			json_t *list)
+			json_t *list, json_t *lagging)
 {
 	struct nodes left = {w->nodes.node, w->nodes.n, calloc(w->nodes.n, sizeof(*left.live))};
 	AUTO(bases) bases = {cl, &left};
@@ -89,7 +108,7 @@ static int list_stopped(struct cluster *cl, const struct cluster_view *w, uint32
 		left.live[i].answers = node_works(&w->nodes.live[i]) && !is_away(w, i) &&
 				       w->stores[i].host != host;
 	for (size_t i = 0; i < w->nvolumes; i++)
-		if (would_stop(cl, w, &w->copies[i], host))
+		if (would_stop(cl, w, &w->copies[i], host, lagging))
 			json_array_append_new(list, json_string(w->volumes[i].name));
 		else if (meta_is_clone(&w->volumes[i]))
 			(void)bases_add(&bases, &w->volumes[i], NULL);
@@ -152,7 +171,8 @@ static int change_machine(struct cluster *cl, const struct cluster_view *w, stru
 				    m->node);
 	host = w->stores[named - w->nodes.node].host;
 	if (!m->end)
-		err = list_stopped(cl, w, host, m->stopped) ?: check_etcd(cl, w, host, m);
+		err = list_stopped(cl, w, host, m->stopped, m->lagging)
+			      ?: check_etcd(cl, w, host, m);
 	records = !m->dry_run && (m->force || (!json_array_size(m->stopped) && !m->ends_quorum));
 	for (size_t i = 0; i < w->nodes.n && !err; i++) {
 		if (w->stores[i].host != host)
@@ -172,6 +192,7 @@ int maintenance_change(struct cluster *cl, struct maintenance *m)
 
 	m->nodes = json_array();
 	m->stopped = json_array();
+	m->lagging = json_array();
 	m->members = json_array();
 	err = err ?: view_load(&w, cl, 0) ?: change_machine(cl, &w, m);
 	claim_release(cl, &claim);

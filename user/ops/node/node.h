@@ -48,6 +48,7 @@ struct maintenance {
 	/* Results: new arrays of names, also after an error. */
 	json_t *nodes;	  /* of the machine */
 	json_t *stopped;  /* volumes that cannot be served without them */
+	json_t *lagging;  /* volumes of the machine that have a replica to resync */
 	json_t *members;  /* of etcd, on the machine */
 	bool ends_quorum; /* of etcd */
 };

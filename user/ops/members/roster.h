@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "sys/config/config.h"
+#include "base/json_items.h"
 #include "base/json_text.h"
 
 #define PORT_PEER   7114 /* TCP: between etcd members */
@@ -38,10 +39,7 @@ static inline bool get_flag(const json_t *o, const char *key)
 }
 
 /* Sets members of an object, given as for json_pack(). */
-#define SET_FIELDS(o, ...) ((void)json_object_update_new(o, json_pack(__VA_ARGS__)))
-#define FOR_ITEMS(item, array)                                                                     \
-	for (size_t item##_at = 0; item##_at < json_array_size(array); item##_at++)                \
-		for (json_t *item = json_array_get(array, item##_at); item; item = NULL)
+#define SET_FIELDS(o, ...)   ((void)json_object_update_new(o, json_pack(__VA_ARGS__)))
 #define FOR_HOSTS(h, roster) FOR_ITEMS (h, json_object_get(roster, "hosts"))
 
 /* Checks all that ends up in files and command lines. */

@@ -10,14 +10,15 @@
 
 #include "csi.pb-c.h"
 #include "platform/csi/grpc.h"
-
-#define DRIVER_NAME "csi.xbd"
+#include "platform/csi/names.h"
 
 struct settings {
 	const char *endpoint;
 	const char *registration; /* NULL = no socket for the kubelet's registry */
+	const char *api;	  /* the socket of "kubectl proxy"; NULL = not the host's service */
 	const char *config;	  /* NULL = xbd's default */
 	const char *state_dir;
+	bool is_in_pod; /* --enter-host */
 	bool is_verbose;
 };
 

@@ -69,18 +69,10 @@ int controller_delete(struct call *c)
 	return code == GRPC_NOT_FOUND ? GRPC_UNAVAILABLE : code;
 }
 
-/* NULL if no instance of the driver can have reported this ID. */
-static const char *parse_node_id(const char *id)
-{
-	size_t n = strlen(NODE_ID_PREFIX);
-
-	return !strncmp(id, NODE_ID_PREFIX, n) && name_is_valid(id + n) ? id + n : NULL;
-}
-
 int controller_attach(struct call *c)
 {
 	const Csi__Attach *r = c->request;
-	const char *host = parse_node_id(r->node_id);
+	const char *host = name_of_node_id(r->node_id);
 	json_t *info = NULL;
 	int code = REQUIRE(c, *r->node_id, "node_id")
 			   ?: capability_check(c, r->volume_capability)
@@ -108,7 +100,7 @@ int controller_attach(struct call *c)
 int controller_detach(struct call *c)
 {
 	const Csi__Detach *r = c->request;
-	const char *host = parse_node_id(r->node_id);
+	const char *host = name_of_node_id(r->node_id);
 	json_t *info;
 	int code = lock_volume(c, r->volume_id, &info);
 
@@ -194,6 +186,7 @@ int controller_get_volume(struct call *c)
 	condition = volume_condition(info);
 	status.volume_condition = &condition;
 	volume.volume_id = id;
+	volume.topology = host_topology(c);
 	volume.capacity_bytes = get_number(info, "size");
 	reply.volume = &volume;
 	reply.status = &status;

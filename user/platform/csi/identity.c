@@ -14,21 +14,22 @@ int identity_get_info(struct call *c)
 	return call_reply(c, &info.base);
 }
 
-/* If `expansion` is not 0, it follows the types as one more capability. */
-static int reply_features(struct call *c, const int *types, size_t n, int expansion)
+/* `expansion` points to the entry, if any, that is a kind of expansion instead of a service. */
+static int reply_features(struct call *c, const int *types, size_t n, const int *expansion)
 {
 	Csi__Feature features[FEATURES_MAX], *list[FEATURES_MAX];
 	Csi__Features reply = CSI__FEATURES__INIT;
 	Csi__Number numbers[FEATURES_MAX];
 
 	reply.capabilities = list;
-	reply.n_capabilities = n + !!expansion;
+	reply.n_capabilities = n;
 	XBD_ASSERT(reply.n_capabilities <= FEATURES_MAX);
 	for (size_t i = 0; i < reply.n_capabilities; i++) {
 		csi__number__init(&numbers[i]);
 		csi__feature__init(&features[i]);
-		numbers[i].value = i < n ? types[i] : expansion;
-		*(i < n ? &features[i].type : &features[i].volume_expansion) = &numbers[i];
+		numbers[i].value = types[i];
+		*(&types[i] != expansion ? &features[i].type : &features[i].volume_expansion) =
+			&numbers[i];
 		list[i] = &features[i];
 	}
 	return call_reply(c, &reply.base);
@@ -36,9 +37,10 @@ static int reply_features(struct call *c, const int *types, size_t n, int expans
 
 int identity_get_capabilities(struct call *c)
 {
-	static const int types[] = {PLUGIN_CONTROLLER_SERVICE};
+	static const int types[] = {PLUGIN_CONTROLLER_SERVICE, PLUGIN_EXPANSION_ONLINE,
+				    PLUGIN_TOPOLOGY};
 
-	return reply_features(c, types, COUNT(types), PLUGIN_EXPANSION_ONLINE);
+	return reply_features(c, types, COUNT(types) - !host_topology(c), &types[1]);
 }
 
 int controller_get_capabilities(struct call *c)
@@ -50,7 +52,7 @@ int controller_get_capabilities(struct call *c)
 		CONTROLLER_EXPAND_VOLUME,	 CONTROLLER_VOLUME_CONDITION,
 		CONTROLLER_GET_VOLUME,		 CONTROLLER_SINGLE_NODE_MULTI_WRITER};
 
-	return reply_features(c, types, COUNT(types), 0);
+	return reply_features(c, types, COUNT(types), NULL);
 }
 
 int node_get_capabilities(struct call *c)
@@ -59,10 +61,10 @@ int node_get_capabilities(struct call *c)
 				    NODE_EXPAND_VOLUME, NODE_VOLUME_CONDITION,
 				    NODE_SINGLE_NODE_MULTI_WRITER};
 
-	return reply_features(c, types, COUNT(types), 0);
+	return reply_features(c, types, COUNT(types), NULL);
 }
 
-/* Checks the host's installation, and not the cluster, which a restart would not repair. */
+/* A sidecar exits after an error, and stands for election only once the driver is ready. */
 int identity_probe(struct call *c)
 {
 	Csi__ProbeReply reply = CSI__PROBE_REPLY__INIT;
@@ -70,7 +72,7 @@ int identity_probe(struct call *c)
 
 	if (run_xbd(c, NULL, WORDS("config", "show")))
 		return GRPC_FAILED_PRECONDITION;
-	ready.value = true;
+	ready.value = !host_check_metadata(c);
 	reply.ready = &ready;
 	return call_reply(c, &reply.base);
 }
@@ -78,10 +80,13 @@ int identity_probe(struct call *c)
 int node_get_info(struct call *c)
 {
 	char id[sizeof(NODE_ID_PREFIX) + XBD_NAME_MAX];
-	Csi__Id reply = CSI__ID__INIT;
+	Csi__NodeInfo reply = CSI__NODE_INFO__INIT;
 	struct name host;
 	int code = host_get_name(c, &host);
 
+	reply.topology = host_topology(c);
+	if (!code && reply.topology)
+		code = host_check_member(c);
 	if (code)
 		return code;
 	snprintf(id, sizeof(id), NODE_ID_PREFIX "%s", host.text);

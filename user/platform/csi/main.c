@@ -2,20 +2,25 @@
 #include <fcntl.h>
 #include <getopt.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "sys/config/paths.h"
 #include "platform/csi/attachment.h"
 #include "platform/csi/server.h"
 #include "platform/csi/volumes.h"
+#include "platform/csi/watcher.h"
 #include "sys/io/clock.h"
+#include "sys/io/process.h"
 
 #define EXIT_USAGE 2
 #define EXIT_RETRY 255 /* from ExecCondition, this fails the unit instead of skipping it */
 
 #define RETRY_BACKOFF_MS 1000 /* the unit retries at once */
+#define JOIN_POLL_MS	 3000
 
 static const char usage[] =
 	"Usage: xbd-csi --endpoint SOCKET [OPTION...]\n"
@@ -24,6 +29,8 @@ static const char usage[] =
 	"The CSI driver of xbd for Kubernetes. See xbd-csi(8).\n"
 	"\n"
 	"  --endpoint SOCKET      absolute path of the socket for the CSI services\n"
+	"  --api SOCKET           wait until this host is in a cluster; handle node failures and\n"
+	"                         drains while kubectl proxy serves this socket\n"
 	"  --registration SOCKET  socket in the kubelet's plugins_registry directory\n"
 	"  --enter-host           use the host's files and programs; for a pod with hostPID\n"
 	"  --config FILE          configuration file for the xbd command\n"
@@ -34,6 +41,7 @@ static const char usage[] =
 	"  --help, --version\n";
 
 static const struct option options[] = {{"endpoint", required_argument, NULL, 'e'},
+					{"api", required_argument, NULL, 'k'},
 					{"registration", required_argument, NULL, 'r'},
 					{"enter-host", no_argument, NULL, 'H'},
 					{"config", required_argument, NULL, 'c'},
@@ -74,16 +82,45 @@ static bool enter_host(void)
 	return has_entered;
 }
 
-static int serve(const struct settings *settings, bool enters_host)
+/* The endpoint's directory appears only afterwards, and the manifest's pods wait for it. */
+static void await_cluster(const struct settings *settings)
+{
+	struct call c = {.settings = settings};
+
+	for (bool is_first = true; host_check_member(&c); is_first = false) {
+		if (is_first)
+			fprintf(stderr, "xbd-csi: waiting: %s\n", c.why);
+		clock_sleep_ms(JOIN_POLL_MS);
+	}
+}
+
+static int serve_and_watch(struct settings *settings)
+{
+	pid_t watcher;
+	int status;
+
+	await_cluster(settings);
+	watcher = process_start(watcher_run, settings, sizeof(*settings));
+	if (watcher < 0) {
+		fprintf(stderr, "xbd-csi: cannot start a process: %s\n", strerror(-watcher));
+		return EXIT_FAILURE;
+	}
+	status = server_run(settings, watcher);
+	if (!waitpid(watcher, NULL, WNOHANG) && !kill(-watcher, SIGKILL)) /* with its commands */
+		waitpid(watcher, NULL, 0);
+	return status;
+}
+
+static int serve(struct settings *settings)
 {
 	int err;
 
-	if (enters_host && !enter_host())
+	if (settings->is_in_pod && !enter_host())
 		return EXIT_FAILURE;
 	umask(022); /* the exports' user must reach its key */
 	err = path_make_dir(settings->state_dir);
 	if (!err)
-		return server_run(settings);
+		return settings->api ? serve_and_watch(settings) : server_run(settings, 0);
 	fprintf(stderr, "xbd-csi: cannot create %s: %s\n", settings->state_dir, strerror(-err));
 	return EXIT_FAILURE;
 }
@@ -100,7 +137,6 @@ int main(int argc, char **argv)
 {
 	struct settings settings = {.state_dir = "/run/xbd-csi"};
 	const char *volume = NULL;
-	bool enters_host = false;
 	int option;
 
 	while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
@@ -108,11 +144,14 @@ int main(int argc, char **argv)
 		case 'e':
 			settings.endpoint = optarg;
 			break;
+		case 'k':
+			settings.api = optarg;
+			break;
 		case 'r':
 			settings.registration = optarg;
 			break;
 		case 'H':
-			enters_host = true;
+			settings.is_in_pod = true;
 			break;
 		case 'c':
 			settings.config = optarg;
@@ -137,7 +176,7 @@ int main(int argc, char **argv)
 	if (optind == argc && volume)
 		_exit(check_export(&settings, volume)); /* a call does not free its memory */
 	if (optind == argc && settings.endpoint && *settings.endpoint == '/')
-		return serve(&settings, enters_host);
+		return serve(&settings);
 	fputs(usage, stderr);
 	return EXIT_USAGE;
 }

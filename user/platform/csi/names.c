@@ -66,6 +66,13 @@ struct name name_clone_source(const char *volume)
 	return name;
 }
 
+const char *name_of_node_id(const char *id)
+{
+	size_t n = strlen(NODE_ID_PREFIX);
+
+	return !strncmp(id, NODE_ID_PREFIX, n) && name_is_valid(id + n) ? id + n : NULL;
+}
+
 bool name_split(const char *id, struct name *volume, struct name *snapshot)
 {
 	size_t n = strcspn(id, "@");

@@ -75,27 +75,24 @@ int run_await_slot(struct call *c)
 		    SLOT_TIMEOUT_S);
 }
 
-/* Returns the object in the last line, which xbd prints, or NULL. */
-static json_t *read_errors(struct call *c, const struct program *p)
+/* xbd prints an object in the last line. */
+static int read_errors(struct call *c, const struct program *p, int default_code)
 {
 	char *text = p->error_output.text ?: (char[1]){0};
 	size_t n = p->error_output.len;
+	json_auto_t *line = NULL;
 	json_t *error;
 
 	while (n && text[n - 1] == '\n')
 		text[--n] = 0;
-	error = json_object_get(json_loads(strrchr(text, '\n') ?: "", 0, NULL), "error");
+	line = json_loads(strrchr(text, '\n') ?: "", 0, NULL);
+	error = json_object_get(line, "error");
 	text += n > MESSAGE_MAX ? n - MESSAGE_MAX : 0;
 	call_explain(c, "%s failed: %s", p->words[0], error ? get_text(error, "message") : text);
-	return error;
-}
-
-static int choose_code(const json_t *error, int otherwise)
-{
 	for (size_t i = 0; i < COUNT(xbd_errors); i++)
 		if (!strcmp(get_text(error, "code"), xbd_errors[i].name))
 			return xbd_errors[i].code;
-	return otherwise;
+	return default_code;
 }
 
 static int run(struct call *c, int timeout_s, const char *const *words, json_t **result,
@@ -110,7 +107,7 @@ static int run(struct call *c, int timeout_s, const char *const *words, json_t *
 	else if (err)
 		code = FAIL(c, GRPC_INTERNAL, "cannot run %s: %s", words[0], strerror(-err));
 	else if (p.status)
-		code = choose_code(read_errors(c, &p), failure);
+		code = read_errors(c, &p, failure);
 	c->exit_status = err ? -1 : p.status;
 	if (result)
 		*result = json_loads(p.output.text ?: "", 0, NULL);

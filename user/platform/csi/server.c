@@ -43,6 +43,7 @@ struct worker {
 
 struct server {
 	const struct settings *settings;
+	pid_t watcher;
 	struct pollfd polls[POLL_CONNECTIONS + CONNECTIONS_MAX];
 	struct grpc *connections[CONNECTIONS_MAX];
 	struct worker workers[WORKERS_MAX];
@@ -137,6 +138,8 @@ static bool take_signal(struct server *s)
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
 		struct worker *w = find_worker(s, pid);
 
+		if (pid == s->watcher)
+			return false;
 		if (!w)
 			continue;
 		if (w->connection)
@@ -242,12 +245,13 @@ static bool watch_signals(struct server *s)
 	return s->polls[POLL_SIGNALS].fd >= 0;
 }
 
-int server_run(const struct settings *settings)
+int server_run(const struct settings *settings, pid_t watcher)
 {
 	static struct server s;
 	bool is_ready;
 
 	s.settings = settings;
+	s.watcher = watcher;
 	for (size_t i = 0; i < COUNT(s.polls); i++)
 		s.polls[i] = (struct pollfd){-1, POLLIN};
 	is_ready = watch_signals(&s) && open_listener(&s, POLL_ENDPOINT, settings->endpoint) &&

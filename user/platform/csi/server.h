@@ -5,7 +5,8 @@
 
 #include "platform/csi/call.h"
 
-/* Serves until SIGTERM or SIGINT. Returns the exit status. */
-int server_run(const struct settings *settings);
+/* Serves until SIGTERM or SIGINT, or until the child `watcher` (0 = none) ends. Returns the exit
+ * status. */
+int server_run(const struct settings *settings, pid_t watcher);
 
 #endif

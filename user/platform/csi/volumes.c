@@ -174,6 +174,38 @@ int host_get_name(struct call *c, struct name *host)
 	return GRPC_OK;
 }
 
+int host_check_metadata(struct call *c)
+{
+	return run_xbd(c, NULL, WORDS("volume", "list", "--brief"));
+}
+
+int host_check_member(struct call *c)
+{
+	json_auto_t *config = NULL;
+	int code = run_xbd(c, &config, WORDS("config", "show"));
+
+	if (code || !strncmp(get_text(config, "meta"), "etcd:", strlen("etcd:")) ||
+	    !host_check_metadata(c))
+		return code;
+	return FAIL(c, GRPC_FAILED_PRECONDITION,
+		    "this host is in no xbd cluster: run \"xbd cluster join\"");
+}
+
+/*
+ * The value is not the cluster's UUID: a PersistentVolume's node affinity cannot be changed, and
+ * must still match at the other site of a mirror.
+ */
+Csi__Topology *host_topology(const struct call *c)
+{
+	static Csi__Topology topology = CSI__TOPOLOGY__INIT;
+	static Csi__Pair segment = CSI__PAIR__INIT;
+
+	segment.key = MEMBER_LABEL;
+	segment.value = "true";
+	topology.segment = &segment;
+	return c->settings->is_in_pod ? NULL : &topology;
+}
+
 int host_check_attached(struct call *c, const char *id)
 {
 	struct name host = {""};

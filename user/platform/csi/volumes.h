@@ -9,8 +9,6 @@
 #include "platform/csi/names.h"
 #include "platform/csi/run.h"
 
-#define NODE_ID_PREFIX "xbd/" /* followed by the host's name */
-
 /* *info is the result of "xbd volume info". */
 int volume_get(struct call *c, const char *id, json_t **info);
 /* The first one; "" = none. */
@@ -42,6 +40,11 @@ int snapshot_remove(struct call *c, const char *volume, const char *name);
 
 /* The name under which xbd knows this host. */
 int host_get_name(struct call *c, struct name *host);
+int host_check_metadata(struct call *c);
+/* FAILED_PRECONDITION unless this host has joined a cluster. etcd need not respond. */
+int host_check_member(struct call *c);
+/* Of all members and all volumes. NULL in a pod, whose manifest knows no topology. */
+Csi__Topology *host_topology(const struct call *c);
 /* FAILED_PRECONDITION unless the volume is attached to this host. */
 int host_check_attached(struct call *c, const char *id);
 

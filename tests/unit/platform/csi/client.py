@@ -25,7 +25,7 @@ METHODS = {
     "CreateSnapshot": ("csi.v1.Controller", pb.TakeSnapshot, pb.SnapshotReply),
     "DeleteSnapshot": ("csi.v1.Controller", pb.Id, pb.Empty),
     "ListSnapshots": ("csi.v1.Controller", pb.ListSnapshots, pb.SnapshotList),
-    "NodeGetInfo": ("csi.v1.Node", pb.Empty, pb.Id),
+    "NodeGetInfo": ("csi.v1.Node", pb.Empty, pb.NodeInfo),
     "NodeStageVolume": ("csi.v1.Node", pb.Stage, pb.Empty),
     "NodeUnstageVolume": ("csi.v1.Node", pb.VolumePath, pb.Empty),
     "NodePublishVolume": ("csi.v1.Node", pb.Publish, pb.Empty),
@@ -55,22 +55,9 @@ def wait_until(condition, seconds=60):
         time.sleep(0.1)
 
 
-class Driver:
-    """Runs xbd-csi in a process group, which kill() ends as the deletion of a pod does."""
-
-    def __init__(self, command, socket):
-        self.command, self.socket = command + ["--endpoint", socket], socket
-        self.start()
-
-    def start(self):
-        self.process = subprocess.Popen(self.command, stdout=subprocess.PIPE, start_new_session=True)
-        assert self.process.stdout.readline().startswith(b"ready ")
-        self.channel = grpc.insecure_channel("unix:" + self.socket)
-
-    def kill(self):
-        os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
-        self.channel.close()
+class Client:
+    def __init__(self, socket):
+        self.channel = grpc.insecure_channel("unix:" + socket)
 
     def begin(self, method, raw=None, **fields):
         service, request, reply = METHODS[method]
@@ -89,6 +76,24 @@ class Driver:
         call = self.begin(method, **fields)
         assert call.code().name == code and text in call.details(), \
             f"{method} {str(fields)[:300]}: {call.code().name} ({call.details()}), expected {code}"
+
+
+class Driver(Client):
+    """Runs xbd-csi in a process group, which kill() ends as the deletion of a pod does."""
+
+    def __init__(self, command, socket):
+        self.command, self.socket = command + ["--endpoint", socket], socket
+        self.start()
+
+    def start(self):
+        self.process = subprocess.Popen(self.command, stdout=subprocess.PIPE, start_new_session=True)
+        assert self.process.stdout.readline().startswith(b"ready ")
+        super().__init__(self.socket)
+
+    def kill(self):
+        os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+        self.channel.close()
 
 
 def creation(name, size=8 * MIB, capability=BLOCK, **more):

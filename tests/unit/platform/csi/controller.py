@@ -35,6 +35,18 @@ def test_driver_describes_itself():
     d.refuses("UNIMPLEMENTED", "ListVolumes")
 
 
+def test_host_outside_a_cluster_is_not_ready():
+    with open(folder + "/new.conf", "w", encoding="ascii") as settings:
+        settings.write(f'meta = "{folder}/missing"; run_dir = "{folder}/run";')
+    new = Driver([program, "--config", folder + "/new.conf", "--state-dir", folder + "/new"], folder + "/new.sock")
+    try:
+        reply = new.call("Probe")
+        assert reply.HasField("ready") and not reply.ready.value  # no field would mean "ready"
+        new.refuses("FAILED_PRECONDITION", "NodeGetInfo", "xbd cluster join")
+    finally:
+        new.kill()
+
+
 def test_capacity_counts_replicas():
     free = [node["free"] for node in xbd("df")["nodes"]]
     assert d.call("GetCapacity").value == min(free)
@@ -61,6 +73,14 @@ def test_bad_requests_create_nothing():
     d.refuses("NOT_FOUND", "CreateVolume", **creation("v", volume_content_source={"snapshot": {"id": "a@b"}}))
     d.refuses("NOT_FOUND", "CreateVolume", **creation("v", volume_content_source={"volume": {"id": "a"}}))
     assert not xbd("volume", "list")["volumes"]
+
+
+def test_volumes_have_the_topology_of_the_nodes():
+    assert d.call("GetPluginCapabilities").capabilities[2].type.value == 2
+    topology = d.call("NodeGetInfo").topology
+    assert (topology.segment.key, topology.segment.value) == ("csi.xbd/member", "true")
+    assert d.call("CreateVolume", **creation("placed")).volume.topology == topology
+    d.call("DeleteVolume", id="placed")
 
 
 def test_names_stay_data():

@@ -5,6 +5,11 @@ test('csi-filesystem',
     executable('test_csi_filesystem', 'test_filesystem.c', meson.project_source_root() / 'user/platform/csi/filesystem.c',
         dependencies: [csi_parser, io, dep_blkid, dep_jansson, dep_cmocka]),
     suite: 'unit')
+test('csi-decisions',
+    executable('test_csi_decisions', 'test_decisions.c', csi_decisions_src, dependencies: [csi_parser, dep_jansson, dep_cmocka]),
+    suite: 'unit')
+test('csi-watcher', find_program('watcher_acts_only_on_what_it_has_judged'), args: xbd_csi, suite: ['unit', 'full'],
+    timeout: 180)
 csi_python = custom_target('csi_python', input: csi_proto, output: 'csi_pb2.py', build_by_default: true,
     command: [protoc, '--proto_path=' + meson.project_source_root() / 'user/platform/csi', '--python_out=@OUTDIR@',
         meson.project_source_root() / 'user/platform/csi/csi.proto'])

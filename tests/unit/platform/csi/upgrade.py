@@ -21,7 +21,9 @@ def start(*command):
 def provision():
     """Kubernetes may repeat any of these calls after the upgrade."""
     def create(*arguments, **fields):
-        return d.call("CreateVolume", **creation(*arguments, **fields)).volume
+        created = d.call("CreateVolume", **creation(*arguments, **fields)).volume
+        created.ClearField("topology")  # the releases report none
+        return created
 
     first = create("a name that must be mapped")
     taken = d.call("CreateSnapshot", source_volume_id=first.volume_id, name="s").snapshot

@@ -11,7 +11,7 @@ lab=$lab_name mtu=1500 ipv6=0 stores=1 net_prefix4=10.0.0
 machines=$(mktemp -d /var/tmp/xbdmachines.XXXXXX)
 declare -A booted=() # process of systemd-nspawn by machine
 
-# machines_prepare [server]: the packages, and a system that has all that they depend on: the machines have no way
+# machines_prepare [server|kube]: the packages, and a system that has all that they depend on: the machines have no way
 # to the mirror.
 # shellcheck disable=SC2120
 machines_prepare() {

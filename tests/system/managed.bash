@@ -136,5 +136,5 @@ expect_lost() {
 	done
 }
 
-machines_prepare
+machines_prepare "${system:-root}"
 net_add_switch

@@ -51,17 +51,6 @@ static int check_gone(struct cluster *cl, const struct meta_volume *v, bool forc
 			    v->name, force ? "" : ", or add --force if they no longer exist");
 }
 
-/* A kept copy is deleted with its record, so that it never serves a client. */
-static int check_unmirrored(struct op *op, unsigned flags)
-{
-	struct xbd_book_mirror m;
-
-	if (flags & DELETE_ROUNDS && !mirror_read(op->cl, &op->v, &m) &&
-	    m.flags & XBD_MIRROR_ENDED && m.count == 1)
-		return 0;
-	return mirror_check_none(op->cl, &op->v);
-}
-
 int volume_delete(struct cluster *cl, const char *name, unsigned flags,
 		  char kept_as[XBD_NAME_MAX + 1])
 {
@@ -78,8 +67,6 @@ int volume_delete(struct cluster *cl, const char *name, unsigned flags,
 		return res;
 	pending_settle(cl, name);
 	res = op_begin(&op, cl, name, OP_STEP | OP_EDIT | OP_NODES);
-	if (!res && !(flags & DELETE_MIRRORED))
-		res = GUARD(DELETE_UNMIRRORED, check_unmirrored(&op, flags));
 	res = res ?: delete_locked(&op, flags, &is_hidden);
 	if (res)
 		return op_end(&op, res);

@@ -48,6 +48,17 @@ int delete_check_snapshots(struct op *op, unsigned flags)
 			    op->v.name, op->cl->why);
 }
 
+/* A kept copy is deleted with its record, so that it never serves a client. */
+static int check_unmirrored(struct op *op, unsigned flags)
+{
+	struct xbd_book_mirror m;
+
+	if (flags & DELETE_MIRRORED || (flags & DELETE_ROUNDS && !mirror_read(op->cl, &op->v, &m) &&
+					m.flags & XBD_MIRROR_ENDED && m.count == 1))
+		return 0;
+	return GUARD(DELETE_UNMIRRORED, mirror_check_none(op->cl, &op->v));
+}
+
 /* Such a node would keep its replica, after the others have dropped theirs. */
 static int check_none_just_started(struct op *op, const struct copies *c)
 {
@@ -199,7 +210,7 @@ static int judge_intent(struct op *op, const struct copies *c, const struct meta
 static int delete_closed(struct op *op, const struct copies *c, unsigned flags, bool is_resumed,
 			 bool *is_hidden)
 {
-	int res = delete_check_snapshots(op, flags);
+	int res = check_unmirrored(op, flags) ?: delete_check_snapshots(op, flags);
 
 	if (is_resumed && (res == -ENOTCONN || res == -ERR_HAS_SNAPSHOTS))
 		return cluster_fail(
@@ -211,7 +222,13 @@ static int delete_closed(struct op *op, const struct copies *c, unsigned flags, 
 	if (res < 0)
 		return res;
 	*is_hidden = res;
-	return *is_hidden ? rename_hide(op) : drop_volume(op, c, flags, is_resumed);
+	if (!*is_hidden)
+		return drop_volume(op, c, flags, is_resumed);
+	if (meta_is_hidden(&op->v))
+		return 0;
+	/* Only a majority knows of its holds and its mirror. */
+	return GUARD(HIDING_MAJORITY, shards_check_retire(op, c, flags & DELETE_FORCE))
+		       ?: rename_hide(op);
 }
 
 static int await_closed(struct op *op, struct copies *c)
@@ -242,6 +259,7 @@ int delete_locked(struct op *op, unsigned flags, bool *is_hidden)
 	int err = cluster_get_intent(op->cl, INTENT_DELETE, &op->v.uuid, &begun);
 
 	*is_hidden = false;
+	err = err ?: check_unmirrored(op, flags);
 	err = err ?: GUARD(DELETE_AFTER_RENAME, intent_check_none(op, INTENT_RENAME));
 	if (!err && !begun.version) /* a refusal should disturb no standby */
 		err = delete_check_snapshots(op, flags);

@@ -144,7 +144,7 @@ system_tests = [
     ['full', 300, [], 'proxmox_hosts_share_the_storage',
         'proxmox_uses_the_plugin', ['space_in_an_outage', 'names', 'space', 'clones', 'reused_names', 'start_before_etcd']],
     ['full', 300, [], 'proxmox_imports_disks',
-        'proxmox_uses_the_plugin', ['identity', 'bad_streams', 'import_names', 'interrupted_imports']],
+        'proxmox_uses_the_plugin', ['identity', 'bad_streams', 'tpm_file', 'import_names', 'interrupted_imports']],
     ['full', 300, [], 'proxmox_exports_disks',
         'proxmox_uses_the_plugin', ['export_in_use', 'interrupted_exports', 'encrypted_disk', 'many_shards', 'full_stores']],
     ['full', 300, [], 'proxmox_guests_migrate', 'proxmox_uses_the_plugin', ['migration', 'tpm_state', 'odd_sizes']],

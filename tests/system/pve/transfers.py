@@ -84,7 +84,7 @@ class Transfers:
 
     def round_trip(self):
         data = DATA[:MIB + 1] + bytes(8 * MIB - 1) + (bytes(32767) + b"x") * 64 + DATA[:512]
-        self.one.refuses("ends after", "volume_import", self.file_with(stream_of(data)[:-1]), DISK, RAW)
+        self.one.refuses("ends after", "volume_import", self.file_with(stream_of(data)[:-512]), DISK, RAW)
         expect(self.one.list_names(), [], "disks after a truncated stream")
         disk = self.load(DISK, data)
         expect(disk, f"{DISK}.exact", "name")
@@ -102,7 +102,8 @@ class Transfers:
     def bad_streams(self):
         for content, text in ((b"", "ends before"), (b"1234567", "ends before"), (bytes(4096), "not raw+size"),
                               (b"QFI\xfb\0\0\0\3", "not raw+size"), (header(4096), "ends after 0 of 4096"),
-                              (header(4096) + DATA, "more than the 4096"), (header(1 << 50), "above 128 TiB")):
+                              (header(4096) + DATA, "more than the 4096"), (header(1 << 50), "above 128 TiB"),
+                              (header(1000) + DATA[:999], "ends after 999")):
             self.one.refuses(text, "volume_import", self.file_with(content), DISK, RAW)
         for method in "volume_import", "volume_export":
             for arguments, formats in (((DISK, None, None, 0), [RAW]), ((DISK, "s", None, 0), [RAW]),
@@ -114,6 +115,16 @@ class Transfers:
             self.one.refuses("xbd send", method, None, DISK, RAW, None, None, 1)
             self.one.refuses("not the name of a disk", method, None, "vol0", RAW)
         self.one.refuses("no volume", "volume_export", None, DISK, RAW)
+
+    def tpm_file(self):
+        """As a directory storage sends what swtpm_setup has written."""
+        state = b"nilmptws" + DATA[:4280]
+        call = self.one.start("volume_import", {}, "tank", self.file_with(header(4608) + state), DISK, RAW)
+        output, warning = call.communicate()
+        expect(json.loads(output), {"error": "", "results": [f"tank:{DISK}"]}, "result")
+        expect("4288 of 4608" in warning, True, f"the warning {warning!r} has the sizes")
+        self.expect_data(self.one, DISK, state.ljust(4 * MIB, b"\0"))
+        self.one.call("free_image", DISK)
 
     def import_names(self):
         self.load(DISK, DATA)

@@ -10,6 +10,7 @@ use List::Util qw(max min);
 use constant { CHUNK => 1 << 20, BLOCK => 4096, SECTOR => 512, DEPTH => 32, GIB => 1 << 30, SIZE_MAX => 1 << 47 };
 use constant { NBD_FIXED_NO_ZEROES => 3, NBD_OPT_EXPORT_NAME => 1, NBD_WRITE => 1, NBD_DISC => 2, NBD_FLUSH => 3 };
 use constant { NBD_REQUEST => 0x25609513, NBD_REPLY => 0x67446698 };
+use constant { TPM_MAGIC => 'nilmptws', TPM_SIZE => 4 << 20 };
 
 # Returns fewer bytes only at the end.
 my sub read_bytes ($fh, $length, $what) {
@@ -33,14 +34,21 @@ my sub write_bytes ($fh, $data, $what) {
 }
 
 # The format has no checksum and no end mark, so only its length shows that the sender has died.
-my sub read_chunks ($fh, $size, $what, $take) {
+# $input has fh, name, size and optionally head, which is read already, and may_lack, in bytes.
+my sub read_chunks ($input, $take) {
+    my ($fh, $name, $size) = $input->@{qw(fh name size)};
     for (my $offset = 0; $offset < $size; $offset += CHUNK) {
         my $wanted = min(CHUNK, $size - $offset);
-        my $data = read_bytes($fh, $wanted, $what);
-        die "$what ends after " . ($offset + length $data) . " of $size bytes\n" if length $data < $wanted;
+        my $data = delete $input->{head} // '';
+        $data .= read_bytes($fh, $wanted - length $data, $name);
+        if (length $data < $wanted) {
+            my $end = $offset + length $data;
+            die "$name ends after $end of $size bytes\n" if $size - $end > ($input->{may_lack} // 0);
+            warn "$name ends after $end of $size bytes, as that of a file with a partial last sector: adding zeroes\n";
+        }
         $take->($offset, $data);
     }
-    die "$what has more than the $size bytes that it announced\n" if length read_bytes($fh, 1, $what);
+    die "$name has more than the $size bytes that it announced\n" if length read_bytes($fh, 1, $name);
     return;
 }
 
@@ -90,17 +98,28 @@ my sub find_runs ($data) {
 }
 
 # A file of another format may seem to announce petabytes, whose shards would fill the tables of all stores.
-sub read_size ($fh) {
+sub open_input ($fh) {
     my $size = unpack('Q<', read_bytes($fh, 8, 'the stream')) // die "the stream ends before the size of the disk\n";
     die "the stream announces $size bytes: it is not raw+size, or above 128 TiB; make it with \"pvesm export\"\n"
         if !$size || $size > SIZE_MAX;
-    return $size;
+    return {
+        fh => $fh,
+        name => 'the stream',
+        size => $size,
+        head => read_bytes($fh, min($size, length(TPM_MAGIC)), 'the stream'),
+        may_lack => $size % SECTOR ? 0 : SECTOR - 1, # a directory storage rounds up the size, but not the data
+    };
 }
 
-# Follows read_size. The volume must be empty. nbdcopy would store a pipe's zeroes, and accept a truncated stream.
-sub copy_in ($fh, $size, $path) {
+# swtpm keeps a file as short as its state, but cannot grow a device. That gets the size that Proxmox allocates.
+sub choose_disk_size ($input) {
+    return max($input->{size}, $input->{head} eq TPM_MAGIC ? TPM_SIZE : 0);
+}
+
+# The volume must be empty. nbdcopy would store a pipe's zeroes, and accept a truncated stream.
+sub copy_in ($input, $path) {
     my $nbd = connect_nbd($path);
-    read_chunks($fh, $size, 'the stream', sub ($offset, $data) {
+    read_chunks($input, sub ($offset, $data) {
         $data .= "\0" x (-length($data) % SECTOR);
         for my $run (find_runs($data)) {
             await_replies($nbd, DEPTH - 1);
@@ -123,7 +142,7 @@ sub copy_out ($path, $fh) {
         or die "cannot run nbdcopy: $!\n";
     my $is_done = eval {
         write_bytes($fh, pack('Q<', $size), 'the stream');
-        read_chunks($disk, $size, "the disk's data", sub ($offset, $data) {
+        read_chunks({ fh => $disk, name => "the disk's data", size => $size }, sub ($offset, $data) {
             write_bytes($fh, $data, 'the stream');
             printf STDERR "exported %d of %.1f GiB\n", $offset / GIB, $size / GIB
                 if $offset && $offset % $progress_step == 0;

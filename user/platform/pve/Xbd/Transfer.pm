@@ -49,7 +49,7 @@ my sub delete_partial_disks ($prefix, $tag) {
 
 # $create and $publish get the name of a temporary volume; $publish renames it once it is complete. A guest can
 # therefore never start from half a disk. Returns the result of $publish.
-sub import_disk ($fh, $size, $prefix, $vmid, $create, $publish) {
+sub import_disk ($input, $prefix, $vmid, $create, $publish) {
     my ($tag, $lock) = lock_tag();
     my $volume = untaint("${prefix}vm-$vmid-partial-$tag");
     my $clean_up = sub { delete_partial_disks($prefix, $tag) };
@@ -57,7 +57,7 @@ sub import_disk ($fh, $size, $prefix, $vmid, $create, $publish) {
     return run_and_clean_up(sub {
         $create->($volume);
         Xbd::Host::activate($volume);
-        Xbd::Stream::copy_in($fh, $size, Xbd::Host::socket_path($volume));
+        Xbd::Stream::copy_in($input, Xbd::Host::socket_path($volume));
         Xbd::Host::stop($volume);
         return $publish->($volume);
     }, "the volume $volume", $clean_up);

@@ -354,7 +354,8 @@ sub volume_import ($class, $scfg, $storeid, $fh, $volname, $format, $snap = unde
     check_stream($format, $base, $with_snapshots);
     my ($vmid, $is_base) = ($class->parse_volname($volname))[2, 5];
     choose_import_name($class, $storeid, $scfg, $volname, 0, $allow_rename); # to fail before the copy
-    my $size = Xbd::Stream::read_size($fh);
+    my $input = Xbd::Stream::open_input($fh);
+    my $size = Xbd::Stream::choose_disk_size($input);
     my $is_exact = needs_exact_size($volname, $size);
     my $create = sub ($volume) { create_volume($scfg, $volume, round_up($size, $is_exact)) };
     my $publish = sub ($volume) {
@@ -365,7 +366,7 @@ sub volume_import ($class, $scfg, $storeid, $fh, $volname, $format, $snap = unde
             return "$storeid:$disk";
         });
     };
-    return Xbd::Transfer::import_disk($fh, $size, Xbd::Names::prefix($storeid, $scfg), $vmid, $create, $publish);
+    return Xbd::Transfer::import_disk($input, Xbd::Names::prefix($storeid, $scfg), $vmid, $create, $publish);
 }
 
 sub activate_storage (@) {

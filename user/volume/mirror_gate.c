@@ -166,9 +166,9 @@ static void await_reply(struct volume *vol)
 	if (verdict == BOOT_ASK && GUARD(BOOT_AWAITS_TURN, news.is_queued) &&
 	    waited_ms < BOOT_QUEUE_MS)
 		return;
-	if (verdict == BOOT_ASK)
-		volume_log_warn(vol, "no manager has asked the other site of the mirror whether it "
-				     "was promoted: serving clients");
+	if (verdict == BOOT_ASK || (news.asked.time_ms && !news.asked.generation))
+		volume_log_warn(vol, "no manager has reached the other site of the mirror, which "
+				     "may have been promoted: serving clients");
 	if (verdict == BOOT_DIVERGED)
 		log_divergence(vol);
 	set_state(vol, verdict == BOOT_DIVERGED ? GATE_DIVERGED : GATE_OPEN);

@@ -5,11 +5,12 @@
 #include "sys/io/process.h"
 #include "sites.h"
 
-#define CHUNK	      16384u
-#define KEEPALIVE_NS  (30 * NS_S)
-#define LOGINS_MAX    10u /* sshd's default for MaxStartups */
-#define SLOW_LOGIN_NS NS_S
-#define EXIT_SSH      255
+#define CHUNK		16384u
+#define KEEPALIVE_NS	(30 * NS_S)
+#define LOGINS_MAX	10u /* sshd's default for MaxStartups */
+#define SLOW_LOGIN_NS	NS_S
+#define LATE_SESSION_NS (9 * NS_S)
+#define EXIT_SSH	255
 
 enum link_fault { LINK_CUT, LINK_HUNG, LINK_SLOW, LINK_FLAKY, LINK_FAULTS };
 
@@ -110,6 +111,8 @@ static int run_ssh(void *command)
 		return EXIT_SSH;
 	if (sshd[host] == SSHD_SLOW)
 		log_in_slowly(command);
+	if (sshd[host] == SSHD_LATE)
+		task_sleep(LATE_SESSION_NS);
 	while (sshd[host] == SSHD_HUNG)
 		task_sleep(NS_S);
 	c = command_start(

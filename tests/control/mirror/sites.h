@@ -131,7 +131,7 @@ struct instant *history_find_instant(const struct site *s, const char *name);
 void history_end_split(const struct site *primary);
 
 /* link.c */
-enum sshd_state { SSHD_UP, SSHD_SLOW, SSHD_HUNG, SSHD_DEAD };
+enum sshd_state { SSHD_UP, SSHD_SLOW, SSHD_LATE, SSHD_HUNG, SSHD_DEAD };
 void link_set_sshd(unsigned host, enum sshd_state state);
 void link_disturb(void);
 

@@ -102,8 +102,11 @@ const char *play_sites(struct statement *s)
 
 const char *play_sshd(struct statement *s)
 {
-	static const char *const words[] = {
-		[SSHD_UP] = "up", [SSHD_SLOW] = "slow", [SSHD_HUNG] = "hung", [SSHD_DEAD] = "dead"};
+	static const char *const words[] = {[SSHD_UP] = "up",
+					    [SSHD_SLOW] = "slow",
+					    [SSHD_LATE] = "late",
+					    [SSHD_HUNG] = "hung",
+					    [SSHD_DEAD] = "dead"};
 	const unsigned host = take_machine(s);
 
 	for (unsigned i = 0; i < COUNT(words); i++)

@@ -35,9 +35,11 @@ static unsigned choose_host(const struct route *r, unsigned tried, int64_t since
 
 static unsigned choose_timeout(const struct peer *p, bool is_last)
 {
-	if (p->timeout_ms)
-		return (unsigned)max_u64(p->timeout_ms / p->route.n, HASTY_MS);
-	return is_last ? ROUTE_LOGIN_MS : SPARE_MS;
+	if (is_last)
+		return p->timeout_ms ?: ROUTE_LOGIN_MS;
+	return p->timeout_ms
+		       ? (unsigned)clamp_u64(p->timeout_ms / 2 / p->route.n, HASTY_MS, SPARE_MS)
+		       : SPARE_MS;
 }
 
 /* A first copy or a long round would delay the requests of all that share its connection. */

@@ -6,8 +6,6 @@
 #include "ops/volume/intents.h"
 #include "sys/io/clock.h"
 
-#define ASK_MS 8000u
-
 /* Consecutive mirrors with the same way to the other site share a connection, or its failure. */
 struct asker {
 	struct side side;
@@ -15,7 +13,7 @@ struct asker {
 	char via[sizeof(((struct xbd_book_mirror *)0)->via)];
 	struct failure unreachable;
 	bool has_claim;
-	int64_t link_ms; /* until then, a failure is not recorded, so that it is retried */
+	bool is_early; /* a failure is not recorded, so that it is retried */
 };
 
 static int probe(struct asker *a)
@@ -68,7 +66,7 @@ static void ask(struct asker *a)
 
 	if (!err || a->unreachable.err)
 		show_progress(a, !err);
-	if (err == -EINTR || (err && err != -EINVAL && clock_now_ms() < a->link_ms))
+	if (err == -EINTR || (err && err != -EINVAL && a->is_early))
 		return;
 	if (err) /* a failed mirror gets a round soon, whatever its interval */
 		(void)side_report(s, err);
@@ -81,8 +79,8 @@ static void ask(struct asker *a)
 void mirrors_ask(struct cluster *cl, const struct mirror_names *list)
 {
 	struct asker a = {.side.cl = cl,
-			  .peer = {.side = &a.side, .timeout_ms = ASK_MS},
-			  .link_ms = clock_now_ms() + BOOT_LINK_MS - (int64_t)list->uptime_ms};
+			  .peer = {.side = &a.side, .timeout_ms = BOOT_WAIT_MS},
+			  .is_early = list->uptime_ms < BOOT_LINK_MS};
 
 	for (size_t i = 0; i < list->n && !process_is_stopping(); i++)
 		if (!side_load(&a.side, list->at[i], 0))

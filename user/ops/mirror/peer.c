@@ -27,10 +27,10 @@ static int fail_closed(struct peer *p)
 	char text[256];
 
 	process_link_explain(&p->link, text, sizeof(text));
-	return fail_with_text(p, -ERR_PEER_UNREACHABLE,
-			      "no connection to \"xbd mirror serve\" at the other site (try SSH or "
-			      "the command of --via as root)",
-			      *text ? text : "the connection was closed");
+	return fail_with_text(
+		p, -ERR_PEER_UNREACHABLE,
+		"no connection to \"xbd mirror serve\" at the other site (try its login as root)",
+		*text ? text : "the connection was closed");
 }
 
 int peer_keep_alive(struct peer *p)

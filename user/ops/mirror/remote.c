@@ -41,7 +41,7 @@ int remote_check_host(struct cluster *cl, const struct meta_site *site, unsigned
 {
 	struct login l = login_make_private(host);
 	struct route r = {0};
-	int err = route_open_site(cl, site, &r) ?: login_check(cl, &r, &l, NULL);
+	int err = route_check_identity(cl, site) ?: route_open_site(cl, site, &r) ?: login_check(cl, &r, &l, NULL);
 
 	route_close(&r);
 	return err;
@@ -54,7 +54,7 @@ static int check_site(struct cluster *cl, const struct meta_site *site, bool log
 	int err = route_open_site(cl, site, &r);
 
 	route_close(&r);
-	if (err || !logs_in)
+	if (err || !logs_in || (err = route_check_identity(cl, site)))
 		return err;
 	for (unsigned i = 0; i < site->nhosts; i++) {
 		err = remote_check_host(cl, site, i);
@@ -66,7 +66,7 @@ static int check_site(struct cluster *cl, const struct meta_site *site, bool log
 	}
 	if (replies)
 		return 0;
-	return cluster_fail(cl, err, "%s; if site %s is down, add --force", cl->why, site->name);
+	return cluster_fail(cl, err, "%s (--force stores the site without a login)", cl->why);
 }
 
 static int store_sites(struct cluster *cl, const struct meta_sites *all)
@@ -118,7 +118,8 @@ static int apply_request(struct cluster *cl, const struct remote_request *r, str
 	return 0;
 }
 
-static void note_unassigned(struct cluster *cl)
+/* Their rounds and their promotion by --site would fail only after a disaster. */
+static int check_assigned(struct cluster *cl, const char *only_site, bool force)
 {
 	AUTO(mirror_views) mirrors = {0};
 	unsigned n = 0;
@@ -126,26 +127,40 @@ static void note_unassigned(struct cluster *cl)
 	(void)remote_list_mirrors(cl, &mirrors);
 	FOR_EACH (v, mirrors)
 		n += !v->record.via[0];
-	if (n)
-		cluster_note(
-			cl,
-			"with several sites none is the default, which leaves %u mirror%s "
-			"unable to send: run \"xbd mirror add --all --site NAME\" for each site",
-			n, PLURAL(n));
+	if (!n)
+		return 0;
+	cluster_fail(cl, -ERR_UNSAFE,
+		     "with several sites none is the default, which leaves %u mirror%s without "
+		     "one: run \"xbd mirror add --all --site %s\"",
+		     n, PLURAL(n), only_site);
+	if (!force)
+		return cluster_fail(cl, -ERR_UNSAFE,
+				    "%s first; if they are of the new site, add --force", cl->why);
+	cluster_note(cl, "%s, and the same for the new site", cl->why);
+	return 0;
+}
+
+static int add_once(struct cluster *cl, const struct remote_request *r, bool logs_in,
+		    struct meta_site *out)
+{
+	struct meta_sites all;
+	int err = remotes_load(cl, &all);
+	const unsigned before = all.n;
+
+	err = err ?: apply_request(cl, r, &all, out) ?: check_site(cl, out, logs_in);
+	if (!err && before == 1 && all.n > 1)
+		err = check_assigned(cl, all.at->name, r->force);
+	return err ?: store_sites(cl, &all);
 }
 
 int remote_add(struct cluster *cl, const struct remote_request *r, struct meta_site *out)
 {
 	const bool logs_in = !r->force && (r->site.nhosts || r->sets_identity || r->sets_port);
-	struct meta_sites all;
 	int err, tries = 0;
 
-	do {
-		err = remotes_load(cl, &all) ?: apply_request(cl, r, &all, out);
-		err = err ?: check_site(cl, out, logs_in && !tries) ?: store_sites(cl, &all);
-	} while (should_retry(err, ++tries));
-	if (!err && all.n > 1)
-		note_unassigned(cl);
+	do
+		err = add_once(cl, r, logs_in && !tries, out);
+	while (should_retry(err, ++tries));
 	return err;
 }
 

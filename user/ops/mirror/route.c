@@ -112,13 +112,23 @@ int route_open_site(struct cluster *cl, const struct meta_site *site, struct rou
 	return GUARD(SITE_IS_SSH, check_words(cl, site)) ?: open_state(cl, r, site->name);
 }
 
+int route_check_identity(struct cluster *cl, const struct meta_site *site)
+{
+	if (!*site->identity || !access(site->identity, R_OK))
+		return 0;
+	return cluster_fail(cl, -ERR_PEER_UNREACHABLE,
+			    "site %s: cannot read its --identity %s: %s; each host with a manager "
+			    "needs that file, outside /tmp",
+			    site->name, site->identity, strerror(errno));
+}
+
 int route_open(struct cluster *cl, const char *via, struct route *r)
 {
 	struct meta_site site = {0};
 
 	route_close(r);
 	if (!remote_is_command(via))
-		return remote_find(cl, via, &site) ?: route_open_site(cl, &site, r);
+		return remote_find(cl, via, &site) ?: route_check_identity(cl, &site) ?: route_open_site(cl, &site, r);
 	r->is_ssh = is_plain_ssh(via);
 	if (GUARD(VIA_IS_SSH, !r->is_ssh && !cl->conf->manager.mirror_any_command))
 		return cluster_fail(cl, -EINVAL,

@@ -54,6 +54,8 @@ struct route {
 int route_open(struct cluster *cl, const char *via, struct route *r);
 int route_open_site(struct cluster *cl, const struct meta_site *site, struct route *r);
 /* Ends its turn and its session. */
+/* Without that file, ssh would try root's own keys, which are not restricted. */
+int route_check_identity(struct cluster *cl, const struct meta_site *site);
 void route_close(struct route *r);
 /* [USER@]HOST */
 const char *route_host_name(const struct route *r, unsigned host);

@@ -8,6 +8,7 @@
 
 #include "control/admin/admin.h"
 #include "control/query/daemons.h"
+#include "control/query/waiting.h"
 #include "engine/health/hosts.h"
 #include "sys/io/clock.h"
 #include "ops/host/serial.h"
@@ -36,7 +37,22 @@ static bool is_served(const char *dir, const char *file)
 	return served;
 }
 
-/* Their names without the suffix, sorted. */
+/* On the secondary of a mirror, a standby waits without a socket. */
+static void add_waiting(json_t *sockets, const char *run_dir)
+{
+	struct waiting_list all;
+	char name[XBD_NAME_MAX + 16];
+
+	waiting_list(&all, run_dir, NULL);
+	FOR_EACH (w, all) {
+		snprintf(name, sizeof(name), "standby-%s", w->name);
+		if (w->standby && !roster_has_text(sockets, name))
+			json_array_append_new(sockets, json_string(name));
+	}
+	free(all.at);
+}
+
+/* Their names without the suffix, in a stable order. */
 static json_t *list_sockets(const char *run_dir)
 {
 	struct tree_names files = tree_list("%s", run_dir);
@@ -50,6 +66,7 @@ static json_t *list_sockets(const char *run_dir)
 				list, json_stringn(files.name[i], (size_t)(dot - files.name[i])));
 	}
 	tree_free(&files);
+	add_waiting(list, run_dir);
 	return list;
 }
 

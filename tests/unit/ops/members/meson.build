@@ -6,6 +6,8 @@ endforeach
 test('members-prerequisites', executable('test_members_prerequisites', 'test_prerequisites.c', include_directories: inc,
     link_args: '-Wl,--wrap=program_run,--wrap=loop_init,--wrap=loop_free,--wrap=tree_number',
     dependencies: [members, dep_cmocka]), suite: 'unit')
+test('members-facts', executable('test_members_facts', 'test_facts.c', include_directories: inc,
+    link_args: '-Wl,--wrap=site_write,--wrap=waiting_list', dependencies: [members, dep_cmocka]), suite: 'unit')
 members_upgrade_mocks = []
 foreach name : ['program_run', 'settings_catch_up', 'settings_read_changes']
     members_upgrade_mocks += '-Wl,--wrap=' + name

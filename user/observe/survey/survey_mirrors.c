@@ -6,12 +6,19 @@
 
 #define STOPPED_GROWTH 4u
 
-static const char *explain_delay(const struct mirror_view *v)
+#define DELAY_MAX	 (INTENT_WHY_MAX + 64)
+#define EXPLAIN_DELAY(v) explain_delay(v, (char[DELAY_MAX]){0})
+
+static const char *explain_delay(const struct mirror_view *v, char text[DELAY_MAX])
 {
 	const struct xbd_book_mirror *m = &v->record;
 
-	if (v->error[0])
-		return v->error;
+	if (v->error[0]) {
+		snprintf(text, DELAY_MAX, "%s%s",
+			 v->is_sending ? "a round is in progress; the last one failed: " : "",
+			 v->error);
+		return text;
+	}
 	if (m->role == XBD_ROLE_PRIMARY)
 		return v->is_sending ? "a round is in progress"
 				     : "the next round waits for a manager, or for its turn";
@@ -28,9 +35,9 @@ static void check_age(struct findings *l, const struct mirror_view *v)
 	const struct xbd_book_mirror *m = &v->record;
 
 	if (mirror_age_s(m) < 0)
-		FINDINGS_ADD(l, MIRROR_NO_COPY, .reason = explain_delay(v));
+		FINDINGS_ADD(l, MIRROR_NO_COPY, .reason = EXPLAIN_DELAY(v));
 	else if (mirror_is_behind(m))
-		FINDINGS_ADD(l, MIRROR_BEHIND, .reason = explain_delay(v), .n = MIRROR_AGE(m),
+		FINDINGS_ADD(l, MIRROR_BEHIND, .reason = EXPLAIN_DELAY(v), .n = MIRROR_AGE(m),
 			     .m = SCHEDULE_TEXT(m->every_s));
 	else if (v->error[0])
 		FINDINGS_ADD(l, MIRROR_FAILING, .reason = v->error, .other = v->name);
@@ -119,7 +126,7 @@ void survey_mirrors(struct survey *s, const struct meta_volume *volumes, const s
 		}
 		if (v->record.index && v->record.joining >> v->record.index & 1) {
 			findings_about(&s->findings, "volume", v->name, HEALTH_GOOD);
-			FINDINGS_ADD(&s->findings, MIRROR_NO_COPY, .reason = explain_delay(v));
+			FINDINGS_ADD(&s->findings, MIRROR_NO_COPY, .reason = EXPLAIN_DELAY(v));
 		}
 		/* Another volume matters only if an interrupted promotion has left it closed. */
 		if (first && first != v && uuid_equal(&first->record.id, &v->record.id)) {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # Connects Kubernetes to xbd-csi.service, which runs on the nodes. See xbd-csi(8).
 # The pods open no ports. They use the host's network so that they do not depend on the pod network.
+# Deleting this namespace also deletes the keys of encrypted volumes in it.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -85,7 +86,9 @@ spec:
         podAntiAffinity: # two pods on one node would also share the socket
           requiredDuringSchedulingIgnoredDuringExecution:
             - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: xbd-csi-controller}}}
-      tolerations: # replace a lost pod sooner than after the default of 300 s
+      tolerations:
+        - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+        # Replace a lost pod sooner than after the default of 300 s.
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       volumes:

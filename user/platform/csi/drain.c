@@ -40,20 +40,19 @@ static bool store_lags(const json_t *status, const json_t *store)
 }
 
 /* A dead disk stops counting when its replicas have been replaced. */
-static bool store_is_missed(const json_t *status, const json_t *store)
+static bool store_is_missed(const struct drain_input *in, const json_t *store)
 {
-	if (!strcmp(get_text(store, "state"), "running"))
-		return false;
-	FOR_ITEMS (volume, AT(status, "cluster", "volumes"))
-		if (strcmp(get_text(volume, "health"), "healthy"))
-			return true;
-	return false;
+	const json_t *listed =
+		items_find(AT(in->placement, "nodes"), "name", get_text(store, "name"));
+
+	return strcmp(get_text(store, "state"), "running") &&
+	       (!listed || json_integer_value(AT(listed, "shards")));
 }
 
 static void judge_stores(const struct drain_input *in, const json_t *node, struct drain_verdict *v)
 {
 	FOR_ITEMS (store, AT(in->status, "cluster", "nodes")) {
-		bool is_missed = store_is_missed(in->status, store);
+		bool is_missed = store_is_missed(in, store);
 
 		if ((is_missed || store_lags(in->status, store)) &&
 		    counts_for(in, get_text(store, "host"), node))
@@ -92,14 +91,23 @@ static bool is_drained(const struct drain_input *in, const json_t *node)
 	return json_is_true(AT(node, "spec", "unschedulable"));
 }
 
+/* A sole server has nothing to wait for, and a budget of one never releases an unready pod. */
+static bool is_sole_server(const json_t *status, const char *host)
+{
+	FOR_ITEMS (store, AT(status, "cluster", "nodes"))
+		if (strcmp(get_text(store, "host"), host))
+			return false;
+	return json_array_size(AT(status, "etcd", "members")) <= 1;
+}
+
 struct drain_verdict drain_judge(const struct drain_input *in, const json_t *node)
 {
 	const struct name host = host_of(node);
 	const json_t *store = items_find(AT(in->status, "cluster", "nodes"), "host", host.text);
-	struct drain_verdict v = {
-		.is_server =
-			store || items_find(AT(in->status, "etcd", "members"), "name", host.text),
-		.store = json_string_value(AT(store, "name"))};
+	const json_t *member = items_find(AT(in->status, "etcd", "members"), "name", host.text);
+	struct drain_verdict v = {.is_server = (store || member) &&
+					       !is_sole_server(in->status, host.text),
+				  .store = json_string_value(AT(store, "name"))};
 
 	v.wants_guard = v.is_server && !is_drained(in, node);
 	if (v.wants_guard) {

@@ -16,6 +16,7 @@
 
 struct drain_input {
 	const json_t *status;	      /* of "xbd status" */
+	const json_t *placement;      /* of "xbd node list"; NULL = all stores have replicas */
 	const json_t *nodes, *guards; /* lists of Kubernetes */
 };
 

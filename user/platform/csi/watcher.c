@@ -117,20 +117,30 @@ static void ask_owners(const struct settings *settings, struct drain_verdict *v)
 			 text_of(json_array_get(lagging, 0)));
 }
 
-static int update_guard(struct call *c, const json_t *pod, struct drain_verdict *v)
+static int set_gate(struct call *c, const json_t *pod, const char *problem)
 {
 	const json_t *gate = object_condition(pod, GUARD_GATE);
 
-	if (!v->wants_guard || pod_has_ended(pod))
-		return delete_pod(c, pod);
-	if (!*v->problem && v->store && strcmp(get_text(gate, "status"), "True"))
-		ask_owners(c->settings, v);
-	if (gate && !strcmp(get_text(gate, "message"), v->problem))
+	if (gate && !strcmp(get_text(gate, "message"), problem))
 		return GRPC_OK;
 	return patch_status(c, OWN_PODS, pod,
 			    json_pack("{s:{s:[{s:s, s:s, s:s}]}}", "status", "conditions", "type",
-				      GUARD_GATE, "status", *v->problem ? "False" : "True",
-				      "message", v->problem));
+				      GUARD_GATE, "status", *problem ? "False" : "True", "message",
+				      problem));
+}
+
+static bool is_gate_open(const json_t *pod)
+{
+	return !strcmp(get_text(object_condition(pod, GUARD_GATE), "status"), "True");
+}
+
+static int update_guard(struct call *c, const json_t *pod, struct drain_verdict *v)
+{
+	if (!v->wants_guard || pod_has_ended(pod))
+		return delete_pod(c, pod);
+	if (!*v->problem && v->store && !is_gate_open(pod))
+		ask_owners(c->settings, v);
+	return set_gate(c, pod, v->problem);
 }
 
 static int label_node(struct call *c, const json_t *node, bool wants_guard)
@@ -153,31 +163,57 @@ static int scale_guards(struct call *c, int servers)
 	return api_request(c, "PUT", json_incref(scale), NULL, GUARD_SCALE);
 }
 
-static int guard_servers(struct call *c, const struct drain_input *in)
+/* NULL while all stores run. */
+static json_t *query_placement(const struct settings *settings, const json_t *status)
 {
+	json_t *placement = NULL;
+	bool is_needed = false;
+
+	FOR_ITEMS (store, AT(status, "cluster", "nodes"))
+		is_needed |= strcmp(get_text(store, "state"), "running") != 0;
+	if (is_needed)
+		(void)run_xbd(&(struct call){.settings = settings}, &placement,
+			      WORDS("node", "list"));
+	return placement;
+}
+
+static int guard_servers(struct call *c, const json_t *status, const json_t *nodes,
+			 const json_t *guards)
+{
+	json_auto_t *placement = query_placement(c->settings, status);
+	const struct drain_input in = {
+		.status = status, .placement = placement, .nodes = nodes, .guards = guards};
 	int code = GRPC_OK, servers = 0;
 
-	FOR_ITEMS (node, AT(in->nodes, "items")) {
-		struct drain_verdict v = drain_judge(in, node);
+	FOR_ITEMS (node, AT(nodes, "items")) {
+		struct drain_verdict v = drain_judge(&in, node);
 
 		servers += v.is_server;
 		code = label_node(c, node, v.wants_guard) ?: code;
-		FOR_ITEMS (pod, AT(in->guards, "items"))
+		FOR_ITEMS (pod, AT(guards, "items"))
 			if (drain_is_guard_of(pod, node))
 				code = update_guard(c, pod, &v) ?: code;
 	}
 	return scale_guards(c, servers) ?: code;
 }
 
-/* FAILED_PRECONDITION without the metadata. The command's exit status is only the health. */
-static int survey(struct watcher *w, json_t **status)
+/*
+ * FAILED_PRECONDITION without the metadata. The gates are then closed, but not again after the
+ * driver's restart, so that a watcher which still has the metadata prevails.
+ */
+static int survey(struct watcher *w, const json_t *guards, json_t **status)
 {
+	static const char problem[] = "xbd's metadata is unavailable: see \"xbd status\"";
+
 	(void)run_xbd(&w->call, status, WORDS("status"));
-	if (!AT(*status, "cluster") || volume_has_warning(*status, "METADATA_UNAVAILABLE"))
-		return FAIL(&w->call, GRPC_FAILED_PRECONDITION,
-			    "this host cannot read the cluster's metadata: see \"xbd status\"");
-	w->surveyed_ms = clock_now_ms();
-	return GRPC_OK;
+	if (AT(*status, "cluster") && !volume_has_warning(*status, "METADATA_UNAVAILABLE")) {
+		w->surveyed_ms = clock_now_ms();
+		return GRPC_OK;
+	}
+	FOR_ITEMS (pod, AT(guards, "items"))
+		if (w->surveyed_ms && is_gate_open(pod))
+			(void)set_gate(&w->call, pod, problem);
+	return FAIL(&w->call, GRPC_FAILED_PRECONDITION, "%s", problem);
 }
 
 /* The guards are read first, so that none is judged by what was true before it existed. */
@@ -186,7 +222,7 @@ static int run_round(struct watcher *w)
 	json_auto_t *guards = NULL, *status = NULL, *nodes = NULL, *before = w->silent;
 	struct call *c = &w->call;
 	int code = API_GET(c, &guards, OWN_PODS "?labelSelector=app=xbd-csi-guard")
-		?: survey(w, &status)
+		?: survey(w, guards, &status)
 		?: API_GET(c, &nodes, "/api/v1/nodes?labelSelector=" MEMBER_LABEL);
 
 	w->silent = code ? NULL : failover_track(before, status, w->surveyed_ms);
@@ -194,9 +230,7 @@ static int run_round(struct watcher *w)
 		return code;
 	FOR_ITEMS (node, AT(nodes, "items"))
 		code = fail_over(w, node) ?: code;
-	return guard_servers(
-		       c, &(struct drain_input){.status = status, .nodes = nodes, .guards = guards})
-		       ?: code;
+	return guard_servers(c, status, nodes, guards) ?: code;
 }
 
 int watcher_run(void *settings)

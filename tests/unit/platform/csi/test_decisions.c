@@ -32,12 +32,13 @@ static const char dead_node[] =
 
 /* a and b are servers, w is a worker, and the server c is outside Kubernetes. */
 static const char servers[] =
-	"{'status': {'warnings': [], 'cluster': {'volumes': [{'health': 'healthy'}], 'nodes': ["
+	"{'status': {'warnings': [], 'cluster': {'nodes': ["
 	"  {'name': 'a1', 'host': 'a', 'state': 'running'},"
 	"  {'name': 'b1', 'host': 'b', 'state': 'running'},"
 	"  {'name': 'c1', 'host': 'c', 'state': 'running'}]},"
 	"  'etcd': {'members': [{'name': 'a', 'state': 'leader'},"
 	"    {'name': 'c', 'state': 'follower'}]}},"
+	"'placement': {'nodes': [{'name': 'b1', 'shards': 1}]},"
 	"'nodes': {'items': [{'metadata': {'name': 'a.example'}, 'spec': {}},"
 	"  {'metadata': {'name': 'second', 'annotations':"
 	"    {'csi.volume.kubernetes.io/nodeid': '{\\'csi.xbd\\': \\'xbd/b\\'}'}}},"
@@ -165,6 +166,7 @@ static const char *judge(const char *const *edits)
 	static char letters[4];
 	json_auto_t *world = parse(servers, edits);
 	const struct drain_input in = {.status = AT(world, "status"),
+				       .placement = AT(world, "placement"),
 				       .nodes = AT(world, "nodes"),
 				       .guards = AT(world, "guards")};
 
@@ -183,7 +185,7 @@ static const char *judge(const char *const *edits)
 static void only_the_faulty_server_is_unready(void **state)
 {
 	GUARDS("RR-", NULL);
-	GUARDS("RU-", STORE_DOWN("b"), "healthy", "at risk");
+	GUARDS("RU-", STORE_DOWN("b"));
 	GUARDS("UR-", "[]", "[{'code': 'REPLICAS_INCOMPLETE', 'node': 'a1'}]");
 	GUARDS("UR-", "leader", "down");
 	GUARDS("RRU", "'c', 'state': 'follower'", "'w', 'state': 'no-leader'");
@@ -191,16 +193,21 @@ static void only_the_faulty_server_is_unready(void **state)
 
 static void server_outside_kubernetes_holds_all_drains(void **state)
 {
-	GUARDS("UU-", STORE_DOWN("c"), "healthy", "at risk");
+	GUARDS("UU-", STORE_DOWN("c"));
 	GUARDS("UU-", "follower", "down");
 }
 
 static void faults_that_cost_no_redundancy_hold_no_drain(void **state)
 {
-	GUARDS("RR-", STORE_DOWN("b"));
-	GUARDS("RR-", "[]", "[{'code': 'SNAPSHOTS_HOLD_SPACE', 'node': 'a1'}]", "healthy",
-	       "degraded");
+	GUARDS("RR-", STORE_DOWN("b"), "'shards': 1", "'shards': 0");
+	GUARDS("RR-", "[]", "[{'code': 'SNAPSHOTS_HOLD_SPACE', 'node': 'a1'}]");
 	GUARDS("RR-", "'follower'", "'down', 'learner': true");
+}
+
+static void sole_server_has_no_guard(void **state)
+{
+	GUARDS("R--", "'b'", "'a'", "'c'", "'a'");
+	GUARDS("---", "'b'", "'a'", "'c'", "'a'", "etcd", "none");
 }
 
 static void evicted_guard_returns_only_after_uncordon(void **state)
@@ -225,6 +232,7 @@ int main(void)
 		cmocka_unit_test(only_the_faulty_server_is_unready),
 		cmocka_unit_test(server_outside_kubernetes_holds_all_drains),
 		cmocka_unit_test(faults_that_cost_no_redundancy_hold_no_drain),
+		cmocka_unit_test(sole_server_has_no_guard),
 		cmocka_unit_test(evicted_guard_returns_only_after_uncordon),
 	};
 

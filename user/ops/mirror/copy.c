@@ -7,7 +7,6 @@
 #include "ops/volume/intents.h"
 #include "ops/mirror/side.h"
 #include "ops/volume/restorable.h"
-#include "sys/io/clock.h"
 
 #define COPY_BACK_NS (2 * NS_S)
 
@@ -83,7 +82,7 @@ static void run_open_volumes(void *ctx, unsigned ms)
 	while (!err && loop_now(t->loop) < until)
 		err = target_turn(t, until);
 	if (err) /* it recurs when the volume is used */
-		clock_sleep_ms(ms);
+		s->cl->sleep_ms = NULL;
 	cluster_restore_failure(s->cl, &waiting);
 }
 

@@ -41,8 +41,9 @@ int remote_check_host(struct cluster *cl, const struct meta_site *site, unsigned
 {
 	struct login l = login_make_private(host);
 	struct route r = {0};
-	int err = route_check_identity(cl, site) ?: route_open_site(cl, site, &r) ?: login_check(cl, &r, &l, NULL);
+	int err = route_check_identity(cl, site) ?: route_open_site(cl, site, &r);
 
+	err = err ?: login_check(cl, &r, &l, NULL);
 	route_close(&r);
 	return err;
 }

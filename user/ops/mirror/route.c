@@ -127,8 +127,11 @@ int route_open(struct cluster *cl, const char *via, struct route *r)
 	struct meta_site site = {0};
 
 	route_close(r);
-	if (!remote_is_command(via))
-		return remote_find(cl, via, &site) ?: route_check_identity(cl, &site) ?: route_open_site(cl, &site, r);
+	if (!remote_is_command(via)) {
+		int err = remote_find(cl, via, &site) ?: route_check_identity(cl, &site);
+
+		return err ?: route_open_site(cl, &site, r);
+	}
 	r->is_ssh = is_plain_ssh(via);
 	if (GUARD(VIA_IS_SSH, !r->is_ssh && !cl->conf->manager.mirror_any_command))
 		return cluster_fail(cl, -EINVAL,

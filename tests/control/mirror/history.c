@@ -126,8 +126,12 @@ static void note_snapshot(const struct site *s, const struct xbd_book_snapshot *
 	struct instant *i;
 
 	for (i = sites.instants; i; i = i->next)
-		if (!memcmp(&i->id, &b->id, sizeof(b->id) - 1))
+		if (!memcmp(&i->id, &b->id, sizeof(b->id) - 1)) {
+			/* The other site's snapshot of the same name has arrived. */
+			if (i->origin == s->index && strstr(b->name, "-diverged-"))
+				i->name = strdup(b->name);
 			return;
+		}
 	i = malloc(sizeof(*i));
 	*i = (struct instant){sites.instants,
 			      strdup(b->name),

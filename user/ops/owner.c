@@ -81,13 +81,19 @@ static int check_export(const struct owner *o, const struct meta_volume *v,
 	return 0;
 }
 
+bool owner_has_left(int err)
+{
+	return err == -XBD_EFENCED || err == -ENOENT || err == -ECONNREFUSED ||
+	       err == -ECONNRESET || err == -EPIPE || err == -ETIME;
+}
+
 static int ask_export(const struct owner *o, const struct meta_volume *v,
 		      struct daemon_status **out)
 {
 	json_t *reply;
 	int err = owner_call(o, v, json_pack("{s:s}", "cmd", "status"), &reply);
 
-	if (o->remote ? err == -ETIME : err == -ENOENT || err == -ECONNREFUSED)
+	if (o->remote ? err == -ETIME : owner_has_left(err))
 		return 0;
 	if (err)
 		return err;

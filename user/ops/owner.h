@@ -47,6 +47,8 @@ int owner_query(struct owner *o, const struct meta_volume *v, struct daemon_stat
 int owner_find(struct owner *o, const struct meta_volume *v, struct daemon_status **out);
 /* Sends a request to the owner that was found, and takes its reference. answer may be NULL. */
 int owner_call(const struct owner *o, const struct meta_volume *v, json_t *req, json_t **answer);
+/* Does this error of a request mean that another owner may be found? */
+bool owner_has_left(int err);
 
 /*
  * Takes the reference of `args`, an object. It gets a random "id" unless it has one. If the owner

@@ -135,12 +135,6 @@ static int poll_owner(struct owner *r, const struct meta_volume *v, json_t *requ
 	}
 }
 
-static bool has_left(int err)
-{
-	return err == -XBD_EFENCED || err == -ENOENT || err == -ECONNREFUSED ||
-	       err == -ECONNRESET || err == -EPIPE || err == -ETIME;
-}
-
 static int ask_owner(struct owner *r, const struct meta_volume *v, json_t *request, json_t **reply)
 {
 	json_auto_t *got = NULL;
@@ -152,7 +146,7 @@ static int ask_owner(struct owner *r, const struct meta_volume *v, json_t *reque
 	for (int tries = 0; (err = poll_owner(r, v, request, &got)); tries++) {
 		json_decref(got);
 		got = NULL;
-		if (!has_left(err) || r->run_here || tries == OWNERS ||
+		if (!owner_has_left(err) || r->run_here || tries == OWNERS ||
 		    (err = lock_book(r, v) ?: owner_reach(r, v)))
 			break;
 	}
@@ -244,7 +238,7 @@ int owner_change_all(const struct owner_request *all, unsigned n)
 				       ? res
 				       : cluster_fail(cl, res,
 						      "a volume has no quorum: see \"xbd status\"");
-	if (has_left(res) || res == -EAGAIN)
+	if (owner_has_left(res) || res == -EAGAIN)
 		return cluster_fail(cl, -EAGAIN,
 				    "the owner of a volume was too slow, or it or a node has "
 				    "changed: see \"xbd status\", and repeat the command");

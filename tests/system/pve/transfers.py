@@ -103,7 +103,8 @@ class Transfers:
         for content, text in ((b"", "ends before"), (b"1234567", "ends before"), (bytes(4096), "not raw+size"),
                               (b"QFI\xfb\0\0\0\3", "not raw+size"), (header(4096), "ends after 0 of 4096"),
                               (header(4096) + DATA, "more than the 4096"), (header(1 << 50), "above 128 TiB"),
-                              (header(1000) + DATA[:999], "ends after 999")):
+                              (header(1000) + DATA[:999], "ends after 999"),
+                              (header(4096) + DATA[:4095], "ends after 4095")):
             self.one.refuses(text, "volume_import", self.file_with(content), DISK, RAW)
         for method in "volume_import", "volume_export":
             for arguments, formats in (((DISK, None, None, 0), [RAW]), ((DISK, "s", None, 0), [RAW]),

@@ -102,13 +102,10 @@ sub open_input ($fh) {
     my $size = unpack('Q<', read_bytes($fh, 8, 'the stream')) // die "the stream ends before the size of the disk\n";
     die "the stream announces $size bytes: it is not raw+size, or above 128 TiB; make it with \"pvesm export\"\n"
         if !$size || $size > SIZE_MAX;
-    return {
-        fh => $fh,
-        name => 'the stream',
-        size => $size,
-        head => read_bytes($fh, min($size, length(TPM_MAGIC)), 'the stream'),
-        may_lack => $size % SECTOR ? 0 : SECTOR - 1, # a directory storage rounds up the size, but not the data
-    };
+    my $head = read_bytes($fh, min($size, length(TPM_MAGIC)), 'the stream');
+    # A directory storage rounds up the size, but not the data. A disk of whole blocks is rather truncated.
+    my $may_be_rounded = $size % SECTOR == 0 && ($size % BLOCK || $head eq TPM_MAGIC);
+    return { fh => $fh, name => 'the stream', size => $size, head => $head, may_lack => $may_be_rounded ? SECTOR - 1 : 0 };
 }
 
 # swtpm keeps a file as short as its state, but cannot grow a device. That gets the size that Proxmox allocates.

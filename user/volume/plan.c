@@ -269,16 +269,6 @@ static int hold_snapshot(struct volume_plan *p, struct cluster *cl)
 	return read_hold_take(cl, &p->v, &t, 1, &p->hold);
 }
 
-static int judge_owner(struct cluster *cl, const struct meta_volume *v, struct volume_opening *o)
-{
-	AUTO(nodes) nodes = {0};
-	AUTO(copies) copies = {0};
-	int err = nodes_load(cl, &nodes) ?: copies_ask(&copies, cl, &nodes, v);
-
-	o->epoch = err ? 0 : copies_epoch(&copies, 0);
-	return err ?: take_over_judge(cl, &nodes, &copies, o->opener);
-}
-
 static int open_once(struct volume_plan *p, struct cluster *cl, struct volume_opening *o)
 {
 	int err = volume_plan_look_up(p, cl, o);
@@ -291,7 +281,7 @@ static int open_once(struct volume_plan *p, struct cluster *cl, struct volume_op
 		return err ?: admit_clients(p, cl, o, false);
 	if (o->opener == OPENER_IF_FREE)
 		return admit_clients(p, cl, o, false) ?: check_free(cl, &p->v);
-	err = judge_owner(cl, &p->v, o);
+	err = take_over_query_epoch(cl, &p->v, o->opener, &o->epoch);
 	if (o->opener == OPENER_RECEIVE) /* it writes ciphertext */
 		return err;
 	/* A missing or wrong key must show now, and not when the owner has died. */

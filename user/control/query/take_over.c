@@ -164,13 +164,20 @@ int take_over_judge(struct cluster *cl, const struct nodes *nodes, const struct 
 	return err;
 }
 
-int take_over_query(struct cluster *cl, const struct meta_volume *v, enum opener opener)
+int take_over_query_epoch(struct cluster *cl, const struct meta_volume *v, enum opener opener,
+			  uint32_t *epoch)
 {
 	AUTO(nodes) nodes = {0};
 	AUTO(copies) copies = {0};
 	int err = nodes_load(cl, &nodes) ?: copies_ask(&copies, cl, &nodes, v);
 
+	*epoch = err ? 0 : copies_epoch(&copies, 0);
 	return err ?: take_over_judge(cl, &nodes, &copies, opener);
+}
+
+int take_over_query(struct cluster *cl, const struct meta_volume *v, enum opener opener)
+{
+	return take_over_query_epoch(cl, v, opener, &(uint32_t){0});
 }
 
 static bool is_served_here(struct cluster *cl, const char *volume)

@@ -42,6 +42,9 @@ int take_over_judge(struct cluster *cl, const struct nodes *nodes, const struct 
 		    enum opener opener);
 /* The same after a query of the nodes. */
 int take_over_query(struct cluster *cl, const struct meta_volume *v, enum opener opener);
+/* Also gets the epoch of the first shard that it has judged. */
+int take_over_query_epoch(struct cluster *cl, const struct meta_volume *v, enum opener opener,
+			  uint32_t *epoch);
 
 /* Is its last owner one without clients, as were all after the epoch `since`? */
 bool take_over_is_idle(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,

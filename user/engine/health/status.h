@@ -66,7 +66,7 @@ typedef enum finding_code code_field;
 	X(number, boot) X(number, slots) X(number, slots_free) X(number, shards)                   \
 	X(number, shards_max) X(number, mem_bytes) X(number, disk_bytes) X(flag, no_space)         \
 	X(flag, failed) X(number, fail_error) X(number, table_cache) X(number, table_bytes)        \
-	X(number, table_miss_percent)
+	X(number, table_miss_percent) X(flag, unverified)
 #define STORE_FIELDS(X, L)                                                                         \
 	STORE_VALUES(X) X(text, path) X(text, uuid) X(text, fail_text) X(opening, opening)         \
 	X(number, slots_kept) X(number, scrub_percent) X(optional, scrub_ended)                    \

@@ -101,6 +101,15 @@ void status_print_findings(const struct findings *l)
 	print_findings(l, "for information:", SECTION_NOTE);
 }
 
+static const char *export_state(const struct daemon_status *s)
+{
+	enum co_shard_phase phase = status_phase(s);
+
+	if (phase != CO_SERVING || status_serves_clients(s))
+		return status_phases[phase];
+	return s->mirror_diverged ? "diverged" : "waiting";
+}
+
 static void export_row(struct out *o, const char *name, const struct daemon_status *s)
 {
 	long long low = s->shards.n ? s->shards.at[0].epoch : 0, high = 0;
@@ -120,9 +129,9 @@ static void export_row(struct out *o, const char *name, const struct daemon_stat
 			state++;
 		ADD_ITEM(replicas, "%s %s", t->node, status_states[state]);
 	}
-	OUT_ROW(o, name, status_phases[status_phase(s)], s->snapshot.json ? "" : epochs,
-		SIZE_CELL(s->volume.size), *s->program ? s->program : NUMBER(s->clients),
-		s->net.mode, s->volume.mode, replicas);
+	OUT_ROW(o, name, export_state(s), s->snapshot.json ? "" : epochs, SIZE_CELL(s->volume.size),
+		*s->program ? s->program : NUMBER(s->clients), s->net.mode, s->volume.mode,
+		replicas);
 }
 
 static void node_row(struct out *o, const char *name, const struct daemon_status *s)

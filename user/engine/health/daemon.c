@@ -82,9 +82,8 @@ enum health health_of_daemon(const struct report *r)
 		       : s->store.no_space			? HEALTH_AT_RISK
 		       : s->disk.hung_ms || *s->store.fail_text ? HEALTH_DEGRADED
 								: HEALTH_GOOD;
-	if (s->dead || !s->serving || s->oldest_request.age_ms >= BLOCKED_MS ||
-	    status_is_device_detached(s) || *s->vhost_error || *s->base_error || s->mirror_asking ||
-	    s->mirror_diverged)
+	if (s->dead || !status_serves_clients(s) || s->oldest_request.age_ms >= BLOCKED_MS ||
+	    status_is_device_detached(s) || *s->vhost_error || *s->base_error)
 		return HEALTH_DOWN;
 	if (diagnose_has_slow_disk(s) || *s->flatten_error || s->limits.waiting_ms >= BLOCKED_MS)
 		worst = HEALTH_DEGRADED;

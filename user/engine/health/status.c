@@ -167,6 +167,11 @@ const struct replica_status *status_replica(const struct daemon_status *s, size_
 	return &none;
 }
 
+bool status_serves_clients(const struct daemon_status *s)
+{
+	return s->serving && !s->mirror_asking && !s->mirror_diverged;
+}
+
 enum co_shard_phase status_phase(const struct daemon_status *s)
 {
 	static const unsigned rank[] = {[CO_SERVING] = 0, [CO_ACCEPTING] = 1, [CO_RESOLVING] = 2,

@@ -177,6 +177,8 @@ const struct replica_status *status_replica(const struct daemon_status *s, size_
 					    unsigned slot);
 /* The volume has a mapped device that the export does not serve. */
 bool status_is_device_detached(const struct daemon_status *s);
+/* The export has a quorum, and its mirror lets clients through. */
+bool status_serves_clients(const struct daemon_status *s);
 /* The worst phase of an export's shards. */
 enum co_shard_phase status_phase(const struct daemon_status *s);
 

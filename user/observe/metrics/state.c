@@ -12,8 +12,8 @@
 #define VALUES(X)                                                                                  \
 	X(uptime_seconds, "gauge", s->json, s->uptime_ms * 1e-3, "time since the daemon started")  \
 	X(volume_size_bytes, "gauge", s->volume.json, s->volume.size, "size of the volume")        \
-	X(volume_serving, "gauge", s->volume.json, s->serving,                                     \
-	  "1: the export serves requests; 0: they wait")                                           \
+	X(volume_serving, "gauge", s->volume.json, status_serves_clients(s),                       \
+	  "1: the export serves requests; 0: they wait or fail")                                   \
 	X(volume_taken_over, "gauge", s->volume.json, s->dead,                                     \
 	  "1: another host has taken over the volume")                                             \
 	X(volume_clients, "gauge", s->volume.json, s->clients, "connections of clients")           \

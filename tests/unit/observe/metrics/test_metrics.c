@@ -75,6 +75,17 @@ static void copies_are_counted_by_state(void **state)
 	    "xbd_network_path{volume=\"db\",part=\"writes\",path=\"fan-out\"} 1", NULL);
 }
 
+#define MIRRORED(flag)                                                                             \
+	"[{\"kind\":\"export\",\"name\":\"db\",\"status\":{\"serving\":true,\"volume\":{},"        \
+	"\"" flag "\":true}}]"
+
+static void an_export_that_its_mirror_stops_is_not_serving(void **state)
+{
+	say("[" EXPORT "]", "xbd_volume_serving{volume=\"db\"} 1", NULL);
+	say(MIRRORED("mirror_asking"), "xbd_volume_serving{volume=\"db\"} 0", NULL);
+	say(MIRRORED("mirror_diverged"), "xbd_volume_serving{volume=\"db\"} 0", NULL);
+}
+
 static void histograms_add_up(void **state)
 {
 	static const char l[] = "volume=\"db\",operation=\"read\",stage=\"whole\"";
@@ -166,6 +177,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(copies_are_counted_by_state),
+		cmocka_unit_test(an_export_that_its_mirror_stops_is_not_serving),
 		cmocka_unit_test(histograms_add_up),
 		cmocka_unit_test(a_silent_daemon_hides_no_other),
 		cmocka_unit_test(findings_are_exported_by_code),

@@ -13,7 +13,6 @@
 #include "engine/coordinator/liveness/batch.h"
 #include "engine/coordinator/liveness/defer.h"
 #include "engine/coordinator/liveness/lease.h"
-#include "engine/coordinator/liveness/silence.h"
 #include "engine/coordinator/read/read.h"
 #include "engine/coordinator/read/trim.h"
 #include "engine/coordinator/recovery/control.h"
@@ -390,7 +389,7 @@ void co_tick(struct co *co, uint64_t now_ns)
 		co_turn_tick(co);
 		tick_awake(co);
 		co_batch_send(co);
-		co_silence_tick(co);
+		co_alive_tick(co);
 		tick_base(co);
 		co_read_tick(co);
 		co_submit_blocked(co);

@@ -117,6 +117,20 @@ static void the_reason_is_kept_up_to_date(void **state)
 	world_run(w, 5000 * MS);
 	assert_in_range(w->pings[2] - before, 4, 6);
 	assert_int_equal(world_status(w).replica[2].silence, CO_SILENCE_HOST);
+	assert_int_equal(w->notes[CO_EVENT_REPLICA_DOWN], 3);
+	told(w, 2, HUNG + 5900 * MS);
+	assert_int_equal(w->notes[CO_EVENT_REPLICA_DOWN], 4);
+}
+
+static void a_pong_just_before_a_link_fails_means_no_overload(void **state)
+{
+	struct world *w = *state;
+
+	w->store[2].silent = true;
+	told(w, 2, 0);
+	world_run(w, 1000 * MS);
+	assert_int_equal(w->notes[CO_EVENT_REPLICA_DOWN], 1);
+	assert_int_equal(world_status(w).replica[2].silence, CO_SILENCE_HOST);
 }
 
 /* Leases are renewed all the time, but a store is there for data. */
@@ -192,6 +206,7 @@ int main(void)
 		TEST(nobody_can_talk_a_store_down_that_answers),
 		TEST(what_was_said_of_an_earlier_silence_does_not_count),
 		TEST(the_reason_is_kept_up_to_date),
+		TEST(a_pong_just_before_a_link_fails_means_no_overload),
 		TEST(a_store_that_gets_no_data_counts_as_down),
 		TEST(one_that_dies_is_called_silent_again),
 		TEST(a_disk_of_another_cluster_is_named),

@@ -123,6 +123,14 @@ static void reconsider_node(struct co *co, uint32_t node, bool news)
 	}
 }
 
+void co_alive_tick(struct co *co)
+{
+	uint64_t expired = co_silence_tick(co);
+
+	FOR_BITS (node, expired)
+		reconsider_node(co, node, true);
+}
+
 void co_host_answered(struct co *co, uint64_t now_ns, uint32_t node, uint64_t idle_ns)
 {
 	XBD_ASSERT(now_ns >= co->now && node < CO_NODES_MAX);

@@ -13,5 +13,7 @@ void co_alive_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hd
 /* Take the replica for down if it is silent for too long. If its disk has failed, use it again
  * after FAILED_NS. */
 void co_alive_check(struct co_shard *sh, uint8_t slot);
+/* Query the hosts of silent replicas, and report those that no longer reply. */
+void co_alive_tick(struct co *co);
 
 #endif

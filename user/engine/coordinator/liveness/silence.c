@@ -67,12 +67,17 @@ static void report_loads(struct co *co, uint64_t nodes)
 	}
 }
 
-void co_silence_tick(struct co *co)
+static bool has_expired(const struct co *co, const struct co_host *h)
 {
-	uint64_t all = 0, silent = 0, urgent = 0;
+	return h->late_since && co->now - h->late_since > VALID_NS;
+}
+
+uint64_t co_silence_tick(struct co *co)
+{
+	uint64_t all = 0, silent = 0, urgent = 0, expired = 0;
 
 	if (co->now < co->hosts_at || !co->effects.ping)
-		return;
+		return 0;
 	co->hosts_at = co->now + SILENT_NS;
 	for (uint32_t k = 0; k < co->cfg.nshards; k++) {
 		const struct co_shard *sh = &co->shards[k];
@@ -92,6 +97,10 @@ void co_silence_tick(struct co *co)
 	FOR_BITS (node, silent) {
 		struct co_host *h = &co->host[node];
 
+		if (h->answered_at && has_expired(co, h)) {
+			h->answered_at = 0;
+			expired |= 1ull << node;
+		}
 		if (!(urgent >> node & 1) && h->asked_at && co->now - h->asked_at < ASK_AGAIN_NS)
 			continue;
 		h->asked_at = co->now;
@@ -99,6 +108,7 @@ void co_silence_tick(struct co *co)
 			h->late_since = co->now;
 		co->effects.ping(co->ctx, node);
 	}
+	return expired;
 }
 
 static enum co_silence find_meaning(uint64_t idle_ns)
@@ -151,7 +161,7 @@ enum co_silence co_silence_reason(const struct co_shard *sh, uint8_t slot, uint6
 		return CO_SILENCE_OLD;
 	if (h->no_data && co_link_silent_ns(co, &r->link) < DOWN_NS)
 		return CO_SILENCE_DATA;
-	if (!h->answered_at || (h->late_since && co->now - h->late_since > VALID_NS))
+	if (!h->answered_at || has_expired(co, h))
 		return CO_SILENCE_HOST;
 	s = find_meaning(h->idle_ns);
 	if (s == CO_SILENCE_BUSY && h->no_data)
@@ -165,7 +175,11 @@ bool co_silence_note_host(struct co *co, uint32_t node, uint64_t idle_ns)
 {
 	struct co_host *h = &co->host[node];
 	bool news = !h->answered_at || find_meaning(h->idle_ns) != find_meaning(idle_ns);
+	bool was_asked = h->late_since || (h->asked_at && co->now - h->asked_at <= VALID_NS);
 
+	/* Probes of the path get pongs too, and one may be the last packet before a link fails. */
+	if (!was_asked && !h->answered_at && find_meaning(idle_ns) == CO_SILENCE_BUSY)
+		return false;
 	h->answered_at = co->now;
 	h->late_since = 0;
 	h->idle_ns = idle_ns;

@@ -12,8 +12,8 @@
 
 #include "engine/coordinator/state/state.h"
 
-/* Ask the hosts of nodes that do not answer. */
-void co_silence_tick(struct co *co);
+/* Ask the hosts of nodes that do not answer. Returns the nodes whose last answer has expired. */
+uint64_t co_silence_tick(struct co *co);
 /* Has the replica been silent for so long, or for such a reason, that it is to be taken for down?
  */
 bool co_silence_is_too_long(const struct co_shard *sh, uint8_t slot);

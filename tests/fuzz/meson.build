@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # Each target twice: with a driver that mutates the corpus for a second or two, for any compiler, and
-# with libFuzzer when -Dfuzz=true. There the fuzzed sources are built with coverage.
+# with libFuzzer when -Dfuzz=true. There the fuzzed sources are built with coverage, and replace their
+# objects in the libraries.
 # name: [sources of the target, what is fuzzed, dependencies]
 fuzz_targets = {
     'nbd': [files('fuzz_nbd.c', '../unit/engine/block/memory.c', '../../user/sys/io/pages.c'),
@@ -22,10 +23,8 @@ fuzz_extra = {'store': ['-fno-sanitize-coverage=trace-cmp', '-O2',
     '-Dcalloc=pool_calloc', '-Daligned_alloc=pool_aligned_alloc', '-Drealloc=pool_realloc',
     '-Dfree=pool_free']}
 fuzz_more = {'store': files('pool.c')}
-fuzz_libs = {'stream': [config, dep_crypto], 'join': members_rules_libs, 'mirror': [config, dep_jansson]}
 if has_csi
     fuzz_targets += {'csi': [files('fuzz_csi.c'), [csi_parser_src, csi_messages[0]], [csi_parser]]}
-    fuzz_libs += {'csi': [csi_libs]}
 endif
 
 foreach name, target : fuzz_targets
@@ -40,7 +39,7 @@ foreach name, target : fuzz_targets
         run_command('mkdir', '-p', found, check: true)
         fuzzer = executable('libfuzzer_' + name, target[0], target[1], fuzz_more.get(name, []),
             c_args: fuzz_args + fuzz_extra.get(name, []), link_args: fuzz_args, include_directories: [inc, fuzz_inc],
-            dependencies: [base, fuzz_libs.get(name, [])])
+            dependencies: target[2])
         test('libfuzzer-' + name, fuzzer,
             # its own exit status for a crash, 77, would be taken for a skipped test
             args: ['-error_exitcode=1', '-max_total_time=40', '-print_final_stats=1', '-timeout=10', found, corpus],

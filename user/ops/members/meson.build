@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 members_rules_src = files('plan.c', 'record.c', 'request.c', 'roster.c', 'token.c')
-members_rules_libs = [config, dep_crypto, dep_jansson]
-members_deps = [members_rules_libs, host, ops, dep_ssl, dependency('threads')]
+members_deps = [config, dep_crypto, dep_jansson, host, ops, dep_ssl, dependency('threads')]
 lib_members = static_library('xbd_members', members_rules_src, 'adopt.c', 'agent.c', 'apply.c', 'change.c', 'channel.c',
     'chores.c', 'facts.c', 'found.c', 'join.c', 'lead.c', 'nodes.c', 'pki.c', 'preflight.c', 'prerequisites.c',
     'recover.c', 'registry.c', 'report.c', 'server.c', 'settings.c', 'shared.c', 'site.c', 'solo.c', 'standbys.c',

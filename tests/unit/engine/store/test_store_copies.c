@@ -150,6 +150,28 @@ static void expect_views(struct rig *r, uint32_t whole, const uint8_t *hit)
 
 /* --- damage in one place --- */
 
+static uint64_t find_journal_end(void)
+{
+	const struct fmt_super *sb = rig.st->super;
+
+	return sb->journal_at + rig.st->journal.next_lsn % sb->journal_blocks * FMT_PAGE;
+}
+
+/* After a crash, two damaged blocks there may have held acknowledged changes (recovery/gaps.c). */
+static bool hits_journal_end(uint64_t offset)
+{
+	return rig.st && offset <= find_journal_end() &&
+	       find_journal_end() + FMT_PAGE < offset + DAMAGE;
+}
+
+static void expect_demotion(struct rig *r)
+{
+	assert_false(store_state(r->st, 0)->synced);
+	for (uint64_t n = 1; n <= LIVE; n++)
+		for (uint32_t g = 0; g < GROUPS; g++)
+			assert_int_equal(count_wrong(r, g, n, NULL), 0);
+}
+
 static void damage_copy(uint64_t offset, bool unreadable)
 {
 	static uint8_t hit[DAMAGE] __attribute__((aligned(8)));
@@ -162,7 +184,10 @@ static void damage_copy(uint64_t offset, bool unreadable)
 	}
 	fakedisk_bad_range(r.fd, offset, unreadable ? DAMAGE : 0);
 	assert_int_equal(rig_open(&r), 0);
-	expect_views(&r, LIVE, hit);
+	if (hits_journal_end(offset))
+		expect_demotion(&r);
+	else
+		expect_views(&r, LIVE, hit);
 	assert_int_equal(rig_write(&r, 0, 0, 1, 1000), 0);
 	rig_free(&r);
 }
@@ -174,6 +199,7 @@ static void damage_in_one_place_costs_only_the_data_there(void **state)
 	rig.st->checkpoint.wanted = true;
 	idle_and_audit(&rig);
 	assert_int_equal(audit_close_pairs, 0);
+	damage_copy(find_journal_end(), false);
 	for (unsigned clean = 0; clean < 2; clean++) {
 		uint64_t last = (fakedisk_get(rig.fd)->size - DAMAGE) / FMT_PAGE;
 

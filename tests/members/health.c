@@ -62,6 +62,15 @@ static void take_survey(struct survey *s, json_t *roster)
 		      &(struct balance){0});
 }
 
+/* Status asks etcd itself, because the roster follows a change of the members one round later. */
+static void survey_members(struct survey *s, const struct etcd *e)
+{
+	for (unsigned i = 0; i < e->n; i++)
+		s->etcd.at[s->etcd.n++] = (struct etcd_member){
+			.learner = e->member[i].is_learner, .responds = true, .has_leader = true};
+	diagnose_etcd(&s->findings, &s->notes, &s->etcd);
+}
+
 static bool is_metadata_healthy(const struct survey *s)
 {
 	FOR_EACH (f, s->findings)
@@ -138,6 +147,7 @@ static void check_losses(struct etcd *e, json_t *roster)
 	AUTO(survey) s = {.cl = &world.host->site.cl};
 
 	take_survey(&s, roster);
+	survey_members(&s, e);
 	world.healthy += world.n >= 3 && is_metadata_healthy(&s);
 	FOR_EACH (v, s.volumes)
 		world.healthy_volumes += world.n >= 3 && !v->health;

@@ -80,6 +80,31 @@ static void the_later_of_two_recoveries_wins(void)
 	EXPECT(etcd_leader(world.solo));
 }
 
+/* C adds A as a learner, while A and B still run the old cluster. */
+static void the_old_cluster_justifies_no_second_recovery(void)
+{
+	C->link = LINK_CUT;
+	EXPECT(!recover(C));
+	C->link = LINK_UP;
+	for (int i = 0; i < 10 && world.solo->n == 1; i++) {
+		world.now_ms += 3000;
+		etcd_tick();
+		run_agent(C, false);
+	}
+	EXPECT(world.solo->n == 2 && etcd_leader(world.etcd));
+	EXPECT(recover(B) == -ERR_UNSAFE);
+}
+
+static void a_rolled_back_etcd_is_recovered(void)
+{
+	json_auto_t *old = read_roster(A);
+
+	SET_FIELDS(old, "{s:i}", "version", 1);
+	memset(world.etcd->roster, 0, sizeof(world.etcd->roster));
+	json_dumpb(old, world.etcd->roster, sizeof(world.etcd->roster) - 1, JSON_COMPACT);
+	EXPECT(!recover(etcd_leader(world.etcd)));
+}
+
 static void recover_elsewhere(void)
 {
 	struct etcd *own = world.solo;
@@ -184,6 +209,8 @@ void play_scenarios(void)
 		a_majority_that_returns_ends_a_recovery,
 		a_recovery_is_killed_at_each_step,
 		the_later_of_two_recoveries_wins,
+		the_old_cluster_justifies_no_second_recovery,
+		a_rolled_back_etcd_is_recovered,
 		a_recovery_gives_way_to_a_faster_one,
 		a_voter_moves_only_while_the_others_run,
 		a_clone_does_not_take_the_place_of_its_original,

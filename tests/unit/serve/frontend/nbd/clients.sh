@@ -37,6 +37,7 @@ start() {
 		grep -qs ready "$dir/log" && break
 		sleep 0.05
 	done
+	grep -q '^ready' "$dir/log" || fail "the server does not start: $(cat "$dir/log")"
 	tcp=nbd://127.0.0.1:$(awk '/^ready/ {print $2}' "$dir/log")/mem
 }
 

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sys/io/patience.h"
 #include "sys/io/signals.h"
 #include "../../../engine/block/memory.h"
 #include "serve/frontend/nbd/credentials.h"
@@ -157,6 +158,7 @@ int main(int argc, char **argv)
 	struct loop_hook hook = {.fn = end_turn, .busy = has_work};
 	struct loop_signals signals = {.fn = on_signal};
 	char why[NBD_WHY];
+	unsigned tries = 0;
 	int err;
 
 	((struct sockaddr_in *)&o.addr)->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -176,7 +178,9 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	o.cfg.tcp_tls = o.cfg.credentials && !o.tls_optional;
-	err = nbd_server_open(&server, &loop, &blk, &o.cfg, why);
+	do
+		err = nbd_server_open(&server, &loop, &blk, &o.cfg, why);
+	while (patience(err, &tries));
 	if (err) {
 		fprintf(stderr, "%s\n", why);
 		return 1;

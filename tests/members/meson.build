@@ -13,5 +13,6 @@ test('members scenarios', members_sim, args: ['1', '0'], suite: 'sim', timeout: 
 if not sanitized
     test('guards of the members simulator', fails_without, suite: 'sim', timeout: 900, args: [
         'HOST_HAS_ADDRESS RECOVERY_NEEDS_LOSS RECOVERY_SPARES_VOTERS RECOVERY_LOOKS_AGAIN RECOVERIES_DIFFER ' +
-        'RECOVERY_SAME_ROSTER RECOVERY_ASKS_VOTERS MOVE_SPARES_ETCD MOVER_IS_NO_CLONE', members_sim, '1', '0'])
+        'RECOVERY_SAME_ROSTER RECOVERY_ASKS_VOTERS MOVE_SPARES_ETCD MOVER_IS_NO_CLONE MOVE_ASKS_VOTERS',
+        members_sim, '1', '0'])
 endif

@@ -81,7 +81,7 @@ static void the_later_of_two_recoveries_wins(void)
 }
 
 /* C adds A as a learner, while A and B still run the old cluster. */
-static void the_old_cluster_justifies_no_second_recovery(void)
+static void recover_beside_old_cluster(void)
 {
 	C->link = LINK_CUT;
 	EXPECT(!recover(C));
@@ -92,7 +92,22 @@ static void the_old_cluster_justifies_no_second_recovery(void)
 		run_agent(C, false);
 	}
 	EXPECT(world.solo->n == 2 && etcd_leader(world.etcd));
+}
+
+static void the_old_cluster_justifies_no_second_recovery(void)
+{
+	recover_beside_old_cluster();
 	EXPECT(recover(B) == -ERR_UNSAFE);
+}
+
+static void the_old_cluster_blocks_no_move(void)
+{
+	recover_beside_old_cluster();
+	renumber(C);
+	EXPECT(!run_command(C, READDRESS, C, 0));
+	run_round(false);
+	(void)run_command(A, READDRESS, C, 0);
+	(void)run_command(B, READDRESS, C, 0);
 }
 
 static void a_rolled_back_etcd_is_recovered(void)
@@ -210,6 +225,7 @@ void play_scenarios(void)
 		a_recovery_is_killed_at_each_step,
 		the_later_of_two_recoveries_wins,
 		the_old_cluster_justifies_no_second_recovery,
+		the_old_cluster_blocks_no_move,
 		a_rolled_back_etcd_is_recovered,
 		a_recovery_gives_way_to_a_faster_one,
 		a_voter_moves_only_while_the_others_run,

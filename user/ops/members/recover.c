@@ -277,6 +277,9 @@ int members_readdress(struct site *s, const struct host_move *move, const char *
 	if (err)
 		return err;
 	err = site_refresh(s);
+	/* If the voters serve, it still fails: the change might reach the old member. */
+	if (GUARD(MOVE_ASKS_VOTERS, err == -ERR_METADATA_OUTDATED))
+		err = refresh_from_voters(s) ?: err;
 	if (err == META_EUNREACHABLE && (is_first || (!peer && is_only_voter(s)))) {
 		*has_recovered = true;
 		return members_recover(s, move, &from_backup);

@@ -87,25 +87,6 @@ static int load_member(struct site *s)
 	return err ?: site_load_member(s);
 }
 
-/* After a recovery, the host of a new learner may still run its member of the old cluster. */
-static int refresh_from_voters(struct site *s)
-{
-	json_auto_t *voters = json_deep_copy(s->roster);
-	char location[CONF_PATH_MAX];
-	int err;
-
-	FOR_HOSTS (h, voters)
-		if (!get_flag(h, "voter"))
-			host_clear_seat(h);
-	roster_location(voters, roster_find(voters, "key", get_text(s->self, "key")), location);
-	if (!strcmp(location, "etcd:")) /* see drop_unfinished() */
-		return -ERR_METADATA_OUTDATED;
-	s->location = location;
-	err = site_refresh(s);
-	s->location = NULL;
-	return err;
-}
-
 /* A majority that only this host cannot reach would continue by itself. */
 static int check_lost(struct site *s)
 {
@@ -115,8 +96,6 @@ static int check_lost(struct site *s)
 	if (err)
 		return err;
 	err = site_refresh(s);
-	if (GUARD(RECOVERY_ASKS_VOTERS, err == -ERR_METADATA_OUTDATED))
-		err = refresh_from_voters(s);
 	if (GUARD(RECOVERY_NEEDS_LOSS, !err))
 		return site_fail(s, -ERR_UNSAFE,
 				 "etcd has a majority: there is nothing to recover");
@@ -277,9 +256,6 @@ int members_readdress(struct site *s, const struct host_move *move, const char *
 	if (err)
 		return err;
 	err = site_refresh(s);
-	/* If the voters serve, it still fails: the change might reach the old member. */
-	if (GUARD(MOVE_ASKS_VOTERS, err == -ERR_METADATA_OUTDATED))
-		err = refresh_from_voters(s) ?: err;
 	if (err == META_EUNREACHABLE && (is_first || (!peer && is_only_voter(s)))) {
 		*has_recovered = true;
 		return members_recover(s, move, &from_backup);

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/guard.h"
+
 bool roster_is_address(const char *text)
 {
 	int family = strchr(text, ':') ? AF_INET6 : AF_INET;
@@ -129,11 +131,17 @@ const char *host_url(const json_t *host, unsigned port, char url[HOST_URL_MAX])
 	return url;
 }
 
+/*
+ * A learner serves no clients, and after a recovery its host may still run a member of the old
+ * cluster. The seat of an unfinished init has no key "voter" yet.
+ */
 static void add_endpoint(char out[CONF_PATH_MAX], const json_t *host)
 {
 	const char *url = HOST_URL(host, PORT_CLIENT);
 	size_t len = strlen(out);
 
+	if (GUARD(CLIENTS_SKIP_LEARNERS, json_is_false(json_object_get(host, "voter"))))
+		return;
 	if (host_has_seat(host) && len + strlen(url) + 2 <= CONF_PATH_MAX)
 		snprintf(out + len, CONF_PATH_MAX - len, "%s%s", out[len - 1] == ':' ? "" : ",",
 			 url);

@@ -67,7 +67,7 @@ void roster_shut_out(json_t *roster, const char *name);
 #define HOST_URL_MAX	     72
 #define HOST_URL(host, port) host_url(host, port, (char[HOST_URL_MAX]){0})
 const char *host_url(const json_t *host, unsigned port, char url[HOST_URL_MAX]);
-/* The value of the setting `meta`. `self` comes first; it may be NULL. */
+/* The value of the setting `meta`: the voters. `self` comes first; it may be NULL. */
 void roster_location(const json_t *roster, const json_t *self, char out[CONF_PATH_MAX]);
 
 #endif

@@ -198,6 +198,21 @@ static void nodes_belong_to_a_host_by_name_or_address(void **state)
 	assert_string_equal(location, "etcd:https://[fd00::1]:7115,https://10.0.0.1:7115");
 }
 
+static void clients_use_a_learner_only_after_its_promotion(void **state)
+{
+	json_auto_t *host =
+		json_pack("{s:s, s:s, s:b}", "address", "10.0.0.2", "seat", "s", "voter", false);
+	json_auto_t *roster = make_roster(1);
+	char location[CONF_PATH_MAX];
+
+	json_array_append(json_object_get(roster, "hosts"), host);
+	roster_location(roster, host, location);
+	assert_string_equal(location, "etcd:https://10.0.0.1:7115");
+	json_object_set_new(host, "voter", json_true());
+	roster_location(roster, host, location);
+	assert_string_equal(location, "etcd:https://10.0.0.2:7115,https://10.0.0.1:7115");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -209,6 +224,7 @@ int main(void)
 		cmocka_unit_test(a_removed_host_is_remembered_until_it_joins_again),
 		cmocka_unit_test(malformed_requests_are_refused),
 		cmocka_unit_test(nodes_belong_to_a_host_by_name_or_address),
+		cmocka_unit_test(clients_use_a_learner_only_after_its_promotion),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

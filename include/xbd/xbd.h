@@ -163,7 +163,7 @@ enum xbd_phase {
 	XBD_OPENING,   /* not available yet: requests wait */
 	XBD_SERVING,   /* available; a minority of replicas may be missing */
 	XBD_SUSPENDED, /* no majority of replicas is reachable: requests wait */
-	XBD_FENCED,    /* taken over by another owner: requests fail */
+	XBD_FENCED,    /* taken over by another owner, or the mirror's other site: requests fail */
 };
 /*
  * BPF offloads active for this volume. Without them the library uses plain UDP sockets, which need

@@ -221,6 +221,7 @@ system_tests = [
     ['full', 300, [], 'a_clone_fills_its_store_cleanly'],
     ['full', 300, ['releases'], '74a02f9_refuses_clones', 'releases_refuse_clones', ['74a02f9']],
     ['default', 300, [], 'the_mirror_guide_works'],
+    ['default', 300, [], 'a_program_sees_that_its_mirror_stops_it'],
     ['full', 300, [], 'a_copy_is_usable'],
     ['full', 300, [], 'mirrors_carry_keys'],
     ['full', 3100, [], 'mirrors_switch_there_and_back'],

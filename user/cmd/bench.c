@@ -132,6 +132,12 @@ static int open_volume(struct bench *b)
 		fputs(CLEAR_LINE, stdout);
 	if (n < 0)
 		return cli_error(b->c, n, "%s", xbd_why(b->v));
+	if (h.phase == XBD_FENCED)
+		return cli_error(b->c, -XBD_EFENCED,
+				 "another host or site has taken over volume %s", b->name);
+	if (h.phase != XBD_SERVING && !h.replicas_down)
+		return cli_error(b->c, -ENOTCONN, "interrupted while volume %s was opening",
+				 b->name);
 	if (h.phase != XBD_SERVING)
 		return cli_error(b->c, -ENOTCONN,
 				 "volume %s was not opened: it lacks %u of %u replica%s", b->name,

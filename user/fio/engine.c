@@ -142,12 +142,11 @@ static int wait_until_served(const struct thread_data *td, struct xbd_volume *v)
 		if (n < 0)
 			return n;
 		xbd_get_health(v, &h);
-		if (h.phase == XBD_SERVING)
+		if (h.phase == XBD_SERVING || h.phase == XBD_FENCED) /* a request tells why */
 			return 0;
-		if (h.phase == XBD_FENCED)
-			return -XBD_EFENCED;
 	}
-	return -XBD_ENOQUORUM;
+	/* With all its replicas, the volume waits for its mirror, and so can the requests. */
+	return h.replicas_down ? -XBD_ENOQUORUM : 0;
 }
 
 static int start_job(struct thread_data *td)

@@ -25,10 +25,15 @@
 #define PROBE_NS  (200 * NS_MS) /* then the stores that have replied decide */
 #define OUTAGE_NS (15 * NS_S)	/* longer than an idle owner goes without a reply */
 
+static bool holds_clients(enum gate_state state)
+{
+	return state == GATE_PROBING || state == GATE_WAITING;
+}
+
 static void set_state(struct volume *vol, enum gate_state state)
 {
 	struct volume_gate *g = &vol->gate;
-	const bool holds = state == GATE_PROBING || state == GATE_WAITING;
+	const bool holds = holds_clients(state);
 
 	boot_watch_stop(g->watch);
 	g->state = state;
@@ -179,7 +184,7 @@ void volume_run_gate(struct volume *vol)
 	struct volume_gate *g = &vol->gate;
 	const bool is_due = volume_now(vol) >= g->due_ns;
 
-	if (g->state != GATE_PROBING && g->state != GATE_WAITING)
+	if (!holds_clients(g->state))
 		return;
 	if (is_due)
 		g->due_ns =
@@ -199,10 +204,24 @@ void volume_reset_gate(struct volume *vol)
 	*g = (struct volume_gate){.watch = g->watch, .served_ns = g->served_ns};
 }
 
+bool volume_awaits_mirror(const struct volume *vol)
+{
+	/* Only the book tells whether there is a mirror. */
+	if (!vol->snapshot && co_base_status(vol->co).is_expected &&
+	    ledger_state(vol->ledger) == -EAGAIN)
+		return true;
+	return holds_clients(vol->gate.state);
+}
+
+bool volume_has_diverged(const struct volume *vol)
+{
+	return vol->gate.has_diverged;
+}
+
 void volume_add_gate_status(const struct volume *vol, json_t *status)
 {
 	if (vol->gate.state == GATE_WAITING)
 		json_object_set_new(status, "mirror_asking", json_true());
-	if (vol->gate.has_diverged)
+	if (volume_has_diverged(vol))
 		json_object_set_new(status, "mirror_diverged", json_true());
 }

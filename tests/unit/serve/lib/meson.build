@@ -15,3 +15,5 @@ executable('xbd-lib-interface', 'interface.c', include_directories: include_dire
 executable('xbd-lib-compare', 'compare.c', include_directories: include_directories('../../../../include'), link_with: libxbd)
 # Closes a volume right after a write, for the system tests.
 executable('xbd-lib-close', 'close.c', include_directories: include_directories('../../../../include'), link_with: libxbd)
+# Prints the phases of a volume, for the system tests.
+executable('xbd-lib-phases', 'phases.c', include_directories: include_directories('../../../../include'), link_with: libxbd)

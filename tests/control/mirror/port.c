@@ -139,7 +139,7 @@ static bool may_fail(const struct port *p, int err)
 		return true;
 	/* After a forced promotion, the former primary fails its clients. */
 	if (err == -EMEDIUMTYPE && sites.is_split &&
-	    (s->closed_at > p->served_since ||
+	    (s->closed_at > p->served_since || s->record.role == XBD_ROLE_DIVERGED ||
 	     other_site(s)->record.generation > s->record.generation))
 		return true;
 	/* A change of role cannot see the clients of an export that is unresponsive for long. */

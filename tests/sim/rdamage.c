@@ -10,15 +10,20 @@
 #include "rstore.h"
 #include "snapshots.h"
 
+static bool holds_version(const struct mdisk *d, uint32_t page, unsigned shard, uint32_t block,
+			  const struct mblock *b)
+{
+	const void *data = d->fd->page[page].now;
+
+	return data && crc32c_block(d->sim->shard_id[shard], block, b->ver, data) == b->crc;
+}
+
 /* The last page before `end` with this version of the block, or npages. */
 static uint32_t find_version(const struct mdisk *d, unsigned shard, uint32_t block,
 			     const struct mblock *b, uint32_t end)
 {
-	uint32_t id = d->sim->shard_id[shard];
-
 	for (uint32_t p = end; b && p-- > 0;)
-		if (d->fd->page[p].now &&
-		    crc32c_block(id, block, b->ver, d->fd->page[p].now) == b->crc)
+		if (holds_version(d, p, shard, block, b))
 			return p;
 	return d->fd->npages;
 }
@@ -85,6 +90,24 @@ bool rstore_rot_version(struct mdisk *d, unsigned shard, uint32_t block,
 	return true;
 }
 
+/* Another page has the same data, so the atlas would miss damage, and allow the loss of the last
+ * copy. */
+static bool is_ambiguous(const struct mdisk *d, uint32_t page)
+{
+	const struct sim *s = d->sim;
+	const uint32_t end = d->fd->npages;
+
+	for (uint32_t n = 0; d->fd->page[page].now && n < s->opt.blocks; n++) {
+		const unsigned shard = n >= s->chk.boundary;
+		const uint32_t block = s->first_block + n - s->shard_base[shard];
+		const struct mblock *b = mdisk_block(d, shard, block);
+
+		if (b && b->crc && holds_version(d, page, shard, block, b))
+			return find_page(d, shard, block, find_page(d, shard, block, end)) != end;
+	}
+	return false;
+}
+
 /*
  * A bit in each of many pages: a store must mend that or see it, wherever it is. Two in one page of
  * the journal's tail cannot be told from a write that the crash tore, so no page is hit again
@@ -101,7 +124,7 @@ void rstore_damage(struct mdisk *d)
 
 		if (prng_percent(&d->sim->fault, 30)) /* superblock, shard pages, journal */
 			page = prng_below(&d->sim->fault, 400);
-		if (d->fd->page[page].hit)
+		if (d->fd->page[page].hit || is_ambiguous(d, page))
 			continue;
 		if (ondisk_table(d->fd, page) && prng_percent(&d->sim->fault, 20))
 			fdisk_misplace(d->fd, page);

@@ -103,6 +103,10 @@ static int copy_seat(const char *seat)
 	return err;
 }
 
+/*
+ * --force-new-cluster may cut entries off the log that the database has applied. Members that
+ * replay this log would have other data. After a Raft snapshot, they get the database instead.
+ */
 static int run_etcd(void *launch)
 {
 	const struct launch *l = launch;
@@ -121,7 +125,7 @@ static int run_etcd(void *launch)
 		"--cert-file", SOLO_PEM, "--key-file", SOLO_PEM,
 		"--peer-client-cert-auth", "--peer-trusted-ca-file", SITE_CA,
 		"--peer-cert-file", SOLO_PEM, "--peer-key-file", SOLO_PEM,
-		*l->from ? "--force-new-cluster" : NULL, NULL};
+		*l->from ? "--force-new-cluster" : NULL, "--snapshot-count=1", NULL};
 	/* clang-format on */
 	/* NOLINTEND(bugprone-suspicious-missing-comma) */
 

@@ -107,6 +107,8 @@ bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const str
 	add(st, to, &k, late);
 	if (loser->slot & SLOT_BAD)
 		cuts_set_damaged(st, to->cuts, loser->ver, winner);
+	else if (late && cut->damaged) /* it may supersede the damaged version */
+		cuts_want_walk(st, to->cuts, 0);
 	return true;
 }
 

@@ -162,3 +162,9 @@ void doubt_write(struct store *st, void (*next)(struct store *st, int err))
 	st->recover->doubt = (struct doubt_write){.next = next};
 	super_write(st, read_back);
 }
+
+void doubt_read_back(struct store *st, void (*next)(struct store *st, int err))
+{
+	st->recover->doubt = (struct doubt_write){.next = next};
+	read_back(st, 0);
+}

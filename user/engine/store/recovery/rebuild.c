@@ -269,6 +269,15 @@ static uint64_t unseen_blocks(const struct store *st)
 	return STORE_RULE(OPEN_SKIP) ? st->super->journal_blocks : 0;
 }
 
+/* Once the journal is erased, nothing would show that the disk has dropped the checkpoint. */
+static void confirm_checkpoint(struct store *st, int err)
+{
+	if (err || !journal_needs_provision(st))
+		end_rebuild(st, err);
+	else
+		doubt_read_back(st, end_rebuild);
+}
+
 static void start_checkpoint(struct store *st, int err)
 {
 	const struct recover *r = st->recover;
@@ -281,7 +290,7 @@ static void start_checkpoint(struct store *st, int err)
 	}
 	/* Above the pages of an interrupted recovery: they must not pass for those of this one. */
 	journal_start(st, max_u64(last + unseen_blocks(st), r->highest_lsn + 1));
-	checkpoint_start(st, end_rebuild);
+	checkpoint_start(st, confirm_checkpoint);
 }
 
 /* Torn table pages are erased first, one per call: history_format.h, invariant 20. */

@@ -181,6 +181,7 @@ void open_free_memory(struct store *st);
 /* Writes all of the journal: once, and again to repair bad sectors. Nothing in the
  * journal may be needed any more. */
 void journal_provision(struct store *st, void (*next)(struct store *st, int err));
+bool journal_needs_provision(const struct store *st);
 
 /* --- provision.c --- */
 /* On thin storage provisions the slots that the tables took while opening, as far as it can. */
@@ -253,6 +254,8 @@ void doubt_clear_marks(struct store *st, struct shard *sh, uint32_t page, struct
 void doubt_apply(struct store *st);
 /* Makes that durable in the superblock. */
 void doubt_write(struct store *st, void (*next)(struct store *st, int err));
+/* Only its check, for a superblock that was just written. */
+void doubt_read_back(struct store *st, void (*next)(struct store *st, int err));
 
 /* --- parity_repair.c --- */
 /* Corrects a journal block with one damaged sector, in memory. False = it cannot be done. */

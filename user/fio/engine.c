@@ -145,7 +145,8 @@ static int wait_until_served(const struct thread_data *td, struct xbd_volume *v)
 		if (h.phase == XBD_SERVING || h.phase == XBD_FENCED) /* a request tells why */
 			return 0;
 	}
-	/* With all its replicas, the volume waits for its mirror, and so can the requests. */
+	/* With all its replicas, the volume waits for its book or mirror, and so can the requests.
+	 */
 	return h.replicas_down ? -XBD_ENOQUORUM : 0;
 }
 

@@ -204,15 +204,6 @@ void volume_reset_gate(struct volume *vol)
 	*g = (struct volume_gate){.watch = g->watch, .served_ns = g->served_ns};
 }
 
-bool volume_awaits_mirror(const struct volume *vol)
-{
-	/* Only the book tells whether there is a mirror. */
-	if (!vol->snapshot && co_base_status(vol->co).is_expected &&
-	    ledger_state(vol->ledger) == -EAGAIN)
-		return true;
-	return holds_clients(vol->gate.state);
-}
-
 bool volume_has_diverged(const struct volume *vol)
 {
 	return vol->gate.has_diverged;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "engine/book/ledger.h"
+#include "engine/coordinator/base.h"
 #include "volume/private.h"
 
 void volume_log(const struct volume *vol, bool warning, const char *fmt, ...)
@@ -45,6 +46,11 @@ bool volume_is_serving(const struct volume *vol)
 		if (co_shard_status(vol->co, i, &s) && s.phase != CO_SERVING)
 			return false;
 	return true;
+}
+
+bool volume_holds_clients(const struct volume *vol)
+{
+	return !vol->snapshot && co_holds_clients(vol->co);
 }
 
 bool volume_is_outdated(struct volume *vol)

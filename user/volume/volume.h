@@ -287,9 +287,9 @@ bool volume_is_outdated(struct volume *vol);
 #define VOLUME_WHY_OUTDATED "the metadata of the volume is older than its stores"
 /* Every shard is open and has a majority of replicas. */
 bool volume_is_serving(const struct volume *vol);
-/* Clients wait until it is known that no other site of a mirror was promoted. */
-bool volume_awaits_mirror(const struct volume *vol);
-/* One was: requests fail. */
+/* Requests wait for the book, a rollback, or the reply of a mirror's other site. */
+bool volume_holds_clients(const struct volume *vol);
+/* That site was promoted: requests fail. */
 bool volume_has_diverged(const struct volume *vol);
 /* As co_take_space. */
 int volume_take_space(struct volume *vol, uint64_t offset, uint64_t bytes);

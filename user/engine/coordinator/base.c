@@ -119,9 +119,7 @@ void co_cancel_rollback(struct co *co)
 struct co_base_status co_base_status(const struct co *co)
 {
 	const struct co_fetches *fs = co->base.fetches;
-	struct co_base_status st = {.is_expected = co->base.is_expected,
-				    .has_base = fs,
-				    .rolls_back = co->base.rolls_back};
+	struct co_base_status st = {.has_base = fs, .rolls_back = co->base.rolls_back};
 
 	for (uint32_t i = 0; fs && i < FETCHES_MAX; i++)
 		if (fs->all[i].in_use)

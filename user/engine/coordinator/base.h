@@ -32,6 +32,8 @@ void co_refuse_clients(struct co *co, bool refuses);
 /* Independently of that, requests that have not begun pass (0), wait (-EAGAIN) or fail with `err`.
  */
 void co_gate_clients(struct co *co, int err);
+/* New requests of clients wait even with a quorum: for the base, a rollback or the gate. */
+bool co_holds_clients(const struct co *co);
 /*
  * The volume has this base, which is copied, or none (NULL); requests that waited go on. Requests
  * to the previous base are forgotten: as with co_free, its reader must not touch them afterwards.
@@ -54,7 +56,6 @@ void co_flatten(struct co *co, uint64_t now_ns);
 void co_flatten_retry(struct co *co, uint64_t now_ns, bool zeroes_lost);
 
 struct co_base_status {
-	bool is_expected; /* clients wait for co_set_base */
 	bool has_base, rolls_back;
 	uint64_t waited_ms; /* age of the oldest request to the base */
 	/* -ENOENT: not started for this base; -EINPROGRESS; 0: from..upto are copied; else the

@@ -103,6 +103,12 @@ static bool waits_for_base(struct co_shard *sh, const struct co_req *req)
 	return co->base.is_expected || co->base.rolls_back || co->base.gate;
 }
 
+bool co_holds_clients(const struct co *co)
+{
+	return (co->base.is_expected && co_has_book(co->shards)) || co->base.rolls_back ||
+	       co->base.gate == -EAGAIN;
+}
+
 /* True = the request has become an operation, has ended, or is held. */
 static bool begin_operation(struct co *co, struct co_req *req)
 {

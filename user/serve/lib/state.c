@@ -49,7 +49,7 @@ void xbd_get_health(const struct xbd_volume *v, struct xbd_health *out)
 	replicas = volume_count_replicas(c);
 	if (volume_is_fenced(c) || volume_has_diverged(c))
 		out->phase = XBD_FENCED;
-	else if (volume_is_serving(c) && !volume_awaits_mirror(c))
+	else if (volume_is_serving(c) && !volume_holds_clients(c))
 		out->phase = XBD_SERVING;
 	else
 		out->phase = replicas.suspended_shards ? XBD_SUSPENDED : XBD_OPENING;

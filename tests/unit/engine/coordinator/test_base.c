@@ -266,7 +266,9 @@ static void a_rollback_holds_clients_and_hides_all_earlier_writes(void **state)
 	assert_int_equal(co_last_written(w->co, 0), world_status(w).epoch);
 	write = world_submit(w, CO_WRITE, REGION + BLOCK, BLOCK, 2);
 	assert_false(write->done);
+	assert_true(co_holds_clients(w->co));
 	set_base(w, 0, upto[0]);
+	assert_false(co_holds_clients(w->co));
 	for (unsigned round = 0; round < 2; round++) {
 		assert_true(reads_as(w, 0, BLOCK, 0) && reads_as(w, REGION, BLOCK, TAG));
 		assert_true(write->done && reads_as(w, REGION + BLOCK, BLOCK, 2));
@@ -318,6 +320,7 @@ static void clients_wait_for_the_base_only_if_there_is_a_book(void **state)
 		world_run(w, 5000 * MS);
 		assert_true(co_is_serving(w->co));
 		assert_int_equal(read->done, !marks);
+		assert_int_equal(co_holds_clients(w->co), !read->done);
 	}
 	set_base(w, 0, 0);
 	assert_true(read->done && world_is(read, TAG));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "rig.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -78,6 +79,7 @@ int rig_open(struct rig *rig)
 	fakedisk_run(rig->fd);
 	XBD_ASSERT(rig->err != 1);
 	if (rig->err) {
+		snprintf(rig->why, sizeof(rig->why), "%s", store_error_text(rig->st));
 		store_free(rig->st);
 		rig->st = NULL;
 	}

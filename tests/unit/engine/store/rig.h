@@ -13,7 +13,8 @@
 struct rig {
 	struct fakedisk *fd;
 	struct store *st;
-	int err; /* of format, open, close; 1 = not done */
+	int err;       /* of format, open, close; 1 = not done */
+	char why[200]; /* of a failed open */
 };
 
 struct rig_opts {

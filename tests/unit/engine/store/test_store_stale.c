@@ -4,6 +4,7 @@
 #include "engine/store/scrub.h"
 #include "stale_rig.h"
 #include "stale_shards.h"
+#include "stale_supers.h"
 
 /* --- stale pages --- */
 
@@ -164,15 +165,7 @@ static bool a_slot_that_is_freed_twice_is_a_finding(void)
 
 static bool a_store_without_stamps_gains_them(void)
 {
-	struct fmt_super sb = *rig.st->super;
-
-	sb.journal_at = layout_stamps_at(&sb, 0);
-	sb.journal_blocks = (uint32_t)((sb.table_at - sb.journal_at) / FMT_PAGE);
-	sb.stamps = (struct fmt_stamps){0};
-	sb.seq++;
-	page_seal(&sb, &sb, FMT_SUPER_MAGIC);
-	for (uint32_t copy = 0; copy < FMT_SUPER_COPIES; copy++)
-		fakedisk_poke(rig.fd, super_offset(sb.bytes, copy), &sb, FMT_PAGE);
+	remove_stamps();
 	rig_crash(&rig);
 	rig_idle(&rig);
 	return is_whole(10) && two_stale_table_copies_demote_their_shard();
@@ -279,77 +272,6 @@ static bool a_page_ahead_of_the_journal_demotes_all_shards(void)
 	return is_demoted(BUSY) && is_demoted(IDLE);
 }
 
-static bool a_stale_superblock_demotes_all_shards(void)
-{
-	drop(FMT_SUPER_MAGIC, ~0u);
-	rig_crash(&rig);
-	put_all(20);
-	restart();
-	return is_demoted(BUSY) && is_demoted(IDLE);
-}
-
-static bool each_stale_superblock_gives_another_name(void)
-{
-	struct xbd_uuid first;
-
-	drop(FMT_SUPER_MAGIC, ~0u);
-	rig_crash(&rig);
-	put_all(20);
-	drop(FMT_SUPER_MAGIC, 0xf00); /* the one that ends the recovery */
-	rig_crash(&rig);
-	first = rig.st->super->uuid;
-	put_all(30);
-	restart();
-	return has_found(FINDING_SUPER_STALE) && !uuid_equal(&first, &rig.st->super->uuid);
-}
-
-static bool no_loss_is_repaired_before_it_is_recorded(void)
-{
-	set_state(BUSY, 11);
-	drop(FMT_SHARD_MAGIC, 3);
-	checkpoint();
-	store_free(rig.st);
-	drop(FMT_SUPER_MAGIC, 0x70);
-	return rig_open(&rig) == -EIO && !rig_open(&rig) && is_demoted(BUSY);
-}
-
-static uint32_t super_writes, hidden_supers;
-
-/* The first copies become unreadable when the last one that records the loss is written. */
-static uint64_t hide_supers(struct disk_op *op)
-{
-	if (((const struct fmt_page *)op->buf)->magic == FMT_SUPER_MAGIC &&
-	    ++super_writes == 2 * FMT_SUPER_COPIES)
-		fakedisk_bad_range(rig.fd, 0, (uint64_t)hidden_supers * FMT_SUPER_STEP);
-	return divert(op);
-}
-
-static int open_with_hidden_supers(uint32_t hidden, uint32_t dropped)
-{
-	set_state(BUSY, 11);
-	drop(FMT_SHARD_MAGIC, 3);
-	checkpoint();
-	store_free(rig.st);
-	super_writes = 0;
-	hidden_supers = hidden;
-	drop(FMT_SUPER_MAGIC, dropped << FMT_SUPER_COPIES);
-	fakedisk_divert(rig.fd, hide_supers);
-	return rig_open(&rig);
-}
-
-static bool unreadable_superblocks_record_no_loss(void)
-{
-	int err = open_with_hidden_supers(3, 7);
-
-	fakedisk_bad_range(rig.fd, 0, 0);
-	return err == -EIO && !rig_open(&rig) && is_demoted(BUSY);
-}
-
-static bool two_readable_superblocks_record_a_loss(void)
-{
-	return !open_with_hidden_supers(2, 0) && is_demoted(BUSY);
-}
-
 static bool a_failed_write_keeps_the_space_map(void)
 {
 	fakedisk_fail(rig.fd, 1, 1u << DISK_WRITE, -EIO, false);
@@ -397,8 +319,11 @@ static struct scenario {
 	SCENARIO(a_page_ahead_of_the_journal_demotes_all_shards, CRASHED, J5_AHEAD),
 	SCENARIO(a_stale_superblock_demotes_all_shards, BY_TABLES, J6_SUPER),
 	SCENARIO(each_stale_superblock_gives_another_name, BY_TABLES, END),
-	SCENARIO(no_loss_is_repaired_before_it_is_recorded, BY_TABLES, OPEN_NAME),
-	SCENARIO(unreadable_superblocks_record_no_loss, BY_TABLES, OPEN_NAME),
+	SCENARIO(no_loss_is_repaired_before_it_is_recorded, BY_TABLES, V8_READ),
+	SCENARIO(no_journal_is_erased_after_a_dropped_checkpoint, BY_TABLES, V8_READ),
+	SCENARIO(no_summary_is_used_twice, BY_SUMMARY, V8_READ),
+	SCENARIO(the_journal_moves_only_with_its_superblock, BY_TABLES, V8_READ),
+	SCENARIO(unreadable_superblocks_record_no_loss, BY_TABLES, V8_READ),
 	SCENARIO(two_readable_superblocks_record_a_loss, BY_TABLES, END),
 	SCENARIO(a_failed_write_keeps_the_space_map, BY_SPACEMAP, END),
 };

@@ -4,6 +4,9 @@
  * that two valid copies carry, the highest counts. So the old superblock holds until the second
  * copy of the new one is on the disk. Copies that do not carry the current one are written first:
  * then two good ones are left even by one crash after the other in the middle of this.
+ *
+ * An opening reads each superblock back. It goes on to repair or erase evidence, move the journal,
+ * or outdate the summary, so the next one could not tell that the disk has dropped the write.
  */
 #include <string.h>
 
@@ -41,20 +44,62 @@ void super_set_order(struct store *st, const bool *current)
 	XBD_ASSERT(n == FMT_SUPER_COPIES);
 }
 
+static void end_write(struct store *st, int err)
+{
+	st->super_copies.has_new_revision &= err != 0;
+	st->super_copies.next(st, err);
+}
+
+static void read_next_copy(struct store *st);
+
+static void handle_read(struct store *st, int err)
+{
+	const struct fmt_super *sb = (const struct fmt_super *)st->verify;
+	struct super_copies *w = &st->super_copies;
+
+	if (!err && super_is_valid(sb)) {
+		w->current += sb->crc == st->super->crc;
+		w->stale += sb->crc != st->super->crc;
+	}
+	read_next_copy(st);
+}
+
+/*
+ * Two stale copies could outvote the new ones, and an unreadable one may be the second. Two bad
+ * sectors alone must not keep a last copy closed.
+ */
+static bool is_recorded(const struct super_copies *w)
+{
+	return w->current >= (w->stale ? FMT_SUPER_COPIES - 1 : 2);
+}
+
+static void read_next_copy(struct store *st)
+{
+	struct super_copies *w = &st->super_copies;
+
+	if (w->read < FMT_SUPER_COPIES) {
+		st_start_step(st, DISK_READ, super_offset(st->super->bytes, w->read++), st->verify,
+			      FMT_PAGE, handle_read);
+		return;
+	}
+	w->was_dropped = w->stale && !is_recorded(w);
+	end_write(st, is_recorded(w) ? 0 : -EIO);
+}
+
 /* Goes on after a copy was written, or before the first one. */
 static void write_next_copy(struct store *st, int res)
 {
 	struct super_copies *w = &st->super_copies;
-	uint32_t copy;
 
-	if (res || w->done == FMT_SUPER_COPIES) {
-		w->has_new_revision &= res != 0;
-		w->next(st, res);
-		return;
+	if (!res && w->done < FMT_SUPER_COPIES) {
+		st_start_step(st, DISK_WRITE, super_offset(st->super->bytes, w->order[w->done++]),
+			      st->super, FMT_PAGE, write_next_copy);
+	} else if (!res && st->phase == PHASE_OPENING && STORE_RULE(V8_READ)) {
+		w->read = w->current = w->stale = 0;
+		read_next_copy(st);
+	} else {
+		end_write(st, res);
 	}
-	copy = w->order[w->done++];
-	st_start_step(st, DISK_WRITE, super_offset(st->super->bytes, copy), st->super, FMT_PAGE,
-		      write_next_copy);
 }
 
 void store_bind(struct store *st, const struct xbd_uuid *cluster)

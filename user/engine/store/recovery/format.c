@@ -29,15 +29,10 @@ static void provision_next(struct store *st, int res)
 		      provision_next);
 }
 
-bool journal_needs_provision(const struct store *st)
-{
-	return !st->super->placed || st->recover->replay.damaged.count;
-}
-
 void journal_provision(struct store *st, void (*next)(struct store *st, int err))
 {
 	XBD_ASSERT(!st->read_only && next);
-	if (!journal_needs_provision(st)) {
+	if (st->super->placed && !st->recover->replay.damaged.count) {
 		next(st, 0);
 		return;
 	}

@@ -269,15 +269,6 @@ static uint64_t unseen_blocks(const struct store *st)
 	return STORE_RULE(OPEN_SKIP) ? st->super->journal_blocks : 0;
 }
 
-/* Once the journal is erased, nothing would show that the disk has dropped the checkpoint. */
-static void confirm_checkpoint(struct store *st, int err)
-{
-	if (err || !journal_needs_provision(st))
-		end_rebuild(st, err);
-	else
-		doubt_read_back(st, end_rebuild);
-}
-
 static void start_checkpoint(struct store *st, int err)
 {
 	const struct recover *r = st->recover;
@@ -290,7 +281,7 @@ static void start_checkpoint(struct store *st, int err)
 	}
 	/* Above the pages of an interrupted recovery: they must not pass for those of this one. */
 	journal_start(st, max_u64(last + unseen_blocks(st), r->highest_lsn + 1));
-	checkpoint_start(st, confirm_checkpoint);
+	checkpoint_start(st, end_rebuild);
 }
 
 /* Torn table pages are erased first, one per call: history_format.h, invariant 20. */
@@ -352,7 +343,7 @@ static void finish_rebuild(struct store *st, int err)
 		st->super->unsealed |= r->lost_cuts && st->history.shards;
 		st->history.cuts_changed |= st->super->unsealed;
 		if (STORE_RULE(OPEN_NAME))
-			doubt_write(st, write_checkpoint);
+			super_write(st, write_checkpoint);
 		else
 			write_checkpoint(st, 0);
 	} else if (!st->read_only && changed && STORE_RULE(OPEN_CKPT)) {

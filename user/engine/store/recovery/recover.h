@@ -116,13 +116,6 @@ struct pool_probe {
 	void (*next)(struct store *st, int err);
 };
 
-/* The superblock that records a loss is read back. */
-struct doubt_write {
-	uint32_t copy;		 /* the next one */
-	uint32_t current, stale; /* copies so far; the others are unreadable or damaged */
-	void (*next)(struct store *st, int err);
-};
-
 /* The search of zone T for the extents of shards that have lost their page. */
 struct salvage {
 	uint64_t *named; /* bit per extent: its shard is known */
@@ -166,7 +159,6 @@ struct recover {
 	struct claims slot_claims;
 	bool no_memory;	   /* a record could not be replayed */
 	bool claims_count; /* nothing else has told which slots are in use */
-	struct doubt_write doubt;
 	struct walk walk;
 	struct pool_probe probe;
 	struct table_wait wait; /* for a table page */
@@ -181,7 +173,6 @@ void open_free_memory(struct store *st);
 /* Writes all of the journal: once, and again to repair bad sectors. Nothing in the
  * journal may be needed any more. */
 void journal_provision(struct store *st, void (*next)(struct store *st, int err));
-bool journal_needs_provision(const struct store *st);
 
 /* --- provision.c --- */
 /* On thin storage provisions the slots that the tables took while opening, as far as it can. */
@@ -252,10 +243,6 @@ bool doubt_is_pending(const struct store *st);
 void doubt_clear_marks(struct store *st, struct shard *sh, uint32_t page, struct fmt_table *t);
 /* Demotes these shards and the damaged ones. */
 void doubt_apply(struct store *st);
-/* Makes that durable in the superblock. */
-void doubt_write(struct store *st, void (*next)(struct store *st, int err));
-/* Only its check, for a superblock that was just written. */
-void doubt_read_back(struct store *st, void (*next)(struct store *st, int err));
 
 /* --- parity_repair.c --- */
 /* Corrects a journal block with one damaged sector, in memory. False = it cannot be done. */

@@ -25,7 +25,10 @@ void st_end_call(struct store *st, enum store_phase phase, int err)
 void st_fail_call(struct store *st, int err, const char *what)
 {
 	XBD_ASSERT(err < 0);
-	st_set_error_text(st, "%s: %s", what, xbd_strerror(err));
+	if (st->super_copies.was_dropped)
+		st_set_error_text(st, "the disk drops writes of the superblock: replace it");
+	else
+		st_set_error_text(st, "%s: %s", what, xbd_strerror(err));
 	st_end_call(st, PHASE_NEW, err);
 }
 

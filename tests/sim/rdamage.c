@@ -28,6 +28,18 @@ static uint32_t find_version(const struct mdisk *d, unsigned shard, uint32_t blo
 	return d->fd->npages;
 }
 
+/*
+ * The only such page, or npages. Blocks with the same content, such as zeroes, cannot be told
+ * apart: damage to another one than was asked for could hit the last good copy.
+ */
+static uint32_t find_unique(const struct mdisk *d, unsigned shard, uint32_t block,
+			    const struct mblock *b)
+{
+	uint32_t n = d->fd->npages, page = find_version(d, shard, block, b, n);
+
+	return page != n && find_version(d, shard, block, b, page) == n ? page : n;
+}
+
 static uint32_t find_page(const struct mdisk *d, unsigned shard, uint32_t block, uint32_t end)
 {
 	return find_version(d, shard, block, mdisk_block(d, shard, block), end);
@@ -64,11 +76,9 @@ static bool sealed(const struct mdisk *d, unsigned shard, uint32_t block)
 
 bool rstore_rot(struct mdisk *d, unsigned shard, uint32_t block)
 {
-	uint32_t n = d->fd->npages, page = find_page(d, shard, block, n);
+	uint32_t page = find_unique(d, shard, block, mdisk_block(d, shard, block));
 
-	/* Blocks with the same content, such as zeroes, cannot be told apart: damage to another one
-	 * than was asked for could hit the last good copy. */
-	if (page == n || find_page(d, shard, block, page) != n)
+	if (page == d->fd->npages)
 		return false;
 	if (sealed(d, shard, block) && prng_percent(&d->sim->fault, 50))
 		fdisk_misplace(d->fd, page);
@@ -81,9 +91,9 @@ bool rstore_rot_version(struct mdisk *d, unsigned shard, uint32_t block,
 			const struct xbd_list_entry *e)
 {
 	const struct mblock b = {.ver = e->ver, .crc = e->crc};
-	uint32_t n = d->fd->npages, page = find_version(d, shard, block, &b, n);
+	uint32_t page = find_unique(d, shard, block, &b);
 
-	if (page == n || find_version(d, shard, block, &b, page) != n)
+	if (page == d->fd->npages)
 		return false;
 	fdisk_rot(d->fd, page);
 	d->fd->page[page].hit = true; /* see rstore_damage() */
@@ -95,7 +105,6 @@ bool rstore_rot_version(struct mdisk *d, unsigned shard, uint32_t block,
 static bool is_ambiguous(const struct mdisk *d, uint32_t page)
 {
 	const struct sim *s = d->sim;
-	const uint32_t end = d->fd->npages;
 
 	for (uint32_t n = 0; d->fd->page[page].now && n < s->opt.blocks; n++) {
 		const unsigned shard = n >= s->chk.boundary;
@@ -103,7 +112,7 @@ static bool is_ambiguous(const struct mdisk *d, uint32_t page)
 		const struct mblock *b = mdisk_block(d, shard, block);
 
 		if (b && b->crc && holds_version(d, page, shard, block, b))
-			return find_page(d, shard, block, find_page(d, shard, block, end)) != end;
+			return find_unique(d, shard, block, b) != page;
 	}
 	return false;
 }

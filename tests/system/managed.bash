@@ -9,6 +9,7 @@ trap 'machines_end $?' EXIT
 
 # shellcheck disable=SC2034 # for the tests
 disk=/dev/nvme0n1p4
+pki=/etc/xbd/cluster
 token=
 mapfile -t readme_lines < <(document_block README.md 'Three real machines' 1)
 create_line=$(document_block README.md 'Three real machines' 2)
@@ -93,6 +94,14 @@ follow_readme() {
 	on 2 "${readme_lines[2]/TOKEN/$token}"
 	on 3 "${readme_lines[2]/TOKEN/$token}"
 	on 1 "$create_line"
+}
+
+# call_etcd ADDRESS METHOD: from machine 1 to that member alone; the request is on standard input.
+call_etcd() {
+	local dir
+	dir=$(root_of 1)$pki
+	net_enter 1 curl --silent --fail --noproxy '*' --cacert "$dir/ca.pem" --cert "$dir/host.pem" --data @- \
+		"https://$1:7115/v3/$2"
 }
 
 # cluster_is MACHINE JQ-CONDITION

@@ -142,6 +142,11 @@ mirror_is() {
 	xbd mirror list --json | jq -e ".mirrors | length > 0 and all($1)" >/dev/null
 }
 
+# is_shown_as VOLUME STATE: in the exports of xbd status.
+is_shown_as() {
+	grep -E "^$1 +$2 " <<<"$(xbd status)"
+}
+
 # Waits until the manager has copied all writes so far to the other site.
 await_copy() {
 	wait_until 120 at "$other" mirror_is ".role == \"secondary\" and .time_ms > $(date +%s%3N)" ||

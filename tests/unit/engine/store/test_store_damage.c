@@ -105,6 +105,21 @@ static void a_damaged_block_is_told_and_can_be_repaired(void **state)
 	assert_int_equal(find.count, 0);
 }
 
+static void a_late_write_clears_the_damage_of_a_cut(void **state)
+{
+	struct rig *rig = *state;
+
+	fakedisk_rot(rig->fd, slot_of(rig, 1), 1);
+	expect_block(rig, 1, 20, XBD_F_BAD);
+	assert_int_equal(rig_cut(rig, 5, 30, 0), 0);
+	assert_int_equal(rig_write(rig, 5, 1, 1, 35), 0);
+	rig_idle(rig);
+	assert_true(store_has_damaged_history(rig->st, 5));
+	assert_int_equal(rig_write(rig, 5, 1, 1, 25), 0);
+	rig_idle(rig);
+	assert_false(store_has_damaged_history(rig->st, 5));
+}
+
 static void an_unreadable_block_is_bad_and_its_neighbours_are_not(void **state)
 {
 	struct rig *rig = *state;
@@ -397,6 +412,7 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 		T(a_damaged_block_is_told_and_can_be_repaired),
+		T(a_late_write_clears_the_damage_of_a_cut),
 		T(an_unreadable_block_is_bad_and_its_neighbours_are_not),
 		T(one_damaged_copy_of_a_page_costs_nothing),
 		T(both_copies_of_a_table_page_make_a_learner),

@@ -74,6 +74,11 @@ int rig_format(struct rig *rig, const struct store_format_args *args)
 int rig_open(struct rig *rig)
 {
 	rig->st = rig_new_store(rig->fd);
+	return rig_open_store(rig);
+}
+
+int rig_open_store(struct rig *rig)
+{
 	rig->err = 1;
 	store_open(rig->st, rig_done, rig);
 	fakedisk_run(rig->fd);

@@ -43,6 +43,8 @@ int rig_close(struct rig *rig);	  /* store_close + store_free */
 void rig_crash(struct rig *rig);  /* power cut and open again */
 void rig_settle(struct rig *rig); /* until nothing is in flight */
 
+int rig_open_store(struct rig *rig); /* for a rig->st from rig_new_store */
+
 void rig_idle(struct rig *rig); /* ... and no kick is wanted, or the storage is full */
 
 /* Submit and wait; return op->res. */

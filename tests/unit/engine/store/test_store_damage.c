@@ -113,11 +113,40 @@ static void a_late_write_clears_the_damage_of_a_cut(void **state)
 	expect_block(rig, 1, 20, XBD_F_BAD);
 	assert_int_equal(rig_cut(rig, 5, 30, 0), 0);
 	assert_int_equal(rig_write(rig, 5, 1, 1, 35), 0);
+	assert_int_equal(rig_cut(rig, 5, 40, 0), 0);
+	assert_int_equal(rig_write(rig, 5, 1, 1, 45), 0);
 	rig_idle(rig);
 	assert_true(store_has_damaged_history(rig->st, 5));
 	assert_int_equal(rig_write(rig, 5, 1, 1, 25), 0);
 	rig_idle(rig);
 	assert_false(store_has_damaged_history(rig->st, 5));
+}
+
+/* The late write stays a delta, which each lookup of the walk meets again. */
+static void a_late_write_beside_damage_loses_no_history(void **state)
+{
+	const struct rig_cache usual = rig_cache;
+	const uint32_t step = FMT_ENTRIES_SHORT, last = 20 * step + 1;
+	struct rig *rig = *state;
+
+	fakedisk_rot(rig->fd, slot_of(rig, 1), 1);
+	expect_block(rig, 1, 20, XBD_F_BAD);
+	for (uint32_t block = 1 + step; block <= last; block += step)
+		assert_int_equal(rig_write(rig, 5, block, 1, 22), 0);
+	assert_int_equal(rig_cut(rig, 5, 30, 0), 0);
+	assert_int_equal(rig_write(rig, 5, 1, 1, 35), 0);
+	rig_cache = (struct rig_cache){.pages = 8, .deltas = 1000};
+	reopen(rig);
+	for (uint32_t block = 1 + step; block <= last; block += step)
+		assert_int_equal(rig_write(rig, 5, block, 1, 35), 0);
+	assert_int_equal(rig_write(rig, 5, last, 1, 25), 0);
+	store_free(rig->st);
+	rig->st = rig_new_store(rig->fd);
+	rig->st->check_tables = true;
+	rig_cache = usual;
+	assert_int_equal(rig_open_store(rig), 0);
+	assert_int_equal(store_count_findings(rig->st, FINDING_HISTORY_LOST), 0);
+	assert_true(store_has_damaged_history(rig->st, 5));
 }
 
 static void an_unreadable_block_is_bad_and_its_neighbours_are_not(void **state)
@@ -413,6 +442,7 @@ int main(int argc, char **argv)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 		T(a_damaged_block_is_told_and_can_be_repaired),
 		T(a_late_write_clears_the_damage_of_a_cut),
+		T(a_late_write_beside_damage_loses_no_history),
 		T(an_unreadable_block_is_bad_and_its_neighbours_are_not),
 		T(one_damaged_copy_of_a_page_costs_nothing),
 		T(both_copies_of_a_table_page_make_a_learner),

@@ -157,6 +157,8 @@ static bool begin_shard(struct store *st)
 
 		if (!c || c->walk_from == NO_WALK)
 			continue;
+		if (w->recovered && w->turn > st->shards.end) /* it would claim its slots again */
+			return false;
 		c->postponed = min_u64(c->postponed, c->walk_from);
 		c->walk_from = NO_WALK;
 		if (may_postpone(st, sh)) {
@@ -280,6 +282,7 @@ void history_recover(struct store *st, void (*done)(struct store *st, int err))
 		if (c)
 			cuts_want_walk(st, c, 0);
 	}
+	h->walk.turn = 0;
 	h->walk.recovered = done;
 	walk_on(st);
 	history_run(st);

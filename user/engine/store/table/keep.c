@@ -107,7 +107,9 @@ bool keep_loser(struct store *st, const struct keeper *to, uint32_t i, const str
 	add(st, to, &k, late);
 	if (loser->slot & SLOT_BAD)
 		cuts_set_damaged(st, to->cuts, loser->ver, winner);
-	else if (late && cut->damaged) /* it may supersede the damaged version */
+	/* It may supersede a damaged version in any cut. A lookup, as by the walk, changes nothing.
+	 */
+	else if (late && !to->log && to->cuts->damaged)
 		cuts_want_walk(st, to->cuts, 0);
 	return true;
 }

@@ -24,8 +24,6 @@
 #include "control/meta/etcd_record.h"
 #include "control/meta/lock.h"
 
-#define SCAN_KEYS 80 /* in one reply, which must fit even if all have PART_BYTES */
-
 /* As they were at `revision`: a writer may have replaced them since. One that is missing or of
  * another length stays zeroes, which the checksum finds. */
 static int read_parts(struct etcd *e, const char *key, const struct header *h, uint64_t revision,

@@ -147,8 +147,6 @@ static int prepare_cluster(struct site *s, json_t *roster, const char *from)
 	struct solo etcd;
 	int err = solo_start(s, &etcd, self, *from ? from : NULL);
 
-	if (err && err != -EINTR && *from)
-		site_fail(s, err, "%s; if its data is damaged, add --from-backup", s->cl.why);
 	if (!err && !*from)
 		err = site_connect(s) ?: backup_restore(&s->cl, SITE_BACKUP, false, &count);
 	SET_FIELDS(self, "{s:o, s:b}", "etcd", json_sprintf("%" PRIx64, etcd.member), "voter",

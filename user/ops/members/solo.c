@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "control/meta/etcd_dump.h"
 #include "sys/config/nets.h"
 #include "ops/child.h"
 #include "sys/io/clock.h"
@@ -103,10 +104,6 @@ static int copy_seat(const char *seat)
 	return err;
 }
 
-/*
- * --force-new-cluster may cut entries off the log that the database has applied. Members that
- * replay this log would have other data. After a Raft snapshot, they get the database instead.
- */
 static int run_etcd(void *launch)
 {
 	const struct launch *l = launch;
@@ -125,7 +122,7 @@ static int run_etcd(void *launch)
 		"--cert-file", SOLO_PEM, "--key-file", SOLO_PEM,
 		"--peer-client-cert-auth", "--peer-trusted-ca-file", SITE_CA,
 		"--peer-cert-file", SOLO_PEM, "--peer-key-file", SOLO_PEM,
-		*l->from ? "--force-new-cluster" : NULL, "--snapshot-count=1", NULL};
+		*l->from ? "--force-new-cluster" : NULL, NULL};
 	/* clang-format on */
 	/* NOLINTEND(bugprone-suspicious-missing-comma) */
 
@@ -201,27 +198,37 @@ static int explain_exit(struct site *s)
 			 log ?: "");
 }
 
+/* Its ID, or 0. A copy may list former members too. */
+static uint64_t find_leader(struct site *s)
+{
+	struct etcd_members all;
+
+	if (site_list_etcd(s, &all))
+		return 0;
+	FOR_EACH (m, all)
+		if (m->leader)
+			return m->id;
+	return 0;
+}
+
 static int await_leader(struct site *s, struct solo *e)
 {
 	struct deadline d = {.timeout_ms = START_MS};
 	const unsigned timeout_ms = s->conf.etcd.timeout_ms;
-	struct etcd_members all;
 	int err = 0, result;
 
 	s->conf.etcd.timeout_ms = SITE_QUERY_MS; /* so that an exit is noticed soon */
-	while (!err && (site_list_etcd(s, &all) || all.n != 1 || !all.at->leader)) {
+	while (!err && !(e->member = find_leader(s))) {
 		if (process_reap(e->pid, &result))
 			e->pid = 0;
 		err = e->pid ? cluster_wait(&s->cl, &d) : explain_exit(s);
 	}
 	s->conf.etcd.timeout_ms = timeout_ms;
 	site_disconnect(s);
-	if (!err)
-		e->member = all.at->id;
 	return err == -ETIMEDOUT ? site_fail(s, err, "etcd has not started: see " SOLO_LOG) : err;
 }
 
-int solo_start(struct site *s, struct solo *e, const json_t *host, const char *from)
+static int start_etcd(struct site *s, struct solo *e, const json_t *host, const char *from)
 {
 	struct launch l = {0};
 	struct child etcd = {0};
@@ -243,6 +250,25 @@ int solo_start(struct site *s, struct solo *e, const json_t *host, const char *f
 	snprintf(e->location, sizeof(e->location), "etcd:%.50s", l.listen_client);
 	s->location = e->location;
 	return await_leader(s, e);
+}
+
+/*
+ * The copy is only read. --force-new-cluster may cut entries off its log that the database has
+ * applied: it then ignores writes, keeps former members, and gives new members other data.
+ */
+int solo_start(struct site *s, struct solo *e, const json_t *host, const char *from)
+{
+	json_auto_t *keys = json_array();
+	int err = start_etcd(s, e, host, from);
+
+	if (!from)
+		return err;
+	err = err ?: site_connect(s) ?: etcd_dump(s->etcd, keys, s->cl.why, sizeof(s->cl.why));
+	if (err && err != -EINTR && err != -ECANCELED)
+		return site_fail(s, err, "%s; if its data is damaged, add --from-backup",
+				 s->cl.why);
+	err = err ?: solo_stop(s, e) ?: start_etcd(s, e, host, NULL) ?: site_connect(s);
+	return err ?: etcd_load(s->etcd, keys, s->cl.why, sizeof(s->cl.why));
 }
 
 /* Its log is durable, so it does not matter whether it takes SIGTERM well. */

@@ -16,7 +16,7 @@ struct solo {
 
 /*
  * Waits until it leads, and points s->location to it. host: its record in the new roster. from: the
- * seat whose data it gets a copy of, without the other members; NULL = it starts empty.
+ * seat whose keys it gets, except for the locks; NULL = it starts empty.
  */
 int solo_start(struct site *s, struct solo *e, const json_t *host, const char *from);
 /* Also after a failed start. Fails if it does not end. */

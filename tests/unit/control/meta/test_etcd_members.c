@@ -16,6 +16,7 @@
 
 #include <cmocka.h>
 
+#include "control/meta/etcd_dump.h"
 #include "control/meta/etcd_members.h"
 
 #define PEER(n)	  "http://127.0.0.1:238" #n
@@ -109,6 +110,35 @@ static void compaction_and_defragmentation_free_space(void **state)
 	AWAIT(!list() && all.at->db_size < before / 4);
 }
 
+/* More keys and bytes than fit into one transaction; the first value is empty. */
+static void a_dump_carries_all_keys_except_locks(void **state)
+{
+	static char value[512 << 10];
+	json_auto_t *all_keys = json_pack("{s:s, s:s}", "key", "AA==", "range_end", "AA==");
+	json_auto_t *dump = json_array(), *reply = NULL;
+	const size_t keys = 150, small = 145;
+
+	json_decref(call("kv/deleterange", json_incref(all_keys)));
+	for (size_t i = 0; i < keys; i++)
+		json_decref(call("kv/put",
+				 json_pack("{s:o, s:o}", "key",
+					   etcd_pack_bytes(&(char){(char)i}, 1), "value",
+					   etcd_pack_bytes(value, i < small ? i : sizeof(value)))));
+	json_decref(call("lease/grant", json_pack("{s:s, s:s}", "ID", "7", "TTL", "600")));
+	json_decref(call("kv/put", json_pack("{s:s, s:s}", "key", "bG9jaw==", "lease", "7")));
+	assert_int_equal(etcd_dump(client, dump, why, sizeof(why)), 0);
+	json_decref(call("kv/deleterange", json_incref(all_keys)));
+	assert_int_equal(etcd_load(client, dump, why, sizeof(why)), 0);
+	reply = call("kv/range", json_incref(all_keys));
+	assert_int_equal(json_array_size(json_object_get(reply, "kvs")), keys);
+	for (size_t i = 1; i < keys; i++) {
+		const json_t *pair = json_array_get(json_object_get(reply, "kvs"), i);
+		json_auto_t *expected = etcd_pack_bytes(value, i < small ? i : sizeof(value));
+
+		assert_true(json_equal(json_object_get(pair, "value"), expected));
+	}
+}
+
 static void an_alarm_is_disarmed(void **state)
 {
 	char alarm[32];
@@ -166,6 +196,7 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_single_member_leads),
 		cmocka_unit_test(compaction_and_defragmentation_free_space),
+		cmocka_unit_test(a_dump_carries_all_keys_except_locks),
 		cmocka_unit_test(an_alarm_is_disarmed),
 		cmocka_unit_test(one_learner_is_added_and_removed_repeatably),
 		cmocka_unit_test(a_learner_is_passed_over_until_it_is_promoted),

@@ -182,6 +182,8 @@ static int etcd_watch(void *ctx, unsigned wait_ms, char *why, size_t why_size)
 	}
 	news |= (changed != e->changed ? META_CHANGED : 0) |
 		(relayed != e->relayed ? META_RELAYED : 0);
+	if (revision_of(answer) < e->revision) /* then versions may recur */
+		news = META_CHANGED | META_RELAYED;
 	e->revision = revision_of(answer);
 	e->changed = changed;
 	e->relayed = relayed;

@@ -223,6 +223,7 @@ static bool begin_watch(struct etcd_client *c, const json_t *range, uint64_t rev
 
 	snprintf(url, sizeof(url), "%s/v3/watch", c->urls.at[c->current]);
 	c->watched = c->current;
+	c->watch_revision = revision;
 	c->watching = body && (c->watch || !http_open(&c->watch, &c->conf, c->stop_fd, NULL, 0)) &&
 		      !http_begin(c->watch, &r);
 	json_decref(o);
@@ -250,7 +251,9 @@ void etcd_client_watch(struct etcd_client *c, const json_t *range, uint64_t revi
 	int64_t end = clock_now_ms() + wait_ms, left;
 	struct http_answer a = {.body = ""};
 
-	if ((!c->watching || c->watched != c->current) && !begin_watch(c, range, revision))
+	/* A recovery lowers the revision, and etcd would wait until it is reached again. */
+	if ((!c->watching || c->watched != c->current || revision < c->watch_revision) &&
+	    !begin_watch(c, range, revision))
 		return;
 	while (c->watching && (left = end - clock_now_ms()) > 0)
 		c->watching =

@@ -28,7 +28,8 @@ struct etcd_client {
 	int64_t reload_at;
 	struct http *calls, *watch;
 	bool watching;
-	unsigned watched; /* member */
+	unsigned watched;	 /* member */
+	uint64_t watch_revision; /* after which it has begun */
 	bool logged_in;
 	char *token;	/* NULL: none is needed */
 	char said[256]; /* by the last member that was tried */

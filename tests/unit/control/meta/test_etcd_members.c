@@ -139,6 +139,19 @@ static void a_dump_carries_all_keys_except_locks(void **state)
 	}
 }
 
+static void a_watch_follows_a_lower_revision(void **state)
+{
+	json_auto_t *range = json_pack("{s:s, s:s}", "key", "YQ==", "range_end", "Yg==");
+	json_auto_t *put = call("kv/put", json_pack("{s:s}", "key", "YQ=="));
+	const json_t *header = json_object_get(put, "header");
+	const uint64_t revision = etcd_unpack_number(json_object_get(header, "revision"));
+	const time_t timeout = time(NULL) + 60;
+
+	etcd_client_watch(client, range, revision + 1000, 300);
+	etcd_client_watch(client, range, revision - 1, 60000);
+	assert_true(time(NULL) < timeout);
+}
+
 static void an_alarm_is_disarmed(void **state)
 {
 	char alarm[32];
@@ -197,6 +210,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_single_member_leads),
 		cmocka_unit_test(compaction_and_defragmentation_free_space),
 		cmocka_unit_test(a_dump_carries_all_keys_except_locks),
+		cmocka_unit_test(a_watch_follows_a_lower_revision),
 		cmocka_unit_test(an_alarm_is_disarmed),
 		cmocka_unit_test(one_learner_is_added_and_removed_repeatably),
 		cmocka_unit_test(a_learner_is_passed_over_until_it_is_promoted),

@@ -96,7 +96,7 @@ struct super_copies {
 	uint8_t order[FMT_SUPER_COPIES]; /* in which the copies are written */
 	uint32_t done;
 	uint8_t read, current, stale; /* copies read back; the others are unreadable or damaged */
-	bool was_dropped;
+	bool reads_back, was_dropped;
 	bool has_new_revision;
 	void (*next)(struct store *st, int err);
 };
@@ -254,7 +254,7 @@ bool page_is_valid(const struct fmt_super *sb, const void *page, uint32_t magic)
 bool page_copies_agree(const void *a, const void *b);
 /* Copies that do not carry the current superblock will be written first. */
 void super_set_order(struct store *st, const bool *current);
-/* Writes st->super to all copies; next(err) once the last one is durable. An opening store reads
+/* Writes st->super to all copies; next(err) once the last one is durable. It may read
  * them back, into st->verify. */
 void super_write(struct store *st, void (*next)(struct store *st, int err));
 /* An offline disk has lost nothing: a read error counts only if it recurs after a read of this. */

@@ -75,7 +75,7 @@
 	X(V5_LOOSE, "after a crash a table page may be newer than its stamp")                      \
 	X(V6_SUMMARY, "a summary counts only if the superblock has the sum of its checksums")      \
 	X(V7_DROPPED, "the table pages of a dropped shard lose their stamps")                      \
-	X(V8_READ, "an opening reads back each superblock that it writes")
+	X(V8_READ, "the superblocks of an opening, and of a new format, are read back")
 
 enum store_rule {
 #define X(name, text) STORE_RULE_##name,

@@ -84,6 +84,17 @@ static bool the_journal_moves_only_with_its_superblock(void)
 	return keeps_a_promise(2);
 }
 
+static bool no_cut_precedes_the_superblock_of_its_format(void)
+{
+	struct xbd_cut cut;
+	int err;
+
+	drop(FMT_SUPER_MAGIC, ~0u);
+	err = rig_cut(&rig, BUSY, 15, 0);
+	restart();
+	return is_whole(10) && (err || store_list_cuts(rig.st, BUSY, 15, &cut, 1));
+}
+
 static uint64_t drop_checkpoint(struct disk_op *op)
 {
 	return rig.st->checkpoint.running ? FAKEDISK_DROP : op->offset;

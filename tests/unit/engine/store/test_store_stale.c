@@ -321,6 +321,7 @@ static struct scenario {
 	SCENARIO(each_stale_superblock_gives_another_name, BY_TABLES, END),
 	SCENARIO(no_loss_is_repaired_before_it_is_recorded, BY_TABLES, V8_READ),
 	SCENARIO(no_journal_is_erased_after_a_dropped_checkpoint, BY_TABLES, V8_READ),
+	SCENARIO(no_cut_precedes_the_superblock_of_its_format, CRASHED, V8_READ),
 	SCENARIO(no_summary_is_used_twice, BY_SUMMARY, V8_READ),
 	SCENARIO(the_journal_moves_only_with_its_superblock, BY_TABLES, V8_READ),
 	SCENARIO(unreadable_superblocks_record_no_loss, BY_TABLES, V8_READ),

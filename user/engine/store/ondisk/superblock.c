@@ -5,12 +5,13 @@
  * copy of the new one is on the disk. Copies that do not carry the current one are written first:
  * then two good ones are left even by one crash after the other in the middle of this.
  *
- * An opening reads each superblock back. It goes on to repair or erase evidence, move the journal,
- * or outdate the summary, so the next one could not tell that the disk has dropped the write.
+ * It is read back where the next start could not cope with a dropped write. An opening repairs or
+ * erases evidence, moves the journal, and outdates the summary. A new format allows records that a
+ * replay would otherwise discard.
  */
 #include <string.h>
 
-#include "engine/store/internal.h"
+#include "engine/store/table/pages.h"
 
 /* A superblock is checked without knowing the seed, because the page carries it. */
 bool super_is_valid(const struct fmt_super *sb)
@@ -50,11 +51,17 @@ static void end_write(struct store *st, int err)
 	st->super_copies.next(st, err);
 }
 
+/* A failure may use the first page meanwhile. */
+static struct fmt_super *read_buffer(const struct store *st)
+{
+	return (struct fmt_super *)(st->verify + FMT_PAGE);
+}
+
 static void read_next_copy(struct store *st);
 
 static void handle_read(struct store *st, int err)
 {
-	const struct fmt_super *sb = (const struct fmt_super *)st->verify;
+	const struct fmt_super *sb = read_buffer(st);
 	struct super_copies *w = &st->super_copies;
 
 	if (!err && super_is_valid(sb)) {
@@ -78,8 +85,8 @@ static void read_next_copy(struct store *st)
 	struct super_copies *w = &st->super_copies;
 
 	if (w->read < FMT_SUPER_COPIES) {
-		st_start_step(st, DISK_READ, super_offset(st->super->bytes, w->read++), st->verify,
-			      FMT_PAGE, handle_read);
+		st_start_step(st, DISK_READ, super_offset(st->super->bytes, w->read++),
+			      read_buffer(st), FMT_PAGE, handle_read);
 		return;
 	}
 	w->was_dropped = w->stale && !is_recorded(w);
@@ -94,7 +101,7 @@ static void write_next_copy(struct store *st, int res)
 	if (!res && w->done < FMT_SUPER_COPIES) {
 		st_start_step(st, DISK_WRITE, super_offset(st->super->bytes, w->order[w->done++]),
 			      st->super, FMT_PAGE, write_next_copy);
-	} else if (!res && st->phase == PHASE_OPENING && STORE_RULE(V8_READ)) {
+	} else if (!res && w->reads_back) {
 		w->read = w->current = w->stale = 0;
 		read_next_copy(st);
 	} else {
@@ -138,5 +145,8 @@ void super_write(struct store *st, void (*next)(struct store *st, int err))
 	page_seal(st->super, st->super, FMT_SUPER_MAGIC);
 	st->super_copies.next = next;
 	st->super_copies.done = 0;
+	st->super_copies.reads_back =
+		STORE_RULE(V8_READ) &&
+		(st->phase == PHASE_OPENING || (st->tables && st->tables->map.enabling));
 	write_next_copy(st, 0);
 }

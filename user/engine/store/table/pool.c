@@ -89,8 +89,12 @@ static int fill(struct store *st, uint64_t count, bool provisioned)
 
 int pool_fill(struct store *st, uint64_t count)
 {
-	int err = fill(st, count, st->disk->thin && st->phase == PHASE_OPEN);
+	int err;
 
+	/* A recovery provisions the pool only before its checkpoint. */
+	if (count && st->disk->thin && st->phase == PHASE_OPENING && st->checkpoint.running)
+		return -ENOSPC;
+	err = fill(st, count, st->disk->thin && st->phase == PHASE_OPEN);
 	st->tables->map.starved = err == -EAGAIN;
 	return err;
 }

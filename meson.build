@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 project('xbd', 'c',
-    version: '0.1.4',
+    version: '0.1.5',
     license: ['BSD-2-Clause', 'GPL-2.0-only'],
     meson_version: '>=1.0.0',
     default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
@@ -10,7 +10,6 @@ add_project_arguments(cc.get_supported_arguments([
     '-D_GNU_SOURCE', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
     '-Wpointer-arith', '-Wno-unused-parameter', '-Wno-missing-field-initializers',
     '-fno-strict-aliasing', '-fno-common', '-fno-semantic-interposition']), language: 'c')
-add_project_arguments('-DXBD_VERSION_TEXT="' + meson.project_version() + '"', language: 'c')
 
 if get_option('probes')
     cc.has_header('sys/sdt.h', required: true)

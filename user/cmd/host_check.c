@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/plural.h"
+#include "base/version.h"
 #include "cmd/host.h"
 #include "ops/host/check.h"
 #include "sys/io/clock.h"

@@ -7,6 +7,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/version.h"
 #include "cmd/cli.h"
 #include "cmd/doc.h"
 #include "sys/config/memory.h"

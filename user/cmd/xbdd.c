@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/version.h"
 #include "cmd/doc.h"
 #include "cmd/parse.h"
 #include "sys/io/log.h"

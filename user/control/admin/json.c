@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/version.h"
 #include "sys/config/uuid.h"
 #include "engine/health/status.h"
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/plural.h"
+#include "base/version.h"
 #include "engine/core/epochs.h"
 #include "engine/health/diagnose.h"
 

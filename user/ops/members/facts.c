@@ -6,6 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/version.h"
 #include "control/admin/admin.h"
 #include "control/query/daemons.h"
 #include "control/query/waiting.h"

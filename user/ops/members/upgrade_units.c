@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/guard.h"
+#include "base/version.h"
 #include "control/query/daemons.h"
 #include "control/query/waiting.h"
 #include "sys/io/clock.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What the driver reports about itself, to the sidecars and to the kubelet. */
+#include "base/version.h"
 #include "platform/csi/methods.h"
 #include "platform/csi/volumes.h"
 

@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/version.h"
 #include "sys/config/paths.h"
 #include "platform/csi/attachment.h"
 #include "platform/csi/server.h"

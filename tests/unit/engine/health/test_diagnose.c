@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/version.h"
 #include "engine/health/diagnose.h"
 #include "reports.h"
 

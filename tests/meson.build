@@ -10,6 +10,10 @@ large_pages = declare_dependency(sources: files('large_pages.c'),
     link_args: '-Wl,--wrap=getpagesize,--wrap=mmap64,--wrap=mprotect,--wrap=madvise')
 page_sizes = ['4', '16', '64']
 
+# Code that is compiled with this has guards and rules that a test can switch off.
+guard_switch = declare_dependency(compile_args: '-DXBD_SWITCH_GUARDS',
+    link_with: static_library('guard_switch', 'guard_switch.c', include_directories: inc))
+
 subdir('unit')
 subdir('sim')
 subdir('control')

@@ -210,7 +210,7 @@ static uint64_t run_seeds(uint64_t first, uint64_t end)
 
 		while (w->pid != pid)
 			w++;
-		if (options.kind && xbd_rules_off && w->seed && strcmp(w->violation, options.kind))
+		if (options.kind && guards_off && w->seed && strcmp(w->violation, options.kind))
 			status = 0;
 		if (status) {
 			count_violation(w);
@@ -230,7 +230,7 @@ static int find_ablated_rule(void)
 	uint64_t end = options.first + options.seeds;
 
 	for (uint64_t seed = options.first; (seed = run_seeds(seed, end)); seed++) {
-		ablate_none();
+		guard_switch_off_only(NULL);
 		if (!run_seeds(seed, seed + 1)) {
 			printf("seed %lu fails only without %s\n", seed, options.must_find);
 			return 0;

@@ -17,18 +17,19 @@ replaced = custom_target('replaced', input: control_sim_src, output: 'replaced.t
 user_dir = meson.project_source_root() / 'user'
 switched_src = run_command('grep', '-rlE', '--include=*.c', 'XBD_RULE.O[0-9]_|GUARD[(]', user_dir,
     check: true).stdout().split()
-switched = static_library('switched', switched_src, 'guard_switch.c',
-    c_args: ['-DXBD_ABLATE', '-DXBD_SWITCH_GUARDS', '-U_FORTIFY_SOURCE'], include_directories: inc,
-    dependencies: [dep_blkid, dep_bpf, dep_curl, dep_jansson, dep_ssl, dep_uring, dep_xdp])
+switched = static_library('switched', switched_src,
+    c_args: ['-U_FORTIFY_SOURCE'], include_directories: inc,
+    dependencies: [guard_switch, dep_blkid, dep_bpf, dep_curl, dep_jansson, dep_ssl, dep_uring, dep_xdp])
 
 control_sim = executable('sim', control_sim_src, '../sim/ablate.c',
     objects: switched.extract_all_objects(recursive: false),
-    c_args: ['-DXBD_ABLATE', '-U_FORTIFY_SOURCE'], include_directories: inc,
+    c_args: ['-U_FORTIFY_SOURCE'], include_directories: inc,
     link_with: static_library('commands', objects: xbd.extract_all_objects(recursive: false)),
     link_whole: static_library('small_store', store_src, include_directories: inc,
         c_args: ['-include', meson.project_source_root() / 'tests/unit/engine/store/small.h']),
     link_args: '@' + replaced.full_path(), link_depends: replaced,
-    dependencies: [benchmarks, cli, members, metrics, notify, observe, host, node, export, library_static, ops, trace, dep_bpf])
+    dependencies: [benchmarks, cli, members, metrics, notify, observe, host, node, export, library_static, ops, trace, dep_bpf,
+        guard_switch])
 
 test('control plane simulator', by_length, args: [control_sim, '--seeds', '100|3000', '--jobs', '2'],
     suite: 'sim', timeout: 900)

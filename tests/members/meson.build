@@ -4,11 +4,12 @@ members_replaced = custom_target('replaced', input: members_sim_src, output: 're
     command: ['sed', '-nE', '-f', files('../control/replaced.sed'), '@INPUT@'])
 members_guarded = []
 if not sanitized
-    members_guarded = switched.extract_objects('guard_switch.c', user_dir / 'ops/members/recover.c',
+    members_guarded = switched.extract_objects(user_dir / 'ops/members/recover.c',
         user_dir / 'ops/members/roster.c')
 endif
 members_sim = executable('sim', members_sim_src, objects: members_guarded, include_directories: inc,
-    link_args: '@' + members_replaced.full_path(), link_depends: members_replaced, dependencies: [members, observe])
+    link_args: '@' + members_replaced.full_path(), link_depends: members_replaced,
+    dependencies: [members, observe, guard_switch])
 test('members simulator', by_length, args: [members_sim, '1', '100|5000'], suite: 'sim', timeout: 900)
 test('members scenarios', members_sim, args: ['1', '0'], suite: 'sim', timeout: 300)
 if not sanitized

@@ -3,33 +3,27 @@
 
 #include <string.h>
 
-xbd_rule_mask xbd_rules_off;
-
 static const char *const names[] = {
 #define X(name, text) #name,
 	XBD_RULES(X) XBD_CONTROL_RULES(X)
 #undef X
 };
 
-void ablate_none(void)
+enum xbd_rule ablate_find(const char *name)
 {
-	xbd_rules_off = 0;
-}
+	unsigned i = 0;
 
-void ablate_only(enum xbd_rule rule)
-{
-	xbd_rules_off = (xbd_rule_mask)1 << rule;
+	while (i < XBD_RULE_END && strcmp(names[i], name) != 0)
+		i++;
+	return (enum xbd_rule)i;
 }
 
 bool ablate_by_name(const char *name)
 {
-	for (unsigned i = 0; i < XBD_RULE_END; i++) {
-		if (strcmp(names[i], name) != 0)
-			continue;
-		xbd_rules_off |= (xbd_rule_mask)1 << i;
-		return true;
-	}
-	return false;
+	if (ablate_find(name) == XBD_RULE_END)
+		return false;
+	guard_switch_off(name);
+	return true;
 }
 
 const char *ablate_name(enum xbd_rule rule)

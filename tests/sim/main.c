@@ -22,7 +22,7 @@ struct cli {
 	const char *within[16]; /* bounds of latency, see latency_within */
 	unsigned nwithin;
 	const char *list; /* file of scenario and seed per line */
-	xbd_rule_mask must_find;
+	bool must_find_some, must_find[XBD_RULE_END];
 	uint64_t stop_after; /* violations */
 	const char *set[64];
 	unsigned nset;
@@ -71,7 +71,7 @@ static void report(const struct cli *c, const struct sim *s, const struct option
 	for (unsigned i = 0; i < c->nset; i++)
 		fprintf(stderr, " --set %s", c->set[i]);
 	for (unsigned i = 0; i < XBD_RULE_END; i++)
-		if (xbd_rules_off >> i & 1)
+		if (guard_is_off(ablate_name((enum xbd_rule)i)))
 			fprintf(stderr, " --ablate %s", ablate_name((enum xbd_rule)i));
 	fprintf(stderr, " --trace\n");
 	funlockfile(stderr);
@@ -305,10 +305,10 @@ static int run_ablations(struct cli *c)
 		struct result r = {0};
 		double t = seconds();
 
-		if (c->must_find && !(c->must_find >> i & 1))
+		if (c->must_find_some && !c->must_find[i])
 			continue;
 
-		ablate_only((enum xbd_rule)i);
+		guard_switch_off_only(ablate_name((enum xbd_rule)i));
 		run_all(c, &r);
 		if (r.died)
 			snprintf(r.first_why, sizeof(r.first_why), "a process died");
@@ -319,9 +319,9 @@ static int run_ablations(struct cli *c)
 		       r.first_why[0] ? ": " : "", r.first_why);
 		fflush(stdout);
 	}
-	ablate_none();
+	guard_switch_off_only(NULL);
 	printf("rules %u, found %u\n", found + missed, found);
-	return c->must_find && missed;
+	return c->must_find_some && missed;
 }
 
 static void usage(FILE *f)
@@ -399,10 +399,9 @@ static bool take_option(struct cli *c, int opt, const char *arg)
 		return true;
 	case 'm':
 		c->ablations = true;
-		if (!ablate_by_name(arg))
+		if (ablate_find(arg) == XBD_RULE_END)
 			return false;
-		c->must_find |= xbd_rules_off;
-		ablate_none();
+		c->must_find_some = c->must_find[ablate_find(arg)] = true;
 		return true;
 	case 'l':
 		c->list = arg;

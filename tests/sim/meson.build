@@ -21,12 +21,13 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker
     '../../user/volume/handover.c') + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
 lib_machines = static_library('machines', replica_src, coordinator_src, block_src,
-    c_args: ['-DXBD_ABLATE', '-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',
+    c_args: ['-Dmalloc=startup_malloc', '-Dcalloc=startup_calloc',
         '-Daligned_alloc=startup_aligned_alloc'],
-    include_directories: inc, dependencies: core)
-lib_sim = static_library('sim', sim_src, c_args: ['-DXBD_ABLATE'], link_with: lib_machines, include_directories: inc, dependencies: [core, nbd_proto, dep_jansson])
-simulator = declare_dependency(link_with: [lib_sim, lib_store_renamed], compile_args: '-DXBD_ABLATE',
-    link_args: '-Wl,--wrap=co_finish', include_directories: inc, dependencies: [core, nbd_proto])
+    include_directories: inc, dependencies: [core, guard_switch])
+lib_sim = static_library('sim', sim_src, link_with: lib_machines, include_directories: inc,
+    dependencies: [core, nbd_proto, dep_jansson, guard_switch])
+simulator = declare_dependency(link_with: [lib_sim, lib_store_renamed],
+    link_args: '-Wl,--wrap=co_finish', include_directories: inc, dependencies: [core, nbd_proto, guard_switch])
 sim = executable('sim', 'main.c', dependencies: simulator)
 test('invariants', executable('test_invariants', 'test_invariants.c', dependencies: [simulator, dep_cmocka]),
     suite: slow_unit)

@@ -76,21 +76,17 @@ static const char *name_of(const char *path)
 	return slash ? slash + 1 : path;
 }
 
-/* The rules that a script names, a bit each; 0 = there is none of that name. */
-static xbd_rule_mask rules_of(const struct script *sc)
+/* Switches off the rules that a script names. False = one of them does not exist. */
+static bool switch_rules_off(const struct script *sc)
 {
 	char names[sizeof(sc->rules)], *save;
-	xbd_rule_mask rules;
 	bool ok = true;
 
 	memcpy(names, sc->rules, sizeof(names));
-	ablate_none();
 	for (char *name = strtok_r(names, " ", &save); name && ok;
 	     name = strtok_r(NULL, " ", &save))
 		ok = ablate_by_name(name);
-	rules = xbd_rules_off;
-	ablate_none();
-	return ok ? rules : 0;
+	return ok;
 }
 
 /* The script is played; its text with what it causes now is *text. */
@@ -122,8 +118,7 @@ static bool must_fail(struct sim *s, struct script *sc)
 	size_t len;
 	bool ok;
 
-	xbd_rules_off = rules_of(sc);
-	if (!xbd_rules_off) {
+	if (!switch_rules_off(sc)) {
 		fprintf(stderr, "%s: no such rule: %s\n", sc->path, sc->rules);
 		return false;
 	}
@@ -132,7 +127,6 @@ static bool must_fail(struct sim *s, struct script *sc)
 	s->blind = false;
 	memcpy(seen, s->why, sizeof(seen));
 	(void)play_text(s, sc, true, &line, &text[1], &len);
-	ablate_none();
 	free(text[0]);
 	free(text[1]);
 	if (!ok && strstr(seen, sc->words)) {
@@ -166,8 +160,8 @@ static bool play_one(struct sim *s, struct script *sc, const struct mode *m)
 
 struct score {
 	unsigned played, failed;
-	bool all;	     /* a directory was named */
-	xbd_rule_mask rules; /* that a script shows to be needed */
+	bool all;		  /* a directory was named */
+	bool rules[XBD_RULE_END]; /* that a script shows to be needed */
 };
 
 static void play_file(struct sim *s, const char *path, const struct mode *m, struct score *score)
@@ -181,7 +175,10 @@ static void play_file(struct sim *s, const char *path, const struct mode *m, str
 	} else if (!m->rules_off || sc.rules[0]) {
 		score->played++;
 		score->failed += !play_one(s, &sc, m);
-		score->rules |= rules_of(&sc);
+		for (unsigned i = 0; i < XBD_RULE_END; i++)
+			score->rules[i] |= guard_is_off(ablate_name((enum xbd_rule)i));
+		if (m->rules_off)
+			guard_switch_off_only(NULL);
 	}
 	script_free(&sc);
 }
@@ -192,8 +189,8 @@ static void find_missing(struct score *score)
 	for (unsigned i = 0; i < XBD_RULE_CONTROL; i++) {
 		/* Scripts have one shard: A21 is tested in unit/engine/coordinator/test_leases.c,
 		 * K4 by seeds. They have no owner that ignores marks: see k14 in elsewhere.txt. */
-		if (score->rules >> i & 1 || i == XBD_RULE_A21_ALL_SHARDS ||
-		    i == XBD_RULE_K4_JUMP || i == XBD_RULE_K14_MARK)
+		if (score->rules[i] || i == XBD_RULE_A21_ALL_SHARDS || i == XBD_RULE_K4_JUMP ||
+		    i == XBD_RULE_K14_MARK)
 			continue;
 		printf("no script for %s\n", ablate_name((enum xbd_rule)i));
 		score->failed++;

@@ -2,18 +2,24 @@
 /*
  * GUARD(NAME, check) names a check that protects data or access. The check is an expression that is
  * not 0 if it refuses: an error, or a condition. In the product, the macro is only that expression.
- * tests/control compiles it with a switch, and requires a test that fails while it yields 0.
+ * Tests compile it with a switch, and require a test that fails while it yields 0. The same switch
+ * serves the rules of the protocol and of the store.
  */
 #ifndef XBD_GUARD_H
 #define XBD_GUARD_H
 
 #include <stdbool.h>
 
+/* Only tests define these: tests/guard_switch.h. */
+extern unsigned guards_off; /* how many */
+bool guard_is_off(const char *name);
+
 #ifdef XBD_SWITCH_GUARDS
-bool guard_is_on(const char *name);
-#define GUARD(name, ...) (guard_is_on(#name) ? (__VA_ARGS__) : 0)
+#define GUARD_IS_ON(name) (!guards_off || !guard_is_off(name))
+#define GUARD(name, ...)  (GUARD_IS_ON(#name) ? (__VA_ARGS__) : 0)
 #else
-#define GUARD(name, ...) (__VA_ARGS__)
+#define GUARD_IS_ON(name) 1
+#define GUARD(name, ...)  (__VA_ARGS__)
 #endif
 
 #endif

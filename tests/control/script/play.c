@@ -4,9 +4,8 @@
 #include <setjmp.h>
 #include <stdarg.h>
 
-#include "../guard_switch.h"
 #include "script.h"
-#include "tests/sim/ablate.h"
+#include "tests/guard_switch.h"
 
 #define TEXT_MAX      (1u << 20)
 #define LINES_MAX     16384u
@@ -236,8 +235,7 @@ void script_play(uint64_t run)
 	const struct run *r = &runs[run % nruns];
 	const uint64_t seed = 1 + run / nruns;
 
-	ablate_none();
-	guard_off = r->without && !ablate_by_name(r->without) ? r->without : NULL;
+	guard_switch_off_only(r->without);
 	scenario_prepare(seed, 0, UINT64_MAX);
 	sim.title = format("seed %lu, \"%s\"%s%s", seed, after(r->head->text, "scenario"),
 			   r->without ? " without " : "", r->without ?: "");

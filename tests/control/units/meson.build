@@ -43,12 +43,12 @@ foreach t : [
     {'test': 'sys/net/test_path_switch', 'files': ['sys/net/path_switch'], 'with': net,
         'needs': 'PATH_OF_NODE PATH_STORE'},
 ]
-    guarded_files = ['guard_switch.c']
+    guarded_files = []
     foreach file : t['files']
         guarded_files += user_dir / file + '.c'
     endforeach
     guarded_test = executable(t['test'].underscorify(), '../../unit' / t['test'] + '.c',
         objects: switched.extract_objects(guarded_files), link_args: t.get('link', []),
-        include_directories: inc, dependencies: [t['with'], dep_cmocka])
+        include_directories: inc, dependencies: [t['with'], guard_switch, dep_cmocka])
     test('guards of ' + t['test'], fails_without, args: [t['needs'], guarded_test], suite: 'unit', timeout: 120)
 endforeach

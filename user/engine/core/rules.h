@@ -2,7 +2,7 @@
 /*
  * The safety rules of the replication protocol, by name, and the one of block devices that outlive
  * an export (LINE_ENDS). Code that keeps a rule asks XBD_RULE(NAME): constant 1 in every product
- * build, so it costs nothing; in the simulator's build (-DXBD_ABLATE) a bit that can be cleared, to
+ * build, so it costs nothing; the simulator can switch it off by name (base/guard.h), to
  * show that the simulator notices when the rule is missing. A rule that is switched off must make
  * the code do the naive thing, never crash.
  *
@@ -11,7 +11,7 @@
 #ifndef XBD_RULES_H
 #define XBD_RULES_H
 
-#include <stdint.h>
+#include "base/guard.h"
 
 #define XBD_RULES(X)                                                                               \
 	X(A1_SYNCED, "only replies with the highest synced epoch vote on versions")                \
@@ -159,15 +159,7 @@ enum xbd_rule {
 		XBD_RULE_END
 };
 
-typedef unsigned __int128 xbd_rule_mask; /* bit = enum xbd_rule */
-
-_Static_assert(XBD_RULE_END <= 128, "rules fit the mask");
-
-#ifdef XBD_ABLATE
-extern xbd_rule_mask xbd_rules_off;
-#define XBD_RULE(name) (!(xbd_rules_off >> XBD_RULE_##name & 1))
-#else
-#define XBD_RULE(name) 1
-#endif
+/* Only a name of the tables compiles. */
+#define XBD_RULE(name) (XBD_RULE_##name < XBD_RULE_END && GUARD_IS_ON(#name))
 
 #endif

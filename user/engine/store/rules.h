@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The rules of order that keep a store whole through a power cut, by name. Code that keeps one asks
- * STORE_RULE(NAME): constant 1 in every product build; in the build of the crash tests
- * (-DSTORE_ABLATE) a bit that can be cleared, to show that the tests notice when it is missing.
+ * STORE_RULE(NAME): constant 1 in every product build; the crash tests can switch it off by name
+ * (base/guard.h), to show that they notice when it is missing.
  *
  * X(NAME, what is kept when the rule is on)
  */
 #ifndef XBD_STORE_RULES_H
 #define XBD_STORE_RULES_H
 
-#include <stdint.h>
+#include "base/guard.h"
 
 #define STORE_RULES(X)                                                                             \
 	X(ACK_DATA, "an operation ends only when its data is written")                             \
@@ -84,13 +84,7 @@ enum store_rule {
 		STORE_RULE_END
 };
 
-_Static_assert(STORE_RULE_END <= 64, "a bit for each rule");
-
-#ifdef STORE_ABLATE
-extern uint64_t store_rules_off; /* bit = enum store_rule */
-#define STORE_RULE(name) (!(store_rules_off >> STORE_RULE_##name & 1))
-#else
-#define STORE_RULE(name) 1
-#endif
+/* Only a name of the table compiles. */
+#define STORE_RULE(name) (STORE_RULE_##name < STORE_RULE_END && GUARD_IS_ON(#name))
 
 #endif

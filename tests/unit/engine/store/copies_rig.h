@@ -12,13 +12,13 @@
 #include "audit.h"
 #include "rig.h"
 #include "engine/store/table/pages.h"
+#include "tests/guard_switch.h"
 
 #define GROUPS 12u /* of XBD_OP_BLOCKS blocks, each in its own table page; half are mapped */
 #define CUTS   5u  /* cut 10 * n sees version 10 * n - 5 */
 #define LIVE   (CUTS + 1)
 #define DAMAGE (64u << 10)
 
-uint64_t store_rules_off;
 static struct rig rig;
 static uint8_t buf[XBD_OP_BLOCKS * FMT_PAGE] __attribute__((aligned(4096)));
 

@@ -54,10 +54,9 @@ foreach name, suite : {'all': slow_unit, 'book': full_unit, 'cache': full_unit, 
 endforeach
 
 # The store once more, with rules that can be switched off.
-lib_ablated = static_library('xbd_store_ablated', store_src, 'rig.c', c_args: ['-DSTORE_ABLATE'],
+lib_ablated = static_library('xbd_store_ablated', store_src, 'rig.c', dependencies: guard_switch,
     include_directories: inc)
-ablated = declare_dependency(link_with: lib_ablated, compile_args: '-DSTORE_ABLATE',
-    dependencies: [fakedisk, dep_cmocka])
+ablated = declare_dependency(link_with: lib_ablated, dependencies: [fakedisk, guard_switch, dep_cmocka])
 points = executable('test_store_points', 'test_store_points.c', 'trial_cut.c', 'audit.c', 'model.c',
     'trial.c', 'trial_setup.c', 'trial_restart.c', include_directories: inc, dependencies: ablated)
 order = executable('test_store_order_ablated', 'test_store_order.c', 'order_mapped.c', include_directories: inc,

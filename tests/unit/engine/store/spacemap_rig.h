@@ -13,11 +13,11 @@
 #include "audit.h"
 #include "rig.h"
 #include "engine/store/table/pages.h"
+#include "tests/guard_switch.h"
 
 #define PAGES 40u /* table pages with data */
 #define SHARD 5u
 
-uint64_t store_rules_off;
 static struct rig rig;
 
 static void peek(const struct disk *disk, uint64_t offset, void *buf)

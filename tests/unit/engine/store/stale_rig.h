@@ -14,6 +14,7 @@
 #include "base/uuid.h"
 #include "engine/store/table/pages.h"
 #include "rig.h"
+#include "tests/guard_switch.h"
 
 #define BUSY  5u
 #define IDLE  6u
@@ -22,7 +23,6 @@
 /* How the store opens. */
 enum { BY_TABLES = 1, BY_SUMMARY = 2, BY_SPACEMAP = 4, CRASHED = BY_TABLES | BY_SPACEMAP, ANY = 7 };
 
-uint64_t store_rules_off;
 static struct rig rig;
 static unsigned opening;
 static struct {

@@ -78,7 +78,7 @@ static bool a_salvaged_shard_takes_no_slot_of_another(void)
 {
 	const uint32_t blocks = 4 * DOUBLE_SLOTS_MAX;
 
-	store_rules_off = 1ull << STORE_RULE_V7_DROPPED;
+	guard_switch_off_only("V7_DROPPED");
 	for (uint32_t i = 0; i < blocks; i += 8)
 		assert_int_equal(rig_write(&rig, IDLE, i, 8, 20), 0);
 	checkpoint();

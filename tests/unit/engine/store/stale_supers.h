@@ -22,9 +22,9 @@ static void remove_stamps(void)
 static void crash_and_lose_superblocks(uint32_t mask)
 {
 	drop(FMT_SUPER_MAGIC, mask);
-	store_rules_off |= 1ull << STORE_RULE_V8_READ;
+	guard_switch_off("V8_READ");
 	rig_crash(&rig);
-	store_rules_off &= ~(1ull << STORE_RULE_V8_READ);
+	guard_switch_on("V8_READ");
 }
 
 static bool a_stale_superblock_demotes_all_shards(void)

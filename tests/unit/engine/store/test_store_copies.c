@@ -162,12 +162,12 @@ static void close_copies_are_moved_in_the_background(void **state)
 			rig_crash(&rig);
 		else
 			reopen();
-		store_rules_off = how == 3 ? 1ull << STORE_RULE_H7_MOVED : 0;
+		guard_switch_off_only(how == 3 ? "H7_MOVED" : NULL);
 		for (uint32_t g = 0; how >= 2 && g < GROUPS; g++) /* page and chain move together */
 			lookup_want_compaction(rig.st, shard_find(rig.st, 0), block_of(g));
 		if (how >= 2)
 			assert_int_equal(count_bad_states(LIVE), how == 3);
-		store_rules_off = 0;
+		guard_switch_off_only(NULL);
 		idle_and_audit(&rig);
 		assert_int_equal(audit_close_pairs, 0);
 		reopen();
@@ -281,7 +281,7 @@ static void deleting_frees_what_a_lost_chain_named(void **state)
 
 static void views_are_wrong_without_the_rules_for_a_loss(void **state)
 {
-	store_rules_off = 1ull << STORE_RULE_H5_TOMBSTONE;
+	guard_switch_off_only("H5_TOMBSTONE");
 	make_store(true);
 	reopen();
 	lose_chain(0);
@@ -289,12 +289,12 @@ static void views_are_wrong_without_the_rules_for_a_loss(void **state)
 	assert_int_equal(count_bad_states(0), 1);
 	rig_free(&rig);
 
-	store_rules_off = 1ull << STORE_RULE_H6_REFILL;
+	guard_switch_off_only("H6_REFILL");
 	make_loss(BY_READ);
 	assert_int_equal(rig_cut(&rig, 0, cut_of(1), STORE_F_SEAL), 0);
 	assert_true(read_all(&rig, NULL).wrong);
 	rig_free(&rig);
-	store_rules_off = 0;
+	guard_switch_off_only(NULL);
 }
 
 /* Until a checkpoint writes the superblock, table pages name a chain for a cut in the journal. */

@@ -11,6 +11,7 @@
 #include "order.h"
 #include "engine/store/defrag.h"
 #include "engine/store/internal.h"
+#include "tests/guard_switch.h"
 
 static const struct rig_opts small = {
 	.disk = {.size = 16u << 20, .seed = 1},
@@ -418,21 +419,6 @@ static void a_block_written_while_it_is_being_moved_keeps_what_was_written(void 
 	defrag_free(&d);
 }
 
-#ifdef STORE_ABLATE
-uint64_t store_rules_off;
-
-static void rule_off(const char *name)
-{
-#define X(rule, text) store_rules_off |= (uint64_t)!strcmp(name, #rule) << STORE_RULE_##rule;
-	STORE_RULES(X)
-#undef X
-}
-#else
-static void rule_off(const char *name)
-{
-}
-#endif
-
 /* argv[1]: a rule of engine/store/rules.h to switch off, where that is built in. */
 int main(int argc, char **argv)
 {
@@ -458,7 +444,8 @@ int main(int argc, char **argv)
 #undef T
 	};
 
-	if (argc > 1)
-		rule_off(argv[1]);
+#ifdef XBD_SWITCH_GUARDS
+	guard_switch_off_only(argv[1]);
+#endif
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,11 +22,10 @@
 
 #include "engine/store/internal.h"
 #include "trial.h"
+#include "tests/guard_switch.h"
 
 #define ULL   unsigned long long
 #define RULES STORE_RULE_H1_DURABLE /* those of history follow: test_store_views */
-
-uint64_t store_rules_off;
 
 static const char *const names[] = {
 #define X(name, text) #name,
@@ -78,8 +77,8 @@ static void one_run(uint64_t seed)
 {
 	struct trial *r = trial_new(seed);
 
-	r->once = store_rules_off != 0;
-	r->point = store_rules_off ? point_of_rule : point;
+	r->once = guards_off != 0;
+	r->point = guards_off ? point_of_rule : point;
 	trial_work(r, 150);
 	r->point = NULL;
 	trial_crash(r);
@@ -91,7 +90,7 @@ static void one_life(uint64_t seed)
 {
 	struct trial *r = trial_new(seed);
 
-	r->once = store_rules_off != 0;
+	r->once = guards_off != 0;
 	trial_work(r, 400);
 	trial_crash(r);
 	trial_free(r);
@@ -120,7 +119,7 @@ static bool fails(const char *program, const char *arg)
 
 static void without_rule(unsigned rule, uint64_t seeds)
 {
-	store_rules_off = 1ull << rule;
+	guard_switch_off_only(names[rule]);
 	for (uint64_t seed = 1; seed <= seeds; seed++) {
 		one_life(seed);
 		if (seed % 4 == 0)
@@ -205,7 +204,7 @@ int main(int argc, char **argv)
 		} else if (!strcmp(argv[i], "--paged")) {
 			paged = strcmp(value, "0") != 0;
 		} else if (!strcmp(argv[i], "--rule")) {
-			store_rules_off |= 1ull << rule_number(value);
+			guard_switch_off(names[rule_number(value)]);
 		}
 	}
 	for (; total.crashes < states && since(start) < seconds; seed++)

@@ -120,21 +120,22 @@ static bool a_lost_view_is_never_whole(void)
 static void each_rule_is_needed(void **state)
 {
 	static const struct {
-		enum store_rule rule;
+		const char *rule;
 		bool (*goes_well)(void);
 	} cases[] = {
-		{STORE_RULE_M4_LATE_CUT, a_late_cut_keeps_no_freed_slot},
-		{STORE_RULE_M5_COPIES, copies_become_equal},
-		{STORE_RULE_M6_FILL, no_lsn_is_used_twice},
-		{STORE_RULE_M7_VOID, a_torn_write_stays_dropped},
-		{STORE_RULE_M8_TOMBSTONE, a_lost_view_is_never_whole},
+		{"M4_LATE_CUT", a_late_cut_keeps_no_freed_slot},
+		{"M5_COPIES", copies_become_equal},
+		{"M6_FILL", no_lsn_is_used_twice},
+		{"M7_VOID", a_torn_write_stays_dropped},
+		{"M8_TOMBSTONE", a_lost_view_is_never_whole},
 	};
 
 	for (size_t i = 0; i < 2 * sizeof(cases) / sizeof(*cases); i++) {
-		store_rules_off = (i % 2) << cases[i / 2].rule;
+		guard_switch_off_only(i % 2 ? cases[i / 2].rule : NULL);
 		make_store();
 		if (cases[i / 2].goes_well() == i % 2)
-			fail_msg("rule M%zu is %s", 4 + i / 2, i % 2 ? "not needed" : "not enough");
+			fail_msg("rule %s is %s", cases[i / 2].rule,
+				 i % 2 ? "not needed" : "not enough");
 		rig_free(&rig);
 	}
 }

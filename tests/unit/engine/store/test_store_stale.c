@@ -70,7 +70,7 @@ static bool the_scrub_repairs_a_stale_table_copy(void)
 		rig_idle(&rig);
 	}
 	scrub_free(&s);
-	store_rules_off = 0;
+	guard_switch_off_only(NULL);
 	restart();
 	return !has_found(FINDING_TABLE_COPY);
 }
@@ -282,13 +282,13 @@ static bool a_failed_write_keeps_the_space_map(void)
 
 #define SCENARIO(f, openings, rule)                                                                \
 	{                                                                                          \
-#f, f, openings, STORE_RULE_##rule                                                 \
+#f, f, openings, #rule                                                             \
 	}
 static struct scenario {
 	const char *name;
 	bool (*goes_well)(void);
 	unsigned openings;
-	enum store_rule rule; /* STORE_RULE_END = none */
+	const char *rule; /* "END" = none */
 } scenarios[] = {
 	SCENARIO(one_stale_table_copy_costs_nothing, ANY, V1_TABLE),
 	SCENARIO(two_stale_table_copies_demote_their_shard, ANY, V1_TABLE),
@@ -333,13 +333,13 @@ static void play(void **state)
 {
 	const struct scenario *s = *state;
 
-	for (unsigned i = 0; i < (s->rule == STORE_RULE_END ? 6u : 9u); i++) {
+	for (unsigned i = 0; i < (strcmp(s->rule, "END") ? 9u : 6u); i++) {
 		bool is_mapped = i / 3 == 1, is_off = i / 3 == 2;
 
 		opening = 1u << i % 3;
 		if (!(s->openings & opening))
 			continue;
-		store_rules_off = is_off ? 1ull << s->rule : 0;
+		guard_switch_off_only(is_off ? s->rule : NULL);
 		make_store(is_mapped);
 		if (s->goes_well() == is_off)
 			fail_msg("opening %u, mapped %d, rule off %d", opening, is_mapped, is_off);

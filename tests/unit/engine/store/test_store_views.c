@@ -16,11 +16,11 @@
 #include "audit.h"
 #include "engine/store/table/pages.h"
 #include "views.h"
+#include "tests/guard_switch.h"
 
 #define ROUNDS	    60u
 #define RULE_STATES 100000u
 
-uint64_t store_rules_off;
 static bool always_spacemap;
 static uint64_t states, in_recovery, by_spacemap;
 
@@ -385,7 +385,7 @@ static int test_rules(void)
 		fflush(stdout);
 		pid = fork();
 		if (!pid) {
-			store_rules_off = 1ull << rule;
+			guard_switch_off_only(names[rule]);
 			always_spacemap = rule >= STORE_RULE_M1_CHAINS;
 			(void)run_until(RULE_STATES, 1);
 			_exit(0);

@@ -15,6 +15,8 @@ foreach t : [
         'needs': 'ETCD_LEASE_LOST ETCD_LOCK_TAKEN ETCD_COMPARES_LOCK ETCD_HAS_LEASE'},
     {'test': 'control/query/test_copies', 'files': ['control/query/copies', 'control/query/holdings'], 'with': ops,
         'needs': 'FREE_NOT_OWNED FREE_MAJORITY FREE_QUIET SWEEP_NOT_JOINT'},
+    {'test': 'engine/block/test_order', 'files': ['engine/block/order'], 'needs': 'LATE_WRITE REMOTE_WRITER RUNNING_WRITER',
+        'with': [block, io, declare_dependency(sources: null_frontend, link_with: block_memory)]},
     {'test': 'ops/host/test_inventory', 'files': ['ops/host/disks'], 'with': host, 'needs': 'DISK_UNUSED'},
     {'test': 'ops/members/test_admission', 'files': ['ops/members/request', 'ops/members/token'], 'with': members,
         'needs': 'TOKEN_SECRET_MATCHES TOKEN_UNEXPIRED TOKEN_UNSPENT HOST_KEEPS_NAME HOST_ADDRESS_FREE ' +

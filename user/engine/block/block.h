@@ -105,6 +105,13 @@ struct blk_channel_ops {
 	void (*wake)(struct blk_channel *ch);
 	/* Called before held requests resume, and periodically until then. NULL = present. */
 	enum blk_presence (*probe)(struct blk_channel *ch);
+	/* The channel's first change is about to go to the volume. May be NULL. */
+	void (*begin_writing)(struct blk_channel *ch);
+};
+
+/* A client's IP address. Zero = this host. */
+struct blk_machine {
+	uint8_t address[16];
 };
 
 /* Shared by the channels of a front end. */
@@ -125,6 +132,8 @@ struct blk_channel {
 	/* Set after opening: the client can change its memory at any time, so data is never checked
 	 * there. */
 	bool shares_memory;
+	/* Its writes may be late ones: `probe` needs proof that the client still takes replies. */
+	bool is_doubted;
 
 	/* private */
 	struct blk *blk;
@@ -136,6 +145,13 @@ struct blk_channel {
 	struct list queries;	 /* EXTENTS requests: they keep buffers, so only the first runs */
 	struct list held;	 /* parts */
 	uint64_t unconfirmed_ns; /* since when the probe fails; 0 = it succeeds */
+
+	/* private to order.c */
+	bool is_remote, has_begun, is_writing;
+	bool may_write; /* is_writing, and not doubted */
+	struct blk_machine machine;
+	uint64_t changed_ns;  /* its last change went to the volume */
+	uint64_t contends_ns; /* its first change began to wait for another machine's */
 };
 
 bool blk_is_read_only(const struct blk *b);
@@ -151,6 +167,8 @@ bool blk_is_holding(const struct blk *b);
 /* stats may be NULL. */
 void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_channel_ops *ops,
 		      struct blk_stats *stats, void *ctx);
+/* Directly after opening, if a network can delay the client's requests. */
+void blk_channel_set_remote(struct blk_channel *ch, const struct blk_machine *machine);
 /* Adopts the volume's current size, which may have grown, and returns it. */
 uint64_t blk_channel_resize(struct blk_channel *ch);
 /* The client may have left: probe it now if it has held requests. */

@@ -8,6 +8,7 @@
 #define MEM_DEFAULT	(96u << 20)
 #define MEM_PER_CHANNEL (384u << 10)
 #define RETRY_NS	250000000u /* probes of clients; allocations that the system refused */
+#define RETRY_MIN_NS	2000000u
 #define TRIM_NS		2000000000u
 
 int blk_init(struct blk *b, const struct blk_config *cfg)
@@ -154,6 +155,16 @@ void blk_cancel(struct blk_request *req)
 	drop_parts(req);
 }
 
+/* A proof takes one round trip and a rival's pause is short, so the first retries come early. */
+static uint64_t next_probe_ns(const struct blk_channel *ch)
+{
+	uint64_t now_ns = blk_now(ch->blk);
+	uint64_t since_ns = ch->is_doubted ? ch->unconfirmed_ns : ch->contends_ns;
+
+	return now_ns +
+	       (since_ns ? min_u64(RETRY_MIN_NS + (now_ns - since_ns) / 8, RETRY_NS) : RETRY_NS);
+}
+
 static void run_channel(struct blk_channel *ch)
 {
 	struct blk_request *req;
@@ -174,8 +185,8 @@ static void run_channel(struct blk_channel *ch)
 		if (!req->outstanding)
 			blk_complete(req);
 	}
-	if (!list_is_empty(&ch->held) && ch->blk->retry_at == UINT64_MAX)
-		ch->blk->retry_at = blk_now(ch->blk) + RETRY_NS;
+	if (!list_is_empty(&ch->held))
+		ch->blk->retry_at = min_u64(ch->blk->retry_at, next_probe_ns(ch));
 }
 
 static void run_timers(struct blk *b, uint64_t now_ns)

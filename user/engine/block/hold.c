@@ -19,7 +19,8 @@ void blk_dispatch(struct blk_part *part)
 {
 	struct blk_channel *ch = part->request->channel;
 
-	if (ch->blk->holds || ch->fenced || !list_is_empty(&ch->held)) {
+	if (ch->blk->holds || ch->fenced || !list_is_empty(&ch->held) ||
+	    (!ch->may_write && !blk_order_part(part))) {
 		list_append(&ch->held, &part->link);
 		blk_schedule(ch);
 	} else {
@@ -59,10 +60,12 @@ static enum blk_presence probe_client(struct blk_channel *ch)
 	ch->fenced |= presence == BLK_GONE; /* it may have more requests that wait for buffers */
 	if (ch->fenced)
 		return BLK_GONE;
-	if (presence == BLK_PRESENT)
+	if (presence == BLK_PRESENT) {
 		ch->unconfirmed_ns = 0;
-	else if (!ch->unconfirmed_ns)
+		ch->is_doubted = false;
+	} else if (!ch->unconfirmed_ns) {
 		ch->unconfirmed_ns = *ch->blk->cfg.now_ns;
+	}
 	return presence;
 }
 
@@ -72,6 +75,7 @@ void blk_run_held(struct blk_channel *ch)
 	bool resumes = presence == BLK_PRESENT && !ch->blk->holds;
 
 	LIST_FOR_EACH_SAFE (struct blk_part, part, &ch->held, link) {
+		resumes = resumes && (ch->may_write || blk_order_part(part));
 		/* A FLUSH need not wait: every write was durable when it completed. */
 		if (!resumes && presence != BLK_GONE && part->req.kind != CO_FLUSH)
 			continue;
@@ -89,6 +93,8 @@ void blk_run_held(struct blk_channel *ch)
 void blk_hold(struct blk *b)
 {
 	b->holds = true;
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		blk_doubt_channel(ch);
 	list_append_all(&b->run, &b->limiter.delayed);
 	LIST_FOR_EACH_SAFE (struct blk_part, part, &b->run, link) {
 		list_remove(&part->link);

@@ -15,11 +15,6 @@ static uint64_t end_of(const struct blk_part *part)
 	return part->offset + part->len;
 }
 
-static bool is_change(const struct blk_part *part)
-{
-	return part->req.kind == CO_WRITE || part->req.kind == CO_TRIM || part->req.kind == CO_ZERO;
-}
-
 /* A write that was held after fencing may be encrypted already. */
 static bool can_merge(const struct blk_part *part)
 {
@@ -37,8 +32,11 @@ static void mark_in_flight(struct blk *b, struct blk_part *part, bool is_merged)
 {
 	struct blk_channel *ch = part->request->channel;
 
-	XBD_ASSERT(!b->holds && !ch->fenced);
-	ch->wrote |= is_change(part);
+	XBD_ASSERT(!b->holds);
+	if (blk_is_change(part)) {
+		ch->wrote = true;
+		ch->changed_ns = *b->cfg.now_ns;
+	}
 	part->in_flight = true;
 	part->is_merged = is_merged;
 }
@@ -114,7 +112,7 @@ void blk_merge_part(struct blk *b, struct blk_part *part)
 {
 	bool joins = continues(part, LIST_LAST(struct blk_part, &b->run, link));
 
-	if (!joins && is_change(part))
+	if (!joins && blk_is_change(part))
 		pass_run(b);
 	if (joins || (can_merge(part) && end_of(part) & BLK_BLOCK_MASK))
 		list_append(&b->run, &part->link);

@@ -4,6 +4,7 @@
  *   pool      parts and their buffers
  *   merge     parts go to the volume; misaligned writes are merged
  *   limit     parts wait for the rate limits
+ *   order     late writes, and writers on several machines
  *   hold      parts wait for a handover; fencing of old writers
  *   part      splitting, copying and completion
  *   extents   the EXTENTS request
@@ -23,6 +24,11 @@ static inline void blk_schedule(struct blk_channel *ch)
 		list_append(&ch->blk->ready, &ch->ready_link);
 }
 
+static inline bool blk_is_change(const struct blk_part *part)
+{
+	return part->req.kind == CO_WRITE || part->req.kind == CO_TRIM || part->req.kind == CO_ZERO;
+}
+
 /* merge.c */
 void blk_merge_part(struct blk *b, struct blk_part *part);
 void blk_merge_run(struct blk *b);
@@ -32,6 +38,12 @@ bool blk_merge_is_due(const struct blk *b);
 void blk_limit_part(struct blk *b, struct blk_part *part);
 void blk_limit_run(struct blk *b);
 uint64_t blk_limit_deadline(const struct blk *b);
+
+/* order.c */
+/* Another client may have taken the place of this one. */
+void blk_doubt_channel(struct blk_channel *ch);
+/* Unless ch->may_write, before each part runs. False: it has to be held. */
+bool blk_order_part(struct blk_part *part);
 
 /* hold.c */
 void blk_dispatch(struct blk_part *part);

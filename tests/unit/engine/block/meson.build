@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: BSD-2-Clause
 block_memory = static_library('block_memory', 'memory.c', dependencies: [block, io])
-foreach name : ['requests', 'hold', 'limit', 'merge']
+null_frontend = files('null_frontend.c')
+foreach name : ['requests', 'hold', 'order', 'limit', 'merge']
     test('block-' + name,
-        executable('test_block_' + name, 'test_' + name + '.c', 'null_frontend.c', link_with: block_memory,
+        executable('test_block_' + name, 'test_' + name + '.c', null_frontend, link_with: block_memory,
             dependencies: [block, io, dep_cmocka]),
         suite: 'unit', timeout: 60)
 endforeach

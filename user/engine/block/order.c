@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Orders the writers of one host. A network can deliver a write minutes late, and a kernel
+ * retransmits what a dead process has left in its socket. That write must not undo those of the
+ * client's successor:
+ *
+ * LATE_WRITE      After another client has begun, a remote one writes only if it proves that it
+ *                 still waits for replies. The connections of one client pass this test.
+ * REMOTE_WRITER   A client's first write fences the remote writers of other machines ...
+ * RUNNING_WRITER  ... unless they keep writing: then the new client is fenced.
+ */
+#include <string.h>
+
+#include "base/guard.h"
+#include "base/time.h"
+#include "engine/block/private.h"
+
+/* A migration's source has stopped writing before its destination begins. */
+#define QUIET_NS (150 * NS_MS)
+
+static bool is_elsewhere(const struct blk_channel *other, const struct blk_channel *ch)
+{
+	static const struct blk_machine this_host;
+
+	return memcmp(&other->machine, &this_host, sizeof(this_host)) &&
+	       memcmp(&other->machine, &ch->machine, sizeof(this_host));
+}
+
+void blk_doubt_channel(struct blk_channel *ch)
+{
+	ch->is_doubted |= GUARD(LATE_WRITE, ch->is_remote);
+	ch->may_write &= !ch->is_doubted;
+}
+
+static void doubt_others(const struct blk_channel *ch)
+{
+	LIST_FOR_EACH (struct blk_channel, other, &ch->blk->channels, link)
+		if (other != ch)
+			blk_doubt_channel(other);
+}
+
+void blk_channel_set_remote(struct blk_channel *ch, const struct blk_machine *machine)
+{
+	bool may_be_overtaken = ch->blk->holds;
+
+	XBD_ASSERT(!ch->has_begun);
+	ch->is_remote = true;
+	ch->machine = *machine;
+	LIST_FOR_EACH (struct blk_channel, other, &ch->blk->channels, link)
+		may_be_overtaken |= other->has_begun;
+	if (may_be_overtaken)
+		blk_doubt_channel(ch);
+}
+
+/* The channel of another machine that has written last; NULL = none has. */
+static const struct blk_channel *find_rival(const struct blk_channel *ch)
+{
+	const struct blk_channel *rival = NULL;
+
+	LIST_FOR_EACH (struct blk_channel, other, &ch->blk->channels, link)
+		if (other->is_writing && !other->fenced && is_elsewhere(other, ch) &&
+		    (!rival || other->changed_ns > rival->changed_ns))
+			rival = other;
+	return rival;
+}
+
+/* All of its channels: a client may have several. */
+static void fence_machine(const struct blk_channel *rival)
+{
+	LIST_FOR_EACH (struct blk_channel, ch, &rival->blk->channels, link) {
+		if (memcmp(&ch->machine, &rival->machine, sizeof(ch->machine)))
+			continue;
+		ch->wrote = ch->fenced = true;
+		blk_channel_recheck(ch);
+	}
+}
+
+static bool begin_writing(struct blk_channel *ch)
+{
+	const struct blk_channel *rival = find_rival(ch);
+	uint64_t now_ns = blk_now(ch->blk);
+
+	if (rival && GUARD(RUNNING_WRITER, now_ns - rival->changed_ns < QUIET_NS)) {
+		ch->contends_ns = ch->contends_ns ?: now_ns;
+		if (rival->changed_ns > ch->contends_ns)
+			ch->wrote = ch->fenced = true;
+		return false;
+	}
+	if (GUARD(REMOTE_WRITER, rival != NULL))
+		fence_machine(rival);
+	doubt_others(ch);
+	ch->is_writing = true;
+	ch->changed_ns = now_ns;
+	if (ch->ops->begin_writing)
+		ch->ops->begin_writing(ch);
+	return true;
+}
+
+bool blk_order_part(struct blk_part *part)
+{
+	struct blk_channel *ch = part->request->channel;
+	bool is_change = blk_is_change(part);
+
+	XBD_ASSERT(!ch->blk->holds && !ch->fenced);
+	if (is_change && ch->is_doubted)
+		return false;
+	if (!ch->has_begun)
+		doubt_others(ch); /* a late write must not change what this client has read */
+	ch->has_begun = true;
+	if (is_change)
+		ch->may_write = ch->is_writing || begin_writing(ch);
+	return !is_change || ch->may_write;
+}

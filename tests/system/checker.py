@@ -21,7 +21,7 @@ import struct
 import sys
 import time
 
-from nbd_client import READ, WRITE, Client
+from nbd_client import READ, WRITE, Client, connect_as_new_process
 
 BLOCK = 4096
 BLOCKS = 192  # few, so that each is often in doubt; in four clusters across the volume
@@ -109,7 +109,8 @@ class Checker:
             self.check_stall()
             path = self.sockets[self.socket_index % len(self.sockets)]
             try:
-                self.client = Client(path, timeout=STALL_MAX)
+                # It caches nothing, so it may return to a host after it has written through another.
+                self.client = Client(path, timeout=STALL_MAX, connect=connect_as_new_process)
                 self.counts["connections"] += 1
                 return
             except OSError:

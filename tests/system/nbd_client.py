@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 """A small NBD client on a Unix socket: old style handshake, simple replies, requests in flight."""
+import os
 import select
 import socket
 import struct
@@ -9,15 +10,25 @@ EXPORT_NAME, REQUEST, SIMPLE_REPLY = 1, 0x25609513, 0x67446698
 READ, WRITE, FLUSH = 0, 1, 3
 
 
+def connect_as_new_process(s, path):
+    """The export identifies a client by the process that has called connect()."""
+    pid = os.fork()
+    if not pid:
+        os._exit(s.connect_ex(path))
+    error = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    if error:
+        raise OSError(error, os.strerror(error))
+
+
 class Client:
     """Errors of the connection are OSError; the connection is of no use afterwards."""
 
-    def __init__(self, path, export=b"vol0", timeout=30):
+    def __init__(self, path, export=b"vol0", timeout=30, connect=socket.socket.connect):
         self.s = socket.socket(socket.AF_UNIX)
         self.s.settimeout(timeout)
         self.unread = bytearray()
         try:
-            self.s.connect(path)
+            connect(self.s, path)
             if self.receive(16) != GREETING:
                 raise OSError("not an NBD server")
             flags = struct.unpack(">H", self.receive(2))[0]

@@ -11,7 +11,7 @@ import struct
 import sys
 import time
 
-from nbd_client import FLUSH, READ, WRITE, Client
+from nbd_client import FLUSH, READ, WRITE, Client, connect_as_new_process
 
 BLOCK, DEPTH = 4096, 32
 BASE = 8 << 20  # beside the blocks of checker.py
@@ -89,7 +89,8 @@ def old_writer(here, there, standby):
     check(take_errors(old) | take_errors(second) == {errno.ESHUTDOWN}, "an old writer gets no error")
     write(new, 204)
     os.kill(int(standby), signal.SIGKILL)
-    expect(Client(here), 204)
+    expect(Client(here, connect=connect_as_new_process), 204)
+    check(Client(here).request(WRITE, BASE, BLOCK, content(205))[0] == errno.ESHUTDOWN, "an old writer reconnects")
     send_writes(old, 205)
     check(take_errors(old) == {errno.ESHUTDOWN}, "an old writer writes when the volume has returned")
 

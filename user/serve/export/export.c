@@ -69,6 +69,10 @@ static void handle_acquired(void *ctx)
 
 	if (!x->accepts)
 		accept_clients(x);
+	export_update_writers(x); /* before a device continues its line */
+	FOR_FRONTENDS (f, x)
+		if (f->ops->acquired)
+			f->ops->acquired(f->state);
 	export_resume_device(x);
 }
 
@@ -253,8 +257,10 @@ static int start_all(struct export *x)
 		err = x->args->before_opening(x->args->ctx);
 	if (err)
 		return err;
-	if (!cfg.maintenance)
+	if (!cfg.maintenance) {
 		export_adopt_device(x);
+		export_adopt_writers(x);
+	}
 	volume_start(&x->vol);
 	if (cfg.stands_by)
 		accept_clients(x);
@@ -319,6 +325,7 @@ int export_run(const struct export_args *args)
 		err = -XBD_EFENCED;
 	stop_err = stop_all(x);
 	report_wait(x, true, NULL);
+	export_prune_writers(x);
 	if (x->line.id)
 		export_leave_device(x, err == -XBD_EFENCED || err == -EIDRM);
 	free(x);

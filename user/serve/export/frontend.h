@@ -26,6 +26,8 @@ struct frontend_ops {
 	int (*listen)(void *state);
 	/* Starts to accept clients, and may write the URI that they connect to. */
 	void (*accept)(void *state, char *uri, size_t size);
+	/* This host has got the volume, and held requests are about to resume. May be NULL. */
+	void (*acquired)(void *state);
 	/* Once per loop iteration, after the block layer. */
 	void (*run)(void *state);
 	bool (*has_work)(const void *state);

@@ -152,6 +152,7 @@ static void save_epochs(struct export *x)
 	for (s->n = 0; x->vol.co && s->n < x->vol.cfg->nshards; s->n++)
 		s->epoch[s->n] = volume_served_epoch(&x->vol, s->n);
 	log_line_error(x, line_write(&x->line));
+	export_update_writers(x);
 }
 
 static void remove_stale_device(struct export *x, const struct mapped_device *d)

@@ -3,7 +3,7 @@ lib_clients = static_library('xbd_clients', 'client_access.c', include_directori
     dependencies: [config, nbd])
 clients = declare_dependency(link_with: lib_clients, dependencies: [config, nbd])
 export_deps = [open_volume, device, nbd, ublk, vhost]
-lib_export = static_library('xbd_export', 'export.c', 'mapped.c', 'nbd.c', 'ublk.c', 'vhost.c',
+lib_export = static_library('xbd_export', 'export.c', 'writers.c', 'mapped.c', 'nbd.c', 'ublk.c', 'vhost.c',
     include_directories: inc, dependencies: export_deps)
 export = declare_dependency(link_with: lib_export, include_directories: inc, dependencies: export_deps)
 export = declare_dependency(dependencies: [export, clients])

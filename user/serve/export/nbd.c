@@ -8,7 +8,7 @@
 #include "control/admin/admin.h"
 #include "base/error.h"
 #include "serve/export/client_access.h"
-#include "serve/export/frontend.h"
+#include "serve/export/private.h"
 #include "serve/frontend/nbd/server.h"
 #include "sys/io/log.h"
 #include "sys/io/patience.h"
@@ -75,6 +75,18 @@ static void log_report(void *ctx, const char *text)
 	log_warn("NBD: %s", text);
 }
 
+static enum nbd_writer recall_writer(void *ctx, const struct nbd_identity *id)
+{
+	return export_recall_writer(export_of(((struct nbd_front *)ctx)->args), id);
+}
+
+static void remember_writer(void *ctx, const struct nbd_identity *id, enum nbd_writer writer)
+{
+	export_remember_writer(export_of(((struct nbd_front *)ctx)->args), id, writer);
+}
+
+static const struct nbd_writer_ops writer_ops = {recall_writer, remember_writer};
+
 static int open_server(void *state)
 {
 	struct nbd_front *x = state;
@@ -96,6 +108,8 @@ static int open_server(void *state)
 	unsigned tries = 0;
 	int err;
 
+	if (!blk_is_read_only(x->args->blk))
+		cfg.callbacks.writers = &writer_ops;
 	do
 		err = nbd_server_open(&x->nbd, x->args->loop, x->args->blk, &cfg, why);
 	while (patience(err, &tries));
@@ -149,6 +163,14 @@ static void accept_clients(void *state, char *uri, size_t size)
 	x->accepts = true;
 	nbd_server_accept(x->nbd);
 	format_uri(x, uri, size);
+}
+
+static void verify_writers(void *state)
+{
+	struct nbd_front *x = state;
+
+	if (x->nbd)
+		nbd_server_verify_writers(x->nbd);
 }
 
 static void run_server(void *state)
@@ -291,6 +313,7 @@ const struct frontend_ops nbd_frontend = {
 	.create = create_front,
 	.listen = open_server,
 	.accept = accept_clients,
+	.acquired = verify_writers,
 	.run = run_server,
 	.has_work = has_work,
 	.drain = drain_server,

@@ -8,6 +8,7 @@
 #include "serve/device/device.h"
 #include "serve/export/export.h"
 #include "serve/export/frontend.h"
+#include "serve/frontend/nbd/server.h"
 #include "sys/io/daemon.h"
 
 #define EXPORT_URI_MAX	 1024
@@ -43,6 +44,31 @@ static inline struct export *export_of(const struct frontend_args *args)
 {
 	return container_of((struct frontend_args *)args, struct export, frontend_args);
 }
+
+/* When a client could last write. Later releases must be able to read it. */
+struct writer_record {
+	struct xbd_uuid volume;
+	uint64_t line;
+	uint32_t nshards;
+	uint32_t reserved[9];
+	uint32_t epoch[XBD_SHARDS_MAX];
+};
+
+/* writers.c. Saving and judging a record require that this host owns the volume. */
+void export_save_writer(const struct export *x, struct writer_record *r);
+bool export_is_old_writer(const struct export *x, const struct writer_record *r);
+/* Before this host owns the volume: can the client wait as a writer? */
+bool export_inherit_writer(struct export *x, const struct writer_record *r);
+/* See struct nbd_writer_ops. */
+enum nbd_writer export_recall_writer(struct export *x, const struct nbd_identity *id);
+void export_remember_writer(struct export *x, const struct nbd_identity *id,
+			    enum nbd_writer writer);
+/* Before volume_start, so that the opening searches for writes after those of the NBD clients. */
+void export_adopt_writers(struct export *x);
+/* This host serves a new epoch: judges and renews all records, also of disconnected clients. */
+void export_update_writers(struct export *x);
+/* Removes the records of processes that have ended. */
+void export_prune_writers(struct export *x);
 
 /* mapped.c */
 int export_plan_line(struct export *x);

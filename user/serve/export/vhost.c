@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The vhost-user server as a front end of the export, and the record that exposes old writers. */
+/* The vhost-user server as a front end of the export. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,52 +17,21 @@ struct vhost_front {
 	struct blk_stats stats;
 };
 
-/* When the guest could last write. Later releases must be able to read it. */
-struct writer_record {
-	struct xbd_uuid volume;
-	uint64_t line;
-	uint32_t nshards;
-	uint32_t reserved[9];
-	uint32_t epoch[XBD_SHARDS_MAX];
-};
-
 _Static_assert(sizeof(struct writer_record) == VHOST_WRITER_BYTES, "it fills its space");
 
 static void save_writer(void *ctx, uint8_t *record)
 {
-	struct writer_record *r = (struct writer_record *)record;
-	const struct export *x = ctx;
-
-	for (uint32_t i = 0; i < x->vol.cfg->nshards; i++)
-		r->epoch[i] = volume_served_epoch(&x->vol, i);
-	r->nshards = x->vol.cfg->nshards;
-	r->volume = x->vol.cfg->uuid;
-	r->line = x->line.id;
+	export_save_writer(ctx, (struct writer_record *)record);
 }
 
-/* The line also ends if another host only had the volume, as an idle standby does. */
 static bool is_old_writer(void *ctx, const uint8_t *record)
 {
-	const struct writer_record *r = (const struct writer_record *)record;
-	const struct export *x = ctx;
-
-	if (!uuid_equal(&r->volume, &x->vol.cfg->uuid))
-		return true;
-	if (r->line && r->line == x->line.id)
-		return false;
-	for (uint32_t i = 0; i < x->vol.cfg->nshards; i++)
-		if (i >= r->nshards || volume_was_written_after(&x->vol, i, r->epoch[i]))
-			return true;
-	return false;
+	return export_is_old_writer(ctx, (const struct writer_record *)record);
 }
 
 static bool inherit_writer(void *ctx, const uint8_t *record)
 {
-	const struct writer_record *r = (const struct writer_record *)record;
-	struct export *x = ctx;
-
-	return uuid_equal(&r->volume, &x->vol.cfg->uuid) &&
-	       volume_inherit_writer(&x->vol, r->epoch, r->nshards);
+	return export_inherit_writer(ctx, (const struct writer_record *)record);
 }
 
 static int create_front(void *state, const struct frontend_args *args)

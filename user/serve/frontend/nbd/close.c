@@ -21,6 +21,8 @@ void nbd_conn_input_ended(struct nbd_conn *c)
 	XBD_ASSERT(!c->stalled && c->state != NBD_ISSUE);
 	if (c->current) /* a WRITE whose data did not come */
 		NBD_COUNT(c, dropped);
+	c->has_left = true;
+	c->has_failed |= c->active > 0;
 	close_input(c);
 }
 

@@ -221,6 +221,7 @@ enum nbd_step nbd_step_command(struct nbd_conn *c)
 	if (h.type == NBD_CMD_DISC) {
 		c->in_head = c->in_tail;
 		c->state = NBD_CLOSING;
+		c->has_left = true;
 		return NBD_AGAIN;
 	}
 	if (h.type == NBD_CMD_BLOCK_STATUS && c->status.command)

@@ -24,8 +24,18 @@ static enum blk_presence probe_client(struct blk_channel *ch)
 	return c->state == NBD_DEAD ? BLK_GONE : presence;
 }
 
-static const struct blk_channel_ops channel_ops = {
-	.done = nbd_reply_completed, .wake = wake_conn, .probe = probe_client};
+static void begin_writing(struct blk_channel *ch)
+{
+	struct nbd_conn *c = ch->ctx;
+
+	if (c->env->begin_writing)
+		c->env->begin_writing(c->env, c);
+}
+
+static const struct blk_channel_ops channel_ops = {.done = nbd_reply_completed,
+						   .wake = wake_conn,
+						   .probe = probe_client,
+						   .begin_writing = begin_writing};
 
 void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct blk_channel *channel)
 {
@@ -133,6 +143,20 @@ void nbd_conn_received(struct nbd_conn *c, size_t bytes)
 	c->in_tail += bytes;
 	XBD_ASSERT(c->in_tail <= NBD_IN_BYTES);
 	nbd_conn_run(c);
+}
+
+bool nbd_conn_send_ahead(struct nbd_conn *c)
+{
+	uint32_t magic = c->extended	 ? NBD_EXT_CHUNK_MAGIC
+			 : c->structured ? NBD_CHUNK_MAGIC
+					 : NBD_SIMPLE_MAGIC;
+
+	XBD_ASSERT(c->active && !nbd_conn_has_output(c));
+	if (c->output.streamer || c->output.is_ahead)
+		return false;
+	*nbd_text_append(c, 1) = (uint8_t)(magic >> 24);
+	c->output.is_ahead = true;
+	return true;
 }
 
 bool nbd_conn_wants_tls(const struct nbd_conn *c)

@@ -66,6 +66,8 @@ struct nbd_env {
 	bool (*may_begin)(struct nbd_env *env, struct nbd_conn *c);
 	/* As in struct blk_channel_ops; may kill the connection. NULL: the client is present. */
 	enum blk_presence (*probe)(struct nbd_env *env, struct nbd_conn *c);
+	/* As in struct blk_channel_ops. May be NULL. */
+	void (*begin_writing)(struct nbd_env *env, struct nbd_conn *c);
 	/* The client did something for which its connection gets no further. May be NULL. */
 	void (*refused)(struct nbd_env *env, struct nbd_conn *c, const char *cause);
 };
@@ -110,6 +112,7 @@ struct nbd_output {
 	 * the output so far: all other replies are held back until it is complete. */
 	struct nbd_command *streamer;
 	QUEUE(struct nbd_piece) held;
+	bool is_ahead; /* the first byte of the next reply is in the output, or was sent */
 };
 
 enum nbd_state {
@@ -137,9 +140,11 @@ struct nbd_block_status {
 struct nbd_conn {
 	struct nbd_env *env;
 	struct blk_channel *channel;
-	uint8_t state; /* enum nbd_state */
-	bool stalled;  /* cannot parse on: waits for a buffer, a slot or room for output */
-	bool begun;    /* its first command was executed */
+	uint8_t state;	 /* enum nbd_state */
+	bool stalled;	 /* cannot parse on: waits for a buffer, a slot or room for output */
+	bool begun;	 /* its first command was executed */
+	bool has_left;	 /* the client has ended the connection */
+	bool has_failed; /* the volume has failed a command, or the client did not wait for one */
 
 	/* Agreed in the handshake. */
 	bool fixed, no_zeroes, structured, extended;
@@ -195,6 +200,12 @@ void nbd_conn_tls_ready(struct nbd_conn *c);
 unsigned nbd_conn_send_iov(struct nbd_conn *c, struct iovec *iov, unsigned max);
 void nbd_conn_sent(struct nbd_conn *c, size_t bytes);
 bool nbd_conn_has_output(const struct nbd_conn *c);
+
+/*
+ * Sends the first byte of the next reply early: NBD has no message that a server may send at any
+ * time. Requires a command in progress, and no output. False: a reply has begun already.
+ */
+bool nbd_conn_send_ahead(struct nbd_conn *c);
 
 /* The client sends no more, but may listen: all commands that it sent whole are finished and
  * answered. Only after nbd_conn_recv_iov gave room, so that nothing waits to be parsed. */

@@ -25,6 +25,11 @@ void nbd_output_append(struct nbd_conn *c, struct nbd_command *cmd, struct nbd_p
 
 	XBD_ASSERT(c->state != NBD_DEAD);
 	mark_end(cmd, piece);
+	if (o->is_ahead) {
+		XBD_ASSERT(piece->head_len && piece->head[0] == c->text[0]);
+		memmove(piece->head, piece->head + 1, --piece->head_len);
+		o->is_ahead = false;
+	}
 	if (o->streamer && o->streamer != cmd)
 		QUEUE_PUSH(&o->held, piece);
 	else

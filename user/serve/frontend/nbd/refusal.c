@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What the log is told of clients that are refused: a line for each, but not many at once. */
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <stdio.h>
 
 #include "base/plural.h"
@@ -19,29 +17,11 @@ static void log_line(const struct nbd_server *s, const char *text)
 		s->callbacks.report(s->callbacks.ctx, text);
 }
 
-/* An IPv4 client of an IPv6 socket is written by its IPv4 address. */
-static void format_peer(const struct sockaddr_storage *peer, char *buf, size_t size)
-{
-	const struct sockaddr_in *in4 = (const struct sockaddr_in *)peer;
-	const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)peer;
-	char host[INET6_ADDRSTRLEN] = "?";
-
-	if (peer->ss_family == AF_INET)
-		inet_ntop(AF_INET, &in4->sin_addr, host, sizeof(host));
-	else if (peer->ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr))
-		inet_ntop(AF_INET, in6->sin6_addr.s6_addr + 12, host, sizeof(host));
-	else if (peer->ss_family == AF_INET6)
-		inet_ntop(AF_INET6, &in6->sin6_addr, host, sizeof(host));
-	else
-		snprintf(host, sizeof(host), "on the Unix socket");
-	snprintf(buf, size, "%s", host);
-}
-
 void nbd_log_refusal(struct nbd_server *s, const struct sockaddr_storage *peer, const char *cause)
 {
 	struct nbd_refusals *r = &s->refusals;
 	uint64_t now = loop_now(s->loop);
-	char host[64], text[NBD_WHY + 96];
+	char host[NBD_HOST_TEXT] = "on the Unix socket", text[NBD_WHY + 96];
 
 	if (!r->since_ns || now - r->since_ns > PERIOD_NS) {
 		if (r->not_logged) {
@@ -56,7 +36,8 @@ void nbd_log_refusal(struct nbd_server *s, const struct sockaddr_storage *peer, 
 		return;
 	}
 	r->logged++;
-	format_peer(peer, host, sizeof(host));
+	if (peer->ss_family != AF_UNIX)
+		nbd_address_format(peer, host);
 	snprintf(text, sizeof(text), "client %s refused: %s", host, cause);
 	log_line(s, text);
 }

@@ -42,7 +42,7 @@ static uint8_t *put_simple(uint8_t *p, const struct nbd_command *cmd, uint32_t e
 /* Without extended headers only what can carry data has to be answered by chunks. */
 static bool uses_chunks(const struct nbd_command *cmd)
 {
-	if (cmd->conn->extended)
+	if (cmd->conn->extended || (cmd->conn->structured && cmd->conn->output.is_ahead))
 		return true;
 	return cmd->conn->structured &&
 	       (cmd->type == NBD_CMD_READ || cmd->type == NBD_CMD_BLOCK_STATUS);
@@ -237,6 +237,7 @@ void nbd_reply_completed(struct blk_request *req)
 
 	XBD_ASSERT(cmd->active && cmd->started);
 	cmd->error = wire_error_of(req->result);
+	c->has_failed |= cmd->error != 0;
 	if (c->state == NBD_DEAD) {
 		c->env->wake(c->env, c);
 	} else if (cmd->abandoned) {

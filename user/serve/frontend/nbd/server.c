@@ -93,6 +93,7 @@ static void set_environment(struct nbd_server *s, const struct nbd_export *e)
 	s->env.wake = wake_session;
 	s->env.may_begin = nbd_session_may_begin;
 	s->env.probe = nbd_session_probe;
+	s->env.begin_writing = nbd_writer_begin;
 	s->env.refused = log_refusal;
 }
 
@@ -171,7 +172,7 @@ void nbd_server_accept(struct nbd_server *s)
 	nbd_listener_start(&s->listeners[1]);
 }
 
-/* An old writer would come back as a new client. */
+/* An old writer that cannot be identified would come back as a new client. */
 unsigned nbd_server_drop_outdated(struct nbd_server *s)
 {
 	unsigned n = 0;

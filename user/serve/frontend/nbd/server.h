@@ -19,6 +19,7 @@
  *     output       the bytes for the client
  *     inflight     the commands in progress; close: how a connection ends
  *   peer         whether the client is still there
+ *   writer       old writers that reconnect; identity: how a client is recognized
  *   schedule, supervise, refusal    which session runs next, timeouts, log messages
  *   credentials  certificates or pre-shared keys (psk) for TLS; tls_file reads their files
  *   wire, counters    protocol constants; statistics
@@ -34,8 +35,17 @@
 #include "engine/block/block.h"
 #include "sys/io/loop.h"
 #include "serve/frontend/nbd/counters.h"
+#include "serve/frontend/nbd/identity.h"
 
 #define NBD_WHY 256
+
+enum nbd_writer { NBD_WRITER_NEW, NBD_WRITER_CURRENT, NBD_WRITER_OLD };
+
+/* The records of clients that have written. They outlive the server. */
+struct nbd_writer_ops {
+	enum nbd_writer (*recall)(void *ctx, const struct nbd_identity *id);
+	void (*remember)(void *ctx, const struct nbd_identity *id, enum nbd_writer writer);
+};
 
 struct nbd_callbacks {
 	void *ctx;
@@ -43,6 +53,7 @@ struct nbd_callbacks {
 	bool (*admit)(void *ctx, const struct sockaddr *peer);
 	/* A line for the log: which client was refused, and why. May be NULL. */
 	void (*report)(void *ctx, const char *text);
+	const struct nbd_writer_ops *writers; /* NULL = every connection is a new client */
 };
 
 struct nbd_credentials;
@@ -83,6 +94,9 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 		    const struct nbd_server_config *cfg, char *why);
 
 void nbd_server_accept(struct nbd_server *s);
+
+/* This host has got the volume: recalls the connected clients, before their requests resume. */
+void nbd_server_verify_writers(struct nbd_server *s);
 
 /* The server's part of a turn of the loop: sessions go on, replies are sent. */
 void nbd_server_run(struct nbd_server *s);

@@ -17,6 +17,9 @@
 #define NBD_SEND_IOV	256u
 #define NBD_KEEPALIVE_S 60
 
+/* How a process has used its connections. A later value outranks an earlier one. */
+enum nbd_use { NBD_USE_NONE, NBD_USE_COMPLETE, NBD_USE_INTERRUPTED };
+
 struct nbd_session {
 	struct nbd_server *server;
 	struct nbd_session *next_free;
@@ -29,9 +32,12 @@ struct nbd_session {
 	bool receiving, sending;    /* I/O that is under way */
 	bool running, stopping;
 	bool tcp;
-	bool listens; /* its client took replies after it had ended its side */
-	bool refused; /* the log was told why it gets no further */
-	bool lingers; /* it is closed only when the client has ended its side, too */
+	bool listens;	    /* its client took replies after it had ended its side */
+	bool refused;	    /* the log was told why it gets no further */
+	bool lingers;	    /* it is closed only when the client has ended its side, too */
+	bool is_old_writer; /* its client knows: a request was refused */
+	enum nbd_use use;   /* of the client's closed connections */
+	struct nbd_identity identity;
 	struct sockaddr_storage peer;
 	struct nbd_tls tls;
 	struct msghdr recv_msg, send_msg;
@@ -107,8 +113,20 @@ void nbd_tls_session_end(struct nbd_session *ss);
 /* What the client has closed. One system call. */
 enum nbd_peer { NBD_PEER_SENDS, NBD_PEER_SENT_ALL, NBD_PEER_GONE };
 enum nbd_peer nbd_session_peer_state(const struct nbd_session *ss);
+/* The client has not closed the connection, and its host has just responded. */
+bool nbd_session_is_in_use(const struct nbd_session *ss);
+/* Tells the block layer where a TCP client is. */
+void nbd_session_set_remote(struct nbd_session *ss);
 /* See struct nbd_env. */
 enum blk_presence nbd_session_probe(struct nbd_env *env, struct nbd_conn *c);
+
+/* writer.c */
+void nbd_writer_open(struct nbd_session *ss);
+/* See struct nbd_env. */
+void nbd_writer_begin(struct nbd_env *env, struct nbd_conn *c);
+/* The channel is fenced; before replies are sent. */
+void nbd_writer_refuse(struct nbd_session *ss);
+void nbd_writer_close(struct nbd_session *ss);
 
 /* session.c */
 /* A connection from `peer` was accepted. False: no slot is free. */

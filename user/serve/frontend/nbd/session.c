@@ -43,6 +43,14 @@ static bool is_transient(int res)
 	return res == -EAGAIN || res == -EINTR;
 }
 
+/* After a timeout the client may still be there, and reconnect. */
+static void note_error(struct nbd_session *ss, int res)
+{
+	if (ss->conn.state >= NBD_CLOSING || (res != -ECONNRESET && res != -EPIPE))
+		return;
+	ss->conn.has_left = ss->conn.has_failed = true;
+}
+
 /* Bytes of a TLS connection. They are decrypted when the session runs. */
 static void receive_records(struct nbd_session *ss, int res)
 {
@@ -60,6 +68,8 @@ static void on_recv(struct loop_cb *cb, int res, unsigned flags)
 
 	ss->receiving = false;
 	XBD_PROBE(nbd_received, cb, &ss->conn, ss->conn.payload != NULL);
+	if (res < 0)
+		note_error(ss, res);
 	if (ss->tls.ssl)
 		receive_records(ss, res);
 	else if (res > 0)
@@ -76,6 +86,8 @@ static void on_send(struct loop_cb *cb, int res, unsigned flags)
 	struct nbd_session *ss = container_of(cb, struct nbd_session, on_send);
 
 	ss->sending = false;
+	if (res < 0)
+		note_error(ss, res);
 	if (res > 0 && ss->tls.ssl)
 		nbd_tls_sent(&ss->tls, (size_t)res);
 	else if (res > 0)
@@ -165,6 +177,7 @@ static void close_session(struct nbd_session *ss)
 		return;
 	if (!nbd_conn_clear(&ss->conn))
 		return;
+	nbd_writer_close(ss);
 	nbd_tls_free(&ss->tls);
 	close(ss->fd);
 	ss->fd = -1;
@@ -192,6 +205,8 @@ void nbd_session_run(struct nbd_session *ss)
 	ss->running = true;
 	if (!ss->conn.stalled || may_resume(ss))
 		nbd_conn_run(&ss->conn);
+	if (ss->channel.fenced)
+		nbd_writer_refuse(ss);
 	if (nbd_conn_wants_tls(&ss->conn) && !ss->tls.ssl)
 		nbd_tls_session_start(ss);
 	if (ss->tls.ssl && !ss->stopping)
@@ -265,6 +280,9 @@ bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_sto
 	XBD_ASSERT(!ss->receiving && !ss->sending);
 	nbd_conn_init(&ss->conn, &s->env, &ss->channel);
 	ss->conn.tls = li->tls;
+	if (ss->tcp)
+		nbd_session_set_remote(ss);
+	nbd_writer_open(ss);
 	nbd_session_schedule(ss);
 	return true;
 }

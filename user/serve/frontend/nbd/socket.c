@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "serve/frontend/nbd/socket.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <unistd.h>
@@ -20,6 +21,19 @@ bool nbd_address_is_loopback(const struct sockaddr_storage *addr)
 	if (addr->ss_family == AF_INET)
 		return ntohl(in4->sin_addr.s_addr) >> 24 == 127;
 	return IN6_IS_ADDR_LOOPBACK(&in6->sin6_addr);
+}
+
+void nbd_address_format(const struct sockaddr_storage *addr, char host[NBD_HOST_TEXT])
+{
+	const struct sockaddr_in *in4 = (const struct sockaddr_in *)addr;
+	const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)addr;
+
+	if (addr->ss_family == AF_INET)
+		inet_ntop(AF_INET, &in4->sin_addr, host, NBD_HOST_TEXT);
+	else if (IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr))
+		inet_ntop(AF_INET, in6->sin6_addr.s6_addr + 12, host, NBD_HOST_TEXT);
+	else
+		inet_ntop(AF_INET6, &in6->sin6_addr, host, NBD_HOST_TEXT);
 }
 
 static int bind_tcp(int fd, const struct sockaddr_storage *addr, uint16_t *port, char *why)

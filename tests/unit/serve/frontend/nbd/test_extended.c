@@ -197,6 +197,40 @@ static void payload_only_where_it_belongs(void **state)
 	peer_close(&p);
 }
 
+static void a_byte_sent_ahead_fits_the_next_reply_in_each_framing(void **state)
+{
+	enum { SIMPLE, STRUCTURED, EXTENDED };
+
+	for (unsigned framing = SIMPLE; framing <= EXTENDED; framing++) {
+		struct peer p;
+		uint32_t len;
+
+		if (framing == EXTENDED)
+			open_extended(&p);
+		else
+			peer_open_ready(&p, 0, framing == STRUCTURED);
+		p.hold = true;
+		if (framing == EXTENDED)
+			send_command(&p, 0, NBD_CMD_TRIM, 7, 0, XBD_BLOCK_SIZE);
+		else
+			peer_command(&p, 0, NBD_CMD_TRIM, 7, 0, XBD_BLOCK_SIZE);
+		assert_true(nbd_conn_send_ahead(p.conn));
+		peer_settle(&p);
+		assert_int_equal(p.nout - p.seen, 1);
+		assert_false(nbd_conn_send_ahead(p.conn));
+		p.hold = false;
+		peer_settle(&p);
+		if (framing == EXTENDED)
+			expect_last(&p, 7, 0, NBD_CHUNK_NONE, 0);
+		else if (framing == STRUCTURED)
+			expect_chunk(&p, 7, NBD_CHUNK_DONE, NBD_CHUNK_NONE, &len);
+		else
+			expect_simple(&p, 7, 0);
+		expect_nothing(&p);
+		peer_close(&p);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -205,6 +239,7 @@ int main(void)
 		cmocka_unit_test(lengths_have_64_bits),
 		cmocka_unit_test(writes_have_data_whether_they_say_so_or_not),
 		cmocka_unit_test(payload_only_where_it_belongs),
+		cmocka_unit_test(a_byte_sent_ahead_fits_the_next_reply_in_each_framing),
 	};
 	int failed = 0;
 

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Clients outlive the export, so each writer has a record of when it could last write. A vhost-user
+ * guest carries its own. Those of NBD clients are files in RUN_DIR/export-VOLUME.writers, one for
+ * each, which a standby and an owner on the same host share.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "serve/export/private.h"
+#include "sys/io/file.h"
+#include "sys/io/log.h"
+
+/* The file ends after the last epoch. An old writer has none, and no volume. */
+struct writer_file {
+	struct nbd_process process;
+	struct writer_record record;
+};
+
+#define HEADER_BYTES offsetof(struct writer_file, record.epoch)
+
+void export_save_writer(const struct export *x, struct writer_record *r)
+{
+	for (uint32_t i = 0; i < x->vol.cfg->nshards; i++)
+		r->epoch[i] = volume_served_epoch(&x->vol, i);
+	r->nshards = x->vol.cfg->nshards;
+	r->volume = x->vol.cfg->uuid;
+	r->line = x->line.id;
+}
+
+/* The line also ends if another host only had the volume, as an idle standby does. */
+bool export_is_old_writer(const struct export *x, const struct writer_record *r)
+{
+	if (!uuid_equal(&r->volume, &x->vol.cfg->uuid))
+		return true;
+	if (r->line && r->line == x->line.id)
+		return false;
+	for (uint32_t i = 0; i < x->vol.cfg->nshards; i++)
+		if (volume_was_written_after(&x->vol, i, i < r->nshards ? r->epoch[i] : 0))
+			return true;
+	return false;
+}
+
+bool export_inherit_writer(struct export *x, const struct writer_record *r)
+{
+	return uuid_equal(&r->volume, &x->vol.cfg->uuid) &&
+	       volume_inherit_writer(&x->vol, r->epoch, r->nshards);
+}
+
+/* Of the directory if `name` is "". */
+static void format_path(const struct export *x, const char *name, char path[PATH_MAX])
+{
+	snprintf(path, PATH_MAX, "%s/export-%s.writers/%s", x->args->volume.conf->run_dir,
+		 x->args->volume.volume, name);
+}
+
+static void log_file_error(const char *verb, const char *path, int err)
+{
+	log_warn("cannot %s %s: %s: an NBD client that reconnects may not be fenced", verb, path,
+		 strerror(-err));
+}
+
+/* False: there is no file. A damaged one reads as that of an old writer. */
+static bool read_file(const struct export *x, const char *name, struct writer_file *f)
+{
+	char path[PATH_MAX];
+	ssize_t n;
+	int fd;
+
+	format_path(x, name, path);
+	fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	if (fd < 0) {
+		if (errno != ENOENT)
+			log_file_error("read", path, -errno);
+		return false;
+	}
+	n = read(fd, f, sizeof(*f));
+	close(fd);
+	if (n < (ssize_t)HEADER_BYTES)
+		memset(f, 0, HEADER_BYTES);
+	else if ((size_t)n < HEADER_BYTES + f->record.nshards * sizeof(f->record.epoch[0]))
+		memset(&f->record, 0, offsetof(struct writer_record, epoch));
+	return true;
+}
+
+/* Root may export a volume by hand, between two exports of the directory's owner. */
+static int open_directory(const struct export *x)
+{
+	char path[PATH_MAX];
+	struct stat owner;
+	bool is_new;
+	int fd;
+
+	format_path(x, "", path);
+	*strrchr(path, '/') = 0; /* O_NOFOLLOW ignores a link before a slash */
+	is_new = !mkdir(path, 0755);
+	fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	if (is_new && !geteuid() && !stat(x->args->volume.conf->run_dir, &owner) &&
+	    fchown(fd, owner.st_uid, owner.st_gid))
+		log_file_error("change the owner of", path, -errno);
+	return fd;
+}
+
+static void write_file(const struct export *x, const char *name, const struct nbd_process *process,
+		       bool is_old)
+{
+	struct writer_file *f = calloc(1, sizeof(*f));
+	int dir = f ? open_directory(x) : -ENOMEM;
+	struct new_file out;
+	int err = dir < 0 ? dir : file_begin(&out, dir, name, NULL, 0644);
+
+	if (f && !err) {
+		f->process = *process;
+		if (!is_old)
+			export_save_writer(x, &f->record);
+		(void)fchmod(out.fd, 0644);
+		fwrite(f, HEADER_BYTES + f->record.nshards * sizeof(f->record.epoch[0]), 1,
+		       out.out);
+		err = file_commit(&out, FILE_NO_SYNC);
+	}
+	if (err) {
+		char path[PATH_MAX];
+
+		format_path(x, name, path);
+		log_file_error("write", path, err);
+	}
+	if (dir >= 0)
+		close(dir);
+	free(f);
+}
+
+static void remove_file(const struct export *x, const char *name)
+{
+	char path[PATH_MAX];
+	int dir = open_directory(x);
+
+	if (dir >= 0) {
+		(void)unlinkat(dir, name, 0);
+		close(dir);
+	}
+	format_path(x, "", path);
+	(void)rmdir(path); /* if it is empty */
+}
+
+typedef void visit_fn(struct export *x, const char *name, const struct writer_file *f);
+
+/* Removes the files of clients that have ended. `visit` gets the others, and may be NULL. */
+static void visit_files(struct export *x, visit_fn *visit)
+{
+	struct dirent **entries;
+	struct writer_file *f;
+	char path[PATH_MAX];
+	int n;
+
+	format_path(x, "", path);
+	n = scandir(path, &entries, NULL, NULL);
+	if (n < 0)
+		return;
+	f = malloc(sizeof(*f));
+	for (int i = 0; i < n; i++) {
+		const char *name = entries[i]->d_name;
+
+		if (f && name[0] != '.' && read_file(x, name, f)) {
+			if (nbd_process_has_ended(&f->process))
+				remove_file(x, name);
+			else if (visit)
+				visit(x, name, f);
+		}
+		free(entries[i]);
+	}
+	free(entries);
+	free(f);
+}
+
+static void inherit_file(struct export *x, const char *name, const struct writer_file *f)
+{
+	(void)export_inherit_writer(x, &f->record);
+}
+
+void export_adopt_writers(struct export *x)
+{
+	visit_files(x, inherit_file);
+}
+
+static void update_file(struct export *x, const char *name, const struct writer_file *f)
+{
+	if (f->record.nshards)
+		write_file(x, name, &f->process, export_is_old_writer(x, &f->record));
+}
+
+void export_update_writers(struct export *x)
+{
+	if (x->vol.co && !volume_is_fenced(&x->vol))
+		visit_files(x, update_file);
+}
+
+void export_prune_writers(struct export *x)
+{
+	visit_files(x, NULL);
+}
+
+/* Only the owner knows who has written. Elsewhere, the client is judged again after the handover.
+ */
+static enum nbd_writer judge_record(struct export *x, const struct writer_record *r)
+{
+	if (!r->nshards)
+		return NBD_WRITER_OLD;
+	if (x->vol.handover.role == HANDOVER_STANDBY)
+		return export_inherit_writer(x, r) ? NBD_WRITER_CURRENT : NBD_WRITER_NEW;
+	return export_is_old_writer(x, r) ? NBD_WRITER_OLD : NBD_WRITER_CURRENT;
+}
+
+enum nbd_writer export_recall_writer(struct export *x, const struct nbd_identity *id)
+{
+	struct writer_file *f = malloc(sizeof(*f));
+	enum nbd_writer writer = f ? NBD_WRITER_NEW : NBD_WRITER_OLD;
+
+	if (f && read_file(x, id->name, f) && nbd_process_is_same(&f->process, &id->process))
+		writer = judge_record(x, &f->record);
+	free(f);
+	return writer;
+}
+
+void export_remember_writer(struct export *x, const struct nbd_identity *id, enum nbd_writer writer)
+{
+	if (writer == NBD_WRITER_NEW) {
+		remove_file(x, id->name);
+		return;
+	}
+	export_prune_writers(x);
+	write_file(x, id->name, &id->process, writer == NBD_WRITER_OLD);
+}

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * Keeps an old writer fenced when it reconnects. The server's owner stores the records.
+ *
+ * A process has a record from its first write until it closes its connections in good order.
+ * Clients reconnect after errors, so a connection after such a close is a new use of the volume.
+ *
+ * An address is no proof: the same client may have written through another host meanwhile, behind a
+ * virtual IP. It has a record only from a refused request until the client closes that connection.
+ */
+#include <string.h>
+
+#include "base/guard.h"
+#include "serve/frontend/nbd/server_private.h"
+
+static bool is_sibling(const struct nbd_session *other, const struct nbd_session *ss)
+{
+	return other != ss && other->fd >= 0 && !strcmp(other->identity.name, ss->identity.name);
+}
+
+static bool has_refused_sibling(const struct nbd_session *ss)
+{
+	const struct nbd_server *s = ss->server;
+
+	for (const struct nbd_session *o = s->sessions; o < s->sessions + s->sessions_max; o++)
+		if (is_sibling(o, ss) && o->is_old_writer)
+			return true;
+	return false;
+}
+
+static void recall_writer(struct nbd_session *ss)
+{
+	const struct nbd_writer_ops *ops = ss->server->callbacks.writers;
+	enum nbd_writer writer = ops->recall(ss->server->callbacks.ctx, &ss->identity);
+
+	if (GUARD(RECONNECTED_WRITER, writer != NBD_WRITER_NEW))
+		blk_channel_adopt_writer(&ss->channel, writer == NBD_WRITER_OLD);
+}
+
+void nbd_writer_open(struct nbd_session *ss)
+{
+	ss->is_old_writer = false;
+	ss->use = NBD_USE_NONE;
+	if (!ss->server->callbacks.writers)
+		return;
+	nbd_identify(ss->fd, &ss->peer, &ss->identity);
+	/* While the old writer is connected, another connection from its address is not its own. */
+	if (ss->identity.is_process || !has_refused_sibling(ss))
+		recall_writer(ss);
+}
+
+void nbd_server_verify_writers(struct nbd_server *s)
+{
+	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->sessions_max; ss++)
+		if (ss->fd >= 0 && ss->identity.is_process)
+			recall_writer(ss);
+}
+
+void nbd_writer_begin(struct nbd_env *env, struct nbd_conn *c)
+{
+	const struct nbd_session *ss = nbd_session_of(c);
+	const struct nbd_callbacks *cb = &ss->server->callbacks;
+
+	if (ss->identity.is_process)
+		cb->writers->remember(cb->ctx, &ss->identity, NBD_WRITER_CURRENT);
+}
+
+void nbd_writer_refuse(struct nbd_session *ss)
+{
+	const struct nbd_callbacks *cb = &ss->server->callbacks;
+
+	if (ss->is_old_writer || !ss->channel.wrote || !ss->conn.has_failed ||
+	    ss->conn.state >= NBD_CLOSING)
+		return;
+	/* A client that has abandoned this connection may be the current writer on another. */
+	if (!ss->identity.is_process && !nbd_session_is_in_use(ss))
+		return;
+	ss->is_old_writer = true;
+	nbd_session_log_refusal(ss,
+				"another host or client may have written to the volume; restart "
+				"this client, and any proxy that it uses");
+	if (cb->writers && GUARD(REFUSED_WRITER, true))
+		cb->writers->remember(cb->ctx, &ss->identity, NBD_WRITER_OLD);
+}
+
+static enum nbd_use judge_use(const struct nbd_conn *c)
+{
+	if (!c->begun)
+		return NBD_USE_NONE;
+	return GUARD(INTERRUPTED_WRITER, c->has_failed || !c->has_left) ? NBD_USE_INTERRUPTED
+									: NBD_USE_COMPLETE;
+}
+
+/* The last connection of a process decides for all. */
+static bool has_process_finished(struct nbd_session *ss)
+{
+	enum nbd_use own = judge_use(&ss->conn), use = own > ss->use ? own : ss->use;
+	struct nbd_server *s = ss->server;
+	bool is_last = true;
+
+	for (struct nbd_session *o = s->sessions; o < s->sessions + s->sessions_max; o++) {
+		if (!is_sibling(o, ss))
+			continue;
+		o->use = use > o->use ? use : o->use;
+		is_last = false;
+	}
+	return is_last && use == NBD_USE_COMPLETE;
+}
+
+void nbd_writer_close(struct nbd_session *ss)
+{
+	const struct nbd_callbacks *cb = &ss->server->callbacks;
+
+	if (!cb->writers)
+		return;
+	if (ss->identity.is_process
+		    ? has_process_finished(ss)
+		    : ss->is_old_writer && ss->conn.has_left && !has_refused_sibling(ss))
+		cb->writers->remember(cb->ctx, &ss->identity, NBD_WRITER_NEW);
+}

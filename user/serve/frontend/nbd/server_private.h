@@ -122,6 +122,8 @@ enum blk_presence nbd_session_probe(struct nbd_env *env, struct nbd_conn *c);
 
 /* writer.c */
 void nbd_writer_open(struct nbd_session *ss);
+/* Before the first command, when the client's earlier connections are known to be closed. */
+void nbd_writer_admit(struct nbd_session *ss);
 /* See struct nbd_env. */
 void nbd_writer_begin(struct nbd_env *env, struct nbd_conn *c);
 /* The channel is fenced; before replies are sent. */

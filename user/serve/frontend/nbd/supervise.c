@@ -32,7 +32,9 @@ bool nbd_session_may_begin(struct nbd_env *env, struct nbd_conn *c)
 			may &= !ss->conn.begun && ss->number > self->number &&
 			       nbd_session_peer_state(self) != NBD_PEER_SENDS;
 	}
-	if (!may)
+	if (may)
+		nbd_writer_admit(self);
+	else
 		nbd_server_retry_later(s);
 	return may;
 }

@@ -41,9 +41,14 @@ void nbd_writer_open(struct nbd_session *ss)
 {
 	ss->is_old_writer = false;
 	ss->use = NBD_USE_NONE;
+	if (ss->server->callbacks.writers)
+		nbd_identify(ss->fd, &ss->peer, &ss->identity);
+}
+
+void nbd_writer_admit(struct nbd_session *ss)
+{
 	if (!ss->server->callbacks.writers)
 		return;
-	nbd_identify(ss->fd, &ss->peer, &ss->identity);
 	/* While the old writer is connected, another connection from its address is not its own. */
 	if (ss->identity.is_process || !has_refused_sibling(ss))
 		recall_writer(ss);
@@ -52,7 +57,7 @@ void nbd_writer_open(struct nbd_session *ss)
 void nbd_server_verify_writers(struct nbd_server *s)
 {
 	for (struct nbd_session *ss = s->sessions; ss < s->sessions + s->sessions_max; ss++)
-		if (ss->fd >= 0 && ss->identity.is_process)
+		if (ss->fd >= 0 && ss->conn.begun && ss->identity.is_process)
 			recall_writer(ss);
 }
 
@@ -91,7 +96,7 @@ static enum nbd_use judge_use(const struct nbd_conn *c)
 									: NBD_USE_COMPLETE;
 }
 
-/* The last connection of a process decides for all. */
+/* The last connection of a process decides for all. One in its handshake may have come later. */
 static bool has_process_finished(struct nbd_session *ss)
 {
 	enum nbd_use own = judge_use(&ss->conn), use = own > ss->use ? own : ss->use;
@@ -99,7 +104,7 @@ static bool has_process_finished(struct nbd_session *ss)
 	bool is_last = true;
 
 	for (struct nbd_session *o = s->sessions; o < s->sessions + s->sessions_max; o++) {
-		if (!is_sibling(o, ss))
+		if (!is_sibling(o, ss) || o->conn.state < NBD_COMMAND)
 			continue;
 		o->use = use > o->use ? use : o->use;
 		is_last = false;

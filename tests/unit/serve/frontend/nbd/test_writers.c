@@ -174,6 +174,19 @@ static void a_process_is_new_after_it_has_closed_its_last_connection(void **stat
 	assert_int_equal(record, NBD_WRITER_NEW);
 }
 
+static void a_process_is_new_if_it_connects_directly_after_closing(void **state)
+{
+	struct fixture *f = start(state);
+	int fd = ready(f);
+
+	assert_int_equal(write_block(f, fd, 1), 0);
+	record = NBD_WRITER_OLD;
+	close(fd);
+	fd = ready(f);
+	assert_int_equal(write_block(f, fd, 2), 0);
+	close(fd);
+}
+
 static void a_process_that_gives_up_on_a_request_keeps_its_record(void **state)
 {
 	struct fixture *f = start(state);
@@ -291,6 +304,7 @@ int main(void)
 		TEST(a_held_writer_is_judged_after_the_handover),
 		TEST(a_refused_process_stays_fenced_when_it_disconnects_and_retries),
 		TEST(a_process_is_new_after_it_has_closed_its_last_connection),
+		TEST(a_process_is_new_if_it_connects_directly_after_closing),
 		TEST(a_process_that_gives_up_on_a_request_keeps_its_record),
 		TEST(a_refused_address_stays_fenced_until_its_client_hangs_up),
 		TEST(a_write_of_a_closed_socket_does_not_undo_a_later_one),

@@ -71,14 +71,14 @@ static void fence_machine(const struct blk_channel *rival)
 		if (memcmp(&ch->machine, &rival->machine, sizeof(ch->machine)))
 			continue;
 		ch->wrote = ch->fenced = true;
-		blk_channel_recheck(ch);
+		blk_schedule(ch);
 	}
 }
 
 static bool begin_writing(struct blk_channel *ch)
 {
 	const struct blk_channel *rival = find_rival(ch);
-	uint64_t now_ns = blk_now(ch->blk);
+	uint64_t now_ns = *ch->blk->cfg.now_ns;
 
 	if (rival && GUARD(RUNNING_WRITER, now_ns - rival->changed_ns < QUIET_NS)) {
 		ch->contends_ns = ch->contends_ns ?: now_ns;

@@ -47,6 +47,8 @@ void on_volume_record(const char *name, const struct xbd_uuid *uuid)
 {
 	struct command *c = self->command;
 
+	if (!c) /* a statement of a scenario */
+		return;
 	if (++c->record_changes > RECORD_CHANGES_MAX * (c->is_daemon ? 3 : 1))
 		violation("endless-moves", "xbd %s keeps changing volume %s", c->line, name);
 	if (c->licence & MAY_CREATE && !c->volume->exists && !strcmp(name, c->volume->name) &&

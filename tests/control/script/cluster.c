@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Statements about machines, the network, stores and the metadata. */
 #include "../mirror/sites.h"
+#include "control/meta/codec.h"
 #include "script.h"
 
 #define BOOT_NS	  (200 * NS_MS)
@@ -58,6 +59,17 @@ const char *play_witness(struct statement *s)
 	return SCRIPT_OK;
 }
 
+const char *play_node(struct statement *s)
+{
+	unsigned node = take_machine(s);
+
+	world.machine[node].site = world.machine[take_machine(s)].site;
+	node_boot(node);
+	task_sleep(WARMUP_NS);
+	add_node(node);
+	return SCRIPT_OK;
+}
+
 const char *play_roster(struct statement *s)
 {
 	json_auto_t *roster = json_pack("{s:[]}", "hosts");
@@ -71,6 +83,33 @@ const char *play_roster(struct statement *s)
 				      json_pack("{s:o}", "nodes", nodes));
 	}
 	metadata_put("roster", json_dumps(roster, JSON_COMPACT));
+	return SCRIPT_OK;
+}
+
+const char *play_strew(struct statement *s)
+{
+	const char *name = take_word(s);
+	json_auto_t *record = NULL;
+	struct volume_record r;
+	json_t *shard;
+	size_t i;
+
+	for (unsigned k = 0; !record && metadata_get_volume(k, &r); k++)
+		record = strcmp(r.name, name) ? NULL : json_loads(r.text, 0, NULL);
+	json_array_foreach(json_object_get(record, "shards"), i, shard)
+	{
+		struct meta_node n = {0};
+
+		if (!i)
+			continue;
+		snprintf(n.name, sizeof(n.name), "far%zu", i);
+		snprintf(n.addr, sizeof(n.addr), "%s:%zu", network_address_text(NODES_MAX - 1), i);
+		xbd_uuid_random(&n.store);
+		metadata_put(format("node/%s", n.name), meta_node_encode(&n));
+		json_object_set_new(json_array_get(json_object_get(shard, "members"), 0), "node",
+				    json_string(n.name));
+	}
+	metadata_put(format("volume/%s", name), json_dumps(record, JSON_COMPACT));
 	return SCRIPT_OK;
 }
 
@@ -176,10 +215,26 @@ const char *play_damage(struct statement *s)
 	return SCRIPT_OK;
 }
 
+const char *play_garble(struct statement *s)
+{
+	for (const char *snapshot = take_word(s); *s->rest;)
+		if (!node_damage_record(take_machine(s), snapshot))
+			return SCRIPT_FAILS;
+	return SCRIPT_OK;
+}
+
 const char *play_divide(struct statement *s)
 {
 	while (*s->rest)
 		world.machine[take_machine(s)].is_on_shared_disk = true;
+	return SCRIPT_OK;
+}
+
+const char *play_format(struct statement *s)
+{
+	struct machine *m = &world.machine[take_machine(s)];
+
+	m->shards_max = (uint32_t)take_number(s);
 	return SCRIPT_OK;
 }
 

@@ -21,7 +21,8 @@
 	X(older) X(request) X(open) X(read) X(write) X(cluster) X(witness) X(sites) X(set) \
 	X(sleep) X(down) X(up) X(hang) X(wipe) X(copy) X(name) X(cut) \
 	X(drop) X(heal) X(fill) X(mark) X(restore) X(unchanged) X(keys) X(shards) \
-	X(without) X(divide) X(members) X(damage) X(renames) X(roster)
+	X(without) X(divide) X(members) X(damage) X(renames) X(roster) \
+	X(format) X(garble) X(node) X(strew)
 /* clang-format on */
 
 struct statement {

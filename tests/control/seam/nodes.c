@@ -6,6 +6,7 @@
 #include "sys/io/disk.h"
 #include "serve/node/machine.h"
 #include "serve/node/node.h"
+#include "proto/book.h"
 #include "seam.h"
 
 #define PAGE	   4096u
@@ -65,8 +66,10 @@ static void check_formatted(void *ctx, int err)
 
 static struct io_disk *make_disk(void)
 {
-	struct store_format_args args = {
-		.shards_max = 64, .journal_bytes = 256ull * PAGE, .seed = 1};
+	struct store_format_args args = {.shards_max =
+						 world.machine[self->machine].shards_max ?: 64,
+					 .journal_bytes = 256ull * PAGE,
+					 .seed = 1};
 	struct io_disk *d = calloc(1, sizeof(*d));
 	struct store *st;
 
@@ -145,6 +148,22 @@ unsigned node_damage(unsigned machine, uint64_t value)
 		    memcmp(page, page + sizeof(value), PAGE - sizeof(value)))
 			continue;
 		page[PAGE / 2] ^= 1;
+		n++;
+	}
+	return n;
+}
+
+unsigned node_damage_record(unsigned machine, const char *snapshot)
+{
+	struct io_disk *d = world.machine[machine].disk;
+	unsigned n = 0;
+
+	for (size_t i = 0; i < COUNT(d->page); i++) {
+		const struct xbd_book_snapshot *s = (const void *)d->page[i];
+
+		if (!s || s->magic != XBD_BOOK_SNAPSHOT_MAGIC || strcmp(s->name, snapshot))
+			continue;
+		d->page[i][PAGE / 2] ^= 1;
 		n++;
 	}
 	return n;

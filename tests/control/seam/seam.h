@@ -61,6 +61,7 @@ struct machine {
 	struct ballast *ballast;
 	const char *drops; /* owners' messages of this type are lost; may be NULL */
 	uint32_t drops_from_epoch;
+	uint32_t shards_max; /* of its next store; 0 = the default */
 	bool is_closing;
 	bool is_witness;
 	bool is_on_shared_disk; /* of one machine, with the others that have this flag */
@@ -240,6 +241,8 @@ void node_boot(unsigned machine);
 void node_copy_disk(unsigned from, unsigned to);
 /* Changes the pages that consist of this value. Returns their number. */
 unsigned node_damage(unsigned machine, uint64_t value);
+/* The same for a snapshot's block in the book. */
+unsigned node_damage_record(unsigned machine, const char *snapshot);
 
 /* ballast.c */
 void ballast_update(struct machine *m);

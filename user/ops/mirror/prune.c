@@ -65,7 +65,8 @@ static int prune_volume(struct side *s, unsigned index)
 	const struct book_block *common = side_find_snapshot(&book, &s->state.common);
 	const struct book_block *next = side_find_snapshot(&book, &s->state.next);
 
-	if (!common && mirror_has_common(&s->state, index)) /* the others may be all that is left */
+	/* The others may be all that is left. */
+	if (GUARD(PRUNE_NEEDS_COMMON, !common && mirror_has_common(&s->state, index)))
 		return err;
 	FOR_EACH (b, book) {
 		if (err || b == next || b->snapshot.holds[0])

@@ -51,7 +51,7 @@ static bool is_done(const struct move *m, uint32_t index)
 	const struct replica_status *r = status_replica(m->status, index, XBD_SLOT_WITNESS);
 	const struct shard_status *shard = &m->status->shards.at[index];
 
-	if (shard->phase != CO_SERVING)
+	if (GUARD(WITNESS_OWNER_SERVES, shard->phase != CO_SERVING))
 		return false;
 	if (!m->step.to)
 		return r->state == CO_REPLICA_NONE && shard->n >= 3;

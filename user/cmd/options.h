@@ -236,6 +236,7 @@ static const struct cmd_opt opts_volume_resize[] = {
 	       .required = true),
 	FLAG("reconnect",
 	     "make the NBD clients of this host's export reconnect, so that QEMU sees the size"),
+	FLAG("end-snapshots", "grow beyond 480 shards, after which no snapshot is possible"),
 	OPT_THIN,
 	{NULL},
 };

@@ -308,6 +308,8 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 	if (v->encrypted)
 		puts("encryption  AES-256-XTS");
 	printf("shard size  %s\n", SIZE_TEXT((uint64_t)v->shard_blocks * XBD_BLOCK_SIZE));
+	if (v->nshards > XBD_BOOK_SHARDS)
+		printf("snapshots   not possible: more than %u shards\n", XBD_BOOK_SHARDS);
 	printf("created     %s\n\n", date);
 	for (uint32_t i = 0; i < v->nshards; i++)
 		shard_row(o, v, i);

@@ -18,9 +18,11 @@
 int cmd_volume_resize(struct cli *c)
 {
 	const char *name = c->line.arg[0];
-	struct volume_resize r = {{cmd_opt_size(&c->line, "size", 0),
-				   *cmd_opt(&c->line, "size") == '+', cmd_opt(&c->line, "thin")},
-				  cmd_opt(&c->line, "reconnect")};
+	struct volume_resize r = {.growth = {.size = cmd_opt_size(&c->line, "size", 0),
+					     .relative = *cmd_opt(&c->line, "size") == '+',
+					     .thin = cmd_opt(&c->line, "thin"),
+					     .ends_snapshots = cmd_opt(&c->line, "end-snapshots")},
+				  .reconnects = cmd_opt(&c->line, "reconnect")};
 	uint64_t old;
 	int err;
 

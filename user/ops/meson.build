@@ -5,6 +5,7 @@ ops_src = files(
     'op.c',
     'owner.c',
     'owner_change.c',
+    'snapshot_limits.c',
 )
 subdir('volume')
 subdir('snapshot')

@@ -6,6 +6,7 @@
 #include "control/commit/commit.h"
 #include "control/meta/relay.h"
 #include "control/query/daemons.h"
+#include "ops/snapshot_limits.h"
 
 #define CHANGE_MS 30000 /* longer than the owner tries */
 #define CLAIM_MS  60000u
@@ -46,7 +47,8 @@ const char *owner_explain(int err)
 		return "its stores are too full: see \"xbd df\", then delete snapshots or add "
 		       "nodes";
 	case -E2BIG:
-		return "it has too many shards for snapshots: see \"Snapshots\" in xbd(7)";
+		return "it has too many shards for snapshots: see \"Limits of snapshots\" in "
+		       "xbd(7)";
 	case -EPROTONOSUPPORT:
 		return "a node runs a version of xbd without snapshots: upgrade it";
 	case -XBD_EFORMAT:
@@ -273,21 +275,17 @@ static int set_has_book(struct commit *c, struct meta_volume *v, void *uuid)
 	if (!v->has_book)
 		commit_put_volume(c, v);
 	v->has_book = true;
-	return 0;
+	return limits_check_shards(c->cl, v);
 }
 
 int owner_allow_book(struct owner *r, const struct meta_volume *v)
 {
 	const struct commit base = {.cl = r->cl, .nodes = r->nodes};
 	struct xbd_uuid uuid = v->uuid;
-	int err;
+	int err = limits_check_shards(r->cl, v);
 
-	if (v->has_book)
-		return 0;
-	if (v->nshards > XBD_BOOK_SHARDS)
-		return cluster_fail(r->cl, -E2BIG,
-				    "volume %s has %u shards, and snapshots allow %u", v->name,
-				    v->nshards, XBD_BOOK_SHARDS);
+	if (err || v->has_book)
+		return err;
 	err = check_nodes(r, v);
 	if (!err)
 		err = GUARD(BOOK_OWNER_VERSION,

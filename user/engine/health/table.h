@@ -220,6 +220,11 @@
 	X(SNAPSHOTS_INCOMPLETE, DEGRADED, "volume",                                                \
 	  "node {node} has missed changes to its snapshots (replicas: {n})",                       \
 	  "the volume's owner or the manager resyncs it; without either, run \"xbd rebalance\"")   \
+	X(SNAPSHOTS_ENDED, DEGRADED, "volume",                                                     \
+	  "it can get no more snapshots and cannot be rolled back, because it has grown to {n} "   \
+	  "shards and snapshots allow {m}",                                                        \
+	  "copy it to a volume with larger shards, or delete its snapshots, schedules and "        \
+	  "mirror; see \"Limits of snapshots\" in xbd(7)")                                         \
 	X(SNAPSHOTS_LOST, DEGRADED, "export or volume", "no replica has {n} of its snapshots",     \
 	  "\"xbd snapshot list\" shows which: delete them")                                        \
 	X(DATA_LOST, DEGRADED, "volume",                                                           \

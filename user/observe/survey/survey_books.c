@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Unfinished receives and overdue schedules. Many volumes share each round trip. */
+/* Unfinished receives, and snapshots that are not taken. Many volumes share each round trip. */
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "control/query/receiving.h"
 #include "control/text.h"
@@ -34,6 +35,13 @@ static void check_receive(struct survey *s, const struct copies *c, const struct
 			     .n = NUMBER(note.done), .other = c->v->name);
 }
 
+/* Older releases let such a volume grow. */
+static bool has_outgrown_snapshots(const struct survey *s, const struct copies *c)
+{
+	return c->v->nshards > XBD_BOOK_SHARDS &&
+	       (c->snapshots || c->v->schedules.n || mirror_views_find(&s->mirrors, c->v->name));
+}
+
 static void check_book(struct survey *s, const struct copies *c, const struct book_query *q,
 		       size_t n, uint64_t now)
 {
@@ -48,6 +56,11 @@ static void check_book(struct survey *s, const struct copies *c, const struct bo
 		book.n += book_is_snapshot(&book.at[book.n]);
 	}
 	late = schedule_find_overdue(c->v, &book, now);
+	if (GUARD(ENDED_SNAPSHOTS_REPORTED, has_outgrown_snapshots(s, c))) {
+		FINDINGS_ADD(&s->findings, SNAPSHOTS_ENDED, .n = NUMBER(c->v->nshards),
+			     .m = NUMBER(XBD_BOOK_SHARDS));
+		late = NULL;
+	}
 	if (late && book.n < c->snapshots)
 		late = book_read_snapshots(s->cl, &s->nodes, c->v, &all)
 			       ? NULL

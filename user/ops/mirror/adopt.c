@@ -2,6 +2,7 @@
 /* A secondary takes only volumes that are new, empty, or equal to a snapshot of the primary. */
 #include "base/guard.h"
 #include "base/sector.h"
+#include "ops/snapshot_limits.h"
 #include "ops/mirror/request.h"
 #include "ops/mirror/side.h"
 #include "ops/volume/create.h"
@@ -46,6 +47,8 @@ static int check_existing(struct op *op, const struct mirror_volume *source)
 		     padding_of(&v->uuid) != padding_of(&source->uuid) ||
 		     sector_size_of(&v->uuid) != sector_size_of(&source->uuid)))
 		return fail_taken(op->cl, v->name, "differs in size, sector size or encryption");
+	if (!err && GUARD(ADOPT_SHARDS, source->size > limits_max_size(v)))
+		return fail_taken(op->cl, v->name, "has shards too small for the primary's size");
 	return !err && m.flags & XBD_MIRROR_ENDED && m.count > 1 ? member_leave(op->cl, v->name)
 								 : err;
 }

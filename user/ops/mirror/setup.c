@@ -3,6 +3,7 @@
  */
 #include "base/guard.h"
 #include "control/query/receiving.h"
+#include "ops/snapshot_limits.h"
 #include "ops/mirror/peer.h"
 #include "ops/stream/pipe.h"
 #include "sys/io/clock.h"
@@ -24,6 +25,12 @@ static struct xbd_book_mirror apply_settings(struct xbd_book_mirror m,
 	return m;
 }
 
+static int check_retention(struct op *op, uint32_t retain)
+{
+	return limits_check_retention(op->cl, op->v.name, limits_count_retained(&op->v.schedules),
+				      retain);
+}
+
 static int check_unmirrored(struct side *s, unsigned first)
 {
 	int err = group_lock(&s->group);
@@ -31,6 +38,8 @@ static int check_unmirrored(struct side *s, unsigned first)
 	for (struct op *op = s->group.at + first; op < s->group.at + s->group.n; op++) {
 		struct xbd_book_mirror m = {0};
 
+		err = err ?: limits_check_shards(s->cl, &op->v);
+		err = err ?: check_retention(op, s->state.retain);
 		err = err ?: receiving_check_none(s->cl, &op->v);
 		err = err ?: side_access(op, MIRROR_READ, &m);
 		if (!err && GUARD(ONE_MIRROR, m.magic))
@@ -148,7 +157,11 @@ static int change_settings(struct peer *p, const struct mirror_settings *set)
 	else if (err)
 		return err;
 	for (int tries = 1;; tries++) {
-		err = side_confirm(s) ?: side_store(s, apply_settings(s->state, set));
+		err = side_confirm(s);
+		FOR_EACH (op, s->group)
+			if (!err && set->retain > s->state.retain)
+				err = check_retention(op, set->retain);
+		err = err ?: side_store(s, apply_settings(s->state, set));
 		if (err != -XBD_ESTALE || tries == CLUSTER_PUT_TRIES)
 			return err || !set->retain ? err : side_prune(s);
 	}

@@ -11,6 +11,7 @@
 #include "control/query/revision.h"
 #include "control/query/read_hold.h"
 #include "engine/core/rules.h"
+#include "ops/snapshot_limits.h"
 #include "ops/volume/intents.h"
 
 #define LATE_S 60u /* the manager notices a new schedule, opens the volume, and retries */
@@ -47,12 +48,27 @@ struct schedule_edit {
 	struct meta_schedules *out;
 };
 
+/* Retention can always be lowered, also if it is still too high afterwards. */
+static int check_limits(struct cluster *cl, const struct meta_volume *v,
+			const struct meta_schedules *to)
+{
+	const uint32_t retained = limits_count_retained(to);
+	struct xbd_book_mirror m = {0};
+
+	if (retained <= limits_count_retained(&v->schedules))
+		return 0;
+	(void)mirror_read(cl, v, &m); /* a schedule can be set while nodes are down */
+	return limits_check_shards(cl, v)
+		       ?: limits_check_retention(cl, v->name, retained, m.retain);
+}
+
 static int edit_schedules(struct commit *c, struct meta_volume *v, void *ctx)
 {
 	struct meta_intent set = meta_intent_make(INTENT_RETENTION, &v->uuid, v->name);
 	const struct schedule_edit *e = ctx;
 	struct meta_schedules *s = e->out;
 	struct meta_schedule to = e->to;
+	int err;
 
 	s->n = 0;
 	for (uint32_t i = 0; i < v->schedules.n && to.every_s; i++)
@@ -70,6 +86,9 @@ static int edit_schedules(struct commit *c, struct meta_volume *v, void *ctx)
 				    META_SCHEDULES_MAX);
 	if (to.retain)
 		s->at[s->n++] = to;
+	err = check_limits(c->cl, v, s);
+	if (err)
+		return err;
 	v->schedules = *s;
 	commit_put_volume(c, v);
 	/* This exposes a restore that replaces the volume's record, but not the revision. */

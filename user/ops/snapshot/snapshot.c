@@ -6,6 +6,7 @@
 #include "control/query/daemons.h"
 #include "control/query/unlock.h"
 #include "sys/io/clock.h"
+#include "ops/snapshot_limits.h"
 #include "ops/volume/intents.h"
 #include "ops/volume/pins.h"
 
@@ -14,6 +15,7 @@
 int snapshot_prepare(struct op *op, bool *is_flattened)
 {
 	struct ancestry a = {0};
+	int err;
 
 	if (GUARD(SNAPSHOT_VISIBLE, meta_is_hidden(&op->v)))
 		return cluster_fail(op->cl, -XBD_ENOTFOUND, "volume %s was deleted", op->v.name);
@@ -27,6 +29,8 @@ int snapshot_prepare(struct op *op, bool *is_flattened)
 				    op->v.name);
 	if (a.depth > XBD_BASES_DEEP) /* an older owner would not check that */
 		return cluster_fail(op->cl, -ELOOP, TOO_DEEP, op->v.name);
+	if (a.has_base && (err = limits_check_nodes(op)))
+		return err;
 	*is_flattened = a.has_head && !a.has_base;
 	owner_hold(&op->owner);
 	return owner_allow_book(&op->owner, &op->v);

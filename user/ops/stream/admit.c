@@ -7,6 +7,7 @@
 #include "base/sector.h"
 #include "control/query/mirrors.h"
 #include "control/query/receiving.h"
+#include "ops/snapshot_limits.h"
 
 static int check_shape(struct target *t, const struct xbd_stream_header *h)
 {
@@ -25,7 +26,7 @@ static int check_shape(struct target *t, const struct xbd_stream_header *h)
 				    " bytes), and cannot shrink: receive a full stream into a new "
 				    "volume",
 				    v->name, h->name, (uint64_t)h->size);
-	if (h->size > (uint64_t)XBD_BOOK_SHARDS * v->shard_blocks * XBD_BLOCK_SIZE)
+	if (h->size > limits_max_size(v))
 		return cluster_fail(
 			cl, -E2BIG,
 			"volume %s would have more than %u shards: receive a full stream "

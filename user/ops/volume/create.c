@@ -7,6 +7,7 @@
 #include "control/query/identity.h"
 #include "control/query/look_up.h"
 #include "control/query/revision.h"
+#include "ops/snapshot_limits.h"
 #include "ops/volume/encryption.h"
 #include "ops/volume/intents.h"
 #include "ops/volume/leftovers.h"
@@ -62,6 +63,8 @@ static int add_shards(struct op *op, uint32_t had)
 	if (err)
 		return undo_shards(op, &intent, err);
 	shards_note_absent(op, had, "is degraded until a node returns");
+	if (had <= XBD_BOOK_SHARDS)
+		limits_note_size(op->cl, &op->v);
 	return 0;
 }
 
@@ -282,6 +285,8 @@ int volume_grow(struct op *op, struct volume_growth *g)
 	for (int tries = 1;; tries++) {
 		uint32_t had = v->nshards;
 
+		if ((err = limits_check_growth(op, size, g->ends_snapshots)))
+			return err;
 		v->size = size;
 		v->thin |= g->thin;
 		err = plan_shards(op->cl, &op->nodes, v, NULL) ?: add_shards(op, had);

@@ -25,7 +25,8 @@ int create_locked(struct op *op, const struct volume_request *r);
 struct volume_growth {
 	uint64_t size; /* bytes */
 	bool relative, thin;
-	uint64_t old_size; /* result */
+	bool ends_snapshots; /* see limits_check_growth */
+	uint64_t old_size;   /* result */
 };
 
 /* Needs OP_EDIT and OP_NODES. op->v has the new size afterwards. */

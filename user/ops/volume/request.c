@@ -7,7 +7,7 @@
 #include "control/meta/move.h"
 #include "sys/io/clock.h"
 #include "engine/placement/placement.h"
-#include "proto/book.h"
+#include "ops/snapshot_limits.h"
 
 static int set_min_copies(struct cluster *cl, const struct volume_request *r, struct meta_volume *v,
 			  bool in_sync)
@@ -83,10 +83,8 @@ int request_describe(struct cluster *cl, const struct volume_request *r,
 	if (GUARD(CLONE_NOT_SMALLER, size < least))
 		return cluster_fail(cl, -EDOM, "--size: must be at least that of the snapshot, %s",
 				    SIZE_TEXT(like->size));
-	if (r->for_stream && v->size > (uint64_t)XBD_BOOK_SHARDS * v->shard_blocks * XBD_BLOCK_SIZE)
-		return cluster_fail(cl, -EFBIG,
-				    "--shard-size: a volume with snapshots has at most %u shards",
-				    XBD_BOOK_SHARDS);
+	if ((r->for_stream || parent) && limits_check_new(cl, v))
+		return -EFBIG;
 	/* These depend on each other: all are inherited, or none. */
 	if (!parent || r->replicas || r->mode || r->witness || r->min_copies)
 		return set_mode(cl, r, v);

@@ -6,12 +6,14 @@
 #define DEPTH_MAX	3u
 #define BOOK_BLOCKS	3u /* of a deleted parent: its head, one snapshot and the pins */
 #define DELETE_LIMIT_NS (8 * NS_S)
+#define RAISE_LIMIT_NS	(180 * NS_S)
 #define ON_THREE	"--replicas 3 --nodes node1,node2,node3"
 
 struct family {
 	struct model_volume *v[DEPTH_MAX + 1]; /* the template, then each a clone of the last */
 	struct model_volume *leaf, *cousin;    /* the latter is a clone of a later snapshot */
 	unsigned n;
+	bool may_be_weak; /* a clone may have more replicas than its bases */
 };
 
 static struct command *must_run(struct model_volume *v, unsigned licence, const char *line)
@@ -88,10 +90,15 @@ static void delete_volume(struct model_volume *v)
 static void build_family(struct family *f, const char *options)
 {
 	struct model_snapshot *origin = NULL;
+	unsigned replicas = 3;
 
 	for (unsigned n = 2 + random_below(DEPTH_MAX); f->n < n;) {
+		if (f->may_be_weak)
+			replicas = chance(60) ? 3 : 1;
+		else if (chance(30))
+			replicas = 1;
 		f->leaf = f->v[f->n++] =
-			add_volume(origin, options ?: format("--replicas %u", chance(50) ? 1 : 3));
+			add_volume(origin, options ?: format("--replicas %u", replicas));
 		if (!origin)
 			use_volume(f->leaf, true, "");
 		origin = take_snapshot(f->leaf, "first");
@@ -189,6 +196,46 @@ static void check_health(const struct family *f)
 	expect_word(format("snapshot list %s", name), "snapshots", "first", "state", states[worst]);
 	expect_word(format("snapshot verify %s%s", name, chance(50) ? "@first" : ""), "snapshots",
 		    "first", "result", states[worst]);
+	faults_end();
+}
+
+static unsigned query_copies(const struct model_volume *v)
+{
+	const json_t *info = command_json(command_run(format("volume info %s", v->name)));
+
+	return (unsigned)json_integer_value(json_object_get(info, "copies"));
+}
+
+static void expect_fewest_replicas(const struct family *f)
+{
+	unsigned fewest = NODES_MAX, reported = query_copies(f->leaf);
+
+	for (unsigned i = 0; i < f->n; i++) {
+		const struct volume_record r = record_of(f->v[i]);
+
+		fewest = (unsigned)min_u64(fewest, stores_count_replicas(&r));
+	}
+	if (reported != fewest)
+		violation("wrong-health", "%s reports %u replicas, and its chain has %u",
+			  f->leaf->name, reported, fewest);
+}
+
+/* Managers need no operator for the live data. Afterwards the leaf can do without any one node. */
+static void check_redundancy(const struct family *f)
+{
+	const unsigned wanted = record_of(f->leaf).replicas;
+
+	if (!sim.managers) {
+		expect_fewest_replicas(f);
+		operator_recover();
+	}
+	for (uint64_t begin = world.now; query_copies(f->leaf) < wanted; task_sleep(5 * NS_S))
+		if (world.now > begin + RAISE_LIMIT_NS)
+			violation("not-healed", "a base of %s lacks replicas", f->leaf->name);
+	if (wanted == 1)
+		return;
+	stop_node(random_below(sim.nodes));
+	use_volume(f->leaf, false, "");
 	faults_end();
 }
 
@@ -291,6 +338,10 @@ void family_run(void)
 		check_unreachable_parent();
 	} else if (sim.nodes > 3 && chance(15)) {
 		lose_pin();
+	} else if (chance(30)) {
+		f.may_be_weak = true;
+		build_family(&f, NULL);
+		check_redundancy(&f);
 	} else if (chance(60)) {
 		build_family(&f, NULL);
 		check_space(&f);

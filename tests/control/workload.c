@@ -209,7 +209,8 @@ static struct command *do_clone(void)
 		return NULL;
 	v = model_add_volume(pick_name(), s);
 	return start(v, MAY_CREATE, confirm_volume,
-		     format("volume clone %s %s", model_snapshot_name(s), v->name));
+		     format("volume clone %s %s%s", model_snapshot_name(s), v->name,
+			    maybe(20, " --replicas 3")));
 }
 
 static struct command *do_flatten(void)

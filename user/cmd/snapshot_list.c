@@ -116,14 +116,13 @@ static void list_snapshot(struct listing *l, const struct base_link *link)
 {
 	const struct xbd_book_snapshot *s = &link->record;
 	const struct meta_volume *v = link->v;
-	struct snapshot_health h = link->health;
+	const struct snapshot_health h = bases_summarize(link);
 	bool is_hidden = s->flags & XBD_SNAPSHOT_HIDDEN;
 	time_t created = (time_t)(s->time_ns / NS_S);
 	char text[32] = "", reasons[FORMAT_MAX] = "";
 	json_t *holds = list_holds(l, link, reasons);
 	struct tm tm;
 
-	h.state = bases_judge(link);
 	if (localtime_r(&created, &tm))
 		(void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &tm);
 	OUT_ROW(l->table, FORMAT("%s@%s", v->name, s->name), text, SIZE_CELL(s->size),

@@ -122,7 +122,7 @@ static enum snapshot_state judge_bases(const struct volume_list *all, const stru
 {
 	for (size_t i = 0; i < all->bases->n; i++)
 		if (all->bases->at[i]->v == v)
-			return bases_judge(all->bases->at[i]);
+			return bases_summarize(all->bases->at[i]).state;
 	return SNAPSHOT_UNAVAILABLE;
 }
 

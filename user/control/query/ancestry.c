@@ -2,6 +2,7 @@
 #include "control/query/ancestry.h"
 
 #include "base/guard.h"
+#include "base/minmax.h"
 #include "control/query/lost.h"
 
 /* The bases come second: one that the head has named is freed only when nothing needs it. */
@@ -94,6 +95,38 @@ const struct meta_volume *ancestry_find(const struct meta_volume *all, size_t n,
 		if (uuid_equal(&all[i].uuid, uuid))
 			return &all[i];
 	return NULL;
+}
+
+unsigned ancestry_count_replicas(const struct meta_volume *v)
+{
+	unsigned fewest = v->replicas;
+
+	for (uint32_t i = 0; i < v->nshards; i++) {
+		unsigned members = 0;
+
+		META_MEMBERS (&v->shards[i], k)
+			members += !(v->shards[i].joining >> k & 1);
+		fewest = (unsigned)min_u64(fewest, members);
+	}
+	return fewest;
+}
+
+const struct meta_volume *ancestry_find_weakest(const struct meta_volume *all, size_t n,
+						const struct meta_volume *v)
+{
+	const struct meta_volume *weakest = NULL;
+	unsigned fewest = v->replicas;
+
+	for (size_t depth = 0; depth < n && meta_is_clone(v); depth++) {
+		v = ancestry_find(all, n, &v->origin.volume);
+		if (!v)
+			break;
+		if (ancestry_count_replicas(v) < fewest) {
+			fewest = ancestry_count_replicas(v);
+			weakest = v;
+		}
+	}
+	return weakest;
 }
 
 size_t ancestry_sort_first(struct meta_volume *all, size_t n, const struct xbd_uuid *uuid)

@@ -45,6 +45,14 @@ bool ancestry_may_lack_pins(struct cluster *cl, const struct nodes *nodes,
 			    const struct meta_volume *v);
 /* Moves a volume and then its ancestors to the front of the list. Returns how many it has moved. */
 size_t ancestry_sort_first(struct meta_volume *all, size_t n, const struct xbd_uuid *uuid);
+/* The replicas that all of its shards have in the metadata, and that are to stay. */
+unsigned ancestry_count_replicas(const struct meta_volume *v);
+/*
+ * The ancestor with the fewest, if that is fewer than v should have; else NULL. Only the books tell
+ * whether v reads from it.
+ */
+const struct meta_volume *ancestry_find_weakest(const struct meta_volume *all, size_t n,
+						const struct meta_volume *v);
 /* NULL = none. */
 const struct meta_volume *ancestry_find(const struct meta_volume *all, size_t n,
 					const struct xbd_uuid *uuid);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "control/query/bases.h"
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "control/query/ancestry.h"
 
@@ -53,6 +54,16 @@ struct base_link *bases_add(struct bases *b, const struct meta_volume *v,
 	return l;
 }
 
+struct base_link *bases_add_origin(struct bases *b, const struct meta_volume *v)
+{
+	struct base_link *l = append_link(b, v, &v->uuid, XBD_BOOK_BASES);
+
+	XBD_ASSERT(meta_is_clone(v));
+	if (l)
+		l->record.base = XBD_BOOK_BASES;
+	return l;
+}
+
 /* Of a record that ends with one version for each shard, from byte `offset` on. */
 static unsigned count_parts(const struct meta_volume *v, size_t offset)
 {
@@ -64,7 +75,7 @@ static unsigned count_parts(const struct meta_volume *v, size_t offset)
 static unsigned plan_record(const struct base_link *l, uint32_t *block)
 {
 	*block = l->block;
-	if (!l->v || !l->v->has_book || l->record.magic)
+	if (!l->v || !l->v->has_book || l->record.magic || l->record.base)
 		return 0;
 	if (l->block == XBD_BOOK_HEAD)
 		return 1;
@@ -332,6 +343,35 @@ enum snapshot_state bases_judge(const struct base_link *l)
 
 	XBD_ASSERT(l);
 	return (worst && is_worse(&worst->health, &l->health) ? worst : l)->health.state;
+}
+
+const struct base_link *bases_find_weakest(const struct base_link *l)
+{
+	const struct base_link *weakest = NULL;
+	unsigned fewest = l->v->replicas;
+
+	for (const struct base_link *base = l->base; base && base->v; base = base->base)
+		if (!uuid_equal(&base->volume, &l->volume) &&
+		    ancestry_count_replicas(base->v) < fewest) {
+			fewest = ancestry_count_replicas(base->v);
+			weakest = base;
+		}
+	return weakest;
+}
+
+struct snapshot_health bases_summarize(const struct base_link *l)
+{
+	struct snapshot_health h = l->health;
+
+	h.state = bases_judge(l);
+	if (!l->record.magic)
+		h.replicas = l->v->replicas;
+	for (const struct base_link *base = l->base; base; base = base->base)
+		if (GUARD(BASE_REPLICAS_COUNT, base->health.replicas < h.replicas))
+			h.replicas = base->health.replicas;
+	if (h.state == SNAPSHOT_COMPLETE && h.replicas < l->v->replicas)
+		h.state = SNAPSHOT_DEGRADED;
+	return h;
 }
 
 void bases_free(struct bases *b)

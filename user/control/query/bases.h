@@ -15,7 +15,7 @@ struct base_link {
 	const struct meta_volume *v; /* NULL = the metadata lacks it */
 	struct xbd_uuid volume;
 	char name[2 * XBD_NAME_MAX + 2]; /* VOLUME@NAME */
-	uint32_t block;			 /* in the book: the head, or the snapshot's record */
+	uint32_t block;			 /* in the book: the head, a snapshot, or the first base */
 	struct xbd_book_snapshot record; /* magic 0: only `id` and `base` are known */
 	struct snapshot_health health;	 /* without its bases */
 	struct base_link *base;
@@ -43,6 +43,8 @@ struct bases {
 /* Starts a chain at the live volume, or at a snapshot from its book. NULL: bases_resolve fails. */
 struct base_link *bases_add(struct bases *b, const struct meta_volume *v,
 			    const struct book_block *snapshot);
+/* Starts one at a clone's base on its parent, which stays as long as anything reads from it. */
+struct base_link *bases_add_origin(struct bases *b, const struct meta_volume *v);
 /* Follows the chains, once. `all`: the volumes of the metadata. Fails only for lack of memory. */
 int bases_resolve(struct bases *b, const struct meta_volume *all, size_t n);
 /*
@@ -57,6 +59,10 @@ int bases_find_all_lost(struct bases *b);
 const struct base_link *bases_find_worst(const struct base_link *l);
 /* The worst state of l and its bases. */
 enum snapshot_state bases_judge(const struct base_link *l);
+/* The base on the volume with the fewest replicas, if l should have more; else NULL. */
+const struct base_link *bases_find_weakest(const struct base_link *l);
+/* As bases_judge, with the fewest replicas along the chain. Too few of them count as degraded. */
+struct snapshot_health bases_summarize(const struct base_link *l);
 void bases_free(struct bases *b);
 
 #endif

@@ -127,6 +127,10 @@
 	X(BASE_DEGRADED, DEGRADED, "volume",                                                       \
 	  "it reads from snapshot {other}, which is not intact on all of its replicas",            \
 	  "fix the problems listed for that volume and its nodes")                                 \
+	X(BASE_FEWER_REPLICAS, DEGRADED, "volume",                                                 \
+	  "it should have {m} replicas, but reads from snapshot {other}, which has only {n}",      \
+	  "the manager corrects this if the stores have room; \"xbd volume flatten {reason}\" "    \
+	  "does so now, or reports why it cannot")                                                 \
 	X(BASE_DAMAGED, DEGRADED, "volume",                                                        \
 	  "it reads from snapshot {other}, which has damaged blocks on all replicas that respond", \
 	  "\"xbd snapshot verify {reason}\" locates the damage")                                   \
@@ -220,6 +224,10 @@
 	X(SNAPSHOTS_INCOMPLETE, DEGRADED, "volume",                                                \
 	  "node {node} has missed changes to its snapshots (replicas: {n})",                       \
 	  "the volume's owner or the manager resyncs it; without either, run \"xbd rebalance\"")   \
+	X(SNAPSHOTS_FEWER_REPLICAS, DEGRADED, "volume",                                            \
+	  "it has {m} replicas, but its snapshots from before it was flattened read from "         \
+	  "snapshot {other}, which has only {n}",                                                  \
+	  "delete those snapshots, or run \"xbd volume set {reason} --replicas {m}\"")             \
 	X(SNAPSHOTS_ENDED, DEGRADED, "volume",                                                     \
 	  "it can get no more snapshots and cannot be rolled back, because it has grown to {n} "   \
 	  "shards and snapshots allow {m}",                                                        \

@@ -359,6 +359,17 @@ void survey_check_nodes(struct survey *s, const struct meta_volume *v, bool all)
 	}
 }
 
+static void count_degraded(struct survey *s)
+{
+	unsigned degraded = 0;
+
+	FOR_EACH (v, s->volumes)
+		degraded += v->complete < v->replicas && v->state != VOLUME_UNKNOWN;
+	findings_about(&s->notes, "cluster", "volumes", HEALTH_GOOD);
+	if (degraded)
+		FINDINGS_ADD(&s->notes, VOLUMES_DEGRADED, .n = NUMBER(degraded));
+}
+
 void survey_cluster(struct survey *s)
 {
 	struct balance b = {0};
@@ -391,6 +402,7 @@ void survey_cluster(struct survey *s)
 		survey_check_nodes(s, w.volumes, true);
 	if (!err) /* after the nodes: those of a clone are not the cause */
 		survey_bases(s, w.copies, w.nvolumes);
+	count_degraded(s);
 	check_notices(s, w.claims, NULL);
 	for (size_t i = first; i < s->findings.n; i++)
 		s->findings.at[i].is_cluster_wide = strcmp(s->findings.at[i].kind, "host");

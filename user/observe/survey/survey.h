@@ -53,7 +53,7 @@ void survey_cluster(struct survey *s);
 void survey_mirrors(struct survey *s, const struct meta_volume *v, const struct copies *c,
 		    size_t n);
 void survey_books(struct survey *s, const struct copies *c, size_t count);
-/* Lowers the health of s->volumes, which c begins with. c is from one copies_ask_all(). */
+/* Lowers health and `complete` of s->volumes, which c begins with, from one copies_ask_all(). */
 void survey_bases(struct survey *s, const struct copies *c, size_t n);
 /* Of a hidden volume, which is the subject of s->findings. */
 void survey_deleted(struct survey *s, const struct copies *c, const struct volume_view *view,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A volume is only as healthy as the snapshots that it reads from. */
+#include "base/minmax.h"
 #include "control/query/ancestry.h"
 #include "control/query/bases.h"
 #include "control/query/lost.h"
@@ -24,6 +25,8 @@ static bool is_suspect(const struct copies *all, size_t n, const struct copies *
 		if (!v || !is_sound(&all[v - all->v]))
 			return true;
 	}
+	if (ancestry_find_weakest(all->v, n, c->v))
+		return true;
 	return c->lost_snapshots || c->lost_records; /* one may be the base of a rollback */
 }
 
@@ -64,6 +67,40 @@ static void report_base(struct survey *s, struct volume_view *view, const struct
 		     &(struct finding_args){.other = base->name, .reason = view->name});
 }
 
+/* l: a live volume or an origin. False = its bases have enough replicas. */
+static bool report_weak_base(struct survey *s, struct volume_view *view, const struct base_link *l)
+{
+	const struct base_link *base = bases_find_weakest(l);
+	const unsigned replicas = base ? ancestry_count_replicas(base->v) : 0;
+	const bool is_live = l->block == XBD_BOOK_HEAD;
+	const enum health health = is_live && replicas == 1 ? HEALTH_AT_RISK : HEALTH_DEGRADED;
+
+	if (!base)
+		return false;
+	view->health = health_worse(view->health, health);
+	findings_about(&s->findings, "volume", view->name, health);
+	findings_add(&s->findings,
+		     is_live ? FINDING_BASE_FEWER_REPLICAS : FINDING_SNAPSHOTS_FEWER_REPLICAS,
+		     &(struct finding_args){.other = base->name,
+					    .reason = is_live ? view->name : base->v->name,
+					    .n = NUMBER(replicas),
+					    .m = NUMBER(view->replicas)});
+	return true;
+}
+
+/* origin: NULL = no ancestor has fewer replicas. */
+static void check_chains(struct survey *s, struct volume_view *view, const struct base_link *live,
+			 const struct base_link *origin)
+{
+	const struct base_link *worst = bases_find_worst(live);
+
+	view->complete = (unsigned)min_u64(view->complete, bases_summarize(live).replicas);
+	if (worst)
+		report_base(s, view, worst);
+	if (!report_weak_base(s, view, live) && origin)
+		(void)report_weak_base(s, view, origin);
+}
+
 void survey_bases(struct survey *s, const struct copies *c, size_t n)
 {
 	AUTO(bases) bases = {s->cl, &s->nodes};
@@ -72,8 +109,11 @@ void survey_bases(struct survey *s, const struct copies *c, size_t n)
 	FOR_EACH (v, s->volumes)
 		v->health = health_worse(v->health, survey_damage(s, c, n, &c[v - s->volumes.at]));
 	for (size_t i = 0; i < s->volumes.n; i++)
-		if (!meta_is_hidden(c[i].v) && is_suspect(c, n, &c[i]))
+		if (!meta_is_hidden(c[i].v) && is_suspect(c, n, &c[i])) {
 			(void)bases_add(&bases, c[i].v, NULL);
+			if (ancestry_find_weakest(c->v, n, c[i].v))
+				(void)bases_add_origin(&bases, c[i].v);
+		}
 	suspects = bases.n;
 	s->findings.incomplete |= bases_resolve(&bases, c->v, n) != 0;
 	for (size_t i = suspects; i < bases.n; i++) {
@@ -86,12 +126,12 @@ void survey_bases(struct survey *s, const struct copies *c, size_t n)
 			base->health.state = SNAPSHOT_UNAVAILABLE;
 	}
 	for (size_t i = 0; i < suspects; i++) {
-		const struct base_link *worst;
+		struct base_link *live = bases.at[i];
+		const struct base_link *origin =
+			i + 1 < suspects && bases.at[i + 1]->v == live->v ? bases.at[++i] : NULL;
 
-		s->findings.incomplete |= bases_find_lost(&bases, bases.at[i], c, n) != 0;
-		worst = bases_find_worst(bases.at[i]);
-		if (worst)
-			report_base(s, &s->volumes.at[bases.at[i]->v - c->v], worst);
+		s->findings.incomplete |= bases_find_lost(&bases, live, c, n) != 0;
+		check_chains(s, &s->volumes.at[live->v - c->v], live, origin);
 	}
 }
 

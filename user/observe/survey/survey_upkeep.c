@@ -155,13 +155,7 @@ void survey_upkeep(struct survey *s, const struct cluster_view *w, const struct 
 {
 	uint64_t *promised = domains_count_promised(&w->nodes, w->volumes, w->nvolumes);
 	struct meta_cluster cluster = {0};
-	unsigned degraded = 0;
 
-	FOR_EACH (v, s->volumes)
-		degraded += v->complete < v->replicas && v->state != VOLUME_UNKNOWN;
-	findings_about(&s->notes, "cluster", "volumes", HEALTH_GOOD);
-	if (degraded)
-		FINDINGS_ADD(&s->notes, VOLUMES_DEGRADED, .n = NUMBER(degraded));
 	(void)meta_cluster_get(s->cl->meta, &cluster);
 	for (uint32_t i = 0; i < b->nsteps; i++)
 		check_step(&s->findings, w, &b->steps[i]);

@@ -193,6 +193,7 @@ static int act(struct manager *m, const struct cluster_view *w, const struct bal
 		jobs_watch_holder(&m->workers, w, &w->volumes[i]);
 	pending_settle(m->cl, NULL);
 	jobs_start_cleanup(&m->workers, w, m->returns);
+	jobs_start_weak_clones(&m->workers, w, m->returns);
 	jobs_start_comparisons(&m->workers, w, b, m->returns);
 	for (uint32_t i = 0; i < b->nsteps; i++)
 		if (find_due_job(m, w, &b->steps[i]))

@@ -4,5 +4,6 @@ ops_src += files(
     'manager.c',
     'mirror_watch.c',
     'nodes.c',
+    'weak_clones.c',
     'workers.c',
 )

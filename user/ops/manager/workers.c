@@ -20,6 +20,7 @@ static const struct {
 	[JOB_WATCH] = {"watch", 8, 1, 1},
 	[JOB_SCHEDULE] = {"schedule", 8, 20000, 20000, 0, 180000},
 	[JOB_CLONES] = {"cleanup of clones", 1, 1000, 60000, 300000, 3600000},
+	[JOB_REDUNDANCY] = {"redundancy of a clone", 4, 2000, 120000, 3600000},
 	[JOB_SWEEP] = {"cleanup of stores", 1, 5000, 300000, 300000, 600000},
 	[JOB_COMPARE] = {"comparison", 2, 10000, 3600000, 600000},
 	[JOB_MIRROR_ENDS] = {"end of mirrors", 1, 5000, 60000, 300000},
@@ -115,14 +116,14 @@ void workers_start(struct workers *all, struct job *j, child_fn *fn, const void 
 bool workers_reap(struct workers *all)
 {
 	const int64_t now_ms = clock_now_ms();
-	bool has_step_ended = false;
+	bool needs_plan = false;
 
 	for (struct job **at = &all->jobs, *j; (j = *at);) {
 		unsigned timeout_ms = kinds[j->kind].timeout_ms;
 
 		if (j->child.pid && !child_is_running(&j->child)) {
 			end_job(all, j, j->child.result);
-			has_step_ended |= is_step(j);
+			needs_plan |= is_step(j) || (j->kind == JOB_REDUNDANCY && !j->backoff_ms);
 		} else if (j->child.pid && timeout_ms && now_ms - j->started_ms > timeout_ms) {
 			cluster_note(all->cl, "a %s has not ended within %u s: restarting it",
 				     kinds[j->kind].name, timeout_ms / 1000);
@@ -136,7 +137,7 @@ bool workers_reap(struct workers *all)
 			free(j);
 		}
 	}
-	return has_step_ended;
+	return needs_plan;
 }
 
 void workers_stop(struct workers *all, bool with_schedules)

@@ -12,6 +12,7 @@ enum job_kind {
 	JOB_WATCH,
 	JOB_SCHEDULE,
 	JOB_CLONES,
+	JOB_REDUNDANCY,
 	JOB_SWEEP,
 	JOB_COMPARE,
 	JOB_MIRROR_ENDS,
@@ -46,7 +47,7 @@ void job_set_input(struct job *j, uint64_t input);
 bool workers_can_start(const struct workers *all, const struct job *j);
 /* As child_start. A failure counts as that of the job. */
 void workers_start(struct workers *all, struct job *j, child_fn *fn, const void *arg, size_t size);
-/* Notes the jobs that have ended, and kills those that hang. True: a step has ended. */
+/* Notes the jobs that have ended, and kills those that hang. True: steps may be due. */
 bool workers_reap(struct workers *all);
 /* Ends and forgets the jobs; what they have copied stays. */
 void workers_stop(struct workers *all, bool with_schedules);

@@ -3,6 +3,7 @@
 #include "base/guard.h"
 #include "control/query/look_up.h"
 #include "engine/core/record.h"
+#include "ops/volume/clone.h"
 #include "ops/volume/shards.h"
 #include "sys/io/clock.h"
 #include "ops/move/private.h"
@@ -400,5 +401,7 @@ int replicas_set_count(struct cluster *cl, const char *volume, uint32_t count, u
 	c.nodes = count_takers(&op.nodes);
 	err = err ?: plan_name_drained(cl, commit_edit_volume(&base, volume, set_count, &c));
 	*old = c.old;
+	if (!err && !cl->is_manager)
+		clone_note_redundancy(cl, &op.v.uuid);
 	return op_end(&op, err);
 }

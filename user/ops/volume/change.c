@@ -179,23 +179,33 @@ int volume_resize(struct cluster *cl, const char *name, struct volume_resize *r)
 }
 
 /* It may take hours, so it holds no lock: the owner orders it among the other changes. */
-int volume_flatten(struct cluster *cl, const char *name, bool zeroes_lost, bool *needs_parent)
+int volume_flatten_op(struct op *op, bool zeroes_lost, bool *needs_parent)
 {
 	struct ancestry before = {0}, after = {0};
+	struct cluster *cl = op->cl;
+	int err = ancestry_read(cl, &op->nodes, &op->v, &before);
+
+	XBD_ASSERT(!op->nlocks && op->owner.keeps_owner);
+	if (!err && before.has_base && !(before.flags & XBD_HEAD_FLATTENS))
+		err = space_check_flatten(op, &before.origin);
+	if (!err && before.has_base)
+		err = intent_request_review(cl, &op->v)
+			      ?: pins_flatten(&op->owner, &op->v, zeroes_lost);
+	if (!err && (before.has_base || meta_is_clone(&op->v)) &&
+	    (pins_review(&op->owner, &op->v, false) ||
+	     ancestry_read(cl, &op->nodes, &op->v, &after)))
+		cluster_note(cl, "the parent's snapshot is released later: %s", cl->why);
+	*needs_parent = after.origin.magic;
+	return err ?: before.has_base;
+}
+
+int volume_flatten(struct cluster *cl, const char *name, bool zeroes_lost, bool *needs_parent)
+{
 	struct op op;
 	int err = op_begin(&op, cl, name, OP_NODES | OP_KEEP_OWNER | OP_CURRENT);
 
-	err = err ?: ancestry_read(cl, &op.nodes, &op.v, &before);
-	if (!err && before.has_base && !(before.flags & XBD_HEAD_FLATTENS))
-		err = space_check_flatten(&op, &before.origin);
-	if (!err && before.has_base)
-		err = intent_request_review(cl, &op.v)
-			      ?: pins_flatten(&op.owner, &op.v, zeroes_lost);
-	if (!err && (before.has_base || meta_is_clone(&op.v)) &&
-	    (pins_review(&op.owner, &op.v, false) || ancestry_read(cl, &op.nodes, &op.v, &after)))
-		cluster_note(cl, "the parent's snapshot is released later: %s", cl->why);
-	*needs_parent = after.origin.magic;
-	return op_end(&op, err ?: before.has_base);
+	*needs_parent = false;
+	return op_end(&op, err ?: volume_flatten_op(&op, zeroes_lost, needs_parent));
 }
 
 int volume_discard_lost(struct cluster *cl, const char *name)

@@ -27,6 +27,8 @@ int volume_resize(struct cluster *cl, const char *name, struct volume_resize *r)
 int volume_discard_lost(struct cluster *cl, const char *name);
 /* *needs_parent: its earlier snapshots still do. 1 = done, 0 = there was nothing to flatten. */
 int volume_flatten(struct cluster *cl, const char *name, bool zeroes_lost, bool *needs_parent);
+/* The same for op->v, with OP_NODES and OP_KEEP_OWNER, and without locks. */
+int volume_flatten_op(struct op *op, bool zeroes_lost, bool *needs_parent);
 int volume_roll_back(struct cluster *cl, const char *name, const char *snapshot);
 
 /* A field with all bits set stays unchanged. *limits gets the result. */

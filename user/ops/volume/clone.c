@@ -116,9 +116,32 @@ static int clone_once(struct op *op, const struct view_plan *source, const struc
 	return cluster_restore_failure(op->cl, &first);
 }
 
+void clone_note_redundancy(struct cluster *cl, const struct xbd_uuid *volume)
+{
+	AUTO(meta_volumes) all = {0};
+	const struct meta_volume *v =
+		cluster_list_volumes(cl, &all) ? NULL : ancestry_find(all.at, all.n, volume);
+	const struct meta_volume *base = v ? ancestry_find_weakest(all.at, all.n, v) : NULL;
+	unsigned clones = 0;
+
+	if (base)
+		cluster_note(cl,
+			     "volume %s depends on volume %s, which has only %u replica%s: see "
+			     "\"Redundancy of clones\" in xbd(7)",
+			     v->name, base->name, ancestry_count_replicas(base),
+			     PLURAL(ancestry_count_replicas(base)));
+	FOR_EACH (clone, all)
+		clones += v && !meta_is_hidden(clone) && v->replicas < clone->replicas &&
+			  ancestry_find_weakest(all.at, all.n, clone) == v;
+	if (clones)
+		cluster_note(cl,
+			     "%u clone%s of volume %s %s more replicas, and the manager flattens "
+			     "such clones: see \"Redundancy of clones\" in xbd(7)",
+			     clones, PLURAL(clones), v->name, PLURAL_OF(clones, "has", "have"));
+}
+
 static int make_clone(struct op *op, const struct view_plan *source, const struct volume_request *r)
 {
-	const struct meta_volume *parent = &source->v;
 	json_auto_t *base = NULL;
 	int err = check_name(op, r->name) ?: describe_base(&op->owner, source, &base);
 
@@ -134,11 +157,8 @@ static int make_clone(struct op *op, const struct view_plan *source, const struc
 			     "volume %s gets its own copy of the data in the background, because "
 			     "the snapshot depends on %u others",
 			     r->name, source->config.nsnapshots - 1);
-	if (!err && parent->replicas < op->v.replicas)
-		cluster_note(op->cl,
-			     "until it is flattened, volume %s depends on volume %s, which has "
-			     "only %u replica%s",
-			     r->name, parent->name, parent->replicas, PLURAL(parent->replicas));
+	if (!err)
+		clone_note_redundancy(op->cl, &op->v.uuid);
 	return err;
 }
 

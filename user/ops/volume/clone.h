@@ -11,6 +11,8 @@
 /* *out gets the record without its shards. */
 int volume_clone(struct cluster *cl, const char *parent, const char *snapshot,
 		 const struct volume_request *r, struct meta_volume *out);
+/* Notes that the volume has more replicas than a base, or fewer than its clones. */
+void clone_note_redundancy(struct cluster *cl, const struct xbd_uuid *volume);
 /* Makes a mirror's unwritten copy a clone. It gets no keys. -XBD_ENOTFOUND: no such snapshot. */
 int volume_link(struct cluster *cl, const char *volume, const char *parent,
 		const struct xbd_uuid *snapshot);

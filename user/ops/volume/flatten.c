@@ -3,6 +3,7 @@
 #include "base/guard.h"
 #include "base/json_text.h"
 #include "control/query/daemons.h"
+#include "control/query/take_over.h"
 #include "sys/io/clock.h"
 #include "ops/volume/pins.h"
 
@@ -99,6 +100,50 @@ static int await_change(struct owner *r, const struct meta_volume *v, const char
 		}
 	}
 	owner_release(r);
+	return err;
+}
+
+/* A store that has just started does not know how the last opening has ended. */
+static bool lacks_close(const struct copies *c)
+{
+	bool was_heard = false, is_closed = false;
+
+	for (const struct copy *one = c->of[0]; one < c->of[0] + XBD_SLOTS; one++)
+		if (one->held && one->promised == copies_epoch(c, 0)) {
+			was_heard |= !one->unheard;
+			is_closed |= one->closed;
+		}
+	return was_heard && !is_closed;
+}
+
+static int check_closed(struct owner *r, const struct meta_volume *v)
+{
+	struct meta_intent silent;
+	AUTO(copies) c = {0};
+	int err = copies_ask(&c, r->cl, r->nodes, v)
+			  ?: cluster_get_intent(r->cl, INTENT_SILENT, &v->uuid, &silent);
+
+	if (err)
+		return err;
+	if (GUARD(FLATTEN_AWAITS_OWNER,
+		  lacks_close(&c) && !take_over_is_idle(r->cl, r->nodes, v, UINT32_MAX)) ||
+	    GUARD(FLATTEN_AWAITS_SILENT,
+		  silent.version && take_over_is_idle(r->cl, r->nodes, v, silent.silent.epoch)))
+		return cluster_fail(r->cl, -EHOSTDOWN,
+				    "the last owner of volume %s has not closed it, and flattening "
+				    "would fence its clients: export the volume again",
+				    v->name);
+	return 0;
+}
+
+int pins_check_no_client_waits(struct owner *r, const struct meta_volume *v)
+{
+	struct daemon_status *status = NULL;
+	int err = owner_find(r, v, &status);
+
+	if (!err && !status)
+		err = owner_await_free(r, v) ?: check_closed(r, v);
+	status_free(status);
 	return err;
 }
 

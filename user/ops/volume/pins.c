@@ -221,14 +221,17 @@ static int choose_step(struct review *w, const struct meta_volume *v, struct anc
 	return err;
 }
 
-/* A volume that is in use finishes the copy by itself. */
-static int await_copy(struct owner *r, const struct meta_volume *v, struct ancestry *a)
+/* A volume that is in use finishes the copy by itself. The manager starts that of a weak clone. */
+static int await_copy(struct review *w, const struct meta_volume *v, struct ancestry *a)
 {
+	struct owner *r = w->r;
 	bool keeps_owner = r->keeps_owner;
-	int err;
+	int err = 0;
 
 	r->keeps_owner = true;
-	err = pins_await_copy(r, v);
+	if (a->flags & XBD_HEAD_FLATTENS && ancestry_find_weakest(w->all.at, w->all.n, v))
+		err = GUARD(REVIEW_AWAITS_OWNER, pins_check_no_client_waits(r, v));
+	err = err ?: pins_await_copy(r, v);
 	r->keeps_owner = keeps_owner;
 	if (err == -EBUSY || err == -ERR_LOCKED)
 		return 0;
@@ -252,7 +255,7 @@ static int take_step(struct review *w, const struct meta_volume *v, struct ances
 	if (step == REVIEW_REMOVE)
 		return remove_volume(w, v);
 	if (step == REVIEW_AWAIT_COPY)
-		return await_copy(r, v, a);
+		return await_copy(w, v, a);
 	err = step == REVIEW_TRIM ? trim_hidden(r, v) : 0;
 	return err || !meta_is_hidden(v) ? err : ancestry_read(r->cl, r->nodes, v, a);
 }

@@ -30,6 +30,11 @@ int pins_restore(struct owner *r, const struct meta_volume *v);
 
 /* Has the owner free the data of a hidden volume that no pin needs, and waits for the end. */
 int pins_free_unpinned(struct owner *r, const struct meta_volume *v);
+/*
+ * Before flattening that no user has asked for. Without the last owner it counts as writing, after
+ * which that owner's clients could not continue: -EHOSTDOWN.
+ */
+int pins_check_no_client_waits(struct owner *r, const struct meta_volume *v);
 /* Has the owner flatten the volume, and waits for the end. */
 int pins_flatten(struct owner *r, const struct meta_volume *v, bool zeroes_lost);
 /* Only waits for flattening that has started, as after a rollback. */

@@ -230,10 +230,13 @@ static int create_unused(void *state, const struct frontend_args *args)
 	return 0;
 }
 
-#define FRONTEND(create)                                                                           \
+#define FRONTEND(how)                                                                              \
 	{                                                                                          \
-		sizeof(struct client), create, listen_for_client, accept_client, run, has_work,    \
-			drain, destroy, count_clients, get_stats, add_nothing, add_nothing         \
+		.state_bytes = sizeof(struct client), .create = (how),                             \
+		.listen = listen_for_client, .accept = accept_client, .run = run,                  \
+		.has_work = has_work, .drain = drain, .destroy = destroy,                          \
+		.count_clients = count_clients, .get_stats = get_stats, .add_status = add_nothing, \
+		.add_stats = add_nothing                                                           \
 	}
 
 REPLACE_DATA(nbd_frontend) = FRONTEND(create);

@@ -99,15 +99,15 @@ static void add_nothing(void *state, json_t *reply)
 {
 }
 
-REPLACE_DATA(vhost_frontend) = {sizeof(struct port *),
-				create,
-				listen_for_client,
-				accept_client,
-				run,
-				has_work,
-				drain,
-				destroy,
-				count_clients,
-				get_stats,
-				add_nothing,
-				add_nothing};
+REPLACE_DATA(vhost_frontend) = {.state_bytes = sizeof(struct port *),
+				.create = create,
+				.listen = listen_for_client,
+				.accept = accept_client,
+				.run = run,
+				.has_work = has_work,
+				.drain = drain,
+				.destroy = destroy,
+				.count_clients = count_clients,
+				.get_stats = get_stats,
+				.add_status = add_nothing,
+				.add_stats = add_nothing};

@@ -30,8 +30,9 @@
  *  2. A journal block is written once. It counts as written or durable only when all blocks before
  *     it do. A power cut may leave valid blocks behind a gap: they belong to the torn tail.
  *  3. `durable` in a journal block: every record in blocks up to it is durable, and its data too.
- *     Later records, the tail, count only if their data verifies. They may have been acknowledged
- *     all the same, so the journal has parity to repair them: of the sectors of each journal
+ *     Later records, the tail, count only if their data verifies (recovery/tail.c), and never by
+ *     its CRC alone: the slot's former content may have the same one. They may have been
+ *     acknowledged, so the journal has parity to repair them: of the sectors of each journal
  *     block, and for each block of data a guard, which is the parity of its pieces. One damaged
  *     sector of a journal block, or one damaged piece (64..512 bytes) of a data block, is repaired.
  *  4. Each journal block repeats the records of the previous one (struct fmt_echo). A block that
@@ -329,11 +330,13 @@ struct fmt_guard {
 #define FMT_GUARD_MAX FMT_SECTOR
 
 /*
- * Repeats the previous journal block, without its guards. Older versions ignore it.
+ * Repeats the previous journal block, without its parity. Older versions ignore it.
  *
  * If there is room, `buckets` 16-bit numbers follow the records: the low bits of the last LSN with
  * a record of each bucket, up to the end of the same disk write. Bucket 0 stands for the creation
  * of any shard; see fmt_bucket_of() for the others.
+ *
+ * A 32-bit fmt_echo_sum() of each guard follows. Versions up to 0.1.4 leave zeroes there.
  */
 struct fmt_echo {
 	uint64_t chain;	    /*  0 as in the previous block */
@@ -344,6 +347,11 @@ struct fmt_echo {
 	uint8_t body[];	    /* 16 */
 };
 #define FMT_BUCKETS 252u
+
+static inline uint32_t fmt_echo_sum(uint64_t guard_sum)
+{
+	return (uint32_t)guard_sum ?: 1;
+}
 
 static inline uint32_t fmt_bucket_of(uint32_t shard_page)
 {
@@ -359,8 +367,9 @@ enum fmt_record_type {
 	REC_DROP,      /* extents given back, state replaced */
 	REC_CUT,       /* changes cuts: `block` is an enum fmt_cut_change */
 	REC_KEEP,      /* like REPAIR, for the view of the cut that follows in `more` */
-	REC_VOID, /* torn data: the blocks in mask `slot` of the record at byte `block` of block
-		     `ver` */
+	/* Torn data: the blocks in mask `slot` of the record at byte `block` of block `ver`. Those
+	 * in mask crc[0] become placeholders; versions up to 0.1.4 drop them too. */
+	REC_VOID,
 };
 
 /* A record: this, then more checksums (WRITE of count > 2) or struct xbd_state (STATE, DROP). */

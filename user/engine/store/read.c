@@ -84,10 +84,13 @@ static enum verdict verify_block(struct store *st, struct run *r, uint32_t i, ui
 	struct store_block *b = &op->blocks[r->first + i];
 	uint32_t block = op->block + r->first + i;
 	uint8_t *data = op->buf + (size_t)(r->first + i) * FMT_PAGE;
-	uint32_t crc = res ? 0 : crc32c_block(op->shard, block, b->ver, data);
 	struct entry e;
+	uint32_t crc;
 	bool known;
 
+	if (st->read_only)
+		parity_repair_read(st, slot, b->ver, data);
+	crc = res ? 0 : crc32c_block(op->shard, block, b->ver, data);
 	if (!res && crc == b->crc && !table_has_bad_regions(st)) { /* no mark to clear */
 		st->counters.blocks_read++;
 		return BLOCK_GOOD;
@@ -95,8 +98,6 @@ static enum verdict verify_block(struct store *st, struct run *r, uint32_t i, ui
 	known = table_find(st, r->txn->sh, block, &e);
 	if (!known && (res || crc != b->crc))
 		return BLOCK_UNKNOWN;
-	if (!res && crc != b->crc && parity_repair_read(st, r->txn->sh, block, data))
-		crc = crc32c_block(op->shard, block, b->ver, data);
 	if (!res && crc == b->crc) {
 		st->counters.blocks_read++;
 		if (known && e.slot == (slot | SLOT_BAD) && !has_moved(&e, b, slot))

@@ -68,6 +68,7 @@
 	X(J4_END, "damage that covers the end of the journal demotes all shards")                  \
 	X(J5_AHEAD, "a page that is ahead of the journal demotes all shards")                      \
 	X(J6_SUPER, "a journal that is ahead of the superblock demotes all shards")                \
+	X(J7_FOREIGN, "a journal block of another store counts as damage")                         \
 	X(V1_TABLE, "a table page counts only with its stamp")                                     \
 	X(V2_SHARD, "... and so does a shard page")                                                \
 	X(V3_MAP, "... and a page of the space map")                                               \
@@ -75,7 +76,20 @@
 	X(V5_LOOSE, "after a crash a table page may be newer than its stamp")                      \
 	X(V6_SUMMARY, "a summary counts only if the superblock has the sum of its checksums")      \
 	X(V7_DROPPED, "the table pages of a dropped shard lose their stamps")                      \
-	X(V8_READ, "the superblocks of an opening, and of a new format, are read back")
+	X(V8_READ, "the superblocks of an opening, and of a new format, are read back")            \
+	X(W1_SUM, "data of the tail counts only with the sum in its guard, not by its CRC")        \
+	X(W2_REBUILT, "... or in the echo, if its journal block was rebuilt")                      \
+	X(W3_ECHO_SUM, "the echo has these sums")                                                  \
+	X(W4_UNREAD, "unreadable data of the tail becomes a placeholder")                          \
+	X(W5_COMMITTED, "... and so does a torn write that a later commit point covers")           \
+	X(W6_CUT, "... or that a later change of the cuts has waited for")                         \
+	X(W7_VOID, "... also in the next recovery")                                                \
+	X(W8_OWN_PAGE,                                                                             \
+	  "parity does not turn a page of the store back into the slot's former data")             \
+	X(W9_REREAD, "an opening fails if it cannot write a correction")                           \
+	X(W10_READ_ONLY, "a read-only store applies corrections even if the CRC matches")          \
+	X(W11_RIVAL, "a slot that verifies for two entries belongs to neither")                    \
+	X(W12_FULL, "data whose correction full storage refuses counts as torn")
 
 enum store_rule {
 #define X(name, text) STORE_RULE_##name,

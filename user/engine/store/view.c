@@ -77,6 +77,8 @@ static void handle_read(struct disk_op *io)
 	for (uint32_t i = first; i < first + n; i++) {
 		const struct entry *e = &v->entry[i];
 
+		if (st->read_only)
+			parity_repair_read(st, e->slot & ~SLOT_BAD, e->ver, data_of(v, i));
 		if (!io->res &&
 		    crc32c_block(v->op->shard, v->op->block + i, e->ver, data_of(v, i)) == e->crc) {
 			give_block(v, i, 0);

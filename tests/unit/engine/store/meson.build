@@ -13,7 +13,7 @@ fakedisk_src = files('fakedisk.c', 'fakedisk_cut.c', 'fakedisk_thin.c')
 lib_fakedisk = static_library('xbd_fakedisk', fakedisk_src, include_directories: inc)
 fakedisk = declare_dependency(link_with: lib_fakedisk, include_directories: include_directories('.'),
     dependencies: base)
-lib_rig = static_library('xbd_store_rig', 'rig.c', include_directories: inc)
+lib_rig = static_library('xbd_store_rig', 'contents.c', 'rig.c', include_directories: inc)
 store_rig = declare_dependency(link_with: lib_rig, dependencies: [store, fakedisk])
 
 stores = {'all': executable('test_store', 'test_store.c', dependencies: [store_rig, dep_cmocka])}
@@ -54,7 +54,7 @@ foreach name, suite : {'all': slow_unit, 'book': full_unit, 'cache': full_unit, 
 endforeach
 
 # The store once more, with rules that can be switched off.
-lib_ablated = static_library('xbd_store_ablated', store_src, 'rig.c', dependencies: guard_switch,
+lib_ablated = static_library('xbd_store_ablated', store_src, 'contents.c', 'rig.c', dependencies: guard_switch,
     include_directories: inc)
 ablated = declare_dependency(link_with: lib_ablated, dependencies: [fakedisk, guard_switch, dep_cmocka])
 points = executable('test_store_points', 'test_store_points.c', 'trial_cut.c', 'audit.c', 'model.c',
@@ -75,7 +75,7 @@ copies = executable('test_store_copies', 'test_store_copies.c', 'audit.c', inclu
     dependencies: ablated)
 test('store copies', by_length, args: [copies, sanitized ? '100' : '40|1000'], suite: slow_unit, timeout: 600)
 foreach name, file : {'store space map': 'test_store_spacemap', 'store space map rules': 'test_store_spacemap_rules',
-        'store stale pages': 'test_store_stale'}
+        'store stale pages': 'test_store_stale', 'store torn writes': 'test_store_torn'}
     test(name, executable(file, file + '.c', 'audit.c', include_directories: inc, dependencies: ablated), suite: slow_unit)
 endforeach
 # Some need thousands of power cuts: too many for the sanitizers' pace.
@@ -97,7 +97,7 @@ drops = executable('test_store_drops', 'test_store_drops.c', dependencies: store
 test('store drops', by_length, args: [drops, sanitized ? '100' : '100|2000'], env: ['MALLOC_PERTURB_=0'],
     suite: slow_unit, timeout: 600)
 # Only the store gets the test's allocators.
-test('store memory', executable('test_store_memory', 'test_store_memory.c', 'rig.c', fakedisk_src,
+test('store memory', executable('test_store_memory', 'test_store_memory.c', 'contents.c', 'rig.c', fakedisk_src,
         c_args: ['-Dcalloc=__real_calloc', '-Daligned_alloc=__real_aligned_alloc'],
         link_args: '-Wl,--wrap=calloc,--wrap=aligned_alloc', dependencies: [store, dep_cmocka]),
     suite: 'unit')

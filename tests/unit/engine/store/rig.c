@@ -14,26 +14,6 @@ const struct rig_opts rig_small = {
 static uint8_t rig_buf[XBD_OP_BLOCKS * XBD_BLOCK_SIZE] __attribute__((aligned(4096)));
 static uint32_t rig_crc[XBD_OP_BLOCKS];
 
-void fill(uint8_t *buf, uint32_t shard, uint32_t block, uint64_t ver)
-{
-	uint64_t x = ver * 0x9e3779b97f4a7c15ull ^ (uint64_t)shard << 40 ^ block;
-	uint64_t *p = (uint64_t *)buf;
-
-	for (unsigned i = 0; i < XBD_BLOCK_SIZE / 8; i++)
-		p[i] = x += 0x2545f4914f6cdd1dull;
-}
-
-bool filled(const uint8_t *buf, uint32_t shard, uint32_t block, uint64_t ver)
-{
-	uint64_t x = ver * 0x9e3779b97f4a7c15ull ^ (uint64_t)shard << 40 ^ block;
-	const uint64_t *p = (const uint64_t *)buf;
-
-	for (unsigned i = 0; i < XBD_BLOCK_SIZE / 8; i++)
-		if (p[i] != (ver ? x += 0x2545f4914f6cdd1dull : 0))
-			return false;
-	return true;
-}
-
 struct rig_cache rig_cache;
 
 struct store *rig_new_store(struct fakedisk *fd)

@@ -7,6 +7,7 @@
 
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "contents.h"
 #include "fakedisk.h"
 #include "engine/store/store.h"
 
@@ -60,8 +61,5 @@ int rig_repair(struct rig *rig, uint32_t shard, uint32_t block, uint64_t expect,
 	       uint8_t flags, uint64_t *held);
 /* Reads one block, checks its content against its version; returns res. */
 int rig_read(struct rig *rig, uint32_t shard, uint32_t block, struct store_block *out);
-
-void fill(uint8_t *buf, uint32_t shard, uint32_t block, uint64_t ver);
-bool filled(const uint8_t *buf, uint32_t shard, uint32_t block, uint64_t ver);
 
 #endif

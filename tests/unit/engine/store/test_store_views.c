@@ -325,6 +325,7 @@ static void set_up(struct views *v)
 	rig_cache = (struct rig_cache){views_rand(v, 3) ? 2 + (uint32_t)views_rand(v, 12) : 1000,
 				       200, always_spacemap || v->seed % 5 >= 3};
 	v->page_items = views_rand(v, 3) ? 16 : FMT_CHAIN_ITEMS;
+	contents_set(contents_draw(v->seed));
 	rig_init(&v->rig, &opts);
 	v->rig.st->history.page_items = v->page_items;
 	for (uint32_t shard = 0; shard < VIEW_SHARDS; shard++) {

@@ -99,6 +99,9 @@ struct trial *trial_new_on(uint64_t seed, bool thin)
 	r->states = trial_rand(r, 4) ? 15 : 100;
 	r->drops = trial_rand(r, 4) ? 2 : 30;
 	trial_set_cache(r);
+	/* A refused write of zeroes verifies in a hole. A page that gets this slot later waits for
+	 * space (thin.h, rule 4), which the model does not allow. */
+	contents_set(thin && contents_draw(seed) == DATA_EQUAL ? DATA_STORE : contents_draw(seed));
 	o.disk.cheap_flush = seed % 7 < 4;
 	rig_init(&r->rig, &o);
 	set_up(r);
@@ -120,4 +123,5 @@ void trial_free(struct trial *r)
 	rig_free(&r->rig);
 	defrag_free(&r->defrag);
 	free(r);
+	contents_set(DATA_UNIQUE);
 }

@@ -6,7 +6,7 @@
  *
  * Bytes per 4 KiB write: 4096 alone, 164 in groups of 25 and more. The parity that repairs the tail
  * and the echo of the previous block (format.h, invariants 3 and 4) fit into the block that is
- * written anyway; in larger groups they take 104 bytes per write.
+ * written anyway; in larger groups they take 108 bytes per write.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -88,20 +88,29 @@ static struct fmt_journal *block_at(const struct journal *j, uint32_t i)
 	return (struct fmt_journal *)(j->filling->data + (size_t)i * FMT_PAGE);
 }
 
-void journal_set_previous(struct store *st, const struct fmt_journal *b)
+void journal_set_previous(struct store *st, const struct fmt_journal *b, uint32_t guards)
 {
-	struct fmt_journal *copy = (struct fmt_journal *)st->journal.buffers[JOURNAL_WRITES].data;
+	struct journal *j = &st->journal;
+	struct fmt_journal *copy = (struct fmt_journal *)j->buffers[JOURNAL_WRITES].data;
+	size_t len = b->used + guards * (sizeof(struct fmt_guard) + b->guard);
 
-	XBD_ASSERT(st->phase == PHASE_OPENING && st->journal.filling == st->journal.buffers);
-	memcpy(copy, b, offsetof(struct fmt_journal, body) + b->used);
-	st->journal.sealed = copy;
+	XBD_ASSERT(st->phase == PHASE_OPENING && j->filling == j->buffers);
+	XBD_ASSERT(len <= FMT_JOURNAL_BODY);
+	memcpy(copy, b, offsetof(struct fmt_journal, body) + len);
+	j->sealed = copy;
+	j->last_guards = j->sealed_guards = guards;
+}
+
+static uint32_t echo_len(const struct fmt_journal *previous, uint32_t guards)
+{
+	return sizeof(struct fmt_echo) + previous->used + guards * sizeof(uint32_t);
 }
 
 uint32_t journal_echo_len(const struct store *st)
 {
 	const struct journal *j = &st->journal;
 
-	return sizeof(struct fmt_echo) + (j->blocks ? block_at(j, j->blocks - 1) : j->sealed)->used;
+	return echo_len(j->blocks ? block_at(j, j->blocks - 1) : j->sealed, j->last_guards);
 }
 
 static inline void open_block(struct store *st)
@@ -109,6 +118,7 @@ static inline void open_block(struct store *st)
 	struct journal *j = &st->journal;
 
 	j->reserved = journal_echo_len(st);
+	j->last_guards = 0;
 	j->offset = offsetof(struct fmt_journal, body);
 	memset(block_at(j, j->blocks++), 0, FMT_PAGE);
 }
@@ -186,6 +196,7 @@ void journal_add_guards(struct store *st, const uint8_t *data, uint32_t count)
 	for (uint32_t i = 0; i < count; i++)
 		j->guarded[j->nguarded++] =
 			(struct guarded){data + (size_t)i * FMT_PAGE, j->blocks - 1};
+	j->last_guards += count;
 	j->reserved += count * (uint32_t)(sizeof(struct fmt_guard) + FMT_GUARD_MIN);
 	XBD_ASSERT(j->offset + j->reserved <= FMT_JOURNAL_END);
 }
@@ -283,6 +294,18 @@ static void write_guards(struct fmt_journal *b, const struct guarded *g, uint32_
 	}
 }
 
+static void write_echo_sums(const struct journal *j, uint8_t *to)
+{
+	const uint8_t *from = j->sealed->body + j->sealed->used;
+	size_t step = sizeof(struct fmt_guard) + j->sealed->guard;
+
+	for (uint32_t n = j->sealed_guards; n; n--, from += step, to += sizeof(uint32_t)) {
+		uint32_t sum = fmt_echo_sum(((const struct fmt_guard *)from)->sum);
+
+		memcpy(to, &sum, sizeof(sum));
+	}
+}
+
 /* Adds the echo at byte `at` of the body. Returns its end. */
 static size_t write_echo(const struct store *st, struct fmt_journal *b, size_t at)
 {
@@ -290,6 +313,7 @@ static size_t write_echo(const struct store *st, struct fmt_journal *b, size_t a
 	const struct fmt_journal *previous = j->sealed;
 	struct fmt_echo *e = (struct fmt_echo *)(b->body + at);
 	size_t buckets = min_u64(st->shards.end + 1, FMT_BUCKETS);
+	size_t sums = j->sealed_guards * sizeof(uint32_t);
 
 	b->echo = (uint16_t)(offsetof(struct fmt_journal, body) + at);
 	e->chain = previous->chain;
@@ -298,11 +322,15 @@ static size_t write_echo(const struct store *st, struct fmt_journal *b, size_t a
 	e->records = (uint8_t)previous->records;
 	memcpy(e->body, previous->body, e->used);
 	at += sizeof(*e) + e->used;
-	if (st->phase == PHASE_OPENING || at + buckets * sizeof(*j->buckets) > FMT_JOURNAL_BODY)
-		return at;
-	e->buckets = (uint8_t)buckets;
-	memcpy(b->body + at, j->buckets, buckets * sizeof(*j->buckets));
-	return at + buckets * sizeof(*j->buckets);
+	if (st->phase != PHASE_OPENING &&
+	    at + buckets * sizeof(*j->buckets) + sums <= FMT_JOURNAL_BODY) {
+		e->buckets = (uint8_t)buckets;
+		memcpy(b->body + at, j->buckets, buckets * sizeof(*j->buckets));
+		at += buckets * sizeof(*j->buckets);
+	}
+	if (STORE_RULE(W3_ECHO_SUM))
+		write_echo_sums(j, b->body + at);
+	return at + sums;
 }
 
 /* The body is zero from byte `used` on, and at low load that is most of it. */
@@ -318,7 +346,7 @@ static void write_checksums(const struct store *st, struct fmt_journal *b, size_
 void journal_seal_block(struct store *st, struct fmt_journal *b, uint64_t lsn, uint64_t durable,
 			const struct guarded *g, uint32_t n)
 {
-	uint32_t taken = b->used + sizeof(struct fmt_echo) + st->journal.sealed->used;
+	uint32_t taken = b->used + echo_len(st->journal.sealed, st->journal.sealed_guards);
 
 	XBD_ASSERT(taken <= FMT_JOURNAL_BODY);
 	write_guards(b, g, n, FMT_JOURNAL_BODY - taken);
@@ -329,6 +357,7 @@ void journal_seal_block(struct store *st, struct fmt_journal *b, uint64_t lsn, u
 	write_checksums(st, b,
 			write_echo(st, b, b->used + n * (sizeof(struct fmt_guard) + b->guard)));
 	st->journal.sealed = b;
+	st->journal.sealed_guards = n;
 	st->journal.chain = (uint64_t)b->crc << 32 | (uint32_t)b->lsn;
 }
 

@@ -40,6 +40,7 @@ struct journal {
 	uint32_t reserved; /* bytes of the last one, kept free for guards and the echo */
 	struct guarded *guarded;
 	uint32_t nguarded;
+	uint32_t last_guards, sealed_guards; /* in the last block; in `sealed` */
 	uint64_t next_lsn; /* number of the first block in it; each block has its own */
 	uint64_t chain;
 	const struct fmt_journal
@@ -80,8 +81,8 @@ uint32_t journal_record_len(uint32_t count);
 void journal_add_guards(struct store *st, const uint8_t *data, uint32_t count);
 /* The records added last are all of `t`'s: it is durable when their block and its data are. */
 void journal_add_txn(struct store *st, struct txn *t);
-/* Opening: the journal may continue behind this block. */
-void journal_set_previous(struct store *st, const struct fmt_journal *b);
+/* Opening: the journal may continue behind this block, which has `guards`. */
+void journal_set_previous(struct store *st, const struct fmt_journal *b, uint32_t guards);
 /* Bytes that the echo takes in the next block. */
 uint32_t journal_echo_len(const struct store *st);
 /* Completes a block whose records have `n` blocks of data, as the successor of the last one. */

@@ -29,11 +29,14 @@ const struct fmt_echo *gap_find_echo(const struct fmt_journal *b)
 bool gap_rebuild_block(struct fmt_journal *b, const struct fmt_journal *next)
 {
 	const struct fmt_echo *e = gap_find_echo(next);
+	const uint8_t *sums;
 
 	if (!e || !STORE_RULE(J1_ECHO))
 		return false;
 	*b = (struct fmt_journal){.chain = e->chain, .used = e->used, .records = e->records};
 	memcpy(b->body, e->body, e->used);
+	sums = e->body + e->used + e->buckets * sizeof(uint16_t);
+	memcpy(b->body + b->used, sums, (size_t)(next->parity - sums));
 	return true;
 }
 

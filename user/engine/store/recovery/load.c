@@ -208,3 +208,20 @@ void load_tables(struct store *st, void (*next)(struct store *st))
 	map_claim_slots(st);
 	read_more(st);
 }
+
+void load_check_owner(struct store *st, struct shard *sh)
+{
+	struct store_finding f = {FINDING_TABLE_OWNER, sh->page.shard};
+
+	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++) {
+		uint32_t ext = sh->page.ext[i];
+		const struct extent *x = &st->tables->extents[ext ? ext - 1 : 0];
+
+		if (!ext || (x->shard == sh->index + 1 && x->index == i))
+			continue;
+		f.at = i * (uint64_t)fmt_ext_blocks(st->super);
+		st_add_finding(st, &f);
+		sh->page.ext[i] = 0;
+		sh->damaged = true;
+	}
+}

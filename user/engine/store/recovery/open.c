@@ -11,10 +11,11 @@
 #define CRASHES_MAX 3u /* of an unverified store: its tables may be the cause */
 
 static void read_super(struct store *st);
+static void retry(struct store *st);
 
 static void free_recovery(struct recover *r)
 {
-	slot_vec_free(&r->replay.voids);
+	tail_free(&r->replay.tail);
 	slot_vec_free(&r->replay.damaged);
 	free(r->salvage.named);
 	r->salvage.named = NULL;
@@ -70,7 +71,9 @@ static void add_stamps(struct store *st, int err)
 
 static void handle_rebuilt(struct store *st, int err)
 {
-	if (err)
+	if (err && st->recover->was_repair_refused && st->recover->before)
+		retry(st);
+	else if (err)
 		st_fail_call(st, err,
 			     err == -EIO ? "recovery: the disk cannot be read"
 			     : is_no_space(err)
@@ -135,16 +138,24 @@ void open_free_memory(struct store *st)
 		free_recovery(st->recover);
 }
 
-/* Begins again, and reads the tables. */
+/*
+ * Begins again, and reads the tables. A slot that full storage cannot write has never had the
+ * record's data: its former content was only similar, and needs no correction.
+ */
 static void retry(struct store *st)
 {
-	struct store *before = st->recover->before;
+	struct recover *r = st->recover;
+	struct store *before = r->before;
+	bool skips_repairs = r->was_repair_refused;
 
-	st->recover->before = NULL;
+	XBD_ASSERT(before && !r->skips_repairs);
+	r->before = NULL;
 	open_free_memory(st);
 	*st = *before;
-	free(before);
-	memset(st->recover, 0, sizeof(*st->recover));
+	memset(r, 0, sizeof(*r));
+	r->before = before;
+	r->is_retry = true;
+	r->skips_repairs = skips_repairs;
 	read_super(st);
 }
 
@@ -185,10 +196,10 @@ static bool trusts_spacemap(const struct store *st)
 	const struct fmt_super *sb = st->super;
 
 	return sb->spacemap.boot && sb->spacemap.boot == sb->boot && st->recover->before &&
-	       sb->spacemap.crashes < CRASHES_MAX && st_has_stamps(st) && spacemap_has_stamps(st) &&
-	       sb->spacemap.extents <= spacemap_max_extents(st) && !sb->unsealed &&
-	       (sb->placed || !st->disk->thin) && !st->read_only && !st->check_tables &&
-	       !st->recovery.grown && !st->tables->all_fit;
+	       !st->recover->is_retry && sb->spacemap.crashes < CRASHES_MAX && st_has_stamps(st) &&
+	       spacemap_has_stamps(st) && sb->spacemap.extents <= spacemap_max_extents(st) &&
+	       !sb->unsealed && (sb->placed || !st->disk->thin) && !st->read_only &&
+	       !st->check_tables && !st->recovery.grown && !st->tables->all_fit;
 }
 
 /* --- what follows the shard pages --- */

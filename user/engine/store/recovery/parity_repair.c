@@ -13,8 +13,9 @@
 #include "engine/store/internal.h"
 
 struct repair {
-	uint32_t shard, block, crc;
+	uint32_t shard, block;
 	uint64_t slot, ver;
+	uint64_t sum;	  /* of the corrected block */
 	uint16_t at, len; /* the damaged piece, bytes */
 	uint8_t diff[FMT_GUARD_MAX] __attribute__((aligned(8)));
 };
@@ -64,24 +65,50 @@ static bool is_crc_right(const struct data_try *t)
 	       (t->i < 2 ? rec->crc[t->i] : rec->more[t->i - 2]);
 }
 
+/* All blocks that end in their own CRC32C have the same one, whatever the seed. */
 static bool is_data_right(void *ctx)
 {
 	const struct data_try *t = ctx;
 
-	return is_crc_right(t) && parity_sum(0, t->data, FMT_PAGE) == t->guard->sum;
+	return is_crc_right(t) &&
+	       (parity_sum(0, t->data, FMT_PAGE) == t->guard->sum || !STORE_RULE(W1_SUM));
 }
 
-/* The guard of block `i` of the record being replayed; NULL = there is none. */
-static const struct fmt_guard *find_guard(const struct store *st, const struct fmt_journal *b,
-					  uint32_t i)
+uint32_t parity_count_guards(const struct fmt_journal *b, uint32_t n)
 {
-	size_t len = sizeof(struct fmt_guard) + b->guard;
-	size_t at = b->used + (st->recover->replay.guard + i) * len;
-
 	if (b->guard < FMT_GUARD_MIN || b->guard > FMT_GUARD_MAX || b->guard & (b->guard - 1u) ||
-	    b->used % 8 || at + len > FMT_JOURNAL_BODY)
+	    b->used % 8)
+		return 0;
+	return min_u64(n, (FMT_JOURNAL_BODY - b->used) / (sizeof(struct fmt_guard) + b->guard));
+}
+
+/* NULL = the block has no guard `n`. */
+static const struct fmt_guard *find_guard(const struct fmt_journal *b, uint32_t n)
+{
+	if (parity_count_guards(b, n + 1) <= n)
 		return NULL;
-	return (const struct fmt_guard *)(b->body + at);
+	return (const struct fmt_guard *)(b->body + b->used +
+					  n * (sizeof(struct fmt_guard) + b->guard));
+}
+
+/* For a rebuilt journal block. No data matches the zeroes in the echo of an older version. */
+static bool has_echo_sum(const struct fmt_journal *b, uint32_t n, const uint8_t *data)
+{
+	size_t at = b->used + n * sizeof(uint32_t);
+	uint32_t sum = 0;
+
+	if (!b->guard && at + sizeof(sum) <= FMT_JOURNAL_BODY)
+		memcpy(&sum, b->body + at, sizeof(sum));
+	return sum == fmt_echo_sum(parity_sum(0, data, FMT_PAGE)) || !STORE_RULE(W2_REBUILT);
+}
+
+/* No record says that a checkpoint has taken the slot. Its page may differ from a sparse block of
+ * data in only one piece. */
+static bool is_own_page(const struct store *st, const void *data)
+{
+	const struct fmt_page *p = data;
+
+	return page_is_valid(st->super, p, p->magic) && STORE_RULE(W8_OWN_PAGE);
 }
 
 /* A later record names the slot, whose new data may differ from the old in only one piece. */
@@ -96,27 +123,32 @@ bool parity_repair_data(struct store *st, const struct fmt_journal *b, const str
 			uint32_t i)
 {
 	uint8_t *data = st->verify + (size_t)i * FMT_PAGE;
+	static const uint8_t none[FMT_GUARD_MAX];
 	uint8_t diff[FMT_GUARD_MAX] __attribute__((aligned(8))) = {0};
-	struct data_try t = {rec, data, find_guard(st, b, i), i};
+	uint32_t n = st->recover->replay.guard + i;
+	struct data_try t = {rec, data, find_guard(b, n), i};
 	struct store_finding f = {FINDING_TAIL_REPAIRED, rec->shard, rec->block + i, rec->ver};
 	struct repair *r;
 	int piece;
 
 	XBD_ASSERT(i < rec->count && i < XBD_OP_BLOCKS);
 	forget_repairs(st, record_slot(rec) + i);
-	if (is_crc_right(&t))
-		return true;
-	if (!t.guard || st->recover->nrepairs == REPAIRS_MAX)
-		return false;
+	if (!t.guard)
+		return is_crc_right(&t) && has_echo_sum(b, n, data);
 	memcpy(diff, t.guard->parity, b->guard);
 	parity_add(diff, b->guard, data, FMT_PAGE);
+	if (memcmp(diff, none, sizeof(diff)) == 0)
+		return is_data_right(&t);
+	if (st->recover->nrepairs == REPAIRS_MAX || is_own_page(st, data) ||
+	    st->recover->skips_repairs)
+		return false;
 	piece = parity_find(data, FMT_PAGE, diff, b->guard, is_data_right, &t);
 	if (piece < 0)
 		return false;
 	r = repair_at(st, st->recover->nrepairs++);
 	*r = (struct repair){.shard = rec->shard,
 			     .block = rec->block + i,
-			     .crc = i < 2 ? rec->crc[i] : rec->more[i - 2],
+			     .sum = t.guard->sum,
 			     .slot = record_slot(rec) + i,
 			     .at = (uint16_t)(piece * b->guard),
 			     .len = b->guard,
@@ -139,6 +171,7 @@ static bool is_current(const struct repair *r, const struct entry *e)
 static void handle_slot_written(struct store *st, int res)
 {
 	if (res) {
+		st->recover->was_repair_refused = is_no_space(res) && STORE_RULE(W12_FULL);
 		st->recover->slots_repaired(st, res);
 		return;
 	}
@@ -152,9 +185,9 @@ static void handle_slot_read(struct store *st)
 
 	XBD_ASSERT(r->at + r->len <= FMT_PAGE && r->len <= FMT_GUARD_MAX);
 	parity_add(st->verify + r->at, r->len, r->diff, r->len);
-	if (crc32c_block(r->shard, r->block, r->ver, st->verify) != st->recover->repair_crc) {
-		/* the disk gives something else than before: reads of the block will find it */
-		handle_slot_written(st, 0);
+	/* The disk gives something else than before. Its CRC would not keep reads from the slot. */
+	if (st->recover->read.unread[0] || parity_sum(0, st->verify, FMT_PAGE) != r->sum) {
+		handle_slot_written(st, STORE_RULE(W9_REREAD) ? -EIO : 0);
 		return;
 	}
 	st_start_step(st, DISK_WRITE, slot_offset(st, r->slot), st->verify, FMT_PAGE,
@@ -177,17 +210,16 @@ static void repair_next(struct store *st)
 	for (; all->repair < all->nrepairs; all->repair++) {
 		const struct repair *r = repair_at(st, all->repair);
 		const struct shard *sh = shard_find(st, r->shard);
-		struct entry e = {r->slot, r->crc, r->ver};
+		struct entry e = {.slot = r->slot, .ver = r->ver};
 
 		if (sh && !st->unmerged && !table_find(st, sh, r->block, &e)) {
 			all->wait.go = go_on;
 			table_wait(st, sh, r->block, &all->wait);
 			return;
 		}
-		/* history may name the slot: it is written only if the correction verifies */
+		/* history may name the slot */
 		if (!sh || !(is_current(r, &e) || (sh->cuts && !slots_is_free(st, r->slot))))
 			continue;
-		all->repair_crc = r->crc;
 		recover_read(st, slot_offset(st, r->slot), FMT_PAGE, st->verify, handle_slot_read);
 		return;
 	}
@@ -205,20 +237,13 @@ void parity_repair_slots(struct store *st, void (*next)(struct store *st, int er
 	repair_next(st);
 }
 
-bool parity_repair_read(const struct store *st, const struct shard *sh, uint32_t block,
-			uint8_t *data)
+void parity_repair_read(const struct store *st, uint64_t slot, uint64_t ver, uint8_t *data)
 {
-	for (uint32_t i = 0; st->read_only && i < st->recover->nrepairs; i++) {
+	XBD_ASSERT(st->read_only);
+	for (uint32_t i = 0; i < st->recover->nrepairs && STORE_RULE(W10_READ_ONLY); i++) {
 		const struct repair *r = repair_at(st, i);
-		struct entry e;
 
-		if (r->shard != sh->page.shard || r->block != block)
-			continue;
-		e = table_get(st, sh, block);
-		if (!is_current(r, &e))
-			continue;
-		parity_add(data + r->at, r->len, r->diff, r->len);
-		return true;
+		if (r->slot == slot && r->ver == ver)
+			parity_add(data + r->at, r->len, r->diff, r->len);
 	}
-	return false;
 }

@@ -226,24 +226,6 @@ static void check_page(struct store *st, struct shard *sh, uint32_t ext, uint32_
 	sum_page(st, sh, ext, page, t);
 }
 
-/* Extents that the shard names, but another one holds. */
-static void check_owner(struct store *st, struct shard *sh)
-{
-	struct store_finding f = {FINDING_TABLE_OWNER, sh->page.shard};
-
-	for (uint32_t i = 0; i < FMT_SHARD_EXTS; i++) {
-		uint32_t ext = sh->page.ext[i];
-		const struct extent *x = &st->tables->extents[ext ? ext - 1 : 0];
-
-		if (!ext || (x->shard == sh->index + 1 && x->index == i))
-			continue;
-		f.at = i * (uint64_t)fmt_ext_blocks(st->super);
-		st_add_finding(st, &f);
-		sh->page.ext[i] = 0;
-		sh->damaged = true;
-	}
-}
-
 /* --- the end: a store that is whole again is made durable --- */
 
 static void check_tables(struct store *st);
@@ -354,7 +336,7 @@ static void finish_rebuild(struct store *st, int err)
 	}
 }
 
-/* --- slots that two entries name: only one of them can verify --- */
+/* --- slots that two entries name: it belongs to the only one that verifies --- */
 
 static void handle_history(struct store *st, int err)
 {
@@ -377,16 +359,36 @@ static void forget_sums(struct store *st)
 
 static void verify_next(struct store *st);
 
+/* Against the slot in st->verify. */
+static bool verifies(const struct store *st, const struct double_claim *d)
+{
+	const struct extent *x = &st->tables->extents[d->ext];
+	uint32_t block = x->index * fmt_ext_blocks(st->super) + d->in;
+
+	return !st->recover->read.unread[0] &&
+	       crc32c_block(shard_at(st, x->shard - 1)->page.shard, block, d->e.ver, st->verify) ==
+		       d->e.crc;
+}
+
+/* Several entries verify if their blocks are equal, but also if each ends in its own CRC32C. */
+static bool has_rival(const struct store *st, const struct double_claim *d)
+{
+	const struct recover *r = st->recover;
+
+	for (const struct double_claim *o = r->claims; o < r->claims + r->nclaims; o++)
+		if (o != d && slot_is_same(o->e.slot, d->e.slot & ~SLOT_BAD) && verifies(st, o))
+			return STORE_RULE(W11_RIVAL);
+	return false;
+}
+
 static void verify_double(struct store *st)
 {
 	struct recover *r = st->recover;
-	const struct double_claim *d = &r->claims[--r->nclaims];
-	const struct extent *x = &st->tables->extents[d->ext];
-	uint32_t block = x->index * fmt_ext_blocks(st->super) + d->in;
-	struct shard *sh = shard_at(st, x->shard - 1);
+	const struct double_claim *d = &r->claims[r->claims_verified++];
+	struct shard *sh = shard_at(st, st->tables->extents[d->ext].shard - 1);
 	struct entry e = d->e;
 
-	if (r->read.unread[0] || crc32c_block(sh->page.shard, block, e.ver, st->verify) != e.crc)
+	if (!verifies(st, d) || has_rival(st, d))
 		lose_block(st, sh, d->ext, d->in, &e, FINDING_TABLE_TWICE);
 	for (uint32_t i = 0; i < r->ntwice; i++)
 		if (slot_is_same(e.slot, r->twice[i]))
@@ -398,15 +400,16 @@ static void verify_next(struct store *st)
 {
 	struct recover *r = st->recover;
 
-	if (!r->nclaims) {
-		while (r->ntwice) /* no entry has verified */
+	if (r->claims_verified == r->nclaims) {
+		while (r->ntwice) /* no entry has kept it */
 			slots_give(st, r->twice[--r->ntwice], 1);
+		r->nclaims = r->claims_verified = 0;
 		forget_sums(st);
 		start_walk(st, sum_page, repair_slots);
 		return;
 	}
-	recover_read(st, slot_offset(st, r->claims[r->nclaims - 1].e.slot & ~SLOT_BAD), FMT_PAGE,
-		     st->verify, verify_double);
+	recover_read(st, slot_offset(st, r->claims[r->claims_verified].e.slot & ~SLOT_BAD),
+		     FMT_PAGE, st->verify, verify_double);
 }
 
 static void note_claims(struct store *st, struct shard *sh, uint32_t ext, uint32_t page,
@@ -463,13 +466,13 @@ void rebuild_store(struct store *st, void (*next)(struct store *st, int err))
 		next(st, -EIO);
 		return;
 	}
-	if (r->no_memory || r->replay.voids.failed) {
+	if (r->no_memory) {
 		next(st, -ENOMEM);
 		return;
 	}
 	for (uint32_t i = 0; i < st->shards.end; i++)
 		if (shard_at(st, i)->known)
-			check_owner(st, shard_at(st, i));
+			load_check_owner(st, shard_at(st, i));
 	if (claims_are_deferred(st)) {
 		history_recount(st, !r->interrupted, handle_recounted);
 		return;

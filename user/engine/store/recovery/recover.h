@@ -13,6 +13,7 @@
  *   claims.c          counts from then on which slots are in use
  *   scan.c            the end of the journal
  *   replay.c          its records are applied to the tables
+ *   tail.c            its last records, whose data may not have arrived
  *   gaps.c            its missing blocks
  *   rebuild.c         checks the tables; space that no entry names is free
  *   doubt.c           demotes the shards that may lack changes
@@ -83,6 +84,34 @@ struct dir_load {
 	void (*next)(struct store *st, int err);
 };
 
+/* Bit per block of a record. */
+struct torn_blocks {
+	uint32_t all;	  /* the slot does not have their data */
+	uint32_t damaged; /* these keep their version, as placeholders */
+};
+
+/* A REC_VOID. */
+struct tail_void {
+	uint64_t lsn;
+	uint32_t offset;
+	struct torn_blocks torn;
+};
+
+/* A record that the store takes only after it has completed certain writes of the shard. */
+struct tail_proof {
+	uint64_t lsn;	  /* the writes in earlier blocks ... */
+	uint64_t version; /* ... up to this version */
+	uint32_t shard;
+};
+
+struct tail {
+	struct tail_void *voids;
+	struct tail_proof *proofs;
+	size_t nvoids, voids_max, nproofs, proofs_max;
+	size_t old_voids;     /* so many are in the journal already */
+	uint64_t void_lsn[2]; /* ... for blocks from the first to the second of these */
+};
+
 /* How far the replay of the journal has come. */
 struct replay {
 	uint64_t last;	  /* highest number of a block in the journal */
@@ -97,12 +126,9 @@ struct replay {
 	uint32_t offset, i; /* record in it: bytes, number. 0 = the block was not looked at yet */
 	uint32_t guard;	    /* the record's first guard */
 	uint64_t counted;   /* the last block that was applied */
-	/* Two numbers for each REC_VOID: `ver`, and `block` << 32 | `slot`. */
-	struct slot_vec voids;
-	uint64_t old_voids;   /* so many are in the journal already */
-	uint64_t void_lsn[2]; /* ... for blocks from the first to the second of these */
-	uint64_t chain;	      /* that the next block must have; 0 = it is not known */
-	bool has_kept;	      /* a REC_KEEP was applied */
+	struct tail tail;
+	uint64_t chain; /* that the next block must have; 0 = it is not known */
+	bool has_kept;	/* a REC_KEEP was applied */
 	void (*scanned)(struct store *st);
 	void (*next)(struct store *st);
 };
@@ -129,12 +155,14 @@ struct recover {
 	uint64_t chosen; /* that of the one that counts */
 	struct fmt_super super[FMT_SUPER_COPIES];
 	bool super_valid[FMT_SUPER_COPIES];
-	uint64_t provisioned;		/* blocks of the journal */
-	bool summary;			/* the superblock names one */
-	struct store *before;		/* for a retry without the space map; NULL = this is one */
-	bool interrupted;		/* the previous recovery may not have ended */
-	uint32_t shard, ext;		/* where loading is */
-	uint32_t extents, extents_done; /* to be loaded and checked */
+	uint64_t provisioned;			/* blocks of the journal */
+	bool summary;				/* the superblock names one */
+	struct store *before;			/* for a retry; NULL = there was no memory */
+	bool is_retry;				/* without the space map */
+	bool was_repair_refused, skips_repairs; /* by full storage; so the retry makes none */
+	bool interrupted;			/* the previous recovery may not have ended */
+	uint32_t shard, ext;			/* where loading is */
+	uint32_t extents, extents_done;		/* to be loaded and checked */
 	struct extent_read reads[EXTENT_READS];
 	struct page_reads page_reads;
 	struct dir_load dir;
@@ -148,14 +176,13 @@ struct recover {
 	uint64_t proven_lsn;	   /* a page says that the journal was durable up to here */
 	uint64_t highest_lsn;	   /* of any page, also of an interrupted recovery */
 	uint32_t nrepairs, repair; /* blocks of data to correct, in scratch[1]; the next one */
-	uint32_t repair_crc;	   /* its checksum */
 	void (*slots_repaired)(struct store *st, int err);
 	uint32_t lost_blocks, lost_pages, lost_shards;
 	bool lost_cuts;			  /* their list: no live block depends on it */
 	uint64_t twice[DOUBLE_SLOTS_MAX]; /* slots that two entries name */
 	uint32_t ntwice;
 	struct double_claim claims[DOUBLE_CLAIMS_MAX]; /* entries that do */
-	uint32_t nclaims;
+	uint32_t nclaims, claims_verified;
 	struct claims slot_claims;
 	bool no_memory;	   /* a record could not be replayed */
 	bool claims_count; /* nothing else has told which slots are in use */
@@ -201,17 +228,29 @@ void salvage_promise(struct store *st, struct shard *sh);
 
 /* --- load.c --- */
 void load_tables(struct store *st, void (*next)(struct store *st));
+/* After the replay: the shard loses the extents that it names, but another one holds. */
+void load_check_owner(struct store *st, struct shard *sh);
 
 /* --- scan.c --- */
 void scan_journal(struct store *st, void (*next)(struct store *st));
 /* Is this the block `lsn`? Corrects it by its parity if necessary. */
 bool scan_is_block(const struct store *st, struct fmt_journal *b, uint64_t lsn);
-void scan_add_void(struct replay *r, uint64_t lsn, uint32_t offset, uint32_t blocks);
+
+/* --- tail.c --- */
+/* Before the replay: the `used` bytes of records of the block `lsn`. */
+void tail_scan_records(struct store *st, uint64_t lsn, const uint8_t *body, uint32_t used);
+/* The blocks of the current record that an earlier recovery has found torn. */
+struct torn_blocks tail_find_void(const struct replay *r);
+/* The same with those that are torn in st->verify, which has the data of the current record. */
+struct torn_blocks tail_verify(struct store *st, const struct fmt_journal *b,
+			       const struct fmt_record *rec);
+void tail_free(struct tail *t);
 
 /* --- gaps.c --- */
 /* NULL = the block has none. */
 const struct fmt_echo *gap_find_echo(const struct fmt_journal *b);
-/* Gives `b` the chain and the records that its successor repeats. False = it repeats none. */
+/* Gives `b` the chain and the records that its successor repeats, and the echo's sums in place of
+ * guards (b->guard = 0). False = it repeats none. */
 bool gap_rebuild_block(struct fmt_journal *b, const struct fmt_journal *next);
 void gap_note_loss(struct store *st, uint64_t lsn);
 /* The replay has reached an intact block. */
@@ -254,8 +293,9 @@ bool parity_repair_data(struct store *st, const struct fmt_journal *b, const str
 /* Writes the corrected blocks of data to their slots. */
 void parity_repair_slots(struct store *st, void (*next)(struct store *st, int err));
 /* In a store opened for reading, nothing was written: corrects `data`, which was read from the
- * block's slot. False = there is no correction for it. */
-bool parity_repair_read(const struct store *st, const struct shard *sh, uint32_t block,
-			uint8_t *data);
+ * slot for that version, if there is a correction. Its CRC may not show that it needs one. */
+void parity_repair_read(const struct store *st, uint64_t slot, uint64_t ver, uint8_t *data);
+/* How many of the first `n` guards the block really has. */
+uint32_t parity_count_guards(const struct fmt_journal *b, uint32_t n);
 
 #endif

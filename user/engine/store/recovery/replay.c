@@ -20,18 +20,6 @@ static struct fmt_journal *current_block(const struct store *st)
 	return (struct fmt_journal *)st->scratch[0] + i;
 }
 
-/* The blocks of the current record that an earlier recovery has found torn. */
-static uint32_t find_void(const struct replay *r)
-{
-	uint32_t blocks = 0;
-
-	if (r->lsn < r->void_lsn[0] || r->lsn > r->void_lsn[1] || !STORE_RULE(M7_VOID))
-		return 0;
-	for (const uint64_t *v = r->voids.at; v < r->voids.at + 2 * r->old_voids; v += 2)
-		blocks |= v[0] == r->lsn && v[1] >> 32 == r->offset ? (uint32_t)v[1] : 0;
-	return blocks;
-}
-
 /* --- records --- */
 
 static void lose_block(struct store *st)
@@ -70,7 +58,7 @@ static void apply_keep(struct store *st, struct shard *sh, const struct fmt_reco
 
 /* Block `i` of the record; one without data stands for `count` blocks of a table page. */
 static void apply_blocks(struct store *st, struct shard *sh, const struct fmt_record *rec,
-			 uint32_t i, uint32_t count)
+			 uint32_t i, uint32_t count, bool is_damaged)
 {
 	uint32_t block = rec->block + i;
 	struct entry e = {.ver = rec->ver};
@@ -81,13 +69,13 @@ static void apply_blocks(struct store *st, struct shard *sh, const struct fmt_re
 	}
 	if (!table_lacks(st, sh, block, st->recover->replay.lsn))
 		return;
-	if (record_slot(rec)) {
+	if (is_damaged || is_placeholder(rec)) {
+		e.slot = SLOT_BAD;
+	} else if (record_slot(rec)) {
 		e.slot = record_slot(rec) + i;
 		e.crc = i < 2 ? rec->crc[i] : rec->more[i - 2];
 		if (st->unmerged && STORE_RULE(M1_RECORDS))
 			(void)slots_claim(st, e.slot);
-	} else if (is_placeholder(rec)) {
-		e.slot = SLOT_BAD;
 	} else if (rec->flags & STORE_F_TRIM && rec->ver) {
 		e.slot = SLOT_TRIM;
 	}
@@ -100,19 +88,20 @@ static void apply_blocks(struct store *st, struct shard *sh, const struct fmt_re
 		table_remove_kept(st, sh, block, e.ver);
 }
 
-/* All of the record. */
-static void apply_record(struct store *st, struct shard *sh, const struct fmt_record *rec)
+/* All of the record, but for the blocks that are dropped. */
+static void apply_record(struct store *st, struct shard *sh, const struct fmt_record *rec,
+			 struct torn_blocks torn)
 {
-	uint32_t per = fmt_entries(st->super);
-	uint32_t torn = record_slot(rec) ? find_void(&st->recover->replay) : 0;
+	uint32_t per = fmt_entries(st->super), dropped = torn.all & ~torn.damaged;
 
+	XBD_ASSERT(!torn.all || record_slot(rec));
 	for (uint32_t i = 0, n; i < rec->count; i += n) {
 		n = record_slot(rec) ? 1 : per - (rec->block + i) % (FMT_EXT_PAGES * per) % per;
 		n = min_u64(n, rec->count - i);
-		if (!torn || !(torn >> i & 1))
-			apply_blocks(st, sh, rec, i, n);
+		if (!dropped || !(dropped >> i & 1))
+			apply_blocks(st, sh, rec, i, n, torn.all && torn.all >> i & 1);
 	}
-	shard_note_torn(sh, rec, torn);
+	shard_note_torn(sh, rec, dropped);
 }
 
 static bool has_valid_blocks(const struct store *st, const struct fmt_record *rec)
@@ -141,48 +130,14 @@ static void pass_record(struct replay *r, const struct fmt_record *rec)
 		r->guard += rec->count;
 }
 
-/* The data in the slot is not the record's. Was it never written? Or was the block written again
- * later, and its slot given to another one? */
-static bool is_torn(const struct store *st, const struct shard *sh, const struct fmt_record *rec,
-		    uint32_t i)
-{
-	struct entry e;
-
-	return !table_exists(st, sh, rec->block + i) || !table_find(st, sh, rec->block + i, &e) ||
-	       e.ver < rec->ver;
-}
-
-/* The data of the current record is in st->verify: applies the blocks that verify. */
+/* The data of the current record is in st->verify. */
 static void verify_data(struct store *st)
 {
-	struct recover *all = st->recover;
-	struct replay *r = &all->replay;
+	struct replay *r = &st->recover->replay;
 	const struct fmt_journal *b = current_block(st);
 	const struct fmt_record *rec = (const struct fmt_record *)((const uint8_t *)b + r->offset);
-	struct shard *sh = shard_find(st, rec->shard);
-	uint32_t torn = find_void(r);
 
-	XBD_ASSERT(sh && rec->count <= XBD_OP_BLOCKS);
-	for (uint32_t i = 0; i < rec->count; i++) {
-		/* what cannot be read may have been acknowledged: the block is damaged then */
-		bool unread = bitmap_test(all->read.unread, i);
-		struct store_finding f = {FINDING_TAIL_TORN, rec->shard, rec->block + i, rec->ver};
-
-		if (torn >> i & 1)
-			continue;
-		if (unread || parity_repair_data(st, b, rec, i)) {
-			apply_blocks(st, sh, rec, i, 1);
-			continue;
-		}
-		torn |= 1u << i;
-		if (is_torn(st, sh, rec, i)) {
-			st->recovery.dropped++;
-			st_add_finding(st, &f);
-		}
-	}
-	if (torn)
-		scan_add_void(r, r->lsn, r->offset, torn);
-	shard_note_torn(sh, rec, torn);
+	apply_record(st, shard_find(st, rec->shard), rec, tail_verify(st, b, rec));
 	pass_record(r, rec);
 	replay_blocks(st);
 }
@@ -204,7 +159,7 @@ static bool replay_change(struct store *st, const struct fmt_record *rec)
 			     st->verify, verify_data);
 		return true;
 	}
-	apply_record(st, sh, rec);
+	apply_record(st, sh, rec, record_slot(rec) ? tail_find_void(r) : (struct torn_blocks){0});
 	return false;
 }
 
@@ -346,8 +301,6 @@ static void enter_block(struct store *st, const struct fmt_journal *b, uint64_t 
 	r->i = r->guard = 0;
 	st->recovery.journal_blocks++;
 	st->recovery.records += b->records;
-	if (st->unmerged)
-		journal_set_previous(st, b);
 }
 
 /* False = the block is damaged, or is another one. */
@@ -423,6 +376,8 @@ static void replay_blocks(struct store *st)
 		}
 		if (!replay_records(st, b))
 			return;
+		if (st->unmerged)
+			journal_set_previous(st, b, parity_count_guards(b, r->guard));
 		r->offset = 0;
 		r->lsn++;
 	}

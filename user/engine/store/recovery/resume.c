@@ -38,7 +38,7 @@ static bool is_intact(const struct store *st)
 		if (st->tables->extents[ext].shard)
 			return false;
 	return !r->lost_blocks && !doubt_is_pending(st) && !r->is_offline && !r->no_memory &&
-	       !r->replay.voids.failed && !st->tables->deltas.no_memory && !st->history.no_memory;
+	       !st->tables->deltas.no_memory && !st->history.no_memory;
 }
 
 /* Until the first checkpoint has ended, neither journal blocks nor slots become free. */
@@ -51,7 +51,7 @@ static bool has_room(const struct store *st)
 
 	return (r->last <= filled || !STORE_RULE(M6_FILL)) &&
 	       filled + ring / ROOM_PART + 2 < st->super->ckpt_lsn + ring &&
-	       r->voids.count / 2 - r->old_voids <= void_blocks * VOIDS_PER_BLOCK &&
+	       r->tail.nvoids - r->tail.old_voids <= void_blocks * VOIDS_PER_BLOCK &&
 	       journal_echo_len(st) <= FMT_JOURNAL_BODY &&
 	       st->slots.nfree > st->super->spare + history_count_owed(st) +
 					 history_count_list(&st->history) +
@@ -69,7 +69,7 @@ static void start_serving(struct store *st)
 	st->checkpoint.lsn = st->super->ckpt_lsn;
 	st->checkpoint.wanted = st->history.leaked = true;
 	st->recovery.spacemap = true;
-	st->has_voids = r->voids.count || store_count_findings(st, FINDING_JOURNAL_REBUILT);
+	st->has_voids = r->tail.nvoids || store_count_findings(st, FINDING_JOURNAL_REBUILT);
 	for (uint32_t i = 0; i < st->shards.end; i++) {
 		struct cuts *c = shard_at(st, i)->cuts;
 
@@ -88,18 +88,19 @@ static void make_block(struct store *st, struct fmt_journal *b)
 		min_u64((FMT_JOURNAL_BODY - journal_echo_len(st)) / sizeof(*rec), VOIDS_PER_BLOCK);
 
 	memset(b, 0, FMT_PAGE);
-	for (; b->records < room && r->old_voids < r->voids.count / 2; b->records++) {
-		const uint64_t *v = &r->voids.at[2 * r->old_voids++];
+	for (; b->records < room && r->tail.old_voids < r->tail.nvoids; b->records++) {
+		const struct tail_void *v = &r->tail.voids[r->tail.old_voids++];
 
 		*rec++ = (struct fmt_record){.type = REC_VOID,
 					     .len = sizeof(*rec),
-					     .block = (uint32_t)(v[1] >> 32),
-					     .slot = (uint32_t)v[1],
-					     .ver = v[0]};
+					     .block = v->offset,
+					     .slot = v->torn.all,
+					     .ver = v->lsn,
+					     .crc = {STORE_RULE(W7_VOID) ? v->torn.damaged : 0}};
 	}
 	b->used = (uint16_t)(b->records * sizeof(*rec));
 	journal_seal_block(st, b, r->lsn++, r->durable, NULL, 0);
-	journal_set_previous(st, b);
+	journal_set_previous(st, b, 0);
 }
 
 static void fill_journal(struct store *st, int err)

@@ -15,25 +15,6 @@ bool scan_is_block(const struct store *st, struct fmt_journal *b, uint64_t lsn)
 	return is_valid(st, b) && b->lsn == lsn;
 }
 
-void scan_add_void(struct replay *r, uint64_t lsn, uint32_t offset, uint32_t blocks)
-{
-	slot_vec_add(&r->voids, lsn);
-	slot_vec_add(&r->voids, (uint64_t)offset << 32 | blocks);
-}
-
-/* A block that has any holds no other records. */
-static void scan_voids(struct replay *r, const uint8_t *body, uint32_t used)
-{
-	const struct fmt_record *rec = (const struct fmt_record *)body;
-
-	for (uint32_t i = 0; i < used / sizeof(*rec) && rec[i].type == REC_VOID; i++) {
-		r->void_lsn[0] = min_u64(r->void_lsn[0], rec[i].ver);
-		r->void_lsn[1] = max_u64(r->void_lsn[1], rec[i].ver);
-		scan_add_void(r, rec[i].ver, rec[i].block, rec[i].slot);
-	}
-	r->old_voids = r->voids.count / 2;
-}
-
 static void scan_block(struct store *st, const struct fmt_journal *b)
 {
 	const struct fmt_echo *e = gap_find_echo(b);
@@ -46,15 +27,20 @@ static void scan_block(struct store *st, const struct fmt_journal *b)
 	r->last = max_u64(r->last, b->lsn);
 	r->durable = max_u64(r->durable, b->durable);
 	r->flushed = max_u64(r->flushed, e ? b->lsn - e->unflushed : b->durable);
-	scan_voids(r, b->body, b->used);
+	tail_scan_records(st, b->lsn, b->body, b->used);
 	if (e && b->lsn - 1 > st->super->ckpt_lsn)
-		scan_voids(r, e->body, e->used);
+		tail_scan_records(st, b->lsn - 1, e->body, e->used);
 }
 
-/* A torn block begins like its old or its new content, and a provisioned ring had zeroes. */
+/*
+ * A torn block begins like its old or its new content, and a provisioned ring had zeroes. A
+ * misplaced write may be a journal block of a store inside a volume.
+ */
 static bool is_garbage(const struct store *st, const struct fmt_journal *b)
 {
-	return st->super->placed && b->magic && b->magic != FMT_JOURNAL_MAGIC;
+	bool is_foreign = b->uuid8 != st->super->uuid8 && STORE_RULE(J7_FOREIGN);
+
+	return st->super->placed && b->magic && (b->magic != FMT_JOURNAL_MAGIC || is_foreign);
 }
 
 static void scan_next(struct store *st);
@@ -101,7 +87,7 @@ void scan_journal(struct store *st, void (*next)(struct store *st))
 	struct replay *r = &st->recover->replay;
 
 	r->last = r->durable = r->flushed = st->super->ckpt_lsn;
-	r->void_lsn[0] = UINT64_MAX;
+	r->tail.void_lsn[0] = UINT64_MAX;
 	r->scanned = next;
 	scan_next(st);
 }

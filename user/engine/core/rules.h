@@ -85,6 +85,8 @@
 	X(V4_COMPLETE, "no majority overrules a version that a commit point covers")               \
 	X(V5_CHECKSUM, "a copy whose checksum differs from the majority's is damaged")             \
 	X(V6_REPAIRED, "a comparison counts as done only once its repairs are")                    \
+	X(V7_EMPTY, "a region in which a replica differs is no longer known as empty")             \
+	X(V7_INHERITED, "... nor are its blocks known as inherited")                               \
 	X(T1_WAIT, "an opening waits for a store that may have the only copy of a torn write")     \
 	X(T2_REPORT, "a write that may have been acknowledged is not erased unreported")           \
 	X(T3_RESCAN, "a learner is compared from below the writes that were torn elsewhere")       \

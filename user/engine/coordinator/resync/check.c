@@ -70,8 +70,10 @@ static void report_blocks(struct co_shard *sh, uint8_t slot, uint32_t region, ui
 static void order_repair(struct co_shard *sh, uint8_t slot, uint32_t region)
 {
 	co_dirty_mark_differing(sh, slot, region);
-	co_content_note_data(sh, region);
-	co_inherited_forget(sh, region);
+	if (XBD_RULE(V7_EMPTY))
+		co_content_note_data(sh, region);
+	if (XBD_RULE(V7_INHERITED))
+		co_inherited_forget(sh, region);
 }
 
 void co_check_judge(struct co_shard *sh, struct co_job *j)

@@ -39,6 +39,7 @@ foreach t : [['O1_CHECK_LOCKED', 'snapshot-lost', 'snapshot,delete'],
         ['O2_RESTORE', 'retention', 'restore,manager,schedule'],
         ['O3_BALANCE', 'endless-moves', 'rebalance'],
         ['O9_RESERVE', 'takes-reserve', 'full'],
+        ['O9_ROOM', 'takes-promise', 'full'],
         ['O9_WAY_OUT', 'no-way-out', 'full'],
         ['O4_PROGRESS', 'not-healed', 'manager,lasting'],
         ['O8_HOLD', 'held-deleted', 'manager,schedule,hold'],
@@ -62,7 +63,7 @@ test('control plane simulator, mirror', by_length,
 
 foreach name : ['clones', 'create', 'damage', 'delete', 'leftovers', 'locks', 'manager', 'mirror', 'moves', 'nodes',
         'mirror_boot', 'mirror_contents', 'mirror_members', 'mirror_progress', 'sites',
-        'older', 'owners', 'rename', 'replace', 'restore', 'snapshots', 'streams', 'witness']
+        'older', 'owners', 'rename', 'replace', 'restore', 'snapshots', 'space', 'streams', 'witness']
     test('control plane scenarios, ' + name, by_length,
         args: [control_sim, '--play', '--seeds', '1|10', files('scenarios' / name + '.scn')],
         suite: ['sim', 'quick'], timeout: 900)

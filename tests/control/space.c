@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The rules of full stores, checked in a cluster without other faults. */
-#include "sim.h"
+#include "port.h"
 
-#define PROMISED_MIB 32u
-#define LIMIT_NS     (60 * NS_S)
+#define PROMISED_MIB  32u
+#define LIMIT_NS      (60 * NS_S)
+#define OWN_BLOCKS    512u /* the size of each volume that is not thin */
+#define RIVALS	      3u
+#define RIVAL_STEPS   1500u
+#define MARGIN_BLOCKS 500u /* fewer than copying leaves to the clients of thin volumes */
 
-static PER_SEED bool is_reserved; /* all free space is promised to a volume, and no client writes */
+static PER_SEED bool is_reserved; /* all free space is reserved for clients, and none writes */
 
 /* A rollback rewrites the first block. */
 void on_data_write(const struct store_op *op)
@@ -84,7 +88,7 @@ static bool try_background_work(unsigned replicas)
 	struct command *receive;
 
 	task_sleep(2 * NS_S); /* for replicas that lag */
-	fill_all(FILL_REPORTED, (PROMISED_MIB << 20) / XBD_BLOCK_SIZE);
+	fill_all(FILL_REPORTED, (PROMISED_MIB << 20) / XBD_BLOCK_SIZE + MARGIN_BLOCKS);
 	is_reserved = true;
 	receive = start_stream("source@new --from old", replicas);
 	command_await(receive);
@@ -130,11 +134,133 @@ static void check_empty_cluster(void)
 	leave_full_stores(backup, clone);
 }
 
+/* --- a volume that is not thin can be written, whatever the others do --- */
+
+static void await_port(struct port *p)
+{
+	const uint64_t begin = world.now;
+
+	while (p->is_busy || p->is_queued || !p->is_open) {
+		if (!is_running(p->export) || world.now > begin + LIMIT_NS)
+			violation("client-hangs", "xbd %s", p->export->line);
+		task_wait(world.now + 20 * NS_MS);
+	}
+}
+
+static struct port *open_port(const char *volume)
+{
+	struct command *c = start(format("export %s", volume));
+
+	c->is_daemon = true;
+	c->port = calloc(1, sizeof(*c->port));
+	*c->port = (struct port){
+		.export = c, .name = volume, .user = task_current(), .is_wanted = true};
+	await_port(c->port);
+	return c->port;
+}
+
+static void close_port(struct port *p)
+{
+	command_stop(p->export, SIGTERM);
+	command_await(p->export);
+}
+
+/* Writes a block, or trims the first `block` ones. */
+static void submit(struct port *p, enum blk_op op, uint64_t block)
+{
+	p->data[0] = world.now;
+	p->iov = (struct iovec){p->data, sizeof(p->data)};
+	p->request = (struct blk_request){.op = BLK_TRIM, .len = block * XBD_BLOCK_SIZE};
+	if (op == BLK_WRITE)
+		p->request = (struct blk_request){op, 0, block * XBD_BLOCK_SIZE, sizeof(p->data),
+						  &p->iov};
+	p->is_queued = true;
+	task_wake(p->export->process->main, world.now);
+}
+
+static void write_all(struct port *p, const char *kind)
+{
+	for (unsigned block = 0; block < OWN_BLOCKS; block++) {
+		submit(p, BLK_WRITE, block);
+		await_port(p);
+		if (p->request.result)
+			violation(kind, "block %u of %s: error %d", block, p->name,
+				  p->request.result);
+	}
+}
+
+/* Each writes at the same time as the others, until all are refused. rival[0] has snapshots. */
+static void compete(struct port **rival)
+{
+	for (unsigned step = 0, refused = 0; step < RIVAL_STEPS && refused < RIVALS; step++) {
+		if (!random_below(200))
+			command_run(format("snapshot create log@s%u", step));
+		if (!random_below(200)) {
+			submit(rival[0], BLK_TRIM, 1 + random_below(OWN_BLOCKS));
+			await_port(rival[0]);
+			if (rival[0]->request.result)
+				violation("no-way-out", "a trim fails: %d",
+					  rival[0]->request.result);
+		}
+		for (unsigned i = 0; i < RIVALS; i++)
+			submit(rival[i], BLK_WRITE, step % OWN_BLOCKS);
+		refused = 0;
+		for (unsigned i = 0; i < RIVALS; i++) {
+			await_port(rival[i]);
+			if (rival[i]->request.result && rival[i]->request.result != -ENOSPC)
+				violation("client-error", "%s: error %d", rival[i]->name,
+					  rival[i]->request.result);
+			refused += rival[i]->request.result != 0;
+		}
+	}
+}
+
+static void check_promises(void)
+{
+	static const char *const names[RIVALS] = {"log", "thin", "clone"};
+	static const char *const lists[] = {"node1", "node1,node2", "node1,node2,node3"};
+	const unsigned replicas = 1 + random_below(3), left = OWN_BLOCKS + random_below(OWN_BLOCKS);
+	const char *options = format("--size %uK --replicas %u --nodes %s", OWN_BLOCKS * 4,
+				     replicas, lists[replicas - 1]);
+	struct port *db, *rival[RIVALS];
+
+	require("setup", start(format("volume create db %s", options)));
+	require("setup", start(format("volume create log %s", options)));
+	require("setup", start(format("volume create thin --thin %s", options)));
+	db = open_port("db");
+	rival[0] = open_port(names[0]);
+	write_all(rival[0], "setup");
+	require("setup", start("snapshot create log@base"));
+	require("setup",
+		start(format("volume clone log@base clone --nodes %s", lists[replicas - 1])));
+	for (unsigned i = 1; i < RIVALS; i++)
+		rival[i] = open_port(names[i]);
+	if (chance(50)) {
+		write_all(db, "setup");
+		submit(db, BLK_TRIM, OWN_BLOCKS);
+		await_port(db);
+	}
+	for (unsigned i = 0; i < replicas; i++)
+		ballast_occupy(&world.machine[i], left);
+	compete(rival);
+	for (unsigned i = 0; i < replicas; i++) /* metadata takes a part */
+		if (store_free_space(world.machine[i].store) < XBD_BLOCK_SIZE * OWN_BLOCKS / 2)
+			violation("takes-promise", "node%u has too little space left", i + 1);
+	write_all(db, "takes-promise");
+	for (unsigned i = 0; i < RIVALS; i++)
+		close_port(rival[i]);
+	close_port(db);
+	operator_delete_all();
+}
+
 void space_delete_all(void)
 {
 	if (!sim.restored_at && chance(30)) {
 		operator_delete_all();
-		check_empty_cluster();
+		if (chance(25))
+			check_promises();
+		else
+			check_empty_cluster();
 	} else {
 		fill_all(random_below(FILLS), 0);
 		operator_delete_all();

@@ -126,6 +126,8 @@ system_tests = [
     ['default', 300, [], 'store_check_covers_snapshots'],
     ['default', 300, [], 'lost_history_is_filled_from_other_replicas'],
     ['default', 300, [], 'snapshots_can_fill_a_store'],
+    ['default', 300, [], 'reserved_space_stays_writable'],
+    ['full', 300, ['releases'], 'exports_of_f5114b38_leave_reserved_space', 'reserved_space_stays_writable', ['f5114b38']],
     ['full', 300, [], 'snapshots_outlive_every_disk'],
     ['full', 300, [], 'holds_outlast_an_etcd_outage'],
     ['default', 300, [], 'group_snapshots_are_of_one_instant'],

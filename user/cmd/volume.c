@@ -81,7 +81,7 @@ static json_t *volume_json(const struct meta_volume *v)
 	for (uint32_t i = 0; i < v->nshards; i++)
 		json_array_append_new(shards, shard_json(v, i));
 	return json_pack("{s:s, s:s, s:I, s:I, s:s, s:I, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:b, "
-			 "s:o}",
+			 "s:o, s:b}",
 			 "name", v->name, "uuid", UUID_TEXT(&v->uuid), "size",
 			 (json_int_t)size_without_padding(&v->uuid, v->size), "replicas",
 			 (json_int_t)v->replicas, "mode", rec_mode_text(&rec), "min_copies",
@@ -90,7 +90,8 @@ static json_t *volume_json(const struct meta_volume *v)
 			 (json_int_t)v->created, "thin", v->thin, "witness", witness, "shards",
 			 shards, "standbys", standbys_json(&v->standbys), "limits",
 			 limits_json(&v->limits), "encrypted", v->encrypted, "sector_size",
-			 sector_size ? json_integer(sector_size) : json_null());
+			 sector_size ? json_integer(sector_size) : json_null(), "lacked_space",
+			 v->lacked_space);
 }
 
 /* All volumes, in which a clone's parent has its current name. */
@@ -287,7 +288,9 @@ static int info_text(const struct meta_volume *v, const struct volume_view *live
 		printf("owner       %s\n", *live->owner_host ? live->owner_host : live->owner);
 	printf("size        %s (%llu bytes)%s\n", SIZE_TEXT(v->size),
 	       (unsigned long long)size_without_padding(&v->uuid, v->size),
-	       v->thin ? ", thin: may be larger than its stores" : "");
+	       v->lacked_space ? ", thin: its stores could not reserve its size"
+	       : v->thin       ? ", thin: may be larger than its stores"
+			       : "");
 	if (live && live->used >= 0)
 		printf("used        %s in each replica\n", SIZE_TEXT((uint64_t)live->used));
 	if (sector_size_of(&v->uuid))

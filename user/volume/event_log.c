@@ -189,6 +189,15 @@ static void log_given_up(const struct volume *vol, uint32_t shard, const char *n
 				shard, node, FINDING_CODE(REPLICAS_LOST));
 }
 
+static void log_full(struct volume *vol, uint32_t shard, const char *node, bool is_reserved)
+{
+	if (is_reserved)
+		log_finding(vol, shard, FINDING_STORE_RESERVED, node, 0);
+	else
+		volume_log_warn(vol, "shard %u: node %s is nearly full [%s]", shard, node,
+				FINDING_CODE(STORE_NEARLY_FULL));
+}
+
 static void log_replica_event(struct volume *vol, enum co_event what, uint32_t shard, uint8_t slot,
 			      uint64_t arg)
 {
@@ -217,16 +226,18 @@ static void log_replica_event(struct volume *vol, enum co_event what, uint32_t s
 		log_finding(vol, shard, FINDING_BLOCK_DAMAGED, node, arg);
 		break;
 	case CO_EVENT_FAILED:
-		log_finding(vol, shard,
-			    arg == XBD_S_NOSPACE ? FINDING_STORE_FULL : FINDING_NODE_DISK_FAILED,
-			    node, 0);
+		if (arg == XBD_S_NOSPACE)
+			log_finding(vol, shard,
+				    r.reserved ? FINDING_STORE_RESERVED : FINDING_STORE_FULL, node,
+				    0);
+		else
+			log_finding(vol, shard, FINDING_NODE_DISK_FAILED, node, 0);
 		break;
 	case CO_EVENT_HUNG:
 		log_finding(vol, shard, FINDING_NODE_DISK_HUNG, node, 0);
 		break;
 	case CO_EVENT_FULL:
-		volume_log_warn(vol, "shard %u: node %s is nearly full [%s]", shard, node,
-				FINDING_CODE(STORE_NEARLY_FULL));
+		log_full(vol, shard, node, arg);
 		break;
 	case CO_EVENT_BLANK:
 		log_blank(vol, shard, node, arg);

@@ -26,6 +26,20 @@ const struct xbd_send *older_convert(const struct xbd_send *s)
 	return old;
 }
 
+/* Up to 0.1.4, all shards get the same figure, and copies leave a shard's own part if it has cuts.
+ */
+REPLACE(struct store_room, store_find_room, struct store *st, uint32_t shard)
+{
+	struct xbd_cut cut;
+
+	if (!lacks("own_space"))
+		return REAL(store_find_room)(st, shard);
+	if (store_list_cuts(st, shard, 0, &cut, 1))
+		shard = XBD_SHARDS_MAX;
+	return (struct store_room){store_free_space(st) / XBD_BLOCK_SIZE,
+				   REAL(store_find_room)(st, shard).reserved};
+}
+
 REPLACE(json_t *, volume_handle_book, void *ctx, const json_t *req)
 {
 	const char *change = json_string_value(json_object_get(req, "change")) ?: "";

@@ -57,7 +57,8 @@ static const struct meta_schema origin = {
 const struct meta_schema meta_volume_schema = {
 	.identity = "uuid",
 	.fields = FIELDS("name", "uuid", "gen", "size", "shard_blocks", "replicas", "table_no",
-			 "created", "mode", "min_copies", "thin", "book", "encrypted", "standbys"),
+			 "created", "mode", "min_copies", "thin", "book", "encrypted", "standbys",
+			 "lacked_space"),
 	.nested = {&shards, &witness, &limits, &schedules, &origin},
 };
 const struct meta_schema meta_node_schema = {

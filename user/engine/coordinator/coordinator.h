@@ -69,7 +69,7 @@ enum co_event {
 	CO_EVENT_RESYNCED,  /* slot holds everything again; arg: blocks repaired since it lagged */
 	CO_EVENT_BAD_BLOCK, /* slot returned a damaged block; arg: block */
 	CO_EVENT_FAILED,    /* slot is out of service: disk error; arg: status */
-	CO_EVENT_FULL,	    /* slot has no room for blocks that hold no data yet */
+	CO_EVENT_FULL,	    /* slot has no room for new blocks; arg: 1 = the rest is reserved */
 	CO_EVENT_BLANK,	    /* the store in slot does not hold what the record says */
 	CO_EVENT_RESTARTED, /* slot started again: asked for its promise in a new epoch */
 	CO_EVENT_OLD_COPY,  /* slot was replaced by an older copy of itself: filled anew; arg: start
@@ -264,6 +264,7 @@ struct co_replica_status {
 	uint8_t node;
 	bool full;	  /* has no room for blocks that hold no data yet */
 	bool no_space;	  /* ... because the storage below its store is full */
+	bool reserved;	  /* ... or because its free space is promised to other shards */
 	bool copy_paused; /* background copying leaves the rest of its space to clients */
 	struct xbd_uuid store;
 	uint64_t lag_regions; /* regions that may differ */

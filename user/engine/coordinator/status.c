@@ -59,6 +59,7 @@ static struct co_replica_status describe_replica(const struct co_shard *sh, uint
 		.state = find_condition(sh, slot),
 		.node = r->node,
 		.full = r->link.alive && co_space_is_full(r),
+		.reserved = r->link.alive && co_space_is_reserved(r),
 		.no_space = r->link.alive && r->space.free_bytes & XBD_ROOM_NOSPACE,
 		.copy_paused = r->link.alive && co_reserve_has_paused(sh, slot),
 		.store = r->identity.promised.store,

@@ -9,6 +9,9 @@
 
 #include "engine/core/codec.h"
 
+/* `block` of a LEASED: the shard cannot grow, because the free space is reserved for others. */
+#define XBD_LEASED_RESERVED UINT32_MAX
+
 /* Leases on their way, or their answers, to one receiver. */
 struct lease_list {
 	uint32_t count;

@@ -141,6 +141,14 @@
 	X(O2_RESTORE, "metadata that is older than the stores deletes and serves nothing")         \
 	X(O3_BALANCE, "each move of a rebalance makes the cluster more even")                      \
 	X(O9_RESERVE, "background copying leaves the space that clients need")                     \
+	X(O9_ROOM, "a store reports no space to a shard that it has promised to others")           \
+	X(O9_REFUSE, "... and refuses changes that would take it")                                 \
+	X(O9_RETRY, "... but leaves room for writes that other stores may have taken")             \
+	X(O9_OPENING, "... and takes the repairs of an opening")                                   \
+	X(O9_EXEMPT, "... and the changes that free space")                                        \
+	X(O9_OWN_REPLY, "a list of leases has only shards with the same free space")               \
+	X(O9_NO_CUT, "no snapshot is taken that only the space of other volumes could keep")       \
+	X(O9_BALANCE, "an optional move promises no space that its target lacks")                  \
 	X(O9_WAY_OUT, "the changes that free space or undo a step work on full stores")            \
 	X(O4_PROGRESS, "a step that makes no progress gives way")                                  \
 	X(O8_HOLD, "a held snapshot is kept")                                                      \

@@ -196,6 +196,8 @@ static void check_node(struct findings *l, const struct daemon_status *s,
 		explain_down(l, s, p, t, down);
 	if (t->no_space)
 		FINDINGS_ADD(l, STORE_NO_SPACE, .node = t->node);
+	else if (t->reserved)
+		FINDINGS_ADD(l, STORE_RESERVED, .node = t->node);
 	else if (t->full)
 		FINDINGS_ADD(l, STORE_FULL, .node = t->node);
 	if (t->copy_paused)

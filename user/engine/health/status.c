@@ -224,6 +224,7 @@ void status_tally(const struct daemon_status *s, struct node_tallies *out)
 			t->lack_history += open && r->state == CO_REPLICA_LAGGING &&
 					   r->lacks_history && !r->lag_regions;
 			t->full |= r->full || r->state == CO_REPLICA_FULL;
+			t->reserved |= r->reserved;
 			t->no_space |= r->no_space;
 			t->copy_paused |= r->copy_paused;
 			t->lag_regions += r->lag_regions;

@@ -24,7 +24,7 @@ typedef enum finding_code code_field;
 	X(state, state) X(silence, silence) X(number, idle_ms) X(flag, full) X(flag, no_space)     \
 	X(number, lag_regions) X(number, rtt_us) X(number, inflight_bytes) X(flag, disk_hung)      \
 	X(flag, disk_failed) X(number, disk_us) X(number, path_us) X(flag, lacks_history)        \
-	X(flag, copy_paused)
+	X(flag, copy_paused) X(flag, reserved)
 #define REPLICA_FIELDS(X, L) REPLICA_VALUES(X) X(number, slot) X(text, node) X(flag, witness)
 
 #define SHARD_VALUES(X)                                                                            \
@@ -188,7 +188,7 @@ struct node_tally {
 	unsigned in[CO_REPLICA_LEFT + 1]; /* by state */
 	unsigned behind;		  /* lagging or learning, in shards that are open */
 	unsigned lack_history;		  /* those of them that have all of the live volume */
-	bool full, no_space, copy_paused, disk_hung, disk_failed;
+	bool full, reserved, no_space, copy_paused, disk_hung, disk_failed;
 	enum co_silence silence;
 	long long idle_ms, lag_regions, rtt_us, disk_us, path_us;
 };

@@ -68,6 +68,10 @@
 	X(STORE_FULL, DEGRADED, "export or node",                                                  \
 	  "node {node} is full: writes that need more space fail or skip this node",               \
 	  "delete snapshots or volumes, trim data, or give the node a larger disk")                \
+	X(STORE_RESERVED, DEGRADED, "export or node",                                              \
+	  "the free space of node {node} is reserved for volumes that are not thin: writes that "  \
+	  "grow a thin volume or keep a snapshot's block fail or skip this node",                  \
+	  "delete snapshots or volumes, trim thin volumes, or add nodes")                          \
 	X(COPY_PAUSED, DEGRADED, "export",                                                         \
 	  "copying to node {node} is paused: its remaining space is reserved for clients",         \
 	  "delete snapshots or volumes, trim data, or add nodes; copying then continues")          \

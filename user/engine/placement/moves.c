@@ -79,6 +79,8 @@ static bool move_copy(struct plan *p, const struct place_shard *s, uint32_t copy
 	p->stores[to].used += s->blocks;
 	p->taken[to] += s->blocks;
 	p->stores[to].filled += s->data;
+	if (p->targets.must_reserve)
+		p->stores[to].reserve += s->reserved;
 	if (copy != PLACE_NONE) {
 		struct place_store *from = &p->stores[s->store[copy]];
 
@@ -352,6 +354,8 @@ static void improve(struct plan *p)
 	FOR_SHARDS (p, s)
 		if (t->goals & PLACE_APART && is_settled(p, s))
 			part_copies(p, s);
+	/* Only the steps above, which restore redundancy, may overcommit a store. */
+	p->targets.must_reserve = XBD_RULE(O9_BALANCE);
 	p->targets.limit =
 		min_u64(p->targets.limit, t->full_percent - min_u64(t->full_percent, HYSTERESIS));
 	narrow_pool(p, 0);

@@ -32,6 +32,7 @@ struct place_shard {
 	uint32_t store[XBD_REPLICAS_MAX]; /* where they are */
 	uint32_t wanted;		  /* copies; 0 = as many as there are */
 	uint32_t data;			  /* blocks that a new copy needs */
+	uint32_t reserved;		  /* ... that it promises beyond these: it is not thin */
 	uint32_t has[XBD_REPLICAS_MAX];	  /* ... and that each one holds */
 	/* Sets of copies, a bit each: */
 	uint8_t lacking; /* incomplete or damaged */

@@ -52,9 +52,10 @@ static bool is_eligible(const struct place_targets *t, const struct place_shard 
 			uint32_t at, enum place_apart apart)
 {
 	const struct place_store *stores = t->task->stores, *to = &stores[at];
+	uint64_t need = (uint64_t)s->data + (t->must_reserve ? s->reserved : 0);
 
 	if ((to->filled + s->data) * 100 > to->weight * t->limit ||
-	    (s->data && to->filled + s->data + to->reserve > to->weight) ||
+	    (need && to->filled + need + to->reserve > to->weight) ||
 	    (t->share &&
 	     2 * (to->used + t->given[at]) + s->blocks + t->must_gain > 2 * t->share[at]) ||
 	    (t->width >= WIDTH_MAX && t->holds[at] != t->volume))

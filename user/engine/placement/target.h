@@ -12,6 +12,7 @@ struct place_targets {
 	const uint64_t *share;	/* by store: what it may have in `used`; NULL = no limit */
 	const uint64_t *given;	/* by store: blocks of `used` that the plan takes away */
 	bool must_gain;		/* the target must end closer to its share, not just as close */
+	bool must_reserve;	/* ... and have room for the shard's `reserved` */
 	uint32_t *holds;	/* by store: volume_no + 1 of a volume that lies on it */
 	uint32_t volume, width; /* the volume that `holds` is complete for, + 1; its stores */
 };

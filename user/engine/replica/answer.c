@@ -4,10 +4,17 @@
 
 #define REFUSE_EVERY_NS (1 * NS_MS) /* answers to messages of a wrong epoch, per shard */
 
+/* A list has one figure of free space, but shards differ on a store that is short of it. */
+static bool shares_space(const struct replica *r, const struct xbd_send *s)
+{
+	return !s->commit || !r->leased_space || s->commit == r->leased_space ||
+	       !XBD_RULE(O9_OWN_REPLY);
+}
+
 void replica_send(struct replica *r, uint32_t peer, const struct xbd_send *s)
 {
 	XBD_ASSERT(s->type && s->shard < XBD_SHARDS_MAX);
-	if (!r->gathers_leased || !lease_list_add_answer(&r->leased, s)) {
+	if (!r->gathers_leased || !shares_space(r, s) || !lease_list_add_answer(&r->leased, s)) {
 		r->ops.send(r->ctx, peer, s);
 		return;
 	}

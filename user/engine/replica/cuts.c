@@ -36,12 +36,22 @@ static bool is_nearly_full(const struct replica *r)
 	return info.slots_free < info.slots / FREE_SHARE || !store_free_space(r->store);
 }
 
-static uint8_t check_cut(const struct replica *r, const struct xbd_msg *m)
+/* After a snapshot, overwrites would fail that succeed now. */
+static bool has_only_reserved_space(struct replica *r, uint32_t shard)
+{
+	uint64_t free_blocks = store_free_space(r->store) / XBD_BLOCK_SIZE;
+
+	return r->ops.find_room && XBD_RULE(O9_NO_CUT) &&
+	       free_blocks < r->ops.find_room(r->store, shard).reserved + XBD_OP_BLOCKS;
+}
+
+static uint8_t check_cut(struct replica *r, const struct xbd_msg *m)
 {
 	if (r->cfg.witness || !rec_has_book(&replica_get_state(r, m->h.shard)->rec) || !m->h.ver2 ||
 	    m->h.commit < XBD_CUT_ADD || m->h.commit > XBD_CUT_NEW)
 		return XBD_S_INVALID;
-	if (m->h.commit == XBD_CUT_NEW && is_nearly_full(r))
+	if (m->h.commit == XBD_CUT_NEW &&
+	    (is_nearly_full(r) || has_only_reserved_space(r, m->h.shard)))
 		return XBD_S_NOSPACE;
 	return XBD_S_OK;
 }

@@ -130,7 +130,7 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 		describe_owner(r, replica_find_shard(r, m->h.shard), &info);
 	if (!m->h.block && m->h.ver2 & XBD_INFO_CHECKED && info.flags & XBD_INFO_HELD)
 		info.flags |= check_writes(r, &m->h);
-	if (!m->h.shard && r->ops.count_data && !r->cfg.witness && !(info.flags & XBD_INFO_HELD)) {
+	if (!m->h.shard && r->ops.find_room && !r->cfg.witness && !(info.flags & XBD_INFO_HELD)) {
 		info.flags |= XBD_INFO_RESERVE;
 		s.commit = now.slots_free - store_free_space(r->store) / XBD_BLOCK_SIZE +
 			   replica_count_reserve(r);

@@ -66,13 +66,6 @@ struct replica_cut {
 	uint8_t status;
 };
 
-/* Blocks of one shard that is not thin, or of all. Owner: reserve.c */
-struct replica_reserve {
-	uint64_t promised, unwritten;
-	uint64_t counted_at;
-	uint32_t next; /* of all: the entry of `shards` that is recounted first */
-};
-
 /* Owner: compare.c */
 struct replica_comparison {
 	bool is_due;
@@ -113,7 +106,6 @@ struct replica_shard {
 	struct replica_peers peers;
 	struct replica_cut cut;
 	struct replica_comparison comparison;
-	struct replica_reserve reserve;
 	uint32_t leases; /* replies in this lease_epoch */
 };
 
@@ -232,7 +224,7 @@ struct replica {
 	struct buf_pool pool[BUF_CLASSES];
 	struct fair fair;
 	struct replica_burst burst;
-	struct replica_reserve reserve;
+	uint64_t reserve_updated_at;
 
 	struct queued_ack acks[ACKS_QUEUED];
 	uint32_t nacks;
@@ -246,10 +238,16 @@ struct replica {
 	struct done_entry done[DONE_SLOTS];
 };
 
-/* --- reserve.c: blocks of store_free_space that are kept for clients. Needs ops.count_data. --- */
-/* For copies into this shard; up to a second old. */
-uint32_t replica_get_shard_reserve(struct replica *r, const struct replica_shard *sh);
+/* --- reserve.c --- */
+struct replica_space {
+	uint64_t blocks;  /* by which the shard may grow */
+	uint32_t reserve; /* `block` of LEASED */
+};
+struct replica_space replica_find_space(struct replica *r, uint32_t shard);
+/* Blocks of store_free_space that are kept for clients. Needs ops.find_room. */
 uint64_t replica_count_reserve(struct replica *r);
+enum store_urgency replica_find_urgency(const struct replica_shard *sh,
+					const struct replica_request *req);
 
 /* --- burst.c: a WRITE of XBD_OP_BLOCKS with data is submitted, or has ended --- */
 void replica_begin_part(struct replica *r);

@@ -51,7 +51,7 @@ static uint64_t allow_skipping(struct replica *r, struct replica_shard *sh)
 static void answer_lease(struct replica *r, struct replica_shard *sh, const struct xbd_msg *m,
 			 uint8_t status)
 {
-	bool reserves = r->ops.count_data && !r->cfg.witness;
+	bool reserves = r->ops.find_room && !r->cfg.witness;
 	struct xbd_send s = {
 		.type = XBD_T_LEASED,
 		.sender = replica_get_slot(r, sh->id),
@@ -70,14 +70,14 @@ static void answer_lease(struct replica *r, struct replica_shard *sh, const stru
 		s.ver2 = replica_take_comparison_request(r, sh);
 	if (status == XBD_S_OK && !s.flags && !m->h.ver2)
 		s.ver2 |= allow_skipping(r, sh);
-	if (reserves && !s.flags)
-		s.block = replica_get_shard_reserve(r, sh);
 	if (!r->cfg.witness) {
-		uint64_t space = store_free_space(r->store);
+		struct replica_space space = replica_find_space(r, sh->id);
 
-		s.commit |= space | XBD_ROOM_SAID | XBD_FORWARDS;
+		if (!s.flags)
+			s.block = space.reserve;
+		s.commit |= space.blocks * XBD_BLOCK_SIZE | XBD_ROOM_SAID | XBD_FORWARDS;
 		s.commit |= store_is_full(r->store) ? XBD_ROOM_NOSPACE : 0;
-		if (!space)
+		if (space.reserve == XBD_LEASED_RESERVED || !store_free_space(r->store))
 			replica_report(r, REPLICA_EVENT_DISK, sh->id, ENOSPC);
 	}
 	replica_send(r, m->from, &s);

@@ -19,6 +19,7 @@
  *   assembly           operations whose data comes in fragments
  *   peek               snapshots for any host, with tickets
  *   read, info         what the store holds, and what it is
+ *   reserve            the free space that a shard may use
  *   compare            the scrub's requests to compare the replicas
  *   state              writes the durable state of a shard
  *   repaired           replies to REPAIR, combined
@@ -70,8 +71,9 @@ struct replica_ops {
 	uint8_t (*address)(void *ctx, uint32_t peer, uint8_t *out);
 	/* Acts on an INFO and adds to its reply what only serves administration. NULL = nothing. */
 	void (*administer)(void *ctx, const struct xbd_hdr *request, struct xbd_info *info);
-	/* As store_count_data. NULL: no space is reserved for clients. */
-	uint32_t (*count_data)(const struct store *st, uint32_t shard);
+	/* As store_find_room and store_update_reserve. Both NULL: no reserve is reported. */
+	struct store_room (*find_room)(struct store *st, uint32_t shard);
+	void (*update_reserve)(struct store *st);
 	/* As store_hold_journal. NULL: the parts of a large write do not wait for each other. */
 	void (*hold_journal)(struct store *st, uint32_t writes);
 	/* As background_charge_listing. NULL: comparisons are not limited. */

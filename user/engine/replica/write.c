@@ -76,6 +76,7 @@ static void submit_request(struct replica *r, struct replica_shard *sh, struct r
 	}
 	if (req->flags & XBD_F_BAD)
 		op->flags = STORE_F_BAD;
+	op->urgency = replica_find_urgency(sh, req);
 	op->crc = req->crc;
 	op->done = handle_written;
 	op->owner = r;

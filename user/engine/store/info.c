@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What a store says of itself. */
-#include "engine/store/internal.h"
-
-/* So many free slots, besides the spare ones, are not reported as free space: when a host learns
- * that there is none left, its writes are on their way already. */
-#define SLOTS_KEPT_BACK 16384u
+#include "engine/store/reserve.h"
 
 const char *store_opening_step(const struct store *st, uint32_t *percent)
 {
@@ -56,8 +52,7 @@ static uint64_t count_free_slots(const struct store *st)
 uint64_t store_free_space(const struct store *st)
 {
 	const struct fmt_super *sb = st->super;
-	uint64_t slots = fmt_slots(sb);
-	uint64_t back = min_u64(slots / 16, SLOTS_KEPT_BACK);
+	uint64_t back = reserve_count_kept_back(st);
 	uint64_t nfree = count_free_slots(st);
 
 	if (st->thin.stalled || nfree < sb->spare + back || extents_are_short(st))

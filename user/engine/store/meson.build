@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-2-Clause
 store_src = files(
     'background.c', 'cut_change.c', 'defrag.c', 'info.c', 'query.c', 'read.c', 'scatter.c', 'scrub.c',
-    'shard_change.c', 'store.c', 'thin_space.c', 'view.c', 'write.c', 'write_space.c',
+    'reserve.c', 'shard_change.c', 'store.c', 'thin_space.c', 'view.c', 'write.c', 'write_space.c',
     'history/cut_list.c', 'history/lookup.c', 'history/loss.c', 'history/merge.c', 'history/reclaim.c',
     'history/recount.c', 'history/walk.c',
     'journal/checkpoint.c', 'journal/commit.c', 'journal/failure.c', 'journal/journal.c', 'journal/parity.c',

@@ -20,6 +20,7 @@
  *   store                          public calls: submit, kick, close
  *   summary_save                   what spares the next opening the tables (summary.h)
  *   write, read, query             the operations on blocks
+ *   write_space, reserve           which of them get space (reserve.h)
  *   view, cut_change               the operations on cuts (history/history.h)
  *   shard_change                   the operations on a shard's state
  *   journal                        records, written in groups
@@ -92,6 +93,13 @@ enum store_kind {
 #define STORE_F_BAD	0x40 /* REPAIR, KEEP: no good copy exists, no buf */
 #define STORE_F_WRITTEN 0x80 /* REGIONS: a bad block alone does not count */
 
+/* How close to the reserved space of other shards a change may get: reserve.h. */
+enum store_urgency {
+	STORE_NEW,    /* no other replica is known to have it */
+	STORE_LATE,   /* others may have it, so a refusal makes clients wait or costs redundancy */
+	STORE_URGENT, /* it opens a volume or leads out of a shortage: no reserve applies */
+};
+
 /* Outcome of one block of a STORE_READ. */
 struct store_block {
 	uint64_t ver; /* version held; 0 = never written */
@@ -132,7 +140,8 @@ struct store_op {
 		uint32_t *regions;	       /* REGIONS: out */
 		const struct xbd_state *state; /* STATE, DROP: copied at submit */
 	};
-	uint32_t more; /* REGIONS out: 1 = more regions follow the last one given */
+	uint32_t more;	 /* REGIONS out: 1 = more regions follow the last one given */
+	uint8_t urgency; /* enum store_urgency */
 	void (*done)(struct store_op *op);
 	void *owner;	       /* caller's */
 	uint64_t cookie;       /* caller's */
@@ -318,6 +327,14 @@ const struct xbd_state *store_state(const struct store *st, uint32_t shard);
 size_t store_list_shards(const struct store *st, uint32_t *ids, size_t max);
 /* Bytes for blocks that hold no data yet. Some more is kept back for writes on their way. */
 uint64_t store_free_space(const struct store *st);
+/* For any shard number, held or not. */
+struct store_room {
+	uint64_t blocks;   /* by which the shard may grow */
+	uint64_t reserved; /* free blocks that are promised to other shards */
+};
+struct store_room store_find_room(struct store *st, uint32_t shard);
+/* Writes keep the reserve exact. Call this every second for dropped cuts and checked tables. */
+void store_update_reserve(struct store *st);
 /* Is the storage below the store full (thin.h)? New data is refused, all else goes on. */
 bool store_is_full(const struct store *st);
 /* Takes it out of service: `what` has failed with this negative error. */

@@ -2,6 +2,7 @@
 /* May a change have the slots and table extents that it needs, and who may use the spare ones? */
 #include "engine/store/internal.h"
 #include "engine/store/repair_run.h"
+#include "engine/store/reserve.h"
 
 /* Does the operation need more slots than its blocks hold? A WRITE may not use the spare ones for
  * that. It is asked again until all blocks are known; op->more counts those that hold data. */
@@ -102,6 +103,25 @@ static enum space find_spare(struct store *st, struct shard *sh, struct store_op
 		       : SPACE_NONE;
 }
 
+/* A refusal does not wait for space to be freed: that would stall the shards that have their own.
+ */
+static enum space check_reserve(struct store *st, struct shard *sh, struct store_op *op,
+				uint64_t for_table)
+{
+	enum growth growth;
+
+	if (!op_has_data(op) && (!for_table || covers_data(st, sh, op)))
+		return SPACE_OK;
+	if (!reserve_is_reached(st, sh, op, for_table + (op_has_data(op) ? op->count : 0)))
+		return SPACE_OK;
+	growth = op_has_data(op) ? find_growth(st, sh, op) : GROWTH_SOME;
+	if (growth != GROWTH_SOME)
+		return growth == GROWTH_NONE ? SPACE_OK : SPACE_WAIT;
+	if (reserve_count_own(sh) >= op->count && op->kind == STORE_WRITE && st->commit.logged)
+		return SPACE_WAIT; /* until it is known what its other writes have taken */
+	return SPACE_NONE;
+}
+
 static enum space space_of(int err)
 {
 	return !err ? SPACE_OK : err == -EAGAIN ? SPACE_WAIT : SPACE_NONE;
@@ -128,6 +148,8 @@ enum space write_find_space(struct store *st, struct shard *sh, struct store_op 
 	bool has_tables = space == SPACE_OK && !for_table;
 
 	XBD_ASSERT(op->count && op->block + op->count <= XBD_BLOCKS_END);
+	if (space == SPACE_OK && reserve_is_near(st, slots))
+		space = check_reserve(st, sh, op, for_table);
 	if (st->history.shards && (slots || sh->cuts))
 		slots += history_count_slots(st, sh, op) + history_count_owed(st) +
 			 history_count_list(&st->history);

@@ -27,9 +27,10 @@ static uint64_t find_room(const struct copies *c, const char *node, const struct
 
 	FOR_ALL_MEMBERS (c->v, i, k) {
 		uint64_t size = meta_shard_blocks(c->v, i);
+		uint64_t held = (uint64_t)c->of[i][k].used + c->of[i][k].kept;
 
 		if (!c->v->thin && c->of[i][k].counted && !strcmp(node_in(c->v, i, k), node))
-			reserve -= min_u64(reserve - least, size - min_u64(size, c->of[i][k].used));
+			reserve -= min_u64(reserve - least, size - min_u64(size, held));
 	}
 	return live->free - min_u64(live->free, reserve);
 }

@@ -91,6 +91,7 @@ static bool describe_shard(const struct cluster_view *w, const struct copies *c,
 		witness->here && witness->says && !witness->held && !out->witness_leaves;
 	out->data = used < 0 ? estimate_data(w, out)
 			     : (uint32_t)min_u64((uint64_t)used + kept, UINT32_MAX);
+	out->reserved = c->v->thin ? 0 : out->blocks - (uint32_t)min_u64(out->blocks, out->data);
 	return true;
 }
 

@@ -13,7 +13,7 @@
 
 static int check_room(struct move *m, const struct meta_node *to, const struct xbd_info *info)
 {
-	uint64_t need = 0, used = info->blocks - info->blocks_free;
+	uint64_t need = 0, promise = 0, used = info->blocks - info->blocks_free;
 	AUTO(copies) all = {0};
 	int err = copies_ask(&all, m->cl, &m->op.nodes, &m->op.v);
 
@@ -27,9 +27,12 @@ static int check_room(struct move *m, const struct meta_node *to, const struct x
 		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++)
 			most = max_u64(most, of[k].used + of[k].kept);
 		need += most - of[c->to].used - of[c->to].kept;
+		if (GUARD(MOVE_PROMISE, !m->op.v.thin))
+			promise += max_u64(meta_shard_blocks(&m->op.v, c->index), most) - most;
 	}
 	if (!need || (used + need) * 100 <= info->blocks * PLACE_LIMIT_ASKED)
-		return space_check_node(&m->op, to->name, need, "the move", "choose another node");
+		return space_check_node(&m->op, to->name, need + promise, "the move",
+					"choose another node");
 	return cluster_fail(
 		m->cl, -ENOSPC,
 		"not enough space: %s more would fill node %s to over %u %%; choose another node",

@@ -52,10 +52,12 @@ int snapshot_take(struct op *op, const char *name, bool is_scheduled, struct sna
 	if (err == -XBD_EEXISTS)
 		return cluster_fail(op->cl, err, "snapshot %s@%s already exists", op->v.name, name);
 	if (err == -ENOSPC)
-		return cluster_fail(op->cl, err,
-				    "stores of volume %s have less than a tenth free: delete "
-				    "snapshots or add nodes; see \"xbd df\"",
-				    op->v.name);
+		return cluster_fail(
+			op->cl, err,
+			"stores of volume %s have less than a tenth free, or only space "
+			"that is reserved for other volumes: delete snapshots or add "
+			"nodes; see \"xbd df\"",
+			op->v.name);
 	return err;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/minmax.h"
 #include "base/plural.h"
+#include "control/query/ancestry.h"
 #include "control/query/domains.h"
 #include "control/query/hosts.h"
 #include "engine/core/epochs.h"
@@ -286,27 +287,47 @@ static int add_shards(struct cluster *cl, struct candidates *c, struct meta_volu
 	return err ? -EFBIG : 0;
 }
 
-static void note_overcommitment(struct cluster *cl, struct candidates *c,
-				const struct meta_volume *v)
+/* By the metadata, which also covers a node that is down, and by the node's own figures. */
+static uint64_t find_unpromised(const struct nodes *nodes, size_t i, uint64_t promised)
 {
-	uint64_t *others, *own = domains_count_promised(c->nodes, v, 1);
+	const struct node_live *live = nodes->live ? &nodes->live[i] : NULL;
+	uint64_t blocks = nodes->node[i].blocks;
+	uint64_t left = blocks ? blocks - min_u64(blocks, promised) : UINT64_MAX;
 
-	for (size_t i = 0; i < c->volumes.n; i++) /* its old size does not count */
-		c->volumes.at[i].thin |= uuid_equal(&c->volumes.at[i].uuid, &v->uuid);
-	others = domains_count_promised(c->nodes, c->volumes.at, c->volumes.n);
-	for (size_t i = 0; own && others && i < c->nodes->n; i++) {
-		const struct meta_node *n = &c->nodes->node[i];
+	if (live && node_works(live))
+		left = min_u64(left, live->free - min_u64(live->free, live->reserve));
+	return left;
+}
 
-		if (!own[i] || !n->blocks || own[i] + others[i] <= n->blocks)
+/*
+ * A promise that a store cannot keep would take the space of earlier ones, and stop its thin
+ * volumes at once. Released commands may overcommit, so the volume becomes thin instead.
+ */
+static int limit_promise(struct cluster *cl, const struct candidates *c, struct meta_volume *v)
+{
+	const struct meta_volume *was = ancestry_find(c->volumes.at, c->volumes.n, &v->uuid);
+	uint64_t *all = domains_count_promised(c->nodes, c->volumes.at, c->volumes.n);
+	uint64_t *had = domains_count_promised(c->nodes, was, was != NULL);
+	uint64_t *own = domains_count_promised(c->nodes, v, 1);
+	int err = all && had && own ? 0 : cluster_fail_memory(cl);
+
+	for (size_t i = 0; all && had && own && i < c->nodes->n && !v->thin; i++) {
+		uint64_t need = own[i] - min_u64(own[i], had[i]);
+		uint64_t left = find_unpromised(c->nodes, i, all[i]);
+
+		if (!GUARD(PROMISE_FITS, need > left))
 			continue;
-		cluster_note(cl, "%s",
-			     FINDING_LINE(STORE_OVERCOMMITTED, .node = n->name,
-					  .n = SIZE_TEXT((own[i] + others[i]) * XBD_BLOCK_SIZE),
-					  .m = SIZE_TEXT(n->blocks * XBD_BLOCK_SIZE)));
-		break;
+		v->thin = v->lacked_space = true;
+		cluster_note(cl,
+			     "volume %s is thin, and its writes can run out of space: it needs %s "
+			     "on node %s, which can reserve only %s; see \"xbd df\"",
+			     v->name, SIZE_TEXT(need * XBD_BLOCK_SIZE), c->nodes->node[i].name,
+			     SIZE_TEXT(left * XBD_BLOCK_SIZE));
 	}
+	free(all);
+	free(had);
 	free(own);
-	free(others);
+	return err;
 }
 
 static void note_shared_machine(struct cluster *cl, const struct nodes *nodes,
@@ -365,9 +386,8 @@ int plan_shards(struct cluster *cl, const struct nodes *nodes, struct meta_volum
 	/* What all volumes have placed on each node decides where there is space. */
 	domains_fill(nodes, c.volumes.at, c.volumes.n, c.store);
 	err = find_candidates(cl, &c, v, among) ?: add_shards(cl, &c, v, want);
-	if (!err) {
+	err = err ?: limit_promise(cl, &c, v);
+	if (!err)
 		note_shared_machine(cl, nodes, v);
-		note_overcommitment(cl, &c, v);
-	}
 	return among ? err : plan_name_drained(cl, err);
 }

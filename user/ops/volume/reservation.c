@@ -12,15 +12,15 @@
 
 static const struct claim lock = {CLAIM_SPACE};
 
-/* The stores' own reserve covers the unwritten part of a volume that is not thin. -1 = unknown. */
-static int64_t count_taken(struct op *op, const struct meta_volume *v, bool with_unwritten)
+/* The stores' own reserve covers the size of a volume that is not thin. -1 = unknown. */
+static int64_t count_taken(struct op *op, const struct meta_volume *v, bool with_reserved)
 {
 	AUTO(copies) c = {0};
 
 	if (copies_ask(&c, op->cl, &op->nodes, v) || copies_used_in_all(&c) < 0)
 		return -1;
-	return (int64_t)copies_kept(&c, NULL) +
-	       (with_unwritten ? (int64_t)(v->size / XBD_BLOCK_SIZE) : copies_used_in_all(&c));
+	return (int64_t)max_u64(copies_kept(&c, NULL) + (uint64_t)copies_used_in_all(&c),
+				with_reserved ? v->size / XBD_BLOCK_SIZE : 0);
 }
 
 static enum reservation_step judge(struct op *op, const struct meta_volume *v,

@@ -92,6 +92,7 @@ static bool is_abnormal(const json_t *info)
 	return get_number(info, "copies") < get_number(info, "replicas") ||
 	       !strcmp(get_text(info, "health"), "down") ||
 	       volume_has_warning(info, "STORE_FULL") ||
+	       volume_has_warning(info, "STORE_RESERVED") ||
 	       volume_has_warning(info, "STORE_NEARLY_FULL") ||
 	       volume_has_warning(info, "STORE_NO_SPACE");
 }

@@ -146,8 +146,12 @@ static void log_full(struct node_daemon *d)
 	if (d->full_said_ns && now - d->full_said_ns < SAY_FULL_NS)
 		return;
 	d->full_said_ns = now;
-	log_warn("%s", FINDING_LINE(STORE_FULL, .context = d->conf->node.store,
-				    .node = d->conf->node.name));
+	if (store_free_space(d->store))
+		log_warn("%s", FINDING_LINE(STORE_RESERVED, .context = d->conf->node.store,
+					    .node = d->conf->node.name));
+	else
+		log_warn("%s", FINDING_LINE(STORE_FULL, .context = d->conf->node.store,
+					    .node = d->conf->node.name));
 }
 
 static const char *describe_peer(struct node_daemon *d, uint32_t peer, char text[XBD_ADDR_TEXT])
@@ -249,7 +253,8 @@ const struct replica_ops node_replica_ops = {.send = send_message,
 					     .now = read_clock,
 					     .address = copy_address,
 					     .administer = node_administer,
-					     .count_data = store_count_data,
+					     .find_room = store_find_room,
+					     .update_reserve = store_update_reserve,
 					     .hold_journal = store_hold_journal,
 					     .charge_listing = charge_listing,
 					     .note_damage = note_damage,

@@ -6,6 +6,7 @@
 #include "engine/coordinator/state/reserve.h"
 #include "engine/coordinator/state/slots.h"
 #include "engine/coordinator/write/inflight.h"
+#include "engine/core/lease_list.h"
 
 #define REPORT_NS (60000 * NS_MS) /* one report for a store that is around the limit */
 
@@ -34,6 +35,12 @@ bool co_space_is_full(const struct co_replica *r)
 	return r->space.at && r->space.free_bytes < CO_CHUNK;
 }
 
+bool co_space_is_reserved(const struct co_replica *r)
+{
+	return co_space_is_full(r) &&
+	       r->space.reserve == (uint64_t)XBD_LEASED_RESERVED * XBD_BLOCK_SIZE;
+}
+
 void co_space_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *leased,
 			  uint64_t asked_at)
 {
@@ -49,7 +56,7 @@ void co_space_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hd
 	co_reserve_note_answer(sh, slot, leased);
 	if (co_space_is_full(r) && !was_full &&
 	    (!s->reported_at || sh->co->now - s->reported_at >= REPORT_NS)) {
-		co_report(sh, CO_EVENT_FULL, slot, 0);
+		co_report(sh, CO_EVENT_FULL, slot, co_space_is_reserved(r));
 		s->reported_at = sh->co->now;
 	}
 	co_op_unblock(sh->co);

@@ -3,10 +3,10 @@
  * Writes when stores are full. Every store keeps room for overwriting, so what matters is whether a
  * write goes to blocks that hold no data yet, or data that a snapshot keeps.
  *
- * Stores say in each LEASED how much free space they have. As long as that is more than was written
- * since, on as many stores as a write needs, nothing else happens. Else a write is preceded by a
- * LIST; if one of its blocks holds no data, it waits for the next LEASED, which grants space or
- * ends it with ENOSPC. Nothing was sent then, so nothing has to be undone.
+ * Stores report in each LEASED the space that the shard may use. As long as that is more than was
+ * written since, on as many stores as a write needs, nothing else happens. Else a write is preceded
+ * by a LIST; if one of its blocks holds no data, it waits for the next LEASED, which grants space
+ * or ends it with ENOSPC. Nothing was sent then, so nothing has to be undone.
  *
  * Stores may refuse a write all the same: several volumes share them. Then it waits for space, and
  * is tried again; the others go on. When no store has taken it, a new epoch keeps late copies out,
@@ -23,6 +23,8 @@ void co_space_note_question(struct co_shard *sh, uint8_t slot, uint64_t request_
 void co_space_note_answer(struct co_shard *sh, uint8_t slot, const struct xbd_hdr *leased,
 			  uint64_t asked_at);
 bool co_space_is_full(const struct co_replica *r);
+/* Full only because its free space is promised to other shards. */
+bool co_space_is_reserved(const struct co_replica *r);
 
 enum co_space_answer {
 	SPACE_IS_THERE, /* the write may go on */

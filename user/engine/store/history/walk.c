@@ -109,7 +109,8 @@ static void handle_page(struct store *st, struct lookup *l, const struct fmt_tab
 
 static bool has_plenty(const struct store *st)
 {
-	return !st->thin.full && st->slots.nfree > st->super->spare + st->slots.count / PLENTY_PART;
+	return !st->thin.full && st->slots.nfree > st->super->spare + st->shards.reserve.slots +
+							   st->slots.count / PLENTY_PART;
 }
 
 static bool may_postpone(const struct store *st, const struct shard *sh)

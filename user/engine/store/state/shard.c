@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/bits.h"
+#include "base/uuid.h"
 #include "engine/core/torn.h"
 #include "engine/store/internal.h"
 
@@ -106,12 +107,27 @@ void shard_clear_page(struct store *st, uint32_t index)
 	shard_at(st, index)->dirty = true;
 }
 
+uint32_t shard_find_promised(const struct store *st, const struct shard *sh)
+{
+	const struct xbd_state *s = &sh->page.state;
+	struct xbd_uuid name = uuid_xor(&st->super->uuid, &s->alias);
+
+	if (!sh->held || s->retired || s->rec.marks & XBD_MARK_THIN)
+		return 0;
+	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++)
+		if (uuid_equal(&s->rec.member[i], &name))
+			return s->rec.used;
+	return 0;
+}
+
 void shard_set_state(struct store *st, struct shard *sh, const struct xbd_state *state)
 {
 	XBD_ASSERT(sh->known);
 	sh->page.state = *state;
 	sh->held = true;
 	sh->dirty = true;
+	if (shard_find_promised(st, sh) != sh->reserve.promised)
+		st->shards.reserve.is_counted = false;
 }
 
 void shard_note_torn(struct shard *sh, const struct fmt_record *rec, uint32_t blocks)

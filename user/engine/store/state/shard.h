@@ -15,6 +15,17 @@
 struct cuts;
 struct txn;
 
+/* In slots. The counts are kept only while something is promised. Owner: reserve.c */
+struct shard_reserve {
+	uint32_t promised, data, kept;
+};
+
+struct store_reserve {
+	uint64_t promised, slots; /* of all shards */
+	uint32_t next;		  /* shard page that is recounted first */
+	bool is_counted;	  /* false: a promise has changed */
+};
+
 struct shard {
 	uint32_t index;		/* shard page */
 	bool known;		/* has a number; one that is being created has no state yet */
@@ -31,6 +42,7 @@ struct shard {
 	struct txn *drop;	/* DROP or CUT that waits or is in flight */
 	struct cuts *cuts;	/* NULL = it has no history */
 	struct store_usage usage;
+	struct shard_reserve reserve;
 	struct fmt_shard page; /* ext[] may name extents that are not live yet */
 };
 
@@ -39,7 +51,28 @@ struct shards {
 	struct shard *pages;
 	uint32_t end; /* shard pages from here on were never used */
 	struct store_forgotten forgotten;
+	struct store_reserve reserve;
 };
+
+static inline uint32_t shard_count_reserved(const struct shard *sh)
+{
+	const struct shard_reserve *r = &sh->reserve;
+
+	return r->promised - (uint32_t)min_u64(r->promised, (uint64_t)r->data + r->kept);
+}
+
+/* The shard with page `index` - 1 has so many more live or kept blocks; `index` 0 = dropped. */
+static inline void shards_note_usage(struct shards *all, uint32_t index, int data, int kept)
+{
+	struct shard *sh = index ? &all->pages[index - 1] : NULL;
+
+	if (!sh || !sh->reserve.promised)
+		return;
+	all->reserve.slots -= shard_count_reserved(sh);
+	sh->reserve.data += (uint32_t)data;
+	sh->reserve.kept += (uint32_t)kept;
+	all->reserve.slots += shard_count_reserved(sh);
+}
 
 /* Older versions must not open a store that holds such a shard. */
 static inline bool shard_state_has_book(const struct xbd_state *state)
@@ -63,6 +96,8 @@ void shard_note_forgotten(struct store *st, struct shard *sh, uint32_t id, uint3
 /* The page goes to the disk as an unused one with the next checkpoint. */
 void shard_clear_page(struct store *st, uint32_t index);
 void shard_set_state(struct store *st, struct shard *sh, const struct xbd_state *state);
+/* The size of a shard that is not thin. The target of a move has promised nothing yet. */
+uint32_t shard_find_promised(const struct store *st, const struct shard *sh);
 /* Recovery has dropped these blocks (bits) of the record: see core/torn.h. */
 void shard_note_torn(struct shard *sh, const struct fmt_record *rec, uint32_t blocks);
 /* Contents may be missing: the shard says that it has nothing in common with any other replica. */

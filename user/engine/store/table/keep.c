@@ -72,6 +72,7 @@ static void add(struct store *st, const struct keeper *to, const struct fmt_kept
 	add_to_frame(st, to->frame, k, untidy);
 	if (st->phase != PHASE_OPENING)
 		keep_count(st, to, k, true);
+	shards_note_usage(&st->shards, st->tables->extents[to->ext].shard, 0, kept_has_data(k));
 }
 
 void keep_item(struct store *st, const struct keeper *to, const struct fmt_kept *k)

@@ -27,6 +27,12 @@ static uint64_t region_of(uint32_t ext, uint32_t in)
 	return (uint64_t)ext * FMT_EXT_REGIONS + in / XBD_REGION_BLOCKS;
 }
 
+static void add_data(struct store *st, uint32_t ext, uint8_t *data, int slots)
+{
+	*data = (uint8_t)(*data + slots);
+	shards_note_usage(&st->shards, st->tables->extents[ext].shard, slots, 0);
+}
+
 void region_name_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot)
 {
 	uint8_t *data = &st->tables->region_data[region_of(ext, in)];
@@ -34,7 +40,7 @@ void region_name_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot
 	if (!slot_is_real(slot))
 		return;
 	if (is_estimated(st, ext)) {
-		*data += *data < XBD_REGION_BLOCKS;
+		add_data(st, ext, data, *data < XBD_REGION_BLOCKS);
 		return;
 	}
 	if (!is_counting(st))
@@ -42,7 +48,7 @@ void region_name_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t slot
 	/* by the page and by a delta; the delta that it replaces still counts for a moment */
 	if (*data > 2 * XBD_REGION_BLOCKS)
 		st->is_inconsistent = true;
-	++*data;
+	add_data(st, ext, data, 1);
 	if (st->phase == PHASE_OPENING)
 		claims_name(st, slot & ~SLOT_BAD);
 }
@@ -56,7 +62,8 @@ void region_note_write(struct store *st, uint32_t ext, uint32_t in, uint32_t add
 		added = (uint32_t)min_u64(added, XBD_REGION_BLOCKS - *data);
 	if (*data + added > 2 * XBD_REGION_BLOCKS)
 		st->is_inconsistent = true;
-	*data += added;
+	if (added)
+		add_data(st, ext, data, (int)added);
 	*highest = max_u64(*highest, ver);
 }
 
@@ -69,7 +76,7 @@ void region_forget_slot(struct store *st, uint32_t ext, uint32_t in, uint64_t sl
 		return;
 	if (!is_estimated(st, ext)) {
 		st->is_inconsistent |= !*data;
-		*data -= *data != 0;
+		add_data(st, ext, data, -(*data != 0));
 	}
 	if (st->phase == PHASE_OPENING)
 		claims_forget(st, slot & ~SLOT_BAD);
@@ -122,6 +129,16 @@ uint32_t table_count_data(const struct store *st, const struct shard *sh, uint32
 	for (uint32_t r = 0; r < FMT_EXT_REGIONS; r++)
 		blocks += data[r] < XBD_REGION_BLOCKS ? data[r] : XBD_REGION_BLOCKS;
 	return blocks;
+}
+
+uint32_t table_count_named(const struct store *st, const struct shard *sh, uint32_t index)
+{
+	const uint8_t *data = &st->tables->region_data[region_of(sh->page.ext[index] - 1, 0)];
+	uint32_t slots = 0;
+
+	for (uint32_t r = 0; r < FMT_EXT_REGIONS; r++)
+		slots += data[r];
+	return slots;
 }
 
 bool table_holds_above(const struct store *st, const struct shard *sh, uint64_t ver)

@@ -121,6 +121,8 @@ struct table_region table_get_region(const struct store *st, const struct shard 
 				     uint32_t region);
 /* Blocks with data, or more, in extent `index` of the shard, which must exist. */
 uint32_t table_count_data(const struct store *st, const struct shard *sh, uint32_t index);
+/* The same with the slots that deltas have replaced, which are not free yet. */
+uint32_t table_count_named(const struct store *st, const struct shard *sh, uint32_t index);
 /* False = no block of any shard is known as damaged. */
 bool table_has_bad_regions(const struct store *st);
 /* All its blocks have been looked at: no more is said of it than what they hold. */

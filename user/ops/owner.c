@@ -16,7 +16,6 @@
 #define RELAY_MS      10000u
 #define PROBE_MS      1500u
 #define FREE_MS	      (3 * COPIES_QUIET_MS)
-#define WANT_MS	      20u /* WANT has no reply */
 #define VACATE_MS     1000u
 #define SUCCESSOR_MS  3000u /* until the next standby has taken a volume that was closed */
 #define OWNER_POLL_MS 1000  /* at most */
@@ -324,25 +323,6 @@ int owner_reach(struct owner *o, const struct meta_volume *v)
 	return o->remote ? 0 : err;
 }
 
-/* The stores forward it to the owner, so it needs no etcd. */
-static void request_vacating(struct owner *o, const struct copies *c)
-{
-	const struct xbd_send want = {.type = XBD_T_WANT,
-				      .shard = c->v->shards->id,
-				      .ver = XBD_VER(copies_epoch(c, 0), 0),
-				      .commit = XBD_WANT_VACATE};
-	struct wire_call calls[XBD_REPLICAS_MAX];
-	unsigned n = 0;
-
-	META_MEMBERS (c->v->shards, k)
-		if (c->of[0][k].owned) {
-			calls[n] = (struct wire_call){.send = want, .answer = XBD_T_WANTED};
-			node_address(nodes_find(o->nodes, c->v->shards->member[k].node),
-				     &calls[n++].addr);
-		}
-	ask_run(o->cl, calls, n, WANT_MS);
-}
-
 /* A standby may be about to take it, or have its promise and no lease yet. */
 static bool was_just_owned(const struct copies *c)
 {
@@ -380,7 +360,7 @@ int owner_evict_unused(struct owner *o, const struct meta_volume *v)
 			d.timeout_ms = timeout_ms;
 			if (take_over_judge(o->cl, o->nodes, &c,
 					    OPENER_RECEIVE)) /* not maintenance */
-				request_vacating(o, &c);
+				take_over_request(o->cl, o->nodes, &c, XBD_WANT_VACATE);
 			else if (is_scrubbed(o, v))
 				d.timeout_ms = timeout_ms = CLAIM_WAIT_MS;
 		} else if (!err && (owners || v->standbys.n > 1) && was_just_owned(&c)) {

@@ -247,14 +247,17 @@ static int admit_clients(struct volume_plan *p, struct cluster *cl, struct volum
 }
 
 /* The lease of an owner that was killed outlasts it for a moment. */
-static int check_free(struct cluster *cl, const struct meta_volume *v)
+static int check_free(struct cluster *cl, const struct meta_volume *v, bool is_program)
 {
 	struct deadline d = {
 		(unsigned)min_u64(cl->conf->export.lease_ms * 5ull / 4, LEASE_WAIT_MS)};
 	int err;
 
-	if (cl->conf->export.take_over != CONF_TAKE_IF_FREE || find_standby_rank(v, cl->conf) >= 0)
+	if (cl->conf->export.take_over != CONF_TAKE_IF_FREE)
 		return 0;
+	/* A program may be a guest that was started twice. An export is an administrator's. */
+	if (find_standby_rank(v, cl->conf) >= 0)
+		return is_program ? take_over_if_unused(cl, v) : 0;
 	do
 		err = take_over_query(cl, v, OPENER_IF_FREE);
 	while ((err == -EBUSY || err == -XBD_EINUSE) && !cluster_wait(cl, &d));
@@ -280,7 +283,7 @@ static int open_once(struct volume_plan *p, struct cluster *cl, struct volume_op
 	if (err || p->snapshot || o->opener == OPENER_FORCED)
 		return err ?: admit_clients(p, cl, o, false);
 	if (o->opener == OPENER_IF_FREE)
-		return admit_clients(p, cl, o, false) ?: check_free(cl, &p->v);
+		return admit_clients(p, cl, o, false) ?: check_free(cl, &p->v, !cl->command);
 	err = take_over_query_epoch(cl, &p->v, o->opener, &o->epoch);
 	if (o->opener == OPENER_RECEIVE) /* it writes ciphertext */
 		return err;

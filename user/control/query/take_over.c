@@ -4,6 +4,7 @@
 #include "base/guard.h"
 #include "control/admin/admin.h"
 #include "control/admin/line.h"
+#include "control/query/ask.h"
 #include "control/query/daemons.h"
 #include "control/query/holdings.h"
 #include "control/query/lost.h"
@@ -14,6 +15,7 @@
 #define STANDBY_ABSENT_MS  3000u
 #define MAINTENANCE_MS	   800u
 #define MAINTENANCE_ASK_MS 200u
+#define WANT_MS		   20u /* WANT has no reply */
 
 int take_over_decide(enum opener opener, enum last_owner owner, int stores)
 {
@@ -178,6 +180,54 @@ int take_over_query_epoch(struct cluster *cl, const struct meta_volume *v, enum 
 int take_over_query(struct cluster *cl, const struct meta_volume *v, enum opener opener)
 {
 	return take_over_query_epoch(cl, v, opener, &(uint32_t){0});
+}
+
+void take_over_request(struct cluster *cl, const struct nodes *nodes, const struct copies *c,
+		       uint64_t flags)
+{
+	const struct xbd_send want = {.type = XBD_T_WANT,
+				      .shard = c->v->shards->id,
+				      .ver = XBD_VER(copies_epoch(c, 0), 0),
+				      .commit = flags};
+	struct wire_call calls[XBD_REPLICAS_MAX];
+	unsigned n = 0;
+
+	META_MEMBERS (c->v->shards, k)
+		if (c->of[0][k].owned) {
+			calls[n] = (struct wire_call){.send = want, .answer = XBD_T_WANTED};
+			node_address(nodes_find(nodes, c->v->shards->member[k].node),
+				     &calls[n++].addr);
+		}
+	ask_run(cl, calls, n, WANT_MS);
+}
+
+/* The requests wake an idle owner, so one that stays silent for a lease has failed. */
+int take_over_if_unused(struct cluster *cl, const struct meta_volume *v)
+{
+	static const uint64_t requests[] = {XBD_WANT_VACATE, XBD_WANT_ABLE, XBD_WANT_UNUSED};
+	struct deadline d = {3 * XBD_LEASE_MAX_MS, HANDOVER_POLL_MS};
+	AUTO(nodes) nodes = {0};
+	int64_t woken_ms = 0;
+	int err = nodes_load(cl, &nodes);
+
+	for (unsigned i = 0; !err; i++) {
+		AUTO(copies) c = {0};
+		int64_t asked_ms = clock_now_ms();
+
+		err = copies_ask(&c, cl, &nodes, v);
+		if (err || !copies_are_owned(&c))
+			return err;
+		if (i && asked_ms - woken_ms >= XBD_LEASE_MAX_MS / 2 &&
+		    copies_quiet_ms(&c) >= XBD_LEASE_MAX_MS)
+			return 0;
+		if (!i)
+			woken_ms = clock_now_ms();
+		take_over_request(cl, &nodes, &c,
+				  requests[i % (sizeof(requests) / sizeof(*requests))]);
+		err = cluster_wait(cl, &d);
+	}
+	return err == -ETIMEDOUT ? cluster_fail(cl, -EBUSY, "another host uses volume %s", v->name)
+				 : err;
 }
 
 static bool is_served_here(struct cluster *cl, const char *volume)

@@ -49,6 +49,11 @@ int take_over_query_epoch(struct cluster *cl, const struct meta_volume *v, enum 
 /* Is its last owner one without clients, as were all after the epoch `since`? */
 bool take_over_is_idle(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 		       uint64_t since);
+/* Sends WANT with these flags, once. The stores forward it to the owner, so it needs no etcd. */
+void take_over_request(struct cluster *cl, const struct nodes *nodes, const struct copies *c,
+		       uint64_t flags);
+/* Makes an owner without clients close the volume. -EBUSY, with cl->why: its owner keeps it. */
+int take_over_if_unused(struct cluster *cl, const struct meta_volume *v);
 /* Make this host's standby take the volume over, and wait until it serves. */
 int take_over_by_standby(struct cluster *cl, const char *volume, unsigned timeout_ms);
 

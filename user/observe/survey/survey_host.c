@@ -238,6 +238,42 @@ static void check_damage(struct survey *s, const char *name)
 		find_damage(s, &v.uuid);
 }
 
+/* The status of one export has no view of its volume otherwise. */
+static void query_owner(struct survey *s, const char *name, struct volume_view *view)
+{
+	AUTO(meta_volume) v = {0};
+	AUTO(copies) c = {0};
+
+	if ((!s->nodes.live && survey_query_nodes(s)) || cluster_get_volume(s->cl, name, &v) ||
+	    copies_ask(&c, s->cl, &s->nodes, &v) || !copies_are_owned(&c))
+		return;
+	snprintf(view->owner, sizeof(view->owner), "%s", c.owner);
+	snprintf(view->owner_host, sizeof(view->owner_host), "%s",
+		 survey_name_owner(s, name, c.owner));
+}
+
+/* The finding of another host names that host already. */
+static void name_hosts(struct survey *s, struct finding *f, bool queries_owner)
+{
+	struct volume_view view = {.state = VOLUME_ELSEWHERE};
+	size_t len = strlen(f->cause);
+	const char *owner;
+
+	if (queries_owner)
+		query_owner(s, f->name, &view);
+	FOR_EACH (v, s->volumes)
+		if (!strcmp(v->name, f->name))
+			view = *v;
+	owner = view.state == VOLUME_HERE ? s->host : view.owner;
+	if (*view.owner_host)
+		owner = view.owner_host;
+	if (*owner && f->is_cluster_wide)
+		snprintf(f->cause + len, sizeof(f->cause) - len, " (owner: host %s)", owner);
+	else if (*owner)
+		snprintf(f->cause + len, sizeof(f->cause) - len,
+			 " (waiting: host %s; owner: host %s)", s->host, owner);
+}
+
 void survey_all(struct survey *s, const char *name, const char *config)
 {
 	waiting_list(&s->waiting, s->cl->conf->run_dir, name);
@@ -253,5 +289,9 @@ void survey_all(struct survey *s, const char *name, const char *config)
 		if (!w->standby)
 			FINDINGS_ADD(&s->findings, EXPORT_WAITING, .reason = w->why);
 	}
+	(void)survey_about_host(s);
+	for (size_t i = 0; i < s->findings.n; i++)
+		if (s->findings.at[i].code == FINDING_EXPORT_WAITING)
+			name_hosts(s, &s->findings.at[i], name && !s->is_local);
 	check_devices(s, name);
 }

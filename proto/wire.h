@@ -141,11 +141,11 @@ enum xbd_type {
 #define XBD_WANT_CHECKED  4u  /* the stores report no write after those of the waiting clients */
 #define XBD_WANT_UNUSED	  8u  /* alone: no client waits; close the volume if none is connected */
 #define XBD_WANT_VACATE	  16u /* alone: likewise, for a command; only a standby obeys */
+#define XBD_WANT_WRITER	  32u /* a client waits that has written: delay the first write here */
+#define XBD_WANT_READER	  64u /* none does: the clients were only connected beside such a one */
 
-/*
- * `commit` of a WRITE with ZERO: the store writes blocks of zeroes, as if they had been sent. It is
- * no flag, because a store may share the XDP program of an older one, which drops unknown flags.
- */
+/* `commit` of a WRITE with ZERO: the store writes blocks of zeroes, as if they had been sent. */
+/* It is no flag: a store may share the XDP program of an older one, which drops unknown flags. */
 #define XBD_WRITE_ALLOCATES    0x80u
 #define XBD_PROMISED_ALLOCATES 0x1000u /* `ver2` of PROMISED: the store supports that */
 

@@ -284,6 +284,11 @@ static void still_hold(struct play *p)
 	X("CO find the volume in use", play_finds_volume_in_use, NULL, "while it watches")         \
 	X("CO get a new client", change_client, NULL, "the old one leaves without its replies")    \
 	X("CO lose its clients", play_disconnect, NULL, "which have no requests")                  \
+	X("CO get a second client", play_add_client, NULL, "which sends the next requests")        \
+	X("CO is told to take over", play_summon, serves, "as by volume handover")                 \
+	X("CO begin to reload", play_begin_reload, NULL, "its metadata, and only watches")         \
+	X("CO has reloaded", play_end_reload, NULL, "its metadata")                                \
+	X("CO has not written", play_has_not_written, NULL, "whatever rule is off")                \
 	X("CO want the volume if unused", play_want_unused, NULL, "as map --wait does")            \
 	X("CO map a device", play_map, NULL, "which outlives its process")                         \
 	X("device of CO resume", play_device_resumes, NULL, "by now")                              \

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Sentences about mapped devices and unused volumes. */
+/* Sentences about mapped devices, unused volumes and handovers. */
 #include "frontend.h"
 #include "player.h"
 
@@ -38,6 +38,38 @@ void play_disconnect(struct play *p)
 		blk_channel_close(&f->channel[i].ch);
 	f->current = NULL;
 	host_touch(the_co(p));
+}
+
+void play_add_client(struct play *p)
+{
+	struct front *f = the_co(p)->front;
+	struct sim_channel *c = f->current + 1;
+
+	blk_channel_open(&c->ch, &f->blk, f->current->ch.ops, NULL, f);
+	f->current = c;
+}
+
+void play_summon(struct play *p)
+{
+	the_co(p)->front->handover.summoned = true;
+	host_touch(the_co(p));
+}
+
+void play_begin_reload(struct play *p)
+{
+	the_co(p)->front->handover.cfg.only_watches = true;
+}
+
+void play_end_reload(struct play *p)
+{
+	the_co(p)->front->handover.cfg.only_watches = false;
+	host_touch(the_co(p));
+}
+
+void play_has_not_written(struct play *p)
+{
+	if (the_co(p)->written_at)
+		sim_fail(p->s, "'%s': a second writer has written", p->sc->line[p->line]);
 }
 
 void play_finds_volume_free(struct play *p)

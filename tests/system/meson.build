@@ -142,6 +142,7 @@ system_tests = [
     ['full', 300, [], 'replicas_are_moved_from_another_host'],
     ['default', 300, ['alone'], 'a_standby_takes_over'],
     ['default', 300, [], 'a_standby_keeps_old_writers_out'],
+    ['default', 300, [], 'a_second_start_leaves_the_disk_to_the_first'],
     ['default', 300, [], 'old_writers_stay_fenced_after_restarts'],
     ['full', 300, [], 'a_machine_migrates_while_it_writes'],
     ['default', 300, [], 'a_vhost_machine_migrates_while_it_writes',

@@ -10,6 +10,15 @@
 #define RECONNECT_NS (5 * NS_S)	 /* a volume without clients is not unused before this time */
 #define MAP_NS	     (60 * NS_S) /* ... or this one, if this host has requested it for a device */
 #define AWAY_NS	     (20 * NS_S) /* for the command that has had the volume vacated */
+/* Clients that read for this long while a writer runs elsewhere are no target of a migration ... */
+#define OVERLAP_NS (500 * NS_MS)
+/* ... so their first write can wait longer, for a writer that sends requests less often. */
+#define LONG_QUIET_NS (3 * NS_S)
+
+static bool is_blocked(const struct handover *h)
+{
+	return h->rival.blocks_write && !h->summoned;
+}
 
 static struct co_standby_config make_config(const struct handover *h, bool writer_waits)
 {
@@ -21,6 +30,8 @@ static struct co_standby_config make_config(const struct handover *h, bool write
 	cfg.follows_clients = !h->only_resumes;
 	cfg.only_watches |= blk_now(h->blk) < h->away_until && list_is_empty(&h->blk->channels) &&
 			    !h->summoned && !cfg.wants_unused;
+	cfg.wants_unused |= is_blocked(h);
+	cfg.is_summoned = h->summoned;
 	cfg.epochs = h->epochs;
 	cfg.nepochs = h->nepochs;
 	return cfg;
@@ -85,6 +96,67 @@ static bool has_another_host_written(const struct handover *h, const struct co *
 	return false;
 }
 
+/* Once a client has left, the others may have come for a migration. */
+static void follow_clients(struct handover *h)
+{
+	struct handover_rival *r = &h->rival;
+	size_t channels = 0;
+
+	LIST_FOR_EACH (struct blk_channel, ch, &h->blk->channels, link)
+		channels++;
+	if (channels < r->channels)
+		*r = (struct handover_rival){.blocks_write = r->blocks_write};
+	r->channels = channels;
+}
+
+static void delay_first_write(struct handover *h, const struct co *co)
+{
+	bool overlaps = h->rival.overlap_ns >= OVERLAP_NS && XBD_RULE(S15_OVERLAP);
+
+	h->rival.blocks_write = false;
+	h->rival.reading_ns = h->rival.read_at = 0;
+	h->writes_at = 0;
+	if (!co_is_borrowed(co) || !XBD_RULE(S13_QUIET))
+		return;
+	h->writes_at = blk_now(h->blk) + (overlaps ? LONG_QUIET_NS : HANDOVER_QUIET_MS * NS_MS);
+	blk_hold_changes(h->blk, h->writes_at);
+}
+
+/* A pinned volume cannot go back, so its writes would wait for nothing. */
+static void step_first_write(struct handover *h, const struct co *co)
+{
+	uint64_t now = blk_now(h->blk);
+
+	if (co_is_recalled(co, now) && !h->is_pinned(h->ctx)) {
+		blk_hold_changes(h->blk, now + HANDOVER_QUIET_MS * NS_MS);
+	} else if (now < h->writes_at) {
+		blk_hold_changes(h->blk, h->writes_at);
+	} else {
+		h->writes_at = 0;
+		blk_resume(h->blk);
+	}
+}
+
+static void measure_reading(struct handover *h)
+{
+	struct handover_rival *r = &h->rival;
+	uint64_t now = blk_now(h->blk);
+
+	follow_clients(h);
+	if (!h->blk->in_flight)
+		return;
+	if (r->read_at)
+		r->reading_ns += min_u64(now - r->read_at, HANDOVER_QUIET_MS * NS_MS);
+	r->read_at = now;
+}
+
+static void note_recall(struct handover *h)
+{
+	h->rival.recalls++;
+	h->rival.overlap_ns += h->rival.reading_ns;
+	h->rival.blocks_write = blk_waiters(h->blk).change && XBD_RULE(S14_BLOCKED);
+}
+
 static enum handover_event acquire(struct handover *h, const struct co *co, uint32_t nshards)
 {
 	bool written = has_another_host_written(h, co, nshards);
@@ -93,9 +165,13 @@ static enum handover_event acquire(struct handover *h, const struct co *co, uint
 		h->device = written && XBD_RULE(H3_DEVICE) ? HANDOVER_DEVICE_STALE
 							   : HANDOVER_DEVICE_RESUMES;
 	if (h->role == HANDOVER_STANDBY) {
+		/* The other writer is gone, but it has changed what these clients have read. */
+		if (written && is_blocked(h) && XBD_RULE(H4_OUTRUN))
+			blk_mark_all_writers(h->blk);
 		/* Front ends verify the writers of an earlier process, each by its own record. */
 		h->fenced_clients = written && !h->inherited ? blk_fence_writers(h->blk) : 0;
 		blk_resume(h->blk);
+		delay_first_write(h, co);
 	}
 	h->role = HANDOVER_SERVING;
 	h->unused_at = blk_now(h->blk) + (h->cfg.wants_unused ? MAP_NS : RECONNECT_NS);
@@ -119,7 +195,11 @@ static enum handover_event step_standby(struct handover *h, struct co *co, uint3
 	}
 	waiters = blk_waiters(h->blk);
 	waiters.writer |= h->device == HANDOVER_DEVICE_WAITS;
+	follow_clients(h);
+	h->rival.blocks_write &= waiters.change;
+	waiters.any &= !is_blocked(h);
 	cfg = make_config(h, waiters.writer);
+	cfg.only_readers = waiters.only_readers && h->device != HANDOVER_DEVICE_WAITS;
 	co_standby_configure(co, &cfg);
 	co_standby_set_wanted(co, waiters.any || waiters.writer || h->summoned || h->only_resumes);
 	return h->fenced_clients ? HANDOVER_OVERWRITTEN : HANDOVER_NOTHING;
@@ -148,7 +228,14 @@ static bool yields_unused_volume(struct handover *h, const struct co *co)
 static enum handover_event step_owner(struct handover *h, struct co *co)
 {
 	enum co_handover request = co_handover_state(co), last = h->last_request;
+	bool is_delayed = h->writes_at != 0;
 
+	if (co_is_borrowed(co))
+		measure_reading(h);
+	else
+		h->rival.overlap_ns = h->rival.recalls = 0;
+	if (is_delayed)
+		step_first_write(h, co);
 	if (co_is_fenced(co)) {
 		if (!h->blk->holds_when_fenced)
 			return HANDOVER_NOTHING;
@@ -168,6 +255,10 @@ static enum handover_event step_owner(struct handover *h, struct co *co)
 			return request == last ? HANDOVER_NOTHING : HANDOVER_REFUSED_OLD;
 		if (h->is_pinned(h->ctx))
 			return request == last ? HANDOVER_NOTHING : HANDOVER_REFUSED_PINNED;
+		/* A reader elsewhere must not make a write wait anew with each handover. */
+		if (is_delayed && !co_is_recalled(co, blk_now(h->blk)) &&
+		    blk_waiters(h->blk).change)
+			return HANDOVER_NOTHING;
 	}
 	blk_hold(h->blk);
 	h->role = HANDOVER_LEAVING;
@@ -194,12 +285,16 @@ static enum handover_event step_leaver(struct handover *h, struct co *co, uint32
 	if (fenced ? !h->blk->holds_when_fenced
 		   : co_handover_state(co) != CO_HANDOVER_ASKED && !yields_unused_volume(h, co)) {
 		blk_resume(h->blk);
+		if (h->writes_at)
+			step_first_write(h, co);
 		h->role = HANDOVER_SERVING;
 		return HANDOVER_NOTHING;
 	}
 	if (h->blk->in_flight)
 		return HANDOVER_NOTHING;
 	remember_epochs(h, co, nshards);
+	if (co_is_borrowed(co) && co_is_recalled(co, blk_now(h->blk)))
+		note_recall(h);
 	blk_mark_writers(h->blk);
 	h->away_until = vacates(h, co) ? blk_now(h->blk) + AWAY_NS : 0;
 	h->cfg.released = !fenced && h->nepochs ? h->epochs[0] : 0;

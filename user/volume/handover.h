@@ -7,6 +7,10 @@
  *	SERVING -> LEAVING		a standby requests the volume, or has fenced this host
  *	LEAVING -> SERVING		the request was withdrawn
  *	LEAVING -> STANDBY		no request is in flight any more
+ *
+ * The target of a migration and a guest that was started twice send the same requests. But only the
+ * source of a migration has fallen silent, so a host that was handed the volume delays its first
+ * write, and gives the volume back if a writer on another host sends a request meanwhile.
  */
 #ifndef XBD_VOLUME_HANDOVER_H
 #define XBD_VOLUME_HANDOVER_H
@@ -38,6 +42,18 @@ enum handover_event {
 	HANDOVER_FAILED_PINNED,	 /* fenced while pinned: all requests fail from now on */
 };
 
+#define HANDOVER_QUIET_MS 150u /* the first write after a handover waits this long */
+
+/* What is known of a writer on another host, until a client writes here or one disconnects. */
+struct handover_rival {
+	bool blocks_write;   /* a write waits here, and the volume is not requested for it */
+	unsigned recalls;    /* how often the writer has taken the volume back */
+	uint64_t overlap_ns; /* for how long clients here had been reading by then */
+	uint64_t reading_ns; /* ... and since */
+	uint64_t read_at;    /* 0 = no read since this host got the volume */
+	size_t channels;
+};
+
 /* Zero it, then set the first group. It outlives each coordinator. */
 struct handover {
 	struct blk *blk;
@@ -60,6 +76,8 @@ struct handover {
 	bool inherited;		 /* the epochs are those of an earlier process */
 	uint64_t unused_at;	 /* from then on the volume counts as unused; 0 = it has clients */
 	uint64_t away_until;	 /* it has vacated the volume, and takes it only for a client */
+	uint64_t writes_at;	 /* writes are held at least until then; 0 = they are not */
+	struct handover_rival rival;
 	enum co_handover last_request;
 };
 

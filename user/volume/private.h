@@ -9,6 +9,8 @@
 #include "volume/reader.h"
 #include "volume/record_watch.h"
 
+#define FIRST_REPLIES_NS NS_S /* a new standby has heard the stores by then */
+
 static inline uint64_t volume_now(const struct volume *vol)
 {
 	return loop_now(vol->loop);

@@ -13,8 +13,8 @@
 
 #define LOOK_UP_RETRY_NS (5 * NS_S)
 #define VACATED_POLL_NS	 (200 * NS_MS)
-#define FIRST_REPLIES_NS NS_S
-#define WATCH_NS	 (30 * NS_S) /* then the caller reads the metadata again */
+#define ANNOUNCE_NS	 ((HANDOVER_QUIET_MS + 50) * NS_MS)
+#define RECALLS_REPORTED 6 /* the target of a migration reads less */
 
 static void report_wait(struct volume *vol, bool well, const char *text)
 {
@@ -39,6 +39,11 @@ static const char *describe_state(enum co_standby_state state, bool clients_wait
 	return "another host owns the volume: ready to take over";
 }
 
+static bool has_rival(const struct handover *h)
+{
+	return h->rival.blocks_write || h->rival.recalls >= RECALLS_REPORTED;
+}
+
 static void report_state(struct volume *vol, enum co_standby_state state)
 {
 	struct volume_standby *s = &vol->standby;
@@ -50,6 +55,11 @@ static void report_state(struct volume *vol, enum co_standby_state state)
 			    "the volume was opened without clients meanwhile: reopening it");
 	else if (now < vol->handover.away_until && !s->waiters_ns)
 		report_wait(vol, true, "a command needs the volume closed: ready to take over");
+	else if (state != CO_STANDBY_BLIND && s->waiters_ns && has_rival(&vol->handover))
+		report_wait(vol, false,
+			    "clients wait, because a client that has written still runs on the "
+			    "owner's host: if a guest was started twice, stop it on the waiting "
+			    "host; else stop the owner's clients");
 	else if (state != CO_STANDBY_BLIND && vol->handover.device == HANDOVER_DEVICE_WAITS)
 		report_wait(vol, false,
 			    "its mapped device waits: a handover was requested; if the owner "
@@ -282,9 +292,13 @@ static int follow_metadata(struct volume *vol)
 {
 	struct volume_standby *s = &vol->standby;
 	uint32_t digest = record_watch_digest(vol->records);
+	bool is_due = digest && digest != s->digest && volume_now(vol) >= s->look_up_at;
 	int err;
 
-	if (!digest || digest == s->digest || volume_now(vol) < s->look_up_at)
+	/* A reload blocks, and the new owner must first learn whether clients here still run. */
+	vol->handover.cfg.only_watches =
+		is_due && vol->handover.cfg.released && volume_now(vol) - s->since_ns < ANNOUNCE_NS;
+	if (!is_due || vol->handover.cfg.only_watches)
 		return 0;
 	err = reload_metadata(vol);
 	if (err == -EAGAIN)
@@ -434,57 +448,5 @@ int volume_run_standby(struct volume *vol)
 	}
 	if (vol->cfg->stands_by && vol->handover.role == HANDOVER_SERVING) /* it stays fenced */
 		end_standby(vol);
-	return err;
-}
-
-static void discard_log(void *ctx, bool warning, const struct log_subject *about, const char *text)
-{
-}
-
-static void wake_loop(struct loop_timer *t)
-{
-}
-
-static void watch_owner(struct volume *vol, uint32_t silence_ms)
-{
-	const struct co_standby_config cfg = {.silence_ms = silence_ms, .only_watches = true};
-	enum co_standby_state state = CO_STANDBY_BLIND;
-	struct loop_timer timer = {.fn = wake_loop};
-	uint64_t since_ns = volume_now(vol);
-
-	co_stand_by(vol->co, since_ns, &cfg);
-	while (state != CO_STANDBY_TAKING &&
-	       volume_now(vol) - since_ns <
-		       (state == CO_STANDBY_BLIND ? FIRST_REPLIES_NS : WATCH_NS)) {
-		loop_timer_set(vol->loop, &timer, volume_send(vol));
-		if (loop_receive(vol->loop, !volume_has_work(vol)))
-			break;
-		volume_receive(vol);
-		volume_step(vol);
-		state = co_standby_state(vol->co);
-	}
-	loop_timer_cancel(vol->loop, &timer);
-}
-
-int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms)
-{
-	static const struct volume_ops ops = {.log = discard_log};
-	struct volume *vol = calloc(1, sizeof(*vol));
-	struct volume_config cfg = *config;
-	struct loop loop;
-	int err = vol ? loop_init_daemon(&loop, 64, 16) : -ENOMEM;
-
-	if (err) {
-		free(vol);
-		return err;
-	}
-	cfg.only_watches = true;
-	err = volume_open(vol, &loop, &cfg, &ops, NULL);
-	if (!err)
-		watch_owner(vol, silence_ms);
-	volume_halt(vol, false);
-	volume_close(vol);
-	loop_free(&loop);
-	free(vol);
 	return err;
 }

@@ -141,9 +141,10 @@ struct blk_channel {
 	struct blk_stats *stats;
 	struct blk_share share;
 	struct list_node link, ready_link;
-	struct list queue;	 /* requests of blk_submit that have parts to issue */
-	struct list queries;	 /* EXTENTS requests: they keep buffers, so only the first runs */
-	struct list held;	 /* parts */
+	struct list queue;   /* requests of blk_submit that have parts to issue */
+	struct list queries; /* EXTENTS requests: they keep buffers, so only the first runs */
+	struct list held;    /* parts */
+	bool is_bystander;   /* `wrote` was first set only because another channel has written */
 	uint64_t unconfirmed_ns; /* since when the probe fails; 0 = it succeeds */
 
 	/* private to order.c */

@@ -38,7 +38,7 @@ struct blk {
 	struct list run;	    /* consecutive writes that are to be merged */
 	struct blk_part *run_ahead; /* the end of the previous run, while it is in flight */
 	uint32_t in_flight;	    /* parts that the volume has; 0 after blk_hold = quiesced */
-	bool holds;
+	bool holds, holds_changes;
 	bool fences_new; /* set by the volume: all requests of new channels fail */
 	/* Set by the volume: a part that fails with -XBD_EFENCED is held, as are all later ones. */
 	bool holds_when_fenced;
@@ -69,11 +69,15 @@ static inline bool blk_is_starved(const struct blk *b)
 
 /* The volume gets no more requests until blk_resume. A FLUSH still completes. */
 void blk_hold(struct blk *b);
+/* Only writes, trims and what follows them in their channel. blk_run is due by `check_at`. */
+void blk_hold_changes(struct blk *b, uint64_t check_at);
 void blk_resume(struct blk *b);
 
 struct blk_waiters {
-	bool any;    /* a client waits for a held request */
-	bool writer; /* ... and has written through this host before */
+	bool any;	   /* a client waits for a held request */
+	bool writer;	   /* ... and has written through this host before */
+	bool only_readers; /* ... but each such client is a bystander that waits for reads */
+	bool change;	   /* a client waits for a write or a trim */
 };
 struct blk_waiters blk_waiters(const struct blk *b);
 /* If one channel has written, all open channels count as writers: a client may have several. */

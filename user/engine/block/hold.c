@@ -9,17 +9,23 @@
 #include <errno.h>
 
 #include "base/error.h"
+#include "base/minmax.h"
 #include "engine/block/private.h"
 #include "engine/core/rules.h"
 
 /* A client whose probe fails for this long no longer counts as waiting. */
 #define UNRESPONSIVE_NS 500000000u
 
+static bool must_hold(const struct blk *b, const struct blk_part *part)
+{
+	return b->holds || (b->holds_changes && blk_is_change(part));
+}
+
 void blk_dispatch(struct blk_part *part)
 {
 	struct blk_channel *ch = part->request->channel;
 
-	if (ch->blk->holds || ch->fenced || !list_is_empty(&ch->held) ||
+	if (must_hold(ch->blk, part) || ch->fenced || !list_is_empty(&ch->held) ||
 	    (!ch->may_write && !blk_order_part(part))) {
 		list_append(&ch->held, &part->link);
 		blk_schedule(ch);
@@ -72,10 +78,11 @@ static enum blk_presence probe_client(struct blk_channel *ch)
 void blk_run_held(struct blk_channel *ch)
 {
 	enum blk_presence presence = probe_client(ch);
-	bool resumes = presence == BLK_PRESENT && !ch->blk->holds;
+	bool resumes = presence == BLK_PRESENT;
 
 	LIST_FOR_EACH_SAFE (struct blk_part, part, &ch->held, link) {
-		resumes = resumes && (ch->may_write || blk_order_part(part));
+		resumes = resumes && !must_hold(ch->blk, part) &&
+			  (ch->may_write || blk_order_part(part));
 		/* A FLUSH need not wait: every write was durable when it completed. */
 		if (!resumes && presence != BLK_GONE && part->req.kind != CO_FLUSH)
 			continue;
@@ -102,6 +109,12 @@ void blk_hold(struct blk *b)
 	}
 }
 
+void blk_hold_changes(struct blk *b, uint64_t check_at)
+{
+	b->holds_changes = true;
+	b->retry_at = min_u64(b->retry_at, check_at);
+}
+
 void blk_channel_recheck(struct blk_channel *ch)
 {
 	if (!list_is_empty(&ch->held))
@@ -121,13 +134,21 @@ void blk_channel_adopt_writer(struct blk_channel *ch, bool is_old)
 
 void blk_resume(struct blk *b)
 {
-	b->holds = false;
+	b->holds = b->holds_changes = false;
 	b->retry_at = 0;
+}
+
+static bool waits_for_change(const struct blk_channel *ch)
+{
+	LIST_FOR_EACH (struct blk_part, part, &ch->held, link)
+		if (blk_is_change(part))
+			return true;
+	return false;
 }
 
 struct blk_waiters blk_waiters(const struct blk *b)
 {
-	struct blk_waiters w = {0};
+	struct blk_waiters w = {.only_readers = true};
 
 	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link) {
 		if (list_is_empty(&ch->held) || ch->fenced ||
@@ -135,6 +156,9 @@ struct blk_waiters blk_waiters(const struct blk *b)
 			continue;
 		w.any = true;
 		w.writer |= ch->wrote;
+		w.change |= waits_for_change(ch);
+		w.only_readers &= !ch->wrote ||
+				  (ch->is_bystander && !ch->is_writing && !waits_for_change(ch));
 	}
 	return w;
 }
@@ -151,8 +175,10 @@ void blk_mark_writers(struct blk *b)
 
 	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
 		any |= ch->wrote && !ch->fenced;
-	if (any)
-		blk_mark_all_writers(b);
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link) {
+		ch->is_bystander |= any && !ch->wrote;
+		ch->wrote |= any;
+	}
 }
 
 unsigned blk_fence_writers(struct blk *b)

@@ -22,6 +22,8 @@ struct co_standby_config {
 	bool only_watches;    /* a free volume is reported as CO_STANDBY_TAKING, but not opened */
 	bool follows_clients; /* gives and takes the volume as XBD_WANT_ABLE says */
 	bool wants_unused;    /* requests the volume as XBD_WANT_UNUSED says */
+	bool only_readers;    /* despite wrote_in, no client that waits has written itself */
+	bool is_summoned;     /* an administrator has requested the takeover */
 	const uint32_t *epochs; /* by shard: the last in which this host served; borrowed */
 	uint32_t nepochs;
 };
@@ -65,6 +67,10 @@ enum co_handover {
 };
 /* Has a standby asked for the volume just now? A tick is due when that changes by itself. */
 enum co_handover co_handover_state(const struct co *co);
+/* A living owner has handed it over to clients that had not written, and they still have not. */
+bool co_is_borrowed(const struct co *co);
+/* A client that has written waits on another host, which requests the volume or is about to. */
+bool co_is_recalled(const struct co *co, uint64_t now_ns);
 /* A standby without clients requests the volume, provided that nothing uses it here. */
 bool co_is_wanted_if_unused(const struct co *co, uint64_t now_ns);
 /* A command needs the volume closed, with the same proviso. */

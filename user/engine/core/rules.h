@@ -106,6 +106,13 @@
 	  "a host without clients gets only a volume that has been unused for a while")            \
 	X(S11_POLLED, "an owner skips no renewal while a standby polls its stores")                \
 	X(S12_IN_USE, "the shard of an owner that may skip renewals is in use for two leases")     \
+	X(S13_QUIET, "the first write after a handover waits for a writer that still runs")        \
+	X(S14_BLOCKED, "a write that has met such a writer requests the volume no more")           \
+	X(S15_OVERLAP, "it waits longer if its client has long read beside that writer")           \
+	X(S16_READER, "a host that only reads returns the volume to a writer soon")                \
+	X(S17_BYSTANDER, "a client that has not written itself is no such writer")                 \
+	X(S18_ANNOUNCED, "a writer is announced before its host can request the volume")           \
+	X(H4_OUTRUN, "a blocked write fails if another host has written meanwhile")                \
 	X(H1_WRITERS, "a client that wrote before another host did gets only errors")              \
 	X(H2_PRESENT, "a held request resumes only while its client waits for it")                 \
 	X(R1_LONGER,                                                                               \

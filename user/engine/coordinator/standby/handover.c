@@ -8,6 +8,17 @@
 
 #define HOLD_FIRST_MS 50u
 #define HOLD_MAX_MS   4000u
+#define RECALL_LEASES 3u /* the other host may have to reload its metadata before it asks again */
+
+bool co_is_borrowed(const struct co *co)
+{
+	return co->standby.is_borrowed && !co->asked.has_written;
+}
+
+bool co_is_recalled(const struct co *co, uint64_t now_ns)
+{
+	return now_ns < co->asked.writer_until;
+}
 
 /* Each handover uses an epoch: with clients on two hosts they would be gone within days. */
 static uint64_t held_until(const struct co *co)
@@ -17,6 +28,9 @@ static uint64_t held_until(const struct co *co)
 
 	if (!XBD_RULE(S7_HOLD))
 		return 0;
+	/* The hold of the writer's host is enough to save epochs. */
+	if (co_is_borrowed(co) && co_is_recalled(co, co->now) && XBD_RULE(S16_READER))
+		hold_ns = min_u64(hold_ns, HOLD_FIRST_MS * NS_MS);
 	return co->owned_at + max_u64(hold_ns, least_ns);
 }
 
@@ -45,6 +59,14 @@ static bool is_unused(const struct co *co)
 	return co->standby.cfg.follows_clients && !co->standby.wanted && !co->operations.arrivals;
 }
 
+/* Older standbys send neither XBD_WANT_WRITER nor XBD_WANT_READER. */
+static bool is_from_writer(const struct xbd_hdr *h)
+{
+	if (h->commit & XBD_WANT_READER && XBD_RULE(S17_BYSTANDER))
+		return false;
+	return h->commit & XBD_WANT_WRITER || (h->commit & XBD_WANT_HANDOVER && h->ver2);
+}
+
 void co_handover_receive(struct co *co, const struct xbd_msg *m)
 {
 	bool insists = m->h.commit & XBD_WANT_HANDOVER, able = m->h.commit & XBD_WANT_ABLE;
@@ -58,6 +80,8 @@ void co_handover_receive(struct co *co, const struct xbd_msg *m)
 	if (m->h.commit == XBD_WANT_VACATE)
 		a->vacate_until = co->now + co->lease_ns / 4;
 	co_disturb(co); /* an owner that rests shows that it is there */
+	if (is_from_writer(&m->h))
+		a->writer_until = co->now + RECALL_LEASES * co->lease_ns;
 	if (!(able && (is_unused(co) || is_stranded(co))) && !(insists && co_is_serving(co)))
 		return;
 	if (!a->until)

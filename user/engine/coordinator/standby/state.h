@@ -26,7 +26,8 @@ struct co_standby {
 	bool on;     /* the volume is not ours yet ... */
 	bool taking; /* ... but promises for its first shard are asked for */
 	bool wanted;
-	bool able; /* a majority of every shard replies, and has working disks */
+	bool is_borrowed; /* see co_is_borrowed() */
+	bool able;	  /* a majority of every shard replies, and has working disks */
 	/* The stores' record under the last owner, read only while a store is unresponsive. */
 	uint32_t ballot;       /* 0 = not known */
 	uint8_t members, base; /* slots, with the witness */
@@ -55,6 +56,7 @@ struct co_asked {
 	bool has_written;      /* this owner, outside the book */
 	uint64_t unused_until; /* like `until`, for XBD_WANT_UNUSED */
 	uint64_t vacate_until; /* ... and for XBD_WANT_VACATE */
+	uint64_t writer_until; /* see co_is_recalled() */
 };
 
 #endif

@@ -135,6 +135,19 @@ static bool is_free(const struct co *co, const struct co_sighting *s)
 	return is_fresh(co, s) && (is_closed(co, s) || is_silent(co, s));
 }
 
+static bool has_closed(const struct co *co, const struct co_sighting *s)
+{
+	return s->closed_at != 0;
+}
+
+static bool was_handed_over(const struct co *co)
+{
+	FOR_SLOTS (co->shards, i)
+		if (co->standby.store[i].poked_at)
+			return most_stores(co, has_closed);
+	return false;
+}
+
 /* Before that time, the store also reports an owner that was not idle, and has died. */
 static bool sees_rest(const struct co *co, const struct co_sighting *s)
 {
@@ -157,14 +170,20 @@ static uint64_t choose_pause(const struct co *co)
 static uint64_t choose_want_flags(const struct co *co)
 {
 	const struct co_standby *w = &co->standby;
+	uint64_t flags = 0;
 
 	if (!w->able)
 		return 0;
 	if (!w->wanted_at)
 		return w->cfg.wants_unused && co->now >= w->ask_unused_at ? XBD_WANT_UNUSED : 0;
-	if (w->cfg.wrote_in && (!w->checked || co_standby_is_overwritten(co)))
+	if (w->cfg.wrote_in && co_standby_is_overwritten(co))
 		return 0;
-	return (w->cfg.may_ask ? XBD_WANT_HANDOVER : 0) |
+	/* The check of many shards takes longer than a new owner delays its first write. */
+	if (w->cfg.wrote_in && w->cfg.may_ask && XBD_RULE(S18_ANNOUNCED))
+		flags = w->cfg.only_readers ? XBD_WANT_READER : XBD_WANT_WRITER;
+	if (w->cfg.wrote_in && (!w->checked || w->cfg.only_watches))
+		return flags;
+	return flags | (w->cfg.may_ask ? XBD_WANT_HANDOVER : 0) |
 	       (w->cfg.follows_clients ? XBD_WANT_ABLE : 0) |
 	       (w->cfg.wrote_in ? XBD_WANT_CHECKED : 0);
 }
@@ -269,6 +288,7 @@ static void take_volume(struct co *co)
 {
 	struct co_standby *w = &co->standby;
 
+	w->is_borrowed = was_handed_over(co) && !w->cfg.wrote_in && !w->cfg.is_summoned;
 	w->taking = true;
 	w->give_up_at = 0;
 	co->shards->seen_epoch = max_u64(co->shards->seen_epoch, w->highest);

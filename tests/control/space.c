@@ -219,7 +219,10 @@ static void check_promises(void)
 {
 	static const char *const names[RIVALS] = {"log", "thin", "clone"};
 	static const char *const lists[] = {"node1", "node1,node2", "node1,node2,node3"};
-	const unsigned replicas = 1 + random_below(3), left = OWN_BLOCKS + random_below(OWN_BLOCKS);
+	/* Writers overshoot a report by what each of them was told, and an outdated one by more. */
+	const bool is_reported = chance(50);
+	const unsigned left = OWN_BLOCKS + random_below(is_reported ? 64 : OWN_BLOCKS);
+	const unsigned replicas = 1 + random_below(3);
 	const char *options = format("--size %uK --replicas %u --nodes %s", OWN_BLOCKS * 4,
 				     replicas, lists[replicas - 1]);
 	struct port *db, *rival[RIVALS];
@@ -242,8 +245,15 @@ static void check_promises(void)
 	}
 	for (unsigned i = 0; i < replicas; i++)
 		ballast_occupy(&world.machine[i], left);
+	for (uint64_t end = world.now + NS_S; is_reported && world.now < end;) {
+		for (unsigned i = 0; i < RIVALS; i++) { /* an idle volume gets few reports */
+			submit(rival[i], BLK_WRITE, 0);
+			await_port(rival[i]);
+		}
+		task_sleep(20 * NS_MS);
+	}
 	compete(rival);
-	for (unsigned i = 0; i < replicas; i++) /* metadata takes a part */
+	for (unsigned i = 0; is_reported && i < replicas; i++) /* metadata takes a part */
 		if (store_free_space(world.machine[i].store) < XBD_BLOCK_SIZE * OWN_BLOCKS / 2)
 			violation("takes-promise", "node%u has too little space left", i + 1);
 	write_all(db, "takes-promise");

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "checker_parts.h"
-#include "pattern.h"
 
 static uint32_t shard_of(const struct checker *c, uint32_t block)
 {
@@ -49,6 +48,7 @@ void checker_init(struct checker *c, struct arena *a, uint32_t blocks, uint32_t 
 	c->parts_max = writes_max * CHECKER_WRITE_BLOCKS;
 	c->part = arena_get(a, c->parts_max * sizeof(struct part *));
 	c->nparts = c->nwrites = 0;
+	pattern_init(&c->pattern, a, blocks, c->parts_max);
 	memset(c->inst, 0, sizeof(c->inst));
 	checker_forget_owners(c);
 	init->n = blocks;
@@ -210,6 +210,7 @@ static void part_begin(struct checker *c, struct cwrite *w, uint32_t i, uint8_t 
 		XBD_ASSERT(c->nparts < c->parts_max);
 		c->part[c->nparts++] = p;
 		p->id = c->nparts;
+		pattern_add(&c->pattern, p->block, c->nparts);
 	}
 	b->newest = p;
 	b->solo = b->settled && b->pending == 0;
@@ -254,10 +255,11 @@ void checker_fill(const struct checker *c, const struct cwrite *w, uint8_t *buf)
 {
 	for (uint32_t i = 0; i < w->n; i++) {
 		const struct part *p = &w->part[i];
-		uint32_t lo = (uint32_t)__builtin_ctz(p->mask);
-		uint32_t hi = 32 - (uint32_t)__builtin_clz(p->mask);
 
-		pattern_fill(buf + (size_t)i * PATTERN_BLOCK, p->id, c->edge[lo], c->edge[hi]);
+		for (uint32_t k = 0; k < c->cells; k++)
+			if (p->mask >> k & 1)
+				pattern_fill(&c->pattern, buf + (size_t)i * PATTERN_BLOCK, p->id,
+					     c->edge[k], c->edge[k + 1]);
 	}
 }
 
@@ -383,11 +385,10 @@ static struct part *zero_part(struct checker *c, uint32_t block, uint32_t cell)
 
 static struct part *part_read(struct checker *c, uint32_t block, uint32_t cell, const uint8_t *data)
 {
-	uint64_t id = 0;
+	uint32_t id = 0;
 	char text[128];
 
-	if (!pattern_find(data, c->edge[cell], c->edge[cell + 1], &id) || id > c->nparts ||
-	    (id && c->part[id - 1]->block != block)) {
+	if (!pattern_find(&c->pattern, block, data, c->edge[cell], c->edge[cell + 1], &id)) {
 		snprintf(text, sizeof(text), "block %u cell %u: read content that nobody wrote",
 			 block, cell);
 		c->fail(c->ctx, text);

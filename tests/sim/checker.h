@@ -34,6 +34,7 @@
 #include <stdint.h>
 
 #include "arena.h"
+#include "pattern.h"
 
 #define CELLS_MAX	     8u
 #define CHECKER_WRITE_BLOCKS 32u /* in one write */
@@ -65,6 +66,7 @@ struct checker {
 	uint32_t blocks, boundary; /* blocks >= boundary belong to shard 1 */
 	uint32_t cells;
 	uint16_t edge[CELLS_MAX + 1]; /* byte offsets of the cells in a block */
+	struct pattern pattern;	      /* its kind is set before the first write */
 	struct cblock *block;
 	struct part **part; /* by id - 1 */
 	uint32_t nparts, parts_max, nwrites;

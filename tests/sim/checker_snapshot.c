@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "checker_parts.h"
-#include "pattern.h"
 
 struct span {
 	uint64_t after, before;
@@ -109,13 +108,9 @@ void checker_snapshot_read(struct checker *c, struct csnapshot *snap, uint32_t b
 {
 	struct csnapshot_block *b = &snap->block[block], got = {.known = true};
 
-	for (uint32_t k = 0; k < c->cells; k++) {
-		uint64_t id = 0;
-
-		if (!pattern_find(data, c->edge[k], c->edge[k + 1], &id) || id > c->nparts)
+	for (uint32_t k = 0; k < c->cells; k++)
+		if (!pattern_find(&c->pattern, block, data, c->edge[k], c->edge[k + 1], &got.id[k]))
 			fail(c, snap, block, "read content that nobody wrote");
-		got.id[k] = (uint32_t)id;
-	}
 	if (b->known && memcmp(b->id, got.id, sizeof(got.id)) != 0)
 		fail(c, snap, block, "its content has changed");
 	snap->known += !b->known;

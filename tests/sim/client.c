@@ -37,6 +37,7 @@ struct clients {
 
 void clients_init(struct sim *s)
 {
+	s->chk.pattern.kind = s->opt.data;
 	struct clients *c = s->clients;
 
 	if (!c) {

@@ -38,7 +38,8 @@ static void check_votes(const struct host *h, const struct co_op *op, unsigned k
 			continue;
 		d = invariants_find(h->sim, k, &op->sh->replica[i].identity.promised.store);
 		for (uint32_t b = op->block; d && b < op->block + op->count; b++)
-			if (!invariants_holds(d, k, b, op->version))
+			if (!invariants_holds(d, k, b, op->version) &&
+			    !erratic_has_noted(d, k, b, op->version))
 				sim_fail(
 					h->sim,
 					"invariant 13: node %u does not have write %u.%lu of block "
@@ -83,6 +84,10 @@ static void check_holdings(const struct host *h, unsigned k, uint8_t slot)
 	const struct mdisk *d = invariants_find(s, k, &sh->replica[slot].identity.promised.store);
 
 	if (!d || co_inflight_owes_repair(sh, slot))
+		return;
+	/* Its recovery may have dropped writes and repairs, but it serves this epoch no more. */
+	if (erratic_has_struck(d) &&
+	    d->boot != XBD_BOOT_COUNT(sh->replica[slot].identity.promised.boot))
 		return;
 	for (uint32_t b = 0; b < s->opt.blocks; b++) {
 		uint32_t block = s->first_block + b - s->shard_base[k];

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "engine/core/torn.h"
 #include "engine/store/history_format.h"
 #include "engine/store/ondisk/stamps.h"
 #include "engine/store/table/spacemap.h"
@@ -20,7 +21,8 @@ struct erratic {
 		uint32_t left;
 	} again[PAGE_KINDS]; /* the next writes of this page are dropped too */
 	uint64_t journal_at, journal_end;
-	bool has_struck, has_struck_lately, has_lost_superblock;
+	const struct disk_op *stalled; /* in flight; NULL = none */
+	bool stalls, has_struck, has_struck_lately, has_lost_superblock;
 };
 
 /* The weight is higher for pages that are rarely written. */
@@ -62,6 +64,11 @@ void erratic_init(struct fdisk *fd)
 	e = fd->erratic = arena_zero(&s->arena, sizeof(*e));
 	e->kinds = draw_subset(&p, PAGE_KINDS);
 	e->faults = draw_subset(&p, PAGE_UNREADABLE + 1);
+	/* Outside the journal's tail, no store can tell one such block from another. */
+	if (s->opt.data == PATTERN_OWN_CRC)
+		e->faults = (e->faults | 1u << PAGE_FAILED) &
+			    ~(1u << PAGE_DROPPED | 1u << PAGE_MISDIRECTED);
+	e->stalls = prng_percent(&p, 50);
 	e->prng = prng_make(prng_next(&p), s->uuids);
 	e->journal_at = sb->journal_at / FD_PAGE;
 	e->journal_end = e->journal_at + sb->journal_blocks;
@@ -77,6 +84,14 @@ bool erratic_has_struck_lately(const struct mdisk *d)
 	return erratic_has_struck(d) && d->fd->erratic->has_struck_lately;
 }
 
+bool erratic_has_noted(const struct mdisk *d, unsigned shard, uint32_t block, uint64_t ver)
+{
+	struct torn_note t = torn_find(&d->shard[shard].state, XBD_VER_EPOCH(ver));
+
+	return erratic_has_struck(d) && t.version && t.version <= ver && t.first <= block &&
+	       block <= t.last;
+}
+
 bool erratic_has_lost_superblock(const struct mdisk *d)
 {
 	return erratic_has_struck(d) && d->fd->erratic->has_lost_superblock;
@@ -84,12 +99,12 @@ bool erratic_has_lost_superblock(const struct mdisk *d)
 
 static enum page_kind classify(const struct erratic *e, uint32_t page, const void *content)
 {
-	const struct fmt_page *head = content;
+	uint32_t magic = pattern_page_magic(content);
 
 	if (page >= e->journal_at && page < e->journal_end)
 		return PAGE_JOURNAL;
-	for (unsigned k = 0; head && k < PAGE_JOURNAL; k++)
-		if (head->magic == kinds[k].magic)
+	for (unsigned k = 0; k < PAGE_JOURNAL; k++)
+		if (magic == kinds[k].magic)
 			return (enum page_kind)k;
 	return PAGE_DATA;
 }
@@ -172,6 +187,9 @@ static enum page_fault draw_fault(struct fdisk *fd, enum page_kind kind, const v
 		e->again[kind].left--;
 		return PAGE_DROPPED_AGAIN;
 	}
+	if (e->stalled && kind == PAGE_DATA && fd->sim->opt.data != PATTERN_OWN_CRC &&
+	    prng_percent(&e->prng, 20))
+		return PAGE_DROPPED;
 	if (!(e->kinds >> kind & 1) || !(e->faults >> fault & 1) ||
 	    !prng_permille(&e->prng, fd->sim->opt.erratic * kinds[kind].weight) ||
 	    (is_empty_table(content) && prng_below(&e->prng, FMT_EXT_PAGES)))
@@ -193,14 +211,36 @@ static void lose_write(struct fdisk *fd, uint32_t page, const uint8_t *content, 
 		spoil(fd, pick_victim(fd), content, PAGE_OVERWRITTEN);
 	if (is_misdirected && !h->rep) /* the recovery may not have read the journal yet */
 		erratic_restore_tail(fd);
-	if (prng_percent(p, 15)) /* before a later write hides the fault */
+	if (!fd->erratic->stalled && prng_percent(p, 15)) /* before a later write hides the fault */
 		rstore_restart(h, prng_exp(p, 100 * US * fd->sim->opt.store_us));
+}
+
+uint64_t erratic_draw_stall(struct fdisk *fd, const struct disk_op *op)
+{
+	struct erratic *e = fd->erratic;
+	struct host *h = &fd->sim->host[fd->host];
+
+	if (!e || !e->stalls || e->stalled || !fd->sim->faulty || !h->rep ||
+	    op->kind != DISK_WRITE ||
+	    classify(e, (uint32_t)(op->offset / FD_PAGE), op->buf) != PAGE_DATA ||
+	    !prng_percent(&e->prng, 5))
+		return 0;
+	h->disk_stalled = true;
+	e->stalled = op;
+	return prng_exp(&e->prng, 500 * MS);
 }
 
 int erratic_write(struct fdisk *fd, const struct fdop *f)
 {
+	bool is_reset = f->op == fd->erratic->stalled && fd->sim->faulty;
 	int res = 0;
 
+	if (f->op == fd->erratic->stalled)
+		fd->erratic->stalled = NULL;
+	if (is_reset) {
+		count(fd, (uint32_t)(f->op->offset / FD_PAGE), PAGE_DATA, PAGE_FAILED);
+		return -EIO;
+	}
 	for (uint64_t at = 0; at < f->op->len; at += FD_PAGE) {
 		const uint8_t *content = (const uint8_t *)f->op->buf + at;
 		uint32_t page = (uint32_t)((f->op->offset + at) / FD_PAGE);
@@ -228,7 +268,7 @@ static void damage(struct fdisk *fd, enum page_fault fault)
 	uint32_t page = pick_victim(fd), n = prng_percent(p, 70) ? 1 : prng_range(p, 2, 8);
 	uint64_t content[FD_PAGE / 8] = {0};
 
-	if (fault == PAGE_UNREADABLE || prng_percent(p, 70))
+	if (fault == PAGE_UNREADABLE || prng_percent(p, 70) || fd->sim->opt.data == PATTERN_OWN_CRC)
 		for (unsigned i = 0; i < FD_PAGE / 8; i++)
 			content[i] = prng_next(p);
 	for (; n-- && page < fd->npages; page++)
@@ -241,6 +281,7 @@ void erratic_crash(struct fdisk *fd)
 
 	if (!e)
 		return;
+	e->stalled = NULL;
 	for (enum page_fault fault = PAGE_DAMAGED; fault <= PAGE_UNREADABLE; fault++)
 		while (fd->sim->faulty && e->faults >> fault & 1 && prng_percent(&e->prng, 45))
 			damage(fd, fault);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * One node's disk drops, misdirects and fails writes, and has damaged or unreadable pages after a
- * crash. Each seed enables some of these faults for some kinds of page. A replacement disk of that
- * node does the same. erratic_tail.c has the only exemption.
+ * One node's disk drops, misdirects, delays and fails writes, and has damaged or unreadable pages
+ * after a crash. Each seed enables some of these faults for some kinds of page. A replacement disk
+ * of that node does the same. erratic_tail.c has the only exemption.
  */
 #ifndef SIM_ERRATIC_H
 #define SIM_ERRATIC_H
@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct disk_op;
 struct fdisk;
 struct fdop;
 struct mdisk;
@@ -49,7 +50,12 @@ void erratic_init(struct fdisk *fd);
 bool erratic_has_struck(const struct mdisk *d);
 /* Has a fault occurred since the last crash? */
 bool erratic_has_struck_lately(const struct mdisk *d);
+/* Has it struck, and does a note of torn writes cover this one? */
+bool erratic_has_noted(const struct mdisk *d, unsigned shard, uint32_t block, uint64_t ver);
 bool erratic_has_lost_superblock(const struct mdisk *d);
+/* How much longer the operation takes. A write of data may hang and then fail, which keeps
+ * all later ones in the tail. */
+uint64_t erratic_draw_stall(struct fdisk *fd, const struct disk_op *op);
 /* Completes a write. Returns 0 or -EIO. */
 int erratic_write(struct fdisk *fd, const struct fdop *f);
 /* Call after fdisk_crash(). */

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * No store can tell a lost write at the end of its journal from one that a crash interrupted. So
- * before a recovery these pages, and no others, get the content that the disk had acknowledged:
+ * No store can notice that its disk has dropped the very end of its journal. So before a recovery,
+ * a journal block gets the content that the disk had acknowledged if no intact block repeats it or
+ * records it as flushed. The highest is restored first, so it exposes the loss of earlier ones.
  *
- * - A journal block that no intact block repeats or records as flushed. The highest is restored
- *   first, so it exposes the loss of earlier ones.
- * - Readable data of a record that no intact block or checkpoint records as durable.
- *
+ * What a store can notice stays lost: all data, and a last journal block that holds garbage.
  * Nothing is restored if the disk shows that two or more blocks are missing at the end.
  */
 #include <string.h>
@@ -23,7 +21,8 @@ bool page_is_valid(const struct fmt_super *sb, const void *page, uint32_t magic)
 struct tail {
 	struct fdisk *fd;
 	const struct fmt_super *sb;
-	uint64_t last, flushed, durable; /* LSNs, according to the intact blocks */
+	uint64_t flushed; /* LSN, according to the intact blocks */
+	uint64_t last;	  /* of any block that the disk has acknowledged */
 };
 
 static const struct fmt_super *get_super(const struct fdisk *fd, uint32_t copy)
@@ -77,18 +76,16 @@ static const struct fmt_echo *echo_of(const struct fmt_journal *b)
 
 static void note_block(struct tail *t, const struct fmt_journal *b)
 {
-	if (!b)
-		return;
-	t->last = max_u64(t->last, b->lsn);
-	t->flushed = max_u64(t->flushed, b->lsn - echo_of(b)->unflushed);
-	t->durable = max_u64(t->durable, b->durable);
+	if (b)
+		t->flushed = max_u64(t->flushed, b->lsn - echo_of(b)->unflushed);
 }
 
 static bool is_garbage(const struct tail *t, uint64_t lsn)
 {
 	const struct fmt_page *head = (const struct fmt_page *)page_of(t, lsn)->now;
 
-	return head && head->magic && head->magic != FMT_JOURNAL_MAGIC;
+	return head && head->magic &&
+	       (head->magic != FMT_JOURNAL_MAGIC || head->uuid8 != t->sb->uuid8);
 }
 
 static bool is_loss_evident(const struct tail *t)
@@ -100,12 +97,12 @@ static bool is_loss_evident(const struct tail *t)
 	return t->sb->flushed_lsn > next || (is_garbage(t, next) && is_garbage(t, next + 1));
 }
 
-static void restore(struct fdisk *fd, struct fpage *p, enum page_kind kind)
+static void restore(struct fdisk *fd, struct fpage *p)
 {
 	uint32_t page = (uint32_t)(p - fd->page);
 
 	TRACE(fd->sim, "node %u: erratic: page %u of the tail is restored", fd->host, page);
-	fd->sim->total.erratic.pages[kind][PAGE_EXEMPT]++;
+	fd->sim->total.erratic.pages[PAGE_JOURNAL][PAGE_EXEMPT]++;
 	fdisk_replace(fd, page, p->intended);
 	fdisk_set_intended(fd, page, NULL);
 	p->is_unreadable = false;
@@ -119,31 +116,11 @@ static const struct fmt_journal *find_traceless(const struct tail *t)
 	for (uint32_t i = 0; i < t->sb->journal_blocks; i++) {
 		const struct fmt_journal *b = as_block(t, page_of(t, i)->intended, i);
 
-		if (b && b->lsn > (best ? best->lsn : t->flushed) && !find_intact(t, b->lsn + 1))
+		if (b && b->lsn > (best ? best->lsn : t->flushed) && !find_intact(t, b->lsn + 1) &&
+		    !(b->lsn == t->last && is_garbage(t, b->lsn)))
 			best = b;
 	}
 	return best;
-}
-
-static void restore_data(const struct tail *t, const uint8_t *records, uint32_t len)
-{
-	const struct fmt_record *r;
-
-	for (uint32_t at = 0; at < len; at += r->len) {
-		uint64_t slot;
-
-		r = (const struct fmt_record *)(records + at);
-		slot = (uint64_t)(r->flags >> FMT_HIGH_SHIFT) * FMT_SLOT_LOWS + r->slot;
-		if (!slot || (r->type != REC_WRITE && r->type != REC_REPAIR && r->type != REC_KEEP))
-			continue;
-		for (uint32_t i = 0; i < r->count; i++) {
-			struct fpage *p = &t->fd->page[t->sb->data_at / FD_PAGE + slot + i -
-						       t->sb->slots_before - 1];
-
-			if (p->intended && !p->is_unreadable)
-				restore(t->fd, p, PAGE_DATA);
-		}
-	}
 }
 
 void erratic_restore_tail(struct fdisk *fd)
@@ -153,18 +130,18 @@ void erratic_restore_tail(struct fdisk *fd)
 
 	if (!t.sb)
 		return;
-	t.last = t.flushed = t.durable = t.sb->ckpt_lsn;
-	for (uint32_t i = 0; i < t.sb->journal_blocks; i++)
-		note_block(&t, as_block(&t, page_of(&t, i)->now, i));
+	t.flushed = t.sb->ckpt_lsn;
+	for (uint32_t i = 0; i < t.sb->journal_blocks; i++) {
+		const struct fpage *p = page_of(&t, i);
+
+		note_block(&t, as_block(&t, p->now, i));
+		b = as_block(&t, p->intended ?: p->now, i);
+		t.last = max_u64(t.last, b ? b->lsn : 0);
+	}
 	if (is_loss_evident(&t))
 		return;
 	while ((b = find_traceless(&t))) {
 		note_block(&t, b);
-		restore(fd, page_of(&t, b->lsn), PAGE_JOURNAL);
+		restore(fd, page_of(&t, b->lsn));
 	}
-	for (uint64_t lsn = t.durable + 1; lsn <= t.last; lsn++)
-		if ((b = find_intact(&t, lsn)))
-			restore_data(&t, b->body, b->used);
-		else if ((b = find_intact(&t, lsn + 1)))
-			restore_data(&t, echo_of(b)->body, echo_of(b)->used);
 }

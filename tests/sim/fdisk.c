@@ -46,7 +46,7 @@ static void on_submit(struct disk *disk, struct disk_op *op)
 	fd->head = f;
 	if (op->kind == DISK_WRITE)
 		ondisk_write(fd, f);
-	sim_after(s, t, EV_DISK, fd->host, 0, 0, f);
+	sim_after(s, t + erratic_draw_stall(fd, op), EV_DISK, fd->host, 0, 0, f);
 }
 
 struct fdisk *fdisk_new(struct sim *s, uint8_t host, uint64_t bytes, bool cache)

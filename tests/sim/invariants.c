@@ -262,7 +262,8 @@ static bool has_write(const struct sim *s, unsigned shard, const struct xbd_uuid
 	if (st->synced != XBD_VER_EPOCH(ver) && st->prom <= XBD_VER_EPOCH(ver))
 		return false;
 	for (uint32_t i = 0; i < count; i++)
-		if (!invariants_holds(d, shard, block + i, ver))
+		if (!invariants_holds(d, shard, block + i, ver) &&
+		    !erratic_has_noted(d, shard, block + i, ver))
 			return false;
 	return true;
 }

@@ -26,6 +26,7 @@ struct mblock {
 	bool rot;	      /* content damaged */
 	bool bad;	      /* ... and the store knows */
 	bool unsure;	      /* shadow: a crash may have changed it */
+	bool is_repaired;     /* shadow: its last change was a REPAIR */
 	uint64_t at;	      /* shadow: when it was written */
 	struct mblock *older; /* the versions that cuts see, in descending order */
 };

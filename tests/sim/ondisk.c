@@ -39,7 +39,7 @@ void ondisk_write(struct fdisk *fd, struct fdop *f)
 	const struct fmt_journal *b = f->op->buf;
 	struct journal_seen *j = &fd->journal;
 
-	if (b->magic != FMT_JOURNAL_MAGIC || f->op->offset % FD_PAGE)
+	if (pattern_page_magic(b) != FMT_JOURNAL_MAGIC || f->op->offset % FD_PAGE)
 		return;
 	if (count_journal_writes(fd) == 4)
 		sim_fail(fd->sim, "invariant 17: node %u: five journal writes in flight", fd->host);
@@ -59,10 +59,9 @@ void ondisk_write(struct fdisk *fd, struct fdop *f)
 
 bool ondisk_table(const struct fdisk *fd, uint32_t page)
 {
-	const struct fmt_table *t = (const struct fmt_table *)fd->page[page].now;
+	uint32_t magic = pattern_page_magic(fd->page[page].now);
 
-	return t && (t->magic == FMT_TABLE_MAGIC || t->magic == FMT_SHARD_MAGIC ||
-		     t->magic == FMT_SUPER_MAGIC);
+	return magic == FMT_TABLE_MAGIC || magic == FMT_SHARD_MAGIC || magic == FMT_SUPER_MAGIC;
 }
 
 static bool has_cuts(const struct mdisk *d)

@@ -4,26 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pattern.h"
 #include "prng.h"
-
-static const char *const names[] = {
-#define X(name, text) #name,
-	SIM_SCENARIOS(X)
-#undef X
-};
-
-enum scenario scenario_by_name(const char *name)
-{
-	for (unsigned i = 0; i < SC_END; i++)
-		if (strcmp(names[i], name) == 0)
-			return (enum scenario)i;
-	return SC_END;
-}
-
-const char *scenario_name(enum scenario sc)
-{
-	return sc < SC_END ? names[sc] : "?";
-}
 
 /* In half of the seeds 0, else within the range. */
 static uint32_t maybe(struct prng *p, uint32_t lo, uint32_t hi)
@@ -421,6 +403,14 @@ static void draw_version_table(struct options *o, uint64_t seed)
 	o->co_regions = PICK(&p, 1, 1, 2, 64, 64, 64);
 }
 
+static void draw_data(struct options *o, uint64_t seed)
+{
+	struct prng p = prng_make(seed, 120);
+
+	o->data = PICK(&p, PATTERN_UNIQUE, PATTERN_UNIQUE, PATTERN_OWN_CRC, PATTERN_EQUAL,
+		       PATTERN_STORE);
+}
+
 static void draw_erratic(struct options *o, uint64_t seed)
 {
 	struct prng p = prng_make(seed, 100);
@@ -489,6 +479,7 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 	draw_hangs(o, seed, sc == SC_calm);
 	draw_history(o, seed, sc);
 	draw_version_table(o, seed);
+	draw_data(o, seed);
 	if (sc != SC_calm && sc != SC_crash) /* latencies are measured in those */
 		draw_dead_ends(o, seed);
 	if (sc == SC_any || sc == SC_net || sc == SC_storm || sc == SC_history)

@@ -29,6 +29,8 @@
 	X(shards, "shards of the volume")                                                          \
 	X(blocks, "blocks that clients touch")                                                     \
 	X(cells, "parts of a block that clients write separately")                                 \
+	X(data,                                                                                    \
+	  "blocks are 0 = unique, 1 = end in their own CRC32C, 2 = equal, 3 = pages of a store")   \
 	X(loss, "packets lost, of 1000")                                                           \
 	X(dup, "packets sent twice, of 1000")                                                      \
 	X(flip, "packets damaged, of 10000")                                                       \

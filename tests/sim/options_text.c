@@ -1,9 +1,28 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Options as NAME=VALUE. */
+/* Scenarios by name, and options as NAME=VALUE. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "options.h"
+
+static const char *const names[] = {
+#define X(name, text) #name,
+	SIM_SCENARIOS(X)
+#undef X
+};
+
+enum scenario scenario_by_name(const char *name)
+{
+	for (unsigned i = 0; i < SC_END; i++)
+		if (strcmp(names[i], name) == 0)
+			return (enum scenario)i;
+	return SC_END;
+}
+
+const char *scenario_name(enum scenario sc)
+{
+	return sc < SC_END ? names[sc] : "?";
+}
 
 bool options_set(struct options *o, const char *text)
 {

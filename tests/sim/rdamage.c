@@ -80,7 +80,8 @@ bool rstore_rot(struct mdisk *d, unsigned shard, uint32_t block)
 
 	if (page == d->fd->npages)
 		return false;
-	if (sealed(d, shard, block) && prng_percent(&d->sim->fault, 50))
+	if (sealed(d, shard, block) && prng_percent(&d->sim->fault, 50) &&
+	    d->sim->opt.data != PATTERN_OWN_CRC) /* see erratic_init() */
 		fdisk_misplace(d->fd, page);
 	else
 		fdisk_rot(d->fd, page);

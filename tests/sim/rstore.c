@@ -91,6 +91,7 @@ static void shadow_set(struct mdisk *d, unsigned k, struct mblock *b, const stru
 	b->crc = zero ? 0 : op->crc[i];
 	b->bad = op->flags & STORE_F_BAD;
 	b->rot = b->unsure = false;
+	b->is_repaired = op->kind == STORE_REPAIR;
 }
 
 static void shadow_blocks(struct mdisk *d, unsigned k, const struct store_op *op)
@@ -108,6 +109,14 @@ static void shadow_blocks(struct mdisk *d, unsigned k, const struct store_op *op
 	}
 }
 
+/* An erratic disk may lose a repair, on which nothing relies yet, or a write that it notes. */
+static bool may_revert(const struct mdisk *d, unsigned k, uint32_t block)
+{
+	const struct mblock *b = mdisk_block(d, k, block);
+
+	return b->is_repaired ? erratic_has_struck(d) : erratic_has_noted(d, k, block, b->ver);
+}
+
 static void shadow_list(struct mdisk *d, unsigned k, const struct store_op *op)
 {
 	for (uint32_t i = 0; i < XBD_REGION_BLOCKS; i++) {
@@ -116,7 +125,8 @@ static void shadow_list(struct mdisk *d, unsigned k, const struct store_op *op)
 
 		if (!b)
 			continue;
-		if (b->ver != e->ver && !b->unsure && d->shard[k].kept)
+		if (b->ver != e->ver && !b->unsure && d->shard[k].kept &&
+		    !may_revert(d, k, op->block + i))
 			sim_fail(d->sim, "node %u: block %u: %lx was acknowledged, %lx is held",
 				 d->host, op->block + i, (unsigned long)b->ver,
 				 (unsigned long)e->ver);

@@ -18,8 +18,10 @@ void host_answer_request(struct host *h, uint8_t node)
 	 * runs. */
 	if (s->play && !(s->host[node].alive && s->host[node].disk_least_ns))
 		return;
-	sim_after(s, 10 * US + prng_exp(&s->host_answer, 2 * s->opt.delay_us * US), EV_HOST_ANSWER,
-		  h->id, h->gen, node, NULL);
+	sim_after(s,
+		  10 * US + 2 * s->host[node].far_ns +
+			  prng_exp(&s->host_answer, 2 * s->opt.delay_us * US),
+		  EV_HOST_ANSWER, h->id, h->gen, node, NULL);
 }
 
 static uint64_t truth(struct sim *s, const struct host *node)

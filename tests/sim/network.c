@@ -104,9 +104,11 @@ void network_swap(struct sim *s, uint8_t a, uint8_t b)
 	TRACE(s, "the addresses of %u and %u change places", a, b);
 }
 
-static uint64_t delay(struct sim *s)
+/* Behind all queues, so that a far host delays no packets of others. */
+static uint64_t delay(struct sim *s, uint8_t from, uint8_t to)
 {
-	uint64_t d = 5 * US + prng_exp(&s->net, s->opt.delay_us * US);
+	uint64_t d = 5 * US + prng_exp(&s->net, s->opt.delay_us * US) + s->host[from].far_ns +
+		     s->host[to].far_ns;
 
 	if (s->opt.straggle && prng_permille(&s->net, s->opt.straggle))
 		d += prng_exp(&s->net, s->opt.straggle_ms * MS);
@@ -144,7 +146,7 @@ static uint64_t leaves_at(const struct sim *s, const struct packet *p)
 
 static void launch(struct sim *s, struct packet *p, uint8_t to)
 {
-	uint64_t at = leaves_at(s, p) + s->host[p->from].far_ns + s->host[to].far_ns;
+	uint64_t at = leaves_at(s, p);
 	struct fabric_link *link = p->lane ? fabric_find_link(s, p->from, to, p->lane) : NULL;
 
 	if (link && (prng_permille(&s->fabric.prng, link->loss) ||
@@ -161,7 +163,7 @@ static void launch(struct sim *s, struct packet *p, uint8_t to)
 	if (s->opt.link_mbit)
 		sim_at(s, at, EV_SWITCH, to, 0, 0, p);
 	else
-		sim_at(s, at + delay(s), EV_PACKET, to, 0, 0, p);
+		sim_at(s, at + delay(s, p->from, to), EV_PACKET, to, 0, 0, p);
 }
 
 void network_switch(struct sim *s, const struct event *ev)
@@ -170,7 +172,7 @@ void network_switch(struct sim *s, const struct event *ev)
 	uint64_t at = links_from_switch(s, ev->host, p->len);
 
 	if (at != NEVER) {
-		sim_at(s, at + delay(s), EV_PACKET, ev->host, 0, 0, p);
+		sim_at(s, at + delay(s, p->from, ev->host), EV_PACKET, ev->host, 0, 0, p);
 		return;
 	}
 	s->flying--;

@@ -13,6 +13,7 @@
 #include "base/bits.h"
 #include "base/guard.h"
 #include "base/minmax.h"
+#include "control/query/ask.h"
 #include "control/query/mirror_boot.h"
 #include "engine/book/changes.h"
 #include "engine/coordinator/base.h"
@@ -22,8 +23,8 @@
 #include "volume/private.h"
 
 #define POLL_NS	  (10 * NS_MS)
-#define PROBE_NS  (200 * NS_MS) /* then the stores that have replied decide */
-#define OUTAGE_NS (15 * NS_S)	/* longer than an idle owner goes without a reply */
+#define PROBE_NS  (ASK_QUICK_MS * NS_MS) /* then the stores that have replied decide */
+#define OUTAGE_NS (15 * NS_S)		 /* longer than an idle owner goes without a reply */
 
 static bool holds_clients(enum gate_state state)
 {

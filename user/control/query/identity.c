@@ -7,9 +7,8 @@
 #include "control/meta/move.h"
 #include "sys/io/clock.h"
 
-#define MOVE_TIMEOUT_MS	 1000u
-#define PROBE_TIMEOUT_MS 200u /* nothing answers at most former addresses */
-#define UPTIME_SLACK_MS	 300u
+#define MOVE_TIMEOUT_MS 1000u
+#define UPTIME_SLACK_MS 300u
 
 /*
  * Are two INFO replies, received within window_ms, from different daemons with one store UUID?
@@ -85,7 +84,7 @@ static bool finds_clone(struct cluster *cl, const struct meta_node *n, const cha
 
 	call[0] = make_query(n->addr, shard);
 	call[1] = make_query(other, shard);
-	ask_run(cl, call, 2, PROBE_TIMEOUT_MS);
+	ask_quickly(cl, call, 2);
 	return is_cloned(&call[0], &call[1], (uint64_t)(clock_now_ms() - start)) &&
 	       uuid_equal(&call[0].info.store, &n->store);
 }
@@ -117,7 +116,7 @@ void identity_find_clones(struct cluster *cl, struct nodes *nodes)
 	for (int k = 0; k < nseen; k++)
 		call[k] = make_query(seen[k].addr, 0);
 	if (nseen > 0)
-		ask_run(cl, call, (size_t)nseen, PROBE_TIMEOUT_MS);
+		ask_quickly(cl, call, (size_t)nseen);
 	for (int k = 0; k < nseen; k++)
 		if (!call[k].err)
 			probe_address(cl, nodes, &call[k].info.store, seen[k].addr);

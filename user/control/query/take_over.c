@@ -14,7 +14,6 @@
 #define HANDOVER_POLL_MS   5u
 #define STANDBY_ABSENT_MS  3000u
 #define MAINTENANCE_MS	   800u
-#define MAINTENANCE_ASK_MS 200u
 #define WANT_MS		   20u /* WANT has no reply */
 
 int take_over_decide(enum opener opener, enum last_owner owner, int stores)
@@ -84,7 +83,7 @@ bool take_over_is_idle(struct cluster *cl, const struct nodes *nodes, const stru
 		struct xbd_record rec = {0};
 		AUTO(holdings) h = {0};
 		uint32_t promised = 0;
-		int err = holdings_ask(&h, cl, nodes, &first, MAINTENANCE_ASK_MS);
+		int err = holdings_ask(&h, cl, nodes, &first, ASK_QUICK_MS);
 
 		for (size_t i = 0; !err && i < h.n; i++) {
 			promised = (uint32_t)max_u64(promised, h.all[i].promised);

@@ -186,6 +186,7 @@ static void fill_settings(const struct options *o, struct co_config *cfg)
 	cfg->window_bytes = o->window;
 	cfg->relay = o->relay == 2 ? CO_RELAY_ON : o->relay ? CO_RELAY_AUTO : CO_RELAY_OFF;
 	cfg->behind = o->behind;
+	cfg->gather_ms = o->gather_ms;
 	cfg->openings = o->openings;
 }
 

@@ -17,7 +17,7 @@ sim_src = files('ablate.c', 'arena.c', 'atlas.c', 'audit.c', 'books.c', 'checker
     'play_main.c', 'play_net.c', 'play_script.c', 'play_snapshots.c', 'play_standby.c',
     'play_watch.c', 'rdamage.c', 'readers.c',
     'relay.c', 'rhistory.c', 'rstore.c', 'run.c', 'scrub.c',
-    'shim.c', 'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
+    'shim.c', 'slower.c', 'snapshots.c', 'startup.c', 'version.c', 'viewers.c',
     '../../user/volume/handover.c') + book_src + view_src
 # ... and with allocators that refuse once a machine runs.
 lib_machines = static_library('machines', replica_src, coordinator_src, block_src,
@@ -35,7 +35,8 @@ if not sanitized
     test('simulator, volumes share links',
         executable('test_links', 'test_links.c', dependencies: [simulator, dep_cmocka]), suite: 'sim', timeout: 300)
     foreach name, what : {'sick_disks': 'sick disks and far replicas', 'partitions': 'lasting partitions',
-            'paths': 'paths that fail', 'slow_paths': 'slow paths', 'quiet': 'quiet volumes'}
+            'paths': 'paths that fail', 'slow_paths': 'slow paths', 'slow_members': 'slow members',
+            'quiet': 'quiet volumes'}
         test('simulator, ' + what, executable('test_' + name, 'test_' + name + '.c', 'steady.c',
             dependencies: [simulator, health, dep_cmocka]), suite: 'sim', timeout: 300)
     endforeach
@@ -148,6 +149,9 @@ if not sanitized
         args: [files('fresh_seeds.sh'), sim, '2000', '--scenario', 'erratic', '--all-faults'],
         suite: ['sim', 'full'], timeout: 1200)
 endif
+test('simulator, one member is slower', by_length,
+    args: [sim, '--scenario', 'slower', '--seeds', sanitized ? '50' : '200|4000', '--jobs', '2'],
+    suite: 'sim', timeout: 600)
 test('simulator, replicas move', by_length,
     args: [sim, '--scenario', 'move', '--seed-start', '1', '--seeds', sanitized ? '200' : '200|2000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
@@ -162,7 +166,8 @@ test('simulator, history in the real store with mapped extents', by_length,
         '--seeds', sanitized ? '100' : '60|1000', '--jobs', '2'],
     suite: 'sim', timeout: 600)
 # The ranges of seeds that must find a rule were chosen with these options.
-pinned = ['--set', 'co_regions=64', '--set', 'ranges=0', '--set', 'networks=0', '--set', 'allocate=0']
+pinned = ['--set', 'co_regions=64', '--set', 'ranges=0', '--set', 'networks=0', '--set', 'allocate=0',
+    '--set', 'gather_ms=30']
 # K15 matters only if a CUT arrives after its snapshot was deleted. Replayed packets do that in one seed of seven.
 args = ['--scenario', 'calm', '--seeds', '200', '--must-find', 'K15_ORDER'] + pinned
 foreach o : ['history=1', 'real_store=0', 'commands=25', 'deletes=50', 'rollbacks=0', 'clone=0', 'ops=80', 'replay=100', 'stray=0']

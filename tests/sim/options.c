@@ -6,6 +6,7 @@
 
 #include "pattern.h"
 #include "prng.h"
+#include "slower.h"
 
 /* In half of the seeds 0, else within the range. */
 static uint32_t maybe(struct prng *p, uint32_t lo, uint32_t hi)
@@ -462,6 +463,11 @@ static void draw_pair(struct options *o, uint64_t seed)
 
 void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 {
+	if (sc == SC_slower) {
+		options_draw(o, seed, (enum scenario)(seed % SC_slower));
+		slower_draw(o, seed, sc);
+		return;
+	}
 	draw_scenario(o, seed,
 		      sc == SC_history || sc == SC_pair ? SC_any
 		      : sc == SC_erratic		? SC_disk
@@ -488,4 +494,5 @@ void options_draw(struct options *o, uint64_t seed, enum scenario sc)
 		draw_erratic(o, seed);
 	if (sc == SC_pair)
 		draw_pair(o, seed);
+	slower_draw(o, seed, sc);
 }

@@ -97,6 +97,9 @@
 	X(eio, "real store: disk operations that fail, of 100000")                                 \
 	X(erratic, "real store: rate of faults in the writes of one node's disk; 1 to 100")        \
 	X(slow_ms, "store becomes slow")                                                           \
+	X(slower, "this node is slower for good; n = the witness")                                 \
+	X(slower_link_ms, "... by so much in each round trip")                                     \
+	X(slower_disk_ms, "... and in each operation of its disk")                                 \
 	X(hang_ms, "disk completes no reads, no writes or neither, for seconds")                   \
 	X(full_ms, "disk becomes full, or has room again")                                         \
 	X(brim_ms, "all disks become full at once, or have room again")                            \
@@ -113,6 +116,7 @@
 	X(lag_ms, "patience with a replica")                                                       \
 	X(rto_us, "shortest retransmission time")                                                  \
 	X(openings, "shards that a coordinator opens at a time; 0 = its default")                  \
+	X(gather_ms, "an opening waits for a member that is alive; 0 = its default")               \
 	X(behind, "writes that a replica may lack to count when a volume is opened")               \
 	X(window, "window per replica, bytes")                                                     \
 	X(co_ops, "operations a coordinator has room for")                                         \
@@ -147,7 +151,8 @@ struct options {
 	X(move, "replicas move to another store")                                                  \
 	X(history, "snapshots, clones and rollbacks, in short runs of the others")                 \
 	X(pair, "a pair gets a witness and a third replica, and shrinks again")                    \
-	X(erratic, "one disk of three drops, misdirects and fails writes")
+	X(erratic, "one disk of three drops, misdirects and fails writes")                         \
+	X(slower, "any of the others, with one member that is 5 to 200 ms slower")
 
 enum scenario {
 #define X(name, text) SC_##name,

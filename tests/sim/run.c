@@ -13,10 +13,12 @@
 #include "frontend.h"
 #include "rstore.h"
 #include "scrub.h"
+#include "slower.h"
 #include "snapshots.h"
 
 #define AUDIT_EVERY  (10 * MS)
 #define LIVENESS_MAX (120000 * MS) /* virtual time until all must be well */
+#define EPOCHS_MAX   12u	   /* ... and epochs, if members still have to change */
 
 struct sim *sim_current;
 
@@ -131,6 +133,7 @@ static void set_up(struct sim *s)
 	init_history(s);
 	for (uint8_t i = 0; i < HOSTS_MAX; i++)
 		host_init(s, i);
+	slower_apply(s);
 	network_init(s);
 	host_answer_init(s);
 	mtu_init(s);
@@ -316,9 +319,20 @@ static void safety(struct sim *s)
 		sim_next(s);
 }
 
+/* Per shard. h may be NULL. */
+static uint64_t count_epochs(const struct sim *s, const struct host *h)
+{
+	struct co_counters n = {0};
+
+	if (h)
+		co_counters(h->co, &n);
+	return n.opens / s->opt.shards;
+}
+
 void sim_liveness(struct sim *s)
 {
 	struct host *h = NULL;
+	uint64_t epochs_before;
 	const char *why;
 
 	TRACE(s, "liveness");
@@ -326,6 +340,7 @@ void sim_liveness(struct sim *s)
 	s->liveness_at = s->now;
 	s->quiet_at = s->now + LIVENESS_MAX;
 	faults_stop(s);
+	slower_apply(s);
 	s->missing = 0;
 	cohost_count(s, &h);
 	for (unsigned i = HOST_CO0; i < HOSTS_MAX; i++)
@@ -339,6 +354,7 @@ void sim_liveness(struct sim *s)
 	if (cohost_count(s, &h) == 0)
 		h = cohost_start(s);
 	clients_finale(h);
+	epochs_before = count_epochs(s, h);
 	do {
 		uint64_t until = s->now + AUDIT_EVERY;
 
@@ -352,6 +368,8 @@ void sim_liveness(struct sim *s)
 		why = why ?: scrubs_continue(h);
 		if (why && s->now > s->quiet_at)
 			sim_fail(s, "liveness: %s", why);
+		if (count_epochs(s, h) > epochs_before + EPOCHS_MAX)
+			sim_fail(s, "liveness: more than %u epochs: %s", EPOCHS_MAX, why ?: "");
 	} while (why);
 	audit_states(s);
 }

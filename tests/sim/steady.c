@@ -21,20 +21,24 @@ static void create_and_test(struct sim *s)
 	current_test(s);
 }
 
-void steady_cluster(unsigned n, unsigned shards, uint64_t seed, void (*test)(struct sim *s))
+struct options steady_options(unsigned n, unsigned shards)
+{
+	return (struct options){.n = n,
+				.shards = shards,
+				.blocks = shards == 1 ? STEADY_BLOCKS : 2,
+				.cells = 1,
+				.delay_us = 5,
+				.store_us = 5,
+				.lease_ms = 600,
+				.co_ops = shards == 1 ? 4096 : 32,
+				.node_ops = shards == 1 ? 1024 : 32,
+				.node_kib = shards == 1 ? 65536 : 1024,
+				.thirds = 100};
+}
+
+void steady_cluster_with(const struct options *o, uint64_t seed, void (*test)(struct sim *s))
 {
 	static struct sim *s;
-	const struct options o = {.n = n,
-				  .shards = shards,
-				  .blocks = shards == 1 ? STEADY_BLOCKS : 2,
-				  .cells = 1,
-				  .delay_us = 5,
-				  .store_us = 5,
-				  .lease_ms = 600,
-				  .co_ops = shards == 1 ? 4096 : 32,
-				  .node_ops = shards == 1 ? 1024 : 32,
-				  .node_kib = shards == 1 ? 65536 : 1024,
-				  .thirds = 100};
 
 	/* Thousands of clusters are built: filling and faulting in their memory would cost most. */
 	mallopt(M_PERTURB, 0);
@@ -43,8 +47,15 @@ void steady_cluster(unsigned n, unsigned shards, uint64_t seed, void (*test)(str
 	s = s ?: sim_new();
 	s->seed = seed;
 	current_test = test;
-	if (!sim_run_by(s, &o, create_and_test))
+	if (!sim_run_by(s, o, create_and_test))
 		fail_msg("seed %llu: %s", (unsigned long long)seed, s->why);
+}
+
+void steady_cluster(unsigned n, unsigned shards, uint64_t seed, void (*test)(struct sim *s))
+{
+	const struct options o = steady_options(n, shards);
+
+	steady_cluster_with(&o, seed, test);
 }
 
 static void on_done(struct co_req *r)

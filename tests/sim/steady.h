@@ -32,6 +32,9 @@ struct client {
 /* Runs `test` on a new cluster of n nodes that holds a volume. Fails the cmocka test if it fails.
  */
 void steady_cluster(unsigned n, unsigned shards, uint64_t seed, void (*test)(struct sim *s));
+/* The options that it uses, and the same with changed ones. */
+struct options steady_options(unsigned n, unsigned shards);
+void steady_cluster_with(const struct options *o, uint64_t seed, void (*test)(struct sim *s));
 /* c may be NULL. */
 void steady_run(struct sim *s, struct client *c, uint64_t ms);
 uint32_t steady_percentile_us(struct client *c, unsigned percent);

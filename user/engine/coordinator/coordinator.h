@@ -171,6 +171,7 @@ struct co_config {
 	uint32_t lag_ms;	/* un-acked that long: go on without this replica; 0 = 1000 */
 	uint32_t window_bytes;	/* per replica, un-acked; 0 = 32 MiB */
 	uint32_t openings;	/* shards opened at a time; 0 = 32 */
+	uint32_t gather_ms;	/* an opening waits for a member that is alive; 0 = 3000 */
 	uint32_t behind;    /* writes: an opening waits for no replica that lacks more; 0 = 32 */
 	uint64_t prng_seed; /* jitter */
 	enum co_relay_mode relay;

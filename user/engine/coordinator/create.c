@@ -281,6 +281,8 @@ static void set_defaults(struct co *co)
 		cfg->behind = 32;
 	if (!cfg->window_bytes)
 		cfg->window_bytes = 32u << 20;
+	if (!cfg->gather_ms)
+		cfg->gather_ms = AWAIT_NS / NS_MS;
 	if (!cfg->openings)
 		cfg->openings = OPENINGS;
 	if (!cfg->lease_min_ms)

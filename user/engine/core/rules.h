@@ -90,6 +90,10 @@
 	X(T1_WAIT, "an opening waits for a store that may have the only copy of a torn write")     \
 	X(T2_REPORT, "a write that may have been acknowledged is not erased unreported")           \
 	X(T3_RESCAN, "a learner is compared from below the writes that were torn elsewhere")       \
+	X(W1_PROMISE, "an opening waits for the promise of each member that is alive")             \
+	X(W2_SYNC, "... and until a live store that the record should count is synced")            \
+	X(W3_RESTART, "... and for absent stores, if the others have restarted")                   \
+	X(W4_BACKOFF, "a store that stays too slow to be counted causes ever fewer epochs")        \
 	X(L1_DECLARED, "a damaged last copy is opened only after a declaration")                   \
 	X(L2_ABSENT, "... and not while an undeclared store is absent, which may be intact")       \
 	X(S1_SILENT, "a standby takes over only from an owner that is silent for a lease")         \

@@ -77,6 +77,7 @@ static void open_without_last(struct world *w, uint8_t step)
 {
 	for (uint32_t i = 0; i < NODES; i++)
 		world_hold(w, i, XBD_T_CUTS);
+	w->cfg.gather_ms = 30; /* the opening gives up on it */
 	world_hold(w, NODES - 1, step);
 	begin_open(w, XBD_MARK_BOOK, false);
 	for (unsigned ms = 0; ms < 400 && !co_is_serving(w->co); ms++)

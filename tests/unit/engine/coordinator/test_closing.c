@@ -74,7 +74,11 @@ static void a_late_write_is_awaited(void **state)
 
 static void a_late_promise_is_awaited(void **state)
 {
-	expect_wait_for(*state, XBD_T_PROMISE);
+	struct world *w = *state;
+
+	w->cfg.gather_ms = 30; /* the opening gives up on it */
+	world_new_co(w);
+	expect_wait_for(w, XBD_T_PROMISE);
 }
 
 static void the_first_lease_is_awaited(void **state)

@@ -37,8 +37,9 @@ static void it_opens_with_two_of_three(void **state)
 
 	w->store[1].silent = true;
 	open_now(w);
-	assert_false(co_is_serving(w->co)); /* the third may only be slow */
-	world_run(w, 30 * MS);
+	world_run(w, 300 * MS);
+	assert_false(co_is_serving(w->co)); /* the third may only be far away */
+	world_run(w, 60 * MS);
 	assert_true(co_is_serving(w->co));
 	world_do(w, CO_WRITE, 0, BLOCK, 1);
 	w->store[1].silent = false; /* late: it learns */

@@ -203,7 +203,7 @@ static void open_volume(void)
 	w->cfg.ops_max = 0;
 	world_new_co(w);
 	co_open(w->co, w->now);
-	world_run(w, 100 * MS);
+	world_run(w, 400 * MS);
 	assert_true(co_is_serving(w->co));
 	for (uint32_t i = 0; i < NODES; i++)
 		for (unsigned k = 0; k < sizeof(timed); k++)

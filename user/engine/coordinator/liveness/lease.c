@@ -6,6 +6,7 @@
 #include "engine/coordinator/liveness/defer.h"
 #include "engine/coordinator/liveness/rest.h"
 #include "engine/coordinator/read/read.h"
+#include "engine/coordinator/recovery/await.h"
 #include "engine/coordinator/state/awake.h"
 #include "engine/coordinator/state/cuts.h"
 #include "engine/coordinator/state/damaged.h"
@@ -150,9 +151,9 @@ static uint8_t find_slow_slots(const struct co_shard *sh)
 	return 0;
 }
 
-/* Should the record say something else? In in-sync mode D is the set that holds every write and
- * follows which replicas are there; a new witness is named when all of them are. */
-static bool is_record_outdated(const struct co_shard *sh)
+/* The slots of which the record should say something else. In in-sync mode D is the set that holds
+ * every write and follows which replicas are there; a new witness is named when all of them are. */
+static uint8_t find_outdated_slots(const struct co_shard *sh)
 {
 	const struct xbd_record *rec = &sh->record;
 	bool witness = co_has_new_witness(sh, rec);
@@ -168,23 +169,33 @@ static bool is_record_outdated(const struct co_shard *sh)
 			want |= bit8(i);
 	}
 	want &= rec_slots(rec) & (uint8_t)~find_slow_slots(sh);
-	return ((rec_in_sync(rec) && want != rec->d_mask) || (witness && want == rec_slots(rec))) &&
-	       count_bits(want) >= rec_min_copies(rec) && co_has_majority(sh, rec, there);
+	if (count_bits(want) < rec_min_copies(rec) || !co_has_majority(sh, rec, there))
+		return 0;
+	return (rec_in_sync(rec) ? want ^ rec->d_mask : 0) |
+	       (witness && want == rec_slots(rec) ? bit8(XBD_SLOT_WITNESS) : 0);
 }
 
 static void check_record(struct co_shard *sh)
 {
 	struct co_leases *l = &sh->leases;
+	uint8_t slots, omitted;
 
+	if (sh->admission.wanted)
+		co_await_admit(sh, sh->admission.wanted);
 	if (!rec_in_sync(&sh->record) && !co_has_new_witness(sh, &sh->record))
 		return;
-	if (!is_record_outdated(sh)) {
+	slots = find_outdated_slots(sh);
+	omitted = slots & sh->record.d_mask;
+	if (!slots) {
 		l->record_change_at = 0;
 	} else if (!l->record_change_at) {
 		l->record_change_at = sh->co->now;
 	} else if (sh->co->now - l->record_change_at >= RECORD_CHANGE_NS) {
 		l->record_change_at = 0;
-		co_want_new_epoch(sh);
+		if (omitted)
+			co_await_omit(sh, omitted);
+		else
+			co_await_admit(sh, slots);
 	}
 }
 

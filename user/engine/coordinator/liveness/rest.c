@@ -27,7 +27,7 @@ static bool is_replica_quiet(const struct co_shard *sh, uint8_t slot)
 static bool is_shard_quiet(const struct co_shard *sh)
 {
 	if (sh->phase != CO_SERVING || sh->leases.suspended || sh->leases.record_change_at ||
-	    sh->new_epoch_wanted || sh->writes.count || sh->resync.njobs)
+	    sh->new_epoch_wanted || sh->admission.wanted || sh->writes.count || sh->resync.njobs)
 		return false;
 	FOR_SLOTS (sh, i)
 		if (!is_replica_quiet(sh, i))

@@ -118,8 +118,7 @@ static enum co_silence find_meaning(uint64_t idle_ns)
 	return idle_ns >= XBD_HUNG_NS ? CO_SILENCE_HUNG : CO_SILENCE_BUSY;
 }
 
-/* The replica is silent, and its host says that its daemon does not run. */
-static bool has_no_daemon(const struct co_shard *sh, uint8_t slot)
+bool co_silence_has_no_daemon(const struct co_shard *sh, uint8_t slot)
 {
 	const struct co_replica *r = &sh->replica[slot];
 	const struct co_host *h = &sh->co->host[r->node];
@@ -135,15 +134,15 @@ bool co_silence_is_too_long(const struct co_shard *sh, uint8_t slot)
 	/* small packets alone are no sign of life: a replica is there for data */
 	if (sh->co->host[r->node].no_data)
 		return true;
-	return r->link.asked_at &&
-	       (co_link_silent_ns(sh->co, &r->link) >= DOWN_NS || has_no_daemon(sh, slot));
+	return r->link.asked_at && (co_link_silent_ns(sh->co, &r->link) >= DOWN_NS ||
+				    co_silence_has_no_daemon(sh, slot));
 }
 
 bool co_silence_is_absent(const struct co_shard *sh, uint8_t slot, uint64_t for_ns)
 {
 	const struct co_host *h = &sh->co->host[sh->replica[slot].node];
 
-	return (has_no_daemon(sh, slot) && h->idle_ns >= for_ns) ||
+	return (co_silence_has_no_daemon(sh, slot) && h->idle_ns >= for_ns) ||
 	       (h->late_since && sh->co->now - h->late_since >= for_ns);
 }
 

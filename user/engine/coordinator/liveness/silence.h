@@ -14,6 +14,8 @@
 
 /* Ask the hosts of nodes that do not answer. Returns the nodes whose last answer has expired. */
 uint64_t co_silence_tick(struct co *co);
+/* The replica is silent, and its host reports that its daemon does not run. */
+bool co_silence_has_no_daemon(const struct co_shard *sh, uint8_t slot);
 /* Has the replica been silent for so long, or for such a reason, that it is to be taken for down?
  */
 bool co_silence_is_too_long(const struct co_shard *sh, uint8_t slot);

@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "engine/coordinator/liveness/rest.h"
+#include "engine/coordinator/recovery/await.h"
 #include "engine/coordinator/recovery/members.h"
 #include "engine/coordinator/resync/resync.h"
 #include "engine/coordinator/resync/scan.h"
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/slots.h"
-#include "engine/coordinator/state/torn.h"
 #include "engine/coordinator/write/inflight.h"
 
 void co_control_clear(struct co_shard *sh, uint8_t slot)
@@ -60,14 +60,12 @@ static uint8_t choose_message(const struct co_shard *sh, uint8_t slot)
 		return r->state == REPLICA_BLANK || r->state == REPLICA_OTHER_VOLUME
 			       ? XBD_T_CREATE
 			       : XBD_T_PROMISE;
+	if (sh->phase == CO_OPENING && !sh->recovery.majority_at)
+		return XBD_T_STATE;
 	/* A standby would take an unresponsive owner for dead, and serve the clone that this one
-	 * refuses, or restart the wait for a torn write.
-	 */
-	if (sh->phase == CO_OPENING && sh->recovery.majority_at &&
-	    (sh->acked.missing || co_torn_needs_promise(sh)))
-		return XBD_T_PROMISE;
+	 * refuses, or restart the wait for a member. */
 	if (sh->phase == CO_OPENING)
-		return sh->recovery.majority_at ? 0 : XBD_T_STATE;
+		return sh->acked.missing || co_awaits_promises(sh) ? XBD_T_PROMISE : 0;
 	if (sh->phase == CO_DEAD)
 		return 0;
 	if (slot == XBD_SLOT_WITNESS)

@@ -4,6 +4,7 @@
 #include "engine/coordinator/liveness/lease.h"
 #include "engine/coordinator/read/read.h"
 #include "engine/coordinator/read/trim.h"
+#include "engine/coordinator/recovery/await.h"
 #include "engine/coordinator/recovery/control.h"
 #include "engine/coordinator/recovery/members.h"
 #include "engine/coordinator/recovery/turn.h"
@@ -126,6 +127,7 @@ void co_restart_of_node(struct co_shard *sh, uint8_t slot)
 	if (!(sh->recovery.restarted >> slot & 1))
 		co_report(sh, CO_EVENT_RESTARTED, slot, 0);
 	sh->recovery.restarted |= bit8(slot);
+	co_await_note_restart(sh, slot);
 	if (sh->phase != CO_OPENING || co_restart_needs_epoch(sh))
 		co_epoch_begin(sh);
 }

@@ -87,6 +87,7 @@ void co_promise_receive(struct co_shard *sh, uint8_t slot, const struct xbd_msg 
 
 	if (co_has_promised(r))
 		return;
+	r->identity.has_replied = true;
 	if (co_member_has_left(sh, slot) && (status == XBD_S_MOVED || status == XBD_S_NOSHARD)) {
 		co_member_free_slot(sh, slot);
 		return;

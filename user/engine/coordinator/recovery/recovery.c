@@ -3,6 +3,7 @@
 
 #include "engine/coordinator/liveness/lease.h"
 #include "engine/coordinator/liveness/silence.h"
+#include "engine/coordinator/recovery/await.h"
 #include "engine/coordinator/recovery/control.h"
 #include "engine/coordinator/recovery/epoch.h"
 #include "engine/coordinator/recovery/members.h"
@@ -25,13 +26,14 @@
  * one more epoch frees the volume from stores that are gone for good. A store that was filled after
  * the record was made is named by the next one. So is the mode, if the witness was shed meanwhile.
  */
-static bool is_epoch_needed_for_members(const struct co_shard *sh)
+static void plan_next_record(struct co_shard *sh)
 {
 	FOR_SLOTS (sh, i)
 		if (co_member_can_be_named(sh, i))
-			return true;
-	return co_record_changes_members(&sh->record) || sh->record.mode != sh->catalogue.mode ||
-	       (rec_has_witness(&sh->record) && co_is_witness_spare(sh, &sh->record));
+			co_await_admit(sh, bit8(i));
+	if (co_record_changes_members(&sh->record) || sh->record.mode != sh->catalogue.mode ||
+	    (rec_has_witness(&sh->record) && co_is_witness_spare(sh, &sh->record)))
+		co_want_new_epoch(sh);
 }
 
 static uint32_t find_last_written(const struct co_shard *sh)
@@ -83,18 +85,10 @@ static void begin_to_serve(struct co_shard *sh)
 	co_repairs_look_at(sh, sh->co->now);
 	co_op_unblock(sh->co);
 	co_forget_wanted_epoch(sh);
-	if (is_epoch_needed_for_members(sh))
-		co_want_new_epoch(sh);
+	co_await_note_served(sh);
+	plan_next_record(sh);
 	co_report(sh, CO_EVENT_SERVING, XBD_SLOT_NONE, sh->epoch);
 	co_member_report_moved(sh);
-}
-
-/* How long to wait for more than a majority. A store that was given up gets every chance to say
- * that it is there: its data would be thrown away. So would the only good copy of a torn write. */
-static uint64_t patience_ns(const struct co_shard *sh)
-{
-	return sh->members.lost || co_torn_needs_promise(sh) ? LOST_WAIT_NS
-							     : sh->recovery.gather_ns;
 }
 
 static void note_progress(struct co_shard *sh)
@@ -109,18 +103,13 @@ static uint64_t last_progress_at(const struct co_shard *sh)
 
 static void step_opening(struct co_shard *sh)
 {
-	bool all = true;
-
-	FOR_SLOTS (sh, i)
-		all &= co_has_promised(&sh->replica[i]);
-	if (!all && sh->co->now < sh->recovery.majority_at + patience_ns(sh))
-		return;
-	if (!co_resolve(sh))
+	if (co_awaits_promises(sh) || !co_resolve(sh))
 		return;
 	if (!sh->recovery.first_after)
 		sh->recovery.first_after = co_record_last_used(sh);
 	co_report(sh, CO_EVENT_OWNED, XBD_SLOT_NONE, co_record_last_used(sh));
 	sh->phase = CO_RESOLVING;
+	co_await_tick(sh);
 	note_progress(sh);
 	co_repairs_look_at(sh, sh->co->now);
 }
@@ -136,45 +125,9 @@ static bool has_enough_synced(const struct co_shard *sh)
 	return n >= sh->record.w && count_bits(d) >= rec_min_copies(&sh->record);
 }
 
-/* Is it there, but still to be synced? */
-static bool is_worth_waiting_for(const struct co_replica *r)
-{
-	return r->link.alive && !r->link.failed_at && !co_is_synced(r);
-}
-
-/* In in-sync mode D is made of the stores that are synced, and all have to accept a new witness:
- * give the other voters the time for it, or the shard would have to open again at once. */
-static bool waits_for_voters(const struct co_shard *sh)
-{
-	const struct co_recovery *rc = &sh->recovery;
-
-	if ((!rec_in_sync(&rc->from) && !co_has_new_witness(sh, &rc->from)) || !rc->first_sync_at ||
-	    sh->co->now >= rc->first_sync_at + VOTERS_WAIT_NS)
-		return false;
-	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++)
-		if (co_is_voter(&sh->replica[i]) && is_worth_waiting_for(&sh->replica[i]))
-			return true;
-	return false;
-}
-
-/* A store that was filled in the last epoch has little to catch up, but more than the voters.
- * Without it in the record this epoch would be for nothing, and the next one, too. */
-static bool waits_for_newcomer(const struct co_shard *sh)
-{
-	const struct co_recovery *rc = &sh->recovery;
-
-	if (!rc->first_sync_at || sh->co->now >= rc->first_sync_at + NEWCOMER_NS)
-		return false;
-	FOR_SLOTS (sh, i)
-		if (co_is_newcomer(sh, i) && is_worth_waiting_for(&sh->replica[i]))
-			return true;
-	return false;
-}
-
 static void step_resolving(struct co_shard *sh)
 {
-	if ((!co_slots_synced(sh) && XBD_RULE(A16_SYNC_FIRST)) || waits_for_voters(sh) ||
-	    waits_for_newcomer(sh))
+	if ((!co_slots_synced(sh) && XBD_RULE(A16_SYNC_FIRST)) || co_awaits_syncs(sh))
 		return;
 	co_record_make(sh);
 	if (!has_enough_synced(sh) && XBD_RULE(A16_SYNC_FIRST))
@@ -185,6 +138,7 @@ static void step_resolving(struct co_shard *sh)
 
 static void step_phase(struct co_shard *sh)
 {
+	co_await_tick(sh);
 	if (sh->phase == CO_OPENING && sh->recovery.majority_at)
 		step_opening(sh);
 	if (sh->phase == CO_RESOLVING)
@@ -262,7 +216,7 @@ static void check_progress(struct co_shard *sh)
 			start_over(sh); /* only a new promise tells whether its disk works again */
 	} else if (stuck && !co_slots_synced(sh)) {
 		note_progress(sh); /* waits for a store to come, not for an answer */
-	} else if (has_waited_enough(sh)) {
+	} else if (has_waited_enough(sh) && !co_awaits_syncs(sh)) {
 		start_over(sh);
 	}
 }
@@ -307,17 +261,11 @@ uint64_t co_recovery_deadline(const struct co_shard *sh)
 		return rc->not_before;
 	if (rc->retry_at)
 		return rc->retry_at;
-	if (sh->phase == CO_OPENING && rc->majority_at) {
-		at = rc->majority_at + patience_ns(sh);
-		if (sh->co->now >= at)
-			at = rc->majority_at + UNRESOLVED_NS;
-	}
-	if (sh->phase == CO_RESOLVING || sh->phase == CO_ACCEPTING)
+	if (sh->phase == CO_OPENING && rc->majority_at)
+		at = rc->majority_at + UNRESOLVED_NS;
+	if ((sh->phase == CO_RESOLVING && !co_awaits_syncs(sh)) || sh->phase == CO_ACCEPTING)
 		at = last_progress_at(sh) + rc->stuck_ns;
-	if (sh->phase == CO_RESOLVING && waits_for_voters(sh))
-		at = min_u64(at, rc->first_sync_at + VOTERS_WAIT_NS);
-	if (sh->phase == CO_RESOLVING && waits_for_newcomer(sh))
-		at = min_u64(at, rc->first_sync_at + NEWCOMER_NS);
+	at = min_u64(at, co_await_deadline(sh));
 	FOR_SLOTS (sh, i)
 		if (!co_control_is_done(sh, i))
 			at = min_u64(at, co_control_deadline(sh, i));
@@ -362,7 +310,7 @@ static void take_synced(struct co_shard *sh, uint8_t slot)
 		return;
 	co_write_use_replica(sh, slot);
 	if (co_member_can_be_named(sh, slot))
-		co_want_new_epoch(sh); /* a new member counts from the next epoch on */
+		co_await_admit(sh, bit8(slot)); /* a new member counts from the next epoch on */
 }
 
 static void take_accepted(struct co_shard *sh, uint8_t slot)

@@ -54,6 +54,14 @@ static bool had_start(const struct xbd_state *st, uint64_t boot)
 	return oldest && XBD_BOOT_COUNT(boot) < XBD_BOOT_COUNT(oldest);
 }
 
+bool co_starts_has_restarted(const struct co_shard *sh, uint8_t slot)
+{
+	const struct xbd_state *st = &sh->replica[slot].identity.promised;
+	uint64_t boot = find_start(st->seen, shorten_name(&st->store));
+
+	return boot && boot != st->boot;
+}
+
 /* A declaration of loss has accepted the store as it is, also without the record of a start. */
 static bool predates_declaration(const struct xbd_state *peer, const struct xbd_state *st)
 {

@@ -21,5 +21,7 @@ void co_starts_find_old_copies(struct co_shard *sh);
 void co_starts_update(struct co_shard *sh);
 /* The store has taken the name it was given, or, as a witness, the record. */
 void co_starts_end_old_copy(struct co_shard *sh, uint8_t slot);
+/* Has the store that promised started again since it last accepted a record? */
+bool co_starts_has_restarted(const struct co_shard *sh, uint8_t slot);
 
 #endif

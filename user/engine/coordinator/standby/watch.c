@@ -193,12 +193,11 @@ static void ask_store(struct co *co, uint8_t slot)
 	struct co_standby *w = &co->standby;
 	struct co_sighting *s = &w->store[slot];
 	uint64_t node = 1ull << co->shards->replica[slot].node;
-	struct xbd_send m = {.type = XBD_T_INFO,
-			     .sender = XBD_SLOT_NONE,
+	struct xbd_send m = {.sender = XBD_SLOT_NONE,
 			     .shard = co->shards->id,
 			     .stamp = co->now & XBD_STAMP_MASK};
 
-	co->effects.send(co->ctx, node, &m);
+	co_send_probe(co->shards, co->shards->replica[slot].node);
 	if (s->has_state && is_fresh(co, s) && needs_record(co)) {
 		m.type = XBD_T_STATE;
 		co->effects.send(co->ctx, node, &m);

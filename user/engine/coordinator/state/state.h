@@ -87,6 +87,7 @@ struct co_identity {
 	uint32_t ancestor;	   /* last epoch that it has in common with the voters */
 	bool foreign;		   /* its UUID is not the record's for this slot */
 	bool copies;		   /* it can be the source or target of a COPY */
+	bool has_replied;	   /* to PROMISE, maybe with a refusal */
 	bool knows_books, takes_placeholders, takes_ranges, allocates;
 	bool too_old;  /* its promise was ignored, because it does not */
 	bool old_copy; /* of itself: counts nowhere (recovery/starts.c) */
@@ -247,6 +248,14 @@ struct co_recovery {
 	uint64_t first_sync_at; /* when the first replica was synced in this epoch; 0 = none */
 };
 
+/* Stores that the next record should count, or omit, as sets of slots. Owner: recovery/await.c */
+struct co_admission {
+	uint8_t wanted, too_slow, awaited;
+	uint8_t restarted;	       /* since the shard last served */
+	uint64_t look_at;	       /* whether the awaited ones are still alive */
+	uint64_t retry_at, backoff_ns; /* after a record that did not count them */
+};
+
 struct co_shard {
 	struct co *co;
 	struct list_node awake; /* Owner: state/awake.h */
@@ -268,6 +277,7 @@ struct co_shard {
 	uint8_t *tables; /* ... of those that depend on `blocks`, once it has grown. The same */
 	struct co_members members;
 	struct co_recovery recovery;
+	struct co_admission admission;
 	struct co_content content;
 	struct co_acked acked;
 	struct co_repairs repairs;

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * The stores for which an opening waits although it has a quorum. A slow member is a member: left
+ * out, it would not vote for the writes that it holds, and the record would not count it.
+ */
+#ifndef XBD_CO_AWAIT_H
+#define XBD_CO_AWAIT_H
+
+#include "engine/coordinator/state/state.h"
+
+/* CO_OPENING, with a majority: should it wait for more promises? */
+bool co_awaits_promises(const struct co_shard *sh);
+/* CO_RESOLVING: should it wait for a store to be synced, so that the record can count it? */
+bool co_awaits_syncs(const struct co_shard *sh);
+/* Before these, and after a change of phase. Probes late nodes, to tell slow from dead ones. */
+void co_await_tick(struct co_shard *sh);
+uint64_t co_await_deadline(const struct co_shard *sh);
+
+/* Requests an epoch whose record counts these stores. That is delayed if the last one failed to. */
+void co_await_admit(struct co_shard *sh, uint8_t slots);
+/* Requests an epoch whose record omits these stores, even if they are alive. */
+void co_await_omit(struct co_shard *sh, uint8_t slots);
+void co_await_note_restart(struct co_shard *sh, uint8_t slot);
+void co_await_note_served(struct co_shard *sh);
+
+#endif

@@ -90,6 +90,7 @@
 	X(T1_WAIT, "an opening waits for a store that may have the only copy of a torn write")     \
 	X(T2_REPORT, "a write that may have been acknowledged is not erased unreported")           \
 	X(T3_RESCAN, "a learner is compared from below the writes that were torn elsewhere")       \
+	X(T4_VOTER, "... and so is a voter, whose commit point may cover them on an older node")   \
 	X(W1_PROMISE, "an opening waits for the promise of each member that is alive")             \
 	X(W2_SYNC, "... and until a live store that the record should count is synced")            \
 	X(W3_RESTART, "... and for absent stores, if the others have restarted")                   \

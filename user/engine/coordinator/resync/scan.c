@@ -20,6 +20,8 @@ void co_scan_voter(struct co_shard *sh, uint8_t slot, uint8_t voters, uint64_t s
 	const struct co_standby_config *own = &sh->co->standby.cfg;
 
 	XBD_ASSERT(voters >> slot & 1);
+	if (XBD_RULE(T4_VOTER))
+		since = co_torn_limit_commit_point(sh, since);
 	sh->replica[slot].scan[0] =
 		(struct co_scan){.needed = true, .ask = slot, .mark = voters, .since = since};
 	/* Marks nothing: has another host written since this one had the volume? */

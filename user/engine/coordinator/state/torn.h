@@ -15,7 +15,7 @@ bool co_torn_needs_promise(const struct co_shard *sh);
 /* The opening decides with the stores in `here`. */
 void co_torn_note_resolved(struct co_shard *sh, uint8_t here);
 void co_torn_note_synced(struct co_shard *sh, uint8_t slot);
-/* A learner's commit point, lowered so that it covers no write that another store has dropped. */
+/* A commit point, lowered so that it covers no write that a store has dropped. */
 uint64_t co_torn_limit_commit_point(const struct co_shard *sh, uint64_t point);
 /* Before these blocks of the job are repaired on `slot`. */
 void co_torn_report_erasure(struct co_shard *sh, const struct co_job *j, uint8_t slot,

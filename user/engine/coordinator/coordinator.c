@@ -15,6 +15,7 @@
 #include "engine/coordinator/liveness/lease.h"
 #include "engine/coordinator/read/read.h"
 #include "engine/coordinator/read/trim.h"
+#include "engine/coordinator/recovery/await.h"
 #include "engine/coordinator/recovery/control.h"
 #include "engine/coordinator/recovery/epoch.h"
 #include "engine/coordinator/recovery/promise.h"
@@ -203,6 +204,7 @@ static void receive_message(struct co *co, uint32_t node, const struct xbd_msg *
 	if (sh->phase == CO_DEAD) /* a standby has not come to it yet */
 		return;
 	if (m->h.type == XBD_T_STALE) {
+		co_await_note_stale(sh, slot, m);
 		if (co_watch_receive_stale(co, m))
 			return;
 		co_wake(sh);

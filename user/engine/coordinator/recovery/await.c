@@ -3,6 +3,7 @@
 
 #include "engine/coordinator/liveness/silence.h"
 #include "engine/coordinator/recovery/starts.h"
+#include "engine/coordinator/state/awake.h"
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/link.h"
 #include "engine/coordinator/state/slots.h"
@@ -177,6 +178,15 @@ void co_await_omit(struct co_shard *sh, uint8_t slots)
 	FOR_BITS (i, slots)
 		sh->admission.too_slow |= sh->replica[i].link.alive ? bit8(i) : 0;
 	co_want_new_epoch(sh);
+}
+
+/* Of two standbys that race, the one with the majority must not wait for the other's store. */
+void co_await_note_stale(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
+{
+	if (XBD_VER_EPOCH(m->h.ver2) != sh->epoch)
+		return;
+	sh->replica[slot].identity.has_replied = true;
+	co_wake(sh);
 }
 
 void co_await_note_restart(struct co_shard *sh, uint8_t slot)

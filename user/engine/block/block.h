@@ -151,6 +151,8 @@ struct blk_channel {
 	bool is_remote, has_begun, is_writing;
 	bool may_write; /* is_writing, and not doubted */
 	struct blk_machine machine;
+	unsigned changes;     /* parts that the volume has */
+	uint64_t busy_ns;     /* a newcomer last saw it wait for a change */
 	uint64_t changed_ns;  /* its last change went to the volume */
 	uint64_t contends_ns; /* its first change began to wait for another machine's */
 };

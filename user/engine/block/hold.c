@@ -9,12 +9,10 @@
 #include <errno.h>
 
 #include "base/error.h"
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "engine/block/private.h"
 #include "engine/core/rules.h"
-
-/* A client whose probe fails for this long no longer counts as waiting. */
-#define UNRESPONSIVE_NS 500000000u
 
 static bool must_hold(const struct blk *b, const struct blk_part *part)
 {
@@ -42,6 +40,7 @@ bool blk_hold_if_fenced(struct blk_part *part)
 		return false;
 	XBD_ASSERT(b->in_flight > 0 || part->is_merged);
 	part->in_flight = false;
+	part->request->channel->changes -= blk_is_change(part);
 	b->in_flight -= !part->is_merged;
 	if (b->run_ahead == part)
 		b->run_ahead = NULL;
@@ -63,6 +62,9 @@ static enum blk_presence probe_client(struct blk_channel *ch)
 		return BLK_GONE;
 	if (ch->ops->probe && XBD_RULE(H2_PRESENT))
 		presence = ch->ops->probe(ch);
+	/* An earlier proof may stand until the next reply, so only that reply gives a new one. */
+	if (presence == BLK_PRESENT && GUARD(FRESH_PROOF, ch->is_doubted && ch->changes))
+		presence = BLK_UNCONFIRMED;
 	ch->fenced |= presence == BLK_GONE; /* it may have more requests that wait for buffers */
 	if (ch->fenced)
 		return BLK_GONE;
@@ -151,8 +153,7 @@ struct blk_waiters blk_waiters(const struct blk *b)
 	struct blk_waiters w = {.only_readers = true};
 
 	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link) {
-		if (list_is_empty(&ch->held) || ch->fenced ||
-		    (ch->unconfirmed_ns && *b->cfg.now_ns - ch->unconfirmed_ns > UNRESPONSIVE_NS))
+		if (!blk_is_waiting(ch))
 			continue;
 		w.any = true;
 		w.writer |= ch->wrote;

@@ -35,6 +35,7 @@ static void mark_in_flight(struct blk *b, struct blk_part *part, bool is_merged)
 	XBD_ASSERT(!b->holds);
 	if (blk_is_change(part)) {
 		ch->wrote = true;
+		ch->changes++;
 		ch->changed_ns = *b->cfg.now_ns;
 	}
 	part->in_flight = true;

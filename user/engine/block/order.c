@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/guard.h"
+#include "base/minmax.h"
 #include "base/time.h"
 #include "engine/block/private.h"
 
@@ -75,12 +76,27 @@ static void fence_machine(const struct blk_channel *rival)
 	}
 }
 
+/* A client that waits for a slow or held write has not stopped. */
+static bool is_quiet(const struct blk_channel *rival, uint64_t now_ns)
+{
+	uint64_t since_ns = rival->changed_ns;
+
+	LIST_FOR_EACH (struct blk_channel, ch, &rival->blk->channels, link) {
+		if (!ch->is_writing || memcmp(&ch->machine, &rival->machine, sizeof(ch->machine)))
+			continue;
+		if (GUARD(WAITING_WRITER, ch->changes || blk_is_waiting(ch)))
+			ch->busy_ns = now_ns;
+		since_ns = max_u64(since_ns, ch->busy_ns);
+	}
+	return now_ns - since_ns >= QUIET_NS;
+}
+
 static bool begin_writing(struct blk_channel *ch)
 {
 	const struct blk_channel *rival = find_rival(ch);
 	uint64_t now_ns = *ch->blk->cfg.now_ns;
 
-	if (rival && GUARD(RUNNING_WRITER, now_ns - rival->changed_ns < QUIET_NS)) {
+	if (rival && GUARD(RUNNING_WRITER, !is_quiet(rival, now_ns))) {
 		ch->contends_ns = ch->contends_ns ?: now_ns;
 		if (rival->changed_ns > ch->contends_ns)
 			ch->wrote = ch->fenced = true;

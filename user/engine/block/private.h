@@ -13,6 +13,7 @@
 #ifndef XBD_BLOCK_PRIVATE_H
 #define XBD_BLOCK_PRIVATE_H
 
+#include "base/time.h"
 #include "engine/block/device.h"
 
 #define BLK_BLOCK_MASK ((uint64_t)XBD_BLOCK_SIZE - 1)
@@ -27,6 +28,13 @@ static inline void blk_schedule(struct blk_channel *ch)
 static inline bool blk_is_change(const struct blk_part *part)
 {
 	return part->req.kind == CO_WRITE || part->req.kind == CO_TRIM || part->req.kind == CO_ZERO;
+}
+
+/* It has held parts. A client whose probe fails for half a second no longer waits for them. */
+static inline bool blk_is_waiting(const struct blk_channel *ch)
+{
+	return !list_is_empty(&ch->held) && !ch->fenced &&
+	       !(ch->unconfirmed_ns && *ch->blk->cfg.now_ns - ch->unconfirmed_ns > 500 * NS_MS);
 }
 
 /* merge.c */

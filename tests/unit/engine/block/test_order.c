@@ -103,6 +103,49 @@ static void a_second_start_does_not_fence_a_busy_writer(void **state)
 	assert_int_equal(execute(&a, change), 0);
 }
 
+static void stall_volume(uint64_t ms)
+{
+	while (ms--) {
+		memory.now_ns += NS_MS;
+		blk_run(&blk);
+	}
+}
+
+static void a_second_start_does_not_fence_a_writer_that_waits_for_a_slow_volume(void **state)
+{
+	struct null_request slow = {change}, r = {change};
+
+	blk_channel_set_remote(&a.channel, &first);
+	blk_channel_set_remote(&b.channel, &second);
+	null_submit(&a, &slow);
+	stall_volume(200);
+	null_submit(&b, &r);
+	stall_volume(300);
+	advance_time(50);
+	assert_true(slow.completions == 1 && !r.completions);
+	assert_int_equal(execute(&a, change), 0);
+	advance_time(100);
+	assert_true(r.completions == 1 && r.req.result == -ESHUTDOWN);
+}
+
+static void a_proof_from_before_a_write_in_flight_does_not_count(void **state)
+{
+	struct null_request slow = {change}, successor = {change}, late = {change};
+
+	blk_channel_set_remote(&a.channel, &first);
+	blk_channel_set_remote(&b.channel, &first);
+	null_submit(&a, &slow);
+	stall_volume(10);
+	null_submit(&b, &successor);
+	stall_volume(10);
+	null_submit(&a, &late);
+	stall_volume(10);
+	a.presence = BLK_GONE; /* the reply to the slow write finds its socket closed */
+	advance_time(50);
+	assert_true(successor.completions == 1 && !successor.req.result);
+	assert_true(late.completions == 1 && late.req.result == -ESHUTDOWN);
+}
+
 static void local_clients_and_readers_are_not_fenced(void **state)
 {
 	struct null_client reader = {0};
@@ -126,6 +169,8 @@ int main(void)
 		TEST(a_first_write_fences_all_channels_of_an_idle_remote_writer),
 		TEST(a_guest_migrates_between_machines_within_200_ms),
 		TEST(a_second_start_does_not_fence_a_busy_writer),
+		TEST(a_second_start_does_not_fence_a_writer_that_waits_for_a_slow_volume),
+		TEST(a_proof_from_before_a_write_in_flight_does_not_count),
 		TEST(local_clients_and_readers_are_not_fenced),
 	};
 

@@ -11,10 +11,10 @@
 #include "engine/core/record.h"
 #include "sys/io/clock.h"
 
-#define HANDOVER_POLL_MS   5u
-#define STANDBY_ABSENT_MS  3000u
-#define MAINTENANCE_MS	   800u
-#define WANT_MS		   20u /* WANT has no reply */
+#define HANDOVER_POLL_MS  5u
+#define STANDBY_ABSENT_MS 3000u
+#define MAINTENANCE_MS	  800u
+#define WANT_MS		  20u /* WANT has no reply */
 
 int take_over_decide(enum opener opener, enum last_owner owner, int stores)
 {
@@ -97,7 +97,7 @@ bool take_over_is_idle(struct cluster *cl, const struct nodes *nodes, const stru
 }
 
 /* Stores forget in a restart whether the volume was closed, so only those that heard it count. */
-static bool was_left_open(const struct copies *c)
+bool take_over_was_left_open(const struct copies *c)
 {
 	uint32_t epoch = copies_epoch(c, 0);
 	bool was_heard = false;
@@ -114,7 +114,7 @@ static bool was_left_open(const struct copies *c)
 
 static enum last_owner find_last_owner(struct cluster *cl, const struct copies *c, int stores)
 {
-	bool is_left_open = was_left_open(c) && !meta_is_hidden(c->v);
+	bool is_left_open = take_over_was_left_open(c) && !meta_is_hidden(c->v);
 	enum last_owner local;
 
 	if (stores == -EOPNOTSUPP || stores == -ENOTCONN)

@@ -46,6 +46,8 @@ int take_over_query(struct cluster *cl, const struct meta_volume *v, enum opener
 int take_over_query_epoch(struct cluster *cl, const struct meta_volume *v, enum opener opener,
 			  uint32_t *epoch);
 
+/* Has a store heard the last owner, but none its RELEASE? */
+bool take_over_was_left_open(const struct copies *c);
 /* Is its last owner one without clients, as were all after the epoch `since`? */
 bool take_over_is_idle(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 		       uint64_t since);

@@ -5,6 +5,7 @@
 
 #include "base/uuid.h"
 #include "engine/book/private.h"
+#include "engine/coordinator/standby.h"
 #include "engine/core/rules.h"
 
 void ledger_use_bases(struct ledger *l, const struct ledger_base_config *cfg)
@@ -212,8 +213,9 @@ static void continue_flattening(struct ledger *l)
 
 	if (!st.has_base || st.flatten == -EINPROGRESS || (!st.flatten && !ledger_head(l).base))
 		return;
-	/* an error is left for a while, so that status shows it */
-	if (st.flatten && st.flatten != -ENOENT && !b->has_paused) {
+	/* An error is left for a while, so that status shows it. Copies count as writes. */
+	if ((st.flatten && st.flatten != -ENOENT && !b->has_paused) ||
+	    (st.flatten && co_may_be_recalled(l->co, l->now) && XBD_RULE(S19_FLATTEN))) {
 		b->has_paused = true;
 	} else if (st.flatten) {
 		b->has_paused = false;

@@ -71,6 +71,9 @@ enum co_handover co_handover_state(const struct co *co);
 bool co_is_borrowed(const struct co *co);
 /* A client that has written waits on another host, which requests the volume or is about to. */
 bool co_is_recalled(const struct co *co, uint64_t now_ns);
+/* It is borrowed, and its previous owner's writer may still run. Any write here would fence that.
+ */
+bool co_may_be_recalled(const struct co *co, uint64_t now_ns);
 /* A standby without clients requests the volume, provided that nothing uses it here. */
 bool co_is_wanted_if_unused(const struct co *co, uint64_t now_ns);
 /* A command needs the volume closed, with the same proviso. */

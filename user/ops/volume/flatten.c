@@ -103,17 +103,13 @@ static int await_change(struct owner *r, const struct meta_volume *v, const char
 	return err;
 }
 
-/* A store that has just started does not know how the last opening has ended. */
-static bool lacks_close(const struct copies *c)
+/* An export that restarts closes the volume too, and its clients reconnect. */
+static bool was_just_closed(const struct copies *c)
 {
-	bool was_heard = false, is_closed = false;
-
 	for (const struct copy *one = c->of[0]; one < c->of[0] + XBD_SLOTS; one++)
-		if (one->held && one->promised == copies_epoch(c, 0)) {
-			was_heard |= !one->unheard;
-			is_closed |= one->closed;
-		}
-	return was_heard && !is_closed;
+		if (one->held && one->closed && one->quiet_ms < TAKE_OVER_SILENCE_MS)
+			return true;
+	return false;
 }
 
 static int check_closed(struct owner *r, const struct meta_volume *v)
@@ -126,13 +122,20 @@ static int check_closed(struct owner *r, const struct meta_volume *v)
 	if (err)
 		return err;
 	if (GUARD(FLATTEN_AWAITS_OWNER,
-		  lacks_close(&c) && !take_over_is_idle(r->cl, r->nodes, v, UINT32_MAX)) ||
+		  take_over_was_left_open(&c) &&
+			  !take_over_is_idle(r->cl, r->nodes, v, UINT32_MAX)) ||
 	    GUARD(FLATTEN_AWAITS_SILENT,
 		  silent.version && take_over_is_idle(r->cl, r->nodes, v, silent.silent.epoch)))
 		return cluster_fail(r->cl, -EHOSTDOWN,
 				    "the last owner of volume %s has not closed it, and flattening "
 				    "would fence its clients: export the volume again",
 				    v->name);
+	if (GUARD(FLATTEN_AWAITS_RESTART,
+		  was_just_closed(&c) && !take_over_is_idle(r->cl, r->nodes, v, UINT32_MAX)))
+		return cluster_fail(
+			r->cl, -EAGAIN,
+			"volume %s has just been closed, and its export may be restarting",
+			v->name);
 	return 0;
 }
 

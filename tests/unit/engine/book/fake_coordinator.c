@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "engine/book/private.h"
+#include "engine/coordinator/standby.h"
 
 void co_submit(struct co *co, uint64_t now_ns, struct co_req *req)
 {
@@ -153,6 +154,11 @@ int co_prepare_rollback(struct co *co, uint64_t now_ns, uint64_t upto[XBD_BOOK_S
 void co_cancel_rollback(struct co *co)
 {
 	co->holds_clients = false;
+}
+
+bool co_may_be_recalled(const struct co *co, uint64_t now_ns)
+{
+	return false;
 }
 
 void co_flatten(struct co *co, uint64_t now_ns)

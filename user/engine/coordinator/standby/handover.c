@@ -20,6 +20,12 @@ bool co_is_recalled(const struct co *co, uint64_t now_ns)
 	return now_ns < co->asked.writer_until;
 }
 
+bool co_may_be_recalled(const struct co *co, uint64_t now_ns)
+{
+	return co_is_borrowed(co) &&
+	       (co_is_recalled(co, now_ns) || now_ns < co->owned_at + HOLD_MAX_MS * NS_MS);
+}
+
 /* Each handover uses an epoch: with clients on two hosts they would be gone within days. */
 static uint64_t held_until(const struct co *co)
 {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * READ: neighbours in neighbouring slots are read together, and every block is verified against the
- * table. Slots are not locked. If a slot was reused while it was read, the checksum is wrong; the
- * table says that the block has moved, and it is read again from its new slot. A block whose
- * checksum is wrong and that has not moved is damaged.
+ * table. Slots are not locked, and a reused one may have the same checksum. So if any slot was
+ * freed meanwhile, the table is consulted, and a block that has moved is read again from its new
+ * slot. A block whose checksum is wrong and that has not moved is damaged.
  *
  * Each step that needs a table page which is not in memory waits for it and goes on where it was.
  */
@@ -86,19 +86,20 @@ static enum verdict verify_block(struct store *st, struct run *r, uint32_t i, ui
 	uint8_t *data = op->buf + (size_t)(r->first + i) * FMT_PAGE;
 	struct entry e;
 	uint32_t crc;
-	bool known;
+	bool known, is_stable = r->frees == st->slots.frees || !STORE_RULE(W13_REUSED);
 
 	if (st->read_only)
 		parity_repair_read(st, slot, b->ver, data);
 	crc = res ? 0 : crc32c_block(op->shard, block, b->ver, data);
-	if (!res && crc == b->crc && !table_has_bad_regions(st)) { /* no mark to clear */
+	if (!res && crc == b->crc && is_stable &&
+	    !table_has_bad_regions(st)) { /* no mark to clear */
 		st->counters.blocks_read++;
 		return BLOCK_GOOD;
 	}
 	known = table_find(st, r->txn->sh, block, &e);
-	if (!known && (res || crc != b->crc))
+	if (!known && (res || crc != b->crc || !is_stable))
 		return BLOCK_UNKNOWN;
-	if (!res && crc == b->crc) {
+	if (!res && crc == b->crc && (is_stable || !has_moved(&e, b, slot))) {
 		st->counters.blocks_read++;
 		if (known && e.slot == (slot | SLOT_BAD) && !has_moved(&e, b, slot))
 			(void)table_mark(st, r->txn->sh, block, false);
@@ -143,6 +144,7 @@ static bool read_again(struct store *st, struct run *r)
 			continue;
 		r->single = (uint16_t)(i + 1);
 		r->slot = slot;
+		r->frees = st->slots.frees;
 		submit_read(st, r, i, slot, 1);
 		return false;
 	}
@@ -227,6 +229,7 @@ static void add_to_runs(struct store *st, struct txn *t, uint32_t i, uint64_t sl
 	XBD_ASSERT(r);
 	r->first = i;
 	r->slot = slot;
+	r->frees = st->slots.frees;
 	r->count = 1;
 }
 

@@ -89,7 +89,8 @@
 	X(W9_REREAD, "an opening fails if it cannot write a correction")                           \
 	X(W10_READ_ONLY, "a read-only store applies corrections even if the CRC matches")          \
 	X(W11_RIVAL, "a slot that verifies for two entries belongs to neither")                    \
-	X(W12_FULL, "data whose correction full storage refuses counts as torn")
+	X(W12_FULL, "data whose correction full storage refuses counts as torn")                   \
+	X(W13_REUSED, "a read counts only if its slot cannot have been reused meanwhile")
 
 enum store_rule {
 #define X(name, text) STORE_RULE_##name,

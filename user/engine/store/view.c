@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * READ and LIST of a cut. As for live blocks, slots are not locked: a block that does not verify
- * is looked up again, and is damaged only if it is still in the same place.
+ * READ and LIST of a cut. As for live blocks, slots are not locked: a block is looked up again if
+ * it does not verify, or if any slot was freed meanwhile. Its read counts only if it is still in
+ * the same place.
  */
 #include <string.h>
 
@@ -24,6 +25,8 @@ struct view {
 	uint64_t open;	 /* bit per block: not verified yet */
 	uint64_t failed; /* ... it was read alone from where `entry` says, and did not verify */
 	uint64_t unread; /* ... because of an error */
+	uint64_t passed; /* it has verified, but its slot may have been reused */
+	uint64_t frees;	 /* slots.frees before the blocks were looked up */
 	struct entry entry[XBD_REGION_BLOCKS];
 	struct view_io io[XBD_OP_BLOCKS];
 };
@@ -45,6 +48,8 @@ static void look_up(struct store *st, struct view *v)
 {
 	uint32_t block = v->op->block + v->found, per = fmt_entries(st->super);
 
+	if (!v->found)
+		v->frees = st->slots.frees;
 	v->lookup.block = block;
 	v->lookup.count = min_u64(v->count - v->found, per - block % per);
 	lookup_start(st, &v->lookup);
@@ -81,7 +86,10 @@ static void handle_read(struct disk_op *io)
 			parity_repair_read(st, e->slot & ~SLOT_BAD, e->ver, data_of(v, i));
 		if (!io->res &&
 		    crc32c_block(v->op->shard, v->op->block + i, e->ver, data_of(v, i)) == e->crc) {
-			give_block(v, i, 0);
+			if (v->frees == st->slots.frees || !STORE_RULE(W13_REUSED))
+				give_block(v, i, 0);
+			else
+				v->passed |= 1ull << i;
 			st->counters.blocks_read++;
 		} else if (!io->res || n == 1) {
 			v->failed |= 1ull << i;
@@ -102,7 +110,7 @@ static void handle_read(struct disk_op *io)
 /* The first try reads neighbours together. */
 static void read_blocks(struct store *st, struct view *v)
 {
-	v->failed = v->unread = 0;
+	v->failed = v->unread = v->passed = 0;
 	for (uint32_t i = 0, n; i < v->count; i += n) {
 		uint64_t slot = v->entry[i].slot & ~SLOT_BAD;
 
@@ -171,6 +179,8 @@ static void take_entry(struct store *st, struct view *v, uint32_t i, const struc
 	}
 	same = slot_is_same(e.slot, v->entry[i].slot) && e.ver == v->entry[i].ver;
 	v->entry[i] = e;
+	if (same && v->passed >> i & 1)
+		give_block(v, i, 0);
 	if (same && v->failed >> i & 1)
 		note_damage(st, v, i, k);
 }

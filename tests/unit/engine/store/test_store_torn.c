@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
- * Writes at the end of the journal whose data has not arrived, with data whose CRC cannot show it.
+ * Writes at the end of the journal whose data has not arrived, and reads of reused slots, with data
+ * whose CRC cannot show it.
  * Each scenario runs with and without a write cache and a space map, and fails without its rule.
  */
 #include "torn_rig.h"
@@ -281,6 +282,45 @@ static bool a_placeholder_outlives_the_next_crash(void)
 	return awaits_repair();
 }
 
+/* --- a read meets the reuse of its slot --- */
+
+static bool read_beside_reuse(uint64_t cut)
+{
+	uint64_t slot_at;
+	uint8_t other[FMT_PAGE] __attribute__((aligned(64)));
+	struct store_block b = {0};
+	struct store_op op = {.kind = STORE_READ,
+			      .shard = SHARD,
+			      .count = 1,
+			      .cut = cut,
+			      .buf = buf,
+			      .blocks = &b,
+			      .done = ignore};
+
+	put(0, OLD + 1, ARRIVES);
+	slot_at = last_data;
+	fakedisk_hold(rig.fd, slot_at, FMT_PAGE);
+	store_submit(rig.st, &op);
+	rig_settle(&rig);
+	put(0, NEW, ARRIVES);
+	fill(other, OTHER, 7, LATER);
+	fakedisk_poke(rig.fd, slot_at, other, FMT_PAGE);
+	fakedisk_hold(rig.fd, 0, 0);
+	rig_settle(&rig);
+	return !op.res && b.ver && !b.flags && filled(buf, SHARD, 0, b.ver);
+}
+
+static bool a_read_returns_no_data_of_the_slots_next_block(void)
+{
+	return read_beside_reuse(0);
+}
+
+static bool a_view_returns_no_data_of_the_slots_next_block(void)
+{
+	assert_int_equal(rig_cut(&rig, SHARD, CUT, 0), 0);
+	return read_beside_reuse(CUT);
+}
+
 #define SCENARIO(f, openings, rule)                                                                \
 	{                                                                                          \
 #f, f, openings, rule                                                              \
@@ -309,6 +349,8 @@ static struct scenario {
 	SCENARIO(a_read_only_store_corrects_blocks_and_views, ANY, "W10_READ_ONLY"),
 	SCENARIO(a_reused_slot_is_not_read_for_its_former_block, BY_TABLES, "W11_RIVAL"),
 	SCENARIO(a_store_opens_though_full_storage_refuses_a_correction, ANY, "W12_FULL"),
+	SCENARIO(a_read_returns_no_data_of_the_slots_next_block, ANY, "W13_REUSED"),
+	SCENARIO(a_view_returns_no_data_of_the_slots_next_block, ANY, "W13_REUSED"),
 	SCENARIO(a_journal_block_of_an_inner_store_is_damage, ANY, "J7_FOREIGN"),
 };
 

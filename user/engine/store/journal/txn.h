@@ -27,6 +27,7 @@ struct run {
 	struct disk_op io; /* first: its done finds the run */
 	struct txn *txn;
 	uint64_t slot;	/* first slot */
+	uint64_t frees; /* READ: slots.frees when the slots were looked up */
 	uint32_t first; /* first block, counted from the operation's */
 	uint16_t count;
 	uint16_t single;	/* READ: 1 + the block that is read alone now; 0 = the whole run */

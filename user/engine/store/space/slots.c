@@ -272,6 +272,7 @@ static inline void give_bits(struct store *st, uint64_t w, uint64_t bits)
 		st->is_inconsistent = true;
 		return;
 	}
+	s->frees++;
 	bitmap_set(s->changed, w / 64);
 	if (s->watched && s->unnamed) {
 		s->unnamed[w] &= ~bits;

@@ -39,6 +39,7 @@ struct slots {
 	bool watched;	       /* `rest_aside` or `unnamed` is set: one test when a slot is freed */
 	uint64_t words, full_words;
 	uint64_t count, nfree;
+	uint64_t frees;	 /* while this count stays, no slot that an entry names is reused */
 	uint64_t held;	 /* neither free nor in use: under discard, or being provisioned */
 	uint64_t cursor; /* place of a slot */
 	uint64_t before; /* number of the slot before the first one: its place is 0 */

@@ -68,6 +68,9 @@ static uint8_t choose_message(const struct co_shard *sh, uint8_t slot)
 		return sh->acked.missing || co_awaits_promises(sh) ? XBD_T_PROMISE : 0;
 	if (sh->phase == CO_DEAD)
 		return 0;
+	if ((slot == XBD_SLOT_WITNESS || co_is_synced(r)) && co_awaits_syncs(sh) &&
+	    XBD_RULE(W5_PRESENT))
+		return XBD_T_PROMISE; /* for standbys too */
 	if (slot == XBD_SLOT_WITNESS)
 		return sh->phase != CO_RESOLVING && !accepted ? XBD_T_ACCEPT : 0;
 	if (sh->members.former >> slot & 1)

@@ -272,10 +272,12 @@ def test_condition_reports_a_full_store():
         export.stdout.readline()
         write = subprocess.run(["qemu-io", "-f", "raw", "-c", "write 0 256M", f"nbd+unix:///?socket={folder}/filler"],
                                capture_output=True, text=True, check=False)
+        condition = d.call("ControllerGetVolume", id="filler").status.volume_condition
         export.terminate()
     assert "No space left" in write.stdout, write
-    condition = d.call("ControllerGetVolume", id="slow").status.volume_condition
-    assert condition.abnormal and "full (n1)" in condition.message, condition
+    assert condition.abnormal and "n1" in condition.message and "reserved" in condition.message, condition
+    condition = d.call("ControllerGetVolume", id="slow").status.volume_condition  # not thin: it keeps its space
+    assert not condition.abnormal, condition
 
 
 def test_condition_reports_a_missing_replica():

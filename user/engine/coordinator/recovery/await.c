@@ -56,7 +56,7 @@ static bool owes_sync(const struct co_shard *sh, uint8_t slot)
 	const struct co_recovery *rc = &sh->recovery;
 	const struct co_replica *r = &sh->replica[slot];
 
-	if (slot == XBD_SLOT_WITNESS || co_is_synced(r) || !XBD_RULE(W2_SYNC))
+	if (!(co_slots_of_members(sh) >> slot & 1) || co_is_synced(r) || !XBD_RULE(W2_SYNC))
 		return false;
 	return co_is_newcomer(sh, slot) ||
 	       ((rec_in_sync(&rc->from) || co_has_new_witness(sh, &rc->from) ||

@@ -60,7 +60,10 @@ static int find_use(struct op *op, const char **use)
 	return res > 0 ? -ENOTCONN : res;
 }
 
-/* A volume that has no snapshot now may still get one for each backup. */
+/*
+ * A volume that has no snapshot now may still get one for each backup. The CSI driver of 0.1.2
+ * matches "exceeds the limit of".
+ */
 int limits_check_growth(struct op *op, uint64_t size, bool ends_snapshots)
 {
 	const struct meta_volume *v = &op->v;
@@ -73,16 +76,16 @@ int limits_check_growth(struct op *op, uint64_t size, bool ends_snapshots)
 	if (err)
 		return err;
 	if (GUARD(GROWTH_KEEPS_SNAPSHOTS, use != NULL))
-		return cluster_fail(
-			op->cl, -EFBIG,
-			"volume %s cannot grow beyond %s: %s, and snapshots allow only %u shards; "
-			"to get more space, " LIMITS,
-			v->name, SIZE_TEXT(limits_max_size(v)), use, XBD_BOOK_SHARDS);
+		return cluster_fail(op->cl, -EFBIG,
+				    "volume %s cannot grow beyond %s: %s, and a larger size "
+				    "exceeds the limit of "
+				    "%u shards for snapshots; to get more space, " LIMITS,
+				    v->name, SIZE_TEXT(limits_max_size(v)), use, XBD_BOOK_SHARDS);
 	if (!use && GUARD(GROWTH_NEEDS_CONSENT, !ends_snapshots))
 		return cluster_fail(
 			op->cl, -EFBIG,
-			"beyond %s, volume %s could never have snapshots again, because they allow "
-			"only %u shards: add --end-snapshots to \"xbd volume resize\", or " LIMITS,
+			"beyond %s, volume %s exceeds the limit of %u shards, and could never have "
+			"snapshots again: add --end-snapshots to \"xbd volume resize\", or " LIMITS,
 			SIZE_TEXT(limits_max_size(v)), v->name, XBD_BOOK_SHARDS);
 	return 0;
 }

@@ -5,8 +5,8 @@
 
 #include "engine/coordinator/history/query.h"
 #include "engine/coordinator/history/views.h"
-#include "engine/coordinator/recovery/await.h"
 #include "engine/coordinator/recovery/members.h"
+#include "engine/coordinator/state/admission.h"
 #include "engine/coordinator/state/cuts.h"
 #include "engine/coordinator/state/slots.h"
 
@@ -90,7 +90,7 @@ static void look_for_work(struct co_shard *sh)
 	/* Also for one that is unusable just now: nothing looks again when it recovers. */
 	FOR_BITS (i, co_slots_synced(sh))
 		if (co_member_can_be_named(sh, i))
-			co_await_admit(sh, bit8(i));
+			co_admission_add(sh, bit8(i));
 	FOR_BITS (i, co_slots_usable(sh) & co_slots_synced(sh)) {
 		if (!h->sync[i].is_listed || !h->sync[i].was_synced)
 			continue;

@@ -6,7 +6,7 @@
 #include "engine/coordinator/liveness/defer.h"
 #include "engine/coordinator/liveness/rest.h"
 #include "engine/coordinator/read/read.h"
-#include "engine/coordinator/recovery/await.h"
+#include "engine/coordinator/state/admission.h"
 #include "engine/coordinator/state/awake.h"
 #include "engine/coordinator/state/cuts.h"
 #include "engine/coordinator/state/damaged.h"
@@ -181,7 +181,7 @@ static void check_record(struct co_shard *sh)
 	uint8_t slots, omitted;
 
 	if (sh->admission.wanted)
-		co_await_admit(sh, sh->admission.wanted);
+		co_admission_add(sh, sh->admission.wanted);
 	if (!rec_in_sync(&sh->record) && !co_has_new_witness(sh, &sh->record))
 		return;
 	slots = find_outdated_slots(sh);
@@ -193,9 +193,9 @@ static void check_record(struct co_shard *sh)
 	} else if (sh->co->now - l->record_change_at >= RECORD_CHANGE_NS) {
 		l->record_change_at = 0;
 		if (omitted)
-			co_await_omit(sh, omitted);
+			co_admission_omit(sh, omitted);
 		else
-			co_await_admit(sh, slots);
+			co_admission_add(sh, slots);
 	}
 }
 

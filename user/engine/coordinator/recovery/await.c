@@ -164,22 +164,6 @@ uint64_t co_await_deadline(const struct co_shard *sh)
 	return sh->admission.awaited ? min_u64(at, sh->admission.look_at) : at;
 }
 
-void co_await_admit(struct co_shard *sh, uint8_t slots)
-{
-	XBD_ASSERT(slots);
-	sh->admission.wanted |= slots;
-	if (sh->co->now >= sh->admission.retry_at || !XBD_RULE(W4_BACKOFF))
-		co_want_new_epoch(sh);
-}
-
-void co_await_omit(struct co_shard *sh, uint8_t slots)
-{
-	XBD_ASSERT(slots);
-	FOR_BITS (i, slots)
-		sh->admission.too_slow |= sh->replica[i].link.alive ? bit8(i) : 0;
-	co_want_new_epoch(sh);
-}
-
 /* Of two standbys that race, the one with the majority must not wait for the other's store. */
 void co_await_note_stale(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {

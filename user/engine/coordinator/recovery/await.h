@@ -16,10 +16,6 @@ bool co_awaits_syncs(const struct co_shard *sh);
 void co_await_tick(struct co_shard *sh);
 uint64_t co_await_deadline(const struct co_shard *sh);
 
-/* Requests an epoch whose record counts these stores. That is delayed if the last one failed to. */
-void co_await_admit(struct co_shard *sh, uint8_t slots);
-/* Requests an epoch whose record omits these stores, even if they are alive. */
-void co_await_omit(struct co_shard *sh, uint8_t slots);
 void co_await_note_stale(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m);
 void co_await_note_restart(struct co_shard *sh, uint8_t slot);
 void co_await_note_served(struct co_shard *sh);

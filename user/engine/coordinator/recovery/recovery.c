@@ -13,6 +13,7 @@
 #include "engine/coordinator/recovery/turn.h"
 #include "engine/coordinator/resync/resync.h"
 #include "engine/coordinator/state/acked.h"
+#include "engine/coordinator/state/admission.h"
 #include "engine/coordinator/state/dirty.h"
 #include "engine/coordinator/state/effects.h"
 #include "engine/coordinator/state/operation.h"
@@ -30,7 +31,7 @@ static void plan_next_record(struct co_shard *sh)
 {
 	FOR_SLOTS (sh, i)
 		if (co_member_can_be_named(sh, i))
-			co_await_admit(sh, bit8(i));
+			co_admission_add(sh, bit8(i));
 	if (co_record_changes_members(&sh->record) || sh->record.mode != sh->catalogue.mode ||
 	    (rec_has_witness(&sh->record) && co_is_witness_spare(sh, &sh->record)))
 		co_want_new_epoch(sh);
@@ -310,7 +311,7 @@ static void take_synced(struct co_shard *sh, uint8_t slot)
 		return;
 	co_write_use_replica(sh, slot);
 	if (co_member_can_be_named(sh, slot))
-		co_await_admit(sh, bit8(slot)); /* a new member counts from the next epoch on */
+		co_admission_add(sh, bit8(slot)); /* a new member counts from the next epoch on */
 }
 
 static void take_accepted(struct co_shard *sh, uint8_t slot)

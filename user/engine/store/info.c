@@ -49,17 +49,6 @@ static uint64_t count_free_slots(const struct store *st)
 	return st->slots.nfree + st->slots.held;
 }
 
-uint64_t store_free_space(const struct store *st)
-{
-	const struct fmt_super *sb = st->super;
-	uint64_t back = reserve_count_kept_back(st);
-	uint64_t nfree = count_free_slots(st);
-
-	if (st->thin.stalled || nfree < sb->spare + back || extents_are_short(st))
-		return 0;
-	return (nfree - sb->spare - back) * FMT_PAGE;
-}
-
 bool store_is_full(const struct store *st)
 {
 	return st->thin.full;

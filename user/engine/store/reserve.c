@@ -79,6 +79,15 @@ static uint64_t count_available(const struct store *st)
 	return nfree - min_u64(nfree, st->super->spare);
 }
 
+uint64_t store_free_space(const struct store *st)
+{
+	uint64_t back = reserve_count_kept_back(st), available = count_available(st);
+
+	if (st->thin.stalled || available < back || extents_are_short(st))
+		return 0;
+	return (available - back) * FMT_PAGE;
+}
+
 /* Without cuts, a shard cannot take more than it was promised. */
 static bool is_self_limited(const struct shard *sh)
 {

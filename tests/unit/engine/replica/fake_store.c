@@ -111,6 +111,15 @@ uint64_t store_free_space(const struct store *st)
 	return st->room;
 }
 
+struct store_room store_find_room(struct store *st, uint32_t shard)
+{
+	return (struct store_room){.blocks = store_free_space(st) / XBD_BLOCK_SIZE};
+}
+
+void store_update_reserve(struct store *st)
+{
+}
+
 void store_hold_journal(struct store *st, uint32_t writes)
 {
 	st->held_for = writes;

@@ -24,6 +24,7 @@ int cli_error(struct cli *c, int err, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
+	text_sanitize_lines(text);
 	fflush(stdout);
 	fprintf(stderr, "xbd%s%s: %s\n", cmd ? " " : "", cmd ? cmd->words : "", text);
 	json_decref(c->error);
@@ -51,14 +52,14 @@ int cli_result(struct cli *c, int err)
 
 void cli_note(const char *fmt, ...)
 {
+	char text[2 * WHY_MAX];
 	va_list ap;
 
-	fflush(stdout);
-	fputs("note: ", stderr);
 	va_start(ap, fmt);
-	vfprintf(stderr, fmt, ap);
+	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	fputc('\n', stderr);
+	fflush(stdout);
+	fprintf(stderr, "note: %s\n", text_sanitize_lines(text));
 }
 
 void cli_copy_options(const struct cli *c, const char *options[CLI_OPTIONS_MAX + 1])

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 
 struct out {
 	unsigned cols;
@@ -61,6 +62,7 @@ void out_row(struct out *o, const char *const *cells)
 		int len = asprintf(&o->cell[o->n++], "%s", cells[i] && *cells[i] ? cells[i] : "-");
 
 		XBD_ASSERT(len >= 0);
+		text_sanitize(o->cell[o->n - 1]);
 		if (len > o->width[i])
 			o->width[i] = len;
 	}

@@ -120,6 +120,27 @@ static void a_reason_can_quote_itself_and_is_truncated(void **state)
 	assert_string_equal(why, "disk a: block 7");
 }
 
+static void foreign_text_becomes_valid_and_printable(void **state)
+{
+	static const char *const rows[][2] = {
+		{"/disks/\xc3\xbc \xe8\xa8\xad \xf0\x9f\x92\xbe", NULL},
+		{"\033[1mred\a\r\n\t\x7f", "?[1mred?????"},
+		{"C1 \xc2\x9b, Latin-1 \xfc, alone \x9b", "C1 ??, Latin-1 ?, alone ?"},
+		{"overlong \xc0\x9b \xe0\x81\x81 \xf0\x80\x81\x81", "overlong ?? ??? ????"},
+		{"surrogate \xed\xa0\x80, too high \xf4\x90\x80\x80",
+		 "surrogate ???, too high ????"},
+		{"separator \xe2\x80\xa8, cut \xe8\xa8", "separator ???, cut ??"},
+	};
+	char text[64];
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
+		assert_string_equal(text_copy_sanitized(text, sizeof(text), rows[i][0]),
+				    rows[i][1] ?: rows[i][0]);
+	assert_string_equal(text_copy_sanitized(text, 4, "a\xe8\xa8\xad"), "a??");
+	text_why(text, 7, -EIO, "%s", "\033\n\ta\xe8\xa8\xad");
+	assert_string_equal(text, "?\n\ta??");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -130,6 +151,7 @@ int main(void)
 		cmocka_unit_test(clamping_prefers_the_lower_bound),
 		cmocka_unit_test(backoff_doubles_from_the_first_delay_to_the_longest),
 		cmocka_unit_test(a_reason_can_quote_itself_and_is_truncated),
+		cmocka_unit_test(foreign_text_becomes_valid_and_printable),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,8 +17,10 @@ const char *event_name_host(const struct xbd_conf *conf, char name[XBD_NAME_MAX 
 
 const char *event_clean_text(const char *text, char *out, size_t size)
 {
-	snprintf(out, size, "%.*s", (int)size - 1, text);
-	return text_sanitize(out);
+	for (char *c = text_copy_sanitized(out, size, text); *c; c++)
+		if (*c & 0x80) /* the header of a mail takes only ASCII */
+			*c = '?';
+	return out;
 }
 
 json_t *event_make(const struct xbd_conf *conf, const char *kind, const char *text)

@@ -86,7 +86,7 @@ static void write_line(int priority, const char *fmt, va_list ap)
 		(size_t)snprintf(line, sizeof(line), "%s[%s]: ", speakers[lg.who].program, lg.name);
 	int n = vsnprintf(line + len, sizeof(line) - len - 1, fmt, ap);
 
-	if (n < 0 || put_in_journal(priority, line + len))
+	if (n < 0 || put_in_journal(priority, text_sanitize_lines(line + len)))
 		return;
 	len += (size_t)n < sizeof(line) - len - 1 ? (size_t)n : sizeof(line) - len - 2;
 	line[len++] = '\n';

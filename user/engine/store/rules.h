@@ -77,6 +77,7 @@
 	X(V6_SUMMARY, "a summary counts only if the superblock has the sum of its checksums")      \
 	X(V7_DROPPED, "the table pages of a dropped shard lose their stamps")                      \
 	X(V8_READ, "the superblocks of an opening, and of a new format, are read back")            \
+	X(V9_OLDER, "a shard page that is older than a stale copy is stale too")                   \
 	X(W1_SUM, "data of the tail counts only with the sum in its guard, not by its CRC")        \
 	X(W2_REBUILT, "... or in the echo, if its journal block was rebuilt")                      \
 	X(W3_ECHO_SUM, "the echo has these sums")                                                  \

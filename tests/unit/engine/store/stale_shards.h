@@ -65,6 +65,27 @@ static bool stale_shard_pages_lose_no_extent(void)
 	return is_salvaged(7, 0, 15) && is_salvaged(BUSY, far, 16) && is_member(IDLE);
 }
 
+/* One copy misses two writes and the other one. The older has the hash of the current page. */
+static bool an_old_shard_page_with_a_colliding_stamp_is_stale(void)
+{
+	const uint32_t index = shard_find(rig.st, BUSY)->index;
+	const uint64_t at = rig.st->super->shards_at + (uint64_t)index * FMT_PAGE;
+	struct fmt_shard old;
+
+	fakedisk_peek(rig.fd, at, sizeof(old), &old);
+	set_state(BUSY, 11);
+	checkpoint();
+	set_state(BUSY, 12);
+	drop(FMT_SHARD_MAGIC, 3);
+	checkpoint();
+	while (!stamp_matches(stamps_get(rig.st, stamps_of_shard(index)), &old))
+		old.state.comp++;
+	page_seal(rig.st->super, &old, FMT_SHARD_MAGIC);
+	fakedisk_poke(rig.fd, at, &old, sizeof(old));
+	restart();
+	return is_demoted(BUSY) && get(0).ver == 10 && is_member(IDLE);
+}
+
 static bool a_dropped_shard_is_not_salvaged(void)
 {
 	assert_int_equal(rig_drop(&rig, IDLE, 9), 0);

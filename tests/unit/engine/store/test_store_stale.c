@@ -295,6 +295,7 @@ static struct scenario {
 	SCENARIO(a_lost_table_page_marks_nothing_beyond_the_volume, ANY, END),
 	SCENARIO(the_scrub_repairs_a_stale_table_copy, BY_TABLES, V1_TABLE),
 	SCENARIO(a_stale_shard_page_keeps_no_old_promise, ANY, V2_SHARD),
+	SCENARIO(an_old_shard_page_with_a_colliding_stamp_is_stale, ANY, V9_OLDER),
 	SCENARIO(a_lost_shard_page_keeps_data_and_cuts, ANY, END),
 	SCENARIO(all_shard_pages_may_be_lost, ANY, END),
 	SCENARIO(stale_shard_pages_lose_no_extent, ANY, END),

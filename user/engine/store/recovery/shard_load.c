@@ -29,6 +29,11 @@ static const struct fmt_shard *choose_copy(struct store *st, uint32_t index,
 		if (is_shard_valid(st, c[i], index))
 			is[i] = stamp_admits(st, stamp, c[i]) || !STORE_RULE(V2_SHARD) ? CURRENT
 										       : STALE;
+	/* A copy that is older than a stale one matches the stamp only by chance. */
+	for (unsigned i = 0; i < 2; i++)
+		if (is[i] == CURRENT && is[!i] == STALE && c[i]->lsn < c[!i]->lsn &&
+		    STORE_RULE(V9_OLDER))
+			is[i] = STALE;
 	best = is[0] == is[1] ? stamp_prefers(stamp, c[1], c[0]) : is[1] > is[0];
 	if (is[best] == CURRENT) {
 		stamps_set(st, stamps_of_shard(index), stamp_confirm(stamp, c[best]));

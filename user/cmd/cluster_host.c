@@ -83,7 +83,7 @@ static int read_move(struct cli *c, struct addresses_given *a)
 /* The agent may be waiting for an etcd that is gone, or be of an older version. */
 static int finish_move(struct cli *c, struct site *s)
 {
-	return unit_start(c, "restart", "xbd-agent", NULL)
+	return cli_result(c, unit_start(&c->cluster, "restart", "xbd-agent", NULL))
 		       ?: cli_site_result(c, s, members_await_move(s));
 }
 

@@ -74,7 +74,6 @@ commands_src = files(
     'node_join.c',
     'node_maintenance.c',
     'notify.c',
-    'offline.c',
     'out.c',
     'run_export.c',
     'snapshot.c',
@@ -101,7 +100,7 @@ commands_src = files(
 xbd = executable('xbd', commands_src, bpf_skel['trace'],
     c_args: ['-DXBD_LIBURING="' + dep_uring.version() + '"', '-DXBD_LIBXDP="' + dep_xdp.version() + '"'],
     include_directories: inc,
-    dependencies: [benchmarks, cli, members, metrics, notify, observe, host, store, io, export, library_static, ops, trace, dep_bpf],
+    dependencies: [benchmarks, cli, members, metrics, notify, observe, host, store, io, export, library_static, ops, setup, trace, dep_bpf],
     install: true)
 
 # Not `capture`: it keeps the date of an unchanged page, which is then made again after each reconfiguration.

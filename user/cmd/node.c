@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "control/query/daemons.h"
 #include "ops/node/node.h"
-#include "cmd/host.h"
+#include "ops/setup/format.h"
 #include "cmd/status.h"
 #include "sys/config/paths.h"
 #include "sys/io/file.h"
@@ -158,30 +158,13 @@ int cmd_node_remove(struct cli *c)
 	return cli_pack(c, "{s:s, s:b}", "name", c->line.arg[0], "removed", true);
 }
 
-bool node_find_xbdd(char *buf, size_t size)
-{
-	char self[4096];
-	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
-	char *slash;
-
-	self[n > 0 ? n : 0] = 0;
-	slash = strrchr(self, '/');
-	if (slash) {
-		snprintf(buf, size, "%.*s/xbdd", (int)(slash - self), self);
-		if (!access(buf, X_OK))
-			return true;
-	}
-	snprintf(buf, size, "xbdd");
-	return false;
-}
-
 /* Executes xbdd with the options in `first`; those of the command line override them. */
 static int node_exec(struct cli *c, char *const *first)
 {
 	char *args[NODE_EXEC_FIRST + CMD_OPTS_MAX + 8 + 2], program[4096];
 	unsigned n = 0;
 
-	(void)node_find_xbdd(program, sizeof(program));
+	(void)setup_find_xbdd(program, sizeof(program));
 	args[n++] = "xbdd";
 	for (; *first; first++) {
 		XBD_ASSERT(n <= NODE_EXEC_FIRST);
@@ -219,7 +202,7 @@ static int prepare_witness(struct cli *c, const char *path)
 				 "cannot create " WITNESS_DIR
 				 ": %s; use --store PATH for another location",
 				 xbd_strerror(err));
-	err = node_make_store(c, path, WITNESS_BYTES, WITNESS_SHARDS);
+	err = cli_result(c, format_new_file(&c->cluster, path, WITNESS_BYTES, WITNESS_SHARDS));
 	if (!err)
 		cli_note("created %s: this is a new witness", path);
 	return err;

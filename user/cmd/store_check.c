@@ -5,7 +5,7 @@
  * what is damaged so that its peers repair it, and closes it in order.
  */
 #include "cmd/cli.h"
-#include "cmd/offline.h"
+#include "ops/setup/offline.h"
 #include "engine/store/scrub.h"
 
 struct check {

@@ -4,7 +4,7 @@
 
 #include "base/uuid.h"
 #include "cmd/cli.h"
-#include "cmd/offline.h"
+#include "ops/setup/offline.h"
 
 struct shards {
 	uint32_t *id;

@@ -118,9 +118,9 @@ static int finish_creation(struct cli *c, int res, const struct meta_volume *v, 
 	res = res ? 0 : print_volume(c, v, parent);
 	if (res || !cmd_opt(&c->line, "export"))
 		return res;
-	res = unit_start(c, "start", "xbd-export", v->name);
+	res = cli_result(c, unit_start(&c->cluster, "start", "xbd-export", v->name));
 	if (!res)
-		unit_start_optional("xbd-manager");
+		unit_start_optional(&c->cluster, "xbd-manager");
 	if (!res && !c->line.json)
 		printf("volume %s is served at nbd+unix:///%s?socket=%s/%s.nbd\n", v->name, v->name,
 		       c->conf.run_dir, v->name);

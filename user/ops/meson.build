@@ -6,6 +6,7 @@ ops_src = files(
     'owner.c',
     'owner_change.c',
     'snapshot_limits.c',
+    'unit.c',
 )
 subdir('volume')
 subdir('snapshot')

@@ -23,7 +23,7 @@ struct newcomer {
 	const char *const *disks;
 	unsigned ndisks;
 	uint64_t file_size; /* of the disks that do not exist; 0 = all must exist */
-	bool force, replace, any_mtu;
+	bool force, quick, replace, any_mtu;
 	bool adopts;
 	const char *backup; /* of the metadata, for an adoption; NULL = none */
 	/* Results. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* A store that no daemon serves, for the commands that work on it directly. */
-#ifndef XBD_CMD_OFFLINE_H
-#define XBD_CMD_OFFLINE_H
+#ifndef XBD_SETUP_OFFLINE_H
+#define XBD_SETUP_OFFLINE_H
 
 #include "sys/io/disk.h"
 #include "sys/io/loop.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-#include "cmd/offline.h"
+#include "ops/setup/offline.h"
 
 #include <errno.h>
 #include <stdio.h>

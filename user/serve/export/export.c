@@ -8,6 +8,7 @@
 #include "control/admin/json.h"
 #include "base/error.h"
 #include "serve/export/private.h"
+#include "serve/frontend/nbd/server.h"
 #include "serve/frontend/vhost/server.h"
 #include "sys/io/log.h"
 #include "sys/io/service.h"
@@ -247,6 +248,8 @@ static int start_all(struct export *x)
 	if (err)
 		return err;
 	cfg.channels_max = cfg.conf->export.connections_max + VHOST_CLIENTS_MAX + 1; /* and ublk */
+	if (*cfg.conf->export.tcp)
+		cfg.channels_max += NBD_UNIX_RESERVE;
 	err = volume_open(&x->vol, &x->daemon.loop, &cfg, &volume_callbacks, x);
 	if (err) {
 		log_warn("%s", x->vol.why);

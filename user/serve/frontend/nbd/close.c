@@ -73,5 +73,7 @@ bool nbd_conn_clear(struct nbd_conn *c)
 	if (c->channel->outstanding)
 		return false;
 	blk_channel_close(c->channel);
+	c->env->clients -= c->is_client;
+	c->is_client = false;
 	return true;
 }

@@ -40,6 +40,7 @@
 	X(e_tls_required, "options refused because TLS was not started")                           \
 	X(e_tls_injected, "connections closed: unencrypted bytes before the TLS handshake")        \
 	X(e_handshake_timeout, "connections closed: the handshake took too long")                  \
+	X(e_handshake_evicted, "connections closed in their handshake, to make room for another")  \
 	X(e_magic, "bad magic of a command")                                                       \
 	X(e_command, "unknown command")                                                            \
 	X(e_flags, "flags that are invalid for the command")                                       \

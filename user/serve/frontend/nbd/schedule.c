@@ -16,6 +16,11 @@ void nbd_server_check_later(struct nbd_server *s)
 		loop_timer_set(s->loop, &s->check_timer, loop_now(s->loop) + CHECK_EVERY_NS);
 }
 
+void nbd_server_check_soon(struct nbd_server *s)
+{
+	loop_timer_set(s->loop, &s->check_timer, loop_now(s->loop));
+}
+
 void nbd_server_retry_later(struct nbd_server *s)
 {
 	s->retry = true;

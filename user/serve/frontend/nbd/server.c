@@ -66,7 +66,8 @@ static bool check_config(const struct nbd_server_config *cfg, char *why)
 
 static int allocate_memory(struct nbd_server *s, const struct nbd_server_config *cfg, char *why)
 {
-	s->sessions_max = cfg->conns_max;
+	s->conns_max = cfg->conns_max;
+	s->sessions_max = cfg->conns_max + (cfg->tcp ? NBD_UNIX_RESERVE : 0);
 	s->sessions = calloc(s->sessions_max, sizeof(*s->sessions));
 	/* These pages take no memory until a client uses TLS. */
 	if (cfg->credentials)
@@ -145,6 +146,7 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 	if (!s)
 		return text_why(why, NBD_WHY, -ENOMEM, "out of memory");
 	s->listeners[0].fd = s->listeners[1].fd = -1;
+	s->listeners[0].waiting_fd = s->listeners[1].waiting_fd = -1;
 	s->loop = l;
 	s->env.blk = blk;
 	s->callbacks = cfg->callbacks;
@@ -270,7 +272,7 @@ const struct blk_stats *nbd_server_stats(const struct nbd_server *s)
 
 unsigned nbd_server_conns(const struct nbd_server *s)
 {
-	return s->open;
+	return s->env.clients;
 }
 
 uint16_t nbd_server_port(const struct nbd_server *s)

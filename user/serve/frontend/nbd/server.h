@@ -38,6 +38,8 @@
 #include "serve/frontend/nbd/identity.h"
 
 #define NBD_WHY 256
+/* So many connections to the Unix socket are accepted even while TCP clients use conns_max. */
+#define NBD_UNIX_RESERVE 4u
 
 enum nbd_writer { NBD_WRITER_NEW, NBD_WRITER_CURRENT, NBD_WRITER_OLD };
 
@@ -76,7 +78,7 @@ struct nbd_server_config {
 	/* Without that, an address that is not loopback is refused with -EACCES unless this is
 	 * set. */
 	bool tcp_insecure;
-	unsigned conns_max;    /* at most the channels_max of the block layer */
+	unsigned conns_max;    /* channels of the block layer; with TCP, plus NBD_UNIX_RESERVE */
 	unsigned handshake_ms; /* a client that takes longer is closed; 0 = 10000 */
 	struct nbd_callbacks callbacks;
 	bool accepts_later; /* clients that connect wait for nbd_server_accept */
@@ -122,7 +124,7 @@ void nbd_server_close(struct nbd_server *s);
 
 const struct nbd_counters *nbd_server_counters(struct nbd_server *s);
 const struct blk_stats *nbd_server_stats(const struct nbd_server *s);
-/* Connections open now. */
+/* Open connections that have finished their handshake. */
 unsigned nbd_server_conns(const struct nbd_server *s);
 /* Port of the TCP socket (useful when 0 was asked for); 0 if there is none. */
 uint16_t nbd_server_port(const struct nbd_server *s);

@@ -32,6 +32,7 @@ struct nbd_session {
 	bool receiving, sending;    /* I/O that is under way */
 	bool running, stopping;
 	bool tcp;
+	bool is_evicted;    /* a new connection waits for its slot */
 	bool listens;	    /* its client took replies after it had ended its side */
 	bool refused;	    /* the log was told why it gets no further */
 	bool lingers;	    /* it is closed only when the client has ended its side, too */
@@ -49,7 +50,8 @@ struct nbd_session {
 struct nbd_listener {
 	struct loop_cb on_accept;
 	struct nbd_server *server;
-	int fd; /* -1 = none */
+	int fd;		/* -1 = none */
+	int waiting_fd; /* accepted, and waits for the slot of an evicted session; -1 = none */
 	bool accepting, retry;
 	uint8_t tls; /* enum nbd_tls_rule */
 };
@@ -76,7 +78,7 @@ struct nbd_server {
 	uint64_t drain_began_ns; /* when nbd_server_shutdown was called */
 	struct nbd_session *sessions, *free;
 	struct list ready; /* sessions with something to do in this turn */
-	unsigned sessions_max, open;
+	unsigned sessions_max, conns_max, open, open_tcp;
 	uint16_t port;
 	bool draining;
 	bool retry; /* a session waits until another one's client has got all its replies */
@@ -87,7 +89,9 @@ struct nbd_server {
 void nbd_session_schedule(struct nbd_session *ss);
 /* Look at all sessions in a while: one may take too long. */
 void nbd_server_check_later(struct nbd_server *s);
-/* The same, and run those again that are stalled. */
+/* The same, in the next iteration of the loop. */
+void nbd_server_check_soon(struct nbd_server *s);
+/* Like nbd_server_check_later, and run those again that are stalled. */
 void nbd_server_retry_later(struct nbd_server *s);
 /* Run them again before the turn ends. */
 void nbd_server_retry_now(struct nbd_server *s);
@@ -131,8 +135,8 @@ void nbd_writer_refuse(struct nbd_session *ss);
 void nbd_writer_close(struct nbd_session *ss);
 
 /* session.c */
-/* A connection from `peer` was accepted. False: no slot is free. */
-bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer);
+/* A connection from `peer` was accepted, and a slot is free. */
+void nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer);
 /* Parse on, start what I/O can be started, or bring the connection to its end. */
 void nbd_session_run(struct nbd_session *ss);
 /* End it at once, without waiting for the client. */

@@ -184,6 +184,9 @@ static void close_session(struct nbd_session *ss)
 	ss->next_free = s->free;
 	s->free = ss;
 	s->open--;
+	s->open_tcp -= ss->tcp;
+	if (ss->is_evicted)
+		nbd_server_check_soon(s);
 }
 
 void nbd_session_kill(struct nbd_session *ss)
@@ -255,24 +258,24 @@ static void enlarge_send_buffer(int fd)
 		(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
 }
 
-bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer)
+void nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_storage *peer)
 {
 	struct nbd_server *s = li->server;
 	struct nbd_session *ss = s->free;
 
-	if (!ss)
-		return false;
+	XBD_ASSERT(ss);
 	s->free = ss->next_free;
 	s->open++;
 	ss->server = s;
 	ss->fd = fd;
-	ss->stopping = ss->listens = ss->refused = ss->lingers = false;
+	ss->stopping = ss->listens = ss->refused = ss->lingers = ss->is_evicted = false;
 	ss->peer = *peer;
 	ss->opened_ns = loop_now(s->loop);
 	ss->number = s->count.connections;
 	ss->on_recv.fn = on_recv;
 	ss->on_send.fn = on_send;
 	ss->tcp = peer->ss_family != AF_UNIX;
+	s->open_tcp += ss->tcp;
 	if (ss->tcp)
 		set_tcp_options(fd);
 	else
@@ -284,5 +287,4 @@ bool nbd_session_open(struct nbd_listener *li, int fd, const struct sockaddr_sto
 		nbd_session_set_remote(ss);
 	nbd_writer_open(ss);
 	nbd_session_schedule(ss);
-	return true;
 }

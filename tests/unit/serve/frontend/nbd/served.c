@@ -49,7 +49,7 @@ int teardown(void **state)
 int open_server(struct fixture *f)
 {
 	blk_free(&f->blk);
-	f->blk_cfg.channels_max = f->cfg.conns_max;
+	f->blk_cfg.channels_max = f->cfg.conns_max + (f->cfg.tcp ? NBD_UNIX_RESERVE : 0);
 	return memory_attach(&f->memory, &f->blk, f->blk_cfg)
 		       ?: nbd_server_open(&f->server, &f->loop, &f->blk, &f->cfg, f->why);
 }

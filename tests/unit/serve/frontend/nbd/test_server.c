@@ -107,15 +107,12 @@ static void queued_writes_arrive_and_leave_in_batches(void **state)
 static void too_many_connections_are_refused(void **state)
 {
 	struct fixture *f = *state;
-	uint8_t b[NBD_GREETING_BYTES];
 	int fd[4];
 
 	f->cfg.conns_max = 3;
 	assert_int_equal(open_server(f), 0);
-	for (unsigned i = 0; i < 3; i++) {
-		fd[i] = dial();
-		hear(f, fd[i], b, sizeof(b));
-	}
+	for (unsigned i = 0; i < 3; i++)
+		fd[i] = ready(f);
 	fd[3] = dial();
 	hear_end(f, fd[3]);
 	assert_int_equal(nbd_server_counters(f->server)->refused, 1);
@@ -137,7 +134,7 @@ static void a_slow_handshake_is_cut_off(void **state)
 	assert_int_equal(open_server(f), 0);
 	slow = dial();
 	fast = ready(f);
-	for (unsigned i = 0; i < 100 && nbd_server_conns(f->server) > 1; i++) {
+	for (unsigned i = 0; i < 100 && !nbd_server_counters(f->server)->e_handshake_timeout; i++) {
 		usleep(50000);
 		turns(f, 3);
 	}

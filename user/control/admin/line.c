@@ -6,11 +6,15 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "sys/config/uuid.h"
 #include "sys/io/file.h"
+#include "sys/io/foreign.h"
+
+#define FILE_BYTES_MAX (1024 + 11 * (size_t)XBD_SHARDS_MAX)
 
 static void read_served(const struct line *l, FILE *f)
 {
@@ -32,12 +36,11 @@ void line_read(struct line *l)
 {
 	char text[XBD_UUID_TEXT];
 	struct xbd_uuid volume;
-	FILE *f = fopen(l->path, "re");
+	char *file = foreign_read(l->path, FILE_BYTES_MAX);
+	FILE *f = file ? fmemopen(file, strlen(file), "r") : NULL;
 	uint64_t id = 0;
 
-	if (!f)
-		return;
-	if (fscanf(f, "%36s %16" SCNx64, text, &id) == 2 && !xbd_uuid_parse(text, &volume) &&
+	if (f && fscanf(f, "%36s %16" SCNx64, text, &id) == 2 && !xbd_uuid_parse(text, &volume) &&
 	    uuid_equal(&volume, &l->volume)) {
 		l->id = id;
 		while (l->n < LINE_EPOCHS && fscanf(f, "%" SCNu32, &l->epoch[l->n]) == 1)
@@ -45,7 +48,9 @@ void line_read(struct line *l)
 		if (l->served)
 			read_served(l, f);
 	}
-	fclose(f);
+	if (f)
+		fclose(f);
+	free(file);
 }
 
 int line_write(const struct line *l)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * A login costs etcd a bcrypt hash, so the processes of one user on a host share a token. It is in
- * run_dir/etcd-token.UID, after a line that tells what it is for; whoever logs in locks that file.
+ * etcd-token.UID in own_run_dir(), after a line that tells what it is for. A login locks that file.
  */
 #include <fcntl.h>
 #include <poll.h>
@@ -16,6 +16,7 @@
 #include "base/time.h"
 #include "control/meta/etcd_private.h"
 #include "sys/io/clock.h"
+#include "sys/io/foreign.h"
 
 #define PASSWORD_MAX 256
 #define SHARED_MAX   4096
@@ -59,19 +60,19 @@ static int authenticate(struct etcd_client *c, const char *member, unsigned time
 	return err;
 }
 
-/* -1 = there is none. Other users may write to the directory. */
+/* Negative = there is none. Other users may write to the directory. */
 static int open_shared(const struct etcd_client *c)
 {
-	char path[CONF_PATH_MAX + 32];
+	char dir[CONF_PATH_MAX], path[CONF_PATH_MAX + 32];
 	struct stat st;
 	int fd;
 
 	if (!*c->run_dir)
 		return -1;
-	snprintf(path, sizeof(path), "%s/etcd-token.%u", c->run_dir, geteuid());
-	fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
-	if (fd < 0 || (!fstat(fd, &st) && st.st_mode == (S_IFREG | 0600) &&
-		       st.st_uid == geteuid() && st.st_nlink == 1))
+	own_run_dir(c->run_dir, dir, sizeof(dir));
+	snprintf(path, sizeof(path), "%s/etcd-token.%u", dir, geteuid());
+	fd = foreign_open(AT_FDCWD, path, O_RDWR | O_CREAT, 0600);
+	if (fd < 0 || (!fstat(fd, &st) && st.st_mode == (S_IFREG | 0600) && st.st_uid == geteuid()))
 		return fd;
 	close(fd);
 	return -1;

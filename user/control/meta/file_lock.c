@@ -13,27 +13,65 @@
 #include "control/meta/backend.h"
 #include "control/meta/lock.h"
 #include "sys/io/clofork.h"
+#include "sys/io/foreign.h"
+#include "sys/io/lock.h"
 
-#define STALE_S 3600
+#define STALE_S	   3600
+#define REPLACE_MS 1000u
+
+/* By its directory, which may become a link. */
+static void remove_file(int dir, const char *path)
+{
+	int locks = openat(dir, META_KIND_LOCK, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	if (locks < 0)
+		return;
+	(void)unlinkat(locks, path + sizeof(META_KIND_LOCK), 0);
+	close(locks);
+}
+
+static bool has_name(int fd, int dir, const char *path)
+{
+	struct stat held, named;
+
+	return !fstat(fd, &held) && !fstatat(dir, path, &named, AT_SYMLINK_NOFOLLOW) &&
+	       named.st_ino == held.st_ino;
+}
+
+/*
+ * Every user can put a read lock on the file of a killed holder; xbd takes only write locks. Such a
+ * file is given up. A read lock of our own keeps holders off it meanwhile. False: it has a holder.
+ */
+static bool pass_readers(int fd, int dir, const char *path)
+{
+	struct lock lock = {.fd = dir};
+
+	if (fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_RDLCK}) ||
+	    lock_take(&lock, REPLACE_MS))
+		return false;
+	if (has_name(fd, dir, path))
+		remove_file(dir, path);
+	lock_release(&lock);
+	return !has_name(fd, dir, path);
+}
 
 /* The last holder may have removed the file between the open and the lock. */
 static int open_locked(int dir, const char *path)
 {
 	for (;;) {
-		int fd = openat(dir, path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644), err;
-		struct stat held, named;
+		int fd = foreign_open(dir, path, O_RDWR | O_CREAT, 0600), err = 0;
 
 		if (fd < 0)
-			return -errno;
-		if (fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) ||
-		    fstat(fd, &held)) {
-			err = errno == EAGAIN || errno == EACCES ? -EBUSY : -errno;
-			close(fd);
-			return err;
-		}
-		if (!fstatat(dir, path, &named, 0) && named.st_ino == held.st_ino)
 			return fd;
+		if (fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}))
+			err = errno == EAGAIN || errno == EACCES ? -EBUSY : -errno;
+		else if (has_name(fd, dir, path))
+			return fd;
+		if (err == -EBUSY && pass_readers(fd, dir, path))
+			err = 0;
 		close(fd);
+		if (err)
+			return err;
 	}
 }
 
@@ -90,7 +128,7 @@ void file_lock_release(int dir, json_t *held, const char *name)
 	if (!fd)
 		return;
 	snprintf(path, sizeof(path), META_KIND_LOCK "/%s", name);
-	(void)unlinkat(dir, path, 0);
+	remove_file(dir, path);
 	(void)fcntl((int)json_integer_value(fd), F_OFD_SETLK, &(struct flock){.l_type = F_UNLCK});
 	clofork_close((int)json_integer_value(fd));
 	json_object_del(held, name);
@@ -98,7 +136,7 @@ void file_lock_release(int dir, json_t *held, const char *name)
 
 static void add_if_held(int locks, const char *name, json_t *texts)
 {
-	int fd = openat(locks, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	int fd = foreign_open(locks, name, O_RDONLY, 0);
 	struct flock lock = {.l_type = F_RDLCK};
 	char text[META_LOCK_TEXT_MAX];
 	struct stat st;
@@ -145,7 +183,7 @@ static void add_bytes(int dir, json_t *texts)
 
 int file_lock_list(int dir, json_t *texts)
 {
-	int fd = openat(dir, META_KIND_LOCK, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int fd = openat(dir, META_KIND_LOCK, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	DIR *locks = fd < 0 ? NULL : fdopendir(fd);
 	int err = locks || errno == ENOENT ? 0 : -errno;
 

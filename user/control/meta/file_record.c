@@ -24,6 +24,7 @@
 #include "control/meta/events.h"
 #include "sys/config/paths.h"
 #include "sys/io/file.h"
+#include "sys/io/foreign.h"
 #include "control/meta/file.h"
 
 #define HEADER_FORMAT "xbd-meta 1 version=%llu crc32c=%08x len=%zu\n"
@@ -62,7 +63,7 @@ static int read_all(int fd, char **out, size_t *len)
 
 	if (fstat(fd, &st))
 		return -errno;
-	if (!S_ISREG(st.st_mode) || st.st_size > META_RECORD_MAX)
+	if (st.st_size > META_RECORD_MAX)
 		return -EINVAL;
 	buf = malloc((size_t)st.st_size + 1);
 	if (!buf)
@@ -111,7 +112,7 @@ static const char *unpack_record(char *buf, size_t len, uint64_t *version)
 int file_get(void *ctx, const char *key, char **text, uint64_t *version, char *why, size_t why_size)
 {
 	struct file_meta *fm = ctx;
-	int fd = openat(fm->dir, key, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), err;
+	int fd = foreign_open(fm->dir, key, O_RDONLY, 0), err;
 	const char *wrong;
 	size_t len = 0;
 	char *buf = NULL;
@@ -157,7 +158,7 @@ static int write_record(int dir, const char *name, const char *text, uint64_t ve
 
 static int open_subdir(struct file_meta *fm, const char *dir)
 {
-	int fd = openat(fm->dir, *dir ? dir : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int fd = openat(fm->dir, *dir ? dir : ".", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
 	return fd < 0 ? -errno : fd;
 }

@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -19,8 +18,8 @@
 #include "base/error.h"
 #include "base/guard.h"
 #include "base/json_text.h"
-#include "sys/io/clock.h"
 #include "sys/io/file.h"
+#include "sys/io/lock.h"
 #include "control/meta/file.h"
 
 #define LOCK_WAIT_MS 10000
@@ -30,18 +29,15 @@
  */
 #define REDO ".redo"
 
-static int lock_records(struct file_meta *fm, char *why, size_t why_size)
+static int lock_records(struct file_meta *fm, struct lock *lock, char *why, size_t why_size)
 {
-	for (int ms = 0; flock(fm->dir, LOCK_EX | LOCK_NB); ms += 20) {
-		if (errno != EWOULDBLOCK && errno != EINTR)
-			return file_fail(why, why_size, -errno, "lock", fm->place);
-		if (ms >= LOCK_WAIT_MS)
-			return text_why(why, why_size, -EAGAIN,
-					"%s has been locked by another process for more than %d s",
-					fm->place, LOCK_WAIT_MS / 1000);
-		clock_sleep_ms(20);
-	}
-	return 0;
+	int err = lock_take(lock, LOCK_WAIT_MS);
+
+	if (err == -EWOULDBLOCK)
+		return text_why(why, why_size, -EAGAIN,
+				"%s has been locked by another process for more than %d s",
+				fm->place, LOCK_WAIT_MS / 1000);
+	return err ? file_fail(why, why_size, err, "lock", fm->place) : 0;
 }
 
 int file_check_place(const struct file_meta *fm, char *why, size_t why_size)
@@ -150,12 +146,13 @@ static int replay(struct file_meta *fm, char *why, size_t why_size)
 
 void file_recover(struct file_meta *fm)
 {
+	struct lock lock = {.fd = fm->dir};
 	char why[META_WHY_MAX];
 
-	if (faccessat(fm->dir, REDO, F_OK, 0) || flock(fm->dir, LOCK_EX | LOCK_NB))
+	if (faccessat(fm->dir, REDO, F_OK, 0) || lock_try(&lock))
 		return;
 	(void)replay(fm, why, sizeof(why));
-	flock(fm->dir, LOCK_UN);
+	lock_release(&lock);
 }
 
 /* sums: of the stored texts, by step. */
@@ -289,16 +286,17 @@ int file_transact(void *ctx, struct meta_txn *t, char *why, size_t why_size)
 {
 	uint32_t sums[META_STEPS_MAX] = {0};
 	struct file_meta *fm = ctx;
+	struct lock lock = {.fd = fm->dir};
 	int err;
 
 	if (!has_writes(t)) {
 		file_recover(fm);
 		return check_conditions(fm, t, sums, why, why_size);
 	}
-	if ((err = lock_records(fm, why, why_size)))
+	if ((err = lock_records(fm, &lock, why, why_size)))
 		return err;
 	err = replay(fm, why, why_size) ?: check_conditions(fm, t, sums, why, why_size);
 	err = err ?: apply_steps(fm, t, sums, why, why_size);
-	flock(fm->dir, LOCK_UN);
+	lock_release(&lock);
 	return err;
 }

@@ -19,6 +19,7 @@
 #include "base/error.h"
 #include "sys/config/paths.h"
 #include "sys/io/file.h"
+#include "sys/io/foreign.h"
 #include "control/meta/addresses.h"
 #include "control/meta/networks.h"
 #include "control/meta/private.h"
@@ -173,9 +174,21 @@ static uint32_t sum_records(json_t *records)
 	return crc;
 }
 
-static int read_file(const char *path, json_t **file)
+/* is_copy: a cached copy, in the directory of the daemons' user. */
+static FILE *open_file(const char *path, bool is_copy)
 {
-	FILE *f = fopen(path, "re");
+	int fd = is_copy ? foreign_open(AT_FDCWD, path, O_RDONLY, 0)
+			 : open(path, O_RDONLY | O_CLOEXEC);
+	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
+
+	if (fd >= 0 && !f)
+		close(fd);
+	return f;
+}
+
+static int read_file(const char *path, bool is_copy, json_t **file)
+{
+	FILE *f = open_file(path, is_copy);
 	int err;
 
 	*file = NULL;
@@ -189,11 +202,11 @@ static int read_file(const char *path, json_t **file)
 	return json_integer_value(json_object_get(*file, MAGIC)) == 1 ? 0 : -XBD_EFORMAT;
 }
 
-int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t why_size)
+static int load_file(struct meta **out, const char *path, bool is_copy, char *why, size_t why_size)
 {
 	char reason[META_WHY_MAX];
 	json_t *file;
-	int err = read_file(path, &file);
+	int err = read_file(path, is_copy, &file);
 	json_t *records = json_object_get(file, "records");
 
 	if (err == -XBD_EFORMAT)
@@ -213,14 +226,34 @@ int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t wh
 	return err;
 }
 
-static int replace_file(const char *path, const json_t *file)
+int meta_snapshot_load(struct meta **out, const char *path, char *why, size_t why_size)
+{
+	return load_file(out, path, false, why, why_size);
+}
+
+/* The daemons read a copy that root has written, and so may the programs of their group. */
+static void give_to_directory(int fd, const char *path)
+{
+	char dir[PATH_MAX];
+	struct stat st;
+
+	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path + 1), path);
+	if (!stat(dir, &st) && !fchown(fd, geteuid() ? (uid_t)-1 : st.st_uid, st.st_gid))
+		(void)fchmod(fd, 0640);
+}
+
+/* A new backup is private. One that replaces another keeps the mode that its owner has chosen. */
+static int replace_file(const char *path, const json_t *file, bool own, const struct stat *old)
 {
 	char *text = json_dumps(file, JSON_INDENT(1));
 	struct new_file f;
-	int err = text ? file_begin(&f, AT_FDCWD, path, NULL, 0644) : -ENOMEM;
+	int err = text ? file_begin(&f, AT_FDCWD, path, NULL, 0600) : -ENOMEM;
 
 	if (!err) {
-		(void)fchmod(f.fd, 0644);
+		if (own)
+			give_to_directory(f.fd, path);
+		else if (S_ISREG(old->st_mode) && old->st_uid == geteuid())
+			(void)fchmod(f.fd, old->st_mode & 0666);
 		fprintf(f.out, "%s\n", text);
 		err = file_commit(&f, 0);
 	}
@@ -238,11 +271,12 @@ static int save_file(const struct meta *snapshot, const char *path, bool own, ch
 	int err = 0;
 
 	XBD_ASSERT(meta_is_snapshot(snapshot));
-	if (!lstat(path, &st) && (!S_ISREG(st.st_mode) || (st.st_size && read_file(path, &old))) &&
-	    !own)
+	if (!lstat(path, &st) &&
+	    (!S_ISREG(st.st_mode) || (st.st_size && read_file(path, own, &old))) && !own)
 		err = text_why(why, why_size, -EEXIST,
 			       "%s exists and is not a metadata backup: choose another file", path);
-	else if (!json_equal(old, file) && (err = file ? replace_file(path, file) : -ENOMEM))
+	else if ((!json_equal(old, file) || (own && st.st_mode & S_IRWXO)) &&
+		 (err = file ? replace_file(path, file, own, &st) : -ENOMEM))
 		err = file_fail(why, why_size, err, "write", path);
 	json_decref(old);
 	json_decref(file);
@@ -289,7 +323,7 @@ int meta_last_copy_load(struct meta **out, const struct xbd_conf *conf, const ch
 	if (text_name(volume, "volume", NULL, 0))
 		return -EINVAL;
 	name_last_copy(conf, volume, path);
-	return meta_snapshot_load(out, path, NULL, 0);
+	return load_file(out, path, true, NULL, 0);
 }
 
 void meta_last_copy_remove(const struct xbd_conf *conf, const char *volume)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "sys/config/paths.h"
+#include "sys/io/foreign.h"
 
 #define PREFIX	   "export-"
 #define SUFFIX	   ".wait"
@@ -23,9 +24,7 @@ static bool make_path(char path[PATH_MAX], const char *run_dir, const char *volu
 static int create_locked(const char *path)
 {
 	struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-	int fd = path_make_dir_of(path)
-			 ? -1
-			 : open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+	int fd = path_make_dir_of(path) ? -1 : foreign_open(AT_FDCWD, path, O_RDWR | O_CREAT, 0600);
 
 	if (fd >= 0 && fcntl(fd, F_SETLK, &lock)) { /* another one waits for the same volume */
 		close(fd);
@@ -58,7 +57,7 @@ static bool read_line(const char *run_dir, const char *volume, char line[LINE_BY
 	struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
 	char path[PATH_MAX];
 	ssize_t n = -1;
-	int fd = make_path(path, run_dir, volume) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	int fd = make_path(path, run_dir, volume) ? foreign_open(AT_FDCWD, path, O_RDONLY, 0) : -1;
 
 	if (fd < 0)
 		return false;

@@ -9,10 +9,12 @@
 #include "control/commit/events.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
+#include "sys/io/foreign.h"
 
-#define BEAT_MS	    3000
-#define WAITING_MAX 50u	 /* events */
-#define READS_MAX   512u /* datagrams in one tick */
+#define SAVED_BYTES_MAX (16u << 20)
+#define BEAT_MS		3000
+#define WAITING_MAX	50u  /* events */
+#define READS_MAX	512u /* datagrams in one tick */
 
 static json_int_t get_integer(const json_t *o, const char *key)
 {
@@ -21,15 +23,18 @@ static json_int_t get_integer(const json_t *o, const char *key)
 
 void sharing_open(struct sharing *s, const struct xbd_conf *conf, struct notify_record *told)
 {
+	char dir[CONF_PATH_MAX], *text;
 	const json_t *address;
 	size_t i;
 
 	*s = (struct sharing){.told = told, .heard = json_object(), .events = json_array()};
 	peers_open(&s->peers, conf, "notifier", PEERS_PORT_NOTIFIERS);
 	s->self = (struct notify_host){.id = s->peers.id, .since_s = time(NULL)};
-	snprintf(s->path, sizeof(s->path), "%.255s/notify.json",
-		 getenv("STATE_DIRECTORY") ?: conf->run_dir);
-	s->saved = json_load_file(s->path, 0, NULL);
+	own_run_dir(conf->run_dir, dir, sizeof(dir));
+	snprintf(s->path, sizeof(s->path), "%.255s/notify.json", getenv("STATE_DIRECTORY") ?: dir);
+	text = foreign_read(s->path, SAVED_BYTES_MAX);
+	s->saved = text ? json_loads(text, 0, NULL) : NULL;
+	free(text);
 	notify_record_merge(told, json_object_get(s->saved, "told"));
 	json_array_extend(s->events, json_object_get(s->saved, "events"));
 	snprintf(s->peers.ip, sizeof(s->peers.ip), "%s", get_text(s->saved, "ip"));

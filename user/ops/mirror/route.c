@@ -7,6 +7,7 @@
 
 #include "base/guard.h"
 #include "sys/config/paths.h"
+#include "sys/io/foreign.h"
 #include "sys/io/clock.h"
 
 #define LAYOUT	1
@@ -78,11 +79,12 @@ uint64_t route_hash(const char *text)
 /* A full or read-only run directory must not stop the mirrors. */
 static int open_state(struct cluster *cl, struct route *r, const char *destination)
 {
-	char name[32];
+	char name[32], own[CONF_PATH_MAX];
 	int err;
 
 	r->timeout_ms = ROUTE_LOGIN_MS;
-	snprintf(r->dir, sizeof(r->dir), "%s/sites-%u", cl->conf->run_dir, (unsigned)geteuid());
+	own_run_dir(cl->conf->run_dir, own, sizeof(own));
+	snprintf(r->dir, sizeof(r->dir), "%s/sites-%u", own, (unsigned)geteuid());
 	snprintf(name, sizeof(name), "%016llx.%d", (unsigned long long)route_hash(destination),
 		 LAYOUT);
 	(void)path_make_dir(cl->conf->run_dir);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/utsname.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -19,25 +20,17 @@
 #include "serve/device/ublk_control.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
+#include "sys/io/foreign.h"
 
 #define LOCK_SECONDS 20
 #define FLUSH_MS     10000
 
 /* One byte of a file for each volume: a device that recovers slowly must not delay the others. */
-static int lock(const char *run_dir, const char *volume, char *why)
+static int lock_volume(int fd, const char *volume, char *why)
 {
 	struct flock byte = {
 		.l_type = F_WRLCK, .l_start = crc32c(0, volume, strlen(volume)), .l_len = 1};
-	char path[CONF_PATH_MAX + 16];
-	int fd;
 
-	if (geteuid())
-		return DEVICE_FAIL(-EPERM, "needs root");
-	snprintf(path, sizeof(path), "%s/map.lock", run_dir);
-	(void)path_make_dir(run_dir);
-	fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return DEVICE_FAIL(-errno, "cannot open %s: %s", path, strerror(errno));
 	for (unsigned i = 0; fcntl(fd, F_OFD_SETLK, &byte); i++) {
 		if (errno != EAGAIN || i == LOCK_SECONDS * 10) {
 			close(fd);
@@ -47,6 +40,39 @@ static int lock(const char *run_dir, const char *volume, char *why)
 		clock_sleep_ms(100);
 	}
 	return 0;
+}
+
+/* Versions up to 0.1.4 lock a file in run_dir itself, and may still be reconnecting a device. */
+static int lock_for_older(const char *run_dir, const char *volume, char *why)
+{
+	char path[CONF_PATH_MAX + 16];
+	struct stat st;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/map.lock", run_dir);
+	fd = foreign_open(AT_FDCWD, path, O_RDWR, 0);
+	if (fd >= 0 && !fstat(fd, &st) && !st.st_uid && !(st.st_mode & 077))
+		return lock_volume(fd, volume, why);
+	if (fd >= 0)
+		close(fd);
+	return 0;
+}
+
+static int lock(const char *run_dir, const char *volume, char *why)
+{
+	char dir[CONF_PATH_MAX], path[CONF_PATH_MAX + 16];
+	int fd, err;
+
+	if (geteuid())
+		return DEVICE_FAIL(-EPERM, "needs root");
+	(void)path_make_dir(run_dir);
+	own_run_dir(run_dir, dir, sizeof(dir));
+	snprintf(path, sizeof(path), "%s/map.lock", dir);
+	fd = foreign_open(AT_FDCWD, path, O_RDWR | O_CREAT, 0600);
+	if (fd < 0)
+		return DEVICE_FAIL(fd, "cannot open %s: %s", path, strerror(-fd));
+	err = lock_volume(fd, volume, why);
+	return err || !strcmp(dir, run_dir) ? err : lock_for_older(run_dir, volume, why);
 }
 
 static int link_device(const char *volume, const struct mapped_device *d, char *why)

@@ -7,9 +7,24 @@
 #include <unistd.h>
 
 #include "serve/device/drivers.h"
+#include "sys/io/clock.h"
+#include "sys/io/lock.h"
 #include "sys/io/process.h"
 
 #define TOOL_MS 120000u
+
+/* Keeps device_remove_dir() off until this process ends. So does the lock of a stranger. */
+static int keep_dir(int fd)
+{
+	while (flock(fd, LOCK_SH | LOCK_NB)) {
+		if (errno != EWOULDBLOCK)
+			return -1;
+		if (lock_is_held_by_stranger(fd))
+			break;
+		clock_sleep_ms(10);
+	}
+	return 0;
+}
 
 int device_make_dir(void)
 {
@@ -23,7 +38,7 @@ int device_make_dir(void)
 		fd = open(DEVICE_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
 		if (fd < 0 && errno == ENOENT)
 			continue;
-		if (fd < 0 || flock(fd, LOCK_SH) || fchmod(fd, 0755) || fstat(fd, &st))
+		if (fd < 0 || keep_dir(fd) || fchmod(fd, 0755) || fstat(fd, &st))
 			return -errno;
 	}
 	return 0;

@@ -15,6 +15,7 @@
 
 #include "serve/export/private.h"
 #include "sys/io/file.h"
+#include "sys/io/foreign.h"
 #include "sys/io/log.h"
 
 /* The file ends after the last epoch. An old writer has none, and no volume. */
@@ -74,7 +75,7 @@ static bool read_file(const struct export *x, const char *name, struct writer_fi
 	int fd;
 
 	format_path(x, name, path);
-	fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	fd = foreign_open(AT_FDCWD, path, O_RDONLY, 0);
 	if (fd < 0) {
 		if (errno != ENOENT)
 			log_file_error("read", path, -errno);

@@ -6,17 +6,24 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "sys/config/config.h"
 
 int path_make_dir_at(int at, const char *dir)
 {
 	struct stat made;
+	int fd;
 
 	if (mkdirat(at, dir, 0755))
 		return -errno;
-	if (!fstatat(at, dir, &made, 0)) /* an inherited set-group-ID bit stays */
-		(void)fchmodat(at, dir, (made.st_mode & 07777) | 0755, 0);
+	/* The owner of the parent may have put a link there meanwhile. */
+	fd = openat(at, dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0)
+		return 0;
+	if (!fstat(fd, &made)) /* an inherited set-group-ID bit stays */
+		(void)fchmod(fd, (made.st_mode & 07777) | 0755);
+	close(fd);
 	return 0;
 }
 

@@ -252,6 +252,9 @@ static int lock_and_probe(struct open_ctx *c, int fd, const struct stat *st, boo
 {
 	int err;
 
+	/* Any user that can open the file can read the volumes, and take this lock. */
+	if (!c->read_only && S_ISREG(st->st_mode) && st->st_mode & S_IRWXO)
+		(void)fchmod(fd, st->st_mode & 07770);
 	if (flock(fd, LOCK_EX | LOCK_NB))
 		return errno == EWOULDBLOCK ? in_use(c, st, looked_at)
 					    : FAIL(c, -errno, "cannot lock: %s", strerror(errno));

@@ -54,7 +54,7 @@ static int finish_change(int result, int at, const char *path, bool sync, bool *
 
 int file_begin(struct new_file *f, int at, const char *path, const char *temporary, mode_t mode)
 {
-	int flags = O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, err = 0;
+	int err = 0;
 
 	*f = (struct new_file){.at = at, .path = path};
 	if (temporary)
@@ -63,7 +63,9 @@ int file_begin(struct new_file *f, int at, const char *path, const char *tempora
 		err = unique_name(f->temporary, path);
 	if (err)
 		return err;
-	f->fd = openat(at, f->temporary, flags | (temporary ? O_TRUNC : O_EXCL), mode);
+	if (temporary) /* whatever was left there is not opened */
+		(void)unlinkat(at, temporary, 0);
+	f->fd = openat(at, f->temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
 	if (f->fd < 0)
 		return -errno;
 	f->out = fdopen(f->fd, "w");

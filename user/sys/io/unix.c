@@ -5,40 +5,34 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "base/error.h"
-#include "sys/io/clock.h"
+#include "sys/io/foreign.h"
+#include "sys/io/lock.h"
 
 #define BACKLOG	    128
 #define SOCKET_MODE 0660u
-#define LOCK_TRIES  100 /* of 10 ms */
+#define LOCK_MS	    1000u
 
-/* Lock the directory of a path; a descriptor whose close unlocks, or a negative errno. */
-static int lock_directory(const char *path)
+/* Of the directory of a path. On success, the caller releases it and closes its descriptor. */
+static int lock_directory(const char *path, struct lock *lock)
 {
 	const char *slash = strrchr(path, '/');
 	char dir[sizeof(((struct sockaddr_un *)0)->sun_path)] = ".";
-	int fd;
+	int err;
 
 	if (slash)
 		snprintf(dir, sizeof(dir), "%.*s", slash == path ? 1 : (int)(slash - path), path);
-	fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0)
+	*lock = (struct lock){.fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+	if (lock->fd < 0)
 		return -errno;
-	for (unsigned i = 0; flock(fd, LOCK_EX | LOCK_NB); i++) {
-		if ((errno != EWOULDBLOCK && errno != EINTR) || i == LOCK_TRIES) {
-			int err = -errno;
-
-			close(fd);
-			return err;
-		}
-		clock_sleep_ms(10);
-	}
-	return fd;
+	err = lock_take(lock, LOCK_MS);
+	if (err)
+		close(lock->fd);
+	return err;
 }
 
 /* 0: nothing is at the path any more. */
@@ -56,7 +50,7 @@ static int remove_stale_file(const struct sockaddr_un *un, char *why)
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
 		return text_why(why, UNIX_WHY, -errno, "socket: %m");
-	err = connect(fd, (const struct sockaddr *)un, sizeof(*un)) ? errno : 0;
+	err = -foreign_connect(fd, un);
 	close(fd);
 	/* EAGAIN: its queue is full, so a server is there. */
 	if (err != ECONNREFUSED)
@@ -68,18 +62,16 @@ static int remove_stale_file(const struct sockaddr_un *un, char *why)
 	return 0;
 }
 
-/* The group first: until the mode follows, the file is open to the owner only. */
 static int set_access(const char *path, const struct unix_access *access, char *why)
 {
 	gid_t group = access ? access->group : (gid_t)-1;
 	mode_t mode = access && access->mode ? access->mode : SOCKET_MODE;
+	int err = foreign_set_socket_access(path, group, mode);
 
-	if (group != (gid_t)-1 && chown(path, (uid_t)-1, group))
-		return text_why(why, UNIX_WHY, -errno, "cannot change the group of %s to %u: %m",
-				path, group);
-	if (chmod(path, mode))
-		return text_why(why, UNIX_WHY, -errno, "%s: %m", path);
-	return 0;
+	if (err && group != (gid_t)-1)
+		return text_why(why, UNIX_WHY, err, "cannot change the group of %s to %u: %s", path,
+				group, strerror(-err));
+	return err ? text_why(why, UNIX_WHY, err, "%s: %s", path, strerror(-err)) : 0;
 }
 
 static int bind_unix(int fd, const struct sockaddr_un *un, const struct unix_access *access,
@@ -110,17 +102,18 @@ int unix_listen(const char *path, const struct unix_access *access, struct unix_
 		char *why)
 {
 	struct sockaddr_un un = {.sun_family = AF_UNIX};
-	int fd, lock, err;
+	struct lock lock;
+	int fd, err;
 
 	if (!path[0] || strlen(path) >= sizeof(un.sun_path))
 		return text_why(why, UNIX_WHY, -EINVAL,
 				"the path of a Unix socket has 1 to %zu characters",
 				sizeof(un.sun_path) - 1);
 	memcpy(un.sun_path, path, strlen(path));
-	lock = lock_directory(path);
-	if (lock < 0)
-		return text_why(why, UNIX_WHY, lock, "cannot lock the directory of %s: %s", path,
-				strerror(-lock));
+	err = lock_directory(path, &lock);
+	if (err)
+		return text_why(why, UNIX_WHY, err, "cannot lock the directory of %s: %s", path,
+				strerror(-err));
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		err = text_why(why, UNIX_WHY, -errno, "socket: %m");
@@ -128,7 +121,8 @@ int unix_listen(const char *path, const struct unix_access *access, struct unix_
 		err = remove_stale_file(&un, why);
 	if (!err)
 		err = bind_unix(fd, &un, access, file, why);
-	close(lock);
+	lock_release(&lock);
+	close(lock.fd);
 	if (err && fd >= 0)
 		close(fd);
 	return err ? err : fd;

@@ -19,6 +19,7 @@
 #include "control/meta/file.h"
 #include "control/meta/lock.h"
 #include "control/meta/write.h"
+#include "../../sys/io/stranger.h"
 
 #define KILLED	 9
 #define TEMPLATE "/tmp/xbd-test-txn-XXXXXX"
@@ -270,6 +271,26 @@ static void a_lock_in_a_replaced_directory_allows_nothing(void **state)
 	assert_int_equal(put_with_lock("edit"), 0);
 }
 
+static void locks_of_a_stranger_stop_no_writer(void **state)
+{
+	pid_t on_directory, on_file;
+	struct meta *second;
+
+	assert_int_equal(meta_lock(m, "edit", ""), 0);
+	meta_unlock(m, "edit");
+	assert_false(chmod(dir, 0755) || close(creat(path_of("/lock/edit"), 0644)) ||
+		     chmod(path_of("/lock/edit"), 0644)); /* as a killed holder leaves it */
+	on_directory = stranger_lock(dir, LOCK_EX);
+	on_file = stranger_lock(path_of("/lock/edit"), READ_ALL_BYTES);
+	assert_int_equal(meta_lock(m, "edit", ""), 0);
+	assert_int_equal(put_with_lock("edit"), 0);
+	assert_int_equal(meta_open_with(&second, dir, &(struct meta_options){0}, NULL, 0), 0);
+	assert_int_equal(meta_lock(second, "edit", ""), -EBUSY);
+	meta_close(second);
+	stranger_end(on_directory);
+	stranger_end(on_file);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -281,6 +302,7 @@ int main(void)
 		TEST(a_replay_spares_a_new_record_of_the_same_name),
 		TEST(a_check_does_not_wait_for_a_writer),
 		TEST(an_announced_transaction_is_torn_only_with_its_intent),
+		TEST(locks_of_a_stranger_stop_no_writer),
 		TEST(one_conflict_stops_all_steps),
 		TEST(a_new_record_does_not_pass_for_a_deleted_one),
 		TEST(a_lock_in_a_replaced_directory_allows_nothing),

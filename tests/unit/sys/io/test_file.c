@@ -105,11 +105,11 @@ static void a_leftover_with_the_fixed_name_is_overwritten(void **state)
 
 	assert_int_equal(file_replace(".new", "left by a crash"), 0);
 	assert_int_equal(chdir("/"), 0);
-	assert_int_equal(file_begin(&f, at, "a", ".new", 0644), 0);
+	assert_int_equal(file_begin(&f, at, "a", ".new", 0600), 0);
 	fputs("new", f.out);
 	assert_int_equal(file_commit(&f, 0), 0);
 	assert_int_equal(chdir(dir), 0);
-	check("new", 0644);
+	check("new", 0600);
 	syncs = 0;
 	assert_int_equal(file_remove(at, "a", &visible), 0);
 	assert_true(visible && syncs == 1 && access("a", F_OK));

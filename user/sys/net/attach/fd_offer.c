@@ -70,7 +70,7 @@ static void *serve(void *arg)
 		for (unsigned i = 0; trusted && !o->serve && i < OFFER_FDS; i++)
 			(void)unix_send(fd, "", 1, o->fds[i]);
 		clofork_close(fd);
-		if (!trusted) /* other users must not be able to keep this thread busy */
+		if (fd < 0) /* not after a stranger: clients may be queued behind many of them */
 			clock_sleep_ms(BACKOFF_MS);
 	}
 	return NULL;

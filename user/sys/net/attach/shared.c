@@ -7,13 +7,16 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
-#include "sys/io/clock.h"
+#include "base/assert.h"
+#include "sys/io/foreign.h"
+#include "sys/io/lock.h"
 
-#define MAPS_MAX 32u
-#define PAUSE_MS 10u
+#define MAPS_MAX  32u
+#define NET_GUARD ROOT_RUN_DIR "/net.lock" /* as in tmpfiles.conf */
+
+static _Thread_local struct lock held;
 
 /* Locks on it are seen by all processes of the namespace, and end with those that hold them. */
 static int open_namespace(void)
@@ -25,26 +28,26 @@ static int open_namespace(void)
 
 int shared_lock(unsigned ms)
 {
-	int fd = open_namespace(), err;
+	struct lock lock = {.fd = open_namespace(), .guard_path = NET_GUARD};
+	int err;
 
-	if (fd < 0)
-		return fd;
-	for (unsigned waited = 0; flock(fd, LOCK_EX | LOCK_NB); waited += PAUSE_MS) {
-		err = errno == EWOULDBLOCK ? -EBUSY : -errno;
-		if (err != -EBUSY || waited >= ms) {
-			close(fd);
-			return err;
-		}
-		clock_sleep_ms(PAUSE_MS);
+	if (lock.fd < 0)
+		return lock.fd;
+	err = lock_take(&lock, ms);
+	if (err) {
+		close(lock.fd);
+		return err == -EWOULDBLOCK ? -EBUSY : err;
 	}
-	return fd;
+	held = lock;
+	return lock.fd;
 }
 
 void shared_unlock(int lock)
 {
 	if (lock < 0)
 		return;
-	(void)flock(lock, LOCK_UN); /* a child that was forked meanwhile has the file open, too */
+	XBD_ASSERT(lock == held.fd);
+	lock_release(&held);
 	close(lock);
 }
 

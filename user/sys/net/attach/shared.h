@@ -13,8 +13,8 @@
 
 /*
  * One process of this network namespace at a time attaches, joins, replaces or leaves shared
- * programs. Waits for up to `ms`. Returns a file descriptor that holds the lock until it is closed,
- * -EBUSY or another negative errno.
+ * programs. Waits for up to `ms`. Returns a file descriptor, which the same thread passes to
+ * shared_unlock(); or -EBUSY or another negative errno.
  */
 int shared_lock(unsigned ms);
 #define SHARED_LOCK_SHORT_MS 300u   /* for callers that can continue without the lock */

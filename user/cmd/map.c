@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/json_text.h"
@@ -92,6 +93,30 @@ static int query_export_or_standby(struct cli *c, struct daemon_status **status,
 	return -ENOMEM;
 }
 
+/* The owner of the control socket, which a handover renames. -1 = there is none. */
+static uid_t find_export_user(struct cli *c)
+{
+	char path[ADMIN_PATH_MAX];
+	struct stat st;
+
+	for (unsigned i = 0; i < 4; i++)
+		if (!admin_path(path, sizeof(path), c->conf.run_dir, i % 2 ? "standby" : "export",
+				c->line.arg[0]) &&
+		    !lstat(path, &st) && S_ISSOCK(st.st_mode))
+			return st.st_uid;
+	return (uid_t)-1;
+}
+
+/* udev names a link after it, and other commands take it for the device's volume. */
+static bool is_backend_of(const char *backend, const char *volume)
+{
+	const char *prefix = FORMAT("xbd:%s:", volume);
+	size_t len = strlen(prefix);
+
+	return !strncmp(backend, prefix, len) && strlen(backend + len) == 16 &&
+	       strspn(backend + len, "0123456789abcdef") == 16;
+}
+
 /* `s` borrows from *status. Returns 0, or CMD_FAILED after a message. */
 static int find_source(struct cli *c, bool is_shared, struct device_source *s,
 		       struct daemon_status **status)
@@ -109,7 +134,8 @@ static int find_source(struct cli *c, bool is_shared, struct device_source *s,
 			volume, volume);
 	if (err)
 		return cli_error(c, err, "export of volume %s: %s", volume, c->cluster.why);
-	*s = (struct device_source){.volume = volume,
+	*s = (struct device_source){.user = find_export_user(c),
+				    .volume = volume,
 				    .export_name = (*status)->export_name,
 				    .backend = (*status)->backend,
 				    .path = unix_path(*status),
@@ -127,6 +153,10 @@ static int find_source(struct cli *c, bool is_shared, struct device_source *s,
 	if (!*s->export_name || !*s->backend)
 		return cli_error(c, -EOPNOTSUPP,
 				 "the export of volume %s runs an older version: restart it",
+				 volume);
+	if (!is_backend_of(s->backend, volume))
+		return cli_error(c, -EPROTO,
+				 "the export of volume %s reports another volume: restart it",
 				 volume);
 	if (!(*status)->sockets.n)
 		return cli_error(c, -ENOTCONN, "volume %s is not open yet: see \"xbd status\"",

@@ -7,6 +7,8 @@
 #ifndef XBD_DEVICE_MAP_H
 #define XBD_DEVICE_MAP_H
 
+#include <sys/types.h>
+
 #include "sys/config/config.h"
 #include "serve/device/device.h"
 
@@ -17,6 +19,7 @@ struct device_source {
 	const char *volume, *export_name;
 	const char *backend; /* as in struct mapped_device */
 	const char *path;    /* Unix socket for NBD; NULL = none */
+	uid_t user;	     /* of the export: the socket must be that user's */
 	uint64_t size;
 	uint32_t sector_size; /* see base/sector.h */
 	bool serving, read_only, serves_ublk;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "serve/device/drivers.h"
@@ -57,6 +58,14 @@ static int open_kernel(struct nbd_kernel *k, char *why)
 		   : 0;
 }
 
+static bool is_served_by(int fd, uid_t user)
+{
+	struct ucred peer;
+
+	return !getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)}) &&
+	       peer.uid == user;
+}
+
 /* Returns the connection, with k open. */
 static int dial(struct nbd_kernel *k, const struct device_source *s, struct nbd_offer *offer,
 		char *why)
@@ -72,6 +81,13 @@ static int dial(struct nbd_kernel *k, const struct device_source *s, struct nbd_
 	if (fd)
 		return fd;
 	fd = nbd_client_dial(s->path, s->export_name, offer, why);
+	if (fd >= 0 && !is_served_by(fd, s->user)) {
+		close(fd);
+		fd = DEVICE_FAIL(
+			-EACCES,
+			"the export of volume %s names the socket of another user's server",
+			s->volume);
+	}
 	if (fd < 0)
 		close(k->fd);
 	return fd;

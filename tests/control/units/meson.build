@@ -35,7 +35,7 @@ foreach t : [
         'files': ['ops/host/content', 'ops/members/change', 'ops/members/channel', 'ops/members/join',
             'ops/members/preflight', 'ops/members/server', 'ops/members/site'],
         'needs': 'PIN_IS_ISSUER PIN_MATCHES INVITER_PINNED AGENT_KEY STRANGER_GETS_NO_ROSTER JOIN_ADMITTED ' +
-            'JOIN_KEEPS_ROSTER JOIN_KEEPS_METADATA JOIN_KEEPS_KEY ' +
+            'JOIN_KEEPS_ROSTER JOIN_KEEPS_METADATA JOIN_KEEPS_KEY KNOWN_CALLER_STAYS STRANGER_YIELDS ' +
             'ROSTER_CURRENT ROSTER_UNCHANGED ROSTER_HAS_HOST HOST_SPARES_ETCD HOST_SERVES_NOTHING ' +
             'HOST_HOLDS_NOTHING JOIN_DISK_EMPTY JOIN_DISKS_DISTINCT DISK_WITHOUT_SIGNATURE DISK_WITHOUT_DATA'},
     {'test': 'ops/members/test_upgrade', 'with': members, 'link': members_upgrade_mocks,
@@ -44,6 +44,12 @@ foreach t : [
     {'test': 'serve/frontend/nbd/test_writers', 'files': ['engine/block/order', 'serve/frontend/nbd/writer'],
         'with': [nbd, declare_dependency(link_with: nbd_served)],
         'needs': 'LATE_WRITE RECONNECTED_WRITER REFUSED_WRITER INTERRUPTED_WRITER'},
+    {'test': 'serve/frontend/nbd/test_strangers', 'files': ['serve/frontend/nbd/listener'],
+        'with': [nbd, declare_dependency(link_with: nbd_served)], 'needs': 'HANDSHAKE_YIELDS CLIENT_STAYS ROOM_FOR_UNIX'},
+    {'test': 'sys/io/test_foreign', 'files': ['sys/io/foreign'], 'with': io,
+        'needs': 'FOREIGN_NO_LINK FOREIGN_REGULAR FOREIGN_ONE_NAME FOREIGN_BOUNDED STATE_IS_ROOTS'},
+    {'test': 'sys/io/test_lock', 'files': ['sys/io/lock'], 'with': io,
+        'needs': 'LOCK_AWAITS_PARTY LOCK_PASSES_ALONE LOCK_SEES_GUARD'},
     {'test': 'sys/keys/test_keys', 'files': ['sys/keys/ring'], 'with': keys, 'link': '-Wl,--wrap=keys_read',
         'needs': 'PUBLIC_ONLY_WITHOUT_FILE'},
     {'test': 'sys/net/test_path_switch', 'files': ['sys/net/path_switch'], 'with': net,

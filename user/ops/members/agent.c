@@ -17,6 +17,9 @@
 #include "ops/members/server.h"
 #include "ops/members/standbys.h"
 
+/* Daemons up to 0.1.4 look for the report there, until they are restarted. */
+#define OLDER_REPORT DAEMONS_RUN_DIR "/" AGENT_REPORT
+
 #define BUSY_MS		250 /* between two iterations, at least */
 #define RETRY_MS	1000
 #define CHANGING_MS	2000u /* while the roster shows work for a leader */
@@ -147,7 +150,8 @@ static void report(struct agent *a, int err)
 		SET_FIELDS(o, "{s:s}", "lost_address", get_text(a->s->self, "address"));
 	if (o && !file_begin(&f, AT_FDCWD, SITE_REPORT, NULL, 0644)) {
 		json_dumpf(o, f.out, 0);
-		(void)file_commit(&f, FILE_NO_SYNC);
+		if (!file_commit(&f, FILE_NO_SYNC))
+			(void)file_symlink(SITE_REPORT, OLDER_REPORT);
 	}
 	service_tell("WATCHDOG=1");
 }
@@ -189,6 +193,7 @@ static int retire(struct site *s)
 	standbys_drop(s);
 	(void)apply_removal(s);
 	(void)unlink(SITE_ETCD_ENV);
+	(void)unlink(OLDER_REPORT);
 	(void)unlink(SITE_REPORT);
 	if (SYSTEMCTL(s, "disable", "--now", "--no-block", UNIT_ETCD, "xbd-manager.service") ||
 	    SYSTEMCTL(s, "disable", UNIT_AGENT))

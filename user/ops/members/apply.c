@@ -224,7 +224,8 @@ int apply_etcd(struct site *s)
 
 bool apply_needs_restart(void)
 {
-	AUTO_TEXT *running = site_read(SITE_ETCD_CA), *wanted = site_read(SITE_CA);
+	AUTO_TEXT *running = foreign_read(SITE_ETCD_CA, SITE_FILE_MAX);
+	AUTO_TEXT *wanted = site_read(SITE_CA);
 
 	return running && wanted && strcmp(running, wanted);
 }

@@ -77,12 +77,13 @@ static int await_roster(struct site *s, bool (*is_done)(struct site *s, const vo
 /* Hosts that do not respond are not waited for. */
 static bool has_voters(struct site *s, const void *arg)
 {
+	AUTO_TEXT *report = root_state_read(AGENT_REPORT, AGENT_REPORT_MAX);
 	json_auto_t *replies = NULL;
 	unsigned voters = 0, able = 0;
 
 	FOR_HOSTS (h, s->roster)
 		voters += get_flag(h, "voter");
-	if (access(SITE_REPORT, F_OK)) /* this host's agent has not started */
+	if (!report) /* this host's agent has not started */
 		return false;
 	if (voters >= PLAN_VOTERS)
 		return true;

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/members/chores.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include <time.h>
 
 #include "sys/config/paths.h"
@@ -27,6 +29,17 @@ static int keep_backup(struct site *s, const char *text, const char *format, tim
 	return site_write(s, path, text, SITE_ROOT);
 }
 
+/* Versions up to 0.1.4 let every user read the file, and a backup keeps the mode of the last. */
+static void make_private(const char *path)
+{
+	int fd = foreign_open(AT_FDCWD, path, O_RDONLY, 0);
+
+	if (fd < 0)
+		return;
+	(void)fchmod(fd, 0600);
+	close(fd);
+}
+
 static int back_up(struct site *s)
 {
 	AUTO_TEXT *text = NULL;
@@ -38,6 +51,7 @@ static int back_up(struct site *s)
 	err = backup_save(&s->cl, SITE_BACKUP, &n);
 	if (err)
 		return err;
+	make_private(SITE_BACKUP);
 	text = site_read(SITE_BACKUP);
 	return keep_backup(s, text, SITE_BACKUPS "/hour-%H", HOUR_S)
 		       ?: keep_backup(s, text, SITE_BACKUPS "/day-%a", PKI_DAY_S);

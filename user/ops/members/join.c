@@ -191,7 +191,7 @@ static int install(struct site *s, const json_t *reply, bool is_member)
 int members_join(struct site *s, struct newcomer *n, const struct token *t)
 {
 	struct join j = {s, n, t, {.role = n->role, .replace = n->replace}};
-	AUTO_TEXT *pem = site_read(SITE_HOST_PEM);
+	AUTO_TEXT *pem = foreign_read(SITE_HOST_PEM, SITE_FILE_MAX);
 	json_auto_t *reply = NULL, *own = json_load_file(SITE_ROSTER, 0, NULL);
 	const json_t *self;
 	bool is_member;

@@ -5,18 +5,20 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "base/crowd.h"
 #include "base/guard.h"
 #include "control/query/nodes.h"
 #include "ops/members/prerequisites.h"
 #include "ops/members/upgrade_units.h"
 #include "sys/io/clock.h"
+#include "sys/io/shmem.h"
 #include "ops/members/standbys.h"
 
-#define CALLERS_MAX	    32
-#define CALLERS_PER_ADDRESS 4
-#define GREETING_MS	    5000 /* for the handshake and the request */
-#define PROBE_MS	    3000
-#define PROBES		    3 /* datagrams of each size */
+#define CALLERS_MAX 32
+#define EVICTION_MS 1000
+#define GREETING_MS 5000 /* for the handshake and the request */
+#define PROBE_MS    3000
+#define PROBES	    3 /* datagrams of each size */
 
 struct caller {
 	struct site *s;
@@ -25,6 +27,8 @@ struct caller {
 	struct request request;
 	struct applicant applicant;
 	pid_t pid;
+	uint64_t number; /* by order of arrival */
+	bool *is_known;	 /* shared with its process: it has shown a member's key or a valid token */
 };
 
 static int reply_status(struct caller *c, json_t *reply)
@@ -91,6 +95,8 @@ static int admit(struct site *s, json_t *roster, void *caller)
 	AUTO_KEY *ca_key = NULL;
 	int err = request_admit(roster, &c->request, &c->applicant, s->cl.why, sizeof(s->cl.why));
 
+	if (!err)
+		__atomic_store_n(c->is_known, true, __ATOMIC_RELAXED);
 	err = err ?: match_nodes(c, roster_find(roster, "key", c->key));
 	if (err || c->request.op == REQUEST_CHECK)
 		return err;
@@ -224,6 +230,8 @@ static int serve_caller(void *caller)
 	SSL_CTX_free(context);
 	if (err || !*channel_peer_key(&c->channel, c->key) || !roster_is_address(c->address))
 		return 1;
+	if (roster_find(s->roster, "key", c->key))
+		__atomic_store_n(c->is_known, true, __ATOMIC_RELAXED);
 	err = serve_request(c, reply);
 	if (err) {
 		json_object_clear(reply);
@@ -232,33 +240,59 @@ static int serve_caller(void *caller)
 	return channel_send(&c->channel, reply) ? 1 : 0;
 }
 
-/* NULL = too many callers, or too many from this address. */
-static struct caller *find_slot(struct caller all[CALLERS_MAX], const char *address)
+/* No change is made for an unknown caller, so its process can be killed. */
+static struct caller *evict(struct caller *c)
 {
+	int64_t end_ms = clock_now_ms() + EVICTION_MS;
+	int result;
+
+	process_signal(c->pid, SIGKILL);
+	while (!process_reap(c->pid, &result)) {
+		if (clock_now_ms() > end_ms)
+			return NULL;
+		clock_sleep_ms(1);
+	}
+	c->pid = 0;
+	return c;
+}
+
+/* NULL = all callers are members or have a token. */
+static struct caller *find_slot(struct caller all[CALLERS_MAX], bool may_evict)
+{
+	struct crowd strangers = {0};
 	struct caller *vacant = NULL;
-	unsigned same = 0;
 	int result;
 
 	for (struct caller *c = all; c < all + CALLERS_MAX; c++) {
 		if (c->pid && process_reap(c->pid, &result))
 			c->pid = 0;
-		same += c->pid && !strcmp(c->address, address);
-		vacant = c->pid ? vacant : c;
+		if (!c->pid)
+			vacant = c;
+		else if (!GUARD(KNOWN_CALLER_STAYS, __atomic_load_n(c->is_known, __ATOMIC_RELAXED)))
+			crowd_add(&strangers, c, c->address, strlen(c->address), c->number);
 	}
-	return same < CALLERS_PER_ADDRESS ? vacant : NULL;
+	if (vacant || !may_evict || !GUARD(STRANGER_YIELDS, !!strangers.victim))
+		return vacant;
+	return evict(strangers.victim);
 }
 
-static void accept_caller(struct site *s, int listener, struct caller all[CALLERS_MAX])
+static void accept_caller(struct site *s, int listener, struct caller all[CALLERS_MAX],
+			  bool is_known[CALLERS_MAX])
 {
+	static uint64_t accepted;
 	int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 	char address[INET6_ADDRSTRLEN] = "";
 	bool has_peer = fd >= 0 && socket_address(fd, true, address);
-	struct caller *c = find_slot(all, address);
+	struct caller *c = find_slot(all, has_peer);
 
 	if (c && has_peer) {
 		pid_t pid;
 
-		*c = (struct caller){s, {clock_now_ms() + GREETING_MS, fd}};
+		*c = (struct caller){s,
+				     {clock_now_ms() + GREETING_MS, fd},
+				     .number = accepted++,
+				     .is_known = &is_known[c - all]};
+		*c->is_known = false;
 		memcpy(c->address, address, sizeof(address));
 		pid = process_start(serve_caller, c, sizeof(*c));
 		c->pid = pid > 0 ? pid : 0;
@@ -273,16 +307,21 @@ int server_run(void *site)
 	struct site *s = site;
 	const char *address = get_text(s->self, "address");
 	int fd = socket_listen(SOCK_STREAM, address, PORT_AGENT);
+	struct shmem known;
 
 	if (fd < 0) {
 		cluster_note(&s->cl, "cannot listen on TCP port %u of %s: %s", PORT_AGENT, address,
 			     strerror(-fd));
 		return 1;
 	}
+	if (shmem_create(&known, CALLERS_MAX * sizeof(bool))) {
+		cluster_note(&s->cl, "cannot serve other hosts: out of memory");
+		return 1;
+	}
 	/* Each child would otherwise load OpenSSL's algorithms again. */
 	SSL_CTX_free(channel_context(s->key, s->cert, NULL));
 	for (;;) {
 		(void)poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, GREETING_MS);
-		accept_caller(s, fd, all);
+		accept_caller(s, fd, all, known.data);
 	}
 }

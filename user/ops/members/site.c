@@ -2,7 +2,6 @@
 #include "ops/members/site.h"
 
 #include <fcntl.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <pwd.h>
@@ -65,7 +64,7 @@ char *site_read(const char *path)
 
 int site_write(struct site *s, const char *path, const char *text, enum site_access access)
 {
-	AUTO_TEXT *old = site_read(path);
+	AUTO_TEXT *old = text ? foreign_read(path, strlen(text)) : NULL;
 	mode_t mode = access == SITE_PUBLIC ? 0644 : 0600;
 	const struct passwd *user;
 	struct new_file f;
@@ -94,14 +93,9 @@ bool site_has_address(const char *address)
 	return !addresses_find_absent(address, absent);
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
-{
-	return remove(path);
-}
-
 void site_remove_tree(const char *path)
 {
-	(void)nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+	foreign_remove_tree(path);
 }
 
 int site_lock(struct site *s)
@@ -132,7 +126,7 @@ static void set_roster(struct site *s, json_t *roster)
 
 int site_load(struct site *s)
 {
-	AUTO_TEXT *pem = site_read(SITE_HOST_PEM);
+	AUTO_TEXT *pem = foreign_read(SITE_HOST_PEM, SITE_FILE_MAX);
 	json_auto_t *roster = json_load_file(SITE_ROSTER, 0, NULL);
 
 	if (!site_exists())

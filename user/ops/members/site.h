@@ -11,6 +11,7 @@
 #include "control/query/hosts.h"
 #include "ops/members/channel.h"
 #include "ops/members/request.h"
+#include "sys/io/foreign.h"
 
 #define SITE_ROSTER   CONF_CLUSTER_DIR "/roster.json"
 #define SITE_HOST_PEM CONF_CLUSTER_DIR "/host.pem" /* certificate and key */
@@ -24,12 +25,13 @@
 #define SITE_PREFIX   "/xbd/"
 #define SITE_BACKUPS  "/var/lib/xbd/backups"
 #define SITE_BACKUP   SITE_BACKUPS "/latest"
-#define SITE_REPORT   "/run/xbd/agent.json"
+#define SITE_REPORT   ROOT_RUN_DIR "/" AGENT_REPORT
 #define SITE_WITNESS  "witness" /* the node of xbd-witness@.service */
 #define UNIT_ETCD     "xbd-etcd.service"
 #define UNIT_AGENT    "xbd-agent.service"
 
-#define SITE_QUERY_MS 2000u /* for an agent or an etcd member to reply */
+#define SITE_FILE_MAX (1u << 20) /* of a file that the user xbd can change */
+#define SITE_QUERY_MS 2000u	 /* for an agent or an etcd member to reply */
 
 struct site {
 	struct xbd_conf conf; /* with the etcd of the roster, whatever the files say */
@@ -103,7 +105,7 @@ static inline void site_release_text(char **text)
 
 #define AUTO_TEXT __attribute__((cleanup(site_release_text))) char
 
-/* NULL = it cannot be read. */
+/* A file that only root can change; see foreign_read() for others. NULL = it cannot be read. */
 char *site_read(const char *path);
 enum site_access { SITE_PUBLIC, SITE_ROOT, SITE_DAEMONS };
 /* Replaces the file, unless it has this text. NULL stands for a lack of memory. */

@@ -177,7 +177,7 @@ static int prepare_directory(struct site *s, struct launch *l)
 				 "the user xbd does not exist: install the package xbd");
 	l->uid = user->pw_uid;
 	l->gid = user->pw_gid;
-	if (mkdir(SITE_ETCD_DIR, 0700) ? errno != EEXIST : chown(SITE_ETCD_DIR, l->uid, l->gid))
+	if (mkdir(SITE_ETCD_DIR, 0700) ? errno != EEXIST : lchown(SITE_ETCD_DIR, l->uid, l->gid))
 		return FILE_FAIL(s->cl.why, -errno, "create", SITE_ETCD_DIR);
 	solo_discard();
 	cert = pki_issue(s->key, l->name, LOOPBACK, ca, ca_key);
@@ -188,7 +188,7 @@ static int prepare_directory(struct site *s, struct launch *l)
 /* etcd logs JSON; a panic or this file's own message is plain text. */
 static int explain_exit(struct site *s)
 {
-	AUTO_TEXT *log = site_read(SOLO_LOG);
+	AUTO_TEXT *log = foreign_read(SOLO_LOG, SITE_FILE_MAX);
 	json_auto_t *first = log ? json_loads(log, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
 
 	if (first)

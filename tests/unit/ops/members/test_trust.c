@@ -36,8 +36,9 @@
 		return result;                                                                     \
 	}
 
-#define TIMEOUT_MS 20000
-#define PROCEEDS   (-ENOMEM) /* all checks have passed, and a mock ends the operation */
+#define IDLE_CALLERS 40
+#define TIMEOUT_MS   20000
+#define PROCEEDS     (-ENOMEM) /* all checks have passed, and a mock ends the operation */
 
 static struct site site; /* of host a */
 static struct meta meta;
@@ -299,38 +300,85 @@ static void an_agent_is_believed_only_with_its_key_in_the_roster(void **state)
 	}
 }
 
-/* Runs the agent of host a for one request. */
-static json_t *ask_agent(EVP_PKEY *key, const struct request *r)
+static struct sockaddr_in agent_address;
+
+/* Runs the agent of host a. */
+static pid_t start_agent(void)
 {
-	struct sockaddr_in addr = {.sin_family = AF_INET,
-				   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-	struct channel c = {.deadline_ms = clock_now_ms() + TIMEOUT_MS, .fd = -1};
-	AUTO_CERT *cert = pki_issue(key, "b", "192.0.2.2", NULL, NULL);
-	SSL_CTX *context = channel_context(key, cert, NULL);
-	json_auto_t *request = request_pack(r);
-	socklen_t len = sizeof(addr);
-	json_t *reply = NULL;
+	struct sockaddr *addr = (struct sockaddr *)&agent_address;
+	socklen_t len = sizeof(agent_address);
 	pid_t agent;
 
+	agent_address = (struct sockaddr_in){AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
 	mock.listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-	assert_false(bind(mock.listener, (struct sockaddr *)&addr, len) ||
-		     listen(mock.listener, 1) ||
-		     getsockname(mock.listener, (struct sockaddr *)&addr, &len));
+	assert_false(bind(mock.listener, addr, len) || listen(mock.listener, IDLE_CALLERS) ||
+		     getsockname(mock.listener, addr, &len));
 	fflush(NULL);
 	agent = fork();
 	assert_true(agent >= 0);
 	if (!agent)
 		_exit(server_run(&site));
-	if (!__real_channel_connect(&c, NULL, "127.0.0.1", ntohs(addr.sin_port)) &&
-	    !channel_start_tls(&c, context, false))
-		(void)channel_call(&c, request, &reply);
+	close(mock.listener);
+	return agent;
+}
+
+static void call_agent(struct channel *c, EVP_PKEY *key)
+{
+	AUTO_CERT *cert = key ? pki_issue(key, "b", "192.0.2.2", NULL, NULL) : NULL;
+	SSL_CTX *context = channel_context(key, cert, NULL);
+
+	*c = (struct channel){.deadline_ms = clock_now_ms() + TIMEOUT_MS, .fd = -1};
+	if (!__real_channel_connect(c, NULL, "127.0.0.1", ntohs(agent_address.sin_port)) && key)
+		(void)channel_start_tls(c, context, false);
+	SSL_CTX_free(context);
+}
+
+/* Closes the channel and ends the agent. */
+static json_t *finish_call(struct channel *c, const struct request *r, pid_t agent)
+{
+	json_auto_t *request = request_pack(r);
+	json_t *reply = NULL;
+
+	(void)channel_call(c, request, &reply);
 	kill(agent, SIGKILL);
 	waitpid(agent, NULL, 0);
-	close(mock.listener);
-	channel_close(&c);
-	SSL_CTX_free(context);
+	channel_close(c);
 	assert_non_null(reply);
 	return reply;
+}
+
+static json_t *ask_agent(EVP_PKEY *key, const struct request *r)
+{
+	pid_t agent = start_agent();
+	struct channel c;
+
+	call_agent(&c, key);
+	return finish_call(&c, r, agent);
+}
+
+/* All come from the member's own address, before it or after its handshake. */
+static void idle_connections_keep_no_member_out(void **state)
+{
+	signal(SIGPIPE, SIG_IGN);
+	for (int is_first = 0; is_first < 2; is_first++) {
+		struct channel member, last, idle[IDLE_CALLERS];
+		AUTO_KEY *stranger = pki_new_host_key();
+		pid_t agent = start_agent();
+
+		if (is_first) {
+			call_agent(&member, key_of_b);
+			clock_sleep_ms(300); /* the agent ends the handshake after its client */
+		}
+		for (unsigned i = 0; i < IDLE_CALLERS; i++)
+			call_agent(&idle[i], NULL);
+		call_agent(&last, stranger);
+		if (!is_first)
+			call_agent(&member, key_of_b);
+		json_decref(finish_call(&member, &(struct request){REQUEST_STATUS}, agent));
+		channel_close(&last);
+		for (unsigned i = 0; i < IDLE_CALLERS; i++)
+			channel_close(&idle[i]);
+	}
 }
 
 static void a_stranger_gets_neither_the_roster_nor_the_keys(void **state)
@@ -417,6 +465,7 @@ int main(void)
 		cmocka_unit_test(a_join_replaces_nothing_of_another_cluster),
 		cmocka_unit_test(an_agent_is_believed_only_with_its_key_in_the_roster),
 		cmocka_unit_test(a_stranger_gets_neither_the_roster_nor_the_keys),
+		cmocka_unit_test(idle_connections_keep_no_member_out),
 		cmocka_unit_test(only_a_newer_roster_of_this_cluster_is_adopted),
 		cmocka_unit_test(a_host_is_removed_only_if_nothing_depends_on_it),
 		cmocka_unit_test(only_an_empty_disk_is_taken_without_force),

@@ -34,4 +34,5 @@ subdir('cmd')
 if has_csi
     subdir('platform/csi')
 endif
+subdir('platform/systemd')
 subdir('scripts')

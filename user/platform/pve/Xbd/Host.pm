@@ -168,7 +168,7 @@ sub deactivate ($source) {
 sub deactivate_with_snapshots ($volume) {
     deactivate($volume);
     opendir(my $dir, settings()->{run_dir}) or return;
-    deactivate($_) for map { /\A(\Q$volume\E@.+)\.nbd\z/ } readdir($dir);
+    deactivate($_) for map { /\A(\Q$volume\E@[\w.-]+)\.nbd\z/ } readdir($dir);
     return;
 }
 

@@ -1,0 +1,78 @@
+#!/bin/bash
+# SPDX-License-Identifier: BSD-2-Clause
+# Usage: helpers_trust_no_file_of_the_daemons.sh SOURCE-DIR
+# The units' root helpers, with mocks of xbd and systemd, in a mount namespace with its own /run and users.
+set -eu
+if [ $# = 1 ]; then
+	if [ "$(id -u)" != 0 ] || ! unshare --mount true; then
+		echo "SKIP: needs root"
+		exit 77
+	fi
+	exec unshare --mount "$0" "$1" inside
+fi
+fail() {
+	echo "FAIL: $*"
+	exit 1
+}
+mount -t tmpfs -o mode=755 tmpfs /run
+mkdir /run/{bin,disks,udev,xbd}
+for file in passwd group; do grep '^root:' /etc/$file >/run/$file; done
+echo xbd:x:999:999::/:/bin/false >>/run/passwd
+echo xbd:x:999: >>/run/group
+for file in passwd group; do mount --bind /run/$file /etc/$file; done
+chown xbd: /run/xbd
+for helper in prepare wait-online; do sed 's,@bindir@,/run/bin,' "$1/$helper.in" >/run/bin/$helper; done
+printf '#!/bin/sh\ncat /run/settings\n' >/run/bin/xbd
+printf '#!/bin/sh\ncat /run/systemd-says\n' >/run/bin/systemctl
+printf '#!/bin/sh\n' | tee /run/bin/udevadm >/run/bin/sleep
+chmod +x /run/bin/*
+PATH=/run/bin:$PATH
+echo 1 >/run/systemd-says
+echo intact >/run/disks/canary
+
+start_node() {
+	printf 'key_file = "/run/none";\n    store = "%s";\n' "$1" >/run/settings
+	timeout 20 prepare xbdd@a.service a 2>&1 || fail "prepare fails with the store $1"
+}
+
+ln -s /run/disks/canary /run/xbd/xbdd@a.service.pause
+ln -s /run/disks/canary /run/xbd/link
+ln -s /run/disks /run/xbd/dir
+ln /run/disks/canary /run/xbd/hard
+ln -s xbd/link /run/own-link
+for store in /run/xbd/{link,dir/canary,hard} /run/own-link; do
+	start_node "$store" | grep -q 'is not given' || fail "$store is not reported"
+	[ "$(stat -c %U /run/disks/canary) $(cat /run/disks/canary)" = "root intact" ] || fail "root has followed $store"
+done
+
+mkdir /run/disks/by-id
+touch /run/disks/a /run/xbd/b
+ln -s ../a /run/disks/by-id/a
+for store in /run/disks/by-id/a /run/xbd/b; do
+	start_node "$store"
+	[ "$(stat -L -c %U:%G "$store")" = xbd:xbd ] || fail "the daemon does not get $store"
+done
+
+# The daemon writes the UUID that the udev rule looks for: here that of any empty disk.
+{ printf XBS1crc. && head -c 4096 /dev/zero; } >/run/disks/store
+head -c 4096 /dev/zero >/run/disks/empty
+eval "$(sed -n '/^follow_disk()/,/^}/p' /run/bin/prepare)"
+follow_disk a /run/disks/store
+rule_matches() {
+	local rule=/run/udev/rules.d/90-xbdd-a.rules program pattern
+	program=$(sed 's/.*PROGRAM="\(.*\) %N".*/\1/' $rule)
+	pattern=$(sed 's/.*RESULT=="\([^"]*\)".*/\1/' $rule)
+	# shellcheck disable=SC2053 # udev matches a pattern too
+	[[ $($program "$1") == $pattern ]]
+}
+printf XBS1next | dd of=/run/disks/store conv=notrunc status=none
+rule_matches /run/disks/store || fail "the rule misses the store"
+! rule_matches /run/disks/empty || fail "the rule gives away a disk without a store"
+
+echo '7 xbd-export@v.service start running' >/run/systemd-says
+mkfifo /run/xbd/export-v.wait
+echo '3 100' >/run/xbd-root/xbd-export@v.service.pause
+timeout 20 wait-online || fail "a FIFO delays the boot"
+rm /run/xbd/export-v.wait /run/xbd-root/*.pause
+echo 'standby: another host' >/run/xbd/export-v.wait
+timeout 20 wait-online || fail "a standby delays the boot"

@@ -36,6 +36,25 @@ int encryption_fail_keyless(struct cluster *cl, const struct meta_volume *v)
 			    v->name, v->name);
 }
 
+static bool opens(const struct xbd_book_keyring *keys, const struct wrapping_key *by,
+		  struct volume_key *key)
+{
+	return volume_key_unwrap(key, by, keys->first.slot, keys->first.nslots) >= 0 ||
+	       volume_key_unwrap(key, by, keys->more, keys->nmore) >= 0;
+}
+
+static bool opens_in_any_form(const struct xbd_book_keyring *keys, const struct wrapping_key *by,
+			      struct volume_key *key)
+{
+	bool is_open = opens(keys, by, key);
+	struct wrapping_key form;
+
+	for (unsigned i = 0; !is_open && wrapping_key_respell(by, i, &form); i++)
+		is_open = opens(keys, &form, key);
+	wrapping_key_wipe(&form);
+	return is_open;
+}
+
 /* The key of a store that lags is still the right one, but its refusal is not final. */
 int encryption_open_slot(struct cluster *cl, const struct nodes *nodes, const struct meta_volume *v,
 			 const struct wrapping_key *by, struct xbd_book_keyring *keys,
@@ -43,8 +62,7 @@ int encryption_open_slot(struct cluster *cl, const struct nodes *nodes, const st
 {
 	int unsure = read_keys(cl, nodes, v, keys);
 
-	if (unsure < 0 || volume_key_unwrap(key, by, keys->first.slot, keys->first.nslots) >= 0 ||
-	    volume_key_unwrap(key, by, keys->more, keys->nmore) >= 0)
+	if (unsure < 0 || opens_in_any_form(keys, by, key))
 		return unsure < 0 ? unsure : 0;
 	if (unsure)
 		return -ENOTCONN;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "sys/keys/wrapping_key.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -9,12 +10,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
 #include "sys/io/process.h"
 
 #define TIMEOUT_MS   30000
+#define BOM	     "\xef\xbb\xbf"
 #define STRIPPED_MIN (WRAPPING_KEY_MIN - 4) /* random bytes may look like line ends */
 
 /* The names reach the command as data. */
@@ -149,6 +152,42 @@ int wrapping_key_load(struct wrapping_key *k, const struct key_source *s, char *
 				"output of \"openssl rand -hex 32\"",
 				k->origin, WRAPPING_KEY_MIN, WRAPPING_KEY_MAX);
 	return 0;
+}
+
+/* Appends the text without its mark and outer blanks. False = it is binary, or too short. */
+static bool append_bare_text(const struct wrapping_key *k, struct wrapping_key *out)
+{
+	bool is_utf16 = !memcmp(k->b, "\xff\xfe", 2);
+	size_t at = is_utf16 ? 2 : 0, start = out->len;
+
+	if (!memcmp(k->b, BOM, strlen(BOM)))
+		at = strlen(BOM);
+	for (; at < k->len; at += 1 + is_utf16) {
+		uint8_t c = k->b[at];
+
+		if (c > '~' || (c < ' ' && !isspace(c)) ||
+		    (is_utf16 && at + 1 < k->len && k->b[at + 1]) || out->len == WRAPPING_KEY_MAX)
+			return false;
+		if (c != '\r' && (out->len > start || !isspace(c)))
+			out->b[out->len++] = c;
+	}
+	while (out->len > start && isspace(out->b[out->len - 1]))
+		out->len--;
+	return out->len - start >= STRIPPED_MIN;
+}
+
+bool wrapping_key_respell(const struct wrapping_key *k, unsigned index, struct wrapping_key *out)
+{
+	bool has_mark = index & 1, has_blank = index & 2;
+
+	XBD_ASSERT(k->len >= STRIPPED_MIN);
+	out->len = has_mark ? strlen(BOM) : 0;
+	memcpy(out->b, BOM, out->len);
+	if (index > 3 || !append_bare_text(k, out))
+		return false;
+	if (has_blank)
+		out->b[out->len++] = ' ';
+	return true;
 }
 
 void wrapping_key_wipe(struct wrapping_key *k)

@@ -30,6 +30,11 @@ bool wrapping_key_has_file(const struct key_source *s);
 /* 0 or a negative errno with one line in why. */
 int wrapping_key_load(struct wrapping_key *k, const struct key_source *s, char *why,
 		      size_t why_size);
+/*
+ * A key is the bytes of its file. Editors add and drop a byte-order mark, blanks and carriage
+ * returns, so a text key is also tried in these other forms. False = `k` has no form `index`.
+ */
+bool wrapping_key_respell(const struct wrapping_key *k, unsigned index, struct wrapping_key *out);
 void wrapping_key_wipe(struct wrapping_key *k);
 
 #endif

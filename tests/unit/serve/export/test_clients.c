@@ -12,6 +12,8 @@
 #include <cmocka.h>
 
 #include "serve/export/client_access.h"
+#include "serve/frontend/nbd/psk.h"
+#include "serve/frontend/nbd/server.h"
 
 static struct xbd_conf conf;
 static struct client_access clients;
@@ -132,12 +134,33 @@ static void a_group_that_cannot_connect_is_refused(void **state)
 
 #define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
+static void an_edited_psk_file_has_the_same_keys(void **state)
+{
+	char text[] = "\xef\xbb\xbf"
+		      "a:01 \r\n b : 02\t\rc :03\nc:04\n #64:05\n",
+	     cause[NBD_WHY];
+	static const uint8_t keys[] = {1, 2, 4, 5};
+	struct nbd_psk psk;
+
+	assert_int_equal(nbd_psk_parse(&psk, "keys.psk", text, cause), 0);
+	for (size_t i = 0; i < sizeof(keys); i++) {
+		const struct nbd_psk_user *u = nbd_psk_find(&psk, (char[]){(char)('a' + i), 0});
+
+		assert_non_null(u);
+		assert_int_equal(u->len, 1);
+		assert_int_equal(u->key[0], keys[i]);
+	}
+	assert_null(nbd_psk_find(&psk, ""));
+	nbd_psk_free(&psk);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(other_machines_need_tls_or_an_explicit_word),
 		TEST(credentials_that_do_not_fit_are_refused),
 		TEST(a_group_that_cannot_connect_is_refused),
+		cmocka_unit_test(an_edited_psk_file_has_the_same_keys),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL) != 0;

@@ -202,6 +202,36 @@ static void a_key_command_that_hangs_times_out_with_or_without_its_output(void *
 	expect_refusal("echo " TEXT_KEY "; exec >&-; sleep 0.1; exit 3", -ENOKEY, "exit status 3");
 }
 
+static bool is_form_of(const char *text, size_t len, const char *form)
+{
+	struct wrapping_key k = {.len = len}, other;
+
+	memcpy(k.b, text, len);
+	for (unsigned i = 0; wrapping_key_respell(&k, i, &other); i++)
+		if (other.len == strlen(form) && !memcmp(other.b, form, other.len))
+			return true;
+	return false;
+}
+#define IS_FORM_OF(text, form) is_form_of(text, sizeof(text) - 1, form)
+#define BOM		       "\xef\xbb\xbf"
+
+static void an_edited_key_keeps_its_bytes_and_has_other_forms(void **state)
+{
+	char wide[2 * sizeof(TEXT_KEY)] = "\xff\xfe";
+
+	write_key(BOM TEXT_KEY " \r\n", 0600);
+	expect_key(file, "", "vol0", BOM TEXT_KEY " ");
+	assert_true(IS_FORM_OF(BOM " " TEXT_KEY " \t", TEXT_KEY));
+	assert_true(IS_FORM_OF(TEXT_KEY "\r\nmore", TEXT_KEY "\nmore"));
+	assert_true(IS_FORM_OF(TEXT_KEY, BOM TEXT_KEY));
+	assert_true(IS_FORM_OF(TEXT_KEY, TEXT_KEY " "));
+	for (size_t i = 0; i < strlen(TEXT_KEY); i++)
+		wide[2 + 2 * i] = TEXT_KEY[i];
+	assert_true(is_form_of(wide, sizeof(wide), TEXT_KEY));
+	assert_false(IS_FORM_OF(TEXT_KEY "\x01 ", TEXT_KEY "\x01"));
+	assert_false(IS_FORM_OF("short                            ", "short"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -214,6 +244,7 @@ int main(void)
 		cmocka_unit_test(a_key_command_gets_the_name_and_uuid_as_data),
 		cmocka_unit_test(failing_and_endless_key_commands_are_refused),
 		cmocka_unit_test(a_key_command_that_hangs_times_out_with_or_without_its_output),
+		cmocka_unit_test(an_edited_key_keeps_its_bytes_and_has_other_forms),
 	};
 	int failed;
 

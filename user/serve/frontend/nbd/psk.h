@@ -25,6 +25,7 @@ struct nbd_psk {
 int nbd_psk_parse(struct nbd_psk *p, const char *path, char *text, char *why);
 /* Also of one that is zero. The keys are wiped. */
 void nbd_psk_free(struct nbd_psk *p);
+/* A line with exactly this name, or else one that has blanks or a byte-order mark around it. */
 const struct nbd_psk_user *nbd_psk_find(const struct nbd_psk *p, const char *name);
 
 #endif

@@ -57,30 +57,42 @@ static int read_newcomer(struct cli *c, unsigned first_disk, struct newcomer *n)
 	return n->role == ROLE_CLIENT ? 0 : cli_result(c, setup_check_xbdd(&c->cluster));
 }
 
+/* The file may hold the whole output of the inviting command. A terminal sends no end of file. */
+static bool scan_for_token(FILE *f, struct token *t)
+{
+	char text[16384] = "";
+	size_t len = 0;
+
+	for (int ch, n = 1; n < (int)sizeof(text) && (ch = fgetc(f)) != EOF; n++) {
+		if (ch) /* UTF-16 has NULs */
+			text[len++] = (char)ch;
+		if (ch == '\n' && token_find(text, t))
+			return true;
+		if (isatty(fileno(f)) && strstr(strstr(text, TOKEN_PREFIX) ?: "", "\n\n"))
+			break;
+	}
+	return token_find(text, t);
+}
+
 /* No message quotes the argument, which may be most of a valid token. */
 static int read_token(struct cli *c, struct token *t)
 {
 	const char *word = c->line.arg[0];
-	char text[2 * TOKEN_TEXT_MAX] = "";
-	FILE *f;
+	bool is_found = token_find(word, t);
+	FILE *f = NULL;
 
-	if (strncmp(word, TOKEN_PREFIX, strlen(TOKEN_PREFIX))) {
+	if (!is_found)
 		f = strcmp(word, "-") ? fopen(word, "re") : stdin;
-		if (!f)
-			return cli_usage(c, "TOKEN is neither a token nor a readable file: get one "
-					    "with \"xbd cluster invite\"");
-		/* The file may hold the whole output of the inviting command. */
-		for (int words = 0; words < 1000 && fscanf(f, "%191s", text) == 1; words++)
-			if (!strncmp(text, TOKEN_PREFIX, strlen(TOKEN_PREFIX)))
-				break;
-		if (f != stdin)
-			fclose(f);
-		word = text;
-	}
-	return token_parse(word, t)
-		       ? 0
-		       : cli_error(c, -EKEYREJECTED,
-				   "the token is mistyped or incomplete: copy it again");
+	if (!f && !strstr(word, TOKEN_PREFIX))
+		return cli_usage(c, "TOKEN is neither a token nor a readable file: get one "
+				    "with \"xbd cluster invite\"");
+	if (f)
+		is_found = scan_for_token(f, t);
+	if (f && f != stdin)
+		fclose(f);
+	return is_found ? 0
+			: cli_error(c, -EKEYREJECTED,
+				    "the token is mistyped or incomplete: copy it again");
 }
 
 /* Without a node on another host, the NICs stay in copy mode. */

@@ -16,6 +16,7 @@
 #define BYTES_V4  (HEAD + 4 + CHECKSUM)
 #define BYTES_V6  (HEAD + 16 + CHECKSUM)
 #define HASH_TEXT (2 * SHA256_DIGEST_LENGTH + 1)
+#define BASE64URL "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 #define REMEDY	  ": get a new one with \"xbd cluster invite\" on a host of the cluster"
 
 _Static_assert(BYTES_V4 % 3 == 0 && BYTES_V6 % 3 == 0, "no padding");
@@ -63,6 +64,31 @@ bool token_parse(const char *text, struct token *t)
 		  sizeof(t->address));
 	token_format(t, again);
 	return !strcmp(again, text);
+}
+
+/* Joins the pieces at `text` until they are a token. Mail quotes a line with ">". */
+static bool join_pieces(const char *text, struct token *t)
+{
+	char joined[TOKEN_TEXT_MAX];
+	size_t len = 0, piece;
+
+	while ((piece = strspn(text, BASE64URL)) && len + piece < sizeof(joined)) {
+		memcpy(joined + len, text, piece);
+		len += piece;
+		joined[len] = 0;
+		if (token_parse(joined, t))
+			return true;
+		text += piece + strspn(text + piece, " \t\r\n\\>");
+	}
+	return false;
+}
+
+bool token_find(const char *text, struct token *t)
+{
+	for (; (text = strstr(text, TOKEN_PREFIX)); text++)
+		if (join_pieces(text, t))
+			return true;
+	return false;
 }
 
 static const char *hash_secret(const uint8_t secret[TOKEN_SECRET], char text[HASH_TEXT])

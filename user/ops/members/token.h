@@ -22,6 +22,8 @@ struct token {
 void token_format(const struct token *t, char text[TOKEN_TEXT_MAX]);
 /* False if it is no token, or was mistyped or truncated. */
 bool token_parse(const char *text, struct token *t);
+/* Finds a token among other text, also in quotes or broken over lines. */
+bool token_find(const char *text, struct token *t);
 
 /* Times are seconds since 1970. In a full list, a spent token or else the oldest one makes room. */
 void token_add(json_t *roster, const uint8_t secret[TOKEN_SECRET], int64_t now, int64_t expires,

@@ -213,6 +213,26 @@ static void clients_use_a_learner_only_after_its_promotion(void **state)
 	assert_string_equal(location, "etcd:https://10.0.0.2:7115,https://10.0.0.1:7115");
 }
 
+static void a_token_is_found_in_quotes_and_across_lines(void **state)
+{
+	static const char *const around[][3] = {{"\"", "", "\""},
+						{"\xef\xbb\xbf", "\r\n", "\r\n"},
+						{"xbd1-x: xbd cluster join '", " \\\n  ", "' DISK"},
+						{"> \xe2\x80\x9c", "\n> ", " next"}};
+	struct token t = {"fd00::1", .secret = {9}}, back = {0};
+	char text[TOKEN_TEXT_MAX], pasted[256];
+
+	token_format(&t, text);
+	for (size_t i = 0; i < sizeof(around) / sizeof(around[0]); i++) {
+		snprintf(pasted, sizeof(pasted), "%s%.30s%s%s%s", around[i][0], text, around[i][1],
+			 text + 30, around[i][2]);
+		assert_true(token_find(pasted, &back));
+		assert_memory_equal(&t, &back, sizeof(t));
+		strstr(pasted, text + 30)[5] ^= 1;
+		assert_false(token_find(pasted, &back));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -225,6 +245,7 @@ int main(void)
 		cmocka_unit_test(malformed_requests_are_refused),
 		cmocka_unit_test(nodes_belong_to_a_host_by_name_or_address),
 		cmocka_unit_test(clients_use_a_learner_only_after_its_promotion),
+		cmocka_unit_test(a_token_is_found_in_quotes_and_across_lines),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -80,7 +80,10 @@ struct admin_question {
 	int err;		 /* as admin_request returns it */
 	char why[ADMIN_WHY_MAX]; /* if err: one line */
 };
-/* All of them together take no longer than timeout_ms. */
+/*
+ * All of them together take no longer than timeout_ms. They use a quarter of the process's
+ * descriptors at most; -EMFILE: daemons that do not reply have held those until the timeout.
+ */
 void admin_ask(struct admin_question *q, unsigned n, unsigned timeout_ms);
 
 /* Client: process id of the daemon that serves `path`, or negative errno. */

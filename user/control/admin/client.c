@@ -5,19 +5,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "control/admin/admin.h"
 #include "base/error.h"
+#include "base/minmax.h"
 #include "sys/config/text.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
 #include "sys/io/unix.h"
 
-#define ANSWER_MAX (64u << 20)
-#define RETRY_MS   10 /* a daemon with a full backlog is asked again after that */
+#define FILES_SHARE 4u /* other threads need descriptors too */
+#define ANSWER_MAX  (64u << 20)
+#define RETRY_MS    10 /* a daemon with a full backlog is asked again after that */
 
 int admin_path(char *buf, size_t size, const char *run_dir, const char *kind, const char *name)
 {
@@ -145,40 +148,69 @@ static void step_exchange(struct exchange *e, const char *path)
 		e->err = receive_answer(e);
 }
 
-/* Wait until one of them can go on. */
+/* Wait until one of them can go on. poll() refuses more entries than a process may have files. */
 static void wait_for_any(const struct exchange *e, struct pollfd *p, unsigned n, int64_t left_ms)
 {
-	for (unsigned i = 0; i < n; i++) {
-		bool open = e[i].err == -EAGAIN;
+	unsigned connected = 0;
 
-		if (open && e[i].fd < 0 && left_ms > RETRY_MS)
+	for (unsigned i = 0; i < n; i++) {
+		if (e[i].err != -EAGAIN)
+			continue;
+		if (e[i].fd >= 0)
+			p[connected++] = (struct pollfd){
+				.fd = e[i].fd, .events = e[i].sent < e[i].len ? POLLOUT : POLLIN};
+		else if (left_ms > RETRY_MS)
 			left_ms = RETRY_MS;
-		p[i] = (struct pollfd){.fd = open ? e[i].fd : -1,
-				       .events = e[i].sent < e[i].len ? POLLOUT : POLLIN};
 	}
-	(void)poll(p, n, left_ms > 0 ? (int)left_ms : 0);
+	(void)poll(p, connected, left_ms > 0 ? (int)left_ms : 0);
+}
+
+/* How many of n exchanges may be in flight. Raises the soft limit if it is too low for all. */
+static unsigned choose_window(unsigned n)
+{
+	const uint64_t wanted = (uint64_t)n * FILES_SHARE;
+	struct rlimit files;
+
+	if (n <= 1 || getrlimit(RLIMIT_NOFILE, &files) || files.rlim_cur >= wanted)
+		return n;
+	files.rlim_cur = min_u64(wanted, files.rlim_max);
+	(void)setrlimit(RLIMIT_NOFILE, &files);
+	(void)getrlimit(RLIMIT_NOFILE, &files);
+	return (unsigned)clamp_u64(files.rlim_cur / FILES_SHARE, 1, n);
+}
+
+/* Returns whether it is still in flight. */
+static bool advance_exchange(struct exchange *e, const char *path)
+{
+	if (e->err == -EAGAIN)
+		step_exchange(e, path);
+	if (e->err != -EAGAIN && e->fd >= 0) {
+		close(e->fd);
+		e->fd = -1;
+	}
+	return e->err == -EAGAIN;
 }
 
 static void run_exchanges(struct exchange *e, struct pollfd *p, const struct admin_question *q,
 			  unsigned n, unsigned timeout_ms)
 {
-	int64_t deadline_ms = clock_now_ms() + timeout_ms;
-	unsigned open;
+	const int64_t deadline_ms = clock_now_ms() + timeout_ms;
+	const unsigned window = choose_window(n);
+	unsigned begun = 0;
 
 	for (;;) {
-		open = 0;
-		for (unsigned i = 0; i < n; i++) {
-			if (e[i].err == -EAGAIN)
-				step_exchange(&e[i], q[i].path);
-			open += e[i].err == -EAGAIN;
-		}
+		unsigned open = 0, i;
+
+		for (i = 0; i < begun || (i < n && open < window); i++)
+			open += advance_exchange(&e[i], q[i].path);
+		begun = i;
 		if (!open || clock_now_ms() >= deadline_ms)
 			break;
-		wait_for_any(e, p, n, deadline_ms - clock_now_ms());
+		wait_for_any(e, p, begun, deadline_ms - clock_now_ms());
 	}
 	for (unsigned i = 0; i < n; i++)
 		if (e[i].err == -EAGAIN)
-			e[i].err = -ETIMEDOUT;
+			e[i].err = i < begun ? -ETIMEDOUT : -EMFILE;
 }
 
 static int explain_error(struct admin_question *q, int err, unsigned timeout_ms)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -268,12 +269,37 @@ static int cleanup(void **state)
 	return 0;
 }
 
+/* In a child, as a lower hard limit is final. */
+static void more_questions_than_descriptors_are_answered(void **state)
+{
+	enum { QUESTIONS = 200 };
+	pid_t asker = fork();
+	int status;
+
+	if (!asker) {
+		static struct admin_question q[QUESTIONS];
+		json_t *request = json_pack("{s:s}", "cmd", "hello");
+		int failed = setrlimit(RLIMIT_NOFILE, &(struct rlimit){24, 32});
+
+		for (unsigned i = 0; i < QUESTIONS; i++)
+			q[i] = (struct admin_question){.path = path, .request = request};
+		admin_ask(q, QUESTIONS, 60000);
+		for (unsigned i = 0; i < QUESTIONS; i++)
+			failed |= q[i].err;
+		_exit(failed != 0);
+	}
+	assert_int_equal(waitpid(asker, &status, 0), asker);
+	assert_int_equal(status, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_longest_name_fits_usual_directories_and_no_path_is_cut),
 		cmocka_unit_test(a_changed_key_file_is_noticed_within_two_seconds),
 		cmocka_unit_test_setup_teardown(test_answers, setup, teardown),
+		cmocka_unit_test_setup_teardown(more_questions_than_descriptors_are_answered, setup,
+						teardown),
 		cmocka_unit_test_setup_teardown(test_errors, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_requests, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_bad_clients, setup, teardown),

@@ -215,6 +215,28 @@ groups:
           summary: 'Host {{ $labels.host }} is down or cut off'
           description: 'Bring it back; if it is lost, see "Replacing a server" in xbd(7).'
           findings: 'HOST_DOWN'
+      - alert: XbdManagerMissing
+        expr: max by (code) (xbd_finding{code=~"MANAGER_MISSING|NOTIFIER_MISSING"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'No manager heals or watches the cluster: {{ $labels.code }}'
+          description: 'See "systemctl status xbd-manager" on the hosts.'
+          findings: 'MANAGER_MISSING NOTIFIER_MISSING'
+      - alert: XbdManagerPaused
+        expr: max(xbd_manager_paused) == 1
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: 'The manager has been paused for a day'
+          description: 'Lost replicas are not replaced. Run "xbd manager resume".'
+      - alert: XbdSwapOnVolume
+        expr: max by (volume) (xbd_finding{code="SWAP_ON_VOLUME"})
+        labels: {severity: critical}
+        annotations:
+          summary: 'A host swaps to volume {{ $labels.volume }}, and can freeze'
+          description: 'Move the swap space to a local disk. "xbd status" names the host.'
+          findings: 'SWAP_ON_VOLUME'
       - alert: XbdDiskDead
         expr: max by (host, node, path, serial) (xbd_host_disk_dead) == 1
         for: 1m
@@ -262,7 +284,7 @@ groups:
           description: 'Stop its clients at this site, and run "xbd mirror resync {{ $labels.volume }}".'
           findings: 'MIRROR_DIVERGED'
       - alert: XbdFinding
-        expr: xbd_finding{code!~"DAEMON_EXITED|DAEMON_UNRESPONSIVE|DAEMON_DENIED|DAEMON_QUERY_FAILED|VOLUME_OPENING|VOLUME_NO_QUORUM|VOLUME_WRITES_MISSING|VOLUME_SUPERSEDED|REQUESTS_BLOCKED|STORE_HUNG|NODE_DISK_HUNG|EXPORT_FENCED|REPLICAS_RESYNCING|STORE_FAILED|STORE_NO_SPACE|STORE_NEARLY_FULL|BLOCK_DAMAGED|DISK_ERROR|PACKETS_UNAUTHENTIC|CERTIFICATE_EXPIRING|CERTIFICATE_EXPIRED|CRL_EXPIRED|TLS_FILES_INVALID|EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE|HOST_DOWN|STANDBY_NOT_RUNNING|STANDBY_HOST_DOWN|STANDBY_HOST_UNKNOWN|STANDBYS_NOT_SPREAD|VOLUME_NOT_SPREAD|VOLUME_NEEDS_WITNESS|VOLUME_NEEDS_THREE|VOLUME_NEEDS_PAIR|VOTERS_NOT_SPREAD|VOTER_NEEDS_ETCD|VOLUME_NO_REPLICA|MIRROR_BEHIND|MIRROR_DIVERGED"} unless xbd_finding{scope='cluster'}
+        expr: xbd_finding{code!~"DAEMON_EXITED|DAEMON_UNRESPONSIVE|DAEMON_DENIED|DAEMON_QUERY_FAILED|VOLUME_OPENING|VOLUME_NO_QUORUM|VOLUME_WRITES_MISSING|VOLUME_SUPERSEDED|REQUESTS_BLOCKED|STORE_HUNG|NODE_DISK_HUNG|EXPORT_FENCED|REPLICAS_RESYNCING|STORE_FAILED|STORE_NO_SPACE|STORE_NEARLY_FULL|BLOCK_DAMAGED|DISK_ERROR|PACKETS_UNAUTHENTIC|CERTIFICATE_EXPIRING|CERTIFICATE_EXPIRED|CRL_EXPIRED|TLS_FILES_INVALID|EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE|HOST_DOWN|STANDBY_NOT_RUNNING|STANDBY_HOST_DOWN|STANDBY_HOST_UNKNOWN|STANDBYS_NOT_SPREAD|VOLUME_NOT_SPREAD|VOLUME_NEEDS_WITNESS|VOLUME_NEEDS_THREE|VOLUME_NEEDS_PAIR|VOTERS_NOT_SPREAD|VOTER_NEEDS_ETCD|VOLUME_NO_REPLICA|MIRROR_BEHIND|MIRROR_DIVERGED|MANAGER_MISSING|NOTIFIER_MISSING|SWAP_ON_VOLUME"} unless xbd_finding{scope='cluster'}
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -270,7 +292,7 @@ groups:
           description: '"xbd status" on {{ $labels.instance }} and xbd-findings(7) show the cause and remedy.'
       # Every host that has the metadata reports these.
       - alert: XbdClusterFinding
-        expr: max by (volume, node, host, code) (xbd_finding{scope="cluster", code!~"EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE|HOST_DOWN|STANDBY_NOT_RUNNING|STANDBY_HOST_DOWN|STANDBY_HOST_UNKNOWN|STANDBYS_NOT_SPREAD|VOLUME_NOT_SPREAD|VOLUME_NEEDS_WITNESS|VOLUME_NEEDS_THREE|VOLUME_NEEDS_PAIR|VOTERS_NOT_SPREAD|VOTER_NEEDS_ETCD|VOLUME_NO_REPLICA|MIRROR_BEHIND|MIRROR_DIVERGED"})
+        expr: max by (volume, node, host, code) (xbd_finding{scope="cluster", code!~"EXPORT_WAITING|OWNER_UNRESPONSIVE|OWNER_NOT_BACK|ETCD_NO_QUORUM|METADATA_EMPTY|METADATA_OUTDATED|ETCD_ALARM|ETCD_MEMBER_DOWN|ETCD_NO_SPARE|HOST_DOWN|STANDBY_NOT_RUNNING|STANDBY_HOST_DOWN|STANDBY_HOST_UNKNOWN|STANDBYS_NOT_SPREAD|VOLUME_NOT_SPREAD|VOLUME_NEEDS_WITNESS|VOLUME_NEEDS_THREE|VOLUME_NEEDS_PAIR|VOTERS_NOT_SPREAD|VOTER_NEEDS_ETCD|VOLUME_NO_REPLICA|MIRROR_BEHIND|MIRROR_DIVERGED|MANAGER_MISSING|NOTIFIER_MISSING|SWAP_ON_VOLUME"})
         for: 15m
         labels: {severity: warning}
         annotations:

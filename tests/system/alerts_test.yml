@@ -54,7 +54,17 @@ tests:
       - {series: 'xbd_host_up{instance="b", host="h2"}', values: '1x10'}
       - {series: 'xbd_host_disk_dead{instance="a", host="h2", node="n2", path="/dev/sdb", serial="S1"}', values: '1x10'}
       - {series: 'xbd_host_disk_dead{instance="b", host="h2", node="n2", path="/dev/sdb", serial="S1"}', values: '1x10'}
+      - {series: 'xbd_finding{instance="a", part="manager", code="MANAGER_MISSING", scope="cluster"}', values: '1x10'}
+      - {series: 'xbd_finding{instance="b", part="manager", code="MANAGER_MISSING", scope="cluster"}', values: '1x10'}
     alert_rule_test:
+      - eval_time: 5m
+        alertname: XbdManagerMissing
+        exp_alerts:
+          - exp_labels: {severity: critical, code: MANAGER_MISSING}
+            exp_annotations:
+              findings: MANAGER_MISSING NOTIFIER_MISSING
+              summary: 'No manager heals or watches the cluster: MANAGER_MISSING'
+              description: 'See "systemctl status xbd-manager" on the hosts.'
       - eval_time: 5m
         alertname: XbdHostDown
         exp_alerts:

@@ -50,7 +50,7 @@ int cmd_notify_test(struct cli *c)
 	AUTO(picture) p = {0};
 	json_auto_t *message = NULL;
 
-	picture_take(&p, &setup, NULL);
+	picture_take(&p, &setup);
 	message = message_make(&c->conf, &p, NOTIFY_TEST, p.view.health, false);
 	if (cli_result(c, deliver(&setup, message, c->cluster.why)))
 		return CMD_FAILED;

@@ -117,20 +117,29 @@ static json_t *local_nodes_json(const struct survey *s)
 	return list;
 }
 
-static json_t *host_status_json(const struct survey *s)
+/* NULL without the metadata. */
+static json_t *manager_json(const struct survey *s)
+{
+	if (!s->has_upkeep)
+		return NULL;
+	return json_pack("{s:b, s:b}", "active", s->has_manager, "paused", s->is_manager_paused);
+}
+
+json_t *status_json(const struct survey *s)
 {
 	json_t *list = json_array();
 
 	FOR_EACH (w, s->waiting)
 		PACK_ITEM(list, "{s:s, s:s, s:b}", "name", w->name, "why", w->why, "standby",
 			  w->standby);
-	return json_pack(
-		"{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o*, s:o, s:o}", "health",
-		health_words[survey_health(s)], "exports", status_replies_json(&s->daemons, true),
-		"waiting", list, "nodes", local_nodes_json(s), "devices", map_list(), "warnings",
-		findings_json(&s->findings), "notes", findings_json(&s->notes), "cluster",
-		s->nodes.live ? cluster_json(s) : NULL, "etcd", etcd_members_json(&s->etcd),
-		"mirrors", mirrors_json(&s->mirrors), "hosts", hosts_json(&s->hosts, &s->volumes));
+	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o*, s:o, s:o, s:o*}",
+			 "health", health_words[survey_health(s)], "exports",
+			 status_replies_json(&s->daemons, true), "waiting", list, "nodes",
+			 local_nodes_json(s), "devices", map_list(), "warnings",
+			 findings_json(&s->findings), "notes", findings_json(&s->notes), "cluster",
+			 s->nodes.live ? cluster_json(s) : NULL, "etcd",
+			 etcd_members_json(&s->etcd), "mirrors", mirrors_json(&s->mirrors), "hosts",
+			 hosts_json(&s->hosts, &s->volumes), "manager", manager_json(s));
 }
 
 /* Ends with the subjects that are worst off, as far as they fit. */
@@ -146,6 +155,8 @@ static void print_headline(const struct survey *s)
 
 		while (first < f && (first->level != health || strcmp(first->name, f->name)))
 			first++;
+		if (f->is_consequence && health != HEALTH_DOWN)
+			continue;
 		if (health && first == f && f->level == health && width < 100)
 			width += printf("%s%s", width ? ", " : ": ", f->name);
 	}
@@ -182,7 +193,7 @@ static int show(struct cli *c, struct reports *before, enum health *health)
 		fputs("\033[H\033[2J", stdout);
 	if (!err && c->line.json)
 		cli_json(c, c->line.nargs && s.daemons.n == 1 ? status_reply_json(s.daemons.at)
-							      : host_status_json(&s));
+							      : status_json(&s));
 	else if (!err && cmd_opt(&c->line, "health"))
 		print_headline(&s);
 	else if (!err)
@@ -197,11 +208,6 @@ static int show(struct cli *c, struct reports *before, enum health *health)
 
 int cmd_status(struct cli *c)
 {
-	static const int exit_codes[] = {[HEALTH_GOOD] = CMD_OK,
-					 [HEALTH_DEGRADED] = CMD_FAILED,
-					 [HEALTH_UNKNOWN] = CMD_FAILED,
-					 [HEALTH_AT_RISK] = CMD_AT_RISK,
-					 [HEALTH_DOWN] = CMD_DOWN};
 	struct reports before = {0};
 	enum health health;
 	int err = show(c, &before, &health);
@@ -215,6 +221,6 @@ int cmd_status(struct cli *c)
 	}
 	reports_free(&before);
 	if (err || cmd_opt(&c->line, "health"))
-		return err ? err : exit_codes[health];
+		return err ? err : health_exit_codes[health];
 	return cmd_opt(&c->line, "check") && health ? CMD_FAILED : CMD_OK;
 }

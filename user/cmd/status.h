@@ -13,7 +13,13 @@ json_t *status_reply_json(const struct report *r);
 /* The same for all exports, or all nodes. */
 json_t *status_replies_json(const struct reports *daemons, bool exports);
 
-/* Most severe first; identical findings of several subjects share a line. */
+/* The output of "xbd status --json". */
+json_t *status_json(const struct survey *s);
+
+/*
+ * Hosts that are down come first, each above its consequences, and then the most severe. Identical
+ * findings of several subjects share a line.
+ */
 void status_print_findings(const struct findings *l);
 /* Exports, volumes and nodes. Each table starts with an empty line. */
 void status_print_tables(const struct survey *s);

@@ -7,7 +7,8 @@
 static bool is_same(const struct finding *a, const struct finding *b)
 {
 	return !strcmp(a->kind, b->kind) && !strcmp(a->cause, b->cause) &&
-	       !strcmp(a->remedy, b->remedy);
+	       !strcmp(a->remedy, b->remedy) && a->is_consequence == b->is_consequence &&
+	       (!a->is_consequence || !strcmp(a->host, b->host));
 }
 
 /* The notes of many nodes differ only in a name or a number. */
@@ -39,7 +40,7 @@ static int print_subjects(const struct findings *l, const struct finding *f, mat
 
 	FOR_EACH (other, *l)
 		n += matches(f, other);
-	column = printf("  %s%s", f->kind, PLURAL(n));
+	column = printf("  %s%s%s", f->is_consequence ? "  - " : "", f->kind, PLURAL(n));
 	FOR_EACH (other, *l)
 		if (matches(f, other)) {
 			column += printf("%s%s", separator, other->name);
@@ -67,7 +68,8 @@ static void print_finding(const struct findings *l, const struct finding *first,
 		snprintf(f.remedy, sizeof(f.remedy), "at most %s%s",
 			 SIZE_TEXT((uint64_t)f.resync_bytes),
 			 f.resync_rate ? "" : ", no progress at the moment");
-	out_text(finding_line(&f, text), column, 6);
+	finding_line(&f, text);
+	out_text(text_sanitize(text), column, f.is_consequence ? 8 : 6);
 }
 
 enum section { SECTION_ACTION, SECTION_PROGRESS, SECTION_NOTE };
@@ -79,11 +81,29 @@ static enum section section_of(const struct finding *f)
 				       : SECTION_PROGRESS;
 }
 
+static bool is_of_down_host(const struct finding *f)
+{
+	return f->code == FINDING_HOST_DOWN || f->is_consequence;
+}
+
+/* The survey has put them in order. Returns whether there are any. */
+static bool print_down_hosts(const struct findings *l, const char *heading)
+{
+	bool has_any = l->n && l->at->code == FINDING_HOST_DOWN;
+
+	if (has_any)
+		printf("\n%s%s%s\n", out_red(), heading, out_plain());
+	FOR_EACH (f, *l)
+		if (is_of_down_host(f) && is_first(l, f, is_same))
+			print_finding(l, f, is_same);
+	return has_any;
+}
+
 static void print_findings(const struct findings *l, const char *heading, enum section section)
 {
 	for (unsigned level = HEALTH_END; level-- > 0;)
 		FOR_EACH (f, *l) {
-			if (f->level != level || section_of(f) != section ||
+			if (f->level != level || section_of(f) != section || is_of_down_host(f) ||
 			    !is_first(l, f, is_same))
 				continue;
 			if (heading)
@@ -96,7 +116,9 @@ static void print_findings(const struct findings *l, const char *heading, enum s
 
 void status_print_findings(const struct findings *l)
 {
-	print_findings(l, "needs attention:", SECTION_ACTION);
+	static const char attention[] = "needs attention:";
+
+	print_findings(l, print_down_hosts(l, attention) ? NULL : attention, SECTION_ACTION);
 	print_findings(l, "in progress, no action needed:", SECTION_PROGRESS);
 	print_findings(l, "for information:", SECTION_NOTE);
 }

@@ -33,7 +33,7 @@ json_t *admin_json_head(const char *kind, const char *name, uint64_t uptime_ms)
 static void add_reason(json_t *o, const char *text_key, const char *code_key,
 		       const struct reason *why)
 {
-	json_object_set_new(o, text_key, json_string(why->text));
+	json_object_set_new(o, text_key, status_write_text(why->text));
 	if (why->text[0] && why->code)
 		json_object_set_new(o, code_key, json_string(finding_table[why->code].code));
 }
@@ -143,7 +143,7 @@ json_t *admin_json_net(const struct net_info *info, const struct net_counters *c
 
 json_t *admin_json_store_info(const char *path, const struct store_info *from)
 {
-	json_t *o = json_pack("{s:s*}", "path", path);
+	json_t *o = json_pack("{s:o*}", "path", status_write_text(path));
 
 	add_uuid(o, "uuid", &from->uuid);
 	add_uuid(o, "cluster", &from->cluster);

@@ -117,5 +117,7 @@ int host_views_load(struct cluster *cl, struct cluster_hosts *roster, struct hos
 					   .role = h->role,
 					   .report = host_report_find(locks, h->record),
 					   .has_reported = host_has_reported(h->record)};
+	FOR_EACH (h, *out)
+		h->is_report_invalid = h->report && !*get_text(h->report, "version");
 	return 0;
 }

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/uuid.h"
-#include "base/json_text.h"
 #include "engine/health/diagnose.h"
 
 const char *const node_state_words[] = {
@@ -72,10 +71,18 @@ void diagnose_exited_exports(struct findings *l, const struct volume_views *all)
 		bool unserved = false;
 
 		FOR_EACH (v, *all)
-			unserved |= !strcmp(v->name, f->name) && v->state != VOLUME_ELSEWHERE;
+			unserved |= !strcmp(v->name, f->name) && v->state != VOLUME_ELSEWHERE &&
+				    v->state != VOLUME_HERE;
 		if (is_exited_export(f) && !unserved)
 			f->level = HEALTH_DEGRADED;
 	}
+}
+
+void diagnose_failed_nodes(struct findings *l)
+{
+	FOR_EACH (f, *l)
+		if (f->level == HEALTH_DOWN && !strcmp(f->kind, "node"))
+			f->level = HEALTH_DEGRADED;
 }
 
 bool diagnose_identity(struct findings *l, const struct node_view *n)
@@ -162,30 +169,4 @@ void diagnose_replicas(struct findings *l, const struct volume_view *v, const ch
 				      : FINDING_REPLICAS_INCOMPLETE,
 			     &(struct finding_args){
 				     .node = node, .n = NUMBER(missing), .m = NUMBER(behind)});
-}
-
-void diagnose_notice(struct findings *l, const json_t *notice, struct volume_views *volumes)
-{
-	char where[XBD_NAME_MAX + 16];
-	const json_t *o;
-	size_t i;
-
-	snprintf(where, sizeof(where), "on host %s", get_text(notice, "host"));
-	findings_about(l, "export", get_text(notice, "volume"), HEALTH_DOWN);
-	json_array_foreach(json_object_get(notice, "findings"), i, o)
-	{
-		enum finding_code code =
-			finding_find_code(get_text(o, "code")) ?: FINDING_EXPORT_DOWN;
-		struct finding *f;
-
-		f = findings_add(l, code,
-				 &(struct finding_args){.context = where,
-							.node = get_text(o, "node"),
-							.cause = get_text(o, "cause")});
-		if (f)
-			snprintf(f->remedy, sizeof(f->remedy), "%s", get_text(o, "remedy"));
-		FOR_EACH (v, *volumes) /* an export that waits is not the owner */
-			if (code != FINDING_EXPORT_WAITING && !strcmp(v->name, l->name))
-				v->health = HEALTH_DOWN;
-	}
 }

@@ -320,6 +320,7 @@ static void check_store(struct findings *l, const char *node, const struct daemo
 		FINDINGS_ADD(l, STORE_NO_SPACE, .node = node, .context = s->path);
 	else if (percent_free < SPACE_LOW_PERCENT)
 		FINDINGS_ADD(l, STORE_NEARLY_FULL, .other = node, .n = NUMBER(100 - percent_free));
+	l->impact = HEALTH_GOOD; /* the rest is not why the store fails */
 	if (s->scrub_overdue_s && !s->failed)
 		FINDINGS_ADD(l, SCRUB_OVERDUE, .node = node, .n = NUMBER(s->scrub_percent),
 			     .m = NUMBER(s->scrub_overdue_s / 3600));

@@ -118,13 +118,13 @@ struct volume_views {
 void diagnose_view_export(struct volume_view *v, const struct report *export);
 /* A stale control socket stops no I/O if its volume is served elsewhere or was deleted. */
 void diagnose_exited_exports(struct findings *l, const struct volume_views *all);
+/* In a cluster, a failed node of this host stops no I/O by itself. Before diagnose_node(). */
+void diagnose_failed_nodes(struct findings *l);
 /* True if it has reported a clone or a misplaced store. */
 bool diagnose_identity(struct findings *l, const struct node_view *n);
 /* Call it after diagnose_daemons(). impact: the worst health of the volumes on the node. */
 void diagnose_node(struct findings *l, const struct node_view *n, enum health impact);
 void diagnose_volume(struct findings *l, const struct volume_view *v);
-/* Adds the findings in the notice of another host's export (volume/notice.h). */
-void diagnose_notice(struct findings *l, const json_t *notice, struct volume_views *volumes);
 /* The replicas of v that a node lacks wholly or in part. */
 void diagnose_replicas(struct findings *l, const struct volume_view *v, const char *node,
 		       unsigned missing, unsigned behind);

@@ -57,6 +57,7 @@ static void diagnose_member(struct findings *l, struct findings *notes, const st
 			    bool has_quorum)
 {
 	const struct finding_args args = {.other = *m->name ? m->name : "(unnamed)",
+					  .host = m->name,
 					  .address = *m->client_url ? m->client_url : m->peer_url,
 					  .reason = m->responds ? "it is cut off from the leader"
 								: m->why};
@@ -100,12 +101,13 @@ json_t *etcd_members_json(const struct etcd_members *all)
 	FOR_EACH (m, *all)
 		json_array_append_new(
 			list,
-			json_pack("{s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o*, s:o*, s:o*}", "id",
-				  json_sprintf("%" PRIx64, m->id), "name", m->name, "peer_url",
-				  m->peer_url, "client_url", m->client_url, "state",
+			json_pack("{s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:o*, s:o*, s:o*}",
+				  "id", json_sprintf("%" PRIx64, m->id), "name", m->name,
+				  "peer_url", m->peer_url, "client_url", m->client_url, "state",
 				  etcd_member_state(m), "learner", m->learner, "responds",
-				  m->responds, "raft_index", if_known(m, m->raft_index), "db_size",
-				  if_known(m, m->db_size), "db_in_use", if_known(m, m->db_in_use)));
+				  m->responds, "works", etcd_member_works(m), "raft_index",
+				  if_known(m, m->raft_index), "db_size", if_known(m, m->db_size),
+				  "db_in_use", if_known(m, m->db_in_use)));
 	return list ? json_pack("{s:b, s:i, s:i, s:o}", "quorum", q.holds, "voters", (int)q.voters,
 				"spare", (int)q.spare, "members", list)
 		    : NULL;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/error.h"
 
 #define X(name, word, meaning) word,
 const char *const health_words[] = {HEALTHS(X)};
@@ -17,6 +18,20 @@ const char *const health_meanings[] = {HEALTHS(X)};
 	{#code, subject, cause, remedy, HEALTH_##severity},
 const struct finding_row finding_table[] = {{"", "", "", "", HEALTH_NOTE}, FINDINGS(X)};
 #undef X
+
+const int health_exit_codes[] = {[HEALTH_GOOD] = 0,
+				 [HEALTH_DEGRADED] = 1,
+				 [HEALTH_UNKNOWN] = 1,
+				 [HEALTH_AT_RISK] = 3,
+				 [HEALTH_DOWN] = 4};
+
+enum health health_parse(const char *word)
+{
+	for (enum health h = HEALTH_GOOD; h < HEALTH_END; h++)
+		if (!strcmp(word, health_words[h]) || !strcmp(word, severity_word(h)))
+			return h;
+	return HEALTH_UNKNOWN;
+}
 
 enum finding_code finding_find_code(const char *code)
 {
@@ -88,7 +103,8 @@ struct finding finding_make(enum finding_code code, const struct finding_args *a
 	struct finding f = {
 		.code = code, .level = row->severity, .resync_bytes = -1, .resync_rate = -1};
 
-	snprintf(f.node, sizeof(f.node), "%s", a->node ? a->node : "");
+	text_copy_sanitized(f.node, sizeof(f.node), a->node ?: "");
+	text_copy_sanitized(f.host, sizeof(f.host), a->host ?: "");
 	if (a->context)
 		snprintf(f.cause, sizeof(f.cause), "%s: ", a->context);
 	if (a->cause)
@@ -96,6 +112,8 @@ struct finding finding_make(enum finding_code code, const struct finding_args *a
 	else
 		expand(f.cause, sizeof(f.cause), row->cause, a);
 	expand(f.remedy, sizeof(f.remedy), row->remedy, a);
+	text_sanitize(f.cause);
+	text_sanitize(f.remedy);
 	return f;
 }
 
@@ -141,8 +159,52 @@ struct finding *findings_add(struct findings *l, enum finding_code code,
 	*f = finding_make(code, args);
 	f->level = health_worse(f->level, l->impact);
 	snprintf(f->kind, sizeof(f->kind), "%s", l->kind);
-	snprintf(f->name, sizeof(f->name), "%s", l->name);
+	text_copy_sanitized(f->name, sizeof(f->name), l->name);
 	return f;
+}
+
+struct finding *findings_find(const struct findings *l, enum finding_code code, const char *kind,
+			      const char *name)
+{
+	FOR_EACH (f, *l)
+		if (f->code == code && !strcmp(f->kind, kind) && !strcmp(f->name, name))
+			return f;
+	return NULL;
+}
+
+static void move_forward(struct findings *l, size_t from, size_t to)
+{
+	struct finding f = l->at[from];
+
+	XBD_ASSERT(to <= from);
+	memmove(l->at + to + 1, l->at + to, (from - to) * sizeof(f));
+	l->at[to] = f;
+}
+
+/* Returns the index after the host's consequences. */
+static size_t collect_consequences(struct findings *l, size_t index)
+{
+	struct finding *host = &l->at[index++];
+
+	for (size_t i = index; i < l->n; i++) {
+		if (strcmp(l->at[i].host, host->name))
+			continue;
+		l->at[i].is_consequence = true;
+		host->level = health_worse(host->level, l->at[i].level);
+		move_forward(l, i, index++);
+	}
+	return index;
+}
+
+void findings_group_by_host(struct findings *l)
+{
+	for (size_t done = 0, i = 0; i < l->n; i++) {
+		if (l->at[i].code != FINDING_HOST_DOWN)
+			continue;
+		move_forward(l, i, done);
+		done = collect_consequences(l, done);
+		i = done - 1;
+	}
 }
 
 enum health findings_health(const struct findings *l)
@@ -165,16 +227,24 @@ json_t *findings_json(const struct findings *l)
 	char text[FINDING_TEXT_MAX];
 	json_t *list = json_array();
 
-	FOR_EACH (f, *l) {
+	FOR_EACH (original, *l) {
+		struct finding copy = *original, *f = &copy;
+
+		/* Callers edit these, and json_pack() would drop a finding with invalid text. */
+		text_sanitize(f->cause);
+		text_sanitize(f->remedy);
+		text_sanitize(f->snapshot);
 		(void)join(f, text);
 		json_array_append_new(
 			list,
 			json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s*, s:s*, "
-				  "s:o*, s:o*, s:o*, s:o*, s:o*}",
+				  "s:s*, s:s*, s:o*, s:o*, s:o*, s:o*, s:o*}",
 				  "code", finding_table[f->code].code, "kind", f->kind, "name",
 				  f->name, "level", severity_word(f->level), "text", text, "cause",
 				  f->cause, "remedy", f->remedy, "node", *f->node ? f->node : NULL,
-				  "snapshot", *f->snapshot ? f->snapshot : NULL, "ranges",
+				  "snapshot", *f->snapshot ? f->snapshot : NULL, "scope",
+				  f->is_cluster_wide ? "cluster" : NULL, "caused_by_host",
+				  f->is_consequence ? f->host : NULL, "ranges",
 				  ranges_json(&f->ranges), "passes",
 				  f->level && !*f->remedy ? json_true() : NULL, "resync_bytes",
 				  optional(f->resync_bytes), "resync_rate",

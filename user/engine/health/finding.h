@@ -28,6 +28,10 @@ enum health {
 };
 
 extern const char *const health_words[HEALTH_END], *const health_meanings[HEALTH_END];
+extern const int health_exit_codes[HEALTH_END]; /* of "xbd status --health" */
+
+/* HEALTH_GOOD for "note", HEALTH_UNKNOWN for a word of a later version. */
+enum health health_parse(const char *word);
 
 static inline enum health health_worse(enum health a, enum health b)
 {
@@ -54,6 +58,7 @@ enum finding_code finding_find_code(const char *code);
 /* The values of a row's placeholders. One that is NULL appears as its name in capitals. */
 struct finding_args {
 	const char *node, *other, *address, *path, *reason, *n, *m;
+	const char *host;    /* as in struct finding */
 	const char *context; /* precedes the cause */
 	const char *cause;   /* replaces the row's */
 };
@@ -68,6 +73,8 @@ struct finding {
 	char kind[8]; /* of the subject: "export", "node", "volume", "host" or "cluster" */
 	char name[XBD_NAME_MAX + 1];
 	char node[XBD_NAME_MAX + 1]; /* the node concerned, or "" */
+	char host[XBD_NAME_MAX + 1]; /* the host whose failure would explain it, or "" */
+	bool is_consequence;	     /* that host is down */
 	bool is_cluster_wide;	     /* every host that has the metadata finds it */
 	char cause[1024], remedy[704];
 	long long resync_bytes, resync_rate; /* remaining, and per second; -1 = not known */
@@ -77,7 +84,7 @@ struct finding {
 
 #define FINDING_TEXT_MAX 1820
 
-/* A finding without a subject, as for a log line. */
+/* A finding without a subject, as for a log line. Its texts are sanitized. */
 struct finding finding_make(enum finding_code code, const struct finding_args *args);
 /* "cause; remedy [CODE]" */
 const char *finding_line(const struct finding *f, char text[FINDING_TEXT_MAX]);
@@ -107,9 +114,19 @@ struct finding *findings_add(struct findings *l, enum finding_code code,
 			     const struct finding_args *args);
 #define FINDINGS_ADD(l, code, ...)                                                                 \
 	findings_add(l, FINDING_##code, &(struct finding_args){__VA_ARGS__})
+/* NULL = there is none. */
+struct finding *findings_find(const struct findings *l, enum finding_code code, const char *kind,
+			      const char *name);
+/*
+ * Marks the findings whose host is down as consequences. Moves each HOST_DOWN to the front,
+ * followed by its consequences, and makes it as severe as they are.
+ */
+void findings_group_by_host(struct findings *l);
+
 enum health findings_health(const struct findings *l);
 /* [{"code","kind","name","level","text","cause","remedy"}], and where they apply "node", "passes",
- * "snapshot", "ranges", "resync_bytes", "resync_rate" and "resync_seconds". */
+ * "scope", "caused_by_host", "snapshot", "ranges", "resync_bytes", "resync_rate" and
+ * "resync_seconds". */
 json_t *findings_json(const struct findings *l);
 void findings_free(struct findings *l);
 

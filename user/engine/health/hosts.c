@@ -7,6 +7,7 @@
 
 #include "base/crc32c.h"
 #include "base/json_text.h"
+#include "engine/health/relay.h"
 
 #define HUNG_MS			     10000 /* then only a hung disk keeps a daemon silent */
 #define DISK_TEXT_MAX		     480
@@ -62,39 +63,6 @@ bool host_lists_volume(const struct host_view *h, const char *key, const char *v
 	return false;
 }
 
-/* An export that serves no I/O publishes a notice itself. */
-bool finding_is_host_only(const struct finding *f)
-{
-	switch (f->code) {
-	case FINDING_DAEMON_EXITED:
-	case FINDING_STORE_NOT_RUNNING:
-	case FINDING_VERSION_MISMATCH:
-	case FINDING_KEY_NOT_SET:
-	case FINDING_TLS_FILES_INVALID:
-	case FINDING_CERTIFICATE_EXPIRING:
-	case FINDING_CERTIFICATE_EXPIRED:
-	case FINDING_CRL_EXPIRED:
-	case FINDING_STORE_FULL:
-	case FINDING_STORE_RESERVED:
-	case FINDING_STORE_NEARLY_FULL:
-	case FINDING_COPY_PAUSED:
-	case FINDING_SCRUB_OVERDUE:
-	case FINDING_EXPORT_ADDRESS_GONE:
-	case FINDING_FLATTEN_STALLED:
-	case FINDING_REQUESTS_THROTTLED:
-	case FINDING_BOOK_UNREADABLE:
-	case FINDING_WRITE_LOST:
-	case FINDING_NODE_DISK_SLOW:
-	case FINDING_NODE_DROPS_DATA:
-	case FINDING_PATH_SILENT:
-	case FINDING_PATH_FOREIGN:
-	case FINDING_PACKETS_BEING_DAMAGED:
-		return true;
-	default:
-		return false;
-	}
-}
-
 /* A daemon whose disk was dead at its start is restarted, and tries again for a while. */
 const char *disk_state_word(const struct report *daemon, const json_t *failure)
 {
@@ -127,15 +95,6 @@ static long parse_version(const char *text)
 	return version;
 }
 
-static bool has_finding(const struct findings *l, enum finding_code code, const char *kind,
-			const char *name)
-{
-	FOR_EACH (f, *l)
-		if (f->code == code && !strcmp(f->kind, kind) && !strcmp(f->name, name))
-			return true;
-	return false;
-}
-
 static void check_etcd(struct findings *l, struct findings *notes, const struct host_view *h)
 {
 	const char *running = h->etcd_version, *installed = get_text(h->report, "etcd");
@@ -157,28 +116,8 @@ static void check_etcd(struct findings *l, struct findings *notes, const struct 
 	else if (version >= VERSION(3, 8, 0))
 		note = FINDING_ETCD_VERSION_UNTESTED;
 	findings_about(notes, "cluster", "metadata", HEALTH_GOOD);
-	if (note && !has_finding(notes, note, "cluster", "metadata"))
+	if (note && !findings_find(notes, note, "cluster", "metadata"))
 		findings_add(notes, note, &(struct finding_args){.other = running});
-}
-
-/* A code of a later version is left out. */
-static void add_reported(struct findings *l, const struct host_view *h, const json_t *o)
-{
-	const char *kind = strcmp(get_text(o, "kind"), "node") ? "export" : "node";
-	enum finding_code code = finding_find_code(get_text(o, "code"));
-	char where[XBD_NAME_MAX + 16];
-	struct finding *f;
-
-	if (!code || has_finding(l, code, kind, get_text(o, "name")))
-		return;
-	snprintf(where, sizeof(where), "on host %s", h->name);
-	findings_about(l, kind, get_text(o, "name"), HEALTH_GOOD);
-	f = findings_add(l, code,
-			 &(struct finding_args){.context = where,
-						.node = get_text(o, "node"),
-						.cause = get_text(o, "cause")});
-	if (f)
-		snprintf(f->remedy, sizeof(f->remedy), "%s", get_text(o, "remedy"));
 }
 
 void diagnose_host(struct findings *l, struct findings *notes, const struct host_view *h)
@@ -191,13 +130,16 @@ void diagnose_host(struct findings *l, struct findings *notes, const struct host
 		FINDINGS_ADD(l, HOST_DOWN, .address = h->address);
 	else if (!h->report && h->has_reported && h->is_surveyed)
 		FINDINGS_ADD(l, AGENT_NOT_RUNNING, 0);
+	if (h->is_report_invalid)
+		FINDINGS_ADD(l, CHECK_FAILED, .other = "its state",
+			     .reason = "the report of its agent cannot be decoded");
 	if (*get_text(h->report, "problem"))
 		FINDINGS_ADD(l, AGENT_PROBLEM, .reason = get_text(h->report, "problem"));
 	if (room && json_integer_value(room) < HOST_FREE_MIN)
 		FINDINGS_ADD(l, HOST_SPACE_LOW, .n = NUMBER(json_integer_value(room) >> 20));
 	check_etcd(l, notes, h);
 	for (size_t i = 0; i < json_array_size(reported); i++)
-		add_reported(l, h, json_array_get(reported, i));
+		relay_decode(l, h->name, json_array_get(reported, i));
 }
 
 /* "disk /dev/sdb (serial number S1) in host host2" */
@@ -346,15 +288,19 @@ enum health diagnose_standbys(struct findings *l, const char *volume, const char
 	for (size_t i = 0; i < n; i++)
 		if (check_standby(hosts[i], volume))
 			findings_add(l, check_standby(hosts[i], volume),
-				     &(struct finding_args){.other = volume,
-							    .reason = hosts[i] ? hosts[i]->name
-									       : names[i]});
+				     &(struct finding_args){
+					     .other = volume,
+					     .host = hosts[i] ? hosts[i]->name : NULL,
+					     .reason = hosts[i] ? hosts[i]->name : names[i]});
 	return l->impact;
 }
 
 static json_t *host_json(const struct host_view *h, const struct volume_views *volumes)
 {
 	const json_t *reported = json_object_get(h->report, "disks");
+	const json_t *tags = json_object_get(h->report, "standbys");
+	json_t *count =
+		tags ? json_integer((json_int_t)(json_string_length(tags) / VOLUME_TAG_LEN)) : NULL;
 	json_t *standbys = json_array(), *disks = json_array();
 
 	FOR_EACH (v, *volumes)
@@ -368,12 +314,13 @@ static json_t *host_json(const struct host_view *h, const struct volume_views *v
 					 "path", get_text(d, "path"), "serial",
 					 get_text(d, "serial"), "state", get_text(d, "state")));
 	}
-	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:O?, s:o, s:o}", "name",
-			 h->name, "address", h->address, "rack", h->rack, "zone", h->zone, "role",
-			 h->role, "state", host_state_words[host_state(h)], "version",
+	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:O?, s:o, s:o?, s:o}",
+			 "name", h->name, "address", h->address, "rack", h->rack, "zone", h->zone,
+			 "role", h->role, "state", host_state_words[host_state(h)], "version",
 			 get_text(h->report, "version"), "etcd_version", host_etcd_version(h),
 			 "problem", get_text(h->report, "problem"), "free",
-			 json_object_get(h->report, "free"), "standbys", standbys, "disks", disks);
+			 json_object_get(h->report, "free"), "standbys", standbys, "standby_count",
+			 count, "disks", disks);
 }
 
 json_t *hosts_json(const struct host_views *all, const struct volume_views *volumes)

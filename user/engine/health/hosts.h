@@ -18,6 +18,7 @@ struct host_view {
 	const char *name, *address, *rack, *zone, *role;
 	const json_t *report; /* NULL = there is none */
 	bool has_reported;    /* its agent is not of an older release, which never does */
+	bool is_report_invalid;
 	/* From a survey of the whole cluster: */
 	bool is_surveyed;
 	bool responds;	       /* its etcd, a node or an export does */
@@ -42,8 +43,6 @@ const json_t *host_find_disk(const struct host_view *h, const char *node);
 void volume_tag(const char *volume, char tag[VOLUME_TAG_LEN + 1]);
 bool host_lists_volume(const struct host_view *h, const char *key, const char *volume);
 
-/* For a report: whether a finding about a daemon is one that other hosts cannot make. */
-bool finding_is_host_only(const struct finding *f);
 /* The state of a node's disk for a report. daemon, failure: NULL if there is none. */
 const char *disk_state_word(const struct report *daemon, const json_t *failure);
 

@@ -39,8 +39,6 @@ struct notify_view {
 struct notify_view notify_view_make(const json_t *status, const json_t *findings);
 /* Is it about a failed node or host, rather than a consequence of that? */
 bool notify_is_cause(const json_t *status, const json_t *finding);
-/* HEALTH_GOOD for "note", HEALTH_UNKNOWN for a word of a later version. */
-enum health notify_parse_health(const char *word);
 
 /* The last message. Zero = none, which stands for a healthy cluster. */
 struct notify_record {

@@ -28,14 +28,6 @@ void notify_set_add(struct notify_set *s, const char *kind, const char *name)
 		s->bits[hash % SET_BITS / 8] |= (uint8_t)(1u << hash % 8);
 }
 
-enum health notify_parse_health(const char *word)
-{
-	for (enum health h = HEALTH_GOOD; h < HEALTH_END; h++)
-		if (!strcmp(word, health_words[h]) || !strcmp(word, severity_word(h)))
-			return h;
-	return HEALTH_UNKNOWN;
-}
-
 static bool has_text(const json_t *o, const char *key, const char *text)
 {
 	return !strcmp(get_text(o, key), text);
@@ -82,7 +74,7 @@ static void add_finding(struct notify_view *v, const json_t *status, const json_
 {
 	bool is_of_host = has_text(f, "kind", "host");
 
-	v->health = health_worse(v->health, notify_parse_health(get_text(f, "level")));
+	v->health = health_worse(v->health, health_parse(get_text(f, "level")));
 	v->is_undecided |= has_code(f, FINDING_STORE_REOPENING);
 	v->is_blind |=
 		has_code(f, FINDING_ETCD_NO_QUORUM) ||
@@ -106,7 +98,7 @@ static void add_cluster(struct notify_view *v, const json_t *status)
 
 	json_array_foreach(json_object_get(cluster, "volumes"), i, o)
 	{
-		v->health = health_worse(v->health, notify_parse_health(get_text(o, "health")));
+		v->health = health_worse(v->health, health_parse(get_text(o, "health")));
 		if (has_text(o, "health", health_words[HEALTH_DOWN]))
 			notify_set_add(&v->minor, "volume", get_text(o, "name"));
 	}
@@ -179,8 +171,8 @@ bool notify_record_merge(struct notify_record *r, const json_t *other)
 	struct notify_record new = {
 		.number = (uint32_t)json_integer_value(json_object_get(other, "number")),
 		.at_s = json_integer_value(json_object_get(other, "time")),
-		.health = notify_parse_health(get_text(other, "health")),
-		.sent = notify_parse_health(get_text(other, "sent")),
+		.health = health_parse(get_text(other, "health")),
+		.sent = health_parse(get_text(other, "sent")),
 		.is_blind = json_is_true(json_object_get(other, "blind")),
 		.flaps = (uint8_t)json_integer_value(json_object_get(other, "flaps")),
 	};

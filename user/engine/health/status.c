@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
+
 const char *const status_phases[] = {[CO_OPENING] = "opening",
 				     [CO_RESOLVING] = "resolving",
 				     [CO_ACCEPTING] = "accepting",
@@ -245,4 +247,13 @@ bool status_is_device_detached(const struct daemon_status *s)
 {
 	return s->device_stale || s->nbd_detached || !strcmp(s->ublk, "detached") ||
 	       !strcmp(s->ublk, "aborted");
+}
+
+json_t *status_write_text(const char *text)
+{
+	char *copy = text ? strdup(text) : NULL;
+	json_t *o = copy ? json_string(text_sanitize(copy)) : NULL;
+
+	free(copy);
+	return o;
 }

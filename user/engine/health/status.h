@@ -139,12 +139,14 @@ void status_free(struct daemon_status *s);
 
 /* Sets the keys of VALUES in the JSON object `o` from the members of *from with the same names. */
 #define STATUS_WRITE(type, key) json_object_set_new(o, #key, status_write_##type(from->key));
-#define status_write_text	json_string
 #define status_write_number(n)	json_integer((json_int_t)(n))
 #define status_write_flag	json_boolean
 #define status_write_phase(p)	json_string(status_phases[p])
 #define status_write_state(s)	json_string(status_states[s])
 #define status_write_silence(s) json_string(status_silences[s])
+/* Sanitized, as JSON would drop a text that is not UTF-8. NULL if the text is NULL. */
+json_t *status_write_text(const char *text);
+
 extern const char *const status_phases[], *const status_states[], *const status_silences[];
 
 /* The outcome of querying one daemon of this host. */

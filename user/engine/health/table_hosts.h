@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* The rows of table.h that are about the hosts of a managed cluster. */
+/* The rows of table.h that are about hosts, mostly those of a managed cluster. */
 #ifndef XBD_HEALTH_TABLE_HOSTS_H
 #define XBD_HEALTH_TABLE_HOSTS_H
 
@@ -7,6 +7,23 @@
 	X(HOST_DOWN, DEGRADED, "host",                                                             \
 	  "it is down or cut off: its agent at {address} has stopped reporting",                   \
 	  "bring it back; if it is lost, see \"Replacing a server\" in xbd(7)")                    \
+	X(MANAGER_MISSING, DEGRADED, "cluster",                                                    \
+	  "no manager has been active for {n} s or more, so lost replicas are not replaced, and "  \
+	  "no scheduled snapshot or mirror runs",                                                  \
+	  "run \"systemctl enable --now xbd-manager\" on the hosts; \"journalctl -u "              \
+	  "xbd-manager\" shows why it has stopped")                                                \
+	X(NOTIFIER_MISSING, DEGRADED, "cluster",                                                   \
+	  "no manager has watched the health for {n} s or more, so the operator is not notified",  \
+	  "run \"systemctl restart xbd-manager\" on the hosts; its log shows the cause")           \
+	X(CHECK_FAILED, UNKNOWN, "host", "{other} could not be checked: {reason}",                 \
+	  "remove that cause; until then, problems may go unnoticed")                              \
+	X(PROBLEM_NOT_KNOWN, DEGRADED, "export, node or host",                                     \
+	  "its host reports a problem that this version does not know",                            \
+	  "run \"xbd status\" on that host")                                                       \
+	X(SWAP_ON_VOLUME, DEGRADED, "export",                                                      \
+	  "swap space {path} is on this volume, which is not supported: the host can freeze when " \
+	  "it is short of memory",                                                                 \
+	  "run \"swapoff {path}\" there, and move the swap space to a local disk")                 \
 	X(HOST_SPACE_LOW, DEGRADED, "host",                                                        \
 	  "only {n} MiB are free below /var/lib, which holds etcd and the metadata's backups",     \
 	  "free space there")                                                                      \

@@ -6,9 +6,10 @@
 #include "control/commit/events.h"
 #include "observe/notify/notify.h"
 
-#define SUBJECT_MAX   200
-#define MAIL_LINE_MAX 900 /* SMTP allows 998 */
-#define MAIL_FINDINGS 30u
+#define SUBJECT_MAX	  200
+#define MAIL_LINE_MAX	  900 /* SMTP allows 998 */
+#define MAIL_FINDINGS	  30u
+#define MAIL_CONSEQUENCES 10u /* of one host, so that they hide no other problem */
 
 #define CLEAN(text, size) event_clean_text(text, (char[size]){0}, size)
 
@@ -43,9 +44,13 @@ static void print_finding(FILE *f, const json_t *o)
 {
 	char subject[SUBJECT_MAX];
 
-	snprintf(subject, sizeof(subject), "%s: %s %s%s%s [%s]", get_text(o, "level"),
-		 get_text(o, "kind"), get_text(o, "name"), *get_text(o, "host") ? " on " : "",
-		 get_text(o, "host"), get_text(o, "code"));
+	snprintf(subject, sizeof(subject), "%s: %s %s [%s]", get_text(o, "level"),
+		 get_text(o, "kind"), get_text(o, "name"), get_text(o, "code"));
+	if (*get_text(o, "caused_by_host")) { /* it follows the finding about that host */
+		fprintf(f, "  - %s\n    %s\n", CLEAN(subject, SUBJECT_MAX),
+			CLEAN(get_text(o, "cause"), MAIL_LINE_MAX));
+		return;
+	}
 	fprintf(f, "\n%s\n  %s\n", CLEAN(subject, SUBJECT_MAX),
 		CLEAN(get_text(o, "cause"), MAIL_LINE_MAX));
 	if (*get_text(o, "remedy"))
@@ -55,12 +60,13 @@ static void print_finding(FILE *f, const json_t *o)
 /* All texts are cleaned, so none can add a header or end the mail. */
 void message_print_mail(FILE *f, const json_t *message, const char *to)
 {
-	const enum health health = notify_parse_health(get_text(message, "health"));
+	const enum health health = health_parse(get_text(message, "health"));
 	const json_t *findings = json_object_get(message, "findings");
 	const char *reason = get_text(message, "reason");
 	const bool is_test = !strcmp(reason, notify_reason_words[NOTIFY_TEST]);
 	const bool is_reminder = !strcmp(reason, notify_reason_words[NOTIFY_REMINDER]);
 	const size_t n = json_array_size(findings);
+	size_t shown = 0, consequences = 0;
 
 	fprintf(f, "To: %s\nSubject: [xbd] %s%s%s\nAuto-Submitted: auto-generated\n\n",
 		CLEAN(to, MAIL_LINE_MAX), is_test ? "test: " : "", is_reminder ? "still " : "",
@@ -72,9 +78,16 @@ void message_print_mail(FILE *f, const json_t *message, const char *to)
 		health_meanings[health]);
 	if (health && json_is_true(json_object_get(message, "flapping")))
 		fputs("This problem has returned, so its end is reported with a delay.\n", f);
-	for (size_t i = 0; i < n && i < MAIL_FINDINGS; i++)
-		print_finding(f, json_array_get(findings, i));
-	if (n > MAIL_FINDINGS)
-		fprintf(f, "\n... and %zu more.\n", n - MAIL_FINDINGS);
+	for (size_t i = 0; i < n && shown < MAIL_FINDINGS; i++) {
+		const json_t *o = json_array_get(findings, i);
+
+		consequences = *get_text(o, "caused_by_host") ? consequences + 1 : 0;
+		if (consequences > MAIL_CONSEQUENCES)
+			continue;
+		print_finding(f, o);
+		shown++;
+	}
+	if (n > shown)
+		fprintf(f, "\n... and %zu more.\n", n - shown);
 	fputs("\n\"xbd status\" shows the current state, and \"xbd events\" the history.\n", f);
 }

@@ -28,11 +28,11 @@ struct picture {
 	int64_t cpu_ms;
 };
 
-/* picture.c. others: what other hosts have published, each with picture_find_local() or not. */
-void picture_take(struct picture *p, const struct notify_setup *s, json_t *others);
+/* picture.c */
+void picture_take(struct picture *p, const struct notify_setup *s);
 void picture_free(struct picture *p);
-/* The most severe findings of this host's daemons, of which other hosts may know nothing. */
-json_t *picture_find_local(const struct notify_setup *s);
+/* This host's findings for the status of other hosts, as from relay_encode(). */
+json_t *picture_find_local(const struct notify_setup *s, json_t **failed);
 
 /* message.c: "at risk: node a: ...", as one line of ASCII. */
 const char *message_summarize(const struct picture *p, char *text, size_t size);

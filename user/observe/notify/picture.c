@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Collects the findings of all hosts. A child surveys the cluster, so that a hang has a limit. */
+/* Runs "xbd status" as a child, so that a hang has a limit, and selects its findings. */
+#include "base/json_items.h"
 #include "base/json_text.h"
 #include "control/commit/events.h"
 #include "control/query/daemons.h"
+#include "engine/health/relay.h"
 #include "observe/notify/notify.h"
 #include "observe/survey/survey.h"
 
@@ -13,13 +15,19 @@
 
 static enum health get_level(const json_t *finding)
 {
-	return notify_parse_health(get_text(finding, "level"));
+	return health_parse(get_text(finding, "level"));
 }
 
 /* A host may well run only a manager. */
 static bool counts(const json_t *finding)
 {
 	return get_level(finding) && strcmp(get_text(finding, "code"), FINDING_CODE(NO_DAEMONS));
+}
+
+static bool is_of_down_host(const json_t *finding)
+{
+	return *get_text(finding, "caused_by_host") ||
+	       !strcmp(get_text(finding, "code"), FINDING_CODE(HOST_DOWN));
 }
 
 enum rank { RANK_QUORUM, RANK_CAUSE, RANK_EFFECT, RANK_END };
@@ -37,66 +45,40 @@ static json_t *sort_findings(const json_t *status, const json_t *all)
 	json_t *sorted = json_array(), *f;
 	size_t i;
 
+	FOR_ITEMS (first, all) /* the survey has put these in order */
+		if (is_of_down_host(first) && counts(first))
+			json_array_append(sorted, (json_t *)first);
 	for (enum rank rank = 0; rank < RANK_END; rank++)
 		for (enum health level = HEALTH_DOWN; level > HEALTH_GOOD; level--)
 			json_array_foreach(all, i, f)
 			{
-				if (get_level(f) == level && counts(f) &&
+				if (get_level(f) == level && counts(f) && !is_of_down_host(f) &&
 				    rank_finding(status, f) == rank)
 					json_array_append(sorted, f);
 			}
 	return sorted;
 }
 
-json_t *picture_find_local(const struct notify_setup *s)
+json_t *picture_find_local(const struct notify_setup *s, json_t **failed)
 {
 	struct cluster cl = {.conf = &s->conf};
 	struct survey survey = {.cl = &cl, .is_local = true};
-	json_auto_t *all = NULL, *sorted = NULL;
-	json_t *list = json_array(), *f;
 	char host[XBD_NAME_MAX + 1];
 	const char *cmd = "status";
-	size_t i;
+	json_t *list;
 
-	(void)daemons_query_all(&survey.daemons, s->conf.run_dir, NULL, &cmd, 1, LOCAL_TIMEOUT_MS);
+	survey_check_run_dir(&survey, daemons_query_all(&survey.daemons, s->conf.run_dir, NULL,
+							&cmd, 1, LOCAL_TIMEOUT_MS));
 	survey_all(&survey, NULL, s->config);
-	all = findings_json(&survey.findings);
-	sorted = sort_findings(NULL, all);
-	json_array_foreach(sorted, i, f)
-	{
-		if (json_array_size(list) == LOCAL_MAX || json_object_get(f, "passes"))
-			continue;
-		json_object_del(f, "text");
-		json_object_del(f, "ranges");
-		json_object_set_new(f, "host", json_string(event_name_host(&s->conf, host)));
-		json_array_append(list, f);
-	}
+	list = relay_encode(&survey.findings, LOCAL_MAX, failed);
+	FOR_ITEMS (f, list)
+		json_object_update_new((json_t *)f,
+				       json_pack("{s:s, s:o}", "host",
+						 event_name_host(&s->conf, host), "run_dir",
+						 status_write_text(s->conf.run_dir)));
 	survey_free(&survey);
 	cluster_close(&cl);
 	return list;
-}
-
-static bool is_same_text(const json_t *a, const json_t *b, const char *key)
-{
-	return !strcmp(get_text(a, key), get_text(b, key));
-}
-
-/* Each export reports a failed node; once is enough. */
-static void add_unless_known(json_t *all, json_t *finding)
-{
-	const bool is_of_export = !strcmp(get_text(finding, "kind"), "export");
-	const char *node = get_text(finding, "node");
-	const json_t *f;
-	size_t i;
-
-	json_array_foreach(all, i, f)
-	{
-		if ((is_same_text(f, finding, "code") && is_same_text(f, finding, "name")) ||
-		    (is_of_export && *node && counts(f) && notify_is_cause(NULL, f) &&
-		     (is_same_text(f, finding, "node") || !strcmp(get_text(f, "name"), node))))
-			return;
-	}
-	json_array_append(all, finding);
 }
 
 static json_t *describe_failure(const struct notify_setup *s, const struct program *p, int err)
@@ -114,16 +96,15 @@ static json_t *describe_failure(const struct notify_setup *s, const struct progr
 	return list;
 }
 
-void picture_take(struct picture *p, const struct notify_setup *s, json_t *others)
+void picture_take(struct picture *p, const struct notify_setup *s)
 {
-	const char *words[WORDS_MAX] = {"xbd", "--json", "status"}, *id;
+	const char *words[WORDS_MAX] = {"xbd", "--json", "status"};
 	/* This file matches the process even after an upgrade has replaced it. */
 	struct program status = {.words = words,
 				 .path = "/proc/self/exe",
 				 .out = PROGRAM_CAPTURE,
 				 .errors = PROGRAM_CAPTURE};
 	json_auto_t *all = NULL;
-	json_t *other, *f;
 	size_t i;
 	int err;
 
@@ -135,13 +116,6 @@ void picture_take(struct picture *p, const struct notify_setup *s, json_t *other
 		p->status = json_loads(status.output.text, 0, NULL);
 	all = p->status ? json_incref(json_object_get(p->status, "warnings"))
 			: describe_failure(s, &status, err);
-	json_object_foreach(others, id, other)
-	{
-		json_array_foreach(json_object_get(other, "problems"), i, f)
-		{
-			add_unless_known(all, f);
-		}
-	}
 	p->findings = sort_findings(p->status, all);
 	p->view = notify_view_make(p->status, p->findings);
 	program_free(&status);

@@ -20,6 +20,7 @@ struct watch {
 	struct notify_setup *setup;
 	struct notifier notifier;
 	struct sharing sharing;
+	json_t *failed;		     /* for picture_find_local() */
 	int64_t survey_ms, local_ms; /* when the next are due */
 };
 
@@ -55,8 +56,10 @@ static void check_daemons(struct watch *w)
 
 	if (clock_now_ms() < w->local_ms)
 		return;
-	problems = picture_find_local(w->setup);
-	w->local_ms = clock_now_ms() + (json_array_size(problems) ? ROUND_MS : LOCAL_MS);
+	problems = picture_find_local(w->setup, &w->failed);
+	w->local_ms =
+		clock_now_ms() +
+		(json_array_size(problems) || json_object_size(w->failed) ? ROUND_MS : LOCAL_MS);
 	if (are_same_problems(problems, w->sharing.problems))
 		return;
 	json_decref(w->sharing.problems);
@@ -111,7 +114,7 @@ static void check_cluster(struct watch *w)
 	enum notify_reason reason;
 	int64_t now_ms;
 
-	picture_take(&p, w->setup, s->self.has_metadata ? s->peers.members : NULL);
+	picture_take(&p, w->setup);
 	if (process_is_stopping())
 		return;
 	sharing_sync(s);
@@ -157,5 +160,6 @@ void notify_watch(struct notify_setup *s)
 		}
 	}
 	sharing_close(&w.sharing);
+	json_decref(w.failed);
 	s->ctx = NULL;
 }

@@ -3,11 +3,11 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/json_text.h"
 #include "base/minmax.h"
+#include "control/commit/events.h"
 #include "control/query/cuts.h"
 #include "control/query/daemons.h"
 #include "control/query/identity.h"
@@ -15,14 +15,8 @@
 #include "control/query/lost.h"
 #include "control/query/take_over.h"
 #include "control/text.h"
+#include "engine/health/relay.h"
 #include "sys/keys/keys.h"
-
-struct findings *survey_about_host(struct survey *s)
-{
-	(void)gethostname(s->host, sizeof(s->host) - 1);
-	findings_about(&s->findings, "host", s->host, HEALTH_GOOD);
-	return &s->findings;
-}
 
 int survey_query_nodes(struct survey *s)
 {
@@ -199,9 +193,11 @@ static void name_last_owner(struct survey *s, const struct copies *c, struct fin
 {
 	const char *host = survey_name_owner(s, c->v->name, c->owner);
 
-	if (f && *host)
-		snprintf(f->cause + strlen(f->cause), sizeof(f->cause) - strlen(f->cause),
-			 " (owner: host %s)", host);
+	if (!f || !*host)
+		return;
+	snprintf(f->host, sizeof(f->host), "%s", host);
+	snprintf(f->cause + strlen(f->cause), sizeof(f->cause) - strlen(f->cause),
+		 " (owner: host %s)", host);
 }
 
 static void name_owner(const struct survey *s, struct volume_view *view)
@@ -301,20 +297,16 @@ static void add_volume(struct survey *s, const struct copies *c, const struct me
 	s->volumes.at[s->volumes.n++] = view;
 }
 
-/* The exports of this host were queried directly. volume: NULL = all. */
-static void check_notices(struct survey *s, json_t *locks, const char *volume)
+/* volume: NULL = all. */
+static void check_locks(struct survey *s, json_t *locks, const char *volume)
 {
-	const char *lock;
-	json_t *o;
+	char name[XBD_NAME_MAX + 1];
+	const struct relay_reader reader = {.hostname = survey_about_host(s)->name,
+					    .name = event_name_host(s->cl->conf, name),
+					    .run_dir = s->cl->conf->run_dir,
+					    .volume = volume};
 
-	(void)survey_about_host(s);
-	json_object_foreach(locks, lock, o)
-	{
-		if ((!volume || !strcmp(volume, get_text(o, "volume"))) &&
-		    (strcmp(get_text(o, "host"), s->host) ||
-		     strcmp(get_text(o, "run_dir"), s->cl->conf->run_dir)))
-			diagnose_notice(&s->findings, o, &s->volumes);
-	}
+	diagnose_locks(&s->findings, locks, &reader, &s->volumes);
 }
 
 void survey_volume(struct survey *s, const struct meta_volume *v, size_t n)
@@ -328,14 +320,15 @@ void survey_volume(struct survey *s, const struct meta_volume *v, size_t n)
 	    cuts_survey_all(c, n, s->cl, &s->nodes)) {
 		FINDINGS_ADD(survey_about_host(s), METADATA_UNAVAILABLE, .reason = s->cl->why);
 	} else {
-		(void)meta_intents_load(s->cl->meta, &intents);
-		(void)claims_load(s->cl, &locks);
+		survey_check(s, cluster_list_intents(s->cl, &intents), "pending operations");
+		survey_check(s, claims_load(s->cl, &locks), "the exports of other hosts");
 		add_volume(s, c, &intents);
 		survey_mirrors(s, v, c, 1);
 		survey_books(s, c, 1);
 		survey_check_nodes(s, v, false);
 		survey_bases(s, c, n);
-		check_notices(s, locks, v->name);
+		check_locks(s, locks, v->name);
+		diagnose_exited_exports(&s->findings, &s->volumes);
 		survey_name_nodes(s, v);
 	}
 	json_decref(locks);
@@ -379,11 +372,13 @@ void survey_cluster(struct survey *s)
 
 	survey_begin_etcd(s);
 	err = cluster_open(s->cl, false);
-	if (err == -ENOENT)
+	if (err == -ENOENT && !s->server)
 		return;
 	if (!err)
 		err = survey_query_nodes(s);
 	w.nodes = s->nodes;
+	if (s->nodes.n || (err && s->server))
+		diagnose_failed_nodes(&s->findings);
 	if (!err)
 		err = view_complete(&w, s->cl, 0);
 	if (!err)
@@ -403,12 +398,13 @@ void survey_cluster(struct survey *s)
 	if (!err) /* after the nodes: those of a clone are not the cause */
 		survey_bases(s, w.copies, w.nvolumes);
 	count_degraded(s);
-	check_notices(s, w.claims, NULL);
+	check_locks(s, w.claims, NULL);
 	for (size_t i = first; i < s->findings.n; i++)
 		s->findings.at[i].is_cluster_wide = strcmp(s->findings.at[i].kind, "host");
 	if (!err) {
-		diagnose_exited_exports(&s->findings, &s->volumes);
 		survey_roster(s, &w, &b);
+		diagnose_exited_exports(&s->findings, &s->volumes);
+		survey_blame_hosts(s, &w);
 	}
 	balance_free(&b);
 	w.nodes = (struct nodes){0}; /* they stay with the survey */

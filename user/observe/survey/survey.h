@@ -3,14 +3,13 @@
 #ifndef XBD_OBSERVE_SURVEY_H
 #define XBD_OBSERVE_SURVEY_H
 
-#include <pthread.h>
-
 #include "control/query/host_reports.h"
 #include "control/query/mirrors.h"
 #include "control/query/waiting.h"
 #include "ops/move/balance.h"
 #include "engine/health/diagnose.h"
 #include "engine/health/etcd.h"
+#include "sys/io/thread.h"
 
 /* Starts zeroed, except for `cl`. survey_free() follows. */
 struct survey {
@@ -29,8 +28,9 @@ struct survey {
 	char host[XBD_NAME_MAX + 1];
 	struct etcd_members etcd; /* after survey_cluster(); none for a directory */
 	struct meta *server;	  /* the lister's */
-	pthread_t lister;
-	bool is_listing;
+	struct thread_job lister;
+	bool has_upkeep; /* survey_upkeep() has set the next two */
+	bool has_manager, is_manager_paused;
 };
 
 /* Fills s->daemons, like daemons_query(). */
@@ -77,6 +77,13 @@ const char *survey_node_host(const struct survey *s, size_t i);
 const char *survey_name_owner(const struct survey *s, const char *volume, const char *address);
 /* NULL unless this host is in the roster. */
 const struct host_view *survey_find_self(const struct survey *s);
+/* survey_causes.c: puts each host that is down first, with its consequences. Comes last. */
+void survey_blame_hosts(struct survey *s, const struct cluster_view *w);
+
+/* Reports that `what` could not be checked, if err is set; with s->cl->why. Returns err. */
+int survey_check(struct survey *s, int err, const char *what);
+/* The same for the result of daemons_query_all(). */
+void survey_check_run_dir(struct survey *s, int err);
 /* Makes this host the subject of the next findings. */
 struct findings *survey_about_host(struct survey *s);
 enum health survey_health(const struct survey *s);

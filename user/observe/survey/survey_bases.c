@@ -115,7 +115,7 @@ void survey_bases(struct survey *s, const struct copies *c, size_t n)
 				(void)bases_add_origin(&bases, c[i].v);
 		}
 	suspects = bases.n;
-	s->findings.incomplete |= bases_resolve(&bases, c->v, n) != 0;
+	survey_check(s, bases_resolve(&bases, c->v, n), "the bases of clones");
 	for (size_t i = suspects; i < bases.n; i++) {
 		struct base_link *base = bases.at[i];
 
@@ -130,7 +130,7 @@ void survey_bases(struct survey *s, const struct copies *c, size_t n)
 		const struct base_link *origin =
 			i + 1 < suspects && bases.at[i + 1]->v == live->v ? bases.at[++i] : NULL;
 
-		s->findings.incomplete |= bases_find_lost(&bases, live, c, n) != 0;
+		survey_check(s, bases_find_lost(&bases, live, c, n), "the bases of clones");
 		check_chains(s, &s->volumes.at[live->v - c->v], live, origin);
 	}
 }

@@ -62,7 +62,8 @@ static void check_book(struct survey *s, const struct copies *c, const struct bo
 		late = NULL;
 	}
 	if (late && book.n < c->snapshots)
-		late = book_read_snapshots(s->cl, &s->nodes, c->v, &all)
+		late = survey_check(s, book_read_snapshots(s->cl, &s->nodes, c->v, &all),
+				    "snapshot schedules")
 			       ? NULL
 			       : schedule_find_overdue(c->v, &all, now);
 	if (late)
@@ -93,7 +94,8 @@ void survey_books(struct survey *s, const struct copies *c, size_t count)
 				q[n++] = (struct book_query){.v = next->v,
 							     .block = i ? XBD_BOOK_SNAPSHOTS + i - 1
 									: XBD_BOOK_RECEIVE};
-		s->findings.incomplete |= book_read_quickly(s->cl, &s->nodes, q, n) != 0;
+		survey_check(s, book_read_quickly(s->cl, &s->nodes, q, n),
+			     "receives and snapshot schedules");
 		for (const struct book_query *own = q; c < next; c++, own += n) {
 			n = count_queries(c, now);
 			if (n ? book_is_certain(own) && !is_passive(s, c->v)

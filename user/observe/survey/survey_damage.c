@@ -34,15 +34,17 @@ static bool has_damage(const struct copies *all, size_t n, const struct meta_vol
 }
 
 /* The live volume, then its snapshots. A deleted one matters only where it is inherited. */
-static void add_links(struct bases *b, const struct meta_volume *v)
+static int add_links(struct bases *b, const struct meta_volume *v)
 {
 	AUTO(book_blocks) book = {0};
+	int err;
 
 	(void)bases_add(b, v, NULL);
-	(void)book_read_snapshots(b->cl, b->nodes, v, &book);
+	err = book_read_snapshots(b->cl, b->nodes, v, &book);
 	for (size_t i = book.n; i--;)
 		if (!(book.at[i].snapshot.flags & XBD_SNAPSHOT_HIDDEN))
 			(void)bases_add(b, v, &book.at[i]);
+	return err;
 }
 
 /* NULL = nothing is lost. */
@@ -63,7 +65,9 @@ static void check_blocks(struct survey *s, const struct copies *all, size_t n,
 	size_t own;
 	int err;
 
-	add_links(&b, c->v);
+	err = add_links(&b, c->v);
+	if (!c->lost_records && c->v->has_book) /* lost ones have a finding of their own */
+		survey_check(s, err, "the snapshots of damaged volumes");
 	own = b.n;
 	err = bases_resolve(&b, all->v, n);
 	for (size_t i = 0, named = 0; !err && i < own && named < SNAPSHOTS_MAX; i++) {
@@ -75,7 +79,7 @@ static void check_blocks(struct survey *s, const struct copies *all, size_t n,
 			add_finding(s, c->v->name, b.at[i]->record.name, lost);
 		named += lost && i;
 	}
-	s->findings.incomplete |= err != 0;
+	survey_check(s, err, "damaged blocks");
 }
 
 static bool is_record_lost(struct survey *s, struct book_query *q)

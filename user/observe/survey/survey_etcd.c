@@ -2,16 +2,14 @@
 /* The part of a survey that is about etcd's members. A thread waits for them beside the nodes. */
 #include "observe/survey/survey.h"
 
-#include "sys/io/thread.h"
-
 #define MEMBERS_MS 600u
+#define RETRY_MS   3000u
 
-static void *list_members(void *arg)
+static void list_members(void *arg)
 {
 	struct survey *s = arg;
 
 	(void)meta_list_members(s->server, MEMBERS_MS, &s->etcd);
-	return NULL;
 }
 
 void survey_begin_etcd(struct survey *s)
@@ -22,14 +20,13 @@ void survey_begin_etcd(struct survey *s)
 		return;
 	s->server = meta_open_server(
 		conf->meta, &(struct meta_options){.etcd = &conf->etcd, .run_dir = conf->run_dir});
-	s->is_listing = s->server && !thread_start(&s->lister, list_members, s, 0);
+	if (s->server)
+		(void)thread_job_start(&s->lister, list_members, s); /* survey_etcd() retries */
 }
 
 void survey_await_etcd(struct survey *s)
 {
-	if (s->is_listing)
-		pthread_join(s->lister, NULL);
-	s->is_listing = false;
+	(void)thread_job_wait(&s->lister, THREAD_JOB_FOREVER);
 }
 
 void survey_etcd(struct survey *s, bool is_served)
@@ -43,5 +40,11 @@ void survey_etcd(struct survey *s, bool is_served)
 	if (is_served != etcd_count_quorum(&s->etcd).holds ||
 	    strcmp(meta_location(m), meta_location(s->server)))
 		(void)meta_list_members(m, MEMBERS_MS, &s->etcd);
+	/* An operator's own etcd may not let its clients list the members. */
+	if (is_served && !s->etcd.n && s->roster.n)
+		survey_check(
+			s,
+			cluster_result(s->cl, meta_list_members(s->cl->meta, RETRY_MS, &s->etcd)),
+			"etcd's members");
 	diagnose_etcd(&s->findings, &s->notes, &s->etcd);
 }

@@ -12,7 +12,7 @@
 #include "control/query/ask.h"
 #include "control/query/daemons.h"
 #include "control/text.h"
-#include "serve/device/device.h"
+#include "serve/device/holders.h"
 #include "serve/frontend/nbd/credentials.h"
 #include "serve/frontend/nbd/server.h"
 #include "control/query/cuts.h"
@@ -21,7 +21,6 @@
 
 #define RECONNECT_MS 300 /* a busy export retries a node that is down every 200 ms */
 #define PROMPT_MS    50u
-#define DEVICES_MAX  1024u
 #define AGENT_REPORT "/run/xbd/agent.json"
 #define AGENT_AGE_S  300
 
@@ -135,6 +134,17 @@ static void check_certificate(struct survey *s, const char *setting, const char 
 		diagnose_expiry(survey_about_host(s), file, expiry.at - now);
 }
 
+static void check_certificates(struct survey *s)
+{
+	struct conf_etcd etcd = s->cl->conf->etcd;
+	const char *location = meta_update_location(s->cl->conf->meta, &etcd);
+
+	if (s->cl->meta ? meta_is_remote(s->cl->meta) : meta_names_etcd(location)) {
+		check_certificate(s, "etcd.ca_file", etcd.ca_file);
+		check_certificate(s, "etcd.cert_file", etcd.cert_file);
+	}
+}
+
 /* On a host that "xbd cluster" has set up. Without a quorum, there are no reports. */
 static void check_agent(struct survey *s)
 {
@@ -160,16 +170,10 @@ static void check_agent(struct survey *s)
 /* What only the whole host's status covers. */
 static void check_host(struct survey *s)
 {
-	struct conf_etcd etcd = s->cl->conf->etcd;
-	const char *location = meta_update_location(s->cl->conf->meta, &etcd);
 	enum health impact = HEALTH_DOWN;
 
 	survey_cluster(s);
 	check_agent(s);
-	if (s->cl->meta ? meta_is_remote(s->cl->meta) : meta_names_etcd(location)) {
-		check_certificate(s, "etcd.ca_file", etcd.ca_file);
-		check_certificate(s, "etcd.cert_file", etcd.cert_file);
-	}
 	if (s->daemons.n || s->waiting.n || s->hosts.n) /* the roster tells what should run */
 		return;
 	for (size_t i = 0; s->nodes.live && i < s->nodes.n; i++)
@@ -179,31 +183,66 @@ static void check_host(struct survey *s)
 	FINDINGS_ADD(&s->findings, NO_DAEMONS, .path = s->cl->conf->run_dir);
 }
 
-/* Devices whose volume this host does not own. An owner reports its device itself. */
-static void check_devices(struct survey *s, const char *name)
+/* Of a volume that this host does not own. An owner reports its device itself. */
+static void check_device(struct survey *s, const struct mapped_device *d)
 {
-	struct mapped_device *all = calloc(DEVICES_MAX, sizeof(*all));
-	unsigned n = all ? device_list(name, all, DEVICES_MAX) : 0;
+	const struct report *owner = reports_find(&s->daemons, "export", d->volume);
+	json_auto_t *standby = NULL;
+
+	if (owner && !report_has_exited(owner))
+		return;
+	(void)daemon_call(s->cl, "standby", d->volume, "status", &standby);
+	findings_about(&s->findings, "export", d->volume, HEALTH_GOOD);
+	if (daemon_true(standby, "device_stale"))
+		FINDINGS_ADD(&s->findings, DEVICE_STALE, 0);
+	else if (!d->is_shared || !standby || daemon_true(standby, "nbd_detached"))
+		FINDINGS_ADD(&s->findings, DEVICE_WAITING, 0);
+}
+
+/* Bisects, as a host may have hundreds of devices, and each search reads all mounts. */
+static void check_swap(struct survey *s, const struct mapped_device *d, unsigned n)
+{
+	for (unsigned i = 0, span = n; i < n;) {
+		AUTO(holders) found = {0};
+
+		span = (unsigned)min_u64(span, n - i);
+		s->findings.incomplete |= holders_find_swap(&found, d + i, span) != 0;
+		if (found.n && span > 1) {
+			span /= 2;
+			continue;
+		}
+		findings_about(&s->findings, "export", d[i].volume, HEALTH_GOOD);
+		FOR_EACH (swap, found)
+			FINDINGS_ADD(&s->findings, SWAP_ON_VOLUME, .path = swap->name);
+		i += span;
+		span = found.n ? n : span;
+	}
+}
+
+/* Without this file, the device belongs to an export with another run_dir. */
+static bool is_own_device(const struct survey *s, const struct mapped_device *d)
+{
 	char path[ADMIN_PATH_MAX];
 
-	for (const struct mapped_device *d = all; d < all + min_u64(n, DEVICES_MAX); d++) {
-		const struct report *owner = reports_find(&s->daemons, "export", d->volume);
-		json_t *standby;
+	return !line_path(path, sizeof(path), s->cl->conf->run_dir, LINE_EXPORT, d->volume) &&
+	       !access(path, F_OK);
+}
 
-		if (owner && !report_has_exited(owner))
-			continue;
-		/* Without this file, the device belongs to an export with another run_dir. */
-		if (line_path(path, sizeof(path), s->cl->conf->run_dir, LINE_EXPORT, d->volume) ||
-		    access(path, F_OK))
-			continue;
-		(void)daemon_call(s->cl, "standby", d->volume, "status", &standby);
-		findings_about(&s->findings, "export", d->volume, HEALTH_GOOD);
-		if (daemon_true(standby, "device_stale"))
-			FINDINGS_ADD(&s->findings, DEVICE_STALE, 0);
-		else if (!d->is_shared || !standby || daemon_true(standby, "nbd_detached"))
-			FINDINGS_ADD(&s->findings, DEVICE_WAITING, 0);
-		json_decref(standby);
-	}
+static void check_devices(struct survey *s, const char *name)
+{
+	unsigned room = device_list(name, NULL, 0), n = 0, own = 0;
+	struct mapped_device *all = room ? calloc(room, sizeof(*all)) : NULL;
+
+	s->findings.incomplete |= room && !all;
+	if (!all)
+		return;
+	n = (unsigned)min_u64(device_list(name, all, room), room);
+	for (unsigned i = 0; i < n; i++)
+		if (is_own_device(s, &all[i]))
+			all[own++] = all[i];
+	for (unsigned i = 0; i < own; i++)
+		check_device(s, &all[i]);
+	check_swap(s, all, own);
 	free(all);
 }
 
@@ -214,8 +253,10 @@ static void find_damage(struct survey *s, const struct xbd_uuid *volume)
 		cluster_list_volumes(s->cl, &all) ? 0 : ancestry_sort_first(all.at, all.n, volume);
 	struct copies *c = n ? calloc(n, sizeof(*c)) : NULL;
 
-	if (c && !copies_ask_all(c, s->cl, &s->nodes, all.at, n) &&
-	    !cuts_survey_all(c, n, s->cl, &s->nodes))
+	if (c && !survey_check(s,
+			       copies_ask_all(c, s->cl, &s->nodes, all.at, n)
+				       ?: cuts_survey_all(c, n, s->cl, &s->nodes),
+			       "damaged blocks"))
 		(void)survey_damage(s, c, n, c);
 	while (c && n)
 		copies_free(&c[--n]);
@@ -284,7 +325,11 @@ void survey_all(struct survey *s, const char *name, const char *config)
 		check_host(s);
 	else if (!s->is_local)
 		check_damage(s, name);
+	if (!name)
+		check_certificates(s);
 	FOR_EACH (w, s->waiting) {
+		text_sanitize(w->name);
+		text_sanitize(w->why);
 		findings_about(&s->findings, "export", w->name, HEALTH_GOOD);
 		if (!w->standby)
 			FINDINGS_ADD(&s->findings, EXPORT_WAITING, .reason = w->why);

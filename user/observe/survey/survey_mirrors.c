@@ -110,7 +110,8 @@ void survey_mirrors(struct survey *s, const struct meta_volume *volumes, const s
 						     [XBD_ROLE_PROMOTING] = "promote",
 						     [XBD_ROLE_RESYNCING] = "resync"};
 
-	s->findings.incomplete |= mirror_views_load(s->cl, &s->nodes, volumes, n, &s->mirrors) != 0;
+	survey_check(s, mirror_views_load(s->cl, &s->nodes, volumes, n, &s->mirrors),
+		     "the mirrors");
 	FOR_EACH (v, s->mirrors) {
 		const struct mirror_view *first =
 			mirror_views_find(&s->mirrors, v->record.volume[0]);

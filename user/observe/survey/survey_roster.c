@@ -6,6 +6,7 @@
 #include "base/json_text.h"
 #include "engine/core/record.h"
 #include "engine/health/loss.h"
+#include "engine/health/managers.h"
 #include "observe/survey/survey.h"
 
 static struct host_view *view_of(const struct survey *s, const struct cluster_host *h)
@@ -310,6 +311,7 @@ void survey_roster(struct survey *s, const struct cluster_view *w, const struct 
 	find_signs_of_life(s);
 	FOR_EACH (h, s->hosts)
 		diagnose_host(&s->findings, &s->notes, h);
+	diagnose_managers(&s->findings, &s->hosts, w->claims);
 	check_voters(s);
 	check_volumes(s, w, b);
 	for (size_t i = first; i < s->findings.n; i++)

@@ -99,15 +99,15 @@ static void check_node(struct survey *s, const struct cluster_view *w, size_t i,
 			     .m = SIZE_TEXT(n->blocks * XBD_BLOCK_SIZE));
 }
 
-static bool is_outdated(struct cluster *cl, const struct cluster_view *w)
+static bool is_outdated(struct survey *s, const struct cluster_view *w)
 {
 	const struct meta_volumes all = {.at = w->volumes, .n = w->nvolumes};
 	struct revisions r;
 
-	if (revisions_query(cl, &w->nodes, &r))
+	if (survey_check(s, revisions_query(s->cl, &w->nodes, &r), "the metadata's revision"))
 		return false;
 	FOR_EACH (v, all)
-		if (revision_is_revived(cl, &r.ours.at, v, &all))
+		if (revision_is_revived(s->cl, &r.ours.at, v, &all))
 			return true;
 	return r.lost.number;
 }
@@ -124,7 +124,7 @@ static void check_metadata(struct survey *s, const struct cluster_view *w)
 		server.size = max_u64(server.size, m->db_size);
 	if (meta_is_remote(s->cl->meta) && !w->nodes.n && !w->nvolumes)
 		FINDINGS_ADD(&s->findings, METADATA_EMPTY, .path = s->cl->conf->etcd.prefix);
-	if (is_outdated(s->cl, w))
+	if (is_outdated(s, w))
 		FINDINGS_ADD(&s->findings, METADATA_OUTDATED, 0);
 	if (*server.alarm)
 		FINDINGS_ADD(&s->findings, ETCD_ALARM, .reason = server.alarm);
@@ -155,8 +155,14 @@ void survey_upkeep(struct survey *s, const struct cluster_view *w, const struct 
 {
 	uint64_t *promised = domains_count_promised(&w->nodes, w->volumes, w->nvolumes);
 	struct meta_cluster cluster = {0};
+	int err = meta_cluster_get(s->cl->meta, &cluster);
 
-	(void)meta_cluster_get(s->cl->meta, &cluster);
+	if (err != -XBD_ENOTFOUND)
+		survey_check(s, cluster_result(s->cl, err), "the cluster's identity");
+	s->findings.incomplete |= !promised;
+	s->has_upkeep = true;
+	s->has_manager = manager_find(w);
+	s->is_manager_paused = meta_intents_find(&w->intents, INTENT_PAUSE, NULL);
 	for (uint32_t i = 0; i < b->nsteps; i++)
 		check_step(&s->findings, w, &b->steps[i]);
 	for (size_t i = 0; i < w->nvolumes; i++) {

@@ -11,6 +11,7 @@
 #include "control/query/daemons.h"
 #include "control/query/waiting.h"
 #include "engine/health/hosts.h"
+#include "engine/health/relay.h"
 #include "sys/io/clock.h"
 #include "ops/host/serial.h"
 #include "ops/host/tree.h"
@@ -108,6 +109,7 @@ static json_t *identify_disk(const json_t *known, const struct store_status *sto
 
 	if (store)
 		serial_read("", store->device, serial);
+	text_sanitize(serial);
 	return json_pack("{s:s, s:s, s:s}", "path", path, "store",
 			 store	   ? store->uuid
 			 : is_same ? get_text(known, "store")
@@ -144,7 +146,7 @@ static void add_disk(const struct site *s, struct disk_lists *lists, const char 
 
 	if (!store)
 		(void)conf_load_node(NULL, node, &conf, why, sizeof(why));
-	path = store ? store->path : conf.node.store;
+	path = store ? store->path : text_sanitize(conf.node.store);
 	disk = identify_disk(json_object_get(lists->known, node), works ? store : NULL, path);
 	if (!strncmp(error, path, strlen(path)) && !strncmp(error + strlen(path), ": ", 2))
 		error += strlen(path) + 2;
@@ -174,19 +176,19 @@ static json_t *list_disks(struct site *s, const struct reports *daemons)
 	return lists.reported;
 }
 
-static json_t *list_findings(const struct reports *daemons)
+/* err: of the listing of the control sockets. */
+static json_t *list_findings(const struct site *s, struct facts *f, const struct reports *daemons,
+			     int err)
 {
-	json_t *list = json_array();
 	struct findings all = {0};
+	json_t *list;
 
 	diagnose_daemons(&all, daemons);
-	FOR_EACH (f, all)
-		if (finding_is_host_only(f) && json_array_size(list) < FINDINGS_MAX)
-			json_array_append_new(list,
-					      json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "code",
-							finding_table[f->code].code, "kind",
-							f->kind, "name", f->name, "node", f->node,
-							"cause", f->cause, "remedy", f->remedy));
+	findings_about(&all, "host", get_text(s->self, "name"), HEALTH_GOOD);
+	if (err)
+		FINDINGS_ADD(&all, CHECK_FAILED, .other = s->conf.run_dir,
+			     .reason = xbd_strerror(err));
+	list = relay_encode(&all, FINDINGS_MAX, &f->failed);
 	findings_free(&all);
 	return list;
 }
@@ -195,15 +197,16 @@ static void query_daemons(struct site *s, struct facts *f, json_t *sockets)
 {
 	static const char *const cmd = "status";
 	AUTO(reports) daemons = {0};
+	int err;
 
 	if (json_equal(sockets, f->sockets) && clock_now_ms() - f->daemons_ms < DAEMONS_EVERY_MS)
 		return;
-	(void)daemons_query_all(&daemons, s->conf.run_dir, NULL, &cmd, 1, DAEMONS_MS);
+	err = daemons_query_all(&daemons, s->conf.run_dir, NULL, &cmd, 1, DAEMONS_MS);
 	daemons_find_absent(&daemons, NULL);
 	json_decref(f->daemons);
 	json_decref(f->sockets);
 	f->daemons = json_pack("{s:o, s:o}", "disks", list_disks(s, &daemons), "findings",
-			       list_findings(&daemons));
+			       list_findings(s, f, &daemons, err));
 	f->sockets = json_incref(sockets);
 	f->daemons_ms = clock_now_ms();
 }
@@ -252,18 +255,35 @@ static void add_free_space(json_t *report)
 		SET_FIELDS(report, "{s:I}", "free", least);
 }
 
+/* The daemons keep running after a mistake there, but would not start again. */
+static int check_settings(char why[CONF_WHY_MAX])
+{
+	AUTO(reports) configured = {0};
+	struct xbd_conf conf;
+	int err;
+
+	conf_defaults(&conf);
+	err = conf_load(NULL, &conf, why, CONF_WHY_MAX);
+	daemons_find_absent(&configured, NULL);
+	FOR_EACH (name, configured.absent) {
+		struct xbd_conf own = conf;
+
+		err = err ?: conf_load_node(NULL, *name, &own, why, CONF_WHY_MAX);
+	}
+	return err;
+}
+
 static void add_problem(json_t *report, struct facts *f)
 {
 	json_auto_t *state = json_load_file(SITE_REPORT, 0, NULL);
 	const char *problem = get_text(state, "problem");
 	int64_t now = clock_now_ms();
 	char why[CONF_WHY_MAX];
-	struct xbd_conf conf;
 
-	/* The daemons keep running, but none would start again. */
-	conf_defaults(&conf);
-	if (conf_load(NULL, &conf, why, sizeof(why)))
-		problem = why;
+	if (!state)
+		problem = "it cannot keep its state in " SITE_REPORT;
+	if (check_settings(why))
+		problem = text_sanitize(why);
 	if (state && now / 1000 - get_number(state, "uptime") >= SERVER_REPORT_AGE_S)
 		problem = "it hangs";
 	f->problem_ms = *problem ? f->problem_ms ?: now : 0;

@@ -11,6 +11,7 @@
 struct facts {
 	json_t *daemons; /* the part of the report that needs queries */
 	json_t *sockets; /* the control sockets that were served then */
+	json_t *failed;	 /* for relay_encode() */
 	int64_t daemons_ms;
 	int64_t problem_ms; /* since when the agent has one; 0 = it has none */
 	int64_t etcd_ctime;

@@ -6,9 +6,11 @@
 #include <unistd.h>
 
 #include "base/minmax.h"
+#include "control/claim.h"
 #include "control/meta/lock.h"
 #include "control/query/host_reports.h"
 #include "control/query/nodes.h"
+#include "engine/health/managers.h"
 #include "sys/io/clock.h"
 #include "ops/members/facts.h"
 
@@ -29,7 +31,8 @@ struct reporter {
 	uint64_t serial;
 	json_t *published;
 	json_t *silent; /* by node: since when it has not responded to this host */
-	int64_t published_ms, allowed_ms, review_ms, nodes_ms;
+	struct manager_gaps gaps;
+	int64_t published_ms, allowed_ms, review_ms, nodes_ms, locks_ms;
 };
 
 /* The serial is the time, so that a restarted agent outranks the report that it has left. */
@@ -109,12 +112,30 @@ static void add_unreached(struct reporter *r, json_t *report)
 		json_object_set(report, "unreached", names);
 }
 
+static void add_missing(struct reporter *r, json_t *report)
+{
+	struct cluster cl = {.conf = &r->s->conf, .meta = r->meta};
+	json_auto_t *locks = NULL;
+
+	if (clock_now_ms() - r->locks_ms >= ROUND_MS) {
+		int err = claims_load(&cl, &locks);
+
+		r->locks_ms = clock_now_ms();
+		managers_observe(&r->gaps, err ? NULL : locks, r->locks_ms);
+	}
+	managers_report(&r->gaps, report, r->locks_ms);
+}
+
 static int publish(struct reporter *r)
 {
 	json_auto_t *report = facts_collect(r->s, &r->facts);
 	int64_t now = clock_now_ms();
 	int err = r->meta ? meta_renew_locks(r->meta) : -ENOLCK;
 
+	if (err)
+		managers_observe(&r->gaps, NULL, now);
+	else
+		add_missing(r, report);
 	if (!err && *get_text(report, "standbys"))
 		add_unreached(r, report);
 	if (!err && r->allowed_ms - now < (int64_t)WRITE_BURST * WRITE_MS &&

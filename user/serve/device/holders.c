@@ -123,8 +123,12 @@ static void find_loop_devices(struct holders *h)
 
 		snprintf(node, sizeof(node), "/dev/%s", name);
 		fd = open(node, O_RDONLY | O_CLOEXEC);
-		if (fd < 0)
+		if (fd < 0) { /* in a sandbox, or without privileges */
+			FOR_LINES (file, SYS_BLOCK "/%s/loop/backing_file", name)
+				if (has_file(h, file))
+					add_stacked_device(h, name);
 			continue;
+		}
 		if (!ioctl(fd, LOOP_GET_STATUS64, &info) &&
 		    (has_device(h, info.lo_device) || has_device(h, info.lo_rdevice)))
 			add_stacked_device(h, name);
@@ -250,7 +254,7 @@ static void find_processes(struct holders *h)
 	}
 }
 
-int holders_find(struct holders *h, const struct mapped_device *d, unsigned n)
+static void find_stacks(struct holders *h, const struct mapped_device *d, unsigned n)
 {
 	size_t done = 0;
 
@@ -266,8 +270,34 @@ int holders_find(struct holders *h, const struct mapped_device *d, unsigned n)
 			     "device_path");
 		find_targets(h, HOLDER_SCSI_TARGET, LIO_DIR "/core/*/*", "udev_path");
 	}
+}
+
+int holders_find(struct holders *h, const struct mapped_device *d, unsigned n)
+{
+	find_stacks(h, d, n);
 	find_swap(h);
 	find_processes(h);
+	return h->err;
+}
+
+static bool has_any_swap(void)
+{
+	bool found = false;
+
+	FOR_LINES (line, "/proc/swaps")
+		found |= line[0] == '/';
+	return found;
+}
+
+int holders_find_swap(struct holders *h, const struct mapped_device *d, unsigned n)
+{
+	*h = (struct holders){0};
+	if (!has_any_swap())
+		return 0;
+	find_stacks(h, d, n);
+	while (h->n)
+		free(h->at[--h->n].name);
+	find_swap(h);
 	return h->err;
 }
 

@@ -49,6 +49,8 @@ struct holders {
 
 /* 0 or -ENOMEM; holders_free() follows in either case. */
 int holders_find(struct holders *h, const struct mapped_device *d, unsigned n);
+/* The same, but only swap space. It is cheap on a host without any. */
+int holders_find_swap(struct holders *h, const struct mapped_device *d, unsigned n);
 void holders_free(struct holders *h);
 /* Precedes its name in a message. */
 const char *holder_prefix(const struct holder *h);

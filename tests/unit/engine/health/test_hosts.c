@@ -8,7 +8,8 @@
 
 #include <cmocka.h>
 
-#include "engine/health/hosts.h"
+#include "engine/health/managers.h"
+#include "engine/health/relay.h"
 #include "reports.h"
 
 static json_t *reports;
@@ -84,7 +85,7 @@ static void problems_of_a_host_are_found_everywhere(void **state)
 	diagnose_host(&l, &notes, &h); /* as on that host, which has the finding already */
 	assert_string_equal(l.at->cause, "on host h2: c");
 	assert_true(finding_is_host_only(l.at));
-	expect_codes(&l, "SCRUB_OVERDUE");
+	expect_codes(&l, "SCRUB_OVERDUE PROBLEM_NOT_KNOWN");
 }
 
 static void expect_etcd(const char *running, const char *report, const char *problems,

@@ -37,6 +37,7 @@ static void a_standby_that_waits_for_a_promotion_runs(void **state)
 	assert_false(host_lists_volume(&h, "standbys", "stuck"));
 	json_decref(f.daemons);
 	json_decref(f.sockets);
+	json_decref(f.failed);
 }
 
 int main(void)

@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "observe/metrics/metrics.h"
 
-#include "cmd/cli.h"
+#include "cmd/status.h"
 #include "observe/metrics/page_query.h"
 #include "observe/metrics/server.h"
 
 static int print_once(struct cli *c)
 {
-	if (metrics_collect(stdout,
-			    &(struct collector){.conf = &c->conf, .config = c->line.config}))
+	AUTO(survey) s = {.cl = &c->cluster};
+	json_auto_t *status = NULL;
+
+	if (metrics_query_daemons(&s))
 		return cli_error(c, -EPERM,
 				 "permission denied on the daemons' control sockets: use sudo");
+	survey_all(&s, NULL, c->line.config);
+	status = status_json(&s);
+	metrics_print_copy(stdout, &s, &(struct status_copy){.status = status});
 	return CMD_OK;
 }
 

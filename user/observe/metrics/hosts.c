@@ -2,61 +2,52 @@
 /* Metrics of the hosts of a managed cluster. Every host reports all of them. */
 #include <string.h>
 
+#include "base/json_items.h"
 #include "base/json_text.h"
-#include "observe/metrics/family.h"
-#include "observe/metrics/metrics.h"
+#include "observe/metrics/parts.h"
 
-/* The samples of one family for one host. */
-#define SAMPLES(name)                                                                              \
-	static void name(struct family *m, struct labels *l, const struct host_view *h)
+/* The samples of one family for one host, which is an element of hosts_json(). */
+#define SAMPLES(name) static void name(struct family *m, struct labels *l, const json_t *h)
 
 SAMPLES(up)
 {
-	if (host_state(h) != HOST_UNKNOWN)
-		family_sample(m, "", l, host_state(h) == HOST_UP);
+	const char *state = get_text(h, "state");
+
+	if (strcmp(state, host_state_words[HOST_UNKNOWN]))
+		family_sample(m, "", l, !strcmp(state, host_state_words[HOST_UP]));
 }
 
 SAMPLES(info)
 {
-	labels_add(l, l, "address", h->address);
-	labels_add(l, l, "rack", h->rack);
-	labels_add(l, l, "zone", h->zone);
-	labels_add(l, l, "role", h->role);
-	labels_add(l, l, "version", get_text(h->report, "version"));
-	labels_add(l, l, "etcd_version", host_etcd_version(h));
+	static const char *const keys[] = {"address", "rack",	      "zone", "role",
+					   "version", "etcd_version", NULL};
+
+	for (const char *const *key = keys; *key; key++)
+		labels_add(l, l, *key, get_text(h, *key));
 	family_sample(m, "", l, 1);
 }
 
 SAMPLES(problem)
 {
-	if (h->report)
-		family_sample(m, "", l, *get_text(h->report, "problem") != 0);
+	if (*get_text(h, "version")) /* it has a report */
+		family_sample(m, "", l, *get_text(h, "problem") != 0);
 }
 
 SAMPLES(free_bytes)
 {
-	const json_t *room = json_object_get(h->report, "free");
-
-	if (room)
-		family_sample(m, "", l, json_number_value(room));
+	metrics_sample_json(m, l, json_object_get(h, "free"));
 }
 
 SAMPLES(standbys)
 {
-	size_t n = strlen(get_text(h->report, "standbys")) / VOLUME_TAG_LEN;
-
-	if (json_object_get(h->report, "standbys"))
-		family_sample(m, "", l, (double)n);
+	metrics_sample_json(m, l, json_object_get(h, "standby_count"));
 }
 
 SAMPLES(disks)
 {
-	const json_t *all = json_object_get(h->report, "disks");
 	struct labels more;
 
-	for (size_t i = 0; i < json_array_size(all); i++) {
-		const json_t *disk = json_array_get(all, i);
-
+	FOR_ITEMS (disk, json_object_get(h, "disks")) {
 		labels_add(&more, l, "node", get_text(disk, "node"));
 		labels_add(&more, &more, "serial", get_text(disk, "serial"));
 		labels_add(&more, &more, "path", get_text(disk, "path"));
@@ -64,11 +55,11 @@ SAMPLES(disks)
 	}
 }
 
-void metrics_print_hosts(FILE *f, const struct host_views *hosts)
+void metrics_print_hosts(FILE *f, const json_t *hosts)
 {
 	static const struct {
 		const char *name, *help;
-		void (*print)(struct family *m, struct labels *l, const struct host_view *h);
+		void (*print)(struct family *m, struct labels *l, const json_t *h);
 	} families[] = {
 		{"host_up", "1: the host is up; 0: it is down; absent if that is not known", up},
 		{"host_info", "1; the host's record and versions", info},
@@ -82,8 +73,8 @@ void metrics_print_hosts(FILE *f, const struct host_views *hosts)
 
 	for (size_t i = 0; i < sizeof(families) / sizeof(*families); i++) {
 		family_begin(&m, f, "gauge", families[i].name, families[i].help);
-		FOR_EACH (h, *hosts) {
-			labels_add(&l, NULL, "host", h->name);
+		FOR_ITEMS (h, hosts) {
+			labels_add(&l, NULL, "host", get_text(h, "name"));
 			families[i].print(&m, &l, h);
 		}
 	}

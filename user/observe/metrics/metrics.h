@@ -5,7 +5,8 @@
  *   tables     names and texts of all counters, from the tables of the parts that count
  *   family     the text format
  *   counters   what daemons count, and how long operations take
- *   state      health, findings, space, replicas, datapath
+ *   state      each daemon's health, space, replicas, datapath
+ *   cluster    the overall health, findings, etcd, the manager, mirrors
  *   hosts      the hosts of a managed cluster
  *   http       requests and answers, as bytes
  *   server     sockets, and the time limits of both sides
@@ -15,7 +16,6 @@
 #ifndef XBD_METRICS_H
 #define XBD_METRICS_H
 
-#include <pthread.h>
 #include <stdio.h>
 
 #include "observe/survey/survey.h"
@@ -23,29 +23,24 @@
 #define METRICS_PORT   7117  /* TCP */
 #define METRICS_ASK_MS 2000u /* a daemon that does not answer for so long is left out */
 
-/* s->daemons: as daemons_query_all() returns them for "status" and "stats". Pure. */
-void metrics_print(FILE *f, const struct survey *s);
-void metrics_print_mirrors(FILE *f, const struct mirror_views *mirrors);
-void metrics_print_hosts(FILE *f, const struct host_views *hosts);
+/* Fills s->daemons. -EACCES: this user may query none of them. */
+int metrics_query_daemons(struct survey *s);
 
-/* Starts zeroed, except for the first three fields. */
-struct collector {
-	const struct xbd_conf *conf;
-	const char *config;
-	/* A thread surveys the cluster, so that no scrape waits for nodes or metadata. */
-	bool in_background;
+/*
+ * s: after metrics_query_daemons() and survey_all(). status: the output of "xbd status --json",
+ * which is the source of the health, the findings and all that is not about a daemon of this host.
+ * A part that it lacks has no samples. Pure.
+ */
+void metrics_print(FILE *f, const struct survey *s, const json_t *status);
 
-	pthread_t thread;
-	bool is_running;
-	int64_t next_ms;
-	struct findings last, next; /* `next` is the thread's */
-	struct etcd_members last_etcd, next_etcd;
-	struct mirror_views last_mirrors, next_mirrors;
-	struct host_views last_hosts, next_hosts;
+/* The last status of a server. */
+struct status_copy {
+	json_t *status;	   /* NULL = there is none yet */
+	const char *error; /* why the last attempt has failed, or NULL */
+	int64_t age_ms;
 };
 
-/* Surveys this host and the cluster, and prints. -EACCES: this user may query no daemon. */
-int metrics_collect(FILE *f, struct collector *c);
-void metrics_free_collector(struct collector *c);
+/* Without a valid copy, it prints this host's own findings. s: as above, with is_local. */
+void metrics_print_copy(FILE *f, struct survey *s, const struct status_copy *copy);
 
 #endif

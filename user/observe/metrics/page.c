@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "observe/metrics/page.h"
 
-#include <pthread.h>
 #include <unistd.h>
 
 #include "base/minmax.h"
@@ -12,7 +11,8 @@
 #define CPU_SHARE    25u /* a document takes at most one part in so many of a CPU */
 #define JSON_TYPE    "application/json"
 #define DOCUMENTS    5u
-#define LOAD	     1u	  /* its row */
+#define LOAD	     1u
+#define STATUS	     0u	  /* its row, like LOAD */
 #define UNWATCHED_MS 5000 /* between samples of the load without a browser */
 #define POLL_MS	     250  /* for the end of a sample */
 
@@ -21,7 +21,7 @@ static const struct document_row {
 	unsigned every_ms;
 	const char *words[3]; /* of the command that prints it; none = page_query_load() */
 } rows[DOCUMENTS] = {
-	{"/status.json", 5000, {"status"}},
+	[STATUS] = {"/status.json", 5000, {"status"}},
 	[LOAD] = {"/load.json", 2000, {NULL}},
 	{"/events.json", 10000, {"events", "--last=40"}},
 	{"/volumes.json", 30000, {"volume", "list"}},
@@ -35,8 +35,7 @@ struct document {
 	json_t *error; /* of the last query */
 	int64_t every_ms, next_ms;
 
-	bool is_running;
-	pthread_t thread;
+	struct thread_job job;
 	struct page_result result; /* the thread's, like the two times */
 	int64_t began_ms, ended_ms;
 };
@@ -60,7 +59,7 @@ static const struct document_row *row_of(const struct document *d)
 	return &rows[d - d->page->document];
 }
 
-static void *run_query(void *arg)
+static void run_query(void *arg)
 {
 	struct document *d = arg;
 
@@ -70,12 +69,10 @@ static void *run_query(void *arg)
 		d->result = page_query_load(&d->page->load);
 	d->result.cpu_ms += (int64_t)(clock_read_ns(CLOCK_THREAD_CPUTIME_ID) / NS_MS);
 	d->ended_ms = clock_now_ms();
-	return NULL;
 }
 
 static void take_result(struct document *d)
 {
-	d->is_running = false;
 	d->next_ms =
 		page_next_query_ms(row_of(d)->every_ms, d->began_ms, d->ended_ms, d->result.cpu_ms);
 	d->every_ms = d->next_ms - d->began_ms;
@@ -90,19 +87,43 @@ static void take_result(struct document *d)
 		page_history_add(&d->page->history, d->body, d->body_ms);
 }
 
-static void join_query(struct document *d)
+static void join_query(struct document *d, int timeout_ms)
 {
-	if (d->is_running && !pthread_tryjoin_np(d->thread, NULL))
+	if (thread_job_wait(&d->job, timeout_ms))
 		take_result(d);
 }
 
 static void refresh(struct document *d)
 {
-	join_query(d);
-	if (d->is_running || clock_now_ms() < d->next_ms)
+	join_query(d, 0);
+	if (d->job.is_running || clock_now_ms() < d->next_ms)
 		return;
 	d->began_ms = clock_now_ms();
-	d->is_running = !thread_start(&d->thread, run_query, d, 0);
+	if (!thread_job_start(&d->job, run_query, d))
+		return;
+	json_decref(d->error);
+	d->error = json_string("no thread can be started");
+}
+
+void page_refresh_status(struct page *p)
+{
+	refresh(&p->document[STATUS]);
+}
+
+struct status_copy page_get_status(struct page *p, unsigned wait_ms)
+{
+	struct document *d = &p->document[STATUS];
+	int64_t left_ms = d->began_ms + wait_ms - clock_now_ms();
+	struct status_copy copy = {0};
+
+	join_query(d, left_ms > 0 ? (int)left_ms : 0);
+	copy.error = json_string_value(d->error);
+	copy.age_ms = clock_now_ms() - d->body_ms;
+	if (d->body && !copy.error) {
+		copy.status = json_loadb(d->body->text, d->body->len, 0, NULL);
+		copy.error = copy.status ? NULL : "its status cannot be decoded";
+	}
+	return copy;
 }
 
 int64_t page_tick(struct page *p)
@@ -110,11 +131,11 @@ int64_t page_tick(struct page *p)
 	struct document *d = &p->document[LOAD];
 	int64_t due_ms;
 
-	join_query(d);
+	join_query(d, 0);
 	due_ms = (int64_t)max_u64((uint64_t)d->next_ms, (uint64_t)d->began_ms + UNWATCHED_MS);
 	if (clock_now_ms() >= due_ms)
 		refresh(d);
-	return d->is_running || clock_now_ms() >= due_ms ? clock_now_ms() + POLL_MS : due_ms;
+	return d->job.is_running || clock_now_ms() >= due_ms ? clock_now_ms() + POLL_MS : due_ms;
 }
 
 /* stamp: differs for each copy; 0 = there is none yet. */
@@ -199,8 +220,7 @@ void page_close(struct page *p)
 	if (!p)
 		return;
 	for (struct document *d = p->document; d < p->document + DOCUMENTS; d++) {
-		if (d->is_running && !pthread_join(d->thread, NULL))
-			take_result(d);
+		join_query(d, THREAD_JOB_FOREVER);
 		http_body_release(d->body);
 		json_decref(d->error);
 	}

@@ -17,6 +17,7 @@
 #define REQUEST_MS 5000	 /* for sending a request ... */
 #define ANSWER_MS  10000 /* ... and for taking the answer */
 #define DRAIN_MS   1000 /* what the client still sends is read so long, or it may lose the answer */
+#define STATUS_MS  1000 /* a slower status appears in a later scrape */
 #define LISTENERS  2u
 
 enum client_state { CLIENT_NONE, CLIENT_SENDS, CLIENT_WAITS, CLIENT_TAKES, CLIENT_ENDS };
@@ -37,7 +38,8 @@ struct client {
 struct metrics_server {
 	int fd[LISTENERS]; /* for metrics.listen; for the page on loopback, or -1 */
 	struct page *page;
-	struct collector collector;
+	const struct xbd_conf *conf;
+	const char *config;
 	struct client client[METRICS_CLIENTS_MAX];
 };
 
@@ -117,7 +119,7 @@ static struct http_answer ask_page(struct metrics_server *s, const struct client
 
 	if (!s->page || !page_has(t.path))
 		return http_refuse(404);
-	if (!http_may_see_page(t.host, c->from_loopback, s->collector.conf->metrics.page_hosts))
+	if (!http_may_see_page(t.host, c->from_loopback, s->conf->metrics.page_hosts))
 		return http_refuse(403);
 	return page_answer(s->page, t.path);
 }
@@ -162,6 +164,28 @@ static void accept_clients(struct metrics_server *s, int listener)
 	}
 }
 
+static int print_metrics(struct metrics_server *s, FILE *f)
+{
+	struct cluster cl = {.conf = s->conf};
+	struct survey local = {.cl = &cl, .is_local = true};
+	struct status_copy copy = {0};
+	int err;
+
+	if (s->page)
+		page_refresh_status(s->page);
+	err = metrics_query_daemons(&local);
+	if (!err) {
+		survey_all(&local, NULL, s->config);
+		if (s->page)
+			copy = page_get_status(s->page, STATUS_MS);
+		metrics_print_copy(f, &local, &copy);
+	}
+	json_decref(copy.status);
+	survey_free(&local);
+	cluster_close(&cl);
+	return err;
+}
+
 static struct http_body *collect_metrics(struct metrics_server *s)
 {
 	char *text = NULL;
@@ -170,7 +194,7 @@ static struct http_body *collect_metrics(struct metrics_server *s)
 	int err = -1;
 
 	if (f) {
-		err = metrics_collect(f, &s->collector);
+		err = print_metrics(s, f);
 		err |= ferror(f);
 		err |= fclose(f);
 	}
@@ -277,7 +301,8 @@ int metrics_server_open(struct metrics_server **out, const char *listen,
 	}
 	s->fd[0] = fd;
 	s->fd[1] = -1;
-	s->collector = (struct collector){.conf = conf, .config = config, .in_background = true};
+	s->conf = conf;
+	s->config = config;
 	*out = s;
 	return 0;
 }
@@ -294,7 +319,7 @@ int metrics_server_add_page(struct metrics_server *s, const char *const *options
 	char at[XBD_ADDR_TEXT];
 	bool is_any;
 
-	s->page = page_open(s->collector.conf, options);
+	s->page = page_open(s->conf, options);
 	if (!s->page)
 		return text_why(text, size, -ENOMEM, "out of memory");
 	memset(&addr, 0, sizeof(addr));
@@ -322,7 +347,6 @@ void metrics_server_close(struct metrics_server *s)
 	for (struct client *c = s->client; c < s->client + METRICS_CLIENTS_MAX; c++)
 		if (c->state != CLIENT_NONE)
 			end_client(c);
-	metrics_free_collector(&s->collector);
 	page_close(s->page);
 	for (unsigned i = 0; i < LISTENERS; i++)
 		if (s->fd[i] >= 0)

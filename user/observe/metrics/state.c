@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
-/* Metrics from the daemons' status: health, findings, space, replicas and datapath. */
+/* Metrics from the daemons' status: health, space, replicas and datapath. */
 #include <string.h>
 
+#include "base/json_items.h"
+#include "base/json_text.h"
 #include "engine/health/diagnose.h"
 #include "observe/metrics/parts.h"
 #include "sys/net/net.h"
@@ -206,89 +208,38 @@ static const struct {
 	 network_path},
 };
 
-static const char *name_subject_label(const struct finding *f)
-{
-	/* Prometheus setups often have a label "cluster" of their own. */
-	return !strcmp(f->kind, "export")    ? "volume"
-	       : !strcmp(f->kind, "cluster") ? "part"
-					     : f->kind;
-}
-
-static bool is_same_series(const struct finding *a, const struct finding *b)
-{
-	const char *label = name_subject_label(a);
-
-	return a->code == b->code && a->is_cluster_wide == b->is_cluster_wide &&
-	       !strcmp(a->name, b->name) && !strcmp(label, name_subject_label(b)) &&
-	       (!strcmp(a->node, b->node) || strcmp(label, "volume"));
-}
-
-static void print_findings(FILE *out, const struct findings *found)
-{
-	struct labels l;
-	struct family m;
-
-	family_begin(&m, out, "gauge", "finding",
-		     "1 for each current problem; see xbd-findings(7)");
-	FOR_EACH (f, *found) {
-		const struct finding *first = found->at;
-
-		while (!is_same_series(first, f))
-			first++;
-		if (first != f || f->code == FINDING_NO_DAEMONS) /* xbd_daemons shows that */
-			continue;
-		labels_add(&l, NULL, name_subject_label(f), f->name);
-		if (*f->node && !strcmp(name_subject_label(f), "volume"))
-			labels_add(&l, &l, "node", f->node);
-		labels_add(&l, &l, "code", finding_table[f->code].code);
-		labels_add(&l, &l, "level", severity_word(f->level));
-		if (f->is_cluster_wide)
-			labels_add(&l, &l, "scope", "cluster");
-		family_sample(&m, "", &l, 1);
-	}
-}
-
-static void sample_health(struct family *m, const struct labels *l, enum health health)
+void metrics_sample_health(struct family *m, const struct labels *l, enum health health)
 {
 	for (unsigned h = 0; h < HEALTH_END; h++)
 		sample_with(m, l, "state", health_words[h], h == health);
 }
 
+void metrics_sample_json(struct family *m, const struct labels *l, const json_t *value)
+{
+	if (json_is_boolean(value))
+		family_sample(m, "", l, json_is_true(value));
+	else if (json_is_number(value))
+		family_sample(m, "", l, json_number_value(value));
+}
+
 /* An export notices a problem of its base only when it reads from it. */
-static enum health health_with_bases(const struct survey *s, const struct report *r)
+static enum health health_with_bases(const json_t *findings, const struct report *r)
 {
 	enum health health = health_of_daemon(r);
 
-	FOR_EACH (f, s->findings)
-		if (r->export && f->code >= FINDING_BASE_DEGRADED &&
-		    f->code <= FINDING_BASE_UNKNOWN && !strcmp(f->name, r->name))
-			health = health_worse(health, f->level);
+	FOR_ITEMS (f, findings) {
+		enum finding_code code;
+
+		if (!r->export || strcmp(get_text(f, "name"), r->name))
+			continue;
+		code = finding_find_code(get_text(f, "code"));
+		if (code >= FINDING_BASE_DEGRADED && code <= FINDING_BASE_UNKNOWN)
+			health = health_worse(health, health_parse(get_text(f, "level")));
+	}
 	return health;
 }
 
-static void print_etcd(FILE *f, const struct etcd_members *all)
-{
-	struct etcd_quorum q = etcd_count_quorum(all);
-	const struct labels none = {""};
-	struct family m;
-
-	family_begin(&m, f, "gauge", "etcd_quorum", "1: a majority of etcd's voting members works");
-	if (all->n)
-		family_sample(&m, "", &none, q.holds);
-	family_begin(&m, f, "gauge", "etcd_spare_members",
-		     "voting members that etcd can lose and keep its quorum");
-	if (all->n)
-		family_sample(&m, "", &none, q.spare);
-	family_begin(&m, f, "gauge", "etcd_member_up", "1: the member of etcd works");
-	FOR_EACH (e, *all)
-		sample_with(&m, &none, "member", etcd_member_name(e), etcd_member_works(e));
-	family_begin(&m, f, "gauge", "etcd_database_bytes", "size of the member's database");
-	FOR_EACH (e, *all)
-		if (e->responds)
-			sample_with(&m, &none, "member", etcd_member_name(e), (double)e->db_size);
-}
-
-void metrics_print_state(FILE *f, const struct survey *s)
+void metrics_print_state(FILE *f, const struct survey *s, const json_t *findings)
 {
 	const struct reports *daemons = &s->daemons;
 	struct labels l;
@@ -302,14 +253,12 @@ void metrics_print_state(FILE *f, const struct survey *s)
 	family_begin(&m, f, "gauge", "health",
 		     "1 for the daemon's health state, as in \"xbd status\"");
 	FOR_EACH (r, *daemons)
-		sample_health(&m, DAEMON_LABELS(r), health_with_bases(s, r));
+		metrics_sample_health(&m, DAEMON_LABELS(r), health_with_bases(findings, r));
 	FOR_EACH (w, s->waiting) {
 		labels_add(&l, NULL, "volume", w->name);
 		if (!w->standby && !reports_find(daemons, "export", w->name))
-			sample_health(&m, &l, HEALTH_DOWN);
+			metrics_sample_health(&m, &l, HEALTH_DOWN);
 	}
-	print_findings(f, &s->findings);
-	print_etcd(f, &s->etcd);
 	for (size_t i = 0; i < sizeof(families) / sizeof(families[0]); i++) {
 		family_begin(&m, f, families[i].type, families[i].name, families[i].help);
 		FOR_EACH (r, *daemons)

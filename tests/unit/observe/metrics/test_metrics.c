@@ -12,6 +12,7 @@
 #include "../../engine/health/reports.h"
 #include "observe/metrics/family.h"
 #include "observe/metrics/metrics.h"
+#include "observe/metrics/parts.h"
 
 #define REP(node, state, lag)                                                                      \
 	"{\"node\":\"" node "\",\"state\":\"" state "\",\"lag_regions\":" lag ",\"rtt_us\":150}"
@@ -39,7 +40,7 @@ static char *metrics_of(const char *daemons)
 	FILE *f = open_memstream(&text, &len);
 
 	diagnose_daemons(&s.findings, &s.daemons);
-	metrics_print(f, &s);
+	metrics_print_copy(f, &s, &(struct status_copy){0});
 	fclose(f);
 	survey_free(&s);
 	return text;
@@ -134,16 +135,55 @@ static void hosts_and_their_dead_disks_are_exported(void **state)
 	struct host_view all[] = {{"a", "", "", "", "", report},
 				  {"b", "", "", "", "", .has_reported = true, .is_surveyed = true},
 				  {"older", "", "", "", "", .is_surveyed = true}};
+	json_auto_t *hosts = hosts_json(&(struct host_views){all, 3}, &(struct volume_views){0});
 	char *text;
 	size_t len;
 	FILE *f = open_memstream(&text, &len);
 
-	metrics_print_hosts(f, &(struct host_views){all, 3});
+	metrics_print_hosts(f, hosts);
 	fclose(f);
 	assert_non_null(strstr(text, "xbd_host_up{host=\"a\"} 1\nxbd_host_up{host=\"b\"} 0\n#"));
 	assert_non_null(strstr(text, "xbd_host_disk_dead{host=\"a\",node=\"n\",serial=\"S1\","
 				     "path=\"/dev/sdb\"} 1\n"));
 	free(text);
+}
+
+static char *print_copy(const char *error)
+{
+	json_auto_t *status = json_pack(
+		"{s:s, s:{s:b, s:b}, s:[{s:s, s:s, s:s, s:s, s:s}], s:[{s:s, s:s, s:n, s:i}]}",
+		"health", "degraded", "manager", "active", false, "paused", false, "warnings",
+		"code", "MANAGER_MISSING", "kind", "cluster", "name", "manager", "level",
+		"degraded", "scope", "cluster", "mirrors", "volume", "db", "role", "primary",
+		"age_s", "every_s", 60);
+	struct survey s = {0};
+	char *text;
+	size_t len;
+	FILE *f = open_memstream(&text, &len);
+
+	metrics_print_copy(f, &s, &(struct status_copy){status, error, 2000});
+	fclose(f);
+	survey_free(&s);
+	return text;
+}
+
+static void the_health_is_that_of_the_status_or_unknown(void **state)
+{
+	char *valid = print_copy(NULL), *outdated = print_copy("it did not finish");
+
+	assert_non_null(strstr(valid, "\nxbd_status_health{state=\"degraded\"} 1\n"));
+	assert_non_null(strstr(valid, "\nxbd_finding{part=\"manager\",code=\"MANAGER_MISSING\","
+				      "level=\"degraded\",scope=\"cluster\"} 1\n"));
+	assert_non_null(strstr(valid, "\nxbd_manager_active 0\n"));
+	assert_non_null(strstr(valid, "\nxbd_status_age_seconds 2\n"));
+	assert_non_null(strstr(
+		valid, "\nxbd_mirror_interval_seconds{volume=\"db\",role=\"primary\"} 60\n"));
+	assert_null(strstr(valid, "\nxbd_mirror_age_seconds"));
+	assert_non_null(strstr(outdated, "\nxbd_status_health{state=\"unknown\"} 1\n"));
+	assert_non_null(strstr(outdated, "code=\"CHECK_FAILED\""));
+	assert_null(strstr(outdated, "MANAGER_MISSING"));
+	free(valid);
+	free(outdated);
 }
 
 /* Prometheus refuses a text in which a family comes twice. */
@@ -183,6 +223,7 @@ int main(void)
 		cmocka_unit_test(findings_are_exported_by_code),
 		cmocka_unit_test(a_change_of_keys_can_be_followed),
 		cmocka_unit_test(hosts_and_their_dead_disks_are_exported),
+		cmocka_unit_test(the_health_is_that_of_the_status_or_unknown),
 		cmocka_unit_test(each_family_comes_once),
 		cmocka_unit_test(labels_are_escaped),
 	};

@@ -50,20 +50,26 @@ function group(findings) {
 		f => JSON.stringify([f.kind, f.cause, f.remedy])).map(([, same]) => same);
 }
 
-function finding(same) {
+function finding(same, all = []) {
 	const [f] = same;
+	const consequences = f.code === 'HOST_DOWN' ? all.filter(other => other.caused_by_host === f.name) : [];
+	const [shown, more] = limit(`host ${f.name}`, group(consequences), 4);
 
 	return el('li',
 		el('div.subject', f.level !== 'note' && badge(toneOf(f.level), f.level),
 			el('b', sentence(subjects(same))), el('span.code', f.code)),
 		el('p', null, withCommands(sentence(f.cause))),
-		f.remedy && el('p.remedy', null, withCommands(sentence(f.remedy))));
+		f.remedy && el('p.remedy', null, withCommands(sentence(f.remedy))),
+		shown.length > 0 && [el('ul.consequences', null, shown.map(some => finding(some))), more]);
 }
 
+// Hosts that are down come first, each above its consequences.
 function findingList(id, title, findings) {
-	const [shown, more] = limit(id, group(findings), 5);
+	const hosts = findings.filter(f => f.code === 'HOST_DOWN');
+	const others = findings.filter(f => !hosts.includes(f) && !f.caused_by_host);
+	const [shown, more] = limit(id, [...hosts.map(f => [f]), ...group(others)], 5);
 
-	return shown.length > 0 && [heading(title), el('ul.card.findings', null, shown.map(finding)), more];
+	return shown.length > 0 && [heading(title), el('ul.card.findings', null, shown.map(same => finding(same, findings))), more];
 }
 
 export const problems = ({status}) =>

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* Metrics from the output of "xbd status --json": health, findings, etcd, the manager, mirrors. */
+#include <string.h>
+
+#include "base/json_items.h"
+#include "base/json_text.h"
+#include "observe/metrics/parts.h"
+
+static const struct labels no_labels = {""};
+
+static void print_health(FILE *f, const json_t *status)
+{
+	const char *health = get_text(status, "health");
+	struct family m;
+
+	family_begin(&m, f, "gauge", "status_health", "1 for the overall health in \"xbd status\"");
+	if (*health)
+		metrics_sample_health(&m, &no_labels, health_parse(health));
+}
+
+static const char *name_subject_label(const char *kind)
+{
+	if (!strcmp(kind, "export"))
+		return "volume";
+	/* Prometheus setups often have a label "cluster" of their own. */
+	return strcmp(kind, "cluster") ? kind : "part";
+}
+
+static void print_findings(FILE *out, const json_t *findings)
+{
+	json_auto_t *printed = json_object();
+	struct labels l, series;
+	struct family m;
+
+	family_begin(&m, out, "gauge", "finding",
+		     "1 for each current problem; see xbd-findings(7)");
+	FOR_ITEMS (f, findings) {
+		const char *subject = name_subject_label(get_text(f, "kind"));
+		const char *code = get_text(f, "code"), *scope = get_text(f, "scope");
+
+		labels_add(&l, NULL, subject, get_text(f, "name"));
+		if (*get_text(f, "node") && !strcmp(subject, "volume"))
+			labels_add(&l, &l, "node", get_text(f, "node"));
+		labels_add(&l, &l, "code", code);
+		labels_add(&series, &l, "scope", scope);
+		if (json_object_get(printed, series.text) ||
+		    !strcmp(code, FINDING_CODE(NO_DAEMONS))) /* xbd_daemons shows that */
+			continue;
+		json_object_set_new(printed, series.text, json_true());
+		labels_add(&l, &l, "level", get_text(f, "level"));
+		if (*scope)
+			labels_add(&l, &l, "scope", scope);
+		family_sample(&m, "", &l, 1);
+	}
+}
+
+/* A gauge with the value of a key. */
+struct gauge {
+	const char *name, *key, *help;
+};
+
+static void print_gauges(FILE *f, const struct gauge *g, const json_t *o)
+{
+	struct family m;
+
+	for (; g->name; g++) {
+		family_begin(&m, f, "gauge", g->name, g->help);
+		metrics_sample_json(&m, &no_labels, json_object_get(o, g->key));
+	}
+}
+
+static void print_list(FILE *f, const struct gauge *g, const json_t *list,
+		       void (*label)(struct labels *l, const json_t *o))
+{
+	struct labels l;
+	struct family m;
+
+	for (; g->name; g++) {
+		family_begin(&m, f, "gauge", g->name, g->help);
+		FOR_ITEMS (o, list) {
+			label(&l, o);
+			metrics_sample_json(&m, &l, json_object_get(o, g->key));
+		}
+	}
+}
+
+static void label_member(struct labels *l, const json_t *o)
+{
+	labels_add(l, NULL, "member", get_text(o, *get_text(o, "name") ? "name" : "peer_url"));
+}
+
+static void label_mirror(struct labels *l, const json_t *o)
+{
+	labels_add(l, NULL, "volume", get_text(o, "volume"));
+	labels_add(l, l, "role", get_text(o, "role"));
+}
+
+void metrics_print_cluster(FILE *f, const json_t *status)
+{
+	static const struct gauge etcd[] = {
+		{"etcd_quorum", "quorum", "1: a majority of etcd's voting members works"},
+		{"etcd_spare_members", "spare",
+		 "voting members that etcd can lose and keep its quorum"},
+		{NULL}};
+	static const struct gauge members[] = {
+		{"etcd_member_up", "works", "1: the member of etcd works"},
+		{"etcd_database_bytes", "db_size", "size of the member's database"},
+		{NULL}};
+	static const struct gauge manager[] = {
+		{"manager_active", "active", "1: a manager is active on some host"},
+		{"manager_paused", "paused", "1: the managers are paused, and heal nothing"},
+		{NULL}};
+	static const struct gauge mirrors[] = {
+		{"mirror_age_seconds", "age_s",
+		 "age of the mirror's copy; absent until the first one is complete"},
+		{"mirror_interval_seconds", "every_s", "time between the rounds of the mirror"},
+		{"mirror_round_bytes", "sent",
+		 "what the mirror's last round has sent, for all its volumes"},
+		{NULL}};
+	const json_t *server = json_object_get(status, "etcd");
+
+	print_health(f, status);
+	print_findings(f, json_object_get(status, "warnings"));
+	print_gauges(f, etcd, server);
+	print_list(f, members, json_object_get(server, "members"), label_member);
+	print_gauges(f, manager, json_object_get(status, "manager"));
+	print_list(f, mirrors, json_object_get(status, "mirrors"), label_mirror);
+}

@@ -5,6 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/error.h"
+#include "base/json_items.h"
 #include "sys/config/paths.h"
 #include "sys/io/file.h"
 
@@ -87,11 +89,19 @@ bool volume_is_fenced_here(const json_t *info)
 	       volume_has_warning(info, "DEVICE_STALE");
 }
 
+static bool has_level(const json_t *info, const char *level)
+{
+	FOR_ITEMS (warning, json_object_get(info, "warnings"))
+		if (!strcmp(get_text(warning, "level"), level))
+			return true;
+	return false;
+}
+
 static bool is_abnormal(const json_t *info)
 {
 	return get_number(info, "copies") < get_number(info, "replicas") ||
-	       !strcmp(get_text(info, "health"), "down") ||
-	       volume_has_warning(info, "STORE_FULL") ||
+	       strcmp(get_text(info, "health"), "healthy") || has_level(info, "down") ||
+	       has_level(info, "unknown") || volume_has_warning(info, "STORE_FULL") ||
 	       volume_has_warning(info, "STORE_RESERVED") ||
 	       volume_has_warning(info, "STORE_NEARLY_FULL") ||
 	       volume_has_warning(info, "STORE_NO_SPACE");
@@ -112,7 +122,8 @@ Csi__Condition volume_condition(const json_t *info)
 	if (!condition.abnormal)
 		condition.message = "all replicas are in sync";
 	else
-		condition.message = at ? message : "replicas are missing: see xbd status";
+		condition.message =
+			at ? text_sanitize(message) : "replicas are missing: see xbd status";
 	return condition;
 }
 

@@ -32,6 +32,7 @@ vm_tests = [
     ['full', 'heads_forward_by_af_xdp', '6.1', 'virtio', []],
     ['full', 'a_bond_member_that_drops_is_avoided', '6.12', 'none', []],
     ['matrix', 'a_bond_member_that_drops_is_avoided', '6.1', 'none', []],
+    ['full', 'a_bond_ends_as_it_began', '6.12', 'vmxnet3', []],
     ['full', 'a_disk_is_divided_among_stores', '6.12', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio-zc', ['xdp-native-zerocopy']],

@@ -17,3 +17,5 @@ test('golden-packets', executable('test-vectors', 'test_vectors.c', include_dire
 # What is checked in is what the generator writes: neither changes alone.
 test('golden-packets-are-current', find_program('same_output.sh'), args: [make_vectors, packets_txt],
     suite: 'unit')
+test('net-link-change', executable('test_net_link_change', 'test_link_change.c', include_directories: inc,
+    dependencies: [net, dep_cmocka]), suite: 'unit')

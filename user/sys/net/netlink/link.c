@@ -4,11 +4,13 @@
 #include <errno.h>
 #include <linux/if_bonding.h>
 #include <linux/rtnetlink.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "sys/io/netlink.h"
 
 #define LACP_DISTRIBUTING 0x20u
+#define MARK_FORMAT	  "xbd-was-active-%u-%d" /* index and process */
 
 struct link_list {
 	struct link_info *out;
@@ -53,6 +55,25 @@ static void read_kind(struct link_info *out, const struct nlattr *info)
 		out->bond = 0;
 }
 
+static pid_t read_mark(const struct nlattr *names)
+{
+	const struct nlattr *a;
+
+	if (!names)
+		return 0;
+	mnl_attr_for_each_nested(a, names)
+	{
+		char name[64] = "";
+		unsigned index;
+		int pid;
+
+		netlink_copy(name, sizeof(name) - 1, a);
+		if (sscanf(name, MARK_FORMAT, &index, &pid) == 2 && pid > 0)
+			return pid;
+	}
+	return 0;
+}
+
 static void read_link(struct link_info *out, const struct nlmsghdr *h)
 {
 	const struct ifinfomsg *link = mnl_nlmsg_get_payload(h);
@@ -77,6 +98,7 @@ static void read_link(struct link_info *out, const struct nlmsghdr *h)
 	netlink_copy(&xdp_mode, sizeof(xdp_mode), netlink_nested(xdp, IFLA_XDP_ATTACHED));
 	out->is_up = link->ifi_flags & IFF_UP && carrier;
 	out->is_xdp_generic = xdp_mode == XDP_ATTACHED_SKB;
+	out->marked_by = read_mark(netlink_attr(h, header, IFLA_PROP_LIST));
 	out->rx_packets = stats.rx_packets;
 	out->rx_missed = stats.rx_missed_errors + stats.rx_fifo_errors;
 	read_kind(out, netlink_attr(h, header, IFLA_LINKINFO));
@@ -145,6 +167,21 @@ int link_set_active(unsigned bond, unsigned member)
 	mnl_attr_put_u32(&r.h, IFLA_BOND_ACTIVE_SLAVE, member);
 	mnl_attr_nest_end(&r.h, data);
 	mnl_attr_nest_end(&r.h, info);
+	return netlink_call_route(&r, NULL, NULL);
+}
+
+int link_mark(unsigned index, pid_t pid, bool is_set)
+{
+	union netlink_request r;
+	struct ifinfomsg *link =
+		netlink_start(&r, is_set ? RTM_NEWLINKPROP : RTM_DELLINKPROP, 0, sizeof(*link));
+	struct nlattr *names = mnl_attr_nest_start(&r.h, IFLA_PROP_LIST);
+	char name[64];
+
+	link->ifi_index = (int)index;
+	snprintf(name, sizeof(name), MARK_FORMAT, index, (int)pid);
+	mnl_attr_put_strz(&r.h, IFLA_ALT_IFNAME, name);
+	mnl_attr_nest_end(&r.h, names);
 	return netlink_call_route(&r, NULL, NULL);
 }
 

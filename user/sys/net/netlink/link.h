@@ -6,6 +6,7 @@
 #include <net/if.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "proto/maps.h"
 
@@ -21,6 +22,7 @@ struct link_info {
 	uint32_t mtu;
 	bool is_up;	 /* it has a carrier, and its bond could use it */
 	unsigned active; /* of a bond that receives on one member: that member */
+	pid_t marked_by; /* see link_mark(); 0 = none */
 	uint32_t xdp_id; /* of the attached program; 0 = none */
 	bool is_xdp_generic;
 	/* since it exists */
@@ -37,6 +39,12 @@ int link_visit_members(unsigned master, link_fn *fn, void *ctx);
 /* As link_visit_members(). Returns their number, which may be larger than max. */
 int link_members(unsigned master, struct link_info *out, unsigned max);
 int link_set_active(unsigned bond, unsigned member);
+/*
+ * Adds or removes the note that process `pid` has to make this link the active member of its bond
+ * again. It is an alternative name of the link, so it needs the same privilege as that change, and
+ * lasts as long as the link.
+ */
+int link_mark(unsigned index, pid_t pid, bool is_set);
 
 /* Unlike getifaddrs(), this reads no links, of which a host with guests has hundreds. */
 typedef void link_address_fn(void *ctx, unsigned index, const struct xbd_address *a);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Brackets a change that may reset a NIC, so that a bond has another member in service meanwhile.
- * Both calls block.
+ * Afterwards the bond has the same active member as before. All calls block.
  */
 #ifndef XBD_NET_LINK_CHANGE_H
 #define XBD_NET_LINK_CHANGE_H
+
+#include <signal.h>
 
 #include "sys/net/netlink/link.h"
 
@@ -16,9 +18,12 @@ struct link_change {
 	int64_t began_ms;
 	unsigned steady_bond; /* its last member kept the link */
 	unsigned lost;	      /* a member that has not come back */
+	unsigned was_active;  /* the bond's member to return to; 0 = none */
+	sigset_t signals;     /* the caller's mask, while was_active is set */
 	/* results of the last change */
 	bool has_dropped, has_returned;
 	int64_t down_ms;
+	bool is_xdp_refused; /* set by xdp_prog_attach(): the driver has refused native XDP */
 };
 
 /* Another member of its bond that is up; 0 = none. */
@@ -30,5 +35,7 @@ bool link_change_begin(struct link_change *c, unsigned index);
 void link_change_watch(struct link_change *c, unsigned index);
 /* Returns once the link carries traffic again, if it did before. */
 void link_change_end(struct link_change *c);
+/* Restores the bond of this link if a process died during a change. Not within a change. */
+void link_change_recover(unsigned index);
 
 #endif

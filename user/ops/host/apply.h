@@ -24,7 +24,7 @@ struct apply {
 	char why[CONF_WHY_MAX];		/* after an error */
 };
 
-/* 0 or negative error. A driver that refuses flow rules is no error: the plan is changed then. */
+/* 0 or negative error. What a driver refuses is no error: the plan does without it. */
 int apply_plan(struct apply *a);
 /* Needs of `host` no more than its folder: `dir`. With cards_only, the settings stay. */
 int apply_undo(struct apply *a, const char *dir);
@@ -32,5 +32,9 @@ int apply_undo(struct apply *a, const char *dir);
 /* What deviates from the plan on network cards, and settings that do not fit any more. For a
  * machine that the plan was applied to. */
 void apply_check(struct apply *a);
+
+/* apply_log.c: for the parts of these operations. */
+void apply_report(struct apply *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+int apply_save_record(struct apply *a, const char *dir, const json_t *record);
 
 #endif

@@ -33,17 +33,34 @@ static void read_inventory(struct inventory *inv, const char *listen)
 	inventory_read_addresses(inv, listen);
 }
 
-/* That a driver takes no rule for a UDP port shows only when one is added. */
-static void recall_refusals(struct host *h)
+/*
+ * That a driver takes no rule for a UDP port shows only when one is added. When the plan is only
+ * restored, the stores keep the queues of their settings. True = the plan has to be made again.
+ */
+static bool recall_refusals(struct host *h)
 {
-	for (size_t i = 0; i < h->inv.cards; i++) {
+	for (size_t i = 0; i < h->inv.cards && !h->restore; i++) {
 		struct server_card *c = &h->inv.card[i];
-		const char *why = record_refusal(h->record, c->name);
+		struct record_refusal r = record_get_refusal(
+			h->record, c->name, steer_sum_stores(&h->server, &h->plan, i));
 
-		if (!c->steers || !why)
+		if (!c->steers || !(r.steps & STEER_BIT(STEER_ADD)))
 			continue;
+		h->refusing |= 1ull << i;
 		c->steers = false;
-		snprintf(c->why, sizeof(c->why), "%s", why);
+		memcpy(c->why, r.why, sizeof(c->why));
+	}
+	return h->refusing;
+}
+
+/* A refusal holds only for the stores that the NIC had then. */
+static void forget_refusals(struct host *h)
+{
+	for (; h->refusing; h->refusing &= h->refusing - 1) {
+		struct server_card *c = &h->inv.card[__builtin_ctzll(h->refusing)];
+
+		c->steers = true;
+		c->why[0] = 0;
 	}
 }
 
@@ -52,7 +69,7 @@ int host_plan(struct host *h, char *why, size_t why_size)
 	const struct inventory *inv = &h->inv;
 	int err;
 
-	recall_refusals(h);
+	forget_refusals(h);
 	h->server = (struct server){
 		.name = inv->name,
 		.disk = inv->disk,
@@ -71,6 +88,8 @@ int host_plan(struct host *h, char *why, size_t why_size)
 		.restore = h->restore,
 	};
 	err = server_plan(&h->server, &h->plan);
+	if (!err && recall_refusals(h))
+		err = server_plan(&h->server, &h->plan);
 	if (err == -E2BIG)
 		return text_why(why, why_size, err,
 				"this machine has more than %u stores or %u NICs", SERVER_SEATS_MAX,

@@ -6,6 +6,7 @@
  *   apply                    changes the machine, or says how, or undoes it
  *   host                     puts it together
  *   known, settings          what stores had; the file of each
+ *   steer_card               flow rules and RSS on one NIC, and what its driver refuses
  *   record, steer            what was there before; flow rules and queues of a card
  *   owner, check             `xbd host serve` and `xbd host check`
  *   nics, nic_record         attaching XDP to a port; what is remembered of it
@@ -30,6 +31,7 @@ struct host {
 	} wished;
 	struct server server;
 	struct server_plan plan;
+	uint64_t refusing; /* bit i: card i has flow rules, but is planned without */
 };
 
 /*

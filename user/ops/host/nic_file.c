@@ -15,11 +15,12 @@
 
 /* clang-format off */
 #define TEXTS(X) X(identity.driver, "driver") X(identity.firmware, "firmware")                     \
-	X(identity.kernel, "kernel") X(evidence, "evidence") X(boot, "boot")
+	X(identity.kernel, "kernel") X(evidence, "evidence") X(boot, "boot") X(refusal, "refusal")
 #define NUMBERS(X) X(identity.mtu, "mtu") X(best, "best") X(checked, "checked")                 \
 	X(proven, "proven") X(trying, "trying") X(attaches, "attaches")                            \
 	X(attaches_ns, "attaches_ns") X(index, "index") X(is_held, "held")                         \
-	X(was_stripping, "rxvlan_was_on")
+	X(was_stripping, "rxvlan_was_on") X(must_strip, "rxvlan_stays_on")                         \
+	X(identity.queues, "queues") X(identity.has_lro, "lro")
 /* clang-format on */
 
 static void format_path(char path[PATH_MAX], const char *dir, const struct link_info *l)
@@ -35,13 +36,17 @@ static void copy_ascii(char *to, size_t size, const char *from)
 	text_sanitize(to);
 }
 
-static struct nic_identity read_identity(const struct link_info *link)
+struct nic_identity nic_read_identity(const char *name, uint32_t mtu)
 {
 	struct ethtool_drvinfo info = {.cmd = ETHTOOL_GDRVINFO};
-	struct nic_identity id = {.mtu = link->mtu};
+	struct ethtool_value flags = {.cmd = ETHTOOL_GFLAGS};
+	struct nic_identity id = {.mtu = mtu};
 	struct utsname system = {0};
+	struct iface port;
 
-	(void)iface_ethtool(link->name, &info);
+	id.queues = iface_find(&port, name, NULL) ? 0 : port.queues;
+	id.has_lro = !iface_ethtool(name, &flags) && flags.data & ETH_FLAG_LRO;
+	(void)iface_ethtool(name, &info);
 	(void)uname(&system);
 	copy_ascii(id.driver, sizeof(id.driver), info.driver);
 	copy_ascii(id.firmware, sizeof(id.firmware), info.fw_version);
@@ -51,7 +56,7 @@ static struct nic_identity read_identity(const struct link_info *link)
 
 void nic_file_load(const char *dir, const struct link_info *link, struct nic_record *out)
 {
-	struct nic_identity now = read_identity(link);
+	struct nic_identity now = nic_read_identity(link->name, link->mtu);
 	char path[PATH_MAX], boot[sizeof(out->boot)];
 	bool is_damaged;
 	const json_t *v;

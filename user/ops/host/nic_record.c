@@ -41,6 +41,13 @@ void nic_record_update(struct nic_record *r, const struct nic_identity *now, con
 		r->index = index;
 		r->is_held = r->was_stripping = false;
 	}
+	if (!nic_is_same_model(&r->identity, now) || r->identity.queues != now->queues ||
+	    r->identity.has_lro != now->has_lro) {
+		r->refusal[0] = 0;
+		r->must_strip = false;
+	}
+	r->identity.queues = now->queues;
+	r->identity.has_lro = now->has_lro;
 	if (nic_is_same_model(&r->identity, now))
 		return;
 	r->identity = *now;

@@ -13,7 +13,12 @@
 struct nic_identity {
 	char driver[32], firmware[32], kernel[65];
 	uint32_t mtu;
+	/* These void only a refusal. */
+	uint32_t queues;
+	bool has_lro;
 };
+
+struct nic_identity nic_read_identity(const char *name, uint32_t mtu);
 
 bool nic_is_same_model(const struct nic_identity *a, const struct nic_identity *b);
 
@@ -22,9 +27,11 @@ struct nic_record {
 	struct nic_identity identity;
 	uint32_t best; /* better ones have failed ... */
 	char evidence[160];
-	uint32_t checked; /* enum xbd_checked */
-	uint32_t proven;  /* the host has run at this level for a minute */
-	uint32_t trying;  /* it runs at this level, and may crash */
+	uint32_t checked;  /* enum xbd_checked */
+	uint32_t proven;   /* the host has run at this level for a minute */
+	uint32_t trying;   /* it runs at this level, and may crash */
+	char refusal[160]; /* of native XDP, by the driver; "" = none */
+	bool must_strip;   /* the driver has refused to keep VLAN tags */
 
 	char boot[40]; /* the rest holds for this boot ... */
 	uint32_t attaches;

@@ -128,6 +128,8 @@ static void set_stripping(struct nics *n, struct nic *nic, bool on)
 {
 	int err;
 
+	if (!on && nic->record.must_strip)
+		return;
 	announce(n, nic,
 		 on ? "turning VLAN tag stripping (rxvlan) on again"
 		    : "turning VLAN tag stripping (rxvlan) off, so that XDP sees the tags");
@@ -141,6 +143,7 @@ static void set_stripping(struct nics *n, struct nic *nic, bool on)
 	if (err)
 		nics_tell(n, "# %s: the driver refuses: %s", nic->link.name, xbd_strerror(err));
 	nic->record.was_stripping = !iface_strips_vlan(nic->link.name);
+	nic->record.must_strip = !on && !nic->record.was_stripping;
 }
 
 static int explain_hold(const struct nic *nic, struct reason *why)
@@ -162,16 +165,23 @@ static int attach(struct nics *n, struct nic *nic, const struct xdp_wish *wish,
 		return XDP_NOT_ATTACHED;
 	nic_record_try(&nic->record, NET_LEVEL_XDP_COPY);
 	nic_save(n, nic);
-	n->change.has_dropped = false;
+	n->change.has_dropped = n->change.is_xdp_refused = false;
 	n->change.has_returned = true;
 	err = xdp_prog_attach(out, wish, NULL, &n->change, why);
 	report_link(n, nic);
 	nic->record.trying = NET_LEVEL_UDP;
-	if (err && err != XDP_NOT_ATTACHED && !n->change.has_dropped) { /* nothing has happened */
+	if (n->change.is_xdp_refused)
+		snprintf(nic->record.refusal, sizeof(nic->record.refusal), "%.159s", why->text);
+	else if (!err)
+		nic->record.refusal[0] = 0;
+	text_sanitize(nic->record.refusal);
+	/* The record prevents another attempt, or nothing has happened. */
+	if (n->change.is_xdp_refused ||
+	    (err && err != XDP_NOT_ATTACHED && !n->change.has_dropped)) {
 		nic->record.is_held = false;
 		nic->record.attaches -= nic->record.attaches != 0;
 	}
-	if (err)
+	if (err || n->change.is_xdp_refused)
 		nics_tell(n, "# %s", why->text);
 	return err;
 }
@@ -191,23 +201,47 @@ static int join(struct nics *n, const struct nic *nic, const struct xdp_wish *wi
 	return err == XDP_NOT_ATTACHED ? explain_hold(nic, why) : err;
 }
 
+/* The driver is not asked again. Generic XDP does not involve it. */
+static int recall_refusal(struct nics *n, struct nic *nic, const struct xdp_wish *wish,
+			  bool is_requested, struct xdp_prog **out, struct reason *why)
+{
+	struct xdp_wish generic = *wish;
+	int err = -EOPNOTSUPP;
+
+	generic.native = false;
+	if (is_requested)
+		nic->record.is_held = false;
+	if (nic->record.is_held)
+		return explain_hold(nic, why);
+	if (wish->generic)
+		err = join(n, nic, &generic, is_requested, out, why);
+	if (!err || !wish->generic)
+		EXPLAIN(why, NONE, "%s", nic->record.refusal);
+	return err;
+}
+
 int nic_claim(struct nics *n, const struct xdp_wish *wish, bool is_requested, struct xdp_prog **out,
 	      struct reason *why)
 {
 	uint64_t now = clock_read_ns(CLOCK_BOOTTIME);
-	bool may_change, is_allowed;
+	bool may_change, is_allowed, is_refused;
 	struct nic nic;
 	int err;
 
 	*out = NULL;
+	if (!n->dry_run)
+		link_change_recover(wish->iface.index);
 	if (!nic_load(n, wish->iface.index, &nic))
 		return FAIL_WITH(why, -ENODEV, "the interface does not exist");
 	is_allowed = nic.record.best < NET_LEVEL_UDP || wish->is_temporary;
-	may_change = is_requested && is_allowed;
+	is_refused = *nic.record.refusal && !wish->is_temporary && !nic.link.xdp_id;
+	may_change = is_requested && is_allowed && !is_refused;
 	if (!nic.link.xdp_id) /* a check was killed */
 		nic.record.trying = NET_LEVEL_UDP;
 	if (nic.link.xdp_id || !wish->native)
 		err = join(n, &nic, wish, is_requested, out, why);
+	else if (is_allowed && is_refused)
+		err = recall_refusal(n, &nic, wish, is_requested, out, why);
 	else if (is_allowed && (may_change = nic_record_change(&nic.record, is_requested, now)))
 		err = attach(n, &nic, wish, out, why);
 	else
@@ -282,6 +316,8 @@ int nic_detach(struct nics *n, unsigned index, bool restores)
 	struct nic nic;
 	int err;
 
+	if (!n->dry_run)
+		link_change_recover(index);
 	if (!nic_load(n, index, &nic))
 		return 0;
 	nic.record.is_held = true;
@@ -353,9 +389,10 @@ static void prepare(struct nics *n, const struct xdp_wish *wish, bool is_request
 {
 	struct nic nic;
 
+	link_change_recover(wish->iface.index);
 	if (!nic_load(n, wish->iface.index, &nic) || (nic.record.is_held && !is_requested))
 		return;
-	if (wish->has_vlan && iface_strips_vlan(nic.link.name))
+	if (wish->has_vlan && !*nic.record.refusal && iface_strips_vlan(nic.link.name))
 		set_stripping(n, &nic, false);
 	nic.record.is_held = nic.link.xdp_id;
 	nic.record.attaches = 0;

@@ -230,6 +230,8 @@ static bool tend_port(struct nic_owner *o, struct owned_port *p, unsigned index)
 		pthread_mutex_unlock(&o->mutex);
 		return false;
 	}
+	if (link.marked_by)
+		link_change_recover(index);
 	if (!p->prog) { /* a command may have attached it, or have lifted the hold */
 		struct nic now;
 

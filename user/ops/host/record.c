@@ -10,10 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "sys/config/text.h"
+#include "sys/config/uuid.h"
+#include "ops/host/nic_record.h"
 #include "ops/host/tree.h"
 #include "sys/io/file.h"
 
@@ -175,24 +176,79 @@ bool record_get_card(const json_t *record, const char *card, struct steer_before
 	return true;
 }
 
-/* ---- refusals -------------------------------------------------------------------------------- */
+/* ---- stores ---------------------------------------------------------------------------------- */
 
-const char *record_refusal(const json_t *record, const char *card)
+static const char *get_text(const json_t *o, const char *name)
 {
-	const json_t *o = json_object_get(json_object_get(record, "refused"), card);
-	const char *kernel = json_string_value(json_object_get(o, "kernel"));
-	struct utsname u;
-
-	if (!kernel || uname(&u) || strcmp(kernel, u.release))
-		return NULL;
-	return json_string_value(json_object_get(o, "why"));
+	return json_string_value(json_object_get(o, name)) ?: "";
 }
 
-void record_refuse(json_t *record, const char *card, const char *why)
+size_t record_list_nodes(const json_t *record, const char *dir, struct server_seat *out)
 {
-	struct utsname u = {0};
+	const char *name;
+	size_t n = 0;
+	json_t *o;
 
-	uname(&u);
+	json_object_foreach(json_object_get(record, "stores"), name, o)
+	{
+		struct server_seat seat = {0};
+
+		if (n == SERVER_SEATS_MAX || xbd_uuid_parse(get_text(o, "store"), &seat.store) ||
+		    uuid_zero(&seat.store) || !tree_exists("%s/%s.conf", dir, name))
+			continue;
+		snprintf(seat.name, sizeof(seat.name), "%s", name);
+		snprintf(seat.place, sizeof(seat.place), "%s", get_text(o, "place"));
+		out[n++] = seat;
+	}
+	return n;
+}
+
+/* ---- refusals -------------------------------------------------------------------------------- */
+
+struct circumstances {
+	struct nic_identity id;
+	char nic[160];
+};
+
+static struct circumstances read_circumstances(const char *card, uint32_t stores)
+{
+	struct link_info link = {0};
+	struct circumstances c;
+	const uint8_t *m = link.mac;
+
+	(void)link_read(if_nametoindex(card), &link);
+	c.id = nic_read_identity(card, link.mtu);
+	snprintf(c.nic, sizeof(c.nic),
+		 "%02x%02x%02x%02x%02x%02x, %s, firmware %s, %u queues, stores %08x", m[0], m[1],
+		 m[2], m[3], m[4], m[5], c.id.driver, c.id.firmware, c.id.queues, stores);
+	return c;
+}
+
+struct record_refusal record_get_refusal(const json_t *record, const char *card, uint32_t stores)
+{
+	const json_t *o = json_object_get(json_object_get(record, "refused"), card);
+	struct record_refusal r = {0};
+	struct circumstances now;
+
+	if (!o)
+		return r;
+	now = read_circumstances(card, stores);
+	/* Older versions wrote only `kernel` and `why`. */
+	if (strcmp(get_text(o, "kernel"), now.id.kernel) != 0 ||
+	    (*get_text(o, "nic") && strcmp(get_text(o, "nic"), now.nic) != 0))
+		return r;
+	snprintf(r.why, sizeof(r.why), "%s", get_text(o, "why"));
+	r.steps = get_number(o, "steps") | (*r.why ? STEER_BIT(STEER_ADD) : 0);
+	return r;
+}
+
+void record_put_refusal(json_t *record, const char *card, uint32_t stores,
+			const struct record_refusal *r)
+{
+	struct circumstances now = read_circumstances(card, stores);
+
 	json_object_set_new(record_part(record, "refused"), card,
-			    json_pack("{s:s,s:s}", "kernel", u.release, "why", why));
+			    json_pack("{s:I,s:s,s:s,s:s*}", "steps", (json_int_t)r->steps, "kernel",
+				      now.id.kernel, "nic", now.nic, "why",
+				      *r->why ? r->why : NULL));
 }

@@ -68,8 +68,8 @@ static int set_planned(const struct host *h, const struct server_seat *seat, str
 	if (seat->cpu >= 0)
 		snprintf(cpu, sizeof(cpu), "%d", seat->cpu);
 	err = conf_set(c, "node.name", seat->name, why, why_size);
-	/* another name of the same disk is as good */
-	if (!err && inventory_find_disk(&h->inv, c->node.store) != seat->disk)
+	/* Another name of the same disk is as good, and at boot the daemon finds it by its UUID. */
+	if (!err && !h->restore && inventory_find_disk(&h->inv, c->node.store) != seat->disk)
 		err = conf_set(c, "node.store", h->inv.disk[seat->disk].path, why, why_size);
 	if (!err)
 		err = conf_set(c, "node.listen", ADDRESSES_TEXT(listen, more), why, why_size);

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/minmax.h"
 
 /* ---- what stores want ------------------------------------------------------------------------ */
 
@@ -34,6 +36,20 @@ void steer_find_want(const struct server *s, const struct server_plan *p, size_t
 			.queue = (uint32_t)__builtin_ctzll(seat->queues),
 		};
 	}
+}
+
+uint32_t steer_sum_stores(const struct server *s, const struct server_plan *p, size_t card)
+{
+	uint32_t sum = 0;
+
+	for (const struct server_seat *seat = p->seat; seat < p->seat + p->seats; seat++) {
+		const uint16_t flow[] = {seat->port, strchr(seat->address, ':') != NULL};
+		int at = server_find_address(s, seat->address);
+
+		if (at >= 0 && uses_card(&s->address[at], card))
+			sum = crc32c(sum, flow, sizeof(flow));
+	}
+	return sum;
 }
 
 /* ---- rules ----------------------------------------------------------------------------------- */
@@ -145,6 +161,18 @@ static void delete_rules(struct steps *s, const struct steering *now,
 			add_step(s, STEER_DELETE)->rule = now->rule[i];
 }
 
+uint32_t steer_undo_table(const struct steering *now, const struct steer_before *before,
+			  struct steer_step *out)
+{
+	const struct steering *was = &before->was;
+	struct steps s = {.step = out};
+
+	/* the driver's own table has to be the driver's again: only then it follows changes */
+	if (!same_table(now, was) && was->table_len)
+		add_step(&s, is_spread(was, count_queues(was)) ? STEER_SPREAD_ALL : STEER_RESTORE);
+	return s.n;
+}
+
 uint32_t steer_undo_steps(const struct steering *now, const struct steer_before *before,
 			  struct steer_step *out)
 {
@@ -152,9 +180,7 @@ uint32_t steer_undo_steps(const struct steering *now, const struct steer_before 
 	struct steps s = {.step = out};
 
 	delete_rules(&s, now, before, NULL);
-	/* the driver's own table has to be the driver's again: only then it follows changes */
-	if (!same_table(now, was) && was->table_len)
-		add_step(&s, is_spread(was, count_queues(was)) ? STEER_SPREAD_ALL : STEER_RESTORE);
+	s.n += steer_undo_table(now, before, out + s.n);
 	if (now->rules_on && !was->rules_on)
 		add_step(&s, STEER_TURN_OFF);
 	return s.n;
@@ -163,6 +189,7 @@ uint32_t steer_undo_steps(const struct steering *now, const struct steer_before 
 uint32_t steer_apply_steps(const struct steering *now, const struct steer_want *want,
 			   const struct steer_before *before, struct steer_step *out)
 {
+	uint32_t queues = min_u64(want->kernel_queues, now->table_queues ?: UINT32_MAX);
 	struct steps s = {.step = out};
 
 	if (!want->rules)
@@ -173,8 +200,9 @@ uint32_t steer_apply_steps(const struct steering *now, const struct steer_want *
 	for (uint32_t i = 0; i < want->rules; i++)
 		if (!has_rule(now, before, &want->rule[i]))
 			add_step(&s, STEER_ADD)->rule = want->rule[i];
-	if (want->kernel_queues && now->table_len && !is_spread(now, want->kernel_queues))
-		add_step(&s, STEER_SPREAD)->queues = want->kernel_queues;
+	if (queues && now->table_len && !is_spread(now, queues))
+		*add_step(&s, STEER_SPREAD) = (struct steer_step){
+			.kind = STEER_SPREAD, .queues = queues, .table_len = now->table_len};
 	return s.n;
 }
 
@@ -207,13 +235,13 @@ void steer_text(const char *card, const struct steer_step *step, char *buf, size
 	}
 }
 
-static int spread(const char *card, const struct steer_before *before, uint32_t queues)
+static int spread(const char *card, const struct steer_step *step)
 {
 	uint32_t table[STEERING_TABLE_MAX];
 
-	for (uint32_t i = 0; i < before->was.table_len; i++)
-		table[i] = i % queues;
-	return steering_set_table(card, table, before->was.table_len);
+	for (uint32_t i = 0; i < step->table_len; i++)
+		table[i] = i % step->queues;
+	return steering_set_table(card, table, step->table_len);
 }
 
 int steer_run(const char *card, const struct steer_step *step, const struct steer_before *before)
@@ -227,7 +255,7 @@ int steer_run(const char *card, const struct steer_step *step, const struct stee
 	case STEER_ADD:
 		return steering_add_rule(card, &step->rule);
 	case STEER_SPREAD:
-		return spread(card, before, step->queues);
+		return spread(card, step);
 	case STEER_SPREAD_ALL:
 		return steering_set_table(card, NULL, 0);
 	case STEER_RESTORE:

@@ -28,6 +28,7 @@ struct steer_before {
 	uint32_t ports;
 };
 
+/* The record of refusals stores these numbers. */
 enum steer_kind {
 	STEER_TURN_ON, /* flow rules */
 	STEER_TURN_OFF,
@@ -38,20 +39,27 @@ enum steer_kind {
 	STEER_RESTORE,	  /* the table that was there before */
 };
 
+#define STEER_BIT(kind) (1u << (kind))
+
 struct steer_step {
 	enum steer_kind kind;
 	struct steering_rule rule;
-	uint32_t queues;
+	uint32_t queues, table_len;
 };
 
 /* What the stores of a plan want of card number `card`. */
 void steer_find_want(const struct server *s, const struct server_plan *p, size_t card,
 		     struct steer_want *out);
+/* A checksum of the ports and address families of the stores on that NIC, with or without rules. */
+uint32_t steer_sum_stores(const struct server *s, const struct server_plan *p, size_t card);
 
 /* Their number; at most STEER_STEPS_MAX. */
 uint32_t steer_apply_steps(const struct steering *now, const struct steer_want *want,
 			   const struct steer_before *before, struct steer_step *out);
 uint32_t steer_undo_steps(const struct steering *now, const struct steer_before *before,
+			  struct steer_step *out);
+/* Only the step for the table, if any. */
+uint32_t steer_undo_table(const struct steering *now, const struct steer_before *before,
 			  struct steer_step *out);
 
 /* From now on rules for these ports are ours. False = they were already. */

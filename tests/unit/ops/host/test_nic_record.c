@@ -123,6 +123,26 @@ static void a_nic_that_keeps_returning_is_left_alone_after_three_attaches(void *
 	assert_true(nic_record_change(&r, false, 4000 * NS_S));
 }
 
+static void a_refusal_outlasts_a_reboot_but_no_change_of_the_nic(void **state)
+{
+	struct nic_identity changed[] = {igb, igb, igb, igb};
+
+	changed[0].firmware[0] = '2';
+	changed[1].mtu = 9000;
+	changed[2].queues = 4;
+	changed[3].has_lro = true;
+	for (size_t i = 0; i < sizeof(changed) / sizeof(*changed); i++) {
+		struct nic_record r = boot_first();
+
+		r.refusal[0] = 'x';
+		r.must_strip = true;
+		nic_record_update(&r, &igb, "boot 2", 3);
+		assert_true(r.refusal[0] && r.must_strip);
+		nic_record_update(&r, &changed[i], "boot 2", 3);
+		assert_false(r.refusal[0] || r.must_strip);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -131,6 +151,7 @@ int main(void)
 		cmocka_unit_test(each_crash_on_trial_costs_one_level),
 		cmocka_unit_test(a_crash_at_a_proven_level_costs_nothing),
 		cmocka_unit_test(a_fallback_lasts_until_driver_firmware_kernel_or_mtu_change),
+		cmocka_unit_test(a_refusal_outlasts_a_reboot_but_no_change_of_the_nic),
 		cmocka_unit_test(a_port_is_changed_once_in_a_boot_unless_requested),
 		cmocka_unit_test(a_nic_that_keeps_returning_is_left_alone_after_three_attaches),
 	};

@@ -120,11 +120,23 @@ static int join_dispatcher(struct xdp_prog *x)
  * way. Without that, or a BPF file system, libxdp would attach the bare program. Generic XDP gets
  * none, so that it ends with its daemons and leaves room for native XDP.
  */
-static bool start_dispatcher(struct xdp_prog *x)
+static bool start_dispatcher(struct xdp_prog *x, struct reason *why)
 {
+	char refusal[128];
+	int err;
+
+	if (rights_missing(RIGHT(CAP_SYS_ADMIN)) || !pins_are_possible() ||
+	    libbpf_probe_bpf_prog_type(BPF_PROG_TYPE_EXT, NULL) != 1)
+		return false;
 	x->is_native = true;
-	return !rights_missing(RIGHT(CAP_SYS_ADMIN)) && pins_are_possible() &&
-	       libbpf_probe_bpf_prog_type(BPF_PROG_TYPE_EXT, NULL) == 1 && !join_dispatcher(x);
+	(void)bpf_take_refusal(refusal, sizeof(refusal));
+	err = join_dispatcher(x);
+	x->is_refused =
+		err && bpf_take_refusal(refusal, sizeof(refusal)) && is_driver_at_fault(&x->iface);
+	if (x->is_refused)
+		EXPLAIN(why, NONE, "native XDP on %s: %s", x->iface.name,
+			refusal[0] ? refusal : xbd_strerror(err));
+	return !err;
 }
 
 /* A process that may not open the program again must let it end. */
@@ -158,6 +170,7 @@ static int attach_in_mode(struct xdp_prog *x, const struct xdp_node *skel, bool 
 	x->is_native = native;
 	err = attach_xdp(&hook, bpf_program__fd(skel->progs.xbd_node), &x->iface, native, why);
 	x->link = hook.link_fd;
+	x->is_refused |= err && native && is_driver_at_fault(&x->iface);
 	return err;
 }
 
@@ -176,17 +189,20 @@ static bool is_temporary(const struct xdp_prog *x)
 	return state.is_temporary;
 }
 
+/* The driver gets one request: ice stops its port before it refuses. */
 static int start_program(struct xdp_prog *x, const struct xdp_wish *wish, struct reason *why)
 {
 	struct xdp_node *skel;
 	int err;
 
-	if (wish->native && !wish->is_temporary && start_dispatcher(x))
+	if (wish->native && !wish->is_temporary && start_dispatcher(x, why))
 		return 0;
 	err = load_program(x, &skel, why);
 	if (err)
 		return err;
-	err = wish->native ? attach_in_mode(x, skel, true, why) : -EOPNOTSUPP;
+	err = wish->native && !x->is_refused ? attach_in_mode(x, skel, true, why) : -EOPNOTSUPP;
+	if (x->is_refused) /* callers would try again after EBUSY or ENOMEDIUM */
+		err = -EOPNOTSUPP;
 	if (err && err != -EBUSY && err != -EPERM && wish->generic)
 		err = attach_in_mode(x, skel, false, why);
 	if (!err && wish->is_temporary) /* others are locked out until then */
@@ -366,13 +382,14 @@ int xdp_prog_finish(struct xdp_prog *x)
 }
 
 static int attach_locked(struct xdp_prog **out, const struct xdp_wish *wish,
-			 const struct xbd_endpoint *at, bool waits, struct reason *why)
+			 const struct xbd_endpoint *at, struct link_change *change,
+			 struct reason *why)
 {
-	int lock = shared_lock(waits ? SHARED_LOCK_LONG_MS : 0), err;
+	int lock = shared_lock(change ? SHARED_LOCK_LONG_MS : 0), err;
 	struct xdp_prog *x;
 
 	if (lock < 0)
-		return FAIL_WITH(why, waits ? -EBUSY : XDP_PENDING,
+		return FAIL_WITH(why, change ? -EBUSY : XDP_PENDING,
 				 "another process is changing the XDP program on %s",
 				 wish->iface.name);
 	x = xdp_prog_new(&wish->iface);
@@ -382,6 +399,8 @@ static int attach_locked(struct xdp_prog **out, const struct xdp_wish *wish,
 		EXPLAIN(why, NONE, "cannot use the maps of the XDP program on %s: %s",
 			wish->iface.name, xbd_strerror(err));
 	shared_unlock(lock);
+	if (change)
+		change->is_xdp_refused = x && x->is_refused;
 	if (err)
 		xdp_prog_close(x);
 	else
@@ -397,6 +416,8 @@ int xdp_prog_attach(struct xdp_prog **out, const struct xdp_wish *wish,
 	int err;
 
 	*why = (struct reason){0};
+	if (change)
+		link_change_recover(wish->iface.index);
 	if (may_reset && !link_change_begin(change, wish->iface.index)) {
 		EXPLAIN(why, XDP_PAUSED,
 			"%s is left alone, because another member of its bond has not come back",

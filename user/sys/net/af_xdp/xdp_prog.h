@@ -29,6 +29,7 @@ struct xdp_prog {
 	int state_fd;		/* XBD_PORT_MAP */
 	struct xbd_port *state; /* ... mapped */
 	bool is_native, is_from_owner;
+	bool is_refused;	 /* native XDP, by the driver */
 	uint32_t dispatcher;	 /* id of the one that it was last seen in */
 	uint32_t flows;		 /* xbd_about.flows when we joined */
 	char pins[PIN_PATH_MAX]; /* directory of the pinned maps, "" = none */

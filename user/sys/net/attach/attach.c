@@ -62,36 +62,27 @@ int attach_tc(struct attachment *a, int prog_fd, const struct iface *iface,
 	return err;
 }
 
-/* A link loses the driver's explanation. The same request by netlink fails too, but has it. */
-static void query_refusal(int prog_fd, const struct iface *iface, int err, char *text, size_t size)
-{
-	const uint32_t flags = XDP_FLAGS_DRV_MODE | XDP_FLAGS_UPDATE_IF_NOEXIST;
-
-	bpf_take_refusal(text, size);
-	if ((err == -EINVAL || err == -EOPNOTSUPP || err == -ERANGE) &&
-	    !bpf_xdp_attach((int)iface->index, prog_fd, flags, NULL))
-		(void)bpf_xdp_detach((int)iface->index, XDP_FLAGS_DRV_MODE, NULL);
-	bpf_take_refusal(text, size);
-}
-
 int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, bool native,
 	       struct reason *why)
 {
 	LIBBPF_OPTS(bpf_link_create_opts, opts,
 		    .flags = native ? XDP_FLAGS_DRV_MODE : XDP_FLAGS_SKB_MODE);
 	int fd = bpf_link_create(prog_fd, (int)iface->index, BPF_XDP, &opts);
-	char refusal[128] = "";
 
 	*a = ATTACHMENT_NONE;
 	if (fd >= 0) {
 		a->link_fd = clofork_set(fd);
 		return 0;
 	}
-	if (native)
-		query_refusal(prog_fd, iface, fd, refusal, sizeof(refusal));
+	/* A request by netlink would get the driver's explanation, but may stop the port again. */
 	EXPLAIN(why, NONE, "%s XDP on %s: %s", native ? "native" : "generic", iface->name,
-		refusal[0] ? refusal : xbd_strerror(fd));
+		xbd_strerror(fd));
 	return fd;
+}
+
+bool is_driver_at_fault(const struct iface *iface)
+{
+	return !find_xdp_prog(iface->index) && !rights_missing(RIGHTS_BPF);
 }
 
 int attach_export_xdp(struct attachment *a, int prog_fd, const struct iface *iface,

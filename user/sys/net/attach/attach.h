@@ -33,6 +33,8 @@ int attach_export_xdp(struct attachment *a, int prog_fd, const struct iface *ifa
 /* In XDP, where no other XDP program is. native: in the driver. */
 int attach_xdp(struct attachment *a, int prog_fd, const struct iface *iface, bool native,
 	       struct reason *why);
+/* After native XDP has failed. False: another program came first, or a privilege is missing. */
+bool is_driver_at_fault(const struct iface *iface);
 /* Nothing happens if nothing is attached. */
 void attachment_close(struct attachment *a);
 /* False once another process has detached the program. */

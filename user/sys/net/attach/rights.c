@@ -136,6 +136,7 @@ int rights_no_memory(int err, const char *what, struct reason *why)
 /* The decisive line of the verifier's last refusal; each thread may have volumes of its own. */
 static _Thread_local char verdict[160];
 static _Thread_local char refusal[160]; /* netlink's text for the last error */
+static _Thread_local bool has_attach_failed;
 
 void verifier_verdict(const char *log, char *out, size_t size)
 {
@@ -167,8 +168,10 @@ static int keep_verdict(enum libbpf_print_level level, const char *fmt, va_list 
 	return 0;
 }
 
+/* Only this message tells the driver's refusal from a dispatcher that cannot be loaded. */
 static int silent_xdp(enum libxdp_print_level level, const char *fmt, va_list ap)
 {
+	has_attach_failed |= strstr(fmt, "Error attaching XDP program to ifindex") != NULL;
 	return 0;
 }
 
@@ -178,10 +181,14 @@ void bpf_be_silent(void)
 	libxdp_set_print(silent_xdp);
 }
 
-void bpf_take_refusal(char *text, size_t size)
+bool bpf_take_refusal(char *text, size_t size)
 {
+	bool is_refused = has_attach_failed;
+
 	snprintf(text, size, "%s", refusal);
 	refusal[0] = 0;
+	has_attach_failed = false;
+	return is_refused;
 }
 
 struct load {

@@ -38,8 +38,8 @@ int rights_no_memory(int err, const char *what, struct reason *why);
 void bpf_be_silent(void);
 /* Line for a program that could not be loaded, after bpf_be_silent(). Returns err. */
 int bpf_load_failed(int err, const char *what, struct reason *why);
-/* The kernel's text for the last netlink request of libbpf that failed; "" = none. */
-void bpf_take_refusal(char *text, size_t size);
+/* Has an interface refused a program of libxdp since the last call? text: the kernel's, or "". */
+bool bpf_take_refusal(char *text, size_t size);
 /* The line of a verifier's log that says what was wrong; "" = there is none. */
 void verifier_verdict(const char *log, char *out, size_t size);
 

@@ -30,23 +30,52 @@ static struct ethtool_rxfh_indir *new_table(uint32_t cmd, uint32_t len)
 	return t;
 }
 
-static int read_table(const char *card, struct steering *out)
+/* With the hash key: ice fails a request for the table alone. */
+static int read_table_and_key(const char *card, struct steering *out)
 {
-	struct ethtool_rxfh_indir ask = {.cmd = ETHTOOL_GRXFHINDIR}, *t;
+	struct ethtool_rxfh ask = {.cmd = ETHTOOL_GRSSH}, *t;
 	int err = iface_ethtool(card, &ask);
 
-	if (err || !ask.size || ask.size > STEERING_TABLE_MAX)
-		return 0;
-	t = new_table(ETHTOOL_GRXFHINDIR, ask.size);
+	if (err || !ask.indir_size || ask.indir_size > STEERING_TABLE_MAX)
+		return err;
+	t = calloc(1, sizeof(*t) + ask.indir_size * sizeof(t->rss_config[0]) + ask.key_size);
 	if (!t)
 		return -ENOMEM;
+	t->cmd = ETHTOOL_GRSSH;
+	t->indir_size = ask.indir_size;
+	t->key_size = ask.key_size;
 	err = iface_ethtool(card, t);
 	if (!err) {
+		out->table_len = ask.indir_size;
+		memcpy(out->table, t->rss_config, ask.indir_size * sizeof(out->table[0]));
+	}
+	free(t);
+	return err;
+}
+
+static void read_table_alone(const char *card, struct steering *out)
+{
+	struct ethtool_rxfh_indir ask = {.cmd = ETHTOOL_GRXFHINDIR}, *t;
+
+	if (iface_ethtool(card, &ask) || !ask.size || ask.size > STEERING_TABLE_MAX)
+		return;
+	t = new_table(ETHTOOL_GRXFHINDIR, ask.size);
+	if (t && !iface_ethtool(card, t)) {
 		out->table_len = ask.size;
 		memcpy(out->table, t->ring_index, ask.size * sizeof(out->table[0]));
 	}
 	free(t);
-	return err;
+}
+
+/* A table that cannot be read is left alone; flow rules work without it. */
+static void read_table(const char *card, struct steering *out)
+{
+	struct ethtool_rxnfc rings = {.cmd = ETHTOOL_GRXRINGS};
+
+	if (read_table_and_key(card, out))
+		read_table_alone(card, out);
+	if (!iface_ethtool(card, &rings))
+		out->table_queues = (uint32_t)rings.data;
 }
 
 int steering_set_table(const char *card, const uint32_t *table, uint32_t len)
@@ -208,10 +237,9 @@ int steering_turn_rules(const char *card, bool on)
 int steering_read(const char *card, struct steering *out)
 {
 	struct ethtool_value flags = {.cmd = ETHTOOL_GFLAGS};
-	int err;
 
 	memset(out, 0, sizeof(*out));
 	out->rules_on = !iface_ethtool(card, &flags) && flags.data & ETH_FLAG_NTUPLE;
-	err = read_table(card, out);
-	return err ? err : read_rules(card, out);
+	read_table(card, out);
+	return read_rules(card, out);
 }

@@ -28,6 +28,7 @@ struct steering {
 	uint32_t rules;
 	uint32_t table[STEERING_TABLE_MAX]; /* queues */
 	uint32_t table_len;		    /* 0 = the card has none that could be changed */
+	uint32_t table_queues;		    /* it can name only so many: 16 on ixgbe; 0 = unknown */
 };
 
 /* 0, -EOPNOTSUPP: the driver has no flow rules (the table is there all the same), or another

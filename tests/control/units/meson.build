@@ -19,6 +19,7 @@ foreach t : [
         'needs': 'LATE_WRITE REMOTE_WRITER RUNNING_WRITER WAITING_WRITER FRESH_PROOF',
         'with': [block, io, declare_dependency(sources: null_frontend, link_with: block_memory)]},
     {'test': 'ops/host/test_inventory', 'files': ['ops/host/disks'], 'with': host, 'needs': 'DISK_UNUSED'},
+    {'test': 'ops/host/test_signatures', 'files': ['ops/host/signatures'], 'with': host, 'needs': 'WIPE_NOT_LOCKED'},
     {'test': 'ops/members/test_admission', 'files': ['ops/members/request', 'ops/members/token'], 'with': members,
         'needs': 'TOKEN_SECRET_MATCHES TOKEN_UNEXPIRED TOKEN_UNSPENT HOST_KEEPS_NAME HOST_ADDRESS_FREE ' +
             'NAMESAKE_IS_GONE HOST_REPLACE_IS_ASKED'},

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 #include "ops/host/content.h"
 
-#include <blkid.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
@@ -13,30 +12,9 @@
 #include "base/guard.h"
 #include "engine/store/format.h"
 #include "engine/store/store.h"
+#include "ops/host/signatures.h"
 
 #define START (1u << 20) /* bytes that must be zero on an empty disk */
-
-/* What libblkid knows: file systems, RAID and volume managers, encryption, partition tables. */
-static bool find_known(int fd, char *what, size_t size)
-{
-	blkid_probe p = blkid_new_probe();
-	const char *type = NULL;
-	int found = -1;
-
-	if (p && !blkid_probe_set_device(p, fd, 0, 0)) {
-		blkid_probe_enable_superblocks(p, 1);
-		blkid_probe_enable_partitions(p, 1);
-		found = blkid_do_safeprobe(p);
-		if (!blkid_probe_lookup_value(p, "TYPE", &type, NULL))
-			snprintf(what, size, "%s", type);
-		else if (!blkid_probe_lookup_value(p, "PTTYPE", &type, NULL))
-			snprintf(what, size, "a partition table (%s)", type);
-		else if (found == -2)
-			snprintf(what, size, "several conflicting signatures");
-	}
-	blkid_free_probe(p);
-	return type || found == -2;
-}
 
 static bool find_label(int fd, struct content_label *out)
 {
@@ -64,13 +42,15 @@ int content_find(int fd, char *what, size_t size)
 	ssize_t n = start ? pread(fd, start, START, 0) : -1;
 	int err = n < 0 ? -errno : 0;
 	bool data = false;
+	int known = 0;
 
 	for (ssize_t i = 0; i < n && !data; i++)
 		data = start[i];
 	if (n >= 4 && !memcmp(start, "XBS1", 4)) {
 		snprintf(what, size, "an xbd store");
 		err = CONTENT_STORE;
-	} else if (!err && GUARD(DISK_WITHOUT_SIGNATURE, find_known(fd, what, size))) {
+	} else if (!err &&
+		   (known = GUARD(DISK_WITHOUT_SIGNATURE, signatures_find(fd, what, size))) > 0) {
 		err = CONTENT_KNOWN;
 	} else if (!err && find_label(fd, &(struct content_label){0})) {
 		snprintf(what, size, "an xbd store"); /* whose first superblock is damaged */
@@ -78,6 +58,8 @@ int content_find(int fd, char *what, size_t size)
 	} else if (GUARD(DISK_WITHOUT_DATA, data)) {
 		snprintf(what, size, "data");
 		err = CONTENT_DATA;
+	} else if (known < 0) {
+		err = known;
 	}
 	free(start);
 	return err;

@@ -17,6 +17,7 @@
 #include "sys/config/text.h"
 #include "sys/config/uuid.h"
 #include "ops/host/content.h"
+#include "ops/host/signatures.h"
 #include "ops/host/tree.h"
 #include "sys/io/file.h"
 #include "sys/io/process.h"
@@ -128,10 +129,11 @@ static int write_table(const char *disk, unsigned parts, uint64_t part_mib)
 }
 
 /* Old bytes there would make a repeated command take a partition for one with data. */
-static int clear_starts(int fd, unsigned parts, uint64_t part_mib)
+static int clear_edges(int fd, unsigned parts, uint64_t part_mib)
 {
 	for (uint64_t i = 0; i < parts; i++)
-		if (ioctl(fd, BLKZEROOUT, (uint64_t[]){(1 + i * part_mib) * MIB, MIB}))
+		if (ioctl(fd, BLKZEROOUT, (uint64_t[]){(1 + i * part_mib) * MIB, MIB}) ||
+		    ioctl(fd, BLKZEROOUT, (uint64_t[]){(i + 1) * part_mib * MIB, MIB}))
 			return -errno;
 	return fsync(fd) ? -errno : 0;
 }
@@ -152,7 +154,11 @@ static int prepare_disk(int fd, unsigned parts, bool overwrites, uint64_t *part_
 	if (!found && *part_mib < PART_MIN_MIB)
 		return text_why(why, why_size, -XBD_ETOOSMALL,
 				"each store needs at least %uM: use fewer", PART_MIN_MIB);
-	found = found ?: clear_starts(fd, parts, *part_mib);
+	if (!found && overwrites)
+		found = signatures_wipe(fd);
+	if (found == -EBUSY)
+		return text_why(why, why_size, found, "it is in use");
+	found = found ?: clear_edges(fd, parts, *part_mib);
 	return found ? text_why(why, why_size, file_error(found), "%s", strerror(-found)) : 0;
 }
 

@@ -8,9 +8,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/assert.h"
+#include "engine/store/recovery/format.h"
 #include "ops/host/content.h"
 #include "ops/host/divide.h"
 #include "ops/host/prewrite.h"
+#include "ops/host/signatures.h"
 #include "ops/setup/offline.h"
 #include "sys/config/memory.h"
 #include "sys/io/file.h"
@@ -70,10 +73,8 @@ static int check_existing(struct init *in, const struct stat *st)
 		return cluster_fail(in->cl, -EINVAL, "%s is neither a block device nor a file",
 				    in->path);
 	if (in->r->file_size)
-		return cluster_fail(
-			in->cl, -EINVAL,
-			"%s exists: --size applies only to new files; omit it to format this one",
-			in->path);
+		return cluster_fail(in->cl, -EINVAL, "%s exists: --size applies only to new files",
+				    in->path);
 	return 0;
 }
 
@@ -111,13 +112,50 @@ static int check_path(struct init *in)
 	return 0;
 }
 
+/* The name may lead to another disk by now than the one that is locked. */
+static bool is_locked_disk(int fd, const struct offline *o)
+{
+	struct io_disk_info disk;
+	struct stat st;
+
+	io_disk_info(o->disk, &disk);
+	if (fstat(fd, &st) || S_ISBLK(st.st_mode) != disk.block_device)
+		return false;
+	return disk.block_device ? st.st_rdev == disk.id.device
+				 : st.st_dev == disk.id.device && st.st_ino == disk.id.instance;
+}
+
+/* Before the store is written, so that no crash leaves it on a disk that another driver claims. */
+static int wipe_disk(struct init *in, const struct offline *o)
+{
+	int fd, err = -ESTALE;
+	char what[80];
+
+	XBD_ASSERT(in->r->force);
+	fd = open(in->path, O_RDWR | O_CLOEXEC);
+	if (fd < 0)
+		return FILE_FAIL(in->cl->why, -errno, "open", in->path);
+	if (is_locked_disk(fd, o))
+		err = content_find(fd, what, sizeof(what)) ? signatures_wipe(fd) : 0;
+	close(fd);
+	if (err == -EBUSY)
+		return cluster_fail(in->cl, -XBD_EINUSE,
+				    "%s: in use: a program has it or one of its partitions open",
+				    in->path);
+	return err ? FILE_FAIL(in->cl->why, err, "erase the signatures of", in->path) : 0;
+}
+
 static int format_disk(struct init *in, struct offline *o)
 {
-	int err = offline_format(o, &in->args);
-	const char *why = o->store ? store_error_text(o->store) : "";
 	struct store_info info;
+	const char *why;
+	int err;
 
 	in->size = io_disk_get(o->disk)->size;
+	if (in->r->force && store_fits(in->size, &in->args) && (err = wipe_disk(in, o)))
+		return err;
+	err = offline_format(o, &in->args);
+	why = o->store ? store_error_text(o->store) : "";
 	if (err == -XBD_ETOOSMALL)
 		return cluster_fail(
 			in->cl, err,

@@ -4,6 +4,8 @@
  * made is no store. Table extents need nothing: what lies there has another UUID and seed. The
  * journal is zeroed, for thin storage (thin.h) and so that recovery can recognize garbage in it.
  */
+#include "engine/store/recovery/format.h"
+
 #include <string.h>
 
 #include "engine/store/internal.h"
@@ -110,6 +112,13 @@ static void plan_layout(struct store *st, int res)
 	st->super->clean = 1;
 	memset(st->scratch[1], 0, FMT_PAGE);
 	wipe_supers(st, 0);
+}
+
+bool store_fits(uint64_t disk_bytes, const struct store_format_args *args)
+{
+	struct fmt_super sb;
+
+	return disk_bytes >= FMT_PAGE && !layout_plan(disk_bytes, args, &sb);
 }
 
 void store_format(struct store *st, const struct store_format_args *args,

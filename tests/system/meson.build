@@ -31,6 +31,7 @@ system_tests = [
     ['full', 300, ['packages'], 'packages_leave_data_alone'],
     ['full', 300, ['packages'], 'machines_come_back_after_a_power_cut'],
     ['default', 300, ['packages'], 'three_servers_become_a_cluster'],
+    ['full', 2500, ['packages'], 'all_servers_shut_down_at_once'],
     ['full', 1600, ['packages'], 'a_managed_cluster_outlives_its_servers'],
     ['full', 1600, ['packages'], 'a_managed_cluster_follows_the_manual'],
     ['full', 1600, ['packages'], 'hosts_change_and_stay_in_the_cluster'],

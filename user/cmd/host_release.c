@@ -2,7 +2,7 @@
 /*
  * host release: the last step of a shutdown before the exports stop. Workers wait for all other
  * services and then take the devices down. Any of that can block, so the main process removes the
- * devices that stop making progress.
+ * devices that stop making progress. Last, it waits for other hosts that shut down too.
  */
 #include <errno.h>
 #include <signal.h>
@@ -19,6 +19,7 @@
 #include "serve/device/holders.h"
 #include "serve/device/system_files.h"
 #include "engine/health/diagnose.h"
+#include "ops/node/shutdown.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
 
@@ -238,6 +239,7 @@ int cmd_host_release(struct cli *c)
 {
 	char *state = unit_query((const char *[]){"systemctl", "is-system-running", NULL});
 	bool is_shutdown = state && !strcmp(state, "stopping\n");
+	struct host_shutdown shutdown;
 	struct mapped_device *d;
 	struct watch *w;
 	unsigned n;
@@ -251,9 +253,13 @@ int cmd_host_release(struct cli *c)
 				 "the host is not shutting down, so nothing was released; --force "
 				 "terminates the users of all mapped devices anyway");
 	n = list_devices(&d);
+	if (is_shutdown)
+		host_shutdown_begin(&shutdown, &c->cluster, n);
 	w = calloc(n + 1, sizeof(*w));
 	result = w && !chdir("/") ? run_phases(c, d, w, n, is_shutdown)
 				  : cli_error(c, system_error(-errno), "%s", strerror(errno));
+	if (is_shutdown)
+		host_shutdown_finish(&shutdown);
 	free(w);
 	free(d);
 	return result;

@@ -76,6 +76,11 @@ static int list_daemons(struct reports *out, const char *run_dir, const char *na
 	return 0;
 }
 
+int daemons_list(struct reports *out, const char *run_dir)
+{
+	return list_daemons(out, run_dir, NULL, true);
+}
+
 static void take_reply(struct report *r, const char *cmd, const struct admin_question *q)
 {
 	if (q->err && !r->err) {

@@ -18,6 +18,8 @@ int daemon_call(struct cluster *cl, const char *kind, const char *name, const ch
 /* The same for the status of an export; status_free() follows. */
 int export_query(struct cluster *cl, const char *volume, struct daemon_status **out);
 
+/* All daemons and standbys, without a request; reports_free() follows. */
+int daemons_list(struct reports *out, const char *run_dir);
 /*
  * Send `cmd` to every daemon, or to those called `name` unless that is NULL. The reports are sorted
  * by kind and name; reports_free() follows. Fails only if run_dir exists and cannot be read.

@@ -126,6 +126,8 @@ void replica_handle_info(struct replica *r, const struct xbd_msg *m)
 	info_set_name(&info, r->cfg.name);
 	describe_shard(r, m->h.shard, &info, &s);
 	note_standby(r, &m->h);
+	if (host_is_notice(m->h.block))
+		replica_note_shutdown(r, m);
 	if (!m->h.block && m->h.ver2 & XBD_INFO_OWNER && info.flags & XBD_INFO_OWNED)
 		describe_owner(r, replica_find_shard(r, m->h.shard), &info);
 	if (!m->h.block && m->h.ver2 & XBD_INFO_CHECKED && info.flags & XBD_INFO_HELD)

@@ -13,6 +13,7 @@
 #include "engine/core/record.h"
 #include "engine/core/rules.h"
 #include "engine/replica/fair.h"
+#include "engine/replica/hosts.h"
 #include "engine/replica/replica.h"
 
 #define GAP_NS		  (4 * NS_MS)	 /* missing fragments are asked for after that long */
@@ -236,6 +237,7 @@ struct replica {
 	uint64_t leased_unwatched; /* XBD_LEASED_UNWATCHED, if all of them have it */
 	bool gathers_leased;
 	struct done_entry done[DONE_SLOTS];
+	struct replica_hosts hosts; /* without the owners of shards */
 };
 
 /* --- reserve.c --- */
@@ -425,6 +427,10 @@ void replica_start_regions(struct replica *r, struct replica_shard *sh, const st
 /* --- peek.c --- */
 void replica_handle_view(struct replica *r, const struct xbd_msg *m);
 void replica_handle_peek(struct replica *r, const struct xbd_msg *m);
+
+/* --- hosts.c --- */
+void replica_note_reader(struct replica *r, uint32_t peer);
+void replica_note_shutdown(struct replica *r, const struct xbd_msg *m);
 
 /* --- book.c --- */
 void replica_handle_book(struct replica *r, const struct xbd_msg *m);

@@ -42,6 +42,8 @@ void replica_handle_view(struct replica *r, const struct xbd_msg *m)
 		s.status = XBD_S_NOTWHOLE;
 	else
 		s.commit = make_ticket(r, state, m, m->h.ver2);
+	if (s.status == XBD_S_OK && m->h.ver2)
+		replica_note_reader(r, m->from);
 	replica_send(r, m->from, &s);
 }
 

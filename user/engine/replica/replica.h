@@ -19,6 +19,7 @@
  *   assembly           operations whose data comes in fragments
  *   peek               snapshots for any host, with tickets
  *   read, info         what the store holds, and what it is
+ *   hosts              who uses the store, and who shuts down
  *   reserve            the free space that a shard may use
  *   compare            the scrub's requests to compare the replicas
  *   state              writes the durable state of a shard

@@ -7,4 +7,5 @@ ops_src += files(
     'rebuild.c',
     'rebuild_records.c',
     'remove.c',
+    'shutdown.c',
 )

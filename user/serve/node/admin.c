@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* What the storage daemon answers on its control socket. */
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <sys/sysmacros.h>
 
 #include "control/admin/json.h"
 #include "control/admin/keys.h"
+#include "base/error.h"
 #include "base/time.h"
 #include "engine/health/diagnose.h"
+#include "engine/replica/hosts.h"
 #include "sys/io/log.h"
 #include "sys/io/patience.h"
 #include "serve/node/private.h"
@@ -258,9 +261,31 @@ static json_t *handle_load_keys(void *ctx, const json_t *req)
 	return has_served(d) ? admin_load_keys(d->conf, d->net) : refuse();
 }
 
+static json_t *handle_hosts(void *ctx, const json_t *req)
+{
+	struct node_daemon *d = ctx;
+	struct replica_hosts hosts = {0};
+	json_t *list = json_array();
+
+	if (d->serves)
+		replica_list_hosts(d->replica, node_now(d), &hosts);
+	FOR_EACH (h, hosts) {
+		char address[INET6_ADDRSTRLEN];
+
+		inet_ntop(h->address_len == 4 ? AF_INET : AF_INET6, h->address, address,
+			  sizeof(address));
+		json_array_append_new(
+			list, json_pack("{s:s, s:s, s:i, s:I}", "address", address, "name",
+					text_sanitize(h->name), "state", (int)h->state, "age_ms",
+					(json_int_t)((node_now(d) - h->heard_at) / NS_MS)));
+	}
+	return json_pack("{s:o}", "hosts", list);
+}
+
 static const struct admin_handler handlers[] = {
 	{"status", handle_status},
 	{"stats", handle_stats},
+	{"hosts", handle_hosts},
 	{"load_keys", handle_load_keys},
 	{NULL, NULL},
 };

@@ -150,6 +150,7 @@ struct xbd_conf {
 	struct xbd_uuid cluster; /* zero = any */
 	uint32_t spin_us;
 	uint32_t full_percent;
+	uint32_t shutdown_wait_s;
 	struct conf_node node;
 	struct conf_export export;
 	struct conf_manager manager;
@@ -177,6 +178,9 @@ struct xbd_conf {
 	  "adaptive, and lowers latency on machines with idle CPUs; 0 = disabled")                 \
 	X("", "full_percent", full_percent, NUMBER, "80", 1, 100, NULL,                            \
 	  "store usage, in percent, at which xbd status warns and the manager moves shards away")  \
+	X("", "shutdown_wait_s", shutdown_wait_s, NUMBER, "300", 0, 1200, NULL,                    \
+	  "maximum time in seconds, from the start of a shutdown, for which this host keeps its "  \
+	  "nodes running for the clients of other hosts that shut down too; 0 = no wait")          \
 	X("node", "name", node.name, NAME, "", 0, 0, NULL, "name of this storage node")            \
 	X("node", "store", node.store, PATH, "", 0, 0, NULL,                                       \
 	  "block device or file that holds the store, formatted by xbd store format")              \

@@ -74,11 +74,21 @@ static uint32_t on_find_target(void *ctx, uint32_t owner, const struct xbd_copy_
 	return to->port ? to->port : UINT32_MAX;
 }
 
+static uint8_t on_address(void *ctx, uint32_t peer, uint8_t *out)
+{
+	memcpy(out, &peer, sizeof(peer));
+	return sizeof(peer);
+}
+
 static void start(struct rig *g)
 {
-	static const struct replica_ops ops = {on_send,	       on_fence,
-					       on_note,	       on_forward,
-					       on_find_target, .hold_journal = store_hold_journal};
+	static const struct replica_ops ops = {on_send,
+					       on_fence,
+					       on_note,
+					       on_forward,
+					       on_find_target,
+					       .address = on_address,
+					       .hold_journal = store_hold_journal};
 
 	g->r = replica_new(&g->cfg, &ops, g, g->now);
 	XBD_ASSERT(g->r);

@@ -84,6 +84,22 @@ static void print_result(struct cli *c, const struct upgrade *u, bool has_ended)
 	fflush(stdout);
 }
 
+/* A mistyped name would match no unit. The upgrade itself reports other errors. */
+static int check_exports(struct cli *c, const char *list)
+{
+	char name[2 * XBD_NAME_MAX];
+	int err = 0;
+
+	while (!err && list_next(&list, name, sizeof(name))) {
+		AUTO(meta_volume) v = {0};
+
+		if (strcmp(name, "all") && !strchr(name, '@'))
+			err = cluster_get_volume(&c->cluster, name, &v);
+	}
+	return err == -XBD_ENOTFOUND ? cli_error(c, err, "--restart-exports: %s", c->cluster.why)
+				     : 0;
+}
+
 int cmd_cluster_upgrade(struct cli *c)
 {
 	AUTO(site) s = {0};
@@ -94,7 +110,7 @@ int cmd_cluster_upgrade(struct cli *c)
 	     .timeout_s = (unsigned)cmd_opt_number(&c->line, "timeout", TIMEOUT_S),
 	     .dry_run = cmd_opt(&c->line, "dry-run"),
 	     .force = cmd_opt(&c->line, "force")};
-	int err = cli_open_site(c, &s);
+	int err = cli_open_site(c, &s) ?: check_exports(c, u.exports);
 
 	if (err)
 		return err;

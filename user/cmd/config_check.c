@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cmd/cli.h"
+#include "sys/config/effect.h"
 #include "sys/config/nets.h"
 #include "serve/export/client_access.h"
 #include "sys/keys/keys.h"
@@ -76,8 +77,9 @@ static int check_export(struct cluster *cl)
 
 static int check_settings(struct cluster *cl)
 {
-	int err = check_meta(cl) ?: check_keys(cl);
+	int err = conf_check(cl->conf, cl->why, sizeof(cl->why));
 
+	err = err ?: check_meta(cl) ?: check_keys(cl);
 	err = err ?: check_interface(cl, "node.interface", cl->conf->node.interface);
 	err = err ?: check_interface(cl, "export.interface", cl->conf->export.interface);
 	err = err ?: check_address(cl, "node.listen", cl->conf->node.listen);
@@ -87,13 +89,27 @@ static int check_settings(struct cluster *cl)
 	return err ?: check_export(cl);
 }
 
-/* The file was read before any command runs, so each single setting is right if we come here. */
+/* No error: the other setting may be there for a while only, or an option may replace it. */
+static void note_overrides(const struct xbd_conf *conf)
+{
+	size_t n;
+
+	for (const struct conf_key *k = conf_keys(&n); n--; k++) {
+		const char *cause = conf_find_override(conf, k);
+
+		if (cause)
+			cli_note("%s has no effect while %s", CONF_DOTTED(k), cause);
+	}
+}
+
+/* The file was read before any command runs. */
 int cmd_config_check(struct cli *c)
 {
 	const char *path = c->line.config ? c->line.config : CONF_FILE;
 
 	if (check_settings(&c->cluster))
 		return cli_error(c, -XBD_ECONFIG, "%s: %s", path, c->cluster.why);
+	note_overrides(&c->conf);
 	if (*c->conf.node.store && access(c->conf.node.store, F_OK))
 		cli_note("node.store: %s does not exist yet: create it with \"xbd store format\"",
 			 c->conf.node.store);

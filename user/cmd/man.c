@@ -257,6 +257,8 @@ static const char *const kind_texts[] = {
 	[CONF_NETS] = "address ranges",
 	[CONF_MODE] = "octal mode",
 	[CONF_QUEUES] = "queue numbers",
+	[CONF_MAIL] = "mail addresses",
+	[CONF_HOSTS] = "host names",
 };
 
 static void put_settings(FILE *f, const char *group)

@@ -34,7 +34,7 @@ texts = custom_target('texts', output: 'texts.c', input: man_texts, command: [fi
     capture: true)
 
 # What the tables of commands and settings say, without what the commands do.
-lib_cli = static_library('xbd_cli', 'complete.c', 'help.c', 'man.c', 'mdoc.c', 'parse.c', 'table.c', texts,
+lib_cli = static_library('xbd_cli', 'complete.c', 'help.c', 'man.c', 'mdoc.c', 'parse.c', 'ignored.c', 'table.c', texts,
     include_directories: inc, dependencies: [config, health])
 cli = declare_dependency(link_with: lib_cli, include_directories: inc, dependencies: [config, health])
 

@@ -89,7 +89,7 @@ static const struct cmd_opt opts_host_undo[] = {
 static const struct cmd_opt opts_host_check[] = {
 	OPTION("peer", "NODE", OPT_TEXT,
 	       "name or address of a node on another host; default: the first that replies"),
-	OPTION("seconds", "N", OPT_NUMBER, "time limit of the tests; default: 60", .min = 1,
+	OPTION("seconds", "N", OPT_SECONDS, "time limit of the tests; default: 60", .min = 1,
 	       .max = 3600),
 	FLAG("short", "test two queues of each port that has XDP, within 20 seconds"),
 	{NULL},
@@ -147,7 +147,7 @@ static const struct cmd_opt opts_volume_set[] = {
 	       "requests per second of all clients together; 0 = no limit", .max = RATE_IOPS_MAX),
 	OPTION("max-bandwidth", "SIZE", OPT_SIZE,
 	       "bytes per second that clients read and write, such as 100M; 0 = no limit"),
-	OPTION("burst", "SECONDS", OPT_NUMBER,
+	OPTION("burst", "SECONDS", OPT_SECONDS,
 	       "seconds of unused rate that clients can save and use at once; default: 0",
 	       .max = RATE_BURST_MAX_S),
 	{NULL},
@@ -380,8 +380,8 @@ static const struct cmd_opt opts_metrics[] = {
 };
 
 static const struct cmd_opt opts_trace[] = {
-	OPTION("seconds", "N", OPT_NUMBER, "duration of the trace; default: until Ctrl-C", .min = 1,
-	       .max = 86400),
+	OPTION("seconds", "N", OPT_SECONDS, "duration of the trace; default: until Ctrl-C",
+	       .min = 1, .max = 86400),
 	OPTION("only", "read|write", OPT_TEXT, "trace only reads or only writes"),
 	OPTION("svg", "FILE", OPT_PATH, "write the histograms to an SVG file on exit"),
 	{NULL},
@@ -393,7 +393,7 @@ static const struct cmd_opt opts_bench[] = {
 	FLAG("destroy-data", "allow the benchmark to overwrite the volume"),
 	OPTION("block-size", "SIZE", OPT_SIZE, "request size; default: 4K"),
 	OPTION("depth", "N", OPT_NUMBER, "queue depth; default: 32", .min = 1, .max = 1024),
-	OPTION("seconds", "N", OPT_NUMBER, "duration of each workload; default: 5", .min = 1,
+	OPTION("seconds", "N", OPT_SECONDS, "duration of each workload; default: 5", .min = 1,
 	       .max = 86400),
 	OPTION("replicas", "N", OPT_NUMBER, "replicas of each scratch volume; default: 3", .min = 1,
 	       .max = 5),

@@ -64,7 +64,7 @@ static const struct cmd_opt opts_cluster_upgrade[] = {
 	       "also restart the exports of these volumes, or of all, whose clients reconnect"),
 	FLAG("force", "accept the problems that the cluster has at the start, and pauses of the "
 		      "I/O of volumes that cannot spare a host"),
-	OPTION("timeout", "SECONDS", OPT_NUMBER,
+	OPTION("timeout", "SECONDS", OPT_SECONDS,
 	       "maximum wait for stores and resyncs after each restart; default: 3600", .min = 1,
 	       .max = 604800),
 	{NULL},

@@ -51,13 +51,13 @@
 	OPTION("uses", "N", OPT_NUMBER,                                                            \
 	       "number of hosts that the token admits; default: " default_uses, .min = 1,          \
 	       .max = 256),                                                                        \
-		OPTION("expires", "SECONDS", OPT_NUMBER,                                           \
+		OPTION("expires", "SECONDS", OPT_SECONDS,                                          \
 		       "lifetime of the token, at most a week; default: 3600", .min = 1,           \
 		       .max = 604800)
 #define OPTS_PLACE                                                                                 \
-	OPTION("rack", "NAME", OPT_TEXT,                                                           \
+	OPTION("rack", "NAME", OPT_LABEL,                                                          \
 	       "the host's rack, over which replicas and voters are spread"),                      \
-		OPTION("zone", "NAME", OPT_TEXT, "the host's zone, such as a room or a building")
+		OPTION("zone", "NAME", OPT_LABEL, "the host's zone, such as a room or a building")
 #define OPT_ALSO                                                                                   \
 	OPTION("also", "OLD=NEW,...", OPT_TEXT,                                                    \
 	       "further addresses of this host's nodes that have changed")

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "sys/config/effect.h"
 
 #define SUGGEST_MAX 2 /* edits between a wrong word and the one suggested */
 
@@ -247,6 +248,25 @@ static int split_line(struct parse *p, int argc, char **argv)
 	return 0;
 }
 
+/* "a, b" and "a;b" become "a,b", in argv. A text of only separators stays, and is refused later. */
+static void tidy_list(const char *placeholder, const char *list)
+{
+	static const char separators[] = ",; \t\r\n";
+	const char *from = list + strspn(list, separators);
+	char *to = (char *)list;
+
+	if (!cmd_is_list(placeholder) || !*from || !strpbrk(list, separators + 1))
+		return;
+	while (*from) {
+		size_t len = strcspn(from, separators);
+
+		memmove(to, from, len);
+		to += len;
+		from += len + strspn(from + len, separators);
+		*to++ = *from ? ',' : 0;
+	}
+}
+
 static int take_args(struct parse *p, unsigned used)
 {
 	struct cmd_line *line = p->line;
@@ -255,6 +275,8 @@ static int take_args(struct parse *p, unsigned used)
 	for (; n < CMD_ARGS_MAX && line->cmd->arg[n].name; n++) {
 		const struct cmd_arg *a = &line->cmd->arg[n];
 
+		if (used < p->nwords)
+			tidy_list(a->name, p->word[used]);
 		if (used < p->nwords)
 			line->arg[line->nargs++] = p->word[used++];
 		else if (!a->optional && !line->help)
@@ -302,6 +324,10 @@ static int check_value(const struct cmd_opt *o, const char *text, char *why, siz
 		return text_size(text + (*text == '+'), &v, why, why_size);
 	case OPT_NUMBER:
 		return text_number(text, o->min, o->max, &v, why, why_size);
+	case OPT_SECONDS:
+		return text_time(text, 1000, o->min, o->max, &v, why, why_size);
+	case OPT_LABEL:
+		return *text ? text_name(text, "name", why, why_size) : 0;
 	case OPT_ADDR:
 		return addresses_split(text, (char[XBD_ADDR_TEXT]){0}, (char[XBD_MORE_TEXT]){0},
 				       why, why_size);
@@ -309,7 +335,8 @@ static int check_value(const struct cmd_opt *o, const char *text, char *why, siz
 		return text_name(text, "name", why, why_size);
 	case OPT_CONF:
 		conf_defaults(&c);
-		return set_conf(o, &c, text, why, why_size);
+		return set_conf(o, &c, text, why, why_size)
+			       ?: conf_check_value(&c, conf_find(o->conf), why, why_size);
 	case OPT_TEXT:
 	case OPT_PATH:
 		return *text ? 0 : text_why(why, why_size, -EINVAL, "must not be empty");
@@ -334,6 +361,8 @@ static int check_options(struct parse *p)
 			return REFUSE(p, "\"%s\" has no option --%s", line->cmd->words, name);
 		XBD_ASSERT(!o->arg == !v->opt->arg);
 		v->opt = o;
+		if (o->kind != OPT_CONF)
+			tidy_list(o->arg, v->text);
 		if (check_value(o, v->text, what, sizeof(what)))
 			return REFUSE(p, "--%s: %s", name, what);
 	}
@@ -404,7 +433,7 @@ uint64_t cmd_opt_number(const struct cmd_line *line, const char *name, uint64_t 
 {
 	const char *text = cmd_opt(line, name);
 	uint64_t v = otherwise;
-	int err = text ? text_number(text, 0, UINT64_MAX, &v, NULL, 0) : 0;
+	int err = text ? text_time(text, 1000, 0, UINT64_MAX, &v, NULL, 0) : 0;
 
 	XBD_ASSERT(!err); /* cmd_parse has checked it */
 	return v;

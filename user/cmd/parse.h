@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * The command line against the tables. Options may stand before, between or after the words, as
- * "--size 1G" or "--size=1G"; "--" ends them. Pure: no output, no files.
+ * "--size 1G" or "--size=1G"; "--" ends them. Lists in argv lose their blanks. Pure: no output, no
+ * files.
  */
 #ifndef XBD_CMD_PARSE_H
 #define XBD_CMD_PARSE_H
@@ -37,12 +38,18 @@ int cmd_parse(int argc, char **argv, struct cmd_line *line, char *why, size_t wh
 
 /* The value of an option, "" for a flag that was given, NULL if it was not. The last one counts. */
 const char *cmd_opt(const struct cmd_line *line, const char *name);
-/* OPT_SIZE and OPT_NUMBER, checked by cmd_parse; `otherwise` if not given. */
+/* OPT_SIZE, OPT_NUMBER and OPT_SECONDS, checked by cmd_parse; `otherwise` if not given. */
 uint64_t cmd_opt_size(const struct cmd_line *line, const char *name, uint64_t otherwise);
 uint64_t cmd_opt_number(const struct cmd_line *line, const char *name, uint64_t otherwise);
 
 /* Put the options that stand for configuration keys into c. 0 or -EINVAL. */
 int cmd_apply(const struct cmd_line *line, struct xbd_conf *c, char *why, size_t why_size);
+
+/* Does the placeholder of a value or argument, which may be NULL, stand for a list? */
+static inline bool cmd_is_list(const char *placeholder)
+{
+	return placeholder && strchr(placeholder, ',');
+}
 
 /* The command with exactly these words ("volume create"), or NULL. */
 const struct cmd *cmd_find(const char *words);

@@ -34,8 +34,10 @@ enum opt_kind {
 	OPT_PATH,
 	OPT_NAME,
 	OPT_SIZE,
-	OPT_GROWTH, /* a size, or +SIZE */
-	OPT_NUMBER, /* min..max */
+	OPT_GROWTH,  /* a size, or +SIZE */
+	OPT_NUMBER,  /* min..max */
+	OPT_SECONDS, /* min..max, also as a time such as 1h30m */
+	OPT_LABEL,   /* a name, or "" for none */
 	OPT_ADDR,
 	OPT_CONF, /* checked by the configuration key in `conf` */
 };
@@ -47,7 +49,7 @@ struct cmd_opt {
 	const char *conf; /* key that the option sets, or NULL; OPT_FLAG sets it to true */
 	bool required;
 	bool is_former;	   /* the released spelling of what is now a verb */
-	unsigned min, max; /* OPT_NUMBER */
+	unsigned min, max; /* OPT_NUMBER, OPT_SECONDS */
 	const char *text;
 };
 

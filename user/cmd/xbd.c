@@ -8,6 +8,7 @@
 #include "cmd/cli.h"
 #include "cmd/complete.h"
 #include "cmd/doc.h"
+#include "cmd/ignored.h"
 #include "cmd/stdout.h"
 
 #define X(name, former, flag)                                                                      \
@@ -133,6 +134,7 @@ static bool needs_no_conf(struct cli *c)
 static int run_command(struct cli *c)
 {
 	char why[CMD_WHY_MAX];
+	enum ignored ignored;
 	int status;
 
 	if (c->line.cmd->id == CMD_config_check && c->line.nargs) {
@@ -145,6 +147,11 @@ static int run_command(struct cli *c)
 		return cli_error(c, -XBD_ECONFIG, "%s", why);
 	if (cmd_apply(&c->line, &c->conf, why, sizeof(why)))
 		return usage_error(c, why);
+	ignored = cmd_find_ignored(&c->line, &c->conf, why, sizeof(why));
+	if (ignored == IGNORED_REFUSE)
+		return usage_error(c, why);
+	if (ignored == IGNORED_WARN && c->line.cmd->id != CMD_node_run) /* xbdd reports it */
+		cli_note("%s", why);
 	c->cluster.command = c->line.cmd->words;
 	status = commands[c->line.cmd->id](c);
 	if (status == CMD_OK)

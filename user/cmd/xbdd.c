@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/version.h"
 #include "cmd/doc.h"
-#include "cmd/parse.h"
+#include "cmd/ignored.h"
 #include "sys/io/log.h"
 #include "serve/node/node.h"
 #include "cmd/stdout.h"
@@ -93,5 +93,7 @@ int main(int argc, char **argv)
 		return CMD_USAGE;
 	}
 	log_open(LOG_NODE, conf.node.name, cmd_opt(&line, "quiet") != NULL);
+	if (cmd_find_ignored(&line, &conf, why, sizeof(why)))
+		log_warn("%s", why);
 	return node_run(&conf) ? CMD_FAILED : CMD_OK;
 }

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "cmd/doc.h"
-#include "cmd/parse.h"
+#include "cmd/ignored.h"
 
 static struct cmd_line line;
 static char why[CMD_WHY_MAX];
@@ -287,6 +287,53 @@ static void a_volume_may_be_named_like_a_verb(void **state)
 	assert_int_equal(line.cmd->id, CMD_receive_abort);
 }
 
+static void values_are_taken_as_people_type_them(void **state)
+{
+	char list[] = " a, b;c ", *argv[] = {(char *)"xbd", (char *)"df", (char *)"--nodes", list};
+
+	assert_int_equal(cmd_parse(4, argv, &line, why, sizeof(why)), 0);
+	assert_string_equal(cmd_opt(&line, "nodes"), "a,b,c");
+	assert_int_equal(parse("volume standby v a;b"), 0);
+	assert_string_equal(line.arg[1], "a,b");
+	assert_int_equal(parse("cluster set h --rack="), 0);
+	assert_string_equal(cmd_opt(&line, "rack"), "");
+	assert_int_equal(parse("cluster invite --expires 1h30m"), 0);
+	assert_int_equal(cmd_opt_number(&line, "expires", 0), 5400);
+	refused("cluster invite --expires 8d", "out of range");
+	refused("cluster invite --uses 1h", "is not a number");
+	refused("metrics --page-hosts *", "--page-hosts: \"*\" is a pattern");
+}
+
+static void an_option_without_effect_is_refused_but_stops_no_daemon(void **state)
+{
+	static const struct {
+		const char *text, *cause;
+		enum ignored result;
+	} rows[] = {
+		{"df --nodes a --nodes b", "--nodes is repeated", IGNORED_REFUSE},
+		{"df --nodes a --nodes a", "", IGNORED_NONE},
+		{"volume rekey v --volume-key k --volume-key-command c",
+		 "volume_key_command is set", IGNORED_REFUSE},
+		{"cluster join t --size 1G", "without a DISK", IGNORED_REFUSE},
+		{"cluster join t d --size 1G", "", IGNORED_NONE},
+		{"map --read-only", "without a volume", IGNORED_REFUSE},
+		{"map --json", "", IGNORED_NONE},
+		{"metrics --once --listen ::1", "with --once", IGNORED_REFUSE},
+		{"export v --allow ::1", "without --tcp", IGNORED_WARN},
+		{"export v --allow ::1 --tcp ::1", "", IGNORED_NONE},
+		{"node run --allow ::1 --allow ::2", "--allow is repeated", IGNORED_WARN},
+	};
+	struct xbd_conf c;
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		conf_defaults(&c);
+		assert_int_equal(parse(rows[i].text) ?: cmd_apply(&line, &c, why, sizeof(why)), 0);
+		if (cmd_find_ignored(&line, &c, why, sizeof(why)) != rows[i].result ||
+		    !strstr(why, rows[i].cause))
+			fail_msg("%s: \"%s\"", rows[i].text, why);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -300,6 +347,8 @@ int main(void)
 		cmocka_unit_test(help_lists_each_command_once_and_status_first),
 		cmocka_unit_test(verbs_and_their_released_spellings_set_the_same_flag),
 		cmocka_unit_test(a_volume_may_be_named_like_a_verb),
+		cmocka_unit_test(values_are_taken_as_people_type_them),
+		cmocka_unit_test(an_option_without_effect_is_refused_but_stops_no_daemon),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

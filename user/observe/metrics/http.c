@@ -2,10 +2,12 @@
 #include "observe/metrics/http.h"
 
 #include <arpa/inet.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <strings.h>
 
-#include "control/text.h"
+#include "sys/config/lists.h"
 
 #define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8"
 #define PAGE_HEADERS                                                                               \
@@ -163,16 +165,7 @@ static bool names_loopback(const char *host)
 
 bool http_may_see_page(const char *host, bool from_loopback, const char *hosts)
 {
-	char item[sizeof(((struct http_target *)0)->host)];
-
-	while (*host && list_next(&hosts, item, sizeof(item))) {
-		char *name = item + strspn(item, " [");
-
-		name[strcspn(name, " ]")] = 0;
-		if (!strcasecmp(name, host))
-			return true;
-	}
-	return from_loopback && names_loopback(host);
+	return host_names_have(hosts, host) || (from_loopback && names_loopback(host));
 }
 
 struct http_body *http_body_adopt(char *text, size_t len)

@@ -5,13 +5,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json_text.h"
 #include "control/commit/events.h"
 #include "observe/notify/notify.h"
+#include "sys/config/lists.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
 
 #define TICK_MS	       500u
-#define RECIPIENTS_MAX 8u
 #define SPOOL	       "/run/xbd-notify" /* as in the unit */
 #define UNIT_FILE      "/lib/systemd/system/xbd-notify@.service"
 #define UNIT_TIMEOUT_S (NOTIFY_TIMEOUT_S + 20)
@@ -31,7 +32,10 @@ static bool find_sendmail(char path[PATH_MAX])
 
 bool deliver_is_possible(const struct conf_notify *conf)
 {
-	return *conf->command || (*conf->mail_to && find_sendmail((char[PATH_MAX]){0}));
+	char to[LIST_TEXT];
+
+	(void)recipients_parse(conf->mail_to, to, NULL, 0);
+	return *conf->command || (*to && find_sendmail((char[PATH_MAX]){0}));
 }
 
 int deliver_run(const struct notify_setup *s, struct program *p, unsigned timeout_s, bool may_stop)
@@ -100,8 +104,8 @@ int deliver_here(const struct notify_setup *s, const json_t *message, char why[C
 {
 	const struct conf_notify *conf = &s->conf.notify;
 	const char *shell[] = {"/bin/sh", "-c", conf->command, NULL};
-	char path[PATH_MAX], to[sizeof(conf->mail_to)], *rest = to, text[400];
-	const char *mailer[RECIPIENTS_MAX + 4] = {path, "-i", "--"};
+	char path[PATH_MAX], to[LIST_TEXT], *rest = to, text[400];
+	const char *mailer[LIST_ENTRIES + 4] = {path, "-i", "--"};
 	struct program p = {.words = *conf->command ? shell : mailer,
 			    .out = PROGRAM_NULL,
 			    .errors = PROGRAM_CAPTURE,
@@ -113,10 +117,13 @@ int deliver_here(const struct notify_setup *s, const json_t *message, char why[C
 				"this host cannot send messages: set notify.command, or %s",
 				*conf->mail_to ? "install a mailer that provides sendmail"
 					       : "notify.mail_to");
-	memcpy(to, conf->mail_to, sizeof(to));
-	for (unsigned i = 0; i < RECIPIENTS_MAX; i++)
-		mailer[3 + i] = strtok_r(i ? NULL : to, ", ", &rest);
-	p.in = write_input(message, *conf->command ? NULL : conf->mail_to);
+	/* One wrong entry does not keep a message from the other recipients, but fails a test. */
+	if (recipients_parse(conf->mail_to, to, text, sizeof(text)) && !*conf->command &&
+	    (!*to || !strcmp(get_text(message, "reason"), notify_reason_words[NOTIFY_TEST])))
+		return text_why(why, CLUSTER_WHY_MAX, -XBD_ECONFIG, "notify.mail_to: %s", text);
+	p.in = write_input(message, *conf->command ? NULL : to);
+	for (unsigned i = 0; i < LIST_ENTRIES; i++)
+		mailer[3 + i] = strsep(&rest, ",");
 	if (p.in < 0)
 		return text_why(why, CLUSTER_WHY_MAX, -ENOMEM, "out of memory");
 	err = deliver_run(s, &p, NOTIFY_TIMEOUT_S, false);

@@ -32,7 +32,8 @@ int settings_change(struct site *s, const char *name, const char *value)
 {
 	char canonical[SHARED_VALUE_MAX];
 	struct change c = {name, value ? canonical : NULL};
-	int err = value ? shared_check(name, value, canonical, s->cl.why, sizeof(s->cl.why)) : 0;
+	int err =
+		value ? shared_check_new(name, value, canonical, s->cl.why, sizeof(s->cl.why)) : 0;
 
 	return err ?: site_load_member(s) ?: site_edit(s, edit_setting, &c);
 }

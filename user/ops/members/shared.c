@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/guard.h"
+#include "sys/config/lists.h"
 
 #define AGENT	(1u << DAEMON_AGENT)
 #define NODE	(1u << DAEMON_NODE)
@@ -97,6 +98,25 @@ int shared_check(const char *name, const char *value, char canonical[SHARED_VALU
 				name);
 	conf_value_text(&conf, key, canonical, SHARED_VALUE_MAX);
 	return 0;
+}
+
+int shared_check_new(const char *name, const char *value, char canonical[SHARED_VALUE_MAX],
+		     char *why, size_t why_size)
+{
+	const struct conf_key *key = conf_find(name);
+	char what[CONF_WHY_MAX], list[LIST_TEXT];
+	int err;
+
+	if (!key || (key->kind != CONF_MAIL && key->kind != CONF_HOSTS) ||
+	    strlen(value) >= LIST_TEXT)
+		return shared_check(name, value, canonical, why, why_size);
+	if (key->kind == CONF_MAIL)
+		err = recipients_parse(value, list, what, sizeof(what));
+	else
+		err = host_names_parse(value, list, what, sizeof(what));
+	if (err)
+		return text_why(why, why_size, -XBD_ECONFIG, "%s: %s", name, what);
+	return shared_check(name, list, canonical, why, why_size);
 }
 
 char *shared_format(const json_t *roster)

@@ -22,6 +22,10 @@ const struct shared_setting *shared_find(const char *name);
 /* `canonical` gets the value as conf_value_text() has it. 0 or -XBD_ECONFIG. */
 int shared_check(const char *name, const char *value, char canonical[SHARED_VALUE_MAX], char *why,
 		 size_t why_size);
+/* For a value that a person gives. A list must be valid, and gets the form that older hosts read.
+ */
+int shared_check_new(const char *name, const char *value, char canonical[SHARED_VALUE_MAX],
+		     char *why, size_t why_size);
 /* The text of CONF_SHARED_FILE, without what this version refuses. The caller frees it. */
 char *shared_format(const json_t *roster);
 

@@ -33,14 +33,12 @@ const char *schedule_format(uint32_t seconds, char text[SCHEDULE_TEXT_MAX])
 
 uint32_t schedule_parse(const char *text)
 {
-	size_t digits = strspn(text, "0123456789");
-	uint64_t n = strtoull(text, NULL, 10);
+	uint64_t seconds;
 
-	for (size_t i = 0; digits && i < sizeof(units) / sizeof(*units); i++)
-		if (text[digits] == units[i].letter && !text[digits + 1] &&
-		    n <= META_EVERY_MAX_S / units[i].seconds)
-			return (uint32_t)n * units[i].seconds;
-	return 0;
+	if (!text[strspn(text, "0123456789")]) /* which unit is meant? */
+		return 0;
+	return text_time(text, 1000, 1, META_EVERY_MAX_S, &seconds, NULL, 0) ? 0
+									     : (uint32_t)seconds;
 }
 
 struct schedule_edit {

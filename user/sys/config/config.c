@@ -44,6 +44,12 @@ const struct conf_key *conf_find(const char *dotted)
 	return NULL;
 }
 
+const char *conf_dotted(const struct conf_key *key, char text[CONF_DOTTED_MAX])
+{
+	snprintf(text, CONF_DOTTED_MAX, "%s%s%s", key->group, *key->group ? "." : "", key->name);
+	return text;
+}
+
 /* Checks a value of one of the kinds that are stored as text. */
 static int check_text(const struct conf_key *k, const char *value, char *why, size_t why_size)
 {
@@ -122,11 +128,23 @@ static int set_bool(bool *field, const char *value, char *why, size_t why_size)
 	return text_why(why, why_size, -EINVAL, "\"%s\" is neither true nor false", value);
 }
 
+/* The unit of a time is the end of its key's name. 0 = it is no time. */
+static uint64_t find_unit_ms(const struct conf_key *k)
+{
+	const char *unit = strrchr(k->name, '_') ?: "";
+
+	if (!strcmp(unit, "_hours"))
+		return 3600000;
+	return !strcmp(unit, "_s") ? 1000 : !strcmp(unit, "_ms");
+}
+
 static int set_number(uint32_t *field, const struct conf_key *k, const char *value, char *why,
 		      size_t why_size)
 {
 	uint64_t v;
-	int err = text_number(value, k->min, k->max, &v, why, why_size);
+	uint64_t unit_ms = find_unit_ms(k);
+	int err = unit_ms ? text_time(value, unit_ms, k->min, k->max, &v, why, why_size)
+			  : text_number(value, k->min, k->max, &v, why, why_size);
 
 	if (!err)
 		*field = (uint32_t)v;
@@ -194,6 +212,8 @@ static int set_key(struct xbd_conf *c, const struct conf_key *k, const char *val
 	case CONF_ADDR:
 	case CONF_NETS:
 	case CONF_CPU:
+	case CONF_MAIL:
+	case CONF_HOSTS:
 		return set_text(field, k, value, why, why_size);
 	case CONF_ADDRS:
 		return set_addresses(field, value, why, why_size);
@@ -260,6 +280,8 @@ void conf_value_text(const struct xbd_conf *c, const struct conf_key *k, char *b
 	case CONF_ADDR:
 	case CONF_NETS:
 	case CONF_CPU:
+	case CONF_MAIL:
+	case CONF_HOSTS:
 		snprintf(buf, size, "%s", (const char *)field);
 		break;
 	case CONF_ADDRS:

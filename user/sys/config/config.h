@@ -48,6 +48,8 @@ enum conf_kind {
 	CONF_MODE,   /* uint32_t, permissions of a file, octal */
 	CONF_QUEUES, /* uint64_t, a bit for each receive queue; queues_parse() */
 	CONF_CPU,    /* char[], the number of a processor, or empty */
+	CONF_MAIL,   /* char[LIST_TEXT], for recipients_parse(); see effect.h */
+	CONF_HOSTS,  /* char[LIST_TEXT], for host_names_parse(); see effect.h */
 };
 
 enum conf_tls { CONF_TLS_AUTO, CONF_TLS_OFF, CONF_TLS_ON, CONF_TLS_REQUIRE };
@@ -157,6 +159,7 @@ struct xbd_conf {
 	struct conf_notify notify;
 	struct conf_metrics metrics;
 	struct conf_etcd etcd;
+	char open_comment[CONF_PATH_MAX]; /* FILE:LINE of a comment without an end, or "" */
 };
 
 /*
@@ -334,13 +337,14 @@ struct xbd_conf {
 	X("notify", "command", notify.command, TEXT, "", 0, 0, NULL,                               \
 	  "shell command that the manager runs when the health changes, and daily while it is "    \
 	  "bad, with the findings as JSON on standard input; empty = send mail")                   \
-	X("notify", "mail_to", notify.mail_to, TEXT, "root", 0, 0, NULL,                           \
-	  "up to 8 comma-separated recipients of that mail, if sendmail exists; empty = no mail")  \
+	X("notify", "mail_to", notify.mail_to, MAIL, "root", 0, 0, NULL,                           \
+	  "recipients of that mail, if sendmail exists, such as root, Storage <ops@example.org>; " \
+	  "empty = no mail")                                                                       \
 	X("metrics", "listen", metrics.listen, ADDR, "127.0.0.1:7117", 0, 0, NULL,                 \
 	  "address and TCP port on which xbd metrics listens; default port: 7117. There is no "    \
 	  "authentication")                                                                        \
-	X("metrics", "page_hosts", metrics.page_hosts, TEXT, "", 0, 0, NULL,                       \
-	  "comma-separated host names or addresses, as in a browser's URL, under which the "       \
+	X("metrics", "page_hosts", metrics.page_hosts, HOSTS, "", 0, 0, NULL,                      \
+	  "comma-separated host names, addresses or URLs, without wildcards, under which the "     \
 	  "status page is also served on metrics.listen, without authentication; by default it "   \
 	  "is served on loopback only")                                                            \
 	X("etcd", "prefix", etcd.prefix, TEXT, "/xbd/", 0, 0, NULL,                                \
@@ -372,6 +376,10 @@ struct conf_key {
 const struct conf_key *conf_keys(size_t *count);
 /* "node.name" or "run_dir"; NULL = no such key. */
 const struct conf_key *conf_find(const char *dotted);
+/* The reverse; it lives until the end of the block. */
+#define CONF_DOTTED(key) conf_dotted(key, (char[CONF_DOTTED_MAX]){0})
+#define CONF_DOTTED_MAX	 64
+const char *conf_dotted(const struct conf_key *key, char text[CONF_DOTTED_MAX]);
 
 /* All defaults. */
 void conf_defaults(struct xbd_conf *c);

@@ -213,7 +213,7 @@ static int load_typed(const struct load *ld, const char *text)
 static int load_text(const struct load *ld, const char *text)
 {
 	char *typed = malloc(TYPED_BYTES(strlen(text))), what[CONF_WHY_MAX];
-	unsigned line;
+	unsigned line = 0;
 	int err;
 
 	if (!typed)
@@ -223,6 +223,9 @@ static int load_text(const struct load *ld, const char *text)
 			       what);
 	else
 		err = load_typed(ld, typed);
+	if (!err && line)
+		snprintf(ld->c->open_comment, sizeof(ld->c->open_comment), "%.200s:%u", ld->path,
+			 line);
 	free(typed);
 	return err;
 }

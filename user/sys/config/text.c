@@ -28,9 +28,12 @@ const char *text_clean(char *text, size_t len)
 	return NULL;
 }
 
+#define ROUNDED_MIN (1u << 20)
+#define ROUNDED_TO  4096u
+
 static const char units[] = "KMGTPE";
 
-/* Shift of a suffix such as "", "K", "KB", "KiB", "B"; -1 = none of these. */
+/* Shift of a suffix such as "", "K", "KB", "Ki", "KiB", "B"; -1 = none of these. */
 static int suffix_shift(const char *s)
 {
 	const char *u;
@@ -42,8 +45,7 @@ static int suffix_shift(const char *s)
 	if (u) {
 		shift = (int)(u - units + 1) * 10;
 		s++;
-		if (*s == 'i')
-			return s[1] == 'B' && !s[2] ? shift : -1;
+		s += *s == 'i' || *s == 'I';
 	}
 	if (*s == 'B' || *s == 'b')
 		s++;
@@ -82,9 +84,12 @@ int text_size(const char *text, uint64_t *bytes, char *why, size_t why_size)
 	if (value > (unsigned __int128)UINT64_MAX * scale >> shift)
 		return size_error(text, why, why_size, "larger than 16 EiB");
 	value <<= shift;
-	if (value % scale)
+	if (value % scale && value / scale < ROUNDED_MIN)
 		return size_error(text, why, why_size, "not a whole number of bytes");
-	*bytes = (uint64_t)(value / scale);
+	value = value % scale ? (value / scale | (ROUNDED_TO - 1)) + 1 : value / scale;
+	if (value > UINT64_MAX)
+		return size_error(text, why, why_size, "larger than 16 EiB");
+	*bytes = (uint64_t)value;
 	return 0;
 }
 
@@ -132,6 +137,81 @@ int text_number(const char *text, uint64_t min, uint64_t max, uint64_t *out, cha
 		return text_why(why, why_size, -EINVAL, "%s is out of range: %llu to %llu", text,
 				(unsigned long long)min, (unsigned long long)max);
 	*out = v;
+	return 0;
+}
+
+/* 0 = no unit. "M" may mean months. */
+static uint64_t find_time_unit(const char *word, size_t len)
+{
+	static const struct {
+		const char *words;
+		uint64_t ms;
+	} rows[] = {
+		{" ms msec millisecond milliseconds ", 1},
+		{" s sec secs second seconds ", 1000},
+		{" m min mins minute minutes ", 60000},
+		{" h hr hrs hour hours ", 3600000},
+		{" d day days ", 86400000},
+		{" w week weeks ", 604800000},
+	};
+	char key[16];
+
+	if ((len == 1 && *word == 'M') || len + 3 > sizeof(key))
+		return 0;
+	snprintf(key, sizeof(key), " %.*s ", (int)len, word);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+		if (strcasestr(rows[i].words, key))
+			return rows[i].ms;
+	return 0;
+}
+
+/* One number with its unit. Returns what follows, or NULL. */
+static const char *add_time(const char *p, unsigned __int128 *ms)
+{
+	unsigned __int128 value = 0, scale = 1;
+	unsigned digits = 0;
+	bool frac = false;
+	size_t len = 0;
+	uint64_t unit;
+
+	for (; digits < 20 && (isdigit((unsigned char)*p) || (*p == '.' && !frac)); p++) {
+		frac |= *p == '.';
+		if (*p == '.')
+			continue;
+		digits++;
+		value = value * 10 + (unsigned)(*p - '0');
+		scale *= frac ? 10 : 1;
+	}
+	p += strspn(p, " ");
+	while (isalpha((unsigned char)p[len]))
+		len++;
+	unit = find_time_unit(p, len);
+	if (!digits || !unit || value * unit % scale)
+		return NULL;
+	*ms += value * unit / scale;
+	return *ms > UINT64_MAX ? NULL : p + len + strspn(p + len, " ");
+}
+
+int text_time(const char *text, uint64_t unit_ms, uint64_t min, uint64_t max, uint64_t *out,
+	      char *why, size_t why_size)
+{
+	const char *p = text, *unit = unit_ms == 1 ? "milliseconds" : "seconds";
+	unsigned __int128 ms = 0;
+
+	if (!text[strspn(text, "0123456789")])
+		return text_number(text, min, max, out, why, why_size);
+	if (unit_ms > 1000)
+		unit = "hours";
+	while (p && *p)
+		p = add_time(p, &ms);
+	if (!p || ms % unit_ms)
+		return text_why(why, why_size, -EINVAL,
+				"\"%s\" is not a number of whole %s, or a time such as 2h or 1d12h",
+				text, unit);
+	if (ms / unit_ms < min || ms / unit_ms > max)
+		return text_why(why, why_size, -EINVAL, "%s is out of range: %llu to %llu %s", text,
+				(unsigned long long)min, (unsigned long long)max, unit);
+	*out = (uint64_t)(ms / unit_ms);
 	return 0;
 }
 

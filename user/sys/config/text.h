@@ -16,8 +16,9 @@
 
 #define XBD_ADDR_TEXT 80 /* bytes of an address in text with its NUL */
 
-/* "64M", "1T", "4096", "1.5G": powers of 1024, suffix K M G T P E (a following "iB" or "B" and
- * blanks before it are accepted). Must come to whole bytes. */
+/* "64M", "1T", "4096", "1.5G": powers of 1024, suffix K M G T P E (a following "i", "iB" or
+ * "B" and blanks before it are accepted). Above 1 MiB, a size that is no whole number of bytes,
+ * such as "0.1T", is rounded up to a multiple of 4 KiB. */
 int text_size(const char *text, uint64_t *bytes, char *why, size_t why_size);
 /* The shortest exact form: "64M", "1T", "1000". */
 void text_size_exact(uint64_t bytes, char *buf, size_t size);
@@ -27,6 +28,13 @@ void text_size_human(uint64_t bytes, char *buf, size_t size);
 /* Decimal number in [min, max]. */
 int text_number(const char *text, uint64_t min, uint64_t max, uint64_t *out, char *why,
 		size_t why_size);
+
+/*
+ * A time in [min, max], in units of a millisecond, second or hour: a number of them, or "30min",
+ * "1h30m", "1.5 days".
+ */
+int text_time(const char *text, uint64_t unit_ms, uint64_t min, uint64_t max, uint64_t *out,
+	      char *why, size_t why_size);
 
 /*
  * "ADDR", "ADDR:PORT", "[IPV6]:PORT", "IPV6", "IPV6%IF": numeric addresses only, names are not

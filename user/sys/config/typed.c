@@ -100,6 +100,8 @@ static void skip_blanks(struct typed *t)
 			len = comment_len(t->p);
 		if (!len)
 			return;
+		if (!strncmp(t->p, "/*", 2) && !strstr(t->p + 2, "*/"))
+			*t->wrong_line = t->line;
 		copy_text(t, len);
 	}
 }
@@ -173,23 +175,25 @@ static size_t word_len(const char *p)
 	return len;
 }
 
-/* "M" or "GiB" behind a number and a blank. `a = 1 b = 2` has a name there. */
+/* "M", "GiB" or "minutes" behind a number and a blank. `a = 1 b = 2` has a name there. */
 static size_t unit_len(const char *p)
 {
 	size_t blanks = 0, len, more;
 	uint64_t size;
-	char text[8];
+	char text[16];
 
 	while (p[blanks] != '\n' && blank_len(p + blanks))
 		blanks += blank_len(p + blanks);
 	len = word_len(p + blanks);
-	if (!blanks || !len || len > 3)
+	if (!blanks || !len || len + 2 > sizeof(text))
 		return 0;
 	snprintf(text, sizeof(text), "1%.*s", (int)len, p + blanks);
 	more = blanks + len;
 	while (blank_len(p + more))
 		more += blank_len(p + more);
-	return text_size(text, &size, NULL, 0) || strchr("=:{", p[more] ? p[more] : ' ')
+	if (text_size(text, &size, NULL, 0) && text_time(text, 1, 0, UINT64_MAX, &size, NULL, 0))
+		return 0;
+	return isdigit((unsigned char)text[1]) || strchr("=:{", p[more] ? p[more] : ' ')
 		       ? 0
 		       : blanks + len;
 }
@@ -357,6 +361,7 @@ int typed_rewrite(const char *text, char *out, unsigned *line, char *why, size_t
 			  .why_size = why_size};
 	int err = 0;
 
+	*line = 0;
 	for (skip_blanks(&t); *t.p && !err; skip_blanks(&t)) {
 		if (*t.p == '@') {
 			copy_text(&t, strcspn(t.p, "\n"));

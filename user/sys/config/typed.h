@@ -13,7 +13,8 @@
 #define TYPED_BYTES(len) (2 * (len) + 16)
 #define TYPED_DOT	 '*' /* takes the place of the dot in GROUP.NAME */
 
-/* 0, or -EINVAL with the line of the mistake and what it is. */
+/* -EINVAL with the line of the mistake and what it is, or 0 with the line of a comment that has no
+ * end, if there is one. */
 int typed_rewrite(const char *text, char *out, unsigned *line, char *why, size_t why_size);
 
 #endif

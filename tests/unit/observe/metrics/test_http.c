@@ -120,6 +120,7 @@ static void listed_hosts_publish_the_page(void **state)
 	assert_true(may_see("Host: 10.0.0.1:7117", false, hosts));
 	assert_true(may_see("Host: HOST1.example.com", false, hosts));
 	assert_true(may_see("Host: [fd00::1]:7117", false, hosts));
+	assert_true(may_see("Host: a:7117", false, "http://a:7117/"));
 	assert_false(may_see("Host: host1", false, hosts));
 	assert_false(may_see("Host: 10.0.0.11", false, hosts));
 }

@@ -342,6 +342,23 @@ static void a_host_writes_only_settings_that_it_can_share(void **state)
 	assert_int_equal(shared_check("metrics.listen", "[::]:9000", value, NULL, 0), 0);
 }
 
+static void a_new_shared_list_is_checked_and_a_stored_one_is_kept(void **state)
+{
+	json_auto_t *roster = parse("{'settings':{'notify.mail_to':'root, ops@'}}");
+	AUTO_TEXT *text = shared_format(roster);
+	char value[SHARED_VALUE_MAX];
+
+	assert_non_null(strstr(text, "notify.mail_to = \"root, ops@\";"));
+	assert_int_equal(shared_check_new("notify.mail_to", "root, ops@", value, NULL, 0),
+			 -XBD_ECONFIG);
+	assert_int_equal(shared_check_new("metrics.page_hosts", "*", value, NULL, 0), -XBD_ECONFIG);
+	assert_int_equal(shared_check_new("notify.mail_to", "\"A, B\" <a@x>; b", value, NULL, 0),
+			 0);
+	assert_string_equal(value, "a@x,b");
+	assert_int_equal(shared_check_new("manager.replace_after_s", "1h", value, NULL, 0), 0);
+	assert_string_equal(value, "3600");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -356,6 +373,7 @@ int main(void)
 		cmocka_unit_test(only_members_restart_and_only_outdated_daemons),
 		cmocka_unit_test(every_shared_setting_exists_and_takes_its_default),
 		cmocka_unit_test(a_host_writes_only_settings_that_it_can_share),
+		cmocka_unit_test(a_new_shared_list_is_checked_and_a_stored_one_is_kept),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,12 +16,14 @@ static const struct meta_volume hourly = {.schedules = {1, {{HOUR, 2, 10 * HOUR 
 
 static void an_interval_has_one_spelling(void **state)
 {
-	static const char *const bad[] = {"",	 "h",	"0h",	"5",	      "1.5h",
+	static const char *const bad[] = {"",	 "h",	"0h",	"5",	      "1.5s",
 					  "-1h", "1hh", "367d", "4294967297s"};
 
 	assert_string_equal(SCHEDULE_TEXT(schedule_parse("120m")), "2h");
 	assert_string_equal(SCHEDULE_TEXT(schedule_parse("90s")), "90s");
 	assert_string_equal(SCHEDULE_TEXT(schedule_parse("14d")), "2w");
+	assert_string_equal(SCHEDULE_TEXT(schedule_parse("30min")), "30m");
+	assert_string_equal(SCHEDULE_TEXT(schedule_parse("1h30m")), "90m");
 	for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
 		assert_int_equal(schedule_parse(bad[i]), 0);
 }

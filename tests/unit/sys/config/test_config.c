@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/error.h"
-#include "sys/config/config.h"
+#include "sys/config/effect.h"
 
 static char path[64];
 
@@ -111,7 +111,7 @@ static void test_bad_files(void **state)
 	refused("node = {\ntransport = \"pigeon\"; };", 2, "node.transport", "auto|xdp|udp");
 	refused("node = { witness = 1; };", 1, "node.witness", "true or false");
 	refused("node = { witness = \"maybe\"; };", 1, "node.witness", "neither true nor false");
-	refused("node = { lease_ms = \"600 ms\"; };", 1, "node.lease_ms", "not a number");
+	refused("node = { lease_ms = \"600 km\"; };", 1, "node.lease_ms", "not a number");
 	refused("node = { lease_ms = 600.5; };", 1, "node.lease_ms", "fraction");
 	refused("node = { lease_ms = 49; };", 1, "node.lease_ms", "50 to 60000");
 	refused("node = { lease_ms = -1; };", 1, "node.lease_ms", "not a number");
@@ -266,6 +266,66 @@ static void dotted_names_are_settings_of_their_group(void **state)
 			 -XBD_ECONFIG);
 }
 
+static void times_may_have_units(void **state)
+{
+	struct xbd_conf c;
+	char why[CONF_WHY_MAX];
+
+	assert_int_equal(load("manager.replace_after_s = 30 min\nexport.lag_ms = 1.5s;\n"
+			      "node.scrub_hours = \"2w\";",
+			      &c, why),
+			 0);
+	assert_int_equal(c.manager.replace_after_s, 1800);
+	assert_int_equal(c.export.lag_ms, 1500);
+	assert_int_equal(c.node.scrub_hours, 336);
+	refused("node.scrub_hours = 90min;", 1, "node.scrub_hours", "whole hours");
+}
+
+static void a_released_file_loads_but_its_check_names_what_is_ignored(void **state)
+{
+	static const char *const rows[][2] = {
+		{"notify.mail_to = \"ops@\";", "notify.mail_to: \"ops@\""},
+		{"metrics.page_hosts = \"*\";", "metrics.page_hosts: \"*\""},
+		{"metrics.page_hosts = http://host1/\n", "in quotes"},
+		{"notify.command = \" \";", "notify.command: has only blanks"},
+		{"export.lease_every_ms = 600;", "less than export.lease_ms"},
+		{"spin_us = 1;\n/* off\nnode.allow = \"10.0.0.1\";\n", ":2 hides the rest"},
+	};
+	struct xbd_conf c;
+	char why[CONF_WHY_MAX];
+
+	assert_int_equal(load("/* a */ spin_us = 1; # /*\n", &c, why)
+				 ?: conf_check(&c, why, sizeof(why)),
+			 0);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		assert_int_equal(load(rows[i][0], &c, why), 0);
+		assert_int_equal(conf_check(&c, why, sizeof(why)), -XBD_ECONFIG);
+		if (!strstr(why, rows[i][1]))
+			fail_msg("%s: %s", rows[i][0], why);
+	}
+}
+
+static void only_a_changed_setting_counts_as_overridden(void **state)
+{
+	const struct conf_key *k;
+	struct xbd_conf c;
+	char why[CONF_WHY_MAX];
+	size_t n;
+
+	assert_int_equal(
+		load("node.transport = udp; export = { transport = udp; tls = off; fan_out = false;"
+		     "volume_key_command = a; }; node.scrub_rate = 0; notify.command = a;",
+		     &c, why),
+		0);
+	for (k = conf_keys(&n); n--; k++)
+		assert_null(conf_find_override(&c, k));
+	c.export.no_quorum_ms = 5000;
+	k = conf_find("export.no_quorum_ms");
+	assert_string_equal(conf_find_override(&c, k), "export.on_no_quorum is suspend");
+	c.export.on_no_quorum = CONF_IO_ERROR;
+	assert_null(conf_find_override(&c, k));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -280,6 +340,9 @@ int main(void)
 		cmocka_unit_test(mistakes_of_form_are_named),
 		cmocka_unit_test(other_encodings_are_named),
 		cmocka_unit_test(dotted_names_are_settings_of_their_group),
+		cmocka_unit_test(times_may_have_units),
+		cmocka_unit_test(a_released_file_loads_but_its_check_names_what_is_ignored),
+		cmocka_unit_test(only_a_changed_setting_counts_as_overridden),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

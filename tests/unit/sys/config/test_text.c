@@ -29,6 +29,9 @@ static void test_sizes(void **state)
 		    {"64 M", 64 << 20},
 		    {"100GB", 100ull << 30},
 		    {"1\xc2\xa0GiB", 1 << 30}, /* a no-break space */
+		    {"100Gi", 100ull << 30},
+		    {"2gib", 2ull << 30},
+		    {"0.1T", 109951164416}, /* rounded up to 4 KiB */
 		    {"15E", 15ull << 60},
 		    {"18446744073709551615", UINT64_MAX}};
 	static const char *const bad[] = {"",
@@ -43,7 +46,7 @@ static void test_sizes(void **state)
 					  "1.3K",
 					  "16E",
 					  "1KiBB",
-					  "1Ki",
+					  "1i",
 					  "1BB",
 					  "1e3",
 					  "18446744073709551616",
@@ -165,12 +168,49 @@ static void test_distance(void **state)
 	assert_int_equal(text_distance("list", "info"), 4);
 }
 
+static void a_time_is_a_number_or_has_units(void **state)
+{
+	static const struct {
+		const char *text;
+		uint64_t seconds;
+	} good[] = {{"90", 90},	    {"30min", 1800}, {"1h30m", 5400}, {"1 hour 30 Minutes", 5400},
+		    {"1.5h", 5400}, {"2000ms", 2},   {"1w", 604800}};
+	static const char *const bad[] = {"",
+					  "h",
+					  "1h30",
+					  "1M",
+					  "1 month",
+					  "1500ms",
+					  "-1h",
+					  "1.5",
+					  "0s",
+					  "8d",
+					  "1..5h",
+					  "99999999999999999999w",
+					  "18446744073709551617s"};
+	char why[200];
+	uint64_t v;
+
+	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+		assert_int_equal(text_time(good[i].text, 1000, 1, 604800, &v, NULL, 0), 0);
+		assert_int_equal(v, good[i].seconds);
+	}
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+		assert_int_equal(text_time(bad[i], 1000, 1, 604800, &v, why, sizeof(why)), -EINVAL);
+		assert_non_null(strstr(why, bad[i]));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_sizes),	  cmocka_unit_test(test_sizes_back),
-		cmocka_unit_test(test_addresses), cmocka_unit_test(test_names),
-		cmocka_unit_test(test_uuids),	  cmocka_unit_test(test_distance),
+		cmocka_unit_test(test_sizes),
+		cmocka_unit_test(test_sizes_back),
+		cmocka_unit_test(test_addresses),
+		cmocka_unit_test(test_names),
+		cmocka_unit_test(test_uuids),
+		cmocka_unit_test(test_distance),
+		cmocka_unit_test(a_time_is_a_number_or_has_units),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -51,6 +51,7 @@ vm_tests += [
     ['full', 'a_device_outlives_restarts_under_load', '6.12', 'none', ['5', 'ublk']],
     ['full', 'ublk_needs_no_privileged_export', '6.12', 'none', []],
     ['full', 'mapped_devices_have_the_sector_size', '6.12', 'none', []],
+    ['full', 'swap_on_a_volume_is_reported', '6.12', 'none', []],
     ['matrix', 'ublk_needs_no_privileged_export', 'new', 'none', []],
     ['matrix', 'the_kernels_client_follows_a_standby', '6.1', 'none', []],
     ['matrix', 'the_kernels_client_follows_a_standby', '6.12', 'none', []],

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/guard.h"
@@ -63,6 +64,21 @@ int content_find(int fd, char *what, size_t size)
 	}
 	free(start);
 	return err;
+}
+
+bool content_is_unfinished(const char *path, uint64_t size)
+{
+	int fd = size ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+	bool is_unfinished;
+	struct stat st;
+	char what[80];
+
+	if (fd < 0)
+		return false;
+	is_unfinished = !fstat(fd, &st) && S_ISREG(st.st_mode) && (uint64_t)st.st_size <= size &&
+			content_find(fd, what, sizeof(what)) == CONTENT_NONE;
+	close(fd);
+	return is_unfinished;
 }
 
 const char *content_advise(int content)

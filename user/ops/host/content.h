@@ -18,6 +18,9 @@ enum content {
 /* Returns an enum content, which `what` describes ("ext4"), or a negative errno. */
 int content_find(int fd, char *what, size_t size);
 
+/* Is it a blank file of at most `size` bytes, as a format leaves it that was killed? */
+bool content_is_unfinished(const char *path, uint64_t size);
+
 /* Follows "DISK already contains WHAT". */
 const char *content_advise(int content);
 

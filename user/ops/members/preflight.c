@@ -116,6 +116,8 @@ static int check_content(struct site *s, struct newcomer *n, unsigned i, int fd,
 				 "%s already contains %s; use --force to overwrite it and destroy "
 				 "its data",
 				 path, what);
+	if (content_is_unfinished(path, n->file_size))
+		size = (off_t)n->file_size;
 	if (size < DISK_MIN)
 		return site_fail(s, -XBD_ETOOSMALL, "%s is too small: a store needs at least %s",
 				 path, SIZE_TEXT(DISK_MIN));

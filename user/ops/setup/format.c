@@ -25,17 +25,19 @@ struct init {
 	const struct store_request *r;
 	const char *path;
 	bool created;	       /* the file: removed again if formatting fails */
+	bool resumes;	       /* it was created by a format that was killed */
 	uint64_t size, memory; /* of the disk; what a daemon needs for the store; bytes */
 	struct store_format_args args;
 };
 
 static int make_file(struct init *in, uint64_t size)
 {
-	int fd = open(in->path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600), err;
+	int fd = open(in->path, O_RDWR | O_CLOEXEC | (in->resumes ? 0 : O_CREAT | O_EXCL), 0600),
+	    err;
 
 	if (fd < 0)
 		return FILE_FAIL(in->cl->why, -errno, "create", in->path);
-	in->created = true;
+	in->created = !in->resumes;
 	/* space that is there now cannot be missing later; some file systems cannot promise it */
 	err = fallocate(fd, 0, 0, (off_t)size) ? errno : 0;
 	if (err == EOPNOTSUPP)
@@ -91,15 +93,16 @@ static bool is_device_path(const char *path)
 	return !strncmp(dir, "/dev/", 5) && strncmp(dir, "/dev/shm/", 9);
 }
 
-/* Passes a missing file if it has a size, and an existing one if it has none. */
+/* Passes a missing file if it has a size, and an existing one if it has none or is unfinished. */
 static int check_path(struct init *in)
 {
 	uint64_t size = in->r->file_size;
 	struct stat st;
 
-	if (!stat(in->path, &st))
+	in->resumes = content_is_unfinished(in->path, size);
+	if (!in->resumes && !stat(in->path, &st))
 		return check_existing(in, &st);
-	if (errno != ENOENT)
+	if (!in->resumes && errno != ENOENT)
 		return FILE_FAIL(in->cl->why, -errno, "open", in->path);
 	if (is_device_path(in->path))
 		return cluster_fail(in->cl, -ENOENT,
@@ -181,7 +184,7 @@ static int prewrite_store(struct init *in)
 {
 	int err;
 
-	if (in->r->quick || !in->created || !prewrite_helps(in->path))
+	if (in->r->quick || !(in->created || in->resumes) || !prewrite_helps(in->path))
 		return 0;
 	if (in->size >= PREWRITE_NOTE_BYTES)
 		cluster_note(in->cl,

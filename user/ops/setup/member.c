@@ -140,11 +140,12 @@ static int start_nodes(struct member_setup *m)
 	if (!err && n->ndisks)
 		err = seat_registered(&t.u, &t.registry, n->disks, n->ndisks);
 	for (unsigned i = 0; !err && i < n->ndisks; i++) {
-		const struct store_request store = {
-			.path = n->disks[i],
-			.file_size = access(n->disks[i], F_OK) ? n->file_size : 0,
-			.force = n->overwrites[i],
-			.quick = n->quick};
+		const bool is_new = access(n->disks[i], F_OK) ||
+				    content_is_unfinished(n->disks[i], n->file_size);
+		const struct store_request store = {.path = n->disks[i],
+						    .file_size = is_new ? n->file_size : 0,
+						    .force = n->overwrites[i],
+						    .quick = n->quick};
 
 		err = start_node(&t, &store, NULL);
 	}

@@ -22,7 +22,7 @@ static void note(void *ctx, const char *text)
 	trace("%s", text);
 }
 
-static void open_site(struct site *s)
+void open_site(struct site *s)
 {
 	static struct xbd_conf conf;
 
@@ -32,7 +32,7 @@ static void open_site(struct site *s)
 	EVP_PKEY_up_ref(s->key = any_key);
 }
 
-static void stop_agent(struct host *h)
+static void stop_agent(struct sim_host *h)
 {
 	lead_free(&h->agent.lead);
 	site_free(&h->site);
@@ -40,7 +40,7 @@ static void stop_agent(struct host *h)
 }
 
 /* As members_run_agent begins. */
-static void start_agent(struct host *h)
+void start_agent(struct sim_host *h)
 {
 	stop_agent(h);
 	open_site(&h->site);
@@ -48,13 +48,13 @@ static void start_agent(struct host *h)
 	h->wants_etcd = true;
 }
 
-void run_agent(struct host *h, bool may_die)
+void run_agent(struct sim_host *h, bool may_die)
 {
-	struct host *before = enter(h);
+	struct sim_host *before = enter(h);
 	const unsigned fuse = world.fuse;
 
 	world.fuse = may_die && !pick(4) ? 1 + pick(4) : 0;
-	if (h->is_up && agent_iterate(&h->agent))
+	if (h->is_up && !h->lacks_agent && agent_iterate(&h->agent))
 		trace("agent: %s", h->site.cl.why);
 	if (world.is_dead)
 		start_agent(h);
@@ -75,7 +75,7 @@ void run_round(bool may_die)
 	}
 }
 
-void set_power(struct host *h, bool is_up)
+void set_power(struct sim_host *h, bool is_up)
 {
 	trace("%s is %s", h->key, is_up ? "on" : "off");
 	if (is_up && !h->is_up) {
@@ -86,12 +86,25 @@ void set_power(struct host *h, bool is_up)
 	etcd_tick();
 }
 
-void renumber(struct host *h)
+void renumber(struct sim_host *h)
 {
 	addresses_given++;
 	snprintf(h->address, sizeof(h->address), "198.18.%u.%u", addresses_given / 200,
 		 addresses_given % 200 + 1);
 	trace("%s has %s", h->key, h->address);
+}
+
+struct sim_host *add_host(void)
+{
+	struct sim_host *h = &world.host[world.n++];
+	json_auto_t *root = json_sprintf("%s/%d", scratch_directory, (int)(h - world.host));
+
+	REAL(site_remove_tree)(json_string_value(root));
+	XBD_ASSERT(!path_make_dir(json_string_value(root)));
+	h->root = open(json_string_value(root), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	snprintf(h->key, sizeof(h->key), "host%d", (int)(h - world.host));
+	renumber(h);
+	return h;
 }
 
 void found_cluster(uint64_t seed, unsigned n)
@@ -109,16 +122,11 @@ void found_cluster(uint64_t seed, unsigned n)
 			       .healthy = world.healthy,
 			       .healthy_volumes = world.healthy_volumes};
 	world.prng = prng_make(seed, 0);
-	world.n = n ?: 1 + pick(HOSTS_MAX);
+	n = n ?: 1 + pick(HOSTS_MAX);
 	addresses_given = 0;
-	FOR_MACHINES (h) {
-		json_auto_t *root = json_sprintf("%s/%d", scratch_directory, (int)(h - world.host));
+	while (world.n < n) {
+		const struct sim_host *h = add_host();
 
-		REAL(site_remove_tree)(json_string_value(root));
-		XBD_ASSERT(!path_make_dir(json_string_value(root)));
-		h->root = open(json_string_value(root), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-		snprintf(h->key, sizeof(h->key), "host%d", (int)(h - world.host));
-		renumber(h);
 		json_array_append_new(hosts, json_pack("{s:s, s:s, s:s, s:s, s:b}", "name", h->key,
 						       "key", h->key, "address", h->address, "role",
 						       "storage", "can_vote", true));
@@ -141,7 +149,7 @@ void found_cluster(uint64_t seed, unsigned n)
 /* --- commands --- */
 
 /* What a failed recovery must not change. It may learn a newer roster, which has no new seat. */
-static char *describe_host(const struct host *h)
+static char *describe_host(const struct sim_host *h)
 {
 	AUTO_TEXT *environment = site_read(SITE_ETCD_ENV);
 	char *text;
@@ -151,9 +159,10 @@ static char *describe_host(const struct host *h)
 	return text;
 }
 
-int run_command(struct host *h, enum command command, const struct host *peer, unsigned fuse)
+int run_command(struct sim_host *h, enum command command, const struct sim_host *peer,
+		unsigned fuse)
 {
-	struct host *outer = enter(h);
+	struct sim_host *outer = enter(h);
 	const struct host_move move = {.address = world.omits_listen ? NULL : h->address,
 				       .others = world.also};
 	AUTO_TEXT *before = describe_host(h), *after = NULL;
@@ -191,9 +200,9 @@ static int set_labels(struct site *s, json_t *roster, void *key)
 	return record_change(roster, roster_find(roster, "key", key), &change, NULL, 0) ?: 1;
 }
 
-void relabel(struct host *h)
+void relabel(struct sim_host *h)
 {
-	struct host *outer = enter(h);
+	struct sim_host *outer = enter(h);
 	AUTO(site) s = {0};
 
 	open_site(&s);

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "control/commit/commit.h"
+#include "control/meta/lock.h"
 #include "ops/members/solo.h"
 #include "ops/node/node.h"
 #include "sys/config/paths.h"
@@ -19,7 +20,7 @@ static struct member *find_member(struct etcd *e, uint64_t id)
 	return NULL;
 }
 
-const struct member *etcd_member_of(const struct host *h)
+const struct member *etcd_member_of(const struct sim_host *h)
 {
 	return h->is_up && h->running ? find_member(h->running->etcd, h->running->id) : NULL;
 }
@@ -71,30 +72,30 @@ static struct etcd *new_etcd(const char *peer_url)
 	return e;
 }
 
-struct etcd *etcd_found(struct host *h, const char *seat, const char *peer_url)
+struct etcd *etcd_found(struct sim_host *h, const char *seat, const char *peer_url)
 {
 	struct etcd *e = new_etcd(peer_url);
-	struct host *before = enter(h);
+	struct sim_host *before = enter(h);
 
 	add_seat(seat, e, e->member);
 	enter(before);
 	return e;
 }
 
-static bool listens_at(const struct host *h, const char *url)
+static bool listens_at(const struct sim_host *h, const char *url)
 {
 	char address[INET6_ADDRSTRLEN];
 
 	return sscanf(url, "https://%45[^:]", address) == 1 && find_host(address) == h;
 }
 
-static bool is_listening(const struct host *h)
+static bool is_listening(const struct sim_host *h)
 {
 	return etcd_member_of(h) && listens_at(h, h->listen_url);
 }
 
 /* A connection that either of them opens carries both directions. */
-static bool are_connected(const struct host *a, const struct host *b)
+static bool are_connected(const struct sim_host *a, const struct sim_host *b)
 {
 	if (!etcd_member_of(a) || !etcd_member_of(b) || a->running->etcd != b->running->etcd ||
 	    !can_connect(a, b))
@@ -103,7 +104,7 @@ static bool are_connected(const struct host *a, const struct host *b)
 	       (is_listening(b) && listens_at(b, etcd_member_of(b)->peer_url));
 }
 
-static bool has_majority(struct etcd *e, const struct host *h)
+static bool has_majority(struct etcd *e, const struct sim_host *h)
 {
 	unsigned voters = 0, reached = 0;
 
@@ -116,9 +117,9 @@ static bool has_majority(struct etcd *e, const struct host *h)
 	return 2 * reached > voters;
 }
 
-struct host *etcd_leader(struct etcd *e)
+struct sim_host *etcd_leader(struct etcd *e)
 {
-	struct host *found = NULL;
+	struct sim_host *found = NULL;
 
 	FOR_MACHINES (h)
 		if (has_majority(e, h) && (!found || h->running->id == e->leader))
@@ -128,7 +129,7 @@ struct host *etcd_leader(struct etcd *e)
 }
 
 /* An empty directory can only join as a member that has not started yet. */
-static struct data_dir *join(struct host *h, const char *seat)
+static struct data_dir *join(struct sim_host *h, const char *seat)
 {
 	for (struct etcd *e = world.etcd; e < world.etcd + world.netcd; e++)
 		FOR_MEMBERS (m, e)
@@ -138,7 +139,7 @@ static struct data_dir *join(struct host *h, const char *seat)
 	return NULL;
 }
 
-static void start_member(struct host *h)
+static void start_member(struct sim_host *h)
 {
 	AUTO_TEXT *text = site_read(SITE_ETCD_ENV);
 	char seat[XBD_NAME_MAX + 1];
@@ -156,7 +157,7 @@ static void start_member(struct host *h)
 
 void etcd_tick(void)
 {
-	struct host *before = world.current;
+	struct sim_host *before = world.current;
 
 	FOR_MACHINES (h) {
 		if (!etcd_member_of(h))
@@ -196,14 +197,14 @@ REPLACE(void, etcd_client_close, struct etcd_client *c)
 	free(c);
 }
 
-static bool has_leader(const struct host *h)
+static bool has_leader(const struct sim_host *h)
 {
-	const struct host *leader = etcd_member_of(h) ? etcd_leader(h->running->etcd) : NULL;
+	const struct sim_host *leader = etcd_member_of(h) ? etcd_leader(h->running->etcd) : NULL;
 
 	return leader && are_connected(h, leader);
 }
 
-static bool responds(const struct host *h)
+static bool responds(const struct sim_host *h)
 {
 	return is_listening(h) && can_connect(world.current, h);
 }
@@ -215,7 +216,7 @@ static struct etcd *reach(const void *location, bool needs_leader)
 		return world.solo;
 	for (const char *at = location; (at = strstr(at, "https://")); at++) {
 		char address[INET6_ADDRSTRLEN] = "";
-		const struct host *h;
+		const struct sim_host *h;
 
 		(void)sscanf(at, "https://%45[^:]", address);
 		h = find_host(address);
@@ -227,6 +228,15 @@ static struct etcd *reach(const void *location, bool needs_leader)
 }
 
 STUB(const char *, meta_why, "etcd does not respond", const struct meta *m)
+
+STUB(bool, meta_is_remote, true, const struct meta *m)
+STUB(int, meta_renew_locks, 0, struct meta *m)
+
+REPLACE(int, meta_cluster_get, struct meta *m, struct meta_cluster *out)
+{
+	*out = (struct meta_cluster){.uuid.b = {1}};
+	return reach(m, true) ? 0 : META_EUNREACHABLE;
+}
 
 REPLACE(void, meta_check_server, struct meta *m, struct meta_server *out)
 {
@@ -377,7 +387,7 @@ REPLACE(int, solo_install, struct site *s, const json_t *host)
 	if (!take_step())
 		return -EINTR;
 	for (struct etcd *e = world.etcd; e < world.etcd + world.netcd; e++) {
-		const struct host *leader = etcd_leader(e);
+		const struct sim_host *leader = etcd_leader(e);
 
 		if (leader && leader != world.current && leader->link != LINK_CUT &&
 		    world.current->link != LINK_CUT &&

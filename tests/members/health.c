@@ -27,7 +27,7 @@ static bool is_all_well(struct etcd *e, const json_t *roster)
 
 /* --- the promise --- */
 
-static json_t *make_report(const struct host *h)
+static json_t *make_report(const struct sim_host *h)
 {
 	char tags[VOLUMES * VOLUME_TAG_LEN + 1] = "";
 

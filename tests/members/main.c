@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Usage: sim [FIRST-SEED [SEEDS]]; with one seed it prints each event. With no seed, it plays the
- * scenarios.
+ * scenarios and the joins.
  *
  * Hosts lose power, links and addresses, operators recover, readdress and relabel at any time, and
  * every process may be killed before each of its effects. These must hold:
@@ -64,7 +64,7 @@ void trace(const char *fmt, ...)
 
 static void disturb(void)
 {
-	struct host *h = &world.host[pick(world.n)];
+	struct sim_host *h = &world.host[pick(world.n)];
 	const unsigned fuse = pick(2) ? 1 + pick(12) : 0, what = pick(20);
 
 	if (what < 4) {
@@ -97,9 +97,9 @@ static void disturb(void)
 }
 
 /* A voter with the newest roster. */
-static struct host *choose_first(void)
+static struct sim_host *choose_first(void)
 {
-	struct host *best = NULL;
+	struct sim_host *best = NULL;
 	json_int_t most = 0;
 
 	FOR_MACHINES (h) {
@@ -116,7 +116,7 @@ static struct host *choose_first(void)
 }
 
 /* A recovery may have discarded an earlier move, which the nodes had followed: --also. */
-static void readdress(struct host *h, const struct host *peer)
+static void readdress(struct sim_host *h, const struct sim_host *peer)
 {
 	json_auto_t *also = json_object();
 
@@ -132,7 +132,7 @@ static void readdress(struct host *h, const struct host *peer)
 /* As in "Changing addresses". */
 static void operate(void)
 {
-	struct host *first = choose_first();
+	struct sim_host *first = choose_first();
 
 	readdress(first, first);
 	FOR_MACHINES (h)
@@ -175,8 +175,10 @@ int main(int argc, char **argv)
 	any_key = pki_new_host_key();
 	if (!any_key || !mkdtemp(scratch_directory) || atexit(clean_up))
 		return 2;
-	if (!seeds)
+	if (!seeds) {
 		play_scenarios();
+		play_joins();
+	}
 	for (seed = first; seed < first + seeds; seed++)
 		run_seed();
 	printf("%llu seeds from %llu: %u kills, %u recoveries, %u healthy states of etcd and %u of "

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
-members_sim_src = files('actors.c', 'etcd.c', 'health.c', 'main.c', 'scenarios.c', 'seam.c', 'storage.c')
+members_sim_src = files('actors.c', 'etcd.c', 'health.c', 'joins.c', 'main.c', 'newcomer.c', 'scenarios.c', 'seam.c',
+    'storage.c')
 members_replaced = custom_target('replaced', input: members_sim_src, output: 'replaced.txt', capture: true,
     command: ['sed', '-nE', '-f', files('../control/replaced.sed'), '@INPUT@'])
 members_guarded = []
@@ -9,7 +10,7 @@ if not sanitized
 endif
 members_sim = executable('sim', members_sim_src, objects: members_guarded, include_directories: inc,
     link_args: '@' + members_replaced.full_path(), link_depends: members_replaced,
-    dependencies: [members, observe, guard_switch])
+    dependencies: [members, observe, setup, guard_switch])
 test('members simulator', by_length, args: [members_sim, '1', '100|5000'], suite: 'sim', timeout: 900)
 test('members scenarios', members_sim, args: ['1', '0'], suite: 'sim', timeout: 300)
 if not sanitized

@@ -16,7 +16,7 @@ static void settle(void)
 		violation("%s", find_fault());
 }
 
-static int recover(struct host *h)
+static int recover(struct sim_host *h)
 {
 	return run_command(h, RECOVER, NULL, 0);
 }
@@ -154,9 +154,9 @@ static void a_voter_moves_only_while_the_others_run(void)
 /* The clone has A's files, while A runs at its address. */
 static void a_clone_does_not_take_the_place_of_its_original(void)
 {
-	struct host *clone = &world.host[world.n];
+	struct sim_host *clone = &world.host[world.n];
 
-	*clone = (struct host){.root = A->root, .is_up = true};
+	*clone = (struct sim_host){.root = A->root, .is_up = true};
 	memcpy(clone->key, A->key, sizeof(A->key));
 	renumber(clone);
 	world.n++;

@@ -13,10 +13,10 @@
 #include "tests/control/seam/replace.h"
 #include "world.h"
 
-struct host *enter(struct host *h)
+struct sim_host *enter(struct sim_host *h)
 {
 	static int outside = -1;
-	struct host *before = world.current;
+	struct sim_host *before = world.current;
 
 	if (outside < 0)
 		outside = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -55,37 +55,54 @@ REPLACE(void, site_remove_tree, const char *path)
 		REAL(site_remove_tree)(path);
 }
 
-int run_systemctl(const char *const *words)
+static int run_unit(const char *verb, const char *unit)
 {
-	struct host *h = world.current;
+	struct sim_host *h = world.current;
 
-	if (!take_step())
-		return 1;
-	words += !strcmp(words[0], "--no-block");
-	if (strcmp(words[1], UNIT_ETCD))
-		return storage_run_unit(words[0], words[1]);
-	h->wants_etcd = !strcmp(words[0], "start") && !access(SITE_ETCD_ENV, F_OK);
+	if (strcmp(unit, UNIT_ETCD))
+		return (h == world.newcomer ? newcomer_run_unit : storage_run_unit)(verb, unit);
+	if (!strcmp(verb, "enable"))
+		return 0;
+	h->wants_etcd = !strcmp(verb, "start") && !access(SITE_ETCD_ENV, F_OK);
 	if (!h->wants_etcd)
 		h->running = NULL;
 	etcd_tick();
 	return 0;
 }
 
-json_t *read_roster(struct host *h)
+int run_systemctl(const char *const *words)
 {
-	struct host *before = enter(h);
+	const char *verb = NULL, *now = NULL;
+	int status = 0;
+
+	if (!take_step())
+		return 1;
+	for (; *words; words++) {
+		if (!verb && **words != '-')
+			verb = *words;
+		else if (verb && !strcmp(*words, "--now"))
+			now = strcmp(verb, "enable") ? "stop" : "start";
+		else if (**words != '-')
+			status |= run_unit(verb, *words) || (now && run_unit(now, *words));
+	}
+	return status;
+}
+
+json_t *read_roster(struct sim_host *h)
+{
+	struct sim_host *before = enter(h);
 	json_t *roster = json_load_file(SITE_ROSTER, 0, NULL);
 
 	enter(before);
 	return roster;
 }
 
-bool can_connect(const struct host *a, const struct host *b)
+bool can_connect(const struct sim_host *a, const struct sim_host *b)
 {
 	return a->is_up && b->is_up && (a == b || (a->link == LINK_UP && b->link == LINK_UP));
 }
 
-struct host *find_host(const char *address)
+struct sim_host *find_host(const char *address)
 {
 	char ip[INET6_ADDRSTRLEN];
 
@@ -97,9 +114,10 @@ struct host *find_host(const char *address)
 }
 
 /* As server.c replies. Its server listens at the address in its own roster. */
-static json_t *ask_agent(struct host *to, json_int_t version)
+static json_t *ask_agent(struct sim_host *to, json_int_t version)
 {
-	json_auto_t *roster = to && can_connect(world.current, to) ? read_roster(to) : NULL;
+	json_auto_t *roster =
+		to && !to->lacks_agent && can_connect(world.current, to) ? read_roster(to) : NULL;
 
 	if (!roster || find_host(get_text(roster_find(roster, "key", to->key), "address")) != to)
 		return NULL;
@@ -113,7 +131,7 @@ REPLACE(json_t *, site_ask_agents, struct site *s, const char *only, const char 
 	json_t *replies = json_object();
 
 	FOR_HOSTS (h, s->roster) {
-		struct host *to = find_host(get_text(h, "address"));
+		struct sim_host *to = find_host(get_text(h, "address"));
 
 		if (to && !strcmp(to->key, get_text(h, "key")))
 			json_object_set_new(replies, get_text(h, "name"),
@@ -129,17 +147,17 @@ REPLACE(json_t *, site_ask_address, struct site *s, const char *address)
 
 REPLACE(int, channel_connect, struct channel *c, const char *from, const char *to, uint16_t port)
 {
-	const struct host *h = find_host(to);
+	const struct sim_host *h = find_host(to);
 
 	if (!h || !can_connect(world.current, h))
 		return -ETIMEDOUT;
-	return h->running ? 0 : -ECONNREFUSED;
+	return h->running || port == PORT_AGENT ? 0 : -ECONNREFUSED;
 }
 
 REPLACE(void, ask_quickly, struct cluster *cl, struct wire_call *calls, size_t n)
 {
 	char address[INET6_ADDRSTRLEN];
-	const struct host *h;
+	const struct sim_host *h;
 
 	inet_ntop(AF_INET, &((struct sockaddr_in *)&calls->addr)->sin_addr, address,
 		  sizeof(address));
@@ -163,6 +181,7 @@ STUB(bool, site_has_address, find_host(address) == world.current, const char *ad
 STUB(int, clock_gettime,
      (*ts = (struct timespec){world.now_ms / 1000, world.now_ms % 1000 * 1000000}, 0), clockid_t id,
      struct timespec *ts)
+STUB(bool, process_is_stopping, world.is_dead, void)
 STUB(int, apply_files, site_load(s), struct site *s)
 STUB(X509 *, pki_parse_cert, NULL, const char *pem)
 STUB(bool, pki_is_due, false, X509 *cert)

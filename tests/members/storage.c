@@ -22,7 +22,7 @@ static const char *name_settings(const struct node *n)
 /* A daemon reads its addresses only when it starts. */
 static void start_node(struct node *n)
 {
-	struct host *before = enter(n->host);
+	struct sim_host *before = enter(n->host);
 	AUTO_TEXT *text = site_read(name_settings(n));
 	char list[100];
 
@@ -32,7 +32,7 @@ static void start_node(struct node *n)
 	enter(before);
 }
 
-void storage_boot(struct host *h)
+void storage_boot(struct sim_host *h)
 {
 	FOR_NODES (n)
 		if (n->host == h)
@@ -54,11 +54,11 @@ bool node_serves(const struct node *n, const struct meta_node *at)
 	       find_host(at->addr) == n->host;
 }
 
-static void add_node(struct host *h, unsigned number, const char *server, bool is_witness)
+static void add_node(struct sim_host *h, unsigned number, const char *server, bool is_witness)
 {
 	struct node *n = &world.node[world.nnodes++];
 	struct meta_node *r = &n->record;
-	struct host *before = enter(h);
+	struct sim_host *before = enter(h);
 	json_auto_t *text = NULL;
 
 	*n = (struct node){.host = h, .server = *server ? server : h->key};
@@ -161,7 +161,7 @@ static struct meta_volume *find_volume(const char *name)
 	violation("there is no volume %s", name);
 }
 
-static void run_standby_unit(struct host *h, const char *verb, unsigned bit)
+static void run_standby_unit(struct sim_host *h, const char *verb, unsigned bit)
 {
 	if (!strcmp(verb, "enable"))
 		h->standbys_enabled |= bit;
@@ -194,6 +194,10 @@ int storage_run_unit(const char *verb, const char *unit)
 REPLACE(int, daemons_query, struct reports *out, const char *dir, const char *name, const char *cmd)
 {
 	*out = (struct reports){.at = calloc(NODES_MAX, sizeof(*out->at))};
+	if (world.current == world.newcomer) {
+		newcomer_query(out, name);
+		return 0;
+	}
 	FOR_NODES (n) {
 		struct report r = {.kind = "node"};
 		json_t *status;
@@ -218,6 +222,27 @@ REPLACE(int, nodes_load, struct cluster *cl, struct nodes *nodes)
 	FOR_NODES (n)
 		nodes->node[nodes->n++] = n->record;
 	return 0;
+}
+
+REPLACE(int, nodes_query, struct cluster *cl, struct nodes *nodes)
+{
+	XBD_ASSERT(!__wrap_nodes_load(cl, nodes));
+	nodes->live = calloc(NODES_MAX, sizeof(*nodes->live));
+	FOR_NODES (n) {
+		const bool serves = node_serves(n, &n->record);
+
+		nodes->live[n - world.node] = (struct node_live){.answers = serves, .here = serves};
+	}
+	return 0;
+}
+
+REPLACE(int, meta_node_get, struct meta *m, const char *name, struct meta_node *out)
+{
+	const struct node *n = find_node(name);
+
+	if (n)
+		*out = n->record;
+	return n ? 0 : -XBD_ENOTFOUND;
 }
 
 REPLACE(int, cluster_get_volume, struct cluster *cl, const char *name, struct meta_volume *v)
@@ -254,6 +279,8 @@ REPLACE(int, node_add, struct cluster *cl, struct meta_node *at, bool replace)
 {
 	struct node *n = find_node(at->name);
 
+	if (world.current == world.newcomer)
+		return newcomer_register(cl, at, replace);
 	if (!node_serves(n, at) || !take_step())
 		return cluster_fail(cl, -ETIMEDOUT, "node %s lacks an address", at->name);
 	memcpy(n->record.addr, at->addr, sizeof(at->addr));

@@ -7,14 +7,16 @@
 #ifndef MEMBERS_WORLD_H
 #define MEMBERS_WORLD_H
 
+#include "ops/host/content.h"
 #include "ops/members/agent.h"
 #include "ops/members/members.h"
 #include "tests/sim/prng.h"
 
-#define HOSTS_MAX 5u
-#define NODES_MAX (HOSTS_MAX + 1)
-#define VOLUMES	  3u
-#define SEATS_MAX 64u
+#define HOSTS_MAX  5u
+#define NODES_MAX  (HOSTS_MAX + 1)
+#define VOLUMES	   3u
+#define SEATS_MAX  64u
+#define DISK_BYTES (256u << 20)
 
 struct etcd {
 	struct member {
@@ -37,11 +39,11 @@ struct data_dir {
 
 enum link { LINK_UP, LINK_TCP_FILTERED, LINK_CUT };
 
-struct host {
+struct sim_host {
 	int root;
 	char key[16], address[INET6_ADDRSTRLEN];
 	char second_address[INET6_ADDRSTRLEN]; /* "" = none */
-	bool is_up, wants_etcd;
+	bool is_up, wants_etcd, lacks_agent;
 	enum link link;
 	struct data_dir seat[SEATS_MAX], *running;
 	unsigned nseats;
@@ -53,7 +55,7 @@ struct host {
 
 struct node {
 	struct meta_node record;
-	struct host *host;
+	struct sim_host *host;
 	const char *server;				 /* the host's key, unless that is a VM */
 	char listen[XBD_ADDR_TEXT], more[XBD_MORE_TEXT]; /* of its daemon */
 	unsigned starts;
@@ -62,7 +64,8 @@ struct node {
 struct world {
 	struct prng prng;
 	int64_t now_ms;
-	struct host host[HOSTS_MAX], *current;
+	struct sim_host host[HOSTS_MAX], *current;
+	struct sim_host *newcomer; /* has the machine of newcomer.c; may be NULL */
 	unsigned n;
 	struct etcd etcd[SEATS_MAX];
 	unsigned netcd;
@@ -84,7 +87,7 @@ struct world {
 
 extern struct world world;
 
-#define FOR_MACHINES(h) for (struct host *h = world.host; (h) < world.host + world.n; (h)++)
+#define FOR_MACHINES(h) for (struct sim_host *h = world.host; (h) < world.host + world.n; (h)++)
 #define FOR_NODES(n)	for (struct node *n = world.node; (n) < world.node + world.nnodes; (n)++)
 #define FOR_VOLUMES(v)                                                                             \
 	for (struct meta_volume *v = world.volume; (v) < world.volume + VOLUMES; (v)++)
@@ -103,14 +106,19 @@ unsigned pick(unsigned n);
 /* n: of hosts; 0 = any. */
 void found_cluster(uint64_t seed, unsigned n);
 void end_cluster(void);
-void run_agent(struct host *h, bool may_die);
+/* It is off, and in no cluster. */
+struct sim_host *add_host(void);
+void open_site(struct site *s);
+void start_agent(struct sim_host *h);
+void run_agent(struct sim_host *h, bool may_die);
 void run_round(bool may_die);
-void set_power(struct host *h, bool is_up);
-void renumber(struct host *h);
-void relabel(struct host *h);
+void set_power(struct sim_host *h, bool is_up);
+void renumber(struct sim_host *h);
+void relabel(struct sim_host *h);
 void return_all(void);
 /* fuse: see struct world. */
-int run_command(struct host *h, enum command command, const struct host *peer, unsigned fuse);
+int run_command(struct sim_host *h, enum command command, const struct sim_host *peer,
+		unsigned fuse);
 /* How the cluster differs from a settled one; NULL = it does not. */
 const char *find_fault(void);
 
@@ -118,7 +126,7 @@ const char *find_fault(void);
 struct commit_entry;
 void storage_add_volumes(json_t *roster);
 void storage_found(void);
-void storage_boot(struct host *h);
+void storage_boot(struct sim_host *h);
 int storage_run_unit(const char *verb, const char *unit);
 void storage_commit(const struct commit_entry *e);
 const char *storage_find_fault(const json_t *roster);
@@ -126,6 +134,22 @@ const char *storage_find_fault(const json_t *roster);
 void place_anywhere(struct meta_volume *v);
 struct node *find_node(const char *name);
 bool node_serves(const struct node *n, const struct meta_node *at);
+
+/* newcomer.c */
+struct reports;
+/* Also gives the file DISK_BYTES. */
+void disk_write(const char *path, enum content content, const struct content_label *label);
+int newcomer_run_unit(const char *verb, const char *unit);
+/* Does the unit run, and start at boot? */
+bool newcomer_runs(const char *unit);
+void newcomer_reboot(void);
+void newcomer_remove_units(void);
+void newcomer_fail_disk(const char *path);
+void newcomer_query(struct reports *out, const char *name);
+int newcomer_register(struct cluster *cl, struct meta_node *at, bool replace);
+
+/* joins.c */
+void play_joins(void);
 
 /* health.c */
 void check_health(void);
@@ -135,21 +159,21 @@ void play_scenarios(void);
 
 /* seam.c */
 /* NULL = the simulator itself. Returns the one before. */
-struct host *enter(struct host *h);
+struct sim_host *enter(struct sim_host *h);
 /* Call before each effect. False: the process is dead. */
 bool take_step(void);
 int run_systemctl(const char *const *words);
-json_t *read_roster(struct host *h);
-bool can_connect(const struct host *a, const struct host *b);
+json_t *read_roster(struct sim_host *h);
+bool can_connect(const struct sim_host *a, const struct sim_host *b);
 /* address: with or without a port. */
-struct host *find_host(const char *address);
+struct sim_host *find_host(const char *address);
 
 /* etcd.c */
-struct etcd *etcd_found(struct host *h, const char *seat, const char *peer_url);
+struct etcd *etcd_found(struct sim_host *h, const char *seat, const char *peer_url);
 /* Starts and stops the members, as their units and etcd would. */
 void etcd_tick(void);
 /* NULL = it has no majority. */
-struct host *etcd_leader(struct etcd *e);
-const struct member *etcd_member_of(const struct host *h);
+struct sim_host *etcd_leader(struct etcd *e);
+const struct member *etcd_member_of(const struct sim_host *h);
 
 #endif

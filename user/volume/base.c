@@ -63,7 +63,7 @@ static bool has_clients(void *ctx)
 {
 	const struct volume *vol = ctx;
 
-	return !list_is_empty(&vol->blk.channels) || vol->blk.in_flight;
+	return blk_count_clients(&vol->blk, 1) || vol->blk.in_flight;
 }
 
 void volume_use_bases(struct volume *vol)

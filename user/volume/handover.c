@@ -28,7 +28,7 @@ static struct co_standby_config make_config(const struct handover *h, bool write
 	cfg.wrote_in = writer_waits && !h->summoned && h->nepochs ? h->epochs[0] : 0;
 	cfg.may_ask &= !h->only_resumes;
 	cfg.follows_clients = !h->only_resumes;
-	cfg.only_watches |= blk_now(h->blk) < h->away_until && list_is_empty(&h->blk->channels) &&
+	cfg.only_watches |= blk_now(h->blk) < h->away_until && !blk_count_clients(h->blk, 1) &&
 			    !h->summoned && !cfg.wants_unused;
 	cfg.wants_unused |= is_blocked(h);
 	cfg.is_summoned = h->summoned;
@@ -100,10 +100,8 @@ static bool has_another_host_written(const struct handover *h, const struct co *
 static void follow_clients(struct handover *h)
 {
 	struct handover_rival *r = &h->rival;
-	size_t channels = 0;
+	size_t channels = blk_count_clients(h->blk, SIZE_MAX);
 
-	LIST_FOR_EACH (struct blk_channel, ch, &h->blk->channels, link)
-		channels++;
 	if (channels < r->channels)
 		*r = (struct handover_rival){.blocks_write = r->blocks_write};
 	r->channels = channels;
@@ -208,14 +206,14 @@ static enum handover_event step_standby(struct handover *h, struct co *co, uint3
 static bool vacates(const struct handover *h, const struct co *co)
 {
 	return h->may_vacate && co_is_asked_to_vacate(co, blk_now(h->blk)) &&
-	       list_is_empty(&h->blk->channels) && !h->is_pinned(h->ctx);
+	       !blk_count_clients(h->blk, 1) && !h->is_pinned(h->ctx);
 }
 
 static bool yields_unused_volume(struct handover *h, const struct co *co)
 {
 	if (vacates(h, co))
 		return true;
-	if (!list_is_empty(&h->blk->channels) && XBD_RULE(S10_UNUSED)) {
+	if (blk_count_clients(h->blk, 1) && XBD_RULE(S10_UNUSED)) {
 		h->unused_at = 0;
 		return false;
 	}

@@ -127,6 +127,7 @@ struct blk_channel {
 	void *ctx;
 	uint64_t size;	      /* of the volume, as the client knows it */
 	uint32_t outstanding; /* parts that are issued and not complete */
+	bool is_pending;      /* set by a front end after opening: its peer is no client yet */
 	bool fenced;	      /* the client is an old writer or has left: all requests fail */
 	bool wrote;	      /* read-only for the front end */
 	/* Set after opening: the client can change its memory at any time, so data is never checked
@@ -170,6 +171,10 @@ bool blk_is_holding(const struct blk *b);
 /* stats may be NULL. */
 void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_channel_ops *ops,
 		      struct blk_stats *stats, void *ctx);
+/* Ends is_pending. The volume may have begun to refuse new clients meanwhile. */
+void blk_channel_admit(struct blk_channel *ch);
+/* Open channels that are not pending. Stops counting at `max`. */
+size_t blk_count_clients(const struct blk *b, size_t max);
 /* Directly after opening, if a network can delay the client's requests. */
 void blk_channel_set_remote(struct blk_channel *ch, const struct blk_machine *machine);
 /* Adopts the volume's current size, which may have grown, and returns it. */

@@ -2,6 +2,7 @@
 /* Channels, their queues of requests, and the block layer's share of a loop iteration. */
 #include <errno.h>
 
+#include "base/guard.h"
 #include "base/minmax.h"
 #include "engine/block/private.h"
 
@@ -70,6 +71,23 @@ void blk_channel_open(struct blk_channel *ch, struct blk *b, const struct blk_ch
 	list_init(&ch->queries);
 	list_init(&ch->held);
 	list_append(&b->channels, &ch->link);
+}
+
+void blk_channel_admit(struct blk_channel *ch)
+{
+	XBD_ASSERT(ch->is_pending && !ch->outstanding);
+	ch->is_pending = false;
+	ch->fenced |= GUARD(LATE_CLIENT_FENCED, ch->blk->fences_new);
+}
+
+size_t blk_count_clients(const struct blk *b, size_t max)
+{
+	size_t n = 0;
+
+	LIST_FOR_EACH (struct blk_channel, ch, &b->channels, link)
+		if (!ch->is_pending && ++n == max)
+			break;
+	return n;
 }
 
 uint64_t blk_channel_resize(struct blk_channel *ch)

@@ -73,7 +73,7 @@ bool nbd_conn_clear(struct nbd_conn *c)
 	if (c->channel->outstanding)
 		return false;
 	blk_channel_close(c->channel);
-	c->env->clients -= c->is_client;
-	c->is_client = false;
+	c->env->clients -= !c->channel->is_pending;
+	c->channel->is_pending = true;
 	return true;
 }

@@ -43,6 +43,7 @@ void nbd_conn_init(struct nbd_conn *c, struct nbd_env *env, struct blk_channel *
 	c->env = env;
 	c->channel = channel;
 	blk_channel_open(channel, env->blk, &channel_ops, env->stats, c);
+	channel->is_pending = true;
 	c->output = (struct nbd_output){0};
 	c->state = NBD_GREET;
 	nbd_greet(c);

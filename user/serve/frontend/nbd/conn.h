@@ -58,7 +58,7 @@ struct nbd_env {
 	struct blk_stats *stats;
 	struct nbd_counters *count;
 	void *owner;
-	unsigned clients; /* connections with is_client, until nbd_conn_clear succeeds */
+	unsigned clients; /* connections whose channel is open and no longer pending */
 	/* The connection has something to send, or nbd_conn_run can get on. May come at any time.
 	 */
 	void (*wake)(struct nbd_env *env, struct nbd_conn *c);
@@ -143,7 +143,6 @@ struct nbd_conn {
 	struct blk_channel *channel;
 	uint8_t state;	 /* enum nbd_state */
 	bool stalled;	 /* cannot parse on: waits for a buffer, a slot or room for output */
-	bool is_client;	 /* it has finished the handshake */
 	bool begun;	 /* its first command was executed */
 	bool has_left;	 /* the client has ended the connection */
 	bool has_failed; /* the volume has failed a command, or the client did not wait for one */

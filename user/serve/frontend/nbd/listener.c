@@ -54,7 +54,7 @@ static struct nbd_session *find_victim(struct nbd_server *s, bool is_tcp)
 		const struct sockaddr_in6 *six = (const struct sockaddr_in6 *)&ss->peer;
 		const struct sockaddr_in *four = (const struct sockaddr_in *)&ss->peer;
 
-		if (ss->fd < 0 || ss->is_evicted || GUARD(CLIENT_STAYS, ss->conn.is_client) ||
+		if (ss->fd < 0 || ss->is_evicted || GUARD(CLIENT_STAYS, !ss->channel.is_pending) ||
 		    (is_tcp && (!ss->tcp || ss->conn.secure)))
 			continue;
 		if (ss->peer.ss_family == AF_INET6)

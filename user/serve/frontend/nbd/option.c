@@ -55,9 +55,8 @@ bool nbd_is_export_name(const struct nbd_conn *c, const uint8_t *name, uint32_t 
 
 static void finish_handshake(struct nbd_conn *c)
 {
-	XBD_ASSERT(!c->is_client);
 	c->state = NBD_COMMAND;
-	c->is_client = true;
+	blk_channel_admit(c->channel);
 	c->env->clients++;
 }
 

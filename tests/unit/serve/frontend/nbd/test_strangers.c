@@ -60,9 +60,11 @@ static void the_oldest_handshake_makes_room_for_a_client(void **state)
 	for (unsigned i = 0; i < CONNS; i++)
 		idle[i] = greeted(f, dial_from(0));
 	assert_int_equal(nbd_server_conns(f->server), 0);
+	assert_int_equal(blk_count_clients(&f->blk, CONNS), 0);
 	remote = ready_tcp(f, &to);
 	hear_end(f, idle[0]);
 	assert_int_equal(nbd_server_conns(f->server), 1);
+	assert_int_equal(blk_count_clients(&f->blk, CONNS), 1);
 	assert_int_equal(nbd_server_counters(f->server)->e_handshake_evicted, 1);
 	flush_and_close(f, remote);
 	for (unsigned i = 1; i < CONNS; i++)
@@ -107,12 +109,31 @@ static void remote_clients_stay_and_leave_room_for_local_ones(void **state)
 		flush_and_close(f, fd[i]);
 }
 
+/* As when a mirror's primary is demoted, which a handshake does not prevent. */
+static void a_client_that_finishes_late_is_refused_like_a_new_one(void **state)
+{
+	struct fixture *f = *state;
+	uint8_t reply[16];
+	int fd;
+
+	open_with_tcp(f);
+	fd = greeted(f, dial());
+	f->blk.fences_new = true;
+	say(fd, "\0\0\0\3IHAVEOPT\0\0\0\1\0\0\0\0", 20);
+	hear(f, fd, reply, 10);
+	command(fd, NBD_CMD_WRITE_ZEROES, 1, 0, 4096);
+	hear(f, fd, reply, sizeof(reply));
+	assert_int_not_equal(nbd_get32(reply + 4), 0);
+	close(fd);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(the_oldest_handshake_makes_room_for_a_client),
 		TEST(a_flood_displaces_only_its_own_connections),
 		TEST(remote_clients_stay_and_leave_room_for_local_ones),
+		TEST(a_client_that_finishes_late_is_refused_like_a_new_one),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL) != 0;

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/crowd.h"
 #include "sys/config/text.h"
 #include "sys/io/clock.h"
 #include "observe/metrics/metrics.h"
@@ -27,7 +28,8 @@ struct client {
 	int fd;
 	int64_t deadline_ms;
 	bool head; /* wants no body */
-	bool from_loopback;
+	struct sockaddr_storage peer;
+	uint64_t number; /* by order of arrival */
 	char request[HTTP_REQUEST_MAX];
 	size_t have;
 	char start[HTTP_HEAD_MAX]; /* of the answer: status and headers */
@@ -37,6 +39,7 @@ struct client {
 
 struct metrics_server {
 	int fd[LISTENERS]; /* for metrics.listen; for the page on loopback, or -1 */
+	uint64_t accepted;
 	struct page *page;
 	const struct xbd_conf *conf;
 	const char *config;
@@ -57,20 +60,24 @@ static void end_client(struct client *c)
 	c->state = CLIENT_NONE;
 }
 
-/* A free place; else that of whoever takes longest. NULL: all wait for the metrics of this turn. */
+/* A free slot, or one to take from its client. NULL: all wait for the metrics of this turn. */
 static struct client *find_place(struct metrics_server *s)
 {
-	struct client *slowest = NULL;
+	struct crowd crowd = {0};
 
 	for (struct client *c = s->client; c < s->client + METRICS_CLIENTS_MAX; c++) {
+		const struct sockaddr_in6 *six = (const struct sockaddr_in6 *)&c->peer;
+		const struct sockaddr_in *four = (const struct sockaddr_in *)&c->peer;
+		uint64_t rank = c->state == CLIENT_ENDS ? 0 : c->number; /* it has its reply */
+
 		if (c->state == CLIENT_NONE)
 			return c;
-		if (c->state != CLIENT_WAITS && (!slowest || c->deadline_ms < slowest->deadline_ms))
-			slowest = c;
+		if (c->state != CLIENT_WAITS && c->peer.ss_family == AF_INET6)
+			crowd_add(&crowd, c, &six->sin6_addr, sizeof(six->sin6_addr), rank);
+		else if (c->state != CLIENT_WAITS)
+			crowd_add(&crowd, c, &four->sin_addr, sizeof(four->sin_addr), rank);
 	}
-	if (slowest)
-		end_client(slowest);
-	return slowest;
+	return crowd.victim;
 }
 
 static void send_answer(struct client *c)
@@ -119,7 +126,7 @@ static struct http_answer ask_page(struct metrics_server *s, const struct client
 
 	if (!s->page || !page_has(t.path))
 		return http_refuse(404);
-	if (!http_may_see_page(t.host, c->from_loopback, s->conf->metrics.page_hosts))
+	if (!http_may_see_page(t.host, http_is_loopback(&c->peer), s->conf->metrics.page_hosts))
 		return http_refuse(403);
 	return page_answer(s->page, t.path);
 }
@@ -146,18 +153,20 @@ static void accept_clients(struct metrics_server *s, int listener)
 {
 	for (unsigned i = 0; i < METRICS_CLIENTS_MAX; i++) {
 		struct sockaddr_storage peer = {0};
-		int fd = accept4(listener, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)},
-				 SOCK_CLOEXEC | SOCK_NONBLOCK);
-		struct client *c = fd >= 0 ? find_place(s) : NULL;
+		struct client *c = find_place(s);
+		int fd;
 
+		if (!c) /* the others stay in the backlog */
+			return;
+		fd = accept4(listener, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)},
+			     SOCK_CLOEXEC | SOCK_NONBLOCK);
 		if (fd < 0)
 			return;
-		if (!c) {
-			close(fd);
-			return;
-		}
+		if (c->state != CLIENT_NONE)
+			end_client(c);
 		c->fd = fd;
-		c->from_loopback = http_is_loopback(&peer);
+		c->peer = peer;
+		c->number = ++s->accepted;
 		c->have = c->sent = 0;
 		enter_state(c, CLIENT_SENDS, REQUEST_MS);
 		read_request(s, c); /* most have sent it by now */
@@ -275,7 +284,7 @@ static int open_listener(const char *listen_at, char *why, size_t why_size)
 		return err;
 	fd = socket(addr.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) &&
-	    !bind(fd, (struct sockaddr *)&addr, len) && !listen(fd, METRICS_CLIENTS_MAX))
+	    !bind(fd, (struct sockaddr *)&addr, len) && !listen(fd, SOMAXCONN))
 		return fd;
 	err = -errno;
 	if (fd >= 0)

@@ -3,7 +3,7 @@
  * Serves the metrics by HTTP. In a turn it takes what clients have sent, asks the daemons once for
  * all clients that want to know, and sends. So a turn takes about METRICS_ASK_MS at most, however
  * many clients there are and whatever the daemons do; clients that are slow have a time limit, and
- * the slowest ones make room for new ones. Requests for the status page (page.h) never wait.
+ * make room for new ones (base/crowd.h). Requests for the status page (page.h) never wait.
  */
 #ifndef XBD_METRICS_SERVER_H
 #define XBD_METRICS_SERVER_H

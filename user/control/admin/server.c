@@ -23,6 +23,7 @@
 #include "sys/config/text.h"
 #include "sys/io/clofork.h"
 #include "sys/io/file.h"
+#include "sys/io/foreign.h"
 #include "sys/io/unix.h"
 
 #define IDLE_NS	 (5 * NS_S) /* a client that is silent or slow for that long is dropped */
@@ -279,8 +280,7 @@ static void on_cancel(struct loop_cb *cb, int res, unsigned cqe_flags)
 static bool is_served(const struct sockaddr_un *sa)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	bool yes = fd >= 0 &&
-		   (!connect(fd, (const struct sockaddr *)sa, sizeof(*sa)) || errno == EAGAIN);
+	bool yes = fd >= 0 && (!foreign_connect(fd, sa) || errno == EAGAIN);
 
 	if (fd >= 0)
 		close(fd);

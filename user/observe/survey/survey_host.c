@@ -17,11 +17,11 @@
 #include "serve/frontend/nbd/server.h"
 #include "control/query/cuts.h"
 #include "sys/io/clock.h"
+#include "sys/io/foreign.h"
 #include "observe/survey/survey.h"
 
 #define RECONNECT_MS 300 /* a busy export retries a node that is down every 200 ms */
 #define PROMPT_MS    50u
-#define AGENT_REPORT "/run/xbd/agent.json"
 #define AGENT_AGE_S  300
 
 /* The results also go into the export's JSON, which commands print. */
@@ -152,10 +152,13 @@ static void check_agent(struct survey *s)
 	bool is_known = self && self->is_surveyed && (self->report || self->has_reported);
 	json_auto_t *report = NULL;
 	int64_t age_s;
+	char *text;
 
 	if (strcmp(s->cl->conf->etcd.source, CONF_FILE) || access(CONF_CLUSTER_FILE, F_OK))
 		return;
-	report = json_load_file(AGENT_REPORT, 0, NULL);
+	text = root_state_read(AGENT_REPORT, AGENT_REPORT_MAX);
+	report = text ? json_loads(text, 0, NULL) : NULL;
+	free(text);
 	age_s = clock_now_ms() / 1000 - json_integer_value(json_object_get(report, "uptime"));
 	if (!is_known && (!report || age_s > AGENT_AGE_S))
 		FINDINGS_ADD(survey_about_host(s), AGENT_NOT_RUNNING, 0);

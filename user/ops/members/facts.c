@@ -18,12 +18,13 @@
 #include "ops/members/nodes.h"
 #include "ops/members/server.h"
 
-#define DAEMONS_EVERY_MS 10000
-#define DAEMONS_MS	 1000u
-#define ETCD_MS		 3000u
-#define PROBLEM_MS	 3000 /* an election or a concurrent change has passed by then */
-#define FINDINGS_MAX	 8u
-#define SOCKET_SUFFIX	 ".sock"
+#define DAEMONS_EVERY_MS  10000
+#define DAEMONS_MS	  1000u
+#define ETCD_MS		  3000u
+#define PROBLEM_MS	  3000 /* an election or a concurrent change has passed by then */
+#define FINDINGS_MAX	  8u
+#define FAILURE_BYTES_MAX 8192u
+#define SOCKET_SUFFIX	  ".sock"
 
 /* Unlike a request, this does not wait for a daemon that hangs. */
 static bool is_served(const char *dir, const char *file)
@@ -32,7 +33,7 @@ static bool is_served(const char *dir, const char *file)
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	bool served = snprintf(sa.sun_path, sizeof(sa.sun_path), "%s/%s", dir, file) <
 			      (int)sizeof(sa.sun_path) &&
-		      (!connect(fd, (struct sockaddr *)&sa, sizeof(sa)) || errno == EAGAIN);
+		      (!foreign_connect(fd, &sa) || errno == EAGAIN);
 
 	if (fd >= 0)
 		close(fd);
@@ -120,9 +121,11 @@ static json_t *identify_disk(const json_t *known, const struct store_status *sto
 static json_t *load_failure(const struct site *s, const char *node)
 {
 	char path[CONF_PATH_MAX + XBD_NAME_MAX + 16];
+	AUTO_TEXT *text = NULL;
 
 	snprintf(path, sizeof(path), ADMIN_FAILURE_PATH, s->conf.run_dir, node);
-	return json_load_file(path, 0, NULL);
+	text = foreign_read(path, FAILURE_BYTES_MAX);
+	return text ? json_loads(text, 0, NULL) : NULL;
 }
 
 struct disk_lists {

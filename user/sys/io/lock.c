@@ -134,9 +134,11 @@ static int open_guard(const struct lock *l, int flags)
 /* Each party must be able to open the file, whoever creates it. */
 static int make_guard(const struct lock *l, const struct parties *p)
 {
-	int fd;
+	int fd = open_guard(l, 0);
 
-	if (l->guard_path) /* it is there after an installation */
+	if (fd != -ENOENT)
+		return fd;
+	if (l->guard_path) /* without an installation */
 		(void)mkdir(ROOT_RUN_DIR, 0755);
 	fd = open_guard(l, O_CREAT | O_EXCL);
 	if (fd < 0)

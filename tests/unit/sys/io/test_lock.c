@@ -2,6 +2,7 @@
 /* The lock on a directory, beside older versions and other users. */
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -105,6 +106,25 @@ static void a_stranger_does_not_keep_a_server_from_its_socket(void **state)
 	close(fd);
 }
 
+static void the_lock_of_a_network_namespace_is_for_the_group_of_its_guard(void **state)
+{
+	const char *namespace = "/proc/thread-self/ns/net";
+	struct lock l = {.guard_path = "guard"};
+	pid_t other;
+
+	if (unshare(CLONE_NEWNET))
+		skip();
+	assert_int_equal(close(creat("guard", 0600)), 0);
+	l.fd = open(namespace, O_RDONLY);
+	other = stranger_lock(namespace, LOCK_EX);
+	assert_int_equal(lock_try(&l), 0);
+	lock_release(&l);
+	assert_false(chown("guard", 0, STRANGER) || chmod("guard", 0640));
+	assert_int_equal(lock_try(&l), -EWOULDBLOCK);
+	stranger_end(other);
+	close(l.fd);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -112,6 +132,7 @@ int main(void)
 		TEST(a_stranger_neither_delays_nor_admits_a_second_holder),
 		TEST(a_writer_of_the_directory_is_no_stranger),
 		TEST(a_stranger_does_not_keep_a_server_from_its_socket),
+		TEST(the_lock_of_a_network_namespace_is_for_the_group_of_its_guard),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

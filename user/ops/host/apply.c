@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -15,17 +14,28 @@
 #include "ops/host/settings.h"
 #include "ops/host/steer_card.h"
 #include "sys/io/file.h"
+#include "sys/io/lock.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 
-/* One at a time. A descriptor, or negative errno. */
-static int lock_dir(struct apply *a, const char *dir)
+/* One at a time. On success, unlock_dir() follows. */
+static int lock_dir(struct apply *a, const char *dir, struct lock *lock)
 {
-	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int err;
 
-	if (fd >= 0 && !flock(fd, LOCK_EX))
-		return fd;
-	return FILE_FAIL(a->why, -errno, "open", dir);
+	*lock = (struct lock){.fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+	if (lock->fd < 0)
+		return FILE_FAIL(a->why, -errno, "open", dir);
+	err = lock_take(lock, LOCK_FOREVER);
+	if (err)
+		close(lock->fd);
+	return err ? FILE_FAIL(a->why, err, "lock", dir) : 0;
+}
+
+static void unlock_dir(struct lock *lock)
+{
+	lock_release(lock);
+	close(lock->fd);
 }
 
 /* A refusal changes what the stores of other NICs get, too. */
@@ -153,7 +163,8 @@ static int check_settings(struct apply *a)
 int apply_plan(struct apply *a)
 {
 	struct host *h = a->host;
-	int lock = -1, err;
+	struct lock lock = {.fd = -1};
+	int err;
 
 	/* A removed node leaves its disk, queue and CPU behind, which no settings name. */
 	h->restore = a->cards_only && host_is_applied(h->config);
@@ -177,15 +188,15 @@ int apply_plan(struct apply *a)
 		if (err)
 			return SET_WHY(a->why, file_error(err), "cannot create %s: %s", h->dir,
 				       xbd_strerror(err));
-		lock = lock_dir(a, h->dir);
-		if (lock < 0)
-			return lock;
+		err = lock_dir(a, h->dir, &lock);
+		if (err)
+			return err;
 	}
 	err = steer_cards(a);
 	if (!err && !a->cards_only)
 		err = write_settings(a);
-	if (lock >= 0)
-		close(lock);
+	if (lock.fd >= 0)
+		unlock_dir(&lock);
 	return err;
 }
 
@@ -233,13 +244,14 @@ static int restore_files(struct apply *a, const json_t *record)
 int apply_undo(struct apply *a, const char *dir)
 {
 	json_t *record;
-	int err, lock;
+	struct lock lock;
+	int err;
 
 	if (access(dir, F_OK))
 		return 0;
-	lock = lock_dir(a, dir);
-	if (lock < 0)
-		return lock;
+	err = lock_dir(a, dir, &lock);
+	if (err)
+		return err;
 	record = record_load(dir, a->why, sizeof(a->why));
 	err = record ? restore_cards(a, record) : -XBD_ECONFIG;
 	if (!err && !a->cards_only)
@@ -249,7 +261,7 @@ int apply_undo(struct apply *a, const char *dir)
 		(void)rmdir(dir); /* unless something of others is in it */
 	}
 	json_decref(record);
-	close(lock);
+	unlock_dir(&lock);
 	return err;
 }
 

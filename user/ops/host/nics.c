@@ -6,7 +6,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -36,35 +35,36 @@ static void find_dir(struct nics *n)
 			 slash ? (int)(slash + 1 - n->config) : 0, n->config);
 }
 
-static void await_lock(const struct nics *n)
+static void await_lock(struct nics *n)
 {
-	for (int64_t end = clock_now_ms() + SILENT_MS; clock_now_ms() < end; clock_sleep_ms(20))
-		if (!flock(n->lock, LOCK_EX | LOCK_NB) || errno != EWOULDBLOCK)
-			return;
+	if (lock_take(&n->lock, SILENT_MS) != -EWOULDBLOCK)
+		return;
 	nics_tell(n, "# waiting for another \"xbd host\" command, which has locked %s", n->dir);
-	(void)TEMP_FAILURE_RETRY(flock(n->lock, LOCK_EX));
+	(void)lock_take(&n->lock, LOCK_FOREVER);
 }
 
 int nics_lock(struct nics *n)
 {
 	find_dir(n);
-	n->lock = -1;
+	n->lock = (struct lock){.fd = -1};
 	if (n->dry_run)
 		return 0;
 	if (rights_missing(RIGHT(CAP_NET_ADMIN) | RIGHT(CAP_SYS_ADMIN)))
 		return SET_WHY(n->why, -EPERM, "no permission to change NICs: run it as root");
 	(void)path_make_dir(n->dir);
-	n->lock = open(n->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (n->lock >= 0) /* else nic_save() reports why */
+	n->lock.fd = open(n->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (n->lock.fd >= 0) /* else nic_save() reports why */
 		await_lock(n);
 	return 0;
 }
 
 void nics_unlock(struct nics *n)
 {
-	if (n->lock >= 0)
-		close(n->lock);
-	n->lock = -1;
+	if (n->lock.fd >= 0) {
+		lock_release(&n->lock);
+		close(n->lock.fd);
+	}
+	n->lock.fd = -1;
 }
 
 void nics_tell(const struct nics *n, const char *fmt, ...)

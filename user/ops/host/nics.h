@@ -9,6 +9,7 @@
 
 #include "ops/host/nic_record.h"
 #include "sys/config/config.h"
+#include "sys/io/lock.h"
 #include "sys/net/af_xdp/xdp_prog.h"
 
 #define NICS_MAX 32u
@@ -22,7 +23,7 @@ struct nics {
 	bool dry_run;
 
 	char dir[CONF_PATH_MAX]; /* of the records */
-	int lock;
+	struct lock lock;
 	struct link_change change;
 	char why[CONF_WHY_MAX]; /* after an error */
 };

@@ -149,11 +149,6 @@ void relay_decode(struct findings *l, const char *host, const json_t *o)
 		(void)add_foreign(l, code, host, o);
 }
 
-static bool is_wanted(const struct relay_reader *r, const char *volume)
-{
-	return !r->volume || !strcmp(r->volume, volume);
-}
-
 static void read_notice(struct findings *l, const json_t *notice, const struct relay_reader *r,
 			struct volume_views *volumes)
 {
@@ -164,7 +159,7 @@ static void read_notice(struct findings *l, const json_t *notice, const struct r
 		FINDINGS_ADD(l, CHECK_FAILED, .other = "an export that reports a problem",
 			     .reason = "its notice in the metadata cannot be decoded");
 	}
-	if (!*volume || !is_wanted(r, volume) ||
+	if (!*volume || (r->volume && strcmp(r->volume, volume)) ||
 	    (!strcmp(host, r->hostname) && !strcmp(get_text(notice, "run_dir"), r->run_dir)))
 		return;
 	findings_about(l, "export", volume, HEALTH_DOWN);
@@ -185,9 +180,8 @@ static void read_problem(struct findings *l, const json_t *o, const struct relay
 	const struct finding f = {.code = finding_find_code(get_text(o, "code"))};
 	const char *host = get_text(o, "host"), *run_dir = get_text(o, "run_dir");
 	const bool is_own = !strcmp(host, r->name) && (!*run_dir || !strcmp(run_dir, r->run_dir));
-	const char *volume = strcmp(decode_kind(o), "export") ? "" : get_text(o, "name");
 
-	if (!is_own && is_wanted(r, volume) && (!f.code || finding_is_host_only(&f)))
+	if (!is_own && (!f.code || finding_is_host_only(&f)))
 		relay_decode(l, host, o);
 }
 
@@ -207,6 +201,10 @@ void diagnose_locks(struct findings *l, json_t *locks, const struct relay_reader
 		if (has_prefix(name, NOTICE_PREFIX))
 			read_notice(l, text, reader, volumes);
 	}
+	/* The CSI driver takes a device in the findings about one volume for that of its own host.
+	 */
+	if (reader->volume)
+		return;
 	json_object_foreach(locks, name, text)
 	{
 		if (has_prefix(name, NOTIFIER_LOCK_PREFIX))

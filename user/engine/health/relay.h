@@ -27,7 +27,7 @@ struct relay_reader {
 	const char *hostname; /* as in its notices */
 	const char *name;     /* as in its notifier's problems */
 	const char *run_dir;
-	const char *volume; /* the only one of interest; NULL = all, and the nodes and hosts */
+	const char *volume; /* read only the notices of this one; NULL = all locks */
 };
 
 /* Adds the findings of all notices and notifiers. locks: from claims_load(). */

@@ -79,6 +79,16 @@ static void an_exited_export_is_down_only_if_no_host_serves_its_volume(void **st
 	expect_locks(exited, VOLUME_HERE, "DAEMON_EXITED:degraded");
 }
 
+static void the_findings_of_one_volume_omit_devices_of_other_hosts(void **state)
+{
+	json_auto_t *locks = parse(PROBLEM("h", "DEVICE_STALE", "export", "down"));
+	struct findings l = {0};
+
+	diagnose_locks(&l, locks, &(struct relay_reader){"self", "self", "/run", "v"},
+		       &(struct volume_views){0});
+	expect(&l, "");
+}
+
 static void an_invalid_report_is_a_finding(void **state)
 {
 	json_auto_t *empty = json_object();
@@ -193,6 +203,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(locks_are_selected_by_kind),
 		cmocka_unit_test(an_exited_export_is_down_only_if_no_host_serves_its_volume),
+		cmocka_unit_test(the_findings_of_one_volume_omit_devices_of_other_hosts),
 		cmocka_unit_test(an_invalid_report_is_a_finding),
 		cmocka_unit_test(many_findings_of_one_code_hide_no_other),
 		cmocka_unit_test(only_a_long_gap_without_managers_is_reported),

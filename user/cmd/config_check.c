@@ -111,7 +111,8 @@ int cmd_config_check(struct cli *c)
 		return cli_error(c, -XBD_ECONFIG, "%s: %s", path, c->cluster.why);
 	note_overrides(&c->conf);
 	if (*c->conf.node.store && access(c->conf.node.store, F_OK))
-		cli_note("node.store: %s does not exist yet: create it with \"xbd store format\"",
+		cli_note("node.store: %s does not exist; check the name, and that its disk is "
+			 "connected or mounted",
 			 c->conf.node.store);
 	if (access(path, R_OK))
 		cli_print(c, "%s: does not exist; the defaults are in effect\n", path);

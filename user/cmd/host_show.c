@@ -104,7 +104,7 @@ static void show_other_disks(struct cli *c, const struct host *h, json_t *list)
 
 	for (size_t i = 0; i < h->inv.disks; i++) {
 		const struct server_disk *d = &h->inv.disk[i];
-		const char *hint = FORMAT("blank: format it with \"xbd store format %s\"", d->path);
+		const char *hint = FORMAT("appears blank: %s", d->path);
 
 		if (d->kind == SERVER_STORE)
 			continue;

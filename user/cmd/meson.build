@@ -119,5 +119,5 @@ custom_target('completion', output: 'xbd.bash', command: [xbd, '--completion'], 
 install_symlink('xbdd', pointing_to: 'xbd.bash', install_dir: get_option('datadir') / 'bash-completion/completions',
     install_tag: 'runtime')
 
-xbdd = executable('xbdd', 'xbdd.c', 'stdout.c', include_directories: inc, dependencies: [cli, node],
+xbdd = executable('xbdd', 'xbdd.c', 'stdout.c', include_directories: inc, dependencies: [cli, host, node],
     install: true)

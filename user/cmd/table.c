@@ -71,6 +71,7 @@ const struct cmd_opt cmd_xbdd_opts[] = {
 		"has other stores"),
 	FLAG("vote-only", "run as a witness, which votes but holds no data",
 	     .conf = "node.witness"),
+	FLAG("find-store", "print the device or file that has the node's store, and exit"),
 	FLAG("quiet", "log only warnings and errors"),
 	{NULL},
 };

@@ -3,12 +3,15 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/error.h"
 #include "base/version.h"
 #include "cmd/doc.h"
 #include "cmd/ignored.h"
 #include "sys/io/log.h"
+#include "ops/host/record.h"
+#include "serve/node/locate.h"
 #include "serve/node/node.h"
 #include "cmd/stdout.h"
 
@@ -69,11 +72,38 @@ static int end_output(void)
 	return err ? CMD_FAILED : CMD_OK;
 }
 
+/* A record that cannot be read stops no node: it then opens node.store. */
+static int locate_store(const struct cmd_line *line, struct xbd_conf *c, char *why, size_t size)
+{
+	static struct server_seat recorded[SERVER_SEATS_MAX];
+	json_auto_t *record = NULL;
+	char dir[CONF_PATH_MAX], named[CONF_PATH_MAX];
+	int err;
+
+	if (cmd_opt(line, "store") || conf_node_dir(line->config, dir, sizeof(dir)))
+		return 0;
+	record = record_load(dir, why, size);
+	if (!record)
+		log_warn("%s", why);
+	memcpy(named, c->node.store, sizeof(named));
+	err = node_locate_store(&c->node, recorded, record_list_nodes(record, dir, recorded), why,
+				size);
+	if (err)
+		log_warn("%s", why);
+	else if (strcmp(named, c->node.store) != 0 && !cmd_opt(line, "find-store"))
+		log_warn(
+			"%s does not lead to this node's store, which is on %s; \"xbd host apply\" "
+			"corrects node.store",
+			named, c->node.store);
+	return err;
+}
+
 int main(int argc, char **argv)
 {
 	static struct xbd_conf conf;
 	struct cmd_line line;
 	char why[CONF_WHY_MAX] = "";
+	int err;
 
 	stdout_begin();
 	if (parse_line(argc, argv, &line, why, sizeof(why))) {
@@ -95,5 +125,13 @@ int main(int argc, char **argv)
 	log_open(LOG_NODE, conf.node.name, cmd_opt(&line, "quiet") != NULL);
 	if (cmd_find_ignored(&line, &conf, why, sizeof(why)))
 		log_warn("%s", why);
-	return node_run(&conf) ? CMD_FAILED : CMD_OK;
+	err = locate_store(&line, &conf, why, sizeof(why));
+	if (cmd_opt(&line, "find-store")) {
+		if (!err)
+			puts(conf.node.store);
+		return err ? CMD_FAILED : end_output();
+	}
+	if (err)
+		node_leave_failure(&conf, why, err == -ENODEV);
+	return err || node_run(&conf) ? CMD_FAILED : CMD_OK;
 }

@@ -48,6 +48,8 @@ foreach t : [
     {'test': 'serve/frontend/nbd/test_strangers', 'files': ['engine/block/device', 'serve/frontend/nbd/listener'],
         'with': [nbd, declare_dependency(link_with: nbd_served)],
         'needs': 'HANDSHAKE_YIELDS CLIENT_STAYS ROOM_FOR_UNIX LATE_CLIENT_FENCED'},
+    {'test': 'serve/node/test_locate', 'files': ['serve/node/locate'], 'with': node,
+        'needs': 'START_ONE_COPY START_SAME_DISK START_OWN_STORE'},
     {'test': 'sys/io/test_foreign', 'files': ['sys/io/foreign'], 'with': io,
         'needs': 'FOREIGN_NO_LINK FOREIGN_REGULAR FOREIGN_ONE_NAME FOREIGN_BOUNDED STATE_IS_ROOTS'},
     {'test': 'sys/io/test_lock', 'files': ['sys/io/lock'], 'with': io,

@@ -14,6 +14,8 @@ test('cli-documented_paths_are_packaged', find_program('documented_paths_are_pac
 test('cli-package_versions_name_the_system', find_program('package_versions_name_the_system.sh'), suite: 'unit')
 test('cli-messages_and_events', find_program('messages_and_events'), args: [xbd], suite: 'unit', timeout: 120)
 test('cli-disks_become_nodes', find_program('disks_become_nodes.sh'), args: [xbd, xbdd], suite: slow_unit, timeout: 120)
+test('cli-disks_are_taken_and_found', find_program('disks_are_taken_and_found.sh'), args: [xbd, xbdd], suite: slow_unit,
+    timeout: 120)
 test('cli-refused_xdp_is_tried_once', find_program('refused_xdp_is_tried_once.sh'), args: [xbd], suite: slow_unit,
     timeout: 120)
 test('cli-volumes_live_and_die', find_program('volumes_live_and_die.sh'), args: [xbd, xbdd], suite: slow_unit,

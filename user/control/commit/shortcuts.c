@@ -75,8 +75,8 @@ int commit_generation(struct cluster *cl, const struct meta_volume *v, uint64_t 
 	if (err != META_EUNREACHABLE && err != -EACCES && err != -EROFS)
 		return err;
 	cluster_note(cl,
-		     "%s: the metadata does not record the lost disks. Format them before they "
-		     "run again, or repeat --lost when the metadata can be written",
+		     "%s: the metadata does not record the lost disks. Keep their nodes "
+		     "stopped, and repeat --lost when the metadata can be written",
 		     cl->why);
 	return 0;
 }

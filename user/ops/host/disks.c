@@ -129,20 +129,55 @@ static bool is_in_use(const char *root, const char *dir, struct server_disk *d)
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-/* The first link in a folder of udev's that leads to the device; "" = none. */
+enum link_rank { LINK_WORLD_WIDE, LINK_NAMESPACE, LINK_LONG_NAMESPACE, LINK_OTHER, LINK_UNFIT };
+
+static bool begins_with(const char *text, const char *with)
+{
+	return !strncmp(text, with, strlen(with));
+}
+
+/* nvme-MODEL_SERIAL_NSID, or a partition of that. A serial number has more digits. */
+static bool has_namespace(const char *link)
+{
+	const char *id = strrchr(link, '_');
+	size_t digits = id ? strspn(++id, "0123456789") : 0;
+
+	return begins_with(link, "nvme-") && digits && digits <= 4 &&
+	       (!id[digits] || begins_with(id + digits, "-part"));
+}
+
+/* nvme-MODEL_SERIAL leads to whichever namespace of its disk udev has handled last. */
+static enum link_rank rank_link(const char *link)
+{
+	if (begins_with(link, "lvm-pv-uuid-")) /* it ends with the disk's former content */
+		return LINK_UNFIT;
+	if (begins_with(link, "nvme-eui.") || begins_with(link, "nvme-uuid.") ||
+	    begins_with(link, "wwn-"))
+		return LINK_WORLD_WIDE;
+	if (has_namespace(link))
+		return LINK_NAMESPACE;
+	return begins_with(link, "nvme-nvme.") ? LINK_LONG_NAMESPACE : LINK_OTHER;
+}
+
+/* The best link in a folder of udev's that leads to the device; "" = none. */
 static void find_link(char *out, size_t size, const char *root, const char *folder,
 		      const struct tree_names *links, const char *device)
 {
+	enum link_rank best = LINK_UNFIT;
 	char target[NAME_MAX + 1];
 
 	*out = 0;
 	for (size_t i = 0; i < links->n; i++) {
+		enum link_rank rank = rank_link(links->name[i]);
+
 		tree_link(target, sizeof(target), "%s/dev/disk/%s/%s", root, folder,
 			  links->name[i]);
-		if (strcmp(target, device))
+		/* The list is sorted, so SERIAL_1 follows a SERIAL that ends like an NSID. */
+		if (strcmp(target, device) || rank > best ||
+		    (rank == best && rank != LINK_NAMESPACE))
 			continue;
+		best = rank;
 		snprintf(out, size, "/dev/disk/%s/%s", folder, links->name[i]);
-		return;
 	}
 }
 
@@ -160,11 +195,6 @@ static void name_disk(const struct disks *l, struct server_disk *d)
 }
 
 /* ---- all of them ----------------------------------------------------------------------------- */
-
-static bool begins_with(const char *text, const char *with)
-{
-	return !strncmp(text, with, strlen(with));
-}
 
 /* Real disks and their partitions. Others can hold a store, but are not offered for one; those
  * whose other end may hang, such as NBD, are not touched. */

@@ -65,21 +65,45 @@ static struct server_seat read_seat(struct inventory *inv, const struct xbd_conf
 	return seat;
 }
 
+/* NULL = no disk has it. The second half of the UUID may have changed since. */
+static const struct xbd_uuid *find_recorded(const struct inventory *inv,
+					    const struct xbd_uuid *store)
+{
+	for (size_t i = 0; i < inv->disks; i++)
+		if (inv->disk[i].kind == SERVER_STORE &&
+		    uuid_same_store(&inv->disk[i].store, store))
+			return &inv->disk[i].store;
+	return NULL;
+}
+
+static bool is_of_other_node(const struct server_seat *seat, const struct known_files *files)
+{
+	struct server_seat recorded[SERVER_SEATS_MAX];
+	size_t n = record_list_nodes(files->record, files->dir, recorded);
+
+	for (size_t i = 0; i < n; i++)
+		if (uuid_same_store(&recorded[i].store, &seat->store))
+			return strcmp(recorded[i].name, seat->name) != 0;
+	return false;
+}
+
 /* A name such as /dev/sdb may be another disk's now; and a disk that is gone has only its record.
  */
 static void recall_store(struct server_seat *seat, const struct inventory *inv,
-			 const json_t *record)
+			 const struct known_files *files)
 {
-	const json_t *o = json_object_get(json_object_get(record, "stores"), seat->name);
+	const json_t *o = json_object_get(json_object_get(files->record, "stores"), seat->name);
+	const struct xbd_uuid *found;
 	const char *uuid = json_string_value(json_object_get(o, "store"));
 	const char *place = json_string_value(json_object_get(o, "place"));
 	struct xbd_uuid store;
 
 	if (!uuid || !place || xbd_uuid_parse(uuid, &store))
 		return;
-	if (!uuid_zero(&seat->store) && !has_store(inv, &store))
+	found = find_recorded(inv, &store);
+	if (!uuid_zero(&seat->store) && !found && !is_of_other_node(seat, files))
 		return;
-	seat->store = store;
+	seat->store = found ? *found : store;
 	snprintf(seat->place, sizeof(seat->place), "%s", place);
 }
 
@@ -94,7 +118,7 @@ static int read_file(struct known *k, struct inventory *inv, const struct known_
 		return err;
 	snprintf(conf.node.name, sizeof(conf.node.name), "%s", name);
 	seat = read_seat(inv, &conf);
-	recall_store(&seat, inv, files->record);
+	recall_store(&seat, inv, files);
 	for (size_t i = 0; i < k->seats; i++)
 		if (k->seat[i].port == seat.port && !strcmp(k->seat[i].address, seat.address))
 			return text_why(why, why_size, -XBD_ECONFIG,

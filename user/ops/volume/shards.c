@@ -149,10 +149,11 @@ static int take_reply(void *ctx, struct wire_call *call)
 				    r->v->name, n->name);
 	/* an empty shard takes no data slots: it is the store's table of shards that is full */
 	if (creates && call->status == XBD_S_NOSPACE)
-		return cluster_fail(r->cl, -ENOSPC,
-				    "node %s (%s) has no room for more shards: the limit is set by "
-				    "\"xbd store format --shards-max\"",
-				    n->name, n->addr);
+		return cluster_fail(
+			r->cl, -ENOSPC,
+			"node %s (%s) has no room for more shards: its store was created "
+			"with that limit (--shards-max); use other nodes, or add one",
+			n->name, n->addr);
 	return cluster_fail(r->cl, -EIO, "node %s (%s) reports: %s", n->name, n->addr,
 			    wire_call_error(call));
 }

@@ -5,6 +5,7 @@
  * The files of this directory:
  *   daemon   start and end of the process
  *   service  opens the store, and again after an error
+ *   locate   chooses the device at the start
  *   search   finds the store on a device with another name
  *   opening  answers while the store does not serve
  *   turn     what it does in each turn of the loop, in order
@@ -25,5 +26,7 @@
  * output. 0 = stopped as asked; else negative errno or XBD_E*, and a line has been logged.
  */
 int node_run(const struct xbd_conf *conf);
+/* For the agent of a managed cluster, which cannot query a daemon that exits at its start. */
+void node_leave_failure(const struct xbd_conf *conf, const char *why, bool is_dead);
 
 #endif

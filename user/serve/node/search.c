@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "engine/store/format.h"
 
 #define DEVICES	     "/sys/class/block"
+#define BY_PATH	     "/dev/disk/by-path/"
 #define SYSFS_SECTOR 512u
 
 static void read_label(struct candidate *c)
@@ -89,6 +91,23 @@ static uint64_t read_size(const char *device)
 	return sectors * SYSFS_SECTOR;
 }
 
+/* The other end of a network device may hang or be a guest's. A held one is part of another. */
+static bool may_hold_any_store(const char *device)
+{
+	static const char *const others[] = {"sr", "fd", "nbd", "ublkb", "rbd"};
+	char pattern[PATH_MAX];
+	glob_t holders;
+	bool is_held;
+
+	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
+		if (!strncmp(device, others[i], strlen(others[i])))
+			return false;
+	snprintf(pattern, sizeof(pattern), DEVICES "/%s/holders/*", device);
+	is_held = !glob(pattern, GLOB_NOSORT, NULL, &holders);
+	globfree(&holders);
+	return !is_held && read_size(device);
+}
+
 void search_add_devices(struct candidate **list, struct loop *l, uint64_t bytes, const char *known)
 {
 	DIR *dir = opendir(DEVICES);
@@ -101,11 +120,26 @@ void search_add_devices(struct candidate **list, struct loop *l, uint64_t bytes,
 		char path[sizeof("/dev/") + NAME_MAX];
 
 		snprintf(path, sizeof(path), "/dev/%s", e->d_name);
-		if (read_size(e->d_name) == bytes && !stat(path, &st) && S_ISBLK(st.st_mode) &&
-		    st.st_rdev != skipped)
+		if ((bytes ? read_size(e->d_name) == bytes : may_hold_any_store(e->d_name)) &&
+		    !stat(path, &st) && S_ISBLK(st.st_mode) && st.st_rdev != skipped)
 			(void)search_add(list, l, path);
 	}
 	closedir(dir);
+}
+
+bool search_is_at(const struct candidate *c, const char *place)
+{
+	struct stat device, st;
+	bool found = false;
+	glob_t links;
+
+	if (stat(c->path, &device) || glob(BY_PATH "*", GLOB_NOSORT, NULL, &links))
+		return false;
+	for (char **link = links.gl_pathv; *link && !found; link++)
+		found = (!place || !strcmp(*link + strlen(BY_PATH), place)) && !stat(*link, &st) &&
+			st.st_rdev == device.st_rdev;
+	globfree(&links);
+	return found;
 }
 
 bool search_is_reading(const struct candidate *list)

@@ -25,8 +25,10 @@ struct candidate {
 
 /* Starts to read the labels of `path`, unless the list has it. NULL = no memory. */
 struct candidate *search_add(struct candidate **list, struct loop *l, const char *path);
-/* Adds all block devices of this size, except the one at `known`. */
+/* Adds all block devices of this size, or with 0 all local ones, except the one at `known`. */
 void search_add_devices(struct candidate **list, struct loop *l, uint64_t bytes, const char *known);
+/* Does that name in /dev/disk/by-path lead to the device? NULL = any name there. */
+bool search_is_at(const struct candidate *c, const char *place);
 bool search_is_reading(const struct candidate *list);
 /* A device that hangs stays in the list, so it has one read at most. */
 void search_clear(struct candidate **list);

@@ -18,13 +18,14 @@
 #include "serve/node/machine.h"
 #include "serve/node/private.h"
 
-#define FORMAT_HINT   "to create a store, run: xbd store format %s"
 #define AREAS	      16u
 #define WITNESS_DATA  (1u << 20) /* a witness is sent no data */
 #define READ_RETRY_NS (3 * NS_S) /* before an opening takes a sector for lost */
 #define LABEL_NS      (5 * NS_S) /* timeout for the labels of a device */
 #define SEARCH_AFTER  5u	 /* errors, before a device that still exists is passed over */
 #define STOP_NS	      (2 * NS_S) /* timeout for the requests of a halted disk, at shutdown */
+
+#define FAILURE_PATH_MAX (CONF_PATH_MAX + XBD_NAME_MAX + 16)
 
 static int fail(struct node_daemon *d, int err, const char *path, const char *why)
 {
@@ -220,7 +221,7 @@ static int open_first(struct node_daemon *d)
 	if (err) {
 		log_failed(err, "store", d->why);
 		if (err == -ENOENT)
-			log_warn(FORMAT_HINT, path);
+			log_warn("check node.store, and that the disk is connected or mounted");
 		return err;
 	}
 	err = node_start_admin(d); /* opening may take long: xbd status tells how far it is */
@@ -239,8 +240,7 @@ static int open_first(struct node_daemon *d)
 		log_warn("%s", d->why);
 	if (err == -XBD_EFORMAT)
 		log_warn("a store of a later version needs that version, and for one whose start "
-			 "was overwritten, see \"A damaged last copy\" in xbd(7); " FORMAT_HINT,
-			 path);
+			 "was overwritten, see \"A damaged last copy\" in xbd(7)");
 	return err;
 }
 
@@ -253,12 +253,13 @@ static bool is_disk_dead(const struct node_daemon *d, int err)
 	       err == -ENODEV || err == -ENOMEDIUM || err == -XBD_ETOOSMALL || err == -XBD_ECORRUPT;
 }
 
-/* This daemon is about to exit, so the agent of a managed cluster cannot query it. */
-static void leave_failure(const struct node_daemon *d, const char *path, int err)
+void node_leave_failure(const struct xbd_conf *conf, const char *why, bool is_dead)
 {
-	json_auto_t *o = json_pack("{s:s, s:b}", "error", d->why, "dead", is_disk_dead(d, err));
+	json_auto_t *o = json_pack("{s:s, s:b}", "error", why, "dead", is_dead);
+	char path[FAILURE_PATH_MAX];
 	struct new_file f;
 
+	snprintf(path, sizeof(path), ADMIN_FAILURE_PATH, conf->run_dir, conf->node.name);
 	if (!o || access(CONF_CLUSTER_FILE, F_OK) || file_begin(&f, AT_FDCWD, path, NULL, 0644))
 		return;
 	json_dumpf(o, f.out, 0);
@@ -267,14 +268,14 @@ static void leave_failure(const struct node_daemon *d, const char *path, int err
 
 int node_open_store(struct node_daemon *d)
 {
-	char path[CONF_PATH_MAX + XBD_NAME_MAX + 16];
+	char path[FAILURE_PATH_MAX];
 	int err = open_first(d);
 
 	snprintf(path, sizeof(path), ADMIN_FAILURE_PATH, d->conf->run_dir, d->conf->node.name);
 	if (!err)
 		(void)unlink(path);
 	else if (!d->daemon.stopping)
-		leave_failure(d, path, err);
+		node_leave_failure(d->conf, d->why, is_disk_dead(d, err));
 	return err;
 }
 
@@ -343,10 +344,7 @@ static int try_candidate(struct node_daemon *d, const struct candidate *c)
 	if (err)
 		drop_store(d);
 	else if (strcmp(c->path, d->conf->node.store))
-		log_warn("%s: the store is now on %s; before xbdd restarts, set node.store to a "
-			 "name "
-			 "in /dev/disk/by-id",
-			 d->conf->node.store, c->path);
+		log_warn("%s: the store is now on %s", d->conf->node.store, c->path);
 	return err;
 }
 

@@ -48,8 +48,9 @@ static void log_recovery(const struct node_daemon *d, uint64_t took_ns)
 		log_info("%s: the store has grown with its disk by %llu MiB", d->conf->node.store,
 			 (unsigned long long)(i.recovery.grown >> 20));
 	else if (io_disk_get(d->disk)->size >= i.disk_bytes + STORE_GROWTH_MIN)
-		log_warn("%s: the disk is larger than the store's format allows: to use all of it, "
-			 "drain the node and format the disk",
+		log_warn("%s: the store cannot grow to the size of its disk: see \"Growing a "
+			 "store\" "
+			 "in xbd(7)",
 			 d->conf->node.store);
 }
 

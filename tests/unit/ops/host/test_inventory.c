@@ -132,6 +132,23 @@ static void a_store_is_found_with_its_place(void **state)
 	assert_string_equal(d->path, "/dev/disk/by-id/wwn-0000:41:00.0");
 }
 
+static void a_disk_is_named_by_its_most_stable_link(void **state)
+{
+	static const char *const better[] = {"nvme-A_1234", "nvme-A_1234_1", "nvme-eui.0025"};
+	char path[256];
+
+	put_disk("nvme1n1", "0000:41:00.0", "1\n", "259:1\n");
+	snprintf(path, sizeof(path), "%s/dev/disk/by-id/wwn-0000:41:00.0", root);
+	assert_int_equal(unlink(path), 0);
+	put_link("dev/disk/by-id/lvm-pv-uuid-abc", "../../nvme1n1");
+	assert_string_equal(read_disk("nvme1n1")->path, "/dev/disk/by-path/pci-0000:41:00.0");
+	for (size_t i = 0; i < sizeof(better) / sizeof(*better); i++) {
+		snprintf(path, sizeof(path), "/dev/disk/by-id/%s", better[i]);
+		put_link(path + 1, "../../nvme1n1");
+		assert_string_equal(read_disk("nvme1n1")->path, path);
+	}
+}
+
 static void a_store_with_a_damaged_first_block_is_one(void **state)
 {
 	char path[256];
@@ -290,6 +307,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		T(a_store_is_found_with_its_place),
+		T(a_disk_is_named_by_its_most_stable_link),
 		T(a_store_with_a_damaged_first_block_is_one),
 		T(a_blank_disk_is_a_candidate),
 		T(disks_in_use_say_by_whom),

@@ -335,8 +335,7 @@
 	X(NODE_DISK_FOREIGN, DEGRADED, "export",                                                   \
 	  "the disk of node {node} holds another volume under the same shard number, like a disk " \
 	  "of another cluster, and is not written to",                                             \
-	  "put the right disk back, and this one into its own cluster; only if its data is not "   \
-	  "needed, run \"xbd store format --force\" on it")                                        \
+	  "put the right disk back, and this one into its own cluster")                            \
 	X(NODE_TOO_OLD, DEGRADED, "export",                                                        \
 	  "node {node} is not used, because its version supports neither encryption nor "          \
 	  "snapshots",                                                                             \

@@ -8,6 +8,7 @@
 #include "cmd/cli.h"
 #include "ops/child.h"
 #include "sys/io/log.h"
+#include "sys/config/json_input.h"
 
 #define STOP_MS 60000u /* a delivery is finished and recorded first */
 
@@ -68,9 +69,10 @@ int cmd_notify_test(struct cli *c)
 int cmd_notify_send(struct cli *c)
 {
 	const struct notify_setup setup = {.conf = c->conf};
-	json_auto_t *message = json_loadf(stdin, 0, NULL);
+	json_auto_t *message = NULL;
 
-	if (!*get_text(message, "summary"))
+	if (json_read_stream(stdin, (struct json_limit){16u << 20, 200000}, 0, &message) ||
+	    !*get_text(message, "summary"))
 		return cli_usage(c, "standard input has no message: see xbd-notify-send(1)");
 	if (cli_result(c, deliver_here(&setup, message, c->cluster.why)))
 		return CMD_FAILED;

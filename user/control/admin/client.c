@@ -13,14 +13,16 @@
 #include "control/admin/admin.h"
 #include "base/error.h"
 #include "base/minmax.h"
+#include "sys/config/json_input.h"
 #include "sys/config/text.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
 #include "sys/io/unix.h"
 
-#define FILES_SHARE 4u /* other threads need descriptors too */
-#define ANSWER_MAX  (64u << 20)
-#define RETRY_MS    10 /* a daemon with a full backlog is asked again after that */
+#define FILES_SHARE	  4u /* other threads need descriptors too */
+#define ANSWER_MAX	  (64u << 20)
+#define ANSWER_VALUES_MAX (ANSWER_MAX / 12) /* a status has more than 12 bytes for each */
+#define RETRY_MS	  10 /* a daemon with a full backlog is asked again after that */
 
 int admin_path(char *buf, size_t size, const char *run_dir, const char *kind, const char *name)
 {
@@ -245,7 +247,7 @@ static int explain_error(struct admin_question *q, int err, unsigned timeout_ms)
 
 static int parse_answer(struct admin_question *q, const char *text)
 {
-	json_t *o = json_loads(text, JSON_DECODE_ANY, NULL), *bad;
+	json_t *o = json_read_text(text, ANSWER_VALUES_MAX, JSON_DECODE_ANY), *bad;
 	int err = 0;
 
 	if (!json_is_object(o)) {

@@ -6,6 +6,9 @@
 #include <string.h>
 
 #include "control/meta/etcd_private.h"
+#include "sys/config/json_input.h"
+
+#define REPLY_VALUES_MAX 500000u /* a key has up to six */
 
 /* Status codes of gRPC. */
 enum { CODE_DENIED = 7, CODE_UNAUTHENTICATED = 16 };
@@ -153,7 +156,7 @@ int etcd_take_reply(struct etcd_client *c, struct etcd_call *call, int err,
 		note_failure(call, ETCD_IN_FLIGHT);
 	if (err)
 		return text_why(c->said, sizeof(c->said), err, "%s", a->why);
-	o = json_loads(a->body, JSON_DISABLE_EOF_CHECK, NULL);
+	o = json_read_text(a->body, REPLY_VALUES_MAX, JSON_DISABLE_EOF_CHECK);
 	if (json_is_object(json_object_get(o, "result"))) { /* the first message of a stream */
 		json_t *stream = o;
 

@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "sys/config/json_input.h"
 #include "sys/config/paths.h"
 #include "sys/io/file.h"
 #include "sys/io/foreign.h"
@@ -27,6 +28,9 @@
 #include "control/meta/sites.h"
 
 #define MAGIC "xbd-records"
+
+/* Far more than a cluster has: each volume and node is one value. */
+static const struct json_limit backup_limit = {1u << 30, 100000, "\"" MAGIC "\""};
 
 static void snapshot_close(void *ctx)
 {
@@ -194,10 +198,9 @@ static int read_file(const char *path, bool is_copy, json_t **file)
 	*file = NULL;
 	if (!f)
 		return -errno;
-	*file = json_loadf(f, JSON_REJECT_DUPLICATES, NULL);
-	err = ferror(f) ? -errno : 0;
+	err = json_read_stream(f, backup_limit, JSON_REJECT_DUPLICATES, file);
 	fclose(f);
-	if (err)
+	if (err && err != -EINVAL && err != -EFBIG)
 		return err;
 	return json_integer_value(json_object_get(*file, MAGIC)) == 1 ? 0 : -XBD_EFORMAT;
 }

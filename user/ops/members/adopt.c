@@ -214,12 +214,20 @@ bool adopt_has_backup(const json_t *roster)
 	return !strcmp(get_text(roster, "adopted"), "backup");
 }
 
+/* Any other file may be huge, so it is read whole only if it is a backup. */
+static bool has_content(struct site *s, const char *path, const char *text)
+{
+	AUTO(backup) b = {0};
+	AUTO_TEXT *given = read_backup(s, path, &b) ? NULL : site_read(path);
+
+	return given && !strcmp(given, text);
+}
+
 int adopt_resume(struct site *s, const struct newcomer *n)
 {
-	AUTO_TEXT *given = n->backup ? site_read(n->backup) : NULL;
 	AUTO_TEXT *used = adopt_has_backup(s->roster) ? site_read(ADOPT_BACKUP) : NULL;
 
-	if (n->backup && !(given && used && !strcmp(given, used)))
+	if (n->backup && !(used && has_content(s, n->backup, used)))
 		return site_fail(
 			s, -XBD_EEXISTS,
 			"this host's cluster was founded without that backup: omit --backup, "

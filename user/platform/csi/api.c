@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "platform/csi/objects.h"
+#include "sys/config/json_input.h"
 
 #define TIMEOUT_S      15
 #define LINE_MAX_BYTES 1024
@@ -48,6 +49,9 @@ static bool send_request(int fd, const char *method, const char *path, const jso
 	       send(fd, json_string_value(request), size, MSG_NOSIGNAL) == (ssize_t)size;
 }
 
+/* Room for a list of all nodes, volumes or pods of a large cluster. */
+static const struct json_limit reply_limit = {256u << 20, 4000000};
+
 /* Returns the HTTP status, or 0. */
 static long read_reply(FILE *stream, json_t **body)
 {
@@ -60,7 +64,7 @@ static long read_reply(FILE *stream, json_t **body)
 	while (strcmp(line, "\r\n"))
 		if (!fgets(line, sizeof(line), stream))
 			return 0;
-	*body = json_loadf(stream, JSON_ALLOW_NUL, NULL);
+	(void)json_read_stream(stream, reply_limit, JSON_ALLOW_NUL, body);
 	return status;
 }
 

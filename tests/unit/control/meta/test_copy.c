@@ -235,6 +235,40 @@ static void a_backup_with_any_byte_changed_is_refused(void **state)
 	meta_close(snapshot);
 }
 
+static size_t allocated;
+
+static void *count_allocation(size_t size)
+{
+	allocated += size;
+	return malloc(size);
+}
+
+/* Returns the bytes that jansson has allocated for a file of 16 MB. */
+static size_t refuse_as_backup(const char *start, const char *repeated)
+{
+	FILE *f = fopen(file, "we");
+	struct meta *snapshot;
+
+	assert_non_null(f);
+	fputs(start, f);
+	for (size_t len = 0; len < 16000000; len += strlen(repeated))
+		fputs(repeated, f);
+	assert_int_equal(fclose(f), 0);
+	allocated = 0;
+	json_set_alloc_funcs(count_allocation, free);
+	assert_int_equal(meta_snapshot_load(&snapshot, file, why, sizeof(why)), -XBD_EFORMAT);
+	json_set_alloc_funcs(malloc, free);
+	return allocated;
+}
+
+static void other_json_is_refused_before_it_takes_memory(void **state)
+{
+	assert_in_range(refuse_as_backup("[", "{\"a\": []}, "), 1, 8 << 20);
+	assert_in_range(refuse_as_backup("[\"", "abcdefghijklmnop"), 1, 8 << 20);
+	assert_in_range(refuse_as_backup("{\"xbd-records\": 1, \"a\": [", "{},{},{},{},"), 1,
+			16 << 20);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -248,6 +282,7 @@ int main(void)
 		TEST(a_read_error_does_not_refill_a_target_that_is_in_use),
 		TEST(a_backup_replaces_other_records_only_when_told_to),
 		TEST(a_backup_with_any_byte_changed_is_refused),
+		TEST(other_json_is_refused_before_it_takes_memory),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-foreach name : ['config', 'lists', 'memory', 'nets', 'paths', 'text']
+foreach name : ['config', 'json_input', 'lists', 'memory', 'nets', 'paths', 'text']
     test('config-' + name, executable('test_config_' + name, 'test_' + name + '.c',
         include_directories: inc, dependencies: [config, dep_cmocka]), suite: 'unit')
 endforeach

@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <getopt.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,8 @@
 #define CORPUS_MAX 1024u
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+/* Only targets that use input.h have it. */
+size_t mutate_json(uint8_t *data, size_t size, size_t max, unsigned seed) __attribute__((weak));
 
 static struct input {
 	uint8_t *data;
@@ -163,8 +166,16 @@ static void mutate(void)
 
 	memcpy(current, in->data, in->size);
 	current_size = in->size;
-	while (times--)
-		mutate_once();
+	for (bool keeps_json = mutate_json && next_random() % 4; times--;) {
+		size_t size = keeps_json ? mutate_json(current, current_size, INPUT_MAX,
+						       (unsigned)next_random())
+					 : 0;
+
+		if (size)
+			current_size = size;
+		else
+			mutate_once();
+	}
 }
 
 static double now(void)

@@ -14,8 +14,51 @@ fuzz_targets = {
     'stream': [files('fuzz_stream.c'), stream_format_src, [stream_format]],
     'join': [files('fuzz_join.c'), members_rules_src, [members]],
     'mirror': [files('fuzz_mirror.c'), [mirror_request_src, files('../../user/control/meta/schedules.c')], [ops]],
+    'book': [files('fuzz_book.c', '../unit/engine/book/fake_coordinator.c'), book_src,
+        [declare_dependency(link_with: lib_book), core]],
     'packet': [files('fuzz_packet.c'), files('../../user/engine/core/codec.c', '../../user/engine/core/tags.c'), [core]],
 }
+
+# The same for the targets of input.h. What is fuzzed is given by folder below user/.
+text_targets = {
+    'settings': [[cli, members, nbd], {
+        'cmd': ['ignored', 'parse'],
+        'ops/members': ['token'],
+        'serve/frontend/nbd': ['psk'],
+        'sys/config': ['addresses', 'config', 'effect', 'lists', 'load', 'nets', 'queues', 'text', 'typed', 'uuid'],
+        'sys/keys': ['file', 'wrapping_key']}],
+    'metadata': [[meta], {
+        'control/meta': ['addresses', 'codec', 'etcd_message', 'events', 'fields', 'file_record', 'intent', 'intent_codec',
+            'meta', 'networks', 'origin', 'relay', 'revision', 'schedules', 'sites', 'snapshot', 'volume_record'],
+        'sys/config': ['addresses', 'json_input', 'text']}],
+    'reports': [[members, notify], {
+        'control/query': ['host_reports', 'hosts'],
+        'engine/health': ['cluster', 'daemon', 'finding', 'hosts', 'limit', 'loss', 'network', 'relay', 'reopen', 'slow',
+            'status'],
+        'observe/notify': ['message'],
+        'ops/members': ['record', 'roster', 'shared', 'upgrade_plan', 'versions']}],
+    'network': [[metrics, notify], {
+        'engine/health': ['notify', 'notify_json'],
+        'observe/metrics': ['http', 'page_share'],
+        'observe/notify': ['sharing'],
+        'observe/peers': ['socket'],
+        'ops/mirror': ['catalog', 'peer'],
+        'sys/config': ['lists']}],
+    'control': [[open_volume], {
+        'control/admin': ['server'],
+        'control/query': ['mirrors'],
+        'engine/book': ['queue'],
+        'volume': ['base', 'book', 'moves', 'node_address', 'nodes', 'status']}],
+}
+foreach name, target : text_targets
+    fuzzed = []
+    foreach folder, stems : target[1]
+        foreach stem : stems
+            fuzzed += files('../../user' / folder / stem + '.c')
+        endforeach
+    endforeach
+    fuzz_targets += {name: [files('fuzz_' + name + '.c', 'input.c'), fuzzed, target[0]]}
+endforeach
 fuzz_inc = include_directories('../unit')
 # Without tracing comparisons: a store has 32,256 entries in a table extent to compare.
 fuzz_args = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']

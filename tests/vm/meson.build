@@ -12,6 +12,7 @@ cards = {
     'igb': ['--card', 'igb', '--card', 'virtio'],
     'e1000e': ['--card', 'e1000e', '--card', 'virtio', '--card', 'e1000e'],
     'vmxnet3': ['--card', 'vmxnet3', '--card', 'virtio'],
+    'slow-backup': ['--card', 'virtio', '--card', 'vmxnet3'],
 }
 
 # suite, script, kernel, cards, arguments
@@ -32,7 +33,8 @@ vm_tests = [
     ['full', 'heads_forward_by_af_xdp', '6.1', 'virtio', []],
     ['full', 'a_bond_member_that_drops_is_avoided', '6.12', 'none', []],
     ['matrix', 'a_bond_member_that_drops_is_avoided', '6.1', 'none', []],
-    ['full', 'a_bond_ends_as_it_began', '6.12', 'vmxnet3', []],
+    ['full', 'a_bond_ends_as_it_began', '6.12', 'slow-backup', []],
+    ['full', 'a_driver_is_asked_for_xdp_once', '6.1', 'igb', []],
     ['full', 'a_disk_is_divided_among_stores', '6.12', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio', []],
     ['matrix', 'xdp_carries_the_data', 'new', 'virtio-zc', ['xdp-native-zerocopy']],

@@ -91,7 +91,8 @@ static void restore_port(struct nics *n, const struct nic *before)
 	if (!nic_load(n, before->link.index, &nic))
 		return;
 	/* The owner must not attach to a rehabilitated port unasked. */
-	nic.record.is_held = before->record.is_held || before->record.best == NET_LEVEL_UDP;
+	nic.record.is_held = before->record.is_held || before->record.best == NET_LEVEL_UDP ||
+			     (*before->record.refusal && !*nic.record.refusal);
 	nic_save(n, &nic);
 }
 

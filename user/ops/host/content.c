@@ -37,33 +37,36 @@ static bool find_label(int fd, struct content_label *out)
 	return found;
 }
 
+/* Older versions left the remains of former contents beside a store's labels. */
+static int find_signed(int fd, char *what, size_t size)
+{
+	bool has_label = find_label(fd, &(struct content_label){0});
+	enum signatures_kind kind = has_label ? SIGNATURES_INTACT : SIGNATURES_ALL;
+	int found = GUARD(DISK_WITHOUT_SIGNATURE, signatures_find(fd, kind, what, size));
+
+	if (found > 0)
+		return CONTENT_KNOWN;
+	return has_label ? CONTENT_STORE : found; /* whose first superblock is damaged */
+}
+
 int content_find(int fd, char *what, size_t size)
 {
 	unsigned char *start = malloc(START);
 	ssize_t n = start ? pread(fd, start, START, 0) : -1;
-	int err = n < 0 ? -errno : 0;
+	int found = n < 0 ? -errno : 0;
 	bool data = false;
-	int known = 0;
 
 	for (ssize_t i = 0; i < n && !data; i++)
 		data = start[i];
-	if (n >= 4 && !memcmp(start, "XBS1", 4)) {
-		snprintf(what, size, "an xbd store");
-		err = CONTENT_STORE;
-	} else if (!err &&
-		   (known = GUARD(DISK_WITHOUT_SIGNATURE, signatures_find(fd, what, size))) > 0) {
-		err = CONTENT_KNOWN;
-	} else if (!err && find_label(fd, &(struct content_label){0})) {
-		snprintf(what, size, "an xbd store"); /* whose first superblock is damaged */
-		err = CONTENT_STORE;
-	} else if (GUARD(DISK_WITHOUT_DATA, data)) {
-		snprintf(what, size, "data");
-		err = CONTENT_DATA;
-	} else if (known < 0) {
-		err = known;
-	}
+	if (n >= 4 && !memcmp(start, "XBS1", 4))
+		found = CONTENT_STORE;
+	found = found ?: find_signed(fd, what, size);
+	if (found <= 0 && GUARD(DISK_WITHOUT_DATA, data))
+		found = CONTENT_DATA;
+	if (found == CONTENT_STORE || found == CONTENT_DATA)
+		snprintf(what, size, "%s", found == CONTENT_STORE ? "an xbd store" : "data");
 	free(start);
-	return err;
+	return found;
 }
 
 bool content_is_unfinished(const char *path, uint64_t size)

@@ -88,8 +88,7 @@ static int remove_partitions(int fd)
 
 /* ---- signatures ---- */
 
-/* Also those with a wrong checksum, and a GPT of which only the backup is left. */
-static blkid_probe start_probe(int fd)
+static blkid_probe start_probe(int fd, enum signatures_kind kind)
 {
 	blkid_probe p = blkid_new_probe();
 
@@ -98,16 +97,18 @@ static blkid_probe start_probe(int fd)
 		return NULL;
 	}
 	blkid_probe_enable_superblocks(p, 1);
+	blkid_probe_enable_partitions(p, 1);
+	if (kind == SIGNATURES_INTACT)
+		return p;
 	blkid_probe_set_superblocks_flags(p, BLKID_SUBLKS_TYPE | BLKID_SUBLKS_MAGIC |
 						     BLKID_SUBLKS_BADCSUM);
-	blkid_probe_enable_partitions(p, 1);
 	blkid_probe_set_partitions_flags(p, BLKID_PARTS_MAGIC | BLKID_PARTS_FORCE_GPT);
 	return p;
 }
 
-int signatures_find(int fd, char *what, size_t size)
+int signatures_find(int fd, enum signatures_kind kind, char *what, size_t size)
 {
-	blkid_probe p = start_probe(fd);
+	blkid_probe p = start_probe(fd, kind);
 	int res = p ? blkid_do_probe(p) : -1;
 	struct partitions parts;
 	const char *type = "unknown";
@@ -121,6 +122,8 @@ int signatures_find(int fd, char *what, size_t size)
 	blkid_free_probe(p);
 	if (res <= 0)
 		return res ? -EIO : 1;
+	if (kind == SIGNATURES_INTACT)
+		return 0;
 	list_partitions(fd, &parts);
 	if (parts.n)
 		snprintf(what, size, "partitions that only the kernel still lists");
@@ -130,7 +133,7 @@ int signatures_find(int fd, char *what, size_t size)
 /* A new probe for each, because one signature can hide another. 1 = none is left. */
 static int wipe_one(int fd)
 {
-	blkid_probe p = start_probe(fd);
+	blkid_probe p = start_probe(fd, SIGNATURES_ALL);
 	int res = p ? blkid_do_probe(p) : -1;
 
 	if (!res && blkid_do_wipe(p, 0))

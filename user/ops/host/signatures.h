@@ -8,8 +8,13 @@
 
 #include <stddef.h>
 
+enum signatures_kind {
+	SIGNATURES_INTACT,
+	SIGNATURES_ALL, /* also a wrong checksum, a backup GPT alone, and the kernel's partitions */
+};
+
 /* 1 = there is one, which `what` describes. 0 = none, or a negative errno. */
-int signatures_find(int fd, char *what, size_t size);
+int signatures_find(int fd, enum signatures_kind kind, char *what, size_t size);
 
 /*
  * Durably removes them all, and the labels of a store. The caller has the disk exclusively. -EBUSY:

@@ -161,6 +161,22 @@ static void a_store_with_a_damaged_first_block_is_one(void **state)
 	assert_int_equal(read_disk("sda")->kind, SERVER_STORE);
 }
 
+static void the_remains_of_a_volume_group_hide_no_store(void **state)
+{
+	static const char label[] = "LABELONE\1\0\0\0\0\0\0\0\0\0\0\0\40\0\0\0LVM2 001";
+	char path[256];
+	int fd;
+
+	put_disk("sda", "0000:01:00.0", "-1\n", "8:0\n");
+	snprintf(path, sizeof(path), "%s/dev/sda", root);
+	fd = open(path, O_WRONLY);
+	assert_int_equal(pwrite(fd, label, sizeof(label), 512), sizeof(label));
+	close(fd);
+	assert_string_equal(read_disk("sda")->why, "holds LVM2_member");
+	put_store("sda", 7, 1);
+	assert_int_equal(read_disk("sda")->kind, SERVER_STORE);
+}
+
 static void a_blank_disk_is_a_candidate(void **state)
 {
 	put_disk("sda", "0000:01:00.0", "-1\n", "8:0\n");
@@ -309,6 +325,7 @@ int main(void)
 		T(a_store_is_found_with_its_place),
 		T(a_disk_is_named_by_its_most_stable_link),
 		T(a_store_with_a_damaged_first_block_is_one),
+		T(the_remains_of_a_volume_group_hide_no_store),
 		T(a_blank_disk_is_a_candidate),
 		T(disks_in_use_say_by_whom),
 		T(devices_of_the_network_are_not_touched),

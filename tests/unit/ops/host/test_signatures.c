@@ -73,7 +73,7 @@ static void the_disk_of_a_running_guest_is_not_wiped(void **state)
 	sign(fd, 0);
 	assert_int_equal(fcntl(guest, F_OFD_SETLK, &lock), 0);
 	assert_int_equal(signatures_wipe(fd), -EBUSY);
-	assert_int_equal(signatures_find(fd, what, sizeof(what)), 1);
+	assert_int_equal(signatures_find(fd, SIGNATURES_ALL, what, sizeof(what)), 1);
 	close(guest);
 	close(fd);
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/guard.h"
 #include "base/error.h"
 #include "base/minmax.h"
 #include "base/sector.h"
@@ -257,7 +258,7 @@ static int check_free(struct cluster *cl, const struct meta_volume *v, bool is_p
 		return 0;
 	/* A program may be a guest that was started twice. An export is an administrator's. */
 	if (find_standby_rank(v, cl->conf) >= 0)
-		return is_program ? take_over_if_unused(cl, v) : 0;
+		return is_program ? GUARD(PROGRAM_SPARES_CLIENTS, take_over_if_unused(cl, v)) : 0;
 	do
 		err = take_over_query(cl, v, OPENER_IF_FREE);
 	while ((err == -EBUSY || err == -XBD_EINUSE) && !cluster_wait(cl, &d));

@@ -2,6 +2,7 @@
 /* Statements that export volumes, and read and write them. */
 #include "../port.h"
 #include "script.h"
+#include "volume/plan.h"
 
 #define PATIENCE_NS (20 * NS_S) /* a client that waits longer counts as refused */
 
@@ -26,12 +27,30 @@ static struct command *start_export(unsigned host, const char *arguments)
 	return script_start(host, format("export %s", arguments));
 }
 
-const char *play_open(struct statement *s)
+static const char *open_job(struct statement *s, bool is_program)
 {
 	void **job = script_variable("job", take_word(s));
 	struct command *c = *job = start_export(s->host, s->rest);
 
+	c->is_program = is_program;
 	return await_port(c->port) ? SCRIPT_OK : SCRIPT_FAILS;
+}
+
+const char *play_open(struct statement *s)
+{
+	return open_job(s, false);
+}
+
+const char *play_program(struct statement *s)
+{
+	return open_job(s, true);
+}
+
+REPLACE(int, volume_plan_open, struct volume_plan *p, struct cluster *cl, struct volume_opening *o)
+{
+	if (self->command->is_program)
+		cl->command = NULL;
+	return REAL(volume_plan_open)(p, cl, o);
 }
 
 static bool transfer(struct port *p, enum blk_op op, uint64_t block, uint64_t value)

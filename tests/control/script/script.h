@@ -22,7 +22,7 @@
 	X(sleep) X(down) X(up) X(hang) X(wipe) X(copy) X(name) X(cut) \
 	X(drop) X(heal) X(fill) X(mark) X(restore) X(unchanged) X(keys) X(shards) \
 	X(without) X(divide) X(members) X(damage) X(renames) X(roster) \
-	X(format) X(garble) X(node) X(strew)
+	X(format) X(garble) X(node) X(strew) X(program)
 /* clang-format on */
 
 struct statement {

@@ -96,6 +96,8 @@
 	X(W3_RESTART, "... and for absent stores, if the others have restarted")                   \
 	X(W4_BACKOFF, "a store that stays too slow to be counted causes ever fewer epochs")        \
 	X(W5_PRESENT, "an owner that waits for a slow store does not look dead to standbys")       \
+	X(W6_REFUSED, "an opening does not wait for a store that has refused its promise")         \
+	X(W7_LEFT, "... nor for one that its record no longer names")                              \
 	X(L1_DECLARED, "a damaged last copy is opened only after a declaration")                   \
 	X(L2_ABSENT, "... and not while an undeclared store is absent, which may be intact")       \
 	X(S1_SILENT, "a standby takes over only from an owner that is silent for a lease")         \

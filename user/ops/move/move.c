@@ -28,7 +28,7 @@ static int check_room(struct move *m, const struct meta_node *to, const struct x
 			most = max_u64(most, of[k].used + of[k].kept);
 		need += most - of[c->to].used - of[c->to].kept;
 		/* A missing replica is repaired, and redundancy comes first. */
-		if (GUARD(MOVE_PROMISE, !m->op.v.thin && of[c->from].held))
+		if (GUARD(MOVE_PROMISE, !m->op.v.thin) && !GUARD(MOVE_REPAIRS, !of[c->from].held))
 			promise += max_u64(meta_shard_blocks(&m->op.v, c->index), most) - most;
 	}
 	if (!need || (used + need) * 100 <= info->blocks * PLACE_LIMIT_ASKED)

@@ -56,7 +56,9 @@ static bool owes_sync(const struct co_shard *sh, uint8_t slot)
 	const struct co_recovery *rc = &sh->recovery;
 	const struct co_replica *r = &sh->replica[slot];
 
-	if (!(co_slots_of_members(sh) >> slot & 1) || co_is_synced(r) || !XBD_RULE(W2_SYNC))
+	if (slot == XBD_SLOT_WITNESS || co_is_synced(r) || !XBD_RULE(W2_SYNC))
+		return false;
+	if (!(co_slots_of_members(sh) >> slot & 1) && XBD_RULE(W7_LEFT))
 		return false;
 	return co_is_newcomer(sh, slot) ||
 	       ((rec_in_sync(&rc->from) || co_has_new_witness(sh, &rc->from) ||
@@ -167,7 +169,7 @@ uint64_t co_await_deadline(const struct co_shard *sh)
 /* Of two standbys that race, the one with the majority must not wait for the other's store. */
 void co_await_note_stale(struct co_shard *sh, uint8_t slot, const struct xbd_msg *m)
 {
-	if (XBD_VER_EPOCH(m->h.ver2) != sh->epoch)
+	if (XBD_VER_EPOCH(m->h.ver2) != sh->epoch || !XBD_RULE(W6_REFUSED))
 		return;
 	sh->replica[slot].identity.has_replied = true;
 	co_wake(sh);

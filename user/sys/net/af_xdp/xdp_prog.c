@@ -416,7 +416,7 @@ int xdp_prog_attach(struct xdp_prog **out, const struct xdp_wish *wish,
 	int err;
 
 	*why = (struct reason){0};
-	if (change)
+	if (change && !change->was_active) /* else the mark is that of the caller's change */
 		link_change_recover(wish->iface.index);
 	if (may_reset && !link_change_begin(change, wish->iface.index)) {
 		EXPLAIN(why, XDP_PAUSED,

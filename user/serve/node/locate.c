@@ -54,12 +54,16 @@ static bool holds(const struct candidate *c, const struct server_seat *node)
  * Nothing tells at the start whether a copy is current, so the device must be the disk itself. For
  * one that is not in the recorded bay, that is disproved if the disk of the recorded identity is
  * missing or still in that bay. A physical disk never stands in for a virtual one: it may be a
- * member of an array that is not assembled yet.
+ * member of an array that is not assembled yet. Nor does a logical volume or a zvol: their names
+ * do not wander, so another one is a snapshot.
  */
 static bool is_other_disk(const struct locating *l, const struct candidate *c)
 {
 	if (!*l->own->place)
-		return search_is_at(c, NULL);
+		return search_is_at(c, NULL) || begins_with(c->path, "/dev/dm-") ||
+		       begins_with(c->path, "/dev/zd");
+	if (l->named->is_reading || l->named->err == -EIO)
+		return search_is_at(l->named, l->own->place);
 	return begins_with(l->named->path, BY_ID) &&
 	       (l->named->err == -ENOENT || search_is_at(l->named, l->own->place));
 }

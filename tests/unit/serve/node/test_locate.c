@@ -23,6 +23,7 @@ static struct candidate devices[3]; /* the first is node.store */
 static const char *places[3];
 static struct server_seat recorded[2];
 static struct conf_node node;
+static const char *name, *prefix; /* of node.store; of the other devices */
 static char why[CONF_WHY_MAX];
 
 struct candidate *search_add(struct candidate **list, struct loop *l, const char *path)
@@ -59,6 +60,8 @@ static int setup(void **state)
 	recorded[0] = (struct server_seat){"n0", .store.b[0] = OURS};
 	recorded[1] = (struct server_seat){"n1", .store.b[0] = SIBLING};
 	memset(places, 0, sizeof(places));
+	name = LINK;
+	prefix = "/dev/none";
 	return 0;
 }
 
@@ -67,12 +70,13 @@ static int locate(int named, int first, int second)
 {
 	const int content[] = {named, first, second};
 
-	node = (struct conf_node){.name = "n0", .store = LINK};
+	node = (struct conf_node){.name = "n0"};
+	snprintf(node.store, sizeof(node.store), "%s", name);
 	for (int i = 0; i < 3; i++) {
 		devices[i] = (struct candidate){.uuid.b = {[0] = (uint8_t)content[i], [15] = 9}};
 		if (content[i] <= 0)
 			devices[i].err = content[i] ?: -XBD_EFORMAT;
-		snprintf(devices[i].path, sizeof(devices[i].path), "/dev/none%d", i);
+		snprintf(devices[i].path, sizeof(devices[i].path), "%s%d", prefix, i);
 	}
 	return node_locate_store(&node, recorded, 2, why, sizeof(why));
 }
@@ -122,6 +126,16 @@ static void a_clone_does_not_stand_in_for_a_dead_disk(void **state)
 	assert_int_equal(locate(BLANK, OURS, BLANK), 0); /* the bays have new names */
 	places[0] = "bay 0";
 	assert_int_equal(locate(-EIO, OURS, BLANK), -EEXIST);
+	name = "/dev/disk/by-path/none";
+	assert_int_equal(locate(-EIO, OURS, BLANK), -EEXIST);
+}
+
+static void a_snapshot_does_not_stand_in_for_a_logical_volume(void **state)
+{
+	prefix = "/dev/dm-";
+	assert_int_equal(locate(-ENOENT, OURS, BLANK), -EEXIST);
+	prefix = "/dev/zd";
+	assert_int_equal(locate(-ENOENT, OURS, BLANK), -EEXIST);
 }
 
 int main(void)
@@ -134,6 +148,7 @@ int main(void)
 		cmocka_unit_test_setup(of_two_copies_only_the_one_in_the_recorded_bay_is_taken,
 				       setup),
 		cmocka_unit_test_setup(a_clone_does_not_stand_in_for_a_dead_disk, setup),
+		cmocka_unit_test_setup(a_snapshot_does_not_stand_in_for_a_logical_volume, setup),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

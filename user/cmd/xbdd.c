@@ -4,16 +4,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/error.h"
 #include "base/version.h"
 #include "cmd/doc.h"
 #include "cmd/ignored.h"
+#include "sys/io/file.h"
+#include "sys/io/foreign.h"
 #include "sys/io/log.h"
 #include "ops/host/record.h"
 #include "serve/node/locate.h"
 #include "serve/node/node.h"
 #include "cmd/stdout.h"
+
+#define VERDICT_FILE "xbdd@%s.store"
 
 /* xbdd takes the options of `xbd node run`, whose words it puts in front. */
 static int parse_line(int argc, char **argv, struct cmd_line *line, char *why, size_t why_size)
@@ -98,6 +103,35 @@ static int locate_store(const struct cmd_line *line, struct xbd_conf *c, char *w
 	return err;
 }
 
+/*
+ * The user xbd can read only the disk that root has found for it, so only root knows why there is
+ * none. The first character tells whether the disk is missing.
+ */
+static void leave_verdict(const struct xbd_conf *c, int err, const char *why)
+{
+	char path[PATH_MAX], text[CONF_WHY_MAX + 2];
+
+	snprintf(path, sizeof(path), ROOT_RUN_DIR "/" VERDICT_FILE, c->node.name);
+	snprintf(text, sizeof(text), "%d%s", err == -ENODEV, why);
+	if (err)
+		(void)file_replace(path, text);
+	else
+		(void)unlink(path);
+}
+
+static void leave_failure(const struct xbd_conf *c, int err, const char *why)
+{
+	char path[PATH_MAX], *verdict;
+
+	snprintf(path, sizeof(path), ROOT_RUN_DIR "/" VERDICT_FILE, c->node.name);
+	verdict = geteuid() ? foreign_read(path, CONF_WHY_MAX + 2) : NULL;
+	if (verdict && *verdict)
+		node_leave_failure(c, verdict + 1, *verdict == '1');
+	else
+		node_leave_failure(c, why, err == -ENODEV);
+	free(verdict);
+}
+
 int main(int argc, char **argv)
 {
 	static struct xbd_conf conf;
@@ -127,11 +161,13 @@ int main(int argc, char **argv)
 		log_warn("%s", why);
 	err = locate_store(&line, &conf, why, sizeof(why));
 	if (cmd_opt(&line, "find-store")) {
+		if (!line.config)
+			leave_verdict(&conf, err, why);
 		if (!err)
 			puts(conf.node.store);
 		return err ? CMD_FAILED : end_output();
 	}
 	if (err)
-		node_leave_failure(&conf, why, err == -ENODEV);
+		leave_failure(&conf, err, why);
 	return err || node_run(&conf) ? CMD_FAILED : CMD_OK;
 }

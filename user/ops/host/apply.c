@@ -258,6 +258,7 @@ int apply_undo(struct apply *a, const char *dir)
 		err = restore_files(a, record);
 	if (!err && !a->dry_run && !a->cards_only) {
 		err = record_remove(dir);
+		(void)unlinkat(lock.fd, LOCK_GUARD_NAME, 0);
 		(void)rmdir(dir); /* unless something of others is in it */
 	}
 	json_decref(record);

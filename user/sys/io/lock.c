@@ -17,9 +17,8 @@
 #include "sys/io/clofork.h"
 #include "sys/io/foreign.h"
 
-#define GUARD_NAME ".lock"
-#define PAUSE_MS   10u
-#define NO_GROUP   ((gid_t)-1)
+#define PAUSE_MS 10u
+#define NO_GROUP ((gid_t)-1)
 
 /* Besides root and this process's user. */
 struct parties {
@@ -127,7 +126,7 @@ static struct parties find_parties(const struct lock *l)
 /* Reading suffices for flock(), and works in a sandbox where the file system is read-only. */
 static int open_guard(const struct lock *l, int flags)
 {
-	return foreign_open(l->guard_path ? AT_FDCWD : l->fd, l->guard_path ?: GUARD_NAME,
+	return foreign_open(l->guard_path ? AT_FDCWD : l->fd, l->guard_path ?: LOCK_GUARD_NAME,
 			    O_RDONLY | flags, 0600);
 }
 

@@ -12,6 +12,8 @@
 
 #include <stdbool.h>
 
+#define LOCK_GUARD_NAME ".lock"
+
 struct lock {
 	int fd; /* the public file; borrowed */
 	/* NULL: fd is a directory. Its guard is ".lock" in it, and the parties are its writers. */

@@ -131,6 +131,19 @@ static bool needs_no_conf(struct cli *c)
 	       c->line.cmd->id == CMD_stream_verify;
 }
 
+/* A mistake in xbd.conf must not cost the guests their shutdown. */
+static int load_conf(struct cli *c, char why[CMD_WHY_MAX])
+{
+	int err = conf_load(c->line.config, &c->conf, why, CMD_WHY_MAX);
+
+	if (!err || c->line.cmd->id != CMD_host_release || c->line.config)
+		return err;
+	cli_note("%s; continuing without that file", why);
+	(void)conf_load(CONF_SHARED_FILE, &c->conf, why, CMD_WHY_MAX);
+	(void)conf_load(CONF_CLUSTER_FILE, &c->conf, why, CMD_WHY_MAX);
+	return 0;
+}
+
 static int run_command(struct cli *c)
 {
 	char why[CMD_WHY_MAX];
@@ -143,7 +156,7 @@ static int run_command(struct cli *c)
 		c->line.config = c->line.arg[0];
 	}
 	conf_defaults(&c->conf);
-	if (!needs_no_conf(c) && conf_load(c->line.config, &c->conf, why, sizeof(why)))
+	if (!needs_no_conf(c) && load_conf(c, why))
 		return cli_error(c, -XBD_ECONFIG, "%s", why);
 	if (cmd_apply(&c->line, &c->conf, why, sizeof(why)))
 		return usage_error(c, why);

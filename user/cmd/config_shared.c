@@ -3,6 +3,7 @@
 #include "ops/members/settings.h"
 #include "ops/members/upgrade.h"
 #include "cmd/cluster.h"
+#include "sys/config/effect.h"
 
 /* Why a setting has no effect on a host; "" = it has. */
 static void explain_host(const json_t *reply, const char *name, char why[FORMAT_MAX])
@@ -72,6 +73,18 @@ static json_t *list_restarts(struct cli *c, const struct site *s, const json_t *
 	return list;
 }
 
+static void note_override(const struct cli *c, const char *name, const char *value)
+{
+	const struct conf_key *key = conf_find(name);
+	struct xbd_conf conf = c->conf;
+	const char *cause = key && !conf_set(&conf, name, value, NULL, 0)
+				    ? conf_find_override(&conf, key)
+				    : NULL;
+
+	if (cause)
+		cli_note("%s has no effect on this host while %s", name, cause);
+}
+
 static int change_setting(struct cli *c, const char *name, const char *value)
 {
 	json_auto_t *replies = NULL;
@@ -87,6 +100,8 @@ static int change_setting(struct cli *c, const char *name, const char *value)
 		cli_print(c, "the hosts share %s = \"%s\"\n", name, get_text(setting, "value"));
 	else
 		cli_print(c, "the hosts share no value of %s\n", name);
+	if (value)
+		note_override(c, name, value);
 	print_exceptions(c, setting);
 	PACK_INTO(setting, "{s:o}", "restart", list_restarts(c, &s, replies));
 	return cli_json(c, setting);

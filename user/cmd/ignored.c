@@ -8,7 +8,7 @@ static bool is_daemon(const struct cmd_line *line)
 	enum cmd_id id = line->cmd->id;
 
 	return id == CMD_export || id == CMD_node_run || id == CMD_witness_run ||
-	       (id == CMD_metrics && !cmd_opt(line, "once"));
+	       id == CMD_manager || (id == CMD_metrics && !cmd_opt(line, "once"));
 }
 
 static bool is_for_tcp(const char *name)

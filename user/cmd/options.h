@@ -103,8 +103,8 @@ static const struct cmd_opt opts_host_release[] = {
 static const struct cmd_opt opts_node_add[] = {
 	OPTION("host", "NAME", OPT_NAME,
 	       "physical machine of the node, if the daemon cannot detect it, as in a VM"),
-	OPTION("rack", "NAME", OPT_NAME, "rack of the node"),
-	OPTION("zone", "NAME", OPT_NAME, "zone, room or site of the node"),
+	OPTION("rack", "NAME", OPT_LABEL, "rack of the node"),
+	OPTION("zone", "NAME", OPT_LABEL, "zone, room or site of the node"),
 	FLAG("replace",
 	     "register a new store for an existing node whose disk was lost or replaced"),
 	{NULL},

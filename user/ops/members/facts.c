@@ -12,6 +12,7 @@
 #include "control/query/waiting.h"
 #include "engine/health/hosts.h"
 #include "engine/health/relay.h"
+#include "sys/config/effect.h"
 #include "sys/io/clock.h"
 #include "ops/host/serial.h"
 #include "ops/host/tree.h"
@@ -258,7 +259,7 @@ static void add_free_space(json_t *report)
 		SET_FIELDS(report, "{s:I}", "free", least);
 }
 
-/* The daemons keep running after a mistake there, but would not start again. */
+/* The daemons keep running after a mistake there, but ignore it or would not start again. */
 static int check_settings(char why[CONF_WHY_MAX])
 {
 	AUTO(reports) configured = {0};
@@ -266,7 +267,7 @@ static int check_settings(char why[CONF_WHY_MAX])
 	int err;
 
 	conf_defaults(&conf);
-	err = conf_load(NULL, &conf, why, CONF_WHY_MAX);
+	err = conf_load(NULL, &conf, why, CONF_WHY_MAX) ?: conf_check(&conf, why, CONF_WHY_MAX);
 	daemons_find_absent(&configured, NULL);
 	FOR_EACH (name, configured.absent) {
 		struct xbd_conf own = conf;

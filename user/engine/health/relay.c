@@ -54,12 +54,12 @@ bool finding_is_host_only(const struct finding *f)
 	}
 }
 
-/* A busy daemon misses one short timeout now and then. */
+/* A busy daemon misses one short timeout now and then, and a device waits during a restart. */
 static bool is_confirmed(const struct finding *f, const json_t *before, json_t *now)
 {
 	char key[sizeof(f->kind) + sizeof(f->name) + 1];
 
-	if (finding_table[f->code].severity != HEALTH_UNKNOWN)
+	if (finding_table[f->code].severity != HEALTH_UNKNOWN && f->code != FINDING_DEVICE_WAITING)
 		return true;
 	snprintf(key, sizeof(key), "%s/%s", f->kind, f->name);
 	json_object_set_new(now, key, json_true());

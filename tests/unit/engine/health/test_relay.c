@@ -118,6 +118,20 @@ static void many_findings_of_one_code_hide_no_other(void **state)
 	findings_free(&l);
 }
 
+static void a_device_that_waits_once_is_not_relayed(void **state)
+{
+	json_auto_t *seen = NULL, *once = NULL, *twice = NULL;
+	struct findings l = {0};
+
+	findings_about(&l, "export", "vol0", HEALTH_GOOD);
+	FINDINGS_ADD(&l, DEVICE_WAITING, 0);
+	once = relay_encode(&l, 3, &seen);
+	twice = relay_encode(&l, 3, &seen);
+	assert_int_equal(json_array_size(once), 0);
+	assert_int_equal(json_array_size(twice), 1);
+	findings_free(&l);
+}
+
 #define BOTH "{'manager':{},'notifier-1':{}}"
 
 /* The agent sees `then` (NULL: no metadata) at this time; a survey sees `now` afterwards. */
@@ -206,6 +220,7 @@ int main(void)
 		cmocka_unit_test(the_findings_of_one_volume_omit_devices_of_other_hosts),
 		cmocka_unit_test(an_invalid_report_is_a_finding),
 		cmocka_unit_test(many_findings_of_one_code_hide_no_other),
+		cmocka_unit_test(a_device_that_waits_once_is_not_relayed),
 		cmocka_unit_test(only_a_long_gap_without_managers_is_reported),
 		cmocka_unit_test(a_dead_host_comes_first_with_its_consequences),
 		cmocka_unit_test(a_failed_store_is_down_only_through_its_volumes),

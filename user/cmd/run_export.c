@@ -29,7 +29,7 @@ struct start {
 	const char *lost; /* nodes whose disks are gone for good */
 	uint32_t free_epoch;
 	struct waiting waiting;
-	struct notice *notice;
+	struct lock_holder *notice;
 	char reported[CLUSTER_WHY_MAX];
 	uint32_t notes[NOTES_MAX]; /* checksums */
 };
@@ -160,7 +160,7 @@ static int await_plan(struct start *s, unsigned timeout_ms)
 	}
 	s->free_epoch = o.opener == OPENER_WAITING && !s->lost ? o.epoch : 0;
 	export_report_wait(&s->waiting, true, NULL);
-	notice_free(s->notice);
+	lock_holder_free(s->notice);
 	s->notice = NULL;
 	s->reported[0] = 0;
 	if (err == -EBUSY && o.is_admitted)

@@ -18,8 +18,8 @@ struct listing {
 	struct nodes nodes;
 	struct out *table;
 	json_t *json;
-	json_t *claims;		/* for list */
-	struct read_hold *hold; /* for verify */
+	json_t *claims;		  /* for list */
+	struct lock_holder *hold; /* for verify */
 	unsigned hidden;
 	struct book_blocks book; /* of the current volume */
 	struct bases bases; /* begins with the snapshots of the book, then has the live volume */
@@ -73,7 +73,7 @@ static void free_volume(struct listing *l)
 static int finish_listing(struct listing *l, int err)
 {
 	json_decref(l->claims);
-	read_hold_release(l->hold);
+	lock_holder_free(l->hold);
 	nodes_free(&l->nodes);
 	meta_volumes_free(&l->volumes);
 	if (!json_array_size(l->json) && !json_array_size(l->bases_json) && !err)

@@ -3,28 +3,22 @@
  * An export that serves no I/O publishes its findings for "xbd status" on other hosts. The notice
  * is the text of a lock in the metadata, so it ends with its process and wakes no other export:
  * {"volume", "host", "run_dir", "findings": [{"code", "node", "cause", "remedy"}]}.
- * A thread writes it, which starts with the first notice and is connected only while there is one.
+ * Its holder is created with the first notice; lock_holder_free() then takes a second at most.
  */
 #ifndef XBD_VOLUME_NOTICE_H
 #define XBD_VOLUME_NOTICE_H
 
-#include <jansson.h>
-
-#include "sys/config/config.h"
-
-struct notice;
+#include "control/meta/holder.h"
 
 /*
  * Never blocks; a failure only leaves other hosts uninformed. *n starts as NULL. findings: as from
  * findings_json(). Only those of level "down" count; without any, the notice is withdrawn.
  * Returns whether there is a notice now.
  */
-bool notice_set(struct notice **n, const struct xbd_conf *conf, const char *volume,
+bool notice_set(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
 		const json_t *findings);
 /* The same for an export that waits to open its volume. why: NULL = that is no problem. */
-bool notice_set_waiting(struct notice **n, const struct xbd_conf *conf, const char *volume,
+bool notice_set_waiting(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,
 			const char *why);
-/* Withdraws it; waits for the metadata for a second at most. */
-void notice_free(struct notice *n);
 
 #endif

@@ -144,7 +144,7 @@ static int load_snapshot(struct volume_plan *p, struct cluster *cl, const char *
 
 void volume_plan_free(struct volume_plan *p)
 {
-	read_hold_release(p->hold);
+	lock_holder_free(p->hold);
 	view_plan_free(p->snapshot);
 	free(p->shards);
 	meta_volume_free(&p->v);

@@ -16,7 +16,7 @@ struct volume_plan {
 	struct volume_key key;		/* set by who opens the volume for clients */
 	bool has_key;
 	struct view_plan *snapshot;   /* NULL = the volume itself is used */
-	struct read_hold *hold;	      /* of that snapshot, from volume_plan_open on */
+	struct lock_holder *hold;     /* of that snapshot, from volume_plan_open on */
 	char label[XBD_NAME_MAX + 1]; /* VOLUME@NAME, shortened if need be */
 };
 

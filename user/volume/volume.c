@@ -348,7 +348,7 @@ static void close_parts(struct volume *vol)
 void volume_close(struct volume *vol)
 {
 	close_parts(vol);
-	notice_free(vol->notice.notice);
+	lock_holder_free(vol->notice.notice);
 	vol->notice.notice = NULL;
 	boot_watch_free(vol->gate.watch);
 	vol->gate.watch = NULL;

@@ -226,7 +226,7 @@ struct volume {
 	struct handover handover;
 	struct volume_standby standby;
 	struct volume_notice {
-		struct notice *notice;
+		struct lock_holder *notice;
 		bool is_set;
 		uint64_t symptoms; /* at the last check */
 		uint64_t check_at, diagnose_at;

@@ -2,41 +2,21 @@
 #include "control/query/read_hold.h"
 
 #include <inttypes.h>
-#include <poll.h>
-#include <pthread.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/crc32c.h"
-#include "base/minmax.h"
-#include "base/time.h"
 #include "control/query/book.h"
 #include "engine/core/rules.h"
-#include "sys/io/clock.h"
 #include "sys/io/file.h"
-#include "sys/io/thread.h"
 
-#define RENEW_MS   2000
 #define TIMEOUT_MS 5000 /* of etcd, at most */
-#define END_NS	   (2 * NS_S)
+#define END_MS	   2000
 
 /* The number of a lock has the snapshot's key, then the use, then the process ID. */
 #define USE_BITS 4
 #define PID_BITS 24
 
-_Static_assert(RENEW_MS + TIMEOUT_MS < READ_HOLD_RETURN_MS, "readers return in time");
-
-struct read_hold {
-	struct xbd_conf conf;
-	uint64_t number[READ_HOLD_TARGETS];
-	unsigned nlocks;
-	char *text;
-	struct meta *meta; /* NULL = the locks are not held */
-	char why[META_WHY_MAX];
-	int stop_fd, cancel_fd; /* the latter also ends a request to etcd */
-	pthread_t thread;
-	bool has_thread;
-};
+_Static_assert(LOCK_HOLDER_RENEW_MS + TIMEOUT_MS < READ_HOLD_RETURN_MS, "readers return in time");
 
 /* A received snapshot has the ID of its source. A collision only keeps a snapshot longer. */
 static uint32_t make_key(const struct xbd_uuid *volume, const struct xbd_uuid *snapshot)
@@ -70,85 +50,6 @@ unsigned read_holds_find(const json_t *claims, const struct xbd_uuid *volume,
 							json_object_get(o, "host")));
 	}
 	return n;
-}
-
-static void drop_locks(struct read_hold *h)
-{
-	meta_close(h->meta);
-	h->meta = NULL;
-}
-
-/* The suffix is new each time, as the lock of a failed attempt may outlive it. */
-static void take_locks(struct read_hold *h)
-{
-	const struct meta_options o = {
-		.etcd = &h->conf.etcd, .lock_ttl_s = READ_HOLD_TTL_S, .stop_fd = &h->cancel_fd};
-	uint64_t suffix;
-
-	if (xbd_random(&suffix, sizeof(suffix)) ||
-	    meta_open_with(&h->meta, h->conf.meta, &o, h->why, sizeof(h->why)))
-		return;
-	for (unsigned i = 0; h->meta && i < h->nlocks; i++) {
-		char name[XBD_NAME_MAX + 1];
-
-		snprintf(name, sizeof(name), META_LOCK_READ "%" PRIx64 "-%" PRIx64, h->number[i],
-			 suffix);
-		if (!meta_lock(h->meta, name, h->text))
-			continue;
-		snprintf(h->why, sizeof(h->why), "%s", meta_why(h->meta));
-		drop_locks(h);
-	}
-}
-
-static void *keep_locks(void *arg)
-{
-	struct read_hold *h = arg;
-
-	while (poll(&(struct pollfd){h->stop_fd, POLLIN}, 1, RENEW_MS) <= 0) {
-		int err = h->meta ? meta_renew_locks(h->meta) : -ENOLCK;
-
-		if (err == -ENOLCK || (!err && meta_has_moved(h->meta))) {
-			drop_locks(h);
-			take_locks(h);
-		}
-	}
-	drop_locks(h);
-	return NULL;
-}
-
-static int start_thread(struct cluster *cl, struct read_hold *h)
-{
-	int err = thread_start(&h->thread, keep_locks, h, 0);
-
-	h->has_thread = !err;
-	return err ? cluster_fail(cl, system_error(err), "cannot start a thread: %s",
-				  xbd_strerror(err))
-		   : 0;
-}
-
-static bool end_thread(struct read_hold *h, int fd)
-{
-	struct timespec until = timespec_from_ns(clock_read_ns(CLOCK_REALTIME) + END_NS);
-
-	(void)eventfd_write(fd, 1);
-	return !pthread_timedjoin_np(h->thread, NULL, &until);
-}
-
-void read_hold_release(struct read_hold *h)
-{
-	if (!h)
-		return;
-	if (h->has_thread && !end_thread(h, h->stop_fd) && !end_thread(h, h->cancel_fd)) {
-		pthread_detach(h->thread); /* it hangs in a file system, and keeps h */
-		return;
-	}
-	drop_locks(h);
-	if (h->stop_fd >= 0)
-		close(h->stop_fd);
-	if (h->cancel_fd >= 0)
-		close(h->cancel_fd);
-	free(h->text);
-	free(h);
 }
 
 /* Waits for a deletion that began before the lock was taken. Later ones see the lock. */
@@ -198,45 +99,48 @@ static int check_not_expired(struct cluster *cl, const struct meta_volume *v,
 			    v->name, t->name, v->name);
 }
 
-static int prepare(struct cluster *cl, struct read_hold *h)
+static int hold_locks(struct cluster *cl, struct lock_holder *h)
 {
-	char host[XBD_NAME_MAX + 1] = "";
+	char host[XBD_NAME_MAX + 1] = "", why[META_WHY_MAX] = "", *text;
 	json_auto_t *o = json_object();
+	int err;
 
-	h->conf = *cl->conf;
-	h->conf.etcd.timeout_ms = (uint32_t)min_u64(h->conf.etcd.timeout_ms, TIMEOUT_MS);
-	h->stop_fd = eventfd(0, EFD_CLOEXEC);
-	h->cancel_fd = eventfd(0, EFD_CLOEXEC);
-	if (h->stop_fd < 0 || h->cancel_fd < 0)
-		return cluster_fail(cl, -EMFILE, "%s", xbd_strerror(-EMFILE));
 	(void)gethostname(host, sizeof(host) - 1);
 	json_object_set_new(o, "host", json_string(host));
-	h->text = json_dumps(o, JSON_COMPACT);
-	return h->text ? 0 : cluster_fail_memory(cl);
+	text = json_dumps(o, JSON_COMPACT);
+	if (!text)
+		return cluster_fail_memory(cl);
+	if (lock_holder_take(h, text, why, sizeof(why)))
+		cluster_note(cl, "retention may delete the snapshot while it is read: %s", why);
+	err = lock_holder_set(h, text);
+	free(text);
+	if (err)
+		return cluster_fail(cl, system_error(err), "cannot start a thread: %s",
+				    xbd_strerror(err));
+	return 0;
 }
 
 int read_hold_take(struct cluster *cl, const struct meta_volume *v,
-		   const struct read_target *targets, unsigned n, struct read_hold **out)
+		   const struct read_target *targets, unsigned n, struct lock_holder **out)
 {
-	struct read_hold *h = *out = calloc(1, sizeof(*h));
+	/* The suffix is new each time, as the lock of a failed attempt may outlive it. */
+	struct lock_holder_options o = {.has_random_suffix = true,
+					.ttl_s = READ_HOLD_TTL_S,
+					.timeout_ms = TIMEOUT_MS,
+					.end_ms = END_MS};
 	int err;
 
-	XBD_ASSERT(n <= READ_HOLD_TARGETS);
-	if (!h)
-		return cluster_fail_memory(cl);
-	err = prepare(cl, h);
-	if (err)
-		return err;
-	for (const struct read_target *t = targets; t < targets + n; t++) {
-		uint64_t key = make_key(&v->uuid, &t->id);
+	XBD_ASSERT(n <= LOCK_HOLDER_LOCKS);
+	for (unsigned i = 0; i < n; i++) {
+		uint64_t key = make_key(&v->uuid, &targets[i].id);
 
-		h->number[h->nlocks++] =
-			(key << USE_BITS | t->use) << PID_BITS | (uint64_t)getpid();
+		snprintf(o.stem[i], sizeof(o.stem[i]), META_LOCK_READ "%" PRIx64,
+			 (key << USE_BITS | targets[i].use) << PID_BITS | (uint64_t)getpid());
 	}
-	take_locks(h);
-	if (!h->meta)
-		cluster_note(cl, "retention may delete the snapshot while it is read: %s", h->why);
-	err = start_thread(cl, h);
+	*out = lock_holder_new(cl->conf, &o);
+	if (!*out)
+		return cluster_fail(cl, -errno, "%s", xbd_strerror(-errno));
+	err = hold_locks(cl, *out);
 	for (unsigned i = 0; !err && i < n && XBD_RULE(O8_EXPIRE); i++)
 		err = check_not_expired(cl, v, &targets[i]);
 	return err;

@@ -7,11 +7,11 @@
 #define XBD_CONTROL_QUERY_READ_HOLD_H
 
 #include "control/claim.h"
+#include "control/meta/holder.h"
 
 #define READ_HOLD_TTL_S                                                                            \
 	(3 * META_LOCK_TTL_S)	  /* an outage that ends a hold ends the manager's lead */
 #define READ_HOLD_RETURN_MS 10000 /* after an outage, until all readers have their locks again */
-#define READ_HOLD_TARGETS   2u
 
 /* The numbers are part of the locks' names. */
 enum read_use { READ_SEND = 1, READ_SEND_BASE, READ_EXPORT, READ_LIBRARY, READ_VERIFY, READ_USES };
@@ -22,16 +22,12 @@ struct read_target {
 	const char *name;   /* NULL for all */
 };
 
-struct read_hold;
-
 /*
  * -XBD_ENOTFOUND: retention was faster. If the metadata accepts no lock, that is only noted, as a
- * restore must not depend on it. read_hold_release follows in any case.
+ * restore must not depend on it. lock_holder_free follows in any case.
  */
 int read_hold_take(struct cluster *cl, const struct meta_volume *v,
-		   const struct read_target *targets, unsigned n, struct read_hold **out);
-/* NULL is fine. */
-void read_hold_release(struct read_hold *h);
+		   const struct read_target *targets, unsigned n, struct lock_holder **out);
 
 /*
  * Counts the readers of a snapshot in the result of claims_load. Unless `list` is NULL, appends

@@ -14,7 +14,7 @@
 struct sender {
 	struct transfer *t;
 	struct view_plan *plan;
-	struct read_hold *hold;
+	struct lock_holder *hold;
 	uint16_t older;
 	struct loop loop;
 	struct loop_timer tick;
@@ -226,7 +226,7 @@ int stream_send(struct transfer *t, const char *snapshot, const char *from, uint
 		err = run_sender(&s, &h);
 		loop_free(&s.loop);
 	}
-	read_hold_release(s.hold);
+	lock_holder_free(s.hold);
 	view_plan_free(s.plan);
 	return err;
 }

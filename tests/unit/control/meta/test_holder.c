@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/* A lock holder on a metadata directory. */
+#include <errno.h>
+#include <ftw.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "control/meta/copy.h"
+#include "control/meta/holder.h"
+#include "control/meta/write.h"
+#include "sys/io/clock.h"
+
+#define TEMPLATE "/tmp/xbd-test-holder-XXXXXX"
+
+static const struct lock_holder_options one = {.stem = {"a"}, .end_ms = 10000};
+static char dir[sizeof(TEMPLATE)];
+static struct xbd_conf conf;
+static struct meta *observer;
+
+static int set_up(void **state)
+{
+	memcpy(dir, TEMPLATE, sizeof(dir));
+	assert_non_null(mkdtemp(dir));
+	conf_defaults(&conf);
+	snprintf(conf.meta, sizeof(conf.meta), "%s/first", dir);
+	return meta_open_with(&observer, conf.meta, &(struct meta_options){.create = true}, NULL,
+			      0);
+}
+
+static int remove_entry(const char *path, const struct stat *st, int kind, struct FTW *ftw)
+{
+	return remove(path);
+}
+
+static int tear_down(void **state)
+{
+	meta_close(observer);
+	return nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+static bool are_locks(const char *expected)
+{
+	json_auto_t *locks = NULL, *wanted = json_loads(expected, 0, NULL);
+
+	assert_int_equal(meta_list_locks(observer, &locks), 0);
+	return json_equal(locks, wanted);
+}
+
+static void await_locks(const char *expected)
+{
+	for (int64_t end_ms = clock_now_ms() + 20000; !are_locks(expected); clock_sleep_ms(5))
+		assert_true(clock_now_ms() < end_ms);
+}
+
+static void a_new_text_replaces_the_lock_and_an_empty_one_releases_it(void **state)
+{
+	struct lock_holder *h = lock_holder_new(&conf, &one);
+
+	assert_int_equal(lock_holder_set(h, "x"), 0);
+	await_locks("{\"a-1\": \"x\"}");
+	assert_int_equal(lock_holder_set(h, "y"), 0);
+	await_locks("{\"a-0\": \"y\"}");
+	assert_int_equal(lock_holder_set(h, ""), 0);
+	await_locks("{}");
+	assert_int_equal(lock_holder_set(h, "y"), 0);
+	await_locks("{\"a-1\": \"y\"}");
+	lock_holder_free(h);
+	assert_true(are_locks("{}"));
+}
+
+static void all_locks_or_none_are_taken_and_a_failure_is_retried(void **state)
+{
+	const struct lock_holder_options two = {.stem = {"a", "b"}, .end_ms = 10000};
+	struct lock_holder *h = lock_holder_new(&conf, &two);
+
+	assert_int_equal(meta_lock(observer, "b-1", "former"), 0);
+	assert_int_equal(lock_holder_take(h, "x", NULL, 0), -EBUSY);
+	assert_true(are_locks("{\"b-1\": \"former\"}"));
+	assert_int_equal(lock_holder_set(h, "x"), 0);
+	await_locks("{\"a-0\": \"x\", \"b-0\": \"x\", \"b-1\": \"former\"}");
+	lock_holder_free(h);
+}
+
+static void the_lock_follows_moved_metadata(void **state)
+{
+	struct lock_holder *h = lock_holder_new(&conf, &one);
+	char second[CONF_PATH_MAX], why[META_WHY_MAX];
+	struct meta_cluster cluster = {.uuid = {{1}}, .next_shard = 1};
+	struct meta_count count;
+
+	assert_int_equal(meta_cluster_put(observer, &cluster), 0);
+	assert_int_equal(lock_holder_set(h, "x"), 0);
+	await_locks("{\"a-1\": \"x\"}");
+	snprintf(second, sizeof(second), "%s/second", dir);
+	assert_int_equal(meta_copy(conf.meta, second, &conf.etcd, false, &count, why, sizeof(why)),
+			 0);
+	meta_close(observer);
+	assert_int_equal(meta_open_with(&observer, second, &(struct meta_options){0}, NULL, 0), 0);
+	await_locks("{\"a-0\": \"x\"}");
+	lock_holder_free(h);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_new_text_replaces_the_lock_and_an_empty_one_releases_it),
+		TEST(all_locks_or_none_are_taken_and_a_failure_is_retried),
+		TEST(the_lock_follows_moved_metadata),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -17,6 +17,7 @@
 const struct shared_setting shared_settings[] = {
 	{"spin_us", NODE | EXPORT},
 	{"full_percent", MANAGER | METRICS},
+	{"shutdown_wait_s", 0},
 	{"node.scrub_rate", NODE},
 	{"node.scrub_hours", NODE},
 	{"node.reopen_s", NODE},

@@ -272,8 +272,8 @@ static void note_verdict(struct session *s, enum shutdown_verdict verdict, uint6
 			     verdict == SHUTDOWN_AWAITS_CLIENTS
 				     ? "keeping the nodes running for up to %llu s, until the "
 				       "clients of %s have stopped"
-				     : "keeping the nodes running for up to %llu s, in case %s "
-				       "shuts down too",
+				     : "keeping the nodes running for up to %llu s, in case their "
+				       "users shut down too: %s",
 			     left_s, hosts);
 		memcpy(s->noted, hosts, sizeof(hosts));
 		s->remind_at = now + REMIND_NS;

@@ -252,6 +252,14 @@ static void a_client_that_never_ends_is_awaited_until_the_timeout(void **state)
 	}
 }
 
+static void a_short_timeout_also_shortens_the_wait_for_a_notice(void **state)
+{
+	struct site s = {.host = {{AT(0)}, {.has_clients = true}}, .n = 2, .timeout_ns = 3 * NS_S};
+
+	run(&s);
+	assert_off(s, 0, 3, 3);
+}
+
 static void a_host_that_dies_or_is_cut_off_is_awaited_for_15_s(void **state)
 {
 	RUN(during, {AT(0), NEVER, AT(5), .has_clients = true}, {AT(1)});
@@ -322,6 +330,7 @@ int main(void)
 		cmocka_unit_test(two_hosts_wait_30_s_for_a_third),
 		cmocka_unit_test(clients_on_an_older_version_get_those_30_s),
 		cmocka_unit_test(a_client_that_never_ends_is_awaited_until_the_timeout),
+		cmocka_unit_test(a_short_timeout_also_shortens_the_wait_for_a_notice),
 		cmocka_unit_test(a_host_that_dies_or_is_cut_off_is_awaited_for_15_s),
 		cmocka_unit_test(a_host_that_comes_back_is_not_awaited_again),
 		cmocka_unit_test(a_host_without_exports_is_awaited_only_by_nodes_that_it_uses),

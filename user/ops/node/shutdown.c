@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <ifaddrs.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -15,13 +14,14 @@
 #include "control/query/nodes.h"
 #include "engine/core/shutdown.h"
 #include "sys/io/clock.h"
+#include "sys/io/file.h"
 
 #define POLL_MS	  250
 #define NODE_MS	  1000u /* timeout for the local nodes */
 #define EXPORT_MS 2000u
 #define SEARCH_MS 5000u
 #define REMIND_NS (30 * NS_S)
-#define MARGIN_NS (10 * NS_S) /* for the child's last iteration */
+#define MARGIN_MS 10000u /* for the child's last iteration */
 
 /* The state of the child. */
 struct session {
@@ -63,7 +63,7 @@ static int search_metadata(void *arg)
 
 	while (cluster_open(&cl, false) || nodes_load(&cl, &all)) {
 		cluster_close(&cl);
-		clock_sleep_ms(SEARCH_MS);
+		cluster_sleep_ms(&cl, SEARCH_MS);
 	}
 	for (size_t i = 0; i < all.n; i++)
 		report_node(s, &all.node[i]);
@@ -92,8 +92,9 @@ static void report_peer(const struct search *s, const struct peer_status *peer)
 static int search_exports(void *arg)
 {
 	const struct search *s = arg;
+	struct cluster cl = {.conf = s->conf};
 
-	for (; !process_is_stopping(); clock_sleep_ms(SEARCH_MS)) {
+	for (; !process_is_stopping(); cluster_sleep_ms(&cl, SEARCH_MS)) {
 		AUTO(reports) all = {0};
 
 		(void)daemons_query_all(&all, s->conf->run_dir, NULL, (const char *[]){"status"}, 1,
@@ -109,17 +110,15 @@ static int search_exports(void *arg)
 static int start_searches(struct session *s)
 {
 	struct search search = {.conf = s->cl.conf};
+	struct child child;
 	int ends[2];
-	pid_t pid;
 
 	if (pipe2(ends, O_CLOEXEC) || fcntl(ends[0], F_SETFL, O_NONBLOCK))
-		return -errno;
+		return cluster_fail(&s->cl, system_error(-errno), "%s", strerror(errno));
 	s->found_fd = ends[0];
 	search.fd = ends[1];
-	pid = process_start(search_exports, &search, sizeof(search));
-	if (pid > 0)
-		pid = process_start(search_metadata, &search, sizeof(search));
-	return pid < 0 ? pid : 0;
+	return child_fork(&s->cl, &child, search_exports, &search, sizeof(search))
+		       ?: child_fork(&s->cl, &child, search_metadata, &search, sizeof(search));
 }
 
 static void add_found_nodes(struct session *s)
@@ -315,11 +314,10 @@ static int run_session(void *arg)
 		.state = shutdown->has_devices ? HOST_STOPPING_CLIENTS : HOST_STOPPING,
 		.wait = {shutdown->began_at, shutdown->cl->conf->shutdown_wait_s * NS_S},
 	};
-	int err = start_searches(&s);
 
-	if (err)
+	if (start_searches(&s))
 		cluster_note(&s.cl, "other hosts may not wait for the clients of this host: %s",
-			     strerror(-err));
+			     s.cl.why);
 	(void)gethostname(s.name, sizeof(s.name) - 1);
 	s.name[strcspn(s.name, ".")] = 0;
 	(void)daemons_list(&s.daemons, s.cl.conf->run_dir);
@@ -327,40 +325,37 @@ static int run_session(void *arg)
 		if (strcmp(r->kind, "node"))
 			s.state = HOST_STOPPING_CLIENTS;
 	while (run_step(&s))
-		clock_sleep_ms(POLL_MS);
+		cluster_sleep_ms(&s.cl, POLL_MS);
 	shutdown_wait_free(&s.wait);
 	reports_free(&s.daemons);
 	nodes_free(&s.nodes);
 	return 0;
 }
 
-void host_shutdown_begin(struct host_shutdown *s, const struct cluster *cl, bool has_devices)
+void host_shutdown_begin(struct host_shutdown *s, struct cluster *cl, bool has_devices)
 {
 	XBD_ASSERT(!cl->meta);
 	*s = (struct host_shutdown){.cl = cl,
 				    .has_devices = has_devices,
 				    .released_fd = eventfd(0, EFD_CLOEXEC),
 				    .began_at = clock_now_ns()};
-	s->pid = s->released_fd < 0 ? -errno : process_start(run_session, s, sizeof(*s));
-	if (s->pid < 0)
-		cluster_note(cl, "cannot coordinate the shutdown with other hosts: %s",
-			     strerror(-s->pid));
+	if (s->released_fd < 0)
+		cluster_note(cl, "cannot wait for other hosts: %s", strerror(errno));
+	else if (child_fork(cl, &s->child, run_session, s, sizeof(*s)))
+		cluster_note(cl, "cannot wait for other hosts: %s", cl->why);
 }
 
+/* A child that hangs is left behind, and ends with this process. */
 void host_shutdown_finish(struct host_shutdown *s)
 {
-	uint64_t until = s->began_at + s->cl->conf->shutdown_wait_s * NS_S;
-	int result;
+	uint64_t now = clock_now_ns();
+	uint64_t until = max_u64(s->began_at + s->cl->conf->shutdown_wait_s * NS_S, now);
+	struct deadline d = {(unsigned)((until - now) / NS_MS) + MARGIN_MS};
 
-	until = max_u64(until, clock_now_ns()) + MARGIN_NS;
-	if (s->pid > 0 && !eventfd_write(s->released_fd, 1))
-		while (!process_reap(s->pid, &result)) {
-			if (clock_now_ns() >= until) {
-				process_signal(s->pid, SIGKILL);
-				break;
-			}
-			clock_sleep_ms(POLL_MS / 5);
-		}
-	if (s->released_fd >= 0)
-		close(s->released_fd);
+	if (s->released_fd < 0)
+		return;
+	(void)eventfd_write(s->released_fd, 1);
+	while (child_is_running(&s->child) && !cluster_wait(s->cl, &d))
+		;
+	close(s->released_fd);
 }

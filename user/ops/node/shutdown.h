@@ -7,18 +7,18 @@
 #ifndef XBD_OPS_NODE_SHUTDOWN_H
 #define XBD_OPS_NODE_SHUTDOWN_H
 
-#include "control/cluster.h"
+#include "ops/child.h"
 
 struct host_shutdown {
-	const struct cluster *cl;
+	struct cluster *cl;
 	bool has_devices;
 	int released_fd; /* an eventfd: the clients have ended */
 	uint64_t began_at;
-	pid_t pid;
+	struct child child;
 };
 
 /* At the start of the shutdown. The metadata must not be open. A failure is only noted. */
-void host_shutdown_begin(struct host_shutdown *s, const struct cluster *cl, bool has_devices);
+void host_shutdown_begin(struct host_shutdown *s, struct cluster *cl, bool has_devices);
 /* When this host's clients have ended. Returns when its nodes may stop. */
 void host_shutdown_finish(struct host_shutdown *s);
 

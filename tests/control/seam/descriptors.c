@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
+#include "sys/io/foreign.h"
 #include "seam.h"
 
 #define FIRST_FD 16
@@ -222,6 +223,12 @@ REPLACE(int, connect, int fd, __CONST_SOCKADDR_ARG addr, socklen_t len)
 	last->backlog = descriptor_add_peer(d, f->holder->owner);
 	task_wake(f->holder->waiter, world.now);
 	return 0;
+}
+
+/* There are no links here, and an attempt is a step even if the socket is absent. */
+REPLACE(int, foreign_connect, int fd, const struct sockaddr_un *to)
+{
+	return connect(fd, (const struct sockaddr *)to, sizeof(*to)) ? -errno : 0;
 }
 
 REPLACE(int, getsockopt, int fd, int level, int name, void *value, socklen_t *len)

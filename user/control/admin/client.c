@@ -17,6 +17,7 @@
 #include "sys/config/text.h"
 #include "sys/io/clock.h"
 #include "sys/io/file.h"
+#include "sys/io/foreign.h"
 #include "sys/io/unix.h"
 
 #define FILES_SHARE	  4u /* other threads need descriptors too */
@@ -44,7 +45,7 @@ static int connect_socket(const char *path)
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
 		return -errno;
-	err = connect(fd, (struct sockaddr *)&sa, sizeof(sa)) ? -errno : 0;
+	err = foreign_connect(fd, &sa);
 	if (err)
 		close(fd);
 	return err ? err : fd;

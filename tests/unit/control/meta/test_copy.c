@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* Records move between places, and into a backup and back. */
 #include <ftw.h>
+#include <glob.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -202,6 +203,50 @@ static void save_backup(void)
 	meta_close(m);
 }
 
+static mode_t mode_of(const char *path)
+{
+	struct stat st;
+
+	assert_int_equal(lstat(path, &st), 0);
+	return st.st_mode;
+}
+
+static void a_new_backup_is_private_and_a_replaced_one_keeps_its_mode(void **state)
+{
+	save_backup();
+	assert_int_equal(mode_of(file), S_IFREG | 0600);
+	assert_false(chmod(file, 0640) || add_node(a, "n2"));
+	save_backup();
+	assert_int_equal(mode_of(file), S_IFREG | 0640);
+}
+
+static void a_cached_copy_is_no_link_or_fifo_and_is_not_public(void **state)
+{
+	struct meta *m = open_at(a, false), *snapshot, *loaded;
+	struct xbd_conf conf;
+	char pattern[64];
+	glob_t found;
+
+	conf_defaults(&conf);
+	snprintf(conf.etcd.copy_dir, sizeof(conf.etcd.copy_dir), "%s", top);
+	snprintf(pattern, sizeof(pattern), "%s/v.*.records", top);
+	assert_int_equal(meta_snapshot_take(m, NULL, &snapshot), 0);
+	assert_int_equal(meta_last_copy_save(snapshot, &conf, "v", NULL, 0), 0);
+	assert_int_equal(glob(pattern, 0, NULL, &found), 0);
+	assert_false(rename(*found.gl_pathv, file) || symlink(file, *found.gl_pathv));
+	assert_true(meta_last_copy_load(&loaded, &conf, "v") < 0);
+	assert_false(unlink(*found.gl_pathv) || mkfifo(*found.gl_pathv, 0600));
+	assert_true(meta_last_copy_load(&loaded, &conf, "v") < 0);
+	assert_false(rename(file, *found.gl_pathv) || chmod(*found.gl_pathv, 0644));
+	assert_int_equal(meta_last_copy_save(snapshot, &conf, "v", NULL, 0), 0);
+	assert_int_equal(mode_of(*found.gl_pathv), S_IFREG | 0640);
+	assert_int_equal(meta_last_copy_load(&loaded, &conf, "v"), 0);
+	globfree(&found);
+	meta_close(loaded);
+	meta_close(snapshot);
+	meta_close(m);
+}
+
 static void a_backup_replaces_other_records_only_when_told_to(void **state)
 {
 	struct meta *m = open_at(a, false), *snapshot;
@@ -280,6 +325,8 @@ int main(void)
 		TEST(a_move_that_was_interrupted_while_filling_is_finished),
 		TEST(one_that_was_interrupted_later_keeps_what_has_changed_since),
 		TEST(a_read_error_does_not_refill_a_target_that_is_in_use),
+		TEST(a_new_backup_is_private_and_a_replaced_one_keeps_its_mode),
+		TEST(a_cached_copy_is_no_link_or_fifo_and_is_not_public),
 		TEST(a_backup_replaces_other_records_only_when_told_to),
 		TEST(a_backup_with_any_byte_changed_is_refused),
 		TEST(other_json_is_refused_before_it_takes_memory),

@@ -44,6 +44,23 @@ for name, code, wanted in CASES:
         check(f"user/{name}", code)
     expect(wanted, name)
 
+for name, code, is_wrong in [
+    ("user/control/query/waiting.c", "int f(char *run_dir)\n{\n\treturn open(path, 0);\n}", True),
+    ("user/control/query/waiting.c", "int f(char *run_dir)\n{\n\treturn foreign_open(at, path, 0);\n}", False),
+    ("user/ops/members/site.c", "site_read(SITE_ETCD_CA);", True),
+    ("user/sys/io/unix.c", "chmod(path, 0660);", True),
+    ("user/sys/io/unix.c", "flock(dir, LOCK_EX);", True),
+    ("user/sys/io/lock.c", "flock(dir, LOCK_EX);", False),
+    ("user/cmd/cluster.c", 'lock("/run/lock/xbd");', True),
+    ("user/platform/systemd/prepare.in", "echo 1 >/run/xbd/a.pause", True),
+    ("scripts/debian/xbd.postinst", "chown xbd /var/cache/xbd/a", True),
+    ("user/platform/systemd/xbd-etcd.service.in", "EnvironmentFile=-/run/xbd-etcd/a", True),
+    ("user/platform/systemd/xbd-etcd.service.in", "ExecStartPre=+cp a \\\n/run/xbd-etcd/a", True),
+    ("user/platform/systemd/xbd-etcd.service.in", "ExecStartPre=cp a /run/xbd-etcd/a", False),
+]:
+    assert name in FILES, name
+    assert any(lint.check_trust(name, code, code if name.endswith(".c") else "")) == is_wrong, code
+
 for folder in {Path(f).parent for f in FILES if f.startswith("user/") and f.endswith(".c")}:
     lint.check_cycles({f"{folder}/{a}.c": f"void {a}(void)\n{{\n\t{b}();\n}}\n" for a, b in (("aa", "bb"), ("bb", "aa"))})
     expect("calls", folder)

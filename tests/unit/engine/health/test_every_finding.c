@@ -90,7 +90,7 @@ static struct findings read_on_second_host(const struct findings *own, enum publ
 	json_auto_t *warnings = findings_json(own), *locks = NULL;
 	struct findings seen = {0}, notes = {0};
 	char lock[HOST_REPORT_LOCK_MAX];
-	struct notice *notice = NULL;
+	struct lock_holder *notice = NULL;
 	bool has_notice = !strcmp(own->at->kind, "export") &&
 			  notice_set(&notice, &conf, own->at->name, warnings);
 
@@ -102,7 +102,7 @@ static struct findings read_on_second_host(const struct findings *own, enum publ
 		&(struct host_view){.name = "first", .report = host_report_find(locks, record)});
 	assert_int_equal(notes.n, 0);
 	meta_unlock(first.meta, lock);
-	notice_free(notice);
+	lock_holder_free(notice);
 	return seen;
 }
 

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
+#include <limits.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -61,9 +62,11 @@ static int search_metadata(void *arg)
 	struct cluster cl = {.conf = s->conf};
 	AUTO(nodes) all = {0};
 
-	while (cluster_open(&cl, false) || nodes_load(&cl, &all)) {
+	for (struct deadline d = {UINT_MAX, SEARCH_MS};
+	     cluster_open(&cl, false) || nodes_load(&cl, &all);) {
 		cluster_close(&cl);
-		cluster_sleep_ms(&cl, SEARCH_MS);
+		if (cluster_wait(&cl, &d))
+			return 1;
 	}
 	for (size_t i = 0; i < all.n; i++)
 		report_node(s, &all.node[i]);
@@ -93,8 +96,9 @@ static int search_exports(void *arg)
 {
 	const struct search *s = arg;
 	struct cluster cl = {.conf = s->conf};
+	struct deadline d = {UINT_MAX, SEARCH_MS};
 
-	for (; !process_is_stopping(); cluster_sleep_ms(&cl, SEARCH_MS)) {
+	do {
 		AUTO(reports) all = {0};
 
 		(void)daemons_query_all(&all, s->conf->run_dir, NULL, (const char *[]){"status"}, 1,
@@ -102,7 +106,7 @@ static int search_exports(void *arg)
 		FOR_EACH (r, all)
 			for (size_t i = 0; r->status && i < r->status->nodes.n; i++)
 				report_peer(s, &r->status->nodes.at[i]);
-	}
+	} while (!cluster_wait(&cl, &d));
 	return 0;
 }
 
@@ -324,8 +328,8 @@ static int run_session(void *arg)
 	FOR_EACH (r, s.daemons)
 		if (strcmp(r->kind, "node"))
 			s.state = HOST_STOPPING_CLIENTS;
-	while (run_step(&s))
-		cluster_sleep_ms(&s.cl, POLL_MS);
+	for (struct deadline d = {UINT_MAX, POLL_MS}; run_step(&s) && !cluster_wait(&s.cl, &d);)
+		;
 	shutdown_wait_free(&s.wait);
 	reports_free(&s.daemons);
 	nodes_free(&s.nodes);

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 FOREIGN_PATH = re.compile(r"\b(run_dir|copy_dir|DAEMONS_RUN_DIR|SITE_ETCD_DIR|ADMIN_FAILURE_PATH|admin_path|line_path)\b")
 TRUSTING_CALL = re.compile(r"(?<![\w.>])(open|fopen|creat|json_load_file|site_read|connect)\((?![A-Z_]+[,)]|.*O_DIRECTORY . O_NOFOLLOW)")
 # (pattern, the files below user/ that may contain it, remedy)
-CALLS = [
+CALLS: list[tuple[str, set[str], str]] = [
     (r"(?<![\w.>])(chown|chmod|fchmodat|truncate|nftw)\(", {"sys/io/foreign.c"}, "it follows links: use a descriptor"),
     (r"\b(open|fopen|json_load_file|site_read)\((SITE_HOST_PEM|SITE_ETCD_CA|SOLO_PEM)\b", set(),
      "the user xbd owns it: use sys/io/foreign.h"),

@@ -74,10 +74,20 @@ static enum finding_code find_code(const json_t *j)
 	return code;
 }
 
+/* No figure exceeds the bytes of the largest volume, so arithmetic on them cannot overflow. */
+static long long limit_number(long long n)
+{
+	const long long max = 1ll << 52;
+
+	if (n < -max)
+		return -max;
+	return n > max ? max : n;
+}
+
 /* A word of a newer version is never taken for a good state. */
 #define read_text(d, j)	    text_of(j)
-#define read_number(d, j)   json_integer_value(j)
-#define read_optional(d, j) (json_is_integer(j) ? json_integer_value(j) : -1)
+#define read_number(d, j)   limit_number(json_integer_value(j))
+#define read_optional(d, j) (json_is_integer(j) ? read_number(d, j) : -1)
 #define read_flag(d, j)	    json_is_true(j)
 #define read_phase(d, j)    find_word(status_phases, j, CO_OPENING)
 #define read_state(d, j)    find_word(status_states, j, CO_REPLICA_UNKNOWN)

@@ -2,6 +2,7 @@
 /* Descriptors: Unix sockets, pipes and event counters. Writes never block. */
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 
@@ -246,6 +247,8 @@ REPLACE(int, shutdown, int fd, int how)
 
 STUB(int, listen, 0, int fd, int backlog)
 STUB(int, setsockopt, 0, int fd, int level, int name, const void *value, socklen_t len)
+STUB(int, getrlimit64, (out->rlim_cur = RLIM64_INFINITY, 0), __rlimit_resource_t kind,
+     struct rlimit64 *out)
 STUB(int, eventfd, descriptor_new(self, FD_EVENT)->fd, unsigned count, int flags)
 STUB(int, eventfd_read, -(read(fd, value, sizeof(*value)) < 0), int fd, eventfd_t *value)
 STUB(int, eventfd_write, -(write(fd, &value, sizeof(value)) < 0), int fd, eventfd_t value)

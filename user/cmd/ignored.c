@@ -45,7 +45,6 @@ static int check_option(const struct cmd_line *line, const struct xbd_conf *conf
 {
 	const struct cmd_opt *o = v->opt;
 	const char *context = find_missing_context(line, conf, o);
-	const char *override = o->conf ? conf_find_override(conf, conf_find(o->conf)) : NULL;
 
 	if (cmd_is_list(o->arg) && strcmp(v->text, cmd_opt(line, o->name)))
 		return text_why(why, why_size, -EINVAL,
@@ -54,10 +53,18 @@ static int check_option(const struct cmd_line *line, const struct xbd_conf *conf
 				o->name);
 	if (context)
 		return text_why(why, why_size, -EINVAL, "--%s has no effect %s", o->name, context);
-	if (override)
-		return text_why(why, why_size, -EINVAL, "--%s has no effect while %s", o->name,
-				override);
 	return 0;
+}
+
+/* Only a warning: the caller, such as the CSI driver, may not know this host's settings. */
+static int check_override(const struct xbd_conf *conf, const struct cmd_opt *o, char *why,
+			  size_t why_size)
+{
+	const char *cause = o->conf ? conf_find_override(conf, conf_find(o->conf)) : NULL;
+
+	return cause ? text_why(why, why_size, -EINVAL, "--%s has no effect while %s", o->name,
+				cause)
+		     : 0;
 }
 
 enum ignored cmd_find_ignored(const struct cmd_line *line, const struct xbd_conf *conf, char *why,
@@ -66,5 +73,8 @@ enum ignored cmd_find_ignored(const struct cmd_line *line, const struct xbd_conf
 	for (unsigned i = 0; i < line->nvalues; i++)
 		if (check_option(line, conf, &line->value[i], why, why_size))
 			return is_daemon(line) ? IGNORED_WARN : IGNORED_REFUSE;
+	for (unsigned i = 0; i < line->nvalues; i++)
+		if (check_override(conf, line->value[i].opt, why, why_size))
+			return IGNORED_WARN;
 	return is_daemon(line) && conf_check(conf, why, why_size) ? IGNORED_WARN : IGNORED_NONE;
 }

@@ -313,7 +313,7 @@ static void an_option_without_effect_is_refused_but_stops_no_daemon(void **state
 		{"df --nodes a --nodes b", "--nodes is repeated", IGNORED_REFUSE},
 		{"df --nodes a --nodes a", "", IGNORED_NONE},
 		{"volume rekey v --volume-key k --volume-key-command c",
-		 "volume_key_command is set", IGNORED_REFUSE},
+		 "volume_key_command is set", IGNORED_WARN},
 		{"cluster join t --size 1G", "without a DISK", IGNORED_REFUSE},
 		{"cluster join t d --size 1G", "", IGNORED_NONE},
 		{"map --read-only", "without a volume", IGNORED_REFUSE},

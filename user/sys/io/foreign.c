@@ -161,12 +161,29 @@ static int pin_socket(const char *path, struct stat *st, struct sockaddr_un *fix
 	return fd;
 }
 
+/* Another user can move such a link, but that changes no absolute target. */
+static bool read_link_of_root(const char *path, struct sockaddr_un *target)
+{
+	int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	ssize_t len = -1;
+	struct stat st;
+
+	if (fd < 0)
+		return false;
+	if (!fstat(fd, &st) && S_ISLNK(st.st_mode) && !st.st_uid)
+		len = readlinkat(fd, "", target->sun_path, sizeof(target->sun_path));
+	close(fd);
+	return len > 0 && (size_t)len < sizeof(target->sun_path) && *target->sun_path == '/';
+}
+
 int foreign_connect(int fd, const struct sockaddr_un *to)
 {
-	struct sockaddr_un fixed;
+	struct sockaddr_un fixed, target = {0};
 	struct stat st;
 	int pin = pin_socket(to->sun_path, &st, &fixed);
 
+	if (pin == -ECONNREFUSED && read_link_of_root(to->sun_path, &target))
+		pin = pin_socket(target.sun_path, &st, &fixed);
 	if (pin < 0)
 		return pin;
 	return close_with_error(pin,

@@ -26,7 +26,8 @@ int foreign_open(int at, const char *path, int flags, mode_t mode);
 char *foreign_read(const char *path, size_t max);
 /* Removes a file, or a directory with its contents. Stays on its file system. */
 void foreign_remove_tree(const char *path);
-/* Connects `fd` to a socket, but not through a link. 0, or -errno with errno set. */
+/* Connects `fd` to a socket, through no link but an absolute one of root. 0, or -errno with errno
+ * set. */
 int foreign_connect(int fd, const struct sockaddr_un *to);
 /* For a socket that this process has just bound. group: -1 = unchanged. 0 or -errno. */
 int foreign_set_socket_access(const char *path, gid_t group, mode_t mode);

@@ -79,10 +79,11 @@ static void a_tree_is_removed_without_the_targets_of_its_links(void **state)
 	assert_int_equal(access("kept/file", F_OK), 0);
 }
 
-static void a_socket_is_not_reached_through_a_link(void **state)
+static void a_socket_is_reached_through_no_link_of_another_user(void **state)
 {
 	const struct sockaddr_un real = {AF_UNIX, "socket"}, linked = {AF_UNIX, "link"};
 	int server = socket(AF_UNIX, SOCK_STREAM, 0), client = socket(AF_UNIX, SOCK_STREAM, 0);
+	char absolute[PATH_MAX];
 	struct stat st;
 
 	assert_false(bind(server, (const struct sockaddr *)&real, sizeof(real)) ||
@@ -91,7 +92,11 @@ static void a_socket_is_not_reached_through_a_link(void **state)
 	assert_int_equal(foreign_set_socket_access("link", getegid(), 0666), -ECONNREFUSED);
 	assert_true(!stat("socket", &st) && st.st_mode == (S_IFSOCK | 0640));
 	assert_int_equal(foreign_connect(client, &linked), -ECONNREFUSED);
-	assert_int_equal(foreign_connect(client, &real), 0);
+	assert_true(realpath("socket", absolute) && !unlink("link") && !symlink(absolute, "link"));
+	if (!geteuid())
+		assert_false(lchown("link", 1, 1));
+	assert_int_equal(foreign_connect(client, &linked), -ECONNREFUSED);
+	assert_int_equal(foreign_connect(client, lchown("link", 0, 0) ? &real : &linked), 0);
 	close(client);
 	close(server);
 }
@@ -145,7 +150,7 @@ int main(void)
 		TEST(only_a_small_regular_file_is_read),
 		TEST(nothing_is_written_through_a_link),
 		TEST(a_tree_is_removed_without_the_targets_of_its_links),
-		TEST(a_socket_is_not_reached_through_a_link),
+		TEST(a_socket_is_reached_through_no_link_of_another_user),
 		TEST(root_takes_over_only_its_own_older_state),
 	};
 

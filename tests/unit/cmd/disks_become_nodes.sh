@@ -71,6 +71,7 @@ says 'node n1 serves' node join "$dir/store" --size 256M --quick --name n1
 grep -q 'waiting for xbdd@n1.service to start: a disk is slow' "$dir/out" || { echo "FAIL: a silent wait"; bad=1; }
 before=$(uuid)
 says 'node n1 serves' node join "$dir/store"
+says 'size has no effect' node join "$dir/store" --size 300M
 [ "$(uuid)" = "$before" ] || { echo "FAIL: the same command again changed the store"; bad=1; }
 ! grep -q restart "$dir/calls" || { echo "FAIL: a daemon that was right has been restarted"; bad=1; }
 

@@ -241,6 +241,17 @@ static int format_disk(const struct setup *u, const struct store_request *r)
 	return report_flush_time(u, r->path);
 }
 
+/* No error, because the command may be a repeat. */
+static void keep_store(const struct setup *u, const struct store_request *r)
+{
+	struct stat st;
+
+	setup_tell(u, "%s: keeping the existing store", r->path);
+	if (r->file_size && !stat(r->path, &st) && (uint64_t)st.st_size != r->file_size)
+		cluster_note(u->cl, "--size has no effect on an existing store: see \"Growing a "
+				    "store\" in xbd(7)");
+}
+
 int join_start(const struct setup *u, const struct join_request *r, struct host_seat *seat)
 {
 	const char *path = r->store.path;
@@ -257,7 +268,7 @@ int join_start(const struct setup *u, const struct join_request *r, struct host_
 	if (!err && formats)
 		err = format_disk(u, &r->store);
 	else if (!err)
-		setup_tell(u, "%s: keeping the existing store", path);
+		keep_store(u, &r->store);
 	err = err ?: seat_store(u, r, seat);
 	return err ?: unit_start(u->cl, "start", "xbd-host", NULL) ?: start_daemon(u, seat);
 }

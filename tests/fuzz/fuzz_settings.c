@@ -31,11 +31,12 @@ static void check_round_trip(const struct xbd_conf *c, const struct conf_key *k)
 static void read_settings(const char *path)
 {
 	struct xbd_conf c = defaults;
-	char why[CONF_WHY_MAX] = "";
+	char why[CONF_WHY_MAX] = "", before[sizeof(c)];
 	size_t n;
 
+	memcpy(before, &c, sizeof(c));
 	if (conf_load(path, &c, why, sizeof(why))) {
-		XBD_ASSERT(*why && !memcmp(&c, &defaults, sizeof(c)));
+		XBD_ASSERT(*why && !memcmp((const char *)&c, before, sizeof(c)));
 		return;
 	}
 	XBD_ASSERT(!conf_check(&c, why, sizeof(why)) || *why);

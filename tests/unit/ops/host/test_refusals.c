@@ -201,7 +201,8 @@ static unsigned apply(bool at_boot)
 	struct apply a = {.host = &host, .tell = note, .cards_only = at_boot};
 
 	read_host();
-	nic.changes = said[0] = 0;
+	nic.changes = 0;
+	said[0] = 0;
 	assert_int_equal(apply_plan(&a), 0);
 	assert_int_equal(nic.unbracketed, 0);
 	host_free(&host);

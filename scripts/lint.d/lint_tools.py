@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATTER_VERSION = 14
-TIDY_BASELINE = "58dab2357da44a2dab22ca967d07aa8193f57e88"  # all of it has passed clang-tidy and shellcheck
+TIDY_BASELINE = "c88e36e55e8127601c5310efdf7d44cf403b38a0"  # all of it has passed clang-tidy and shellcheck
 
 
 class Finding(NamedTuple):

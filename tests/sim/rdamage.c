@@ -212,6 +212,8 @@ void rstore_trace_findings(struct store *st)
 	char text[200];
 
 	while (real_store_take_finding(st->real, &f)) {
+		/* An earlier opening by the space map has not read that page. */
+		st->disk->damaged |= f.kind == FINDING_TABLE_LOST && st->disk->was_damaged;
 		store_finding_text(&f, text, sizeof(text));
 		TRACE(st->sim, "node %u: %s", st->host->id, text);
 	}

@@ -100,6 +100,10 @@ static void apply_record(struct store *st, struct shard *sh, const struct fmt_re
 		n = min_u64(n, rec->count - i);
 		if (!dropped || !(dropped >> i & 1))
 			apply_blocks(st, sh, rec, i, n, torn.all && torn.all >> i & 1);
+		/* If the disk has dropped the data, a table page may have the write all the same.
+		 */
+		else if (st->unmerged && STORE_RULE(M1_RECORDS))
+			(void)slots_claim(st, record_slot(rec) + i);
 	}
 	shard_note_torn(sh, rec, dropped);
 }

@@ -3,6 +3,7 @@
 import glob
 import json
 import os
+import socket
 import subprocess
 import sys
 
@@ -23,6 +24,13 @@ def finish(call):
     output, errors = call.communicate()
     expect(errors, "", f"stray output of {call.args[-2]}")
     return json.loads(output)
+
+
+def finish_handshake(client):
+    """An NBD connection counts as a client only then."""
+    client.recv(18, socket.MSG_WAITALL)
+    client.sendall(b"\0\0\0\3IHAVEOPT\0\0\0\1\0\0\0\0")
+    client.recv(10, socket.MSG_WAITALL)
 
 
 class Host:

@@ -7,7 +7,7 @@ import socket
 import sys
 from concurrent.futures import ThreadPoolExecutor, wait
 
-from proxmox import HERE, Guest, Host, expect
+from proxmox import Guest, HERE, Host, expect, finish_handshake
 from qemu_machine import Qemu, wait_until
 from transfers import Transfers
 
@@ -96,9 +96,7 @@ def space():
         expect(20 * MIB < change < 36 * MIB, True, f"32 MiB count as {change}")  # one replica may lag
     with socket.socket(socket.AF_UNIX) as client:
         client.connect(one.call("qemu_blockdev_options", disk)["server"]["path"])
-        client.recv(18, socket.MSG_WAITALL)
-        client.sendall(b"\0\0\0\3IHAVEOPT\0\0\0\1\0\0\0\0")  # a client counts after its handshake
-        client.recv(10, socket.MSG_WAITALL)
+        finish_handshake(client)
         one.refuses("in use", "free_image", disk)
         two.refuses("a host has it open", "free_image", disk)
     one.call("free_image", disk)

@@ -9,7 +9,7 @@ import socket
 import uuid
 from pathlib import Path
 
-from proxmox import Host, expect, finish
+from proxmox import Host, expect, finish, finish_handshake
 
 MIB = 1 << 20
 RAW = "raw+size"
@@ -79,7 +79,7 @@ class Transfers:
         self.one.io(disk, "read -q 0 4k")
         with socket.socket(socket.AF_UNIX) as client:
             client.connect(self.one.call("qemu_blockdev_options", disk)["server"]["path"])
-            client.recv(1)
+            finish_handshake(client)
             yield
 
     def round_trip(self):

@@ -31,6 +31,14 @@ static bool has_store(const struct inventory *inv, const struct xbd_uuid *store)
 	return false;
 }
 
+bool known_has_seat(const struct known *k, const struct xbd_uuid *store)
+{
+	for (size_t i = 0; i < k->seats; i++)
+		if (uuid_equal(&k->seat[i].store, store))
+			return true;
+	return false;
+}
+
 static bool is_known(const struct known *k, const struct server_seat *seat)
 {
 	for (size_t i = 0; i < k->seats; i++)

@@ -19,6 +19,8 @@ struct known {
 	size_t takens;
 };
 
+bool known_has_seat(const struct known *k, const struct xbd_uuid *store);
+
 /* The settings of stores in `dir`, over those of the machine. */
 struct known_files {
 	const char *dir, *config;

@@ -112,14 +112,6 @@ int registry_check_disk(struct cluster *cl, const struct registry *r, const char
 	return n ? GUARD(JOIN_NO_CLONE, check_original(cl, r, n, path)) : 0;
 }
 
-static bool has_seat(const struct known *k, const struct xbd_uuid *store)
-{
-	for (size_t i = 0; i < k->seats; i++)
-		if (uuid_equal(&k->seat[i].store, store))
-			return true;
-	return false;
-}
-
 /* The port may be taken if the disk comes from another machine. */
 static int name_store(struct host *h, const char *path, const struct meta_node *n,
 		      const char *listen, char why[CONF_WHY_MAX])
@@ -156,7 +148,7 @@ int registry_name_stores(const struct registry *r, struct host *h, const char *l
 		const struct server_disk d = h->inv.disk[i];
 		const struct meta_node *n = registry_find_store(r, &d.store);
 
-		if (d.kind == SERVER_STORE && n && !has_seat(&h->known, &d.store))
+		if (d.kind == SERVER_STORE && n && !known_has_seat(&h->known, &d.store))
 			res = name_store(h, d.path, n, listen, why);
 	}
 	return res;
@@ -176,7 +168,7 @@ int registry_avoid_name(const struct registry *r, struct host *h, char why[CONF_
 		char name[XBD_NAME_MAX + 1];
 		unsigned number = 0;
 
-		if (s->disk < 0 || has_seat(&h->known, &s->store) ||
+		if (s->disk < 0 || known_has_seat(&h->known, &s->store) ||
 		    !registry_find_elsewhere(r, s->name))
 			continue;
 		do
@@ -186,7 +178,7 @@ int registry_avoid_name(const struct registry *r, struct host *h, char why[CONF_
 		if (known_wish_store(&h->known, &h->inv, h->inv.disk[s->disk].path,
 				     &(struct known_wish){name}, why, CONF_WHY_MAX))
 			return -XBD_EEXISTS;
-		return has_seat(&h->known, &s->store);
+		return known_has_seat(&h->known, &s->store);
 	}
 	return 0;
 }

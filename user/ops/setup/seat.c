@@ -179,14 +179,6 @@ int seat_registered(const struct setup *u, const struct registry *r, const char 
 	return named < 0 || plan_free_names(r, m.host, why) ? fail_plan(u, why) : apply(u, m.host);
 }
 
-static bool has_seat(const struct known *k, const struct xbd_uuid *store)
-{
-	for (size_t i = 0; i < k->seats; i++)
-		if (uuid_equal(&k->seat[i].store, store))
-			return true;
-	return false;
-}
-
 /* All at once, too. */
 int seat_parts(const struct setup *u, const struct divided *parts, const char *prefix)
 {
@@ -200,7 +192,7 @@ int seat_parts(const struct setup *u, const struct divided *parts, const char *p
 		int disk = inventory_find_disk(&h->inv, parts->path[i]);
 
 		if (disk < 0 || h->inv.disk[disk].kind != SERVER_STORE ||
-		    has_seat(&h->known, &h->inv.disk[disk].store))
+		    known_has_seat(&h->known, &h->inv.disk[disk].store))
 			continue;
 		snprintf(name, sizeof(name), SEAT_PART_NAME, prefix, i + 1);
 		if (known_wish_store(&h->known, &h->inv, parts->path[i], &(struct known_wish){name},

@@ -124,7 +124,8 @@ struct view_cached {
 struct view {
 	struct view_effects effects;
 	void *ctx;
-	uint64_t now, timeout_ns, serial, random;
+	uint64_t now, timeout_ns, random;
+	uint64_t *serial, own_serial;
 	uint64_t timer_at; /* no query is due earlier */
 	uint64_t look_up_at;
 	bool is_nowhere, has_doubtful_places;

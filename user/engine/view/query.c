@@ -43,7 +43,7 @@ void query_start(struct view *v, struct view_op *op, struct view_query *q,
 	q->sources.paths = &v->paths;
 	q->index = (uint32_t)(block / layer->volume->shard_blocks);
 	q->block = type == XBD_T_PEEK_REGIONS ? in_shard / XBD_REGION_BLOCKS : in_shard;
-	q->id = XBD_VER_SEQ(++v->serial * QUERY_IDS + (size_t)(op - v->op) * VIEW_LANES + lane);
+	q->id = XBD_VER_SEQ(++*v->serial * QUERY_IDS + (size_t)(op - v->op) * VIEW_LANES + lane);
 	op->pending++;
 	list_append(&v->queries, &q->link);
 	enqueue(v, q, false);

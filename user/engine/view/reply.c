@@ -21,6 +21,16 @@ static struct view_query *find_query(struct view *v, const struct xbd_hdr *h)
 	return list_is_linked(&q->link) && q->id == h->ver && h->type == reply_type(q) ? q : NULL;
 }
 
+bool view_awaits(struct view *v, const struct xbd_hdr *h)
+{
+	return find_query(v, h);
+}
+
+bool view_is_asking(const struct view *v, uint32_t node)
+{
+	return v->node[node].unanswered_at || !list_is_empty(&v->queries);
+}
+
 /* Returns when the request was sent. A REGIONS_R does not show that. */
 static uint64_t measure(struct view *v, uint32_t node, const struct xbd_hdr *h)
 {

@@ -78,7 +78,8 @@ struct view *view_new(const struct view_config *cfg, const struct view_effects *
 	v->effects = *effects;
 	v->ctx = ctx;
 	v->timeout_ns = cfg->timeout_ms * NS_MS;
-	v->serial = v->random = cfg->seed;
+	v->own_serial = v->random = cfg->seed;
+	v->serial = cfg->serial ?: &v->own_serial;
 	v->timer_at = UINT64_MAX;
 	list_init(&v->queries);
 	read_paths_init(&v->paths, RTO_MIN_NS, &v->random);

@@ -60,6 +60,8 @@ struct view_config {
 	uint32_t timeout_ms;	/* of a request whose stores are silent; 0 = it waits for ever */
 	uint32_t cache_regions; /* of which the blocks' places are remembered; 0 = 16 MiB worth */
 	uint64_t seed;		/* random: request numbers must differ from an earlier reader's */
+	uint64_t
+		*serial; /* borrowed: counts the requests of all readers on a socket; NULL = none */
 };
 
 struct view_effects {
@@ -125,6 +127,10 @@ static inline bool view_is_reply(const struct xbd_hdr *h)
 	       (XBD_VER_EPOCH(h->ver) == 0 &&
 		(h->type == XBD_T_DATA || h->type == XBD_T_LIST_R || h->type == XBD_T_REGIONS_R));
 }
+/* Is it the reply to a query of this reader? */
+bool view_awaits(struct view *v, const struct xbd_hdr *h);
+/* May a reply of this node that belongs to no query be for this reader? */
+bool view_is_asking(const struct view *v, uint32_t node);
 /* Replies to other readers are ignored. */
 void view_receive(struct view *v, uint64_t now_ns, uint32_t node, const struct xbd_msg *m);
 /* Timers, and the `done` of finished requests: call it after each batch of submits and messages. */

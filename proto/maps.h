@@ -164,7 +164,7 @@ struct xbd_port {
 #define XBD_PORT_DETACHED (~0ull) /* released_ns */
 
 /* Maps of the exporting host. `senders`: addresses of the storage nodes; `ops`: proto/ackagg.h. */
-#define XBD_SENDERS_MAX 64u
+#define XBD_SENDERS_MAX 255u /* their numbers are below XBD_SLOT_NONE */
 
 /* Exports of one host that share a program on an interface, and its version. */
 #define XBD_EXPORTS_MAX	    1024u
@@ -186,7 +186,7 @@ struct xbd_hop {
 	struct xbd_endpoint from; /* port 0 = that of the packet */
 	__u32 pad;
 };
-#define XBD_HOPS_MAX (64u * XBD_ADDRESSES_MAX)
+#define XBD_HOPS_MAX (XBD_SENDERS_MAX * XBD_ADDRESSES_MAX)
 
 /* What became of packets for several replicas. X(NAME, text) */
 #define XBD_FANOUT_RESULTS(X)                                                                      \

@@ -10,11 +10,6 @@
 #include "engine/health/ranges.h"
 #include "volume/reader.h"
 
-static bool is_peer_taken(void *ctx, uint32_t peer)
-{
-	return ((const struct volume *)ctx)->node_of_peer[peer] != UINT8_MAX;
-}
-
 static void log_reader(void *ctx, bool warning, const char *text)
 {
 	volume_log(ctx, warning, "%s", text);
@@ -30,7 +25,8 @@ static int open_base(void *ctx, const struct xbd_book_base *base)
 		.base = base,
 		.timeout_ms = vol->has_queue ? vol->cfg->conf->export.no_quorum_ms : 0,
 		.log = log_reader,
-		.is_peer_taken = is_peer_taken,
+		.serial = &vol->member.lane->view_serial,
+		.is_peer_taken = hub_has_node_at,
 		.ctx = vol,
 	};
 	char why[CLUSTER_WHY_MAX];
@@ -38,6 +34,8 @@ static int open_base(void *ctx, const struct xbd_book_base *base)
 
 	if (err)
 		volume_log_warn(vol, "cannot read the volume's base: %s", why);
+	else
+		list_append(&vol->member.lane->readers, &vol->member.reader_link);
 	vol->base_runs = !err && !vol->cfg->maintenance;
 	return err;
 }
@@ -78,6 +76,8 @@ void volume_use_bases(struct volume *vol)
 
 void volume_close_base(struct volume *vol)
 {
+	if (vol->base)
+		list_remove(&vol->member.reader_link);
 	reader_close(vol->base);
 	vol->base = NULL;
 	vol->base_runs = false;

@@ -187,7 +187,7 @@ static json_t *submit_change(struct volume *vol, const struct request_kind *k, c
 		reply = steer_group(vol, k, c, (enum group_phase)json_integer_value(phase));
 	else
 		reply = describe_change(vol, k, ledger_submit(vol->ledger, volume_now(vol), c));
-	vol->has_input = true;
+	volume_wake(vol);
 	free(c);
 	return reply;
 }

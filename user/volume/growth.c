@@ -66,6 +66,7 @@ void volume_report_growth(void *ctx, const struct volume_plan *p, bool numbers_r
 	}
 	shards = calloc(p->v.nshards, sizeof(*shards));
 	why = shards ? merge_shards(vol, p, shards) : "memory is exhausted";
+	why = why ?: hub_claim_shards(vol, shards, p->v.nshards);
 	if (why) {
 		free(shards);
 		refuse_growth(vol, why);
@@ -76,6 +77,7 @@ void volume_report_growth(void *ctx, const struct volume_plan *p, bool numbers_r
 	vol->config.nshards = p->v.nshards;
 	vol->wanted_size = vol->grown_size = p->v.size;
 	volume_set_places(vol);
+	loop_task_wake(vol->task);
 }
 
 void volume_set_size(struct volume *vol, uint64_t size)

@@ -42,7 +42,7 @@ static void set_state(struct volume *vol, enum gate_state state)
 	g->due_ns = holds ? volume_now(vol) : 0;
 	g->heard_ns = volume_now(vol);
 	co_gate_clients(vol->co, holds ? -EAGAIN : state == GATE_DIVERGED ? -EMEDIUMTYPE : 0);
-	vol->has_input = true;
+	volume_wake(vol);
 }
 
 static void log_divergence(struct volume *vol)

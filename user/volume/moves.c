@@ -15,7 +15,7 @@ static void set_limit(struct volume *vol, const json_t *limit)
 		return;
 	vol->move_rate = bytes_per_s;
 	co_limit_moves(vol->co, volume_now(vol), bytes_per_s);
-	vol->has_input = true;
+	volume_wake(vol);
 }
 
 /* {"cmd":"pause_moves"}: what was copied stays; the next "move" goes on. */
@@ -47,7 +47,7 @@ json_t *volume_handle_cancel(void *ctx, const json_t *req)
 		cancelled += !err;
 		late += err == -EALREADY;
 	}
-	vol->has_input = true;
+	volume_wake(vol);
 	return json_pack("{s:i, s:i}", "cancelled", cancelled, "late", late);
 }
 
@@ -99,7 +99,7 @@ json_t *volume_handle_move(void *ctx, const json_t *req)
 		started += !is_known_move(vol, (uint32_t)index, (uint8_t)to, (uint8_t)at);
 		err = co_move(vol->co, volume_now(vol), (uint32_t)index, (uint8_t)from, (uint8_t)to,
 			      (uint8_t)at);
-		vol->has_input = true;
+		volume_wake(vol);
 		if (err)
 			return json_pack(
 				"{s:o}", "error",
@@ -139,7 +139,7 @@ json_t *volume_handle_replicas(void *ctx, const json_t *req)
 				   : co_drop_replica(vol->co, volume_now(vol), (uint32_t)index,
 						     (uint8_t)slot));
 	}
-	vol->has_input = true;
+	volume_wake(vol);
 	volume_set_places(vol);
 	return json_pack("{s:i}", "busy", busy);
 }
@@ -163,7 +163,7 @@ json_t *volume_handle_witness(void *ctx, const json_t *req)
 	for (uint32_t i = 0; changes && i < vol->cfg->nshards; i++)
 		busy += 0 != co_set_witness(vol->co, volume_now(vol), i, (uint8_t)at,
 					    node ? &vol->said[at].store : NULL);
-	vol->has_input = true;
+	volume_wake(vol);
 	volume_set_addresses(vol);
 	return json_pack("{s:i}", "busy", busy);
 }

@@ -66,6 +66,14 @@ int node_address_find(const struct node_addresses *a, const char *name)
 	return -ENOENT;
 }
 
+bool node_address_is_in_use(const struct node_addresses *a, uint32_t peer)
+{
+	for (uint32_t i = 0; i < a->n; i++)
+		if (a->node[i].current == peer || a->node[i].reported == peer)
+			return true;
+	return false;
+}
+
 bool node_address_report(struct node_addresses *a, uint32_t node, const struct xbd_uuid *store,
 			 uint32_t peer, uint64_t now_ns)
 {
@@ -143,6 +151,15 @@ uint64_t node_address_deadline(const struct node_addresses *a)
 		at = min_u64(n->reported_question.at, at);
 	}
 	return at;
+}
+
+bool node_address_has_asked(const struct node_addresses *a, uint32_t peer, uint64_t stamp)
+{
+	for (const struct node_address *n = a->node; n < a->node + a->n; n++)
+		if ((n->current == peer && n->current_question.stamp == stamp) ||
+		    (n->reported == peer && n->reported_question.stamp == stamp))
+			return stamp;
+	return false;
 }
 
 /* Another node has the current address. This one must have a new address: maybe `left`, which the

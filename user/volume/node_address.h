@@ -56,6 +56,8 @@ struct node_addresses {
 int node_address_add(struct node_addresses *a, const char *name, const struct xbd_uuid *store,
 		     uint32_t peer);
 int node_address_find(const struct node_addresses *a, const char *name);
+/* Does any node use the address, or may it soon? */
+bool node_address_is_in_use(const struct node_addresses *a, uint32_t peer);
 /* A command or a record says that the node is at `peer`. True = that is news: the store there is
  * asked. */
 bool node_address_report(struct node_addresses *a, uint32_t node, const struct xbd_uuid *store,
@@ -73,6 +75,8 @@ bool node_address_is_cloned(const struct node_address *n, uint64_t now_ns);
 bool node_address_next_question(struct node_addresses *a, uint64_t now_ns, uint32_t *peer,
 				uint64_t *stamp, bool *in_vain);
 uint64_t node_address_deadline(const struct node_addresses *a);
+/* Is a question with this stamp open at the address? */
+bool node_address_has_asked(const struct node_addresses *a, uint32_t peer, uint64_t stamp);
 /* An answer; info->boot is the whole start (XBD_BOOT). True = nodes have other addresses from now
  * on. */
 bool node_address_answered(struct node_addresses *a, uint32_t peer, uint64_t stamp,

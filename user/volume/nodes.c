@@ -47,6 +47,7 @@ int volume_add_node(struct volume *vol, const struct volume_node *n, const char 
 	XBD_ASSERT((uint32_t)at == vol->nnodes);
 	vol->node[at] = *n;
 	vol->peer[at] = vol->addresses.node[at].current;
+	vol->sender[at] = XBD_SLOT_NONE;
 	vol->nnodes++;
 	set_addresses(vol, (uint32_t)at, peer, n);
 	if (vol->peer[at] == NODE_ADDRESS_NONE) {
@@ -55,17 +56,8 @@ int volume_add_node(struct volume *vol, const struct volume_node *n, const char 
 		return at;
 	}
 	vol->node_of_peer[peer] = (uint8_t)at;
-	(void)net_ackagg_add_sender(vol->net, peer, (uint32_t)at);
+	vol->sender[at] = net_ackagg_add_sender(vol->net, peer);
 	return at;
-}
-
-/* Does any node use the address, or may it soon? */
-static bool is_in_use(const struct node_addresses *a, uint32_t peer)
-{
-	for (uint32_t i = 0; i < a->n; i++)
-		if (a->node[i].current == peer || a->node[i].reported == peer)
-			return true;
-	return false;
 }
 
 /* One node's change may have freed an address or a handle that another was waiting for. */
@@ -112,14 +104,14 @@ static void use_new_addresses(struct volume *vol)
 	memcpy(before, vol->peer, sizeof(before));
 	memset(vol->node_of_peer, UINT8_MAX, sizeof(vol->node_of_peer));
 	for (uint32_t i = 0; i < vol->nnodes; i++)
-		if (before[i] != NODE_ADDRESS_NONE && !is_in_use(&vol->addresses, before[i]))
-			net_peer_release(vol->net, before[i]);
+		hub_release_peer(vol->member.lane, before[i]);
 	for (uint32_t i = 0; i < vol->nnodes; i++) {
 		uint32_t peer = vol->peer[i] = vol->addresses.node[i].current;
 
+		vol->sender[i] = XBD_SLOT_NONE;
 		if (peer != NODE_ADDRESS_NONE) {
 			vol->node_of_peer[peer] = (uint8_t)i;
-			(void)net_ackagg_add_sender(vol->net, peer, i);
+			vol->sender[i] = net_ackagg_add_sender(vol->net, peer);
 			(void)net_peer_addr(vol->net, peer, &vol->node[i].addr);
 			vol->node[i].addr_len = vol->node[i].addr.ss_family == AF_INET6
 							? sizeof(struct sockaddr_in6)
@@ -132,7 +124,7 @@ static void use_new_addresses(struct volume *vol)
 			co_address_changed(vol->co, volume_now(vol), i);
 	}
 	repeat_reports(vol);
-	vol->has_input = true;
+	volume_wake(vol);
 	volume_set_places(vol);
 }
 
@@ -160,6 +152,7 @@ void volume_report_node(void *ctx, const struct volume_node *n)
 			vol, "node %s is reported at %s: switching when its store responds there",
 			n->name, text);
 	repeat_reports(vol);
+	loop_task_wake(vol->task);
 }
 
 uint64_t volume_ask_nodes(struct volume *vol)
@@ -206,8 +199,12 @@ void volume_set_addresses(struct volume *vol)
 {
 	for (uint32_t i = 0; vol->co && i < vol->nnodes; i++) {
 		struct xbd_endpoint at = net_remote_address(vol->net, vol->peer[i]);
+		struct net_pmtu pmtu;
 
 		co_set_node_address(vol->co, i, &at);
+		net_get_pmtu(vol->net, vol->peer[i], &pmtu);
+		if (pmtu.limit == NET_LIMIT_ALL_LOST) /* the lane knew that before this volume */
+			co_data_path_changed(vol->co, volume_now(vol), i, false);
 	}
 }
 
@@ -225,23 +222,29 @@ unsigned volume_list_addresses(const struct volume_config *cfg, struct sockaddr_
 	return count;
 }
 
+static void set_rows(struct volume *vol, bool has_peers)
+{
+	for (uint32_t i = 0; i < vol->cfg->nshards; i++) {
+		struct net_place row = {.shard = vol->cfg->shards[i].id};
+
+		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++) {
+			uint8_t node = has_peers ? node_of_slot(vol, i, k) : XBD_SLOT_NONE;
+
+			row.peer[k] = node == XBD_SLOT_NONE ? UINT32_MAX : vol->peer[node];
+		}
+		(void)net_set_places(vol->net, &row, 1);
+	}
+}
+
 void volume_set_places(struct volume *vol)
 {
-	const struct volume_config *a = vol->cfg;
-	struct net_place *rows = calloc(a->nshards, sizeof(*rows));
-
-	for (uint32_t i = 0; rows && i < a->nshards; i++) {
-		rows[i].shard = a->shards[i].id;
-		for (unsigned k = 0; k < XBD_REPLICAS_MAX; k++) {
-			uint8_t node = node_of_slot(vol, i, k);
-
-			rows[i].peer[k] = node == XBD_SLOT_NONE ? UINT32_MAX : vol->peer[node];
-		}
-	}
-	if (rows)
-		(void)net_set_places(vol->net, rows, a->nshards);
-	free(rows);
+	set_rows(vol, true);
 	volume_set_addresses(vol);
+}
+
+void volume_remove_places(struct volume *vol)
+{
+	set_rows(vol, false);
 }
 
 /* Name, address and, if it is said, the store of a node. */

@@ -16,7 +16,39 @@ static inline uint64_t volume_now(const struct volume *vol)
 	return loop_now(vol->loop);
 }
 
+/* The coordinator has input. */
+static inline void volume_wake(struct volume *vol)
+{
+	vol->has_input = true;
+	loop_task_wake(vol->task);
+}
+
+/* NULL = it reads no view. */
+static inline struct reader *volume_reader(const struct volume *vol)
+{
+	return vol->snapshot ?: vol->base;
+}
+
+/* hub.c */
+#define FOR_VOLUMES(vol, lane) LIST_FOR_EACH (struct volume, vol, &(lane)->volumes, member.link)
+/* Gives the volume a lane and vol->net. An error leaves one line in vol->why. */
+int hub_join(struct volume *vol);
+void hub_leave(struct volume *vol);
+/* Messages about these shards are for this volume. NULL, or why they cannot be. */
+const char *hub_claim_shards(struct volume *vol, const struct co_shard_config *shards, uint32_t n);
+/* Unless a volume still uses it. */
+void hub_release_peer(struct hub_lane *l, uint32_t peer);
+/* For reader_config.is_peer_taken. */
+bool hub_has_node_at(void *volume, uint32_t peer);
+/* As admin_load_keys(). */
+json_t *hub_load_keys(struct hub *h);
+
+/* lane.c */
+extern const struct net_ops lane_ops, lane_snapshot_ops;
+
 /* state.c */
+/* One line "what: why" for vol->why; without a why, the text of err. Returns err. */
+int volume_fail(struct volume *vol, int err, const char *what, const char *why);
 void volume_add_user_status(const struct volume *vol, json_t *j);
 __attribute__((format(printf, 3, 4))) void volume_log(const struct volume *vol, bool warning,
 						      const char *fmt, ...);
@@ -32,7 +64,7 @@ void volume_halt(struct volume *vol, bool releases);
 int volume_reopen(struct volume *vol, const struct volume_config *cfg);
 
 /* snapshot.c */
-/* Opens the network and the reader. An error leaves one line in vol->why. */
+/* Opens the reader. An error leaves one line in vol->why. */
 int volume_open_snapshot(struct volume *vol);
 const char *volume_name_older(void *ctx, uint32_t older);
 json_t *volume_describe_snapshot(void *ctx, const json_t *req);
@@ -54,11 +86,16 @@ void volume_stay_fenced(struct volume *vol);
 
 /* transport.c: messages between the coordinator and the nodes */
 extern const struct co_effects volume_co_ops;
-extern const struct net_ops volume_net_ops;
+void volume_take_message(struct volume *vol, const struct xbd_msg *m);
+/* As host_alive, pmtu_changed and path_changed of struct net_ops. */
+void volume_note_host(struct volume *vol, uint8_t node, uint64_t idle_ns);
+void volume_note_pmtu(struct volume *vol, uint8_t node, uint32_t frag_len);
+void volume_note_path(struct volume *vol, uint8_t node, bool has_new_address);
 
 /* nodes.c */
 /* Tell the kernel which nodes hold which shard. Without the table each is sent its own copy. */
 void volume_set_places(struct volume *vol);
+void volume_remove_places(struct volume *vol);
 /* Tells the coordinator where the nodes reach each other. Part of volume_set_places(). */
 void volume_set_addresses(struct volume *vol);
 /* All addresses of all nodes; returns their number. */

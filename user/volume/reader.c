@@ -93,12 +93,26 @@ static int make_view(struct reader *r, const struct view_plan *p)
 	int err = xbd_random(&cfg.seed, sizeof(cfg.seed));
 
 	cfg.timeout_ms = r->cfg.timeout_ms;
+	cfg.serial = r->cfg.serial;
 	snprintf(r->label, sizeof(r->label), "%s@%s", p->v.name, p->record.snapshot.name);
 	r->view = err ? NULL : view_new(&cfg, &effects, r);
 	if (!r->view)
 		return -ENOMEM;
 	use_nodes(r, p);
 	return 0;
+}
+
+bool reader_awaits(struct reader *r, const struct xbd_msg *m)
+{
+	return r->view && view_awaits(r->view, &m->h);
+}
+
+bool reader_is_asking(const struct reader *r, uint32_t peer)
+{
+	for (uint32_t i = 0; r->view && i < VIEW_NODES_MAX; i++)
+		if (r->peer[i] == peer && view_is_asking(r->view, i))
+			return true;
+	return false;
 }
 
 void reader_receive(struct reader *r, const struct xbd_msg *m)
@@ -186,6 +200,7 @@ int reader_open(struct reader **out, const struct reader_config *cfg, char *why,
 	r->is_base = !cfg->plan;
 	r->look_up_at = UINT64_MAX;
 	r->timer.fn = wake;
+	memset(r->peer, 0xff, sizeof(r->peer));
 	err = start(r, why, why_size);
 	if (err)
 		reader_close(r);
@@ -378,6 +393,11 @@ int reader_turn(struct reader *r)
 struct view_status reader_status(const struct reader *r)
 {
 	return r->view ? view_status(r->view, now_of(r)) : (struct view_status){.error = r->error};
+}
+
+const uint32_t *reader_peers(const struct reader *r)
+{
+	return r->peer;
 }
 
 const char *reader_node_name(const struct reader *r, uint32_t node)

@@ -27,7 +27,8 @@ struct reader_config {
 	struct cipher *cipher; /* NULL: blocks are returned as stored */
 	uint32_t timeout_ms;   /* as in struct view_config */
 	void (*log)(void *ctx, bool warning, const char *text); /* may be NULL */
-	/* With a shared `net`: the volume keeps the addresses of this peer. May be NULL. */
+	uint64_t *serial;					/* as in struct view_config */
+	/* With a shared `net`: a volume keeps the addresses of this peer. May be NULL. */
 	bool (*is_peer_taken)(void *ctx, uint32_t peer);
 	void *ctx;
 };
@@ -39,7 +40,9 @@ void reader_close(struct reader *r);
 
 /* As view_submit. Requests fail with -XBD_ENOTFOUND once the snapshot has been deleted. */
 void reader_submit(struct reader *r, struct co_req *req);
-/* With a shared net: takes a message for which view_is_reply() holds. */
+/* With a shared net, for a message for which view_is_reply() holds: as in view.h. */
+bool reader_awaits(struct reader *r, const struct xbd_msg *m);
+bool reader_is_asking(const struct reader *r, uint32_t peer);
 void reader_receive(struct reader *r, const struct xbd_msg *m);
 /* Once in each turn, after messages were received and before the flush. Calls `done`.
  * With a socket of its own, it does these two itself. */
@@ -50,6 +53,8 @@ uint64_t reader_deadline(const struct reader *r);
 int reader_turn(struct reader *r);
 
 struct view_status reader_status(const struct reader *r);
+/* By node index, VIEW_NODES_MAX of them: the handles that it uses, else UINT32_MAX. */
+const uint32_t *reader_peers(const struct reader *r);
 /* The name of the node with this index; "" = none. */
 const char *reader_node_name(const struct reader *r, uint32_t node);
 /* Why requests fail or wait, in one line; "" = they do not. */

@@ -91,7 +91,8 @@ void volume_stay_fenced(struct volume *vol)
 	blk_resume(&vol->blk);
 	vol->handover.role = HANDOVER_SERVING;
 	vol->handover.device = HANDOVER_DEVICE_NONE;
-	vol->has_input = vol->phase_changed = true;
+	vol->phase_changed = true;
+	volume_wake(vol);
 	volume_log_fenced(vol);
 }
 

@@ -4,69 +4,18 @@
 
 #include "control/admin/json.h"
 #include "base/bits.h"
-#include "base/crc32c.h"
-#include "base/error.h"
 #include "base/time.h"
 #include "engine/health/diagnose.h"
-#include "sys/config/nets.h"
-#include "sys/keys/keys.h"
 #include "volume/private.h"
-
-static void receive_message(void *ctx, const struct xbd_msg *m)
-{
-	struct volume *vol = ctx;
-
-	if (vol->snapshot && view_is_reply(&m->h))
-		reader_receive(vol->snapshot, m);
-}
-
-/* With this callback, the transport finds the longest fragment that gets through. */
-static void ignore_path(void *ctx, uint32_t peer, uint32_t frag_len)
-{
-}
 
 static void log_line(void *ctx, bool warning, const char *text)
 {
 	volume_log(ctx, warning, "%s", text);
 }
 
-static int start_net(struct volume *vol)
-{
-	static const struct net_ops ops = {.rx = receive_message,
-					   .pmtu_changed = ignore_path,
-					   .path_changed = reader_ignore_change};
-	const struct conf_export *conf = &vol->cfg->conf->export;
-	struct sockaddr_storage nodes[VOLUME_ADDRESSES_MAX];
-	struct xbd_keyring keys;
-	struct net_config cfg = {
-		.transport = (enum net_transport)conf->transport,
-		.side = XBD_SIDE_CLIENT,
-		.reads_by_xdp = conf->receive != NET_UDP,
-		.prefer_xdp = conf->receive == NET_XDP,
-		.interface = conf->interface[0] ? conf->interface : NULL,
-		.ackagg = NET_ACKAGG_OFF,
-		.keys = &keys,
-		.nodes = nodes,
-		.nnodes = volume_list_addresses(vol->cfg, nodes),
-		.fallback = conf->fallback,
-		.spread = crc32c(0, &vol->cfg->uuid, sizeof(vol->cfg->uuid)),
-	};
-	char why[CONF_WHY_MAX] = "";
-	socklen_t len;
-	int err = keys_load(vol->cfg->conf->key_file, &keys, why, sizeof(why));
-
-	if (!err && conf->listen[0])
-		err = text_addr(conf->listen, 0, &cfg.listen, &len, why, sizeof(why));
-	addr_set_port(&cfg.listen, 0); /* the volume's own export may have that port */
-	if (!err)
-		err = net_open(&vol->net, vol->loop, &cfg, &ops, vol, why);
-	return err ? text_why(vol->why, sizeof(vol->why), err, "network: %s", why) : 0;
-}
-
 int volume_open_snapshot(struct volume *vol)
 {
 	const struct conf_export *conf = &vol->cfg->conf->export;
-	int err = start_net(vol);
 	const struct reader_config cfg = {
 		.conf = vol->cfg->conf,
 		.loop = vol->loop,
@@ -75,10 +24,15 @@ int volume_open_snapshot(struct volume *vol)
 		.cipher = vol->cipher,
 		.timeout_ms = conf->on_no_quorum == CONF_IO_ERROR ? conf->no_quorum_ms : 0,
 		.log = log_line,
+		.serial = &vol->member.lane->view_serial,
+		.is_peer_taken = hub_has_node_at,
 		.ctx = vol,
 	};
+	int err = reader_open(&vol->snapshot, &cfg, vol->why, sizeof(vol->why));
 
-	return err ?: reader_open(&vol->snapshot, &cfg, vol->why, sizeof(vol->why));
+	if (!err)
+		list_append(&vol->member.lane->readers, &vol->member.reader_link);
+	return err;
 }
 
 const char *volume_name_older(void *ctx, uint32_t older)

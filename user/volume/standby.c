@@ -80,7 +80,7 @@ static void stand_by(struct volume *vol)
 	vol->handover.cfg.may_ask = vol->cfg->standby_named;
 	vol->handover.cfg.silence_ms = vol->handover.cfg.released ? 0 : vol->cfg->silence_ms;
 	handover_stand_by(&vol->handover, vol->co, volume_now(vol));
-	vol->has_input = true;
+	volume_wake(vol);
 }
 
 bool volume_inherit_writer(struct volume *vol, const uint32_t *epochs, uint32_t n)
@@ -105,7 +105,7 @@ void volume_start(struct volume *vol)
 	vol->handover.has_device = vol->ops->has_device ?: has_no_device;
 	vol->handover.may_vacate = cfg->stands_by && !cfg->silence_ms; /* not export --wait */
 	vol->handover.ctx = vol->ctx;
-	vol->has_input = true;
+	volume_wake(vol);
 	if (cfg->stands_by)
 		stand_by(vol);
 	else if (cfg->waits) /* without handovers: requests wait in the coordinator */
@@ -409,7 +409,7 @@ static int run_standby(struct volume *vol)
 			return -XBD_EFENCED;
 		if (vol->resume.state == RESUME_ARMED)
 			vol->resume.state = RESUME_OFF; /* it is a standby from now on */
-		vol->has_input = true;
+		volume_wake(vol);
 		event = handover_step(h, vol->co, vol->cfg->nshards);
 	}
 	if (event == HANDOVER_RELEASE || event == HANDOVER_LOST)

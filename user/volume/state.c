@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/error.h"
 #include "engine/book/ledger.h"
 #include "engine/coordinator/base.h"
 #include "volume/private.h"
@@ -16,6 +17,12 @@ void volume_log(const struct volume *vol, bool warning, const char *fmt, ...)
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	vol->ops->log(vol->ctx, warning, vol->about, text);
+}
+
+int volume_fail(struct volume *vol, int err, const char *what, const char *why)
+{
+	return text_why(vol->why, sizeof(vol->why), err, "%s: %s", what,
+			why && *why ? why : xbd_strerror(err));
 }
 
 bool volume_is_fenced(const struct volume *vol)

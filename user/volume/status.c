@@ -181,7 +181,7 @@ static bool knows_nodes(struct volume *vol)
 	if (!vol->asked_at)
 		vol->asked_at = now;
 	if (!co_has_heard_stores(vol->co, now) && now - vol->asked_at < ASK_NS) {
-		vol->has_input = true;
+		volume_wake(vol);
 		return false;
 	}
 	vol->asked_at = 0;
@@ -318,7 +318,8 @@ static json_t *handle_stats(void *ctx, const json_t *req)
 	else
 		co_counters(vol->co, &cc);
 	net = admin_json_net(&info, &nc);
-	json_object_set_new(net, "strangers", json_integer((json_int_t)vol->strangers));
+	json_object_set_new(net, "strangers",
+			    json_integer((json_int_t)vol->member.lane->strangers));
 	co = admin_json_co(&cc);
 	json_object_set_new(co, "mem_bytes",
 			    json_integer(vol->co ? (json_int_t)co_mem_bytes(vol->co) : 0));
@@ -334,7 +335,7 @@ static json_t *handle_load_keys(void *ctx, const json_t *req)
 {
 	struct volume *vol = ctx;
 
-	return admin_load_keys(vol->cfg->conf, vol->net);
+	return hub_load_keys(vol->hub);
 }
 
 /* A directory of records is read seldom while the volume rests. */

@@ -4,11 +4,8 @@
 
 #include "base/assert.h"
 #include "base/bits.h"
-#include "engine/health/finding.h"
 #include "sys/io/cpu.h"
 #include "volume/private.h"
-#include "volume/reader.h"
-#include "engine/core/run.h"
 
 static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s)
 {
@@ -22,6 +19,7 @@ static void send_message(void *ctx, uint64_t node_mask, const struct xbd_send *s
 	    !node_address_may_fill(&vol->addresses, (uint32_t)__builtin_ctzll(node_mask),
 				   volume_now(vol)))
 		return;
+	vol->member.awaited_hosts |= node_mask;
 	if (s->relayed && s->commit) {
 		peers[n++] = vol->peer[s->via];
 		node_mask &= ~(1ull << s->via);
@@ -49,6 +47,7 @@ static void ping_host(void *ctx, uint32_t node)
 	struct volume *vol = ctx;
 
 	node_address_verify(&vol->addresses, node, volume_now(vol));
+	vol->member.awaited_hosts |= bit64(node);
 	net_ping(vol->net, vol->peer[node]);
 }
 
@@ -56,6 +55,7 @@ static uint64_t probe_path(void *ctx, uint32_t node)
 {
 	struct volume *vol = ctx;
 
+	vol->member.awaited_hosts |= bit64(node);
 	net_ping_path(vol->net, vol->peer[node]);
 	net_flush(vol->net);
 	return loop_clock();
@@ -125,27 +125,17 @@ const struct co_effects volume_co_ops = {.send = send_message,
 					 .note_loss = note_loss,
 					 .note_load = note_load};
 
-static void receive_message(void *ctx, const struct xbd_msg *m)
+void volume_take_message(struct volume *vol, const struct xbd_msg *m)
 {
-	struct volume *vol = ctx;
-	uint8_t node = m->from < NET_PEERS_MAX ? vol->node_of_peer[m->from] : UINT8_MAX;
+	uint8_t node;
 
-	if (view_is_reply(&m->h)) {
-		for (uint32_t i = 0; vol->base && i <= m->more; i++) {
-			struct xbd_msg one = run_fragment(m, i);
-
-			reader_receive(vol->base, &one);
-		}
-		return;
-	}
-	if (m->h.type == XBD_T_INFO_R) {
+	loop_task_wake(vol->task);
+	if (m->h.type == XBD_T_INFO_R)
 		volume_take_node_info(vol, m);
-		node = m->from < NET_PEERS_MAX ? vol->node_of_peer[m->from] : UINT8_MAX;
-		if (node == UINT8_MAX || !vol->co) /* from an address that is being verified */
-			return;
-	}
+	node = m->from < NET_PEERS_MAX ? vol->node_of_peer[m->from] : UINT8_MAX;
 	if (node == UINT8_MAX || !vol->co) {
-		vol->strangers++;
+		/* An INFO_R may be from an address that is being verified. */
+		vol->member.lane->strangers += m->h.type != XBD_T_INFO_R;
 		return;
 	}
 	if (m->h.type == XBD_T_STATE_R)
@@ -158,100 +148,30 @@ static void receive_message(void *ctx, const struct xbd_msg *m)
 
 _Static_assert(NET_NO_DAEMON == CO_NO_DAEMON, "one meaning");
 
-/* A node's host says when its daemon last ran. */
-static void handle_idle(void *ctx, uint32_t peer, uint64_t idle_ns)
+void volume_note_host(struct volume *vol, uint8_t node, uint64_t idle_ns)
 {
-	struct volume *vol = ctx;
-	uint8_t node = vol->node_of_peer[peer];
-
-	if (node == UINT8_MAX || !vol->co)
+	if (!vol->co || !(vol->member.awaited_hosts >> node & 1))
 		return;
+	vol->member.awaited_hosts &= ~bit64(node);
 	co_host_answered(vol->co, volume_now(vol), node, idle_ns);
-	vol->has_input = true;
+	volume_wake(vol);
 }
 
-/* Other fragments than before get through to a node; 0: none do. */
-static void handle_path(void *ctx, uint32_t peer, uint32_t frag_len)
+void volume_note_pmtu(struct volume *vol, uint8_t node, uint32_t frag_len)
 {
-	struct volume *vol = ctx;
-	uint8_t node = vol->node_of_peer[peer];
-
-	if (node == UINT8_MAX || !vol->co)
+	if (!vol->co)
 		return;
 	volume_log_path(vol, node, frag_len);
 	co_data_path_changed(vol->co, volume_now(vol), node, frag_len != 0);
-	vol->has_input = true;
+	volume_wake(vol);
 }
 
-static void handle_new_path(void *ctx, uint32_t peer, bool has_new_address)
+void volume_note_path(struct volume *vol, uint8_t node, bool has_new_address)
 {
-	static const char *const why[] = {[PATH_GOOD] = "it is preferred",
-					  [PATH_SILENT] = "the last one was silent",
-					  [PATH_LOSSY] = "the last one lost packets",
-					  [PATH_SLOW] = "the last one was much slower",
-					  [PATH_FOREIGN] =
-						  "another daemon replied on the last one"};
-	struct volume *vol = ctx;
-	uint8_t node = vol->node_of_peer[peer];
-	struct net_paths p;
-
-	if (node == UINT8_MAX || !vol->co)
+	if (!vol->co)
 		return;
-	net_get_paths(vol->net, peer, &p);
-	volume_log_info(vol, "node %s: using the path from port %u to %s: %s", vol->node[node].name,
-			p.port, p.at[p.active].address, why[p.left_for]);
 	co_path_changed(vol->co, volume_now(vol), node);
 	if (has_new_address)
 		volume_set_places(vol);
-	vol->has_input = true;
+	volume_wake(vol);
 }
-
-static void log_fanout(void *ctx, uint32_t peer, bool arrives)
-{
-	struct volume *vol = ctx;
-	uint8_t node = vol->node_of_peer[peer];
-
-	if (node == UINT8_MAX)
-		return;
-	if (arrives)
-		volume_log_info(vol, "node %s: TC fan-out works again", vol->node[node].name);
-	else
-		volume_log_warn(vol,
-				"node %s: packets cloned by TC do not arrive: falling back to "
-				"unicast, and retrying fan-out periodically [%s]",
-				vol->node[node].name, FINDING_CODE(FAN_OUT_DROPPED));
-}
-
-static void log_offload(void *ctx, const char *why, bool delivers)
-{
-	if (delivers)
-		volume_log_info(ctx, NET_OFFLOAD_BACK, why);
-	else
-		volume_log_warn(ctx, "%s", FINDING_LINE(OFFLOAD_BROKEN, .reason = why));
-}
-
-static void log_own_address(void *ctx, bool there)
-{
-	const struct volume *vol = ctx;
-	const char *addr = vol->cfg->conf->export.listen;
-
-	if (there)
-		volume_log_info(vol, "this host has the address %s again", addr);
-	else
-		volume_log_warn(vol,
-				"the address %s (export.listen) is no longer on any interface: all "
-				"nodes are unreachable until it is back, or the export is "
-				"restarted without the setting [%s]",
-				addr, FINDING_CODE(EXPORT_ADDRESS_GONE));
-}
-
-const struct net_ops volume_net_ops = {
-	.rx = receive_message,
-	.takes_runs = true,
-	.host_alive = handle_idle,
-	.pmtu_changed = handle_path,
-	.path_changed = handle_new_path,
-	.fanout_changed = log_fanout,
-	.offload_changed = log_offload,
-	.address_changed = log_own_address,
-};

@@ -7,30 +7,17 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
 #include "base/error.h"
-#include "sys/config/nets.h"
 #include "base/minmax.h"
 #include "base/time.h"
-#include "engine/health/finding.h"
-#include "sys/io/file.h"
 #include "volume/boot_watch.h"
 #include "volume/private.h"
 #include "volume/reader.h"
 #include "sys/io/patience.h"
-#include "sys/keys/keys.h"
 
 #define QUEUE_REQUESTS	8192u /* more than an NBD server or the library has buffers */
 #define SHARDS_SPARE	256u  /* by which a volume may grow while it is open */
 #define RENAME_AGAIN_NS 200000000u
-#define WHY		512
-
-/* One line "what: why" for vol->why; without a why, the text of err. Returns err. */
-static int fail(struct volume *vol, int err, const char *what, const char *why)
-{
-	return text_why(vol->why, sizeof(vol->why), err, "%s: %s", what,
-			why && *why ? why : xbd_strerror(err));
-}
 
 static int find_store(void *ctx, const struct xbd_uuid *store, char name[XBD_NAME_MAX + 1])
 {
@@ -45,77 +32,14 @@ static int add_nodes(struct volume *vol)
 
 	vol->addresses.find_store = find_store;
 	vol->addresses.ctx = vol;
-	memset(vol->node_of_peer, UINT8_MAX, sizeof(vol->node_of_peer));
 	for (uint32_t i = 0; i < vol->cfg->nnodes; i++) {
 		int at = volume_add_node(vol, &vol->cfg->nodes[i], &why);
 
 		if (at < 0)
-			return fail(vol, at, vol->cfg->nodes[i].name, why);
+			return volume_fail(vol, at, vol->cfg->nodes[i].name, why);
 	}
+	volume_set_places(vol);
 	return 0;
-}
-
-static void report_path(const struct volume *vol, const struct sockaddr_storage *from)
-{
-	char text[XBD_ADDR_TEXT] = "any address of this host";
-	struct net_info info;
-
-	net_get_info(vol->net, &info);
-	if (from->ss_family)
-		text_addr_format((const struct sockaddr *)from, text, sizeof(text));
-	volume_log_info(vol, "from %s by %s%s%s", text, info.level_text,
-			info.why.text[0] ? ": " : "", info.why.text);
-}
-
-static int start_net(struct volume *vol)
-{
-	const struct conf_export *conf = &vol->cfg->conf->export;
-	struct sockaddr_storage nodes[VOLUME_ADDRESSES_MAX];
-	struct xbd_keyring keys;
-	struct net_config cfg = {
-		.transport = (enum net_transport)conf->transport,
-		.side = XBD_SIDE_CLIENT,
-		.reads_by_xdp = conf->receive != NET_UDP && !vol->cfg->maintenance,
-		.prefer_xdp = conf->receive == NET_XDP,
-		.interface = conf->interface[0] ? conf->interface : NULL,
-		.ackagg = (enum net_ackagg)conf->fold,
-		.fanout = conf->fan_out,
-		.fanout_mark = conf->fan_mark,
-		.keys = &keys,
-		.nodes = nodes,
-		.nnodes = volume_list_addresses(vol->cfg, nodes),
-		.fallback = conf->fallback,
-		.spread = crc32c(0, &vol->cfg->uuid, sizeof(vol->cfg->uuid)),
-	};
-	char why[WHY] = "";
-	unsigned tries = 0;
-	socklen_t len;
-	int err = keys_load(vol->cfg->conf->key_file, &keys, why, sizeof(why));
-
-	if (err)
-		return fail(vol, err, "keys", why);
-	if (keys_public(&keys))
-		volume_log_warn(vol, "%s", FINDING_LINE(KEY_NOT_SET, 0));
-	if (conf->listen[0])
-		err = text_addr(conf->listen, 0, &cfg.listen, &len, why, sizeof(why));
-	if (vol->cfg->only_watches) {
-		cfg.transport = NET_UDP;
-		cfg.ackagg = NET_ACKAGG_OFF;
-		cfg.fanout = cfg.reads_by_xdp = cfg.prefer_xdp = false;
-		addr_set_port(&cfg.listen, 0);
-	}
-	if (!err) {
-		do /* a killed predecessor may still hold the port of export.listen */
-			err = net_open(&vol->net, vol->loop, &cfg, &volume_net_ops, vol, why);
-		while (patience(err, &tries));
-	}
-	if (err)
-		return fail(vol, system_error(err), "network", why);
-	report_path(vol, &cfg.listen);
-	err = add_nodes(vol);
-	if (!err)
-		volume_set_places(vol);
-	return err;
 }
 
 void volume_free_coordinator(struct volume *vol)
@@ -147,6 +71,7 @@ int volume_make_coordinator(struct volume *vol)
 		.window_bytes = (uint32_t)conf->window,
 		.relay = (enum co_relay_mode)conf->relay,
 		.ackagg = net_ackagg_table(vol->net),
+		.senders = vol->sender,
 		.yields = a->maintenance,
 		.yields_at_first = a->yields_at_first,
 		.only_checks = a->only_checks,
@@ -158,15 +83,16 @@ int volume_make_coordinator(struct volume *vol)
 	if (!err)
 		err = xbd_random(&cfg.prng_seed, sizeof(cfg.prng_seed));
 	if (err)
-		return fail(vol, err, "no random numbers", NULL);
+		return volume_fail(vol, err, "no random numbers", NULL);
 	vol->co = co_new(&cfg, &volume_co_ops, vol);
 	if (!vol->co)
-		return fail(vol, -ENOMEM, a->volume,
-			    "out of memory, or its metadata exceeds the limits of this version");
+		return volume_fail(
+			vol, -ENOMEM, a->volume,
+			"out of memory, or its metadata exceeds the limits of this version");
 	vol->ledger = ledger_new(vol->co, &a->uuid);
 	if (!vol->ledger) {
 		volume_free_coordinator(vol);
-		return fail(vol, -ENOMEM, a->volume, NULL);
+		return volume_fail(vol, -ENOMEM, a->volume, NULL);
 	}
 	volume_use_bases(vol);
 	vol->has_queue = conf->on_no_quorum == CONF_IO_ERROR && !a->maintenance;
@@ -175,7 +101,7 @@ int volume_make_coordinator(struct volume *vol)
 					 (uint64_t)a->shard_blocks * XBD_BLOCK_SIZE,
 					 conf->no_quorum_ms, QUEUE_REQUESTS);
 		if (err)
-			return fail(vol, err, a->volume, NULL);
+			return volume_fail(vol, err, a->volume, NULL);
 	}
 	volume_set_addresses(vol);
 	co_limit_moves(vol->co, volume_now(vol), vol->move_rate);
@@ -190,7 +116,7 @@ static int plan_admin(struct volume *vol)
 						 : "export";
 	int err = admin_path(vol->admin_path, sizeof(vol->admin_path), dir, kind, vol->cfg->volume);
 
-	return err ? fail(vol, err, dir, ADMIN_PATH_LONG) : 0;
+	return err ? volume_fail(vol, err, dir, ADMIN_PATH_LONG) : 0;
 }
 
 /* The process before this one may have been killed in the other role. */
@@ -219,7 +145,7 @@ static int start_admin(struct volume *vol)
 				 why, sizeof(why));
 	while (patience(err, &tries));
 	if (!err || !vol->cfg->admin_optional || err == -XBD_EINUSE)
-		return err ? fail(vol, err, "control socket", why) : 0;
+		return err ? volume_fail(vol, err, "control socket", why) : 0;
 	volume_log_warn(
 		vol,
 		"%s: xbd status, moves of replicas and new keys do not reach this process; set "
@@ -244,7 +170,7 @@ static uint64_t rename_admin(struct volume *vol)
 	else if (admin_open(&vol->admin, vol->loop, vol->admin_path, volume_handlers, vol, why,
 			    sizeof(why)))
 		vol->admin_at = volume_now(vol) + RENAME_AGAIN_NS;
-	vol->has_input = true; /* the loop has turned meanwhile */
+	volume_wake(vol); /* the loop has turned meanwhile */
 	return vol->admin_at ? vol->admin_at : UINT64_MAX;
 }
 
@@ -253,6 +179,7 @@ static void set_limits(void *ctx, const struct rate_limits *limits)
 	struct volume *vol = ctx;
 
 	blk_set_limits(&vol->blk, limits);
+	loop_task_wake(vol->task);
 	volume_log_info(vol, "the rate limits have changed");
 }
 
@@ -273,15 +200,13 @@ static int open_parts(struct volume *vol, struct loop *loop, const struct volume
 	vol->move_rate = cfg->conf->export.move_rate;
 	blk_set_limits(&vol->blk, &cfg->limits);
 	watch.grown = cfg->maintenance ? NULL : volume_report_growth;
+	memset(vol->node_of_peer, UINT8_MAX, sizeof(vol->node_of_peer));
 	if (cfg->snapshot && cfg->admin_optional) /* any number of programs may read it */
-		return volume_open_snapshot(vol);
+		return hub_join(vol) ?: volume_open_snapshot(vol);
+	err = plan_admin(vol) ?: hub_join(vol);
 	if (cfg->snapshot)
-		return plan_admin(vol) ?: volume_open_snapshot(vol) ?: start_admin(vol);
-	err = plan_admin(vol);
-	if (!err)
-		err = start_net(vol);
-	if (!err)
-		err = volume_make_coordinator(vol);
+		return err ?: volume_open_snapshot(vol) ?: start_admin(vol);
+	err = err ?: add_nodes(vol) ?: volume_make_coordinator(vol);
 	if (err || cfg->only_watches)
 		return err;
 	err = cfg->no_admin ? 0 : start_admin(vol);
@@ -310,12 +235,17 @@ int volume_open(struct volume *vol, struct loop *loop, const struct volume_confi
 	};
 	int err = blk_init(&vol->blk, &blk);
 
+	vol->task = cfg->task;
+	vol->hub = cfg->hub ?: &vol->own_hub;
+	if (!cfg->hub)
+		hub_init(vol->hub, loop, cfg->conf, false);
 	if (err)
-		return fail(vol, err, "request buffers", NULL);
+		return volume_fail(vol, err, "request buffers", NULL);
 	vol->handover.blk = &vol->blk;
 	vol->cipher = cfg->key ? cipher_new(cfg->key) : NULL;
 	if (cfg->key && !vol->cipher)
-		return fail(vol, -EOPNOTSUPP, "encryption", "OpenSSL does not offer AES-256-XTS");
+		return volume_fail(vol, -EOPNOTSUPP, "encryption",
+				   "OpenSSL does not offer AES-256-XTS");
 	return open_parts(vol, loop, cfg, ops, ctx);
 }
 
@@ -325,6 +255,7 @@ void volume_halt(struct volume *vol, bool releases)
 	vol->admin = NULL;
 	record_watch_stop(vol->records);
 	vol->records = NULL;
+	list_remove(&vol->member.reader_link);
 	reader_close(vol->snapshot);
 	vol->snapshot = NULL;
 	if (vol->co && releases && !co_is_fenced(vol->co)) {
@@ -338,16 +269,16 @@ void volume_halt(struct volume *vol, bool releases)
 static void close_parts(struct volume *vol)
 {
 	XBD_ASSERT(!vol->co && !vol->admin);
+	hub_leave(vol);
 	request_queue_free(&vol->queue);
 	free(vol->grown_shards);
 	vol->grown_shards = NULL;
-	net_close(vol->net);
-	vol->net = NULL;
 }
 
 void volume_close(struct volume *vol)
 {
 	close_parts(vol);
+	hub_free(&vol->own_hub);
 	lock_holder_free(vol->notice.notice);
 	vol->notice.notice = NULL;
 	boot_watch_free(vol->gate.watch);
@@ -380,7 +311,7 @@ int volume_reopen(struct volume *vol, const struct volume_config *cfg)
 
 void volume_receive(struct volume *vol)
 {
-	net_receive(vol->net);
+	hub_receive(vol->hub);
 }
 
 void volume_step(struct volume *vol)
@@ -426,40 +357,19 @@ static uint64_t run_request_queue(struct volume *vol)
 	return request_queue_deadline(&vol->queue);
 }
 
-/* Returns when to come again. */
-static uint64_t follow_keys(struct volume *vol)
+static uint64_t find_snapshot_deadline(struct volume *vol)
 {
-	char text[KEY_NEWS_MAX];
-	enum key_news news = admin_follow_keys(&vol->key_watch, volume_now(vol), vol->cfg->conf,
-					       vol->net, text, sizeof(text));
+	uint64_t deadline = min_u64(blk_deadline(&vol->blk), volume_update_notice(vol));
 
-	if (news == KEYS_TAKEN)
-		volume_log_info(vol, "%s", text);
-	else if (news == KEYS_REFUSED)
-		volume_log_warn(vol, "%s", text);
-	return admin_keys_deadline(&vol->key_watch);
+	/* No node knows of an idle reader, so a key rotation does not wait for it. */
+	deadline = min_u64(deadline, (volume_now(vol) / NS_S + 1) * NS_S);
+	return min_u64(deadline, reader_deadline(vol->snapshot));
 }
 
-uint64_t volume_send(struct volume *vol)
+static uint64_t find_deadline(struct volume *vol)
 {
-	uint64_t deadline;
+	uint64_t deadline = min_u64(volume_update_notice(vol), blk_deadline(&vol->blk));
 
-	if (vol->snapshot) {
-		net_flush(vol->net);
-		deadline = min_u64(follow_keys(vol), blk_deadline(&vol->blk));
-		deadline = min_u64(deadline, volume_update_notice(vol));
-		/* No node knows of an idle reader, so a key rotation does not wait for it. */
-		deadline = min_u64(deadline, (volume_now(vol) / NS_S + 1) * NS_S);
-		return min_u64(deadline, reader_deadline(vol->snapshot));
-	}
-	deadline = min_u64(run_request_queue(vol), volume_ask_nodes(vol));
-	deadline = min_u64(deadline, rename_admin(vol));
-	record_watch_set_rest(vol->records, co_is_resting(vol->co));
-	net_flush(vol->net);
-	co_note_flushed(vol->co);
-	deadline = min_u64(deadline, follow_keys(vol));
-	deadline = min_u64(deadline, volume_update_notice(vol));
-	deadline = min_u64(deadline, blk_deadline(&vol->blk));
 	deadline = min_u64(deadline, ledger_deadline(vol->ledger));
 	if (volume_is_resuming(vol) && vol->resume.query_at > volume_now(vol)) /* not stopping */
 		deadline = min_u64(deadline, vol->resume.query_at);
@@ -471,9 +381,25 @@ uint64_t volume_send(struct volume *vol)
 	return min_u64(deadline, co_deadline(vol->co));
 }
 
+uint64_t volume_send(struct volume *vol)
+{
+	uint64_t deadline = UINT64_MAX;
+
+	if (!vol->snapshot) {
+		deadline = min_u64(run_request_queue(vol), volume_ask_nodes(vol));
+		deadline = min_u64(deadline, rename_admin(vol));
+		record_watch_set_rest(vol->records, co_is_resting(vol->co));
+		if (!list_is_linked(&vol->member.sender_link))
+			list_append(&vol->hub->senders, &vol->member.sender_link);
+	}
+	if (vol->hub == &vol->own_hub)
+		deadline = min_u64(deadline, hub_flush(vol->hub));
+	return min_u64(deadline, vol->snapshot ? find_snapshot_deadline(vol) : find_deadline(vol));
+}
+
 bool volume_has_work(const struct volume *vol)
 {
-	return vol->has_input || net_has_work(vol->net) || !blk_deadline(&vol->blk) ||
+	return vol->has_input || hub_has_work(&vol->own_hub) || !blk_deadline(&vol->blk) ||
 	       (vol->snapshot && !reader_deadline(vol->snapshot));
 }
 

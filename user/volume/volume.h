@@ -7,6 +7,7 @@
  *   stop            waits for lagging replicas before the volume closes
  *   plan            the volume's metadata
  *   request_queue   fails requests that wait too long for a quorum
+ *   hub             the network that the volumes of a loop share; lane: what arrives there
  *   transport       messages between the coordinator and the nodes
  *   nodes           the storage nodes; node_address: their addresses
  *   record_watch    metadata changes while the volume is open
@@ -28,11 +29,13 @@
 #include "control/admin/admin.h"
 #include "control/admin/keys.h"
 #include "volume/handover.h"
+#include "volume/hub.h"
 #include "volume/node_address.h"
 #include "volume/request_queue.h"
 #include "sys/config/config.h"
 #include "engine/coordinator/standby.h"
 #include "sys/io/log.h"
+#include "sys/io/loop_task.h"
 #include "sys/keys/cipher.h"
 #include "sys/net/net.h"
 
@@ -54,12 +57,15 @@ struct volume_node {
 /* Everything is borrowed until volume_close. */
 struct volume_config {
 	const struct xbd_conf *conf; /* all but the groups `node` and `metrics` is used */
-	const char *volume;	     /* name */
-	struct xbd_uuid uuid;	     /* of the volume */
-	uint64_t size;		     /* bytes, multiple of XBD_BLOCK_SIZE */
-	uint32_t sector_size;	     /* see base/sector.h */
-	uint32_t padding;	     /* likewise; `size` includes it */
-	uint32_t shard_blocks;	     /* as in struct co_config */
+	/* NULL = it has one of its own, whose turn is part of volume_receive and volume_send. */
+	struct hub *hub;
+	struct loop_task *task; /* runs its steps; NULL = they run in every turn */
+	const char *volume;	/* name */
+	struct xbd_uuid uuid;	/* of the volume */
+	uint64_t size;		/* bytes, multiple of XBD_BLOCK_SIZE */
+	uint32_t sector_size;	/* see base/sector.h */
+	uint32_t padding;	/* likewise; `size` includes it */
+	uint32_t shard_blocks;	/* as in struct co_config */
 	const struct volume_node *nodes;
 	uint32_t nnodes;		      /* 1..CO_NODES_MAX */
 	const struct co_shard_config *shards; /* node[]: index into nodes, XBD_SLOT_NONE = none */
@@ -176,8 +182,8 @@ struct volume {
 	struct reader *snapshot; /* takes the place of `co` and `ledger` */
 	struct reader *base;	 /* NULL = the volume has none */
 	bool base_runs;		 /* in maintenance, it starts only with its first request */
-	struct net *net;
-	struct key_watch key_watch;
+	struct hub_member member;
+	struct net *net; /* of its lane */
 	struct admin *admin;
 	char admin_path[ADMIN_PATH_MAX];
 	uint64_t admin_at;	 /* when the control socket is to get its new name; 0 = it has it */
@@ -198,7 +204,7 @@ struct volume {
 	struct volume_node said[CO_NODES_MAX]; /* the last report of each node */
 	uint32_t said_peer[CO_NODES_MAX];      /* ... and the handle that its address had then */
 	uint8_t node_of_peer[NET_PEERS_MAX];   /* node index by handle; UINT8_MAX = none */
-	uint64_t strangers;		       /* packets from addresses that are no node's */
+	uint8_t sender[CO_NODES_MAX];	       /* as in struct co_config */
 
 	struct request_queue queue; /* on_no_quorum = io-error only */
 	bool has_queue;
@@ -222,6 +228,8 @@ struct volume {
 
 	/* From here on, volume_reopen keeps everything. */
 	struct blk blk;
+	struct hub *hub, own_hub;
+	struct loop_task *task;
 	struct cipher *cipher; /* NULL = there is no key */
 	struct handover handover;
 	struct volume_standby standby;
@@ -262,7 +270,7 @@ int volume_watch_owner(const struct volume_config *config, uint32_t silence_ms);
 void volume_stop(struct volume *vol, unsigned timeout_ms);
 void volume_close(struct volume *vol);
 
-/* The steps of a turn, in this order. First, after the loop has received, messages of nodes. */
+/* The steps of a turn, in this order. First, with a hub of its own, messages of nodes. */
 void volume_receive(struct volume *vol);
 /* Requests that are complete by now get their outcome. */
 void volume_step(struct volume *vol);
@@ -272,7 +280,7 @@ void volume_step(struct volume *vol);
  * -ERESTART: another host has opened it since free_epoch.
  */
 int volume_run_standby(struct volume *vol);
-/* What there is for the nodes leaves. Returns when the next turn is due. */
+/* What there is for the nodes leaves with the next hub_flush. Returns when its next turn is due. */
 uint64_t volume_send(struct volume *vol);
 /* Something is ready to be done, so that the turn must not wait for an event. */
 bool volume_has_work(const struct volume *vol);

@@ -292,4 +292,5 @@ STUB(struct xbd_endpoint, net_remote_address, (struct xbd_endpoint){0}, const st
      uint32_t peer)
 STUB(int, net_set_places, 0, struct net *n, const struct net_place *rows, uint32_t count)
 STUB(struct xbd_ackagg_op *, net_ackagg_table, NULL, const struct net *n)
-STUB(int, net_ackagg_add_sender, 0, struct net *n, uint32_t peer, uint32_t node)
+STUB(uint8_t, net_ackagg_add_sender, XBD_SLOT_NONE, struct net *n, uint32_t peer)
+STUB(unsigned, net_count_links, 1, const struct net *n)

@@ -184,9 +184,11 @@ struct co_config {
 		       */
 	bool books;   /* the volume may have a book, or get one */
 	/* Table of aggregated acknowledgements (proto/ackagg.h), shared with the program that
-	 * fills it: XBD_ACKAGG_SLOTS slots, all closed at first. Nodes have the same numbers there.
-	 * NULL = every acknowledgement comes by co_receive. */
+	 * fills it, and with the coordinators of other volumes: XBD_ACKAGG_SLOTS slots, all closed
+	 * at first. NULL = every acknowledgement comes by co_receive. */
 	struct xbd_ackagg_op *ackagg;
+	/* Borrowed: the number in that table, by node index. NULL = it is the index. */
+	const uint8_t *senders;
 };
 
 /* Counters: X(name, text) */

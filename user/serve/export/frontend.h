@@ -7,7 +7,7 @@
 
 #include "engine/block/block.h"
 #include "sys/config/config.h"
-#include "sys/io/loop.h"
+#include "sys/io/loop_task.h"
 
 /* Everything is borrowed until `destroy`. */
 struct frontend_args {
@@ -15,7 +15,8 @@ struct frontend_args {
 	const char *volume;
 	const char *name; /* that clients ask for */
 	struct loop *loop;
-	struct blk *blk; /* usable from `listen` on */
+	struct loop_task *task; /* to be woken by every event that gives `run` or the volume work */
+	struct blk *blk;	/* usable from `listen` on */
 };
 
 /* Errors are logged. All functions must work before `listen`, and after it has failed. */

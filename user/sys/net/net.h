@@ -343,12 +343,17 @@ struct net_place {
 	uint32_t shard;
 	uint32_t peer[XBD_REPLICAS_MAX]; /* handle by replica slot; UINT32_MAX = none */
 };
-/* Replace the whole table. Peers are added ones. 0 or negative errno: writes go out one by one. */
+/*
+ * Replaces the rows of these shards; one without peers is removed. Peers are added ones. 0 or
+ * negative errno: writes go out one by one.
+ */
 int net_set_places(struct net *n, const struct net_place *rows, uint32_t count);
 /* The table of aggregated acknowledgements (proto/ackagg.h); NULL = all come as messages. */
 struct xbd_ackagg_op *net_ackagg_table(const struct net *n);
-/* In that table the peer has the number `node`. */
-int net_ackagg_add_sender(struct net *n, uint32_t peer, uint32_t node);
+/* Aggregates the ACKs of an added peer. Returns its number in that table, or XBD_SLOT_NONE. */
+uint8_t net_ackagg_add_sender(struct net *n, uint32_t peer);
+/* Side CLIENT: the most NICs that a bond to the nodes uses at once, else 1. It may block. */
+unsigned net_count_links(const struct net *n);
 
 /* During net_ops.rx: the message completes a block whose checksum is wrong. */
 void net_note_damage(struct net *n);

@@ -9,6 +9,8 @@
 #include "sys/net/signing.h"
 #include "proto/pong.h"
 
+#define PING_LIFE_NS NS_S
+
 static void on_port_unreachable(void *ctx, uint16_t port, const struct peer_key *to)
 {
 	struct net *n = ctx;
@@ -39,10 +41,14 @@ void ping_open(struct net *n)
 static void send_ping(struct net *n, uint32_t peer, uint16_t count)
 {
 	struct xbd_send s = {.type = XBD_T_PING, .sender = XBD_SLOT_NONE, .count = count};
+	struct peer *p;
 
 	if (peer >= n->peers.count || !n->peers.peer[peer].used)
 		return;
-	s.stamp = n->peers.peer[peer].pinged = loop_now(n->l) & XBD_STAMP_MASK;
+	p = &n->peers.peer[peer];
+	s.stamp = p->last_pinged = loop_now(n->l) & XBD_STAMP_MASK;
+	if (!p->pinged || ((s.stamp - p->pinged) & XBD_STAMP_MASK) > PING_LIFE_NS)
+		p->pinged = s.stamp;
 	send_message(n, &peer, 1, &s);
 	path_switch_note_sent(n, peer, &s);
 	probe_note_sent(n, peer, s.type);
@@ -80,6 +86,16 @@ static void answer_ping(struct net *n, const struct xbd_msg *m, bool is_damaged)
 	send_message(n, &m->from, 1, &pong);
 }
 
+/* Several volumes may ask within one round trip. Each PING is answered once. */
+static bool take_answer(struct peer *p, uint64_t stamp)
+{
+	if (!p->pinged || ((stamp - p->pinged) & XBD_STAMP_MASK) >
+				  ((p->last_pinged - p->pinged) & XBD_STAMP_MASK))
+		return false;
+	p->pinged = stamp == p->last_pinged ? 0 : stamp + 1;
+	return true;
+}
+
 void ping_take_message(struct net *n, const struct xbd_msg *m)
 {
 	struct peer *p = &n->peers.peer[m->from];
@@ -94,8 +110,7 @@ void ping_take_message(struct net *n, const struct xbd_msg *m)
 		return;
 	}
 	asked = pmtu_take_answer(n, m);
-	if (!m->h.len && p->pinged && p->pinged == (m->h.stamp & XBD_STAMP_MASK)) {
-		p->pinged = 0;
+	if (!m->h.len && take_answer(p, m->h.stamp & XBD_STAMP_MASK)) {
 		if (n->ops->host_alive)
 			n->ops->host_alive(n->ctx, m->from, m->h.ver2);
 	} else if (!asked) {

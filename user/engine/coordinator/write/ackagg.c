@@ -7,6 +7,7 @@
 void co_ackagg_open(struct co_op *op)
 {
 	struct co_shard *sh = op->sh;
+	const uint8_t *senders = sh->co->cfg.senders;
 	struct xbd_ackagg_op *slot;
 	uint8_t voters;
 
@@ -28,7 +29,9 @@ void co_ackagg_open(struct co_op *op)
 	slot->voters = voters;
 	slot->urgent = 0;
 	for (uint8_t i = 0; i < XBD_REPLICAS_MAX; i++) {
-		slot->node[i] = sh->replica[i].node;
+		uint8_t node = sh->replica[i].node;
+
+		slot->node[i] = senders && node != XBD_SLOT_NONE ? senders[node] : node;
 		if (co_flow_is_tight(sh, i))
 			slot->urgent |= bit8(i);
 	}

@@ -18,9 +18,21 @@
 /* Leases are renewed every 100 ms unless configured otherwise: each renewal shows the way. */
 #define FRESH_NS (250 * NS_MS)
 #define LOOK_NS	 (50 * NS_MS)
+/* A new table blocks for a grace period of RCU, so there is seldom one. */
+#define ROWS_FIRST  1024u
+#define ROWS_FACTOR 8u
+#define HANDLE_BITS 11u
+
+_Static_assert(NET_PEERS_MAX < 1u << HANDLE_BITS && HANDLE_BITS * XBD_REPLICAS_MAX <= 64,
+	       "the handles of a row fit fanout_plan.group");
+
+struct row {
+	bool is_set;
+	uint32_t peer[XBD_REPLICAS_MAX];
+};
 
 struct way {
-	bool placed; /* a replica is there */
+	uint32_t placed; /* replicas that are there */
 	bool known;
 	uint64_t look_at; /* for the next time */
 	struct breaker breaker;
@@ -29,8 +41,9 @@ struct way {
 struct fanout {
 	struct fanout_bpf *skel;
 	struct hooks hooks;
-	struct net_place *rows;
-	uint16_t *row_of; /* by shard: index + 1 */
+	struct row *rows; /* by shard */
+	int table;	  /* the program's copy of them; -1 = none yet */
+	uint32_t nrows, rows_max;
 	struct way way[NET_PEERS_MAX];
 };
 
@@ -50,8 +63,9 @@ int fanout_open(struct fanout **out, const struct offload_config *cfg, struct re
 
 	if (!f)
 		return -ENOMEM;
-	f->row_of = calloc(XBD_SHARDS_MAX, sizeof(*f->row_of));
-	err = f->row_of ? load_program(f, cfg) : -ENOMEM;
+	f->table = -1;
+	f->rows = calloc(XBD_SHARDS_MAX, sizeof(*f->rows));
+	err = f->rows ? load_program(f, cfg) : -ENOMEM;
 	if (err)
 		bpf_load_failed(err, "the fan-out program", why);
 	else
@@ -92,8 +106,9 @@ void fanout_close(struct fanout *f)
 		return;
 	hooks_close(&f->hooks);
 	fanout_bpf__destroy(f->skel);
+	if (f->table >= 0)
+		close(f->table);
 	free(f->rows);
-	free(f->row_of);
 	free(f);
 }
 
@@ -102,65 +117,94 @@ bool fanout_attached(const struct fanout *f)
 	return hooks_are_active(&f->hooks);
 }
 
-/* One row of the new table; the program learns the way to its endpoints from now on. */
-static int add_row(struct fanout *f, int table, const struct peers *peers,
-		   const struct net_place *row)
+/* The program learns the way to its endpoints from now on. */
+static int write_row(struct fanout *f, int table, const struct peers *peers, uint32_t shard,
+		     const uint32_t *peer)
 {
 	struct xbd_place p = {0};
 	struct xbd_hop unknown = {0};
 	int err = 0;
 
 	for (unsigned i = 0; i < XBD_REPLICAS_MAX && !err; i++) {
-		if (row->peer[i] == PEER_NONE)
+		if (peer[i] == PEER_NONE)
 			continue;
-		XBD_ASSERT(row->peer[i] < PEERS_MAX);
-		p.to[i] = peer_endpoint(&peers->peer[row->peer[i]].key);
+		XBD_ASSERT(peer[i] < PEERS_MAX);
+		p.to[i] = peer_endpoint(&peers->peer[peer[i]].key);
 		err = bpf_map_update_elem(bpf_map__fd(f->skel->maps.hops), &p.to[i], &unknown,
 					  BPF_NOEXIST);
 		if (err == -EEXIST)
 			err = 0;
 	}
-	return err ? err : bpf_map_update_elem(table, &row->shard, &p, BPF_ANY);
+	return err ? err : bpf_map_update_elem(table, &shard, &p, BPF_ANY);
 }
 
-static void place_peers(struct fanout *f, const struct net_place *row)
+/* In one step for packets on their way. */
+static int grow_table(struct fanout *f, const struct peers *peers)
 {
-	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++)
+	uint32_t zero = 0, max = f->rows_max ? f->rows_max * ROWS_FACTOR : ROWS_FIRST;
+	int table = bpf_map_create(BPF_MAP_TYPE_HASH, "table", sizeof(uint32_t),
+				   sizeof(struct xbd_place), max, NULL);
+	int err = 0;
+
+	if (table < 0)
+		return table;
+	for (uint32_t shard = 0; f->nrows && shard < XBD_SHARDS_MAX && !err; shard++)
+		if (f->rows[shard].is_set)
+			err = write_row(f, table, peers, shard, f->rows[shard].peer);
+	err = err ?: bpf_map_update_elem(bpf_map__fd(f->skel->maps.placement), &zero, &table, 0);
+	if (err) {
+		close(table);
+		return err;
+	}
+	if (f->table >= 0)
+		close(f->table);
+	f->table = table;
+	f->rows_max = max;
+	return 0;
+}
+
+static void mark_row(struct fanout *f, struct row *row, bool is_set)
+{
+	int step = is_set - row->is_set;
+
+	for (unsigned i = 0; step && i < XBD_REPLICAS_MAX; i++)
 		if (row->peer[i] != PEER_NONE)
-			f->way[row->peer[i]].placed = true;
+			f->way[row->peer[i]].placed += step;
+	f->nrows += step;
+	row->is_set = is_set;
+}
+
+static int set_row(struct fanout *f, const struct peers *peers, const struct net_place *place)
+{
+	struct row *row = &f->rows[place->shard];
+	bool has_peers = false;
+	int err = 0;
+
+	XBD_ASSERT(place->shard < XBD_SHARDS_MAX);
+	for (unsigned i = 0; i < XBD_REPLICAS_MAX; i++)
+		has_peers |= place->peer[i] != PEER_NONE;
+	mark_row(f, row, false);
+	if (has_peers && f->nrows == f->rows_max)
+		err = grow_table(f, peers);
+	if (has_peers && !err)
+		err = write_row(f, f->table, peers, place->shard, place->peer);
+	if (!has_peers || err) {
+		(void)bpf_map_delete_elem(f->table, &place->shard);
+		return err;
+	}
+	memcpy(row->peer, place->peer, sizeof(row->peer));
+	mark_row(f, row, true);
+	return 0;
 }
 
 int fanout_set_places(struct fanout *f, const struct peers *peers, const struct net_place *rows,
 		      uint32_t count)
 {
-	struct net_place *copy = calloc(count + 1, sizeof(*copy));
-	uint32_t zero = 0;
-	int table = bpf_map_create(BPF_MAP_TYPE_HASH, "table", sizeof(uint32_t),
-				   sizeof(struct xbd_place), count ? count : 1, NULL);
-	int err = table < 0 ? table : copy ? 0 : -ENOMEM;
+	int last = 0;
 
-	for (uint32_t i = 0; i < count && !err; i++)
-		err = add_row(f, table, peers, &rows[i]);
-	if (!err)
-		err = bpf_map_update_elem(bpf_map__fd(f->skel->maps.placement), &zero, &table,
-					  BPF_ANY);
-	if (table >= 0)
-		close(table);
-	if (err) {
-		free(copy);
-		return err;
-	}
-	memset(f->row_of, 0, XBD_SHARDS_MAX * sizeof(*f->row_of));
-	for (uint32_t i = 0; i < NET_PEERS_MAX; i++)
-		f->way[i].placed = false;
-	for (uint32_t i = 0; i < count && i < UINT16_MAX; i++) {
-		copy[i] = rows[i];
-		f->row_of[rows[i].shard] = (uint16_t)(i + 1);
-		place_peers(f, &rows[i]);
-	}
-	free(f->rows);
-	f->rows = copy;
-	return 0;
+	for (uint32_t i = 0; i < count; i++)
+		last = set_row(f, peers, &rows[i]) ?: last;
+	return last;
 }
 
 /* Has the program seen the kernel send there lately? */
@@ -180,16 +224,26 @@ static bool is_path_known(struct fanout *f, const struct peers *peers, uint32_t 
 	return w->known;
 }
 
+/* A group has the handles, plus one, in their order. */
+static uint64_t add_to_group(uint64_t group, uint32_t peer)
+{
+	uint64_t mask = (1u << HANDLE_BITS) - 1, lower = 0;
+	unsigned shift = 0;
+
+	for (; (group & mask) > peer; group >>= HANDLE_BITS, shift += HANDLE_BITS)
+		lower |= (group & mask) << shift;
+	return ((group << HANDLE_BITS | (peer + 1)) << shift) | lower;
+}
+
 struct fanout_plan fanout_plan(struct fanout *f, const struct peers *peers, uint32_t shard,
 			       const uint32_t *to, unsigned count, uint64_t now_ns)
 {
 	struct fanout_plan plan = {0};
-	const struct net_place *row;
+	const struct row *row = &f->rows[shard];
 
 	XBD_ASSERT(shard < XBD_SHARDS_MAX && count <= FANOUT_PEERS_MAX);
-	if (!f->row_of[shard])
+	if (!row->is_set)
 		return plan;
-	row = &f->rows[f->row_of[shard] - 1];
 	for (unsigned k = XBD_REPLICAS_MAX; k-- > 0;)
 		for (unsigned i = 0; i < count; i++) {
 			if (row->peer[k] != to[i] || !is_path_known(f, peers, to[i], now_ns) ||
@@ -198,6 +252,7 @@ struct fanout_plan fanout_plan(struct fanout *f, const struct peers *peers, uint
 			plan.slots |= 1u << k;
 			plan.together |= 1u << i;
 			plan.first = i;
+			plan.group = add_to_group(plan.group, to[i]);
 		}
 	if (!(plan.slots & (plan.slots - 1)))
 		plan.slots = 0;

@@ -25,7 +25,7 @@ int fanout_follow(struct fanout *f, const struct offload_config *cfg, struct rea
 /* The path to the peer has changed: it gets no copies until the program has seen the new one. */
 void fanout_forget_hop(struct fanout *f, const struct peers *peers, uint32_t peer);
 
-/* Replace the placement table, in one step for packets on their way. */
+/* As net_set_places(). */
 int fanout_set_places(struct fanout *f, const struct peers *peers, const struct net_place *rows,
 		      uint32_t count);
 
@@ -35,6 +35,7 @@ struct fanout_plan {
 	uint32_t slots;	   /* replica slots of the shared packet; 0 = each peer gets its own */
 	unsigned first;	   /* index (in `to`) of the peer that it is addressed to */
 	uint32_t together; /* a bit for each peer in `to` that gets it */
+	uint64_t group;	   /* the same for the same peers, whatever their shard and slots */
 };
 /* to: handles. */
 struct fanout_plan fanout_plan(struct fanout *f, const struct peers *peers, uint32_t shard,

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/bits.h"
 #include "base/plural.h"
 #include "sys/net/offload/ackagg.h"
@@ -70,17 +71,37 @@ struct xbd_ackagg_op *net_ackagg_table(const struct net *n)
 	return n->ackagg ? ackagg_table(n->ackagg) : NULL;
 }
 
-int net_ackagg_add_sender(struct net *n, uint32_t peer, uint32_t node)
+/* The lowest that is free, plus one; 0 = none is. */
+static uint32_t choose_sender(const struct net *n)
 {
-	if (peer >= n->peers.count || !n->peers.peer[peer].used)
-		return -EINVAL;
-	n->peers.peer[peer].sender = node + 1;
-	return n->ackagg ? ackagg_add_sender(n->ackagg, &n->peers.peer[peer].key, node) : 0;
+	bool is_taken[XBD_SENDERS_MAX + 1] = {false};
+
+	for (uint32_t i = 0; i < n->peers.count; i++)
+		is_taken[n->peers.peer[i].sender] = true;
+	for (uint32_t sender = 1; sender <= XBD_SENDERS_MAX; sender++)
+		if (!is_taken[sender])
+			return sender;
+	return 0;
+}
+
+uint8_t net_ackagg_add_sender(struct net *n, uint32_t peer)
+{
+	struct peer *p = &n->peers.peer[peer];
+
+	XBD_ASSERT(peer < n->peers.count && p->added);
+	if (!p->sender) {
+		p->sender = choose_sender(n);
+		offload_add_sender(n, peer);
+	}
+	return p->sender ? (uint8_t)(p->sender - 1) : XBD_SLOT_NONE;
 }
 
 int net_set_places(struct net *n, const struct net_place *rows, uint32_t count)
 {
-	return n->fanout ? fanout_set_places(n->fanout, &n->peers, rows, count) : 0;
+	if (!n->fanout)
+		return 0;
+	udp_flush(n->udp); /* one row decides for a whole send, which other shards have joined */
+	return fanout_set_places(n->fanout, &n->peers, rows, count);
 }
 
 /* Send what the plan puts together; the others are left in peers. */
@@ -103,7 +124,7 @@ static unsigned send_shared(struct net *n, const struct fanout_plan *plan, uint3
 			to[k++] = &n->peers.peer[peers[i]];
 	}
 	frag_len = frag_len_for(&n->frag, to, k);
-	udp_send(n->udp, to, 1, &all, &n->kr, frag_len);
+	udp_send_shared(n->udp, to[0], plan->group, &all, &n->kr, frag_len);
 	packets = (uint64_t)s->count * xbd_frags_per_block(frag_len);
 	n->shared_packets += packets;
 	n->cloned_packets += packets * (k - 1);

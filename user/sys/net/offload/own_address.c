@@ -8,6 +8,9 @@
 #include <unistd.h>
 
 #include "base/container.h"
+#include "base/minmax.h"
+#include "sys/net/af_xdp/ports.h"
+#include "sys/net/netlink/link.h"
 #include "sys/net/netlink/netlink_watch.h"
 #include "sys/net/netlink/route.h"
 #include "sys/net/offload/offload.h"
@@ -248,6 +251,26 @@ void own_address_close(struct net *n)
 	netlink_watch_close(h->watch);
 	free(h);
 	n->own_address = NULL;
+}
+
+static unsigned count_links(const struct iface *top)
+{
+	struct link_info link;
+	struct ports ports;
+
+	ports_find(&ports, top, true);
+	if (ports.n < 2 || link_read(ports.port[0].index, &link) || link_read(link.bond, &link))
+		return 1;
+	return link.active ? 1 : ports.n;
+}
+
+unsigned net_count_links(const struct net *n)
+{
+	unsigned most = n->iface.index ? count_links(&n->iface) : 1;
+
+	for (unsigned i = 0; i < n->ifaces.n; i++)
+		most = max_u64(most, count_links(&n->ifaces.at[i]));
+	return most;
 }
 
 void own_address_info(const struct net *n, struct net_info *out)

@@ -76,9 +76,9 @@ struct peer {
 	uint64_t mtu_at;	  /* ... at this time; 0: nobody tries which lengths get through */
 	struct pmtu_search pmtu;
 	struct offload_check offloads;
-	uint8_t asks_with; /* id of the key of its last packet */
-	uint64_t seen_ns;  /* when its last packet came, or the address was asked for */
-	uint64_t pinged;   /* stamp of the PING that was not answered yet; 0 = none */
+	uint8_t asks_with;	      /* id of the key of its last packet */
+	uint64_t seen_ns;	      /* when its last packet came, or the address was asked for */
+	uint64_t pinged, last_pinged; /* stamps of the PINGs without an answer; pinged 0 = none */
 	struct peer_link link;
 	struct peer_flow flow;
 };

@@ -71,6 +71,9 @@ uint64_t udp_cookie(const struct udp *u, uint8_t socket);
  */
 void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const struct xbd_send *s,
 	      const struct xbd_keyring *kr, uint32_t frag_len);
+/* The same for a write that TC copies. Writes with the same `group` have the same receivers. */
+void udp_send_shared(struct udp *u, const struct peer *to, uint64_t group, const struct xbd_send *s,
+		     const struct xbd_keyring *kr, uint32_t frag_len);
 /* The same for a message without a body, by another socket than the peer's. */
 void udp_send_from(struct udp *u, uint8_t socket, const struct peer *to, const struct xbd_send *s,
 		   const struct xbd_keyring *kr);

@@ -36,9 +36,8 @@ struct bundle {
 	unsigned n;
 	unsigned step; /* vectors of one packet: header, or header and body */
 	uint32_t packet_len;
-	uint64_t slots; /* that it is for, if it leaves once for several */
-	uint32_t shard;
-	bool is_data; /* of blocks */
+	uint64_t group; /* of the peers that it is for, if it leaves once for several; else 0 */
+	bool is_data;	/* of blocks */
 	bool is_forwarded;
 };
 

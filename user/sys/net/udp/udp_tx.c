@@ -295,9 +295,9 @@ static void queue_packets(struct udp *u, const struct peer *to, const struct bun
 	 * A single packet for several replicas is sent as a GSO send of one: then the kernel keeps
 	 * the data apart from the headers, and copies share it.
 	 */
-	if (n > 1 || (b->slots && tx->gso))
+	if (n > 1 || (b->group && tx->gso))
 		add_segment_len(m, b);
-	if (b->slots && tx->mark)
+	if (b->group && tx->mark)
 		add_control(m, SOL_SOCKET, SO_MARK, &tx->mark, sizeof(tx->mark));
 	tx->nmsgs++;
 }
@@ -314,13 +314,12 @@ static unsigned packets_per_send(const struct udp_tx *tx, const struct bundle *b
 /* Are the packets of both of one kind and length, and are copies made of both alike? */
 static bool is_like(const struct bundle *a, const struct bundle *b)
 {
-	return a->is_data && b->is_data && a->packet_len == b->packet_len && a->slots == b->slots &&
-	       (!a->slots || a->shard == b->shard);
+	return a->is_data && b->is_data && a->packet_len == b->packet_len && a->group == b->group;
 }
 
 /*
  * Data that leaves one after the other for the same peers is one GSO send to each of them: the
- * kernel goes through its stack once for all of it.
+ * kernel goes through its stack once for all of it. TC copies it as its first packet says.
  */
 static bool append_to_last(struct udp_tx *tx, const struct udp_lane *lane,
 			   const struct peer *const *to, unsigned count, const struct bundle *b)
@@ -332,7 +331,8 @@ static bool append_to_last(struct udp_tx *tx, const struct udp_lane *lane,
 	for (unsigned i = 0; i < count; i++) {
 		const struct msghdr *m = &tx->msg[first + i].msg_hdr;
 
-		if (m->msg_name != &to[i]->sa || m->msg_iov + m->msg_iovlen != b->iov ||
+		if ((m->msg_name != &to[i]->sa && !b->group) ||
+		    m->msg_iov + m->msg_iovlen != b->iov ||
 		    count_packets(m) + b->n > packets_per_send(tx, b))
 			return false;
 	}
@@ -399,8 +399,9 @@ static void queue_read(struct udp *u, const struct peer *to, const struct bundle
 	all->iov_len += own->iov_len;
 }
 
-void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const struct xbd_send *s,
-	      const struct xbd_keyring *kr, uint32_t frag_len)
+static void queue_message(struct udp *u, const struct peer *const *to, unsigned count,
+			  uint64_t group, const struct xbd_send *s, const struct xbd_keyring *kr,
+			  uint32_t frag_len)
 {
 	struct udp_tx *tx = &u->tx;
 	struct udp_lane *lane = &tx->lane[to[0]->is_local];
@@ -420,13 +421,25 @@ void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const
 	}
 	if (s->crc)
 		u->count->data_bytes += (uint64_t)count * b.n * u->tx.hdr[u->tx.nhdrs - 1].len;
-	b.slots = s->type == XBD_T_WRITE ? s->ver2 : 0;
-	b.shard = s->shard;
+	b.group = group;
 	b.is_data = s->crc && b.step == 2;
 	b.is_forwarded = s->type == XBD_T_REPAIR; /* resync shares loaded links, too */
 	queue_bundle(u, lane, to, count, &b);
 	if (s->body_len > UDP_COPY_MAX && !s->body_stays && !is_sealed(s, kr))
 		udp_flush(u);
+}
+
+void udp_send(struct udp *u, const struct peer *const *to, unsigned count, const struct xbd_send *s,
+	      const struct xbd_keyring *kr, uint32_t frag_len)
+{
+	queue_message(u, to, count, 0, s, kr, frag_len);
+}
+
+void udp_send_shared(struct udp *u, const struct peer *to, uint64_t group, const struct xbd_send *s,
+		     const struct xbd_keyring *kr, uint32_t frag_len)
+{
+	XBD_ASSERT(group && s->type == XBD_T_WRITE && s->ver2);
+	queue_message(u, &to, 1, group, s, kr, frag_len);
 }
 
 void udp_send_from(struct udp *u, uint8_t socket, const struct peer *to, const struct xbd_send *s,

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: BSD-2-Clause */
+/*
+ * What the open volumes of one event loop share. They use the network through a lane: one struct
+ * net with its socket, BPF programs and paths. What they send in a turn leaves together.
+ *
+ * A socket is one flow, which takes one link of a bond and one network. Where there are several, a
+ * hub for many volumes therefore has a few lanes, and each volume stays on one.
+ *
+ * A turn: loop_receive, hub_receive, the steps of each volume that has work, hub_flush.
+ */
+#ifndef XBD_VOLUME_HUB_H
+#define XBD_VOLUME_HUB_H
+
+#include "control/admin/keys.h"
+#include "base/list.h"
+#include "sys/net/net.h"
+
+#define HUB_LANES 4u
+
+struct volume;
+
+enum hub_lane_kind {
+	HUB_CLOSED,
+	HUB_OWNER,	 /* serves every volume */
+	HUB_MAINTENANCE, /* takes no receive queue of a NIC */
+	HUB_SNAPSHOT,	 /* ... neither the port of export.listen nor the offloads for writes */
+	HUB_WATCHER,	 /* nothing that an export on this host may need */
+};
+
+struct hub_lane {
+	enum hub_lane_kind kind;
+	struct hub *hub;
+	struct net *net;
+	struct list volumes;
+	struct list readers; /* those of them that read a view, the last one that did first */
+	unsigned nvolumes;
+	struct volume **by_shard;
+	uint64_t view_serial; /* as in struct view_config */
+	uint64_t strangers;   /* packets that are for no volume, or from no node of theirs */
+	struct key_watch key_watch;
+};
+
+struct hub {
+	struct loop *loop;
+	const struct xbd_conf *conf;
+	bool is_for_many;
+	unsigned nlanes; /* no higher one is open */
+	struct hub_lane lane[HUB_LANES];
+	struct list senders; /* volumes that have run since the last flush */
+};
+
+/* The part of a volume that is the hub's. */
+struct hub_member {
+	struct hub_lane *lane; /* NULL = it has not joined */
+	struct list_node link, reader_link, sender_link;
+	uint64_t awaited_hosts; /* by node: it was sent something since its host last replied */
+};
+
+/*
+ * All volumes use the network settings of `conf`, which is borrowed. The network opens with the
+ * first volume, which blocks for about 0.1 s. is_for_many: it then opens all lanes, and keeps them,
+ * so that no later volume blocks. Otherwise a lane is only what its volume needs.
+ */
+void hub_init(struct hub *h, struct loop *loop, const struct xbd_conf *conf, bool is_for_many);
+/* After the last volume has closed. */
+void hub_free(struct hub *h);
+
+/* Messages of nodes go to their volumes, and wake them. */
+void hub_receive(struct hub *h);
+/* What the volumes have for the nodes leaves. Returns when the next turn is due. */
+uint64_t hub_flush(struct hub *h);
+/* The turn must not wait for an event. */
+bool hub_has_work(const struct hub *h);
+
+#endif

@@ -263,13 +263,14 @@ void hub_leave(struct volume *vol)
 
 	if (!l)
 		return;
+	XBD_ASSERT(!list_is_linked(&m->reader_link));
 	net_flush(l->net); /* queued packets point into its buffers */
 	volume_remove_places(vol);
 	for (uint32_t i = 0; i < vol->cfg->nshards; i++)
 		l->by_shard[vol->cfg->shards[i].id] = NULL;
 	list_remove(&m->link);
-	list_remove(&m->reader_link);
-	list_remove(&m->sender_link);
+	if (list_is_linked(&m->sender_link))
+		list_remove(&m->sender_link);
 	l->nvolumes--;
 	for (uint32_t i = 0; i < vol->addresses.n; i++) {
 		hub_release_peer(l, vol->addresses.node[i].current);

@@ -255,7 +255,8 @@ void volume_halt(struct volume *vol, bool releases)
 	vol->admin = NULL;
 	record_watch_stop(vol->records);
 	vol->records = NULL;
-	list_remove(&vol->member.reader_link);
+	if (vol->snapshot)
+		list_remove(&vol->member.reader_link);
 	reader_close(vol->snapshot);
 	vol->snapshot = NULL;
 	if (vol->co && releases && !co_is_fenced(vol->co)) {

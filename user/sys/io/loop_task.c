@@ -45,6 +45,7 @@ void loop_task_wake_at(struct loop_task *t, uint64_t deadline_ns)
 
 void loop_task_cancel(struct loop_task *t)
 {
-	list_remove(&t->link);
+	if (list_is_linked(&t->link))
+		list_remove(&t->link);
 	loop_timer_cancel(t->tasks->loop, &t->timer);
 }

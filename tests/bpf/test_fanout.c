@@ -87,21 +87,26 @@ static int by_address(const void *a, const void *b)
 
 static uint32_t peers[3];
 
-static void send_write(struct pair *p, uint32_t blocks)
+static void queue_write(struct pair *p, uint32_t shard, uint32_t blocks, unsigned count)
 {
 	static uint8_t data[4 * XBD_BLOCK_SIZE];
 	uint32_t crc[4] = {1, 2, 3, 4};
 	struct xbd_send s = {.type = XBD_T_WRITE,
 			     .sender = XBD_SLOT_NONE,
 			     .count = (uint16_t)blocks,
-			     .shard = SHARD,
+			     .shard = shard,
 			     .ver = XBD_VER(1, 1),
 			     .body = data,
 			     .body_len = blocks * XBD_BLOCK_SIZE,
 			     .crc = crc};
 
 	memset(data, 0x5a, sizeof(data));
-	net_send(p->client.net, peers, 3, &s);
+	net_send(p->client.net, peers, count, &s);
+}
+
+static void send_write(struct pair *p, uint32_t blocks)
+{
+	queue_write(p, SHARD, blocks, 3);
 	net_flush(p->client.net);
 }
 
@@ -275,6 +280,50 @@ static void copies_follow_a_replica_to_another_card(void **state)
 	close_host(&p);
 }
 
+/* How many packets of this shard the caught sends have for the host. */
+static unsigned count_writes(uint32_t shard, uint8_t host)
+{
+	unsigned count = 0;
+	struct xbd_frame f;
+
+	for (unsigned i = 0; i < ncaught; i++) {
+		const uint8_t *at = (const void *)packet_in(&caught[i], &f);
+
+		for (; at < caught[i].b + caught[i].len;
+		     at += sizeof(struct xbd_hdr) + XBD_BLOCK_SIZE)
+			count += caught[i].b[33] == host &&
+				 ((const hdr_in_frame *)at)->shard == shard;
+	}
+	return count;
+}
+
+/* The program reads only the first packet of a send. */
+static void shards_share_a_send_only_with_the_same_nodes(void **state)
+{
+	struct net_place rows[2];
+	struct pair p;
+
+	open_host(&p, false);
+	rows[0] = (struct net_place){SHARD + 1,
+				     {peers[2], UINT32_MAX, peers[0], peers[1], UINT32_MAX}};
+	rows[1] = (struct net_place){SHARD + 2,
+				     {peers[0], peers[1], UINT32_MAX, UINT32_MAX, UINT32_MAX}};
+	assert_int_equal(net_set_places(p.client.net, rows, 2), 0);
+	renew_for(&p, 100);
+	queue_write(&p, SHARD, 1, 3);
+	queue_write(&p, SHARD + 1, 1, 3);
+	queue_write(&p, SHARD + 2, 1, 2);
+	net_flush(p.client.net);
+	catch_writes(&p, 5);
+	assert_int_equal(copies(&p), 3);
+	for (uint8_t host = 2; host <= 4; host++) {
+		assert_int_equal(count_writes(SHARD, host), 1);
+		assert_int_equal(count_writes(SHARD + 1, host), 1);
+		assert_int_equal(count_writes(SHARD + 2, host), host < 4);
+	}
+	close_host(&p);
+}
+
 /* The program sees nothing of what leaves by another interface: the kernel has to send there. */
 static void a_route_that_went_elsewhere_ends_the_copies(void **state)
 {
@@ -309,6 +358,7 @@ int main(void)
 		cmocka_unit_test(copies_are_what_the_kernel_would_send),
 		cmocka_unit_test(so_they_are_without_checksum_offload),
 		cmocka_unit_test(copies_follow_a_replica_to_another_card),
+		cmocka_unit_test(shards_share_a_send_only_with_the_same_nodes),
 		cmocka_unit_test(a_route_that_went_elsewhere_ends_the_copies),
 	};
 	int failed;

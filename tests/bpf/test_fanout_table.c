@@ -11,9 +11,10 @@
 #include "sys/net/offload/fanout.h"
 #include "sys/net/peer/peers.h"
 
-#define WRITES	 100000u
-#define SWAPS	 2000u
-#define SWAPPERS 16u
+#define WRITES	  100000u
+#define SWAPS	  2000u
+#define SWAPPERS  16u
+#define MORE_ROWS 1024u /* than the first table holds */
 
 static struct fanout *fan;
 static int placement, table[2];
@@ -119,6 +120,20 @@ static int open_sender(void)
 	return fd;
 }
 
+static bool has_row(uint32_t shard)
+{
+	struct xbd_place row;
+	uint32_t zero = 0, id;
+	bool is_found;
+	int fd;
+
+	assert_int_equal(bpf_map_lookup_elem(placement, &zero, &id), 0);
+	fd = bpf_map_get_fd_by_id(id);
+	is_found = !bpf_map_lookup_elem(fd, &shard, &row);
+	close(fd);
+	return is_found;
+}
+
 /* Both tables, made the way the daemon does, and ready to be put in again. */
 static void make_tables(int fd)
 {
@@ -127,6 +142,12 @@ static void make_tables(int fd)
 	placement = find_map("placement");
 	assert_true(placement >= 0);
 	for (unsigned t = 0; t < 2; t++) {
+		struct net_place other = places[t];
+
+		for (other.shard = SHARD + 1; other.shard <= SHARD + t * MORE_ROWS; other.shard++)
+			assert_int_equal(fanout_set_places(fan, &ends, &other, 1), 0);
+		if (t) /* the larger table has kept the row */
+			assert_true(has_row(SHARD));
 		assert_int_equal(fanout_set_places(fan, &ends, &places[t], 1), 0);
 		assert_int_equal(bpf_map_lookup_elem(placement, &zero, &id), 0);
 		table[t] = bpf_map_get_fd_by_id(id);
@@ -211,7 +232,8 @@ static void a_replica_that_is_not_reached_is_counted(void **state)
 	assert_int_equal(ports_reached(), 5);
 	assert_int_equal(counted(XBD_FANOUT_UNREACHED), 3);
 	assert_int_equal(counted(XBD_FANOUT_COPIES), 1);
-	assert_int_equal(fanout_set_places(fan, &ends, NULL, 0), 0);
+	memset(places[0].peer, 0xff, sizeof(places[0].peer));
+	assert_int_equal(fanout_set_places(fan, &ends, &places[0], 1), 0);
 	send_one(fd, 7001, 1, 7); /* a shard without a place */
 	assert_int_equal(ports_reached(), 1);
 	assert_int_equal(counted(XBD_FANOUT_ODD), 1);

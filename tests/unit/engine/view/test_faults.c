@@ -46,6 +46,41 @@ static void many_reads_use_all_replicas(void **state)
 	assert_int_equal(view_status(m->view, m->now).counters.read_retries, 0);
 }
 
+/* Their seeds may be equal by chance, and so may the blocks that they read. */
+static void readers_with_one_counter_await_only_their_own_replies(void **state)
+{
+	struct model *m = *state;
+	struct view *first;
+	uint64_t serial = 7;
+
+	m->cfg.serial = &serial;
+	open_full(state);
+	assert_false(view_is_asking(m->view, 0));
+	assert_int_equal(model_read(m, 0, 1), 0);
+	assert_true(serial > 7);
+	model_run(m, NS_S);
+	m->npackets = 0;
+	for (unsigned i = 0; i < 2; i++) {
+		first = m->view;
+		if (i) {
+			m->view = NULL;
+			model_open(m, m->reads);
+		}
+		reqs[i] = (struct co_req){.kind = CO_READ, .len = XBD_BLOCK_SIZE, .buf = buf[i]};
+		model_submit(m, &reqs[i]);
+		view_tick(m->view, m->now);
+	}
+	assert_true(view_awaits(first, &m->packet[m->order[0]].h));
+	assert_false(view_awaits(m->view, &m->packet[m->order[0]].h));
+	assert_true(view_is_asking(m->view, 0));
+	model_run(m, NS_S);
+	view_free(m->view);
+	m->view = first;
+	model_run(m, 10 * NS_S);
+	model_check(m, &reqs[0]);
+	model_check(m, &reqs[1]);
+}
+
 static void reads_survive_loss_and_wrong_checksums(void **state)
 {
 	struct model *m = open_full(state);
@@ -294,6 +329,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(many_reads_use_all_replicas),
+		TEST(readers_with_one_counter_await_only_their_own_replies),
 		TEST(reads_survive_loss_and_wrong_checksums),
 		TEST(one_slow_and_one_dead_node_delay_few_reads_and_only_briefly),
 		TEST(any_node_that_returns_after_a_long_outage_is_found),

@@ -67,6 +67,19 @@ static void a_daemon_that_reads_a_ping_runs(void **state)
 	assert_int_equal(f->store.packets + f->client.packets, 0); /* nobody else hears of it */
 }
 
+/* Else no volume hears of a far node while the volumes of a worker ask in turn. */
+static void a_later_ping_does_not_void_an_earlier_one(void **state)
+{
+	struct fixture *f = *state;
+
+	for (unsigned i = 0; i < 3; i++) {
+		loop_update_clock(&f->loop);
+		net_ping(f->client.net, f->to_store);
+	}
+	run(f, 3);
+	assert_int_equal(f->client.told, 3);
+}
+
 static uint64_t unexpected(const struct fixture *f)
 {
 	struct net_counters c;
@@ -110,6 +123,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_daemon_that_reads_a_ping_runs, start, stop),
+		cmocka_unit_test_setup_teardown(a_later_ping_does_not_void_an_earlier_one, start,
+						stop),
 		cmocka_unit_test_setup_teardown(an_answer_that_nobody_asked_for_is_dropped, start,
 						stop),
 		cmocka_unit_test_setup_teardown(a_host_says_that_no_daemon_runs, start, stop),

@@ -26,6 +26,7 @@
 	"characters; set a shorter run_dir"
 
 struct admin;
+struct loop_task;
 
 /* What a handler returns that does not know the answer yet: it is called again soon. */
 extern json_t *const admin_later;
@@ -57,8 +58,9 @@ int admin_path(char *buf, size_t size, const char *run_dir, const char *kind, co
  */
 int admin_open(struct admin **out, struct loop *l, const char *path,
 	       const struct admin_handler *handlers, void *ctx, char *why, size_t why_size);
-/* Removes the socket and waits, in turns of the loop, for its own requests to end: not to be called
- * from inside a callback of the loop. NULL is fine. */
+/* Wakes the task after each call of a handler. */
+void admin_set_task(struct admin *a, struct loop_task *task);
+/* Removes the socket and returns at once. Not from one of its handlers. NULL is fine. */
 void admin_close(struct admin *a);
 
 /*

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /*
  * Server side of the control socket. A client has one request in the ring at any time: receive,
- * then send until its answer is out, then close. `pending` counts requests in the ring; nothing is
- * freed while it is not 0.
+ * then send until its answer is out, then close. The server and each client are a loop_request, so
+ * they can be closed while the kernel has them.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -24,6 +24,8 @@
 #include "sys/io/clofork.h"
 #include "sys/io/file.h"
 #include "sys/io/foreign.h"
+#include "sys/io/loop_request.h"
+#include "sys/io/loop_task.h"
 #include "sys/io/unix.h"
 
 #define IDLE_NS	 (5 * NS_S) /* a client that is silent or slow for that long is dropped */
@@ -34,9 +36,10 @@ static json_t later;
 json_t *const admin_later = &later;
 
 struct client {
-	struct loop_cb cb;
+	struct loop_request io; /* first */
+	struct list_node link;
 	struct admin *a;
-	int fd;	       /* -1 = free */
+	int fd;
 	int passed_fd; /* -1 = none */
 	struct msghdr msg;
 	struct iovec iov;
@@ -50,16 +53,17 @@ struct client {
 };
 
 struct admin {
+	struct loop_request accept; /* first */
 	struct loop *l;
-	struct loop_cb accept_cb, cancel_cb;
+	struct loop_task *task;
 	struct loop_timer timer;
 	const struct admin_handler *handlers;
 	void *ctx;
 	int fd;
-	bool accepting, closing;
-	unsigned pending;
+	bool accepting;
+	unsigned nclients;
+	struct list clients;
 	char path[sizeof(((struct sockaddr_un *)0)->sun_path)];
-	struct client client[ADMIN_CLIENTS_MAX];
 };
 
 static void arm_accept(struct admin *a);
@@ -69,32 +73,30 @@ static void check_within(struct admin *a, uint64_t ns)
 {
 	uint64_t at = loop_now(a->l) + ns;
 
-	if (!a->closing && (!a->timer.heap_index || a->timer.deadline_ns > at))
+	if (!a->timer.heap_index || a->timer.deadline_ns > at)
 		loop_timer_set(a->l, &a->timer, at);
 }
 
-static struct client *find_free_client(struct admin *a)
+static void release_client(struct client *c)
 {
-	for (unsigned i = 0; i < ADMIN_CLIENTS_MAX; i++)
-		if (a->client[i].fd < 0)
-			return &a->client[i];
-	return NULL;
-}
-
-static void close_client(struct client *c)
-{
-	XBD_ASSERT(c->fd >= 0);
 	clofork_close(c->fd);
 	clofork_close(c->passed_fd);
 	free(c->answer);
-	c->answer = NULL;
-	c->fd = -1;
+	list_remove(&c->link);
+	c->a->nclients--;
+}
+
+/* It has no request in the ring. */
+static void close_client(struct client *c)
+{
+	release_client(c);
 	arm_accept(c->a);
+	free(c);
 }
 
 static void arm_recv(struct client *c)
 {
-	struct io_uring_sqe *sqe = loop_sqe(c->a->l, &c->cb);
+	struct io_uring_sqe *sqe = loop_sqe(c->a->l, &c->io.cb);
 
 	c->iov = (struct iovec){c->request + c->have, ADMIN_REQUEST_MAX - c->have};
 	c->msg = (struct msghdr){.msg_iov = &c->iov,
@@ -102,15 +104,13 @@ static void arm_recv(struct client *c)
 				 .msg_control = &c->control,
 				 .msg_controllen = sizeof(c->control)};
 	io_uring_prep_recvmsg(sqe, c->fd, &c->msg, MSG_CMSG_CLOEXEC);
-	c->a->pending++;
 }
 
 static void arm_send(struct client *c)
 {
-	struct io_uring_sqe *sqe = loop_sqe(c->a->l, &c->cb);
+	struct io_uring_sqe *sqe = loop_sqe(c->a->l, &c->io.cb);
 
 	io_uring_prep_send(sqe, c->fd, c->answer + c->sent, c->len - c->sent, MSG_NOSIGNAL);
-	c->a->pending++;
 }
 
 static json_t *error_json(const char *text)
@@ -142,6 +142,7 @@ static json_t *make_answer(struct admin *a, const char *request, int fd)
 		res = error_json("this daemon does not support this command");
 	else
 		res = h->fn(a->ctx, req);
+	loop_task_wake(a->task);
 	json_decref(req);
 	return res ? res : error_json("out of memory");
 }
@@ -200,64 +201,68 @@ static void on_send(struct client *c, int res)
 
 static void on_client(struct loop_cb *cb, int res, unsigned cqe_flags)
 {
-	struct client *c = container_of(cb, struct client, cb);
+	struct client *c = container_of(cb, struct client, io.cb);
 
-	XBD_ASSERT(c->a->pending > 0);
-	c->a->pending--;
-	if (res > 0 && !c->answer && unix_take_fds(&c->msg, &c->passed_fd, c->passed_fd < 0))
+	if (res > 0 && !c->answer &&
+	    unix_take_fds(&c->msg, &c->passed_fd, c->io.owner && c->passed_fd < 0))
 		clofork_set(c->passed_fd);
-	if (c->a->closing)
-		res = -ECANCELED;
+	if (loop_request_is_closed(&c->io, cqe_flags))
+		return;
 	if (c->answer)
 		on_send(c, res);
 	else
 		on_recv(c, res);
 }
 
+static void open_client(struct admin *a, int fd)
+{
+	struct client *c = malloc(sizeof(*c));
+
+	if (!c) {
+		close(fd);
+		return;
+	}
+	*c = (struct client){.io = {.cb.fn = on_client, .owner = a},
+			     .a = a,
+			     .fd = clofork_set(fd),
+			     .passed_fd = -1,
+			     .since_ns = loop_now(a->l)};
+	list_append(&a->clients, &c->link);
+	a->nclients++;
+	arm_recv(c);
+	arm_accept(a);
+}
+
 static void on_accept(struct loop_cb *cb, int res, unsigned cqe_flags)
 {
-	struct admin *a = container_of(cb, struct admin, accept_cb);
-	struct client *c = find_free_client(a);
+	struct admin *a = container_of(cb, struct admin, accept.cb);
 
-	XBD_ASSERT(a->pending > 0 && a->accepting && c);
-	a->pending--;
-	a->accepting = false;
-	if (res >= 0 && a->closing) {
-		close(res);
-	} else if (res >= 0) {
-		c->fd = clofork_set(res);
-		c->passed_fd = -1;
-		c->have = 0;
-		c->waits = false;
-		c->since_ns = loop_now(a->l);
-		arm_recv(c);
-		arm_accept(a);
+	if (loop_request_is_closed(&a->accept, cqe_flags)) {
+		if (res >= 0)
+			close(res);
+		return;
 	}
+	XBD_ASSERT(a->accepting && a->nclients < ADMIN_CLIENTS_MAX);
+	a->accepting = false;
+	if (res >= 0)
+		open_client(a, res);
 	/* after an error (out of descriptors, say) the timer tries again */
 	check_within(a, CHECK_NS);
 }
 
 static void arm_accept(struct admin *a)
 {
-	struct io_uring_sqe *sqe;
-
-	if (a->accepting || a->closing || !find_free_client(a))
+	if (a->accepting || a->nclients == ADMIN_CLIENTS_MAX)
 		return;
-	sqe = loop_sqe(a->l, &a->accept_cb);
-	io_uring_prep_accept(sqe, a->fd, NULL, NULL, SOCK_CLOEXEC);
+	io_uring_prep_accept(loop_sqe(a->l, &a->accept.cb), a->fd, NULL, NULL, SOCK_CLOEXEC);
 	a->accepting = true;
-	a->pending++;
 }
 
 static void on_timer(struct loop_timer *t)
 {
 	struct admin *a = container_of(t, struct admin, timer);
 
-	for (unsigned i = 0; i < ADMIN_CLIENTS_MAX; i++) {
-		struct client *c = &a->client[i];
-
-		if (c->fd < 0)
-			continue;
+	LIST_FOR_EACH_SAFE (struct client, c, &a->clients, link) {
 		check_within(a, CHECK_NS);
 		if (c->waits)
 			start_answer(c);
@@ -266,14 +271,6 @@ static void on_timer(struct loop_timer *t)
 			shutdown(c->fd, SHUT_RDWR);
 	}
 	arm_accept(a);
-}
-
-static void on_cancel(struct loop_cb *cb, int res, unsigned cqe_flags)
-{
-	struct admin *a = container_of(cb, struct admin, cancel_cb);
-
-	XBD_ASSERT(a->pending > 0);
-	a->pending--;
 }
 
 /* Does somebody serve this socket? */
@@ -350,43 +347,43 @@ int admin_open(struct admin **out, struct loop *l, const char *path,
 	a->l = l;
 	a->handlers = handlers;
 	a->ctx = ctx;
-	a->accept_cb.fn = on_accept;
-	a->cancel_cb.fn = on_cancel;
+	a->accept = (struct loop_request){.cb.fn = on_accept, .owner = a};
 	a->timer.fn = on_timer;
 	memcpy(a->path, path, strlen(path) + 1);
-	for (unsigned i = 0; i < ADMIN_CLIENTS_MAX; i++) {
-		a->client[i].fd = -1;
-		a->client[i].a = a;
-		a->client[i].cb.fn = on_client;
-	}
+	list_init(&a->clients);
 	arm_accept(a);
 	*out = a;
 	return 0;
 }
 
+void admin_set_task(struct admin *a, struct loop_task *task)
+{
+	a->task = task;
+}
+
+/* An answer that was just queued still leaves. After the shutdown the kernel reads no more of it.
+ */
+static void abandon_client(struct client *c)
+{
+	if (!c->waits)
+		loop_request_close(c->a->l, &c->io);
+	shutdown(c->fd, SHUT_RDWR);
+	release_client(c);
+	if (c->waits)
+		free(c);
+}
+
 void admin_close(struct admin *a)
 {
-	struct io_uring_sqe *sqe;
-
 	if (!a)
 		return;
 	unlink(a->path);
-	a->closing = true;
 	loop_timer_cancel(a->l, &a->timer);
-	for (unsigned i = 0; i < ADMIN_CLIENTS_MAX; i++) {
-		if (a->client[i].fd >= 0 && a->client[i].waits)
-			close_client(&a->client[i]);
-		else if (a->client[i].fd >= 0)
-			shutdown(a->client[i].fd, SHUT_RDWR);
-	}
-	if (a->accepting) {
-		sqe = loop_sqe(a->l, &a->cancel_cb);
-		io_uring_prep_cancel(sqe, &a->accept_cb, 0);
-		a->pending++;
-	}
-	while (a->pending && loop_turn(a->l, true) >= 0)
-		;
-	XBD_ASSERT(a->pending == 0);
+	LIST_FOR_EACH_SAFE (struct client, c, &a->clients, link)
+		abandon_client(c);
+	if (a->accepting)
+		loop_request_close(a->l, &a->accept);
 	clofork_close(a->fd);
-	free(a);
+	if (!a->accepting)
+		free(a);
 }

@@ -11,6 +11,7 @@
 #include "serve/frontend/nbd/server.h"
 #include "serve/frontend/vhost/server.h"
 #include "sys/io/log.h"
+#include "sys/io/patience.h"
 #include "sys/io/service.h"
 
 #define STOP_MS 5000u /* timeout for requests in flight at shutdown */
@@ -46,10 +47,15 @@ static int create_frontends(struct export *x)
 
 static int listen_for_clients(struct export *x)
 {
-	int err = 0;
+	unsigned tries = 0;
+	int err;
 
-	FOR_FRONTENDS (f, x)
-		err = err ? err : f->ops->listen(f->state);
+	do {
+		err = 0;
+		x->frontend_args.may_retry = tries < PATIENCE_TRIES;
+		FOR_FRONTENDS (f, x)
+			err = err ? err : f->ops->listen(f->state);
+	} while (patience(err, &tries));
 	return err;
 }
 
@@ -299,10 +305,12 @@ static int stop_all(struct export *x)
 	if (err)
 		log_warn("stopped with requests unfinished");
 	volume_stop(&x->vol, timeout_ms);
-	FOR_FRONTENDS (f, x)
+	FOR_FRONTENDS (f, x) {
+		while (f->ops->disconnect && !f->ops->disconnect(f->state))
+			(void)loop_receive(&x->daemon.loop, true);
 		f->ops->destroy(f->state);
+	}
 	volume_close(&x->vol);
-	daemon_free(&x->daemon);
 	FOR_FRONTENDS (f, x)
 		free(f->state);
 	return err;
@@ -331,6 +339,8 @@ int export_run(const struct export_args *args)
 	export_prune_writers(x);
 	if (x->line.id)
 		export_leave_device(x, err == -XBD_EFENCED || err == -EIDRM);
+	daemon_free(&x->daemon);
+	export_wait_for_unmaps();
 	free(x);
 	err = err ? err : stop_err;
 	if (!err)

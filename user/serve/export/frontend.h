@@ -3,10 +3,12 @@
 #ifndef XBD_EXPORT_FRONTEND_H
 #define XBD_EXPORT_FRONTEND_H
 
+#include <errno.h>
 #include <jansson.h>
 
 #include "engine/block/block.h"
 #include "sys/config/config.h"
+#include "sys/io/log.h"
 #include "sys/io/loop_task.h"
 
 /* Everything is borrowed until `destroy`. */
@@ -17,24 +19,35 @@ struct frontend_args {
 	struct loop *loop;
 	struct loop_task *task; /* to be woken by every event that gives `run` or the volume work */
 	struct blk *blk;	/* usable from `listen` on */
+	bool may_retry;		/* `listen` will be called again after -EADDRINUSE */
+	bool process_continues; /* it outlives the volume; set before `disconnect` */
 };
 
-/* Errors are logged. All functions must work before `listen`, and after it has failed. */
+/*
+ * Errors are logged. All functions must work before `listen`, and after it has failed. None waits.
+ * Only callbacks of the loop wake the task: what arises during its run shows in `has_work`.
+ */
 struct frontend_ops {
 	size_t state_bytes; /* of `state`, which starts zeroed */
 	/* Checks the settings. */
 	int (*create)(void *state, const struct frontend_args *args);
+	/* May be called again. With `may_retry`, -EADDRINUSE is not logged. */
 	int (*listen)(void *state);
 	/* Starts to accept clients, and may write the URI that they connect to. */
 	void (*accept)(void *state, char *uri, size_t size);
 	/* This host has got the volume, and held requests are about to resume. May be NULL. */
 	void (*acquired)(void *state);
-	/* Once per loop iteration, after the block layer. */
+	/* Once per run of the task, after the block layer. */
 	void (*run)(void *state);
 	bool (*has_work)(const void *state);
 	/* Takes no more requests. Is called repeatedly until it returns true: all are complete. */
 	bool (*drain)(void *state);
-	/* `state` is freed only after the loop. */
+	/*
+	 * The volume is stopped, and its buffers are not freed yet. Takes the place of `run` until
+	 * it returns true: the kernel has finished with the connections. May be NULL.
+	 */
+	bool (*disconnect)(void *state);
+	/* After `disconnect`, unless `accept` was never called. */
 	void (*destroy)(void *state);
 	unsigned (*count_clients)(const void *state);
 	/* NULL = it has none yet. */
@@ -47,6 +60,12 @@ struct frontend_ops {
 };
 
 extern const struct frontend_ops nbd_frontend, ublk_frontend, vhost_frontend;
+
+static inline int frontend_listen_failed(const struct frontend_args *args, int err,
+					 const char *what, const char *why)
+{
+	return err == -EADDRINUSE && args->may_retry ? err : log_failed(err, what, why);
+}
 
 static inline json_t *frontend_counters_json(const struct blk_counters *c)
 {

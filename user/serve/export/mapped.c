@@ -9,11 +9,12 @@
  */
 #include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
+#include <limits.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "serve/export/private.h"
@@ -23,11 +24,61 @@
 
 #define MAPPED_NS 250000000u
 
+/* A child process. It may outlive its volume. */
+struct helper {
+	struct loop_cb cb;
+	struct list_node link;
+	struct program program;
+	int pidfd;
+	bool is_awaited; /* at the end of this process */
+};
+
+static struct list helpers = {{&helpers.ends, &helpers.ends}};
+
+static void free_helper(struct helper *h)
+{
+	if (h->pidfd >= 0)
+		close(h->pidfd);
+	list_remove(&h->link);
+	free(h);
+}
+
+static void reap_helper(struct loop_cb *cb, int res, unsigned cqe_flags)
+{
+	struct helper *h = container_of(cb, struct helper, cb);
+
+	(void)program_wait(&h->program, 0);
+	free_helper(h);
+}
+
+/* SIGCHLD cannot be ignored: other volumes need the exit status of their key commands. */
+static void watch_helper(struct loop *l, struct helper *h)
+{
+	LIST_FOR_EACH_SAFE (struct helper, old, &helpers, link)
+		if (old->pidfd < 0 && program_wait(&old->program, 0))
+			free_helper(old);
+	h->cb.fn = reap_helper;
+	h->pidfd = (int)syscall(SYS_pidfd_open, h->program.pid, 0);
+	list_append(&helpers, &h->link);
+	if (h->pidfd >= 0)
+		io_uring_prep_poll_add(loop_sqe(l, &h->cb), h->pidfd, POLLIN);
+}
+
+/* A service manager would kill them with this process. */
+void export_wait_for_unmaps(void)
+{
+	LIST_FOR_EACH_SAFE (struct helper, h, &helpers, link) {
+		while (h->is_awaited && !program_wait(&h->program, UINT_MAX))
+			;
+		free_helper(h);
+	}
+}
+
 /*
  * xbd WORD VOLUME [OPTION], in a process of its own: it connects to this one, and the kernel may
  * make it wait. Its errors belong into this log; what it prints for people does not.
  */
-static void start_xbd(const struct export *x, const char *word, const char *option)
+static void start_xbd(const struct export *x, const char *word, const char *option, bool is_awaited)
 {
 	const char *argv[] = {"xbd",
 			      "--config",
@@ -38,16 +89,26 @@ static void start_xbd(const struct export *x, const char *word, const char *opti
 			      x->args->volume.volume,
 			      option,
 			      NULL};
-	struct program p = {
-		.words = argv, .path = "/proc/self/exe", .in = PROGRAM_NULL, .out = PROGRAM_NULL};
-	int err;
+	struct helper *h;
+	int err = -ENOMEM;
 
 	if (geteuid()) /* whoever started this as another user calls "xbd map --again" */
 		return;
-	signal(SIGCHLD, SIG_IGN); /* nothing is left of it when it has ended */
-	err = program_start(&p);
-	if (err)
-		log_warn("cannot start xbd %s: %s", word, strerror(-err));
+	h = calloc(1, sizeof(*h));
+	if (h) {
+		h->program = (struct program){.words = argv,
+					      .path = "/proc/self/exe",
+					      .in = PROGRAM_NULL,
+					      .out = PROGRAM_NULL};
+		h->is_awaited = is_awaited;
+		err = program_start(&h->program);
+	}
+	if (!err) {
+		watch_helper(x->frontend_args.loop, h);
+		return;
+	}
+	log_warn("cannot start xbd %s: %s", word, strerror(-err));
+	free(h);
 }
 
 int export_plan_line(struct export *x)
@@ -100,7 +161,7 @@ static uint64_t generation_of(const struct export *x)
 bool export_is_mapped(void *ctx)
 {
 	struct export *x = ctx;
-	uint64_t now = daemon_now(&x->daemon);
+	uint64_t now = loop_now(x->frontend_args.loop);
 	struct mapped_device d;
 
 	if (now >= x->mapped_until_ns && find_device(x, &d) && !follows_handovers(x, &d))
@@ -162,7 +223,7 @@ static void remove_stale_device(struct export *x, const struct mapped_device *d)
 		 x->args->volume.volume, d->name);
 	memcpy(x->stale_backend, d->backend, sizeof(x->stale_backend));
 	x->awaits_reconnect = false;
-	start_xbd(x, "unmap", "--force");
+	start_xbd(x, "unmap", "--force", false);
 }
 
 /* A standby can run beside an owner on the same host, to which the device then belongs. */
@@ -240,7 +301,7 @@ static void check_shared_device(struct export *x)
 	h->fenced_clients = 0;
 }
 
-void export_follow_device(struct export *x)
+uint64_t export_follow_device(struct export *x)
 {
 	struct handover *h = &x->vol.handover;
 	struct mapped_device d;
@@ -254,11 +315,12 @@ void export_follow_device(struct export *x)
 		if (find_device(x, &d) && !has_local_owner(x))
 			remove_stale_device(x, &d);
 	} else if (h->device == HANDOVER_DEVICE_WAITS &&
-		   daemon_now(&x->daemon) >= x->device_check_ns) {
-		x->device_check_ns = daemon_now(&x->daemon) + MAPPED_NS;
+		   loop_now(x->frontend_args.loop) >= x->device_check_ns) {
+		x->device_check_ns = loop_now(x->frontend_args.loop) + MAPPED_NS;
 		if (!has_served_device(x) || has_local_owner(x))
 			h->device = HANDOVER_DEVICE_NONE;
 	}
+	return !is_owner(x) && h->device == HANDOVER_DEVICE_WAITS ? x->device_check_ns : UINT64_MAX;
 }
 
 void export_resume_device(struct export *x)
@@ -282,7 +344,7 @@ void export_resume_device(struct export *x)
 	if (!find_device(x, &d))
 		return;
 	if (is_of_line(x, &d, x->line.id))
-		start_xbd(x, "map", "--again");
+		start_xbd(x, "map", "--again", false);
 	else
 		remove_stale_device(x, &d);
 }
@@ -301,7 +363,21 @@ void export_add_device_status(const struct export *x, json_t *reply)
 
 void export_grow_device(struct export *x)
 {
-	start_xbd(x, "map", "--again");
+	start_xbd(x, "map", "--again", false);
+}
+
+void export_drop_device(struct export *x)
+{
+	struct mapped_device d;
+
+	if (!find_device(x, &d))
+		return;
+	log_warn("/dev/%s cannot wait for the next export, because this process continues to serve "
+		 "other volumes: removing that device; unmount its file systems and run xbd map "
+		 "again",
+		 d.name);
+	memcpy(x->stale_backend, d.backend, sizeof(x->stale_backend));
+	start_xbd(x, "unmap", "--force", false);
 }
 
 void export_leave_device(struct export *x, bool fenced)
@@ -310,11 +386,12 @@ void export_leave_device(struct export *x, bool fenced)
 
 	if (!device_list(x->args->volume.volume, &d, 1)) {
 		unlink(x->line_path);
+	} else if (d.is_ublk && x->frontend_args.process_continues &&
+		   !strcmp(d.backend, x->stale_backend)) {
+		return; /* it is being removed */
 	} else if (fenced && x->vol.handover.role != HANDOVER_OPENING) {
-		start_xbd(x, "unmap", "--force");
 		/* The removal of a ublk device waits for the end of this process. */
-		while (!d.is_ublk && (wait(NULL) > 0 || errno == EINTR))
-			;
+		start_xbd(x, "unmap", "--force", !d.is_ublk);
 	} else {
 		log_info("I/O on /dev/%s blocks until this host exports the volume again", d.name);
 	}

@@ -11,7 +11,6 @@
 #include "serve/export/private.h"
 #include "serve/frontend/nbd/server.h"
 #include "sys/io/log.h"
-#include "sys/io/patience.h"
 
 #define NBD_PORT 10809
 
@@ -102,19 +101,19 @@ static int open_server(void *state)
 		.tcp_insecure = c->tcp_without_tls,
 		.conns_max = c->connections_max,
 		.handshake_ms = c->handshake_ms,
+		.task = x->args->task,
 		.accepts_later = true,
 	};
 	char why[NBD_WHY];
-	unsigned tries = 0;
 	int err;
 
+	if (x->nbd)
+		return 0;
 	if (!blk_is_read_only(x->args->blk))
 		cfg.callbacks.writers = &writer_ops;
-	do
-		err = nbd_server_open(&x->nbd, x->args->loop, x->args->blk, &cfg, why);
-	while (patience(err, &tries));
+	err = nbd_server_open(&x->nbd, x->args->loop, x->args->blk, &cfg, why);
 	if (err)
-		return log_failed(err, "cannot listen for NBD clients", why);
+		return frontend_listen_failed(x->args, err, "cannot listen for NBD clients", why);
 	if (x->tcp.ss_family) {
 		addr_set_port(&x->tcp, nbd_server_port(x->nbd));
 		text_addr_format((const struct sockaddr *)&x->tcp, x->tcp_text,
@@ -195,6 +194,11 @@ static bool drain_server(void *state)
 	if (x->nbd)
 		nbd_server_shutdown(x->nbd);
 	return !x->nbd || nbd_server_is_drained(x->nbd);
+}
+
+static bool disconnect_clients(void *state)
+{
+	return nbd_server_disconnect(((struct nbd_front *)state)->nbd);
 }
 
 static void destroy_front(void *state)
@@ -317,6 +321,7 @@ const struct frontend_ops nbd_frontend = {
 	.run = run_server,
 	.has_work = has_work,
 	.drain = drain_server,
+	.disconnect = disconnect_clients,
 	.destroy = destroy_front,
 	.count_clients = count_clients,
 	.get_stats = get_stats,

@@ -80,8 +80,8 @@ bool export_has_device(void *ctx);
 void export_adopt_device(struct export *x);
 /* "xbd map" has created or reconnected the device. */
 void export_connect_device(struct export *x);
-/* After each volume_run_standby. */
-void export_follow_device(struct export *x);
+/* After each volume_run_standby. Returns when it is due again. */
+uint64_t export_follow_device(struct export *x);
 void export_add_device_status(const struct export *x, json_t *reply);
 /* The identifier that the kernel stores with a block device connected to this export. */
 void export_format_backend(const struct export *x, char *buf, size_t size);
@@ -89,6 +89,11 @@ void export_format_backend(const struct export *x, char *buf, size_t size);
 void export_resume_device(struct export *x);
 /* The volume has grown: so does its ublk device, if the kernel can do that. */
 void export_grow_device(struct export *x);
+/* Its ublk device cannot be resumed: see ublk_server_close. */
+void export_drop_device(struct export *x);
+/* While the loop still exists. */
 void export_leave_device(struct export *x, bool fenced);
+/* Once, after the loop's last iteration. */
+void export_wait_for_unmaps(void);
 
 #endif

@@ -9,9 +9,10 @@
 
 struct ublk_front {
 	const struct frontend_args *args;
-	bool accepts;
+	bool accepts, is_stopping;
 	uint64_t size; /* of the volume, as last reported to the device */
-	struct ublk_server server;
+	struct blk_stats stats;
+	struct ublk_server *server; /* NULL = it has had no device */
 };
 
 static int create_front(void *state, const struct frontend_args *args)
@@ -35,49 +36,61 @@ static void run_server(void *state)
 {
 	struct ublk_front *u = state;
 
-	ublk_server_run(&u->server);
-	if (u->server.attached && u->size != u->server.channel.size) {
-		u->size = u->server.channel.size;
+	if (!u->server)
+		return;
+	ublk_server_run(u->server);
+	if (u->server->attached && u->size != u->server->channel.size) {
+		u->size = u->server->channel.size;
 		export_grow_device(export_of(u->args));
 	}
 }
 
 static bool has_work(const void *state)
 {
-	return ublk_server_has_work(&((const struct ublk_front *)state)->server);
+	const struct ublk_front *u = state;
+
+	return u->server && ublk_server_has_work(u->server);
 }
 
 static bool drain_server(void *state)
 {
-	return ublk_server_drain(&((struct ublk_front *)state)->server);
-}
+	struct ublk_front *u = state;
 
-static void destroy_front(void *state)
-{
-	ublk_server_close(&((struct ublk_front *)state)->server);
+	u->is_stopping = true;
+	return !u->server || ublk_server_drain(u->server);
 }
 
 static unsigned count_clients(const void *state)
 {
-	const struct ublk_server *s = &((const struct ublk_front *)state)->server;
+	const struct ublk_server *s = ((const struct ublk_front *)state)->server;
 
-	return s->attached && !s->aborted;
+	return s && s->attached && !s->aborted;
+}
+
+static void destroy_front(void *state)
+{
+	struct ublk_front *u = state;
+
+	if (count_clients(u) && u->args->process_continues)
+		export_drop_device(export_of(u->args));
+	if (u->server)
+		ublk_server_close(u->server, u->args->process_continues);
 }
 
 static const struct blk_stats *get_stats(const void *state)
 {
-	return &((const struct ublk_front *)state)->server.stats;
+	return &((const struct ublk_front *)state)->stats;
 }
 
 static const char *describe_device(const struct ublk_front *u)
 {
 	struct mapped_device d;
 
-	if (u->server.attached && !u->server.aborted)
+	if (count_clients(u))
 		return "attached";
 	if (!u->args->conf || !device_list(u->args->volume, &d, 1) || !d.is_ublk || !d.size)
 		return "none";
-	return u->server.attached ? "aborted" : "detached";
+	return u->server && u->server->attached ? "aborted" : "detached";
 }
 
 static void add_status(void *state, json_t *reply)
@@ -87,7 +100,9 @@ static void add_status(void *state, json_t *reply)
 
 static bool is_stalled(void *state)
 {
-	return ((const struct ublk_front *)state)->server.aborted;
+	const struct ublk_front *u = state;
+
+	return u->server && u->server->aborted;
 }
 
 static void add_stats(void *state, json_t *reply)
@@ -108,8 +123,12 @@ static const char *attach_device(struct ublk_front *u, const json_t *req)
 	export_format_backend(export_of(u->args), own, sizeof(own));
 	if (!u->accepts || blk_is_holding(u->args->blk) || strcmp(backend, own))
 		return "another host has used the volume meanwhile";
-	err = ublk_server_attach(&u->server, u->args->loop, u->args->blk, fd, (unsigned)queues);
-	u->size = u->server.channel.size;
+	u->server =
+		u->server ?: ublk_server_new(u->args->loop, u->args->task, u->args->blk, &u->stats);
+	if (!u->server)
+		return xbd_strerror(-ENOMEM);
+	err = u->is_stopping ? -EBUSY : ublk_server_attach(u->server, fd, (unsigned)queues);
+	u->size = u->server->channel.size;
 	if (err == -EBUSY)
 		return "the export is stopping, or requests of its previous device are still in "
 		       "flight";
@@ -123,10 +142,10 @@ static json_t *control_server(void *state, const char *action, const json_t *req
 
 	if (!strcmp(action, "attach"))
 		error = attach_device(u, req);
-	else if (!strcmp(action, "abort"))
-		ublk_server_abort(&u->server);
-	else
+	else if (strcmp(action, "abort"))
 		return NULL;
+	else if (u->server)
+		ublk_server_abort(u->server);
 	return json_pack("{s:s*}", "error", error);
 }
 

@@ -6,7 +6,6 @@
 #include "serve/export/client_access.h"
 #include "serve/export/private.h"
 #include "serve/frontend/vhost/server.h"
-#include "sys/io/patience.h"
 
 struct vhost_front {
 	const struct frontend_args *args;
@@ -67,20 +66,20 @@ static int open_server(void *state)
 			   .writer_version = &x->vol.epochs_served},
 		.path = v->path,
 		.access = &v->clients.socket,
+		.task = v->args->task,
 		.warn = log_problem,
 	};
 	char why[UNIX_WHY], uuid[XBD_UUID_TEXT];
-	unsigned tries = 0;
 	int err;
 
-	if (!v->path)
+	if (!v->path || v->server)
 		return 0;
 	xbd_uuid_text(&x->vol.cfg->uuid, uuid);
 	memcpy(cfg.export.serial, uuid, sizeof(cfg.export.serial));
-	do
-		err = vhost_server_open(&v->server, v->args->loop, &cfg, why);
-	while (patience(err, &tries));
-	return err ? log_failed(err, "cannot listen for vhost-user clients", why) : 0;
+	err = vhost_server_open(&v->server, v->args->loop, &cfg, why);
+	return err ? frontend_listen_failed(v->args, err, "cannot listen for vhost-user clients",
+					    why)
+		   : 0;
 }
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): as in struct frontend_ops */

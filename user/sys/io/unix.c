@@ -18,7 +18,7 @@
 #define LOCK_MS	    1000u
 
 /* Of the directory of a path. On success, the caller releases it and closes its descriptor. */
-static int lock_directory(const char *path, struct lock *lock)
+static int lock_directory(const char *path, struct lock *lock, unsigned ms)
 {
 	const char *slash = strrchr(path, '/');
 	char dir[sizeof(((struct sockaddr_un *)0)->sun_path)] = ".";
@@ -29,7 +29,7 @@ static int lock_directory(const char *path, struct lock *lock)
 	*lock = (struct lock){.fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
 	if (lock->fd < 0)
 		return -errno;
-	err = lock_take(lock, LOCK_MS);
+	err = lock_take(lock, ms);
 	if (err)
 		close(lock->fd);
 	return err;
@@ -98,8 +98,8 @@ static int bind_unix(int fd, const struct sockaddr_un *un, const struct unix_acc
 	return 0;
 }
 
-int unix_listen(const char *path, const struct unix_access *access, struct unix_file *file,
-		char *why)
+static int listen_within(const char *path, const struct unix_access *access, struct unix_file *file,
+			 char *why, unsigned lock_ms)
 {
 	struct sockaddr_un un = {.sun_family = AF_UNIX};
 	struct lock lock;
@@ -110,7 +110,7 @@ int unix_listen(const char *path, const struct unix_access *access, struct unix_
 				"the path of a Unix socket has 1 to %zu characters",
 				sizeof(un.sun_path) - 1);
 	memcpy(un.sun_path, path, strlen(path));
-	err = lock_directory(path, &lock);
+	err = lock_directory(path, &lock, lock_ms);
 	if (err)
 		return text_why(why, UNIX_WHY, err, "cannot lock the directory of %s: %s", path,
 				strerror(-err));
@@ -126,6 +126,20 @@ int unix_listen(const char *path, const struct unix_access *access, struct unix_
 	if (err && fd >= 0)
 		close(fd);
 	return err ? err : fd;
+}
+
+int unix_listen(const char *path, const struct unix_access *access, struct unix_file *file,
+		char *why)
+{
+	return listen_within(path, access, file, why, LOCK_MS);
+}
+
+int unix_try_listen(const char *path, const struct unix_access *access, struct unix_file *file,
+		    char *why)
+{
+	int fd = listen_within(path, access, file, why, 0);
+
+	return fd == -EWOULDBLOCK ? -EADDRINUSE : fd;
 }
 
 void unix_remove_file(const struct unix_file *file)

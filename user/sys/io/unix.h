@@ -29,6 +29,9 @@ struct unix_access {
  */
 int unix_listen(const char *path, const struct unix_access *access, struct unix_file *file,
 		char *why);
+/* Does not wait for the lock: -EADDRINUSE while another process has it. */
+int unix_try_listen(const char *path, const struct unix_access *access, struct unix_file *file,
+		    char *why);
 /* Remove the file, if it is still the one that was made. */
 void unix_remove_file(const struct unix_file *file);
 

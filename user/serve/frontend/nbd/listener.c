@@ -110,6 +110,7 @@ static void on_accept(struct loop_cb *cb, int res, unsigned flags)
 	if (res >= 0)
 		open_connection(li, res);
 	li->accepting = false;
+	loop_task_wake(li->server->task);
 	if (li->server->draining) {
 		nbd_listener_close(li);
 	} else if (res < 0 && res != -ECONNABORTED && res != -EINTR) {

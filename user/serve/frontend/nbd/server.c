@@ -108,7 +108,8 @@ static int open_sockets(struct nbd_server *s, const struct nbd_server_config *cf
 	if (cfg->tcp_tls)
 		s->listeners[1].tls = NBD_TLS_REQUIRED;
 	if (cfg->unix_path)
-		s->listeners[0].fd = unix_listen(cfg->unix_path, cfg->unix_access, &s->file, why);
+		s->listeners[0].fd =
+			unix_try_listen(cfg->unix_path, cfg->unix_access, &s->file, why);
 	if (cfg->unix_path && s->listeners[0].fd < 0)
 		return s->listeners[0].fd;
 	if (cfg->tcp && !cfg->tcp_tls && !cfg->tcp_insecure && !nbd_address_is_loopback(cfg->tcp)) {
@@ -148,6 +149,7 @@ int nbd_server_open(struct nbd_server **out, struct loop *l, struct blk *blk,
 	s->listeners[0].fd = s->listeners[1].fd = -1;
 	s->listeners[0].waiting_fd = s->listeners[1].waiting_fd = -1;
 	s->loop = l;
+	s->task = cfg->task;
 	s->env.blk = blk;
 	s->callbacks = cfg->callbacks;
 	s->credentials = cfg->credentials;
@@ -233,10 +235,10 @@ static bool has_pending_io(const struct nbd_server *s)
 	return pending;
 }
 
-void nbd_server_close(struct nbd_server *s)
+bool nbd_server_disconnect(struct nbd_server *s)
 {
 	if (!s)
-		return;
+		return true;
 	if (!s->draining) {
 		s->draining = true;
 		stop_accepting(s);
@@ -245,9 +247,15 @@ void nbd_server_close(struct nbd_server *s)
 		if (s->sessions[i].fd >= 0)
 			nbd_session_kill(&s->sessions[i]);
 	/* A session that runs now shuts its socket down, which ends the I/O on it. */
-	do
-		nbd_server_run(s);
-	while (has_pending_io(s) && loop_turn(s->loop, true) == 0);
+	nbd_server_run(s);
+	return !has_pending_io(s);
+}
+
+void nbd_server_close(struct nbd_server *s)
+{
+	if (!s)
+		return;
+	XBD_ASSERT(!has_pending_io(s));
 	for (unsigned i = 0; i < s->sessions_max; i++) {
 		if (s->sessions[i].fd >= 0)
 			close(s->sessions[i].fd);

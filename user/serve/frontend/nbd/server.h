@@ -3,8 +3,9 @@
  * The NBD front end: a server on the event loop that listens on a Unix socket, a TCP address or
  * both, and opens a channel of the block layer for each connection.
  *
- * The callbacks of the loop only receive. The owner calls nbd_server_run in every iteration, after
- * blk_run, which sends the iteration's replies together. All calls come from the loop's thread.
+ * The callbacks of the loop only receive, and wake the owner's task. That calls nbd_server_run
+ * after blk_run, which sends the iteration's replies together. All calls come from the loop's
+ * thread.
  *
  * The files of this directory, in the order in which a command passes through them:
  *   socket       opens the listening sockets
@@ -33,7 +34,7 @@
 #include <sys/socket.h>
 
 #include "engine/block/block.h"
-#include "sys/io/loop.h"
+#include "sys/io/loop_task.h"
 #include "serve/frontend/nbd/counters.h"
 #include "serve/frontend/nbd/identity.h"
 
@@ -81,7 +82,8 @@ struct nbd_server_config {
 	unsigned conns_max;    /* channels of the block layer; with TCP, plus NBD_UNIX_RESERVE */
 	unsigned handshake_ms; /* a client that takes longer is closed; 0 = 10000 */
 	struct nbd_callbacks callbacks;
-	bool accepts_later; /* clients that connect wait for nbd_server_accept */
+	struct loop_task *task; /* NULL = the owner runs in every iteration */
+	bool accepts_later;	/* clients that connect wait for nbd_server_accept */
 };
 
 struct nbd_server;
@@ -119,7 +121,12 @@ void nbd_server_shutdown(struct nbd_server *s);
 /* The shutdown is complete. Without a quorum that may never happen. */
 bool nbd_server_is_drained(const struct nbd_server *s);
 
-/* s may be NULL. The volume must be stopped, because it may still refer to the channels. */
+/*
+ * Ends all connections. The volume must be stopped, because it may still refer to the channels.
+ * False: the kernel still has requests; call it again when the task is woken. s may be NULL.
+ */
+bool nbd_server_disconnect(struct nbd_server *s);
+/* Requires that, unless it has never accepted. s may be NULL. */
 void nbd_server_close(struct nbd_server *s);
 
 const struct nbd_counters *nbd_server_counters(struct nbd_server *s);

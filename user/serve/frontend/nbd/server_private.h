@@ -64,6 +64,7 @@ struct nbd_refusals {
 
 struct nbd_server {
 	struct loop *loop;
+	struct loop_task *task;
 	struct nbd_env env;
 	struct nbd_counters count;
 	struct blk_stats stats;

@@ -79,6 +79,7 @@ static void on_recv(struct loop_cb *cb, int res, unsigned flags)
 	else if (!is_transient(res))
 		nbd_conn_kill(&ss->conn);
 	nbd_session_schedule(ss);
+	loop_task_wake(ss->server->task);
 }
 
 static void on_send(struct loop_cb *cb, int res, unsigned flags)
@@ -95,6 +96,7 @@ static void on_send(struct loop_cb *cb, int res, unsigned flags)
 	else if (!is_transient(res))
 		nbd_conn_kill(&ss->conn);
 	nbd_session_schedule(ss);
+	loop_task_wake(ss->server->task);
 }
 
 /* Where the next bytes go: returns how many pieces of ss->recv_iov were set. */

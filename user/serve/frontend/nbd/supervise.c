@@ -86,4 +86,5 @@ void nbd_server_check(struct loop_timer *t)
 		nbd_server_retry_now(s);
 	if (again)
 		nbd_server_check_later(s);
+	loop_task_wake(s->task);
 }

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -12,6 +13,9 @@
 
 #define FOR_TAGS(t, s)                                                                             \
 	for (struct ublk_tag *t = (s)->tag; t < (s)->tag + (size_t)(s)->queues * UBLK_DEPTH; t++)
+
+/* Closed servers of which the kernel still has commands. */
+static struct list closed = {{&closed.ends, &closed.ends}};
 
 static size_t desc_bytes(size_t depth)
 {
@@ -41,6 +45,7 @@ static void send_command(struct ublk_tag *t, uint32_t op, int result)
 
 static void commit(struct ublk_tag *t, int result)
 {
+	t->is_fetched = false;
 	send_command(t, UBLK_OP_IO(UBLK_IO_COMMIT_AND_FETCH_REQ), result);
 }
 
@@ -85,17 +90,6 @@ static int start_request(struct ublk_server *s, struct ublk_tag *t)
 	return 0;
 }
 
-static void handle_fetched(struct loop_cb *cb, int res, unsigned flags)
-{
-	struct ublk_tag *t = container_of(cb, struct ublk_tag, cb);
-
-	if (res != UBLK_IO_RES_OK) {
-		t->server->live_tags--;
-		return;
-	}
-	list_append(&t->server->received, &t->link);
-}
-
 static enum blk_presence probe_device(struct blk_channel *ch)
 {
 	return ((const struct ublk_server *)ch->ctx)->aborted ? BLK_GONE : BLK_PRESENT;
@@ -122,6 +116,35 @@ static void detach(struct ublk_server *s)
 		munmap(s->buffers, buffer_bytes(s));
 	blk_channel_close(&s->channel);
 	s->attached = false;
+}
+
+static void serve_orphan(struct ublk_server *s)
+{
+	LIST_FOR_EACH_SAFE (struct ublk_tag, t, &s->received, link) {
+		list_remove(&t->link);
+		commit(t, -EIO);
+	}
+	if (s->live_tags)
+		return;
+	detach(s);
+	list_remove(&s->link);
+	free(s);
+}
+
+static void handle_fetched(struct loop_cb *cb, int res, unsigned flags)
+{
+	struct ublk_tag *t = container_of(cb, struct ublk_tag, cb);
+	struct ublk_server *s = t->server;
+
+	t->is_fetched = res == UBLK_IO_RES_OK;
+	if (t->is_fetched)
+		list_append(&s->received, &t->link);
+	else
+		s->live_tags--;
+	if (s->is_orphan)
+		serve_orphan(s);
+	else
+		loop_task_wake(s->task);
 }
 
 static int open_device(struct ublk_server *s, int fd)
@@ -173,8 +196,21 @@ static int map_descriptors(struct ublk_server *s)
 	return 0;
 }
 
-int ublk_server_attach(struct ublk_server *s, struct loop *l, struct blk *blk, int fd,
-		       unsigned queues)
+struct ublk_server *ublk_server_new(struct loop *l, struct loop_task *task, struct blk *blk,
+				    struct blk_stats *stats)
+{
+	struct ublk_server *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return NULL;
+	s->loop = l;
+	s->task = task;
+	s->blk = blk;
+	s->stats = stats;
+	return s;
+}
+
+int ublk_server_attach(struct ublk_server *s, int fd, unsigned queues)
 {
 	static const struct blk_channel_ops ops = {.done = handle_done, .probe = probe_device};
 	int err;
@@ -183,7 +219,6 @@ int ublk_server_attach(struct ublk_server *s, struct loop *l, struct blk *blk, i
 		return -EBUSY;
 	if (!queues || queues > UBLK_QUEUES_MAX)
 		return -EINVAL;
-	s->loop = l;
 	s->queues = queues;
 	err = open_device(s, fd);
 	if (err) {
@@ -194,7 +229,7 @@ int ublk_server_attach(struct ublk_server *s, struct loop *l, struct blk *blk, i
 	s->aborted = false;
 	s->live_tags = queues * UBLK_DEPTH;
 	list_init(&s->received);
-	blk_channel_open(&s->channel, blk, &ops, &s->stats, s);
+	blk_channel_open(&s->channel, s->blk, &ops, s->stats, s);
 	/* Linux 6.12 accepts no successor of a server that has mapped, but died before it fetched.
 	 */
 	err = fetch_all(s) ?: map_descriptors(s);
@@ -260,13 +295,24 @@ bool ublk_server_drain(struct ublk_server *s)
  * back the server's requests once, but still delivers queued ones to a living process, and then
  * waits for those forever. The buffers stay for as long as the ring.
  */
-void ublk_server_close(struct ublk_server *s)
+void ublk_server_close(struct ublk_server *s, bool process_continues)
 {
-	s->stopping = true;
-	if (!s->attached)
+	if (!s->attached) {
+		free(s);
 		return;
+	}
 	s->loop->keeps_ring = true;
-	(void)loop_submit(s->loop);
-	release_device(s);
+	s->task = NULL;
+	s->is_orphan = process_continues;
+	list_append(&closed, &s->link);
 	blk_channel_close(&s->channel);
+	if (!s->is_orphan) {
+		(void)loop_submit(s->loop);
+		release_device(s);
+		return;
+	}
+	FOR_TAGS (t, s)
+		if (t->is_fetched && !list_is_linked(&t->link))
+			list_append(&s->received, &t->link);
+	serve_orphan(s);
 }

@@ -9,7 +9,7 @@
 
 #include "engine/block/block.h"
 #include "serve/frontend/ublk/abi.h"
-#include "sys/io/loop.h"
+#include "sys/io/loop_task.h"
 
 struct ublk_server;
 
@@ -19,19 +19,23 @@ struct ublk_tag {
 	struct ublk_server *server;
 	const struct ublksrv_io_desc *desc;
 	uint16_t queue, number;
+	bool is_fetched; /* its request is not committed yet */
 	bool in_block_layer;
 	struct list_node link; /* received and not started */
 	struct iovec buffer;
 	struct blk_request req;
 };
 
-/* Zero it. It must outlive the loop and the volume: the kernel's commands cannot be cancelled. */
 struct ublk_server {
 	struct loop *loop;
+	struct loop_task *task;
+	struct blk *blk;
 	struct blk_channel channel;
-	struct blk_stats stats;
+	struct blk_stats *stats;
 	bool attached, aborted, stopping;
-	int fd, file; /* file: as registered with the ring; negative = it is not */
+	bool is_orphan;	       /* closed in a process that continues */
+	struct list_node link; /* once it is closed */
+	int fd, file;	       /* file: as registered with the ring; negative = it is not */
 	unsigned queues, live_tags;
 	uint8_t *buffers;
 	void *descs[UBLK_QUEUES_MAX];
@@ -39,17 +43,23 @@ struct ublk_server {
 	struct ublk_tag tag[UBLK_QUEUES_MAX * UBLK_DEPTH];
 };
 
+/* task may be NULL. Returns NULL if out of memory. */
+struct ublk_server *ublk_server_new(struct loop *l, struct loop_task *task, struct blk *blk,
+				    struct blk_stats *stats);
 /* Fetches all requests of the device. fd is borrowed. 0 or negative errno; -EBUSY: it has one. */
-int ublk_server_attach(struct ublk_server *s, struct loop *l, struct blk *blk, int fd,
-		       unsigned queues);
+int ublk_server_attach(struct ublk_server *s, int fd, unsigned queues);
 /* Fails all requests now and from now on, so that the kernel can remove the device. */
 void ublk_server_abort(struct ublk_server *s);
-/* Once per loop iteration. Detaches when the device has been removed. */
+/* Once per run of the task. Detaches when the device has been removed. */
 void ublk_server_run(struct ublk_server *s);
 bool ublk_server_has_work(const struct ublk_server *s);
 /* Starts no more requests. True: none is in flight. */
 bool ublk_server_drain(struct ublk_server *s);
-/* The volume must be stopped. The device can be resumed or removed once the process has ended. */
-void ublk_server_close(struct ublk_server *s);
+/*
+ * The volume must be stopped. The kernel's commands cannot be cancelled, so an attached device can
+ * be resumed or removed only once the process has ended. If `process_continues`, its requests fail
+ * instead, until it is removed.
+ */
+void ublk_server_close(struct ublk_server *s, bool process_continues);
 
 #endif

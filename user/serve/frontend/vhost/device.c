@@ -166,6 +166,11 @@ bool vhost_device_has_work(const struct vhost_device *d)
 	return d->has_work || (!d->closing && must_report_size(d));
 }
 
+uint64_t vhost_device_deadline(const struct vhost_device *d)
+{
+	return !d->closing && vhost_memory_is_changing(d) ? d->memory.changing_until : UINT64_MAX;
+}
+
 bool vhost_device_drain(struct vhost_device *d)
 {
 	d->stopping = true;

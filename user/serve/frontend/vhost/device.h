@@ -170,9 +170,11 @@ void vhost_device_open(struct vhost_device *d, const struct vhost_export *export
 		       const struct vhost_io *io);
 /* d->message is complete. The next one may be received when has_message is false. */
 void vhost_device_receive(struct vhost_device *d);
-/* Once per loop iteration, and after each message. */
+/* After each kick, each completion and each message, and at the deadline. */
 void vhost_device_run(struct vhost_device *d);
 bool vhost_device_has_work(const struct vhost_device *d);
+/* UINT64_MAX = none. */
+uint64_t vhost_device_deadline(const struct vhost_device *d);
 /* Takes no more requests. True: none is in flight, and the guest knows. */
 bool vhost_device_drain(struct vhost_device *d);
 /* Why the guest gets no I/O done; NULL = it does. */

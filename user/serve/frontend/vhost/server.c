@@ -33,6 +33,7 @@ struct vhost_server {
 	struct loop *loop;
 	struct unix_file file;
 	struct loop_request *poll;
+	struct loop_timer timer;
 	int fd;
 	bool acceptable;
 	struct client client[VHOST_CLIENTS_MAX];
@@ -91,9 +92,10 @@ static void signal_fd(int fd)
 	(void)eventfd_write(fd, 1);
 }
 
-/* Every iteration checks the rings. Each signal ends a wait, so the eventfd is never read. */
-static void handle_kick(void *owner)
+/* Every run checks all rings. Each signal ends a wait, so the eventfd is never read. */
+static void handle_kick(void *client)
 {
+	loop_task_wake(((struct client *)client)->server->cfg.task);
 }
 
 static void stop_polling(struct loop *l, struct loop_request **poll)
@@ -212,9 +214,31 @@ static void run_client(struct client *c)
 	}
 }
 
-static void set_flag(void *flag)
+static void handle_readable(void *client)
 {
-	*(bool *)flag = true;
+	struct client *c = client;
+
+	c->readable = true;
+	loop_task_wake(c->server->cfg.task);
+}
+
+static void handle_acceptable(void *server)
+{
+	struct vhost_server *s = server;
+
+	s->acceptable = true;
+	loop_task_wake(s->cfg.task);
+}
+
+static void handle_timer(struct loop_timer *t)
+{
+	loop_task_wake(container_of(t, struct vhost_server, timer)->cfg.task);
+}
+
+static void wake_by(struct vhost_server *s, uint64_t deadline_ns)
+{
+	if (deadline_ns < (s->timer.heap_index ? s->timer.deadline_ns : UINT64_MAX))
+		loop_timer_set(s->loop, &s->timer, deadline_ns);
 }
 
 /* An NBD client on this socket waits for a greeting forever. */
@@ -237,7 +261,7 @@ static void open_client(struct vhost_server *s, int fd)
 {
 	struct client *c = find_slot(s);
 
-	if (c && (c->poll = loop_request_poll(s->loop, fd, POLL_ENDS, set_flag, &c->readable))) {
+	if (c && (c->poll = loop_request_poll(s->loop, fd, POLL_ENDS, handle_readable, c))) {
 		c->server = s;
 		c->fd = fd;
 		c->received = 0;
@@ -250,8 +274,10 @@ static void open_client(struct vhost_server *s, int fd)
 
 void vhost_server_run(struct vhost_server *s)
 {
-	FOR_CLIENTS (c, s)
+	FOR_CLIENTS (c, s) {
 		run_client(c);
+		wake_by(s, vhost_device_deadline(&c->device));
+	}
 	for (unsigned n = 0; s->acceptable && n < VHOST_CLIENTS_MAX; n++) {
 		int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC);
 
@@ -279,7 +305,7 @@ int vhost_server_open(struct vhost_server **out, struct loop *l,
 
 	if (!s)
 		return text_why(why, UNIX_WHY, -ENOMEM, "out of memory");
-	fd = unix_listen(cfg->path, cfg->access, &s->file, why);
+	fd = unix_try_listen(cfg->path, cfg->access, &s->file, why);
 	if (fd < 0) {
 		free(s);
 		return fd;
@@ -287,6 +313,7 @@ int vhost_server_open(struct vhost_server **out, struct loop *l,
 	(void)fcntl(fd, F_SETFL, O_NONBLOCK);
 	s->cfg = *cfg;
 	s->loop = l;
+	s->timer.fn = handle_timer;
 	s->fd = fd;
 	*out = s;
 	return 0;
@@ -294,7 +321,7 @@ int vhost_server_open(struct vhost_server **out, struct loop *l,
 
 void vhost_server_accept(struct vhost_server *s)
 {
-	s->poll = loop_request_poll(s->loop, s->fd, POLL_ENDS, set_flag, &s->acceptable);
+	s->poll = loop_request_poll(s->loop, s->fd, POLL_ENDS, handle_acceptable, s);
 	if (!s->poll)
 		s->cfg.warn("cannot accept connections: out of memory");
 }
@@ -315,6 +342,7 @@ void vhost_server_close(struct vhost_server *s)
 	if (!s)
 		return;
 	(void)vhost_server_drain(s);
+	loop_timer_cancel(s->loop, &s->timer);
 	unix_remove_file(&s->file);
 	close(s->fd);
 	FOR_CLIENTS (c, s)

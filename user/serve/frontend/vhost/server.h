@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The vhost-user-blk front end: a Unix socket on the event loop, and a device for each connection.
- * The loop's callbacks only note events; vhost_server_run does the work. */
+ * The loop's callbacks only note events and wake the task; vhost_server_run does the work. */
 #ifndef XBD_VHOST_SERVER_H
 #define XBD_VHOST_SERVER_H
 
 #include "serve/frontend/vhost/device.h"
-#include "sys/io/loop.h"
+#include "sys/io/loop_task.h"
 #include "sys/io/unix.h"
 
 #define VHOST_CLIENTS_MAX 4u /* a migration within a host needs two */
@@ -16,10 +16,11 @@ struct vhost_server_config {
 	struct vhost_export export;
 	const char *path;
 	const struct unix_access *access;
+	struct loop_task *task; /* NULL = the owner runs in every iteration */
 	void (*warn)(const char *text);
 };
 
-/* Errors are those of unix_listen. Clients wait until vhost_server_accept. */
+/* Errors are those of unix_try_listen. Clients wait until vhost_server_accept. */
 int vhost_server_open(struct vhost_server **out, struct loop *l,
 		      const struct vhost_server_config *cfg, char *why);
 void vhost_server_accept(struct vhost_server *s);

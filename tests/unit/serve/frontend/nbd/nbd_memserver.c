@@ -191,6 +191,8 @@ int main(int argc, char **argv)
 	err = loop_run(&loop);
 	print_counters();
 	loop_hook_remove(&loop, &hook);
+	while (!nbd_server_disconnect(server) && !loop_turn(&loop, true))
+		;
 	nbd_server_close(server);
 	nbd_credentials_close(o.cfg.credentials);
 	loop_signals_stop(&signals);

@@ -36,7 +36,7 @@ int teardown(void **state)
 {
 	struct fixture *f = *state;
 
-	nbd_server_close(f->server);
+	close_server(f);
 	blk_free(&f->blk);
 	loop_free(&f->loop);
 	memory_free(&f->memory);
@@ -52,6 +52,14 @@ int open_server(struct fixture *f)
 	f->blk_cfg.channels_max = f->cfg.conns_max + (f->cfg.tcp ? NBD_UNIX_RESERVE : 0);
 	return memory_attach(&f->memory, &f->blk, f->blk_cfg)
 		       ?: nbd_server_open(&f->server, &f->loop, &f->blk, &f->cfg, f->why);
+}
+
+void close_server(struct fixture *f)
+{
+	while (!nbd_server_disconnect(f->server))
+		assert_int_equal(loop_turn(&f->loop, true), 0);
+	nbd_server_close(f->server);
+	f->server = NULL;
 }
 
 void turns(struct fixture *f, unsigned n)

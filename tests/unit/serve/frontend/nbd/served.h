@@ -28,6 +28,7 @@ struct fixture {
 int setup(void **state);
 int teardown(void **state);
 int open_server(struct fixture *f);
+void close_server(struct fixture *f);
 void turns(struct fixture *f, unsigned n);
 
 int dial(void);

@@ -56,6 +56,8 @@ static void open_server(struct fixture *f, struct sockaddr_storage *tcp)
 
 static void close_server(struct fixture *f)
 {
+	while (!nbd_server_disconnect(f->server))
+		assert_int_equal(loop_turn(&f->loop, true), 0);
 	nbd_server_close(f->server);
 	loop_free(&f->loop);
 }

@@ -33,8 +33,7 @@ static void a_stale_socket_is_replaced_a_used_one_is_not(void **state)
 	assert_null(second);
 	assert_non_null(strstr(f->why, "in use"));
 	assert_int_equal(stat(path, &st), 0);
-	nbd_server_close(f->server);
-	f->server = NULL;
+	close_server(f);
 	assert_int_equal(stat(path, &st), -1);
 }
 
@@ -207,8 +206,7 @@ static void close_in_the_middle_of_everything_is_clean(void **state)
 	assert_true(f->memory.n >= 32);
 	memory_run(&f->memory, 20);
 	turns(f, 1);
-	nbd_server_close(f->server);
-	f->server = NULL;
+	close_server(f);
 	f->memory.n = 0; /* the backend forgets them, as the contract demands */
 	for (unsigned i = 0; i < 3; i++)
 		close(fd[i]);

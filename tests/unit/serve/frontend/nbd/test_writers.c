@@ -52,7 +52,7 @@ static struct fixture *start(void **state)
 
 static void restart_server(struct fixture *f, int fd)
 {
-	nbd_server_close(f->server);
+	close_server(f);
 	close(fd);
 	start_server(f);
 }

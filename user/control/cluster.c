@@ -7,8 +7,10 @@
 
 int cluster_open(struct cluster *cl, bool create)
 {
-	const struct meta_options o = {
-		.etcd = &cl->conf->etcd, .create = create, .run_dir = cl->conf->run_dir};
+	const struct meta_options o = {.etcd = &cl->conf->etcd,
+				       .create = create,
+				       .stop_fd = cl->stop_fd,
+				       .run_dir = cl->conf->run_dir};
 	int err = cl->meta
 			  ? 0
 			  : meta_open_with(&cl->meta, cl->conf->meta, &o, cl->why, sizeof(cl->why));

@@ -51,6 +51,7 @@ struct cluster {
 	/* Replaces the sleep of a process that must stay responsive; may be NULL. */
 	void (*sleep_ms)(void *ctx, unsigned ms);
 	void *sleep_ctx;
+	const int *stop_fd; /* as in struct meta_options */
 };
 
 /* Open the metadata, once; create: make the directory if there is none. */

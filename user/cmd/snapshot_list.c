@@ -253,7 +253,7 @@ static int hold_snapshots(struct listing *l, const struct meta_volume *v,
 
 	if (only)
 		t = (struct read_target){READ_VERIFY, only->snapshot.id, only->snapshot.name};
-	return cli_result(l->c, read_hold_take(&l->c->cluster, v, &t, 1, &l->hold));
+	return cli_result(l->c, read_hold_take(&l->c->cluster, NULL, v, &t, 1, &l->hold));
 }
 
 int cmd_snapshot_verify(struct cli *c)

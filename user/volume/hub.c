@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/minmax.h"
+#include "control/query/read_hold.h"
 #include "engine/health/finding.h"
 #include "sys/io/file.h"
 #include "sys/io/patience.h"
@@ -25,6 +26,17 @@ void hub_init(struct hub *h, struct loop *loop, const struct xbd_conf *conf, boo
 {
 	*h = (struct hub){.loop = loop, .conf = conf, .is_for_many = is_for_many};
 	list_init(&h->senders);
+	loop_calls_init(&h->calls, loop);
+}
+
+struct lock_keeper *hub_notices(struct hub *h)
+{
+	return h->notices = h->notices ?: notice_new_keeper(h->conf);
+}
+
+struct lock_keeper *hub_holds(struct hub *h)
+{
+	return h->holds = h->holds ?: read_hold_new_keeper(h->conf);
 }
 
 static void close_lane(struct hub_lane *l)
@@ -40,6 +52,10 @@ void hub_free(struct hub *h)
 	FOR_LANES(l, h)
 	close_lane(l);
 	h->nlanes = 0;
+	lock_keeper_free(h->notices);
+	lock_keeper_free(h->holds);
+	h->notices = h->holds = NULL;
+	loop_calls_free(&h->calls);
 }
 
 static void close_unused_lanes(struct hub *h)

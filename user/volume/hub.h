@@ -13,10 +13,13 @@
 
 #include "control/admin/keys.h"
 #include "base/list.h"
+#include "sys/io/loop_call.h"
 #include "sys/net/net.h"
 
 #define HUB_LANES 4u
 
+struct lock_keeper;
+struct record_thread;
 struct volume;
 
 enum hub_lane_kind {
@@ -47,6 +50,11 @@ struct hub {
 	unsigned nlanes; /* no higher one is open */
 	struct hub_lane lane[HUB_LANES];
 	struct list senders; /* volumes that have run since the last flush */
+
+	/* The threads for the metadata. Each starts when it is first needed. */
+	struct loop_calls calls;
+	struct record_thread *records;
+	struct lock_keeper *notices, *holds; /* their locks expire after different times */
 };
 
 /* The part of a volume that is the hub's. */
@@ -62,8 +70,11 @@ struct hub_member {
  * so that no later volume blocks. Otherwise a lane is only what its volume needs.
  */
 void hub_init(struct hub *h, struct loop *loop, const struct xbd_conf *conf, bool is_for_many);
-/* After the last volume has closed. */
+/* After the last volume has closed. Waits for the threads, for some seconds if they hang. */
 void hub_free(struct hub *h);
+/* For notice_new() and read_hold_take(). NULL = memory or descriptors are exhausted. */
+struct lock_keeper *hub_notices(struct hub *h);
+struct lock_keeper *hub_holds(struct hub *h);
 
 /* Messages of nodes go to their volumes, and wake them. */
 void hub_receive(struct hub *h);

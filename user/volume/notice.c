@@ -15,15 +15,22 @@ static uint32_t hash_text(uint32_t sum, const char *text)
 	return crc32c(sum, text, strlen(text));
 }
 
-/* A restarted export has the same two locks. */
-static struct lock_holder *new_holder(const struct xbd_conf *conf, const char *volume,
-				      const char *host)
+struct lock_keeper *notice_new_keeper(const struct xbd_conf *conf)
 {
-	struct lock_holder_options o = {.end_ms = END_MS};
+	return lock_keeper_new(conf, &(struct lock_keeper_options){.end_ms = END_MS});
+}
 
+/* A restarted export has the same two locks. */
+struct lock_holder *notice_new(struct lock_keeper *keeper, const struct xbd_conf *conf,
+			       const char *volume)
+{
+	struct lock_holder_options o = {.owns_keeper = !keeper};
+	char host[XBD_NAME_MAX + 1] = "";
+
+	(void)gethostname(host, sizeof(host) - 1);
 	snprintf(o.stem[0], sizeof(o.stem[0]), "notice-%08x-%08x", hash_text(0, volume),
 		 hash_text(hash_text(0, host), conf->run_dir));
-	return lock_holder_new(conf, &o);
+	return lock_holder_new(keeper ?: notice_new_keeper(conf), &o);
 }
 
 static json_t *select_findings(const json_t *findings)
@@ -55,7 +62,7 @@ bool notice_set(struct lock_holder **n, const struct xbd_conf *conf, const char 
 
 	if (json_array_size(list)) {
 		(void)gethostname(host, sizeof(host) - 1);
-		*n = *n ?: new_holder(conf, volume, host);
+		*n = *n ?: notice_new(NULL, conf, volume);
 		o = json_pack("{s:s, s:s, s:s, s:O}", "volume", volume, "host", host, "run_dir",
 			      conf->run_dir, "findings", list);
 		text = json_dumps(o, JSON_COMPACT);

@@ -3,16 +3,20 @@
  * An export that serves no I/O publishes its findings for "xbd status" on other hosts. The notice
  * is the text of a lock in the metadata, so it ends with its process and wakes no other export:
  * {"volume", "host", "run_dir", "findings": [{"code", "node", "cause", "remedy"}]}.
- * Its holder is created with the first notice; lock_holder_free() then takes a second at most.
  */
 #ifndef XBD_VOLUME_NOTICE_H
 #define XBD_VOLUME_NOTICE_H
 
 #include "control/meta/holder.h"
 
+/* As lock_keeper_new, for all notices of a process. lock_keeper_free takes a second at most. */
+struct lock_keeper *notice_new_keeper(const struct xbd_conf *conf);
+/* As lock_holder_new. keeper: NULL = one of its own. */
+struct lock_holder *notice_new(struct lock_keeper *keeper, const struct xbd_conf *conf,
+			       const char *volume);
 /*
- * Never blocks; a failure only leaves other hosts uninformed. *n starts as NULL. findings: as from
- * findings_json(). Only those of level "down" count; without any, the notice is withdrawn.
+ * Never blocks; a failure only leaves other hosts uninformed. *n may start as NULL. findings: as
+ * from findings_json(). Only those of level "down" count; without any, the notice is withdrawn.
  * Returns whether there is a notice now.
  */
 bool notice_set(struct lock_holder **n, const struct xbd_conf *conf, const char *volume,

@@ -265,12 +265,12 @@ static int check_free(struct cluster *cl, const struct meta_volume *v, bool is_p
 	return err;
 }
 
-static int hold_snapshot(struct volume_plan *p, struct cluster *cl)
+static int hold_snapshot(struct volume_plan *p, struct cluster *cl, struct lock_keeper *keeper)
 {
 	const struct xbd_book_snapshot *s = &p->snapshot->record.snapshot;
 	const struct read_target t = {cl->command ? READ_EXPORT : READ_LIBRARY, s->id, s->name};
 
-	return read_hold_take(cl, &p->v, &t, 1, &p->hold);
+	return read_hold_take(cl, keeper, &p->v, &t, 1, &p->hold);
 }
 
 static int open_once(struct volume_plan *p, struct cluster *cl, struct volume_opening *o)
@@ -278,7 +278,7 @@ static int open_once(struct volume_plan *p, struct cluster *cl, struct volume_op
 	int err = volume_plan_look_up(p, cl, o);
 
 	if (!err && p->snapshot)
-		err = hold_snapshot(p, cl);
+		err = hold_snapshot(p, cl, o->holds);
 	else if (!err && o->opener != OPENER_RECEIVE)
 		err = mirror_check_primary(cl, &p->v);
 	if (err || p->snapshot || o->opener == OPENER_FORCED)

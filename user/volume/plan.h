@@ -30,6 +30,8 @@ struct volume_opening {
 	enum opener opener;
 	unsigned timeout_ms; /* as in volume_look_up() */
 	bool with_older;     /* as in view_plan_load() */
+	struct lock_keeper
+		*holds; /* as in read_hold_take(); with one, volume_plan_free never waits */
 
 	/* Results. */
 	bool is_refused;  /* the key is wrong or a receive is unfinished: waiting does not help */

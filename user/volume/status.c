@@ -249,6 +249,10 @@ static bool publish_findings(struct volume *vol)
 	json_t *status;
 	bool is_set;
 
+	if (!n->notice && hub_notices(vol->hub))
+		n->notice = notice_new(hub_notices(vol->hub), cfg->conf, cfg->volume);
+	if (!n->notice)
+		return false;
 	if (!n->symptoms || cfg->stands_by)
 		return notice_set_waiting(&n->notice, cfg->conf, cfg->volume,
 					  n->symptoms ? vol->standby.reported : NULL);

@@ -294,7 +294,7 @@ REPLACE(int, pthread_mutex_lock, pthread_mutex_t *mutex)
 REPLACE(int, pthread_cond_timedwait, pthread_cond_t *condition, pthread_mutex_t *mutex,
 	const struct timespec *until)
 {
-	uint64_t end = from_wall_clock(until);
+	uint64_t end = until ? from_wall_clock(until) : NEVER;
 	int err;
 
 	pthread_mutex_unlock(mutex);
@@ -304,6 +304,11 @@ REPLACE(int, pthread_cond_timedwait, pthread_cond_t *condition, pthread_mutex_t 
 	current->condition = NULL;
 	__wrap_pthread_mutex_lock(mutex);
 	return err;
+}
+
+REPLACE(int, pthread_cond_wait, pthread_cond_t *condition, pthread_mutex_t *mutex)
+{
+	return __wrap_pthread_cond_timedwait(condition, mutex, NULL);
 }
 
 REPLACE(int, pthread_cond_signal, pthread_cond_t *condition)

@@ -110,24 +110,27 @@ static int hold_locks(struct cluster *cl, struct lock_holder *h)
 	text = json_dumps(o, JSON_COMPACT);
 	if (!text)
 		return cluster_fail_memory(cl);
-	if (lock_holder_take(h, text, why, sizeof(why)))
-		cluster_note(cl, "retention may delete the snapshot while it is read: %s", why);
 	err = lock_holder_set(h, text);
 	free(text);
 	if (err)
 		return cluster_fail(cl, system_error(err), "cannot start a thread: %s",
 				    xbd_strerror(err));
+	if (lock_holder_await(h, why, sizeof(why)))
+		cluster_note(cl, "retention may delete the snapshot while it is read: %s", why);
 	return 0;
 }
 
-int read_hold_take(struct cluster *cl, const struct meta_volume *v,
+struct lock_keeper *read_hold_new_keeper(const struct xbd_conf *conf)
+{
+	return lock_keeper_new(conf,
+			       &(struct lock_keeper_options){READ_HOLD_TTL_S, TIMEOUT_MS, END_MS});
+}
+
+int read_hold_take(struct cluster *cl, struct lock_keeper *keeper, const struct meta_volume *v,
 		   const struct read_target *targets, unsigned n, struct lock_holder **out)
 {
 	/* The suffix is new each time, as the lock of a failed attempt may outlive it. */
-	struct lock_holder_options o = {.has_random_suffix = true,
-					.ttl_s = READ_HOLD_TTL_S,
-					.timeout_ms = TIMEOUT_MS,
-					.end_ms = END_MS};
+	struct lock_holder_options o = {.has_random_suffix = true, .owns_keeper = !keeper};
 	int err;
 
 	XBD_ASSERT(n <= LOCK_HOLDER_LOCKS);
@@ -137,7 +140,7 @@ int read_hold_take(struct cluster *cl, const struct meta_volume *v,
 		snprintf(o.stem[i], sizeof(o.stem[i]), META_LOCK_READ "%" PRIx64,
 			 (key << USE_BITS | targets[i].use) << PID_BITS | (uint64_t)getpid());
 	}
-	*out = lock_holder_new(cl->conf, &o);
+	*out = lock_holder_new(keeper ?: read_hold_new_keeper(cl->conf), &o);
 	if (!*out)
 		return cluster_fail(cl, -errno, "%s", xbd_strerror(-errno));
 	err = hold_locks(cl, *out);

@@ -22,11 +22,14 @@ struct read_target {
 	const char *name;   /* NULL for all */
 };
 
+/* As lock_keeper_new, for a process with many holds. */
+struct lock_keeper *read_hold_new_keeper(const struct xbd_conf *conf);
 /*
  * -XBD_ENOTFOUND: retention was faster. If the metadata accepts no lock, that is only noted, as a
- * restore must not depend on it. lock_holder_free follows in any case.
+ * restore must not depend on it. lock_holder_free follows in any case. keeper: NULL = one of its
+ * own.
  */
-int read_hold_take(struct cluster *cl, const struct meta_volume *v,
+int read_hold_take(struct cluster *cl, struct lock_keeper *keeper, const struct meta_volume *v,
 		   const struct read_target *targets, unsigned n, struct lock_holder **out);
 
 /*

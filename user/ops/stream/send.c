@@ -76,7 +76,7 @@ static int hold_snapshots(struct sender *s, const struct xbd_stream_header *h)
 	const struct read_target targets[] = {{READ_SEND, h->snapshot, h->name},
 					      {READ_SEND_BASE, h->from, h->from_name}};
 
-	return read_hold_take(s->t->cl, &s->plan->v, targets, uuid_zero(&h->from) ? 1 : 2,
+	return read_hold_take(s->t->cl, NULL, &s->plan->v, targets, uuid_zero(&h->from) ? 1 : 2,
 			      &s->hold);
 }
 

@@ -16,10 +16,11 @@
 
 #define TEMPLATE "/tmp/xbd-test-holder-XXXXXX"
 
-static const struct lock_holder_options one = {.stem = {"a"}, .end_ms = 10000};
+static const struct lock_holder_options one = {.stem = {"a"}};
 static char dir[sizeof(TEMPLATE)];
 static struct xbd_conf conf;
 static struct meta *observer;
+static struct lock_keeper *keeper;
 
 static int set_up(void **state)
 {
@@ -27,6 +28,7 @@ static int set_up(void **state)
 	assert_non_null(mkdtemp(dir));
 	conf_defaults(&conf);
 	snprintf(conf.meta, sizeof(conf.meta), "%s/first", dir);
+	keeper = lock_keeper_new(&conf, &(struct lock_keeper_options){.end_ms = 10000});
 	return meta_open_with(&observer, conf.meta, &(struct meta_options){.create = true}, NULL,
 			      0);
 }
@@ -38,6 +40,7 @@ static int remove_entry(const char *path, const struct stat *st, int kind, struc
 
 static int tear_down(void **state)
 {
+	lock_keeper_free(keeper);
 	meta_close(observer);
 	return nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
@@ -58,7 +61,7 @@ static void await_locks(const char *expected)
 
 static void a_new_text_replaces_the_lock_and_an_empty_one_releases_it(void **state)
 {
-	struct lock_holder *h = lock_holder_new(&conf, &one);
+	struct lock_holder *h = lock_holder_new(keeper, &one);
 
 	assert_int_equal(lock_holder_set(h, "x"), 0);
 	await_locks("{\"a-1\": \"x\"}");
@@ -68,26 +71,29 @@ static void a_new_text_replaces_the_lock_and_an_empty_one_releases_it(void **sta
 	await_locks("{}");
 	assert_int_equal(lock_holder_set(h, "y"), 0);
 	await_locks("{\"a-1\": \"y\"}");
-	lock_holder_free(h);
+	lock_keeper_free(keeper);
+	keeper = NULL;
 	assert_true(are_locks("{}"));
+	assert_int_equal(lock_holder_set(h, "z"), -ECANCELED);
+	lock_holder_free(h);
 }
 
 static void all_locks_or_none_are_taken_and_a_failure_is_retried(void **state)
 {
-	const struct lock_holder_options two = {.stem = {"a", "b"}, .end_ms = 10000};
-	struct lock_holder *h = lock_holder_new(&conf, &two);
+	const struct lock_holder_options two = {.stem = {"a", "b"}};
+	struct lock_holder *h = lock_holder_new(keeper, &two);
 
 	assert_int_equal(meta_lock(observer, "b-1", "former"), 0);
-	assert_int_equal(lock_holder_take(h, "x", NULL, 0), -EBUSY);
-	assert_true(are_locks("{\"b-1\": \"former\"}"));
 	assert_int_equal(lock_holder_set(h, "x"), 0);
+	assert_int_equal(lock_holder_await(h, NULL, 0), -EBUSY);
+	assert_true(are_locks("{\"b-1\": \"former\"}"));
 	await_locks("{\"a-0\": \"x\", \"b-0\": \"x\", \"b-1\": \"former\"}");
 	lock_holder_free(h);
 }
 
 static void the_lock_follows_moved_metadata(void **state)
 {
-	struct lock_holder *h = lock_holder_new(&conf, &one);
+	struct lock_holder *h = lock_holder_new(keeper, &one);
 	char second[CONF_PATH_MAX], why[META_WHY_MAX];
 	struct meta_cluster cluster = {.uuid = {{1}}, .next_shard = 1};
 	struct meta_count count;
@@ -104,6 +110,61 @@ static void the_lock_follows_moved_metadata(void **state)
 	lock_holder_free(h);
 }
 
+static struct lock_holder *hold(const char *stem, int expected)
+{
+	struct lock_holder_options o = {0};
+	struct lock_holder *h;
+
+	snprintf(o.stem[0], sizeof(o.stem[0]), "%s", stem);
+	h = lock_holder_new(keeper, &o);
+	assert_int_equal(lock_holder_set(h, stem), 0);
+	assert_int_equal(lock_holder_await(h, NULL, 0), expected);
+	return h;
+}
+
+static void a_failure_or_release_leaves_the_locks_of_other_holders(void **state)
+{
+	struct lock_holder *a = hold("a", 0), *b = hold("b", 0);
+
+	assert_int_equal(meta_lock(observer, "c-1", "former"), 0);
+	lock_holder_free(hold("c", -EBUSY));
+	lock_holder_free(hold("a", -EBUSY));
+	meta_unlock(observer, "c-1");
+	assert_true(are_locks("{\"a-1\": \"a\", \"b-1\": \"b\"}"));
+	lock_holder_free(b);
+	await_locks("{\"a-1\": \"a\"}");
+	lock_holder_free(a);
+	await_locks("{}");
+}
+
+static nlink_t count_threads(void)
+{
+	struct stat st;
+
+	assert_int_equal(stat("/proc/self/task", &st), 0);
+	return st.st_nlink;
+}
+
+static void many_holders_share_one_thread(void **state)
+{
+	struct lock_holder *h[200];
+	json_auto_t *locks = NULL;
+	nlink_t threads = 0;
+	char stem[16];
+
+	for (unsigned i = 0; i < 200; i++) {
+		snprintf(stem, sizeof(stem), "v%u", i);
+		h[i] = hold(stem, 0);
+		threads = threads ?: count_threads();
+	}
+	assert_true(count_threads() <= threads);
+	assert_int_equal(meta_list_locks(observer, &locks), 0);
+	assert_int_equal(json_object_size(locks), 200);
+	for (unsigned i = 0; i < 200; i++)
+		lock_holder_free(h[i]);
+	await_locks("{}");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -112,6 +173,8 @@ int main(void)
 		TEST(a_new_text_replaces_the_lock_and_an_empty_one_releases_it),
 		TEST(all_locks_or_none_are_taken_and_a_failure_is_retried),
 		TEST(the_lock_follows_moved_metadata),
+		TEST(a_failure_or_release_leaves_the_locks_of_other_holders),
+		TEST(many_holders_share_one_thread),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

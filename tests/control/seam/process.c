@@ -291,10 +291,8 @@ REPLACE(int, pthread_mutex_lock, pthread_mutex_t *mutex)
 	return 0;
 }
 
-REPLACE(int, pthread_cond_timedwait, pthread_cond_t *condition, pthread_mutex_t *mutex,
-	const struct timespec *until)
+static int await_signal(const pthread_cond_t *condition, pthread_mutex_t *mutex, uint64_t end)
 {
-	uint64_t end = until ? from_wall_clock(until) : NEVER;
 	int err;
 
 	pthread_mutex_unlock(mutex);
@@ -308,7 +306,13 @@ REPLACE(int, pthread_cond_timedwait, pthread_cond_t *condition, pthread_mutex_t 
 
 REPLACE(int, pthread_cond_wait, pthread_cond_t *condition, pthread_mutex_t *mutex)
 {
-	return __wrap_pthread_cond_timedwait(condition, mutex, NULL);
+	return await_signal(condition, mutex, NEVER);
+}
+
+REPLACE(int, pthread_cond_timedwait, pthread_cond_t *condition, pthread_mutex_t *mutex,
+	const struct timespec *until)
+{
+	return await_signal(condition, mutex, from_wall_clock(until));
 }
 
 REPLACE(int, pthread_cond_signal, pthread_cond_t *condition)

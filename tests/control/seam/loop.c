@@ -158,6 +158,11 @@ REPLACE(int, loop_signals_start, struct loop_signals *s, struct loop *l)
 	return 0;
 }
 
+REPLACE(void, loop_signals_block, bool blocks)
+{
+	self->blocks_signals = blocks;
+}
+
 REPLACE(void, loop_signals_stop, struct loop_signals *s)
 {
 	self->signals = NULL;

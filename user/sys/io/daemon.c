@@ -2,8 +2,12 @@
 #include "sys/io/daemon.h"
 
 #include <errno.h>
+#include <linux/capability.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/container.h"
@@ -72,18 +76,35 @@ int daemon_start(struct daemon *d, unsigned spin_us)
 	return err ? log_failed(err, "cannot catch signals", NULL) : 0;
 }
 
-int daemon_run(struct daemon *d)
+static bool has_no_lock_limit(void)
 {
-	int err = 0;
+	struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct set[_LINUX_CAPABILITY_U32S_3] = {{0}};
+	struct rlimit limit;
 
-	/* Do not be swapped out. Memory that is not touched yet is not taken by this. */
-	if (mlockall(MCL_CURRENT | MCL_ONFAULT))
+	return (!getrlimit(RLIMIT_MEMLOCK, &limit) && limit.rlim_cur == RLIM_INFINITY) ||
+	       (!syscall(SYS_capget, &head, set) && set[0].effective & 1u << CAP_IPC_LOCK);
+}
+
+/* Memory that is not touched yet is not taken by this. */
+void daemon_lock_memory(struct daemon *d, bool with_future)
+{
+	errno = ENOMEM; /* under a limit, MCL_FUTURE would make allocations fail */
+	if ((with_future && !has_no_lock_limit()) ||
+	    mlockall(MCL_CURRENT | MCL_ONFAULT | (with_future ? MCL_FUTURE : 0)))
 		log_info("memory is not locked and may be swapped out: %s; grant CAP_IPC_LOCK",
 			 xbd_strerror(errno));
 	if (d->flusher_err)
 		log_info("not an I/O flusher (%s): a volume mounted on this host can deadlock when "
 			 "memory is short; grant CAP_SYS_RESOURCE",
 			 xbd_strerror(d->flusher_err));
+}
+
+int daemon_run(struct daemon *d)
+{
+	int err = 0;
+
+	daemon_lock_memory(d, false);
 	/* The first turn must not sleep: nobody has said yet when the next one is due. */
 	for (bool first = true; !d->stopping && !err; first = false)
 		err = d->turn(d, !first);

@@ -30,6 +30,8 @@ struct daemon {
 /* d is zeroed except `turn`. The first thing to start: no other thread may run yet. An error is
  * logged. */
 int daemon_start(struct daemon *d, unsigned spin_us);
+/* Part of daemon_run. `with_future`: also what is allocated later. A refusal is logged. */
+void daemon_lock_memory(struct daemon *d, bool with_future);
 /* Turns until daemon_stop or a signal, which may have come already. An error is logged. */
 int daemon_run(struct daemon *d);
 /* To be called within a turn: it is the last one of daemon_run. */

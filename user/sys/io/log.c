@@ -23,15 +23,7 @@ static const struct {
 	[LOG_MANAGER] = {"xbd-manager", "XBD_MANAGER"},
 	[LOG_AGENT] = {"xbd-agent", "XBD_AGENT"},
 	[LOG_HOST] = {"xbd-host", "XBD_HOST"},
-};
-
-#define KINDS_MAX 64u
-
-/* Lines of one event and priority in the running period. */
-struct kind {
-	char event[32];
-	int priority;
-	unsigned lines;
+	[LOG_WORKER] = {"xbd-worker", "XBD_WORKER"},
 };
 
 static struct {
@@ -40,9 +32,7 @@ static struct {
 	bool to_journal;
 	const struct log_subject *about;
 	bool quiet;
-	uint64_t period_ms; /* when the running period began */
-	struct kind kinds[KINDS_MAX];
-	unsigned nkinds, left_out;
+	struct log_source own, *selected;
 } lg;
 
 void log_open(enum log_speaker who, const char *name, bool quiet)
@@ -53,6 +43,19 @@ void log_open(enum log_speaker who, const char *name, bool quiet)
 	lg.to_journal = journal_has_stderr();
 }
 
+struct log_source *log_select(struct log_source *s)
+{
+	struct log_source *before = lg.selected;
+
+	lg.selected = s;
+	return before;
+}
+
+static const char *program_name(void)
+{
+	return speakers[lg.selected ? LOG_EXPORT : lg.who].program;
+}
+
 void log_about(const struct log_subject *s)
 {
 	lg.about = s;
@@ -61,18 +64,27 @@ void log_about(const struct log_subject *s)
 static bool put_in_journal(int priority, const char *text)
 {
 	struct journal_entry e = {.len = 0};
+	char message[1200];
 
 	if (!lg.to_journal)
 		return false;
 	journal_add_number(&e, "PRIORITY", (unsigned)priority);
-	journal_add(&e, "SYSLOG_IDENTIFIER", speakers[lg.who].program);
-	journal_add(&e, speakers[lg.who].field, lg.name);
+	journal_add(&e, "SYSLOG_IDENTIFIER", program_name());
+	if (lg.selected)
+		journal_add(&e, speakers[LOG_EXPORT].field, lg.selected->name);
+	if (!lg.selected || lg.who != LOG_EXPORT)
+		journal_add(&e, speakers[lg.who].field, lg.name);
 	if (lg.about) {
 		journal_add(&e, "XBD_EVENT", lg.about->event);
 		if (lg.who != LOG_NODE)
 			journal_add(&e, "XBD_NODE", lg.about->node);
 		if (lg.about->shard)
 			journal_add_number(&e, "XBD_SHARD", lg.about->shard);
+	}
+	/* The unit's name tells journalctl's reader nothing about the volume. */
+	if (lg.selected && lg.who == LOG_WORKER) {
+		snprintf(message, sizeof(message), "%s: %s", lg.selected->name, text);
+		text = message;
 	}
 	journal_add(&e, "MESSAGE", text);
 	return journal_send(&e);
@@ -82,8 +94,8 @@ static bool put_in_journal(int priority, const char *text)
 static void write_line(int priority, const char *fmt, va_list ap)
 {
 	char line[1024];
-	size_t len =
-		(size_t)snprintf(line, sizeof(line), "%s[%s]: ", speakers[lg.who].program, lg.name);
+	size_t len = (size_t)snprintf(line, sizeof(line), "%s[%s]: ", program_name(),
+				      lg.selected ? lg.selected->name : lg.name);
 	int n = vsnprintf(line + len, sizeof(line) - len - 1, fmt, ap);
 
 	if (n < 0 || put_in_journal(priority, text_sanitize_lines(line + len)))
@@ -104,37 +116,38 @@ __attribute__((format(printf, 1, 2))) static void put_now(const char *fmt, ...)
 }
 
 /* Kinds that find no place share the last one. */
-static struct kind *find_kind(int priority)
+static struct log_kind *find_kind(struct log_source *s, int priority)
 {
-	struct kind kind = {.priority = priority};
+	struct log_kind kind = {.priority = priority};
 
 	if (lg.about && lg.about->event)
 		snprintf(kind.event, sizeof(kind.event), "%s", lg.about->event);
-	for (unsigned i = 0; i < lg.nkinds; i++)
-		if (lg.kinds[i].priority == priority && !strcmp(lg.kinds[i].event, kind.event))
-			return &lg.kinds[i];
-	if (lg.nkinds < KINDS_MAX)
-		lg.kinds[lg.nkinds++] = kind;
-	return &lg.kinds[lg.nkinds - 1];
+	for (unsigned i = 0; i < s->nkinds; i++)
+		if (s->kinds[i].priority == priority && !strcmp(s->kinds[i].event, kind.event))
+			return &s->kinds[i];
+	if (s->nkinds < LOG_KINDS_MAX)
+		s->kinds[s->nkinds++] = kind;
+	return &s->kinds[s->nkinds - 1];
 }
 
 static bool may_log(int priority)
 {
 	uint64_t ms = clock_read_ns(CLOCK_BOOTTIME) / NS_MS;
-	struct kind *kind;
+	struct log_source *s = lg.selected ?: &lg.own;
+	struct log_kind *kind;
 
-	if (ms - lg.period_ms >= LOG_PERIOD_MS) {
-		if (lg.left_out)
-			put_now("%u log line%s suppressed", lg.left_out, PLURAL(lg.left_out));
-		lg.period_ms = ms;
-		lg.nkinds = lg.left_out = 0;
+	if (ms - s->period_ms >= LOG_PERIOD_MS) {
+		if (s->left_out)
+			put_now("%u log line%s suppressed", s->left_out, PLURAL(s->left_out));
+		s->period_ms = ms;
+		s->nkinds = s->left_out = 0;
 	}
-	kind = find_kind(priority);
+	kind = find_kind(s, priority);
 	if (kind->lines < LOG_BURST) {
 		kind->lines++;
 		return true;
 	}
-	lg.left_out++;
+	s->left_out++;
 	return false;
 }
 
@@ -153,6 +166,11 @@ void log_warn(const char *fmt, ...)
 {
 	va_list ap;
 
+	if (lg.selected) {
+		va_start(ap, fmt);
+		vsnprintf(lg.selected->last_warning, sizeof(lg.selected->last_warning), fmt, ap);
+		va_end(ap);
+	}
 	if (!may_log(PRIORITY_WARNING))
 		return;
 	va_start(ap, fmt);
@@ -160,10 +178,15 @@ void log_warn(const char *fmt, ...)
 	va_end(ap);
 }
 
-void log_ready(const char *text)
+void log_print_ready(const char *text)
 {
 	printf("ready %s\n", text);
 	fflush(stdout);
+}
+
+void log_ready(const char *text)
+{
+	log_print_ready(text);
 	service_tell("READY=1");
 }
 

@@ -14,11 +14,29 @@
 
 #define LOG_BURST     100u
 #define LOG_PERIOD_MS 10000u
+#define LOG_KINDS_MAX 64u
 
-enum log_speaker { LOG_NODE, LOG_EXPORT, LOG_MANAGER, LOG_AGENT, LOG_HOST };
+enum log_speaker { LOG_NODE, LOG_EXPORT, LOG_MANAGER, LOG_AGENT, LOG_HOST, LOG_WORKER };
 
 /* name: of the node or of the volume; it is copied. quiet: log_info says nothing. */
 void log_open(enum log_speaker who, const char *name, bool quiet);
+
+/* One of the volumes of a process. Its lines have its name, and are counted by themselves. */
+struct log_source {
+	const char *name;
+	char last_warning[512];
+
+	/* private; starts zeroed */
+	uint64_t period_ms; /* when the running period began */
+	unsigned nkinds, left_out;
+	struct log_kind {
+		char event[32];
+		int priority;
+		unsigned lines; /* in the running period */
+	} kinds[LOG_KINDS_MAX];
+};
+/* The lines from now on are those of *s; NULL = of the process. Returns the one before. */
+struct log_source *log_select(struct log_source *s);
 
 /* What a line is about, for the journal's fields. Members may be missing: NULL, or shard 0. */
 struct log_subject {
@@ -41,5 +59,7 @@ int log_failed(int err, const char *what, const char *why);
  * for it (NOTIFY_SOCKET), tells systemd.
  */
 void log_ready(const char *text);
+/* Only the line. */
+void log_print_ready(const char *text);
 
 #endif

@@ -25,13 +25,27 @@ static void on_signal(struct loop_cb *cb, int res, unsigned flags)
 	start_read(s);
 }
 
-int loop_signals_start(struct loop_signals *s, struct loop *l)
+static sigset_t make_set(void)
 {
 	sigset_t set;
 
 	sigemptyset(&set);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGTERM);
+	return set;
+}
+
+void loop_signals_block(bool blocks)
+{
+	sigset_t set = make_set();
+
+	(void)sigprocmask(blocks ? SIG_BLOCK : SIG_UNBLOCK, &set, NULL);
+}
+
+int loop_signals_start(struct loop_signals *s, struct loop *l)
+{
+	sigset_t set = make_set();
+
 	if (sigprocmask(SIG_BLOCK, &set, NULL))
 		return -errno;
 	signal(SIGPIPE, SIG_IGN);

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: BSD-2-Clause */
 /* The loop's timers: a binary heap by deadline; index 0 is unused, so that 0 means "not armed". */
+#include <stdlib.h>
+
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "sys/io/loop.h"
@@ -39,13 +41,22 @@ static void sift_down(struct loop *l, unsigned i)
 	put_timer(l, i, t);
 }
 
+/* Callers cannot handle a failure, and a pointer is little beside the timer's owner. */
+static __attribute__((noinline)) void grow_heap(struct loop *l)
+{
+	l->heap_max = 2 * l->heap_max + 1;
+	l->heap = reallocarray(l->heap, (size_t)l->heap_max + 1, sizeof(struct loop_timer *));
+	XBD_ASSERT(l->heap);
+}
+
 void loop_timer_set(struct loop *l, struct loop_timer *t, uint64_t deadline_ns)
 {
 	unsigned i = t->heap_index;
 
 	XBD_ASSERT(t->fn);
 	if (!i) {
-		XBD_ASSERT(l->nheap < l->heap_max);
+		if (l->nheap == l->heap_max)
+			grow_heap(l);
 		i = ++l->nheap;
 		l->heap[i] = t;
 	}
